@@ -206,6 +206,7 @@ type Log struct {
 
 	foreignEnd atomic.Int64                // batches below it were found at open or copied from a leader: any may be empty
 	emptyRun   atomic.Pointer[offsetRange] // the highest run of offsets without records that a read has skipped
+	sealedRun  atomic.Pointer[offsetRange] // the same for reads that skip seals too
 
 	intact atomic.Pointer[[]offsetRange] // what IntactUntil has found; only TruncateTo can outdate it
 

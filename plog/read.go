@@ -28,6 +28,8 @@ type ReadIn struct {
 	SkipEmpty bool
 	// Verify checks the checksums of what is read even if they were checked before.
 	Verify bool
+	// SkipSeals makes SkipEmpty take a mirror's seal for a batch without records.
+	SkipSeals bool
 }
 
 // Fetch is what Read found. Its owner is the caller, who gives it to one Read after the other, and calls Release

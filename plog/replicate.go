@@ -146,7 +146,7 @@ func (l *Log) replicated(v batch.View, pos, touch int64) {
 		l.late.put("replicate", err)
 	}
 	time := v.MaxTime()
-	if int64(v.Count()) <= int64(v.LastOffsetDelta()) {
+	if int64(v.Count()) <= int64(v.LastOffsetDelta()) || IsSeal(v) {
 		l.foreignEnd.Store(v.LastOffset() + 1)
 		if v.Count() == 0 {
 			time = -1

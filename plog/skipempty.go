@@ -1,6 +1,9 @@
 package plog
 
-import "sekali/batch"
+import (
+	"sekali/batch"
+	"sekali/pidmap"
+)
 
 // offsetRange is the offsets [from, to).
 type offsetRange struct{ from, to int64 }
@@ -15,7 +18,11 @@ func (l *Log) mayBeEmpty(offset int64) bool {
 // collectRecords is collect for ReadIn.SkipEmpty. It remembers the run of empty batches nearest to the end of the log,
 // where idle consumers wait, so that their polls do not walk it again. Only TruncateTo can put records into such a run.
 func (l *Log) collectRecords(in *ReadIn, limit spot, out *Fetch) (upto int64, err error) {
-	run, from := l.emptyRun.Load(), in.From
+	known := &l.emptyRun
+	if in.SkipSeals {
+		known = &l.sealedRun
+	}
+	run, from := known.Load(), in.From
 	if run != nil && run.from <= from && from < run.to {
 		from = run.to
 	}
@@ -25,7 +32,7 @@ func (l *Log) collectRecords(in *ReadIn, limit spot, out *Fetch) (upto int64, er
 		}
 	}
 	if out.skipped > from && (run == nil || out.skipped >= run.to) {
-		l.emptyRun.CompareAndSwap(run, &offsetRange{in.From, out.skipped})
+		known.CompareAndSwap(run, &offsetRange{in.From, out.skipped})
 	}
 	out.OnlyEmpty = out.Size == 0 && !out.More
 	return upto, nil
@@ -54,7 +61,7 @@ func (l *Log) takeRecords(at *stretch, left int64, in *ReadIn, out *Fetch) (n, u
 			return n, 0, err
 		case !at.step(h):
 			return n, 0, errChain
-		case !holds:
+		case !holds, in.SkipSeals && headsSeal(h):
 			if nothing {
 				out.skipped = h.LastOffset() + 1
 			}
@@ -98,4 +105,10 @@ func (l *Log) holdsRecord(w *walker, pos, from int64) (h batch.View, next int64,
 		return !holds
 	})
 	return h, next, holds || unreadable != nil, nil // what cannot be read here is served as it is stored
+}
+
+// headsSeal is IsSeal by the header alone. No transaction has the producer id of a seal.
+func headsSeal(h batch.View) bool {
+	pid, _ := h.Producer()
+	return pid == pidmap.SealPID && h.Attrs().Control()
 }

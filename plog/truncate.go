@@ -98,6 +98,7 @@ func (l *Log) truncate(offset int64) (gone []*segment.Segment, err error) {
 	l.lim.set(high, l.stableBelow(high, start))
 	l.end.Store(offset)
 	l.emptyRun.Store(nil)
+	l.sealedRun.Store(nil)
 	l.intact.Store(nil)
 	return gone, nil
 }

@@ -50,6 +50,7 @@ type fetchPart struct {
 	code    int16
 	bytes   int
 	read    plog.Fetch
+	tail    []byte // batches that follow those of read; see closeHole
 	aborted []wire.Aborted
 
 	diverging *wire.EpochEnd // on a cluster node: nothing was read, since the client's records end in another history
@@ -173,6 +174,7 @@ func (f *fetch) read() (total int, more, failed bool) {
 	for i := range f.parts {
 		p, w := &f.parts[i], &f.wants[i]
 		p.bytes, p.aborted, p.diverging, p.redirect, p.followed, p.download = 0, nil, nil, nil, false, nil
+		p.tail = nil
 		if p.resolve(cat, w, f); p.readable() && p.download == nil {
 			p.read1(w, f, total)
 		}
@@ -237,6 +239,7 @@ func (p *fetchPart) read1(w *fetchsession.Want, f *fetch, total int) {
 		AtLeast1:  total == 0,
 		Later:     f.c.nc != f.c.raw, // TLS would read cold pages of the mapping in Go code
 		SkipEmpty: f.version < emptyBatchVersion || p.marksHoles(f),
+		SkipSeals: f.hidesSeals(),
 		Verify:    f.c.s.clustered && f.c.front.Load(), // it does not fetch a bad batch again, so nothing would heal it
 	}
 	var err error
@@ -252,10 +255,8 @@ func (p *fetchPart) read1(w *fetchsession.Want, f *fetch, total int) {
 		}
 		return
 	}
-	if p.read.OnlyEmpty && p.marksHoles(f) {
-		p.markHole(w, f)
-	}
-	p.bytes = p.read.Size
+	p.closeHole(&in, f)
+	p.bytes = p.read.Size + len(p.tail)
 	if f.committed {
 		p.aborted = make([]wire.Aborted, len(p.read.Aborted))
 		for i, t := range p.read.Aborted {
@@ -323,10 +324,8 @@ func (f *fetch) add(i int) {
 	if p.code == 0 {
 		a.High, a.Stable = p.watermarks(w)
 		a.Start, a.Diverging, a.Preferred = p.read.Start, p.diverging, p.redirect
-		a.Aborted, a.Records = p.aborted, p.read.Parts
-		if len(a.Records) == 0 {
-			a.Later, a.LaterBytes = &p.read, p.bytes
-		}
+		a.Aborted = p.aborted
+		p.putRecords(&a)
 	} else if f.c.s.clustered {
 		h := hints{f.answer.Nodes}
 		a.Leader = h.leader(f.c, p.topic, w.Partition, p.code)
@@ -360,6 +359,7 @@ func (f *fetch) clearParts() {
 	for i := range f.parts {
 		p := &f.parts[i]
 		p.read.Release()
+		p.tail = nil
 		p.log, p.topic, p.code, p.aborted, p.bytes, p.diverging, p.download = nil, nil, 0, nil, 0, nil, nil
 	}
 }

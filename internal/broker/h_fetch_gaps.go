@@ -1,10 +1,16 @@
 package broker
 
 import (
+	"bytes"
+	"io"
+	"slices"
 	"strings"
 
 	"sekali/batch"
 	"sekali/internal/broker/fetchsession"
+	"sekali/internal/node/holes"
+	"sekali/plog"
+	"sekali/wire"
 )
 
 // How consumers get past offsets without records where Kafka's logs have none.
@@ -21,21 +27,86 @@ func (p *fetchPart) from(w *fetchsession.Want, f *fetch) int64 {
 	return max(w.Offset, p.log.Offsets().Start)
 }
 
-// marksHoles reports whether the client gets a marker for dropped duplicates at the end of the partition. These clients
-// move their position past a marker, but not past a batch without records. Unknown ones get none, because some hand
-// markers to the application. kafka-python names itself only in versions that do not; aiokafka never names itself.
-func (p *fetchPart) marksHoles(f *fetch) bool {
-	return p.topic.Config.IDs.WindowMs > 0 &&
-		(f.c.librdkafka.Load() || f.c.software == "kafka-python" || strings.HasPrefix(f.slot.hdr.ClientID, "aiokafka-"))
+// sealVersion is the first version of Fetch whose clients all skip markers. Below it, the Reader of kafka-go and
+// kafka-python up to 2.0 return them as records.
+const sealVersion = 11
+
+// passesMarkers reports whether the client is known to move its position past a marker. Unknown ones get no marker that
+// the log lacks. kafka-python names itself only in versions that skip markers; aiokafka never names itself. Old Java
+// clients and kafka-python 2.2 are told by their fetch sessions. Newer Java clients need no marker, since they
+// get the batches without records.
+func (f *fetch) passesMarkers() bool {
+	return f.c.librdkafka.Load() || f.c.software == "kafka-python" ||
+		strings.HasPrefix(f.slot.hdr.ClientID, "aiokafka-") ||
+		(f.cx.Sess != nil || f.c.software == "apache-kafka-java") && f.version < emptyBatchVersion
 }
 
-// markHole completes a read that found no record up to its limit. The marker has no producer, so it ends no
-// transaction.
-func (p *fetchPart) markHole(w *fetchsession.Want, f *fetch) {
-	if w.Offset < p.log.Offsets().Start {
-		return // the read went to the bucket
-	}
+// hidesSeals reports whether the client might take a mirror's seal for a record. Others need it to reach the end of the
+// partition.
+func (f *fetch) hidesSeals() bool {
+	return f.version < sealVersion && !f.cx.Create && !f.passesMarkers()
+}
+
+// marksHoles reports whether the client gets a marker for dropped duplicates at the end of the partition.
+func (p *fetchPart) marksHoles(f *fetch) bool {
+	return p.topic.Config.IDs.WindowMs > 0 && f.passesMarkers()
+}
+
+// closeHole sets the tail that takes the client over offsets without records to the limit of a read.
+func (p *fetchPart) closeHole(in *plog.ReadIn, f *fetch) {
 	last := p.limit(f.committed) - 1
-	marker := batch.AppendMarker(nil, last, p.log.EpochAt(last), batch.Marker{PID: -1, Epoch: -1, Commit: true, Time: -1})
-	p.read.Parts, p.read.Size, p.read.OnlyEmpty = append(p.read.Parts, marker), len(marker), false
+	switch {
+	case p.read.OnlyEmpty && f.passesMarkers():
+		p.tail = p.markerAt(last)
+	case p.read.OnlyEmpty && strings.HasPrefix(f.slot.hdr.ClientID, "kafka-python-2.0."):
+		// It passes a batch without records, but fails on a response that has no record at all. It drops those below
+		// its position, as every consumer must.
+		if before := p.batchBefore(in); before != nil {
+			p.tail = batch.AppendEmpty(before, last, last, p.log.EpochAt(last))
+		}
+	case p.read.Size > 0 && !p.read.More && p.marksHoles(f) && f.c.librdkafka.Load():
+		// It fetches next behind the last batch, but commits behind the last record or marker.
+		if holes.End(p.log, last, last+1) == last {
+			p.tail = p.markerAt(last)
+		}
+	}
+	p.read.OnlyEmpty = p.read.OnlyEmpty && p.tail == nil
+}
+
+// markerAt returns a marker without a producer, which ends no transaction.
+func (p *fetchPart) markerAt(offset int64) []byte {
+	epoch := p.log.EpochAt(offset)
+	if m := plog.Tiered(p.log).Mark(); m.Holds() && offset == m.End-1 {
+		epoch = m.Epoch // the disk may no longer know it
+	}
+	return batch.AppendMarker(nil, offset, epoch, batch.Marker{PID: -1, Epoch: -1, Commit: true, Time: -1})
+}
+
+// batchBefore returns a copy of the last batch with records below a read, or nil if the disk has none that fits.
+func (p *fetchPart) batchBefore(in *plog.ReadIn) []byte {
+	var got plog.Fetch
+	defer got.Release()
+	from := holes.End(p.log, p.log.Offsets().Start, in.From) - 1
+	err := p.log.Read(plog.ReadIn{From: from, BytesMax: 1, AtLeast1: true, Copy: true}, &got)
+	if err != nil || got.Size == 0 || got.Size > in.BytesMax && !in.AtLeast1 {
+		return nil
+	}
+	if v := batch.View(got.Parts[0]); v.Count() > 0 && v.BaseOffset() < in.From {
+		return bytes.Clone(v)
+	}
+	return nil // compaction came in between
+}
+
+// putRecords puts what was read, and then the tail, into a response.
+func (p *fetchPart) putRecords(a *wire.FetchPart) {
+	switch inMemory := len(p.read.Parts) > 0; {
+	case p.tail == nil && inMemory:
+		a.Records = p.read.Parts
+	case p.tail == nil:
+		a.Later, a.LaterBytes = &p.read, p.bytes
+	case inMemory || p.read.Size == 0:
+		a.Records = append(slices.Clip(p.read.Parts), p.tail)
+	default:
+		a.Later, a.LaterBytes = io.MultiReader(&p.read, bytes.NewReader(p.tail)), p.bytes
+	}
 }

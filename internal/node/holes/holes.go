@@ -1,5 +1,5 @@
 // Package holes finds the records of a log among the offsets that have none, which dropped duplicates, compaction and
-// repairs leave. A transaction marker counts as a record.
+// repairs leave. A transaction marker counts as a record, and a mirror's seal does not.
 package holes
 
 import (
@@ -29,7 +29,8 @@ func End(l *plog.Log, from, to int64) int64 {
 func next(l *plog.Log, from int64) int64 {
 	var f plog.Fetch
 	defer f.Release()
-	if l.Read(plog.ReadIn{From: from, BytesMax: 1, AtLeast1: true, Later: true, SkipEmpty: true}, &f) != nil {
+	in := plog.ReadIn{From: from, BytesMax: 1, AtLeast1: true, Later: true, SkipEmpty: true, SkipSeals: true}
+	if l.Read(in, &f) != nil {
 		return from
 	}
 	if f.OnlyEmpty {

@@ -92,6 +92,9 @@ func (p *Partition) TryRead(in plog.ReadIn, out *plog.Fetch) (whole.Download, er
 		}
 		in.From = max(in.From, o.From)
 		for _, c := range overlap(x, in.From, min(o.Next, limit)) {
+			if in.SkipSeals {
+				in.From = p.r.pastSeals(position{p.chunkName(o, c), in.From})
+			}
 			if in.SkipEmpty && c.LastRecord < in.From {
 				continue
 			}
@@ -102,7 +105,13 @@ func (p *Partition) TryRead(in plog.ReadIn, out *plog.Fetch) (whole.Download, er
 			}
 			upto, full := take(b, in, min(o.Next, limit), out)
 			if out.Size == 0 && !full {
-				continue
+				if upto == in.From {
+					continue
+				}
+				p.r.noteSeals(position{p.chunkName(o, c), in.From}, upto)
+				p.r.used(e, true)
+				in.From = upto
+				return p.TryRead(in, out) // b may be only a piece of the chunk
 			}
 			for _, t := range x.Aborted {
 				if in.Committed && out.Size > 0 && t.Last >= in.From && t.First < upto {
@@ -126,6 +135,10 @@ func take(chunk []byte, in plog.ReadIn, to int64, out *plog.Fetch) (upto int64, 
 	begin, end := 0, -1 // of the last part
 	for pos, v := range tierformat.Batches(chunk, in.From, to) {
 		if in.SkipEmpty && (v.Count() == 0 || v.BaseOffset() < in.From && tierformat.LastRecord(v) < in.From) {
+			continue
+		}
+		if in.SkipEmpty && in.SkipSeals && plog.IsSeal(v) {
+			upto = v.LastOffset() + 1
 			continue
 		}
 		if out.Size+len(v) > in.BytesMax && (out.Size > 0 || !in.AtLeast1) {

@@ -36,11 +36,12 @@ type Reader struct {
 	entries                    map[string]*entry // those of all queues
 	queuedTables, queuedChunks queue
 	loading, failed            queue
-	tables                     queue         // manifests, indexes and splits
-	unread, spent              queue         // chunks, before and after they are read to their end or abandoned
-	displaceFrom               time.Duration // when the next unread chunk may be displaced
-	waiters                    int           // of all entries
-	alarmed                    bool          // a timer waits for the end of a lease
+	tables                     queue              // manifests, indexes and splits
+	unread, spent              queue              // chunks, before and after they are read to their end or abandoned
+	displaceFrom               time.Duration      // when the next unread chunk may be displaced
+	waiters                    int                // of all entries
+	alarmed                    bool               // a timer waits for the end of a lease
+	seals                      map[position]int64 // where a read goes on that found nothing but seals
 
 	popular *ristretto.Cache[string, *entry] // under mu; nil, which keeps nothing, without Go and after Close
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +18,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/tier/whole"
+	"sekali/pidmap"
 	"sekali/plog"
 )
 
@@ -344,4 +346,28 @@ func TestPiecesAreVerified(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The cache has room for one chunk. A read of another one splits it, so that a seal can be all of a download.
+func TestSkippingASealSkipsNoRecord(t *testing.T) {
+	for at := range int64(16) {
+		withRig(t, 0, func(r *rig) {
+			all := dense(32)
+			all[at] = batch.AppendMarker(nil, at, 0,
+				batch.Marker{PID: pidmap.SealPID, Epoch: math.MaxInt16, CoordEpoch: math.MaxInt32})
+			p, _ := r.upload(32, all...)
+			for _, from := range []int64{max(at-1, 0), 24, at, at} {
+				for _, skip := range []bool{true, false} {
+					want := from
+					if skip && from == at {
+						want++
+					}
+					out, err := read(p, plog.ReadIn{From: from, SkipEmpty: true, SkipSeals: skip})
+					if err != nil || !bytes.Equal(slices.Concat(out.Parts...), all[want]) {
+						r.t.Errorf("seal at %d, from %d, skipping %t: %d bytes, %v", at, from, skip, out.Size, err)
+					}
+				}
+			}
+		})
+	}
 }
