@@ -61,3 +61,14 @@ func TestASingleNodeListsAFeatureFromItsFirstUse(t *testing.T) {
 	listed()
 	mustClose(t, mustStart(t, fs, nil))
 }
+
+func TestRestoredManifestsAreNotForeign(t *testing.T) {
+	fs := vfs.NewMem()
+	mustClose(t, mustStart(t, fs, nil))
+	ok(t, fs.MkdirAll(path.Join(dataDir, ManifestsDir), 0o700))
+	n := mustStart(t, fs, nil)
+	defer mustClose(t, n)
+	if n.told(NoticeForeign) > 0 {
+		t.Errorf("notices: %+v", n.notices)
+	}
+}

@@ -111,6 +111,7 @@ func TestMirrorPromotion(t *testing.T) {
 		t.Errorf("status after the promotion: %+v", all)
 	}
 	pageShows("is promoted")
+	wantParts(t, tgt.must("mirror", "status", "dr"), "this mirror has ended, and copies nothing")
 }
 
 func TestMirrorWithoutCuts(t *testing.T) {
