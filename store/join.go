@@ -68,7 +68,7 @@ func (s *Store) meet(ledger Replicas) (*meta.State, meta.Rev, error) {
 	case err != nil:
 		return nil, 0, fmt.Errorf("%w; move %s aside and start the node again (without the file it is written again)",
 			err, path.Join(s.c.Dir, PropertiesFile))
-	case s.c.NodeID != 0 && id.NodeID != s.c.NodeID:
+	case (s.c.NodeID != 0 || s.c.NewNodeID != nil && *s.c.NewNodeID == 0) && id.NodeID != s.c.NodeID:
 		return nil, 0, fmt.Errorf("%w: %s is of node %d, but this is node %d: give each node its own directory",
 			ErrIdentity, s.c.Dir, id.NodeID, s.c.NodeID)
 	}

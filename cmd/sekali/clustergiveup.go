@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 
+	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
 
 	"github.com/dustin/go-humanize"
@@ -71,7 +72,7 @@ func (c *clusterElectStaleCmd) Run(io streams) error {
 		}
 		listed++
 		name := fmt.Sprint(p.Topic, "-", p.Partition)
-		if node := printStalePlan(io.out, printable(name), p, s.Nodes); node != 0 {
+		if node := printStalePlan(io.out, printable(name), p, s.Nodes); node != cluster.NoNode {
 			plan = append(plan, status.Change{Action: status.ElectStale, Partition: name, Epoch: p.Epoch, Node: node,
 				AcceptLoss: c.AcceptLoss})
 		}
@@ -93,7 +94,7 @@ func (c *clusterElectStaleCmd) Run(io streams) error {
 func (c *clusterElectStaleCmd) execute(io streams, plan []status.Change, listed int) error {
 	ctx, stop := interruptible()
 	defer stop()
-	addrs, err := otherNodes(ctx, c.clientFlags, 0)
+	addrs, err := otherNodes(ctx, c.clientFlags, cluster.NoNode)
 	if err != nil {
 		return err
 	}
@@ -116,22 +117,22 @@ func (c *clusterElectStaleCmd) execute(io streams, plan []status.Change, listed 
 	return nil
 }
 
-// printStalePlan says what becomes of an offline partition, and returns the node that would lead it, or 0.
+// printStalePlan says what becomes of an offline partition, and returns the node that would lead it, or NoNode.
 func printStalePlan(w io.Writer, name string, p status.Partition, nodes []status.Node) int32 {
 	if !p.Stranded {
 		fmt.Fprintf(w, "%s: left alone, since a copy that is in sync may return; its ISR is %s\n", name, nodesCell(p.ISR))
-		return 0
+		return cluster.NoNode
 	}
 	if i := slices.IndexFunc(nodes, func(n status.Node) bool { return unreported(n, p) }); i >= 0 {
 		fmt.Fprintf(w, "%s: left alone, since node %d runs but has not reported its copy, which may be the best; "+
 			"wait until its log is open, or upgrade it if it runs release 0.3.0\n", name, nodes[i].ID)
-		return 0
+		return cluster.NoNode
 	}
 	best, ok := p.BestCopy()
 	if !ok {
 		fmt.Fprintf(w, "%s: left alone, since no running node reports an open copy; its replicas are %s\n", name,
 			nodesCell(p.Replicas))
-		return 0
+		return cluster.NoNode
 	}
 	fmt.Fprintf(w, "%s: node %d would lead with %s\n", name, best.Node, holding(best))
 	for _, id := range p.Replicas {

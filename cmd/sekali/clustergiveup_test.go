@@ -88,7 +88,7 @@ func TestNoStaleElectionWhileARunningReplicaIsUnreported(t *testing.T) {
 		second   status.State
 		responds bool
 		elected  int32
-	}{{status.Live, true, 0}, {status.Unreachable, false, 0}, {status.Fenced, true, 0}, {status.Fenced, false, 3}} {
+	}{{status.Live, true, -1}, {status.Unreachable, false, -1}, {status.Fenced, true, -1}, {status.Fenced, false, 3}} {
 		var plan strings.Builder
 		elected := printStalePlan(&plan, "t-0", p, []status.Node{
 			{Member: status.Member{ID: 1, State: status.Vacant}},
@@ -96,7 +96,7 @@ func TestNoStaleElectionWhileARunningReplicaIsUnreported(t *testing.T) {
 			{Member: status.Member{ID: 3, State: status.Live}, Responds: true},
 			{Member: status.Member{ID: 4, State: status.Live}, Responds: true},
 		})
-		if elected != c.elected || strings.Contains(plan.String(), "left alone, since node 2 runs") != (elected == 0) {
+		if elected != c.elected || strings.Contains(plan.String(), "left alone, since node 2 runs") != (elected < 0) {
 			t.Errorf("%+v: node %d: %s", c, elected, &plan)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
 )
 
@@ -18,7 +19,7 @@ type clusterAcceptLossCmd struct {
 func (c *clusterAcceptLossCmd) Run(io streams) error {
 	ctx, stop := interruptible()
 	defer stop()
-	addrs, err := otherNodes(ctx, c.clientFlags, 0)
+	addrs, err := otherNodes(ctx, c.clientFlags, cluster.NoNode)
 	if err != nil {
 		return err
 	}

@@ -20,18 +20,19 @@ func (c *clusterMoveCmd) Run(io streams) (err error) {
 	if c.Cancel == (len(c.To) > 0) {
 		return errors.New("give either the new addresses, such as 3=kafka4 or the new --cluster list, or --cancel")
 	}
+	conf, err := c.Node.resolve(clusterFlags{}, io.err)
+	if err != nil {
+		return err
+	}
 	var plan bootstrap.Plan
 	if !c.Cancel {
 		for i, word := range c.To {
 			c.To[i] = strings.TrimSuffix(word, ",")
 		}
-		if plan, err = bootstrap.ParsePlan(strings.Join(c.To, ",")); err != nil {
+		was, _ := bootstrap.ReadPlace(conf.Store.FS, conf.Store.Dir) // WritePlan reports what is wrong with it
+		if plan, err = bootstrap.ParsePlan(strings.Join(c.To, ","), was.FirstID); err != nil {
 			return err
 		}
-	}
-	conf, err := c.Node.resolve(clusterFlags{}, io.err)
-	if err != nil {
-		return err
 	}
 	place, err := bootstrap.WritePlan(conf.Store, plan)
 	if errors.Is(err, vfs.ErrLocked) {

@@ -13,6 +13,7 @@ import (
 
 	"sekali/broker"
 	"sekali/internal/cli/config"
+	"sekali/internal/cluster"
 	"sekali/internal/cluster/bootstrap"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/vfs"
@@ -124,15 +125,14 @@ func (f clusterFlags) clusterConfig(conf *config.Resolved) (*bootstrap.Config, e
 	}
 	c := &bootstrap.Config{
 		Store: conf.Store, Nodes: given.Nodes, Join: given.Join, Peer: given.Peer, ClientAddr: conf.Listeners[0].Addr,
+		NodeID: cluster.NoNode, FromZero: bootstrap.FromZero(conf.Get("sekali.cluster.nodes")),
 		Heartbeat: time.Duration(number("sekali.cluster.etcd.heartbeat.ms")) * time.Millisecond,
 		Election:  time.Duration(number("sekali.cluster.etcd.election.ms")) * time.Millisecond,
 		Quota:     number("sekali.cluster.etcd.quota.bytes"),
 	}
 	c.Store.FS = vfs.OS()
-	if conf.From["node.id"] != "" || conf.Get("broker.id") != "-1" {
-		if c.NodeID = conf.NewNodeID(); c.NodeID == 0 {
-			return nil, errors.New("--node (node.id) counts from 1 in a cluster; a single node 0 has become node 1")
-		}
+	if conf.NamesNode() {
+		c.NodeID = conf.NewNodeID()
 	}
 	remote := func(addr string) bool { return !bootstrap.IsLoopback(addr) }
 	if slices.ContainsFunc(nodes, remote) && !slices.ContainsFunc(conf.Listeners, reachableFromOutside) {
@@ -165,6 +165,10 @@ func joinCluster(ctx context.Context, conf *config.Resolved, c bootstrap.Config)
 	if err != nil {
 		return nil, err
 	}
+	if c.NodeID != cluster.NoNode && c.NodeID != member.NodeID {
+		conf.Log.Warn(renumbered(c.NodeID, member.NodeID))
+		conf.NodeID = member.NodeID
+	}
 	etcd := member.Meta()
 	conf.Cluster = &broker.Cluster{
 		NodeID: member.NodeID, Roster: member.Roster, Meta: etcd, Net: member.Net, Lock: member.Lock,
@@ -185,8 +189,8 @@ func bypassProxies() error {
 }
 
 // serveCluster is the daemon as a node of a cluster.
-func serveCluster(ctx context.Context, conf *config.Resolved, cluster bootstrap.Config, run serving) error {
-	member, err := joinCluster(ctx, conf, cluster)
+func serveCluster(ctx context.Context, conf *config.Resolved, c bootstrap.Config, run serving) error {
+	member, err := joinCluster(ctx, conf, c)
 	if err == nil {
 		defer leaveCluster(conf.Log, member)
 		failed := make(chan error, 1)

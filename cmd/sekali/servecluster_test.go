@@ -180,7 +180,7 @@ func TestClusterSettingsDefaults(t *testing.T) {
 	}
 	c, err := serve.ClusterFlags.clusterConfig(conf)
 	if err != nil || c.Heartbeat != 50*time.Millisecond || c.Election != 500*time.Millisecond ||
-		c.Quota != 256<<20 || c.NodeID != 0 {
+		c.Quota != 256<<20 || c.NodeID != -1 {
 		t.Fatalf("%+v, %v", c, err)
 	}
 }

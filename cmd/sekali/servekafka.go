@@ -75,8 +75,8 @@ func foundAsVoter(conf *config.Resolved, t config.Topology) (k kafkaStart) {
 	if k.stop = cmp.Or(t.Doubt, err); k.stop != nil {
 		return k
 	}
-	k = numberAsVoter(conf, t)
-	k.layer.Values["sekali.cluster.nodes"] = strings.Join(nodes, ",")
+	k = numberAsVoter(conf, t.ID())
+	k.layer.Values["sekali.cluster.nodes"] = strings.Join(bootstrap.WithIDs(nodes, t.FirstID()), ",")
 	if lacksSecret(conf, nodes) {
 		k.stop = errors.New("a cluster beyond loopback needs a secret")
 	}
@@ -92,8 +92,8 @@ func restartAsVoter(conf *config.Resolved, t config.Topology, served bool) (k ka
 	case !served || place.Peer == "":
 		k = foundAsVoter(conf, t)
 		k.stop = nil // the directory may remember what is missing, and the start says so if it does not
-	case int(place.Node) == t.Position:
-		k = numberAsVoter(conf, t)
+	case place.FirstID == 1 && int(place.Node) == t.Position:
+		k = numberAsVoter(conf, place.Node)
 	}
 	if conf.Get(singleSetting) == "true" {
 		k.warnings = append(k.warnings, "--single-node has no effect: the directory is a cluster node's")
@@ -101,13 +101,16 @@ func restartAsVoter(conf *config.Resolved, t config.Topology, served bool) (k ka
 	return k
 }
 
-func numberAsVoter(conf *config.Resolved, t config.Topology) (k kafkaStart) {
-	k.layer = config.Layer{Source: config.VotersSetting, Values: map[string]string{"node.id": strconv.Itoa(t.Position)}}
-	if id := conf.NewNodeID(); int(id) != t.Position {
-		k.warnings = []string{fmt.Sprintf("Kafka's node %d is node %d here: the ids of a cluster count from 1", id,
-			t.Position)}
+func numberAsVoter(conf *config.Resolved, id int32) (k kafkaStart) {
+	k.layer = config.Layer{Source: config.VotersSetting, Values: map[string]string{"node.id": strconv.Itoa(int(id))}}
+	if conf.NewNodeID() != id {
+		k.warnings = []string{renumbered(conf.NewNodeID(), id)}
 	}
 	return k
+}
+
+func renumbered(from, to int32) string {
+	return fmt.Sprintf("Kafka's node %d is node %d here: the ids of this cluster count from 1", from, to)
 }
 
 // votersAsNodes takes the controllers' addresses for peer addresses, if the port after each is free too.
@@ -152,10 +155,10 @@ func clusterAdvice(conf *config.Resolved, t config.Topology) string {
 	if err != nil {
 		nodes = []string{"HOST1", "HOST2", "HOST3"}
 	} else if t.Position > 0 {
-		position = strconv.Itoa(t.Position)
+		position = strconv.Itoa(int(t.ID()))
 	}
 	lines := []string{"Start every broker with the same list of brokers, and with its own position in it, by adding:",
-		"  --cluster " + strings.Join(nodes, ",") + " --node " + position,
+		"  --cluster " + strings.Join(bootstrap.WithIDs(nodes, t.FirstID()), ",") + " --node " + position,
 		"To enter a cluster that runs, add --join HOST --peer ADDR instead. For one node with one copy of each record, " +
 			"add --single-node"}
 	if lacksSecret(conf, nodes) {

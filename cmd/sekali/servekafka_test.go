@@ -35,6 +35,7 @@ func TestSettingsOfKafkasImages(t *testing.T) {
 	const (
 		forms, alone = "a:9093,b:9093,c:9093", ""
 		filled       = "--cluster a:9192,b:9192,c:9192 --node 2\n"
+		fromZero     = "--cluster 0@a:9192,1@b:9192,2@c:9192 --node 1\n"
 		blank        = "--cluster HOST1,HOST2,HOST3 --node N"
 		voters       = apacheImage + "KAFKA_CONTROLLER_QUORUM_VOTERS="
 		dynamic      = apacheImage + "KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS="
@@ -44,8 +45,9 @@ func TestSettingsOfKafkasImages(t *testing.T) {
 		"apache":             {apacheImage + threeVoters, forms},
 		"confluent":          {apacheImage + threeVoters + confluentExtras + "KAFKA_BROKER_ID=2", forms},
 		"bitnami":            {bitnamiImage, forms},
-		"no secret":          {bitnamiImage + "SEKALI_CLUSTER_SECRET=", filled + "Make a secret"},
-		"next port taken":    {bitnamiImage + "KAFKA_CFG_LISTENERS=PLAINTEXT://:9094,CONTROLLER://:9093", filled},
+		"no secret":          {bitnamiImage + "SEKALI_CLUSTER_SECRET=", fromZero + "Make a secret"},
+		"next port taken":    {bitnamiImage + "KAFKA_CFG_LISTENERS=PLAINTEXT://:9094,CONTROLLER://:9093", fromZero},
+		"ids with a gap":     {voters + "0@a:9093,2@b:9093,4@c:9093", forms},
 		"adjacent ports":     {voters + "1@h:7001,2@h:7002,3@h:7003", "--cluster h:9192,h:9194,h:9196 --node 2"},
 		"two voters":         {voters + "1@a:9093,2@b:9093", blank},
 		"another's voter":    {voters + "1@a:9093", blank},
@@ -83,47 +85,17 @@ func TestSettingsOfKafkasImages(t *testing.T) {
 			ok(t, err)
 			cluster, err := serve.ClusterFlags.clusterConfig(conf)
 			ok(t, err)
+			id := int32(2)
+			if name == "bitnami" {
+				id = 1
+			}
 			if (cluster == nil) != (c.want == alone) || cluster != nil &&
-				(strings.Join(cluster.Nodes, ",") != c.want || cluster.NodeID != 2 || conf.Get("broker.id") != "-1") {
-				t.Errorf("want node 2 of %q: %+v", c.want, cluster)
+				(strings.Join(cluster.Nodes, ",") != c.want || cluster.NodeID != id || cluster.FromZero != (id == 1) ||
+					conf.Get("broker.id") != "-1") {
+				t.Errorf("want node %d of %q: %+v", id, c.want, cluster)
 			}
 		})
 	}
-}
-
-func TestKafkasVotersFormOneCluster(t *testing.T) {
-	peers := porttest.Peers(t, 3)
-	var nodes []*clusterNode
-	for id, addr := range peers {
-		host, _, _ := strings.Cut(addr, ":")
-		n := &clusterNode{t: t, addr: fmt.Sprint(host, ":", portNumber(addr)+2),
-			words: []string{"serve", "--kafka-env", "--admin", "none"}}
-		n.env = append(strings.Fields(bitnamiImage), "KAFKA_LOG_DIRS="+t.TempDir(),
-			fmt.Sprint("KAFKA_CFG_NODE_ID=", id), fmt.Sprint("KAFKA_BROKER_ID=", id),
-			fmt.Sprintf("KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=0@%s,1@%s,2@%s", peers[0], peers[1], peers[2]),
-			"KAFKA_CFG_LISTENERS=PLAINTEXT://"+n.addr+",CONTROLLER://"+addr,
-			"KAFKA_CFG_ADVERTISED_LISTENERS=PLAINTEXT://"+n.addr)
-		nodes = append(nodes, n)
-	}
-	nodes[1].start()
-	nodes[1].says("waiting for the cluster")
-	nodes[1].signal(syscall.SIGINT)
-	for _, n := range nodes {
-		n.start()
-	}
-	all := nodes[0].addr + "," + nodes[1].addr + "," + nodes[2].addr
-	if code, out, errs := command("", "cluster", "status", "--wait", "1m", "-b", all); code != exitOK {
-		t.Fatalf("status %d: %s%s%s", code, out, errs, nodes[1].log)
-	}
-	nodes[0].run("", "topic", "create", "orders")
-	nodes[0].run("one\n", "produce", "orders")
-	nodes[0].signal(syscall.SIGTERM)
-	if got := nodes[2].run("", "consume", "orders", "--count", "1"); got != "one\n" {
-		t.Errorf("consumed %q", got)
-	}
-	nodes[0].start()
-	nodes[0].says("node 1 of 3)")
-	nodes[0].says("Kafka's node 0 is node 1")
 }
 
 func TestDirectoriesOfSeveralBrokers(t *testing.T) {

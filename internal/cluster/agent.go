@@ -72,7 +72,7 @@ type Config struct {
 	Log   *slog.Logger // nil: none
 	// View returns the node's latest view, or nil before the first.
 	View func() *View
-	// MetaLeader returns the leader of the metadata store, or 0 if none is known. It may be nil.
+	// MetaLeader returns the leader of the metadata store, or NoNode if none is known. It may be nil.
 	MetaLeader func() int32
 	// Voters returns the nodes that vote in the metadata store. If it is nil, all do.
 	Voters func() []int32
@@ -258,7 +258,7 @@ func (a *Agent) await(ctx context.Context, ok func(*View) bool) error {
 
 func (a *Agent) newWriter() *writer {
 	return &writer{store: a.cfg.Meta, clock: a.cfg.Clock, counters: &a.counters, applied: a.applied,
-		hasLeader: func() bool { return a.cfg.MetaLeader == nil || a.cfg.MetaLeader() != 0 }}
+		hasLeader: func() bool { return a.cfg.MetaLeader == nil || a.cfg.MetaLeader() != NoNode }}
 }
 
 // run writes what plan asks for, until the agent ends.

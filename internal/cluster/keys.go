@@ -129,7 +129,7 @@ type partRecord struct {
 	// Proofs has the Lineage of each proven ISR member.
 	Proofs    []int64    `json:"proofs,omitempty"`
 	History   History    `json:"history,omitzero"`
-	Ahead     int32      `json:"ahead,omitzero"` // see Partition.Ahead
+	Ahead     *int32     `json:"ahead,omitzero"` // see Partition.Ahead
 	Overrides []override `json:"overrides,omitempty"`
 	Lost      []Loss     `json:"lost,omitempty"`
 	Missing   []int32    `json:"missing,omitempty"` // see Partition.Missing
@@ -159,7 +159,7 @@ func decodePart(value []byte) (r partRecord, err error) {
 		return r, err
 	}
 	switch {
-	case len(r.Replicas) == 0 || !distinct(r.Replicas) || slices.Min(r.Replicas) < 1:
+	case len(r.Replicas) == 0 || !distinct(r.Replicas) || slices.Min(r.Replicas) < 0:
 		return r, fmt.Errorf("replicas %v", r.Replicas)
 	case !distinct(r.ISR) || len(among(r.Replicas, r.ISR)) != len(r.ISR):
 		return r, fmt.Errorf("ISR %v of replicas %v", r.ISR, r.Replicas)

@@ -74,7 +74,7 @@ func (m *member) plan(v *View) []*change {
 }
 
 func (m *member) planLiveness(v *View, n *Node) []*change {
-	var metaLeader int32
+	metaLeader := NoNode
 	if m.cfg.MetaLeader != nil {
 		metaLeader = m.cfg.MetaLeader()
 	}

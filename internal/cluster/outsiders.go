@@ -9,8 +9,13 @@ import (
 // An outsider is a replica outside the ISR. If all members are suspect, it may have the last copy of committed records,
 // and so takes part in their comparison (R21).
 
-// Ahead returns the outsider that has more than every ISR member but cannot be elected safely, or 0.
-func (p *Partition) Ahead() int32 { return p.record.Ahead }
+// Ahead returns the outsider that has more than every ISR member but cannot be elected safely, or NoNode.
+func (p *Partition) Ahead() int32 {
+	if p.record.Ahead == nil {
+		return NoNode
+	}
+	return *p.record.Ahead
+}
 
 // outsiders leaves out those whose records an unclean election has given up.
 func (p *Partition) outsiders() []int32 {
@@ -64,9 +69,9 @@ func (o *poll) electOutsider(e *edit, id int32, top peer.Position, unclean bool)
 
 // leaveToOperator notes the outsider that is ahead, or returns nil if the key says so already.
 func (e *edit) leaveToOperator(id int32) *change {
-	if e.Ahead == id {
+	if e.Ahead != nil && *e.Ahead == id {
 		return nil
 	}
-	e.Ahead = id
+	e.Ahead = &id
 	return e.change()
 }

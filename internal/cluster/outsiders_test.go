@@ -43,7 +43,7 @@ func TestDoubtfulOutsiderIsLeftToTheOperator(t *testing.T) {
 		equal(t, name+": leader, ahead", []int32{f.p().Leader, f.p().Ahead()}, []int32{NoNode, 3})
 		equal(t, name+": further writes", len(elections()), 0)
 		wantErr(t, name, f.granted(ps.force(f.v, f.p())), nil)
-		equal(t, name+": leader, ahead", []int32{f.p().Leader, f.p().Ahead()}, []int32{3, 0})
+		equal(t, name+": leader, ahead", []int32{f.p().Leader, f.p().Ahead()}, []int32{3, NoNode})
 		equal(t, name+": unclean", f.p().Recovering, true)
 	}
 }

@@ -98,7 +98,7 @@ func (e *edit) candidate(ids []int32, skip int32) int32 {
 func (e *edit) elect(id int32) {
 	e.lead(e.v.Node(id))
 	e.prove(e.v, id)
-	e.LeaderEpoch, e.Ahead = e.LeaderEpoch+1, 0
+	e.LeaderEpoch, e.Ahead = e.LeaderEpoch+1, nil
 	e.guards = append(e.guards, nodeKey(livePrefix, id))
 	e.events |= elected
 	e.shrink(e.v)

@@ -43,7 +43,7 @@ func (v *View) missing() (ids []int32, replicas int) {
 func (u unit) needsMissing() string {
 	for _, p := range u {
 		switch {
-		case p.Leader == NoNode || p.Ahead() != 0:
+		case p.Leader == NoNode || p.Ahead() != NoNode:
 			return blockedOffline
 		case p.Recovering:
 			return blockedUnclean

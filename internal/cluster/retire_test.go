@@ -64,7 +64,7 @@ func TestRosterKeepsWhatItDoesNotKnow(t *testing.T) {
 	f.set(RosterKey, `{"nodes":[{"id":2,"peer":"b:1","x":1}],"y":2}`)
 	equal(t, "rewritten", string(f.v.roster(3).With(Member{ID: 1, Peer: "a:1"}).Op().Value),
 		`{"nodes":[{"id":1,"peer":"a:1"},{"id":2,"peer":"b:1","x":1}],"y":2}`)
-	for _, bad := range []string{`{`, `{"nodes":[]}`, `{"nodes":[{"id":0}]}`, `{"nodes":[{"id":2},{"id":2}]}`} {
+	for _, bad := range []string{`{`, `{"nodes":[]}`, `{"nodes":[{"id":-1}]}`, `{"nodes":[{"id":2},{"id":2}]}`} {
 		f.set(RosterKey, bad)
 		equal(t, bad, f.v.roster(3).IDs(), []int32{1, 2, 3})
 	}

@@ -57,17 +57,20 @@ func (r *Roster) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, (*plainRoster)(r)); err != nil {
 		return err
 	}
-	if ids := r.IDs(); len(ids) == 0 || ids[0] < 1 || !slices.IsSorted(ids) || !distinct(ids) {
-		return errors.New("the ids of the nodes must rise from at least 1")
+	if ids := r.IDs(); len(ids) == 0 || ids[0] < 0 || !slices.IsSorted(ids) || !distinct(ids) {
+		return errors.New("the ids of the nodes must rise from at least 0")
 	}
 	return nil
 }
 
-// Founders is the roster of a cluster that begins with these peer addresses.
-func Founders(peers []string) Roster {
+// Founders is the roster of a cluster that begins with these peer addresses, numbered from 1.
+func Founders(peers []string) Roster { return FoundersFrom(1, peers) }
+
+// FoundersFrom is Founders with the id of the first, which is 0 or 1.
+func FoundersFrom(first int32, peers []string) Roster {
 	r := Roster{Members: make([]Member, len(peers))}
 	for i, addr := range peers {
-		r.Members[i] = Member{ID: int32(i + 1), Peer: addr}
+		r.Members[i] = Member{ID: first + int32(i), Peer: addr}
 	}
 	return r
 }
@@ -100,16 +103,24 @@ func (r Roster) IDs() []int32 {
 	return ids
 }
 
-// Member returns the zero value for an id that is not listed.
+// Member returns an empty entry with the id NoNode for an id that is not listed.
 func (r Roster) Member(id int32) Member {
 	if i := slices.IndexFunc(r.Members, func(m Member) bool { return m.ID == id }); i >= 0 {
 		return r.Members[i]
 	}
-	return Member{}
+	return Member{ID: NoNode}
 }
 
 // Has reports whether the id is listed.
-func (r Roster) Has(id int32) bool { return r.Member(id).ID != 0 }
+func (r Roster) Has(id int32) bool { return r.Member(id).ID != NoNode }
+
+// FirstID is the id of the first founder, 0 or 1. It never changes, since only a founder can be node 0.
+func (r Roster) FirstID() int32 {
+	if r.Has(0) || r.Gone(0) {
+		return 0
+	}
+	return 1
+}
 
 // Gone reports whether a node was removed, or is about to be.
 func (r Roster) Gone(id int32) bool { return r.Member(id).Leaving || slices.Contains(r.Removed, id) }

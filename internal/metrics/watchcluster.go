@@ -23,7 +23,7 @@ type Cluster struct {
 	Rebuild  *cluster.Rebuild // may be nil
 	Links    []peer.LinkStats
 
-	EtcdLeader                          int32 // 0: none
+	EtcdLeader                          int32 // -1: none
 	EtcdLeaderChanges                   int64
 	EtcdBytes, EtcdQuota, EtcdFileBytes int64
 	EtcdAlarms                          int
@@ -170,7 +170,7 @@ func (s samples) lags(c Cluster, all []replica.Lag) {
 }
 
 func (s samples) etcd(c Cluster) {
-	s.gauge("sekali_etcd_has_leader", "1 if this node's etcd member knows a leader.", oneIf(c.EtcdLeader > 0))
+	s.gauge("sekali_etcd_has_leader", "1 if this node's etcd member knows a leader.", oneIf(c.EtcdLeader >= 0))
 	s.gauge("sekali_etcd_is_leader", "1 if this node's etcd member is the leader.", oneIf(c.EtcdLeader == c.NodeID))
 	s.counter("sekali_etcd_leader_changes_total", "Changes of etcd's leader that this node has seen.",
 		c.EtcdLeaderChanges)

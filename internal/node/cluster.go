@@ -47,7 +47,7 @@ type Cluster struct {
 	Roster func() cluster.Roster
 
 	// These concern this node's member of the metadata store, and may be nil.
-	MetaLeader     func() int32 // the node that leads it; 0: none is known
+	MetaLeader     func() int32 // the node that leads it; -1: none is known
 	Quorum         func() Quorum
 	MoveLeadership func(context.Context) error
 	Findings       func() []status.Finding
@@ -85,7 +85,7 @@ type Cluster struct {
 
 // Quorum is the health of the metadata store as one member sees it.
 type Quorum struct {
-	Leader        int32 // 0: none is known
+	Leader        int32 // -1: none is known
 	Term          uint64
 	Voters        []int32
 	Learners      []int32
@@ -141,7 +141,7 @@ func (n *Node) assembleMember(ctx context.Context, c store.Config) (err error) {
 		return err
 	}
 	n.member, n.cfg.Meta = m, boundedMeta{m.Meta, n.clk, m.timeout}
-	c.NodeID, c.NewNodeID, c.Meta, c.MetaElsewhere = m.NodeID, nil, m.Meta, true
+	c.NodeID, c.NewNodeID, c.Meta, c.MetaElsewhere = m.NodeID, &m.NodeID, m.Meta, true
 	c.Cluster = &store.Cluster{
 		Prepare: m.prepare, Hosts: m.hosts, Applied: m.publish, Changed: m.logsChanged, Place: m.place, Timeout: m.timeout,
 		Removed: m.removed, Spared: m.spared, Dropped: m.dropped, CheckIDs: m.checkIDs, Files: m.files,
@@ -395,7 +395,7 @@ func (n *Node) Healer() *heal.Service {
 // Quorum is the health of the metadata store; zero without Cluster.Quorum.
 func (n *Node) Quorum() Quorum {
 	if n.member == nil || n.member.Quorum == nil {
-		return Quorum{}
+		return Quorum{Leader: cluster.NoNode}
 	}
 	return n.member.Quorum()
 }

@@ -105,7 +105,7 @@ func (n *Node) AwaitRoles(tps []store.TP) {
 	if len(tps) == 0 || n.Outdated() {
 		return
 	}
-	if m.MetaLeader == nil || m.MetaLeader() != 0 {
+	if m.MetaLeader == nil || m.MetaLeader() >= 0 {
 		n.CatchUp(catchUpMax)
 	}
 	n.Await(roleMax, func(v *cluster.View) bool {

@@ -65,7 +65,7 @@ func (w *world) anyProcess() *process { return pick(w.rand, w.machines...).curre
 func (w *world) route(tp cluster.TP) (p *process) {
 	w.anyProcess().call(func(n *node.Node) {
 		if key := n.View().Partition(tp); key != nil && key.Leader != cluster.NoNode {
-			p = w.machines[key.Leader-1].current()
+			p = w.machine(key.Leader).current()
 		}
 	})
 	return p

@@ -99,7 +99,7 @@ func (s *scene) aim(at place) {
 
 // other returns a machine that is not the victim.
 func (s *scene) other() *machine {
-	return s.machines[(int(s.victim.id)+s.r.IntN(len(s.machines)-1))%len(s.machines)]
+	return s.machines[(slices.Index(s.machines, s.victim)+1+s.r.IntN(len(s.machines)-1))%len(s.machines)]
 }
 
 func (s *scene) powerCut() *vfs.CrashPlan {

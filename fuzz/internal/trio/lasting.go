@@ -113,7 +113,7 @@ func (s *scene) rideOut(conditions ...*span) {
 	})
 	s.healing.Store(true)
 	await(func(key *cluster.Partition) string {
-		l, _ := s.machines[key.Leader-1].log(key.TP)
+		l, _ := s.machine(key.Leader).log(key.TP)
 		if at, n := l.Offsets(), s.clients.Load(); n > 0 || at.Stable != at.End {
 			return fmt.Sprintf("%d clients are not served, and the leader is at %+v", n, at)
 		}

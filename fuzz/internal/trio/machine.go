@@ -124,7 +124,7 @@ func (p *process) config(net peer.Net) node.Config {
 			Meta: p.metadata(), Net: processNet{net, p}, Rack: rackOf(p.id), RackReads: w.script.rackReads(),
 			Timers: cluster.Timers{Heartbeat: 300 * ms, Silence: 1500 * ms, MetaSilence: 3 * time.Second},
 			Lag:    3 * time.Second, Hold: w.script.hold, Timeout: 2 * time.Second, HealAfter: w.rebuilds.healAfter,
-			ResumeAfter: w.script.resumeAfter,
+			ResumeAfter: w.script.resumeAfter, Roster: w.script.roster,
 		},
 		Pool: w.pool, IndexCacheBytes: 64 << 10, Log: slog.New(nodeLog{p}),
 	}

@@ -89,7 +89,7 @@ func (s *scene) longAbsence() {
 		s.pass(250 * ms)
 		if key := compactedPlace.in(s.truth()); key != nil && key.Leader != cluster.NoNode {
 			for range 3 {
-				s.produceLeaderOnly(s.machines[key.Leader-1].current(), key.TP)
+				s.produceLeaderOnly(s.machine(key.Leader).current(), key.TP)
 			}
 		}
 	}

@@ -37,7 +37,7 @@ func (s *scene) loseNode() {
 		s.crash(s.other(), pick(s.r, nil, s.powerCut()), time.Second+s.lasts)
 	case 2:
 		if controller != cluster.NoNode {
-			s.crash(s.machines[controller-1], nil, s.lasts/4)
+			s.crash(s.machine(controller), nil, s.lasts/4)
 		}
 	}
 	for began := time.Now(); !s.failed() && s.rebuildable(); s.pass(auditEvery) {

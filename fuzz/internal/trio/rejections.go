@@ -74,10 +74,10 @@ func (s *scene) rejectWhenReplaced() {
 	s.fence(old)
 	s.pass(50 * ms)
 	key := s.truth().Partition(s.key.TP)
-	if key == nil || key.Leader < 1 {
+	if key == nil || key.Leader < 0 {
 		return
 	}
-	heir := s.machines[key.Leader-1]
+	heir := s.machine(key.Leader)
 	s.appendAt(heir, s.firstBatch(), s.committedEnd())
 	v, end := s.firstBatch(), s.committedEnd()
 	s.appendAt(heir, v, end)

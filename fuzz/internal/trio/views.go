@@ -71,7 +71,7 @@ func (w *world) compareKeys(at place, before *cluster.View, key *cluster.Partiti
 	case key.LeaderEpoch > old.LeaderEpoch:
 		w.count(elections)
 	}
-	for id := int32(1); id <= w.script.nodes; id++ {
+	for _, id := range w.script.roster().IDs() {
 		switch was, is := old.InISR(id), key.InISR(id); {
 		case is && !was:
 			w.count(expansions)

@@ -105,7 +105,12 @@ func run(s script) outcome {
 	w.meta, w.net = store, peertest.New(clock.Real())
 	w.net.Filter(w.overhear)
 	w.running.Go(w.watch)
-	for id := int32(1); id <= s.nodes; id++ {
+	if s.firstID() == 0 { // without a stored roster, the nodes count from 1
+		if _, err := store.Txn(ctx, nil, []meta.Op{s.roster().Op()}); err != nil {
+			w.failf("the roster is not stored: %v", err)
+		}
+	}
+	for _, id := range s.roster().IDs() {
 		w.machines = append(w.machines, &machine{w: w, id: id, disk: vfs.NewMem()})
 	}
 	w.play()
@@ -141,6 +146,15 @@ func (w *world) play() {
 		w.conclude()
 	}
 }
+
+// firstID numbers the nodes from 0 in every third seed.
+func (s *script) firstID() int32 { return int32(min(s.seed%3, 1)) }
+
+func (s *script) roster() cluster.Roster {
+	return cluster.FoundersFrom(s.firstID(), addresses[:s.nodes])
+}
+
+func (w *world) machine(id int32) *machine { return w.machines[id-w.script.firstID()] }
 
 // pass lets time pass. It keeps appointments, restarts the machines whose time has come, and audits.
 func (w *world) pass(d time.Duration) {

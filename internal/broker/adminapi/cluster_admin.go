@@ -96,9 +96,6 @@ func (s *Handlers) describeVoters(r *api.Request, resp *kmsg.DescribeQuorumRespo
 	part, health := &resp.Topics[0].Partitions[0], s.core.Quorum()
 	own, v := part.CurrentVoters[0], s.core.View()
 	part.LeaderID, part.LeaderEpoch, part.CurrentVoters, resp.Nodes = health.Leader, int32(health.Term), nil, nil
-	if health.Leader == 0 {
-		part.LeaderID = -1
-	}
 	for _, id := range s.cfg.Cluster.RosterOf(v).IDs() {
 		learner := slices.Contains(health.Learners, id)
 		if health.Voters != nil && !slices.Contains(health.Voters, id) && !learner {

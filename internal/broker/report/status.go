@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -101,7 +100,7 @@ func (s *Reporter) reportCluster(report *status.Report, listener string) {
 	}
 	q := s.core.Quorum()
 	report.Etcd = &status.Etcd{
-		Leader: cmp.Or(q.Leader, cluster.NoNode), Term: q.Term, Voters: append([]int32{}, q.Voters...),
+		Leader: q.Leader, Term: q.Term, Voters: append([]int32{}, q.Voters...),
 		Learners: append([]int32{}, q.Learners...),
 		Bytes:    q.Bytes, Quota: q.Quota, Alarms: append([]string{}, q.Alarms...),
 	}

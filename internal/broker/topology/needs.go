@@ -53,7 +53,7 @@ func (s *Needs) Metadata(r *api.Request) {
 	s.core.AwaitFailover()
 	if s.namesUnknownTopic(r.Msg.(*kmsg.MetadataRequest)) {
 		r.Stale = !s.core.CatchUp(CatchUpPatient)
-	} else if leader := s.cfg.Cluster.MetaLeader; leader == nil || leader() != 0 {
+	} else if leader := s.cfg.Cluster.MetaLeader; leader == nil || leader() >= 0 {
 		r.Stale = !s.core.CatchUp(CatchUpBrief)
 	}
 }

@@ -32,10 +32,22 @@ type Topology struct {
 	Signs []string // each reason to take this node for one of several; none for a broker by itself
 	// Peers are the controllers as HOST:PORT, if they are brokers too, as this node is.
 	Peers    []string
-	Position int // of this node in Peers, from 1; 0: not known
+	Position int  // of this node in Peers, from 1; 0: not known
+	fromZero bool // the ids of Peers are 0, 1, 2 and so on
 	// Doubt says why Peers may not be the same complete list on every node; nil if it is.
 	Doubt error
 }
+
+// FirstID is the id that the first of Peers has in a new cluster: 0 if all can keep their ids that way, or else 1.
+func (t Topology) FirstID() int32 {
+	if t.fromZero && t.Peers != nil {
+		return 0
+	}
+	return 1
+}
+
+// ID is this node's id in a new cluster, provided that Position is known.
+func (t Topology) ID() int32 { return t.FirstID() + int32(t.Position) - 1 }
 
 // Topology reads the settings by which Kafka's brokers find each other, and those that ask for copies.
 func (c *Resolved) Topology() Topology {
@@ -90,6 +102,7 @@ func (c *Resolved) staticQuorum() (t Topology) {
 		}
 		return t
 	}
+	t.fromZero = len(voters) > 0 && int(voters[len(voters)-1].id) == len(voters)-1
 	for i, v := range voters {
 		if t.Peers = append(t.Peers, v.addr); c.NamesNode() && v.id == c.NewNodeID() {
 			t.Position = i + 1

@@ -43,7 +43,7 @@ func (r record) following(state *meta.State) record {
 func (r record) superseded(by record) error {
 	self, theirs := r.roster().Member(r.Node), by.roster().Member(r.Node)
 	switch {
-	case r.Cluster == "" || by.Cluster != r.Cluster || theirs.ID == 0 || theirs.Peer == self.Peer:
+	case r.Cluster == "" || by.Cluster != r.Cluster || theirs.ID == cluster.NoNode || theirs.Peer == self.Peer:
 	case theirs.Moves > self.Moves:
 		return fmt.Errorf("node %d has moved to %s, and this directory was left behind at %s; keep it stopped. Only if it "+
 			"is the one that the node last ran on, give it its address with `sekali cluster move`",
@@ -94,10 +94,10 @@ func (m *Member) route(state *meta.State, node int32) string {
 // tendAddresses brings the moves that this node has granted into the stored roster, and as the leader into etcd's list.
 func (m *Member) tendAddresses(ctx context.Context) {
 	etcd := m.Meta()
-	if etcd.Leader() == 0 {
+	if etcd.Leader() == cluster.NoNode {
 		m.lookAround(ctx)
 	}
-	if etcd.Leader() == 0 || !hasMoved(m.Roster()) {
+	if etcd.Leader() == cluster.NoNode || !hasMoved(m.Roster()) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
@@ -117,7 +117,7 @@ func (m *Member) tendAddresses(ctx context.Context) {
 
 // lookAround stops a node whose place was taken while it was cut off. No member talks to it, so etcd cannot tell it.
 func (m *Member) lookAround(ctx context.Context) {
-	if !clock.SleepUnless(m.clock, lookAroundEvery, ctx.Done()) || m.Meta().Leader() != 0 {
+	if !clock.SleepUnless(m.clock, lookAroundEvery, ctx.Done()) || m.Meta().Leader() != cluster.NoNode {
 		return
 	}
 	for _, r := range m.survey(ctx, callTimeout) {

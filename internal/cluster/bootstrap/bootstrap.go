@@ -2,8 +2,8 @@
 // list or asks for one, and founds the cluster, restarts the member, or replaces one that was lost with its disk. While
 // the node runs, it keeps the peers and etcd's members in line with the cluster's roster.
 //
-// Node 1 founds the cluster when every listed node is up and has stored a nonce. A directory whose nonce is not among
-// the founders' never starts as a founder, so no etcd member ever runs again without the files that it voted with.
+// The first node founds the cluster when every listed node is up and has stored a nonce. A directory whose nonce is not
+// among the founders' never starts as a founder, so no etcd member runs again without the files that it voted with.
 //
 // # Changes of membership
 //
@@ -22,7 +22,6 @@
 package bootstrap
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -51,7 +50,8 @@ type Config struct {
 	Nodes      []string     // the founders, from ParseNodes; a directory that has its place needs none of these three
 	Join       []string     // in place of Nodes: nodes to ask for a place
 	Peer       string       // with Join: this node's address
-	NodeID     int32        // 0: found by address or host name, or the next that is free
+	FromZero   bool         // Nodes and NodeID count from 0; in a cluster that was founded from 1, the id is one more
+	NodeID     int32        // cluster.NoNode: found by address or host name, or the next that is free
 	ClientAddr string       // where clients are served; helps to find the node in the list
 	Secret     []byte       // empty: loopback only
 	SecretFile string       // where it is from, to be remembered
@@ -132,7 +132,7 @@ func (m *Member) start(ctx context.Context, keys *peer.Keys) (err error) {
 	if here.blind != nil {
 		m.log.Warn("this node tries each address to learn whether it is its own", "err", here.blind)
 	}
-	if err = m.identify(ctx, here); err == nil && !m.record.Load().roster().Has(m.NodeID) {
+	if err = m.identify(ctx, here, keys); err == nil && !m.record.Load().roster().Has(m.NodeID) {
 		err = m.enroll(ctx, here.bindAddr(ctx, m.cfg.Peer), keys)
 	}
 	if err == nil {
@@ -158,9 +158,8 @@ func (m *Member) start(ctx context.Context, keys *peer.Keys) (err error) {
 
 // check rejects what is wrong whatever the directory holds, before it is touched.
 func (c Config) check() error {
-	if len(c.Nodes) > 0 && (c.NodeID < 0 || int(c.NodeID) > len(c.Nodes)) {
-		return fmt.Errorf("node id %d is not in the cluster: --node (node.id) is the position in --cluster, 1 to %d",
-			c.NodeID, len(c.Nodes))
+	if err := c.checkID(); err != nil {
+		return err
 	}
 	if c.Store.Written {
 		return errors.New("durability=written cannot be used on a cluster, where an acknowledgement means flushed " +
@@ -183,7 +182,7 @@ func CheckSecret(secret []byte, addrs ...string) error {
 
 // identify settles the node's id and holds it against the directory. It leaves a node that must ask for its place
 // without a roster.
-func (m *Member) identify(ctx context.Context, here machine) error {
+func (m *Member) identify(ctx context.Context, here machine, keys *peer.Keys) error {
 	dir, nodes := m.cfg.Store.Dir, m.cfg.Nodes
 	r, err := readRecord(m.cfg.Store.FS, dir)
 	if errors.Is(err, ErrDamaged) && (len(nodes) > 1 || len(m.cfg.Join) > 0) {
@@ -195,33 +194,31 @@ func (m *Member) identify(ctx context.Context, here machine) error {
 	if err := r.planned().checkFlags(dir, m.cfg); err != nil {
 		return err
 	}
-	if m.NodeID = m.cfg.NodeID; m.NodeID == 0 && len(nodes) > 0 {
-		if m.NodeID, err = here.locate(ctx, nodes, m.cfg.ClientAddr); err != nil && r.Cluster == "" {
-			return err
-		}
-	}
 	if r.Phase == ready && len(m.cfg.Join) > 0 {
 		r = record{}
 	}
-	if m.NodeID = cmp.Or(m.NodeID, r.Node); r.Cluster != "" && r.Node != m.NodeID {
-		return otherNodeError(dir, r.Node, m.NodeID)
+	first, err := m.number(ctx, r, here, keys)
+	if err != nil {
+		return err
 	}
 	if r.Phase == importing && r.Single != r.Node {
 		if err := store.Renumber(m.cfg.Store.FS, dir, r.Node); err != nil {
 			return err
 		}
 	}
-	if ids := m.identities(); m.NodeID == 0 && len(ids) > 0 {
+	if ids := m.identities(); m.NodeID == cluster.NoNode && len(ids) > 0 {
 		m.NodeID = ids[0].NodeID
 	}
 	if err := m.checkData(); err != nil {
 		return err
 	}
 	if r.Cluster == "" && len(nodes) > 0 {
-		if r.Phase == ready && (r.Node != m.NodeID || !slices.Equal(r.Nodes, nodes)) {
+		if r.Phase == ready && (r.Node != m.NodeID || r.roster().FirstID() != first || !slices.Equal(r.Nodes, nodes)) {
 			r = record{} // its nonce was given for another place
 		}
-		r.Nodes = nodes
+		if r.Nodes = nodes; first == 0 {
+			r.Members = new(cluster.FoundersFrom(first, nodes))
+		}
 	}
 	r.Node, r.clusterID = m.NodeID, m.clusterID()
 	m.record.Store(&r)
@@ -246,7 +243,8 @@ func (m *Member) listen(addr string, keys *peer.Keys) error {
 	}
 	own := m.record.Load()
 	m.Net, err = peer.Open(peer.Config{
-		NodeID: m.NodeID, Nodes: own.Nodes, Members: own.peers(), Keys: keys, Listener: ln, Logger: m.log, Names: m.names,
+		NodeID: m.NodeID, Nodes: WithIDs(own.Nodes, own.roster().FirstID()), Members: own.peers(),
+		Keys: keys, Listener: ln, Logger: m.log, Names: m.names,
 	})
 	if err != nil {
 		_ = ln.Close()

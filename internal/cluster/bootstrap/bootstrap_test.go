@@ -164,7 +164,7 @@ func TestNodeOutOfPlaceChangesNothing(t *testing.T) {
 		{"belongs to node 3", func(c *Config) { c.NodeID = 2 }},
 		{"if node 2 runs already", func(c *Config) { c.NodeID, c.Store.Dir = 2, t.TempDir() }},
 		{"1 to 3", func(c *Config) { c.NodeID = 4 }},
-		{"several of the nodes", func(c *Config) { c.NodeID, c.Store.Dir = 0, t.TempDir() }},
+		{"several of the nodes", func(c *Config) { c.NodeID, c.Store.Dir = -1, t.TempDir() }},
 		{"different clusters", func(c *Config) { c.Store.Dir = foreign[2].Store.Dir }},
 		{"single node", func(c *Config) { c.Store.Dir = single }},
 		{"is damaged", func(c *Config) { c.Store.Dir, c.Nodes = damaged, nil }},
@@ -183,7 +183,7 @@ func TestNodeOutOfPlaceChangesNothing(t *testing.T) {
 			t.Errorf("%s: the secret is shown", c.want)
 		}
 	}
-	all[2].NodeID = 0 // the directory knows
+	all[2].NodeID = -1 // the directory knows
 	launch(t, all[2]).joins().has("1")
 }
 

@@ -26,7 +26,7 @@ type action int
 const (
 	wait    action = iota
 	prepare        // become ready
-	found          // node 1 alone: choose the cluster's name and its founders
+	found          // the first node alone: choose the cluster's name and its founders
 	adopt          // start as one of the founders that a peer has named
 	replace        // have a peer replace this node's etcd member
 	run            // start the etcd member that the directory has
@@ -123,7 +123,7 @@ func next(own record, up []reply) step {
 		return step{why: "a new cluster is founded when all its nodes are up"}
 	case own.Phase == blank:
 		return step{action: prepare}
-	case own.Node == 1 && !slices.ContainsFunc(up, func(r reply) bool { return r.Phase != ready }):
+	case own.Node == own.roster().FirstID() && !slices.ContainsFunc(up, func(r reply) bool { return r.Phase != ready }):
 		return step{action: found, from: up}
 	}
 	return step{} // it is another node's turn, and that one logs what holds it up

@@ -29,26 +29,23 @@ func (m *Member) enroll(ctx context.Context, bind string, keys *peer.Keys) error
 	if len(seeds) == 0 {
 		return errors.New("--join names only this node; name one that runs, or begin a cluster with `sekali cluster init`")
 	}
-	ln, err := m.openPort(bind)
+	guest, err := m.listenAsGuest(bind, keys)
 	if err != nil {
 		return err
 	}
-	guest, err := peer.Open(peer.Config{Keys: keys, Listener: ln, Logger: m.log, Names: m.names})
-	if err != nil {
-		return errors.Join(err, ln.Close())
-	}
-	defer func() { _ = guest.Close() }()                  // the next Listen reports a port that stays busy
-	self, _ := json.Marshal(status{Instance: m.instance}) // strings and numbers
-	guest.Serve(func(context.Context, int32, []byte) []byte { return self })
+	defer func() { _ = guest.Close() }() // the next Listen reports a port that stays busy
 	own := *m.record.Load()
+	ask := request{Instance: m.instance, Enroll: m.cfg.Peer, ClusterID: own.clusterID}
+	if m.NodeID != cluster.NoNode {
+		ask.Node = new(m.NodeID)
+	}
 	for pause := pollMin; ; pause = min(2*pause, pollMax) {
-		got, why, err := askSeeds(ctx, guest, seeds,
-			request{Instance: m.instance, Enroll: m.cfg.Peer, Node: m.NodeID, ClusterID: own.clusterID})
+		got, why, err := askSeeds(ctx, guest, seeds, ask)
 		if err != nil {
 			return fmt.Errorf("this node cannot join the cluster: %w", err)
 		}
-		if got.Enrolled != 0 {
-			m.NodeID = got.Enrolled
+		if got.Enrolled != nil {
+			m.NodeID = *got.Enrolled
 			return m.save(record{Phase: joining, Node: m.NodeID, Nodes: got.Nodes, Cluster: got.Cluster,
 				Founders: got.Founders, Members: got.Members, MembersRev: got.MembersRev, SecretFile: m.cfg.SecretFile,
 				clusterID: own.clusterID})
@@ -59,12 +56,39 @@ func (m *Member) enroll(ctx context.Context, bind string, keys *peer.Keys) error
 	}
 }
 
+// listenAsGuest opens the peer port without an id. It tells callers only which process it is.
+func (m *Member) listenAsGuest(bind string, keys *peer.Keys) (*peer.TCP, error) {
+	ln, err := m.openPort(bind)
+	if err != nil {
+		return nil, err
+	}
+	guest, err := peer.Open(peer.Config{NodeID: peer.Guest, Keys: keys, Listener: ln, Logger: m.log, Names: m.names})
+	if err != nil {
+		return nil, errors.Join(err, ln.Close())
+	}
+	self, _ := json.Marshal(status{Instance: m.instance}) // strings and numbers
+	guest.Serve(func(context.Context, int32, []byte) []byte { return self })
+	return guest, nil
+}
+
+// askSeed asks for the id 0 only in a cluster that is numbered from 0. Release 0.3.0 would assign the next free id.
+func askSeed(ctx context.Context, guest *peer.TCP, addr string, ask request) reply {
+	if ask.Node != nil && *ask.Node == 0 {
+		if got := exchange(ctx, guest.CallAt, addr, request{}, callTimeout); got.Cluster == "" {
+			return got
+		} else if got.roster().FirstID() != 0 {
+			return reply{status: status{Rejected: errNoNodeZero.Error()}}
+		}
+	}
+	return exchange(ctx, guest.CallAt, addr, ask, 2*replaceTimeout+callTimeout)
+}
+
 // askSeeds returns the first response with an id, or else what there is to wait for. Its error is final.
 func askSeeds(ctx context.Context, guest *peer.TCP, seeds []string, ask request) (_ status, why string, _ error) {
 	var waits []string
 	var mismatches []error
 	for _, addr := range seeds {
-		switch got := exchange(ctx, guest.CallAt, addr, ask, 2*replaceTimeout+callTimeout); {
+		switch got := askSeed(ctx, guest, addr, ask); {
 		case errors.Is(got.err, peer.ErrSecret), errors.Is(got.err, peer.ErrLevel):
 			mismatches = append(mismatches, got.err)
 			waits = append(waits, got.err.Error())
@@ -73,7 +97,7 @@ func askSeeds(ctx context.Context, guest *peer.TCP, seeds []string, ask request)
 				addr, absence(got.err), DefaultPort))
 		case got.Rejected != "":
 			return status{}, "", errors.New(got.Rejected)
-		case got.Enrolled != 0 && got.roster().Has(got.Enrolled):
+		case got.Enrolled != nil && got.roster().Has(*got.Enrolled):
 			return got.status, "", nil
 		case got.Instance == ask.Instance:
 			waits = append(waits, addr+" is this node")
@@ -93,7 +117,10 @@ func (m *Member) enrollFor(ctx context.Context, r request, out *status) {
 	defer cancel()
 	err := m.vet(ctx, r)
 	if err == nil {
-		out.Enrolled, err = m.place(ctx, r)
+		var id int32
+		if id, err = m.place(ctx, r); err == nil {
+			out.Enrolled = &id
+		}
 	}
 	if errors.As(err, new(rejection)) {
 		out.Rejected = err.Error()
@@ -151,37 +178,46 @@ func (m *Member) place(ctx context.Context, r request) (int32, error) {
 // assign returns the entry of a node that asks for a place, and whether the roster lacks it in that form. An address
 // that is listed keeps its id, so a request may be repeated, and an emptied node returns by it.
 func assign(roster cluster.Roster, r request) (node cluster.Member, changed bool, err error) {
-	node = roster.Member(r.Node)
+	id := cluster.NoNode
+	if r.Node != nil {
+		id = *r.Node
+	}
+	node = roster.Member(id)
 	for _, other := range roster.Members {
 		switch {
 		case other.Peer != r.Enroll:
 		case other.Leaving:
 			return node, false, fmt.Errorf("node %d at that address is being removed", other.ID)
-		case r.Node != 0 && r.Node != other.ID:
+		case r.Node != nil && id != other.ID:
 			return node, false, reject("%s is the address of node %d, but this is node %d; give another --peer, or "+
-				"run `sekali cluster remove %[2]d`", r.Enroll, other.ID, r.Node)
+				"run `sekali cluster remove %[2]d`", r.Enroll, other.ID, id)
 		default:
 			changed, other.Vacant = other.Vacant, false
 			return other, changed, nil
 		}
 	}
 	switch {
-	case roster.Gone(r.Node):
+	case roster.Gone(id):
 		err = reject("node %d was removed, and its id is not used again; start with a new directory and another "+
-			"--node, or none", r.Node)
-	case node.ID != 0 && !node.Vacant:
+			"--node, or none", id)
+	case roster.Has(id) && !node.Vacant:
 		err = reject("node %d is at %s; to put this machine in its place, stop it and run `sekali cluster replace %[1]d`",
 			node.ID, node.Peer)
-	case node.ID == 0 && r.ClusterID != "":
-		err = reject("its data directory is that of node %d, which the cluster does not have; give it a new one", r.Node)
-	case node.ID == 0 && len(roster.Members) >= cluster.MembersMax:
+	case id == 0 && !roster.Has(id):
+		err = rejection{errNoNodeZero}
+	case !roster.Has(id) && r.ClusterID != "":
+		err = reject("its data directory is that of node %d, which the cluster does not have; give it a new one", id)
+	case !roster.Has(id) && len(roster.Members) >= cluster.MembersMax:
 		err = reject("a cluster has at most %d nodes", cluster.MembersMax)
-	case r.Node < 0 || r.Node > idMax:
+	case id < cluster.NoNode || id > idMax:
 		err = reject("--node (node.id) must be from 1 to %d", idMax)
 	default:
 		err = checkFits(roster, node.ID, r.Enroll)
 	}
-	node.ID, node.Peer, node.Vacant = cmp.Or(r.Node, roster.NextID()), r.Enroll, false
+	if id == cluster.NoNode {
+		id = roster.NextID()
+	}
+	node.ID, node.Peer, node.Vacant = id, r.Enroll, false
 	return node, true, err
 }
 

@@ -31,9 +31,9 @@ type request struct {
 	Cluster string `json:"cluster,omitempty"`
 	// ClusterID is that of the sender's data, if it has any.
 	ClusterID string `json:"cluster_id,omitempty"`
-	// Enroll, if set, is the address of a sender that asks for a place in the roster: that of Node, unless that is 0.
+	// Enroll, if set, is the address of a sender that asks for a place in the roster: that of Node, if that is set.
 	Enroll string `json:"enroll,omitempty"`
-	Node   int32  `json:"node,omitempty"`
+	Node   *int32 `json:"node,omitempty"`
 	// Claim, if set, is the new address of a node of Cluster.
 	Claim *claim `json:"claim,omitempty"`
 }
@@ -54,7 +54,7 @@ type status struct {
 	Running  bool                `json:"running,omitempty"`
 
 	// A request to enroll gets an id, or the reason why it never will, or why not yet.
-	Enrolled int32  `json:"enrolled,omitempty"`
+	Enrolled *int32 `json:"enrolled,omitempty"`
 	Rejected string `json:"rejected,omitempty"`
 	Pending  string `json:"pending,omitempty"`
 	Granted  bool   `json:"granted,omitempty"` // a claim gets this in place of an id
@@ -130,7 +130,7 @@ func (m *Member) respond(ctx context.Context, from int32, text []byte) []byte {
 	case r.Instance != "":
 		out.Seen = m.call(ctx, from, request{}, callTimeout/2).Instance
 	}
-	if etcd := m.etcd.Load(); etcd != nil && etcd.Leader() != 0 {
+	if etcd := m.etcd.Load(); etcd != nil && etcd.Leader() >= 0 {
 		_, rev := etcd.Cached()
 		out.Applied, out.Leader = &rev, etcd.Leader()
 	}
@@ -167,7 +167,7 @@ func (m *Member) replaceFor(ctx context.Context, from int32, r request) (map[int
 	ctx, cancel = context.WithTimeout(ctx, replaceTimeout)
 	defer cancel()
 	addr := roster.Member(from).Peer
-	if _, err := m.place(ctx, request{Enroll: addr, Node: from}); err != nil {
+	if _, err := m.place(ctx, request{Enroll: addr, Node: &from}); err != nil {
 		return nil, err
 	}
 	if slices.ContainsFunc(etcd.Misplaced(), func(e etcdmeta.Member) bool { return e.Node != from }) {

@@ -18,7 +18,7 @@ import (
 
 // joiner is a new node that asks the one at seed for a place, with the secret and timers of like.
 func joiner(t *testing.T, like Config, seed string) Config {
-	like.Nodes, like.NodeID, like.Join, like.Peer = nil, 0, []string{seed}, porttest.Peers(t, 1)[0]
+	like.Nodes, like.NodeID, like.Join, like.Peer = nil, -1, []string{seed}, porttest.Peers(t, 1)[0]
 	like.Store.Dir = t.TempDir()
 	return like
 }
@@ -54,7 +54,7 @@ func TestGrowsFromASingleNodeToFiveVoters(t *testing.T) {
 	t.Parallel()
 	first := configs(t)[0]
 	addr, files, dir := first.Nodes[0], first.Store.FS, first.Store.Dir
-	first.Nodes, first.NodeID = nil, 0
+	first.Nodes, first.NodeID = nil, -1
 	single, closer, err := meta.Open(dir, files, clock.Real())
 	must(t, err)
 	_, err = single.Txn(t.Context(), nil, []meta.Op{{Key: "k", Value: []byte("single")}})
@@ -155,15 +155,16 @@ func TestAssign(t *testing.T) {
 		text string
 	}{
 		"a new address":            {request{Enroll: "x:9192"}, 6, ""},
-		"an id of its choice":      {request{Enroll: "x:9192", Node: 40}, 40, ""},
+		"an id of its choice":      {request{Enroll: "x:9192", Node: new(int32(40))}, 40, ""},
 		"again":                    {request{Enroll: "c:9192"}, 3, ""},
 		"a vacant address":         {request{Enroll: "b:9192"}, 2, ""},
-		"a vacant id":              {request{Enroll: "x:9192", Node: 2}, 2, ""},
-		"an id in use":             {request{Enroll: "x:9192", Node: 3}, 0, "cluster replace 3"},
-		"another node's address":   {request{Enroll: "a:9192", Node: 3}, 0, "address of node 1"},
-		"a removed id":             {request{Enroll: "x:9192", Node: 5}, 0, "not used again"},
+		"a vacant id":              {request{Enroll: "x:9192", Node: new(int32(2))}, 2, ""},
+		"an id in use":             {request{Enroll: "x:9192", Node: new(int32(3))}, 0, "cluster replace 3"},
+		"another node's address":   {request{Enroll: "a:9192", Node: new(int32(3))}, 0, "address of node 1"},
+		"no founder 0":             {request{Enroll: "x:9192", Node: new(int32(0))}, 0, "without a node 0"},
+		"a removed id":             {request{Enroll: "x:9192", Node: new(int32(5))}, 0, "not used again"},
 		"a leaving node's address": {request{Enroll: "d:9192"}, 0, "being removed"},
-		"data of an unknown node":  {request{Enroll: "x:9192", Node: 9, ClusterID: "c"}, 0, "a new one"},
+		"data of an unknown node":  {request{Enroll: "x:9192", Node: new(int32(9)), ClusterID: "c"}, 0, "a new one"},
 		"etcd's port":              {request{Enroll: "a:9193"}, 0, "overlap"},
 		"loopback":                 {request{Enroll: "127.0.0.1:9192"}, 0, "loopback"},
 	} {

@@ -81,7 +81,7 @@ func TestWrongFilesAreSetAside(t *testing.T) {
 	ps[2].set("1")
 	ps[2].stop()
 	joining := all[2]
-	joining.Nodes, joining.NodeID, joining.Join, joining.Peer = nil, 0, all[2].Nodes, all[2].Nodes[2]
+	joining.Nodes, joining.NodeID, joining.Join, joining.Peer = nil, -1, all[2].Nodes, all[2].Nodes[2]
 	const otherDirectory = "version=1\ncluster.id=ours\nnode.id=3\ndirectory.id=other\n"
 	write := func(name, text string) {
 		must(t, os.WriteFile(filepath.Join(all[2].Store.Dir, name), []byte(text), 0o600))

@@ -214,7 +214,7 @@ func (m *Member) vetClaim(ctx context.Context, r request) error {
 		return reject("%.100q is no peer address", c.Peer)
 	case own.roster().Gone(c.Node):
 		return rejection{removedError(c.Node)}
-	case own.Cluster == "" || r.Cluster != own.Cluster || node.ID == 0 || node.ID == m.NodeID:
+	case own.Cluster == "" || r.Cluster != own.Cluster || node.ID == cluster.NoNode || node.ID == m.NodeID:
 		return fmt.Errorf("it knows no other node %d of that cluster", c.Node)
 	case node.Vacant:
 		return reject("node %d was given up by `sekali cluster replace`; keep this directory until the cluster is healthy, "+
@@ -245,7 +245,7 @@ func (m *Member) vetClaim(ctx context.Context, r request) error {
 func (m *Member) grant(c claim) error {
 	err := m.amend(func(r *record) error {
 		node := r.roster().Member(c.Node)
-		if node.ID == 0 || node.Moves > c.Moves || node.Moves == c.Moves && node.Peer != c.Peer {
+		if node.ID == cluster.NoNode || node.Moves > c.Moves || node.Moves == c.Moves && node.Peer != c.Peer {
 			return fmt.Errorf("the address of node %d has changed meanwhile", c.Node)
 		}
 		node.Peer, node.Moves = c.Peer, c.Moves

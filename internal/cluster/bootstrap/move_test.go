@@ -202,12 +202,13 @@ func TestPlansAreChecked(t *testing.T) {
 	r := record{Phase: member, Cluster: "c", Node: 2, Nodes: []string{"a:9192", "b:9192", "c:9192"}}
 	for list, want := range map[string]string{
 		"x, Y:7,[fd00::1],": "1=x:9192,2=y:7,3=[fd00::1]:9192", " 2 = x": "2=x:9192", "2=a,1=b": "1=b:9192,2=a:9192",
-		"x": "node 2, which is not listed", "2=x,y": "write ID=HOST", "0=x": "write ID=HOST", "2=x,2=y": "listed twice",
+		"x": "node 2, which is not listed", "2=x,y": "write ID=HOST", "-1=x": "write ID=HOST", "2=x,2=y": "listed twice",
+		"0=x,2=y": "knows no node 0", "0@x,2@y": "must count up",
 		"2=x,4=y": "knows no node 4", "2=a": "would both be at", "2=a:9193": "overlap", "2=localhost": "loopback",
 		"2=0.0.0.0": "other nodes reach", "": "write HOST", strings.Repeat("x,", 33): "at most 32",
 	} {
 		var err error
-		if r.Move, err = ParsePlan(list); err == nil {
+		if r.Move, err = ParsePlan(list, 1); err == nil {
 			err = r.checkPlan("data")
 		}
 		if err == nil && r.Move.String() != want || err != nil && !strings.Contains(err.Error(), want) {
@@ -221,8 +222,8 @@ func FuzzParsePlan(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, list string) {
-		if plan, err := ParsePlan(list); err == nil {
-			if again, err := ParsePlan(plan.String()); err != nil || !maps.Equal(plan, again) {
+		if plan, err := ParsePlan(list, 1); err == nil {
+			if again, err := ParsePlan(plan.String(), 1); err != nil || !maps.Equal(plan, again) {
 				t.Fatalf("%v is read back as %v, %v", plan, again, err)
 			}
 		}

@@ -104,7 +104,7 @@ func TestClusterTakesNamesAndOutlivesOne(t *testing.T) {
 
 func TestMachineThatCannotListItsAddresses(t *testing.T) {
 	blind := thisMachine(func() ([]net.Addr, error) { return nil, syscall.EAFNOSUPPORT })
-	if _, err := blind.locate(t.Context(), []string{"unknown.test.:1"}, ""); err == nil ||
+	if _, err := blind.locate(t.Context(), []string{"unknown.test.:1"}, 1, ""); err == nil ||
 		!strings.Contains(err.Error(), "AF_NETLINK") {
 		t.Errorf("the cause is not named: %v", err)
 	}

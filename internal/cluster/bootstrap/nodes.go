@@ -23,11 +23,14 @@ const (
 	NodesMax = 9
 )
 
-// ParseNodes turns HOST[:PORT],... into the form in which nodes compare their lists.
+// ParseNodes turns [ID@]HOST[:PORT],... into the addresses, in the form in which nodes compare them.
 func ParseNodes(list string) ([]string, error) {
 	entries := strings.Split(strings.TrimSuffix(strings.TrimSpace(list), ","), ",")
 	if len(entries) > NodesMax {
 		return nil, fmt.Errorf("%d nodes are listed; a cluster has at most %d", len(entries), NodesMax)
+	}
+	if err := cutIDs(entries); err != nil {
+		return nil, err
 	}
 	var nodes []string
 	for _, entry := range entries {
@@ -172,11 +175,11 @@ func canBind(ip netip.Addr) bool {
 
 // locate finds this node in the list: by the host that clients are served at, by the machine's addresses, or by its
 // name. It fails unless one of them singles out an entry.
-func (m machine) locate(ctx context.Context, nodes []string, clientAddr string) (int32, error) {
+func (m machine) locate(ctx context.Context, nodes []string, first int32, clientAddr string) (int32, error) {
 	only := func(is func(i int, host string) bool) (id int32, n int) {
 		for i, addr := range nodes {
 			if is(i, hostOf(addr)) {
-				id, n = int32(i+1), n+1
+				id, n = first+int32(i), n+1
 			}
 		}
 		return id, n
@@ -208,8 +211,9 @@ func (m machine) locate(ctx context.Context, nodes []string, clientAddr string) 
 	if m.blind != nil {
 		problem += "; " + m.blind.Error()
 	}
-	return 0, fmt.Errorf("%s; give this node's position in the list with --node (1 to %d). A machine that is not "+
-		"listed enters with --join and --peer instead, and must not take the id of a listed node", problem, len(nodes))
+	return cluster.NoNode, fmt.Errorf("%s; give this node's position in the list with --node (%d to %d). A machine "+
+		"that is not listed enters with --join and --peer instead, and must not take the id of a listed node",
+		problem, first, int(first)+len(nodes)-1)
 }
 
 // bindAddr is where the node listed as addr listens: at that address if it is this machine's, and otherwise, as behind

@@ -19,6 +19,12 @@ func TestParseNodes(t *testing.T) {
 		"a b c":                      "with commas",
 		"http://a,b,c":               "write HOST or HOST:PORT",
 		"9192,9194,9196":             "write HOST or HOST:PORT",
+		"0@a, 1@b:7,2@[::1]":         "a:9192,b:7,[::1]:9192",
+		"1@a,2@b,3@c":                "a:9192,b:9192,c:9192",
+		"0@a,2@b,1@c":                "must count up",
+		"0@a,b,c":                    "must count up",
+		"5@a,6@b,7@c":                "must count up",
+		"a,1@b,2@c":                  "write HOST or HOST:PORT",
 		"a,b":                        "list three",
 		"a,b,A:9192":                 "listed twice",
 		"h:2,h:1,h:5":                "two apart",
@@ -59,13 +65,13 @@ func TestLocate(t *testing.T) {
 		{"127.0.0.1,127.0.0.2,127.0.0.3", "", "127.0.0.3:9092", 3},
 		{"s-1.svc,s-10.svc,s-2.svc", "S-1", "", 1},
 		{"a,b,c", "b.example", "", 2},
-		{"a,b,c", "d", "", 0},
-		{"127.0.0.1:1,127.0.0.1:3,127.0.0.1:5", "", "127.0.0.1:9092", 0},
+		{"a,b,c", "d", "", -1},
+		{"127.0.0.1:1,127.0.0.1:3,127.0.0.1:5", "", "127.0.0.1:9092", -1},
 	} {
 		nodes, err := ParseNodes(c.list)
 		must(t, err)
-		got, err := testMachine(c.name).locate(t.Context(), nodes, c.client)
-		if got != c.want || c.want == 0 && !strings.Contains(err.Error(), "--node") {
+		got, err := testMachine(c.name).locate(t.Context(), nodes, 1, c.client)
+		if got != c.want || c.want < 0 && !strings.Contains(err.Error(), "--node") {
 			t.Errorf("%+v: node %d, %v", c, got, err)
 		}
 	}

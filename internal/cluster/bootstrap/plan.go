@@ -16,20 +16,23 @@ import (
 // Plan has the new peer addresses of the nodes that move together, by id.
 type Plan map[int32]string
 
-// ParsePlan reads ID=HOST[:PORT],... or, as in the list of the founders, addresses whose positions are the ids.
-func ParsePlan(list string) (Plan, error) {
+// ParsePlan reads ID=HOST[:PORT],... or a list like that of the founders, whose ids count from first.
+func ParsePlan(list string, first int32) (Plan, error) {
 	entries := strings.SplitN(strings.TrimSuffix(strings.TrimSpace(list), ","), ",", cluster.MembersMax+1)
 	if len(entries) > cluster.MembersMax {
 		return nil, fmt.Errorf("a cluster has at most %d nodes", cluster.MembersMax)
+	}
+	if err := cutIDs(entries); err != nil {
+		return nil, err
 	}
 	plan := Plan{}
 	for i, entry := range entries {
 		name, addr, _ := strings.Cut(entry, "=")
 		if !strings.Contains(list, "=") {
-			name, addr = strconv.Itoa(i+1), entry
+			name, addr = strconv.Itoa(int(first)+i), entry
 		}
 		id, err := strconv.ParseInt(strings.TrimSpace(name), 10, 32)
-		if err != nil || id < 1 {
+		if err != nil || id < 0 {
 			return nil, fmt.Errorf("%.100q: write ID=HOST[:PORT] for each node that moves, such as 3=kafka4", entry)
 		}
 		if plan[int32(id)] != "" {
@@ -58,7 +61,7 @@ func (p Plan) String() string {
 // planned is the record as it will be after its move.
 func (r record) planned() record {
 	for id, addr := range r.Move {
-		if node := r.roster().Member(id); node.ID != 0 {
+		if node := r.roster().Member(id); node.ID != cluster.NoNode {
 			node.Peer = addr
 			r.Members = new(r.roster().With(node))
 		}
@@ -106,6 +109,9 @@ func (r record) checkPlan(dir string) error {
 	}
 	after := r.planned().roster()
 	for _, id := range slices.Sorted(maps.Keys(r.Move)) {
+		if id < after.FirstID() {
+			return fmt.Errorf("%s knows no node 0; its cluster is %s", dir, r.list())
+		}
 		if !after.Has(id) {
 			return fmt.Errorf("%s knows no node %d; its cluster is %s. If node %[2]d joined while this one was down, "+
 				"leave it out here", dir, id, r.list())

@@ -100,7 +100,7 @@ func nextMemberChange(roster cluster.Roster, members []etcdmeta.Member, up func(
 	voters := 0
 	for _, e := range members {
 		switch node := roster.Member(e.Node); {
-		case node.ID == 0 || node.Leaving || node.Vacant:
+		case node.ID == cluster.NoNode || node.Leaving || node.Vacant:
 			if !e.Learner && checkMajority(etcdmeta.Voters(members), e.Node, up) != nil {
 				continue
 			}

@@ -28,7 +28,7 @@ type phase string
 
 const (
 	blank     phase = ""          // there is no file
-	ready     phase = "ready"     // has a nonce, under which node 1 may count it as a founder
+	ready     phase = "ready"     // has a nonce, under which the first node may count it as a founder
 	founding  phase = "founding"  // is a founder whose etcd member has sent nothing yet
 	joining   phase = "joining"   // needs a new etcd member, or has one that has not caught up
 	importing phase = "importing" // was a single node, whose metadata is still to be copied into etcd
@@ -44,7 +44,7 @@ type record struct {
 	Cluster  string   `json:"cluster,omitempty"`  // names one founding
 	Founders []string `json:"founders,omitempty"` // the nonces of the directories that took part in it
 
-	// Members is the roster as of revision MembersRev. Without it the nodes are the founders.
+	// Members is the roster as of revision MembersRev. Without it the nodes are the founders, numbered from 1.
 	Members    *cluster.Roster `json:"members,omitempty"`
 	MembersRev meta.Rev        `json:"members_revision,omitempty"`
 	SecretFile string          `json:"secret_file,omitempty"`
@@ -81,7 +81,7 @@ func (r record) valid() bool {
 		return false
 	}
 	if r.Move != nil {
-		if plan, err := ParsePlan(r.Move.String()); err != nil || !maps.Equal(plan, r.Move) || plan[r.Node] == "" {
+		if plan, err := ParsePlan(r.Move.String(), 1); err != nil || !maps.Equal(plan, r.Move) || plan[r.Node] == "" {
 			return false
 		}
 	}
@@ -176,7 +176,7 @@ func (r record) writeAddresses(files vfs.FS, dir string) error {
 func (r record) agrees(nodes []string) bool {
 	roster := r.roster()
 	for i, addr := range nodes {
-		if id := int32(i + 1); roster.Member(id).Peer != addr && !roster.Gone(id) {
+		if id := roster.FirstID() + int32(i); roster.Member(id).Peer != addr && !roster.Gone(id) {
 			return slices.Equal(r.Nodes, nodes)
 		}
 	}
@@ -190,7 +190,7 @@ func (r record) updated(nodes []string) []string {
 	}
 	nodes = slices.Clone(nodes)
 	for i := range nodes {
-		if node := r.roster().Member(int32(i + 1)); node.Moves > 0 && node.ID != r.Node {
+		if node := r.roster().Member(r.roster().FirstID() + int32(i)); node.Moves > 0 && node.ID != r.Node {
 			nodes[i] = node.Peer
 		}
 	}

@@ -15,8 +15,9 @@ import (
 
 // Place is what a directory knows of its cluster.
 type Place struct {
-	Node       int32 // 0: the directory does not say
-	Peer       string
+	Node       int32
+	FirstID    int32  // of its cluster
+	Peer       string // empty: the directory does not say which node it is
 	SecretFile string
 	// Importing is set from WritePlace until the first start has copied the single node's metadata into etcd.
 	Importing bool
@@ -26,7 +27,8 @@ type Place struct {
 // ReadPlace reads the place of a directory that is a cluster node's.
 func ReadPlace(files vfs.FS, dir string) (Place, error) {
 	r, err := readRecord(files, dir)
-	return Place{r.Node, r.planned().roster().Member(r.Node).Peer, r.SecretFile, r.Phase == importing, r.Single}, err
+	roster := r.planned().roster()
+	return Place{r.Node, roster.FirstID(), roster.Member(r.Node).Peer, r.SecretFile, r.Phase == importing, r.Single}, err
 }
 
 // WritePlace prepares the directory of a single node, whose id is single, for its first start as a cluster of one. It

@@ -34,7 +34,7 @@ func TestWriteAndWatchOutliveTheLeader(t *testing.T) {
 	}
 
 	must(t, others[1].Close())
-	eventually(t, "the quorum is missed", func() bool { return others[0].Leader() == 0 })
+	eventually(t, "the quorum is missed", func() bool { return others[0].Leader() == noNode })
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	_, err = others[0].Txn(ctx, nil, []meta.Op{{Key: "k"}})

@@ -105,7 +105,7 @@ var eventually = testkit.Eventually
 func roles(t *testing.T, stores []*Store) (leader *Store, others []*Store) {
 	t.Helper()
 	var id int32
-	eventually(t, "a leader", func() bool { id = stores[0].Leader(); return id != 0 })
+	eventually(t, "a leader", func() bool { id = stores[0].Leader(); return id != noNode })
 	for _, s := range stores {
 		if s.cfg.NodeID != id {
 			others = append(others, s)

@@ -7,9 +7,12 @@ import (
 	"sekali/meta"
 )
 
+// noNode is cluster.NoNode.
+const noNode int32 = -1
+
 // Health is what this member knows of the quorum.
 type Health struct {
-	Leader        int32 // node id; 0: none is known
+	Leader        int32 // node id; -1: none is known
 	Term          uint64
 	Voters        []int32 // node ids
 	Learners      []int32
@@ -43,18 +46,18 @@ func (s *Store) Health() Health {
 	return h
 }
 
-// Leader is the node whose member leads, or 0 while this one reaches no quorum.
+// Leader is the node whose member leads, or -1 while this one reaches no quorum.
 func (s *Store) Leader() int32 {
 	id := s.srv.Leader()
 	if id == 0 || s.life.Err() != nil {
-		return 0
+		return noNode
 	}
 	if node, ok := s.nodes.Load(id); ok {
 		return node.(int32)
 	}
 	m := s.srv.Cluster().Member(id)
 	if m == nil {
-		return 0
+		return noNode
 	}
 	s.nodes.Store(id, nodeOf(m))
 	return nodeOf(m)
@@ -66,9 +69,9 @@ func urlOf(addr string) string {
 }
 
 func (s *Store) reportLeaders() {
-	for last := int32(0); ; {
+	for last := noNode; ; {
 		changed := s.srv.LeaderChangedNotify()
-		if leader := s.Leader(); leader != 0 && leader != last {
+		if leader := s.Leader(); leader != noNode && leader != last {
 			last = leader
 			s.leaderChanges.Add(1)
 			s.cfg.Log.Info("etcd has a leader", "node", leader)

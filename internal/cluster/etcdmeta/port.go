@@ -50,7 +50,7 @@ func (s *Store) respond(w http.ResponseWriter, request *http.Request) error {
 		return err
 	}
 	defer leave()
-	if q.Cluster != uint64(s.srv.Cluster().ID()) || q.Rev < 1 || s.Leader() == 0 {
+	if q.Cluster != uint64(s.srv.Cluster().ID()) || q.Rev < 1 || s.Leader() == noNode {
 		return errors.New("this member has no quorum in that cluster")
 	}
 	if q.Rejected {

@@ -22,7 +22,10 @@ type Member struct {
 }
 
 func nodeOf(m *membership.Member) int32 {
-	node, _ := strconv.ParseInt(strings.TrimPrefix(m.Name, namePrefix), 10, 32) // 0: no node's
+	node, err := strconv.ParseInt(strings.TrimPrefix(m.Name, namePrefix), 10, 32)
+	if err != nil {
+		return noNode
+	}
 	return int32(node)
 }
 
@@ -90,7 +93,7 @@ func (s *Store) attempt(ctx context.Context, call func(context.Context) error) e
 // members. It gets a vote at once only beside an even number of voters, whose majority it does not raise. Admit needs
 // a quorum without that node, tries until ctx ends, and may be repeated.
 func (s *Store) Admit(ctx context.Context, node int32, addr string, member uint64) ([]Member, error) {
-	if node < 1 || node == s.cfg.NodeID || member == 0 {
+	if node < 0 || node == s.cfg.NodeID || member == 0 {
 		return nil, fmt.Errorf("node %d cannot replace the etcd member of node %d", s.cfg.NodeID, node)
 	}
 	for {

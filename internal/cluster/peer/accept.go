@@ -51,17 +51,17 @@ func (t *TCP) welcome(raw net.Conn) {
 	t.mu.Unlock()
 	if err != nil {
 		if otherSecret(err) {
-			t.warn(0, t.cfg.Keys.secretError(hostOf(raw.RemoteAddr())))
+			t.warn(Guest, t.cfg.Keys.secretError(hostOf(raw.RemoteAddr())))
 		}
 		return
 	}
 	mine, r := t.hello(theirs.from), t.remote(theirs.from)
 	switch err = mine.match(theirs, hostOf(raw.RemoteAddr())); {
 	case err != nil:
-		t.warn(0, err)
+		t.warn(Guest, err)
 		mine.verdict = rejected
 	case theirs.purpose == forGuest && t.serve.Load() != nil:
-		mine.verdict, r = accepted, &remote{}
+		mine.verdict, r = accepted, &remote{id: Guest}
 	case r != nil:
 		mine.verdict = r.admit(theirs)
 	case slices.Contains(t.dir.Load().Removed, theirs.from) && !differ(mine.cluster, theirs.cluster):

@@ -8,8 +8,10 @@ import (
 // Level is the protocol level of this program, and levelMin the lowest that it talks to. Added fields and messages
 // need no new level.
 const (
-	Level    = 1
+	Level    = 2
 	levelMin = 1
+	// levelNodeZero is the lowest level in a cluster that is numbered from 0. Level 1 takes that id for none.
+	levelNodeZero = 2
 )
 
 // Why a node cannot talk to another. The error that wraps one of these names the remedy.
@@ -81,6 +83,9 @@ func (h *hello) fields(c *codec) {
 	c.text(9, &h.cluster)
 }
 
+// fromGuest tells a guest, which sends no id, from node 0.
+func (h *hello) fromGuest() bool { return h.from == 0 && h.levelMin < levelNodeZero }
+
 // match holds the hello of the process at addr against this node's own.
 func (h *hello) match(theirs *hello, addr string) error {
 	const remedy = "give each node its own position in --cluster as --node"
@@ -88,7 +93,7 @@ func (h *hello) match(theirs *hello, addr string) error {
 	case theirs.level < h.levelMin || theirs.levelMin > h.level:
 		return fmt.Errorf("%w: the node at %s speaks levels %d to %d, this node %d to %d; run the same sekali version "+
 			"on both", ErrLevel, addr, theirs.levelMin, theirs.level, h.levelMin, h.level)
-	case h.purpose == forGuest || theirs.purpose == forGuest || h.from == 0 || theirs.from == 0:
+	case h.purpose == forGuest || theirs.purpose == forGuest || h.fromGuest() || theirs.fromGuest():
 	case differ(h.cluster, theirs.cluster) && h.purpose != forCall && theirs.purpose != forCall:
 		return fmt.Errorf("%w: the node at %s belongs to another cluster; check the address, and that both nodes "+
 			"were started with their own directories; keep both, since each may hold the only copy of its records",

@@ -22,9 +22,12 @@ import (
 	"sekali/internal/cluster/names"
 )
 
+// Guest stands for the id of a process that has none yet, or has not told it.
+const Guest int32 = -1
+
 // Config describes one node's end of the network.
 type Config struct {
-	NodeID int32    // 0: a guest, which has no id yet and knows only calls by address
+	NodeID int32    // a Guest knows only calls by address
 	Nodes  []string // host:port of every founder, node 1 first; until the founding all must have the same text
 	Keys   *Keys
 	// Members, if it has addresses, takes the place of Nodes.
@@ -70,7 +73,7 @@ func Open(cfg Config) (*TCP, error) {
 		}
 	}
 	own := cfg.Members.Addrs[cfg.NodeID]
-	if guest := cfg.NodeID == 0 && cfg.Listener != nil && len(cfg.Members.Addrs) == 0; own == "" && !guest {
+	if guest := cfg.NodeID == Guest && cfg.Listener != nil && len(cfg.Members.Addrs) == 0; own == "" && !guest {
 		return nil, fmt.Errorf("%w: %d is no position in a list of %d nodes; --node counts from 1",
 			ErrNodeID, cfg.NodeID, len(cfg.Members.Addrs))
 	}
@@ -182,7 +185,7 @@ func (t *TCP) Call(ctx context.Context, to int32, request []byte) ([]byte, error
 	return r.call(ctx, forCall, request)
 }
 
-// CallAt is Call to whichever node or guest is at an address. The receiver is not told the sender's id: it gets 0.
+// CallAt is Call to whichever node or guest is at an address. The receiver is not told the sender's id: it gets Guest.
 func (t *TCP) CallAt(ctx context.Context, addr string, request []byte) ([]byte, error) {
 	r := &remote{t: t}
 	r.at.Store(&addr)
@@ -240,7 +243,7 @@ func (t *TCP) Stats() []LinkStats {
 }
 
 type warning struct {
-	peer  int32 // 0: unknown
+	peer  int32 // Guest: unknown
 	cause error
 }
 
@@ -275,8 +278,12 @@ func (t *TCP) wrap(raw net.Conn, side func(net.Conn, *tls.Config) *tls.Conn) *co
 }
 
 func (t *TCP) hello(to int32) *hello {
+	dir, lowest := t.dir.Load(), int32(levelMin)
+	if dir.Addrs[0] != "" || slices.Contains(dir.Removed, 0) {
+		lowest = levelNodeZero
+	}
 	return &hello{
-		level: Level, levelMin: levelMin, from: t.cfg.NodeID, to: to, incarnation: t.incarnation, list: t.list,
-		cluster: t.dir.Load().Cluster,
+		level: Level, levelMin: lowest, from: max(t.cfg.NodeID, 0), to: to, incarnation: t.incarnation, list: t.list,
+		cluster: dir.Cluster,
 	}
 }

@@ -38,10 +38,10 @@ func (s *Status) addCopies(reports []*Report) {
 // BestCopy returns the copy whose election loses the least: that of Ahead, or the one that has followed the latest
 // leader the furthest.
 func (p Partition) BestCopy() (Copy, bool) {
-	if i := slices.IndexFunc(p.Copies, func(c Copy) bool { return c.Node == p.Ahead }); i >= 0 {
+	if i := slices.IndexFunc(p.Copies, func(c Copy) bool { return p.Ahead != nil && c.Node == *p.Ahead }); i >= 0 {
 		return p.Copies[i], true
 	}
-	if len(p.Copies) == 0 || p.Ahead != 0 && !slices.Contains(p.GivenUp, p.Ahead) {
+	if len(p.Copies) == 0 || p.Ahead != nil && !slices.Contains(p.GivenUp, *p.Ahead) {
 		return Copy{}, false
 	}
 	return slices.MaxFunc(p.Copies, func(a, b Copy) int {

@@ -114,7 +114,7 @@ func (s *Status) problem(h Health, format string, args ...any) {
 // judgeEtcd goes by the member of the latest term that knows a leader.
 func (s *Status) judgeEtcd(reports []*Report) {
 	for _, r := range reports {
-		if e := r.Etcd; e != nil && (s.Etcd == nil || e.Leader > 0 && (s.Etcd.Leader <= 0 || e.Term > s.Etcd.Term)) {
+		if e := r.Etcd; e != nil && (s.Etcd == nil || e.Leader >= 0 && (s.Etcd.Leader < 0 || e.Term > s.Etcd.Term)) {
 			s.Etcd = e
 		}
 	}
@@ -122,7 +122,7 @@ func (s *Status) judgeEtcd(reports []*Report) {
 	if e == nil {
 		return
 	}
-	if e.Leader <= 0 {
+	if e.Leader < 0 {
 		s.problem(Unavailable, "etcd has no leader, so nothing fails over and this view may be old: %d of its %d voters "+
 			"must run and reach each other", len(e.Voters)/2+1, len(e.Voters))
 	}
@@ -142,7 +142,7 @@ func (s *Status) judgePartitions() {
 	c := s.Partitions
 	lost := 0
 	for _, p := range s.Unhealthy {
-		if s.Etcd != nil && p.Condition == Offline && (len(p.ISR) == 0 || p.Stranded && p.Ahead == 0) {
+		if s.Etcd != nil && p.Condition == Offline && (len(p.ISR) == 0 || p.Stranded && p.Ahead == nil) {
 			lost++
 		}
 	}
@@ -216,11 +216,11 @@ func (s *Status) etcdRole(r *Report) string {
 		return ""
 	case r.Etcd.Leader == r.Node:
 		return "leader"
-	case r.Etcd.Leader > 0 && slices.Contains(s.Etcd.Learners, r.Node):
+	case r.Etcd.Leader >= 0 && slices.Contains(s.Etcd.Learners, r.Node):
 		return "learner"
-	case r.Etcd.Leader > 0:
+	case r.Etcd.Leader >= 0:
 		return "follower"
-	case s.Etcd.Leader > 0:
+	case s.Etcd.Leader >= 0:
 		s.problem(Degraded, "node %d does not reach etcd's leader", r.Node)
 	}
 	return "no-leader"

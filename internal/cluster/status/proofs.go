@@ -21,8 +21,8 @@ func (s *Status) judgeProofs() (waiting int) {
 				resuming, resumeMs = resuming+1, max(resumeMs, p.ResumeAfterMs)
 			}
 			waiting++
-		case p.Ahead != 0 && len(p.ISR) > 0:
-			ahead[p.Ahead]++
+		case p.Ahead != nil && len(p.ISR) > 0:
+			ahead[*p.Ahead]++
 			waiting++
 		case p.Condition == Offline && len(p.Unproven) > 0 && len(p.Unproven) >= min(2, len(p.ISR)):
 			comparing++

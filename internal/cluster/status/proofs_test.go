@@ -12,7 +12,7 @@ func TestUnprovenOrUnreadableCopyIsNotHealthy(t *testing.T) {
 		"not proven yet": {Counts: Counts{Total: 1, Unproven: 1}},
 		"because node 3, which is not in sync,": {
 			Counts:    Counts{Total: 1, Offline: 1, Unproven: 1},
-			Unhealthy: []Partition{{Condition: Offline, ISR: []int32{1, 2}, Ahead: 3}},
+			Unhealthy: []Partition{{Condition: Offline, ISR: []int32{1, 2}, Ahead: new(int32(3))}},
 		},
 		"wait for node 2 or 3,": {
 			Counts:    Counts{Total: 1, Offline: 1, Unproven: 1},

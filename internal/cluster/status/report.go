@@ -121,7 +121,7 @@ type Partition struct {
 	Lag       int64     `json:"lag"` // records that its slowest follower lacks; set by Merge
 	Unproven  []int32   `json:"unproven,omitempty"`
 	Awaited   []int32   `json:"awaited,omitempty"` // one or all of them have to start before an election
-	Ahead     int32     `json:"ahead,omitzero"`    // this replica outside the ISR has more than its members
+	Ahead     *int32    `json:"ahead,omitzero"`    // this replica outside the ISR has more than its members
 
 	// ResumeAfterMs is for how long the Awaited nodes are awaited; 0: until they are given up.
 	ResumeAfterMs int64 `json:"resume_after_ms,omitzero"`
@@ -241,7 +241,7 @@ func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partitio
 	out := Partition{
 		Topic: topic, Partition: p.TP.Partition, Condition: condition, Leader: p.Leader,
 		Replicas: p.Replicas, ISR: append([]int32{}, p.ISR...), MinISR: p.Floor,
-		Unproven: v.Unproven(p), Awaited: v.Awaited(p), Ahead: p.Ahead(),
+		Unproven: v.Unproven(p), Awaited: v.Awaited(p), Ahead: optional(p.Ahead()),
 	}
 	if out.Awaited != nil {
 		out.ResumeAfterMs = v.ResumeAfter(p).Milliseconds()
@@ -265,4 +265,11 @@ func (r *Report) Trim() {
 	})
 	slices.SortFunc(r.Lags, func(a, b Lag) int { return cmp.Compare(b.Records, a.Records) })
 	r.Unhealthy, r.Lags = r.Unhealthy[:min(len(r.Unhealthy), ListedMax)], r.Lags[:min(len(r.Lags), ListedMax)]
+}
+
+func optional(node int32) *int32 {
+	if node == cluster.NoNode {
+		return nil
+	}
+	return &node
 }
