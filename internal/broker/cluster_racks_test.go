@@ -310,5 +310,9 @@ func TestOldLibrdkafkaReadsAtAFollowerOnlyBesideAThirdReplica(t *testing.T) {
 	if got := fetched(t, leader, read); got.ErrorCode != 0 || got.PreferredReadReplica != -1 {
 		t.Errorf("the leader responds with %+v", got)
 	}
-	wantError(t, "the follower", fetched(t, follower, read).ErrorCode, kerr.NotLeaderForPartition)
+	got := fetched(t, follower, read)
+	wantError(t, "the follower", got.ErrorCode, kerr.NotLeaderForPartition)
+	if got.PreferredReadReplica != 1 {
+		t.Errorf("the follower sends the consumer to node %d, want the leader", got.PreferredReadReplica)
+	}
 }

@@ -110,9 +110,11 @@ func (r Reads) Redirect(c Consumer, reaches func(*cluster.View, int32) bool) int
 
 // SendBack returns the leader that this node names as the preferred replica when it rejects a consumer, or
 // cluster.NoNode. After the error alone, franz-go stays until the leader epoch changes. Only the leader of the
-// consumer's own epoch is named, so an old view misleads nobody.
+// consumer's own epoch is named, so an old view misleads nobody. A Sticky consumer of this rack has no epoch, and would
+// stay after the error too.
 func (r Reads) SendBack(c Consumer) int32 {
-	if p := r.n.View().Partition(c.TP); p != nil && p.LeaderEpoch == c.Epoch && p.Leader != r.n.member.NodeID {
+	p, stays := r.n.View().Partition(c.TP), c.Sticky && c.Rack != "" && c.Rack == r.n.member.Rack
+	if p != nil && (stays || p.LeaderEpoch == c.Epoch) && p.Leader != r.n.member.NodeID {
 		return p.Leader
 	}
 	return cluster.NoNode
