@@ -217,6 +217,12 @@ func TestPlansAreChecked(t *testing.T) {
 	}
 }
 
+func TestPlanKeepsItsIDsInAClusterFromZero(t *testing.T) {
+	if plan, err := ParsePlan("1@x:9093,2@y:9093", 0); err != nil || plan.String() != "1=x:9093,2=y:9093" {
+		t.Fatal(plan, err)
+	}
+}
+
 func FuzzParsePlan(f *testing.F) {
 	for _, seed := range []string{"a,b,c", "::1%a]b", "3=[fe80::1%eth0]:7, 1=A"} {
 		f.Add(seed)

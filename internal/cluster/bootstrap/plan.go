@@ -22,6 +22,9 @@ func ParsePlan(list string, first int32) (Plan, error) {
 	if len(entries) > cluster.MembersMax {
 		return nil, fmt.Errorf("a cluster has at most %d nodes", cluster.MembersMax)
 	}
+	if strings.HasPrefix(entries[0], "1@") {
+		first = 1 // a list that leaves node 0 out must not give each node the next one's address
+	}
 	if err := cutIDs(entries); err != nil {
 		return nil, err
 	}
