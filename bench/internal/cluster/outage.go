@@ -28,6 +28,9 @@ type outage struct {
 	// With silent the fault leaves connections open. The clients are impatient, and the quickest one counts, since it
 	// has waited least on its dead connection.
 	silent bool
+	// With demotes the nodes restart after each round. One that is demoted again and again would otherwise wait up to
+	// ten minutes before it leads.
+	demotes bool
 }
 
 func (o outage) row(name, title, target string, met func(_, _ *result) bool) row {
@@ -35,17 +38,14 @@ func (o outage) row(name, title, target string, met func(_, _ *result) bool) row
 }
 
 func (o outage) measure(ctx context.Context, c *localcluster.Cluster, partitions int32) (*result, error) {
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	probes, err := startProbes(ctx, fail, c, partitions, o.silent)
-	if err != nil {
-		return nil, err
-	}
-	all, worst := &result{}, make([]float64, len(probes))
+	all, worst := &result{}, make([]float64, len(clientNames))
 	for round := range opt.Rounds * max(o.repeat, 1) {
-		values, err := o.round(ctx, c, probes, round)
+		values, err := o.withProbes(ctx, c, partitions, round)
+		if err == nil && o.demotes {
+			_, err = restart(ctx, c, round)
+		}
 		if err != nil {
-			return nil, errors.Join(err, context.Cause(ctx))
+			return nil, err
 		}
 		for i, v := range values {
 			worst[i] = max(worst[i], v)
@@ -64,6 +64,18 @@ func (o outage) measure(ctx context.Context, c *localcluster.Cluster, partitions
 		all.text += fmt.Sprintf("; a fault is mended after %.0f s", outageMax.Seconds())
 	}
 	return all, nil
+}
+
+// withProbes plays a round with clients of its own.
+func (o outage) withProbes(ctx context.Context, c *localcluster.Cluster, partitions int32, n int) ([]float64, error) {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	probes, err := startProbes(ctx, fail, c, partitions, o.silent)
+	if err != nil {
+		return nil, err
+	}
+	values, err := o.round(ctx, c, probes, n)
+	return values, errors.Join(err, context.Cause(ctx))
 }
 
 // round returns each probe's value.
@@ -132,7 +144,7 @@ func linkRow() row {
 		}
 		return network.Restore, err
 	}
-	r := outage{inject: inject, repeat: 3, hold: 15 * time.Second}.row("link",
+	r := outage{inject: inject, repeat: 3, hold: 15 * time.Second, demotes: true}.row("link",
 		"pause when one link loses all packets, in either direction or both", "≤ 5 s", atMost(5))
 	r.network = network
 	return r
