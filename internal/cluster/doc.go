@@ -18,6 +18,10 @@
 // leadership of the store. Agent.mu guards the failure detector and the queued requests. A View does not change, so the
 // broker's handlers read it without a lock.
 //
+// Elections and changes of the ISR are in partition.go. There edit.candidate ranks the replicas for a failover or a
+// resignation, and prefer returns a partition to its first replica. After a crash, compare.go first narrows the choice
+// to the best copies. The replicas of a new partition are chosen in place.go.
+//
 // The packages below this one are:
 //
 //	replica     leader and follower, ISR proposals, and the seeding of a replica

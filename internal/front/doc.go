@@ -23,7 +23,8 @@
 // and within it transaction.mu for each step. A producer needs no lock, because it is lent to one call at a time.
 //
 // The main callers are package sekali with its loops worker and jobs, web/api, queueadmin, deadletter and the command
-// line. Most tests need a broker, and so are with those callers:
+// line. The subpackage search, which finds records, is a client of its own. Most tests need a broker, and so are with
+// the callers:
 //
 //	go test . ./sekalitest ./internal/front
 package front

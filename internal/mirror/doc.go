@@ -15,6 +15,9 @@
 //	mend       opens partitions of the target, and retries those that rejected an append
 //	heartbeat  saves the state while there are no cuts, and so notices a newer generation
 //
+// The lock run.mu guards the state, and is never held across a request. Before it comes run.journalMu, which makes an
+// append to the journal and its effect on the state one step.
+//
 // The mirror is a process of its own, which cmd/sekali starts. The daemon only enforces who owns a topic, appends
 // batches at given offsets, and holds decisions back as a source; see broker/mirrorapi. The packages below this one
 // are:
@@ -27,7 +30,7 @@
 //	policy    which settings and ACLs are copied
 //	takeover  switch and promotion
 //	status    the report on a mirror, from the target alone
-//	standby   what those two share with a run: applying a cut, and comparing the copies with the journal
+//	standby   what those two share with a run: applying a cut, checking the copies, and the risks of a promotion
 //	keep      saves overridden records in a topic
 //	discard   deletes a topic for a new copy
 //	monitor   progress lines and metrics
@@ -37,4 +40,5 @@
 // `make mirror-model compat-mirror` tests it at length, and this is quicker:
 //
 //	go test ./internal/mirror/... ./fuzz/sim/mirror
+//	go test ./cmd/sekali -run Mirror
 package mirror

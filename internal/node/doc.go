@@ -22,6 +22,8 @@
 // A Node has no lock of its own: its parts are set during Open and guard themselves. What only a cluster node has is in
 // the type member, which publishes each view through atomic pointers. Node.receive hands each peer message to its part.
 //
+// The subpackage holes finds a log's records among offsets that have none.
+//
 // Most tests need clients or peers, and so are with the callers:
 //
 //	go test ./internal/node/... ./fuzz/internal/trio ./internal/broker

@@ -11,6 +11,9 @@
 //	Audit     looks for the objects, as Scrub reads them, and uploads a bad one again
 //	Sweep     notes what neither a key nor a backup names, and deletes it after the delay
 //
+// Tier.Due (upload.go) says whether a partition has segments to upload, and package tiering when the node does so. The
+// census (census.go) decides which objects are dead, and Sweep only when they go.
+//
 // The claim, which is in both the bucket and the metadata, keeps two clusters or two copies of one from both writing.
 // Check verifies it, and TakeOver moves it. A Mender replaces lost manifests.
 //
@@ -31,6 +34,10 @@
 // The simulator makes the same calls with a failing bucket. `make tier-model` runs it at length, and this is quick:
 //
 //	go test ./internal/tier/... ./fuzz/sim/tiersim
+//
+// The simulator leaves out package tiering, which is tested in whole nodes:
+//
+//	go test ./internal/broker -run Tier
 //
 // # Why the bucket decides no race
 //

@@ -24,6 +24,9 @@
 //	R22  Manager.admitReaders
 //	R24  Manager.keepOverridden
 //
+// In isr.go, leader.removals decides when a follower leaves the ISR, and leader.admissions when it returns. One that
+// has stalled must first keep up for a probation, unless commits are held up without it.
+//
 // # Copying
 //
 // A follower asks once and keeps receiving batches up to the leader's end, so leader and follower flush in parallel.

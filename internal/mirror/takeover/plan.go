@@ -1,5 +1,8 @@
 // Package takeover turns the copies of a mirror into ordinary topics: by a switch while the source is at rest, or by a
 // promotion without it. Both can be interrupted at any point and repeated.
+//
+// A Plan takes its risks from standby/audit.go, so that the status shows the same ones. This package adds only those
+// that appear while a cut is applied. cmd/sekali prints the plan, and most tests are in fuzz/sim/mirror.
 package takeover
 
 import (

@@ -1,5 +1,8 @@
 // Package tiering runs tiered storage in a node. It gives package tier its goroutines and timers, and the partitions
 // that the node leads.
+//
+// Service.run (rounds.go) starts each job that is due, and limits how many run at once. Service.upload decides whether
+// an upload begins, and paced.go keeps the transfers within their rates. Package tier names the tests.
 package tiering
 
 import (
