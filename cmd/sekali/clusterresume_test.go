@@ -32,7 +32,7 @@ func TestNoResumeWithoutANodeThatShowedAnotherHistory(t *testing.T) {
 	c.says("another history")
 	waitsForAnOperator := func() error {
 		_, out, errs := command("", "cluster", "status", "-b", a.addr)
-		if !strings.Contains(out, "wait for node 3") || strings.Contains(out, "go on after a wait") {
+		if !strings.Contains(out, "wait for node 3, which may hold") || strings.Contains(out, "go on after a wait") {
 			return errors.New(out + errs)
 		}
 		return nil

@@ -35,7 +35,7 @@ var helpTexts = kong.Vars{
 	"txn_max_timeout":     "The longest transaction timeout (transaction.max.timeout.ms); younger ones are left out.",
 	"produce_header":      "A header of every record; may be repeated.",
 	"produce_id_from_key": "Each key is also the message id, so the input can be sent again; see topic create --dedup.",
-	"produce_acks":        "all: durable, each record once; 1: written; 0: not asked.",
+	"produce_acks":        "all: durable, each record once; 1: the leader alone has it; 0: not asked.",
 	"produce_compression": "Codec of the batches: none, gzip, snappy, lz4 or zstd.",
 	"serve_listen":        "Address for clients; 127.0.0.1:9092 by default.",
 	"serve_advertise":     "Address told to clients; by default the one they came in on.",

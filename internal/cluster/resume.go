@@ -23,13 +23,16 @@ func (v *View) ResumeAfter(p *Partition) (wait time.Duration) {
 		if n == nil || v.GivenUp(id) {
 			continue
 		}
-		if n.ranOldRelease() || n.record.ResumeMs <= 0 || v.marked(forkedPrefix, id) {
+		if n.ranOldRelease() || n.record.ResumeMs <= 0 || v.Forked(id) {
 			return 0
 		}
 		wait = max(wait, time.Duration(n.record.ResumeMs)*time.Millisecond)
 	}
 	return wait
 }
+
+// Forked reports whether a node that is down has shown another history of the metadata.
+func (v *View) Forked(id int32) bool { return v.marked(forkedPrefix, id) }
 
 // markForked stores that nodes have come back with another history of the metadata. Such a node exits and so seems
 // down, but it proves that a majority has forgotten committed writes, and it may have their only copy.
@@ -38,7 +41,7 @@ func (a *Agent) markForked(v *View) (changes []*change) {
 		return nil
 	}
 	for _, id := range a.cfg.MetaDiffering() {
-		if n := v.Node(id); n != nil && !n.Live && !v.marked(forkedPrefix, id) {
+		if n := v.Node(id); n != nil && !n.Live && !v.Forked(id) {
 			changes = append(changes, v.mark(forkedPrefix, id))
 		}
 	}

@@ -11,9 +11,12 @@ import (
 // judgeProofs names the nodes that elections wait for, and returns how many offline partitions that explains.
 func (s *Status) judgeProofs() (waiting int) {
 	counts, comparing, total := map[string]int{}, 0, s.Partitions.Total
-	ahead, resuming, resumeMs := map[int32]int{}, 0, int64(0)
+	ahead, forked, resuming, resumeMs := map[int32]int{}, map[int32]int{}, 0, int64(0)
 	for _, p := range s.Unhealthy {
 		switch {
+		case p.Forked != nil:
+			forked[*p.Forked]++
+			waiting++
 		case len(p.Awaited) > 0:
 			ids := strings.Trim(fmt.Sprint(slices.Sorted(slices.Values(p.Awaited))), "[]")
 			counts[strings.ReplaceAll(ids, " ", " or ")]++
@@ -40,6 +43,10 @@ func (s *Status) judgeProofs() (waiting int) {
 		}
 		s.problem(Unavailable, "%d of %d partitions are offline and wait for node %s, to compare a restarted copy with its "+
 			"own: %s", counts[nodes], total, nodes, next)
+	}
+	for _, node := range slices.Sorted(maps.Keys(forked)) {
+		s.problem(Unavailable, "%d of %d partitions are offline and wait for node %d, which may hold records that no other "+
+			"has: keep its directory, and see \"Two histories\" in docs/metadata.md", forked[node], total, node)
 	}
 	for _, node := range slices.Sorted(maps.Keys(ahead)) {
 		s.problem(Unavailable, "%d of %d partitions are offline because node %d, which is not in sync, has records that "+

@@ -125,6 +125,8 @@ type Partition struct {
 
 	// ResumeAfterMs is for how long the Awaited nodes are awaited; 0: until they are given up.
 	ResumeAfterMs int64 `json:"resume_after_ms,omitzero"`
+	// Forked is an Awaited node that cannot start, because it has another history of the metadata.
+	Forked *int32 `json:"forked,omitzero"`
 
 	// These are set only for a partition that is offline.
 	Epoch    int32   `json:"leader_epoch,omitzero"`
@@ -245,6 +247,9 @@ func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partitio
 	}
 	if out.Awaited != nil {
 		out.ResumeAfterMs = v.ResumeAfter(p).Milliseconds()
+	}
+	if i := slices.IndexFunc(out.Awaited, v.Forked); i >= 0 {
+		out.Forked = &out.Awaited[i]
 	}
 	if condition == Offline {
 		out.Epoch, out.Stranded = p.LeaderEpoch, v.Stranded(p)
