@@ -154,13 +154,22 @@ func (a *advancer) setQueues(all []journal.QueuePosition, keep func(cut.Partitio
 	}
 	slices.SortStableFunc(all, order)
 	a.state.Queues = slices.CompactFunc(all, func(x, y journal.QueuePosition) bool { return order(x, y) == 0 })
-	a.state.QueueRisks = nil
+	a.state.QueueRisks = a.queueRisks()
+}
+
+// queueRisks names the queues whose settings the target has rejected. A queue whose topics have all failed keeps its
+// positions but is not copied again, so its risk stays, also from an earlier run. It needs mu.
+func (a *advancer) queueRisks() (risks []string) {
 	for _, name := range a.state.QueueNames() {
-		if err := a.copiedQueues[name].rejected; err != nil {
-			a.state.QueueRisks = append(a.state.QueueRisks, fmt.Sprintf("queue %q would go on without its settings, "+
-				"which cannot be copied: %v; correct that, or run the mirror with --exclude-groups", name, err))
+		head := fmt.Sprintf("queue %q would go on without its settings, which cannot be copied: ", name)
+		old := slices.IndexFunc(a.state.QueueRisks, func(risk string) bool { return strings.HasPrefix(risk, head) })
+		if q, tried := a.copiedQueues[name]; q.rejected != nil {
+			risks = append(risks, head+q.rejected.Error()+"; correct that, or run the mirror with --exclude-groups")
+		} else if !tried && old >= 0 {
+			risks = append(risks, a.state.QueueRisks[old])
 		}
 	}
+	return risks
 }
 
 // noteQueues gives a mirror without a cut the latest positions, for a promotion with --accept-torn.

@@ -275,19 +275,24 @@ func wantExpiredIDForgotten(t *testing.T, promote func(*pair)) {
 	p.to.wantValues("M13", "a", "old", "young", "old")
 }
 
+// withBadQueueSetting returns a source whose queue "q" has a setting that the target rejects, until it is mended.
+func (p *pair) withBadQueueSetting(mended *atomic.Bool) mirror.Options {
+	return mirror.Options{Source: proxy(func(_ string, resp kmsg.Response) {
+		r, ok := resp.(*kmsg.DescribeConfigsResponse)
+		if ok && !mended.Load() && len(r.Resources) == 1 && r.Resources[0].ResourceName == "q" {
+			r.Resources[0].Configs = append(r.Resources[0].Configs, kmsg.DescribeConfigsResponseResourceConfig{
+				Name: "share.record.lock.duration.ms", Value: new("-1"), Source: kmsg.ConfigSourceGroupConfig})
+		}
+	}).source(p.from)}
+}
+
 func TestRejectedQueueSettingsHoldUpNoCut(t *testing.T) {
 	t.Parallel()
 	for outcome, mend := range map[string]bool{"mended": true, "accepted": false} {
 		t.Run(outcome, func(t *testing.T) {
 			p, _ := newQueuePair(t)
 			var mended atomic.Bool
-			p.run(mirror.Options{Source: proxy(func(_ string, resp kmsg.Response) {
-				r, ok := resp.(*kmsg.DescribeConfigsResponse)
-				if ok && !mended.Load() && len(r.Resources) == 1 && r.Resources[0].ResourceName == "q" {
-					r.Resources[0].Configs = append(r.Resources[0].Configs, kmsg.DescribeConfigsResponseResourceConfig{
-						Name: "share.record.lock.duration.ms", Value: new("-1"), Source: kmsg.ConfigSourceGroupConfig})
-				}
-			}).source(p.from)})
+			p.run(p.withBadQueueSetting(&mended))
 			p.from.transact("d", "jobs")
 			p.awaitCutOver("jobs")
 			p.wantRisk("M14", `queue "q" would go on without its settings`)
@@ -300,6 +305,25 @@ func TestRejectedQueueSettingsHoldUpNoCut(t *testing.T) {
 			p.to.take("q", "a", "c", "d")
 		})
 	}
+}
+
+func TestRejectedQueueSettingsStayARiskWhenTheirTopicFails(t *testing.T) {
+	p, _ := newQueuePair(t)
+	p.from.create("a")
+	o := p.withBadQueueSetting(new(atomic.Bool))
+	m := p.run(o)
+	p.await("the rejection", func(s *journal.State) bool { return s.Cut != nil && len(s.QueueRisks) > 0 })
+	m.stop()
+	p.from.delete("jobs")
+	p.from.create("jobs")
+	p.from.transact("1", "a")
+	m = p.run(o)
+	p.awaitCutOver("a")
+	m.stop()
+	p.wantRisk("M14", `queue "q" would go on without its settings`)
+	o.ExcludeGroups = "q"
+	p.run(o)
+	p.await("the end of the risk", func(s *journal.State) bool { return len(s.QueueRisks) == 0 })
 }
 
 func TestBriefTombstonesAreAnnounced(t *testing.T) {
