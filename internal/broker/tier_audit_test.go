@@ -104,13 +104,14 @@ func TestTieredLossOfTheOnlyCopyIsReported(t *testing.T) {
 	t.Parallel()
 	for scrubRate, remove := range map[string]bool{"0": true, "1000000": false} {
 		b := newBucket()
-		n := startNode(t, tiersTo(t, b), watchesBucket(t, scrubRate))
+		n := startNode(t, tiersTo(t, b), watchesBucket(t, scrubRate), withHTTP)
 		n.topic("t", 1, tieredTopic())
 		p := tieredAt(n.node)
 		p.write(0, 20)
 		p.awaitMoved(20)
 		name, good := p.spoil(b, ".log", remove)
 		eventually(t, "the report", func() bool { return p.reports("tier_objects", name) })
+		eventually(t, "the metric", func() bool { return scrape(t, p.metrics)["sekali_tier_bad_objects"] == 1 })
 		if remove {
 			p.must(blob.PutBytes(t.Context(), b, name, good))
 		} else {
@@ -138,13 +139,14 @@ func TestTieredSweepFailureIsReportedSteadily(t *testing.T) {
 	b := newBucket()
 	u := &undeletable{Store: b.Store}
 	b.Store = u
-	n := startNode(t, tiersTo(t, b), watchesBucket(t, "0"))
+	n := startNode(t, tiersTo(t, b), watchesBucket(t, "0"), withHTTP)
 	n.topic("t", 1, tieredTopic())
 	p := tieredAt(n.node)
 	p.write(0, 4)
 	p.awaitMoved(4)
 	u.denied.Store(true)
 	eventually(t, "the report", func() bool { return p.reports("tier_sweep", "denied") })
+	eventually(t, "the metric", func() bool { return scrape(t, p.metrics)["sekali_tier_sweep_failed"] == 1 })
 	failed := p.core.Tier().Status().Traffic.Delete.Failed
 	eventually(t, "more sweeps", func() bool {
 		if !p.reports("tier_sweep", "denied") {

@@ -142,4 +142,11 @@ func TestTombstonesThatStayForEver(t *testing.T) {
 	}
 	p.copyAll(mirror.Options{Source: forever.source(p.from)})
 	p.wantSame("a")
+	described, err := p.to.admin.DescribeTopicConfigs(t.Context(), "a")
+	must(t, err)
+	if !slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool {
+		return c.Key == "delete.retention.ms" && c.MaybeValue() == "3155760000000"
+	}) {
+		t.Error("M13: the copy does not keep its tombstones for 100 years")
+	}
 }

@@ -23,3 +23,12 @@ func TestOldCutAndUnfinishedTakeoverAreProblems(t *testing.T) {
 		}
 	}
 }
+
+func TestASilentMirrorShowsNoRate(t *testing.T) {
+	for age, want := range map[time.Duration]float64{0: 7, time.Minute: 0} {
+		s := journal.State{Time: time.Now().Add(-age), Progress: journal.Progress{BytesPerSecond: 7}}
+		if st := Of("dr", &s, nil); st.BytesPerSecond != want || (st.Obstacle != "") != (want == 0) {
+			t.Errorf("after %v: %+v", age, st)
+		}
+	}
+}
