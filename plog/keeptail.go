@@ -28,17 +28,11 @@ func KeepTail(l *Log, from int64) (string, error) {
 	if tail.More {
 		return "", fmt.Errorf("plog: only %d bytes from offset %d on can be read", tail.Size, from)
 	}
-	name := segment.Name(from, segment.CutSuffix)
-	for n := 1; ; n++ {
-		taken, err := vfs.Exists(l.o.FS, path.Join(l.o.Dir, name))
-		if err != nil {
-			return "", err
-		}
-		if !taken {
-			return path.Join(l.o.Dir, name), vfs.WriteFileAtomic(l.o.FS, l.o.Dir, name, bytes.Join(tail.Parts, nil))
-		}
-		name = segment.Name(from, fmt.Sprint(segment.CutSuffix, ".", n))
+	name, err := vfs.FreeName(l.o.FS, path.Join(l.o.Dir, segment.Name(from, segment.CutSuffix)))
+	if err != nil {
+		return "", err
 	}
+	return name, vfs.WriteFileAtomic(l.o.FS, l.o.Dir, path.Base(name), bytes.Join(tail.Parts, nil))
 }
 
 // WriteBuffered makes the files of a log hold all that it does, for a caller that reads them directly.

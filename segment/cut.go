@@ -49,17 +49,15 @@ func shorten(f vfs.File, size int64) error {
 	return f.Datasync()
 }
 
-// copyAside writes what is about to be cut to <base>.cut, durably; a file of an earlier cut is replaced. A disk
-// without room for it does not keep the log from opening: nothing of it was ever acknowledged.
+// copyAside writes what is about to be cut to a new <base>.cut, durably. Without room for it nothing is cut: if the bad
+// batch was damaged after its flush, those behind it were acknowledged.
 func (s *Segment) copyAside(f io.ReaderAt, c *Cut, size int64) error {
-	name := path.Join(s.dir, Name(s.id.Base, CutSuffix))
-	err := s.writeAside(f, c.At, size, name)
-	if vfs.IsNoSpace(err) {
-		c.Reason = errors.Join(c.Reason, err)
-		return vfs.IgnoreMissing(s.o.FS.Remove(name))
-	}
+	name, err := vfs.FreeName(s.o.FS, path.Join(s.dir, Name(s.id.Base, CutSuffix)))
 	if err != nil {
 		return err
+	}
+	if err := s.writeAside(f, c.At, size, name); err != nil {
+		return errors.Join(err, vfs.IgnoreMissing(s.o.FS.Remove(name)))
 	}
 	c.Copy = name
 	return s.o.FS.SyncDir(s.dir)
@@ -229,6 +227,8 @@ func (s *Segment) discard(f vfs.File) (Cut, error) {
 	if err := f.Datasync(); err != nil {
 		return Cut{}, err
 	}
-	c.Copy = path.Join(s.dir, Name(s.id.Base, CutSuffix))
+	if c.Copy, err = vfs.FreeName(s.o.FS, path.Join(s.dir, Name(s.id.Base, CutSuffix))); err != nil {
+		return Cut{}, err
+	}
 	return c, s.o.FS.Rename(s.path(LogSuffix), c.Copy)
 }

@@ -354,22 +354,31 @@ func TestRecoverPassesErrorsOn(t *testing.T) {
 	}
 }
 
-// TestFullDiskDoesNotKeepTheLogFromOpening: the copy of a cut is given up where there is no room for it, the cut is
-// not.
-func TestFullDiskDoesNotKeepTheLogFromOpening(t *testing.T) {
+// TestWholeBatchesAreNeverCutWithoutACopy: the cut waits for room, and a later one leaves the copy alone.
+func TestWholeBatchesAreNeverCutWithoutACopy(t *testing.T) {
 	g := made20(0)
 	b := g.bytes()
 	b[g.list[10].pos+70] ^= 1
 	fs := vfs.Inject(newMem(t))
 	stored(t, fs, 0, b)
-	fs.Add(vfs.Rule{Op: "writeat", Match: "*.cut", Err: syscall.ENOSPC, Short: 100})
-	s, cut := recovered(t, testDir, 0, options(fs), Scan{})
-	defer s.Retire(false)
-	if cut.Batches != 9 || cut.Copy != "" || !vfs.IsNoSpace(cut.Reason) || !errors.Is(cut.Reason, ErrChecksum) {
-		t.Fatalf("%+v", cut)
+	full := fs.Add(vfs.Rule{Op: "writeat", Match: "*.cut", Err: syscall.ENOSPC, Short: 100})
+	_, _, err := Recover(testDir, ID{0}, options(fs), Scan{})
+	if !vfs.IsNoSpace(err) || !bytes.Equal(logFile(t, fs, 0), b) {
+		t.Fatalf("a full disk: %v, and %d of %d bytes are left", err, len(logFile(t, fs, 0)), len(b))
 	}
 	if there, _ := vfs.Exists(fs, testDir+"/"+Name(0, CutSuffix)); there {
 		t.Fatal("half a copy stayed")
+	}
+	full.Remove()
+	s, first := recovered(t, testDir, 0, options(fs), Scan{})
+	s.Retire(false)
+	b[g.list[5].pos+70] ^= 1
+	stored(t, fs, 0, b[:g.list[10].pos])
+	s, second := recovered(t, testDir, 0, options(fs), Scan{})
+	defer s.Retire(false)
+	if kept := append(readFile(t, fs, second.Copy), readFile(t, fs, first.Copy)...); first.Batches != 9 ||
+		!bytes.Equal(kept, b[g.list[5].pos:]) {
+		t.Fatalf("%+v, then %+v", first, second)
 	}
 }
 

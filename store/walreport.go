@@ -63,8 +63,9 @@ func (w *writeAhead) vet(r *wal.Reader, locate wal.Locate) error {
 			path.Base(dir)), "the entries that contradict them are skipped")
 	}
 	if rep.Torn != nil {
-		kept := "it is kept as " + wal.TornFile
-		if err := r.KeepTorn(rep.Torn); err != nil { // a full disk must not prevent the start
+		name, err := r.KeepTorn(rep.Torn)
+		kept := "it is kept as " + name
+		if err != nil { // a full disk must not prevent the start
 			kept = "it could not be kept: " + err.Error()
 		}
 		w.discard(WALTorn, ring+": "+rep.Torn.Describe(locate), "the round is skipped, which loses no acknowledged "+

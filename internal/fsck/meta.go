@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"path"
-	"strconv"
 
 	"sekali/internal/vfs"
 	"sekali/store"
@@ -83,15 +82,9 @@ func metaAside(fs vfs.FS, dir, name string) error {
 	if err != nil {
 		return vfs.IgnoreMissing(err)
 	}
-	to := name + ".cut"
-	for n := 1; ; n++ {
-		there, err := vfs.Exists(fs, path.Join(dir, to))
-		if err != nil {
-			return err
-		}
-		if !there {
-			return vfs.WriteFileAtomic(fs, dir, to, b)
-		}
-		to = name + ".cut." + strconv.Itoa(n)
+	to, err := vfs.FreeName(fs, path.Join(dir, name+".cut"))
+	if err != nil {
+		return err
 	}
+	return vfs.WriteFileAtomic(fs, dir, path.Base(to), b)
 }

@@ -7,7 +7,6 @@ import (
 	"math"
 	"os"
 	"slices"
-	"strconv"
 	"syscall"
 
 	"sekali/batch"
@@ -98,14 +97,7 @@ type extent struct {
 
 // aside is a free name for what is taken out of a segment: nothing that was kept before is written over.
 func (r *repair) aside(fs vfs.FS, base int64) (string, error) {
-	name := r.path(segment.Name(base, segment.CutSuffix))
-	for n := 1; ; n++ {
-		there, err := vfs.Exists(fs, name)
-		if err != nil || !there {
-			return name, err
-		}
-		name = r.path(segment.Name(base, segment.CutSuffix+"."+strconv.Itoa(n)))
-	}
+	return vfs.FreeName(fs, r.path(segment.Name(base, segment.CutSuffix)))
 }
 
 // copyAside keeps parts of a segment that stays, one behind the other, durably.

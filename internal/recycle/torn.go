@@ -31,7 +31,7 @@ type Torn struct {
 }
 
 // keepTorn copies the batches between a file's length and its last append. Those with offsets below the segment's are
-// old ones, and are not kept. A disk without space for the copy does not keep the log closed.
+// old ones, and are not kept. The others may have been acknowledged, so the log stays closed until they have room.
 func keepTorn(fs vfs.FS, f io.ReaderAt, name string, x extent) error {
 	if x.written <= x.length {
 		return nil
@@ -43,12 +43,8 @@ func keepTorn(fs vfs.FS, f io.ReaderAt, name string, x extent) error {
 		return err
 	}
 	whole, end := newBatches(all, base)
-	copyName := func(end int64) string { return fmt.Sprintf("%s%s%d-%d", stem, tornInfix, end, x.written) }
-	err := vfs.WriteFileAtomic(fs, path.Clean(dir), copyName(end), whole)
-	if vfs.IsNoSpace(err) {
-		err = create(fs, dir+copyName(0)) // so that the cut is still reported
-	}
-	if vfs.IsNoSpace(err) {
+	err := vfs.WriteFileAtomic(fs, path.Clean(dir), fmt.Sprintf("%s%s%d-%d", stem, tornInfix, end, x.written), whole)
+	if vfs.IsNoSpace(err) && len(whole) == 0 {
 		return nil
 	}
 	return err
@@ -95,6 +91,8 @@ func (t Torn) Resolve(fs vfs.FS, logEnd int64) (lacks int64, kept string, err er
 	if lacks = max(t.written-st.Size, 0); logEnd >= t.end {
 		return lacks, "", fs.Remove(t.Path)
 	}
-	kept = fmt.Sprintf("%s.cut.%d", t.stem, t.end) // a later cut of the segment would replace a plain .cut
+	if kept, err = vfs.FreeName(fs, fmt.Sprintf("%s.cut.%d", t.stem, t.end)); err != nil {
+		return lacks, t.Path, err
+	}
 	return lacks, kept, errors.Join(fs.Rename(t.Path, kept), fs.SyncDir(path.Dir(kept)))
 }

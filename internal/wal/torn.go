@@ -11,16 +11,16 @@ import (
 	"sekali/internal/vfs"
 )
 
-// cutSuffix ends the files that hold what was given up. Each replaces the one of the time before.
+// cutSuffix ends the files that hold what was given up. Later ones have a number behind it.
 const cutSuffix = ".cut"
 
-// TornFile is a copy of the last round that a start has skipped.
+// TornFile is the first copy of a round that a start has skipped.
 const TornFile = ControlFile + ".round" + cutSuffix
 
 // Owns reports whether a file at the top of a data directory is this package's.
 func Owns(name string) bool {
-	kept := strings.TrimSuffix(name, cutSuffix)
-	return kept == ControlFile || kept == RingFile || name == TornFile
+	kept, _, cut := strings.Cut(name, cutSuffix)
+	return kept == ControlFile || kept == RingFile || cut && kept+cutSuffix == TornFile
 }
 
 // Torn is a last round that is not whole, and of which nothing proves that it was flushed. A crash has torn it before
@@ -76,23 +76,31 @@ func (s suspect) is(seq uint64, salt Salt) bool {
 	return ok || had == seq
 }
 
-// KeepTorn copies a torn round to TornFile.
-func (r *Reader) KeepTorn(t *Torn) error {
+// KeepTorn copies a torn round to a new file, and returns its name.
+func (r *Reader) KeepTorn(t *Torn) (string, error) {
+	to, err := vfs.FreeName(r.fs, path.Join(r.dir, TornFile))
+	if err != nil {
+		return "", fmt.Errorf("wal: %w", err)
+	}
 	f, err := r.fs.OpenFile(path.Join(r.dir, RingFile), os.O_RDONLY, 0)
 	if err != nil {
-		return fmt.Errorf("wal: %w", err)
+		return "", fmt.Errorf("wal: %w", err)
 	}
 	b, err := io.ReadAll(io.NewSectionReader(f, t.Pos, t.Bytes))
 	if err == nil {
-		err = vfs.WriteFileAtomic(r.fs, r.dir, TornFile, b)
+		err = vfs.WriteFileAtomic(r.fs, r.dir, path.Base(to), b)
 	}
-	return errors.Join(err, f.Close())
+	return path.Base(to), errors.Join(err, f.Close())
 }
 
 // SetAside renames what is left of a write-ahead log that cannot be read to names that end in .cut. Discard follows.
 func SetAside(fs vfs.FS, dir string) error {
 	for _, name := range []string{path.Join(dir, RingFile), path.Join(dir, ControlFile)} {
-		if err := vfs.IgnoreMissing(fs.Rename(name, name+cutSuffix)); err != nil {
+		to, err := vfs.FreeName(fs, name+cutSuffix)
+		if err == nil {
+			err = vfs.IgnoreMissing(fs.Rename(name, to))
+		}
+		if err != nil {
 			return fmt.Errorf("wal: %w", err)
 		}
 	}
