@@ -99,7 +99,7 @@ test-portable: ## the tests of vfs, store and broker on the portable file layer,
 race: ## all ordinary tests under the race detector, costly invariant checks on
 	$(GO) test -race -tags sekali_check -timeout 25m ./...
 
-race-part: ## that for the packages whose goroutines share the daemon's state, without the sweeps and the year
+race-part: ## the race detector on the packages whose goroutines share the daemon's state, without the sweeps and the year
 	$(GO) test -race -tags sekali_check -vet=off -p 3 -timeout 15m -skip '^$(SWEEPS)$$|^TestYear$$' \
 		./internal/broker ./coord ./engine ./group ./meta ./plog ./segment ./store \
 		$(addprefix ./internal/,base/actor access/audit access/oauth buf cluster cluster/peer/... cluster/replica cli/consume cli/produce metrics node) \
@@ -110,7 +110,7 @@ check: ## the rules of the house and the module file
 	$(GO) test ./internal/testkit/tidy
 	$(GO) mod tidy -diff
 
-lint: check ## the same, and golangci-lint on the files added after the release
+lint: check ## the rules of the house, go vet, and golangci-lint on the files added after the release
 	$(GO) vet ./...
 	./.ci/lint
 
@@ -219,7 +219,7 @@ soak: build ## properties, cases H1 to H5 in full, simulator, fuzzers, kills and
 compat: build ## seven clients against the daemon
 	./compat/run.sh
 
-compat-part: build ## a part of that: every client and nearly every scenario once
+compat-part: build ## every real client and nearly every scenario once
 	./compat/run.sh -part
 
 .PHONY: compat-cluster

@@ -18,7 +18,7 @@ import (
 //
 //	found     The Finder has proven it, and all batches below it are in their partitions or in the journal.
 //	recorded  The journal has it, and its offsets are the limits of the partitions. A promotion would use it.
-//	arrived   drain has moved its batches into the partitions. Only now may the next cut be recorded.
+//	appended  drain has moved its batches into the partitions. Only now may the next cut be recorded.
 //	settled   The target has its log starts and group offsets too. A switch and status --wait wait for this.
 //
 // The next cut does not wait for the last state, so a group that the target rejects holds up no records.
@@ -32,9 +32,9 @@ type advancer struct {
 
 func (a *advancer) advance(ctx context.Context) error {
 	var s journal.State
-	var arrived, noteDue bool
+	var cutAppended, noteDue bool
 	a.locked(func() {
-		s, arrived = a.state, a.cutArrived()
+		s, cutAppended = a.state, a.cutIsAppended()
 		if noteDue = s.Cut == nil && time.Since(a.offsetsNotedAt) > a.tick; noteDue {
 			a.noteOffsets()
 		}
@@ -42,7 +42,7 @@ func (a *advancer) advance(ctx context.Context) error {
 	if noteDue {
 		a.prepareErr = cmp.Or(a.noteQueues(ctx), a.checkGroups(ctx))
 	}
-	if !arrived {
+	if !cutAppended {
 		return nil // a newer cut would replace one that a promotion can complete by one that it perhaps cannot
 	}
 	a.settleIfDue(ctx, &s)
@@ -59,8 +59,8 @@ func (a *advancer) advance(ctx context.Context) error {
 	return cmp.Or(a.prepareErr, a.settlement.err)
 }
 
-// cutArrived reports whether every partition takes appends and has its batches of the cut, if any. It needs mu.
-func (a *advancer) cutArrived() bool {
+// cutIsAppended reports whether every partition takes appends and has its batches of the cut, if any. It needs mu.
+func (a *advancer) cutIsAppended() bool {
 	for p := range a.followed() {
 		takesAppends := p.open && p.Err == nil
 		belowCut := a.state.Cut != nil && p.End < p.Limit

@@ -27,17 +27,17 @@ import (
 // In the first three it waits. That is stored, takes no room in the window, and may move it to the shelf.
 type Partition struct {
 	TP
-	incarnation int64
-	epoch       int32 // of the leader whose log the offsets belong to; -1: not known
-	committed   bool  // the acquired records were granted under read_committed
-	end         int64 // offsets from here on are available, and were never delivered
-	runs        runs  // offsets below end that are neither in a run nor on the shelf are done
-	shelf       shelf
-	strays      Span // covers the receipts of sessions whose lock has ended in a release
-	outline     []Batch
-	times       []Waiting // the Times of the outlines
-	dropped     int64     // Progress.Dropped
-	extensible  bool      // Settings.Delays has held; until then, times and reasons are not stored
+	incarnation   int64
+	epoch         int32 // of the leader whose log the offsets belong to; -1: not known
+	committed     bool  // the acquired records were granted under read_committed
+	end           int64 // offsets from here on are available, and were never delivered
+	runs          runs  // offsets below end that are neither in a run nor on the shelf are done
+	shelf         shelf
+	strayReceipts Span // covers the receipts of sessions whose lock has ended in a release
+	outline       []Batch
+	times         []Waiting // the Times of the outlines
+	dropped       int64     // Progress.Dropped
+	extensible    bool      // Settings.Delays has held; until then, times and reasons are not stored
 
 	blocked bool // a full window has stopped a grant
 	effects Effects
@@ -129,7 +129,7 @@ func (p *Partition) set(r *run, s state) {
 // release ends a lock. The record is dead if it has had so many deliveries.
 func (p *Partition) release(r *run, limit int16) {
 	if r.session {
-		p.strays = cover(p.strays, r.Span)
+		p.strayReceipts = cover(p.strayReceipts, r.Span)
 	}
 	if r.excused {
 		limit = CountMax

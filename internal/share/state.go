@@ -44,7 +44,7 @@ func (s *State) Encode() []byte {
 	extended := s.Extended()
 	b := append(make([]byte, 0, 32+6*len(s.runs)), 0, byte(bitIf(extended, 1)), flags(s.ByTake, s.committed))
 	b = be.AppendUint32(be.AppendUint64(b, uint64(s.incarnation)), uint32(s.epoch))
-	b = appendSpanAfter(appendNumbers(b, s.end), s.strays, 0)
+	b = appendSpanAfter(appendNumbers(b, s.end), s.strayReceipts, 0)
 	if extended {
 		b = appendNumbers(b, s.dropped)
 		for _, n := range s.shelf.fields() {
@@ -76,7 +76,7 @@ func readState(r *reader, tp TP, extended bool) *State {
 	s := &State{Partition: &Partition{TP: tp, extensible: extended}}
 	s.ByTake, s.committed = r.flags()
 	s.incarnation, s.epoch, s.end = int64(r.fixed(8)), int32(r.fixed(4)), r.number(OffsetMax)
-	s.strays = r.span(new(int64))
+	s.strayReceipts = r.span(new(int64))
 	kindMax := int64(2*excusedBit - 1)
 	if extended {
 		s.dropped, kindMax = r.number(math.MaxInt64), 2*reasonBit-1

@@ -80,7 +80,7 @@ func cover(a, b Span) Span {
 
 // Strays covers the partition's stray receipts from an offset on, and reports whether there are any.
 func (p *Partition) Strays(from int64) (Span, bool) {
-	s := p.strays
+	s := p.strayReceipts
 	for _, r := range p.runs {
 		if r.session {
 			s = cover(s, r.Span)
@@ -92,7 +92,7 @@ func (p *Partition) Strays(from int64) (Span, bool) {
 }
 
 // Inherit takes over the stray receipts of the state that p replaces.
-func (p *Partition) Inherit(old *Partition) { p.strays, _ = old.Strays(0) }
+func (p *Partition) Inherit(old *Partition) { p.strayReceipts, _ = old.Strays(0) }
 
 // Excuse exempts the present deliveries that the spans cover from the delivery limit.
 func (p *Partition) Excuse(spans ...Span) {
