@@ -113,8 +113,9 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.metrics.WatchTxns(s.engine.Txns(), s.clk)
 	s.metrics.WatchKept(metrics.OfTxns, s.engine.Txns().Kept)
 	s.metrics.WatchKept(metrics.OfGroups, s.engine.Groups().Kept)
-	s.metrics.WatchGroups(s.engine.Groups(), s.store, s.clk)
-	s.metrics.WatchQueues(s.engine.Groups().Queues(), s.store, s.clk)
+	leaders := func() metrics.Leaders { return (&leaderEnds{s: s}).of }
+	s.metrics.WatchGroups(s.engine.Groups(), s.store, leaders, s.clk)
+	s.metrics.WatchQueues(s.engine.Groups().Queues(), s.store, leaders, s.clk)
 	s.metrics.ShowVersion(s.cfg.Version)
 	s.metrics.WatchCertificates(s.certificates())
 	s.metrics.WatchOAuth(oauth.Mechanism, oauthKeys(s.securities))

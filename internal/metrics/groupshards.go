@@ -2,16 +2,15 @@ package metrics
 
 import "sekali/group"
 
-// surveyShards is survey on a cluster node. It covers the groups that this node coordinates, and of their lag the
-// partitions that have a replica here. It waits for no other node.
+// surveyShards is survey on a cluster node. It covers the groups that this node coordinates.
 func (c *groupCollector) surveyShards() (infos []group.Info, lags []groupLag) {
 	listed := make(chan []group.Summary, 1)
 	c.groups.Summaries(func(all []group.Summary) { listed <- all })
-	catalog := c.store.Catalog()
+	catalog, leaders := c.store.Catalog(), c.leaders()
 	for _, s := range <-listed {
 		infos = append(infos, s.Info)
 		if len(s.Offsets) > 0 {
-			lags = append(lags, lagOf(catalog, s.Group, s.Offsets))
+			lags = append(lags, lagOf(catalog, leaders, s.Group, s.Offsets))
 		}
 	}
 	sortLags(lags)

@@ -19,17 +19,18 @@ import (
 // groupCollector asks the groups at the time of a scrape: how many there are in which state, their members, and how far
 // behind the last stable offset what they committed lies. It implements series.Collector.
 type groupCollector struct {
-	groups *group.Manager
-	store  *store.Store
+	groups  *group.Manager
+	store   *store.Store
+	leaders func() Leaders
 
 	states, members, lag, behind *series.Desc
 }
 
 // WatchGroups shows the groups from now on; it is called once.
-func (m *Metrics) WatchGroups(g *group.Manager, s *store.Store, clk clock.Clock) {
+func (m *Metrics) WatchGroups(g *group.Manager, s *store.Store, leaders func() Leaders, clk clock.Clock) {
 	desc := series.NewDesc
 	m.registerDeadlined(OfGroups, &groupCollector{
-		groups: g, store: s,
+		groups: g, store: s, leaders: leaders,
 		states:  desc("sekali_groups", "Groups by protocol and state.", "type", "state"),
 		members: desc("sekali_group_members", "Members of all groups, by protocol.", "type"),
 		lag: desc("sekali_group_lag", "Offsets between what a group committed and the last stable offset, summed over "+
@@ -117,23 +118,23 @@ func (c *groupCollector) lags(infos []group.Info) []groupLag {
 		c.groups.Fetch(group.FetchIn{Member: group.Member{Group: in.Group, Generation: -1}},
 			func(all map[group.TP]group.Fetched, _ *kerr.Error) { answers <- fetched{in.Group, all} })
 	}
-	catalog := c.store.Catalog()
+	catalog, leaders := c.store.Catalog(), c.leaders()
 	var out []groupLag
 	for range infos {
 		f := <-answers
 		if len(f.all) == 0 {
 			continue
 		}
-		out = append(out, lagOf(catalog, f.id, f.all))
+		out = append(out, lagOf(catalog, leaders, f.id, f.all))
 	}
 	sortLags(out)
 	return out
 }
 
-func lagOf(c *store.Catalog, id string, offsets map[group.TP]group.Fetched) groupLag {
+func lagOf(c *store.Catalog, leaders Leaders, id string, offsets map[group.TP]group.Fetched) groupLag {
 	g := groupLag{id: id}
 	for tp, at := range offsets {
-		g.lag += behind(c, tp, at.Offset.Offset)
+		g.lag += behind(c, leaders, tp, at.Offset.Offset)
 	}
 	return g
 }
@@ -145,10 +146,13 @@ func sortLags(lags []groupLag) {
 }
 
 // behind is how many offsets a reader at this one has yet to read; what lies below the log start is gone.
-func behind(c *store.Catalog, tp group.TP, offset int64) int64 {
+func behind(c *store.Catalog, leaders Leaders, tp group.TP, offset int64) int64 {
 	t := c.ByName[tp.Topic]
 	if t == nil || int(tp.Partition) >= len(t.Partitions) || offset < 0 {
 		return 0
+	}
+	if at, ok := leaders(t, tp.Partition); ok {
+		return max(at.Stable-max(offset, at.Start), 0)
 	}
 	l := t.Partitions[tp.Partition]
 	if l == nil || l.Err() != nil {

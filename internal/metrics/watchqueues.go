@@ -12,10 +12,11 @@ import (
 	"sekali/store"
 )
 
-// queueCollector covers the queues that this node coordinates, and of their lag the partitions with a replica here.
+// queueCollector covers the queues that this node coordinates.
 type queueCollector struct {
-	queues *queues.Service
-	store  *store.Store
+	queues  *queues.Service
+	store   *store.Store
+	leaders func() Leaders
 
 	clk clock.Clock
 
@@ -50,13 +51,13 @@ type queueSums struct {
 }
 
 // WatchQueues shows the queues from now on. It is called once.
-func (m *Metrics) WatchQueues(q *queues.Service, s *store.Store, clk clock.Clock) {
+func (m *Metrics) WatchQueues(q *queues.Service, s *store.Store, leaders func() Leaders, clk clock.Clock) {
 	var figures []*series.Desc
 	for _, f := range queueFigures {
 		figures = append(figures, series.NewDesc(f.name, f.help, "group"))
 	}
 	m.registerDeadlined("queues", &queueCollector{
-		queues: q, store: s, clk: clk, figures: figures,
+		queues: q, store: s, leaders: leaders, clk: clk, figures: figures,
 		count: series.NewDesc("sekali_queues", "Queues, which are share groups."),
 		lag: series.NewDesc("sekali_queue_lag",
 			"Offsets below the high watermark that are not done, for the 500 queues with the most.", "group"),
@@ -91,13 +92,15 @@ func (c *queueCollector) Collect(out series.Sink) {
 	c.queues.All(func(all []share.Queue) { listed <- all })
 	var lags []groupLag
 	var available, acquired, staged, dead int64
-	catalog, byID := c.store.Catalog(), map[string]share.Queue{}
+	catalog, leaders, byID := c.store.Catalog(), c.leaders(), map[string]share.Queue{}
 	for _, q := range <-listed {
 		g := groupLag{id: q.Group}
 		for _, p := range q.Partitions {
 			available, acquired, staged, dead = available+p.Available, acquired+p.Acquired, staged+p.Staged, dead+p.Dead
 			if t := catalog.ByID[p.ID]; t != nil && int(p.Partition) < len(t.Partitions) {
-				if l := t.Partitions[p.Partition]; l != nil && l.Err() == nil {
+				if at, ok := leaders(t, p.Partition); ok {
+					g.lag += p.Lag(at.High)
+				} else if l := t.Partitions[p.Partition]; l != nil && l.Err() == nil {
 					g.lag += p.Lag(l.Offsets().High)
 				}
 			}
