@@ -146,7 +146,8 @@ func listIdlers(open []*conn, now time.Duration) []idler {
 	for _, c := range open {
 		switch {
 		case c.lis.inProcess:
-		case c.worker.Load(): // it is silent while it works, and a session that is cut off hands its records to others
+		case c.worker.Load() && !c.idleFor(c.s.settings.LongestLock(), now):
+			// It is silent while it works, and a session that is cut off hands its records to others.
 		case c.ident.Load() == nil:
 			strangers = append(strangers, idler{c, c.active.Load()})
 		case c.idleFor(yieldAfter, now):

@@ -39,11 +39,14 @@ func TestABusyWorkerKeepsItsConnectionAtTheLimit(t *testing.T) {
 	worker, idle := n.dial(), n.dial()
 	call[*kmsg.ShareFetchResponse](t, worker, &kmsg.ShareFetchRequest{Version: 1, GroupID: new("q"), MemberID: new("m")})
 	call[*kmsg.ApiVersionsResponse](t, idle, &kmsg.ApiVersionsRequest{})
-	makeWay := func() bool { _, closed := new(idlers).closeOne(n.clk.Mono()+2*yieldAfter, n.open); return closed }
+	silence := 40 * time.Second // above the default lock, and below the longest
+	makeWay := func() bool { _, closed := new(idlers).closeOne(n.clk.Mono()+silence, n.open); return closed }
 	if eventually(t, "an idle connection", makeWay); makeWay() {
 		t.Error("both connections have made way")
 	}
 	call[*kmsg.ApiVersionsResponse](t, worker, &kmsg.ApiVersionsRequest{})
+	silence = time.Minute
+	eventually(t, "a worker whose locks have expired makes way", makeWay)
 }
 
 func TestAnIdleHTTPConnectionMakesWayAtTheLimit(t *testing.T) {

@@ -113,6 +113,15 @@ func (st *Live) OfQueue(id string, byTake bool) share.Settings {
 	return set
 }
 
+// LongestLock is the longest that any share group may lock a record without a renewal.
+func (st *Live) LongestLock() (longest time.Duration) {
+	for _, name := range []string{"group." + queueLock, "group.share.max.record.lock.duration.ms"} {
+		ms, _ := strconv.ParseInt(st.Current().Get(name), 10, 64) // Set has checked it
+		longest = max(longest, time.Duration(ms)*time.Millisecond)
+	}
+	return longest
+}
+
 // TrustsReceipts reports whether the operator has turned off the checks for receipts of workers from before.
 func (st *Live) TrustsReceipts() bool { return st.Current().trustsReceipts }
 
