@@ -29,40 +29,43 @@ type groupPruneCmd struct {
 // pruneBatch is how many groups are deleted within one timeout.
 const pruneBatch = 200
 
-// Run asks for the idle groups anew before each batch.
+// Run lists the idle groups once: the coordinator checks each again as it deletes it.
 func (c *groupPruneCmd) Run(io streams) (err error) {
 	defer c.finish(io, &err)
 	if c.Idle <= 0 {
 		return errors.New("--idle must be above 0, such as 30d")
 	}
-	for more := true; more && err == nil; {
-		err = c.adminAndClient(func(ctx context.Context, _ *kadm.Client, cl *kgo.Client) error {
-			coordinators, err := c.list(ctx, cl)
-			if err != nil {
-				return err
+	var coordinators map[string]int
+	err = c.adminAndClient(func(ctx context.Context, _ *kadm.Client, cl *kgo.Client) (err error) {
+		coordinators, err = c.list(ctx, cl)
+		return err
+	})
+	switch names := slices.Sorted(maps.Keys(coordinators)); {
+	case err != nil:
+	case len(names) == 0:
+		fmt.Fprintln(io.err, "No group has been idle for that long.")
+	case c.Execute:
+		for batch := range slices.Chunk(names, pruneBatch) {
+			byNode := map[int][]string{}
+			for _, name := range batch {
+				byNode[coordinators[name]] = append(byNode[coordinators[name]], name)
 			}
-			names := slices.Sorted(maps.Keys(coordinators))
-			more = c.Execute && len(names) > pruneBatch
-			switch {
-			case len(names) == 0:
-				fmt.Fprintln(io.err, "No group has been idle for that long.")
-			case c.Execute:
-				byNode := map[int][]string{}
-				for _, name := range names[:min(len(names), pruneBatch)] {
-					byNode[coordinators[name]] = append(byNode[coordinators[name]], name)
-				}
+			err = c.withClient(func(ctx context.Context, cl *kgo.Client) (err error) {
 				for _, node := range slices.Sorted(maps.Keys(byNode)) {
 					err = errors.Join(err, c.delete(ctx, io, cl.Broker(node), byNode[node]))
 				}
-			default:
-				for _, name := range names {
-					c.report(io, name, "planned", "would delete %s\n", cell(name))
-				}
-				fmt.Fprintln(io.err, "A consumer that returns to a deleted group can repeat or skip records.")
-				fmt.Fprintln(io.err, "Nothing was changed; to do it, add --execute.")
+				return err
+			})
+			if err != nil {
+				return err
 			}
-			return err
-		})
+		}
+	default:
+		for _, name := range names {
+			c.report(io, name, "planned", "would delete %s\n", cell(name))
+		}
+		fmt.Fprintln(io.err, "A consumer that returns to a deleted group can repeat or skip records.")
+		fmt.Fprintln(io.err, "Nothing was changed; to do it, add --execute.")
 	}
 	return err
 }

@@ -2,9 +2,14 @@ package main
 
 import (
 	"errors"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/sekalitest"
 )
@@ -38,4 +43,27 @@ func TestPruneKeepsAGroupThatCommitsAfterItsListing(t *testing.T) {
 		t.Error(said.String(), err)
 	}
 	x.shows("job", "group", "list")
+}
+
+func TestPruneListsOnce(t *testing.T) {
+	b := sekalitest.Start(t, sekalitest.Topic("t", 1))
+	x := toolsOf(t, b)
+	adm, offsets := kadm.NewClient(x.client()), kadm.Offsets{}
+	offsets.AddOffset("t", 0, 0, -1)
+	for i := range pruneBatch + 1 {
+		ok(t, adm.CommitAllOffsets(t.Context(), strconv.Itoa(i), offsets))
+	}
+	pruneAll := func(verb string, flags ...string) error {
+		_, said, why := x.run(append([]string{"group", "prune", "--idle", "1ms"}, flags...)...)
+		if strings.Count(said, verb) != pruneBatch+1 {
+			return errors.New(said + why)
+		}
+		return nil
+	}
+	until(t, func() error { return pruneAll("would delete") })
+	b.Inject(sekalitest.Rule{Request: kmsg.ListGroups, Skip: 1, Do: sekalitest.Refuse(kerr.InvalidRequest.Code)})
+	ok(t, pruneAll("deleted", "--execute"))
+	if code, _, _ := x.run("group", "prune", "--idle", "1ms"); code == exitOK {
+		t.Error("the second listing was not rejected")
+	}
 }
