@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali"
+	"sekali/internal/tier/tierstatus"
 	"sekali/sekalitest"
 )
 
@@ -98,5 +99,12 @@ func TestConsumeReportsAGroupWithoutCoordinator(t *testing.T) {
 			}
 			toolsOf(t, b).feeds("", exitFailed, "consume t -g g -e --timeout 1s", "has no coordinator")
 		})
+	}
+}
+
+func TestATopicOfASilentNodeHasNoKnownSizeInTheBucket(t *testing.T) {
+	s := tierstatus.Merge(map[int32]*tierstatus.Node{1: {}, 2: {}}, map[int32]error{3: os.ErrDeadlineExceeded})
+	if silent, whole := remoteSizes(s, 3)("t"), remoteSizes(s, 2)("t"); silent != -1 || whole != 0 {
+		t.Errorf("%d bytes with a silent node, and %d without", silent, whole)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"sekali/internal/tier/tierstatus"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -91,11 +92,16 @@ func remoteBytes(flags clientFlags) func(topic string) int64 {
 	if err != nil || !s.Enabled {
 		return nil
 	}
+	return remoteSizes(s, len(first.Members))
+}
+
+func remoteSizes(s *tierstatus.Status, members int) func(topic string) int64 {
+	if len(s.Nodes) < members { // the survey may lack whole topics
+		return func(string) int64 { return -1 }
+	}
 	sizes := map[string]int64{}
 	for _, t := range s.Topics {
-		if sizes[t.Name] = t.RemoteBytes; len(s.Nodes) < len(first.Members) {
-			sizes[t.Name] = -1
-		}
+		sizes[t.Name] = t.RemoteBytes
 	}
 	return func(topic string) int64 { return sizes[topic] }
 }
