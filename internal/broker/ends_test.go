@@ -87,6 +87,12 @@ func TestKnownClientsGetAMarkerForDuplicatesAtTheEnd(t *testing.T) {
 			}
 		}
 	}
+	aiokafka := n.dial()
+	aiokafka.ID = "aiokafka-0.12.0"
+	if p := fetched(t, aiokafka, rawclient.Fetch(11, "t", 0, 3)); !slices.Equal(baseOffsets(t, p), []int64{5}) ||
+		!batches(t, p.RecordBatches)[0].Attrs().Control() {
+		t.Errorf("aiokafka: %+v", p)
+	}
 	inSession := rawclient.Fetch(10, "t", 0, 3)
 	inSession.SessionEpoch = 0
 	inSession.SessionID = call[*kmsg.FetchResponse](t, c, inSession).SessionID

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/group"
 	"sekali/internal/access/quota"
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
@@ -404,5 +405,41 @@ func TestWaitingForTheDiskIsNoRequestTime(t *testing.T) {
 			{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{}}}}})
 	if code := got.Topics[0].Partitions[0].ErrorCode; code != 0 || got.ThrottleMillis != 0 {
 		t.Errorf("code %d, throttled for %d ms", code, got.ThrottleMillis)
+	}
+}
+
+func TestRequestTimeStopsBetweenPauseAndResume(t *testing.T) {
+	n, clk := frozenNode(t, nil)
+	n.setQuota("user", quota.Request, 10)
+	q := n.limiter.NewSession(false)
+	defer q.Close()
+	q.Identify("alice", nil)
+	q.Begin(time.Hour)
+	q.Pause()
+	clk.Advance(time.Second)
+	paused := q.Throttle(false)
+	q.Resume()
+	clk.Advance(150 * time.Millisecond) // 50 ms above the quota of one second
+	if resumed := q.Throttle(false); paused != 0 || resumed != 500 {
+		t.Errorf("throttled for %d ms after the wait, and for %d ms after the work", paused, resumed)
+	}
+}
+
+func TestWaitingForTheCoordinatorIsNoRequestTime(t *testing.T) {
+	n, clk := frozenNode(t, nil)
+	c, req := n.dial(), offsetFetchRequest("g")
+	eventually(t, "a coordinator", func() bool {
+		return findGroup(t, c, "g").ErrorCode == 0 && call[*kmsg.OffsetFetchResponse](t, c, req).Groups[0].ErrorCode == 0
+	})
+	n.setQuota("user", quota.Request, 5)
+	held, release := context.WithCancel(t.Context())
+	defer release()
+	n.engine.Groups().Fetch(group.FetchIn{Member: group.Member{Group: "g", Generation: -1}},
+		func(map[group.TP]group.Fetched, *kerr.Error) { <-held.Done() }) // on the coordinator's goroutine
+	mustSend(t, c, req)
+	passTime(t, clk, time.Second, c)
+	release()
+	if got := receive[*kmsg.OffsetFetchResponse](t, c, req); got.Groups[0].ErrorCode != 0 || got.ThrottleMillis != 0 {
+		t.Errorf("%+v", got)
 	}
 }

@@ -2,10 +2,14 @@ package oauth
 
 import (
 	"bytes"
+	"context"
 	"crypto/rsa"
 	"encoding/base64"
+	"log/slog"
 	"strings"
 	"testing"
+
+	"sekali/internal/access/oauth/oauthtest"
 )
 
 func TestAMistypedKeySetIsToldFromAWrongAddress(t *testing.T) {
@@ -32,5 +36,20 @@ func TestKeysAreReadLenientlyOrSkippedWithACause(t *testing.T) {
 	}
 	if len(set.skipped) != 2 || !strings.Contains(set.skipped[0], `"short": it has 17 bits`) {
 		t.Errorf("skipped: %q", set.skipped)
+	}
+}
+
+func TestASkippedKeyIsLoggedOnce(t *testing.T) {
+	var log strings.Builder
+	encrypting := keyOf(2, "wrap")
+	encrypting.Use = "enc"
+	l := &loader{next: make(chan struct{}), cfg: Config{Log: slog.New(slog.NewTextHandler(&log, nil)),
+		Load: func(context.Context) ([]byte, error) { return oauthtest.KeySet(keyOf(1, "k"), encrypting), nil }}}
+	l.current.Store(&keySet{})
+	const want = `level=INFO msg="OAuth key skipped" cause="key 2 with the id \"wrap\": `
+	for range 2 {
+		if !l.load(t.Context()) || strings.Count(log.String(), want) != 1 {
+			t.Fatal(log.String())
+		}
 	}
 }
