@@ -55,6 +55,7 @@ func (g *IDGroup) SetLogs(logs []*Log) { g.logs.Store(&logs) }
 type idSlot struct {
 	state  atomic.Pointer[dedup] // stored under Log.mu; nil: no window
 	gate   atomic.Pointer[int32] // the leader epoch in which the gate is open
+	bare   atomic.Int64          // a follower's end when its leader last reported no ids
 	litter atomic.Bool           // there may be id files although there is no window
 	halt   atomic.Int32          // how many want no table to load
 	loader sync.Mutex            // held while a table loads; after Log.chore, before the id lock
@@ -68,6 +69,10 @@ type dedup struct {
 	header    string
 	wide      bool // the ids of the group's other logs count too
 	fromFiles bool // the window was on before this life
+
+	// promised is the offset at which the window was set, or 0 if that is not known. The ids below it give way to new
+	// ones, or setting a window on a long log would block it for a whole window.
+	promised int64
 
 	cfg    atomic.Pointer[idmap.Config]
 	ready  atomic.Bool // the table is loaded
@@ -108,7 +113,11 @@ func (l *Log) configureIDs(c idmap.Config) (load bool) {
 			l.ids.litter.Store(true)
 		}
 	case d == nil || d.header != c.Header || d.cfg.Load().PerPartition != c.PerPartition:
-		l.ids.state.Store(l.newDedup(c, false))
+		d = l.newDedup(c, false)
+		if d.promised = l.end.Load(); !l.leading() { // its leader may have learnt of the window earlier
+			d.promised = min(d.promised, l.ids.bare.Load())
+		}
+		l.ids.state.Store(d)
 		return true
 	case *d.cfg.Load() != c:
 		changed := c

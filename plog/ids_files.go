@@ -58,6 +58,10 @@ func (l *Log) listIDFiles() (offsets []int64, err error) {
 
 func isIDFile(name string) bool { return strings.HasPrefix(name, idmap.FilePrefix) }
 
+func (l *Log) idFilesStale() (bool, error) {
+	return vfs.Exists(l.o.FS, path.Join(l.o.Dir, idmap.StaleFile))
+}
+
 // removeIDFiles removes the id files, temporary ones too, that unused names; chore is held.
 func (l *Log) removeIDFiles(unused func(name string) bool) {
 	names, err := l.o.FS.ReadDir(l.o.Dir)
@@ -241,10 +245,13 @@ func restoreFrom(t *idmap.Table, file *idmap.File, oldest int64) {
 }
 
 // idFiles puts the id files of an image. They were written before it was taken, and stay while it is held. One that is
-// damaged is left out, so the copy rebuilds its table from the log.
+// damaged or stale is left out, so the copy rebuilds its table from the log.
 func (m *Image) idFiles(put func(name string, b []byte) error) error {
 	if m.l.ids.state.Load() == nil {
 		return nil
+	}
+	if stale, err := m.l.idFilesStale(); stale || err != nil {
+		return err
 	}
 	offsets, err := m.l.listIDFiles()
 	if err != nil {

@@ -56,6 +56,8 @@ func (l *Log) FollowIDs(epoch int32, p IDProgress) {
 		d.mu.Lock()
 		d.leader, d.leaderEpoch = p, epoch
 		d.mu.Unlock()
+	} else if p == (IDProgress{}) {
+		l.ids.bare.Store(l.end.Load())
 	}
 }
 

@@ -4,17 +4,19 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"sekali/batch"
 	"sekali/internal/idmap"
+	"sekali/segment"
 )
 
 // The errors of a batch with message ids, besides a *batch.RecordError. Nothing was stored; all but the last may pass.
 // Their texts go to clients.
 var (
 	// ErrIDPending means that an id's other copy is not safe yet, and may still vanish.
-	ErrIDPending = errors.New("a message id is in another producer's open transaction, or not yet committed in " +
-		"another partition; send the batch again")
+	ErrIDPending = errors.New("a message id is in another producer's open transaction, not yet committed in " +
+		"another partition, or in a damaged batch; send the batch again")
 	// ErrIDsUnavailable means that not all ids of the topic can be looked up here.
 	ErrIDsUnavailable = errors.New("the topic's message ids are still loading, or not all of its partitions are " +
 		"online and led by this node; send the batch again")
@@ -152,7 +154,7 @@ func (d *dedup) judge(v batch.View, ids *idmap.Batch, c *idmap.Config, now int64
 		return rejectIDs(IDUnavailable, ErrIDsUnavailable)
 	}
 	originals, waits := d.lookUp(peers, v, ids.IDs, math.MaxInt64)
-	if waits {
+	if waits || originals != nil && anyDamaged(peers, originals) {
 		return rejectIDs(IDPending, ErrIDPending)
 	}
 	verdict := divide(ids.IDs, originals, c)
@@ -162,6 +164,17 @@ func (d *dedup) judge(v batch.View, ids *idmap.Batch, c *idmap.Config, now int64
 		}
 	}
 	return verdict
+}
+
+// anyDamaged reports whether an original lies in a damaged range of a replica, which may yet be given up.
+func anyDamaged(peers []*dedup, originals []original) bool {
+	return slices.ContainsFunc(peers, func(p *dedup) bool {
+		return p.l.Damaged() && slices.ContainsFunc(p.l.Damage(), func(e *segment.DamageError) bool {
+			return slices.ContainsFunc(originals, func(o original) bool {
+				return o.found && o.partition == p.l.o.Partition && e.First <= o.offset && o.offset < e.Next
+			})
+		})
+	})
 }
 
 // divide sorts the records with ids into duplicates and new ones, unless one conflicts with its original.

@@ -104,9 +104,12 @@ func (d *dedup) load() (err error) {
 	r.limit, r.next = max(d.cfg.Load().MaxIDs, r.t.Held()), files.newest
 	if r.next < 0 {
 		r.guessTo = l.end.Load()
-		if r.next, err = r.windowStart(); err != nil {
-			return err
-		}
+		r.next, err = r.windowStart()
+	} else {
+		err = r.forgetGivenUp(&files)
+	}
+	if err != nil {
+		return err
 	}
 	for pass := 0; pass == 0 || pass < idLoadPasses && r.bytes > idLoadSmall; pass++ {
 		r.now = l.wall()
@@ -120,6 +123,28 @@ func (d *dedup) load() (err error) {
 		return err
 	}
 	r.install(files)
+	return nil
+}
+
+// forgetGivenUp takes the ids of given-up records out of a table that was read from stale files. It goes by the log,
+// since a crash may have left the range as it was. The next checkpoint rewrites all files, and then removes the mark.
+func (r *idLoad) forgetGivenUp(files *idFiles) error {
+	if stale, err := r.d.l.idFilesStale(); !stale || err != nil {
+		return err
+	}
+	var lost []offsetRange
+	err := r.read(r.t.Floor(r.next), r.next, func(_ *segment.Segment, v batch.View) {
+		if v.GivenUp() {
+			lost = append(lost, offsetRange{v.BaseOffset(), v.LastOffset() + 1})
+		}
+	}, func(err error) { r.d.l.late.put(opIDs, err) })
+	if err != nil {
+		return err
+	}
+	r.t = r.t.Without(func(e idmap.Entry) bool {
+		return slices.ContainsFunc(lost, func(g offsetRange) bool { return g.from <= e.Offset && e.Offset < g.to })
+	})
+	*files = idFiles{newest: files.newest, head: -1}
 	return nil
 }
 
@@ -146,15 +171,16 @@ func (r *idLoad) install(files idFiles) {
 func (r *idLoad) replay() error {
 	l, end := r.d.l, r.d.l.end.Load()
 	var dated *segment.Segment
-	guess := idmap.Stamp{Guessed: l.config().Mirror == ""} // a mirror's source may know the age, so none gives way
+	var written idmap.Stamp
+	mirrored := l.config().Mirror != "" // its source may have promised every id
 	r.bytes = 0
 	err := r.read(r.next, end, func(s *segment.Segment, v batch.View) {
 		when := idmap.StampAt(r.now)
 		if v.BaseOffset() < r.guessTo {
 			if s != dated {
-				dated, guess.Second = s, idmap.StampAt(r.fileTime(s)).Second
+				dated, written = s, idmap.StampAt(r.fileTime(s))
 			}
-			when = guess
+			when = idmap.Stamp{Second: written.Second, Guessed: !mirrored && v.BaseOffset() < r.d.promised}
 		}
 		if err := takeIDs(r.t, r.d.header, v, when); err != nil {
 			l.late.put(opIDs, err)

@@ -328,7 +328,7 @@ func TestIDsSwitchedOnAndOff(t *testing.T) {
 	on.IDs.WindowMs, on.IDs.MaxIDs = testWindow.Milliseconds(), 4
 	r.log.Configure(on)
 	responded(t, x.send(0, 3, 0, "long", "aborted", "twice"), 31, "0:0@9", "2:0@29")
-	x.send(0, 3, 0, "x", "y", "z") // ids of guessed age give way
+	x.send(0, 3, 0, "x", "y", "z") // ids from before the window give way
 	x.rejects(ErrIDsFull, 0, 3, 0, "old")
 	if x.pass(time.Second); len(r.idFileNames()) != 1 || x.group.Forgotten.Load() != 2 {
 		t.Errorf("files %q, %d forgotten early", r.idFileNames(), x.group.Forgotten.Load())

@@ -27,7 +27,7 @@ func (p *partCheck) listIDFile(name string) bool {
 	default:
 		p.idFiles = append(p.idFiles, at)
 	}
-	return ok
+	return ok || strings.HasPrefix(name, idmap.StaleFile)
 }
 
 // checkIDFiles holds the id files against each other and the log, once that was read.

@@ -67,6 +67,19 @@ func (t *Table) Restore(runs []Run, txns []Txn) {
 	}
 }
 
+// Without returns a copy of a restored table that lacks some entries, and does not count them in Held.
+func (t *Table) Without(lost func(Entry) bool) *Table {
+	runs, txns, rest := t.Runs(t.Positions()), t.Txns(), new(Table)
+	for i := range runs {
+		runs[i].Entries = slices.DeleteFunc(runs[i].Entries, lost)
+	}
+	for i := range txns {
+		txns[i].Entries = slices.DeleteFunc(txns[i].Entries, lost)
+	}
+	rest.Restore(runs, txns)
+	return rest
+}
+
 // OldestOffset returns the offset of the oldest settled id, or -1 if there is none.
 func (t *Table) OldestOffset() int64 {
 	if t.head == t.tail {

@@ -13,6 +13,8 @@ import (
 const (
 	// FilePrefix begins the name of every id file, and of its temporary form.
 	FilePrefix = "sekali.ids."
+	// StaleFile is an empty file which says that the others may hold ids of records that were given up.
+	StaleFile = FilePrefix + "stale"
 	// FileIDs is how many positions a full file covers.
 	FileIDs = 1 << 16
 

@@ -21,7 +21,7 @@ func (t *Table) Expire(due Due, budget int) (more bool) {
 	return false
 }
 
-// CanSpare reports whether the oldest n entries may go when room is needed: each is due, or its age is a guess.
+// CanSpare reports whether the oldest n entries may go when room is needed: each is due, or was never promised.
 func (t *Table) CanSpare(n int, due Due) bool {
 	for at := t.head; at < t.head+int64(n); {
 		if at >= t.tail {

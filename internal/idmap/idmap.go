@@ -86,7 +86,7 @@ type Entry struct {
 // Stamp is when ids were settled.
 type Stamp struct {
 	Second  uint32 // since 1970, rounded up
-	Guessed bool   // from the time of a segment's file
+	Guessed bool   // the ids are from before the window was set, and may be much older than Second
 }
 
 // StampAt returns the stamp of a wall time in milliseconds.

@@ -10,8 +10,10 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 
 	"sekali/batch"
+	"sekali/internal/idmap"
 	"sekali/internal/vfs"
 	"sekali/plog"
 	"sekali/segment"
@@ -279,10 +281,23 @@ func (c *Files) GiveUp(g *Gap, next int64, epoch int32) error {
 	if err := c.unsettle(g); err != nil {
 		return err
 	}
+	if err := c.markIDsStale(); err != nil {
+		return err
+	}
 	if g.after >= 0 {
 		epoch = min(epoch, g.after)
 	}
 	return c.Write(g, batch.AppendEmpty(nil, g.First, next-1, max(epoch, g.before)))
+}
+
+// markIDsStale makes the next open forget the message ids of what was given up, so that those records can be sent
+// again. Removing the id files would also lose the ages of all other ids, which could leave the table full.
+func (c *Files) markIDsStale() error {
+	names, err := c.FS.ReadDir(c.Dir)
+	if !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, idmap.FilePrefix) }) {
+		return err
+	}
+	return vfs.WriteFileAtomic(c.FS, c.Dir, idmap.StaleFile, nil)
 }
 
 // Loose reports whether bytes are left of a closed gap. At the end of the log recovery cuts them.

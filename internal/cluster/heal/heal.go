@@ -178,7 +178,7 @@ func (s *Service) sweep() {
 			continue
 		}
 		for _, loss := range p.Losses() {
-			if start := l.Offsets().Start; loss.Next <= start || !loss.Accepted && readable(l, max(loss.First, start)) {
+			if start := l.Offsets().Start; loss.Next <= start || readable(l, max(loss.First, start)) && !loss.Accepted {
 				_ = s.cfg.Agent.UnlistLoss(ctx, p.TP, loss)
 			}
 		}
@@ -190,6 +190,16 @@ func (s *Service) sweep() {
 		}
 		if unverified, _ := l.Unverified(); marked && !l.Damaged() && unverified == 0 {
 			_ = s.cfg.Agent.Healed(ctx, p.TP)
+		}
+	}
+}
+
+// FindLosses reads the listed losses of a log that is about to lead. A reopened log has forgotten its damage, and
+// would take a lost record that is sent again for a duplicate.
+func FindLosses(l *plog.Log, p *cluster.Partition) {
+	for _, loss := range p.Losses() {
+		if start := l.Offsets().Start; loss.Next > start {
+			readable(l, max(loss.First, start))
 		}
 	}
 }
