@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -47,6 +48,20 @@ func (f bucketFlags) find(place string) (blob.Store, error) {
 		err = errors.New("name the bucket or directory, or give sekali.tier.url by --config or --set")
 	}
 	return found, err
+}
+
+// findExisting is find for a reader, to whom a mistyped directory would look like an empty bucket.
+func (f bucketFlags) findExisting(place string) (blob.Store, error) {
+	found, err := f.find(place)
+	if err != nil {
+		return nil, err
+	}
+	if dir, local := strings.CutPrefix(found.String(), "file://"); local {
+		if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
+			return nil, fmt.Errorf("the directory %s does not exist", printable(dir))
+		}
+	}
+	return found, nil
 }
 
 func openBucket(conf *config.Resolved, url string) (blob.Store, error) {

@@ -42,7 +42,10 @@ func (c *restoreCmd) Run(s streams) error {
 	done, err := tierbackup.Restore(ctx, o)
 	bar.end()
 	if errors.Is(err, tierbackup.ErrForked) {
-		return c.offerList(err)
+		return c.offerList(err, c.Backup)
+	}
+	if errors.Is(err, tierbackup.ErrObjectsMissing) {
+		return c.offerList(err, cmp.Or(done.URL, c.Backup))
 	}
 	if err != nil {
 		return c.offerOlder(ctx, o, err)
@@ -120,19 +123,19 @@ func (f bucketFlags) words(url string, sets ...string) (flags string) {
 
 // locate finds the backup, and the bucket of its tiered topics.
 func (c *restoreCmd) locate(ctx context.Context, o *tierbackup.Options) error {
-	from, err := c.Bucket.find(cmp.Or(c.Backup, "."))
+	from, err := c.Bucket.findExisting(cmp.Or(c.Backup, "."))
 	if err != nil {
 		return err
 	}
 	o.VerifyFirst = !bucket.IsURL(c.Backup)
 	o.OpenTier = func() (blob.Store, error) { return c.Bucket.open("") }
 	if o.From, err = tierbackup.Find(ctx, from, c.Name); errors.Is(err, tierbackup.ErrAmbiguous) {
-		return c.offerList(err)
+		return c.offerList(err, c.Backup)
 	}
 	return err
 }
 
 // offerList adds to an error that leaves the choice of a backup to the user.
-func (c *restoreCmd) offerList(err error) error {
-	return fmt.Errorf("%w. To compare them; run: sekali tier backups %s%s", err, shellQuoted(c.Backup), c.Bucket.words(""))
+func (c *restoreCmd) offerList(err error, place string) error {
+	return fmt.Errorf("%w. To compare them; run: sekali tier backups %s%s", err, shellQuoted(place), c.Bucket.words(""))
 }

@@ -238,6 +238,11 @@ func missingObjectsAreNamed(t *testing.T, s *tieredSite) {
 	ok(t, os.Remove(objects[0]))
 	s.offline(exitFailed, "sekali.tier.url", "restore", s.in("saved"), s.in("new"))
 	s.offline(exitFailed, "bank-0: offsets 0 to", "restore", s.in("saved"), s.in("new"), s.setURL())
+	for _, advice := range []string{"an older one may hold these records", "run: sekali tier backups " + s.url} {
+		s.offline(exitFailed, advice, "restore", s.in("saved"), s.in("new"), s.setURL())
+	}
+	s.offline(exitFailed, "does not exist", "tier", "backups", "file://"+s.in("typo"))
+	s.offline(exitFailed, "does not exist", "restore", s.in("typo"), s.in("new"))
 	s.offline(exitOK, "lost: bank-0", "restore", s.in("saved"), s.in("new"), s.setURL(), "--accept-data-loss")
 	s.offline(exitOK, "", "check", "--tier", s.in("new"), s.setURL())
 	x := s.serve("new", -1)

@@ -17,7 +17,7 @@ type tierBackupsCmd struct {
 func (c *tierBackupsCmd) Run(s streams) error {
 	ctx, stop := interruptible()
 	defer stop()
-	from, err := c.Bucket.find(c.URL)
+	from, err := c.Bucket.findExisting(c.URL)
 	if err != nil {
 		return err
 	}

@@ -85,7 +85,8 @@ func (p *partCheck) checkTier() error {
 	bucket := stored.Bucket(k.fs, k.dir, k.bucket)
 	damage, err := t.Verify(context.Background(), bucket, k.bar.add)
 	for _, err := range damage {
-		help := "restore the object from a copy. A trim to its end would give up the records before it too"
+		help := "restore the object from a copy, or try an older backup, which may hold these records itself. " +
+			"A trim to its end would give up the records before it too"
 		if errors.Is(err, stored.ErrManifest) {
 			help = "start the node, which rebuilds the manifest once it has the claim"
 		}

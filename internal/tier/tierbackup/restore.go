@@ -57,7 +57,7 @@ type Result struct {
 }
 
 // Restore makes a data directory of any backup. It has no claim, and its tiers end where its logs begin. Nothing is
-// written to a bucket, and no object of a tier is downloaded.
+// written to a bucket, and no object of a tier is downloaded. ErrObjectsMissing comes with the result's URL.
 func Restore(ctx context.Context, o Options) (Result, error) {
 	if o.Count == nil {
 		o.Begin, o.Count = func(int64) {}, func(int64) {}
@@ -74,8 +74,9 @@ func Restore(ctx context.Context, o Options) (Result, error) {
 		return Result{}, err
 	}
 	if len(r.Lost) > 0 && !o.AcceptLoss {
-		return Result{}, fmt.Errorf("%w in %s, in %d places:\n%s\nif this is the right bucket, take a newer backup or give "+
-			"--accept-data-loss", ErrObjectsMissing, r.URL, len(r.Lost), strings.Join(r.Lost, "\n"))
+		return r.Result, fmt.Errorf("%w in %s, in %d places:\n%s\nIf this is the right bucket, put the objects back or try "+
+			"other backups before you give --accept-data-loss: an older one may hold these records itself, although it "+
+			"lacks what was written after it", ErrObjectsMissing, r.URL, len(r.Lost), strings.Join(r.Lost, "\n"))
 	}
 	if err := r.begin(ctx); err != nil {
 		return Result{}, err

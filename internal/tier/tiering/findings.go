@@ -23,7 +23,11 @@ const (
 
 // putBack names no command, since a trim would give up all records before the object too.
 const putBack = "put the object back from the bucket's versions or replica, and remove any lifecycle rule that " +
-	"expires current objects"
+	"expires current objects. " + tryBackups
+
+// tryBackups comes before any loss. A backup copies the segments that are not uploaded yet.
+const tryBackups = "Failing that, an older backup may hold these records itself: restore it into another directory " +
+	"before you give any up"
 
 // Findings lists what endangers records in the bucket or holds a deletion back. It waits for no I/O.
 func (s *Service) Findings() (all []status.Finding) {

@@ -57,7 +57,8 @@ func (s *Service) explainMend(topic string, id tierformat.ID, err error) error {
 	if !errors.As(err, &hole) {
 		return err
 	}
-	err = fmt.Errorf("%w. Put the objects back below %s from the store's versions or a copy", err, id.Prefix())
+	err = fmt.Errorf("%w. Put the objects back below %s from the store's versions or a copy. %s", err, id.Prefix(),
+		tryBackups)
 	key, _ := s.meta.Key(id)
 	if l := s.localLog(id); l != nil && hole.From == key.Start && hole.Next <= l.Offsets().Start {
 		err = fmt.Errorf("%w. If they are gone for good; run: sekali topic trim %s --partition %d --before %d", err, topic,
