@@ -180,6 +180,12 @@ func TestMirrorPromotionNamesItsWait(t *testing.T) {
 	}
 }
 
+func TestMirrorPromotionOnAFullDiskAsksForSpace(t *testing.T) {
+	r := takeoverReport{Promoted: true, DiskFull: true}
+	r.Topics = []string{"a"}
+	wantParts(t, r.nextStep(), "add space before you start the clients", "Nothing fences")
+}
+
 func TestMirrorStatusOfDeadProcess(t *testing.T) {
 	var out strings.Builder
 	s := status.Status{Name: "dr", Phase: status.Following, Updated: time.Now().Add(-time.Hour), BytesPerSecond: 9}

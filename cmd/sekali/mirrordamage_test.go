@@ -58,6 +58,18 @@ func TestMirrorWithAFlippedBitInItsJournal(t *testing.T) {
 	}
 }
 
+func TestMirrorNamesAnOfflineJournal(t *testing.T) {
+	src, dir := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("orders", 1))), t.TempDir()
+	tgt, stop := serveStandby(t, dir)
+	copyOnce(t, src, tgt)
+	stop()
+	ok(t, os.RemoveAll(filepath.Join(dir, "__mirror.dr-0")))
+	tgt, _ = serveStandby(t, dir)
+	_, _, said := tgt.run("mirror", "status", "dr")
+	wantParts(t, said, "the journal __mirror.dr: it is offline", "check --repair",
+		"run: sekali cluster status -b "+tgt.d.addr)
+}
+
 func TestMirrorFindsCopiesWithoutAJournal(t *testing.T) {
 	tgt := toolsOf(t, sekalitest.Start(t))
 	c, err := target.New(tgt.client().Opts()...)

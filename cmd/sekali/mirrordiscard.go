@@ -97,7 +97,8 @@ func (r discardReport) print(w io.Writer) {
 	}
 	printPositions(w, remove, r.Positions)
 	if r.Mirror != "" {
-		fmt.Fprintf(w, "note: if the source has the topic, mirror %s has no new cut until it is copied anew\n", r.Mirror)
+		fmt.Fprintf(w, "note: if the source has the topic, mirror %s has no new cut until it is copied anew, "+
+			"which needs a working source\n", r.Mirror)
 	}
 }
 

@@ -73,7 +73,7 @@ func (c *mirrorSwitchCmd) Run(io streams) error {
 	if err != nil && !errors.Is(err, takeover.ErrSourceMoved) {
 		return takeoverError(ctx, advisePlan(err, c.Name, c.Target))
 	}
-	report := takeoverReport{Name: c.Name, Promoted: true, SourceMoved: err != nil, Plan: plan}
+	report := takeoverReport{Name: c.Name, Promoted: true, SourceMoved: err != nil, Plan: plan}.withDisk(ctx, tgt)
 	return errors.Join(err, report.check(), report.print(io.out, c.JSON))
 }
 
@@ -87,7 +87,8 @@ func (c *mirrorSwitchCmd) preview(ctx context.Context, io streams, src *source.C
 	if err != nil {
 		return takeoverError(ctx, err)
 	}
-	return takeoverReport{Name: c.Name, Promoted: plan.AlreadyDone, Plan: plan, ofSwitch: true}.print(io.out, c.JSON)
+	report := takeoverReport{Name: c.Name, Promoted: plan.AlreadyDone, Plan: plan, ofSwitch: true}.withDisk(ctx, tgt)
+	return report.print(io.out, c.JSON)
 }
 
 type mirrorPromoteCmd struct {
@@ -132,7 +133,7 @@ func (c *mirrorPromoteCmd) Run(io streams) error {
 	if err != nil {
 		return takeoverError(ctx, advisePlan(err, c.Name, c.Target))
 	}
-	report := takeoverReport{Name: c.Name, Promoted: c.Execute || plan.AlreadyDone, Plan: plan}
+	report := takeoverReport{Name: c.Name, Promoted: c.Execute || plan.AlreadyDone, Plan: plan}.withDisk(ctx, tgt)
 	return errors.Join(report.check(), report.print(io.out, c.JSON))
 }
 
@@ -179,9 +180,19 @@ type takeoverReport struct {
 	Name        string `json:"name"`
 	Promoted    bool   `json:"promoted"`
 	SourceMoved bool   `json:"source_moved,omitempty"`
+	DiskFull    bool   `json:"disk_full,omitempty"`
 	takeover.Plan
 
 	ofSwitch bool // it is the preview of one
+}
+
+// withDisk notes a full disk. A takeover succeeds on one, since it has a reserve, but the clients have none.
+func (r takeoverReport) withDisk(ctx context.Context, tgt *target.Client) takeoverReport {
+	ctx, cancel := context.WithTimeout(ctx, promoteNoticeAfter)
+	defer cancel()
+	o, _ := tgt.Obstruction(ctx, r.Name) // what was done must be reported even if this fails
+	r.DiskFull = o.DiskFull
+	return r
 }
 
 // check fails the takeover of nothing, so that no script goes on to start the clients on an empty target.
@@ -267,14 +278,16 @@ func (r takeoverReport) printOverridden(w io.Writer, abort string) {
 func neverNull[T any](list []T) []T { return append([]T{}, list...) }
 
 func (r takeoverReport) nextStep() string {
+	const unfenced = "Nothing fences the source: keep every client away from it, also if it comes back."
 	switch {
 	case len(r.Topics) == 0:
 		return "No topic was copied, so do not start the clients on the target."
+	case r.Promoted && r.DiskFull:
+		return "A disk of the target is full, so writes fail: add space before you start the clients.\n" + unfenced
 	case r.SourceMoved:
 		return "The topics are writable, but may lack the source's last writes. Nothing fences the source."
 	case r.Promoted:
-		return "The topics are writable; start the clients on the target.\n" +
-			"Nothing fences the source: keep every client away from it, also if it comes back."
+		return "The topics are writable; start the clients on the target.\n" + unfenced
 	case len(r.BusyGroups) > 0:
 		return "Nothing was changed. First stop the members of these groups on the target: " + someNames(r.BusyGroups)
 	case len(r.Problems) > 0:

@@ -113,7 +113,7 @@ func (r *run) fail(t *topic, why string) {
 // adviseDiscard ends a message about a topic that must be copied anew. The source may lack some of its records, so the
 // advice is never to delete it.
 func (r *run) adviseDiscard(topic string) string {
-	return "; to see what copying it anew would delete and keep, run: " + owner.DiscardCommand(topic, r.Flags)
+	return owner.AdviseAnew + owner.DiscardCommand(topic, r.Flags)
 }
 
 // voidCut gives up the cut, and the rounds that have begun, because they do not hold for all topics any more.

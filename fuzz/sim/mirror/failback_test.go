@@ -250,7 +250,9 @@ func TestFailbackKeepsWhatThePromotionOverrode(t *testing.T) {
 		t.Fatalf("M17: it did %+v, %v after a preview of %+v", plan, err, preview)
 	}
 	back.run(mirror.Options{Adopt: true})
-	testkit.Eventually(t, "a new copy", func() bool { _, err := back.tryCatchUp(); return err == nil })
+	if st := back.catchUp(); len(st.Problems) > 0 {
+		t.Fatal(st.Problems)
+	}
 	must(t, back.switchOver())
 	back.to.wantValues("M17", "a", "both", "both too", "new")
 	back.to.wantValues("M17", "same", "1")

@@ -131,8 +131,8 @@ func TestCopyThatIsReadIsNotMadeAnew(t *testing.T) {
 	p.to.commit("reader", "keys", 1)
 	p.from.Kill(p.leader)
 	p.await("the failure", func(s *journal.State) bool { return s.Topics[0].Failed != "" })
-	p.wantRisk("M10", `group "reader" has a position in it on the target; to see what copying it anew would delete `+
-		"and keep, run: sekali mirror discard keys")
+	p.wantRisk("M10", `group "reader" has a position in it on the target`)
+	p.wantDiscardAdvice("keys")
 	_, err := takeover.Promote(t.Context(), p.to.c, name, true)
 	must(t, err)
 	p.to.wantValues("M10", "keys", "gone", "plain")

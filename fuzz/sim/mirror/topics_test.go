@@ -2,7 +2,9 @@ package mirror
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -206,4 +208,36 @@ func TestCompactedSource(t *testing.T) {
 		t.Fatalf("M6: the copy has %v, and the source ends at %d: %s", got, end, s.Topics[0].Failed)
 	}
 	wantError(t, "M10", errors.New(s.Topics[1].Failed), "delete.retention.ms")
+}
+
+// wantDiscardAdvice checks that the status advises discarding a failed topic, and that a promotion does not.
+func (p *pair) wantDiscardAdvice(topic string) {
+	p.t.Helper()
+	st, err := status.Read(p.t.Context(), p.to.c, name)
+	must(p.t, err)
+	wantError(p.t, "the status", errors.New(strings.Join(st.Problems, "\n")), "only while the source works; to see "+
+		"what copying it anew would delete and keep, run: sekali mirror discard "+topic)
+	plan, err := takeover.Promote(p.t.Context(), p.to.c, name, false)
+	if said := fmt.Sprint(plan, err); err == nil || strings.Contains(said, "discard") {
+		p.t.Error(said)
+	}
+}
+
+func TestDiscardIsAdvisedOnlyWhileItHelps(t *testing.T) {
+	p := newPair(t, "a", "b")
+	p.copyAll(mirror.Options{})
+	p.from.delete("a")
+	p.from.delete("b")
+	p.from.create("a")
+	m := p.run(mirror.Options{})
+	p.await("both risks", func(s *journal.State) bool { return len(standby.TopicRisks(s, "")) == 2 })
+	m.stop()
+	p.to.delete("a")
+	p.wantRisk("M8", "on the source; its copy is gone")
+	plan, err := takeover.Promote(t.Context(), p.to.c, name, true)
+	st, unread := status.Read(t.Context(), p.to.c, name)
+	must(t, errors.Join(err, unread))
+	if said := fmt.Sprint(plan, st); len(plan.Risks) != 2 || strings.Contains(said, "discard") {
+		t.Error(said)
+	}
 }

@@ -71,7 +71,7 @@ func (r *Reader) latest(ctx context.Context, held bool) (*State, int64, error) {
 	for attempt := 1; ; attempt++ {
 		b := r.c.Bounds(ctx, []target.Partition{r.at})[0]
 		if b.Err != nil {
-			return nil, 0, fmt.Errorf("%s: %w", r.at.Topic, b.Err)
+			return nil, 0, fmt.Errorf("the journal %s: %w", r.at.Topic, b.Err)
 		}
 		found, err := r.stateIn(ctx, b.Start, b.End)
 		if err == nil && held {

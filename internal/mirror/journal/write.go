@@ -43,7 +43,7 @@ func Take(ctx context.Context, c *target.Client, name string, create bool) (*Wri
 	end := w.Target.Ends(ctx, []target.Partition{w.at})[0]
 	b := c.Bounds(ctx, []target.Partition{w.at})[0]
 	if err := cmp.Or(end.Err, b.Err); err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", w.at.Topic, err)
+		return nil, nil, fmt.Errorf("the journal %s: %w", w.at.Topic, err)
 	}
 	s, err := w.stateIn(ctx, b.Start, end.End)
 	if err != nil {

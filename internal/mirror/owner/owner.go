@@ -22,6 +22,20 @@ const (
 // OfKept owns the topics with overridden records.
 var OfKept = Owner{Name: "__kept", Generation: 1}
 
+// These join a DiscardCommand to a message about a topic that has failed, or that the source has deleted.
+const (
+	AdviseAnew = "; discarding it helps only while the source works; to see what copying it anew would delete and " +
+		"keep, run: "
+	AdviseAside = "; to see how its copy would be set aside, run: "
+)
+
+// WithoutDiscard returns a message without its advice to discard a topic.
+func WithoutDiscard(message string) string {
+	message, _, _ = strings.Cut(message, AdviseAnew)
+	message, _, _ = strings.Cut(message, AdviseAside)
+	return message
+}
+
 // DiscardCommand returns the command that shows what would go with a topic. Each of flags follows a space.
 func DiscardCommand(topic, flags string) string {
 	if strings.HasPrefix(topic, "-") {

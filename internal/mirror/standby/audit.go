@@ -45,8 +45,8 @@ func IsDamage(risk string) bool { return strings.HasPrefix(risk, journal.Damaged
 
 // SameRisk ignores the advised commands, since a repeat may name the target by another address.
 func SameRisk(a, b string) bool {
-	a, _, _ = strings.Cut(a, ", run: ")
-	b, _, _ = strings.Cut(b, ", run: ")
+	a, _, _ = strings.Cut(owner.WithoutDiscard(a), ", run: ")
+	b, _, _ = strings.Cut(owner.WithoutDiscard(b), ", run: ")
 	return a == b
 }
 
@@ -86,8 +86,8 @@ func TopicRisks(s *journal.State, flags string) (risks []string) {
 		if parts[t.Name] = t.Partitions; t.Failed != "" {
 			risks = append(risks, fmt.Sprintf("topic %s has failed: %s", t.Name, t.Failed))
 		} else if t.Deleted {
-			risks = append(risks, fmt.Sprintf("topic %s was deleted on the source; to see how its copy would be set aside, "+
-				"run: %s", t.Name, owner.DiscardCommand(t.Name, flags)))
+			risks = append(risks, "topic "+t.Name+" was deleted on the source"+owner.AdviseAside+
+				owner.DiscardCommand(t.Name, flags))
 		}
 	}
 	risks = append(risks, s.QueueRisks...)
@@ -200,6 +200,7 @@ func compare(ctx context.Context, c *target.Client, name string, s *journal.Stat
 	if err != nil {
 		return a, nil, err
 	}
+	all := maps.Clone(topics)
 	maps.DeleteFunc(topics, func(topic string, t target.Topic) bool {
 		return t.Owner.Name != name || topic == target.JournalTopic(name)
 	})
@@ -210,6 +211,11 @@ func compare(ctx context.Context, c *target.Client, name string, s *journal.Stat
 	present.Topics = slices.DeleteFunc(slices.Clone(s.Topics), func(t journal.Topic) bool {
 		return t.Deleted && topics[t.Name].ID != t.TargetID
 	})
+	for i, t := range present.Topics {
+		if t.Failed != "" && t.HasCopy() && all[t.Name].ID != t.TargetID { // a run needs its source to notice
+			present.Topics[i].Failed = owner.WithoutDiscard(t.Failed) + "; its copy is gone, and a new one needs the source"
+		}
+	}
 	a.Risks = Risks(&present, c.Flags)
 	for _, t := range present.Topics {
 		if t.Followed() && topics[t.Name].ID != t.TargetID {

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/owner"
 	"sekali/internal/mirror/retry"
 	"sekali/internal/mirror/standby"
 	"sekali/internal/mirror/target"
@@ -50,8 +52,34 @@ func read(ctx context.Context, c *target.Client, name string, withBlockers bool)
 	if withBlockers {
 		blockers, unchecked := standby.Blockers(ctx, c, name, a.State)
 		st.Problems, err = append(st.Problems, blockers...), cmp.Or(err, unchecked)
+	} else {
+		topics, unlisted := c.Topics(ctx)
+		err = cmp.Or(unlisted, uncopied(name, a.State, topics), err)
 	}
 	return st, err
+}
+
+// uncopied returns an error for a topic that the cut lacks. It is temporary if a running mirror mends that by itself.
+func uncopied(name string, s *journal.State, topics map[string]target.Topic) error {
+	pending := slices.Clone(s.Uncovered)
+	for _, t := range s.Topics {
+		has, exists := topics[t.Name]
+		// The journal learns only afterwards that a topic was discarded, and that its new copy was created.
+		gone := !exists || has.Owner.Name == name && has.ID != t.TargetID
+		switch {
+		case gone && (t.Followed() || strings.Contains(t.Failed, owner.AdviseAnew)):
+			pending = append(pending, t.Name)
+		case t.Failed != "":
+			return retry.Final(fmt.Errorf("topic %s has failed: %s", t.Name, t.Failed))
+		}
+	}
+	if len(pending) > 0 {
+		return fmt.Errorf("no cut covers topic %s yet", pending[0])
+	}
+	if s.Cut == nil {
+		return errors.New("the mirror has no cut")
+	}
+	return nil
 }
 
 // unknownTopics returns the copies that the state lacks.
@@ -118,11 +146,6 @@ func (w *waiter) poll(ctx context.Context) error {
 		return errors.New("the mirror is not running, or cannot write its journal")
 	case s.Cut == nil || s.Applied <= w.mark:
 		return errors.New(cmp.Or(s.Progress.Obstacle, "the mirror has not caught up"))
-	}
-	for _, t := range s.Topics {
-		if t.Failed != "" {
-			return retry.Final(fmt.Errorf("topic %s has failed: %s", t.Name, t.Failed))
-		}
 	}
 	st, err := read(ctx, w.c, w.name, false) // the question is only whether the copy has caught up
 	if err == nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/owner"
 )
 
 // cutAgeMax is the age from which a cut is a problem.
@@ -75,6 +76,9 @@ func Of(name string, s *journal.State, risks []string) Status {
 	for _, t := range s.Topics {
 		topic := Topic{Name: t.Name, Partitions: len(t.Partitions), Failed: t.Failed, Deleted: t.Deleted, Stalled: t.Stalled,
 			Warning: t.Warning}
+		if s.Promotion.Step != journal.NotBegun {
+			topic.Failed = owner.WithoutDiscard(t.Failed)
+		}
 		for _, part := range t.Partitions {
 			topic.Lag += part.Lag
 		}

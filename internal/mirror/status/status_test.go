@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/owner"
+	"sekali/internal/mirror/retry"
+	"sekali/internal/mirror/target"
 )
 
 func TestOldCutAndUnfinishedTakeoverAreProblems(t *testing.T) {
@@ -29,6 +32,26 @@ func TestASilentMirrorShowsNoRate(t *testing.T) {
 		s := journal.State{Time: time.Now().Add(-age), Progress: journal.Progress{BytesPerSecond: 7}}
 		if st := Of("dr", &s, nil); st.BytesPerSecond != want || (st.Obstacle != "") != (want == 0) {
 			t.Errorf("after %v: %+v", age, st)
+		}
+	}
+}
+
+func TestOnlyALastingRiskEndsAWait(t *testing.T) {
+	const rejected = "rejected" + owner.AdviseAnew
+	for _, c := range []struct {
+		state  journal.State
+		passes bool
+	}{
+		{journal.State{Uncovered: []string{"there"}}, true},
+		{journal.State{Topics: []journal.Topic{{Name: "gone"}}}, true},
+		{journal.State{Topics: []journal.Topic{{Name: "gone", Failed: rejected}}}, true},
+		{journal.State{Topics: []journal.Topic{{Name: "there", Failed: rejected}}}, false},
+		{journal.State{Topics: []journal.Topic{{Name: "gone", Failed: "the target cannot create it"}}}, false},
+	} {
+		c.state.Cut = new(journal.Cut)
+		err := uncopied("dr", &c.state, map[string]target.Topic{"there": {}})
+		if err == nil || retry.Temporary(err) != c.passes {
+			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }

@@ -11,11 +11,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"sekali/batch"
 	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/keep"
+	"sekali/internal/mirror/owner"
 	"sekali/internal/mirror/retry"
 	"sekali/internal/mirror/standby"
 	"sekali/internal/mirror/target"
@@ -131,8 +133,14 @@ func (plan *Plan) simulate(ctx context.Context, k keep.Keeper, a *standby.Audit,
 	return err
 }
 
+// risksOf gives no advice to copy a topic anew, which needs the source, and none to discard one once it is too late.
 func risksOf(a *standby.Audit) []string {
 	all := slices.Sorted(slices.Values(slices.Concat(a.Risks, a.State.Promotion.Accepted)))
+	for i, risk := range all {
+		if strings.Contains(risk, owner.AdviseAnew) || a.State.Promotion.Step != journal.NotBegun {
+			all[i] = owner.WithoutDiscard(risk)
+		}
+	}
 	return slices.CompactFunc(all, standby.SameRisk)
 }
 

@@ -83,7 +83,7 @@ func (p *promotion) checkRisks() error {
 	for _, risk := range p.audit.Risks {
 		same := func(accepted string) bool { return standby.SameRisk(accepted, risk) }
 		if !p.acceptTorn && !slices.ContainsFunc(p.audit.State.Promotion.Accepted, same) {
-			return fmt.Errorf("%w: %s", ErrTorn, some(p.audit.Risks))
+			return fmt.Errorf("%w: %s", ErrTorn, some(risksOf(p.audit)))
 		}
 	}
 	return nil

@@ -99,7 +99,9 @@ func (c *Client) toLeaders(ctx context.Context, ps []Partition, send func(*share
 		case !ok:
 			errs[i] = kerr.UnknownTopicOrPartition
 		case leader < 0:
-			errs[i] = kerr.LeaderNotAvailable
+			errs[i] = &codeError{kerr.LeaderNotAvailable, "it is offline; if that lasts, start the nodes of its replicas, " +
+				"or stop a single node and repair its directory with check --repair; to see why, run: " +
+				"sekali cluster status" + c.Flags}
 		default:
 			errs[i], byLeader[leader], seen[p] = errIncomplete, append(byLeader[leader], i), true
 		}
