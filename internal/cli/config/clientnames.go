@@ -109,7 +109,10 @@ func checkUnused(l *Layer, protocol string) error {
 	asks := false
 	for _, name := range slices.Sorted(maps.Keys(l.Values)) {
 		protects, known := clientSettings[name]
-		layer, _, _ := strings.Cut(strings.ToUpper(name), ".")
+		layer := "SASL"
+		if strings.HasPrefix(name, "ssl.") {
+			layer = "SSL"
+		}
 		if known && name != securityProtocol && l.Values[name] != "" && !strings.Contains(protocol, layer) {
 			unused, asks = append(unused, name), asks || protects
 		}

@@ -55,6 +55,9 @@ func TestClientSendsItsAudience(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if len(c.Warnings) > 0 {
+		t.Errorf("warnings: %q", c.Warnings)
+	}
 	if got, err := c.Tokens(t.Context()); got != "urn:a&b" {
 		t.Errorf("the provider got %q: %v", got, err)
 	}
