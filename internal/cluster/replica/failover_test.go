@@ -472,3 +472,15 @@ func TestDeletedTopicEndsItsRoles(t *testing.T) {
 		equal(t, "roles", w.total(func(s Stats) int64 { return s.Leaders + s.Followers }), 3)
 	})
 }
+
+func TestDeadLeaderLagsByWhatWasWrittenSince(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.produce(1, "a")
+		w.kill(1)
+		w.awaitISR(2, 3)
+		w.until("node 2 leads", time.Second, func() bool { return w.nodes[2].m.Leader(w.tp) != nil })
+		equal(t, "lag after the failover", w.nodes[2].m.Lags()[0].Offsets, 0)
+		w.produce(2, "b")
+		equal(t, "lag after a write", w.nodes[2].m.Lags()[0].Offsets, 1)
+	})
+}

@@ -32,6 +32,8 @@ type partition struct {
 	led    int32 // the highest epoch that it has led, with any log; -1: none
 	reopening
 
+	reached map[int32]int64 // by node: how far its copy went while it was in sync; only for Lags
+
 	leftToISR *int32 // the leader epoch in which it resigned because it does not continue its tier
 
 	busy      bool // a truncation, a giving up or a replacement is under way: nothing may change
@@ -104,6 +106,7 @@ func (m *Manager) assign(tp TP) {
 		p = &partition{tp: tp, place: place, led: -1, due: never, copy: copyState{diverged: nowhere}}
 		m.partitions[tp] = p
 	}
+	p.noteReached(key)
 	if p.key != nil && p.key.LeaderEpoch != key.LeaderEpoch {
 		p.resign, p.suspended = backoff{}, false
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"sekali/internal/cluster"
 )
 
 // Stats is the gauges and counters of a Manager.
@@ -48,7 +50,7 @@ type Lag struct {
 	Topic   string
 	Node    int32
 	InSync  bool
-	Offsets int64         // the leader's end less the follower's latest acknowledgement in this epoch
+	Offsets int64         // the leader's end less the follower's latest acknowledgement, or what it had when last in sync
 	Behind  time.Duration // for how long it has lacked what the leader had
 	// For a replica that a reassignment adds: the bytes of the leader's log, and an estimate of those still to be copied.
 	Size, Left int64
@@ -71,6 +73,28 @@ func (m *Manager) Lags() []Lag {
 	return out
 }
 
+// noteReached runs before the partition's key changes to next. A new leader never hears from a node that is down, and
+// would otherwise count the whole log as its lag.
+func (p *partition) noteReached(next *cluster.Partition) {
+	if p.key == nil || p.log == nil {
+		return
+	}
+	if p.reached == nil {
+		p.reached = map[int32]int64{}
+	}
+	at := p.log.Offsets()
+	for _, id := range p.key.Replicas {
+		switch {
+		case !next.HasReplica(id) || slices.Contains(next.Damaged, id):
+			delete(p.reached, id)
+		case id == p.key.Leader: // this copy came from it
+			p.reached[id] = at.End
+		case p.key.InISR(id):
+			p.reached[id] = max(p.reached[id], at.High)
+		}
+	}
+}
+
 func (m *Manager) lags() (out []Lag) {
 	for _, p := range m.partitions {
 		if p.lead == nil {
@@ -82,6 +106,8 @@ func (m *Manager) lags() (out []Lag) {
 			has := max(f.needs, at.Start)
 			if lag.InSync {
 				has = max(has, at.High)
+			} else if !f.fetched {
+				has = max(has, min(p.reached[lag.Node], p.lead.start))
 			}
 			lag.Offsets, lag.Behind = at.End-has, m.now-min(f.behindSince, m.now)
 			if p.key.Adds(lag.Node) {
