@@ -50,6 +50,12 @@ func (m *Manager) Adopt(partition int, t Term, loaded func(error)) {
 // its records, and so does every later one. It does not wait.
 func (m *Manager) Resign(partition int) { m.shards.Vacate(partition, false) }
 
+// Omits reports whether List leaves out a partition: its journal could not be read, or it is another node's.
+func (m *Manager) Omits(partition int) bool {
+	shards := m.all()
+	return partition >= 0 && partition < len(shards) && shards[partition].broken.Load()
+}
+
 // placeholder is a shard without journal, groups and goroutine.
 func (m *Manager) placeholder(partition int, loading bool) *shard {
 	s := &shard{m: m, id: int32(partition), queue: actor.NewQueue(actor.Options{Inline: true})}

@@ -92,25 +92,14 @@ func describeTopics(ctx context.Context, adm *kadm.Client, names []string) ([]de
 	if len(known) == 0 {
 		return all, errors.Join(errs...)
 	}
-	starts, err := adm.ListStartOffsets(ctx, known...)
-	if consume.NoLeader(err) {
-		err = cmp.Or(consume.Offline(details), err)
-	}
-	if err != nil {
-		return nil, err
-	}
-	ends, err := adm.ListEndOffsets(ctx, known...)
-	if err != nil {
-		return nil, err
-	}
 	configs, err := adm.DescribeTopicConfigs(ctx, known...)
 	if err != nil {
 		return nil, err
 	}
+	starts, startErr := adm.ListStartOffsets(ctx, known...)
+	ends, endErr := adm.ListEndOffsets(ctx, known...)
 	sizes, err := adm.DescribeAllLogDirs(ctx, nil)
-	if err != nil {
-		return nil, err
-	}
+	errs = append(errs, explainOffsets(ctx, adm, cmp.Or(startErr, endErr, err), known...))
 	for _, name := range known {
 		t := details[name]
 		d := describedTopic{Name: name, ID: topicID(t.ID), Internal: t.IsInternal, Settings: settingsOf(configs, name)}
@@ -120,6 +109,26 @@ func describeTopics(ctx context.Context, adm *kadm.Client, names []string) ([]de
 		all = append(all, d)
 	}
 	return all, errors.Join(errs...)
+}
+
+// explainOffsets names the offline partitions of topics, if err, from listing their offsets, is for lack of a leader.
+func explainOffsets(ctx context.Context, adm *kadm.Client, err error, topics ...string) error {
+	if consume.NoLeader(err) {
+		details, _ := adm.ListTopics(ctx, topics...) // without them err stands
+		err = cmp.Or(consume.Offline(details), err)
+	}
+	return unwrapShards(err)
+}
+
+// whyUnlisted is the error of a partition that is missing from a list of offsets that came with err.
+func whyUnlisted(err error) string {
+	switch {
+	case err == nil:
+		return kerr.UnknownTopicOrPartition.Message
+	case consume.NoLeader(err):
+		return kerr.LeaderNotAvailable.Message
+	}
+	return unwrapShards(err).Error()
 }
 
 func settingsOf(configs kadm.ResourceConfigs, topic string) map[string]string {
@@ -142,7 +151,7 @@ func describePartition(p kadm.PartitionDetail, starts, ends kadm.ListedOffsets,
 	d := describedPartition{Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
 		LogStart: -1, HighWatermark: -1, Bytes: -1, Replicas: p.Replicas, ISR: p.ISR}
 	if p.Err != nil {
-		d.Error = p.Err.Error()
+		d.Error = whyUnlisted(p.Err)
 	}
 	if o, ok := starts.Lookup(p.Topic, p.Partition); ok && o.Err == nil {
 		d.LogStart = o.Offset

@@ -50,10 +50,9 @@ func (c *groupListCmd) Run(io streams) error {
 		return err
 	}
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
-		adm := kadm.NewClient(cl)
-		listed, err := groupQuery{types: c.Types, states: c.States}.list(ctx, adm)
-		if err != nil {
-			return unwrapShards(err)
+		listed, err := groupQuery{types: c.Types, states: c.States}.list(ctx, cl)
+		if err != nil && len(listed) == 0 {
+			return err
 		}
 		head := []string{"GROUP", "TYPE", "STATE", "PROTOCOL-TYPE"}
 		if c.Wide {
@@ -98,7 +97,7 @@ func loadOfGroup(ctx context.Context, cl *kgo.Client, l kadm.ListedGroup) (group
 			g.Lag = -1
 		}
 	}
-	return groupLoad{int64(len(g.Members)), g.Lag}, nil
+	return groupLoad{int64(len(g.Members)), g.Lag}, g.endsErr
 }
 
 // orDash stands in for what is not there, so that a table keeps its columns.
@@ -187,7 +186,7 @@ func notDeleted(group, why string) error {
 func (c *groupDeleteCmd) Run(io streams) (err error) {
 	defer c.finish(io, &err)
 	return c.adminAndClient(func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) error {
-		listed, unlisted := groupQuery{names: c.Groups}.list(ctx, adm) // a deletion does not need the right to read them
+		listed, unlisted := groupQuery{names: c.Groups}.list(ctx, cl) // a deletion does not need the right to read them
 		positions, err := positionsOf(ctx, adm, listed, c.Groups)
 		if err = errors.Join(unlisted, err); c.DryRun && err != nil {
 			return err
@@ -211,7 +210,7 @@ func (c *groupDeleteCmd) Run(io streams) (err error) {
 				errs = append(errs, fmt.Errorf("delete %s: no such group; see: sekali group list", name))
 			case errors.Is(a.Err, kerr.NonEmptyGroup):
 				why := groupBusy
-				if queue, _ := isQueue(ctx, adm, a.Group); queue {
+				if queue, _ := isQueue(ctx, cl, a.Group); queue {
 					why = whyBusy(ctx, cl, a.Group)
 				}
 				errs = append(errs, notDeleted(a.Group, why))

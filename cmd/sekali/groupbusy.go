@@ -47,7 +47,7 @@ func whyInUse(ctx context.Context, cl *kgo.Client, l kadm.ListedGroup) (string, 
 
 // warnIfInUse adds to a plan that its group is in use. The plan is of use meanwhile, so this is no error.
 func warnIfInUse(ctx context.Context, io streams, cl *kgo.Client, group string) {
-	listed, _ := groupQuery{names: []string{group}}.list(ctx, kadm.NewClient(cl)) // the plan has shown any error
+	listed, _ := groupQuery{names: []string{group}}.list(ctx, cl) // the plan has shown any error
 	l, exists := listed[group]
 	if !exists {
 		return

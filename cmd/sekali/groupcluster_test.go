@@ -30,6 +30,8 @@ func TestGroupToolsOnACluster(t *testing.T) {
 	for i, id := range groups {
 		want(nodes[i].run("", "consume", "orders", "--group", id, "--count", "1"), "one\n")
 	}
+	nodes[0].run("", "topic", "create", "one", "--partitions", "3", "--replicas", "1")
+	nodes[0].run("", "group", "reset-offsets", "g", "--topic", "one", "--topic", "orders", "--to-earliest", "--execute")
 
 	nodes[0].signal(syscall.SIGKILL) // what follows meets a coordinator that is dead, moving or loading
 	want(nodes[1].run("", "group", "list"), "\na ", "\nb ", "\nc ")
@@ -45,6 +47,13 @@ func TestGroupToolsOnACluster(t *testing.T) {
 	code, _, errs := command("", "group", "describe", "a", "-b", nodes[2].addr)
 	if want(errs, "no such group"); code == exitOK {
 		t.Fatal("a deleted group was described")
+	}
+	for line, row := range map[string]string{"group describe g": "lag at least 3", "topic describe orders one": "orders"} {
+		code, out, errs := command("", append(strings.Fields(line), "-b", nodes[2].addr)...)
+		want(out, row, "LEADER_NOT_AVAILABLE")
+		if want(errs, "without a leader: one-"); code != exitFailed {
+			t.Fatalf("%s: status %d", line, code)
+		}
 	}
 }
 

@@ -38,6 +38,7 @@ type describedGroup struct {
 	Dropped int64 `json:"dropped,omitempty"` // of a queue
 	Parked  int64 `json:"parked,omitempty"`
 	dead    int64
+	endsErr error // why the ends of some partitions are unknown
 }
 
 // describedMember is a member as group describe shows it. Epoch is -1 in groups of the classic protocol.
@@ -98,26 +99,31 @@ func (g *describedGroup) discountDuplicates(ctx context.Context, cl *kgo.Client)
 
 // describeGroups gathers what is known of groups.
 func describeGroups(ctx context.Context, cl *kgo.Client, names []string) ([]*describedGroup, error) {
-	listed, err := groupQuery{names: names}.list(ctx, kadm.NewClient(cl))
-	if err != nil {
+	listed, err := groupQuery{names: names}.list(ctx, cl)
+	if err != nil && len(listed) == 0 {
 		return nil, err
 	}
 	if len(names) == 0 {
 		names = listed.Groups()
 	}
-	all, errs := []*describedGroup{}, []error(nil)
+	all, errs := []*describedGroup{}, []error{err}
 	for _, name := range names {
 		l, known := listed[name]
-		if !known {
+		if !known && err != nil {
+			errs = append(errs, fmt.Errorf("%s: its coordinator may be unavailable", cell(name)))
+			continue
+		} else if !known {
 			errs = append(errs, fmt.Errorf("%s: no such group; see: sekali group list", cell(name)))
 			continue
 		}
 		g, err := describeGroup(ctx, cl, l)
 		if err != nil {
-			errs = append(errs, fmt.Errorf("describe %s: %w", cell(name), err))
+			errs = append(errs, fmt.Errorf("describe %s: %w", cell(name), unwrapShards(err)))
 			continue
 		}
-		all = append(all, g)
+		if all = append(all, g); g.endsErr != nil {
+			errs = append(errs, fmt.Errorf("describe %s: %w", cell(name), g.endsErr))
+		}
 	}
 	return all, errors.Join(errs...)
 }
@@ -227,9 +233,7 @@ func (g *describedGroup) addOffsets(ctx context.Context, adm *kadm.Client, owner
 		return nil
 	}
 	ends, err := adm.ListEndOffsets(ctx, set.Topics()...)
-	if err != nil {
-		return err
-	}
+	g.endsErr = explainOffsets(ctx, adm, err, set.Topics()...)
 	for _, t := range set.Sorted() {
 		for _, p := range t.Partitions {
 			o := describedOffset{Topic: t.Topic, Partition: p, Committed: -1, End: -1, Lag: -1, Member: owner[t.Topic][p]}
@@ -238,7 +242,7 @@ func (g *describedGroup) addOffsets(ctx context.Context, adm *kadm.Client, owner
 			}
 			switch end, ok := ends.Lookup(t.Topic, p); {
 			case !ok:
-				o.Error = kerr.UnknownTopicOrPartition.Message
+				o.Error = whyUnlisted(err)
 			case end.Err != nil:
 				o.Error = end.Err.Error()
 			default:
@@ -255,7 +259,11 @@ func (g *describedGroup) addOffsets(ctx context.Context, adm *kadm.Client, owner
 }
 
 func (g *describedGroup) print(io streams) error {
-	fmt.Fprintf(io.out, "%s  %s, %s, %d members, lag %d\n", cell(g.Group), g.Type, g.State, len(g.Members), g.Lag)
+	lag := known(g.Lag)
+	if slices.ContainsFunc(g.Offsets, func(o describedOffset) bool { return o.Error != "" }) {
+		lag = "at least " + lag
+	}
+	fmt.Fprintf(io.out, "%s  %s, %s, %d members, lag %s\n", cell(g.Group), g.Type, g.State, len(g.Members), lag)
 	if g.Assignor != "" {
 		fmt.Fprintf(io.out, "assignor: %s\n", cell(g.Assignor))
 	}

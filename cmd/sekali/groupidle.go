@@ -72,24 +72,18 @@ func (c *groupPruneCmd) Run(io streams) (err error) {
 
 // list returns the groups to prune, each with its coordinator.
 func (c *groupPruneCmd) list(ctx context.Context, cl *kgo.Client) (map[string]int, error) {
-	req, found := kmsg.NewPtrListGroupsRequest(), map[string]int{}
-	fronttag.Mark(&req.UnknownTags)
-	for _, shard := range cl.RequestSharded(ctx, req) {
-		if shard.Err != nil {
-			return nil, shard.Err
+	all, err := groupQuery{unused: true}.find(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	found := map[string]int{}
+	for name, g := range all {
+		ms, known := fronttag.UnusedOf(&g.UnknownTags)
+		if !known {
+			return nil, errors.New("--idle needs a sekali newer than 0.3.0 on every node")
 		}
-		resp := shard.Resp.(*kmsg.ListGroupsResponse)
-		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-			return nil, err
-		}
-		for _, g := range resp.Groups {
-			ms, known := fronttag.UnusedOf(&g.UnknownTags)
-			if !known {
-				return nil, errors.New("--idle needs a sekali newer than 0.3.0 on every node")
-			}
-			if ms > c.Idle.Milliseconds() && strings.HasPrefix(g.Group, c.Prefix) {
-				found[g.Group] = int(shard.Meta.NodeID)
-			}
+		if ms > c.Idle.Milliseconds() && strings.HasPrefix(name, c.Prefix) {
+			found[name] = int(g.node)
 		}
 	}
 	return found, nil

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,9 +10,13 @@ import (
 	"time"
 
 	"sekali/engine"
+	"sekali/internal/clock"
+	"sekali/internal/front/fronttag"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 const (
@@ -22,36 +27,83 @@ const (
 )
 
 // groupQuery asks for the groups of these types and states; none: all. With names, the list may lack other groups.
-type groupQuery struct{ types, states, names []string }
+type groupQuery struct {
+	types, states, names []string
+	unused               bool // each group is to be tagged with how long it has been unused
+}
 
-// list returns the groups. Each node of a cluster lists only those that it coordinates, so the list is repeated until
+// foundGroup is a group with the node that listed it.
+type foundGroup struct {
+	kmsg.ListGroupsResponseGroup
+	node int32
+}
+
+// list returns the groups; with an error, those that are available.
+func (q groupQuery) list(ctx context.Context, cl *kgo.Client) (kadm.ListedGroups, error) {
+	found, err := q.find(ctx, cl)
+	listed := kadm.ListedGroups{}
+	for name, g := range found {
+		listed[name] = kadm.ListedGroup{Coordinator: g.node, Group: name, GroupType: g.GroupType,
+			ProtocolType: g.ProtocolType, State: g.GroupState}
+	}
+	return listed, err
+}
+
+// find is list in the nodes' terms. Each lists only the groups that it coordinates, so the list is repeated until
 // every partition of the offsets topic had one leader throughout: a group that is moving must not pass for absent.
-func (q groupQuery) list(ctx context.Context, adm *kadm.Client) (kadm.ListedGroups, error) {
+func (q groupQuery) find(ctx context.Context, cl *kgo.Client) (map[string]*foundGroup, error) {
+	adm := kadm.NewClient(cl)
 	for ends := time.Now().Add(coordinatorsSettle); ; {
 		before := groupCoordinators(ctx, adm)
-		listed, err := adm.ListGroupsByType(ctx, q.types, q.states...)
-		if _, denied := errors.AsType[*kadm.AuthError](err); before == nil || denied {
-			return listed, err
+		m, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, cl)
+		if err != nil {
+			return nil, err
 		}
-		if len(q.names) > 0 && !slices.ContainsFunc(q.names, func(name string) bool { return listed[name].Group != name }) {
-			return listed, nil
+		found, err := q.ask(ctx, cl, m.Brokers)
+		if code, ok := errors.AsType[*kerr.Error](err); ok && !code.Retriable {
+			return found, err
 		}
-		if err == nil {
+		busy := err != nil && !errors.Is(err, kerr.CoordinatorNotAvailable) // loading or silent: it gets the whole timeout
+		if err == nil && before != nil && !q.satisfied(found) {
 			err = coordinatorsStayed(before, groupCoordinators(ctx, adm))
 		}
 		if err == nil {
-			return listed, nil
+			return found, nil
 		}
-		if time.Now().Before(ends) {
-			select {
-			case <-time.After(listPause):
-				continue
-			case <-ctx.Done():
+		mayMove := (before != nil || len(m.Brokers) > 1) && time.Now().Before(ends)
+		if !busy && !mayMove || !clock.SleepUnless(clock.Real(), listPause, ctx.Done()) {
+			return found, fmt.Errorf("not all groups can be listed (see: sekali topic describe %s): %w",
+				engine.OffsetsTopic, err)
+		}
+	}
+}
+
+// ask asks each node once. The client's own routing would spend the timeout on a node that lacks some groups.
+func (q groupQuery) ask(ctx context.Context, cl *kgo.Client,
+	nodes []kmsg.MetadataResponseBroker) (found map[string]*foundGroup, failed error) {
+	found = map[string]*foundGroup{}
+	for _, n := range nodes {
+		req := &kmsg.ListGroupsRequest{StatesFilter: q.states, TypesFilter: q.types}
+		if q.unused {
+			fronttag.Mark(&req.UnknownTags)
+		}
+		resp, err := req.RequestWith(ctx, cl.Broker(int(n.NodeID)))
+		if err == nil {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+			for _, g := range resp.Groups {
+				found[g.Group] = &foundGroup{g, n.NodeID}
 			}
 		}
-		return nil, fmt.Errorf("not all groups can be listed: %w; see: sekali topic describe %s",
-			unwrapShards(err), engine.OffsetsTopic)
+		if failed = cmp.Or(failed, err); q.satisfied(found) {
+			return found, nil
+		}
 	}
+	return found, failed
+}
+
+// satisfied reports whether the query names groups and all of them were found.
+func (q groupQuery) satisfied(found map[string]*foundGroup) bool {
+	return len(q.names) > 0 && !slices.ContainsFunc(q.names, func(name string) bool { return found[name] == nil })
 }
 
 // leadership is the leader of a partition, -1 for none, and its epoch.

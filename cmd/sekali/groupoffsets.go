@@ -32,7 +32,7 @@ func (c *groupDeleteOffsetsCmd) Run(io streams) error {
 			return err
 		}
 		remove, follows := c.delete, afterGroupDeletion
-		queue, err := isQueue(ctx, adm, c.Group)
+		queue, err := isQueue(ctx, cl, c.Group)
 		if queue {
 			remove, follows, err = c.deleteOfQueue, afterQueueDeletion, c.checkWholeTopics()
 		}

@@ -29,8 +29,8 @@ type queueBacklog struct {
 	Dead    int64 `json:"dead"`
 }
 
-func isQueue(ctx context.Context, adm *kadm.Client, group string) (bool, error) {
-	listed, err := groupQuery{names: []string{group}}.list(ctx, adm)
+func isQueue(ctx context.Context, cl *kgo.Client, group string) (bool, error) {
+	listed, err := groupQuery{names: []string{group}}.list(ctx, cl)
 	return listed[group].GroupType == share.Type, err
 }
 
@@ -111,16 +111,14 @@ func (g *describedGroup) queue(ctx context.Context, cl *kgo.Client) error {
 			return explain(err, textOf(group.ErrorMessage))
 		}
 		for i := range group.Topics {
-			if err := g.addProgress(ctx, adm, &group.Topics[i]); err != nil {
-				return err
-			}
+			g.addProgress(ctx, adm, &group.Topics[i])
 		}
 	}
 	return nil
 }
 
 func (g *describedGroup) addProgress(ctx context.Context, adm *kadm.Client,
-	t *kmsg.DescribeShareGroupOffsetsResponseGroupTopic) error {
+	t *kmsg.DescribeShareGroupOffsetsResponseGroupTopic) {
 	ends, err := adm.ListEndOffsets(ctx, t.Topic)
 	for _, p := range t.Partitions {
 		o := describedOffset{Topic: t.Topic, Partition: p.Partition, Committed: p.StartOffset, End: -1, Lag: p.Lag}
@@ -136,10 +134,12 @@ func (g *describedGroup) addProgress(ctx context.Context, adm *kadm.Client,
 			o.Error = end.Err.Error()
 		case ok:
 			o.End = end.Offset
+		default:
+			o.Error = whyUnlisted(err)
 		}
 		g.Offsets, g.Lag = append(g.Offsets, o), g.Lag+max(o.Lag, 0)
 	}
-	return err
+	g.endsErr = errors.Join(g.endsErr, explainOffsets(ctx, adm, err, t.Topic))
 }
 
 func (g *describedGroup) printProgress(io streams) error {

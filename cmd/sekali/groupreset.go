@@ -71,7 +71,7 @@ func (c *groupResetCmd) Run(io streams) error {
 		return errors.New("--by-duration is negative: it is how long ago")
 	}
 	return c.adminAndClient(func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) error {
-		if err := c.idle(ctx, adm); err != nil {
+		if err := c.idle(ctx, cl); err != nil {
 			return err
 		}
 		plan, err := c.plan(ctx, adm)
@@ -137,8 +137,8 @@ func (c *groupResetCmd) print(io streams, plan []resetOffset) error {
 
 // idle refuses a group with members: their next commits would overwrite what is set here. It sets c.Queue.
 // A queue's coordinator decides by itself, since it can wait for a worker that has just stopped.
-func (c *groupResetCmd) idle(ctx context.Context, adm *kadm.Client) error {
-	listed, err := groupQuery{names: []string{c.Group}}.list(ctx, adm)
+func (c *groupResetCmd) idle(ctx context.Context, cl *kgo.Client) error {
+	listed, err := groupQuery{names: []string{c.Group}}.list(ctx, cl)
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sekali/internal/cli/consume"
@@ -26,13 +25,13 @@ type queueListCmd struct {
 
 // Run prints a line for each queue.
 func (c *queueListCmd) Run(io streams) error {
-	return c.adminAndClient(func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) error {
-		listed, err := groupQuery{types: []string{share.Type}}.list(ctx, adm)
-		if err != nil {
+	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
+		listed, err := groupQuery{types: []string{share.Type}}.list(ctx, cl)
+		if err != nil && len(listed) == 0 {
 			return err
 		}
-		all, err := describeQueues(ctx, cl, listed.Groups())
-		if c.JSON {
+		all, failed := describeQueues(ctx, cl, listed.Groups())
+		if err = errors.Join(err, failed); c.JSON {
 			return errors.Join(printJSON(io.out, all), err)
 		}
 		var rows [][]string

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -37,7 +38,12 @@ func (c Caller) DeleteTopic(ctx context.Context, name string) error {
 type Group struct{ Name, State string }
 
 // Groups lists by name the groups that the caller may describe. Every live node must respond.
-func (c Caller) Groups(ctx context.Context) ([]Group, error) {
+func (c Caller) Groups(ctx context.Context) ([]Group, error) { return c.groups(ctx, false) }
+
+// AvailableGroups is Groups, but leaves out those without a coordinator instead of failing.
+func (c Caller) AvailableGroups(ctx context.Context) ([]Group, error) { return c.groups(ctx, true) }
+
+func (c Caller) groups(ctx context.Context, partial bool) ([]Group, error) {
 	found := map[string]Group{}
 	err := c.c.retry(ctx, func() *Error {
 		nodes, err := c.metadata(ctx, []kmsg.MetadataRequestTopic{})
@@ -51,7 +57,8 @@ func (c Caller) Groups(ctx context.Context) ([]Group, error) {
 				return err
 			}
 			resp := got.(*kmsg.ListGroupsResponse)
-			if err := codeError(resp.ErrorCode, nil, "the groups of node", addr); err != nil {
+			tolerated := partial && resp.ErrorCode == kerr.CoordinatorNotAvailable.Code
+			if err := codeError(resp.ErrorCode, nil, "the groups of node", addr); err != nil && !tolerated {
 				return err
 			}
 			for _, g := range resp.Groups {

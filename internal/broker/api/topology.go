@@ -55,6 +55,8 @@ type Topology interface {
 	StartCoordinators()
 	// AdoptsGroups reports that groups are on their way to this node, so that no node would list them.
 	AdoptsGroups() bool
+	// LacksGroups reports that some groups may have no coordinator, so that no node would list them.
+	LacksGroups() bool
 	// AdoptsTxns reports that some transactional ids have no loaded coordinator, so that no node would list them.
 	AdoptsTxns() bool
 }

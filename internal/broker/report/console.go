@@ -49,6 +49,7 @@ func (s *Reporter) consoleReport(q *console.Query) *console.Report {
 	}
 	if (q.Groups || q.Queues) && !s.engine.Idle() {
 		s.reportQueues(r, q)
+		r.Loading = r.Loading || s.topology.LacksGroups()
 	}
 	if q.Producers {
 		r.Producers = s.clients.Summaries()

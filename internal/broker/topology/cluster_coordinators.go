@@ -79,6 +79,14 @@ func (s *clusterNode) AdoptsGroups() bool {
 	return false
 }
 
+// LacksGroups is also true on a node that is cut off, since its clients may know of no other node to ask.
+func (s *clusterNode) LacksGroups() bool {
+	topic := s.core.View().Topic(engine.OffsetsTopic)
+	return !s.core.Current() || topic != nil && slices.ContainsFunc(topic.Partitions, func(p *cluster.Partition) bool {
+		return p == nil || p.Leader == cluster.NoNode || p.Leader == s.nodeID && s.engine.Groups().Omits(int(p.TP.Partition))
+	})
+}
+
 // AdoptsTxns waits briefly until every shard of transactions has a leader and those of this node are loaded, and
 // reports whether that failed. No node would list the ids of such a shard, and tools would take its transactions for
 // hanging.
@@ -93,7 +101,7 @@ func (s *clusterNode) AdoptsTxns() bool {
 			epoch, loaded := s.engine.TxnEpoch(p.TP.Partition)
 			return !loaded || epoch != p.LeaderEpoch
 		})
-	})
+	}) || !s.core.Current()
 }
 
 // StartCoordinators does nothing: the node responds NOT_COORDINATOR, which makes the client send FindCoordinator.

@@ -45,6 +45,16 @@ func (s *single) AdoptsTxns() bool                 { return false }
 
 func (s *single) NeedsAbsentNode(*store.Topic, int32) bool { return false }
 
+func (s *single) LacksGroups() bool {
+	t := s.store.Catalog().ByName[engine.OffsetsTopic]
+	for i := 0; t != nil && i < len(t.Partitions); i++ {
+		if s.engine.Groups().Omits(i) {
+			return true
+		}
+	}
+	return false
+}
+
 func (s *single) Log(topic string, partition, epoch int32) (*plog.Log, int16) {
 	l, err := s.store.Partition(store.TP{Topic: topic, Partition: partition})
 	switch {

@@ -85,7 +85,7 @@ func Exists(ctx context.Context, c front.Caller, queue string) (bool, error) {
 	if _, err := c.QueueMembers(ctx, queue); !errors.Is(err, front.ErrNotFound) {
 		return err == nil, err
 	}
-	groups, err := c.Groups(ctx)
+	groups, err := c.AvailableGroups(ctx) // the coordinator of this name has just responded
 	if err != nil {
 		return false, err
 	}
