@@ -19,8 +19,9 @@ const TornFile = ControlFile + ".round" + cutSuffix
 
 // Owns reports whether a file at the top of a data directory is this package's.
 func Owns(name string) bool {
-	kept, _, cut := strings.Cut(name, cutSuffix)
-	return kept == ControlFile || kept == RingFile || cut && kept+cutSuffix == TornFile
+	kept, number, cut := strings.Cut(name, cutSuffix)
+	return strings.Trim(number, ".0123456789") == "" &&
+		(kept == ControlFile || kept == RingFile || cut && kept+cutSuffix == TornFile)
 }
 
 // Torn is a last round that is not whole, and of which nothing proves that it was flushed. A crash has torn it before
