@@ -21,7 +21,7 @@ var plants = []struct{ rule, shows, name, file, right, wrong string }{
 	{"B2", "", "a read misses transactions that began earlier", "tierread/partition.go", "t.Last >= in.From",
 		"@ && (!PLANT || t.First >= in.From)"},
 	{"B3", "", "a retry uses the same name", "upload.go", "Written: s.Written}", "@; if PLANT { o.Tag = 0 }"},
-	{"B3", "B11", "a torn object counts", "upload.go", "if err == nil && size > 0", "@ && !PLANT"},
+	{"B3", "", "a torn object counts", "upload.go", "if err == nil && size > 0", "@ && !PLANT"},
 	{"B4", "", "the swap ignores the leader", "partition.go", "k, err := next(v)", "@; if PLANT { v.conds = nil }"},
 	{"B4", "", "the swap ignores the revision", "tier.go", "out, err := t.c.Meta.Txn(",
 		"if PLANT && op.Key != ClaimKey { _, err := t.c.Meta.Txn(ctx, conds, []meta.Op{op}); return err }; @"},

@@ -95,6 +95,9 @@ func (c *cluster) named() (names []string) {
 		if c.w.bucket.objects[name] == nil && name != c.w.spoiled {
 			c.w.fail("B7", "the key needs %s, which is gone", name)
 		}
+		if c.w.torn[name] {
+			c.w.fail("B3", "the key needs %s, which is torn", name)
+		}
 	}
 	return names
 }

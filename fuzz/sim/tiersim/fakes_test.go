@@ -82,7 +82,7 @@ func (b *bucket) Put(ctx context.Context, name string, body io.ReaderAt, size in
 		if old, exists := b.objects[name]; exists && ofSegment && name != b.w.spoiled && !bytes.Equal(old, content) {
 			b.w.fail("B3", "%s is overwritten", name)
 		}
-		b.objects[name] = content
+		b.objects[name], b.w.torn[name] = content, int64(len(content)) < size
 	})
 }
 

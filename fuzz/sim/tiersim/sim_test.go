@@ -48,6 +48,7 @@ type world struct {
 	late  []func() // requests that have failed and will still be applied
 
 	spoiled  string // the object that an audit is to find bad
+	torn     map[string]bool
 	used     []string
 	lastUsed map[string]time.Duration
 	seen     map[string]int
@@ -94,7 +95,7 @@ func pick[T any](w *world, among ...T) T { return among[w.rng.IntN(len(among))] 
 func run(seed uint64) (w *world, broken violation) {
 	w = &world{
 		rng: rand.New(rand.NewPCG(seed, 0)), clock: clock.NewSim(1_800_000_000_000),
-		lastUsed: map[string]time.Duration{}, seen: map[string]int{},
+		lastUsed: map[string]time.Duration{}, seen: map[string]int{}, torn: map[string]bool{},
 	}
 	defer func() {
 		p := recover()
@@ -157,6 +158,13 @@ func TestTieredPartitionReadsLikeItsTwin(t *testing.T) {
 		if *seeds >= 60 && seen[what] == 0 {
 			t.Errorf("no seed had %s", what)
 		}
+	}
+}
+
+// In this seed a restore goes back behind the replacement of a damaged object.
+func TestRebuildAfterAnUndoneReplacement(t *testing.T) {
+	if _, broken := run(1735); broken != "" {
+		t.Fatal(broken)
 	}
 }
 

@@ -122,7 +122,9 @@ func (p *partition) search(ctx context.Context, lost tierformat.Name, copies []b
 	if !misfit(ownErr) {
 		return m, ownErr
 	}
-	m, err = p.onlyHistory(ctx, eras, bases)
+	if m, err = p.onlyHistory(ctx, eras, bases); misfit(err) {
+		m, err = p.beforeReplacement(ctx, eras, bases, err)
+	}
 	if !errors.Is(ownErr, errNoBase) && !p.proven && (err == nil || misfit(err)) {
 		return tierformat.Manifest{}, ownErr // an abandoned history must not fill what the present one has lost
 	}
