@@ -72,7 +72,7 @@ func (c *groupPruneCmd) Run(io streams) (err error) {
 
 // list returns the groups to prune, each with its coordinator.
 func (c *groupPruneCmd) list(ctx context.Context, cl *kgo.Client) (map[string]int, error) {
-	all, err := groupQuery{unused: true}.find(ctx, cl)
+	all, err := groupQuery{}.find(ctx, cl)
 	if err != nil {
 		return nil, err
 	}

@@ -27,10 +27,7 @@ const (
 )
 
 // groupQuery asks for the groups of these types and states; none: all. With names, the list may lack other groups.
-type groupQuery struct {
-	types, states, names []string
-	unused               bool // each group is to be tagged with how long it has been unused
-}
+type groupQuery struct{ types, states, names []string }
 
 // foundGroup is a group with the node that listed it.
 type foundGroup struct {
@@ -53,13 +50,14 @@ func (q groupQuery) list(ctx context.Context, cl *kgo.Client) (kadm.ListedGroups
 // every partition of the offsets topic had one leader throughout: a group that is moving must not pass for absent.
 func (q groupQuery) find(ctx context.Context, cl *kgo.Client) (map[string]*foundGroup, error) {
 	adm := kadm.NewClient(cl)
+	var found map[string]*foundGroup
 	for ends := time.Now().Add(coordinatorsSettle); ; {
 		before := groupCoordinators(ctx, adm)
 		m, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, cl)
 		if err != nil {
-			return nil, err
+			return found, err
 		}
-		found, err := q.ask(ctx, cl, m.Brokers)
+		found, err = q.ask(ctx, cl, m.Brokers)
 		if code, ok := errors.AsType[*kerr.Error](err); ok && !code.Retriable {
 			return found, err
 		}
@@ -84,9 +82,7 @@ func (q groupQuery) ask(ctx context.Context, cl *kgo.Client,
 	found = map[string]*foundGroup{}
 	for _, n := range nodes {
 		req := &kmsg.ListGroupsRequest{StatesFilter: q.states, TypesFilter: q.types}
-		if q.unused {
-			fronttag.Mark(&req.UnknownTags)
-		}
+		fronttag.Mark(&req.UnknownTags)
 		resp, err := req.RequestWith(ctx, cl.Broker(int(n.NodeID)))
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)

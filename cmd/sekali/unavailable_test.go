@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"sekali/group"
 )
 
@@ -53,6 +56,13 @@ func TestUnavailableIsNotAbsent(t *testing.T) {
 	want(exitFailed, "group describe b", offline, "lag at least 2", "o 0 0 2 2", "one 0 0 - - - LEADER_NOT_AVAILABLE")
 	want(exitFailed, "group describe c", offline, "lag at least 2", "o 0 0 2 2")
 	want(exitFailed, "topic describe o one", offline, "o id", " 0 2 ", "-1 LEADER_NOT_AVAILABLE")
+
+	stock, err := kadm.NewOptClient(kgo.SeedBrokers(d.addr))
+	ok(t, err)
+	defer stock.Close()
+	if listed, err := stock.ListGroups(t.Context()); err != nil || len(listed) != 2 {
+		t.Errorf("a stock client lists %v: %v", listed, err)
+	}
 
 	admin := regexp.MustCompile(`admin.*?(127[0-9.]+:[1-9][0-9]+)`).FindStringSubmatch(d.log.String())[1]
 	resp, err := http.Get("http://" + admin + "/console/group?id=a")

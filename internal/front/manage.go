@@ -6,8 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/front/fronttag"
 )
 
 // DeleteTopic deletes a topic by its id, so that a retry cannot hit a new topic of that name.
@@ -52,13 +53,16 @@ func (c Caller) groups(ctx context.Context, partial bool) ([]Group, error) {
 		}
 		for _, b := range nodes.Brokers {
 			addr := address(b.Host, b.Port)
-			got, err := c.send(ctx, addr, &kmsg.ListGroupsRequest{Version: 4}, 0)
+			req := &kmsg.ListGroupsRequest{Version: 4}
+			if !partial {
+				fronttag.Mark(&req.UnknownTags)
+			}
+			got, err := c.send(ctx, addr, req, 0)
 			if err != nil {
 				return err
 			}
 			resp := got.(*kmsg.ListGroupsResponse)
-			tolerated := partial && resp.ErrorCode == kerr.CoordinatorNotAvailable.Code
-			if err := codeError(resp.ErrorCode, nil, "the groups of node", addr); err != nil && !tolerated {
+			if err := codeError(resp.ErrorCode, nil, "the groups of node", addr); err != nil {
 				return err
 			}
 			for _, g := range resp.Groups {

@@ -84,8 +84,9 @@ func (s *Handlers) ListGroups(r *api.Request) kmsg.Response {
 	all, code := api.Await(func(done func([]group.Info, *kerr.Error)) {
 		s.engine.Groups().List(req.StatesFilter, req.TypesFilter, done)
 	})
-	if code == nil && s.topology.LacksGroups() {
-		code = kerr.CoordinatorNotAvailable // beside the other groups: a part must not pass for the whole
+	// A part must not pass for the whole. But stock clients would retry this error and show no group at all.
+	if code == nil && fronttag.Marked(&req.UnknownTags) && s.topology.LacksGroups() {
+		code = kerr.CoordinatorNotAvailable
 	}
 	resp.ErrorCode = api.CodeNumber(code)
 	for _, g := range all {

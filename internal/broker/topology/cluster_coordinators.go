@@ -101,7 +101,7 @@ func (s *clusterNode) AdoptsTxns() bool {
 			epoch, loaded := s.engine.TxnEpoch(p.TP.Partition)
 			return !loaded || epoch != p.LeaderEpoch
 		})
-	}) || !s.core.Current()
+	})
 }
 
 // StartCoordinators does nothing: the node responds NOT_COORDINATOR, which makes the client send FindCoordinator.

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/front/fronttag"
 	"sekali/internal/mirror/cut"
 )
 
@@ -114,7 +115,9 @@ func groupError(group string, err error) error {
 }
 
 func (c *Client) listGroups(ctx context.Context) ([]kmsg.ListGroupsResponseGroup, error) {
-	list, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, c.kafka)
+	req := kmsg.NewPtrListGroupsRequest()
+	fronttag.Mark(&req.UnknownTags) // a sekali source then fails, and omits no group that lacks a coordinator
+	list, err := req.RequestWith(ctx, c.kafka)
 	if err == nil {
 		err = kerr.ErrorForCode(list.ErrorCode)
 	}
