@@ -161,10 +161,13 @@ func TestTieredPartitionReadsLikeItsTwin(t *testing.T) {
 	}
 }
 
-// In this seed a restore goes back behind the replacement of a damaged object.
-func TestRebuildAfterAnUndoneReplacement(t *testing.T) {
-	if _, broken := run(1735); broken != "" {
-		t.Fatal(broken)
+// In the first seed a restore goes back behind the replacement of a damaged object. In the others, several attempts of
+// one upload differ.
+func TestRebuildWhereOnlyTheHashDecides(t *testing.T) {
+	for _, seed := range []uint64{1735, 5958, 6569, 9037} {
+		if _, broken := run(seed); broken != "" {
+			t.Errorf("-seed=%d %s", seed, broken)
+		}
 	}
 }
 

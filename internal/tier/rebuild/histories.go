@@ -15,9 +15,6 @@ import (
 // erasMax bounds the eras whose combinations are tried.
 const erasMax = 6
 
-// replacementsMax bounds the uploads that are undone on trial.
-const replacementsMax = 8
-
 // ErrAmbiguous means that the bucket has several histories that fit the key, so that a choice would be a guess.
 var ErrAmbiguous = errors.New("the bucket has objects of several histories that fit the metadata")
 
@@ -67,35 +64,6 @@ func (p *partition) onlyHistory(ctx context.Context, eras []int64, bases []base)
 		}
 	}
 	return fit[0], nil
-}
-
-// beforeReplacement is for a restore that went back behind the replacement of an object, so that the lower sequence
-// number is the published one again. It returns unfit unless the key's hashes prove such a history.
-func (p *partition) beforeReplacement(ctx context.Context, eras []int64, bases []base, unfit error,
-) (tierformat.Manifest, error) {
-	for _, p.undone = range p.replacements() {
-		m, err := p.onlyHistory(ctx, eras, bases)
-		if failed := err != nil && !misfit(err) && !errors.Is(err, ErrAmbiguous); failed || p.proven {
-			return m, err
-		}
-	}
-	return tierformat.Manifest{}, unfit
-}
-
-// replacements returns the last sequence numbers of earlier eras under which offsets were uploaded again.
-func (p *partition) replacements() (seqs []int64) {
-	var furthest tierformat.Name
-	for i, n := range slices.SortedFunc(slices.Values(p.logs), func(a, b tierformat.Name) int {
-		return cmp.Or(cmp.Compare(a.Seq, b.Seq), cmp.Compare(a.From, b.From))
-	}) {
-		if i == 0 || n.From > furthest.From {
-			furthest = n
-		} else if n.Seq > furthest.Seq && tierformat.Era(n.Seq) < tierformat.Era(p.limit) {
-			seqs = append(seqs, n.Seq)
-		}
-	}
-	seqs = slices.Compact(seqs)
-	return seqs[max(len(seqs)-replacementsMax, 0):]
 }
 
 // agree fails unless two rows of objects give the same batches. They may divide them otherwise.

@@ -18,15 +18,14 @@ type partition struct {
 	key    tierformat.Key
 	limit  int64 // the sequence number of the lost manifest
 
-	abandoned map[int64]bool // the eras whose objects are left out, on trial
-	undone    int64          // if positive, so are the objects of this number's era from it on
+	abandoned  map[int64]bool // the eras whose objects are left out, on trial
+	exhaustive bool           // objects are chosen by the key's hash alone
 
 	sizes   map[string]int64
 	logs    []tierformat.Name
 	indexed map[tierformat.Name]*piece // nil: the object is not whole
 	proven  bool                       // the last result has the key's hashes, so it is what was published
 	ties    [][2]tierformat.Object     // the attempts between which the chain chose; they may divide records otherwise
-	winner  uint64                     // the IndexHash of an attempt that completes the key's sum; 0: none is known
 }
 
 // piece is an object that the manifest may have listed. If only its index describes it, Next is the end of its batches.
@@ -71,9 +70,6 @@ func (p *partition) build(ctx context.Context, known tierformat.Manifest, from i
 	}
 	m.Start = next
 	slices.Reverse(m.Objects)
-	if p.winner == 0 && p.findWinner(m) {
-		return p.build(ctx, known, from)
-	}
 	if err := p.confirm(ctx, m, holes); err != nil {
 		return m, err
 	}
@@ -95,23 +91,9 @@ func (p *partition) build(ctx context.Context, known tierformat.Manifest, from i
 	return m.Within(p.key.Start, p.key.End), nil
 }
 
-// findWinner reports whether m would have the key's hash with the other side of one tie.
-func (p *partition) findWinner(m tierformat.Manifest) bool {
-	sum := p.key.Summing(m).Hash
-	for _, tie := range p.ties {
-		for i, o := range tie {
-			if p.key.Hash != 0 && sum-tie[1-i].IndexHash+o.IndexHash == p.key.Hash {
-				p.winner = o.IndexHash
-			}
-		}
-	}
-	return p.winner != 0
-}
-
 // counts reports whether an upload may be of the partition's history.
 func (p *partition) counts(seq int64) bool {
-	undone := p.undone > 0 && seq >= p.undone && tierformat.Era(seq) == tierformat.Era(p.undone)
-	return seq <= p.limit && !p.abandoned[tierformat.Era(seq)] && !undone
+	return seq <= p.limit && !p.abandoned[tierformat.Era(seq)]
 }
 
 // candidates returns the pieces that end last first.
@@ -176,7 +158,10 @@ func Describe(ctx context.Context, bucket blob.Store, n tierformat.Name, size in
 // that none has: either compaction removed them before the upload, or an object is missing.
 func (p *partition) chain(ctx context.Context, pieces []*piece) (chain []*piece, holes []Hole, _ error) {
 	var rivals []*piece
-	p.ties = nil
+	if p.ties = nil; p.exhaustive {
+		chain, err := p.provenChain(pieces)
+		return chain, nil, err
+	}
 	for next, low := p.key.End, min(p.key.Start, p.key.Oldest.Next); next > low; {
 		rivals = slices.DeleteFunc(rivals, func(c *piece) bool { return c.From >= next })
 		reach := next
@@ -200,14 +185,13 @@ func (p *partition) chain(ctx context.Context, pieces []*piece) (chain []*piece,
 	return chain, holes, nil
 }
 
+// listed reports whether the bucket has a piece's batches in their whole size.
+func (p *partition) listed(c *piece) bool { return p.sizes[c.Log(p.id)] == c.Size }
+
 // pick returns the published one of the objects that have the offset before next. Of uploads with the same sequence
 // number that is the last, and so the one by the latest leader.
 func (p *partition) pick(ctx context.Context, rivals []*piece, next int64) (*piece, error) {
-	listed := func(c *piece) bool { return p.sizes[c.Log(p.id)] == c.Size }
-	order := func(a, b *piece) int {
-		return cmp.Or(cmp.Compare(b.Seq, a.Seq), prefer(listed(a), listed(b)),
-			prefer(a.IndexHash == p.winner, b.IndexHash == p.winner))
-	}
+	order := func(a, b *piece) int { return cmp.Or(cmp.Compare(b.Seq, a.Seq), prefer(p.listed(a), p.listed(b))) }
 	best := slices.MinFunc(rivals, order)
 	for _, c := range rivals {
 		if order(best, c) != 0 || c.IndexHash == best.IndexHash {

@@ -8,6 +8,8 @@
 // That holds among the eras that the partition continues. An era is the time from one takeover to the next, and a
 // restore may go back behind any. The hashes in the key show which ones count, or else a manifest of the present
 // history does. Without either, exactly one history must fit the key.
+//
+// Where these rules give no result, a bounded search tries all rows of objects, and takes one that the hashes prove.
 package rebuild
 
 import (
@@ -96,21 +98,26 @@ func (b *Builder) Manifest(ctx context.Context, id tierformat.ID, k tierformat.K
 	lost, _ := tierformat.ParseName(k.Manifest)
 	p := &partition{bucket: b.bucket, id: id, key: k, limit: lost.Seq, sizes: map[string]int64{},
 		indexed: map[tierformat.Name]*piece{}, abandoned: map[int64]bool{}}
-	m, err = p.search(ctx, lost, b.copies[id])
-	return m, p.proven, err
-}
-
-// search tries the manifests of the present history as bases, and then each history that the bucket has.
-func (p *partition) search(ctx context.Context, lost tierformat.Name, copies []base) (tierformat.Manifest, error) {
 	bases, err := p.list(ctx)
 	if err != nil {
-		return tierformat.Manifest{}, err
+		return m, false, err
 	}
-	bases = append(bases, copies...)
+	bases = append(bases, b.copies[id]...)
 	slices.SortStableFunc(bases, func(a, b base) int {
 		return cmp.Or(prefer(a.name == lost, b.name == lost), cmp.Compare(b.sure, a.sure),
 			cmp.Compare(b.name.Seq, a.name.Seq))
 	})
+	if m, err = p.search(ctx, bases); k.Hash != 0 && (misfit(err) || errors.Is(err, ErrAmbiguous)) {
+		p.exhaustive = true
+		if exact, failed := p.onlyHistory(ctx, p.earlierEras(), bases); !misfit(failed) {
+			m, err = exact, failed
+		}
+	}
+	return m, p.proven, err
+}
+
+// search tries the manifests of the present history as bases, and then each history that the bucket has.
+func (p *partition) search(ctx context.Context, bases []base) (tierformat.Manifest, error) {
 	eras := p.earlierEras()
 	if len(eras) == 0 {
 		return p.buildOnAny(ctx, bases)
@@ -122,9 +129,7 @@ func (p *partition) search(ctx context.Context, lost tierformat.Name, copies []b
 	if !misfit(ownErr) {
 		return m, ownErr
 	}
-	if m, err = p.onlyHistory(ctx, eras, bases); misfit(err) {
-		m, err = p.beforeReplacement(ctx, eras, bases, err)
-	}
+	m, err := p.onlyHistory(ctx, eras, bases)
 	if !errors.Is(ownErr, errNoBase) && !p.proven && (err == nil || misfit(err)) {
 		return tierformat.Manifest{}, ownErr // an abandoned history must not fill what the present one has lost
 	}
