@@ -14,8 +14,11 @@ func TestCanaryProcess(t *testing.T) {
 		{"no condition", "front/claim.go", "AttachFrom(&p.UnknownTags,", "AttachFrom(new(kmsg.Tags),",
 			"TestTwoWorkersUnderFaults"},
 		{"offset too far", "front/worker/partitions.go", "p.records[room].At.Offset", "p.next", "TestTwoWorkersUnderFaults"},
+		// Partition 0 is reset too, or the worker would wait there for the offset that went with the old topic.
 		{"old records in a new topic", "front/worker/worker.go", "	shares := w.nextShares()",
-			"w.input, _ = w.Caller.Topic(ctx, w.Topic); shares := w.nextShares()", "TestWorkerDropsWhatItRead"},
+			"if t, _ := w.Caller.Topic(ctx, w.Topic); t.ID != w.input.ID {" +
+				"w.input, w.partitions[0] = t, partition{at: -1} }; @",
+			"TestWorkerDropsWhatItRead"},
 	} {
 		t.Run(p.name, func(t *testing.T) {
 			overlay := plant.Overlay{}
