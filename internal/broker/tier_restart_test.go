@@ -225,6 +225,40 @@ func TestTieredWrongEpochCostsNoRecordsWhenTwoResume(t *testing.T) {
 	p.wantRestarts(0)
 }
 
+func TestTieredWrongEpochCostsNoRecordsAboveAStaleHighWatermark(t *testing.T) {
+	t.Parallel()
+	for _, replicas := range [][]int32{{1}, {1, 2, 3}} {
+		c := withWrongTierEpoch(t, replicas...)
+		for id := int32(1); id <= 3; id++ {
+			c.gate(id).shut()
+		}
+		for id := int32(1); id <= 3; id++ {
+			c.kill(id)
+			for _, name := range []string{store.StopFile, store.CleanFile, store.MarkFile, store.RecoveryFile} {
+				if err := vfs.IgnoreMissing(c.disks[id].Remove("/data/" + name)); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		for id := int32(1); id <= 3; id++ {
+			c.start(id)
+		}
+		var leader *node
+		eventually(t, "a leader", func() bool {
+			for _, id := range replicas {
+				if n := c.node(id); n.core.Leads(n.store.Catalog().ByName["t"], 0) {
+					leader = n
+				}
+			}
+			return leader != nil
+		})
+		p := tieredAt(leader)
+		if p.wantRestarts(0); p.local().Offsets().End != 5 {
+			t.Errorf("replicas %v: the leader has %+v of 5 acknowledged records", replicas, p.local().Offsets())
+		}
+	}
+}
+
 func TestTieredWrongEpochCostsNoRecords(t *testing.T) {
 	t.Parallel()
 	c := withWrongTierEpoch(t, 1, 2)

@@ -12,11 +12,11 @@ import (
 // continuesTier reports whether an elected replica may lead without reusing offsets of the bucket (B12). One that may
 // not first leaves the partition to the rest of the ISR. If it is elected again, it restarts at the tier end.
 //
-// Without an unclean election, what a replica knows to be committed is what the bucket holds. Another epoch there is
-// then a damaged number, which no checksum covers, and no reason to give up records.
+// Another epoch in the trusted part of its log is a damaged number, which no checksum covers, and no reason to give up
+// records. The uploader reports it.
 func (m *Manager) continuesTier(p *partition) bool {
 	switch t := plog.Tiered(p.log); {
-	case !t.Diverged(), !p.key.Unclean() && p.log.Offsets().High >= t.Mark().End:
+	case !t.Diverged(), p.trustedEnd() >= t.Mark().End:
 		p.leftToISR = nil
 		return true
 	case p.resigning:
@@ -45,6 +45,19 @@ func (m *Manager) continuesTier(p *partition) bool {
 		})
 	}
 	return false
+}
+
+// trustedEnd returns the offset below which an elected replica's log must agree with the bucket. That is its end,
+// however stale its high watermark, since a clean election chooses a log with every committed record. But the last ISR
+// member under a floor of 1 is elected without a proof, and a restored disk may have brought back a truncated tail.
+func (p *partition) trustedEnd() int64 {
+	switch k := p.key; {
+	case k.Unclean():
+		return 0
+	case k.Floor == 1 && len(k.ISR) == 1 && len(k.Replicas) > 1:
+		return p.log.Offsets().High
+	}
+	return p.log.Offsets().End
 }
 
 // keepReplaced sets aside what a copy must not lose when it is replaced: the records that an election has overridden,
