@@ -73,6 +73,7 @@ type dedup struct {
 	// promised is the offset at which the window was set, or 0 if that is not known. The ids below it give way to new
 	// ones, or setting a window on a long log would block it for a whole window.
 	promised int64
+	restored int64 // the ids below this offset came from files; set before ready
 
 	cfg    atomic.Pointer[idmap.Config]
 	ready  atomic.Bool // the table is loaded

@@ -24,6 +24,7 @@ type idAppend struct {
 	lost    []int32  // the records that without lacks
 	without AppendIn // the batch as it is to be stored
 	tries   int
+	damaged bool // an original cannot be read
 	whole   bool // a duplicate by sequence number whose original lost no record
 }
 
@@ -81,7 +82,7 @@ func (a *idAppend) try(d *dedup) {
 			d.report(&a.out, a.ids.IDs, verdict.originals)
 		}
 	case errors.Is(a.out.Err, errAgain):
-		a.rewrite(verdict.lose)
+		a.prepare(&verdict)
 	default:
 		if l.settle(&a.out); a.out.Duplicate {
 			a.retried(d)
@@ -102,7 +103,7 @@ func (a *idAppend) write(d *dedup, verdict *idVerdict, touch int64) bool {
 		return false
 	}
 	stale := verdict.lose != nil && !slices.Equal(verdict.lose, a.lost)
-	if stale && a.tries >= rewritesMax {
+	if stale && (a.damaged || a.tries >= rewritesMax) {
 		*verdict = rejectIDs(IDPending, ErrIDPending)
 	}
 	in := &a.in
@@ -134,13 +135,21 @@ func (a *idAppend) write(d *dedup, verdict *idVerdict, touch int64) bool {
 	return out.Err == nil
 }
 
-// rewrite makes the batch without some records, with no lock held. The others keep their offsets, and the header its
-// sequence numbers.
-func (a *idAppend) rewrite(lose []int32) {
-	if lose == nil {
+// prepare does the slow part of dropping duplicates, with no lock held. A duplicate of a damaged record is neither
+// dropped nor stored, because the damage may yet be healed or given up.
+func (a *idAppend) prepare(verdict *idVerdict) {
+	if verdict.lose == nil {
 		return
 	}
 	a.tries++
+	forgot, err := verifyOriginals(verdict.originals)
+	if a.damaged = err != nil; !a.damaged && !forgot {
+		a.rewrite(verdict.lose)
+	}
+}
+
+// rewrite makes the batch without some records. The others keep their offsets, and the header its sequence numbers.
+func (a *idAppend) rewrite(lose []int32) {
 	a.lost, a.without = lose, a.in
 	b, err := a.in.Batch.Rewrite(nil, func(r batch.Record) bool {
 		if len(lose) == 0 || r.OffsetDelta != lose[0] {

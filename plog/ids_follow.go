@@ -64,20 +64,36 @@ func (l *Log) FollowIDs(epoch int32, p IDProgress) {
 // follow enters the ids of the leader's batches that lie below end; under the id lock. A follower judges nothing.
 func (d *dedup) follow(raw []byte, end, now int64) {
 	l, limit := d.l, d.cfg.Load().MaxIDs
+	arrived, kept := now, offsetRange{0, end}
 	if role := l.Role(); role.follows(d.leaderEpoch) {
-		now, limit = l.ages(now).Ago(max(d.leader.AgeMs, 0)), max(limit, int(d.leader.Held))
+		kept.from = d.leader.Floor
+		arrived, limit = l.ages(now).Ago(max(d.leader.AgeMs, 0)), max(limit, int(d.leader.Held))
 	}
 	for len(raw) > 0 {
 		v, rest, err := batch.Next(raw)
 		if err != nil || v.LastOffset() >= end {
 			break
 		}
-		if err := takeIDs(d.table, d.header, v, idmap.StampAt(now)); err != nil {
+		if err := takeIDs(d.table, d.header, v, idmap.StampAt(arrived)); err != nil {
 			l.late.put(opIDs, err)
 		}
 		raw = rest
 	}
-	d.table.Shrink(limit, nil)
+	d.shrink(d.table, limit, kept, now)
+}
+
+// shrink repeats the evictions of the table that has judged the batches, which held at most limit ids. A replica may
+// also hold up to as many ids of lost records that its leader has given up. Those must not push out others, so the ids
+// at the offsets kept leave only as they could have left the leader.
+func (d *dedup) shrink(t *idmap.Table, limit int, kept offsetRange, now int64) {
+	switch c := d.cfg.Load(); {
+	case t.Held() <= limit:
+	case c.Forget || d.l.rep == nil:
+		t.Shrink(limit, nil)
+	default:
+		t.Shrink(2*limit, nil)
+		t.Spare(limit, kept.from, kept.to, d.l.idsDue(now, c.WindowMs))
+	}
 }
 
 // takeIDs replays one stored batch into a table. Ids that a client could not have written are skipped.

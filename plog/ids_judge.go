@@ -4,11 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 
 	"sekali/batch"
 	"sekali/internal/idmap"
-	"sekali/segment"
 )
 
 // The errors of a batch with message ids, besides a *batch.RecordError. Nothing was stored; all but the last may pass.
@@ -49,6 +47,7 @@ type original struct {
 	found, same bool // same: in its content
 	partition   int32
 	offset      int64
+	in          *dedup // nil: it is in the same batch
 }
 
 // idVerdict is what the ids say about a batch.
@@ -133,7 +132,7 @@ func (d *dedup) lookUp(peers []*dedup, v batch.View, ids []idmap.ID, end int64) 
 				originals = make([]original, len(ids))
 			}
 			if o, same := &originals[i], h.Content == ids[i].Content; !o.found || same && (!o.same || peer == d) {
-				*o = original{true, same, peer.l.o.Partition, h.Offset}
+				*o = original{true, same, peer.l.o.Partition, h.Offset, peer}
 			}
 		})
 	}
@@ -154,7 +153,7 @@ func (d *dedup) judge(v batch.View, ids *idmap.Batch, c *idmap.Config, now int64
 		return rejectIDs(IDUnavailable, ErrIDsUnavailable)
 	}
 	originals, waits := d.lookUp(peers, v, ids.IDs, math.MaxInt64)
-	if waits || originals != nil && anyDamaged(peers, originals) {
+	if waits {
 		return rejectIDs(IDPending, ErrIDPending)
 	}
 	verdict := divide(ids.IDs, originals, c)
@@ -164,17 +163,6 @@ func (d *dedup) judge(v batch.View, ids *idmap.Batch, c *idmap.Config, now int64
 		}
 	}
 	return verdict
-}
-
-// anyDamaged reports whether an original lies in a damaged range of a replica, which may yet be given up.
-func anyDamaged(peers []*dedup, originals []original) bool {
-	return slices.ContainsFunc(peers, func(p *dedup) bool {
-		return p.l.Damaged() && slices.ContainsFunc(p.l.Damage(), func(e *segment.DamageError) bool {
-			return slices.ContainsFunc(originals, func(o original) bool {
-				return o.found && o.partition == p.l.o.Partition && e.First <= o.offset && o.offset < e.Next
-			})
-		})
-	})
 }
 
 // divide sorts the records with ids into duplicates and new ones, unless one conflicts with its original.
@@ -228,7 +216,7 @@ func (d *dedup) fits(v batch.View, n int, c *idmap.Config, now int64) error {
 func (d *dedup) report(out *AppendOut, ids []idmap.ID, originals []original) {
 	drops, here := Drops{Base: out.Base}, d.l.o.Partition
 	for i := range ids {
-		o := original{ids[i].Twin != idmap.None, true, here, 0}
+		o := original{ids[i].Twin != idmap.None, true, here, 0, nil}
 		if originals != nil && originals[i].found {
 			o = originals[i]
 		} else if o.found {

@@ -102,7 +102,7 @@ func (d *dedup) load() (err error) {
 		}
 	}
 	r.limit, r.next = max(d.cfg.Load().MaxIDs, r.t.Held()), files.newest
-	if r.next < 0 {
+	if d.restored = files.newest; r.next < 0 {
 		r.guessTo = l.end.Load()
 		r.next, err = r.windowStart()
 	} else {
@@ -185,7 +185,7 @@ func (r *idLoad) replay() error {
 		if err := takeIDs(r.t, r.d.header, v, when); err != nil {
 			l.late.put(opIDs, err)
 		}
-		r.t.Shrink(r.limit, nil)
+		r.d.shrink(r.t, r.limit, offsetRange{0, r.d.restored}, r.now)
 		r.t.Passed(l.lim.high.Load())
 		r.bytes += len(v)
 	}, func(err error) {

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"strconv"
@@ -90,6 +91,38 @@ func TestResponsesToBatchesWithMessageIDs(t *testing.T) {
 		t.Fatalf("abort: code %d", code)
 	}
 	storedAt(t, sendIDs(t, c, 1, 3, 0, "d"), 1)
+}
+
+func TestADuplicateOfADamagedRecordIsRejected(t *testing.T) {
+	const dir, name = "/data/t-0", "00000000000000000000.log"
+	disk := vfs.NewMem()
+	with := func(c *Config) { c.Store.FS = disk }
+	n := start(t, with)
+	n.topic("t", 2, dedupFor(10))
+	for i, record := range []string{"a", "b=whole", "c"} {
+		storedAt(t, sendIDs(t, n.dial(), 0, 1, int32(i), record), int64(i))
+	}
+	restartWith := func(from, to string) *rawclient.Client {
+		n.stop()
+		b, err := vfs.ReadFile(disk, dir+"/"+name)
+		if err == nil {
+			err = vfs.WriteFileAtomic(disk, dir, name, bytes.Replace(b, []byte(from), []byte(to), 1))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		n = start(t, with)
+		return n.dial()
+	}
+	c := restartWith("whole", "wrong")
+	for partition := range int32(2) { // before and after a reader has met the damage
+		rejectedWith(t, sendIDs(t, c, partition, 2, 0, "a", "b=whole"), kerr.NotEnoughReplicas, "damaged")
+		if code := fetched(t, c, rawclient.Fetch(12, "t", 0, 1)).ErrorCode; code != kerr.KafkaStorageError.Code {
+			t.Fatalf("a fetch of the damaged record gets code %d", code)
+		}
+	}
+	storedAt(t, sendIDs(t, c, 0, 3, 0, "c"), 2)
+	storedAt(t, sendIDs(t, restartWith("wrong", "whole"), 0, 2, 0, "a", "b=whole"), 0)
 }
 
 func TestOnlyTopicsWithMessageIDsDescribeTheirSettings(t *testing.T) {

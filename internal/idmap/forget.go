@@ -50,6 +50,20 @@ func (t *Table) Shrink(limit int, due Due) (early int) {
 	return early
 }
 
+// Spare is Shrink that stops at an id which CanSpare would keep, if its offset is in [from, to).
+func (t *Table) Spare(limit int, from, to int64, due Due) {
+	for t.Held() > limit && t.head < t.tail {
+		when, end := t.stampAt(t.head)
+		if !due(when.Ms()) && !when.Guessed {
+			if offset := t.OldestOffset(); from <= offset && offset < to {
+				return
+			}
+			end = t.head + 1
+		}
+		t.forgetUpTo(min(end, t.head+int64(t.Held()-limit)))
+	}
+}
+
 // forgetUpTo forgets the ids from the head up to a position in the head's chunk.
 func (t *Table) forgetUpTo(position int64) {
 	c, from := t.settledAt(t.head)
@@ -68,13 +82,16 @@ func (t *Table) forgetUpTo(position int64) {
 }
 
 // ForgetBelow forgets the ids of the records below an offset, pending ones too.
-func (t *Table) ForgetBelow(offset int64) {
+func (t *Table) ForgetBelow(offset int64) { t.ForgetRange(0, offset) }
+
+// ForgetRange is ForgetBelow for the offsets [from, to).
+func (t *Table) ForgetRange(from, to int64) {
 	for _, c := range t.chunks {
-		if c == nil || c.low >= offset {
+		if c == nil || c.low >= to {
 			continue
 		}
 		for i := range c.items {
-			if c.offset(i) < offset {
+			if offset := c.offset(i); from <= offset && offset < to {
 				t.forget(c, i)
 			}
 		}

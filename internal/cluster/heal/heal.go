@@ -194,16 +194,6 @@ func (s *Service) sweep() {
 	}
 }
 
-// FindLosses reads the listed losses of a log that is about to lead. A reopened log has forgotten its damage, and
-// would take a lost record that is sent again for a duplicate.
-func FindLosses(l *plog.Log, p *cluster.Partition) {
-	for _, loss := range p.Losses() {
-		if start := l.Offsets().Start; loss.Next > start {
-			readable(l, max(loss.First, start))
-		}
-	}
-}
-
 // readable verifies the batch at an offset. Damage marks the log.
 func readable(l *plog.Log, offset int64) bool {
 	var f plog.Fetch

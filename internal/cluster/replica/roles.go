@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"sekali/internal/cluster"
-	"sekali/internal/cluster/heal"
 	"sekali/plog"
 	"sekali/store"
 )
@@ -156,7 +155,6 @@ func (m *Manager) lead(p *partition) {
 		if !m.continuesTier(p) {
 			return
 		}
-		heal.FindLosses(p.log, p.key)
 		at := p.log.Position()
 		start, err := p.log.Lead(epoch)
 		if err != nil {
