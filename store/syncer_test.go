@@ -510,6 +510,7 @@ func TestMarksKeepTheirOrder(t *testing.T) {
 	defer mustClose(t, n)
 	p := n.create(t, "t", 1, nil).parts[0]
 	fill(t, p.log.Load(), 9)
+	n.s.sync.keepOut(p) // as before a cut: a round that ends later would raise the mark again
 	step := func(kind plog.MarkKind, at int64) {
 		t.Helper()
 		if err := p.persist(kind, at); err != nil {
