@@ -314,14 +314,9 @@ func (c *Files) Trim(g *Gap) error {
 // unsettle keeps the bytes of a gap aside, and removes what would be wrong once they are replaced by fewer.
 func (c *Files) unsettle(g *Gap) error {
 	if g.pos < g.to && !g.kept {
-		name := c.path(g.First, segment.CutSuffix)
-		for n := 1; ; n++ {
-			if there, err := vfs.Exists(c.FS, name); err != nil {
-				return err
-			} else if !there {
-				break
-			}
-			name = c.path(g.First, fmt.Sprint(segment.CutSuffix, ".", n))
+		name, err := vfs.FreeName(c.FS, c.path(g.First, segment.CutSuffix))
+		if err != nil {
+			return err
 		}
 		if err := c.extract(g, name, [2]int64{g.pos, g.to}); err != nil {
 			return err
