@@ -15,6 +15,9 @@
 //	mend       opens partitions of the target, and retries those that rejected an append
 //	heartbeat  saves the state while there are no cuts, and so notices a newer generation
 //
+// journal.Filter (journal/state.go) selects the topics by name, and admit.go creates or adopts their copies. Cuts and a
+// switch ask the same filter, so a topic that is skipped must be left out there too.
+//
 // The lock run.mu guards the state, and is never held across a request. Before it comes run.journalMu, which makes an
 // append to the journal and its effect on the state one step.
 //

@@ -1,5 +1,5 @@
 // Package tier moves the old records of partitions into a bucket, and deletes them there. The rules B1 to B16 are in
-// docs/INVARIANTS.md, and the objects in docs/format/tier.md.
+// docs/INVARIANTS.md, and the objects in docs/format/tier.md. Package blob/s3 makes the requests to S3.
 //
 // A partition's key in the metadata names a manifest, which lists its objects. Objects are written under new names and
 // count only from the swap of the key, and only the sweep deletes any. So every step may fail or be repeated, on any
