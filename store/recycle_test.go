@@ -94,25 +94,45 @@ func TestRingIsReplayedIntoARecycledFile(t *testing.T) {
 	hasEvenValues(t, n, 16)
 }
 
-// The trailer does not yet say that the last flush has returned, so damage to its bytes looks like a torn write.
+// damagedLastFlush returns a directory whose recycled file has two whole batches behind a damaged one. The trailer does
+// not yet say that their flush has returned, so this looks like a torn write.
+func damagedLastFlush(t *testing.T, ring bool) *vfs.Mem {
+	m := vfs.NewMem()
+	n, l := recyclingNode(t, m, ring)
+	n.s.sync.turn.Lock()
+	for offset := int64(13); offset < 16; offset++ {
+		_, err := put(l, evenBatch(t, offset))
+		ok(t, err)
+	}
+	n.s.sync.turn.Unlock()
+	_, err := putDurable(l, evenBatch(t, 15))
+	ok(t, errors.Join(err, l.SyncFiles()))
+	m = cutPower(m, n)
+	f, err := m.OpenFile(wal.SegmentPath(path.Join(dataDir, "t-0"), 12), os.O_RDWR, 0)
+	ok(t, err)
+	_, err = f.WriteAt([]byte("?"), evenLen+16) // the magic of the first one
+	ok(t, errors.Join(err, f.Close()))
+	return m
+}
+
+func TestCutOfARecycledFileWaitsForRoom(t *testing.T) {
+	fs := vfs.Inject(damagedLastFlush(t, false))
+	full := fs.Add(vfs.Rule{Op: "writeat", Match: "*.torn-*", Err: syscall.ENOSPC})
+	n := mustStart(t, fs, nil)
+	defer mustClose(t, n)
+	if _, err := n.s.Partition(TP{Topic: "t"}); !vfs.IsNoSpace(err) {
+		t.Fatalf("on a full disk: %v", err)
+	}
+	full.Remove()
+	ok(t, n.s.Reopen(TP{Topic: "t"}))
+	hasEvenValues(t, n, 13)
+	equal(t, "bytes kept", len(topFile(t, fs, "t-0/"+segment.Name(12, ".cut.16"))), 2*evenLen)
+}
+
 func TestCutOfARecycledFileKeepsWholeBatches(t *testing.T) {
 	for _, ring := range []bool{false, true} {
-		m := vfs.NewMem()
-		n, l := recyclingNode(t, m, ring)
-		n.s.sync.turn.Lock()
-		for offset := int64(13); offset < 16; offset++ {
-			_, err := put(l, evenBatch(t, offset))
-			ok(t, err)
-		}
-		n.s.sync.turn.Unlock()
-		_, err := putDurable(l, evenBatch(t, 15))
-		ok(t, errors.Join(err, l.SyncFiles()))
-		m = cutPower(m, n)
-		f, err := m.OpenFile(wal.SegmentPath(path.Join(dataDir, "t-0"), 12), os.O_RDWR, 0)
-		ok(t, err)
-		_, err = f.WriteAt([]byte("?"), evenLen+16) // the magic of the first one
-		ok(t, errors.Join(err, f.Close()))
-		n = mustStart(t, m, nil)
+		m := damagedLastFlush(t, ring)
+		n := mustStart(t, m, nil)
 		kept, _ := vfs.ReadFile(m, path.Join(dataDir, "t-0", segment.Name(12, ".cut.16")))
 		want := map[bool][3]int64{false: {13, 2 * evenLen, 3 * evenLen}, true: {16, 0, 0}}[ring]
 		equal(t, "end, kept, reported", [3]int64{log(t, n, "t", 0).Offsets().End, int64(len(kept)), n.s.Recovery().CutBytes},

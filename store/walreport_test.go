@@ -160,3 +160,17 @@ func TestWALUnderAnOldFormatMarker(t *testing.T) {
 	same(t, "discards", discardReasons(n.s), WALStale)
 	equal(t, "the ring is kept", strings.Contains(string(topFile(t, m, wal.RingFile+".cut")), "v1"), true)
 }
+
+func TestWALCopiesReplaceNoEarlierOnes(t *testing.T) {
+	torn, stale := twoRounds(t), twoRounds(t)
+	flipInRing(t, torn, wal.BlockBytes+120)
+	ok(t, WriteFormat(stale, dataDir))
+	for name, m := range map[string]*vfs.Mem{wal.TornFile: torn, wal.RingFile + ".cut": stale} {
+		ok(t, vfs.WriteFileAtomic(m, dataDir, name, []byte("earlier")))
+		n := mustStart(t, m, nil)
+		mustClose(t, n)
+		equal(t, name, string(topFile(t, m, name)) == "earlier", true)
+		equal(t, name+".1", strings.Contains(string(topFile(t, m, name+".1")), "v1"), true)
+		equal(t, "foreign files", n.told(NoticeForeign), 0)
+	}
+}
