@@ -2,6 +2,9 @@ package group
 
 import (
 	"fmt"
+	"slices"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -39,5 +42,67 @@ func TestQueuePagesAreWholeInEveryPrefix(t *testing.T) {
 	}
 	if most != 2 || pages != 0 {
 		t.Errorf("%d of %d pages are left", pages, most)
+	}
+}
+
+// pagedWorld has finished offset 1, and its journal ends with a first page and the state that uses it.
+func pagedWorld(t *testing.T) *queueWorld {
+	w := newQueueWorld(t)
+	w.m.Queues().Hook(func(h *queues.Hooks) { h.Delays = func() bool { return true } })
+	w.set.Backoff, w.part.Stable, w.part.High = time.Hour, 300, 300
+	w.take(300, "0-299:1")
+	w.ack(share.Accept, "1:1").want(t, "accept", nil)
+	w.releaseEven(0, 126)
+	w.releaseEven(298, 298)
+	return w
+}
+
+func (w *queueWorld) releaseEven(first, last int) {
+	for at := first; at <= last; at += 2 {
+		w.ack(share.Release, fmt.Sprint(at, ":1"))
+	}
+}
+
+// The page of an interrupted write must not pass for a later one that came and went while the disk was full.
+func TestQueueLeftoverPageNeverCounts(t *testing.T) {
+	w := pagedWorld(t)
+	w.j.logged = w.j.logged[:len(w.j.logged)-1]
+	w.failover()
+	w.j.fail = syscall.ENOSPC
+	w.releaseEven(128, 258)
+	w.m.Queues().Tend(func(share.TP) int64 { return 129 })
+	w.j.fail = nil
+	w.ack(share.Accept, "299:1").want(t, "accept", nil)
+	var replay share.Replay
+	for _, r := range w.j.logged {
+		if err := replay.Add(r.Record.Key, r.Record.Value); err != nil || len(replay.Groups()[0].Lost) > 0 {
+			t.Fatalf("a crash behind offset %d loses the state: %v", r.Offset, err)
+		}
+	}
+	if pages, p := replay.Groups()[0].Pages, replay.Queues()[0].Partitions[0]; len(pages) != 1 || p.Delayed != 65 {
+		t.Errorf("%d pages for %+v", len(pages), p)
+	}
+}
+
+func TestQueueLeftoverPageBesideOthers(t *testing.T) {
+	w := pagedWorld(t)
+	w.releaseEven(128, 256)
+	w.j.logged = w.j.logged[:len(w.j.logged)-1]
+	for range 2 {
+		w.failover()
+		w.advance(time.Second)
+		if p := w.progress(); p.Delayed != 129 {
+			t.Fatalf("%+v", p)
+		}
+	}
+}
+
+func TestQueueReportsALostPage(t *testing.T) {
+	w := pagedWorld(t)
+	w.j.logged = slices.Delete(w.j.logged, len(w.j.logged)-2, len(w.j.logged)-1)
+	w.failover()
+	w.take(2, "0-1:1")
+	if !strings.Contains(w.log.String(), "finished records too") {
+		t.Errorf("logged: %s", &w.log)
 	}
 }

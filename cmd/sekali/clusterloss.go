@@ -56,7 +56,8 @@ func (c *clusterAcceptLossCmd) Run(io streams) error {
 	case !c.Execute && kept < len(out.Losses):
 		fmt.Fprintln(io.out, "Nothing was changed. With --execute every replica skips these offsets for good, and keeps "+
 			"the damaged bytes in a .cut file. A committed transaction stays committed without the skipped records, and a "+
-			"group whose commit is skipped in __consumer_offsets resumes from an earlier one.")
+			"group whose commit is skipped in __consumer_offsets resumes from an earlier one. A share group may then "+
+			"deliver finished records again, even all of a partition: stop its workers first.")
 	}
 	return nil
 }

@@ -100,6 +100,12 @@ func (r *Replay) load(s *State, pages []Key) *Partition {
 	if records != p.shelf.records {
 		return nil
 	}
+	// An interrupted write leaves pages ahead of the state. They would count once the shelf reached their serials, until
+	// their tombstones are stored, so the shelf begins anew behind them.
+	if n := len(pages); n > 0 && pages[n-1].Serial >= p.shelf.next {
+		p.unshelve()
+		p.shelf.bounds = bounds{first: pages[n-1].Serial + 1, next: pages[n-1].Serial + 1}
+	}
 	return &p
 }
 

@@ -96,7 +96,7 @@ func (t *Table) Restore(live *share.Replay) error {
 			g.pending.touch(tp)
 			g.pending.record = true
 			t.service.cfg.Logger.Warn("a share group has lost a list of delayed records, and delivers their partition "+
-				"from the beginning", "group", g.id, "topic", tp.Topic, "partition", tp.Partition)
+				"from the beginning, finished records too", "group", g.id, "topic", tp.Topic, "partition", tp.Partition)
 		}
 	}
 	for _, id := range spared {
