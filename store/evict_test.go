@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -79,5 +80,28 @@ func TestTopicDeletedAndRecreatedDuringAnEviction(t *testing.T) {
 		n.tick(2)
 		same(t, "directories", n.dirs(), "pay-0")
 		same(t, "the end", []int64{n.log("pay", 0).Offsets().End}, 0)
+	})
+}
+
+func TestCutFilesOutliveTheirReplica(t *testing.T) {
+	inTrio(t, func(t *testing.T, w *trio) {
+		n := w.nodes[1]
+		topic := n.create("pay", 1)
+		cut := func(epoch int32, value string) {
+			_, err := plog.KeepTail(n.write("pay", epoch, 0, value), 0)
+			ok(t, err)
+		}
+		cut(1, "replaced")
+		ok(t, n.s.Discard(TP{Topic: "pay"}))
+		cut(2, "moved")
+		w.assign(topic, 2, 3)
+		n.tick(2)
+		same(t, "directories", n.dirs())
+		n.cutPower()
+		n.start()
+		for suffix, value := range map[string]string{".cut": "replaced", ".cut.1": "moved"} {
+			kept := topFile(t, n.fs, "sekali.cut/pay-0/00000000000000000000"+suffix)
+			equal(t, value, strings.Contains(string(kept), value), true)
+		}
 	})
 }

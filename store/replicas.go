@@ -209,6 +209,11 @@ func (s *Store) retire(parts []*part) error {
 		if err := s.keepUnexplained(p); err != nil {
 			return err
 		}
+		if !p.gone {
+			if err := s.needed(func() error { return s.keepCutFiles(p) }); err != nil {
+				return err
+			}
+		}
 		if l := p.log.Swap(nil); l != nil {
 			_ = plog.DeleteUnflushed(over, l) // it has ended the service; where its rename failed, the one below decides
 			p.noteRole(l)

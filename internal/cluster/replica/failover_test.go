@@ -484,3 +484,29 @@ func TestDeadLeaderLagsByWhatWasWrittenSince(t *testing.T) {
 		equal(t, "lag after a write", w.nodes[2].m.Lags()[0].Offsets, 1)
 	})
 }
+
+func TestTailWaitsForRoomForItsCopy(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.produce(1, "a")
+		w.isolate(1)
+		w.send(1, "tail")
+		w.awaitLeader(2)
+		w.kill(1)
+		w.heal()
+		w.produce(2, "b")
+		var full *vfs.Active
+		n := w.start(1, func(n *node) {
+			withoutRoomToKeep(n)
+			full = n.fs.Add(vfs.Rule{Op: "writeat", Match: "*.cut.tmp", Err: syscall.ENOSPC})
+		})
+		w.sleep(5 * time.Second)
+		equal(t, "truncations on a full disk", n.m.Stats().Truncations, 0)
+		equal(t, "findings", len(n.m.Halts()), 1)
+		full.Remove()
+		w.awaitISR(1, 2, 3)
+		equal(t, "findings", len(n.m.Halts()), 0)
+		kept, err := vfs.ReadFile(w.disks[1], dataDir+"/pay-0/00000000000000000001.cut")
+		ok(t, err)
+		equal(t, "bytes kept", len(kept), len(records(-1, 0, 0, "tail")))
+	})
+}

@@ -145,7 +145,9 @@ func (m *Manager) onDiverged(k *link, d peer.Diverged) {
 			}
 		}
 		if recovered && offset >= high && offset < end {
-			m.keepTail(log, p.place.String(), offset)
+			if err := m.keepTail(p, log, offset); err != nil {
+				return err
+			}
 		}
 		if err := log.Truncate(d.Epoch, offset); err != nil || !misstamped {
 			return err
@@ -160,16 +162,17 @@ func (m *Manager) onDiverged(k *link, d peer.Diverged) {
 }
 
 // keepTail saves what a copy is about to cut of its previous run. The stored high watermark trails the true one, so
-// these may be the last copies of records that a majority has forgotten. A full disk does not hold up the truncation.
-func (m *Manager) keepTail(log *plog.Log, partition string, offset int64) {
+// these may be the last copies of records that a majority has forgotten. After an error nothing may be cut.
+func (m *Manager) keepTail(p *partition, log *plog.Log, offset int64) error {
 	name, err := plog.KeepTail(log, offset)
 	if err != nil {
-		m.log.Error("batches from before the restart, which the leader lacks, are cut without a copy",
-			"partition", partition, "offset", offset, "error", err)
-		return
+		// This also copies a tail that is damaged or too large for memory, and raises a finding while there is no room.
+		return m.keepOverridden(p.tp, p.place, offset)
 	}
+	m.unkept.Delete(p.tp)
 	m.log.Warn("batches from before the restart, which the leader lacks, are cut and kept in a file",
-		"partition", partition, "offset", offset, "path", name)
+		"partition", p.place.String(), "offset", offset, "path", name)
+	return nil
 }
 
 // truncated takes the outcome of a truncation. What is committed is never cut (R9); only after an unclean election may
