@@ -16,8 +16,8 @@ import (
 )
 
 // AbortedFile is the name of the checksums of a partition's transaction indexes, which have none of their own: without
-// them one that was cut between two entries looks like one that never had more. A partition that never had an aborted
-// transaction has no such file, and Kafka does not look at it.
+// them one that was cut between two entries looks like one that never had more. A small partition that never had an
+// aborted transaction has no such file, and Kafka does not look at it.
 const AbortedFile = "sekali.aborted"
 
 // abortedSum vouches for the transaction index of one segment: for its entries with a marker below offset end, which is
@@ -43,7 +43,13 @@ func (l *Log) vouchAborted(segs []*segment.Segment, below int64) error {
 	if err != nil {
 		return err
 	}
-	return l.storeAborted(list)
+	if err := l.storeAborted(list); err != nil {
+		return err
+	}
+	if l.ck.sumless && l.Size() > verifiedBytesMax { // it only shortens the next start, so it may fail
+		l.ck.sumless = vfs.WriteFileAtomic(l.o.FS, l.o.Dir, AbortedFile, encodeAborted(nil)) != nil
+	}
+	return nil
 }
 
 func (l *Log) storeAborted(list []abortedSum) error {
@@ -53,14 +59,14 @@ func (l *Log) storeAborted(list []abortedSum) error {
 	if err := vfs.WriteFileAtomic(l.o.FS, l.o.Dir, AbortedFile, encodeAborted(list)); err != nil {
 		return err
 	}
-	l.ck.aborted, l.ck.unvouched = list, false
+	l.ck.aborted, l.ck.unvouched, l.ck.sumless = list, false, false
 	return nil
 }
 
 // beginAborted takes over what the file of checksums says. If it is not all that it should say, as in a directory that
 // had none, the recovery point is told again as soon as possible, and the file made with it.
 func (l *Log) beginAborted(r *recovery) error {
-	l.ck.aborted, l.ck.unvouched = r.aborted, r.unvouched
+	l.ck.aborted, l.ck.unvouched, l.ck.sumless = r.aborted, r.unvouched, r.sumless
 	if r.unvouched {
 		l.ck.recovery, l.ck.wanted = l.segs[0].ID().Base, true
 		return nil
@@ -165,7 +171,7 @@ func (r *recovery) readAborted() {
 	if err == nil {
 		r.aborted, err = decodeAborted(b)
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if r.sumless = errors.Is(err, fs.ErrNotExist); err != nil && !r.sumless {
 		r.l.fault("index", fmt.Errorf("%s: %w", name, err))
 		r.unvouched = true
 	}

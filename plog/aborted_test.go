@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"sekali/batch"
 	"sekali/index"
 	"sekali/segment"
 )
@@ -143,5 +144,24 @@ func TestAbortedIndexTorn(t *testing.T) {
 		if got := r.file(name); !bytes.Equal(got, sound) {
 			t.Errorf("index made anew: %x, was %x", got, sound)
 		}
+	}
+}
+
+// Neither an abort without records, which has no entry, nor a damaged batch is a reason to rebuild, which the damage
+// would prevent.
+func TestSoundIndexesWithoutChecksumsStay(t *testing.T) {
+	r, _ := abortedRig(t)
+	r.open(true)
+	if _, err := r.log.AppendMarker(batch.Marker{PID: 50, CoordEpoch: 1}, false); err != nil {
+		t.Fatal(err)
+	}
+	r.close()
+	b := r.file(logName(0))
+	b[70] ^= 1
+	r.write(logName(0), b)
+	r.fs.Remove(path.Join(testDir, AbortedFile))
+	r.open(true)
+	if f := r.ev.faulted(); len(f) > 0 || r.rep.Scanned > 0 {
+		t.Errorf("%d bytes scanned, faults %v", r.rep.Scanned, f)
 	}
 }

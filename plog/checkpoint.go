@@ -39,6 +39,7 @@ type checkpoint struct {
 
 	aging     bool // the log has had producers since the last snapshot began. Under Log.mu
 	unvouched bool // AbortedFile is damaged
+	sumless   bool // AbortedFile is absent
 }
 
 // checkpoint moves the recovery point as far as it can go without waiting: it begins a snapshot if one is due, writes

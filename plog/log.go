@@ -161,6 +161,8 @@ type Options struct {
 	// Adopt: Kafka wrote the directory, which makes a transaction index only where there is something to put into it.
 	// Open adds the empty ones.
 	Adopt bool
+	// Transactions says that a log without an AbortedFile may have aborts of which only its batches tell.
+	Transactions bool
 	// Gaps: Kafka wrote the directory, now or once, whose compaction leaves holes between segments too. In a log of ours
 	// such a hole is a segment that was cut short, or one that is missing.
 	Gaps bool

@@ -131,6 +131,7 @@ type recovery struct {
 
 	aborted   []abortedSum // as they were read
 	unvouched bool         // they could not be
+	sumless   bool         // there is no AbortedFile
 	left      Holes        // by compaction, as far as that is known
 
 	// pids is the producer state as of offset state (a snapshot, or nothing at the first base) and on from there. Where
@@ -240,6 +241,9 @@ func (r *recovery) restart() (err error) {
 		n++
 	}
 	if err := r.behead(n); err != nil {
+		return err
+	}
+	if err := r.verifyAborted(); err != nil {
 		return err
 	}
 	if r.unvouched && len(r.bases) > 0 && r.from > r.bases[0] {

@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 
+	"sekali/internal/checkpoint"
 	"sekali/internal/vfs"
 	"sekali/plog"
 )
@@ -68,6 +69,10 @@ func (s *Store) build(p *part, dir string, fill func(plog.PutFile) (Marks, error
 	}
 	if min(m.Start, m.Recovery, m.FirstDirty) < 0 || max(m.Start, m.Recovery) > m.End {
 		return m, fmt.Errorf("store: the image of %s has impossible offsets: %+v", p.tp, m)
+	}
+	// The sender has verified its transaction indexes. Without this file the copy would be read again for that.
+	if err := vfs.WriteFileAtomic(s.c.FS, dir, plog.AbortedFile, checkpoint.Encode[int](nil, nil)); err != nil {
+		return m, fmt.Errorf("store: %w", err)
 	}
 	if err := WritePartitionID(s.c.FS, dir, p.tp.ID); err != nil { // flushes the directory too
 		return m, fmt.Errorf("store: %w", err)

@@ -1,0 +1,90 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"sekali/batch"
+	"sekali/index"
+	"sekali/internal/vfs"
+	"sekali/pidmap"
+	"sekali/plog"
+	"sekali/segment"
+)
+
+func transact(t *testing.T, l *plog.Log, pid int64, value string, commit bool) {
+	b := batch.Builder{BaseTime: 1_700_000_000_000}
+	b.Add(batch.Record{Value: []byte(value)})
+	v := b.Done(batch.AttrTransactional, pid, 0, 0)
+	in := plog.AppendIn{Batch: v, Checked: batch.Checked{MaxTime: v.MaxTime()}, Version: 9}
+	_, err := l.Append(in)
+	if rejected, is := errors.AsType[*plog.RejectError](err); is {
+		in.Guard = rejected.Decision.Guard
+		_, err = l.Append(in)
+	}
+	ok(t, err)
+	_, err = l.AppendMarker(batch.Marker{PID: pid, Commit: commit, Time: b.BaseTime}, false)
+	ok(t, err)
+}
+
+func TestShortTransactionIndexWithoutChecksums(t *testing.T) {
+	for _, c := range []struct {
+		kafka, expired bool
+		entries        int // that are left; -1: the file is gone
+	}{{false, false, -1}, {false, false, 0}, {false, true, 1}, {true, true, -1}, {true, false, 1}} {
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+			m, dir := vfs.NewMem(), dataDir+"/t-0/"
+			n := mustStart(t, m, func(c *Config) { c.ProducerExpire = 5 * time.Second })
+			l := n.create(t, "t", 1, nil).Partitions[0]
+			transact(t, l, 1, "aborted", false)
+			transact(t, l, 2, "aborted", false)
+			if c.expired {
+				n.tick(70)
+				l.Producers(func(p pidmap.Producer) bool { t.Fatalf("not expired: %+v", p); return false })
+			}
+			_, err := putDurable(l, oneBatch(-1, 0, "plain"))
+			ok(t, err)
+			_, err = n.s.CreateTopics(NewTopic{Name: "__transaction_state", Partitions: 1, Internal: true,
+				Config: n.s.Catalog().ByName["t"].Config})
+			ok(t, err)
+			mustClose(t, n)
+			if ok(t, m.Remove(dir+plog.AbortedFile)); c.kafka {
+				ok(t, errors.Join(m.Remove(dataDir+"/"+FormatFile), m.Remove(dataDir+"/sekali.meta")))
+			}
+			if name := dir + segment.Name(0, segment.TxnSuffix); c.entries < 0 {
+				ok(t, m.Remove(name))
+			} else {
+				edit(t, m, name, func(b []byte) []byte { return b[:c.entries*index.TxnEntryLen] })
+			}
+			for run := range 3 {
+				n = mustStart(t, m, nil)
+				var f plog.Fetch
+				ok(t, log(t, n, "t", 0).Read(plog.ReadIn{BytesMax: 1 << 20, Committed: true}, &f))
+				if len(f.Aborted) != 2 {
+					t.Errorf("start %d: aborted are %+v", run, f.Aborted)
+				}
+				if f.Release(); run == 0 {
+					m = cutPower(m, n)
+				} else {
+					mustClose(t, n)
+				}
+			}
+		})
+	}
+}
+
+// Without the file each start would read the log.
+func TestLargeLogWithoutAbortsHasChecksums(t *testing.T) {
+	m := vfs.NewMem()
+	n := mustStart(t, m, nil)
+	l := n.create(t, "t", 1, nil).Partitions[0]
+	for pid := range int64(3) {
+		transact(t, l, pid, strings.Repeat("x", 400<<10), true)
+	}
+	mustClose(t, n)
+	_, err := m.Stat(dataDir + "/t-0/" + plog.AbortedFile)
+	ok(t, err)
+}
