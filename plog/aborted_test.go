@@ -159,7 +159,9 @@ func TestSoundIndexesWithoutChecksumsStay(t *testing.T) {
 	b := r.file(logName(0))
 	b[70] ^= 1
 	r.write(logName(0), b)
-	r.fs.Remove(path.Join(testDir, AbortedFile))
+	if err := r.fs.Remove(path.Join(testDir, AbortedFile)); err != nil {
+		t.Fatal(err)
+	}
 	r.open(true)
 	if f := r.ev.faulted(); len(f) > 0 || r.rep.Scanned > 0 {
 		t.Errorf("%d bytes scanned, faults %v", r.rep.Scanned, f)
