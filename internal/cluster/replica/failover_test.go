@@ -510,3 +510,24 @@ func TestTailWaitsForRoomForItsCopy(t *testing.T) {
 		equal(t, "bytes kept", len(kept), len(records(-1, 0, 0, "tail")))
 	})
 }
+
+func TestTailOnAFullDiskIsKeptInTheReserve(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.produce(1, "a")
+		w.isolate(1)
+		w.send(1, "tail")
+		w.awaitLeader(2)
+		w.kill(1)
+		w.produce(2, "b")
+		w.start(1)
+		w.disks[1].SetCapacity(w.disks[1].Used())
+		w.heal()
+		w.sleep(10 * time.Second)
+		kept, err := vfs.ReadFile(w.disks[1], dataDir+"/pay-0/00000000000000000001.cut")
+		ok(t, err)
+		equal(t, "bytes kept", len(kept), len(records(-1, 0, 0, "tail")))
+		equal(t, "truncations", w.nodes[1].m.Stats().Truncations, 1)
+		w.disks[1].SetCapacity(1 << 40)
+		w.awaitISR(1, 2, 3)
+	})
+}

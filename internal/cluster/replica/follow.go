@@ -164,7 +164,12 @@ func (m *Manager) onDiverged(k *link, d peer.Diverged) {
 // keepTail saves what a copy is about to cut of its previous run. The stored high watermark trails the true one, so
 // these may be the last copies of records that a majority has forgotten. After an error nothing may be cut.
 func (m *Manager) keepTail(p *partition, log *plog.Log, offset int64) error {
-	name, err := plog.KeepTail(log, offset)
+	var name string
+	// The cut gives the reserve its room back, and only a replica that follows learns what retention lets it delete.
+	err := m.cfg.Store.Needed(func() (err error) {
+		name, err = plog.KeepTail(log, offset)
+		return err
+	})
 	if err != nil {
 		// This also copies a tail that is damaged or too large for memory, and raises a finding while there is no room.
 		return m.keepOverridden(p.tp, p.place, offset)
