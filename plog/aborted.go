@@ -46,9 +46,7 @@ func (l *Log) vouchAborted(segs []*segment.Segment, below int64) error {
 	if err := l.storeAborted(list); err != nil {
 		return err
 	}
-	if l.ck.sumless && l.Size() > verifiedBytesMax { // it only shortens the next start, so it may fail
-		l.ck.sumless = vfs.WriteFileAtomic(l.o.FS, l.o.Dir, AbortedFile, encodeAborted(nil)) != nil
-	}
+	l.vouchNoAborts()
 	return nil
 }
 
@@ -77,6 +75,8 @@ func (l *Log) beginAborted(r *recovery) error {
 	}
 	if !slices.Equal(list, r.aborted) {
 		l.ck.recovery, l.ck.wanted = l.segs[0].ID().Base, true
+	} else if r.verified {
+		l.vouchNoAborts() // at once, so that a start which is interrupted keeps its progress
 	}
 	if r.older == nil {
 		return nil

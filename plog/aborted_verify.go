@@ -44,7 +44,15 @@ func (r *recovery) verifyAborted() error {
 			return err
 		}
 	}
+	r.verified = true
 	return nil
+}
+
+// vouchNoAborts gives a large log an AbortedFile without entries. That only shortens the next start, so it may fail.
+func (l *Log) vouchNoAborts() {
+	if l.ck.sumless && l.Size() > verifiedBytesMax {
+		l.ck.sumless = vfs.WriteFileAtomic(l.o.FS, l.o.Dir, AbortedFile, encodeAborted(nil)) != nil
+	}
 }
 
 func (r *recovery) hasTransactions() bool {

@@ -32,9 +32,10 @@ func transact(t *testing.T, l *plog.Log, pid int64, value string, commit bool) {
 
 func TestShortTransactionIndexWithoutChecksums(t *testing.T) {
 	for _, c := range []struct {
-		kafka, expired bool
-		entries        int // that are left; -1: the file is gone
-	}{{false, false, -1}, {false, false, 0}, {false, true, 1}, {true, true, -1}, {true, false, 1}} {
+		origin  string
+		expired bool
+		entries int // that are left; -1: the file is gone
+	}{{"", false, -1}, {"", false, 0}, {"", true, 1}, {"kafka", true, -1}, {"kafka", false, 1}, {"backup", true, 0}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			m, dir := vfs.NewMem(), dataDir+"/t-0/"
 			n := mustStart(t, m, func(c *Config) { c.ProducerExpire = 5 * time.Second })
@@ -51,7 +52,10 @@ func TestShortTransactionIndexWithoutChecksums(t *testing.T) {
 				Config: n.s.Catalog().ByName["t"].Config})
 			ok(t, err)
 			mustClose(t, n)
-			if ok(t, m.Remove(dir+plog.AbortedFile)); c.kafka {
+			switch ok(t, m.Remove(dir+plog.AbortedFile)); c.origin {
+			case "backup":
+				ok(t, Renew(t.Context(), m, dataDir, time.Now().UnixMilli(), 0))
+			case "kafka":
 				ok(t, errors.Join(m.Remove(dataDir+"/"+FormatFile), m.Remove(dataDir+"/sekali.meta")))
 			}
 			if name := dir + segment.Name(0, segment.TxnSuffix); c.entries < 0 {
@@ -85,6 +89,9 @@ func TestLargeLogWithoutAbortsHasChecksums(t *testing.T) {
 		transact(t, l, pid, strings.Repeat("x", 400<<10), true)
 	}
 	mustClose(t, n)
-	_, err := m.Stat(dataDir + "/t-0/" + plog.AbortedFile)
+	name := dataDir + "/t-0/" + plog.AbortedFile
+	ok(t, m.Remove(name)) // as an older release leaves the log
+	ok(t, m.SyncDir(dataDir+"/t-0"))
+	_, err := cutPower(m, mustStart(t, m, nil)).Stat(name)
 	ok(t, err)
 }

@@ -307,7 +307,7 @@ func ownName(name string) bool {
 	switch name {
 	case FormatFile, PropertiesFile, CleanFile, LockFile, RecoveryFile, StartFile, MarkFile, CleanerFile, HighFile,
 		ReserveFile, SpareFile, SocketFile, FeaturesFile, RemoteDir, ManifestsDir, meta.LogName, meta.SnapshotName,
-		retention.ClockFile, ScrubFile, cutDir:
+		retention.ClockFile, ScrubFile, CutDir:
 		return true
 	}
 	return walName(name) || strings.HasPrefix(name, meta.LogName+".") ||

@@ -11,8 +11,8 @@ import (
 	"sekali/segment"
 )
 
-// cutDir holds, by partition, the .cut files of replicas that were moved or replaced. Only an operator removes them.
-const cutDir = "sekali.cut"
+// CutDir holds, by partition, the .cut files of replicas that were moved or replaced. Only an operator removes them.
+const CutDir = "sekali.cut"
 
 // keepCutFiles moves the .cut files out of a replica that is about to go, since no other replica has their batches.
 func (s *Store) keepCutFiles(p *part) error {
@@ -27,7 +27,7 @@ func (s *Store) keepCutFiles(p *part) error {
 	if len(names) == 0 {
 		return nil
 	}
-	fs, dir := s.c.FS, path.Join(s.c.Dir, cutDir, p.tp.String())
+	fs, dir := s.c.FS, path.Join(s.c.Dir, CutDir, p.tp.String())
 	if err := errors.Join(fs.MkdirAll(dir, 0o755), fs.SyncDir(path.Dir(dir)), fs.SyncDir(s.c.Dir)); err != nil {
 		return err
 	}

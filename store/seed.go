@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path"
+	"slices"
 	"strings"
 
 	"sekali/internal/checkpoint"
@@ -70,8 +71,12 @@ func (s *Store) build(p *part, dir string, fill func(plog.PutFile) (Marks, error
 	if min(m.Start, m.Recovery, m.FirstDirty) < 0 || max(m.Start, m.Recovery) > m.End {
 		return m, fmt.Errorf("store: the image of %s has impossible offsets: %+v", p.tp, m)
 	}
-	// The sender has verified its transaction indexes. Without this file the copy would be read again for that.
-	if err := vfs.WriteFileAtomic(s.c.FS, dir, plog.AbortedFile, checkpoint.Encode[int](nil, nil)); err != nil {
+	// From level 5 on, every sender has verified its transaction indexes. Without this file the copy is read for that.
+	features, err := Features(s.c.FS, s.c.Dir)
+	if slices.Contains(features, FeatureClusterLevel5) {
+		err = vfs.WriteFileAtomic(s.c.FS, dir, plog.AbortedFile, checkpoint.Encode[int](nil, nil))
+	}
+	if err != nil {
 		return m, fmt.Errorf("store: %w", err)
 	}
 	if err := WritePartitionID(s.c.FS, dir, p.tp.ID); err != nil { // flushes the directory too

@@ -86,7 +86,7 @@ func (k *checker) unlistedReplica(tp store.TP) *partCheck {
 func nodeFile(name string) bool {
 	return name == store.FeaturesFile || name == store.ReplicasFile || strings.HasPrefix(name, store.ClusterFile) ||
 		strings.HasPrefix(name, store.QuorumDir) || strings.HasPrefix(name, store.IncarnationsFile) ||
-		strings.HasPrefix(name, store.StopFile)
+		strings.HasPrefix(name, store.StopFile) || name == store.CutDir
 }
 
 // changesRecords reports whether the repair would do more than have derived files rebuilt.
