@@ -75,7 +75,7 @@ func (l *Log) beginAborted(r *recovery) error {
 	}
 	if !slices.Equal(list, r.aborted) {
 		l.ck.recovery, l.ck.wanted = l.segs[0].ID().Base, true
-	} else if r.verified {
+	} else if r.judged {
 		l.vouchNoAborts() // at once, so that a start which is interrupted keeps its progress
 	}
 	if r.older == nil {

@@ -22,7 +22,7 @@ const verifiedBytesMax = 1 << 20
 // verifyAborted compares transaction indexes that have no checksums with the abort markers below the scan, and has all
 // of them rebuilt if one lacks an entry. A log without any trace of a transaction is not read.
 func (r *recovery) verifyAborted() error {
-	if !r.sumless || r.unvouched || r.from <= r.firstBase() || !r.hasTransactions() {
+	if r.judged = r.sumless && !r.unvouched && r.from > r.firstBase(); !r.judged || !r.hasTransactions() {
 		return nil
 	}
 	open := map[int64]bool{}
@@ -44,7 +44,6 @@ func (r *recovery) verifyAborted() error {
 			return err
 		}
 	}
-	r.verified = true
 	return nil
 }
 

@@ -132,7 +132,7 @@ type recovery struct {
 	aborted   []abortedSum // as they were read
 	unvouched bool         // they could not be
 	sumless   bool         // there is no AbortedFile
-	verified  bool         // the log was read in its place
+	judged    bool         // verifyAborted has decided in its place
 	left      Holes        // by compaction, as far as that is known
 
 	// pids is the producer state as of offset state (a snapshot, or nothing at the first base) and on from there. Where

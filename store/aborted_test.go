@@ -9,6 +9,7 @@ import (
 
 	"sekali/batch"
 	"sekali/index"
+	"sekali/internal/base/retention"
 	"sekali/internal/vfs"
 	"sekali/pidmap"
 	"sekali/plog"
@@ -35,7 +36,10 @@ func TestShortTransactionIndexWithoutChecksums(t *testing.T) {
 		origin  string
 		expired bool
 		entries int // that are left; -1: the file is gone
-	}{{"", false, -1}, {"", false, 0}, {"", true, 1}, {"kafka", true, -1}, {"kafka", false, 1}, {"backup", true, 0}} {
+	}{
+		{"", true, 0}, {"0.3.0", false, -1}, {"0.3.0", false, 0}, {"0.3.0", true, 1},
+		{"kafka", true, -1}, {"kafka", false, 1}, {"backup", true, 0},
+	} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			m, dir := vfs.NewMem(), dataDir+"/t-0/"
 			n := mustStart(t, m, func(c *Config) { c.ProducerExpire = 5 * time.Second })
@@ -52,6 +56,9 @@ func TestShortTransactionIndexWithoutChecksums(t *testing.T) {
 				Config: n.s.Catalog().ByName["t"].Config})
 			ok(t, err)
 			mustClose(t, n)
+			if c.origin != "" {
+				ok(t, m.Remove(dataDir+"/"+retention.ClockFile))
+			}
 			switch ok(t, m.Remove(dir+plog.AbortedFile)); c.origin {
 			case "backup":
 				ok(t, Renew(t.Context(), m, dataDir, time.Now().UnixMilli(), 0))
@@ -82,16 +89,21 @@ func TestShortTransactionIndexWithoutChecksums(t *testing.T) {
 
 // Without the file each start would read the log.
 func TestLargeLogWithoutAbortsHasChecksums(t *testing.T) {
-	m := vfs.NewMem()
+	m, value := vfs.NewMem(), strings.Repeat("x", 400<<10)
 	n := mustStart(t, m, nil)
-	l := n.create(t, "t", 1, nil).Partitions[0]
+	logs, dirs := n.create(t, "t", 2, nil).Partitions, []string{dataDir + "/t-0", dataDir + "/t-1"}
 	for pid := range int64(3) {
-		transact(t, l, pid, strings.Repeat("x", 400<<10), true)
+		transact(t, logs[0], pid, value, true)
+		_, err := putDurable(logs[1], oneBatch(-1, 0, value))
+		ok(t, err)
 	}
 	mustClose(t, n)
-	name := dataDir + "/t-0/" + plog.AbortedFile
-	ok(t, m.Remove(name)) // as an older release leaves the log
-	ok(t, m.SyncDir(dataDir+"/t-0"))
-	_, err := cutPower(m, mustStart(t, m, nil)).Stat(name)
-	ok(t, err)
+	for _, dir := range dirs { // as an older release leaves them
+		ok(t, errors.Join(m.Remove(dir+"/"+plog.AbortedFile), m.SyncDir(dir)))
+	}
+	m = cutPower(m, mustStart(t, m, nil))
+	for _, dir := range dirs {
+		_, err := m.Stat(dir + "/" + plog.AbortedFile)
+		ok(t, err)
+	}
 }

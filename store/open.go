@@ -279,6 +279,7 @@ func (s *Store) firstBase(dir string) int64 {
 
 // openAll opens every partition, a few at a time, and returns those that are open.
 func (s *Store) openAll() (opened []*part) {
+	s.aborts = mayHideAborts(s)
 	var all []*part
 	s.parts(func(p *part) { all = append(all, p) })
 	slices.SortFunc(all, comparePlaces)
@@ -354,7 +355,7 @@ func (s *Store) openWith(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Re
 		Hurry:    func() { s.sync.mark(p); s.sync.kick() },
 		Recovery: p.recovery.Load(), LogStart: p.start.Load(), Mark: p.durable.Load(), FirstDirty: p.cleaned.Load(),
 		Clean: clean, Adopt: s.adopting, Gaps: s.gaps, Persist: p.persist, Tier: p.tierMark,
-		Transactions: (s.adopting || s.renewed > 0) && s.records["__transaction_state"].Partitions > 0,
+		Transactions: s.aborts,
 	}
 	o.Partition, o.Calm, o.IDGroup = p.tp.Partition, s.calm, func() *plog.IDGroup { return s.ids.join(p.tp.ID) }
 	o.Pids.ProducersMax, o.Pids.ExpireAfter = s.c.ProducersMax, s.tuning.Load().producerExpire

@@ -180,6 +180,7 @@ type Store struct {
 	wal      writeAhead
 	adopting bool // written by Apache Kafka, not yet ours
 	gaps     bool // some topic was: its compaction left holes between segments
+	aborts   bool // mayHideAborts, as of the start
 	clean    bool // the last stop was clean
 	renewed  int64
 	tuning   atomic.Pointer[tuning]
