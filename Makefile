@@ -19,10 +19,11 @@ LDFLAGS   := -X main.version=$(VERSION) -X main.revision=$(shell ./packaging/ver
 CASES_PART := ^Test(A(1|4|11|13)|B[135]|C[17]|D[24]|E[12]|F(1b|2|3|4Full|6|8)|G[135]|H4|I[45])[A-Z]
 
 # Sweeps repeat one scenario for every crash point, damaged place, state or seed. `make sweeps` runs those that `make test`
-# skips, except the simulators', which `make sim` runs at a larger size.
+# skips, except those that `make sim` runs at a larger size.
 SWEEPS := [A-Za-z]*(Crash|Death|Paused)AtEvery(Step|FileChange)|EveryCrash[A-Za-z]*|EveryState|MutantsAreCaught|SwapProtocol
 SWEEPS := $(SWEEPS)|F1TornTail|F4DiskFull|NoFlippedBitChangesTheContent|HarmedMemberNeverVotesAndReturnsAsANewOne|BatchVanishes
 SWEEPS := $(SWEEPS)|I1LengthsThatLie|ClientWritesThroughEveryOneWayCut|Damage|Cluster|Transactions|Recipe
+SWEEPS := $(SWEEPS)|[A-Za-z]*AfterEveryWrite|Model|OneNode|ThreeNodes|TieredPartitionReadsLikeItsTwin
 SWEEPS := Test($(SWEEPS)|RepairKeepsOutcomesOfLostSegments|RepairOfInterleavedTransactions|Mend(Journals|Wide|Crash)|CheckCrash)
 
 # Tests with daemons spend much of their time waiting, so more packages and tests run at once than there are cores.
