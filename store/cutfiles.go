@@ -40,6 +40,6 @@ func (s *Store) keepCutFiles(p *part) error {
 			return err
 		}
 	}
-	s.c.notice(Notice{Kind: NoticeStray, TP: p.tp, Path: dir, Text: "the .cut files of a removed replica are kept here"})
+	s.c.notice(Notice{Kind: NoticeCutFiles, TP: p.tp, Path: dir})
 	return nil
 }

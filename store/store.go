@@ -118,6 +118,7 @@ const (
 	NoticeNotImported                   // something that Apache Kafka had does not come along
 	NoticeWAL                           // the write-ahead log is damaged or out of use
 	NoticeRestarted                     // a log did not continue its tier, and is replaced by an empty one
+	NoticeCutFiles                      // the .cut files of a removed replica went to CutDir
 )
 
 // Notice is something an operator should read. Which fields are set depends on the kind.

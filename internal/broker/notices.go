@@ -60,6 +60,7 @@ var noticeKinds = map[store.NoticeKind]struct {
 	store.NoticeNotImported: {"not imported from Kafka", slog.LevelWarn},
 	store.NoticeWAL:         {"write-ahead log", slog.LevelWarn},
 	store.NoticeRestarted:   {"data loss", slog.LevelError},
+	store.NoticeCutFiles:    {"the .cut files of a removed replica are kept", slog.LevelWarn},
 }
 
 // notice logs what the data directory wants an operator to read, one line each. It needs s.log and s.metrics alone, so
