@@ -69,7 +69,7 @@ func TestUnavailableIsNotAbsent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer resp.Body.Close()
+	defer func() { _ = resp.Body.Close() }()
 	if body, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("the group's page: %s\n%s", resp.Status, body)
 	}
