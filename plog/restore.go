@@ -43,7 +43,32 @@ func (l *Log) Restore(e *segment.DamageError, write func() error) error {
 	}
 	pinned(segs[i])
 	defer segs[i].Unpin()
-	return segs[i].Reverify(e)
+	err := segs[i].Reverify(e)
+	if err == nil && !l.Damaged() && mistimed(l, segs[i], e) { // with other damage left it might not open again
+		l.Fail("index", errMistimed)
+	}
+	return err
+}
+
+var errMistimed = errors.New("plog: the time index has the timestamp of a damaged batch; reopening the log rebuilds it")
+
+// mistimed reports whether a segment's largest timestamp contradicts a stretch that is whole again. Open takes the
+// timestamps behind the last index entry from headers that it has not verified.
+func mistimed(l *Log, s *segment.Segment, e *segment.DamageError) bool {
+	ms, holder := s.MaxTime()
+	w := l.walk(s, s.Size())
+	defer w.close()
+	for pos := e.Pos; pos < e.To; {
+		h, next, err := w.header(pos)
+		if err != nil {
+			return false
+		}
+		if h.Count() > 0 && h.MaxTime() > ms || h.LastOffset() == holder && h.MaxTime() != ms {
+			return true
+		}
+		pos = next
+	}
+	return false
 }
 
 // Fail takes the log offline for a fault in its files that the caller has met.
