@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -140,6 +141,12 @@ func (c *census) judgeBackups() []string {
 	return append(marks, files...)
 }
 
+// listing is the objects of one partition, with their sizes.
+type listing struct {
+	id    tierformat.ID
+	sizes map[string]int64
+}
+
 // judgePartitions walks through the partitions' objects, and holds only a few partitions at a time. A store that does
 // not list a partition's objects together costs more requests, since each object is judged by itself.
 func (t *Tier) judgePartitions(ctx context.Context, c *census) error {
@@ -154,9 +161,9 @@ func (t *Tier) judgePartitions(ctx context.Context, c *census) error {
 			if count >= max(objectsPerReading, len(c.ids)) {
 				held, count, err = nil, 0, t.judgeListings(ctx, c, held)
 			}
-			held, seen[n.ID] = append(held, listing{n.ID, map[shortName]int64{}}), true
+			held, seen[n.ID] = append(held, listing{n.ID, map[string]int64{}}), true
 		}
-		held[len(held)-1].sizes[shorten(n)], count = o.Size, count+1
+		held[len(held)-1].sizes[o.Name], count = o.Size, count+1
 		return err
 	})
 	if err == nil {
@@ -199,13 +206,13 @@ func (c *census) judgeListing(ctx context.Context, l listing) error {
 		return err
 	}
 	var rest []string
-	for _, o := range l.objects() {
-		n, _ := tierformat.ParseName(o.Name)
+	for _, name := range slices.Sorted(maps.Keys(l.sizes)) {
+		n, _ := tierformat.ParseName(name)
 		switch past := n.Seq < max(k.Seq, c.claim.Void) || known && !c.topics[n.ID.Topic]; {
 		case past && n.Suffix == tierformat.ManifestSuffix:
-			c.dead, c.deadSizes[o.Name] = append(c.dead, o.Name), o.Size
+			c.dead, c.deadSizes[name] = append(c.dead, name), l.sizes[name]
 		case past:
-			rest, c.deadSizes[o.Name] = append(rest, o.Name), o.Size
+			rest, c.deadSizes[name] = append(rest, name), l.sizes[name]
 		case !known:
 			c.unknown++
 		}
@@ -214,15 +221,28 @@ func (c *census) judgeListing(ctx context.Context, l listing) error {
 	return nil
 }
 
+// drop takes a manifest's objects out of the listing, and reports whether it had them all in full.
+func (l listing) drop(m tierformat.Manifest) (complete bool) {
+	complete = true
+	for _, o := range m.Objects {
+		for _, want := range []blob.Object{{Name: o.Log(m.ID), Size: o.Size}, {Name: o.Index(m.ID), Size: o.IndexSize}} {
+			size, found := l.sizes[want.Name]
+			complete = complete && found && size >= want.Size
+			delete(l.sizes, want.Name)
+		}
+	}
+	return complete
+}
+
 // dropNamedByKey also counts the missing objects. It lists again for them, since they may be newer than the listing.
 func (c *census) dropNamedByKey(ctx context.Context, l listing, k tierformat.Key) error {
 	root, err := tierformat.LoadRoot(ctx, c.bucket, k)
 	if err != nil || !k.Holds() {
 		return err
 	}
-	l.dropName(k.Manifest)
+	delete(l.sizes, k.Manifest)
 	for _, page := range root.Pages {
-		l.dropName(page.Name(l.id))
+		delete(l.sizes, page.Name(l.id))
 	}
 	// Pages outside the key's offsets are read too: a backup copies them, so their loss must show.
 	m, err := root.Load(ctx, c.bucket, root.Start, root.Tail.End)
