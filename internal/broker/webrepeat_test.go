@@ -17,6 +17,7 @@ func TestHTTPFailedRepeatDoesNotDenyTheOriginal(t *testing.T) {
 	n := startNodeOn(t, fs, withHTTP)
 	n.topic("t", 2, hourWindow)
 	n.topic("out", 2, nil)
+	n.topic("filler", 1, hourWindow)
 	w := n.webClient()
 	requests := []struct {
 		line, body, advice string
@@ -43,8 +44,13 @@ func TestHTTPFailedRepeatDoesNotDenyTheOriginal(t *testing.T) {
 		}
 	}
 	large := "{" + sizedRecords(1, 900<<10) + "}"
-	if got := w.want(507, `disk is full"`, produceT, large); strings.Contains(got.body, "the same") {
-		t.Errorf("without a key or ids: %s", got.body)
+	var got webReply
+	eventually(t, "the end of the space that logs have given back", func() bool {
+		got = w.do("POST /v1/topics/filler/records", large)
+		return got.status != 200
+	})
+	if got.status != 507 || !strings.Contains(got.body, `disk is full"`) || strings.Contains(got.body, "the same") {
+		t.Errorf("without a key or ids: %d %s", got.status, got.body)
 	}
 	fs.SetCapacity(1 << 40)
 	for _, r := range requests {
