@@ -9,11 +9,10 @@ import (
 	"sekali/internal/localcluster"
 )
 
-// Node 2 loses power first. Nodes 1 and 3 acknowledge a record and lose power too, and node 1's disk forgets all that
-// followed node 2's failure. Node 3 boots last.
-func TestNoResumeWithoutANodeThatShowedAnotherHistory(t *testing.T) {
-	t.Parallel()
-	a, b, c := smallCluster(t)
+// forgetfulCluster returns three stopped nodes. Node b failed first, a and c acknowledged the record "paid" without it
+// and were killed, and a's disk has forgotten all that followed b's failure.
+func forgetfulCluster(t *testing.T) (a, b, c *clusterNode) {
+	a, b, c = smallCluster(t)
 	ok(t, errors.Join(b.cmd.Process.Signal(syscall.SIGSTOP), c.cmd.Process.Signal(syscall.SIGSTOP)))
 	restore := a.snapshot("")
 	b.signal(syscall.SIGKILL)
@@ -22,9 +21,75 @@ func TestNoResumeWithoutANodeThatShowedAnotherHistory(t *testing.T) {
 	a.signal(syscall.SIGKILL)
 	c.signal(syscall.SIGKILL)
 	restore()
-	for _, n := range []*clusterNode{a, b, c} {
-		ok(t, localcluster.RemoveReceipts(n.dir))
+	return a, b, c
+}
+
+func reboot(nodes ...*clusterNode) {
+	for _, n := range nodes {
+		ok(n.t, localcluster.RemoveReceipts(n.dir))
 	}
+}
+
+func resumeAfter(ms string, nodes ...*clusterNode) {
+	for _, n := range nodes {
+		n.words = append(n.words, "--set", "sekali.cluster.resume.after.ms="+ms)
+	}
+}
+
+func TestLateNodeBringsWhatOneDiskForgot(t *testing.T) {
+	t.Parallel()
+	for name, rebooted := range map[string]func(a, b, c *clusterNode){
+		"all lost power":                   func(a, b, c *clusterNode) { reboot(a, b, c) },
+		"the first to fail kept its power": func(a, _, c *clusterNode) { reboot(a, c) },
+		"only the receipts show it":        func(_, _, _ *clusterNode) {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a, b, c := forgetfulCluster(t)
+			rebooted(a, b, c)
+			a.start()
+			b.start()
+			a.says("only nodes [3] would know of")
+			c.start()
+			for _, n := range []*clusterNode{a, b, c} {
+				n.says(" of 3)")
+			}
+			b.run("", "cluster", "status", "--wait", "1m")
+			b.serves("orders", "one\npaid\n")
+		})
+	}
+}
+
+func TestOnlyADoubtedDiskDelaysAStart(t *testing.T) {
+	t.Parallel()
+	a, b, c := smallCluster(t)
+	resumeAfter("0", a, b)
+	for _, n := range []*clusterNode{a, b, c} {
+		n.signal(syscall.SIGTERM)
+	}
+	reboot(a, b)
+	startReady(a, b) // after an orderly stop
+	a.signal(syscall.SIGKILL)
+	startReady(a) // with its receipts
+	a.signal(syscall.SIGKILL)
+	reboot(a)
+	for range 2 { // a start that only waited changes nothing
+		a.start()
+		a.says("start this node once with sekali.cluster.resume.after.ms=1")
+		a.signal(syscall.SIGKILL)
+	}
+	a.words[len(a.words)-1] = "sekali.cluster.resume.after.ms=1"
+	startReady(a)
+	a.run("two\n", "produce", "orders")
+	a.serves("orders", "one\ntwo\n")
+}
+
+// Nodes a and b do not wait before their start, but the partitions keep the longer wait of c.
+func TestNoResumeWithoutANodeThatShowedAnotherHistory(t *testing.T) {
+	t.Parallel()
+	a, b, c := forgetfulCluster(t)
+	reboot(a, b, c)
+	resumeAfter("1", a, b)
 	startReady(a, b)
 	a.shows("go on after a wait")
 

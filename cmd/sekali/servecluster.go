@@ -16,7 +16,9 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/bootstrap"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/node"
 	"sekali/internal/vfs"
+	"sekali/meta"
 	"sekali/store"
 )
 
@@ -131,6 +133,10 @@ func (f clusterFlags) clusterConfig(conf *config.Resolved) (*bootstrap.Config, e
 		Quota:     number("sekali.cluster.etcd.quota.bytes"),
 	}
 	c.Store.FS = vfs.OS()
+	c.ResumeAfter = time.Duration(number(cluster.ResumeSetting)) * time.Millisecond
+	c.Doubted = func(rev meta.Rev) bool {
+		return node.MayHaveLostMetadata(c.Store, node.TrustOf(conf.Get("sekali.cluster.trust.flushes")), rev)
+	}
 	if conf.NamesNode() {
 		c.NodeID = conf.NewNodeID()
 	}
@@ -176,6 +182,7 @@ func joinCluster(ctx context.Context, conf *config.Resolved, c bootstrap.Config)
 		CheckWithout: member.CheckWithout, MoveLeadershipTo: etcd.MoveLeadershipTo,
 		Findings:     member.Findings,
 		Differing:    etcd.Differing,
+		Missing:      member.Missing,
 		SharedMemory: true,
 		Quorum:       func() broker.Quorum { return broker.Quorum(etcd.Health()) },
 	}

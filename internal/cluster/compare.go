@@ -19,6 +19,8 @@ type positions struct {
 	mu    sync.Mutex
 	polls map[TP]*poll
 	down  downSince
+	// missing has the nodes of Config.Missing that have not been heard since. The view still shows them live at first.
+	missing downSince
 }
 
 // poll is the reports for one revision of a partition's key.
@@ -58,7 +60,7 @@ func (ps *positions) add(now time.Duration, from int32, reports []peer.Position)
 func (ps *positions) observe(v *View, now time.Duration) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	ps.down = ps.down.next(v, now)
+	ps.down = ps.down.next(v, ps.missing, now)
 	maps.DeleteFunc(ps.polls, func(tp TP, o *poll) bool {
 		p := v.Partition(tp)
 		return o.rev <= int64(v.rev) && (p == nil || int64(p.Rev) > o.rev)

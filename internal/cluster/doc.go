@@ -37,7 +37,7 @@
 //	status      describes the cluster to its operator
 //	etcdmeta    the embedded etcd member as a meta.MetadataStore; only the command links it
 //	metacheck   metadata seals, and the verification of etcd's files
-//	bootstrap   founding, joining, new addresses and emptied nodes; keeps peers and etcd in line with the roster
+//	bootstrap   founding, joining, restarts, new addresses and emptied nodes; keeps etcd in line with the roster
 //	convert     `cluster init` and `cluster detach` on a stopped directory
 //
 // Two storage packages serve them: patch finds and fills damaged ranges in the files, and kept sets overridden records

@@ -15,6 +15,7 @@ func (a *Agent) Heartbeat(from int32, h *peer.Heartbeat) {
 	a.mu.Lock()
 	a.detector.receive(a.now(), a.Epoch(), from, h)
 	a.mu.Unlock()
+	a.positions.heard(from)
 	a.wakeMember.send()
 }
 

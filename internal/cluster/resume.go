@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -51,16 +52,25 @@ func (a *Agent) markForked(v *View) (changes []*change) {
 // downSince is since when this process has seen each node down.
 type downSince map[int32]time.Duration
 
-func (d downSince) next(v *View, now time.Duration) downSince {
+// next dates a node that is newly down from now, or from when it went missing, so that nobody is awaited twice.
+func (d downSince) next(v *View, missing downSince, now time.Duration) downSince {
 	next := downSince{}
 	for _, n := range v.nodes {
-		if since, seen := d[n.ID]; seen && !n.Live {
-			next[n.ID] = since
-		} else if !n.Live {
-			next[n.ID] = now
+		if !n.Live {
+			next[n.ID] = cmp.Or(d[n.ID], missing[n.ID], now)
 		}
 	}
 	return next
+}
+
+// heard begins the wait anew for a node that was missing at the start, and is now starting too.
+func (ps *positions) heard(id int32) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if _, was := ps.missing[id]; was {
+		delete(ps.missing, id)
+		delete(ps.down, id)
+	}
 }
 
 // overdue returns the replicas of a partition that are down, not given up, and have been awaited for long enough.

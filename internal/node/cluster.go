@@ -66,6 +66,7 @@ type Cluster struct {
 	LevelMax    int                  // see cluster.Config
 	HealAfter   func() time.Duration // likewise
 	ResumeAfter time.Duration        // likewise
+	Missing     []int32              // likewise
 
 	RackReads bool // followers serve the consumers of their racks
 
@@ -204,6 +205,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	incarnation := cmp.Or(m.Incarnation, rand.Text())
 	book, boot := n.openReceipts(identity.DirectoryID)
 	m.book = book
+	book.NoteRevision(m.view.Load().Rev())
 	m.ends = &soleEnds{n: n, directory: identity.DirectoryID}
 	m.ends.compare()
 	timers := m.Timers
@@ -217,7 +219,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		MinISR: int(c.Topic.StatedMinISR()), Unclean: strings.EqualFold(c.Topic.Value(uncleanSetting), "true"),
 		IDBytes: c.IDBytes(), Timers: timers, Fatal: n.fail, Usage: n.usage, HealAfter: m.HealAfter,
 		ResumeAfter: m.ResumeAfter, MoveMetaLeader: m.MoveLeadershipTo, Flush: func() { probeFlush(c, n.clk) },
-		OutdatedChanged: func(is bool) { m.replicas.SetOutdated(is) }, MetaDiffering: m.Differing,
+		OutdatedChanged: func(is bool) { m.replicas.SetOutdated(is) }, MetaDiffering: m.Differing, Missing: m.Missing,
 	})
 	m.healer = heal.New(heal.Config{
 		ID: m.NodeID, Store: n.store, Agent: m.agent, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load,

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io/fs"
+	"log/slog"
 	"path"
 	"slices"
 	"strings"
@@ -46,7 +47,7 @@ func (l incarnations) write(c store.Config) error {
 }
 
 // readIncarnations returns nil for a missing or damaged file, which says nothing about the directory's age.
-func (n *Node) readIncarnations(c store.Config) (incarnations, error) {
+func readIncarnations(c store.Config, log *slog.Logger) (incarnations, error) {
 	name := path.Join(c.Dir, store.IncarnationsFile)
 	text, err := vfs.ReadFile(c.FS, name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -56,7 +57,7 @@ func (n *Node) readIncarnations(c store.Config) (incarnations, error) {
 	}
 	var f incarnationsFile
 	if json.Unmarshal(text, &f) != nil || len(f.List) == 0 || f.CRC != f.List.checksum() {
-		n.log.Warn("a damaged file is rebuilt; this start cannot notice an old copy of the directory", "path", name)
+		log.Warn("a damaged file is rebuilt; this start cannot notice an old copy of the directory", "path", name)
 		return nil, nil
 	}
 	return f.List, nil
@@ -67,7 +68,7 @@ func (n *Node) readIncarnations(c store.Config) (incarnations, error) {
 // comparison.
 func (n *Node) checkIncarnations(ctx context.Context, c store.Config) (err error) {
 	m := n.member
-	if m.known, err = n.readIncarnations(c); m.known == nil {
+	if m.known, err = readIncarnations(c, n.log); m.known == nil {
 		return err
 	}
 	state, rev, err := n.cfg.Meta.Snapshot(ctx)

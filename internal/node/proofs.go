@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
+	"log/slog"
 	"path"
 
 	"sekali/internal/cluster"
@@ -56,14 +57,25 @@ func (n *Node) recordStop() {
 	}
 }
 
-// continued returns the incarnation whose orderly stop left the copies as they are now, or "".
-func (n *Node) continued(c store.Config) string {
-	var r stopRecord
+// readStop returns the zero record for a missing or damaged file.
+func readStop(c store.Config) (r stopRecord) {
 	text, err := vfs.ReadFile(c.FS, path.Join(c.Dir, store.StopFile))
 	if err != nil || json.Unmarshal(text, &r) != nil || r.CRC != r.checksum() {
-		return ""
+		return stopRecord{}
 	}
-	v := n.member.view.Load()
+	return r
+}
+
+// stoppedInOrder reports whether the directory's latest start ended with an orderly stop. The record outlasts later
+// starts, so its presence alone says nothing.
+func stoppedInOrder(c store.Config) bool {
+	known, _ := readIncarnations(c, slog.New(slog.DiscardHandler)) // the start reports what is wrong with the file
+	return known != nil && known[len(known)-1] == readStop(c).Incarnation
+}
+
+// continued returns the incarnation whose orderly stop left the copies as they are now, or "".
+func (n *Node) continued(c store.Config) string {
+	r, v := readStop(c), n.member.view.Load()
 	for _, was := range r.Copies {
 		tp := cluster.TP{Partition: was.Partition}
 		if copy(tp.Topic[:], was.Topic); !v.Hosts(n.member.NodeID, tp) {

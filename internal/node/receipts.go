@@ -6,6 +6,8 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/receipts"
 	"sekali/internal/vfs"
+	"sekali/meta"
+	"sekali/store"
 )
 
 // Trust says when a crashed node's copies may decide an election without all other replicas (R21).
@@ -17,6 +19,39 @@ const (
 	TrustAlways                   // unless a surviving receipt shows a loss
 	TrustNever
 )
+
+// TrustOf returns the Trust for a value of that setting.
+func TrustOf(value string) Trust {
+	return map[string]Trust{"always": TrustAlways, "never": TrustNever}[value]
+}
+
+// MayHaveLostMetadata reports whether the disk of a stopped cluster node may have lost changes of the metadata that it
+// had flushed. rev is the revision that its files have. The receipts tell, unless a reboot has taken them; then only an
+// orderly stop vouches for the disk.
+func MayHaveLostMetadata(c store.Config, trust Trust, rev meta.Rev) bool {
+	if noted := notedRevision(c, trust); noted > 0 {
+		return rev < noted
+	}
+	return trust != TrustAlways && !stoppedInOrder(c)
+}
+
+// notedRevision returns 0 if there are no receipts to ask.
+func notedRevision(c store.Config, trust Trust) meta.Rev {
+	identity, err := store.ReadIdentity(c.FS, c.Dir)
+	if err != nil || trust == TrustNever {
+		return 0
+	}
+	shared, err := vfs.OpenSharedMemory(c.Dir, identity.DirectoryID)
+	if err != nil {
+		return 0
+	}
+	defer func() { _ = shared.Close() }() // the bytes stay in any case
+	book, err := receipts.Open(shared, nil)
+	if err != nil {
+		return 0
+	}
+	return book.Revision()
+}
 
 // openReceipts returns the node's receipts, which may be nil, and cluster.Config.Boot.
 func (n *Node) openReceipts(directoryID string) (book *receipts.Book, boot string) {

@@ -23,6 +23,9 @@ func (n *Node) View() *cluster.View {
 func (m *member) prepare(state *meta.State, c meta.Change) {
 	m.next.Store(m.next.Load().Next(state, c))
 	m.pids.observe(state)
+	if m.joined.Load() {
+		m.book.NoteRevision(c.Rev)
+	}
 }
 
 func (m *member) hosts(tp store.TP) bool {

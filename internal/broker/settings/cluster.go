@@ -70,7 +70,7 @@ func memberSettings() []Setting {
 				return err
 			}},
 		shared(Setting{Name: cluster.ResumeSetting, Type: kmsg.ConfigTypeLong,
-			Doc: "On a cluster: after a power cut, two in-sync replicas go on without the others after this long; 0: never.",
+			Doc: "On a cluster: after a power cut, a majority goes on without the other nodes after this long; 0: never.",
 			get: func(c *Config) string { return strconv.FormatInt(c.resumeAfter().Milliseconds(), 10) },
 			set: func(c *Config, v string) error {
 				ms, err := ParseBetween(v, 0, LongestMs)
@@ -150,11 +150,8 @@ func (c *Config) joinCluster() {
 	own.LevelMax = cmp.Or(own.LevelMax, c.levelMax)
 	own.RackReads = c.idle[selectorSetting] == rackSelector
 	own.ResumeAfter = cmp.Or(own.ResumeAfter, c.resumeAfter())
-	switch c.trustFlushes {
-	case "always":
-		own.Trust = corenode.TrustAlways
-	case "never":
-		own.Trust, own.ResumeAfter = corenode.TrustNever, 0
+	if own.Trust = cmp.Or(corenode.TrustOf(c.trustFlushes), own.Trust); own.Trust == corenode.TrustNever {
+		own.ResumeAfter = 0
 	}
 	c.Cluster, c.NodeID = &own, own.NodeID
 }

@@ -41,6 +41,7 @@ import (
 	"sekali/internal/cluster/names"
 	"sekali/internal/cluster/peer"
 	report "sekali/internal/cluster/status"
+	"sekali/meta"
 	"sekali/store"
 )
 
@@ -56,6 +57,11 @@ type Config struct {
 	Secret     []byte       // empty: loopback only
 	SecretFile string       // where it is from, to be remembered
 
+	// Doubted, if set, reports whether the disk may have lost flushed writes, given the revision that it has. Such a
+	// node waits for missing voters for ResumeAfter, or without an end if that is 0.
+	Doubted     func(meta.Rev) bool
+	ResumeAfter time.Duration
+
 	Heartbeat, Election time.Duration // etcd's; 0: the defaults
 	Quota               int64
 	Log                 *slog.Logger
@@ -66,6 +72,8 @@ type Member struct {
 	NodeID int32
 	Lock   io.Closer
 	Net    *peer.TCP
+	// Missing are the voters that the start has awaited for Config.ResumeAfter in vain.
+	Missing []int32
 
 	cfg      Config
 	log      *slog.Logger
@@ -78,6 +86,7 @@ type Member struct {
 	saving   sync.Mutex // a change of record once the node has a cluster
 
 	files   *metacheck.Files  // of the etcd member that the directory had, if they passed inspection
+	doubted bool              // the result of Config.Doubted for them
 	damage  *metacheck.Damage // why that member was given up, if it was
 	aside   string            // where its files went
 	cleared bool              // any member in the directory is this process's own attempt to join

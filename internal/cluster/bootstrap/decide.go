@@ -37,6 +37,7 @@ type step struct {
 	action action
 	from   []reply
 	why    string
+	absent []string // the part of why that says what is wrong with each other peer
 }
 
 // conflict is the reason why the peer and this node can never be in one cluster, or nil.
@@ -91,7 +92,8 @@ func decide(own record, instance string, replies []reply) (step, error) {
 		return step{}, fmt.Errorf("this node cannot join the cluster: %s", strings.Join(conflicts, "; "))
 	}
 	s := next(own, up)
-	s.why = strings.Join(slices.Concat([]string{s.why}, conflicts, missing), "; ")
+	s.absent = slices.Concat(conflicts, missing)
+	s.why = strings.Join(append([]string{s.why}, s.absent...), "; ")
 	return s, nil
 }
 

@@ -49,9 +49,10 @@ type status struct {
 	// Applied is the revision of its etcd member, provided that this knows a leader.
 	Applied *meta.Rev `json:"applied,omitempty"`
 	Leader  int32     `json:"leader,omitempty"`
-	// Position is that of its etcd member, which is Running or about to start.
+	// Position is that of its etcd member, which is Running or about to start. See Config for Doubted.
 	Position *metacheck.Position `json:"position,omitempty"`
 	Running  bool                `json:"running,omitempty"`
+	Doubted  bool                `json:"doubted,omitempty"`
 
 	// A request to enroll gets an id, or the reason why it never will, or why not yet.
 	Enrolled *int32 `json:"enrolled,omitempty"`
@@ -139,7 +140,7 @@ func (m *Member) respond(ctx context.Context, from int32, text []byte) []byte {
 	if etcd := m.etcd.Load(); etcd != nil {
 		out.Position, out.Running = new(etcd.Position()), true
 	} else if out.Phase == member && m.files != nil {
-		out.Position = &m.files.Position
+		out.Position, out.Doubted = &m.files.Position, m.doubted
 	}
 	text, _ = json.Marshal(out) // strings and numbers
 	return text

@@ -4,22 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
-	"time"
 
-	"sekali/internal/clock"
 	"sekali/internal/cluster/etcdmeta"
 	"sekali/internal/cluster/metacheck"
 	report "sekali/internal/cluster/status"
 	"sekali/internal/vfs"
 	"sekali/store"
 )
-
-// A restarting member holds back for so many election timeouts at most: for voters that do not respond, and for those
-// that are ahead of it.
-const waitForMissing, waitForAhead = 2, 20
 
 const dismissal = "the cluster had removed this directory's etcd member, as it does after a start on another " +
 	"directory and after healing"
@@ -42,7 +35,9 @@ func (m *Member) inspect() (err error) {
 		m.record.Store(own)
 		return nil
 	}
-	m.files, err = metacheck.Inspect(dir)
+	if m.files, err = metacheck.Inspect(dir); err == nil && m.cfg.Doubted != nil {
+		m.doubted = m.cfg.Doubted(etcdmeta.RevisionOf(m.files))
+	}
 	return m.distrust(err)
 }
 
@@ -69,17 +64,8 @@ func (m *Member) distrust(err error) error {
 
 // restart starts the directory's member once nothing that the peers say speaks against it.
 func (m *Member) restart(ctx context.Context, own record, s step) (err error) {
-	for began := m.clock.Mono(); ; {
-		hold := holdBack(m.NodeID, m.files.Position, etcdmeta.VotersOf(m.files), s.from)
-		if m.clock.Mono()-began >= time.Duration(hold)*m.etcdCfg.ElectionTimeout() {
-			break
-		}
-		if !clock.SleepUnless(m.clock, 2*pollMin, ctx.Done()) {
-			return ctx.Err()
-		}
-		if s, err = decide(own, m.instance, m.survey(ctx, 3*restartTimeout)); err != nil {
-			return err
-		}
+	if s, err = m.awaitTurn(ctx, own, s); err != nil {
+		return err
 	}
 	cfg := m.etcdCfg
 	cfg.Files, cfg.Running = m.files, map[int32]string{}
@@ -94,37 +80,6 @@ func (m *Member) restart(ctx context.Context, own record, s step) (err error) {
 		return m.distrust(err)
 	}
 	return m.startEtcd(ctx, own, cfg)
-}
-
-// holdBack returns for how many election timeouts a member should wait before it starts. While etcd has no leader, no
-// more voters that lack a committed entry start than a majority needs. If one of them has lost that entry, they could
-// otherwise elect each other beside a member that has it.
-func holdBack(self int32, at metacheck.Position, voters []int32, up []reply) int {
-	positions, running, responding := map[int32]metacheck.Position{self: at}, map[int32]bool{}, 1
-	for _, r := range up {
-		if r.Applied != nil {
-			return 0
-		}
-		if slices.Contains(voters, r.node) {
-			if responding++; r.Position != nil {
-				positions[r.node], running[r.node] = *r.Position, r.Running
-			}
-		}
-	}
-	latest := at
-	for _, p := range positions {
-		latest.Reach(p.Committed)
-	}
-	first := slices.DeleteFunc(slices.Collect(maps.Keys(positions)), func(id int32) bool {
-		return positions[id].Last.Before(latest.Committed) && !running[id] && id >= self
-	})
-	switch {
-	case !slices.Contains(first, self) && len(first) > len(voters)/2:
-		return waitForAhead
-	case responding < len(voters):
-		return waitForMissing
-	}
-	return 0
 }
 
 // clearMember makes way for a new etcd member. What may have been part of the cluster is set aside.

@@ -137,8 +137,60 @@ func TestHoldBack(t *testing.T) {
 		"a later, shorter log":  {[]reply{peer(1, at(3, 4), false), peer(3, at(3, 4), false)}, waitForAhead},
 		"an earlier version":    {[]reply{{node: 1}, {node: 3}}, 0},
 	} {
-		if got := holdBack(2, own, []int32{1, 2, 3}, c.up); got != c.want {
+		if got := holdBack(2, false, own, []int32{1, 2, 3}, c.up); got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestDoubtedMembersStartLast(t *testing.T) {
+	var behind, ahead metacheck.Position
+	behind.Reach(metacheck.Entry{Term: 2, Index: 5})
+	ahead.Reach(metacheck.Entry{Term: 2, Index: 6})
+	for doubted, first := range map[[2]bool]int32{{false, false}: 1, {true, false}: 2, {false, true}: 1, {true, true}: 1} {
+		for self := int32(1); self <= 2; self++ {
+			other := 3 - self
+			hold := holdBack(self, doubted[self-1], behind, []int32{1, 2, 3}, []reply{
+				{node: other, status: status{Position: &behind, Doubted: doubted[other-1]}},
+				{node: 3, status: status{Position: &ahead}},
+			})
+			if (hold == 0) != (self == first) {
+				t.Errorf("doubted %v: node %d holds back for %d timeouts, and %d should be first", doubted, self, hold, first)
+			}
+		}
+	}
+}
+
+func TestWitnesses(t *testing.T) {
+	for _, c := range []struct{ voters, up, want []int32 }{
+		{[]int32{1}, nil, nil},
+		{[]int32{1, 2, 3}, []int32{2, 3}, nil},
+		{[]int32{1, 2, 3}, []int32{2, 4}, []int32{3}},
+		{[]int32{1, 2, 3}, nil, []int32{2, 3}},
+		{[]int32{2, 3, 4}, nil, nil},
+		{[]int32{1, 2, 3, 4}, []int32{2, 3}, nil},
+		{[]int32{1, 2, 3, 4, 5}, []int32{2, 3, 4}, nil},
+		{[]int32{1, 2, 3, 4, 5}, []int32{2, 3}, []int32{4, 5}},
+	} {
+		var up []reply
+		for _, id := range c.up {
+			up = append(up, reply{node: id})
+		}
+		if got := witnesses(1, c.voters, up); !reflect.DeepEqual(got, c.want) {
+			t.Errorf("voters %v, up %v: node 1 awaits %v, want %v", c.voters, c.up, got, c.want)
+		}
+	}
+}
+
+func TestDoubtedMemberAwaitsTheVoterThatKnowsMore(t *testing.T) {
+	t.Parallel()
+	all := rolledBack(t)
+	all[0].Doubted = func(meta.Rev) bool { return true }
+	doubted, stale := launch(t, all[0]).waits("a majority"), launch(t, all[2]).waits("a majority")
+	doubted.waits("only nodes [2] would know of").waits("once with sekali.cluster.resume.after.ms=1")
+	for _, p := range []*process{launch(t, all[1]), doubted, stale} {
+		if p.joins().has("new"); p.member.Missing != nil {
+			t.Errorf("node %d missed %v", p.member.NodeID, p.member.Missing)
 		}
 	}
 }

@@ -25,6 +25,9 @@ const keyOverhead = 64
 
 func revOf(etcd int64) meta.Rev { return meta.Rev(etcd - 1) }
 
+// RevisionOf returns the revision of a stopped member's database, which has every write that its node has acted on.
+func RevisionOf(f *metacheck.Files) meta.Rev { return revOf(f.Claim.Rev) }
+
 func etcdRev(rev meta.Rev) int64 { return int64(rev) + 1 }
 
 // itemOf copies kv, whose value may be part of a whole raft entry.

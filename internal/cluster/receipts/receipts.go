@@ -1,5 +1,6 @@
 // Package receipts notes how far a node has acknowledged each of its copies, in memory that outlives its process but
-// does not depend on its disk. After a crash they show whether a copy still has all that it had (R21).
+// does not depend on its disk. After a crash they show whether a copy still has all that it had (R21), and
+// likewise the metadata.
 package receipts
 
 import (
@@ -11,6 +12,7 @@ import (
 	"sync"
 
 	"sekali/internal/cluster/peer"
+	"sekali/meta"
 	"sekali/plog"
 )
 
@@ -28,11 +30,12 @@ func (h *heap) Grow(size int) ([]byte, error) {
 	return h.b, nil
 }
 
-// The memory is a row of slots. The first begins with the book's id. Each other has a topic id, which is zero if the
-// slot is free, the partition, the leader epoch of the last acknowledged batch, the offset behind that batch, and the
-// log start.
+// The memory is a row of slots. The first has the book's id and a revision of the metadata. Each other has a topic id,
+// which is zero if the slot is free, the partition, the leader epoch of the last acknowledged batch, the offset behind
+// that batch, and the log start.
 const (
 	idLen       = 16
+	revisionAt  = 16
 	partitionAt = 16
 	epochAt     = 20
 	endAt       = 24
@@ -106,6 +109,23 @@ func (k *Book) ID() string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return hex.EncodeToString(k.b[:idLen])
+}
+
+// NoteRevision must precede whatever the node does because of that revision of the metadata.
+func (k *Book) NoteRevision(rev meta.Rev) {
+	if k == nil {
+		return
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	order.PutUint64(k.b[revisionAt:], uint64(rev))
+}
+
+// Revision returns the one that was noted last, or 0.
+func (k *Book) Revision() meta.Rev {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return meta.Rev(order.Uint64(k.b[revisionAt:]))
 }
 
 // Note must precede the acknowledgement of a log up to end, or of its start. Only a copy that is known to owe no

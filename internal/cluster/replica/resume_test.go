@@ -51,6 +51,24 @@ func TestTwoOfThreeResume(t *testing.T) {
 	}
 }
 
+func TestWaitBeforeTheStartCounts(t *testing.T) {
+	for third, want := range map[time.Duration]bool{time.Minute: true, 2 * time.Minute: false} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.resuming(time.Minute, time.Minute, third)
+			w.recent(4)
+			w.crashAll()
+			clear(w.receipts[:])
+			w.missing = []int32{3}
+			w.start(1)
+			w.start(2)
+			w.sleep(10 * time.Second)
+			equal(t, "resumed at once", w.key().Leader != cluster.NoNode, want)
+			w.sleep(time.Minute)
+			w.produce(w.key().Leader, "without the third")
+		}, healing)
+	}
+}
+
 func TestThirdKeepsWhatTwoDisksForgot(t *testing.T) {
 	for _, rebooted := range []bool{true, false} {
 		inWorld(t, func(t *testing.T, w *world) {

@@ -61,6 +61,7 @@ type world struct {
 	tp    TP
 
 	resumeAfter [4]time.Duration // by id, for the next starts
+	missing     []int32          // likewise, for all
 
 	starts    int
 	receipts  [4]*receipts.Book
@@ -227,7 +228,7 @@ func (w *world) start(id int32, before ...func(*node)) *node {
 	n.Agent = cluster.NewAgent(cluster.Config{
 		ID: id, Nodes: 3, Directory: n.store.DirectoryID(), Incarnation: fmt.Sprint(w.starts), Meta: c.Meta, Net: net,
 		Clock: c.Clock, Log: log, View: n.view.Load, Fatal: func(err error) { w.t.Error(err) },
-		Boot: w.receipts[id].ID(), ResumeAfter: w.resumeAfter[id],
+		Boot: w.receipts[id].ID(), ResumeAfter: w.resumeAfter[id], Missing: w.missing,
 	})
 	cfg := Config{ID: id, Store: n.store, Agent: n, Net: net, Clock: c.Clock, Log: log, View: n.view.Load}
 	cfg.Receipts = w.receipts[id]
