@@ -15,6 +15,7 @@ import (
 	"sekali/group"
 	"sekali/internal/buf"
 	"sekali/internal/clock"
+	"sekali/internal/testkit/metahook"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -28,7 +29,8 @@ import (
 type replicaNode struct {
 	t     *testing.T
 	fs    *vfs.Mem
-	meta  *reachable
+	meta  meta.MetadataStore
+	cut   atomic.Bool
 	s     *store.Store
 	e     *Engine
 	stop  func()
@@ -40,18 +42,13 @@ type replicaNode struct {
 	faults   []error
 }
 
-// reachable is a metadata store whose transactions hang while it is cut off.
-type reachable struct {
-	meta.MetadataStore
-	cut atomic.Bool
-}
-
-func (r *reachable) Txn(ctx context.Context, conds []meta.Cond, ops []meta.Op) (meta.Outcome, error) {
-	if r.cut.Load() {
-		<-ctx.Done()
-		return meta.Outcome{}, ctx.Err()
+// reach lets the node's transactions hang while it is cut off.
+func (n *replicaNode) reach(ctx context.Context) error {
+	if !n.cut.Load() {
+		return nil
 	}
-	return r.MetadataStore.Txn(ctx, conds, ops)
+	<-ctx.Done()
+	return ctx.Err()
 }
 
 func noError(t *testing.T, err error) {
@@ -71,7 +68,8 @@ func inPair(t *testing.T, edit func(*group.Config), fn func(t *testing.T, a, b *
 		defer func() { noError(t, closer.Close()) }()
 		var nodes []*replicaNode
 		for id := range int32(2) {
-			n := &replicaNode{t: t, fs: vfs.NewMem(), meta: &reachable{MetadataStore: m}}
+			n := &replicaNode{t: t, fs: vfs.NewMem()}
+			n.meta = metahook.BeforeTxn(m, n.reach)
 			n.start(id+1, edit)
 			defer func() { n.stop() }()
 			nodes = append(nodes, n)
@@ -410,11 +408,11 @@ func TestFailedLoadIsReportedAndRepeated(t *testing.T) {
 
 func TestProducerIDsOnEveryNode(t *testing.T) {
 	inPair(t, nil, func(t *testing.T, a, b *replicaNode) {
-		b.meta.cut.Store(true)
+		b.cut.Store(true)
 		if _, err := b.e.PIDs().Next(); !errors.Is(err, store.ErrNoQuorum) {
 			t.Fatalf("without a quorum: %v", err)
 		}
-		b.meta.cut.Store(false)
+		b.cut.Store(false)
 		first, err := a.e.PIDs().Next()
 		noError(t, err)
 		second, err := b.e.PIDs().Next()

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"fmt"
 	"path"
 	"reflect"
@@ -13,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/testkit/metahook"
 	"sekali/internal/vfs"
-	"sekali/meta"
 )
 
 func numberedNames(n int) (names []string) {
@@ -189,25 +188,12 @@ func moveOfT(timeoutMs int32) kmsg.Request {
 			Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{2, 1}}}}}}
 }
 
-// heldWrites is a metadata store that can be read while its writes wait at a gate.
-type heldWrites struct {
-	meta.MetadataStore
-	gate *metaGate
-}
-
-func (h heldWrites) Txn(ctx context.Context, conds []meta.Cond, then []meta.Op) (meta.Outcome, error) {
-	if err := h.gate.pass(ctx); err != nil {
-		return meta.Outcome{}, err
-	}
-	return h.MetadataStore.Txn(ctx, conds, then)
-}
-
 func TestASlowMoveOrElectionEndsAtTheRequestsTimeout(t *testing.T) {
 	t.Parallel()
 	writes := newMetaGate(nil)
 	defer writes.open()
 	c := startTrio(t, func(c *Config) {
-		c.Cluster.Timeout, c.Cluster.Meta = time.Hour, heldWrites{c.Cluster.Meta, writes}
+		c.Cluster.Timeout, c.Cluster.Meta = time.Hour, metahook.BeforeTxn(c.Cluster.Meta, writes.pass)
 	})
 	c.create("t", 1, 1, 2)
 	c.awaitISR("t", 2)

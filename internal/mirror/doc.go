@@ -10,13 +10,13 @@
 //	discover   follows the source's topics, leaders, settings and ACLs
 //	lanes      fetch from one leader each, store the batches, and show them to the cut.Finder
 //	round      reads the ends of the source for the Finder
-//	advance    records the Finder's cuts, and applies their log starts and group offsets
+//	advance    asks the Finder for cuts, records them, and applies their log starts and group offsets
 //	drain      moves held batches into their partitions
 //	mend       opens partitions of the target, and retries those that rejected an append
 //	heartbeat  saves the state while there are no cuts, and so notices a newer generation
 //
-// journal.Filter (journal/state.go) selects the topics by name, and admit.go creates or adopts their copies. Cuts and a
-// switch ask the same filter, so a topic that is skipped must be left out there too.
+// journal.Filter (journal/state.go) selects topics and groups by name, and admit.go creates or adopts the topics'
+// copies. Cuts and a switch ask the same filter, so whatever is skipped must be left out there too.
 //
 // The lock run.mu guards the state, and is never held across a request. Before it comes run.journalMu, which makes an
 // append to the journal and its effect on the state one step.

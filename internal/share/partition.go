@@ -70,6 +70,7 @@ func (p *Partition) Continue(from Progress) bool {
 		p.extend(s.First)
 		p.end = max(p.end, s.Last+1)
 	}
+	// If the shelf has any of these records, the request is a repetition.
 	if n := len(from.Waiting); n > 0 && !p.shelf.has(Span{from.Waiting[0].First, from.Waiting[n-1].Last, CountMax}) {
 		top := make(runs, n)
 		for i, w := range from.Waiting {
@@ -135,7 +136,7 @@ func (p *Partition) release(r *run, limit int16) {
 		limit = CountMax
 	}
 	switch was := r.status; {
-	case r.tries() >= limit || r.Count == CountMax:
+	case r.tries() >= limit || r.Count == CountMax: // the count cannot rise further, whatever the limit
 		p.set(r, exhausted)
 		r.reason = was.reason
 	case was.due > atOnce:
@@ -315,7 +316,7 @@ func (p *Partition) dispose(r *run, now time.Duration, set *Settings) {
 	case r.state == exhausted && set.keeps():
 		p.set(r, available)
 		r.until = (now + set.rest(r.tries())).Truncate(set.Lock/8) + set.Lock/8 // rounded, so that runs can join
-	case r.state == exhausted && set.Parks && p.extensible:
+	case r.state == exhausted && set.Parks && p.extensible: // the older form of the state cannot store a parked record
 		p.set(r, available)
 		r.due = Parked
 	default:
@@ -349,7 +350,7 @@ func (p *Partition) Kept(set *Settings) Kept {
 		return k
 	}
 	count := func(w Waiting) {
-		if w.Due >= Parked || w.Count-w.Base < set.DeliveryLimit {
+		if w.Due >= Parked || w.Count-w.Base < set.DeliveryLimit { // parked, or it has deliveries left
 			return
 		}
 		if k.Records == 0 || w.First < k.First {

@@ -11,8 +11,8 @@
 //	Audit     looks for the objects, as Scrub reads them, and uploads a bad one again
 //	Sweep     notes what neither a key nor a backup names, and deletes it after the delay
 //
-// Tier.Due (upload.go) says whether a partition has segments to upload, and package tiering when the node does so. The
-// census (census.go) decides which objects are dead, and Sweep only when they go.
+// view.due (upload.go) chooses the segments to upload, by the topic's remote.copy.lag settings, and package tiering
+// decides when the node uploads them. The census (census.go) decides which objects are dead, and Sweep when they go.
 //
 // The claim, which is in both the bucket and the metadata, keeps two clusters or two copies of one from both writing.
 // Check verifies it, and TakeOver moves it. A Mender replaces lost manifests.

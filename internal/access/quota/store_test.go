@@ -7,9 +7,11 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"sekali/internal/clock"
+	"sekali/internal/testkit/metahook"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )
@@ -191,24 +193,11 @@ func TestStoredForm(t *testing.T) {
 	}
 }
 
-// racingMeta lets something happen before the first transaction.
-type racingMeta struct {
-	meta.MetadataStore
-	before func()
-}
-
-func (m *racingMeta) Txn(ctx context.Context, conds []meta.Cond, ops []meta.Op) (meta.Outcome, error) {
-	if before := m.before; before != nil {
-		m.before = nil
-		before()
-	}
-	return m.MetadataStore.Txn(ctx, conds, ops)
-}
-
 func TestChangesOfTwoNodesAreBothKept(t *testing.T) {
 	m := openMeta(t)
 	mine, theirs := change(t, "user", set(Produce, 1)), change(t, "user", set(Fetch, 2))
-	s := openStore(t, &racingMeta{m, func() { apply(t, openStore(t, m), theirs) }})
+	race := sync.OnceFunc(func() { apply(t, openStore(t, m), theirs) })
+	s := openStore(t, metahook.BeforeTxn(m, func(context.Context) error { race(); return nil }))
 	apply(t, s, mine)
 	if got := s.Table().Values(mine.Entity); got != (Values{Produce: 1, Fetch: 2}) {
 		t.Fatalf("%v", got)

@@ -1,5 +1,7 @@
 // Package adminapi serves the requests that describe and administer a node or a cluster: metadata, offsets, topics,
 // settings, ACLs, users and quotas. The files cluster_*.go have what only a cluster can do.
+//
+// Most of its tests go through a socket: go test ./internal/broker
 package adminapi
 
 import (

@@ -1,5 +1,7 @@
 // Package coordapi serves the requests of groups and transactions. It translates between the versions of the
 // protocol and the coordinators in package engine, which keep all state.
+//
+// Most of its tests go through a socket: go test ./internal/broker
 package coordapi
 
 import (

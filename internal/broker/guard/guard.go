@@ -1,5 +1,7 @@
 // Package guard authorizes requests before their handlers see them. Each kind of request has a Rule, which its
 // route names.
+//
+// Most of its tests go through a socket: go test ./internal/broker
 package guard
 
 import (

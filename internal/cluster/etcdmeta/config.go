@@ -16,8 +16,8 @@
 //   - Before the member starts: The node verifies the database's pages, every seal, the list of members and the Raft
 //     log. The database must be at a position within that log, and contain the log's writes up to there. The node also
 //     asks the members that have a leader whether they share its history.
-//   - Before an election at a start: Package bootstrap holds a member back (holdback.go) while voters do not respond, and
-//     for longer if its disk may have lost writes. Of those that lack a committed entry, only as many start as a
+//   - Before an election at a start: Package bootstrap holds a member back (holdback.go) while voters do not respond,
+//     and longer if its disk may have lost writes. Of those that lack a committed entry, only as many start as a
 //     majority needs, so that they cannot outvote a member that has the entry.
 //   - Before the store opens: A majority of the voters must have the same digest. A member that runs 0.2.0 is asked for
 //     etcd's own hash.

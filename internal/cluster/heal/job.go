@@ -46,7 +46,10 @@ type job struct {
 // damagedCopy returns the copy, or nil if there is nothing to heal.
 func (j *job) damagedCopy() *store.Copy {
 	c, err := j.cfg.Store.Copy(j.place)
-	if err != nil || j.cfg.View().Partition(j.tp) == nil || c.Log != nil && !c.Log.Damaged() {
+	if err != nil || j.cfg.View().Partition(j.tp) == nil { // it was moved away or deleted
+		return nil
+	}
+	if c.Log != nil && !c.Log.Damaged() { // a copy that cannot open has no log, and may be damaged
 		return nil
 	}
 	return c

@@ -11,9 +11,10 @@
 // below D, and one above S2 is newer than everything below D. The cut starts at D, takes in every decision below S2,
 // and rises over their records and to the offsets that they commit. A decision above S1 may follow plain records
 // above D, so if there is one, the cut also rises over those below D2. That leaves one doubt, which closure.checkDoubt
-// settles: a decision just above S2 may be older than one just below it, or than such a plain record.
+// settles: a decision just above S2 may be older than one just below it, or than such a plain record. If the source
+// cannot hold its commits back and they never pause, a cut is taken with that doubt after doubtPatience (doubt.go).
 //
-// This needs to know which marker belongs to which decision. The comment on tally explains how they are paired.
+// The Finder must know which marker belongs to which decision. The comment on tally explains how they are paired.
 package cut
 
 import (

@@ -24,8 +24,8 @@ const (
 	// ackPatience is how long a session's acknowledgements are repeated meanwhile. Clients do not repeat them, so their
 	// records would be delivered again. It outlasts the failover after a crash.
 	ackPatience = 2 * time.Second
-	// roundsMax bounds the calls in a row that deliver nothing, as over a long aborted transaction.
-	roundsMax = 64
+	// callsMax bounds the calls in a row that deliver nothing, as over a long aborted transaction.
+	callsMax = 64
 )
 
 // exchange is one request while it is served.
@@ -48,9 +48,9 @@ type part struct {
 	named, fetch bool
 	acks         []Acks // nil once they have their outcome
 	unsure       bool   // a call with them has failed, and may have applied them
-	waits        int    // rounds in which it lacked a download
+	waits        int    // calls in which it lacked a download
 
-	// As of the latest round.
+	// As of the latest call.
 	led     Led
 	offsets plog.Offsets
 	hint    hint
@@ -112,7 +112,7 @@ func (x *exchange) begin(conn context.Context, interrupt func()) (err *kerr.Erro
 	return nil
 }
 
-// step is what follows a round. Of several, the highest holds.
+// step is what follows a call. Of several, the highest holds.
 type step int
 
 const (
@@ -123,8 +123,8 @@ const (
 )
 
 func (x *exchange) run(ctx context.Context) {
-	for rounds := 1; ; rounds++ {
-		next := x.round(ctx)
+	for calls := 1; ; calls++ {
+		next := x.callOnce(ctx)
 		spent := x.c.Clock.Mono() - x.began
 		left := x.req.Wait - spent
 		switch {
@@ -134,7 +134,7 @@ func (x *exchange) run(ctx context.Context) {
 		case next == respond || ctx.Err() != nil:
 			return
 		case next == again:
-			if rounds >= roundsMax {
+			if calls >= callsMax {
 				return
 			}
 		case next == pause && x.session == nil:
@@ -151,7 +151,7 @@ func (x *exchange) run(ctx context.Context) {
 			if left <= 0 || !x.park(ctx, min(left, recallEvery)) && left <= recallEvery || ctx.Err() != nil {
 				return
 			}
-			rounds = 0
+			calls = 0
 		}
 	}
 }
@@ -166,8 +166,8 @@ func (x *exchange) onlyFailed() bool {
 		slices.ContainsFunc(x.parts, func(p *part) bool { return p.Code == kerr.KafkaStorageError.Code })
 }
 
-// round makes one call, and reads what that has granted.
-func (x *exchange) round(ctx context.Context) step {
+// callOnce makes one call, and reads what that has granted.
+func (x *exchange) callOnce(ctx context.Context) step {
 	next := x.resolve()
 	if x.resp.Err != nil {
 		return respond

@@ -20,7 +20,7 @@ const (
 
 	// answerWait bounds the answers of one call, which may need the bucket.
 	answerWait = 3 * time.Second
-	// An outline waits for a download only after a round in which no partition had records, and then for downloadStep at
+	// An outline waits for a download only after a call in which no partition had records, and then for downloadStep at
 	// a time. After downloadSteps its partition gets an error.
 	downloadStep  = 100 * time.Millisecond
 	downloadSteps = 50

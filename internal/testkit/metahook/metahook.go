@@ -30,6 +30,16 @@ type Store struct {
 	HideOutcome func() bool
 }
 
+// BeforeTxn returns a Store whose hook sees only transactions, so that reads go on.
+func BeforeTxn(m meta.MetadataStore, before func(context.Context) error) Store {
+	return Store{MetadataStore: m, Before: func(ctx context.Context, call Call) error {
+		if call != Txn {
+			return nil
+		}
+		return before(ctx)
+	}}
+}
+
 // Snapshot implements meta.MetadataStore.
 func (s Store) Snapshot(ctx context.Context) (*meta.State, meta.Rev, error) {
 	if err := s.Before(ctx, Snapshot); err != nil {
