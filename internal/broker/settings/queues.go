@@ -50,7 +50,7 @@ var queueDocs = map[string]string{
 func queueRows() []Setting {
 	all := []Setting{kafkaRow(queueSizeMax, "The most members of a share group."),
 		shared(dynamic(unless("sekali.share.verify.producers",
-			"Reject a Java worker's claims that may be from before a restore, a takeover or the queue's deletion.",
+			"Reject a Java worker's queue claims that may predate a restore, a takeover or the queue's deletion.",
 			func(c *Config) *bool { return &c.trustsReceipts })))}
 	for _, name := range slices.Sorted(maps.Keys(queueDocs)) {
 		if s, _ := kafkaconf.LookupGroup(name); s.Broker != "" {
