@@ -48,6 +48,7 @@ func TestGivingUpANodeAndElectingAStaleReplica(t *testing.T) {
 	a.run("only\non three\n", "produce", "pair")
 	c.signal(syscall.SIGKILL)
 	a.signal(syscall.SIGKILL)
+	resumeAfter("1", a, b) // for the start; the partitions never go on without a command
 	startReady(a, b)
 
 	advice := a.shows(`wait for node 3.*run: sekali (.*)`)

@@ -94,6 +94,7 @@ func TestRecordsOfAForgottenHistoryAreRecovered(t *testing.T) {
 	a.signal(syscall.SIGKILL)
 	b.signal(syscall.SIGKILL)
 	restore()
+	resumeAfter("1", a)
 	startReady(a, c)
 	b.start()
 	if <-b.exited; !strings.Contains(b.log.String(), "another history") {

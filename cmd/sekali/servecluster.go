@@ -182,7 +182,7 @@ func joinCluster(ctx context.Context, conf *config.Resolved, c bootstrap.Config)
 		CheckWithout: member.CheckWithout, MoveLeadershipTo: etcd.MoveLeadershipTo,
 		Findings:     member.Findings,
 		Differing:    etcd.Differing,
-		Missing:      member.Missing,
+		Missing:      member.Missing(),
 		SharedMemory: true,
 		Quorum:       func() broker.Quorum { return broker.Quorum(etcd.Health()) },
 	}

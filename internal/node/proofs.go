@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
@@ -18,7 +19,9 @@ import (
 type stopRecord struct {
 	Incarnation string    `json:"incarnation"`
 	Copies      []copyEnd `json:"copies"`
-	CRC         uint32    `json:"crc,omitzero"` // of the record without this member
+	// Ended stands in place of the members above if the stop hands no proofs on, as with a failed copy.
+	Ended string `json:"ended,omitempty"`
+	CRC   uint32 `json:"crc,omitzero"` // of the record without this member
 }
 
 type copyEnd struct {
@@ -40,10 +43,13 @@ func (n *Node) recordStop() {
 	m, c := n.member, n.cfg.Store
 	v, ends := m.view.Load(), m.replicas.Ends()
 	self := v.Node(m.NodeID)
-	if ends == nil || !v.Verifies() || self == nil || self.Epoch != m.agent.Epoch() {
+	if !v.Verifies() || self == nil || self.Epoch != m.agent.Epoch() {
 		return
 	}
 	r := stopRecord{Incarnation: self.Incarnation}
+	if ends == nil {
+		r = stopRecord{Ended: self.Incarnation}
+	}
 	for tp, at := range ends {
 		r.Copies = append(r.Copies, copyEnd{tp.Topic[:], tp.Partition, at.LastEpoch, at.Start, at.End})
 	}
@@ -70,7 +76,8 @@ func readStop(c store.Config) (r stopRecord) {
 // starts, so its presence alone says nothing.
 func stoppedInOrder(c store.Config) bool {
 	known, _ := readIncarnations(c, slog.New(slog.DiscardHandler)) // the start reports what is wrong with the file
-	return known != nil && known[len(known)-1] == readStop(c).Incarnation
+	r := readStop(c)
+	return known != nil && known[len(known)-1] == cmp.Or(r.Incarnation, r.Ended)
 }
 
 // continued returns the incarnation whose orderly stop left the copies as they are now, or "".

@@ -2,6 +2,7 @@ package node
 
 import (
 	"encoding/json"
+	"syscall"
 	"testing"
 	"time"
 
@@ -47,6 +48,33 @@ func TestOnlyAnOrderlyStopHandsProofsOn(t *testing.T) {
 			must(t, vfs.WriteFileAtomic(l.fs, "/data", store.StopFile, text))
 			if got := inherits(); got != c.want {
 				t.Errorf("%s: the start keeps its proofs: %v", name, got)
+			}
+		}
+	})
+}
+
+func TestOnlyAnOrderlyStopVouchesForADiskWithoutReceipts(t *testing.T) {
+	withLone(t, func(l *lone) {
+		t, disk := l.t, store.Config{Dir: "/data", FS: l.fs}
+		for _, failed := range []bool{false, true} {
+			n, err := l.open(l.meta)
+			must(t, err)
+			<-n.Ready()
+			time.Sleep(time.Second)
+			if !MayHaveLostMetadata(disk, TrustNever, 0) {
+				t.Error("a running node passes for one that has stopped")
+			}
+			if failed {
+				_, err = n.store.CreateTopics(store.NewTopic{Name: "pay", Partitions: 1, Config: n.store.Defaults()})
+				must(t, err)
+				time.Sleep(time.Second)
+				log, err := n.store.Partition(store.TP{ID: n.View().Topic("pay").ID})
+				must(t, err)
+				log.Fail("write", syscall.EIO)
+			}
+			_ = n.Close(t.Context()) // it reports a failed copy
+			if MayHaveLostMetadata(disk, TrustNever, 0) || failed != (readStop(disk).Incarnation == "") {
+				t.Errorf("failed copy %v: the stop is recorded as %+v", failed, readStop(disk))
 			}
 		}
 	})

@@ -72,8 +72,6 @@ type Member struct {
 	NodeID int32
 	Lock   io.Closer
 	Net    *peer.TCP
-	// Missing are the voters that the start has awaited for Config.ResumeAfter in vain.
-	Missing []int32
 
 	cfg      Config
 	log      *slog.Logger
@@ -86,10 +84,13 @@ type Member struct {
 	saving   sync.Mutex // a change of record once the node has a cluster
 
 	files   *metacheck.Files  // of the etcd member that the directory had, if they passed inspection
-	doubted bool              // the result of Config.Doubted for them
 	damage  *metacheck.Damage // why that member was given up, if it was
 	aside   string            // where its files went
 	cleared bool              // any member in the directory is this process's own attempt to join
+
+	doubted   bool     // the result of Config.Doubted for those files
+	waitedOut bool     // the doubted member has started without the voters that it awaited
+	callers   sync.Map // the ids of the nodes that have sent a request
 
 	dismissed     bool             // the others have removed the directory's etcd member
 	recordDamaged bool             // that file is to be set aside before it is written

@@ -116,6 +116,7 @@ func (m *Member) respond(ctx context.Context, from int32, text []byte) []byte {
 	if json.Unmarshal(text, &r) != nil {
 		return nil
 	}
+	m.callers.Store(from, true)
 	out := status{Instance: m.instance, ClusterID: m.clusterID()}
 	switch {
 	case r.Claim != nil:

@@ -23,25 +23,31 @@ import (
 // that are ahead of it.
 const waitForMissing, waitForAhead = 2, 20
 
+// leaderLasts is the number of election timeouts after which a peer's report of a leader is believed. A member that was
+// just cut off or paused still names the last one for two.
+const leaderLasts = 3
+
 // awaitTurn returns the latest survey's step once the member may start.
 func (m *Member) awaitTurn(ctx context.Context, own record, s step) (_ step, err error) {
-	voters, pause, timeout := etcdmeta.VotersOf(m.files), 2*pollMin, 3*restartTimeout
+	voters, election := etcdmeta.VotersOf(m.files), m.etcdCfg.ElectionTimeout()
+	pause, timeout := 2*pollMin, 3*restartTimeout
 	if m.doubted {
 		pause, timeout = 10*pollMin, callTimeout // a distant voter must not pass for a missing one
 	}
-	for majoritySince, released := m.clock.Mono(), m.clock.Mono(); ; {
-		if m.doubted {
-			m.Missing = witnesses(m.NodeID, voters, s.from)
+	began := m.clock.Mono()
+	for released, ledSince := began, began; ; {
+		now, missing := m.clock.Mono(), witnesses(m.NodeID, voters, s.from)
+		if !slices.ContainsFunc(s.from, func(r reply) bool { return r.Applied != nil && r.Leader != m.NodeID }) {
+			ledSince = now
 		}
-		now, hold := m.clock.Mono(), holdBack(m.NodeID, m.doubted, m.files.Position, voters, s.from)
-		switch {
-		case len(voters)-len(m.Missing) <= len(voters)/2: // nothing could be served yet, so the wait does not run out
-			majoritySince, released = now, now
-			m.logWait(s.why)
-		case m.Missing != nil && (m.cfg.ResumeAfter == 0 || now-majoritySince < m.cfg.ResumeAfter):
+		// A lasting leader has a majority without this member, which can then outvote nobody.
+		awaits := m.doubted && missing != nil && now-ledSince < leaderLasts*election
+		m.waitedOut = awaits && m.cfg.ResumeAfter > 0 && now-began >= m.cfg.ResumeAfter
+		hold := holdBack(m.NodeID, m.doubted, m.files.Position, voters, s.from)
+		if awaits && !m.waitedOut {
 			released = now
-			m.logWait(m.doubt() + "; " + strings.Join(s.absent, "; "))
-		case now-released >= time.Duration(hold)*m.etcdCfg.ElectionTimeout():
+			m.logWait(m.doubt(missing) + "; " + strings.Join(s.absent, "; "))
+		} else if now-released >= time.Duration(hold)*election {
 			return s, nil
 		}
 		if !clock.SleepUnless(m.clock, pause, ctx.Done()) {
@@ -53,14 +59,22 @@ func (m *Member) awaitTurn(ctx context.Context, own record, s step) (_ step, err
 	}
 }
 
-// doubt says why the member waits for the Missing voters, and how that ends.
-func (m *Member) doubt() string {
-	why := fmt.Sprintf("this node's disk may have lost writes in a crash, which only nodes %v would know of", m.Missing)
+// doubt says why the member waits for the missing voters, and how that ends.
+func (m *Member) doubt(missing []int32) string {
+	why := fmt.Sprintf("this node's disk may have lost writes, which only nodes %v would know of", missing)
 	if m.cfg.ResumeAfter == 0 {
 		return fmt.Sprintf("%s; start them, or if they are lost for good, start this node once with %s=1 in place of 0",
 			why, cluster.ResumeSetting)
 	}
 	return fmt.Sprintf("%s; it goes on without them after %v (%s)", why, m.cfg.ResumeAfter, cluster.ResumeSetting)
+}
+
+// Missing returns the nodes that the start has awaited for Config.ResumeAfter, and that have not called since.
+func (m *Member) Missing() []int32 {
+	return slices.DeleteFunc(m.Roster().IDs(), func(id int32) bool {
+		_, called := m.callers.Load(id)
+		return !m.waitedOut || called || id == m.NodeID
+	})
 }
 
 // witnesses returns the missing voters if they and self are a majority, and so may have committed what no other has.

@@ -186,13 +186,41 @@ func TestDoubtedMemberAwaitsTheVoterThatKnowsMore(t *testing.T) {
 	t.Parallel()
 	all := rolledBack(t)
 	all[0].Doubted = func(meta.Rev) bool { return true }
-	doubted, stale := launch(t, all[0]).waits("a majority"), launch(t, all[2]).waits("a majority")
+	doubted, stale := launch(t, all[0]).waits("only nodes [2 3]"), launch(t, all[2]).waits("a majority")
 	doubted.waits("only nodes [2] would know of").waits("once with sekali.cluster.resume.after.ms=1")
 	for _, p := range []*process{launch(t, all[1]), doubted, stale} {
-		if p.joins().has("new"); p.member.Missing != nil {
-			t.Errorf("node %d missed %v", p.member.NodeID, p.member.Missing)
+		if p.joins().has("new"); len(p.member.Missing()) > 0 {
+			t.Errorf("node %d missed %v", p.member.NodeID, p.member.Missing())
 		}
 	}
+}
+
+func TestDoubtedMemberGoesOnAfterItsWait(t *testing.T) {
+	t.Parallel()
+	all := configs(t)
+	stopAll(launchAll(t, all))
+	all[0].Doubted, all[0].ResumeAfter = func(meta.Rev) bool { return true }, time.Millisecond
+	doubted := launchAll(t, all[:2])[0].member
+	if got := doubted.Missing(); !reflect.DeepEqual(got, []int32{3}) {
+		t.Errorf("missing: %v", got)
+	}
+	if launch(t, all[2]).joins(); len(doubted.Missing()) > 0 {
+		t.Errorf("still missing: %v", doubted.Missing())
+	}
+}
+
+// The member's files say that it and the absent node 3 are a majority, but the cluster has grown since.
+func TestDoubtedMemberJoinsAMajorityThatRunsWithoutIt(t *testing.T) {
+	t.Parallel()
+	all := configs(t)
+	ps := launchAll(t, all)
+	ps[0].stop()
+	launchAll(t, []Config{joiner(t, all[1], all[1].Nodes[1]), joiner(t, all[1], all[1].Nodes[1])})
+	ps[1].sees([]int32{1, 2, 3, 4, 5}, nil)
+	ps[2].stop()
+	ps[1].set("new")
+	all[0].Doubted = func(meta.Rev) bool { return true }
+	launch(t, all[0]).joins().has("new")
 }
 
 func TestNoFlippedBitChangesTheRecord(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"sekali/internal/cluster"
+	"sekali/internal/cluster/peer"
 )
 
 // resuming restarts all nodes with these waits.
@@ -67,6 +68,23 @@ func TestWaitBeforeTheStartCounts(t *testing.T) {
 			w.produce(w.key().Leader, "without the third")
 		}, healing)
 	}
+}
+
+func TestMissingNodeThatIsHeardIsAwaitedAnew(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.resuming(time.Minute, time.Minute, time.Minute)
+		w.recent(4)
+		w.crashAll()
+		clear(w.receipts[:])
+		w.missing = []int32{3}
+		for _, n := range []*node{w.start(1), w.start(2)} {
+			n.Heartbeat(3, &peer.Heartbeat{})
+		}
+		w.sleep(55 * time.Second)
+		equal(t, "leader before the wait is over", w.key().Leader, cluster.NoNode)
+		w.sleep(20 * time.Second)
+		w.produce(w.key().Leader, "without the third")
+	}, healing)
 }
 
 func TestThirdKeepsWhatTwoDisksForgot(t *testing.T) {
