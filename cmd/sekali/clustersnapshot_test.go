@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,7 +16,13 @@ func TestTheAdviceForAColdSnapshotKeepsItsRecords(t *testing.T) {
 	a, _, c := smallCluster(t)
 	a.run("", "topic", "create", "sole", "--partitions", "1", "--replicas", "1")
 	a.run("", "topic", "move", "sole", "--to", "3", "--execute")
-	until(t, func() error { _, err := os.Stat(filepath.Join(c.dir, "sole-0")); return err })
+	until(t, func() error { // until the move has ended, its source has a copy too
+		_, err := os.Stat(filepath.Join(c.dir, "sole-0"))
+		if _, out, _ := command("", "cluster", "status", "--json", "-b", a.addr); !strings.Contains(out, `"moves": []`) {
+			return errors.New(out)
+		}
+		return err
+	})
 	a.run("", "cluster", "status", "--wait", "1m")
 	a.run("one\ntwo\n", "produce", "sole")
 	c.signal(syscall.SIGTERM)
