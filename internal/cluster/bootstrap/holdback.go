@@ -23,6 +23,9 @@ import (
 // that are ahead of it.
 const waitForMissing, waitForAhead = 2, 20
 
+// holdPollMax bounds the pause between surveys, each of which costs TLS handshakes with every peer.
+const holdPollMax = 100 * time.Millisecond
+
 // leaderLasts is the number of election timeouts after which a peer's report of a leader is believed. A member that was
 // just cut off or paused still names the last one for two.
 const leaderLasts = 3
@@ -30,12 +33,12 @@ const leaderLasts = 3
 // awaitTurn returns the latest survey's step once the member may start.
 func (m *Member) awaitTurn(ctx context.Context, own record, s step) (_ step, err error) {
 	voters, election := etcdmeta.VotersOf(m.files), m.etcdCfg.ElectionTimeout()
-	pause, timeout := 2*pollMin, 3*restartTimeout
+	timeout := 3 * restartTimeout
 	if m.doubted {
-		pause, timeout = 10*pollMin, callTimeout // a distant voter must not pass for a missing one
+		timeout = callTimeout // a distant voter must not pass for a missing one
 	}
 	began := m.clock.Mono()
-	for released, ledSince := began, began; ; {
+	for released, ledSince, pause := began, began, 2*pollMin; ; pause = min(2*pause, holdPollMax) {
 		now, missing := m.clock.Mono(), witnesses(m.NodeID, voters, s.from)
 		if !slices.ContainsFunc(s.from, func(r reply) bool { return r.Applied != nil && r.Leader != m.NodeID }) {
 			ledSince = now
