@@ -18,12 +18,13 @@ LDFLAGS   := -X main.version=$(VERSION) -X main.revision=$(shell ./packaging/ver
 
 CASES_PART := ^Test(A(1|4|11|13)|B[135]|C[17]|D[24]|E[12]|F(1b|2|3|4Full|6|8)|G[135]|H4|I[45])[A-Z]
 
-# Sweeps repeat one scenario for every crash point, damaged place, state or seed. `make sweeps` runs those that `make test`
-# skips, except those that `make sim` runs at a larger size.
+# Sweeps repeat one scenario for every crash point, damaged place, state, seed, day or set of imports. `make sweeps` runs
+# those that `make test` skips, except those that `make sim` runs at a larger size.
 SWEEPS := [A-Za-z]*(Crash|Death|Paused)AtEvery(Step|FileChange)|EveryCrash[A-Za-z]*|EveryState|MutantsAreCaught|SwapProtocol
 SWEEPS := $(SWEEPS)|F1TornTail|F4DiskFull|NoFlippedBitChangesTheContent|HarmedMemberNeverVotesAndReturnsAsANewOne|BatchVanishes
 SWEEPS := $(SWEEPS)|I1LengthsThatLie|ClientWritesThroughEveryOneWayCut|Damage|Cluster|Transactions|Recipe
 SWEEPS := $(SWEEPS)|[A-Za-z]*AfterEveryWrite|Model|OneNode|ThreeNodes|TieredPartitionReadsLikeItsTwin
+SWEEPS := $(SWEEPS)|Simulation|Mend|Repair|Year|WhatAnImportChanges
 SWEEPS := Test($(SWEEPS)|RepairKeepsOutcomesOfLostSegments|RepairOfInterleavedTransactions|Mend(Journals|Wide|Crash)|CheckCrash)
 
 # Tests with daemons spend much of their time waiting, so more packages and tests run at once than there are cores.
@@ -66,30 +67,32 @@ demo: ## payments over a link that loses acknowledgements, with and without idem
 cluster: build ## build and run three nodes on 127.0.0.1:9092 to 9094 until Ctrl-C, data in DATA-cluster
 	@./packaging/cluster.sh ./sekali $(DATA)-cluster
 
-test: ## all ordinary tests
-	$(GO) vet ./...
-	@$(MAKE) --no-print-directory -k -j4 $(TEST_PARTS)
+test: ## go vet and all ordinary tests; the fault simulations are in sweeps
+	@$(MAKE) --no-print-directory -k -j5 $(TEST_PARTS)
 
 # The daemons in the tests of cmd/sekali share their process's signals and environment, so those tests run one at a
 # time, and mostly wait. Three processes divide them by name, and the last takes whatever the others leave.
-TEST_PARTS := test-packages test-cmd-1 test-cmd-2 test-cmd-3
+TEST_PARTS := test-packages test-cmd-1 test-cmd-2 test-cmd-3 test-vet
 TEST_CMD    = $(GO) test -vet=off ./cmd/sekali
 .PHONY: $(TEST_PARTS)
+test-vet:
+	@$(GO) vet ./...
 test-cmd-1:
 	@$(TEST_CMD) -skip '^$(SWEEPS)$$' -run '^Test[A-C]'
 test-cmd-2:
 	@$(TEST_CMD) -skip '^$(SWEEPS)$$' -run '^Test[D-P]'
 test-cmd-3:
 	@$(TEST_CMD) -skip '^$(SWEEPS)$$|^Test[A-P]'
-	@$(GO) test -C internal/testkit/released -count=1 .
 
 # Packages start in the order given, so the longest come first.
 test-packages:
 	@all=$$($(GO) list ./...) && $(GO) test -vet=off -p $(PACKAGES_AT_ONCE) -parallel $(PACKAGES_AT_ONCE) \
-		-skip '^$(SWEEPS)$$' . ./internal/broker $$(echo "$$all" | grep -vx sekali/cmd/sekali)
+		-skip '^$(SWEEPS)$$' . ./internal/broker $$(echo "$$all" | grep -vx -e sekali/cmd/sekali -e 'sekali/fuzz/.*')
 
 .PHONY: sweeps
-sweeps: ## the tests that try every crash point, damaged place or state
+sweeps: ## the fault simulations below fuzz/, and the tests that try every crash point, damaged place or state
+	$(GO) test -vet=off -p $(PACKAGES_AT_ONCE) -parallel $(PACKAGES_AT_ONCE) -skip '^$(SWEEPS)$$' \
+		$$($(GO) list ./fuzz/... | grep -vx sekali/fuzz)
 	$(GO) test -vet=off -p $(PACKAGES_AT_ONCE) -run '^$(SWEEPS)$$' \
 		$$(grep -rlE --include='*_test.go' '^func $(SWEEPS)\(' . | sed 's|/[^/]*$$||' | sort -u | grep -vx -e ./fuzz/sim -e ./fuzz/internal/trio)
 
@@ -100,15 +103,16 @@ test-portable: ## the tests of vfs, store and broker on the portable file layer,
 race: ## all ordinary tests under the race detector, costly invariant checks on
 	$(GO) test -race -tags sekali_check -timeout 25m ./...
 
-race-part: ## the race detector on the packages whose goroutines share the daemon's state, without the sweeps and the year
-	$(GO) test -race -tags sekali_check -vet=off -p 3 -timeout 15m -skip '^$(SWEEPS)$$|^TestYear$$' \
+race-part: ## the race detector on the packages whose goroutines share the daemon's state, without the sweeps
+	$(GO) test -race -tags sekali_check -vet=off -p 3 -timeout 15m -skip '^$(SWEEPS)$$' \
 		./internal/broker ./coord ./engine ./group ./meta ./plog ./segment ./store \
 		$(addprefix ./internal/,base/actor access/audit access/oauth buf cluster cluster/peer/... cluster/replica cli/consume cli/produce metrics node) \
 		$(addprefix ./internal/,blob/s3 tier tier/tierread share/serve broker/shareapi)
 	$(GO) test -race -tags sekali_check -vet=off -run 'Append|Call|Scan|Lent' .
 
-check: ## the rules of the house and the module file
+check: ## the rules of the house, the released Go API and the module file
 	$(GO) test ./internal/testkit/tidy
+	$(GO) test -C internal/testkit/released -count=1 .
 	$(GO) mod tidy -diff
 
 lint: check ## the rules of the house, go vet, and golangci-lint on the files added after the release
