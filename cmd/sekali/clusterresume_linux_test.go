@@ -20,7 +20,7 @@ func TestOnlyADoubtedDiskDelaysAStart(t *testing.T) {
 	reboot(a)
 	for range 2 { // a start that only waited changes nothing
 		a.start()
-		a.says("start this node once with sekali.cluster.resume.after.ms=1")
+		a.says("start each remaining node once with sekali.cluster.resume.after.ms=1")
 		a.signal(syscall.SIGKILL)
 	}
 	a.words[len(a.words)-1] = "sekali.cluster.resume.after.ms=1"

@@ -66,8 +66,8 @@ func (m *Member) awaitTurn(ctx context.Context, own record, s step) (_ step, err
 func (m *Member) doubt(missing []int32) string {
 	why := fmt.Sprintf("this node's disk may have lost writes, which only nodes %v would know of", missing)
 	if m.cfg.ResumeAfter == 0 {
-		return fmt.Sprintf("%s; start them, or if they are lost for good, start this node once with %s=1 in place of 0",
-			why, cluster.ResumeSetting)
+		return fmt.Sprintf("%s; start them, or if they are lost for good, start each remaining node once with %s=1 in "+
+			"place of 0", why, cluster.ResumeSetting)
 	}
 	return fmt.Sprintf("%s; it goes on without them after %v (%s)", why, m.cfg.ResumeAfter, cluster.ResumeSetting)
 }

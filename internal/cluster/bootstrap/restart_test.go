@@ -186,7 +186,7 @@ func TestDoubtedMemberAwaitsTheVoterThatKnowsMore(t *testing.T) {
 	t.Parallel()
 	all := rolledBack(t)
 	all[0].Doubted = func(meta.Rev) bool { return true }
-	doubted, stale := launch(t, all[0]).waits("only nodes [2 3]"), launch(t, all[2]).waits("a majority")
+	doubted, stale := launch(t, all[0]).waits("only nodes [2 3]"), launch(t, all[2]).waits("node 1 is up, but")
 	doubted.waits("only nodes [2] would know of").waits("once with sekali.cluster.resume.after.ms=1")
 	for _, p := range []*process{launch(t, all[1]), doubted, stale} {
 		if p.joins().has("new"); len(p.member.Missing()) > 0 {
