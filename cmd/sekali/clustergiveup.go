@@ -25,7 +25,7 @@ func (c *clusterGiveUpCmd) Run(io streams) error {
 	if err := changeNodes(c.clientFlags, change, io); err != nil {
 		return err
 	}
-	fmt.Fprintf(io.out, "no partition waits for node %d until it is back\n", c.Node)
+	fmt.Fprintf(io.out, "node %d is given up: partitions no longer wait for it. It may still return.\n", c.Node)
 	due := func(p status.Partition) bool {
 		return p.Condition == status.Offline && slices.Contains(p.GivenUp, c.Node) && len(p.Unproven) > 0 &&
 			len(p.Awaited) == 0 && !p.Stranded

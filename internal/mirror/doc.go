@@ -18,6 +18,9 @@
 // journal.Filter (journal/state.go) selects topics and groups by name, and admit.go creates or adopts the topics'
 // copies. Cuts and a switch ask the same filter, so whatever is skipped must be left out there too.
 //
+// Group offsets are read in cut/offsets.go, and advancer.offsetsOf (advance.go) puts them into the state. A run commits
+// them in settle.go and a promotion in takeover/positions.go. Both take the values from standby.Groups.
+//
 // The lock run.mu guards the state, and is never held across a request. Before it comes run.journalMu, which makes an
 // append to the journal and its effect on the state one step.
 //

@@ -66,7 +66,7 @@ type Cluster struct {
 	LevelMax    int                  // see cluster.Config
 	HealAfter   func() time.Duration // likewise
 	ResumeAfter time.Duration        // likewise
-	Missing     []int32              // likewise
+	Missing     []int32              // the nodes that the start has already awaited for ResumeAfter
 
 	RackReads bool // followers serve the consumers of their racks
 

@@ -38,7 +38,8 @@
 // When a new leader epoch begins, the follower sends its end offset and last epoch for the prefix test. If the logs
 // diverged, it truncates, never below its HW, and asks again. The producer map is rebuilt from a snapshot at or below
 // HW. If a producer's first batch was rejected or truncated, its later batches are not accepted until it has sent that
-// batch again.
+// batch again. The leader runs the test in checkPrefix (lastbatch.go), and Manager.onDiverged (follow.go) truncates to
+// the offset that Log.DivergedAt (plog/prefix.go) returns.
 //
 // A replica that a move adds starts as an empty log. It is seeded if the leader's log is larger than 4 MiB. This needs
 // no T2, since the replica has acknowledged no record. A node deletes a copy only when its view shows the partition's

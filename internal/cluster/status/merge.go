@@ -179,7 +179,7 @@ func (s *Status) addNode(m Member, reports map[int32]*Report, failure error) {
 	case m.State == Vacant:
 		s.problem(Degraded, "node %d was replaced: start its successor with --join and --node %[1]d", m.ID)
 	case r == nil && m.State == Fenced:
-		s.problem(Degraded, "node %d is fenced and does not respond: start it", m.ID)
+		s.problem(Degraded, "node %d is fenced and does not respond: start it, or read its log if it waits or exits", m.ID)
 	case r == nil:
 		n.State = Unreachable
 		s.problem(Degraded, "node %d does not respond: %s", m.ID, n.Error)

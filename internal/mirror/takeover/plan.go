@@ -3,6 +3,9 @@
 //
 // A Plan takes its risks from standby/audit.go, so that the status shows the same ones. This package adds only those
 // that appear while a cut is applied. cmd/sekali prints the plan, and most tests are in fuzz/sim/mirror.
+//
+// promotion.judge (promote.go) holds the checks that stop a promotion. Risks are those that --accept-torn overrides.
+// The status and a preview list other obstacles through standby.Blockers, which stops nothing.
 package takeover
 
 import (

@@ -5,4 +5,6 @@
 // download until they are read, and downloads take turns when that is full. A sixteenth is for manifests and indexes.
 // It is exceeded only by those used in the last ten seconds, without which their readers could not go on. A quarter is
 // left for garbage.
+//
+// Partition.readAhead (partition.go) requests the chunks that follow a read, and Reader.depth decides how many.
 package tierread
