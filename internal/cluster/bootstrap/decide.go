@@ -103,7 +103,7 @@ const orDetach = " (if that is lost for good, see `sekali cluster detach`; if it
 func next(own record, up []reply) step {
 	if own.runs() {
 		why := "a majority of the nodes must be up with their data" + orDetach
-		if i := slices.IndexFunc(up, func(r reply) bool { return r.Doubted }); i >= 0 { // detaching would be needless
+		if i := slices.IndexFunc(up, reply.doubted); i >= 0 { // detaching would be needless
 			why = fmt.Sprintf("node %d is up, but waits before it votes; its log says why", up[i].node)
 		}
 		return step{action: run, from: up, why: why}

@@ -52,7 +52,7 @@ type status struct {
 	// Position is that of its etcd member, which is Running or about to start. See Config for Doubted.
 	Position *metacheck.Position `json:"position,omitempty"`
 	Running  bool                `json:"running,omitempty"`
-	Doubted  bool                `json:"doubted,omitempty"`
+	Doubted  *bool               `json:"doubted,omitempty"` // nil once it runs, and from release 0.3.0
 
 	// A request to enroll gets an id, or the reason why it never will, or why not yet.
 	Enrolled *int32 `json:"enrolled,omitempty"`
@@ -62,6 +62,9 @@ type status struct {
 
 	ClusterID string `json:"cluster_id,omitempty"` // of the node's data, if it has any
 }
+
+// doubted reports whether the node's etcd member has yet to start, on a disk that may have lost writes.
+func (r reply) doubted() bool { return r.Position != nil && r.Doubted != nil && *r.Doubted }
 
 func (m *Member) call(ctx context.Context, to int32, r request, timeout time.Duration) reply {
 	got := exchange(ctx, m.Net.Call, to, r, timeout)
@@ -141,7 +144,7 @@ func (m *Member) respond(ctx context.Context, from int32, text []byte) []byte {
 	if etcd := m.etcd.Load(); etcd != nil {
 		out.Position, out.Running = new(etcd.Position()), true
 	} else if out.Phase == member && m.files != nil {
-		out.Position, out.Doubted = &m.files.Position, m.doubted
+		out.Position, out.Doubted = &m.files.Position, new(m.doubted)
 	}
 	text, _ = json.Marshal(out) // strings and numbers
 	return text

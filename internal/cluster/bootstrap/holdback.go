@@ -38,28 +38,49 @@ func (m *Member) awaitTurn(ctx context.Context, own record, s step) (_ step, err
 		timeout = callTimeout // a distant voter must not pass for a missing one
 	}
 	began := m.clock.Mono()
-	for released, ledSince, pause := began, began, 2*pollMin; ; pause = min(2*pause, holdPollMax) {
-		now, missing := m.clock.Mono(), witnesses(m.NodeID, voters, s.from)
-		if !slices.ContainsFunc(s.from, func(r reply) bool { return r.Applied != nil && r.Leader != m.NodeID }) {
-			ledSince = now
-		}
+	wait := waitClock{began: began, election: election}
+	for released, asked, pause := began, began, 2*pollMin; ; pause = min(2*pause, holdPollMax) {
+		now, missing := m.clock.Mono(), witnesses(m.NodeID, m.files.Position, voters, s.from)
+		waited, led := wait.observe(m.NodeID, s.from, asked, now)
 		// A lasting leader has a majority without this member, which can then outvote nobody.
-		awaits := m.doubted && missing != nil && now-ledSince < leaderLasts*election
-		m.waitedOut = awaits && m.cfg.ResumeAfter > 0 && now-began >= m.cfg.ResumeAfter
+		awaits := m.doubted && missing != nil && !led
+		m.waitedOut = awaits && m.cfg.ResumeAfter > 0 && waited >= m.cfg.ResumeAfter
 		hold := holdBack(m.NodeID, m.doubted, m.files.Position, voters, s.from)
 		if awaits && !m.waitedOut {
 			released = now
-			m.logWait(m.doubt(missing) + "; " + strings.Join(s.absent, "; "))
+			m.logWait(strings.Join(append([]string{m.doubt(missing)}, s.absent...), "; "))
 		} else if now-released >= time.Duration(hold)*election {
 			return s, nil
 		}
 		if !clock.SleepUnless(m.clock, pause, ctx.Done()) {
 			return s, ctx.Err()
 		}
+		asked = m.clock.Mono()
 		if s, err = decide(own, m.instance, m.survey(ctx, timeout)); err != nil {
 			return s, err
 		}
 	}
+}
+
+// waitClock times a member's wait by its surveys.
+type waitClock struct {
+	election        time.Duration
+	began, ledSince time.Duration
+	led             bool // by the previous survey
+}
+
+// observe takes the replies to a survey that ran from asked until now. It returns how long the member has waited, and
+// whether the others have a lasting leader.
+func (w *waitClock) observe(self int32, up []reply, asked, now time.Duration) (waited time.Duration, led bool) {
+	if len(up) == 0 { // a lone member could serve nothing, and would later vote with the first node that arrives
+		w.began = now
+	}
+	if !w.led {
+		w.ledSince = now
+	}
+	w.led = slices.ContainsFunc(up, func(r reply) bool { return r.Applied != nil && r.Leader != self })
+	// A reply dates from any moment of its survey, so only the time between two surveys shows that a leader lasts.
+	return now - w.began, w.led && asked-w.ledSince >= leaderLasts*w.election
 }
 
 // doubt says why the member waits for the missing voters, and how that ends.
@@ -69,7 +90,8 @@ func (m *Member) doubt(missing []int32) string {
 		return fmt.Sprintf("%s; start them, or if they are lost for good, start each remaining node once with %s=1 in "+
 			"place of 0", why, cluster.ResumeSetting)
 	}
-	return fmt.Sprintf("%s; it goes on without them after %v (%s)", why, m.cfg.ResumeAfter, cluster.ResumeSetting)
+	return fmt.Sprintf("%s; it goes on without them once it has waited beside another node for %v (%s)", why,
+		m.cfg.ResumeAfter, cluster.ResumeSetting)
 }
 
 // Missing returns the nodes that the start has awaited for Config.ResumeAfter, and that have not called since.
@@ -81,9 +103,11 @@ func (m *Member) Missing() []int32 {
 }
 
 // witnesses returns the missing voters if they and self are a majority, and so may have committed what no other has.
-func witnesses(self int32, voters []int32, up []reply) []int32 {
+// A voter that is ahead of the position at counts as missing until it votes, since it may be waiting too.
+func witnesses(self int32, at metacheck.Position, voters []int32, up []reply) []int32 {
+	present := func(r reply) bool { return !r.doubted() || !at.Last.Before(r.Position.Committed) }
 	missing := slices.DeleteFunc(slices.Clone(voters), func(id int32) bool {
-		return id == self || slices.ContainsFunc(up, func(r reply) bool { return r.node == id })
+		return id == self || slices.ContainsFunc(up, func(r reply) bool { return r.node == id && present(r) })
 	})
 	if len(missing) == 0 || len(missing)+1 <= len(voters)/2 || !slices.Contains(voters, self) {
 		return nil
@@ -94,7 +118,7 @@ func witnesses(self int32, voters []int32, up []reply) []int32 {
 // holdBack returns for how many election timeouts a member should wait before it starts. While etcd has no leader, no
 // more voters that lack a committed entry start than a majority needs. If one of them has lost that entry, they could
 // otherwise elect each other beside a member that has it. The doubted ones go last, since any other may be starting
-// already, and among equals the lowest id goes first.
+// already. The lowest id goes first among equals, and beside release 0.3.0, which knows no other order.
 func holdBack(self int32, doubted bool, at metacheck.Position, voters []int32, up []reply) int {
 	positions, precedes, responding := map[int32]metacheck.Position{self: at}, map[int32]bool{}, 1
 	for _, r := range up {
@@ -104,7 +128,8 @@ func holdBack(self int32, doubted bool, at metacheck.Position, voters []int32, u
 		if slices.Contains(voters, r.node) {
 			if responding++; r.Position != nil {
 				positions[r.node] = *r.Position
-				precedes[r.node] = r.Running || doubted && !r.Doubted || doubted == r.Doubted && r.node < self
+				byID := r.Doubted == nil || *r.Doubted == doubted
+				precedes[r.node] = r.Running || byID && r.node < self || !byID && doubted
 			}
 		}
 	}

@@ -151,12 +151,66 @@ func TestDoubtedMembersStartLast(t *testing.T) {
 		for self := int32(1); self <= 2; self++ {
 			other := 3 - self
 			hold := holdBack(self, doubted[self-1], behind, []int32{1, 2, 3}, []reply{
-				{node: other, status: status{Position: &behind, Doubted: doubted[other-1]}},
+				{node: other, status: status{Position: &behind, Doubted: &doubted[other-1]}},
 				{node: 3, status: status{Position: &ahead}},
 			})
 			if (hold == 0) != (self == first) {
 				t.Errorf("doubted %v: node %d holds back for %d timeouts, and %d should be first", doubted, self, hold, first)
 			}
+		}
+	}
+}
+
+func TestDoubtedMemberKeepsTheOrderOfAnOldRelease(t *testing.T) {
+	var behind, ahead metacheck.Position
+	ahead.Reach(metacheck.Entry{Term: 2, Index: 6})
+	for old, want := range map[int32]int{1: waitForAhead, 3: 0} {
+		up := []reply{{node: old, status: status{Position: &behind}}, {node: 4 - old, status: status{Position: &ahead}}}
+		if got := holdBack(2, true, behind, []int32{1, 2, 3}, up); got != want {
+			t.Errorf("beside the old node %d: %d, want %d", old, got, want)
+		}
+	}
+}
+
+func TestVoterThatIsAheadIsAwaitedUntilItVotes(t *testing.T) {
+	var behind, ahead metacheck.Position
+	ahead.Reach(metacheck.Entry{Term: 2, Index: 6})
+	for name, c := range map[string]struct {
+		second status
+		want   []int32
+	}{
+		"ahead and waiting": {status{Position: &ahead, Doubted: new(true)}, []int32{2}},
+		"ahead and running": {status{Position: &ahead, Running: true}, nil},
+		"level and waiting": {status{Position: &behind, Doubted: new(true)}, nil},
+	} {
+		got := witnesses(1, behind, []int32{1, 2, 3}, []reply{{node: 2, status: c.second}, {node: 3}})
+		if !reflect.DeepEqual(got, c.want) {
+			t.Errorf("%s: node 1 awaits %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestWaitClock(t *testing.T) {
+	leaderless := []reply{{node: 3}}
+	led := []reply{{node: 3, status: status{Applied: new(meta.Rev), Leader: 2}}}
+	w := waitClock{election: time.Second}
+	for _, c := range []struct {
+		name               string
+		up                 []reply
+		asked, now, waited time.Duration // in seconds
+		led                bool
+	}{
+		{"alone", nil, 0, 100, 0, false},
+		{"one slow survey with a leader", led, 100, 110, 10, false},
+		{"a second, whose reply may have come at once", led, 110, 120, 20, false},
+		{"that leader was stale", leaderless, 120, 121, 21, false},
+		{"a new leader", led, 130, 131, 31, false},
+		{"which lasts", led, 134, 135, 35, true},
+		{"alone again", nil, 135, 136, 0, false},
+	} {
+		waited, led := w.observe(1, c.up, c.asked*time.Second, c.now*time.Second)
+		if waited != c.waited*time.Second || led != c.led {
+			t.Errorf("%s: waited %v, lasting leader %v", c.name, waited, led)
 		}
 	}
 }
@@ -176,7 +230,7 @@ func TestWitnesses(t *testing.T) {
 		for _, id := range c.up {
 			up = append(up, reply{node: id})
 		}
-		if got := witnesses(1, c.voters, up); !reflect.DeepEqual(got, c.want) {
+		if got := witnesses(1, metacheck.Position{}, c.voters, up); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("voters %v, up %v: node 1 awaits %v, want %v", c.voters, c.up, got, c.want)
 		}
 	}
