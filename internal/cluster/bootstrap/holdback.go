@@ -38,17 +38,18 @@ func (m *Member) awaitTurn(ctx context.Context, own record, s step) (_ step, err
 		timeout = callTimeout // a distant voter must not pass for a missing one
 	}
 	began := m.clock.Mono()
-	wait := waitClock{began: began, election: election}
+	wait := waitClock{last: began, election: election}
 	for released, asked, pause := began, began, 2*pollMin; ; pause = min(2*pause, holdPollMax) {
 		now, missing := m.clock.Mono(), witnesses(m.NodeID, m.files.Position, voters, s.from)
 		waited, led := wait.observe(m.NodeID, s.from, asked, now)
 		// A lasting leader has a majority without this member, which can then outvote nobody.
 		awaits := m.doubted && missing != nil && !led
-		m.waitedOut = awaits && m.cfg.ResumeAfter > 0 && waited >= m.cfg.ResumeAfter
+		limit, why := patience(m.cfg.ResumeAfter, missing, s)
+		m.waitedOut = awaits && limit > 0 && waited >= limit
 		hold := holdBack(m.NodeID, m.doubted, m.files.Position, voters, s.from)
 		if awaits && !m.waitedOut {
 			released = now
-			m.logWait(strings.Join(append([]string{m.doubt(missing)}, s.absent...), "; "))
+			m.logWait(m.doubt(missing) + "; " + why)
 		} else if now-released >= time.Duration(hold)*election {
 			return s, nil
 		}
@@ -64,23 +65,34 @@ func (m *Member) awaitTurn(ctx context.Context, own record, s step) (_ step, err
 
 // waitClock times a member's wait by its surveys.
 type waitClock struct {
-	election        time.Duration
-	began, ledSince time.Duration
-	led             bool // by the previous survey
+	election, waited time.Duration
+	last, ledSince   time.Duration
+	led              bool // by the previous survey
 }
 
 // observe takes the replies to a survey that ran from asked until now. It returns how long the member has waited, and
 // whether the others have a lasting leader.
 func (w *waitClock) observe(self int32, up []reply, asked, now time.Duration) (waited time.Duration, led bool) {
-	if len(up) == 0 { // a lone member could serve nothing, and would later vote with the first node that arrives
-		w.began = now
+	if len(up) > 0 { // a lone member could serve nothing, and would later vote with the first node that arrives
+		w.waited += now - w.last
 	}
-	if !w.led {
+	if w.last = now; !w.led {
 		w.ledSince = now
 	}
 	w.led = slices.ContainsFunc(up, func(r reply) bool { return r.Applied != nil && r.Leader != self })
 	// A reply dates from any moment of its survey, so only the time between two surveys shows that a leader lasts.
-	return now - w.began, w.led && asked-w.ledSince >= leaderLasts*w.election
+	return w.waited, w.led && asked-w.ledSince >= leaderLasts*w.election
+}
+
+// patience returns how long the missing voters are awaited, and what the survey shows of them.
+func patience(resumeAfter time.Duration, missing []int32, s step) (limit time.Duration, why string) {
+	switch {
+	case slices.ContainsFunc(s.from, func(r reply) bool { return slices.Contains(missing, r.node) }):
+		return 2 * resumeAfter, s.why // that voter's own wait may have begun just before this one's end
+	case len(s.from) == 0:
+		return resumeAfter, s.why // it names the way out if the others are lost
+	}
+	return resumeAfter, strings.Join(s.absent, "; ")
 }
 
 // doubt says why the member waits for the missing voters, and how that ends.
@@ -121,6 +133,7 @@ func witnesses(self int32, at metacheck.Position, voters []int32, up []reply) []
 // already. The lowest id goes first among equals, and beside release 0.3.0, which knows no other order.
 func holdBack(self int32, doubted bool, at metacheck.Position, voters []int32, up []reply) int {
 	positions, precedes, responding := map[int32]metacheck.Position{self: at}, map[int32]bool{}, 1
+	old := slices.ContainsFunc(up, func(r reply) bool { return r.Position != nil && !r.Running && r.Doubted == nil })
 	for _, r := range up {
 		if r.Applied != nil {
 			return 0
@@ -128,7 +141,7 @@ func holdBack(self int32, doubted bool, at metacheck.Position, voters []int32, u
 		if slices.Contains(voters, r.node) {
 			if responding++; r.Position != nil {
 				positions[r.node] = *r.Position
-				byID := r.Doubted == nil || *r.Doubted == doubted
+				byID := old || r.doubted() == doubted
 				precedes[r.node] = r.Running || byID && r.node < self || !byID && doubted
 			}
 		}

@@ -152,7 +152,7 @@ func TestDoubtedMembersStartLast(t *testing.T) {
 			other := 3 - self
 			hold := holdBack(self, doubted[self-1], behind, []int32{1, 2, 3}, []reply{
 				{node: other, status: status{Position: &behind, Doubted: &doubted[other-1]}},
-				{node: 3, status: status{Position: &ahead}},
+				{node: 3, status: status{Position: &ahead, Doubted: new(false)}},
 			})
 			if (hold == 0) != (self == first) {
 				t.Errorf("doubted %v: node %d holds back for %d timeouts, and %d should be first", doubted, self, hold, first)
@@ -170,6 +170,13 @@ func TestDoubtedMemberKeepsTheOrderOfAnOldRelease(t *testing.T) {
 			t.Errorf("beside the old node %d: %d, want %d", old, got, want)
 		}
 	}
+	if got := holdBack(3, false, behind, []int32{1, 2, 3, 4, 5}, []reply{
+		{node: 1, status: status{Position: &behind, Doubted: new(true)}},
+		{node: 2, status: status{Position: &behind}},
+		{node: 4, status: status{Position: &ahead, Running: true}},
+	}); got != waitForAhead {
+		t.Errorf("the third of three that are behind: %d", got)
+	}
 }
 
 func TestVoterThatIsAheadIsAwaitedUntilItVotes(t *testing.T) {
@@ -183,7 +190,11 @@ func TestVoterThatIsAheadIsAwaitedUntilItVotes(t *testing.T) {
 		"ahead and running": {status{Position: &ahead, Running: true}, nil},
 		"level and waiting": {status{Position: &behind, Doubted: new(true)}, nil},
 	} {
-		got := witnesses(1, behind, []int32{1, 2, 3}, []reply{{node: 2, status: c.second}, {node: 3}})
+		up := []reply{{node: 2, status: c.second}, {node: 3}}
+		got := witnesses(1, behind, []int32{1, 2, 3}, up)
+		if limit, _ := patience(time.Minute, got, step{from: up}); got != nil && limit != 2*time.Minute {
+			t.Errorf("%s: awaited for %v", name, limit)
+		}
 		if !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: node 1 awaits %v, want %v", name, got, c.want)
 		}
@@ -206,7 +217,8 @@ func TestWaitClock(t *testing.T) {
 		{"that leader was stale", leaderless, 120, 121, 21, false},
 		{"a new leader", led, 130, 131, 31, false},
 		{"which lasts", led, 134, 135, 35, true},
-		{"alone again", nil, 135, 136, 0, false},
+		{"one call is lost", nil, 135, 138, 35, false},
+		{"the wait goes on", leaderless, 138, 139, 36, false},
 	} {
 		waited, led := w.observe(1, c.up, c.asked*time.Second, c.now*time.Second)
 		if waited != c.waited*time.Second || led != c.led {
@@ -240,7 +252,8 @@ func TestDoubtedMemberAwaitsTheVoterThatKnowsMore(t *testing.T) {
 	t.Parallel()
 	all := rolledBack(t)
 	all[0].Doubted = func(meta.Rev) bool { return true }
-	doubted, stale := launch(t, all[0]).waits("only nodes [2 3]"), launch(t, all[2]).waits("node 1 is up, but")
+	doubted := launch(t, all[0]).waits("only nodes [2 3]").waits("sekali cluster detach")
+	stale := launch(t, all[2]).waits("node 1 is up, but")
 	doubted.waits("only nodes [2] would know of").waits("once with sekali.cluster.resume.after.ms=1")
 	for _, p := range []*process{launch(t, all[1]), doubted, stale} {
 		if p.joins().has("new"); len(p.member.Missing()) > 0 {
