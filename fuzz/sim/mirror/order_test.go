@@ -128,3 +128,46 @@ func TestBusySourceWithoutHolds(t *testing.T) {
 	p.copyAll(mirror.Options{})
 	p.promote()
 }
+
+// The source gets receipts and commits in turn before each list of ends, unless it holds its commits back. A cut must
+// be a prefix of that sequence.
+func TestWritesBetweenTheListsOfARound(t *testing.T) {
+	p := newPair(t, "a", "receipts")
+	pairs := func(n int) {
+		for range n {
+			p.from.write("receipts", "1")
+			p.from.transact("1", "a")
+		}
+	}
+	pairs(1)
+	var mu sync.Mutex
+	var holding, stopped bool
+	m := p.run(mirror.Options{Source: p.from.asSource(t, func(key kmsg.Key, frame []byte) bool {
+		if key != kmsg.ListOffsets {
+			return true
+		}
+		req, err := listRequest(frame)
+		mu.Lock()
+		defer mu.Unlock()
+		if h, held := fronttag.HoldOf(&req.UnknownTags); held {
+			holding = !h.Release
+		} else if !holding && !stopped {
+			pairs(2)
+		}
+		return err == nil
+	})})
+	stop := sync.OnceFunc(func() {
+		m.stop()
+		mu.Lock()
+		defer mu.Unlock()
+		stopped = true
+	})
+	defer stop()
+	p.await("a cut", func(s *journal.State) bool { return s.Cut != nil })
+	stop()
+	p.promote()
+	commits, receipts := len(p.to.values("a")), len(p.to.values("receipts"))
+	if commits == 0 || receipts < commits || receipts > commits+1 {
+		t.Errorf("M15: the promotion has %d commits and %d receipts", commits, receipts)
+	}
+}
