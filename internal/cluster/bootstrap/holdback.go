@@ -51,6 +51,10 @@ func (m *Member) awaitTurn(ctx context.Context, own record, s step) (_ step, err
 			released = now
 			m.logWait(m.doubt(missing) + "; " + why)
 		} else if now-released >= time.Duration(hold)*election {
+			if m.waitedOut {
+				m.log.Warn("going on without nodes that may hold records which this disk has lost: keep their directories",
+					"node", m.NodeID, "missing", missing)
+			}
 			return s, nil
 		}
 		if !clock.SleepUnless(m.clock, pause, ctx.Done()) {
@@ -102,7 +106,7 @@ func (m *Member) doubt(missing []int32) string {
 		return fmt.Sprintf("%s; start them, or if they are lost for good, start each remaining node once with %s=1 in "+
 			"place of 0", why, cluster.ResumeSetting)
 	}
-	return fmt.Sprintf("%s; it goes on without them once it has waited beside another node for %v (%s)", why,
+	return fmt.Sprintf("%s; with a second node up, it goes on without them after %v (%s)", why,
 		m.cfg.ResumeAfter, cluster.ResumeSetting)
 }
 

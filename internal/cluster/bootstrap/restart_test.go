@@ -267,7 +267,7 @@ func TestDoubtedMemberGoesOnAfterItsWait(t *testing.T) {
 	all := configs(t)
 	stopAll(launchAll(t, all))
 	all[0].Doubted, all[0].ResumeAfter = func(meta.Rev) bool { return true }, time.Millisecond
-	doubted := launchAll(t, all[:2])[0].member
+	doubted := launchAll(t, all[:2])[0].waits("going on without nodes").member
 	if got := doubted.Missing(); !reflect.DeepEqual(got, []int32{3}) {
 		t.Errorf("missing: %v", got)
 	}
