@@ -48,7 +48,7 @@ func startProbes(
 	both := []string{topic, "bootstrap.servers=" + strings.Join(c.Addrs(), ","), "enable.idempotence=true",
 		"delivery.timeout.ms=900000", "enable.metrics.push=false"}
 	java := slices.Concat([]string{"java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(opt.Kafka, "target/lib/*"),
-		sources + "Probe.java"}, both)
+		sources + "Probe.java"}, both, []string{"max.block.ms=900000"}) // it drops its metadata if no node responds
 	python := slices.Concat([]string{"env", "PYTHONPATH=" + pythonPath, "python3", sources + "probe.py"}, both)
 	opts := []kgo.Opt{kgo.MaxBufferedRecords(1 << 20)}
 	if impatient {
