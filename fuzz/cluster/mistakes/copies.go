@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -88,15 +89,25 @@ func (r *round) olderSnapshot(ctx context.Context) error {
 	case r.nodes > 1, r.accepts && r.variant == inPlace:
 		return nil
 	case !r.accepts: // the way out that the refusal of a claim describes
-		backups, err := filepath.Glob(filepath.Join(r.bucket(), "backups", "*", "sekali.backup"))
-		if len(backups) == 0 {
-			return errors.Join(err, errors.New("the bucket has no backup"))
+		newest, err := newestBackup(r.bucket())
+		if err != nil {
+			return err
 		}
-		newest := filepath.Base(filepath.Dir(slices.Max(backups)))
 		return errors.Join(r.stop(ctx, n), r.restoreNewest(ctx, "--backup", newest))
 	}
 	// A directory that was copied back cannot be told from a test copy, so only the manual advises the claim.
 	return errors.Join(r.Cluster.AwaitInSync(ctx), r.obey(ctx, r.Cluster, []command{{"tier", "claim"}}, reckless))
+}
+
+// newestBackup goes by the time in the names. The number before it is not padded, so the names do not sort by age.
+func newestBackup(bucket string) (string, error) {
+	paths, err := filepath.Glob(filepath.Join(bucket, "backups", "*", "sekali.backup"))
+	if len(paths) == 0 {
+		return "", errors.Join(err, errors.New("the bucket has no backup"))
+	}
+	taken := func(path string) string { return path[strings.LastIndex(path, "-"):] }
+	newest := slices.MaxFunc(paths, func(a, b string) int { return strings.Compare(taken(a), taken(b)) })
+	return filepath.Base(filepath.Dir(newest)), nil
 }
 
 // putBack replaces dir by a snapshot. In place it stays the same directory, as on a volume that is rolled back.

@@ -146,3 +146,15 @@ func FuzzAdvice(f *testing.F) {
 		}
 	})
 }
+
+func TestNewestBackup(t *testing.T) {
+	bucket := t.TempDir()
+	for _, name := range []string{"3-1798672080943", "17-1798672088496", "16-1798672088358"} {
+		if err := os.MkdirAll(bucket+"/backups/"+name+"/sekali.backup", 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := newestBackup(bucket); err != nil || got != "17-1798672088496" {
+		t.Errorf("%s, %v", got, err)
+	}
+}
