@@ -1,5 +1,7 @@
 package batch
 
+import "slices"
+
 // Header is one header of a record. A nil value is null.
 type Header struct {
 	Key   string
@@ -105,7 +107,7 @@ func (s span) cut(p []byte) []byte {
 func (r *Record) fill(p []byte, f *fields) {
 	r.Attrs, r.OffsetDelta, r.TimeDelta = int8(p[0]), f.offset, f.time
 	r.Key, r.Value = f.part[0].cut(p), f.part[1].cut(p)
-	r.Headers = r.Headers[:0]
+	r.Headers = slices.Grow(r.Headers[:0], f.headers) // growing in steps would leave four times as much garbage
 	i := f.hdrAt
 	for range f.headers {
 		key, val, vn, end := splitHeader(p, i)

@@ -101,6 +101,8 @@ type decoder struct {
 	lent    Lent
 	ms      int64 // of lent.Time, unless that is zero
 
+	withoutID []batch.Header // reused for lent.Headers
+
 	base, baseTime int64 // of the batch
 	appendTime     bool
 }
@@ -194,13 +196,16 @@ func (d *decoder) offer(rec *batch.Record, dedup *Dedup) error {
 			return errPageFull
 		}
 	}
-	l.Record, l.ID, l.Headers = rec, nil, l.Headers[:0]
-	for _, h := range rec.Headers {
-		if dedup.WindowMs > 0 && h.Key == dedup.Header && l.ID == nil && len(h.Value) > 0 {
-			l.ID = h.Value
-		} else {
-			l.Headers = append(l.Headers, h)
+	if l.Record, l.ID, l.Headers = rec, nil, rec.Headers; dedup.WindowMs > 0 {
+		l.Headers = slices.Grow(d.withoutID[:0], len(rec.Headers))
+		for _, h := range rec.Headers {
+			if h.Key == dedup.Header && l.ID == nil && len(h.Value) > 0 {
+				l.ID = h.Value
+			} else {
+				l.Headers = append(l.Headers, h)
+			}
 		}
+		d.withoutID = l.Headers
 	}
 	if ms := d.timeOf(rec); ms < 0 {
 		l.Time, d.ms = time.Time{}, 0
