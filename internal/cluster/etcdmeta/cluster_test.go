@@ -43,12 +43,25 @@ func TestWriteAndWatchOutliveTheLeader(t *testing.T) {
 	}
 }
 
+func TestMembersAreReadAcrossAnElection(t *testing.T) {
+	t.Parallel()
+	leader, others := roles(t, startAll(t, configs(t, 3)))
+	must(t, leader.Close())
+	if members, err := others[0].CurrentMembers(patient(t)); err != nil || len(members) != 3 {
+		t.Fatalf("%v, %v", members, err)
+	}
+}
+
 func TestMoveLeadership(t *testing.T) {
 	t.Parallel()
 	leader, _ := roles(t, startAll(t, configs(t, 3)))
-	eventually(t, "another leader", func() bool { return leader.MoveLeadership(patient(t)) == nil })
-	snapshot(t, leader)
-	if h := leader.Health(); h.Leader == leader.cfg.NodeID || !slices.Equal(h.Voters, []int32{1, 2, 3}) {
+	var h Health
+	eventually(t, "another leader", func() bool {
+		err := leader.MoveLeadership(patient(t))
+		h = leader.Health()
+		return err == nil && h.Leader != noNode
+	})
+	if h.Leader == leader.cfg.NodeID || !slices.Equal(h.Voters, []int32{1, 2, 3}) {
 		t.Fatalf("%+v", h)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 )
@@ -51,14 +50,12 @@ func Voters(members []Member) (nodes []int32) {
 // Members returns the members by node, as far as this one has learned of them.
 func (s *Store) Members() []Member { return membersOf(s.srv.Cluster().Members()) }
 
-// CurrentMembers is Members by a linearizable read.
-func (s *Store) CurrentMembers(ctx context.Context) (all []Member, err error) {
-	err = s.attempt(ctx, func(ctx context.Context) error {
-		list, err := s.srv.MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
-		all = membersOf(list)
-		return err
-	})
-	return all, err
+// CurrentMembers is Members by a linearizable read. It waits for a quorum until ctx ends.
+func (s *Store) CurrentMembers(ctx context.Context) ([]Member, error) {
+	if _, err := s.Barrier(ctx); err != nil {
+		return nil, err
+	}
+	return s.Members(), nil
 }
 
 // Promote makes one attempt to give a learner a vote. It fails if the learner lags.
