@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"sekali/meta"
 	"sekali/meta/metatest"
@@ -119,15 +118,14 @@ func TestFullStoreRecoversByDeleting(t *testing.T) {
 }
 
 func TestAuditRepairsTheCache(t *testing.T) {
-	c := configs(t, 1)[0]
-	c.auditEvery = 20 * time.Millisecond
-	s := start(t, c)
+	s := start(t, configs(t, 1)[0])
 	rev := set(t, s, "k", "right")
 	changes, err := s.Watch(patient(t), rev)
 	must(t, err)
 	wrong := *s.cache.now.Load()
 	wrong.state = meta.NewState([]meta.Item{{Key: "k", Value: []byte("wrong"), Rev: rev}})
 	s.cache.reset(&wrong)
+	nudge(s.suspect) // a short interval could take a slow cache for a wrong one before the watch begins
 	if change, ok := <-changes; ok {
 		t.Fatalf("the watcher of a wrong cache went on with %+v", change)
 	}
