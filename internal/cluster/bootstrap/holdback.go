@@ -49,7 +49,7 @@ func (m *Member) awaitTurn(ctx context.Context, own record, s step) (_ step, err
 		hold := holdBack(m.NodeID, m.doubted, m.files.Position, voters, s.from)
 		if awaits && !m.waitedOut {
 			released = now
-			m.logWait(m.doubt(missing) + "; " + why)
+			m.logWait(m.doubt(missing, limit) + "; " + why)
 		} else if now-released >= time.Duration(hold)*election {
 			if m.waitedOut {
 				m.log.Warn("going on without nodes that may hold records which this disk has lost: keep their directories",
@@ -100,14 +100,14 @@ func patience(resumeAfter time.Duration, missing []int32, s step) (limit time.Du
 }
 
 // doubt says why the member waits for the missing voters, and how that ends.
-func (m *Member) doubt(missing []int32) string {
+func (m *Member) doubt(missing []int32, limit time.Duration) string {
 	why := fmt.Sprintf("this node's disk may have lost writes, which only nodes %v would know of", missing)
 	if m.cfg.ResumeAfter == 0 {
 		return fmt.Sprintf("%s; start them, or if they are lost for good, start each remaining node once with %s=1 in "+
 			"place of 0", why, cluster.ResumeSetting)
 	}
-	return fmt.Sprintf("%s; with a second node up, it goes on without them after %v (%s)", why,
-		m.cfg.ResumeAfter, cluster.ResumeSetting)
+	return fmt.Sprintf("%s; with a second node up, it goes on without them after %v (%s)", why, limit,
+		cluster.ResumeSetting)
 }
 
 // Missing returns the nodes that the start has awaited for Config.ResumeAfter, and that have not called since.
