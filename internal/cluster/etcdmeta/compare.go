@@ -46,6 +46,10 @@ type question struct {
 	Rejected bool `json:"rejected,omitempty"`
 }
 
+func (s *Store) question(c metacheck.Claim) question {
+	return question{Cluster: uint64(s.srv.Cluster().ID()), Member: uint64(s.srv.MemberID()), Node: s.cfg.NodeID, Claim: c}
+}
+
 // verdict is empty if nothing could be compared.
 type verdict string
 
@@ -54,17 +58,19 @@ const (
 	differs verdict = "differs"
 )
 
-// response is given only with a quorum.
+// response is given only with a quorum, except in a handshake.
 type response struct {
 	Verdict verdict `json:"verdict"`
 	Rev     int64   `json:"revision"`
 	// Acknowledged is the last raft entry that the asking member has acknowledged. Only the leader knows it.
 	Acknowledged uint64 `json:"acknowledged,omitempty"`
+	// Claim is that of the responding member, in a handshake in which it has found no difference.
+	Claim *metacheck.Claim `json:"claim,omitempty"`
 }
 
-func ask(ctx context.Context, client *http.Client, addr string, q question) (r response, err error) {
+func ask(ctx context.Context, client *http.Client, addr, path string, q question) (r response, err error) {
 	text, _ := json.Marshal(q) // numbers
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, urlOf(addr)+comparePath, bytes.NewReader(text))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, urlOf(addr)+path, bytes.NewReader(text))
 	if err != nil {
 		return r, err
 	}
@@ -130,12 +136,13 @@ func Consult(ctx context.Context, cfg Config) error {
 		return err
 	}
 	f := cfg.Files
+	q := question{f.Cluster, f.Member, cfg.NodeID, f.Claim, false}
 	p, acknowledged := poll{voters: VotersOf(f)}, uint64(0)
 	var mu sync.Mutex
 	var calls sync.WaitGroup
 	for node, addr := range cfg.Running {
 		calls.Go(func() {
-			r, _ := ask(ctx, client, addr, question{f.Cluster, f.Member, cfg.NodeID, f.Claim, false}) // else no verdict
+			r, _ := ask(ctx, client, addr, comparePath, q) // else no verdict
 			mu.Lock()
 			defer mu.Unlock()
 			p.count(node, r.Verdict)
@@ -153,9 +160,10 @@ func Consult(ctx context.Context, cfg Config) error {
 	return nil
 }
 
-// consultAgain covers the committed entries that a crash had kept from the database. The member still sends nothing.
+// consultAgain covers the committed entries that a crash had kept from the database, and loads them for the
+// handshakes. The member still sends nothing.
 func (s *Store) consultAgain() (err error) {
-	if len(s.cfg.Running) == 0 || !s.files.Pending {
+	if !s.files.Pending {
 		return nil
 	}
 	for s.srv.AppliedIndex() < s.files.Committed.Index {
@@ -249,8 +257,9 @@ func (s *Store) compare(ctx context.Context, hurry bool) bool {
 
 func (s *Store) compareWith(ctx context.Context, m Member, claim metacheck.Claim) verdict {
 	m.Addr = s.route(m)
-	r, err := ask(ctx, s.client, m.Addr,
-		question{uint64(s.srv.Cluster().ID()), uint64(s.srv.MemberID()), s.cfg.NodeID, claim, s.rejected.Load() == m.ID})
+	q := s.question(claim)
+	q.Rejected = s.rejected.Load() == m.ID
+	r, err := ask(ctx, s.client, m.Addr, comparePath, q)
 	if errors.Is(err, errEarlierVersion) {
 		return s.compareHashes(ctx, m)
 	}

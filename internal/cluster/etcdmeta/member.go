@@ -42,6 +42,7 @@ type Store struct {
 	handler atomic.Pointer[http.Handler] // nil until the member runs
 	cache   cache
 	slots   slots
+	gate    gate
 
 	nodes         sync.Map // member id -> node id
 	leaderChanges atomic.Int64
@@ -177,6 +178,9 @@ func (s *Store) start(lg *zap.Logger) error {
 	} else if routes.transport, err = transportOf(srv); err == nil {
 		routes.steer()
 	}
+	if s.gate = (gate{s: s, transport: routes.transport, peers: map[uint64]*contact{}}); !fresh {
+		s.gate.shutAll()
+	}
 	srv.Start()
 	if err == nil && fresh {
 		err = s.admit()
@@ -189,8 +193,10 @@ func (s *Store) start(lg *zap.Logger) error {
 	}
 	handler := s.guard(etcdhttp.NewPeerHandler(lg, srv))
 	s.handler.Store(&handler)
-	srv.ResumeSending()
-	for _, loop := range []func(){s.follow, s.compact, s.audit, s.reportLeaders, routes.run} {
+	if fresh {
+		srv.ResumeSending()
+	}
+	for _, loop := range []func(){s.follow, s.compact, s.audit, s.reportLeaders, routes.run, s.gate.run} {
 		srv.GoAttach(loop)
 	}
 	srv.GoAttach(s.reserveAhead)

@@ -26,7 +26,9 @@ func (s *Store) guard(etcd http.Handler) http.Handler {
 		switch {
 		case err != nil:
 		case r.URL.Path == comparePath:
-			err = s.respond(w, r)
+			err = s.serve(w, r, s.respond)
+		case r.URL.Path == handshakePath:
+			err = s.serve(w, r, s.gate.respond)
 		case r.URL.Path == rafthttp.RaftSnapshotPrefix:
 			if err = s.checkSnapshot(w, r); err == nil {
 				etcd.ServeHTTP(w, r)
@@ -40,7 +42,10 @@ func (s *Store) guard(etcd http.Handler) http.Handler {
 	})
 }
 
-func (s *Store) respond(w http.ResponseWriter, request *http.Request) error {
+// serve reads a question and writes its response.
+func (s *Store) serve(
+	w http.ResponseWriter, request *http.Request, respond func(context.Context, question) (response, error),
+) error {
 	var q question
 	if err := json.NewDecoder(io.LimitReader(request.Body, questionBytesMax)).Decode(&q); err != nil {
 		return err
@@ -50,19 +55,29 @@ func (s *Store) respond(w http.ResponseWriter, request *http.Request) error {
 		return err
 	}
 	defer leave()
-	if q.Cluster != uint64(s.srv.Cluster().ID()) || q.Rev < 1 || s.Leader() == noNode {
-		return errors.New("this member has no quorum in that cluster")
+	if q.Cluster != uint64(s.srv.Cluster().ID()) || q.Rev < 1 {
+		return errors.New("this member is not of that cluster")
+	}
+	r, err := respond(ctx, q)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(w).Encode(r)
+}
+
+func (s *Store) respond(ctx context.Context, q question) (r response, err error) {
+	if s.Leader() == noNode {
+		return r, errors.New("this member has no quorum")
 	}
 	if q.Rejected {
 		s.checkFile()
 	}
-	var r response
 	if r.Rev, err = s.boundedBarrier(ctx); err != nil {
-		return err
+		return r, err
 	}
 	r.Verdict, r.Acknowledged = s.judge(ctx, q.Claim, r.Rev), s.acknowledged(q.Member)
 	s.note(q.Node, r.Verdict)
-	return json.NewEncoder(w).Encode(r)
+	return r, nil
 }
 
 // judge looks a claim up. latest includes all that was committed when the claim was made.

@@ -43,10 +43,7 @@ func transportOf(srv *etcdserver.EtcdServer) (*rafthttp.Transport, error) {
 // steer repeats each diversion, since etcd returns to the stored address when it applies a snapshot or an old entry.
 func (r *router) steer() {
 	for _, m := range r.s.Members() {
-		addr := r.s.route(m)
-		if host, _, _ := net.SplitHostPort(addr); r.s.cfg.Unresolved != nil && r.s.cfg.Unresolved(host) {
-			addr = nowhere
-		}
+		addr := r.s.dialed(m)
 		if addr != m.Addr || r.diverted[m.ID] {
 			r.transport.UpdatePeer(types.ID(m.ID), []string{urlOf(addr)})
 		}
@@ -68,6 +65,15 @@ func (s *Store) route(m Member) string {
 	return m.Addr
 }
 
+// dialed is route, or nowhere while that name does not resolve.
+func (s *Store) dialed(m Member) string {
+	addr := s.route(m)
+	if host, _, _ := net.SplitHostPort(addr); s.cfg.Unresolved != nil && s.cfg.Unresolved(host) {
+		return nowhere
+	}
+	return addr
+}
+
 // listed is empty where the stored address holds.
 func (s *Store) listed(node int32) string {
 	if s.cfg.Route == nil {
@@ -77,13 +83,16 @@ func (s *Store) listed(node int32) string {
 	return s.cfg.Route(state, node)
 }
 
-// screen keeps from raft a copy of a member's files that runs at a former address.
+// screen keeps from raft a copy of a member's files that runs at a former address, and one that the gate shuts out.
 func (s *Store) screen(r *http.Request) error {
 	id, _ := types.IDFromString(r.Header.Get("X-Server-From")) // 0: no request of raft
 	if m := s.srv.Cluster().Member(id); m != nil {
 		if addr := s.listed(nodeOf(m)); addr != "" && r.Header.Get("X-PeerURLs") != urlOf(addr) {
 			return errors.New("that member is at " + addr)
 		}
+	}
+	if r.Method == http.MethodPost && !s.gate.admits(uint64(id)) {
+		return errors.New("that member needs a handshake")
 	}
 	return nil
 }

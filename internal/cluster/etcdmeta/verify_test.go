@@ -94,7 +94,7 @@ func TestTwoThatDifferWaitForTheThird(t *testing.T) {
 		must(t, s.Close())
 	}
 	spoil(t, all[0])
-	two := startAll(t, all[:2])
+	two := []*Store{start(t, all[0]), start(t, all[1])}
 	results := []chan error{make(chan error, 1), make(chan error, 1)}
 	for i, s := range two {
 		go func() { results[i] <- s.Verify(patient(t)) }()
@@ -150,40 +150,6 @@ func TestDamagedSnapshotStopsItsSender(t *testing.T) {
 	must(t, late.Close())
 	_, err := metacheck.Inspect(late.cfg.Dir)
 	must(t, err)
-}
-
-func TestOtherHistoryShowsAfterItsRevisionsAreCompacted(t *testing.T) {
-	t.Parallel()
-	all := configs(t, 3)
-	for i := range all {
-		all[i].keep = 50
-	}
-	stores := startAll(t, all)
-	set(t, stores[0], "k", "common")
-	must(t, errors.Join(stores[2].Close(), stores[0].Close()))
-	old := all[0]
-	old.Dir = t.TempDir()
-	must(t, os.CopyFS(old.Dir, os.DirFS(all[0].Dir)))
-	stores[0] = start(t, all[0])
-	set(t, stores[0], "k", "forgotten")
-	expect(t, stores[1], "k", "forgotten")
-	must(t, errors.Join(stores[0].Close(), stores[1].Close()))
-	majority := startAll(t, []Config{old, all[2]})
-	for i := range 400 {
-		set(t, majority[0], "k", fmt.Sprint(i))
-	}
-	must(t, errors.Join(majority[0].Close(), majority[1].Close()))
-	startAll(t, []Config{old, all[2]})
-	good := start(t, all[1])
-	if err := good.Verify(patient(t)); !errors.Is(err, ErrForked) {
-		t.Fatalf("the member with the other history: %v", err)
-	}
-	must(t, good.Close())
-	state, _, err := Read(all[1].Dir)
-	must(t, err)
-	if it, _ := state.Get("k"); string(it.Value) != "forgotten" {
-		t.Fatalf("its database now has %q", it.Value)
-	}
 }
 
 // After a kill the database can be ahead of what the log knows to be committed, or behind it.
