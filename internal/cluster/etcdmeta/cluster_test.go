@@ -108,6 +108,15 @@ func TestReplacedMemberJoinsAndTheOldOneStops(t *testing.T) {
 	must(t, stores[0].Close())
 	set(t, joined, "k", "2")
 	expect(t, stores[1], "k", "2")
+
+	// A member that has joined has a second kind of peer in its transport.
+	eventually(t, "node 1 is absent", func() bool { return contactOf(joined, 1).shut })
+	shut := contactOf(joined, 1).asked
+	eventually(t, "it is asked again", func() bool { return contactOf(joined, 1).asked > shut+joined.cfg.Election })
+	must(t, stores[1].Close())
+	expect(t, start(t, all[0]), "k", "2")
+	must(t, joined.Close())
+	<-joined.Stopped()
 }
 
 func TestCorruptMemberStopsAlone(t *testing.T) {

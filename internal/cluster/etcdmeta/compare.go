@@ -44,6 +44,8 @@ type question struct {
 	metacheck.Claim
 	// Rejected says that the sender has rejected this member's database.
 	Rejected bool `json:"rejected,omitempty"`
+	// To is the member that a handshake is meant for.
+	To uint64 `json:"to,omitempty"`
 }
 
 func (s *Store) question(c metacheck.Claim) question {
@@ -136,7 +138,7 @@ func Consult(ctx context.Context, cfg Config) error {
 		return err
 	}
 	f := cfg.Files
-	q := question{f.Cluster, f.Member, cfg.NodeID, f.Claim, false}
+	q := question{Cluster: f.Cluster, Member: f.Member, Node: cfg.NodeID, Claim: f.Claim}
 	p, acknowledged := poll{voters: VotersOf(f)}, uint64(0)
 	var mu sync.Mutex
 	var calls sync.WaitGroup
@@ -167,6 +169,11 @@ func (s *Store) consultAgain() (err error) {
 		return nil
 	}
 	for s.srv.AppliedIndex() < s.files.Committed.Index {
+		select {
+		case <-s.srv.StoppingNotify():
+			return nil // it was removed, which watchServer reports
+		default:
+		}
 		if !s.sleep(s.life, time.Millisecond) {
 			return context.Cause(s.life)
 		}

@@ -19,7 +19,8 @@
 //   - Before an election at a start: Package bootstrap holds a member back (holdback.go) while voters do not respond,
 //     and longer if its disk may have lost writes. Of those that lack a committed entry, only as many start as a
 //     majority needs, so that they cannot outvote a member that has the entry.
-//   - Before raft hears a member, after a start or an absence: The two compare their databases (handshake.go).
+//   - Before raft hears a member, after a start or an absence, and every few seconds: The two compare their digests
+//     (handshake.go).
 //   - Before the store opens: A majority of the voters must have the same digest. A member that runs 0.2.0 is asked for
 //     etcd's own hash.
 //   - At each write: The writer's digest is compared with this member's. The database is flushed before the node acts

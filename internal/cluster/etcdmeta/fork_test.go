@@ -110,8 +110,8 @@ func TestOtherHistoryShowsWhenACutHeals(t *testing.T) {
 			eventually(t, "both peers are absent", func() bool { return contactOf(good, 1).shut && contactOf(good, 3).shut })
 			majority := goOn(t, forgetful, c.theirs)
 			for _, s := range majority { // as members that have not restarted since they last saw node 2
-				s.gate.open(uint64(good.srv.MemberID()))
-				eventually(t, "no earlier claim is on its way", func() bool { return !contactOf(s, good.cfg.NodeID).asking })
+				s.gate.conclude(uint64(good.srv.MemberID()), 2, false)
+				eventually(t, "no claim from before the write is on its way", func() bool { return !contactOf(s, 2).asking })
 			}
 			good.handler.Store(port)
 			cut.Store(false)
@@ -140,4 +140,17 @@ func TestTwoHistoriesDoNotMix(t *testing.T) {
 		t.Fatalf("the member with the other history: %v", err)
 	}
 	wantBothHistories(t, good, majority)
+}
+
+func TestLinkStaysOpenIfOnlyOneSideCanDial(t *testing.T) {
+	t.Parallel()
+	all := configs(t, 2)
+	stores := startAll(t, all)
+	must(t, errors.Join(stores[0].Close(), stores[1].Close()))
+	all[1].Unresolved = func(string) bool { return true }
+	mute, other := start(t, all[1]), start(t, all[0])
+	set(t, mute, "k", "1")
+	first := contactOf(other, 2).asked
+	eventually(t, "the handshake is repeated", func() bool { return contactOf(other, 2).asked > first })
+	set(t, mute, "k", "2")
 }

@@ -17,14 +17,16 @@ import (
 // never commit again. So after a start or an absence raft hears a member only once the two have compared their
 // databases. That needs no quorum, since the one with the later revision can judge the other.
 
-const (
-	// handshakePath takes a question on etcd's port.
-	handshakePath = "/sekali/handshake"
-	// absence is the number of election timeouts without a connection after which a member needs a new handshake.
-	absence = 10
-)
+// handshakePath takes a question on etcd's port.
+const handshakePath = "/sekali/handshake"
 
-// gate knows which members raft may exchange messages with. One that it has not seen yet has no history of its own.
+// Handshakes are repeated after so many election timeouts, and a member is shut out after so many with neither a
+// handshake nor a connection. The repeats keep a link open on which only one side can dial, and show a difference that
+// has arisen since the last one.
+const repeatAfter, absentAfter = 4, 10
+
+// gate knows which members raft may exchange messages with. A member that is added later starts out open: it is either
+// new, or has shut its own gate to one that was absent.
 type gate struct {
 	s         *Store
 	transport *rafthttp.Transport
@@ -35,7 +37,7 @@ type gate struct {
 
 type contact struct {
 	shut, asking bool
-	heard        time.Duration // when it was last connected
+	asked, heard time.Duration // this member's last attempt; the last handshake or connection
 }
 
 // shutAll is called before a member starts on existing files, while its transport is paused.
@@ -59,80 +61,87 @@ func (g *gate) run() {
 func (g *gate) due(member uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	c, now := g.peers[member], g.s.cfg.Clock.Mono()
+	c, now, election := g.peers[member], g.s.cfg.Clock.Mono(), g.s.cfg.Election
 	if c == nil {
-		c = &contact{heard: now}
+		c = &contact{asked: now, heard: now}
 		g.peers[member] = c
 	}
-	c.shut = c.shut || now-c.heard > absence*g.s.cfg.Election // also if this process was the one that stood still
+	// This also holds if this process stood still. It is repeated, since etcd makes new peers when it applies a snapshot.
+	if c.shut || now-c.heard > absentAfter*election {
+		g.turn(member, true)
+	}
 	if !g.transport.ActiveSince(types.ID(member)).IsZero() {
 		c.heard = now
 	}
-	if !c.shut {
+	if c.asking || !c.shut && now-c.asked < repeatAfter*election {
 		return false
 	}
-	g.transport.CutPeer(types.ID(member)) // each time, since etcd makes its peers anew when it applies a snapshot
-	idle := !c.asking
 	c.asking = true
-	return idle
+	return true
+}
+
+// turn needs mu and a known member. It avoids the transport's CutPeer and MendPeer, which panic or hang if they are
+// repeated on a member that has joined.
+func (g *gate) turn(member uint64, shut bool) {
+	g.peers[member].shut = shut
+	if peer, ok := g.transport.Get(types.ID(member)).(rafthttp.Pausable); ok && shut {
+		peer.Pause()
+	} else if ok {
+		peer.Resume()
+	}
 }
 
 // ask tries one handshake. Releases up to 0.3.0 know none, and are compared only once there is a quorum.
 func (g *gate) ask(m Member) {
 	s := g.s
 	if claim, err := s.claim(s.life); err == nil {
-		r, err := ask(s.life, s.client, s.dialed(m), handshakePath, s.question(claim))
-		if err == nil && (r.Verdict == differs || r.Claim != nil && s.refutes(s.life, *r.Claim)) {
-			g.reject(m.ID, m.Node)
-		} else if err == nil || errors.Is(err, errEarlierVersion) {
-			g.open(m.ID)
+		q := s.question(claim)
+		q.To = m.ID
+		r, err := ask(s.life, s.client, s.dialed(m), handshakePath, q)
+		if err == nil || errors.Is(err, errEarlierVersion) {
+			g.conclude(m.ID, m.Node, r.Verdict == differs || r.Claim != nil && s.refutes(s.life, *r.Claim))
 		}
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.peers[m.ID].asking = false
+	g.peers[m.ID].asking, g.peers[m.ID].asked = false, s.cfg.Clock.Mono()
 }
 
-// respond lets the asking member in unless this one refutes it. If it is ahead, it judges the response and stays out.
+// respond cannot judge an asker that is ahead. That one judges the response, and shuts its own gate if they differ.
 func (g *gate) respond(ctx context.Context, q question) (response, error) {
-	if g.s.refutes(ctx, q.Claim) {
-		g.reject(q.Member, q.Node)
+	if q.To != uint64(g.s.srv.MemberID()) {
+		return response{}, errors.New("another member has this address")
+	}
+	own, err := g.s.claim(ctx) // first, so that one of the two judges even if this member moves on meanwhile
+	if err != nil {
+		return response{}, err
+	}
+	refuted := g.s.refutes(ctx, q.Claim)
+	if g.conclude(q.Member, q.Node, refuted); refuted {
 		return response{Verdict: differs}, nil
 	}
-	own, err := g.s.claim(ctx)
-	if err == nil {
-		g.open(q.Member)
-	}
-	return response{Claim: &own}, err
+	return response{Claim: &own}, nil
 }
 
-func (g *gate) open(member uint64) {
+// conclude ends a handshake. After a difference the audit asks the others, and stops the member that they contradict.
+func (g *gate) conclude(member uint64, node int32, differ bool) {
+	if differ {
+		g.s.note(node, differs)
+		nudge(g.s.suspect) // also for a known difference, since the others may have had no quorum before
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if c := g.peers[member]; c != nil {
-		c.shut, c.heard = false, g.s.cfg.Clock.Mono()
-		g.transport.MendPeer(types.ID(member))
+		c.heard = g.s.cfg.Clock.Mono()
+		g.turn(member, differ)
 	}
 }
 
-func (g *gate) reject(member uint64, node int32) {
-	g.s.note(node, differs)
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if c := g.peers[member]; c != nil {
-		c.shut = true
-		g.transport.CutPeer(types.ID(member))
-	}
-}
-
-// admits decides on a message that comes in a request of its own, which a paused transport would still deliver.
+// admits decides on a message that comes in a request of its own, which a paused peer would still deliver.
 func (g *gate) admits(member uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	c := g.peers[member]
-	if c != nil && !c.shut {
-		c.heard = g.s.cfg.Clock.Mono() // the transport counts it as absent if only it can dial
-	}
 	return c == nil || !c.shut
 }
 
