@@ -89,11 +89,10 @@ func (s *Store) applyEvents(written *int64) {
 		case <-s.life.Done():
 			return
 		}
-		// Watchers notice a reload only as a gap, so it needs a revision that they have not seen.
-		if got.CompactRevision != 0 || s.distrust.Load() && revOf(s.srv.KV().Rev()) > s.cache.now.Load().rev {
-			return
-		}
-		if !s.persist() {
+		// Watchers notice a reload only as a gap, so it needs a revision that they have not seen. etcd sends a write's
+		// events before it counts its revision, and persist waits for that.
+		if got.CompactRevision != 0 || !s.persist() ||
+			s.distrust.Load() && revOf(s.srv.KV().Rev()) > s.cache.now.Load().rev {
 			return
 		}
 		for events := got.Events; len(events) > 0; {
