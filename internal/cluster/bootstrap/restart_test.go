@@ -89,6 +89,21 @@ func TestGoodMemberWinsIfItIsUp(t *testing.T) {
 	}
 }
 
+func TestTwoHistoriesStartTogether(t *testing.T) {
+	t.Parallel()
+	all := rolledBack(t)
+	ps := launchAll(t, []Config{all[0], all[2]})
+	ps[0].set("other")
+	ps[1].has("other")
+	stopAll(ps)
+	good := launch(t, all[1]).waits("a majority")
+	ps = launchAll(t, []Config{all[0], all[2]})
+	good.fails("another history")
+	for _, p := range ps {
+		p.has("other")
+	}
+}
+
 func TestGoodMemberStaysOutOfAnotherHistory(t *testing.T) {
 	t.Parallel()
 	all := rolledBack(t)

@@ -44,8 +44,9 @@ type question struct {
 	metacheck.Claim
 	// Rejected says that the sender has rejected this member's database.
 	Rejected bool `json:"rejected,omitempty"`
-	// To is the member that a handshake is meant for.
-	To uint64 `json:"to,omitempty"`
+	// A handshake names the member that it is meant for and the sender's address, since members move and are copied.
+	To   uint64 `json:"to,omitempty"`
+	Addr string `json:"addr,omitempty"`
 }
 
 func (s *Store) question(c metacheck.Claim) question {
@@ -66,7 +67,7 @@ type response struct {
 	Rev     int64   `json:"revision"`
 	// Acknowledged is the last raft entry that the asking member has acknowledged. Only the leader knows it.
 	Acknowledged uint64 `json:"acknowledged,omitempty"`
-	// Claim is that of the responding member, in a handshake in which it has found no difference.
+	// Claim is that of the responding member, in a handshake in which it is behind.
 	Claim *metacheck.Claim `json:"claim,omitempty"`
 }
 

@@ -1,6 +1,7 @@
 package etcdmeta
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"sync/atomic"
@@ -123,7 +124,7 @@ func TestOtherHistoryShowsWhenACutHeals(t *testing.T) {
 func contactOf(s *Store, node int32) contact {
 	s.gate.mu.Lock()
 	defer s.gate.mu.Unlock()
-	return *s.gate.peers[s.Members()[node-1].ID]
+	return *cmp.Or(s.gate.peers[s.Members()[node-1].ID], &contact{})
 }
 
 // Both histories have the same term and the same writer, so raft and the writes' conditions would take them for one.
@@ -148,9 +149,10 @@ func TestLinkStaysOpenIfOnlyOneSideCanDial(t *testing.T) {
 	stores := startAll(t, all)
 	must(t, errors.Join(stores[0].Close(), stores[1].Close()))
 	all[1].Unresolved = func(string) bool { return true }
-	mute, other := start(t, all[1]), start(t, all[0])
+	mute := start(t, all[1])
+	start(t, all[0])
 	set(t, mute, "k", "1")
-	first := contactOf(other, 2).asked
-	eventually(t, "the handshake is repeated", func() bool { return contactOf(other, 2).asked > first })
+	absent := contactOf(mute, 1).heard + absentAfter*mute.cfg.Election
+	eventually(t, "the other side's handshakes count", func() bool { return contactOf(mute, 1).heard > absent })
 	set(t, mute, "k", "2")
 }

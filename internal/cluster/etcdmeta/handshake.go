@@ -8,14 +8,13 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
-
-	"sekali/internal/cluster/metacheck"
 )
 
 // Raft takes two entries with the same term and index for the same entry. Between two histories that does not hold: a
 // leader would append its writes to the other history, count acknowledgements of entries that their sender lacks, or
 // never commit again. So after a start or an absence raft hears a member only once the two have compared their
-// databases. That needs no quorum, since the one with the later revision can judge the other.
+// databases. That needs no quorum, since the one with the later revision can judge the other. It shows nothing
+// until both histories have a write of their own; before that, package bootstrap lets the longer one win the election.
 
 // handshakePath takes a question on etcd's port.
 const handshakePath = "/sekali/handshake"
@@ -25,8 +24,8 @@ const handshakePath = "/sekali/handshake"
 // has arisen since the last one.
 const repeatAfter, absentAfter = 4, 10
 
-// gate knows which members raft may exchange messages with. A member that is added later starts out open: it is either
-// new, or has shut its own gate to one that was absent.
+// gate knows which members raft may exchange messages with. One that is added after the start is let in at once. If it
+// was added while this member was absent, its own gate is shut.
 type gate struct {
 	s         *Store
 	transport *rafthttp.Transport
@@ -37,6 +36,7 @@ type gate struct {
 
 type contact struct {
 	shut, asking bool
+	differs      bool          // by the last handshake
 	asked, heard time.Duration // this member's last attempt; the last handshake or connection
 }
 
@@ -73,7 +73,7 @@ func (g *gate) due(member uint64) bool {
 	if !g.transport.ActiveSince(types.ID(member)).IsZero() {
 		c.heard = now
 	}
-	if c.asking || !c.shut && now-c.asked < repeatAfter*election {
+	if c.asking || (!c.shut || c.differs) && now-c.asked < repeatAfter*election {
 		return false
 	}
 	c.asking = true
@@ -91,49 +91,72 @@ func (g *gate) turn(member uint64, shut bool) {
 	}
 }
 
-// ask tries one handshake. Releases up to 0.3.0 know none, and are compared only once there is a quorum.
+// ask tries one handshake.
 func (g *gate) ask(m Member) {
-	s := g.s
-	if claim, err := s.claim(s.life); err == nil {
-		q := s.question(claim)
-		q.To = m.ID
-		r, err := ask(s.life, s.client, s.dialed(m), handshakePath, q)
-		if err == nil || errors.Is(err, errEarlierVersion) {
-			g.conclude(m.ID, m.Node, r.Verdict == differs || r.Claim != nil && s.refutes(s.life, *r.Claim))
-		}
+	if differ, err := g.exchange(m); err == nil {
+		g.conclude(m.ID, m.Node, differ)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.peers[m.ID].asking, g.peers[m.ID].asked = false, s.cfg.Clock.Mono()
+	g.peers[m.ID].asking, g.peers[m.ID].asked = false, g.s.cfg.Clock.Mono()
 }
 
-// respond cannot judge an asker that is ahead. That one judges the response, and shuts its own gate if they differ.
-func (g *gate) respond(ctx context.Context, q question) (response, error) {
-	if q.To != uint64(g.s.srv.MemberID()) {
-		return response{}, errors.New("another member has this address")
-	}
-	own, err := g.s.claim(ctx) // first, so that one of the two judges even if this member moves on meanwhile
+// exchange has a member judge this one's claim. One that is behind responds with its own. If that is part of this
+// member's history, it is sent back, so that the other can open its gate even if it cannot dial.
+func (g *gate) exchange(m Member) (differ bool, err error) {
+	s := g.s
+	own, err := s.claim(s.life)
 	if err != nil {
-		return response{}, err
+		return false, err
 	}
-	refuted := g.s.refutes(ctx, q.Claim)
-	if g.conclude(q.Member, q.Node, refuted); refuted {
-		return response{Verdict: differs}, nil
+	q := s.question(own)
+	q.To, q.Addr = m.ID, s.cfg.Peers[s.cfg.NodeID]
+	r, err := ask(s.life, s.client, s.dialed(m), handshakePath, q)
+	if errors.Is(err, errEarlierVersion) {
+		return false, nil // releases up to 0.3.0 are compared only once there is a quorum
 	}
-	return response{Claim: &own}, nil
+	if err != nil || r.Claim == nil {
+		return r.Verdict == differs, err
+	}
+	if s.judge(s.life, *r.Claim, own.Rev) == differs {
+		return true, nil
+	}
+	q.Claim = *r.Claim
+	_, err = ask(s.life, s.client, s.dialed(m), handshakePath, q)
+	return false, err
+}
+
+func (g *gate) respond(ctx context.Context, q question) (response, error) {
+	s := g.s
+	if addr := s.listed(q.Node); q.To != uint64(s.srv.MemberID()) || addr != "" && addr != q.Addr {
+		return response{}, errors.New("one of the two members is at another address")
+	}
+	own, err := s.claim(ctx)
+	if err != nil || q.Rev > own.Rev {
+		return response{Claim: &own}, err
+	}
+	r := response{Verdict: s.judge(ctx, q.Claim, own.Rev)} // none is the best that a compacted revision can get
+	if ctx.Err() == nil {
+		g.conclude(q.Member, q.Node, r.Verdict == differs)
+	}
+	return r, ctx.Err()
 }
 
 // conclude ends a handshake. After a difference the audit asks the others, and stops the member that they contradict.
 func (g *gate) conclude(member uint64, node int32, differ bool) {
-	if differ {
-		g.s.note(node, differs)
-		nudge(g.s.suspect) // also for a known difference, since the others may have had no quorum before
-	}
+	s := g.s
 	g.mu.Lock()
-	defer g.mu.Unlock()
 	if c := g.peers[member]; c != nil {
-		c.heard = g.s.cfg.Clock.Mono()
+		c.heard, c.differs = s.cfg.Clock.Mono(), differ
 		g.turn(member, differ)
+	}
+	g.mu.Unlock()
+	if differ {
+		s.note(node, differs)
+		s.checkFile() // a leader whose old revisions are damaged would keep a sound member out for good
+	}
+	if _, known := s.differing.Load(node); known { // it may have ended, or the others may have had no quorum before
+		nudge(s.suspect)
 	}
 }
 
@@ -143,14 +166,4 @@ func (g *gate) admits(member uint64) bool {
 	defer g.mu.Unlock()
 	c := g.peers[member]
 	return c == nil || !c.shut
-}
-
-// refutes reports whether a claim differs from a revision that this member has applied.
-func (s *Store) refutes(ctx context.Context, c metacheck.Claim) bool {
-	applied := etcdRev(s.cache.now.Load().rev)
-	if c.Rev > applied || s.judge(ctx, c, applied) != differs {
-		return false
-	}
-	s.checkFile() // a leader whose old revisions are damaged would keep a sound member out for good
-	return true
 }
