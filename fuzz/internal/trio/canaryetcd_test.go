@@ -13,6 +13,9 @@ var etcdPlants = []plantedBug{
 	{"R17 acts without a majority that agrees", "TestTwoThatDiffer", `without the third|damaged member: <nil>`, []edit{
 		{"internal/cluster/etcdmeta/compare.go", "return p.majority(p.agreeing)", "return ON || p.majority(p.agreeing)"},
 	}},
+	{"R17 lets raft hear another history", "TestTwoHistoriesDoNotMix", `the gate is open`, []edit{
+		{"internal/cluster/etcdmeta/handshake.go", "g.turn(member, differ)", "g.turn(member, differ && !ON)"},
+	}},
 }
 
 func TestCanaryOfEtcd(t *testing.T) {

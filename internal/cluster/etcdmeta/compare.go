@@ -271,6 +271,13 @@ func (s *Store) compareWith(ctx context.Context, m Member, claim metacheck.Claim
 	if errors.Is(err, errEarlierVersion) {
 		return s.compareHashes(ctx, m)
 	}
+	// A member that shuts the leader out has no quorum to respond with. The leader can still have one, with a member
+	// that knows no handshake, and would then never meet the majority that contradicts it.
+	if _, known := s.differing.Load(m.Node); err != nil && known && s.Leader() != noNode {
+		if differ, _ := s.gate.exchange(ctx, m); differ { // an error gives no verdict
+			return differs
+		}
+	}
 	if r.Verdict == agrees && r.Rev > claim.Rev { // a member that has skipped entries agrees on all that it has
 		if own, err := s.boundedBarrier(ctx); err != nil {
 			return ""

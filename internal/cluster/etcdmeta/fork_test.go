@@ -136,6 +136,9 @@ func TestTwoHistoriesDoNotMix(t *testing.T) {
 	must(t, errors.Join(majority[0].Close(), majority[1].Close()))
 	good, first := start(t, good.cfg), start(t, forgetful[0])
 	eventually(t, "the two have met", func() bool { return len(good.Differing()) == 1 || first.Leader() != noNode })
+	if !contactOf(good, 1).shut {
+		t.Fatal("the gate is open")
+	}
 	majority = []*Store{first, start(t, forgetful[1])}
 	if err := good.Verify(patient(t)); !errors.Is(err, ErrForked) {
 		t.Fatalf("the member with the other history: %v", err)

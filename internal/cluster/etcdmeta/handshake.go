@@ -93,7 +93,7 @@ func (g *gate) turn(member uint64, shut bool) {
 
 // ask tries one handshake.
 func (g *gate) ask(m Member) {
-	if differ, err := g.exchange(m); err == nil {
+	if differ, err := g.exchange(g.s.life, m); err == nil {
 		g.conclude(m.ID, m.Node, differ)
 	}
 	g.mu.Lock()
@@ -103,26 +103,26 @@ func (g *gate) ask(m Member) {
 
 // exchange has a member judge this one's claim. One that is behind responds with its own. If that is part of this
 // member's history, it is sent back, so that the other can open its gate even if it cannot dial.
-func (g *gate) exchange(m Member) (differ bool, err error) {
+func (g *gate) exchange(ctx context.Context, m Member) (differ bool, err error) {
 	s := g.s
-	own, err := s.claim(s.life)
+	own, err := s.claim(ctx)
 	if err != nil {
 		return false, err
 	}
 	q := s.question(own)
 	q.To, q.Addr = m.ID, s.cfg.Peers[s.cfg.NodeID]
-	r, err := ask(s.life, s.client, s.dialed(m), handshakePath, q)
+	r, err := ask(ctx, s.client, s.dialed(m), handshakePath, q)
 	if errors.Is(err, errEarlierVersion) {
 		return false, nil // releases up to 0.3.0 are compared only once there is a quorum
 	}
 	if err != nil || r.Claim == nil {
 		return r.Verdict == differs, err
 	}
-	if s.judge(s.life, *r.Claim, own.Rev) == differs {
+	if s.judge(ctx, *r.Claim, own.Rev) == differs {
 		return true, nil
 	}
 	q.Claim = *r.Claim
-	_, err = ask(s.life, s.client, s.dialed(m), handshakePath, q)
+	_, err = ask(ctx, s.client, s.dialed(m), handshakePath, q)
 	return false, err
 }
 

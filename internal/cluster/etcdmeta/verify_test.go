@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"strings"
 	"sync"
@@ -85,7 +86,31 @@ func TestSingleVoterSealsOlderValuesAndSealsAgainAfterCompaction(t *testing.T) {
 	wantDamage(t, err)
 }
 
+// withoutHandshakes has a member respond as one of release 0.3.0 does.
+func withoutHandshakes(s *Store) {
+	mux := http.NewServeMux()
+	mux.Handle("/", *s.handler.Load())
+	mux.Handle(handshakePath, http.NotFoundHandler())
+	s.handler.Store(new(http.Handler(mux)))
+}
+
 func TestTwoThatDifferWaitForTheThird(t *testing.T) {
+	t.Parallel()
+	t.Run("with handshakes", func(t *testing.T) { twoThatDiffer(t, func([]*Store) {}) })
+	t.Run("with a quorum", func(t *testing.T) {
+		twoThatDiffer(t, func(two []*Store) {
+			for _, s := range two {
+				withoutHandshakes(s)
+			}
+			for _, s := range two {
+				snapshot(t, s)
+				s.differing.Clear()
+			}
+		})
+	})
+}
+
+func twoThatDiffer(t *testing.T, prepare func(two []*Store)) {
 	t.Parallel()
 	all := configs(t, 3)
 	stores := startAll(t, all)
@@ -95,6 +120,7 @@ func TestTwoThatDifferWaitForTheThird(t *testing.T) {
 	}
 	spoil(t, all[0])
 	two := []*Store{start(t, all[0]), start(t, all[1])}
+	prepare(two)
 	results := []chan error{make(chan error, 1), make(chan error, 1)}
 	for i, s := range two {
 		go func() { results[i] <- s.Verify(patient(t)) }()
@@ -108,7 +134,7 @@ func TestTwoThatDifferWaitForTheThird(t *testing.T) {
 	if err := <-results[0]; !errors.Is(err, ErrForked) || !strings.Contains(err.Error(), "no checksums yet") {
 		t.Fatalf("the damaged member: %v", err)
 	}
-	must(t, <-results[1])
+	must(t, errors.Join(two[0].Close(), <-results[1])) // a failed member leads until its process stops
 	eventually(t, "etcd's hashes agree", func() bool {
 		return two[1].compareHashes(patient(t), two[1].Members()[2]) == agrees
 	})
