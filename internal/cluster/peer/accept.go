@@ -103,8 +103,8 @@ func (r *remote) admit(theirs *hello) verdict {
 	default:
 		return notReady
 	}
-	before := r.known.Load()
-	if before == theirs.incarnation {
+	changes := r.changes.Load()
+	if r.known.Load() == theirs.incarnation {
 		return accepted
 	}
 	c, listed, err := r.dial(r.t.ctx, forProbe)
@@ -120,7 +120,7 @@ func (r *remote) admit(theirs *hello) verdict {
 	case err != nil:
 		return notReady
 	}
-	r.meet(before, theirs.incarnation)
+	r.meet(changes, theirs.incarnation)
 	return accepted
 }
 

@@ -35,14 +35,14 @@ func (r *remote) keepDialed(why purpose, l lane) {
 	t := r.t
 	pause, hangups := time.Duration(0), 0
 	for r.ctx.Err() == nil {
-		before := r.known.Load()
+		changes, before := r.changes.Load(), r.known.Load()
 		c, theirs, err := r.dial(r.ctx, why)
 		if hangups++; !hungUp(err) {
 			hangups = 0
 		}
 		switch {
 		case err == nil:
-			r.meet(before, theirs.incarnation)
+			r.meet(changes, theirs.incarnation)
 			began := t.cfg.Clock.Mono()
 			r.carry(c, l, theirs.incarnation)
 			c.finish()
@@ -52,7 +52,7 @@ func (r *remote) keepDialed(why purpose, l lane) {
 		case theirs != nil && theirs.incarnation != before,
 			errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, ErrSecret),
 			hangups >= hangupsMax && !r.connected():
-			r.meet(before, 0)
+			r.meet(changes, 0)
 		}
 		t.warn(r.id, err)
 		if errors.As(err, new(*net.DNSError)) && r.ctx.Err() == nil && t.due(warning{r.id, errLookup}) {

@@ -34,9 +34,10 @@ type remote struct {
 	traffic traffic // of the link
 	breaks  atomic.Int64
 
-	change sync.Mutex   // held while known is changed or a connection is put in place
-	known  atomic.Int64 // the incarnation; 0: none
-	conns  [lanes]atomic.Pointer[conn]
+	change  sync.Mutex   // held while known is changed or a connection is put in place
+	known   atomic.Int64 // the incarnation; 0: none
+	changes atomic.Int64 // of known, which can return to an earlier value
+	conns   [lanes]atomic.Pointer[conn]
 }
 
 func newRemote(t *TCP, id int32) *remote {
@@ -69,12 +70,13 @@ func (r *remote) connected() bool {
 	return false
 }
 
-// meet records which incarnation was found at the peer's address, 0 for none, by a dial that began when before was
-// known. If another dial has found something since, this one may be the older news and is dropped.
-func (r *remote) meet(before, found int64) {
+// meet records which incarnation was found at the peer's address, 0 for none, by a dial that began after so many
+// changes. If another dial has found something since, this one may be the older news and is dropped.
+func (r *remote) meet(changes, found int64) {
 	r.change.Lock()
 	defer r.change.Unlock()
-	if r.known.Load() != before || found == before {
+	before := r.known.Load()
+	if r.changes.Load() != changes || found == before {
 		return
 	}
 	for l := range lanes {
@@ -85,6 +87,7 @@ func (r *remote) meet(before, found int64) {
 		r.t.handler.Load().Broke(r.id, true)
 	}
 	r.known.Store(found)
+	r.changes.Add(1)
 	if found != 0 {
 		r.hurry()
 	}
