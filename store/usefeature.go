@@ -24,6 +24,9 @@ const FeatureClusterLevel3 = "cluster-level-3"
 // FeatureClusterLevel5 is the feature of a node whose cluster has reached feature level 5.
 const FeatureClusterLevel5 = "cluster-level-5"
 
+// FeatureClusterLevel6 is the feature of a node whose cluster has reached feature level 6.
+const FeatureClusterLevel6 = "cluster-level-6"
+
 // FeatureQueueDelays is the feature of a directory whose queues may have delayed or redriven records, or reasons.
 const FeatureQueueDelays = "queue-delays"
 
@@ -32,8 +35,11 @@ const FeatureTierPages = "tier-pages"
 
 // IsClusterFeature reports whether a feature is one that only a cluster node's directory has.
 func IsClusterFeature(name string) bool {
-	return name == featureCluster || name == FeatureClusterLevel3 || name == FeatureClusterLevel5
+	return name == featureCluster || slices.Contains(levelFeatures, name)
 }
+
+// levelFeatures are the features that stand for a cluster's feature level.
+var levelFeatures = []string{FeatureClusterLevel3, FeatureClusterLevel5, FeatureClusterLevel6}
 
 // optionalFeatures are the features that this program knows, besides those of a cluster node.
 var optionalFeatures = []string{
@@ -54,7 +60,7 @@ var optionalFeatures = []string{
 // UseFeature makes the directory one of format 2 that lists a feature, durably, so that no older program opens it. Call
 // it before the first data of that feature is written. Every call reads two small files.
 func (s *Store) UseFeature(name string) error {
-	if !slices.Contains(optionalFeatures, name) && name != FeatureClusterLevel3 && name != FeatureClusterLevel5 {
+	if !slices.Contains(optionalFeatures, name) && !slices.Contains(levelFeatures, name) {
 		return fmt.Errorf("store: unknown feature %q", name)
 	}
 	s.marks.Lock()

@@ -22,7 +22,7 @@ const (
 	// NoNode stands where there is no leader or controller.
 	NoNode int32 = -1
 	// Level is the highest feature level of this program.
-	Level = 5
+	Level = 6
 	// LevelBeyondKafka is the feature level that message ids and prepared transactions need.
 	LevelBeyondKafka = 2
 	// LevelVerified is the feature level from which nodes verify each other's copies and metadata.
@@ -35,6 +35,8 @@ const (
 	LevelTiering = 4
 	// Level5 is the feature level of all that 0.3.0 would misread. docs/upgrading.md lists it.
 	Level5 = 5
+	// Level6 is the feature level of all that 0.4.0 would misread or ignore. docs/upgrading.md lists it.
+	Level6 = 6
 	// OffsetsTopic has one partition for each group shard.
 	OffsetsTopic = "__consumer_offsets"
 

@@ -22,6 +22,7 @@ func (n *Node) checkLevel(ctx context.Context) error {
 func (n *Node) markLevel() {
 	n.markAt(cluster.LevelVerified, store.FeatureClusterLevel3)
 	n.markAt(cluster.Level5, store.FeatureClusterLevel5)
+	n.markAt(cluster.Level6, store.FeatureClusterLevel6)
 }
 
 // markAt waits for a level and lists its feature, unless the node stops first.
