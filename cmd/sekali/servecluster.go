@@ -133,6 +133,8 @@ func (f clusterFlags) clusterConfig(conf *config.Resolved) (*bootstrap.Config, e
 		Quota:     number("sekali.cluster.etcd.quota.bytes"),
 	}
 	c.Store.FS = vfs.OS()
+	patienceMs := max(number("sekali.replica.stall.ms"), number("sekali.cluster.silence.ms"))
+	c.LinkSilence = peer.SilenceBeyond(time.Duration(patienceMs) * time.Millisecond)
 	c.ResumeAfter = time.Duration(number(cluster.ResumeSetting)) * time.Millisecond
 	c.Doubted = func(rev meta.Rev) bool {
 		return node.MayHaveLostMetadata(c.Store, node.TrustOf(conf.Get("sekali.cluster.trust.flushes")), rev)

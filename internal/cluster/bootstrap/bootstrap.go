@@ -62,6 +62,7 @@ type Config struct {
 	Doubted     func(meta.Rev) bool
 	ResumeAfter time.Duration
 
+	LinkSilence         time.Duration // see peer.Config.Silence
 	Heartbeat, Election time.Duration // etcd's; 0: the defaults
 	Quota               int64
 	Log                 *slog.Logger
@@ -254,7 +255,7 @@ func (m *Member) listen(addr string, keys *peer.Keys) error {
 	own := m.record.Load()
 	m.Net, err = peer.Open(peer.Config{
 		NodeID: m.NodeID, Nodes: WithIDs(own.Nodes, own.roster().FirstID()), Members: own.peers(),
-		Keys: keys, Listener: ln, Logger: m.log, Names: m.names,
+		Keys: keys, Listener: ln, Logger: m.log, Names: m.names, Silence: m.cfg.LinkSilence,
 	})
 	if err != nil {
 		_ = ln.Close()

@@ -18,7 +18,6 @@ const (
 	writeSize = 256 << 10 // bytes encrypted before a system call, so that the receiver works meanwhile
 	readSize  = 128 << 10
 	keepMax   = 1 << 20 // the largest queue buffer that is kept for reuse
-	ticks     = 8       // in one Config.Silence
 )
 
 var (
@@ -178,11 +177,15 @@ func (c *conn) run(clk clock.Clock, silence time.Duration, bulk bool, got func(M
 // watch breaks a silent connection and keeps an idle one from being silent. It counts ticks, not time, so that a
 // pause of this process is not held against the peer.
 func (c *conn) watch(clk clock.Clock, silence time.Duration) {
-	for quiet := 0; clock.SleepUnless(clk, silence/ticks, c.closed); {
-		if quiet++; !c.sock.silent() {
+	// The pings keep their pace under a longer limit, since the peer may have the default one.
+	tick := min(silence, defaultSilence) / ticksPerSilence
+
+	for quiet := time.Duration(0); clock.SleepUnless(clk, tick, c.closed); {
+		quiet += tick
+		if !c.sock.silent() {
 			quiet = 0
 		}
-		if quiet >= ticks {
+		if quiet >= silence {
 			_ = c.close(errSilent)
 		} else if !c.wrote.Swap(false) {
 			c.send(ping{}, nil)

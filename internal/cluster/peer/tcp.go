@@ -97,7 +97,7 @@ func Open(cfg Config) (*TCP, error) {
 	}
 	cfg.Names = cmp.Or(cfg.Names, names.New(cfg.Clock))
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	cfg.Silence = cmp.Or(cfg.Silence, 2*time.Second)
+	cfg.Silence = cmp.Or(cfg.Silence, defaultSilence)
 	var random [8]byte
 	_, _ = rand.Read(random[:]) // never fails
 	t := &TCP{
