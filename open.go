@@ -25,7 +25,7 @@ type Options struct {
 
 // Open runs a single node in this process, on a data directory that it creates if need be. The directory is the same as
 // the daemon's, and one process at a time can have it. Open returns when the logs are recovered; ctx bounds only that.
-// No ACL applies to the calls of the DB.
+// No ACL applies to the calls of the DB. Relative paths, in dir and in the settings, do not follow a later os.Chdir.
 func Open(ctx context.Context, dir string, o Options) (*DB, error) {
 	config, err := o.config(dir)
 	if err != nil {

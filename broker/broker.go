@@ -30,7 +30,8 @@ const (
 )
 
 // Open locks the data directory, recovers the store and listens. No connection is accepted before Serve. An error
-// leaves nothing open; if a setting caused it, it matches [*SettingError].
+// leaves nothing open; if a setting caused it, it matches [*SettingError]. Relative paths do not follow a later
+// os.Chdir.
 func Open(ctx context.Context, c Config) (*Server, error) {
 	node, err := broker.OpenWith(ctx, c.internal(), page.Read)
 	if err != nil {

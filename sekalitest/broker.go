@@ -54,9 +54,10 @@ func Start(t testing.TB, o ...Option) *Broker {
 	opts, err := newOptions(o)
 	b.check("Start", err)
 	b.config = opts.config
+	_ = b.config.Anchor() // now, since a restart may come after t.Chdir; without it the paths stay relative
 	dir := ""
 	if opts.onDisk {
-		dir = t.TempDir() // first, so that it is removed after the nodes have ended
+		dir = b.config.Path(t.TempDir()) // first, so that it is removed after the nodes have ended
 	}
 	t.Cleanup(b.close)
 	b.check("Start", b.assemble(opts.nodes, dir))

@@ -15,6 +15,9 @@ import (
 // openAudit starts the audit log, if the configuration asks for one.
 func (s *Server) openAudit() (err error) {
 	if path := s.cfg.AuditFile(); path != "" {
+		if path != vfs.StandardOutput {
+			path = s.cfg.Path(path)
+		}
 		s.audit, err = audit.Open(audit.Config{To: &vfs.LineFile{Path: path}, Cluster: s.clusterID, Node: s.nodeID,
 			Clock: s.clk, Log: s.log})
 		if err != nil {

@@ -63,7 +63,9 @@ func openProvider(c *Config, listener string, p settings.OAuthProvider) (o oauth
 	if o, err = p.Config(); err != nil {
 		return o, err
 	}
-	fs, trustStore, tokenFile := c.Store.FS, p.Get(settings.OAuthTrustSetting), p.Get(settings.OAuthTokenSetting)
+	fs := c.Store.FS
+	trustStore, tokenFile := c.Path(p.Get(settings.OAuthTrustSetting)), c.Path(p.Get(settings.OAuthTokenSetting))
+	keys.File = c.Path(keys.File)
 	readFiles := func() (string, *tls.Config, error) {
 		bearer, bearerErr := providerBearer(fs, tokenFile)
 		secure, err := providerTLS(fs, trustStore)

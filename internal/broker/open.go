@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"path"
 
 	"sekali/engine"
 	"sekali/internal/access/oauth"
@@ -37,6 +38,9 @@ func OpenWith(ctx context.Context, c Config, mirrors MirrorReader) (*Server, err
 	}
 	if c.Store.FS == nil {
 		c.Store.FS = vfs.OS()
+		if err := c.Anchor(); err != nil && !path.IsAbs(c.Store.Dir) {
+			c.Log.Warn("the data directory has no absolute path, so the process must keep its working directory", "err", err)
+		}
 	}
 	s := &Server{
 		cfg: c, log: c.Log, clk: c.Clock, metrics: newMetrics(), clustered: c.Cluster != nil,

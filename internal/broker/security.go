@@ -62,8 +62,8 @@ func (s *Server) secured(name string) (sec listenerSecurity, err error) {
 	if sec.names, err = auth.ParseNameRules(get("ssl.principal.mapping.rules")); err != nil {
 		return sec, fmt.Errorf("broker: listener %s: %w", name, err)
 	}
-	files := tlsFiles{keyStore: get("ssl.keystore.location"), trustStore: get("ssl.truststore.location"),
-		clients: clientAuth[get("ssl.client.auth")]}
+	files := tlsFiles{clients: clientAuth[get("ssl.client.auth")]}
+	files.keyStore, files.trustStore = storesOf(&s.cfg, name)
 	if files.policy, err = tlsconf.NewPolicy(get("ssl.enabled.protocols"), get("ssl.cipher.suites")); err != nil {
 		return sec, fmt.Errorf("broker: listener %s: %w", name, err)
 	}

@@ -17,7 +17,7 @@ func (s *Server) tlsChanges(conf *Config) (func(), error) {
 			continue
 		}
 		files, started := source.inUse().files, source.started.Swap(true)
-		key, trust := conf.Security.Of(name, settings.KeyStoreSetting), conf.Security.Of(name, settings.TrustStoreSetting)
+		key, trust := storesOf(conf, name)
 		setting, value := settings.KeyStoreSetting, key
 		if key == files.keyStore {
 			setting, value = settings.TrustStoreSetting, trust
@@ -47,6 +47,13 @@ func (s *Server) tlsChanges(conf *Config) (func(), error) {
 			fresh.reportDates()
 		}
 	}, nil
+}
+
+// storesOf returns the paths of a listener's key store and trust store.
+func storesOf(c *Config, listener string) (key, trust string) {
+	key = c.Path(c.Security.Of(listener, settings.KeyStoreSetting))
+	trust = c.Path(c.Security.Of(listener, settings.TrustStoreSetting))
+	return key, trust
 }
 
 // inUse returns the source whose files new connections get: s itself, until a run-time change names other files.

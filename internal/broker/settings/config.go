@@ -13,6 +13,7 @@ import (
 	"sekali/group"
 	"sekali/internal/clock"
 	corenode "sekali/internal/node"
+	"sekali/internal/vfs"
 	"sekali/store"
 	"sekali/wire"
 )
@@ -136,6 +137,7 @@ type Config struct {
 	moveRate       int64
 	clientMetrics  ClientMetrics
 	quotas         Quotas
+	workDir        vfs.WorkDir // from Anchor on
 }
 
 // AllListeners are the Kafka listeners and then the HTTP ones: the order of Server.securities.

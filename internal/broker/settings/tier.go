@@ -15,7 +15,11 @@ import (
 type Tier = tiering.Settings
 
 // Tier returns the settings of tiered storage.
-func (c *Config) Tier() Tier { return c.tier }
+func (c *Config) Tier() Tier {
+	t := c.tier
+	t.CAFile, t.CredentialsFile, t.TokenFile = c.Path(t.CAFile), c.Path(t.CredentialsFile), c.Path(t.TokenFile)
+	return t
+}
 
 func tierSettings() []Setting {
 	return append(bucketSettings(),
