@@ -143,12 +143,11 @@ func (d *discovery) copyPolicy(ctx context.Context) error {
 	}
 	slices.Sort(names)
 	aclErr := d.copyACLs(ctx)
-	want, unread := policy.ReadSettings(ctx, d.Source, names)
-	unwritten := policy.SyncSettings(ctx, d.journal.Target, want)
+	want, uncopied := d.copySettings(ctx, names)
 	err := aclErr
 	d.locked(func() {
 		for _, name := range names {
-			t, failed := d.topics[name], cmp.Or(unread[name], unwritten[name])
+			t, failed := d.topics[name], uncopied[name]
 			if errors.Is(failed, policy.ErrMirrored) {
 				d.fail(t, failed.Error())
 			}
@@ -157,7 +156,8 @@ func (d *discovery) copyPolicy(ctx context.Context) error {
 					d.Log.Warn("the source keeps less of a topic, and the copy follows", "topic", name, "setting", change)
 				}
 				t.settings = want[name]
-				d.finder.SetDeduplicated(name, t.settings.Deduplicated() && !t.settings.Compacted())
+				_, compacted := t.History.Since(t.caughtUp())
+				d.finder.SetDeduplicated(name, t.settings.Deduplicated() && !compacted)
 			}
 		}
 	})
@@ -165,6 +165,33 @@ func (d *discovery) copyPolicy(ctx context.Context) error {
 		d.policyCopied = time.Now()
 	}
 	return err
+}
+
+// settingsShelfLife is how long after a read of the source's settings they may still be written to the target.
+const settingsShelfLife = 30 * time.Second
+
+// copySettings gives the copies of some topics the settings of the source. It returns those, and the topics that failed.
+func (d *discovery) copySettings(ctx context.Context, names []string) (map[string]policy.Settings, map[string]error) {
+	unseeded := d.seedHistories(ctx, names)
+
+	asked := time.Now()
+	want, failed := policy.ReadSettings(ctx, d.Source, names)
+	for name, err := range unseeded {
+		failed[name] = cmp.Or(failed[name], err)
+		delete(want, name)
+	}
+	if err := d.observe(ctx, want, asked); err != nil {
+		for name := range want {
+			failed[name] = err
+		}
+		return nil, failed
+	}
+
+	// A mirror that wakes from a pause must not write what the source may have taken back meanwhile.
+	ctx, cancel := context.WithDeadline(ctx, asked.Add(settingsShelfLife))
+	defer cancel()
+	maps.Copy(failed, policy.SyncSettings(ctx, d.journal.Target, want))
+	return want, failed
 }
 
 func (d *discovery) copyACLs(ctx context.Context) error {

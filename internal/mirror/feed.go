@@ -23,8 +23,9 @@ const (
 
 var (
 	errCompacted = errors.New("was compacted while the mirror was more than delete.retention.ms behind, " +
-		"so a tombstone or a marker may be missing; a new copy fails too unless it takes less time than that, " +
-		"so first raise the setting on the source, or leave the topic out of --topics")
+		"by its smallest value in that time, so a tombstone or a marker may be missing; no later value mends this " +
+		"copy; a new copy fails too unless it takes less time than the setting allows, so raise that on the source " +
+		"before the new copy begins, or leave the topic out of --topics")
 	errMixed = errors.New("may have another leader than when its copy began, and that replica may have compacted " +
 		"away a tombstone or a marker that the copied records need")
 )
@@ -44,6 +45,7 @@ type feed struct {
 
 	// These belong to the lane.
 	settings policy.Settings
+	past     policy.History
 	topicID  journal.ID // of an internal topic
 	next     int64
 	end      int64 // the highest that the leader has shown; a throttled response shows none
@@ -81,7 +83,7 @@ type delivery struct {
 
 // verify checks that a leader continues what was read.
 func (f *feed) verify(ctx context.Context, from *source.Fetcher, md *source.Metadata) error {
-	compacted := f.part == nil || f.settings.Compacted()
+	compacted := f.part == nil || f.past.EverCompacted()
 	if f.last != nil {
 		tail := source.Tail{End: endOf(f.last), Epoch: f.last.LeaderEpoch(), Batch: f.last, Compacted: compacted}
 		if _, err := from.Verify(ctx, md, f.id, tail); err != nil || tail.End == f.next {
@@ -169,19 +171,20 @@ func (f *feed) atOrigin() bool {
 }
 
 // missedTombstones applies M10. All that the feed has not read was written after fresh, and every replica keeps a
-// tombstone or a marker for delete.retention.ms.
+// tombstone or a marker for the smallest delete.retention.ms since then.
 //
 // A first copy has no such time. But a replica starts that period only when it removes the records that the tombstone
 // or marker is meant for, so what it showed at the origin stays explained for as long. That says nothing of another
 // replica, which compacts at its own times and may have dropped both long ago.
 func (f *feed) missedTombstones(got source.Fetched, now int64) bool {
-	retention, compacted := internalRetention<<min(f.rereads, internalDoublings), true
-	if f.part != nil {
-		retention, compacted = f.settings.DeleteRetention(), f.settings.Compacted()
-	}
 	since := f.fresh
 	if f.atOrigin() {
 		since = max(since, f.origin.Time)
+	}
+
+	retention, compacted := internalRetention<<min(f.rereads, internalDoublings), true
+	if f.part != nil {
+		retention, compacted = f.past.Since(since)
 	}
 	return (got.Gaps || got.Thinned && compacted) && (since == 0 || now-since > retention.Milliseconds())
 }

@@ -14,6 +14,8 @@ import (
 	"sekali/internal/mirror/target"
 )
 
+var compactedDaily = policy.History{{DeleteRetentionMs: (24 * time.Hour).Milliseconds(), Compacted: true}}
+
 // response has a batch of two records at each base offset.
 func response(wanted, end int64, bases ...int64) source.Fetched {
 	got := source.Fetched{Next: wanted, Start: wanted, End: end}
@@ -79,7 +81,7 @@ func TestCompactionFailsOnlyALateFeed(t *testing.T) {
 		"caught up":         {[]source.Fetched{response(2, 4, 2)}, false},
 		"always a bit late": {[]source.Fetched{response(2, 6, 2), response(4, 8, 4)}, false},
 	} {
-		f := feed{part: new(partition), settings: policy.Settings{"cleanup.policy": "compact"}}
+		f := feed{part: new(partition), past: compactedDaily}
 		_, err := f.accept(response(0, 4, 0), time.Now().Add(-48*time.Hour))
 		for _, got := range append(c.between, response(6, 22, 20)) {
 			if err != nil {
@@ -89,6 +91,45 @@ func TestCompactionFailsOnlyALateFeed(t *testing.T) {
 		}
 		if errors.Is(err, errCompacted) != c.fails {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestGapIsJudgedByTheSettingsOfItsTime(t *testing.T) {
+	ago := func(hours time.Duration) int64 { return time.Now().Add(-hours * time.Hour).UnixMilli() }
+	const day, week = 24 * 3600_000, 7 * 24 * 3600_000
+	raised := func(until int64) policy.History {
+		return policy.History{
+			{DeleteRetentionMs: day, Compacted: true, Until: until},
+			{DeleteRetentionMs: week, Compacted: true},
+		}
+	}
+	uncompacted := func(until int64) policy.History {
+		return policy.History{{DeleteRetentionMs: day, Compacted: true, Until: until}, {DeleteRetentionMs: day}}
+	}
+	gap, thinned := response(2, 22, 20), response(2, 22, 2)
+	thinned.Thinned = true
+
+	for name, c := range map[string]struct {
+		end  int64 // that the source showed two days ago, with the offsets 0 and 1
+		past policy.History
+		got  source.Fetched
+		want error
+	}{
+		"raised while away":             {2, raised(ago(0)), gap, errCompacted},
+		"raised before":                 {2, raised(ago(49)), gap, nil},
+		"raised during a first copy":    {22, raised(ago(47)), gap, errCompacted},
+		"raised before a first copy":    {22, raised(ago(49)), gap, nil},
+		"compaction turned off, away":   {2, uncompacted(ago(0)), thinned, errCompacted},
+		"compaction turned off, before": {2, uncompacted(ago(49)), thinned, nil},
+	} {
+		f := feed{part: new(partition), past: c.past}
+		_, err := f.accept(response(0, c.end, 0), time.UnixMilli(ago(48)))
+		if err == nil {
+			_, err = f.accept(c.got, time.Now())
+		}
+		if !errors.Is(err, c.want) {
+			t.Errorf("M10: %s: %v, want %v", name, err, c.want)
 		}
 	}
 }
@@ -105,7 +146,7 @@ func TestFirstCopyTrustsOnlyItsReplica(t *testing.T) {
 		"a node that led again":    {22, source.Leader{Node: 1, Epoch: 6}, errMixed},
 		"after it reached the end": {2, source.Leader{Node: 2, Epoch: 5}, nil},
 	} {
-		f := feed{part: new(partition), settings: policy.Settings{"cleanup.policy": "compact"}, replica: first}
+		f := feed{part: new(partition), past: compactedDaily, replica: first}
 		_, err := f.accept(response(0, c.end, 0), time.Now())
 		if f.replica = c.replica; err == nil {
 			_, err = f.accept(response(2, 22, 20), time.Now())
@@ -123,7 +164,7 @@ func TestUnrecordedOriginTrustsOnlyASoleReplica(t *testing.T) {
 		want error
 	}{{true, 0, nil}, {true, 48 * time.Hour, errCompacted}, {false, 0, errMixed}} {
 		f := feed{
-			part: new(partition), settings: policy.Settings{"cleanup.policy": "compact"},
+			part: new(partition), past: compactedDaily,
 			next: 2, last: response(0, 22, 0).Last, replica: source.Leader{Node: 1, Epoch: -1},
 			origin: journal.Origin{Node: journal.UnknownNode, Time: time.Now().Add(-c.age).UnixMilli()},
 		}
@@ -136,7 +177,7 @@ func TestUnrecordedOriginTrustsOnlyASoleReplica(t *testing.T) {
 
 func TestDeposedLeaderProvesNoEnd(t *testing.T) {
 	for age, want := range map[time.Duration]error{time.Second: nil, 48 * time.Hour: errCompacted} {
-		f := feed{part: new(partition), settings: policy.Settings{"cleanup.policy": "compact"}}
+		f := feed{part: new(partition), past: compactedDaily}
 		f.moveTo(source.Leader{Node: 1}, time.Now())
 		_, err := f.accept(response(0, 2, 0), time.Now())
 		if f.moveTo(source.Leader{Node: 2}, time.Now().Add(-age)); err == nil {

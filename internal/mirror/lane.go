@@ -148,7 +148,7 @@ func (l *lane) gather() (md *source.Metadata, ready, unverified, leaving []*feed
 		}
 		p := f.part
 		if f.lane == l && p != nil {
-			f.settings = p.topic.settings
+			f.settings, f.past = p.topic.settings, p.topic.History
 		}
 		switch {
 		case f.lane != l:

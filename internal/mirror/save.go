@@ -62,6 +62,7 @@ func (r *run) snapshot() (*journal.State, map[*partition]int64) {
 	var lag int64
 	for _, name := range slices.Sorted(maps.Keys(r.topics)) {
 		t := r.topics[name]
+		r.shortenHistory(t)
 		saved := t.Topic
 		saved.Stalled, saved.Warning = r.stalled(t), t.warning()
 		for _, p := range t.parts {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -43,13 +44,29 @@ func (l *lane) checkSettings(ctx context.Context, feeds []*feed, fetched []sourc
 			fetched[i] = source.Fetched{Partition: got.Partition, Err: err}
 		}
 	}
+
+	// The batches are judged with what was read after them, since the mirror may have been paused before the fetch.
+	l.locked(func() {
+		for _, f := range feeds {
+			if f.part != nil {
+				f.past = f.part.topic.History
+			}
+		}
+	})
 }
 
-// compareSettings is policy.CheckSettings, and has changed settings copied again.
+// compareSettings is policy.CheckSettings. It adds to the histories, and has changed settings copied again.
 func (r *run) compareSettings(
 	ctx context.Context, from kmsg.Requestor, copied map[string]policy.Settings,
 ) map[string]error {
-	failed := policy.CheckSettings(ctx, from, copied)
+	asked := time.Now()
+	seen, failed := policy.CheckSettings(ctx, from, copied)
+	if err := r.observe(ctx, seen, asked); err != nil {
+		for name := range seen {
+			failed[name] = err
+		}
+	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for name, err := range failed {

@@ -3,6 +3,7 @@ package mirror
 import (
 	"fmt"
 	"iter"
+	"math"
 	"slices"
 	"time"
 
@@ -36,11 +37,16 @@ const briefTombstones = 10 * time.Minute
 
 // warning announces errCompacted, or is empty.
 func (t *topic) warning() string {
-	if !t.followed() || !t.settings.Compacted() || t.settings.DeleteRetention() >= briefTombstones {
+	retention, compacted := t.History.Since(t.caughtUp())
+	if !t.followed() || !compacted || retention >= briefTombstones {
 		return ""
 	}
-	return fmt.Sprintf("it can fail once the mirror is %s behind; raise delete.retention.ms on the source",
-		t.settings.DeleteRetention())
+
+	advice := "raise delete.retention.ms on the source, which counts once the mirror has caught up under the new value"
+	if present, _ := t.History.Since(math.MaxInt64); present >= briefTombstones {
+		advice = "the raised delete.retention.ms counts once the mirror has caught up"
+	}
+	return fmt.Sprintf("it can fail once the mirror is %s behind; %s", retention, advice)
 }
 
 // partition is a partition of the mirror. While End equals Stored, only its lane appends to it. Otherwise the lane

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"sekali/internal/mirror/policy"
 	"sekali/internal/mirror/target"
 )
 
@@ -65,6 +66,7 @@ type topicNotes struct {
 	Created    bool                   `json:"created,omitzero"`
 	Stalled    string                 `json:"stalled,omitzero"`
 	Warning    string                 `json:"warning,omitzero"`
+	History    policy.History         `json:"history,omitempty"`
 	Partitions map[int]PartitionNotes `json:"partitions,omitempty"`
 }
 
@@ -80,13 +82,13 @@ func (s *State) encodeNotes() ([]byte, error) {
 		}
 	}
 	for _, t := range s.Topics {
-		of := topicNotes{t.New, t.Created, t.Stalled, t.Warning, map[int]PartitionNotes{}}
+		of := topicNotes{t.New, t.Created, t.Stalled, t.Warning, t.History, map[int]PartitionNotes{}}
 		for i, p := range t.Partitions {
 			if p.PartitionNotes != (PartitionNotes{}) {
 				of.Partitions[i] = p.PartitionNotes
 			}
 		}
-		if of.New || of.Created || of.Stalled != "" || of.Warning != "" || len(of.Partitions) > 0 {
+		if of.New || of.Created || of.Stalled != "" || of.Warning != "" || len(of.History)+len(of.Partitions) > 0 {
 			n.Topics[t.Name] = of
 		}
 	}
@@ -113,6 +115,7 @@ func (s *State) decodeNotes(text []byte) error {
 		t := &s.Topics[i]
 		of := n.Topics[t.Name]
 		t.New, t.Created, t.Stalled, t.Warning = of.New, of.Created, of.Stalled, of.Warning
+		t.History = of.History
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			p.PartitionNotes = of.Partitions[j]

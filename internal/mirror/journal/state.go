@@ -140,6 +140,8 @@ type Topic struct {
 	Stalled string `json:"-"`
 	// Warning is why it is likely to fail. It is a note.
 	Warning string `json:"-"`
+	// History has the source's settings of compaction since the copy was last caught up (M10). It is a note.
+	History policy.History `json:"-"`
 }
 
 // HasCopy reports whether the mirror owns a topic of this name on the target.

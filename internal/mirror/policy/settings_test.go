@@ -117,7 +117,8 @@ func TestOnlySettingsThatKeepMoreAreUrgent(t *testing.T) {
 		copied, failed := ReadSettings(t.Context(), src, []string{"t"})
 		must(t, failed["t"])
 		copied["t"][c.name] = c.copied
-		if err := CheckSettings(t.Context(), src, copied)["t"]; !errors.Is(err, c.want) {
+		_, failed = CheckSettings(t.Context(), src, copied)
+		if err := failed["t"]; !errors.Is(err, c.want) {
 			t.Errorf("%s was copied as %s: %v, want %v", c.name, c.copied, err, c.want)
 		}
 	}

@@ -26,6 +26,16 @@ func ReadSettings(ctx context.Context, src kmsg.Requestor, topics []string) (map
 	return all, failed
 }
 
+// ReadCopied returns the settings in force for topics of the target. Each topic is in exactly one of the two results.
+func ReadCopied(ctx context.Context, tgt kmsg.Requestor, topics []string) (map[string]Settings, map[string]error) {
+	described, failed := describe(ctx, tgt, onTarget, topics)
+	all := map[string]Settings{}
+	for topic, d := range described {
+		all[topic] = d.effective
+	}
+	return all, failed
+}
+
 // TargetsOwn returns the settings that an operator may have given a copy.
 func TargetsOwn(ctx context.Context, tgt kmsg.Requestor, topic string) (Settings, error) {
 	described, failed := describe(ctx, tgt, onTarget, []string{topic})
@@ -35,17 +45,21 @@ func TargetsOwn(ctx context.Context, tgt kmsg.Requestor, topic string) (Settings
 }
 
 // CheckSettings compares the copied settings that decide which records and message ids a topic keeps with the source's.
-// It returns the topics that it could not read, and with ErrChanged those of which the source may keep more.
-func CheckSettings(ctx context.Context, src kmsg.Requestor, copied map[string]Settings) map[string]error {
+// It returns the source's. A topic has failed if it could not be read, or with ErrChanged if the source may keep more.
+func CheckSettings(
+	ctx context.Context, src kmsg.Requestor, copied map[string]Settings,
+) (seen map[string]Settings, failed map[string]error) {
+	seen = map[string]Settings{}
 	described, failed := describe(ctx, src, onSource, slices.Sorted(maps.Keys(copied)), keepingSettings()...)
 	for topic, d := range described {
+		seen[topic] = d.effective
 		for _, name := range keepingSettings() {
 			if d.effective.mayKeepMore(copied[topic], name) {
 				failed[topic] = fmt.Errorf("%s of topic %s %w", name, topic, ErrChanged)
 			}
 		}
 	}
-	return failed
+	return seen, failed
 }
 
 // SyncSettings changes the settings of the target's topics that differ from want. It returns the topics that failed.
