@@ -30,6 +30,7 @@ func (m *Manager) stepFollower(p *partition) {
 			End: at.End, LastEpoch: at.LastEpoch, High: at.High, LostTail: p.lostTail(),
 		}))
 	case f.phase == streaming && m.holdsStart(p): // once it is admitted, the key would not show the reason any more
+	case f.phase == streaming && m.replacesForHead(p):
 	case f.phase == streaming:
 		durable, start := p.log.Durable(), p.log.Offsets().Start
 		m.cfg.Receipts.Note(p.tp, p.log, durable, !p.key.InISR(m.cfg.ID) || m.view.Proven(p.key, m.cfg.ID))

@@ -39,6 +39,7 @@ type follower struct {
 
 	durable, start int64 // as last acknowledged in the session
 	leaderStart    int64
+	headDue        time.Duration // when the grace ends for a log that starts later than the leader's; 0: it does not
 
 	unverified bool    // the leader's first log start may be that of a restart at the tier end
 	keep       backoff // after a failure to set the records below it aside
