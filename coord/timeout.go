@@ -102,7 +102,25 @@ func (s *shard) timeout(e *entry) {
 	})
 }
 
+// idleTimeLeft returns the milliseconds that an unused id has left by the confirmed setting. Its deadline was set by
+// the value of that time, which may have been a mistake.
+func (s *shard) idleTimeLeft(t *txn) int64 {
+	calm, sure := s.c.clk.(*clock.Calm)
+	if !sure || t.updateMs <= 0 {
+		return 0
+	}
+
+	idle := calm.Age(t.updateMs)
+	idle -= s.c.cfg.Freshness.Staleness()
+	return s.c.cfg.idExpireMs() - max(idle, 0)
+}
+
 func (s *shard) expire(e *entry) {
+	if left := s.idleTimeLeft(&e.t); left > 0 {
+		s.armRemaining(e, max(left, time.Second.Milliseconds())) // a node that is cut off gets no nearer
+		return
+	}
+
 	st := next(e.t, event{kind: evExpire, nowMs: s.c.clk.Wall(), fresh: -1})
 	s.change(e, st, nothing, func(code *kerr.Error) {
 		if code != nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"sekali/batch"
+	"sekali/internal/base/retention"
 	"sekali/internal/twophase"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -194,6 +195,8 @@ type Config struct {
 	TwoPhase bool
 	Random   func() uint64 // draws claims, on any goroutine; nil: the runtime's generator
 	IDExpiry func() int64  // IDExpireMs as it is now, on any goroutine; nil: it does not change
+	// Freshness says up to which moment IDExpiry is the cluster's; nil: always.
+	Freshness *retention.Freshness
 }
 
 func (c *Config) idExpireMs() int64 {

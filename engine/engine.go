@@ -102,7 +102,11 @@ func New(c Config) *Engine {
 		return &snapshots{fs: c.FS, dir: c.Store.Dir(), prefix: prefix, fault: c.Fault,
 			journal: func(shard int) *partition { return nth(of.Load(), shard) }}
 	}
-	calm := c.Store.Timekeeper().Calm()
+	calm, fresh := c.Store.Timekeeper().Calm(), c.Store.Timekeeper().Freshness()
+	c.Txns.Freshness = fresh
+	if c.Groups.Aged == nil {
+		c.Groups.Aged = func() int64 { return calm.Wall() - fresh.Staleness() }
+	}
 	c.Groups.UseMixed = func() error { return c.Store.UseFeature(store.FeatureMixedGroups) }
 	c.Groups.Queues.UseFeature = func() error { return c.Store.UseFeature(store.FeatureShareGroups) }
 	e.groups = group.New(c.Groups, topics{c.Store}, snaps(GroupSnapshotPrefix, &e.offsetsParts), calm)

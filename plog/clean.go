@@ -18,6 +18,9 @@ type CleanIn struct {
 	Keys int   // how many different keys are looked at in one call, about
 	// Pace is told of every piece of bytes read or written and may wait; false ends the call. Nil: no pace.
 	Pace func(bytes int64) bool
+	// Confirm is called before segments are replaced. It may wait until the log's settings are known to be current; false
+	// ends the call. Nil: they are.
+	Confirm func() bool
 }
 
 // Cleaned is what one call of Clean did.

@@ -46,6 +46,9 @@ func (c *cleaning) replace(from []*segment.Segment) error {
 		}
 		err = c.unwritten(err)
 	}
+	if err == nil && !same && !c.stillOrdered() {
+		err = errStopped
+	}
 	if err != nil || same {
 		to.Retire(true)
 		return err
@@ -55,6 +58,17 @@ func (c *cleaning) replace(from []*segment.Segment) error {
 		c.out.Removed = c.filter.Removed
 	}
 	return err
+}
+
+// stillOrdered reports whether the present settings keep no more than those by which the pass began. A pass can take
+// hours, and the node may have been paused or cut off during it.
+func (c *cleaning) stillOrdered() bool {
+	if c.in.Confirm != nil && !c.in.Confirm() {
+		return false
+	}
+
+	now := c.l.config()
+	return now.Compact && now.CompactLagMinMs <= c.cfg.CompactLagMinMs && now.DeleteHorizonMs <= c.cfg.DeleteHorizonMs
 }
 
 // storeList stores the offsets that were copied, as those of s, which has or takes the place of from; chore is held.

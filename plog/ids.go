@@ -128,9 +128,19 @@ func (l *Log) configureIDs(c idmap.Config) (load bool) {
 	return false
 }
 
-// idsDue tells of a date whether a window has passed since.
-func (l *Log) idsDue(now, window int64) idmap.Due {
-	return func(date int64) bool { return l.ages(now).Passed(date, window) }
+// due tells of a date whether the window had passed since when the settings were last confirmed.
+func (d *dedup) due(now int64) idmap.Due {
+	fresh, ages := d.l.o.Freshness, d.l.ages(now)
+	asOf := fresh.AsOf()
+	window := d.cfg.Load().WindowMs
+
+	return func(date int64) bool {
+		if !ages.Passed(date, window) {
+			return false
+		}
+		overdue := ages.Of(date) - window
+		return fresh == nil || overdue >= fresh.Since(asOf)
+	}
 }
 
 // lockWithIDs takes the id lock, if the log has a window, and then Log.mu through lock. Without an error the caller
@@ -237,7 +247,7 @@ func (d *dedup) expire(now int64) {
 	ages := (l.rep == nil || role.Leader) && mono-d.graceFrom >= min(time.Duration(window)*time.Millisecond, idGraceMax)
 	for more := ages; more; {
 		d.mu.Lock()
-		more = d.table.Expire(l.idsDue(now, window), idExpireBudget)
+		more = d.table.Expire(d.due(now), idExpireBudget)
 		d.mu.Unlock()
 	}
 	d.mu.Lock()

@@ -72,7 +72,7 @@ func (a *idAppend) try(d *dedup) {
 			enterIDs(d.table, a.in.Batch, verdict.fresh, a.out.Base, idmap.StampAt(now))
 		}
 		if wrote && len(verdict.fresh) > 0 {
-			d.group.Forgotten.Add(int64(d.table.Shrink(c.MaxIDs, l.idsDue(now, c.WindowMs))))
+			d.group.Forgotten.Add(int64(d.table.Shrink(c.MaxIDs, d.due(now))))
 		}
 	})
 	switch {

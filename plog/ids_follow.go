@@ -92,7 +92,7 @@ func (d *dedup) shrink(t *idmap.Table, limit int, kept offsetRange, now int64) {
 		t.Shrink(limit, nil)
 	default:
 		t.Shrink(2*limit, nil)
-		t.Spare(limit, kept.from, kept.to, d.l.idsDue(now, c.WindowMs))
+		t.Spare(limit, kept.from, kept.to, d.due(now))
 	}
 }
 

@@ -205,7 +205,7 @@ func (d *dedup) fits(v batch.View, n int, c *idmap.Config, now int64) error {
 		return nil
 	case n > c.MaxIDs || txn && own+n > c.MaxIDs:
 		return ErrIDsTooMany
-	case !c.Forget && d.table.CanSpare(excess, d.l.idsDue(now, c.WindowMs)):
+	case !c.Forget && d.table.CanSpare(excess, d.due(now)):
 		return nil
 	}
 	return ErrIDsFull

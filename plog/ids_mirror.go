@@ -49,7 +49,7 @@ func (d *dedup) makeRoom(v batch.View, floor, now int64) error {
 	if n == 0 {
 		return nil
 	}
-	if d.table.Expire(d.l.idsDue(now, c.WindowMs), d.table.Held()+n-c.MaxIDs); d.table.Held()+n > c.MaxIDs {
+	if d.table.Expire(d.due(now), d.table.Held()+n-c.MaxIDs); d.table.Held()+n > c.MaxIDs {
 		d.group.Rejected[IDFull].Add(1)
 		return ErrIDsFull
 	}
@@ -68,6 +68,6 @@ func (d *dedup) takeMirrored(raw []byte, end, floor, now int64) {
 	}
 	d.table.ForgetBelow(floor)
 	if c := d.cfg.Load(); c.Forget {
-		d.group.Forgotten.Add(int64(d.table.Shrink(c.MaxIDs, d.l.idsDue(now, c.WindowMs))))
+		d.group.Forgotten.Add(int64(d.table.Shrink(c.MaxIDs, d.due(now))))
 	}
 }

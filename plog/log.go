@@ -20,6 +20,7 @@ import (
 
 	"sekali/batch"
 	"sekali/index"
+	"sekali/internal/base/retention"
 	"sekali/internal/buf"
 	"sekali/internal/clock"
 	"sekali/internal/idmap"
@@ -149,6 +150,12 @@ type Options struct {
 	IDGroup   func() *IDGroup
 	Calm      *clock.Calm // by which records and ids age; nil: the wall clock is believed
 
+	// Freshness, on a cluster node, says up to which moment Config and ProducerExpire are the cluster's. Nothing is
+	// destroyed by them that was not due by then. Nil: they are always current.
+	Freshness *retention.Freshness
+	// ProducerExpire, if set, returns the present value of Pids.ExpireAfter. It must take no lock.
+	ProducerExpire func() time.Duration
+
 	// Tier, if set, returns the mark of the partition's tier. It may be called under any lock, and must take none.
 	Tier func() TierMark
 
@@ -263,6 +270,7 @@ type Log struct {
 	marker [batch.MarkerLen]byte
 
 	tierRelease tierRelease
+	verdict     verdict
 	arrivals    arrivals
 }
 

@@ -42,7 +42,11 @@ func (l *Log) Tick(now int64) {
 func (l *Log) expire() {
 	l.mu.Lock()
 	l.ck.aging = l.ck.aging || l.pids.Len() > 0
-	l.pids.Expire(l.touch(), expireBudget)
+	touch := l.touch()
+	if l.o.ProducerExpire != nil {
+		l.pids.SetExpireAfter(confirmedExpiry(&l.o))
+	}
+	l.pids.Expire(touch, expireBudget)
 	n, early := l.pids.Evicted()
 	l.mu.Unlock()
 	if n > 0 {
@@ -73,12 +77,13 @@ func (l *Log) rollIdle() {
 // for is all that is left of their producers. They go only below the stable offset, too: a transaction that commits
 // later must not have lost its first records.
 func (l *Log) retain(now int64) {
+	asOf := l.o.Freshness.AsOf()
 	cfg := localRetention(l.config())
 	cfg.Delete = cfg.Delete && l.leading() // a follower removes only what lies below its leader's log start
 	segs := l.view.Load().segs
 	start, stable := l.lim.start.Load(), min(l.belowIDs(l.lim.stable.Load()), Tiered(l).ceiling(&cfg))
 	n, total := 0, l.Size()
-	for n < min(len(segs), dropMax) {
+	for n < min(len(segs), 2*dropMax) { // this call's share, and the next one's for the verdict
 		next := segs[n].NextOffset()
 		if next > stable || segs[n].Size() == 0 || !l.expired(&cfg, segs[n], next, start, total, now) {
 			break
@@ -86,6 +91,7 @@ func (l *Log) retain(now int64) {
 		total -= segs[n].Size()
 		n++
 	}
+	n = min(l.verdict.confirmed(l.o.Freshness, asOf, &cfg, start, segs[:n]), dropMax)
 	if n = Tiered(l).released(&cfg, segs[:n]); n == 0 {
 		return
 	}

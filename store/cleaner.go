@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"time"
 
 	"sekali/clean"
@@ -109,14 +110,16 @@ func (s *Store) idle(d time.Duration) bool {
 // returns whether it got on. One call at a time; where the clock is not simulated the store makes them.
 func (s *Store) CleanDirtiest() bool {
 	p, l := s.dirtiest()
-	if l == nil {
+	if l == nil || !s.mayCompact(p) {
 		return false
 	}
+
 	pace := pacer{s: s, rate: s.tuning.Load().clean.Rate, began: s.c.Clock.Mono()}
 	before := l.Dirt(s.calm.Wall())
 	out, err := l.Clean(plog.CleanIn{
 		Now: s.calm.Wall(), Keys: int(s.tuning.Load().clean.Bytes / clean.KeyBytes),
-		Pace: func(n int64) bool { return pace.wait(n) && s.disks.Data.Admit(space.Compaction, int(n)) },
+		Pace:    func(n int64) bool { return pace.wait(n) && s.disks.Data.Admit(space.Compaction, int(n)) },
+		Confirm: func() bool { return s.mayCompact(p) },
 	})
 	if err != nil { // told by the log
 		p.cleanAfter = s.c.Clock.Mono() + cleanAgain
@@ -124,6 +127,20 @@ func (s *Store) CleanDirtiest() bool {
 	}
 	after := l.Dirt(s.calm.Wall())
 	return out.FirstDirty > 0 && (after.Dirty < before.Dirty || before.Due && !after.Due)
+}
+
+// mayCompact waits until the settings are confirmed, and reports whether they let the cleaner run on a partition.
+func (s *Store) mayCompact(p *part) bool {
+	if s.cl != nil {
+		ctx, done := s.deadline(context.Background())
+		defer done()
+		if s.time.Freshness().Await(ctx) != nil {
+			return false
+		}
+	}
+
+	t := s.cat.Load().ByID[p.tp.ID]
+	return t != nil && !t.Config.compactionHeld
 }
 
 // dirtiest is the log that deserves compaction most, nil: none does.

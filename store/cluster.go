@@ -46,6 +46,9 @@ type Cluster struct {
 	CheckIDs func(id TopicID, set map[string]string) error
 	// Files is how many descriptors the links and the metadata store may take; nil: none.
 	Files func() int
+	// Confirm, unless nil, asks that the settings be confirmed soon. The store then destroys nothing by a setting until
+	// the Freshness of its Timekeeper covers that. Any goroutine calls it.
+	Confirm func()
 	// Timeout bounds each call that needs the metadata store; 0: 5 s.
 	Timeout time.Duration
 }

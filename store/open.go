@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"sekali/internal/clock"
 	"sekali/internal/vfs"
@@ -364,6 +365,8 @@ func (s *Store) openWith(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Re
 		o.Replaceable = !p.best.Load()
 	}
 	o.NextProducerID = s.nextPID
+	o.Freshness = s.time.Freshness()
+	o.ProducerExpire = func() time.Duration { return s.tuning.Load().producerExpire }
 	if s.c.Events != nil {
 		o.Events = s.c.Events(p.tp)
 	}

@@ -102,7 +102,6 @@ func (s *Store) tickLogs() {
 	first, share := s.sched.turn+1, min(max(tickLogsMin, (len(order)+tickShare-1)/tickShare), len(order))
 	done := inParallel(share, s.choreWorkers(), func(i int) bool {
 		if l := order[(first+i)%len(order)].log.Load(); l != nil {
-			l.SetProducerExpire(s.tuning.Load().producerExpire)
 			l.Tick(wall)
 		}
 		return s.c.Clock.Mono() <= until

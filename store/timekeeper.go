@@ -24,6 +24,10 @@ func (s *Store) openTimekeeper() {
 		s.c.notice(Notice{Kind: NoticeFault, Path: path.Join(s.c.Dir, retention.ClockFile), Err: err,
 			Text: "the history of the clock begins anew"})
 	}
+
+	if s.cl != nil && s.cl.Confirm != nil {
+		s.time.Share(s.cl.Confirm)
+	}
 }
 
 // lastUsed returns a date until which a directory was in use, or 0 for a new one. The times of its files tell that,

@@ -28,7 +28,11 @@ const commitWaitMax = time.Second
 // configureMember adds what the node needs in a cluster. The listeners open once the logs are recovered, and before the
 // node registers their addresses.
 func (s *Server) configureMember(ctx context.Context, c *corenode.Config) {
-	c.Cluster, c.ViewApplied = s.cfg.Cluster, s.viewApplied
+	c.Cluster = s.cfg.Cluster
+	c.ViewApplied = func(v *cluster.View) bool {
+		s.viewApplied(v)
+		return s.settings.Applied()
+	}
 	s.cfg.WarnOfSelector(s.log)
 	c.Cluster.Tunneled = s.tunneled
 	c.Cluster.MoveRate = func() int64 { return s.settings.Current().MoveRate() }
@@ -108,7 +112,7 @@ func (s *Server) viewApplied(v *cluster.View) {
 		s.complaints.Warn("changed quotas cannot be read; the earlier ones stay in force", "err", err)
 	}
 	s.markQuotas()
-	s.settings.Follow(v.State())
+	s.settings.Follow(v.State(), v.Rev())
 	s.settingsDrift.Compare(s.log, v, s.nodeID)
 	s.clashes.report(s.log, v, s.nodeID)
 }

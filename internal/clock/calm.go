@@ -91,6 +91,9 @@ func NewCalm(c Clock, h History) *Calm {
 
 func (k *Calm) passed() int64 { return k.base.Load() + k.Mono().Milliseconds() }
 
+// Counted returns the milliseconds by which ages grow. It never falls, and only its differences have a meaning.
+func (k *Calm) Counted() int64 { return k.passed() }
+
 // Wall is the plain wall clock. A date that comes from here is in the history even if the clock showed it only briefly.
 func (k *Calm) Wall() int64 {
 	if wall := k.Clock.Wall(); abs(wall-k.passed()-k.offset.Load()) <= ownSlack {

@@ -86,6 +86,9 @@ type Config struct {
 	Flush func()
 	// OutdatedChanged gets each new result of Agent.Outdated. It may be nil, and must neither block nor call the Agent.
 	OutdatedChanged func(bool)
+	// Probing is called before each probe of the metadata store, and its result once the view has every change from before
+	// that call. It may be nil, and neither may block.
+	Probing func() (caughtUp func())
 	// Usage measures the node's disk and replicas. It may block, and may be nil.
 	Usage func() peer.Usage
 	// HealAfter returns the present value of HealSetting; 0: never. It may be nil.
@@ -121,7 +124,7 @@ type Agent struct {
 	current, outdated atomic.Bool
 	ready             chan struct{}
 
-	wakeMember, wakeController, wakeRequests, wakeBeat, wakeRebuilder signal
+	wakeMember, wakeController, wakeRequests, wakeBeat, wakeRebuilder, wakeProbe signal
 
 	mu        sync.Mutex
 	published chan struct{} // closed and replaced by Wake
@@ -154,7 +157,7 @@ func NewAgent(c Config) *Agent {
 		policy:     policy{nodes: c.Nodes, defaults: settings{minISR: c.MinISR, unclean: strconv.FormatBool(c.Unclean)}},
 		empty:      NewView(nil, 0),
 		ready:      make(chan struct{}),
-		wakeMember: make(signal, 1), wakeController: make(signal, 1),
+		wakeMember: make(signal, 1), wakeController: make(signal, 1), wakeProbe: make(signal, 1),
 		wakeRequests: make(signal, 1), wakeBeat: make(signal, 1), wakeRebuilder: make(signal, 1),
 		published: make(chan struct{}),
 		proposals: map[TP]*Proposal{},

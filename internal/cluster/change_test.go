@@ -203,6 +203,17 @@ func TestConditions(t *testing.T) {
 		"T5 unclean": {
 			func(f *fixture) *change { f.must(f.propose(1, 2)); f.down(1, 2); return valid(force(f.v, f.p())) },
 			events{down(3), func(f *fixture) { f.up(2) }}},
+		"T5 unclean by a setting": {
+			func(f *fixture) *change {
+				f.must(f.propose(1, 2))
+				f.down(1, 2)
+				f.set(serverConfigKey, uncleanOn)
+				return policy{nodes: 3}.converge(f.v)[0]
+			},
+			events{
+				func(f *fixture) { f.set(serverConfigKey, "{}") },
+				func(f *fixture) { f.set(configPrefix+"t", `{"unclean.leader.election.enable":"false"}`) },
+			}},
 		"T6": {func(f *fixture) *change { return create(f.v, TP{Topic: first.Topic, Partition: 1}, &f.p().record) },
 			events{func(f *fixture) { f.write(topicOp("t", first.Topic, 2, "active")) }}},
 		"T8": {func(f *fixture) *change { return valid(resign(f.v, f.p(), 1, 1, Unable)) }, events{touch, down(2)}},

@@ -85,7 +85,7 @@ func (ps *positions) elections(v *View, y policy, now, patience time.Duration) (
 		}
 		t := v.TopicByID(tp.Topic)
 		unclean := y.settingsOf(v, t.settings).unclean == "true" && !t.Internal && now-o.latest >= patience
-		changes = append(changes, o.conclude(v, p, ps.down.overdue(v, p, now), unclean))
+		changes = append(changes, v.bySetting(t, o.conclude(v, p, ps.down.overdue(v, p, now), unclean)))
 	}
 	return slices.DeleteFunc(changes, func(c *change) bool { return c == nil })
 }

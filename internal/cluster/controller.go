@@ -105,7 +105,7 @@ func (y policy) converge(v *View) []*change {
 			if p == nil {
 				continue
 			}
-			c := reconcile(v, p, s.floor(p.Factor()), s.unclean == "true" && !t.Internal)
+			c := v.bySetting(t, reconcile(v, p, s.floor(p.Factor()), s.unclean == "true" && !t.Internal))
 			if c == nil && p.Reassigning() && !t.together() {
 				c = finish(v, p, s)
 			}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"time"
 
 	"sekali/internal/clock"
@@ -9,6 +10,9 @@ import (
 
 // controllerTick is how often the controller looks at its timers.
 const controllerTick = time.Second
+
+// probePauseMax holds however patient the timers are, since whatever expires waits for the next probe.
+const probePauseMax = time.Second
 
 // Heartbeat takes a heartbeat from another node.
 func (a *Agent) Heartbeat(from int32, h *peer.Heartbeat) {
@@ -77,10 +81,20 @@ func (a *Agent) updateCurrent(now time.Duration, v *View) {
 	}
 }
 
+// Probe brings the next probe of the metadata store forward. It does not block.
+func (a *Agent) Probe() { a.wakeProbe.send() }
+
 // probe finds out whether the metadata store responds and the view follows it.
 func (a *Agent) probe() {
 	lag := a.detector.metaLag()
+	defer context.AfterFunc(a.ctx, a.Probe)()
+
 	for {
+		caughtUp := func() {}
+		if a.cfg.Probing != nil {
+			caughtUp = a.cfg.Probing()
+		}
+
 		ctx, cancel := clock.WithTimeout(a.ctx, a.cfg.Clock, lag)
 		rev, err := a.cfg.Meta.Barrier(ctx)
 		if err == nil {
@@ -94,9 +108,12 @@ func (a *Agent) probe() {
 			a.updateCurrent(a.now(), a.view())
 			a.mu.Unlock()
 			a.wakeMember.send()
-			pause = lag / 4
+			caughtUp()
+			pause = min(lag/4, probePauseMax)
 		}
-		if !clock.SleepUnless(a.cfg.Clock, pause, a.ctx.Done()) {
+
+		clock.SleepUnless(a.cfg.Clock, pause, a.wakeProbe)
+		if a.ctx.Err() != nil {
 			return
 		}
 	}

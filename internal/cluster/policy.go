@@ -60,6 +60,15 @@ func (v *View) SplitISR(p *Partition) (live, fenced []int32) {
 	return without(p.ISR, fenced), fenced
 }
 
+// bySetting binds an unclean election to the keys that allow it, so that a controller which has not yet seen the
+// setting taken back cannot make one. Any other change, or nil, is returned as it is.
+func (v *View) bySetting(t *Topic, c *change) *change {
+	if c != nil && c.events&electedUnclean != 0 {
+		c.conds = append(c.conds, v.unchanged(configPrefix+t.Name), v.unchanged(serverConfigKey))
+	}
+	return c
+}
+
 // policy is what decisions take from a node's own configuration.
 type policy struct {
 	nodes    int // until a Roster is stored, the ids are 1 to nodes

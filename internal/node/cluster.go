@@ -115,7 +115,8 @@ type member struct {
 	images   *imaging.Service // set before the links start
 	tunnels  *tunnel.Hub      // likewise
 
-	changed    broadcast // a view was published, or a log took or lost a role
+	changed    broadcast    // a view was published, or a log took or lost a role
+	caughtUp   atomic.Int64 // a retention.Moment: the view has every change from before it
 	strays     strays
 	progress   sync.Map // of Progress, by node id
 	breaks     breaks
@@ -146,7 +147,7 @@ func (n *Node) assembleMember(ctx context.Context, c store.Config) (err error) {
 	c.Cluster = &store.Cluster{
 		Prepare: m.prepare, Hosts: m.hosts, Applied: m.publish, Changed: m.logsChanged, Place: m.place, Timeout: m.timeout,
 		Removed: m.removed, Spared: m.spared, Dropped: m.dropped, CheckIDs: m.checkIDs, Files: m.files,
-		Shares: m.shares, ProducersLost: m.pids.need,
+		Shares: m.shares, ProducersLost: m.pids.need, Confirm: m.askForConfirmation,
 	}
 	if m.Lock == nil {
 		if n.lock, err = store.Lock(c); err != nil {
@@ -220,6 +221,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		IDBytes: c.IDBytes(), Timers: timers, Fatal: n.fail, Usage: n.usage, HealAfter: m.HealAfter,
 		ResumeAfter: m.ResumeAfter, MoveMetaLeader: m.MoveLeadershipTo, Flush: func() { probeFlush(c, n.clk) },
 		OutdatedChanged: func(is bool) { m.replicas.SetOutdated(is) }, MetaDiffering: m.Differing, Missing: m.Missing,
+		Probing: n.probing,
 	})
 	m.healer = heal.New(heal.Config{
 		ID: m.NodeID, Store: n.store, Agent: m.agent, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load,
@@ -249,6 +251,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	}
 	n.Watchers.Add(n.unkeptFindings)
 	n.Watchers.Add(n.demotionFindings)
+	n.Watchers.Add(n.staleFindings)
 	m.agent.Start(cut)
 	m.images = imaging.New(imaging.Config{
 		ID: m.NodeID, Incarnation: incarnation, Net: m.Net, Clock: n.clk, View: m.view.Load,

@@ -17,7 +17,7 @@
 //	tickEngine   drives the coordinators' timers until Close, since requests under way depend on them
 //	reload       reads a coordinator's journal again that could not be read
 //	tendDisks    watches the free space
-//	followViews  passes a cluster's views to Config.ViewApplied
+//	followViews  passes a cluster's views to Config.ViewApplied, and then confirms the settings
 //
 // A Node has no lock of its own: its parts are set during Open and guard themselves. What only a cluster node has is in
 // the type member, which publishes each view through atomic pointers. Node.receive hands each peer message to its part.

@@ -59,8 +59,9 @@ type Config struct {
 	// AfterTick, if set, runs after each round of the store's housekeeping, on its goroutine.
 	AfterTick func()
 	// ViewApplied, if set, runs on a goroutine of its own with the first view of a cluster node and after later ones.
-	// It may miss some, but never the latest.
-	ViewApplied func(*cluster.View)
+	// It may miss some, but never the latest. It reports whether the view's settings are in force. If not, it is
+	// called again, and the node destroys nothing by its settings meanwhile.
+	ViewApplied func(*cluster.View) bool
 }
 
 // Node is an open data directory with its coordinators. Any goroutine may use it; the caller of Open calls Close once.

@@ -72,25 +72,6 @@ func (m *member) checkIDs(id store.TopicID, set map[string]string) error {
 	return m.view.Load().CheckIDs(id, set)
 }
 
-// followViews calls Config.ViewApplied until Close.
-func (n *Node) followViews() {
-	if n.cfg.ViewApplied == nil {
-		return
-	}
-	for last := (*cluster.View)(nil); ; {
-		changed := n.member.changed.next()
-		if v := n.View(); v != last {
-			last = v
-			n.cfg.ViewApplied(v)
-		}
-		select {
-		case <-changed:
-		case <-n.closing:
-			return
-		}
-	}
-}
-
 // CatchUp waits at most so long until the view has every change that was acknowledged before the call, and reports
 // whether it has. It is for cluster nodes, as is the rest of this file.
 func (n *Node) CatchUp(limit time.Duration) bool {

@@ -66,10 +66,27 @@ func (t *Tier) expire(ctx context.Context, p Partition, next func(*view) (tierfo
 	err := t.change(ctx, p, func(v *view) (_ tierformat.Key, err error) {
 		seen = v
 		after, err = next(v)
+		if err == nil && after.Start > v.key.Start {
+			err = t.confirmPolicy(ctx, p, v)
+		}
 		return after, err
 	})
 	if err == nil && after.Start > seen.key.Start && t.c.Retained != nil {
 		t.c.Retained(seen.id, seen.key.Start, after.Start)
+	}
+	return err
+}
+
+// confirmPolicy fails unless the policy by which a view was judged still holds. The swap compares the topic's own
+// settings, but its defaults reach this node later than the metadata does.
+func (t *Tier) confirmPolicy(ctx context.Context, p Partition, v *view) error {
+	if err := t.c.Confirm(ctx); err != nil {
+		return err
+	}
+
+	policy, _, err := p.Lead(v.state)
+	if err == nil && policy != v.policy {
+		return errChanged
 	}
 	return err
 }

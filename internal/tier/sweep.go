@@ -52,6 +52,10 @@ func (t *Tier) Sweep(ctx context.Context, delay time.Duration) (n Swept, err err
 	if err != nil {
 		return n, err
 	}
+	if err := t.c.Confirm(ctx); err != nil || t.c.Delay() > delay { // the delay was raised meanwhile
+		return n, err
+	}
+
 	var fresh, doomed []string
 	for _, name := range c.dead {
 		if due, noted := ripe[name]; due {

@@ -34,6 +34,8 @@ type Config struct {
 	Now    func() int64 // wall milliseconds; it dates things, and judges none if Passed is set
 	// Passed, if set, must confirm that a window has really passed since a date, both in milliseconds.
 	Passed func(date, window int64) bool
+	// Confirm, if set, returns once the settings have every change that was made before the call.
+	Confirm func(context.Context) error
 
 	ClusterID  string        // optional: goes into each claim, so that no other cluster takes the bucket over
 	Random     func() uint64 // optional
@@ -84,6 +86,9 @@ func New(c Config) *Tier {
 	}
 	if c.Delay == nil {
 		c.Delay = func() time.Duration { return 0 }
+	}
+	if c.Confirm == nil {
+		c.Confirm = func(context.Context) error { return nil }
 	}
 	if c.Deleted == nil {
 		c.Deleted = func(blob.Object) {}

@@ -34,9 +34,10 @@ const (
 //
 // Tick and Save are for one goroutine at a time, the rest for any.
 type Timekeeper struct {
-	calm *clock.Calm
-	fs   vfs.FS
-	dir  string
+	calm  *clock.Calm
+	fresh *Freshness
+	fs    vfs.FS
+	dir   string
 
 	savedAt      time.Duration
 	savedChanges int
@@ -96,6 +97,12 @@ func uptime(c clock.Clock) (boot string, up int64) {
 
 // Calm returns the clock.
 func (t *Timekeeper) Calm() *clock.Calm { return t.calm }
+
+// Share says that other nodes can change the settings; see NewFreshness. It must come before any age is judged.
+func (t *Timekeeper) Share(ask func()) { t.fresh = NewFreshness(t.calm, ask) }
+
+// Freshness tells up to which moment the settings are current. It is nil without Share.
+func (t *Timekeeper) Freshness() *Freshness { return t.fresh }
 
 // Tick saves the history if that is due, and returns the text for the log if the clock has stepped. It is called once
 // the directory may be written to, and then about once a second.

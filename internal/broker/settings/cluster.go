@@ -257,21 +257,35 @@ func (a *Drift) Compare(log *slog.Logger, v *cluster.View, self int32) {
 	}
 }
 
-// Follow applies run-time changes that were stored through any node, and the policy that follows from the state.
-func (st *Live) Follow(state *meta.State) {
+// Follow applies run-time changes that were stored through any node, and the policy that follows from the state. If
+// that fails, the earlier settings stay in force and the next call tries again.
+func (st *Live) Follow(state *meta.State, rev meta.Rev) {
 	st.FollowGroups()
-	changed := st.readPolicy(state)
-	stored := [2]map[string]string{st.store.BrokerConfig(""), st.store.BrokerConfig(st.NodeName())}
-	if was := st.followed.Load(); !changed && was != nil &&
-		maps.Equal(was[0], stored[0]) && maps.Equal(was[1], stored[1]) {
+
+	st.followMu.Lock()
+	defer st.followMu.Unlock()
+	if rev < st.followedRev { // its caller was overtaken, and its policy may have been taken back
 		return
 	}
+	st.followedRev = rev
+
+	changed := st.readPolicy(state)
+	stored := [2]map[string]string{st.store.BrokerConfig(""), st.store.BrokerConfig(st.NodeName())}
+	was := st.followed.Load()
+	changed = changed || was == nil || !maps.Equal(was[0], stored[0]) || !maps.Equal(was[1], stored[1])
+	if !changed && st.Applied() {
+		return
+	}
+
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if err := st.reload(); err != nil {
+	if err := st.reload(); err != nil && changed {
 		st.log.Error("changed settings were not applied", "err", err)
 	}
 }
+
+// Applied reports whether the stored changes that were read last are in force.
+func (st *Live) Applied() bool { return !st.unapplied.Load() }
 
 // changeOnCluster edits the stored settings, which another node may change at the same time; under mu.
 func (st *Live) changeOnCluster(all, validateOnly bool, fn func(map[string]string) error) error {

@@ -91,9 +91,15 @@ func (st *Live) queueDefaults(id string) map[string]string {
 	return nil
 }
 
+// limitLeaseMs is for how long after a confirmation of the settings a delivery limit may drop records. A failed
+// delivery cannot wait for the next confirmation, so after that time the queue keeps the record instead.
+const limitLeaseMs = 3000
+
 // OfQueue is queues.Config.Settings. It asks the store each time, because a setting that came a tick late could fix
 // the wrong start or drop a record.
 func (st *Live) OfQueue(id string, byTake bool) share.Settings {
+	stale := st.store.Timekeeper().Freshness().Staleness() > limitLeaseMs
+
 	c := &st.queues
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -110,6 +116,7 @@ func (st *Live) OfQueue(id string, byTake bool) share.Settings {
 		c.parsed[key] = set
 	}
 	set.LimitChosen = set.LimitChosen || st.policy.namedByAll("group."+queueLimit)
+	set.LimitChosen = set.LimitChosen && !stale
 	return set
 }
 

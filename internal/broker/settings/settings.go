@@ -14,6 +14,7 @@ import (
 	"sekali/internal/base/retention"
 	"sekali/internal/cluster/status"
 	"sekali/internal/share/spare"
+	"sekali/meta"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -35,7 +36,10 @@ type Live struct {
 	hosts hosts
 	now   atomic.Pointer[liveSettings]
 
-	followed atomic.Pointer[[2]map[string]string] // the stored changes for all nodes and this one, as last read
+	followed    atomic.Pointer[[2]map[string]string] // the stored changes for all nodes and this one, as last read
+	unapplied   atomic.Bool                          // the last reload has failed
+	followMu    sync.Mutex                           // held by Follow, so that no call returns while another still applies a change; before mu
+	followedRev meta.Rev                             // under followMu
 
 	groupsMu      sync.Mutex                                // held while the next two change
 	groups        atomic.Pointer[map[string]group.Settings] // in force, by group id
@@ -88,9 +92,12 @@ func (st *Live) Attach(s *store.Store) error {
 }
 
 // reload applies the stored changes; under mu.
-func (st *Live) reload() error {
+func (st *Live) reload() (err error) {
 	stored := [2]map[string]string{st.store.BrokerConfig(""), st.store.BrokerConfig(st.NodeName())}
-	defer st.followed.Store(&stored)
+	defer func() {
+		st.unapplied.Store(err != nil)
+		st.followed.Store(&stored)
+	}()
 	usable := func(resource string, changes map[string]string) map[string]string {
 		kept := map[string]string{}
 		for name, value := range changes {

@@ -118,6 +118,7 @@ func Open(c Config) (_ *Service, err error) {
 	s.core = tier.New(tier.Config{Bucket: pace(copyRate), ReleaseFrom: pace(copyRate),
 		Meta: s.meta, Topics: topicsIn, Now: s.meta.Now,
 		Passed: c.Store.Timekeeper().Calm().Passed, Retained: s.noteRetained, AllowPages: s.allowPages,
+		Confirm:   c.Store.Timekeeper().Freshness().Await,
 		ClusterID: c.Store.ClusterID(), Node: c.Store.NodeID(), Home: home, Mono: c.Clock.Mono, Rest: s.rest,
 		Delay: func() time.Duration { return c.Settings().DeleteDelay }, Deleted: s.noteDeleted, ReadBackup: s.readBackup})
 	s.reader, err = tierread.New(tierread.Config{Context: s.ctx, Bucket: objects, Clock: c.Clock, Failed: s.readFailed,

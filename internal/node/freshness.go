@@ -1,0 +1,67 @@
+package node
+
+import (
+	"fmt"
+	"time"
+
+	"sekali/internal/base/retention"
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/status"
+)
+
+// KindStaleSettings is the finding of a node that cannot confirm its settings, and so deletes nothing by them.
+const KindStaleSettings = "stale_settings"
+
+func (n *Node) freshness() *retention.Freshness { return n.store.Timekeeper().Freshness() }
+
+// askForConfirmation is store.Cluster.Confirm.
+func (m *member) askForConfirmation() {
+	if m.joined.Load() {
+		m.agent.Probe()
+	}
+}
+
+// probing is cluster.Config.Probing. A view that has caught up confirms the moment at which the probe began, and not
+// its end: the process may have been paused in between.
+func (n *Node) probing() (caughtUp func()) {
+	began := n.freshness().Now()
+	return func() {
+		n.member.caughtUp.Store(int64(began))
+		n.member.changed.send()
+	}
+}
+
+// followViews calls Config.ViewApplied until Close, and confirms the settings as far as that has put them into force.
+func (n *Node) followViews() {
+	var applied *cluster.View
+	for {
+		changed := n.member.changed.next()
+		caughtUp := retention.Moment(n.member.caughtUp.Load()) // before the view, which then covers it
+		v := n.View()
+
+		if v == applied || n.cfg.ViewApplied == nil || n.cfg.ViewApplied(v) {
+			applied = v
+			n.freshness().Confirm(caughtUp)
+		}
+
+		select {
+		case <-changed:
+		case <-n.closing:
+			return
+		}
+	}
+}
+
+func (n *Node) staleFindings() []status.Finding {
+	since, overdue := n.freshness().Overdue()
+	if !overdue {
+		return nil
+	}
+
+	return []status.Finding{{
+		Kind: KindStaleSettings,
+		Text: fmt.Sprintf("this node has not confirmed its settings for %v, so retention, compaction and expiry wait "+
+			"and its disk can fill", since.Truncate(time.Minute)),
+		Help: "check that it reaches a majority of the nodes, and look for \"changed settings were not applied\" in its log",
+	}}
+}
