@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
@@ -48,10 +49,24 @@ func busy(status int) bool {
 		status == http.StatusServiceUnavailable
 }
 
+// Statuses of proxies, which net/http does not name.
+const (
+	statusClientClosed = 499
+	statusOriginError  = 520
+)
+
 // transientStatus also accepts a gateway's errors, behind which the request may still be running.
 func transientStatus(status int) bool {
-	return busy(status) || status == http.StatusBadGateway || status == http.StatusGatewayTimeout
+	switch status {
+	case http.StatusRequestTimeout, statusClientClosed, http.StatusBadGateway, http.StatusGatewayTimeout,
+		statusOriginError:
+		return true
+	}
+	return busy(status)
 }
+
+// timedOut reports whether the server itself has given up on a request whose bytes came too slowly. Its status is 400.
+func timedOut(err error) bool { return minio.ToErrorResponse(err).Code == "RequestTimeout" }
 
 // broken tells a connection that broke from one that could not be made or has stalled, which is an outage.
 func broken(err error) bool {
@@ -65,7 +80,7 @@ func transient(err error) bool {
 	if failed, ok := errors.AsType[*url.Error](err); ok {
 		return broken(failed.Err)
 	}
-	return errors.Is(err, errCutShort) || transientStatus(minio.ToErrorResponse(err).StatusCode)
+	return errors.Is(err, errCutShort) || timedOut(err) || transientStatus(minio.ToErrorResponse(err).StatusCode)
 }
 
 // pageRetrier repeats the request for one page of a listing. The client above it could only begin again at the first
@@ -80,9 +95,21 @@ func (t pageRetrier) RoundTrip(req *http.Request) (resp *http.Response, err erro
 		if resp, err = t.wholePage(req); err != nil {
 			return broken(err)
 		}
-		return transientStatus(resp.StatusCode)
+		return transientStatus(resp.StatusCode) || pageTimedOut(resp)
 	})
 	return resp, err
+}
+
+// pageTimedOut is timedOut for a response of wholePage, whose body stays readable.
+func pageTimedOut(resp *http.Response) bool {
+	if resp.StatusCode != http.StatusBadRequest {
+		return false
+	}
+
+	page, _ := io.ReadAll(resp.Body) // it is in memory
+	resp.Body = io.NopCloser(bytes.NewReader(page))
+	var failure minio.ErrorResponse
+	return xml.Unmarshal(page, &failure) == nil && timedOut(failure)
 }
 
 func (t pageRetrier) wholePage(req *http.Request) (*http.Response, error) {

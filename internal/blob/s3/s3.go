@@ -77,7 +77,7 @@ func (s *store) Put(ctx context.Context, name string, body io.ReaderAt, size int
 	var err error
 	retry(ctx, s.clk, func() bool {
 		err = s.put(ctx, name, body, size)
-		return busy(minio.ToErrorResponse(err).StatusCode)
+		return timedOut(err) || busy(minio.ToErrorResponse(err).StatusCode)
 	})
 	return s.explain("put", name, err)
 }

@@ -155,8 +155,8 @@ func TestPrivateCA(t *testing.T) {
 }
 
 func TestPassingFailuresAreRetried(t *testing.T) {
-	const dropped, cut = 0, 200
-	for _, fault := range []int{429, 500, 502, 503, 504, dropped, cut} {
+	const dropped, cut, slow = 0, 200, 400
+	for _, fault := range []int{408, 429, 499, 500, 502, 503, 504, 520, slow, dropped, cut} {
 		var requests atomic.Int32
 		s := against(t, func(w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
@@ -167,6 +167,9 @@ func TestPassingFailuresAreRetried(t *testing.T) {
 				fmt.Fprint(w, "a")
 			case fails && fault <= cut:
 				panic(http.ErrAbortHandler)
+			case fails && fault == slow:
+				w.WriteHeader(fault)
+				fmt.Fprint(w, "<Error><Code>RequestTimeout</Code></Error>")
 			case fails:
 				w.WriteHeader(fault)
 			case r.Method == http.MethodDelete:
@@ -187,7 +190,8 @@ func TestPassingFailuresAreRetried(t *testing.T) {
 			len(all) != 3 {
 			t.Errorf("fault %d: %q, %v, %v", fault, b, all, err)
 		}
-		if err := blob.PutBytes(t.Context(), s, "a", b); (err == nil) != (fault == 429 || fault == 500 || fault == 503) {
+		over := fault == 429 || fault == 500 || fault == 503 || fault == slow
+		if err := blob.PutBytes(t.Context(), s, "a", b); (err == nil) != over {
 			t.Errorf("fault %d: the put ends with %v", fault, err)
 		}
 	}
