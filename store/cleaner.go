@@ -156,6 +156,11 @@ func (s *Store) dirtiest() (p *part, l *plog.Log) {
 				continue
 			}
 			d := log.Dirt(wall)
+			stale := t.Config.Mirror != "" && !q.pulse.confirms(log.Offsets().End, mono, s.tuning.Load().clean.Every)
+			if stale && !d.Late { // max.compaction.lag.ms is a promise that deleted values go
+				continue
+			}
+
 			share := float64(d.Dirty) / float64(max(d.Clean+d.Dirty, 1))
 			due := d.Due && (d.Dirty == 0 || t.Config.CleanRatio < 1) // a ratio of 1 holds compaction off
 			if (due || d.Dirty > 0 && (share > t.Config.CleanRatio || d.Late)) && share > most {

@@ -280,6 +280,7 @@ type part struct {
 	badAt   time.Duration // when it was last seen not to serve; of the ticker
 
 	cleanAfter time.Duration // monotonic: compaction leaves it alone until then; of the cleaner
+	pulse      mirrorPulse
 	scrubAfter time.Duration // the same of the scrub
 	doubted    time.Duration // when it began to verify all of it anew; of the scrub
 }

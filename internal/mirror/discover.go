@@ -170,7 +170,7 @@ func (d *discovery) copyPolicy(ctx context.Context) error {
 // settingsShelfLife is how long after a read of the source's settings they may still be written to the target.
 const settingsShelfLife = 30 * time.Second
 
-// copySettings gives the copies of some topics the settings of the source. It returns those, and the topics that failed.
+// copySettings gives the copies of some topics the source's settings. It returns those, and the topics that failed.
 func (d *discovery) copySettings(ctx context.Context, names []string) (map[string]policy.Settings, map[string]error) {
 	unseeded := d.seedHistories(ctx, names)
 
