@@ -18,6 +18,7 @@ const (
 
 	walAge   = 30 * time.Second // a checkpoint begins this long after a round at the latest
 	walRetry = 5 * time.Second  // after a checkpoint that failed
+	walRenew = 30 * time.Second // between attempts to create a ring, where one has failed or could not be made
 
 	// Copies of appends take no more memory than this part of the ring's size.
 	walCopiesShare = 32
@@ -53,6 +54,10 @@ type writeAhead struct {
 	unreadable bool                    // the files of the last process are still to be set aside
 	inherited  bool                    // the ring is that of the last process; of whoever runs checkpoints
 
+	// These belong to whoever runs checkpoints.
+	wiper    wiper
+	createAt time.Duration // monotonic: without a ring, the next attempt to create one
+
 	since, retryAt atomic.Int64 // monotonic: the ring was last empty or checkpointed; no checkpoint before
 
 	createTook atomic.Int64 // the duration of the ring's creation
@@ -62,7 +67,7 @@ type writeAhead struct {
 }
 
 func (w *writeAhead) init(s *Store) {
-	w.s, w.owners = s, map[wal.Key]*part{}
+	w.s, w.owners, w.wiper = s, map[wal.Key]*part{}, wiper{w: w}
 	s.load.CopiesMax = max(s.c.WALBytes, 0) / walCopiesShare
 	w.wake, w.resume = make(chan struct{}, 1), make(chan struct{}, 1)
 }
@@ -119,7 +124,7 @@ func (w *writeAhead) append(r *wal.Ring, entries []wal.Entry) (n int) {
 	if errors.Is(err, wal.ErrFull) {
 		w.full.Add(1)
 	} else if err != nil {
-		w.notice("a write or flush failed; until the next start each partition is flushed by itself", err)
+		w.failed(err)
 	} else {
 		bytes := 0
 		for i := range entries[:n] {
@@ -137,6 +142,11 @@ func (w *writeAhead) append(r *wal.Ring, entries []wal.Entry) (n int) {
 	return n
 }
 
+// failed reports the error after which the ring takes no more rounds.
+func (w *writeAhead) failed(err error) {
+	w.notice("a write or flush failed; each partition is flushed by itself until a new one can be created", err)
+}
+
 func (w *writeAhead) hasten() {
 	select {
 	case w.wake <- struct{}{}:
@@ -144,12 +154,13 @@ func (w *writeAhead) hasten() {
 	}
 }
 
-// run does the checkpoints that are due until stop is closed.
+// run does the checkpoints and wipes that are due until stop is closed.
 func (w *writeAhead) run(stop <-chan struct{}) {
 	for {
 		select {
 		case <-w.wake:
 			w.checkpointIfDue()
+			w.wiper.run(stop)
 		case <-stop:
 			return
 		}
@@ -162,20 +173,27 @@ func (w *writeAhead) tick() {
 		w.checkpointIfDue()
 		if y := w.s.sync; y.turn.TryLock() {
 			y.seal()
+			w.wiper.finish()
 			y.turn.Unlock()
 		}
-	} else if w.ring.Load() != nil {
+	} else if w.ring.Load() != nil || w.s.c.usesWAL() {
 		w.hasten()
 	}
 }
 
 func (w *writeAhead) checkpointIfDue() {
 	r, now := w.ring.Load(), int64(w.s.c.Clock.Mono())
-	if r == nil || now < w.retryAt.Load() {
+	if r == nil {
+		w.createIfDue()
 		return
 	}
-	switch u := r.Usage(); {
-	case u.Used == 0 && u.Partitions == 0 && !w.inherited:
+	if now < w.retryAt.Load() {
+		return
+	}
+
+	u := r.Usage() // before the checkpoint, which then covers the last round of a ring that has failed
+	switch {
+	case u.Open && u.Used == 0 && u.Partitions == 0:
 		w.since.Store(now)
 		return
 	case u.Open && u.Used < u.Size/2 && now-w.since.Load() < int64(walAge):
@@ -184,6 +202,8 @@ func (w *writeAhead) checkpointIfDue() {
 	err := w.checkpoint(r)
 	if err == nil && w.inherited {
 		err = w.renew()
+	} else if err == nil && !u.Open {
+		err = w.retire(r)
 	}
 	if err != nil {
 		w.retryAt.Store(int64(w.s.c.Clock.Mono() + walRetry))

@@ -224,10 +224,49 @@ func (w *writeAhead) renew() error {
 		if err == nil {
 			return nil
 		}
-		w.notice("it cannot be created; until the next start each partition is flushed by itself", err)
+		w.notice("it cannot be created; each partition is flushed by itself until it can", err)
+		w.createAt = c.Clock.Mono() + walRenew
 	}
 	w.s.report("removing the write-ahead log", w.remove())
 	return nil
+}
+
+// retire removes a ring that has failed, once a checkpoint has emptied it. Its file is never flushed again (I15), and
+// may hold deleted records or share its blocks with a copy. The next ring waits, in case the disk still fails.
+func (w *writeAhead) retire(r *wal.Ring) error {
+	w.files.Lock()
+	defer w.files.Unlock()
+
+	_ = r.Close() // nothing in the file counts any more
+	if err := w.s.needed(w.remove); err != nil {
+		return err
+	}
+
+	w.ring.Store(nil)
+	w.createAt = w.s.c.Clock.Mono() + walRenew
+	return nil
+}
+
+// createIfDue gives a store that lacks its ring a new one. Why it lacks one has been logged.
+func (w *writeAhead) createIfDue() {
+	c := &w.s.c
+	if !c.usesWAL() || c.Clock.Mono() < w.createAt {
+		return
+	}
+	w.createAt = c.Clock.Mono() + walRenew
+
+	w.files.Lock()
+	defer w.files.Unlock()
+
+	// An earlier attempt may have left a control file, which must not name another ring than the one on the disk.
+	if w.remove() != nil {
+		return
+	}
+	if w.create() != nil {
+		_ = w.remove() // for its space; otherwise the next attempt does
+		return
+	}
+	w.notice("it was created anew, and the partitions share their flushes again", nil)
 }
 
 func (w *writeAhead) create() error {

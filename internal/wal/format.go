@@ -21,6 +21,10 @@
 // MiB. As the ring fills faster, the pauses shrink and the pieces grow, so that the checkpoint ends before three
 // quarters of the remaining free space are used.
 //
+// The rounds that a checkpoint has passed still hold records, which may be deleted ones by now. Those that no lap has
+// overwritten after three to six minutes are wiped, 256 KiB at a time, between the rounds and in at most a quarter of
+// their time.
+//
 // On a single node, a log whose rounds go through the ring buffers batches and markers of up to 16 KiB, and writes them
 // to its segment file together. All logs share 3 MiB for that. A log writes its buffer when the buffer reaches 64 KiB
 // or the shared memory runs out, before a read, a flush or a roll, and in its housekeeping, within about five seconds.
@@ -55,11 +59,14 @@
 //   - A partition cannot be replayed at a start. It is offline, and the old ring stays until it can. The others flush
 //     their own files meanwhile.
 //   - The ring's flush fails. That round's logs flush their own files before anything is acknowledged, and so do all
-//     logs until the next start.
+//     logs until a checkpoint has emptied the ring, and a new file with a new salt has taken its place.
+//   - A wipe destroys a round that counts. It stays behind the durable tail, and leaves out what later rounds and the
+//     seal have taken.
 //   - A round in the middle is damaged. A later round proves that it was flushed, and so is not merely torn. It is
 //     logged and the other rounds are replayed. A log that then ends before its last entry or its durable mark is
 //     corrupt; a replica is replaced.
-//   - The disk is full. The ring's blocks are reserved at the start. Without free space for them there is no ring.
+//   - The disk is full. The ring's blocks are reserved at the start. Without free space for them there is no ring,
+//     until a later attempt finds some.
 //   - A process crash loses a buffered batch that was acknowledged at acks=1. A batch whose response does not wait for
 //     the flush, also a duplicate, writes the buffer and is not buffered itself.
 //   - A buffered batch meets a full disk after its acknowledgement. Only bytes in reserved blocks are buffered, and

@@ -44,6 +44,7 @@ type Ring struct {
 	head, tail int64          // in bytes since the ring was made
 	last       map[Key]uint64 // the latest round of each partition that has entries that count
 	failed     bool
+	wiping     wiping
 }
 
 // Mark is a point between two rounds.
@@ -144,6 +145,10 @@ func (r *Ring) reserve(entries []Entry, length int64) (c Control, at Mark, ok bo
 }
 
 func (r *Ring) write(c *Control, at Mark, length int64, entries []Entry) error {
+	if err := r.wipeSkipped(at, c.Size); err != nil {
+		return err
+	}
+
 	pos, zeros := at.pos%c.Size, int64(0)
 	if end := pos + length; end > r.filled {
 		if length <= growRoundMax {

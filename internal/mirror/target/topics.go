@@ -20,8 +20,10 @@ const topicsPerRequest = 100
 const ownersPerRequest = 1000
 
 // journalSettings keep the target's defaults from compacting a journal, and let a shortened one free its space soon.
+// By segment.ms its second copies of records also leave the disk while little is written.
 var journalSettings = map[string]string{
 	"cleanup.policy": "delete", "segment.bytes": "16777216", "unclean.leader.election.enable": "false",
+	"segment.ms": "300000",
 }
 
 // NewTopic is a topic to create, with the target's default number of replicas.
