@@ -55,6 +55,7 @@ func TestGivingUpANodeAndElectingAStaleReplica(t *testing.T) {
 	says(t, exitFailed, "pair-0: left alone", "cluster", "elect-stale", "pair", "--execute", "-b", a.addr)
 	a.run("", strings.Fields(advice)...)
 	advice = a.shows(`1 of \d+ partitions are offline because every .* given up.*run: sekali (.*)`)
+	a.shows(`node 3 was given up: see "Replacing a disk"`)
 	a.serves("orders", "whole\n")
 	until(t, func() error { // node 2 may not have reported its copy yet
 		if plan := a.run("", strings.Fields(advice)...); !strings.Contains(plan, "pair-0: node 2 would lead with") ||

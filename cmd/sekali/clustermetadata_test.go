@@ -43,10 +43,11 @@ func (n *clusterNode) serves(topic, want string) {
 	}
 }
 
-func smallCluster(t *testing.T) (a, b, c *clusterNode) {
+func smallCluster(t *testing.T, flags ...string) (a, b, c *clusterNode) {
 	nodes, _ := threeNodes(t)
 	for _, n := range nodes {
 		n.words = slices.Insert(n.words, 1, "--set", "sekali.wal.bytes=4194304")
+		n.words = slices.Insert(n.words, 1, flags...)
 	}
 	startReady(nodes...)
 	nodes[0].run("", "topic", "create", "orders", "--set", "retention.ms=-1")

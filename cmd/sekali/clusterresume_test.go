@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -11,8 +12,8 @@ import (
 
 // forgetfulCluster returns three stopped nodes. Node b failed first, a and c acknowledged the record "paid" without it
 // and were killed, and a's disk has forgotten all that followed b's failure.
-func forgetfulCluster(t *testing.T) (a, b, c *clusterNode) {
-	a, b, c = smallCluster(t)
+func forgetfulCluster(t *testing.T, flags ...string) (a, b, c *clusterNode) {
+	a, b, c = smallCluster(t, flags...)
 	ok(t, errors.Join(b.cmd.Process.Signal(syscall.SIGSTOP), c.cmd.Process.Signal(syscall.SIGSTOP)))
 	restore := a.snapshot("")
 	b.signal(syscall.SIGKILL)
@@ -83,4 +84,28 @@ func TestNoResumeWithoutANodeThatShowedAnotherHistory(t *testing.T) {
 	b.signal(syscall.SIGKILL)
 	startReady(a, b)
 	until(t, waitsForAnOperator)
+}
+
+func TestANodeThatMissesTheWaitKeepsAndReportsItsRecords(t *testing.T) {
+	t.Parallel()
+	a, b, c := forgetfulCluster(t, "--set", "sekali.cluster.resume.after.ms=1")
+	reboot(a, b, c)
+	startReady(a, b)
+	a.run("later\n", "produce", "orders")
+	a.serves("orders", "one\nlater\n")
+
+	c.start()
+	c.says("another history")
+	<-c.exited
+	a.shows(`node 3 cannot start, because its metadata has another history: keep its directory`)
+	if _, out, _ := command("", "cluster", "status", "-b", a.addr); strings.Contains(out, "start it") {
+		t.Errorf("the status asks for a start that fails:\n%s", out)
+	}
+
+	kept, _ := newNode(t)
+	ok(t, os.Rename(c.dir, kept.dir))
+	says(t, exitOK, "", "cluster", "detach", "--data", kept.dir, "--accept-data-loss")
+	kept.start()
+	kept.says("epoch ")
+	kept.serves("orders", "one\npaid\n")
 }

@@ -178,6 +178,12 @@ func (s *Status) addNode(m Member, reports map[int32]*Report, failure error) {
 		s.problem(Degraded, "node %d has never joined: start it at %s", m.ID, m.Peer)
 	case m.State == Vacant:
 		s.problem(Degraded, "node %d was replaced: start its successor with --join and --node %[1]d", m.ID)
+	case r == nil && m.Forked:
+		s.problem(Degraded, "node %d cannot start, because its metadata has another history: keep its directory, and see "+
+			"\"Two histories\" in docs/metadata.md", m.ID)
+	case r == nil && m.GivenUp:
+		s.problem(Degraded, "node %d was given up: see \"Replacing a disk\" in docs/cluster.md, or start it if its disk "+
+			"has survived", m.ID)
 	case r == nil && m.State == Fenced:
 		s.problem(Degraded, "node %d is fenced and does not respond: start it, or read its log if it waits or exits", m.ID)
 	case r == nil:

@@ -80,6 +80,8 @@ type Member struct {
 	Replicas int    `json:"replicas"`
 	InSync   int    `json:"in_sync"`
 	Removing bool   `json:"removing,omitempty"` // its removal has begun, in whatever state it is
+	Forked   bool   `json:"forked,omitempty"`   // it is down, and has shown another history of the metadata
+	GivenUp  bool   `json:"given_up,omitempty"` // it is down, and no election waits for it
 }
 
 // Counts are partitions of the whole cluster.
@@ -125,7 +127,7 @@ type Partition struct {
 
 	// ResumeAfterMs is for how long the Awaited nodes are awaited; 0: until they are given up.
 	ResumeAfterMs int64 `json:"resume_after_ms,omitzero"`
-	// Forked is an Awaited node that cannot start, because it has another history of the metadata.
+	// Forked is a node that is Awaited or alone in the ISR, and that cannot start: it has another history of the metadata.
 	Forked *int32 `json:"forked,omitzero"`
 
 	// These are set only for a partition that is offline.
@@ -194,7 +196,7 @@ func member(v *cluster.View, listed cluster.Member, listener string) Member {
 	case listed.Leaving || v.Vacating(m.ID) && n.Live:
 		m.State = Leaving
 	case !n.Live:
-		m.State = Fenced
+		m.State, m.Forked, m.GivenUp = Fenced, v.Forked(m.ID), v.GivenUp(m.ID)
 	case n.Draining:
 		m.State = Draining
 	default:
@@ -253,6 +255,9 @@ func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partitio
 	}
 	if condition == Offline {
 		out.Epoch, out.Stranded = p.LeaderEpoch, v.Stranded(p)
+		if len(p.ISR) == 1 && !out.Stranded && v.Forked(p.ISR[0]) {
+			out.Forked = &out.ISR[0]
+		}
 		out.GivenUp = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !v.GivenUp(id) })
 		out.KeepNothing = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !v.KeepsNothing(id) })
 	}
