@@ -35,7 +35,6 @@ var helpTexts = kong.Vars{
 	"txn_max_timeout":     "The longest transaction timeout (transaction.max.timeout.ms); younger ones are left out.",
 	"produce_header":      "A header of every record; may be repeated.",
 	"produce_id_from_key": "Each key is also the message id, so the input can be sent again; see topic create --dedup.",
-	"produce_acks":        "all: durable, each record once; 1: the leader alone has it; 0: not asked.",
 	"produce_compression": "Codec of the batches: none, gzip, snappy, lz4 or zstd.",
 	"serve_listen":        "Address for clients; 127.0.0.1:9092 by default.",
 	"serve_advertise":     "Address told to clients; by default the one they came in on.",
@@ -65,6 +64,8 @@ var helpTexts = kong.Vars{
 		"--exit-at-end then stops when no record is available.",
 	"consume_group": "Read as a member of this consumer group, and commit what was written out. " +
 		"--from then counts only where the group has committed nothing.",
+	"produce_acks": "all: durable, and each record once; 1: a failover can lose a record, and a retry can repeat it; " +
+		"0: no response, so rejections go unseen.",
 	"produce_not_before": "Queues deliver the records only from this time on: 2030-01-31T09:00:00Z, or +10m from the " +
 		"start of the command.",
 	"produce_line": "The longest line that is read, such as 64MiB. By default it follows from the topic's " +

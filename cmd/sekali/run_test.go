@@ -137,3 +137,11 @@ func TestExplain(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestHelpNamesTheRisksOfAcks(t *testing.T) {
+	for _, words := range [][]string{{"produce", "--help"}, {"bench", "produce", "--help"}} {
+		_, out, _ := command("", words...)
+		wantParts(t, strings.Join(strings.Fields(out), " "), "1: a failover can lose a record, and a retry can repeat it",
+			"0: no response")
+	}
+}
