@@ -139,7 +139,7 @@ func (t Tier) Diverged() bool {
 }
 
 // Contradicts reports whether both the log's batch before the tier end and its list of epochs name another leader than
-// the tier does. It is for a log without replicas, of which Diverged compares only the length.
+// the tier does. It also serves a log without replicas, of which Diverged compares only the length.
 func (t Tier) Contradicts() bool {
 	m := t.Mark()
 	if !m.Holds() || m.Epoch < 0 || t.l.EpochAt(m.End-1) == m.Epoch {

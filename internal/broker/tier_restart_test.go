@@ -180,8 +180,8 @@ func TestReplicasKeepWhatARestartLeavesToTheBucket(t *testing.T) {
 
 // No checksum covers a batch's leader epoch, so an upload can put a wrong one into the key.
 // withWrongTierEpoch has five records, of which the last is not uploaded, and a damaged epoch in the tier's key.
-func withWrongTierEpoch(t *testing.T, replicas ...int32) *trio {
-	b := newBucket()
+// The bucket is down afterwards.
+func withWrongTierEpoch(t *testing.T, b *testBucket, replicas ...int32) *trio {
 	c := startTrio(t, func(c *Config) {
 		tiersTo(t, b)(c)
 		c.Cluster.Receipts, c.Cluster.ResumeAfter = c.Cluster.Receipts.Clone(), time.Second // each start is a reboot
@@ -205,7 +205,7 @@ func withWrongTierEpoch(t *testing.T, replicas ...int32) *trio {
 
 func TestTieredWrongEpochCostsNoRecordsWhenTwoResume(t *testing.T) {
 	t.Parallel()
-	c := withWrongTierEpoch(t, 1, 2, 3)
+	c := withWrongTierEpoch(t, newBucket(), 1, 2, 3)
 	for id := int32(1); id <= 3; id++ {
 		log := c.node(id).store.Catalog().ByName["t"].Partitions[0]
 		eventually(t, "the commit", func() bool { return log.Offsets().High == 5 })
@@ -228,7 +228,7 @@ func TestTieredWrongEpochCostsNoRecordsWhenTwoResume(t *testing.T) {
 func TestTieredWrongEpochCostsNoRecordsAboveAStaleHighWatermark(t *testing.T) {
 	t.Parallel()
 	for _, replicas := range [][]int32{{1}, {1, 2, 3}} {
-		c := withWrongTierEpoch(t, replicas...)
+		c := withWrongTierEpoch(t, newBucket(), replicas...)
 		for id := int32(1); id <= 3; id++ {
 			c.gate(id).shut()
 		}
@@ -261,7 +261,7 @@ func TestTieredWrongEpochCostsNoRecordsAboveAStaleHighWatermark(t *testing.T) {
 
 func TestTieredWrongEpochCostsNoRecords(t *testing.T) {
 	t.Parallel()
-	c := withWrongTierEpoch(t, 1, 2)
+	c := withWrongTierEpoch(t, newBucket(), 1, 2)
 	for _, id := range []int32{2, 1} {
 		c.leadWith(id)
 		p := c.tieredLeader(id)
@@ -269,6 +269,20 @@ func TestTieredWrongEpochCostsNoRecords(t *testing.T) {
 		acknowledged(t, p.c, idempotent(7, 0, 1), 4)
 		p.wantRestarts(0)
 	}
+}
+
+func TestTieredWrongEpochIsCorrectedAndUploadsGoOn(t *testing.T) {
+	t.Parallel()
+	b := newBucket()
+	p := withWrongTierEpoch(t, b, 1, 2).tieredLeader(1)
+	eventually(t, "the wrong epoch", func() bool { return plog.Tiered(p.local()).Diverged() })
+
+	b.down.Store(false)
+	eventually(t, "the right epoch", func() bool { return !plog.Tiered(p.local()).Diverged() })
+
+	p.write(5, 20)
+	p.tickUntil("further uploads", func(l *plog.Log) bool { return plog.Tiered(l).Mark().End > 5 })
+	p.wantRestarts(0)
 }
 
 func TestTieredWrittenModeNeedsNoRestart(t *testing.T) {

@@ -51,10 +51,10 @@ func (t *Tier) Due(state *meta.State, p Partition) (b Backlog) {
 }
 
 // hasWork reports whether Upload would change the key. A key that is not settled waits for Maintain. One with a surplus
-// needs a manifest without its expired objects, even if no segment is due.
+// needs a manifest without its expired objects, even if no segment is due, and one with a wrong epoch a corrected one.
 func (v *view) hasWork(due []plog.SegmentInfo) bool {
 	firstIsReady := len(due) > 0 && due[0].Next <= v.local.Ready // stable and durable (B1)
-	return v.settled() && (v.key.Surplus || firstIsReady)
+	return v.settled() && (v.key.Surplus || firstIsReady || v.disputesEpoch())
 }
 
 // due returns the sealed segments above the tier end whose lag has passed. Uploads go in order, so the newest such
@@ -97,6 +97,9 @@ func (t *Tier) Upload(ctx context.Context, p Partition) (size int64, err error) 
 	due := v.due()
 	if !v.hasWork(due) {
 		return 0, nil
+	}
+	if v.disputesEpoch() {
+		return 0, t.correctEpochs(ctx, p)
 	}
 	if plog.Tiered(p.Log).Diverged() {
 		return 0, errDiverged

@@ -26,6 +26,7 @@ type single struct {
 	Partition
 	disk, remote *vfs.Mem
 	batches      []batch.View
+	mark         plog.TierMark // of the log
 }
 
 func newSingle(t *testing.T, offsets ...int64) *single { return newSized(t, 100, offsets...) }
@@ -40,7 +41,7 @@ func newSized(t *testing.T, valueBytes int, offsets ...int64) *single {
 	c := plog.Config{SegmentBytes: int64(2*valueBytes + 200), RetainMs: -1, RetainBytes: -1, IndexInterval: 1,
 		IndexBytesMax: 4096, Compact: true}
 	s.Log, _, err = plog.Open(plog.Options{Dir: "/log", Config: c, FS: s.disk, Clock: clock.NewSim(1), Shared: shared,
-		Persist: func(plog.MarkKind, int64) error { return nil }})
+		Persist: func(plog.MarkKind, int64) error { return nil }, Tier: func() plog.TierMark { return s.mark }})
 	succeeds(t, err)
 	for _, offset := range offsets {
 		var b batch.Builder

@@ -13,7 +13,7 @@ import (
 // not first leaves the partition to the rest of the ISR. If it is elected again, it restarts at the tier end.
 //
 // Another epoch in the trusted part of its log is a damaged number, which no checksum covers, and no reason to give up
-// records. The uploader reports it.
+// records. The uploader compares the records, and corrects the number.
 func (m *Manager) continuesTier(p *partition) bool {
 	switch t := plog.Tiered(p.log); {
 	case !t.Diverged(), p.trustedEnd() >= t.Mark().End:
