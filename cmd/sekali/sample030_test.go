@@ -143,15 +143,16 @@ func (s *sample030) hasTier() {
 }
 
 // bucketRestores serves the newest backup of a sample's bucket.
-func bucketRestores(t *testing.T, home string) {
+func bucketRestores(t *testing.T, home string) *sample030 {
 	backups, err := filepath.Glob(filepath.Join(home, "bucket", "backups", "*", store.ManifestFile))
 	if err != nil || len(backups) != 2 {
 		t.Fatalf("the bucket has the backups %q: %v", backups, err)
 	}
 	ok(t, os.RemoveAll(filepath.Join(home, "node1")))
 	offlineSays(t, exitOK, "", "restore", "file://"+filepath.Join(home, "bucket"), filepath.Join(home, "node1"))
-	x := startSample030(t, home, 1, "").tools()
-	x.prints("consume archive -e", strings.Join(strings.Fields(numberLines(2*archiveRecords)), " "))
+	s := startSample030(t, home, 1, "")
+	s.tools().prints("consume archive -e", strings.Join(strings.Fields(numberLines(2*archiveRecords)), " "))
+	return s
 }
 
 // fillMirror copies a source with a committed and an open transaction, a group and a queue, and kills the mirror.
@@ -180,11 +181,11 @@ func (s *sample030) fillMirror(program string) {
 	mirror.signal(syscall.SIGKILL)
 }
 
-func (s *sample030) hasMirror() {
+// hasMirror promotes the copy, whose plan must have the notes.
+func (s *sample030) hasMirror(notes ...string) {
 	x := s.tools()
 	x.feeds("early\n", exitFailed, "produce far", "POLICY_VIOLATION")
-	wantParts(s.t, x.must("mirror", "promote", "dr"), "would abort the transaction of open",
-		"note: release 0.3.0 recorded this cut")
+	wantParts(s.t, x.must("mirror", "promote", "dr"), append(notes, "would abort the transaction of open")...)
 	x.must("mirror", "promote", "dr", "--execute")
 	x.feeds("d\n", exitOK, "produce far")
 	x.prints("consume far -e", "a b c d")
@@ -220,7 +221,7 @@ func TestSamplesOf030(t *testing.T) {
 			s.hasEveryFeature()
 			s.hasQueue()
 			s.hasTier()
-			s.hasMirror()
+			s.hasMirror("note: release 0.3.0 recorded this cut")
 			s.wentOn()
 		})
 		t.Run(name+" from its bucket", func(t *testing.T) {
