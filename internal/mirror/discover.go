@@ -172,15 +172,16 @@ const settingsShelfLife = 30 * time.Second
 
 // copySettings gives the copies of some topics the source's settings. It returns those, and the topics that failed.
 func (d *discovery) copySettings(ctx context.Context, names []string) (map[string]policy.Settings, map[string]error) {
-	unseeded := d.seedHistories(ctx, names)
+	copied, unread := policy.ReadCopied(ctx, d.Target.Kafka(), names)
 
 	asked := time.Now()
 	want, failed := policy.ReadSettings(ctx, d.Source, names)
-	for name, err := range unseeded {
+	for name, err := range unread {
 		failed[name] = cmp.Or(failed[name], err)
 		delete(want, name)
 	}
-	if err := d.observe(ctx, want, asked); err != nil {
+
+	if err := cmp.Or(d.noteChanges(ctx, copied, want), d.observe(ctx, want, asked)); err != nil {
 		for name := range want {
 			failed[name] = err
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"slices"
 	"time"
 
 	"sekali/internal/mirror/policy"
@@ -33,26 +34,27 @@ func (r *run) observe(ctx context.Context, seen map[string]policy.Settings, aske
 	return r.save(ctx, nil)
 }
 
-// seedHistories starts the missing histories with the settings of the copies. Those are the last that an earlier run
-// has seen, if its release recorded no history. It returns the topics that it could not read.
-func (d *discovery) seedHistories(ctx context.Context, names []string) map[string]error {
-	var lacking []string
-	d.locked(func() {
-		for _, name := range names {
-			if len(d.topics[name].History) == 0 {
-				lacking = append(lacking, name)
+// noteChanges records what the copies' settings say of the past, before those are replaced by the source's. An error
+// ends the run.
+func (d *discovery) noteChanges(ctx context.Context, copied, present map[string]policy.Settings) error {
+	return d.save(ctx, func() (changed bool) {
+		for name, settings := range present {
+			t := d.topics[name]
+
+			// An adopted topic comes with settings that the source never had.
+			if t.Created || len(t.History) > 0 {
+				doubted := policy.Shortenings(t.Shortened, copied[name], settings, time.Now())
+				changed = changed || !slices.Equal(doubted, t.Shortened)
+				t.Shortened = doubted
+			}
+
+			// If an earlier release recorded no history, the copy has the last settings that its run has seen.
+			if len(t.History) == 0 {
+				t.History = policy.History{policy.PeriodOf(copied[name])}
 			}
 		}
+		return changed
 	})
-
-	asked := time.Now()
-	copied, unread := policy.ReadCopied(ctx, d.Target.Kafka(), lacking)
-	d.locked(func() {
-		for name, s := range copied {
-			d.topics[name].History, _ = policy.History{}.Observe(s, asked)
-		}
-	})
-	return unread
 }
 
 // caughtUp returns the earliest time by which a gap in one of the topic's partitions is judged. It needs mu.

@@ -10,6 +10,8 @@ import (
 	"sekali/batch"
 	"sekali/internal/mirror"
 	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/policy"
+	"sekali/internal/mirror/takeover"
 	"sekali/internal/testkit"
 )
 
@@ -113,5 +115,61 @@ func TestRaiseCountsOnceTheMirrorHasCaughtUp(t *testing.T) {
 	p.copyAll(p.withGap(new(atomic.Bool)))
 	if got := p.to.values("a"); !slices.Equal(got, []string{"first", "later"}) {
 		t.Errorf("the copy has %q", got)
+	}
+}
+
+// shorten makes a mistake on the source, and returns the mirror once it has copied that.
+func (p *pair) shorten(before, mistake string) *process {
+	p.from.set("a", before)
+	p.from.write("a", "first")
+	m := p.run(mirror.Options{})
+	p.catchUp()
+
+	p.from.set("a", mistake)
+	testkit.Eventually(p.t, "the copy to have "+mistake, func() bool { return p.to.has(mistake) })
+	return m
+}
+
+// has reports whether topic a has a setting, given as NAME=VALUE.
+func (s *site) has(setting string) bool {
+	all, failed := policy.ReadCopied(s.t.Context(), s.c.Kafka(), []string{"a"})
+	must(s.t, failed["a"])
+	name, value, _ := strings.Cut(setting, "=")
+	return all["a"][name] == value
+}
+
+func TestPromotionDoesNotRelyOnARecentShortening(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ before, mistake, want string }{
+		{"retention.ms=-1", "retention.ms=3600000", "retention.ms=-1"},
+		{"cleanup.policy=compact", "cleanup.policy=delete", "cleanup.policy="},
+		{"sekali.dedup.window.ms=3600000", "sekali.dedup.window.ms=60000", "sekali.dedup.window.ms=3600000"},
+	} {
+		t.Run(c.mistake, func(t *testing.T) {
+			p := newPair(t, "a")
+			p.shorten(c.before, c.mistake).stop()
+			p.from.set("a", c.before)
+
+			preview, err := takeover.Preview(t.Context(), p.to.c, name)
+			must(t, err)
+			for _, plan := range []takeover.Plan{preview, p.promote()} {
+				if len(plan.Notes) != 1 || !strings.Contains(plan.Notes[0], "--set "+c.mistake) {
+					t.Errorf("the notes are %q", plan.Notes)
+				}
+			}
+			if !p.to.has(c.want) {
+				t.Errorf("the promoted topic lacks %s", c.want)
+			}
+		})
+	}
+}
+
+func TestSwitchCarriesARecentShortening(t *testing.T) {
+	p := newPair(t, "a")
+	p.shorten("retention.ms=-1", "retention.ms=3600000")
+
+	must(t, p.switchOver())
+	if !p.to.has("retention.ms=3600000") {
+		t.Error("the switch has changed the source's retention")
 	}
 }

@@ -67,6 +67,7 @@ type topicNotes struct {
 	Stalled    string                 `json:"stalled,omitzero"`
 	Warning    string                 `json:"warning,omitzero"`
 	History    policy.History         `json:"history,omitempty"`
+	Shortened  []policy.Shortening    `json:"shortened,omitempty"`
 	Partitions map[int]PartitionNotes `json:"partitions,omitempty"`
 }
 
@@ -82,13 +83,14 @@ func (s *State) encodeNotes() ([]byte, error) {
 		}
 	}
 	for _, t := range s.Topics {
-		of := topicNotes{t.New, t.Created, t.Stalled, t.Warning, t.History, map[int]PartitionNotes{}}
+		of := topicNotes{t.New, t.Created, t.Stalled, t.Warning, t.History, t.Shortened, map[int]PartitionNotes{}}
 		for i, p := range t.Partitions {
 			if p.PartitionNotes != (PartitionNotes{}) {
 				of.Partitions[i] = p.PartitionNotes
 			}
 		}
-		if of.New || of.Created || of.Stalled != "" || of.Warning != "" || len(of.History)+len(of.Partitions) > 0 {
+		listed := len(of.History) + len(of.Shortened) + len(of.Partitions)
+		if of.New || of.Created || of.Stalled != "" || of.Warning != "" || listed > 0 {
 			n.Topics[t.Name] = of
 		}
 	}
@@ -115,7 +117,7 @@ func (s *State) decodeNotes(text []byte) error {
 		t := &s.Topics[i]
 		of := n.Topics[t.Name]
 		t.New, t.Created, t.Stalled, t.Warning = of.New, of.Created, of.Stalled, of.Warning
-		t.History = of.History
+		t.History, t.Shortened = of.History, of.Shortened
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			p.PartitionNotes = of.Partitions[j]

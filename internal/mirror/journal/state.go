@@ -142,6 +142,8 @@ type Topic struct {
 	Warning string `json:"-"`
 	// History has the source's settings of compaction since the copy was last caught up (M10). It is a note.
 	History policy.History `json:"-"`
+	// Shortened are the settings that a promotion takes back. It is a note.
+	Shortened []policy.Shortening `json:"-"`
 }
 
 // HasCopy reports whether the mirror owns a topic of this name on the target.

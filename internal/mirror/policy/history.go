@@ -22,10 +22,16 @@ type Period struct {
 	seen time.Time // when the latest response with these settings had arrived
 }
 
+// PeriodOf returns a period with some settings that has not ended.
+func PeriodOf(s Settings) Period {
+	return Period{DeleteRetentionMs: s.DeleteRetention().Milliseconds(), Compacted: s.Compacted()}
+}
+
 // Observe adds the settings that a request has just returned. It reports whether the history lacked them.
 func (h History) Observe(s Settings, asked time.Time) (next History, added bool) {
 	now := time.Now()
-	found := Period{DeleteRetentionMs: s.DeleteRetention().Milliseconds(), Compacted: s.Compacted(), seen: now}
+	found := PeriodOf(s)
+	found.seen = now
 
 	for _, p := range h {
 		if p.DeleteRetentionMs == found.DeleteRetentionMs && p.Compacted == found.Compacted {

@@ -152,10 +152,10 @@ func (p *promotion) steps(ctx context.Context) error {
 	return nil
 }
 
-func (p *promotion) begin(context.Context) error {
+func (p *promotion) begin(ctx context.Context) error {
 	note := &p.audit.State.Promotion
 	note.Accepted, note.Removed = p.plan.Risks, p.plan.RemovedPositions
-	return nil
+	return p.undoShortened(ctx)
 }
 
 // finish completes the cut, and fixes in the state where each copy ends. What lies beyond is kept later.
