@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // alert is a rule whose action advises a command. It is not evaluated as Prometheus would, but errs towards firing: it
@@ -60,8 +61,11 @@ func firing(alerts []alert, metrics string) (actions string) {
 	return actions
 }
 
-// scraper takes no proxy from the environment.
-var scraper = &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DisableCompression: true}}
+// scraper takes no proxy from the environment, and gives up on a node that is paused.
+var scraper = &http.Client{
+	Timeout:   3 * time.Second,
+	Transport: &http.Transport{DisableKeepAlives: true, DisableCompression: true},
+}
 
 func scrape(ctx context.Context, admin string) (string, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+admin+"/metrics", nil)

@@ -31,6 +31,12 @@
 //   - lost manifest, lost object: One is removed or damaged in the bucket, while the objects or the disks still have
 //     the records.
 //   - lost disk, late node: After a power cut one disk is lost and one machine boots late, on three nodes or five.
+//   - taken back: A retention, the window of ids or compaction is set so that it would cost something in three days,
+//     by a request or in every file. That is taken back while a leader or a follower is paused, cut off or down, and
+//     the node returns after four days. Before step 5, each node leads everything in turn, and all is read and sent
+//     again under it. A cut needs root, ip and nsenter.
+//   - taken back from a mirror: A short delete.retention.ms is raised while a mirror is paused or down, after it has
+//     cost a tombstone. The mirror must fail the topic, and never show the deleted key as current.
 //
 // The operator confirms a plan that names no loss. Only after a restore or a snapshot does it confirm one that does,
 // and the offsets in that plan are then the only ones that may be missing. It confirms nothing on a test copy. An alert

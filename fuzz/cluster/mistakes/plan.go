@@ -17,6 +17,7 @@ type kind struct {
 	name     string
 	nodes    []int    // the sizes of cluster on which it is made
 	variants []string // of which the seed picks one
+	absences []string // likewise, if a node or a mirror is away while the mistake is taken back
 	make     func(*round, context.Context) error
 
 	aged     bool // the records are older than the default retention before it is made
@@ -50,6 +51,9 @@ var kinds = []*kind{
 	{name: "lost manifest", nodes: both, make: (*round).loseManifest, variants: []string{removed, flipped}},
 	{name: "lost object", nodes: both, make: (*round).loseObject, variants: []string{removed, flipped}},
 	{name: "lost disk, late node", nodes: []int{3, 5}, make: (*round).loseDisk, powerCut: true},
+	{name: "taken back", nodes: []int{3}, make: (*round).takeBack, variants: slipNames(),
+		absences: []string{paused, cutOff, down}},
+	{name: "taken back from a mirror", nodes: both, make: (*round).takeBackFromMirror, absences: []string{paused, down}},
 }
 
 // The variants that their kinds tell apart by name.
@@ -68,6 +72,8 @@ type plan struct {
 	kind    *kind
 	nodes   int
 	variant string
+	absence string
+	follows bool // the node that is away leads nothing
 	victim  int  // index of the node on which the mistake is made
 	onAll   bool // it is made on every node
 	kill    bool // nodes end by SIGKILL, not SIGTERM
@@ -87,6 +93,10 @@ func newPlan(seed uint64) plan {
 	if k.variants != nil {
 		p.variant = campaign.Pick(rng, k.variants...)
 	}
+	if k.absences != nil {
+		p.absence = campaign.Pick(rng, k.absences...)
+		p.follows = k.variants != nil && rng.IntN(3) == 0
+	}
 	return p
 }
 
@@ -98,8 +108,9 @@ func (p plan) String() string {
 		text = fmt.Sprintf("%s, all of %d", p.kind.name, p.nodes)
 	}
 	when := func(is bool, word string) string { return map[bool]string{true: word}[is] }
-	for _, word := range slices.DeleteFunc([]string{p.variant, when(p.kill, "kills"), when(p.restart, "restart"),
-		when(p.forever, "kept for ever"), when(p.accepts, "accepts")}, func(s string) bool { return s == "" }) {
+	for _, word := range slices.DeleteFunc([]string{p.variant, p.absence, when(p.follows, "follows"),
+		when(p.kill, "kills"), when(p.restart, "restart"), when(p.forever, "kept for ever"), when(p.accepts, "accepts"),
+	}, func(s string) bool { return s == "" }) {
 		text += "; " + word
 	}
 	return text

@@ -36,6 +36,8 @@ const (
 	guardsEnd = 2 * time.Hour
 	// age is above the default retention, and with all else that passes in a round below that of the right settings.
 	age = 8 * day
+	// idWindow is how long the right settings keep message ids.
+	idWindow = 30 * day
 )
 
 // tiered is the workload's topic that goes to the bucket.
@@ -47,6 +49,7 @@ type round struct {
 	plan
 	clock    clockFile
 	alerts   []alert
+	network  localcluster.Network          // of a round that cuts a node off
 	admins   map[*localcluster.Node]string // their admin addresses
 	logsRead map[string]int                // bytes that the operator has seen, by file
 	heeded   map[string]time.Time          // when each advice was last followed
@@ -72,6 +75,7 @@ func (r *round) steps() []campaign.Step {
 		{Name: "age the records", Do: r.ageRecords, Failure: campaign.ErrSetup},
 		{Name: "make the mistake", Do: r.makeMistake, Failure: campaign.ErrStuck, Waits: 3},
 		{Name: "follow the advice", Do: r.mend, Failure: campaign.ErrStuck, Waits: 2},
+		{Name: "let every replica lead", Do: r.leadInTurn, Failure: campaign.ErrStuck, Waits: 3},
 		{Name: "read everything", Do: r.readAll, Failure: campaign.ErrStuck},
 		{Name: "write on, and send every id again", Do: r.writeOn, Failure: campaign.ErrStuck},
 		{Name: "read everything again", Do: r.Read, Failure: campaign.ErrStuck},
@@ -109,11 +113,14 @@ func (r *round) tune(topic string, settings map[string]string) {
 	delete(settings, "retention.ms")
 	settings["cleanup.policy"] = "delete"
 	settings["message.timestamp.after.max.ms"] = fmt.Sprint((1000 * day).Milliseconds()) // for a clock that is behind
+	if r.absence != "" {
+		settings["segment.ms"] = "1000"
+	}
 	switch topic {
 	case tiered, backfilledTiered:
 		maps.Copy(settings, map[string]string{"remote.storage.enable": "true", "local.retention.ms": "1000"})
 	case workload.Orders:
-		settings["sekali.dedup.window.ms"] = fmt.Sprint((30 * day).Milliseconds())
+		settings["sekali.dedup.window.ms"] = fmt.Sprint(idWindow.Milliseconds())
 	case workload.Balances:
 		delete(settings, "cleanup.policy")
 		settings["retention.ms"] = fmt.Sprint((3 * day).Milliseconds()) // counts only if the policy changes
@@ -138,7 +145,8 @@ func (r *round) launch(
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	return localcluster.StartNodes(ctx, dir, nodes, func(c *localcluster.Cluster, n *localcluster.Node) ([]string, error) {
+
+	var program localcluster.Program = func(c *localcluster.Cluster, n *localcluster.Node) ([]string, error) {
 		r.admins[n] = admins[n.ID-1]
 		flags, err := more(n)
 		if err != nil {
@@ -146,7 +154,12 @@ func (r *round) launch(
 		}
 		command, err := localcluster.Sekali(r.Daemon, settings...).WithAdmin(r.admins[n])(c, n)
 		return slices.Concat([]string{"env"}, r.clock.env(n.ID), command, flags), err
-	})
+	}
+	if r.absence == cutOff {
+		program = r.network.Connect(program)
+		r.Defer(r.network.Close)
+	}
+	return localcluster.StartNodes(ctx, dir, nodes, program)
 }
 
 func (r *round) found(ctx context.Context) (err error) {
