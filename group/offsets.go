@@ -28,6 +28,7 @@ type offsetTable struct {
 	live   map[tpKey]committed
 	staged map[int64]map[tpKey]committed // by producer id: offsets of open transactions (I12)
 	flying int                           // appended commits that are not applied yet
+	setBy  map[tpKey]uint64              // see resetting
 }
 
 // none reports whether the group holds no offset, neither committed nor staged.
@@ -97,7 +98,11 @@ func (s *shard) commit(in CommitIn, done func([]*kerr.Error, uint64)) {
 		done(codes, 0)
 		return
 	}
-	s.writeCommit(&in, recs, codes, done)
+	log := s.resetting(&in, codes)
+	s.writeCommit(&in, recs, codes, func(codes []*kerr.Error, guard uint64) {
+		log(codes)
+		done(codes, guard)
+	})
 }
 
 func (s *shard) writeCommit(in *CommitIn, recs []Record, codes []*kerr.Error, done func([]*kerr.Error, uint64)) {

@@ -284,6 +284,9 @@ type CommitIn struct {
 
 	Mirrored bool // the offsets come from another cluster, where a transaction may have committed them
 
+	// Sender is the address of the connection, if it may be a tool's that resets offsets; else empty.
+	Sender string
+
 	Incarnations []int64 // of the receipts in a share group's claim, by their place in TPs; nil or 0: not checked
 }
 

@@ -49,6 +49,10 @@ func (s *Handlers) OffsetCommit(r *api.Request) kmsg.Response {
 		Member:  group.Member{Group: req.Group, Member: req.MemberID, Generation: req.Generation},
 		Version: req.Version, PID: -1, Epoch: -1, RetainMs: -1, Mirrored: r.Mirror != "",
 	}}
+	outside := req.Generation < 0 && !c.in.Mirrored
+	if outside && !r.Caller.InProcess() { // callers of HTTP commit their ordinary progress this way
+		c.in.Sender = r.Caller.Remote()
+	}
 	if req.Version >= 7 {
 		c.in.Instance = api.OrEmpty(req.InstanceID)
 	}
