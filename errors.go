@@ -21,6 +21,10 @@ var (
 	// ErrRejected is any other rejection by the broker, such as that of a record without a key for a compacted topic.
 	ErrRejected = front.ErrRejected
 
+	// ErrProtected rejects the deletion or the trim of a topic that has sekali.protected=true, and a setting under which
+	// it would keep less. The error matches [ErrRejected] too. [DB.EnsureTopic] sets and lifts the protection.
+	ErrProtected = front.ErrProtected
+
 	// ErrDedupOff rejects a record with an ID for a topic whose sekali.dedup.window.ms is 0.
 	ErrDedupOff = front.ErrDedupOff
 

@@ -26,7 +26,7 @@ func (db *DB) Topics(ctx context.Context) ([]Topic, error) {
 }
 
 // DeleteTopic deletes a topic with its records, its message ids and the positions of all groups in it. If there is no
-// such topic, the error is [ErrNotFound].
+// such topic, the error is [ErrNotFound], and for a protected one [ErrProtected].
 func (db *DB) DeleteTopic(ctx context.Context, name string) error {
 	return db.caller.DeleteTopic(ctx, name)
 }

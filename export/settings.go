@@ -8,12 +8,13 @@ import (
 
 	"sekali/internal/base/retention"
 	"sekali/internal/kraft"
+	"sekali/internal/protect"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"
 )
 
-// settingsOf returns what Kafka must be told about a topic: its own settings but those of message ids, and the
+// settingsOf returns what Kafka must be told about a topic: its own settings but those that Kafka lacks, and the
 // stored defaults that decide how long its records are kept.
 func (s *source) settingsOf(t store.TopicInfo) map[string]string {
 	set := map[string]string{}
@@ -22,6 +23,7 @@ func (s *source) settingsOf(t store.TopicInfo) map[string]string {
 	maps.Copy(set, t.Set)
 	maps.DeleteFunc(set, func(name, _ string) bool { return strings.HasPrefix(name, store.IDSettingPrefix) })
 	maps.DeleteFunc(set, isTierSetting)
+	delete(set, protect.Setting)
 	return set
 }
 

@@ -151,8 +151,8 @@ func TestServerDefaults(t *testing.T) {
 
 func TestSettingsTable(t *testing.T) {
 	all := Settings()
-	if len(all) != 38+7+1 {
-		t.Fatalf("%d settings; Kafka 4.4 has 38, 7 are of message ids and 1 of mirrors", len(all))
+	if len(all) != 38+7+2 {
+		t.Fatalf("%d settings; Kafka 4.4 has 38, 7 are of message ids, 1 of mirrors and 1 of protection", len(all))
 	}
 	if !slices.IsSortedFunc(all, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) }) {
 		t.Fatal("not sorted")

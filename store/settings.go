@@ -83,6 +83,7 @@ const (
 // defaults and bounds are those of Kafka 4.4 (its LogConfig class); "no effect" is said where it is true.
 var table = withIDRules(append([]rule{
 	mirrorRule,
+	protectRule,
 	{name: "cleanup.policy", typ: TypeList, def: "delete", server: byName("log.cleanup.policy"),
 		valid: oneOf("compact", "delete"),
 		doc: "What happens to old data: 'delete' drops segments by retention.ms and retention.bytes; with 'compact' " +

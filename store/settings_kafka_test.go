@@ -48,7 +48,7 @@ func TestTopicSettingsAsKafka(t *testing.T) {
 			}
 		}
 	}
-	if own := len(withIDRules([]rule{mirrorRule})); seen != len(table)-own {
+	if own := len(withIDRules([]rule{mirrorRule, protectRule})); seen != len(table)-own {
 		t.Errorf("Kafka has %d topic settings, the table %d besides its own", seen, len(table)-own)
 	}
 }

@@ -3,6 +3,7 @@ package store
 import (
 	"fmt"
 
+	"sekali/internal/protect"
 	"sekali/meta"
 )
 
@@ -92,6 +93,8 @@ func markDeleting(id TopicID, check func(*Topic) error) Edit {
 			return p, nil
 		case t == nil:
 			return p, ErrUnknownTopicID
+		case protect.On(t.Config.Set):
+			return p, protect.Deletion(t.Name)
 		case check != nil:
 			if err := check(t); err != nil {
 				return p, err

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 
+	"sekali/internal/protect"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )
@@ -27,6 +28,7 @@ type NewTopic struct {
 // topic, with ErrInvalidName, ErrTopicExists, ErrTwice, ErrPartitions, ErrTooMany or an *InvalidConfigError below
 // it. An error that wraps meta.ErrUnknown leaves open whether the topics exist.
 func (s *Store) CreateTopics(in ...NewTopic) ([]*Topic, error) {
+	in = pinNew(in, s.Defaults())
 	if s.cl != nil {
 		return s.createShared(in, false)
 	}
@@ -89,6 +91,9 @@ func (s *Store) noteFeatures(rec record, c TopicConfig) (_ record, err error) {
 	}
 	if err == nil && c.Tier.On {
 		err = s.tiers.use()
+	}
+	if err == nil && protect.Asked(c.Set) {
+		err = s.UseFeature(FeatureProtected)
 	}
 	return rec, err
 }
@@ -202,6 +207,7 @@ func writePlain(fs vfs.FS, name string, b []byte) error {
 
 // Validate makes every check of CreateTopics and nothing else.
 func (s *Store) Validate(in ...NewTopic) error {
+	in = pinNew(in, s.Defaults())
 	if s.cl != nil {
 		_, err := s.createShared(in, true)
 		return err
@@ -317,7 +323,11 @@ func (s *Store) resolveUpdate(id TopicID, fn func(map[string]string) (map[string
 	if err != nil {
 		return nil, nil, err
 	}
-	c, err := ParseTopic(set, s.Defaults())
+	defaults := s.Defaults()
+	c, err := ParseTopic(t.Config.pinned(set), defaults)
+	if err == nil {
+		err = checkProtection(t, set, &c, &defaults)
+	}
 	if err == nil && t.Internal && (c.Delete || !c.Compact) {
 		err = &InvalidConfigError{"cleanup.policy", "this topic must stay compact: committed offsets and transactions are " +
 			"read from it at each start, however old they are"}

@@ -53,6 +53,7 @@ var optionalFeatures = []string{
 	FeatureTierPages,
 	FeatureQuotas,
 	FeatureMirror,
+	FeatureProtected,
 	featureWAL,
 	featureRecycled,
 }

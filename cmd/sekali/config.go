@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"sekali/broker"
+	"sekali/internal/cli/confirm"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -176,6 +177,7 @@ type configChange struct {
 	configScope
 	changeReport
 	DryRun bool `name:"dry-run" help:"Only check that the change would be accepted."`
+	question
 }
 
 type configSetCmd struct {
@@ -223,6 +225,8 @@ func (c *configChange) apply(io streams, verb string, ops []settingOp) (err erro
 	}
 	if c.DryRun {
 		verb = "would " + verb
+	} else if err := c.ask(io, &c.clientFlags, exposedByChange(&c.clientFlags, c.change(ops), c.Topic)); err != nil {
+		return err
 	}
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
 		warnings, err := c.check(ctx, cl, ops)
@@ -246,6 +250,22 @@ func (c *configChange) apply(io streams, verb string, ops []settingOp) (err erro
 		printWarnings(io.err, warnings)
 		return nil
 	})
+}
+
+// change returns ops as a change at the source of the scope.
+func (c *configScope) change(ops []settingOp) confirm.Change {
+	change := confirm.Change{Source: kmsg.ConfigSourceDynamicDefaultBrokerConfig, Values: map[string]*string{}}
+	switch {
+	case c.Topic != nil:
+		change.Source = kmsg.ConfigSourceDynamicTopicConfig
+	case c.Node != nil:
+		change.Source = kmsg.ConfigSourceDynamicBrokerConfig
+	}
+
+	for _, op := range ops {
+		change.Values[op.Name] = op.Value
+	}
+	return change
 }
 
 // riskySettings let a cluster lose acknowledged records.
@@ -278,7 +298,7 @@ func (c *configChange) check(ctx context.Context, cl *kgo.Client, ops []settingO
 			warnings = append(warnings, op.Name+"="+risky+" lets a cluster lose acknowledged records")
 		}
 	}
-	return warnings, nil
+	return append(warnings, unreached(ctx, kadm.NewClient(cl), c.change(ops))...), nil
 }
 
 // unlistedSettings exist only at run time, so a broker need not list them until they are set.

@@ -10,6 +10,7 @@ import (
 
 	"sekali/internal/base/retention"
 	"sekali/internal/broker/settings"
+	"sekali/internal/cli/confirm"
 	"sekali/internal/clock"
 	"sekali/internal/cluster/status"
 
@@ -24,6 +25,7 @@ type configAcceptCmd struct {
 	clientFlags
 	Names []string `arg:"" optional:"" name:"name" help:"Only these settings; by default all that are held."`
 	planFlags
+	question
 }
 
 // acceptance is the plan for one setting.
@@ -55,6 +57,17 @@ func (c *configAcceptCmd) Run(io streams) error {
 	if err != nil {
 		return err
 	}
+
+	change := confirm.Change{Source: kmsg.ConfigSourceStaticBrokerConfig, Values: map[string]*string{}}
+	for _, a := range plan {
+		change.Values[a.Name] = &a.New
+	}
+	if c.Execute {
+		if err := c.ask(io, &c.clientFlags, exposedByChange(&c.clientFlags, change, nil)); err != nil {
+			return err
+		}
+	}
+
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
 		for i := range plan {
 			if plan[i].Exposed, err = exposedBy(ctx, kadm.NewClient(cl), plan[i].HeldSetting, reports); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sekali/internal/cli/confirm"
 	"sekali/internal/share"
 )
 
@@ -115,6 +116,7 @@ type groupDeleteCmd struct {
 	Groups    []string `arg:"" name:"group"`
 	IfPresent bool     `name:"if-exists" help:"A group that does not exist is no error."`
 	DryRun    bool     `name:"dry-run" help:"Only show the offsets that would go."`
+	question
 }
 
 // What becomes of a program that uses a group after its progress has gone.
@@ -185,6 +187,13 @@ func notDeleted(group, why string) error {
 // Run deletes each group, and says so with the offsets that it had.
 func (c *groupDeleteCmd) Run(io streams) (err error) {
 	defer c.finish(io, &err)
+	if !c.DryRun {
+		deletable := func(g *describedGroup, _ confirm.Position) bool { return len(g.Members) == 0 }
+		if err := c.ask(io, &c.clientFlags, unfinishedOf(c.Groups, deletable)); err != nil {
+			return err
+		}
+	}
+
 	return c.adminAndClient(func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) error {
 		listed, unlisted := groupQuery{names: c.Groups}.list(ctx, cl) // a deletion does not need the right to read them
 		positions, err := positionsOf(ctx, adm, listed, c.Groups)

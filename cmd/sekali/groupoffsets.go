@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sekali/internal/cli/confirm"
 )
 
 // groupDeleteOffsetsCmd makes a group forget its position in topics.
@@ -16,6 +18,7 @@ type groupDeleteOffsetsCmd struct {
 	Group  string   `arg:"" name:"group"`
 	Topics []string `name:"topic" short:"t" required:"" sep:"none" placeholder:"TOPIC[:0,1,...]" help:"${reset_topic}"`
 	planFlags
+	question
 }
 
 // offsetStep is a line of group delete-offsets.
@@ -26,6 +29,12 @@ type offsetStep struct {
 
 // Run shows the committed offsets, and with --execute deletes them.
 func (c *groupDeleteOffsetsCmd) Run(io streams) error {
+	if c.Execute {
+		if err := c.ask(io, &c.clientFlags, c.survey); err != nil {
+			return err
+		}
+	}
+
 	return c.adminAndClient(func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) error {
 		named, err := addNamedPartitions(ctx, adm, kadm.TopicsSet{}, c.Topics)
 		if err != nil {
@@ -64,6 +73,15 @@ func (c *groupDeleteOffsetsCmd) Run(io streams) error {
 		}
 		return errors.Join(c.show(io, plan, []string{"TOPIC", "PARTITION", "COMMITTED", "RESULT"}, rows), err)
 	})
+}
+
+func (c *groupDeleteOffsetsCmd) survey(ctx context.Context, adm *kadm.Client, cl *kgo.Client) ([]string, error) {
+	set, err := addNamedPartitions(ctx, adm, kadm.TopicsSet{}, c.Topics)
+	if err != nil {
+		return nil, err
+	}
+	named := func(_ *describedGroup, p confirm.Position) bool { return set.Lookup(p.Topic, p.Number) }
+	return unfinishedOf([]string{c.Group}, named)(ctx, adm, cl)
 }
 
 func (c *groupDeleteOffsetsCmd) delete(ctx context.Context, adm *kadm.Client, plan []offsetStep) error {

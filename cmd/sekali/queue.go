@@ -95,7 +95,7 @@ type queueDeleteCmd struct {
 	Force     bool     `name:"force" help:"Although records are unfinished, or could be redriven."`
 }
 
-// Run is group delete for queues that have nothing left to do.
+// Run is group delete for queues that have nothing left to do. It asks nothing, since any other needs --force.
 func (c *queueDeleteCmd) Run(io streams) error {
 	err := c.withCaller(func(ctx context.Context, as front.Caller) (err error) {
 		for _, name := range c.Names {
@@ -107,7 +107,7 @@ func (c *queueDeleteCmd) Run(io streams) error {
 		c.finish(io, &err)
 		return err
 	}
-	return (&groupDeleteCmd{c.clientFlags, c.changeReport, c.Names, c.IfPresent, c.DryRun}).Run(io)
+	return (&groupDeleteCmd{c.clientFlags, c.changeReport, c.Names, c.IfPresent, c.DryRun, question{Yes: true}}).Run(io)
 }
 
 func (c *queueDeleteCmd) check(ctx context.Context, as front.Caller, name string) error {

@@ -9,10 +9,13 @@ import (
 	"strings"
 	"time"
 
+	"sekali/internal/cli/confirm"
+	"sekali/internal/protect"
 	"sekali/internal/tier/tierstatus"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // topicCmd groups what is done to topics.
@@ -205,6 +208,7 @@ type topicAlterCmd struct {
 	Partitions int      `name:"partitions" short:"p" help:"Total number of partitions, larger than now."`
 
 	Dedup *time.Duration `name:"dedup" placeholder:"WINDOW" help:"${topic_dedup} 0 turns that off."`
+	question
 }
 
 // Validate is called by the parser, so what it rejects is a usage error.
@@ -239,6 +243,15 @@ func (c *topicAlterCmd) Run(io streams) (err error) {
 		return errors.New("nothing to change: give --set, --unset, --dedup or --partitions")
 	}
 	slices.SortFunc(changes, func(a, b kadm.AlterConfig) int { return strings.Compare(a.Name, b.Name) })
+
+	change := confirm.Change{Source: kmsg.ConfigSourceDynamicTopicConfig, Values: map[string]*string{}}
+	for _, op := range changes {
+		change.Values[op.Name] = op.Value
+	}
+	if err := c.ask(io, &c.clientFlags, exposedByChange(&c.clientFlags, change, &c.Name)); err != nil {
+		return err
+	}
+
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
 		if len(changes) > 0 {
 			if err := alterTopic(ctx, adm, c.Name, changes); err != nil {
@@ -283,6 +296,7 @@ type topicDeleteCmd struct {
 	Names     []string `arg:"" name:"topic"`
 	IfPresent bool     `name:"if-exists" help:"A topic that does not exist is no error."`
 	DryRun    bool     `name:"dry-run" help:"Only show the offsets and bytes that would go."`
+	question
 }
 
 // preview deletes nothing.
@@ -292,6 +306,9 @@ func (c *topicDeleteCmd) preview(ctx context.Context, adm *kadm.Client, io strea
 		if c.IfPresent && isUnknown(err) {
 			c.report(io, name, "absent", "%s does not exist\n", cell(name))
 			continue
+		}
+		if err == nil && isProtected(ctx, adm, name) {
+			err = protect.Deletion(name)
 		}
 		if errs = errors.Join(errs, err); err == nil {
 			c.report(io, name, "planned", "would delete %s\n", cell(name))
@@ -308,6 +325,12 @@ func (c *topicDeleteCmd) preview(ctx context.Context, adm *kadm.Client, io strea
 // Run deletes each topic and says so.
 func (c *topicDeleteCmd) Run(io streams) (err error) {
 	defer c.finish(io, &err)
+	if !c.DryRun {
+		if err := c.ask(io, &c.clientFlags, readersOf(c.Names)); err != nil {
+			return err
+		}
+	}
+
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
 		if c.DryRun {
 			return c.preview(ctx, adm, io)

@@ -9,9 +9,12 @@ import (
 	"strconv"
 	"strings"
 
+	"sekali/internal/cli/confirm"
 	"sekali/internal/cli/consume"
+	"sekali/internal/protect"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // topicPart names a topic, or some of its partitions.
@@ -49,6 +52,9 @@ type topicTrimCmd struct {
 	topicPart
 	Before string `name:"before" required:"" placeholder:"OFFSET" help:"The first offset to keep; or a time, or end."`
 	planFlags
+	question
+
+	shown map[confirm.Partition]confirm.Going // what the question was about; nil if none was due
 }
 
 // trimStep is a line of topic trim.
@@ -71,6 +77,12 @@ func (c *topicTrimCmd) Validate() error {
 
 // Run deletes nothing unless the plan is valid for every partition.
 func (c *topicTrimCmd) Run(io streams) error {
+	if c.Execute {
+		if err := c.ask(io, &c.clientFlags, c.survey); err != nil {
+			return err
+		}
+	}
+
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
 		t, err := c.find(ctx, adm)
 		if err != nil {
@@ -81,6 +93,9 @@ func (c *topicTrimCmd) Run(io streams) error {
 		}
 		plan, err := c.plan(ctx, adm, t)
 		if err != nil {
+			return err
+		}
+		if err := c.limit(ctx, adm, plan); err != nil {
 			return err
 		}
 		sizes := topicBytes(ctx, c.clientFlags, adm, c.Name)
@@ -98,6 +113,45 @@ func (c *topicTrimCmd) Run(io streams) error {
 		head := []string{"TOPIC", "PARTITION", "LOG-START", "NEW-LOG-START", "HIGH-WATERMARK", "RESULT"}
 		return errors.Join(c.show(io, plan, head, rows), err)
 	})
+}
+
+// survey finds the unfinished records of the plan. Without a valid plan the trim deletes nothing, and Run says why.
+func (c *topicTrimCmd) survey(ctx context.Context, adm *kadm.Client, cl *kgo.Client) ([]string, error) {
+	c.shown = map[confirm.Partition]confirm.Going{}
+	t, err := c.find(ctx, adm)
+	var plan []trimStep
+	if err == nil {
+		plan, _ = c.plan(ctx, adm, t)
+	}
+
+	for _, s := range plan {
+		c.shown[confirm.Partition{Topic: s.Topic, Number: s.Partition}] = confirm.Going{From: s.Start, Before: s.NewStart}
+	}
+	if isProtected(ctx, adm, c.Name) {
+		return nil, nil
+	}
+	return unfinishedIn(ctx, cl, c.shown)
+}
+
+// limit keeps the records that have arrived since the question. It rejects the plan for a protected topic here, because
+// the broker's response has no room for the reason.
+func (c *topicTrimCmd) limit(ctx context.Context, adm *kadm.Client, plan []trimStep) error {
+	protected := isProtected(ctx, adm, c.Name)
+	for i, s := range plan {
+		if protected && s.NewStart > s.Start {
+			return protect.Trim(s.Topic, s.Partition, s.NewStart)
+		}
+		if c.shown == nil {
+			continue
+		}
+
+		shown, ok := c.shown[confirm.Partition{Topic: s.Topic, Number: s.Partition}]
+		if !ok {
+			return fmt.Errorf("%s has changed meanwhile; nothing was deleted. Run the command again", s.Topic)
+		}
+		plan[i].NewStart = max(s.Start, min(s.NewStart, shown.Before))
+	}
+	return nil
 }
 
 // checkTrimmable lets a dry run fail where the broker would, as far as the topic's settings may be read.

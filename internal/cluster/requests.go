@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"sekali/internal/protect"
 	"sekali/meta"
 )
 
@@ -147,11 +148,13 @@ func (a *Agent) MarkGone(topic [16]byte, shard int32, seen meta.Rev) {
 }
 
 // Elect gives partitions to their preferred leaders; with unclean, it gives those without a leader to any live replica.
-// Each result is nil, ErrUnknownPartition, ErrNotNeeded, ErrNoCandidate, ErrClosed or the context's error.
+// Each result is nil, ErrUnknownPartition, ErrNotNeeded, ErrNoCandidate, ErrClosed, a *protect.Error or the context's
+// error.
 func (a *Agent) Elect(ctx context.Context, tps []TP, unclean bool) []error {
 	decide := func(v *View, tp TP) (*change, error) {
 		if p := v.Partition(tp); p != nil && unclean { // it can lose records, so it covers no partition unasked
-			return a.positions.force(v, p)
+			c, err := a.positions.force(v, p)
+			return v.unlessProtected(v.TopicByID(tp.Topic), c, err)
 		}
 		return v.decide(tp, prefer)
 	}
@@ -174,4 +177,16 @@ func (a *Agent) Elect(ctx context.Context, tps []TP, unclean bool) []error {
 		}
 	}
 	return a.submit(ctx, steps...)
+}
+
+// unlessProtected rejects an unclean election in a protected topic. Any other holds only while the topic's settings
+// stay as they are. One that is not needed keeps its own error.
+func (v *View) unlessProtected(t *Topic, election *change, err error) (*change, error) {
+	switch {
+	case t.protected && !errors.Is(err, ErrNotNeeded):
+		return nil, protect.Election(t.Name)
+	case election != nil:
+		election.conds = append(election.conds, v.unchanged(configPrefix+t.Name))
+	}
+	return election, err
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"sekali/internal/protect"
 	"sekali/meta"
 )
 
@@ -216,7 +217,7 @@ func (b *builder) readTopic(name string, old *Topic) {
 	}
 	set := b.readSet(configPrefix + name)
 	t := &Topic{Name: name, ID: id, Internal: r.Internal, Deleting: r.State == "deleting", rev: it.Rev,
-		settings: parseSettings(set), ids: parseIDs(set)}
+		settings: parseSettings(set), ids: parseIDs(set), protected: protect.On(set)}
 	if !t.Deleting {
 		t.Partitions = make([]*Partition, r.Partitions)
 		kept := 0

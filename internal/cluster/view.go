@@ -71,9 +71,10 @@ type Topic struct {
 	// Partitions is empty for a topic in deletion. An entry is nil while its key is missing.
 	Partitions []*Partition
 
-	rev      meta.Rev
-	settings settings
-	ids      idmap.Config
+	rev       meta.Rev
+	settings  settings
+	ids       idmap.Config
+	protected bool
 }
 
 func (t *Topic) partition(n int32) *Partition {

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/protect"
 )
 
 // The kinds of errors.
@@ -31,6 +33,9 @@ var (
 	ErrUnknownOutcome = errors.New("sekali: outcome unknown")
 	ErrInDoubt        = errors.New("sekali: the prepared transaction is in doubt")
 	ErrLockLost       = errors.New("sekali: lock lost")
+
+	// ErrProtected is no Kind. An error of the kind ErrRejected matches it as well.
+	ErrProtected = errors.New("sekali: the topic is protected")
 )
 
 // Error is the failure of a call. It matches its Kind, its Code and its Cause.
@@ -83,6 +88,9 @@ func (e *Error) Unwrap() []error {
 	all := []error{e.Kind}
 	if e.Code != nil {
 		all = append(all, e.Code)
+	}
+	if e.hasCode(kerr.PolicyViolation) && protect.IsMessage(e.Message) {
+		all = append(all, ErrProtected)
 	}
 	if e.Cause != nil {
 		all = append(all, e.Cause)

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/front/fronttag"
+	"sekali/internal/protect"
 )
 
 // trimWait is how long a leader may wait for its followers to store a new log start.
@@ -90,7 +91,11 @@ func (c Caller) deleteRecords(ctx context.Context, addr string, id [16]byte, bef
 		return err
 	}
 	code := resp.Topics[0].Partitions[0].ErrorCode
-	return partitionError(code, new(trimReasons[code]), before.Topic)
+	reason := trimReasons[code]
+	if fronttag.Marked(&resp.Topics[0].Partitions[0].UnknownTags) {
+		reason = protect.Trim(before.Topic, before.Partition, before.Offset).Error()
+	}
+	return partitionError(code, &reason, before.Topic)
 }
 
 // trimReasons explains the codes whose own texts say little, since the response has no message.

@@ -22,7 +22,7 @@ type resource struct {
 
 // AlterConfigs replaces the whole set of a resource's own settings; what is not named falls back to its default.
 // sekali's own settings stay unless they are named: tools that send this request know only Kafka's, and would end the
-// window of message ids without meaning to.
+// window of message ids, or a protection, without meaning to.
 func (s *Handlers) AlterConfigs(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.AlterConfigsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterConfigsResponse)
@@ -224,6 +224,9 @@ func (s *Handlers) alterTopic(t *store.Topic, by author, b *batch, fn alterFunc)
 		if no := by.check(t, old, own); no != nil {
 			return nil, no
 		}
+		if no := checkProtectionLevel(s.topology.View(), old, own); no != nil {
+			return nil, no
+		}
 		return own, nil
 	}
 	b.add(store.EditSettings(t.ID, change), func(err error) *api.Refused {
@@ -232,6 +235,7 @@ func (s *Handlers) alterTopic(t *store.Topic, by author, b *batch, fn alterFunc)
 		}
 		if !b.validateOnly {
 			logShortened(s.log, t.Name, old, set, defaults)
+			logProtection(s.log, t.Name, old, set)
 		}
 		return nil
 	})

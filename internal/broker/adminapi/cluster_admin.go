@@ -11,6 +11,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/topology"
 	"sekali/internal/cluster"
+	"sekali/internal/protect"
 	"sekali/store"
 )
 
@@ -74,6 +75,9 @@ func (s *Handlers) electOnCluster(r *api.Request, req *kmsg.ElectLeadersRequest,
 }
 
 func electionResult(err error, unclean bool) *api.Refused {
+	if _, ok := errors.AsType[*protect.Error](err); ok {
+		return api.RefuseErr(err)
+	}
 	code := kerr.RequestTimedOut
 	switch {
 	case err == nil:

@@ -2,6 +2,7 @@ package adminapi
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/cluster"
 	"sekali/internal/mirror/owner"
+	"sekali/internal/protect"
 	"sekali/store"
 )
 
@@ -150,7 +152,11 @@ func (s *Handlers) deletePlanned(ctx context.Context, r *api.Request, todo []*de
 		return s.store.DeleteTopics(ctx, ids, check, s.engine.BeforeDeleteAll)
 	})
 	for i, d := range todo {
-		if t := d.found; errs[i] != nil {
+		_, protected := errors.AsType[*protect.Error](errs[i])
+		if t := d.found; protected {
+			s.complaints.Warn("the deletion of a topic was rejected", "reason", errs[i])
+			d.no = api.RefuseErr(errs[i])
+		} else if errs[i] != nil {
 			s.complaints.Warn("the deletion of a topic failed or is unfinished", "topic", t.Name, "err", errs[i])
 			d.no = api.RefuseErr(errs[i])
 		} else {

@@ -8,6 +8,7 @@ import (
 
 	"sekali/internal/broker/api"
 	"sekali/internal/front/fronttag"
+	"sekali/internal/protect"
 	"sekali/internal/tier/whole"
 	"sekali/plog"
 	"sekali/store"
@@ -176,13 +177,21 @@ const deleteToHigh = -1
 func (s *Handlers) DeleteRecords(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DeleteRecordsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
+
+	// A node that lags would not know of a protection that was acknowledged before this request. A mirror trims only
+	// its own topics, which are not protected.
+	var stale error
+	if r.Mirror == "" {
+		stale = s.store.CatchUp(context.Background())
+	}
+
 	var all api.Fanout[store.TP]
 	for _, t := range req.Topics {
 		outs := make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
 			outs[i].Partition, outs[i].LowWatermark = p.Partition, -1
 			all.Go(store.TP{Topic: t.Topic, Partition: p.Partition}, func() {
-				low, code := s.deleteRecords(r.Mirror, &t, p.Partition, p.Offset)
+				low, code := s.deleteRecords(r.Mirror, stale, &t, &outs[i], p.Offset)
 				if outs[i].ErrorCode = code; code == 0 {
 					outs[i].LowWatermark = low
 				}
@@ -197,9 +206,10 @@ func (s *Handlers) DeleteRecords(r *api.Request) kmsg.Response {
 	return resp
 }
 
-func (s *Handlers) deleteRecords(mirror string, asked *kmsg.DeleteRecordsRequestTopic, partition int32,
-	offset int64) (low int64, code int16) {
-	topic := asked.Topic
+// deleteRecords trims the partition of out. stale, unless nil, is why the catalog may be out of date.
+func (s *Handlers) deleteRecords(mirror string, stale error, asked *kmsg.DeleteRecordsRequestTopic,
+	out *kmsg.DeleteRecordsResponseTopicPartition, offset int64) (low int64, code int16) {
+	topic, partition := asked.Topic, out.Partition
 	l, code := s.topology.Log(topic, partition, -1)
 	if code != 0 {
 		return 0, code
@@ -232,6 +242,17 @@ func (s *Handlers) deleteRecords(mirror string, asked *kmsg.DeleteRecordsRequest
 		return 0, kerr.OffsetOutOfRange.Code
 	}
 	if offset > at.Start {
+		if stale != nil {
+			return 0, api.CodeOf(stale)
+		}
+		if protect.On(t.Config.Set) {
+			// The response has no message, so a stock client's user finds the reason only in the log.
+			s.complaints.Warn("a trim was rejected", "reason", protect.Trim(topic, partition, offset))
+			if fronttag.Marked(&asked.UnknownTags) {
+				fronttag.Mark(&out.UnknownTags)
+			}
+			return 0, kerr.PolicyViolation.Code
+		}
 		if s.topology.NeedsAbsentNode(t, partition) {
 			return 0, kerr.NotEnoughReplicas.Code
 		}

@@ -67,6 +67,9 @@ func (s *Handlers) planTopics(r *api.Request, req *kmsg.CreateTopicsRequest) []p
 				if plan.spec, no = s.planTopic(&t); no == nil {
 					no = checkNewOwner(plan.spec.Config.Set, r.Mirror)
 				}
+				if no == nil {
+					no = checkProtectionLevel(s.topology.View(), nil, plan.spec.Config.Set)
+				}
 				return no
 			})
 		}

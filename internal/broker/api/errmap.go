@@ -7,6 +7,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/cluster"
+	"sekali/internal/protect"
 	"sekali/pidmap"
 	"sekali/plog"
 	"sekali/store"
@@ -58,6 +59,9 @@ func CodeOf(err error) int16 {
 func catalogCode(err error) int16 {
 	if _, ok := errors.AsType[*store.InvalidConfigError](err); ok {
 		return kerr.InvalidConfig.Code
+	}
+	if _, ok := errors.AsType[*protect.Error](err); ok {
+		return kerr.PolicyViolation.Code
 	}
 	switch {
 	case errors.Is(err, store.ErrUnknownTopic), errors.Is(err, store.ErrUnknownPartition):

@@ -11,6 +11,7 @@ import (
 	"sekali/internal/broker/kafkaconf"
 	"sekali/internal/cluster"
 	"sekali/internal/mirror/owner"
+	"sekali/internal/protect"
 	"sekali/store"
 )
 
@@ -152,7 +153,7 @@ func (st *Live) DescribeTopic(c store.TopicConfig, names []string, synonyms, doc
 		if strings.HasPrefix(t.Name, store.IDSettingPrefix) && !set && !c.IDs.On() && len(names) == 0 {
 			continue // tools that copy all settings of a topic to Kafka would be rejected there
 		}
-		if t.Name == owner.Setting && !set && len(names) == 0 {
+		if (t.Name == owner.Setting || t.Name == protect.Setting) && !set && len(names) == 0 {
 			continue
 		}
 		var chain []sourced

@@ -82,7 +82,7 @@ func separate(ctx context.Context, c store.Config, o Options) (f Findings, err e
 		if err := store.Renumber(c.FS, c.Dir, place.Single); err != nil {
 			return f, err
 		}
-		return f, dropFeature(c)
+		return f, dropFeature(c, &meta.State{}) // the features are still those of the single node
 	}
 	state, rev, err := f.readLatest(c)
 	if err != nil {
@@ -115,7 +115,7 @@ func separate(ctx context.Context, c store.Config, o Options) (f Findings, err e
 	if err := vfs.IgnoreMissing(c.FS.Remove(path.Join(c.Dir, store.CleanFile))); err != nil {
 		return f, err
 	}
-	return f, dropFeature(c)
+	return f, dropFeature(c, state)
 }
 
 // readLatest returns the newer of etcd's content and its copy for tools, and the higher of their revisions.
@@ -179,11 +179,12 @@ func (f *Findings) examine(c store.Config, v *cluster.View, runs func(string) bo
 	return epoch, nil
 }
 
-func dropFeature(c store.Config) error {
+func dropFeature(c store.Config, state *meta.State) error {
 	features, err := store.Features(c.FS, c.Dir)
 	if err != nil {
 		return err
 	}
+	features = store.WithProtection(features, state)
 	return store.WriteFeatures(c.FS, c.Dir, slices.DeleteFunc(features, store.IsClusterFeature)...)
 }
 

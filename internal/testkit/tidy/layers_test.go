@@ -6,7 +6,7 @@ import "strings"
 // the packages below it, unless a longer name does, and "internal/" is left out. A package without a layer fails.
 var layers = []struct{ name, packages string }{
 	{"ground", "base vfs clock buf check space checkpoint blob"},
-	{"formats", "batch index pidmap wire idmap kraft twophase share front/fronttag mirror/owner tier/tierformat"},
+	{"formats", "batch index pidmap wire idmap kraft twophase protect share front/fronttag mirror/owner tier/tierformat"},
 	{"storage", "store plog segment clean meta wal patch kept recycle offsetlist"},
 	{"coordination", "engine coord group share/queues share/spare auth access"},
 	{"node", "node cluster tier backup export"},

@@ -1,0 +1,106 @@
+package main
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"sekali/internal/testkit"
+	"sekali/sekalitest"
+)
+
+const prompt = "Type yes: "
+
+// atTerminal runs a command on a pseudo-terminal. If it asks, answer is called and its result typed.
+func (x *tools) atTerminal(words string, answer func() string) (code int, screen string) {
+	x.t.Helper()
+	keyboard, tty := terminal(x.t)
+	shown, drained, ended := &lockedBuffer{}, make(chan struct{}), make(chan int, 1)
+	go func() {
+		_, _ = io.Copy(shown, keyboard) // ends with an error when the terminal is closed
+		close(drained)
+	}()
+	go func() {
+		ended <- run(append(strings.Fields(words), "-b", x.d.addr), streams{in: tty, out: tty, err: tty})
+	}()
+
+	testkit.Eventually(x.t, "a question or the end", func() bool {
+		return len(ended) > 0 || strings.HasSuffix(shown.String(), prompt)
+	})
+	if len(ended) == 0 {
+		_, err := keyboard.WriteString(answer())
+		ok(x.t, err)
+	}
+
+	code = <-ended
+	ok(x.t, tty.Close())
+	<-drained
+	return code, shown.String()
+}
+
+func no() string { return "\n" }
+
+// withReaders has the topic pay with the offsets 0 to 2, the group billing at 1 and the queue payouts at 2.
+func withReaders(t *testing.T, nodes int) *tools {
+	x := toolsOf(t, sekalitest.Start(t, sekalitest.Nodes(nodes), sekalitest.Topic("pay", 1), sekalitest.Topic("idle", 1)))
+	x.feeds("a\nb\nc\n", exitOK, "produce pay")
+	x.feeds("a\n", exitOK, "produce idle")
+	x.must(strings.Fields("group reset-offsets billing --topic pay --to-offset 1 --execute")...)
+	x.must(strings.Fields("group reset-offsets payouts --queue --topic pay --to-offset 2 --execute")...)
+	return x
+}
+
+func TestATerminalIsAskedBeforeReadersLoseAnything(t *testing.T) {
+	const (
+		records  = "pay-0: offsets 2 to 2 would go, and queue payouts has not finished them"
+		position = "pay-0: queue payouts would lose its position, offset 2, with 1 unfinished"
+	)
+	for _, nodes := range []int{1, 3} {
+		x := withReaders(t, nodes)
+		x.must("topic", "alter", "pay", "--set", "cleanup.policy=delete")
+		x.must("config", "set", "log.cleanup.policy=compact")
+
+		for words, want := range map[string]string{
+			"topic delete pay":                              position,
+			"topic trim pay --before 2 --execute":           "offsets 1 to 1 would go, and group billing",
+			"topic alter pay --set retention.ms=0":          records + " (retention.ms from 604800000 to 0)",
+			"topic alter pay --set retention.bytes=1":       "offsets 1 to 1 would go, and group billing",
+			"topic alter pay --unset cleanup.policy":        records + " (cleanup.policy from delete to compact)",
+			"config set retention.ms=0 --topic pay":         records,
+			"config set log.retention.ms=0":                 records,
+			"group delete payouts":                          position,
+			"group delete-offsets billing -t pay --execute": "group billing would lose its position, offset 1",
+		} {
+			code, screen := x.atTerminal(words, no)
+			if code != exitFailed {
+				t.Errorf("%s: status %d after a no", words, code)
+			}
+			wantParts(t, screen, want, "nothing was changed", "--yes")
+		}
+		x.prints("consume pay -e", "a b c")
+
+		for _, words := range []string{
+			"topic delete pay --dry-run", "topic trim pay --before end", "topic trim pay --before 1 --execute",
+			"topic alter pay --set retention.ms=1d", "topic alter pay --set retention.ms=30d",
+			"config set log.retention.ms=0", "topic delete idle", "group delete payouts --yes",
+		} {
+			if code, screen := x.atTerminal(words, no); code != exitOK || strings.Contains(screen, prompt) {
+				t.Errorf("%s: status %d:\n%s", words, code, screen)
+			}
+		}
+		x.must("topic", "delete", "pay") // a script is not asked
+	}
+}
+
+func TestATrimTakesOnlyWhatWasShown(t *testing.T) {
+	x := withReaders(t, 1)
+	code, screen := x.atTerminal("topic trim pay --before end --execute", func() string {
+		x.feeds("late\n", exitOK, "produce pay")
+		return "yes\n"
+	})
+
+	if code != exitOK {
+		t.Fatalf("status %d:\n%s", code, screen)
+	}
+	x.prints("consume pay -e", "late")
+}

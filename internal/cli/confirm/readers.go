@@ -1,0 +1,62 @@
+package confirm
+
+import "fmt"
+
+// Partition names a partition.
+type Partition struct {
+	Topic  string
+	Number int32
+}
+
+// String is the usual TOPIC-NUMBER.
+func (p Partition) String() string { return fmt.Sprint(p.Topic, "-", p.Number) }
+
+// Position is where a group or a queue stands in a partition. A group counts also without members, since Process has
+// none and a consumer may be restarting.
+type Position struct {
+	Reader string // such as "queue payouts", fit for a terminal
+	Partition
+	Next int64 // the first offset that is not finished; -1: it reads the partition, but has no position yet
+	Lag  int64 // how many records are unfinished; -1: unknown
+}
+
+// Going is the records that a command would delete from a partition: the offsets from From up to, but without, Before.
+type Going struct {
+	From, Before int64
+	Cause        string // unless the command itself deletes them
+}
+
+// Records describes the records that would go although a reader has not finished them.
+func Records(positions []Position, going map[Partition]Going) (losses []string) {
+	for _, p := range positions {
+		g := going[p.Partition]
+		first := max(p.Next, g.From)
+		if p.Lag == 0 || first >= g.Before {
+			continue
+		}
+
+		loss := fmt.Sprintf("%s: offsets %d to %d would go, and %s has not finished them", p.Partition, first, g.Before-1,
+			p.Reader)
+		if g.Cause != "" {
+			loss += " (" + g.Cause + ")"
+		}
+		losses = append(losses, loss)
+	}
+	return losses
+}
+
+// Positions describes positions that would go.
+func Positions(positions []Position) (losses []string) {
+	for _, p := range positions {
+		switch {
+		case p.Next < 0:
+			losses = append(losses, fmt.Sprintf("%s: %s reads it", p.Partition, p.Reader))
+		case p.Lag < 0:
+			losses = append(losses, fmt.Sprintf("%s: %s would lose its position, offset %d", p.Partition, p.Reader, p.Next))
+		default:
+			losses = append(losses, fmt.Sprintf("%s: %s would lose its position, offset %d, with %d unfinished",
+				p.Partition, p.Reader, p.Next, p.Lag))
+		}
+	}
+	return losses
+}
