@@ -4,6 +4,9 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sekali/internal/testkit"
 	"sekali/sekalitest"
@@ -103,4 +106,18 @@ func TestATrimTakesOnlyWhatWasShown(t *testing.T) {
 		t.Fatalf("status %d:\n%s", code, screen)
 	}
 	x.prints("consume pay -e", "late")
+}
+
+func TestAcceptingADefaultAsks(t *testing.T) {
+	serve := restoredFrom(t, func(x *tools) {
+		x.must("topic", "create", "pay")
+		old := &kgo.Record{Topic: "pay", Timestamp: time.Now().AddDate(-1, 0, 0)}
+		ok(t, x.client().ProduceSync(t.Context(), old).FirstErr())
+		x.must(strings.Fields("group reset-offsets billing --topic pay --to-earliest --execute")...)
+	}, "listeners=PLAINTEXT://127.0.0.1:0", "log.retention.ms=-1")
+	x := &tools{t, startDaemon(t, serve...)}
+	defer x.d.stop(t)
+
+	_, screen := x.atTerminal("config accept --execute", no)
+	wantParts(t, screen, "group billing has not finished them (retention.ms from -1 to 604800000)", "nothing was changed")
 }

@@ -103,6 +103,7 @@ func TestACopyFollowsItsSourceAndIsProtectedAfterTheTakeover(t *testing.T) {
 	tgt.refused(liftAdvice, "topic", "delete", "pay")
 
 	// The way back would let the other side delete here.
+	src.refused(liftAdvice, "mirror", "discard", "pay", "--from", tgt.d.addr, "--execute")
 	back := startProcess(t, "mirror run back --adopt --interval 50ms --from "+tgt.d.addr+" -b "+src.d.addr)
 	back.await(liftAdvice)
 	src.must(strings.Fields(liftAdvice)[1:]...)
