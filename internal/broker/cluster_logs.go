@@ -72,11 +72,16 @@ func (q *part) leaderLog(s *Server, t *store.Topic, partition int32) (*plog.Log,
 	if code != 0 && code != kerr.KafkaStorageError.Code {
 		return log, code
 	}
+
 	var no *kerr.Error
-	if q.leader, no = s.core.Led(t, partition); no != nil {
-		return log, no.Code
+	q.leader, no = s.core.Led(t, partition)
+	switch {
+	case no == nil:
+		return q.leader.Log, 0
+	case s.core.Hung(): // to tell the log of the rejection would wait for its lock; the connection remembers it
+		return nil, no.Code
 	}
-	return q.leader.Log, 0
+	return log, no.Code
 }
 
 // replicable completes an append for a replicated log, or rejects the batch.

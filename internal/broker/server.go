@@ -156,6 +156,9 @@ func (s *Server) Serve() error {
 	s.serveWeb()
 	s.goroutines.Go(s.letters.Run)
 	s.goroutines.Go(watchQueues(s))
+	if s.clustered {
+		s.goroutines.Go(func() { closeStuckConns(s) })
+	}
 	if s.importing != nil {
 		s.goroutines.Go(s.importing.run)
 	}

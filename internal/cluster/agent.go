@@ -84,6 +84,8 @@ type Config struct {
 	MoveMetaLeader func(ctx context.Context, to int32) error
 	// Flush writes a few bytes to the node's disk and flushes them. It may be nil.
 	Flush func()
+	// Full reports whether the node's disk has no space for records. It may be nil, and must not block.
+	Full func() bool
 	// OutdatedChanged gets each new result of Agent.Outdated. It may be nil, and must neither block nor call the Agent.
 	OutdatedChanged func(bool)
 	// Probing is called before each probe of the metadata store, and its result once the view has every change from before
@@ -321,7 +323,7 @@ func (a *Agent) applied(c *change) {
 			"node", strings.TrimPrefix(c.ops[0].Key, livePrefix))
 	}
 	if c.events&demoted != 0 {
-		a.cfg.Log.Warn("demoted a node for a slow disk or a broken link; its partitions get other leaders",
+		a.cfg.Log.Warn("demoted a node for its disk or a broken link; its partitions get other leaders",
 			"node", strings.TrimPrefix(c.ops[0].Key, livePrefix))
 	}
 	if c.events&(electedUnclean|electedRest|gaveUp|rebuilding) == 0 {

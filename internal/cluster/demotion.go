@@ -11,15 +11,19 @@ import (
 // A demoted node stays live and keeps its copies, but leads only what no other node can. The mark is in its live key.
 // Rewriting that key ends all its terms (R4) and makes it the last choice for the controller, in every release.
 //
-// Another node sets the mark, since a slow or badly connected one may not get a write through. The node itself takes
-// it off. No timer of this file bears on safety.
+// Another node sets the mark, since a slow or badly connected one may not get a write through; owndisk.go has the marks
+// that a node sets itself. The node itself takes the mark off. No timer of this file bears on safety.
 
 // Demotion says why a node is demoted; empty: it is not.
 type Demotion string
 
 const (
-	// SlowDisk is a node whose flushes keep exceeding Timers.Stall while those of a majority do not.
+	// SlowDisk is a node whose flushes keep exceeding Timers.Stall while those of a majority do not, or whose disk
+	// hangs. Both have one mark, since release 0.4.0 replaces any other mark of a node whose flushes take long.
 	SlowDisk Demotion = "slow_disk"
+	// FullDisk is a node that rejects records for lack of space. The mark has no probation: it may be the node whose
+	// space lets writes resume, and the measurement of free space has a margin against flapping.
+	FullDisk Demotion = "full_disk"
 	// BrokenLink is one end of a broken link. If both ends went on leading, a coordinator on one could never reach the
 	// partitions on the other.
 	BrokenLink Demotion = "broken_link"
@@ -45,6 +49,11 @@ func (v *View) Demotion(id int32) Demotion {
 
 func (v *View) demoted(id int32) bool { return v.Demotion(id) != "" }
 
+// demotedForDisk reports whether a node's disk would hold up writes even if the node only followed.
+func (v *View) demotedForDisk(id int32) bool {
+	return v.Demotion(id) == SlowDisk || v.Demotion(id) == FullDisk
+}
+
 // compareDisks notes since when each other node's disk is slow.
 func (d *detector) compareDisks(now time.Duration) {
 	for _, c := range d.peers {
@@ -63,9 +72,10 @@ func (d *detector) compareDisks(now time.Duration) {
 func (d *detector) demotion(now time.Duration, v *View, metaLeader int32) []*change {
 	for _, c := range d.peers {
 		n := v.Node(c.id)
+		staysSlow := c.slowSince > 0 && now-c.slowSince >= slowSilences*d.timers.Silence
 		switch {
 		case !v.Live(c.id) || n.ranOldRelease() || !d.hears(now, c):
-		case c.slowSince > 0 && now-c.slowSince >= slowSilences*d.timers.Silence && n.Demoted != SlowDisk:
+		case (staysSlow || c.last.Hung) && n.Demoted != SlowDisk:
 			return demote(v, d.self, n, SlowDisk)
 		case n.Demoted != "":
 			if v.Controller() == c.id && !v.demoted(d.self) { // the others have restarted since

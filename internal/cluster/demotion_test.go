@@ -125,12 +125,27 @@ func TestViewIsOutdatedOnlyIfALeadershipMayBeLost(t *testing.T) {
 	})
 }
 
-func TestResignationInFavourOfASlowNodeStands(t *testing.T) {
+func TestResignationInFavourOfASlowOrFullNodeStands(t *testing.T) {
+	for _, why := range []Demotion{SlowDisk, FullDisk} {
+		f := crashed(t)
+		f.down(3)
+		f.converge()
+		f.must(demote(f.v, 1, f.v.Node(2), why)...)
+		wantErr(t, "resignation", f.resign(1, Unable), nil)
+		f.converge()
+		equal(t, "leader", f.p().Leader, 2)
+	}
+}
+
+// The controller elects for the partitions that do not fit into the transaction of the demotion.
+func TestAmongDemotedNodesTheLatestGivesWay(t *testing.T) {
 	f := crashed(t)
-	f.down(3)
+	f.must(demote(f.v, 1, f.v.Node(2), BrokenLink)...)
+	f.must(demote(f.v, 1, f.v.Node(3), SlowDisk)...)
 	f.converge()
-	f.must(demote(f.v, 1, f.v.Node(2), SlowDisk)...)
-	wantErr(t, "resignation", f.resign(1, Unable), nil)
+	equal(t, "leader before", f.p().Leader, 1)
+
+	f.must(demote(f.v, 2, f.v.Node(1), FullDisk)[0])
 	f.converge()
 	equal(t, "leader", f.p().Leader, 2)
 }

@@ -9,7 +9,7 @@
 // the latest view, writes, and waits until the view shows the outcome. Each has its own goroutine, so that a fence
 // never queues behind other writes:
 //
-//	member        registers and unfences this node, and fences or demotes others
+//	member        registers and unfences this node, fences others, and demotes any node
 //	controller    elects and moves leaders, and completes reassignments; it acts on the node that has been live longest
 //	planRequests  writes what this node's replicas ask for, such as changes of the ISR
 //	rebuilder     moves the replicas of a node that is gone

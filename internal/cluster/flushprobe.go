@@ -22,11 +22,14 @@ type flushProbe struct {
 }
 
 // latest counts a flush that hangs too.
-func (p *flushProbe) latest(now time.Duration) time.Duration {
-	if p.began > 0 {
-		return max(p.took, now-p.began)
+func (p *flushProbe) latest(now time.Duration) time.Duration { return max(p.took, p.underWay(now)) }
+
+// underWay is how long the present flush has taken so far; 0 if there is none.
+func (p *flushProbe) underWay(now time.Duration) time.Duration {
+	if p.began == 0 {
+		return 0
 	}
-	return p.took
+	return now - p.began
 }
 
 // SuspectDisks says that a flush, here or on a follower, has taken longer than Timers.Stall.

@@ -44,6 +44,7 @@ func (a *Agent) beat() {
 		a.mu.Lock()
 		now, v, d := a.now(), a.view(), a.detector
 		d.observe(now, v)
+		a.watchOwnDisk(now, v)
 		beats, peers := d.heartbeats(now, a.Epoch(), v), d.peers
 		a.updateCurrent(now, v)
 		a.mu.Unlock()
@@ -73,8 +74,8 @@ func (a *Agent) updateCurrent(now time.Duration, v *View) {
 		if a.doubts++; !a.detector.outdated(now, v) {
 			a.doubts = 0
 		}
-		if is := a.doubts >= outdatedBeats; a.ctx.Err() == nil && a.outdated.Swap(is) != is &&
-			a.cfg.OutdatedChanged != nil {
+		is := a.doubts >= outdatedBeats || a.Hung()
+		if a.ctx.Err() == nil && a.outdated.Swap(is) != is && a.cfg.OutdatedChanged != nil {
 			a.cfg.OutdatedChanged(is)
 		}
 	default:

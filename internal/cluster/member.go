@@ -17,7 +17,7 @@ const (
 	cutMax = 10_000
 )
 
-// member keeps its node registered and live, and fences or demotes others.
+// member keeps its node registered and live, fences others, and demotes any node.
 type member struct {
 	*Agent
 	record     nodeRecord
@@ -83,11 +83,21 @@ func (m *member) planLiveness(v *View, n *Node) []*change {
 	d.observe(now, v)
 	suspect := d.accused(now, v)
 	fit := d.hearsMajority(now) && d.reachesMeta(now) && (m.wasLive || m.givingUp == 0)
-	demotion := d.demotion(now, v, metaLeader)
-	sound := d.unheard(now, v) == nil && d.flush.latest(now) <= d.timers.Stall
+	demotion := d.ownDemotion(now, v, n)
+	if demotion == nil {
+		demotion = d.demotion(now, v, metaLeader)
+	}
+	sound := d.unheard(now, v) == nil && d.flush.latest(now) <= d.timers.Stall && !m.Hung()
+	full := d.disk.full
 	m.mu.Unlock()
+
 	m.track(now, n, stopping)
-	recovered := m.probation.passed(now, n.Demoted != "", sound)
+	onProbation := n.Demoted != "" && n.Demoted != FullDisk
+	recovered := m.probation.passed(now, onProbation, sound)
+	if n.Demoted == FullDisk {
+		recovered = !full
+	}
+
 	switch {
 	case !n.Live && stopping == running && fit && now >= m.returnAt:
 		return []*change{unfence(v, n)}

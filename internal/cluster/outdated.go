@@ -13,6 +13,7 @@ import (
 const outdatedBeats = 3
 
 // Outdated reports whether other nodes may have taken over leaderships that this node's view still shows as its own.
+// It holds too while the node is Hung, which may keep its view from moving.
 func (a *Agent) Outdated() bool { return a.outdated.Load() }
 
 // noteDeposed takes the step to a view, and notes which of the other nodes lose a leadership by it.

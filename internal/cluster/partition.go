@@ -78,15 +78,16 @@ func (e *edit) damaged(id int32) bool { return slices.Contains(e.Damaged, id) }
 func (e *edit) handicap(id int32) int { return 2*one(e.damaged(id)) + one(e.v.demoted(id)) }
 
 // candidate returns the first eligible node of ids but skip, or NoNode; never an unproven ISR member. One whose start
-// has shortened it comes after the others, then a demoted one, and a damaged one last. Among equals, the one that can
-// lead the whole unit comes first.
+// has shortened it comes after the others, then a demoted one, and a damaged one last. Among equals, the one whose
+// demotion has ended the last term comes last, and the one that can lead the whole unit first.
 func (e *edit) candidate(ids []int32, skip int32) int32 {
 	best, bestRank, home := NoNode, 0, e.home(ids, skip)
 	for _, id := range ids {
 		if id == skip || !e.v.eligible(id) || slices.Contains(e.ISR, id) && !e.proven(e.v, id) {
 			continue
 		}
-		rank := 4*e.handicap(id) + 2*one(e.v.Node(id).cut[e.p.TP]) + one(id != home)
+		ousted := id == e.Leader && e.v.demoted(id)
+		rank := 8*e.handicap(id) + 4*one(e.v.Node(id).cut[e.p.TP]) + 2*one(ousted) + one(id != home)
 		if best == NoNode || rank < bestRank {
 			best, bestRank = id, rank
 		}
@@ -131,8 +132,8 @@ func reconcile(v *View, p *Partition, floor int, unclean bool) *change {
 	e := v.edit(p)
 	e.Floor = floor
 	leader := v.leaderOf(&p.record)
-	// At the floor every write waits for a slow member anyway, and the other one may just have resigned in its favour.
-	needed := v.Demotion(leader) == SlowDisk && len(e.ISR) <= floor && !e.damaged(leader)
+	// At the floor every write needs the disk of each member anyway, and the other one may just have resigned.
+	needed := v.demotedForDisk(leader) && len(e.ISR) <= floor && !e.damaged(leader)
 	if leader == NoNode || !v.eligible(leader) || e.handicap(leader) > 0 && !needed {
 		next := e.candidate(e.ISR, leader)
 		switch {
@@ -217,7 +218,7 @@ const (
 	// Reopened is for a log that was opened anew and must not resume its epoch (R4). If there is no other candidate,
 	// the same node is elected again.
 	Reopened Reason = iota
-	// Unable is for a log that is offline, full or slow.
+	// Unable is for a log that is offline, or cannot begin its epoch.
 	Unable
 	// Damaged also marks the replica, leader or not, so that it is elected last.
 	Damaged

@@ -30,6 +30,7 @@ type detector struct {
 
 	seen  *View // the latest that was observed
 	flush flushProbe
+	disk  ownDisk
 }
 
 // contact is what is known of one other node.
@@ -195,7 +196,7 @@ func (d *detector) accused(now time.Duration, v *View) int32 {
 // heartbeats returns one for each of d.peers.
 func (d *detector) heartbeats(now time.Duration, epoch int64, v *View) []peer.Heartbeat {
 	h := peer.Heartbeat{NodeEpoch: epoch, Revision: int64(v.rev), NoEtcd: !d.reachesMeta(now), Sent: now,
-		Probe: now < d.flush.until, Flush: d.flush.latest(now)}
+		Probe: now < d.flush.until, Flush: d.flush.latest(now), Full: d.disk.noSpace, Hung: d.disk.hung.Load()}
 	for _, c := range d.peers {
 		if !d.hears(now, c) {
 			h.Unheard = append(h.Unheard, c.id)

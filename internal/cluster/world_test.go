@@ -49,6 +49,8 @@ type process struct {
 	cutOff atomic.Bool  // calls hang and the view stands still
 	hidden atomic.Bool  // transactions happen, but their outcome is unknown
 	flush  atomic.Int64 // how long one takes
+	frozen atomic.Bool  // flushes hang
+	full   atomic.Bool  // the disk
 }
 
 const storeLatency = 5 * time.Millisecond
@@ -58,6 +60,13 @@ func (p *process) pass(ctx context.Context, latency time.Duration) error {
 		latency = 50 * time.Millisecond
 	}
 	return ctx.Err()
+}
+
+func (p *process) flushOnce() {
+	time.Sleep(time.Duration(p.flush.Load()))
+	for p.frozen.Load() && p.ctx.Err() == nil {
+		time.Sleep(50 * time.Millisecond)
+	}
 }
 
 func (p *process) beforeCall(ctx context.Context, call metahook.Call) error {
@@ -95,7 +104,7 @@ func (w *world) start(id int32, directory string, before ...func(*process)) *pro
 	net := w.net.Start(id)
 	p.Agent = NewAgent(Config{ID: id, Nodes: 3, Directory: directory, Incarnation: fmt.Sprint(w.starts), Meta: p,
 		Net: net, Clock: clock.Real(), View: p.latest.Load, Timers: w.timers, Fatal: func(err error) { p.fatal <- err },
-		Flush: func() { time.Sleep(time.Duration(p.flush.Load())) }, Voters: func() []int32 { return []int32{1, 2, 3} },
+		Flush: p.flushOnce, Full: p.full.Load, Voters: func() []int32 { return []int32{1, 2, 3} },
 		MetaLeader: func() int32 { return max(w.metaLeader.Load(), 1) },
 		MoveMetaLeader: func(_ context.Context, to int32) error {
 			w.metaMoves.Add(1)

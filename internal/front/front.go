@@ -97,6 +97,8 @@ type Local struct {
 	Dial func(addr string, as Identity) (net.Conn, error)
 	// QuotaVersion rises with each change of the quotas, and is 0 while there has been none.
 	QuotaVersion func() uint64
+	// Unfit, unless nil, returns why callers should turn to another node at once, or nil. It ends all retries.
+	Unfit func() error
 }
 
 // New returns the client of a node in this process. It connects on first use.
@@ -154,8 +156,8 @@ const (
 	pauseLast  = 250 * time.Millisecond
 )
 
-// retry calls attempt until it returns nil or an error that is not retriable, or until ctx or the client ends. Then the
-// error is the last attempt's, with that cause.
+// retry calls attempt until it returns nil or an error that is not retriable, or until ctx or the client ends or its
+// node is unfit. Then the error is the last attempt's, with that cause.
 func (c *Client) retry(ctx context.Context, attempt func() *Error) *Error {
 	if err := c.ended(ctx); err != nil {
 		return err
@@ -176,7 +178,17 @@ func (c *Client) retry(ctx context.Context, attempt func() *Error) *Error {
 		if ctx.Err() != nil {
 			return last.because(ctx.Err())
 		}
+		if why := c.unfit(); why != nil {
+			return last.because(why)
+		}
 	}
+}
+
+func (c *Client) unfit() error {
+	if c.local == nil || c.local.Unfit == nil {
+		return nil
+	}
+	return c.local.Unfit()
 }
 
 func (c *Client) sleep(ctx context.Context, d time.Duration) {

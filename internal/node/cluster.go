@@ -215,13 +215,13 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		ID: m.NodeID, Nodes: len(m.Nodes), Directory: identity.DirectoryID, Incarnation: incarnation,
 		Continues: n.continued(c), Boot: boot,
 		Listeners: m.Listeners, Peer: m.Peer(), Voters: m.Voters, Rack: m.Rack, LevelMax: m.LevelMax,
-		Net:  tellingFull{tellingTime{m.Net, n.store.Timekeeper().Calm()}, n.store.Disks().Data},
+		Net:  tellingTime{m.Net, n.store.Timekeeper().Calm()},
 		Meta: m.Meta, Clock: n.clk, Log: n.log, View: m.view.Load, MetaLeader: m.MetaLeader,
 		MinISR: int(c.Topic.StatedMinISR()), Unclean: strings.EqualFold(c.Topic.Value(uncleanSetting), "true"),
 		IDBytes: c.IDBytes(), Timers: timers, Fatal: n.fail, Usage: n.usage, HealAfter: m.HealAfter,
 		ResumeAfter: m.ResumeAfter, MoveMetaLeader: m.MoveLeadershipTo, Flush: func() { probeFlush(c, n.clk) },
-		OutdatedChanged: func(is bool) { m.replicas.SetOutdated(is) }, MetaDiffering: m.Differing, Missing: m.Missing,
-		Probing: n.probing,
+		OutdatedChanged: n.outdatedChanged, MetaDiffering: m.Differing, Missing: m.Missing,
+		Probing: n.probing, Full: n.store.Disks().Data.Full,
 	})
 	m.healer = heal.New(heal.Config{
 		ID: m.NodeID, Store: n.store, Agent: m.agent, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load,

@@ -29,14 +29,38 @@ func probeFlush(c store.Config, clk clock.Clock) {
 	_ = f.Close()
 }
 
+// Hung reports whether a cluster node's disk hangs, so that it sends its clients to the other nodes.
+func (n *Node) Hung() bool { return n.member.agent.Hung() }
+
+// watchingDisk runs a step of the housekeeping, and has a cluster's disks timed if it takes long. The housekeeping
+// locks every log, so it meets a write that hangs even where no other node waits for that write.
+func (n *Node) watchingDisk(step func()) {
+	if n.member != nil {
+		defer n.clk.AfterFunc(TickEvery, n.member.agent.SuspectDisks).Stop()
+	}
+	step()
+}
+
 // demotionFindings says why this node is demoted.
 func (n *Node) demotionFindings() []status.Finding {
+	if n.Hung() { // the view may be stuck without the mark
+		return []status.Finding{{Kind: "hung_disk",
+			Text: "writes to the disk of " + n.cfg.Store.Dir + " hang, so this node sends its clients to the other nodes",
+			Help: "thaw the file system, or check the device; the node returns by itself once writes complete"}}
+	}
+
 	why := n.View().Demotion(n.member.NodeID)
 	f := status.Finding{Kind: string(why)}
 	switch why {
 	case cluster.SlowDisk:
 		f.Text = "the disk of " + n.cfg.Store.Dir + " has been much slower to flush than those of the other nodes"
 		f.Help = "check or replace the disk; the node leads again once its flushes stay below sekali.replica.stall.ms"
+	case cluster.FullDisk:
+		if n.store.Disks().Data.Full() {
+			return nil // fullDisks reports it
+		}
+		f.Kind, f.Text = "full", "the disk of "+n.cfg.Store.Dir+" has rejected a write for lack of space"
+		f.Help = "check its free space, quota and inodes; remove no file of the data directory by hand"
 	case cluster.BrokenLink:
 		f.Text, f.Help = "a link of this node was broken", "it leads again once its links have stayed up for a while"
 		if ids := n.member.agent.Unheard(); ids != nil {

@@ -7,7 +7,6 @@ import (
 	"sekali/internal/base/connlimit"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
-	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/status"
 	"sekali/internal/space"
 )
@@ -80,17 +79,4 @@ func (n *Node) RejectedForSpace() {
 // AnyDiskFull reports whether this node or another has no space for records, or had none a moment ago.
 func (n *Node) AnyDiskFull() bool {
 	return n.store.Disks().Data.Full() || int64(n.clk.Mono()) < n.fullUntil.Load()
-}
-
-// tellingFull is a network whose heartbeats say whether the node's disk is full.
-type tellingFull struct {
-	peer.Net
-	disk *space.Guard
-}
-
-func (t tellingFull) Send(to int32, m peer.Message) {
-	if h, ok := m.(*peer.Heartbeat); ok {
-		h.Full = t.disk.Full()
-	}
-	t.Net.Send(to, m)
 }

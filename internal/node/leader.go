@@ -53,8 +53,12 @@ func (n *Node) Leader(tp store.TP, epoch int32) (*plog.Log, int32, *kerr.Error) 
 }
 
 // mayBeDeposed reports whether another replica may lead by now, unknown to this node. The role ends then too, unless a
-// disk that hangs holds that up.
+// disk that hangs holds that up. Such a disk serves no partition, not even one without other replicas: each request
+// would block a goroutine and keep its memory.
 func (n *Node) mayBeDeposed(t *store.Topic, partition int32) bool {
+	if n.Hung() {
+		return true
+	}
 	if !n.Outdated() {
 		return false
 	}

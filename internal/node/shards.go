@@ -43,6 +43,34 @@ func (n *Node) leadership(events []replica.Event) {
 	n.member.rolesChanged()
 }
 
+// outdatedChanged is cluster.Config.OutdatedChanged. The manager ends the roles, but a disk that hangs holds it up. So
+// the coordinators resign without waiting for it, and respond NOT_COORDINATOR.
+func (n *Node) outdatedChanged(outdated bool) {
+	if outdated {
+		n.resignShards(engine.OffsetsTopic)
+		n.resignShards(engine.TxnTopic)
+	}
+	n.member.replicas.SetOutdated(outdated)
+}
+
+// resignShards must come before SetOutdated, which then ends every epoch that it has seen. A shard that resigned from
+// an epoch that goes on would never be loaded again.
+func (n *Node) resignShards(name string) {
+	topic := n.View().Topic(name)
+	if topic == nil {
+		return
+	}
+	for _, p := range topic.Partitions {
+		if p == nil || len(p.Replicas) == 1 {
+			continue
+		}
+		if l := n.member.replicas.Leader(p.TP); l != nil {
+			tp := store.TP{Topic: name, ID: topic.ID, Partition: p.TP.Partition}
+			n.tickers.Go(func() { n.engine.Resign(tp, l.Epoch) })
+		}
+	}
+}
+
 func (m *member) rolesChanged() {
 	m.txns.Wake()
 	m.changed.send()

@@ -37,8 +37,10 @@ func (n *Node) housekeep() {
 			n.fail(nil)
 			return
 		}
-		n.endDeletions(told)
-		n.store.Tick()
+		n.watchingDisk(func() {
+			n.endDeletions(told)
+			n.store.Tick()
+		})
 		n.engine.Groups().Queues().Tend(n.ledLogStart)
 		if n.member != nil {
 			n.forgetShortened(led)

@@ -151,6 +151,8 @@ func (s *Reporter) NotReady(inSync bool) string {
 		return "joining the cluster"
 	}
 	switch self := view.Node(s.nodeID); {
+	case agent.Hung():
+		return "its disk hangs"
 	case !agent.Current(), agent.Outdated():
 		return "no contact with a majority of etcd's members"
 	case self == nil || !self.Live:

@@ -35,6 +35,7 @@ type Heartbeat struct {
 	// Probe asks the receiver to time its disk. Flush is how long the sender's latest probe took; 0: it makes none.
 	Probe bool
 	Flush time.Duration
+	Hung  bool // the sender's disk hangs, and it asks to be demoted
 }
 
 func (*Heartbeat) kind() kind { return kindHeartbeat }
@@ -54,6 +55,7 @@ func (h *Heartbeat) fields(c *codec) {
 	integer(c, 12, &h.Deposed)
 	c.flag(13, &h.Probe)
 	integer(c, 14, &h.Flush)
+	c.flag(15, &h.Hung)
 }
 
 // Replication carries entries for any number of partitions, in both roles. Each list keeps its order; entries whose

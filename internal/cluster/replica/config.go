@@ -81,6 +81,8 @@ type Agent interface {
 	Disprove(tp TP, done func(error))
 	Depose(tp TP, leaderEpoch int32)
 	SuspectDisks()
+	WriteHangs()
+	WriteRejected()
 }
 
 // Config is what a Manager needs.
@@ -115,14 +117,14 @@ type Timers struct {
 	// acknowledges anything at all, and longer while the leader's own flushes are slow. Default: 250 ms.
 	Stall     time.Duration
 	Lag       time.Duration // how long it may lack what the leader has; default: 10 s
-	SlowFlush time.Duration // a leader resigns if its flush takes longer while a follower's does not; default: 2 s
+	SlowFlush time.Duration // after which a write of this node hangs; default: cluster.HangLimit
 	Hold      time.Duration // how long compaction waits for an absent replica; default: 1 h
 }
 
 func (t Timers) withDefaults() Timers {
 	return Timers{
 		Stall: cmp.Or(t.Stall, cluster.DefaultStall), Lag: cmp.Or(t.Lag, 10*time.Second),
-		SlowFlush: cmp.Or(t.SlowFlush, 2*time.Second), Hold: cmp.Or(t.Hold, time.Hour),
+		SlowFlush: cmp.Or(t.SlowFlush, cluster.HangLimit(t.Stall)), Hold: cmp.Or(t.Hold, time.Hour),
 	}
 }
 

@@ -254,12 +254,12 @@ func TestFollowerIsAdmittedUnderLoad(t *testing.T) {
 	})
 }
 
-func TestLeaderResignsForItsDisk(t *testing.T) {
+func TestLeaderIsDemotedForItsDisk(t *testing.T) {
 	t.Run("slow", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
 			w.slowDisk(1, 5*time.Second)
-			if took := w.await(w.send(1, "a"), plog.ErrDeposed); took < 2*time.Second || took > 2100*ms {
-				t.Fatalf("it resigned after %v", took)
+			if took := w.await(w.send(1, "a"), plog.ErrDeposed); took < 2*time.Second || took > 2200*ms {
+				t.Fatalf("it was deposed after %v", took)
 			}
 			w.awaitLeader(2)
 			w.produce(2, "b")
@@ -274,7 +274,7 @@ func TestLeaderResignsForItsDisk(t *testing.T) {
 			w.nodes[1].fs.Add(vfs.Rule{Op: "writeat", Match: "*.log", Nth: 1, Delay: 10 * time.Second})
 			w.produce(2, "holds up node 1")
 			w.tp = other
-			within(t, "the resignation", w.awaitLeader(2), 3*time.Second)
+			within(t, "the demotion", w.awaitLeader(2), 3*time.Second)
 			w.produce(2, "a")
 			w.sleep(10 * time.Second)
 		})
@@ -293,11 +293,12 @@ func TestLeaderResignsForItsDisk(t *testing.T) {
 			for id := int32(1); id <= 3; id++ {
 				w.fill(id)
 			}
+			before := w.key().LeaderEpoch
 			for range 100 {
 				w.await(w.send(w.key().Leader, "a"), plog.ErrFull)
-				w.sleep(100 * ms)
+				w.sleep(200 * ms)
 			}
-			equal(t, "resignations", w.total(func(s Stats) int64 { return s.Resignations }), 2)
+			equal(t, "elections", w.key().LeaderEpoch-before, 2)
 		})
 	})
 }

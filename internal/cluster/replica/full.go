@@ -60,11 +60,6 @@ func (m *Manager) noteFollowersFull(p *partition) {
 	}
 }
 
-// othersCanWrite reports whether a leader whose disk is full gains anything by resigning.
-func (m *Manager) othersCanWrite(p *partition) bool {
-	return m.othersWithSpace(p) >= max(1, min(p.key.Floor, len(p.key.ISR)-1))
-}
-
 // circling reports whether a resignation has to wait. Where failed or full disks keep every copy from opening, the
 // leadership would otherwise go round as fast as etcd writes.
 func (m *Manager) circling(p *partition) bool {

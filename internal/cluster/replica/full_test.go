@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"sekali/internal/cluster"
-	"sekali/plog"
 )
 
 // tellFull does what the nodes' heartbeats do.
@@ -16,23 +15,6 @@ func (w *world) tellFull(full bool, ids ...int32) {
 		}
 	}
 	w.sleep(ms)
-}
-
-func TestFullLeaderStaysUntilOthersHaveSpace(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.produce(1, "a")
-		w.fill(1)
-		w.tellFull(true, 1, 2)
-		rev := w.key().Rev
-		for range 3 {
-			w.await(w.send(1, "b"), plog.ErrFull)
-			w.sleep(yieldEvery)
-		}
-		equal(t, "the key's revision", w.key().Rev, rev)
-		w.tellFull(false, 2)
-		w.await(w.send(1, "b"), plog.ErrFull)
-		w.awaitLeader(2)
-	})
 }
 
 func TestLeaderKnowsOfFullFollowers(t *testing.T) {

@@ -2,9 +2,7 @@ package replica
 
 import (
 	"slices"
-	"time"
 
-	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 )
 
@@ -77,27 +75,10 @@ func (m *Manager) obey(p *partition, v *verdict) {
 	if v.flush > m.cfg.Timers.Stall || slices.ContainsFunc(v.removed, func(r removal) bool { return r.cause == stalled }) {
 		m.cfg.Agent.SuspectDisks()
 	}
-	switch {
-	case v.slow:
-		m.yield(p, "its flush takes longer than "+m.cfg.Timers.SlowFlush.String())
-	case t.full && m.othersCanWrite(p) &&
-		slices.ContainsFunc(t.followers, func(f *progress) bool { return t.counts(f) && f.session != 0 }):
-		m.yield(p, "its disk is full")
+	if v.slow {
+		m.cfg.Agent.WriteHangs()
 	}
-	t.full = false
 	m.wakeAt(p, v.due)
-}
-
-// yieldEvery keeps the lead from circling where all disks are slow or full.
-const yieldEvery = 30 * time.Second
-
-// yield resigns a leadership that the log could go on with, but not again soon after it has handed one over.
-func (m *Manager) yield(p *partition, because string) {
-	epoch := p.key.LeaderEpoch
-	if p.yielded.epoch == epoch || m.mayRetry(p, &p.yielded.backoff) {
-		p.yielded.epoch, p.yielded.until = epoch, m.now+yieldEvery
-		m.resignFrom(p, cluster.Unable, because)
-	}
 }
 
 // screen returns the partition and the follower of a request, or why it is rejected.

@@ -8,7 +8,7 @@ import "sekali/internal/cluster"
 func (m *Manager) SetOutdated(outdated bool) {
 	m.call(func() {
 		if m.outdated = outdated; outdated {
-			m.log.Warn("this node is out of touch with the cluster, and sends its clients to the other nodes")
+			m.log.Warn("this node is out of touch with the cluster or its disk, and sends its clients to the other nodes")
 		}
 		for tp, p := range m.partitions {
 			if p.key.Leader == m.cfg.ID {

@@ -46,10 +46,6 @@ type partition struct {
 	unable    backoff        // between resignations in different epochs
 	lastWhy   cluster.Reason // of the latest attempt
 	copy      copyState
-	yielded   struct {
-		backoff
-		epoch int32
-	}
 
 	touched, expired, dropped bool
 	due                       time.Duration
@@ -261,7 +257,9 @@ func (m *Manager) notice(p *partition) {
 	}
 	if t := p.lead; t != nil {
 		t.appended = t.appended || c&plog.Appended != 0
-		t.full = t.full || c&plog.Full != 0
+	}
+	if c&plog.Full != 0 {
+		m.cfg.Agent.WriteRejected()
 	}
 }
 

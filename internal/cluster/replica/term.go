@@ -66,7 +66,7 @@ type term struct {
 	gateOpen         bool  // for message ids
 	announced        bool  // Settled was reported
 	recalling        bool  // a new epoch was asked for, to recall consumers
-	appended, full   bool  // what the log has reported since the last step
+	appended         bool  // the log has reported that since the last step
 
 	lastRead int // bytes of the latest read for followers, as a guess at the next
 }

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"sekali/internal/clock"
-	"sekali/internal/cluster"
 )
 
 // watchdogLooks is how often the watchdog looks within Timers.SlowFlush. A process that was merely suspended has moved
@@ -13,7 +12,7 @@ import (
 const watchdogLooks = 4
 
 // watchdog notices a disk whose writes hang. They hold up the manager's goroutine itself, while the node's heartbeats
-// go on: nobody else would move its leaderships.
+// go on.
 type watchdog struct {
 	edges atomic.Int64 // beginnings and ends of passes: odd during one
 	armed atomic.Bool
@@ -59,16 +58,11 @@ func (m *Manager) look() {
 		return
 	}
 	m.armWatchdog()
-	if d.stuck != watchdogLooks {
-		return
+	if d.stuck > 0 {
+		m.cfg.Agent.SuspectDisks() // early, so that the other disks have been timed when this one is judged
 	}
-	m.log.Error("replication is held up by the disk; the node resigns from the partitions that it leads",
-		"for", m.cfg.Timers.SlowFlush)
-	m.cfg.Agent.SuspectDisks()
-	for key := range m.cfg.View().Partitions() {
-		if key.Leader == m.cfg.ID {
-			m.cfg.Agent.Resign(key.TP, key.LeaderEpoch, cluster.Unable, nil)
-		}
+	if d.stuck >= watchdogLooks {
+		m.cfg.Agent.WriteHangs()
 	}
 }
 
