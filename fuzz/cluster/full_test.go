@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -27,7 +26,6 @@ var filledBy = flag.String("filled-by", "", "a released daemon, which fills disk
 
 const (
 	bulk       = "bulk"
-	volumeSize = 300 << 20 // the least that mkfs.xfs takes
 	startsOver = "starts over"
 )
 
@@ -183,20 +181,9 @@ func filledAlone(t *fullTrial) {
 
 func mountVolume(t *testing.T, kind, dir string) string {
 	t.Helper()
-	run := func(command ...string) {
-		if out, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %v\n%s", command, err, out)
-		}
-	}
-	image := filepath.Join(t.TempDir(), "image")
-	ok(t, errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(image, nil, 0o600), os.Truncate(image, volumeSize)))
-	if kind == "ext4" {
-		run("mkfs.ext4", "-q", "-m0", "-b4096", image)
-	} else {
-		run("mkfs."+kind, "-q", image)
-	}
-	run("mount", "-o", "loop", image, dir)
-	t.Cleanup(func() { run("umount", dir) })
+	volume, err := localcluster.MountVolume(kind, filepath.Join(t.TempDir(), "image"), dir)
+	ok(t, err)
+	t.Cleanup(func() { ok(t, volume.Unmount()) })
 	return dir
 }
 
@@ -287,7 +274,7 @@ func (t *fullTrial) produceBulk(bytes int) (done <-chan struct{}) {
 	return ended
 }
 
-func (t *fullTrial) startBulk()          { t.produceBulk(2 * volumeSize) }
+func (t *fullTrial) startBulk()          { t.produceBulk(2 * localcluster.VolumeSize) }
 func (t *fullTrial) writeBulk(bytes int) { <-t.produceBulk(bytes) }
 
 // hasBulk stops the producer, and reads all that it had acknowledged.

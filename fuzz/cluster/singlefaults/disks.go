@@ -28,15 +28,23 @@ func (r *round) slowDisk(ctx context.Context) error {
 		defer strace.Kill()
 		return strace.Alive()
 	}
-	// It must also stay without leaderships, although it is preferred for a third of them.
+	return r.awaitLeadsNothing(ctx, func() error { return nil })
+}
+
+// awaitLeadsNothing waits until the victim has stayed without leaderships for a while, although it is preferred for a
+// third of them. It calls meanwhile before each look.
+func (r *round) awaitLeadsNothing(ctx context.Context, meanwhile func() error) error {
 	began, led := time.Now(), time.Now()
 	return r.Await(ctx, func() error {
+		if err := meanwhile(); err != nil {
+			return err
+		}
 		if err := r.lacks(ctx, "the leader", func(p partition) []int32 { return []int32{p.Leader} }); err != nil {
 			led = time.Now()
 			return err
 		}
 		if time.Since(led) < hold {
-			return errors.New("the slow node keeps getting leaderships back")
+			return errors.New("the node keeps getting leaderships back")
 		}
 		r.Did += fmt.Sprintf("; led nothing after %.0f s", led.Sub(began).Seconds())
 		return nil

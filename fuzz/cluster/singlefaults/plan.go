@@ -21,6 +21,7 @@ type kind struct {
 
 	partners int  // with how many of the other nodes it is tried, if it concerns a second one
 	healing  bool // the cluster has a fourth node, and healing is on
+	layout   layout
 }
 
 var kinds = []*kind{
@@ -36,6 +37,9 @@ var kinds = []*kind{
 	{part: link, name: "broken link", inject: (*round).dropBothWays, partners: 1},
 	{part: link, name: "isolated node", inject: (*round).isolate},
 	{part: disk, name: "slow disk", inject: (*round).slowDisk},
+	{part: disk, name: "full disk", inject: (*round).fillDisk, layout: volumes},
+	{part: disk, name: "frozen disk", inject: (*round).freezeDisk, layout: volumes},
+	{part: disk, name: "frozen disk, etcd apart", inject: (*round).freezeDisk, layout: etcdApart},
 	{part: disk, name: "emptied disk", inject: (*round).emptyDisk},
 	{part: disk, name: "boot without the volume", inject: (*round).bootWithoutVolume},
 	{part: disk, name: "old copy", inject: (*round).restoreOldCopy},

@@ -25,6 +25,7 @@ type round struct {
 	*campaign.Round
 	plan
 	network                localcluster.Network
+	volumes                map[int32]*localcluster.Volume // by node; nil with the layout oneDisk
 	victim, partner, third *localcluster.Node
 	mend                   func() error // ends a lasting fault; nil if the fault is over by itself
 	leftOut                bool         // the others go on without comparing their copies with the victim's
@@ -36,9 +37,9 @@ func steps(played *campaign.Round, p plan) []campaign.Step {
 	inject := func(ctx context.Context) error { return p.inject(r, ctx) }
 	return []campaign.Step{
 		{Name: "found the cluster", Do: r.found, Failure: campaign.ErrSetup, Waits: 2},
-		{Name: "inject the fault", Do: inject, Failure: campaign.ErrStuck, Waits: 2},
-		{Name: "serve in spite of it", Do: r.serve, Failure: campaign.ErrStuck, Waits: 2},
-		{Name: "read in spite of it", Do: r.readDuringFault, Failure: campaign.ErrStuck, Waits: 2},
+		{Name: "inject the fault", Do: r.thawingOnError(inject), Failure: campaign.ErrStuck, Waits: 2},
+		{Name: "serve in spite of it", Do: r.thawingOnError(r.serve), Failure: campaign.ErrStuck, Waits: 2},
+		{Name: "read in spite of it", Do: r.thawingOnError(r.readDuringFault), Failure: campaign.ErrStuck, Waits: 2},
 		{Name: "recover", Do: r.recover, Failure: campaign.ErrStuck, Waits: 2},
 		{Name: "read everything", Do: r.Read, Failure: campaign.ErrStuck},
 		{Name: "compare the replicas", Do: r.compareReplicas, Failure: campaign.ErrDiffer},
@@ -52,11 +53,14 @@ func (r *round) found(ctx context.Context) (err error) {
 		program = r.network.Connect(program)
 	} else if r.healing {
 		program = localcluster.Sekali(r.Daemon, healSoon)
+	} else if r.layout != oneDisk {
+		program = r.onVolumes(program)
 	}
 	if r.Cluster, err = localcluster.Start(ctx, r.Dir, program); err != nil {
 		return err
 	}
-	if r.Load, err = workload.Start(ctx, r.Cluster, workload.Config{Pace: pace}); err != nil {
+	load := workload.Config{Pace: pace, Patient: r.layout != oneDisk}
+	if r.Load, err = workload.Start(ctx, r.Cluster, load); err != nil {
 		return err
 	}
 	if err := errors.Join(r.Settle(ctx), r.Cluster.Rebalance(ctx), r.Settle(ctx)); err != nil {
@@ -69,6 +73,7 @@ func (r *round) found(ctx context.Context) (err error) {
 	r.victim, r.partner, r.third = nodes[r.first], nodes[r.second], nodes[localcluster.Size-r.first-r.second]
 	r.Did = fmt.Sprintf("A is node %d", nodes[0].ID)
 	r.Load.LongestWrite()
+	r.Load.LongestStep()
 	return nil
 }
 
@@ -85,6 +90,9 @@ func (r *round) serve(ctx context.Context) error {
 		return err
 	}
 	r.Did += fmt.Sprintf("; longest write pause %.2f s", r.Load.LongestWrite().Seconds())
+	if r.layout != oneDisk {
+		return r.checkPause()
+	}
 	return nil
 }
 

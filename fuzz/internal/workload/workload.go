@@ -50,6 +50,9 @@ type Config struct {
 	Pace  time.Duration // between two steps of a client; 0: 100 ms
 	Large bool          // the batches of a burst to Ledger, and every 32nd otherwise, have about 200 KB
 
+	// Patient clients wait a minute for the response to a write, as librdkafka does, and not 5 s.
+	Patient bool
+
 	Tiered bool // records leave the disks after two seconds; the nodes need tiering
 	Full   bool // with a compacted topic and a queue
 
@@ -81,7 +84,7 @@ type Workload struct {
 	steps map[string]int   // that succeeded, by client
 	errs  map[string]error // of the latest step, by client
 
-	longest time.Duration // see LongestWrite; under mu
+	longest, longestStep time.Duration // see LongestWrite and LongestStep; under mu
 }
 
 func newWorkload(c *localcluster.Cluster, config Config) *Workload {
@@ -143,10 +146,14 @@ func (w *Workload) create(ctx context.Context, topic string, partitions int32, m
 
 // newClient returns a client that is closed when ctx ends. Nothing else ends the retries of a batch that was sent.
 func (w *Workload) newClient(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
+	overhead, timeout := 3*time.Second, 2*time.Second
+	if w.config.Patient {
+		overhead, timeout = 30*time.Second, 30*time.Second
+	}
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(w.addrs...), kgo.WithContext(ctx),
 		kgo.AlwaysRetryEOF(), // a node may be killed before its first response on a connection
 		kgo.MetadataMinAge(2 * backoff), kgo.RetryBackoffFn(func(int) time.Duration { return 2 * backoff }),
-		kgo.RequestTimeoutOverhead(3 * time.Second), kgo.ProduceRequestTimeout(2 * time.Second),
+		kgo.RequestTimeoutOverhead(overhead), kgo.ProduceRequestTimeout(timeout),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.UnknownTopicRetries(-1), kgo.DisableClientMetrics()}, opts...)...)
 	if err == nil {
@@ -166,11 +173,16 @@ func (w *Workload) loop(name string, step func(n int) error) {
 	w.steps[name] = 0
 	w.loops.Go(func() {
 		var err error
+		var began time.Time // the first attempt since a success
 		for n := first; w.alive.Err() == nil && (err != nil || w.stepping.Err() == nil); n++ {
+			if err == nil {
+				began = time.Now()
+			}
 			err = step(n)
 			w.mu.Lock()
 			if w.next[name], w.errs[name] = n+1, err; err == nil {
 				w.steps[name]++
+				w.longestStep = max(w.longestStep, time.Since(began))
 			}
 			wake := w.wake
 			w.mu.Unlock()
@@ -184,6 +196,15 @@ func (w *Workload) loop(name string, step func(n int) error) {
 			}
 		}
 	})
+}
+
+// LongestStep is the longest time that any client has needed for a step, failed attempts included, since the last call.
+func (w *Workload) LongestStep() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	longest := w.longestStep
+	w.longestStep = 0
+	return longest
 }
 
 // burstTail is how many batches of a burst are still to be acknowledged when Burst returns.
