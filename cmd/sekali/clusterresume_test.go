@@ -12,8 +12,13 @@ import (
 
 // forgetfulCluster returns three stopped nodes. Node b failed first, a and c acknowledged the record "paid" without it
 // and were killed, and a's disk has forgotten all that followed b's failure.
-func forgetfulCluster(t *testing.T, flags ...string) (a, b, c *clusterNode) {
-	a, b, c = smallCluster(t, flags...)
+func forgetfulCluster(t *testing.T) (a, b, c *clusterNode) {
+	a, b, c = smallCluster(t)
+	forgetPaid(t, a, b, c)
+	return a, b, c
+}
+
+func forgetPaid(t *testing.T, a, b, c *clusterNode) {
 	ok(t, errors.Join(b.cmd.Process.Signal(syscall.SIGSTOP), c.cmd.Process.Signal(syscall.SIGSTOP)))
 	restore := a.snapshot("")
 	b.signal(syscall.SIGKILL)
@@ -22,7 +27,6 @@ func forgetfulCluster(t *testing.T, flags ...string) (a, b, c *clusterNode) {
 	a.signal(syscall.SIGKILL)
 	c.signal(syscall.SIGKILL)
 	restore()
-	return a, b, c
 }
 
 func reboot(nodes ...*clusterNode) {
@@ -88,17 +92,30 @@ func TestNoResumeWithoutANodeThatShowedAnotherHistory(t *testing.T) {
 
 func TestANodeThatMissesTheWaitKeepsAndReportsItsRecords(t *testing.T) {
 	t.Parallel()
-	a, b, c := forgetfulCluster(t, "--set", "sekali.cluster.resume.after.ms=1")
+	a, b, c := smallCluster(t, "--set", "sekali.cluster.resume.after.ms=1")
+	a.run("", "topic", "create", "solo", "--set", "min.insync.replicas=1")
+	a.run("", "topic", "move", "solo", "--to", "3", "--execute")
+	until(t, func() error {
+		if out := a.run("", "cluster", "status", "--wait", "1m"); strings.Contains(out, "solo") {
+			return errors.New(out) // it still moves
+		}
+		return nil
+	})
+	forgetPaid(t, a, b, c)
+
 	reboot(a, b, c)
 	startReady(a, b)
 	a.run("later\n", "produce", "orders")
 	a.serves("orders", "one\nlater\n")
+	a.shows(`(?m)^3 .* fenced .* >=\d+ `)
 
 	c.start()
 	c.says("another history")
 	<-c.exited
 	a.shows(`node 3 cannot start, because its metadata has another history: keep its directory`)
-	if _, out, _ := command("", "cluster", "status", "-b", a.addr); strings.Contains(out, "start it") {
+	_, out, _ := command("", "cluster", "status", "-b", a.addr)
+	wantParts(t, out, "wait for node 3, which may hold records that no other has")
+	if strings.Contains(out, "start it") || strings.Contains(out, "start a node") {
 		t.Errorf("the status asks for a start that fails:\n%s", out)
 	}
 

@@ -246,7 +246,7 @@ func (c *clusterStatusCmd) print(w io.Writer, s *status.Status) error {
 	for _, n := range s.Nodes {
 		rows = append(rows, []string{
 			nodeCell(n.ID), orDash(cell(n.Address)), cell(string(n.State)), orDash(cell(n.Etcd)),
-			strconv.Itoa(n.Leaders), fmt.Sprintf("%d/%d", n.InSync, n.Replicas), fmt.Sprint(n.Seeding), fmt.Sprint(n.Lag),
+			strconv.Itoa(n.Leaders), fmt.Sprintf("%d/%d", n.InSync, n.Replicas), fmt.Sprint(n.Seeding), lagCell(n),
 			cell(n.VersionText()), levelCell(n.LevelMax),
 		})
 	}
@@ -316,6 +316,14 @@ func (c *clusterStatusCmd) printFirst(w io.Writer, head []string, all [][]string
 		fmt.Fprintf(w, "and %d more (--all)\n", more)
 	}
 	return err
+}
+
+// lagCell marks the lag of a node that is down as a lower bound: a leader forgets at a restart what it lacked before.
+func lagCell(n status.Node) string {
+	if !n.Responds {
+		return fmt.Sprint(">=", n.Lag)
+	}
+	return fmt.Sprint(n.Lag)
 }
 
 func levelCell(level int) string {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sekali/internal/cluster"
+	"sekali/plog"
 )
 
 // Stats is the gauges and counters of a Manager.
@@ -74,7 +75,7 @@ func (m *Manager) Lags() []Lag {
 }
 
 // noteReached runs before the partition's key changes to next. A new leader never hears from a node that is down, and
-// would otherwise count the whole log as its lag.
+// can tell its lag only from what it has seen itself while both were in sync.
 func (p *partition) noteReached(next *cluster.Partition) {
 	if p.key == nil || p.log == nil {
 		return
@@ -87,12 +88,42 @@ func (p *partition) noteReached(next *cluster.Partition) {
 		switch {
 		case !next.HasReplica(id) || slices.Contains(next.Damaged, id):
 			delete(p.reached, id)
+		case !p.key.InISR(id): // it stays where it was
 		case id == p.key.Leader: // this copy came from it
 			p.reached[id] = at.End
-		case p.key.InISR(id):
+		case p.highIsCurrent(at):
 			p.reached[id] = max(p.reached[id], at.High)
+		default:
+			delete(p.reached, id)
 		}
 	}
+}
+
+// highIsCurrent is false while the high watermark may be a stored one, which a crash leaves far behind.
+func (p *partition) highIsCurrent(at plog.Offsets) bool {
+	if p.lead != nil {
+		return at.High >= p.lead.start
+	}
+	return p.follow != nil && p.follow.phase == streaming
+}
+
+// heldBy returns the offset below which a follower has the leader's records. One that this node knows nothing of
+// is taken to lack only those of the leader's epoch, which it certainly does.
+func (p *partition) heldBy(f *progress, at plog.Offsets) int64 {
+	id := f.node.id
+	reached, seen := p.reached[id]
+	beginsEmpty := p.key.Adds(id) || slices.Contains(p.key.Damaged, id)
+
+	offset := max(f.needs, at.Start)
+	switch {
+	case p.key.InISR(id) && (f.fetched || p.highIsCurrent(at)):
+		return max(offset, at.High)
+	case f.fetched || beginsEmpty:
+		return offset
+	case seen:
+		return max(offset, min(reached, p.lead.start))
+	}
+	return max(offset, p.lead.start)
 }
 
 func (m *Manager) lags() (out []Lag) {
@@ -103,13 +134,7 @@ func (m *Manager) lags() (out []Lag) {
 		at := p.log.Offsets()
 		for _, f := range p.lead.followers {
 			lag := Lag{TP: p.tp, Topic: p.place.Topic, Node: f.node.id, InSync: p.key.InISR(f.node.id)}
-			has := max(f.needs, at.Start)
-			if lag.InSync {
-				has = max(has, at.High)
-			} else if !f.fetched {
-				has = max(has, min(p.reached[lag.Node], p.lead.start))
-			}
-			lag.Offsets, lag.Behind = at.End-has, m.now-min(f.behindSince, m.now)
+			lag.Offsets, lag.Behind = at.End-p.heldBy(f, at), m.now-min(f.behindSince, m.now)
 			if p.key.Adds(lag.Node) {
 				lag.Size = p.log.Size()
 				lag.Left = int64(float64(lag.Size) * float64(lag.Offsets) / float64(max(at.End-at.Start, 1)))
