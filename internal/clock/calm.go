@@ -1,7 +1,6 @@
 package clock
 
 import (
-	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -23,7 +22,7 @@ const (
 )
 
 // linesMax bounds a History.
-const linesMax = 64
+const linesMax = 256
 
 // Line is a stretch in which a wall clock ran without a step. It showed the dates From to To, each at the passed time
 // that is the date less Offset.
@@ -32,6 +31,18 @@ type Line struct {
 	From   int64 `json:"from"`
 	To     int64 `json:"to"`
 	Seen   int64 `json:"seen"` // the first date that this node saw on it; to other nodes, the name of the line
+
+	// By is set on a line that stands for several. It is a passed time by which they had shown all their dates, margin
+	// included. No clock is on such a line any more.
+	By int64 `json:"by,omitzero"`
+}
+
+// shown returns a passed time at or after which the line last showed a date.
+func (l Line) shown(date int64) int64 {
+	if l.By != 0 {
+		return min(date-l.Offset, l.By)
+	}
+	return date - l.Offset
 }
 
 // History is what the wall clocks have shown. Passed is a count of milliseconds that rises only with monotonic time, of
@@ -42,6 +53,7 @@ type History struct {
 	Witnesses map[int32]Witness `json:"witnesses,omitempty"` // by node
 	Confirmed int64             `json:"-"`                   // what witnesses have added to Passed in this process
 	Files     int64             `json:"files,omitzero"`      // the date of the last start that found files backdated
+	Starts    []Start           `json:"starts,omitempty"`    // the oldest first
 }
 
 // SteadyUntil is the history of a clock that is taken to have been right up to a date.
@@ -71,6 +83,10 @@ type Calm struct {
 
 	witnesses map[int32]Witness
 	confirmed int64
+
+	starts  []Start // of earlier processes, whose running time alone they count
+	began   int64   // the passed time from which this process counts as running
+	running bool
 }
 
 // hold is a date whose window had ended by the wall clock only, at a passed time.
@@ -80,7 +96,8 @@ type hold struct{ date, window, at int64 }
 func NewCalm(c Clock, h History) *Calm {
 	k := &Calm{Clock: c, lines: slices.Clone(h.Lines), skews: map[int32]skew{}, witnesses: map[int32]Witness{}}
 	maps.Copy(k.witnesses, h.Witnesses)
-	k.files = h.Files
+	k.files, k.starts = h.Files, slices.Clone(h.Starts)
+	k.boundJoined(h.Passed)
 	k.base.Store(h.Passed - c.Mono().Milliseconds())
 	k.offset.Store(k.lines[len(k.lines)-1].Offset)
 	k.looked, k.woke = h.Passed, Always
@@ -130,7 +147,7 @@ func (k *Calm) look() (wall, now int64) {
 // extend returns the index of the line that a reading is on. If there is none it adds one, before the own line.
 func (k *Calm) extend(wall, now, slack, from int64) int {
 	for i := range k.lines {
-		if l := &k.lines[i]; abs(wall-now-l.Offset) <= slack {
+		if l := &k.lines[i]; l.By == 0 && abs(wall-now-l.Offset) <= slack {
 			l.To = max(l.To, now+l.Offset)
 			k.dropWitnesses(l.Offset)
 			return i
@@ -139,25 +156,6 @@ func (k *Calm) extend(wall, now, slack, from int64) int {
 	k.changes++
 	k.lines = slices.Insert(k.lines, 0, Line{Offset: wall - now, From: from, To: wall, Seen: wall})
 	return 0
-}
-
-// trim joins the two lines that differ least, other than the own one, if there are too many. The lower offset makes
-// their dates younger.
-func (k *Calm) trim() {
-	if len(k.lines) <= linesMax {
-		return
-	}
-	past, best := k.lines[:len(k.lines)-1], 1
-	slices.SortFunc(past, func(a, b Line) int { return cmp.Compare(a.Offset, b.Offset) })
-	for i := 2; i < len(past); i++ {
-		if past[i].Offset-past[i-1].Offset < past[best].Offset-past[best-1].Offset {
-			best = i
-		}
-	}
-	low, high := &past[best-1], past[best]
-	low.From, low.To = min(low.From, high.From), max(low.To, high.To)
-	k.dropWitnesses(low.Offset)
-	k.lines = slices.Delete(k.lines, best, best+1)
 }
 
 // Age returns how many milliseconds have surely passed since a date.
@@ -173,7 +171,7 @@ func (k *Calm) age(date, wall, now int64) int64 {
 	shown, below := int64(math.MinInt64), Line{To: math.MinInt64}
 	for _, l := range k.lines {
 		if l.From-LineMargin <= date && date <= l.To+LineMargin {
-			shown = max(shown, date-l.Offset)
+			shown = max(shown, l.shown(date))
 		} else if l.To < date && l.To > below.To {
 			below = l
 		}
@@ -182,7 +180,7 @@ func (k *Calm) age(date, wall, now int64) int64 {
 	case shown == math.MinInt64 && (date > wall || below.To == math.MinInt64):
 		return 0
 	case shown == math.MinInt64: // the clock skipped the date, or the node was down
-		shown = below.To - below.Offset
+		shown = below.shown(below.To)
 	}
 	if date <= wall { // an earlier line may have been the wrong one
 		return max(min(now-shown, k.slowest(date, wall, now)-date), 0)
@@ -229,7 +227,8 @@ func (k *Calm) Lagging(window int64) int64 {
 	lowest := k.slowest(Always, wall, now)
 	window = min(window, -Always)
 	for _, l := range k.lines {
-		if began := now - window + l.Offset; began <= l.To+LineMargin {
+		if l.shown(l.To+LineMargin) >= now-window {
+			began := now - window + l.Offset
 			lowest = min(lowest, max(began, l.From-LineMargin)+window)
 		}
 	}
@@ -241,7 +240,8 @@ func (k *Calm) History() (h History, changes int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	_, now := k.look()
-	return History{now, slices.Clone(k.lines), maps.Clone(k.witnesses), k.confirmed, k.files}, k.changes
+	h = History{now, slices.Clone(k.lines), maps.Clone(k.witnesses), k.confirmed, k.files, k.allStarts(now)}
+	return h, k.changes
 }
 
 // Held returns by how much the wall clock overstates the age of something that Passed keeps for that reason. It is 0 if

@@ -88,12 +88,12 @@ func TestDatesOfOtherNodesAgeByTheirClocks(t *testing.T) {
 // Clocks step at random, and the node goes down for random times. No age is ever overstated, and all end in the end.
 func TestNoAgeExceedsTheTimeThatPassed(t *testing.T) {
 	type dated struct{ date, at int64 }
-	for seed := range uint64(100) {
+	for seed := range uint64(40) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		s, k, step := calmSim()
 		var dates []dated
 		span := func() int64 { return r.Int64N(1 << r.IntN(34)) }
-		for range 400 {
+		for range 1500 {
 			switch by := (span() + 2*peerSlack) * (1 - 2*r.Int64N(2)); r.IntN(5) {
 			case 0:
 				step(by)

@@ -67,7 +67,7 @@ func (k *Calm) dropLate(seen, now int64) {
 		return
 	}
 	k.lines = slices.DeleteFunc(k.lines, func(l Line) bool {
-		late := l.From == seen && l.Offset < k.offset.Load()-peerSlack && l.Seen-l.Offset >= k.woke
+		late := l.By == 0 && l.From == seen && l.Offset < k.offset.Load()-peerSlack && l.Seen-l.Offset >= k.woke
 		if late {
 			k.changes++
 		}
@@ -81,6 +81,10 @@ func (k *Calm) confirm(w Witness, gap int64) {
 	own := &k.lines[len(k.lines)-1]
 	for i := range k.lines {
 		switch l := &k.lines[i]; {
+		case l.By != 0:
+			if l.By >= w.At {
+				l.Offset, l.By = l.Offset-gap, l.By+gap
+			}
 		case l.Offset == w.Offset:
 			own.From, own.To, own.Seen = min(own.From, l.From), max(own.To, l.To), l.Seen
 			l.To = Always // it is removed below

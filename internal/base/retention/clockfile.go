@@ -40,7 +40,10 @@ func decodeClock(b []byte) (s stored, err error) {
 	}
 	numbers := []int64{s.Passed, s.Settled, s.Uptime, s.Files}
 	for _, l := range s.Lines {
-		numbers = append(numbers, l.Offset, l.From, l.To, l.Seen)
+		numbers = append(numbers, l.Offset, l.From, l.To, l.Seen, l.By)
+	}
+	for _, start := range s.Starts {
+		numbers = append(numbers, start.At, start.Ran)
 	}
 	for _, w := range s.Witnesses {
 		numbers = append(numbers, w.Seen, w.Offset, w.At)
