@@ -68,6 +68,7 @@ func (f *clientFlags) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	all = append(all, f.passOverFrozenNodes(all)...)
 	all = append(all, kgo.WithHooks(&rediscover{clock: clock.Real()}))
 	cl, err := kgo.NewClient(append(all, opts...)...)
 	if err != nil {
@@ -101,7 +102,7 @@ func (f *clientFlags) options() ([]kgo.Opt, error) {
 		kgo.SoftwareNameAndVersion("sekali", softwareVersion(thisBuild().Version)),
 		kgo.DisableClientMetrics(), // a last push would delay the exit
 		kgo.RetryTimeout(f.Timeout),
-		kgo.DialTimeout(min(f.Timeout, 5*time.Second)),
+		kgo.DialTimeout(f.dialTimeout()),
 	}, secure...)
 	if f.throttles != nil {
 		all = append(all, kgo.WithHooks(f.throttles))

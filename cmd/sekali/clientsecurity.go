@@ -40,7 +40,7 @@ func securityOpts(path string, warnings io.Writer) ([]kgo.Opt, error) {
 		opts = append(opts, kgo.SeedBrokers(c.Bootstrap...))
 	}
 	if c.TLS != nil {
-		opts = append(opts, kgo.DialTLSConfig(c.TLS))
+		opts = append(opts, withTLS{kgo.DialTLSConfig(c.TLS), c.TLS})
 	}
 	if c.Tokens != nil {
 		opts = append(opts, kgo.SASL(oauthclient.Mechanism(c.Tokens, c.Extensions)))

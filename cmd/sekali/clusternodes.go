@@ -121,6 +121,8 @@ func otherNodes(ctx context.Context, flags clientFlags, node int32) ([]string, e
 	for _, m := range report.Members {
 		switch {
 		case m.Address == "":
+		case m.State == status.Live && m.ID != node && m.ID == report.Node: // a frozen node is live until it is fenced
+			live = slices.Insert(live, 0, m.Address)
 		case m.State == status.Live && m.ID != node:
 			live = append(live, m.Address)
 		case m.ID != node:

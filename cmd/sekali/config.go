@@ -12,6 +12,7 @@ import (
 
 	"sekali/broker"
 	"sekali/internal/cli/confirm"
+	"sekali/internal/cli/failfast"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -64,6 +65,12 @@ func (c *configScope) nodes(ctx context.Context, cl *kgo.Client) ([]int32, error
 
 // inForce returns the settings by name. A node that fails is named in the error, beside the settings of the others.
 func (c *configScope) inForce(ctx context.Context, cl *kgo.Client) ([]settingInForce, error) {
+	return c.inForceVia(ctx, cl, func(id int32) kmsg.Requestor { return failfast.Node(cl, id) })
+}
+
+// inForceVia is inForce with a choice of how each node is asked.
+func (c *configScope) inForceVia(ctx context.Context, cl *kgo.Client, node func(id int32) kmsg.Requestor) (
+	[]settingInForce, error) {
 	if c.Topic != nil {
 		return describeSettings(ctx, cl, kmsg.ConfigResourceTypeTopic, *c.Topic)
 	}
@@ -73,7 +80,7 @@ func (c *configScope) inForce(ctx context.Context, cl *kgo.Client) ([]settingInF
 	var asked sync.WaitGroup // all at once, so that a stalled node does not use up the others' time
 	for i, id := range nodes {
 		asked.Go(func() {
-			own[i], errs[i] = describeSettings(ctx, cl.Broker(int(id)), kmsg.ConfigResourceTypeBroker, fmt.Sprint(id))
+			own[i], errs[i] = describeSettings(ctx, node(id), kmsg.ConfigResourceTypeBroker, fmt.Sprint(id))
 		})
 	}
 	asked.Wait()
@@ -279,7 +286,7 @@ func (c *configChange) check(ctx context.Context, cl *kgo.Client, ops []settingO
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout/4)
 	defer cancel()
-	all, _ := c.inForce(ctx, cl)
+	all, _ := c.inForceVia(ctx, cl, func(id int32) kmsg.Requestor { return cl.Broker(int(id)) }) // one attempt each
 	for _, op := range ops {
 		found := len(all) == 0 || c.Topic != nil || strings.HasPrefix(op.Name, "listener.name.") ||
 			unlistedSettings[op.Name]

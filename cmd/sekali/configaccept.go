@@ -185,7 +185,7 @@ func partitionBytes(ctx context.Context, adm *kadm.Client, reports []*status.Rep
 		}
 		sizes[topic][partition] = max(sizes[topic][partition], size)
 	}
-	dirs, err := adm.DescribeAllLogDirs(ctx, nil)
+	dirs, err := logDirs(ctx, adm)
 	for _, node := range dirs {
 		node.EachPartition(func(p kadm.DescribedLogDirPartition) { raise(p.Topic, p.Partition, p.Size) })
 	}

@@ -98,7 +98,7 @@ func describeTopics(ctx context.Context, adm *kadm.Client, names []string) ([]de
 	}
 	starts, startErr := adm.ListStartOffsets(ctx, known...)
 	ends, endErr := adm.ListEndOffsets(ctx, known...)
-	sizes, err := adm.DescribeAllLogDirs(ctx, nil)
+	sizes, err := logDirs(ctx, adm)
 	errs = append(errs, explainOffsets(ctx, adm, cmp.Or(startErr, endErr, err), known...))
 	for _, name := range known {
 		t := details[name]

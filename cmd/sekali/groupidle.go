@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/cli/failfast"
 	"sekali/internal/front/fronttag"
 )
 
@@ -52,7 +53,7 @@ func (c *groupPruneCmd) Run(io streams) (err error) {
 			}
 			err = c.withClient(func(ctx context.Context, cl *kgo.Client) (err error) {
 				for _, node := range slices.Sorted(maps.Keys(byNode)) {
-					err = errors.Join(err, c.delete(ctx, io, cl.Broker(node), byNode[node]))
+					err = errors.Join(err, c.delete(ctx, io, failfast.Node(cl, int32(node)), byNode[node]))
 				}
 				return err
 			})
@@ -91,7 +92,7 @@ func (c *groupPruneCmd) list(ctx context.Context, cl *kgo.Client) (map[string]in
 
 // delete has the node that listed the groups delete those that are still idle. The client's own routing would drop the
 // tag with that condition, and could choose a node of a release that ignores it.
-func (c *groupPruneCmd) delete(ctx context.Context, io streams, node *kgo.Broker, names []string) error {
+func (c *groupPruneCmd) delete(ctx context.Context, io streams, node kmsg.Requestor, names []string) error {
 	req := &kmsg.DeleteGroupsRequest{Groups: names}
 	fronttag.AttachUnused(&req.UnknownTags, c.Idle.Milliseconds())
 	resp, err := req.RequestWith(ctx, node)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/cli/failfast"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
 )
@@ -102,7 +103,7 @@ func (g *describedGroup) queue(ctx context.Context, cl *kgo.Client) error {
 	}
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: g.Group}}}
 	fronttag.Mark(&req.UnknownTags)
-	resp, err := req.RequestWith(ctx, cl.Broker(int(d.Coordinator.NodeID))) // the client's own routing drops the tag
+	resp, err := req.RequestWith(ctx, failfast.Node(cl, d.Coordinator.NodeID)) // the client's own routing drops the tag
 	if err != nil {
 		return err
 	}

@@ -60,7 +60,7 @@ func (c *topicListCmd) Run(io streams) error {
 		var remote func(topic string) int64
 		if c.Wide {
 			head = append(head, "REPLICAS", "BYTES")
-			sizes, err = adm.DescribeAllLogDirs(ctx, nil)
+			sizes, err = logDirs(ctx, adm)
 			if remote = remoteBytes(c.clientFlags); remote != nil {
 				head = append(head, "REMOTE-BYTES")
 			}

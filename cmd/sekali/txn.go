@@ -54,7 +54,7 @@ func (c *txnListCmd) Run(io streams) error {
 		return c.listPrepared(io)
 	}
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
-		listed, err := adm.ListTransactions(ctx, c.Producers, c.States)
+		listed, err := listTransactions(ctx, adm, c.Producers, c.States)
 		if err != nil {
 			return err
 		}

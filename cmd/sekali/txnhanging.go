@@ -200,10 +200,10 @@ func knownTransactions(ctx context.Context, adm *kadm.Client,
 	}
 	slices.Sort(ids)
 	ids = slices.Compact(ids)
-	listed, err := adm.ListTransactions(ctx, ids, nil)
+	listed, err := listTransactions(ctx, adm, ids, nil)
 	if err == nil && len(listed) < len(ids) { // a shard that moves between two nodes' responses is in neither
 		var again kadm.ListedTransactions
-		again, err = adm.ListTransactions(ctx, ids, nil)
+		again, err = listTransactions(ctx, adm, ids, nil)
 		maps.Copy(listed, again)
 	}
 	if err != nil || len(listed) == 0 {

@@ -236,7 +236,7 @@ func (c *txnListCmd) listPrepared(io streams) error {
 		return errors.New("a prepared transaction is in the state Ongoing: leave out --state")
 	}
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
-		listed, err := kadm.NewClient(cl).ListTransactions(ctx, c.Producers, []string{"Ongoing"})
+		listed, err := listTransactions(ctx, kadm.NewClient(cl), c.Producers, []string{"Ongoing"})
 		if err != nil {
 			return unwrapShards(err)
 		}

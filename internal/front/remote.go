@@ -101,9 +101,7 @@ func (c *Client) chooseSeed(ctx context.Context) (last *Error) {
 			}
 		case i := <-ended:
 			if last = errs[i]; last == nil || !last.retriable {
-				for _, addr := range addrs[:i] {
-					c.passOver(addr)
-				}
+				c.passOverAll(addrs[:i])
 				return last
 			}
 			failed++

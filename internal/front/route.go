@@ -44,6 +44,17 @@ func (r *route) leader(partition int32) (string, *Error) {
 
 // anyNode makes one attempt at a request that every node serves. After a failure another node is next.
 func (c Caller) anyNode(ctx context.Context, req kmsg.Request, wait time.Duration) (kmsg.Response, *Error) {
+	if c.c.hasChoice() {
+		if lookup, is := req.(*kmsg.MetadataRequest); is {
+			return c.firstToRespond(ctx, *lookup)
+		}
+		// Any other request may be a change, which a frozen node could still make after it wakes. So it goes to one
+		// node only, which has just responded.
+		if _, err := c.metadata(ctx, []kmsg.MetadataRequestTopic{}); err != nil {
+			return nil, err
+		}
+	}
+
 	c.c.mu.Lock()
 	addr := c.c.seeds[0]
 	c.c.mu.Unlock()
@@ -243,7 +254,7 @@ func coordinate[R kmsg.Response](ctx context.Context, c Caller, key coordinatorK
 	if err != nil {
 		return err
 	}
-	resp, err := c.send(ctx, addr, req, 0)
+	resp, err := c.sendWhileListed(ctx, addr, req, 0)
 	if err == nil {
 		err = judge(resp.(R))
 	}
@@ -306,7 +317,7 @@ func (c Caller) RequestAt(ctx context.Context, node int32, req kmsg.Request) (km
 		if addr == "" {
 			return nil, errorf(ErrUnavailable, "node %d is not live", node)
 		}
-		return c.send(ctx, addr, req, 0)
+		return c.sendWhileListed(ctx, addr, req, 0)
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"sekali/internal/cli/failfast"
 	"sekali/internal/clock"
 	"sekali/internal/front/search"
 
@@ -48,7 +49,7 @@ type brokers struct{ *kgo.Client }
 
 // RequestAt implements search.Brokers.
 func (b brokers) RequestAt(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
-	return b.Broker(int(node)).Request(ctx, req)
+	return failfast.Node(b.Client, node).Request(ctx, req)
 }
 
 // Run writes the hits and a summary. It fails if a range was unreadable, or if ctx ends a search that has an end.

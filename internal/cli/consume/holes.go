@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"sekali/batch"
+	"sekali/internal/cli/failfast"
 	"sekali/internal/clock"
 	"sekali/internal/front/fronttag"
 
@@ -65,7 +66,7 @@ func trimTopics(ctx context.Context, cl *kgo.Client, starts, ends Offsets, wante
 			continue
 		}
 		for _, part := range t.Partitions {
-			l := remoteLog{Partition{*t.Topic, part.Partition}, t.TopicID, cl.Broker(int(part.Leader))}
+			l := remoteLog{Partition{*t.Topic, part.Partition}, t.TopicID, failfast.Node(cl, part.Leader)}
 			if end, ok := ends[l.Partition]; ok && wanted(set) {
 				if ends[l.Partition], err = l.recordsEnd(ctx, starts[l.Partition], end); err != nil {
 					return err
@@ -80,7 +81,7 @@ func trimTopics(ctx context.Context, cl *kgo.Client, starts, ends Offsets, wante
 type remoteLog struct {
 	Partition
 	id     [16]byte
-	leader *kgo.Broker
+	leader kmsg.Requestor
 }
 
 // recordsEnd returns the offset after the last record in [start, end), or start. What the broker does not return counts

@@ -2,7 +2,6 @@ package consume
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -84,7 +83,7 @@ func RemoteOf(cl *kgo.Client) (r front.Remote) {
 		}
 	}
 	r.ClientID, _ = cl.OptValue(kgo.ClientID).(string)
-	r.TLS, _ = cl.OptValue(kgo.DialTLSConfig).(*tls.Config)
+	r.Dial, _ = cl.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error)) // with cl's TLS
 	if logins, _ := cl.OptValue(kgo.SASL).([]sasl.Mechanism); len(logins) > 0 {
 		r.Login = logins[0]
 	}

@@ -1,0 +1,55 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"time"
+
+	"sekali/internal/cli/failfast"
+	"sekali/internal/clock"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// A client retries after retryPause, and each time waits that much longer, up to retryPauseMax.
+const retryPause, retryPauseMax = 250 * time.Millisecond, time.Second
+
+// withTLS is kgo.DialTLSConfig with its configuration in view, for a dialer that takes its place.
+type withTLS struct {
+	kgo.Opt
+	config *tls.Config
+}
+
+// passOverFrozenNodes returns what makes a client with these options leave a silent node, and notice its successor.
+func (f *clientFlags) passOverFrozenNodes(given []kgo.Opt) []kgo.Opt {
+	dialer := &failfast.Dialer{Clock: clock.Real(), Timeout: f.dialTimeout()}
+	for _, opt := range given {
+		if secure, is := opt.(withTLS); is {
+			dialer.TLS = secure.config
+		}
+	}
+
+	const libraryRetries = 20
+	return []kgo.Opt{
+		kgo.DialTLSConfig(nil), kgo.Dialer(dialer.Dial),
+		kgo.MetadataMinAge(retryPause / 2), // a retry must not find the old leader in the cache
+		kgo.RetryBackoffFn(func(tries int) time.Duration { return min(time.Duration(tries)*retryPause, retryPauseMax) }),
+		kgo.RequestRetries(libraryRetries + int(f.Timeout/retryPauseMax)),
+	}
+}
+
+func (f *clientFlags) dialTimeout() time.Duration { return min(f.Timeout, 5*time.Second) }
+
+// logDirs describes the directories of all live nodes.
+func logDirs(ctx context.Context, adm *kadm.Client) (kadm.DescribedAllLogDirs, error) {
+	return failfast.AllNodes(func() (kadm.DescribedAllLogDirs, error) { return adm.DescribeAllLogDirs(ctx, nil) })
+}
+
+// listTransactions asks all live nodes.
+func listTransactions(ctx context.Context, adm *kadm.Client, producers []int64, states []string) (
+	kadm.ListedTransactions, error) {
+	return failfast.AllNodes(func() (kadm.ListedTransactions, error) {
+		return adm.ListTransactions(ctx, producers, states)
+	})
+}

@@ -1,0 +1,47 @@
+package failfast
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Node returns a way to a node that no other can stand in for. It repeats a request until the node responds or the
+// cluster stops listing it, so the request must be safe to repeat.
+func Node(cl *kgo.Client, id int32) kmsg.Requestor { return retrying{cl, id} }
+
+type retrying struct {
+	cl *kgo.Client
+	id int32
+}
+
+// Request implements kmsg.Requestor.
+func (r retrying) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := r.cl.Broker(int(r.id)).RetriableRequest(ctx, req)
+	if err == nil || ctx.Err() != nil {
+		return resp, err
+	}
+
+	live, failed := kadm.NewClient(r.cl).ListBrokers(ctx)
+	if failed == nil && !slices.Contains(live.NodeIDs(), r.id) {
+		return nil, fmt.Errorf("node %d is down", r.id)
+	}
+	return nil, err
+}
+
+// AllNodes makes a query that goes to every live node. If one of them is fenced before it responds, the query is made
+// once more, so the result is that of a moment later.
+func AllNodes[T any](query func() (T, error)) (T, error) {
+	result, err := query()
+	shards, partial := errors.AsType[*kadm.ShardErrors](err)
+	unlisted := func(e kadm.ShardError) bool { return e.Broker.NodeID < 0 }
+	if partial && slices.ContainsFunc(shards.Errs, unlisted) {
+		return query()
+	}
+	return result, err
+}
