@@ -25,26 +25,26 @@ type wiper struct {
 	ripenedAt time.Duration
 }
 
-// due returns the ring if it has something to wipe.
-func (p *wiper) due() *wal.Ring {
-	c, r := &p.w.s.c, p.w.ring.Load()
-	if r == nil {
-		return nil
-	}
-
+// ripen makes more rounds due, once in a period.
+func (p *wiper) ripen() {
+	c := &p.w.s.c
 	period := wipePeriod
 	if !c.Recycle {
 		period = wipePeriodShort
 	}
-	if now := c.Clock.Mono(); now-p.ripenedAt >= period {
+
+	if r, now := p.w.ring.Load(), c.Clock.Mono(); r != nil && now-p.ripenedAt >= period {
 		p.ripenedAt = now
 		r.Ripen()
 	}
+}
 
-	if !r.WipeDue() {
-		return nil
+// due returns the ring if it has something to wipe.
+func (p *wiper) due() *wal.Ring {
+	if r := p.w.ring.Load(); r != nil && r.WipeDue() {
+		return r
 	}
-	return r
+	return nil
 }
 
 // step wipes a piece; under syncer.turn, since the ring takes one write at a time.
@@ -56,6 +56,8 @@ func (p *wiper) step(r *wal.Ring) {
 
 // run wipes between the rounds until nothing is due, a checkpoint may be, or stop is closed.
 func (p *wiper) run(stop <-chan struct{}) {
+	p.ripen()
+
 	clk, turn := p.w.s.c.Clock, &p.w.s.sync.turn
 	for r := p.due(); r != nil; r = p.due() {
 		turn.Lock()
@@ -70,9 +72,11 @@ func (p *wiper) run(stop <-chan struct{}) {
 	}
 }
 
-// finish is run without pauses, for a simulated clock; under syncer.turn.
+// finish is run without pauses, for a simulated clock; under syncer.turn. What ripens waits for the next call: a
+// simulated jump of the clock also brings a checkpoint, and the wipe should meet rounds that count.
 func (p *wiper) finish() {
 	for r := p.due(); r != nil; r = p.due() {
 		p.step(r)
 	}
+	p.ripen()
 }

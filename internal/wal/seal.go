@@ -38,6 +38,10 @@ func (r *Ring) Seal() error {
 	if err != nil {
 		return fmt.Errorf("wal: %w", err)
 	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.wiping.sealEnd = head + BlockBytes
 	return nil
 }
 

@@ -8,11 +8,13 @@ import "fmt"
 // wipeStep is how much is wiped at a time. A round may have to wait for one step.
 const wipeStep = 256 << 10
 
-// wiping has three positions, in bytes since the ring was made: done <= ripe <= ripening <= the tail.
+// wiping has positions, in bytes since the ring was made: done <= ripe <= ripening <= the tail.
 type wiping struct {
 	done     int64 // the rounds before it are overwritten
 	ripe     int64 // those before it are to be wiped
 	ripening int64 // the tail at the last call of Ripen
+
+	sealEnd int64 // of the last seal that was written
 }
 
 // Ripen makes the rounds due for Wipe that the tail had passed at the call before. A ring that laps between two calls
@@ -38,10 +40,7 @@ func (r *Ring) nextWipe() (from, n int64) {
 	}
 
 	// What lies more than a lap before the head has given its place to later rounds, or to their seal.
-	taken := r.head
-	if r.sealed == r.next {
-		taken += BlockBytes
-	}
+	taken := max(r.head, r.wiping.sealEnd)
 	from = max(r.wiping.done, taken-r.c.Size)
 
 	untilWrap := r.c.Size - from%r.c.Size
