@@ -13,7 +13,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} does not respond to scrapes"
-          action: The process has ended, is out of reach, or waits for a majority or for disk space. Read its log, and keep its data directory.
+          action: The process has ended, is out of reach, or waits for a majority or for disk space. Read its /readyz and its log, and keep its data directory.
       - alert: SekaliOAuthNoKeys
         expr: sekali_oauth_keys == 0
         for: 1m

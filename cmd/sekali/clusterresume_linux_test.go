@@ -21,7 +21,7 @@ func TestOnlyADoubtedDiskDelaysAStart(t *testing.T) {
 	for range 2 { // a start that only waited changes nothing
 		a.start()
 		a.says("start each remaining node once with sekali.cluster.resume.after.ms=1")
-		says(t, exitUsage, "opens no port while it waits", "cluster", "status", "-b", a.addr, "--timeout", "1s")
+		says(t, exitUsage, "no port for clients while it waits", "cluster", "status", "-b", a.addr, "--timeout", "1s")
 		a.signal(syscall.SIGKILL)
 	}
 	a.words[len(a.words)-1] = "sekali.cluster.resume.after.ms=1"

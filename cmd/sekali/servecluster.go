@@ -136,9 +136,9 @@ func (f clusterFlags) clusterConfig(conf *config.Resolved) (*bootstrap.Config, e
 	patienceMs := max(number("sekali.replica.stall.ms"), number("sekali.cluster.silence.ms"))
 	c.LinkSilence = peer.SilenceBeyond(time.Duration(patienceMs) * time.Millisecond)
 	c.ResumeAfter = time.Duration(number(cluster.ResumeSetting)) * time.Millisecond
-	c.Doubted = func(rev meta.Rev) bool {
-		return node.MayHaveLostMetadata(c.Store, node.TrustOf(conf.Get("sekali.cluster.trust.flushes")), rev)
-	}
+	trust := node.TrustOf(conf.Get("sekali.cluster.trust.flushes"))
+	c.Doubted = func(rev meta.Rev) bool { return node.MayHaveLostMetadata(c.Store, trust, rev) }
+	c.WaitNotes = node.WaitNotes{Store: c.Store, Trust: trust}
 	if conf.NamesNode() {
 		c.NodeID = conf.NewNodeID()
 	}
@@ -199,9 +199,17 @@ func bypassProxies() error {
 
 // serveCluster is the daemon as a node of a cluster.
 func serveCluster(ctx context.Context, conf *config.Resolved, c bootstrap.Config, run serving) error {
+	wait, err := openStartReport(conf)
+	if err != nil {
+		return conf.References.Hide(err)
+	}
+	defer wait.close()
+
+	c.Waiting = wait.report
 	member, err := joinCluster(ctx, conf, c)
 	if err == nil {
 		defer leaveCluster(conf.Log, member)
+		wait.handOver(conf.Cluster)
 		failed := make(chan error, 1)
 		go func() {
 			select {

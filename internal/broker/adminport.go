@@ -9,17 +9,24 @@ import (
 	"sekali/internal/web/admin"
 )
 
-// startAdmin opens the admin port of the configuration, if it names one. It is called before recovery, so that an
-// operator can watch it; s.metrics must be set.
+// startAdmin opens the admin port of the configuration, if it names one, or takes over the one that a cluster node has
+// opened for its wait. It is called before recovery, so that an operator can watch it; s.metrics must be set.
 func (s *Server) startAdmin() error {
 	if s.cfg.Admin == "" {
 		return nil
 	}
-	a, err := admin.Open(s.cfg.Admin, s.metrics.Registry().Route)
-	if err != nil {
-		return fmt.Errorf("broker: %w", err)
+	if s.clustered {
+		s.admin, _ = s.cfg.Cluster.AdminPort.(*admin.Server)
 	}
-	s.admin = a
+	if s.admin == nil {
+		a, err := admin.Open(s.cfg.Admin, nil)
+		if err != nil {
+			return fmt.Errorf("broker: %w", err)
+		}
+		s.admin = a
+	}
+
+	s.admin.Route(s.metrics.Registry().Route)
 	if _, none := s.metrics.Registry().(series.Discard); none {
 		s.log.Warn("the admin port serves no metrics and no profiles", "help", series.NotLinked)
 	}

@@ -25,5 +25,8 @@ func (s *Server) CreateInitialUser(ctx context.Context, name string, password fu
 			return err
 		}
 		s.log.Warn("waiting for the cluster to create the initial user", "err", err)
+		if s.admin != nil {
+			s.admin.Waiting("a majority of the nodes must be up to create the initial user")
+		}
 	}
 }

@@ -65,8 +65,8 @@ type Config struct {
 	Boot string
 	// ResumeAfter is the value of ResumeSetting; 0: never.
 	ResumeAfter time.Duration
-	// Missing are the nodes for which this one has waited that long before its start.
-	Missing []int32
+	// Missing has the nodes that this one's start went on without, and for how long it has awaited each.
+	Missing map[int32]time.Duration
 
 	Meta  meta.MetadataStore
 	Net   peer.Net
@@ -167,8 +167,8 @@ func NewAgent(c Config) *Agent {
 	a.detector = newDetector(c.ID, c.Nodes, c.Timers, a.now())
 	a.detector.voters = c.Voters
 	a.positions.missing = downSince{}
-	for _, id := range c.Missing {
-		a.positions.missing[id] = a.now() - c.ResumeAfter
+	for id, waited := range c.Missing {
+		a.positions.missing[id] = a.now() - waited
 	}
 	a.survey = &survey{cfg: &a.cfg, wake: make(signal, 1), reports: disks{}}
 	a.ctx, a.cancel = context.WithCancelCause(context.Background())

@@ -100,3 +100,38 @@ func (a *Agent) Overdue(p *Partition, ids []int32) bool {
 	defer a.positions.mu.Unlock()
 	return without(ids, a.positions.down.overdue(a.view(), p, a.now())) == nil
 }
+
+// Absence is a node that may hold committed records, and that others went on without when their wait was over.
+type Absence struct {
+	Node       int32
+	Partitions int // how many of those that this node has in sync
+}
+
+// WentOnWithout returns the nodes that this node's start or its partitions have stopped waiting for, and that are
+// neither back nor given up.
+func (a *Agent) WentOnWithout(v *View) (all []Absence) {
+	for _, n := range v.nodes {
+		if n.Live || v.GivenUp(n.ID) {
+			continue
+		}
+
+		absent := Absence{Node: n.ID}
+		for p := range v.Partitions() {
+			leftOut := p.HasReplica(n.ID) && p.MayHoldOverridden(n.ID)
+			if leftOut && !p.Unclean() && p.InISR(a.cfg.ID) {
+				absent.Partitions++
+			}
+		}
+		if absent.Partitions > 0 || a.positions.missedAtStart(n.ID) {
+			all = append(all, absent)
+		}
+	}
+	return all
+}
+
+func (ps *positions) missedAtStart(id int32) bool {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	_, missed := ps.missing[id]
+	return missed
+}

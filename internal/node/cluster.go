@@ -66,7 +66,11 @@ type Cluster struct {
 	LevelMax    int                  // see cluster.Config
 	HealAfter   func() time.Duration // likewise
 	ResumeAfter time.Duration        // likewise
-	Missing     []int32              // the nodes that the start has already awaited for ResumeAfter
+
+	Missing map[int32]time.Duration // see cluster.Config
+
+	// AdminPort, if set, was opened for the wait at the start, and is the server's from Open on.
+	AdminPort interface{ Waiting(reason string) }
 
 	RackReads bool // followers serve the consumers of their racks
 
@@ -163,7 +167,9 @@ func (n *Node) assembleMember(ctx context.Context, c store.Config) (err error) {
 		}
 		n.log.Warn("waiting for a majority of the nodes; nothing is served until then",
 			"nodes", m.Members().IDs(), "help", "start the other nodes, and check that they reach each other")
+		m.reportWait(fmt.Sprintf("a majority of the nodes %v must be up", m.Members().IDs()))
 	}
+	m.reportWait("")
 	if err != nil {
 		return err
 	}
@@ -176,6 +182,13 @@ func (n *Node) assembleMember(ctx context.Context, c store.Config) (err error) {
 		return err
 	}
 	return n.join(ctx, c)
+}
+
+// reportWait tells the admin port what holds up the start, or that nothing does.
+func (m *member) reportWait(reason string) {
+	if m.AdminPort != nil {
+		m.AdminPort.Waiting(reason)
+	}
 }
 
 // openReplicas changes nothing if it fails for lack of a quorum.

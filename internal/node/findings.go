@@ -13,6 +13,7 @@ func (n *Node) Findings() (all []status.Finding) {
 	all = append(all, n.haltFindings()...)
 	all = append(all, n.setbackFindings()...)
 	all = append(all, n.metadataFindings()...)
+	all = append(all, n.absenceFindings()...)
 	if h := n.Healer(); h != nil {
 		all = append(all, h.Findings()...)
 	}

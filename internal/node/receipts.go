@@ -36,21 +36,44 @@ func MayHaveLostMetadata(c store.Config, trust Trust, rev meta.Rev) bool {
 }
 
 // notedRevision returns 0 if there are no receipts to ask.
-func notedRevision(c store.Config, trust Trust) meta.Rev {
+func notedRevision(c store.Config, trust Trust) (rev meta.Rev) {
+	withReceipts(c, trust, func(book *receipts.Book) { rev = book.Revision() })
+	return rev
+}
+
+// WaitNotes keeps a start's wait for missing nodes beside the receipts of a cluster node that is not open yet. Without
+// receipts it keeps nothing.
+type WaitNotes struct {
+	Store store.Config
+	Trust Trust
+}
+
+// Wait returns the one that was noted last.
+func (n WaitNotes) Wait() (w receipts.Wait) {
+	withReceipts(n.Store, n.Trust, func(book *receipts.Book) { w = book.Wait() })
+	return w
+}
+
+// NoteWait replaces it.
+func (n WaitNotes) NoteWait(w receipts.Wait) {
+	withReceipts(n.Store, n.Trust, func(book *receipts.Book) { book.NoteWait(w) })
+}
+
+// withReceipts calls use with the receipts of a node that is not open, if it can have any.
+func withReceipts(c store.Config, trust Trust, use func(*receipts.Book)) {
 	identity, err := store.ReadIdentity(c.FS, c.Dir)
 	if err != nil || trust == TrustNever {
-		return 0
+		return
 	}
 	shared, err := vfs.OpenSharedMemory(c.Dir, identity.DirectoryID)
 	if err != nil {
-		return 0
+		return
 	}
 	defer func() { _ = shared.Close() }() // the bytes stay in any case
-	book, err := receipts.Open(shared, nil)
-	if err != nil {
-		return 0
+
+	if book, err := receipts.Open(shared, nil); err == nil {
+		use(book)
 	}
-	return book.Revision()
 }
 
 // openReceipts returns the node's receipts, which may be nil, and cluster.Config.Boot.

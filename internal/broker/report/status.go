@@ -142,7 +142,7 @@ func (s *Reporter) failedLogs() (n int) {
 }
 
 // NotReady says why a cluster's node should get no new clients, or nothing. With inSync, a replica of this node that
-// is outside its ISR or unproven is a reason too, unless the ISR is empty and there is nothing to catch up with.
+// has to catch up is a reason too.
 func (s *Reporter) NotReady(inSync bool) string {
 	agent, view := s.core.Agent(), s.core.View()
 	select {
@@ -162,13 +162,7 @@ func (s *Reporter) NotReady(inSync bool) string {
 	case !inSync:
 		return ""
 	}
-	behind := 0
-	for p := range view.Partitions() {
-		if len(p.ISR) > 0 && p.HasReplica(s.nodeID) && !view.Proven(p, s.nodeID) && !p.Adds(s.nodeID) {
-			behind++
-		}
-	}
-	if behind > 0 {
+	if behind := agent.OutOfSync(view); behind > 0 {
 		return fmt.Sprintf("%d replicas are not in sync", behind)
 	}
 	return ""

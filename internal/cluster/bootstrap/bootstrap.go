@@ -61,6 +61,11 @@ type Config struct {
 	// node waits for missing voters for ResumeAfter, or without an end if that is 0.
 	Doubted     func(meta.Rev) bool
 	ResumeAfter time.Duration
+	WaitNotes   WaitNotes // nil: every start begins that wait anew
+
+	// Waiting, if set, is told again and again what Start waits for. The reason names nodes by id, and has no address,
+	// path or error, so that a port without logins may show it.
+	Waiting func(reason string)
 
 	LinkSilence         time.Duration // see peer.Config.Silence
 	Heartbeat, Election time.Duration // etcd's; 0: the defaults
@@ -91,7 +96,7 @@ type Member struct {
 
 	doubted   bool     // the result of Config.Doubted for those files
 	waitedOut bool     // the doubted member has started without the voters that it awaited
-	callers   sync.Map // the ids of the nodes that have sent a request
+	absences  absences // of the other nodes during that wait
 
 	dismissed     bool             // the others have removed the directory's etcd member
 	recordDamaged bool             // that file is to be set aside before it is written

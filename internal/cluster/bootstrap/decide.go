@@ -38,6 +38,7 @@ type step struct {
 	from   []reply
 	why    string
 	absent []string // the part of why that says what is wrong with each other peer
+	brief  string   // why, with only the ids of those peers
 }
 
 // conflict is the reason why the peer and this node can never be in one cluster, or nil.
@@ -92,9 +93,26 @@ func decide(own record, instance string, replies []reply) (step, error) {
 		return step{}, fmt.Errorf("this node cannot join the cluster: %s", strings.Join(conflicts, "; "))
 	}
 	s := next(own, up)
-	s.absent = slices.Concat(conflicts, missing)
+	s.absent, s.brief = slices.Concat(conflicts, missing), s.why
+	if ids := absentIDs(replies, up); s.why != "" && len(ids) > 0 {
+		s.brief += fmt.Sprintf("; nodes %v are missing", ids)
+	}
 	s.why = strings.Join(append([]string{s.why}, s.absent...), "; ")
 	return s, nil
+}
+
+// absentIDs returns the nodes that were asked and are not up.
+func absentIDs(asked, up []reply) (ids []int32) {
+	for _, r := range asked {
+		if !responded(up, r.node) {
+			ids = append(ids, r.node)
+		}
+	}
+	return ids
+}
+
+func responded(up []reply, id int32) bool {
+	return slices.ContainsFunc(up, func(r reply) bool { return r.node == id })
 }
 
 const orDetach = " (if that is lost for good, see `sekali cluster detach`; if it has moved, `sekali cluster move`)"

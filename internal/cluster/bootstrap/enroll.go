@@ -50,7 +50,8 @@ func (m *Member) enroll(ctx context.Context, bind string, keys *peer.Keys) error
 				Founders: got.Founders, Members: got.Members, MembersRev: got.MembersRev, SecretFile: m.cfg.SecretFile,
 				clusterID: own.clusterID})
 		}
-		if m.logWait(why); !clock.SleepUnless(m.clock, pause, ctx.Done()) {
+		m.reportWait("no node of --join has given this node a place yet", why)
+		if !clock.SleepUnless(m.clock, pause, ctx.Done()) {
 			return ctx.Err()
 		}
 	}

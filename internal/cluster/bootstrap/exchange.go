@@ -119,7 +119,7 @@ func (m *Member) respond(ctx context.Context, from int32, text []byte) []byte {
 	if json.Unmarshal(text, &r) != nil {
 		return nil
 	}
-	m.callers.Store(from, true)
+	m.absences.called(from)
 	out := status{Instance: m.instance, ClusterID: m.clusterID()}
 	switch {
 	case r.Claim != nil:

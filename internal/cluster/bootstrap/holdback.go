@@ -39,9 +39,14 @@ func (m *Member) awaitTurn(ctx context.Context, own record, s step) (_ step, err
 	}
 	began := m.clock.Mono()
 	wait := waitClock{last: began, election: election}
+	carried := m.carryWait()
+	m.absences.begin(began)
 	for released, asked, pause := began, began, 2*pollMin; ; pause = min(2*pause, holdPollMax) {
 		now, missing := m.clock.Mono(), witnesses(m.NodeID, m.files.Position, voters, s.from)
 		waited, led := wait.observe(m.NodeID, s.from, asked, now)
+		waited += carried.earlier(missing)
+		m.absences.observe(s.from, now)
+
 		// A lasting leader has a majority without this member, which can then outvote nobody.
 		awaits := m.doubted && missing != nil && !led
 		limit, why := patience(m.cfg.ResumeAfter, missing, s)
@@ -49,12 +54,17 @@ func (m *Member) awaitTurn(ctx context.Context, own record, s step) (_ step, err
 		hold := holdBack(m.NodeID, m.doubted, m.files.Position, voters, s.from)
 		if awaits && !m.waitedOut {
 			released = now
-			m.logWait(m.doubt(missing, limit) + "; " + why)
+			if len(s.from) > 0 {
+				carried.note(missing, waited)
+			}
+			doubt := m.doubt(missing, limit)
+			m.reportWait(fmt.Sprintf("%s; waited so far: %v", doubt, waited.Round(time.Second)), doubt+"; "+why)
 		} else if now-released >= time.Duration(hold)*election {
 			if m.waitedOut {
 				m.log.Warn("going on without nodes that may hold records which this disk has lost: keep their directories",
 					"node", m.NodeID, "missing", missing)
 			}
+			carried.end()
 			return s, nil
 		}
 		if !clock.SleepUnless(m.clock, pause, ctx.Done()) {
@@ -110,12 +120,13 @@ func (m *Member) doubt(missing []int32, limit time.Duration) string {
 		cluster.ResumeSetting)
 }
 
-// Missing returns the nodes that the start has awaited for Config.ResumeAfter, and that have not called since.
-func (m *Member) Missing() []int32 {
-	return slices.DeleteFunc(m.Roster().IDs(), func(id int32) bool {
-		_, called := m.callers.Load(id)
-		return !m.waitedOut || called || id == m.NodeID
-	})
+// Missing returns the nodes that the start went on without, and for how long each has been awaited.
+func (m *Member) Missing() map[int32]time.Duration {
+	if !m.waitedOut {
+		return nil
+	}
+	others := slices.DeleteFunc(m.Roster().IDs(), func(id int32) bool { return id == m.NodeID })
+	return m.absences.awaited(others, m.cfg.ResumeAfter)
 }
 
 // witnesses returns the missing voters if they and self are a majority, and so may have committed what no other has.

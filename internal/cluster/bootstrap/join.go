@@ -42,12 +42,12 @@ func (m *Member) join(ctx context.Context) error {
 			err = m.take(ctx, own, s, id)
 		}
 		if errors.Is(err, etcdmeta.ErrJoin) || errors.Is(err, etcdmeta.ErrDisputed) {
-			s.why = "trying again: " + err.Error()
+			s.brief, s.why = "this node's etcd member could not start, and tries again", "trying again: "+err.Error()
 		} else if err != nil {
 			return err
 		}
 		if m.etcd.Load() == nil && m.record.Load().Phase == own.Phase {
-			m.logWait(s.why)
+			m.reportWait(s.brief, s.why)
 			clock.SleepUnless(m.clock, pause, ctx.Done())
 			pause = min(2*pause, pollMax)
 		}
@@ -178,9 +178,10 @@ func (m *Member) awaitQuorum(ctx context.Context) error {
 			if s, err := decide(own, m.instance, m.survey(ctx, callTimeout)); err != nil {
 				end(err)
 			} else if nodes := m.Meta().Differing(); len(nodes) > 0 {
-				m.logWait(fmt.Sprintf("the metadata of nodes %v differs from this node's; %s", nodes, s.why))
+				differs := fmt.Sprintf("the metadata of nodes %v differs from this node's; ", nodes)
+				m.reportWait(differs+s.brief, differs+s.why)
 			} else if ctx.Err() == nil {
-				m.logWait(s.why)
+				m.reportWait(s.brief, s.why)
 			}
 		}
 	}()
@@ -219,8 +220,12 @@ func (m *Member) use(r record) {
 	}
 }
 
-// logWait logs a new reason at once and an old one now and then.
-func (m *Member) logWait(why string) {
+// reportWait passes brief to Config.Waiting, and logs why: a new text at once, and an old one now and then.
+func (m *Member) reportWait(brief, why string) {
+	if brief != "" && m.cfg.Waiting != nil {
+		m.cfg.Waiting(brief)
+	}
+
 	if now := m.clock.Mono(); why != "" && (why != m.waitingFor || now-m.loggedAt >= logEvery) {
 		m.waitingFor, m.loggedAt = why, now
 		m.log.Warn("waiting for the cluster", "node", m.NodeID, "reason", why)

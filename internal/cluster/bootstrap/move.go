@@ -63,7 +63,8 @@ func (m *mover) run(ctx context.Context) error {
 		case errors.As(err, new(rejection)):
 			return fmt.Errorf("this node cannot move: %w", err)
 		case err != nil:
-			m.logWait("a move needs every node: " + strings.ReplaceAll(err.Error(), "\n", "; "))
+			const reason = "a move needs every node"
+			m.reportWait(reason, reason+": "+strings.ReplaceAll(err.Error(), "\n", "; "))
 			clock.SleepUnless(m.clock, pause, ctx.Done())
 		}
 	}

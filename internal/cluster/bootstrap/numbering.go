@@ -128,7 +128,8 @@ func (m *Member) findFirstID(ctx context.Context, here machine, keys *peer.Keys)
 		if len(waits) == 0 {
 			return first, err
 		}
-		m.logWait("a new cluster is founded when all its nodes are up; " + strings.Join(waits, "; "))
+		const reason = "a new cluster is founded when all its nodes are up"
+		m.reportWait(reason, reason+"; "+strings.Join(waits, "; "))
 		if !clock.SleepUnless(m.clock, pause, ctx.Done()) {
 			return 0, ctx.Err()
 		}

@@ -283,11 +283,11 @@ func TestDoubtedMemberGoesOnAfterItsWait(t *testing.T) {
 	stopAll(launchAll(t, all))
 	all[0].Doubted, all[0].ResumeAfter = func(meta.Rev) bool { return true }, time.Millisecond
 	doubted := launchAll(t, all[:2])[0].waits("going on without nodes").member
-	if got := doubted.Missing(); !reflect.DeepEqual(got, []int32{3}) {
+	if got := doubted.Missing(); !reflect.DeepEqual(got, map[int32]time.Duration{3: time.Millisecond}) {
 		t.Errorf("missing: %v", got)
 	}
-	if launch(t, all[2]).joins(); len(doubted.Missing()) > 0 {
-		t.Errorf("still missing: %v", doubted.Missing())
+	if launch(t, all[2]).joins(); doubted.Missing()[3] > 0 {
+		t.Errorf("the node that has just called counts as awaited: %v", doubted.Missing())
 	}
 }
 

@@ -30,9 +30,9 @@ func (h *heap) Grow(size int) ([]byte, error) {
 	return h.b, nil
 }
 
-// The memory is a row of slots. The first has the book's id and a revision of the metadata. Each other has a topic id,
-// which is zero if the slot is free, the partition, the leader epoch of the last acknowledged batch, the offset behind
-// that batch, and the log start.
+// The memory is a row of slots. The first has the book's id, a revision of the metadata and a Wait. Each other has a
+// topic id, which is zero if the slot is free, the partition, the leader epoch of the last acknowledged batch, the
+// offset behind that batch, and the log start.
 const (
 	idLen       = 16
 	revisionAt  = 16

@@ -59,7 +59,7 @@ func TestWaitBeforeTheStartCounts(t *testing.T) {
 			w.recent(4)
 			w.crashAll()
 			clear(w.receipts[:])
-			w.missing = []int32{3}
+			w.missing = map[int32]time.Duration{3: time.Minute}
 			w.start(1)
 			w.start(2)
 			w.sleep(10 * time.Second)
@@ -76,7 +76,7 @@ func TestMissingNodeThatIsHeardIsAwaitedAnew(t *testing.T) {
 		w.recent(4)
 		w.crashAll()
 		clear(w.receipts[:])
-		w.missing = []int32{3}
+		w.missing = map[int32]time.Duration{3: time.Minute}
 		for _, n := range []*node{w.start(1), w.start(2)} {
 			n.Heartbeat(3, &peer.Heartbeat{})
 		}

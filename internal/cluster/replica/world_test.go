@@ -61,7 +61,8 @@ type world struct {
 	tp    TP
 
 	resumeAfter [4]time.Duration // by id, for the next starts
-	missing     []int32          // likewise, for all
+
+	missing map[int32]time.Duration // likewise, for all
 
 	starts    int
 	receipts  [4]*receipts.Book

@@ -29,6 +29,10 @@ type Server struct {
 	wg    sync.WaitGroup
 	phase atomic.Int32
 	check atomic.Pointer[func(inSync bool) string]
+	mux   atomic.Pointer[http.ServeMux]
+
+	waitsFor atomic.Pointer[string] // what holds up the start; nil or empty: nothing
+	early    atomic.Bool            // the node that it is for has not taken it over yet
 
 	console atomic.Pointer[http.Handler]
 }
@@ -41,19 +45,16 @@ const (
 )
 
 // Open listens on addr and answers from then on; /readyz says no until the node is ready. route adds the metrics
-// and the profiles.
+// and the profiles. If it is nil, the port is early: see Route.
 func Open(addr string, route func(*http.ServeMux)) (*Server, error) {
 	ln, err := net.Listen("tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("admin port: %w", err)
 	}
 	a := &Server{ln: ln}
-	mux := http.NewServeMux()
-	route(mux)
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { say(w, http.StatusOK, "ok") })
-	mux.HandleFunc("GET /readyz", a.readyz)
-	a.routeConsole(mux)
-	a.srv = &http.Server{Handler: mux, ReadHeaderTimeout: adminHeaderTimeout, IdleTimeout: adminIdleTimeout}
+	a.Route(route)
+	current := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.mux.Load().ServeHTTP(w, r) })
+	a.srv = &http.Server{Handler: current, ReadHeaderTimeout: adminHeaderTimeout, IdleTimeout: adminIdleTimeout}
 	bounded := connlimit.New(ln, connlimit.Admin)
 	a.srv.ConnState = bounded.Track
 	a.wg.Go(func() {
@@ -61,6 +62,26 @@ func Open(addr string, route func(*http.ServeMux)) (*Server, error) {
 	})
 	return a, nil
 }
+
+// Route replaces the routes of the metrics and the profiles. With nil the port is early: it serves a node that has yet
+// to join its cluster, and rejects all but the two probes. A scrape thus fails, and the alert on that fires.
+func (a *Server) Route(route func(*http.ServeMux)) {
+	mux := http.NewServeMux()
+	if route != nil {
+		route(mux)
+		a.routeConsole(mux)
+	} else {
+		mux.HandleFunc("/", a.sayStarting)
+	}
+	mux.HandleFunc("GET /healthz", a.healthz)
+	mux.HandleFunc("GET /readyz", a.readyz)
+
+	a.mux.Store(mux)
+	a.early.Store(route == nil)
+}
+
+// Waiting gives /readyz the reason why the start is held up, or with an empty one takes it back. Anybody may read it.
+func (a *Server) Waiting(reason string) { a.waitsFor.Store(&reason) }
 
 // Ready makes /readyz report that clients are served, unless Stopping came first.
 func (a *Server) Ready() { a.phase.CompareAndSwap(phaseStarting, phaseReady) }
@@ -75,6 +96,23 @@ func (a *Server) SetCheck(notReady func(inSync bool) string) { a.check.Store(&no
 // Addr is where the port listens.
 func (a *Server) Addr() net.Addr { return a.ln.Addr() }
 
+// healthz says that the process runs. With ?joined it also asks that the port is not early.
+func (a *Server) healthz(w http.ResponseWriter, r *http.Request) {
+	if a.early.Load() && r.URL.Query().Has("joined") {
+		a.sayStarting(w, r)
+		return
+	}
+	say(w, http.StatusOK, "ok")
+}
+
+func (a *Server) sayStarting(w http.ResponseWriter, _ *http.Request) {
+	text := "starting"
+	if reason := a.waitsFor.Load(); reason != nil && *reason != "" {
+		text = "waiting for the cluster: " + *reason
+	}
+	say(w, http.StatusServiceUnavailable, text)
+}
+
 func (a *Server) readyz(w http.ResponseWriter, r *http.Request) {
 	switch a.phase.Load() {
 	case phaseReady:
@@ -88,7 +126,7 @@ func (a *Server) readyz(w http.ResponseWriter, r *http.Request) {
 	case phaseStopping:
 		say(w, http.StatusServiceUnavailable, "stopping")
 	default:
-		say(w, http.StatusServiceUnavailable, "starting")
+		a.sayStarting(w, r)
 	}
 }
 

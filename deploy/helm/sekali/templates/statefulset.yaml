@@ -79,9 +79,9 @@ spec:
             {{- if (.Values.http).enabled }}
             - {name: http, containerPort: 8080}
             {{- end }}
-          # The admin port opens once the node has a majority. It may wait an hour for one.
+          # A pod has started once its node has a majority, which the upgrade check relies on. It may wait an hour for one.
           startupProbe:
-            httpGet: {path: /healthz, port: admin}
+            httpGet: {path: "/healthz?joined", port: admin}
             periodSeconds: 2
             failureThreshold: 1800
           livenessProbe:
