@@ -202,7 +202,8 @@ func (n *node) beforeRounds(fn func()) {
 func (n *node) config(s *Setup, dice *rand.Rand) store.Config {
 	return store.Config{
 		Dir: dataDir, Syncers: 1, SyncFS: s.SyncFS, Written: s.Written, FS: n.inj, Clock: n.clk, RecoveryThreads: 1,
-		WAL: s.WALBytes > 0, WALBytes: s.WALBytes, Recycle: true,
+		WAL: s.WALBytes > 0, WALBytes: s.WALBytes,
+		Recycle:        s.Busy || s.WALBytes != 64<<10, // without it the ring is wiped soon enough to meet crashes
 		ProducerExpire: s.Expire, Rand: &source{dice}, Events: func(store.TP) plog.Events { return listener{} },
 	}
 }
