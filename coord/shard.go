@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"sekali/internal/base/actor"
+	"sekali/internal/clock"
 )
 
 // shard is one partition of the transaction log and the transactional ids in it. Everything below the run queue belongs
@@ -80,7 +81,7 @@ func newShard(c *Coordinator, index int, j Journal) *shard {
 		c: c, index: index, journal: j, loading: true, spare: -1,
 		queue:   actor.NewQueue(actor.Options{Name: "coord: shard " + strconv.Itoa(index), Inline: c.cfg.Inline}),
 		entries: make(map[string]*entry), open: make(map[*entry]struct{}),
-		rw: rewriteState{rounded: c.clk.Mono()},
+		rw: rewriteState{rounded: c.clk.Mono() - min(clock.Ran(c.clk), rewriteAge)},
 	}
 	s.asks.prev, s.asks.next = &s.asks, &s.asks
 	if !c.cfg.Inline {

@@ -18,7 +18,8 @@ const (
 
 // expiry is a pass over the groups that removes what is too old (spec groups.md 2.4). Owner: the shard.
 type expiry struct {
-	todo []string // groups not looked at yet
+	todo      []string      // groups not looked at yet
+	graceEnds time.Duration // monotonic: until then a pass spares the offsets whose consumers may still come back
 }
 
 func (s *shard) beginExpiry() {
@@ -29,6 +30,29 @@ func (s *shard) beginExpiry() {
 // firstExpiry is when a shard that was loaded makes an extra pass, since it may not live for a whole interval.
 // Consumers that waited for it have committed by then.
 const firstExpiry = time.Minute
+
+// expireEarly makes a pass at once, since the process may not even live until firstExpiry. It takes only the offsets
+// for which earlier processes have waited in its place.
+func (s *shard) expireEarly() {
+	grace := min(firstExpiry, clock.Millis(int64(s.m.cfg.RetainCheckMs)))
+	empty := s.applied <= s.journal.Start()
+	if grace <= 0 || empty || clock.Ran(s.m.clk) == 0 {
+		return
+	}
+
+	s.expiry.graceEnds = s.now() + grace
+	s.after(0, s.expireAll)
+}
+
+// outlived reports whether keep milliseconds have passed since a date, and a consumer has had its time to commit.
+func (s *shard) outlived(date, keep int64) bool {
+	if !clock.Passed(s.m.clk, date, keep) {
+		return false
+	}
+
+	graceLeft := s.expiry.graceEnds - s.now()
+	return graceLeft <= 0 || clock.RanWithin(s.m.clk, clock.Age(s.m.clk, date)-keep) >= graceLeft
+}
 
 func (s *shard) expireAll() {
 	s.rewriteAged()
@@ -115,10 +139,10 @@ func (s *shard) expired(g *group, k tpKey, c *committed, now int64) bool {
 		return false
 	}
 	if c.expireMs >= 0 {
-		return now >= c.expireMs && clock.Passed(s.m.clk, c.timeMs, c.expireMs-c.timeMs)
+		return now >= c.expireMs && s.outlived(c.timeMs, c.expireMs-c.timeMs)
 	}
 	retain := s.m.cfg.retainMs()
-	return retain >= 0 && since <= math.MaxInt64-retain && now >= since+retain && clock.Passed(s.m.clk, since, retain)
+	return retain >= 0 && since <= math.MaxInt64-retain && now >= since+retain && s.outlived(since, retain)
 }
 
 // expiresSince is the wall time from which an offset of topic ages; may is false while it does not.

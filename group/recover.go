@@ -43,6 +43,7 @@ func (s *shard) load(j Journal) error {
 		g.weigh()
 	}
 	s.consumersLoaded()
+	s.expireEarly()
 	return s.beginMaintenance(stale)
 }
 

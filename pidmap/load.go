@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"sekali/internal/check"
 )
@@ -11,6 +12,7 @@ import (
 // loader fills a map from a snapshot file. Transactions are entered at the end, in the order of their first offsets.
 type loader struct {
 	m    *Map
+	idle int64 // milliseconds that the file does not know of
 	open []loadedTxn
 }
 
@@ -22,10 +24,13 @@ type loadedTxn struct {
 // Load replaces what the map holds by a snapshot file, without the producers that had expired at a reading of the
 // monotonic clock (ms). The idle time a file keeps goes on where it was. After an error, which wraps ErrSnapshot, the
 // map is empty. No snapshot may run.
-func (m *Map) Load(file []byte, touch int64) error {
+func (m *Map) Load(file []byte, touch int64) error { return m.LoadIdle(file, touch, 0) }
+
+// LoadIdle is Load for a file whose producers have been idle for a further time since it was written.
+func (m *Map) LoadIdle(file []byte, touch int64, idle time.Duration) error {
 	m.clear()
 	m.observe(touch)
-	l := loader{m: m}
+	l := loader{m: m, idle: idle.Milliseconds()}
 	_, err := decode(file, m.seq, l.producer)
 	if err == nil {
 		err = l.finish()
@@ -49,7 +54,7 @@ const pendingTxn = 1<<32 - 1
 
 func (l *loader) producer(p *Producer) error {
 	m := l.m
-	touch := clamp(int64(m.now) + p.Touch/100)
+	touch := clamp(int64(m.now) + p.Touch/100 - l.idle/100)
 	if p.TxnFirst < 0 && m.expire > 0 && m.expired(touch) {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sekali/internal/clock"
 	"sekali/internal/idmap"
 )
 
@@ -13,7 +14,8 @@ import (
 // written (I5).
 
 const (
-	// idGraceMax bounds the time after a start or an election in which no id expires: senders could not retry.
+	// idGraceMax bounds the time after a start or an election in which no id expires: senders could not retry. The
+	// time that earlier processes ran after the end of an id's window counts towards it.
 	idGraceMax = 5 * time.Minute
 	// idExpireBudget is how many ids expire under one hold of the id lock.
 	idExpireBudget = 4096
@@ -143,6 +145,18 @@ func (d *dedup) due(now int64) idmap.Due {
 	}
 }
 
+// dueAfterGrace is due for a process that has not yet given senders all of their time to retry.
+func (d *dedup) dueAfterGrace(now int64, left time.Duration) idmap.Due {
+	due, ages, window := d.due(now), d.l.ages(now), d.cfg.Load().WindowMs
+	if left <= 0 {
+		return due
+	}
+
+	return func(date int64) bool {
+		return due(date) && clock.RanWithin(d.l.o.Calm, ages.Of(date)-window) >= left
+	}
+}
+
 // lockWithIDs takes the id lock, if the log has a window, and then Log.mu through lock. Without an error the caller
 // ends with unlockWithIDs.
 func (l *Log) lockWithIDs(lock func() error) (d *dedup, now int64, err error) {
@@ -244,10 +258,10 @@ func (d *dedup) expire(now int64) {
 	if l.config().Mirror != "" { // senders cannot retry before the takeover
 		d.graceFrom = mono
 	}
-	ages := (l.rep == nil || role.Leader) && mono-d.graceFrom >= min(time.Duration(window)*time.Millisecond, idGraceMax)
-	for more := ages; more; {
+	graceLeft := min(clock.Millis(window), idGraceMax) - (mono - d.graceFrom)
+	for more := l.rep == nil || role.Leader; more; {
 		d.mu.Lock()
-		more = d.table.Expire(d.due(now), idExpireBudget)
+		more = d.table.Expire(d.dueAfterGrace(now, graceLeft), idExpireBudget)
 		d.mu.Unlock()
 	}
 	d.mu.Lock()

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
+	"sekali/internal/clock"
 	"sekali/internal/space"
 	"sekali/internal/vfs"
 	"sekali/pidmap"
@@ -39,7 +41,7 @@ func (r *recovery) newest(limit int64) (m *pidmap.Map, at int64, err error) {
 			return nil, 0, err // nothing is wrong with the file
 		}
 		if err == nil {
-			err = m.Load(b, r.touch)
+			err = m.LoadIdle(b, r.touch, r.ranSinceSnapshot(at))
 		}
 		if err == nil && r.misplaced(m, at) {
 			err = errMisplaced
@@ -53,6 +55,20 @@ func (r *recovery) newest(limit int64) (m *pidmap.Map, at int64, err error) {
 		}
 	}
 	return pidmap.New(r.o.Pids), first, nil // m may hold a misplaced one
+}
+
+// ranSinceSnapshot returns for how long earlier processes ran after a snapshot was written. Downtime does not make a
+// producer idle: it may be waiting to retry.
+func (r *recovery) ranSinceSnapshot(at int64) time.Duration {
+	if clock.Ran(r.o.Calm) == 0 {
+		return 0
+	}
+
+	st, err := r.o.FS.Stat(r.l.snapshotPath(at))
+	if err != nil || st.Changed <= 0 {
+		return 0
+	}
+	return clock.RanWithin(r.o.Calm, r.o.Calm.Age(r.o.Calm.Written(st.Changed)))
 }
 
 // lacksSnapshot reports whether the producer state begins empty although records before it were deleted.

@@ -480,4 +480,5 @@ func (l *Log) beginMarks(r *recovery, start int64) {
 		}
 	}
 	l.ck.files = r.snaps
+	l.ck.prune = len(r.snaps) > len(r.segs)+snapshotsKept // each stop adds one
 }

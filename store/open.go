@@ -70,6 +70,9 @@ func Open(c Config) (*Store, error) {
 	}
 	now := c.Clock.Mono()
 	s.sched.marks, s.sched.sweep, s.sched.told = now, now, map[string]string{}
+	if s.cl == nil {
+		s.calm.BeginRun()
+	}
 	s.keepTime()
 	s.watchFaults(now) // what could not be opened is told before anybody is served
 	return s, nil

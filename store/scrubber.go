@@ -38,9 +38,15 @@ func (c ScrubConfig) WithDefaults() ScrubConfig {
 	return c
 }
 
-// scrubLoop scrubs until the store closes.
+// scrubLoop scrubs until the store closes. If the last process ended before a look, its wait goes on.
 func (s *Store) scrubLoop() {
-	for s.idle(min(scrubLook, s.c.Scrub.Every)) {
+	every := min(scrubLook, s.c.Scrub.Every)
+	wait := every
+	if s.calm.LastRun() < every {
+		wait -= clock.Ran(s.calm) % every
+	}
+
+	for ; s.idle(wait); wait = every {
 		s.Scrub()
 	}
 }

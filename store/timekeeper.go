@@ -8,6 +8,7 @@ import (
 	"sekali/batch"
 	"sekali/internal/base/retention"
 	"sekali/internal/vfs"
+	"sekali/plog"
 	"sekali/segment"
 )
 
@@ -27,6 +28,21 @@ func (s *Store) openTimekeeper() {
 
 	if s.cl != nil && s.cl.Confirm != nil {
 		s.time.Share(s.cl.Confirm)
+	}
+	if s.cl != nil {
+		s.calm.ForgetRuns() // a member that runs may lead nothing, so its running time gave no client a chance
+	}
+}
+
+// checkServing keeps a run from counting as time in which clients could come back, if some of them cannot: those of a
+// partition that is offline, or of a topic that belongs to a mirror.
+func (s *Store) checkServing() {
+	for _, t := range s.cat.Load().ByID {
+		offline := slices.ContainsFunc(t.Partitions, func(l *plog.Log) bool { return l == nil || l.Err() != nil })
+		if offline || t.Config.Mirror != "" {
+			s.calm.ForgetRuns()
+			return
+		}
 	}
 }
 
@@ -73,6 +89,7 @@ func lastSegmentBegan(files vfs.FS, dir string) int64 {
 
 // keepTime is of the ticker.
 func (s *Store) keepTime() {
+	s.checkServing()
 	step, err := s.time.Tick()
 	if step != "" {
 		s.c.notice(Notice{Kind: NoticeClock, Path: s.c.Dir, Text: step})

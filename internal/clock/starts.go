@@ -70,6 +70,17 @@ func RanWithin(c Clock, ms int64) time.Duration {
 // Ran is RanWithin for all time.
 func Ran(c Clock) time.Duration { return RanWithin(c, math.MaxInt64) }
 
+// LastRun returns for how long the process before this one ran, or 0.
+func (k *Calm) LastRun() time.Duration {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+
+	if len(k.starts) == 0 {
+		return 0
+	}
+	return Millis(k.starts[len(k.starts)-1].Ran)
+}
+
 // FirstRunIn divides the passed time into periods of so many milliseconds, and reports whether no earlier process
 // started in the same one as this. It picks the runs that do work which is too costly for every run.
 func (k *Calm) FirstRunIn(period int64) bool {

@@ -18,6 +18,9 @@ import (
 const (
 	// saveEvery is how much running time a crash may leave uncounted. It is well within clock.LineMargin.
 	saveEvery = time.Minute
+	// saveFirst is the first pause between two savings. The pauses grow with the run, so that the running time of a
+	// program that is always killed early adds up too.
+	saveFirst = 2 * time.Second
 	// stepNoticed is the least step that is logged, and the least skew between nodes that is a finding.
 	stepNoticed = time.Minute
 	// far is the least step that is a finding, and the least that is logged at a start, where a reboot looks like one.
@@ -39,6 +42,7 @@ type Timekeeper struct {
 	fs    vfs.FS
 	dir   string
 
+	openedAt     time.Duration
 	savedAt      time.Duration
 	savedChanges int
 
@@ -72,7 +76,7 @@ func OpenTimekeeper(c clock.Clock, files vfs.FS, dir string, lastUsed func() int
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
-	return &Timekeeper{calm: clock.NewCalm(c, s.History), fs: files, dir: dir, savedChanges: -1,
+	return &Timekeeper{calm: clock.NewCalm(c, s.History), fs: files, dir: dir, openedAt: c.Mono(), savedChanges: -1,
 		offset: offset, since: c.Mono(), settled: s.Settled, starting: true}, err
 }
 
@@ -109,7 +113,8 @@ func (t *Timekeeper) Freshness() *Freshness { return t.fresh }
 func (t *Timekeeper) Tick() (step string, err error) {
 	h, changes := t.calm.History()
 	now := t.calm.Mono()
-	if step = t.follow(h, now); changes != t.savedChanges || now-t.savedAt >= saveEvery {
+	pause := min(max(t.savedAt-t.openedAt, saveFirst), saveEvery)
+	if step = t.follow(h, now); changes != t.savedChanges || now-t.savedAt >= pause {
 		if err = t.Save(); err == nil {
 			t.savedAt, t.savedChanges = now, changes
 		}

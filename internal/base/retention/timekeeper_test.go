@@ -198,3 +198,21 @@ func FuzzClockFile(f *testing.F) {
 		}
 	})
 }
+
+func TestBriefRunsThatAreKilledAddUp(t *testing.T) {
+	const runs, seconds = 10, 20
+	files := vfs.NewMem()
+	for run := range int64(runs) {
+		c := bootAt(firstDate + run*dayMs)
+		k, _ := startOn(t, c, files)
+		for range seconds {
+			c.Advance(time.Second)
+			tick(t, k)
+		}
+	}
+
+	k, _ := startOn(t, bootAt(firstDate+runs*dayMs), files)
+	if age, ran := k.Calm().Age(firstDate), int64(runs*seconds*1000); age > ran || age < ran/2 {
+		t.Errorf("%d ms count of %d", age, ran)
+	}
+}
