@@ -55,6 +55,7 @@ func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) er
 			case Unsent:
 				p.unsend(r)
 			case Leave:
+				r.forgive(set)
 				p.release(r, set.leaveLimit())
 			}
 		})

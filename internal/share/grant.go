@@ -59,7 +59,7 @@ func (p *Partition) Grant(b *Budget, readable int64, set *Settings) (grants []Sp
 		rounding := begun && !b.Exact
 		alone := set.DeliveryLimit > 2 && s.tries() >= set.DeliveryLimit-1 // a bad record takes no others with it
 		switch {
-		case s.Count > 0 && set.DiskFull:
+		case set.DiskFull && s.Count >= CountMax/2: // a full disk must not use up its receipts
 			continue
 		case s.Count == 0 && (unfinished >= UnfinishedMax || unfinished >= window && !rounding):
 			p.blocked = true

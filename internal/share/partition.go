@@ -22,7 +22,8 @@ import (
 //	delayed    until a time that its header, its worker or the backoff has set
 //	parked     until a redrive
 //	lettered   until a redrive; it has its dead letter, and counts as done meanwhile
-//	resting    for a pause after the delivery limit, if nobody has chosen what becomes of it; a load ends that
+//	resting    for a pause after the delivery limit, if nobody has chosen what becomes of it, or after a failure on a
+//	           full disk; a load ends that
 //
 // In the first three it waits. That is stored, takes no room in the window, and may move it to the shelf.
 type Partition struct {
@@ -150,12 +151,33 @@ func (p *Partition) release(r *run, limit int16) {
 // fail is release for a delivery that has failed. The backoff applies unless the worker has named a delay.
 func (p *Partition) fail(r *run, set *Settings) {
 	if r.due == 0 && set.Backoff > 0 {
-		r.due = set.after(set.backoff(r.tries()))
+		r.due = set.after(set.backoff(r.failures(set)))
 	}
+	r.forgive(set)
 	if r.due > atOnce && set.keeps() { // the delay takes the place of a rest
 		p.release(r, CountMax)
 	} else {
 		p.release(r, set.limit())
+	}
+
+	// Without a delay, a worker that cannot store its output would repeat the record's work at full speed.
+	if set.DiskFull && r.is(available) && !r.waits() {
+		r.until = Never // Settle ends the rest
+	}
+}
+
+// failures is the number by which the backoff grows. On a full disk tries stands still, so all deliveries count.
+func (r *run) failures(set *Settings) int16 {
+	if set.DiskFull {
+		return r.Count
+	}
+	return r.tries()
+}
+
+// forgive keeps a delivery that ends on a full disk from counting towards the limit.
+func (r *run) forgive(set *Settings) {
+	if set.DiskFull && r.tries() > 0 {
+		r.base++
 	}
 }
 
@@ -272,9 +294,13 @@ func (p *Partition) Settle(now time.Duration, set *Settings) Effects {
 		if set.DiskFull {
 			p.excuse(r)
 		}
-		if r.rests() && !set.keeps() { // the settings have changed, and apply at its next failure
+		kept := set.keeps() && r.tries() >= set.DeliveryLimit
+		switch {
+		case r.rests() && !kept && !set.DiskFull: // the settings have changed, or the disk has space again
 			p.wake(r)
-		} else if r.dead() && r.claims == 0 {
+		case r.rests() && r.until == Never:
+			r.until = set.restUntil(now, r.Count)
+		case r.dead() && r.claims == 0:
 			p.dispose(r, now, set)
 		}
 		if r.is(acquired) || r.rests() {
@@ -315,7 +341,7 @@ func (p *Partition) dispose(r *run, now time.Duration, set *Settings) {
 	case r.spent(): // it can have no further delivery, and nobody has ordered to drop it
 	case r.state == exhausted && set.keeps():
 		p.set(r, available)
-		r.until = (now + set.rest(r.tries())).Truncate(set.Lock/8) + set.Lock/8 // rounded, so that runs can join
+		r.until = set.restUntil(now, r.tries())
 	case r.state == exhausted && set.Parks && p.extensible: // the older form of the state cannot store a parked record
 		p.set(r, available)
 		r.due = Parked

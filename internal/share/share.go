@@ -91,8 +91,8 @@ type Settings struct {
 	Delays  bool  // every node can read what 0.3.0 cannot: times, reasons and pages
 	Crowded bool  // the node has no memory for more pages, so a partition that has some takes in no new record
 
-	// DiskFull says that workers may be unable to write their output. No record is delivered again meanwhile, and the
-	// delivery limit does not apply to the deliveries under way.
+	// DiskFull says that workers may be unable to write their output. A delivery that fails meanwhile does not count
+	// towards the limit. Its record still returns after a pause, since finishing it may be what frees the disk.
 	DiskFull bool
 }
 
@@ -114,6 +114,11 @@ func (s *Settings) keeps() bool { return s.DeadTopic == "" && !s.LimitChosen }
 // rest is how long a record waits after so many deliveries: as long as a lock at first, and in the end 16 times that.
 func (s *Settings) rest(count int16) time.Duration {
 	return s.Lock << min(max(count-s.DeliveryLimit, 0), 4)
+}
+
+// restUntil is the end of such a rest. It is rounded, so that runs can join.
+func (s *Settings) restUntil(now time.Duration, count int16) time.Duration {
+	return (now + s.rest(count)).Truncate(s.Lock/8) + s.Lock/8
 }
 
 // Start is where a group begins in a partition.

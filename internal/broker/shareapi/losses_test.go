@@ -31,11 +31,12 @@ func TestAFullDiskCostsNoRecord(t *testing.T) {
 	})
 	s.expect(w.fetch(1, span(0, 0, release)), "2-2:1")
 	s.expect(w.fetch(1, span(2, 2, release)), "3-3:1")
-	s.expect(w.poll(), "") // nothing comes again while the disk is full
+	s.expect(w.poll(), "") // the failed records rest
 	disk.SetCapacity(1 << 40)
 	s.expect(w.fetch(2), "0-0:3 2-2:2")
 	s.expect(w.fetch(1, span(1, 1, release)), "1-1:3")
-	s.expect(w.poll(span(0, 2, release)), "") // the limit applies again
+	s.expect(w.fetch(3, span(0, 2, release)), "2-2:3") // the limit applies again, but not to the failure on the full disk
+	s.expect(w.poll(span(2, 2, release)), "")
 }
 
 func TestDeadRecordsKeepTheirQueue(t *testing.T) {

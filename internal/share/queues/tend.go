@@ -28,9 +28,6 @@ func (g *group) tend(logStart func(share.TP) int64) (kept []KeptRecords) {
 	set := g.settings()
 	for _, p := range g.sorted() {
 		p.Trim(logStart(p.TP))
-		if set.DiskFull && p.Progress().Available > 0 {
-			g.warn("a share group delivers no record again while the disk of a node is full", "group", g.id)
-		}
 		g.settle(p, set)
 		if k := p.Kept(set); k.Records > 0 {
 			kept = append(kept, KeptRecords{g.id, p.TP, k})
