@@ -127,6 +127,9 @@ func (s *shard) rewriteStep(now time.Duration) {
 			every = 1
 		}
 	}
+	if j, ok := s.journal.(interface{ Cramped() bool }); ok && j.Cramped() { // a full disk needs the space
+		every = 1
+	}
 	if rw.goal == 0 {
 		if rw.drop.set || rw.written-rw.start-rw.live <= max(every, rw.live) {
 			return

@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -230,6 +231,17 @@ func (p *partition) Aged() bool {
 	const dayMs = 24 * 3600 * 1000
 	l, err := p.log()
 	return err == nil && plog.StartsBefore(l, p.clk.Wall()-dayMs)
+}
+
+// Cramped reports whether the disk is full and the journal begins in a rolled segment, which a rewrite would free. It
+// does no I/O.
+func (p *partition) Cramped() bool {
+	if !p.st.Disks().Data.Full() {
+		return false
+	}
+
+	l, err := p.log()
+	return err == nil && plog.StartsBefore(l, math.MaxInt64)
 }
 
 // drop raises the log start, durably. What stands for the records below it lies above, with durability=written perhaps

@@ -39,7 +39,7 @@ func (s *shard) maintain() {
 	many := s.applied-s.rewrite.floor-live > cfg.RewriteEvery
 	// More dead bytes than live ones, so that a large state is not copied for a small gain.
 	large := cfg.RewriteBytes > 0 && s.loggedBytes-s.liveBytes > max(int(cfg.RewriteBytes), s.liveBytes)
-	if cfg.RewriteEvery > 0 && !s.rewrite.active && (many || large) {
+	if cfg.RewriteEvery > 0 && !s.rewrite.active && (many || large || s.cramped()) {
 		s.rewrite.active = true
 		s.after(0, s.beginRewrite)
 	}
@@ -47,6 +47,12 @@ func (s *shard) maintain() {
 		s.snapshot.active = true
 		s.after(0, s.takeSnapshot)
 	}
+}
+
+// cramped reports whether the journal is mostly dead, and a full disk needs the space that a rewrite would free.
+func (s *shard) cramped() bool {
+	j, ok := s.journal.(interface{ Cramped() bool })
+	return ok && s.loggedBytes > 2*s.liveBytes && j.Cramped()
 }
 
 // rewriteAged begins a rewrite of a mostly dead journal of any size, if the journal says that it holds old files.

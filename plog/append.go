@@ -160,6 +160,11 @@ func (l *Log) screen(in *AppendIn, p *pending, out *AppendOut, next, touch int64
 			return false
 		}
 		d := l.pids.Check(&p.b)
+		if d.Verdict == pidmap.TxnUnverified && l.lacksSpaceToBegin(p) {
+			out.Err = ErrFull
+			l.refused(p, out)
+			return false
+		}
 		if d.Verdict != pidmap.Accept {
 			l.decline(&d, p, in.Rejection, out)
 			return false
@@ -240,7 +245,7 @@ func (l *Log) write(p *pending) error {
 		return ErrFull
 	}
 	if !l.active.Fits(p.v) || l.outgrown() {
-		if err := l.roll(); err != nil {
+		if err := l.roll(p.v); err != nil {
 			return err
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // group is how many segments from the front fit into one: by size, by the offsets an index can hold, by its entries.
 func (c *cleaning) group(segs []*segment.Segment, end int64) (n int) {
 	entries := int64(c.cfg.IndexBytesMax/12-1) * int64(max(c.cfg.IndexInterval, 1))
-	most := min(c.cfg.SegmentBytes, entries)
+	most := min(c.l.segmentBytes(&c.cfg), entries)
 	total := int64(0)
 	for _, s := range segs {
 		total += s.Size()

@@ -61,7 +61,7 @@ func (l *Log) followOne(v batch.View) error {
 	}
 	defer l.unlockWithIDs(d, func() { d.follow(v, l.end.Load(), now) })
 	if !l.active.Fits(v) {
-		if err := l.roll(); err != nil {
+		if err := l.roll(v); err != nil {
 			return err
 		}
 	}

@@ -132,7 +132,7 @@ func (l *Log) writeSome(vs []batch.View, ps []pending) (n int, err error) {
 		return 0, ErrFull
 	}
 	if n = l.active.FitsAll(vs); n == 0 || l.outgrown() {
-		if err := l.roll(); err != nil {
+		if err := l.roll(vs[0]); err != nil {
 			return 0, err
 		}
 		n = max(l.active.FitsAll(vs), 1)

@@ -380,10 +380,12 @@ func (l *Log) config() Config {
 }
 
 // segOptions is how segments of this log are made under settings c.
-func (l *Log) segOptions(c *Config) segment.Options {
+func (l *Log) segOptions(c *Config) segment.Options { return l.segOptionsOfSize(c, l.segmentBytes(c)) }
+
+func (l *Log) segOptionsOfSize(c *Config, size int64) segment.Options {
 	return segment.Options{
-		Size: c.SegmentBytes, RollMs: c.SegmentMs, IndexEvery: c.IndexInterval, IndexBytes: c.IndexBytesMax,
-		FS:    l.spares.Wrap(l.o.Load.Space.ForRecords(l.o.FS), c.SegmentBytes),
+		Size: size, RollMs: c.SegmentMs, IndexEvery: c.IndexInterval, IndexBytes: c.IndexBytesMax,
+		FS:    l.spares.Wrap(l.o.Load.Space.ForRecords(l.o.FS), size),
 		Cache: l.o.Shared.cache, Handles: l.o.Shared.handles, Pool: l.o.Shared.pool,
 		Fault: l.segFault, Ahead: l.o.Ahead && !l.o.Written, Buffers: l.o.Shared.buffers,
 	}

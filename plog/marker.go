@@ -67,7 +67,7 @@ func (l *Log) appendMarker(m batch.Marker, redo bool, out *AppendOut) error {
 	}
 	v := batch.View(batch.AppendMarker(l.marker[:0], base, l.epoch, m))
 	if !l.active.Fits(v) {
-		if err := l.roll(); err != nil {
+		if err := l.roll(v); err != nil {
 			return err
 		}
 	}

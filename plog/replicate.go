@@ -104,7 +104,7 @@ func (l *Log) replicateRun(raw []byte, needed bool, touch int64) error {
 	for vs := g.views; len(vs) > 0; {
 		n := l.active.FitsAll(vs)
 		if n == 0 || l.outgrown() {
-			if err := l.rollFor(vs[0]); err != nil {
+			if err := l.roll(vs[0]); err != nil {
 				return err
 			}
 			n = max(l.active.FitsAll(vs), 1)
@@ -122,15 +122,6 @@ func (l *Log) replicateRun(raw []byte, needed bool, touch int64) error {
 		raw, vs = raw[size:], vs[n:]
 	}
 	return nil
-}
-
-// rollFor rolls to a segment that can hold v; under mu. The leader may have taken v under a larger segment.bytes.
-func (l *Log) rollFor(v batch.View) error {
-	size := l.cfg.SegmentBytes
-	l.cfg.SegmentBytes = max(size, int64(len(v)))
-	err := l.roll()
-	l.cfg.SegmentBytes = size
-	return err
 }
 
 // replicated takes a leader's batch that is in the active segment into the state that follows from it; under mu.

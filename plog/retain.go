@@ -23,6 +23,7 @@ func (l *Log) Tick(now int64) {
 	l.expire()
 	l.inheritAge(now)
 	l.rollByAge(now)
+	l.rollForSpace()
 	Tiered(l).tick(now)
 	l.checkpoint()
 	l.tickIDs(now)
@@ -67,7 +68,7 @@ func (l *Log) rollByAge(now int64) {
 
 // rollIdle rolls outside an append; under mu. The error, if any, was told by roll.
 func (l *Log) rollIdle() {
-	if l.down.Load() == nil && l.roll() == nil {
+	if l.down.Load() == nil && l.roll(nil) == nil {
 		l.todo.any, l.todo.dirty = true, true
 	}
 }

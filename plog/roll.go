@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"sekali/batch"
 	"sekali/internal/clock"
 	"sekali/internal/vfs"
 	"sekali/segment"
@@ -12,7 +13,8 @@ import (
 // roll begins a new segment at the end of the log; under mu. Nothing is flushed here: the next round flushes the old
 // segment and the directory before the new one (spec: on disk, 5), and the housekeeper completes the old one's indexes.
 // The producer snapshot of the new base begins as a mark; if an earlier one still runs, the next Tick makes another.
-func (l *Log) roll() error {
+// The new segment can hold next, if that is not nil, whatever its size: a leader may have taken it under other limits.
+func (l *Log) roll(next batch.View) error {
 	if err := l.writeBuffered("roll"); err != nil { // or a process death would leave a gap before the new segment
 		return err
 	}
@@ -23,7 +25,8 @@ func (l *Log) roll() error {
 		keep = without(l.segs, []*segment.Segment{old})
 		old.Retire(true)
 	}
-	s, err := segment.Create(l.o.Dir, segment.ID{Base: base}, l.segOptions(&l.cfg))
+	size := max(l.segmentBytes(&l.cfg), int64(len(next)))
+	s, err := segment.Create(l.o.Dir, segment.ID{Base: base}, l.segOptionsOfSize(&l.cfg, size))
 	if err != nil {
 		if vfs.IsNoSpace(err) && len(keep) == len(l.segs) {
 			l.todo.any, l.todo.fault, l.todo.err = true, "roll", err

@@ -21,6 +21,13 @@ func (l *Log) mayAppend(vs ...batch.View) bool {
 	return !l.o.Load.Refuses() && l.hasSpace(use, n)
 }
 
+// lacksSpaceToBegin reports whether a transaction's first batch is to be rejected before its coordinator is asked.
+// Once the partition is in the transaction, the abort writes a marker, and markers are never held back: a worker that
+// retries its output would fill the reserved space with them.
+func (l *Log) lacksSpaceToBegin(p *pending) bool {
+	return !p.must && l.o.Load.Space.Full() && !l.mayAppend(p.v)
+}
+
 // mayCopy reports whether the disk has space for n bytes of a leader's batches, other than markers alone.
 func (l *Log) mayCopy(n int) bool {
 	if l.o.Needed {
@@ -97,4 +104,31 @@ func (l *Log) madeSpace(err error) bool {
 	l.o.Load.releaseAhead(l)
 	_, after, _ := l.o.FS.Free(l.o.Dir)
 	return after > before
+}
+
+// segmentBytes is the size at which a segment is rolled: segment.bytes, or less on a small disk.
+func (l *Log) segmentBytes(c *Config) int64 { return min(c.SegmentBytes, l.o.Load.Space.SegmentMax()) }
+
+// A roll takes about rollBytes for new files. On a full disk that pays for a segment of rollWorthBytes or more.
+const rollBytes, rollWorthBytes = 16 << 10, 64 << 10
+
+// rollForSpace rolls a compacted log on a full disk, because the outdated records of an active segment cannot be
+// removed. The coordinators' journals are such logs, and they go on growing while workers drain the disk.
+func (l *Log) rollForSpace() {
+	disk := l.o.Load.Space
+	if !disk.Full() {
+		return
+	}
+
+	use := space.Compaction
+	if l.o.Needed {
+		use = space.Journal
+	}
+
+	l.mu.Lock()
+	defer l.unlock()
+	pays := l.down.Load() == nil && l.cfg.Compact && l.active.Size() >= rollWorthBytes
+	if pays && disk.Admit(use, rollBytes) {
+		l.rollIdle()
+	}
 }

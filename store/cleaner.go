@@ -106,8 +106,9 @@ func (s *Store) idle(d time.Duration) bool {
 }
 
 // CleanDirtiest compacts the log that has the largest share of bytes never looked at, if one has a larger share than
-// its topic allows (min.cleanable.dirty.ratio), is late (max.compaction.lag.ms) or is due for its tombstones. It
-// returns whether it got on. One call at a time; where the clock is not simulated the store makes them.
+// its topic allows (min.cleanable.dirty.ratio), is late (max.compaction.lag.ms) or is due for its tombstones. On a
+// full disk any share will do. It returns whether it got on. One call at a time; where the clock is not simulated the
+// store makes them.
 func (s *Store) CleanDirtiest() bool {
 	p, l := s.dirtiest()
 	if l == nil || !s.mayCompact(p) {
@@ -163,6 +164,7 @@ func (s *Store) dirtiest() (p *part, l *plog.Log) {
 
 			share := float64(d.Dirty) / float64(max(d.Clean+d.Dirty, 1))
 			due := d.Due && (d.Dirty == 0 || t.Config.CleanRatio < 1) // a ratio of 1 holds compaction off
+			due = due || d.Dirty > 0 && t.Config.CleanRatio < 1 && s.disks.Data.Full()
 			if (due || d.Dirty > 0 && (share > t.Config.CleanRatio || d.Late)) && share > most {
 				p, l, most = q, log, share
 			}

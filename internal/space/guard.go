@@ -3,6 +3,8 @@
 package space
 
 import (
+	"math"
+	"math/bits"
 	"sync"
 	"sync/atomic"
 
@@ -143,6 +145,26 @@ func (g *Guard) Low() bool {
 
 // lowBytes is below the space that segments need to reserve blocks, so reserving and releasing do not alternate.
 const lowBytes = 8 << 20
+
+// A segment takes at most 1/segmentShare of its disk, unless that is less than segmentMin. That adds no more than twice
+// so many files to the disk. Up to a disk of 16 GiB, the copy that compaction makes of one fits above its floor.
+const segmentShare, segmentMin = 128, 1 << 20
+
+// SegmentMax is the largest size for a segment. Space returns only by whole segments, so with one that fills a good
+// part of the disk, a trim or a shorter retention would free nothing. It is a power of two, since some file systems
+// report a size that varies. It does no I/O.
+func (g *Guard) SegmentMax() int64 {
+	if g == nil {
+		return math.MaxInt64
+	}
+
+	total := g.usage.Load().Total
+	if total == 0 {
+		return math.MaxInt64
+	}
+	share := max(total/segmentShare, segmentMin)
+	return 1 << (bits.Len64(uint64(share)) - 1)
+}
 
 // Usage does no I/O. g must not be nil.
 func (g *Guard) Usage() Usage { return *g.usage.Load() }

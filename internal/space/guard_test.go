@@ -3,6 +3,7 @@ package space
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"syscall"
 	"testing"
@@ -156,6 +157,16 @@ func TestShortage(t *testing.T) {
 	} {
 		if Shortage(err) != want {
 			t.Errorf("%v: want %v", err, want)
+		}
+	}
+}
+
+func TestSegmentMax(t *testing.T) {
+	for total, want := range map[int64]int64{
+		0: math.MaxInt64, 16 * mib: mib, 1 << 30: 8 * mib, 100 << 30: 512 * mib, 128 << 30: 1 << 30,
+	} {
+		if got := New(&disk{total: total}, "/", false).SegmentMax(); got != want {
+			t.Errorf("a disk of %d bytes has segments of %d, want %d", total, got, want)
 		}
 	}
 }
