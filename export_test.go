@@ -12,3 +12,6 @@ func Serve(server *broker.Server, log *slog.Logger, stop func() error) *DB {
 	db.backup = server.Backup
 	return db
 }
+
+// ConfigOf is the configuration that Open gives its node.
+func ConfigOf(o Options, dir string) (broker.Config, error) { return o.config(dir) }

@@ -79,6 +79,7 @@ func (o Options) config(dir string) (broker.Config, error) {
 	}
 	c.Store.FilesMax, c.Store.MapsMax = proc.OpenFiles(c.Log), proc.Mappings(c.Log)
 	c.Store.AddressMax = proc.AddressSpace()
+	c.Store.KeepFree = true // workers need space to drain a full disk
 	return c, nil
 }
 
