@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"path"
 
 	"sekali/engine"
@@ -20,6 +19,12 @@ import (
 	"sekali/store"
 )
 
+// SettingsError is an error of Open for settings that are wrong together, or that name a file which cannot be used.
+type SettingsError struct{ error }
+
+// Unwrap returns the cause.
+func (e SettingsError) Unwrap() error { return e.error }
+
 // Open locks the data directory, raises the start epoch in the metadata, opens and recovers the store, and listens. No
 // connection is accepted before Serve. An error leaves nothing open.
 func Open(ctx context.Context, c Config) (*Server, error) { return OpenWith(ctx, c, nil) }
@@ -28,7 +33,7 @@ func Open(ctx context.Context, c Config) (*Server, error) { return OpenWith(ctx,
 // link the mirror and its Kafka client.
 func OpenWith(ctx context.Context, c Config, mirrors MirrorReader) (*Server, error) {
 	if err := c.Complete(); err != nil {
-		return nil, err
+		return nil, SettingsError{err}
 	}
 	if c.Clock == nil {
 		c.Clock = clock.Real()
@@ -86,7 +91,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	c.Conns, c.Import = s.door.count, s.importKafka
 	c.NewNodeID = new(s.cfg.NewNodeID())
 	if err := s.secureAll(); err != nil {
-		return err
+		return SettingsError{err}
 	}
 	if err := s.startAdmin(); err != nil {
 		return err
@@ -217,12 +222,11 @@ func (s *Server) engineConfig() engine.Config {
 
 // listen opens the listeners that are not open yet.
 func (s *Server) listen(ctx context.Context) error {
-	var lc net.ListenConfig
 	for i, cfg := range s.cfg.Listeners {
 		ln := cfg.Ln
 		if ln == nil {
 			var err error
-			if ln, err = lc.Listen(ctx, "tcp", cfg.Addr); err != nil {
+			if ln, err = vfs.ListenTCP(ctx, cfg.Addr); err != nil {
 				return fmt.Errorf("broker: listener %s: %w", cfg.Name, err)
 			}
 		}

@@ -4,12 +4,12 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"net"
 	"net/http"
 	"slices"
 
 	"sekali/internal/broker/settings"
 	"sekali/internal/metrics"
+	"sekali/internal/vfs"
 	webapi "sekali/internal/web/api"
 	"sekali/internal/web/console"
 	webgate "sekali/internal/web/gate"
@@ -50,7 +50,7 @@ func (s *Server) openWeb(ctx context.Context) error {
 		l := &listener{cfg: cfg, ln: cfg.Ln, security: s.securities[len(s.cfg.Listeners)+i]}
 		if l.ln == nil {
 			var err error
-			if l.ln, err = new(net.ListenConfig).Listen(ctx, "tcp", cfg.Addr); err != nil {
+			if l.ln, err = vfs.ListenTCP(ctx, cfg.Addr); err != nil {
 				return fmt.Errorf("broker: sekali.http.listeners: %w", err)
 			}
 		}

@@ -15,6 +15,8 @@ var (
 	ErrCached = errors.New("vfs: pages still cached")
 	// ErrDead: the file belongs to a Mem whose process died (Kill, Crash).
 	ErrDead = errors.New("vfs: process is dead")
+	// ErrFenced: the lock of a Fenced file system is lost.
+	ErrFenced = errors.New("vfs: the directory or its lock was removed, moved or replaced")
 )
 
 // LockedError tells who holds a lock file, if its holder left its process id there (else PID is 0). It is ErrLocked.

@@ -20,6 +20,7 @@ type osFile struct {
 	id   fileID
 
 	flushed flushState
+	fence   *osLock // if set, calls fail once that is lost
 
 	allocated bool // the last Allocate has reserved blocks
 }
@@ -34,6 +35,9 @@ func idOf(st *unix.Stat_t) fileID { return fileID{uint64(st.Dev), st.Ino} }
 const closing = 1 << 62
 
 func (f *osFile) enter(op string) error {
+	if f.fence != nil && f.fence.lost.Load() {
+		return pathErr(op, f.name, ErrFenced)
+	}
 	for {
 		n := f.refs.Load()
 		if n&closing != 0 {

@@ -105,7 +105,7 @@ func (*osFS) otherDevice(a, b string) bool {
 
 func (*osFS) Chmod(name string, perm os.FileMode) error { return os.Chmod(name, perm) }
 
-func (*osFS) LockFile(name string) (io.Closer, error) {
+func (o *osFS) LockFile(name string) (io.Closer, error) {
 	f, err := openOS(name, os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
 		return nil, err
@@ -118,28 +118,24 @@ func (*osFS) LockFile(name string) (io.Closer, error) {
 		return nil, errors.Join(pathErr("flock", name, err), f.Close())
 	}
 	if pid, err := lockForeign(f.fd, unix.F_WRLCK); err != nil {
-		return nil, errors.Join(&LockedError{Path: name, PID: pid}, f.Close())
+		return nil, errors.Join(&LockedError{Path: name, PID: pid}, f.unlock())
 	}
 	err = f.Truncate(0)
 	if err == nil {
 		_, err = f.WriteAt(strconv.AppendInt(nil, int64(os.Getpid()), 10), 0)
 	}
 	if err != nil && !IsNoSpace(err) { // the id is a courtesy, the lock holds on a full disk too
-		return nil, errors.Join(err, f.Close())
+		return nil, errors.Join(err, f.unlock())
 	}
-	return f, nil
+	return &osLock{file: f, fs: o}, nil
 }
 
 // Lost reports whether the name under which a file was locked, by LockFile, leads there no more: the file or a
 // directory above it was removed, moved or replaced, and another process can take the lock. It is for files of the
 // operating system; a lock of any other is never lost.
 func Lost(lock io.Closer) bool {
-	f, ok := lock.(*osFile)
-	if !ok {
-		return false
-	}
-	_, err := os.Stat(f.name)
-	return errors.Is(err, os.ErrNotExist) || err == nil && !sameFile(f.fd, f.name)
+	l, ok := lock.(*osLock)
+	return ok && l.isLost()
 }
 
 // LockShared keeps others from locking a file that is there, and changes nothing; several may do so at once. It is
@@ -159,11 +155,11 @@ func LockShared(name string) (io.Closer, error) {
 	}
 	switch {
 	case errors.Is(err, unix.EAGAIN):
-		return nil, errors.Join(&LockedError{Path: name, PID: pid}, f.Close())
+		return nil, errors.Join(&LockedError{Path: name, PID: pid}, f.unlock())
 	case err != nil:
 		return nil, errors.Join(pathErr("flock", name, err), f.Close())
 	}
-	return f, nil
+	return &osLock{file: f}, nil
 }
 
 // holder reads the process id that the holder of a lock file left in it, 0 if there is none.

@@ -12,7 +12,9 @@ import (
 )
 
 // wholeSync is empty: SyncAll keeps nothing from call to call.
-type wholeSync struct{} //nolint:unused // embedded in osFS, where only the Linux build reads it
+type wholeSync struct{}
+
+func (*wholeSync) release() {}
 
 // Walks implements walker.
 func (*osFS) Walks() bool { return true }

@@ -6,3 +6,5 @@ import "os"
 type reclaimer struct{}
 
 func (*reclaimer) remove(name string) error { return os.Remove(name) }
+
+func (*reclaimer) finish() {}

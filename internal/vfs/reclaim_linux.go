@@ -29,6 +29,8 @@ type reclaimer struct {
 	waiting []removed // a goroutine runs while there are any
 	backlog int64     // their bytes
 
+	finished chan struct{} // set while finish waits, and closed when nothing is left
+
 	pause func(time.Duration) // nil: sleep
 }
 
@@ -113,8 +115,25 @@ func (r *reclaimer) run(file removed) {
 		r.waiting, r.backlog = r.waiting[1:], r.backlog-file.size
 		if more = len(r.waiting) > 0; more {
 			file = r.waiting[0]
+		} else if r.finished != nil {
+			close(r.finished)
+			r.finished = nil
 		}
 		r.mu.Unlock()
+	}
+}
+
+// finish frees what is left without pauses, and returns when no file is held.
+func (r *reclaimer) finish() {
+	r.mu.Lock()
+	if len(r.waiting) > 0 && r.finished == nil {
+		r.finished = make(chan struct{})
+	}
+	finished := r.finished
+	r.mu.Unlock()
+
+	if finished != nil {
+		<-finished
 	}
 }
 
@@ -128,7 +147,11 @@ func (r *reclaimer) shorten(file removed) {
 		}
 		r.mu.Lock()
 		backlog := max(r.backlog-file.size+size, reclaimCalm)
+		hurried := r.finished != nil
 		r.mu.Unlock()
+		if hurried {
+			return
+		}
 		rest := time.Duration(float64(c.Mono()-began) * reclaimRest * reclaimCalm / float64(backlog))
 		if r.pause != nil {
 			r.pause(rest)

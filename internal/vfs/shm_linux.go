@@ -108,4 +108,7 @@ func (m *SharedMemory) Grow(size int) ([]byte, error) {
 }
 
 // Close ends the use of the memory, and keeps its bytes.
-func (m *SharedMemory) Close() error { return errors.Join(unix.Munmap(m.mapped), m.f.Close()) }
+func (m *SharedMemory) Close() error {
+	// A child process shares the lock until its exec, so closing alone would not end it.
+	return errors.Join(unix.Munmap(m.mapped), unix.Flock(int(m.f.Fd()), unix.LOCK_UN), m.f.Close())
+}

@@ -18,6 +18,17 @@ type wholeSync struct {
 	all *osFile
 }
 
+// release closes the descriptor. The next SyncAll opens another.
+func (w *wholeSync) release() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if w.all != nil {
+		_ = w.all.Close() // it was only read
+		w.all = nil
+	}
+}
+
 // Walks implements walker.
 func (*osFS) Walks() bool { return !syncfsReportsErrors(kernelRelease()) }
 

@@ -41,6 +41,17 @@ func LockShared(string) (io.Closer, error) { return nil, errSystem }
 // Lost is false: the only locks here are those of a Mem, which are never lost.
 func Lost(io.Closer) bool { return false }
 
+// Fenced is OS.
+func Fenced() FS { return noFS{} }
+
+// FencedOff is false.
+func FencedOff(FS) bool { return false }
+
+// ListenTCP listens on an address.
+func ListenTCP(ctx context.Context, addr string) (net.Listener, error) {
+	return new(net.ListenConfig).Listen(ctx, "tcp", addr)
+}
+
 // ListenLocal fails with errors.ErrUnsupported.
 func ListenLocal(string) (net.Listener, error) { return nil, errSystem }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"sekali/internal/base/connlimit"
+	"sekali/internal/vfs"
 )
 
 const (
@@ -47,7 +48,7 @@ const (
 // Open listens on addr and answers from then on; /readyz says no until the node is ready. route adds the metrics
 // and the profiles. If it is nil, the port is early: see Route.
 func Open(addr string, route func(*http.ServeMux)) (*Server, error) {
-	ln, err := net.Listen("tcp", addr)
+	ln, err := vfs.ListenTCP(context.Background(), addr)
 	if err != nil {
 		return nil, fmt.Errorf("admin port: %w", err)
 	}
