@@ -1,9 +1,11 @@
 package store
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	iofs "io/fs"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -119,11 +121,51 @@ func (f *offsetFile) write(render func() Offsets) error {
 		}
 	}
 	f.busy = true
-	holds := f.asked
+	holds, failed := f.asked, f.err != nil
 	f.mu.Unlock()
-	err := WriteOffsets(f.fs, f.dir, f.name, render())
+	err := f.store(render(), failed)
 	f.mu.Lock()
 	f.busy, f.done, f.err = false, holds, err
 	f.free.Broadcast()
 	return err
+}
+
+// store makes the file hold o, durably. Most starts and stops change nothing in it, and to flush a clean file costs a
+// fraction of replacing it. It does need the flush, since it may be a fresh copy. After a failure the file is always
+// replaced: a failed flush is never repeated (I15).
+func (f *offsetFile) store(o Offsets, afterFailure bool) error {
+	name, content := path.Join(f.dir, f.name), EncodeOffsets(o)
+
+	var err error
+	if !afterFailure && f.holds(content) {
+		err = f.flush()
+	} else {
+		err = vfs.WriteFileAtomic(f.fs, f.dir, f.name, content)
+	}
+
+	if err != nil {
+		return fmt.Errorf("store: %s: %w", name, err)
+	}
+	return nil
+}
+
+func (f *offsetFile) holds(content []byte) bool {
+	name := path.Join(f.dir, f.name)
+	if st, err := f.fs.Stat(name); err != nil || st.Size != int64(len(content)) {
+		return false
+	}
+
+	stored, err := vfs.ReadFile(f.fs, name)
+	return err == nil && bytes.Equal(stored, content)
+}
+
+func (f *offsetFile) flush() error {
+	file, err := f.fs.OpenFile(path.Join(f.dir, f.name), os.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(file.Datasync(), file.Close()); err != nil {
+		return err
+	}
+	return f.fs.SyncDir(f.dir)
 }

@@ -67,6 +67,10 @@ type Config struct {
 	WAL      bool
 	WALBytes int64
 
+	// LateWAL leaves the creation of the write-ahead log to the first Tick, or to an earlier moment if many flushes are
+	// made without it. A process that ends before then spends no flushes on creating and removing it.
+	LateWAL bool
+
 	// KeepFree rejects records while the disk still has space for consumer groups, deletions and a cluster's metadata.
 	// The caller then calls Disks.Tend several times a second.
 	KeepFree bool

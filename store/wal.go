@@ -28,6 +28,9 @@ const (
 	// A log flushes its own file if it has more than walAloneMax bytes after walAloneRounds rounds without another log.
 	walAloneMax    = 32 << 10
 	walAloneRounds = 8
+
+	// With LateWAL, the ring is created after this many flushes of segment files, about what it costs itself.
+	walLateFlushes = 32
 )
 
 // writeAhead is the store's side of the write-ahead log. It keeps one rule: every byte below a log's durable end is
@@ -59,6 +62,9 @@ type writeAhead struct {
 	createAt time.Duration // monotonic: without a ring, the next attempt to create one
 
 	since, retryAt atomic.Int64 // monotonic: the ring was last empty or checkpointed; no checkpoint before
+
+	late   atomic.Bool  // the first ring has not been asked for yet; see Config.LateWAL
+	missed atomic.Int64 // flushes of segment files meanwhile
 
 	createTook atomic.Int64 // the duration of the ring's creation
 	roundBytes atomic.Int64 // the moving average of a round
@@ -145,6 +151,13 @@ func (w *writeAhead) append(r *wal.Ring, entries []wal.Entry) (n int) {
 // failed reports the error after which the ring takes no more rounds.
 func (w *writeAhead) failed(err error) {
 	w.notice("a write or flush failed; each partition is flushed by itself until a new one can be created", err)
+}
+
+// flushesWithout notes that so many logs flush their own files for want of a ring.
+func (w *writeAhead) flushesWithout(logs int) {
+	if w.late.Load() && w.missed.Add(int64(logs)) >= walLateFlushes {
+		w.hasten()
+	}
 }
 
 func (w *writeAhead) hasten() {

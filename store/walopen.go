@@ -19,6 +19,8 @@ const (
 	// The ring takes at most this part of the free space, and is not made smaller than walBytesLeast for that.
 	walShare      = 16
 	walBytesLeast = 4 << 20
+
+	cannotCreate = "it cannot be created; each partition is flushed by itself until it can"
 )
 
 var errNoDirectory = errors.New("the write-ahead log holds records of it, but no directory bears its topic id")
@@ -188,6 +190,7 @@ func (w *writeAhead) begin() error {
 		}
 	})
 	if !kept {
+		w.late.Store(w.s.c.LateWAL && w.s.c.usesWAL())
 		return w.renew()
 	}
 	w.notice("it holds records of a partition that is offline; meanwhile each partition is flushed by itself", nil)
@@ -219,12 +222,12 @@ func (w *writeAhead) renew() error {
 		w.ring.Store(nil)
 		w.inherited, w.unreadable = false, false
 	}
-	if c.usesWAL() {
+	if c.usesWAL() && !w.late.Load() {
 		err := w.create()
 		if err == nil {
 			return nil
 		}
-		w.notice("it cannot be created; each partition is flushed by itself until it can", err)
+		w.notice(cannotCreate, err)
 		w.createAt = c.Clock.Mono() + walRenew
 	}
 	w.s.report("removing the write-ahead log", w.remove())
@@ -247,7 +250,8 @@ func (w *writeAhead) retire(r *wal.Ring) error {
 	return nil
 }
 
-// createIfDue gives a store that lacks its ring a new one. Why it lacks one has been logged.
+// createIfDue gives a store that lacks its ring a new one. Unless it is the late first one, the reason
+// for the lack has been logged.
 func (w *writeAhead) createIfDue() {
 	c := &w.s.c
 	if !c.usesWAL() || c.Clock.Mono() < w.createAt {
@@ -259,14 +263,21 @@ func (w *writeAhead) createIfDue() {
 	defer w.files.Unlock()
 
 	// An earlier attempt may have left a control file, which must not name another ring than the one on the disk.
-	if w.remove() != nil {
-		return
+	err := w.remove()
+	if err == nil {
+		err = w.create()
 	}
-	if w.create() != nil {
+	if err != nil {
 		_ = w.remove() // for its space; otherwise the next attempt does
-		return
 	}
-	w.notice("it was created anew, and the partitions share their flushes again", nil)
+
+	first := w.late.Swap(false)
+	switch {
+	case first && err != nil:
+		w.notice(cannotCreate, err)
+	case !first && err == nil:
+		w.notice("it was created anew, and the partitions share their flushes again", nil)
+	}
 }
 
 func (w *writeAhead) create() error {

@@ -34,6 +34,7 @@ func (l *loneLog) flushesItself(parts []*part) bool {
 func (y *syncer) divide() *wal.Ring {
 	r := y.s.wal.ring.Load()
 	if r == nil {
+		y.s.wal.flushesWithout(len(y.batch))
 		return nil
 	}
 	u := r.Usage()
