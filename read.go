@@ -1,6 +1,7 @@
 package sekali
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,11 +78,26 @@ func readError(err error) error {
 
 // Follow yields the committed records of a partition from a position on, as [DB.Read] does, and waits for new ones. Its
 // last pair has the error that ended it: that of ctx, [ErrClosed], or for instance [ErrOutOfRange] if the records were
-// deleted before they were read.
+// deleted before they were read. No record is yielded once ctx has ended.
 func (db *DB) Follow(ctx context.Context, from Position) iter.Seq2[Stored, error] {
-	return func(yield func(Stored, error) bool) {
+	return sequence(ctx, func(yield func(Stored, error) bool) error {
 		s := scan{at: from, until: endless}
-		if _, err := s.copies(ctx, db, yield); err != nil {
+		_, err := s.copies(ctx, db, yield)
+		return err
+	})
+}
+
+// sequence makes an iterator of a pass over records, whose error becomes the last pair. It looks at ctx before each
+// record: a pass does so only between pages, and one page may have many thousands.
+func sequence(ctx context.Context, pass func(yield func(Stored, error) bool) error) iter.Seq2[Stored, error] {
+	return func(yield func(Stored, error) bool) {
+		var ended error
+		err := pass(func(record Stored, _ error) bool {
+			ended = ctx.Err()
+			return ended == nil && yield(record, nil)
+		})
+
+		if err := cmp.Or(ended, err); err != nil {
 			yield(Stored{}, err)
 		}
 	}

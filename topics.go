@@ -56,13 +56,9 @@ func (db *DB) Bounds(ctx context.Context, topic string) ([]Bounds, error) {
 }
 
 // ReadTopic yields the committed records of a topic, one partition after another, each up to the [Bounds.Stable] that
-// it had when the iteration began. If it fails, its last pair has the error.
+// it had when the iteration began. If it fails, or ctx ends before the last record, its last pair has the error.
 func (db *DB) ReadTopic(ctx context.Context, topic string) iter.Seq2[Stored, error] {
-	return func(yield func(Stored, error) bool) {
-		if err := db.readTopic(ctx, topic, yield); err != nil {
-			yield(Stored{}, err)
-		}
-	}
+	return sequence(ctx, func(yield func(Stored, error) bool) error { return db.readTopic(ctx, topic, yield) })
 }
 
 func (db *DB) readTopic(ctx context.Context, topic string, yield func(Stored, error) bool) error {
