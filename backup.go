@@ -8,7 +8,7 @@ import (
 
 // Backup copies the data directory of [Open] into dir, while other calls go on. It returns nil when the whole backup is
 // durable. The backup has every record that was acknowledged before the call, and each transaction whole or not at all.
-// It cannot be opened as it is: sekali restore makes a data directory of it.
+// It cannot be opened as it is: [Restore], or the command sekali restore, makes a data directory of it.
 //
 // For the old records of a tiered topic it refers to the bucket. If that lacks some, the error is [ErrNotFound]; the
 // backup is finished all the same, and worth keeping.

@@ -52,6 +52,13 @@ var (
 	// ErrFull means that there is no room, on the disk, in the partition's table of ids or in an [Appender].
 	ErrFull = front.ErrFull
 
+	// ErrStorage means that stored records cannot be read, because a file is damaged, missing or offline. The broker's
+	// log names it. [Restore] returns it for a damaged backup.
+	ErrStorage = front.ErrStorage
+
+	// ErrGroupActive rejects [Tx.Advance] for a group that has Kafka consumers as members.
+	ErrGroupActive = front.ErrGroupActive
+
 	// ErrClosed means that the [DB] is closed, or that a [Tx] is used after its function has returned.
 	ErrClosed = front.ErrClosed
 

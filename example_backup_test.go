@@ -10,7 +10,6 @@ import (
 	"sekali"
 )
 
-// The command "sekali restore BACKUP DIR" makes a data directory of the backup.
 func ExampleDB_Backup() {
 	ctx := context.Background()
 	db, remove := temporary(ctx, "payments")
@@ -26,5 +25,17 @@ func ExampleDB_Backup() {
 
 	err = db.Backup(ctx, monday) // no backup is ever overwritten
 	fmt.Println("rejected:", errors.Is(err, sekali.ErrInvalid))
-	// Output: rejected: true
+
+	data := filepath.Join(backups, "data")
+	check(sekali.Restore(ctx, monday, data, sekali.Options{}))
+	restored, err := sekali.Open(ctx, data, sekali.Options{})
+	check(err)
+	defer func() { check(restored.Close()) }()
+	for record, err := range restored.ReadTopic(ctx, "payments") {
+		check(err)
+		fmt.Printf("restored: %s\n", record.Value)
+	}
+	// Output:
+	// rejected: true
+	// restored: 1700 cents
 }
