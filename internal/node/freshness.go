@@ -61,7 +61,7 @@ func (n *Node) staleFindings() []status.Finding {
 	return []status.Finding{{
 		Kind: KindStaleSettings,
 		Text: fmt.Sprintf("this node has not confirmed its settings for %v, so retention, compaction and expiry wait "+
-			"and its disk can fill", since.Truncate(time.Minute)),
+			"and its disk can fill", since.Round(time.Minute)),
 		Help: "check that it reaches a majority of the nodes, and look for \"changed settings were not applied\" in its log",
 	}}
 }

@@ -36,10 +36,12 @@ type Live struct {
 	hosts hosts
 	now   atomic.Pointer[liveSettings]
 
-	followed    atomic.Pointer[[2]map[string]string] // the stored changes for all nodes and this one, as last read
-	unapplied   atomic.Bool                          // the last reload has failed
-	followMu    sync.Mutex                           // held by Follow, so that no call returns while another still applies a change; before mu
-	followedRev meta.Rev                             // under followMu
+	followed  atomic.Pointer[[2]map[string]string] // the stored changes for all nodes and this one, as last read
+	unapplied atomic.Bool                          // the last reload has failed
+
+	// followMu is held by Follow, so that no call returns while another still applies a change. It comes before mu.
+	followMu    sync.Mutex
+	followedRev meta.Rev
 
 	groupsMu      sync.Mutex                                // held while the next two change
 	groups        atomic.Pointer[map[string]group.Settings] // in force, by group id

@@ -10,6 +10,7 @@ import (
 )
 
 // Caps of one file, one function and one line. A file past its cap hides a second idea that wants its own file.
+// Blank lines and comments do not count, so that no cap is a reason to pack code.
 const (
 	fileLinesMax     = 500
 	testFileLinesMax = 900
@@ -25,8 +26,8 @@ func TestSizes(t *testing.T) {
 		if s.test {
 			limit = testFileLinesMax
 		}
-		if len(lines) > limit {
-			t.Errorf("%s: %d lines, at most %d", s.path, len(lines), limit)
+		if n := codeLines(lines); n > limit {
+			t.Errorf("%s: %d lines of code, at most %d", s.path, n, limit)
 		}
 		for i, l := range lines {
 			if utf8.RuneCountInString(l) > lineColumnsMax && strings.ContainsAny(strings.TrimSpace(l), " \t") {
@@ -34,20 +35,29 @@ func TestSizes(t *testing.T) {
 			}
 		}
 		if !s.test {
-			functions(t, s)
+			functions(t, s, lines)
 		}
 	}
 }
 
-func functions(t *testing.T, s *source) {
+func codeLines(lines []string) (n int) {
+	for _, l := range lines {
+		if l = strings.TrimSpace(l); l != "" && !strings.HasPrefix(l, "//") {
+			n++
+		}
+	}
+	return n
+}
+
+func functions(t *testing.T, s *source, lines []string) {
 	for _, d := range s.file.Decls {
 		f, ok := d.(*ast.FuncDecl)
 		if !ok {
 			continue
 		}
-		n := s.fset.Position(f.End()).Line - s.fset.Position(f.Pos()).Line + 1
+		n := codeLines(lines[s.fset.Position(f.Pos()).Line-1 : s.fset.Position(f.End()).Line])
 		if n > funcLinesMax {
-			t.Errorf("%s: function %s has %d lines, at most %d", s.at(f), f.Name.Name, n, funcLinesMax)
+			t.Errorf("%s: function %s has %d lines of code, at most %d", s.at(f), f.Name.Name, n, funcLinesMax)
 		}
 	}
 }
