@@ -3,6 +3,7 @@ package embedded_test
 import (
 	"context"
 	"errors"
+	"time"
 
 	"sekali"
 )
@@ -10,7 +11,16 @@ import (
 const topic = "log"
 
 // sekaliStore has the default settings, with which every append is flushed.
-type sekaliStore struct{ *sekali.DB }
+type sekaliStore struct {
+	*sekali.DB
+	ctx    context.Context // has a deadline, as the calls of most programs do
+	cancel context.CancelFunc
+}
+
+func (s sekaliStore) Close() error {
+	s.cancel()
+	return s.DB.Close()
+}
 
 func openSekali(dir string, _ mode) (store, error) {
 	db, err := sekali.Open(context.Background(), dir, sekali.Options{})
@@ -20,23 +30,27 @@ func openSekali(dir string, _ mode) (store, error) {
 	if err := db.EnsureTopic(context.Background(), topic, 1, nil); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	return sekaliStore{db}, nil
+
+	ctx, cancel := context.WithTimeout(context.Background(), 24*time.Hour)
+	return sekaliStore{db, ctx, cancel}, nil
 }
 
 func (s sekaliStore) writer() func([][]byte) error {
 	var records []sekali.Record
+	ctx, cancel := context.WithCancel(s.ctx) // each goroutine has a context of its own
+	context.AfterFunc(s.ctx, cancel)
 	return func(values [][]byte) error {
 		records = records[:0]
 		for _, v := range values {
 			records = append(records, sekali.Record{Value: v})
 		}
-		_, err := s.Append(context.Background(), topic, records...)
+		_, err := s.Append(ctx, topic, records...)
 		return err
 	}
 }
 
 func (s sekaliStore) unwaited() (add func([]byte) error, flush func() error) {
-	ctx := context.Background()
+	ctx := s.ctx
 	a := s.Appender(ctx, topic, sekali.AppenderOptions{})
 	add = func(value []byte) error {
 		_, err := a.Append(ctx, sekali.Record{Value: value})
@@ -48,7 +62,7 @@ func (s sekaliStore) unwaited() (add func([]byte) error, flush func() error) {
 var errEnough = errors.New("the reader has enough")
 
 func (s sekaliStore) scan(owned bool, fn func([]byte) bool) error {
-	ctx := context.Background()
+	ctx := s.ctx
 	if owned {
 		for r, err := range s.ReadTopic(ctx, topic) {
 			if err != nil || !fn(r.Value) {
