@@ -3,6 +3,7 @@ package sekali
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"sekali/internal/front"
@@ -22,7 +23,8 @@ type AppenderOptions struct {
 // [Result] has an error; after [ErrUnknownOutcome], only those that have an ID.
 //
 // Nothing is durable until [Pending.Wait] or [Appender.Flush] says so. Call Flush before [DB.Close], which fails what
-// is still queued. An Appender holds nothing else that must be closed, and any number of goroutines may use it.
+// is still queued and then returns [ErrDropped]. An Appender holds nothing else that must be closed, and any number of
+// goroutines may use it.
 type Appender struct {
 	queue *front.Appender
 	topic string
@@ -30,12 +32,20 @@ type Appender struct {
 	err   error
 }
 
-// Pending is a call of [Appender.Append].
-type Pending struct {
-	call    *front.Pending
-	topic   string
-	records int
+// ErrDropped is returned by [DB.Close] if an [Appender] still had records queued. The DB is closed all the same. The
+// [Pending] of each call tells whether its records are stored.
+var ErrDropped = errors.New("sekali: queued records were dropped")
+
+// dropped returns ErrDropped if the end of a client has failed queued records.
+func dropped(c *front.Client) error {
+	if n := c.Dropped(); n > 0 {
+		return fmt.Errorf("%w: %d were not acknowledged; call Appender.Flush before Close", ErrDropped, n)
+	}
+	return nil
 }
+
+// Pending is a call of [Appender.Append].
+type Pending struct{ call front.Pending }
 
 // Appender returns an Appender that sends, and waits out outages, until ctx ends.
 func (db *DB) Appender(ctx context.Context, topic string, o AppenderOptions) *Appender {
@@ -48,18 +58,20 @@ func (db *DB) Appender(ctx context.Context, topic string, o AppenderOptions) *Ap
 
 // Append copies records into the queue. They are placed and stored as by [DB.Append]. If the queue is full, it waits
 // for room until ctx ends, and then fails with [ErrFull]. After an error these records are not queued, and the other
-// calls go on: Flush does not report it.
+// calls go on: Flush does not report it. Once the Appender's own context has ended, the error is [ErrRejected].
 func (a *Appender) Append(ctx context.Context, rs ...Record) (*Pending, error) {
 	if a.err != nil {
 		return nil, a.err
 	}
-	records := toFront(rs)
+
+	var few [fewRecords]front.Record
+	records := appendFront(few[:0], rs)
 	call, err := a.queue.Append(ctx, records)
 	if err != nil {
 		return nil, err
 	}
 	a.ages.warn(ctx, a.topic, records)
-	return &Pending{call, a.topic, len(rs)}, nil
+	return &Pending{call}, nil
 }
 
 // Flush waits until all earlier calls have their outcome. It returns nil if every call is stored, and else the error of
@@ -69,11 +81,11 @@ func (a *Appender) Append(ctx context.Context, rs ...Record) (*Pending, error) {
 func (a *Appender) Flush(ctx context.Context) error { return cmp.Or(a.err, a.queue.Flush(ctx)) }
 
 // Done is closed when the call has its outcome. Calls get theirs in the order in which they were queued.
-func (p *Pending) Done() <-chan struct{} { return p.call.Done }
+func (p *Pending) Done() <-chan struct{} { return p.call.Done() }
 
 // Wait returns what [DB.Append] would. If ctx ends first, the error is [ErrUnknownOutcome], but the call goes on: wait
 // again, and do not repeat it.
 func (p *Pending) Wait(ctx context.Context) ([]Result, error) {
 	got, err := p.call.Wait(ctx)
-	return resultsOf(p.topic, p.records, got, err)
+	return resultsOf(p.call.Topic(), p.call.Records(), got, err)
 }

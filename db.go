@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"log/slog"
 	"net"
 	"sync"
@@ -17,7 +18,6 @@ import (
 type DB struct {
 	client *front.Client
 	caller front.Caller
-	shared *front.Combiner
 	close  func() error
 	log    *slog.Logger
 	ages   *ageWarner
@@ -27,11 +27,10 @@ type DB struct {
 func newDB(c *front.Client, log *slog.Logger, stop func() error) *DB {
 	leave := sync.OnceValue(func() error {
 		c.As(front.Owner).Leave()
-		return stop()
+		return errors.Join(stop(), dropped(c))
 	})
 	return &DB{client: c, caller: c.As(front.Owner), close: leave, log: log,
-		shared: &front.Combiner{Caller: c.As(front.Owner)},
-		ages:   &ageWarner{caller: c.As(front.Owner), log: log, clk: clock.Real()}}
+		ages: &ageWarner{caller: c.As(front.Owner), log: log, clk: clock.Real()}}
 }
 
 // ConnectOptions are the options of [Connect]. The zero value suits a PLAINTEXT listener.
@@ -109,8 +108,9 @@ func (db *DB) EnsureTopic(ctx context.Context, name string, partitions int32, se
 //
 // Small concurrent calls for a partition share a batch. Each still has its own results and errors, and its own context.
 func (db *DB) Append(ctx context.Context, topic string, rs ...Record) ([]Result, error) {
-	records := toFront(rs)
-	got, err := db.shared.Append(ctx, topic, records)
+	var few [fewRecords]front.Record
+	records := appendFront(few[:0], rs)
+	got, err := db.caller.Append(ctx, topic, records, front.AppendOptions{})
 	db.ages.check(ctx, topic, records, got)
 	return resultsOf(topic, len(rs), got, err)
 }

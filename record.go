@@ -1,6 +1,7 @@
 package sekali
 
 import (
+	"slices"
 	"time"
 
 	"sekali/internal/front"
@@ -61,8 +62,14 @@ type Stored struct {
 	At Position
 }
 
-func toFront(rs []Record) []front.Record {
-	out := make([]front.Record, len(rs))
+// fewRecords is how many records a call converts without an allocation.
+const fewRecords = 2
+
+func toFront(rs []Record) []front.Record { return appendFront(nil, rs) }
+
+// appendFront converts records, in the memory of the empty slice room if that is large enough.
+func appendFront(room []front.Record, rs []Record) []front.Record {
+	out := slices.Grow(room, len(rs))[:len(rs)]
 	for i := range rs {
 		r := &rs[i]
 		to := &out[i]

@@ -43,6 +43,15 @@ func (b *Builder) Grow(n int) {
 	b.b = slices.Grow(b.b, n)
 }
 
+// MoveTo goes on in the memory of buf, which must have room for the batch so far. The former memory is free
+// afterwards.
+func (b *Builder) MoveTo(buf []byte) {
+	buf = buf[:b.Len()]
+	clear(buf[:HeaderLen])
+	copy(buf, b.b)
+	b.b = buf
+}
+
 // Len is the size in bytes of the uncompressed batch so far, HeaderLen at least.
 func (b *Builder) Len() int { return max(len(b.b), HeaderLen) }
 

@@ -15,10 +15,10 @@ import (
 // condition puts the conditions of a tagged partition into its append, or rejects the batch and returns false.
 func (q *part) condition(t *store.Topic, tags *kmsg.Tags, in *plog.AppendIn) bool {
 	c, ok := fronttag.ConditionsOf(tags)
-	switch ids := &t.Config.IDs; {
+	switch {
 	case !ok:
 		q.answer.ErrorMessage = new("malformed conditions in the private tag of the partition")
-	case c.IDHeader != "" && (!ids.On() || ids.Header != c.IDHeader):
+	case !hasIDHeader(t, c.IDHeader):
 		q.answer.ErrorMessage = new("its sekali.dedup settings have just changed; check them and append again")
 		q.outcome(fronttag.DedupOff, 0)
 	default:
@@ -28,6 +28,11 @@ func (q *part) condition(t *store.Topic, tags *kmsg.Tags, in *plog.AppendIn) boo
 	}
 	q.refuse(kerr.InvalidRecord.Code, -1)
 	return false
+}
+
+// hasIDHeader reports whether a topic takes its ids from the header in which a batch has them; "": it has none.
+func hasIDHeader(t *store.Topic, header string) bool {
+	return header == "" || t.Config.IDs.On() && t.Config.IDs.Header == header
 }
 
 // outcome sets the verdict that a rejection of the part will carry.
@@ -53,9 +58,14 @@ func (q *part) judged(err error) {
 
 // tagDrops lists the records that a stored batch has lost.
 func (q *part) tagDrops(drops *plog.Drops) {
-	o := fronttag.Outcome{Verdict: fronttag.Dropped, Offset: drops.Base, Drops: make([]fronttag.Drop, len(drops.List))}
-	for i, d := range drops.List {
-		o.Drops[i] = fronttag.Drop(d)
-	}
+	o := fronttag.Outcome{Verdict: fronttag.Dropped, Offset: drops.Base, Drops: dropsOf(drops)}
 	o.Attach(&q.answer.UnknownTags)
+}
+
+func dropsOf(drops *plog.Drops) []fronttag.Drop {
+	all := make([]fronttag.Drop, len(drops.List))
+	for i, d := range drops.List {
+		all[i] = fronttag.Drop(d)
+	}
+	return all
 }

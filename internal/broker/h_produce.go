@@ -272,7 +272,7 @@ func (q *part) appended(s *Server, log *plog.Log, v batch.View, tp store.TP, err
 		q.rejected(log, tp, err)
 		return
 	}
-	q.countAppended(v)
+	countAppended(q.p.meter, v, &q.out, q.protected)
 	if !q.out.Duplicate {
 		s.metrics.Appended(len(v), keptRecords(v, &q.out))
 	} else if q.out.Mismatch {

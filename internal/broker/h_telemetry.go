@@ -10,6 +10,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/idmap"
 	"sekali/internal/metrics/telemetry"
+	"sekali/plog"
 	"sekali/wire"
 )
 
@@ -85,14 +86,16 @@ func protected(v batch.View, ids *idmap.Batch) bool {
 }
 
 // countAppended counts a batch that the log has stored or recognised.
-func (q *part) countAppended(v batch.View) {
-	m, all := q.p.meter, int(v.Count())
-	if q.out.Duplicate {
+func countAppended(m *telemetry.Meter, v batch.View, out *plog.AppendOut, protected bool) {
+	all := int(v.Count())
+	if out.Duplicate {
 		m.DroppedBySequence(all)
 		return
 	}
-	kept := keptRecords(v, &q.out)
-	if m.Stored(kept, q.protected); kept < all {
+
+	kept := keptRecords(v, out)
+	m.Stored(kept, protected)
+	if kept < all {
 		m.DroppedByID(all - kept)
 	}
 }

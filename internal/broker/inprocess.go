@@ -20,7 +20,8 @@ func (s *Server) openInProcess() {
 	l := &listener{cfg: Listener{Name: api.InProcessName}, inProcess: true, port: api.InProcessPort,
 		host: fmt.Sprintf(api.InProcessHost, s.nodeID)}
 	s.front = front.New(front.Local{Node: s.nodeID, Addr: fmt.Sprintf("%s:%d", l.host, l.port), Clock: s.clk,
-		Dial: s.dialAs, QuotaVersion: s.limiter.Version, Unfit: func() error { return diskHangs(s) }})
+		Dial: s.dialAs, Direct: newDirect(s).topic, QuotaVersion: s.limiter.Version,
+		Unfit: func() error { return diskHangs(s) }})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.inProcess = l

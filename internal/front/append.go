@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/batch"
+	"sekali/internal/front/fronttag"
 )
 
 const (
@@ -44,22 +45,38 @@ type topicPartition struct {
 	partition int32
 }
 
-// part is one batch of a call.
+// part is one batch: of a call that was planned, or an open one.
 type part struct {
 	partition int32
 	indexes   []int // of its records in the call
-	bytes     int   // of its batch
+	bytes     int   // of its batch, as planned
 	ids       bool
 	next      *part // of the same partition
 	follows   bool  // it is the next of another
+	open      openBatch
 
-	batch     batch.View // nil: to be built
-	err       *Error     // of the last attempt
-	done      bool       // stored, or failed for good
-	uncertain bool       // an attempt may have stored it
+	by       *producer // whose numbers it has; nil: it is to be built
+	sequence int32
+	batch    batch.View
+
+	err       *Error // of the last attempt
+	done      bool   // stored, or failed for good
+	uncertain bool   // an attempt may have stored it
+	base      int64  // of a part that is stored
+	drops     []fronttag.Drop
 }
 
-// appending is one call.
+func (p *part) isOpen() bool { return p.open.count > 0 }
+
+// count is the number of its records.
+func (p *part) count() int32 {
+	if p.isOpen() {
+		return p.open.count
+	}
+	return int32(len(p.indexes))
+}
+
+// appending is one call, or the sending of open batches, which has no records.
 type appending struct {
 	Caller
 	topic    string
@@ -69,60 +86,52 @@ type appending struct {
 	now      int64   // the timestamp of records that have none
 	skipping bool    // SkipLarge is in effect
 	parts    []*part // that of record 0 first
-	results  []Result
-	to       *route // by which it was divided
+	to       *route  // by which it was divided
 
 	// stumbled, if set, is called after each failed attempt. With true the call gives up.
-	stumbled    func(err *Error, uncertain bool) bool
-	merged      int             // where its records begin in its bundle
-	byPartition map[int32]*part // of a bundle
-
-	only struct { // saves a call of one record four allocations
-		part    part
-		parts   [1]*part
-		indexes [1]int
-		results [1]Result
-	}
+	stumbled func(err *Error, uncertain bool) bool
 }
 
 // Append stores records and returns when they are durable. Those of one partition are stored all or not at all, unless
 // o.Split is set. The results are nil if nothing was sent; else there is one for each record, and the error is the
-// first of theirs.
+// first of theirs. Small concurrent calls of one identity for one partition share a batch.
 func (c Caller) Append(ctx context.Context, topic string, records []Record, o AppendOptions) ([]Result, error) {
-	a, err := c.plan(ctx, topic, records, o)
+	if results, err, ok := c.appendShared(ctx, topic, records, &o); ok {
+		return results, err.orNil()
+	}
+
+	a, err := c.plan(ctx, topic, slices.Clone(records), o) // the copy lets the usual call keep its records on the stack
 	if err != nil || len(records) == 0 {
 		return nil, err.orNil()
 	}
-	return a.complete(ctx)
-}
-
-// complete sends what is still to be sent, and returns the outcome of the call.
-func (a *appending) complete(ctx context.Context) ([]Result, error) {
 	if err := a.store(ctx); err != nil {
-		return nil, err.about(a.records)
+		return nil, err.about(records)
 	}
+
 	results, err := a.finish()
 	return results, err.orNil()
 }
 
-// store delivers the parts that are not done. It fails only if it has sent nothing; other errors are in the parts.
+// store delivers the parts. It fails only if it has sent nothing; other errors are in the parts.
 func (a *appending) store(ctx context.Context) *Error {
-	if a.results != nil && !slices.ContainsFunc(a.parts, func(p *part) bool { return !p.done }) {
-		return nil
-	}
 	lent, err := a.c.producers.borrow(ctx, a.c)
 	if err != nil {
 		return err
 	}
 	defer a.c.producers.giveBack(lent)
-	a.run(func(parts []*part) { a.deliverAs(ctx, lent, parts) })
-	for _, p := range a.parts {
-		// A batch that may yet be stored must not share its sequence numbers with another.
-		if p.err != nil && p.uncertain || lent.item != nil && len(lent.item.sequences) > sequencesMax {
-			lent.item = nil
-		}
-	}
+
+	a.storeAs(ctx, lent)
 	return nil
+}
+
+func (a *appending) storeAs(ctx context.Context, lent *loan[producer]) {
+	a.run(func(parts []*part) { a.deliverAs(ctx, lent, parts) })
+
+	// A batch that may yet be stored must not share its sequence numbers with another.
+	doubtful := slices.ContainsFunc(a.parts, func(p *part) bool { return p.err != nil && p.uncertain })
+	if doubtful || lent.item != nil && len(lent.item.sequences) > sequencesMax {
+		lent.item = nil
+	}
 }
 
 // retry is Client.retry, which a.stumbled may end.
@@ -218,51 +227,25 @@ func checkRecords(topic string, records []Record, o *AppendOptions) *Error {
 	return nil
 }
 
-// finish puts the errors into the results.
-func (a *appending) finish() (_ []Result, first *Error) {
-	for _, p := range a.parts {
-		if p.err == nil {
-			continue
-		}
-		// No rejection speaks for an earlier attempt: that may still be on its way, or be stored under a producer id that
-		// the log has forgotten.
-		if p.uncertain {
-			p.err = p.err.unknown("append the records again with the same ids")
-		} else if p.ids {
-			p.err = p.err.about(a.records[p.indexes[0]:])
-		}
-		for _, i := range p.indexes {
-			a.results[i] = Result{Position: Position{a.topic, p.partition, -1}, Err: p.err}
-		}
-		if first == nil {
-			first = p.err
-		}
-	}
-	return a.results, first
-}
-
-// build makes the batch of a part, with the producer's next sequence numbers.
+// build makes the batch of a part, which takes the producer's next sequence numbers.
 func (a *appending) build(p *part, by *producer) {
+	key := topicPartition{a.topic, p.partition}
+	p.by, p.sequence = by, by.sequences[key]
+	by.sequences[key] = batch.SeqAdd(p.sequence, p.count())
+	if p.isOpen() {
+		p.batch = p.open.seal(by.pid, by.epoch, p.sequence)
+		return
+	}
+
 	var b batch.Builder
 	b.Grow(p.bytes)
-	var headers []batch.Header
-	for n, i := range p.indexes {
-		r := &a.records[i]
-		ms := a.timestamp(r)
-		if n == 0 {
-			b.BaseTime = ms
-		}
-		if headers = slices.Grow(headers[:0], len(r.Headers)); r.ID != "" {
-			headers = append(headers, batch.Header{Key: a.idHeader, Value: []byte(r.ID)})
-		}
-		for _, h := range r.Headers {
-			headers = append(headers, batch.Header{Key: h.Name, Value: h.Value})
-		}
-		b.Add(batch.Record{TimeDelta: ms - b.BaseTime, Key: r.Key, Value: r.Value, Headers: headers})
+	for _, i := range p.indexes {
+		encode(&b, &a.records[i], a.idHeader, a.now)
 	}
+
 	var attrs batch.Attrs
 	if by.txnID != nil {
 		attrs = batch.AttrTransactional
 	}
-	p.batch = b.Done(attrs, by.pid, by.epoch, by.sequences[topicPartition{a.topic, p.partition}])
+	p.batch = b.Done(attrs, by.pid, by.epoch, p.sequence)
 }

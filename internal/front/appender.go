@@ -1,40 +1,35 @@
 package front
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
-// callMemory and queuedMemory are what a queued call, and each of its records, take beyond their bytes.
-const callMemory, queuedMemory = 512, 192
+// flyingMax is how many bundles the own node is given before the first is flushed. It is the number of a producer's
+// batches that a log remembers, so each can still be recognised when it is sent again.
+const flyingMax = 5
 
-// Appender queues appends to a topic and stores them in their order. One bundle is under way at a time, and nothing is
-// sent after a failure, so that no partition gets a gap. It has a goroutine only while calls are queued.
+// Appender queues appends to a topic and stores them in their order. Nothing is sent after a failure, so that no
+// partition gets a gap. It has a goroutine only while calls are queued.
 type Appender struct {
 	caller   Caller
 	ctx      context.Context
 	topic    string
 	bytesMax int
 
+	// route is the topic's last known one; nil while nothing is queued. An outage takes the client's away, and the queue
+	// goes on filling by this one.
+	route atomic.Pointer[route]
+
 	mu     sync.Mutex
-	queue  []*Pending // those under way first
+	queue  []*bundle // those under way first
+	open   *bundle   // the last, while calls may join it
 	bytes  int
-	route  *route        // of the last call; nil while none is queued
 	failed *Error        // of the first call that failed; ErrUnknownOutcome if any is
-	freed  chan struct{} // closed when calls have left the queue; nil while nobody waits for that
-}
-
-// Pending is a queued call. Results and Err are those of Caller.Append, and are set before Done is closed.
-type Pending struct {
-	Done    chan struct{}
-	Results []Result
-	Err     error
-
-	call   *appending
-	memory int
+	freed  chan struct{} // closed when a bundle has left the queue; nil while nobody waits for that
 }
 
 // Appender returns an Appender that sends until ctx ends, and queues about bytesMax.
@@ -42,64 +37,105 @@ func (c Caller) Appender(ctx context.Context, topic string, bytesMax int) *Appen
 	return &Appender{caller: c, ctx: ctx, topic: topic, bytesMax: bytesMax}
 }
 
-// Append queues records, and waits only for room. It takes the slice and the headers, and copies their bytes. After an
-// error nothing is queued.
-func (q *Appender) Append(ctx context.Context, records []Record) (*Pending, error) {
-	a, err := q.plan(ctx, records)
+// Append queues records, and waits only for room. It keeps nothing of them. After an error nothing is queued.
+func (q *Appender) Append(ctx context.Context, records []Record) (Pending, error) {
+	if err := q.caller.c.ended(ctx); err != nil {
+		return Pending{}, err.about(records)
+	}
+
+	to := q.route.Load()
+	if to == nil {
+		to = q.caller.c.cachedRoute(q.topic)
+	}
+	if to != nil {
+		if all, ok := to.fit(records, new(AppendOptions)); ok {
+			return q.push(ctx, to, records, []portion{all})
+		}
+	}
+
+	a, err := q.plan(ctx, slices.Clone(records)) // the copy lets the usual call keep its records on the stack
 	if err != nil {
-		return nil, err
+		return Pending{}, err
 	}
-	a.own()
-	p := &Pending{Done: make(chan struct{}), call: a, memory: a.mergedBytes() + callMemory}
-	for i := range records {
-		p.memory += queuedMemory + headerMemory*len(records[i].Headers)
-	}
-	for {
-		freed, err := q.push(p)
-		if err != nil {
-			return nil, err
-		} else if freed == nil {
-			return p, nil
-		}
-		select {
-		case <-freed:
-		case <-ctx.Done():
-			return nil, &Error{Kind: ErrFull, Message: "the queue of appends is full", Cause: ctx.Err()}
-		}
-	}
+	return q.push(ctx, a.to, records, a.portions())
 }
 
-// plan is Caller.plan. An outage takes the topic's route away, and the queue then goes on filling by the last one.
+// plan is Caller.plan, which during an outage goes by the last route.
 func (q *Appender) plan(ctx context.Context, records []Record) (*appending, *Error) {
-	if q.caller.c.cachedRoute(q.topic) == nil {
-		q.mu.Lock()
-		to := q.route
-		q.mu.Unlock()
+	if to := q.route.Load(); to != nil && q.caller.c.cachedRoute(q.topic) == nil {
 		a := &appending{Caller: q.caller, topic: q.topic, records: records}
-		if to != nil && q.caller.c.ended(ctx) == nil && checkRecords(q.topic, records, &a.o) == nil && a.divide(to) == nil {
+		if checkRecords(q.topic, records, &a.o) == nil && a.divide(to) == nil {
 			return a, nil
 		}
 	}
 	return q.caller.plan(ctx, q.topic, records, AppendOptions{})
 }
 
-// push queues a call, or returns what to wait for.
-func (q *Appender) push(p *Pending) (<-chan struct{}, *Error) {
+// portions are the parts of a call that was planned without Split.
+func (a *appending) portions() []portion {
+	all := make([]portion, len(a.parts))
+	for i, p := range a.parts {
+		all[i] = portion{partition: p.partition, indexes: p.indexes, count: p.count(), ids: p.ids}
+		for _, n := range p.indexes {
+			all[i].bound += a.to.bound(&a.records[n])
+		}
+	}
+	return all
+}
+
+// push encodes a call into the last bundle, or into a new one.
+func (q *Appender) push(ctx context.Context, to *route, records []Record, portions []portion) (Pending, error) {
+	now, bound := q.caller.c.clk.Wall(), 0
+	for i := range portions {
+		bound += portions[i].bound
+	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	switch {
-	case q.failed != nil:
-		return nil, q.failed.behind()
-	case len(q.queue) == 0:
+	if err := q.awaitRoom(ctx, bound); err != nil {
+		return Pending{}, err
+	}
+
+	if len(q.queue) == 0 {
+		q.route.Store(to)
+		q.caller.c.drains.begin()
 		go q.drain()
-	case q.bytes+p.memory > q.bytesMax:
+	}
+	if q.open == nil || !q.open.takes(to, portions) {
+		q.open = newBundle(to)
+		q.queue = append(q.queue, q.open)
+	}
+
+	before := q.open.memory
+	call := q.open.add(records, portions, now)
+	q.bytes += q.open.memory - before
+	return call, nil
+}
+
+// awaitRoom is called under mu, which it gives up while it waits.
+func (q *Appender) awaitRoom(ctx context.Context, bytes int) *Error {
+	for {
+		switch {
+		case q.failed != nil:
+			return q.failed.behind()
+		case q.ctx.Err() != nil:
+			return &Error{Kind: ErrRejected, Message: "not queued, because the Appender's context has ended",
+				Cause: q.ctx.Err()}
+		case len(q.queue) == 0 || q.bytes+bytes <= q.bytesMax:
+			return nil
+		}
+
 		if q.freed == nil {
 			q.freed = make(chan struct{})
 		}
-		return q.freed, nil
+		freed := q.freed
+		q.mu.Unlock()
+		room := awaitClosed(ctx, freed)
+		q.mu.Lock()
+		if !room {
+			return &Error{Kind: ErrFull, Message: "the queue of appends is full", Cause: ctx.Err()}
+		}
 	}
-	q.queue, q.bytes, q.route = append(q.queue, p), q.bytes+p.memory, p.call.to
-	return nil, nil
 }
 
 // behind is the error of a call that is not sent because an earlier one has failed with e. It does not match e's kind,
@@ -114,101 +150,96 @@ func (e *Error) behind() *Error {
 	return later
 }
 
+// drain stores the bundles until the queue is empty.
 func (q *Appender) drain() {
-	q.mu.Lock()
-	queued, failed := q.queue, q.failed
-	q.mu.Unlock()
-	for len(queued) > 0 {
-		var b bundle
-		for len(b.calls) < len(queued) && b.add(queued[len(b.calls)].call) {
-			continue
+	defer q.caller.c.drains.end()
+	for more := true; more; {
+		if to, _, err := q.caller.route(q.ctx, q.topic); err == nil {
+			q.route.Store(to)
 		}
-		var all *appending
-		if failed == nil && len(b.calls) > 1 {
-			all = b.merge()
-			_ = all.store(q.ctx) // its calls find that nothing was sent
-		}
-		for _, p := range queued[:len(b.calls)] {
-			if all != nil {
-				p.call.absorb(all)
-			}
-			if failed != nil {
-				p.call.abandon(failed.behind())
-			} else if err := p.call.store(q.ctx); err != nil {
-				p.call.abandon(err)
-			}
-			results, err := p.call.finish()
-			p.call.records = nil // the results may lie in the call
-			p.Results, p.Err, p.call = results, err.orNil(), nil
-			if failed = cmp.Or(failed, err); p.unknown() && !failed.is(ErrUnknownOutcome) {
-				failed = failed.unknown("the results of the calls tell which records may be stored")
-			}
-		}
-		queued = q.pop(len(b.calls), failed)
+		more = q.send(q.take())
 	}
 }
 
-// pop ends the first n calls, and returns the others.
-func (q *Appender) pop(n int, failed *Error) []*Pending {
+// take returns the next bundles. One that calls can still join waits while there are others.
+func (q *Appender) take() (bundles []*bundle, failed *Error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, p := range q.queue[:n] {
-		q.bytes -= p.memory
-		close(p.Done)
+
+	n := len(q.queue)
+	if q.open != nil && n > 1 {
+		n--
+	} else {
+		q.open = nil
 	}
-	if q.queue, q.failed = slices.Delete(q.queue, 0, n), failed; q.freed != nil {
+	return slices.Clone(q.queue[:min(n, flyingMax)]), q.failed
+}
+
+// send gives bundles their outcome, one after the other, and reports whether others are queued.
+func (q *Appender) send(bundles []*bundle, failed *Error) (more bool) {
+	s := bundleSender{Caller: q.caller, ctx: q.ctx, failed: failed}
+	s.begin(bundles)
+	defer s.end()
+
+	for _, b := range bundles {
+		s.store(b)
+		more = q.pop(s.failed)
+	}
+	return more
+}
+
+// pop ends the first bundle, and reports whether there are others.
+func (q *Appender) pop(failed *Error) (more bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	b := q.queue[0]
+	q.queue = slices.Delete(q.queue, 0, 1)
+	q.bytes -= b.memory
+	q.failed = failed
+	close(b.done)
+
+	if q.freed != nil {
 		close(q.freed)
 		q.freed = nil
 	}
 	if len(q.queue) == 0 {
-		q.route = nil
+		q.route.Store(nil)
 	}
-	return q.queue
-}
-
-// abandon fails the parts that are still to be sent.
-func (a *appending) abandon(err *Error) {
-	a.makeResults()
-	for _, p := range a.parts {
-		if !p.done {
-			p.err = err
-		}
-	}
-}
-
-func (p *Pending) unknown() bool {
-	return slices.ContainsFunc(p.Results, func(r Result) bool { return errors.Is(r.Err, ErrUnknownOutcome) })
-}
-
-// Wait returns when the call has its outcome. If ctx ends first, the call goes on.
-func (p *Pending) Wait(ctx context.Context) ([]Result, error) {
-	select {
-	case <-p.Done:
-	case <-ctx.Done():
-	}
-	select {
-	case <-p.Done:
-		return p.Results, p.Err
-	default:
-		return nil, &Error{Kind: ErrUnknownOutcome, Message: "the append is still queued; wait again, and do not repeat it",
-			Cause: ctx.Err()}
-	}
+	return len(q.queue) > 0
 }
 
 // Flush waits for the calls that are queued, and returns the first failure of any call so far.
 func (q *Appender) Flush(ctx context.Context) error {
-	var last *Pending
+	var last *bundle
 	q.mu.Lock()
 	if n := len(q.queue); n > 0 {
 		last = q.queue[n-1]
 	}
 	q.mu.Unlock()
-	if last != nil {
-		if results, err := last.Wait(ctx); results == nil {
-			return err
-		}
+
+	if last != nil && !awaitClosed(ctx, last.done) {
+		return stillQueued(ctx)
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.failed.orNil()
+}
+
+// drains knows the Appenders that have calls queued, and counts the records that the client's end has failed.
+type drains struct {
+	running sync.RWMutex // each drain holds it for reading
+	dropped atomic.Int64
+}
+
+func (d *drains) begin() { d.running.RLock() }
+func (d *drains) end()   { d.running.RUnlock() }
+
+// Dropped returns how many records were queued in Appenders and have failed because the client was closed. It is called
+// after Close, and waits until all of them have their outcome.
+func (c *Client) Dropped() int64 {
+	c.drains.running.Lock()
+	defer c.drains.running.Unlock()
+	return c.drains.dropped.Load()
 }

@@ -1,114 +1,274 @@
 package front
 
 import (
-	"slices"
-	"time"
-
-	"sekali/batch"
+	"cmp"
+	"context"
+	"errors"
 )
 
-// recordGrowth is the most that a record grows behind those of other calls, by its length and its two deltas.
-const recordGrowth = 13
+const (
+	// bundleBytesMax ends a bundle over many partitions, so that the next can fill while it is stored.
+	bundleBytesMax = 4 << 20
+	// partMemory and pieceMemory are what a batch of a bundle, and a call's piece of it, take beyond their records.
+	partMemory, pieceMemory = 1 << openShiftMin, 48
+)
 
-// bundle is calls to one topic that are sent as one, with one batch for each partition.
+// bundle is calls of an Appender that are sent together, with one open batch for each partition.
 type bundle struct {
-	calls          []*appending
-	bytes, records int
+	to          *route
+	parts       []*part
+	byPartition map[int32]int32 // the place in parts
+	pieces      []piece         // in the order of the calls
+	indexes     map[int][]int   // by piece, for calls that were planned: its records in the call
+	memory      int
+
+	alone map[int]*part // by piece, after its batch was rejected: what became of it
+	done  chan struct{} // closed when every piece has its outcome
 }
 
-// mergedBytes bounds what a part adds to a batch of other calls.
-func (p *part) mergedBytes() int { return p.bytes - batch.HeaderLen + recordGrowth*len(p.indexes) }
-
-func (a *appending) mergedBytes() (n int) {
-	for _, p := range a.parts {
-		n += p.mergedBytes()
-	}
-	return n
+// piece is the records of one call in one batch. It has no pointer, since a bundle has thousands.
+type piece struct {
+	seat
+	part  int32
+	opens bool // it is the first of its call
+	ids   bool
 }
 
-// add takes a call, unless a batch might then be too large. The first always fits.
-func (b *bundle) add(a *appending) bool {
-	bytes := b.bytes + a.mergedBytes()
-	if len(b.calls) > 0 && batch.HeaderLen+bytes > min(int(a.to.BatchBytesMax), splitBytes) {
+// Pending is a queued call.
+type Pending struct {
+	bundle   *bundle
+	from, to int32 // its pieces
+	records  int32
+}
+
+func newBundle(to *route) *bundle {
+	return &bundle{to: to, byPartition: map[int32]int32{}, done: make(chan struct{})}
+}
+
+// takes reports whether a call that was divided by a route has room in the bundle.
+func (b *bundle) takes(to *route, portions []portion) bool {
+	if b.memory >= bundleBytesMax || to != b.to && to.Dedup != b.to.Dedup {
 		return false
 	}
-	b.calls, b.bytes, b.records = append(b.calls, a), bytes, b.records+len(a.records)
+
+	for i := range portions {
+		n, found := b.find(portions[i].partition)
+		if found && !b.parts[n].open.takes(to, &portions[i]) {
+			return false
+		}
+	}
 	return true
 }
 
-func (b *bundle) remove(a *appending) {
-	i := slices.Index(b.calls, a)
-	b.calls, b.bytes, b.records = slices.Delete(b.calls, i, i+1), b.bytes-a.mergedBytes(), b.records-len(a.records)
+func (b *bundle) find(partition int32) (n int32, found bool) {
+	if len(b.parts) == 1 { // faster than the map
+		return 0, b.parts[0].partition == partition
+	}
+	n, found = b.byPartition[partition]
+	return n, found
 }
 
-// merge returns the one call that has the records of all, in their order.
-func (b *bundle) merge() *appending {
-	last := b.calls[len(b.calls)-1]
-	all := &appending{Caller: last.Caller, topic: last.topic, idHeader: last.idHeader,
-		records: make([]Record, 0, b.records), byPartition: map[int32]*part{}}
-	for _, a := range b.calls {
-		a.merged = len(all.records)
-		for _, r := range a.records {
-			if r.Time.IsZero() {
-				r.Time = time.UnixMilli(a.now)
-			}
-			all.records = append(all.records, r)
+func (b *bundle) add(records []Record, portions []portion, now int64) Pending {
+	from := len(b.pieces)
+	for i := range portions {
+		s := &portions[i]
+		n, found := b.find(s.partition)
+		if !found {
+			n = int32(len(b.parts))
+			b.byPartition[s.partition] = n
+			b.parts = append(b.parts, &part{partition: s.partition})
+			b.memory += partMemory
 		}
-		for _, p := range a.parts {
-			into := all.byPartition[p.partition]
-			if into == nil {
-				into = &part{partition: p.partition, bytes: batch.HeaderLen,
-					indexes: make([]int, 0, b.records/len(last.to.leaders))}
-				all.byPartition[p.partition], all.parts = into, append(all.parts, into)
-			}
-			for _, i := range p.indexes {
-				into.indexes = append(into.indexes, a.merged+i)
-			}
-			into.bytes, into.ids = into.bytes+p.mergedBytes(), into.ids || p.ids
+
+		if s.indexes != nil {
+			b.indexes = setIn(b.indexes, len(b.pieces), s.indexes)
 		}
+
+		p := b.parts[n]
+		before := p.open.builder.Len()
+		first := p.add(b.to, records, s, now)
+		b.memory += p.open.builder.Len() - before + pieceMemory + 8*len(s.indexes)
+		b.pieces = append(b.pieces, piece{seat{first, s.count}, n, i == 0, s.ids})
 	}
-	return all
+	return Pending{b, int32(from), int32(len(b.pieces)), int32(len(records))}
 }
 
-// absorb takes the call's share of what became of its bundle. A part that is surely not stored stays to be sent.
-func (a *appending) absorb(all *appending) {
-	a.makeResults()
-	for _, p := range a.parts {
-		switch sent := all.byPartition[p.partition]; {
-		case sent.done && sent.err == nil:
-			for _, i := range p.indexes {
-				a.results[i] = all.results[a.merged+i]
-			}
-			p.done = true
-		case sent.uncertain:
-			p.err, p.uncertain, p.done = sent.err, true, true
-			if sent.done { // the rejection may speak of another call's record
-				p.err = errorf(ErrRejected, "a batch with other calls' records got no response, and its repeat failed (%v)",
-					sent.err.Kind)
-			}
+func setIn[V any](m map[int]V, key int, value V) map[int]V {
+	if m == nil {
+		m = map[int]V{}
+	}
+	m[key] = value
+	return m
+}
+
+// outcome returns the batch in which a piece was sent last, and its seat there.
+func (b *bundle) outcome(i int) (*part, seat) {
+	if p := b.alone[i]; p != nil {
+		return p, seat{0, b.pieces[i].count}
+	}
+	return b.parts[b.pieces[i].part], b.pieces[i].seat
+}
+
+// separate gives each piece of a rejected batch a batch of its own.
+func (b *bundle) separate(rejected int32) {
+	var own []*part
+	var ends []int32
+	for i, piece := range b.pieces {
+		if piece.part == rejected {
+			p := &part{partition: b.parts[rejected].partition, indexes: b.indexes[i], ids: piece.ids}
+			b.alone = setIn(b.alone, i, p)
+			own, ends = append(own, p), append(ends, piece.first+piece.count)
+		}
+	}
+
+	b.parts[rejected].open.deal(func(n int32) *openBatch {
+		if n == ends[0] {
+			own, ends = own[1:], ends[1:]
+		}
+		return &own[0].open
+	})
+}
+
+// Done is closed when the call has its outcome.
+func (p Pending) Done() <-chan struct{} { return p.bundle.done }
+
+// Topic is where the call's records go.
+func (p Pending) Topic() string { return p.bundle.to.Name }
+
+// Records is how many the call has.
+func (p Pending) Records() int { return int(p.records) }
+
+// Wait returns what Caller.Append would, once the call has its outcome. If ctx ends first, the call goes on.
+func (p Pending) Wait(ctx context.Context) ([]Result, error) {
+	b := p.bundle
+	if !awaitClosed(ctx, b.done) {
+		return nil, stillQueued(ctx)
+	}
+
+	results := make([]Result, p.records)
+	var first *Error
+	for i := int(p.from); i < int(p.to); i++ {
+		sent, at := b.outcome(i)
+		err := sent.failure()
+		sent.fill(results, b.to.Name, at, b.indexes[i], err)
+		first = cmp.Or(first, err)
+	}
+	return results, first.orNil()
+}
+
+func stillQueued(ctx context.Context) *Error {
+	return &Error{Kind: ErrUnknownOutcome, Message: "the append is still queued; wait again, and do not repeat it",
+		Cause: ctx.Err()}
+}
+
+// bundleSender stores consecutive bundles of an Appender with one producer.
+type bundleSender struct {
+	Caller
+	ctx    context.Context
+	failed *Error // see Appender.failed
+
+	lent    *loan[producer]
+	refused *Error // why there is no loan
+}
+
+// begin borrows the producer. The own node gets all bundles at once, as far as it takes them, so that one is written
+// while the one before is flushed.
+func (s *bundleSender) begin(bundles []*bundle) {
+	if s.failed != nil {
+		return
+	}
+	s.lent, s.refused = s.c.producers.borrow(s.ctx, s.c)
+
+	topic := s.direct(s.ctx, bundles[0].to.Name)
+	if s.lent == nil || s.lent.item == nil || topic == nil {
+		return
+	}
+	for _, b := range bundles {
+		if !s.sendingOpen(b.to).writeDirect(topic, s.lent.item, b.parts) {
+			return
 		}
 	}
 }
 
-// own replaces the bytes of the call's records with copies. The records and their headers must be the call's already.
-func (a *appending) own() {
-	size := 0
-	for _, p := range a.parts {
-		size += p.bytes - batch.HeaderLen
+func (s *bundleSender) end() {
+	if s.lent != nil {
+		s.c.producers.giveBack(s.lent)
 	}
-	slab := make([]byte, 0, size)
-	move := func(b *[]byte) {
-		if at := len(slab); *b != nil {
-			slab = append(slab, *b...)
-			*b = slab[at:]
+}
+
+// store gives every call of a bundle its outcome.
+func (s *bundleSender) store(b *bundle) {
+	s.attempt(b.to, b.parts)
+
+	sound := true
+	for n, p := range b.parts {
+		sound = sound && p.err == nil
+		if p.needsOwnAttempts() && s.sends() {
+			b.separate(int32(n))
+		}
+		p.hideRejection()
+		p.release()
+	}
+
+	for from := 0; !sound && from < len(b.pieces); {
+		to := from + 1
+		for to < len(b.pieces) && !b.pieces[to].opens {
+			to++
+		}
+		s.storeCall(b, from, to)
+		from = to
+	}
+}
+
+func (s *bundleSender) sends() bool { return s.failed == nil && s.refused == nil }
+
+// attempt delivers parts, unless an earlier call has failed.
+func (s *bundleSender) attempt(to *route, parts []*part) {
+	if s.sends() {
+		s.sendingOpen(to, parts...).storeAs(s.ctx, s.lent)
+		return
+	}
+
+	why := s.refused
+	if s.failed != nil {
+		why = s.failed.behind()
+	}
+	awaitDirect(s.ctx, parts)
+	for _, p := range parts {
+		if !p.done {
+			p.err = why
 		}
 	}
-	for i := range a.records {
-		r := &a.records[i]
-		move(&r.Key)
-		move(&r.Value)
-		for j := range r.Headers {
-			move(&r.Headers[j].Value)
+}
+
+// storeCall sends those pieces of a call that go alone, and notes the call's failure.
+func (s *bundleSender) storeCall(b *bundle, from, to int) {
+	var own []*part
+	for i := from; i < to; i++ {
+		if p := b.alone[i]; p != nil {
+			own = append(own, p)
+		}
+	}
+	if own != nil {
+		s.attempt(b.to, own)
+	}
+	for _, p := range own {
+		p.release()
+	}
+
+	for i := from; i < to; i++ {
+		sent, at := b.outcome(i)
+		err := sent.failure()
+		if err == nil {
+			continue
+		}
+
+		s.failed = cmp.Or(s.failed, err)
+		if sent.uncertain && !s.failed.is(ErrUnknownOutcome) {
+			s.failed = s.failed.unknown("the results of the calls tell which records may be stored")
+		}
+		if errors.Is(err, ErrClosed) {
+			s.c.drains.dropped.Add(int64(at.count))
 		}
 	}
 }

@@ -28,12 +28,12 @@ func (c Caller) plan(ctx context.Context, topic string, records []Record, o Appe
 
 func (a *appending) divide(to *route) *Error {
 	a.to, a.parts, a.idHeader, a.now = to, nil, to.Dedup.Header, a.c.clk.Wall()
-	own, most := a.ownPartition(to), int(to.BatchBytesMax)
+	own, most := a.o.ownPartition(to), int(to.BatchBytesMax)
 	open := map[int32]*part{} // the last of each partition
 	var p *part
 	for i := range a.records {
 		r := &a.records[i]
-		n := a.place(r, to, own)
+		n := a.o.place(r, to, own)
 		if p == nil || p.partition != n {
 			p = open[n]
 		}
@@ -59,7 +59,7 @@ func (a *appending) divide(to *route) *Error {
 		case size > most:
 			return a.tooLarge(p, most)
 		case p == nil:
-			p = a.newPart(n, len(to.leaders))
+			p = &part{partition: n, indexes: make([]int, 0, min(len(a.records)/len(to.leaders)+1, 4096))}
 			if before := open[n]; before != nil {
 				before.next, p.follows = p, true
 			}
@@ -73,27 +73,6 @@ func (a *appending) divide(to *route) *Error {
 	return nil
 }
 
-// newPart returns an empty part, of a topic with so many partitions.
-func (a *appending) newPart(partition int32, partitions int) *part {
-	if len(a.records) > 1 {
-		return &part{partition: partition, indexes: make([]int, 0, min(len(a.records)/partitions+1, 4096))}
-	}
-	a.only.part = part{partition: partition, indexes: a.only.indexes[:0]}
-	a.parts = a.only.parts[:0]
-	return &a.only.part
-}
-
-// makeResults gives the call its results, unless it has them.
-func (a *appending) makeResults() {
-	switch {
-	case a.results != nil:
-	case len(a.records) == 1:
-		a.results = a.only.results[:]
-	default:
-		a.results = make([]Result, len(a.records))
-	}
-}
-
 // tooLarge is the error of a record that does not fit into p, or with nil into any batch.
 func (a *appending) tooLarge(p *part, most int) *Error {
 	if p == nil {
@@ -105,27 +84,28 @@ func (a *appending) tooLarge(p *part, most int) *Error {
 }
 
 // ownPartition is where the records of the call go that name none.
-func (a *appending) ownPartition(to *route) int32 {
+func (o *AppendOptions) ownPartition(to *route) int32 {
 	own := to.nextInTurn()
-	if a.o.Together != "" {
-		own = partitionOf(&Record{ID: a.o.Together}, int32(len(to.leaders)), own)
+	if o.Together != "" {
+		own = partitionOf(&Record{ID: o.Together}, int32(len(to.leaders)), own)
 	}
 	return own
 }
 
-func (a *appending) place(r *Record, to *route, own int32) int32 {
+func (o *AppendOptions) place(r *Record, to *route, own int32) int32 {
 	switch {
-	case a.o.Expect != nil:
-		return a.o.Expect.Partition
-	case a.o.Together != "" && r.Partition == nil && r.Key == nil:
+	case o.Expect != nil:
+		return o.Expect.Partition
+	case o.Together != "" && r.Partition == nil && r.Key == nil:
 		return own
 	}
 	return partitionOf(r, int32(len(to.leaders)), own)
 }
 
-func (a *appending) timestamp(r *Record) int64 {
+// timestamp returns the milliseconds that a record is stored with.
+func timestamp(r *Record, now int64) int64 {
 	if r.Time.IsZero() {
-		return a.now
+		return now
 	}
 	return r.Time.UnixMilli()
 }
@@ -134,7 +114,8 @@ func (a *appending) timestamp(r *Record) int64 {
 func (a *appending) sizeWith(p *part, r *Record) int {
 	size, offsetDelta, timeDelta := batch.HeaderLen, 0, int64(0)
 	if p != nil {
-		size, offsetDelta, timeDelta = p.bytes, len(p.indexes), a.timestamp(r)-a.timestamp(&a.records[p.indexes[0]])
+		size, offsetDelta = p.bytes, len(p.indexes)
+		timeDelta = timestamp(r, a.now) - timestamp(&a.records[p.indexes[0]], a.now)
 	}
 	body := 1 + varintLen(timeDelta) + varintLen(int64(offsetDelta)) + fieldLen(len(r.Key)) + fieldLen(len(r.Value))
 	headers := int64(len(r.Headers))
@@ -155,7 +136,6 @@ func fieldLen(n int) int { return varintLen(int64(n)) + n }
 // run delivers the parts in rounds. A partition's next batch is sent only when the one before is stored, so that a
 // failure leaves no gap in its records.
 func (a *appending) run(deliver func([]*part)) {
-	a.makeResults()
 	var round []*part
 	for _, p := range a.parts {
 		if !p.follows && !p.done {

@@ -36,7 +36,7 @@ func splitRecords(t *testing.T) *appending {
 func TestSplitKnowsTheSizeOfEachBatch(t *testing.T) {
 	a := splitRecords(t)
 	for _, p := range a.parts {
-		if a.build(p, &producer{}); len(p.batch) != p.bytes || p.bytes > testBatchBytes {
+		if a.build(p, &producer{sequences: map[topicPartition]int32{}}); len(p.batch) != p.bytes || p.bytes > testBatchBytes {
 			t.Fatalf("a batch has %d bytes, and %d were planned", len(p.batch), p.bytes)
 		}
 	}

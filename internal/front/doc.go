@@ -6,8 +6,11 @@
 //
 //	conn, remote, throttle     connections, each with one request at a time; logins; quotas
 //	route                      the cached leaders and coordinators
-//	append, divide, produce    an append: its batches, their producer, their outcomes
-//	combine, bundle, appender  appends that share a batch, or do not wait
+//	append, divide, produce    an append: its batches, their producer, their requests
+//	outcome                    the results of a batch, for each of its calls
+//	openbatch                  a batch that calls encode their records into
+//	lane, appender, bundle     appends that share such a batch, or do not wait for it
+//	direct                     the own node's logs, for what succeeds without a request
 //	read, lend, feed           reads of one partition, and of a whole topic
 //	writer, tx, claim, taken   transactions, and the offsets that they move
 //	queue*, receipt            taking, acknowledging and claiming the records of a queue
@@ -18,7 +21,7 @@
 // been applied: if so it fails with ErrUnknownOutcome, since the other kinds say that the call has stored nothing.
 //
 // Calls run on their caller's goroutine, and wait for those that they start for several leaders. Four kinds outlive a
-// call: the senders of a Combiner and of an Appender, the fetches of a Feed, and the requests with which takes wait.
+// call: the senders of a lane and of an Appender, the fetches of a Feed, and the requests with which takes wait.
 // Client.mu guards only the caches, and is never held during a request. Writer.turn is held for a whole transaction,
 // and within it transaction.mu for each step. A producer needs no lock, because it is lent to one call at a time.
 //

@@ -59,8 +59,15 @@ const IDsAdvice = "; this tells nothing of earlier attempts, so keep the same id
 
 // about returns the error, which may be nil, as the failure to append records.
 func (e *Error) about(records []Record) *Error {
-	if e == nil || e.is(ErrConflict) || e.is(ErrMoved) || e.is(ErrUnknownOutcome) ||
-		!slices.ContainsFunc(records, func(r Record) bool { return r.ID != "" }) {
+	if !slices.ContainsFunc(records, func(r Record) bool { return r.ID != "" }) {
+		return e
+	}
+	return e.withIDs()
+}
+
+// withIDs is about for records of which some have ids.
+func (e *Error) withIDs() *Error {
+	if e == nil || e.is(ErrConflict) || e.is(ErrMoved) || e.is(ErrUnknownOutcome) {
 		return e
 	}
 	advised := *e

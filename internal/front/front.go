@@ -74,6 +74,8 @@ type Client struct {
 	conns     connPool
 	producers *lender[producer]
 	writers   *lender[Writer]
+	lanes     lanes
+	drains    drains
 	throttles throttles
 	waits     queueWaits
 	queues    knownQueues
@@ -95,6 +97,8 @@ type Local struct {
 	Clock clock.Clock
 	// Dial connects to the node that Metadata lists under addr. It returns ErrClosed once the own node stops.
 	Dial func(addr string, as Identity) (net.Conn, error)
+	// Direct, if set, returns a topic for the calls of Owner, or nil if they have to send requests.
+	Direct func(topic string) DirectTopic
 	// QuotaVersion rises with each change of the quotas, and is 0 while there has been none.
 	QuotaVersion func() uint64
 	// Unfit, unless nil, returns why callers should turn to another node at once, or nil. It ends all retries.
@@ -112,7 +116,7 @@ func newClient(clk clock.Clock, id string, seeds []string) *Client {
 	return &Client{
 		clk: clk, seeds: seeds, closed: make(chan struct{}), decoding: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		format:    kmsg.NewRequestFormatter(kmsg.FormatterClientID(id)),
-		producers: newLender[producer](), writers: newLender[Writer](),
+		producers: newLender[producer](), writers: newLender[Writer](), lanes: lanes{last: map[lane]*group{}},
 		nodes: map[int32]string{}, topics: map[string]*route{}, coordinators: map[coordinatorKey]string{},
 	}
 }

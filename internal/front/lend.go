@@ -63,13 +63,18 @@ type bufferedFetch struct {
 	own, pooled *[]byte
 }
 
+// take returns the memory for the response.
+func (f *bufferedFetch) take() *[]byte {
+	if f.own != nil {
+		return f.own
+	}
+	f.pooled = buffers.Get().(*[]byte)
+	return f.pooled
+}
+
 // buffer is called when the response arrives, so that a Fetch that waits holds no memory.
 func (f *bufferedFetch) buffer(n int) []byte {
-	b := f.own
-	if b == nil {
-		b = buffers.Get().(*[]byte)
-		f.pooled = b
-	}
+	b := f.take()
 	if cap(*b) < n {
 		*b = make([]byte, n+n/8) // the next response may be slightly larger
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/batch"
 	"sekali/internal/front/fronttag"
 )
 
@@ -32,10 +31,39 @@ type produceCall struct {
 
 // deliver sends parts until each is stored or has an error. A batch that is sent again has the same sequence numbers.
 func (a *appending) deliver(ctx context.Context, by *producer, parts []*part) {
-	for _, p := range parts {
-		a.build(p, by)
+	if parts[0].isOpen() && parts[0].by == nil {
+		if topic := a.direct(ctx, a.topic); topic != nil {
+			a.writeDirect(topic, by, parts)
+		}
 	}
-	open := slices.Clone(parts)
+	awaitDirect(ctx, parts)
+
+	var open []*part
+	for _, p := range parts {
+		switch {
+		case p.done:
+		case p.by == by:
+			open = append(open, p)
+		case p.uncertain: // under other numbers it could be stored twice
+			p.err = errorf(ErrUnavailable, "no acknowledgement, and the batch's producer was given up meanwhile")
+		default:
+			a.build(p, by)
+			open = append(open, p)
+		}
+	}
+	if open != nil {
+		a.request(ctx, by, open)
+	}
+
+	for _, p := range parts {
+		if p.err != nil && p.by == by {
+			by.sequences[topicPartition{a.topic, p.partition}] = p.sequence
+		}
+	}
+}
+
+// request is deliver for parts that have their numbers. It takes the slice.
+func (a *appending) request(ctx context.Context, by *producer, open []*part) {
 	mono, wall := a.c.clk.Mono(), a.c.clk.Wall() // only the second counts the time that a machine sleeps
 	err := a.retry(ctx, func() *Error {
 		to, _, err := a.route(ctx, a.topic)
@@ -57,12 +85,6 @@ func (a *appending) deliver(ctx context.Context, by *producer, parts []*part) {
 	})
 	for _, p := range open {
 		p.err = err
-	}
-	for _, p := range parts {
-		if p.err == nil {
-			key := topicPartition{a.topic, p.partition}
-			by.sequences[key] = batch.SeqAdd(by.sequences[key], int32(len(p.indexes)))
-		}
 	}
 }
 
@@ -129,9 +151,7 @@ func (a *appending) settle(p *part, resp *kmsg.ProduceResponseTopicPartition) {
 	outcome := fronttag.OutcomeOf(&resp.UnknownTags)
 	if p.err = partitionError(resp.ErrorCode, resp.ErrorMessage, a.topic); p.err != nil {
 		if len(resp.ErrorRecords) > 0 {
-			if n := resp.ErrorRecords[0].RelativeOffset; n >= 0 && int(n) < len(p.indexes) {
-				p.err.Message = fmt.Sprintf("record %d: %s", p.indexes[n], p.err.Message)
-			}
+			p.blame(resp.ErrorRecords[0].RelativeOffset)
 		}
 		p.uncertain = p.uncertain || outcome.Verdict < fronttag.Rejected
 		a.explain(p, &outcome)
@@ -141,14 +161,20 @@ func (a *appending) settle(p *part, resp *kmsg.ProduceResponseTopicPartition) {
 	if outcome.Verdict == fronttag.Dropped {
 		base = outcome.Offset
 	}
-	for n, i := range p.indexes {
-		a.results[i].Position = Position{a.topic, p.partition, base + int64(n)}
+	p.stored(base, outcome.Drops)
+}
+
+// blame names in the part's error the record that has a number in its batch.
+func (p *part) blame(n int32) {
+	if n < 0 || n >= p.count() {
+		return
 	}
-	for _, d := range outcome.Drops {
-		if d.Index >= 0 && int(d.Index) < len(p.indexes) {
-			a.results[p.indexes[d.Index]] = Result{Position: Position{a.topic, d.Partition, d.Offset}, Duplicate: true}
-		}
+
+	inCall := int(n)
+	if p.indexes != nil {
+		inCall = p.indexes[n]
 	}
+	p.err.Message = fmt.Sprintf("record %d: %s", inCall, p.err.Message)
 }
 
 // explain refines the error of a part by the broker's verdict.

@@ -51,7 +51,7 @@ func (t *Topic) CheckNotBefore(value []byte, timestamp, now int64) error {
 func (a *appending) checkNotBefore(r *Record) error {
 	for _, h := range r.Headers {
 		if h.Name == share.NotBeforeHeader {
-			if err := a.to.CheckNotBefore(h.Value, a.timestamp(r), a.now); err != nil {
+			if err := a.to.CheckNotBefore(h.Value, timestamp(r, a.now), a.now); err != nil {
 				return err
 			}
 		}

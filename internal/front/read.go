@@ -103,9 +103,9 @@ func (c Caller) End(ctx context.Context, at Position, uncommitted bool) (end int
 		if err != nil {
 			return err
 		}
-		found, err := c.listOffsets(ctx, addr, to.Name, []int32{at.Partition}, Latest, uncommitted)
+		end, err = c.offsetAt(ctx, to, addr, Position{to.Name, at.Partition, Latest}, uncommitted)
 		if err == nil {
-			end, id = found[0], to.ID
+			id = to.ID
 		}
 		return err
 	})
@@ -123,12 +123,16 @@ func (r *reading) fetch(ctx context.Context, to *route, wait time.Duration) *Err
 		return err
 	}
 	if next.Offset < 0 {
-		found, err := r.listOffsets(ctx, addr, to.Name, []int32{next.Partition}, next.Offset, r.o.Uncommitted)
+		found, err := r.offsetAt(ctx, to, addr, *next, r.o.Uncommitted)
 		if err != nil {
 			return err
 		}
-		next.Offset = found[0]
+		next.Offset = found
 	}
+	if err, ok := r.fetchDirect(ctx, to, addr); ok {
+		return err
+	}
+
 	wait = min(max(wait, 0), fetchWaitMax)
 	req := &bufferedFetch{FetchRequest: r.request(to, wait), own: r.to.Buffer}
 	defer req.release()
