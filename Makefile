@@ -24,7 +24,7 @@ SWEEPS := [A-Za-z]*(Crash|Death|Paused)AtEvery(Step|FileChange)|EveryCrash[A-Za-
 SWEEPS := $(SWEEPS)|F1TornTail|F4DiskFull|NoFlippedBitChangesTheContent|HarmedMemberNeverVotesAndReturnsAsANewOne|BatchVanishes
 SWEEPS := $(SWEEPS)|I1LengthsThatLie|ClientWritesThroughEveryOneWayCut|Damage|Cluster|Transactions|Recipe
 SWEEPS := $(SWEEPS)|[A-Za-z]*AfterEveryWrite|Model|OneNode|ThreeNodes|TieredPartitionReadsLikeItsTwin
-SWEEPS := $(SWEEPS)|Simulation|Mend|Repair|Year|WhatAnImportChanges
+SWEEPS := $(SWEEPS)|Simulation|Mend|Repair|Year|AThousandBriefLivesDoWhatIsDue|WhatAnImportChanges
 SWEEPS := Test($(SWEEPS)|RepairKeepsOutcomesOfLostSegments|RepairOfInterleavedTransactions|Mend(Journals|Wide|Crash)|CheckCrash)
 
 # Tests with daemons spend much of their time waiting, so more packages and tests run at once than there are cores.

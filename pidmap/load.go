@@ -54,7 +54,11 @@ const pendingTxn = 1<<32 - 1
 
 func (l *loader) producer(p *Producer) error {
 	m := l.m
-	touch := clamp(int64(m.now) + p.Touch/100 - l.idle/100)
+	since := l.idle
+	if p.PID == lossPID {
+		since = 0 // a rejection restarts its expiry, and leaves no trace in the log
+	}
+	touch := clamp(int64(m.now) + p.Touch/100 - since/100)
 	if p.TxnFirst < 0 && m.expire > 0 && m.expired(touch) {
 		return nil
 	}

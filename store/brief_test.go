@@ -2,12 +2,14 @@ package store
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"sekali/internal/clock"
 	"sekali/internal/vfs"
+	"sekali/plog"
 )
 
 // restartAfter stops a store, and starts it again after a downtime that the uptime confirms.
@@ -115,4 +117,73 @@ func TestTheScrubGetsItsTurnInBriefRuns(t *testing.T) {
 			mustClose(t, n)
 		}
 	})
+}
+
+// writeTenTimes creates a topic with a segment for each of ten values of one key.
+func writeTenTimes(t *testing.T, n *node, set map[string]string) *plog.Log {
+	t.Helper()
+	set["internal.segment.bytes"] = "15000"
+	n.create(t, "t", 1, set)
+	l := log(t, n, "t", 0)
+	for i := range int32(10) {
+		putKey(t, l, i, "key", strings.Repeat("v", 10_000))
+	}
+	return l
+}
+
+func TestTheCleanerLooksSoonAfterAStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := mustStart(t, vfs.NewMem(), func(c *Config) { c.Clock = clock.Real() })
+		l := writeTenTimes(t, n, map[string]string{"cleanup.policy": "compact"})
+
+		time.Sleep(2 * cleanFirst)
+		if l.Size() > 25_000 {
+			t.Errorf("%d bytes are left", l.Size())
+		}
+		mustClose(t, n)
+	})
+}
+
+func TestAStopFinishesWhatIsDue(t *testing.T) {
+	for _, set := range []map[string]string{{"cleanup.policy": "compact"}, {"retention.bytes": "12000"}} {
+		n := mustStart(t, vfs.NewMem(), nil)
+		l := writeTenTimes(t, n, set)
+
+		FinishDue(t.Context(), n.s, time.Second)
+		if l.Size() > 25_000 || l.Size() < 10_000 {
+			t.Errorf("%v: %d bytes are left", set, l.Size())
+		}
+		mustClose(t, n)
+	}
+}
+
+func TestAStopWithNothingDueFlushesNoMore(t *testing.T) {
+	flushes := func(finish bool) int64 {
+		disk := vfs.Inject(vfs.NewMem())
+		n := mustStart(t, disk, nil)
+		n.create(t, "plain", 2, nil)
+		n.create(t, "compacted", 1, map[string]string{"cleanup.policy": "compact"})
+		n.create(t, "ids", 1, idSet("window.ms", "1h"))
+		for run := range int32(5) {
+			n = restartAfter(t, n, time.Second)
+			putKey(t, log(t, n, "plain", 0), run, "k", "v")
+			putKey(t, log(t, n, "compacted", 0), run, "k", "v")
+			_, err := appendID(log(t, n, "ids", 0), string(rune('a'+run)))
+			ok(t, err)
+		}
+
+		var count atomic.Int64
+		for _, op := range []string{"datasync", "syncdir"} {
+			disk.Add(vfs.Rule{Op: op, Do: func() { count.Add(1) }})
+		}
+		if finish {
+			FinishDue(t.Context(), n.s, time.Second)
+		}
+		mustClose(t, n)
+		return count.Load()
+	}
+
+	if with, without := flushes(true), flushes(false); with > without || without == 0 {
+		t.Errorf("%d flushes, and %d without FinishDue", with, without)
+	}
 }

@@ -42,12 +42,24 @@ func (c CleanConfig) WithDefaults() CleanConfig {
 	return c
 }
 
-// cleanLoop compacts one log after the other until the store closes.
+// cleanFirst is the longest wait for the cleaner's first look: a run may be shorter than a backoff.
+const cleanFirst = time.Second
+
+// cleanLoop compacts one log after the other until the store closes or FinishDue takes over.
 func (s *Store) cleanLoop() {
-	for busy := false; busy || s.backOff(); {
+	s.sched.handover.cleaner.Lock()
+	defer s.sched.handover.cleaner.Unlock()
+
+	if !s.idle(min(cleanFirst, s.tuning.Load().clean.Every)) {
+		return
+	}
+	for busy := s.cleanRound(false); !s.ending() && (busy || s.backOff()); {
 		busy = s.cleanRound(busy)
 	}
 }
+
+// ending reports whether background work is to stop.
+func (s *Store) ending() bool { return s.closing.Load() || s.sched.handover.hasBegun() }
 
 // cleanRound is CleanDirtiest. After a pause it first checkpoints the compacted logs: a rolled segment is cleanable
 // only below the recovery point, and one that still waits for its turn in Tick would otherwise miss a whole pause.
@@ -69,7 +81,7 @@ func (s *Store) findTombstones() {
 	pace := pacer{s: s, rate: c.Rate, began: s.c.Clock.Mono()}
 	s.parts(func(p *part) {
 		l, now := p.log.Load(), s.c.Clock.Mono()
-		if l == nil || now < p.cleanAfter || now-pace.began > c.Every || s.closing.Load() || IsInternalName(p.tp.Topic) {
+		if l == nil || now < p.cleanAfter || now-pace.began > c.Every || s.ending() || IsInternalName(p.tp.Topic) {
 			return
 		}
 		if plog.FindTombstones(l, plog.CleanIn{Now: s.calm.Wall(), Pace: pace.wait}) != nil { // told by the log
@@ -84,7 +96,7 @@ func (s *Store) checkpointCompacted() {
 			continue
 		}
 		for _, p := range t.parts {
-			if l := p.log.Load(); l != nil && !s.closing.Load() {
+			if l := p.log.Load(); l != nil && !s.ending() {
 				l.Tick(s.calm.Wall()) // ends the snapshot that an earlier roll began
 				l.Tick(s.calm.Wall()) // takes one that covers the rolls since
 			}
@@ -92,13 +104,15 @@ func (s *Store) checkpointCompacted() {
 	}
 }
 
-// idle waits; false: the store closes.
+// idle waits; false: the store is ending.
 func (s *Store) idle(d time.Duration) bool {
 	over := make(chan struct{})
 	t := s.c.Clock.AfterFunc(d, func() { close(over) })
 	defer t.Stop()
 	select {
 	case <-s.stop:
+		return false
+	case <-s.sched.handover.begun:
 		return false
 	case <-over:
 		return true
@@ -116,10 +130,15 @@ func (s *Store) CleanDirtiest() bool {
 	}
 
 	pace := pacer{s: s, rate: s.tuning.Load().clean.Rate, began: s.c.Clock.Mono()}
+	return s.compact(p, l, pace.wait)
+}
+
+// compact does one pass over a log, and returns whether it got on.
+func (s *Store) compact(p *part, l *plog.Log, pace func(bytes int64) bool) bool {
 	before := l.Dirt(s.calm.Wall())
 	out, err := l.Clean(plog.CleanIn{
 		Now: s.calm.Wall(), Keys: int(s.tuning.Load().clean.Bytes / clean.KeyBytes),
-		Pace:    func(n int64) bool { return pace.wait(n) && s.disks.Data.Admit(space.Compaction, int(n)) },
+		Pace:    func(n int64) bool { return pace(n) && s.disks.Data.Admit(space.Compaction, int(n)) },
 		Confirm: func() bool { return s.mayCompact(p) },
 	})
 	if err != nil { // told by the log
@@ -188,5 +207,5 @@ func (p *pacer) wait(n int64) bool {
 	if ahead := due - p.s.c.Clock.Mono(); ahead > 0 && !clock.Simulated(p.s.c.Clock) {
 		return p.s.idle(ahead)
 	}
-	return !p.s.closing.Load()
+	return !p.s.ending()
 }

@@ -35,6 +35,7 @@ func Open(c Config) (*Store, error) {
 		servers: map[string]map[string]string{}, prepared: map[TopicID][]*part{},
 		leaving: map[TopicID]*leaving{}, groups: groupSets{byID: map[string]map[string]string{}},
 	}
+	s.sched.handover.begun = make(chan struct{})
 	s.retuned, s.tiers.s = make(chan struct{}, 1), s
 	s.tuning.Store(&tuning{c.Clean, c.ProducerExpire})
 	s.cat.Store(&Catalog{ByName: map[string]*Topic{}, ByID: map[TopicID]*Topic{}})
@@ -68,13 +69,7 @@ func Open(c Config) (*Store, error) {
 		s.loops.Go(s.scrubLoop)
 		s.loops.Go(func() { s.wal.run(s.stop) })
 	}
-	now := c.Clock.Mono()
-	s.sched.marks, s.sched.sweep, s.sched.told = now, now, map[string]string{}
-	if s.cl == nil {
-		s.calm.BeginRun()
-	}
-	s.keepTime()
-	s.watchFaults(now) // what could not be opened is told before anybody is served
+	s.beginSchedule()
 	return s, nil
 }
 

@@ -23,6 +23,20 @@ type schedule struct {
 	told         map[string]string
 	reopening    bool // under Store.mu
 	purge        bool // a deleted directory waits; under Store.mu
+
+	handover handover // of any goroutine
+}
+
+// beginSchedule is the last step of Open.
+func (s *Store) beginSchedule() {
+	now := s.c.Clock.Mono()
+	s.sched.marks, s.sched.sweep, s.sched.told = now, now, map[string]string{}
+
+	if s.cl == nil {
+		s.calm.BeginRun()
+	}
+	s.keepTime()
+	s.watchFaults(now) // what could not be opened is told before anybody is served
 }
 
 // Tick does the housekeeping that is due. One goroutine calls it about once a second until Close; it may take a few

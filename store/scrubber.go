@@ -88,7 +88,7 @@ type scrubPass struct {
 func (k *scrubPass) verify(p *part, from int64) {
 	s := k.s
 	l, now := p.log.Load(), s.c.Clock.Mono()
-	if l == nil || now < p.scrubAfter || s.closing.Load() {
+	if l == nil || now < p.scrubAfter || s.ending() {
 		return
 	}
 	if now-p.doubted >= s.c.Scrub.Every {

@@ -123,6 +123,7 @@ const (
 	NoticeWAL                           // the write-ahead log is damaged or out of use
 	NoticeRestarted                     // a log did not continue its tier, and is replaced by an empty one
 	NoticeCutFiles                      // the .cut files of a removed replica went to CutDir
+	NoticeBriefRun                      // a run has ended before a compaction that is due
 )
 
 // Notice is something an operator should read. Which fields are set depends on the kind.

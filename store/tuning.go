@@ -23,7 +23,7 @@ func (s *Store) Tune(clean CleanConfig, producerExpire time.Duration) {
 	}
 }
 
-// backOff waits for the cleaner's backoff, which begins again when it is changed; false: the store closes.
+// backOff waits for the cleaner's backoff, which begins again when it is changed; false: the store is ending.
 func (s *Store) backOff() bool {
 	for {
 		over := make(chan struct{})
@@ -32,6 +32,9 @@ func (s *Store) backOff() bool {
 		case <-s.retuned:
 			t.Stop()
 		case <-s.stop:
+			t.Stop()
+			return false
+		case <-s.sched.handover.begun:
 			t.Stop()
 			return false
 		case <-over:

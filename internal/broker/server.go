@@ -287,6 +287,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	if s.clustered {
 		s.handOver(ctx)
 	}
+	s.core.FinishDue(ctx)
 	return s.stopServing(ctx)
 }
 

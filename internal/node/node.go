@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"sekali/engine"
 	"sekali/internal/buf"
@@ -94,6 +95,9 @@ type Node struct {
 
 	settling bool // it was opened by Settle and serves nobody
 
+	opened    time.Duration // monotonic
+	finishing atomic.Bool   // FinishDue has left the rest to Close
+
 	fullUntil  atomic.Int64 // monotonic: until when a disk counts as full
 	tellFullAt atomic.Int64 // monotonic: when RejectedForSpace next tells the other nodes
 }
@@ -106,6 +110,7 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 	if err := n.assemble(ctx); err != nil {
 		return nil, errors.Join(err, n.Close(ctx))
 	}
+	n.opened = n.clk.Mono()
 	n.Watchers.Add(n.clockFindings)
 	n.tickers.Go(n.housekeep)
 	n.tickers.Go(n.tickEngine)
@@ -298,6 +303,9 @@ func (n *Node) Close(ctx context.Context) error {
 	}
 	if n.engine != nil {
 		n.CloseEngine()
+	}
+	if n.finishing.Load() {
+		store.FinishDue(ctx, n.store, finishLogs)
 	}
 	if n.store != nil {
 		keep("store", n.store.Close(context.WithoutCancel(ctx)))
