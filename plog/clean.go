@@ -1,9 +1,11 @@
 package plog
 
 import (
+	"context"
 	"errors"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"sekali/batch"
 	"sekali/clean"
@@ -18,9 +20,9 @@ type CleanIn struct {
 	Keys int   // how many different keys are looked at in one call, about
 	// Pace is told of every piece of bytes read or written and may wait; false ends the call. Nil: no pace.
 	Pace func(bytes int64) bool
-	// Confirm is called before segments are replaced. It may wait until the log's settings are known to be current; false
-	// ends the call. Nil: they are.
-	Confirm func() bool
+	// Confirm is called before segments are replaced. It may wait until the log's settings are known to be current, or
+	// its context ends; false ends the call. Nil: they are.
+	Confirm func(context.Context) bool
 }
 
 // Cleaned is what one call of Clean did.
@@ -36,6 +38,28 @@ type Dirt struct {
 	Clean, Dirty int64
 	Late         bool // a record has been dirty for max.compaction.lag.ms
 	Due          bool // a tombstone is to go, or a record that may be one has been dirty for delete.retention.ms
+}
+
+// quitters counts those who want no compaction. They wait until the one under way has ended, so they also end its wait
+// for a confirmation, which on a node that is cut off would not come.
+type quitters struct {
+	atomic.Int32
+	cancel atomic.Pointer[context.CancelFunc]
+}
+
+func (q *quitters) raise() {
+	q.Add(1)
+	if cancel := q.cancel.Load(); cancel != nil {
+		(*cancel)()
+	}
+}
+
+// unless calls wait with a context that ends when somebody wants no compaction, and returns its result.
+func (q *quitters) unless(wait func(context.Context) bool) bool {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	q.cancel.Store(&cancel)
+	return q.Load() == 0 && wait(ctx)
 }
 
 // errStopped: compaction was told to end, or its segments are no longer those of the log.

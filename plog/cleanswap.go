@@ -63,7 +63,7 @@ func (c *cleaning) replace(from []*segment.Segment) error {
 // stillOrdered reports whether the present settings keep no more than those by which the pass began. A pass can take
 // hours, and the node may have been paused or cut off during it.
 func (c *cleaning) stillOrdered() bool {
-	if c.in.Confirm != nil && !c.in.Confirm() {
+	if c.in.Confirm != nil && !c.l.quit.unless(c.in.Confirm) {
 		return false
 	}
 

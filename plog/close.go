@@ -29,7 +29,7 @@ func (l *Log) Close() error {
 
 // endCleaning ends a compaction that runs and keeps others away until the function it returns is called.
 func (l *Log) endCleaning() func() {
-	l.quit.Add(1)
+	l.quit.raise()
 	l.cleaner.Lock()
 	return func() {
 		l.cleaner.Unlock()

@@ -73,7 +73,7 @@ func (l *Log) Image() (*Image, error) {
 
 // hold ends a compaction that runs, and keeps compaction and the removal of snapshots away until letGo.
 func (l *Log) hold() {
-	l.quit.Add(1)
+	l.quit.raise()
 	l.cleaner.Lock() // one that has begun ends first
 	l.cleaner.Unlock()
 	l.chore.Lock()

@@ -211,7 +211,7 @@ type Log struct {
 	horizon    atomic.Int64 // the earliest of the tombstones below firstDirty. The holder of cleaner stores
 	holes      atomic.Int64 // Holes.Below: from here on offsets are dense. The holder of chore stores
 	lists      offsetLists
-	quit       atomic.Int32 // how many want no compaction: it ends, and none begins
+	quit       quitters // how many want no compaction: it ends, and none begins
 
 	foreignEnd atomic.Int64                // batches below it were found at open or copied from a leader: any may be empty
 	emptyRun   atomic.Pointer[offsetRange] // the highest run of offsets without records that a read has skipped

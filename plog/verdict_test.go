@@ -1,6 +1,7 @@
 package plog
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -70,7 +71,7 @@ func TestCompactionEndsWhenItsSettingIsTakenBack(t *testing.T) {
 		r.clk.Advance(time.Minute)
 		r.ticks(5)
 
-		_, err := r.log.Clean(CleanIn{Now: r.clk.Wall(), Keys: 100, Confirm: func() bool {
+		_, err := r.log.Clean(CleanIn{Now: r.clk.Wall(), Keys: 100, Confirm: func(context.Context) bool {
 			c := r.log.config()
 			takeBack(&c)
 			r.log.Configure(c)

@@ -125,7 +125,7 @@ func (s *Store) idle(d time.Duration) bool {
 // store makes them.
 func (s *Store) CleanDirtiest() bool {
 	p, l := s.dirtiest()
-	if l == nil || !s.mayCompact(p) {
+	if l == nil || !s.mayCompact(context.Background(), p) {
 		return false
 	}
 
@@ -139,7 +139,7 @@ func (s *Store) compact(p *part, l *plog.Log, pace func(bytes int64) bool) bool 
 	out, err := l.Clean(plog.CleanIn{
 		Now: s.calm.Wall(), Keys: int(s.tuning.Load().clean.Bytes / clean.KeyBytes),
 		Pace:    func(n int64) bool { return pace(n) && s.disks.Data.Admit(space.Compaction, int(n)) },
-		Confirm: func() bool { return s.mayCompact(p) },
+		Confirm: func(ctx context.Context) bool { return s.mayCompact(ctx, p) },
 	})
 	if err != nil { // told by the log
 		p.cleanAfter = s.c.Clock.Mono() + cleanAgain
@@ -150,9 +150,9 @@ func (s *Store) compact(p *part, l *plog.Log, pace func(bytes int64) bool) bool 
 }
 
 // mayCompact waits until the settings are confirmed, and reports whether they let the cleaner run on a partition.
-func (s *Store) mayCompact(p *part) bool {
+func (s *Store) mayCompact(ctx context.Context, p *part) bool {
 	if s.cl != nil {
-		ctx, done := s.deadline(context.Background())
+		ctx, done := s.deadline(ctx)
 		defer done()
 		if s.time.Freshness().Await(ctx) != nil {
 			return false
