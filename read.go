@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sekali/internal/front"
+	"sekali/internal/front/tail"
 )
 
 // ReadOptions are the options of [DB.Read].
@@ -62,7 +63,7 @@ func (db *DB) read(ctx context.Context, from Position, o front.ReadOptions, to f
 	case from.Offset == -1:
 		from.Offset = front.Earliest
 	}
-	page, err := db.caller.Lend(ctx, front.Position(from), o, to)
+	page, err := tail.Lend(ctx, db.caller, front.Position(from), o, to)
 	return page, readError(err)
 }
 
@@ -79,6 +80,8 @@ func readError(err error) error {
 // Follow yields the committed records of a partition from a position on, as [DB.Read] does, and waits for new ones. Its
 // last pair has the error that ended it: that of ctx, [ErrClosed], or for instance [ErrOutOfRange] if the records were
 // deleted before they were read. No record is yielded once ctx has ended.
+//
+// Any number of calls may wait at the end of one partition: they share one request to the broker.
 func (db *DB) Follow(ctx context.Context, from Position) iter.Seq2[Stored, error] {
 	return sequence(ctx, func(yield func(Stored, error) bool) error {
 		s := scan{at: from, until: endless}
