@@ -33,6 +33,7 @@ type Broker struct {
 	nodes  []*node
 	web    net.Listener
 	faults faults
+	memory *network // in a bubble of testing/synctest; else nil
 
 	// Nil for a single node.
 	peers      *peertest.Network
@@ -48,12 +49,18 @@ type Broker struct {
 
 // Start starts a broker and returns when it serves and the topics of the options have leaders. The broker stops in the
 // test's cleanup. An invalid option ends the test.
+//
+// Inside a bubble of testing/synctest the broker opens no socket, since a goroutine that waits on one would keep the
+// bubble's clock still. Its addresses are then reached only through [Broker.DB] and [Broker.DialContext].
 func Start(t testing.TB, o ...Option) *Broker {
 	t.Helper()
 	b := &Broker{t: t, clock: clock.Real()}
 	opts, err := newOptions(o)
 	b.check("Start", err)
 	b.config = opts.config
+	if clock.InBubble() {
+		b.memory = &network{}
+	}
 	_ = b.config.Anchor() // now, since a restart may come after t.Chdir; without it the paths stay relative
 	dir := ""
 	if opts.onDisk {
@@ -80,12 +87,12 @@ func (b *Broker) assemble(nodes int, dir string) (err error) {
 		if dir == "" {
 			n.mem = vfs.NewMem()
 		}
-		if n.port, err = b.listen(func(c net.Conn) { b.relayKafka(n, c) }); err != nil {
+		if n.port, err = b.listen(fmt.Sprintf(memoryKafkaAddr, id), func(c net.Conn) { b.relayKafka(n, c) }); err != nil {
 			return err
 		}
 		b.nodes = append(b.nodes, n)
 	}
-	if b.web, err = b.listen(b.relayHTTP); err != nil || nodes == 1 {
+	if b.web, err = b.listen(memoryHTTPAddr, b.relayHTTP); err != nil || nodes == 1 {
 		return err
 	}
 	b.peers = peertest.New(b.clock)
@@ -161,7 +168,7 @@ func (b *Broker) DB() *sekali.DB {
 	if b.db == nil {
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
-		db, err := sekali.Connect(ctx, b.Addrs(), sekali.ConnectOptions{})
+		db, err := sekali.Connect(front.WithDial(ctx, b.DialContext), b.Addrs(), sekali.ConnectOptions{})
 		b.check("DB", err)
 		b.db = db
 	}

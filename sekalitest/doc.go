@@ -13,6 +13,9 @@
 // ports. Brokers share nothing, so tests may run in parallel. When the test ends the broker stops and leaves no
 // goroutine; if the test failed, the end of the broker's log is printed.
 //
+// It also runs under testing/synctest, where minutes of backoffs and timeouts pass at once. Give Kafka and HTTP clients
+// [Broker.DialContext] there.
+//
 // The settings are the daemon's, except that groups have no initial rebalance delay, the topics of offsets and of
 // transactions have three partitions, and the write-ahead log is off. [Set] changes these too.
 //

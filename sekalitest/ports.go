@@ -12,8 +12,8 @@ import (
 )
 
 // listen serves a free loopback port. The port stays open while its node is down, or another program could take it.
-func (b *Broker) listen(serve func(net.Conn)) (net.Listener, error) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+func (b *Broker) listen(memoryAddr string, serve func(net.Conn)) (net.Listener, error) {
+	ln, err := b.memory.listen(memoryAddr)
 	if err != nil {
 		return nil, err
 	}

@@ -42,10 +42,21 @@ type Remote struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
+type dialKey struct{}
+
+// WithDial returns a context under which Connect sets Remote.Dial. It is for a test's network, which the public options
+// of the Go API cannot name.
+func WithDial(ctx context.Context, dial func(context.Context, string, string) (net.Conn, error)) context.Context {
+	return context.WithValue(ctx, dialKey{}, Remote{Dial: dial})
+}
+
 // Connect fails unless one of the addresses has a broker that knows the private tags and accepts the login.
 func Connect(ctx context.Context, r Remote) (*Client, error) {
 	if err := r.check(); err != nil {
 		return nil, err
+	}
+	if given, ok := ctx.Value(dialKey{}).(Remote); ok {
+		r.Dial = given.Dial
 	}
 	c := newClient(clock.Real(), cmp.Or(r.ClientID, clientID), slices.Clone(r.Addrs))
 	c.remote = &r
