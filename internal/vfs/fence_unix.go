@@ -15,8 +15,8 @@ type fencedFS struct {
 }
 
 // Fenced is OS for the holder of one lock. Once that is Lost, nothing can be opened, changed or flushed any more, and
-// open files can only be closed; the error is ErrFenced. So the holder can stop in order without harming the directory's
-// next owner.
+// open files can only be closed; the error is ErrFenced. So the holder can stop in order without harming the
+// directory's next owner.
 //
 // Each call that takes a name looks at the lock first. Calls on open files do not, since they must be fast: they fail
 // from the moment that another call, or Lost, has noticed the loss.
