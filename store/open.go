@@ -35,7 +35,6 @@ func Open(c Config) (*Store, error) {
 		servers: map[string]map[string]string{}, prepared: map[TopicID][]*part{},
 		leaving: map[TopicID]*leaving{}, groups: groupSets{byID: map[string]map[string]string{}},
 	}
-	s.sched.handover.begun = make(chan struct{})
 	s.retuned, s.tiers.s = make(chan struct{}, 1), s
 	s.tuning.Store(&tuning{c.Clean, c.ProducerExpire})
 	s.cat.Store(&Catalog{ByName: map[string]*Topic{}, ByID: map[TopicID]*Topic{}})
@@ -62,11 +61,7 @@ func Open(c Config) (*Store, error) {
 		s.loops.Go(func() { s.watch(ctx, rev) })
 	}
 	s.loops.Go(func() { s.sync.run(s.stop) })
-	if !c.Clean.Off && !clock.Simulated(c.Clock) {
-		s.loops.Go(s.cleanLoop)
-	}
 	if !clock.Simulated(c.Clock) {
-		s.loops.Go(s.scrubLoop)
 		s.loops.Go(func() { s.wal.run(s.stop) })
 	}
 	s.beginSchedule()

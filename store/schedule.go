@@ -37,6 +37,15 @@ func (s *Store) beginSchedule() {
 	}
 	s.keepTime()
 	s.watchFaults(now) // what could not be opened is told before anybody is served
+
+	s.sched.handover.begun = make(chan struct{})
+	if clock.Simulated(s.c.Clock) {
+		return
+	}
+	s.loops.Go(s.scrubLoop)
+	if !s.c.Clean.Off {
+		s.loops.Go(s.cleanLoop)
+	}
 }
 
 // Tick does the housekeeping that is due. One goroutine calls it about once a second until Close; it may take a few
