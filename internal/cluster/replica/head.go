@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"sekali/internal/cluster"
 	"sekali/plog"
 	"sekali/store"
 )
@@ -16,6 +17,18 @@ import (
 // headGrace is how long an ISR member waits for a new leader to delete the same records, which it usually does within
 // two ticks of its store.
 const headGrace = 10 * time.Second
+
+// graceOf gives each follower in the ISR another multiple of headGrace. Two that gave up at the same moment would each
+// count on the other, and writes would stop until one of them had a whole copy again.
+func graceOf(key *cluster.Partition, id int32) time.Duration {
+	grace := headGrace
+	for _, other := range key.ISR {
+		if other < id && other != key.Leader {
+			grace += headGrace
+		}
+	}
+	return grace
+}
 
 // lacksHead reports whether a follower has deleted records that its leader keeps. What a coordinator deletes is
 // outdated, and a tiered log deletes only what the bucket has.
@@ -39,7 +52,7 @@ func (m *Manager) replacesForHead(p *partition) bool {
 	}
 
 	if p.key.InISR(m.cfg.ID) {
-		f.headDue = cmp.Or(f.headDue, m.now+headGrace)
+		f.headDue = cmp.Or(f.headDue, m.now+graceOf(p.key, m.cfg.ID))
 		if m.now < f.headDue {
 			m.wakeAt(p, f.headDue)
 			return false

@@ -53,3 +53,30 @@ func TestMemberThatHasDeletedMoreIsReplacedOnceItCanBeSpared(t *testing.T) {
 		equal(t, "the batches of the member", len(w.batches(member, w.tp)), 7)
 	})
 }
+
+func TestMembersThatHaveDeletedMoreAreReplacedInTurn(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.awaitLeader(1)
+		w.awaitISR(1, 2, 3)
+		for range 5 {
+			w.produce(1, "payment")
+		}
+		w.sleep(time.Second)
+
+		for _, id := range []int32{2, 3} { // as if the leader alone had missed its predecessor's deletion
+			log := w.log(id, w.tp)
+			log.FollowStart(w.key().LeaderEpoch, 2)
+			ok(t, log.StoreStart())
+		}
+		w.produce(1, "payment")
+
+		seeds := func() int64 { return w.total(func(s Stats) int64 { return s.Seeds }) }
+		smallest := 3
+		for deadline := time.Now().Add(time.Minute); seeds() < 2 && time.Now().Before(deadline); {
+			w.sleep(ms) // so small a copy is replaced within milliseconds
+			smallest = min(smallest, len(w.key().ISR))
+		}
+		equal(t, "the smallest ISR", smallest, 2)
+		equal(t, "the seeds", seeds(), 2)
+	})
+}
