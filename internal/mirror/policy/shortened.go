@@ -15,7 +15,7 @@ const ShorteningDoubt = 24 * time.Hour
 type Shortening struct {
 	Setting string `json:"setting"`
 	Former  string `json:"former"` // before the first change that is in doubt
-	Value   string `json:"value"`  // the source's
+	Value   string `json:"value"`  // the source's, or the copy's until it has followed the source's way back
 	Safe    string `json:"safe"`   // keeps all that either of the two keeps
 	Since   int64  `json:"since"`  // when Value was first seen, in Unix milliseconds
 }
@@ -25,7 +25,8 @@ func Shortenings(before []Shortening, copied, present Settings, now time.Time) (
 	for _, name := range doubtedSettings {
 		s := Shortening{Setting: name, Former: copied.orDefault(name), Value: present.orDefault(name)}
 		s.Since = now.UnixMilli()
-		if i := slices.IndexFunc(before, func(b Shortening) bool { return b.Setting == name }); i >= 0 {
+		i := slices.IndexFunc(before, func(b Shortening) bool { return b.Setting == name })
+		if i >= 0 {
 			s.Former = before[i].Former
 			if before[i].Value == s.Value {
 				s.Since = before[i].Since
@@ -36,6 +37,12 @@ func Shortenings(before []Shortening, copied, present Settings, now time.Time) (
 		// The target rejects a minimal lag above the maximal one.
 		if most := present.number(lagMax); name == lagMin && (Settings{name: s.Safe}).number(name) > most {
 			s.Safe = strconv.FormatInt(most, 10)
+		}
+
+		// The source has taken it back, but the mirror may stop before it has written that to the copy.
+		onCopy := copied.orDefault(name)
+		if i >= 0 && s.Safe == s.Value && safer(name, onCopy, s.Safe) != onCopy {
+			s.Value = onCopy
 		}
 
 		if s.Safe != s.Value && now.Sub(time.UnixMilli(s.Since)) < ShorteningDoubt {

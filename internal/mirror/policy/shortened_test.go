@@ -14,12 +14,15 @@ func TestShortenings(t *testing.T) {
 	}{
 		{"retention.ms", []string{"-1", "1000"}, "[-1]"},
 		{"retention.ms", []string{"9000", "1000", "10", "2000"}, "[9000]"},
-		{"retention.ms", []string{"9000", "1000", "9000"}, "[]"},
+		{"retention.ms", []string{"9000", "1000", "9000"}, "[9000]"}, // the copy may not get the last value
+		{"retention.ms", []string{"9000", "1000", "-1"}, "[-1]"},
+		{"retention.ms", []string{"9000", "1000", "9000", "9000"}, "[]"},
 		{"retention.ms", []string{"9000", "-1"}, "[]"},
 		{"retention.bytes", []string{"-1", "1000", "1000"}, "[-1]"},
 		{"cleanup.policy", []string{"compact", "delete"}, "[\"\"]"},
 		{"cleanup.policy", []string{"compact", "compact,delete"}, "[compact]"},
-		{"cleanup.policy", []string{"compact", "delete", "compact"}, "[]"},
+		{"cleanup.policy", []string{"compact", "delete", "compact"}, "[compact]"},
+		{"cleanup.policy", []string{"compact", "delete", "compact", "compact"}, "[]"},
 		{"cleanup.policy", []string{"delete,compact", "compact,delete", "delete"}, "[]"},
 		{"cleanup.policy", []string{"", "delete"}, "[\"\"]"},
 		{"cleanup.policy", []string{"delete", ""}, "[]"},
