@@ -41,7 +41,15 @@ func (to *route) fit(records []Record, o *AppendOptions) (all portion, ok bool) 
 		return all, false
 	}
 
-	own := o.ownPartition(to)
+	all, ok = to.fitAt(o.ownPartition(to), records, o)
+	if !ok {
+		to.returnTurn()
+	}
+	return all, ok
+}
+
+// fitAt is fit for a call that has taken its turn, and so has its own partition.
+func (to *route) fitAt(own int32, records []Record, o *AppendOptions) (all portion, ok bool) {
 	all.partition, all.count = o.place(&records[0], to, own), int32(len(records))
 	for i := range records {
 		r := &records[i]

@@ -26,6 +26,10 @@ func (r *route) nextInTurn() int32 {
 	return int32(first % n)
 }
 
+// returnTurn undoes nextInTurn for a call that will ask again. With two turns each, such calls would never reach half
+// of an even number of partitions.
+func (r *route) returnTurn() { r.turn.Add(^uint32(0)) }
+
 // murmur2 is MurmurHash2 with the seed of Kafka's Java producer.
 func murmur2(b []byte) uint32 {
 	const seed, m = 0x9747b28c, 0x5bd1e995
