@@ -65,6 +65,9 @@ func OpenWith(ctx context.Context, c Config, mirrors MirrorReader) (*Server, err
 		for _, l := range s.listeners {
 			err = errors.Join(err, l.ln.Close())
 		}
+		if s.core != nil {
+			s.core.StartFailed()
+		}
 		return nil, errors.Join(err, s.release(context.WithoutCancel(ctx)))
 	}
 	s.serveAdminConsole()

@@ -108,6 +108,7 @@ type Node struct {
 func Open(ctx context.Context, c Config) (*Node, error) {
 	n := newNode(c)
 	if err := n.assemble(ctx); err != nil {
+		n.StartFailed()
 		return nil, errors.Join(err, n.Close(ctx))
 	}
 	n.opened = n.clk.Mono()
@@ -127,6 +128,14 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 	}
 	n.tickers.Go(n.reload)
 	return n, nil
+}
+
+// StartFailed comes before the Close of a node that has served nobody. Without it, a loop of failing starts would use
+// up the running time in which clients may come back for their ids and offsets.
+func (n *Node) StartFailed() {
+	if n.store != nil {
+		n.store.Timekeeper().Calm().ForgetRuns()
+	}
 }
 
 func newNode(c Config) *Node {
