@@ -60,18 +60,24 @@ func (db *DB) Appender(ctx context.Context, topic string, o AppenderOptions) *Ap
 // for room until ctx ends, and then fails with [ErrFull]. After an error these records are not queued, and the other
 // calls go on: Flush does not report it. Once the Appender's own context has ended, the error is [ErrRejected].
 func (a *Appender) Append(ctx context.Context, rs ...Record) (*Pending, error) {
+	// This much is inlined, so a caller that drops the Pending does not allocate it.
+	return a.enqueue(ctx, rs, new(Pending))
+}
+
+// enqueue fills in p and returns it.
+func (a *Appender) enqueue(ctx context.Context, rs []Record, p *Pending) (_ *Pending, err error) {
 	if a.err != nil {
 		return nil, a.err
 	}
 
 	var few [fewRecords]front.Record
 	records := appendFront(few[:0], rs)
-	call, err := a.queue.Append(ctx, records)
+	p.call, err = a.queue.Append(ctx, records)
 	if err != nil {
 		return nil, err
 	}
 	a.ages.warn(ctx, a.topic, records)
-	return &Pending{call}, nil
+	return p, nil
 }
 
 // Flush waits until all earlier calls have their outcome. It returns nil if every call is stored, and else the error of

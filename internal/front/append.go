@@ -3,6 +3,7 @@ package front
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -90,6 +91,8 @@ type appending struct {
 
 	// stumbled, if set, is called after each failed attempt. With true the call gives up.
 	stumbled func(err *Error, uncertain bool) bool
+	// writing, if set, is true while the call may be in the own node's write, which no context ends.
+	writing *atomic.Bool
 }
 
 // Append stores records and returns when they are durable. Those of one partition are stored all or not at all, unless

@@ -85,7 +85,7 @@ func (a *appending) portions() []portion {
 
 // push encodes a call into the last bundle, or into a new one.
 func (q *Appender) push(ctx context.Context, to *route, records []Record, portions []portion) (Pending, error) {
-	now, bound := q.caller.c.clk.Wall(), 0
+	clk, bound := q.caller.c.clk, 0
 	for i := range portions {
 		bound += portions[i].bound
 	}
@@ -102,12 +102,12 @@ func (q *Appender) push(ctx context.Context, to *route, records []Record, portio
 		go q.drain()
 	}
 	if q.open == nil || !q.open.takes(to, portions) {
-		q.open = newBundle(to)
+		q.open = newBundle(to, clk, q.open)
 		q.queue = append(q.queue, q.open)
 	}
 
 	before := q.open.memory
-	call := q.open.add(records, portions, now)
+	call := q.open.add(records, portions, clk.Mono())
 	q.bytes += q.open.memory - before
 	return call, nil
 }

@@ -4,6 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"time"
+
+	"sekali/batch"
+	"sekali/internal/clock"
 )
 
 const (
@@ -20,7 +24,15 @@ type bundle struct {
 	byPartition map[int32]int32 // the place in parts
 	pieces      []piece         // in the order of the calls
 	indexes     map[int][]int   // by piece, for calls that were planned: its records in the call
+	bytes       int             // of its records
 	memory      int
+
+	expected, expecting int // the first batches, so many, begin with room for so many bytes
+
+	// The time at which it began. Its records are dated from there, since the monotonic clock alone is read in half the
+	// time.
+	wall int64
+	mono time.Duration
 
 	alone map[int]*part // by piece, after its batch was rejected: what became of it
 	done  chan struct{} // closed when every piece has its outcome
@@ -41,8 +53,16 @@ type Pending struct {
 	records  int32
 }
 
-func newBundle(to *route) *bundle {
-	return &bundle{to: to, byPartition: map[int32]int32{}, done: make(chan struct{})}
+// newBundle begins a bundle behind one that is full, or nil. It expects as much as that has got, so that its batches are
+// not copied as they grow.
+func newBundle(to *route, clk clock.Clock, full *bundle) *bundle {
+	b := &bundle{to: to, byPartition: map[int32]int32{}, done: make(chan struct{}), wall: clk.Wall(), mono: clk.Mono()}
+	if full != nil && len(full.parts) > 0 {
+		b.pieces = make([]piece, 0, len(full.pieces))
+		b.expected = min(full.bytes/len(full.parts), splitBytes-batch.HeaderLen)
+		b.expecting = len(full.parts)
+	}
+	return b
 }
 
 // takes reports whether a call that was divided by a route has room in the bundle.
@@ -68,16 +88,13 @@ func (b *bundle) find(partition int32) (n int32, found bool) {
 	return n, found
 }
 
-func (b *bundle) add(records []Record, portions []portion, now int64) Pending {
-	from := len(b.pieces)
+func (b *bundle) add(records []Record, portions []portion, mono time.Duration) Pending {
+	from, now := len(b.pieces), b.wall+max(mono-b.mono, 0).Milliseconds()
 	for i := range portions {
 		s := &portions[i]
 		n, found := b.find(s.partition)
 		if !found {
-			n = int32(len(b.parts))
-			b.byPartition[s.partition] = n
-			b.parts = append(b.parts, &part{partition: s.partition})
-			b.memory += partMemory
+			n = b.addPart(s.partition)
 		}
 
 		if s.indexes != nil {
@@ -87,10 +104,25 @@ func (b *bundle) add(records []Record, portions []portion, now int64) Pending {
 		p := b.parts[n]
 		before := p.open.builder.Len()
 		first := p.add(b.to, records, s, now)
-		b.memory += p.open.builder.Len() - before + pieceMemory + 8*len(s.indexes)
+		grown := p.open.builder.Len() - before
+		b.bytes += grown
+		b.memory += grown + pieceMemory + 8*len(s.indexes)
 		b.pieces = append(b.pieces, piece{seat{first, s.count}, n, i == 0, s.ids})
 	}
 	return Pending{b, int32(from), int32(len(b.pieces)), int32(len(records))}
+}
+
+func (b *bundle) addPart(partition int32) (n int32) {
+	p := &part{partition: partition}
+	if len(b.parts) < b.expecting {
+		p.open.reserve(b.expected)
+	}
+
+	n = int32(len(b.parts))
+	b.byPartition[partition] = n
+	b.parts = append(b.parts, p)
+	b.memory += partMemory
+	return n
 }
 
 func setIn[V any](m map[int]V, key int, value V) map[int]V {

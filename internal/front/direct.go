@@ -60,6 +60,18 @@ func (c Caller) direct(ctx context.Context, topic string) DirectTopic {
 	return c.c.local.Direct(topic)
 }
 
+// tryDirect is writeDirect for a call that waits for its parts at once.
+func (a *appending) tryDirect(ctx context.Context, by *producer, parts []*part) {
+	if a.writing != nil {
+		a.writing.Store(true) // before the look at ctx, so that whoever ends that sees either this or no write at all
+		defer a.writing.Store(false)
+	}
+
+	if topic := a.direct(ctx, a.topic); topic != nil {
+		a.writeDirect(topic, by, parts)
+	}
+}
+
 // writeDirect numbers open batches that nobody has tried yet and writes them, without waiting for their flush. It
 // reports whether the node has taken all.
 func (a *appending) writeDirect(topic DirectTopic, by *producer, parts []*part) (all bool) {

@@ -5,19 +5,11 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
-
-	"sekali/internal/clock"
 )
 
-const (
-	// sharedBytesMax is the largest call that shares a batch. A larger one is better encoded beside the others, and not
-	// under their lock.
-	sharedBytesMax = 8 << 10
-	// leaveWait is how long a call whose context has ended waits to learn whether it has stored anything. Only a disk that
-	// hangs takes that long.
-	leaveWait = time.Second
-)
+// sharedBytesMax is the largest call that shares a batch. A larger one is better encoded beside the others, and not
+// under their lock.
+const sharedBytesMax = 8 << 10
 
 // lanes lets concurrent appends to a partition share a batch. One batch is under way in each lane, and the calls that
 // arrive meanwhile encode their records into the next.
@@ -50,10 +42,11 @@ type group struct {
 	noWait  bool            // likewise
 	cancel  context.CancelFunc
 
-	inside atomic.Int32 // the calls that have not returned, and the sender
-	over   atomic.Bool
-	done   chan struct{} // closed when the part has its outcome
-	freed  chan struct{} // closed when the next group may go
+	inside  atomic.Int32 // the calls that have not returned, and the sender
+	over    atomic.Bool
+	writing atomic.Bool   // see appending.writing
+	done    chan struct{} // closed when the part has its outcome
+	freed   chan struct{} // closed when the next group may go
 }
 
 // seat is where the records of a call lie in the batch of its group.
@@ -200,7 +193,7 @@ func (c Caller) sendGroup(g *group) {
 	}
 
 	a := c.sendingOpen(g.to, &g.part)
-	a.o.NoWait = g.noWait
+	a.o.NoWait, a.writing = g.noWait, &g.writing
 	a.stumbled = func(err *Error, uncertain bool) (giveUp bool) {
 		// A batch that may be stored keeps the lane, so that later calls do not overtake it, unless it waits for an id:
 		// the transaction that has the id may itself wait for the lane.
@@ -255,11 +248,9 @@ func (c Caller) leaveGroup(ctx context.Context, g *group, own seat) ([]Result, *
 	case !sent:
 		ended.Message = "an earlier append to the partition is not acknowledged yet"
 		return nil, ended
-	case !shared: // its sender has the same context
-		clock.SleepUnless(c.c.clk, leaveWait, g.done)
-		if isDone(g.done) {
-			return nil, nil
-		}
+	case !shared && !g.writing.Load(): // its sender has the same context, and ends with a more exact error
+		<-g.done
+		return nil, nil
 	}
 
 	gone := part{partition: g.lane.partition, err: ended, uncertain: true}

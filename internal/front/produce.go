@@ -32,9 +32,7 @@ type produceCall struct {
 // deliver sends parts until each is stored or has an error. A batch that is sent again has the same sequence numbers.
 func (a *appending) deliver(ctx context.Context, by *producer, parts []*part) {
 	if parts[0].isOpen() && parts[0].by == nil {
-		if topic := a.direct(ctx, a.topic); topic != nil {
-			a.writeDirect(topic, by, parts)
-		}
+		a.tryDirect(ctx, by, parts)
 	}
 	awaitDirect(ctx, parts)
 
