@@ -92,8 +92,9 @@ func (l *Log) retain(now int64) {
 		total -= segs[n].Size()
 		n++
 	}
+	n = Tiered(l).released(&cfg, segs[:n])
 	n = min(l.verdict.confirmed(l.o.Freshness, asOf, &cfg, start, segs[:n]), dropMax)
-	if n = Tiered(l).released(&cfg, segs[:n]); n == 0 {
+	if n == 0 {
 		return
 	}
 	base := min(segs[n-1].NextOffset(), stable)
