@@ -142,7 +142,7 @@ func TestAProtectedTopicIsNeitherDeletedNorTrimmed(t *testing.T) {
 
 func TestAProtectedTopicKeepsNoLess(t *testing.T) {
 	onOneAndThree(t, func(s site) {
-		s.must(s.alter("t", "min.compaction.lag.ms=1h"))
+		s.must(s.alter("t", "min.compaction.lag.ms=1h min.cleanable.dirty.ratio=1"))
 		before := s.settings("t")
 
 		for _, change := range []string{
@@ -150,7 +150,7 @@ func TestAProtectedTopicKeepsNoLess(t *testing.T) {
 			"cleanup.policy=delete,compact", "delete.retention.ms=1h", "min.compaction.lag.ms",
 			"unclean.leader.election.enable=TRUE", "sekali.dedup.window.ms=59m", "sekali.dedup.window.ms=0",
 			"sekali.dedup.window.ms", "sekali.dedup.max.ids=5", "sekali.dedup.when.full=forget",
-			"sekali.dedup.on.conflict=drop",
+			"sekali.dedup.on.conflict=drop", "min.cleanable.dirty.ratio=0.5",
 		} {
 			for _, lift := range []string{"", " sekali.protected=false", " sekali.protected"} {
 				s.wantRejected(s.alter("t", change+lift), "with "+ops(change)[0].Name+" changed")

@@ -3,6 +3,7 @@ package protect
 import (
 	"cmp"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"sekali/internal/base/retention"
@@ -28,6 +29,14 @@ func becomes(worse string) func(value, was string) bool {
 	return func(value, was string) bool { return value == worse && was != worse }
 }
 
+func leavesOne(value, was string) bool {
+	isOne := func(text string) bool {
+		ratio, err := strconv.ParseFloat(text, 64)
+		return err == nil && ratio >= 1
+	}
+	return isOne(was) && !isOne(value)
+}
+
 // inherited are the guards of the settings that have a default among the brokers' settings.
 var inherited = func() (all []guard) {
 	for _, s := range retention.Settings {
@@ -48,6 +57,7 @@ var guards = append([]guard{
 	{name: "sekali.dedup.on.conflict", goes: "a different record with a known message id is dropped",
 		keepsLess: becomes("drop"), ofIDs: true},
 	{name: "remote.storage.enable", goes: "the records that only the bucket has are deleted", keepsLess: becomes("false")},
+	{name: "min.cleanable.dirty.ratio", goes: "compaction begins, which a ratio of 1 holds off", keepsLess: leavesOne},
 	{name: owner.Setting, goes: "the mirror deletes whatever its source deletes",
 		keepsLess: func(value, was string) bool { return value != "" && was == "" }},
 }, inherited...)
