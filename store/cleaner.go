@@ -176,7 +176,7 @@ func (s *Store) dirtiest() (p *part, l *plog.Log) {
 				continue
 			}
 			d := log.Dirt(wall)
-			stale := t.Config.Mirror != "" && !q.pulse.confirms(log.Offsets().End, mono, s.tuning.Load().clean.Every)
+			stale := t.Config.Mirror != "" && !mirrorIsCurrent(s, q, log, mono)
 			if stale && !d.Late { // max.compaction.lag.ms is a promise that deleted values go
 				continue
 			}

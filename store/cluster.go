@@ -27,6 +27,8 @@ type Cluster struct {
 	// Shares reports whether another node is in the partition's in-sync set. A log with a bad batch above its
 	// mark then stays closed until it is healed or Copy.AllowCut is called. Any goroutine calls it; it may be nil.
 	Shares func(TP) bool
+	// InSync, unless nil, reports whether this node is in the partition's in-sync set. Any goroutine calls it.
+	InSync func(TP) bool
 	// ProducersLost, unless nil, is told of each log that opens without the state of the producers below an id. Any
 	// goroutine calls it.
 	ProducersLost func(below int64)

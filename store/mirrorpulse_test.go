@@ -65,3 +65,20 @@ func TestCopyMeetsItsCompactionDeadline(t *testing.T) {
 
 	equal(t, "compacted", n.s.CleanDirtiest(), true)
 }
+
+func TestCatchingUpProvesNoSettings(t *testing.T) {
+	const pause = 15 * time.Second
+	var outside, cutOff, member mirrorPulse
+	outside.confirms(0, false, time.Hour, time.Hour, pause)
+	cutOff.confirms(0, true, time.Minute, time.Hour, pause)
+	member.confirms(0, true, time.Hour, time.Hour, pause)
+
+	now := time.Hour + pause
+	got := [3]bool{}
+	for i, p := range []*mirrorPulse{&outside, &cutOff, &member} {
+		got[i] = p.confirms(10, true, now, now, pause)
+	}
+	if got != [3]bool{false, false, true} {
+		t.Errorf("growth confirms a replica that was out of sync, cut off, or in sync: %v", got)
+	}
+}

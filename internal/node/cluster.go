@@ -151,7 +151,7 @@ func (n *Node) assembleMember(ctx context.Context, c store.Config) (err error) {
 	c.Cluster = &store.Cluster{
 		Prepare: m.prepare, Hosts: m.hosts, Applied: m.publish, Changed: m.logsChanged, Place: m.place, Timeout: m.timeout,
 		Removed: m.removed, Spared: m.spared, Dropped: m.dropped, CheckIDs: m.checkIDs, Files: m.files,
-		Shares: m.shares, ProducersLost: m.pids.need, Confirm: m.askForConfirmation,
+		Shares: m.shares, InSync: m.inSync, ProducersLost: m.pids.need, Confirm: m.askForConfirmation,
 	}
 	if m.Lock == nil {
 		if n.lock, err = store.Lock(c); err != nil {

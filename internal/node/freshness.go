@@ -7,6 +7,7 @@ import (
 	"sekali/internal/base/retention"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
+	"sekali/store"
 )
 
 // KindStaleSettings is the finding of a node that cannot confirm its settings, and so deletes nothing by them.
@@ -64,4 +65,10 @@ func (n *Node) staleFindings() []status.Finding {
 			"and its disk can fill", since.Round(time.Minute)),
 		Help: "check that it reaches a majority of the nodes, and look for \"changed settings were not applied\" in its log",
 	}}
+}
+
+// inSync is store.Cluster.InSync.
+func (m *member) inSync(tp store.TP) bool {
+	p := m.next.Load().Partition(keyOf(tp))
+	return p != nil && p.InISR(m.NodeID)
 }
