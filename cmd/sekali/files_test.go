@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/tls"
@@ -158,6 +159,30 @@ func TestClientFilesOverTLS(t *testing.T) {
 	}
 }
 
+// dialsWithTLS reports whether a connection of the client begins with a TLS handshake.
+func dialsWithTLS(t *testing.T, cl *kgo.Client) bool {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	ok(t, err)
+	defer l.Close()
+
+	dial := cl.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
+	go func() {
+		if conn, err := dial(t.Context(), "tcp", l.Addr().String()); err == nil {
+			_ = conn.Close()
+		}
+	}()
+
+	conn, err := l.Accept()
+	ok(t, err)
+	defer conn.Close()
+	greeted := false
+	_ = tls.Server(conn, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		greeted = true
+		return nil, net.ErrClosed
+	}}).Handshake()
+	return greeted
+}
+
 // A pipe can be read once, and a command may make several clients.
 func TestClientFileIsReadOnce(t *testing.T) {
 	flags := &clientFlags{Timeout: time.Second, Security: savedFile(t, "security.protocol=SSL\nsasl.mechanism=PLAIN")}
@@ -166,7 +191,7 @@ func TestClientFileIsReadOnce(t *testing.T) {
 	for range 2 {
 		cl, err := flags.client()
 		ok(t, err)
-		if conf, _ := cl.OptValue(kgo.DialTLSConfig).(*tls.Config); conf == nil {
+		if !dialsWithTLS(t, cl) {
 			t.Error("a client has no TLS")
 		}
 		cl.Close()
