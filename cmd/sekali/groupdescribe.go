@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"sekali/internal/cli/consume"
+	"sekali/internal/cli/failfast"
 	"sekali/internal/share"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -129,6 +130,10 @@ func describeGroups(ctx context.Context, cl *kgo.Client, names []string) ([]*des
 }
 
 func describeGroup(ctx context.Context, cl *kgo.Client, l kadm.ListedGroup) (*describedGroup, error) {
+	return failfast.Coordinator(ctx, func() (*describedGroup, error) { return describeGroupOnce(ctx, cl, l) })
+}
+
+func describeGroupOnce(ctx context.Context, cl *kgo.Client, l kadm.ListedGroup) (*describedGroup, error) {
 	g := &describedGroup{Group: l.Group, Type: l.GroupType, State: l.State, Epoch: -1, Coordinator: l.Coordinator,
 		Base64: exactName(l.Group), Members: []describedMember{}, Offsets: []describedOffset{}}
 	if l.GroupType == share.Type {

@@ -37,6 +37,10 @@ func isQueue(ctx context.Context, cl *kgo.Client, group string) (bool, error) {
 
 // groupOffsets returns the committed offsets of a group, or the start offsets of a queue.
 func groupOffsets(ctx context.Context, adm *kadm.Client, group string, queue bool) (kadm.OffsetResponses, error) {
+	return failfast.Coordinator(ctx, func() (kadm.OffsetResponses, error) { return offsetsOnce(ctx, adm, group, queue) })
+}
+
+func offsetsOnce(ctx context.Context, adm *kadm.Client, group string, queue bool) (kadm.OffsetResponses, error) {
 	if !queue {
 		return adm.FetchOffsets(ctx, group)
 	}

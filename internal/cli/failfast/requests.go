@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
+
+	"sekali/internal/clock"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -44,4 +47,28 @@ func AllNodes[T any](query func() (T, error)) (T, error) {
 		return query()
 	}
 	return result, err
+}
+
+// lookupPause is the time between two attempts of Coordinator.
+const lookupPause = 100 * time.Millisecond
+
+// Coordinator makes a query that goes to a coordinator, and repeats it until ctx ends while a silent node fails it. The
+// client library looks a coordinator up with one attempt, at a node that it chooses by chance.
+func Coordinator[T any](ctx context.Context, query func() (T, error)) (T, error) {
+	for {
+		result, err := query()
+		if !isSilence(err) || !clock.SleepUnless(clock.Real(), lookupPause, ctx.Done()) {
+			return result, err
+		}
+	}
+}
+
+// isSilence reports whether a Dialer has failed the request, or a part of it.
+func isSilence(err error) bool {
+	if shards, is := errors.AsType[*kadm.ShardErrors](err); is {
+		return slices.ContainsFunc(shards.Errs, func(e kadm.ShardError) bool { return isSilence(e.Err) })
+	}
+
+	_, is := errors.AsType[silence](err)
+	return is
 }
