@@ -13,7 +13,7 @@ func TestIDExpiresByTheConfirmedSetting(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.IDExpiry = func() int64 { return expiry.Milliseconds() } })
 	calm := clock.NewCalm(r.clk, clock.SteadyUntil(r.clk.Wall()))
 	fresh := retention.NewFreshness(calm, func() {})
-	r.c.clk, r.c.cfg.Freshness = calm, fresh
+	r.c.cfg.Freshness = fresh
 	r.fresh("x")
 
 	after := func(when string, d time.Duration, want int) {

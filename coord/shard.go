@@ -59,6 +59,7 @@ type entry struct {
 	behind       []func() // run when the decided transaction is complete
 
 	ends     time.Duration // of the transaction or of the id, monotonic
+	span     time.Duration // the whole time of its state, by which ends was set
 	deadline time.Duration // when a tick looks at it next, at the end at the latest
 	slot     int           // in the heap, -1: not armed
 	overdue  bool          // Events.TimeoutFailed was called for this transaction

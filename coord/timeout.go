@@ -102,22 +102,25 @@ func (s *shard) timeout(e *entry) {
 	})
 }
 
-// idleTimeLeft returns the milliseconds that an unused id has left by the confirmed setting. Its deadline was set by
-// the value of that time, which may have been a mistake.
-func (s *shard) idleTimeLeft(t *txn) int64 {
-	calm, sure := s.c.clk.(*clock.Calm)
-	if !sure || t.updateMs <= 0 {
-		return 0
+// prolong moves the deadline of an unused id unless it had passed by the confirmed setting, and reports whether it has.
+// The deadline was set by the value of that time, which may have been a mistake.
+func (s *shard) prolong(e *entry) bool {
+	now := s.c.clk.Mono()
+	confirmed := now - clock.Millis(s.c.cfg.Freshness.Staleness())
+	if span, _ := s.full(&e.t); span > e.span {
+		e.ends += span - e.span
+		e.span = span
 	}
 
-	idle := calm.Age(t.updateMs)
-	idle -= s.c.cfg.Freshness.Staleness()
-	return s.c.cfg.idExpireMs() - max(idle, 0)
+	if e.ends <= confirmed {
+		return false
+	}
+	s.armAt(e, now+max(e.ends-confirmed, time.Second)) // a node that is cut off gets no nearer
+	return true
 }
 
 func (s *shard) expire(e *entry) {
-	if left := s.idleTimeLeft(&e.t); left > 0 {
-		s.armRemaining(e, max(left, time.Second.Milliseconds())) // a node that is cut off gets no nearer
+	if s.prolong(e) {
 		return
 	}
 
@@ -160,6 +163,7 @@ func (s *shard) armRemaining(e *entry, remainingMs int64) {
 		s.disarm(e)
 		return
 	}
+	e.span = d
 	if remainingMs >= 0 && remainingMs < d.Milliseconds() {
 		d = time.Duration(remainingMs) * time.Millisecond
 	}
