@@ -55,7 +55,7 @@ func startCrowd(ctx context.Context, db *sekali.DB) *crowd {
 				} else if p, err := appender.Append(ctx, record(n), record(n+1)); err != nil {
 					c.errs[w] = err
 				} else if pending = append(pending, p); len(pending) > 20 {
-					note(pending[0].Wait(ctx))
+					note(pending[0].Wait(context.WithoutCancel(ctx))) // or a call that goes on would count as failed
 					pending = pending[1:]
 				}
 			}

@@ -6,6 +6,9 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
+
+	"sekali/internal/clock"
 )
 
 // flyingMax is how many bundles the own node is given before the first is flushed. It is the number of a producer's
@@ -28,6 +31,7 @@ type Appender struct {
 	queue  []*bundle // those under way first
 	open   *bundle   // the last, while calls may join it
 	bytes  int
+	dates  dates
 	failed *Error        // of the first call that failed; ErrUnknownOutcome if any is
 	freed  chan struct{} // closed when a bundle has left the queue; nil while nobody waits for that
 }
@@ -85,7 +89,7 @@ func (a *appending) portions() []portion {
 
 // push encodes a call into the last bundle, or into a new one.
 func (q *Appender) push(ctx context.Context, to *route, records []Record, portions []portion) (Pending, error) {
-	clk, bound := q.caller.c.clk, 0
+	bound := 0
 	for i := range portions {
 		bound += portions[i].bound
 	}
@@ -102,14 +106,27 @@ func (q *Appender) push(ctx context.Context, to *route, records []Record, portio
 		go q.drain()
 	}
 	if q.open == nil || !q.open.takes(to, portions) {
-		q.open = newBundle(to, clk, q.open)
+		q.open = newBundle(to, q.open)
 		q.queue = append(q.queue, q.open)
 	}
 
 	before := q.open.memory
-	call := q.open.add(records, portions, clk.Mono())
+	call := q.open.add(records, portions, q.dates.now(q.caller.c.clk))
 	q.bytes += q.open.memory - before
 	return call, nil
+}
+
+// dates reads the wall clock at most once a millisecond, since the monotonic clock alone is read in half the time.
+type dates struct {
+	wall int64
+	due  time.Duration // monotonic: when wall has to be read again
+}
+
+func (d *dates) now(clk clock.Clock) int64 {
+	if mono := clk.Mono(); mono >= d.due {
+		d.wall, d.due = clk.Wall(), mono+time.Millisecond
+	}
+	return d.wall
 }
 
 // awaitRoom is called under mu, which it gives up while it waits.

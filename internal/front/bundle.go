@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
 
 	"sekali/batch"
-	"sekali/internal/clock"
 )
 
 const (
@@ -29,11 +27,6 @@ type bundle struct {
 
 	expected, expecting int // the first batches, so many, begin with room for so many bytes
 
-	// The time at which it began. Its records are dated from there, since the monotonic clock alone is read in half the
-	// time.
-	wall int64
-	mono time.Duration
-
 	alone map[int]*part // by piece, after its batch was rejected: what became of it
 	done  chan struct{} // closed when every piece has its outcome
 }
@@ -53,10 +46,10 @@ type Pending struct {
 	records  int32
 }
 
-// newBundle begins a bundle behind one that is full, or nil. It expects as much as that has got, so that its batches are
-// not copied as they grow.
-func newBundle(to *route, clk clock.Clock, full *bundle) *bundle {
-	b := &bundle{to: to, byPartition: map[int32]int32{}, done: make(chan struct{}), wall: clk.Wall(), mono: clk.Mono()}
+// newBundle begins a bundle behind one that is full, or nil. It expects as much as that has got, so that its batches
+// are not copied as they grow.
+func newBundle(to *route, full *bundle) *bundle {
+	b := &bundle{to: to, byPartition: map[int32]int32{}, done: make(chan struct{})}
 	if full != nil && len(full.parts) > 0 {
 		b.pieces = make([]piece, 0, len(full.pieces))
 		b.expected = min(full.bytes/len(full.parts), splitBytes-batch.HeaderLen)
@@ -88,8 +81,8 @@ func (b *bundle) find(partition int32) (n int32, found bool) {
 	return n, found
 }
 
-func (b *bundle) add(records []Record, portions []portion, mono time.Duration) Pending {
-	from, now := len(b.pieces), b.wall+max(mono-b.mono, 0).Milliseconds()
+func (b *bundle) add(records []Record, portions []portion, now int64) Pending {
+	from := len(b.pieces)
 	for i := range portions {
 		s := &portions[i]
 		n, found := b.find(s.partition)
@@ -261,14 +254,15 @@ func (s *bundleSender) attempt(to *route, parts []*part) {
 		return
 	}
 
-	why := s.refused
-	if s.failed != nil {
-		why = s.failed.behind()
-	}
-	awaitDirect(s.ctx, parts)
+	// A batch that was written behind a failed one is not awaited, so that no call succeeds after one that has failed.
 	for _, p := range parts {
-		if !p.done {
-			p.err = why
+		switch {
+		case p.uncertain:
+			p.err = &Error{Kind: ErrUnavailable, Message: "an earlier append has failed", Cause: s.failed.behind().Cause}
+		case s.failed != nil:
+			p.err = s.failed.behind()
+		default:
+			p.err = s.refused
 		}
 	}
 }
