@@ -44,7 +44,7 @@ var plants = []plant{
 		name: "forgets producers at a restart",
 		edits: []edit{
 			{"plog/replay.go", "return m.Replay(&b, at), nil", "return false, nil"},
-			{"plog/producers.go", "err = m.Load(b, r.touch)", "err = pidmap.New(r.o.Pids).Load(b, r.touch)"},
+			{"plog/producers.go", "err = m.LoadIdle(b, ", "err = pidmap.New(r.o.Pids).LoadIdle(b, "},
 		},
 		finds: `producer \d+ is forgotten|must be duplicate`, seeds: 100,
 	},

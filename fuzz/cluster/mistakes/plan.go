@@ -16,7 +16,7 @@ const day = 24 * time.Hour
 type kind struct {
 	name     string
 	nodes    []int    // the sizes of cluster on which it is made
-	variants []string // of which the seed picks one
+	variants []string // which its rounds take in turn
 	absences []string // likewise, if a node or a mirror is away while the mistake is taken back
 	make     func(*round, context.Context) error
 
@@ -91,7 +91,8 @@ func newPlan(seed uint64) plan {
 	p.victim, p.onAll = rng.IntN(p.nodes), k.shared && p.nodes > 1 && coin()
 	p.forever, p.accepts = k.aged && coin(), k.goesBack && coin()
 	if k.variants != nil {
-		p.variant = campaign.Pick(rng, k.variants...)
+		turn := (seed - 1) / uint64(len(kinds)) // how often the kind has come before
+		p.variant = k.variants[turn%uint64(len(k.variants))]
 	}
 	if k.absences != nil {
 		p.absence = campaign.Pick(rng, k.absences...)
