@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
+	"sekali/internal/broker/api"
 	"sekali/internal/front"
+	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 )
 
@@ -54,6 +57,21 @@ func trimForSpace(t *testing.T, n *node, below int64) {
 			t.Fatalf("no space after the trim: %v", err)
 		}
 		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+func TestProduceSaysThatTheDiskIsFull(t *testing.T) {
+	t.Parallel()
+	n := start(t, func(c *Config) {
+		c.Store.FS = vfs.NewMem()
+		keepingFree(c, 16<<20)
+	})
+	n.topic("t", 1, nil)
+	fillTopic(t, n)
+
+	got := produced(t, n.dial(), rawclient.Produce(9, "t", 0, rawclient.Batch(0, -1, -1, -1, 1, 500_000)))
+	if why := api.OrEmpty(got.ErrorMessage); !strings.Contains(why, "disk is full") {
+		t.Errorf("code %d: %q", got.ErrorCode, why)
 	}
 }
 

@@ -39,6 +39,9 @@ func (q *part) explain(err error) {
 	if errors.Is(err, plog.ErrMirrored) {
 		q.answer.ErrorMessage = new(err.Error())
 	}
+	if errors.Is(err, plog.ErrFull) {
+		q.answer.ErrorMessage = new("no space: the broker's disk is full")
+	}
 	if q.explainIDs(err); q.tagged {
 		q.judged(err)
 	}

@@ -225,6 +225,20 @@ func TestFaultOfOnePartitionIsListed(t *testing.T) {
 	}
 }
 
+func TestAdviceAccountsForUnknownLines(t *testing.T) {
+	r := Result{Records: 3, Next: 9, Missing: []Span{{2, 2}}, Unknown: []Span{{5, 8}}}
+	got := r.Report("stored")
+
+	for _, want := range []string{
+		"if it has none of them: sed -n '5,8p;' INPUT | sekali produce ...\n",
+		"leaves out the lines whose outcome is unknown: sed -n '2p;9,$p' INPUT | sekali produce ...",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in:\n%s", want, got)
+		}
+	}
+}
+
 func TestRetriesStoreOnce(t *testing.T) {
 	for _, fault := range []int16{
 		dropAfterStoring, kerr.NotLeaderForPartition.Code, kerr.NotEnoughReplicas.Code, kerr.UnknownProducerID.Code,

@@ -95,8 +95,10 @@ func (r *Result) Report(stored string) string {
 	}
 	var parts []string
 	if len(r.Unknown) > 0 {
-		parts = append(parts, "outcome unknown: "+linesAre(r.Unknown)+" sent but not acknowledged; "+
-			"look at the end of the topic before sending that again")
+		parts = append(parts, "outcome unknown: "+linesAre(r.Unknown)+" sent but not acknowledged, and may be stored "+
+			"in whole, in part or not at all",
+			"settle that first: once the broker works again, read the end of the topic (sekali consume TOPIC -e) and "+
+				"send the lines that it lacks; if it has none of them: "+r.pipeline("sed -n '"+sedScript(r.Unknown)+"'"))
 	}
 	if len(r.Missing) > 0 {
 		parts = append(parts, linesAre(r.Missing)+" not "+stored)
@@ -104,12 +106,23 @@ func (r *Result) Report(stored string) string {
 	if r.Records > 0 {
 		parts = append(parts, fmt.Sprintf("all other lines before line %d are %s", r.Next, stored))
 	}
+
+	advice := "to send all that are not"
+	if len(r.Unknown) > 0 {
+		advice = "this sends the rest, and leaves out the lines whose outcome is unknown"
+	}
+	rest := r.pipeline(fmt.Sprintf("sed -n '%s%d,$p'", sedScript(r.Missing), r.Next))
+	parts = append(parts, fmt.Sprintf("no line from %d on is %s; %s: %s", r.Next, stored, advice, rest))
+	return strings.Join(parts, "\n")
+}
+
+// sedScript makes sed -n print these lines.
+func sedScript(spans []Span) string {
 	var script strings.Builder
-	for _, s := range r.Missing {
+	for _, s := range spans {
 		script.WriteString(s.text(",") + "p;")
 	}
-	return strings.Join(append(parts, fmt.Sprintf("no line from %d on is %s; to send all that are not: %s",
-		r.Next, stored, r.pipeline(fmt.Sprintf("sed -n '%s%d,$p'", &script, r.Next)))), "\n")
+	return script.String()
 }
 
 // pipeline is the shell command that produces the lines which selection picks.
