@@ -53,3 +53,10 @@ func listTransactions(ctx context.Context, adm *kadm.Client, producers []int64, 
 		return adm.ListTransactions(ctx, producers, states)
 	})
 }
+
+// describeTransactions asks the coordinators of these ids.
+func describeTransactions(ctx context.Context, adm *kadm.Client, ids ...string) (kadm.DescribedTransactions, error) {
+	return failfast.Coordinator(ctx, func() (kadm.DescribedTransactions, error) {
+		return adm.DescribeTransactions(ctx, ids...)
+	})
+}

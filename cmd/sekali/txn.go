@@ -90,7 +90,7 @@ func openLonger(ctx context.Context, adm *kadm.Client, ids []string, d time.Dura
 	if len(ids) == 0 {
 		return open, nil
 	}
-	described, err := adm.DescribeTransactions(ctx, ids...)
+	described, err := describeTransactions(ctx, adm, ids...)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +140,7 @@ func topicsOf(set kadm.TopicsSet) []topicPartitions {
 // Run prints each id; one that is not known is told in the error beside the others.
 func (c *txnDescribeCmd) Run(io streams) error {
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
-		described, err := kadm.NewClient(cl).DescribeTransactions(ctx, c.IDs...)
+		described, err := describeTransactions(ctx, kadm.NewClient(cl), c.IDs...)
 		if err != nil {
 			return unwrapShards(err)
 		}

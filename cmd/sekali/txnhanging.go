@@ -209,7 +209,7 @@ func knownTransactions(ctx context.Context, adm *kadm.Client,
 	if err != nil || len(listed) == 0 {
 		return known, err
 	}
-	described, err := adm.DescribeTransactions(ctx, listed.TransactionalIDs()...)
+	described, err := describeTransactions(ctx, adm, listed.TransactionalIDs()...)
 	if err != nil {
 		return nil, err
 	}
