@@ -62,10 +62,18 @@ func (c *clusterElectCmd) Run(io streams) error {
 
 // electLeaders covers all partitions if set is nil.
 func electLeaders(ctx context.Context, adm *kadm.Client, how kadm.ElectLeadersHow, set kadm.TopicsSet) (
-	all []election, _ error) {
+	[]election, error) {
 	results, err := adm.ElectLeaders(ctx, how, set)
+	return neededElections(results), err
+}
+
+// neededElections sorts the results, and leaves out the partitions that needed no election.
+func neededElections(results kadm.ElectLeadersResults) (all []election) {
 	for _, partitions := range results {
 		for _, e := range partitions {
+			if errors.Is(e.Err, kerr.PolicyViolation) {
+				e.Err = explain(e.Err, e.ErrMessage) // it names the protection, and how to lift it
+			}
 			if !errors.Is(e.Err, kerr.ElectionNotNeeded) {
 				all = append(all, e)
 			}
@@ -74,7 +82,7 @@ func electLeaders(ctx context.Context, adm *kadm.Client, how kadm.ElectLeadersHo
 	slices.SortFunc(all, func(a, b election) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
-	return all, err
+	return all
 }
 
 func printElections(w io.Writer, all []election) error {
@@ -84,7 +92,7 @@ func printElections(w io.Writer, all []election) error {
 		why := printable(e.Err.Error())
 		switch {
 		case errors.Is(e.Err, kerr.PreferredLeaderNotAvailable):
-			why = "its first replica is down or not in sync"
+			why = "its first replica is down, not in sync, or demoted, as for a full or slow disk"
 		case errors.Is(e.Err, kerr.EligibleLeadersNotAvailable):
 			why = "none of its replicas is live"
 		case errors.Is(e.Err, kerr.UnknownTopicOrPartition):

@@ -94,9 +94,9 @@ func (f *clientFlags) unreachable(addr string, err error) error {
 	case isType[*net.DNSError](err):
 		return fmt.Errorf("%s: %w\nCheck the host name; -b HOST:PORT names the daemon", addr, err)
 	case op != nil && op.Op == "dial":
-		return fmt.Errorf("no Kafka protocol at %s: %w\nIs it running? Start one with: sekali serve, "+
-			"or name another with -b HOST:PORT\nA node opens no port for clients while it waits for its cluster; its log "+
-			"and /readyz on its admin port say why", addr, err)
+		return fmt.Errorf("no Kafka protocol at %s: %w\nA node opens no port for clients while it waits for its "+
+			"cluster; its log and /readyz on its admin port say why\nIs none running? "+
+			"Start one with: sekali serve, or name another with -b HOST:PORT", addr, err)
 	case errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("no response from %s within %v (--timeout)\nCheck the address, and that the daemon is not "+
 			"stalled; if there is none, start one with: sekali serve", addr, f.Timeout)

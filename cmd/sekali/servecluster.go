@@ -139,6 +139,7 @@ func (f clusterFlags) clusterConfig(conf *config.Resolved) (*bootstrap.Config, e
 	trust := node.TrustOf(conf.Get("sekali.cluster.trust.flushes"))
 	c.Doubted = func(rev meta.Rev) bool { return node.MayHaveLostMetadata(c.Store, trust, rev) }
 	c.WaitNotes = node.WaitNotes{Store: c.Store, Trust: trust}
+	c.PartitionsAwaitAll = trust == node.TrustNever
 	if conf.NamesNode() {
 		c.NodeID = conf.NewNodeID()
 	}

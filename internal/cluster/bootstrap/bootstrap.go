@@ -63,6 +63,9 @@ type Config struct {
 	ResumeAfter time.Duration
 	WaitNotes   WaitNotes // nil: every start begins that wait anew
 
+	// PartitionsAwaitAll says that the partitions' wait for their replicas has no end, whatever ResumeAfter is.
+	PartitionsAwaitAll bool
+
 	// Waiting, if set, is told again and again what Start waits for. The reason names nodes by id, and has no address,
 	// path or error, so that a port without logins may show it.
 	Waiting func(reason string)

@@ -116,6 +116,12 @@ func (m *Member) doubt(missing []int32, limit time.Duration) string {
 		return fmt.Sprintf("%s; start them, or if they are lost for good, start each remaining node once with %s=1 in "+
 			"place of 0", why, cluster.ResumeSetting)
 	}
+
+	if m.cfg.PartitionsAwaitAll {
+		return fmt.Sprintf("%s; with a second node up, it joins the cluster after %v (%s), but with "+
+			"sekali.cluster.trust.flushes=never its partitions wait until those nodes return or are given up",
+			why, limit, cluster.ResumeSetting)
+	}
 	return fmt.Sprintf("%s; with a second node up, it goes on without them after %v (%s)", why, limit,
 		cluster.ResumeSetting)
 }
