@@ -163,7 +163,7 @@ func TestClientFilesOverTLS(t *testing.T) {
 func dialsWithTLS(t *testing.T, cl *kgo.Client) bool {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	ok(t, err)
-	defer l.Close()
+	defer func() { _ = l.Close() }()
 
 	dial := cl.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
 	go func() {
@@ -174,7 +174,7 @@ func dialsWithTLS(t *testing.T, cl *kgo.Client) bool {
 
 	conn, err := l.Accept()
 	ok(t, err)
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	greeted := false
 	_ = tls.Server(conn, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		greeted = true
