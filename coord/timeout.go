@@ -43,7 +43,9 @@ func (s *shard) due(e *entry) {
 	case e.t.state == Ongoing:
 		s.timeout(e)
 	default:
-		s.expire(e)
+		if !s.prolong(e) {
+			s.expire(e)
+		}
 	}
 }
 
@@ -120,10 +122,6 @@ func (s *shard) prolong(e *entry) bool {
 }
 
 func (s *shard) expire(e *entry) {
-	if s.prolong(e) {
-		return
-	}
-
 	st := next(e.t, event{kind: evExpire, nowMs: s.c.clk.Wall(), fresh: -1})
 	s.change(e, st, nothing, func(code *kerr.Error) {
 		if code != nil {
