@@ -37,6 +37,15 @@ func filesWith(t testing.TB, fs vfs.FS, name, text string) (found []string) {
 	return found
 }
 
+// tickBetweenRounds is tick, but waits for the commit round under way. A tick that meets one wipes nothing, and
+// simulated minutes can pass while the syncer waits for a processor.
+func (n *node) tickBetweenRounds(seconds int) {
+	for range seconds {
+		n.s.sync.keepOut()
+		n.tick(1)
+	}
+}
+
 // writeCard stores a record that expires at once, and checks that the ring has it.
 func writeCard(t testing.TB, n *node) {
 	t.Helper()
@@ -59,7 +68,7 @@ func TestDeletedBytesLeaveAnIdleNode(t *testing.T) {
 			})
 			writeCard(t, n)
 
-			n.tick(int(c.within.Seconds()))
+			n.tickBetweenRounds(int(c.within.Seconds()))
 			found := filesWith(t, m, dataDir, card)
 			found = append(found, filesWith(t, cutPower(m, n), path.Join(dataDir, wal.RingFile), card)...)
 			if found != nil {
@@ -77,7 +86,7 @@ func TestDeletedBytesLeaveAfterACrash(t *testing.T) {
 	m = cutPower(m, n)
 	n = mustStart(t, m, withRing(64))
 	defer mustClose(t, n)
-	n.tick(60)
+	n.tickBetweenRounds(60)
 	if found := filesWith(t, m, dataDir, card); found != nil {
 		t.Errorf("the record is in %q", found)
 	}

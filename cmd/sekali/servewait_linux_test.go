@@ -33,7 +33,7 @@ func (p adminPort) get(path string) string {
 	if err != nil {
 		return err.Error()
 	}
-	defer resp.Body.Close()
+	defer func() { _ = resp.Body.Close() }()
 	body, _ := io.ReadAll(resp.Body) // the caller finds a short body wrong
 	return fmt.Sprint(resp.StatusCode, " ", strings.TrimSpace(string(body)))
 }
