@@ -32,8 +32,9 @@ type Appender struct {
 	err   error
 }
 
-// ErrDropped is returned by [DB.Close] if an [Appender] still had records queued. The DB is closed all the same. The
-// [Pending] of each call tells whether its records are stored.
+// ErrDropped is returned by [DB.Close] if records were queued in an [Appender] when the DB or the Appender's context
+// ended, and no [Appender.Flush] has reported that. The DB is closed all the same. The [Pending] of each call tells
+// whether its records are stored.
 var ErrDropped = errors.New("sekali: queued records were dropped")
 
 // dropped returns ErrDropped if the end of a client has failed queued records.

@@ -166,3 +166,28 @@ func TestCloseReportsQueuedRecords(t *testing.T) {
 		t.Error("the call has no outcome after Close")
 	}
 }
+
+func TestCloseReportsWhatACancelHasDroppedUnlessFlushHas(t *testing.T) {
+	for flushes, want := range map[bool]error{false: sekali.ErrDropped, true: nil} {
+		s := sekalitest.Start(t, sekalitest.Topic("t", 1))
+		db, err := sekali.Connect(t.Context(), s.Addrs(), sekali.ConnectOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		b := &bed{DB: db, t: t, ctx: t.Context()}
+		b.put("t", value("a"))
+		s.Kill()
+
+		ctx, cancel := context.WithCancel(b.ctx)
+		a := b.Appender(ctx, "t", sekali.AppenderOptions{})
+		p, err := a.Append(b.ctx, value("b"))
+		b.is("append", err, nil)
+		cancel()
+		<-p.Done()
+
+		if flushes {
+			b.is("flush", a.Flush(b.ctx), context.Canceled)
+		}
+		b.is("close", b.Close(), want)
+	}
+}

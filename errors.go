@@ -53,7 +53,8 @@ var (
 	ErrFull = front.ErrFull
 
 	// ErrStorage means that stored records cannot be read, because a file is damaged, missing or offline. The broker's
-	// log names it. [Restore] returns it for a damaged backup.
+	// log names it. [Restore] returns it for a damaged backup. An append to a full disk matches it too, so test for
+	// [ErrFull] first.
 	ErrStorage = front.ErrStorage
 
 	// ErrGroupActive rejects [Tx.Advance] for a group that has Kafka consumers as members.

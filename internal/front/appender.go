@@ -27,13 +27,14 @@ type Appender struct {
 	// goes on filling by this one.
 	route atomic.Pointer[route]
 
-	mu     sync.Mutex
-	queue  []*bundle // those under way first
-	open   *bundle   // the last, while calls may join it
-	bytes  int
-	dates  dates
-	failed *Error        // of the first call that failed; ErrUnknownOutcome if any is
-	freed  chan struct{} // closed when a bundle has left the queue; nil while nobody waits for that
+	mu      sync.Mutex
+	queue   []*bundle // those under way first
+	open    *bundle   // the last, while calls may join it
+	bytes   int
+	dates   dates
+	failed  *Error        // of the first call that failed; ErrUnknownOutcome if any is
+	dropped int64         // its share of drains.dropped
+	freed   chan struct{} // closed when a bundle has left the queue; nil while nobody waits for that
 }
 
 // Appender returns an Appender that sends until ctx ends, and queues about bytesMax.
@@ -200,13 +201,13 @@ func (q *Appender) send(bundles []*bundle, failed *Error) (more bool) {
 
 	for _, b := range bundles {
 		s.store(b)
-		more = q.pop(s.failed)
+		more = q.pop(s.failed, s.dropped)
 	}
 	return more
 }
 
 // pop ends the first bundle, and reports whether there are others.
-func (q *Appender) pop(failed *Error) (more bool) {
+func (q *Appender) pop(failed *Error, dropped int64) (more bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
@@ -214,6 +215,8 @@ func (q *Appender) pop(failed *Error) (more bool) {
 	q.queue = slices.Delete(q.queue, 0, 1)
 	q.bytes -= b.memory
 	q.failed = failed
+	q.dropped += dropped
+	q.caller.c.drains.dropped.Add(dropped)
 	close(b.done)
 
 	if q.freed != nil {
@@ -241,10 +244,12 @@ func (q *Appender) Flush(ctx context.Context) error {
 
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.caller.c.drains.dropped.Add(-q.dropped) // the caller knows of them now
+	q.dropped = 0
 	return q.failed.orNil()
 }
 
-// drains knows the Appenders that have calls queued, and counts the records that the client's end has failed.
+// drains knows the Appenders that have calls queued, and counts the records for Dropped.
 type drains struct {
 	running sync.RWMutex // each drain holds it for reading
 	dropped atomic.Int64
@@ -253,8 +258,8 @@ type drains struct {
 func (d *drains) begin() { d.running.RLock() }
 func (d *drains) end()   { d.running.RUnlock() }
 
-// Dropped returns how many records were queued in Appenders and have failed because the client was closed. It is called
-// after Close, and waits until all of them have their outcome.
+// Dropped returns how many queued records have failed because the client or their Appender's context has ended, and no
+// Flush has reported that. It is called after Close, and waits until all queued records have their outcome.
 func (c *Client) Dropped() int64 {
 	c.drains.running.Lock()
 	defer c.drains.running.Unlock()

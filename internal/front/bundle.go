@@ -189,8 +189,9 @@ func stillQueued(ctx context.Context) *Error {
 // bundleSender stores consecutive bundles of an Appender with one producer.
 type bundleSender struct {
 	Caller
-	ctx    context.Context
-	failed *Error // see Appender.failed
+	ctx     context.Context
+	failed  *Error // see Appender.failed
+	dropped int64  // records of the last bundle that have failed because the client or ctx has ended
 
 	lent    *loan[producer]
 	refused *Error // why there is no loan
@@ -223,6 +224,7 @@ func (s *bundleSender) end() {
 
 // store gives every call of a bundle its outcome.
 func (s *bundleSender) store(b *bundle) {
+	s.dropped = 0
 	s.attempt(b.to, b.parts)
 
 	sound := true
@@ -293,8 +295,8 @@ func (s *bundleSender) storeCall(b *bundle, from, to int) {
 		if sent.uncertain && !s.failed.is(ErrUnknownOutcome) {
 			s.failed = s.failed.unknown("the results of the calls tell which records may be stored")
 		}
-		if errors.Is(err, ErrClosed) {
-			s.c.drains.dropped.Add(int64(at.count))
+		if errors.Is(err, ErrClosed) || s.ctx.Err() != nil {
+			s.dropped += int64(at.count)
 		}
 	}
 }
