@@ -22,6 +22,9 @@ const (
 	mirrorName = "dr"
 	accounts   = "accounts" // the compacted topic that is mirrored
 	closed     = "closed"   // the key that is deleted while the mirror is away
+
+	// shortLife is the mistaken delete.retention.ms. It has to pass really, since the mirror goes by the machine's clock.
+	shortLife = 2 * time.Second
 )
 
 // standby is a single node that mirrors accounts from the round's cluster.
@@ -54,11 +57,12 @@ func (r *round) takeBackFromMirror(ctx context.Context) (err error) {
 		return err
 	}
 
-	short := slip{topic: accounts, set: map[string]string{"delete.retention.ms": fmt.Sprint(time.Hour.Milliseconds())}}
+	short := slip{topic: accounts, set: map[string]string{"delete.retention.ms": fmt.Sprint(shortLife.Milliseconds())}}
 	former := map[string]string{"delete.retention.ms": fmt.Sprint((30 * day).Milliseconds())}
 	through := r.Cluster.Nodes[r.victim]
 	return inTurn(ctx, s.writing(closed, []byte("open")), r.altering(through, short, short.set), s.run, s.awaitCopy,
-		s.leave, s.writing(closed, nil), s.awaitCompaction, r.altering(through, short, former), s.comeBack, s.awaitFailure)
+		s.leave, s.writing(closed, nil), sleeping(2*shortLife), s.awaitCompaction, r.altering(through, short, former),
+		s.comeBack, s.awaitFailure)
 }
 
 func (s *standby) run(context.Context) (err error) {

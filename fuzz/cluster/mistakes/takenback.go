@@ -89,7 +89,7 @@ func (r *round) takeBack(ctx context.Context) error {
 	return r.rebooting(r.Cluster.Nodes, writing(r.rightSettings(), r.Cluster.Nodes))(ctx)
 }
 
-// sleeping stands in for linger while a node is away, when each look would wait for that node.
+// sleeping lets real time pass. Unlike linger it asks nothing of a node, which may be away.
 func sleeping(d time.Duration) act {
 	return func(ctx context.Context) error { return campaign.Sleep(ctx, d) }
 }
