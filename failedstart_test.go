@@ -17,7 +17,7 @@ func TestFailingStartsAddUpToNoRunningTime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer taken.Close()
+	defer func() { _ = taken.Close() }()
 
 	dir := t.TempDir()
 	o := sekali.Options{
