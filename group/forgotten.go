@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -57,7 +58,8 @@ func (s *shard) resetting(in *CommitIn, codes []*kerr.Error) (log func([]*kerr.E
 
 	return func(codes []*kerr.Error) {
 		from, to := map[string][]string{}, map[string][]string{}
-		for _, i := range slices.Sorted(maps.Keys(former)) {
+		byPartition := func(i, j int) int { return cmp.Compare(in.TPs[i].Partition, in.TPs[j].Partition) }
+		for _, i := range slices.SortedFunc(maps.Keys(former), byPartition) {
 			if codes[i] != nil {
 				continue
 			}
