@@ -19,6 +19,9 @@ import (
 const aloneVar = "TEST_RUNS_ALONE"
 
 func TestMain(m *testing.M) {
+	if filepath.Base(os.Args[0]) == "sekali" { // through the link that TestGuides makes
+		main()
+	}
 	if words := os.Getenv(aloneVar); words != "" {
 		os.Exit(run(strings.Fields(words), streams{in: os.Stdin, out: os.Stdout, err: os.Stderr}))
 	}
