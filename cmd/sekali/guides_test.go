@@ -73,8 +73,8 @@ func followGuide(t *testing.T, checkout, page, kind, command string) {
 	}
 }
 
-// guideShell is a reader's shell, in an empty directory. The test binary stands in for sekali, and each loopback address
-// of the page is replaced by a free one.
+// guideShell is a reader's shell, in an empty directory. The test binary stands in for sekali, and each loopback
+// address of the page is replaced by a free one.
 type guideShell struct {
 	t       *testing.T
 	ctx     context.Context
