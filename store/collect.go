@@ -77,7 +77,8 @@ func (c *Collector) Finish(state *meta.State, rev meta.Rev, features []string) e
 	}
 	// A copy is read from the segments, which have every byte, so it needs no write-ahead log.
 	features = withoutFeatures(slices.Compact(slices.Sorted(slices.Values(features))), featureWAL, featureRecycled)
-	features = slices.DeleteFunc(WithProtection(features, state), IsClusterFeature)
+	features = WithQueueRules(WithProtection(features, state), state)
+	features = slices.DeleteFunc(features, IsClusterFeature)
 	if len(features) == 0 {
 		return c.small(FormatFile, encodeFormat(FormatVersion))
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"sekali/internal/share"
 	"sekali/meta"
 )
 
@@ -120,6 +121,12 @@ func EditGroup(id string, edit func(set map[string]string) error) Edit {
 		p.txn, p.newGroup = txn{[]meta.Cond{asRead(d.state, key)}, []meta.Op{setOp(key, set)}}, len(was) == 0
 		if d.dry {
 			return p, nil
+		}
+
+		if share.NeedsLevel6(set) {
+			if err := s.UseFeature(FeatureQueueRules); err != nil {
+				return p, err
+			}
 		}
 		return p, s.UseFeature(FeatureGroupSettings)
 	}}

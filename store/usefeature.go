@@ -49,6 +49,7 @@ var optionalFeatures = []string{
 	FeatureMixedGroups,
 	FeatureShareGroups,
 	FeatureQueueDelays,
+	FeatureQueueRules,
 	FeatureTiering,
 	FeatureTierPages,
 	FeatureQuotas,

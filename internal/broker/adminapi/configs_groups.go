@@ -36,6 +36,9 @@ func (s *Handlers) alterGroupSettings(id string, b *batch, fn alterFunc) *api.Re
 		if err := kafkaconf.CheckGroup(set, conf.Get); err != nil {
 			return api.Refuse(kerr.InvalidConfig, "Setting "+err.Error())
 		}
+		if err := checkQueueLevel(s.topology.View(), old, set); err != nil {
+			return err
+		}
 		return s.checkDelays(id, old, set)
 	})
 	b.add(edit, func(err error) *api.Refused { return s.groupAltered(id, old, err) })

@@ -176,6 +176,9 @@ func (s *Handlers) tagTopics(topics []kmsg.MetadataResponseTopic) {
 			if s.core.CheckQueueDelays() == nil {
 				fronttag.AttachDelays(&topics[i].UnknownTags)
 			}
+			if atLevel6(s.topology.View()) {
+				fronttag.AttachQueueRules(&topics[i].UnknownTags)
+			}
 			if t.Config.Delete && !t.Config.AppendTime {
 				fronttag.AttachRetention(&topics[i].UnknownTags, t.Config.RetainMs)
 			}

@@ -184,7 +184,7 @@ func dropFeature(c store.Config, state *meta.State) error {
 	if err != nil {
 		return err
 	}
-	features = store.WithProtection(features, state)
+	features = store.WithQueueRules(store.WithProtection(features, state), state)
 	return store.WriteFeatures(c.FS, c.Dir, slices.DeleteFunc(features, store.IsClusterFeature)...)
 }
 
