@@ -11,7 +11,6 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
-	corenode "sekali/internal/node"
 	"sekali/plog"
 )
 
@@ -105,7 +104,7 @@ func TestNodeDestroysOnlyByConfirmedSettings(t *testing.T) {
 
 			stale := func() bool {
 				return slices.ContainsFunc(c.node(1).core.Findings(), func(f status.Finding) bool {
-					return f.Kind == corenode.KindStaleSettings
+					return f.Kind == status.KindStaleSettings
 				})
 			}
 			if !stale() {

@@ -24,7 +24,7 @@ func (n *Node) absenceFindings() (all []status.Finding) {
 		if view.Forked(absent.Node) {
 			help = `keep its directory, and see "Two histories" in docs/metadata.md`
 		}
-		all = append(all, status.Finding{Kind: "resumed_without", Help: help,
+		all = append(all, status.Finding{Kind: status.KindResumedWithout, Help: help,
 			Text: fmt.Sprintf("%s went on without node %d after a crash. If the running disks have lost flushed writes, "+
 				"only that node has them", who, absent.Node)})
 	}

@@ -9,7 +9,7 @@ import (
 // clockFindings reports steps of the node's clock, what they hold back, and nodes whose clocks differ.
 func (n *Node) clockFindings() (all []status.Finding) {
 	for _, d := range n.store.Timekeeper().Doubts() {
-		all = append(all, status.Finding{Kind: "clock", Text: d.Text, Help: d.Help, Resolved: !d.Open})
+		all = append(all, status.Finding{Kind: status.KindClock, Text: d.Text, Help: d.Help, Resolved: !d.Open})
 	}
 	return all
 }

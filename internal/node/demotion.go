@@ -44,24 +44,26 @@ func (n *Node) watchingDisk(step func()) {
 // demotionFindings says why this node is demoted.
 func (n *Node) demotionFindings() []status.Finding {
 	if n.Hung() { // the view may be stuck without the mark
-		return []status.Finding{{Kind: "hung_disk",
+		return []status.Finding{{Kind: status.KindHungDisk,
 			Text: "writes to the disk of " + n.cfg.Store.Dir + " hang, so this node sends its clients to the other nodes",
 			Help: "thaw the file system, or check the device; the node returns by itself once writes complete"}}
 	}
 
 	why := n.View().Demotion(n.member.NodeID)
-	f := status.Finding{Kind: string(why)}
+	f := status.Finding{}
 	switch why {
 	case cluster.SlowDisk:
+		f.Kind = status.KindSlowDisk
 		f.Text = "the disk of " + n.cfg.Store.Dir + " has been much slower to flush than those of the other nodes"
 		f.Help = "check or replace the disk; the node leads again once its flushes stay below sekali.replica.stall.ms"
 	case cluster.FullDisk:
 		if n.store.Disks().Data.Full() {
 			return nil // fullDisks reports it
 		}
-		f.Kind, f.Text = "full", "the disk of "+n.cfg.Store.Dir+" has rejected a write for lack of space"
+		f.Kind, f.Text = status.KindFull, "the disk of "+n.cfg.Store.Dir+" has rejected a write for lack of space"
 		f.Help = "check its free space, quota and inodes; remove no file of the data directory by hand"
 	case cluster.BrokenLink:
+		f.Kind = status.KindBrokenLink
 		f.Text, f.Help = "a link of this node was broken", "it leads again once its links have stayed up for a while"
 		if ids := n.member.agent.Unheard(); ids != nil {
 			f.Text = fmt.Sprintf("this node does not reach the nodes %v", ids)

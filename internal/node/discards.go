@@ -14,14 +14,15 @@ func (n *Node) discardFindings() (all []status.Finding) {
 	st := n.Store()
 	discards := st.WALDiscards()
 	for _, d := range discards[:min(len(discards), listedMax)] {
-		all = append(all, status.Finding{Kind: "discarded", Text: d.Text, Resolved: true})
+		all = append(all, status.Finding{Kind: status.KindDiscarded, Text: d.Text, Resolved: true})
 	}
 	if r := st.Recovery(); r.CutBytes > 0 {
-		all = append(all, status.Finding{Kind: "discarded", Resolved: true, Text: fmt.Sprintf("the start has cut %d torn or "+
-			"damaged bytes, with %d whole batches, from the ends of partitions; its log names them", r.CutBytes, r.CutBatches)})
+		all = append(all, status.Finding{Kind: status.KindDiscarded, Resolved: true,
+			Text: fmt.Sprintf("the start has cut %d torn or damaged bytes, with %d whole batches, from the ends of "+
+				"partitions; its log names them", r.CutBytes, r.CutBatches)})
 	}
 	if cut := meta.Cut(n.cfg.Meta); cut != nil {
-		all = append(all, status.Finding{Kind: "discarded", Text: cut.Error(), Resolved: true})
+		all = append(all, status.Finding{Kind: status.KindDiscarded, Text: cut.Error(), Resolved: true})
 	}
 	return all
 }

@@ -48,7 +48,7 @@ func (n *Node) fullDisks() (found []status.Finding) {
 	add := func(g *space.Guard, rejected, help string) {
 		if g.Full() {
 			u := g.Usage()
-			found = append(found, status.Finding{Kind: "full", Help: help, Text: fmt.Sprintf(
+			found = append(found, status.Finding{Kind: status.KindFull, Help: help, Text: fmt.Sprintf(
 				"no space for %s on the disk of %s (%d MiB free, %d MiB needed)", rejected, u.Dir, u.Free>>20, u.Needed>>20+1)})
 		}
 	}

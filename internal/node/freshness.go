@@ -10,9 +10,6 @@ import (
 	"sekali/store"
 )
 
-// KindStaleSettings is the finding of a node that cannot confirm its settings, and so deletes nothing by them.
-const KindStaleSettings = "stale_settings"
-
 func (n *Node) freshness() *retention.Freshness { return n.store.Timekeeper().Freshness() }
 
 // askForConfirmation is store.Cluster.Confirm.
@@ -60,7 +57,7 @@ func (n *Node) staleFindings() []status.Finding {
 	}
 
 	return []status.Finding{{
-		Kind: KindStaleSettings,
+		Kind: status.KindStaleSettings,
 		Text: fmt.Sprintf("this node has not confirmed its settings for %v, so retention, compaction and expiry wait "+
 			"and its disk can fill", since.Round(time.Minute)),
 		Help: "check that it reaches a majority of the nodes, and look for \"changed settings were not applied\" in its log",

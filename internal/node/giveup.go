@@ -43,7 +43,7 @@ func (n *Node) unkeptFindings() (all []status.Finding) {
 	for p := range v.Partitions() {
 		for _, id := range p.Replicas {
 			if p.Leader == n.member.NodeID && p.MayHoldOverridden(id) && v.KeepsNothing(id) && len(all) < straysMax {
-				all = append(all, status.Finding{Kind: "overridden_unkept",
+				all = append(all, status.Finding{Kind: status.KindOverriddenUnkept,
 					Partition: fmt.Sprint(v.TopicByID(p.TP.Topic).Name, "-", p.TP.Partition),
 					Text: fmt.Sprintf("an election went without the copy on node %d, whose release 0.3.0 deletes the "+
 						"overridden records when it follows", id),

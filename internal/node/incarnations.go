@@ -99,7 +99,7 @@ func (n *Node) checkIncarnations(ctx context.Context, c store.Config) (err error
 	if last := view.LastCopies(m.NodeID); len(last) > 0 || same && !view.Verifies() {
 		return oldCopyError(m.NodeID, c.Dir, last, same)
 	}
-	f := status.Finding{Kind: "old_copy", Resolved: true,
+	f := status.Finding{Kind: status.KindOldCopy, Resolved: true,
 		Text: c.Dir + " is older than the directory that this node last ran on, and catches up from the other nodes",
 		Help: "if that was not intended, check the node's volume"}
 	n.log.Warn(f.Text)

@@ -56,13 +56,13 @@ func (n *Node) setbackFindings() (all []status.Finding) {
 		return nil
 	}
 	for _, s := range n.member.replicas.Setbacks() {
-		f := status.Finding{Kind: "copy_overtaken", Partition: s.Partition,
+		f := status.Finding{Kind: status.KindCopyOvertaken, Partition: s.Partition,
 			Text: fmt.Sprintf("the copy to node %d has started again, since records were deleted before it reached them",
 				s.Node),
 			Help: "until it is in sync, raise the topic's retention or write less; for a move, a higher " +
 				"sekali.replica.move.bytes.per.second also helps"}
 		if s.Cause != nil {
-			f.Kind, f.Text = "copy_failing", fmt.Sprintf("the copy to node %d keeps failing (%v)", s.Node, s.Cause)
+			f.Kind, f.Text = status.KindCopyFailing, fmt.Sprintf("the copy to node %d keeps failing (%v)", s.Node, s.Cause)
 			f.Help = "this node verifies its files, and then lets another in-sync replica lead; if the finding stays, " +
 				"check the disks of both nodes"
 		}

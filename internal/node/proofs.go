@@ -111,7 +111,7 @@ func (n *Node) haltFindings() (all []status.Finding) {
 	for _, h := range n.member.replicas.Halts() {
 		if h.Unkept {
 			all = append(all, status.Finding{
-				Kind: "overridden", Partition: h.Partition,
+				Kind: status.KindOverridden, Partition: h.Partition,
 				Text: fmt.Sprintf("this copy waits, since records that an election may have overridden in it, or that the "+
 					"bucket may lack, cannot be set aside (%v)", h.Cause),
 				Help: "free some space, or move the partition's directory elsewhere while the node is stopped",
@@ -119,7 +119,7 @@ func (n *Node) haltFindings() (all []status.Finding) {
 			continue
 		}
 		all = append(all, status.Finding{
-			Kind: "diverged", Partition: h.Partition,
+			Kind: status.KindDiverged, Partition: h.Partition,
 			Text: fmt.Sprintf("this copy has records that its leader, node %d, lacks, and does not follow (%v)",
 				h.Leader, h.Cause),
 			Help: "keep this directory and stop the producers; see \"A copy that contradicts its leader\" in docs/cluster.md",

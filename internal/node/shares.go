@@ -76,7 +76,7 @@ func (n *Node) QueueFindings() (all []status.Finding) {
 		} else {
 			read = k.Topic + " " + read
 		}
-		all = append(all, status.Finding{Kind: "queue_kept", Partition: fmt.Sprintf("%s-%d", k.Topic, k.Partition),
+		all = append(all, status.Finding{Kind: status.KindQueueKept, Partition: fmt.Sprintf("%s-%d", k.Topic, k.Partition),
 			Text: text, Help: "let the workers accept or reject them, or give the queue a dead-letter topic; to read " +
 				"the first, run: sekali consume " + read})
 	}

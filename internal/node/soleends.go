@@ -120,7 +120,7 @@ func lossFinding(r kept.Records, ending string) status.Finding {
 	if r.Last < r.First {
 		lost = fmt.Sprintf("whatever it had from offset %d on", r.First)
 	}
-	return status.Finding{Kind: "rolled_back", Partition: r.Partition,
+	return status.Finding{Kind: status.KindRolledBack, Partition: r.Partition,
 		Text: "the only in-sync copy is older than it was before a start of its node, and has lost " + lost +
 			"; new records take those offsets",
 		Help: "if the disk was restored, the former one has the records: send them again, and check the offsets of the " +

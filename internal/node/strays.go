@@ -42,7 +42,7 @@ func (n *Node) listStrays(s *strays) {
 		if r, err := kept.Read(c.FS, path.Join(c.Dir, name)); err == nil {
 			all = append(all, keptFinding(r))
 		} else if n.member != nil {
-			all = append(all, status.Finding{Kind: "stray", Partition: name[:dot],
+			all = append(all, status.Finding{Kind: status.KindStray, Partition: name[:dot],
 				Text: path.Join(c.Dir, name) + " holds records that the cluster does not know of",
 				Help: "they may be the only copy: read them with `sekali dump`, then move the directory elsewhere"})
 		}
@@ -63,7 +63,7 @@ func keptFinding(r kept.Records) status.Finding {
 		return lossFinding(r, "once that is done, move "+r.Dir+" elsewhere")
 	case kept.Unverified:
 		// It puts nothing at risk: the tier's own checks report an object that is missing or damaged.
-		return status.Finding{Kind: "tier_unverified", Partition: r.Partition, Resolved: true,
+		return status.Finding{Kind: status.KindTierUnverified, Partition: r.Partition, Resolved: true,
 			Text: fmt.Sprintf("offsets %d to %d (%d bytes) left this copy before the bucket's were verified, and are kept in %s",
 				r.First, r.Last, r.Bytes, r.Dir),
 			Help: "do not send them again; remove that directory once a consumer has read these offsets from the partition"}
@@ -92,7 +92,7 @@ func overridden(r kept.Records) status.Finding {
 		help = "the leader may have these records, or have delivered them already: compare its .log files with the " +
 			"same offsets of the partition before you send any record a second time"
 	}
-	return status.Finding{Kind: "overridden", Partition: r.Partition, Text: text,
+	return status.Finding{Kind: status.KindOverridden, Partition: r.Partition, Text: text,
 		Help: help + ", and then move that directory elsewhere; to read the first on that node, run: " +
 			"sekali dump --records " + file}
 }

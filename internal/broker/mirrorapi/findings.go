@@ -23,18 +23,19 @@ func findings(c *store.Catalog) (all []status.Finding) {
 		switch mirror {
 		case owner.OfKept.Name:
 			for _, name := range topics {
-				all = append(all, status.Finding{Kind: "mirror_kept", Resolved: true, Text: fmt.Sprintf("topic %s has "+
+				all = append(all, status.Finding{Kind: status.KindMirrorKept, Resolved: true, Text: fmt.Sprintf("topic %s has "+
 					"records that a takeover or a new copy has overridden; they stay until it is deleted", name)})
 			}
 		case owner.Discarding:
 			for _, name := range topics {
-				all = append(all, status.Finding{Kind: "mirror_orphan",
+				all = append(all, status.Finding{Kind: status.KindMirrorOrphan,
 					Text: fmt.Sprintf("topic %s is read-only, because it is being discarded", name),
 					Help: "if that was interrupted, run: " + owner.DiscardCommand(name, "")})
 			}
 		default:
-			all = append(all, status.Finding{Kind: "mirror_orphan", Text: fmt.Sprintf("mirror %s has no journal, so its "+
-				"copies (%d, such as %s) are read-only and never expire", mirror, len(topics), topics[0]),
+			all = append(all, status.Finding{Kind: status.KindMirrorOrphan,
+				Text: fmt.Sprintf("mirror %s has no journal, so its copies (%d, such as %s) are read-only and never expire",
+					mirror, len(topics), topics[0]),
 				Help: "to see what a takeover would do, run: sekali mirror promote " + mirror})
 		}
 	}

@@ -265,12 +265,12 @@ func heldFinding(s retention.Setting, inForce string, wishes []retention.Wish) s
 		if slices.ContainsFunc(wishes, isOfOlderRelease) {
 			apply = "a node of an older release deletes by its own value; the others apply"
 		}
-		return status.Finding{Kind: "retention_differs",
+		return status.Finding{Kind: status.KindRetentionDiffers,
 			Text: fmt.Sprintf("the nodes disagree about %s (%s), and %s %s", s.Name, tellWishes(s, wishes), apply,
 				shownValue(inForce)),
 			Help: "give it the same value in the settings of every node, and restart those that you change"}
 	}
-	return status.Finding{Kind: "retention_held",
+	return status.Finding{Kind: status.KindRetentionHeld,
 		Text: fmt.Sprintf("%s stays at %s, because %s keeps less and not every node's settings name it",
 			s.Name, shownValue(inForce), shownValue(most)),
 		Help: "name the value that you want in the settings of every node, and restart; or, to see what the new one would " +

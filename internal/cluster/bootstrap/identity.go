@@ -77,7 +77,7 @@ func (m *Member) setAside(name, why string) error {
 	}
 	text := fmt.Sprintf("%s %s, and is written anew", name, why)
 	m.log.Warn(text, "kept", aside)
-	m.rewritten = append(m.rewritten, report.Finding{Kind: "metadata_rebuilt", Resolved: true, Text: text,
+	m.rewritten = append(m.rewritten, report.Finding{Kind: report.KindMetadataRebuilt, Resolved: true, Text: text,
 		Help: "check the disk; the old file is " + aside})
 	return c.FS.SyncDir(c.Dir)
 }

@@ -114,12 +114,12 @@ func (m *Member) Findings() (all []report.Finding) {
 		} else if m.dismissed {
 			cause, help = dismissal, "no command is needed"
 		}
-		all = append(all, report.Finding{Kind: "metadata_rebuilt", Resolved: true,
+		all = append(all, report.Finding{Kind: report.KindMetadataRebuilt, Resolved: true,
 			Text: cause + "; the metadata was copied from the other nodes",
 			Help: help + "; the old files are in " + m.aside})
 	}
 	for _, node := range m.Meta().Differing() {
-		all = append(all, report.Finding{Kind: "metadata_differs",
+		all = append(all, report.Finding{Kind: report.KindMetadataDiffers,
 			Text: fmt.Sprintf("the metadata of node %d differs from this node's", node),
 			Help: fmt.Sprintf("keep the directory of node %d, which may hold records that no other has, and read its log",
 				node)})

@@ -223,16 +223,6 @@ func (s *Service) Stats() Stats {
 	}
 }
 
-// The kinds of findings.
-const (
-	KindDamaged = "damaged"
-	KindLost    = "lost"
-	KindHealed  = "healed"
-	KindGivenUp = "given_up"
-
-	KindDiscarded = "discarded"
-)
-
 // DecidingHelp is the next step for a loss that cannot be accepted.
 const DecidingHelp = "the range may hold the outcome of a transaction, so it cannot be skipped; " + manualHelp
 
@@ -245,8 +235,9 @@ func (s *Service) Findings() (all []status.Finding) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for p := range v.Partitions() {
-		add := func(kind, text, help string) {
-			all = append(all, status.Finding{Kind: kind, Partition: placeOf(v, p.TP).String(), Text: text, Help: help})
+		add := func(f status.Finding) {
+			f.Partition = placeOf(v, p.TP).String()
+			all = append(all, f)
 		}
 		for _, l := range p.Losses() {
 			help := "to see what skipping it would do, run: sekali cluster accept-loss"
@@ -254,13 +245,13 @@ func (s *Service) Findings() (all []status.Finding) {
 				help = DecidingHelp
 			}
 			if !l.Accepted && p.HasReplica(s.cfg.ID) {
-				add(KindLost, "no replica can read "+offsets(l.First, l.Next), help)
+				add(status.Finding{Kind: status.KindLost, Text: "no replica can read " + offsets(l.First, l.Next), Help: help})
 			}
 		}
 		if j := s.jobs[p.TP]; j != nil {
-			add(KindDamaged, j.text, j.help)
+			add(status.Finding{Kind: status.KindDamaged, Text: j.text, Help: j.help})
 		} else if slices.Contains(p.Damaged, s.cfg.ID) && p.InISR(s.cfg.ID) {
-			add(KindDamaged, "the copy was found damaged and is not verified since", "")
+			add(status.Finding{Kind: status.KindDamaged, Text: "the copy was found damaged and is not verified since"})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b status.Finding) int { return strings.Compare(a.Partition, b.Partition) })

@@ -13,11 +13,14 @@ type restoredRange struct {
 	from        int32
 }
 
-func (j *job) remember(kind, text string) {
+// remember lists a resolved finding about the job's partition.
+func (j *job) remember(f status.Finding) {
+	f.Partition = j.place.String()
+	f.Resolved = true
+
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.history = append(j.history[max(len(j.history)+1-historyMax, 0):],
-		status.Finding{Kind: kind, Partition: j.place.String(), Text: text, Resolved: true})
+	j.history = append(j.history[max(len(j.history)+1-historyMax, 0):], f)
 }
 
 // reportHealed reports the known range with this end as healed.
@@ -26,7 +29,8 @@ func (j *job) reportHealed(end int64) {
 	delete(j.known, end)
 	delete(j.restored, end)
 	j.healed.Add(1)
-	j.remember(KindHealed, fmt.Sprintf("%s in %s: restored from node %d", offsets(r.first, r.next), r.file, r.from))
+	j.remember(status.Finding{Kind: status.KindHealed,
+		Text: fmt.Sprintf("%s in %s: restored from node %d", offsets(r.first, r.next), r.file, r.from)})
 	j.cfg.Log.Info("damaged range was healed", "partition", j.place.String(), "first", r.first, "last", r.next-1,
 		"from", r.from)
 }

@@ -10,6 +10,7 @@ import (
 	"sekali/batch"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/cluster/status"
 	"sekali/internal/patch"
 	"sekali/internal/space"
 	"sekali/plog"
@@ -450,7 +451,7 @@ func (a *attempt) giveUp(g *patch.Gap, loss cluster.Loss) error {
 	a.known[g.Next] = g.First
 	delete(a.restored, g.Next)
 	a.givenUp.Add(1)
-	a.remember(KindGivenUp, offsets(first, g.First)+": given up by an operator")
+	a.remember(status.Finding{Kind: status.KindGivenUp, Text: offsets(first, g.First) + ": given up by an operator"})
 	a.cfg.Log.Warn("lost range was given up", "partition", a.place.String(), "first", first, "last", g.First-1)
 	return nil
 }

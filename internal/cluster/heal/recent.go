@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"sekali/internal/cluster/peer"
+	"sekali/internal/cluster/status"
 	"sekali/internal/patch"
 	"sekali/internal/space"
 	"sekali/plog"
@@ -128,7 +129,7 @@ func (a *attempt) cutFrom(offset int64, everywhere bool) error {
 		text += " and no in-sync replica can restore it; acknowledged records may be lost"
 		a.cfg.Log.Error(text, "partition", a.place.String())
 	}
-	a.remember(KindDiscarded, text)
+	a.remember(status.Finding{Kind: status.KindDiscarded, Text: text})
 	return errCut
 }
 

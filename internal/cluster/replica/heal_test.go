@@ -14,6 +14,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/heal"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/cluster/status"
 	"sekali/internal/vfs"
 	"sekali/plog"
 	"sekali/segment"
@@ -141,7 +142,7 @@ func (w *world) awaitHealed() {
 	w.t.Helper()
 	w.until("nothing is damaged", time.Minute, func() bool {
 		w.scrub()
-		return w.findings(heal.KindDamaged)+w.findings(heal.KindLost)+len(w.key().Damaged) == 0
+		return w.findings(status.KindDamaged)+w.findings(status.KindLost)+len(w.key().Damaged) == 0
 	})
 	w.refill()
 	w.produce(w.key().Leader, "afterwards")
@@ -166,7 +167,7 @@ func TestDifferentBatchesAreDamagedOnEveryReplica(t *testing.T) {
 					}
 					w.awaitHealed()
 					equal(t, "seeds", w.total(seeds), 0)
-					equal(t, "healed ranges", w.findings(heal.KindHealed), 3)
+					equal(t, "healed ranges", w.findings(status.KindHealed), 3)
 					if name == "running" {
 						equal(t, "leader epoch", w.key().LeaderEpoch, epoch)
 						equal(t, "bytes received", w.nodes[1].m.cfg.Heal.Stats().BytesReceived, int64(len(w.batches(1, w.tp)[3])))
@@ -187,7 +188,7 @@ func TestRangeThatIsWholeAfterAPartIsReportedHealed(t *testing.T) {
 			w.flip(2, 4, inRecords, 16)
 		})
 		w.kill(3)
-		w.until("both ranges are healed", time.Minute, func() bool { return w.findings(heal.KindHealed) == 2 })
+		w.until("both ranges are healed", time.Minute, func() bool { return w.findings(status.KindHealed) == 2 })
 		w.start(3)
 		w.awaitHealed()
 		equal(t, "seeds", w.total(seeds), 0)
@@ -332,7 +333,7 @@ func TestRangeThatNoReplicaHasIsGivenUpOnAll(t *testing.T) {
 					loss := w.awaitLoss()
 					w.sleep(10 * time.Second)
 					equal(t, "the loss", []int64{loss.First, loss.Next}, []int64{c.offset, c.offset + 1})
-					equal(t, "findings", []int{w.findings(heal.KindLost), w.findings(heal.KindGivenUp)}, []int{len(replicas), 0})
+					equal(t, "findings", []int{w.findings(status.KindLost), w.findings(status.KindGivenUp)}, []int{len(replicas), 0})
 					if name == "sealed" {
 						w.produce(w.key().Leader, "meanwhile")
 					}
@@ -358,7 +359,7 @@ func TestRangeIsNotLostWhileAReplicaIsDown(t *testing.T) {
 		w.flip(2, 1, inRecords, 1)
 		w.scrub()
 		w.sleep(20 * time.Second)
-		equal(t, "damaged, lost", []int{w.findings(heal.KindDamaged), len(w.key().Losses())}, []int{2, 0})
+		equal(t, "damaged, lost", []int{w.findings(status.KindDamaged), len(w.key().Losses())}, []int{2, 0})
 		w.produce(w.key().Leader, "meanwhile")
 		w.start(3)
 		w.awaitHealed()
@@ -386,7 +387,7 @@ func TestBatchThatAClientFetchesAgainIsVerified(t *testing.T) {
 			_ = w.log(1, w.tp).Read(plog.ReadIn{From: 1, BytesMax: 1 << 20}, &f)
 			f.Release()
 		}
-		w.until("it is healed", time.Second, func() bool { return w.findings(heal.KindHealed) == 1 })
+		w.until("it is healed", time.Second, func() bool { return w.findings(status.KindHealed) == 1 })
 	}, healing)
 }
 

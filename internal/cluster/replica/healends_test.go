@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"sekali/internal/cluster"
-	"sekali/internal/cluster/heal"
+	"sekali/internal/cluster/status"
 	"sekali/internal/vfs"
 	"sekali/plog"
 	"sekali/segment"
@@ -128,7 +128,7 @@ func TestReopenedLogStaysDamaged(t *testing.T) {
 			ok(t, w.nodes[id].store.Reopen(store.TP{Topic: "small"}))
 		}
 		w.sleep(5 * time.Second)
-		equal(t, "findings, marks", []int{w.findings(heal.KindDamaged), len(w.key().Damaged)}, []int{2, 2})
+		equal(t, "findings, marks", []int{w.findings(status.KindDamaged), len(w.key().Damaged)}, []int{2, 2})
 		w.start(3)
 		w.awaitHealed()
 	}, healing)
@@ -150,7 +150,7 @@ func TestDirectoryOfAnotherTopicServesNoRange(t *testing.T) {
 		restartWith(w.file(3, dataDir+"/pay-0/"+store.TopicIDFile))
 		w.scrub()
 		w.sleep(10 * time.Second)
-		equal(t, "healed, lost", []int{w.findings(heal.KindHealed), w.findings(heal.KindLost)}, []int{0, 0})
+		equal(t, "healed, lost", []int{w.findings(status.KindHealed), w.findings(status.KindLost)}, []int{0, 0})
 		restartWith(own)
 		w.awaitHealed()
 	}, healing)

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"sekali/internal/cluster/heal"
+	"sekali/internal/cluster/status"
 	"sekali/internal/mirror/target"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
@@ -29,7 +29,7 @@ func TestMirroredBatchesAreHealed(t *testing.T) {
 			w.flip(2, 1000, inRecords, 17)
 			w.disks[3] = vfs.NewMem()
 		})
-		w.until("both ranges are healed", time.Minute, func() bool { w.scrub(); return w.findings(heal.KindHealed) == 2 })
+		w.until("both ranges are healed", time.Minute, func() bool { w.scrub(); return w.findings(status.KindHealed) == 2 })
 		w.refill()
 		w.sleep(time.Second)
 		for id := int32(1); id <= 3; id++ {

@@ -9,7 +9,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/cluster"
-	"sekali/internal/cluster/heal"
+	"sekali/internal/cluster/status"
 	"sekali/internal/vfs"
 	"sekali/segment"
 )
@@ -104,7 +104,7 @@ func TestMembersWithTheSameRecentDamageWaitForTheThird(t *testing.T) {
 			w.start(1)
 			w.sleep(time.Minute)
 			equal(t, "leader", w.key().Leader, cluster.NoNode)
-			equal(t, "findings", w.findings(heal.KindDamaged), 2)
+			equal(t, "findings", w.findings(status.KindDamaged), 2)
 			w.refill()
 			w.awaitHealed()
 			equal(t, "batches", len(w.batches(1, w.tp)), 5)
@@ -124,7 +124,7 @@ func TestRecentBatchThatNoCopyHasCostsNoOther(t *testing.T) {
 			}
 			w.sleep(10 * time.Second)
 			if delete(w.acked[w.tp], offset); offset == 3 {
-				equal(t, "cuts", w.findings(heal.KindDiscarded), 3)
+				equal(t, "cuts", w.findings(status.KindDiscarded), 3)
 				return
 			}
 			lost, err := w.nodes[1].m.cfg.Heal.Losses("", true)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"sekali/internal/cluster"
-	"sekali/internal/cluster/heal"
+	"sekali/internal/cluster/status"
 	"sekali/internal/vfs"
 	"sekali/segment"
 )
@@ -78,7 +78,7 @@ func TestFailedRequestForABorderCutsNothing(t *testing.T) {
 			w.start(2).fs.Add(vfs.Rule{Op: "readdir", Match: "small-0", Nth: nth, Times: 2, Err: syscall.EMFILE})
 			w.start(1)
 			w.sleep(5 * time.Second)
-			equal(t, "cuts", w.findings(heal.KindDiscarded), 0)
+			equal(t, "cuts", w.findings(status.KindDiscarded), 0)
 		}, healing)
 	}
 }
@@ -129,7 +129,7 @@ func TestPaddedSegmentIsNotRewrittenForATornBatch(t *testing.T) {
 		w.start(1).fs.Add(vfs.Rule{Op: "rename", Match: "*.log", Do: func() { t.Error("the segment is rewritten") }})
 		w.start(2)
 		w.sleep(5 * time.Second)
-		equal(t, "cuts", w.findings(heal.KindDiscarded), 0)
+		equal(t, "cuts", w.findings(status.KindDiscarded), 0)
 	}, healing)
 }
 

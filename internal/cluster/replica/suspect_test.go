@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"sekali/internal/cluster"
-	"sekali/internal/cluster/heal"
+	"sekali/internal/cluster/status"
 	"sekali/internal/vfs"
 )
 
@@ -73,7 +73,7 @@ func TestZeroedBatchesWaitForTheThird(t *testing.T) {
 				}
 				w.awaitThird()
 				w.refill()
-				equal(t, "batches, cuts", []int{len(w.batches(1, w.tp)), w.findings(heal.KindDiscarded)}, []int{4, 0})
+				equal(t, "batches, cuts", []int{len(w.batches(1, w.tp)), w.findings(status.KindDiscarded)}, []int{4, 0})
 			}, healing)
 		})
 	}
@@ -101,7 +101,7 @@ func TestWriteThatIsTornOnAllMembersIsCut(t *testing.T) {
 		delete(w.acked[w.tp], 2)
 		delete(w.acked[w.tp], 3)
 		w.refill()
-		equal(t, "batches, cuts", []int{len(w.batches(1, w.tp)), w.findings(heal.KindDiscarded)}, []int{2, 3})
+		equal(t, "batches, cuts", []int{len(w.batches(1, w.tp)), w.findings(status.KindDiscarded)}, []int{2, 3})
 	}, healing)
 }
 
@@ -170,7 +170,7 @@ func TestProofOfAnEarlierStartJustifiesNoCut(t *testing.T) {
 		second := w.start(2)
 		second.cutOff.Store(true) // before it registers
 		w.sleep(5 * time.Second)
-		equal(t, "cuts", w.findings(heal.KindDiscarded), 0)
+		equal(t, "cuts", w.findings(status.KindDiscarded), 0)
 		second.cutOff.Store(false)
 	}, healing)
 }

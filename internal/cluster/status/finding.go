@@ -8,7 +8,7 @@ import (
 
 // Finding is something that a node has found in its files or on its disk, and that its operator should know.
 type Finding struct {
-	// Kind is a constant in lower case, such as "damaged". It serves as the label of a metric.
+	// Kind is one of the constants in kinds.go, such as KindDamaged. It serves as the label of a metric.
 	Kind      string `json:"kind"`
 	Node      int32  `json:"node"`                // set by Merge
 	Partition string `json:"partition,omitempty"` // as topic-number, if it concerns one

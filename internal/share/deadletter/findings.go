@@ -31,7 +31,7 @@ func (s *Sender) publishFindings(all []queues.DeadRecords) {
 }
 
 func finding(d *queues.DeadRecords, err error) status.Finding {
-	f := status.Finding{Kind: "queue_dead", Partition: fmt.Sprintf("%s-%d", d.Topic, d.Partition),
+	f := status.Finding{Kind: status.KindQueueDead, Partition: fmt.Sprintf("%s-%d", d.Topic, d.Partition),
 		Text: fmt.Sprintf("queue %.300q cannot write dead letters to %.300q, so records between offsets %d and %d "+
 			"wait: %v", d.Group, d.DeadTopic, d.Records[0].First, d.Records[len(d.Records)-1].Last, err),
 		Help: "remove the cause; the node tries again every " + pauseLast.String()}

@@ -124,17 +124,19 @@ func (w *Watcher) look(all []share.Queue, stop <-chan struct{}) (found []status.
 				return nil
 			default:
 			}
-			add := func(kind, text, help string) {
-				found = append(found, status.Finding{Kind: kind, Partition: fmt.Sprintf("%s-%d", p.Topic, p.Partition),
-					Text: fmt.Sprintf("queue %.300q %s", q.Group, text), Help: help})
+			add := func(f status.Finding) {
+				f.Partition = fmt.Sprintf("%s-%d", p.Topic, p.Partition)
+				f.Text = fmt.Sprintf("queue %.300q %s", q.Group, f.Text)
+				found = append(found, f)
 			}
 			if p.Parked > 0 {
-				add("queue_parked", fmt.Sprintf("has parked %d records that have used up their deliveries or have a "+
-					"malformed %s header", p.Parked, share.NotBeforeHeader),
-					"remove the cause, and use sekali queue redrive before retention deletes them")
+				add(status.Finding{Kind: status.KindQueueParked,
+					Text: fmt.Sprintf("has parked %d records that have used up their deliveries or have a "+
+						"malformed %s header", p.Parked, share.NotBeforeHeader),
+					Help: "remove the cause, and use sekali queue redrive before retention deletes them"})
 			}
 			if text, help := w.threat(&q, &p); text != "" {
-				add("queue_retention", text, help)
+				add(status.Finding{Kind: status.KindQueueRetention, Text: text, Help: help})
 			}
 		}
 	}

@@ -12,15 +12,6 @@ import (
 	"sekali/plog"
 )
 
-// The kinds of findings.
-const (
-	kindCopy     = "tier_copy"
-	kindReadOnly = "tier_read_only"
-	kindObjects  = "tier_objects"
-	kindRelease  = "tier_release"
-	kindSweep    = "tier_sweep"
-)
-
 // putBack names no command, since a trim would give up all records before the object too.
 const putBack = "put the object back from the bucket's versions or replica, and remove any lifecycle rule that " +
 	"expires current objects. " + tryBackups
@@ -32,19 +23,21 @@ const tryBackups = "Failing that, an older backup may hold these records itself:
 // Findings lists what endangers records in the bucket or holds a deletion back. It waits for no I/O.
 func (s *Service) Findings() (all []status.Finding) {
 	if why := s.notOwner.Load(); why != nil {
-		f := status.Finding{Kind: kindReadOnly, Text: (*why).Error(), Resolved: errors.Is(*why, tier.ErrDisowned)}
+		f := status.Finding{Kind: status.KindTierReadOnly, Text: (*why).Error(), Resolved: errors.Is(*why, tier.ErrDisowned)}
 		if errors.Is(*why, tier.ErrCopy) {
-			f.Kind = kindCopy
+			f.Kind = status.KindTierCopy
 		}
 		all = append(all, f)
 	}
 	if sweep := s.sweepStatus(); sweep.Error != "" {
-		all = append(all, status.Finding{Kind: kindSweep, Text: "the last sweep of the bucket failed: " + sweep.Error})
+		all = append(all, status.Finding{Kind: status.KindTierSweep,
+			Text: "the last sweep of the bucket failed: " + sweep.Error})
 	} else if sweep.Held != "" {
-		all = append(all, status.Finding{Kind: kindSweep, Text: sweep.Held, Resolved: !sweep.Forked && !s.overdue()})
+		all = append(all, status.Finding{Kind: status.KindTierSweep, Text: sweep.Held,
+			Resolved: !sweep.Forked && !s.overdue()})
 	}
 	if err := s.mend.lastError(); err != nil {
-		all = append(all, status.Finding{Kind: kindObjects, Text: err.Error()})
+		all = append(all, status.Finding{Kind: status.KindTierObjects, Text: err.Error()})
 	}
 	for l, w := range *s.work.Load() {
 		if t := s.c.Store.Catalog().ByID[idOf(l).Topic]; t != nil {
@@ -74,10 +67,10 @@ func (s *Service) overdue() bool {
 
 func (w *work) finding(l *plog.Log) status.Finding {
 	if n, text := w.flawed(l); n > 0 {
-		return status.Finding{Kind: kindObjects, Text: text, Help: putBack}
+		return status.Finding{Kind: status.KindTierObjects, Text: text, Help: putBack}
 	}
 	if err := w.release.lastError(); err != nil && !expected(err) {
-		return status.Finding{Kind: kindRelease, Text: err.Error()}
+		return status.Finding{Kind: status.KindTierRelease, Text: err.Error()}
 	}
 	return status.Finding{}
 }
