@@ -8,7 +8,7 @@ import (
 )
 
 func TestKindsAreThoseOfTheManual(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/cluster.md")
+	page, err := os.ReadFile("../../../docs/reference/failures.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -34,11 +34,12 @@ func TestCitedTestsExist(t *testing.T) {
 	}
 }
 
-// TestEveryFailureHasATest: each failure in the table of docs/cluster.md has a row in docs/cases.md that names a test.
+// TestEveryFailureHasATest: each failure in the table of docs/reference/failures.md has a row in docs/cases.md that
+// names a test.
 func TestEveryFailureHasATest(t *testing.T) {
 	cases := lines(t, "docs/cases.md")
 	rows, inTable := 0, false
-	for _, l := range lines(t, "docs/cluster.md") {
+	for _, l := range lines(t, "docs/reference/failures.md") {
 		if inTable && strings.HasPrefix(l, "| ") {
 			rows++
 			failure, _, _ := strings.Cut(l, " | ")
@@ -50,6 +51,6 @@ func TestEveryFailureHasATest(t *testing.T) {
 		inTable = strings.HasPrefix(l, "| failure |") || inTable && strings.HasPrefix(l, "|")
 	}
 	if rows == 0 {
-		t.Error("docs/cluster.md has no table of failures")
+		t.Error("docs/reference/failures.md has no table of failures")
 	}
 }
