@@ -75,3 +75,23 @@ func BenchmarkBomb(b *testing.B) {
 		})
 	}
 }
+
+// A byte of a large batch should cost what a byte of one that fits the window costs, in every form that clients write.
+func BenchmarkBatchSizes(b *testing.B) {
+	for _, form := range accepted() {
+		for _, kib := range []int{64, 400, 1000} {
+			b.Run(fmt.Sprintf("%s/%s/%dKiB", codecNames[form.codec], form.name, kib), func(b *testing.B) {
+				plain := sized(None, kib, text(kib<<10))
+				v := repack(plain, form.codec, form.pack(b, plain[HeaderLen:]))
+				b.SetBytes(int64(len(plain)))
+				b.ReportAllocs()
+
+				for b.Loop() {
+					if _, err := v.Validate(client); err != nil {
+						b.Fatal(err)
+					}
+				}
+			})
+		}
+	}
+}

@@ -21,6 +21,7 @@ const (
 	lz4BDReserved  = 0x8f
 	lz4Plain       = 1 << 31 // size bit of a block that is not compressed
 	lz4Ratio       = 255     // a block grows by less than this
+	lz4UsualRatio  = 4       // and few grow by more than this
 )
 
 // lz4Source reads one frame of independent blocks that begins and ends with its input. Kafka's reader does not look
@@ -134,27 +135,38 @@ func (z *lz4Source) end() error {
 	return io.EOF
 }
 
-// decode decompresses one block into d if it has the room, else elsewhere.
+// decode decompresses one block into d if it is sure to have the room, else elsewhere. A block does not tell its size,
+// and an attempt that runs out of room is work lost.
 func (z *lz4Source) decode(d, data []byte, plain bool) ([]byte, error) {
 	if plain {
 		return data, nil
 	}
+
 	most := min(z.blockMax, lz4Ratio*len(data))
-	for to := d[:min(len(d), most)]; ; {
-		n, err := lz4.UncompressBlock(data, to)
-		if err == nil {
-			return to[:n], nil
+	if most <= len(d) {
+		return lz4Block(d[:most], data)
+	}
+
+	// Some clients declare blocks of 4 MiB for every batch. Their small ones must not wait for the memory of large ones.
+	if most > windowLen && len(data) <= windowLen/lz4UsualRatio {
+		to := d
+		if len(d) < windowLen {
+			to = z.s.room(windowLen)
 		}
 		// The decoder does not tell a damaged block from one that needs more room.
-		switch {
-		case len(to) >= most:
-			return nil, ErrDecode
-		case len(to) < windowLen:
-			to = z.s.room(min(most, windowLen))
-		default:
-			to = z.s.room(most)
+		if out, err := lz4Block(to, data); err == nil {
+			return out, nil
 		}
 	}
+	return lz4Block(z.s.room(most), data)
+}
+
+func lz4Block(to, data []byte) ([]byte, error) {
+	n, err := lz4.UncompressBlock(data, to)
+	if err != nil {
+		return nil, ErrDecode
+	}
+	return to[:n], nil
 }
 
 func (z *lz4Source) release() { z.p, z.block = nil, nil }

@@ -8,12 +8,12 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// zstdSource reads one or several zstd frames. What fits the caller's buffer is decoded in one call, without the memory
-// of a window; the rest as a stream, whose window is no larger than what may come out.
+// zstdSource reads one or several zstd frames. What is sure to fit the caller's buffer is decoded in one call, without
+// the memory of a window; the rest as a stream, whose window is no larger than what may come out.
 type zstdSource struct {
 	s       *stream
 	p       []byte
-	whole   *zstd.Decoder
+	whole   *zstd.Decoder // made when needed
 	streams bool
 	window  uint64 // the largest that the stream needs
 	in      bytes.Reader
@@ -21,25 +21,15 @@ type zstdSource struct {
 
 func (z *zstdSource) reset(p []byte) error {
 	z.p, z.streams, z.window = p, false, 0
-	if z.whole != nil {
-		return nil
-	}
-	var err error
-	z.whole, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true),
-		zstd.WithDecoderMaxWindow(zstdWindowMax))
-	return err
+	return nil
 }
 
 func (z *zstdSource) read(d []byte) (int, error) {
 	if !z.streams {
-		out, err := z.whole.DecodeAll(z.p, d[:0:len(d)])
-		if err == nil && len(out) <= len(d) {
-			return copy(d, out), io.EOF // out is d
+		// The headers decide, not an attempt: the decoder cannot go on where it ran out of room.
+		if zstdFits(z.p, len(d)) {
+			return z.decodeAll(d)
 		}
-		if errors.Is(err, zstd.ErrWindowSizeExceeded) {
-			return 0, ErrDecode // no consumer has such a window
-		}
-		// Too big or damaged; the decoder does not always tell which.
 		if err := z.stream(); err != nil {
 			return 0, err
 		}
@@ -49,6 +39,22 @@ func (z *zstdSource) read(d []byte) (int, error) {
 		err = ErrDecode
 	}
 	return n, err
+}
+
+func (z *zstdSource) decodeAll(d []byte) (n int, err error) {
+	if z.whole == nil {
+		z.whole, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true),
+			zstd.WithDecoderMaxWindow(zstdWindowMax))
+		if err != nil {
+			return 0, err
+		}
+	}
+
+	out, err := z.whole.DecodeAll(z.p, d[:0:len(d)])
+	if err != nil || len(out) > len(d) {
+		return 0, ErrDecode
+	}
+	return copy(d, out), io.EOF // out is d
 }
 
 func (z *zstdSource) stream() error {

@@ -27,6 +27,18 @@ type zstdFrame struct {
 	single      bool // the window is the content; there is no descriptor
 }
 
+// zstdFits reports whether the headers of the frames in p rule out that they expand to more than room bytes.
+func zstdFits(p []byte, room int) bool {
+	for left := uint64(room); len(p) > 0; {
+		f, ok := scanZstdFrame(p)
+		if !ok || max(f.least, f.most) > left {
+			return false
+		}
+		p, left = p[f.size:], left-f.most
+	}
+	return true
+}
+
 // fitZstdWindows prepares frames for a decoder that allocates the window a frame declares. The strongest levels
 // declare 128 MiB whatever they hold, yet no match reaches further back than the content is long. It returns the
 // frames, copied if a window had to shrink, and the largest window left. Frames that are sure to expand to more than
