@@ -121,5 +121,8 @@ func (p *Partition) holds(a Ack) bool {
 	if slices.ContainsFunc(found, stale) {
 		return false
 	}
-	return offsets == a.Len() || a.Type <= Accept && a.Last < p.end && !p.shelf.has(Span{a.First, a.Last, CountMax})
+	if offsets == a.Len() {
+		return true
+	}
+	return a.Type <= Accept && a.Last < p.end && !p.shelf.has(Span{a.First, a.Last, CountMax}) && !p.held.has(a.Span)
 }

@@ -36,7 +36,9 @@ type Part struct {
 	Fetch                  bool // records are wanted; only then do the fields below count
 	LogStart, Stable, High int64
 	Outline                Outline
-	Answer                 Question // the last reply's Ask, with its Offset
+	Keyed                  bool        // Keys has every record of the Outline
+	Keys                   []RecordKey // ascending
+	Answer                 Question    // the last reply's Ask, with its Offset
 }
 
 // Ack acknowledges receipts.
@@ -110,6 +112,7 @@ type Reply struct {
 	Code      int16
 	LockMs    int32
 	Committed bool        // the group's isolation level
+	Ordered   bool        // the group needs outlines with keys
 	Parts     []PartReply // in the order of the call
 	Dead      int64       // of a call without Parts: the group's records that wait for their dead letters
 }

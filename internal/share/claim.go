@@ -170,6 +170,7 @@ func (p *Partition) Letter(receipts []Span) {
 // reach gives runs to claimed records that a state from before their delivery has elsewhere.
 func (p *Partition) reach(s Span) {
 	p.extend(s.Last + 1)
+	p.unhold(s)
 	if _, offsets := p.runs.overlapping(s); offsets < s.Len() && p.shelf.has(Span{s.First, s.Last, s.Count - 1}) {
 		p.unshelve()
 	}

@@ -28,6 +28,7 @@
 //  4. The worker acknowledges them (Acknowledge), or claims them in a transaction (Stage) that a marker ends (Decide).
 //     Otherwise their locks end (Expire).
 //
+// In an ordered queue the outlines have keys too, and Grant passes over the records that wait for theirs (order.go).
 // Settle follows each step, and tells the coordinator what to write, whom to wake and when to call Expire.
 //
 // To test it, run: go test ./internal/share/... ./internal/broker/shareapi ./fuzz/sim/queue

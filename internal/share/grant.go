@@ -9,13 +9,21 @@ type Budget struct {
 	used                bool
 }
 
+// most bounds the records of one more span.
+func (b *Budget) most() int64 {
+	if b.Exact || b.Dry {
+		return max(b.Records, 1)
+	}
+	return UnfinishedMax
+}
+
 // Outcome is why Grant has stopped.
 type Outcome uint8
 
 // The outcomes.
 const (
 	More    Outcome = iota // a larger budget would get more
-	Starved                // the next available offset has no outline
+	Starved                // the next available offset has no outline, or an ordered queue lacks keys
 	Drained                // nothing is available, or the window is full
 )
 
@@ -33,10 +41,26 @@ func (p *Partition) available(from int64) run {
 // Grant acquires the lowest available offsets below readable, and finishes those on its way that hold nothing. The
 // receipts are not current until Deliver.
 func (p *Partition) Grant(b *Budget, readable int64, set *Settings) (grants []Span, _ Outcome) {
+	p.followOrder(set)
 	p.ripen(b.Records, set)
+
+	horizon := p.horizon()
+	grants, outcome := p.grantBelow(b, min(readable, horizon), set)
+	if outcome == Drained && horizon < readable {
+		outcome = p.atHorizon(horizon)
+	}
+	return grants, outcome
+}
+
+func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants []Span, _ Outcome) {
 	unfinished, window := p.unfinished(set)
+	next := func(from int64) run {
+		unfinished += p.callReady(from, min(window, UnfinishedMax)-unfinished)
+		return p.available(from)
+	}
+
 	paid := int64(-1) // the batches up to this offset are in the response
-	for s := p.available(0); s.First < readable; s = p.available(s.Last + 1) {
+	for s := next(0); s.First < readable; s = next(s.Last + 1) {
 		batch, known := p.batchAt(s.First)
 		if known {
 			s.Last = min(s.Last, batch.Last, readable-1)
@@ -71,6 +95,16 @@ func (p *Partition) Grant(b *Budget, readable int64, set *Settings) (grants []Sp
 			return grants, More
 		case !known:
 			return grants, Starved
+		}
+
+		var turn bool
+		s.Span, turn = p.order.inTurn(s.Span, b.most())
+		if !turn {
+			unfinished -= p.hold(s)
+			continue
+		}
+
+		switch {
 		case b.Dry, b.used && (alone || !begun && int64(batch.Bytes) > b.Bytes):
 			return grants, More
 		case alone:

@@ -9,12 +9,21 @@ import (
 // the offsets between them nothing is known.
 
 // Learn adds an outline, which replaces what was known of its offsets. One that is malformed is ignored.
-func (p *Partition) Learn(o Outline) {
+func (p *Partition) Learn(o Outline) { p.learn(o) }
+
+// LearnKeyed is Learn for an outline that comes with the keys of all its records, ascending.
+func (p *Partition) LearnKeyed(o Outline, keys []RecordKey) {
+	if learned, ok := p.learn(o); ok {
+		p.lineUp(learned, keys)
+	}
+}
+
+func (p *Partition) learn(o Outline) (learned Span, ok bool) {
 	if len(o.Batches) > OutlineMax {
 		o.Batches, o.To = o.Batches[:OutlineMax], min(o.To, o.Batches[OutlineMax].First)
 	}
 	if o.Committed != p.committed || !(Span{First: o.From, Last: o.To - 1}).valid() {
-		return
+		return Span{}, false
 	}
 	fresh, next := make([]Batch, 0, len(o.Batches)+3), o.From
 	from, to := p.outlined(o.From), p.outlined(o.To)
@@ -27,7 +36,7 @@ func (p *Partition) Learn(o Outline) {
 		}
 		b = Batch{max(b.First, o.From), min(b.Last, o.To-1), max(b.Bytes, 1)}
 		if b.First < next || b.Last < b.First {
-			return
+			return Span{}, false
 		}
 		if b.First > next {
 			fresh = append(fresh, Batch{First: next, Last: b.First - 1})
@@ -42,7 +51,11 @@ func (p *Partition) Learn(o Outline) {
 	}
 	p.outline = slices.Replace(p.outline, from, to, fresh...)
 	p.learnTimes(&o)
+	return Span{First: o.From, Last: o.To - 1}, true
 }
+
+// unlearn forgets what the outlines have told, since the log may look different now.
+func (p *Partition) unlearn() { p.outline, p.order = nil, nil }
 
 // outlined returns the index of the first batch that ends at or after an offset.
 func (p *Partition) outlined(offset int64) int {
@@ -75,7 +88,8 @@ func (p *Partition) pruneOutline() {
 	}
 }
 
-// Wanted returns the lowest available offset that has no outline, and the number of deliverable offsets below it.
+// Wanted returns the lowest available offset that has no outline, and the number of deliverable offsets below it. In an
+// ordered queue it may be an offset whose key is needed, or -1 if the look-ahead is used up.
 func (p *Partition) Wanted() (next, ahead int64) {
 	for s := p.available(0); ; s = p.available(s.Last + 1) {
 		next = s.First
@@ -89,7 +103,7 @@ func (p *Partition) Wanted() (next, ahead int64) {
 			next = b.Last + 1
 		}
 		if next <= s.Last {
-			return next, ahead
+			return p.wantedKeys(next, ahead)
 		}
 	}
 }

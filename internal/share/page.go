@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// Page is the record of some waiting records of a partition, in the order of their times. It must not be modified.
+// Page is the record of some waiting records of a partition, in the order of their times, or of some held ones. It
+// must not be modified.
 type Page []byte
 
 func encodePage(all []shelved) Page {
@@ -46,6 +47,14 @@ func (p Page) Encode() []byte { return p }
 
 // Fields implements Value.
 func (p Page) Fields(add func(string, any)) {
+	if p.isHeld() {
+		var spans []Span
+		for _, w := range p.held() {
+			spans = append(spans, w.Span)
+		}
+		add("held", FormatReceipts(spans))
+		return
+	}
 	add("waiting", formatWaiting(slices.Collect(p.start().entries(&bounds{}))))
 }
 
@@ -54,7 +63,7 @@ func (p *Partition) Page(serial int64) Page {
 	if page := p.shelf.bySerial[serial]; page != nil {
 		return page.Page
 	}
-	return nil
+	return p.held.page(serial)
 }
 
 // Pages lists the serials of the pages in use.
@@ -62,8 +71,11 @@ func (p *Partition) Pages() (serials []int64) {
 	for _, page := range p.shelf.pages {
 		serials = append(serials, page.serial)
 	}
+	for _, c := range p.held.chunks {
+		serials = append(serials, c.serial)
+	}
 	return serials
 }
 
 // Paged reports whether there are any.
-func (p *Partition) Paged() bool { return len(p.shelf.pages) > 0 }
+func (p *Partition) Paged() bool { return len(p.shelf.pages)+len(p.held.chunks) > 0 }

@@ -25,16 +25,19 @@ import (
 //	resting    for a pause after the delivery limit, if nobody has chosen what becomes of it, or after a failure on a
 //	           full disk; a load ends that
 //
-// In the first three it waits. That is stored, takes no room in the window, and may move it to the shelf.
+// In the first three it waits. That is stored, takes no room in the window, and may move it to the shelf. An ordered
+// queue also sets aside, as held, the available records that wait for their key; order.go has its rules.
 type Partition struct {
 	TP
 	incarnation   int64
 	epoch         int32 // of the leader whose log the offsets belong to; -1: not known
 	committed     bool  // the acquired records were granted under read_committed
 	end           int64 // offsets from here on are available, and were never delivered
-	runs          runs  // offsets below end that are neither in a run nor on the shelf are done
+	runs          runs  // offsets below end that are not in a run, on the shelf or held are done
 	shelf         shelf
-	strayReceipts Span // covers the receipts of sessions whose lock has ended in a release
+	held          held
+	order         *order // nil: the queue is not ordered, or has had no fetch from this log
+	strayReceipts Span   // covers the receipts of sessions whose lock has ended in a release
 	outline       []Batch
 	times         []Waiting // the Times of the outlines
 	dropped       int64     // Progress.Dropped
@@ -80,6 +83,7 @@ func (p *Partition) Continue(from Progress) bool {
 		p.extend(top[n-1].Last + 1)
 		p.overlay(top)
 	}
+	p.order = nil
 	p.effects.Changed, p.effects.Freed = true, true
 	return true
 }
@@ -111,7 +115,7 @@ func (p *Partition) Epoch() int32 { return p.epoch }
 
 // Weight is about how many bytes the state takes.
 func (p *Partition) Weight() int {
-	return 512 + 72*cap(p.runs) + 24*cap(p.outline) + 40*cap(p.times) + p.shelf.bytes
+	return 512 + 72*cap(p.runs) + 24*cap(p.outline) + 40*cap(p.times) + p.shelf.bytes + p.held.weight() + p.order.weight()
 }
 
 // extend gives a run to the undelivered offsets below end.
@@ -123,6 +127,7 @@ func (p *Partition) extend(end int64) {
 
 func (p *Partition) set(r *run, s state) {
 	r.become(s)
+	p.order.touch(r.Span)
 	p.effects.Changed = true
 	p.effects.Freed = p.effects.Freed || s == available
 	p.effects.Died = p.effects.Died || r.dead()
@@ -143,6 +148,7 @@ func (p *Partition) release(r *run, limit int16) {
 	case was.due > atOnce:
 		r.become(available) // not set, since nothing is freed yet
 		r.due, p.effects.Changed = was.due, true
+		p.order.touch(r.Span)
 	default:
 		p.set(r, available)
 	}
@@ -230,7 +236,8 @@ func (p *Partition) Lead(epoch int32, high int64) {
 	if p.epoch >= 0 {
 		p.returnAll(true)
 	}
-	p.epoch, p.outline, p.effects.Changed = epoch, nil, true
+	p.epoch, p.effects.Changed = epoch, true
+	p.unlearn()
 }
 
 // Beyond reports whether the state has dealt with offsets from end on.
@@ -240,8 +247,10 @@ func (p *Partition) Beyond(end int64) bool { return p.end > end }
 // voids all receipts. Nothing may be staged.
 func (p *Partition) Forget(end, incarnation int64) {
 	p.unshelve()
+	p.unlearn()
+	p.held.remove(Span{First: end, Last: OffsetMax - 1})
 	keep := p.runs.split(end)
-	p.runs, p.end, p.outline = p.runs[:keep], end, nil
+	p.runs, p.end = p.runs[:keep], end
 	p.incarnation, p.effects.Changed = incarnation, true
 	p.returnAll(false)
 }
@@ -254,12 +263,14 @@ func (p *Partition) Isolate(committed bool) {
 	if committed {
 		p.returnAll(false)
 	}
-	p.committed, p.outline, p.effects.Changed = committed, nil, true
+	p.committed, p.effects.Changed = committed, true
+	p.unlearn()
 }
 
 // Trim drops the available records below the log start. Dead ones still get their letters.
 func (p *Partition) Trim(logStart int64) {
 	p.extend(logStart)
+	p.trimOrder(logStart)
 	p.runs.edit(Span{Last: logStart - 1}, func(r *run) {
 		if r.is(available) {
 			p.outlive(r)
@@ -310,6 +321,8 @@ func (p *Partition) Settle(now time.Duration, set *Settings) Effects {
 		}
 	}
 	p.runs.compact()
+	p.review()
+	p.holdScattered(set)
 	if p.extensible {
 		p.shelve(set)
 	}
@@ -322,7 +335,7 @@ func (p *Partition) Settle(now time.Duration, set *Settings) Effects {
 	p.pruneOutline()
 	p.pruneTimes()
 	e := p.effects
-	e.Pages, p.shelf.touched = p.shelf.touched, nil
+	e.Pages, p.shelf.touched = append(p.shelf.touched, p.held.seal(p.incarnation)...), nil
 	if p.blocked {
 		unfinished, window := p.unfinished(set)
 		p.blocked = unfinished >= min(window, UnfinishedMax)

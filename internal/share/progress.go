@@ -41,13 +41,16 @@ func (t *tally) add(o *tally) {
 }
 
 // Progress summarises a settled state. It reads no page that is unchanged, so it leaves out Waiting, and Done too if
-// the shelf has unfinished records.
+// the shelf has unfinished records or any are held.
 func (p *Partition) Progress() Progress {
 	t := noTally
 	for _, page := range p.shelf.pages {
 		t.add(p.shelf.tallyOf(page))
 	}
-	out, shelved := Progress{TP: p.TP, Start: p.end, Dropped: p.dropped}, t.delayed+t.parked
+	out, shelved := Progress{TP: p.TP, Start: p.end, Dropped: p.dropped}, t.delayed+t.parked+p.held.records
+	if first, found := p.held.from(0); found {
+		out.Start = first.First
+	}
 	next, unfinished := p.end, shelved
 	for i := range p.runs {
 		r := &p.runs[i]
@@ -83,6 +86,7 @@ func (p *Partition) Progress() Progress {
 }
 
 // ProgressAt is Progress, but records whose time has come count as Available, although no fetch has noticed them yet.
+// It also describes the order.
 func (p *Partition) ProgressAt(wall int64) Progress {
 	out, ripe := p.Progress(), int64(0)
 	for i := range p.runs {
@@ -103,12 +107,14 @@ func (p *Partition) ProgressAt(wall int64) Progress {
 		}
 	}
 	out.Delayed, out.Available = out.Delayed-ripe, out.Available+ripe
+	p.describeOrder(&out, wall)
 	return out
 }
 
 // Whole is Progress with all of Done and Waiting, from which NewPartition can go on.
 func (p *Partition) Whole() Progress {
 	flat := Partition{TP: p.TP, end: p.end, dropped: p.dropped, runs: p.runs.overlaid(p.shelf.runs(everything))}
+	flat.runs = flat.runs.overlaid(p.held.runs(everything))
 	out := flat.Progress()
 	for _, r := range flat.runs {
 		if r.waits() {

@@ -65,7 +65,8 @@ func Decode(key, value []byte) (k Key, v Value, err error) {
 		return k, nil, nil
 	}
 	r = reader{b: value}
-	version, newest := int64(r.fixed(2)), bitIf(k.Type == KeyState, 1)
+	version := int64(r.fixed(2))
+	newest := bitIf(k.Type == KeyState, heldStateVersion) | bitIf(k.Type == KeyPage, heldVersion)
 	if version > newest {
 		return k, nil, fmt.Errorf("%w: value of version %d, the newest known is %d", ErrRecord, version, newest)
 	}
@@ -73,9 +74,13 @@ func Decode(key, value []byte) (k Key, v Value, err error) {
 	case KeyGroup:
 		v = readGroup(&r)
 	case KeyState:
-		v = readState(&r, k.TP, version == 1)
+		v = readState(&r, k.TP, version)
 	case KeyPage:
-		v = readPage(&r)
+		if version == heldVersion {
+			v = readHeldPage(&r)
+		} else {
+			v = readPage(&r)
+		}
 	default:
 		v = readClaim(&r)
 	}

@@ -91,9 +91,24 @@ func (r *Replay) Groups() (all []*Stored) {
 }
 
 // load returns a copy of a state with its pages, or nil if one is missing.
-func (r *Replay) load(s *State, pages []Key) *Partition {
+func (r *Replay) load(s *State, all []Key) *Partition {
+	var pages []Key // of the shelf
+	heldPages := map[int64]Page{}
+	for _, k := range all {
+		if page := r.last[k].(Page); page.isHeld() {
+			heldPages[k.Serial] = page
+		} else {
+			pages = append(pages, k)
+		}
+	}
+
+	held, whole := s.held.filled(heldPages)
+	if !whole {
+		return nil
+	}
+
 	p, records := *s.Partition, int64(0)
-	p.runs = slices.Clone(p.runs)
+	p.runs, p.held = slices.Clone(p.runs), held
 	for _, k := range pages {
 		records += p.shelf.open(k.Serial, r.last[k].(Page))
 	}

@@ -96,6 +96,14 @@ func (rs runs) search(offset int64) int {
 	return sort.Search(len(rs), func(i int) bool { return rs[i].Last >= offset })
 }
 
+// at returns the run that has an offset, or nil.
+func (rs runs) at(offset int64) *run {
+	if i := rs.search(offset); i < len(rs) && rs[i].First <= offset {
+		return &rs[i]
+	}
+	return nil
+}
+
 // overlapping returns the runs that have offsets of s, and the number of these offsets.
 func (rs runs) overlapping(s Span) (_ runs, offsets int64) {
 	from := rs.search(s.First)

@@ -84,6 +84,8 @@ type Settings struct {
 	Backoff       time.Duration // [sekali.share.backoff.ms]
 	BackoffMax    time.Duration // [sekali.share.backoff.max.ms]
 	Parks         bool          // [sekali.share.park.enable] a record that the limit would drop is parked
+	Ordered       bool          // [sekali.share.ordered] records with the same key are delivered one after the other
+	PassLetters   bool          // [sekali.share.ordered.pass.letters] a key goes on behind a record that was given up
 
 	// The coordinator fills in the rest for each use.
 
@@ -160,6 +162,11 @@ type Progress struct {
 
 	Unlisted int64   // offsets above Start that are done, if they are too scattered to be listed in Done
 	Exposed  [2]Wait // the oldest delayed record and the one that is due last, which retention threatens most
+
+	// Of an ordered queue.
+	Held        int64        // records that have been passed over, and wait for an earlier one with their key
+	WaitingKeys []WaitingKey // the longest lines first
+	Stalled     bool         // LookAhead records wait, so later ones are not delivered
 
 	// For a move of the queue.
 	Waiting   []Waiting // ascending; the lettered ones are also below Start or in Done

@@ -154,6 +154,9 @@ func FuzzParse(f *testing.F) {
 	p.runs = runs{{Span{3, 4, 2}, status{state: acquired, due: 5, base: 1, reason: "why"}}}
 	f.Add(Key{Type: KeyState}.Encode(), (&State{p, true}).Encode())
 	f.Add(Key{Type: KeyPage}.Encode(), encodePage([]shelved{{Waiting{Span{3, 4, 2}, 5, 1}, 9}}).Encode())
+	p.hold(run{Span: Span{First: p.end, Last: p.end + 3}})
+	f.Add(Key{Type: KeyPage}.Encode(), p.Page(p.held.seal(1)[0]).Encode())
+	f.Add(Key{Type: KeyState}.Encode(), (&State{p, true}).Encode())
 	f.Add([]byte{}, []byte("40-44:1,47:2"))
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		if spans, err := ParseReceipts(string(value)); err == nil {

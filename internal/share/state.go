@@ -22,8 +22,11 @@ const (
 // reasonsBytesMax keeps a State within a batch. Further reasons are lost if the coordinator changes.
 const reasonsBytesMax = 128 << 10
 
-// Extended reports whether the State has version 1, which 0.3.0 cannot read.
+// Extended reports whether the State has version 1 or later, which 0.3.0 cannot read.
 func (p *Partition) Extended() bool {
+	if len(p.held.chunks) > 0 {
+		return true
+	}
 	return p.extensible && (p.dropped > 0 || p.shelf.bounds != bounds{} ||
 		slices.ContainsFunc(p.runs, func(r run) bool { return r.due != 0 || r.base != 0 || r.reason != "" }))
 }
@@ -42,7 +45,11 @@ func bitIf(set bool, bit int64) int64 {
 // Encode implements Value.
 func (s *State) Encode() []byte {
 	extended := s.Extended()
-	b := append(make([]byte, 0, 32+6*len(s.runs)), 0, byte(bitIf(extended, 1)), flags(s.ByTake, s.committed))
+	version := bitIf(extended, 1)
+	if len(s.held.chunks) > 0 {
+		version = heldStateVersion
+	}
+	b := append(make([]byte, 0, 32+6*len(s.runs)+3*len(s.held.chunks)), 0, byte(version), flags(s.ByTake, s.committed))
 	b = be.AppendUint32(be.AppendUint64(b, uint64(s.incarnation)), uint32(s.epoch))
 	b = appendSpanAfter(appendNumbers(b, s.end), s.strayReceipts, 0)
 	if extended {
@@ -50,6 +57,9 @@ func (s *State) Encode() []byte {
 		for _, n := range s.shelf.fields() {
 			b = appendNumbers(b, *n)
 		}
+	}
+	if version == heldStateVersion {
+		b = s.held.appendPages(b)
 	}
 	next, reason, reasonBytes := int64(0), "", 0
 	for i := range s.runs {
@@ -71,8 +81,9 @@ func (s *State) Encode() []byte {
 	return b
 }
 
-// readState leaves the shelf without its pages.
-func readState(r *reader, tp TP, extended bool) *State {
+// readState leaves the shelf and the held records without their pages.
+func readState(r *reader, tp TP, version int64) *State {
+	extended := version >= 1
 	s := &State{Partition: &Partition{TP: tp, extensible: extended}}
 	s.ByTake, s.committed = r.flags()
 	s.incarnation, s.epoch, s.end = int64(r.fixed(8)), int32(r.fixed(4)), r.number(OffsetMax)
@@ -83,6 +94,9 @@ func readState(r *reader, tp TP, extended bool) *State {
 		for _, n := range s.shelf.fields() {
 			*n = r.number(OffsetMax)
 		}
+	}
+	if version == heldStateVersion {
+		s.held.readPages(r)
 	}
 	for next, reason := int64(0), ""; r.more(); {
 		span, kind := r.span(&next), r.number(kindMax)
@@ -109,7 +123,7 @@ func readState(r *reader, tp TP, extended bool) *State {
 func (s *State) Fields(add func(string, any)) {
 	add("incarnation", s.incarnation)
 	add("leader_epoch", s.epoch)
-	if s.shelf.records == 0 { // otherwise only the pages tell
+	if s.shelf.records == 0 && len(s.held.chunks) == 0 { // otherwise only the pages tell
 		add("start_offset", s.Progress().Start)
 	}
 	add("end_offset", s.end)
@@ -126,5 +140,8 @@ func (s *State) Fields(add func(string, any)) {
 		add("waiting", formatWaiting(s.Whole().Waiting))
 		add("records_in_pages", s.shelf.records)
 		add("dropped", s.dropped)
+	}
+	if n := len(s.held.chunks); n > 0 {
+		add("pages_of_held_records", n)
 	}
 }

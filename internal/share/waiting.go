@@ -49,8 +49,14 @@ func (p *Partition) ripen(records int64, set *Settings) {
 	wanted := max(records, readyMin)
 	for i := range p.runs {
 		if r := &p.runs[i]; r.is(available) && r.due <= set.Wall && !r.rests() {
+			if r.scheduled() {
+				p.order.joins(r.Span)
+			}
 			r.due, wanted = 0, wanted-r.Len()
 		}
+	}
+	if p.order != nil {
+		p.ripenInOrder(set)
 	}
 	if p.shelf.due() > set.Wall {
 		return
@@ -88,6 +94,8 @@ func (p *Partition) postpone(s Span, set *Settings) (_ Span, waits bool) {
 					r.Count = 1 // the header is malformed; with a count, it is not read again after a redrive
 				}
 			})
+			p.order.touch(s)
+			p.review()
 			return s, true
 		}
 	}
@@ -219,6 +227,7 @@ func (p *Partition) Redrive(chosen []Span, dry bool, set *Settings) (found []Wai
 		p.unshelve()
 	}
 	p.overlay(again)
+	p.order.redriven(again)
 	p.effects.Freed = true
 	return found
 }

@@ -47,6 +47,8 @@ var groupSettings = func() []GroupSetting {
 	for _, s := range []GroupSetting{
 		own("sekali.share.backoff.ms", kmsg.ConfigTypeLong, "0"),
 		own("sekali.share.backoff.max.ms", kmsg.ConfigTypeLong, "900000"),
+		own("sekali.share.ordered", kmsg.ConfigTypeBoolean, "false"),
+		own("sekali.share.ordered.pass.letters", kmsg.ConfigTypeBoolean, "false"),
 		own("sekali.share.park.enable", kmsg.ConfigTypeBoolean, "false"),
 	} {
 		s.Internal, s.Min, s.Max = true, "0", "315360000000" // 10 years

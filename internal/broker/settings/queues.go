@@ -44,6 +44,9 @@ var queueDocs = map[string]string{
 	share.BackoffSetting:    "How long a record waits after its first failed delivery. Each further failure doubles that.",
 	share.BackoffMaxSetting: "The longest wait that the doubling of the backoff leads to.",
 	share.ParkSetting:       "Whether a record at the delivery limit waits for a redrive if it gets no dead letter.",
+
+	share.OrderedSetting:     "Whether a record is delivered only when every earlier one with its key is finished.",
+	share.PassLettersSetting: "Whether a key of an ordered queue goes on behind its dead letter or parked record.",
 }
 
 // queueRows are the rows of serverSettings for the defaults and limits of share groups.
@@ -169,6 +172,7 @@ func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) sha
 	}
 	set.SizeMax, _ = strconv.Atoi(broker(queueSizeMax)) // checked when it was set
 	set.Renew, set.DeadCopy = word(queueRenew) != "false", word(queueDeadCopy) == "true"
+	set.Ordered, set.PassLetters = word(share.OrderedSetting) == "true", word(share.PassLettersSetting) == "true"
 	set.DeadTopic = strings.TrimSpace(own[queueDeadTopic])
 	if level := word(queueIsolation); level != "" {
 		set.Committed = level == "read_committed"

@@ -50,7 +50,7 @@ func (c *codec) flags(all ...*bool) {
 	}
 }
 
-// added reports whether a message goes on with fields that 0.3.0 does not send. A flag stands before them.
+// added reports whether a message goes on with fields that an older release does not send. A flag stands before them.
 func (c *codec) added() bool {
 	more := !c.decoding || len(c.b) > 0
 	if more {
@@ -98,6 +98,22 @@ func (c *codec) call(v *share.Call) {
 			c.delays(&v.Parts[i])
 		}
 	}
+	if c.added() { // 0.4.0 ends here
+		for i := range min(c.length(len(v.Parts)), len(v.Parts)) {
+			c.keys(&v.Parts[i])
+		}
+	}
+}
+
+func (c *codec) keys(v *share.Part) {
+	c.flags(&v.Keyed)
+	list(c, &v.Keys, func(c *codec, k *share.RecordKey) {
+		key := int64(k.Key)
+		numbers(c, &k.Offset, &key)
+		if c.decoding {
+			k.Key = share.KeyHash(key)
+		}
+	})
 }
 
 // delays are the fields of a part that 0.3.0 lacks.
@@ -162,6 +178,9 @@ func (c *codec) reply(v *share.Reply) {
 	list(c, &v.Parts, (*codec).partReply)
 	if c.added() {
 		numbers(c, &v.Dead)
+	}
+	if c.added() { // 0.4.0 ends here
+		c.flags(&v.Ordered)
 	}
 }
 

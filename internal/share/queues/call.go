@@ -77,7 +77,8 @@ func (c *call) run() {
 		Records: int64(c.MaxRecords), Bytes: int64(c.MaxBytes), Exact: c.Exact, Session: c.Session, Dry: c.Dry,
 	}
 	c.reply = share.Reply{
-		LockMs: int32(c.set.Lock.Milliseconds()), Committed: c.set.Committed, Parts: make([]share.PartReply, len(c.Parts)),
+		LockMs: int32(c.set.Lock.Milliseconds()), Committed: c.set.Committed, Ordered: c.set.Ordered,
+		Parts: make([]share.PartReply, len(c.Parts)),
 	}
 	for i := range c.Parts {
 		in, out := &c.Parts[i], &c.reply.Parts[i]
@@ -139,7 +140,11 @@ func (c *call) fetch(in *share.Part, out *share.PartReply) {
 	}
 	p.Isolate(c.set.Committed)
 	p.Trim(in.LogStart)
-	p.Learn(in.Outline)
+	if in.Keyed {
+		p.LearnKeyed(in.Outline, in.Keys)
+	} else {
+		p.Learn(in.Outline)
+	}
 	c.set.Crowded = p.Paged() && !c.g.shard.Admit(groupCost)
 	grants, outcome := p.Grant(&c.budget, readable, c.set)
 	out.Grants, out.Starved, out.Ready = grants, outcome == share.Starved, c.Dry && outcome == share.More

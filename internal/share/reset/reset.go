@@ -15,7 +15,7 @@ import (
 // bytesMax keeps a request well within the size that a broker accepts.
 const bytesMax = 256 << 10
 
-// spansMax is how many of a partition's Done and Waiting go into one request, if it has any Waiting.
+// spansMax is how many of a partition's Done and Waiting go into one request, if they need several.
 const spansMax = 8192
 
 // Requests returns the requests that give a group the progress of q, each for one topic. They must be sent in order.
@@ -44,7 +44,9 @@ func Requests(q share.Queue) (all []*kmsg.AlterShareGroupOffsetsRequest) {
 
 // pieces cuts a progress in the order of offsets. A lettered record follows the span of Done that it lies in.
 func pieces(p share.Progress) (all []share.Progress) {
-	for len(p.Waiting) > 0 && len(p.Done)+len(p.Waiting) > spansMax {
+	// 0.3.0 takes no pieces, but only an ordered queue has more Done than fit into one request.
+	divides := len(p.Waiting) > 0 || len(p.Done) > 2*share.UnfinishedMax
+	for divides && len(p.Done)+len(p.Waiting) > spansMax {
 		done, waiting := 0, 0
 		for done+waiting < spansMax {
 			if waiting == len(p.Waiting) || done < len(p.Done) && p.Done[done].First <= p.Waiting[waiting].First {

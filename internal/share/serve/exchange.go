@@ -193,7 +193,7 @@ func (x *exchange) callOnce(ctx context.Context) step {
 	x.resp.LockMs = reply.LockMs
 	x.mu.Lock()
 	for i, p := range called {
-		next = max(next, x.note(p, &call.Parts[i], &reply.Parts[i], reply.Committed))
+		next = max(next, x.note(p, &call.Parts[i], &reply.Parts[i], &reply))
 	}
 	x.mu.Unlock()
 	return max(next, x.deliver(ctx))
@@ -310,7 +310,7 @@ func (x *exchange) prepare(ctx context.Context) (call share.Call, called []*part
 }
 
 // note takes a partition's reply; under mu.
-func (x *exchange) note(p *part, asked *share.Part, r *share.PartReply, committed bool) step {
+func (x *exchange) note(p *part, asked *share.Part, r *share.PartReply, whole *share.Reply) step {
 	if p.acks != nil {
 		switch p.AckCode, p.acks = r.AckCode, nil; {
 		case r.AckCode == 0:
@@ -328,7 +328,8 @@ func (x *exchange) note(p *part, asked *share.Part, r *share.PartReply, committe
 	case r.Code != 0: // the coordinator's view is behind this node's, or ahead of it
 		return pause
 	}
-	p.hint = hint{next: r.Next, ahead: r.Ahead, starved: r.Starved, committed: committed, ask: r.Ask}
+	p.hint = hint{next: r.Next, ahead: r.Ahead, starved: r.Starved, ask: r.Ask,
+		committed: whole.Committed, ordered: whole.Ordered}
 	p.cursor.hint, p.Acquired, p.Incarnation = p.hint, r.Grants, r.Incarnation
 	switch {
 	case len(r.Grants) > 0:

@@ -93,10 +93,16 @@ func (p *part) outline(ctx context.Context, call *share.Call, out *share.Part, b
 	from, bytes := max(p.hint.next, p.offsets.Start), int64(max(call.MaxBytes, 1))
 	o := share.Outline{From: from, To: from, Committed: p.hint.committed}
 	t := times{from: from, now: p.of.c.Clock.Wall(), end: share.OffsetMax}
+	k := keys{from: from, end: share.OffsetMax}
 	var damage error
 	add := func(v batch.View) bool {
 		var later int64
-		if later, damage = t.add(v); damage != nil {
+		later, damage = t.add(v)
+		if damage == nil && p.hint.ordered {
+			damage = k.add(v)
+			t.end = min(t.end, k.end)
+		}
+		if damage != nil {
 			t.end = max(v.BaseOffset(), from)
 			return false
 		}
@@ -123,6 +129,6 @@ func (p *part) outline(ctx context.Context, call *share.Call, out *share.Part, b
 		return cmp.Or(err, damage)
 	}
 	p.offsets = p.led.Log.Offsets() // the read may have seen more
-	out.Outline = o
+	out.Outline, out.Keyed, out.Keys = o, p.hint.ordered, k.list
 	return nil // an error recurs when the outline is to go on
 }

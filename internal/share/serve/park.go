@@ -41,6 +41,7 @@ type cursor struct {
 type hint struct {
 	next, ahead        int64
 	starved, committed bool
+	ordered            bool
 	ask                share.Question
 }
 

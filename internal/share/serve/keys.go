@@ -1,0 +1,47 @@
+package serve
+
+import (
+	"fmt"
+
+	"github.com/cespare/xxhash/v2"
+
+	"sekali/batch"
+	"sekali/internal/share"
+)
+
+// keysMax bounds the Keys of an outline, which ends before the record that would exceed it.
+const keysMax = 16384
+
+// keys collects the keys of the records of an outline, for an ordered queue.
+type keys struct {
+	from int64 // the outline's first offset
+	list []share.RecordKey
+	end  int64 // the first offset that has no room in the list, or share.OffsetMax
+
+	base int64 // the first offset of the present batch
+}
+
+// add reads the keys of a batch. One that cannot be decoded is an error, since its records could have any key.
+func (k *keys) add(v batch.View) error {
+	before := len(k.list)
+	k.base = v.BaseOffset()
+
+	if _, err := v.Validate(batch.Limits{Deep: true, Stored: true}.Observed(k)); err != nil {
+		k.list = k.list[:before]
+		return fmt.Errorf("the keys of the batch at offset %d: %w", k.base, err)
+	}
+	return nil
+}
+
+// Observe implements batch.Observer.
+func (k *keys) Observe(delta int32, key, _ []byte, _ batch.Headers) {
+	switch offset := k.base + int64(delta); {
+	case offset < k.from:
+	case len(k.list) == keysMax:
+		k.end = min(k.end, offset)
+	case key == nil:
+		k.list = append(k.list, share.RecordKey{Offset: offset, Key: share.NoKey})
+	default:
+		k.list = append(k.list, share.RecordKey{Offset: offset, Key: share.HashOf(xxhash.Sum64(key))})
+	}
+}
