@@ -23,9 +23,9 @@ func lines(t *testing.T, name string) []string {
 // TestManualPrograms: the programs of the manual stand in the files it names, line by line and in that order, but for
 // indentation and for lines that begin with dots.
 func TestManualPrograms(t *testing.T) {
-	heading := regexp.MustCompile(`^[A-Z].*\]\(\.\./(compat/loop/[^)]+)\)\):$`)
+	heading := regexp.MustCompile(`^[A-Z].*\]\(\.\./\.\./(compat/loop/[^)]+)\)\):$`)
 	programs, at, name := 0, []string(nil), ""
-	for _, l := range lines(t, "docs/transactions.md") {
+	for _, l := range lines(t, "docs/reference/transactions.md") {
 		code := strings.TrimSpace(l)
 		switch m := heading.FindStringSubmatch(l); {
 		case m != nil:
@@ -39,7 +39,7 @@ func TestManualPrograms(t *testing.T) {
 				at = at[1:]
 			}
 			if len(at) == 0 {
-				t.Fatalf("docs/transactions.md: %q does not follow in %s", code, name)
+				t.Fatalf("the manual's line %q does not follow in %s", code, name)
 			}
 			at = at[1:]
 		}
