@@ -167,7 +167,7 @@ func (sh *guideShell) adapt(command string) string {
 		serve += " --admin 127.0.0.1:9644"
 	}
 	command = strings.ReplaceAll(command, "sekali serve", serve)
-	command = strings.ReplaceAll(command, "go build", `go -C "$CHECKOUT" build -ldflags=-s`)
+	command = strings.ReplaceAll(command, "go build", `go build -C "$CHECKOUT" -ldflags=-s`)
 
 	return sh.localize(command)
 }
