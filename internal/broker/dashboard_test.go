@@ -162,12 +162,13 @@ func TestDashboardAndAlertsNameWhatThereIs(t *testing.T) {
 	if exprs < 50 {
 		t.Errorf("%d expressions found", exprs)
 	}
-	for _, name := range metricName.FindAllString(read(t, "../../docs/monitoring.md"), -1) {
+	manual := read(t, "../../docs/monitoring.md") + read(t, "../../docs/reference/monitoring.md")
+	for _, name := range metricName.FindAllString(manual, -1) {
 		if len(e[name]) == 0 && len(e[name+"_count"]) == 0 {
 			t.Errorf("monitoring.md: no %s", name)
 		}
 	}
-	for _, s := range selector.FindAllString(read(t, "../../docs/monitoring.md"), -1) {
+	for _, s := range selector.FindAllString(manual, -1) {
 		if strings.Contains(s, "=") {
 			for _, m := range e.check(s) {
 				t.Errorf("monitoring.md: %s: no %s", s, m)
