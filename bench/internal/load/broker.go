@@ -32,8 +32,12 @@ import (
 // broker is the nodes of one side.
 type broker struct {
 	*suite.Brokers
-	overTLS []kgo.Opt // how a client reaches the second listener of a single node
 	topics  []string
+	flushes bool // new topics make Kafka flush every write
+
+	// How a client reaches the second listener of a single node.
+	overTLS              []kgo.Opt
+	tlsAddr, certificate string
 }
 
 func start(ctx context.Context, r row, side string) (b *broker, err error) {
@@ -103,11 +107,15 @@ func (b *broker) prepareTLS(keyStore string) (addr string, _ error) {
 	trusted := x509.NewCertPool()
 	trusted.AppendCertsFromPEM(text)
 	b.overTLS = []kgo.Opt{kgo.SeedBrokers(addrs...), kgo.DialTLSConfig(&tls.Config{RootCAs: trusted})}
+	b.tlsAddr, b.certificate = addrs[0], keyStore
 	return addrs[0], os.WriteFile(keyStore, text, 0o600)
 }
 
 // newTopic returns when every replica has its directory. Kafka lists a topic well before that.
 func (b *broker) newTopic(ctx context.Context, partitions int32) (string, error) {
+	if b.flushes {
+		return b.newTopicWith(ctx, partitions, map[string]string{"flush.messages": "1"})
+	}
 	return b.newTopicWith(ctx, partitions, nil)
 }
 
@@ -153,6 +161,7 @@ func (b *broker) deleteTopics(ctx context.Context) error {
 type usage struct {
 	at            time.Time
 	cpu, compiler float64 // seconds
+	own           uint64  // resident bytes that belong to no file on a disk
 	read          uint64  // bytes from the device
 	written       int64   // bytes to the device, by all programs
 	err           error
@@ -168,7 +177,11 @@ func (b *broker) usage() usage {
 		}
 		stat, statErr := p.Stat()
 		io, ioErr := p.IO()
-		u.cpu, u.read, u.err = u.cpu+stat.CPUTime(), u.read+io.ReadBytes, errors.Join(u.err, statErr, ioErr)
+		status, statusErr := p.NewStatus()
+		u.cpu += stat.CPUTime()
+		u.own += status.RssAnon + status.RssShmem
+		u.read += io.ReadBytes
+		u.err = errors.Join(u.err, statErr, ioErr, statusErr)
 	}
 	return u
 }

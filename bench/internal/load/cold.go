@@ -56,7 +56,7 @@ func (r run) besideColdRead(ctx context.Context) error {
 // evict drops a topic from the page cache. sekali is restarted first, because pages that it has mapped would stay.
 // Kafka maps only indexes, and keeps its compiled code.
 func (r run) evict(ctx context.Context, topic string) error {
-	if r.side != apache {
+	if !isKafka(r.side) {
 		if err := r.restart(ctx); err != nil {
 			return err
 		}

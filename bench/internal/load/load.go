@@ -19,15 +19,15 @@ import (
 
 // Only a run of at least these lengths changes the page in bench/results.
 const (
-	fullTurn = 30 * time.Second
-	fullWarm = 100 * time.Second
+	fullTurn   = 30 * time.Second
+	fullWarm   = 100 * time.Second
+	fullRounds = 3
 )
 
 var (
-	opt = suite.Options{Rounds: 3, Turn: fullTurn, Warm: fullWarm, Sides: allSides, Page: "bench/results/load.md"}
+	opt = suite.Options{Rounds: fullRounds, Turn: fullTurn, Warm: fullWarm, Sides: allSides, Page: "bench/results/load.md"}
 
-	otherRounds = opt.Flags.Int("other-rounds", 1, "-rounds for the rows without a target, and for the side release")
-	released    = opt.Flags.String("released", "", "the daemon of the side release; default: the latest release")
+	released = opt.Flags.String("released", "", "the daemon of the side release; default: the latest release")
 )
 
 // Run is the suite.
@@ -50,7 +50,7 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 }
 
 func fullLength(o *suite.Options) bool {
-	return o.Turn >= fullTurn && o.Warm >= fullWarm &&
+	return o.Rounds >= fullRounds && o.Turn >= fullTurn && o.Warm >= fullWarm &&
 		!slices.ContainsFunc(allSides, func(side string) bool { return !slices.Contains(o.Sides, side) })
 }
 
@@ -89,7 +89,7 @@ func measureAll(
 			return found, errors.Join(failures, ctx.Err())
 		}
 		if err == nil {
-			if found[r.name] = newResult(r, figures); page != "" {
+			if found[r.name] = newResult(figures); page != "" {
 				err = save(page, r, found[r.name])
 			}
 		}
@@ -119,16 +119,13 @@ func (b *bench) measure(ctx context.Context, r row) (found suite.Figures, err er
 			return nil, err
 		}
 	}
-	if b.kafka == nil && slices.Contains(r.sides, apache) {
+	if b.kafka == nil && slices.ContainsFunc(r.sides, isKafka) {
 		if b.kafka, err = warmKafka(ctx, r.nodes); err != nil {
 			return nil, fmt.Errorf("warm up Kafka: %w", err)
 		}
 	}
-	for round := range r.rounds() {
+	for round := range opt.Rounds {
 		for _, side := range suite.InTurn(round, r.sides...) {
-			if side == release && round >= *otherRounds {
-				continue
-			}
 			note := func(unit string, value float64) { found.Add(r.name, unit, side, value) }
 			if err := b.turn(ctx, run{row: r, side: side, length: opt.Turn, note: note}); err != nil {
 				return nil, fmt.Errorf("%s: %w", side, err)
@@ -146,13 +143,14 @@ func (b *bench) turn(ctx context.Context, r run) (err error) {
 	if r.rate > 0 {
 		time.Sleep(r.scaled(afterEviction)) // nor does a latency, for what it has freed
 	}
-	if r.side != apache {
+	if !isKafka(r.side) {
 		if r.broker, err = start(ctx, r.row, r.side); err != nil {
 			return err
 		}
 		return errors.Join(r.measure(r, ctx), ctx.Err(), r.Close())
 	}
 	r.broker = b.kafka
+	r.flushes = r.side == apacheFlushed
 	if err = cmp.Or(r.measure(r, ctx), ctx.Err()); err == nil {
 		err = r.deleteTopics(ctx)
 	}
@@ -176,7 +174,12 @@ func warmKafka(ctx context.Context, nodes int) (_ *broker, err error) {
 		{partitions: 16, secure: nodes == 1, measure: run.heavy},
 		{partitions: 16, rate: 2500, measure: run.stream},
 		{partitions: 100, rate: 10_000, measure: run.stream},
-		{partitions: 128, measure: run.heavy},
+		{partitions: 128, measure: run.small},
+		{partitions: 64, measure: run.transactions},
+		{partitions: 128, measure: run.withConsumer},
+	}
+	if nodes == 1 {
+		loads = append(loads, row{partitions: pipePartitions, measure: run.everyPipe})
 	}
 	for _, l := range loads {
 		r := run{row: l, side: apache, length: total / time.Duration(len(loads)), note: func(string, float64) {}}

@@ -1,10 +1,13 @@
 package load
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,8 +27,10 @@ func TestPageIsMeasuredInParts(t *testing.T) {
 			if r.name == failing {
 				return nil, broken
 			}
-			f.Add(r.name, perSecond, ours, rate)
-			f.Add(r.name, perSecond, apache, 100)
+			for round := 0; round == 0 || round < fullRounds && r.name != "tls"; round++ {
+				f.Add(r.name, perSecond, ours, rate)
+				f.Add(r.name, perSecond, apache, 100)
+			}
 			return f, nil
 		})
 	}
@@ -37,8 +42,9 @@ func TestPageIsMeasuredInParts(t *testing.T) {
 	}
 	text, err := os.ReadFile(page)
 	for _, want := range []string{
-		"16 partitions | rate against Kafka | ≥ 0.9 | 1.30 | met |", "lz4 | rate against Kafka |  | 1.30 |",
-		"| ≥ 1.2 | 1.10 | **missed** |", "| ≥ 0.8 | – | **not measured** |", "lz4 | 1 of 30s |", "partitions | 3 of 30s |",
+		"16 partitions | writes against Kafka | ≥ 1.05 | 1.30 (1.30–1.30) | met |",
+		"lz4 | writes against Kafka |  | 1.30, too few rounds |",
+		"| ≥ 1.2 | 1.10 (1.10–1.10) | **missed** |", "| ≥ 0.8 | – | **not measured** |", "partitions | 3 of 30s | 1m40s |",
 	} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("no %q in the page (%v):\n%s", want, err, text)
@@ -49,13 +55,61 @@ func TestPageIsMeasuredInParts(t *testing.T) {
 func TestTrialRunsAreNotPublished(t *testing.T) {
 	t.Parallel()
 	for o, want := range map[*suite.Options]bool{
-		{Turn: fullTurn, Warm: fullWarm, Sides: allSides}:    true,
-		{Turn: time.Second, Warm: fullWarm, Sides: allSides}: false,
-		{Turn: fullTurn, Warm: time.Second, Sides: allSides}: false,
-		{Turn: fullTurn, Warm: fullWarm, Sides: both}:        false,
+		{Rounds: 3, Turn: fullTurn, Warm: fullWarm, Sides: allSides}:    true,
+		{Rounds: 3, Turn: time.Second, Warm: fullWarm, Sides: allSides}: false,
+		{Rounds: 3, Turn: fullTurn, Warm: time.Second, Sides: allSides}: false,
+		{Rounds: 3, Turn: fullTurn, Warm: fullWarm, Sides: usual}:       false,
+		{Rounds: 2, Turn: fullTurn, Warm: fullWarm, Sides: allSides}:    false,
 	} {
 		if fullLength(o) != want {
 			t.Errorf("-turn %v -warm %v -sides %v: want %v", o.Turn, o.Warm, o.Sides, want)
+		}
+	}
+}
+
+// Writes that no consumer got win nothing, and a slower build than the release fails a row without a target of its own.
+func TestVerdicts(t *testing.T) {
+	t.Parallel()
+	var f suite.Figures
+	for side, rates := range map[string][2]float64{ours: {100, 100}, apache: {200, 80}, release: {90, 90}} {
+		f.Add("consumer", perSecond, side, rates[0])
+		f.Add("consumer", consumed, side, rates[1])
+	}
+	f.Add("txn", perSecond, ours, 90)
+	f.Add("txn", perSecond, release, 100)
+
+	if !(results{"consumer": {Figures: f}}).met() {
+		t.Error("the row with a consumer was judged by its writes")
+	}
+	if (results{"txn": {Figures: f}}).met() {
+		t.Error("a loss against the release passed")
+	}
+}
+
+func TestEveryTargetIsJudged(t *testing.T) {
+	t.Parallel()
+	for name, bounds := range targets {
+		chosen, err := choose(name, allSides)
+		if err != nil {
+			t.Fatal(name, err)
+		}
+		for c := range bounds {
+			if !slices.Contains(chosen[0].comparisons(nil), c) {
+				t.Errorf("%s never compares %s", name, c.what)
+			}
+		}
+	}
+}
+
+func TestLines(t *testing.T) {
+	t.Parallel()
+	text, err := io.ReadAll(lines(50, 100_000)) // more than differ from each other
+	if err != nil || len(text) != 50*100_001 {
+		t.Fatal(len(text), err)
+	}
+	for line := range bytes.Lines(text) {
+		if len(line) != 100_001 {
+			t.Fatalf("a line of %d bytes", len(line))
 		}
 	}
 }

@@ -25,6 +25,8 @@ const (
 	p99         = "ms at p99"
 	earlyP99    = "ms at p99 in the lead-in"
 	cores       = "cores"
+	cpuPerGB    = "CPU s a GB"
+	ownMemory   = "MiB without files"
 	bareFlush   = "ms at most of a bare flush"
 	warmRead    = "records/s consumed from the page cache"
 	idleOwn     = "MiB idle, without files"
@@ -48,6 +50,8 @@ type run struct {
 	note   func(unit string, value float64)
 	leadIn float64 // the least bytes that precede a heavy load
 	begin  func()  // if not nil, it is called at the end of the lead-in
+
+	delivered func() int64 // if not nil, it counts what a consumer beside the load has read since begin
 }
 
 // scale is the share of a full turn that the run has. Lead-ins and fixed amounts of data shrink with it.
@@ -89,18 +93,31 @@ func (r run) apply(ctx context.Context, load loadgen.Load, o loadgen.Options) (g
 	if err := errors.Join(err, before.err, after.err, probeErr); err != nil {
 		return nil, err
 	}
+
 	seconds := after.at.Sub(before.at).Seconds()
+	records := float64(got.Records)
+	if r.delivered != nil {
+		records = float64(r.delivered())
+		r.note(consumed, records/seconds)
+	}
 	r.note(perSecond, got.RecordsPS)
 	r.noteLatency(got.Latency)
-	r.note(cores, (after.cpu-before.cpu)/seconds)
-	r.note("MB/s to the device", float64(after.written-before.written)/1e6/seconds)
-	if r.side == apache {
-		r.note("cores in the JIT compiler", max(0, after.compiler-before.compiler)/seconds)
-	}
+	r.note(cpuPerGB, (after.cpu-before.cpu)/(records*shape.ValueBytes/1e9))
+	r.noteUsage(before, after)
 	if o.Records > 0 && got.Records >= o.Records {
 		r.note("s until the limit of disk space", seconds)
 	}
 	return got, nil
+}
+
+func (r run) noteUsage(before, after usage) {
+	seconds := after.at.Sub(before.at).Seconds()
+	r.note(cores, (after.cpu-before.cpu)/seconds)
+	r.note(ownMemory, float64(after.own)/(1<<20))
+	r.note("MB/s to the device", float64(after.written-before.written)/1e6/seconds)
+	if isKafka(r.side) {
+		r.note("cores in the JIT compiler", max(0, after.compiler-before.compiler)/seconds)
+	}
 }
 
 func (r run) noteLatency(l loadgen.Latency) {
@@ -112,6 +129,9 @@ func (r run) noteLatency(l loadgen.Latency) {
 // heavy keeps 8 MB in flight. It begins when a broker that does not flush would be writing to the disk, too.
 func (r run) heavy(ctx context.Context) error {
 	unwritten, err := unwrittenBytes()
+	if r.side == apache || r.side == written {
+		unwritten /= r.scale() // a short turn would otherwise measure memory against a disk
+	}
 	if err == nil && r.topic == "" {
 		r.topic, err = r.newTopic(ctx, r.partitions)
 	}
@@ -123,6 +143,19 @@ func (r run) heavy(ctx context.Context) error {
 	}
 	_, err = r.apply(ctx, loadgen.Produce{Each: 2000, Producer: []kgo.Opt{kgo.ProducerLinger(0)}}, loadgen.Options{
 		Clients: 4, WarmUp: r.scaled(time.Second), Records: diskBytesMax / int64(shape.ValueBytes*len(r.Nodes))})
+	return err
+}
+
+// small is 16 clients that each send 8 records and wait for them.
+func (r run) small(ctx context.Context) error {
+	_, err := r.apply(ctx, loadgen.Produce{Each: 8, Producer: []kgo.Opt{kgo.ProducerLinger(0)}},
+		loadgen.Options{Clients: 16, WarmUp: shape.LeadIn})
+	return err
+}
+
+// transactions is 16 clients that each commit 16 records at a time.
+func (r run) transactions(ctx context.Context) error {
+	_, err := r.apply(ctx, loadgen.Txn{Each: 16}, loadgen.Options{Clients: 16, WarmUp: shape.LeadIn})
 	return err
 }
 

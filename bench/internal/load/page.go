@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,14 +22,14 @@ type result struct {
 	Build, Machine string
 	Time           time.Time
 	Rounds         int
-	Turn           time.Duration
+	Turn, Warm     time.Duration
 	Figures        suite.Figures
 }
 
 // results are by the name of the row. A JSON file beside the page keeps them from run to run.
 type results map[string]result
 
-func newResult(r row, figures suite.Figures) result {
+func newResult(figures suite.Figures) result {
 	now := goal.NewRun("", opt.Sekali, nil)
 	build, machine, _ := strings.Cut(now.Machine, "; ")
 	if strings.Contains(build, "devel") { // only make build puts the commit into the daemon
@@ -36,7 +37,7 @@ func newResult(r row, figures suite.Figures) result {
 			build += " in a checkout of " + strings.TrimSpace(string(commit))
 		}
 	}
-	return result{build, machine, now.Time, r.rounds(), opt.Turn, figures}
+	return result{build, machine, now.Time, opt.Rounds, opt.Turn, opt.Warm, figures}
 }
 
 func (all results) met() bool {
@@ -46,8 +47,9 @@ func (all results) met() bool {
 }
 
 const introduction = "# Heavy load, consumers and stalls beside Apache Kafka\n\n" +
-	"Written by `make bench-load`. sekali flushes every write, and Kafka 4.4.0 flushes none. Records have 1 KiB.\n" +
-	"[docs/performance.md](../../docs/performance.md#heavy-load-consumers-and-stalls) describes the method.\n\n"
+	"Written by `make bench-load`. sekali flushes every write. Kafka 4.4.0 flushes none, except as `kafka-flush`.\n" +
+	"[The suite's page](../README.md#heavy-load-consumers-and-stalls) describes the rows, and [Runs](#runs) tells how long\n" +
+	"each was measured. The missed targets have [their causes](features.md#missed-targets).\n\n"
 
 // save replaces one row of the page, and of the files beside it.
 func save(page string, r row, got result) error {
@@ -81,22 +83,26 @@ func save(page string, r row, got result) error {
 
 // tables is Markdown with the targets, the figures and the origin of these rows.
 func (all results) tables(rows []row) string {
-	targets := "## Targets\n\n| row | load | what | target | median (least–most) | |\n|---|---|---|---|---:|---|\n"
-	runs := "\n## Runs\n\n| row | load | rounds | build | UTC | machine |\n|---|---|---|---|---|---|\n"
+	verdicts := "## Targets\n\n| row | load | what | target | median (least–most) | |\n|---|---|---|---|---:|---|\n"
+	runs := "\n## Runs\n\n| row | load | rounds | Kafka's warm-up | build | UTC | machine |\n" +
+		"|---|---|---|---|---|---|---|\n"
 	var figures suite.Figures
 	for _, r := range rows {
 		got, measured := all[r.name]
 		for _, x := range r.judge(got.Figures) {
-			targets += fmt.Sprintf("| %s | %s | %s | %s | %s | %s |\n",
-				r.name, r.title, x.What, x.Goal, goal.Cell(x.Values), x.Verdict)
+			ratio := goal.Cell(x.Values)
+			if n := len(x.Values); n > 0 && n < fullRounds {
+				ratio += ", too few rounds"
+			}
+			verdicts += fmt.Sprintf("| %s | %s | %s | %s | %s | %s |\n", r.name, r.title, x.What, x.Goal, ratio, x.Verdict)
 		}
 		if measured {
 			figures = append(figures, got.Figures...)
-			runs += fmt.Sprintf("| %s | %s | %d of %v | %s | %s | %s |\n",
-				r.name, r.title, got.Rounds, got.Turn, got.Build, got.Time.Format("2006-01-02 15:04"), got.Machine)
+			runs += fmt.Sprintf("| %s | %s | %d of %v | %v | %s | %s | %s |\n", r.name, r.title,
+				got.Rounds, got.Turn, cmp.Or(got.Warm, fullWarm), got.Build, got.Time.Format("2006-01-02 15:04"), got.Machine)
 		}
 	}
-	return targets + "\n## Figures\n\n" + figures.Table([]string{ours, apache, written, release}) + runs
+	return verdicts + "\n## Figures\n\n" + figures.Table([]string{ours, apache, release, apacheFlushed, written}) + runs
 }
 
 func (all results) plot() suite.Plot {
@@ -108,7 +114,7 @@ func (all results) plot() suite.Plot {
 				Points: map[int][]float64{}}
 			for _, r := range rows {
 				if r.plotted {
-					l.Points[r.rate] = all[r.name].Figures.Of(r.name, unit, both[hue])
+					l.Points[r.rate] = all[r.name].Figures.Of(r.name, unit, []string{ours, apache}[hue])
 				}
 			}
 			p.Lines = append(p.Lines, l)

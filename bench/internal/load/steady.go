@@ -95,16 +95,17 @@ func (r run) withConsumer(ctx context.Context) (err error) {
 		return err
 	}
 	var f *follower
-	var began time.Time
 	var followErr error
-	r.begin = func() {
-		began = time.Now()
-		f, followErr = r.follow(ctx, r.topic, kgo.NewOffset().AtEnd())
+	r.begin = func() { f, followErr = r.follow(ctx, r.topic, kgo.NewOffset().AtEnd()) }
+	r.delivered = func() int64 {
+		if f == nil {
+			return 0
+		}
+		return f.records.Load()
 	}
 	if err = r.heavy(ctx); f == nil {
 		return errors.Join(err, followErr)
 	}
-	r.note(consumed, float64(f.records.Load())/time.Since(began).Seconds())
 	return errors.Join(err, f.stop())
 }
 
