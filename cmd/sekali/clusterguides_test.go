@@ -10,17 +10,14 @@ import (
 // TestClusterGuides follows the pages that need three machines as TestGuides follows the others, with three nodes on
 // loopback in place of the machines.
 func TestClusterGuides(t *testing.T) {
-	const secret = "    $ sekali cluster secret --out secret\n    ...\n"
 	const secured = "--config server.properties --set listeners=SASL_SSL://CLIENTS --admin none"
 	const open = "--cluster-secret-file secret --listen CLIENTS --admin none"
 
-	// Each pair is a text of the page and what stands in for it.
+	// A key names pages that share a cluster. Each pair is a text of theirs, and what stands in for it.
 	edits := map[string][]string{
-		"cluster": {
-			"    sekali cluster secret --out secret\n", secret + startThreeNodes(open),
-		},
-		"cluster-operations": {
-			"# Operating a cluster\n", secret + startThreeNodes(open),
+		"cluster,cluster-operations": {
+			"    sekali cluster secret --out secret\n",
+			"    $ sekali cluster secret --out secret\n    ...\n" + startThreeNodes(open),
 		},
 		"production": {
 			"    sudo systemctl enable --now --no-block sekali\n", startThreeNodes(secured),
@@ -40,13 +37,17 @@ func TestClusterGuides(t *testing.T) {
 	machines := strings.NewReplacer(
 		"kafka1:9092", "127.0.0.1:9092", "kafka2:9092", "127.0.0.1:9093", "kafka3:9092", "127.0.0.1:9094")
 
-	for name, pairs := range edits {
-		t.Run(name, func(t *testing.T) {
+	for names, pairs := range edits {
+		t.Run(names, func(t *testing.T) {
 			t.Parallel()
-			text, err := os.ReadFile("../../docs/" + name + ".md")
-			ok(t, err)
 
-			page := machines.Replace(string(text))
+			var page string
+			for name := range strings.SplitSeq(names, ",") {
+				text, err := os.ReadFile("../../docs/" + name + ".md")
+				ok(t, err)
+				page += machines.Replace(string(text))
+			}
+
 			for i := 0; i < len(pairs); i += 2 {
 				if !strings.Contains(page, pairs[i]) {
 					t.Fatalf("the page lacks %q", pairs[i])
