@@ -157,6 +157,32 @@ func TestAppendsInProcessSurviveAPowerCut(t *testing.T) {
 	}
 }
 
+func TestAppendsWithoutADeadlineSurviveAPowerCut(t *testing.T) {
+	disk := vfs.NewMem()
+	b := simulated(t, disk)
+	b.topic("t", 1, nil)
+
+	const calls = 50
+	for n := range calls {
+		_, err := b.Append(context.WithoutCancel(b.ctx), "t", sekali.Record{Value: []byte(strconv.Itoa(n))})
+		b.is("append", err, nil)
+	}
+	disk = disk.Crash(vfs.CrashPlan{})
+	_ = b.Close() // its disk is gone
+
+	b = simulated(t, disk)
+	stored := b.all("t")
+	if len(stored) != calls {
+		t.Fatalf("%d of %d records are stored", len(stored), calls)
+	}
+	for n, r := range stored {
+		if string(r.Value) != strconv.Itoa(n) {
+			t.Fatalf("record %d is %s", n, r.Value)
+		}
+	}
+	b.is("close", b.Close(), nil)
+}
+
 func (b *bed) all(topic string) (all []sekali.Stored) {
 	b.t.Helper()
 	for r, err := range b.ReadTopic(b.ctx, topic) {

@@ -47,6 +47,7 @@ type syncer struct {
 	entries []wal.Entry // theirs
 	lone    loneLog
 	cost    deviceCost
+	sealDue atomic.Bool // the sealer's timer runs, and it will look at the ring's rounds again
 
 	crowds [crowdRounds]int64 // of each of the last rounds: waiters it fired, and those there were when it ended
 	number int                // of the next round
@@ -172,14 +173,19 @@ func (y *syncer) rounds() {
 		clock.BeforeRound(y.s.c.Clock)
 		y.gather()
 		y.turn.Lock()
-		y.take()
-		if n := len(y.batch); n > 0 {
-			_ = y.round(y.syncFS && n > 1) // told by the logs that go offline
-		}
+		y.commitQueued()
 		y.turn.Unlock()
 		if y.written {
 			return
 		}
+	}
+}
+
+// commitQueued does one round over what is queued; under turn.
+func (y *syncer) commitQueued() {
+	y.take()
+	if n := len(y.batch); n > 0 {
+		_ = y.round(y.syncFS && n > 1) // told by the logs that go offline
 	}
 }
 

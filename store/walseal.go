@@ -25,12 +25,18 @@ func (q *sealer) watch() {
 	if q.timer != nil || q.rounds == s.wal.rounds.Load() || clock.Simulated(s.c.Clock) {
 		return
 	}
+
+	q.y.sealDue.Store(true)
 	q.rounds = s.wal.rounds.Load()
 	q.timer = s.c.Clock.AfterFunc(walQuiet, func() { q.due <- struct{}{} })
 }
 
 func (q *sealer) fired() {
-	if q.timer = nil; q.rounds == q.y.s.wal.rounds.Load() {
+	// Cleared before the rounds are read, so that a writer's own round is either seen below or wakes the syncer.
+	q.y.sealDue.Store(false)
+	q.timer = nil
+
+	if q.rounds == q.y.s.wal.rounds.Load() {
 		q.y.turn.Lock()
 		q.y.seal()
 		q.y.turn.Unlock()

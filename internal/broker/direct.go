@@ -91,7 +91,7 @@ func (d *directTopic) append(w *front.DirectWrite, limits *batch.Limits) {
 	// The log stamps the header, and the batch may yet be sent as a request.
 	header := [batch.HeaderLen]byte(w.Batch)
 	out, err := log.Append(plog.AppendIn{Batch: w.Batch, Checked: checked, Origin: plog.Client,
-		Version: fromZeroVersion, IDs: ids})
+		Version: fromZeroVersion, IDs: ids, Lazy: w.Patient})
 	copy(w.Batch, header[:])
 	ids.Release()
 	if err != nil {
@@ -111,6 +111,9 @@ func (d *directTopic) append(w *front.DirectWrite, limits *batch.Limits) {
 	wait := &directWait{s: s, began: began, flushed: make(chan error, 1)}
 	wait.To, w.Flushed = wait, wait.flushed
 	log.AfterCommitted(out.Epoch, out.Until, &wait.Waiter)
+	if w.Patient {
+		store.FlushLazy(s.store, d.t, w.Partition)
+	}
 }
 
 // directWait is a direct append that waits for its flush.

@@ -210,7 +210,7 @@ func (s *bundleSender) begin(bundles []*bundle) {
 		return
 	}
 	for _, b := range bundles {
-		if !s.sendingOpen(b.to).writeDirect(topic, s.lent.item, b.parts) {
+		if !s.sendingOpen(b.to).writeDirect(topic, s.lent.item, b.parts, false) {
 			return
 		}
 	}

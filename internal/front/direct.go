@@ -37,6 +37,7 @@ type DirectWrite struct {
 	Partition int32
 	Batch     batch.View
 	IDHeader  string // as fronttag.Conditions has it
+	Patient   bool   // its caller waits for it alone and without a deadline, so Append may flush before it returns
 
 	Flushed   <-chan error // gets the outcome of the flush; nil: the batch was declined
 	Uncertain bool         // it was declined, but may be stored
@@ -68,17 +69,17 @@ func (a *appending) tryDirect(ctx context.Context, by *producer, parts []*part) 
 	}
 
 	if topic := a.direct(ctx, a.topic); topic != nil {
-		a.writeDirect(topic, by, parts)
+		a.writeDirect(topic, by, parts, len(parts) == 1 && ctx.Done() == nil)
 	}
 }
 
-// writeDirect numbers open batches that nobody has tried yet and writes them, without waiting for their flush. It
-// reports whether the node has taken all.
-func (a *appending) writeDirect(topic DirectTopic, by *producer, parts []*part) (all bool) {
+// writeDirect numbers open batches that nobody has tried yet and writes them. awaitDirect waits for their flush.
+// It reports whether the node has taken all.
+func (a *appending) writeDirect(topic DirectTopic, by *producer, parts []*part, patient bool) (all bool) {
 	writes := make([]*DirectWrite, len(parts))
 	for i, p := range parts {
 		a.build(p, by)
-		p.open.write = DirectWrite{Partition: p.partition, Batch: p.batch}
+		p.open.write = DirectWrite{Partition: p.partition, Batch: p.batch, Patient: patient}
 		if p.ids {
 			p.open.write.IDHeader = a.idHeader
 		}

@@ -28,9 +28,10 @@ func (c Caller) Holds(ctx context.Context, topic string, r Record) (bool, error)
 // PastRetention returns a warning if the timestamp of a record is already past the topic's retention.ms, and else "".
 // After an Append to the topic it usually needs no request.
 func (c Caller) PastRetention(ctx context.Context, topic string, records []Record) (warning string) {
-	if !slices.ContainsFunc(records, func(r Record) bool { return !r.Time.IsZero() }) {
+	if !anyDated(records) {
 		return ""
 	}
+
 	to, _, err := c.route(ctx, topic)
 	if err != nil || to.RetentionMs < 0 {
 		return ""
@@ -44,4 +45,14 @@ func (c Caller) PastRetention(ctx context.Context, topic string, records []Recor
 	return fmt.Sprintf("record %d has the timestamp %d (%s), which is past retention.ms=%d of topic %q, so it may be "+
 		"deleted within a day; timestamps are in milliseconds",
 		i, at.UnixMilli(), at.Format(time.DateOnly), to.RetentionMs, topic)
+}
+
+// anyDated runs for every append, so it does not copy the records as slices.ContainsFunc would.
+func anyDated(records []Record) bool {
+	for i := range records {
+		if !records[i].Time.IsZero() {
+			return true
+		}
+	}
+	return false
 }

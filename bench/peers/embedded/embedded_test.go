@@ -40,14 +40,29 @@ const bulkRecords = 100_000
 // BenchmarkWrite makes calls that return when their records are flushed.
 func BenchmarkWrite(b *testing.B) {
 	for _, row := range rows {
-		b.Run(row.String(), func(b *testing.B) {
-			logs := openLogs(b, chosen(b), flushEach, row.size)
-			inTurns(b, logs, func(l *log) (figures, error) {
-				return timed(func() (int64, error) { return l.write(row.load, l.oneTurn()) })
-			})
-			verify(b, logs)
-		})
+		b.Run(row.String(), func(b *testing.B) { writeInTurns(b, chosen(b), row.load) })
 	}
+}
+
+// BenchmarkNoDeadline is BenchmarkWrite for a lone writer whose context cannot end.
+func BenchmarkNoDeadline(b *testing.B) {
+	sides := chosen(b)
+	for i := range sides {
+		if sides[i].name == ours {
+			sides[i].open = openPatient
+		}
+	}
+
+	row := load{goroutines: 1, perCall: 1, size: 100}
+	b.Run(row.String(), func(b *testing.B) { writeInTurns(b, sides, row) })
+}
+
+func writeInTurns(b *testing.B, sides []side, row load) {
+	logs := openLogs(b, sides, flushEach, row.size)
+	inTurns(b, logs, func(l *log) (figures, error) {
+		return timed(func() (int64, error) { return l.write(row, l.oneTurn()) })
+	})
+	verify(b, logs)
 }
 
 // BenchmarkUnwaited hands over one record at a time, and waits only at the end of a turn until all are flushed.

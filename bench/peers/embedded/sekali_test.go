@@ -35,10 +35,27 @@ func openSekali(dir string, _ mode) (store, error) {
 	return sekaliStore{db, ctx, cancel}, nil
 }
 
+// patientStore appends without a deadline, which none of the peers' writes has.
+type patientStore struct{ sekaliStore }
+
+func openPatient(dir string, m mode) (store, error) {
+	s, err := openSekali(dir, m)
+	if err != nil {
+		return nil, err
+	}
+	return patientStore{s.(sekaliStore)}, nil
+}
+
+func (s patientStore) writer() func([][]byte) error { return s.writerUnder(context.Background()) }
+
 func (s sekaliStore) writer() func([][]byte) error {
-	var records []sekali.Record
 	ctx, cancel := context.WithCancel(s.ctx) // each goroutine has a context of its own
 	context.AfterFunc(s.ctx, cancel)
+	return s.writerUnder(ctx)
+}
+
+func (s sekaliStore) writerUnder(ctx context.Context) func([][]byte) error {
+	var records []sekali.Record
 	return func(values [][]byte) error {
 		records = records[:0]
 		for _, v := range values {
