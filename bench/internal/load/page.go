@@ -48,8 +48,9 @@ func (all results) met() bool {
 
 const introduction = "# Heavy load, consumers and stalls beside Apache Kafka\n\n" +
 	"Written by `make bench-load`. sekali flushes every write. Kafka 4.4.0 flushes none, except as `kafka-flush`.\n" +
-	"[The suite's page](../README.md#heavy-load-consumers-and-stalls) describes the rows, and [Runs](#runs) tells how long\n" +
-	"each was measured. The missed targets have [their causes](features.md#missed-targets).\n\n"
+	"[The suite's page](../README.md#heavy-load-consumers-and-stalls) describes the rows.\n" +
+	"[Runs](#runs) tells how long each was measured, and [another page](features.md#missed-targets) why targets\n" +
+	"are missed.\n\n"
 
 // save replaces one row of the page, and of the files beside it.
 func save(page string, r row, got result) error {

@@ -44,15 +44,15 @@ type row struct {
 const pipePartitions = 16
 
 var pipes = []row{
-	piped("plain", "uncompressed", withFlushed, pipe{"none", 1024, 1, 200}),
-	piped("tls", "over TLS", usual, pipe{"none", 1024, 1, 200}).secured(),
-	piped("lz4", "lz4", usual, pipe{"lz4", 1024, 1, 200}),
-	piped("zstd", "zstd", usual, pipe{"zstd", 1024, 1, 100}),
-	piped("snappy", "snappy", usual, pipe{"snappy", 1024, 1, 200}),
-	piped("gzip", "gzip", usual, pipe{"gzip", 1024, 1, 40}),
-	piped("100B", "records of 100 bytes", usual, pipe{"none", 100, 1, 50}),
-	piped("100kB", "records of 100 kB", usual, pipe{"none", 100_000, 1, 200}),
-	piped("fan-out", "four consumers", usual, pipe{"none", 1024, 4, 100}),
+	piped("plain", "uncompressed", withFlushed, pipe{"none", 1024, 1, 120}),
+	piped("tls", "over TLS", usual, pipe{"none", 1024, 1, 90}).secured(),
+	piped("lz4", "lz4", usual, pipe{"lz4", 1024, 1, 120}),
+	piped("zstd", "zstd", usual, pipe{"zstd", 1024, 1, 70}),
+	piped("snappy", "snappy", usual, pipe{"snappy", 1024, 1, 120}),
+	piped("gzip", "gzip", usual, pipe{"gzip", 1024, 1, 25}),
+	piped("100B", "records of 100 bytes", usual, pipe{"none", 100, 1, 40}),
+	piped("100kB", "records of 100 kB", usual, pipe{"none", 100_000, 1, 150}),
+	piped("fan-out", "four consumers", usual, pipe{"none", 1024, 4, 70}),
 }
 
 func piped(name, title string, sides []string, p pipe) row {
