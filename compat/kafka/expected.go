@@ -196,6 +196,10 @@ func adminExpectations() []expectation {
 			"An invalid value gets the same error for a broker as for a topic."},
 		{"metadata", []string{"by id, version 11", "neither name nor id"}, "no broker, controller -1, *", "broker 1 at *", 2,
 			"Metadata lists the brokers and the controller even if a topic entry is invalid. Kafka lists none."},
+		{"metadata", []string{"first use", "version 3 always allows creation"}, "*: code 3, internal false*",
+			"*: code 0, internal false, 0: code 0 leader 1*", 2,
+			"The Metadata response that creates a topic describes it, so the first write of kafka-go succeeds. Kafka " +
+				"reports it as unknown, and so does sekali if the topic was deleted since the node started."},
 	}
 }
 

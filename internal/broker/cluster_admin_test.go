@@ -60,7 +60,9 @@ func deleteOn(n *node, topic string) int16 {
 func TestEveryNodeDescribesTheCluster(t *testing.T) {
 	t.Parallel()
 	c := startTrio(t, nil)
-	wantError(t, "first use", metadataOn(c.node(2), "t").Topics[0].ErrorCode, kerr.UnknownTopicOrPartition)
+	if first := metadataOn(c.node(2), "t").Topics[0]; first.ErrorCode != 0 || first.Partitions[0].Leader < 1 {
+		t.Fatalf("first use: %+v", first)
+	}
 	leader := c.leader("t", 0)
 	for _, n := range c.connected() {
 		resp := metadataOn(n, "t")

@@ -147,12 +147,12 @@ func TestTopicsAreCreatedOnFirstUse(t *testing.T) {
 			n := startNode(t, func(c *Config) { c.AutoCreate, c.NumPartitions = tc.node, 4 })
 			c := n.dial()
 			got := metadataOf(c, tc.version, tc.request, "fresh").Topics[0]
-			if got.ErrorCode != 3 || len(got.Partitions) != 0 {
-				t.Fatalf("error %d and %d partitions, want 3 and none: it did not exist", got.ErrorCode, len(got.Partitions))
-			}
 			parts := 0
 			if tc.want == 0 {
 				parts = 4
+			}
+			if got.ErrorCode != tc.want || len(got.Partitions) != parts {
+				t.Fatalf("error %d and %d partitions, want %d and %d", got.ErrorCode, len(got.Partitions), tc.want, parts)
 			}
 			again := metadataOf(c, 9, false, "fresh").Topics[0]
 			if again.ErrorCode != tc.want || len(again.Partitions) != parts {
@@ -160,6 +160,21 @@ func TestTopicsAreCreatedOnFirstUse(t *testing.T) {
 					tc.want, parts)
 			}
 		})
+	}
+}
+
+// librdkafka's question whether a topic is gone allows its creation.
+func TestFirstUseShowsThatATopicWasDeleted(t *testing.T) {
+	n := startNode(t, func(c *Config) { c.AutoCreate = true })
+	c := n.dial()
+	c.makeTopic("gone", 1)
+	ask[*kmsg.DeleteTopicsResponse](c, &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{"gone"},
+		TimeoutMillis: 60_000})
+
+	for i, want := range []int16{3, 0} {
+		if got := metadataOf(c, 9, true, "gone").Topics[0].ErrorCode; got != want {
+			t.Errorf("response %d has error %d, want %d", i+1, got, want)
+		}
 	}
 }
 

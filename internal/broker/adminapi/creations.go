@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,21 +16,15 @@ import (
 	"sekali/store"
 )
 
-const (
-	reasonBytesMax = 400
-
-	// rejectedNamesMax bounds the names that creations remembers; the oldest is forgotten first.
-	rejectedNamesMax = 10_000
-)
+const reasonBytesMax = 400
 
 // creations is what the server keeps about topic creation: a budget for each kind of log line, so that a flood of one
-// does not hide another, and the names of topics that were rejected although they asked for a retention of their own.
+// does not hide another, and the names of topics whose first use differs.
 type creations struct {
 	rejected, harmless, automatic, floors api.LineBudget
 
-	mu    sync.Mutex
-	names map[string]bool // false: created since
-	order []string        // the keys of names, oldest first
+	wantedRetention recentNames // rejected although they asked for a retention of their own, and not created since
+	existed         recentNames // in the catalog at some time since the start
 }
 
 // logTopic logs a line about a topic if the budget allows it.
@@ -93,32 +86,22 @@ func (c *creations) remember(req *kmsg.CreateTopicsRequest, plans []plannedTopic
 	}
 	for _, p := range plans {
 		name := p.spec.Name
-		c.set(name, p.no != nil && p.no.Code != kerr.TopicAlreadyExists.Code && asked[name] && topicNameValid(name))
+		rejected := p.no != nil && p.no.Code != kerr.TopicAlreadyExists.Code
+		c.wantedRetention.set(name, rejected && asked[name] && topicNameValid(name))
 	}
 }
 
-func (c *creations) set(name string, rejected bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if _, known := c.names[name]; !known {
-		if !rejected {
-			return
+// watch keeps existed up to date. It takes a name when the topic comes, since the store tells of a deletion only after
+// the catalog shows it.
+func (c *creations) watch(st *store.Store) {
+	st.Watch(func(names []string) {
+		for _, name := range names {
+			c.existed.set(name, true)
 		}
-		if c.names == nil {
-			c.names = map[string]bool{}
-		}
-		if c.order = append(c.order, name); len(c.order) > rejectedNamesMax {
-			delete(c.names, c.order[0])
-			c.order = c.order[1:]
-		}
+	})
+	for name := range st.Catalog().ByName {
+		c.existed.set(name, true)
 	}
-	c.names[name] = rejected
-}
-
-func (c *creations) wasRejected(name string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.names[name]
 }
 
 // autoCreate creates a topic on first use; it is no error if somebody else was faster. MirrorMaker and others go on
@@ -130,7 +113,7 @@ func (s *Handlers) autoCreate(r *api.Request, name string) error {
 		fresh.Factor = int16(s.cfg.DefaultFactor())
 	}
 	level, reason := slog.LevelInfo, "first use with auto.create.topics.enable=true; it has the default settings"
-	if s.creations.wasRejected(name) {
+	if s.creations.wantedRetention.has(name) {
 		fresh.Config.Set = retention.KeepAll()
 		level, reason = slog.LevelWarn, "first use after its CreateTopics was rejected; it has none of the requested "+
 			"settings, and keeps every record until you set cleanup.policy, retention.ms and retention.bytes"
@@ -144,7 +127,7 @@ func (s *Handlers) autoCreate(r *api.Request, name string) error {
 		s.LogAutoRejected(name, api.ClientText(err))
 		return err
 	}
-	s.creations.set(name, false)
+	s.creations.wantedRetention.set(name, false)
 	s.warnOfFloor(made[0], fresh.Factor)
 	s.logTopic(&s.creations.automatic, level, "topic created automatically", name, "partitions", fresh.Partitions,
 		"reason", reason)

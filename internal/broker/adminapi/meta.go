@@ -18,8 +18,9 @@ import (
 func reserved(name string) bool { return store.IsInternalName(name) || name == "__cluster_metadata" }
 
 // Metadata tells the node, its topics and their partitions. A named topic that does not exist is created if the
-// node and the request allow it. This answer says that it does not exist, as Kafka's does, and the next one has it: who
-// looks whether a topic is gone makes it again, but must see first that it was.
+// node and the request allow it. The response then describes it, so that a client which does not ask twice can write.
+// Only if the topic was deleted before does the response say that it is unknown, as Kafka's always does: whoever looks
+// whether a topic is gone creates it again, but must first see that it was gone.
 func (s *Handlers) Metadata(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.MetadataRequest)
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)
@@ -124,6 +125,10 @@ func (s *Handlers) topicByName(r *api.Request, name string, create bool) kmsg.Me
 	if topicNameValid(name) && r.Mutate(int(s.settings.Current().NumPartitions)) != nil {
 		return api.TopicError(&name, kerr.UnknownTopicOrPartition.Code)
 	}
+
+	// In this order, a topic that another client has just created does not pass for a deleted one.
+	deleted := s.creations.existed.has(name) && s.store.Catalog().ByName[name] == nil
+
 	r.Quota.Pause()
 	defer r.Quota.Resume()
 	if err := s.autoCreate(r, name); errors.Is(err, store.ErrNoQuorum) {
@@ -132,7 +137,12 @@ func (s *Handlers) topicByName(r *api.Request, name string, create bool) kmsg.Me
 	} else if err != nil {
 		return api.TopicError(&name, api.CodeOf(err))
 	}
-	return api.TopicError(&name, kerr.UnknownTopicOrPartition.Code)
+
+	t := s.store.Catalog().ByName[name]
+	if t == nil || deleted {
+		return api.TopicError(&name, kerr.UnknownTopicOrPartition.Code)
+	}
+	return r.Topology.Snapshot(r).Topic(t) // the request's own snapshot is older than the topic
 }
 
 // DescribeCluster tells the node, asked as a broker; asked as a controller it answers 114, as anything else 115
