@@ -349,7 +349,11 @@ bench-cluster-release: build ## failover, throughput, restart and healing beside
 cover: ## the ordinary tests, and the share of statements that they run
 	$(GO) test -coverprofile=cover.out ./... && $(GO) tool cover -func=cover.out | tail -1
 
-clean: ## remove the binary, dist/ and cover.out
-	rm -rf sekali cover.out dist
+.PHONY: docs-site
+docs-site: ## the manual as a site with search, in site/; needs Python
+	./packaging/site/build.sh
+
+clean: ## remove the binary, dist/, site/ and cover.out
+	rm -rf sekali cover.out dist site
 
 include packaging/packaging.mk

@@ -1,0 +1,19 @@
+#!/usr/bin/env bash
+# Builds the manual as a site in site/, and fails at any broken link. The generator is installed into the user's cache
+# if it is not there. Needs Python 3.11 or later with venv, which root gets from apt if it is missing.
+set -euo pipefail
+cd "$(dirname "$0")"
+venv=${XDG_CACHE_HOME:-$HOME/.cache}/sekali/mkdocs-$(cksum <requirements.txt | cut -d' ' -f1)
+
+if [ ! -e "$venv/installed" ]; then
+  if ! python3 -c 'import ensurepip' 2>/dev/null && [ "$(id -u)" = 0 ]; then
+    apt-get update -qq
+    apt-get install -y -qq --no-install-recommends python3-venv >/dev/null
+  fi
+  python3 -m venv --clear "$venv"
+  "$venv/bin/pip" install --quiet --disable-pip-version-check --no-deps -r requirements.txt
+  touch "$venv/installed"
+fi
+
+NO_MKDOCS_2_WARNING=1 PYTHONDONTWRITEBYTECODE=1 "$venv/bin/mkdocs" build
+echo "To read it with its search, run: python3 -m http.server --bind 127.0.0.1 --directory site"

@@ -1,0 +1,113 @@
+"""MkDocs hooks that make a site of the repository's pages, as they are and where they are.
+
+The site has README.md, everything below docs/, and whatever those link to. Its navigation is that of docs/README.md,
+so a new page needs no entry here.
+"""
+
+import logging
+import posixpath
+import re
+from pathlib import Path
+
+from mkdocs.structure.files import File
+
+ROOT = Path(__file__).resolve().parents[2]
+CONTENTS = "docs/README.md"
+LINK = re.compile(r"\[([^\[\]]*)\]\(([^)\s#:]+)(#[^)\s]*)?\)")
+IMAGES = (".png", ".svg")
+
+# Pages that docs/README.md does not list go to the first section whose folder they are in.
+OTHER_SECTIONS = {"docs/reference/": "Exact rules", "docs/format/": "File formats", "bench/": "Measurements", "": "More"}
+
+# The browser enforces this, also against what the theme's script would fetch.
+POLICY = "default-src 'self' 'unsafe-inline' data:"
+FOREIGN = re.compile(r"<(?:script|img|link|iframe)\b[^>]*\b(?:src|href)=[\"']?((?:https?:)?//[^\"'\s>]*)")
+
+log = logging.getLogger("mkdocs.hooks.pages")
+
+
+def read(path):
+    return (ROOT / path).read_text(encoding="utf-8")
+
+
+def resolve(page, link):
+    return posixpath.normpath(posixpath.join(posixpath.dirname(page), link))
+
+
+def is_source(path):
+    """Reports whether a file is shown as a listing, since a browser would only download it."""
+    return (ROOT / path).is_file() and not path.endswith((".md", *IMAGES))
+
+
+def reachable():
+    """Returns the paths of all files of the site, in the order in which they are found."""
+    found = ["README.md"] + sorted(p.relative_to(ROOT).as_posix() for p in (ROOT / "docs").rglob("*.md"))
+    for page in found:  # grows meanwhile
+        if not page.endswith(".md"):
+            continue
+        for _, link, _ in LINK.findall(read(page)):
+            path = resolve(page, link)
+            if path not in found and (ROOT / path).is_file():
+                found.append(path)
+    return found
+
+
+def navigation(pages):
+    """Makes a section of each heading of docs/README.md, with the first link of each row or item below it."""
+    sections = {}
+    listed = {"README.md", CONTENTS}
+    entries = []
+    for line in read(CONTENTS).splitlines():
+        if line.startswith("## "):
+            entries = sections.setdefault(line[3:], [])
+        link = LINK.search(line) if line.startswith(("|", "- ")) else None
+        if link and (path := resolve(CONTENTS, link[2])) in pages and path not in listed:
+            entries.append({link[1]: path})
+            listed.add(path)
+
+    for folder, title in OTHER_SECTIONS.items():
+        rest = [page for page in pages if page.startswith(folder) and page not in listed]
+        sections.setdefault(title, []).extend(rest)
+        listed.update(rest)
+
+    first = [{"Overview": "README.md"}, {"All pages": CONTENTS}]
+    return first + [{title: entries} for title, entries in sections.items() if entries]
+
+
+def listing(path):
+    language = posixpath.splitext(path)[1].lstrip(".") or "text"
+    return f"---\nsearch: {{exclude: true}}\n---\n# {path}\n\n`````{language}\n{read(path).rstrip()}\n`````\n"
+
+
+def on_files(files, config):
+    paths = reachable()
+    for path in paths:
+        if is_source(path):
+            page = File.generated(config, path + ".md", content=listing(path))
+            page.inclusion = page.inclusion.NOT_IN_NAV
+            files.append(page)
+        else:
+            files.append(File(path, str(ROOT), config.site_dir, config.use_directory_urls))
+
+    config.nav = navigation([path for path in paths if path.endswith(".md")])
+    return files
+
+
+def on_page_markdown(markdown, page, **_):
+    """Leads a link to a source file to its listing. A link to a folder becomes its text."""
+
+    def adapt(link):
+        path = resolve(page.file.src_uri, link[2])
+        if (ROOT / path).is_dir():
+            return link[1]
+        if is_source(path):
+            return f"[{link[1]}]({link[2]}.md)"
+        return link[0]
+
+    return markdown if page.file.generated_by else LINK.sub(adapt, markdown)
+
+
+def on_post_page(html, page, **_):
+    for address in FOREIGN.findall(html):
+        log.warning("%s loads %s from another host", page.file.src_uri, address)
+    return html.replace("<head>", f'<head><meta http-equiv="Content-Security-Policy" content="{POLICY}">', 1)
