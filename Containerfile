@@ -7,14 +7,16 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-RUN make build && mkdir -p /image/var/lib/sekali
+# Besides its own directory, the image has those that Compose files for Kafka's images write to. A new volume takes its
+# owner from the directory at which it is mounted.
+RUN make build && mkdir -p /image/var/lib/sekali /image/var/lib/kafka/data /image/bitnami/kafka/data /image/kafka /image/tmp
 
 FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /src/sekali /usr/bin/sekali
 COPY --from=build /src/LICENSE /usr/share/doc/sekali/LICENSE
 COPY --from=build /src/packaging/container.properties /etc/sekali/server.properties
-COPY --from=build --chown=65532:65532 /image/var/lib/ /var/lib/
+COPY --from=build --chown=65532:65532 /image/ /
 USER 65532:65532
 WORKDIR /var/lib/sekali
 VOLUME /var/lib/sekali

@@ -7,9 +7,12 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"net"
 
 	"sekali/internal/broker"
+	"sekali/internal/broker/initial"
+	"sekali/internal/front"
 	"sekali/internal/metrics/prom"
 	"sekali/internal/mirror/page"
 	"sekali/store"
@@ -36,6 +39,11 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 	node, err := broker.OpenWith(ctx, c.internal(), page.Read)
 	if err != nil {
 		return nil, publicError(err)
+	}
+	if topics := c.Get(initial.TopicsSetting); topics != "" && c.Cluster == nil {
+		if err := initial.CreateTopics(ctx, topics, node.Front().As(front.Owner)); err != nil {
+			return nil, errors.Join(err, node.Shutdown(context.WithoutCancel(ctx)))
+		}
 	}
 	return &Server{node}, nil
 }

@@ -108,16 +108,13 @@ func (c *checkCmd) settings() (*config.Resolved, error) {
 	if err != nil {
 		return nil, err
 	}
-	var kafkaEnv config.Layer
-	if c.KafkaEnv {
-		kafkaEnv = config.KafkaEnv(os.Environ())
-	}
 	env, _ := config.Env(os.Environ())
 	set, err := pairs(c.Set)
 	if err != nil {
 		return nil, fmt.Errorf("--set: %w", err)
 	}
-	return config.Resolve(file, kafkaEnv, env, config.Layer{Source: "--set", Values: set})
+	own := []config.Layer{env, {Source: "--set", Values: set}}
+	return config.Resolve(append(config.WithKafkaEnv(file, os.Environ(), c.KafkaEnv, own...), own...)...)
 }
 
 // confirmed asks for a yes on the input; the end of the input is a no.

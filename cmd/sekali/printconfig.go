@@ -101,6 +101,9 @@ func effective(c *config.Resolved) ([]printedSetting, error) {
 				all[i].Value = written
 			}
 		}
+		if all[i].Value == broker.Hidden {
+			all[i].implied = true // a file must not take that for the password
+		}
 	}
 	slices.SortFunc(all, func(a, b printedSetting) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil

@@ -4,10 +4,12 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alecthomas/kong"
 )
@@ -144,8 +146,13 @@ func flagRows(n *kong.Node) (rows []string) {
 }
 
 func placeholder(f *kong.Flag) string {
-	if f.PlaceHolder != "" {
+	switch {
+	case f.PlaceHolder != "":
 		return f.PlaceHolder
+	case f.Target.Type() == reflect.TypeFor[time.Duration]():
+		return "DURATION"
+	case f.Target.CanInt():
+		return "N"
 	}
 	return "VALUE"
 }

@@ -20,11 +20,23 @@ func TestSecretsAreNotShown(t *testing.T) {
 		}
 	}
 	for _, text := range []string{
-		"ssl.keystore.password=@", "ssl.key.password=@", "ssl.truststore.password: @", "ssl.keystore.key @",
+		"ssl.keystore.password=@", "ssl.key.password=@", "ssl.truststore.password: @", "ssl.key.password=@\xff",
+		"listener.name.a.ssl.key.password=@",
+	} {
+		file := savedFile(t, strings.ReplaceAll(text, "@", secret))
+		for _, format := range []string{"--json=false", "--json"} {
+			code, out, errs := command("", append(serve, "--config", file, format)...)
+			if code != exitOK || strings.Contains(out+errs, secret) {
+				t.Errorf("%q with %s: status %d, said %q", text, format, code, errs)
+			}
+		}
+	}
+	for _, text := range []string{
+		"ssl.keystore.key @",
 		`sasl.jaas.config=x password="@";`, `listener.name.a.plain.sasl.jaas.config=x user_a="@";`,
-		"listener.name.a.ssl.key.password=@", "sasl.oauthbearer.client.credentials.client.secret=@",
+		"sasl.oauthbearer.client.credentials.client.secret=@",
 		"ssl.keystore.pasword=@", "sl.key.pasword=@", "ssl.key.password@", "ssl.key.password-@=1", "=@",
-		"ssl.key.password=@\xff", "ssl.key.password@\nssl.key.password@", "ssl.key.password=\n@",
+		"ssl.keystore.key=@\xff", "ssl.key.password@\nssl.key.password@", "ssl.keystore.key=\n@",
 		"ssl.keystore.key=-----BEGIN PRIVATE KEY-----\nMII@==\n-----END PRIVATE KEY-----",
 		"ssl.keystore.location=-----BEGIN PRIVATE KEY----- @", "ssl.keystore.location=/a,ssl.key.password=@",
 		"security.protocol=SSL\\\nssl.key.password=@", "num.partitions=1\\\nssl.key.password=@",

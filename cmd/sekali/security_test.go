@@ -110,7 +110,7 @@ func TestCommandConfig(t *testing.T) {
 		"security.protocol=SASL_SSL\nsasl.mechanism=GSSAPI\nsasl.jaas.config=x username=\"a\" password=\"b\"": "GSSAPI",
 
 		"security.protocol=SSL\nssl.truststore.location=/nowhere": "nowhere",
-		"security.protocol=SSL\nssl.truststore.type=JKS":          "only PEM",
+		"security.protocol=SSL\nssl.truststore.type=BCFKS":        "none of PEM",
 		"security.protocol=SSL\nssl.cipher.suites=X":              "not understood",
 	} {
 		file := filepath.Join(t.TempDir(), "c.properties")

@@ -93,10 +93,6 @@ func (c *serveCmd) resolve(base config.Layer, top ...config.Layer) (*config.Reso
 	if err != nil {
 		return nil, fmt.Errorf("configuration: %w", err)
 	}
-	var kafkaEnv config.Layer
-	if c.KafkaEnv {
-		kafkaEnv = config.KafkaEnv(os.Environ())
-	}
 	env, unknown := config.Env(os.Environ())
 	set, err := pairs(c.Set)
 	if err != nil {
@@ -106,8 +102,9 @@ func (c *serveCmd) resolve(base config.Layer, top ...config.Layer) (*config.Reso
 	if err := c.ClusterFlags.addSettings(flags); err != nil {
 		return nil, err
 	}
-	layers := []config.Layer{base, file, kafkaEnv, env, {Source: "--set", Values: set}, {Source: "flag", Values: flags}}
-	conf, err := config.Resolve(append(layers, top...)...)
+	own := []config.Layer{env, {Source: "--set", Values: set}, {Source: "flag", Values: flags}}
+	given := config.WithKafkaEnv(file, os.Environ(), c.KafkaEnv, own...)
+	conf, err := config.Resolve(slices.Concat([]config.Layer{base}, given, own, top)...)
 	if err != nil {
 		return nil, err
 	}

@@ -160,7 +160,7 @@ func clusterAdvice(conf *config.Resolved, t config.Topology) string {
 	lines := []string{"Start every broker with the same list of brokers, and with its own position in it, by adding:",
 		"  --cluster " + strings.Join(bootstrap.WithIDs(nodes, t.FirstID()), ",") + " --node " + position,
 		"To enter a cluster that runs, add --join HOST --peer ADDR instead. For one node with one copy of each record, " +
-			"add --single-node"}
+			"add --single-node, or set SEKALI_SINGLE_NODE=true"}
 	if lacksSecret(conf, nodes) {
 		lines = slices.Insert(lines, 2, "Make a secret with `sekali cluster secret`, and give it to all in "+
 			config.ClusterSecretVariable+".")

@@ -64,6 +64,9 @@ func TestSettingsOfKafkasImages(t *testing.T) {
 		"its only broker":    {firstBroker + oneCopy, alone},
 		"only a factor":      {twoListeners + "SEKALI_DEFAULT_REPLICATION_FACTOR=3", blank},
 		"only a minimum":     {twoListeners + "KAFKA_MIN_INSYNC_REPLICAS=2", blank},
+		"topics with copies": {firstBroker + "KAFKA_CREATE_TOPICS=a:1:1,b:1:3", blank},
+		"topics without":     {firstBroker + "KAFKA_CREATE_TOPICS=a:1:1,b:3:1", alone},
+		"an id by command":   {firstBroker + oneCopy + "BROKER_ID_COMMAND=hostname", blank},
 		"one node on demand": {bitnamiImage + "SEKALI_SINGLE_NODE=true", alone},
 	} {
 		t.Run(name, func(t *testing.T) {

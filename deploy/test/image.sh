@@ -40,7 +40,7 @@ build >"$work/build.log" 2>&1
 config=$(buildah inspect --type image sekali | jq .OCIv1.config)
 user=$(jq -r .User <<<"$config")
 mapfile -t command < <(jq -r '.Entrypoint[], .Cmd[]' <<<"$config")
-hosts single sekali1 sekali2 sekali3
+hosts single sekali1 sekali2 sekali3 broker
 
 start 0
 same "the image's commit" "$(within 0 /usr/bin/sekali version --json | jq -r .revision)" \
@@ -61,3 +61,10 @@ for n in 1 2 3; do eventually within $n "${health[@]}"; done
 seq 200 | within 0 /usr/bin/sekali produce payments -q --transaction -b sekali1:9092
 same "three containers" "$(within 0 /usr/bin/sekali consume payments -e -b sekali3:9092)" "$(seq 200)"
 ok "Compose's three nodes form one cluster and pass their health checks"
+
+start 4 KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://broker:29092,HOST://localhost:9092 KAFKA_LOG_DIRS=/tmp/kraft-combined-logs \
+  KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT
+eventually grep -q ' is ready on ' "$work/node4.log"
+seq 10 | within 0 /usr/bin/sekali produce payments -q -b broker:29092
+same "a container with Kafka's variables" "$(within 4 /usr/bin/sekali consume payments -e)" "$(seq 10)"
+ok "the image follows the variables of Kafka's images"

@@ -62,17 +62,18 @@ func (s *Server) secured(name string) (sec listenerSecurity, err error) {
 	if sec.names, err = auth.ParseNameRules(get("ssl.principal.mapping.rules")); err != nil {
 		return sec, fmt.Errorf("broker: listener %s: %w", name, err)
 	}
-	files := tlsFiles{clients: clientAuth[get("ssl.client.auth")]}
+	files := tlsFiles{clients: clientAuth[get("ssl.client.auth")], keyStorePassword: get(tlsconf.KeyStorePassword),
+		keyPassword: get(tlsconf.KeyPassword), trustStorePassword: get(tlsconf.TrustStorePassword)}
 	files.keyStore, files.trustStore = storesOf(&s.cfg, name)
 	if files.policy, err = tlsconf.NewPolicy(get("ssl.enabled.protocols"), get("ssl.cipher.suites")); err != nil {
 		return sec, fmt.Errorf("broker: listener %s: %w", name, err)
 	}
 	switch {
 	case files.keyStore == "":
-		return sec, fmt.Errorf("broker: listener %s: %s needs ssl.keystore.location, a PEM file with key and certificates",
+		return sec, fmt.Errorf("broker: listener %s: %s needs ssl.keystore.location, a file with key and certificates",
 			name, protocol)
 	case files.clients != tls.NoClientCert && files.trustStore == "":
-		return sec, fmt.Errorf("broker: listener %s: ssl.client.auth=%s needs ssl.truststore.location, a PEM file with "+
+		return sec, fmt.Errorf("broker: listener %s: ssl.client.auth=%s needs ssl.truststore.location, a file with "+
 			"the certificates of those who sign clients' certificates", name, get("ssl.client.auth"))
 	}
 	sec.tls, err = newTLSSource(files, s.cfg.Store.FS, s.clk, s.log)

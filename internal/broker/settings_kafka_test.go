@@ -61,8 +61,6 @@ func TestKafkasValuesAreAccepted(t *testing.T) {
 		"transaction.state.log.num.partitions=2147483647": "the same",
 		"compression.gzip.level=2147483647":               "Kafka checks it by code that declares no bounds",
 		"sasl.enabled.mechanisms=GSSAPI":                  "there is no Kerberos",
-		"ssl.keystore.type=JKS":                           "only PEM is read",
-		"ssl.truststore.type=JKS":                         "only PEM is read",
 	}
 	for _, s := range kafkaconf.All() {
 		for _, v := range kafkaValues(s) {
@@ -94,8 +92,8 @@ func TestDefaultsAreKafkas(t *testing.T) {
 		"max.connections":                     "bounded",
 		"queued.max.request.bytes":            "bounded",
 		"sasl.enabled.mechanisms":             "there is no Kerberos",
-		"ssl.keystore.type":                   "only PEM is read",
-		"ssl.truststore.type":                 "only PEM is read",
+		"ssl.keystore.type":                   "the content of the file decides",
+		"ssl.truststore.type":                 "the same",
 	}
 	c := Defaults()
 	for _, s := range kafkaconf.All() {

@@ -20,12 +20,14 @@ import (
 	"sekali/internal/vfs"
 )
 
-// tlsFiles is what TLS of one listener is made of: PEM files by path, and who has to show a certificate.
+// tlsFiles is what TLS of one listener is made of: files by path, and who has to show a certificate.
 type tlsFiles struct {
 	keyStore   string // private key and certificate chain
 	trustStore string // certificates of those who sign clients' certificates; empty: nobody is trusted
 	clients    tls.ClientAuthType
 	policy     tlsconf.Policy
+
+	keyStorePassword, keyPassword, trustStorePassword string // for JKS and PKCS#12
 }
 
 // tlsSource gives the TLS configuration of a listener and reads the files again once they have changed, so that a new
@@ -97,6 +99,9 @@ func (s *tlsSource) read() (changed bool, err error) {
 	if err != nil {
 		return true, err
 	}
+	if key, trust, err = s.files.asPEM(key, trust); err != nil {
+		return true, err
+	}
 	conf, err := s.files.parse(key, trust)
 	if err != nil {
 		return true, err
@@ -136,6 +141,17 @@ func readPEM(fs vfs.FS, name string) ([]byte, error) {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return b, nil
+}
+
+// asPEM converts those of the files that are Java's stores.
+func (f *tlsFiles) asPEM(key, trust []byte) (_, _ []byte, err error) {
+	if key, err = tlsconf.KeyStorePEM(key, f.keyStorePassword, f.keyPassword); err != nil {
+		return nil, nil, fmt.Errorf("broker: ssl.keystore.location %s: %w", f.keyStore, err)
+	}
+	if trust, err = tlsconf.TrustStorePEM(trust, f.trustStorePassword); err != nil {
+		return nil, nil, fmt.Errorf("broker: ssl.truststore.location %s: %w", f.trustStore, err)
+	}
+	return key, trust, nil
 }
 
 func (f *tlsFiles) parse(key, trust []byte) (*tls.Config, error) {

@@ -1,5 +1,5 @@
-// Package tlsconf turns Kafka's ssl.* settings and PEM files into parts of a tls.Config, for the daemon and its tools.
-// Its errors never hold the content of a file.
+// Package tlsconf turns Kafka's ssl.* settings, PEM files and Java's stores into parts of a tls.Config, for the daemon
+// and its tools. Its errors never hold the content of a file.
 package tlsconf
 
 import (
@@ -127,17 +127,18 @@ func normalize(file []byte) ([]byte, error) {
 	return beginMarker.ReplaceAll(endMarker.ReplaceAll(text, []byte("\n$1\n")), []byte("$1\n")), nil
 }
 
+const fromPKCS12 = "openssl pkcs12 -in FILE.p12 -nodes -out FILE.pem"
+
 // binaryFormat names the format of a key store that is not PEM, with the command that converts it; nil for others.
 func binaryFormat(file []byte) error {
-	const fromPKCS12 = "openssl pkcs12 -in FILE.p12 -nodes -out FILE.pem"
 	switch start := fmt.Sprintf("%.8x", file); {
 	case strings.HasPrefix(start, "feedfeed"), strings.HasPrefix(start, "cececece"):
-		return errors.New("the file is a Java key store (JKS) and only PEM is read; convert it with: " +
+		return errors.New("the file is a Java store (JKS or JCEKS) that is not read here; convert it with: " +
 			"keytool -importkeystore -srckeystore FILE.jks -destkeystore FILE.p12 -deststoretype PKCS12 && " + fromPKCS12)
 	case pkcs12Start.MatchString(start):
-		return errors.New("the file is PKCS#12 and only PEM is read; convert it with: " + fromPKCS12)
+		return errors.New("the file is PKCS#12, and this setting takes PEM; convert it with: " + fromPKCS12)
 	case strings.HasPrefix(start, "308"), strings.HasPrefix(start, "3077"), strings.HasPrefix(start, "302e02"):
-		return errors.New("the file is DER and only PEM is read; convert a certificate with: " +
+		return errors.New("the file is DER, which is not read; convert a certificate with: " +
 			"openssl x509 -inform der -in FILE -out FILE.pem, a key with: openssl pkey -inform der -in FILE -out FILE.pem")
 	}
 	return nil

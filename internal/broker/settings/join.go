@@ -72,11 +72,15 @@ func keptNumber(name string, byDefault, least, most int64, doc string) Setting {
 	return s
 }
 
-// initialUserSettings are read by `sekali serve`. The server only keeps and reports them.
+// initialUserSettings are read at the start. The server only keeps and reports them.
 func initialUserSettings() []Setting {
 	return []Setting{
 		kept("sekali.initial.user", "", kmsg.ConfigTypeString, "A user to create at the start if no user exists."),
 		kept("sekali.initial.password.file", "", kmsg.ConfigTypeString,
 			"File whose first line is the password of sekali.initial.user; read only if no user exists."),
+		kept("sekali.initial.topics", "", kmsg.ConfigTypeString, "Topics that a single node creates at each start if "+
+			"they are missing, as NAME:PARTITIONS:REPLICAS[:POLICY] with spaces between them."),
+		kept("sekali.image.kafka.log.dir", "", kmsg.ConfigTypeString, "In the container image's file: a new node reads "+
+			"KAFKA_* variables unasked, and then keeps its data here if they name no place."),
 	}
 }

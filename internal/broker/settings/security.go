@@ -59,18 +59,24 @@ var listenerSettings = withOAuth(map[string]listenerSetting{
 		}
 		return nil
 	}},
-	"ssl.keystore.location": {"PEM file with the private key and the certificates of this node; it is read again when " +
-		"it has changed.", "", kmsg.ConfigTypeString, nil},
-	"ssl.keystore.type": {"Format of the file in ssl.keystore.location: PEM.", "PEM", kmsg.ConfigTypeString, onlyPEM},
+	"ssl.keystore.location": {"PEM, JKS or PKCS#12 file with the private key and the certificates of this node; it is " +
+		"read again when it has changed.", "", kmsg.ConfigTypeString, nil},
+	"ssl.keystore.type":      {storeTypeDoc, "PEM", kmsg.ConfigTypeString, tlsconf.CheckStoreType},
+	tlsconf.KeyStorePassword: {"Password of a JKS or PKCS#12 key store.", "", kmsg.ConfigTypePassword, nil},
+	tlsconf.KeyPassword: {"Password of the key in a JKS key store; by default that of the store.", "",
+		kmsg.ConfigTypePassword, nil},
 	"ssl.principal.mapping.rules": {"How a client certificate's distinguished name becomes a user's name: DEFAULT, or " +
 		"RULE:pattern/replacement/[LU].", "DEFAULT", kmsg.ConfigTypeString, func(v string) error {
 		_, err := auth.ParseNameRules(v)
 		return err
 	}},
-	"ssl.truststore.location": {"PEM file with the CAs that sign clients' certificates; it is read " +
+	"ssl.truststore.location": {"PEM, JKS or PKCS#12 file with the CAs that sign clients' certificates; it is read " +
 		"again when it has changed.", "", kmsg.ConfigTypeString, nil},
-	"ssl.truststore.type": {"Format of the file in ssl.truststore.location: PEM.", "PEM", kmsg.ConfigTypeString, onlyPEM},
+	"ssl.truststore.type":      {storeTypeDoc, "PEM", kmsg.ConfigTypeString, tlsconf.CheckStoreType},
+	tlsconf.TrustStorePassword: {"Password of a JKS or PKCS#12 trust store.", "", kmsg.ConfigTypePassword, nil},
 })
+
+const storeTypeDoc = "PEM, JKS or PKCS12. The file's content decides how it is read."
 
 const defaultPrincipalBuilder = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"
 
@@ -78,13 +84,6 @@ const defaultPrincipalBuilder = "org.apache.kafka.common.security.authenticator.
 var storedForm = map[string]func(string) string{
 	"sasl.enabled.mechanisms": strings.ToUpper, "ssl.client.auth": strings.ToLower,
 	"ssl.keystore.type": strings.ToUpper, "ssl.truststore.type": strings.ToUpper, oauthJAAS: withoutJAASOptions,
-}
-
-func onlyPEM(v string) error {
-	if v != "PEM" {
-		return fmt.Errorf("only PEM is read; make one with: openssl pkcs12 -in FILE.p12 -nodes -out FILE.pem")
-	}
-	return nil
 }
 
 func allOf(words, known []string) error {
@@ -149,10 +148,14 @@ func listenerScoped(
 	row, _ := listenerRow(base)
 	return Setting{Name: name, Type: row.kind, Doc: row.doc,
 		get: func(c *Config) string {
-			if v, ok := get(c)[base]; ok {
-				return v
+			v, ok := get(c)[base]
+			switch {
+			case !ok:
+				return row.value
+			case v != "" && strings.HasSuffix(base, ".password"):
+				return Hidden // whatever shows settings asks here; a listener asks Security.Of
 			}
-			return row.value
+			return v
 		},
 		set: func(c *Config, v string) error {
 			v = strings.TrimSpace(v)

@@ -43,7 +43,7 @@ func TestClientProtectionIsNotDropped(t *testing.T) {
 		"sasl.username=a\nsasl.password=hunter2":                  "no effect without security.protocol",
 		"security.protocol=SSL\nsl.truststore.location=/ca.pem":   "did you mean ssl.truststore.location?",
 		"security.protocol=SSL\nssl.crl.location=/crl":            "not understood",
-		"security.protocol=SSL\nssl.key.password=hunter2":         "openssl",
+		"security.protocol=SSL\nssl.key.pasword=hunter2":          "did you mean ssl.key.password?",
 		"security.protocol=SSL\nssl.key.pem=hunter2":              "needs its counterpart",
 		"security.protocol=SSL\nssl.enabled.protocols=TLSv1.1":    "before TLSv1.2",
 		"security.protocol=SSL\nssl.ca.location=/a\nssl.ca.pem=b": "keep one",

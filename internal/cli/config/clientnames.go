@@ -21,6 +21,7 @@ var clientSettings = withOAuth(map[string]bool{
 	"ssl.keystore.location": true, "ssl.keystore.key": true, "ssl.keystore.certificate.chain": true,
 	"ssl.keystore.type": false, "ssl.endpoint.identification.algorithm": false,
 	"ssl.protocol": true, "ssl.enabled.protocols": true, "ssl.cipher.suites": true,
+	"ssl.keystore.password": true, "ssl.key.password": true, "ssl.truststore.password": true,
 
 	"sasl.mechanisms": true, "sasl.username": true, "sasl.password": true, "ssl.ca.location": true, "ssl.ca.pem": true,
 	"ssl.certificate.location": true, "ssl.certificate.pem": true, "ssl.key.location": true, "ssl.key.pem": true,
@@ -67,9 +68,6 @@ func checkClientNames(l *Layer) error {
 		ofLayer := strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")
 		switch {
 		case ofLayer && value == "":
-		case strings.HasPrefix(name, "ssl.") && strings.HasSuffix(name, ".password"):
-			return fmt.Errorf("%s is not understood here: keys and certificates are read from PEM files without a "+
-				"password; make one with: openssl pkcs12 -in FILE.p12 -nodes -out FILE.pem (or openssl pkey)", shown)
 		case meant == securityProtocol && strings.EqualFold(value, "PLAINTEXT"):
 			l.warnf("%s is ignored, did you mean %s?", shown, meant)
 		case meant != "":

@@ -36,7 +36,7 @@ func TestClientOAuth(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "needs " + tokenURL, "https://a:SECRET@localhost/": "must not hold", "URL+client.id=a": "client.secret",
 		"URL+method=default": "not supported", "URL+client.secert=SECRET": "did you mean",
-		"URL\nsasl.mechanism=PLAIN": "only with", `URL JAAS ssl.truststore.password="SECRET";`: "PEM",
+		"URL\nsasl.mechanism=PLAIN": "only with", `URL JAAS ssl.truststore.pasword="SECRET";`: "did you mean",
 	} {
 		_, err := ClientFile(saved(t, fill.Replace(head+text)))
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), oauthtest.Secret) {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -15,9 +16,8 @@ import (
 func clientTLS(l *Layer) (*tls.Config, error) {
 	set := l.Values
 	for _, name := range []string{"ssl.truststore.type", "ssl.keystore.type"} {
-		if v := set[name]; v != "" && !strings.EqualFold(v, "PEM") {
-			return nil, fmt.Errorf("%s=%.40q: only PEM is read; make one with: "+
-				"openssl pkcs12 -in FILE.p12 -nodes -out FILE.pem", name, v)
+		if err := tlsconf.CheckStoreType(cmp.Or(strings.ToUpper(set[name]), "PEM")); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
 	policy, err := tlsconf.NewPolicy(set["ssl.enabled.protocols"], set["ssl.cipher.suites"])
@@ -121,7 +121,8 @@ func clientCertificates(l *Layer) ([]tls.Certificate, error) {
 	return []tls.Certificate{pair}, nil
 }
 
-// pemSetting returns the content of the file that a *.location names, and the value itself of other settings.
+// pemSetting returns the file that a *.location names, as PEM if it is one of Java's stores, and
+// the value itself of other settings.
 func pemSetting(set map[string]string, name string) ([]byte, error) {
 	if !strings.HasSuffix(name, ".location") {
 		return []byte(set[name]), nil
@@ -129,6 +130,16 @@ func pemSetting(set map[string]string, name string) ([]byte, error) {
 	b, err := readFile(set[name])
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+
+	switch name {
+	case "ssl.keystore.location":
+		b, err = tlsconf.KeyStorePEM(b, set[tlsconf.KeyStorePassword], set[tlsconf.KeyPassword])
+	case "ssl.truststore.location":
+		b, err = tlsconf.TrustStorePEM(b, set[tlsconf.TrustStorePassword])
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", describePEM(set, name), err)
 	}
 	return b, nil
 }

@@ -20,6 +20,10 @@ type Layer struct {
 	Warnings  []string
 	fromKafka bool   // written for a Kafka node, which may have been a controller too
 	listeners string // what its image would listen on if no layer says
+
+	variables []string // the KAFKA_* variables behind its values
+	refusals  []string // why a node must not start with it
+	signs     []string // for Topology.Signs
 }
 
 // Resolved is a configuration with the place of each value that is not a default.
@@ -29,6 +33,8 @@ type Resolved struct {
 	Warnings []string
 
 	References References
+
+	signs []string // of all layers
 }
 
 // apply lays the layers over the defaults, weakest first: defaults < file < environment < --set < named flags.
@@ -42,6 +48,7 @@ func apply(layers ...Layer) (*Resolved, error) {
 		return nil, err
 	}
 	for _, l := range layers {
+		c.signs = append(c.signs, l.signs...)
 		if err := MisplacedSecret(l.Values, isOurs); err != nil {
 			return nil, fmt.Errorf("%s: %w", l.Source, err)
 		}

@@ -77,8 +77,8 @@ func TestUnknownAndForeignSettings(t *testing.T) {
 		t.Errorf("a malformed value must name its source: %v", err)
 	}
 	for name, value := range map[string]string{
-		"authorizer.class.name": "org.example.A", "sasl.enabled.mechanisms": "GSSAPI", "ssl.keystore.type": "JKS",
-		"ssl.keystore.password": "p", "listener.security.protocol.map": "A:TLS", "ssl.cipher.suites": "X",
+		"authorizer.class.name": "org.example.A", "sasl.enabled.mechanisms": "GSSAPI", "ssl.keystore.type": "BCFKS",
+		"ssl.keystore.key": "p", "listener.security.protocol.map": "A:TLS", "ssl.cipher.suites": "X",
 		"listener.name.a.ssl.client.auth": "perhaps", "listener.name.a.sasl.jaas.config": "x",
 		"listener.name.a.plain.sasl.jaas.config": "x", "process.roles": "controller",
 	} {

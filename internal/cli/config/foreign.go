@@ -57,8 +57,8 @@ func unsafeToIgnore(name, value string) string {
 			"and leave this out"
 	case strings.HasSuffix(base, "sasl.jaas.config") && set:
 		return "users are not kept in the configuration; make them with: sekali user set NAME"
-	case strings.HasPrefix(base, "ssl.") && strings.Contains(base, "store.") && set, base == "ssl.key.password" && set:
-		return "key and certificates are read from a PEM file without password; set ssl.keystore.location and " +
+	case strings.HasPrefix(base, "ssl.") && strings.Contains(base, "store.") && set:
+		return "key and certificates are read from files; set ssl.keystore.location and " +
 			"ssl.truststore.location"
 	case strings.HasPrefix(base, "sasl.") && set, strings.HasPrefix(base, "ssl.") && set,
 		base == "principal.builder.class" && set:

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -8,49 +9,82 @@ import (
 	"sekali/broker"
 )
 
-// containerVariable matches the KAFKA_* variables that are no settings: those of Kafka's start scripts, and those that
-// Docker and Kubernetes make for a service called kafka.
-var containerVariable = regexp.MustCompile(`^KAFKA_((\w+_)?(OPTS|SERVICE_(HOST|PORT\w*)|PORT_\d+_(TCP|UDP)\w*)=|` +
-	`(\w+_)?PORT=(tcp|udp)://|(TOOLS_)?LOG4J_|JMX_|(VERSION|HOME|DEBUG)=)`)
+// platformVariable matches the variables that Docker and Kubernetes make for a service called kafka, and those that
+// only describe an installation of Kafka.
+var platformVariable = regexp.MustCompile(`^KAFKA_((\w+_)?(SERVICE_(HOST|PORT\w*)|PORT_\d+_(TCP|UDP)\w*)=|` +
+	`(\w+_)?PORT=(tcp|udp)://|(VERSION|HOME|DEBUG)=)`)
 
 const kafkaEnvSource = "KAFKA_* environment"
 
 // variableWords turn a variable into a name as Kafka's container images do.
 var variableWords = strings.NewReplacer("___", "-", "__", "_", "_", ".")
 
-// KafkaEnv takes settings from KAFKA_* variables, and from KAFKA_CFG_* ones, which win. Images have variables of their
-// own, so one that names no setting gives a warning, unless it is a near miss of a setting or asks for TLS or SASL:
-// Resolve rejects those.
-func KafkaEnv(environ []string) Layer {
+// KafkaEnv takes settings from KAFKA_* variables, and from KAFKA_CFG_* ones, which win. It follows the variables that
+// the start scripts of Kafka's images act on, or names what replaces them. Any other gives a warning, unless it is a
+// near miss of a setting or concerns security: Resolve rejects those.
+func KafkaEnv(environ []string) Layer { return readKafkaEnv(environ, imageSecrets) }
+
+func readKafkaEnv(environ []string, secrets string) Layer {
 	l := Layer{Source: kafkaEnvSource, Values: map[string]string{}, fromKafka: true}
-	var unknown []string
+	variables := map[string]string{}
 	for _, word := range slices.Sorted(slices.Values(environ)) {
-		variable, value, _ := strings.Cut(word, "=")
-		rest, ok := strings.CutPrefix(variable, "KAFKA_")
-		if ok && strings.Contains(value, "java.security.auth.login.config") {
-			l.warnf("the JAAS file of %s is not read; create its users with: sekali user set NAME", broker.ShownName(variable))
+		if !platformVariable.MatchString(word) {
+			variable, value, _ := strings.Cut(word, "=")
+			variables[variable] = strings.TrimSpace(value)
 		}
-		if variable == "CLUSTER_ID" {
-			unknown = append(unknown, variable)
-		}
-		if !ok || containerVariable.MatchString(word) {
-			continue
-		}
-		rest, wins := strings.CutPrefix(rest, "CFG_")
-		name := variableWords.Replace(strings.ToLower(rest))
-		if !meantAsSetting(name) {
-			unknown = append(unknown, broker.ShownName(variable))
-		} else if _, set := l.Values[name]; wins || !set {
-			l.Values[name] = strings.TrimSpace(value)
-			if name == "advertised.listeners" {
-				l.listeners = imageListeners(l.Values[name], wins)
-			}
+	}
+
+	var unknown []string
+	for _, variable := range slices.Sorted(maps.Keys(variables)) {
+		value := variables[variable]
+		switch {
+		case slices.Contains(scriptVariables, variable):
+			l.variables = append(l.variables, variable)
+		case l.replace(variable, value):
+		case !strings.HasPrefix(variable, "KAFKA_"):
+		case l.setFrom(variable, value):
+			l.variables = append(l.variables, shownVariable(variable))
+		case value != "" && securityVariable.MatchString(variable):
+			l.refuse(variable, "it looks like a security setting, and sekali has none of that name; see docs/security.md")
+		default:
+			unknown = append(unknown, shownVariable(variable))
 		}
 	}
 	if len(unknown) > 0 {
 		l.warnf("variables that name no setting are ignored: %s", strings.Join(unknown, ", "))
 	}
+
+	l.followAdvertisedHost()
+	l.followStoreFiles(variables, secrets)
+	l.followCreateTopics(variables)
 	return l
+}
+
+// setFrom takes the setting that a KAFKA_* variable stands for, and reports whether there is one.
+func (l *Layer) setFrom(variable, value string) bool {
+	rest, wins := strings.CutPrefix(strings.TrimPrefix(variable, "KAFKA_"), "CFG_")
+	name := variableWords.Replace(strings.ToLower(rest))
+	if !meantAsSetting(name) {
+		return false
+	}
+
+	if _, set := l.Values[name]; wins || !set {
+		l.Values[name] = value
+		if name == "advertised.listeners" {
+			l.listeners = imageListeners(value, wins)
+		}
+	}
+	return true
+}
+
+var plainVariable = regexp.MustCompile(`^[A-Z_]{1,120}$`)
+
+// shownVariable is what a message may show of a variable's name. One of an unusual form may have a secret run into it.
+func shownVariable(variable string) string {
+	if plainVariable.MatchString(variable) {
+		return variable
+	}
+	return broker.ShownName(variable)
 }
 
 func meantAsSetting(name string) bool {

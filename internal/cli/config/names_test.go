@@ -48,11 +48,11 @@ func TestFormerSettingsGiveOneWarning(t *testing.T) {
 	}
 }
 
-// A file that writes out all of Kafka's defaults starts, but for those that ask for Kerberos or Java key stores.
+// A file that writes out all of Kafka's defaults starts, but for those that ask for Kerberos.
 func TestKafkasDefaultsWrittenOut(t *testing.T) {
 	values := map[string]string{}
 	for _, s := range kafkaconf.All() {
-		if s.HasDefault && s.Default != "JKS" && s.Name != "sasl.enabled.mechanisms" {
+		if s.HasDefault && s.Name != "sasl.enabled.mechanisms" {
 			values[s.Name] = s.Default
 		}
 	}

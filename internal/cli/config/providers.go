@@ -67,7 +67,12 @@ func (p *providers) lookup(provider, path, key string) (string, error) {
 	if key != filepath.Base(key) {
 		return "", errors.New("the key must be the name of a file in the directory")
 	}
-	b, err := readFile(filepath.Join(path, key))
+	return readSecretFile(filepath.Join(path, key))
+}
+
+// readSecretFile returns the text of a file that holds one value, without the line ends after it.
+func readSecretFile(path string) (string, error) {
+	b, err := readFile(path)
 	if err != nil {
 		return "", err
 	}

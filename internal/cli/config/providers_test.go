@@ -50,7 +50,7 @@ func TestProviderErrors(t *testing.T) {
 		{"sasl.enabled.mechanisms=${env:GIVEN}", "sasl.enabled.mechanisms=${env:GIVEN}"},
 		{"log.retention.hours=${env:GIVEN}", "log.retention.hours"},
 		{"log.dirs=${env:GIVEN}", "log.dirs"}, {"listeners=${env:GIVEN}", "listeners"},
-		{"ssl.key.password=${env:GIVEN}", "ssl.key.password"},
+		{"ssl.keystore.key=${env:GIVEN}", "ssl.keystore.key"},
 	} {
 		_, err := resolveText(t, declareProviders+c.text)
 		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(strings.ToLower(err.Error()), "hunter") {
@@ -62,17 +62,17 @@ func TestProviderErrors(t *testing.T) {
 func TestKafkaEnv(t *testing.T) {
 	l := KafkaEnv([]string{
 		"KAFKA_NUM_PARTITIONS=2", "KAFKA_CFG_NUM_PARTITIONS=3", "KAFKA_LOG_DIRS=/data", "PATH=/bin",
-		"KAFKA_LISTENER_NAME_SASL__SSL___2_SSL_CLIENT_AUTH=required", "KAFKA_CREATE_TOPICS=a:1:1",
-		"KAFKA_HEAP_OPTS=-Xmx1G", "KAFKA_OPTS=", "KAFKA_JMX_PORT=9999", "KAFKA_LOG4J_ROOT_LOGLEVEL=WARN",
+		"KAFKA_LISTENER_NAME_SASL__SSL___2_SSL_CLIENT_AUTH=required", "KAFKA_TOPIC=a",
+		"KAFKA_OPTS=", "KAFKA_VERSION=4.0.0",
 		"KAFKA_PORT=tcp://10.0.0.1:9092", "KAFKA_SERVICE_HOST=10.0.0.1", "KAFKA_PORT_9092_TCP_PORT=9092",
 	})
 	want := map[string]string{
 		"num.partitions": "3", "log.dirs": "/data", "listener.name.sasl_ssl-2.ssl.client.auth": "required",
 	}
-	if !maps.Equal(l.Values, want) || len(l.Warnings) != 1 || !strings.HasSuffix(l.Warnings[0], ": KAFKA_CREATE_TOPICS") {
+	if !maps.Equal(l.Values, want) || len(l.Warnings) != 1 || !strings.HasSuffix(l.Warnings[0], ": KAFKA_TOPIC") {
 		t.Errorf("%+v", l)
 	}
-	for _, word := range []string{"KAFKA_NUM_PARTITONS=3", "KAFKA_SSL_KEYSTORE_FILENAME=a", "KAFKA_SUPER_USER=User:a"} {
+	for _, word := range []string{"KAFKA_NUM_PARTITONS=3", "KAFKA_SSL_KEYSTORE_FILE=a", "KAFKA_SUPER_USER=User:a"} {
 		if _, err := Resolve(KafkaEnv([]string{word})); err == nil {
 			t.Errorf("%s is accepted", word)
 		}

@@ -6,11 +6,16 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"sekali/internal/broker/initial"
 )
 
 // Resolve lays the layers over the defaults, weakest first, after replacing their references to config providers.
 // Neither its error nor its warnings show what a provider gave.
 func Resolve(layers ...Layer) (*Resolved, error) {
+	if err := refused(layers); err != nil {
+		return nil, err
+	}
 	layers, refs, err := expand(layers, isOurs)
 	if err != nil {
 		return nil, err
@@ -34,6 +39,9 @@ func Resolve(layers ...Layer) (*Resolved, error) {
 	}
 	if clustered(layers) {
 		c.Warnings = append(c.Warnings, c.ClusterRisks()...)
+		if c.Get(initial.TopicsSetting) != "" {
+			c.Warnings = append(c.Warnings, initial.TopicsSetting+" is for a single node; run `sekali topic create`")
+		}
 	}
 	if strings.HasPrefix(c.Store.Dir, "~") {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("log.dir=%q is below the working directory: ~ is not expanded; "+

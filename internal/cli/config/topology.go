@@ -65,6 +65,7 @@ func (c *Resolved) Topology() Topology {
 	default:
 		t = c.dynamicQuorum()
 	}
+	t.Signs = append(t.Signs, c.signs...)
 	for _, name := range copySettings {
 		if n, _ := strconv.Atoi(strings.TrimSpace(c.Get(name))); n > 1 {
 			t.Signs = append(t.Signs, fmt.Sprintf("%s=%d", name, n))
