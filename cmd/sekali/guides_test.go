@@ -29,7 +29,7 @@ func TestGuides(t *testing.T) {
 	ok(t, err)
 
 	var tested []string
-	for _, path := range append(pages, references...) {
+	for _, path := range slices.Concat(pages, references, []string{checkout + "/README.md"}) {
 		text, err := os.ReadFile(path)
 		ok(t, err)
 		mark := testedMark.FindStringSubmatch(string(text))
@@ -37,7 +37,8 @@ func TestGuides(t *testing.T) {
 			continue
 		}
 
-		name := strings.TrimSuffix(strings.TrimPrefix(path, checkout+"/docs/"), ".md")
+		name := strings.TrimSuffix(strings.TrimPrefix(path, checkout+"/"), ".md")
+		name = strings.TrimPrefix(name, "docs/")
 		tested = append(tested, name)
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

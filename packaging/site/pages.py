@@ -14,6 +14,7 @@ from mkdocs.structure.files import File
 ROOT = Path(__file__).resolve().parents[2]
 CONTENTS = "docs/README.md"
 LINK = re.compile(r"\[([^\[\]]*)\]\(([^)\s#:]+)(#[^)\s]*)?\)")
+MARKER = re.compile(r"(-|\d\d?\.) ")
 IMAGES = (".png", ".svg")
 
 # Pages that docs/README.md does not list go to the first section whose folder they are in.
@@ -79,6 +80,31 @@ def listing(path):
     return f"---\nsearch: {{exclude: true}}\n---\n# {path}\n\n`````{language}\n{read(path).rstrip()}\n`````\n"
 
 
+def indent_lists(markdown):
+    """Indents the rest of each list item by four. Code hosts take the width of its marker, and MkDocs does not."""
+    lines = []
+    width = 0  # of the marker of the item that is open
+    paragraphs = False  # that item has several, so the next one needs an empty line before it
+    fenced = False
+    for line in markdown.split("\n"):
+        if line.startswith("```"):
+            fenced = not fenced
+
+        if width and line.startswith(" " * width):
+            line = " " * (4 - width) + line
+            paragraphs = paragraphs or not lines[-1]
+        elif line and not fenced:
+            marker = MARKER.match(line)
+            width = marker.end() if marker else 0
+            if marker and paragraphs:
+                lines.append("")
+            paragraphs = False
+        elif line:
+            width = 0
+        lines.append(line)
+    return "\n".join(lines)
+
+
 def on_files(files, config):
     paths = reachable()
     for path in paths:
@@ -104,7 +130,7 @@ def on_page_markdown(markdown, page, **_):
             return f"[{link[1]}]({link[2]}.md)"
         return link[0]
 
-    return markdown if page.file.generated_by else LINK.sub(adapt, markdown)
+    return markdown if page.file.generated_by else LINK.sub(adapt, indent_lists(markdown))
 
 
 def on_post_page(html, page, **_):

@@ -86,6 +86,9 @@ func inImage(file, kafka Layer, m mounts, asked, named bool) []Layer {
 	case len(m.settings) > 0 && !asked:
 		kafka.refusals = append(kafka.refusals, fmt.Sprintf("%s is not read there; mount it at %s, and add --kafka-env "+
 			"to the command", m.settings[0], file.Source))
+	case reliesOnBitnamisClientAuth(kafka) && !asked:
+		kafka.refusals = append(kafka.refusals, "Bitnami's image asks TLS clients for certificates by default, and sekali "+
+			"does not; set KAFKA_CFG_SSL_CLIENT_AUTH to required or none")
 	}
 
 	file.Values = maps.Clone(file.Values)
@@ -137,6 +140,20 @@ func ignoredInImage(kafka Layer, file, dataFlag string) Layer {
 }
 
 func keepsClientsOut(values map[string]string) bool {
+	return listensWith(values, "SSL") || listensWith(values, "SASL") || values["authorizer.class.name"] != ""
+}
+
+func reliesOnBitnamisClientAuth(kafka Layer) bool {
+	for name := range kafka.Values {
+		if strings.HasSuffix(name, "ssl.client.auth") {
+			return false
+		}
+	}
+	return slices.Contains(kafka.variables, "KAFKA_CFG_LISTENERS") && listensWith(kafka.Values, "SSL")
+}
+
+// listensWith reports whether the protocol of a listener has a layer, SSL or SASL.
+func listensWith(values map[string]string, layer string) bool {
 	protocols := map[string]string{}
 	for _, entry := range splitList(strings.ToUpper(values["listener.security.protocol.map"])) {
 		listener, protocol, _ := strings.Cut(entry, ":")
@@ -145,10 +162,9 @@ func keepsClientsOut(values map[string]string) bool {
 
 	for _, entry := range splitList(strings.ToUpper(values["listeners"] + "," + values["advertised.listeners"])) {
 		listener, _, _ := strings.Cut(entry, "://")
-		protocol := cmp.Or(protocols[listener], listener)
-		if strings.Contains(protocol, "SSL") || strings.Contains(protocol, "SASL") {
+		if strings.Contains(cmp.Or(protocols[listener], listener), layer) {
 			return true
 		}
 	}
-	return values["authorizer.class.name"] != ""
+	return false
 }
