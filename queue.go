@@ -44,8 +44,8 @@ type TakeOptions struct {
 // The first Take creates the queue, which by default begins at the oldest record and delivers only committed ones. If
 // the queue is deleted after this DB has used it, the error is [ErrNotFound] until something else creates it.
 //
-// Such a queue drops only what a worker rejects, but has no backoff and no dead letters; [DB.EnsureQueue] creates one
-// with both. [DB.Work] is a whole worker.
+// Such a queue drops only what a worker rejects, but has no backoff and no dead letters. [DB.EnsureQueue] creates one
+// with both, and another topic than its own is then [ErrInvalid]. [DB.Work] is a whole worker.
 func (db *DB) Take(ctx context.Context, group, topic string, o TakeOptions) ([]Delivery, error) {
 	taken, err := db.caller.Take(ctx, group, topic,
 		front.TakeOptions{MaxRecords: o.MaxRecords, MaxBytes: o.MaxBytes, Wait: o.Wait})
@@ -88,6 +88,12 @@ func (db *DB) Release(ctx context.Context, rs ...Receipt) error {
 // retention is [ErrInvalid].
 func (db *DB) ReleaseAfter(ctx context.Context, delay time.Duration, rs ...Receipt) error {
 	return db.caller.Settle(ctx, front.Verdict{Ack: front.Release, Delay: &delay}, parseReceipts(rs)...)
+}
+
+// Postpone is [DB.ReleaseAfter] for deliveries that have not failed, as when a payment is still pending. They count
+// towards neither the delivery limit nor the backoff, unless a transaction has accepted them and aborts.
+func (db *DB) Postpone(ctx context.Context, delay time.Duration, rs ...Receipt) error {
+	return db.caller.Settle(ctx, front.Verdict{Ack: front.Postpone, Delay: &delay}, parseReceipts(rs)...)
 }
 
 // Reject gives the records up without another delivery. They go to the queue's dead letters, or else are dropped.

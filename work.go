@@ -16,18 +16,24 @@ import (
 
 // WorkOptions are the options of [DB.Work].
 type WorkOptions struct {
-	// Jobs is how many records are worked on at once; 0 stands for 8.
+	// Jobs is how many records are worked on at once; 0 stands for 8. A function that has not returned 5 seconds after
+	// the end of its context hangs, and does not count any more. With 1 it does, so that calls never overlap.
 	Jobs int
 
 	// Timeout is how long a job may take; 0 stands for 15 minutes. One that takes longer has failed.
 	Timeout time.Duration
+
+	// Grace lets Work stop gently. When its context ends, it takes no more records, and the running jobs have this long
+	// to finish. Then their contexts end, their records return without having used a delivery, and Work does not wait
+	// for a function that hangs. With 0, the jobs' contexts end with that of Work.
+	Grace time.Duration
 }
 
 // Job is one delivery of a record to the function of [DB.Work].
 type Job struct {
 	Stored
 
-	// Count is 1 the first time that the queue delivers this record.
+	// Count is 1 the first time that the queue delivers this record. Postponed deliveries are included.
 	Count int
 
 	mu      sync.Mutex
@@ -67,13 +73,21 @@ func (j *Job) end() []jobs.Output {
 	return j.outputs
 }
 
-// Reject returns the error with which a job gives its record up, as [DB.RejectBecause] does. It may be wrapped.
+// Reject returns the error with which a job gives its record up until a redrive. The record gets a dead letter with the
+// error's text, or is parked if the queue has no dead-letter topic. The error may be wrapped.
 func Reject(reason error) error { return &jobs.Failure{Ack: front.Reject, Cause: reason} }
 
 // RetryAfter returns the error with which a job fails and names the delay before the next delivery, as
-// [DB.ReleaseAfter] does. It may be wrapped.
+// [DB.ReleaseAfter] does. If the queue cannot keep the record that long, it acts as [Reject]. It may be wrapped.
 func RetryAfter(delay time.Duration, reason error) error {
 	return &jobs.Failure{Ack: front.Release, Delay: &delay, Cause: reason}
+}
+
+// Postpone returns the error with which a job asks to run again after a delay, as for a rate limit or a payment that is
+// still pending. Unlike [RetryAfter] it is no failure: it is not logged, and counts towards neither the delivery limit
+// nor the backoff. The job's output is discarded. It may be wrapped.
+func Postpone(delay time.Duration) error {
+	return &jobs.Failure{Ack: front.Postpone, Delay: new(max(delay, 0))}
 }
 
 // Work runs fn for the records of a topic as a worker of a queue, several at once, and renews their locks meanwhile.
@@ -81,28 +95,34 @@ func RetryAfter(delay time.Duration, reason error) error {
 //
 //   - After nil, the record is accepted in one transaction with what fn gave to [Job.Append]. So the output of each
 //     record is stored exactly once, wherever workers or brokers die.
-//   - After [Reject], the record goes to the dead letters, with the error's text.
+//   - After [Postpone], the record is delivered again when the delay is over.
+//   - After [Reject], the record waits for a redrive.
 //   - After any other error or a panic, the record is delivered again after the queue's backoff, or the delay of
 //     [RetryAfter], up to the queue's delivery limit. If the queue's settings show no backoff, Work uses that of
 //     [DB.EnsureQueue].
 //
-// The context of fn ends with ctx, with the Timeout, or when the lock is lost. If it has ended when fn returns, the job
-// has failed, even after nil. So fn can run twice for a record: give what it does elsewhere an idempotency key.
+// A record's last delivery runs with no other job of this call, so that one which ends the process takes no others
+// with it to the dead letters.
+//
+// The context of fn ends with ctx and the Grace after it, with the Timeout, or when the lock is lost. If it has ended
+// when fn returns, the job has failed, even after nil. So fn can run twice for a record: give what it does elsewhere an
+// idempotency key.
 //
 // Work logs and waits out temporary failures, such as an outage of the broker or its bucket, or a full disk. It never
-// returns nil, but the error of ctx or one that no retry can mend, such as [ErrDenied], or [ErrNotFound] for a topic.
-// It first waits for all calls of fn. Its transactional ids begin with the queue's name and a dot.
+// returns nil, but the error of ctx or one that no retry can mend, such as [ErrDenied], [ErrNotFound] for a topic, or
+// [ErrInvalid] for another topic than the queue was created for. Without a Grace it first waits for all calls of fn.
+// Its transactional ids begin with the queue's name and a dot.
 func (db *DB) Work(ctx context.Context, queue, topic string, o WorkOptions,
 	fn func(ctx context.Context, job *Job) error) error {
 	switch {
 	case queue == "" || fn == nil:
 		return fmt.Errorf("%w: Work needs a queue and a function", ErrInvalid)
-	case o.Jobs < 0 || o.Timeout < 0:
-		return fmt.Errorf("%w: Jobs %d or Timeout %v is negative", ErrInvalid, o.Jobs, o.Timeout)
+	case o.Jobs < 0 || o.Timeout < 0 || o.Grace < 0:
+		return fmt.Errorf("%w: Jobs %d, Timeout %v or Grace %v is negative", ErrInvalid, o.Jobs, o.Timeout, o.Grace)
 	}
 	return jobs.Run(ctx, jobs.Config{
 		Caller: db.caller, Queue: queue, Topic: topic, Log: db.log.With("queue", queue, "topic", topic), Clock: clock.Real(),
-		Jobs: cmp.Or(o.Jobs, 8), Timeout: cmp.Or(o.Timeout, 15*time.Minute),
+		Jobs: cmp.Or(o.Jobs, 8), Timeout: cmp.Or(o.Timeout, 15*time.Minute), Grace: o.Grace,
 		Work: func(ctx context.Context, d jobs.Delivery) ([]jobs.Output, error) {
 			job := &Job{Stored: storedOf(&d.Stored), Count: int(d.Receipt.Count)}
 			err := fn(ctx, job)

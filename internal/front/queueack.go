@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/front/fronttag"
+	"sekali/internal/share"
 )
 
 // Ack is what a worker says of a delivery, with its number in the protocol.
@@ -25,6 +26,9 @@ const (
 	Reject
 	Renew
 	Return // a Release through no fault of the record, to which neither the delivery limit nor the backoff applies
+
+	Postpone = Ack(share.Postpone)
+	SetAside = Ack(share.SetAside)
 )
 
 // acksAtOnce is how many requests of one call are in flight, so that they share a flush.

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/batch"
+	"sekali/internal/front/fronttag"
+	"sekali/internal/share"
 )
 
 // Taken is what a Take has locked. Every record must reach the worker, however large it is once decompressed, so they
@@ -18,6 +20,10 @@ type Taken struct {
 	Receipts []Receipt // one for each record
 	Lock     time.Duration
 	Bytes    int // of the batches
+
+	// These need TakeOptions.Busy.
+	Last        bool   // the only record has its last delivery
+	LastWaitsIn *int32 // a partition in which a last delivery waits until the worker is not busy
 
 	c       *Client
 	dedup   Dedup
@@ -48,6 +54,16 @@ func (t *Taken) add(q Queue, p *kmsg.ShareFetchResponseTopicPartition) *Error {
 		}
 	}
 	return nil
+}
+
+// noteLast reads what a partition says of last deliveries. A grant that the leader has taken back does not count.
+func (t *Taken) noteLast(p *kmsg.ShareFetchResponseTopicPartition) {
+	switch share.Last(fronttag.LastOf(&p.UnknownTags)) {
+	case share.LastGranted:
+		t.Last = t.Last || len(p.AcquiredRecords) > 0
+	case share.LastWaits:
+		t.LastWaitsIn = new(p.Partition)
+	}
 }
 
 // batchCursor looks up ascending offsets in a sequence of batches.

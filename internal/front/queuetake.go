@@ -22,6 +22,22 @@ type TakeOptions struct {
 
 	// Admit, if set, is called before each attempt, and its error ends the call. undo follows an attempt without records.
 	Admit func() (undo func(), _ error)
+
+	// Busy, if set, reports whether the worker has jobs running. See share.Load.
+	Busy func() bool
+
+	// Partition, if set, is the only one to take from.
+	Partition *int32
+}
+
+func (o *TakeOptions) load() share.Load {
+	switch {
+	case o.Busy == nil:
+		return share.UnknownLoad
+	case o.Busy():
+		return share.Busy
+	}
+	return share.Idle
 }
 
 // taking is one Take.
@@ -58,10 +74,10 @@ func (c Caller) Take(ctx context.Context, group, topic string, o TakeOptions) (*
 			}
 		}
 		left := o.Wait - (c.c.clk.Mono() - began)
-		if len(t.got.Receipts) > 0 || left < time.Millisecond {
+		if len(t.got.Receipts) > 0 || t.got.LastWaitsIn != nil || left < time.Millisecond {
 			return &t.got, nil
 		}
-		c.awaitAvailable(ctx, group, t.to, left)
+		c.awaitAvailable(ctx, group, t.to, o.load(), left)
 	}
 }
 
@@ -79,7 +95,7 @@ func (t *taking) attempt(ctx context.Context, to *route) (failed *Error) {
 			}
 		}()
 	}
-	for _, l := range to.byLeader(t.c.waits.firstPartition(len(to.leaders))) {
+	for _, l := range t.leaders(to) {
 		_, err := to.leader(l.partitions[0])
 		if err == nil {
 			err = t.fetch(ctx, l)
@@ -97,18 +113,52 @@ func (t *taking) attempt(ctx context.Context, to *route) (failed *Error) {
 	return failed
 }
 
+// leaders returns the nodes to ask, in turn.
+func (t *taking) leaders(to *route) []led {
+	if p := t.o.Partition; p != nil && int(*p) < len(to.leaders) {
+		return []led{{to.leaders[*p], []int32{*p}}}
+	}
+	return to.byLeader(t.c.waits.firstPartition(len(to.leaders)))
+}
+
+// outlast returns a context that ends tellWait after ctx does.
+func (c Caller) outlast(ctx context.Context) (context.Context, func()) {
+	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() {
+		c.c.sleep(longer, tellWait)
+		cancel()
+	})
+
+	return longer, func() {
+		stop()
+		cancel()
+	}
+}
+
 func (t *taking) fetch(ctx context.Context, l led) *Error {
+	// A worker that stops waits for the response, so that it can give back what the broker has locked for it.
+	if t.o.Busy != nil && ctx.Err() == nil {
+		longer, cancel := t.outlast(ctx)
+		defer cancel()
+		ctx = longer
+	}
+
 	req := t.shareFetch(l, t.group, t.to)
 	req.MaxRecords = int32(min(max(t.o.MaxRecords, 1), math.MaxInt32))
 	req.BatchSize, req.MaxBytes = req.MaxRecords, int32(min(cmp.Or(t.o.MaxBytes, pageBytesDefault), math.MaxInt32))
+	fronttag.AttachLoad(&req.UnknownTags, int8(t.o.load()))
 	got, err := t.send(ctx, l.addr, req, 0)
 	if err != nil {
 		return err
 	}
 	resp := got.(*kmsg.ShareFetchResponse)
 	t.got.Lock = time.Duration(resp.AcquisitionLockTimeoutMillis) * time.Millisecond
-	if resp.ErrorCode == kerr.UnknownMemberID.Code {
+	switch resp.ErrorCode {
+	case kerr.UnknownMemberID.Code:
 		return queueForgotten(t.group, t.to.Name)
+	case kerr.InvalidTopicException.Code:
+		return errorf(ErrInvalid, "queue %.300q was created for another topic than %q; sekali queue describe shows it as %s",
+			t.group, t.to.Name, share.TopicSetting)
 	}
 	err = queueError(resp.ErrorCode, resp.ErrorMessage, t.group)
 	for _, topic := range resp.Topics {
@@ -123,6 +173,7 @@ func (t *taking) fetch(ctx context.Context, l led) *Error {
 				failed = t.got.add(Queue{t.group, share.TP{Topic: t.to.Name, ID: t.to.ID, Partition: p.Partition},
 					lease.Incarnation}, p)
 			}
+			t.got.noteLast(p)
 			err = cmp.Or(err, failed)
 		}
 	}

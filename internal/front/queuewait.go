@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/front/fronttag"
+	"sekali/internal/share"
 )
 
 // queueWaits are the requests with which a client waits for available records. Calls share them, and unless they are
@@ -31,6 +32,7 @@ type queueWait struct {
 	as          Identity
 	addr, group string
 	topic       [16]byte
+	load        share.Load
 }
 
 // firstPartition spreads calls over n partitions. Plain turns would starve some when calls for two topics alternate.
@@ -39,11 +41,11 @@ func (w *queueWaits) firstPartition(n int) int {
 }
 
 // awaitAvailable returns when a leader may have a record for the group, or after limit.
-func (c Caller) awaitAvailable(ctx context.Context, group string, to *route, limit time.Duration) {
+func (c Caller) awaitAvailable(ctx context.Context, group string, to *route, load share.Load, limit time.Duration) {
 	waiting, wake := context.WithCancel(ctx)
 	defer wake()
 	for _, l := range to.byLeader(0) {
-		r := c.joinWait(group, to, l, limit)
+		r := c.joinWait(group, to, l, load, limit)
 		defer context.AfterFunc(r.ctx, wake)()
 		defer func() {
 			// The request would keep a worker that was stopped among the queue's members.
@@ -55,8 +57,8 @@ func (c Caller) awaitAvailable(ctx context.Context, group string, to *route, lim
 	c.c.sleep(waiting, limit)
 }
 
-func (c Caller) joinWait(group string, to *route, l led, limit time.Duration) *waitRequest {
-	w, key := &c.c.waits, queueWait{c.as, l.addr, group, to.ID}
+func (c Caller) joinWait(group string, to *route, l led, load share.Load, limit time.Duration) *waitRequest {
+	w, key := &c.c.waits, queueWait{c.as, l.addr, group, to.ID, load}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if r := w.running[key]; r != nil && r.ctx.Err() == nil {
@@ -74,6 +76,7 @@ func (c Caller) joinWait(group string, to *route, l led, limit time.Duration) *w
 		defer r.end()
 		req, began := c.shareFetch(l, group, to), c.c.clk.Mono()
 		req.MaxWaitMillis = int32(min(limit, fetchWaitMax).Milliseconds())
+		fronttag.AttachLoad(&req.UnknownTags, int8(load))
 		got, err := c.send(r.ctx, l.addr, req, fetchWaitMax)
 		ready := err == nil && fronttag.Marked(&got.(*kmsg.ShareFetchResponse).UnknownTags)
 		if early := min(pauseLast, limit) - (c.c.clk.Mono() - began); !ready && early > 0 {

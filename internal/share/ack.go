@@ -52,6 +52,10 @@ func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) er
 				r.until = now + set.Lock
 			case Return:
 				p.release(r, CountMax)
+			case Postpone:
+				p.putOff(r, set)
+			case SetAside:
+				p.setAside(r, a.Reason, set)
 			case Unsent:
 				p.unsend(r)
 			case Leave:
@@ -70,7 +74,7 @@ func (p *Partition) remark(r *run, a *Ack, set *Settings) {
 	switch a.Type {
 	case Reject:
 		r.state, r.reason = rejected, a.Reason
-	case Release, Return:
+	case Release, Return, Postpone:
 		if r.reason = cmp.Or(a.Reason, r.reason); a.HasDelay {
 			r.due = set.after(time.Duration(a.DelayMs) * time.Millisecond)
 		}
@@ -96,7 +100,7 @@ func (p *Partition) distinct(acks []Ack) ([]Ack, error) {
 	out := acks[:0]
 	for _, a := range acks {
 		switch n := len(out) - 1; {
-		case !a.valid() || a.Type < Gap || a.Type > Excuse || len(a.Reason) > ReasonMax,
+		case !a.valid() || a.Type < Gap || a.Type > SetAside || len(a.Reason) > ReasonMax,
 			CheckDelay(a.DelayMs, -1) != nil:
 			return nil, ErrMalformed
 		case a.Incarnation != p.incarnation && !a.Type.Releases():

@@ -10,6 +10,7 @@ type Call struct {
 	MaxBytes   int32 // likewise; the first batch may be larger
 	Exact      bool  // MaxRecords is not rounded up to the end of a batch
 	Dry        bool  // acquire nothing, whatever the limits say, and report Ready
+	Load       Load  // of the worker
 	Parts      []Part
 	Worker     Worker // with a session, only the ID of its member
 }
@@ -70,6 +71,11 @@ const (
 	Unsent // a Return of records that no worker has seen, so that the delivery does not count
 	Leave  // a Release by a client that closes, which may have fetched the records ahead; it drops none
 	Excuse // keeps the lock; if this delivery fails, that drops no record
+
+	// 0.4.0 rejects these as malformed.
+
+	Postpone // a Release that is no failure, so it counts towards neither the limit nor the backoff
+	SetAside // a Reject that parks the record if the queue has no dead-letter topic
 )
 
 // Outline describes the offsets from From up to, but without, To, as a successful read has found them (Q7). Those in
@@ -106,9 +112,9 @@ const (
 
 // Reply is the response to a Call. All that it reports is committed (Q1).
 type Reply struct {
-	// Code is a coordinator's error, GROUP_ID_NOT_FOUND for a group of another type, or UNKNOWN_MEMBER_ID if a worker
-	// resumes what was deleted. Then there are no Parts, nothing was acquired, and the acknowledgements may or may not
-	// apply.
+	// Code is a coordinator's error, GROUP_ID_NOT_FOUND for a group of another type, UNKNOWN_MEMBER_ID if a worker
+	// resumes what was deleted, or INVALID_TOPIC_EXCEPTION if it asks for another topic than the queue's. Then Parts do
+	// not count, nothing was acquired, and the acknowledgements may or may not apply.
 	Code      int16
 	LockMs    int32
 	Committed bool        // the group's isolation level
@@ -123,6 +129,7 @@ type PartReply struct {
 	AckCode     int16 // FENCED_LEADER_EPOCH, INVALID_RECORD_STATE or INVALID_REQUEST
 	Incarnation int64 // of the state, never 0 with grants; a reset changes it, which voids all receipts
 	Grants      []Span
+	Last        Last
 	Ready       bool     // of a dry call: records could be granted
 	Ask         Question // call again with the answer
 

@@ -6,6 +6,8 @@ import "time"
 type Budget struct {
 	Records, Bytes      int64
 	Exact, Session, Dry bool // as in Call
+	Load                Load // as in Call
+	Last                Last // what Grant has found
 	used                bool
 }
 
@@ -81,8 +83,12 @@ func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants
 		}
 		begun := s.First <= paid
 		rounding := begun && !b.Exact
-		alone := set.DeliveryLimit > 2 && s.tries() >= set.DeliveryLimit-1 // a bad record takes no others with it
+		last := set.isLast(&s, b.Load)
+		alone := last || set.comesAlone(&s)
 		switch {
+		case last && b.Load == Busy:
+			b.Last = LastWaits
+			continue
 		case set.DiskFull && s.Count >= CountMax/2: // a full disk must not use up its receipts
 			continue
 		case s.Count == 0 && (unfinished >= UnfinishedMax || unfinished >= window && !rounding):
@@ -124,6 +130,9 @@ func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants
 		b.Records, b.used = b.Records-s.Len(), true
 		if alone {
 			b.Records, paid = 0, -1
+		}
+		if last {
+			b.Last = LastGranted
 		}
 		grants = appendSpan(grants, p.acquire(s.Span, b.Session))
 	}

@@ -43,8 +43,9 @@ type Partition struct {
 	dropped       int64     // Progress.Dropped
 	extensible    bool      // Settings.Delays has held; until then, times and reasons are not stored
 
-	blocked bool // a full window has stopped a grant
-	effects Effects
+	blocked    bool // a full window has stopped a grant
+	backingOff []backingOff
+	effects    Effects
 }
 
 // Effects are what the owner of a Partition has to act on.
@@ -157,7 +158,9 @@ func (p *Partition) release(r *run, limit int16) {
 // fail is release for a delivery that has failed. The backoff applies unless the worker has named a delay.
 func (p *Partition) fail(r *run, set *Settings) {
 	if r.due == 0 && set.Backoff > 0 {
-		r.due = set.after(set.backoff(r.failures(set)))
+		backoff := set.backoff(r.failures(set))
+		r.due = set.after(backoff)
+		p.backingOff = append(p.backingOff, backingOff{r.Span, backoff})
 	}
 	r.forgive(set)
 	if r.due > atOnce && set.keeps() { // the delay takes the place of a rest
@@ -298,6 +301,7 @@ func (p *Partition) drop(r *run, why Failed) {
 // Settle deals with the dead records if the group has no topic for them, and returns the effects since the last call.
 func (p *Partition) Settle(now time.Duration, set *Settings) Effects {
 	p.extensible = p.extensible || set.Delays
+	p.spread()
 	p.runs.compact()
 	expiry, due := Never, Parked
 	for i := range p.runs {

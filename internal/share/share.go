@@ -83,6 +83,8 @@ type Settings struct {
 	LimitChosen   bool          // someone has set DeliveryLimit, for the group or for all nodes
 	Backoff       time.Duration // [sekali.share.backoff.ms]
 	BackoffMax    time.Duration // [sekali.share.backoff.max.ms]
+	Paused        bool          // [sekali.share.paused] no record is granted
+	Topic         string        // [sekali.share.topic] the only one that the queue may begin; empty: any
 	Parks         bool          // [sekali.share.park.enable] a record that the limit would drop is parked
 	Ordered       bool          // [sekali.share.ordered] records with the same key are delivered one after the other
 	PassLetters   bool          // [sekali.share.ordered.pass.letters] a key goes on behind a record that was given up

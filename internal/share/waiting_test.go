@@ -101,12 +101,17 @@ func (m *timedModel) acknowledge(s Span) {
 			m.Fatalf("%+v after %+v", f, a)
 		}
 	}
+	at := s.First - 1
 	m.each(s, func(f *fate) {
+		at++
 		switch f.locked = false; {
 		case a.Type == Accept:
 			f.done = true
 		case a.Type == Release && f.count-f.base < m.set.DeliveryLimit:
 			f.due = (m.set.Wall+delay)/20*20 + 20
+			if !a.HasDelay {
+				f.due = m.spreadDue(at, f.due, f.due+delay/4)
+			}
 		case m.set.DeadTopic != "":
 			f.due = Lettered
 		case a.Type == Release:
@@ -115,6 +120,15 @@ func (m *timedModel) acknowledge(s Span) {
 			f.done, m.dropped = true, m.dropped+1
 		}
 	})
+}
+
+// spreadDue returns the time that the queue has chosen for a backoff, which must lie within these bounds.
+func (m *timedModel) spreadDue(offset, earliest, latest int64) int64 {
+	r := m.p.runs.overlaid(m.p.shelf.runs(Span{First: offset, Last: offset})).at(offset)
+	if r == nil || r.due < earliest || r.due > latest {
+		m.Fatalf("offset %d is %+v, want a time from %d to %d", offset, r, earliest, latest)
+	}
+	return r.due
 }
 
 func (m *timedModel) redrive() {
@@ -308,7 +322,8 @@ func TestRecordsPastTheLimitAreReportedDuringTheirBackoff(t *testing.T) {
 		set.Delays, set.Backoff, set.DeliveryLimit = true, time.Second, 2
 		for _, want := range []Kept{{}, {Records: n, Last: n - 1, Delayed: n}} {
 			set.Wall += 60_000
-			err := p.Acknowledge([]Ack{{take(p, n, Budget{Records: n}, &set)[0], 1, Release, Remark{}}}, 0, &set)
+			all := take(p, n, Budget{Records: n, Bytes: 1 << 20}, &set)[0]
+			err := p.Acknowledge([]Ack{{all, 1, Release, Remark{}}}, 0, &set)
 			if p.Settle(0, &set); err != nil || p.Kept(&set) != want || p.Paged() != (n > 1) {
 				t.Errorf("%+v, %v; want %+v", p.Kept(&set), err, want)
 			}

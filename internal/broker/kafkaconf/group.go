@@ -50,6 +50,8 @@ var groupSettings = func() []GroupSetting {
 		own("sekali.share.ordered", kmsg.ConfigTypeBoolean, "false"),
 		own("sekali.share.ordered.pass.letters", kmsg.ConfigTypeBoolean, "false"),
 		own("sekali.share.park.enable", kmsg.ConfigTypeBoolean, "false"),
+		own("sekali.share.paused", kmsg.ConfigTypeBoolean, "false"),
+		own("sekali.share.topic", kmsg.ConfigTypeString, ""),
 	} {
 		s.Internal, s.Min, s.Max = true, "0", "315360000000" // 10 years
 		all = append(all, s)

@@ -44,6 +44,8 @@ var queueDocs = map[string]string{
 	share.BackoffSetting:    "How long a record waits after its first failed delivery. Each further failure doubles that.",
 	share.BackoffMaxSetting: "The longest wait that the doubling of the backoff leads to.",
 	share.ParkSetting:       "Whether a record at the delivery limit waits for a redrive if it gets no dead letter.",
+	share.PausedSetting:     "Whether the queue is paused, and delivers no records.",
+	share.TopicSetting:      "The only topic that the queue may begin to read.",
 
 	share.OrderedSetting:     "Whether a record is delivered only when every earlier one with its key is finished.",
 	share.PassLettersSetting: "Whether a key of an ordered queue goes on behind its dead letter or parked record.",
@@ -174,6 +176,7 @@ func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) sha
 	set.Renew, set.DeadCopy = word(queueRenew) != "false", word(queueDeadCopy) == "true"
 	set.Ordered, set.PassLetters = word(share.OrderedSetting) == "true", word(share.PassLettersSetting) == "true"
 	set.DeadTopic = strings.TrimSpace(own[queueDeadTopic])
+	set.Paused, set.Topic = word(share.PausedSetting) == "true", strings.TrimSpace(own[share.TopicSetting])
 	if level := word(queueIsolation); level != "" {
 		set.Committed = level == "read_committed"
 	}

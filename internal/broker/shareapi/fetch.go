@@ -41,6 +41,9 @@ func (s *Handlers) ShareFetch(r *api.Request) kmsg.Response {
 		MaxRecords: req.MaxRecords, MaxBytes: max(0, min(req.MaxBytes, cfg.FetchBytesMax)),
 		Wait: s.host.LimitWait(r.Caller, time.Duration(min(req.MaxWaitMillis, cfg.FetchWaitMaxMs))*time.Millisecond),
 	}
+	if !in.Session {
+		in.Load = share.Load(fronttag.LoadOf(&req.UnknownTags))
+	}
 	if in.Session && req.MaxBytes == 0 { // as in Kafka; any other limit lets the first batch pass
 		in.MaxRecords = 0
 	}
@@ -182,6 +185,7 @@ func (s *Handlers) fetchResponse(r *api.Request, out *serve.Response) kmsg.Respo
 		}
 		if fronttag.Marked(&req.UnknownTags) {
 			fronttag.Lease{Incarnation: p.Incarnation}.Attach(&part.UnknownTags)
+			fronttag.AttachLast(&part.UnknownTags, int8(p.Last))
 		}
 		if i == 0 || out.Parts[i-1].Topic != p.Topic {
 			resp.Topics = append(resp.Topics, kmsg.ShareFetchResponseTopic{TopicID: p.Topic})

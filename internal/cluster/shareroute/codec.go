@@ -102,6 +102,7 @@ func (c *codec) call(v *share.Call) {
 		for i := range min(c.length(len(v.Parts)), len(v.Parts)) {
 			c.keys(&v.Parts[i])
 		}
+		numbers(c, &v.Load)
 	}
 }
 
@@ -181,6 +182,9 @@ func (c *codec) reply(v *share.Reply) {
 	}
 	if c.added() { // 0.4.0 ends here
 		c.flags(&v.Ordered)
+		for i := range min(c.length(len(v.Parts)), len(v.Parts)) {
+			numbers(c, &v.Parts[i].Last)
+		}
 	}
 }
 

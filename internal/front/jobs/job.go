@@ -5,82 +5,100 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
-	"slices"
-	"time"
 
 	"sekali/internal/clock"
 	"sekali/internal/front"
-	"sekali/internal/share"
 )
-
-// Failure is an error of Config.Work that says what becomes of the record. Any other releases it.
-type Failure struct {
-	Ack   front.Ack
-	Delay *time.Duration // of a release; nil: the queue's backoff
-	Cause error          // may be nil
-}
-
-// Error is the text of the cause.
-func (f *Failure) Error() string {
-	if f.Cause == nil {
-		return "the job gave no reason"
-	}
-	return f.Cause.Error()
-}
-
-// Unwrap returns the cause.
-func (f *Failure) Unwrap() error { return f.Cause }
 
 // job is the work on one delivery.
 type job struct {
 	*worker
 	Delivery
+
+	// The function's result, which counts once returned is closed.
+	returned chan struct{}
+	outputs  []Output
+	failed   *failure
 }
 
-func (j *job) run(ctx context.Context) {
+func (j *job) run() {
 	locked, unlock := context.WithCancelCause(j.reporting)
 	defer unlock(nil)
 	j.running.Go(func() { unlock(j.renew(locked)) })
 
-	working, interrupt := context.WithCancelCause(ctx)
+	working, interrupt := context.WithCancelCause(j.working)
 	defer interrupt(nil)
 	defer context.AfterFunc(locked, func() { interrupt(context.Cause(locked)) })()
 	working, cancel := context.WithTimeout(working, j.Timeout)
 	defer cancel()
 
-	// The record goes back at once, since a function that hangs may never return.
-	givenBack := make(chan struct{})
-	inTime := context.AfterFunc(working, func() {
-		defer close(givenBack)
-		defer unlock(nil)
-		if ctx.Err() != nil {
-			j.abandon()
-		} else if locked.Err() == nil {
-			j.fail(locked, fmt.Errorf("the job took longer than the worker's Timeout of %v", j.Timeout))
-		} else {
-			j.warnOf("sekali: a job has lost its lock", context.Cause(locked))
-		}
-	})
-	outputs, err := j.call(working)
-	switch {
-	case working.Err() != nil || !inTime(): // even after nil: the function may have left its work undone
-		<-givenBack
-	case err != nil:
-		j.fail(locked, err)
-	default:
-		j.finish(locked, outputs)
+	j.returned = make(chan struct{})
+	j.calls.Go(func() { j.call(working) })
+	select {
+	case <-j.returned:
+	case <-working.Done(): // the record goes back at once, since a function that hangs may never return
 	}
+
+	// The end of its context fails a job even after nil: the function may have left its work undone.
+	switch {
+	case working.Err() == nil && j.failed == nil:
+		j.finish(locked, j.outputs)
+	case working.Err() == nil:
+		j.fail(locked, j.failed)
+	case j.working.Err() != nil:
+		j.abandon(0)
+	case locked.Err() == nil:
+		j.fail(locked, failureOf(fmt.Errorf("the job took longer than the worker's Timeout of %v", j.Timeout)))
+	default:
+		j.warnOf("sekali: a job has lost its lock", context.Cause(locked))
+	}
+
+	unlock(nil)
+	j.awaitReturn()
 }
 
-// call makes an error of a panic, so that one bad record costs the other jobs no delivery.
-func (j *job) call(ctx context.Context) (_ []Output, err error) {
+// call makes a failure of every way in which the function can end, so that one bad record costs no other a delivery.
+func (j *job) call(ctx context.Context) {
+	defer close(j.returned)
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("panic: %v", p)
-			j.warnOf("sekali: a job panicked", err, "stack", string(debug.Stack()))
+			j.failed = failureOf(fmt.Errorf("panic: %v", p))
+			j.warnOf("sekali: a job panicked", j.failed.cause, "stack", string(debug.Stack()))
 		}
 	}()
-	return j.Work(ctx, j.Delivery)
+
+	j.failed = exited
+	outputs, err := j.Work(ctx, j.Delivery)
+	if err != nil {
+		j.failed = failureOf(err)
+		return
+	}
+	j.outputs, j.failed = outputs, nil
+}
+
+var exited = failureOf(errors.New("the job ended its goroutine with runtime.Goexit"))
+
+// awaitReturn keeps the job's slot for a function that is slow to notice the end of its context. One that hangs loses
+// the slot, or its record would take one more with each delivery, until the worker stands still. A worker with one job
+// keeps waiting, since its function may rely on never running twice at once.
+func (j *job) awaitReturn() {
+	select {
+	case <-j.returned:
+		return
+	default:
+	}
+
+	if !clock.SleepUnless(j.Clock, min(j.Timeout, hangWait), j.returned) {
+		return
+	}
+	j.warnOf("sekali: a job hangs", errors.New("its function has not returned since its context ended"))
+
+	if j.Jobs == 1 {
+		select {
+		case <-j.returned:
+		case <-j.taking.Done():
+		}
+	}
 }
 
 // renew keeps the lock until ctx ends, or returns why it is lost. Only the broker's word counts, since a lock may
@@ -91,7 +109,7 @@ func (j *job) renew(ctx context.Context) error {
 		case err == nil:
 			renewed = j.Clock.Mono()
 		case errors.Is(err, front.ErrClosed):
-			j.stop(err)
+			j.halt(err)
 		case !front.Temporary(err) && j.Clock.Mono()-renewed >= j.Lock:
 			return err
 		}
@@ -107,12 +125,16 @@ func (j *job) finish(ctx context.Context, outputs []Output) {
 	case err == nil:
 	case is(front.ErrLockLost), ctx.Err() != nil:
 		j.warnOf("sekali: a job was not confirmed; its record returns unless it is done", err)
-	case slices.ContainsFunc([]error{front.ErrDenied, front.ErrNotFound, front.ErrDedupOff, front.ErrClosed}, is),
-		is(front.ErrUncommitted): // every other record would fail alike
-		j.stop(err)
-		j.abandon()
+	case is(front.ErrClosed), is(front.ErrUncommitted): // no job can commit
+		j.halt(err)
+		j.abandon(0)
+	case is(front.ErrDenied), is(front.ErrNotFound), is(front.ErrDedupOff):
+		// Probably every record would fail alike, and none must be given up for that. But this one alone may have named
+		// the topic. So the other jobs finish, and the delay lets the next worker begin with other records.
+		j.stopTaking(err)
+		j.abandon(j.ownBackoff())
 	default:
-		j.fail(ctx, fmt.Errorf("the output cannot be stored: %w", err))
+		j.fail(ctx, failureOf(fmt.Errorf("the output cannot be stored: %w", err)))
 	}
 }
 
@@ -153,58 +175,6 @@ func (j *job) stage(ctx context.Context, tx *front.Tx, outputs []Output) error {
 		}
 	}
 	return tx.Accept(ctx, j.Receipt)
-}
-
-// fail releases or rejects the record, with the error as the reason.
-func (j *job) fail(ctx context.Context, cause error) {
-	v := front.Verdict{Ack: front.Release, Reason: cause.Error()}
-	if f, ok := errors.AsType[*Failure](cause); ok {
-		v.Ack, v.Delay = f.Ack, f.Delay
-	}
-	if v.Ack == front.Reject {
-		j.warnOf("sekali: a job rejected its record", cause)
-	} else {
-		j.warnOf("sekali: a job failed", cause)
-	}
-	named := v.Delay != nil
-	if v.Ack == front.Release && !named {
-		v.Delay = j.ownBackoff(ctx)
-	}
-	settle := func() error { return j.Caller.Settle(ctx, v, j.Receipt) }
-	err := j.retry(ctx, settle)
-	for ; err != nil && v.Delay != nil && ctx.Err() == nil; named = false {
-		j.warnOf("sekali: a job's delay was rejected, so the queue's backoff applies", err)
-		if v.Delay = nil; named {
-			v.Delay = j.ownBackoff(ctx)
-		}
-		err = j.retry(ctx, settle)
-	}
-	if err != nil {
-		j.warnOf("sekali: a job's failure was not confirmed; its lock will expire", err)
-	}
-}
-
-// ownBackoff returns a delay if the queue has no backoff, where an outage would use up all deliveries within seconds.
-// It looks again at each failure, until the queue has one or its settings prove to be hidden.
-func (j *job) ownBackoff(ctx context.Context) *time.Duration {
-	if j.queueBacksOff.Load() {
-		return nil
-	}
-	var settings map[string]string
-	err := j.retry(ctx, func() (err error) { // a guess during an outage could cut the queue's backoff short
-		settings, err = j.Caller.GroupSettings(ctx, j.Queue)
-		return err
-	})
-	if settings[share.BackoffSetting] != "" || errors.Is(err, front.ErrDenied) {
-		j.queueBacksOff.Store(true)
-		return nil
-	}
-	return new(min(backoffFirst<<min(j.Receipt.Count-1, 16), backoffLast))
-}
-
-// abandon gives the record back as the worker stops, so that another need not wait for the lock.
-func (j *job) abandon() {
-	_ = j.Caller.Acknowledge(j.reporting, front.Return, j.Receipt) // or else the lock expires
 }
 
 func (j *job) warnOf(msg string, err error, more ...any) {

@@ -25,8 +25,10 @@ const (
 	// txnTimeout is the first timeout of a commit, and so how long a worker that dies in one holds back readers. It
 	// doubles up to txnTimeoutMax for an output that needs longer, such as one under a quota.
 	txnTimeout, txnTimeoutMax = 10 * time.Second, 160 * time.Second
-	// stopGrace is how long jobs may go on reporting their outcomes after the worker is stopped.
+	// stopGrace is how long jobs may go on reporting their outcomes after they are interrupted.
 	stopGrace = 2 * time.Second
+	// hangWait is how long a function has to return after the end of its context, at most.
+	hangWait = 5 * time.Second
 	// The pause after a failed call doubles from the first to the last.
 	pauseFirst, pauseLast = 10 * time.Millisecond, time.Second
 	// So does the delay of a failed job, in a queue without a backoff.
@@ -35,12 +37,13 @@ const (
 	warnEvery = time.Minute
 )
 
-// Config describes a worker. No field may be zero.
+// Config describes a worker. Only Grace may be zero.
 type Config struct {
 	Caller       front.Caller
 	Queue, Topic string
 	Jobs         int           // at once
 	Timeout      time.Duration // of Work
+	Grace        time.Duration // for the running jobs, after the end of the worker's context
 	Work         func(context.Context, Delivery) ([]Output, error)
 	Log          *slog.Logger
 	Clock        clock.Clock
@@ -59,12 +62,19 @@ type Output struct {
 	Records []front.Record
 }
 
+// worker ends in three stages, each with a context of its own.
 type worker struct {
 	Config
-	stop      context.CancelCauseFunc // ends Run with that error
-	reporting context.Context         // ends stopGrace after the worker
-	slots     chan struct{}           // an element for each job that runs
-	running   sync.WaitGroup
+	taking    context.Context // ends when the worker takes no more records; its cause is the error of Run
+	working   context.Context // ends when the running jobs are interrupted
+	reporting context.Context // ends stopGrace later, until when the jobs give their records back
+
+	stopTaking, interrupt context.CancelCauseFunc
+
+	slots   chan struct{}  // an element for each job that runs
+	running sync.WaitGroup // the jobs
+	calls   sync.WaitGroup // their functions, which may outlive them
+	lastIn  *int32         // the partition in which a last delivery waits for this worker
 
 	queueBacksOff atomic.Bool
 
@@ -74,57 +84,123 @@ type worker struct {
 }
 
 // Run works until ctx ends, or until an error that no retry can mend. It returns once all its jobs have.
-func Run(parent context.Context, c Config) error {
-	ctx, stop := context.WithCancelCause(parent)
-	reporting, endReports := context.WithCancel(context.WithoutCancel(ctx))
-	defer endReports()
-	w := &worker{Config: c, stop: stop, reporting: reporting, slots: make(chan struct{}, c.Jobs),
-		warned: map[string]time.Duration{}}
+func Run(ctx context.Context, c Config) error {
+	w := &worker{Config: c, slots: make(chan struct{}, c.Jobs), warned: map[string]time.Duration{}}
+	end := w.begin(ctx)
+	defer end()
 
 	// A worker that may not commit must find out before a job has any effect.
 	first := w.borrow()
-	err := w.retry(ctx, func() error { return w.open(ctx, first, txnTimeout) })
-	for w.giveBack(first); err == nil; {
-		err = w.retry(ctx, func() error { return w.take(ctx) })
+	err := w.retry(w.taking, func() error { return w.open(w.taking, first, txnTimeout) })
+	w.giveBack(first)
+
+	for err == nil {
+		err = w.retry(w.taking, w.take)
 	}
-	stop(err)
-	defer c.Clock.AfterFunc(stopGrace, endReports).Stop()
-	if w.running.Wait(); parent.Err() != nil {
-		return parent.Err()
+	if w.taking.Err() == nil {
+		w.halt(err)
 	}
-	return context.Cause(ctx)
+
+	w.running.Wait()
+	if c.Grace == 0 {
+		w.calls.Wait()
+	}
+
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return context.Cause(w.taking)
+}
+
+// begin makes the worker's contexts, which the end of ctx ends one after the other. The result ends all at once.
+func (w *worker) begin(ctx context.Context) (end func()) {
+	w.taking, w.stopTaking = context.WithCancelCause(ctx)
+	if w.Grace == 0 {
+		w.working, w.interrupt = context.WithCancelCause(ctx)
+	} else {
+		w.working, w.interrupt = context.WithCancelCause(context.WithoutCancel(ctx))
+	}
+	reporting, endReports := context.WithCancel(context.WithoutCancel(ctx))
+	w.reporting = reporting
+
+	var stages sync.WaitGroup
+	stages.Go(func() {
+		select {
+		case <-w.working.Done():
+		case <-ctx.Done():
+			clock.SleepUnless(w.Clock, w.Grace, w.working.Done())
+			w.interrupt(context.Cause(ctx))
+		}
+
+		clock.SleepUnless(w.Clock, stopGrace, reporting.Done())
+		endReports()
+	})
+
+	return func() {
+		w.halt(nil)
+		endReports()
+		stages.Wait()
+	}
+}
+
+// halt stops the worker without a grace, for an error after which its jobs could not commit.
+func (w *worker) halt(err error) {
+	w.stopTaking(err)
+	w.interrupt(err)
 }
 
 // take waits for a free slot, and starts jobs. It locks no record that would have to wait.
-func (w *worker) take(ctx context.Context) error {
+func (w *worker) take() error {
 	select {
 	case w.slots <- struct{}{}:
 		<-w.slots // only this goroutine fills slots
-	case <-ctx.Done():
-		return ctx.Err()
+	case <-w.taking.Done():
+		return w.taking.Err()
 	}
-	calling, cancel := context.WithTimeout(ctx, 2*callWait)
+
+	o := front.TakeOptions{MaxRecords: w.Jobs - len(w.slots), Wait: callWait, Busy: w.busy}
+	if w.lastIn != nil { // package share tells why a last delivery runs alone
+		w.running.Wait()
+		o = front.TakeOptions{MaxRecords: 1, Partition: w.lastIn, Busy: w.busy}
+		w.lastIn = nil
+	}
+
+	calling, cancel := context.WithTimeout(w.taking, 2*callWait)
 	defer cancel()
-	taken, err := w.Caller.Take(calling, w.Queue, w.Topic,
-		front.TakeOptions{MaxRecords: w.Jobs - len(w.slots), Wait: callWait})
+	taken, err := w.Caller.Take(calling, w.Queue, w.Topic, o)
 	if err != nil {
 		return err
 	}
-	if ctx.Err() != nil {
-		w.Caller.Unsend(taken.Receipts...)
-		return ctx.Err()
+	w.lastIn = taken.LastWaitsIn
+
+	err = w.start(taken)
+	if taken.Last {
+		w.running.Wait()
 	}
+	return err
+}
+
+func (w *worker) busy() bool { return len(w.slots) > 0 }
+
+// start runs a job for each record.
+func (w *worker) start(taken *front.Taken) error {
+	if err := w.taking.Err(); err != nil {
+		w.Caller.Unsend(taken.Receipts...)
+		return err
+	}
+
 	page, err := taken.Page(0, 0)
 	if err != nil {
 		w.Caller.Excuse(taken.Receipts...) // other records go on while these stay locked
 		return err
 	}
+
 	for i, receipt := range taken.Receipts {
+		j := &job{worker: w, Delivery: Delivery{page.Records[i], receipt, taken.Lock}}
 		w.slots <- struct{}{}
 		w.running.Go(func() {
 			defer func() { <-w.slots }()
-			j := job{w, Delivery{page.Records[i], receipt, taken.Lock}}
-			j.run(ctx)
+			j.run()
 		})
 	}
 	return nil

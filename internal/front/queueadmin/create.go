@@ -44,6 +44,10 @@ func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[
 	} else if err := checkTopic(ctx, c, queue, topic); err != nil {
 		return false, err
 	}
+	if source.QueueRules && (!exists || own[share.TopicSetting] != "") {
+		settings[share.TopicSetting] = topic
+	}
+	delete(settings, share.PausedSetting) // written back, it could undo a pause or a resumption of this moment
 	maps.Copy(settings, given)
 	if err := checkBackoff(settings, &source); err != nil {
 		return false, err

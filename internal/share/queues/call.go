@@ -75,6 +75,7 @@ type call struct {
 func (c *call) run() {
 	c.budget = share.Budget{
 		Records: int64(c.MaxRecords), Bytes: int64(c.MaxBytes), Exact: c.Exact, Session: c.Session, Dry: c.Dry,
+		Load: c.Load,
 	}
 	c.reply = share.Reply{
 		LockMs: int32(c.set.Lock.Milliseconds()), Committed: c.set.Committed, Ordered: c.set.Ordered,
@@ -140,6 +141,9 @@ func (c *call) fetch(in *share.Part, out *share.PartReply) {
 	}
 	p.Isolate(c.set.Committed)
 	p.Trim(in.LogStart)
+	if c.set.Paused { // a fetch that waits asks again each second, so the resumption needs no notice
+		return
+	}
 	if in.Keyed {
 		p.LearnKeyed(in.Outline, in.Keys)
 	} else {
@@ -148,6 +152,7 @@ func (c *call) fetch(in *share.Part, out *share.PartReply) {
 	c.set.Crowded = p.Paged() && !c.g.shard.Admit(groupCost)
 	grants, outcome := p.Grant(&c.budget, readable, c.set)
 	out.Grants, out.Starved, out.Ready = grants, outcome == share.Starved, c.Dry && outcome == share.More
+	c.reportLast(out)
 	out.Next, out.Ahead = p.Wanted()
 	c.g.settle(p, c.set) // before the leader is parked: it needs no notice of what this call has freed
 	p.leader, p.parked = c.Node, p.parked || outcome != share.More
@@ -161,7 +166,7 @@ func (c *call) start(in *share.Part, out *share.PartReply, readable int64) *part
 		out.Code = kerr.UnknownTopicOrPartition.Code
 		return nil
 	}
-	if !g.shard.Admit(groupCost + len(g.id)) {
+	if c.refusesTopic(in.Topic) || !g.shard.Admit(groupCost+len(g.id)) {
 		return nil
 	}
 	start := readable

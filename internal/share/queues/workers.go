@@ -33,6 +33,7 @@ type worker struct {
 	stay      time.Duration
 	forget    *actor.Timer
 	idleUntil time.Duration // see noteFetch
+	clearing  bool          // see chooseToClear
 }
 
 // serveTake notes a call without a session.

@@ -274,7 +274,8 @@ func (p *part) fail(code int16) {
 func (x *exchange) prepare(ctx context.Context) (call share.Call, called []*part) {
 	req := x.req
 	call = share.Call{Group: req.Group, Session: req.Session, MaxRecords: max(req.MaxRecords, 0),
-		MaxBytes: min(max(req.MaxBytes, 0), responseBytesMax), Exact: req.Exact, Dry: x.dry(), Worker: req.Worker}
+		MaxBytes: min(max(req.MaxBytes, 0), responseBytesMax), Exact: req.Exact, Dry: x.dry(), Worker: req.Worker,
+		Load: req.Load}
 	ctx, cancel := clock.WithTimeout(ctx, x.c.Clock, answerWait)
 	defer cancel()
 	reading, stop := clock.WithTimeout(ctx, x.c.Clock, downloadStep)
@@ -331,6 +332,7 @@ func (x *exchange) note(p *part, asked *share.Part, r *share.PartReply, whole *s
 	p.hint = hint{next: r.Next, ahead: r.Ahead, starved: r.Starved, ask: r.Ask,
 		committed: whole.Committed, ordered: whole.Ordered}
 	p.cursor.hint, p.Acquired, p.Incarnation = p.hint, r.Grants, r.Incarnation
+	p.Last = r.Last
 	switch {
 	case len(r.Grants) > 0:
 		x.lastSerial++

@@ -124,9 +124,15 @@ func (r *receipts) translate(batches []Acks) (acks []share.Ack, ok bool) {
 // wellFormed tests the acknowledgements of one partition. Those of a session must ascend.
 func (r *Request) wellFormed(batches []Acks) bool {
 	unknown := func(number int8) bool {
-		t := share.AckType(number)
-		return (t < share.Gap || t > share.Reject) && (t != share.Renew || !r.Renews) &&
-			(t != share.Return && t != share.Unsent && t != share.Excuse || r.Session)
+		switch share.AckType(number) {
+		case share.Gap, share.Accept, share.Release, share.Reject:
+			return false
+		case share.Renew:
+			return !r.Renews
+		case share.Return, share.Unsent, share.Excuse, share.Postpone, share.SetAside:
+			return r.Session
+		}
+		return true
 	}
 	from := int64(0)
 	for _, b := range batches {

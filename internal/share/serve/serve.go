@@ -91,6 +91,7 @@ type Request struct {
 	Forget               []Key
 	MaxRecords, MaxBytes int32
 	Exact                bool
+	Load                 share.Load // without a session
 	Wait                 time.Duration
 	// Reserve waits for the memory of a response with records, which is held until that has left or cancel is called.
 	Reserve func(context.Context) (cancel func(), _ error)
@@ -128,6 +129,7 @@ type Result struct {
 	Records       []byte // whole batches
 	Acquired      []share.Span
 	Incarnation   int64
+	Last          share.Last
 }
 
 // Leader serves the share groups of the partitions that one node leads. Any goroutine may call it.

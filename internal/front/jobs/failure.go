@@ -1,0 +1,187 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"time"
+
+	"sekali/internal/front"
+	"sekali/internal/front/queueadmin"
+	"sekali/internal/share"
+)
+
+// Failure is an error of Config.Work that says what becomes of the record. Any other releases it.
+type Failure struct {
+	Ack   front.Ack      // Release, Postpone or Reject
+	Delay *time.Duration // nil: the queue's backoff
+	Cause error          // may be nil
+}
+
+// Error is the text of the cause.
+func (f *Failure) Error() string {
+	switch {
+	case f.Cause != nil:
+		return f.Cause.Error()
+	case f.Ack == front.Postpone:
+		return "the job was postponed"
+	}
+	return "the job gave no reason"
+}
+
+// Unwrap returns the cause.
+func (f *Failure) Unwrap() error { return f.Cause }
+
+// failure is the error of a job, with what it asks for.
+type failure struct {
+	front.Verdict
+	cause error
+}
+
+// failureOf calls methods of the error, which may panic.
+func failureOf(cause error) *failure {
+	v := front.Verdict{Ack: front.Release, Reason: cause.Error()}
+	if f, ok := errors.AsType[*Failure](cause); ok {
+		v.Ack, v.Delay = f.Ack, f.Delay
+	}
+	return &failure{v, cause}
+}
+
+// fail ends a delivery that has not succeeded. Whatever the job has asked for, the record is kept.
+func (j *job) fail(ctx context.Context, f *failure) {
+	var err error
+	switch f.Ack {
+	case front.Reject:
+		j.warnOf("sekali: a job rejected its record", f.cause)
+		err = j.settle(ctx, f.Verdict, front.SetAside, front.Reject)
+	case front.Postpone:
+		err = j.delay(ctx, f.Verdict, front.Postpone, front.Return)
+	default:
+		j.warnOf("sekali: a job failed", f.cause)
+		err = j.release(ctx, f.Verdict)
+	}
+
+	if err != nil {
+		j.warnOf("sekali: a job's failure was not confirmed; its lock will expire", err)
+	}
+}
+
+// settle sends a verdict with the first of the acknowledgements that the broker takes. The later ones are for 0.4.0.
+func (j *job) settle(ctx context.Context, v front.Verdict, acks ...front.Ack) (err error) {
+	for _, v.Ack = range acks {
+		err = j.retry(ctx, func() error { return j.Caller.Settle(ctx, v, j.Receipt) })
+		if !errors.Is(err, front.ErrInvalid) {
+			break
+		}
+	}
+	return err
+}
+
+// release is for a delivery that has failed. A delay that is over already does not cut the backoff short.
+func (j *job) release(ctx context.Context, v front.Verdict) error {
+	if v.Delay == nil || *v.Delay < 0 {
+		return j.backOff(ctx, v.Reason)
+	}
+	return j.delay(ctx, v, front.Release)
+}
+
+// delay gives the record back until the time that the job has named. If the queue cannot keep it that long, the record
+// waits for a redrive instead, since an early payment cannot be taken back.
+func (j *job) delay(ctx context.Context, v front.Verdict, acks ...front.Ack) error {
+	refusal := j.settle(ctx, v, acks...)
+	if refusal == nil || ctx.Err() != nil {
+		return refusal
+	}
+
+	if errors.Is(refusal, front.ErrInvalid) {
+		reason := fmt.Sprintf("the job asked for a delay of %v, which was rejected: %v; %s", *v.Delay, refusal, v.Reason)
+		if j.setAside(ctx, reason) == nil {
+			j.warnOf("sekali: a job's delay was rejected, so its record waits for a redrive", refusal)
+			return nil
+		}
+	}
+
+	j.warnOf("sekali: a job's delay was rejected, so the queue's backoff applies", refusal)
+	return j.backOff(ctx, v.Reason)
+}
+
+// setAside makes the record wait for a redrive. A broker of 0.4.0 can do that only with a dead-letter topic.
+func (j *job) setAside(ctx context.Context, reason string) error {
+	v := front.Verdict{Reason: reason}
+	err := j.settle(ctx, v, front.SetAside)
+	if !errors.Is(err, front.ErrInvalid) {
+		return err
+	}
+
+	settings, _ := j.settings(ctx)
+	if strings.TrimSpace(settings[queueadmin.LetterTopicSetting]) == "" {
+		return err
+	}
+	return j.settle(ctx, v, front.Reject)
+}
+
+// backOff releases the record with the queue's backoff, or else with the worker's own.
+func (j *job) backOff(ctx context.Context, reason string) error {
+	v := front.Verdict{Reason: reason}
+	if !j.queueHasBackoff(ctx) {
+		v.Delay = new(j.ownBackoff())
+	}
+
+	err := j.settle(ctx, v, front.Release)
+	if err == nil || v.Delay == nil || ctx.Err() != nil {
+		return err
+	}
+
+	j.warnOf("sekali: a job's delay was rejected, so the queue's backoff applies", err)
+	v.Delay = nil
+	return j.settle(ctx, v, front.Release)
+}
+
+// queueHasBackoff matters because without one, an outage would use up all deliveries within seconds. It looks again at
+// each failure, until the queue has one or its settings prove to be hidden.
+func (j *job) queueHasBackoff(ctx context.Context) bool {
+	if j.queueBacksOff.Load() {
+		return true
+	}
+
+	settings, err := j.settings(ctx)
+	has := settings[share.BackoffSetting] != "" || errors.Is(err, front.ErrDenied)
+	if has {
+		j.queueBacksOff.Store(true)
+	}
+	return has
+}
+
+// settings waits out an outage, since a guess could cut the queue's backoff short.
+func (j *job) settings(ctx context.Context) (settings map[string]string, err error) {
+	err = j.retry(ctx, func() (err error) {
+		settings, err = j.Caller.GroupSettings(ctx, j.Queue)
+		return err
+	})
+	return settings, err
+}
+
+// ownBackoff is spread like that of a queue.
+func (j *job) ownBackoff() time.Duration {
+	backoff := min(backoffFirst<<min(j.Receipt.Count-1, 16), backoffLast)
+	return backoff + rand.N(backoff/share.SpreadShare)
+}
+
+// abandon gives the record back as the worker stops, so that another need not wait for the lock. That is no failure of
+// the record, and so uses none of its deliveries. If it does not get through, the lock expires.
+func (j *job) abandon(delay time.Duration) {
+	v := front.Verdict{}
+	if delay > 0 {
+		v.Delay = &delay
+	}
+
+	for _, ack := range []front.Ack{front.Postpone, front.Return} {
+		v.Ack = ack
+		if err := j.Caller.Settle(j.reporting, v, j.Receipt); err == nil || front.Temporary(err) {
+			return
+		}
+		v.Delay = nil
+	}
+}

@@ -1,0 +1,32 @@
+package share
+
+// postponedMax is the delivery from which on a postponement counts as a failure. A record that is postponed without end
+// thus gets its letter while it has receipts left for a redrive.
+const postponedMax = CountMax / 2
+
+// putOff ends a delivery with Postpone.
+func (p *Partition) putOff(r *run, set *Settings) {
+	if r.Count >= postponedMax {
+		p.fail(r, set)
+		return
+	}
+
+	r.base++
+	p.release(r, CountMax)
+}
+
+// setAside ends a delivery with SetAside.
+func (p *Partition) setAside(r *run, reason string, set *Settings) {
+	canPark := set.Delays && r.Count < CountMax
+
+	switch {
+	case set.DeadTopic != "":
+		p.set(r, rejected)
+		r.reason = reason
+	case canPark:
+		p.set(r, available)
+		r.due = Parked
+	default:
+		p.fail(r, set)
+	}
+}
