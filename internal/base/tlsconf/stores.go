@@ -208,5 +208,5 @@ func pkcs12Error(err error, setting string) error {
 	if errors.Is(err, pkcs12.ErrIncorrectPassword) {
 		return fmt.Errorf("%s is missing or wrong for this PKCS#12 file, or the file is damaged", setting)
 	}
-	return fmt.Errorf("the PKCS#12 file cannot be used (%.100s); if it is whole, convert it with: %s", err, fromPKCS12)
+	return fmt.Errorf("the PKCS#12 file cannot be used (%w); if it is whole, convert it with: %s", err, fromPKCS12)
 }

@@ -30,6 +30,7 @@ func TestImageFindsItsDirectoryAndListeners(t *testing.T) {
 		one      = " PLAINTEXT://0.0.0.0:9092 "
 		named    = "KAFKA_LOG_DIRS=ROOT/named"
 		ownData  = "data/" + store.FormatFile
+		bitnami  = "KAFKA_CFG_LISTENERS=SSL://:1 "
 		withSASL = "KAFKA_ADVERTISED_LISTENERS=IN://a:1 KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=IN:SASL_PLAINTEXT"
 	)
 	for name, c := range map[string]struct {
@@ -53,8 +54,8 @@ func TestImageFindsItsDirectoryAndListeners(t *testing.T) {
 		"is told how":            {env: named, files: ownData, want: "--kafka-env --data ROOT/data]"},
 		"a volume at log.dir":    {env: twoPorts, files: "data/lost+found", want: "ROOT/data" + one + "[KAFKA_*"},
 		"named by a flag":        {env: twoPorts, named: true, want: one + "[KAFKA_*"},
-		"Bitnami's TLS":          {env: "KAFKA_CFG_LISTENERS=SSL://:1", want: "set KAFKA_CFG_SSL_CLIENT_AUTH"},
-		"and a choice":           {env: "KAFKA_CFG_LISTENERS=SSL://:1 KAFKA_CFG_SSL_CLIENT_AUTH=none", want: "ROOT/kafka SSL"},
+		"Bitnami's TLS":          {env: bitnami, want: "set KAFKA_CFG_SSL_CLIENT_AUTH"},
+		"and a choice":           {env: bitnami + "KAFKA_CFG_SSL_CLIENT_AUTH=none", want: "ROOT/kafka SSL"},
 		"would lose its SASL":    {env: withSASL, files: ownData, want: "ask for TLS, SASL or ACLs, and would be ignored"},
 	} {
 		t.Run(name, func(t *testing.T) {
