@@ -199,7 +199,7 @@ func (c *chain) runLanes(b []byte, borders []int64) bool {
 	return true
 }
 
-// feedMapped is feed for the slice of a mapping that is a whole stretch. An I/O error there is a signal.
+// feedMapped is feed for the slice of a mapping with which a stretch begins. An I/O error there is a signal.
 func (at *stretch) feedMapped(b []byte) bool {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() { _ = recover() }() // the verification that follows reads with pread, and reports the error
@@ -207,7 +207,7 @@ func (at *stretch) feedMapped(b []byte) bool {
 		return at.feed(b)
 	}
 	var room [lanesMax]int64
-	borders := at.s.Approach(at.pos, at.to, room[:0])
+	borders := at.s.Approach(at.pos, at.pos+int64(len(b)), room[:0])
 	return len(borders) > 1 && batchLen(b) >= lanesFrom && at.runLanes(b, borders) || at.feed(b)
 }
 

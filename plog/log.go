@@ -95,7 +95,7 @@ func NewShared(indexBytes int64, handles int, pool *buf.Pool) (*Shared, error) {
 		return nil, err
 	}
 	return &Shared{
-		cache: cache, handles: segment.NewHandles(handles), pool: pool, buffers: segment.NewBuffers(bufferedBytesMax),
+		cache: cache, handles: segment.NewHandles(handles), pool: pool, buffers: newBuffers(),
 	}, nil
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"sekali/index"
 	"sekali/internal/buf"
+	"sekali/internal/chunks"
 	"sekali/segment"
 )
 
@@ -30,12 +31,14 @@ type ReadIn struct {
 	Verify bool
 	// SkipSeals makes SkipEmpty take a mirror's seal for a batch without records.
 	SkipSeals bool
+	// Pieces lets a part end within a batch. The newest batches are then lent from the log's memory, and not copied.
+	Pieces bool
 }
 
 // Fetch is what Read found. Its owner is the caller, who gives it to one Read after the other, and calls Release
 // between them: slices of Parts are valid until then, and the segments they lie in stay pinned.
 type Fetch struct {
-	Parts               [][]byte           // whole batches, in order
+	Parts               [][]byte           // whole batches, in order; with ReadIn.Pieces only all parts together are
 	Size                int                // bytes of all that was found
 	Aborted             []index.AbortedTxn // sorted by First; of a read_committed read
 	Start, Stable, High int64
@@ -46,6 +49,7 @@ type Fetch struct {
 	pins                []*segment.Segment
 	bufs                [][]byte
 	pool                *buf.Pool
+	loan                chunks.Loan
 	head                [12]byte  // of a batch at a border; on the heap once
 	later               []stretch // of pins, for Read
 	read                int       // of later, those that are done
@@ -64,7 +68,7 @@ func (f *Fetch) Release() {
 	if f.log != nil {
 		f.log.released()
 	}
-	*f = Fetch{Parts: f.Parts, Aborted: f.Aborted[:0], pins: f.pins, bufs: f.bufs, later: f.later}
+	*f = Fetch{Parts: f.Parts, Aborted: f.Aborted[:0], pins: f.pins, bufs: f.bufs, loan: f.loan, later: f.later}
 }
 
 // drop gives back the batches that were found.
@@ -77,6 +81,7 @@ func (f *Fetch) drop() {
 		f.pool.Put(b)
 		f.bufs[i] = nil
 	}
+	f.loan.Return()
 	clear(f.Parts)
 	clear(f.later)
 	f.Parts, f.pins, f.bufs, f.later = f.Parts[:0], f.pins[:0], f.bufs[:0], f.later[:0]
@@ -338,20 +343,32 @@ func (l *Log) add(at *stretch, in *ReadIn, out *Fetch) error {
 	case in.Later:
 		out.later = append(out.later, *at)
 		return nil
+	case !in.Pieces && at.s.Buffered() < at.to:
+		return l.copyOut(at, out)
 	}
 	return lend(at, out)
 }
 
-// lend adds a slice of the mapping of a segment that out has pinned.
+// lend adds a slice of the mapping of a segment that out has pinned, and then the pieces that are in memory.
 func lend(at *stretch, out *Fetch) error {
-	b, err := at.s.Bytes(at.pos, at.to)
-	if err != nil {
-		return err
+	before := len(out.loan.Pieces)
+	split := at.s.Lend(&out.loan, at.pos, at.to)
+	sound := true
+
+	if split > at.pos {
+		b, err := at.s.Bytes(at.pos, split)
+		if err != nil {
+			return err
+		}
+		out.Parts = append(out.Parts, b)
+		sound = !at.on || at.feedMapped(b)
 	}
-	if out.Parts = append(out.Parts, b); !at.on {
-		return nil
+
+	for _, b := range out.loan.Pieces[before:] {
+		out.Parts = append(out.Parts, b)
+		sound = sound && at.feed(b)
 	}
-	return chained(at.feedMapped(b) && at.endsAt(at.follows))
+	return chained(sound && at.endsAt(at.follows))
 }
 
 // copyOut adds bytes read into a pooled buffer.

@@ -11,18 +11,23 @@ func (r *Round) Offered() int64 {
 }
 
 // Stage makes Staged return the offered bytes. Those that were not copied at their append are read back from the
-// segment. The system may have dropped pages whose write-back failed, and only a flush reports that (I15), so the
-// batches are verified. If Staged still has no data, the round needs Datasync.
+// segment. The system may have dropped pages whose write-back failed, and only a flush reports that (I15), so batches
+// that came from the file are verified. If Staged still has no data, the round needs Datasync.
 func (r *Round) Stage() {
-	if n := int(r.Offered()); n > 0 && r.staged == nil {
-		s := newStage(n)
-		s.b = s.b[:n]
-		if err := r.seg.Peek(s.b, r.from); err != nil || !holdsOffsets(s.b, r.first, r.End) {
-			s.free()
-			return
-		}
-		r.staged = s
+	n := int(r.Offered())
+	if n == 0 || r.staged != nil {
+		return
 	}
+
+	s := newStage(n)
+	s.b = s.b[:n]
+	err := r.seg.Peek(s.b, r.from)
+	fromFile := r.seg.Buffered() > r.from // asked afterwards, since memory may be freed at any time
+	if err != nil || fromFile && !holdsOffsets(s.b, r.first, r.End) {
+		s.free()
+		return
+	}
+	r.staged = s
 }
 
 // holdsOffsets reports whether b consists of undamaged batches with exactly the offsets [next, end).

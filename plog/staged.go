@@ -2,6 +2,7 @@ package plog
 
 import (
 	"math/bits"
+	"runtime/debug"
 	"sync"
 	"time"
 
@@ -19,11 +20,12 @@ const (
 	stagedLoadMax = 3 << 20
 	// offeredBytesMax is the most that a round offers of one log.
 	offeredBytesMax = 1 << 20
-	// lightLoadMax: while more bytes wait for a flush, no zeros are written ahead, and appends are buffered in bulk.
+	// lightLoadMax: while more bytes wait for a flush, no zeros are written ahead, and all appends are buffered.
 	lightLoadMax = 1 << 20
 
-	// bufferedBytesMax is the size of the segment.Buffers that all logs share.
-	bufferedBytesMax = 3 << 20
+	// bufferedBytesMax is the size of the segment.Buffers that all logs share. They lie outside the heap, and so take no
+	// more than 1/bufferedShare of the heap's limit, if there is one.
+	bufferedBytesMax, bufferedShare = 80 << 20, 8
 
 	stageShift = 11 // of the smallest buffer
 )
@@ -134,20 +136,42 @@ func (r *Round) Staged() (base, pos int64, data []byte) {
 // Logged takes the place of Datasync: the staged bytes are durable in the write-ahead log, whose flush took so long.
 func (r *Round) Logged(took time.Duration) { r.logged, r.took = true, took }
 
-// chooseWrites expects the next round to go the way of this one; under mu. Zeros ahead pay where rounds flush the log's
-// own file, and buffered appends where they do not or the load is heavy. Followers read each append of a replicated log
-// at once.
+// chooseWrites expects the next round to go the way of this one; under mu. Zeros ahead pay where rounds flush a few
+// bytes in the log's own file. Buffered appends pay where rounds do not flush it, or flush many bytes.
 func (l *Log) chooseWrites(r *Round) {
 	if r.from < r.size {
 		l.staging.zeros = r.light && !r.logged
-		buffer := r.logged && l.rep == nil
-		if l.active.Buffer(buffer); buffer && !r.light {
-			l.active.BufferBulk()
-		} else if r.heavy && !r.logged {
+		switch {
+		case l.rep != nil: // the files of a replica are also read by name, and have to be complete
+		case r.logged:
+			l.active.Buffer(true)
+		case r.heavy || r.size-r.from > StagedBytesMax:
 			l.active.BufferDirect()
+		default:
+			l.active.Buffer(false)
 		}
 	}
 	l.active.ExpectFlush(l.staging.zeros)
+	l.active.KeepFrom(l.from)
+}
+
+// WriteDue reports whether the round's log has buffered enough for WriteBehind. Before EndSync.
+func (r *Round) WriteDue() bool { return r.seg != nil && r.seg.WriteDue() }
+
+// WriteBehind writes the buffered appends of a log whose rounds go through the write-ahead log. It makes nothing
+// durable. Any goroutine. An error takes the log offline, and it comes back from the write-ahead log.
+func WriteBehind(l *Log) {
+	l.filing.Lock()
+	defer l.filing.Unlock()
+	s, _ := l.lagging()
+	if s == nil {
+		return
+	}
+	defer s.Unpin()
+
+	if err := s.WriteBehind(); err != nil {
+		_ = l.fail("flush", err) // reported, and returned to whoever asks next
+	}
 }
 
 // writeThrough is for an append whose response does not wait for a round, and says that a process death keeps the batch
@@ -169,12 +193,24 @@ func (l *Log) writeBuffered(op string) error {
 func (l *Log) tickBuffered() {
 	l.mu.Lock()
 	defer l.unlock()
-	if l.down.Load() == nil {
-		_ = l.writeBuffered("append") // reported; after a full disk the next Tick tries again
+	if l.down.Load() != nil {
+		return
+	}
+	if err := l.active.WriteIdle(); err != nil {
+		_ = l.writeFailed("append", err) // reported; after a full disk the next Tick tries again
 	}
 }
 
-// Trim frees the memory that a heavy load has left unused.
+func newBuffers() *segment.Buffers {
+	heapLimit := debug.SetMemoryLimit(-1) // a negative value only asks
+	return segment.NewBuffers(int(min(bufferedBytesMax, heapLimit/bufferedShare)))
+}
+
+// LimitBuffers replaces the memory for buffered appends, before the first log is opened. Below 64 MiB, the writes from
+// it shrink in proportion.
+func (s *Shared) LimitBuffers(size int) { s.buffers = segment.NewBuffers(size) }
+
+// Trim frees the memory for buffered appends that was not used since the last call.
 func (s *Shared) Trim() { s.buffers.Trim() }
 
 // filedEnd is the offset below which the segment files themselves are flushed; under mu.

@@ -97,7 +97,7 @@ func (s *Segment) ReleaseAhead() error {
 	if _, recycled := s.w.f.(*recycle.File); recycled || s.w.reserved <= s.w.end {
 		return nil // a recycled file keeps its length until it is sealed
 	}
-	if err := s.WriteBuffered(); err != nil {
+	if err := s.empty(); err != nil {
 		return err
 	}
 	longer := s.w.torn || s.w.filled > s.w.end

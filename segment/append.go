@@ -71,10 +71,7 @@ func (s *Segment) Append(v batch.View) (pos int64, err error) {
 	if err := s.admit(v, s.next.Load(), pos+int64(len(v))); err != nil {
 		return 0, err
 	}
-	kept := false
-	if s.mayBuffer(len(v)) {
-		kept, err = s.keepInMemory(v)
-	}
+	kept, err := s.keepInMemory(pos+int64(len(v)), v)
 	if err == nil && !kept {
 		err = s.write(v, pos)
 	}
@@ -114,12 +111,9 @@ func (s *Segment) AppendAll(dst []int64, vs []batch.View) (pos []int64, err erro
 		iov = append(iov, v)
 	}
 	s.w.iov = iov
-	err = s.ready(end)
-	if err == nil {
-		var n int
-		if n, err = s.w.f.WritevAt(iov, s.w.end); err != nil || int64(n) != end-s.w.end {
-			err = s.unwritten(s.w.end, err)
-		}
+	kept, err := s.keepInMemory(end, iov...)
+	if err == nil && !kept {
+		err = s.writeAll(iov, end)
 	}
 	clear(iov) // the batches lie in buffers of the network
 	if err != nil {
@@ -132,8 +126,21 @@ func (s *Segment) AppendAll(dst []int64, vs []batch.View) (pos []int64, err erro
 		at += int64(len(v))
 	}
 	s.publish(end)
-	s.fill(from)
+	if !kept {
+		s.fill(from)
+	}
 	return dst, nil
+}
+
+// writeAll is write for several pieces, which end at end.
+func (s *Segment) writeAll(pieces [][]byte, end int64) error {
+	if err := s.ready(end); err != nil {
+		return err
+	}
+	if n, err := s.w.f.WritevAt(pieces, s.w.end); err != nil || int64(n) != end-s.w.end {
+		return s.unwritten(s.w.end, err)
+	}
+	return nil
 }
 
 // admit refuses what no caller may write: a batch that would break the order of offsets or the limits of the formats.
@@ -158,7 +165,7 @@ func (s *Segment) Exact(on bool) { s.w.exact = on }
 
 // ready writes what is buffered, cuts off what a failed write left and reserves blocks up to end at least.
 func (s *Segment) ready(end int64) error {
-	if err := s.WriteBuffered(); err != nil {
+	if err := s.empty(); err != nil {
 		return err
 	}
 	if s.w.torn {
@@ -166,6 +173,11 @@ func (s *Segment) ready(end int64) error {
 			return err
 		}
 	}
+	return s.reserveFor(end)
+}
+
+// reserveFor reserves blocks up to end at least, if the segment is large enough for that.
+func (s *Segment) reserveFor(end int64) error {
 	from := int64(reserveFrom)
 	if s.w.buffer { // which takes reserved blocks, also in a small segment
 		from = min(from, s.w.limit/reserveShare)
@@ -188,13 +200,18 @@ func (s *Segment) reserve(end int64) error {
 		return nil
 	}
 	to := min(max(s.w.end+step, end), max(s.o.Size, end))
+	s.tail.writing.Lock() // a file takes one change at a time
 	err := s.w.f.Allocate(to)
+	s.tail.writing.Unlock()
 	if err == nil {
 		s.w.reserved, s.w.step = to, min(2*step, reserveMax)
 		s.w.firm = s.o.Buffers != nil && vfs.Reserved(s.o.FS, s.dir, s.w.f)
 		return nil
 	}
 	if vfs.IsNoSpace(err) {
+		if err := s.empty(); err != nil { // buffered bytes are about to lose their blocks
+			return err
+		}
 		// ext4 keeps the blocks it found before it failed. Setting the length releases those past it.
 		length := max(s.w.end, s.w.filled)
 		s.w.reserved, s.w.step, s.w.unreserved = length, reserveMin, end+reserveMin
@@ -216,12 +233,13 @@ func (s *Segment) unwritten(pos int64, err error) error {
 
 // Unwrite cuts the file back to the published size after a failed write. Owner. Reserved blocks go with the tail.
 func (s *Segment) Unwrite() error {
-	if s.tail.from.Load() != 0 {
+	if s.tail.lacks(s.w.end) {
 		return nil // nothing was written behind buffered bytes, and they keep their blocks
 	}
 	if err := s.w.f.Truncate(s.w.end); err != nil {
 		return fmt.Errorf("segment: cut %s to %d: %w", s.path(LogSuffix), s.w.end, err)
 	}
+	s.tail.padded.Store(0)
 	s.w.torn, s.w.filled, s.w.reserved, s.w.step = false, s.w.end, s.w.end, reserveMin
 	return nil
 }

@@ -1,208 +1,180 @@
 package segment
 
 import (
-	"fmt"
-	"io"
-	"slices"
+	"math"
 	"sync"
 	"sync/atomic"
 
-	"sekali/internal/recycle"
+	"sekali/internal/chunks"
+	"sekali/internal/vfs"
 )
 
-// A write call costs several times as much as copying a small batch. Where something else makes appends durable, an
-// active segment may therefore keep its last ones in memory and write them together. They count as published: whatever
-// reads, flushes or cuts the file writes them first. Only bytes whose blocks are reserved are kept so: a full
-// disk must not reject a batch that was acknowledged.
+// A write call costs several times as much as copying a small batch, and a new page of the page cache more than copying
+// a large one. So an active segment may keep its end in memory, and write it later in one piece (writeout.go). Those
+// bytes count as published. Readers get them from memory, and whatever flushes or cuts the file writes them first.
+//
+// The file has every byte below the start of the memory, and the memory every byte from there to the segment's end.
+// Only bytes whose blocks are reserved are kept so: a full disk must not reject a batch that was acknowledged.
 
 const (
-	blockLen         = 4 << 10
-	bufferedBatchMax = 16 << 10 // a larger batch is written at once
-	bufferedMax      = 64 << 10 // of one segment
+	// A write is due when so many bytes wait for it, or 1/dueShare of small Buffers.
+	dueMax   = 256 << 10
+	dueShare = 256
+
+	// closeMax is the most that a segment keeps for its readers.
+	closeMax = 4 << 20
+
+	// A reader is remembered until the segment has grown by so many due writes.
+	readerWrites = 16
 )
 
-// Buffers is the memory that active segments share for appends that are not written yet.
+// Buffers is the memory in which active segments keep their ends.
 type Buffers struct {
-	size int
-	bulk *Buffers // for heavy loads; nil in that one itself
-
-	mu   sync.Mutex
-	made bool     // the first use allocates the memory
-	free func()   // of the memory for heavy loads
-	idle [][]byte // the last is used first, so that few pages are touched
+	pool *chunks.Pool
+	due  int64
 }
 
-// NewBuffers returns Buffers that hold at most size bytes, and eight times as many more for heavy loads.
+// NewBuffers returns Buffers that hold at most size bytes. They take that memory as it is needed.
 func NewBuffers(size int) *Buffers {
-	size -= size % blockLen
-	return &Buffers{size: size, bulk: &Buffers{size: size * bulkPoolFactor}}
+	return &Buffers{pool: chunks.NewPool(size), due: int64(min(size/dueShare, dueMax))}
 }
 
-// take appends n empty blocks to dst, or none if there are fewer.
-func (p *Buffers) take(dst [][]byte, n int) (blocks [][]byte, ok bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !p.made && p.size > 0 {
-		for b := range slices.Chunk(p.allocate(), blockLen) {
-			p.idle = append(p.idle, b[:0])
-		}
-		p.made = true
-	}
-	rest := len(p.idle) - n
-	if rest < 0 {
-		return dst, false
-	}
-	dst, p.idle = append(dst, p.idle[rest:]...), p.idle[:rest]
-	return dst, true
+// Trim frees the memory that no segment has used since the last call.
+func (p *Buffers) Trim() { p.pool.Trim() }
+
+// share is how much one segment may keep for its readers. A quarter of the memory is left to new appends.
+func (p *Buffers) share() int64 {
+	return int64(min(p.pool.Size()/4*3/max(p.pool.Spans(), 1), closeMax))
 }
 
-func (p *Buffers) put(blocks [][]byte) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, b := range blocks {
-		p.idle = append(p.idle, b[:0])
-	}
-}
-
-// buffered is the end of a segment that its file lacks.
+// buffered is the end of a segment in memory.
 type buffered struct {
-	from atomic.Int64 // its position, which is above 0; 0 if there is none. Stored under mu
+	span     chunks.Span
+	filed    atomic.Int64 // the end of the last write from the span
+	keepFrom atomic.Int64 // by KeepFrom
+	busy     atomic.Bool  // WriteBehind or Sync has written since the last WriteIdle
+	direct   atomic.Bool  // the file takes direct writes
+	bypassed atomic.Int64 // the end of the last direct write: pages below it may have to come from the disk
+	padded   atomic.Int64 // the end of that write's zeros, until the owner has noted it
 
-	factor int          // of the owner: of the limits for the next appends. Above 1 they take blocks of Buffers.bulk
-	readTo atomic.Int64 // about the furthest that a reader has come
-	direct atomic.Bool  // the last append was buffered for a direct write
+	// A read moves one of these beyond the segment's end, and counts until the end gets there.
+	closeUntil atomic.Int64 // a reader is within the share that the memory keeps
+	farUntil   atomic.Int64 // a reader is further behind
 
-	writing sync.Mutex // held over a write, during which appends go on; before mu
-	out     run        // that is being written, or whose write has failed
-
-	mu   sync.Mutex
-	next run // follows out
+	writing sync.Mutex  // held over a write, during which appends and reads go on
+	loan    chunks.Loan // of that write
+	failed  error       // under writing: no more is written
 }
 
-// run is consecutive buffered bytes.
-type run struct {
-	from   int64
-	blocks [][]byte // all but the last are full
-	len    int
-	pool   *Buffers // of the blocks
+// unwritten returns the bytes that only the memory has.
+func (t *buffered) unwritten() (from, to int64) {
+	start, end := t.span.Range()
+	return min(max(start, t.filed.Load()), end), end
+}
+
+// lacks reports whether the file lacks some bytes below end.
+func (t *buffered) lacks(end int64) bool {
+	from, to := t.unwritten()
+	return from < min(to, end)
+}
+
+// rewind forgets the positions of an empty span, before the segment is cut.
+func (t *buffered) rewind() {
+	t.writing.Lock()
+	defer t.writing.Unlock()
+	for _, pos := range []*atomic.Int64{&t.filed, &t.keepFrom, &t.bypassed, &t.closeUntil, &t.farUntil} {
+		pos.Store(0)
+	}
 }
 
 // Buffer says whether the next appends may stay in memory. Owner.
-func (s *Segment) Buffer(on bool) { s.w.buffer, s.tail.factor = on && s.o.Buffers != nil, 1 }
-
-// mayBuffer reports whether an append of n bytes at the end may stay in memory. Owner.
-func (s *Segment) mayBuffer(n int) bool {
-	w := &s.w
-	return w.buffer && w.firm && !w.torn && !w.exact && w.end > 0 && w.end+int64(n) <= w.reserved
+func (s *Segment) Buffer(on bool) {
+	s.w.buffer = on && s.o.Buffers != nil
+	if s.w.buffer && !s.w.probed && s.w.f != nil {
+		s.w.probed = true
+		s.tail.direct.Store(vfs.TakesDirect(plain(s.w.f)))
+	}
 }
 
-// keepInMemory adds v to the buffered bytes, which it writes first if there is no room. Without kept, none are left.
-// Owner.
-func (s *Segment) keepInMemory(v []byte) (kept bool, err error) {
-	if s.tail.add(s.o.Buffers, s.w.end, v) {
+// BufferBulk is Buffer(true).
+func (s *Segment) BufferBulk() { s.Buffer(true) }
+
+// BufferDirect lets the next appends wait in memory for a Sync that is about to come, if that can write them past the
+// page cache. Otherwise the copy would gain nothing, and they are written at once. Owner.
+func (s *Segment) BufferDirect() {
+	s.Buffer(true)
+	s.Buffer(s.tail.direct.Load())
+}
+
+// keepInMemory adds an append that ends at end to the memory, if it may stay there. Owner.
+func (s *Segment) keepInMemory(end int64, pieces ...[]byte) (kept bool, err error) {
+	w := &s.w
+	if !w.buffer || w.torn || w.exact {
+		return false, nil
+	}
+	if w.firm { // otherwise a write comes first, and finds out whether blocks can be reserved
+		if err := s.reserveFor(end); err != nil {
+			return false, err
+		}
+	}
+	if !w.firm || end > w.reserved {
+		return false, nil
+	}
+
+	pool := s.o.Buffers.pool
+	if s.tail.span.Append(pool, w.end, pieces...) {
 		return true, nil
 	}
 	if err := s.WriteBuffered(); err != nil {
 		return false, err
 	}
-	return s.tail.add(s.o.Buffers, s.w.end, v), nil
+	return s.tail.span.Append(pool, w.end, pieces...), nil
 }
 
-// add copies v, which belongs at pos, if there is room for it.
-func (t *buffered) add(pool *Buffers, pos int64, v []byte) (ok bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	r := &t.next
-	if r.len > 0 {
-		pool = r.pool
-	} else if t.factor > 1 {
-		pool = pool.bulk
-	}
-	size := r.len + len(v)
-	if len(v) > t.factor*bufferedBatchMax || size > t.factor*bufferedMax {
-		return false
-	}
-	if more := (size+blockLen-1)/blockLen - len(r.blocks); more > 0 {
-		if r.blocks, ok = pool.take(r.blocks, more); !ok {
-			return false
-		}
-	}
-	if r.len == 0 {
-		r.from, r.pool = pos, pool
-		t.from.CompareAndSwap(0, pos)
-	}
-	for i := r.len / blockLen; len(v) > 0; i++ {
-		n := min(len(v), blockLen-len(r.blocks[i]))
-		r.blocks[i], v = append(r.blocks[i], v[:n]...), v[n:]
-	}
-	r.len = size
-	t.direct.Store(t.factor == directFactor)
-	return true
+// KeepFrom says that the bytes from pos on are yet to be committed, and so may soon be read. They stay in memory when
+// they are written. Owner.
+func (s *Segment) KeepFrom(pos int64) {
+	s.tail.keepFrom.Store(pos)
+	s.shed()
 }
 
-// release gives the memory back.
-func (r *run) release() {
-	if r.len > 0 {
-		r.pool.put(r.blocks)
-		r.blocks, r.len = r.blocks[:0], 0
-	}
-}
-
-// WriteBuffered writes what was published before the call and is still in memory. Owner, or while pinned. After an
-// error the bytes stay in memory, and the call may be repeated.
-func (s *Segment) WriteBuffered() error { return s.writeBelow(s.size.Load(), false) }
-
-// writeBelow makes the file hold the published bytes below end. What a failed write leaves in the file is a part of
-// them, so nothing has to be cut.
-func (s *Segment) writeBelow(end int64, direct bool) error {
+// shed frees the memory of written bytes that nobody is expected to read. It keeps the block in which the file ends,
+// since the next direct write repeats it.
+func (s *Segment) shed() {
 	t := &s.tail
-	if !t.lacks(end) {
-		return nil
+	from, end := t.unwritten()
+	if end == 0 {
+		return
 	}
-	t.writing.Lock()
-	defer t.writing.Unlock()
-	for f := s.handle.Load().f; t.lacks(end); t.written() {
-		if t.out.len == 0 {
-			t.mu.Lock()
-			t.out, t.next = t.next, t.out
-			t.mu.Unlock()
-		}
-		if f, ok := f.(*recycle.File); ok && direct && f.AppendDirect(t.out.blocks, t.out.from) {
-			continue
-		}
-		n, err := f.WritevAt(t.out.blocks, t.out.from)
-		if err == nil && n != t.out.len {
-			err = io.ErrShortWrite
-		}
-		if err != nil {
-			return fmt.Errorf("segment: write %s at %d: %w", Name(s.id.Base, LogSuffix), t.out.from, err)
-		}
+
+	keep := min(from, t.keepFrom.Load(), end-1)
+	if end < t.closeUntil.Load() {
+		keep = min(keep, end-s.o.Buffers.share())
 	}
-	return nil
+	t.span.DropBelow(keep)
 }
 
-// lacks reports whether some bytes below end are buffered.
-func (t *buffered) lacks(end int64) bool {
-	from := t.from.Load()
-	return from != 0 && from < end
-}
+// noteRead records that a reader asks for the bytes from pos on.
+func (s *Segment) noteRead(pos int64) {
+	t := &s.tail
+	start, end := t.span.Range()
+	if end == 0 {
+		return
+	}
 
-// written follows the write of out; under writing.
-func (t *buffered) written() {
-	t.out.release()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.next.len > 0 {
-		t.from.Store(t.next.from)
+	until := end + readerWrites*s.o.Buffers.due
+	if pos >= start || end-pos <= s.o.Buffers.share() {
+		t.closeUntil.Store(until)
 	} else {
-		t.from.Store(0)
+		t.farUntil.Store(until)
 	}
 }
 
-// openBelow is open for a caller that uses the file's bytes below end, a size that was published before the call.
-func (s *Segment) openBelow(end int64, mapped bool) (*handle, error) {
-	if err := s.writeBelow(end, false); err != nil {
-		return nil, err
+// Buffered returns the position from which on the published bytes are in memory, or math.MaxInt64 if none are. A byte
+// that has left the memory never returns to it. Any goroutine.
+func (s *Segment) Buffered() int64 {
+	if start, end := s.tail.span.Range(); end > 0 {
+		return start
 	}
-	return s.open(mapped)
+	return math.MaxInt64
 }

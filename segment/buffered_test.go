@@ -8,8 +8,11 @@ import (
 	"syscall"
 	"testing"
 
+	"sekali/internal/chunks"
 	"sekali/internal/vfs"
 )
+
+const smallPool = 4 * chunks.Len
 
 // buffering returns a segment whose blocks are reserved, so that its next appends stay in memory.
 func buffering(t *testing.T, fs vfs.FS, pool *Buffers) (*Segment, *maker) {
@@ -26,13 +29,13 @@ func unwrittenBytes(t *testing.T, fs vfs.FS, s *Segment) int64 {
 }
 
 func TestBufferedAppendsShareWrites(t *testing.T) {
-	for _, c := range []struct{ pool, writes int }{{1 << 20, 3}, {2 * blockLen, 28}, {0, 200}} {
+	for _, c := range []struct{ pool, writes int }{{1 << 20, 0}, {2 * chunks.Len, 12}, {0, 200}} {
 		fs := vfs.Inject(newMem(t))
 		s, g := buffering(t, fs, NewBuffers(c.pool))
 		single, gathered := fs.Add(vfs.Rule{Op: "writeat"}), fs.Add(vfs.Rule{Op: "writevat"})
 		for range 200 {
 			g.add(t, s, g.batch(1, 1000))
-			if n := unwrittenBytes(t, fs, s); n > int64(min(c.pool, bufferedMax)) {
+			if n := unwrittenBytes(t, fs, s); n > int64(c.pool) {
 				t.Fatalf("%+v: %d bytes are in memory", c, n)
 			}
 		}
@@ -51,22 +54,22 @@ func TestWhatWritesBufferedAppends(t *testing.T) {
 		return func(s *Segment, g *maker) error { _, err := s.Append(g.batch(1, size)); return err }
 	}
 	for name, use := range map[string]func(*Segment, *maker) error{
-		"Bytes":      func(s *Segment, _ *maker) error { _, err := s.Bytes(0, s.Size()); return err },
-		"ReadAt":     func(s *Segment, _ *maker) error { _, err := s.ReadAt([]byte{0}, s.Size()-1); return err },
-		"Find":       func(s *Segment, g *maker) error { _, err := s.Find(g.next - 1); return err },
-		"StartWrite": func(s *Segment, _ *maker) error { return s.StartWrite(0, s.Size()) },
-		"Sync":       func(s *Segment, _ *maker) error { return s.Sync() },
-		"Seal":       func(s *Segment, _ *maker) error { return s.Seal() },
+		"Bytes":       func(s *Segment, _ *maker) error { _, err := s.Bytes(0, s.Size()); return err },
+		"StartWrite":  func(s *Segment, _ *maker) error { return s.StartWrite(0, s.Size()) },
+		"WriteBehind": func(s *Segment, _ *maker) error { return s.WriteBehind() },
+		"Sync":        func(s *Segment, _ *maker) error { return s.Sync() },
+		"Seal":        func(s *Segment, _ *maker) error { return s.Seal() },
 		"TruncateTo": func(s *Segment, g *maker) error {
 			g.list = g.list[:len(g.list)-1]
 			return s.TruncateTo(g.list[len(g.list)-1].last() + 1)
 		},
-		"a large append":     appendOf(bufferedBatchMax),
-		"an unbuffered one":  func(s *Segment, g *maker) error { s.Buffer(false); return appendOf(1)(s, g) },
-		"one on a full disk": func(s *Segment, g *maker) error { s.Exact(true); return appendOf(1)(s, g) },
+		"one beyond the memory": appendOf(smallPool),
+		"an unbuffered one":     func(s *Segment, g *maker) error { s.Buffer(false); return appendOf(1)(s, g) },
+		"one on a full disk":    func(s *Segment, g *maker) error { s.Exact(true); return appendOf(1)(s, g) },
 	} {
 		fs := newMem(t)
-		s, g := buffering(t, fs, NewBuffers(1<<20))
+		fs.SetKind("tmpfs") // no write is direct
+		s, g := buffering(t, fs, NewBuffers(smallPool))
 		g.fill(t, s, 5)
 		if unwrittenBytes(t, fs, s) == 0 {
 			t.Fatal("nothing is buffered")
@@ -75,6 +78,33 @@ func TestWhatWritesBufferedAppends(t *testing.T) {
 			t.Errorf("%s: %v; the file lacks %d bytes", name, err, unwrittenBytes(t, fs, s))
 		}
 		s.Retire(false)
+	}
+}
+
+func TestReadersLeaveAppendsInMemory(t *testing.T) {
+	fs := newMem(t)
+	s, g := buffering(t, fs, NewBuffers(1<<20))
+	defer s.Retire(false)
+	g.fill(t, s, 40)
+	want, unwritten := g.bytes(), unwrittenBytes(t, fs, s)
+
+	for _, m := range g.list {
+		from := g.r.Int64N(s.Size())
+		to := from + g.r.Int64N(s.Size()-from+1)
+		read, peeked := make([]byte, to-from), make([]byte, to-from)
+		_, readErr := s.ReadAt(read, from)
+		joined, lendErr := lent(s, from, to)
+		pos, findErr := s.Find(m.first)
+		ok(t, errors.Join(readErr, lendErr, findErr, s.Peek(peeked, from)))
+
+		for _, got := range [][]byte{read, peeked, joined} {
+			if !bytes.Equal(got, want[from:to]) || pos != m.pos {
+				t.Fatalf("bytes %d to %d are wrong, or the batch at %d is found at %d", from, to, m.pos, pos)
+			}
+		}
+	}
+	if unwritten == 0 || unwrittenBytes(t, fs, s) != unwritten {
+		t.Errorf("%d bytes were buffered, and %d are", unwritten, unwrittenBytes(t, fs, s))
 	}
 }
 
@@ -94,9 +124,9 @@ func TestOnlyReservedBytesAreBuffered(t *testing.T) {
 func TestFailedWriteOfBufferedAppends(t *testing.T) {
 	for _, cause := range []error{syscall.ENOSPC, io.ErrShortWrite} {
 		fs := vfs.Inject(newMem(t))
-		s, g := buffering(t, fs, NewBuffers(1<<20))
+		s, g := buffering(t, fs, NewBuffers(smallPool))
 		g.fill(t, s, 5)
-		size, large := s.Size(), g.batch(1, bufferedBatchMax)
+		size, large := s.Size(), g.batch(1, smallPool)
 		fault := fs.Add(vfs.Rule{Op: "writevat", Err: cause, Short: 100})
 		if _, err := s.Append(large); !errors.Is(err, cause) || s.Size() != size {
 			t.Fatalf("%v: the append returned %v, and the size went from %d to %d", cause, err, size, s.Size())
@@ -114,7 +144,7 @@ func TestFailedWriteOfBufferedAppends(t *testing.T) {
 }
 
 func TestRetiredSegmentReturnsItsBuffers(t *testing.T) {
-	pool := NewBuffers(blockLen)
+	pool := NewBuffers(chunks.Len)
 	for range 2 {
 		fs := newMem(t)
 		s, g := buffering(t, fs, pool)
@@ -127,7 +157,7 @@ func TestRetiredSegmentReturnsItsBuffers(t *testing.T) {
 
 func TestReadersBesideBufferedAppends(t *testing.T) {
 	o, g := options(vfs.OS()), newMaker(1, 0)
-	o.Size, o.Buffers = 16<<20, NewBuffers(8*blockLen)
+	o.Size, o.Buffers = 16<<20, NewBuffers(smallPool)
 	s := created(t, t.TempDir(), 0, o)
 	defer s.Retire(false)
 	s.Buffer(true)

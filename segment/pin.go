@@ -2,6 +2,7 @@ package segment
 
 import (
 	"errors"
+	"math"
 	"os"
 	"path"
 	"runtime"
@@ -49,6 +50,7 @@ func (s *Segment) Unpin() {
 // that a segment of the same base can take their names, and removed with the last pin; a start removes them if this
 // process does not come to it. It makes system calls: not under Log.mu.
 func (s *Segment) Retire(remove bool) {
+	s.tail.fence()
 	if remove {
 		s.fault("rename", s.renameDeleted())
 	}
@@ -72,8 +74,7 @@ func (s *Segment) renameDeleted() error {
 
 // drain runs once, when the last pin is gone.
 func (s *Segment) drain() {
-	s.tail.out.release()
-	s.tail.next.release()
+	s.tail.span.DropBelow(math.MaxInt64)
 	h := s.handle.Swap(nil)
 	if h != nil {
 		s.fault("close", h.close())

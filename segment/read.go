@@ -6,17 +6,18 @@ import (
 
 	"sekali/index"
 	"sekali/internal/check"
+	"sekali/internal/chunks"
 )
 
 // Bytes returns the published bytes [from, to) as a slice of the mapping, valid until Unpin. Only while pinned. The
 // first call on a sealed segment opens and maps it, which can fail. Reading the slice in Go code is for hot pages;
-// a system call may be handed any.
+// a system call may be handed any. Buffered bytes are written first, which Lend and ReadAt avoid.
 func (s *Segment) Bytes(from, to int64) ([]byte, error) {
 	check.That(0 <= from && from <= to && to <= s.size.Load(), "I2: bytes beyond the published size")
 	if from == to {
 		return nil, nil
 	}
-	s.tail.noteRead(to)
+	s.noteRead(from)
 	h, err := s.openBelow(to, true)
 	if err != nil {
 		return nil, err
@@ -24,12 +25,23 @@ func (s *Segment) Bytes(from, to int64) ([]byte, error) {
 	return h.m.Bytes()[from:to:to], nil
 }
 
+// Lend adds to a loan those of the published bytes [from, to) that are in memory. It returns where they begin, or to.
+// The file has the bytes before. Only while pinned; the loan needs no pin.
+func (s *Segment) Lend(l *chunks.Loan, from, to int64) (split int64) {
+	check.That(0 <= from && from <= to && to <= s.size.Load(), "I2: bytes beyond the published size")
+	s.noteRead(from)
+	return s.tail.span.Lend(l, from, to)
+}
+
+// hotFrom is the position from which on the pages of an active segment were written to the cache a moment ago.
+func (s *Segment) hotFrom() int64 { return max(s.size.Load()-hotTail, s.tail.bypassed.Load()) }
+
 // Approach prepares Go code to read the slice [from, to) that Bytes has returned. It waits in a system call for pages
 // that are not in memory, since a page fault would stop a processor of the scheduler for as long. It fills the capacity
 // of borders with rising positions in that slice at which batches begin: 0, and others that only the index vouches for.
 // Only while pinned.
 func (s *Segment) Approach(from, to int64, borders []int64) []int64 {
-	if h := s.handle.Load(); h != nil && h.m != nil && (s.sealed.Load() || from < s.size.Load()-hotTail) {
+	if h := s.handle.Load(); h != nil && h.m != nil && (s.sealed.Load() || from < s.hotFrom()) {
 		h.m.Load(from, to-from)
 	}
 	borders = append(borders, 0)
@@ -50,31 +62,50 @@ func (s *Segment) Approach(from, to int64, borders []int64) []int64 {
 	return borders
 }
 
-// ReadAt fills p from pos with pread, bounded by the published size: io.EOF when it meets it. Only while pinned. For
-// TLS, scrubbing and checksums.
+// ReadAt fills p from pos, from memory or with pread, bounded by the published size: io.EOF when it meets it. Only
+// while pinned. For TLS, scrubbing and checksums.
 func (s *Segment) ReadAt(p []byte, pos int64) (int, error) {
-	size := s.size.Load()
-	end := min(size, pos+int64(len(p)))
-	s.tail.noteRead(end)
-	h, err := s.openBelow(end, false)
+	s.noteRead(pos)
+	n, err := (*published)(s).ReadAt(p, pos)
 	if err != nil {
-		return 0, err
-	}
-	short := pos+int64(len(p)) > size
-	if short {
-		p = p[:max(0, size-pos)]
-	}
-	n, err := h.f.ReadAt(p, pos)
-	if n == len(p) {
-		err = nil
-	}
-	switch {
-	case err != nil:
 		return n, fmt.Errorf("segment: read %s at %d: %w", Name(s.id.Base, LogSuffix), pos, err)
-	case short:
+	}
+	if n < len(p) {
 		return n, io.EOF
 	}
 	return n, nil
+}
+
+// Peek fills p with published bytes from pos on. Unlike ReadAt, it does not count as a reader for whom the segment
+// keeps its end in memory. Only while pinned.
+func (s *Segment) Peek(p []byte, pos int64) error {
+	check.That(pos >= 0 && pos+int64(len(p)) <= s.size.Load(), "I2: bytes beyond the published size")
+	if _, err := (*published)(s).ReadAt(p, pos); err != nil {
+		return fmt.Errorf("segment: read %s at %d: %w", Name(s.id.Base, LogSuffix), pos, err)
+	}
+	return nil
+}
+
+// published reads a pinned segment wherever its bytes are.
+type published Segment
+
+// ReadAt stops at the published size without an error. io.EOF means that the file is shorter than it should be.
+func (r *published) ReadAt(p []byte, pos int64) (int, error) {
+	s := (*Segment)(r)
+	p = p[:min(int64(len(p)), max(s.size.Load()-pos, 0))]
+	filed := s.tail.span.Copy(p, pos)
+	if len(filed) == 0 {
+		return len(p), nil
+	}
+
+	h, err := s.open(false)
+	if err != nil {
+		return 0, err
+	}
+	if n, err := h.f.ReadAt(filed, pos); n < len(filed) {
+		return n, err
+	}
+	return len(p), nil
 }
 
 // Aborted appends to dst the aborted transactions whose marker lies in this segment and that touch the offsets
@@ -97,12 +128,19 @@ func (s *Segment) Aborted(dst []index.AbortedTxn, from, to int64) (out []index.A
 }
 
 // StartWrite begins to write the pages of [from, to) back and does not wait; it promises nothing. Any goroutine.
+// Buffered bytes that will go past the page cache are left to Sync, since that write waits for the device.
 func (s *Segment) StartWrite(from, to int64) error {
-	if from >= to || s.tail.direct.Load() && s.tail.lacks(to) || !s.TryPin() { // nothing, left to Sync, or gone
+	if from >= to || !s.TryPin() { // nothing, or gone
 		return nil
 	}
 	defer s.Unpin()
-	h, err := s.openBelow(to, false)
+
+	if !s.paysDirect(s.tail.unwritten()) {
+		if err := s.writeBelow(to, false); err != nil {
+			return err
+		}
+	}
+	h, err := s.open(false)
 	if err != nil {
 		return err
 	}
@@ -125,7 +163,7 @@ func (s *Segment) Sync() error {
 	if s.synced.Load() >= size {
 		return nil
 	}
-	if err := s.writeBelow(size, s.tail.direct.Load()); err != nil {
+	if err := s.writeBelow(size, true); err != nil {
 		return err
 	}
 	h, err := s.open(false)

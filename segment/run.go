@@ -13,7 +13,11 @@ func (s *Segment) AppendRun(raw []byte, vs []batch.View) (size int, err error) {
 		}
 		next = v.LastOffset() + 1
 	}
-	if err := s.write(raw[:size], pos); err != nil {
+	kept, err := s.keepInMemory(pos+int64(size), raw[:size])
+	if err == nil && !kept {
+		err = s.write(raw[:size], pos)
+	}
+	if err != nil {
 		return 0, err
 	}
 	for _, v := range vs {
@@ -21,6 +25,8 @@ func (s *Segment) AppendRun(raw []byte, vs []batch.View) (size int, err error) {
 		pos += int64(len(v))
 	}
 	s.publish(pos)
-	s.fill(pos - int64(size))
+	if !kept {
+		s.fill(pos - int64(size))
+	}
 	return size, nil
 }

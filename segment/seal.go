@@ -28,7 +28,7 @@ func (s *Segment) Seal() error {
 	if s.sealed.Load() {
 		return nil
 	}
-	if err := s.WriteBuffered(); err != nil {
+	if err := s.empty(); err != nil {
 		return err
 	}
 	if err := s.flush(true); err != nil {

@@ -139,6 +139,7 @@ type writer struct {
 
 	flushSoon, noZeros bool // by ExpectFlush; neither until it is called
 	buffer             bool // by Buffer
+	probed             bool // buffered.direct is known
 	firm               bool // writes to the reserved blocks cannot meet a full disk
 
 	unreserved int64 // space was short: no reservation is tried up to here

@@ -14,7 +14,11 @@ import (
 func (s *Segment) TruncateTo(offset int64) error {
 	check.That(s.TryPin(), "segment: truncation of a retired segment") // or the LRU might take the handle
 	defer s.Unpin()
-	h, err := s.openBelow(s.size.Load(), false)
+	if err := s.empty(); err != nil {
+		return err
+	}
+	s.tail.rewind()
+	h, err := s.open(false)
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ type walker struct {
 	f   io.ReaderAt
 	m   []byte
 	end int64 // nothing at or beyond it is read
-	hot int64 // headers from here on are read through the mapping
+	hot int64 // headers from here on are read through the mapping, as far as m reaches
 	w   *window
 	at  int64 // the window holds [at, at+n)
 	n   int
@@ -35,14 +35,14 @@ var windows = sync.Pool{New: func() any { return new(window) }}
 // walker starts a walk over the published part of s.
 func (s *Segment) walker() (w walker, err error) {
 	size := s.size.Load()
-	h, err := s.openBelow(size, false)
+	h, err := s.open(false)
 	if err != nil {
 		return w, err
 	}
-	w = s.walkFile(h.f, size)
+	w = s.walkFile((*published)(s), size)
 	w.raw = false
 	if !s.sealed.Load() && h.m != nil {
-		w.hot, w.m = w.end-hotTail, h.m.Bytes()
+		w.hot, w.m = s.hotFrom(), h.m.Bytes()[:min(size, s.Buffered())]
 	}
 	return w, nil
 }
@@ -65,7 +65,7 @@ func (w *walker) header(pos int64) (v batch.View, next int64, err error) {
 	if w.end-pos < batch.HeaderLen {
 		return nil, 0, w.s.corrupt(pos, ErrShort)
 	}
-	if pos >= w.hot {
+	if pos >= w.hot && pos+batch.HeaderLen <= int64(len(w.m)) {
 		v = w.w.header[:]
 		if err := copyGuarded(v, w.m[pos:pos+batch.HeaderLen]); err != nil {
 			return nil, 0, w.s.corrupt(pos, err)

@@ -64,6 +64,7 @@ func Open(c Config) (*Store, error) {
 	if !clock.Simulated(c.Clock) {
 		s.loops.Go(func() { s.wal.run(s.stop) })
 	}
+	s.wal.behind.start(&s.loops, s.stop)
 	s.beginSchedule()
 	return s, nil
 }

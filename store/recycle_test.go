@@ -180,8 +180,14 @@ func TestRecycledFileOfAQuietLogIsCut(t *testing.T) {
 	equal(t, "size", st.Size, evenLen)
 }
 
-// Under a heavy load a round writes its appends at once. A failed direct write is repeated, and acks=1 still survives.
+// Under a heavy load a round writes its appends at once. acks=1 still survives a kill, and a failed direct write is
+// not acknowledged.
 func TestHeavyLoadOnARecycledFile(t *testing.T) {
+	t.Run("acks=1", func(t *testing.T) { heavyLoadOnARecycledFile(t, false) })
+	t.Run("a failed write", func(t *testing.T) { heavyLoadOnARecycledFile(t, true) })
+}
+
+func heavyLoadOnARecycledFile(t *testing.T, fails bool) {
 	m := vfs.NewMem()
 	in := vfs.Inject(m)
 	n := mustStart(t, in, func(c *Config) { c.Recycle, c.WAL, c.WALBytes = true, true, 1<<20 })
@@ -196,7 +202,7 @@ func TestHeavyLoadOnARecycledFile(t *testing.T) {
 		ok(t, err)
 		return out
 	}
-	round := func() (early int) {
+	round := func() (early int, err error) {
 		writes := in.Add(vfs.Rule{Op: "writevat", Match: "*.log"})
 		defer writes.Remove()
 		n.s.sync.turn.Lock()
@@ -206,21 +212,35 @@ func TestHeavyLoadOnARecycledFile(t *testing.T) {
 		early = writes.Hits()
 		l.AfterDurable(out.Until, &plog.Waiter{Fn: func(err error) { done <- err }})
 		n.s.sync.turn.Unlock()
-		ok(t, <-done)
-		return early
+		return early, <-done
 	}
 	for range 10 { // the third segment has two batches then
-		round()
+		_, err := round()
+		ok(t, err)
 		ok(t, l.DeleteBefore(l.Offsets().High-1))
 		n.tick(2)
 	}
-	equal(t, "writes before the round", round(), 0)
-	fault := in.Add(vfs.Rule{Op: "writeat", Match: "*.log", Err: syscall.EIO, Short: 5000, Nth: 1})
-	round()
-	equal(t, "failed writes", fault.Hits(), 1)
+	early, err := round()
+	ok(t, err)
+	equal(t, "writes before the round", early, 0)
+
+	direct := in.Add(vfs.Rule{Op: "writedirect"})
+	_, err = round()
+	ok(t, err)
+	equal(t, "direct writes", direct.Hits(), 1)
+
+	if fails {
+		acknowledged := len(want)
+		in.Add(vfs.Rule{Op: "writedirect", Err: syscall.EIO, Short: 5000, Nth: 1})
+		_, err = round()
+		equal(t, "the log is offline", errors.Is(err, plog.ErrOffline), true)
+		want = want[:acknowledged]
+	}
 	n.s.sync.turn.Lock()
-	add(false)
-	add(true)
+	if !fails {
+		add(false)
+		add(true)
+	}
 	m = m.Kill()
 	n.s.sync.turn.Unlock()
 	_ = n.close() // of a dead process

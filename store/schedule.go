@@ -81,7 +81,6 @@ func (s *Store) Tick() {
 	s.repeat(FeaturesFile, errors.Join(s.noticeIDs(), s.noticeMirror(), s.tiers.notice()))
 	s.tickLogs()
 	s.c.Shared.Trim()
-	s.load.Spares.Trim()
 	s.repeat("recovery points", s.filePoints())
 	s.watchFaults(now)
 	s.repeat("deleted directories", s.purgeSome(purgePerTick))

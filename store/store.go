@@ -245,6 +245,7 @@ type part struct {
 
 	imaged atomic.Bool // an Image needs its directory
 	logged atomic.Bool // it is among the owners of the write-ahead log
+	behind atomic.Bool // it waits for writeBehind, or is being written
 
 	round  plog.Round // of the syncer
 	begun  error      // of StartWrite, for EndSync

@@ -40,6 +40,8 @@ type writeAhead struct {
 	ring atomic.Pointer[wal.Ring] // nil: there is none
 	wake chan struct{}            // of one place: a checkpoint is due
 
+	behind *writeBehind
+
 	resumeAt atomic.Int64  // the ring's used bytes that end the pause of a checkpoint; 0: it does not pause
 	resume   chan struct{} // of one place: they are reached
 
@@ -74,6 +76,7 @@ type writeAhead struct {
 
 func (w *writeAhead) init(s *Store) {
 	w.s, w.owners, w.wiper = s, map[wal.Key]*part{}, wiper{w: w}
+	w.behind = newWriteBehind(s.c.Clock)
 	s.load.CopiesMax = max(s.c.WALBytes, 0) / walCopiesShare
 	w.wake, w.resume = make(chan struct{}, 1), make(chan struct{}, 1)
 }

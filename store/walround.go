@@ -97,8 +97,12 @@ func (y *syncer) logSome(r *wal.Ring, parts []*part) (n int) {
 	bytes := int64(0)
 	for _, p := range parts[:n] {
 		bytes += p.round.Offered()
+		due := p.round.WriteDue()
 		p.round.Logged(took)
 		y.end(p, nil)
+		if due {
+			y.s.wal.behind.add(p)
+		}
 	}
 	if n > 0 && len(y.batch) == 0 { // no file was flushed beside it
 		y.cost.logged(bytes, took)

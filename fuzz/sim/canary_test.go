@@ -79,12 +79,26 @@ var plants = []plant{
 		finds: lostData, seeds: 300,
 	},
 	{
-		name: "damages appends that are buffered in bulk",
+		name: "shows what is in memory before its flush",
 		edits: []edit{{
-			"segment/buffered.go", "\tn, err := f.WritevAt",
-			"if r := &t.out; r.pool.bulk == nil { r.blocks[len(r.blocks)-1][(r.len-1)%blockLen]++ }\nn, err := f.WritevAt",
+			"plog/read.go", "\t\tupto = limit.offset\n",
+			"if s.Buffered() <= limit.pos { limit.pos, limit.offset = to, upto }\nupto = limit.offset\n",
 		}},
-		finds: `damaged|offline|read`, seeds: 400,
+		finds: `read up to`, seeds: 100,
+	},
+	{
+		name: "leaves earlier bytes out of the block that a direct write repeats",
+		edits: []edit{{
+			"segment/writeout.go", "\tvar err error\n",
+			"if p := t.loan.Pieces; len(p[0]) > 0 {\n" +
+				"b := vfs.Aligned(len(p[0]))\ncopy(b[from-first:], p[0][from-first:])\np[0] = b\n}\nvar err error\n",
+		}},
+		finds: `damaged|offline|read|corrupt`, seeds: 100,
+	},
+	{
+		name:  "uses memory again that a reader still holds",
+		edits: []edit{{"plog/read.go", "\treturn chained(sound &&", "out.loan.Return()\nreturn chained(sound &&"}},
+		finds: `I2|reads as`, seeds: 400,
 	},
 	{
 		name: "sends markers before the decision is durable",

@@ -18,6 +18,7 @@ type client struct {
 	pid     int64
 	epoch   int16
 	keyed   bool      // its records have keys
+	large   bool      // its values take up to a block and a half
 	streams []*stream // by partition
 }
 
@@ -60,6 +61,9 @@ func (c *client) build(p int, first int32, n int, wall int64, dice uint32) *sent
 	b := batch.Builder{BaseTime: wall}
 	s := &sent{stream: c.streams[p]}
 	size := pick(r, 0, 10, 50, 50, 120, 300)
+	if c.large {
+		size *= 20
+	}
 	for i := range n {
 		delta := r.Int64N(2000) - 1000
 		text := fmt.Sprintf("client %d epoch %d number %d ", c.name, c.epoch, (int64(first)+int64(i))%model.Modulus)

@@ -10,7 +10,7 @@ import (
 
 // compact runs one compaction of a partition. The process may die at any of its changes of a file.
 func (w *world) compact(p *part, r *rand.Rand) {
-	l := w.readable(p)
+	l := w.log(p)
 	if l == nil {
 		return
 	}

@@ -65,21 +65,9 @@ func (w *world) away(p *part, err error) {
 	p.fragile = p.fragile || w.losing
 }
 
-// readable is log for a caller that reads. A read writes the buffered appends, and a bad disk may take the log offline
-// then.
-func (w *world) readable(p *part) *plog.Log {
-	if l := w.log(p); l != nil && len(w.badWrites) > 0 {
-		var f plog.Fetch
-		if o := l.Offsets(); l.Read(plog.ReadIn{From: max(o.High-1, o.Start), AtLeast1: true}, &f) == nil {
-			f.Release()
-		}
-	}
-	return w.log(p)
-}
-
 // read reads at one place and compares; hold keeps the bytes.
 func (w *world) read(p *part, r *rand.Rand, hold bool) {
-	l := w.readable(p)
+	l := w.log(p)
 	if l == nil {
 		return
 	}
@@ -90,6 +78,7 @@ func (w *world) read(p *part, r *rand.Rand, hold bool) {
 	if r.IntN(15) == 0 {
 		in.From = pick(r, p.m.Start-1, p.m.End()+1)
 	}
+	in.Pieces = r.IntN(3) > 0
 	f := new(plog.Fetch)
 	w.fetch(p, l, in, f)
 	if !hold || len(f.Parts) == 0 || len(p.held) > 3 {
@@ -120,7 +109,11 @@ func (w *world) fetch(p *part, l *plog.Log, in plog.ReadIn, f *plog.Fetch) (to i
 		}
 		w.fail("partition %d: %+v: %v", p.n, in, err)
 	}
-	to, err = p.m.SameBytes(in.From, f.Parts)
+	parts := f.Parts
+	if in.Pieces {
+		parts = [][]byte{slices.Concat(parts...)}
+	}
+	to, err = p.m.SameBytes(in.From, parts)
 	if err != nil {
 		w.fail("partition %d: %+v: %v", p.n, in, err)
 	}
@@ -207,7 +200,7 @@ func (w *world) batchesFrom(p *part, l *plog.Log, from, to int64) (out [][]byte)
 
 // lookup asks by time, for the largest time, and for the ends of leader epochs.
 func (w *world) lookup(p *part, r *rand.Rand) {
-	l := w.readable(p)
+	l := w.log(p)
 	if l == nil {
 		return
 	}

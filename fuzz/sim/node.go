@@ -40,6 +40,8 @@ type node struct {
 	shared *plog.Shared
 	store  *store.Store
 
+	bufferBytes int // of Setup
+
 	goOn   chan struct{} // lets the flush at the gate go on
 	atRing atomic.Bool   // that flush is the write-ahead log's, and holds no segment
 
@@ -78,12 +80,11 @@ func newNode(m *vfs.Mem, wall int64) *node {
 	return n
 }
 
-// change counts a change of a file; the process may die before it. What a read writes of buffered appends does not
-// count: a death before that leaves the disk as one before the read does.
+// change counts a change of a file; the process may die before it.
 func (n *node) change() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.mine > 0 && n.next == nil && !calledBy(readers...) {
+	if n.mine > 0 && n.next == nil {
 		if n.mine--; n.mine == 0 {
 			n.die(n.plan)
 		}
@@ -126,9 +127,6 @@ func (n *node) gate() {
 	n.parked--
 	n.mu.Unlock()
 }
-
-// readers are the functions through which a segment is read.
-var readers = []string{"segment.(*Segment).Bytes", "segment.(*Segment).ReadAt", "segment.(*Segment).walker"}
 
 // inRound reports whether the caller is the store's own goroutine that does commit rounds.
 func inRound() bool { return calledBy("store.(*syncer).run") }
@@ -239,6 +237,9 @@ func (n *node) start(c store.Config) (err error) {
 	}
 	if n.shared, err = plog.NewShared(1<<20, 8, buf.New(16<<20)); err != nil {
 		return err
+	}
+	if n.bufferBytes > 0 {
+		n.shared.LimitBuffers(n.bufferBytes)
 	}
 	c.Meta, c.Shared = n.meta, n.shared
 	n.store, err = store.Open(c)

@@ -51,8 +51,14 @@ func (a *answers) take() []answer {
 	return list
 }
 
-// leaderOnlyEvery is how rarely a batch is sent with acks=1, after which a process death must keep it.
-const leaderOnlyEvery = 5
+// leaderOnlyEvery is how rarely a batch is sent with acks=1, after which a process death must keep it. Such a
+// batch empties the log's memory, so it is rarer in the runs that are there for that memory.
+func (s *Setup) leaderOnlyEvery() uint32 {
+	if s.BufferBytes > 0 {
+		return 50
+	}
+	return 5
+}
 
 // deliver gives batches to the log of a partition, one or many with one call, as a broker does, and compares each
 // answer with the model's. lose: the answers get lost.
@@ -68,7 +74,8 @@ func (w *world) deliver(p *part, all []*sent, lose bool) {
 		if err != nil {
 			w.fail("a client's batch is refused: %v", err)
 		}
-		in[i] = plog.AppendIn{Batch: v, Checked: checked, Version: 9, LeaderOnly: v.CRC()%leaderOnlyEvery == 0}
+		leaderOnly := v.CRC()%w.setup.leaderOnlyEvery() == 0
+		in[i] = plog.AppendIn{Batch: v, Checked: checked, Version: 9, LeaderOnly: leaderOnly}
 	}
 	if len(all) == 1 {
 		out[0], out[0].Err = l.Append(in[0])

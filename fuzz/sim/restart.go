@@ -86,7 +86,7 @@ func (w *world) succeed(m *vfs.Mem, cut bool) {
 		w.badFlushes, w.losing, w.untold = nil, false, false
 	}
 	w.faulty, w.limited = len(w.badFlushes) > 0 || w.untold, w.capped
-	w.node = newNode(m, w.wall)
+	w.makeNode(m)
 }
 
 // boot starts processes until one serves. With dice each of them may be made to die while it recovers.
@@ -124,6 +124,7 @@ func (w *world) boot(r *rand.Rand) {
 
 // settle comes after every operation: the process rests, a dead one is replaced, every partition is compared.
 func (w *world) settle() {
+	defer func() { w.stats.Direct = w.direct.Load() }()
 	w.node.rest()
 	if w.node.dead() {
 		w.stats.Mines++

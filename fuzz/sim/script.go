@@ -17,15 +17,17 @@ type Setup struct {
 	Compact                       bool  // records have keys, and the partitions are compacted
 	Busy                          bool  // segments fill and go quickly, so that their files are recycled
 	WALBytes                      int64 // of the ring; 0: there is no write-ahead log
+	BufferBytes                   int   // of the memory for appends; if not 0, large records lead to direct writes
 	Deaths, Disk, Space, Patience int   // weights
 }
 
 // String is the setup as the report of a violation shows it.
 func (s Setup) String() string {
 	return fmt.Sprintf("%d partitions, %d clients, segments of %d bytes and %d ms, index every %d bytes, "+
-		"retention %d ms %d bytes, expiry %v, written %v, syncfs %v, append time %v, compact %v, ring of %d bytes",
+		"retention %d ms %d bytes, expiry %v, written %v, syncfs %v, append time %v, compact %v, ring of %d bytes, "+
+		"buffers of %d bytes",
 		s.Partitions, s.Clients, s.SegmentBytes, s.SegmentMs, s.IndexInterval, s.RetainMs, s.RetainBytes, s.Expire,
-		s.Written, s.SyncFS, s.AppendTime, s.Compact, s.WALBytes)
+		s.Written, s.SyncFS, s.AppendTime, s.Compact, s.WALBytes, s.BufferBytes)
 }
 
 // Kind is what an operation does.
@@ -93,6 +95,9 @@ func Script(seed uint64) (Setup, []Op) {
 		s.SegmentBytes, s.RetainBytes, s.Steps = min(s.SegmentBytes, 2000), 1500, 480
 		s.Written, s.SyncFS, s.Deaths = false, false, 1
 	}
+	if seed%8 == 5 || seed%16 == 11 {
+		s.writeDirectly(seed)
+	}
 	w := weights(&s)
 	total := 0
 	for _, n := range w {
@@ -108,6 +113,17 @@ func Script(seed uint64) (Setup, []Op) {
 		ops[i] = Op{N: i, Kind: k, A: r.Uint32(), B: r.Uint32(), C: r.Uint32()}
 	}
 	return s, ops
+}
+
+// writeDirectly makes a run long enough, and its segments large enough, to fill many blocks between its deaths.
+func (s *Setup) writeDirectly(seed uint64) {
+	r := rand.New(rand.NewPCG(seed, 297))
+	s.BufferBytes, s.WALBytes = pick(r, 64<<10, 256<<10, 1<<20), pick[int64](r, 256<<10, 1<<20)
+	s.Written, s.SyncFS = false, false
+	s.SegmentBytes, s.Steps, s.Deaths = 200_000, max(s.Steps, 240), min(s.Deaths, 2)
+	if s.Busy {
+		s.SegmentBytes, s.RetainBytes = 48_000, 36_000
+	}
 }
 
 func pick[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
@@ -145,6 +161,9 @@ func weights(s *Setup) (w [kinds]int) {
 	}
 	if s.Busy {
 		w[Send], w[Tick], w[Restart], w[Remake], w[Retain] = 80, 24, 1, 0, 0
+	}
+	if s.BufferBytes > 0 {
+		w[Send], w[Flush], w[Read], w[Hold] = 160, 120, 30, 10
 	}
 	if s.Disk+s.Space > 0 {
 		w[Heal], w[Reopen] = 3, 3

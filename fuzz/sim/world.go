@@ -6,6 +6,7 @@ import (
 	"hash/fnv"
 	"math/rand/v2"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 
 	"sekali/fuzz/model"
@@ -41,6 +42,8 @@ type world struct {
 
 	alive time.Duration // monotonic time of the processes before this one
 	wall  int64         // of their end
+
+	direct atomic.Int64 // writes past the page cache
 
 	badFlushes, badWrites []func() // take the faults back; the first stay with the disk, the others with the process
 	faulty                bool     // there were faults in this process
@@ -133,17 +136,25 @@ func (w *world) begin() {
 	for i := range w.setup.Partitions {
 		w.parts = append(w.parts, &part{n: i, m: model.New(w.setup.Expire, w.setup.AppendTime)})
 	}
-	w.node = newNode(vfs.NewMem(), w.wall)
+	w.makeNode(vfs.NewMem())
 	w.boot(rand.New(rand.NewPCG(w.seed, 2)))
 	for i := range w.setup.Clients {
 		w.clients = append(w.clients, w.newClient(i))
 	}
 }
 
+// makeNode makes the next process, which is not started yet.
+func (w *world) makeNode(m *vfs.Mem) {
+	w.node = newNode(m, w.wall)
+	w.node.bufferBytes = w.setup.BufferBytes
+	w.node.inj.Add(vfs.Rule{Op: "writedirect", Do: func() { w.direct.Add(1) }})
+}
+
 func (w *world) newClient(name int) *client {
 	w.nextPID++
 	c := newClient(name, w.nextPID*7, w.setup.Partitions)
 	c.keyed = w.setup.Compact
+	c.large = w.setup.BufferBytes > 0
 	return c
 }
 

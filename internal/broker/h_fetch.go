@@ -238,6 +238,7 @@ func (p *fetchPart) read1(w *fetchsession.Want, f *fetch, total int) {
 		Committed: f.committed,
 		AtLeast1:  total == 0,
 		Later:     f.c.nc != f.c.raw, // TLS would read cold pages of the mapping in Go code
+		Pieces:    true,
 		SkipEmpty: f.version < emptyBatchVersion || p.marksHoles(f),
 		SkipSeals: f.hidesSeals(),
 		Verify:    f.c.s.clustered && f.c.front.Load(), // it does not fetch a bad batch again, so nothing would heal it

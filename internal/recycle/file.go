@@ -27,8 +27,7 @@ type File struct {
 	vfs.File
 	fs      vfs.FS
 	name    string
-	trailer int64 // its position
-	memory  *directMemory
+	trailer int64  // its position
 	release func() // is called when the file holds no old bytes any more, or is closed
 
 	flushing sync.Mutex // held over a flush or a cut; before mu
@@ -42,9 +41,6 @@ type File struct {
 	zeroed int64 // zeros lie between the length and here
 	pieces [][]byte
 	sector [slotLen]byte
-
-	last    []byte // of the block that a direct write has ended in, which the page cache lacks
-	lastEnd int64  // the end of that write
 }
 
 type stage uint8
@@ -111,7 +107,7 @@ func (f *File) append(bufs [][]byte, off int64, write func() error) error {
 		}
 	}
 	if err != nil {
-		f.zeroed, f.lastEnd = 0, -1
+		f.zeroed = 0
 		return err
 	}
 	f.open, f.sum, f.zeroed = next, sum, padded(next.to)

@@ -163,15 +163,27 @@ func TestOnlyAppendedBytesSurvive(t *testing.T) {
 	}
 }
 
+// appendBy appends the bytes of a file's content from a position on.
+func appendBy(f *File, direct bool, content []byte, from int) error {
+	if !direct {
+		return write(f, content[from:], int64(from))
+	}
+	rest := content[from&^(blockLen-1):]
+	blocks := vfs.Aligned((len(rest) + blockLen - 1) &^ (blockLen - 1))
+	copy(blocks, rest)
+	return f.AppendDirect(slices.Collect(slices.Chunk(blocks, 4*blockLen)), int64(from), int64(len(content)))
+}
+
 // work appends, also while a flush is under way, and finishes the file.
 func work(f *File, in *vfs.Injector, dice *rand.Rand) (appended []byte, returned, flushed int) {
 	add := func() {
 		b := bytes.Repeat([]byte{byte(1 + dice.IntN(50))}, 1+dice.IntN(700))
-		if f.trailer > directLen && dice.IntN(2) == 0 {
-			b = append(b, bytes.Repeat(b[:1], directMin)...)
+		direct := f.trailer > 1<<20 && dice.IntN(2) == 0
+		if direct {
+			b = append(b, bytes.Repeat(b[:1], 64<<10)...)
 		}
 		appended = append(appended[:returned], b...)
-		if f.AppendDirect([][]byte{b}, int64(returned)) || write(f, b, int64(returned)) == nil {
+		if appendBy(f, direct, appended, returned) == nil {
 			returned = len(appended)
 		}
 	}
@@ -216,14 +228,11 @@ func TestDirectAppendsReachAMapping(t *testing.T) {
 		wrong <- differs
 	}()
 	end := 0
-	for _, n := range slices.Repeat([]int{directLen - blockLen, 2 * directLen, directMin, 100, directMin, directMin}, 4) {
-		b := want[end:][:n+dice.IntN(2)*dice.IntN(blockLen)]
-		if len(b) < directMin {
-			r.ok(write(f, b, int64(end)))
-		} else if !f.AppendDirect(slices.Collect(slices.Chunk(b, 5000)), int64(end)) {
-			t.Errorf("no direct write at %d", end)
-		}
-		end += len(b)
+	const small, large = 100, 64 << 10
+	for _, n := range slices.Repeat([]int{1<<20 - blockLen, 2 << 20, large, small, large, large}, 4) {
+		from := end
+		end += n + dice.IntN(2)*dice.IntN(blockLen)
+		r.ok(appendBy(f, n > small && vfs.TakesDirect(f.File), want[:end], from))
 		ends <- end
 	}
 	close(ends)
@@ -231,10 +240,6 @@ func TestDirectAppendsReachAMapping(t *testing.T) {
 	r.ok(mapping.Unmap(), f.Datasync(), f.Close())
 	if got := r.settled(fs, name); differs || !bytes.Equal(got, want[:end]) {
 		t.Errorf("the mapping differs: %v; the file has %d of %d bytes", differs, len(got), end)
-	}
-	r.pool.Trim()
-	if r.pool.Trim(); r.pool.memory.free != nil {
-		t.Error("the memory stays")
 	}
 }
 

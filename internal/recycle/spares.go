@@ -40,8 +40,7 @@ type Pool struct {
 	// Begin is called before a log's first file is recycled. If it fails, the file is removed.
 	Begin func() error
 
-	memory directMemory
-	held   atomic.Int64 // bytes of the files that wait, or that are not finished
+	held atomic.Int64 // bytes of the files that wait, or that are not finished
 
 	mu   sync.Mutex
 	logs map[*Spares]struct{} // that have kept a file
@@ -231,7 +230,7 @@ func (s *Spares) take(name string, segmentBytes int64) (vfs.File, error) {
 		p.uncount(f)
 		return nil, err
 	}
-	f.file = &File{File: raw, fs: p.FS, name: name, trailer: f.trailer, memory: &p.memory, open: entry{key: s.key}}
+	f.file = &File{File: raw, fs: p.FS, name: name, trailer: f.trailer, open: entry{key: s.key}}
 	f.file.release = func() {
 		p.uncount(f)
 		p.mu.Lock()

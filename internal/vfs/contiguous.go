@@ -17,3 +17,12 @@ func Contiguous(n int) (b []byte, free func()) {
 	adviseHuge(b)
 	return b, func() { _ = unmapOS(all) } // it fails only for a range that is not a mapping
 }
+
+// Sparse is Contiguous in ordinary pages, of which only those that are touched cost memory.
+func Sparse(n int) (b []byte, free func()) {
+	b, err := mapAnonymous(int64(n))
+	if err != nil {
+		return Aligned(n), func() {}
+	}
+	return b, func() { _ = unmapOS(b) } // it fails only for a range that is not a mapping
+}

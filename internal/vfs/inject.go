@@ -11,7 +11,8 @@ import (
 // Rule is one fault. It fires on calls of the operation Op whose file matches Match, from the Nth matching call on.
 //
 // Op is one of openfile, rename, remove, mkdirall, chmod, readdir, stat, syncdir, syncall, kind, free, lockfile,
-// readat, writeat, writevat, size, truncate, allocate, startwriteback, datasync, uncache, map, close; "" is all.
+// readat, writeat, writevat, size, truncate, allocate, startwriteback, datasync, uncache, map, close; "" is all. A
+// direct write is a writedirect and then a writevat.
 type Rule struct {
 	Op    string
 	Match string // pattern of path.Match for the path or its last element (rename: of either name); "" matches all

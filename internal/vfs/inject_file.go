@@ -44,6 +44,19 @@ func (f *faultyFile) WritevAt(bufs [][]byte, off int64) (int, error) {
 	return f.f.WritevAt(bufs, off)
 }
 
+func (f *faultyFile) takesDirect() bool { return TakesDirect(f.f) }
+
+// writeDirect meets the rules of writedirect, and then those of writevat.
+func (f *faultyFile) writeDirect(blocks [][]byte, off int64) error {
+	for _, op := range [...]string{"writedirect", "writevat"} {
+		if x := f.in.at(op, f.name); x.err != nil {
+			_, err := f.partly(x, blocks, off)
+			return err
+		}
+	}
+	return WriteDirect(f.f, blocks, off)
+}
+
 // partly lets the beginning of a write through.
 func (f *faultyFile) partly(x fault, bufs [][]byte, off int64) (n int, err error) {
 	for _, b := range bufs {

@@ -4,6 +4,9 @@ import (
 	"io"
 	"os"
 	"syscall"
+	"unsafe"
+
+	"sekali/internal/check"
 )
 
 // memFile is an open file of one process.
@@ -94,6 +97,24 @@ func (f *memFile) WritevAt(bufs [][]byte, off int64) (n int, err error) {
 		}
 	}
 	return n, nil
+}
+
+// takesDirect is false for the kind tmpfs, as on a machine.
+func (f *memFile) takesDirect() bool {
+	f.m.d.mu.Lock()
+	defer f.m.d.mu.Unlock()
+	return f.m.d.kind != "tmpfs"
+}
+
+// writeDirect promises no more than WritevAt, and so is one. A kernel would refuse what is not aligned.
+func (f *memFile) writeDirect(blocks [][]byte, off int64) error {
+	check.That(off%DirectAlign == 0, "vfs: position of a direct write")
+	for _, b := range blocks {
+		address := uintptr(unsafe.Pointer(unsafe.SliceData(b)))
+		check.That(len(b)%DirectAlign == 0 && address%DirectAlign == 0, "vfs: memory of a direct write")
+	}
+	_, err := f.WritevAt(blocks, off)
+	return err
 }
 
 // put writes under node.mu: into the content, and into every mapping, where a reader that was not told of the bytes by

@@ -25,13 +25,10 @@
 // overwritten after three to six minutes are wiped, 256 KiB at a time, between the rounds and in at most a quarter of
 // their time.
 //
-// On a single node, a log whose rounds go through the ring buffers batches and markers of up to 16 KiB, and writes them
-// to its segment file together. All logs share 3 MiB for that. A log writes its buffer when the buffer reaches 64 KiB
-// or the shared memory runs out, before a read, a flush or a roll, and in its housekeeping, within about five seconds.
-// A crash loses the buffer. Acknowledged batches are then replayed from the ring. While more than 1 MiB waits for a
-// flush, a log that no reader follows closely buffers batches of up to 64 KiB, and 256 KiB of them. That takes up to 24
-// MiB more, which are freed when the load ends. Under such a load, a log that flushes its own recycled file and has no
-// reader buffers a whole round in that memory. The flush then writes it past the page cache, through 8 MiB more.
+// A log whose rounds go through the ring keeps its appends in memory (see package segment), where readers get them too.
+// When 256 KiB have gathered, one of two goroutines writes them to the segment file, and no round waits for that. The
+// rest is written before a flush or a roll, when the shared memory runs out, and by the housekeeping of a log that has
+// gone quiet, within about ten seconds. A crash loses the memory. Acknowledged batches are then replayed from the ring.
 //
 // # What can go wrong
 //
@@ -55,7 +52,7 @@
 //   - A segment's flush fails, and its pages look clean. The log goes offline. The ring's tail does not advance until
 //     that log's entries are written again and flushed.
 //   - A page is dropped after a failed write-back, before a round reads it back. The round verifies the checksums and
-//     offsets of what it reads. If they are wrong, it flushes the log's own file, which reports the failure.
+//     offsets of what it reads from a file. If they are wrong, it flushes that file, which reports the failure.
 //   - A partition cannot be replayed at a start. It is offline, and the old ring stays until it can. The others flush
 //     their own files meanwhile.
 //   - The ring's flush fails. That round's logs flush their own files before anything is acknowledged, and so do all
@@ -72,6 +69,8 @@
 //   - A buffered batch meets a full disk after its acknowledgement. Only bytes in reserved blocks are buffered, and
 //     only on ext4 (not ext3), XFS and tmpfs, which keep a reservation. If the write fails all the same, the log goes
 //     offline and comes back from the ring.
+//   - A write in the background fails. No acknowledgement depends on it. The log goes offline and comes back from the
+//     ring, whose tail does not pass its entries until then.
 //   - A marker reaches the disk before its decision. Markers are appended only after the round of the decision (I9).
 //   - An older program opens the directory. The feature wal is durable before the first round, and is removed only
 //     after the last checkpoint.

@@ -5,7 +5,7 @@ import "strings"
 // layers is the architecture, from the ground up. A package imports only its own layer and lower ones. A name covers
 // the packages below it, unless a longer name does, and "internal/" is left out. A package without a layer fails.
 var layers = []struct{ name, packages string }{
-	{"ground", "base vfs clock buf check space checkpoint blob"},
+	{"ground", "base vfs clock buf chunks check space checkpoint blob"},
 	{"formats", "batch index pidmap wire idmap kraft twophase protect share front/fronttag mirror/owner tier/tierformat"},
 	{"storage", "store plog segment clean meta wal patch kept recycle offsetlist"},
 	{"coordination", "engine coord group share/queues share/spare auth access"},

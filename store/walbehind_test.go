@@ -1,0 +1,84 @@
+package store
+
+import (
+	"errors"
+	"slices"
+	"syscall"
+	"testing"
+
+	"sekali/internal/vfs"
+	"sekali/plog"
+)
+
+// Values of these sizes go through the ring, and through their log's own flush.
+const ringSize, ownSize = 100 << 10, 200 << 10
+
+// commitRounds commits rounds of one value in each partition, and returns how many each has acknowledged.
+func commitRounds(t *testing.T, n *node, topic *Topic, size, rounds int) (acked int) {
+	for acked < rounds && errors.Join(commitTogether(t, n, topic, size, func() {})...) == nil {
+		acked++
+		n.s.sync.turn.Lock() // the write behind follows the acknowledgement
+		offline := slices.ContainsFunc(topic.Partitions, func(l *plog.Log) bool { return l.Err() != nil })
+		n.s.sync.turn.Unlock()
+		if offline {
+			break
+		}
+	}
+	return acked
+}
+
+func hasRounds(t *testing.T, n *node, partition, size, rounds int) {
+	t.Helper()
+	want := slices.Repeat([]string{sizedValue(partition, size)}, rounds)
+	if got := readAll(log(t, n, "t", int32(partition))); !slices.Equal(got, want) {
+		t.Fatalf("partition %d holds %d values, want %d", partition, len(got), rounds)
+	}
+}
+
+func TestDirectAppendsSurvive(t *testing.T) {
+	t.Parallel()
+	const rounds = 8
+	for _, size := range []int{ringSize, ownSize} {
+		for _, end := range []func(*vfs.Mem, *node) *vfs.Mem{kill, cutPower} {
+			for _, seconds := range []int{0, 40} { // before and after a checkpoint
+				m := vfs.NewMem()
+				in := vfs.Inject(m)
+				direct := in.Add(vfs.Rule{Op: "writedirect"})
+				n := mustStart(t, in, withRing(1024))
+				topic := n.create(t, "t", 2, nil)
+				equal(t, "rounds", commitRounds(t, n, topic, size, rounds), rounds)
+				equal(t, "some writes are direct", direct.Hits() > 0, true)
+				hasRounds(t, n, 0, size, rounds)
+
+				n.tick(seconds)
+				n = mustStart(t, end(m, n), nil)
+				hasRounds(t, n, 0, size, rounds)
+				hasRounds(t, n, 1, size, rounds)
+				mustClose(t, n)
+			}
+		}
+	}
+}
+
+// What a failed write was to store is either in the ring, or was not acknowledged.
+func TestFailedDirectWriteLosesNothing(t *testing.T) {
+	t.Parallel()
+	const rounds = 12
+	for _, size := range []int{ringSize, ownSize} {
+		m := vfs.NewMem()
+		in := vfs.Inject(m, vfs.Rule{Op: "writedirect", Match: "*.log", Nth: 1, Err: syscall.EIO, Short: 5000})
+		n := mustStart(t, in, withRing(1024))
+		topic := n.create(t, "t", 2, nil)
+		acked := commitRounds(t, n, topic, size, rounds)
+		failed := slices.IndexFunc(topic.Partitions, func(l *plog.Log) bool { return l.Err() != nil })
+		if failed < 0 || !errors.Is(topic.Partitions[failed].Err(), plog.ErrOffline) {
+			t.Fatalf("values of %d bytes: no log is offline after %d rounds", size, acked)
+		}
+
+		n.tick(80) // the log is reopened, and a checkpoint frees the ring
+		equal(t, "used", n.s.WAL().Used, 0)
+		n = mustStart(t, cutPower(m, n), nil)
+		hasRounds(t, n, failed, size, acked)
+		mustClose(t, n)
+	}
+}
