@@ -38,6 +38,7 @@ type campaign struct {
 	m   *maker
 	mv  []*mover
 	w   *watcher
+	cs  []*consumer
 
 	findings
 	ring     ringCuts
@@ -141,6 +142,12 @@ func (c *campaign) populate() error {
 			if p.topic == "kept" {
 				c.l.calm = c.l.clients
 			}
+		}
+	}
+	for _, p := range c.profile.topics {
+		if c.strict { // otherwise readers are shown what a cut may take
+			c.cs = append(c.cs, newConsumer(p.topic, p.partitions))
+			c.l.clients = append(c.l.clients, c.cs[len(c.cs)-1])
 		}
 	}
 	if err := errors.Join(mustMake(conn, source.topic, 2, moved), mustMake(conn, "moved", wide, moved)); err != nil {
@@ -294,6 +301,11 @@ func (c *campaign) recover() error {
 	if err := c.account(conn, highs); err != nil {
 		return err
 	}
+	for _, k := range c.cs {
+		if err := k.recheck(conn, &c.findings); err != nil {
+			return err
+		}
+	}
 	if c.done < c.cuts && c.rng.IntN(4) == 0 {
 		return nil // the clients send again what was not answered, and the next cut finds them at that
 	}
@@ -401,6 +413,14 @@ func (c *campaign) acknowledged() int {
 	n := c.m.stored
 	for _, s := range c.l.streams {
 		n += s.stored
+	}
+	return n
+}
+
+// rechecked counts the records that a consumer saw before a cut, and that were looked for after it.
+func (c *campaign) rechecked() (n int) {
+	for _, k := range c.cs {
+		n += k.rechecked
 	}
 	return n
 }

@@ -13,7 +13,7 @@ import (
 
 // profile is what differs between the ordinary load and the heavy one.
 type profile struct {
-	topics     []topicPlan // beside those of plan
+	topics     []topicPlan // beside those of plan; each has a consumer
 	ringSizes  []int       // of the write-ahead log, one for each start: the load wraps them, and fills them at times
 	recycles   bool        // most cuts wait until segments have recycled files
 	imageBytes int64       // mkfs.xfs wants 300 MiB at least; the file has holes
@@ -24,12 +24,18 @@ var (
 
 	// The heavy load keeps about 10 MB in flight over 128 partitions, in batches of 16 KiB on average, and larger batches
 	// on a few more. Commit rounds then read bytes back, take several rounds of the ring, and flush some files directly.
+	// Consumers follow all of them. The segments of "long" live for long enough to be written past the page cache many
+	// times, both behind the ring and for their own flushes.
 	heavyLoad = profile{
-		topics:    []topicPlan{{"heavy", 128, 1, 13 << 10, 0, oneMiB}, {"large", 4, 1, 64 << 10, 0, oneMiB}},
+		topics: []topicPlan{
+			{"heavy", 128, 1, 13 << 10, 0, oneMiB}, {"large", 4, 1, 64 << 10, 0, oneMiB},
+			{"long", 4, 2, 48 << 10, 0, eightMiB},
+		},
 		ringSizes: []int{16 << 20, 32 << 20, 64 << 20, 128 << 20}, imageBytes: 4 << 30, recycles: true,
 	}
 
-	oneMiB = map[string]string{"internal.segment.bytes": "1048576", "retention.bytes": "1048576"}
+	oneMiB   = map[string]string{"internal.segment.bytes": "1048576", "retention.bytes": "1048576"}
+	eightMiB = map[string]string{"internal.segment.bytes": "8388608", "retention.bytes": "8388608"}
 )
 
 // recycledFiles counts the segment files that have old batches behind their end.

@@ -79,6 +79,7 @@ type content struct {
 // findings add up what the judge has seen.
 type findings struct {
 	lost, doubled int
+	gone          int      // records that a consumer saw
 	faults        []string // whatever breaks a promise, lost and doubled records included
 }
 

@@ -30,7 +30,7 @@ func main() {
 	seed := flag.Uint64("seed", uint64(time.Now().UnixNano()), "of what chance chooses; the timing is the machine's")
 	durability := flag.String("durability", "", "only this one: fsync or written")
 	keep := flag.String("keep", "", "an empty folder for the data directories of what fails")
-	heavy := flag.Bool("heavy", false, "add 10 MB in flight over 128 partitions; it needs 4 GiB of disk")
+	heavy := flag.Bool("heavy", false, "add 10 MB in flight over 128 partitions, and consumers; it needs 4 GiB of disk")
 	flag.Parse()
 	// Whoever started it may be killed alone; it then ends as by SIGTERM, and clears up.
 	if err := unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(syscall.SIGTERM), 0, 0, 0); err != nil {
@@ -102,6 +102,8 @@ func (c *campaign) verdict() error {
 		return fmt.Errorf("%s: none of %d cuts has needed a write-ahead log that had wrapped", name, c.busy)
 	case c.durability == "fsync" && len(c.faults) == 0 && c.busy >= 20 && c.profile.recycles && c.recycled == 0:
 		return fmt.Errorf("%s: none of %d cuts has met a recycled file", name, c.busy)
+	case c.durability == "fsync" && len(c.faults) == 0 && c.busy > 0 && len(c.cs) > 0 && c.rechecked() == 0:
+		return fmt.Errorf("%s: the consumers saw nothing before %d cuts", name, c.busy)
 	case c.proof || len(c.faults) == 0:
 		return nil
 	}
@@ -115,15 +117,15 @@ func (c *campaign) verdict() error {
 func table(out io.Writer, all []*campaign) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(w, "file system\tdurability\tcuts\tbusy\tring needed\twrapped\trecycled\t"+
-		"acknowledged\tlost\tdoubled\treported\tseconds\t")
+		"acknowledged\tlost\tdoubled\tconsumed\tgone\treported\tseconds\t")
 	for _, c := range all {
 		d := c.durability
 		if c.proof {
 			d += " judged as fsync"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%.0f\t\n",
+		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%.0f\t\n",
 			c.kind, d, c.done, c.busy, c.ring.needed, c.ring.lapped, c.recycled,
-			c.acknowledged(), c.lost, c.doubled, c.reported, c.took.Seconds())
+			c.acknowledged(), c.lost, c.doubled, c.rechecked(), c.gone, c.reported, c.took.Seconds())
 	}
 	w.Flush()
 }
