@@ -12,7 +12,8 @@ import (
 // EnsureQueue creates a queue for a topic, with the dead-letter topic dlq.QUEUE. Unless settings say otherwise, it
 // begins at the oldest record, and delivers each committed one up to 10 times, with a backoff that doubles from 5
 // seconds to 15 minutes. A queue that exists gets the given settings, and keeps its others and its progress.
-// Another topic than the queue's, or backoffs that together outlast the topic's retention, are [ErrInvalid].
+// Retention by time waits for the records that a new queue has not finished. Another topic than the queue's is
+// [ErrInvalid].
 func (db *DB) EnsureQueue(ctx context.Context, queue, topic string, settings map[string]string) error {
 	_, err := queueadmin.Ensure(ctx, db.caller, queue, topic, settings)
 	return err
@@ -47,7 +48,7 @@ type QueueInfo struct {
 	Dead    int64 // given up, and waiting for their dead letters to be written
 
 	// These are not.
-	Letters int64 // with a dead letter that can be redriven
+	Letters int64 // with a dead letter that was neither redriven nor dismissed
 	Dropped int64 // given up without one, since the last reset
 
 	// Workers counts the members, of which one DB is one. Waiting are those that wait for records.
@@ -68,13 +69,17 @@ func (db *DB) DescribeQueue(ctx context.Context, queue string) (QueueInfo, error
 		Workers: q.Workers, Waiting: q.Waiting, Settings: q.Settings}, nil
 }
 
-// Letter is a record that a queue has given up, and that [DB.Redrive] can deliver again.
+// Letter is a record that a queue has given up. It is open until [DB.Redrive] or [DB.Dismiss].
 type Letter struct {
 	At    Position // of the original
 	Count int      // of its last delivery
 
-	// Reason is empty for a parked record, and if the caller may not read the dead-letter topic.
+	// Reason is empty if the caller may not read the dead-letter topic, and for a parked record unless its due time is
+	// malformed.
 	Reason string
+
+	// Gone says that the original is deleted, so that only [DB.RedriveCopies] can deliver the record again.
+	Gone bool
 }
 
 // LetterOptions are the options of [DB.Letters]. The zero value chooses all.
@@ -86,8 +91,8 @@ type LetterOptions struct {
 	Limit int
 }
 
-// Letters lists the records that are parked or have a dead letter, as far as they still exist and have not been
-// redriven. It reads the whole dead-letter topic.
+// Letters lists the records that are parked or have an open dead letter, also if retention has deleted the original
+// since. It reads the whole dead-letter topic.
 func (db *DB) Letters(ctx context.Context, queue string, o LetterOptions) ([]Letter, error) {
 	plan, err := queueadmin.List(ctx, db.caller, queue, queueadmin.Filter(o))
 	if err != nil {
@@ -95,18 +100,15 @@ func (db *DB) Letters(ctx context.Context, queue string, o LetterOptions) ([]Let
 	}
 	out := make([]Letter, len(plan.Letters))
 	for i, l := range plan.Letters {
-		out[i] = Letter{Position{l.Topic, l.Partition, l.Offset}, l.Count, l.Reason}
+		out[i] = Letter{Position{l.Topic, l.Partition, l.Offset}, l.Count, l.Reason, l.Gone}
 	}
 	return out, nil
 }
 
 // Redrive delivers the records of these letters again, to this queue alone, each with a new allowance of deliveries. A
 // letter is redriven at most once, so the call is safe to repeat after any error. After nil, none of the letters waits.
+// A letter whose original is gone stays open, which is [ErrRejected] after the others are redriven.
 func (db *DB) Redrive(ctx context.Context, queue string, letters ...Letter) error {
-	chosen := make([]queueadmin.Letter, len(letters))
-	for i, l := range letters {
-		chosen[i] = queueadmin.Letter{Topic: l.At.Topic, Partition: l.At.Partition, Offset: l.At.Offset, Count: l.Count}
-	}
-	_, err := queueadmin.Redrive(ctx, db.caller, queue, chosen)
+	_, err := queueadmin.Redrive(ctx, db.caller, queue, chosenLetters(letters))
 	return err
 }

@@ -178,6 +178,13 @@ groups:
         annotations:
           summary: "a queue on {{ $labels.instance }} dropped records that no worker had finished: {{ $labels.cause }}"
           action: The log names the group and the offsets. Give the queue a dead-letter topic, or its topic a longer retention.
+      - alert: SekaliQueueHasLetters
+        expr: sekali_queue_open_letters + sekali_queue_parked_records > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "queue {{ $labels.group }} has given up {{ $value }} records, which wait for a decision"
+          action: sekali queue redrive lists them with their reasons. Redrive them, or close them with sekali queue dismiss.
       - alert: SekaliDeadLettersFail
         expr: rate(sekali_queue_dead_letter_failures_total[5m]) > 0
         for: 10m

@@ -9,7 +9,7 @@ import (
 
 // isClaim reports whether a commit is meant for a share group. No other group may take it for an offset.
 func (in *CommitIn) isClaim() bool {
-	return in.PID >= 0 && (in.Member.Member == share.ClaimMember || in.Member.Member == share.DeadMember)
+	return in.PID >= 0 && share.Claims(in.Member.Member)
 }
 
 // claim is commit for a share group: it reserves the receipts and appends them in one step (Q3).

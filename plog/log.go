@@ -159,6 +159,10 @@ type Options struct {
 	// Tier, if set, returns the mark of the partition's tier. It may be called under any lock, and must take none.
 	Tier func() TierMark
 
+	// Hold, if set, has a say in retention by time. It gets the ends of the segments or objects that have expired, which
+	// may be none, and returns the offset below which they may go. It must not block, nor call the log.
+	Hold func(expired []int64) (below int64)
+
 	// What the data directory knows; the files are the caller's. Unknown offsets are 0, an unknown LogStart is -1: the
 	// first segment then begins the log. A known one is exact, and a first segment above it is corruption.
 	Recovery, LogStart, Mark, FirstDirty int64

@@ -92,6 +92,7 @@ func (l *Log) retain(now int64) {
 		total -= segs[n].Size()
 		n++
 	}
+	n = unheld(l, &cfg, start, segs[:n])
 	n = Tiered(l).released(&cfg, segs[:n])
 	n = min(l.verdict.confirmed(l.o.Freshness, asOf, &cfg, start, segs[:n]), dropMax)
 	if n == 0 {

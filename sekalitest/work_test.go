@@ -218,10 +218,10 @@ func TestClaimedRecordsCanBeRejectedOrDelayed(t *testing.T) {
 	d.put(0, "a", "b")
 	r, abort := d.take("a:1 b:1"), errors.New("abort")
 	d.fails(d.db.ReleaseAfter(d.ctx, -1, r[1]), sekali.ErrInvalid)
-	d.fails(d.db.ReleaseAfter(d.ctx, 8*24*time.Hour, r[1]), sekali.ErrInvalid)
+	d.fails(d.db.ReleaseAfter(d.ctx, 11*365*24*time.Hour, r[1]), sekali.ErrInvalid)
 	d.fails(d.w.Transact(d.ctx, func(tx *sekali.Tx) error {
 		d.must(tx.Accept(d.ctx, r...), d.db.Renew(d.ctx, r...), d.db.RejectBecause(d.ctx, "bad", r[0]),
-			d.db.ReleaseAfter(d.ctx, time.Hour, r[1]))
+			d.db.ReleaseAfter(d.ctx, 30*24*time.Hour, r[1])) // retention waits for it
 		return abort
 	}), abort)
 	d.awaitQueue("a letter and a delay", func(q sekali.QueueInfo) bool { return q.Letters == 1 && q.Delayed == 1 })

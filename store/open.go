@@ -361,6 +361,9 @@ func (s *Store) openWith(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Re
 	o.NextProducerID = s.nextPID
 	o.Freshness = s.time.Freshness()
 	o.ProducerExpire = func() time.Duration { return s.tuning.Load().producerExpire }
+	if s.c.Hold != nil {
+		o.Hold = func(expired []int64) int64 { return s.c.Hold(p.tp.ID, p.tp.Partition, expired) }
+	}
 	if s.c.Events != nil {
 		o.Events = s.c.Events(p.tp)
 	}

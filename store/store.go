@@ -46,6 +46,9 @@ type Config struct {
 	Events   func(tp TP) plog.Events // may be called before Open returns
 	Notice   func(Notice)            // nil: none; must not block, nor call the store
 
+	// Hold, if set, is plog.Options.Hold for each partition. It may call GroupSettings and State.
+	Hold func(topic [16]byte, partition int32, expired []int64) (below int64)
+
 	MetaElsewhere   bool          // the metadata store is not in Dir: Lock does not look for its file
 	HoldTxns        bool          // who hears NoticeReopened reconciles, then plog.Log.HoldTxns(false)
 	NodeID          int32         // 0: as meta.properties says, else 1

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/term"
 
 	"sekali/internal/cli/confirm"
+	"sekali/internal/mirror/policy"
 	"sekali/internal/share"
 )
 
@@ -83,7 +84,7 @@ func positionsIn(groups ...*describedGroup) (all []confirm.Position) {
 		}
 
 		for _, o := range g.Offsets {
-			all = append(all, confirm.Position{Reader: reader, Next: o.Committed, Lag: o.Lag,
+			all = append(all, confirm.Position{Reader: reader, Next: o.Committed, Lag: o.Lag, Holds: g.holds,
 				Partition: confirm.Partition{Topic: o.Topic, Number: o.Partition}})
 		}
 	}
@@ -99,8 +100,15 @@ func allPositions(ctx context.Context, cl *kgo.Client) ([]confirm.Position, erro
 	groups, err := describeGroups(ctx, cl, nil)
 	for _, g := range groups {
 		g.discountDuplicates(ctx, cl)
+		g.holds = g.Type == share.Type && holdsRetention(ctx, cl, g.Group)
 	}
 	return positionsIn(groups...), err
+}
+
+// holdsRetention reports false too where the queue's settings cannot be read.
+func holdsRetention(ctx context.Context, cl *kgo.Client, queue string) bool {
+	settings, _ := policy.ReadQueue(ctx, cl, queue, false)
+	return strings.EqualFold(settings[share.HoldSetting], "true")
 }
 
 // unfinishedIn describes the records among those that go which a reader has not finished.

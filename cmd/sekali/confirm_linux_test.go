@@ -95,6 +95,18 @@ func TestATerminalIsAskedBeforeReadersLoseAnything(t *testing.T) {
 	}
 }
 
+func TestAShorterRetentionTakesNothingThatAQueueHolds(t *testing.T) {
+	x := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("pay", 1)))
+	x.feeds("a\nb\nc\n", exitOK, "produce pay")
+	x.must(strings.Fields("queue create payouts --topic pay")...)
+
+	_, screen := x.atTerminal("topic alter pay --set retention.ms=0 --set retention.bytes=1", no)
+	wantParts(t, screen, "queue payouts has not finished them", "nothing was changed")
+	if code, screen := x.atTerminal("topic alter pay --set retention.ms=0", no); code != exitOK {
+		t.Errorf("status %d:\n%s", code, screen)
+	}
+}
+
 func TestATrimTakesOnlyWhatWasShown(t *testing.T) {
 	x := withReaders(t, 1)
 	code, screen := x.atTerminal("topic trim pay --before end --execute", func() string {

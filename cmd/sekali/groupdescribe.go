@@ -39,6 +39,7 @@ type describedGroup struct {
 	Dropped int64 `json:"dropped,omitempty"` // of a queue
 	Parked  int64 `json:"parked,omitempty"`
 	dead    int64
+	holds   bool  // retention by time waits for it; only a survey fills it in
 	endsErr error // why the ends of some partitions are unknown
 }
 

@@ -18,6 +18,7 @@ type queueCmd struct {
 	List     queueListCmd     `cmd:"" aliases:"ls" help:"List the queues with their depth, workers and losses."`
 	Describe queueDescribeCmd `cmd:"" help:"Show the settings of queues, and their records in each partition."`
 	Redrive  queueRedriveCmd  `cmd:"" help:"Deliver dead or parked records again; only shows them without --execute."`
+	Dismiss  queueDismissCmd  `cmd:"" help:"Close dead letters without a delivery; only shows them without --execute."`
 	Delete   queueDeleteCmd   `cmd:"" aliases:"rm" help:"Delete queues without workers; their topics and settings stay."`
 }
 

@@ -57,9 +57,8 @@ func TestQueueCommandsRejectBadInput(t *testing.T) {
 	x.must(strings.Fields("group reset-offsets g -t t --to-earliest --execute")...)
 	for line, want := range map[string]string{
 		"create q -t none": "none", "create g -t t": "consumer group", "delete g": "consumer group",
-		"create q -t t --backoff=-1s": "negative", "create q -t t --backoff 8d": "retention",
+		"create q -t t --backoff=-1s":  "between 0 and",
 		"create q -t t --deliveries 1": "between 2 and 10,", "create q -t t -c foo=1": "foo",
-		"create q -t t --backoff 1d": "add up to 216h", "create q -t t -c sekali.share.backoff.ms=24h": "add up",
 		"create plain -t t": "needs the setting", "create a/b -t t": "dlq.a/b",
 		"create q -t t --dead-letter-topic failed": "must begin", "redrive q": "no queue", "redrive q --reason=": "empty",
 		"redrive q --offset 1": "--partition", "redrive q -p 0 --offset=": "empty",
@@ -137,6 +136,7 @@ func TestQueueCreatedAgainKeepsItsRecords(t *testing.T) {
 	invalid(db.EnsureQueue(ctx, "q", "u", nil), `reads topic "t"`)
 	receipt := takeOne(t, db).Receipt
 	x.refused("locked records (1)", "queue", "delete", "q", "--force")
+	x.must("group", "alter", "q", "--set", "sekali.share.hold.enable=false")
 	invalid(db.ReleaseAfter(ctx, 19*time.Hour, receipt), "is 14h")
 	ok(t, db.ReleaseAfter(ctx, 5*time.Hour, receipt))
 	x.must("group", "alter", "q", "--set", "sekali.share.backoff.ms=36000000")

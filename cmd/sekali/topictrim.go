@@ -106,6 +106,7 @@ func (c *topicTrimCmd) Run(io streams) error {
 			err = trimPartitions(ctx, adm, plan)
 		}
 		printGoing(io.err, plan)
+		noteOpenLetters(io, &c.clientFlags, c.Name)
 		var rows [][]string
 		for _, s := range plan {
 			rows = append(rows, s.row("trimmed", known(s.Start), known(s.NewStart), known(s.End)))

@@ -14,6 +14,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/metrics"
 	corenode "sekali/internal/node"
+	"sekali/internal/share/hold"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"
@@ -93,6 +94,8 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	c.Clock, c.Events, c.Notice, c.NodeID = s.clk, s.events, s.notice, s.cfg.NodeID
 	c.Conns, c.Import = s.door.count, s.importKafka
 	c.NewNodeID = new(s.cfg.NewNodeID())
+	s.holds = hold.New(s.clk, s.settings.Holders)
+	c.Hold = s.holds.Permit
 	if err := s.secureAll(); err != nil {
 		return SettingsError{err}
 	}
@@ -122,6 +125,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.settings.Spares().Coordinates = s.core.Shares().Coordinates
 	s.core.Watchers.Add(s.settings.Findings)
 	s.core.Watchers.Add(s.core.QueueFindings)
+	s.core.Watchers.Add(s.holds.Findings)
 	s.metrics.WatchTxns(s.engine.Txns(), s.clk)
 	s.metrics.WatchKept(metrics.OfTxns, s.engine.Txns().Kept)
 	s.metrics.WatchKept(metrics.OfGroups, s.engine.Groups().Kept)

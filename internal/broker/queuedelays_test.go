@@ -7,7 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"sekali/internal/cluster/status"
 	"sekali/internal/front"
+	"sekali/internal/front/queueadmin"
 	"sekali/internal/metrics/metricstest"
 	"sekali/internal/share"
 	"sekali/store"
@@ -54,4 +56,27 @@ func TestQueueShowsDelayedAndParkedRecords(t *testing.T) {
 	if features, err := n.store.Features(); !slices.Contains(features, store.FeatureQueueDelays) {
 		t.Error(features, err)
 	}
+}
+
+func TestQueueThatHoldsRetentionIsAFinding(t *testing.T) {
+	t.Parallel()
+	n, ctx := startNode(t), t.Context()
+	c := n.Front().As(front.Owner)
+	err := c.EnsureTopic(ctx, "t", 1, map[string]string{"retention.ms": "1"})
+	_, uncreated := queueadmin.Ensure(ctx, c, "q", "t", nil)
+	_, failed := c.Append(ctx, "t", []front.Record{{}}, front.AppendOptions{})
+	if err = errors.Join(err, uncreated, failed); err != nil {
+		t.Fatal(err)
+	}
+
+	holds := func() bool {
+		return slices.ContainsFunc(n.core.Findings(), func(f status.Finding) bool { return f.Kind == status.KindQueueHolds })
+	}
+	eventually(t, "the finding", holds)
+
+	taken, err := c.Take(ctx, "q", "t", front.TakeOptions{})
+	if err != nil || len(taken.Receipts) != 1 || c.Acknowledge(ctx, front.Accept, taken.Receipts...) != nil {
+		t.Fatalf("took %+v, %v", taken, err)
+	}
+	eventually(t, "its end", func() bool { return !holds() })
 }

@@ -31,6 +31,7 @@ import (
 	"sekali/internal/metrics/telemetry"
 	corenode "sekali/internal/node"
 	"sekali/internal/share/deadletter"
+	"sekali/internal/share/hold"
 	"sekali/internal/vfs"
 	"sekali/internal/web/admin"
 	"sekali/meta"
@@ -94,6 +95,7 @@ type Server struct {
 	listeners  []*listener
 	front      *front.Client
 	letters    *deadletter.Sender
+	holds      *hold.Keeper
 	importing  *queueImport // nil without share groups from Kafka
 	web        web
 
@@ -156,6 +158,7 @@ func (s *Server) Serve() error {
 	s.serveWeb()
 	s.goroutines.Go(s.letters.Run)
 	s.goroutines.Go(watchQueues(s))
+	s.goroutines.Go(func() { s.holds.Run(s.shareAPI.Holder(), s.stopped) })
 	if s.clustered {
 		s.goroutines.Go(func() { closeStuckConns(s) })
 	}

@@ -69,6 +69,7 @@ var webGuards = []struct {
 	{postQueue + "release", staleReceipts, 409, queueNeeds},
 	{postQueue + "reject", staleReceipts, 409, queueNeeds},
 	{postQueue + "renew", staleReceipts, 409, queueNeeds},
+	{postQueue + "dismiss", `{"letters": [{"topic": "t", "partition": 0, "offset": 0, "count": 1}]}`, 200, queueNeeds},
 	{postQueue + "redrive", `{"letters": [{"topic": "t", "partition": 0, "offset": 0, "count": 1}]}`, 200, queueNeeds},
 	{"GET /v1/queues/q/letters", "", 200, queueNeeds},
 	{"PUT /v1/queues/q", `{"topic": "t", "settings": {"sekali.share.backoff.ms": "1"}}`, 200,

@@ -162,7 +162,7 @@ func TestHTTPQueueDelaysAndRedrives(t *testing.T) {
 	_, w := startWebQueue(t)
 	with := func(receipt, more string) string { return fmt.Sprintf(`{"receipts": [%q], %s}`, receipt, more) }
 	w.want(404, "no queue", "GET"+queue, "")
-	w.want(400, "negative", "PUT"+queue, `{"topic": "t", "settings": {"sekali.share.backoff.ms": "-1"}}`)
+	w.want(400, "between 0 and", "PUT"+queue, `{"topic": "t", "settings": {"sekali.share.backoff.ms": "-1"}}`)
 	w.want(200, `"created":true`, "PUT"+queue, `{"topic": "t"}`)
 	w.want(200, `"created":false`, "PUT"+queue, `{"topic": "t", "settings": {"sekali.share.backoff.ms": "0"}}`)
 	w.want(400, "neither", produceT, `{"records": [{"headers": [{"key": "sekali-not-before", "value": "soon"}]}]}`)
@@ -170,8 +170,7 @@ func TestHTTPQueueDelaysAndRedrives(t *testing.T) {
 	a := w.take("a", 1)
 	w.want(400, "delay_ms", postQueue+"release", with(a, `"delay_ms": -1`))
 	w.want(400, "delay_ms", postQueue+"accept", with(a, `"delay_ms": 1`))
-	w.want(400, "retention", postQueue+"release", with(a, `"delay_ms": 9999999999`))
-	w.want(200, "{}", postQueue+"release", with(a, `"delay_ms": 3600000`))
+	w.want(200, "{}", postQueue+"release", with(a, `"delay_ms": 9999999999`)) // retention waits for it
 	for _, value := range []string{"b", "c"} {
 		w.want(200, "{}", postQueue+"reject", with(w.take(value, 1), `"reason": "closed"`))
 	}
@@ -185,4 +184,35 @@ func TestHTTPQueueDelaysAndRedrives(t *testing.T) {
 	w.want(200, "{}", postQueue+"accept", receiptsBody(w.take("b", 2)))
 	w.want(200, "{}", postQueue+"redrive", letters+"}")
 	w.want(200, `"records":[]`, postQueue+"take", `{"topic": "t"}`)
+}
+
+func TestHTTPLettersOutliveTheirOriginals(t *testing.T) {
+	const queue = " /v1/queues/q"
+	n, w := startWebQueue(t)
+	w.want(200, `"created":true`, "PUT"+queue, `{"topic": "t"}`)
+	for _, value := range []string{"a", "b"} {
+		w.want(200, "{}", postQueue+"reject", receiptsBody(w.take(value, 1)))
+	}
+	eventually(t, "two letters", func() bool {
+		return strings.Contains(w.want(200, "", "GET"+queue, "").body, `"letters":2`)
+	})
+	if err := n.Front().As(front.Owner).Trim(t.Context(), front.Position{Topic: "t", Offset: 2}); err != nil {
+		t.Fatal(err)
+	}
+
+	w.want(200, `"gone":true`, "GET"+queue+"/letters", "")
+	if got := metricstest.Scrape(t, n.metrics.Registry())[`sekali_queue_open_letters{group="q"}`]; got != 2 {
+		t.Errorf("the metric counts %v open letters", got)
+	}
+
+	const letter = `{"letters": [{"topic": "t", "partition": 0, "offset": %d, "count": 1, "gone": true}]%s}`
+	w.want(422, "originals are gone", postQueue+"redrive", fmt.Sprintf(letter, 0, ""))
+	w.want(400, "copy", postQueue+"dismiss", fmt.Sprintf(letter, 1, `, "copy": true`))
+	for range 2 {
+		w.want(200, "{}", postQueue+"redrive", fmt.Sprintf(letter, 0, `, "copy": true, "readers": ["audit"]`))
+		w.want(200, "{}", postQueue+"dismiss", fmt.Sprintf(letter, 1, ""))
+	}
+	w.want(200, `"letters":[]`, "GET"+queue+"/letters", "")
+	w.take("c", 1)
+	w.want(200, `"value":"a","headers":[{"name":"sekali-redriven"`, postQueue+"take", `{"topic": "t"}`)
 }

@@ -74,7 +74,7 @@ func TestGapsNeedAnIntactBatch(t *testing.T) {
 }
 
 func TestCheckNotBefore(t *testing.T) {
-	const now = 1000
+	const now = 1_700_000_001_000
 	brief, old := Topic{RetentionMs: 700, Delays: true}, Topic{RetentionMs: -1}
 	for _, c := range []struct {
 		topic     Topic
@@ -82,8 +82,9 @@ func TestCheckNotBefore(t *testing.T) {
 		timestamp int64
 		ok        bool
 	}{
-		{brief, "1700", now, true}, {brief, "1701", now, false}, {brief, "1700", now - 1, false}, {brief, "1000", 0, true},
-		{brief, "-1", now, false}, {old, "1001", now, false}, {old, "1000", now, true},
+		{brief, "1700000001700", now, true}, {brief, "1700000001701", now, false},
+		{brief, "1700000001700", now - 1, false}, {brief, "1700000001000", 0, true}, {brief, "-1", now, false},
+		{old, "1700000001001", now, false}, {old, "1700000001000", now, true}, {brief, "1700003600", now, false},
 	} {
 		if err := c.topic.CheckNotBefore([]byte(c.due), c.timestamp, now); (err == nil) != c.ok {
 			t.Errorf("%+v: %v", c, err)

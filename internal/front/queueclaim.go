@@ -29,6 +29,11 @@ func (tx *Tx) AcceptDead(ctx context.Context, receipts ...Receipt) error {
 	return tx.accept(ctx, share.DeadMember, receipts)
 }
 
+// AcceptLetters is Accept for open letters, which the commit closes.
+func (tx *Tx) AcceptLetters(ctx context.Context, receipts ...Receipt) error {
+	return tx.accept(ctx, share.LetterMember, receipts)
+}
+
 func (tx *Tx) accept(ctx context.Context, member string, receipts []Receipt) error {
 	t := tx.t
 	t.mu.Lock()

@@ -42,8 +42,8 @@ func (t *Topic) CheckNotBefore(value []byte, timestamp, now int64) error {
 	if !t.Delays {
 		return errors.New("queues would deliver it at once, because delays need feature level 5; upgrade every node")
 	}
-	if t.RetentionMs < 0 {
-		timestamp = now
+	if t.RetentionMs < 0 || t.Held {
+		return share.CheckDelay(due-now, -1)
 	}
 	return share.CheckDelay(max(due-timestamp, 0), t.RetentionMs)
 }

@@ -29,6 +29,7 @@ type Topic struct {
 	BatchBytesMax int32
 	RetentionMs   int64 // -1: the timestamp that a writer gives deletes no record, or the node does not tell
 	Delays        bool  // queues obey share.NotBeforeHeader
+	Held          bool  // retention by time waits for a queue
 	QueueRules    bool  // queues take share.Level6Settings
 }
 
@@ -57,6 +58,7 @@ func describe(t *kmsg.MetadataResponseTopic) (Topic, bool) {
 		Dedup: Dedup{set.WindowMs, set.IDHeader, set.PerPartition}, Partitions: make([]Partition, len(t.Partitions))}
 	out.RetentionMs, out.Delays = fronttag.RetentionOf(&t.UnknownTags), fronttag.Delays(&t.UnknownTags)
 	out.QueueRules = fronttag.QueueRules(&t.UnknownTags)
+	out.Held = fronttag.QueueHold(&t.UnknownTags)
 	for i, p := range t.Partitions { // a sekali broker lists them in order
 		out.Partitions[i] = Partition{p.Leader, p.Replicas, p.ISR}
 	}

@@ -33,8 +33,10 @@ var queueFigures = []struct {
 		func(q *queueSums) float64 { return float64(q.Delayed) }},
 	{"sekali_queue_parked_records", "Records without a dead letter that wait for a redrive.",
 		func(q *queueSums) float64 { return float64(q.Parked) }},
-	{"sekali_queue_dead_records", "Records that have or await a dead letter, and were not redriven.",
+	{"sekali_queue_dead_records", "Records that have or await a dead letter, and were neither redriven nor dismissed.",
 		func(q *queueSums) float64 { return float64(q.Dead + q.Lettered) }},
+	{"sekali_queue_open_letters", "Dead letters that were neither redriven nor dismissed.",
+		func(q *queueSums) float64 { return float64(q.Lettered) }},
 	{"sekali_queue_lost_records", "Records that were dropped since the last reset.",
 		func(q *queueSums) float64 { return float64(q.Dropped) }},
 	{"sekali_queue_waiting_workers", "Members that wait for records.",
@@ -68,7 +70,7 @@ func (m *Metrics) WatchQueues(q *queues.Service, s *store.Store, leaders func() 
 	redelivered := m.counter("sekali_queue_redeliveries_total", "Deliveries of records that had been delivered before.")
 	rejected := m.counter("sekali_queue_claims_rejected_total", "Rejected attempts to accept records in a transaction.")
 	dropped := m.vec("sekali_queue_dropped_records_total", "Records that queues gave up without a dead letter.", "cause")
-	for _, cause := range []share.Cause{share.Rejected, share.DeliveryLimit, share.Retention} {
+	for _, cause := range []share.Cause{share.Rejected, share.DeliveryLimit, share.Retention, share.Compaction} {
 		dropped.WithLabelValues(cause.String()) // an alert sees no increase in a series that is new
 	}
 	q.Hook(func(h *queues.Hooks) {

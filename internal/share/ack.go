@@ -41,7 +41,9 @@ func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) er
 			}
 			p.remark(r, &a, set)
 			switch a.Type {
-			case Gap, Accept:
+			case Gap:
+				p.finishEmpty(r, set)
+			case Accept:
 				p.set(r, done)
 			case Release:
 				p.fail(r, set)

@@ -13,6 +13,9 @@ type Call struct {
 	Load       Load  // of the worker
 	Parts      []Part
 	Worker     Worker // with a session, only the ID of its member
+
+	// Retention makes the call ask what is finished, and neither fetch nor acknowledge. It needs feature level 6.
+	Retention bool
 }
 
 // Worker is who takes records without a session. The zero value is unknown: a leader of 0.3.0 does not tell.
@@ -40,6 +43,13 @@ type Part struct {
 	Keyed                  bool        // Keys has every record of the Outline
 	Keys                   []RecordKey // ascending
 	Answer                 Question    // the last reply's Ask, with its Offset
+
+	Compacted Compacted
+	Holes     []Span // ascending; the offsets of the Outline that are in no batch, or in one without records
+
+	// Expired is where retention by time would like the log to start. A call with Retention has it beside the offsets
+	// and the Answer.
+	Expired int64
 }
 
 // Ack acknowledges receipts.
@@ -132,6 +142,7 @@ type PartReply struct {
 	Last        Last
 	Ready       bool     // of a dry call: records could be granted
 	Ask         Question // call again with the answer
+	Start       int64    // of a call with Retention: the offsets below it are finished
 
 	Next    int64 // the next outline should begin here; -1: none is wanted
 	Ahead   int64 // available offsets below Next; if they are too few for the next call, it should bring an outline

@@ -100,7 +100,7 @@ func (p *Partition) Claimable(receipts []Span, dead bool) (ok, staged bool) {
 // the claim.
 func (p *Partition) Stage(receipts []Span) {
 	for _, s := range receipts {
-		p.reach(s)
+		p.reach(s, s.Count)
 		p.runs.edit(s, func(r *run) {
 			if r.claims++; r.Count < s.Count && r.state != done {
 				r.Count, r.state = s.Count, acquired
@@ -143,7 +143,7 @@ func (p *Partition) unstage(receipts []Span, freed func(*run)) {
 // Finish makes the records of a committed claim done, whatever their state (Q5).
 func (p *Partition) Finish(receipts []Span) {
 	for _, s := range receipts {
-		p.reach(s)
+		p.reach(s, s.Count)
 		p.runs.edit(s, func(r *run) { p.set(r, done) })
 	}
 	p.runs.compact()
@@ -154,7 +154,7 @@ func (p *Partition) Finish(receipts []Span) {
 func (p *Partition) Letter(receipts []Span) {
 	p.extensible = true
 	for _, s := range receipts {
-		p.reach(s)
+		p.reach(s, s.Count-1) // with the same count, the shelf has the letter already
 		p.runs.edit(s, func(r *run) {
 			if s.Count == CountMax {
 				p.set(r, done)
@@ -167,11 +167,12 @@ func (p *Partition) Letter(receipts []Span) {
 	p.runs.compact()
 }
 
-// reach gives runs to claimed records that a state from before their delivery has elsewhere.
-func (p *Partition) reach(s Span) {
+// reach gives runs to claimed records that are elsewhere with at most this count: open letters, or any record in a
+// state from before its delivery.
+func (p *Partition) reach(s Span, count int16) {
 	p.extend(s.Last + 1)
 	p.unhold(s)
-	if _, offsets := p.runs.overlapping(s); offsets < s.Len() && p.shelf.has(Span{s.First, s.Last, s.Count - 1}) {
+	if _, offsets := p.runs.overlapping(s); offsets < s.Len() && p.shelf.has(Span{s.First, s.Last, count}) {
 		p.unshelve()
 	}
 }

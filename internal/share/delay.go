@@ -51,18 +51,33 @@ func formatWaiting(all []Waiting) string {
 	return strings.Join(items, ",")
 }
 
-// ParseNotBefore reads the value of a NotBeforeHeader, and returns milliseconds since 1970.
+// dueMin is the earliest due time but 0. It lies in 1973, and in the year 5138 if it is read as seconds.
+const dueMin = 100_000_000_000
+
+// ParseNotBefore reads the value of a NotBeforeHeader, and returns milliseconds since 1970. A time that was long past
+// before any queue existed is an error, because it was meant in another unit and would pass for due. 0 means at once.
 func ParseNotBefore(value []byte) (int64, error) {
-	if text := string(value[:min(len(value), 64)]); len(text) == len(value) {
-		if ms, err := strconv.ParseUint(text, 10, 48); err == nil {
-			return int64(ms), nil
-		}
-		if t, err := time.Parse(time.RFC3339, text); err == nil && t.Unix() >= 0 {
-			return t.Add(time.Millisecond - 1).UnixMilli(), nil
-		}
+	ms, ok := parseTime(value)
+	switch {
+	case !ok:
+		return 0, fmt.Errorf("the header %s is %.64q, which is neither milliseconds since 1970 nor a time such as "+
+			"2030-01-31T09:00:00Z", NotBeforeHeader, value)
+	case 0 < ms && ms < dueMin:
+		return 0, fmt.Errorf("the header %s is %q, which lies in %d; it needs milliseconds since 1970, not seconds or "+
+			"a delay", NotBeforeHeader, value, time.UnixMilli(ms).UTC().Year())
 	}
-	return 0, fmt.Errorf("the header %s is %.64q, which is neither milliseconds since 1970 nor a time such as "+
-		"2030-01-31T09:00:00Z", NotBeforeHeader, value)
+	return ms, nil
+}
+
+func parseTime(value []byte) (ms int64, ok bool) {
+	if len(value) > 64 {
+		return 0, false
+	}
+	if n, err := strconv.ParseUint(string(value), 10, 48); err == nil {
+		return int64(n), true
+	}
+	t, err := time.Parse(time.RFC3339, string(value))
+	return t.Add(time.Millisecond - 1).UnixMilli(), err == nil && t.Unix() >= 0
 }
 
 // CheckDelay returns why a record may not wait so long in a topic with this retention.ms, which is negative for none.
@@ -74,7 +89,7 @@ func CheckDelay(ms, retentionMs int64) error {
 		return errors.New("the delay is longer than 10 years")
 	case retentionMs >= 0 && ms > retentionMs:
 		return fmt.Errorf("the delay of %v is longer than the topic's retention.ms of %v, so the record would be "+
-			"deleted first", time.Duration(ms)*time.Millisecond, time.Duration(retentionMs)*time.Millisecond)
+			"deleted first; %s", time.Duration(ms)*time.Millisecond, time.Duration(retentionMs)*time.Millisecond, HoldAdvice)
 	}
 	return nil
 }
@@ -85,18 +100,6 @@ func (s *Settings) BackoffSpan() (sum time.Duration) {
 		sum = min(sum+s.backoff(failures), DelayMax)
 	}
 	return sum
-}
-
-// BackoffAdvice is the remedy for an error of CheckBackoffSpan.
-const BackoffAdvice = "raise the topic's retention.ms, or give the queue a shorter backoff or fewer deliveries"
-
-// CheckBackoffSpan is CheckDelay for a BackoffSpan.
-func CheckBackoffSpan(span time.Duration, retentionMs int64) error {
-	if retentionMs < 0 || span.Milliseconds() <= retentionMs {
-		return nil
-	}
-	return fmt.Errorf("the backoffs add up to %v, but the topic's retention.ms is %v, so a record that keeps failing "+
-		"would be deleted before its last delivery", span, time.Duration(retentionMs)*time.Millisecond)
 }
 
 // EncodeWaiting returns the bytes of a list that is disjoint and ascending.

@@ -8,6 +8,7 @@
 //	share/queues      the coordinator: members, timers, claims, and writes to __consumer_offsets
 //	share/serve       the leader: sessions, reads of the log, and fetches that wait
 //	share/watch       reads timestamps, for the age of a queue and for warnings about retention
+//	share/hold        the leader: makes retention by time wait for what the coordinator has not finished
 //	share/reset       requests that set a queue's progress, or redrive its records
 //	share/spare       a second copy of where each group has started, in the metadata
 //	share/kafkastate  converts the share groups of an imported Kafka

@@ -21,7 +21,7 @@ import (
 //
 //	delayed    until a time that its header, its worker or the backoff has set
 //	parked     until a redrive
-//	lettered   until a redrive; it has its dead letter, and counts as done meanwhile
+//	lettered   until a redrive or a dismissal; it has its dead letter, and counts as done meanwhile
 //	resting    for a pause after the delivery limit, if nobody has chosen what becomes of it, or after a failure on a
 //	           full disk; a load ends that
 //
@@ -41,7 +41,8 @@ type Partition struct {
 	outline       []Batch
 	times         []Waiting // the Times of the outlines
 	dropped       int64     // Progress.Dropped
-	extensible    bool      // Settings.Delays has held; until then, times and reasons are not stored
+	compaction    compaction
+	extensible    bool // Settings.Delays has held; until then, times and reasons are not stored
 
 	blocked    bool // a full window has stopped a grant
 	backingOff []backingOff
@@ -61,6 +62,7 @@ type Effects struct {
 // NewPartition returns a state with the Start, Done and Waiting of from, which must be Valid.
 func NewPartition(from Progress, incarnation int64) *Partition {
 	p := &Partition{TP: from.TP, incarnation: incarnation, epoch: -1, end: from.Start}
+	p.compaction.fresh = true
 	p.Continue(from)
 	return p
 }
@@ -268,34 +270,6 @@ func (p *Partition) Isolate(committed bool) {
 	}
 	p.committed, p.effects.Changed = committed, true
 	p.unlearn()
-}
-
-// Trim drops the available records below the log start. Dead ones still get their letters.
-func (p *Partition) Trim(logStart int64) {
-	p.extend(logStart)
-	p.trimOrder(logStart)
-	p.runs.edit(Span{Last: logStart - 1}, func(r *run) {
-		if r.is(available) {
-			p.outlive(r)
-		}
-	})
-	for _, w := range p.shelf.trim(logStart) {
-		p.outlive(new(runOf(w)))
-	}
-}
-
-// outlive ends a record that retention has deleted. One that has its letter is no loss.
-func (p *Partition) outlive(r *run) {
-	if r.due == Lettered {
-		p.set(r, done)
-	} else {
-		p.drop(r, Failed{Span: r.Span, Cause: Retention})
-	}
-}
-
-func (p *Partition) drop(r *run, why Failed) {
-	p.effects.Dropped, p.dropped = append(p.effects.Dropped, why), p.dropped+why.Len()
-	p.set(r, done)
 }
 
 // Settle deals with the dead records if the group has no topic for them, and returns the effects since the last call.

@@ -54,10 +54,13 @@ const (
 	Rejected      Cause = iota // by a worker
 	DeliveryLimit              // its last delivery failed
 	Retention                  // the log start has passed it
+	Compaction                 // its offset has been emptied
 )
 
 // String is the cause as the label of a metric.
-func (c Cause) String() string { return [...]string{"rejected", "delivery_limit", "retention"}[c] }
+func (c Cause) String() string {
+	return [...]string{"rejected", "delivery_limit", "retention", "compaction"}[c]
+}
 
 // Failed are records that no worker has accepted, and that are not delivered again.
 type Failed struct {
@@ -86,6 +89,7 @@ type Settings struct {
 	Paused        bool          // [sekali.share.paused] no record is granted
 	Topic         string        // [sekali.share.topic] the only one that the queue may begin; empty: any
 	Parks         bool          // [sekali.share.park.enable] a record that the limit would drop is parked
+	Holds         bool          // [sekali.share.hold.enable] retention by time waits for unfinished records
 	Ordered       bool          // [sekali.share.ordered] records with the same key are delivered one after the other
 	PassLetters   bool          // [sekali.share.ordered.pass.letters] a key goes on behind a record that was given up
 

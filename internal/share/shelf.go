@@ -17,7 +17,7 @@ type shelf struct {
 	bounds
 	pages    pageHeap
 	bySerial map[int64]*page
-	lowest   int64   // no record has a lower offset
+	lowest   int64   // a trim up to here would change nothing
 	bytes    int     // of the pages
 	touched  []int64 // the serials of pages that were added or removed since the last Settle
 }
@@ -170,15 +170,23 @@ func (s *shelf) take(most int64) shelved {
 	return e
 }
 
-// trim removes and returns the records below an offset.
-func (s *shelf) trim(floor int64) []Waiting {
+// trim removes and returns the records below an offset. A floor cannot spare some of them, so it does nothing and
+// reports false if there is something to change beside a letter, which must stay.
+func (s *shelf) trim(floor int64) (gone []Waiting, ok bool) {
 	if floor <= s.lowest {
-		return nil
+		return nil, true
 	}
-	gone := slices.Collect(s.within(Span{Last: floor - 1}))
-	if s.lowest = floor; len(gone) == 0 {
-		return nil
+
+	gone = slices.Collect(s.within(Span{Last: floor - 1}))
+	if !slices.ContainsFunc(gone, func(w Waiting) bool { return !w.Gone() }) {
+		s.lowest = floor
+		return nil, true
 	}
+	if slices.ContainsFunc(gone, func(w Waiting) bool { return w.Due == Lettered }) {
+		return nil, false
+	}
+
+	s.lowest = floor
 	for _, w := range gone {
 		s.records -= w.Len()
 	}
@@ -191,7 +199,7 @@ func (s *shelf) trim(floor int64) []Waiting {
 		return true
 	})
 	heap.Init(&s.pages)
-	return gone
+	return gone, true
 }
 
 // within yields the records in a span, in no order.

@@ -197,37 +197,3 @@ func (p *Partition) overlay(top runs) {
 		p.runs, p.effects.Changed = p.runs.overlaid(top), true
 	}
 }
-
-// Redrive makes those of the chosen records available that have used up their deliveries or have a dead letter, and
-// returns them as they were, in at most RedriveMax spans. A count other than 0 chooses only records with that count.
-// Counts go on rising (Q2), so such an order takes effect once, however often it is sent (Q10).
-func (p *Partition) Redrive(chosen []Span, dry bool, set *Settings) (found []Waiting) {
-	if len(chosen) == 0 {
-		return nil
-	}
-	all := p.runs.overlaid(p.shelf.runs(Span{First: chosen[0].First, Last: chosen[len(chosen)-1].Last}))
-	var again runs
-	shelved := false
-	for _, s := range chosen {
-		some, _ := all.overlapping(s)
-		for _, r := range some {
-			if r.due < Parked && !r.rests() || s.Count != 0 && s.Count != r.Count || len(found) == RedriveMax {
-				continue
-			}
-			r.First, r.Last, r.due = max(r.First, s.First), min(r.Last, s.Last), max(r.due, Parked)
-			_, inRuns := p.runs.overlapping(r.Span)
-			found, shelved = append(found, r.waiting()), shelved || inRuns == 0
-			again = append(again, runOf(Waiting{r.Span, max(set.Wall, p.shelf.takenDue+1), r.Count}))
-		}
-	}
-	if dry {
-		return found
-	}
-	if shelved {
-		p.unshelve()
-	}
-	p.overlay(again)
-	p.order.redriven(again)
-	p.effects.Freed = true
-	return found
-}

@@ -15,6 +15,7 @@ type fate struct {
 	due          int64
 	count, base  int16
 	locked, done bool
+	gone         bool // its original is deleted
 }
 
 // timedModel is a queue with so many waiting records that most are on the shelf, and its journal.
@@ -146,7 +147,7 @@ func (m *timedModel) redrive() {
 	}
 	m.set.Wall++
 	m.each(s, func(f *fate) {
-		if !f.done && f.due >= Parked {
+		if !f.done && f.due >= Parked && !f.gone {
 			f.due, f.base, records = m.set.Wall, f.count, records-1
 		}
 	})
@@ -155,13 +156,60 @@ func (m *timedModel) redrive() {
 	}
 }
 
+// close dismisses some records, or claims letters as the redrive of their copies does.
+func (m *timedModel) close() {
+	first := m.Int64N(300)
+	for _, w := range m.p.Redrive([]Span{{First: first, Last: first + m.Int64N(20)}}, true, &m.set) {
+		claim, closes := []Span{w.Span}, true
+		if ok, _ := m.p.LettersClaimable(claim); ok != (w.Due == Lettered) {
+			m.Fatalf("%+v can be claimed: %v", w, ok)
+		}
+
+		if w.Due == Lettered && m.IntN(2) == 0 {
+			closes = m.claimLetters(claim)
+		} else if found := m.p.Dismiss(claim); len(found) == 0 {
+			m.Fatalf("%+v cannot be dismissed", w)
+		}
+
+		m.settle()
+		m.each(w.Span, func(f *fate) { f.done = closes })
+	}
+}
+
+// claimLetters reports whether the transaction has committed. The coordinator may change before its marker.
+func (m *timedModel) claimLetters(claim []Span) (commit bool) {
+	m.p.Stage(claim)
+	if m.IntN(2) == 0 {
+		m.p = m.journal.Groups()[0].Partitions[TP{}]
+		m.p.Relock(time.Hour)
+		m.p.Stage(claim)
+	}
+	if found := append(m.p.Dismiss(claim), m.p.Redrive(claim, false, &m.set)...); found != nil {
+		m.Fatalf("%v is closed beside its claim", found)
+	}
+
+	commit = m.IntN(2) == 0
+	m.p.Decide(claim, commit, &m.set)
+	return commit
+}
+
+// yield lets retention by time ask for some offsets, which must cost no unfinished record.
+func (m *timedModel) yield() {
+	expired := m.Int64N(int64(len(m.fates)))
+	want := slices.IndexFunc(append(m.fates, fate{}), func(f fate) bool { return !f.done && f.due != Lettered })
+	if start := m.p.Yield(expired, &m.set); start != int64(want) {
+		m.Fatalf("retention may delete below %d, want %d", start, want)
+	}
+	m.each(Span{Last: min(expired, int64(want)) - 1}, func(f *fate) { f.gone = true })
+}
+
 func (m *timedModel) trim() {
 	m.p.Trim(m.logStart)
 	m.each(Span{Last: m.logStart - 1}, func(f *fate) {
+		f.gone = true
 		if !f.done && !f.locked && f.due != Lettered {
-			m.dropped++
+			f.done, m.dropped = true, m.dropped+1
 		}
-		f.done = !f.locked
 	})
 }
 
@@ -186,11 +234,15 @@ func (m *timedModel) settle() {
 func (m *timedModel) compare() {
 	end := int64(len(m.fates))
 	want, lag := Progress{Start: end, Dropped: m.dropped}, int64(0)
+	open := m.p.withShelf([]Span{everything})
 	for i, f := range m.fates {
 		switch at := int64(i); {
 		case f.done:
 		case f.due == Lettered:
 			want.Lettered++
+			if w, _ := open.overlapping(Span{First: at, Last: at}); len(w) != 1 || w[0].waiting().Gone() != f.gone {
+				m.Fatalf("the letter of offset %d is %+v, want %+v", at, w, f)
+			}
 		default:
 			want.Start, lag, want.Parked = min(want.Start, at), lag+1, want.Parked+bitIf(f.due == Parked, 1)
 			want.Delayed += bitIf(m.set.Wall < f.due && f.due < Parked && at < m.p.end, 1)
@@ -216,7 +268,11 @@ func TestModelOfWaitingRecords(t *testing.T) {
 	for seed = range *seeds / 5 {
 		m := newTimedModel(t, seed)
 		for m.settle(); m.set.Wall < 1e6+50_000; m.compare() {
-			switch n := m.IntN(10); {
+			switch n := m.IntN(12); {
+			case n == 11:
+				m.close()
+			case n == 10:
+				m.yield()
 			case n < 4:
 				m.fetch()
 			case n < 6:
@@ -238,6 +294,20 @@ func TestModelOfWaitingRecords(t *testing.T) {
 	}
 	if pagedLoads == 0 {
 		t.Error("no load has read a page")
+	}
+}
+
+func TestLetterThatHoldsItsKeyHoldsRetention(t *testing.T) {
+	letter := Span{First: 3, Last: 3, Count: 1}
+	for _, c := range []struct {
+		set   Settings
+		start int64
+	}{{Settings{}, 9}, {Settings{Ordered: true, PassLetters: true}, 9}, {Settings{Ordered: true}, 3}} {
+		p := NewPartition(Progress{Start: 9, Waiting: []Waiting{{Span: letter, Due: Lettered}}}, 1)
+		start := p.Yield(9, &c.set)
+		if redriven := p.Redrive([]Span{letter}, false, &c.set); start != c.start || (redriven != nil) != (start == 3) {
+			t.Errorf("%+v: retention may delete below %d, and a redrive finds %v", c.set, start, redriven)
+		}
 	}
 }
 
@@ -342,7 +412,8 @@ func TestBackoffDoubles(t *testing.T) {
 
 func TestParseNotBefore(t *testing.T) {
 	for text, want := range map[string]int64{
-		"0": 0, "1700000000123": 1700000000123, "1970-01-01T01:00:01.0001+01:00": 1001, "": -1, "-5": -1, "5s": -1,
+		"0": 0, "1700000000123": 1700000000123, "2001-09-09T02:46:41.0001+01:00": 1000000001001,
+		"1700003600": -1, "3600000": -1, "1970-01-20T16:13:23Z": -1, "1700000000123.4": -1, "": -1, "-5": -1, "5s": -1,
 		" 5": -1, "1700000000123456": -1, "1969-12-31T00:00:00Z": -1, "2030-01-31": -1,
 	} {
 		if got, err := ParseNotBefore([]byte(text)); err != nil != (want < 0) || got != max(want, 0) {

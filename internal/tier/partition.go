@@ -40,6 +40,10 @@ type view struct {
 	key    tierformat.Key
 	exists bool          // the key
 	lost   plog.TierMark // what the disk knows of a tier that the key has forgotten, or zero
+
+	// What retention by time has last asked of the log's hold, and the offset below which it has relied on the answer.
+	asked     []int64
+	permitted int64
 }
 
 // look uses the given state, or else reads the current one. It does that after the survey, so that a local start above

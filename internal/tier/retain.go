@@ -2,6 +2,7 @@ package tier
 
 import (
 	"context"
+	"slices"
 
 	"sekali/internal/tier/tierformat"
 	"sekali/plog"
@@ -85,7 +86,8 @@ func (t *Tier) confirmPolicy(ctx context.Context, p Partition, v *view) error {
 	}
 
 	policy, _, err := p.Lead(v.state)
-	if err == nil && policy != v.policy {
+	newlyHeld := v.permitted > 0 && plog.Tiered(v.log).Permit(v.asked) < v.permitted
+	if err == nil && (policy != v.policy || newlyHeld) {
 		return errChanged
 	}
 	return err
@@ -117,19 +119,48 @@ func (v *view) retained(extents []tierformat.Extent) tierformat.Key {
 	for _, s := range v.above() {
 		extents = append(extents, tierformat.Extent{Next: s.Next, Bytes: s.Size, Written: s.Written})
 	}
+
+	ends, byTime := v.expired(extents)
+	permit := plog.Tiered(v.log).Permit(byTime)
+	v.asked, v.permitted = byTime, 0
+
+	start := v.key.Start
+	for _, end := range ends {
+		if _, timed := slices.BinarySearch(byTime, end); timed && end > permit {
+			break
+		} else if timed {
+			v.permitted = end
+		}
+		start = end
+	}
+	return v.key.From(start)
+}
+
+// expired returns the ends of the first extents that have expired, and those of them that are within the size limit.
+func (v *view) expired(extents []tierformat.Extent) (ends, byTime []int64) {
 	start, newer := v.key.Start, int64(0)
 	for _, e := range extents {
 		newer += e.Bytes
 	}
+
 	for _, e := range extents {
 		newer -= e.Bytes
-		expired := c.RetainBytes >= 0 && newer >= c.RetainBytes || v.local.Ages.Outlived(e.Written, c.RetainMs)
-		if e.Next > start && (!expired || e.Next > v.local.Keep) {
+		if e.Next <= start {
+			continue
+		}
+
+		oversize := v.policy.RetainBytes >= 0 && newer >= v.policy.RetainBytes
+		expired := oversize || v.local.Ages.Outlived(e.Written, v.policy.RetainMs)
+		if !expired || e.Next > v.local.Keep {
 			break
 		}
-		start = max(start, e.Next)
+
+		start, ends = e.Next, append(ends, e.Next)
+		if !oversize {
+			byTime = append(byTime, e.Next)
+		}
 	}
-	return v.key.From(start)
+	return ends, byTime
 }
 
 // above returns the segments with offsets above the tier end. The size of the first leaves out what the tier has of it.

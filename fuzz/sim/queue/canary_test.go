@@ -33,7 +33,11 @@ var plants = []struct{ rule, name, test, file, right, wrong string }{
 	{"Q9", "a load forgets times", "OneNode", "state.go", "s.runs = append(s.runs, run{span, st})",
 		"if PLANT && st.due < Parked { st.due = 0 }; @"},
 	{"Q9", "a release loses its delay", "OneNode", "ack.go", "a.HasDelay", "@ && !PLANT"},
-	{"Q10", "a redrive ignores counts", "OneNode", "waiting.go", "s.Count != r.Count", "@ && !PLANT"},
+	{"Q10", "a redrive ignores counts", "OneNode", "letters.go", "s.Count == r.Count", "@ || PLANT"},
+	{"Q10", "a copy leaves its letter open", "RetentionOnOneNode", "../front/queueadmin/copies.go",
+		"tx.AcceptLetters(ctx, receipts...)", "func() error { if PLANT { return nil }; return @ }()"},
+	{"Q11", "retention needs no answer", "RetentionOnOneNode", "hold/hold.go", "for _, queue := range byTopic[topic] {",
+		"@ if PLANT && !p.queues[queue].current(k.clk.Mono()) { continue }"},
 }
 
 func TestCanaryQueue(t *testing.T) {

@@ -9,6 +9,9 @@
 // Queues back off, workers name delays, and records their times; no delivery may be early. An operator redrives dead
 // letters and repeats these orders, and each such letter must be followed by exactly one more result.
 //
+// In further runs the input expires after a second, and operators redrive letters as copies. Each input must still get
+// exactly one output, and retention must delete it in the end.
+//
 // The runtime schedules the goroutines, so a seed fixes the faults but not every interleaving. A violation therefore
 // comes with the trace of its own run.
 //

@@ -168,8 +168,8 @@ func play(seed uint64, nodes int) *run {
 	return r
 }
 
-// live starts a node on each disk, runs act, and checks the queue once it has drained.
-func (w *world) live(disks []*vfs.Mem, act func()) {
+// host starts a node on each disk, and runs act.
+func (w *world) host(disks []*vfs.Mem, act func()) {
 	if len(disks) > 1 {
 		store, closer, err := meta.Open("/", vfs.NewMem(), clock.Real())
 		if w.must(err); err != nil {
@@ -188,6 +188,17 @@ func (w *world) live(disks []*vfs.Mem, act func()) {
 		w.running.Go(w.machines[i].supervise)
 	}
 	act()
+}
+
+// live is host, and checks the queue once it has drained.
+func (w *world) live(disks []*vfs.Mem, act func()) {
+	w.host(disks, func() {
+		act()
+		w.check()
+	})
+}
+
+func (w *world) check() {
 	w.faults.Wait()
 	w.tracef("faults end")
 	w.calm.Store(true)

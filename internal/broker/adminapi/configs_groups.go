@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,7 +38,7 @@ func (s *Handlers) alterGroupSettings(id string, b *batch, fn alterFunc) *api.Re
 		if err := checkQueueLevel(s.topology.View(), old, set); err != nil {
 			return err
 		}
-		return s.checkDelays(id, old, set)
+		return s.checkDelays(old, set)
 	})
 	b.add(edit, func(err error) *api.Refused { return s.groupAltered(id, old, err) })
 	return nil
@@ -65,26 +64,14 @@ func (s *Handlers) groupAltered(id string, old map[string]string, err error) *ap
 	return nil
 }
 
-// checkDelays rejects new values of a queue's own settings below their feature level, and a backoff that outlasts the
-// records of a topic which the queue reads.
-func (s *Handlers) checkDelays(id string, old, set map[string]string) error {
-	var topics map[string]share.Bits
-	if g := s.settings.Spares().Get(id); g != nil {
-		topics = g.Fresh
-	}
+// checkDelays rejects new values of a queue's own settings below their feature level.
+func (s *Handlers) checkDelays(old, set map[string]string) error {
 	for _, name := range []string{share.BackoffSetting, share.BackoffMaxSetting, share.ParkSetting} {
 		if set[name] == "" || set[name] == old[name] {
 			continue
 		}
 		if err := s.core.CheckQueueDelays(); err != nil {
 			return api.Refuse(kerr.InvalidConfig, fmt.Sprintf("Setting %s: %v", name, err))
-		}
-		delay, _ := strconv.ParseInt(set[name], 10, 64) // 0 for a boolean
-		for _, topic := range slices.Sorted(maps.Keys(topics)) {
-			retention, _ := s.core.QueueRetention(topics[topic].ID)
-			if err := share.CheckDelay(delay, retention); err != nil {
-				return api.Refuse(kerr.InvalidConfig, fmt.Sprintf("Setting %s, for topic %s: %v", name, topic, err))
-			}
 		}
 	}
 	return nil

@@ -189,6 +189,9 @@ func (s *Handlers) tagTopics(topics []kmsg.MetadataResponseTopic) {
 			if atLevel6(s.topology.View()) {
 				fronttag.AttachQueueRules(&topics[i].UnknownTags)
 			}
+			if holders, _ := s.settings.Holders(); len(holders[t.ID]) > 0 {
+				fronttag.AttachQueueHold(&topics[i].UnknownTags)
+			}
 			if t.Config.Delete && !t.Config.AppendTime {
 				fronttag.AttachRetention(&topics[i].UnknownTags, t.Config.RetainMs)
 			}

@@ -130,5 +130,5 @@ const GroupOperations = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 
 // IsClaim reports whether a TxnOffsetCommit claims records of a share group in place of staging offsets.
 func IsClaim(req *kmsg.TxnOffsetCommitRequest) bool {
-	return req.MemberID == share.ClaimMember || req.MemberID == share.DeadMember
+	return share.Claims(req.MemberID)
 }

@@ -80,9 +80,13 @@ func alterShareOffsets(c *change, req *kmsg.AlterShareGroupOffsetsRequest, resp 
 		}
 	}
 	if r, _ := reset.RedriveOf(req); r != nil {
+		order := "redrive"
+		if r.Dismiss {
+			order = "dismiss"
+		}
 		if n := len(r.Spans); !r.Dry && n > 0 {
 			c.record(groupResource, r.Group, c.take(partition{r.Topic, r.Partition}), audit.Details{"topic": r.Topic,
-				"partition": r.Partition, "redrive_first": r.Spans[0].First, "redrive_last": r.Spans[n-1].Last})
+				"partition": r.Partition, order + "_first": r.Spans[0].First, order + "_last": r.Spans[n-1].Last})
 		}
 		return
 	}

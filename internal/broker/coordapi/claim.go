@@ -8,8 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
+	"sekali/internal/cluster"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
+	"sekali/store"
 )
 
 // claim completes a commit that claims records of a share group. A claim is all or nothing, so the error of one
@@ -27,6 +29,9 @@ func (s *Handlers) claim(c *commit, caller api.Caller, req *kmsg.TxnOffsetCommit
 	if req.MemberID == share.DeadMember && !caller.Reserved() {
 		code = kerr.GroupIDNotFound.Code
 	}
+	if req.MemberID == share.LetterMember && code == 0 {
+		code = s.allowLetterClaims()
+	}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			lease, ok := fronttag.LeaseOf(&p.UnknownTags)
@@ -42,4 +47,21 @@ func (s *Handlers) claim(c *commit, caller api.Caller, req *kmsg.TxnOffsetCommit
 	if code != 0 {
 		c.in.TPs, c.codes = nil, slices.Repeat([]int16{code}, len(c.codes))
 	}
+}
+
+// allowLetterClaims returns an error code while 0.4.0 could still load the journal. It may overlook such a claim,
+// and leave a letter open whose copy is committed.
+func (s *Handlers) allowLetterClaims() int16 {
+	if v := s.topology.View(); v != nil {
+		if v.Level() < cluster.Level6 {
+			return kerr.UnsupportedVersion.Code
+		}
+		return 0
+	}
+
+	if err := s.store.UseFeature(store.FeatureQueueRules); err != nil {
+		s.complaints.Warn("cannot list the redrive of copies among the directory's features", "err", err)
+		return kerr.CoordinatorNotAvailable.Code
+	}
+	return 0
 }

@@ -43,6 +43,7 @@ var queueDocs = map[string]string{
 
 	share.BackoffSetting:    "How long a record waits after its first failed delivery. Each further failure doubles that.",
 	share.BackoffMaxSetting: "The longest wait that the doubling of the backoff leads to.",
+	share.HoldSetting:       "Whether retention by time waits for the records that the queue has not finished.",
 	share.ParkSetting:       "Whether a record at the delivery limit waits for a redrive if it gets no dead letter.",
 	share.PausedSetting:     "Whether the queue is paused, and delivers no records.",
 	share.TopicSetting:      "The only topic that the queue may begin to read.",
@@ -175,6 +176,7 @@ func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) sha
 	set.SizeMax, _ = strconv.Atoi(broker(queueSizeMax)) // checked when it was set
 	set.Renew, set.DeadCopy = word(queueRenew) != "false", word(queueDeadCopy) == "true"
 	set.Ordered, set.PassLetters = word(share.OrderedSetting) == "true", word(share.PassLettersSetting) == "true"
+	set.Holds = holds(own)
 	set.DeadTopic = strings.TrimSpace(own[queueDeadTopic])
 	set.Paused, set.Topic = word(share.PausedSetting) == "true", strings.TrimSpace(own[share.TopicSetting])
 	if level := word(queueIsolation); level != "" {

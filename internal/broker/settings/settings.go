@@ -50,8 +50,9 @@ type Live struct {
 	policy policy
 	logged []status.Finding // under mu
 
-	queues queueCache
-	spares spare.Records
+	queues  queueCache
+	holders holderCache
+	spares  spare.Records
 }
 
 // liveSettings is one immutable state of the settings.

@@ -12,6 +12,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
+	"sekali/internal/share/queues"
 	"sekali/internal/share/reset"
 	"sekali/internal/share/serve"
 )
@@ -36,16 +37,22 @@ func (s *Handlers) checkDelays(in *serve.Request) *api.Refused {
 			if err := s.node.Core.CheckQueueDelays(); err != nil && a.DelayMs != 0 {
 				return api.Refuse(kerr.UnsupportedVersion, err.Error())
 			}
-			ms, _ := s.node.Core.QueueRetention(p.Topic)
-			if !in.MayRead(p.Topic) {
-				ms = -1 // it is not told of the topic
-			}
-			if err := share.CheckDelay(a.DelayMs, ms); err != nil {
+			if err := share.CheckDelay(a.DelayMs, s.retention(in, p.Topic)); err != nil {
 				return api.Refuse(kerr.InvalidRequest, err.Error())
 			}
 		}
 	}
 	return nil
+}
+
+// retention returns the retention.ms that a delay must fit in, or -1 if retention waits for the queue. It is -1 too for
+// a caller that may not know of the topic.
+func (s *Handlers) retention(in *serve.Request, topic [16]byte) int64 {
+	if !in.MayRead(topic) || s.node.Settings.OfQueue(in.Group, false).Holds {
+		return -1
+	}
+	ms, _ := s.node.Core.QueueRetention(topic)
+	return ms
 }
 
 // checkAges rejects a delay that outlasts what is left of its record's retention. It reads the first record of each
@@ -59,7 +66,7 @@ func (s *Handlers) checkAges(ctx context.Context, in *serve.Request) error {
 				continue
 			}
 			t := s.node.Store.Catalog().ByID[p.Topic]
-			if ms, _ := s.node.Core.QueueRetention(p.Topic); t != nil && ms >= 0 && in.MayRead(p.Topic) {
+			if t != nil && s.retention(in, p.Topic) >= 0 {
 				at := share.Progress{TP: share.TP{Topic: t.Name, ID: p.Topic, Partition: p.Partition}, Start: a.First}
 				records.Partitions, delays = append(records.Partitions, at), append(delays, a.DelayMs)
 			}
@@ -73,7 +80,8 @@ func (s *Handlers) checkAges(ctx context.Context, in *serve.Request) error {
 		ms, _ := s.node.Core.QueueRetention(at.ID)
 		if age := s.node.Config.Clock.Wall() - at.OldestMs; at.OldestMs > 0 && ms >= 0 && age+delays[i] > ms {
 			return fmt.Errorf("the record at offset %d is %v old, so the topic's retention.ms of %v would delete it before "+
-				"the delay of %v ends", at.Start, clock.Millis(age), clock.Millis(ms), clock.Millis(delays[i]))
+				"the delay of %v ends; %s", at.Start, clock.Millis(age), clock.Millis(ms), clock.Millis(delays[i]),
+				share.HoldAdvice)
 		}
 	}
 	return nil
@@ -90,15 +98,18 @@ func (s *Handlers) redrive(in *reset.Redrive, sound bool, resp *kmsg.AlterShareG
 			fmt.Sprintf("A redrive names at most %d spans of offsets, in ascending order.", share.RedriveMax))
 		return
 	}
-	found, err := ask(s, in.Group, func(id string, done func([]share.Waiting, *kerr.Error)) {
-		s.queues.Redrive(id, share.TP{Topic: in.Topic, Partition: in.Partition}, in.Spans, in.Dry, done)
+	order := queues.LetterOrder{TP: share.TP{Topic: in.Topic, Partition: in.Partition}, Chosen: in.Spans, Dry: in.Dry,
+		Dismiss: in.Dismiss}
+	letters, err := ask(s, in.Group, func(id string, done func(queues.Letters, *kerr.Error)) {
+		s.queues.OrderLetters(id, order, done)
 	})
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = groupError(err, in.Group)
 		return
 	}
 	part := kmsg.AlterShareGroupOffsetsResponseTopicPartition{Partition: in.Partition}
-	fronttag.Records{Purpose: fronttag.Redrive, List: share.EncodeWaiting(found)}.Attach(&part.UnknownTags)
+	fronttag.Records{Purpose: fronttag.Redrive, List: share.EncodeWaiting(letters.Found)}.Attach(&part.UnknownTags)
+	fronttag.Lease{Incarnation: letters.Incarnation}.Attach(&part.UnknownTags)
 	resp.Topics = []kmsg.AlterShareGroupOffsetsResponseTopic{{Topic: in.Topic, TopicID: s.idOf(in.Topic),
 		Partitions: []kmsg.AlterShareGroupOffsetsResponseTopicPartition{part}}}
 }

@@ -80,7 +80,7 @@ func TestDelaysOfStockClientsOutliveTheCoordinator(t *testing.T) {
 	for i := range int64(5000) {
 		times = append(times, fmt.Sprint(time.Now().UnixMilli()+3_600_000+7*i))
 	}
-	s.schedule(append(times, "tomorrow", "", "1")...)
+	s.schedule(append(times, "tomorrow", "", "0")...)
 	w := s.worker("a")
 	s.expect(w.fetch(1)+" "+w.fetch(1)+w.ack(span(5001, 5002, release, reject)), "5001-5001:1 5002-5002:1")
 	s.Kill(int(s.coordinator()))
@@ -126,7 +126,7 @@ func TestBadDelaysAreRejected(t *testing.T) {
 	}
 	s.expect(s.remark(release, fronttag.Remark{DelayMs: 86_400_000, HasDelay: true}), "")
 	s.contains(s.figures(), "lag 4 delayed 1 ")
-	for value, want := range map[string]string{"-1": "between", "soon": "soon", "700000000": "retention.ms"} {
+	for value, want := range map[string]string{"-1": "between", "soon": "soon"} {
 		s.contains(fmt.Sprint(s.DB().ConfigureQueue(t.Context(), "g", map[string]string{share.BackoffSetting: value})), want)
 	}
 }

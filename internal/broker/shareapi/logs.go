@@ -7,10 +7,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/broker/api"
+	"sekali/internal/share"
+	"sekali/internal/share/hold"
 	"sekali/internal/share/serve"
 	"sekali/plog"
 	"sekali/store"
 )
+
+// Holder returns what the hold of retention needs of this node.
+func (s *Handlers) Holder() hold.Leader {
+	partitions := func(topic [16]byte) int32 {
+		if t := s.node.Store.Catalog().ByID[topic]; t != nil {
+			return int32(len(t.Partitions))
+		}
+		return 0
+	}
+	return hold.Leader{Partitions: partitions, Lead: s.lead, Call: s.node.Core.Shares().Call}
+}
 
 // lead is serve.Config.Lead.
 func (s *Handlers) lead(k serve.Key) (serve.Led, int16) {
@@ -25,8 +38,11 @@ func (s *Handlers) lead(k serve.Key) (serve.Led, int16) {
 	if err := log.Err(); err != nil {
 		return serve.Led{}, codeOf(err)
 	}
+
+	compacted := share.Compacted{Below: plog.CompactedBelow(log)}
+	compacted.On = t.Config.Compact || compacted.Below > 0
 	return serve.Led{Topic: t.Name, Epoch: epoch, Log: ledLog{log, s.node, epoch},
-		Settled: s.node.Topology.Settled(log), Mirrored: t.Config.Mirror != ""}, 0
+		Settled: s.node.Topology.Settled(log), Mirrored: t.Config.Mirror != "", Compacted: compacted}, 0
 }
 
 // codeOf returns one of the few codes that share consumers accept for a partition.

@@ -18,18 +18,25 @@ type Position struct {
 	Partition
 	Next int64 // the first offset that is not finished; -1: it reads the partition, but has no position yet
 	Lag  int64 // how many records are unfinished; -1: unknown
+
+	Holds bool // retention by time waits for it
 }
 
 // Going is the records that a command would delete from a partition: the offsets from From up to, but without, Before.
 type Going struct {
 	From, Before int64
 	Cause        string // unless the command itself deletes them
+	ByAge        int64  // so many of the last offsets go only for their age
 }
 
 // Records describes the records that would go although a reader has not finished them.
 func Records(positions []Position, going map[Partition]Going) (losses []string) {
 	for _, p := range positions {
 		g := going[p.Partition]
+		if p.Holds {
+			g.Before -= g.ByAge
+		}
+
 		first := max(p.Next, g.From)
 		if p.Lag == 0 || first >= g.Before {
 			continue

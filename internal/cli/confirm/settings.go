@@ -160,11 +160,23 @@ func (c Change) Exposed(ctx context.Context, adm *kadm.Client, described kadm.Re
 			}
 
 			p := Partition{topic, n}
-			if before > going[p].Before {
-				cause := fmt.Sprintf("%s from %s to %s", change.Setting, cmp.Or(change.Was, "none"), change.Value)
-				going[p] = Going{start.Offset, before, cause}
-			}
+			going[p] = going[p].with(change, start.Offset, before)
 		}
 	}
 	return nil
+}
+
+// with adds the offsets that one more change lets go.
+func (g Going) with(change protect.Change, from, before int64) Going {
+	regardless := g.Before - g.ByAge
+	if change.Setting != "retention.ms" {
+		regardless = max(regardless, before)
+	}
+
+	if before > g.Before {
+		g.From, g.Before = from, before
+		g.Cause = fmt.Sprintf("%s from %s to %s", change.Setting, cmp.Or(change.Was, "none"), change.Value)
+	}
+	g.ByAge = g.Before - regardless
+	return g
 }

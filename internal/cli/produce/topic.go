@@ -104,6 +104,7 @@ func (p *producer) refresh(ctx context.Context, create bool) error {
 			return err
 		}
 		p.delays.RetentionMs, p.delays.Delays = fronttag.RetentionOf(&t.UnknownTags), fronttag.Delays(&t.UnknownTags)
+		p.delays.Held = fronttag.QueueHold(&t.UnknownTags)
 		for _, part := range t.Partitions {
 			for len(p.leaders) < len(t.Partitions) {
 				p.leaders = append(p.leaders, -1)

@@ -101,9 +101,17 @@ func (c *codec) call(v *share.Call) {
 	if c.added() { // 0.4.0 ends here
 		for i := range min(c.length(len(v.Parts)), len(v.Parts)) {
 			c.keys(&v.Parts[i])
+			c.deletions(&v.Parts[i])
 		}
+		c.flags(&v.Retention)
 		numbers(c, &v.Load)
 	}
+}
+
+func (c *codec) deletions(v *share.Part) {
+	numbers(c, &v.Expired, &v.Compacted.Below)
+	c.flags(&v.Compacted.On)
+	list(c, &v.Holes, (*codec).span)
 }
 
 func (c *codec) keys(v *share.Part) {
@@ -182,6 +190,9 @@ func (c *codec) reply(v *share.Reply) {
 	}
 	if c.added() { // 0.4.0 ends here
 		c.flags(&v.Ordered)
+		for i := range min(c.length(len(v.Parts)), len(v.Parts)) {
+			numbers(c, &v.Parts[i].Start)
+		}
 		for i := range min(c.length(len(v.Parts)), len(v.Parts)) {
 			numbers(c, &v.Parts[i].Last)
 		}

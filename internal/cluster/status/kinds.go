@@ -22,6 +22,7 @@ const (
 	KindOverridden       = "overridden"
 	KindOverriddenUnkept = "overridden_unkept"
 	KindQueueDead        = "queue_dead"
+	KindQueueHolds       = "queue_holds"
 	KindQueueKept        = "queue_kept"
 	KindQueueParked      = "queue_parked"
 	KindQueueRetention   = "queue_retention"
@@ -225,22 +226,29 @@ var retentionKinds = []Kind{{
 }}
 
 var queueKinds = []Kind{{
+	Name: KindQueueHolds,
+	Meaning: "Records have outlived `retention.ms`, and [retention waits](../queue-reference.md#retention) because the " +
+		"queue has not finished one of them, or because its coordinator does not respond.",
+	Risk: "No. The partition grows, and the disks may fill.",
+	Next: "See with `sekali queue describe` what is unfinished. Run the workers, redrive or dismiss parked records, or " +
+		"wait for the delay. Delete a queue that nobody needs.",
+}, {
 	Name: KindQueueKept,
 	Meaning: "Records have reached the [delivery limit](../queue-reference.md#the-delivery-limit) of a queue without a " +
 		"dead-letter topic. The queue keeps them, and delivers them again after pauses.",
-	Risk: "Yes, once the topic's retention reaches them. Too many of them also stop the partition's deliveries.",
+	Risk: "Yes, unless retention waits for the queue. Too many of them also stop the partition's deliveries.",
 	Next: "Let the workers accept or reject them, or give the queue a dead-letter topic.",
 }, {
 	Name: KindQueueParked,
 	Meaning: "The queue has parked records: it does not deliver them until you send them back. They have reached the " +
 		"[delivery limit](../queue-reference.md#the-delivery-limit), or their due time is malformed.",
-	Risk: "Yes. Retention deletes parked records like any others.",
-	Next: "Remove the cause, and run `sekali queue redrive`.",
+	Risk: "Yes, unless [retention waits](../queue-reference.md#retention) for the queue.",
+	Next: "Remove the cause, and run `sekali queue redrive`. `sekali queue dismiss` gives them up.",
 }, {
 	Name:    KindQueueRetention,
 	Meaning: "The topic's retention may delete a delayed record before it has had its deliveries.",
 	Risk:    "Yes. The record would never be processed.",
-	Next:    "Raise the topic's retention as the finding says.",
+	Next:    "Let [retention wait](../queue-reference.md#retention) for the queue, or lift the size limit.",
 }, {
 	Name:    KindQueueDead,
 	Meaning: "The queue cannot write to its [dead-letter topic](../queues.md#dead-letters), so failed records wait.",

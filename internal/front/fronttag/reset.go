@@ -41,7 +41,8 @@ const (
 	Begin       Purpose = iota // they belong to the progress that the request sets
 	Continue                   // they and the Done are added to the progress that the request before has set
 	Redrive                    // they are delivered again
-	PlanRedrive                // the response lists what Redrive would deliver
+	PlanRedrive                // the response lists the open letters and parked records among them
+	Dismiss                    // they are finished without a delivery
 )
 
 // Attach sets the tag.

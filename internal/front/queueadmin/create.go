@@ -8,11 +8,8 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
-	"sekali/internal/base/units"
 	"sekali/internal/front"
 	"sekali/internal/share"
 )
@@ -41,6 +38,9 @@ func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[
 	maps.Copy(settings, own)
 	if !exists { // settings outlive a deleted queue, whose start would make this one skip records
 		maps.Copy(settings, defaults(cmp.Or(prefix, "dlq.")+queue))
+		if source.QueueRules {
+			settings[share.HoldSetting] = "true"
+		}
 	} else if err := checkTopic(ctx, c, queue, topic); err != nil {
 		return false, err
 	}
@@ -49,20 +49,11 @@ func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[
 	}
 	delete(settings, share.PausedSetting) // written back, it could undo a pause or a resumption of this moment
 	maps.Copy(settings, given)
-	if err := checkBackoff(settings, &source); err != nil {
-		return false, err
-	}
 	if err := c.CheckGroupSettings(ctx, queue, settings); err != nil {
 		if settings[share.BackoffSetting]+settings[share.BackoffMaxSetting]+settings[share.ParkSetting] != "" {
 			err = explainLevel(err, &source)
 		}
 		return false, err
-	}
-	// A program that starts with the settings that its queue has must not fail because retention was shortened.
-	if span := backoffSpan(settings); !exists || span > backoffSpan(own) {
-		if err := share.CheckBackoffSpan(span, source.RetentionMs); err != nil {
-			return false, invalid("%v; %s", err, share.BackoffAdvice)
-		}
 	}
 	if name := strings.TrimSpace(settings[LetterTopicSetting]); name != "" {
 		if err := ensureLetterTopic(ctx, c, prefix, name, &source); err != nil {
@@ -117,32 +108,6 @@ func checkTopic(ctx context.Context, c front.Caller, queue, topic string) error 
 		}
 	}
 	return err
-}
-
-// backoffSpan is share.Settings.BackoffSpan for settings that the broker has accepted.
-func backoffSpan(settings map[string]string) time.Duration {
-	number := func(name string, otherwise int64) int64 {
-		if n, err := units.Of(name).Parse(strings.TrimSpace(settings[name])); err == nil {
-			return n
-		}
-		return otherwise
-	}
-	s := share.Defaults(true)
-	s.Backoff = time.Duration(number(share.BackoffSetting, 0)) * time.Millisecond
-	s.BackoffMax = time.Duration(number(share.BackoffMaxSetting, s.BackoffMax.Milliseconds())) * time.Millisecond
-	s.DeliveryLimit = int16(number(LimitSetting, int64(s.DeliveryLimit)))
-	return s.BackoffSpan()
-}
-
-// checkBackoff is needed because the broker knows a queue's topic only once the queue has begun it.
-func checkBackoff(settings map[string]string, source *front.Topic) error {
-	for _, name := range []string{share.BackoffSetting, share.BackoffMaxSetting} {
-		ms, _ := strconv.ParseInt(strings.TrimSpace(settings[name]), 10, 64) // the broker rejects what is no number
-		if err := share.CheckDelay(ms, source.RetentionMs); err != nil {
-			return invalid("%s: %v", name, err)
-		}
-	}
-	return nil
 }
 
 // ensureLetterTopic changes no topic that exists. A new one keeps its letters for good, as they may be the only copies.

@@ -23,14 +23,18 @@ type Filter struct {
 	Limit  int
 }
 
-// Plan is what a redrive can deliver.
+// Plan is the open letters of a queue, and its parked records.
 type Plan struct {
 	Letters []Letter `json:"letters"`
 	More    bool     `json:"more"` // the limit has left some out
 
-	// The queue's other records in its dead-letter topic.
-	Expired int `json:"expired"` // retention has deleted the original
-	Closed  int `json:"closed"`  // redriven already, or from before a reset or feature level 5
+	// Readers are the OtherReaders of the topics in which a letter's original is gone.
+	Readers []string `json:"readers,omitempty"`
+
+	// The queue's records in its dead-letter topic that are not open: redriven, dismissed, or from before a reset or
+	// feature level 5.
+	Expired int `json:"expired"` // their originals are deleted
+	Closed  int `json:"closed"`  // the others
 }
 
 type topicPartition struct {
@@ -38,7 +42,7 @@ type topicPartition struct {
 	partition int32
 }
 
-// pending is what a queue can redrive in one partition.
+// pending is what is open in one partition.
 type pending struct {
 	logStart int64
 	spans    []share.Waiting
@@ -63,7 +67,8 @@ func List(ctx context.Context, c front.Caller, queue string, f Filter) (*Plan, e
 	if err != nil {
 		return nil, err
 	}
-	if f.Limit = cmp.Or(f.Limit, math.MaxInt); f.Reason != "" && q.LetterTopic() == "" {
+	f.Limit = cmp.Or(f.Limit, math.MaxInt)
+	if f.Reason != "" && q.LetterTopic() == "" && q.Parked == 0 {
 		return nil, invalid("reasons are in the dead-letter topic, and queue %.300q has none that the caller may see", queue)
 	}
 	p := &planner{Plan{Letters: []Letter{}}, f, c, queue, map[topicPartition]pending{}}
@@ -72,15 +77,62 @@ func List(ctx context.Context, c front.Caller, queue string, f Filter) (*Plan, e
 			return nil, err
 		}
 	}
-	if slices.SortFunc(p.Letters, compareLetters); q.LetterTopic() != "" {
-		err := p.read(ctx, q.LetterTopic())
+
+	// Letters that only a copy can redrive come last, so that they do not use up the limit of a program that never does.
+	for _, gone := range []bool{false, true} {
+		for _, part := range q.Partitions {
+			p.chooseIn(ctx, topicPartition{part.Topic, part.Partition}, gone)
+		}
+	}
+
+	slices.SortFunc(p.Letters, compareLetters)
+	if q.LetterTopic() != "" {
+		err := readLetters(ctx, c, q.LetterTopic(), queue, func(l Letter, _ *front.Stored) { p.note(l) })
 		if err != nil && (f.Reason != "" || !errors.Is(err, front.ErrDenied) && !errors.Is(err, front.ErrNotFound)) {
 			return nil, err
 		}
 	}
 	slices.SortFunc(p.Letters, compareLetters)
-	p.Letters = slices.CompactFunc(p.Letters, func(a, b Letter) bool { return compareLetters(a, b) == 0 })
+	p.Letters = slices.CompactFunc(p.Letters, sameLetter)
+
+	if err := p.findGone(ctx); err != nil {
+		return nil, err
+	}
 	return &p.Plan, nil
+}
+
+// findGone marks the letters whose originals are deleted although the queue has not heard of it, and names the readers
+// who would see their copies.
+func (p *planner) findGone(ctx context.Context) (err error) {
+	var in *originals
+	var topics []string
+	for i := range p.Letters {
+		l := &p.Letters[i]
+		if tp := (topicPartition{l.Topic, l.Partition}); in == nil || in.topicPartition != tp {
+			in, err = openOriginals(ctx, p.c, tp)
+		}
+		if err == nil && !l.Gone {
+			l.Gone, err = in.gone(ctx, l.Offset)
+		}
+		if err != nil {
+			return err
+		}
+
+		if l.Gone && !slices.Contains(topics, l.Topic) {
+			topics = append(topics, l.Topic)
+		}
+	}
+
+	for _, topic := range topics {
+		readers, err := OtherReaders(ctx, p.c, p.queue, topic)
+		if err != nil {
+			return err
+		}
+		p.Readers = append(p.Readers, readers...)
+	}
+	slices.Sort(p.Readers)
+	p.Readers = slices.Compact(p.Readers)
+	return nil
 }
 
 func (p *planner) choose(l Letter) {
@@ -89,44 +141,59 @@ func (p *planner) choose(l Letter) {
 	}
 }
 
-// ask learns which records of a partition wait. Unless their reasons decide, it chooses them.
+// ask learns which records of a partition wait.
 func (p *planner) ask(ctx context.Context, tp topicPartition) error {
 	bounds, err := p.c.BoundsOf(ctx, tp.topic, tp.partition)
 	if err != nil {
 		return err
 	}
+
 	var spans []share.Waiting
-	for from := bounds.Start; ; from = spans[len(spans)-1].Last + 1 {
+	for from := int64(0); ; from = spans[len(spans)-1].Last + 1 {
 		found, err := send(ctx, p.c, reset.Redrive{Group: p.queue, Topic: tp.topic, Partition: tp.partition, Dry: true,
 			Spans: []share.Span{{First: from, Last: share.OffsetMax - 1}}})
 		if err != nil {
 			return err
 		}
-		if spans = append(spans, found...); len(found) < share.RedriveMax {
+		spans = append(spans, found.Waiting...)
+		if len(found.Waiting) < share.RedriveMax {
 			break
 		}
 	}
 	p.pending[tp] = pending{bounds.Start, spans}
-	for _, w := range spans {
-		for offset := w.First; offset <= w.Last && p.Reason == "" && !p.More; offset++ {
-			p.choose(Letter{tp.topic, tp.partition, offset, int(w.Count), w.Due == share.Parked, ""})
-		}
-	}
+
 	return nil
 }
 
-// read passes through the dead-letter topic, up to the end that it has now.
-func (p *planner) read(ctx context.Context, topic string) error {
-	all, err := p.c.Bounds(ctx, topic)
+// chooseIn chooses the letters of a partition whose originals are gone, or the others, unless reasons in the
+// dead-letter topic decide.
+func (p *planner) chooseIn(ctx context.Context, tp topicPartition, gone bool) {
+	in := originals{topicPartition: tp, lookup: lookup{c: p.c}}
+	for _, w := range p.pending[tp].spans {
+		for offset := w.First; offset <= w.Last && w.Gone() == gone && !p.More; offset++ {
+			l := letterOf(tp, w, offset)
+			if l.Parked && l.Count == 1 { // as the queue parks a record for its header, without a delivery
+				l.Reason = in.badTime(ctx, offset)
+			}
+			if strings.Contains(l.Reason, p.Reason) {
+				p.choose(l)
+			}
+		}
+	}
+}
+
+// readLetters passes through a dead-letter topic, up to the end that it has now, and visits the letters of a queue.
+func readLetters(ctx context.Context, c front.Caller, topic, queue string, visit func(Letter, *front.Stored)) error {
+	all, err := c.Bounds(ctx, topic)
 	for n, bounds := range all {
 		for at := (front.Position{Topic: topic, Partition: int32(n), Offset: front.Earliest}); at.Offset < bounds.Stable; {
-			page, err := p.c.Read(ctx, at, front.ReadOptions{MemoryMax: pageMemory})
+			page, err := c.Read(ctx, at, front.ReadOptions{MemoryMax: pageMemory})
 			if err != nil {
 				return err
 			}
 			for i := range page.Records {
-				if l, ok := parseLetter(page.Records[i].Headers, p.queue); ok {
-					p.note(l)
+				if l, ok := parseLetter(page.Records[i].Headers, queue); ok {
+					visit(l, &page.Records[i])
 				}
 			}
 			if at = page.Next; at.Offset >= page.End {
@@ -142,13 +209,16 @@ func (p *planner) note(l Letter) {
 	i, _ := slices.BinarySearchFunc(in.spans, l.Offset, func(w share.Waiting, offset int64) int {
 		return cmp.Compare(w.Last, offset)
 	})
+	open := i < len(in.spans) && in.spans[i].First <= l.Offset && int(in.spans[i].Count) == l.Count
+
 	switch {
 	case !strings.Contains(l.Reason, p.Reason):
-	case l.Offset < in.logStart:
+	case !open && l.Offset < in.logStart:
 		p.Expired++
-	case i == len(in.spans) || in.spans[i].First > l.Offset || int(in.spans[i].Count) != l.Count:
+	case !open:
 		p.Closed++
 	case p.Reason != "":
+		l.Gone = in.spans[i].Gone()
 		p.choose(l)
 	default:
 		if i, found := slices.BinarySearchFunc(p.Letters, l, compareLetters); found {
@@ -170,6 +240,6 @@ func parseLetter(headers []front.Header, queue string) (Letter, bool) {
 	count, errCount := strconv.ParseUint(h["delivery.count"], 10, 15)
 	reason := cmp.Or(h["reason"], h["message"])
 	reason = strings.Clone(reason[:min(len(reason), share.ReasonMax)])
-	return Letter{h["topic"], int32(partition), int64(offset), int(count), false, reason},
+	return Letter{h["topic"], int32(partition), int64(offset), int(count), false, reason, false},
 		h["group"] == queue && cmp.Or(errPartition, errOffset, errCount) == nil
 }

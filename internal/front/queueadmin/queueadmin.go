@@ -34,3 +34,12 @@ func explainLevel(err error, source *front.Topic) error {
 	return &front.Error{Kind: front.ErrRejected, Cause: errors.ErrUnsupported, Message: "the delays and redrives of " +
 		"queues need feature level 5; upgrade every node, and see sekali cluster status"}
 }
+
+// explainLevel6 is explainLevel for the dismissal of letters and the redrive of their copies.
+func explainLevel6(err error, source *front.Topic) error {
+	if source.QueueRules || errors.Is(err, front.ErrDenied) {
+		return err
+	}
+	return &front.Error{Kind: front.ErrRejected, Cause: errors.ErrUnsupported, Message: "to dismiss letters or to " +
+		"redrive their copies needs feature level 6; upgrade every node, and see sekali cluster status"}
+}

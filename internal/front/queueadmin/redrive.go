@@ -3,6 +3,7 @@ package queueadmin
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"sekali/internal/front"
@@ -10,14 +11,15 @@ import (
 	"sekali/internal/share/reset"
 )
 
-// Letter is a record that a queue has given up, and that a redrive can deliver again.
+// Letter is a record that a queue has given up, and that nobody has redriven or dismissed.
 type Letter struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Offset    int64  `json:"offset"`
 	Count     int    `json:"count"`  // of its last delivery
-	Parked    bool   `json:"parked"` // it has no record in a dead-letter topic, and so no reason
+	Parked    bool   `json:"parked"` // it has no record in a dead-letter topic
 	Reason    string `json:"reason"`
+	Gone      bool   `json:"gone,omitzero"` // its original is deleted, so only its copy can be redriven
 }
 
 func compareLetters(a, b Letter) int {
@@ -25,20 +27,145 @@ func compareLetters(a, b Letter) int {
 		cmp.Compare(a.Count, b.Count))
 }
 
-// Redrive makes the records of the letters available again, and returns for how many the broker has confirmed that.
+// Redrive makes the originals of the letters available again, and returns for how many the broker has confirmed that.
 // A letter's count matches only until its record is redriven, so a repeat changes nothing, even if the record has been
-// given up again since.
+// given up again since. A letter whose original is gone stays open, and is an error after the others are redriven.
 func Redrive(ctx context.Context, c front.Caller, queue string, letters []Letter) (n int, _ error) {
+	n, left, err := redriveOriginals(ctx, c, queue, letters)
+	if err != nil || len(left) == 0 {
+		return n, err
+	}
+	return n, stillOpen(left, "their originals are gone; redrive their copies, or dismiss them")
+}
+
+// redriveOriginals also returns the letters that are open afterwards.
+func redriveOriginals(ctx context.Context, c front.Caller, queue string,
+	letters []Letter) (n int, left []openLetter, _ error) {
+	orders, err := ordersFor(ctx, c, queue, letters)
+	if err != nil {
+		return 0, nil, err
+	}
+
+	for _, whole := range orders {
+		order, err := withOriginals(ctx, c, whole)
+		if err != nil {
+			return n, nil, err
+		}
+
+		found, err := send(ctx, c, order)
+		if err != nil {
+			return n, nil, err
+		}
+		n += found.Records()
+
+		open, err := stillOpenOf(ctx, c, whole)
+		if err != nil {
+			return n, nil, err
+		}
+		left = append(left, open...)
+	}
+	return n, left, nil
+}
+
+// withOriginals leaves out the letters whose originals are gone. The queue may not know that yet, and would close
+// them and then find nothing to deliver.
+func withOriginals(ctx context.Context, c front.Caller, order reset.Redrive) (reset.Redrive, error) {
+	originals, err := openOriginals(ctx, c, topicPartition{order.Topic, order.Partition})
+	if err != nil {
+		return order, err
+	}
+
+	chosen := order.Spans
+	order.Spans = nil
+	for _, s := range chosen {
+		gone, err := originals.gone(ctx, s.First)
+		if err != nil {
+			return order, err
+		}
+		if !gone {
+			order.Spans = append(order.Spans, s)
+		}
+	}
+	return order, nil
+}
+
+// Dismiss closes letters without a delivery, and returns for how many the broker has confirmed that. A repeat changes
+// nothing, as with Redrive.
+func Dismiss(ctx context.Context, c front.Caller, queue string, letters []Letter) (n int, _ error) {
+	orders, err := ordersFor(ctx, c, queue, letters)
+	if err != nil {
+		return 0, err
+	}
+
+	var left []openLetter
+	for _, order := range orders {
+		order.Dismiss = true
+		found, err := send(ctx, c, order)
+		if err != nil {
+			return n, err
+		}
+		n += found.Records()
+
+		open, err := stillOpenOf(ctx, c, order)
+		if err != nil {
+			return n, err
+		}
+		left = append(left, open...)
+	}
+
+	if len(left) > 0 {
+		return n, stillOpen(left, claimedElsewhere)
+	}
+	return n, nil
+}
+
+// claimedElsewhere is why a letter can be neither redriven nor dismissed for a while.
+const claimedElsewhere = "another redrive is appending their copies; list the letters again when it has ended"
+
+func stillOpen(left []openLetter, why string) error {
+	return &front.Error{Kind: front.ErrRejected, Message: fmt.Sprintf("%d of the letters stay open, the first at "+
+		"offset %d of %s-%d: %s", len(left), left[0].Offset, left[0].Topic, left[0].Partition, why)}
+}
+
+// openLetter is a letter that its queue has just listed, with what a claim needs.
+type openLetter struct {
+	Letter
+	incarnation int64
+}
+
+// stillOpenOf asks which of the letters of an order are open.
+func stillOpenOf(ctx context.Context, c front.Caller, order reset.Redrive) (open []openLetter, _ error) {
+	order.Dry, order.Dismiss = true, false
+	found, err := send(ctx, c, order)
+
+	for _, w := range found.Waiting {
+		for offset := w.First; offset <= w.Last; offset++ {
+			l := letterOf(topicPartition{order.Topic, order.Partition}, w, offset)
+			open = append(open, openLetter{l, found.Incarnation})
+		}
+	}
+	return open, err
+}
+
+func letterOf(tp topicPartition, w share.Waiting, offset int64) Letter {
+	return Letter{Topic: tp.topic, Partition: tp.partition, Offset: offset, Count: int(w.Count),
+		Parked: w.Due == share.Parked, Gone: w.Gone()}
+}
+
+// ordersFor checks letters, and divides them into requests, with a span for each letter.
+func ordersFor(ctx context.Context, c front.Caller, queue string, letters []Letter) (all []reset.Redrive, _ error) {
 	for i, l := range letters {
 		if l.Topic == "" || len(l.Topic) > 249 || l.Partition < 0 || l.Offset < 0 || l.Offset >= share.OffsetMax ||
 			l.Count < 1 || l.Count > share.CountMax {
-			return 0, invalid("letter %d is malformed; pass it on unchanged from the queue's list", i)
+			return nil, invalid("letter %d is malformed; pass it on unchanged from the queue's list", i)
 		}
 	}
 	if _, err := c.QueueMembers(ctx, queue); err != nil {
-		return 0, err
+		return nil, err
 	}
-	for rest := slices.SortedFunc(slices.Values(letters), compareLetters); len(rest) > 0; {
+
+	sorted := slices.SortedFunc(slices.Values(letters), compareLetters)
+	for rest := slices.CompactFunc(sorted, sameLetter); len(rest) > 0; {
 		r, next := reset.Redrive{Group: queue, Topic: rest[0].Topic, Partition: rest[0].Partition}, int64(0)
 		for ; len(rest) > 0 && len(r.Spans) < share.RedriveMax; rest = rest[1:] {
 			l := &rest[0]
@@ -47,26 +174,25 @@ func Redrive(ctx context.Context, c front.Caller, queue string, letters []Letter
 			}
 			r.Spans, next = append(r.Spans, share.Span{First: l.Offset, Last: l.Offset, Count: int16(l.Count)}), l.Offset+1
 		}
-		found, err := send(ctx, c, r)
-		if err != nil {
-			return n, err
-		}
-		for _, w := range found {
-			n += int(w.Len())
-		}
+		all = append(all, r)
 	}
-	return n, nil
+	return all, nil
 }
 
-func send(ctx context.Context, c front.Caller, r reset.Redrive) ([]share.Waiting, error) {
+func sameLetter(a, b Letter) bool { return compareLetters(a, b) == 0 }
+
+func send(ctx context.Context, c front.Caller, r reset.Redrive) (reset.Found, error) {
 	resp, err := c.AlterQueue(ctx, r.Request())
 	if err != nil && !front.Temporary(err) {
 		if topic, unread := c.Topic(ctx, r.Topic); unread == nil {
 			err = explainLevel(err, &topic)
+			if r.Dismiss {
+				err = explainLevel6(err, &topic)
+			}
 		}
 	}
 	if err != nil {
-		return nil, err
+		return reset.Found{}, err
 	}
-	return reset.Redriven(resp)
+	return reset.FoundIn(resp)
 }

@@ -25,6 +25,9 @@ const (
 	pageBytes  = 64 << 10
 
 	headerPrefix = "__dlq.errors."
+
+	limitMessage    = "The record reached the delivery limit."
+	rejectedMessage = "A worker rejected the record."
 )
 
 func (s *Sender) step(ctx context.Context) (context.Context, context.CancelFunc) {
@@ -93,9 +96,9 @@ func (m *mail) compose(ctx context.Context) (failed error) {
 }
 
 func (m *mail) letter(ctx context.Context, r front.Receipt, f share.Failed) (front.Record, error) {
-	message := "The record reached the delivery limit."
+	message := limitMessage
 	if f.Cause == share.Rejected {
-		message = "A worker rejected the record."
+		message = rejectedMessage
 	}
 	bare := func(note string) front.Record {
 		return front.Record{Partition: new(r.Partition % int32(len(m.to.Partitions))),

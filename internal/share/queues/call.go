@@ -11,6 +11,11 @@ import (
 
 // Call acknowledges and acquires records for a leader. The call's slices belong to the Service until done.
 func (s *Service) Call(in share.Call, done func(share.Reply)) {
+	if in.Retention {
+		s.yield(in, done)
+		return
+	}
+
 	fetches := slices.ContainsFunc(in.Parts, func(p share.Part) bool { return p.Fetch })
 	reject := func(code *kerr.Error) {
 		if !fetches && errors.Is(code, kerr.GroupIDNotFound) {
@@ -141,6 +146,7 @@ func (c *call) fetch(in *share.Part, out *share.PartReply) {
 	}
 	p.Isolate(c.set.Committed)
 	p.Trim(in.LogStart)
+	p.Compact(in.Compacted, in.Holes, c.set)
 	if c.set.Paused { // a fetch that waits asks again each second, so the resumption needs no notice
 		return
 	}

@@ -68,13 +68,13 @@ func (t *Table) Claim(in *ClaimIn) (recs []Record, undo func(), code *kerr.Error
 func (t *Table) check(g *group, in *ClaimIn) (claims []*claim, _ *kerr.Error) {
 	dead := in.Member == share.DeadMember
 	switch {
-	case g == nil || in.PID < 0 || !dead && in.Member != share.ClaimMember:
+	case g == nil || in.PID < 0 || !share.Claims(in.Member):
 		return nil, kerr.GroupIDNotFound
 	case g.altering:
 		return nil, kerr.CoordinatorNotAvailable
 	case in.Generation != 1:
 		return nil, kerr.IllegalGeneration
-	case !dead && !g.settings().Committed:
+	case in.Member == share.ClaimMember && !g.settings().Committed:
 		t.warn("a claim was rejected because its share group may deliver aborted records; set the group's "+
 			"share.isolation.level to read_committed", "group", g.id)
 		g.excuseLocks(g.settings()) // their workers are likely to stop
@@ -102,7 +102,11 @@ func (t *Table) check(g *group, in *ClaimIn) (claims []*claim, _ *kerr.Error) {
 		if dead && g.settings().Delays {
 			c.key.Serial |= share.LetterBit
 		}
-		if ok, staged := p.Claimable(receipts, dead); !ok || staged && t.contested(in.PID, c) {
+		ok, staged := p.Claimable(receipts, dead)
+		if in.Member == share.LetterMember {
+			ok, staged = p.LettersClaimable(receipts)
+		}
+		if !ok || staged && t.contested(in.PID, c) {
 			return nil, kerr.IllegalGeneration
 		}
 		if g.ambiguous(&part, receipts) {

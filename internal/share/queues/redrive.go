@@ -6,22 +6,53 @@ import (
 	"sekali/internal/share"
 )
 
-// Redrive is share.Partition.Redrive for a partition by name. It voids no receipt, so the group may be in use.
-func (s *Service) Redrive(id string, tp share.TP, chosen []share.Span, dry bool,
-	done func([]share.Waiting, *kerr.Error)) {
-	s.on(id, false, func(code *kerr.Error) { done(nil, code) }, func(r *request, g *group) {
-		var found []share.Waiting
-		tp.ID, _, _ = g.shard.Topic(tp.Topic)
-		if p, set := g.parts[tp], g.settings(); p != nil {
-			found = p.Redrive(chosen, dry, set)
-			g.settle(p, set)
-		}
+// LetterOrder asks for share.Partition.Redrive or Dismiss in a partition that it gives by name.
+type LetterOrder struct {
+	share.TP
+	Chosen  []share.Span
+	Dry     bool // only list them
+	Dismiss bool // in place of a redrive
+}
+
+// Letters is the result of a LetterOrder.
+type Letters struct {
+	Found       []share.Waiting // as they were before it
+	Incarnation int64           // for a claim; 0: the partition has no state
+}
+
+// OrderLetters carries an order out. It voids no receipt, so the group may be in use.
+func (s *Service) OrderLetters(id string, o LetterOrder, done func(Letters, *kerr.Error)) {
+	s.on(id, false, func(code *kerr.Error) { done(Letters{}, code) }, func(r *request, g *group) {
+		out := g.orderLetters(o)
+
 		r.commit(g, func() {
-			if n := len(found); n > 0 && !dry {
-				s.cfg.Logger.Info("a request has redriven records of a share group", "group", id, "topic", tp.Topic,
-					"partition", tp.Partition, "first", found[0].First, "last", found[n-1].Last)
+			message := "a request has redriven records of a share group"
+			if o.Dismiss {
+				message = "a request has dismissed records of a share group"
 			}
-			done(found, nil)
+			if n := len(out.Found); n > 0 && !o.Dry {
+				s.cfg.Logger.Info(message, "group", id, "topic", o.Topic, "partition", o.Partition,
+					"first", out.Found[0].First, "last", out.Found[n-1].Last)
+			}
+			done(out, nil)
 		})
 	})
+}
+
+func (g *group) orderLetters(o LetterOrder) (out Letters) {
+	o.ID, _, _ = g.shard.Topic(o.Topic)
+	p, set := g.parts[o.TP], g.settings()
+	if p == nil {
+		return out
+	}
+
+	if o.Dismiss && !o.Dry {
+		out.Found = p.Dismiss(o.Chosen)
+	} else {
+		out.Found = p.Redrive(o.Chosen, o.Dry, set)
+	}
+	g.settle(p, set)
+
+	out.Incarnation = p.Incarnation()
+	return out
 }

@@ -9,12 +9,13 @@ import (
 	"sekali/internal/share"
 )
 
-// Redrive asks a queue to deliver records again that are parked or have a dead letter.
+// Redrive asks a queue to deliver records again that are parked or have a dead letter, or to dismiss them.
 type Redrive struct {
 	Group, Topic string
 	Partition    int32
 	Dry          bool         // only list them
 	Spans        []share.Span // disjoint and ascending; a count other than 0 must be that of the last delivery
+	Dismiss      bool         // finish them without a delivery
 }
 
 // Request has the start offset -1, so that a broker which does not know the tag resets nothing.
@@ -27,6 +28,8 @@ func (r Redrive) Request() *kmsg.AlterShareGroupOffsetsRequest {
 	list := fronttag.Records{Purpose: fronttag.Redrive, List: share.EncodeWaiting(chosen)}
 	if r.Dry {
 		list.Purpose = fronttag.PlanRedrive
+	} else if r.Dismiss {
+		list.Purpose = fronttag.Dismiss
 	}
 	list.Attach(&part.UnknownTags)
 	return &kmsg.AlterShareGroupOffsetsRequest{GroupID: r.Group, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
@@ -40,10 +43,11 @@ func RedriveOf(req *kmsg.AlterShareGroupOffsetsRequest) (_ *Redrive, ok bool) {
 	}
 	part := &req.Topics[0].Partitions[0]
 	list, _ := fronttag.RecordsOf(&part.UnknownTags)
-	if list.Purpose != fronttag.Redrive && list.Purpose != fronttag.PlanRedrive {
+	dry, dismiss := list.Purpose == fronttag.PlanRedrive, list.Purpose == fronttag.Dismiss
+	if list.Purpose != fronttag.Redrive && !dry && !dismiss {
 		return nil, true
 	}
-	r := &Redrive{req.GroupID, req.Topics[0].Topic, part.Partition, list.Purpose == fronttag.PlanRedrive, nil}
+	r := &Redrive{Group: req.GroupID, Topic: req.Topics[0].Topic, Partition: part.Partition, Dry: dry, Dismiss: dismiss}
 	chosen, ok := requested(list)
 	for _, w := range chosen {
 		r.Spans = append(r.Spans, w.Span)
@@ -51,16 +55,37 @@ func RedriveOf(req *kmsg.AlterShareGroupOffsetsRequest) (_ *Redrive, ok bool) {
 	return r, ok && len(chosen) <= share.RedriveMax
 }
 
-// Redriven returns the records that a Redrive has found, as they were before it: the first share.RedriveMax spans.
-func Redriven(resp *kmsg.AlterShareGroupOffsetsResponse) ([]share.Waiting, error) {
+// Found is the response to a Redrive.
+type Found struct {
+	Waiting     []share.Waiting // as they were before it; the first share.RedriveMax spans
+	Incarnation int64           // of the queue's state; 0.4.0 does not tell
+}
+
+// Records counts them.
+func (f Found) Records() (n int) {
+	for _, w := range f.Waiting {
+		n += int(w.Len())
+	}
+	return n
+}
+
+// FoundIn reads the response to a Redrive.
+func FoundIn(resp *kmsg.AlterShareGroupOffsetsResponse) (Found, error) {
 	if err := Err(resp); err != nil {
-		return nil, err
+		return Found{}, err
 	}
 	for _, p := range resp.Topics[0].Partitions {
 		list, tagged := fronttag.RecordsOf(&p.UnknownTags)
-		if found, ok := share.DecodeWaiting(list.List); tagged && ok {
-			return found, nil
+		lease, _ := fronttag.LeaseOf(&p.UnknownTags)
+		if waiting, ok := share.DecodeWaiting(list.List); tagged && ok {
+			return Found{waiting, lease.Incarnation}, nil
 		}
 	}
-	return nil, errors.New("the response lacks the records of the redrive")
+	return Found{}, errors.New("the response lacks the records of the redrive")
+}
+
+// Redriven is FoundIn for the records alone.
+func Redriven(resp *kmsg.AlterShareGroupOffsetsResponse) ([]share.Waiting, error) {
+	found, err := FoundIn(resp)
+	return found.Waiting, err
 }

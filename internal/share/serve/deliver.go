@@ -117,7 +117,7 @@ func (p *part) read(ctx context.Context) (gaps, unread []share.Span, err error) 
 		in := plog.ReadIn{From: unread[0].First, BytesMax: int(min(perOffset*unread[0].Len(), outlineBytes)),
 			Committed: p.hint.committed, Verify: true} // a client would reject the records of a bad batch for good
 		p.Records = slices.Grow(p.Records, in.BytesMax)
-		next, size, err := scan(ctx, p.led.Log, in, add)
+		next, size, err := scan(ctx, p.led.Log, in, add, nil)
 		if err != nil || next == in.From {
 			return gaps, unread, err
 		}

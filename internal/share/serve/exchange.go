@@ -298,6 +298,7 @@ func (x *exchange) prepare(ctx context.Context) (call share.Call, called []*part
 				p.unread = p.outline(reading, &call, &out, &budget)
 			}
 			out.LogStart, out.Stable, out.High = p.offsets.Start, p.offsets.Stable, p.offsets.High
+			out.Compacted = p.led.Compacted
 			if !p.led.Log.Leads() {
 				p.fail(kerr.NotLeaderForPartition.Code)
 				continue

@@ -30,7 +30,8 @@ var errDownloading = errors.New("serve: the records are on their way from the bu
 
 // scan reads once from in.From on. It shows visit each batch that has records to deliver, until visit returns false.
 // The offsets from in.From up to, but without, next that were not shown hold nothing to deliver (Q7).
-func scan(ctx context.Context, log Log, in plog.ReadIn, visit func(batch.View) bool) (next int64, size int, _ error) {
+func scan(ctx context.Context, log Log, in plog.ReadIn, visit func(batch.View) bool,
+	empty *holes) (next int64, size int, _ error) {
 	var read plog.Fetch
 	defer read.Release()
 	in.AtLeast1, in.Copy = true, true
@@ -56,6 +57,7 @@ func scan(ctx context.Context, log Log, in plog.ReadIn, visit func(batch.View) b
 			for ; len(aborted) > 0 && aborted[0].First <= v.LastOffset(); aborted = aborted[1:] {
 				abortedBelow[aborted[0].PID] = aborted[0].Last
 			}
+			empty.note(next, v)
 			rest, next = after, max(next, v.LastOffset()+1)
 			pid, _ := v.Producer()
 			void := v.Count() == 0 || v.Attrs().Control() || v.Attrs().Transactional() && v.BaseOffset() < abortedBelow[pid]
@@ -94,6 +96,7 @@ func (p *part) outline(ctx context.Context, call *share.Call, out *share.Part, b
 	o := share.Outline{From: from, To: from, Committed: p.hint.committed}
 	t := times{from: from, now: p.of.c.Clock.Wall(), end: share.OffsetMax}
 	k := keys{from: from, end: share.OffsetMax}
+	var empty holes
 	var damage error
 	add := func(v batch.View) bool {
 		var later int64
@@ -116,7 +119,8 @@ func (p *part) outline(ctx context.Context, call *share.Call, out *share.Part, b
 		if records <= 0 || bytes <= 0 || *budget <= 0 || len(o.Batches) >= outlineBatches {
 			break
 		}
-		o.To, size, err = scan(ctx, p.led.Log, plog.ReadIn{From: o.To, BytesMax: outlineBytes, Committed: o.Committed}, add)
+		in := plog.ReadIn{From: o.To, BytesMax: outlineBytes, Committed: o.Committed}
+		o.To, size, err = scan(ctx, p.led.Log, in, add, &empty)
 	}
 	if t.malformed != nil {
 		p.of.c.Warn("a queue parks a record until a redrive", "group", call.Group, "topic", p.led.Topic,
@@ -130,5 +134,8 @@ func (p *part) outline(ctx context.Context, call *share.Call, out *share.Part, b
 	}
 	p.offsets = p.led.Log.Offsets() // the read may have seen more
 	out.Outline, out.Keyed, out.Keys = o, p.hint.ordered, k.list
+	if p.led.Compacted.On {
+		out.Holes = empty.list
+	}
 	return nil // an error recurs when the outline is to go on
 }

@@ -43,6 +43,8 @@ type Led struct {
 	Log      Log
 	Settled  bool // its high watermark is at least what any earlier leader has shown
 	Mirrored bool // it is a mirror's copy, so only the source knows which records are done
+
+	Compacted share.Compacted
 }
 
 // grants reports whether records may be acquired.

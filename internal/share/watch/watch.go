@@ -133,7 +133,7 @@ func (w *Watcher) look(all []share.Queue, stop <-chan struct{}) (found []status.
 				add(status.Finding{Kind: status.KindQueueParked,
 					Text: fmt.Sprintf("has parked %d records that have used up their deliveries or have a "+
 						"malformed %s header", p.Parked, share.NotBeforeHeader),
-					Help: "remove the cause, and use sekali queue redrive before retention deletes them"})
+					Help: "remove the cause, and use sekali queue redrive, or give them up with sekali queue dismiss"})
 			}
 			if text, help := w.threat(&q, &p); text != "" {
 				add(status.Finding{Kind: status.KindQueueRetention, Text: text, Help: help})
@@ -152,18 +152,22 @@ func (w *Watcher) threat(q *share.Queue, p *share.Progress) (text, help string) 
 	ctx, cancel := clock.WithTimeout(context.Background(), w.c.Clock, readWait)
 	defer cancel()
 	ms, bytes := w.c.Retention(p.ID)
+	if w.c.Settings(q.Group, q.ByTake).Holds {
+		ms = -1
+	}
 	date := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 	for i := 0; ms >= 0 && i < len(p.Exposed); i++ {
 		e := p.Exposed[i]
 		if written := w.timeOf(ctx, place{p.TP, e.Offset}); written > 0 && e.Due-written > ms {
 			return fmt.Sprintf("delays offset %d until %s, but retention may delete it from %s on", e.Offset, date(e.Due),
-				date(written+ms)), fmt.Sprintf("raise the topic's retention.ms well above %d", e.Due-written)
+				date(written+ms)), share.HoldAdvice
 		}
 	}
 	// The backoff that outlasts a record may begin just before its deletion, too late for a warning.
 	set := w.c.Settings(q.Group, q.ByTake)
-	if err := share.CheckBackoffSpan(set.BackoffSpan(), ms); err != nil {
-		return "has delayed records, and " + err.Error(), share.BackoffAdvice
+	if span := set.BackoffSpan(); ms >= 0 && span.Milliseconds() > ms {
+		return fmt.Sprintf("has delayed records, and the backoffs add up to %v, but the topic's retention.ms is %v, so a "+
+			"record that keeps failing would be deleted before its last delivery", span, clock.Millis(ms)), share.HoldAdvice
 	}
 	// When a size is reached cannot be foreseen. A short delay is no more at risk than any backlog.
 	if last := p.Exposed[1]; bytes >= 0 && last.Due-w.c.Clock.Wall() > time.Hour.Milliseconds() {

@@ -125,6 +125,7 @@ func routes() map[string]map[string]operation {
 		"/v1/queues/{group}/letters": {
 			"GET": {run: ofQueue((*call).listLetters), class: front.Reads, query: []string{"reason", "limit"}},
 		},
+		"/v1/queues/{group}/dismiss": {"POST": {run: ofQueue((*call).dismiss), guard: mayCommit}},
 		"/v1/queues/{group}/redrive": {"POST": {run: ofQueue((*call).redrive), guard: mayCommit}},
 		"/v1/queues/{group}/take": {
 			"POST": {run: (*call).take, class: front.Reads, guard: mayCommit, query: []string{"values"}},

@@ -157,7 +157,7 @@ func FuzzBodies(f *testing.F) {
 		_, _, errs[10] = parseTake(body, testLimits)
 		_, errs[11] = parseReceipts(body, testLimits, &front.Verdict{Ack: front.Release})
 		_, _, errs[12] = parseQueue(body)
-		_, errs[13] = parseLetters(body, testLimits)
+		_, errs[13] = parseLetters(body, testLimits, new(bool))
 		_, _, errs[6] = parseComplete(body)
 		_, errs[7] = parseProxy(body, true, nil)
 		_, errs[9] = parseCreate(body)

@@ -73,13 +73,22 @@ func (c *call) listLetters(queue string) (_ any, err error) {
 	return queueadmin.List(c.ctx, c.as, queue, f)
 }
 
-func parseLetters(body []byte, l *Limits) (letters []queueadmin.Letter, err error) {
+// parseLetters takes the field "copy" only if copies is not nil.
+func parseLetters(body []byte, l *Limits, copies *bool) (letters []queueadmin.Letter, err error) {
 	err = decode(body, func(d *decoder, name string) bool {
 		switch name {
 		case "letters":
 		case "more": // the response that lists the letters may be sent back whole
 			d.boolean()
 			return true
+		case "readers":
+			d.array(func() { d.text() })
+			return true
+		case "copy":
+			if copies != nil {
+				*copies = d.boolean()
+			}
+			return copies != nil
 		case "expired", "closed":
 			d.offset()
 			return true
@@ -107,7 +116,7 @@ func (d *decoder) letter() (l queueadmin.Letter) {
 			l.Offset = d.offset()
 		case "count":
 			l.Count = int(d.integer(1, share.CountMax))
-		case "parked":
+		case "parked", "gone":
 			d.boolean()
 		case "reason":
 			d.text()
@@ -119,15 +128,45 @@ func (d *decoder) letter() (l queueadmin.Letter) {
 	return l
 }
 
-func (c *call) redrive(queue string) (any, error) {
-	letters, err := parseLetters(c.body, &c.Limits)
+// chosenLetters returns the letters of the body, once the caller may read their topics.
+func (c *call) chosenLetters(copies *bool) ([]queueadmin.Letter, error) {
+	letters, err := parseLetters(c.body, &c.Limits, copies)
 	for i := 0; err == nil && i < len(letters); i++ {
 		err = c.authorizeRead(letters[i].Topic)
 	}
+	return letters, err
+}
+
+func (c *call) redrive(queue string) (any, error) {
+	copies := false
+	letters, err := c.chosenLetters(&copies)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := queueadmin.Redrive(c.ctx, c.as, queue, letters); err != nil {
+
+	apply := queueadmin.Redrive
+	if copies {
+		memory := lease{pool: c.pages}
+		defer memory.release()
+		if err := memory.acquire(c.ctx, queueadmin.CopiesMemory, readPatience); err != nil {
+			return nil, err
+		}
+		apply = queueadmin.RedriveCopies
+	}
+
+	if _, err := apply(c.ctx, c.as, queue, letters); err != nil {
+		return nil, mayBeDone(err)
+	}
+	return struct{}{}, nil
+}
+
+func (c *call) dismiss(queue string) (any, error) {
+	letters, err := c.chosenLetters(nil)
+	if err != nil {
+		return nil, err
+	}
+
+	if _, err := queueadmin.Dismiss(c.ctx, c.as, queue, letters); err != nil {
 		return nil, mayBeDone(err)
 	}
 	return struct{}{}, nil

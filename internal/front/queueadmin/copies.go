@@ -1,0 +1,263 @@
+package queueadmin
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"sekali/internal/front"
+	"sekali/internal/share/deadletter"
+)
+
+// RedrivenHeader marks the copy of a letter in its topic. The value is QUEUE/OFFSET, with the offset of the original.
+const RedrivenHeader = "sekali-redriven"
+
+const (
+	// A transaction takes no further copy once it has so many, or so many bytes of them.
+	copiesMax     = 1000
+	copiesBytes   = 1 << 20
+	copiesTimeout = 30 * time.Second
+)
+
+// CopiesMemory is about what RedriveCopies holds at a time: a page of letters, and copies both as records and encoded.
+const CopiesMemory = pageMemory + 2*copiesBytes
+
+// RedriveCopies is Redrive, but where an original is gone it appends the letter's copy to the original's partition.
+// The transaction that appends a copy also closes its letter, so each is appended once, whoever tries and how often.
+func RedriveCopies(ctx context.Context, c front.Caller, queue string, letters []Letter) (n int, _ error) {
+	n, left, err := redriveOriginals(ctx, c, queue, letters)
+	if err != nil || len(left) == 0 {
+		return n, err
+	}
+
+	cp := &copier{c: c, queue: queue, lookup: lookup{c: c}}
+	if err := cp.locate(ctx, left); err != nil {
+		return n, err
+	}
+
+	// The id is new, so that two redrives at once do not fence each other. It begins as those of the queue's workers do.
+	cp.writer, err = c.Writer(ctx, queue+".redrive."+rand.Text(), copiesTimeout)
+	for err == nil && len(left) > 0 {
+		left, err = cp.appendSome(ctx, left)
+	}
+
+	if err == nil && len(cp.uncopied) > 0 {
+		err = stillOpen(cp.uncopied, "their originals are gone, and the dead-letter topic has no whole copies; "+
+			"settle them by hand, and dismiss them")
+	}
+	return n + cp.appended, err
+}
+
+// copier is one call of RedriveCopies.
+type copier struct {
+	c      front.Caller
+	queue  string
+	writer *front.Writer
+	lookup lookup
+	places map[Letter]front.Position // of the letters in the dead-letter topic, by identity
+
+	appended int
+	uncopied []openLetter
+}
+
+// identity leaves out what only describes a letter.
+func identity(l Letter) Letter {
+	return Letter{Topic: l.Topic, Partition: l.Partition, Offset: l.Offset, Count: l.Count}
+}
+
+// locate finds the letters in the dead-letter topic. Of several alike, the earlier ones are from before a reset, or of
+// a deleted topic of that name.
+func (cp *copier) locate(ctx context.Context, letters []openLetter) error {
+	settings, err := cp.c.GroupSettings(ctx, cp.queue)
+	if err != nil {
+		return err
+	}
+
+	cp.places = map[Letter]front.Position{}
+	for _, l := range letters {
+		cp.places[identity(l.Letter)] = front.Position{}
+	}
+
+	topic := strings.TrimSpace(settings[LetterTopicSetting])
+	if topic == "" {
+		return nil
+	}
+	err = readLetters(ctx, cp.c, topic, cp.queue, func(l Letter, stored *front.Stored) {
+		if _, wanted := cp.places[identity(l)]; wanted {
+			cp.places[identity(l)] = stored.At
+		}
+	})
+	if errors.Is(err, front.ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+// appendSome commits the copies of the first letters, which are of one partition, and returns those that are left.
+func (cp *copier) appendSome(ctx context.Context, letters []openLetter) (left []openLetter, _ error) {
+	first := letters[0]
+	topic, err := cp.c.Topic(ctx, first.Topic)
+	if err != nil {
+		return nil, err
+	}
+	if !topic.QueueRules {
+		return nil, explainLevel6(errors.ErrUnsupported, &topic)
+	}
+
+	var taken []openLetter
+	var copies []front.Record
+	for bytes := 0; len(letters) > 0 && len(copies) < copiesMax && bytes < copiesBytes; letters = letters[1:] {
+		l := letters[0]
+		if l.Topic != first.Topic || l.Partition != first.Partition {
+			break
+		}
+
+		record, size, err := cp.copyOf(ctx, l.Letter, &topic)
+		if err != nil {
+			return nil, err
+		}
+		if record == nil {
+			cp.uncopied = append(cp.uncopied, l)
+			continue
+		}
+		taken, copies, bytes = append(taken, l), append(copies, *record), bytes+size
+	}
+	if len(taken) == 0 {
+		return letters, nil
+	}
+
+	err = cp.commit(ctx, &topic, taken, copies)
+	if !errors.Is(err, front.ErrLockLost) {
+		return letters, err
+	}
+	open, err := cp.reconsider(ctx, taken)
+	return append(open, letters...), err
+}
+
+// copyOf returns the record to append for a letter, or nil if there is none.
+func (cp *copier) copyOf(ctx context.Context, l Letter, to *front.Topic) (_ *front.Record, bytes int, _ error) {
+	place := cp.places[identity(l)]
+	if place.Topic == "" {
+		return nil, 0, nil
+	}
+	stored, err := cp.lookup.at(ctx, place)
+	if err != nil || stored == nil {
+		return nil, 0, err
+	}
+	record, whole := deadletter.Original(&stored.Record)
+	if !whole {
+		return nil, 0, nil
+	}
+
+	// It keeps its message id, which workers may use as their idempotency key.
+	record.Headers = slices.DeleteFunc(record.Headers, func(h front.Header) bool {
+		isID := to.Dedup.WindowMs > 0 && h.Name == to.Dedup.Header
+		if isID {
+			record.ID = string(h.Value)
+		}
+		return isID || h.Name == RedrivenHeader
+	})
+
+	mark := front.Header{Name: RedrivenHeader, Value: fmt.Appendf(nil, "%s/%d", cp.queue, l.Offset)}
+	record.Headers, record.Partition = append(record.Headers, mark), new(l.Partition)
+	return &record, stored.Bytes, nil
+}
+
+func (cp *copier) commit(ctx context.Context, to *front.Topic, letters []openLetter, copies []front.Record) error {
+	receipts := make([]front.Receipt, len(letters))
+	for i, l := range letters {
+		receipts[i] = front.Receipt{Offset: l.Offset, Count: int16(l.Count)}
+		receipts[i].Group, receipts[i].Incarnation = cp.queue, l.incarnation
+		receipts[i].Topic, receipts[i].ID, receipts[i].Partition = to.Name, to.ID, l.Partition
+	}
+
+	err := cp.writer.Transact(ctx, func(tx *front.Tx) error {
+		if err := tx.AcceptLetters(ctx, receipts...); err != nil {
+			return err
+		}
+
+		results, err := tx.Append(ctx, to.Name, copies, front.AppendOptions{})
+		i := slices.IndexFunc(results, func(r front.Result) bool { return r.Duplicate })
+		if i >= 0 { // a commit would close the letter without a delivery
+			return stillOpen(letters[i:], fmt.Sprintf("the topic knows the message id of that one from offset %d, and "+
+				"would not store its copy; dismiss it if that record stands for it, or else leave it out until the id "+
+				"has expired", results[i].Offset))
+		}
+		return err
+	})
+	if err == nil {
+		cp.appended += len(letters)
+	}
+	return err
+}
+
+// reconsider returns those letters of a rejected claim that are still open. Someone else has closed the others.
+func (cp *copier) reconsider(ctx context.Context, claimed []openLetter) (open []openLetter, _ error) {
+	letters := make([]Letter, len(claimed))
+	for i, l := range claimed {
+		letters[i] = l.Letter
+	}
+	orders, err := ordersFor(ctx, cp.c, cp.queue, letters)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, order := range orders {
+		some, err := stillOpenOf(ctx, cp.c, order)
+		if err != nil {
+			return nil, err
+		}
+		open = append(open, some...)
+	}
+
+	if len(open) == len(claimed) {
+		return nil, stillOpen(open, claimedElsewhere)
+	}
+	return open, nil
+}
+
+// OtherReaders names the groups and queues, beside one queue, that have a position in a topic. They would see a copy as
+// a new record. It knows only those that the caller may describe, and no reader that stores no position.
+func OtherReaders(ctx context.Context, c front.Caller, queue, topic string) ([]string, error) {
+	groups, err := c.Groups(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	readers := []string{}
+	for _, g := range groups {
+		if g.Name == queue {
+			continue
+		}
+		reads, err := readsTopic(ctx, c, g.Name, topic)
+		if err != nil && !errors.Is(err, front.ErrDenied) && !errors.Is(err, front.ErrNotFound) {
+			return nil, err
+		}
+		if reads {
+			readers = append(readers, g.Name)
+		}
+	}
+	return readers, nil
+}
+
+func readsTopic(ctx context.Context, c front.Caller, group, topic string) (bool, error) {
+	progress, err := c.QueueProgress(ctx, group)
+	if err != nil {
+		return false, err
+	}
+	for _, t := range progress.Topics {
+		if t.Topic == topic {
+			return true, nil
+		}
+	}
+	if len(progress.Topics) > 0 {
+		return false, nil
+	}
+
+	positions, err := c.Committed(ctx, group, topic)
+	return slices.ContainsFunc(positions, func(p front.Position) bool { return p.Offset >= 0 }), err
+}

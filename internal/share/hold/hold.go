@@ -1,0 +1,152 @@
+// Package hold makes retention by time wait for the records that queues have not finished (Q11).
+//
+// Only a partition's leader applies retention, on its disks and in the bucket; the other replicas follow its log start.
+// Every node knows from the metadata which queues hold a topic, but only a queue's coordinator knows what it has
+// finished. So nothing is deleted without a permit, and a leader that has just started, or cannot reach a coordinator,
+// keeps everything. A permit takes two rounds of calls:
+//
+//  1. Retention names the ends of the segments that have expired. The leader asks each queue for its start.
+//  2. The leader picks the last end that no start is below, and asks each queue to yield the offsets below it. The
+//     queue commits that its letters there have lost their originals, so that no redrive counts on them.
+//
+// The first round spares the letters of one queue while another still holds their segment.
+package hold
+
+import (
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/internal/cluster/status"
+	"sekali/internal/share"
+	"sekali/internal/share/serve"
+)
+
+const (
+	// permitLife bounds for how long a reset that moves a queue back can go unnoticed.
+	permitLife = 10 * time.Second
+
+	// endsMax bounds the expired segments that are remembered of a partition. Later ones get their turn afterwards.
+	endsMax = 4096
+)
+
+// Holders returns the queues that hold a topic, for every topic that has any. It reports false while that is not known.
+// It does not block, and the result must not be modified.
+type Holders func() (byTopic map[[16]byte][]string, known bool)
+
+// Keeper issues the permits of one node. Any goroutine may call it.
+type Keeper struct {
+	clk      clock.Clock
+	holders  Holders
+	findings atomic.Pointer[[]status.Finding]
+
+	mu         sync.Mutex
+	partitions map[serve.Key]*partition
+}
+
+// partition is what a leader knows of a partition that queues hold.
+type partition struct {
+	epoch   int32
+	expired []int64 // ascending; the ends of the segments that retention by time would delete
+	queues  map[string]*standing
+}
+
+// standing is what one queue has last said about a partition.
+type standing struct {
+	answered bool
+	at       time.Duration // when the answered call was sent; before that, when the first one was
+	start    int64         // the queue's lowest unfinished offset
+	yielded  int64         // the offsets below it may go
+	logStart int64         // as the queue has been told
+	question share.Question
+}
+
+// New returns a Keeper that permits nothing in a held topic before Run.
+func New(clk clock.Clock, holders Holders) *Keeper {
+	k := &Keeper{clk: clk, holders: holders, partitions: map[serve.Key]*partition{}}
+	k.findings.Store(new([]status.Finding))
+	return k
+}
+
+// Permit is plog.Options.Hold for a partition.
+func (k *Keeper) Permit(topic [16]byte, number int32, expired []int64) (below int64) {
+	key := serve.Key{Topic: topic, Partition: number}
+	if len(expired) == 0 {
+		k.withdraw(key)
+		return 0
+	}
+
+	byTopic, known := k.holders()
+	if !known {
+		return 0
+	}
+	below = math.MaxInt64
+	if len(byTopic[topic]) == 0 {
+		return below
+	}
+
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	p := k.partition(key)
+	p.note(expired)
+
+	for _, queue := range byTopic[topic] {
+		s := p.queues[queue]
+		if !s.current(k.clk.Mono()) {
+			return 0
+		}
+		below = min(below, s.yielded)
+	}
+	return below
+}
+
+// withdraw notes that nothing in a partition has expired, as after its retention was raised.
+func (k *Keeper) withdraw(key serve.Key) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if p := k.partitions[key]; p != nil {
+		p.expired = nil
+	}
+}
+
+// partition is called under mu.
+func (k *Keeper) partition(key serve.Key) *partition {
+	if k.partitions[key] == nil {
+		k.partitions[key] = &partition{queues: map[string]*standing{}}
+	}
+	return k.partitions[key]
+}
+
+// note adds to the expired ends, because a tier names all of its objects only when it has read their manifest.
+func (p *partition) note(expired []int64) {
+	p.expired = append(p.expired, expired...)
+	slices.Sort(p.expired)
+	p.expired = slices.Compact(p.expired)
+	p.expired = p.expired[:min(len(p.expired), endsMax)]
+}
+
+// finishedEnd returns the last expired end that all queues have reached, or 0.
+func (p *partition) finishedEnd(now time.Duration) (end int64) {
+	start := int64(math.MaxInt64)
+	for _, s := range p.queues {
+		if !s.current(now) {
+			return 0
+		}
+		start = min(start, s.start)
+	}
+
+	for _, e := range p.expired {
+		if e <= start {
+			end = e
+		}
+	}
+	return end
+}
+
+// current reports whether there is an answer that still counts. s may be nil.
+func (s *standing) current(now time.Duration) bool {
+	return s != nil && s.answered && now-s.at <= permitLife
+}

@@ -1,0 +1,113 @@
+package share
+
+// What deletions in the log mean for a queue (Q11):
+//
+//   - Retention by time asks first, if the queue has HoldSetting, and gets only what is finished (Yield).
+//   - Whatever else raises the log start drops the unfinished records below it (Trim).
+//   - Compaction does not ask, and what it takes is counted as dropped too (Compact).
+//   - A record with a letter counts as finished, unless it holds its key. The letter outlives it (letters.go).
+
+// HoldSetting makes retention by time wait for the records that a queue has not finished.
+const HoldSetting = SettingPrefix + "hold.enable"
+
+// HoldAdvice is the remedy for a delay that outlasts retention.
+const HoldAdvice = "retention waits for a queue that has " + HoldSetting + "=true"
+
+// Yield gives up the offsets below expired to retention, as far as they are finished. It returns the lowest offset that
+// is not. The state must be settled.
+//
+// A redrive could make a lettered record unfinished again just before its deletion, so from now on its original counts
+// as gone. The log may delete it once that is committed.
+func (p *Partition) Yield(expired int64, set *Settings) (start int64) {
+	start = p.Progress().Start
+	if set.LettersHold() { // a copy would come after the records that wait for the letter's key
+		start = p.firstRedrivable(start)
+	}
+
+	p.Trim(min(expired, start))
+	return start
+}
+
+// firstRedrivable returns the lowest offset of a letter that has its original, or below if that is lower.
+func (p *Partition) firstRedrivable(below int64) int64 {
+	for _, r := range p.withShelf([]Span{{Last: below - 1}}) {
+		if r.due == Lettered && !r.waiting().Gone() {
+			return min(r.First, below)
+		}
+	}
+	return below
+}
+
+// Trim drops the available records below the log start. Dead ones still get their letters, and letters stay open.
+func (p *Partition) Trim(logStart int64) {
+	dropped, cut := p.shelf.trim(logStart)
+	if !cut {
+		p.unshelve()
+	}
+
+	p.extend(logStart)
+	p.trimOrder(logStart)
+	p.runs.edit(Span{Last: logStart - 1}, func(r *run) {
+		switch {
+		case r.due == Lettered:
+			p.loseOriginal(r)
+		case r.is(available):
+			p.drop(r, Failed{Span: r.Span, Cause: Retention})
+		}
+	})
+
+	for _, w := range dropped {
+		p.drop(new(runOf(w)), Failed{Span: w.Span, Cause: Retention})
+	}
+}
+
+func (p *Partition) drop(r *run, why Failed) {
+	p.effects.Dropped, p.dropped = append(p.effects.Dropped, why), p.dropped+why.Len()
+	p.set(r, done)
+}
+
+// Compacted is what a leader knows of the compaction of its log.
+type Compacted struct {
+	On    bool
+	Below int64 // the last pass has come so far
+}
+
+// compaction says where an offset without a record counts as dropped. It is not stored.
+type compaction struct {
+	fresh bool // the state has just begun, and has not heard how far compaction had come by then
+	on    bool
+	from  int64
+}
+
+// Compact notes how far compaction has come, and drops the available records in the holes that a read has found (Q7).
+// Only a queue that holds retention back counts them; any other finishes them on its way, as it does markers.
+func (p *Partition) Compact(now Compacted, holes []Span, set *Settings) {
+	if p.compaction.fresh {
+		p.compaction = compaction{from: now.Below}
+	}
+	p.compaction.on = now.On
+
+	for _, s := range holes {
+		s.First = max(s.First, p.compaction.from)
+		if !set.Holds || !s.valid() {
+			continue
+		}
+
+		p.extend(s.Last + 1)
+		p.runs.edit(s, func(r *run) {
+			if r.is(available) && r.due != Lettered {
+				p.drop(r, Failed{Span: r.Span, Cause: Compaction})
+			}
+		})
+	}
+}
+
+// finishEmpty ends delivered offsets in which the leader or the worker has found no records.
+func (p *Partition) finishEmpty(r *run, set *Settings) {
+	compacted := p.compaction.on && r.Last >= p.compaction.from
+	if set.Holds && compacted {
+		p.drop(r, Failed{Span: r.Span, Cause: Compaction})
+	} else {
+		p.set(r, done)
+	}
+}
