@@ -1,4 +1,4 @@
-# Alert rules for Prometheus about sekali. docs/monitoring.md says what each metric means and what to do about it.
+# Alert rules for Prometheus about sekali. docs/reference/monitoring.md says what each metric means and when to act.
 # A test of package broker holds every metric named here against the /metrics of a running node.
 # `make alerts-check` tests when each rule fires.
 #
@@ -115,7 +115,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "producers of {{ $labels.instance }} leave gaps in their sequences"
-          action: Compare record-error-rate of the clients. docs/monitoring.md lists the causes.
+          action: Compare record-error-rate of the clients. docs/reference/monitoring.md lists the causes.
       - alert: SekaliProducersForgottenEarly
         expr: increase(sekali_producers_evicted_total{early="true"}[1h]) > 0 or (sekali_producers_evicted_total{early="true"} > 0 unless (last_over_time(sekali_producers_evicted_total{early="true"}[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
         labels: {severity: warning}
