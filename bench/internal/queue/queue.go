@@ -1,5 +1,6 @@
 // Package queue measures queues: Java's share consumers beside Apache Kafka, transactions that claim records beside
-// those that advance an offset, the daemon's memory against the backlog, and the cost of delayed records.
+// those that advance an offset, the daemon's memory against the backlog, the cost of delayed records and of
+// order by key, and this build beside the latest release.
 package queue
 
 import (
@@ -36,7 +37,7 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 	b := bench{Options: suite.Options{Rounds: 5, Turn: 2 * time.Second, Warm: time.Minute, Page: "bench/results/queue.md"}}
 	b.Flags.IntVar(&b.backlog, "backlog", 4_000_000, "records that wait for the consumers")
 	b.Flags.IntVar(&b.delayed, "delayed", 1_000_000, "records that wait for their time")
-	names := []string{"consumers", "claims", "memory", "delays"}
+	names := []string{"consumers", "claims", "memory", "delays", "order", "blocked", "release"}
 	if err := b.Parse("queue", args, names...); err != nil {
 		return false, err
 	}
@@ -44,7 +45,10 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	for i, measure := range []func(context.Context, *suite.Brokers) error{b.consumers, b.claims, b.memory, b.delays} {
+	rows := []func(context.Context, *suite.Brokers) error{
+		b.consumers, b.claims, b.memory, b.delays, b.order, b.blockedKey, b.release,
+	}
+	for i, measure := range rows {
 		if !chosen.MatchString(names[i]) {
 			continue
 		}
@@ -68,6 +72,9 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 			"%d records.\n", valueBytes, b.backlog, partitions, b.Rounds, b.Turn, b.Warm, workedRecords)
 		fmt.Fprintf(w, "Delayed records lie in one partition, each with its own time. Lateness is that of %d records a "+
 			"second, with one worker.\n", timedPerSec)
+		fmt.Fprintf(w, "Ordered queues have one partition, whose records have random keys, and one worker that takes %d at "+
+			"a time.\nThe records behind a blocked key alternate with finished ones. A job with an output commits one "+
+			"record in a transaction of its own.\n", perTransaction)
 	})
 }
 
