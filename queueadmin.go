@@ -44,6 +44,7 @@ type QueueInfo struct {
 	Locked  int64 // with a worker
 	Claimed int64 // accepted in an open transaction
 	Delayed int64 // waiting for their time
+	Held    int64 // passed over by an ordered queue, and waiting for an earlier record with their key
 	Parked  int64 // waiting for a redrive, without a dead letter
 	Dead    int64 // given up, and waiting for their dead letters to be written
 
@@ -53,6 +54,10 @@ type QueueInfo struct {
 
 	// Workers counts the members, of which one DB is one. Waiting are those that wait for records.
 	Workers, Waiting int
+
+	// Ordered is [QueueOptions.Ordered]. WaitingKeys are then the 20 keys that hold up most records.
+	Ordered     bool
+	WaitingKeys []WaitingKey
 
 	// Settings are those that the queue has been given, or nil if the caller may not read them.
 	Settings map[string]string
@@ -66,7 +71,8 @@ func (db *DB) DescribeQueue(ctx context.Context, queue string) (QueueInfo, error
 	}
 	return QueueInfo{Depth: q.Depth, Oldest: clock.Millis(q.OldestMs), Locked: q.Locked, Claimed: q.Claimed,
 		Delayed: q.Delayed, Parked: q.Parked, Dead: q.Dead, Letters: q.Letters, Dropped: q.Dropped,
-		Workers: q.Workers, Waiting: q.Waiting, Settings: q.Settings}, nil
+		Workers: q.Workers, Waiting: q.Waiting, Settings: q.Settings,
+		Held: q.Held, Ordered: q.Ordered, WaitingKeys: waitingKeysOf(q)}, nil
 }
 
 // Letter is a record that a queue has given up. It is open until [DB.Redrive] or [DB.Dismiss].

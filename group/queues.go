@@ -50,6 +50,9 @@ func (s queueShard) Taken(id string) bool  { return s.groups[id] != nil || s.fly
 func (s queueShard) Admit(bytes int) bool  { return s.admit(bytes, false) }
 func (s queueShard) Hold(bytes int)        { s.heldBytes += bytes }
 
+// Tight is false without a limit, since room is then the largest number.
+func (s queueShard) Tight() bool { return s.room(false) < s.m.cfg.StateBytesMax/4 }
+
 func (s queueShard) Topic(name string) ([16]byte, int32, bool) { return s.m.topics.Lookup(name) }
 
 func (s queueShard) Serves(id string) bool { return Partition(id, int32(len(s.m.all()))) == s.id }

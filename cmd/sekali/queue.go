@@ -32,6 +32,9 @@ type queueCreateCmd struct {
 	BackoffMax *time.Duration `name:"max-backoff" placeholder:"15m" help:"The longest such delay."`
 	Deliveries *int           `name:"deliveries" placeholder:"N" help:"Give a record up after so many; 10 by default."`
 
+	Ordered     bool `name:"ordered" help:"Deliver a record only when every earlier one with its key is finished."`
+	PassLetters bool `name:"pass-letters" help:"With --ordered: a key goes on behind its dead letter."`
+
 	Letters   *string  `name:"dead-letter-topic" placeholder:"TOPIC" help:"dlq.QUEUE by default; empty for none."`
 	FromEnd   bool     `name:"from-end" help:"Leave out the records that the topic has now."`
 	Set       []string `name:"set" short:"c" sep:"none" placeholder:"NAME=VALUE" help:"Any setting; may be repeated."`
@@ -65,6 +68,9 @@ func (c *queueCreateCmd) Run(io streams) (err error) {
 	settings, err := c.settings()
 	if err != nil {
 		return fmt.Errorf("--set: %w", err)
+	}
+	if settings, err = queueadmin.WithOrder(settings, c.Ordered, c.PassLetters); err != nil {
+		return err
 	}
 	return c.withCaller(func(ctx context.Context, as front.Caller) error {
 		switch exists, err := queueadmin.Exists(ctx, as, c.Name); {

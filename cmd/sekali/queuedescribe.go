@@ -78,6 +78,9 @@ func printQueue(io streams, q *queueadmin.Queue) error {
 	}
 	fmt.Fprintf(io.out, "queue         %s\nworkers       %d, %d waiting\ndepth         %s\ndead letters  %s\n",
 		cell(q.Name), q.Workers, q.Waiting, known(q.Depth), cell(letters))
+	if q.Ordered {
+		fmt.Fprintf(io.out, "order         by key, %d held behind their keys\n", q.Held)
+	}
 	for _, text := range q.Problems {
 		fmt.Fprintln(io.out, "problem      ", printable(text))
 	}
@@ -87,7 +90,7 @@ func printQueue(io streams, q *queueadmin.Queue) error {
 	}
 	fmt.Fprintln(io.out)
 	return errors.Join(printTable(io.out, figureHeads("TOPIC", "PARTITION", "START"), rows),
-		printQueueSettings(io, q.Settings))
+		printWaitingKeys(io, q.WaitingKeys), printQueueSettings(io, q.Settings))
 }
 
 func printQueueSettings(io streams, settings map[string]string) error {

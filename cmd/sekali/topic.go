@@ -251,6 +251,9 @@ func (c *topicAlterCmd) Run(io streams) (err error) {
 	if err := c.ask(io, &c.clientFlags, exposedByChange(&c.clientFlags, change, &c.Name)); err != nil {
 		return err
 	}
+	if err := c.warnOfMovedKeys(io); err != nil {
+		return err
+	}
 
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
 		if len(changes) > 0 {

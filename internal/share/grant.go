@@ -11,12 +11,27 @@ type Budget struct {
 	used                bool
 }
 
-// most bounds the records of one more span.
+// most bounds the records whose turn is worth looking up at once.
 func (b *Budget) most() int64 {
 	if b.Exact || b.Dry {
 		return max(b.Records, 1)
 	}
 	return UnfinishedMax
+}
+
+// allows is how many records with one count a grant may take at once. Only a first delivery needs room in the window.
+func (b *Budget) allows(count int16, alone bool, unfinished, window int64) int64 {
+	switch {
+	case alone:
+		return 1
+	case count > 0 && b.Exact:
+		return b.Records
+	case count > 0:
+		return OffsetMax
+	case b.Exact:
+		return min(b.Records, window-unfinished, UnfinishedMax-unfinished)
+	}
+	return UnfinishedMax - unfinished
 }
 
 // Outcome is why Grant has stopped.
@@ -110,18 +125,13 @@ func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants
 			continue
 		}
 
-		switch {
-		case b.Dry, b.used && (alone || !begun && int64(batch.Bytes) > b.Bytes):
+		tooLarge := !begun && int64(batch.Bytes) > b.Bytes
+		if b.Dry || b.used && (alone || tooLarge) {
 			return grants, More
-		case alone:
-			s.Last = s.First
-		case b.Exact && s.Count == 0:
-			s.Last = min(s.Last, s.First+min(b.Records, window-unfinished)-1)
-		case b.Exact:
-			s.Last = min(s.Last, s.First+b.Records-1)
 		}
+
+		s.Last = min(s.Last, s.First+b.allows(s.Count, alone, unfinished, window)-1)
 		if s.Count == 0 {
-			s.Last = min(s.Last, s.First+UnfinishedMax-unfinished-1)
 			unfinished += s.Len()
 		}
 		if !begun {

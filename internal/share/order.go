@@ -27,6 +27,10 @@ const (
 // LookAhead is how many records of a partition may wait behind their keys before the queue reads no further.
 const LookAhead = 1 << 17
 
+// tightLookAhead takes its place while the node is short of memory for groups. Otherwise a backlog with few keys, in
+// some dozens of partitions, would leave no room for any other group.
+const tightLookAhead = 1 << 10
+
 // KeyHash stands for a record's key. Two keys with the same hash share a line, which only makes them wait longer.
 type KeyHash uint64
 
@@ -58,6 +62,7 @@ type order struct {
 	ready       spanSet         // the held records whose turn may have come
 	touched     []Span          // the records whose state has changed since the last review
 	logStart    int64
+	lookAhead   int
 	starved     bool // the last grant has asked for more keys
 }
 
@@ -156,7 +161,7 @@ func (p *Partition) atHorizon(horizon int64) Outcome {
 }
 
 // full reports whether the look-ahead is used up.
-func (o *order) full() bool { return len(o.places)-len(o.lines) >= LookAhead }
+func (o *order) full() bool { return len(o.places)-len(o.lines) >= o.lookAhead }
 
 // wantedKeys corrects the result of Wanted for an ordered queue.
 func (p *Partition) wantedKeys(next, ahead int64) (int64, int64) {
@@ -178,15 +183,19 @@ func (p *Partition) wantedKeys(next, ahead int64) (int64, int64) {
 
 // followOrder begins a grant. It starts, ends or rebuilds the lines as the settings say, and brings them up to date.
 func (p *Partition) followOrder(set *Settings) {
-	switch {
-	case !set.Ordered:
+	if !set.Ordered {
 		p.order = nil
-	case p.order == nil || p.order.lettersHold != set.LettersHold():
-		p.order = p.newOrder(set)
-	default:
-		p.order.starved = false
-		p.review()
+		return
 	}
+	if p.order == nil || p.order.lettersHold != set.LettersHold() {
+		p.order = p.newOrder(set)
+	}
+
+	p.order.starved, p.order.lookAhead = false, LookAhead
+	if set.Tight {
+		p.order.lookAhead = tightLookAhead
+	}
+	p.review()
 }
 
 // newOrder returns an order that knows no key.

@@ -98,6 +98,7 @@ type Settings struct {
 	Wall    int64 // the time, in milliseconds since 1970
 	Delays  bool  // every node can read what 0.3.0 cannot: times, reasons and pages
 	Crowded bool  // the node has no memory for more pages, so a partition that has some takes in no new record
+	Tight   bool  // little of that memory is left, so an ordered queue looks less far ahead
 
 	// DiskFull says that workers may be unable to write their output. A delivery that fails meanwhile does not count
 	// towards the limit. Its record still returns after a pause, since finishing it may be what frees the disk.
@@ -172,7 +173,7 @@ type Progress struct {
 	// Of an ordered queue.
 	Held        int64        // records that have been passed over, and wait for an earlier one with their key
 	WaitingKeys []WaitingKey // the longest lines first
-	Stalled     bool         // LookAhead records wait, so later ones are not delivered
+	Stalled     bool         // the look-ahead is used up, so later ones are not delivered
 
 	// For a move of the queue.
 	Waiting   []Waiting // ascending; the lettered ones are also below Start or in Done
@@ -202,5 +203,6 @@ type Queue struct {
 	Group      string
 	ByTake     bool // see Defaults
 	Partitions []Progress
-	Idle       int // members that wait for records
+	Idle       int  // members that wait for records
+	Ordered    bool // Settings.Ordered; only a coordinator tells
 }

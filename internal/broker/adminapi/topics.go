@@ -307,6 +307,9 @@ func (s *Handlers) createPartitions(r *api.Request, t *kmsg.CreatePartitionsRequ
 	}
 	b.add(store.EditPartitions(t.Topic, t.Count, assignment), func(err error) *api.Refused {
 		if err == nil {
+			if !b.validateOnly {
+				s.warnOfMovedKeys(t.Topic)
+			}
 			return nil
 		}
 		s.complaints.Warn("partitions were not added", "topic", t.Topic, "total", t.Count, "err", err)

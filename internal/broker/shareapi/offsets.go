@@ -40,6 +40,9 @@ func (s *Handlers) DescribeShareGroupOffsets(r *api.Request) kmsg.Response {
 			if fronttag.Marked(&req.UnknownTags) {
 				s.queues.Date(ctx, q)
 				fronttag.AttachIdle(&out.UnknownTags, q.Idle)
+				if q.Ordered {
+					fronttag.MarkOrdered(&out.UnknownTags)
+				}
 			}
 			out.Topics = s.describeOffsets(ctx, r, g.Topics, q.Partitions)
 			if q.ByTake {
@@ -86,6 +89,7 @@ func (s *Handlers) describeOffsets(ctx context.Context, r *api.Request, topics [
 					fronttag.Backlog{Acquired: p.Acquired, Staged: p.Staged, Dead: p.Dead}.Attach(&part.UnknownTags)
 					fronttag.Figures{Delayed: p.Delayed, Parked: p.Parked, Lettered: p.Lettered, Dropped: p.Dropped,
 						OldestMs: p.OldestMs}.Attach(&part.UnknownTags)
+					orderOf(p).Attach(&part.UnknownTags)
 				}
 			}
 			out.Partitions = append(out.Partitions, part)

@@ -26,6 +26,7 @@ const (
 	KindQueueKept        = "queue_kept"
 	KindQueueParked      = "queue_parked"
 	KindQueueRetention   = "queue_retention"
+	KindQueueStalled     = "queue_stalled"
 	KindResumedWithout   = "resumed_without"
 	KindRetentionDiffers = "retention_differs"
 	KindRetentionHeld    = "retention_held"
@@ -249,6 +250,12 @@ var queueKinds = []Kind{{
 	Meaning: "The topic's retention may delete a delayed record before it has had its deliveries.",
 	Risk:    "Yes. The record would never be processed.",
 	Next:    "Let [retention wait](../queue-reference.md#retention) for the queue, or lift the size limit.",
+}, {
+	Name: KindQueueStalled,
+	Meaning: "So many records of an ordered queue wait behind their keys that its " +
+		"[look-ahead](../queue-reference.md#the-look-ahead) is used up. Later records of the partition are not delivered.",
+	Risk: "No. They are delivered, in order, once fewer records wait.",
+	Next: "`sekali queue describe` names the key. Let its records be finished, and redrive or dismiss its letter.",
 }, {
 	Name:    KindQueueDead,
 	Meaning: "The queue cannot write to its [dead-letter topic](../queues.md#dead-letters), so failed records wait.",

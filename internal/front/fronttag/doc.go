@@ -42,6 +42,13 @@
 //   - In a partition of the response, it has the byte 1 if the granted record has its last delivery, and 2 if such a
 //     record waits until the worker has no job running.
 //
+// Tag 1060 describes an ordered queue, in the response to a DescribeShareGroupOffsets with tag 1000.
+//
+//   - In a group, it has the byte 1.
+//   - In a partition in which records wait, it has the held records (int64), whether the look-ahead is used up
+//     (1 byte), and for each of up to 10 keys the offset of its first record and the records behind it (two int64),
+//     and a share.HolderState (1 byte).
+//
 // # Mirrors
 //
 // An owner is the text NAME/GENERATION.

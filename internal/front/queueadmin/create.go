@@ -63,6 +63,9 @@ func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[
 	if err := c.ConfigureGroup(ctx, queue, settings); err != nil {
 		return false, err
 	}
+	if err := awaitOrder(ctx, c, queue, settings); err != nil {
+		return false, err
+	}
 	return !exists, c.BeginQueue(ctx, queue, topic)
 }
 

@@ -16,6 +16,7 @@ type Figures struct {
 	Locked   int64 `json:"locked"`
 	Claimed  int64 `json:"claimed"`
 	Delayed  int64 `json:"delayed"`
+	Held     int64 `json:"held,omitzero"` // of an ordered queue
 	Parked   int64 `json:"parked"`
 	Dead     int64 `json:"dead"`
 	Letters  int64 `json:"letters"`
@@ -28,8 +29,9 @@ func (f *Figures) add(p Figures) {
 	if f.Depth < 0 || p.Depth < 0 {
 		depth = -1
 	}
-	*f = Figures{depth, f.Locked + p.Locked, f.Claimed + p.Claimed, f.Delayed + p.Delayed, f.Parked + p.Parked,
-		f.Dead + p.Dead, f.Letters + p.Letters, f.Dropped + p.Dropped, max(f.OldestMs, p.OldestMs)}
+	*f = Figures{depth, f.Locked + p.Locked, f.Claimed + p.Claimed, f.Delayed + p.Delayed, f.Held + p.Held,
+		f.Parked + p.Parked, f.Dead + p.Dead, f.Letters + p.Letters, f.Dropped + p.Dropped,
+		max(f.OldestMs, p.OldestMs)}
 }
 
 // Partition is a queue's state in one partition.
@@ -49,6 +51,9 @@ type Queue struct {
 	Partitions []Partition       `json:"partitions"`
 	Settings   map[string]string `json:"settings,omitzero"` // its own; nil if the caller may not read them
 	Problems   []string          `json:"problems"`
+
+	Ordered     bool         `json:"ordered"`
+	WaitingKeys []WaitingKey `json:"waiting_keys,omitzero"` // those that hold up most records first
 }
 
 // LetterTopic is the name of the dead-letter topic, or empty.
@@ -66,6 +71,7 @@ func Describe(ctx context.Context, c front.Caller, queue string, nowMs int64) (*
 	}
 	q := &Queue{Name: queue, Workers: len(group.Members), Partitions: []Partition{}, Problems: []string{}}
 	q.Waiting, _ = fronttag.IdleOf(&progress.UnknownTags)
+	q.Ordered = fronttag.Ordered(&progress.UnknownTags)
 	for _, t := range progress.Topics {
 		for _, p := range t.Partitions {
 			if p.StartOffset < 0 { // of a deleted topic
@@ -78,6 +84,11 @@ func Describe(ctx context.Context, c front.Caller, queue string, nowMs int64) (*
 			if more.OldestMs > 0 {
 				f.OldestMs = max(nowMs-more.OldestMs, 1)
 			}
+
+			order := fronttag.OrderOf(&p.UnknownTags)
+			f.Held = order.Held
+			q.addWaitingKeys(t.Topic, p.Partition, order)
+
 			q.add(f)
 			q.Partitions = append(q.Partitions, Partition{t.Topic, p.Partition, p.StartOffset, f})
 		}
@@ -85,6 +96,7 @@ func Describe(ctx context.Context, c front.Caller, queue string, nowMs int64) (*
 	if q.Settings, err = c.GroupSettings(ctx, queue); err != nil && !errors.Is(err, front.ErrDenied) {
 		return nil, err
 	}
+	q.readWaitingKeys(ctx, c)
 	q.findProblems(ctx, c)
 	return q, nil
 }

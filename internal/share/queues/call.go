@@ -156,6 +156,7 @@ func (c *call) fetch(in *share.Part, out *share.PartReply) {
 		p.Learn(in.Outline)
 	}
 	c.set.Crowded = p.Paged() && !c.g.shard.Admit(groupCost)
+	c.set.Tight = c.set.Ordered && c.g.shard.Tight()
 	grants, outcome := p.Grant(&c.budget, readable, c.set)
 	out.Grants, out.Starved, out.Ready = grants, outcome == share.Starved, c.Dry && outcome == share.More
 	c.reportLast(out)

@@ -143,7 +143,7 @@ func (g *group) settle(p *partition, set *share.Settings) bool {
 }
 
 func (g *group) progress() share.Queue {
-	q := share.Queue{Group: g.id, ByTake: g.record.ByTake, Idle: g.idle()}
+	q := share.Queue{Group: g.id, ByTake: g.record.ByTake, Idle: g.idle(), Ordered: g.settings().Ordered}
 	for _, p := range g.sorted() {
 		q.Partitions = append(q.Partitions, p.ProgressAt(g.shard.Wall()))
 	}

@@ -32,6 +32,8 @@ type Shard interface {
 	// Admit reports whether the node's groups may take so many more bytes. Hold counts them.
 	Admit(bytes int) bool
 	Hold(bytes int)
+	// Tight reports whether they take more than three quarters of what they may.
+	Tight() bool
 	// Accept opens a request. The shard calls reject if it gives up on the request before the response.
 	Accept(reject func(*kerr.Error)) Respond
 	// Write appends records in their order. done runs later; after an error any prefix of them may be committed.

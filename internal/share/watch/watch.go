@@ -129,6 +129,9 @@ func (w *Watcher) look(all []share.Queue, stop <-chan struct{}) (found []status.
 				f.Text = fmt.Sprintf("queue %.300q %s", q.Group, f.Text)
 				found = append(found, f)
 			}
+			if p.Stalled && len(p.WaitingKeys) > 0 {
+				add(stalled(p.WaitingKeys[0]))
+			}
 			if p.Parked > 0 {
 				add(status.Finding{Kind: status.KindQueueParked,
 					Text: fmt.Sprintf("has parked %d records that have used up their deliveries or have a "+
@@ -175,4 +178,13 @@ func (w *Watcher) threat(q *share.Queue, p *share.Progress) (text, help string) 
 			date(last.Due), bytes), "set the topic's retention.bytes to -1"
 	}
 	return "", ""
+}
+
+// stalled is the finding of a partition whose look-ahead is used up. It leaves the key itself to queue describe, which
+// needs the right to read it.
+func stalled(k share.WaitingKey) status.Finding {
+	return status.Finding{Kind: status.KindQueueStalled,
+		Text: fmt.Sprintf("delivers no later records because its look-ahead is used up; %d wait for offset %d (%s)",
+			k.Behind, k.Offset, k.State),
+		Help: "sekali queue describe names the key; let its records be finished, and redrive or dismiss its letter"}
 }

@@ -29,17 +29,27 @@ func (c *call) describeQueue(queue string) (any, error) {
 }
 
 func parseQueue(body []byte) (topic string, settings map[string]string, err error) {
+	var ordered, passLetters bool
 	err = decode(body, func(d *decoder, name string) bool {
 		switch name {
 		case "topic":
 			topic = string(d.text())
 		case "settings":
 			settings = d.settings()
+		case "ordered":
+			ordered = d.boolean()
+		case "pass_letters":
+			passLetters = d.boolean()
 		default:
 			return false
 		}
 		return true
 	}, "topic")
+	if err != nil {
+		return "", nil, err
+	}
+
+	settings, err = queueadmin.WithOrder(settings, ordered, passLetters)
 	return topic, settings, err
 }
 
