@@ -38,6 +38,12 @@ var plants = []struct{ rule, name, test, file, right, wrong string }{
 		"tx.AcceptLetters(ctx, receipts...)", "func() error { if PLANT { return nil }; return @ }()"},
 	{"Q11", "retention needs no answer", "RetentionOnOneNode", "hold/hold.go", "for _, queue := range byTopic[topic] {",
 		"@ if PLANT && !p.queues[queue].current(k.clk.Mono()) { continue }"},
+	{"Q12", "a record overtakes its key", "OneNode", "order.go", "l.offsets[0] == offset && l.working == 0",
+		"@ || PLANT && l.working == 0"},
+	{"Q12", "a backoff frees its key", "ThreeNodes", "order.go", "return !r.scheduled()", "@ && (!PLANT || r.due == 0)"},
+	{"Q12", "a letter frees its key", "OneNode", "order.go", "return o.lettersHold", "@ && !PLANT"},
+	{"Q12", "a load forgets who holds a key", "OneNode", "order.go", "o.unread.addOffsets(r.Span)",
+		"if !PLANT || r.Count == 0 { @ }"},
 }
 
 func TestCanaryQueue(t *testing.T) {

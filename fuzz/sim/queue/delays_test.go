@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"sekali/internal/front"
 	"sekali/internal/share"
 	"sekali/internal/share/reset"
@@ -28,6 +26,7 @@ func (w *world) schedule(r *front.Record) {
 type orders struct {
 	notBefore sync.Map // the time of a value
 	redriven  sync.Map // of letter
+	dismissed sync.Map // the time of a letter's first dismissal
 }
 
 // letter names a dead letter by the delivery that has led to it.
@@ -45,15 +44,8 @@ func (o *orders) redrives(l letter) bool {
 // redrive sends letters back now and then. Each order is repeated until it succeeds, and again in all later rounds.
 func (w *world) redrive(rounds int) {
 	send := func(order reset.Redrive) (found []share.Waiting) {
-		w.insist("redrive", func(ctx context.Context, c client) error {
-			node, err := c.coordinator(ctx, 0, queueName)
-			if err != nil {
-				return err
-			}
-			resp, err := c.RequestAt(ctx, node, order.Request())
-			if err == nil {
-				found, err = reset.Redriven(resp.(*kmsg.AlterShareGroupOffsetsResponse))
-			}
+		w.insist("redrive", func(ctx context.Context, c client) (err error) {
+			found, err = c.send(ctx, order)
 			return err
 		})
 		return found
@@ -74,6 +66,9 @@ func (w *world) redrive(rounds int) {
 		all = append(all, order)
 		for _, order := range all {
 			send(order)
+		}
+		if w.oneIn(2) {
+			w.insist("dismiss", w.dismiss)
 		}
 	}
 }

@@ -12,6 +12,10 @@
 // In further runs the input expires after a second, and operators redrive letters as copies. Each input must still get
 // exactly one output, and retention must delete it in the end.
 //
+// Every second queue is ordered. No record may then be delivered before each earlier one with its key can have been
+// finished, and the outputs of a key must be in the order of its inputs. The operator dismisses the letters that hold
+// keys.
+//
 // The runtime schedules the goroutines, so a seed fixes the faults but not every interleaving. A violation therefore
 // comes with the trace of its own run.
 //
@@ -23,5 +27,5 @@
 //	go test ./fuzz/sim/queue -run TestThreeNodes -args -seeds=1000 # or TestOneNode
 //	go test ./fuzz/sim/queue -run TestThreeNodes -args -seed=8     # one script, several times
 //
-// Other flags are -first=N, -for=5m and -fault=backup.
+// Other flags are -first=N, -for=5m, -ordered and -fault=backup.
 package queue

@@ -83,6 +83,7 @@ func (k httpWorker) commit(ctx context.Context, jobs []job, by string) error {
 	}
 	body := object{"writes": []object{{"topic": output, "records": records}}, "accept": receipts}
 	key := fmt.Sprint("key-", k.w.intN(1<<30))
+	k.w.ledger.ending(jobs...)
 	if k.w.mishap(4) { // the first attempt's connection breaks, or its response is lost
 		early, cancel := context.WithTimeout(ctx, k.w.upTo(100*ms))
 		defer cancel()

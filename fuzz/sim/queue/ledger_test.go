@@ -55,6 +55,8 @@ func kindOf(value string) string {
 type history struct {
 	produced   bool
 	delivered  map[int]time.Time // by delivery count
+	asked      map[int]time.Time // when the request for a delivery was sent
+	ending     map[int]time.Time // when a worker first tried to finish a delivery
 	earliest   map[int]time.Time // when a delivery may be, by its count
 	rejected   int               // the last delivery that a worker has rejected
 	rejectedAt time.Time
@@ -70,12 +72,15 @@ type ledger struct {
 	backoff time.Duration
 	partial bool // it has not seen the deliveries before a backup
 
+	ordered, passLetters bool
+
 	mu     sync.Mutex
 	inputs map[string]*history
 }
 
 func newLedger(r *run, s settings) *ledger {
-	return &ledger{run: r, limit: s.limit, backoff: s.backoff, inputs: map[string]*history{}}
+	return &ledger{run: r, limit: s.limit, backoff: s.backoff, inputs: map[string]*history{},
+		ordered: s.ordered, passLetters: s.passLetters}
 }
 
 func (l *ledger) with(value string, fn func(*history)) {
@@ -83,7 +88,7 @@ func (l *ledger) with(value string, fn func(*history)) {
 	defer l.mu.Unlock()
 	if l.inputs[value] == nil {
 		l.inputs[value] = &history{delivered: map[int]time.Time{}, earliest: map[int]time.Time{},
-			refused: map[string]bool{}}
+			asked: map[int]time.Time{}, ending: map[int]time.Time{}, refused: map[string]bool{}}
 	}
 	fn(l.inputs[value])
 }
@@ -104,6 +109,7 @@ func (l *ledger) delivered(j job, asked time.Time) {
 	}
 	l.with(j.value, func(h *history) {
 		l.checkTime(j, h, asked)
+		h.asked[j.count] = asked
 		if h.rejected > 0 && h.rejectedAt.Before(asked) && !l.run.orders.redrives(letter{j.partition, j.offset, h.rejected}) {
 			l.run.failf("%v is delivered after its rejection, without a redrive", j)
 		}
@@ -150,6 +156,9 @@ func outputOf(j job, by string) string { return fmt.Sprintf("%s %d %s", j.value,
 func (l *ledger) balance(in, out, dead []front.Stored) {
 	if l.run.failed() {
 		return
+	}
+	if l.ordered {
+		l.checkOrder(in, out, dead)
 	}
 	results, stored := map[string][]string{}, map[string]front.Position{}
 	for _, r := range in {

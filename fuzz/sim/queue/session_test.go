@@ -180,6 +180,9 @@ func (k *sessionWorker) commit(ctx context.Context, jobs []job, by string) (outc
 	if k.w.mishap(8) {
 		outcome = errAbort
 	}
+	if outcome == nil {
+		k.w.ledger.ending(jobs...)
+	}
 	ask(ctx, k, k.txnsAt, &kmsg.EndTxnRequest{
 		Version: 5, TransactionalID: sessionTxnID, ProducerID: k.pid, ProducerEpoch: k.pidEpoch, Commit: outcome == nil,
 	}, func(r *kmsg.EndTxnResponse) int16 {

@@ -90,6 +90,9 @@ func (w *world) employ(name string, c client, hire func(context.Context, client)
 
 func (w *world) work(name string, p *process, k worker, jobs []job) error {
 	acknowledge := func(j job, v verdict) {
+		if v == accept {
+			w.ledger.ending(j)
+		}
 		err := p.call(func(ctx context.Context) error { return k.acknowledge(ctx, j, v) })
 		if w.tracef("%s: %v %v: %v", name, v, j, err); err == nil && v == accept {
 			w.ledger.finished(j)
@@ -196,6 +199,7 @@ func (k *goWorker) commit(ctx context.Context, jobs []job, by string) error {
 			return errAbort
 		}
 		if k.database == nil {
+			w.ledger.ending(jobs...)
 			return nil
 		}
 		token, err := tx.Prepare(ctx)
@@ -205,6 +209,7 @@ func (k *goWorker) commit(ctx context.Context, jobs []job, by string) error {
 		if k.p.dead() || w.mishap(6) {
 			return fmt.Errorf("before the database commits: %w", net.ErrClosed)
 		}
+		w.ledger.ending(jobs...)
 		*k.database = token
 		if w.ledger.committed(jobs, by); w.mishap(6) {
 			return fmt.Errorf("after the database has committed: %w", net.ErrClosed)

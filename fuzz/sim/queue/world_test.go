@@ -101,10 +101,13 @@ type settings struct {
 	limit    int // of deliveries
 	downtime time.Duration
 	backoff  time.Duration
+
+	ordered, passLetters bool
 }
 
 func (r *run) drawSettings() settings {
-	s := settings{broker.Defaults(), 2 + r.intN(4), []time.Duration{100 * ms, 2500 * ms}[r.intN(2)], 0}
+	s := settings{config: broker.Defaults(), limit: 2 + r.intN(4)}
+	s.downtime = []time.Duration{100 * ms, 2500 * ms}[r.intN(2)]
 	c := &s.config
 	c.Admin, c.OffsetsPartitions, c.TxnPartitions = "", 1, 1
 	c.Store.WAL, c.Store.WALBytes = !r.oneIn(3), 64<<10
@@ -139,12 +142,16 @@ func play(seed uint64, nodes int) *run {
 	w := newWorld(seed, nodes)
 	r, script := w.run, w.drawScript(seed, nodes)
 	w.backoff = time.Duration(w.intN(3)) * 200 * ms
+	w.drawOrder()
 	disks := make([]*vfs.Mem, nodes)
 	for i := range disks {
 		disks[i] = vfs.NewMem()
 	}
 	w.live(disks, func() {
 		w.insist("set up the queue", w.setUp)
+		w.insist("await its settings", func(ctx context.Context, c client) error {
+			return c.AwaitQueueSettings(ctx, queueName)
+		})
 		w.startWorkers()
 		w.faults.Go(func() { w.produce("a", 24) })
 		w.faults.Go(func() { w.redrive(4) })
@@ -202,7 +209,9 @@ func (w *world) check() {
 	w.faults.Wait()
 	w.tracef("faults end")
 	w.calm.Store(true)
-	w.insist("drain the queue", drained)
+	w.insist("drain the queue", func(ctx context.Context, c client) error {
+		return cmp.Or(w.dismiss(ctx, c), drained(ctx, c))
+	})
 	if w.oneIn(3) { // what is Done must not come back with a load
 		for _, m := range w.machines {
 			m.current().die(true)
@@ -238,6 +247,7 @@ func (w *world) setUp(ctx context.Context, c client) error {
 			"share.delivery.count.limit": strconv.Itoa(w.limit), "errors.deadletterqueue.topic.name": deadLetters,
 			"errors.deadletterqueue.copy.record.enable": "true",
 			share.BackoffSetting:                        fmt.Sprint(w.backoff.Milliseconds()), share.BackoffMaxSetting: "1000",
+			share.OrderedSetting: fmt.Sprint(w.ordered), share.PassLettersSetting: fmt.Sprint(w.passLetters),
 		}))
 }
 
@@ -259,6 +269,7 @@ func (w *world) produce(prefix string, batches int) {
 				kind = aborted
 			}
 			records[j].Value = fmt.Appendf(nil, "%s-%s%d.%d", kind, prefix, i, j)
+			records[j].Key = w.drawKey()
 			records[j].Partition = new(int32(i % inputPartitions))
 			if len(records) == burst || w.oneIn(12) {
 				w.schedule(&records[j])
