@@ -92,7 +92,12 @@ type published Segment
 // ReadAt stops at the published size without an error. io.EOF means that the file is shorter than it should be.
 func (r *published) ReadAt(p []byte, pos int64) (int, error) {
 	s := (*Segment)(r)
-	p = p[:min(int64(len(p)), max(s.size.Load()-pos, 0))]
+	size := s.size.Load()
+	if pos >= size {
+		return 0, nil
+	}
+
+	p = p[:min(int64(len(p)), size-pos)]
 	filed := s.tail.span.Copy(p, pos)
 	if len(filed) == 0 {
 		return len(p), nil

@@ -118,8 +118,18 @@ func (s *Segment) writeBelow(end int64, patient bool) error {
 // paysDirect reports whether the bytes [from, to) are to go past the page cache.
 func (s *Segment) paysDirect(from, to int64) bool {
 	t := &s.tail
-	return from < to && t.direct.Load() && to-from >= s.o.Buffers.due/directShare && to >= t.farUntil.Load()
+	if from >= to || !t.direct.Load() {
+		return false
+	}
+
+	large := to-from >= s.o.Buffers.due/directShare
+	farReader := to < t.farUntil.Load()
+	fits := blockEnd(to) <= s.o.Size // with its zeros: a file that is longer than SizeMax counts as damaged
+	return large && fits && !farReader
 }
+
+// blockEnd rounds a position up to a whole block.
+func blockEnd(pos int64) int64 { return (pos + blockLen - 1) &^ (blockLen - 1) }
 
 // writeCached writes through the page cache; under writing. What a failure leaves in the file is a part of the
 // published bytes, so nothing has to be cut.
@@ -159,7 +169,7 @@ func (t *buffered) writeDirect(f vfs.File, from, to int64) error {
 	} else {
 		err = vfs.WriteDirect(f, t.loan.Pieces, first)
 		if err == nil {
-			t.padded.Store((to + blockLen - 1) &^ (blockLen - 1))
+			t.padded.Store(blockEnd(to))
 		}
 	}
 

@@ -3,6 +3,7 @@ package segment
 import (
 	"bytes"
 	"errors"
+	"io"
 	"os"
 	"path"
 	"sync"
@@ -100,6 +101,40 @@ func TestFailedDirectWriteIsFinal(t *testing.T) {
 	for _, err := range []error{w.WriteBehind(), w.Sync(), w.WriteBuffered(), w.Seal()} {
 		if !errors.Is(err, syscall.EIO) || w.Synced() != 0 {
 			t.Fatalf("%v, and %d bytes count as flushed", err, w.Synced())
+		}
+	}
+}
+
+// A file that is longer than SizeMax counts as damaged, and no size has to be a whole number of blocks.
+func TestDirectWriteStaysWithinTheSegmentSize(t *testing.T) {
+	mem, g := newMem(t), newMaker(1, 0)
+	o := options(mem)
+	o.Size, o.Buffers = 32*blockLen-1, NewBuffers(1<<20)
+	s := created(t, testDir, 0, o)
+	defer s.Retire(false)
+	s.Buffer(true)
+
+	for s.Size() < o.Size-blockLen/2 {
+		g.add(t, s, g.batch(1, blockLen/3))
+		ok(t, s.Sync())
+	}
+	if s.tail.bypassed.Load() == 0 {
+		t.Fatal("no write was direct")
+	}
+	if size := int64(len(logFile(t, mem, 0))); size > o.Size {
+		t.Errorf("the file has %d bytes, and the segment may have %d", size, o.Size)
+	}
+}
+
+func TestReadBeyondBufferedEndIsEOF(t *testing.T) {
+	w := newWriting(t, "mem")
+	defer w.Retire(false)
+	w.add(100)
+
+	for beyond, want := range map[int64]int{-1: 1, 0: 0, 1: 0, chunks.Len: 0} {
+		n, err := w.ReadAt(make([]byte, 2), w.Size()+beyond)
+		if n != want || !errors.Is(err, io.EOF) {
+			t.Errorf("%d bytes beyond the end: read %d: %v", beyond, n, err)
 		}
 	}
 }
