@@ -213,6 +213,9 @@ func (s *Shared) LimitBuffers(size int) { s.buffers = segment.NewBuffers(size) }
 // Trim frees the memory for buffered appends that was not used since the last call.
 func (s *Shared) Trim() { s.buffers.Trim() }
 
+// BufferBytes returns how much memory for buffered appends is taken from the system.
+func (s *Shared) BufferBytes() int { return s.buffers.Bytes() }
+
 // filedEnd is the offset below which the segment files themselves are flushed; under mu.
 func (l *Log) filedEnd() int64 {
 	if l.staging.behind() {

@@ -42,6 +42,12 @@ func NewBuffers(size int) *Buffers {
 // Trim frees the memory that no segment has used since the last call.
 func (p *Buffers) Trim() { p.pool.Trim() }
 
+// Bytes returns how much memory is taken from the system.
+func (p *Buffers) Bytes() int {
+	_, taken := p.pool.Usage()
+	return taken
+}
+
 // share is how much one segment may keep for its readers. A quarter of the memory is left to new appends.
 func (p *Buffers) share() int64 {
 	return int64(min(p.pool.Size()/4*3/max(p.pool.Spans(), 1), closeMax))

@@ -54,6 +54,10 @@ func (s *Store) close() error {
 	close(s.sync.work)
 	s.helpers.Wait()
 
+	// No Tick will free the closed logs' memory. The first call marks it as unused, and the second frees it.
+	s.c.Shared.Trim()
+	s.c.Shared.Trim()
+
 	s.marks.Lock()
 	for _, p := range all {
 		p.seen = p.durable.Load()

@@ -60,6 +60,18 @@ func TestDirectAppendsSurvive(t *testing.T) {
 	}
 }
 
+// A program may keep a closed store for long, and the garbage collector does not count this memory.
+func TestCloseFreesTheBuffers(t *testing.T) {
+	t.Parallel()
+	n := mustStart(t, vfs.NewMem(), withRing(1024))
+	topic := n.create(t, "t", 2, nil)
+	equal(t, "rounds", commitRounds(t, n, topic, ringSize, 4), 4)
+	equal(t, "memory is taken", n.s.c.Shared.BufferBytes() > 0, true)
+
+	mustClose(t, n)
+	equal(t, "bytes after Close", n.s.c.Shared.BufferBytes(), 0)
+}
+
 // What a failed write was to store is either in the ring, or was not acknowledged.
 func TestFailedDirectWriteLosesNothing(t *testing.T) {
 	t.Parallel()
