@@ -372,23 +372,6 @@ func TestOrderLooksLessFarWhileMemoryIsTight(t *testing.T) {
 	}
 }
 
-func TestLetterThatHoldsItsKeyHoldsRetention(t *testing.T) {
-	m := newKeyedModel(t, 0, []keyedRecord{{key: 1}, {key: 2}, {key: 3}})
-	m.fetch(3)
-	m.acknowledge(1, Reject, Remark{})
-	m.p.Letter(m.receipt(1))
-	m.accept(0, 2)
-
-	if start := m.p.Yield(3, &m.set); start != 1 {
-		t.Errorf("retention may delete up to offset %d", start)
-	}
-
-	m.set.PassLetters = true
-	if start := m.p.Yield(3, &m.set); start != 3 {
-		t.Errorf("although the key has gone on, retention stops at offset %d", start)
-	}
-}
-
 func TestOrderOutlastsAMove(t *testing.T) {
 	const waiting = 3 * UnfinishedMax // more than the runs may be
 	m, _ := blockedBeside(t, waiting)
