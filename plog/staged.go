@@ -137,19 +137,12 @@ func (r *Round) Staged() (base, pos int64, data []byte) {
 func (r *Round) Logged(took time.Duration) { r.logged, r.took = true, took }
 
 // chooseWrites expects the next round to go the way of this one; under mu. Zeros ahead pay where rounds flush a few
-// bytes in the log's own file. Buffered appends pay where rounds do not flush it, or flush many bytes.
+// bytes in the log's own file. Buffered appends pay where rounds do not flush it, or the load is heavy. A replica
+// buffers nothing, because healing reads its files by name while it serves or is offline.
 func (l *Log) chooseWrites(r *Round) {
 	if r.from < r.size {
 		l.staging.zeros = r.light && !r.logged
-		switch {
-		case l.rep != nil: // the files of a replica are also read by name, and have to be complete
-		case r.logged:
-			l.active.Buffer(true)
-		case r.heavy || r.size-r.from > StagedBytesMax:
-			l.active.BufferDirect()
-		default:
-			l.active.Buffer(false)
-		}
+		l.active.Buffer(l.rep == nil && (r.logged || r.heavy))
 	}
 	l.active.ExpectFlush(l.staging.zeros)
 	l.active.KeepFrom(l.from)

@@ -105,12 +105,8 @@ func (s *Segment) Buffer(on bool) {
 // BufferBulk is Buffer(true).
 func (s *Segment) BufferBulk() { s.Buffer(true) }
 
-// BufferDirect lets the next appends wait in memory for a Sync that is about to come, if that can write them past the
-// page cache. Otherwise the copy would gain nothing, and they are written at once. Owner.
-func (s *Segment) BufferDirect() {
-	s.Buffer(true)
-	s.Buffer(s.tail.direct.Load())
-}
+// BufferDirect is Buffer(true).
+func (s *Segment) BufferDirect() { s.Buffer(true) }
 
 // keepInMemory adds an append that ends at end to the memory, if it may stay there. Owner.
 func (s *Segment) keepInMemory(end int64, pieces ...[]byte) (kept bool, err error) {

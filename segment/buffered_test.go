@@ -68,8 +68,8 @@ func TestWhatWritesBufferedAppends(t *testing.T) {
 		"one on a full disk":    func(s *Segment, g *maker) error { s.Exact(true); return appendOf(1)(s, g) },
 	} {
 		fs := newMem(t)
-		fs.SetKind("tmpfs") // no write is direct
 		s, g := buffering(t, fs, NewBuffers(smallPool))
+		s.o.Buffers.due = dueMax // no write is large
 		g.fill(t, s, 5)
 		if unwrittenBytes(t, fs, s) == 0 {
 			t.Fatal("nothing is buffered")

@@ -133,14 +133,14 @@ func (s *Segment) Aborted(dst []index.AbortedTxn, from, to int64) (out []index.A
 }
 
 // StartWrite begins to write the pages of [from, to) back and does not wait; it promises nothing. Any goroutine.
-// Buffered bytes that will go past the page cache are left to Sync, since that write waits for the device.
+// A large write of buffered bytes is left to Sync, since it may wait for the device.
 func (s *Segment) StartWrite(from, to int64) error {
 	if from >= to || !s.TryPin() { // nothing, or gone
 		return nil
 	}
 	defer s.Unpin()
 
-	if !s.paysDirect(s.tail.unwritten()) {
+	if !s.large(s.tail.unwritten()) {
 		if err := s.writeBelow(to, false); err != nil {
 			return err
 		}

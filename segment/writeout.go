@@ -11,9 +11,8 @@ import (
 	"sekali/internal/vfs"
 )
 
-// Buffered bytes reach the file in one of two ways. A large write goes past the page cache, straight from the memory.
-// A small one goes through it, and so does one that the owner waits for, or that a reader far behind would have to
-// fetch from the disk.
+// Buffered bytes reach the file in one of two ways. A large write goes past the page cache, straight from the memory,
+// if the readers get its bytes from that memory. All others go through the cache, where later readers find them.
 //
 // A direct write covers whole blocks. So it repeats the block in which the file ended, and fills its own last block
 // with zeros, which recovery takes for the end as it does those written ahead. A reader may have that shared block
@@ -24,8 +23,8 @@ import (
 const (
 	blockLen = vfs.DirectAlign
 
-	// directShare: a write is large from this part of a due one on.
-	directShare = 4
+	// largeShare: a write is large from this part of a due one on.
+	largeShare = 4
 )
 
 // lastBlocks are for the end of a direct write. Appends go on in the memory's own copy of that block.
@@ -97,7 +96,7 @@ func (s *Segment) writeBelow(end int64, patient bool) error {
 
 	f := s.handle.Load().f
 	err := errors.ErrUnsupported
-	if patient && s.paysDirect(from, to) {
+	if patient && s.large(from, to) && s.paysDirect(f, to) {
 		err = t.writeDirect(f, from, to)
 	}
 	if errors.Is(err, errors.ErrUnsupported) {
@@ -115,17 +114,20 @@ func (s *Segment) writeBelow(end int64, patient bool) error {
 	return nil
 }
 
-// paysDirect reports whether the bytes [from, to) are to go past the page cache.
-func (s *Segment) paysDirect(from, to int64) bool {
-	t := &s.tail
-	if from >= to || !t.direct.Load() {
-		return false
-	}
+// large reports whether a write of the buffered bytes [from, to) is worth a wait for the device.
+func (s *Segment) large(from, to int64) bool {
+	return from < to && to-from >= s.o.Buffers.due/largeShare
+}
 
-	large := to-from >= s.o.Buffers.due/directShare
-	farReader := to < t.farUntil.Load()
-	fits := blockEnd(to) <= s.o.Size // with its zeros: a file that is longer than SizeMax counts as damaged
-	return large && fits && !farReader
+// paysDirect reports whether a large write up to end is to go past the page cache. That saves CPU time, but halves the
+// rate of whoever reads the bytes later. A recycled file needs no close reader for it, because only there is a direct
+// write also much faster.
+func (s *Segment) paysDirect(f vfs.File, end int64) bool {
+	t := &s.tail
+	_, recycled := f.(*recycle.File)
+	followed, lagging := end < t.closeUntil.Load(), end < t.farUntil.Load()
+	fits := blockEnd(end) <= s.o.Size // with its zeros: a file that is longer than SizeMax counts as damaged
+	return t.direct.Load() && fits && !lagging && (followed || recycled)
 }
 
 // blockEnd rounds a position up to a whole block.

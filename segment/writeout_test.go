@@ -22,6 +22,7 @@ type writing struct {
 	fs     *vfs.Injector
 	g      *maker
 	direct *vfs.Active
+	unread bool // no reader follows the appends
 }
 
 func newWriting(t *testing.T, kind string) *writing {
@@ -35,7 +36,13 @@ func newWriting(t *testing.T, kind string) *writing {
 	return w
 }
 
-func (w *writing) add(size int) { w.g.add(w.t, w.Segment, w.g.batch(1, size)) }
+func (w *writing) add(size int) {
+	w.g.add(w.t, w.Segment, w.g.batch(1, size))
+	if !w.unread {
+		_, err := w.ReadAt([]byte{0}, w.Size()-1)
+		ok(w.t, err)
+	}
+}
 
 // filed checks that the file has all batches, and nothing but zeros behind them.
 func (w *writing) filed() {
@@ -116,6 +123,7 @@ func TestDirectWriteStaysWithinTheSegmentSize(t *testing.T) {
 
 	for s.Size() < o.Size-blockLen/2 {
 		g.add(t, s, g.batch(1, blockLen/3))
+		s.noteRead(s.Size() - 1)
 		ok(t, s.Sync())
 	}
 	if s.tail.bypassed.Load() == 0 {
@@ -162,8 +170,12 @@ func TestMemoryStaysForCloseReadersAlone(t *testing.T) {
 		w.KeepFrom(w.Size())
 		return from
 	}
-	if from := commit(); w.Buffered() <= from {
-		t.Fatal("written bytes stay in memory without a reader")
+	w.unread = true
+	commit() // the reader is forgotten after these two
+	commit()
+	before := w.direct.Hits()
+	if from := commit(); w.Buffered() <= from || w.direct.Hits() != before {
+		t.Fatal("without a reader, written bytes stay in memory or pass the page cache")
 	}
 
 	_, err := w.ReadAt([]byte{0}, w.Size()-1)
@@ -171,16 +183,17 @@ func TestMemoryStaysForCloseReadersAlone(t *testing.T) {
 	from := commit()
 	got := make([]byte, w.Size()-from)
 	_, err = w.ReadAt(got, from)
-	if err != nil || !bytes.HasSuffix(w.g.bytes(), got) || reads.Hits() != 0 || w.direct.Hits() != 2 {
+	if err != nil || !bytes.HasSuffix(w.g.bytes(), got) || reads.Hits() != 0 || w.direct.Hits() != before+1 {
 		t.Fatalf("%v after %d reads of the file and %d direct writes", err, reads.Hits(), w.direct.Hits())
 	}
 
+	w.unread = false
 	for w.Size() <= w.o.Buffers.share() {
 		commit()
 	}
 	_, err = w.ReadAt([]byte{0}, 0)
 	ok(t, err)
-	before := w.direct.Hits()
+	before = w.direct.Hits()
 	commit()
 	if w.direct.Hits() != before {
 		t.Error("a reader far behind will have to read from the disk")

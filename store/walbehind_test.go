@@ -11,15 +11,24 @@ import (
 )
 
 // Values of these sizes go through the ring, and through their log's own flush.
-const ringSize, ownSize = 100 << 10, 200 << 10
+const ringSize, ownSize = 100 << 10, 600 << 10
 
-// commitRounds commits rounds of one value in each partition, and returns how many each has acknowledged.
+// fetchLast reads the last committed batch of a log, as a consumer that keeps up does.
+func fetchLast(l *plog.Log, f *plog.Fetch) error {
+	return l.Read(plog.ReadIn{From: l.Offsets().High - 1, AtLeast1: true, Pieces: true}, f)
+}
+
+// commitRounds commits rounds of one value in each partition, which a consumer follows. It returns how many values each
+// partition has acknowledged.
 func commitRounds(t *testing.T, n *node, topic *Topic, size, rounds int) (acked int) {
 	for acked < rounds && errors.Join(commitTogether(t, n, topic, size, func() {})...) == nil {
 		acked++
-		n.s.sync.turn.Lock() // the write behind follows the acknowledgement
-		offline := slices.ContainsFunc(topic.Partitions, func(l *plog.Log) bool { return l.Err() != nil })
-		n.s.sync.turn.Unlock()
+		n.s.sync.turn.Lock()   // the write behind follows the acknowledgement
+		n.s.sync.turn.Unlock() //nolint:staticcheck // it only waits
+
+		var f plog.Fetch
+		offline := slices.ContainsFunc(topic.Partitions, func(l *plog.Log) bool { return fetchLast(l, &f) != nil })
+		f.Release()
 		if offline {
 			break
 		}
@@ -37,8 +46,7 @@ func hasRounds(t *testing.T, n *node, partition, size, rounds int) {
 
 func TestDirectAppendsSurvive(t *testing.T) {
 	t.Parallel()
-	const rounds = 8
-	for _, size := range []int{ringSize, ownSize} {
+	for size, rounds := range map[int]int{ringSize: 8, ownSize: 4} {
 		for _, end := range []func(*vfs.Mem, *node) *vfs.Mem{kill, cutPower} {
 			for _, seconds := range []int{0, 40} { // before and after a checkpoint
 				m := vfs.NewMem()
@@ -70,6 +78,24 @@ func TestCloseFreesTheBuffers(t *testing.T) {
 
 	mustClose(t, n)
 	equal(t, "bytes after Close", n.s.c.Shared.BufferBytes(), 0)
+}
+
+func TestFetchKeepsItsBufferedBytes(t *testing.T) {
+	t.Parallel()
+	n := mustStart(t, vfs.NewMem(), withRing(1024))
+	defer mustClose(t, n)
+	topic := n.create(t, "t", 2, nil)
+	equal(t, "rounds", commitRounds(t, n, topic, ringSize, 3), 3)
+
+	var held plog.Fetch
+	defer held.Release()
+	ok(t, fetchLast(topic.Partitions[0], &held))
+	equal(t, "the batch is lent in pieces", len(held.Parts) > 1, true)
+	want := slices.Concat(held.Parts...)
+
+	ok(t, plog.WriteBuffered(topic.Partitions[0])) // which frees the memory for the next appends
+	equal(t, "rounds", commitRounds(t, n, topic, ringSize, 3), 3)
+	equal(t, "the bytes are unchanged", slices.Equal(slices.Concat(held.Parts...), want), true)
 }
 
 // What a failed write was to store is either in the ring, or was not acknowledged.

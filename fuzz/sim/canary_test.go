@@ -96,11 +96,6 @@ var plants = []plant{
 		finds: `damaged|offline|read|corrupt`, seeds: 100,
 	},
 	{
-		name:  "uses memory again that a reader still holds",
-		edits: []edit{{"plog/read.go", "\treturn chained(sound &&", "out.loan.Return()\nreturn chained(sound &&"}},
-		finds: `I2|reads as`, seeds: 400,
-	},
-	{
 		name: "sends markers before the decision is durable",
 		edits: []edit{
 			{"coord/end.go", "s.change(e, st, nothing, func(code *kerr.Error) {", "s.change(e, st, func(code *kerr.Error) {"},

@@ -70,6 +70,8 @@ var walPlants = []walPlant{
 		edit{"segment/buffered.go", "return from < min(to, end)", "return from < min(to, end) && !ON"}},
 	{"a failed direct write is acknowledged", "store TestFailedDirectWriteLosesNothing",
 		edit{"segment/writeout.go", "\tswitch {\n\tcase err == nil:", "if ON { err = nil }\nswitch {\ncase err == nil:"}},
+	{"memory is used again while a reader holds it", "store TestFetchKeepsItsBufferedBytes",
+		edit{"plog/read.go", "\treturn chained(sound &&", "if ON { out.loan.Return() }\nreturn chained(sound &&"}},
 	{"a failed direct write is repeated", "segment TestFailedDirectWriteIsFinal",
 		edit{"segment/writeout.go", "if t.failed != nil {", "if t.failed != nil && !ON {"}},
 	{"acks=1 is acknowledged from memory", "store TestLeaderOnlyAppendSurvivesAKill",

@@ -118,7 +118,7 @@ func Script(seed uint64) (Setup, []Op) {
 // writeDirectly makes a run long enough, and its segments large enough, to fill many blocks between its deaths.
 func (s *Setup) writeDirectly(seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 297))
-	s.BufferBytes, s.WALBytes = pick(r, 64<<10, 256<<10, 1<<20), pick[int64](r, 256<<10, 1<<20)
+	s.BufferBytes, s.WALBytes = pick(r, 64<<10, 1<<20, 1<<20), 1<<20
 	s.Written, s.SyncFS = false, false
 	s.SegmentBytes, s.Steps, s.Deaths = 200_000, max(s.Steps, 240), min(s.Deaths, 2)
 	if s.Busy {
@@ -163,7 +163,7 @@ func weights(s *Setup) (w [kinds]int) {
 		w[Send], w[Tick], w[Restart], w[Remake], w[Retain] = 80, 24, 1, 0, 0
 	}
 	if s.BufferBytes > 0 {
-		w[Send], w[Flush], w[Read], w[Hold] = 160, 120, 30, 10
+		w[Send], w[Flush], w[Read], w[Hold] = 160, 120, 40, 10
 	}
 	if s.Disk+s.Space > 0 {
 		w[Heal], w[Reopen] = 3, 3

@@ -27,7 +27,7 @@ func (s *Stats) counters() []counter {
 		{"reads", &s.Reads, 1}, {"deletions", &s.Deleted, 10}, {"log starts raised by retention", &s.Retained, 20},
 		{"topics made anew", &s.Remade, 10}, {"starts from a copy", &s.Copies, 10},
 		{"records compacted", &s.Compacted, 10}, {"tails lost from memory", &s.Buffered, 200},
-		{"recycled files left by a death", &s.Recycled, 50}, {"direct writes", &s.Direct, 2},
+		{"recycled files left by a death", &s.Recycled, 50}, {"direct writes", &s.Direct, 5},
 	}
 }
 
