@@ -193,6 +193,45 @@ async function search() {
   node.kill('SIGKILL');
 }
 
+async function queues() {
+  const node = await singleNode('queued');
+  const at = node.console;
+  const post = async (route, body) => {
+    const response = await fetch(new URL(route, at), {
+      method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body),
+    });
+    assert.equal(response.status, 200, route);
+    return response.json();
+  };
+  await visit('empty-queues', `${at}/queues`, 'No queues yet');
+
+  node.run('topic create payments --partitions 2');
+  node.run('queue create payouts --topic payments --ordered');
+  node.run('queue create receipts --topic payments');
+  const keys = ['alice', 'bob', 'carol', 'dave', hostile];
+  const child = producer(node, 'payments');
+  child.stdin.end(keys.map((key, i) => `${key}:{"cents":100}\n`.repeat(3 + 4 * i)).join(''));
+  assert.equal((await once(child, 'exit'))[0], 0);
+
+  const { records } = await post('/v1/queues/payouts/take', { topic: 'payments', max_records: 100 });
+  const end = (key, how, more) => post(`/v1/queues/payouts/${how}`,
+    { receipts: [records.find((r) => r.key === key).receipt], ...more });
+  await end('alice', 'reject', { reason: 'the account is frozen' });
+  await end(hostile, 'reject', { reason: hostile });
+  await end('bob', 'postpone', { delay_ms: 3600000 });
+  node.run('queue pause payouts');
+
+  await visit('queues', `${at}/queues`, 'Paused 2 dead letters', 'No workers');
+  await visit('queue', await linkTo('payouts'), 'the account is frozen', 'in dlq.payouts', escaped,
+    /alice 2 payments-. at \d+ dead letter/, /bob 6 payments-. at \d+ delayed/);
+  const resume = await pages.light.innerText('.verdict .command code');
+  await visit('admin-queue', `${node.admin}/queue?id=payouts`, 'shows no reasons', /^(?!.*(alice|frozen))/);
+  await visit('queue-overview', at, 'is paused and has 2 dead letters');
+  assert.equal(await shell(resume), 0);
+  await visit('queue-search', `${at}/queue?id=payouts&q=frozen`, 'found among 2', /^(?!.*is paused)/);
+  node.kill('SIGKILL');
+}
+
 async function cluster() {
   const [first, , third] = await threeNodes();
   first.run('topic create payments --partitions 6');
@@ -231,7 +270,7 @@ async function main() {
     executablePath: chromium, args: ['--disable-gpu', '--disable-quic', '--disable-background-networking'],
   });
   for (const [look, options] of Object.entries(looks)) pages[look] = await openPage(browser, options);
-  for (const part of (process.env.PARTS || 'single search cluster').split(' ')) await { single, search, cluster }[part](browser);
+  for (const part of (process.env.PARTS || 'single search queues cluster').split(' ')) await { single, search, queues, cluster }[part](browser);
   await browser.close();
 }
 

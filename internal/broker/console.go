@@ -14,7 +14,9 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/broker/api"
+	"sekali/internal/clock"
 	"sekali/internal/front"
+	"sekali/internal/front/queueadmin"
 	"sekali/internal/front/search"
 	"sekali/internal/mirror/owner"
 	"sekali/internal/vfs"
@@ -76,6 +78,7 @@ func (s *Server) newConsole() *console.Console {
 			t := s.store.Catalog().ByName[name] // nil if only its leader knows it yet
 			return strings.HasPrefix(name, owner.JournalPrefix) && (t == nil || t.Config.Mirror != "")
 		},
+		Queues: consoleQueues{s.front.As(front.Owner), s.clk},
 		Search: func(who auth.Principal) search.Config {
 			as := s.front.As(front.Identity{Principal: who.Name, Host: who.Host})
 			return search.Config{Brokers: as, Throttled: func() time.Duration { return as.Throttled(front.Reads) }}
@@ -97,6 +100,22 @@ func (s *Server) serveAdminConsole() {
 	if s.admin != nil {
 		s.admin.SetConsole(s.newConsole().Admin())
 	}
+}
+
+// consoleQueues implements console.QueueSource.
+type consoleQueues struct {
+	as  front.Caller
+	clk clock.Clock
+}
+
+// Describe implements console.QueueSource.
+func (c consoleQueues) Describe(ctx context.Context, queue string) (*queueadmin.Queue, error) {
+	return queueadmin.Describe(ctx, c.as, queue, c.clk.Wall())
+}
+
+// Letters implements console.QueueSource.
+func (c consoleQueues) Letters(ctx context.Context, queue string, limit int) (*queueadmin.Plan, error) {
+	return queueadmin.List(ctx, c.as, queue, queueadmin.Filter{Limit: limit})
 }
 
 // consoleSource implements console.Source.

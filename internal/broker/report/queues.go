@@ -27,13 +27,16 @@ func (s *Reporter) reportQueues(r *console.Report, q *console.Query) {
 			continue
 		}
 		out := console.Group{ID: queue.Group, Type: share.Type, State: info.State, Size: len(info.Members)}
-		out.Idle, out.LetterTopic, out.HasSettings = queue.Idle, s.settings.OfQueue(queue.Group, queue.ByTake).DeadTopic, true
+		set := s.settings.OfQueue(queue.Group, queue.ByTake)
+		out.Idle, out.HasSettings = queue.Idle, true
+		out.LetterTopic, out.Paused, out.Ordered = set.DeadTopic, set.Paused, set.Ordered
 		if q.Members {
+			out.Settings = s.store.GroupConfig(queue.Group)
 			service.Date(context.Background(), queue)
 		}
 		for _, p := range queue.Partitions {
 			backlog := &console.Backlog{Done: p.DoneCount(), Locked: p.Acquired, Claimed: p.Staged, Dead: p.Dead,
-				Delayed: p.Delayed, Parked: p.Parked, Letters: p.Lettered, Dropped: p.Dropped}
+				Delayed: p.Delayed, Parked: p.Parked, Held: p.Held, Letters: p.Lettered, Dropped: p.Dropped}
 			if p.OldestMs > 0 {
 				backlog.Oldest = clock.Millis(max(s.clk.Wall()-p.OldestMs, 1))
 			}

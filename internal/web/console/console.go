@@ -4,6 +4,7 @@ package console
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"embed"
 	"html/template"
@@ -68,6 +69,8 @@ func routes() map[string]route {
 		"search":       {"find", "Topics", (*visit).find},
 		"groups":       {"groups", "Groups", (*visit).groups},
 		"group":        {"group", "Groups", (*visit).group},
+		"queues":       {"queues", "Queues", (*visit).queues},
+		"queue":        {"group", "Groups", (*visit).group},
 		"quotas":       {"quotas", "Quotas", (*visit).quotas},
 		"mirrors":      {"mirrors", "Mirrors", (*visit).mirrors},
 		"tiering":      {"tiering", "Tiering", (*visit).tiering},
@@ -96,6 +99,8 @@ type Config struct {
 
 	// Search returns the Brokers and Throttled with which a viewer searches.
 	Search func(auth.Principal) search.Config
+	// Queues is nil if pages are to show no letters and no keys.
+	Queues QueueSource
 	// Mirrors returns the mirrors that write to this cluster. It is nil if the program cannot read their journals.
 	Mirrors func(context.Context) ([]Mirror, error)
 	// IsJournal reports whether a topic may be the journal of a mirror. Nil means that none is.
@@ -107,6 +112,8 @@ type Console struct {
 	cfg      Config
 	turns    chan struct{}
 	searches chan struct{} // turns of their own, so that searches delay no other page
+
+	letterLists letterLists
 }
 
 // New returns a console. It starts nothing.
@@ -207,7 +214,7 @@ func (v *visit) show(w http.ResponseWriter, to route) {
 		v.fail(w, to.menu, failed)
 		return
 	}
-	p := v.frame(to.menu, to.menu, data)
+	p := v.frame(to.menu, cmp.Or(v.menu, to.menu), data)
 	if v.title != "" {
 		p.Title = v.title
 	}

@@ -118,7 +118,8 @@ func hostileReport(*Query) *Report {
 		Held: []Held{{TP: tp, PID: 7, High: 1}},
 		Txns: []Txn{{ID: hostile, PID: 7, Token: "7:0:1", Partitions: []TP{tp}}},
 		Groups: []Group{{ID: hostile, Offsets: []Committed{{tp, 0, nil}},
-			Members: []Member{{hostile, hostile, hostile, hostile, []TP{tp}}}}},
+			Members: []Member{{hostile, hostile, hostile, hostile, []TP{tp}}}},
+			{ID: hostile + "q", Type: "share"}},
 		Producers: []telemetry.Summary{{Key: "k", Client: telemetry.Client{Principal: hostile, ID: hostile, Host: hostile},
 			Codes: map[int16]int64{87: 1, 9999: 1}}},
 		Records: &RecordPage{High: 1, Next: 1, Fault: hostile, Entries: []Entry{

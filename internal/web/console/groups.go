@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"sekali/auth"
+	"sekali/internal/share"
 )
 
 type groupRow struct {
@@ -20,6 +21,10 @@ type groupRow struct {
 
 // Badge is the state of the group.
 func (r groupRow) Badge() badge {
+	if r.Type == share.Type {
+		return r.queueBadge()
+	}
+
 	switch r.State {
 	case "Stable":
 		return badge{"good", r.State}
@@ -73,10 +78,18 @@ func sortByLag(rows []groupRow) {
 }
 
 func (v *visit) groups() (any, *failure) {
-	reports := v.survey(Query{Groups: true, Logs: true})
+	return v.listGroups(Query{Groups: true, Logs: true}, false), nil
+}
+
+// listGroups lists the queues, or the other groups.
+func (v *visit) listGroups(q Query, queues bool) *list[groupRow] {
+	reports := v.survey(q)
 	logs, sees, lists := logsOf(reports), v.topicFilter(), v.seesCluster()
 	var rows []groupRow
 	for _, g := range groupsIn(reports) {
+		if isQueue := g.Type == share.Type; isQueue != queues {
+			continue
+		}
 		if v.seesGroup(g.ID) {
 			rows = append(rows, newGroupRow(g, logs, sees))
 		} else if lists {
@@ -84,7 +97,7 @@ func (v *visit) groups() (any, *failure) {
 		}
 	}
 	sortByLag(rows)
-	return searched(v, rows, func(r *groupRow) []string { return []string{r.ID} }), nil
+	return searched(v, rows, func(r *groupRow) []string { return []string{r.ID} })
 }
 
 type offsetRow struct {
@@ -100,7 +113,6 @@ type groupPage struct {
 	Row     groupRow
 	Offsets *list[offsetRow]
 	Members *list[Member]
-	Queue   queuePanel
 }
 
 func (v *visit) group() (any, *failure) {
@@ -116,7 +128,8 @@ func (v *visit) group() (any, *failure) {
 	if len(found) == 0 && !v.complete() {
 		return nil, unavailable("The group's coordinator may be among the nodes that did not report.")
 	} else if len(found) == 0 {
-		return nil, notFound("No such group", "A group exists while it has members or committed offsets.")
+		return nil, notFound("No such group",
+			"A group exists while it has members or committed offsets, and a queue until it is deleted.")
 	}
 	g, logs, sees := found[0], logsOf(reports), v.topicFilter()
 	v.title = id
@@ -139,8 +152,11 @@ func (v *visit) group() (any, *failure) {
 	}
 	rows := slices.SortedFunc(maps.Values(byTP), func(a, b offsetRow) int { return compareTPs(a.TP, b.TP) })
 	row := newGroupRow(g, logs, sees)
+	if g.Type == share.Type {
+		return v.queuePage(row, rows), nil
+	}
 	return groupPage{
-		Row: row, Queue: v.queuePanel(&row), Members: paged(v, "members", g.Members),
+		Row: row, Members: paged(v, "members", g.Members),
 		Offsets: searched(v, rows, func(r *offsetRow) []string { return []string{r.TP.Topic} }),
 	}, nil
 }

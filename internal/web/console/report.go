@@ -137,6 +137,9 @@ type Group struct {
 	Idle        int    // members of a queue that wait for records
 	LetterTopic string // of a queue
 	HasSettings bool   // false from a node that does not tell LetterTopic
+
+	Paused, Ordered bool
+	Settings        map[string]string // that a queue has been given; needs Query.Members
 }
 
 // Committed is a group's offset in a partition.
@@ -149,6 +152,7 @@ type Committed struct {
 // Backlog counts a queue's records from its start offset on, by state.
 type Backlog struct {
 	Done, Locked, Claimed, Dead, Delayed, Parked int64
+	Held                                         int64         // behind their keys
 	Letters, Dropped                             int64         // also below the start
 	Oldest                                       time.Duration // of the record at the start; needs Query.Members
 }

@@ -1,0 +1,118 @@
+package console
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"sekali/auth"
+	"sekali/internal/clock"
+	"sekali/internal/front/queueadmin"
+)
+
+const (
+	// lettersMax is how many letters of a queue its page lists, and lettersWait how long it waits for them.
+	lettersMax  = 500
+	lettersWait = 5 * time.Second
+
+	// lettersReuse is for how many times its reading took a list of letters is shown again. A page refreshes itself, and
+	// each reading passes through the whole dead-letter topic.
+	lettersReuse = 20
+)
+
+// letterLists are the letters that were read last, by queue.
+type letterLists struct {
+	mu      sync.Mutex
+	byQueue map[string]letterList
+}
+
+type letterList struct {
+	plan  *queueadmin.Plan // nil: the reading has failed
+	until time.Duration
+}
+
+func (l *letterLists) get(queue string, now time.Duration) (_ *queueadmin.Plan, found bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	maps.DeleteFunc(l.byQueue, func(_ string, list letterList) bool { return list.until <= now })
+	list, found := l.byQueue[queue]
+	return list.plan, found
+}
+
+func (l *letterLists) put(queue string, list letterList) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	if l.byQueue == nil {
+		l.byQueue = map[string]letterList{}
+	}
+	l.byQueue[queue] = list
+}
+
+// readLetters returns nil if the letters cannot be read in time.
+func (v *visit) readLetters(queue string) *queueadmin.Plan {
+	began := v.cfg.Clock.Mono()
+	if plan, found := v.letterLists.get(queue, began); found {
+		return plan
+	}
+
+	ctx, cancel := clock.WithTimeout(v.ctx, v.cfg.Clock, lettersWait)
+	defer cancel()
+	plan, err := v.cfg.Queues.Letters(ctx, queue, lettersMax)
+	if err != nil {
+		plan = nil // the error may name what the viewer must not see; the page offers a command that shows it
+	}
+
+	if v.ctx.Err() == nil {
+		now := v.cfg.Clock.Mono()
+		v.letterLists.put(queue, letterList{plan, now + lettersReuse*(now-began)})
+	}
+	return plan
+}
+
+// lettersPanel lists the open letters and the parked records of a queue.
+type lettersPanel struct {
+	List *list[queueadmin.Letter] // nil: only the Note is shown
+	Note string
+}
+
+// letters shows a viewer what sekali queue redrive would.
+func (v *visit) letters(row *groupRow) lettersPanel {
+	if !v.may(auth.Read, auth.Group, row.ID) {
+		return lettersPanel{Note: "The list needs Read on the group."}
+	}
+
+	plan := v.readLetters(row.ID)
+	if plan == nil {
+		return lettersPanel{Note: "The letters could not be read within 5 s. The commands below list them, or tell why not."}
+	}
+
+	var panel lettersPanel
+	seesReasons := v.may(auth.DescribeConfigs, auth.Group, row.ID) &&
+		(row.LetterTopic == "" || v.may(auth.Read, auth.Topic, row.LetterTopic))
+	switch {
+	case !v.private:
+		seesReasons, panel.Note = false, "The admin port shows no reasons, since they may quote a record."
+	case !seesReasons:
+		panel.Note = "Reasons need DescribeConfigs on the group, and Read on the dead-letter topic."
+	case plan.More:
+		panel.Note = "These are the first " + count(lettersMax) + ". The commands below list all."
+	}
+
+	var rows []queueadmin.Letter
+	for _, l := range plan.Letters {
+		if !seesReasons {
+			l.Reason = ""
+		}
+		if v.may(auth.Read, auth.Topic, l.Topic) {
+			rows = append(rows, l)
+		}
+	}
+	if len(rows) == 0 && len(plan.Letters) > 0 {
+		return lettersPanel{Note: "The list needs Read on the queue's topic."}
+	}
+
+	panel.List = searched(v, rows, func(l *queueadmin.Letter) []string { return []string{l.Reason} })
+	return panel
+}
