@@ -59,6 +59,9 @@ type QueueInfo struct {
 	Ordered     bool
 	WaitingKeys []WaitingKey
 
+	// Paused is set from [DB.PauseQueue] until [DB.ResumeQueue], if the caller may read the Settings.
+	Paused bool
+
 	// Settings are those that the queue has been given, or nil if the caller may not read them.
 	Settings map[string]string
 }
@@ -71,7 +74,7 @@ func (db *DB) DescribeQueue(ctx context.Context, queue string) (QueueInfo, error
 	}
 	return QueueInfo{Depth: q.Depth, Oldest: clock.Millis(q.OldestMs), Locked: q.Locked, Claimed: q.Claimed,
 		Delayed: q.Delayed, Parked: q.Parked, Dead: q.Dead, Letters: q.Letters, Dropped: q.Dropped,
-		Workers: q.Workers, Waiting: q.Waiting, Settings: q.Settings,
+		Workers: q.Workers, Waiting: q.Waiting, Settings: q.Settings, Paused: q.Paused,
 		Held: q.Held, Ordered: q.Ordered, WaitingKeys: waitingKeysOf(q)}, nil
 }
 

@@ -421,7 +421,7 @@ func TestPauseOutlastsARestart(t *testing.T) {
 
 				time.Sleep(10 * time.Second)
 				d.wantOutputs()
-				if q, err := d.db.DescribeQueue(d.ctx, "q"); q.Depth != 2 {
+				if q, err := d.db.DescribeQueue(d.ctx, "q"); !q.Paused || q.Depth != 2 {
 					d.t.Errorf("the queue has %+v, %v", q, err)
 				}
 

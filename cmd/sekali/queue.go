@@ -19,6 +19,8 @@ type queueCmd struct {
 	Describe queueDescribeCmd `cmd:"" help:"Show the settings of queues, and their records in each partition."`
 	Redrive  queueRedriveCmd  `cmd:"" help:"Deliver dead or parked records again; only shows them without --execute."`
 	Dismiss  queueDismissCmd  `cmd:"" help:"Close dead letters without a delivery; only shows them without --execute."`
+	Pause    queuePauseCmd    `cmd:"" help:"Stop the deliveries of queues; workers finish what they have."`
+	Resume   queueResumeCmd   `cmd:"" help:"Let paused queues deliver again."`
 	Delete   queueDeleteCmd   `cmd:"" aliases:"rm" help:"Delete queues without workers; their topics and settings stay."`
 }
 

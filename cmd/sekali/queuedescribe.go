@@ -37,6 +37,9 @@ func (c *queueListCmd) Run(io streams) error {
 		var rows [][]string
 		for _, q := range all {
 			rows = append(rows, figureCells(q.Figures, q.Name, fmt.Sprint(q.Workers), fmt.Sprint(q.Waiting)))
+			if q.Paused {
+				fmt.Fprintf(io.err, "note: %s is paused\n", cell(q.Name))
+			}
 		}
 		return errors.Join(printTable(io.out, figureHeads("QUEUE", "WORKERS", "WAITING"), rows), err)
 	})

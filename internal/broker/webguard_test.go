@@ -64,7 +64,10 @@ var webGuards = []struct {
 	{"PUT /v1/groups/g/offsets", `{"offsets": [{"topic": "t", "partition": 0, "offset": 1}]}`, 200,
 		[]need{onTopic(auth.Read), onGroup(auth.Read)}},
 	{"GET /v1/queues/q", "", 404, []need{{auth.Describe, auth.Group, "q"}}}, // with members, it needs their topics too
+	{postQueue + "pause", "", 404, []need{{auth.AlterConfigs, auth.Group, "q"}, {auth.Describe, auth.Group, "q"}}},
+	{postQueue + "resume", "", 404, []need{{auth.AlterConfigs, auth.Group, "q"}, {auth.Describe, auth.Group, "q"}}},
 	{postQueue + "take", `{"topic": "t"}`, 200, queueNeeds},
+	{postQueue + "postpone", strings.Replace(staleReceipts, "{", `{"delay_ms": 1, `, 1), 409, queueNeeds},
 	{postQueue + "accept", staleReceipts, 409, queueNeeds},
 	{postQueue + "release", staleReceipts, 409, queueNeeds},
 	{postQueue + "reject", staleReceipts, 409, queueNeeds},

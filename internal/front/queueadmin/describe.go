@@ -51,6 +51,7 @@ type Queue struct {
 	Partitions []Partition       `json:"partitions"`
 	Settings   map[string]string `json:"settings,omitzero"` // its own; nil if the caller may not read them
 	Problems   []string          `json:"problems"`
+	Paused     bool              `json:"paused,omitzero"` // false without Settings
 
 	Ordered     bool         `json:"ordered"`
 	WaitingKeys []WaitingKey `json:"waiting_keys,omitzero"` // those that hold up most records first
@@ -97,12 +98,16 @@ func Describe(ctx context.Context, c front.Caller, queue string, nowMs int64) (*
 		return nil, err
 	}
 	q.readWaitingKeys(ctx, c)
+	q.Paused = isPaused(q.Settings)
 	q.findProblems(ctx, c)
 	return q, nil
 }
 
 func (q *Queue) findProblems(ctx context.Context, c front.Caller) {
 	problem := func(format string, args ...any) { q.Problems = append(q.Problems, fmt.Sprintf(format, args...)) }
+	if q.Paused {
+		problem("it is paused, and delivers nothing until sekali queue resume")
+	}
 	if q.Dropped > 0 {
 		problem("records dropped without a dead letter: %d; the node's log has their offsets and the cause", q.Dropped)
 	}

@@ -139,11 +139,16 @@ func (d *decoder) receipts(most int) (all []front.Receipt) {
 
 // parseReceipts also fills in what the body adds to v.Ack.
 func parseReceipts(body []byte, l *Limits, v *front.Verdict) (receipts []front.Receipt, err error) {
+	required := []string{"receipts"}
+	if v.Ack == front.Postpone {
+		required = append(required, "delay_ms")
+	}
+
 	err = decode(body, func(d *decoder, name string) bool {
 		switch {
 		case name == "receipts":
 			receipts = d.receipts(l.Records)
-		case name == "delay_ms" && v.Ack == front.Release:
+		case name == "delay_ms" && (v.Ack == front.Release || v.Ack == front.Postpone):
 			v.Delay = new(time.Duration(d.integer(0, share.DelayMax.Milliseconds())) * time.Millisecond)
 		case name == "reason" && (v.Ack == front.Release || v.Ack == front.Reject):
 			v.Reason = string(d.text())
@@ -151,7 +156,7 @@ func parseReceipts(body []byte, l *Limits, v *front.Verdict) (receipts []front.R
 			return false
 		}
 		return true
-	}, "receipts")
+	}, required...)
 	return receipts, err
 }
 
