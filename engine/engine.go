@@ -91,7 +91,7 @@ func New(c Config) *Engine {
 	e := &Engine{c: c, st: c.Store, clk: c.Clock}
 	e.SetVerifyOff(c.VerifyOff)
 	e.stopping, e.stop = context.WithCancel(context.Background())
-	var blocks coord.PIDs = pidBlocks{c.Meta, c.Clock}
+	var blocks coord.PIDs = &reportedBlocks{PIDs: pidBlocks{c.Meta, c.Clock}, fault: c.Fault}
 	if c.Cluster != nil {
 		e.cluster = newShards(e, *c.Cluster)
 		blocks = quorumBlocks{e}

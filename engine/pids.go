@@ -48,3 +48,22 @@ func (q quorumBlocks) Reserve(n int64) (int64, error) {
 	}
 	return first, nil
 }
+
+// reportedBlocks reports the first of a series of failed reservations. Producers only hear that the coordinator is
+// loading, so nothing else tells the operator of the cause, which may need a restart.
+type reportedBlocks struct {
+	coord.PIDs
+	fault   func(what string, err error)
+	failing bool
+}
+
+// Reserve implements coord.PIDs, whose calls do not overlap.
+func (r *reportedBlocks) Reserve(n int64) (int64, error) {
+	first, err := r.PIDs.Reserve(n)
+	if err != nil && !r.failing {
+		r.fault("producer ids", err)
+	}
+
+	r.failing = err != nil
+	return first, err
+}
