@@ -93,7 +93,7 @@ var plants = []plant{
 			"if p := t.loan.Pieces; len(p[0]) > 0 {\n" +
 				"b := vfs.Aligned(len(p[0]))\ncopy(b[from-first:], p[0][from-first:])\np[0] = b\n}\nvar err error\n",
 		}},
-		finds: `damaged|offline|read|corrupt`, seeds: 100,
+		finds: `damaged|offline|read|corrupt|CRC-32C mismatch`, seeds: 100,
 	},
 	{
 		name: "sends markers before the decision is durable",
