@@ -34,10 +34,10 @@ func (p *Partition) loseOriginal(r *run) {
 // A dry one changes nothing, and also returns the letters that are gone or claimed, since those are open too.
 func (p *Partition) Redrive(chosen []Span, dry bool, set *Settings) (found []Waiting) {
 	if dry {
-		return p.givenUp(chosen, func(*run) bool { return true })
+		return p.givenUp(chosen, set, func(*run) bool { return true })
 	}
 
-	found = p.givenUp(chosen, func(r *run) bool { return r.claims == 0 && !r.waiting().Gone() })
+	found = p.givenUp(chosen, set, func(r *run) bool { return r.claims == 0 && !r.waiting().Gone() })
 	due := max(set.Wall, p.shelf.takenDue+1)
 	again := p.replace(found, func(w Waiting) Waiting { return Waiting{w.Span, due, w.Count} })
 	p.order.redriven(again)
@@ -45,8 +45,8 @@ func (p *Partition) Redrive(chosen []Span, dry bool, set *Settings) (found []Wai
 }
 
 // Dismiss is Redrive, but makes the records done. They do not count as dropped, since someone has seen to them.
-func (p *Partition) Dismiss(chosen []Span) (found []Waiting) {
-	found = p.givenUp(chosen, func(r *run) bool { return r.claims == 0 })
+func (p *Partition) Dismiss(chosen []Span, set *Settings) (found []Waiting) {
+	found = p.givenUp(chosen, set, func(r *run) bool { return r.claims == 0 })
 	p.replace(found, func(w Waiting) Waiting { return w }) // gives each span a run in one pass
 	for _, w := range found {
 		p.runs.edit(w.Span, func(r *run) { p.set(r, done) })
@@ -54,8 +54,9 @@ func (p *Partition) Dismiss(chosen []Span) (found []Waiting) {
 	return found
 }
 
-// givenUp returns the chosen records that are lettered, parked or resting, and that fit.
-func (p *Partition) givenUp(chosen []Span, fits func(*run) bool) (found []Waiting) {
+// givenUp returns the chosen records that are lettered, parked or kept, and that fit. One that rests only because the
+// disk is full has deliveries left, and must not be offered for a dismissal.
+func (p *Partition) givenUp(chosen []Span, set *Settings, fits func(*run) bool) (found []Waiting) {
 	if len(chosen) == 0 {
 		return nil
 	}
@@ -64,7 +65,8 @@ func (p *Partition) givenUp(chosen []Span, fits func(*run) bool) (found []Waitin
 	for _, s := range chosen {
 		some, _ := all.overlapping(s)
 		for _, r := range some {
-			isGivenUp := r.due >= Parked || r.rests()
+			isKept := r.rests() && set.keeps() && r.tries() >= set.DeliveryLimit
+			isGivenUp := r.due >= Parked || isKept
 			isChosen := s.Count == 0 || s.Count == r.Count
 			if isGivenUp && isChosen && fits(&r) && len(found) < RedriveMax {
 				part := Span{max(r.First, s.First), min(r.Last, s.Last), r.Count}

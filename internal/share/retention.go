@@ -5,7 +5,7 @@ package share
 //   - Retention by time asks first, if the queue has HoldSetting, and gets only what is finished (Yield).
 //   - Whatever else raises the log start drops the unfinished records below it (Trim).
 //   - Compaction does not ask, and what it takes is counted as dropped too (Compact).
-//   - A record with a letter counts as finished, unless it holds its key. The letter outlives it (letters.go).
+//   - A record with a letter counts as finished, if a copy can replace it. The letter outlives it (letters.go).
 
 // HoldSetting makes retention by time wait for the records that a queue has not finished.
 const HoldSetting = SettingPrefix + "hold.enable"
@@ -20,12 +20,19 @@ const HoldAdvice = "retention waits for a queue that has " + HoldSetting + "=tru
 // as gone. The log may delete it once that is committed.
 func (p *Partition) Yield(expired int64, set *Settings) (start int64) {
 	start = p.Progress().Start
-	if set.LettersHold() { // a copy would come after the records that wait for the letter's key
+	if set.lettersNeedOriginals() {
 		start = p.firstRedrivable(start)
 	}
 
 	p.Trim(min(expired, start))
 	return start
+}
+
+// lettersNeedOriginals reports whether no copy can replace the original of a letter: the letters have none, or it would
+// come after the records that wait for its key.
+func (s *Settings) lettersNeedOriginals() bool {
+	uncopied := s.DeadTopic != "" && !s.DeadCopy
+	return uncopied || s.LettersHold()
 }
 
 // firstRedrivable returns the lowest offset of a letter that has its original, or below if that is lower.
@@ -94,6 +101,7 @@ func (p *Partition) Compact(now Compacted, holes []Span, set *Settings) {
 		}
 
 		p.extend(s.Last + 1)
+		p.unhold(s)
 		p.runs.edit(s, func(r *run) {
 			if r.is(available) && r.due != Lettered {
 				p.drop(r, Failed{Span: r.Span, Cause: Compaction})

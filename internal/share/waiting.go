@@ -132,7 +132,8 @@ func (p *Partition) pruneTimes() {
 	behind := p.timed(p.end)
 	keep := behind
 	for i := behind - 1; i >= 0; i-- {
-		if _, offsets := p.runs.overlapping(p.times[i].Span); offsets > 0 {
+		_, inRuns := p.runs.overlapping(p.times[i].Span)
+		if inRuns > 0 || p.held.has(p.times[i].Span) { // holdScattered holds records whose times no grant has seen
 			keep--
 			p.times[keep] = p.times[i]
 		}

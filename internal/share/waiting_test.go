@@ -36,7 +36,7 @@ type timedModel struct {
 func newTimedModel(t *testing.T, seed uint64) *timedModel {
 	m := &timedModel{T: t, Rand: rand.New(rand.NewPCG(seed, 1)), p: fresh(), set: Defaults(true), fates: make([]fate, 400)}
 	m.set.Delays, m.set.LimitChosen, m.set.Parks, m.set.DeliveryLimit, m.set.Wall = true, true, true, 2, 1e6
-	m.set.Backoff, m.set.DeadTopic = time.Second, []string{"", "dlq.a"}[m.IntN(2)]
+	m.set.Backoff, m.set.DeadTopic, m.set.DeadCopy = time.Second, []string{"", "dlq.a"}[m.IntN(2)], true
 	for at := int64(0); at < 390; at += m.Int64N(2) {
 		w := Waiting{Span: Span{First: at, Last: at + m.Int64N(3)}, Due: m.set.Wall + 100*m.Int64N(300)}
 		for m.headers = append(m.headers, w); at <= w.Last; at++ {
@@ -167,7 +167,7 @@ func (m *timedModel) close() {
 
 		if w.Due == Lettered && m.IntN(2) == 0 {
 			closes = m.claimLetters(claim)
-		} else if found := m.p.Dismiss(claim); len(found) == 0 {
+		} else if found := m.p.Dismiss(claim, &m.set); len(found) == 0 {
 			m.Fatalf("%+v cannot be dismissed", w)
 		}
 
@@ -184,7 +184,7 @@ func (m *timedModel) claimLetters(claim []Span) (commit bool) {
 		m.p.Relock(time.Hour)
 		m.p.Stage(claim)
 	}
-	if found := append(m.p.Dismiss(claim), m.p.Redrive(claim, false, &m.set)...); found != nil {
+	if found := append(m.p.Dismiss(claim, &m.set), m.p.Redrive(claim, false, &m.set)...); found != nil {
 		m.Fatalf("%v is closed beside its claim", found)
 	}
 
@@ -297,12 +297,18 @@ func TestModelOfWaitingRecords(t *testing.T) {
 	}
 }
 
-func TestLetterThatHoldsItsKeyHoldsRetention(t *testing.T) {
+func TestLetterHoldsRetentionUnlessACopyCanReplaceIt(t *testing.T) {
 	letter := Span{First: 3, Last: 3, Count: 1}
 	for _, c := range []struct {
 		set   Settings
 		start int64
-	}{{Settings{}, 9}, {Settings{Ordered: true, PassLetters: true}, 9}, {Settings{Ordered: true}, 3}} {
+	}{
+		{Settings{DeadCopy: true}, 9},
+		{Settings{DeadCopy: true, Ordered: true, PassLetters: true}, 9},
+		{Settings{DeadCopy: true, Ordered: true}, 3},
+		{Settings{DeadCopy: false}, 3},
+	} {
+		c.set.DeadTopic = "dlq.a"
 		p := NewPartition(Progress{Start: 9, Waiting: []Waiting{{Span: letter, Due: Lettered}}}, 1)
 		start := p.Yield(9, &c.set)
 		if redriven := p.Redrive([]Span{letter}, false, &c.set); start != c.start || (redriven != nil) != (start == 3) {

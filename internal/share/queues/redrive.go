@@ -47,7 +47,7 @@ func (g *group) orderLetters(o LetterOrder) (out Letters) {
 	}
 
 	if o.Dismiss && !o.Dry {
-		out.Found = p.Dismiss(o.Chosen)
+		out.Found = p.Dismiss(o.Chosen, set)
 	} else {
 		out.Found = p.Redrive(o.Chosen, o.Dry, set)
 	}
