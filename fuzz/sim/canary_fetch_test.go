@@ -22,7 +22,7 @@ func TestCanaryFetch(t *testing.T) {
 		{"revoked rights", by, omit(handler, "now.Who, now.Rights = f.c.Who(), s.auth.Revision()", "")},
 		// The end of the roles reports it too, unless a disk that hangs holds that up. One name switches on both edits.
 		{"an outdated view", by,
-			edit{"internal/cluster/replica/outdated.go", "m.outdated = outdated;", "m.outdated = outdated && !ON;"}},
+			edit{"internal/cluster/replica/outdated.go", "m.outdated = outdated", "m.outdated = outdated && !ON"}},
 		{"an outdated view", by, edit{handler, "s.core.Outdated()", "s.core.Outdated() && !ON"}},
 		{"the isolation level", by, edit{handler, "Committed: f.committed", "Committed: f.committed && !ON"}},
 		{"records beyond the byte limit", by,

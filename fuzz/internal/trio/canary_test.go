@@ -69,7 +69,7 @@ var replicationPlants = []plantedBug{
 			if f.acknowledge(durable, start) {`},
 	}},
 	{"R8 shrinks below the floor", "isolations", `below the floor|on one disk`, []edit{
-		{replicaDir + "isr.go", "if spare <= 0 {", "if ON { spare = len(l.key.ISR) - 1 }\nif spare <= 0 {"},
+		{replicaDir + "isr.go", "if removable <= 0 {", "if ON { removable = len(l.key.ISR) - 1 }\nif removable <= 0 {"},
 		{"internal/cluster/partition.go", "if len(r.ISR) > r.Floor &&", "if (ON || len(r.ISR) > r.Floor) &&"},
 	}},
 	{"R9 files a mark above the high watermark", "stranded tails", changed + `|on one disk`, []edit{

@@ -72,17 +72,21 @@ func (p *partition) diagnose(err error) fault {
 // acknowledged in between (R6).
 func (m *Manager) tendCopy(p *partition, err error) (usable bool) {
 	c, self := &p.copy, m.cfg.ID
-	if m.forgetAttempts(p, false); p.key.InISR(self) {
+	m.forgetAttempts(p, false)
+	if p.key.InISR(self) {
 		c.released = false // an unclean election has called on it
 	}
 	if p.key.Leader == self {
 		c.outrun = false
 	}
+
 	if p.log != nil && err == nil && m.cfg.Heal.Enabled() {
-		if p.log.CheckLastEpoch(p.key.LeaderEpoch); p.log.Err() != nil {
+		p.log.CheckLastEpoch(p.key.LeaderEpoch)
+		if p.log.Err() != nil {
 			return false // the log reports that it is down
 		}
 	}
+
 	f, verdict := p.diagnose(err), heal.Replace
 	if (f == damaged || f == unreadable) && !c.corrupt {
 		verdict = m.cfg.Heal.Verdict(p.place)
@@ -91,14 +95,17 @@ func (m *Manager) tendCopy(p *partition, err error) (usable bool) {
 	if f == outrun && p.key.Adds(self) && !p.key.InISR(self) && p.log.Offsets().End == 0 {
 		c.released = true // it has nothing to give up, and another epoch would fail the leader's waiters
 	}
+
 	if p.fetch != nil {
-		if !c.released || f == whole && err == nil {
+		sound := f == whole && err == nil
+		if !c.released || sound {
 			m.cancelFetch(p)
 		}
 		if p.fetch != nil {
 			return false
 		}
 	}
+
 	switch {
 	case f == whole:
 		c.crowding, c.sampled = false, false
@@ -108,7 +115,7 @@ func (m *Manager) tendCopy(p *partition, err error) (usable bool) {
 		return false
 	case verdict == heal.Healing:
 		return true
-	case verdict == heal.Stuck, f == damaged && !spared(p.key, self):
+	case verdict == heal.Stuck, f == damaged && !otherSoundLeader(p.key, self):
 		if p.key.Leader == self || !slices.Contains(p.key.Damaged, self) {
 			m.resignFrom(p, cluster.Damaged, "its log is damaged")
 		}
@@ -117,14 +124,15 @@ func (m *Manager) tendCopy(p *partition, err error) (usable bool) {
 		c.outrun = false // the leader will say so again
 		return f <= damaged
 	}
+
 	m.endRole(p)
 	m.giveUp(p, f)
 	return false
 }
 
-// spared reports whether a partition can do without a node's damaged copy: another one that is not known to be damaged
-// leads.
-func spared(key *cluster.Partition, node int32) bool {
+// otherSoundLeader reports whether another node leads, whose copy is not known to be damaged. The partition can then
+// do without this node's copy.
+func otherSoundLeader(key *cluster.Partition, node int32) bool {
 	return key.Leader != cluster.NoNode && key.Leader != node && !slices.Contains(key.Damaged, key.Leader)
 }
 
@@ -132,10 +140,12 @@ func (m *Manager) giveUp(p *partition, f fault) {
 	if p.copy.retry.pause == 0 {
 		m.warn("replica has to be replaced", p, "reason", f.String())
 	}
+
 	p.busy = true
 	m.cfg.Agent.GiveUp(p.tp, f == missing, func(err error) {
 		m.call(func() {
-			if p.copy.released = err == nil; errors.Is(err, cluster.ErrLastCopy) && p.log == nil && !p.dropped {
+			p.copy.released = err == nil
+			if errors.Is(err, cluster.ErrLastCopy) && p.log == nil && !p.dropped {
 				m.keep(p)
 				return
 			}
@@ -151,6 +161,7 @@ func (m *Manager) keep(p *partition) {
 		m.openAsItIs(p)
 		return
 	}
+
 	const noEpoch = -1 // so that no term ends
 	m.cfg.Agent.Resign(p.tp, noEpoch, cluster.Damaged, func(error) {
 		m.call(func() {
@@ -173,7 +184,8 @@ func (m *Manager) openAsItIs(p *partition) {
 
 // resume goes on with a partition after a step of replacing its copy; after a failure, with a pause.
 func (m *Manager) resume(p *partition, err error) {
-	if p.busy = false; err != nil {
+	p.busy = false
+	if err != nil {
 		p.copy.retry.fail(m.now, troubleMin, troubleMax)
 	} else {
 		p.copy.retry = backoff{}
@@ -188,7 +200,8 @@ func (m *Manager) replace(p *partition, f fault) {
 	switch {
 	case !m.mayRetry(p, &p.copy.retry):
 	case f == missing || p.copy.sampled:
-		p.busy, p.copy.crowding, p.copy.sampled = true, false, false
+		p.busy = true
+		p.copy.crowding, p.copy.sampled = false, false
 		m.copies.discards = append(m.copies.discards, p)
 	default:
 		p.fetch = newFetch(p.copy.crowding)
@@ -199,6 +212,7 @@ func (m *Manager) replace(p *partition, f fault) {
 // replaceCopies starts the replacements that wait.
 func (m *Manager) replaceCopies() {
 	c := &m.copies
+
 	for n := c.fetching; n < fetchesMax && len(c.queued) > 0; c.queued = c.queued[1:] {
 		if p := c.queued[0]; p.fetch != nil && p.fetch.queued {
 			p.fetch.queued = false
@@ -206,16 +220,21 @@ func (m *Manager) replaceCopies() {
 			n++
 		}
 	}
+
 	if c.discarding || len(c.discards) == 0 {
 		return
 	}
-	list, places := c.discards, make([]store.TP, len(c.discards))
+
+	list := c.discards
+	places := make([]store.TP, len(list))
 	for i, p := range list {
 		places[i] = p.place
 	}
+
 	c.discarding, c.discards = true, nil
 	m.beside(&m.cuts, func() error { return m.cfg.Store.Discard(places...) }, func(err error) {
-		if c.discarding = false; err != nil {
+		c.discarding = false
+		if err != nil {
 			m.log.Error("cannot lay empty replicas in place of lost ones", "error", err)
 		}
 		for _, p := range list {
@@ -228,10 +247,12 @@ func (m *Manager) replaceCopies() {
 func (m *Manager) seeded(p *partition, err error) {
 	m.copies.fetching--
 	sample := p.fetch.sample
+
 	if f := p.fetch; plog.Corrupt(err) || errors.Is(err, errImage) {
 		m.blameLeader(p, f.from, f.epoch, f.session)
 	}
 	m.endFetch(p)
+
 	switch {
 	case p.dropped:
 		return

@@ -73,6 +73,7 @@ func readTail(l *Leader, from int64) (*tail, error) {
 		t.release()
 		return nil, err
 	}
+
 	t.from, t.next = from, next
 	return t, nil
 }
@@ -98,6 +99,7 @@ func newPayload() *payload {
 	if p, ok := payloads.Get().(*payload); ok {
 		return p
 	}
+
 	p := new(payload)
 	p.release = func() {
 		for _, t := range p.tails {
@@ -122,45 +124,57 @@ func (m *Manager) feed(p *partition, at plog.Position, last *tail) {
 		if f.session == 0 {
 			continue
 		}
+
 		// A new high watermark rides with the next batches, unless none come soon or consumers may wait for it.
-		if d.start < at.Start || d.idFloor < idFloor || d.high < at.High && (p.expired || f.offers) {
+		highDue := d.high < at.High && (p.expired || f.offers)
+		if d.start < at.Start || d.idFloor < idFloor || highDue {
 			d.tell(p, f.session, peer.Batches{From: d.next, Next: d.next, High: at.High, Start: at.Start})
 		} else if d.high < at.High {
 			m.wakeAt(p, m.now+tick)
 		}
+
 		if out := &d.link.out; d.asked < p.lead.round {
 			d.asked = p.lead.round
 			out.Confirms = append(out.Confirms, peer.Confirm{TP: p.tp, Epoch: p.lead.shown.Epoch, Round: d.asked})
 		}
 		m.sendFull(d.link)
 	}
+
 	last.release()
 }
 
 // feedBatches sends a follower batches, or queues it. It takes over the last read and returns the new last one. Only
 // the uncommitted tail is read here; what is older may have left the page cache, and is left to a worker.
 func (m *Manager) feedBatches(p *partition, f *progress, at plog.Position, last *tail) *tail {
-	d, k, on := &f.feed, f.feed.link, bulk
+	d, k := &f.feed, f.feed.link
+	on := bulk
 	if p.lead.counts(f) || f.joining {
 		on = live
 	}
+
 	switch open := k.unacked[on] < m.windows[on]; {
 	case on == live && !open:
-		d.waiting, k.blocked = true, append(k.blocked, backlog{p: p, f: f, session: f.session})
+		d.waiting = true
+		k.blocked = append(k.blocked, backlog{p: p, f: f, session: f.session})
 		return last
 	case on == bulk && (!open || d.next < at.High):
-		d.waiting, k.behind = true, append(k.behind, backlog{p: p, f: f, session: f.session})
+		d.waiting = true
+		k.behind = append(k.behind, backlog{p: p, f: f, session: f.session})
 		return last
 	}
+
 	if last == nil || last.from != d.next {
 		last.release()
 		var err error
-		if last, err = readTail(p.lead.shown, d.next); err != nil {
+		last, err = readTail(p.lead.shown, d.next)
+		if err != nil {
 			m.readFailed(p, f, err)
 			return nil
 		}
 	}
-	if d.carry(p, f.session, last, on); last.fetch.More {
+
+	d.carry(p, f.session, last, on)
+	if last.fetch.More {
 		m.touch(p)
 	}
 	return last
@@ -170,21 +184,27 @@ func (m *Manager) feedBatches(p *partition, f *progress, at plog.Position, last 
 func (d *feed) carry(p *partition, session int64, t *tail, on lane) {
 	k, read := d.link, &t.fetch
 	d.tell(p, session, peer.Batches{From: t.from, Next: t.next, High: read.High, Start: read.Start, Parts: read.Parts})
+
 	if k.payload == nil {
 		k.payload = newPayload()
 	}
+
 	t.users.Add(1)
 	k.payload.tails = append(k.payload.tails, t)
 	k.payload.bytes += read.Size
+
 	k.unacked[on] += int64(read.Size)
 	d.flights = append(d.flights, flight{t.next, int64(read.Size), on})
 }
 
 func (d *feed) tell(p *partition, session int64, b peer.Batches) {
-	b.TP, b.Epoch, b.Session = p.tp, p.lead.shown.Epoch, session
+	b.TP = p.tp
+	b.Epoch, b.Session = p.lead.shown.Epoch, session
 	addIDs(&b, p.log)
+
 	d.idFloor = b.IDFloor
-	d.next, d.high, d.start = b.Next, max(d.high, b.High), max(d.start, b.Start)
+	d.next = b.Next
+	d.high, d.start = max(d.high, b.High), max(d.start, b.Start)
 	d.link.out.Batches = append(d.link.out.Batches, b)
 }
 
@@ -198,6 +218,7 @@ func (m *Manager) readFailed(p *partition, f *progress, err error) {
 		m.warn("cannot read for a follower", p, "node", k.id, "error", err)
 		m.copyFailed(p, k.id, err)
 	}
+
 	m.closeSession(f)
 	m.touch(p)
 }
@@ -227,13 +248,16 @@ func (m *Manager) catchUp(k *link) {
 		}
 		k.blocked = nil
 	}
+
 	if k.reading || k.unacked[bulk] >= m.windows[bulk] {
 		return
 	}
+
 	var reads []backlog
 	if m.now >= k.pausedUntil {
 		k.behind, k.paused = append(k.behind, k.paused...), nil
 	}
+
 	for ; len(k.behind) > 0 && len(reads) < readsMax; k.behind = k.behind[1:] {
 		switch b := k.behind[0]; {
 		case b.void():
@@ -244,6 +268,7 @@ func (m *Manager) catchUp(k *link) {
 			reads = append(reads, b)
 		}
 	}
+
 	if len(k.paused) > 0 {
 		m.due = min(m.due, k.pausedUntil)
 	}
@@ -259,10 +284,12 @@ func (m *Manager) readBehind(k *link, reads []backlog) {
 		n := 0
 		for bytes := 0; n < len(reads) && bytes < frameBytes; n++ {
 			b := &reads[n]
-			if b.tail, b.err = readTail(b.leader, b.from); b.err == nil {
+			b.tail, b.err = readTail(b.leader, b.from)
+			if b.err == nil {
 				bytes += b.tail.fetch.Size
 			}
 		}
+
 		if m.call(func() { m.sendBehind(k, reads[:n], reads[n:]) }) {
 			return
 		}
@@ -273,7 +300,9 @@ func (m *Manager) readBehind(k *link, reads []backlog) {
 }
 
 func (m *Manager) sendBehind(k *link, read, unread []backlog) {
-	k.reading, k.behind = false, append(k.behind, unread...)
+	k.reading = false
+	k.behind = append(k.behind, unread...)
+
 	for _, b := range read {
 		switch {
 		case b.void():

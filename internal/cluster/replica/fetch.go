@@ -93,6 +93,7 @@ func (f *fetch) next(stop <-chan struct{}) fetchEvent {
 			return p
 		}
 		f.mu.Unlock()
+
 		select {
 		case <-f.arrived:
 		case <-stop:
@@ -115,15 +116,19 @@ func (m *Manager) stepFetch(p *partition) {
 	case m.now < f.retry.until:
 		m.wakeAt(p, f.retry.until)
 	case !f.running && m.copies.fetching >= fetchesMax:
-		f.queued, m.copies.queued = true, append(m.copies.queued, p)
+		f.queued = true
+		m.copies.queued = append(m.copies.queued, p)
 	default:
-		f.from, f.epoch, f.session = leader, p.key.LeaderEpoch, m.newSession()
+		f.from, f.epoch = leader, p.key.LeaderEpoch
+		f.session = m.newSession()
 		f.deliver(fetchEvent{begin: &request{leader, int64(m.view.Rev()), peer.SeedRequest{
 			TP: p.tp, Epoch: f.epoch, Session: f.session, NodeEpoch: m.nodeEpoch,
 		}}})
+
 		if !f.running {
 			f.running, f.idleSince = true, never
 			m.copies.fetching++
+
 			diverged := p.copy.diverged
 			keep := func() error { return m.keepReplaced(p.tp, p.place, diverged, false) }
 			m.running.Go(func() {
@@ -136,6 +141,7 @@ func (m *Manager) stepFetch(p *partition) {
 				if err == nil {
 					err = (&receiver{m: m, fetch: f, files: map[string]peer.SeedFile{}}).run(p.place, keep)
 				}
+
 				m.call(func() { m.seeded(p, err) })
 			})
 		}
@@ -145,7 +151,8 @@ func (m *Manager) stepFetch(p *partition) {
 // interrupt ends the session of a fetch.
 func (m *Manager) interrupt(p *partition, why error) {
 	if f := p.fetch; f.session != 0 {
-		f.session, f.idleSince = 0, min(f.idleSince, m.now)
+		f.session = 0
+		f.idleSince = min(f.idleSince, m.now)
 		f.retry.fail(m.now, retryMin, troubleMax)
 		f.deliver(fetchEvent{err: why})
 	}
@@ -182,6 +189,7 @@ func (m *Manager) receiveImages(k *link, r *peer.Replication) {
 	for _, a := range r.SeedAcks {
 		k.onSeedAck(a)
 	}
+
 	for _, c := range r.SeedChunks {
 		if p := m.partitions[c.TP]; p != nil && p.fetch.expects(k.id, c.Session) {
 			buffer := newChunkBuffer()
@@ -192,6 +200,7 @@ func (m *Manager) receiveImages(k *link, r *peer.Replication) {
 			k.cancelRemote(c.TP, c.Epoch, c.Session)
 		}
 	}
+
 	for _, e := range r.SeedEnds {
 		if p := m.partitions[e.TP]; p != nil && p.fetch.expects(k.id, e.Session) {
 			p.fetch.deliver(fetchEvent{end: &e})
@@ -229,9 +238,11 @@ func (r *receiver) run(place store.TP, keep func() error) error {
 		}
 		return marks, err
 	}
+
 	if !r.fetch.sample {
 		return r.m.cfg.Store.Seed(place, fill)
 	}
+
 	_, err := fill(func(_ string, size int64, content io.Reader) error {
 		_, err := io.CopyN(io.Discard, content, size)
 		return err
@@ -246,6 +257,7 @@ func (r *receiver) fill(put plog.PutFile) (store.Marks, error) {
 		if p.begin == nil {
 			return store.Marks{}, errors.Join(errCanceled, p.err)
 		}
+
 		marks, err := r.session(p.begin, put)
 		if errors.Is(err, errRejected) { // perhaps because a file differs from its namesake
 			for name := range r.files {
@@ -258,13 +270,16 @@ func (r *receiver) fill(put plog.PutFile) (store.Marks, error) {
 }
 
 func (r *receiver) session(req *request, put plog.PutFile) (store.Marks, error) {
-	r.request, r.received, r.acked = req, 0, 0
+	r.request = req
+	r.received, r.acked = 0, 0
+
 	left := maps.Clone(r.files)
 	for _, name := range slices.Sorted(maps.Keys(left)) {
 		if left[name].Size > 0 && strings.HasSuffix(name, ".log") {
 			req.Have = append(req.Have, left[name])
 		}
 	}
+
 	r.m.cfg.Net.Send(req.to, &peer.Replication{Revision: req.revision, SeedRequests: []peer.SeedRequest{req.SeedRequest}})
 	for {
 		p := r.next()
@@ -278,10 +293,11 @@ func (r *receiver) session(req *request, put plog.PutFile) (store.Marks, error) 
 			return store.Marks{Start: e.Start, End: e.End, Recovery: e.Recovery, FirstDirty: e.FirstDirty}, nil
 		case c == nil:
 			return store.Marks{}, p.err
-		case c.Offset != 0 || c.Size < 0 || c.Keep && r.files[c.Name].Size != c.Size:
+		case c.Offset != 0 || c.Size < 0, c.Keep && r.files[c.Name].Size != c.Size:
 			return store.Marks{}, fmt.Errorf("%w: file %q", errImage, c.Name)
 		case !c.Keep:
-			r.file, r.sum, r.files[c.Name] = c, xxhash.New(), peer.SeedFile{Size: unknown}
+			r.file, r.sum = c, xxhash.New()
+			r.files[c.Name] = peer.SeedFile{Size: unknown} // it cannot be kept until it has arrived whole
 			if err := put(c.Name, c.Size, r); err != nil {
 				return store.Marks{}, err
 			}
@@ -297,6 +313,7 @@ func (r *receiver) Read(b []byte) (int, error) {
 	if c.Offset >= c.Size {
 		return 0, io.EOF
 	}
+
 	if len(c.Data) == 0 {
 		p := r.next()
 		if p.err != nil {
@@ -307,11 +324,14 @@ func (r *receiver) Read(b []byte) (int, error) {
 		}
 		c.Data = p.chunk.Data
 	}
+
 	n := copy(b, c.Data)
 	_, _ = r.sum.Write(b[:n]) // never fails
 	c.Data, c.Offset = c.Data[n:], c.Offset+int64(n)
 	r.m.count.seedBytesReceived.Add(int64(n))
-	if r.received += int64(n); r.received-r.acked >= seedWindow/4 {
+
+	r.received += int64(n)
+	if r.received-r.acked >= seedWindow/4 {
 		r.acked = r.received
 		req := r.request
 		r.m.cfg.Net.Send(req.to, &peer.Replication{Revision: req.revision, SeedAcks: []peer.SeedAck{

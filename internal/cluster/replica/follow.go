@@ -18,6 +18,7 @@ func (m *Manager) newSession() int64 {
 func (m *Manager) stepFollower(p *partition) {
 	f, k := p.follow, m.link(p.follow.leader)
 	m.admitReaders(p)
+
 	switch {
 	case p.busy || !k.up:
 	case f.phase == idle && m.now < f.retry.until:
@@ -40,10 +41,12 @@ func (m *Manager) stepFollower(p *partition) {
 				TP: p.tp, Epoch: f.epoch, Session: f.session, Durable: durable, Start: start, Serves: f.offers,
 			})
 		}
+
 		if f.leaderStart > start {
 			m.storeStart(p)
 		}
 	}
+
 	m.sendFull(k)
 }
 
@@ -52,9 +55,11 @@ func (m *Manager) storeStart(p *partition) {
 	if m.holdsStart(p) || !p.log.FollowStart(p.follow.epoch, p.follow.leaderStart) || p.storing {
 		return
 	}
+
 	p.storing = true
 	m.beside(&m.starts, p.log.StoreStart, func(err error) {
-		if p.storing = false; err == nil {
+		p.storing = false
+		if err == nil {
 			m.touch(p)
 		}
 	})
@@ -80,8 +85,12 @@ func (m *Manager) storeBatches(p *partition, b *peer.Batches) (err error) {
 	if end := p.log.Offsets().End; !p.follow.accept(b, end) {
 		return fmt.Errorf("batches begin at offset %d, the log ends at %d", b.From, end)
 	}
-	p.followed, p.leftToISR, p.copy.diverged = true, nil, nowhere
+
+	p.followed = true
+	p.leftToISR = nil
+	p.copy.diverged = nowhere
 	followIDs(b, p.log)
+
 	for i := 0; i < len(b.Parts) && err == nil; i++ {
 		err = p.log.Replicate(b.Epoch, b.Parts[i])
 		m.count.bytesReceived.Add(int64(len(b.Parts[i])))
@@ -120,26 +129,32 @@ func (m *Manager) onDiverged(k *link, d peer.Diverged) {
 	if p == nil {
 		return
 	}
+
 	log := p.log
 	end, offset := log.Offsets().End, log.DivergedAt(d.LastEpoch, d.End)
 	if offset >= end { // asking again at once would get the same verdict
 		p.follow.fail(m.now, retryMin)
 		return
 	}
+
 	p.follow.end()
 	p.busy = true
-	recovered, high := !p.followed && p.led < 0, log.Offsets().High
+
+	recovered := !p.followed && p.led < 0 // the log is still as the previous run left it
+	high := log.Offsets().High
 	overridden := p.key.MayOverride(log.EpochAt(offset)) // the high watermark here may trail what was acknowledged
 	m.beside(&m.cuts, func() (err error) {
 		var misstamped bool
 		if offset < high {
-			if misstamped, err = m.cfg.Heal.DiffersInEpoch(p.tp, k.id, log, offset); err != nil {
+			misstamped, err = m.cfg.Heal.DiffersInEpoch(p.tp, k.id, log, offset)
+			if err != nil {
 				return err
 			}
 		}
 		if misstamped {
 			offset = high
 		}
+
 		if overridden && offset >= high {
 			if err := m.keepOverridden(p.tp, p.place, offset); err != nil {
 				return err
@@ -150,12 +165,14 @@ func (m *Manager) onDiverged(k *link, d peer.Diverged) {
 				return err
 			}
 		}
+
 		if err := log.Truncate(d.Epoch, offset); err != nil || !misstamped {
 			return err
 		}
 		return m.cfg.Heal.DoubtLastEpoch(p.place, log)
 	}, func(err error) {
-		if p.busy = false; !p.dropped {
+		p.busy = false
+		if !p.dropped {
 			m.truncated(p, offset, end, err)
 			m.assign(p.tp)
 		}
@@ -175,6 +192,7 @@ func (m *Manager) keepTail(p *partition, log *plog.Log, offset int64) error {
 		// This also copies a tail that is damaged or too large for memory, and raises a finding while there is no room.
 		return m.keepOverridden(p.tp, p.place, offset)
 	}
+
 	m.unkept.Delete(p.tp)
 	m.log.Warn("batches from before the restart, which the leader lacks, are cut and kept in a file",
 		"partition", p.place.String(), "offset", offset, "path", name)

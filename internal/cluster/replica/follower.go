@@ -53,12 +53,14 @@ type follower struct {
 
 // ask begins a session. Nothing of an earlier one counts from here on.
 func (f *follower) ask(session int64) {
-	f.phase, f.session, f.durable, f.start = asking, session, unknown, unknown
+	f.phase, f.session = asking, session
+	f.durable, f.start = unknown, unknown
 }
 
 // end ends the session, if there is one; the follower asks again as soon as it can.
 func (f *follower) end() {
-	if f.session = 0; f.phase != halted {
+	f.session = 0
+	if f.phase != halted {
 		f.phase = idle
 	}
 }
@@ -79,15 +81,18 @@ func (f *follower) accept(b *peer.Batches, end int64) bool {
 	if b.From != end {
 		return false
 	}
-	f.phase, f.leaderStart = streaming, max(f.leaderStart, b.Start)
+	f.phase = streaming
+	f.leaderStart = max(f.leaderStart, b.Start)
 	return true
 }
 
 // acknowledge reports whether the leader has to be sent this durable end and log start.
 func (f *follower) acknowledge(durable, start int64) bool {
-	if f.phase != streaming || durable == f.durable && start == f.start {
+	unchanged := durable == f.durable && start == f.start
+	if f.phase != streaming || unchanged {
 		return false
 	}
+
 	if f.durable != unknown {
 		f.retry = backoff{}
 	}

@@ -24,14 +24,18 @@ func (m *Manager) DiskFull(node int32, full bool) {
 	if was, _ := m.full.told.Swap(node, full); (was == true) == full {
 		return
 	}
+
 	m.call(func() {
 		d := &m.full
-		if d.nodes = slices.DeleteFunc(d.nodes, func(id int32) bool { return id == node }); full {
+		d.nodes = slices.DeleteFunc(d.nodes, func(id int32) bool { return id == node })
+		if full {
 			d.nodes = append(d.nodes, node)
 		}
+
 		d.resigns = map[TP]*backoff{}
 		for tp, p := range m.partitions {
-			if m.touch(p); p.troubled {
+			m.touch(p)
+			if p.troubled {
 				m.assign(tp)
 			}
 		}
@@ -70,11 +74,13 @@ func (m *Manager) circling(p *partition) bool {
 		p.unable.fail(m.now, circleMin, troubleMin)
 		return false
 	}
+
 	b := m.full.resigns[p.tp]
 	if b == nil {
 		b = new(backoff)
 		m.full.resigns[p.tp] = b
 	}
+
 	if !m.mayRetry(p, b) {
 		return true
 	}

@@ -77,5 +77,5 @@ func (m *Manager) committableWithout(p *partition) bool {
 	if slices.Contains(live, m.cfg.ID) {
 		others--
 	}
-	return others >= p.key.Floor && spared(p.key, m.cfg.ID)
+	return others >= p.key.Floor && otherSoundLeader(p.key, m.cfg.ID)
 }

@@ -33,7 +33,9 @@ func (t *term) gateIDs() {
 // addIDs puts the leader's progress into an entry.
 func addIDs(b *peer.Batches, log *plog.Log) {
 	p := log.IDProgress(b.From, b.Next)
-	b.IDFloor, b.IDsHeld, b.AgeMs = p.Floor, p.Held, p.AgeMs
+	b.IDFloor = p.Floor
+	b.IDsHeld = p.Held
+	b.AgeMs = p.AgeMs
 }
 
 func followIDs(b *peer.Batches, log *plog.Log) {

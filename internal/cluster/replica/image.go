@@ -54,20 +54,25 @@ func (m *Manager) onSeedRequest(k *link, req peer.SeedRequest) {
 		k.reject(req.TP, req.Epoch, req.Session, peer.Unavailable)
 		return
 	}
+
 	m.closeSession(f)
 	f.present = m.now // compaction waits until it has caught up from the image
 	m.touch(p)
+
 	s := &image{
 		m: m, to: k.id, request: req, revision: int64(m.view.Rev()), cancel: make(chan struct{}), acked: newSignal(),
 		have: map[string]peer.SeedFile{}, log: p.log, size: p.log.Size(),
 	}
 	m.updateAttempts(p, k.id, func(a *attempts) {
-		a.overtaken = a.overtaken || a.imageEnd > 0 && a.imageEnd < p.log.Offsets().Start
+		if a.imageEnd > 0 && a.imageEnd < p.log.Offsets().Start {
+			a.overtaken = true
+		}
 		s.overtaken = a.overtaken
 	})
 	for _, file := range req.Have {
 		s.have[file.Name] = file
 	}
+
 	k.images[req.TP] = s
 	m.running.Go(func() {
 		err := s.send()
@@ -80,10 +85,12 @@ func (m *Manager) imageSent(k *link, p *partition, s *image, err error) {
 		p.copy.corrupt = true
 		m.assign(p.tp)
 	}
+
 	if k.images[p.tp] != s {
 		return
 	}
 	delete(k.images, p.tp)
+
 	if err != nil {
 		m.warn("cannot send an image", p, "node", k.id, "error", err)
 		k.reject(p.tp, s.request.Epoch, s.request.Session, peer.Unavailable)
@@ -91,6 +98,7 @@ func (m *Manager) imageSent(k *link, p *partition, s *image, err error) {
 	} else {
 		m.updateAttempts(p, k.id, func(a *attempts) { a.imageEnd = s.end })
 	}
+
 	if p.lead != nil && p.lead.follower(k.id) != nil {
 		p.lead.follower(k.id).present = m.now
 		m.touch(p)
@@ -135,6 +143,7 @@ func (s *image) send() error {
 		return err
 	}
 	defer img.Release()
+
 	s.end = img.End
 	recovery, err := img.Files(s.put)
 	if err == nil {
@@ -143,6 +152,7 @@ func (s *image) send() error {
 	if err != nil {
 		return err
 	}
+
 	req := &s.request
 	s.m.cfg.Net.Send(s.to, &peer.Replication{Revision: s.revision, SeedEnds: []peer.SeedEnd{{
 		TP: req.TP, Epoch: req.Epoch, Session: req.Session,
@@ -162,21 +172,25 @@ func (s *image) put(name string, size int64, content io.Reader) error {
 		s.kept.Add(size)
 		chunk.Keep, size = true, 0
 	}
+
 	for first := true; first || chunk.Offset < size; first = false {
 		buffer := newChunkBuffer()
 		chunk.Data = buffer[:min(size-chunk.Offset, seedChunk)]
 		if _, err := io.ReadFull(content, chunk.Data); err != nil {
 			return err
 		}
+
 		n := int64(len(chunk.Data))
 		if err := s.admit(n); err != nil {
 			return err
 		}
+
 		s.m.cfg.Net.Send(s.to, &peer.Replication{
 			Revision: s.revision, SeedChunks: []peer.SeedChunk{chunk}, Release: buffer.release,
 		})
 		s.m.count.seedBytesSent.Add(n)
-		chunk.Offset, s.sent = chunk.Offset+n, s.sent+n
+		chunk.Offset += n
+		s.sent += n
 	}
 	return nil
 }
@@ -191,6 +205,7 @@ func (s *image) compare(kept peer.SeedFile, content io.Reader) error {
 			return err
 		}
 	}
+
 	if int64(sum.Sum64()) != kept.Sum {
 		return errNamesake
 	}
@@ -206,6 +221,7 @@ func (s *image) admit(n int64) error {
 			return errCanceled
 		}
 	}
+
 	for clk := s.m.cfg.Clock; n > 0; {
 		wait := s.m.throttle.charge(s.request.TP, s.to, true, 0, clk.Mono())
 		if wait == 0 {
@@ -216,6 +232,7 @@ func (s *image) admit(n int64) error {
 			break
 		}
 	}
+
 	select {
 	case <-s.cancel:
 		return errCanceled
@@ -234,7 +251,10 @@ func (s *image) spendCredit(n int64) bool {
 	if s.overtaken {
 		growth *= 2
 	}
-	if s.size, s.credit = size, s.credit+growth; s.credit < n {
+	s.size = size
+	s.credit += growth
+
+	if s.credit < n {
 		return false
 	}
 	s.credit -= n

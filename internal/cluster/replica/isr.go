@@ -53,10 +53,11 @@ func (l *leader) stalling(a *alarm, f *progress, high int64) bool {
 
 // removals returns the members that should leave the ISR, as far as the floor allows (R8).
 func (l *leader) removals(a *alarm, at plog.Position) (out []removal) {
-	spare := len(l.key.ISR) - l.key.Floor
-	if spare <= 0 {
+	removable := len(l.key.ISR) - l.key.Floor
+	if removable <= 0 {
 		return nil
 	}
+
 	for _, f := range l.followers {
 		switch {
 		case !l.key.InISR(f.node.id):
@@ -68,10 +69,11 @@ func (l *leader) removals(a *alarm, at plog.Position) (out []removal) {
 			out = append(out, removal{f, lagging})
 		}
 	}
+
 	slices.SortStableFunc(out, func(x, y removal) int {
 		return cmp.Or(cmp.Compare(x.cause, y.cause), cmp.Compare(x.follower.acked, y.follower.acked))
 	})
-	return out[:min(len(out), spare)]
+	return out[:min(len(out), removable)]
 }
 
 // admissions returns the followers that should enter the ISR. needed waives their probation: commits are held up
@@ -82,6 +84,7 @@ func (l *leader) admissions(a *alarm, at plog.Position, needed bool) (out []*pro
 			f.joining, f.steadySince = false, never
 			continue
 		}
+
 		owing := l.owingSince(f, at.High)
 		if a.elapsed(owing, l.timers.Stall) {
 			if f.joining {
@@ -91,6 +94,7 @@ func (l *leader) admissions(a *alarm, at plog.Position, needed bool) (out []*pro
 		} else if f.steadySince == never {
 			f.steadySince = a.now
 		}
+
 		switch {
 		case f.start < at.Start: // elected, it would bring deleted records back
 		case !needed && f.node.slow: // it keeps up only while nothing is written
@@ -122,17 +126,21 @@ func (l *leader) propose(now time.Duration, added []*progress, removed []removal
 	if len(added)+len(removed) == 0 && !l.historyDue && !l.exposed() {
 		return nil
 	}
+
 	p := &cluster.Proposal{TP: l.key.TP, Rev: l.key.Rev, Epochs: map[int32]int64{}, History: l.history}
 	for _, f := range added {
 		p.Epochs[f.node.id] = f.nodeEpoch
-		f.probation, f.behindSince = 0, never
+		f.probation = 0
+		f.behindSince = never
 	}
 	for _, r := range removed {
 		f := r.follower
-		if f.silent = r.cause == lagging; r.cause == stalled && f.acked != unknown {
+		f.silent = r.cause == lagging
+		if r.cause == stalled && f.acked != unknown {
 			f.strike(now)
 		}
 	}
+
 	for _, id := range l.key.Replicas {
 		_, enters := p.Epochs[id]
 		leaves := slices.ContainsFunc(removed, func(r removal) bool { return r.follower.node.id == id })
@@ -149,9 +157,12 @@ func (f *progress) strike(now time.Duration) {
 	if f.probation > 0 && !f.joining {
 		return
 	}
+
 	if now-f.struck > probationMemory {
 		f.penalty = 0
 	}
 	f.penalty = min(max(2*f.penalty, probationMin), probationMax)
-	f.probation, f.struck, f.steadySince = f.penalty, now, never
+	f.probation = f.penalty
+	f.struck = now
+	f.steadySince = never
 }

@@ -20,6 +20,7 @@ func (m *Manager) keepOverridden(tp TP, place store.TP, from int64) error {
 	if key == nil {
 		return nil
 	}
+
 	// Only a known divergence shows that a whole copy is overridden: a history of release 0.3.0 does not say where it
 	// begins, and so seems to lack all older batches.
 	sure := from
@@ -29,6 +30,7 @@ func (m *Manager) keepOverridden(tp TP, place store.TP, from int64) error {
 	if min(from, key.OverriddenFrom()) == nowhere {
 		return nil
 	}
+
 	var r kept.Records
 	c, err := m.cfg.Store.Copy(place)
 	if err == nil && c.Log != nil && c.Log.Err() == nil {
@@ -36,6 +38,7 @@ func (m *Manager) keepOverridden(tp TP, place store.TP, from int64) error {
 	} else if err == nil && c.Log == nil && !errors.Is(c.Fault, store.ErrMissing) {
 		err = c.Settle()
 	}
+
 	if err == nil {
 		r, err = kept.Save(kept.Order{
 			FS: c.Files.FS, Dir: c.Files.Dir, From: min(from, key.OverriddenFrom()), Sure: sure,
@@ -47,7 +50,9 @@ func (m *Manager) keepOverridden(tp TP, place store.TP, from int64) error {
 		m.unkept.Store(tp, Halt{Partition: place.String(), Leader: key.Leader, Cause: err, Unkept: true})
 		return err
 	}
-	if m.unkept.Delete(tp); r.Bytes > 0 {
+	m.unkept.Delete(tp)
+
+	if r.Bytes > 0 {
 		verb := "has"
 		if r.Undecided {
 			verb = "may have"

@@ -12,7 +12,8 @@ func withLastBatch(log *plog.Log, req peer.Follow) peer.Follow {
 		return req
 	}
 	if id, ok := plog.IdentifyBatch(log, req.End-1, false); ok && id.Next == req.End {
-		req.LastSpan, req.LastCRC, req.PriorEpoch = id.Next-id.First, int32(id.CRC), log.EpochAt(id.First-1)
+		req.LastSpan, req.LastCRC = id.Next-id.First, int32(id.CRC)
+		req.PriorEpoch = log.EpochAt(id.First - 1)
 	}
 	return req
 }
@@ -36,17 +37,26 @@ func checkPrefix(log *plog.Log, req peer.Follow) (plog.Prefix, error) {
 
 func lastBatchDiffers(log *plog.Log, req peer.Follow) bool {
 	theirs := plog.BatchIdentity{First: req.End - req.LastSpan, Next: req.End, CRC: uint32(req.LastCRC)}
+
 	// A producer's retry can put the same batch at the same offset of two histories.
 	samePast := theirs.First <= max(req.High, log.DenseFrom()) || log.EpochAt(theirs.First-1) == req.PriorEpoch
 	if own, _ := plog.IdentifyBatch(log, req.End-1, false); own == theirs && samePast {
 		return false
 	}
+
 	own, sound := plog.IdentifyBatch(log, req.End-1, true) // a damaged batch must not cost a follower the good one
-	return sound && (own.CRC != theirs.CRC || !samePast || own != theirs && followsOn(log, own))
+	if !sound {
+		return false
+	}
+	if own.CRC != theirs.CRC || !samePast {
+		return true
+	}
+	return own != theirs && followsOn(log, own)
 }
 
 // followsOn reports whether the batch before confirms the first offset of a batch, which its checksum does not cover.
 func followsOn(log *plog.Log, id plog.BatchIdentity) bool {
 	before, ok := plog.IdentifyBatch(log, id.First-1, false)
-	return id.First <= log.DenseFrom() || ok && before.Next == id.First
+	confirmed := ok && before.Next == id.First
+	return id.First <= log.DenseFrom() || confirmed
 }

@@ -11,6 +11,7 @@ func (m *Manager) stepLeader(p *partition) {
 	t, log := p.lead, p.log
 	at := log.Position()
 	m.cfg.Receipts.Note(p.tp, log, at.Durable, true)
+
 	if high := t.committable(at.Durable); high > at.High {
 		log.Commit(t.shown.Epoch, high)
 		at.High = log.Offsets().High
@@ -19,6 +20,7 @@ func (m *Manager) stepLeader(p *partition) {
 		t.announced = true
 		m.report(p, Settled)
 	}
+
 	if n := len(t.confirms); n > 0 && t.confirms[n-1].until > t.round {
 		t.round++
 		m.count.confirmRounds.Add(1)
@@ -26,6 +28,7 @@ func (m *Manager) stepLeader(p *partition) {
 	if t.appended {
 		t.awaited, t.appended = at.End, false
 	}
+
 	joining := t.joiners()
 	t.timers.Stall = m.pace.stall(m.now, m.cfg.Timers)
 	v := t.step(m.now, at)
@@ -33,10 +36,12 @@ func (m *Manager) stepLeader(p *partition) {
 	if t.joiners() < joining {
 		m.touch(p) // the high watermark may have waited for one that has given up
 	}
+
 	m.obey(p, &v)
 	if m.cfg.RackReads {
 		m.showOffers(p)
 	}
+
 	if !t.exposed() {
 		t.confirms.finish(t.confirmedRound(), nil)
 	}
@@ -59,19 +64,23 @@ func (m *Manager) obey(p *partition, v *verdict) {
 		t.shown.writable.Store(v.writable)
 	}
 	m.noteFollowersFull(p)
+
 	if v.hold != t.hold {
 		t.hold = v.hold
 		p.log.HoldCompaction(t.shown.Epoch, v.hold)
 	}
+
 	if v.proposal != nil {
 		m.cfg.Agent.ProposeISR(*v.proposal)
 		m.count.expands.Add(int64(v.added))
 	}
 	for _, r := range v.removed {
-		if m.count.shrinks[r.cause].Add(1); r.cause != unreachable {
+		m.count.shrinks[r.cause].Add(1)
+		if r.cause != unreachable {
 			m.warn("follower leaves the ISR", p, "node", r.follower.node.id, "reason", r.cause.String())
 		}
 	}
+
 	if v.flush > m.cfg.Timers.Stall || slices.ContainsFunc(v.removed, func(r removal) bool { return r.cause == stalled }) {
 		m.cfg.Agent.SuspectDisks()
 	}
@@ -94,6 +103,7 @@ func (m *Manager) screen(from int32, tp TP, epoch int32, nodeEpoch int64) (*part
 	case p == nil || p.lead == nil:
 		return nil, nil, peer.Unavailable
 	}
+
 	f, why := p.lead.screen(from, epoch, nodeEpoch)
 	return p, f, why
 }
@@ -124,6 +134,7 @@ func (m *Manager) unpark() {
 	if !m.recheck {
 		return
 	}
+
 	m.recheck = false
 	for _, k := range m.links {
 		if waiting := k.parked; len(waiting) > 0 {
@@ -140,6 +151,7 @@ func (m *Manager) unpark() {
 func (m *Manager) serve(k *link, p *partition, f *progress, req peer.Follow, revision int64) {
 	m.closeSession(f)
 	m.touch(p)
+
 	prefix, err := checkPrefix(p.log, req)
 	switch {
 	case err != nil:
@@ -189,6 +201,7 @@ func (m *Manager) onRefused(k *link, r peer.Refused) {
 	if w, ok := k.parked[r.TP]; ok && w.request.Epoch == r.Epoch && w.request.Session == r.Session {
 		delete(k.parked, r.TP)
 	}
+
 	p := m.partitions[r.TP]
 	switch {
 	case p == nil:

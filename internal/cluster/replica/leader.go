@@ -84,12 +84,14 @@ func (l *leader) update(key *cluster.Partition, now time.Duration, node func(int
 		l.proposed = nil
 	}
 	l.key = key
+
 	l.followers = slices.DeleteFunc(l.followers, func(f *progress) bool {
 		if !key.HasReplica(f.node.id) {
 			gone = append(gone, f)
 		}
 		return !key.HasReplica(f.node.id)
 	})
+
 	for _, id := range key.Replicas {
 		if id != l.self && l.follower(id) == nil {
 			f := &progress{node: node(id), present: now, behindSince: never}
@@ -126,8 +128,11 @@ func (l *leader) screen(from, epoch int32, nodeEpoch int64) (*progress, peer.Rea
 // open begins the session of a follower whose log has passed the prefix test; session 0 ends the present one.
 func (f *progress) open(session, nodeEpoch int64) {
 	f.session, f.nodeEpoch = session, nodeEpoch
-	f.acked, f.start, f.confirmed = unknown, unknown, unknown
-	f.joining, f.offers, f.steadySince = false, false, never
+	f.acked = unknown
+	f.start = unknown
+	f.confirmed = unknown
+	f.joining, f.offers = false, false
+	f.steadySince = never
 	f.fetched = f.fetched || session != 0
 }
 
@@ -145,8 +150,11 @@ func (l *leader) acknowledged(from int32, a *peer.Ack) *progress {
 	if f == nil || a.Durable > f.feed.next {
 		return nil
 	}
-	f.acked, f.start, f.silent = max(f.acked, a.Durable), max(f.start, a.Start), false
-	f.needs, f.offers = f.acked, a.Serves
+
+	f.acked, f.start = max(f.acked, a.Durable), max(f.start, a.Start)
+	f.needs = f.acked
+	f.silent = false
+	f.offers = a.Serves
 	return f
 }
 
@@ -216,6 +224,7 @@ func (l *leader) step(now time.Duration, at plog.Position) verdict {
 	l.flushed.note(l.floorth(at.Durable, func(f *progress) int64 { return f.acked }), now, grain)
 	l.settled.note(l.floorth(l.round, func(f *progress) int64 { return f.confirmed }), now, grain)
 	l.passed = max(l.passed, l.confirmedRound())
+
 	v := verdict{hold: math.MaxInt64}
 	healthy, prompt := 1, 1
 	for _, f := range l.followers {
@@ -230,17 +239,21 @@ func (l *leader) step(now time.Duration, at plog.Position) verdict {
 				v.hold = min(v.hold, max(f.needs-1, 0))
 			}
 		case f.reachable() && !a.elapsed(f.behindSince, l.timers.Lag):
-			if healthy++; !a.elapsed(f.behindSince, l.timers.Stall) {
+			healthy++
+			if !a.elapsed(f.behindSince, l.timers.Stall) {
 				prompt++
 			}
 		}
 	}
+
 	v.writable = healthy >= l.key.Floor
 	v.flush, v.slow = l.timeFlush(&a, at.Durable)
+
 	added := l.admissions(&a, at, prompt < l.key.Floor)
 	if l.proposed == nil {
 		v.removed = l.removals(&a, at)
-		v.added, v.proposal = len(added), l.propose(now, append(added, l.proofs(at)...), v.removed)
+		v.added = len(added)
+		v.proposal = l.propose(now, append(added, l.proofs(at)...), v.removed)
 	}
 	v.due = a.due
 	return v
@@ -257,6 +270,7 @@ func (l *leader) floorth(own int64, of func(*progress) int64) int64 {
 	if len(values) < l.key.Floor {
 		return unknown
 	}
+
 	slices.Sort(values)
 	return values[len(values)-max(l.key.Floor, 1)]
 }
@@ -267,7 +281,9 @@ func (f *progress) track(now time.Duration, at plog.Position) {
 	if f.behindSince != never && (f.acked < f.owedEnd || f.start < f.owedStart) {
 		return
 	}
-	f.behindSince, f.owedEnd, f.owedStart = never, at.End, at.Start
+
+	f.behindSince = never
+	f.owedEnd, f.owedStart = at.End, at.Start
 	if f.acked < at.End || f.start < at.Start {
 		f.behindSince = now
 	}

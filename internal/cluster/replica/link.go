@@ -10,7 +10,7 @@ import (
 // frameBytes is the size at which a frame is sent without waiting for the end of the pass.
 const frameBytes = 1 << 20
 
-// frameEntries is the number of entries at which it is.
+// frameEntries is the number of entries at which a frame is sent, however small they are.
 const frameEntries = 1 << 14
 
 // link is this node's dealings with another.
@@ -39,6 +39,7 @@ func (m *Manager) link(id int32) *link {
 			return k
 		}
 	}
+
 	k := &link{peerState: peerState{id: id, heard: never}, parked: map[TP]parked{}, images: map[TP]*image{}}
 	k.observe(m.view)
 	m.links = append(m.links, k)
@@ -49,9 +50,11 @@ func (m *Manager) link(id int32) *link {
 func (s *peerState) observe(v *cluster.View) bool {
 	before := *s
 	if n := v.Node(s.id); n != nil {
-		s.epoch, s.lineage, s.live, s.draining = n.Epoch, n.Lineage, n.Live, n.Draining
+		s.epoch, s.lineage = n.Epoch, n.Lineage
+		s.live, s.draining = n.Live, n.Draining
 	} else {
-		s.epoch, s.lineage, s.live, s.draining = 0, 0, false, false
+		s.epoch, s.lineage = 0, 0
+		s.live, s.draining = false, false
 	}
 	s.slow = v.Demotion(s.id) == cluster.SlowDisk
 	return *s != before
@@ -62,12 +65,14 @@ func (m *Manager) linkChanged(k *link, up bool) {
 	if !up && k.broken {
 		return
 	}
+
 	k.up, k.broken = up, !up
 	k.discard()
 	clear(k.parked)
 	for tp := range k.images {
 		k.cancelImage(tp)
 	}
+
 	for _, p := range m.partitions {
 		switch {
 		case p.lead != nil:
@@ -98,10 +103,12 @@ func (m *Manager) send(k *link) {
 	if k.entries() == 0 {
 		return
 	}
+
 	if k.payload != nil {
 		m.count.bytesSent.Add(int64(k.payload.bytes))
 		k.out.Release, k.payload = k.payload.release, nil
 	}
+
 	k.out.Revision = int64(m.view.Rev())
 	m.cfg.Net.Send(k.id, &k.out)
 	m.count.framesSent.Add(1)
@@ -110,7 +117,8 @@ func (m *Manager) send(k *link) {
 
 // sendFull sends the frame if it has grown large.
 func (m *Manager) sendFull(k *link) {
-	if k.payload != nil && k.payload.bytes >= frameBytes || k.entries() >= frameEntries {
+	large := k.payload != nil && k.payload.bytes >= frameBytes
+	if large || k.entries() >= frameEntries {
 		m.send(k)
 	}
 }
@@ -121,6 +129,7 @@ func (k *link) discard() {
 		k.payload.release()
 		k.payload = nil
 	}
+
 	o := &k.out
 	clear(o.Batches)
 	*o = peer.Replication{Batches: o.Batches[:0], Acks: o.Acks[:0], Confirms: o.Confirms[:0], Confirmed: o.Confirmed[:0]}

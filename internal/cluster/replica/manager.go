@@ -30,7 +30,7 @@ type Manager struct {
 	leaders atomic.Pointer[map[TP]*Leader]
 	count   counters
 	halts   sync.Map // of Halt, by TP
-	unkept  sync.Map // likewise, where keepOverridden has failed
+	unkept  sync.Map // of Halt, by TP, where keepOverridden has failed
 
 	throttle     *throttle
 	cuts, starts workers
@@ -62,7 +62,9 @@ type Manager struct {
 	pace       pace
 	copies     copies
 	warnings   map[string]warning
-	spare      struct {
+
+	// recycled is the lists of the previous pass, whose room the next one uses.
+	recycled struct {
 		inbox            []input
 		noticed, touched []*partition
 	}
@@ -95,6 +97,7 @@ func New(c Config) *Manager {
 	m.cuts.limit, m.cuts.running = diskWorkers, &m.running
 	m.starts.limit, m.starts.running = diskWorkers, &m.running
 	m.leaders.Store(new(map[TP]*Leader))
+
 	for _, lost := range c.Store.Lost() {
 		m.assign(TP{Topic: lost.TP.ID, Partition: lost.TP.Partition})
 	}
@@ -120,8 +123,10 @@ func (m *Manager) Close() {
 	if !first {
 		return
 	}
+
 	close(m.stop)
 	m.running.Wait()
+
 	if m.nodeEpoch != 0 { // before that, not every copy is among the partitions
 		m.noteEnds()
 	}
@@ -129,6 +134,7 @@ func (m *Manager) Close() {
 		m.drop(p)
 	}
 	m.leaders.Store(new(map[TP]*Leader))
+
 	for _, in := range m.inbox {
 		if in.message != nil {
 			in.message.Done()
@@ -231,10 +237,12 @@ func (m *Manager) halt() {
 func (m *Manager) pass() {
 	m.mu.Lock()
 	inbox, noticed := m.inbox, m.noticed
-	m.inbox, m.noticed = m.spare.inbox[:0], m.spare.noticed[:0]
+	m.inbox, m.noticed = m.recycled.inbox[:0], m.recycled.noticed[:0]
 	m.mu.Unlock()
+
 	m.readClock()
 	m.observe(m.cfg.View()) // after the inbox: at least as new as the view that the agent's callbacks speak of
+
 	for _, in := range inbox {
 		if in.message != nil {
 			m.receive(m.link(in.from), in.message)
@@ -244,17 +252,20 @@ func (m *Manager) pass() {
 		}
 	}
 	m.storeArrivals()
+
 	for _, p := range noticed {
 		m.notice(p)
 	}
 	m.expire()
 	m.unpark()
+
 	touched := m.touched
-	m.touched = m.spare.touched[:0]
+	m.touched = m.recycled.touched[:0]
 	for _, p := range touched {
 		m.step(p)
 	}
 	m.feedDepartures()
+
 	for _, k := range m.links {
 		m.catchUp(k)
 		m.send(k)
@@ -263,13 +274,18 @@ func (m *Manager) pass() {
 		m.cfg.Agent.Positions(m.cfg.ID, m.positions)
 		m.positions = nil
 	}
+
 	m.replaceCopies()
 	m.publish()
 	m.arm()
+
 	clear(inbox)
 	clear(noticed)
 	clear(touched)
-	m.spare.inbox, m.spare.noticed, m.spare.touched = inbox, noticed, touched
+	m.recycled.inbox = inbox
+	m.recycled.noticed = noticed
+	m.recycled.touched = touched
+
 	if len(m.touched) > 0 {
 		m.wake.send()
 	}
@@ -281,6 +297,7 @@ func (m *Manager) receive(k *link, r *peer.Replication) {
 	if !streams || m.arrivals.cost >= gatheredMax {
 		m.storeArrivals()
 	}
+
 	for i := range r.Acks {
 		m.onAck(k, &r.Acks[i])
 	}
@@ -296,6 +313,7 @@ func (m *Manager) receive(k *link, r *peer.Replication) {
 	if !streams {
 		m.storeArrivals()
 	}
+
 	for _, c := range r.Confirms {
 		m.onConfirm(k, c)
 	}
@@ -365,6 +383,7 @@ func (m *Manager) expire() {
 	if m.now < m.due {
 		return
 	}
+
 	var expired []*partition
 	waiting := m.timed[:0]
 	m.due, m.armed = never, never
@@ -375,13 +394,16 @@ func (m *Manager) expire() {
 			p.due, p.expired = never, true
 			expired = append(expired, p)
 		default:
-			waiting, m.due = append(waiting, p), min(m.due, p.due)
+			waiting = append(waiting, p)
+			m.due = min(m.due, p.due)
 		}
 	}
 	clear(m.timed[len(waiting):])
 	m.timed = waiting
+
 	for _, p := range expired {
-		if m.touch(p); p.troubled {
+		m.touch(p)
+		if p.troubled {
 			m.assign(p.tp)
 		}
 	}
@@ -391,6 +413,7 @@ func (m *Manager) arm() {
 	if m.due == m.armed {
 		return
 	}
+
 	m.armed = m.due
 	d := m.due + m.paused - m.cfg.Clock.Mono()
 	if m.timer == nil {

@@ -7,9 +7,11 @@ import "sekali/internal/cluster"
 // coordinators, so every kind of client looks for the new leader.
 func (m *Manager) SetOutdated(outdated bool) {
 	m.call(func() {
-		if m.outdated = outdated; outdated {
+		m.outdated = outdated
+		if outdated {
 			m.log.Warn("this node is out of touch with the cluster or its disk, and sends its clients to the other nodes")
 		}
+
 		for tp, p := range m.partitions {
 			if p.key.Leader == m.cfg.ID {
 				m.assign(tp)

@@ -40,12 +40,15 @@ func (l *leader) timeFlush(a *alarm, durable int64) (took time.Duration, slow bo
 	if own.since != never {
 		took = a.now - own.since
 	}
+
 	if own.since == never || durable >= own.end {
-		if *own = (ownFlush{end: l.awaited, since: never, outrunAt: never}); durable >= l.awaited {
+		*own = ownFlush{end: l.awaited, since: never, outrunAt: never}
+		if durable >= l.awaited {
 			return took, false
 		}
 		own.since = a.now
 	}
+
 	ahead := slices.ContainsFunc(l.followers, func(f *progress) bool {
 		return l.key.InISR(f.node.id) && f.acked >= own.end
 	})
@@ -53,6 +56,7 @@ func (l *leader) timeFlush(a *alarm, durable int64) (took time.Duration, slow bo
 		a.elapsed(own.since, l.timers.SlowFlush) // so that a flush which hangs is reported too
 		return took, false
 	}
+
 	own.outrunAt = min(own.outrunAt, a.now)
 	return took, a.elapsed(own.since, max(l.timers.SlowFlush, 4*(own.outrunAt-own.since)))
 }

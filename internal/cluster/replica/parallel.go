@@ -33,6 +33,7 @@ func spread(n, cost int, fn func(i int) (more bool)) int {
 		}
 		return n
 	}
+
 	s := &shared{n: n, fn: fn}
 	var helpers sync.WaitGroup
 	for range min(n, cost/shareBytes, runtime.GOMAXPROCS(0)) - 1 {
@@ -52,7 +53,8 @@ type shared struct {
 
 func (s *shared) work() {
 	for {
-		if i := int(s.next.Add(1)) - 1; i >= s.n || !s.fn(i) {
+		i := int(s.next.Add(1)) - 1
+		if i >= s.n || !s.fn(i) {
 			return
 		}
 	}
@@ -91,20 +93,24 @@ func (m *Manager) storeArrivals() {
 		m.cfg.Store.Expect()
 		defer m.cfg.Store.Arrived()
 	}
+
 	if a.entries > 0 {
 		spread(len(a.partitions), a.cost, func(i int) bool {
 			p := a.partitions[i]
 			for _, b := range p.follow.arrived {
-				if p.follow.storeErr = m.storeBatches(p, b); p.follow.storeErr != nil {
+				p.follow.storeErr = m.storeBatches(p, b)
+				if p.follow.storeErr != nil {
 					break
 				}
 			}
 			return true
 		})
 	}
+
 	for _, p := range a.partitions {
 		f := p.follow
-		if f.arrived = emptied(f.arrived); f.storeErr != nil {
+		f.arrived = emptied(f.arrived)
+		if f.storeErr != nil {
 			m.storeFailed(p, f.storeErr)
 		}
 	}
@@ -165,6 +171,7 @@ func (m *Manager) readDepartures(all []departure) int {
 	for i := 0; i < len(all) && cost < gatheredMax; i++ {
 		cost += callBytes + all[i].p.lead.lastRead
 	}
+
 	var bytes atomic.Int64
 	return spread(len(all), cost, func(i int) bool {
 		d, t := &all[i], all[i].p.lead
@@ -174,6 +181,7 @@ func (m *Manager) readDepartures(all []departure) int {
 		if d.tail == nil {
 			return true
 		}
+
 		t.lastRead = d.tail.fetch.Size
 		return bytes.Add(int64(t.lastRead)) < gatheredMax
 	})

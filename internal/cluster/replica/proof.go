@@ -29,6 +29,7 @@ func agreedEnd(log *plog.Log, at plog.Position, h cluster.History) peer.EpochEnd
 	if h.Epoch == 0 || agreed >= log.DivergedAt(h.Epoch-1, at.End) {
 		agreed = at.End
 	}
+
 	if agreed <= settled {
 		return peer.EpochEnd{Epoch: -1, End: agreed}
 	}
@@ -38,10 +39,14 @@ func agreedEnd(log *plog.Log, at plog.Position, h cluster.History) peer.EpochEnd
 // reportPosition tells all nodes what a copy without a role holds, if the next election may depend on that (R15).
 func (m *Manager) reportPosition(p *partition) {
 	outside := !p.key.InISR(m.cfg.ID)
-	if p.dropped || p.busy || p.short || m.nodeEpoch == 0 || p.key.Leader != cluster.NoNode ||
-		(outside || m.view.Proven(p.key, m.cfg.ID)) && !m.view.Compares(p.key) {
+	if p.dropped || p.busy || p.short || m.nodeEpoch == 0 || p.key.Leader != cluster.NoNode {
 		return
 	}
+	awaitsProof := !outside && !m.view.Proven(p.key, m.cfg.ID)
+	if !awaitsProof && !m.view.Compares(p.key) {
+		return
+	}
+
 	if p.log == nil || p.log.Err() != nil {
 		if p.undecided || outside { // outside the ISR, a copy that is not going to open counts as empty
 			m.broadcast(peer.Position{
@@ -50,11 +55,13 @@ func (m *Manager) reportPosition(p *partition) {
 		}
 		return
 	}
+
 	at := p.log.Position()
 	if at.Durable < at.End {
 		m.wakeAt(p, m.now+tick)
 		return
 	}
+
 	agreed := agreedEnd(p.log, at, p.key.History())
 	own, err := m.cfg.Store.Copy(p.place)
 	misses := m.cfg.Receipts.Misses(p.tp, p.log)
@@ -93,7 +100,8 @@ func (p *partition) noteLength(next *plog.Log) {
 		p.previous = plog.Position{Durable: p.log.Durable(), End: p.log.Offsets().End}
 	}
 	if next != nil && next.Offsets().End < p.previous.End && !p.copy.released {
-		p.short, p.cutBefore = p.short || next.Offsets().End < p.previous.Durable, p.key.LeaderEpoch+1
+		p.short = p.short || next.Offsets().End < p.previous.Durable
+		p.cutBefore = p.key.LeaderEpoch + 1
 	}
 }
 
@@ -155,7 +163,8 @@ func (m *Manager) Ends() map[TP]plog.Position { return m.ends }
 func (m *Manager) noteEnds() {
 	ends := make(map[TP]plog.Position, len(m.partitions))
 	for tp, p := range m.partitions {
-		if m.endRole(p); p.log == nil || p.short || p.lostTail() || p.log.Err() != nil {
+		m.endRole(p)
+		if p.log == nil || p.short || p.lostTail() || p.log.Err() != nil {
 			return
 		}
 		ends[tp] = p.log.Position()

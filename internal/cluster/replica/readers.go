@@ -44,6 +44,7 @@ func (m *Manager) admitReaders(p *partition) {
 		return
 	}
 	plog.AdmitReaders(p.log, f.epoch, fit)
+
 	// An offer has the leader send every high watermark at once, which would slow the coordinators down.
 	t := m.view.TopicByID(p.tp.Topic)
 	offers := fit && m.cfg.RackReads && t != nil && !t.Internal
@@ -59,6 +60,7 @@ func (m *Manager) showOffers(p *partition) {
 		if f.offer == nil && f.offers {
 			f.offer = p.lead.shown.addOffer(f.node.id)
 		}
+
 		switch {
 		case f.offer == nil:
 		case f.offers && f.reachable():
@@ -75,6 +77,7 @@ func (m *Manager) showOffers(p *partition) {
 func (l *Leader) addOffer(node int32) *offer {
 	o := &offer{node: node}
 	o.from.Store(noOffer)
+
 	all := []*offer{o}
 	if old := l.offers.Load(); old != nil {
 		all = slices.Concat(*old, all)
@@ -90,6 +93,7 @@ func (m *Manager) recallReaders(p *partition) {
 	if t.recalling {
 		return
 	}
+
 	t.recalling = true
 	m.cfg.Agent.Resign(p.tp, t.shown.Epoch, cluster.Renew, func(err error) {
 		if err != nil {

@@ -60,6 +60,7 @@ func (m *Manager) observe(v *cluster.View) {
 	if v == old && epoch == m.nodeEpoch {
 		return
 	}
+
 	m.view, m.recheck = v, true
 	for _, k := range m.links {
 		if k.observe(v) {
@@ -75,9 +76,11 @@ func (m *Manager) observe(v *cluster.View) {
 			}
 		}
 	}
+
 	changed := v.Diff(old)
 	if epoch != m.nodeEpoch || v.Verifies() != old.Verifies() {
-		m.nodeEpoch, changed = epoch, append(changed, v.Diff(nil)...)
+		m.nodeEpoch = epoch
+		changed = append(changed, v.Diff(nil)...)
 	}
 	for _, tp := range changed {
 		m.assign(tp)
@@ -88,7 +91,7 @@ func (m *Manager) observe(v *cluster.View) {
 func (m *Manager) assign(tp TP) {
 	p, key := m.partitions[tp], m.view.Partition(tp)
 	switch {
-	case p != nil && p.busy || m.stopped():
+	case p != nil && p.busy, m.stopped():
 		return
 	case key == nil || !key.HasReplica(m.cfg.ID):
 		if p != nil {
@@ -101,16 +104,22 @@ func (m *Manager) assign(tp TP) {
 		p = &partition{tp: tp, place: place, led: -1, due: never, copy: copyState{diverged: nowhere}}
 		m.partitions[tp] = p
 	}
+
 	p.noteReached(key)
 	if p.key != nil && p.key.LeaderEpoch != key.LeaderEpoch {
 		p.resign, p.suspended = backoff{}, false
 	}
-	p.key, p.troubled, m.recheck = key, false, true
+	p.key = key
+	p.troubled = false
+	m.recheck = true
+
 	log, err := m.cfg.Store.Partition(p.place)
 	m.attach(p, log)
-	if p.undecided = errors.Is(err, plog.ErrUndecided); log != nil {
+	p.undecided = errors.Is(err, plog.ErrUndecided)
+	if log != nil {
 		err = log.Err()
 	}
+
 	m.touch(p)
 	switch {
 	case !m.tendCopy(p, err):
@@ -151,13 +160,16 @@ func (m *Manager) lead(p *partition) {
 		if !m.continuesTier(p) {
 			return
 		}
+
 		at := p.log.Position()
 		start, err := p.log.Lead(epoch)
 		if err != nil {
 			m.resignFrom(p, cluster.Unable, err.Error())
 			return
 		}
-		p.led, p.copy.released, p.copy.diverged = epoch, false, nowhere
+
+		p.led = epoch
+		p.copy.released, p.copy.diverged = false, nowhere
 		m.unkept.Delete(p.tp)
 		p.lead = newTerm(m.cfg.ID, &Leader{Log: p.log, Epoch: epoch, Start: start}, m.cfg.Timers)
 		p.lead.beginHistory(p, at)
@@ -165,6 +177,7 @@ func (m *Manager) lead(p *partition) {
 		m.report(p, Gained)
 		defer m.stepLeader(p) // at once: it must be judged writable, and compaction held, before anybody sees it
 	}
+
 	p.lead.verifies = m.view.Verifies()
 	for _, f := range p.lead.update(p.key, m.now, func(id int32) *peerState { return &m.link(id).peerState }) {
 		m.closeSession(f)
@@ -176,6 +189,7 @@ func (m *Manager) follow(p *partition) {
 	if p.follow.follows(leader, epoch) {
 		return
 	}
+
 	m.endRole(p)
 	p.follow = &follower{leader: leader, epoch: epoch, unverified: p.key.Recovering}
 	m.count.followers.Add(1)
@@ -190,6 +204,7 @@ func (m *Manager) endRole(p *partition) {
 	if p.lead == nil && p.follow == nil {
 		return
 	}
+
 	p.log.Resign()
 	if t := p.lead; t != nil {
 		for _, f := range t.followers {
@@ -201,6 +216,7 @@ func (m *Manager) endRole(p *partition) {
 		t.depose()
 		return
 	}
+
 	if p.follow.follows(p.key.Leader, p.key.LeaderEpoch) {
 		m.withdraw(p)
 	}
@@ -222,20 +238,25 @@ func (m *Manager) attach(p *partition, log *plog.Log) {
 	if log == p.log {
 		return
 	}
+
 	m.endRole(p)
 	p.noteLength(log)
 	if p.log != nil {
 		p.log.Watch(nil)
 	}
-	p.log, p.copy.outrun, p.copy.corrupt, p.copy.diverged = log, false, false, nowhere
+	p.log = log
+	p.copy.outrun, p.copy.corrupt = false, false
+	p.copy.diverged = nowhere
 	if log == nil {
 		return
 	}
+
 	if !m.cfg.Receipts.Misses(p.tp, log) { // a comparison can prove it before it has had a role
 		m.cfg.Receipts.Note(p.tp, log, log.Durable(), false)
 	} else if p.key.InISR(m.cfg.ID) {
 		m.warn("copy has lost what it had flushed; unless it was restored, check the disk", p)
 	}
+
 	log.Watch(func(c plog.Change) {
 		if p.changes.Or(uint32(c)) == 0 {
 			m.mu.Lock()
@@ -252,7 +273,9 @@ func (m *Manager) notice(p *partition) {
 	if p.dropped {
 		return
 	}
-	if m.touch(p); c&(plog.Damaged|plog.Down) != 0 {
+
+	m.touch(p)
+	if c&(plog.Damaged|plog.Down) != 0 {
 		m.assign(p.tp)
 	}
 	if t := p.lead; t != nil {
@@ -269,17 +292,25 @@ func (m *Manager) resignFrom(p *partition, why cluster.Reason, because string) {
 	if (why == cluster.Reopened || why == cluster.Resume) && p.lastWhy != why {
 		p.resign.until = 0 // it needs no other candidate, and nothing is served meanwhile
 	}
-	if p.resigning || !m.mayRetry(p, &p.resign) || why == cluster.Unable && m.circling(p) {
+	if p.resigning || !m.mayRetry(p, &p.resign) {
 		return
 	}
-	epoch, leads := p.key.LeaderEpoch, p.key.Leader == m.cfg.ID && why != cluster.Resume
+	if why == cluster.Unable && m.circling(p) {
+		return
+	}
+
+	epoch := p.key.LeaderEpoch
+	leads := p.key.Leader == m.cfg.ID && why != cluster.Resume
+
 	if leads && p.resign.pause == 0 {
 		m.log.Warn("leader resigns", "partition", p.place.String(), "epoch", epoch, "reason", because)
 	}
+
 	p.resigning, p.lastWhy = true, why
 	m.cfg.Agent.Resign(p.tp, epoch, why, func(err error) {
 		m.call(func() {
-			if p.resigning = false; err == nil && leads {
+			p.resigning = false
+			if err == nil && leads {
 				m.count.resignations.Add(1)
 			}
 			if p.key.LeaderEpoch == epoch {
@@ -320,6 +351,7 @@ func (m *Manager) publish() {
 		}
 		m.leaders.Store(&leaders)
 	}
+
 	if len(m.events) > 0 && m.cfg.Leadership != nil {
 		m.cfg.Leadership(m.events)
 	}

@@ -58,7 +58,7 @@ func (m *Manager) updateAttempts(p *partition, node int32, change func(*attempts
 	m.copies.attempts.Store(followerKey{p.tp, node}, a)
 }
 
-// forgetAttempts drops those for followers that need no copy any more, or all of a partition.
+// forgetAttempts drops the attempts for followers that need no copy any more, or all attempts of a partition.
 func (m *Manager) forgetAttempts(p *partition, all bool) {
 	for _, k := range m.links {
 		if all || p.key.InISR(k.id) || !p.key.HasReplica(k.id) {
@@ -74,12 +74,16 @@ func (m *Manager) copyFailed(p *partition, node int32, cause error) {
 	if p.lead == nil || p.key.InISR(node) || p.log.Damaged() { // known damage has its own remedy and finding
 		return
 	}
+
 	now := m.cfg.Clock.Mono()
 	m.updateAttempts(p, node, func(a *attempts) {
 		if a.failures == 0 || now-a.last > failureMemory {
 			a.failures, a.first = 0, now
 		}
-		switch a.failures, a.cause, a.last = a.failures+1, cause, now; {
+		a.failures++
+		a.cause, a.last = cause, now
+
+		switch {
 		case a.failures == doubtAfter:
 			m.running.Go(p.log.VerifyAnew)
 		case now-a.first >= selfRepairWait && now >= a.handOver.until && len(p.key.ISR) > 1:
@@ -102,7 +106,8 @@ func (m *Manager) onBlame(k *link, refusals []peer.Refused) {
 	}
 }
 
-// Setbacks lists them by partition and node. It does not wait for the manager's goroutine.
+// Setbacks lists the followers whose copies keep starting again, by partition and node. It does not wait for the
+// manager's goroutine.
 func (m *Manager) Setbacks() (out []Setback) {
 	v, now := m.cfg.View(), m.cfg.Clock.Mono()
 	for key, value := range m.copies.attempts.Range {
@@ -115,6 +120,7 @@ func (m *Manager) Setbacks() (out []Setback) {
 			out = append(out, Setback{a.partition, to.node, nil})
 		}
 	}
+
 	slices.SortFunc(out, func(a, b Setback) int {
 		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Node, b.Node))
 	})

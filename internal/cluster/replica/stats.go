@@ -63,10 +63,12 @@ func (m *Manager) Lags() []Lag {
 	m.mu.Lock()
 	started := m.started
 	m.mu.Unlock()
+
 	result := make(chan []Lag, 1)
 	if !started || !m.call(func() { result <- m.lags() }) {
 		return nil
 	}
+
 	out := <-result
 	slices.SortFunc(out, func(a, b Lag) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.TP.Partition, b.TP.Partition), cmp.Compare(a.Node, b.Node))
@@ -83,6 +85,7 @@ func (p *partition) noteReached(next *cluster.Partition) {
 	if p.reached == nil {
 		p.reached = map[int32]int64{}
 	}
+
 	at := p.log.Offsets()
 	for _, id := range p.key.Replicas {
 		switch {
@@ -131,10 +134,12 @@ func (m *Manager) lags() (out []Lag) {
 		if p.lead == nil {
 			continue
 		}
+
 		at := p.log.Offsets()
 		for _, f := range p.lead.followers {
 			lag := Lag{TP: p.tp, Topic: p.place.Topic, Node: f.node.id, InSync: p.key.InISR(f.node.id)}
-			lag.Offsets, lag.Behind = at.End-p.heldBy(f, at), m.now-min(f.behindSince, m.now)
+			lag.Offsets = at.End - p.heldBy(f, at)
+			lag.Behind = m.now - min(f.behindSince, m.now)
 			if p.key.Adds(lag.Node) {
 				lag.Size = p.log.Size()
 				lag.Left = int64(float64(lag.Size) * float64(lag.Offsets) / float64(max(at.End-at.Start, 1)))
@@ -164,9 +169,12 @@ func (m *Manager) warn(text string, p *partition, args ...any) {
 		m.warnings[text] = warning{w.next, w.omitted + 1}
 		return
 	}
-	if args = append([]any{"partition", p.place.String()}, args...); w.omitted > 0 {
+
+	args = append([]any{"partition", p.place.String()}, args...)
+	if w.omitted > 0 {
 		args = append(args, "omitted", w.omitted)
 	}
+
 	m.warnings[text] = warning{next: m.now + warnEvery}
 	m.log.Warn(text, args...)
 }

@@ -73,6 +73,7 @@ func (t *throttle) ratesOf(v *cluster.View, id int32) *nodeRates {
 	if r := t.nodes[id]; r != nil {
 		return r
 	}
+
 	leaders := map[int32]bool{}
 	for p := range v.Partitions() {
 		if p.Leader != cluster.NoNode && len(p.ISR) < len(p.Replicas) && p.HasReplica(id) && !p.InISR(id) {
@@ -90,6 +91,7 @@ func (t *throttle) limits(tp TP, to int32, image bool) (out [2]limit) {
 	v := t.view()
 	all, one := &out[0], &out[1]
 	shared := func(rate int64) int64 { return max(rate/t.ratesOf(v, to).sources, min(rate, 1)) }
+
 	sending, receiving := v.Throttled(tp, t.self, to)
 	if sending {
 		*all = limit{budget{listed, cluster.NoNode}, t.ratesOf(v, t.self).sending}
@@ -97,6 +99,7 @@ func (t *throttle) limits(tp TP, to int32, image bool) (out [2]limit) {
 	if receiving {
 		*one = limit{budget{listed, to}, shared(t.ratesOf(v, to).receiving)}
 	}
+
 	switch p := v.Partition(tp); {
 	case all.rate > 0 || one.rate > 0:
 	case p != nil && p.Adds(to):
@@ -136,7 +139,9 @@ type pacer struct {
 func (p *pacer) charge(n, rate int64, now time.Duration) time.Duration {
 	now = max(now, p.at)
 	p.debt = max(p.debt-float64(rate)*(now-p.at).Seconds(), -float64(rate)*tick.Seconds()) + float64(n)
-	if p.at = now; p.debt < 1 {
+	p.at = now
+
+	if p.debt < 1 {
 		return 0
 	}
 	return max(time.Duration(min(p.debt/float64(rate), pauseMax.Seconds())*float64(time.Second)), time.Microsecond)
@@ -148,6 +153,7 @@ func (m *Manager) pause(k *link, p *partition, d *feed) bool {
 	if d.stride > 0 && p.log.Offsets().End-d.credited >= d.stride {
 		return false
 	}
+
 	wait := m.throttle.charge(p.tp, k.id, false, 0, m.cfg.Clock.Mono())
 	if until := m.now + wait; wait > 0 && (len(k.paused) == 0 || until < k.pausedUntil) {
 		k.pausedUntil = until
@@ -162,7 +168,9 @@ func (m *Manager) chargeRead(k *link, b *backlog) {
 	offsets := t.next - t.from
 	d.stride = offsets
 	free := min(offsets, b.leader.Log.Offsets().End-d.credited)
-	if d.credited += free; free < offsets {
+	d.credited += free
+
+	if free < offsets {
 		n := float64(t.fetch.Size) * float64(offsets-free) / float64(offsets)
 		m.throttle.charge(b.p.tp, k.id, false, int64(n), m.cfg.Clock.Mono())
 	}

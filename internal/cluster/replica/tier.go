@@ -26,12 +26,15 @@ func (m *Manager) continuesTier(p *partition) bool {
 	case p.fetch == nil && m.mayRetry(p, &p.copy.retry):
 		m.log.Error("the elected replica does not continue the bucket, and restarts empty at the tier end",
 			"partition", p.place.String(), "log_end", p.log.Offsets().End, "tier_end", t.Mark().End)
+
 		diverged := int64(nowhere)
 		if end := t.Mark().End; p.log.Offsets().End >= end { // its epoch there is not the bucket's
 			diverged = p.log.DivergedAt(p.log.EpochAt(end-1)-1, end)
 		}
+
 		m.attach(p, nil)
-		p.busy, p.previous = true, plog.Position{} // the tail that goes voids no proof
+		p.busy = true
+		p.previous = plog.Position{} // the tail that goes voids no proof
 		m.beside(&m.cuts, func() error {
 			if err := m.keepReplaced(p.tp, p.place, diverged, true); err != nil {
 				return err
@@ -63,7 +66,9 @@ func (p *partition) trustedEnd() int64 {
 // keepReplaced sets aside what a copy must not lose when it is replaced: the records that an election has overridden,
 // and after a restart at the tier end those below it. An election that went without a copy may have led to one.
 func (m *Manager) keepReplaced(tp TP, place store.TP, diverged int64, restarts bool) error {
-	if key := m.cfg.View().Partition(tp); restarts || key != nil && key.Recovering {
+	key := m.cfg.View().Partition(tp)
+	recovering := key != nil && key.Recovering
+	if restarts || recovering {
 		if err := m.keepUnverified(tp, place, diverged); err != nil {
 			return err
 		}
@@ -79,7 +84,9 @@ func (m *Manager) keepUnverified(tp TP, place store.TP, below int64) error {
 		m.unkept.Store(tp, Halt{Partition: place.String(), Cause: err, Unkept: true})
 		return err
 	}
-	if m.unkept.Delete(tp); r.Bytes > 0 {
+	m.unkept.Delete(tp)
+
+	if r.Bytes > 0 {
 		m.log.Warn("tiered records leave this copy before the bucket's were verified; they are kept in files",
 			"partition", r.Partition, "first", r.First, "last", r.Last, "bytes", r.Bytes, "path", r.Dir)
 		if m.cfg.Kept != nil {
@@ -95,6 +102,7 @@ func (m *Manager) holdsStart(p *partition) bool {
 	if f.unverified && f.phase == streaming {
 		f.unverified = f.leaderStart > p.log.Offsets().Start && plog.Tiered(p.log).Mark().Holds()
 	}
+
 	if !f.unverified || p.storing || f.phase != streaming {
 		return f.unverified
 	}
@@ -102,10 +110,13 @@ func (m *Manager) holdsStart(p *partition) bool {
 		m.wakeAt(p, f.keep.until)
 		return true
 	}
+
 	p.storing = true
 	below := f.leaderStart
 	m.beside(&m.cuts, func() error { return m.keepUnverified(p.tp, p.place, below) }, func(err error) {
-		if p.storing, f.unverified = false, err != nil; err != nil {
+		p.storing = false
+		f.unverified = err != nil
+		if err != nil {
 			f.keep.fail(m.now, troubleMin, troubleMax)
 		}
 		m.touch(p)

@@ -32,6 +32,7 @@ func (m *Manager) watchedPass() {
 		m.armWatchdog()
 		d.mu.Unlock()
 	}
+
 	m.pass()
 	d.edges.Add(1)
 }
@@ -49,14 +50,17 @@ func (m *Manager) look() {
 	d := &m.watchdog
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	d.armed.Store(false) // before the edges are read: a pass that begins later arms it
 	edges := d.edges.Load()
-	if d.stuck++; edges != d.seen {
+	d.stuck++
+	if edges != d.seen {
 		d.seen, d.stuck = edges, 0
 	}
 	if edges%2 == 0 || m.stopped() {
 		return
 	}
+
 	m.armWatchdog()
 	if d.stuck > 0 {
 		m.cfg.Agent.SuspectDisks() // early, so that the other disks have been timed when this one is judged

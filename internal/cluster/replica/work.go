@@ -27,7 +27,9 @@ type workers struct {
 func (w *workers) add(job func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.queue = append(w.queue, job); w.active < w.limit {
+
+	w.queue = append(w.queue, job)
+	if w.active < w.limit {
 		w.active++
 		w.running.Go(func() {
 			for job := w.next(); job != nil; job = w.next() {
@@ -44,7 +46,10 @@ func (w *workers) next() (job func()) {
 		w.active--
 		return nil
 	}
-	job, w.queue[0], w.queue = w.queue[0], nil, w.queue[1:]
+
+	job = w.queue[0]
+	w.queue[0] = nil
+	w.queue = w.queue[1:]
 	return job
 }
 
