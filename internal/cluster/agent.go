@@ -154,6 +154,7 @@ func NewAgent(c Config) *Agent {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
+
 	a := &Agent{
 		cfg:        c,
 		policy:     policy{nodes: c.Nodes, defaults: settings{minISR: c.MinISR, unclean: strconv.FormatBool(c.Unclean)}},
@@ -164,12 +165,15 @@ func NewAgent(c Config) *Agent {
 		published: make(chan struct{}),
 		proposals: map[TP]*Proposal{},
 	}
+
 	a.detector = newDetector(c.ID, c.Nodes, c.Timers, a.now())
 	a.detector.voters = c.Voters
+
 	a.positions.missing = downSince{}
 	for id, waited := range c.Missing {
 		a.positions.missing[id] = a.now() - waited
 	}
+
 	a.survey = &survey{cfg: &a.cfg, wake: make(signal, 1), reports: disks{}}
 	a.ctx, a.cancel = context.WithCancelCause(context.Background())
 	return a
@@ -178,8 +182,10 @@ func NewAgent(c Config) *Agent {
 // Start registers the node, and unfences it once every copy passed to GiveUp so far is given up. cut lists the
 // partitions that this start found shortened; the node is elected last for them.
 func (a *Agent) Start(cut []TP) {
-	m, c := newMember(a, cut), newController(a.cfg.ID, a.policy, a.cfg.Timers, a.cfg.Log)
+	m := newMember(a, cut)
+	c := newController(a.cfg.ID, a.policy, a.cfg.Timers, a.cfg.Log)
 	c.positions = &a.positions
+
 	a.group.Go(a.beat)
 	a.group.Go(a.probe)
 	a.group.Go(func() { a.run(a.wakeMember, m.plan) })
@@ -192,6 +198,7 @@ func (a *Agent) Start(cut []TP) {
 			return c.plan(v, a.Epoch(), a.now())
 		})
 	})
+
 	a.group.Go(func() { a.survey.respond(a.ctx) })
 	if a.cfg.Flush != nil {
 		a.group.Go(a.probeFlushes)
@@ -211,10 +218,12 @@ func (a *Agent) Close() {
 	a.group.Wait()
 	a.current.Store(false)
 	a.outdated.Store(true)
+
 	a.mu.Lock()
 	pending := a.requests
 	a.requests = nil
 	a.mu.Unlock()
+
 	for _, r := range pending {
 		r.finish(ErrClosed)
 	}
@@ -226,6 +235,7 @@ func (a *Agent) Wake() {
 	close(a.published)
 	a.published = make(chan struct{})
 	a.mu.Unlock()
+
 	a.wakeMember.send()
 	a.wakeController.send()
 	a.wakeRequests.send()
@@ -256,6 +266,7 @@ func (a *Agent) await(ctx context.Context, ok func(*View) bool) error {
 		a.mu.Lock()
 		published := a.published
 		a.mu.Unlock()
+
 		if ok(a.view()) {
 			return nil
 		}
@@ -283,6 +294,7 @@ func (a *Agent) run(wake signal, plan func(*View) []*change) {
 			w.resolve(v)
 			changes = plan(v)
 		}
+
 		if len(changes) == 0 {
 			select {
 			case <-wake:
@@ -290,6 +302,7 @@ func (a *Agent) run(wake signal, plan func(*View) []*change) {
 			}
 			continue
 		}
+
 		res, err := w.commit(a.ctx, changes)
 		if err == nil {
 			failure = ""
@@ -297,6 +310,7 @@ func (a *Agent) run(wake signal, plan func(*View) []*change) {
 			failure = err.Error()
 			a.cfg.Log.Warn("a write to the cluster's metadata failed; retrying", "key", changes[0].ops[0].Key, "err", err)
 		}
+
 		if a.catchUp(a.ctx, v, res, err) != nil {
 			return
 		}
@@ -308,6 +322,7 @@ func (a *Agent) catchUp(ctx context.Context, v *View, res result, failure error)
 	if res.rev > v.rev {
 		return a.await(ctx, func(v *View) bool { return v.rev >= res.rev })
 	}
+
 	if !errors.Is(failure, errTimeout) {
 		pause, cancel := clock.WithTimeout(ctx, a.cfg.Clock, attemptMin)
 		defer cancel()
@@ -326,9 +341,11 @@ func (a *Agent) applied(c *change) {
 		a.cfg.Log.Warn("demoted a node for its disk or a broken link; its partitions get other leaders",
 			"node", strings.TrimPrefix(c.ops[0].Key, livePrefix))
 	}
+
 	if c.events&(electedUnclean|electedRest|gaveUp|rebuilding) == 0 {
 		return
 	}
+
 	r, _ := decodePart(c.ops[0].Value) // written here
 	tp, _ := parseTP(strings.TrimPrefix(c.ops[0].Key, partPrefix))
 	switch {

@@ -39,19 +39,23 @@ func (a *Agent) Positions(from int32, reports []peer.Position) {
 func (ps *positions) add(now time.Duration, from int32, reports []peer.Position) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
+
 	if ps.polls == nil {
 		ps.polls = map[TP]*poll{}
 	}
+
 	for _, r := range reports {
 		o := ps.polls[r.TP]
 		if o == nil || o.rev < r.Rev {
 			o = &poll{rev: r.Rev, members: map[int32]peer.Position{}}
 			ps.polls[r.TP] = o
 		}
+
 		known := o.members[from]
 		opened := known.NodeEpoch == r.NodeEpoch && known.Closed && !r.Closed
 		if o.rev == r.Rev && (known.NodeEpoch < r.NodeEpoch || opened) {
-			o.members[from], o.latest = r, now
+			o.members[from] = r
+			o.latest = now
 		}
 	}
 }
@@ -60,6 +64,7 @@ func (ps *positions) add(now time.Duration, from int32, reports []peer.Position)
 func (ps *positions) observe(v *View, now time.Duration) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
+
 	ps.down = ps.down.next(v, ps.missing, now)
 	maps.DeleteFunc(ps.polls, func(tp TP, o *poll) bool {
 		p := v.Partition(tp)
@@ -72,21 +77,25 @@ func (ps *positions) observe(v *View, now time.Duration) {
 func (ps *positions) elections(v *View, y policy, now, patience time.Duration) (changes []*change) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
+
 	for tp, o := range ps.polls {
 		p := v.Partition(tp)
 		if p == nil || !v.Compares(p) {
 			continue
 		}
+
 		if ids := o.reporters(v, p); now-o.latest < stragglerWait {
 			if !slices.ContainsFunc(without(p.ISR, ids), v.Live) {
 				changes = append(changes, o.elect(v, p, ids, false))
 			}
 			continue
 		}
+
 		t := v.TopicByID(tp.Topic)
 		unclean := y.settingsOf(v, t.settings).unclean == "true" && !t.Internal && now-o.latest >= patience
 		changes = append(changes, v.bySetting(t, o.conclude(v, p, ps.down.overdue(v, p, now), unclean)))
 	}
+
 	return slices.DeleteFunc(changes, func(c *change) bool { return c == nil })
 }
 
@@ -94,11 +103,13 @@ func (ps *positions) elections(v *View, y policy, now, patience time.Duration) (
 func (ps *positions) force(v *View, p *Partition) (*change, error) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
+
 	if o := ps.polls[p.TP]; o != nil && v.Compares(p) {
 		if c := o.conclude(v, p, nil, true); c != nil {
 			return c, nil
 		}
 	}
+
 	return force(v, p)
 }
 
@@ -127,6 +138,7 @@ func (o *poll) conclude(v *View, p *Partition, overdue []int32, unclean bool) *c
 	if c := o.electRest(v, p, overdue); c != nil {
 		return c
 	}
+
 	ids = slices.DeleteFunc(ids, func(id int32) bool { return !v.eligible(id) })
 	if unclean && !o.conclusive(v, p, ids) {
 		if c := o.dropAbsent(v, p, len(ids)); c != nil {
@@ -145,9 +157,12 @@ func (o *poll) dropAbsent(v *View, p *Partition, open int) *change {
 	present := slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool {
 		return !o.current(v, p, id) || !v.eligible(id)
 	})
-	if len(present) <= max(open, 1) || len(present) == len(p.ISR) && len(p.outsiders()) == 0 {
+	tooFew := len(present) <= max(open, 1)
+	noneToDrop := len(present) == len(p.ISR) && len(p.outsiders()) == 0
+	if tooFew || noneToDrop {
 		return nil
 	}
+
 	e := v.edit(p)
 	e.ISR, e.Recovering = present, true
 	e.events |= electedUnclean
@@ -160,6 +175,7 @@ func (o *poll) conclusive(v *View, p *Partition, ids []int32) bool {
 	if o.credible(v, p, ids) {
 		return len(ids) >= min(2, len(p.ISR)) || o.receipted(v, ids[0])
 	}
+
 	outsiders := p.outsiders()
 	return len(ids) == len(p.ISR) && len(o.open(v, p, outsiders)) == len(outsiders)
 }
@@ -183,21 +199,26 @@ func (o *poll) receipted(v *View, id int32) bool {
 // decide only an unclean election.
 func (o *poll) elect(v *View, p *Partition, ids []int32, unclean bool) *change {
 	clean := o.conclusive(v, p, ids)
-	if len(ids) == 0 || !clean && !unclean {
+	mayDecide := clean || unclean
+	if len(ids) == 0 || !mayDecide {
 		return nil
 	}
+
 	e := v.edit(p)
 	if !clean {
 		e.ISR, e.Recovering = ids, true
 		e.events |= electedUnclean
 	}
+
 	top := o.top(ids)
 	if id := o.ahead(v, p, o.members[top]); id != NoNode && !o.credible(v, p, ids) {
 		if !unclean || v.eligible(id) {
 			return o.electOutsider(&e, id, o.members[top], unclean)
 		}
-		e.Recovering, e.events = true, e.events|electedUnclean
+		e.Recovering = true
+		e.events |= electedUnclean
 	}
+
 	return o.electEquals(&e, ids, top)
 }
 
@@ -207,6 +228,7 @@ func (o *poll) order(a, b int32) int { return comparePositions(o.members[a], o.m
 func (o *poll) electEquals(e *edit, ids []int32, top int32) *change {
 	best := slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return o.order(id, top) != 0 })
 	e.prove(e.v, best...)
+
 	winner := e.candidate(best, NoNode)
 	if winner == NoNode {
 		return nil
@@ -230,6 +252,7 @@ func (o *poll) top(ids []int32) int32 {
 	if len(ids) < 2 {
 		return top
 	}
+
 	second := slices.MaxFunc(except(ids, top), o.order)
 	t, s := o.members[top], o.members[second]
 	if s.End >= t.End && s.LastEpoch >= max(t.Vouched, 0) && s.LastEpoch < t.LastEpoch {
@@ -265,6 +288,7 @@ func compareEnds(a, b peer.Position) int {
 		x, y := a.Epochs[len(a.Epochs)-1], b.Epochs[len(b.Epochs)-1]
 		return cmp.Or(cmp.Compare(a.End, b.End), cmp.Compare(x.Epoch, y.Epoch), cmp.Compare(x.End, y.End))
 	}
+
 	if a.LastEpoch != b.LastEpoch && min(a.LastEpoch, b.LastEpoch) >= 0 {
 		return cmp.Compare(a.LastEpoch, b.LastEpoch)
 	}

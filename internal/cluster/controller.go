@@ -61,15 +61,18 @@ func (c *controller) plan(v *View, epoch int64, now time.Duration) []*change {
 	if v.Controller() != c.self || v.Node(c.self).Epoch != epoch {
 		return nil
 	}
+
 	if changes := c.positions.elections(v, c.policy, now, 2*c.timers.Silence); len(changes) > 0 {
 		return changes
 	}
+
 	if v != c.clean {
 		if changes := c.policy.converge(v); len(changes) > 0 {
 			return changes
 		}
 		c.clean = v
 	}
+
 	if changes := c.gather(v, now); len(changes) > 0 {
 		return changes
 	}
@@ -83,6 +86,7 @@ func (c *controller) observe(v *View, now time.Duration) {
 			clear(c.restored)
 		}
 	}
+
 	for key, err := range v.invalid {
 		if c.invalid[key] == nil {
 			c.log.Error("a key of the cluster's metadata cannot be decoded and counts as absent", "key", key, "err", err)
@@ -100,7 +104,9 @@ func (y policy) converge(v *View) []*change {
 		if t.Deleting {
 			deleting = append(deleting, t)
 		}
-		s, planned := y.settingsOf(v, t.settings), len(elections)+len(rest)
+
+		s := y.settingsOf(v, t.settings)
+		planned := len(elections) + len(rest)
 		for _, p := range t.Partitions {
 			if p == nil {
 				continue
@@ -115,6 +121,7 @@ func (y policy) converge(v *View) []*change {
 				rest = append(rest, c)
 			}
 		}
+
 		if slices.Contains(t.Partitions, nil) {
 			rest = append(rest, y.replace(v, t)...)
 		}
@@ -124,11 +131,13 @@ func (y policy) converge(v *View) []*change {
 			}
 		}
 	}
+
 	for _, c := range []*change{free(v, deleting), raiseLevel(v, y.nodes)} {
 		if c != nil {
 			rest = append(rest, c)
 		}
 	}
+
 	if len(elections)+len(rest) == 0 {
 		return y.vacate(v)
 	}
@@ -156,10 +165,13 @@ func (c *controller) rebalance(v *View, now time.Duration) []*change {
 		return nil
 	}
 	c.nextTick = now + controllerTick
+
 	if now >= c.nextRound {
-		c.nextRound, c.inRound = now+c.timers.Rebalance, true
+		c.nextRound = now + c.timers.Rebalance
+		c.inRound = true
 		clear(c.restored)
 	}
+
 	settle := min(settleTime, c.timers.Rebalance)
 	due := map[int32]bool{}
 	for id, r := range c.returns {
@@ -170,6 +182,7 @@ func (c *controller) rebalance(v *View, now time.Duration) []*change {
 	if len(due) == 0 {
 		return nil
 	}
+
 	var changes []*change
 	for u := range v.units() {
 		p := u[0]
@@ -179,13 +192,16 @@ func (c *controller) rebalance(v *View, now time.Duration) []*change {
 		if epoch, ok := c.restored[p.TP]; ok && epoch != p.LeaderEpoch {
 			continue
 		}
+
 		if change, err := u.decide(v, prefer); err == nil {
 			c.restored[p.TP] = p.LeaderEpoch
-			if changes = append(changes, change); len(changes) == preferredPerTick {
+			changes = append(changes, change)
+			if len(changes) == preferredPerTick {
 				break
 			}
 		}
 	}
+
 	c.inRound = c.inRound && len(changes) > 0
 	return changes
 }
@@ -196,6 +212,7 @@ func (c *controller) sweep(v *View, now time.Duration) []*change {
 		c.nextSweep = now + sweepInterval
 		c.doomed, c.orphans = c.orphans, orphans(v)
 	}
+
 	var changes []*change
 	for key, rev := range c.doomed {
 		if change := sweep(v, key, rev); change != nil {

@@ -48,6 +48,7 @@ func Adopt(single *meta.State, former int32, self Member) []meta.Op {
 		}
 		return true
 	})
+
 	v := NewView(single, 0)
 	for t := range v.Topics() {
 		only := []int32{self.ID}

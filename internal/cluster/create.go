@@ -45,6 +45,7 @@ func (y policy) newKeys(v *View, placements []Placement) (keys []newKey, factor 
 		if err != nil {
 			return nil, 0, &PlacementError{Topic: p.Name, Err: err}
 		}
+
 		factor = len(records[0].Replicas)
 		if p.ValidateOnly {
 			continue
@@ -53,6 +54,7 @@ func (y policy) newKeys(v *View, placements []Placement) (keys []newKey, factor 
 			keys = append(keys, newKey{p, TP{Topic: p.ID, Partition: p.First + int32(n)}, r})
 		}
 	}
+
 	return keys, factor, nil
 }
 
@@ -75,12 +77,14 @@ func (a *Agent) PlaceAll(ctx context.Context, placements []Placement) ([]meta.Op
 	if err == nil {
 		err = a.writeKeys(ctx, keys[joined:])
 	}
+
 	if errors.Is(err, ErrTopicChanged) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
+
 	ops := make([]meta.Op, joined)
 	for i := range ops {
 		ops[i] = meta.Op{Key: partKey(keys[i].tp), Value: encode(&keys[i].record)}
@@ -92,6 +96,7 @@ func (a *Agent) writeKeys(ctx context.Context, keys []newKey) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(a.ctx, cancel)()
+
 	w := a.newWriter()
 	for len(keys) > 0 {
 		v := a.view()
@@ -102,10 +107,12 @@ func (a *Agent) writeKeys(ctx context.Context, keys []newKey) error {
 			}
 			changes[i] = create(v, keys[i].tp, &keys[i].record)
 		}
+
 		changes = slices.DeleteFunc(changes, func(c *change) bool {
 			it, _ := v.state.Get(c.ops[0].Key)
 			return bytes.Equal(it.Value, c.ops[0].Value)
 		})
+
 		res, err := w.commit(ctx, changes)
 		if err != nil && !errors.Is(err, errTimeout) && !errors.Is(err, meta.ErrUnknown) {
 			return err
@@ -113,6 +120,7 @@ func (a *Agent) writeKeys(ctx context.Context, keys []newKey) error {
 		if res.applied == len(changes) {
 			return nil
 		}
+
 		if err := a.catchUp(ctx, v, res, err); err != nil {
 			return err
 		}

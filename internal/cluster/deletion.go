@@ -13,6 +13,7 @@ func markGone(v *View, topic [16]byte, shard int32) *change {
 	if t == nil || !t.Deleting || hasForgotten(v, t, shard) {
 		return nil
 	}
+
 	if v.Level() >= Level5 {
 		return v.put(goneUpToKey(shard), strconv.AppendInt(nil, int64(t.rev), 10), topicPrefix+t.Name)
 	}
@@ -28,7 +29,8 @@ func hasForgotten(v *View, t *Topic, shard int32) bool {
 	it, _ := v.state.Get(goneUpToKey(shard))
 	upTo, err := strconv.ParseInt(string(it.Value), 10, 64)
 	valid := err == nil && meta.Rev(upTo) < it.Rev // otherwise the store's revisions have begun anew
-	return valid && t.rev <= meta.Rev(upTo) || v.Gone(t.ID, shard)
+	covered := valid && t.rev <= meta.Rev(upTo)
+	return covered || v.Gone(t.ID, shard)
 }
 
 // free removes those topics in deletion that every group shard has forgotten, and raises the epoch key over their
@@ -38,12 +40,14 @@ func free(v *View, topics []*Topic) *change {
 	if offsets := v.Topic(OffsetsTopic); offsets != nil {
 		shards = int32(len(offsets.Partitions))
 	}
+
 	c := &change{}
 	epoch := v.epochBase()
 	for _, t := range topics {
 		if len(c.ops) >= opsMax || !allGone(v, t, shards) {
 			continue
 		}
+
 		c.conds = append(c.conds, v.unchanged(topicPrefix+t.Name))
 		c.ops = append(c.ops, meta.Op{Key: topicPrefix + t.Name}, meta.Op{Key: configPrefix + t.Name})
 		c.ops = append(c.ops, topicTombstones(v, t.ID)...)
@@ -60,9 +64,11 @@ func free(v *View, topics []*Topic) *change {
 			})
 		}
 	}
+
 	if len(c.ops) == 0 {
 		return nil
 	}
+
 	c.conds = append(c.conds, v.unchanged(epochKey), v.unchanged(topicPrefix+OffsetsTopic))
 	c.ops = append(c.ops, meta.Op{Key: epochKey, Value: strconv.AppendInt(nil, int64(epoch), 10)})
 	return c
@@ -93,7 +99,10 @@ func orphans(v *View) map[string]meta.Rev {
 
 func orphaned(v *View, tp TP) bool {
 	t := v.TopicByID(tp.Topic)
-	return t == nil || !t.Deleting && int(tp.Partition) >= len(t.Partitions)
+	if t == nil {
+		return true
+	}
+	return !t.Deleting && int(tp.Partition) >= len(t.Partitions)
 }
 
 // sweep removes a key that is still an orphan at that revision, or returns nil. The condition on the topic's record
@@ -103,10 +112,12 @@ func sweep(v *View, key string, rev meta.Rev) *change {
 	if it.Rev != rev {
 		return nil
 	}
+
 	name, isPart := strings.CutPrefix(key, partPrefix)
 	if !isPart {
 		return v.put(key, nil)
 	}
+
 	tp, _ := parseTP(name)
 	r, err := decodePart(it.Value)
 	if err != nil || !orphaned(v, tp) || v.invalid[topicPrefix+r.Topic] != nil {

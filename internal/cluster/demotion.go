@@ -131,13 +131,16 @@ func (p *probation) passed(now time.Duration, demoted, sound bool) bool {
 		p.ends = 0
 		return false
 	}
+
 	if p.ends == 0 {
 		if now-p.last >= probationMax {
 			p.length = 0
 		}
 		p.length = min(max(2*p.length, probationMin), probationMax)
 	}
-	if p.last = now; p.ends == 0 || !sound {
+
+	p.last = now
+	if p.ends == 0 || !sound {
 		p.ends = now + p.length
 	}
 	return now >= p.ends
@@ -146,10 +149,12 @@ func (p *probation) passed(now time.Duration, demoted, sound bool) bool {
 // betterMetaLeader returns a voter that should lead the metadata store in this node's place, or NoNode: it is not
 // demoted, and this node is demoted or hears fewer nodes. That is a strict order, so the leadership cannot circle.
 func (d *detector) betterMetaLeader(now time.Duration, v *View) int32 {
-	best, fewest := NoNode, len(d.peers)*one(v.demoted(d.self))
+	best := NoNode
+	fewest := len(d.peers) * one(v.demoted(d.self))
 	for _, c := range d.peers {
 		fewest += one(!d.hears(now, c))
 	}
+
 	for _, c := range d.peers {
 		if d.hears(now, c) && v.eligible(c.id) && !v.demoted(c.id) && len(c.last.Unheard) < fewest &&
 			c.last.Flush <= d.timers.Stall && slices.Contains(d.voters(), c.id) {
@@ -169,6 +174,7 @@ func (a *Agent) steerMetaLeader() {
 			next = a.detector.betterMetaLeader(a.now(), a.view())
 			a.mu.Unlock()
 		}
+
 		// It takes two looks, since the nodes notice a silent or returning one a moment apart.
 		if next != NoNode && next == last {
 			err := a.cfg.MoveMetaLeader(a.ctx, next)

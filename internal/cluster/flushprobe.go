@@ -47,6 +47,7 @@ func (a *Agent) probeFlushes() {
 		if p.took > d.timers.Stall || a.view().Demotion(a.cfg.ID) == SlowDisk {
 			p.until = now + flushProbeSpell
 		}
+
 		if now < p.until || slices.ContainsFunc(d.peers, func(c *contact) bool { return d.hears(now, c) && c.last.Probe }) {
 			p.began = now
 			a.mu.Unlock()

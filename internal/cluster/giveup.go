@@ -86,6 +86,7 @@ func (y policy) markLost(v *View, id int32, acceptLoss bool) (*change, error) {
 		return nil, fmt.Errorf("node %d runs release 0.3.0, and as the controller would go on waiting for node %d: "+
 			"upgrade every node that runs, one at a time, and then repeat this command", v.nodes[i].ID, id)
 	}
+
 	if v.GivenUp(id) || v.Node(id) == nil {
 		return nil, nil
 	}
@@ -104,6 +105,7 @@ func (v *View) waitingWith(id int32) string {
 			names = append(names, fmt.Sprint(v.TopicByID(p.TP.Topic).Name, "-", p.TP.Partition))
 		}
 	}
+
 	slices.Sort(names)
 	names = append(names[:min(len(names), namedMax)], "any other partition that goes on without it")
 	return strings.Join(names, ", ")
@@ -131,6 +133,7 @@ func (o *poll) electRest(v *View, p *Partition, overdue []int32) *change {
 	if len(gone) == 0 || len(members) == 0 || slices.ContainsFunc(members, absent) {
 		return nil
 	}
+
 	e, top := v.edit(p), o.top(members)
 	if overdue != nil && o.showsLoss(v, p, members, overdue) {
 		return nil
@@ -143,10 +146,12 @@ func (o *poll) electRest(v *View, p *Partition, overdue []int32) *change {
 			return e.leaveToOperator(id)
 		}
 	}
+
 	for _, id := range gone {
 		e.guards = append(e.guards, nodeKey(livePrefix, id))
 	}
-	e.ISR, e.Recovering, e.Compared = members, true, len(members) > 1 && !p.Unclean()
+	e.ISR, e.Recovering = members, true
+	e.Compared = len(members) > 1 && !p.Unclean()
 	e.events |= electedRest
 	return o.electEquals(&e, members, top)
 }
@@ -170,9 +175,11 @@ func (a *Agent) ElectStale(ctx context.Context, tp TP, leaderEpoch, id int32, ac
 		case !p.HasReplica(id) || !v.eligible(id):
 			return nil, ErrNoCandidate
 		}
+
 		if i := slices.IndexFunc(p.Replicas, v.KeepsNothing); i >= 0 && !acceptLoss {
 			return nil, keepsNothing(p.Replicas[i], fmt.Sprintf("the records that it has beyond node %d's", id))
 		}
+
 		e := v.edit(p)
 		e.overrule(id)
 		tried = true

@@ -19,6 +19,7 @@ func (a *Agent) Heartbeat(from int32, h *peer.Heartbeat) {
 	a.mu.Lock()
 	a.detector.receive(a.now(), a.Epoch(), from, h)
 	a.mu.Unlock()
+
 	a.positions.heard(from)
 	a.wakeMember.send()
 }
@@ -28,6 +29,7 @@ func (a *Agent) Broke(node int32, gone bool) {
 	if !gone {
 		return
 	}
+
 	a.mu.Lock()
 	a.detector.gone(a.now(), node)
 	a.mu.Unlock()
@@ -39,24 +41,29 @@ func (a *Agent) Broke(node int32, gone bool) {
 func (a *Agent) beat() {
 	timer := a.cfg.Clock.AfterFunc(a.cfg.Timers.Heartbeat, a.wakeBeat.send)
 	defer timer.Stop()
+
 	var ticked time.Duration
 	for {
 		a.mu.Lock()
-		now, v, d := a.now(), a.view(), a.detector
+		now, v := a.now(), a.view()
+		d := a.detector
 		d.observe(now, v)
 		a.watchOwnDisk(now, v)
 		beats, peers := d.heartbeats(now, a.Epoch(), v), d.peers
 		a.updateCurrent(now, v)
 		a.mu.Unlock()
+
 		for i := range beats {
 			a.cfg.Net.Send(peers[i].id, &beats[i])
 		}
+
 		a.wakeMember.send()
 		if now-ticked >= controllerTick {
 			ticked = now
 			a.wakeController.send()
 			a.wakeRebuilder.send()
 		}
+
 		select {
 		case <-a.wakeBeat:
 			timer.Reset(a.cfg.Timers.Heartbeat)
@@ -71,9 +78,12 @@ func (a *Agent) updateCurrent(now time.Duration, v *View) {
 	select {
 	case <-a.ready:
 		a.current.Store(a.ctx.Err() == nil && now-a.detector.reached < 2*a.cfg.Timers.MetaSilence)
-		if a.doubts++; !a.detector.outdated(now, v) {
+
+		a.doubts++
+		if !a.detector.outdated(now, v) {
 			a.doubts = 0
 		}
+
 		is := a.doubts >= outdatedBeats || a.Hung()
 		if a.ctx.Err() == nil && a.outdated.Swap(is) != is && a.cfg.OutdatedChanged != nil {
 			a.cfg.OutdatedChanged(is)
@@ -102,6 +112,7 @@ func (a *Agent) probe() {
 			err = a.await(ctx, func(v *View) bool { return v.rev >= rev })
 		}
 		cancel()
+
 		pause := lag / 16
 		if err == nil {
 			a.mu.Lock()

@@ -31,11 +31,14 @@ const (
 // parseIDs reads what placement needs of a topic's settings, which the store has checked.
 func parseIDs(set map[string]string) (c idmap.Config) {
 	value := func(name string) string { return strings.TrimSpace(set["sekali.dedup."+name]) }
-	if c.WindowMs, _ = strconv.ParseInt(value("window.ms"), 10, 64); !c.On() {
+	c.WindowMs, _ = strconv.ParseInt(value("window.ms"), 10, 64)
+	if !c.On() {
 		return idmap.Config{}
 	}
+
 	most, _ := strconv.Atoi(value("max.ids"))
-	c.MaxIDs, c.PerPartition = cmp.Or(most, idmap.MaxIDsDefault), value("scope") == "partition"
+	c.MaxIDs = cmp.Or(most, idmap.MaxIDsDefault)
+	c.PerPartition = value("scope") == "partition"
 	return c
 }
 
@@ -55,9 +58,11 @@ func (t *Topic) placed() unit {
 func (u unit) home(v *View, ids []int32, skip int32) int32 {
 	best, bestRank := NoNode, 0
 	for _, id := range among(u[0].Replicas, ids) {
-		rank, fit := 0, id != skip && v.eligible(id) && !v.demoted(id)
+		rank := 0
+		fit := id != skip && v.eligible(id) && !v.demoted(id)
 		for _, p := range u {
-			if fit = fit && v.Proven(p, id) && !slices.Contains(p.Damaged, id); fit {
+			fit = fit && v.Proven(p, id) && !slices.Contains(p.Damaged, id)
+			if fit {
 				rank += 2*len(u)*one(v.Node(id).cut[p.TP] && p.Leader != id) - one(p.Leader == id)
 			}
 		}
@@ -106,13 +111,16 @@ func (c *controller) gather(v *View, now time.Duration) (changes []*change) {
 		if !t.together() {
 			continue
 		}
+
 		u := t.placed()
 		if _, paused := c.gathered[t.ID]; paused ||
 			!slices.ContainsFunc(u, func(p *Partition) bool { return p.Leader != u[0].Leader }) {
 			continue
 		}
+
 		if id := u.home(v, u[0].Replicas, NoNode); id != NoNode {
-			c.gathered[t.ID], changes = now, append(changes, u.electAll(v, id))
+			c.gathered[t.ID] = now
+			changes = append(changes, u.electAll(v, id))
 		}
 	}
 	return changes
@@ -126,6 +134,7 @@ func align(v *View, t *Topic, s settings) *change {
 	if c != nil {
 		return c
 	}
+
 	c, _ = u.decide(v, func(v *View, p *Partition) (*change, error) {
 		if !p.Reassigning() {
 			return nil, nil
@@ -144,6 +153,7 @@ func sameRows(t *Topic, rows [][]int32, asked bool) error {
 	if first := t.partition(0); first != nil {
 		want = first.Target()
 	}
+
 	for i, row := range rows {
 		if asked && !slices.Equal(row, want) {
 			return fmt.Errorf("%w: with sekali.dedup.scope=topic all partitions have the same replicas, %v, not %v",
@@ -162,6 +172,7 @@ func checkWhole(v *View, r *Reassignment, all []Reassignment) error {
 	if !t.together() || r.Replicas == nil {
 		return nil
 	}
+
 	for _, p := range t.placed() {
 		target := p.Target()
 		if i := slices.IndexFunc(all, func(other Reassignment) bool { return other.TP == p.TP }); i >= 0 {
@@ -191,11 +202,13 @@ func (r reservation) check(v *View, ids idmap.Config, own reservation) error {
 		return fmt.Errorf("%w need the feature level %d, and the cluster has %d: every node must have started with "+
 			"this release", ErrIDs, LevelBeyondKafka, v.Level())
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(r)) {
 		n, total := v.Node(id), r[id]
 		if n == nil || n.record.IDBytes == 0 || total <= 0 {
 			continue
 		}
+
 		for t := range v.Topics() {
 			for i := 0; t.ids.On() && i < len(t.Partitions); i++ {
 				total += t.ids.Reserved(one(t.Partitions[i] != nil && t.Partitions[i].HasReplica(id)))
@@ -224,6 +237,7 @@ func reserveMove(v *View, r *Reassignment, c *change) (*change, error) {
 	if c == nil || !t.ids.On() {
 		return c, nil
 	}
+
 	more, own := reservation{}, reservation{}
 	for _, p := range t.unit(r.TP.Partition) {
 		more.add(without(r.Replicas, p.Replicas), t.ids.Reserved(1))
@@ -232,6 +246,7 @@ func reserveMove(v *View, r *Reassignment, c *change) (*change, error) {
 	if err := more.check(v, t.ids, own); err != nil {
 		return nil, err
 	}
+
 	return c.join(v.put(reservedKey, []byte("{}"))), nil
 }
 
@@ -242,7 +257,9 @@ func (v *View) CheckIDs(id [16]byte, set map[string]string) error {
 	if t == nil || !ids.On() {
 		return nil
 	}
-	more, own, u := reservation{}, reservation{}, t.placed()
+
+	more, own := reservation{}, reservation{}
+	u := t.placed()
 	for _, p := range u {
 		more.add(p.Replicas, ids.Reserved(1)-t.ids.Reserved(1))
 		own.add(p.Replicas, 1)
@@ -250,5 +267,6 @@ func (v *View) CheckIDs(id [16]byte, set map[string]string) error {
 			more.add(without(u[0].Target(), p.Replicas), ids.Reserved(1))
 		}
 	}
+
 	return more.check(v, ids, own)
 }

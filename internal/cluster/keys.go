@@ -160,6 +160,7 @@ func decodePart(value []byte) (r partRecord, err error) {
 	if err := json.Unmarshal(value, &r); err != nil {
 		return r, err
 	}
+
 	switch {
 	case len(r.Replicas) == 0 || !distinct(r.Replicas) || slices.Min(r.Replicas) < 0:
 		return r, fmt.Errorf("replicas %v", r.Replicas)
@@ -179,6 +180,7 @@ func decodeTopic(value []byte) (r topicRecord, id [16]byte, err error) {
 	if err := json.Unmarshal(value, &r); err != nil {
 		return r, id, err
 	}
+
 	id, ok := parseID(r.ID)
 	if !ok || r.Partitions < 1 || r.Partitions > partitionsMax {
 		return r, id, fmt.Errorf("id %q with %d partitions", r.ID, r.Partitions)
@@ -203,7 +205,8 @@ func formatTP(tp TP) string { return formatID(tp.Topic) + "/" + strconv.Itoa(int
 
 func parseTP(s string) (tp TP, ok bool) {
 	id, number, _ := strings.Cut(s, "/")
-	if tp.Topic, ok = parseID(id); ok {
+	tp.Topic, ok = parseID(id)
+	if ok {
 		tp.Partition, ok = parseNumber(number)
 	}
 	return tp, ok

@@ -56,6 +56,7 @@ func (v *View) sortedTopics() []*Topic {
 func newLayout(v *View, nodes []int32) *layout {
 	l := &layout{v: v, nodes: nodes, total: newTally()}
 	l.cordoned = slices.DeleteFunc(slices.Clone(nodes), func(id int32) bool { return !v.Cordoned(id) })
+
 	for _, t := range v.sortedTopics() {
 		own, first := newTally(), len(l.rows)
 		for u := range t.units {
@@ -92,6 +93,7 @@ func (l *layout) best(r *row, replicas []int32) int32 {
 	if open := without(free, l.cordoned); len(open) > 0 {
 		free = open
 	}
+
 	p := r.unit[0]
 	return slices.MinFunc(free, func(a, b int32) int {
 		return cmp.Or(l.v.rackmates(replicas, a)-l.v.rackmates(replicas, b), one(p.InISR(b))-one(p.InISR(a)),
@@ -118,6 +120,7 @@ func (l *layout) resize(r *row, factor int, leaving []int32) {
 		}
 		l.set(r, rest)
 	}
+
 	for len(r.replicas) > factor {
 		l.set(r, except(r.replicas, l.worst(r)))
 	}

@@ -39,9 +39,11 @@ func (a *Agent) amend(ctx context.Context, tp TP, alter func(*edit)) error {
 		if p == nil {
 			return nil, ErrUnknownPartition
 		}
+
 		e := v.edit(p)
 		e.Lost = slices.Clone(e.Lost)
-		if alter(&e); slices.Equal(e.Lost, p.record.Lost) && len(e.Damaged) == len(p.Damaged) {
+		alter(&e)
+		if slices.Equal(e.Lost, p.record.Lost) && len(e.Damaged) == len(p.Damaged) {
 			return nil, nil
 		}
 		return e.change(), nil
@@ -54,6 +56,7 @@ func (a *Agent) ListLoss(ctx context.Context, tp TP, loss Loss) error {
 		if _, listed := e.p.LossAt(loss.First); listed || loss.Next <= loss.First {
 			return
 		}
+
 		if i := slices.IndexFunc(e.Lost, func(l Loss) bool { return l.Accepted }); i >= 0 && len(e.Lost) >= LossesMax {
 			e.Lost = slices.Delete(e.Lost, i, i+1)
 		}

@@ -57,6 +57,7 @@ func (m *member) plan(v *View) []*change {
 	case !mine:
 		return []*change{register(v, id, m.record, false)}
 	}
+
 	if n.record.Emptied && !m.registered {
 		m.cfg.Log.Warn("this node last ran on another data directory; it leaves every ISR and copies its partitions again")
 	}
@@ -67,6 +68,7 @@ func (m *member) plan(v *View) []*change {
 		}
 		return []*change{register(v, id, m.record, true)}
 	}
+
 	if m.epoch.Swap(n.Epoch) != n.Epoch {
 		m.wakeBeat.send()
 	}
@@ -78,8 +80,10 @@ func (m *member) planLiveness(v *View, n *Node) []*change {
 	if m.cfg.MetaLeader != nil {
 		metaLeader = m.cfg.MetaLeader()
 	}
+
 	m.mu.Lock()
-	now, d, stopping := m.now(), m.detector, m.stopping
+	now := m.now()
+	d, stopping := m.detector, m.stopping
 	d.observe(now, v)
 	suspect := d.accused(now, v)
 	fit := d.hearsMajority(now) && d.reachesMeta(now) && (m.wasLive || m.givingUp == 0)
@@ -120,6 +124,7 @@ func (m *member) track(now time.Duration, n *Node, stopping stage) {
 	if n.liveRev == m.liveRev {
 		return
 	}
+
 	m.liveRev = n.liveRev
 	switch {
 	case n.Live:
@@ -129,6 +134,7 @@ func (m *member) track(now time.Duration, n *Node, stopping stage) {
 		} else {
 			m.cfg.Log.Info("this node is live in the cluster", "node", n.ID, "node_epoch", n.Epoch)
 		}
+
 		if !m.wasLive {
 			m.wasLive = true
 			m.current.Store(true)

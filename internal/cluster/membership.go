@@ -12,11 +12,13 @@ func register(v *View, id int32, r nodeRecord, cleared bool) *change {
 	if old := v.Node(id); old != nil {
 		r.Unknown = old.record.Unknown
 		r.Emptied = !cleared && (old.record.Emptied || old.Directory != r.Directory)
-		r.Rebooted = r.Boot != "" && (r.Boot != old.record.Boot || old.record.Rebooted && v.lacksProof(id))
+		stillUnproven := old.record.Rebooted && v.lacksProof(id)
+		r.Rebooted = r.Boot != "" && (r.Boot != old.record.Boot || stillUnproven)
 		if r.continues == old.Incarnation && old.Directory == r.Directory && v.Verifies() {
 			r.Lineage = old.Lineage
 		}
 	}
+
 	c := v.put(nodeKey(nodePrefix, id), encode(&r), levelKey)
 	c.ops = append(c.ops, meta.Op{Key: nodeKey(livePrefix, id)}, meta.Op{Key: nodeKey(drainPrefix, id)})
 	return c
@@ -75,6 +77,7 @@ func withElections(v *View, c *change, suspect int32) []*change {
 			after.nodes[i] = &down
 		}
 	}
+
 	changes := []*change{c}
 	for p := range v.Partitions() {
 		if p.Leader != suspect {
@@ -96,6 +99,7 @@ func raiseLevel(v *View, nodes int) *change {
 	if v.Level() >= Level {
 		return nil
 	}
+
 	next := v.level
 	next.Level = Level
 	keys := []string{RosterKey}
@@ -107,6 +111,7 @@ func raiseLevel(v *View, nodes int) *change {
 		next.Level = min(next.Level, n.record.LevelMax)
 		keys = append(keys, nodeKey(nodePrefix, id))
 	}
+
 	if next.Level <= v.Level() || v.invalid[levelKey] != nil {
 		return nil
 	}

@@ -22,17 +22,24 @@ func (d *detector) noteDeposed(v *View) {
 	if old != nil && old.rev >= v.rev {
 		return
 	}
-	if d.seen = v; old == nil {
+	d.seen = v
+	if old == nil {
 		return
 	}
+
 	for _, tp := range v.Diff(old) {
 		was, is := old.Partition(tp), v.Partition(tp)
-		if was == nil || is == nil || was.Leader == is.Leader && was.LeaderEpoch == is.LeaderEpoch {
+		if was == nil || is == nil {
 			continue
 		}
+		if was.Leader == is.Leader && was.LeaderEpoch == is.LeaderEpoch {
+			continue
+		}
+
 		for _, c := range d.peers {
 			// Any replica may have led an epoch that lies between the two views.
-			if c.id == was.Leader || is.LeaderEpoch > was.LeaderEpoch+1 && was.HasReplica(c.id) {
+			mayHaveLed := is.LeaderEpoch > was.LeaderEpoch+1 && was.HasReplica(c.id)
+			if c.id == was.Leader || mayHaveLed {
 				c.deposed = v.rev
 			}
 		}
@@ -49,10 +56,13 @@ func (d *detector) outdated(now time.Duration, v *View) bool {
 	case now-d.reached < 2*d.timers.MetaSilence:
 		return false
 	}
+
 	// If the others had the store, they would have fenced this node by now. A node that says that they have not, or
 	// that is stuck at the same revision, shows that the store is slow or down for all, and clients are served on.
 	return !d.majority(func(c *contact) bool {
 		h := &c.last
-		return d.hears(now, c) && (h.Deposed != 0 && v.Live(d.self) || h.NoEtcd && h.Revision <= int64(v.rev))
+		notFenced := h.Deposed != 0 && v.Live(d.self)
+		stuckToo := h.NoEtcd && h.Revision <= int64(v.rev)
+		return d.hears(now, c) && (notFenced || stuckToo)
 	})
 }

@@ -30,7 +30,9 @@ func (o *poll) ahead(v *View, p *Partition, top peer.Position) int32 {
 	best := NoNode
 	for _, id := range o.open(v, p, p.outsiders()) {
 		at := o.members[id]
-		more := extends(at, top) || top.Surplus && compareEnds(at, top) > 0 || !top.Surplus && at.High > top.End
+		outranks := top.Surplus && compareEnds(at, top) > 0
+		committedMore := !top.Surplus && at.High > top.End
+		more := extends(at, top) || outranks || committedMore
 		if more && (best == NoNode || comparePositions(at, o.members[best]) > 0) {
 			best = id
 		}
@@ -58,8 +60,10 @@ func (o *poll) electOutsider(e *edit, id int32, top peer.Position, unclean bool)
 		if !unclean {
 			return e.leaveToOperator(id)
 		}
-		e.Recovering, e.events = true, e.events|electedUnclean
+		e.Recovering = true
+		e.events |= electedUnclean
 	}
+
 	if !at.Faulty {
 		e.Damaged = except(e.Damaged, id)
 	}

@@ -28,6 +28,7 @@ func (e *edit) overrides() []override {
 	if !e.Recovering {
 		return nil
 	}
+
 	list := slices.Clone(e.Overrides)
 	if e.events&(electedUnclean|electedRest) != 0 {
 		if len(list) >= overridesMax {
@@ -35,6 +36,7 @@ func (e *edit) overrides() []override {
 		}
 		list = append(list, override{Epoch: e.p.LeaderEpoch + 1})
 	}
+
 	for i, o := range list {
 		if o.Log == nil && e.History.Epoch >= o.Epoch {
 			list[i].Log = new(e.History)

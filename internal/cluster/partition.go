@@ -16,7 +16,8 @@ var (
 )
 
 func (r *partRecord) lead(n *Node) {
-	r.Leader, r.LeaderNodeEpoch, r.LeaderLive = n.ID, n.Epoch, int64(n.liveRev)
+	r.Leader = n.ID
+	r.LeaderNodeEpoch, r.LeaderLive = n.Epoch, int64(n.liveRev)
 }
 
 // remove takes a follower out of the ISR unless that is at its floor (R8).
@@ -32,6 +33,7 @@ func (r *partRecord) shrink(v *View) {
 	if slices.ContainsFunc(r.ISR, func(id int32) bool { return !r.proven(v, id) }) {
 		return
 	}
+
 	for _, stays := range []func(int32) bool{v.Live, v.eligible} {
 		for _, ids := range [][]int32{r.Damaged, r.ISR} {
 			for _, id := range slices.Backward(ids) {
@@ -62,6 +64,7 @@ func (e *edit) change() *change {
 	record.Overrides = e.overrides()
 	record.Compared = e.Compared && e.Recovering && e.events&electedUnclean == 0
 	c := e.v.put(partKey(e.p.TP), encode(&record), e.guards...)
+
 	c.events = e.events
 	if len(among(e.p.ISR, e.ISR)) < len(e.p.ISR) {
 		c.events |= shrunk
@@ -81,11 +84,16 @@ func (e *edit) handicap(id int32) int { return 2*one(e.damaged(id)) + one(e.v.de
 // has shortened it comes after the others, then a demoted one, and a damaged one last. Among equals, the one whose
 // demotion has ended the last term comes last, and the one that can lead the whole unit first.
 func (e *edit) candidate(ids []int32, skip int32) int32 {
-	best, bestRank, home := NoNode, 0, e.home(ids, skip)
+	home := e.home(ids, skip)
+	best, bestRank := NoNode, 0
 	for _, id := range ids {
-		if id == skip || !e.v.eligible(id) || slices.Contains(e.ISR, id) && !e.proven(e.v, id) {
+		if id == skip || !e.v.eligible(id) {
 			continue
 		}
+		if slices.Contains(e.ISR, id) && !e.proven(e.v, id) {
+			continue
+		}
+
 		ousted := id == e.Leader && e.v.demoted(id)
 		rank := 8*e.handicap(id) + 4*one(e.v.Node(id).cut[e.p.TP]) + 2*one(ousted) + one(id != home)
 		if best == NoNode || rank < bestRank {
@@ -99,7 +107,8 @@ func (e *edit) candidate(ids []int32, skip int32) int32 {
 func (e *edit) elect(id int32) {
 	e.lead(e.v.Node(id))
 	e.prove(e.v, id)
-	e.LeaderEpoch, e.Ahead = e.LeaderEpoch+1, nil
+	e.LeaderEpoch++
+	e.Ahead = nil
 	e.guards = append(e.guards, nodeKey(livePrefix, id))
 	e.events |= elected
 	e.shrink(e.v)
@@ -121,7 +130,10 @@ func (e *edit) overrule(id int32) {
 	for _, member := range e.ISR {
 		e.guards = append(e.guards, nodeKey(livePrefix, member))
 	}
-	e.ISR, e.Damaged, e.Recovering = []int32{id}, except(e.Damaged, id), len(e.Replicas) > 1
+
+	e.ISR = []int32{id}
+	e.Damaged = except(e.Damaged, id)
+	e.Recovering = len(e.Replicas) > 1
 	e.events |= electedUnclean
 	e.elect(id)
 }
@@ -132,9 +144,11 @@ func reconcile(v *View, p *Partition, floor int, unclean bool) *change {
 	e := v.edit(p)
 	e.Floor = floor
 	leader := v.leaderOf(&p.record)
+
 	// At the floor every write needs the disk of each member anyway, and the other one may just have resigned.
 	needed := v.demotedForDisk(leader) && len(e.ISR) <= floor && !e.damaged(leader)
-	if leader == NoNode || !v.eligible(leader) || e.handicap(leader) > 0 && !needed {
+	handicapped := e.handicap(leader) > 0 && !needed
+	if leader == NoNode || !v.eligible(leader) || handicapped {
 		next := e.candidate(e.ISR, leader)
 		switch {
 		case next != NoNode && (leader == NoNode || !v.eligible(leader) || e.handicap(next) < e.handicap(leader)):
@@ -143,9 +157,11 @@ func reconcile(v *View, p *Partition, floor int, unclean bool) *change {
 			e.electUnclean()
 		}
 	}
+
 	if leader != NoNode && slices.ContainsFunc(e.ISR, func(id int32) bool { return !v.eligible(id) }) {
 		e.shrink(v)
 	}
+
 	if e.events == 0 && e.Floor == p.Floor && len(e.ISR) == len(p.ISR) {
 		return nil
 	}
@@ -161,6 +177,7 @@ func prefer(v *View, p *Partition) (*change, error) {
 	case !v.Proven(p, id) || !v.eligible(id) || e.handicap(id) > 0:
 		return nil, ErrNoCandidate
 	}
+
 	e.events |= electedPreferred
 	e.elect(id)
 	return e.change(), nil
@@ -194,18 +211,22 @@ func alterISR(v *View, proposal *Proposal) *change {
 	if p == nil || p.Rev != proposal.Rev {
 		return nil
 	}
+
 	e := v.edit(p)
 	for _, id := range among(p.Replicas, proposal.ISR) {
 		if !p.InISR(id) && v.eligible(id) && v.Node(id).Epoch == proposal.Epochs[id] {
-			e.ISR, e.Damaged = among(p.Replicas, including(e.ISR, id)), except(e.Damaged, id)
+			e.ISR = among(p.Replicas, including(e.ISR, id))
+			e.Damaged = except(e.Damaged, id)
 			e.guards = append(e.guards, nodeKey(livePrefix, id), nodeKey(drainPrefix, id))
 		}
 	}
+
 	for _, id := range slices.Backward(p.ISR) {
 		if !slices.Contains(proposal.ISR, id) {
 			e.remove(id)
 		}
 	}
+
 	e.grant(proposal)
 	e.Recovering = e.Recovering && len(e.ISR) < len(e.Replicas)
 	return e.change()
@@ -233,11 +254,13 @@ func resign(v *View, p *Partition, self, leaderEpoch int32, why Reason) (*change
 	if why == Renew || why == Resume {
 		return renewEpoch(v, p, self, leaderEpoch, why == Renew), nil
 	}
+
 	e := v.edit(p)
 	mark := why == Damaged && p.HasReplica(self) && !e.damaged(self)
 	if mark {
 		e.Damaged = including(e.Damaged, self)
 	}
+
 	var err error
 	if p.Leader == self && p.LeaderEpoch == leaderEpoch {
 		next := e.candidate(e.ISR, self)
@@ -253,11 +276,13 @@ func resign(v *View, p *Partition, self, leaderEpoch int32, why Reason) (*change
 			e.remove(self)
 			return e.takeAlong(e.change()), nil
 		}
+
 		if why == Unable && v.Unproven(p) != nil { // they cannot catch up with a log that is offline
 			return disprove(v, p, self), nil
 		}
 		err = ErrNoCandidate
 	}
+
 	if mark {
 		return e.change(), nil
 	}
@@ -271,10 +296,12 @@ func giveUp(v *View, p *Partition, self int32, lost bool) (*change, error) {
 	e.ISR = except(p.ISR, self)
 	if !lost {
 		whole := len(among(e.ISR, e.Damaged)) < len(e.ISR)
-		if len(e.ISR) == 0 || !whole && (p.InISR(self) || e.damaged(self)) {
+		leavesNoSource := !whole && (p.InISR(self) || e.damaged(self))
+		if len(e.ISR) == 0 || leavesNoSource {
 			return nil, ErrLastCopy
 		}
 	}
+
 	e.Damaged = including(e.Damaged, self)
 	e.events |= gaveUp
 	e.withdraw(self)

@@ -36,7 +36,9 @@ type Placement struct {
 // current tests that the view shows the topic as a placement expects it, and returns it unless it is new.
 func (p *Placement) current(v *View) (*Topic, error) {
 	t := v.Topic(p.Name)
-	if p.First == 0 && t == nil || t != nil && t.ID == p.ID && !t.Deleting && len(t.Partitions) == int(p.First) {
+	isNew := p.First == 0 && t == nil
+	grows := t != nil && t.ID == p.ID && !t.Deleting && len(t.Partitions) == int(p.First)
+	if isNew || grows {
 		return t, nil
 	}
 	return nil, fmt.Errorf("topic %q: %w", p.Name, ErrTopicChanged)
@@ -79,6 +81,7 @@ func (y policy) place(v *View, p *Placement, taken seats) ([]partRecord, error) 
 	if p.Count < 1 || p.Count > partitionsMax-p.First {
 		return nil, fmt.Errorf("%w: a topic has 1 to %d partitions", ErrAssignment, partitionsMax)
 	}
+
 	own, factor := parseSettings(p.Settings), p.Factor
 	if t != nil {
 		own = t.settings
@@ -88,6 +91,7 @@ func (y policy) place(v *View, p *Placement, taken seats) ([]partRecord, error) 
 	if factor <= 0 || p.Internal {
 		factor = y.factorOf(v, t)
 	}
+
 	rows := p.Assignment
 	switch {
 	case len(rows) > 0 && !p.Internal:
@@ -106,11 +110,13 @@ func (y policy) place(v *View, p *Placement, taken seats) ([]partRecord, error) 
 		}
 		rows = assignAmong(v, hosts, maps.Clone(taken), int(p.Count), factor)
 	}
+
 	if p.ids(t).TopicWide() {
 		if err := sameRows(t, rows, len(p.Assignment) > 0); err != nil {
 			return nil, err
 		}
 	}
+
 	records := make([]partRecord, len(rows))
 	for i, replicas := range rows {
 		taken.add(replicas)
@@ -136,6 +142,7 @@ func (y policy) checkAssignment(v *View, rows [][]int32, count, factor int) erro
 	if len(rows) != count {
 		return fmt.Errorf("%w: %d lists of replicas for %d partitions", ErrAssignment, len(rows), count)
 	}
+
 	members := y.members(v)
 	for _, row := range rows {
 		if err := checkReplicas(v, members, row, nil); err != nil {
@@ -187,8 +194,10 @@ func assignAmong(v *View, hosts []int32, taken seats, count, factor int) [][]int
 	ring := slices.DeleteFunc(slices.Clone(hosts), func(id int32) bool { return !v.eligible(id) })
 	ring = append(ring, without(hosts, ring)[:max(factor-len(ring), 0)]...)
 	slices.SortFunc(ring, func(a, b int32) int { return cmp.Or(taken.leads(a)-taken.leads(b), int(a-b)) })
+
 	// Racks keep followers from taking turns, so their load has to be compared.
 	racked := one(slices.ContainsFunc(ring, func(id int32) bool { return v.rackmates(ring, id) > 0 }))
+
 	rows := make([][]int32, count)
 	for i := range rows {
 		leader := ring[i%len(ring)]

@@ -37,7 +37,8 @@ func (s settings) over(weaker settings) settings {
 
 // floor is min.insync.replicas, capped at the replica count; where that is not set, a majority of the replicas.
 func (s settings) floor(replicas int) int {
-	if s.minISR == 0 || s.disputed && s.minISR <= replicas/2 {
+	atLeastMajority := s.disputed && s.minISR <= replicas/2
+	if s.minISR == 0 || atLeastMajority {
 		return replicas/2 + 1
 	}
 	return min(s.minISR, replicas)

@@ -57,7 +57,8 @@ func (v *View) lacksProof(id int32) bool {
 // where the committed records end only if all replicas take part (R21).
 func (v *View) Suspect(p *Partition, id int32, shortened bool) bool {
 	n := v.Node(id)
-	return !v.Proven(p, id) && (shortened || n != nil && n.record.Rebooted)
+	rebooted := n != nil && n.record.Rebooted
+	return !v.Proven(p, id) && (shortened || rebooted)
 }
 
 // Spared reports whether a partition has an undamaged ISR member beside a node, from which that can be healed.
@@ -84,9 +85,13 @@ func (v *View) Awaited(p *Partition) []int32 {
 	if !v.Compares(p) || !slices.ContainsFunc(p.ISR, v.Live) {
 		return nil
 	}
+
 	heeded := !v.Node(v.Controller()).ignoresGivingUp()
 	for _, ids := range [][]int32{p.ISR, p.outsiders()} {
-		ids = slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return v.Live(id) || heeded && v.GivenUp(id) })
+		ids = slices.DeleteFunc(slices.Clone(ids), func(id int32) bool {
+			givenUp := heeded && v.GivenUp(id)
+			return v.Live(id) || givenUp
+		})
 		if len(ids) > 0 {
 			return ids
 		}
@@ -106,8 +111,13 @@ func (r *partRecord) proven(v *View, id int32) bool {
 	if member := slices.Contains(r.ISR, id); !member || !v.Verifies() || r.alone() {
 		return member
 	}
+
 	n := v.Node(id)
-	return n != nil && (slices.Contains(r.Proofs, n.Lineage) || r.Leader == id && r.LeaderNodeEpoch == n.Epoch)
+	if n == nil {
+		return false
+	}
+	leads := r.Leader == id && r.LeaderNodeEpoch == n.Epoch
+	return slices.Contains(r.Proofs, n.Lineage) || leads
 }
 
 // prove stores proofs for these nodes, and drops those of earlier starts and of nodes outside the ISR.
@@ -115,6 +125,7 @@ func (r *partRecord) prove(v *View, ids ...int32) {
 	if !v.Verifies() {
 		return
 	}
+
 	proofs := make([]int64, 0, len(r.ISR))
 	for _, id := range r.ISR {
 		if n := v.Node(id); n != nil && (slices.Contains(ids, id) || slices.Contains(r.Proofs, n.Lineage)) {
@@ -129,10 +140,15 @@ func (e *edit) grant(proposal *Proposal) {
 	if !e.v.Verifies() {
 		return
 	}
+
 	e.History = proposal.History
 	for _, id := range e.ISR {
 		n := e.v.Node(id)
-		if n != nil && (n.Epoch == proposal.Epochs[id] || id == e.Leader && n.Epoch == e.LeaderNodeEpoch) {
+		if n == nil {
+			continue
+		}
+		leads := id == e.Leader && n.Epoch == e.LeaderNodeEpoch
+		if n.Epoch == proposal.Epochs[id] || leads {
 			e.prove(e.v, id)
 		}
 	}
@@ -141,7 +157,8 @@ func (e *edit) grant(proposal *Proposal) {
 // withdraw ends the term of a node, if it has one, and raises the leader epoch, which voids its acknowledgements.
 func (e *edit) withdraw(id int32) {
 	if e.Leader == id {
-		e.Leader, e.LeaderNodeEpoch, e.LeaderLive = NoNode, 0, 0
+		e.Leader = NoNode
+		e.LeaderNodeEpoch, e.LeaderLive = 0, 0
 	}
 	if next := e.candidate(e.ISR, id); next != NoNode && e.v.leaderOf(&e.partRecord) == NoNode {
 		e.elect(next)
@@ -167,6 +184,7 @@ func (a *Agent) Disprove(tp TP, done func(error)) {
 		if p == nil || n == nil || !p.HasReplica(id) {
 			return nil, nil
 		}
+
 		if before < 0 {
 			before = p.LeaderEpoch
 		}

@@ -13,6 +13,7 @@ func renewEpoch(v *View, p *Partition, self, leaderEpoch int32, move bool) *chan
 	if p.Leader != self || p.LeaderEpoch != leaderEpoch {
 		return nil
 	}
+
 	e := v.edit(p)
 	if next := e.candidate(e.ISR, self); move && next != NoNode && v.MayServeReads(p, next) && !v.demoted(next) {
 		e.elect(next)

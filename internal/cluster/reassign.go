@@ -58,13 +58,16 @@ func (r *partRecord) movesSoundly() bool {
 // added again with an empty log (R6).
 func (e *edit) setReplicas(replicas []int32) {
 	dropped := without(e.Replicas, replicas)
-	e.Replicas, e.ISR, e.Damaged = replicas, among(replicas, e.ISR), among(replicas, e.Damaged)
+	e.Replicas = replicas
+	e.ISR, e.Damaged = among(replicas, e.ISR), among(replicas, e.Damaged)
 	e.Recovering = e.Recovering && len(e.ISR) < len(replicas)
 	if len(dropped) == 0 {
 		return
 	}
+
 	if slices.Contains(dropped, e.Leader) {
-		e.Leader, e.LeaderNodeEpoch, e.LeaderLive = NoNode, 0, 0
+		e.Leader = NoNode
+		e.LeaderNodeEpoch, e.LeaderLive = 0, 0
 	}
 	if next := e.candidate(e.ISR, NoNode); next != NoNode && e.v.leaderOf(&e.partRecord) == NoNode {
 		e.elect(next)
@@ -75,7 +78,9 @@ func (e *edit) setReplicas(replicas []int32) {
 
 // settle ends a reassignment with these replicas.
 func (e *edit) settle(replicas []int32, s settings) {
-	e.Origin, e.Adding, e.Removing, e.Missing, e.Floor = nil, nil, nil, nil, s.floor(len(replicas))
+	e.Origin, e.Missing = nil, nil
+	e.Adding, e.Removing = nil, nil
+	e.Floor = s.floor(len(replicas))
 	e.setReplicas(replicas)
 }
 
@@ -100,6 +105,7 @@ func (e *edit) finish(s settings) bool {
 	if len(e.Adding)+len(e.Removing) > 0 && (without(e.Adding, e.ISR) != nil || !e.suffice(target, s)) {
 		return false
 	}
+
 	e.settle(target, s)
 	return true
 }
@@ -131,6 +137,7 @@ func retarget(v *View, p *Partition, target []int32, s settings, rebuild bool) (
 	if slices.Equal(target, p.Target()) {
 		return nil, nil
 	}
+
 	e := v.edit(p)
 	e.Missing = p.Missing()
 	if rebuild {
@@ -139,9 +146,12 @@ func retarget(v *View, p *Partition, target []int32, s settings, rebuild bool) (
 	if !p.Reassigning() {
 		e.Origin = p.Replicas
 	}
+
 	// What an earlier target added and this one does not want goes at once, unless commits count on it.
-	e.Adding, e.Removing = without(target, e.Origin), without(slices.Concat(e.Origin, without(p.ISR, e.Origin)), target)
+	e.Adding = without(target, e.Origin)
+	e.Removing = without(slices.Concat(e.Origin, without(p.ISR, e.Origin)), target)
 	e.Missing = among(e.Missing, e.Removing)
+
 	switch {
 	case e.Removing == nil || slices.ContainsFunc(target, e.whole):
 	case !slices.ContainsFunc(target, v.Live):
@@ -152,6 +162,7 @@ func retarget(v *View, p *Partition, target []int32, s settings, rebuild bool) (
 	case p.Leader == NoNode && len(among(target, p.ISR)) == 0:
 		return nil, fmt.Errorf("%w: the partition has no leader to copy from; start a node of its ISR %v", ErrLastCopy, p.ISR)
 	}
+
 	for _, id := range without(target, p.Replicas) {
 		e.guards = append(e.guards, vacateKey(id), nodeKey(nodePrefix, id))
 	}
@@ -165,6 +176,7 @@ func cancel(v *View, p *Partition, s settings) (*change, error) {
 	if !p.Reassigning() {
 		return nil, ErrNoReassignment
 	}
+
 	e := v.edit(p)
 	if without(p.ISR, p.Origin) != nil && !e.suffice(p.Origin, s) {
 		return nil, fmt.Errorf("%w: fewer than %d of the old replicas %v are live and in sync; start them, or let the "+
@@ -180,6 +192,7 @@ func (y policy) alter(v *View, p *Partition, r *Reassignment) (*change, error) {
 	if r.Replicas == nil {
 		return cancel(v, p, s)
 	}
+
 	if err := checkReplicas(v, y.members(v), r.Replicas, p.Target()); err != nil {
 		return nil, err
 	}
@@ -209,6 +222,7 @@ func (a *Agent) Reassign(ctx context.Context, requests []Reassignment) []error {
 	for i, r := range requests {
 		r.Replicas = slices.Clone(r.Replicas)
 		requests[i] = r
+
 		var origin []int32 // that a cancel was decided for
 		steps[i] = func(v *View) (*change, error) {
 			if p := v.Partition(r.TP); p != nil && r.Replicas == nil {

@@ -33,7 +33,8 @@ func (r *Rebuild) Count() (planned, moving, blocked int) {
 		return 0, 0, 0
 	}
 	for _, s := range r.Steps {
-		planned, moving = planned+one(!s.Begun && s.Blocked == ""), moving+one(s.Begun)
+		planned += one(!s.Begun && s.Blocked == "")
+		moving += one(s.Begun)
 	}
 	return planned, moving, r.Replicas - planned - moving
 }
@@ -60,6 +61,7 @@ func (b *rebuilder) plan(v *View) []*change {
 		return nil
 	}
 	b.next = now + rebuildPause
+
 	r := b.assess(v, now)
 	b.rebuild.Store(r)
 	changes := b.markHealed(v, now)
@@ -75,6 +77,7 @@ func (b *rebuilder) markHealed(v *View, now time.Duration) []*change {
 	if v.Controller() != b.cfg.ID || v.Level() < Level5 {
 		return nil
 	}
+
 	after, roster := b.cfg.HealAfter(), v.roster(b.cfg.Nodes)
 	for _, m := range roster.Members {
 		gone, down := b.absent[m.ID]
@@ -101,13 +104,16 @@ func (b *rebuilder) assess(v *View, now time.Duration) *Rebuild {
 	if after <= 0 {
 		return nil
 	}
+
 	r := new(Rebuild)
-	if r.Nodes, r.Replicas = v.missing(); len(r.Nodes) > 1 || !b.Current() {
+	r.Nodes, r.Replicas = v.missing()
+	if len(r.Nodes) > 1 || !b.Current() {
 		b.outage = now
 	}
 	if r.Nodes == nil || v.Controller() != b.cfg.ID || v.Node(b.cfg.ID).Epoch != b.Epoch() {
 		return nil
 	}
+
 	gone := r.Nodes[0]
 	switch {
 	case len(r.Nodes) > 1:

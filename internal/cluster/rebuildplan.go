@@ -31,7 +31,8 @@ func (v *View) missing() (ids []int32, replicas int) {
 	for p := range v.Partitions() {
 		for _, id := range p.Replicas {
 			if !v.Live(id) {
-				ids, replicas = including(ids, id), replicas+1
+				ids = including(ids, id)
+				replicas++
 			}
 		}
 	}
@@ -79,6 +80,7 @@ func (y policy) planRebuild(v *View, gone int32, d disks) (steps []RebuildStep) 
 	slices.SortStableFunc(rows, func(a, b *row) int {
 		return cmp.Or(one(b.topic.Internal)-one(a.topic.Internal), inSync(a)-inSync(b))
 	})
+
 	units := make([]*balance.Unit, len(rows))
 	for i, r := range rows {
 		units[i] = d.unit(r)
@@ -88,6 +90,7 @@ func (y policy) planRebuild(v *View, gone int32, d disks) (steps []RebuildStep) 
 		}
 	}
 	balance.New(d.nodes(l), units).Replace()
+
 	for i, r := range rows {
 		to, blocked := units[i].Replicas, cmp.Or(r.unit.needsMissing(), l.unplaced(units[i], gone))
 		if blocked != "" {
@@ -127,22 +130,30 @@ func (y policy) beginRebuild(v *View, steps []RebuildStep) (changes []*change) {
 	for _, s := range steps {
 		free -= one(s.Begun)
 	}
+
 	var sameNodes []meta.Cond
 	for _, id := range y.members(v) {
 		sameNodes = append(sameNodes, v.unchanged(nodeKey(livePrefix, id)))
 	}
+
 	for _, s := range steps {
 		t := v.TopicByID(s.TP.Topic)
-		if free <= 0 || s.Begun || s.Blocked != "" || reserves && t.ids.On() { // a transaction has one reservation
+		secondReservation := reserves && t.ids.On() // a transaction has only one
+		if free <= 0 || s.Begun || s.Blocked != "" || secondReservation {
 			continue
 		}
+
 		set := y.settingsOf(v, t.settings)
 		c, _ := v.decide(s.TP, func(v *View, p *Partition) (*change, error) { return retarget(v, p, s.To, set, true) })
-		if c, _ = reserveMove(v, &Reassignment{TP: s.TP, Replicas: s.To}, c); c == nil { // a later view may allow it
+		c, _ = reserveMove(v, &Reassignment{TP: s.TP, Replicas: s.To}, c)
+		if c == nil { // a later view may allow it
 			continue
 		}
-		c.conds, c.events = append(c.conds, sameNodes...), c.events|rebuilding
-		changes, reserves = append(changes, c), reserves || t.ids.On()
+
+		c.conds = append(c.conds, sameNodes...)
+		c.events |= rebuilding
+		changes = append(changes, c)
+		reserves = reserves || t.ids.On()
 		free -= len(t.unit(s.TP.Partition))
 	}
 	return changes

@@ -36,6 +36,7 @@ func (a *Agent) add(r *request) {
 		a.requests = append(a.requests, r)
 	}
 	a.mu.Unlock()
+
 	if closed {
 		r.finish(ErrClosed)
 	}
@@ -48,6 +49,7 @@ func (a *Agent) planRequests(*View) []*change {
 	requests, proposals := slices.Clone(a.requests), slices.Collect(maps.Values(a.proposals))
 	a.mu.Unlock()
 	v := a.view() // read after the queue: at least as new as the one that each caller had
+
 	var changes []*change
 	taken := map[string]bool{}
 	add := func(c *change) {
@@ -59,6 +61,7 @@ func (a *Agent) planRequests(*View) []*change {
 		}
 		changes = append(changes, c)
 	}
+
 	for _, r := range requests {
 		if v.rev < r.from {
 			continue
@@ -70,6 +73,7 @@ func (a *Agent) planRequests(*View) []*change {
 			r.finish(err)
 		}
 	}
+
 	var settled []*Proposal
 	for _, p := range proposals {
 		if c := alterISR(v, p); c != nil {
@@ -78,6 +82,7 @@ func (a *Agent) planRequests(*View) []*change {
 			settled = append(settled, p)
 		}
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.requests = slices.DeleteFunc(a.requests, func(r *request) bool { return r.finished })
@@ -117,12 +122,14 @@ func (a *Agent) GiveUp(tp TP, lost bool, done func(error)) {
 	a.mu.Lock()
 	a.givingUp++
 	a.mu.Unlock()
+
 	before := int32(-1)
 	a.enqueue(func(v *View) (*change, error) {
 		p := v.Partition(tp)
 		if p == nil || !p.HasReplica(a.cfg.ID) {
 			return nil, nil
 		}
+
 		if before < 0 {
 			before = p.LeaderEpoch
 		}
@@ -158,9 +165,11 @@ func (a *Agent) Elect(ctx context.Context, tps []TP, unclean bool) []error {
 		}
 		return v.decide(tp, prefer)
 	}
+
 	steps := make([]step, len(tps))
 	for i, tp := range tps {
-		tried, members, recovering := false, 0, true
+		tried := false
+		members, recovering := 0, true
 		steps[i] = func(v *View) (*change, error) {
 			if p := v.Partition(tp); p != nil && unclean {
 				if p.Recovering && (len(p.ISR) < members || !recovering) && v.Compares(p) {
@@ -168,6 +177,7 @@ func (a *Agent) Elect(ctx context.Context, tps []TP, unclean bool) []error {
 				}
 				members, recovering = len(p.ISR), p.Recovering
 			}
+
 			c, err := decide(v, tp)
 			if tried && errors.Is(err, ErrNotNeeded) {
 				return nil, nil

@@ -19,6 +19,7 @@ func (v *View) ResumeAfter(p *Partition) (wait time.Duration) {
 	if len(slices.DeleteFunc(slices.Clone(p.ISR), v.down)) < 2 {
 		return 0
 	}
+
 	for _, id := range p.Replicas {
 		n := v.Node(id)
 		if n == nil || v.GivenUp(id) {
@@ -90,7 +91,10 @@ func (o *poll) showsLoss(v *View, p *Partition, members, overdue []int32) bool {
 	end := o.members[o.top(members)].End
 	return !slices.ContainsFunc(members, func(id int32) bool { return o.members[id].MeetsReceipt }) ||
 		slices.ContainsFunc(overdue, func(id int32) bool {
-			return id == p.Ahead() || o.current(v, p, id) && o.members[id].High > end
+			if id == p.Ahead() {
+				return true
+			}
+			return o.current(v, p, id) && o.members[id].High > end
 		})
 }
 

@@ -24,6 +24,7 @@ func (a *Agent) Retire(ctx context.Context, id int32) (hosted int, err error) {
 	if err := a.Vacate(ctx, id); err != nil {
 		return 0, err
 	}
+
 	err = a.submit(ctx, func(v *View) (*change, error) { return a.policy.retire(v, id) })[0]
 	if errors.Is(err, errHosting) {
 		return max(a.view().Hosted(id), 1), nil
@@ -45,6 +46,7 @@ func (y policy) retire(v *View, id int32) (*change, error) {
 	if i := slices.IndexFunc(r.Members, func(m Member) bool { return m.Leaving }); i >= 0 {
 		return nil, fmt.Errorf("%w: node %d is being removed", ErrBusy, r.Members[i].ID)
 	}
+
 	m := r.Member(id)
 	m.Leaving = true
 	return v.put(RosterKey, r.With(m).Op().Value, vacateKey(id)), nil
@@ -73,6 +75,7 @@ func (a *Agent) Abandon(ctx context.Context, id int32, acceptLoss bool) error {
 	if err := a.policy.checkAbandon(v, id, acceptLoss); err != nil {
 		return err
 	}
+
 	var steps []step // side by side, so that they share transactions; the last step catches what they leave
 	for p := range v.Partitions() {
 		if p.InISR(id) {
@@ -80,6 +83,7 @@ func (a *Agent) Abandon(ctx context.Context, id int32, acceptLoss bool) error {
 		}
 	}
 	_ = a.submit(ctx, steps...)
+
 	return a.submit(ctx, func(v *View) (*change, error) { return a.policy.markVacant(v, id, acceptLoss) })[0]
 }
 
@@ -104,6 +108,7 @@ func dropCopy(v *View, tp TP, id int32, acceptLoss bool) *change {
 	if p == nil || !p.InISR(id) || v.Live(id) {
 		return nil
 	}
+
 	c, err := giveUp(v, p, id, acceptLoss)
 	if err != nil {
 		return nil
@@ -116,11 +121,13 @@ func (y policy) markVacant(v *View, id int32, acceptLoss bool) (*change, error) 
 	if err := y.checkAbandon(v, id, acceptLoss); err != nil {
 		return nil, err
 	}
+
 	for p := range v.Partitions() {
 		if c := dropCopy(v, p.TP, id, acceptLoss); c != nil {
 			return c, nil
 		}
 	}
+
 	r := v.roster(y.nodes)
 	m := r.Member(id)
 	if m.Vacant {
@@ -133,8 +140,14 @@ func (y policy) markVacant(v *View, id int32, acceptLoss bool) (*change, error) 
 // LastCopies names the partitions whose ISR has no copy but the node's that is known to be whole or can be compared.
 func (v *View) LastCopies(id int32) (names []string) {
 	for p := range v.Partitions() {
+		if !p.InISR(id) {
+			continue
+		}
+
 		rest := except(p.ISR, id)
-		if p.InISR(id) && (len(among(rest, p.Damaged)) == len(rest) || len(rest) == 1 && !v.Proven(p, rest[0])) {
+		noneWhole := len(among(rest, p.Damaged)) == len(rest)
+		oneUnproven := len(rest) == 1 && !v.Proven(p, rest[0])
+		if noneWhole || oneUnproven {
 			names = append(names, fmt.Sprint(p.record.Topic, "-", p.TP.Partition))
 		}
 	}

@@ -142,7 +142,9 @@ func (r Roster) others(id int32) []Member {
 // Forget is the last step of a removal: the roster without the node, and none of its keys. The order to vacate it
 // stays, so that a replica which an old view still places there is moved on.
 func (r Roster) Forget(id int32) []meta.Op {
-	r.Members, r.Removed = r.others(id), including(r.Removed, id)
+	r.Members = r.others(id)
+	r.Removed = including(r.Removed, id)
+
 	ops := []meta.Op{r.Op()}
 	for _, prefix := range []string{
 		nodePrefix, livePrefix, drainPrefix, lostPrefix, forkedPrefix, SettingsPrefix, EndsPrefix, serverConfigKey,

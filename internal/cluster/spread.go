@@ -30,6 +30,7 @@ func (y policy) spread(v *View, factor int) ([]Move, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	l.balance(holds)
 	l.balance(leads)
 	return l.moves(), nil
@@ -47,6 +48,7 @@ func (y policy) resized(v *View, factor int) (*layout, error) {
 	if err := v.checkUncordoned(hosts); err != nil {
 		return nil, err
 	}
+
 	l := newLayout(v, hosts)
 	for _, r := range l.rows {
 		want := factor
@@ -106,6 +108,7 @@ func (l *layout) even(rows []*row, what role, count map[int32]int, overall bool)
 		sum += count[id]
 	}
 	low, high := sum/len(l.nodes), (sum+len(l.nodes)-1)/len(l.nodes)
+
 	for _, bound := range [][2]int{{high, low}, {high, high}, {low, low}, {0, math.MaxInt}} {
 		wanted := func(from, to int32) bool {
 			return count[from] > bound[0] && count[to] < bound[1] && count[from] > count[to]+1
@@ -115,6 +118,7 @@ func (l *layout) even(rows []*row, what role, count map[int32]int, overall bool)
 			changed = true
 		}
 	}
+
 	for l.relay(rows, what, count, overall) {
 		changed = true
 	}
@@ -127,12 +131,13 @@ func (l *layout) handovers(r *row, what role, overall bool, yield func(from, to 
 	if what == leads {
 		givers, takers = r.replicas[:1], r.replicas[1:]
 	}
+
 	for _, from := range givers {
 		for _, to := range takers {
 			if overall && r.tally[what][from] <= r.tally[what][to] {
 				continue
 			}
-			if what == leads || !slices.Contains(r.replicas, to) && l.keepsRacks(r, from, to) {
+			if what == leads || (!slices.Contains(r.replicas, to) && l.keepsRacks(r, from, to)) {
 				yield(from, to)
 			}
 		}
@@ -149,13 +154,20 @@ func (l *layout) pass(rows []*row, what role, overall bool, wanted func(from, to
 	for _, r := range rows {
 		giver, taker := NoNode, NoNode
 		l.handovers(r, what, overall, func(from, to int32) {
-			if !wanted(from, to) || free && r.unit[0].HasReplica(from) && !r.unit[0].HasReplica(to) {
+			if !wanted(from, to) {
 				return
 			}
-			if giver == NoNode || l.compare(r, what, from, giver) > 0 || from == giver && l.compare(r, what, to, taker) < 0 {
+			if free && r.unit[0].HasReplica(from) && !r.unit[0].HasReplica(to) {
+				return
+			}
+
+			betterGiver := giver == NoNode || l.compare(r, what, from, giver) > 0
+			betterTaker := from == giver && l.compare(r, what, to, taker) < 0
+			if betterGiver || betterTaker {
 				giver, taker = from, to
 			}
 		})
+
 		if giver != NoNode {
 			l.set(r, swapped(r.replicas, giver, taker))
 			moved = true
@@ -173,6 +185,7 @@ func (l *layout) relay(rows []*row, what role, count map[int32]int, overall bool
 	if !slices.ContainsFunc(l.nodes, func(id int32) bool { return count[id] > least+1 }) {
 		return false
 	}
+
 	type hop struct {
 		row      *row
 		from, to int32
@@ -185,6 +198,7 @@ func (l *layout) relay(rows []*row, what role, count map[int32]int, overall bool
 			}
 		})
 	}
+
 	for _, start := range l.nodes {
 		chains := map[int32][]hop{start: nil}
 		for queue := []int32{start}; len(queue) > 0; queue = queue[1:] {
@@ -195,6 +209,7 @@ func (l *layout) relay(rows []*row, what role, count map[int32]int, overall bool
 				}
 				return true
 			}
+
 			for _, to := range l.nodes {
 				i := slices.IndexFunc(able[[2]int32{from, to}], func(r *row) bool {
 					return !slices.ContainsFunc(chains[from], func(h hop) bool { return h.row == r })

@@ -36,16 +36,19 @@ func (l *layout) spreadBytes(d disks) (moves []Move, loads []Load, err error) {
 			before[id] += units[i].Disk
 		}
 	}
+
 	plan := balance.New(d.nodes(l), units)
 	plan.Even()
 	if ids := plan.Overfull(); ids != nil {
 		return nil, nil, fmt.Errorf("%w: the new replicas would leave less than a tenth of the disk free on the nodes %v",
 			ErrAssignment, ids)
 	}
+
 	for i, r := range l.rows {
 		l.set(r, units[i].Replicas)
 	}
 	l.balance(leads)
+
 	for _, id := range l.nodes {
 		loads = append(loads, Load{id, before[id], plan.Bytes(id)})
 	}

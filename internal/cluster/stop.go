@@ -42,6 +42,7 @@ func (a *Agent) stop(ctx context.Context, to stage, done func(*View, *Node) bool
 	a.stopping = max(a.stopping, to)
 	a.mu.Unlock()
 	a.wakeMember.send()
+
 	finished := func(v *View) bool {
 		n := v.Node(a.cfg.ID)
 		return n == nil || n.Epoch != a.Epoch() || !n.Live || done(v, n)
@@ -50,9 +51,11 @@ func (a *Agent) stop(ctx context.Context, to stage, done func(*View, *Node) bool
 		step, cancel := clock.WithTimeout(ctx, a.cfg.Clock, a.cfg.Timers.Heartbeat)
 		err := a.await(step, finished)
 		cancel()
+
 		a.mu.Lock()
 		quorum := a.detector.hearsMajority(a.now()) && a.detector.reachesMeta(a.now())
 		a.mu.Unlock()
+
 		switch {
 		case err == nil:
 			return nil

@@ -18,6 +18,7 @@ func (a *Agent) submit(ctx context.Context, steps ...step) []error {
 			return c, err
 		}, func(err error) { results[i] <- err })
 	}
+
 	errs := make([]error, len(steps))
 	for i, result := range results {
 		select {

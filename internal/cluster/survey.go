@@ -51,10 +51,12 @@ func (a *Agent) Usage(from int32, m *peer.Replication) { a.survey.receive(from, 
 func (s *survey) receive(from int32, m *peer.Replication) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if m.AsksUsage {
 		s.askers = including(s.askers, from)
 		s.wake.send()
 	}
+
 	for _, u := range m.Usages {
 		d := disk{at: s.cfg.Clock.Mono(), free: unlimited, full: u.Free < 0, sizes: make(map[TP]int64, len(u.Sizes))}
 		if u.Total > 0 {
@@ -83,10 +85,12 @@ func (s *survey) respond(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+
 		s.mu.Lock()
 		askers := s.askers
 		s.askers = nil
 		s.mu.Unlock()
+
 		u := s.cfg.Usage()
 		slices.SortFunc(u.Sizes, func(a, b peer.Size) int { return cmp.Compare(b.Bytes, a.Bytes) })
 		u.Sizes = u.Sizes[:min(len(u.Sizes), peer.EntriesMax-1)]
@@ -106,6 +110,7 @@ func (s *survey) poll(v *View, since time.Duration) (found disks, silent []int32
 	}
 	found = maps.Clone(s.reports)
 	s.mu.Unlock()
+
 	maps.DeleteFunc(found, func(id int32, d disk) bool { return d.at < since || !v.Live(id) })
 	for _, n := range v.nodes {
 		if n.Live && due {
@@ -160,6 +165,7 @@ func (d disks) nodes(l *layout) []balance.Node {
 			}
 		}
 	}
+
 	nodes := make([]balance.Node, len(l.nodes))
 	for i, id := range l.nodes {
 		n := l.v.Node(id)

@@ -79,6 +79,7 @@ func (d *detector) receive(now time.Duration, epoch int64, from int32, h *peer.H
 	if c == nil {
 		return
 	}
+
 	c.last = *h
 	if h.EchoEpoch == epoch && h.Echo <= now && h.Echo > c.goneAt {
 		c.echo = max(c.echo, h.Echo)
@@ -86,6 +87,7 @@ func (d *detector) receive(now time.Duration, epoch int64, from int32, h *peer.H
 			c.goneAt, c.goneEpoch = 0, 0
 		}
 	}
+
 	if !h.NoEtcd {
 		c.noMetaSince = 0
 	} else if c.noMetaSince == 0 {
@@ -96,7 +98,8 @@ func (d *detector) receive(now time.Duration, epoch int64, from int32, h *peer.H
 // gone notes that the process last heard from a node has ended.
 func (d *detector) gone(now time.Duration, id int32) {
 	if c := d.contact(id); c != nil {
-		c.goneAt, c.goneEpoch, c.echo = now, max(c.goneEpoch, c.last.NodeEpoch), 0
+		c.goneAt, c.goneEpoch = now, max(c.goneEpoch, c.last.NodeEpoch)
+		c.echo = 0
 	}
 }
 
@@ -123,15 +126,18 @@ func (d *detector) observe(now time.Duration, v *View) {
 			d.follow(r)
 		}
 	}
+
 	// Heard even half a Silence from now means heard within the last half.
 	if !d.hearsMajority(now + d.timers.Silence/2) {
 		d.connected = now
 	}
+
 	d.noteDeposed(v)
 	d.compareDisks(now)
 	for _, c := range d.peers {
 		if n := d.seen.Node(c.id); n != nil && (n.liveRev != c.liveRev || c.deposed == 0) {
-			if c.liveRev, c.deposed = n.liveRev, d.seen.rev; n.Live {
+			c.liveRev, c.deposed = n.liveRev, d.seen.rev
+			if n.Live {
 				c.liveSince = now
 			}
 		}
@@ -157,10 +163,12 @@ func (d *detector) majority(counts func(*contact) bool) bool {
 		}
 		return 2*heard > len(d.peers)+1
 	}
+
 	heard, voters := 0, d.voters()
 	for _, id := range voters {
 		c := d.contact(id)
-		heard += one(id == d.self || c != nil && counts(c))
+		counted := c != nil && counts(c)
+		heard += one(id == d.self || counted)
 	}
 	return 2*heard > len(voters)
 }
@@ -205,10 +213,12 @@ func (d *detector) heartbeats(now time.Duration, epoch int64, v *View) []peer.He
 			h.Suspects = append(h.Suspects, c.id)
 		}
 	}
+
 	all := make([]peer.Heartbeat, len(d.peers))
 	for i, c := range d.peers {
 		all[i] = h
-		all[i].Echo, all[i].EchoEpoch, all[i].Deposed = c.last.Sent, c.last.NodeEpoch, int64(c.deposed)
+		all[i].Echo, all[i].EchoEpoch = c.last.Sent, c.last.NodeEpoch
+		all[i].Deposed = int64(c.deposed)
 	}
 	return all
 }

@@ -36,8 +36,10 @@ func DropThrottles(state *meta.State) (ops []meta.Op) {
 			if json.Unmarshal(it.Value, &set) != nil {
 				return true
 			}
+
 			before := len(set)
-			if maps.DeleteFunc(set, func(name, _ string) bool { return slices.Contains(throttles, name) }); len(set) < before {
+			maps.DeleteFunc(set, func(name, _ string) bool { return slices.Contains(throttles, name) })
+			if len(set) < before {
 				ops = append(ops, meta.Op{Key: it.Key, Value: encode(&set)})
 			}
 			return true
@@ -74,9 +76,11 @@ func lists(list string, partition, node int32) bool {
 	if list == "" {
 		return false
 	}
+
 	replica := strconv.Itoa(int(partition)) + ":" + strconv.Itoa(int(node))
 	for item := range strings.SplitSeq(list, ",") {
-		if item = strings.TrimSpace(item); item == "*" || item == replica {
+		item = strings.TrimSpace(item)
+		if item == "*" || item == replica {
 			return true
 		}
 	}

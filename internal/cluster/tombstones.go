@@ -35,9 +35,10 @@ func (v *View) hasTombstone(node int32, tp TP) bool {
 // Dropped reports whether the view has evidence that a node's copy is to be deleted. A topic or a replica that is
 // merely absent is none: the metadata may have forgotten it.
 func (v *View) Dropped(node int32, tp TP) bool {
-	t := v.TopicByID(tp.Topic)
-	return t != nil && t.Deleting || v.hasTombstone(node, tp) ||
-		v.hasTombstone(node, TP{Topic: tp.Topic, Partition: AllPartitions})
+	if t := v.TopicByID(tp.Topic); t != nil && t.Deleting {
+		return true
+	}
+	return v.hasTombstone(node, tp) || v.hasTombstone(node, TP{Topic: tp.Topic, Partition: AllPartitions})
 }
 
 // Tombstones returns those of all nodes.
@@ -72,6 +73,7 @@ func (e *edit) tombstones() (ops []meta.Op) {
 			ops = append(ops, meta.Op{Key: dropKey(id, e.p.TP), Value: []byte("{}")})
 		}
 	}
+
 	for _, id := range without(e.Replicas, e.p.Replicas) {
 		if e.v.hasTombstone(id, e.p.TP) {
 			ops = append(ops, meta.Op{Key: dropKey(id, e.p.TP)})

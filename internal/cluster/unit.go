@@ -60,6 +60,7 @@ func (u unit) decide(v *View, d decision) (all *change, needless error) {
 			all = all.join(c)
 		}
 	}
+
 	if all != nil {
 		return all, nil
 	}
@@ -72,7 +73,9 @@ func (c *change) join(other *change) *change {
 		return other
 	}
 	if other != nil {
-		c.conds, c.ops, c.events = append(c.conds, other.conds...), append(c.ops, other.ops...), c.events|other.events
+		c.conds = append(c.conds, other.conds...)
+		c.ops = append(c.ops, other.ops...)
+		c.events |= other.events
 	}
 	return c
 }

@@ -17,6 +17,7 @@ func NewView(state *meta.State, rev meta.Rev) *View {
 	if state == nil {
 		state = &meta.State{}
 	}
+
 	b := newBuilder(&View{}, state, rev)
 	b.readNodes()
 	b.readCluster()
@@ -33,6 +34,7 @@ func (v *View) Next(state *meta.State, c meta.Change) *View {
 	if v == nil {
 		return NewView(state, c.Rev)
 	}
+
 	b := newBuilder(v, state, c.Rev)
 	var nodes bool
 	var names []string
@@ -54,6 +56,7 @@ func (v *View) Next(state *meta.State, c meta.Change) *View {
 			b.readCluster()
 		}
 	}
+
 	if nodes {
 		b.readNodes()
 	}
@@ -127,7 +130,9 @@ func (b *builder) readCluster() {
 	if _, ok := b.read(levelKey, &level); !ok {
 		level = levelRecord{}
 	}
-	b.level, b.settings = level, parseSettings(b.readSet(serverConfigKey))
+	b.level = level
+	b.settings = parseSettings(b.readSet(serverConfigKey))
+
 	b.stated = nil
 	b.state.Range(SettingsPrefix, func(it meta.Item) bool {
 		var set map[string]string
@@ -161,6 +166,7 @@ func (b *builder) readNode(id int32) {
 	if !ok {
 		return
 	}
+
 	n := &Node{ID: id, Epoch: int64(epoch), Directory: r.Directory, Incarnation: r.Incarnation, Peer: r.Peer,
 		Rack: r.Rack, Listeners: r.Listeners, record: r, cut: make(map[TP]bool, len(r.Cut))}
 	n.Lineage = cmp.Or(r.Lineage, n.Epoch)
@@ -169,9 +175,11 @@ func (b *builder) readNode(id int32) {
 			n.cut[tp] = true
 		}
 	}
+
 	var live epochRecord
 	if rev, ok := b.read(nodeKey(livePrefix, id), &live); ok && live.NodeEpoch == n.Epoch {
-		n.Live, n.liveRev, n.Demoted = true, rev, live.Demoted
+		n.Live, n.liveRev = true, rev
+		n.Demoted = live.Demoted
 	}
 	_, n.Draining = b.state.Get(nodeKey(drainPrefix, id))
 	b.nodes = append(b.nodes, n)
@@ -191,6 +199,7 @@ func (b *builder) own(t *Topic) *Topic {
 	if t != b.old.TopicByID(t.ID) {
 		return t
 	}
+
 	clone := *t
 	clone.Partitions = slices.Clone(t.Partitions)
 	b.topicsOf(t.ID)[t.ID] = &clone
@@ -215,6 +224,7 @@ func (b *builder) readTopic(name string, old *Topic) {
 	if !b.valid(it.Key, err) {
 		return
 	}
+
 	set := b.readSet(configPrefix + name)
 	t := &Topic{Name: name, ID: id, Internal: r.Internal, Deleting: r.State == "deleting", rev: it.Rev,
 		settings: parseSettings(set), ids: parseIDs(set), protected: protect.On(set)}
@@ -228,6 +238,7 @@ func (b *builder) readTopic(name string, old *Topic) {
 			t.Partitions[n] = b.readPartition(TP{Topic: id, Partition: n})
 		}
 	}
+
 	b.names = owned(b.names, &b.ownNames)
 	b.names[name] = id
 	b.topicsOf(id)[id] = t
@@ -242,6 +253,7 @@ func (b *builder) readPartition(tp TP) *Partition {
 	if !b.valid(it.Key, err) {
 		return nil
 	}
+
 	return &Partition{TP: tp, Rev: it.Rev, Replicas: r.Replicas, ISR: r.ISR, Leader: b.leaderOf(&r),
 		LeaderEpoch: r.LeaderEpoch, LeaderNodeEpoch: r.LeaderNodeEpoch, Floor: r.Floor, Recovering: r.Recovering,
 		Damaged: r.Damaged, Origin: r.Origin, Adding: r.Adding, Removing: r.Removing, record: r}
@@ -257,6 +269,7 @@ func (b *builder) reviseLeaders() {
 			revised = append(revised, &clone)
 		}
 	}
+
 	for _, p := range revised {
 		b.own(b.TopicByID(p.TP.Topic)).Partitions[p.TP.Partition] = p
 	}

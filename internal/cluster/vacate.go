@@ -44,6 +44,7 @@ func (v *View) CheckVacate(id int32) error {
 	if rest == 0 {
 		return fmt.Errorf("%w: node %d is the last one", ErrNoRoom, id)
 	}
+
 	for _, t := range v.sortedTopics() {
 		for _, p := range t.Partitions {
 			switch {
@@ -55,7 +56,7 @@ func (v *View) CheckVacate(id int32) error {
 				return fmt.Errorf("%w: node %d is down, and has the only replica of partition %d of topic %q; start the node. "+
 					"If its disk is lost, it needs a successor; run: sekali cluster replace %[2]d",
 					ErrLastCopy, id, p.TP.Partition, t.Name)
-			case len(p.ISR) == 0 || v.Stranded(p) && !v.Live(p.Ahead()): // it could never move
+			case len(p.ISR) == 0, v.Stranded(p) && !v.Live(p.Ahead()): // it could never move
 				return fmt.Errorf("%w: partition %d of topic %q is offline, and no in-sync copy is left; run: %s",
 					ErrLastCopy, p.TP.Partition, t.Name, ElectStaleCommand(t.Name, p.TP.Partition))
 			case !v.Live(id) && len(except(p.ISR, id)) == 0:
@@ -81,6 +82,7 @@ func (y policy) markVacating(v *View, id int32) (*change, error) {
 	if err := v.CheckVacate(id); err != nil || v.Vacating(id) {
 		return nil, err
 	}
+
 	var others []string // two nodes that are emptied at once must not count on each other
 	for _, other := range except(members, id) {
 		others = append(others, vacateKey(other))
@@ -100,6 +102,7 @@ func (y policy) vacate(v *View) (changes []*change) {
 	if len(leaving) == 0 {
 		return nil
 	}
+
 	hosts, free := y.hosts(v), vacateMoves
 	for p := range v.Partitions() {
 		free -= one(p.Leader != NoNode && len(among(p.Removing, leaving)) > 0)
@@ -107,11 +110,13 @@ func (y policy) vacate(v *View) (changes []*change) {
 	if free <= 0 || len(hosts) == 0 {
 		return nil
 	}
+
 	l := newLayout(v, slices.DeleteFunc(slices.Clone(hosts), func(id int32) bool { return !v.eligible(id) }))
 	for _, r := range l.rows {
 		if len(changes) == free {
 			break
 		}
+
 		factor := len(r.replicas)
 		if r.topic.Internal {
 			factor = min(factor, len(hosts))
@@ -119,9 +124,11 @@ func (y policy) vacate(v *View) (changes []*change) {
 		if r.unit[0].Leader == NoNode || len(among(r.replicas, leaving)) == 0 {
 			continue
 		}
-		if l.resize(r, factor, leaving); len(r.replicas) < factor {
+		l.resize(r, factor, leaving)
+		if len(r.replicas) < factor {
 			continue // until another node is up
 		}
+
 		s := y.settingsOf(v, r.topic.settings)
 		c, _ := r.unit.decide(v, func(v *View, p *Partition) (*change, error) { return reassign(v, p, r.replicas, s) })
 		if c != nil { // otherwise a later view may allow it

@@ -227,11 +227,13 @@ func (v *View) Diff(old *View) []TP {
 	if old == nil {
 		old = &View{}
 	}
+
 	var changed []TP
 	for i, b := range v.buckets {
 		if b == old.buckets[i] {
 			continue
 		}
+
 		now, before := b.all(), old.buckets[i].all()
 		for id, t := range now {
 			if t != before[id] {
@@ -252,6 +254,7 @@ func diffTopic(changed []TP, t, other *Topic) []TP {
 	if other != nil {
 		count = max(count, len(other.Partitions))
 	}
+
 	for n := range int32(count) {
 		if t.partition(n) != other.partition(n) {
 			changed = append(changed, TP{Topic: t.ID, Partition: n})
@@ -278,11 +281,13 @@ func (v *View) Census() Census {
 	for _, n := range v.nodes {
 		c.LiveNodes += one(n.Live)
 	}
+
 	for p := range v.Partitions() {
 		live := 0
 		for _, id := range p.ISR {
 			live += one(v.Live(id))
 		}
+
 		c.Partitions++
 		c.Offline += one(p.Leader == NoNode)
 		c.UnderReplicated += one(live < p.Factor())

@@ -47,6 +47,7 @@ func (w *writer) commit(ctx context.Context, changes []*change) (result, error) 
 		for ; n < len(changes) && ops+len(changes[n].ops) <= opsMax; n++ {
 			ops += len(changes[n].ops)
 		}
+
 		if err := w.commitBatch(ctx, changes[:n], 0, &res); err != nil {
 			return res, err
 		}
@@ -61,11 +62,13 @@ func (w *writer) commitBatch(ctx context.Context, batch []*change, rejections in
 	if len(batch) == 0 {
 		return nil
 	}
+
 	out, err := w.attempt(ctx, batch)
 	if err != nil {
 		return err
 	}
 	res.rev = max(res.rev, out.Rev)
+
 	if out.Applied {
 		w.counters.writes.Add(1)
 		res.applied += len(batch)
@@ -75,11 +78,13 @@ func (w *writer) commitBatch(ctx context.Context, batch []*change, rejections in
 		}
 		return nil
 	}
+
 	w.counters.conflicts.Add(1)
 	rest := stillValid(batch, out.Now)
 	if len(rest) == len(batch) {
 		return nil // a condition failed and holds again: the next view decides
 	}
+
 	half := len(rest)
 	if rejections > 0 && half > 0 && rest[0].ops[0].Value != nil { // a fence is not parted from its elections
 		half /= 2
@@ -122,15 +127,18 @@ func (w *writer) attempt(parent context.Context, batch []*change) (meta.Outcome,
 	limit := max(w.limit, attemptMin)
 	ctx, cancel := clock.WithTimeout(parent, w.clock, limit)
 	defer cancel()
+
 	out, err := w.store.Txn(ctx, conds, ops)
 	w.limit = 0
 	if err == nil {
 		return out, nil
 	}
+
 	w.counters.retries.Add(1)
 	if errors.Is(err, meta.ErrUnknown) {
 		w.remember(batch)
 	}
+
 	if parent.Err() != nil {
 		return out, parent.Err()
 	}
@@ -161,6 +169,7 @@ func (w *writer) resolve(v *View) {
 		if it.Rev == c.conds[0].Rev {
 			continue
 		}
+
 		delete(w.unsure, key)
 		if bytes.Equal(it.Value, c.ops[0].Value) {
 			w.applied(c)
