@@ -22,6 +22,7 @@ func (s *Service) Losses(partition string, accept bool) (all []status.Loss, err 
 		if partition != "" && partition != name {
 			continue
 		}
+
 		obstacle := cmp.Or(decidingObstacle(p), tierObstacle(v, p), s.spaceObstacle(p))
 		for _, l := range p.Losses() {
 			loss := status.Loss{Partition: name, First: l.First, Last: l.Next - 1, Bytes: l.Bytes, Kept: obstacle}
@@ -33,13 +34,15 @@ func (s *Service) Losses(partition string, accept bool) (all []status.Loss, err 
 			case accept && obstacle == "":
 				ctx, done := s.bounded()
 				err := s.cfg.Agent.AcceptLoss(ctx, p.TP, l)
-				if done(); err != nil {
+				done()
+				if err != nil {
 					return all, err
 				}
 			}
 			all = append(all, loss)
 		}
 	}
+
 	slices.SortFunc(all, func(a, b status.Loss) int {
 		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.First, b.First))
 	})
@@ -64,10 +67,12 @@ func tierObstacle(v *cluster.View, p *cluster.Partition) string {
 	if !tiered {
 		return ""
 	}
+
 	key, err := tierformat.DecodeKey(item.Value)
 	if err != nil {
 		return err.Error()
 	}
+
 	for _, l := range p.Losses() {
 		if from, to := max(l.First, key.Start), min(l.Next, key.End); from < to && !l.Accepted {
 			return "the bucket has the records at " + offsets(from, to) + ": lower local.retention.ms until they have left " +
@@ -110,15 +115,18 @@ func (a *attempt) closeToSkip(accepted []*segment.DamageError) error {
 		a.conclude(Stuck, "an accepted loss is not skipped in "+c.Files.Dir, obstacle)
 		return nil
 	}
+
 	for _, e := range accepted {
 		if err := c.MayRewrite(e.First); err != nil {
 			return err
 		}
 	}
+
 	known := len(c.Log.Damage())
 	if err := cmp.Or(c.Log.Scrub(func(int64) bool { return a.ctx.Err() == nil }), a.ctx.Err()); err != nil {
 		return err
 	}
+
 	if len(c.Log.Damage()) <= known {
 		if err := c.Close(accepted[0]); err != nil {
 			return err

@@ -18,10 +18,12 @@ func (s *Service) DiffersInEpoch(tp peer.TP, leader int32, log *plog.Log, offset
 	if !s.Enabled() {
 		return false, nil
 	}
+
 	own, ok := plog.IdentifyBatch(log, offset, true)
 	if !ok || own.First != offset || own.Next != log.Offsets().High {
 		return false, nil
 	}
+
 	if offset > log.DenseFrom() {
 		before, ok := s.ask(leader, tp, offset-1, offset)
 		if !ok {
@@ -31,6 +33,7 @@ func (s *Service) DiffersInEpoch(tp peer.TP, leader int32, log *plog.Log, offset
 			return false, nil
 		}
 	}
+
 	p, ok := s.ask(leader, tp, own.First, own.Next)
 	if !ok {
 		return false, errNotCompared
@@ -49,6 +52,7 @@ func (s *Service) DoubtLastEpoch(place store.TP, log *plog.Log) error {
 	if c.Log != log {
 		return store.ErrReplaced
 	}
+
 	at := log.Offsets()
 	return c.Close(&plog.CorruptError{
 		Dir: c.Files.Dir, Path: c.Files.Dir, End: at.End - 1, Mark: at.High, Err: plog.ErrEpochInDoubt,

@@ -32,6 +32,7 @@ func (s *Service) Broke(node int32, gone bool) {
 	if gone {
 		return
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.up[node] = false
@@ -53,11 +54,13 @@ func (s *Service) Receive(from int32, m *peer.Replication) {
 	defer m.Done()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, r := range m.RangeResponses {
 		r.Data = bytes.Clone(r.Data)
 		s.received.Add(int64(len(r.Data)))
 		s.finish(from, r)
 	}
+
 	for _, r := range m.RangeRequests {
 		if s.ctx.Err() == nil {
 			s.running.Go(func() { s.work(s.serving, func() { s.serve(from, r) }) })
@@ -79,6 +82,7 @@ func (s *Service) request(node int32, r peer.RangeRequest) peer.RangeResponse {
 	if node == s.cfg.ID {
 		return s.respond(r)
 	}
+
 	c := call{node, make(chan peer.RangeResponse, 1)}
 	s.mu.Lock()
 	s.sessions++
@@ -90,8 +94,10 @@ func (s *Service) request(node int32, r peer.RangeRequest) peer.RangeResponse {
 	if !up {
 		return peer.RangeResponse{Failed: true}
 	}
+
 	r.Session = session
 	s.cfg.Net.Send(node, &peer.Replication{RangeRequests: []peer.RangeRequest{r}})
+
 	ctx, done := s.bounded()
 	defer done()
 	select {
@@ -139,17 +145,24 @@ func (s *Service) read(r peer.RangeRequest) (p patch.Piece, err error) {
 	if err != nil {
 		return p, err
 	}
-	if p, err = c.Files.Read(r.First, r.Next, pieceBytes); len(p.Data) == 0 && c.Log != nil {
-		readable(c.Log, r.First)                 // this copy may not know of its own damage
-		if err = c.Log.SyncFiles(); err == nil { // the latest batches may be in memory only
+
+	p, err = c.Files.Read(r.First, r.Next, pieceBytes)
+	if len(p.Data) == 0 && c.Log != nil {
+		readable(c.Log, r.First) // this copy may not know of its own damage
+		err = c.Log.SyncFiles()  // the latest batches may be in memory only
+		if err == nil {
 			p, err = c.Files.Read(r.First, r.Next, pieceBytes)
 		}
 	}
+
 	if c.Log == nil && !c.Files.Undecided && len(p.Data) == 0 && p.Resumes == 0 {
 		p.Unsure = true // no recovery has reached its end
 	}
-	p.Ends = p.Ends || c.Log == nil && s.discards(r.TP, r.First)
+	if !p.Ends && c.Log == nil {
+		p.Ends = s.discards(r.TP, r.First)
+	}
 	p.Shortened = p.Shortened || c.Shortened() || s.cfg.Receipts.Misses(r.TP, c.Log)
+
 	if !c.Current() {
 		err = errors.Join(err, store.ErrReplaced)
 	}

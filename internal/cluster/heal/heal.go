@@ -139,16 +139,22 @@ func (s *Service) Verdict(place store.TP) Verdict {
 	if s == nil {
 		return Replace
 	}
+
 	tp := peer.TP{Topic: place.ID, Partition: place.Partition}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	j := s.jobs[tp]
 	if j == nil {
 		j = &job{Service: s, tp: tp, place: place, text: "the copy is damaged", known: map[int64]int64{}}
-		if c := j.damagedCopy(); !s.Enabled() || c != nil && !healable(c) {
+		c := j.damagedCopy()
+		beyondHealing := c != nil && !healable(c)
+		if !s.Enabled() || beyondHealing {
 			j.verdict = Replace
 		}
-		if s.jobs[tp] = j; s.ctx.Err() == nil {
+
+		s.jobs[tp] = j
+		if s.ctx.Err() == nil {
 			s.running.Go(j.run)
 		}
 	}
@@ -165,8 +171,10 @@ func (s *Service) sweep() {
 	if !s.Enabled() {
 		return
 	}
+
 	ctx, done := s.bounded()
 	defer done()
+
 	v, budget := s.cfg.View(), int64(sweepBytes)
 	for p := range v.Partitions() {
 		marked := slices.Contains(p.Damaged, s.cfg.ID) && p.InISR(s.cfg.ID)
@@ -177,11 +185,16 @@ func (s *Service) sweep() {
 		if err != nil || l.Err() != nil {
 			continue
 		}
+
 		for _, loss := range p.Losses() {
-			if start := l.Offsets().Start; loss.Next <= start || readable(l, max(loss.First, start)) && !loss.Accepted {
+			start := l.Offsets().Start
+			deleted := loss.Next <= start
+			turnedUp := !deleted && readable(l, max(loss.First, start)) && !loss.Accepted
+			if deleted || turnedUp {
 				_ = s.cfg.Agent.UnlistLoss(ctx, p.TP, loss)
 			}
 		}
+
 		if marked && !l.Damaged() && budget > 0 { // the mark does not say where, and a reopened log does not know
 			_ = l.Scrub(func(n int64) bool { // after an error the bytes stay unverified
 				budget -= n
@@ -203,7 +216,10 @@ func readable(l *plog.Log, offset int64) bool {
 
 // healable reports whether the fault of a copy is one of its batches.
 func healable(c *store.Copy) bool {
-	return c.Fault == nil || patch.Concerns(c.Fault) && !errors.Is(c.Fault, store.ErrMissing)
+	if c.Fault == nil {
+		return true
+	}
+	return patch.Concerns(c.Fault) && !errors.Is(c.Fault, store.ErrMissing)
 }
 
 // Stats counts what a node has healed since its start.
@@ -234,11 +250,13 @@ func (s *Service) Findings() (all []status.Finding) {
 	v := s.cfg.View()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for p := range v.Partitions() {
 		add := func(f status.Finding) {
 			f.Partition = placeOf(v, p.TP).String()
 			all = append(all, f)
 		}
+
 		for _, l := range p.Losses() {
 			help := "to see what skipping it would do, run: sekali cluster accept-loss"
 			if l.Deciding {
@@ -248,12 +266,14 @@ func (s *Service) Findings() (all []status.Finding) {
 				add(status.Finding{Kind: status.KindLost, Text: "no replica can read " + offsets(l.First, l.Next), Help: help})
 			}
 		}
+
 		if j := s.jobs[p.TP]; j != nil {
 			add(status.Finding{Kind: status.KindDamaged, Text: j.text, Help: j.help})
 		} else if slices.Contains(p.Damaged, s.cfg.ID) && p.InISR(s.cfg.ID) {
 			add(status.Finding{Kind: status.KindDamaged, Text: "the copy was found damaged and is not verified since"})
 		}
 	}
+
 	slices.SortStableFunc(all, func(a, b status.Finding) int { return strings.Compare(a.Partition, b.Partition) })
 	return append(all, s.history...)
 }

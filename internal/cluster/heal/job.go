@@ -34,7 +34,7 @@ type job struct {
 	tp    peer.TP
 	place store.TP
 
-	verdict    Verdict // these four under Service.mu
+	verdict    Verdict // verdict, text, help and cut are under Service.mu
 	text, help string
 	cut        *int64 // see attempt.pendingCut
 
@@ -72,23 +72,28 @@ func (j *job) run() {
 	case <-j.started:
 	case <-j.ctx.Done():
 	}
+
 	j.repeats, j.restored = map[int64]int{}, map[int64]restoredRange{}
 	began, pause := j.cfg.Clock.Mono(), retryMin
 	for j.ctx.Err() == nil {
-		before, a := j.situation(), attempt{job: j}
-		if j.work(j.healing, a.run); j.whole() {
+		before := j.situation()
+		a := attempt{job: j}
+		j.work(j.healing, a.run)
+		if j.whole() {
 			if a.progress {
 				j.reportFronts()
 			}
 			j.end(a.progress)
 			return
 		}
+
 		j.mu.Lock()
 		j.cut = a.pendingCut
 		j.mu.Unlock()
 		if a.progress {
 			continue
 		}
+
 		if a.waits {
 			pause = retryMin // a node that was not ready to respond gives no sign when it is
 		}
@@ -96,6 +101,7 @@ func (j *job) run() {
 			a.outcome = Healing // just after a start, the links to the silent replicas may still come up
 		}
 		j.publish(&a)
+
 		for waited := time.Duration(0); j.sleep(lookEvery) && waited < pause && j.situation() == before; {
 			waited += lookEvery
 		}
@@ -112,9 +118,11 @@ type situation struct {
 }
 
 func (j *job) situation() (s situation) {
-	if s.log, _ = j.cfg.Store.Partition(j.place); s.log != nil {
+	s.log, _ = j.cfg.Store.Partition(j.place)
+	if s.log != nil {
 		s.serves, s.damages = s.log.Err() == nil, len(s.log.Damage())
 	}
+
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	s.key, s.links = j.cfg.View().Partition(j.tp), j.links
@@ -124,10 +132,12 @@ func (j *job) situation() (s situation) {
 func (j *job) publish(a *attempt) {
 	j.mu.Lock()
 	news := j.verdict != a.outcome
-	if j.verdict = a.outcome; a.what != "" {
+	j.verdict = a.outcome
+	if a.what != "" {
 		j.text, j.help = a.what, a.advice
 	}
 	j.mu.Unlock()
+
 	if news {
 		j.cfg.Log.Warn("replica cannot be healed now", "partition", j.place.String(), "reason", a.what, "help", a.advice)
 		j.changed([]store.TP{j.place})
@@ -139,6 +149,7 @@ func (j *job) end(progress bool) {
 	if !progress {
 		j.sleep(lookEvery)
 	}
+
 	j.mu.Lock()
 	delete(j.jobs, j.tp)
 	j.mu.Unlock()
@@ -167,7 +178,8 @@ type attempt struct {
 // replica could send an image either.
 func (a *attempt) conclude(v Verdict, what, advice string) {
 	if a.outcome != Stuck {
-		a.outcome, a.what, a.advice = v, what, advice
+		a.outcome = v
+		a.what, a.advice = what, advice
 	}
 }
 
@@ -181,9 +193,12 @@ func (a *attempt) awaitSilent(what string) {
 }
 
 func (a *attempt) run() {
-	if a.key, a.copy = a.cfg.View().Partition(a.tp), a.damagedCopy(); a.key == nil || a.copy == nil {
+	a.key = a.cfg.View().Partition(a.tp)
+	a.copy = a.damagedCopy()
+	if a.key == nil || a.copy == nil {
 		return
 	}
+
 	var err error
 	switch c := a.copy; {
 	case !a.Enabled() || !healable(c): // it is replaced below
@@ -195,6 +210,7 @@ func (a *attempt) run() {
 	default:
 		err = a.healOpen()
 	}
+
 	switch {
 	case errors.Is(err, errMoved), errors.Is(err, store.ErrReplaced), errors.Is(err, plog.ErrNotDamaged):
 		// The copy has changed under this attempt, which therefore says nothing about it.
@@ -230,6 +246,7 @@ func (a *attempt) healOpen() error {
 			return err
 		}
 	}
+
 	if len(a.accepted) > 0 && a.outcome == Healing { // with another gap left, the log would not open again
 		return a.closeToSkip(a.accepted)
 	}
@@ -244,6 +261,7 @@ func (a *attempt) healClosed() error {
 	if c.Files.Undecided {
 		return a.healRecent()
 	}
+
 	gaps, err := c.Files.Survey(c.Fault)
 	// Backwards: skipping a loss removes the index, without which only the last of several close gaps is found exactly.
 	for i := len(gaps) - 1; i >= 0 && err == nil; i-- {
@@ -254,16 +272,22 @@ func (a *attempt) healClosed() error {
 		}
 		if g.Short {
 			var restored bool
-			if restored, err = a.restoreTail(g); !restored {
+			restored, err = a.restoreTail(g)
+			if !restored {
 				continue
 			}
 		}
-		if err = a.fill(g); err == nil && g.Loose() { // leftover bytes would read as damage
-			if err = c.Change(func() error { return c.Files.Trim(g) }); err == nil {
-				a.progress, err = true, errMoved
+
+		err = a.fill(g)
+		if err == nil && g.Loose() { // leftover bytes would read as damage
+			err = c.Change(func() error { return c.Files.Trim(g) })
+			if err == nil {
+				a.progress = true
+				err = errMoved
 			}
 		}
 	}
+
 	if a.progress {
 		_ = a.cfg.Store.Reopen(a.place) // the next attempt starts from its error
 	}
@@ -290,11 +314,13 @@ func (a *attempt) fill(g *patch.Gap) error {
 		a.cfg.Log.Warn("replica is damaged; asking the other replicas for the range", "partition", a.place.String(),
 			"first", g.First, "last", g.Next-1, "file", a.copy.Files.Path(g))
 	}
+
 	for !g.Closed() && a.ctx.Err() == nil {
 		o, err := a.gather(g)
 		if err != nil {
 			return err
 		}
+
 		loss, listed := a.key.LossAt(g.First)
 		switch {
 		case a.repeats[g.First] >= repeatsMax:
@@ -344,16 +370,19 @@ type offer struct {
 func (a *attempt) gather(g *patch.Gap) (o offer, err error) {
 	o.resumes, o.lostTo = g.Next, g.Next
 	for _, o.from = range a.sources() {
-		if err = a.consult(g, &o); err != nil || o.data != nil {
+		err = a.consult(g, &o)
+		if err != nil || o.data != nil {
 			return o, err
 		}
 	}
 	if g.Recent && (g.Torn || o.witnessed) {
 		return o, nil // its own bytes need not have been a batch
 	}
+
 	// Repairing a batch from its own bytes is the last resort, so it waits for every replica that may have the original.
 	// If only the leader epoch is in doubt, one response without a contradiction is enough.
-	if !o.differs && (len(a.silent) == 0 || g.Doubt && o.heard > 0) {
+	epochUncontested := g.Doubt && o.heard > 0
+	if !o.differs && (len(a.silent) == 0 || epochUncontested) {
 		o.from = a.cfg.ID
 		o.data, err = a.copy.Files.Own(g, a.key.LeaderEpoch)
 	}
@@ -378,34 +407,52 @@ func (a *attempt) consult(g *patch.Gap, o *offer) error {
 		if ok && g.NeedsBorders(&p) {
 			p, ok = a.askWithBorders(o.from, g)
 		}
+
 		data, seen, err := a.copy.Files.Fit(g, p, a.key.Recovering)
-		if o.data = data; err != nil || data != nil {
+		o.data = data
+		if err != nil || data != nil {
 			return err
 		}
 		if p.Unsure && p.Ends { // no healing will show where that copy ended
 			p.Unsure, p.Resumes = false, g.Next
 		}
+
 		// An ISR member's response can get a recent gap cut. It counts only if that member knows where its copy ends,
 		// and the view has its present start, which tells whether the copy is suspect.
-		if !ok || g.Recent && (p.Unsure || !a.registered(o.from, p.NodeEpoch)) && a.key.InISR(o.from) {
+		premature := g.Recent && (p.Unsure || !a.registered(o.from, p.NodeEpoch)) && a.key.InISR(o.from)
+		if !ok || premature {
 			a.silent = append(a.silent, o.from)
 			return nil
 		}
+
 		if p.Resumes > g.First && !p.Ends { // it is damaged here too, but perhaps for fewer offsets
 			o.resumes = min(o.resumes, p.Resumes)
 		} else if p.Resumes > g.First && p.Keeps {
 			o.lostTo = min(o.lostTo, p.Resumes)
 		}
+
 		_, listed := a.key.LossAt(first) // the other node may have seen it accepted already
 		skipped := seen > 0 && listed && batch.View(p.Data).GivenUp()
 		// An ISR member had all that was acknowledged, so it shows what belongs here, unless it has skipped the loss.
 		if p.Resumes == 0 && !skipped && a.key.InISR(o.from) {
-			o.witnessed, o.settled = true, o.settled || !p.Keeps && !p.Ends
+			o.witnessed = true
+			if !p.Keeps && !p.Ends {
+				o.settled = true
+			}
 			o.credible = o.credible || !a.cfg.View().Suspect(a.key, o.from, p.Shortened)
 		}
-		o.kept = o.kept || p.Keeps && !p.Ends && a.key.InISR(o.from)
-		o.differs = o.differs || p.Deleted || seen > 0 && !skipped
-		o.forked = o.forked || seen > 0 && first >= p.Dense && !g.Sparse() && !batch.View(p.Data).GivenUp()
+		if p.Keeps && !p.Ends && a.key.InISR(o.from) {
+			o.kept = true
+		}
+
+		hasOthers := seen > 0 && !skipped
+		if p.Deleted || hasOthers {
+			o.differs = true
+		}
+		if seen > 0 && first >= p.Dense && !g.Sparse() && !batch.View(p.Data).GivenUp() {
+			o.forked = true
+		}
+
 		if !g.Sparse() || seen <= first || seen >= g.Next { // only after compaction can a later batch fit
 			o.heard++
 			return nil
@@ -421,6 +468,7 @@ func (a *attempt) write(g *patch.Gap, o *offer) (err error) {
 			return err
 		}
 	}
+
 	first, write := g.First, func() error { return c.Files.Write(g, o.data) }
 	if c.Log != nil {
 		err = c.Log.Restore(a.stretch, write)
@@ -430,7 +478,9 @@ func (a *attempt) write(g *patch.Gap, o *offer) (err error) {
 	if err != nil {
 		return err
 	}
-	if a.repeats[first]++; g.Closed() && g.Torn {
+
+	a.repeats[first]++
+	if g.Closed() && g.Torn {
 		a.cfg.Log.Info("torn range was completed", "partition", a.place.String(), "last", g.Next-1, "from", o.from)
 	} else if !g.Torn {
 		a.restored[g.Next] = restoredRange{a.known[g.Next], g.First, c.Files.Path(g), o.from}
@@ -447,6 +497,7 @@ func (a *attempt) giveUp(g *patch.Gap, loss cluster.Loss) error {
 	if err := c.Change(func() error { return c.Files.GiveUp(g, loss.Next, loss.Epoch) }); err != nil {
 		return err
 	}
+
 	a.repeats[first]++
 	a.known[g.Next] = g.First
 	delete(a.restored, g.Next)
@@ -488,6 +539,7 @@ func (a *attempt) list(g *patch.Gap, next int64) error {
 	if err != nil {
 		return err
 	}
+
 	a.cfg.Log.Error("no replica can read these offsets; see sekali cluster status", "partition", a.place.String(),
 		"first", g.First, "last", next-1)
 	ctx, done := a.bounded()

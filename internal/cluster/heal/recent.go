@@ -26,6 +26,7 @@ func (a *attempt) healRecent() error {
 		a.progress = err == nil
 		clear(a.known)
 	}
+
 	if a.progress {
 		_ = a.cfg.Store.Reopen(a.place) // the next attempt starts from its error
 	}
@@ -38,6 +39,7 @@ func (a *attempt) fillRecent() error {
 	if !ok {
 		return errCut
 	}
+
 	gaps, err := c.Files.RecentGaps(cause.End)
 	if err != nil {
 		return err
@@ -45,11 +47,13 @@ func (a *attempt) fillRecent() error {
 	if len(gaps) == 0 || !a.cfg.View().Shares(a.cfg.ID, a.tp) {
 		return a.cutFrom(cause.End, false)
 	}
+
 	if last := gaps[len(gaps)-1]; last.Last() && last.Torn { // more batches may have followed the torn one
 		if err := c.MarkShortened(); err != nil {
 			return err
 		}
 	}
+
 	for _, g := range gaps {
 		err := a.fill(g)
 		if g.Torn && space.DiskFull(err) {
@@ -75,13 +79,17 @@ func (a *attempt) judgeRecent(g *patch.Gap, o *offer, listed bool) error {
 		a.waits = true
 		return nil
 	}
+
 	absent := slices.ContainsFunc(a.silent, func(id int32) bool {
 		unreadable := a.cfg.View().Live(id) && slices.Contains(a.key.Damaged, id) // until a leader seeds it
-		return a.key.InISR(id) || !o.credible && !a.key.Recovering && !unreadable
+		mayKnowMore := !o.credible && !a.key.Recovering && !unreadable
+		return a.key.InISR(id) || mayKnowMore
 	})
 	overdue := a.cfg.Agent.Overdue(a.key, a.silent) && a.cfg.Receipts.End(a.tp) <= g.First
+	shown := o.settled || (o.witnessed && g.Torn) // a member shows that the gap was not acknowledged
+
 	switch {
-	case (o.settled || o.witnessed && g.Torn) && (o.credible || !absent || overdue):
+	case shown && (o.credible || !absent || overdue):
 		// Only a power cut is expected to tear the same write everywhere.
 		return a.cutFrom(g.First, !o.credible && !a.cfg.View().Suspect(a.key, a.cfg.ID, false))
 	case absent, len(a.silent) > 0 && !g.Torn:
@@ -108,7 +116,8 @@ func (a *attempt) registered(node int32, epoch int64) bool {
 // postponeCut keeps a copy closed that is going to end at a gap. Once cut, it would pass for evidence that the later
 // batches of other members were never acknowledged.
 func (a *attempt) postponeCut(g *patch.Gap) {
-	a.waits, a.pendingCut = true, new(g.First)
+	a.waits = true
+	a.pendingCut = new(g.First)
 	a.conclude(Healing, a.describe(g), "waiting for the replica that has the later records; see "+
 		"\"Damaged records\" in docs/cluster-operations.md")
 }
@@ -118,8 +127,13 @@ func (a *attempt) postponeCut(g *patch.Gap) {
 func (s *Service) discards(tp peer.TP, offset int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	j := s.jobs[tp]
-	return j != nil && (j.verdict == Replace || j.cut != nil && *j.cut <= offset)
+	if j == nil {
+		return false
+	}
+	cuts := j.cut != nil && *j.cut <= offset
+	return j.verdict == Replace || cuts
 }
 
 // cutFrom reports a cut, and returns errCut. everywhere says that no other member keeps the offset.
@@ -143,6 +157,7 @@ func (a *attempt) askWithBorders(node int32, g *patch.Gap) (patch.Piece, bool) {
 		}
 		return p
 	}
+
 	borders := func() patch.Borders {
 		before := ask(g.First-1, g.First)
 		damagedBefore = len(before.Data) == 0 && !before.Deleted
@@ -151,6 +166,7 @@ func (a *attempt) askWithBorders(node int32, g *patch.Gap) (patch.Piece, bool) {
 			return after.Epoch()
 		})}
 	}
+
 	first := borders()
 	p := ask(g.First, g.Next)
 	if borders() != first {

@@ -26,27 +26,36 @@ type tail struct {
 // lags behind what was acknowledged. So a copy that may lead next first takes the best tail of the other replicas.
 func (a *attempt) restoreTail(g *patch.Gap) (bool, error) {
 	key, self := a.key, a.cfg.ID
-	if !key.InISR(self) || key.Unclean() || key.Leader != self && key.Leader != cluster.NoNode {
+	otherLeads := key.Leader != self && key.Leader != cluster.NoNode
+	if !key.InISR(self) || key.Unclean() || otherLeads {
 		return true, nil
 	}
 	if err := a.copy.MarkShortened(); err != nil { // the replicas that respond may have lost their tails too
 		return false, err
 	}
-	best, reach, member := tail{end: g.Next, epoch: -1}, g.Next, false
+
+	best := tail{end: g.Next, epoch: -1}
+	reach := g.Next
+	member := false // an ISR member has responded with a tail whose epoch is known
 	for _, id := range a.sources() {
 		t, ok := a.tailOf(id, g.Next)
 		if !ok {
 			a.silent = append(a.silent, id)
 			continue
 		}
-		if t.epoch > best.epoch || t.epoch == best.epoch && t.end > best.end {
+
+		longer := t.epoch == best.epoch && t.end > best.end
+		if t.epoch > best.epoch || longer {
 			best = t
 		}
 		if t.reach > t.end {
 			reach = max(reach, t.reach)
 		}
-		member = member || key.InISR(id) && t.epoch >= 0
+		if key.InISR(id) && t.epoch >= 0 {
+			member = true
+		}
 	}
+
 	switch {
 	case len(a.silent) > 0 && !member:
 		a.awaitSilent(a.describe(g) + ", where the copy ends")
@@ -58,6 +67,7 @@ func (a *attempt) restoreTail(g *patch.Gap) (bool, error) {
 	case best.data == nil:
 		return true, nil
 	}
+
 	err := a.cfg.Store.MayGrow()
 	if err == nil {
 		err = a.copy.Change(func() error { return a.copy.Files.Extend(g, best.data) })
@@ -73,6 +83,7 @@ func (a *attempt) tailOf(node int32, mark int64) (tail, bool) {
 		p, ok := a.ask(node, a.tp, at, math.MaxInt64)
 		next := p.Resumes
 		t.reach = max(t.reach, p.High, p.Resumes)
+
 		for rest := p.Data; len(rest) > 0; {
 			v, more, err := batch.Next(rest)
 			if err == nil {
@@ -85,14 +96,18 @@ func (a *attempt) tailOf(node int32, mark int64) (tail, bool) {
 			if next > p.High && contradicts(a.key.History(), v) {
 				return t, true
 			}
-			switch t.reach = max(t.reach, next); {
+
+			t.reach = max(t.reach, next)
+			switch {
 			case v.LeaderEpoch() > a.key.LeaderEpoch:
 			case next == mark:
 				t.epoch = v.LeaderEpoch()
 			case v.BaseOffset() == t.end && t.end >= p.Dense && len(t.data) < tailBytesMax:
-				t.data, t.end, t.epoch = append(t.data, v...), next, v.LeaderEpoch()
+				t.data = append(t.data, v...)
+				t.end, t.epoch = next, v.LeaderEpoch()
 			}
 		}
+
 		if p.Deleted && at < mark {
 			next = mark
 		}
@@ -109,6 +124,7 @@ func contradicts(h cluster.History, v batch.View) bool {
 	if epoch >= h.Epoch || last < h.Start {
 		return false
 	}
+
 	i := slices.IndexFunc(h.Epochs, func(e peer.EpochEnd) bool { return last < e.End })
-	return i < 0 || epoch > h.Epochs[i].Epoch || i > 0 && epoch < h.Epochs[i].Epoch
+	return i < 0 || epoch > h.Epochs[i].Epoch || (i > 0 && epoch < h.Epochs[i].Epoch)
 }
