@@ -28,6 +28,7 @@ func (t *TCP) accept() {
 			}
 			continue
 		}
+
 		t.mu.Lock()
 		if len(t.strangers) == strangersMax {
 			_ = t.strangers[0].Close()
@@ -45,6 +46,7 @@ func (t *TCP) welcome(raw net.Conn) {
 	defer c.finish()
 	deadline := t.cfg.Clock.AfterFunc(helloTimeout, c.sock.abort)
 	defer deadline.Stop()
+
 	theirs, err := expect[*hello](c)
 	t.mu.Lock()
 	t.strangers = slices.DeleteFunc(t.strangers, func(s net.Conn) bool { return s == raw })
@@ -55,13 +57,16 @@ func (t *TCP) welcome(raw net.Conn) {
 		}
 		return
 	}
+
 	mine, r := t.hello(theirs.from), t.remote(theirs.from)
-	switch err = mine.match(theirs, hostOf(raw.RemoteAddr())); {
+	err = mine.match(theirs, hostOf(raw.RemoteAddr()))
+	switch {
 	case err != nil:
 		t.warn(Guest, err)
 		mine.verdict = rejected
 	case theirs.purpose == forGuest && t.serve.Load() != nil:
-		mine.verdict, r = accepted, &remote{id: Guest}
+		mine.verdict = accepted
+		r = &remote{id: Guest}
 	case r != nil:
 		mine.verdict = r.admit(theirs)
 	case slices.Contains(t.dir.Load().Removed, theirs.from) && !differ(mine.cluster, theirs.cluster):
@@ -69,9 +74,11 @@ func (t *TCP) welcome(raw net.Conn) {
 	default: // it may have joined since this node last heard of the cluster
 		mine.verdict = notReady
 	}
+
 	if c.write(mine) != nil || mine.verdict != accepted {
 		return
 	}
+
 	switch theirs.purpose {
 	case forCall, forGuest:
 		if request, err := expect[*call](c); err == nil && deadline.Stop() {
@@ -103,10 +110,12 @@ func (r *remote) admit(theirs *hello) verdict {
 	default:
 		return notReady
 	}
+
 	changes := r.changes.Load()
 	if r.known.Load() == theirs.incarnation {
 		return accepted
 	}
+
 	c, listed, err := r.dial(r.t.ctx, forProbe)
 	if err == nil {
 		c.finish()
@@ -120,6 +129,7 @@ func (r *remote) admit(theirs *hello) verdict {
 	case err != nil:
 		return notReady
 	}
+
 	r.meet(changes, theirs.incarnation)
 	return accepted
 }

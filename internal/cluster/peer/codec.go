@@ -55,6 +55,7 @@ func (c *codec) take(tag, form uint64) (number int64, value []byte, found bool) 
 		if key>>1 > tag {
 			break
 		}
+
 		u, m := binary.Uvarint(c.b[n:])
 		if m <= 0 {
 			c.fail()
@@ -68,6 +69,7 @@ func (c *codec) take(tag, form uint64) (number int64, value []byte, found bool) 
 			}
 			value, c.b = c.b[:u], c.b[u:]
 		}
+
 		if key>>1 == tag {
 			if key&1 != form {
 				c.fail()
@@ -87,8 +89,10 @@ func integer[T ~int32 | ~int64](c *codec, tag uint64, v *T) {
 		}
 		return
 	}
+
 	n, _, _ := c.take(tag, formNumber)
-	if *v = T(n); int64(*v) != n {
+	*v = T(n)
+	if int64(*v) != n {
 		c.fail()
 	}
 }
@@ -98,7 +102,8 @@ func (c *codec) flag(tag uint64, v *bool) {
 	if *v {
 		n = 1
 	}
-	if integer(c, tag, &n); c.decoding {
+	integer(c, tag, &n)
+	if c.decoding {
 		*v = n != 0
 	}
 }
@@ -123,6 +128,7 @@ func (c *codec) ids(tag uint64, v *[]int32) {
 		}
 		return
 	}
+
 	if n := c.count(tag, formNumber); n > 0 {
 		*v = make([]int32, n)
 		for i := range *v {
@@ -142,6 +148,7 @@ func (c *codec) address(tp *TP, epoch *int32, session *int64) {
 	} else {
 		c.fail()
 	}
+
 	integer(c, 2, epoch)
 	integer(c, 3, session)
 }
@@ -155,10 +162,13 @@ func (c *codec) count(tag, form uint64) int {
 		}
 		n++
 	}
-	if c.entries += n; c.bad || c.entries > EntriesMax {
+
+	c.entries += n
+	if c.bad || c.entries > EntriesMax {
 		c.fail()
 		return 0
 	}
+
 	c.b = rest
 	return n
 }
@@ -176,10 +186,12 @@ func list[T any, P interface {
 		}
 		return
 	}
+
 	n := c.count(tag, formBytes)
 	if n == 0 {
 		return
 	}
+
 	*v = make([]T, n)
 	for i := 0; i < n && !c.bad; i++ {
 		_, value, _ := c.take(tag, formBytes)
@@ -196,6 +208,7 @@ func (c *codec) payload(tag uint64, v *[]byte) {
 		c.attach(tag, *v)
 		return
 	}
+
 	_, value, found := c.take(tag, formBytes)
 	if !found {
 		return
@@ -204,6 +217,7 @@ func (c *codec) payload(tag uint64, v *[]byte) {
 		c.fail()
 		return
 	}
+
 	from := int64(binary.BigEndian.Uint32(value))
 	to := from + int64(binary.BigEndian.Uint32(value[4:]))
 	if to == from || to > int64(len(c.in)) {
@@ -219,8 +233,10 @@ func (c *codec) parts(tag uint64, v *[][]byte) {
 		c.attach(tag, *v...)
 		return
 	}
+
 	var joined []byte
-	if c.payload(tag, &joined); joined != nil {
+	c.payload(tag, &joined)
+	if joined != nil {
 		*v = [][]byte{joined}
 	}
 }
@@ -231,6 +247,7 @@ func (c *codec) attach(tag uint64, parts ...[]byte) {
 		c.out = append(c.out, p)
 		c.outBytes += int64(len(p))
 	}
+
 	if c.outBytes > from {
 		at := c.begin(tag)
 		c.b = binary.BigEndian.AppendUint32(c.b, uint32(from))

@@ -88,6 +88,7 @@ func (c *conn) close(why error) error {
 	}
 	why = c.err
 	c.mu.Unlock()
+
 	if first {
 		close(c.closed)
 		c.sock.abort()
@@ -110,6 +111,7 @@ func (c *conn) send(m Message, release func()) (kept bool) {
 		kept, err = c.enqueue(m, release)
 	}
 	c.mu.Unlock()
+
 	if err != nil {
 		_ = c.close(err)
 		return false
@@ -122,23 +124,29 @@ func (c *conn) enqueue(m Message, release func()) (kept bool, err error) {
 	if c.queued-c.giant > QueueMax {
 		return false, errBacklog
 	}
+
 	q := &c.queue
 	before := len(q.inline)
-	if q.inline, err = c.codec.encode(q.inline, m); err != nil {
+	q.inline, err = c.codec.encode(q.inline, m)
+	if err != nil {
 		return false, err
 	}
+
 	size := int64(len(q.inline)-before) + c.codec.outBytes
 	q.size += size
 	c.queued += size
 	c.giant = max(c.giant, size)
+
 	for _, p := range c.codec.out {
 		if len(p) <= inlineMax {
 			q.inline = append(q.inline, p...)
 		} else {
-			q.payloads, kept = append(q.payloads, insertion{len(q.inline), p}), true
+			q.payloads = append(q.payloads, insertion{len(q.inline), p})
+			kept = true
 		}
 	}
 	clear(c.codec.out)
+
 	if kept && release != nil {
 		q.releases = append(q.releases, release)
 	}
@@ -160,10 +168,12 @@ func (c *conn) run(clk clock.Clock, silence time.Duration, bulk bool, got func(M
 		c.sock.in = bufio.NewReaderSize(c.sock.Conn, readSize)
 		c.decoder.limits = linkLimits
 	}
+
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(c.writeQueued)
 	wg.Go(func() { c.watch(clk, silence) })
+
 	for {
 		m, err := c.decoder.next()
 		if err != nil {
@@ -205,10 +215,12 @@ func (c *conn) writeQueued() {
 		case <-c.wake:
 		case <-c.closed:
 		}
+
 		c.mu.Lock()
 		q, c.queue = c.queue, q
 		open = c.err == nil
 		c.mu.Unlock()
+
 		if open && q.size > 0 {
 			if err := c.writeAll(&q); err != nil {
 				_ = c.close(err)
@@ -217,6 +229,7 @@ func (c *conn) writeQueued() {
 				c.traffic.sent.Add(q.size)
 			}
 		}
+
 		c.mu.Lock()
 		c.queued -= q.size
 		c.giant = min(c.giant, c.queued)
@@ -230,8 +243,10 @@ func (c *conn) writeAll(q *queue) error {
 	put := func(b []byte) error {
 		for len(b) > 0 {
 			n, err := c.tls.Write(b[:min(len(b), room)])
-			if b, room = b[n:], room-n; err == nil && room == 0 {
-				room, err = writeSize, c.sock.flush()
+			b, room = b[n:], room-n
+			if err == nil && room == 0 {
+				room = writeSize
+				err = c.sock.flush()
 			}
 			if err != nil {
 				return err
@@ -239,6 +254,7 @@ func (c *conn) writeAll(q *queue) error {
 		}
 		return nil
 	}
+
 	for _, p := range q.payloads {
 		if err := put(q.inline[from:p.at]); err != nil {
 			return err
@@ -258,6 +274,7 @@ func (q *queue) reset() {
 	for _, release := range q.releases {
 		release()
 	}
+
 	clear(q.releases)
 	clear(q.payloads)
 	if cap(q.inline) > keepMax {

@@ -37,9 +37,11 @@ func (r *remote) keepDialed(why purpose, l lane) {
 	for r.ctx.Err() == nil {
 		changes, before := r.changes.Load(), r.known.Load()
 		c, theirs, err := r.dial(r.ctx, why)
-		if hangups++; !hungUp(err) {
+		hangups++
+		if !hungUp(err) {
 			hangups = 0
 		}
+
 		switch {
 		case err == nil:
 			r.meet(changes, theirs.incarnation)
@@ -54,10 +56,12 @@ func (r *remote) keepDialed(why purpose, l lane) {
 			hangups >= hangupsMax && !r.connected():
 			r.meet(changes, 0)
 		}
+
 		t.warn(r.id, err)
 		if errors.As(err, new(*net.DNSError)) && r.ctx.Err() == nil && t.due(warning{r.id, errLookup}) {
 			t.cfg.Logger.Warn(errLookup.Error(), "peer", r.id, "error", err)
 		}
+
 		if pause > 0 {
 			r.wait(l, pause)
 		}
@@ -85,16 +89,20 @@ func (r *remote) dial(ctx context.Context, why purpose) (*conn, *hello, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	c := r.t.wrap(raw, tls.Client)
 	ctx, cancel := clock.WithTimeout(ctx, r.t.cfg.Clock, helloTimeout)
 	defer cancel()
 	stop := context.AfterFunc(ctx, c.sock.abort)
+
 	mine := r.t.hello(r.id)
 	mine.purpose = why
 	var theirs *hello
-	if err = c.write(mine); err == nil {
+	err = c.write(mine)
+	if err == nil {
 		theirs, err = expect[*hello](c)
 	}
+
 	switch {
 	case !stop():
 		err = fmt.Errorf("the node at %s %w", r.addr(), ErrSilent)
@@ -116,6 +124,7 @@ func (r *remote) judge(mine, theirs *hello) error {
 	if err := mine.match(theirs, r.addr()); err != nil {
 		return err
 	}
+
 	switch theirs.verdict {
 	case accepted:
 		return nil
@@ -133,12 +142,14 @@ func (r *remote) connect(ctx context.Context) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	lookup, cancel := clock.WithTimeout(ctx, r.t.cfg.Clock, lookupTimeout)
 	ips, err := r.t.cfg.Names.Lookup(lookup, host)
 	cancel()
 	if err != nil {
 		return nil, err
 	}
+
 	// IPv4 first, as net.Listen chooses.
 	slices.SortStableFunc(ips, func(a, b net.IPAddr) int { return len(b.IP.To4()) - len(a.IP.To4()) })
 	for _, ip := range ips {
@@ -149,6 +160,7 @@ func (r *remote) connect(ctx context.Context) (net.Conn, error) {
 			failed = fmt.Errorf("no connection to %s within %v", r.addr(), connectTimeout)
 		}
 		cancel()
+
 		if failed == nil {
 			return raw, nil
 		}
@@ -163,8 +175,13 @@ func (r *remote) connect(ctx context.Context) (net.Conn, error) {
 // reach target.
 func (t *TCP) source(target net.IP) net.Addr {
 	own, ok := t.cfg.Listener.Addr().(*net.TCPAddr)
-	if !ok || own.IP.IsUnspecified() || (own.IP.To4() == nil) != (target.To4() == nil) ||
-		own.IP.IsLoopback() && !target.IsLoopback() {
+	if !ok || own.IP.IsUnspecified() {
+		return nil
+	}
+
+	otherFamily := (own.IP.To4() == nil) != (target.To4() == nil)
+	leavesLoopback := own.IP.IsLoopback() && !target.IsLoopback()
+	if otherFamily || leavesLoopback {
 		return nil
 	}
 	return &net.TCPAddr{IP: own.IP, Zone: own.Zone}

@@ -55,11 +55,13 @@ func (c *codec) encode(dst []byte, m Message) ([]byte, error) {
 	*c = codec{b: append(dst, byte(m.kind()), 0, 0, 0, 0, 0, 0, 0, 0), out: c.out[:0]}
 	m.fields(c)
 	dst, c.b = c.b, nil
+
 	size := len(dst) - start - headerSize
 	if size > FieldsMax || c.outBytes > PayloadMax || c.entries > EntriesMax {
 		return dst[:start], fmt.Errorf("%w: %d entries, %d bytes of fields and %d of payload are past the limits",
 			ErrFrame, c.entries, size, c.outBytes)
 	}
+
 	binary.BigEndian.PutUint32(dst[start+1:], uint32(size))
 	binary.BigEndian.PutUint32(dst[start+5:], uint32(c.outBytes))
 	return dst, nil
@@ -105,12 +107,14 @@ func (d *decoder) next() (Message, error) {
 			return nil, fmt.Errorf("%w: %d bytes of fields and %d of payload are past the limits", ErrFrame, fields, payload)
 		}
 		d.size = headerSize + fields + payload
+
 		if m := blank(kind(d.header[0])); m != nil {
 			if err := d.fill(m, int(fields), int(payload)); err != nil {
 				return nil, err
 			}
 			return m, nil
 		}
+
 		if skip := fields + payload; skip > 0 {
 			if _, err := io.CopyN(io.Discard, d.r, skip); err != nil {
 				return nil, err
@@ -140,14 +144,17 @@ func (d *decoder) fill(m Message, fieldBytes, payloadBytes int) error {
 		return err
 	}
 	defer pool.Put(fields)
+
 	payload, err := d.section(payloadBytes)
 	if err != nil {
 		return err
 	}
+
 	d.codec = codec{decoding: true, b: fields, in: payload}
 	m.fields(&d.codec)
 	bad := d.codec.bad
 	d.codec = codec{}
+
 	if r, ok := m.(*Replication); ok && !bad && payload != nil {
 		r.Release = func() { pool.Put(payload) }
 		return nil
@@ -164,13 +171,15 @@ func (d *decoder) section(n int) ([]byte, error) {
 	if n == 0 {
 		return nil, nil
 	}
+
 	b, have := d.pool.Get(min(n, trusted)), 0
 	for {
 		if _, err := io.ReadFull(d.r, b[have:]); err != nil {
 			d.pool.Put(b)
 			return nil, err
 		}
-		if have = len(b); have == n {
+		have = len(b)
+		if have == n {
 			return b, nil
 		}
 		size := int(min(int64(n), 4*int64(have)))

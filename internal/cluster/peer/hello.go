@@ -120,7 +120,9 @@ func (h *hello) match(theirs *hello, addr string) error {
 // so its lists only explain why a node that is not in it yet finds the wrong ids.
 func (h *hello) listMatters(theirs *hello) bool {
 	crossed := theirs.from != h.to || theirs.to != h.from
-	return h.cluster == "" && theirs.cluster == "" || crossed && (h.cluster == "" || theirs.cluster == "")
+	bothNew := h.cluster == "" && theirs.cluster == ""
+	eitherNew := h.cluster == "" || theirs.cluster == ""
+	return bothNew || (crossed && eitherNew)
 }
 
 // differ reports whether two names are both known and not the same.

@@ -63,11 +63,13 @@ func Derive(secret []byte) (*Keys, error) {
 	if err != nil {
 		return nil, fmt.Errorf("deriving keys from the cluster secret: %w", err)
 	}
+
 	k := &Keys{
 		public: len(secret) == 0,
 		signer: ed25519.NewKeyFromSeed(seeds[:ed25519.SeedSize]),
 		key:    ed25519.NewKeyFromSeed(seeds[ed25519.SeedSize:]),
 	}
+
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "sekali cluster"},
 		NotBefore: validFrom, NotAfter: validUntil,
@@ -91,9 +93,12 @@ func Derive(secret []byte) (*Keys, error) {
 func stretch(secret string) ([]byte, error) {
 	text, prefixed := strings.CutPrefix(secret, secretPrefix)
 	random, err := base32.StdEncoding.DecodeString(text)
+	generated := prefixed && err == nil && len(random) == secretBytes
+
 	master := []byte(secret)
-	if generated := prefixed && err == nil && len(random) == secretBytes; !generated && secret != "" {
-		if master, err = pbkdf2.Key(sha256.New, secret, []byte(salt), iterations, sha256.Size); err != nil {
+	if !generated && secret != "" {
+		master, err = pbkdf2.Key(sha256.New, secret, []byte(salt), iterations, sha256.Size)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -126,7 +131,8 @@ func (k *Keys) TLS() *tls.Config {
 // PEM returns the authority's certificate, the node's certificate and its key, for a server that takes its TLS
 // settings from files.
 func (k *Keys) PEM() (ca, cert, key []byte, err error) {
-	if key, err = x509.MarshalPKCS8PrivateKey(k.key); err != nil {
+	key, err = x509.MarshalPKCS8PrivateKey(k.key)
+	if err != nil {
 		return nil, nil, nil, err
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: k.authority.Raw}),

@@ -34,6 +34,7 @@ func (t *TCP) remote(id int32) *remote { return t.dir.Load().remotes[id] }
 func (t *TCP) SetMembers(m Members) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	old, next := t.dir.Load(), &directory{Members: m, remotes: map[int32]*remote{}}
 	var added []*remote
 	for id, addr := range m.Addrs {
@@ -49,6 +50,7 @@ func (t *TCP) SetMembers(m Members) {
 		next.remotes[id] = r
 	}
 	t.dir.Store(next)
+
 	for id, r := range old.remotes {
 		if next.remotes[id] == nil {
 			r.cancel()

@@ -75,10 +75,12 @@ func (r *remote) connected() bool {
 func (r *remote) meet(changes, found int64) {
 	r.change.Lock()
 	defer r.change.Unlock()
+
 	before := r.known.Load()
 	if r.changes.Load() != changes || found == before {
 		return
 	}
+
 	for l := range lanes {
 		r.drop(l, errGone)
 	}
@@ -86,6 +88,7 @@ func (r *remote) meet(changes, found int64) {
 		r.t.cfg.Logger.Info("peer process ended", "peer", r.id)
 		r.t.handler.Load().Broke(r.id, true)
 	}
+
 	r.known.Store(found)
 	r.changes.Add(1)
 	if found != 0 {
@@ -104,9 +107,11 @@ func (r *remote) drop(l lane, why error) {
 // carry puts c in a lane and runs it to its end, unless it leads to another incarnation than the known one.
 func (r *remote) carry(c *conn, l lane, incarnation int64) {
 	t, h := r.t, r.t.handler.Load()
-	if c.traffic = &r.traffic; l != link {
+	c.traffic = &r.traffic
+	if l != link {
 		c.traffic = new(traffic)
 	}
+
 	r.change.Lock()
 	if r.known.Load() != incarnation {
 		r.change.Unlock()
@@ -115,6 +120,7 @@ func (r *remote) carry(c *conn, l lane, incarnation int64) {
 	r.drop(l, errReplaced)
 	r.conns[l].Store(c)
 	r.change.Unlock()
+
 	defer close(c.done)
 	defer r.conns[l].Store(nil)
 	defer context.AfterFunc(r.ctx, func() { _ = c.close(errUnlisted) })()
@@ -129,6 +135,7 @@ func (r *remote) carry(c *conn, l lane, incarnation int64) {
 			h.Message(r.id, m)
 		}
 	})
+
 	if l == link && t.ctx.Err() == nil {
 		r.breaks.Add(1)
 		t.cfg.Logger.Warn("peer link broke", "peer", r.id, "address", r.addr(), "cause", err)

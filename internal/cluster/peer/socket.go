@@ -15,10 +15,10 @@ type socket struct {
 	waiting atomic.Bool   // inside Read
 	heard   atomic.Bool   // bytes have arrived since the last call of silent
 
-	mu     sync.Mutex
-	corked bool // writes wait for flush
-	out    []byte
-	spare  []byte // belongs to the caller of flush
+	mu      sync.Mutex
+	corked  bool // writes wait for flush
+	out     []byte
+	flushed []byte // what out was at the latest flush; it belongs to the caller of flush
 }
 
 func (s *socket) Read(p []byte) (n int, err error) {
@@ -56,12 +56,13 @@ func (s *socket) cork() {
 // flush writes what was gathered. One goroutine calls it.
 func (s *socket) flush() error {
 	s.mu.Lock()
-	s.out, s.spare = s.spare[:0], s.out
+	s.out, s.flushed = s.flushed[:0], s.out
 	s.mu.Unlock()
-	if len(s.spare) == 0 {
+
+	if len(s.flushed) == 0 {
 		return nil
 	}
-	_, err := s.Conn.Write(s.spare)
+	_, err := s.Conn.Write(s.flushed)
 	return err
 }
 

@@ -72,8 +72,10 @@ func Open(cfg Config) (*TCP, error) {
 			cfg.Members.Addrs[int32(i+1)] = addr
 		}
 	}
+
 	own := cfg.Members.Addrs[cfg.NodeID]
-	if guest := cfg.NodeID == Guest && cfg.Listener != nil && len(cfg.Members.Addrs) == 0; own == "" && !guest {
+	guest := cfg.NodeID == Guest && cfg.Listener != nil && len(cfg.Members.Addrs) == 0
+	if own == "" && !guest {
 		return nil, fmt.Errorf("%w: %d is no position in a list of %d nodes; --node counts from 1",
 			ErrNodeID, cfg.NodeID, len(cfg.Members.Addrs))
 	}
@@ -82,13 +84,16 @@ func Open(cfg Config) (*TCP, error) {
 			return nil, err
 		}
 	}
+
 	if cfg.Listener == nil {
 		var err error
-		if cfg.Listener, err = net.Listen("tcp", own); err != nil {
+		cfg.Listener, err = net.Listen("tcp", own)
+		if err != nil {
 			return nil, fmt.Errorf("opening the peer port of node %d: %w; check that --node is this machine's position "+
 				"in --cluster, and that no other process runs as that node", cfg.NodeID, err)
 		}
 	}
+
 	if cfg.Clock == nil {
 		cfg.Clock = clock.Real()
 	}
@@ -98,12 +103,14 @@ func Open(cfg Config) (*TCP, error) {
 	cfg.Names = cmp.Or(cfg.Names, names.New(cfg.Clock))
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.Silence = cmp.Or(cfg.Silence, defaultSilence)
+
 	var random [8]byte
 	_, _ = rand.Read(random[:]) // never fails
 	t := &TCP{
 		cfg: cfg, tls: cfg.Keys.TLS(), list: strings.Join(cfg.Nodes, ","), warned: map[warning]time.Duration{},
 		incarnation: int64(binary.BigEndian.Uint64(random[:])>>1 | 1),
 	}
+
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.dir.Store(&directory{})
 	t.SetMembers(cfg.Members)
@@ -132,6 +139,7 @@ func (t *TCP) Close() error {
 	t.mu.Lock()
 	t.cancel()
 	t.mu.Unlock()
+
 	err := t.cfg.Listener.Close()
 	t.wg.Wait()
 	if errors.Is(err, net.ErrClosed) {
@@ -159,6 +167,7 @@ func (t *TCP) Send(to int32, m Message) {
 	if r, ok := m.(*Replication); ok {
 		lane, release = link, r.Release
 	}
+
 	if r := t.remote(to); r != nil {
 		if c := r.conns[lane].Load(); c != nil && c.send(m, release) {
 			return
@@ -196,6 +205,7 @@ func (r *remote) call(ctx context.Context, why purpose, request []byte) ([]byte,
 	if len(request) > callMax {
 		return nil, fmt.Errorf("%w: a request of %d bytes is past the limit of %d", ErrFrame, len(request), callMax)
 	}
+
 	c, _, err := r.dial(ctx, why)
 	if ctx.Err() != nil && (errors.Is(err, ErrSilent) || errors.As(err, new(*net.DNSError))) {
 		return nil, fmt.Errorf("%w: %w", ctx.Err(), err)
@@ -204,8 +214,10 @@ func (r *remote) call(ctx context.Context, why purpose, request []byte) ([]byte,
 	}
 	defer c.finish()
 	defer context.AfterFunc(ctx, c.sock.abort)()
+
 	var response *call
-	if err = c.write(&call{string(request)}); err == nil {
+	err = c.write(&call{string(request)})
+	if err == nil {
 		response, err = expect[*call](c)
 	}
 	if err != nil {
