@@ -53,6 +53,7 @@ func (s *Store) damaged(err error) error {
 				short.remedy)
 		}
 	}
+
 	return fmt.Errorf("etcd: %w; start this node again. If that fails in the same way and the other nodes are up, "+
 		"move %s aside: the node then keeps its logs and copies the metadata from them", err, dir)
 }

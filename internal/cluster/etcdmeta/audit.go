@@ -36,15 +36,18 @@ func (s *Store) audit() {
 			due = 0
 		case <-s.life.Done():
 		}
-		if timer.Stop(); s.life.Err() != nil {
+		timer.Stop()
+		if s.life.Err() != nil {
 			return
 		}
+
 		if v := s.cache.now.Load(); !s.checkDatabase(v) || v.rev < due {
 			s.cfg.Log.Error("the metadata cache differs from etcd's database; loading it again", "revision", v.rev)
 			s.distrust.Store(true)
 			_, _ = s.write(s.life, nil, nil) // fails only when the store ends
 			nudge(s.recheck)
 		}
+
 		s.compare(s.life, false)
 		s.sleep(s.life, s.cfg.Heartbeat)
 	}
@@ -57,12 +60,14 @@ func (s *Store) checkDatabase(v *version) bool {
 	digest, err := s.list(s.life, etcdRev(v.rev), func(kv *mvccpb.KeyValue) {
 		if key, visible := bytes.CutPrefix(kv.Key, []byte(keyPrefix)); visible {
 			it, ok := v.state.Get(string(key))
-			same, seen = same && ok && it.Rev == revOf(kv.ModRevision) && bytes.Equal(it.Value, kv.Value), seen+1
+			same = same && ok && it.Rev == revOf(kv.ModRevision) && bytes.Equal(it.Value, kv.Value)
+			seen++
 		}
 	})
 	if err != nil {
 		return true // compacted meanwhile, or stopping
 	}
+
 	if digest != v.digest {
 		s.fail(s.damaged(s.altered()))
 		return true
@@ -84,10 +89,12 @@ func (s *Store) list(ctx context.Context, rev int64, visit func(*mvccpb.KeyValue
 			return 0, err
 		}
 		for _, kv := range page.KVs {
-			if digest += metacheck.Sum(kv); visit != nil {
+			digest += metacheck.Sum(kv)
+			if visit != nil {
 				visit(kv)
 			}
 		}
+
 		if len(page.KVs) < auditPage || bytes.Compare(page.KVs[auditPage-1].Key, from) < 0 { // a damaged key must not loop
 			return digest, nil
 		}
@@ -103,13 +110,15 @@ func (s *Store) checkSeal(slot *mvccpb.KeyValue) {
 		s.fail(s.damaged(s.altered()))
 	} else if seal != nil {
 		digest, known := s.cache.digestAt(revOf(seal.Rev))
-		if seal.Rev >= slot.ModRevision || known && digest != seal.Digest {
+		contradicts := known && digest != seal.Digest
+		if seal.Rev >= slot.ModRevision || contradicts {
 			s.checkDatabase(s.cache.now.Load())
 			nudge(s.suspect)
 		} else if seal.Writer == uint64(s.srv.MemberID()) {
 			s.sealed.Store(max(s.sealed.Load(), seal.Rev))
 		}
 	}
+
 	if s.unsealed() {
 		nudge(s.reseal)
 	}

@@ -51,6 +51,7 @@ func growth(state *meta.State, ops []meta.Op) (n int64) {
 func (c *cache) apply(change meta.Change, digest uint64) {
 	old := c.now.Load()
 	next := &version{old.state.With(change), change.Rev, old.bytes + growth(old.state, change.Ops), digest}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.changes = append(c.changes, change)
@@ -67,7 +68,8 @@ func (c *cache) apply(change meta.Change, digest uint64) {
 func (c *cache) reset(v *version) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.changes, c.bytes, c.digests = nil, 0, nil
+	c.changes, c.bytes = nil, 0
+	c.digests = nil
 	c.publish(v)
 }
 
@@ -102,6 +104,7 @@ func (c *cache) next(after meta.Rev) (change meta.Change, wait <-chan struct{}, 
 	case behind > 0:
 		return c.changes[len(c.changes)-int(behind)], nil, true
 	}
+
 	if c.moved == nil {
 		c.moved = make(chan struct{})
 	}
@@ -130,6 +133,7 @@ func (c *cache) watch(ctx context.Context, after meta.Rev, out chan<- meta.Chang
 		if !ok {
 			return
 		}
+
 		send := out
 		if wait != nil {
 			send = nil

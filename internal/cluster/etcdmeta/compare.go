@@ -82,6 +82,7 @@ func ask(ctx context.Context, client *http.Client, addr, path string, q question
 		return r, err
 	}
 	defer func() { _ = got.Body.Close() }() // only read
+
 	switch got.StatusCode {
 	case http.StatusOK:
 		err = json.NewDecoder(io.LimitReader(got.Body, questionBytesMax)).Decode(&r)
@@ -138,9 +139,12 @@ func Consult(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
+
 	f := cfg.Files
 	q := question{Cluster: f.Cluster, Member: f.Member, Node: cfg.NodeID, Claim: f.Claim}
-	p, acknowledged := poll{voters: VotersOf(f)}, uint64(0)
+	p := poll{voters: VotersOf(f)}
+	var acknowledged uint64
+
 	var mu sync.Mutex
 	var calls sync.WaitGroup
 	for node, addr := range cfg.Running {
@@ -152,7 +156,9 @@ func Consult(ctx context.Context, cfg Config) error {
 			acknowledged = max(acknowledged, r.Acknowledged)
 		})
 	}
-	switch calls.Wait(); {
+	calls.Wait()
+
+	switch {
 	case p.majority(p.differing):
 		return cfg.forked(p.differing, f.Sealed > 0)
 	case len(p.differing) > 0 && len(p.agreeing) == 0:
@@ -169,6 +175,7 @@ func (s *Store) consultAgain() (err error) {
 	if !s.files.Pending {
 		return nil
 	}
+
 	for s.srv.AppliedIndex() < s.files.Committed.Index {
 		select {
 		case <-s.srv.StoppingNotify():
@@ -179,15 +186,18 @@ func (s *Store) consultAgain() (err error) {
 			return context.Cause(s.life)
 		}
 	}
+
 	if s.srv.KV().Rev() == s.files.Claim.Rev {
 		return nil
 	}
 	if err := s.load(); err != nil {
 		return err
 	}
+
 	cfg := s.cfg
 	cfg.Files = new(*s.files)
-	if cfg.Files.Claim, err = s.claim(s.life); err != nil {
+	cfg.Files.Claim, err = s.claim(s.life)
+	if err != nil {
 		return err
 	}
 	return Consult(s.life, cfg)
@@ -204,6 +214,7 @@ func (s *Store) Verify(ctx context.Context) error {
 		return err
 	}
 	defer leave()
+
 	for wait := pause; ; wait = min(2*wait, s.cfg.Election) {
 		// A member of another history may never catch up, so it compares in any case.
 		_, err := s.boundedBarrier(ctx)
@@ -236,10 +247,12 @@ func (s *Store) compare(ctx context.Context, hurry bool) bool {
 	if err != nil {
 		return false // compacted meanwhile, or stopping
 	}
+
 	members := s.Members()
 	p := poll{voters: Voters(members), agreeing: []int32{s.cfg.NodeID}}
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()
+
 	var mu sync.Mutex
 	var calls sync.WaitGroup
 	for _, m := range members {
@@ -249,14 +262,18 @@ func (s *Store) compare(ctx context.Context, hurry bool) bool {
 				v = s.compareWith(ctx, m, claim)
 				s.note(m.Node, v)
 			}
+
 			mu.Lock()
 			defer mu.Unlock()
-			if p.count(m.Node, v); hurry && p.majority(p.agreeing) {
+			p.count(m.Node, v)
+			if hurry && p.majority(p.agreeing) {
 				enough()
 			}
 		})
 	}
-	if calls.Wait(); p.majority(p.differing) {
+	calls.Wait()
+
+	if p.majority(p.differing) {
 		s.checkDatabase(s.cache.now.Load()) // damage, if it is that, is the better explanation
 		s.fail(s.cfg.forked(p.differing, s.sealed.Load() > 0))
 	}
@@ -271,6 +288,7 @@ func (s *Store) compareWith(ctx context.Context, m Member, claim metacheck.Claim
 	if errors.Is(err, errEarlierVersion) {
 		return s.compareHashes(ctx, m)
 	}
+
 	// A member that shuts the leader out has no quorum to respond with. The leader can still have one, with a member
 	// that knows no handshake, and would then never meet the majority that contradicts it.
 	if _, known := s.differing.Load(m.Node); err != nil && known && s.Leader() != noNode {
@@ -278,6 +296,7 @@ func (s *Store) compareWith(ctx context.Context, m Member, claim metacheck.Claim
 			return differs
 		}
 	}
+
 	if r.Verdict == agrees && r.Rev > claim.Rev { // a member that has skipped entries agrees on all that it has
 		if own, err := s.boundedBarrier(ctx); err != nil {
 			return ""
@@ -294,6 +313,7 @@ func (s *Store) compareHashes(ctx context.Context, m Member) verdict {
 	if err != nil {
 		return ""
 	}
+
 	theirs, err := etcdserver.HashByRev(ctx, s.srv.Cluster().ID(), s.client, urlOf(m.Addr), own.Revision)
 	switch {
 	case err != nil:

@@ -121,7 +121,8 @@ type Config struct {
 func (c Config) withDefaults() Config {
 	c.Listen = cmp.Or(c.Listen, c.Peers[c.NodeID])
 	c.Heartbeat, c.Election = cmp.Or(c.Heartbeat, DefaultHeartbeat), cmp.Or(c.Election, DefaultElection)
-	c.Quota, c.keep = cmp.Or(c.Quota, DefaultQuota), cmp.Or(c.keep, revisionsKept)
+	c.Quota = cmp.Or(c.Quota, DefaultQuota)
+	c.keep = cmp.Or(c.keep, revisionsKept)
 	c.auditEvery = cmp.Or(c.auditEvery, time.Minute)
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
@@ -157,6 +158,7 @@ func (c Config) writeTLS(lg *zap.Logger) (transport.TLSInfo, error) {
 	if err := fs.Chmod(c.Dir, 0o700); err != nil {
 		return transport.TLSInfo{}, err
 	}
+
 	for name, pem := range map[string][]byte{"ca.pem": c.TLS.CA, "cert.pem": c.TLS.Cert, "key.pem": c.TLS.Key} {
 		if old, err := vfs.ReadFile(fs, path.Join(c.Dir, name)); err == nil && string(old) == string(pem) {
 			continue
@@ -165,6 +167,7 @@ func (c Config) writeTLS(lg *zap.Logger) (transport.TLSInfo, error) {
 			return transport.TLSInfo{}, err
 		}
 	}
+
 	info := transport.TLSInfo{
 		TrustedCAFile: path.Join(c.Dir, "ca.pem"), CertFile: path.Join(c.Dir, "cert.pem"),
 		KeyFile: path.Join(c.Dir, "key.pem"), ServerName: c.TLS.ServerName,
@@ -189,6 +192,7 @@ func (c Config) server(lg *zap.Logger, info transport.TLSInfo) config.ServerConf
 	for node, addr := range c.Peers {
 		peers[memberName(node)] = types.URLs{peerURL(addr)}
 	}
+
 	return config.ServerConfig{
 		Name: memberName(c.NodeID), DataDir: c.Dir, Logger: lg,
 		PeerURLs: peers[memberName(c.NodeID)], PeerTLSInfo: info,

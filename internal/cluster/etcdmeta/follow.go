@@ -42,15 +42,19 @@ func (s *Store) load() error {
 	if err != nil {
 		return err
 	}
+
 	v := &version{rev: revOf(listing.Rev)}
 	items := make([]meta.Item, 0, len(listing.KVs))
 	s.tally = metacheck.Tally{}
 	for _, kv := range listing.KVs {
-		if s.tally.Apply(kv, false); bytes.HasPrefix(kv.Key, []byte(keyPrefix)) {
+		s.tally.Apply(kv, false)
+		if bytes.HasPrefix(kv.Key, []byte(keyPrefix)) {
 			it := itemOf(kv)
-			items, v.bytes = append(items, it), v.bytes+int64(len(it.Key)+len(it.Value))
+			items = append(items, it)
+			v.bytes += int64(len(it.Key) + len(it.Value))
 		}
 	}
+
 	v.state, v.digest = meta.NewState(items), s.tally.Digest
 	s.cache.reset(v)
 	return nil
@@ -64,6 +68,7 @@ func (s *Store) follow() {
 		if s.life.Err() != nil {
 			return
 		}
+
 		s.distrust.Store(false)
 		if err := s.load(); err != nil && s.life.Err() == nil {
 			s.fail(s.damaged(err))
@@ -81,6 +86,7 @@ func (s *Store) applyEvents(written *int64) {
 		s.fail(s.damaged(err))
 		return
 	}
+
 	for {
 		var got mvcc.WatchResponse
 		select {
@@ -89,21 +95,27 @@ func (s *Store) applyEvents(written *int64) {
 		case <-s.life.Done():
 			return
 		}
-		// Watchers notice a reload only as a gap, so it needs a revision that they have not seen. etcd sends a write's
-		// events before it counts its revision, and persist waits for that.
-		if got.CompactRevision != 0 || !s.persist() ||
-			s.distrust.Load() && revOf(s.srv.KV().Rev()) > s.cache.now.Load().rev {
+
+		if got.CompactRevision != 0 || !s.persist() {
 			return
 		}
+		// Watchers notice a reload only as a gap, so it needs a revision that they have not seen. etcd sends a write's
+		// events before it counts its revision, and persist has waited for that.
+		if s.distrust.Load() && revOf(s.srv.KV().Rev()) > s.cache.now.Load().rev {
+			return
+		}
+
 		for events := got.Events; len(events) > 0; {
 			change, rest := firstChange(events)
 			if change.Rev != s.cache.now.Load().rev+1 {
 				return
 			}
 			own := events[:len(events)-len(rest)]
-			if s.checkSeal(own[len(own)-1].Kv); s.life.Err() != nil {
+			s.checkSeal(own[len(own)-1].Kv)
+			if s.life.Err() != nil {
 				return
 			}
+
 			for _, e := range own {
 				s.tally.Apply(e.Kv, e.Type == mvccpb.DELETE)
 			}
@@ -159,6 +171,7 @@ func (s *Store) planCompaction(rev meta.Rev, written *int64) {
 	default:
 		return
 	}
+
 	select {
 	case waiting := <-s.compactAt:
 		at = max(at, waiting)
@@ -182,6 +195,7 @@ func (s *Store) compact() {
 				}
 			}
 		}
+
 		if s.verified.Load() && s.unsealed() {
 			if out, err := s.write(s.life, nil, nil); err == nil { // fails only when the store ends
 				s.cache.await(s.life, out.Rev)

@@ -61,11 +61,14 @@ func (g *gate) run() {
 func (g *gate) due(member uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	c, now, election := g.peers[member], g.s.cfg.Clock.Mono(), g.s.cfg.Election
+
+	c := g.peers[member]
+	now, election := g.s.cfg.Clock.Mono(), g.s.cfg.Election
 	if c == nil {
 		c = &contact{asked: now, heard: now}
 		g.peers[member] = c
 	}
+
 	// This also holds if this process stood still. It is repeated, since etcd makes new peers when it applies a snapshot.
 	if c.shut || now-c.heard > absentAfter*election {
 		g.turn(member, true)
@@ -73,7 +76,10 @@ func (g *gate) due(member uint64) bool {
 	if !g.transport.ActiveSince(types.ID(member)).IsZero() {
 		c.heard = now
 	}
-	if c.asking || (!c.shut || c.differs) && now-c.asked < repeatAfter*election {
+
+	askedLately := now-c.asked < repeatAfter*election
+	decided := !c.shut || c.differs
+	if c.asking || (decided && askedLately) {
 		return false
 	}
 	c.asking = true
@@ -96,9 +102,11 @@ func (g *gate) ask(m Member) {
 	if differ, err := g.exchange(g.s.life, m); err == nil {
 		g.conclude(m.ID, m.Node, differ)
 	}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.peers[m.ID].asking, g.peers[m.ID].asked = false, g.s.cfg.Clock.Mono()
+	g.peers[m.ID].asking = false
+	g.peers[m.ID].asked = g.s.cfg.Clock.Mono()
 }
 
 // exchange has a member judge this one's claim. One that is behind responds with its own. If that is part of this
@@ -109,6 +117,7 @@ func (g *gate) exchange(ctx context.Context, m Member) (differ bool, err error) 
 	if err != nil {
 		return false, err
 	}
+
 	q := s.question(own)
 	q.To, q.Addr = m.ID, s.cfg.Peers[s.cfg.NodeID]
 	r, err := ask(ctx, s.client, s.dialed(m), handshakePath, q)
@@ -118,6 +127,7 @@ func (g *gate) exchange(ctx context.Context, m Member) (differ bool, err error) 
 	if err != nil || r.Claim == nil {
 		return r.Verdict == differs, err
 	}
+
 	if s.judge(ctx, *r.Claim, own.Rev) == differs {
 		return true, nil
 	}
@@ -128,9 +138,12 @@ func (g *gate) exchange(ctx context.Context, m Member) (differ bool, err error) 
 
 func (g *gate) respond(ctx context.Context, q question) (response, error) {
 	s := g.s
-	if addr := s.listed(q.Node); q.To != uint64(s.srv.MemberID()) || addr != "" && addr != q.Addr {
+	addr := s.listed(q.Node)
+	elsewhere := addr != "" && addr != q.Addr
+	if q.To != uint64(s.srv.MemberID()) || elsewhere {
 		return response{}, errors.New("one of the two members is at another address")
 	}
+
 	own, err := s.claim(ctx)
 	if err != nil || q.Rev > own.Rev {
 		return response{Claim: &own}, err
@@ -151,6 +164,7 @@ func (g *gate) conclude(member uint64, node int32, differ bool) {
 		g.turn(member, differ)
 	}
 	g.mu.Unlock()
+
 	if differ {
 		s.note(node, differs)
 		s.checkFile() // a leader whose old revisions are damaged would keep a sound member out for good

@@ -87,6 +87,7 @@ func describe(e zapcore.Entry, fields []zapcore.Field) string {
 	for _, f := range fields {
 		f.AddTo(values)
 	}
+
 	text := e.Message
 	for _, name := range slices.Sorted(maps.Keys(values.Fields)) {
 		text += fmt.Sprintf(" %s=%v", name, values.Fields[name])

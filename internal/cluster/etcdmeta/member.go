@@ -82,6 +82,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if err := CheckTimers(cfg.Heartbeat, cfg.Election); err != nil {
 		return nil, err
 	}
+
 	s := &Store{
 		cfg: cfg.withDefaults(), failed: make(chan struct{}),
 		recheck: make(chan struct{}, 1), compactAt: make(chan int64, 1),
@@ -90,6 +91,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if err := s.inspect(); err != nil {
 		return nil, s.damaged(err)
 	}
+
 	s.life, s.end = context.WithCancelCause(context.Background())
 	lg := s.newLogger()
 	s.fitDisk()
@@ -97,6 +99,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		s.end(meta.ErrClosed)
 		return nil, err
 	}
+
 	// etcd's start takes no context, and a fatal error parks the goroutine that meets it.
 	done := make(chan error, 1)
 	go func() { done <- s.start(lg) }()
@@ -110,6 +113,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		s.end(meta.ErrClosed)
 		s.awaitStop(done)
 	}
+
 	if err != nil {
 		s.end(meta.ErrClosed)
 		_ = s.port.Close()
@@ -120,7 +124,8 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 
 // inspect keeps damaged files from etcd, which would crash on some and trust the rest.
 func (s *Store) inspect() (err error) {
-	if s.files = s.cfg.Files; s.files == nil && Exists(s.cfg.Dir) {
+	s.files = s.cfg.Files
+	if s.files == nil && Exists(s.cfg.Dir) {
 		s.files, err = metacheck.Inspect(s.cfg.Dir)
 	}
 	if s.files != nil {
@@ -132,16 +137,20 @@ func (s *Store) inspect() (err error) {
 // listen opens the peer port. It responds from the start, so that members which start together do not wait for
 // each other's timeouts.
 func (s *Store) listen(lg *zap.Logger) (err error) {
-	if s.tls, err = s.cfg.writeTLS(lg); err != nil {
+	s.tls, err = s.cfg.writeTLS(lg)
+	if err != nil {
 		return fmt.Errorf("etcd's directory: %w", err)
 	}
-	if s.client, err = newClient(s.tls); err != nil {
+	s.client, err = newClient(s.tls)
+	if err != nil {
 		return err
 	}
+
 	ln, track, err := listenBounded(s.cfg.Listen, s.tls)
 	if err != nil {
 		return fmt.Errorf("etcd's port, the one after the peer port: %w", err)
 	}
+
 	s.port = &http.Server{
 		ConnState:   track,
 		ReadTimeout: 5 * time.Minute, ErrorLog: slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelDebug),
@@ -153,6 +162,7 @@ func (s *Store) listen(lg *zap.Logger) (err error) {
 			}
 		}),
 	}
+
 	go func() {
 		if err := s.port.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
 			s.fail(fmt.Errorf("etcd's port: %w", err))
@@ -170,32 +180,43 @@ func (s *Store) start(lg *zap.Logger) error {
 	} else if err != nil {
 		return s.damaged(err)
 	}
+
 	s.srv = srv
 	srv.PauseSending()
 	routes := router{s: s, diverted: map[uint64]bool{}}
-	if err = s.load(); err != nil {
+	err = s.load()
+	if err != nil {
 		err = s.damaged(err)
-	} else if routes.transport, err = transportOf(srv); err == nil {
+	} else {
+		routes.transport, err = transportOf(srv)
+	}
+	if err == nil {
 		routes.steer()
 	}
-	if s.gate = (gate{s: s, transport: routes.transport, peers: map[uint64]*contact{}}); !fresh {
+
+	s.gate = gate{s: s, transport: routes.transport, peers: map[uint64]*contact{}}
+	if !fresh {
 		s.gate.shutAll()
 	}
+
 	srv.Start()
 	if err == nil && fresh {
 		err = s.admit()
 	} else if err == nil {
 		err = s.consultAgain()
 	}
-	if err = errors.Join(err, context.Cause(s.life)); err != nil {
+	err = errors.Join(err, context.Cause(s.life))
+	if err != nil {
 		srv.HardStop()
 		return err
 	}
+
 	handler := s.guard(etcdhttp.NewPeerHandler(lg, srv))
 	s.handler.Store(&handler)
 	if fresh {
 		srv.ResumeSending()
 	}
+
 	for _, loop := range []func(){s.follow, s.compact, s.audit, s.reportLeaders, routes.run, s.gate.run} {
 		srv.GoAttach(loop)
 	}
@@ -222,12 +243,14 @@ func (s *Store) admit() error {
 		}
 		return nil
 	}
+
 	// The first entries add the founders. etcd flushes them before it applies them.
 	for s.srv.AppliedIndex() < uint64(len(s.cfg.Peers)) {
 		if !s.sleep(s.life, time.Millisecond) {
 			return context.Cause(s.life)
 		}
 	}
+
 	s.srv.Backend().ForceCommit()
 	if s.cfg.Created == nil {
 		return nil
@@ -277,6 +300,7 @@ func (s *Store) Close() error {
 		s.end(meta.ErrClosed)
 		s.mu.Unlock()
 		_ = s.port.Close()
+
 		done := make(chan error, 1)
 		go func() {
 			s.calls.Wait()
@@ -305,6 +329,7 @@ func (s *Store) enter(ctx context.Context) (context.Context, func(), error) {
 	if err := s.ended(ctx); err != nil {
 		return nil, nil, err
 	}
+
 	s.calls.Add(1)
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(s.life, cancel)

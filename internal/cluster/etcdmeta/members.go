@@ -37,6 +37,7 @@ func (s *Store) Health() Health {
 			h.Voters = append(h.Voters, m.Node)
 		}
 	}
+
 	if h.Bytes >= h.Quota-h.Quota/10 {
 		h.Alarms = append(h.Alarms, "the metadata store has reached 90% of sekali.cluster.etcd.quota.bytes")
 	}
@@ -55,6 +56,7 @@ func (s *Store) Leader() int32 {
 	if node, ok := s.nodes.Load(id); ok {
 		return node.(int32)
 	}
+
 	m := s.srv.Cluster().Member(id)
 	if m == nil {
 		return noNode
@@ -76,6 +78,7 @@ func (s *Store) reportLeaders() {
 			s.leaderChanges.Add(1)
 			s.cfg.Log.Info("etcd has a leader", "node", leader)
 		}
+
 		select {
 		case <-changed:
 		case <-s.life.Done():
@@ -89,6 +92,7 @@ func (s *Store) MoveLeadership(ctx context.Context) error {
 	if err := s.ended(ctx); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 2*s.cfg.Election)
 	defer cancel()
 	done := make(chan error, 1)
@@ -99,6 +103,7 @@ func (s *Store) MoveLeadership(ctx context.Context) error {
 	case <-ctx.Done():
 		err = ctx.Err()
 	}
+
 	if err != nil && s.srv.Leader() == s.srv.MemberID() {
 		return fmt.Errorf("no other etcd member took the leadership: %w", err)
 	}

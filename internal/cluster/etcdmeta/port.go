@@ -30,7 +30,8 @@ func (s *Store) guard(etcd http.Handler) http.Handler {
 		case r.URL.Path == handshakePath:
 			err = s.serve(w, r, s.gate.respond)
 		case r.URL.Path == rafthttp.RaftSnapshotPrefix:
-			if err = s.checkSnapshot(w, r); err == nil {
+			err = s.checkSnapshot(w, r)
+			if err == nil {
 				etcd.ServeHTTP(w, r)
 			}
 		default:
@@ -50,11 +51,13 @@ func (s *Store) serve(
 	if err := json.NewDecoder(io.LimitReader(request.Body, questionBytesMax)).Decode(&q); err != nil {
 		return err
 	}
+
 	ctx, leave, err := s.enter(request.Context())
 	if err != nil {
 		return err
 	}
 	defer leave()
+
 	if q.Cluster != uint64(s.srv.Cluster().ID()) || q.Rev < 1 {
 		return errors.New("this member is not of that cluster")
 	}
@@ -72,10 +75,13 @@ func (s *Store) respond(ctx context.Context, q question) (r response, err error)
 	if q.Rejected {
 		s.checkFile()
 	}
-	if r.Rev, err = s.boundedBarrier(ctx); err != nil {
+
+	r.Rev, err = s.boundedBarrier(ctx)
+	if err != nil {
 		return r, err
 	}
-	r.Verdict, r.Acknowledged = s.judge(ctx, q.Claim, r.Rev), s.acknowledged(q.Member)
+	r.Verdict = s.judge(ctx, q.Claim, r.Rev)
+	r.Acknowledged = s.acknowledged(q.Member)
 	s.note(q.Node, r.Verdict)
 	return r, nil
 }
@@ -85,16 +91,19 @@ func (s *Store) judge(ctx context.Context, c metacheck.Claim, latest int64) verd
 	if c.Rev > latest {
 		return differs
 	}
+
 	digest, known := s.cache.digestAt(revOf(c.Rev))
 	if !known {
 		var err error
-		if digest, err = s.list(ctx, c.Rev, nil); err != nil {
+		digest, err = s.list(ctx, c.Rev, nil)
+		if err != nil {
 			if hidden, err := s.hidden(ctx, latest); err == nil && c.Lacks(hidden) {
 				return differs
 			}
 			return ""
 		}
 	}
+
 	if digest != c.Digest {
 		return differs
 	}
@@ -126,6 +135,7 @@ func (s *Store) checkSnapshot(w http.ResponseWriter, r *http.Request) error {
 	if err != nil || len(body) < 8 || binary.BigEndian.Uint64(body) > uint64(len(body)-8) {
 		return errors.New("malformed snapshot")
 	}
+
 	ctx, leave, err := s.enter(r.Context())
 	if err != nil {
 		return err
@@ -135,11 +145,13 @@ func (s *Store) checkSnapshot(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+
 	d, err := metacheck.ReadDatabase(body[8+binary.BigEndian.Uint64(body):], uint64(sender))
 	if err == nil && (d.Applied <= s.srv.AppliedIndex() || d.Continues(own)) { // raft drops one that is not ahead
 		s.rejected.Store(0)
 		return nil
 	}
+
 	if err == nil {
 		err = errors.New("it does not continue this member's history")
 	}
@@ -156,6 +168,7 @@ func (s *Store) checkFile() {
 	if s.Leader() != s.cfg.NodeID { // only a leader sends its database, and only a follower's can be replaced meanwhile
 		return
 	}
+
 	var file bytes.Buffer
 	snapshot := s.srv.Backend().Snapshot()
 	_, err := snapshot.WriteTo(&file)
@@ -185,10 +198,12 @@ func (s *Store) publish() {
 func (s *Store) acknowledged(member uint64) uint64 {
 	published.Lock()
 	defer published.Unlock()
+
 	variable := expvar.Get("raft.status")
 	if published.owner != s || variable == nil || s.Leader() != s.cfg.NodeID {
 		return 0
 	}
+
 	var status struct {
 		ID       string
 		Progress map[string]struct{ Match uint64 }

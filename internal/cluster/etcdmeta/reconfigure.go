@@ -81,6 +81,7 @@ func (s *Store) attempt(ctx context.Context, call func(context.Context) error) e
 		return err
 	}
 	defer leave()
+
 	ctx, cancel := context.WithTimeout(ctx, 2*s.cfg.Election)
 	defer cancel()
 	return call(ctx)
@@ -93,6 +94,7 @@ func (s *Store) Admit(ctx context.Context, node int32, addr string, member uint6
 	if node < 0 || node == s.cfg.NodeID || member == 0 {
 		return nil, fmt.Errorf("node %d cannot replace the etcd member of node %d", s.cfg.NodeID, node)
 	}
+
 	for {
 		members, err := s.CurrentMembers(ctx)
 		at := slices.IndexFunc(members, func(m Member) bool { return m.Node == node })
@@ -100,7 +102,9 @@ func (s *Store) Admit(ctx context.Context, node int32, addr string, member uint6
 		case err != nil:
 		case at < 0:
 			m := membership.Member{ID: types.ID(member)}
-			m.Name, m.PeerURLs, m.IsLearner = memberName(node), []string{urlOf(addr)}, len(Voters(members))%2 == 1
+			m.Name = memberName(node)
+			m.PeerURLs = []string{urlOf(addr)}
+			m.IsLearner = len(Voters(members))%2 == 1
 			err = s.attempt(ctx, func(ctx context.Context) error {
 				_, err := s.srv.AddMember(ctx, m)
 				return err
@@ -112,6 +116,7 @@ func (s *Store) Admit(ctx context.Context, node int32, addr string, member uint6
 		default:
 			err = s.Remove(ctx, members[at].ID)
 		}
+
 		if err != nil && (s.ended(ctx) != nil || !s.sleep(ctx, s.cfg.Heartbeat)) {
 			return nil, s.ended(ctx)
 		}

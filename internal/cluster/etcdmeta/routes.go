@@ -114,6 +114,7 @@ func (s *Store) Readdress(ctx context.Context) error {
 		if addr == m.Addr {
 			continue
 		}
+
 		update := membership.Member{ID: types.ID(m.ID)}
 		update.PeerURLs, update.IsLearner = []string{urlOf(addr)}, m.Learner
 		err := s.attempt(ctx, func(ctx context.Context) error {

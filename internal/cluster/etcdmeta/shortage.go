@@ -43,6 +43,7 @@ func makeSpace(fs vfs.FS, dir string) (tight bool, err error) {
 	if enough() {
 		return false, nil
 	}
+
 	names, err := fs.ReadDir(logs)
 	err = vfs.IgnoreMissing(err) // a new member has no log yet
 	last := ""
@@ -54,12 +55,14 @@ func makeSpace(fs vfs.FS, dir string) (tight bool, err error) {
 			last = path.Join(logs, name)
 		}
 	}
+
 	if err != nil || enough() {
 		return false, err
 	}
 	if last == "" {
 		return true, nil
 	}
+
 	content, err := vfs.ReadFile(fs, last)
 	// An entry may end in zeros, but in far fewer than are kept.
 	if keep := len(bytes.TrimRight(content, "\x00"))&^4095 + tightLogBytes; keep < len(content) {
@@ -108,6 +111,7 @@ func (s *Store) reserveAhead() {
 		if reserved-used > aheadBytes*3/4 {
 			continue
 		}
+
 		_, free, err := fs.Free(s.cfg.Dir)
 		from, to := max(used, reserved), used+min(aheadBytes, free/8)
 		if err == nil && to > from &&
@@ -124,6 +128,7 @@ func (s *Store) resumePurge(message string) bool {
 		return false
 	}
 	s.cfg.Log.Warn("etcd's old files are removed later: the process is short of file descriptors or disk space")
+
 	stop, c := s.srv.StoppingNotify(), &s.srv.Cfg
 	once := make(chan struct{})
 	close(once)

@@ -32,6 +32,7 @@ func (s *Store) Snapshot(ctx context.Context) (*meta.State, meta.Rev, error) {
 		return nil, 0, err
 	}
 	defer leave()
+
 	for {
 		got, err := s.srv.Range(ctx, &pb.RangeRequest{Key: []byte(slotPrefix), CountOnly: true})
 		if err == nil {
@@ -56,6 +57,7 @@ func (s *Store) Watch(ctx context.Context, after meta.Rev) (<-chan meta.Change, 
 		leave()
 		return nil, fmt.Errorf("%w: changes above %d", meta.ErrCompacted, after)
 	}
+
 	out := make(chan meta.Change)
 	go func() {
 		defer leave()
@@ -72,12 +74,14 @@ func (s *Store) Txn(ctx context.Context, conds []meta.Cond, then []meta.Op) (met
 		return meta.Outcome{}, err
 	}
 	defer leave()
+
 	if err := validate(conds, then); err != nil {
 		return meta.Outcome{}, err
 	}
 	if len(then) == 0 {
 		return s.test(ctx, conds)
 	}
+
 	if s.checkQuota(then) != nil {
 		// Space that another node has just freed counts.
 		if _, err := s.Barrier(ctx); err != nil {
@@ -87,6 +91,7 @@ func (s *Store) Txn(ctx context.Context, conds []meta.Cond, then []meta.Op) (met
 			return meta.Outcome{}, err
 		}
 	}
+
 	out, err := s.write(ctx, conds, then)
 	if err == nil {
 		s.cache.await(ctx, out.Rev)
@@ -99,6 +104,7 @@ func validate(conds []meta.Cond, ops []meta.Op) error {
 	if len(ops) > meta.OpsMax || len(conds) > meta.OpsMax {
 		return fmt.Errorf("%w: more than %d operations or conditions", meta.ErrInvalid, meta.OpsMax)
 	}
+
 	seen := make(map[string]bool, len(ops))
 	for _, op := range ops {
 		if op.Key == "" || len(op.Key) > meta.KeyBytesMax || len(op.Value) > meta.ValueBytesMax {
@@ -109,6 +115,7 @@ func validate(conds []meta.Cond, ops []meta.Op) error {
 		}
 		seen[op.Key] = true
 	}
+
 	size := sizeOf(ops)
 	for _, c := range conds {
 		size += int64(len(c.Key))
@@ -125,6 +132,7 @@ func (s *Store) test(ctx context.Context, conds []meta.Cond) (meta.Outcome, erro
 	if err != nil {
 		return meta.Outcome{}, err
 	}
+
 	out := meta.Outcome{Applied: true, Rev: rev}
 	for _, c := range conds {
 		it, ok := state.Get(c.Key)
@@ -144,6 +152,7 @@ func (s *Store) checkQuota(ops []meta.Op) error {
 	if grows := growth(v.state, ops); grows <= 0 || v.bytes+grows <= s.cfg.Quota {
 		return nil
 	}
+
 	for _, op := range ops {
 		if _, exists := v.state.Get(op.Key); !exists && op.Value != nil &&
 			slices.ContainsFunc(limited, func(prefix string) bool { return strings.HasPrefix(op.Key, prefix) }) {

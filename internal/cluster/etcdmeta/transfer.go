@@ -21,6 +21,7 @@ func (s *Store) Import(ctx context.Context, ops []meta.Op) error {
 		return err
 	}
 	defer leave()
+
 	for len(ops) > 0 {
 		n := 0
 		for size := int64(0); n < min(len(ops), importOps) && size < importBytes; n++ {
@@ -31,6 +32,7 @@ func (s *Store) Import(ctx context.Context, ops []meta.Op) error {
 		}
 		ops = ops[n:]
 	}
+
 	s.srv.Backend().ForceCommit()
 	return nil
 }
@@ -51,6 +53,7 @@ func Read(dir string) (*meta.State, meta.Rev, error) {
 	if err != nil {
 		return nil, 0, err
 	}
+
 	var items []meta.Item
 	for key, kv := range d.Keys {
 		if strings.HasPrefix(key, keyPrefix) {

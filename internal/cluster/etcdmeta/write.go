@@ -57,11 +57,13 @@ type proposal struct {
 func (s *Store) write(ctx context.Context, conds []meta.Cond, ops []meta.Op) (meta.Outcome, error) {
 	slot := s.slots.take()
 	defer s.slots.give(slot)
+
 	p := s.newProposal(slot)
 	p.txn = p.translate(conds, ops)
 	if got, err := s.srv.KV().Range(ctx, p.slot, nil, mvcc.RangeOptions{}); err == nil && len(got.KVs) > 0 {
 		p.slotRev = got.KVs[0].ModRevision
 	}
+
 	for patience := s.cfg.Election; s.awaitLeader(ctx); {
 		response, err := s.propose(ctx, p.request(), patience)
 		if err == nil {
@@ -73,6 +75,7 @@ func (s *Store) write(ctx context.Context, conds []meta.Cond, ops []meta.Op) (me
 			}
 			continue
 		}
+
 		if errors.Is(err, etcderrors.ErrRequestTooLarge) && !p.unsure {
 			return meta.Outcome{}, fmt.Errorf("%w: %w", meta.ErrInvalid, err)
 		}
@@ -80,6 +83,7 @@ func (s *Store) write(ctx context.Context, conds []meta.Cond, ops []meta.Op) (me
 		patience = min(patience+patience/2, 8*s.cfg.Election)
 		s.sleep(ctx, pause)
 	}
+
 	if p.unsure {
 		return meta.Outcome{}, fmt.Errorf("%w: %w", meta.ErrUnknown, s.ended(ctx))
 	}
@@ -120,6 +124,7 @@ func (s *Store) awaitLeader(ctx context.Context) bool {
 func (s *Store) propose(ctx context.Context, request *pb.TxnRequest, patience time.Duration) (*pb.TxnResponse, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	changed := s.srv.LeaderChangedNotify()
 	if s.srv.Leader() != s.srv.MemberID() {
 		defer s.cfg.Clock.AfterFunc(patience, cancel).Stop() // the way to the leader loses messages without notice
@@ -131,6 +136,7 @@ func (s *Store) propose(ctx context.Context, request *pb.TxnRequest, patience ti
 		case <-ctx.Done():
 		}
 	}()
+
 	return s.srv.Txn(ctx, request)
 }
 
@@ -145,6 +151,7 @@ func (p *proposal) translate(conds []meta.Cond, ops []meta.Op) *pb.TxnRequest {
 		txn.Compare = append(txn.Compare, changedAt(key, rev))
 		txn.Failure = append(txn.Failure, get(key))
 	}
+
 	for _, op := range ops {
 		key := []byte(keyPrefix + op.Key)
 		request := put(key, op.Value)
@@ -158,6 +165,7 @@ func (p *proposal) translate(conds []meta.Cond, ops []meta.Op) *pb.TxnRequest {
 		txn.Success = append(txn.Success, put(p.start, p.seal.Token[:]))
 		p.seal.Ops.Add(p.start, p.seal.Token[:], false)
 	}
+
 	p.token = string(p.seal.Encode(p.slot))
 	txn.Success = append(txn.Success, put(p.slot, []byte(p.token)))
 	return txn
@@ -188,6 +196,7 @@ func (p *proposal) outcome(response *pb.TxnResponse) (out meta.Outcome, done boo
 		}
 		return meta.Outcome{}, false
 	}
+
 	txn := response.Responses[0].GetResponseTxn()
 	out = meta.Outcome{Applied: txn.Succeeded, Rev: revOf(response.Header.Revision)}
 	for _, r := range txn.Responses {
