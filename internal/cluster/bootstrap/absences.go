@@ -49,6 +49,7 @@ func (a *absences) observe(up []reply, now time.Duration) {
 func (a *absences) awaited(ids []int32, whole time.Duration) map[int32]time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	all := map[int32]time.Duration{}
 	for _, id := range ids {
 		absent, called := a.sinceCall[id]

@@ -63,16 +63,19 @@ func replacedError(successor cluster.Member) error {
 func (m *Member) learn(from record, whole bool) {
 	m.saving.Lock()
 	defer m.saving.Unlock()
+
 	own := *m.record.Load()
 	if own.Cluster == "" || from.Cluster != own.Cluster {
 		return
 	}
+
 	theirs := from.roster().With(own.roster().Member(own.Node))
 	roster, changed := withMoves(own.roster(), theirs)
 	if whole && from.MembersRev > own.MembersRev {
 		roster, _ = withMoves(theirs, roster)
 		own.MembersRev, changed = from.MembersRev, true
 	}
+
 	if changed {
 		own.Members = &roster
 		m.use(own)
@@ -100,8 +103,10 @@ func (m *Member) tendAddresses(ctx context.Context) {
 	if etcd.Leader() == cluster.NoNode || !hasMoved(m.Roster()) {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
 	state, _ := etcd.Cached()
 	stored, rev := cluster.ReadRoster(state, nil)
 	var err error
@@ -151,6 +156,7 @@ func absence(err error) string {
 func (m *Member) warnOfNames(ctx context.Context, members map[int32]string) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
 	var lookups sync.WaitGroup
 	for node, addr := range members {
 		lookups.Go(func() {

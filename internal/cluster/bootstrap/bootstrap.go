@@ -122,6 +122,7 @@ func Start(ctx context.Context, cfg Config) (*Member, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	// A member learns only by running that it was removed, as after a start on another directory or after healing. The
 	// node then starts over, and asks for a new one.
 	for dismissed := false; ; dismissed = true {
@@ -129,12 +130,16 @@ func Start(ctx context.Context, cfg Config) (*Member, error) {
 			dismissed: dismissed}
 		locking := cfg.Store
 		locking.Cluster = &store.Cluster{}
-		if m.Lock, err = store.Lock(locking); err != nil {
+		m.Lock, err = store.Lock(locking)
+		if err != nil {
 			return nil, err
 		}
-		if err = m.start(ctx, keys); err == nil {
+
+		err = m.start(ctx, keys)
+		if err == nil {
 			return m, nil
 		}
+
 		if closeErr := m.Close(); closeErr != nil || dismissed || !errors.Is(err, etcdmeta.ErrReplaced) || m.Meta() == nil {
 			return nil, errors.Join(err, closeErr)
 		}
@@ -151,9 +156,12 @@ func (m *Member) start(ctx context.Context, keys *peer.Keys) (err error) {
 	if here.blind != nil {
 		m.log.Warn("this node tries each address to learn whether it is its own", "err", here.blind)
 	}
-	if err = m.identify(ctx, here, keys); err == nil && !m.record.Load().roster().Has(m.NodeID) {
+
+	err = m.identify(ctx, here, keys)
+	if err == nil && !m.record.Load().roster().Has(m.NodeID) {
 		err = m.enroll(ctx, here.bindAddr(ctx, m.cfg.Peer), keys)
 	}
+
 	if err == nil {
 		err = m.inspect()
 	}
@@ -206,16 +214,19 @@ func (m *Member) identify(ctx context.Context, here machine, keys *peer.Keys) er
 	r, err := readRecord(m.cfg.Store.FS, dir)
 	if errors.Is(err, ErrDamaged) && (len(nodes) > 1 || len(m.cfg.Join) > 0) {
 		m.log.Error("a damaged file is rebuilt once a majority is up without this node", "file", store.ClusterFile)
-		r, m.recordDamaged = record{Phase: joining}, true
+		r = record{Phase: joining}
+		m.recordDamaged = true
 	} else if err != nil {
 		return err
 	}
+
 	if err := r.planned().checkFlags(dir, m.cfg); err != nil {
 		return err
 	}
 	if r.Phase == ready && len(m.cfg.Join) > 0 {
 		r = record{}
 	}
+
 	first, err := m.number(ctx, r, here, keys)
 	if err != nil {
 		return err
@@ -225,20 +236,24 @@ func (m *Member) identify(ctx context.Context, here machine, keys *peer.Keys) er
 			return err
 		}
 	}
+
 	if ids := m.identities(); m.NodeID == cluster.NoNode && len(ids) > 0 {
 		m.NodeID = ids[0].NodeID
 	}
 	if err := m.checkData(); err != nil {
 		return err
 	}
+
 	if r.Cluster == "" && len(nodes) > 0 {
 		if r.Phase == ready && (r.Node != m.NodeID || r.roster().FirstID() != first || !slices.Equal(r.Nodes, nodes)) {
 			r = record{} // its nonce was given for another place
 		}
-		if r.Nodes = nodes; first == 0 {
+		r.Nodes = nodes
+		if first == 0 {
 			r.Members = new(cluster.FoundersFrom(first, nodes))
 		}
 	}
+
 	r.Node, r.clusterID = m.NodeID, m.clusterID()
 	m.record.Store(&r)
 	return nil
@@ -256,10 +271,12 @@ func (m *Member) listen(addr string, keys *peer.Keys) error {
 		return err
 	}
 	m.etcdCfg.TLS = etcdmeta.TLS{CA: ca, Cert: cert, Key: key, ServerName: peer.ServerName}
+
 	ln, err := m.openPort(addr)
 	if err != nil {
 		return err
 	}
+
 	own := m.record.Load()
 	m.Net, err = peer.Open(peer.Config{
 		NodeID: m.NodeID, Nodes: WithIDs(own.Nodes, own.roster().FirstID()), Members: own.peers(),
@@ -282,6 +299,7 @@ func (m *Member) openPort(addr string) (net.Listener, error) {
 		return nil, fmt.Errorf("the peer port of node %d: %w; if node %[1]d runs already, give this one its own position "+
 			"with --node; otherwise list a free port as HOST:PORT on every node", m.NodeID, err)
 	}
+
 	probe, err := net.Listen("tcp", etcdAddr(addr))
 	if err != nil {
 		_ = ln.Close()
@@ -326,6 +344,7 @@ func (m *Member) Close() error {
 		m.stop()
 		m.loops.Wait()
 	}
+
 	var errs []error
 	if etcd := m.etcd.Load(); etcd != nil {
 		if err := etcd.MoveLeadership(context.Background()); err != nil {

@@ -89,11 +89,14 @@ func decide(own record, instance string, replies []reply) (step, error) {
 			up = append(up, r)
 		}
 	}
+
 	if len(conflicts) > len(roster.Members)/2 {
 		return step{}, fmt.Errorf("this node cannot join the cluster: %s", strings.Join(conflicts, "; "))
 	}
+
 	s := next(own, up)
-	s.absent, s.brief = slices.Concat(conflicts, missing), s.why
+	s.absent = slices.Concat(conflicts, missing)
+	s.brief = s.why
 	if ids := absentIDs(replies, up); s.why != "" && len(ids) > 0 {
 		s.brief += fmt.Sprintf("; nodes %v are missing", ids)
 	}
@@ -126,6 +129,7 @@ func next(own record, up []reply) step {
 		}
 		return step{action: run, from: up, why: why}
 	}
+
 	joined := slices.DeleteFunc(slices.Clone(up), func(r reply) bool { return r.Cluster == "" })
 	switch {
 	case slices.ContainsFunc(joined, func(r reply) bool { return r.Cluster != joined[0].Cluster }):
@@ -142,6 +146,7 @@ func next(own record, up []reply) step {
 		return step{why: "a node has data of a cluster, but none that is up has its metadata; start the nodes " +
 			"that have it" + orDetach}
 	}
+
 	switch {
 	case len(up) < len(own.Nodes)-1:
 		return step{why: "a new cluster is founded when all its nodes are up"}

@@ -29,16 +29,19 @@ func (m *Member) enroll(ctx context.Context, bind string, keys *peer.Keys) error
 	if len(seeds) == 0 {
 		return errors.New("--join names only this node; name one that runs, or begin a cluster with `sekali cluster init`")
 	}
+
 	guest, err := m.listenAsGuest(bind, keys)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = guest.Close() }() // the next Listen reports a port that stays busy
+
 	own := *m.record.Load()
 	ask := request{Instance: m.instance, Enroll: m.cfg.Peer, ClusterID: own.clusterID}
 	if m.NodeID != cluster.NoNode {
 		ask.Node = new(m.NodeID)
 	}
+
 	for pause := pollMin; ; pause = min(2*pause, pollMax) {
 		got, why, err := askSeeds(ctx, guest, seeds, ask)
 		if err != nil {
@@ -50,6 +53,7 @@ func (m *Member) enroll(ctx context.Context, bind string, keys *peer.Keys) error
 				Founders: got.Founders, Members: got.Members, MembersRev: got.MembersRev, SecretFile: m.cfg.SecretFile,
 				clusterID: own.clusterID})
 		}
+
 		m.reportWait("no node of --join has given this node a place yet", why)
 		if !clock.SleepUnless(m.clock, pause, ctx.Done()) {
 			return ctx.Err()
@@ -67,6 +71,7 @@ func (m *Member) listenAsGuest(bind string, keys *peer.Keys) (*peer.TCP, error) 
 	if err != nil {
 		return nil, errors.Join(err, ln.Close())
 	}
+
 	self, _ := json.Marshal(status{Instance: m.instance}) // strings and numbers
 	guest.Serve(func(context.Context, int32, []byte) []byte { return self })
 	return guest, nil
@@ -106,6 +111,7 @@ func askSeeds(ctx context.Context, guest *peer.TCP, seeds []string, ask request)
 			waits = append(waits, addr+": "+cmp.Or(got.Pending, "it has not joined a cluster itself"))
 		}
 	}
+
 	if len(mismatches) == len(seeds) {
 		return status{}, "", mismatches[0]
 	}
@@ -119,10 +125,12 @@ func (m *Member) enrollFor(ctx context.Context, r request, out *status) {
 	err := m.vet(ctx, r)
 	if err == nil {
 		var id int32
-		if id, err = m.place(ctx, r); err == nil {
+		id, err = m.place(ctx, r)
+		if err == nil {
 			out.Enrolled = &id
 		}
 	}
+
 	if errors.As(err, new(rejection)) {
 		out.Rejected = err.Error()
 	} else if errors.Is(err, context.DeadlineExceeded) {
@@ -137,11 +145,12 @@ func (m *Member) vet(ctx context.Context, r request) error {
 	switch addr, err := ParseAddr(r.Enroll); {
 	case err != nil || addr != r.Enroll:
 		return reject("%.100q is no peer address", r.Enroll)
-	case m.etcd.Load() == nil || !m.Meta().Verified() || r.ClusterID != "" && m.clusterID() == "":
+	case m.etcd.Load() == nil || !m.Meta().Verified(), r.ClusterID != "" && m.clusterID() == "":
 		return errors.New("it is waiting for its cluster")
 	case r.ClusterID != "" && r.ClusterID != m.clusterID():
 		return reject("its data directory belongs to another cluster; give it a new one")
 	}
+
 	roster, _, err := m.currentRoster(ctx)
 	if err != nil {
 		return err
@@ -166,6 +175,7 @@ func (m *Member) place(ctx context.Context, r request) (int32, error) {
 		if err != nil || !changed {
 			return node.ID, err
 		}
+
 		out, err := m.Meta().Txn(ctx, []meta.Cond{{Key: cluster.RosterKey, Rev: rev}}, []meta.Op{roster.With(node).Op()})
 		if err != nil {
 			return 0, err
@@ -183,6 +193,7 @@ func assign(roster cluster.Roster, r request) (node cluster.Member, changed bool
 	if r.Node != nil {
 		id = *r.Node
 	}
+
 	node = roster.Member(id)
 	for _, other := range roster.Members {
 		switch {
@@ -193,10 +204,12 @@ func assign(roster cluster.Roster, r request) (node cluster.Member, changed bool
 			return node, false, reject("%s is the address of node %d, but this is node %d; give another --peer, or "+
 				"run `sekali cluster remove %[2]d`", r.Enroll, other.ID, id)
 		default:
-			changed, other.Vacant = other.Vacant, false
+			changed = other.Vacant
+			other.Vacant = false
 			return other, changed, nil
 		}
 	}
+
 	switch {
 	case roster.Gone(id):
 		err = reject("node %d was removed, and its id is not used again; start with a new directory and another "+
@@ -215,10 +228,12 @@ func assign(roster cluster.Roster, r request) (node cluster.Member, changed bool
 	default:
 		err = checkFits(roster, node.ID, r.Enroll)
 	}
+
 	if id == cluster.NoNode {
 		id = roster.NextID()
 	}
-	node.ID, node.Peer, node.Vacant = id, r.Enroll, false
+	node.ID, node.Peer = id, r.Enroll
+	node.Vacant = false
 	return node, true, err
 }
 

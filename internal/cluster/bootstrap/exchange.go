@@ -78,6 +78,7 @@ func exchange[To any](
 ) (got reply) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	text, err := json.Marshal(r)
 	if err == nil {
 		text, err = send(ctx, to, text)
@@ -120,6 +121,7 @@ func (m *Member) respond(ctx context.Context, from int32, text []byte) []byte {
 		return nil
 	}
 	m.absences.called(from)
+
 	out := status{Instance: m.instance, ClusterID: m.clusterID()}
 	switch {
 	case r.Claim != nil:
@@ -129,12 +131,14 @@ func (m *Member) respond(ctx context.Context, from int32, text []byte) []byte {
 	case r.Member != 0:
 		var err error
 		out.Etcd, err = m.replaceFor(ctx, from, r)
-		if out.Replaced = err == nil; err != nil {
+		out.Replaced = err == nil
+		if err != nil {
 			m.log.Debug("etcd member not replaced", "node", from, "err", err)
 		}
 	case r.Instance != "":
 		out.Seen = m.call(ctx, from, request{}, callTimeout/2).Instance
 	}
+
 	if etcd := m.etcd.Load(); etcd != nil && etcd.Leader() >= 0 {
 		_, rev := etcd.Cached()
 		out.Applied, out.Leader = &rev, etcd.Leader()
@@ -146,6 +150,7 @@ func (m *Member) respond(ctx context.Context, from int32, text []byte) []byte {
 	} else if out.Phase == member && m.files != nil {
 		out.Position, out.Doubted = &m.files.Position, new(m.doubted)
 	}
+
 	text, _ = json.Marshal(out) // strings and numbers
 	return text
 }
@@ -160,6 +165,7 @@ func (m *Member) replaceFor(ctx context.Context, from int32, r request) (map[int
 	if r.ClusterID != "" && r.ClusterID != m.clusterID() {
 		return nil, errors.New("the sender's data is not known to be of this cluster")
 	}
+
 	quorum, cancel := context.WithTimeout(ctx, replaceTimeout)
 	defer cancel()
 	roster, _, err := m.currentRoster(quorum)
@@ -169,6 +175,7 @@ func (m *Member) replaceFor(ctx context.Context, from int32, r request) (map[int
 	if at := m.call(ctx, from, request{}, callTimeout/2); at.err != nil || at.Instance != r.Instance {
 		return nil, errors.Join(errors.New("the sender was not found at its address"), at.err)
 	}
+
 	ctx, cancel = context.WithTimeout(ctx, replaceTimeout)
 	defer cancel()
 	addr := roster.Member(from).Peer
@@ -178,11 +185,13 @@ func (m *Member) replaceFor(ctx context.Context, from int32, r request) (map[int
 	if slices.ContainsFunc(etcd.Misplaced(), func(e etcdmeta.Member) bool { return e.Node != from }) {
 		return nil, errors.New("etcd has not stored the new address of every node")
 	}
+
 	members, err := etcd.Admit(ctx, from, etcdAddr(addr), r.Member)
 	if err != nil {
 		return nil, err
 	}
 	m.log.Info("a node has a new etcd member", "node", from)
+
 	addrs := map[int32]string{}
 	for _, e := range members {
 		addrs[e.Node] = e.Addr

@@ -37,11 +37,14 @@ func (m *Member) awaitTurn(ctx context.Context, own record, s step) (_ step, err
 	if m.doubted {
 		timeout = callTimeout // a distant voter must not pass for a missing one
 	}
+
 	began := m.clock.Mono()
 	wait := waitClock{last: began, election: election}
 	carried := m.carryWait()
 	m.absences.begin(began)
-	for released, asked, pause := began, began, 2*pollMin; ; pause = min(2*pause, holdPollMax) {
+
+	released, asked := began, began
+	for pause := 2 * pollMin; ; pause = min(2*pause, holdPollMax) {
 		now, missing := m.clock.Mono(), witnesses(m.NodeID, m.files.Position, voters, s.from)
 		waited, led := wait.observe(m.NodeID, s.from, asked, now)
 		waited += carried.earlier(missing)
@@ -67,11 +70,13 @@ func (m *Member) awaitTurn(ctx context.Context, own record, s step) (_ step, err
 			carried.end()
 			return s, nil
 		}
+
 		if !clock.SleepUnless(m.clock, pause, ctx.Done()) {
 			return s, ctx.Err()
 		}
 		asked = m.clock.Mono()
-		if s, err = decide(own, m.instance, m.survey(ctx, timeout)); err != nil {
+		s, err = decide(own, m.instance, m.survey(ctx, timeout))
+		if err != nil {
 			return s, err
 		}
 	}
@@ -90,7 +95,9 @@ func (w *waitClock) observe(self int32, up []reply, asked, now time.Duration) (w
 	if len(up) > 0 { // a lone member could serve nothing, and would later vote with the first node that arrives
 		w.waited += now - w.last
 	}
-	if w.last = now; !w.led {
+	w.last = now
+
+	if !w.led {
 		w.ledSince = now
 	}
 	w.led = slices.ContainsFunc(up, func(r reply) bool { return r.Applied != nil && r.Leader != self })
@@ -142,6 +149,7 @@ func witnesses(self int32, at metacheck.Position, voters []int32, up []reply) []
 	missing := slices.DeleteFunc(slices.Clone(voters), func(id int32) bool {
 		return id == self || slices.ContainsFunc(up, func(r reply) bool { return r.node == id && present(r) })
 	})
+
 	if len(missing) == 0 || len(missing)+1 <= len(voters)/2 || !slices.Contains(voters, self) {
 		return nil
 	}
@@ -153,20 +161,30 @@ func witnesses(self int32, at metacheck.Position, voters []int32, up []reply) []
 // otherwise elect each other beside a member that has it. The doubted ones go last, since any other may be starting
 // already. The lowest id goes first among equals, and beside release 0.3.0, which knows no other order.
 func holdBack(self int32, doubted bool, at metacheck.Position, voters []int32, up []reply) int {
-	positions, precedes, responding := map[int32]metacheck.Position{self: at}, map[int32]bool{}, 1
+	positions := map[int32]metacheck.Position{self: at}
+	precedes := map[int32]bool{}
+	responding := 1
 	old := slices.ContainsFunc(up, func(r reply) bool { return r.Position != nil && !r.Running && r.Doubted == nil })
 	for _, r := range up {
 		if r.Applied != nil {
 			return 0
 		}
-		if slices.Contains(voters, r.node) {
-			if responding++; r.Position != nil {
-				positions[r.node] = *r.Position
-				byID := old || r.doubted() == doubted
-				precedes[r.node] = r.Running || byID && r.node < self || !byID && doubted
-			}
+		if !slices.Contains(voters, r.node) {
+			continue
+		}
+		responding++
+		if r.Position == nil {
+			continue
+		}
+
+		positions[r.node] = *r.Position
+		if byID := old || r.doubted() == doubted; byID {
+			precedes[r.node] = r.Running || r.node < self
+		} else {
+			precedes[r.node] = r.Running || doubted
 		}
 	}
+
 	latest := at
 	for _, p := range positions {
 		latest.Reach(p.Committed)
@@ -174,6 +192,7 @@ func holdBack(self int32, doubted bool, at metacheck.Position, voters []int32, u
 	first := slices.DeleteFunc(slices.Collect(maps.Keys(positions)), func(id int32) bool {
 		return positions[id].Last.Before(latest.Committed) && !precedes[id]
 	})
+
 	switch {
 	case !slices.Contains(first, self) && len(first) > len(voters)/2:
 		return waitForAhead

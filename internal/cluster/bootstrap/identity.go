@@ -54,6 +54,7 @@ func (m *Member) settleProperties() error {
 	if err != nil || ledgerErr != nil {
 		return nil // the store copes, or says why not
 	}
+
 	id, err := store.DecodeIdentity(text)
 	switch self := cluster.NewView(m.Meta().Cached()).Node(m.NodeID); {
 	case err != nil:
@@ -75,6 +76,7 @@ func (m *Member) setAside(name, why string) error {
 	if err := c.FS.Rename(path.Join(c.Dir, name), aside); err != nil {
 		return err
 	}
+
 	text := fmt.Sprintf("%s %s, and is written anew", name, why)
 	m.log.Warn(text, "kept", aside)
 	m.rewritten = append(m.rewritten, report.Finding{Kind: report.KindMetadataRebuilt, Resolved: true, Text: text,

@@ -38,20 +38,24 @@ func (m *Member) join(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
+
 		if err == nil {
 			err = m.take(ctx, own, s, id)
 		}
 		if errors.Is(err, etcdmeta.ErrJoin) || errors.Is(err, etcdmeta.ErrDisputed) {
-			s.brief, s.why = "this node's etcd member could not start, and tries again", "trying again: "+err.Error()
+			s.brief = "this node's etcd member could not start, and tries again"
+			s.why = "trying again: " + err.Error()
 		} else if err != nil {
 			return err
 		}
+
 		if m.etcd.Load() == nil && m.record.Load().Phase == own.Phase {
 			m.reportWait(s.brief, s.why)
 			clock.SleepUnless(m.clock, pause, ctx.Done())
 			pause = min(2*pause, pollMax)
 		}
 	}
+
 	if err := m.awaitQuorum(ctx); err != nil {
 		return err
 	}
@@ -70,6 +74,7 @@ func (m *Member) becomeMember() error {
 			return err
 		}
 	}
+
 	m.saving.Lock()
 	defer m.saving.Unlock()
 	own := *m.record.Load()
@@ -83,13 +88,15 @@ func (m *Member) take(ctx context.Context, own record, s step, id uint64) error 
 		own.Phase, own.Nonce = ready, rand.Text()
 		return m.save(own)
 	case found:
-		own.Phase, own.Cluster, own.Founders = founding, rand.Text(), []string{own.Nonce}
+		own.Phase = founding
+		own.Cluster, own.Founders = rand.Text(), []string{own.Nonce}
 		for _, r := range s.from {
 			own.Founders = append(own.Founders, r.Nonce)
 		}
 		return m.save(own)
 	case adopt:
-		own.Phase, own.Cluster, own.Founders = founding, s.from[0].Cluster, s.from[0].Founders
+		own.Phase = founding
+		own.Cluster, own.Founders = s.from[0].Cluster, s.from[0].Founders
 		return m.save(own)
 	case replace:
 		return m.rejoin(ctx, own, s.from, id)
@@ -108,20 +115,26 @@ func (m *Member) rejoin(ctx context.Context, own record, peers []reply, id uint6
 		return fmt.Errorf("this node %w by `sekali cluster replace`, and its place is kept for a successor. If it is to "+
 			"return instead, move %s aside and start it again", etcdmeta.ErrReplaced, etcdmeta.MemberDir(m.etcdCfg.Dir))
 	}
+
 	for _, p := range peers {
 		ask := request{Instance: m.instance, Member: id, Cluster: p.Cluster, ClusterID: own.clusterID}
-		if p = m.call(ctx, p.node, ask, 2*replaceTimeout+callTimeout); !p.Replaced {
+		p = m.call(ctx, p.node, ask, 2*replaceTimeout+callTimeout)
+		if !p.Replaced {
 			continue
 		}
+
 		m.saving.Lock()
 		roster, _ := withMoves(p.roster(), m.Roster())
-		own.Nodes, own.Members, own.MembersRev = p.Nodes, &roster, p.MembersRev
-		own.Phase, own.Nonce, own.Cluster, own.Founders = joining, "", p.Cluster, p.Founders
+		own.Nodes = p.Nodes
+		own.Members, own.MembersRev = &roster, p.MembersRev
+		own.Phase, own.Nonce = joining, ""
+		own.Cluster, own.Founders = p.Cluster, p.Founders
 		err := m.save(own)
 		m.saving.Unlock()
 		if err != nil {
 			return err
 		}
+
 		m.warnOfNames(ctx, p.Etcd)
 		cfg := m.etcdCfg
 		cfg.Member, cfg.Peers = id, p.Etcd
@@ -132,12 +145,14 @@ func (m *Member) rejoin(ctx context.Context, own record, peers []reply, id uint6
 
 // startEtcd starts the directory's member, or a new one in place of what an interrupted start has left.
 func (m *Member) startEtcd(ctx context.Context, own record, cfg etcdmeta.Config) error {
-	if cfg.Token = own.Cluster; cfg.Member == 0 {
+	cfg.Token = own.Cluster
+	if cfg.Member == 0 {
 		cfg.Peers = own.peers().Addrs
 		for node, addr := range cfg.Peers {
 			cfg.Peers[node] = etcdAddr(addr)
 		}
 	}
+
 	if own.Phase != member {
 		if err := m.clearMember(own); err != nil {
 			return err
@@ -146,6 +161,7 @@ func (m *Member) startEtcd(ctx context.Context, own record, cfg etcdmeta.Config)
 	if own.Phase != importing {
 		cfg.Created = m.becomeMember
 	}
+
 	etcd, err := etcdmeta.Open(ctx, cfg)
 	if err != nil {
 		return err
@@ -155,6 +171,7 @@ func (m *Member) startEtcd(ctx context.Context, own record, cfg etcdmeta.Config)
 			return errors.Join(err, etcd.Close())
 		}
 	}
+
 	m.etcd.Store(etcd)
 	switch {
 	case cfg.Member != 0:
@@ -185,11 +202,13 @@ func (m *Member) awaitQuorum(ctx context.Context) error {
 			}
 		}
 	}()
+
 	etcd := m.etcd.Load()
 	err := etcd.Verify(ctx)
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
+
 	end(nil)
 	<-surveyed
 	if failure := m.Err(); failure != nil {

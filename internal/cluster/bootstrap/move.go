@@ -79,6 +79,7 @@ func (m *mover) step(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if !m.claimed {
 		c.Moves = latest + 1
 		if _, err := m.ask(ctx, c); err != nil {
@@ -89,6 +90,7 @@ func (m *mover) step(ctx context.Context) error {
 		}
 		m.claimed = true
 	}
+
 	for _, node := range present(m.Roster()) {
 		if addr := plan[node.ID]; addr != "" && addr != node.Peer {
 			return fmt.Errorf("node %d has not finished its move to %s", node.ID, addr)
@@ -107,6 +109,7 @@ func (m *mover) newClaim(addr string) claim {
 	text, _ := vfs.ReadFile(files, path.Join(dir, store.IncarnationsFile))
 	_ = json.Unmarshal(text, &starts)
 	ledger, _ := store.ReadReplicas(files, dir)
+
 	c := claim{Node: m.NodeID, Peer: addr, Incarnations: starts.Incarnations, Rev: ledger.Rev}
 	if m.files != nil {
 		c.Member = m.files.Member
@@ -131,7 +134,8 @@ func (m *mover) ask(ctx context.Context, c claim) (latest int64, _ error) {
 			if node.ID != m.NodeID {
 				ask := request{Instance: m.instance, Cluster: own.Cluster, Claim: &c}
 				replies[i] = exchange(ctx, m.Net.CallAt, addr, ask, claimTimeout)
-				instance, errs[i] = replies[i].Instance, replies[i].consent(own, node.ID, addr)
+				instance = replies[i].Instance
+				errs[i] = replies[i].consent(own, node.ID, addr)
 			}
 			if errs[i] == nil && addr != node.Peer {
 				errs[i] = m.checkLeft(ctx, node, instance)
@@ -139,6 +143,7 @@ func (m *mover) ask(ctx context.Context, c claim) (latest int64, _ error) {
 		})
 	}
 	calls.Wait()
+
 	self := own.roster().Member(m.NodeID)
 	latest = self.Moves
 	for _, r := range replies {
@@ -155,6 +160,7 @@ func (m *mover) ask(ctx context.Context, c claim) (latest int64, _ error) {
 		latest = max(latest, theirs.Moves)
 		m.learn(r.record, true)
 	}
+
 	sameID := func(a, b cluster.Member) bool { return a.ID == b.ID }
 	if !slices.EqualFunc(nodes, present(m.Roster()), sameID) {
 		errs = append(errs, errors.New("the list of nodes has changed"))
@@ -200,7 +206,9 @@ func (m *Member) claimFor(ctx context.Context, r request, out *status) {
 	if err == nil && r.Claim.Moves > 0 {
 		err = m.grant(*r.Claim)
 	}
-	if out.Granted = err == nil; errors.As(err, new(rejection)) {
+
+	out.Granted = err == nil
+	if errors.As(err, new(rejection)) {
 		out.Rejected = err.Error()
 	} else if err != nil {
 		out.Pending = err.Error()
@@ -221,6 +229,7 @@ func (m *Member) vetClaim(ctx context.Context, r request) error {
 		return reject("node %d was given up by `sekali cluster replace`; keep this directory until the cluster is healthy, "+
 			"and start its successor with --join on a new one", c.Node)
 	}
+
 	if etcd := m.Meta(); etcd != nil && etcd.Verified() {
 		if etcd.Removed(c.Member) {
 			return rejection{replacedError(node)}
@@ -230,6 +239,7 @@ func (m *Member) vetClaim(ctx context.Context, r request) error {
 				"directory that the node last ran on. If that is lost, see `sekali cluster replace`", c.Node)
 		}
 	}
+
 	if at := exchange(ctx, m.Net.CallAt, c.Peer, request{}, callTimeout); at.err != nil || at.Instance != r.Instance {
 		return fmt.Errorf("it does not find this node at %s; check the address and the firewall", c.Peer)
 	}
@@ -246,7 +256,8 @@ func (m *Member) vetClaim(ctx context.Context, r request) error {
 func (m *Member) grant(c claim) error {
 	err := m.amend(func(r *record) error {
 		node := r.roster().Member(c.Node)
-		if node.ID == cluster.NoNode || node.Moves > c.Moves || node.Moves == c.Moves && node.Peer != c.Peer {
+		taken := node.Moves == c.Moves && node.Peer != c.Peer
+		if node.ID == cluster.NoNode || node.Moves > c.Moves || taken {
 			return fmt.Errorf("the address of node %d has changed meanwhile", c.Node)
 		}
 		node.Peer, node.Moves = c.Peer, c.Moves
@@ -263,6 +274,7 @@ func (m *Member) grant(c claim) error {
 func (m *Member) amend(change func(*record) error) error {
 	m.saving.Lock()
 	defer m.saving.Unlock()
+
 	own := *m.record.Load()
 	if err := change(&own); err != nil {
 		return err

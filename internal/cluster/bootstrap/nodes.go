@@ -32,6 +32,7 @@ func ParseNodes(list string) ([]string, error) {
 	if err := cutIDs(entries); err != nil {
 		return nil, err
 	}
+
 	var nodes []string
 	for _, entry := range entries {
 		addr, err := ParseAddr(entry)
@@ -49,6 +50,7 @@ func ParseNodes(list string) ([]string, error) {
 		}
 		nodes = append(nodes, addr)
 	}
+
 	if len(nodes) == 2 {
 		return nil, errors.New("a cluster of two stops when either node does; list three")
 	}
@@ -68,6 +70,7 @@ func ParseAddrs(list string) (addrs []string, err error) {
 	if len(entries) > cluster.MembersMax {
 		return nil, fmt.Errorf("%d nodes are listed; a cluster has at most %d", len(entries), cluster.MembersMax)
 	}
+
 	for _, entry := range entries {
 		addr, err := ParseAddr(entry)
 		if err != nil {
@@ -92,14 +95,19 @@ func parseNode(entry string) (string, error) {
 	if err != nil {
 		host, port = strings.TrimSuffix(strings.TrimPrefix(entry, "["), "]"), strconv.Itoa(DefaultPort)
 	}
+
 	if ip, err := netip.ParseAddr(host); err == nil {
 		if ip.IsUnspecified() {
 			return "", errors.New("list the address at which the other nodes reach this one")
 		}
 		host = ip.Unmap().String()
-	} else if host = strings.ToLower(host); !isHostName(host) || strings.Contains(entry, "/") {
-		return "", errors.New("write HOST or HOST:PORT, with commas between the nodes")
+	} else {
+		host = strings.ToLower(host)
+		if !isHostName(host) || strings.Contains(entry, "/") {
+			return "", errors.New("write HOST or HOST:PORT, with commas between the nodes")
+		}
 	}
+
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || n < 1 || n > 65534 {
 		return "", errors.New("the peer port must be a number from 1 to 65534")
@@ -127,7 +135,8 @@ func etcdAddr(addr string) string {
 // IsLoopback reports whether HOST:PORT is, by its text, an address that only this machine reaches.
 func IsLoopback(addr string) bool {
 	ip, err := netip.ParseAddr(hostOf(addr))
-	return err == nil && ip.IsLoopback() || strings.EqualFold(hostOf(addr), "localhost")
+	loopbackIP := err == nil && ip.IsLoopback()
+	return loopbackIP || strings.EqualFold(hostOf(addr), "localhost")
 }
 
 // machine is what a node knows about where it runs.
@@ -149,6 +158,7 @@ func thisMachine(interfaceAddrs func() ([]net.Addr, error)) machine {
 		}
 		return ips
 	}}
+
 	m.name, _ = vfs.Hostname()
 	addrs, err := interfaceAddrs()
 	if err != nil {
@@ -164,7 +174,10 @@ func thisMachine(interfaceAddrs func() ([]net.Addr, error)) machine {
 }
 
 func (m machine) has(ip netip.Addr) bool {
-	return ip.IsLoopback() || slices.Contains(m.addrs, ip.WithZone("")) || m.blind != nil && canBind(ip)
+	if ip.IsLoopback() || slices.Contains(m.addrs, ip.WithZone("")) {
+		return true
+	}
+	return m.blind != nil && canBind(ip)
 }
 
 // canBind sends nothing.
@@ -179,14 +192,17 @@ func (m machine) locate(ctx context.Context, nodes []string, first int32, client
 	only := func(is func(i int, host string) bool) (id int32, n int) {
 		for i, addr := range nodes {
 			if is(i, hostOf(addr)) {
-				id, n = first+int32(i), n+1
+				id = first + int32(i)
+				n++
 			}
 		}
 		return id, n
 	}
+
 	if id, n := only(func(_ int, host string) bool { return strings.EqualFold(host, hostOf(clientAddr)) }); n == 1 {
 		return id, nil
 	}
+
 	local := make([]bool, len(nodes))
 	var lookups sync.WaitGroup
 	for i, addr := range nodes {
@@ -197,6 +213,7 @@ func (m machine) locate(ctx context.Context, nodes []string, first int32, client
 	if here == 1 {
 		return id, nil
 	}
+
 	name := strings.ToLower(m.name)
 	id, n := only(func(_ int, host string) bool {
 		return name != "" && (host == name || strings.HasPrefix(host, name+".") || strings.HasPrefix(name, host+"."))
@@ -204,6 +221,7 @@ func (m machine) locate(ctx context.Context, nodes []string, first int32, client
 	if n == 1 {
 		return id, nil
 	}
+
 	problem := fmt.Sprintf("none of the nodes in --cluster has an address of this machine or its name %q", m.name)
 	if here > 1 {
 		problem = "several of the nodes in --cluster are on this machine"

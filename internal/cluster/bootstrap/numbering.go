@@ -40,10 +40,12 @@ func cutIDs(entries []string) error {
 	if !numbered || strings.Trim(id, "0123456789") != "" {
 		return nil
 	}
+
 	first := int(Config{FromZero: id == "0"}.firstID())
 	for i, entry := range entries {
 		var ok bool
-		if entries[i], ok = strings.CutPrefix(strings.TrimSpace(entry), fmt.Sprint(first+i, "@")); !ok {
+		entries[i], ok = strings.CutPrefix(strings.TrimSpace(entry), fmt.Sprint(first+i, "@"))
+		if !ok {
 			return fmt.Errorf("%.100q: the ids must count up from 0 or 1, as in 0@HOST,1@HOST,2@HOST", entry)
 		}
 	}
@@ -77,17 +79,22 @@ func (c Config) checkID() error {
 func (m *Member) number(ctx context.Context, r record, here machine, keys *peer.Keys) (first int32, err error) {
 	c := m.cfg
 	first = c.firstID()
-	settled := r.Cluster != "" || c.FromZero && slices.Equal(r.Nodes, c.Nodes)
+	sameListFromZero := c.FromZero && slices.Equal(r.Nodes, c.Nodes)
+	settled := r.Cluster != "" || sameListFromZero
 	if settled {
 		first = r.roster().FirstID()
 	}
-	if m.NodeID = c.NodeID; m.NodeID == cluster.NoNode && len(c.Nodes) > 0 {
-		if m.NodeID, err = here.locate(ctx, c.Nodes, first, c.ClientAddr); err != nil && r.Cluster == "" {
+
+	m.NodeID = c.NodeID
+	if m.NodeID == cluster.NoNode && len(c.Nodes) > 0 {
+		m.NodeID, err = here.locate(ctx, c.Nodes, first, c.ClientAddr)
+		if err != nil && r.Cluster == "" {
 			return 0, err
 		}
 	} else if c.FromZero {
 		m.NodeID += first
 	}
+
 	switch {
 	case c.FromZero && !settled:
 		first, err = m.findFirstID(ctx, here, keys)
@@ -111,11 +118,13 @@ func (m *Member) findFirstID(ctx context.Context, here machine, keys *peer.Keys)
 	} else if len(ids) > 0 {
 		return 0, nil
 	}
+
 	guest, err := m.listenAsGuest(here.bindAddr(ctx, m.cfg.Nodes[m.NodeID]), keys)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { _ = guest.Close() }() // the next Listen reports a port that stays busy
+
 	others := slices.Delete(slices.Clone(m.cfg.Nodes), int(m.NodeID), int(m.NodeID)+1)
 	for pause := pollMin; ; pause = min(2*pause, pollMax) {
 		replies := make([]reply, len(others))
@@ -124,6 +133,7 @@ func (m *Member) findFirstID(ctx context.Context, here machine, keys *peer.Keys)
 			calls.Go(func() { replies[i] = exchange(ctx, guest.CallAt, addr, request{}, callTimeout) })
 		}
 		calls.Wait()
+
 		first, waits, err := agreeOnFirstID(others, replies)
 		if len(waits) == 0 {
 			return first, err
@@ -153,6 +163,7 @@ func agreeOnFirstID(addrs []string, replies []reply) (first int32, waits []strin
 				"and upgrade that node if it runs release 0.3.0")
 		}
 	}
+
 	if len(conflicts) > (len(replies)+1)/2 {
 		return 0, nil, fmt.Errorf("this node cannot join the cluster: %s", strings.Join(conflicts, "; "))
 	}

@@ -28,6 +28,7 @@ func ParsePlan(list string, first int32) (Plan, error) {
 	if err := cutIDs(entries); err != nil {
 		return nil, err
 	}
+
 	plan := Plan{}
 	for i, entry := range entries {
 		name, addr, _ := strings.Cut(entry, "=")
@@ -41,7 +42,9 @@ func ParsePlan(list string, first int32) (Plan, error) {
 		if plan[int32(id)] != "" {
 			return nil, fmt.Errorf("node %d is listed twice", id)
 		}
-		if plan[int32(id)], err = ParseAddr(addr); err != nil {
+
+		plan[int32(id)], err = ParseAddr(addr)
+		if err != nil {
 			return nil, err
 		}
 		// The zone of an IPv6 address may be any text, which the record could not give back.
@@ -80,12 +83,14 @@ func WritePlan(c store.Config, plan Plan) (_ Place, err error) {
 	} else if !is {
 		return Place{}, fmt.Errorf("%s is not the data directory of a cluster's node", c.Dir)
 	}
+
 	c.Cluster, c.Written = &store.Cluster{}, false
 	lock, err := store.Lock(c)
 	if err != nil {
 		return Place{}, err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
+
 	r, err := readRecord(c.FS, c.Dir)
 	if err != nil {
 		return Place{}, err
@@ -110,6 +115,7 @@ func (r record) checkPlan(dir string) error {
 		return fmt.Errorf("%s belongs to node %d, which is not listed; write %[2]d=HOST[:PORT] if it moves. A node that "+
 			"stays needs no command", dir, r.Node)
 	}
+
 	after := r.planned().roster()
 	for _, id := range slices.Sorted(maps.Keys(r.Move)) {
 		if id < after.FirstID() {

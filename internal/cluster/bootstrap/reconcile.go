@@ -28,6 +28,7 @@ func (m *Member) followRoster(ctx context.Context) error {
 		}
 	}
 	m.refresh()
+
 	ctx, m.stop = context.WithCancel(context.Background())
 	for _, round := range []func(context.Context){
 		func(context.Context) { m.refresh() }, m.reconcileMembers, m.tendAddresses, m.retryNames,
@@ -45,6 +46,7 @@ func (m *Member) followRoster(ctx context.Context) error {
 func (m *Member) refresh() {
 	m.saving.Lock()
 	defer m.saving.Unlock()
+
 	state, _ := m.Meta().Cached()
 	old := m.record.Load()
 	own := old.following(state)
@@ -55,6 +57,7 @@ func (m *Member) refresh() {
 	if own.MembersRev == old.MembersRev && own.SecretFile == m.cfg.SecretFile {
 		return
 	}
+
 	own.SecretFile = m.cfg.SecretFile
 	if err := m.save(own); err != nil {
 		m.log.Warn("the list of nodes was not stored; the next start begins with an older one", "err", err)
@@ -72,6 +75,7 @@ func (m *Member) currentRoster(ctx context.Context) (cluster.Roster, meta.Rev, e
 	if len(roster.Members) == 0 {
 		return roster, 0, errors.New("the cluster has not stored its list of nodes")
 	}
+
 	m.refresh()
 	roster, _ = withMoves(roster, m.Roster())
 	return roster, rev, nil
@@ -114,12 +118,14 @@ func nextMemberChange(roster cluster.Roster, members []etcdmeta.Member, up func(
 			learners = append(learners, e)
 		}
 	}
+
 	if cluster.Promotable(voters, len(learners)) > 0 {
 		return memberChange{promote, learners[0]}
 	}
 	if len(out) > 0 {
 		return memberChange{dismiss, out[0]}
 	}
+
 	for _, e := range members {
 		if roster.Member(e.Node).Healed && !e.Learner && !up(e.Node) && len(learners) > 0 &&
 			checkMajority(etcdmeta.Voters(members), e.Node, up) == nil {
@@ -157,7 +163,9 @@ func (m *Member) whoIsUp(ctx context.Context) func(int32) bool {
 		for _, r := range m.askAll(ctx, request{}, callTimeout/2) {
 			runs := r.err == nil && r.Phase == member && r.Cluster == m.record.Load().Cluster && r.Applied != nil
 			up[r.node] = runs && *r.Applied >= rev
-			behind = behind || runs && !up[r.node]
+			if runs && !up[r.node] {
+				behind = true
+			}
 		}
 		if !behind || !clock.SleepUnless(m.clock, rosterEvery, ctx.Done()) {
 			break
@@ -173,6 +181,7 @@ func (m *Member) CheckWithout(ctx context.Context, node int32) error {
 	if err != nil || !slices.Contains(voters, node) {
 		return err
 	}
+
 	up := m.whoIsUp(ctx)
 	if len(voters) == 1 && slices.ContainsFunc(members, func(e etcdmeta.Member) bool { return e.Learner && up(e.Node) }) {
 		return nil // that one is promoted first
@@ -188,6 +197,7 @@ func (m *Member) reconcileMembers(ctx context.Context) {
 	if etcd.Leader() != m.NodeID || nextMemberChange(roster, etcd.Members(), mayBeUp).do == idle {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout+replaceTimeout)
 	defer cancel()
 	if err := m.changeMembers(ctx, m.whoIsUp(ctx)); err != nil {
@@ -206,24 +216,29 @@ func (m *Member) changeMembers(ctx context.Context, up func(int32) bool) error {
 	if err != nil {
 		return err
 	}
+
 	c, done := nextMemberChange(roster, members, up), ""
 	switch {
 	case c.do == idle:
 		clock.SleepUnless(m.clock, 5*rosterEvery, ctx.Done()) // a node that it needs is down
 		return nil
 	case c.do == promote:
-		done, err = "a node now votes in etcd", etcd.Promote(ctx, c.member.ID)
+		done = "a node now votes in etcd"
+		err = etcd.Promote(ctx, c.member.ID)
 	case c.member.Node == m.NodeID:
 		return etcd.MoveLeadership(ctx)
 	case c.do == dismiss:
-		done, err = "removed the etcd member of a node", etcd.Remove(ctx, c.member.ID)
+		done = "removed the etcd member of a node"
+		err = etcd.Remove(ctx, c.member.ID)
 	default:
 		var out meta.Outcome
 		out, err = etcd.Txn(ctx, []meta.Cond{{Key: cluster.RosterKey, Rev: rev}}, roster.Forget(c.member.Node))
-		if done = "removed a node from the cluster"; !out.Applied {
+		if !out.Applied {
 			return err
 		}
+		done = "removed a node from the cluster"
 	}
+
 	if err == nil {
 		m.log.Info(done, "node", c.member.Node)
 	}

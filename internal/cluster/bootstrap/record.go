@@ -85,8 +85,11 @@ func (r record) valid() bool {
 			return false
 		}
 	}
-	return r.Phase == ready && r.Nonce != "" ||
-		slices.Contains([]phase{founding, joining, importing, member}, r.Phase) && r.Cluster != ""
+
+	if r.Phase == ready {
+		return r.Nonce != ""
+	}
+	return slices.Contains([]phase{founding, joining, importing, member}, r.Phase) && r.Cluster != ""
 }
 
 // readRecord also looks at the other files: a directory that has lost its record or its etcd member needs a new
@@ -103,11 +106,13 @@ func readRecord(files vfs.FS, dir string) (record, error) {
 	} else if err != nil {
 		return record{}, err
 	}
+
 	r, ok := decodeRecord(raw)
 	if !ok {
 		return record{}, fmt.Errorf("%s %w; start this node with its --cluster list, or with --join and --peer. It "+
 			"keeps its logs, and writes the file anew once the other nodes are up", name, ErrDamaged)
 	}
+
 	// The file of a node that has served was put back if it shows an early phase, in which a start would found again.
 	if r.Phase != member && r.Phase != joining && hasServed(files, dir) {
 		if r.Phase == ready {
@@ -188,6 +193,7 @@ func (r record) updated(nodes []string) []string {
 	if slices.Equal(r.Nodes, nodes) {
 		return nodes
 	}
+
 	nodes = slices.Clone(nodes)
 	for i := range nodes {
 		if node := r.roster().Member(r.roster().FirstID() + int32(i)); node.Moves > 0 && node.ID != r.Node {

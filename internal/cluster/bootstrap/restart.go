@@ -28,6 +28,7 @@ func (m *Member) inspect() (err error) {
 	if own.Phase != member {
 		return nil
 	}
+
 	if m.dismissed {
 		m.log.Warn(dismissal + "; the node keeps its logs, and asks for a new member")
 		own = new(*own)
@@ -35,7 +36,9 @@ func (m *Member) inspect() (err error) {
 		m.record.Store(own)
 		return nil
 	}
-	if m.files, err = metacheck.Inspect(dir); err == nil && m.cfg.Doubted != nil {
+
+	m.files, err = metacheck.Inspect(dir)
+	if err == nil && m.cfg.Doubted != nil {
 		m.doubted = m.cfg.Doubted(etcdmeta.RevisionOf(m.files))
 	}
 	return m.distrust(err)
@@ -48,6 +51,7 @@ func (m *Member) distrust(err error) error {
 	if !ok {
 		return err
 	}
+
 	m.saving.Lock()
 	defer m.saving.Unlock()
 	own := *m.record.Load()
@@ -55,18 +59,22 @@ func (m *Member) distrust(err error) error {
 		return fmt.Errorf("etcd: %w; no other node has the metadata. Copy %s, and then run `sekali cluster detach`, "+
 			"which keeps every partition, and `sekali cluster init`", err, m.cfg.Store.Dir)
 	}
+
 	m.log.Error("this node's etcd member cannot be trusted and does not start; the node keeps its logs, and copies the "+
 		"metadata once a majority is up without it", "err", err)
-	m.damage, own.Phase = damage, joining
+	m.damage = damage
+	own.Phase = joining
 	m.record.Store(&own)
 	return nil
 }
 
 // restart starts the directory's member once nothing that the peers say speaks against it.
 func (m *Member) restart(ctx context.Context, own record, s step) (err error) {
-	if s, err = m.awaitTurn(ctx, own, s); err != nil {
+	s, err = m.awaitTurn(ctx, own, s)
+	if err != nil {
 		return err
 	}
+
 	cfg := m.etcdCfg
 	cfg.Files, cfg.Running = m.files, map[int32]string{}
 	for _, r := range s.from {
@@ -76,6 +84,7 @@ func (m *Member) restart(ctx context.Context, own record, s step) (err error) {
 			}
 		}
 	}
+
 	if err := etcdmeta.Consult(ctx, cfg); err != nil {
 		return m.distrust(err)
 	}
@@ -89,10 +98,13 @@ func (m *Member) clearMember(own record) error {
 	if err != nil {
 		return err
 	}
+
 	keep := there && own.Phase == joining && !m.cleared
-	if m.cleared = true; !keep {
+	m.cleared = true
+	if !keep {
 		return vfs.RemoveAll(files, dir)
 	}
+
 	if err := etcdmeta.FreeReserved(files, m.etcdCfg.Dir); err != nil {
 		m.log.Warn("cannot free space for the new etcd member", "err", err)
 	}
@@ -106,7 +118,8 @@ func (m *Member) clearMember(own record) error {
 
 // Findings is what the operator should know about the node's metadata.
 func (m *Member) Findings() (all []report.Finding) {
-	if all = slices.Clone(m.rewritten); m.aside != "" {
+	all = slices.Clone(m.rewritten)
+	if m.aside != "" {
 		cause := "raft's log or " + store.ClusterFile + " was missing or damaged, or a join was interrupted"
 		help := "check the disk"
 		if m.damage != nil {
@@ -118,6 +131,7 @@ func (m *Member) Findings() (all []report.Finding) {
 			Text: cause + "; the metadata was copied from the other nodes",
 			Help: help + "; the old files are in " + m.aside})
 	}
+
 	for _, node := range m.Meta().Differing() {
 		all = append(all, report.Finding{Kind: report.KindMetadataDiffers,
 			Text: fmt.Sprintf("the metadata of node %d differs from this node's", node),

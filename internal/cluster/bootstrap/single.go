@@ -49,6 +49,7 @@ func (m *Member) importSingle(ctx context.Context, own record, etcd *etcdmeta.St
 	if err != nil {
 		return err
 	}
+
 	if err := etcd.Import(ctx, cluster.Adopt(state, own.Single, own.roster().Member(own.Node))); err != nil {
 		return fmt.Errorf("copying %s into %s: %w", meta.LogName, store.QuorumDir, err)
 	}
