@@ -38,6 +38,7 @@ func (r *Router) Markers(shard cluster.TP, tps []coord.TP, m batch.Marker, prepa
 			ID: r.nextID(), PID: m.PID, ProducerEpoch: int32(m.Epoch), CoordinatorEpoch: m.CoordEpoch,
 			Version: int32(m.Version), Commit: m.Commit, Time: m.Time, Prepare: prepare,
 		}}
+
 		v := r.c.View()
 		for _, tp := range tps {
 			key := cluster.TP{Topic: tp.ID, Partition: tp.Partition}
@@ -47,10 +48,12 @@ func (r *Router) Markers(shard cluster.TP, tps []coord.TP, m batch.Marker, prepa
 				}
 			}
 			if f.waiting[key] == nil {
-				f.waiting[key], f.order = &target{}, append(f.order, key)
+				f.waiting[key] = &target{}
+				f.order = append(f.order, key)
 			}
 			f.waiting[key].names = append(f.waiting[key].names, tp)
 		}
+
 		r.flights[f.marker.ID] = f
 		r.address(v, f.marker.ID, cluster.NoNode)
 	})
@@ -65,6 +68,7 @@ func (r *Router) address(v *cluster.View, id int64, again int32) {
 		delete(r.flights, id)
 		return
 	}
+
 	byNode := map[int32][]peer.Target{}
 	for _, tp := range f.order {
 		t := f.waiting[tp]
@@ -77,6 +81,7 @@ func (r *Router) address(v *cluster.View, id int64, again int32) {
 			byNode[t.to.node] = append(byNode[t.to.node], peer.Target{TP: tp, Epoch: t.to.epoch})
 		}
 	}
+
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
 		for targets := range slices.Chunk(byNode[node], targetsMax) {
 			m := f.marker
@@ -97,6 +102,7 @@ func (r *Router) marked(m *peer.Marked) {
 	if t == nil || t.to.epoch != m.Target.Epoch {
 		return
 	}
+
 	switch m.Outcome {
 	case peer.MarkerCommitted:
 		r.settle(f, m.Target.TP, nil)
@@ -109,9 +115,11 @@ func (r *Router) marked(m *peer.Marked) {
 
 func (r *Router) settle(f *flight, tp cluster.TP, err error) {
 	t := f.waiting[tp]
-	if delete(f.waiting, tp); len(f.waiting) == 0 {
+	delete(f.waiting, tp)
+	if len(f.waiting) == 0 {
 		delete(r.flights, f.marker.ID)
 	}
+
 	for _, name := range t.names {
 		f.done(name, err)
 	}

@@ -154,6 +154,7 @@ func (a *addressee) moveTo(p *cluster.Partition, again int32) bool {
 	if p == nil || p.Leader == cluster.NoNode {
 		return false
 	}
+
 	now := addressee{p.Leader, p.LeaderEpoch}
 	send := *a != now || now.node == again
 	*a = now

@@ -46,6 +46,7 @@ func (r *Router) tryVerify(from int32, rev int64, m *peer.Verify) (settled bool)
 	if epoch, loaded := r.local.TxnEpoch(m.Coordinator.TP.Partition); !loaded || epoch < m.Coordinator.Epoch {
 		return current && !r.leads(v.Partition(m.Coordinator.TP), m.Coordinator.Epoch)
 	}
+
 	respond := func(out coord.Registration) {
 		response := peer.Verified{ID: m.ID, Code: codeOf(out.Err), Offset: out.Offset}
 		for _, code := range out.Codes {
@@ -53,6 +54,7 @@ func (r *Router) tryVerify(from int32, rev int64, m *peer.Verify) (settled bool)
 		}
 		r.send(from, &peer.Replication{Verified: []peer.Verified{response}})
 	}
+
 	in := coord.Part{TxnID: m.TxnID, PID: m.PID, Epoch: int16(m.ProducerEpoch), TV: 2}
 	for _, p := range m.Partitions {
 		t := v.TopicByID(p.TP.Topic)
@@ -64,6 +66,7 @@ func (r *Router) tryVerify(from int32, rev int64, m *peer.Verify) (settled bool)
 		}
 		in.TPs = append(in.TPs, coord.TP{Topic: t.Name, ID: t.ID, Partition: p.TP.Partition})
 	}
+
 	r.local.Register(in, coord.Check(m.Check), respond)
 	return true
 }
@@ -84,6 +87,7 @@ func (r *Router) tryMarker(from int32, rev int64, m *peer.Marker, targets []peer
 	v := r.c.View()
 	marker := batch.Marker{PID: m.PID, Epoch: int16(m.ProducerEpoch), CoordEpoch: m.CoordinatorEpoch,
 		Version: int8(m.Version), Commit: m.Commit, Time: m.Time}
+
 	out := &outcomes{r: r, to: from, open: len(targets)}
 	for _, t := range targets {
 		tp := coord.TP{ID: t.TP.Topic, Partition: t.TP.Partition}
@@ -118,15 +122,18 @@ func (o *outcomes) add(id int64, t peer.Target, err error) {
 	case !errors.Is(err, plog.ErrDeposed):
 		m.Outcome, m.Cause = peer.MarkerFailed, err.Error()
 	}
+
 	var ready []peer.Marked
 	o.mu.Lock()
 	if m.Outcome != 0 {
 		o.marked = append(o.marked, m)
 	}
-	if o.open--; o.open == 0 || m.Outcome == peer.MarkerFailed {
+	o.open--
+	if o.open == 0 || m.Outcome == peer.MarkerFailed {
 		ready, o.marked = o.marked, nil
 	}
 	o.mu.Unlock()
+
 	if len(ready) > 0 {
 		o.r.send(o.to, &peer.Replication{Marked: ready})
 	}

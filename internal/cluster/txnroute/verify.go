@@ -43,6 +43,7 @@ func (r *Router) Verify(in coord.Part, check coord.Check, done func(coord.Regist
 		done(coord.Registration{Err: kerr.MessageTooLarge})
 		return
 	}
+
 	w := &verification{done: done, ends: r.c.Clock.Mono() + verifyWait, request: peer.Verify{
 		Check: int32(check), TxnID: in.TxnID, PID: in.PID, ProducerEpoch: int32(in.Epoch),
 		Partitions: make([]peer.Target, len(in.TPs)),
@@ -50,12 +51,14 @@ func (r *Router) Verify(in coord.Part, check coord.Check, done func(coord.Regist
 	for i, tp := range in.TPs {
 		w.request.Partitions[i].TP = peer.TP{Topic: tp.ID, Partition: tp.Partition}
 	}
+
 	unavailable := coord.Registration{Err: kerr.CoordinatorNotAvailable}
 	accepted := r.queue.Call(func() {
 		if r.closed {
 			done(unavailable)
 			return
 		}
+
 		w.request.ID = r.nextID()
 		r.verifications[w.request.ID] = w
 		r.verifying.Add(1)
@@ -71,6 +74,7 @@ func (r *Router) Tick() {
 	if r.verifying.Load() == 0 {
 		return
 	}
+
 	r.queue.Post(func() {
 		now := r.c.Clock.Mono()
 		for _, id := range sorted(r.verifications) {
@@ -97,6 +101,7 @@ func (r *Router) verified(m *peer.Verified) {
 	if w == nil || code == kerr.NotCoordinator || code == kerr.CoordinatorLoadInProgress {
 		return
 	}
+
 	out := coord.Registration{Err: code, Offset: m.Offset}
 	if len(m.Codes) > 0 && len(m.Codes) != len(w.request.Partitions) {
 		r.finish(m.ID, coord.Registration{Err: kerr.CoordinatorNotAvailable})
