@@ -61,12 +61,14 @@ type Book struct {
 // Open reads the receipts of earlier runs.
 func Open(mem Memory, log *slog.Logger) (k *Book, err error) {
 	k = &Book{log: log, mem: mem, slots: map[peer.TP]int{}}
-	if k.b, err = mem.Grow(growLen); err != nil {
+	k.b, err = mem.Grow(growLen)
+	if err != nil {
 		return nil, err
 	}
 	if [idLen]byte(k.b) == [idLen]byte{} {
 		_, _ = rand.Read(k.b[:idLen]) // it never fails
 	}
+
 	for at := slotLen; at+slotLen <= len(k.b); at += slotLen {
 		tp := peer.TP{Topic: [idLen]byte(k.b[at:]), Partition: int32(order.Uint32(k.b[at+partitionAt:]))}
 		if tp.Topic != [idLen]byte{} {
@@ -134,12 +136,14 @@ func (k *Book) Note(tp peer.TP, log *plog.Log, end int64, mayLower bool) {
 	if k == nil {
 		return
 	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	slot := k.obtain(tp)
 	if slot == nil {
 		return
 	}
+
 	if start := uint64(log.Offsets().Start); mayLower || start > order.Uint64(slot[startAt:]) {
 		order.PutUint64(slot[startAt:], start)
 	}
@@ -155,18 +159,25 @@ func (k *Book) Misses(tp peer.TP, log *plog.Log) bool {
 	if k == nil {
 		return false
 	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	at, ok := k.slots[tp]
 	if !ok {
 		return k.void
 	}
+
 	end, epoch := int64(order.Uint64(k.b[at+endAt:])), int32(order.Uint32(k.b[at+epochAt:]))
 	if log == nil {
 		return end > 0
 	}
-	has, start := log.Offsets(), int64(order.Uint64(k.b[at+startAt:]))
-	return start > has.Start || end > has.End || end > log.DenseFrom() && log.EpochAt(end-1) != epoch
+
+	has := log.Offsets()
+	start := int64(order.Uint64(k.b[at+startAt:]))
+	if start > has.Start || end > has.End {
+		return true
+	}
+	return end > log.DenseFrom() && log.EpochAt(end-1) != epoch
 }
 
 // End returns the offset behind the last batch that a copy has acknowledged, or 0.
@@ -174,6 +185,7 @@ func (k *Book) End(tp peer.TP) int64 {
 	if k == nil {
 		return 0
 	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	at, ok := k.slots[tp]
@@ -233,14 +245,18 @@ func (k *Book) grow() bool {
 	if k.void {
 		return false
 	}
+
 	at := len(k.b) / slotLen * slotLen
 	b, err := k.mem.Grow(at + growLen)
-	if k.void = err != nil; k.void {
+	k.void = err != nil
+	if k.void {
 		clear(k.b[:idLen])
 		k.log.Warn(Unavailable, "err", err)
 		return false
 	}
-	for k.b = b; at+slotLen <= len(b); at += slotLen {
+
+	k.b = b
+	for ; at+slotLen <= len(b); at += slotLen {
 		k.release(at)
 	}
 	return true

@@ -25,7 +25,7 @@ func (k *Book) NoteWait(w Wait) {
 	order.PutUint64(k.b[waitTimeAt:], uint64(w.At))
 }
 
-// Wait returns the one that was noted last.
+// Wait returns the Wait that was noted last.
 func (k *Book) Wait() Wait {
 	k.mu.Lock()
 	defer k.mu.Unlock()
