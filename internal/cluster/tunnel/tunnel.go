@@ -68,6 +68,7 @@ func (h *Hub) Dial(node int32, caller string) (net.Conn, error) {
 	id := h.last
 	nc := h.open(l, id)
 	h.mu.Unlock()
+
 	h.send(l, peer.Tunnel{Stream: id, Caller: caller}, nil)
 	return nc, nil
 }
@@ -77,7 +78,9 @@ func (h *Hub) open(l *link, id int64) net.Conn {
 	outer, inner := memconn.Pipe("tunnel:0", memconn.Addr(fmt.Sprintf("node-%d:0", l.node)))
 	s := &stream{link: l, id: id, conn: inner, inbox: make(chan []byte, window), unread: make(chan struct{}, window),
 		gone: make(chan struct{})}
-	l.streams[id], h.live[s] = s, true
+	l.streams[id] = s
+	h.live[s] = true
+
 	h.pumps.Go(func() { h.pumpOut(s) })
 	h.pumps.Go(func() { h.pumpIn(s) })
 	return outer
@@ -95,6 +98,7 @@ func (h *Hub) pumpOut(s *stream) {
 		h.mu.Unlock()
 		h.send(s.link, peer.Tunnel{Stream: s.id, End: true}, nil)
 	}()
+
 	buf := make([]byte, chunkBytes)
 	for {
 		n, err := s.conn.Read(buf)
@@ -112,6 +116,7 @@ func (s *stream) take(room chan struct{}) bool {
 		return false
 	default:
 	}
+
 	select {
 	case room <- struct{}{}:
 		return true
@@ -128,12 +133,14 @@ func (h *Hub) pumpIn(s *stream) {
 		defer h.mu.Unlock()
 		delete(h.live, s)
 	}()
+
 	taken := int32(0)
 	for chunk := range s.inbox {
 		if _, err := s.conn.Write(chunk); err != nil {
 			return
 		}
-		if taken++; taken == window/2 {
+		taken++
+		if taken == window/2 {
 			h.send(s.link, peer.Tunnel{Stream: s.id, Taken: taken}, nil)
 			taken = 0
 		}
@@ -163,6 +170,7 @@ func (h *Hub) Receive(from int32, m *peer.Replication) {
 func (h *Hub) receive(from int32, e *peer.Tunnel) net.Conn {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	l := h.links[from]
 	if l == nil {
 		return nil
@@ -174,6 +182,7 @@ func (h *Hub) receive(from int32, e *peer.Tunnel) net.Conn {
 		}
 		return nil
 	}
+
 	for range min(int(e.Taken), len(s.unread)) {
 		<-s.unread
 	}
@@ -190,7 +199,9 @@ func (h *Hub) receive(from int32, e *peer.Tunnel) net.Conn {
 func (h *Hub) Up(node int32) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.drop(node); !h.closed {
+
+	h.drop(node)
+	if !h.closed {
 		h.links[node] = &link{node: node, streams: map[int64]*stream{}, queued: make(chan struct{}, queuedMax)}
 	}
 }
@@ -223,5 +234,6 @@ func (h *Hub) Close() {
 		_ = s.conn.Close()
 	}
 	h.mu.Unlock()
+
 	h.pumps.Wait()
 }
