@@ -42,6 +42,7 @@ func (s *Service) Take(ctx context.Context) (*Image, error) {
 	if busy {
 		return nil, store.ErrImaged
 	}
+
 	m := &Image{s: s, ctx: ctx}
 	var cause error
 	for ends := s.c.Clock.Mono() + retryFor; ; {
@@ -52,6 +53,7 @@ func (s *Service) Take(ctx context.Context) (*Image, error) {
 		if cause == nil || ctx.Err() == nil {
 			cause = err
 		}
+
 		m.endSessions()
 		if s.c.Clock.Mono() >= ends || !clock.SleepUnless(s.c.Clock, retryEvery, ctx.Done()) {
 			m.Close()
@@ -69,9 +71,11 @@ func (m *Image) attempt() error {
 	if err := m.plan(before); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithCancelCause(m.ctx)
 	defer cancel(nil)
 	go m.s.watchLeaders(ctx, before, cancel)
+
 	m.size, m.features = 0, nil
 	for step := peer.BackupBegin; step <= peer.BackupRelease; step++ {
 		for _, src := range m.sources {
@@ -82,12 +86,15 @@ func (m *Image) attempt() error {
 			if err != nil {
 				return err
 			}
-			m.size, m.features = m.size+resp.Size, append(m.features, strings.Fields(resp.Features)...)
+			m.size += resp.Size
+			m.features = append(m.features, strings.Fields(resp.Features)...)
 		}
 	}
+
 	// A view from now on has a counter of producer ids above all that the images have. It also shows that no other node
 	// has been elected, which could have committed records or decisions that they lack.
-	if m.view, err = m.currentView(); err != nil {
+	m.view, err = m.currentView()
+	if err != nil {
 		return err
 	}
 	if !maps.Equal(leaderEpochs(before), leaderEpochs(m.view)) {
@@ -130,23 +137,27 @@ func (m *Image) plan(v *cluster.View) error {
 			if p == nil || p.Leader == cluster.NoNode {
 				return fmt.Errorf("%s has no leader", name)
 			}
+
 			src := byNode[p.Leader]
 			if src == nil {
 				src = &source{s: m.s, node: p.Leader, responses: make(chan peer.BackupResponse, window+2)}
 				byNode[p.Leader] = src
 			}
-			src.targets, src.names = append(src.targets, peer.Target{TP: p.TP, Epoch: p.LeaderEpoch}), append(src.names, name)
+			src.targets = append(src.targets, peer.Target{TP: p.TP, Epoch: p.LeaderEpoch})
+			src.names = append(src.names, name)
 			if m.tiered[t.Name] {
 				src.tiered = append(src.tiered, peer.Target{TP: p.TP})
 			}
 		}
 	}
+
 	s := m.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
 		s.lastID++
-		byNode[node].session, s.sources[s.lastID] = s.lastID, byNode[node]
+		byNode[node].session = s.lastID
+		s.sources[s.lastID] = byNode[node]
 		m.sources = append(m.sources, byNode[node])
 	}
 	return nil
@@ -163,6 +174,7 @@ func (m *Image) Files(put plog.PutFile) error {
 			return err
 		}
 	}
+
 	state, rev := m.view.State(), m.view.Rev()+1
 	ops := append(slices.Concat(cluster.DropKeys(state), cluster.DropThrottles(state)), m.view.RaiseEpoch(0))
 	return into.Finish(state.With(meta.Change{Rev: rev, Ops: ops}), rev, m.features)
@@ -181,6 +193,7 @@ func (m *Image) endSessions() {
 		src.ask(peer.BackupEnd)
 	}
 	m.sources = nil
+
 	m.s.mu.Lock()
 	defer m.s.mu.Unlock()
 	clear(m.s.sources)

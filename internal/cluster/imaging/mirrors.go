@@ -30,13 +30,17 @@ func (n *session) holdJournals() error {
 		t := topics[l.name.Topic]
 		return t == nil || !owner.IsJournal(t.Name, t.Config.Mirror)
 	})
-	if n.journals.end(); len(journals) == 0 {
+
+	n.journals.end()
+	if len(journals) == 0 {
 		return nil
 	}
+
 	n.s.journalHolds.Add(1)
 	resume := sync.OnceFunc(func() { n.s.journalHolds.Add(-1) })
 	timer := n.s.c.Clock.AfterFunc(holdMax, resume)
 	n.journals = journalHold{map[*led]int64{}, func() { timer.Stop(); resume() }}
+
 	err := n.each(journals, "is not committed", commit)
 	for _, l := range journals {
 		n.journals.highs[l] = l.Log.Offsets().High
@@ -72,6 +76,7 @@ func (m *Image) checkOwners(before *cluster.View) error {
 	if !maps.Equal(old, now) {
 		return errChanged
 	}
+
 	if len(now) > 0 { // a node lists the feature only at its next tick
 		m.features = append(m.features, store.FeatureMirror)
 	}

@@ -101,6 +101,7 @@ func (s *Service) Receive(from int32, m *peer.Replication) {
 			s.respond(from, peer.BackupResponse{Session: req.Session, Failure: "it has given up its images"})
 		}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, resp := range m.BackupResponses {
@@ -115,16 +116,19 @@ func (s *Service) Receive(from int32, m *peer.Replication) {
 func (s *Service) accept(from int32, req peer.BackupRequest) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if req.Step == peer.BackupBegin && !s.closed {
 		s.endSession(from)
 		s.served[from] = &session{s: s, to: from, id: req.Session,
 			requests: make(chan peer.BackupRequest, 2*window), ended: make(chan struct{})}
 		s.wg.Go(s.served[from].run)
 	}
+
 	served := s.served[from]
 	if served == nil || served.id != req.Session {
 		return false
 	}
+
 	if req.Step != peer.BackupEnd {
 		select {
 		case served.requests <- req:

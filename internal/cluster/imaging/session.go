@@ -57,6 +57,7 @@ func (n *session) run() {
 		case <-n.ended:
 			return
 		}
+
 		resp := peer.BackupResponse{Session: n.id}
 		err := n.step(req, &resp)
 		if err != nil {
@@ -113,6 +114,7 @@ func (n *session) begin(targets []peer.Target) error {
 		}
 		n.logs = append(n.logs, l)
 	}
+
 	if err := n.each(n.logs, "is not committed", commit); err != nil {
 		return err
 	}
@@ -142,12 +144,14 @@ func (n *session) hold() error {
 	if err := n.holdJournals(); err != nil {
 		return err
 	}
+
 	err := n.each(n.shards(), "has markers under way", func(l *led, done func(error)) {
 		n.holds = append(n.holds, n.s.c.Txns.Hold(int(l.name.Partition), l.Epoch, holdMax, done))
 	})
 	if err != nil {
 		return err
 	}
+
 	return n.each(n.shards(), "is not committed", commit)
 }
 
@@ -160,6 +164,7 @@ func (n *session) takeImages(of func(*led) bool) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", l.name, err)
 		}
+
 		if l.image != nil {
 			l.image.Release()
 		}
@@ -175,6 +180,7 @@ func (n *session) release(tiered []peer.Target, resp *peer.BackupResponse) error
 	if len(n.holds) != len(n.shards()) {
 		return coord.ErrHoldEnded
 	}
+
 	err := n.each(n.shards(), "does not respond", func(_ *led, done func(error)) {
 		n.holds[0].Release(done)
 		n.holds = n.holds[1:]
@@ -182,6 +188,7 @@ func (n *session) release(tiered []peer.Target, resp *peer.BackupResponse) error
 	if err != nil {
 		return err
 	}
+
 	n.shorten(tiered)
 	for _, l := range n.logs {
 		resp.Size += l.image.Size()
@@ -198,6 +205,7 @@ func (n *session) each(logs []*led, what string, begin func(*led, func(error))) 
 		outcomes[i] = make(chan error, 1)
 		begin(l, func(err error) { outcomes[i] <- err })
 	}
+
 	late, timer := n.s.after(commitWait)
 	defer timer.Stop()
 	for i, l := range logs {
@@ -226,6 +234,7 @@ func (n *session) stream() error {
 		_, err := io.CopyBuffer(archive, content, buffer)
 		return err
 	}
+
 	for _, l := range n.logs {
 		if err := l.send(put); err != nil {
 			return fmt.Errorf("%s: %w", l.name, err)
@@ -242,10 +251,12 @@ func (l *led) send(put plog.PutFile) error {
 	if plog.Tiered(l.Log).Mark().LostSeq > 0 { // the copy would pass for whole without its old records
 		return tierformat.ErrKeyLost
 	}
+
 	recovery, err := l.image.Files(put)
 	if err != nil {
 		return err
 	}
+
 	marks, err := json.Marshal(store.Marks{
 		Start: l.image.Start, End: l.image.End, Recovery: recovery, FirstDirty: l.image.FirstDirty,
 	})
@@ -271,7 +282,8 @@ func (w *pieceWriter) Write(b []byte) (written int, err error) {
 			}
 		}
 		w.n.s.respond(w.n.to, peer.BackupResponse{Session: w.n.id, Data: bytes.Clone(piece)})
-		w.asked, written = false, written+len(piece)
+		w.asked = false
+		written += len(piece)
 	}
 	return written, nil
 }

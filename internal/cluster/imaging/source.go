@@ -54,6 +54,7 @@ func (src *source) await(ctx context.Context, limit time.Duration) (resp peer.Ba
 	case <-ctx.Done():
 		return resp, context.Cause(ctx)
 	}
+
 	if resp.Failure != "" {
 		return resp, fmt.Errorf("node %d: %s", src.node, resp.Failure)
 	}
@@ -65,6 +66,7 @@ func (src *source) collect(ctx context.Context, into *store.Collector) error {
 	for range window {
 		src.ask(peer.BackupRead)
 	}
+
 	archive := tar.NewReader(&pieceReader{ctx: ctx, src: src})
 	for _, name := range src.names {
 		err := into.Partition(name, func(put plog.PutFile) (marks store.Marks, err error) {
@@ -105,11 +107,13 @@ func (r *pieceReader) Read(p []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if r.rest = resp.Data; len(r.rest) == 0 {
+		r.rest = resp.Data
+		if len(r.rest) == 0 {
 			return 0, io.EOF
 		}
 		r.src.ask(peer.BackupRead)
 	}
+
 	n := copy(p, r.rest)
 	r.rest = r.rest[n:]
 	return n, nil

@@ -26,6 +26,7 @@ func (m *Image) checkTiered(before *cluster.View) error {
 			return errChanged
 		}
 	}
+
 	if stored.InUse(m.view.State()) { // a node lists the feature only at its next tick
 		m.features = append(m.features, store.FeatureTiering)
 	}
@@ -41,6 +42,7 @@ func (n *session) shorten(targets []peer.Target) {
 	for _, t := range targets {
 		tiered[t.TP] = true
 	}
+
 	for _, l := range n.logs {
 		if tiered[l.tp] {
 			plog.Tiered(l.Log).Shorten(l.image)
