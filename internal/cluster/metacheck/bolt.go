@@ -41,18 +41,23 @@ func readBolt(data []byte) (map[string][]pair, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, pages := boltFile{data: data, pageSize: uint64(native.Uint32(head[8:]))}, native.Uint64(head[40:])
+
+	f := boltFile{data: data, pageSize: uint64(native.Uint32(head[8:]))}
+	pages := native.Uint64(head[40:])
 	if have := uint64(len(data)) / f.pageSize; have < pages {
 		return nil, fmt.Errorf("it ends after %d of its %d pages", have, pages)
 	}
+
 	f.used = make([]bool, pages)
 	top, err := f.tree(nil, native.Uint64(head[16:]), 0)
 	if err != nil {
 		return nil, err
 	}
+
 	buckets := map[string][]pair{}
 	for _, b := range top {
-		if buckets[string(b.key)], err = f.bucket(b); err != nil {
+		buckets[string(b.key)], err = f.bucket(b)
+		if err != nil {
 			return nil, fmt.Errorf("bucket %.40q: %w", b.key, err)
 		}
 	}
@@ -65,9 +70,11 @@ func latestMeta(data []byte) (latest []byte, err error) {
 		m, sum := data[at+pageHeader:][:metaBytes], fnv.New64a()
 		_, _ = sum.Write(m[:metaBytes-8]) // a hash takes all
 		size := int(native.Uint32(m[8:]))
-		if sum.Sum64() != native.Uint64(m[metaBytes-8:]) || size < pageMin || at != 0 && at != size {
+		misplaced := at != 0 && at != size
+		if sum.Sum64() != native.Uint64(m[metaBytes-8:]) || size < pageMin || misplaced {
 			continue
 		}
+
 		if native.Uint64(data[at:]) != uint64(at/size) || native.Uint16(data[at+8:]) != metaPage {
 			return nil, fmt.Errorf("page %d has a wrong header", at/size)
 		}
@@ -75,6 +82,7 @@ func latestMeta(data []byte) (latest []byte, err error) {
 			latest = m
 		}
 	}
+
 	if latest == nil {
 		return nil, errors.New("it has no valid header")
 	}
@@ -87,13 +95,15 @@ func (f *boltFile) bucket(b pair) (pairs []pair, err error) {
 		pairs, err = f.tree(nil, native.Uint64(b.value), 0)
 	case b.bucket && len(b.value) >= bucketHeader+pageHeader && native.Uint64(b.value) == 0:
 		page := b.value[bucketHeader:]
-		if native.Uint64(page) != 0 || native.Uint16(page[10:]) == 0 && len(page) > pageHeader {
+		uncounted := native.Uint16(page[10:]) == 0 && len(page) > pageHeader
+		if native.Uint64(page) != 0 || uncounted {
 			return nil, errors.New("its page has a wrong header")
 		}
 		pairs, err = f.elements(nil, page, depthMax)
 	default:
 		return nil, errors.New("it has a wrong header")
 	}
+
 	for _, p := range pairs {
 		if p.bucket {
 			return nil, errors.New("it holds another bucket")
@@ -107,11 +117,13 @@ func (f *boltFile) tree(pairs []pair, id uint64, depth int) ([]pair, error) {
 	if id < 2 || id >= uint64(len(f.used)) {
 		return nil, fmt.Errorf("page %d is out of range", id)
 	}
+
 	page := f.data[id*f.pageSize:]
 	span := uint64(native.Uint32(page[12:])) + 1
 	if native.Uint64(page) != id || id+span > uint64(len(f.used)) {
 		return nil, fmt.Errorf("page %d has a wrong header", id)
 	}
+
 	for n := id; n < id+span; n++ {
 		if f.used[n] {
 			return nil, fmt.Errorf("page %d is used twice", n)
@@ -126,29 +138,40 @@ func (f *boltFile) elements(pairs []pair, page []byte, depth int) (_ []pair, err
 	malformed := func() error { return fmt.Errorf("page %d is malformed", native.Uint64(page)) }
 	kind, count := native.Uint16(page[8:]), uint64(native.Uint16(page[10:]))
 	next := pageHeader + count*elementBytes
-	if next > uint64(len(page)) || kind != leafPage && (kind != branchPage || count == 0 || depth == depthMax) {
+	soundBranch := kind == branchPage && count > 0 && depth != depthMax
+	if next > uint64(len(page)) || (kind != leafPage && !soundBranch) {
 		return nil, malformed()
 	}
+
 	for i := range count {
 		at := pageHeader + i*elementBytes
 		field := func(n uint64) uint64 { return uint64(native.Uint32(page[at+4*n:])) }
-		pos, keySize, valueSize := field(1), field(2), field(3)
+		pos := field(1)
+		keySize, valueSize := field(2), field(3)
 		if kind == branchPage {
-			pos, keySize, valueSize = field(0), field(1), 0
+			pos = field(0)
+			keySize, valueSize = field(1), 0
 		}
 		if at+pos != next || keySize == 0 || next+keySize+valueSize > uint64(len(page)) {
 			return nil, malformed()
 		}
-		key, value, n := page[next:][:keySize], page[next+keySize:][:valueSize], len(pairs)
+
+		key, value := page[next:][:keySize], page[next+keySize:][:valueSize]
+		n := len(pairs)
 		next += keySize + valueSize
 		if n > 0 && bytes.Compare(pairs[n-1].key, key) >= 0 {
 			return nil, malformed()
 		}
+
 		if kind == leafPage {
 			pairs = append(pairs, pair{key, value, field(0)&1 != 0})
-		} else if pairs, err = f.tree(pairs, native.Uint64(page[at+8:]), depth+1); err != nil {
+			continue
+		}
+		pairs, err = f.tree(pairs, native.Uint64(page[at+8:]), depth+1)
+		if err != nil {
 			return nil, err
-		} else if len(pairs) == n || bytes.Compare(key, pairs[n].key) > 0 {
+		}
+		if len(pairs) == n || bytes.Compare(key, pairs[n].key) > 0 {
 			return nil, malformed()
 		}
 	}

@@ -42,6 +42,7 @@ func ReadDatabase(data []byte, member uint64) (*Database, error) {
 			return nil, fmt.Errorf("it lacks the bucket %q", b)
 		}
 	}
+
 	notes := buckets[schema.Meta.String()]
 	d := &Database{
 		Rev: 1, Keys: map[string]*mvccpb.KeyValue{}, Applied: number(notes, schema.MetaConsistentIndexKeyName),
@@ -53,6 +54,7 @@ func ReadDatabase(data []byte, member uint64) (*Database, error) {
 	if err := d.replay(buckets[schema.Key.String()], member); err != nil {
 		return nil, err
 	}
+
 	if d.readdressed && d.Keys[KeyPrefix+MovedKey] == nil {
 		return nil, errMembers
 	}
@@ -91,6 +93,7 @@ func (d *Database) readMembers(buckets map[string][]pair) error {
 		}
 		d.Members = append(d.Members, m)
 	}
+
 	var raft struct{ Voters, Learners []types.ID } // may be one change behind the list
 	if text := lookUp(buckets[schema.Meta.String()], schema.MetaConfStateName); text != nil {
 		if err := json.Unmarshal(text, &raft); err != nil {
@@ -114,14 +117,16 @@ type record struct {
 
 func readRecord(p pair) (record, error) {
 	r := record{KeyValue: new(mvccpb.KeyValue), deleted: len(p.key) == 18 && p.key[17] == 't'}
-	if len(p.key) != 17 && !r.deleted || p.key[8] != '_' {
+	wrongLength := len(p.key) != 17 && !r.deleted
+	if wrongLength || p.key[8] != '_' {
 		return r, errors.New("a revision is malformed")
 	}
 	r.rev, r.sub = int64(binary.BigEndian.Uint64(p.key)), int64(binary.BigEndian.Uint64(p.key[9:]))
+
 	// A wrong tag or length can turn a seal into an unknown or repeated field, which the size gives away.
 	err := proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(p.value, r.KeyValue)
-	if err != nil || proto.Size(r.KeyValue) != len(p.value) || r.Lease != 0 ||
-		r.rev < 2 || r.sub < 0 || !r.deleted && r.ModRevision != r.rev {
+	wrongRevision := r.rev < 2 || r.sub < 0 || (!r.deleted && r.ModRevision != r.rev)
+	if err != nil || proto.Size(r.KeyValue) != len(p.value) || r.Lease != 0 || wrongRevision {
 		return r, fmt.Errorf("a record of revision %d is malformed", r.rev)
 	}
 	return r, nil
@@ -132,7 +137,8 @@ func (r record) follows(old *mvccpb.KeyValue) bool {
 	if old == nil {
 		return !r.deleted && r.Version == 1 && r.CreateRevision == r.rev
 	}
-	return r.deleted || r.Version == old.Version+1 && r.CreateRevision == old.CreateRevision
+	nextVersion := r.Version == old.Version+1 && r.CreateRevision == old.CreateRevision
+	return r.deleted || nextVersion
 }
 
 // replay goes through the history. Above the compacted revision it has no gaps, and each write ends with its slot.
@@ -142,6 +148,7 @@ func (d *Database) replay(history []pair, member uint64) error {
 	var sub int64
 	d.digests = []uint64{0}
 	members := SumMembers(d.Members)
+
 	for _, p := range history {
 		r, err := readRecord(p)
 		if err != nil {
@@ -151,10 +158,14 @@ func (d *Database) replay(history []pair, member uint64) error {
 			!r.follows(d.Keys[string(r.Key)])) {
 			return fmt.Errorf("revision %d does not continue the history, at key %.80q", r.rev, r.Key)
 		}
+
 		tally.Apply(r.KeyValue, r.deleted)
-		if d.Rev, d.Keys[string(r.Key)] = r.rev, r.KeyValue; r.deleted {
+		d.Rev = r.rev
+		d.Keys[string(r.Key)] = r.KeyValue
+		if r.deleted {
 			delete(d.Keys, string(r.Key))
 		}
+
 		switch {
 		case r.rev <= d.compacted:
 			d.digests[0] = tally.Digest
@@ -165,9 +176,11 @@ func (d *Database) replay(history []pair, member uint64) error {
 			if err := d.checkSeal(r, ops, members, member); err != nil {
 				return err
 			}
-			d.digests, ops, sub = append(d.digests, tally.Digest), Ops{}, 0
+			d.digests = append(d.digests, tally.Digest)
+			ops, sub = Ops{}, 0
 		}
 	}
+
 	if sub != 0 {
 		return fmt.Errorf("revision %d is incomplete", d.Rev)
 	}
@@ -189,6 +202,7 @@ func (d *Database) checkSeal(slot record, ops Ops, members Members, member uint6
 	case seal.Members != members:
 		d.readdressed = true
 	}
+
 	if digest, ok := d.digestAt(seal.Rev); ok && digest != seal.Digest {
 		return fmt.Errorf("its content at revision %d has a wrong checksum", seal.Rev)
 	} else if ok {

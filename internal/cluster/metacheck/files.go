@@ -64,6 +64,7 @@ func Inspect(dir string) (*Files, error) {
 	} else if marked {
 		return nil, &Damage{logDir, errOutdated}
 	}
+
 	log, err := readLog(logDir)
 	if err != nil {
 		return nil, blame(logDir, err)
@@ -72,6 +73,7 @@ func Inspect(dir string) (*Files, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	first, last := log.entries[0], log.entries[len(log.entries)-1]
 	committed := max(log.committed, d.Applied)
 	if committed > last.Index {
@@ -80,6 +82,7 @@ func Inspect(dir string) (*Files, error) {
 	if d.skips(log.requests[:d.Applied-first.Index]) {
 		return nil, &Damage{datadir.ToBackendFileName(dir), fmt.Errorf("it has lost the writes after revision %d", d.Rev)}
 	}
+
 	return &Files{
 		Member: log.member, Cluster: log.cluster, Position: Position{last, log.entries[committed-first.Index]},
 		Claim: d.Claim(), Members: d.Members, Sealed: d.Sealed, Pending: log.committed > d.Applied,
@@ -121,12 +124,14 @@ func readLog(dir string) (log raftLog, err error) {
 			err = fmt.Errorf("a record is malformed: %v", cause)
 		}
 	}()
+
 	snapshots, err := wal.ValidSnapshotEntries(zap.NewNop(), dir)
 	if err != nil {
 		return log, err
 	} else if len(snapshots) == 0 {
 		return log, errors.New("its beginning is missing")
 	}
+
 	from := snapshots[len(snapshots)-1]
 	w, err := wal.OpenForRead(zap.NewNop(), dir, from)
 	if err != nil {
@@ -137,10 +142,12 @@ func readLog(dir string) (log raftLog, err error) {
 	if err != nil {
 		return log, err
 	}
+
 	var ids pb.Metadata
 	if proto.Unmarshal(header, &ids) != nil || ids.GetNodeID() == 0 {
 		return log, errors.New("it names no member")
 	}
+
 	log = raftLog{ids.GetNodeID(), ids.GetClusterID(), state.GetCommit(), []Entry{{from.GetTerm(), from.GetIndex()}},
 		make([][]byte, len(entries))}
 	for i, e := range entries {
@@ -159,9 +166,11 @@ func (log raftLog) database(dir string) (*Database, error) {
 	if err != nil || d.Applied >= first {
 		return d, err
 	}
+
 	received := path.Join(datadir.ToSnapDir(dir), fmt.Sprintf("%016x.snap.db", first))
 	if _, err := vfs.OS().Stat(received); !errors.Is(err, fs.ErrNotExist) {
-		if d, err = readFile(received, log.member); err != nil || d.Applied >= first {
+		d, err = readFile(received, log.member)
+		if err != nil || d.Applied >= first {
 			return d, err
 		}
 	}

@@ -49,15 +49,18 @@ type Tally struct {
 
 // Apply counts a put or a deletion.
 func (t *Tally) Apply(kv *mvccpb.KeyValue, deleted bool) {
-	if t.Digest -= t.sums[string(kv.Key)]; deleted {
+	t.Digest -= t.sums[string(kv.Key)]
+	if deleted {
 		delete(t.sums, string(kv.Key))
 		return
 	}
+
 	if t.sums == nil {
 		t.sums = map[string]uint64{}
 	}
 	sum := Sum(kv)
-	t.sums[string(kv.Key)], t.Digest = sum, t.Digest+sum
+	t.sums[string(kv.Key)] = sum
+	t.Digest += sum
 }
 
 // Ops is the checksum of one write. Deletions count apart, since that of a missing key leaves no trace.
@@ -66,14 +69,16 @@ type Ops struct{ Puts, Deletions, Deleted uint64 }
 // Add counts a put or a deletion.
 func (o *Ops) Add(key, value []byte, deleted bool) {
 	if deleted {
-		o.Deletions, o.Deleted = o.Deletions+checksum(key, nil), o.Deleted+1
+		o.Deletions += checksum(key, nil)
+		o.Deleted++
 	} else {
 		o.Puts += checksum(key, value)
 	}
 }
 
 func (o Ops) explains(stored Ops) bool {
-	return o == stored || o.Puts == stored.Puts && stored.Deleted < o.Deleted
+	deletedFewer := o.Puts == stored.Puts && stored.Deleted < o.Deleted
+	return o == stored || deletedFewer
 }
 
 // MovedKey, after KeyPrefix, is put before the address of a member changes. From then on seals do not vouch for the
@@ -125,6 +130,7 @@ func ReadSeal(kv *mvccpb.KeyValue) (*Seal, error) {
 	if binary.BigEndian.Uint64(kv.Value[end:]) != checksum(kv.Key, kv.Value[:end]) {
 		return nil, fmt.Errorf("the seal of revision %d has a wrong checksum", kv.ModRevision)
 	}
+
 	var s Seal
 	_, err := binary.Decode(kv.Value, binary.BigEndian, &s)
 	return &s, err

@@ -17,11 +17,13 @@ func (d *Database) skips(applied [][]byte) bool {
 		if proto.Unmarshal(data, &request) != nil || request.Txn == nil {
 			continue
 		}
+
 		// A write compares its slot, and holds the caller's transaction.
 		write := request.Txn
 		if len(write.Compare) != 1 || len(write.Success) != 1 {
 			return false
 		}
+
 		slot := write.Compare[0]
 		if d.Keys[string(slot.Key)].GetModRevision() == d.Rev && slot.GetModRevision() < d.Rev {
 			return false
