@@ -55,14 +55,17 @@ func Detach(ctx context.Context, c store.Config, o Options) (f Findings, err err
 	if err != nil {
 		return f, err
 	}
-	if f.Single = !clustered; clustered {
+	f.Single = !clustered
+	if clustered {
 		c.Cluster = &store.Cluster{}
 	}
+
 	lock, err := store.Lock(c)
 	if err != nil {
 		return f, err
 	}
 	defer release(lock, &err)
+
 	if clustered {
 		f, err = separate(ctx, c, o)
 	}
@@ -76,7 +79,8 @@ func Detach(ctx context.Context, c store.Config, o Options) (f Findings, err err
 func separate(ctx context.Context, c store.Config, o Options) (f Findings, err error) {
 	place, _ := bootstrap.ReadPlace(c.FS, c.Dir) // without it the metadata still names the nodes
 	if place.Importing {
-		if f.Alone = true; o.DryRun {
+		f.Alone = true
+		if o.DryRun {
 			return f, nil
 		}
 		if err := store.Renumber(c.FS, c.Dir, place.Single); err != nil {
@@ -84,6 +88,7 @@ func separate(ctx context.Context, c store.Config, o Options) (f Findings, err e
 		}
 		return f, dropFeature(c, &meta.State{}) // the features are still those of the single node
 	}
+
 	state, rev, err := f.readLatest(c)
 	if err != nil {
 		return f, err
@@ -97,6 +102,7 @@ func separate(ctx context.Context, c store.Config, o Options) (f Findings, err e
 	if !f.Whole() && !o.AcceptLoss {
 		return f, ErrIncomplete
 	}
+
 	ops := append(cluster.DropThrottles(state), view.RaiseEpoch(epoch))
 	if f.Tiered {
 		ops = append(ops, tier.Disown(state, false))
@@ -108,6 +114,7 @@ func separate(ctx context.Context, c store.Config, o Options) (f Findings, err e
 	if err := vfs.WriteFileAtomic(c.FS, c.Dir, meta.LogName, log); err != nil {
 		return f, err
 	}
+
 	if err := store.Renew(ctx, c.FS, c.Dir, c.Clock.Wall(), 0); err != nil {
 		return f, err
 	}
@@ -125,9 +132,11 @@ func (f *Findings) readLatest(c store.Config) (*meta.State, meta.Rev, error) {
 	if unread != nil && err != nil {
 		return nil, 0, fmt.Errorf("%s has no metadata that can be read (%w; %w); detach another node", c.Dir, unread, err)
 	}
+
 	// Until the first start after Init has rewritten the files, they count the revisions of the single node.
 	newer := err == nil && copyRev > rev && len(cluster.NewView(copied, copyRev).Nodes()) > 0
-	if f.Revision, f.Unread = rev, unread; unread != nil || newer {
+	f.Revision, f.Unread = rev, unread
+	if unread != nil || newer {
 		state, f.Revision = copied, copyRev
 	}
 	return state, max(rev, copyRev), nil
@@ -142,6 +151,7 @@ func (f *Findings) examine(c store.Config, v *cluster.View, runs func(string) bo
 	} else if err != nil {
 		id = ledger.Identity
 	}
+
 	found, epoch, err := store.Partitions(c.FS, c.Dir)
 	if err != nil {
 		return 0, err
@@ -149,17 +159,21 @@ func (f *Findings) examine(c store.Config, v *cluster.View, runs func(string) bo
 	here := map[cluster.TP]bool{}
 	for _, tp := range found {
 		key := cluster.TP{Topic: tp.ID, Partition: tp.Partition}
-		if t := v.TopicByID(tp.ID); t == nil || !t.Deleting && int(tp.Partition) >= len(t.Partitions) {
+		t := v.TopicByID(tp.ID)
+		beyondLast := t != nil && !t.Deleting && int(tp.Partition) >= len(t.Partitions)
+		if t == nil || beyondLast {
 			f.Unknown = append(f.Unknown, tp.String())
 		}
 		here[key] = true
 	}
+
 	// What an ISR says of another directory that had this id, it does not say of this one.
 	self := v.Node(id.NodeID)
 	own := self == nil || self.Directory == id.DirectoryID
 	for t := range v.Topics() {
 		for n, p := range t.Partitions {
-			name, marked := fmt.Sprint(t.Name, "-", n), ledger.Copies[store.Replica{ID: t.ID, Partition: int32(n)}]
+			name := fmt.Sprint(t.Name, "-", n)
+			marked := ledger.Copies[store.Replica{ID: t.ID, Partition: int32(n)}]
 			if !here[cluster.TP{Topic: t.ID, Partition: int32(n)}] {
 				f.Missing = append(f.Missing, name)
 			} else if p == nil || !own || marked || !v.Holds(id.NodeID, p) {
@@ -169,13 +183,16 @@ func (f *Findings) examine(c store.Config, v *cluster.View, runs func(string) bo
 	}
 	slices.Sort(f.Behind)
 	slices.Sort(f.Missing)
+
 	roster, _ := cluster.ReadRoster(v.State(), nil)
 	for _, m := range roster.Members {
 		if m.ID != id.NodeID && runs(m.Peer) {
 			f.Running = append(f.Running, m.ID)
 		}
 	}
-	f.Alone, f.OldMetadata = slices.Equal(roster.IDs(), []int32{id.NodeID}), ledger.Rev > v.Rev()
+
+	f.Alone = slices.Equal(roster.IDs(), []int32{id.NodeID})
+	f.OldMetadata = ledger.Rev > v.Rev()
 	return epoch, nil
 }
 
@@ -194,6 +211,7 @@ func tidy(ctx context.Context, c store.Config) error {
 	if err := c.FS.SyncDir(c.Dir); err != nil {
 		return err
 	}
+
 	state, _, err := readMeta(c)
 	if err != nil {
 		return err

@@ -27,12 +27,15 @@ const forever = 100 * 365 * 24 * time.Hour
 // Init makes a single node the only node of a cluster, at the peer address. It keeps its id, unless that is 0. The
 // first start copies the metadata into etcd. already says that the directory was a cluster node's before.
 func Init(ctx context.Context, c store.Config, peer, secretFile string) (id int32, already bool, err error) {
-	if already, err = isClusterNode(c); err != nil {
+	already, err = isClusterNode(c)
+	if err != nil {
 		return 0, false, err
-	} else if already {
+	}
+	if already {
 		id, err = reinit(c, peer, secretFile)
 		return id, true, err
 	}
+
 	c.ProducerExpire, c.ProducersMax = forever, math.MaxInt32
 	// A cluster node never reconciles: every open transaction must be known to its coordinator beforehand (R10).
 	lock, err := node.Settle(ctx, node.Config{Store: c, Log: slog.New(slog.DiscardHandler)})
@@ -43,6 +46,7 @@ func Init(ctx context.Context, c store.Config, peer, secretFile string) (id int3
 		return 0, false, err
 	}
 	defer release(lock, &err)
+
 	ledger, err := ledgerOf(c)
 	if err != nil {
 		return 0, false, err
@@ -50,6 +54,7 @@ func Init(ctx context.Context, c store.Config, peer, secretFile string) (id int3
 	if err := dropMetaMark(c); err != nil {
 		return 0, false, err
 	}
+
 	single := ledger.NodeID
 	ledger.NodeID = max(single, 1)
 	if err := store.RemoveClusterFiles(c.FS, c.Dir); err != nil {
@@ -88,6 +93,7 @@ func reinit(c store.Config, peer, secretFile string) (id int32, err error) {
 		return 0, err
 	}
 	defer release(lock, &err)
+
 	place, err := bootstrap.ReadPlace(c.FS, c.Dir)
 	switch {
 	case err != nil:
@@ -112,6 +118,7 @@ func ledgerOf(c store.Config) (store.Replicas, error) {
 	if err != nil {
 		return store.Replicas{}, err
 	}
+
 	topics, _, err := store.ReadCatalog(state)
 	ledger := store.Replicas{Identity: id, Copies: map[store.Replica]bool{}}
 	for _, t := range topics {

@@ -16,6 +16,7 @@ func NeedsBucket(c store.Config) bool {
 	if err != nil {
 		return false
 	}
+
 	tiers, err := stored.Partitions(state)
 	for _, t := range tiers {
 		if t.Holds() {
