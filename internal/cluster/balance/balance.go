@@ -75,9 +75,12 @@ func (p *Plan) count(u *Unit, id int32, n int64) {
 	if h == nil {
 		return
 	}
-	h.bytes, h.copies = h.bytes+n*u.Disk, h.copies+n
+
+	h.bytes += n * u.Disk
+	h.copies += n
 	if !slices.Contains(u.Holders, id) {
-		h.Free, h.added = Cost{h.Free.Disk - n*u.Disk, h.Free.Memory - n*u.Memory}, h.added+n
+		h.Free = Cost{h.Free.Disk - n*u.Disk, h.Free.Memory - n*u.Memory}
+		h.added += n
 	}
 }
 
@@ -93,7 +96,8 @@ func (h *host) takes(u *Unit) bool {
 	if h.Closed || slices.Contains(u.Replicas, h.ID) || slices.Contains(u.Leaving, h.ID) {
 		return false
 	}
-	return slices.Contains(u.Holders, h.ID) || u.Disk <= h.Free.Disk && u.Memory <= max(h.Free.Memory, 0)
+	fits := u.Disk <= h.Free.Disk && u.Memory <= max(h.Free.Memory, 0)
+	return slices.Contains(u.Holders, h.ID) || fits
 }
 
 // rackmates counts the replicas, other than skip, in a node's rack.

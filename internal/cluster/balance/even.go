@@ -17,13 +17,16 @@ const (
 func (p *Plan) Even() {
 	var total, copies int64
 	for _, h := range p.hosts {
-		total, copies = total+h.bytes, copies+h.copies
+		total += h.bytes
+		copies += h.copies
 	}
 	if total == 0 {
 		return
 	}
+
 	units := slices.DeleteFunc(slices.Clone(p.units), func(u *Unit) bool { return u.Disk <= total/copies/smallShare })
 	slices.SortStableFunc(units, func(a, b *Unit) int { return cmp.Compare(b.Disk, a.Disk) })
+
 	mean := total / int64(len(p.hosts))
 	slack := mean / slackShare
 	gains := func(from, to, size int64) bool { return from-to-size > slack }
@@ -31,6 +34,7 @@ func (p *Plan) Even() {
 	direct := func(from, to, size int64) bool {
 		return gains(from, to, size) && from-size >= mean-slack && to+size <= mean+slack
 	}
+
 	for again := true; again; {
 		again = p.pass(units, direct) || p.pass(units, gains)
 	}
@@ -52,6 +56,7 @@ func (p *Plan) pass(units []*Unit, wanted func(from, to, size int64) bool) (move
 				}
 			}
 		}
+
 		if giver != nil {
 			p.move(u, giver.ID, taker.ID)
 			moved = true
