@@ -44,7 +44,9 @@ func (r *Resolver) Lookup(ctx context.Context, host string) ([]net.IPAddr, error
 	if last.err != nil && r.clock.Mono() < last.until {
 		return nil, last.err
 	}
+
 	ips, err := r.lookup(ctx, host)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err == nil {
