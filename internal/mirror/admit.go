@@ -51,21 +51,27 @@ func (d *discovery) admit(ctx context.Context, has map[string]target.Topic) (err
 	if err := d.noteUncovered(ctx); err != nil {
 		return err
 	}
+
 	var missing []string
 	var unadopted []error
 	for _, name := range slices.Sorted(maps.Keys(d.metadata.Topics)) {
 		t := d.topics[name]
-		if !d.filter.Topic(name) || len(d.metadata.Topics[name].Partitions) == 0 || t != nil && len(t.parts) > 0 {
+		wanted := d.filter.Topic(name) && len(d.metadata.Topics[name].Partitions) > 0
+		admitted := t != nil && len(t.parts) > 0
+		if !wanted || admitted {
 			continue
 		}
+
 		if found, ok := has[name]; !ok {
 			missing = append(missing, name)
 		} else if t == nil || t.rejected != found.ID {
 			unadopted = append(unadopted, d.adopt(ctx, name, found))
 		}
 	}
+
 	d.stopIfFatal(errors.Join(unadopted...)) // it names them all
-	if err = cmp.Or(unadopted...); len(missing) == 0 {
+	err = cmp.Or(unadopted...)
+	if len(missing) == 0 {
 		return err
 	}
 	return cmp.Or(err, d.create(ctx, missing))
@@ -75,14 +81,17 @@ func (d *discovery) create(ctx context.Context, names []string) (err error) {
 	settings, unread := policy.ReadSettings(ctx, d.Source, names)
 	var topics []target.NewTopic
 	for _, name := range names {
-		if err = cmp.Or(err, unread[name]); unread[name] == nil {
+		err = cmp.Or(err, unread[name])
+		if unread[name] == nil {
 			maps.Copy(settings[name], d.ownSettings[name])
 			count := int32(len(d.metadata.Topics[name].Partitions))
 			topics = append(topics, target.NewTopic{Name: name, Partitions: count, Settings: settings[name]})
 		}
 	}
+
 	errs := d.journal.Target.Create(ctx, topics)
 	has, unlisted := d.Target.Topics(ctx)
+
 	unsaved := d.save(ctx, func() (changed bool) {
 		for i, t := range topics {
 			if unacceptable(errs[i]) { // cuts go on without it, and admit keeps trying
@@ -117,6 +126,7 @@ func (d *discovery) enter(name string, has target.Topic, parts []journal.Partiti
 		d.rounds.begun = nil
 		d.uncover(name)
 	}
+
 	d.addTopic(journal.Topic{
 		Name: name, SourceID: d.metadata.Topics[name].ID, TargetID: has.ID, Partitions: parts, New: empty,
 	})
@@ -132,7 +142,9 @@ func (d *discovery) adopt(ctx context.Context, name string, has target.Topic) er
 		if err := d.checkOriginals(ctx, name); err != nil {
 			return err
 		}
-		if err = d.journal.Target.Claim(ctx, []target.Claim{{Topic: name, From: has.Owner}})[0]; err == nil {
+
+		err = d.journal.Target.Claim(ctx, []target.Claim{{Topic: name, From: has.Owner}})[0]
+		if err == nil {
 			var all map[string]target.Topic
 			all, err = d.Target.Topics(ctx) // it may have grown before the fence
 			has = all[name]
@@ -141,14 +153,17 @@ func (d *discovery) adopt(ctx context.Context, name string, has target.Topic) er
 			return err
 		}
 	}
+
 	if err == nil {
-		if parts, err = d.compare(ctx, name, has); errors.Is(err, errRejected) {
+		parts, err = d.compare(ctx, name, has)
+		if errors.Is(err, errRejected) {
 			err = fmt.Errorf("%w%s", err, d.adviseDiscard(name))
 		}
 		if misconfigured(err) && d.Adopt {
 			err = cmp.Or(d.journal.Target.Release(ctx, []string{name})[0], err)
 		}
 	}
+
 	return cmp.Or(d.save(ctx, func() bool {
 		if err == nil {
 			d.enter(name, has, parts)
@@ -164,20 +179,24 @@ func (d *discovery) compare(ctx context.Context, name string, has target.Topic) 
 	if int(has.Partitions) > len(d.metadata.Topics[name].Partitions) {
 		return nil, rejection(name, "with more partitions than on the source")
 	}
+
 	fetcher, err := d.Source.NewFetcher()
 	if err != nil {
 		return nil, err
 	}
 	defer fetcher.Close()
+
 	at := make([]target.Partition, has.Partitions)
 	for i := range at {
 		at[i] = target.Partition{Topic: name, Partition: int32(i)}
 	}
 	ends := d.journal.Target.Ends(ctx, at)
 	open, errs := d.Target.OpenTransactions(ctx, at)
+
 	parts := make([]journal.Partition, len(at))
 	for i, end := range ends {
-		switch err = standby.About(at[i], cmp.Or(end.Err, errs[i])); {
+		err = standby.About(at[i], cmp.Or(end.Err, errs[i]))
+		switch {
 		case err != nil, end.End == 0:
 		case !d.Adopt:
 			err = rejection(name, "as a copy that the journal does not know; give --adopt to continue it")
@@ -198,11 +217,15 @@ func (d *discovery) compareEnd(
 ) (journal.Partition, error) {
 	var p journal.Partition
 	has := d.Target.Bounds(ctx, []target.Partition{at})[0]
-	p.End, p.Stored, p.Floor = end, end, has.Start
+	p.End, p.Stored = end, end
+	p.Floor = has.Start
+
 	last, err := d.lastBatch(ctx, at, end)
-	if err = cmp.Or(err, standby.About(at, has.Err)); err != nil {
+	err = cmp.Or(err, standby.About(at, has.Err))
+	if err != nil {
 		return p, err
 	}
+
 	id := cut.Partition{Topic: at.Topic, Index: at.Partition}
 	compared, err := f.Verify(ctx, d.metadata, id, source.Tail{End: end, Epoch: -1, Batch: last})
 	switch {
@@ -217,7 +240,8 @@ func (d *discovery) compareEnd(
 			return p, b.Err
 		}
 	case compared:
-		p.Last, p.Fresh = last, min(time.Now().UnixMilli(), last.MaxTime())
+		p.Last = last
+		p.Fresh = min(time.Now().UnixMilli(), last.MaxTime())
 		return p, nil
 	}
 	return p, rejection(at.Topic, "and cannot be adopted: one side has deleted the last batch of "+id.String())

@@ -34,25 +34,32 @@ func (a *advancer) advance(ctx context.Context) error {
 	var s journal.State
 	var cutAppended, noteDue bool
 	a.locked(func() {
-		s, cutAppended = a.state, a.cutIsAppended()
-		if noteDue = s.Cut == nil && time.Since(a.offsetsNotedAt) > a.tick; noteDue {
+		s = a.state
+		cutAppended = a.cutIsAppended()
+		noteDue = s.Cut == nil && time.Since(a.offsetsNotedAt) > a.tick
+		if noteDue {
 			a.noteOffsets()
 		}
 	})
 	if noteDue {
 		a.prepareErr = cmp.Or(a.noteQueues(ctx), a.checkGroups(ctx))
 	}
+
 	if !cutAppended {
 		return nil // a newer cut would replace one that a promotion can complete by one that it perhaps cannot
 	}
 	a.settleIfDue(ctx, &s)
+
 	if c := a.findCut(); c != nil {
 		defer a.fed.raise()
-		if a.prepareErr = a.checkGroups(ctx); a.prepareErr != nil {
+		a.prepareErr = a.checkGroups(ctx)
+		if a.prepareErr != nil {
 			return a.prepareErr
 		}
+
 		queues, allAsked, err := a.prepareQueues(ctx, c)
-		if a.prepareErr = err; allAsked {
+		a.prepareErr = err
+		if allAsked {
 			return cmp.Or(a.save(ctx, func() bool { return a.record(c, queues) }), a.settlement.err)
 		}
 	}
@@ -75,12 +82,15 @@ func (a *advancer) cutIsAppended() bool {
 func (a *advancer) findCut() (c *cut.Cut) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	if !a.Loose {
 		c, a.rounds.obstacle = a.finder.Next()
 		a.rounds.judged = true
 		return c
 	}
-	if c = a.rounds.loose; c == nil {
+
+	c = a.rounds.loose
+	if c == nil {
 		return nil
 	}
 	for p := range a.followed() {
@@ -88,6 +98,7 @@ func (a *advancer) findCut() (c *cut.Cut) {
 			return nil
 		}
 	}
+
 	a.rounds.loose = nil
 	return c
 }
@@ -116,21 +127,26 @@ func (a *advancer) record(c *cut.Cut, queues []journal.QueuePosition) bool {
 	if givenUp := round < 0; givenUp || !fits {
 		return false
 	}
+
 	recorded := &journal.Cut{Time: c.Time.UTC(), After: a.rounds.begun[round].after}
-	if recorded.Logged = c.Logged; c.Doubt != nil {
+	recorded.Logged = c.Logged
+	if c.Doubt != nil {
 		recorded.Doubt = c.Doubt.String()
 	}
+
 	for id, p := range parts {
 		// A new copy never had the records below its first log start.
 		if was, start := max(p.Start, p.Floor), c.Starts[id]; start > was && !p.topic.New {
 			a.Log.Info("the source has deleted records, and the copy follows", "partition", id.String(),
 				"range", standby.Range(was, start))
 		}
-		p.Limit, p.Start, p.Commit = c.Ends[id], c.Starts[id], nil
+		p.Limit, p.Start = c.Ends[id], c.Starts[id]
+		p.Commit = nil
 	}
 	for _, p := range parts {
 		p.topic.New = false
 	}
+
 	for n, t := range slices.Concat(c.Commit, c.Open) {
 		commit := n < len(c.Commit)
 		recorded.Transactions = append(recorded.Transactions,
@@ -141,12 +157,17 @@ func (a *advancer) record(c *cut.Cut, queues []journal.QueuePosition) bool {
 			}
 		}
 	}
+
 	if a.state.Cut == nil && !a.Loose {
 		a.Log.Info("the mirror has a cut, so the target can take over")
 	}
-	a.state.Cut, a.state.Offsets, a.rounds.begun = recorded, a.offsetsOf(c), a.rounds.begun[round+1:]
+
+	a.state.Cut = recorded
+	a.state.Offsets = a.offsetsOf(c)
+	a.rounds.begun = a.rounds.begun[round+1:]
 	a.setQueues(queues, func(id cut.Partition) bool { return parts[id] == nil })
-	a.state.Uncovered, a.state.Damage = nil, ""
+	a.state.Uncovered = nil
+	a.state.Damage = ""
 	a.state.Progress.Cuts++
 	return true
 }
@@ -157,15 +178,18 @@ func (a *advancer) noteOffsets() {
 	if a.rounds.loose != nil {
 		maps.Copy(c.Offsets, a.rounds.loose.Offsets)
 	}
+
 	for _, o := range a.state.Offsets {
 		if _, read := c.Offsets[keyOf(o)]; !read { // the Finder may not have come that far
 			c.Offsets[keyOf(o)] = cut.Offset{Offset: o.Offset, Metadata: string(o.Metadata), Permanent: o.Permanent}
 		}
 	}
+
 	for p := range a.followed() {
 		c.Ends[p.id()] = standby.NoLimit
 	}
-	a.state.Offsets, a.offsetsNotedAt = a.offsetsOf(c), time.Now()
+	a.state.Offsets = a.offsetsOf(c)
+	a.offsetsNotedAt = time.Now()
 }
 
 func keyOf(o journal.Offset) cut.OffsetKey {
@@ -183,6 +207,7 @@ func (a *advancer) offsetsOf(c *cut.Cut) (all []journal.Offset) {
 			})
 		}
 	}
+
 	for _, o := range a.state.Offsets {
 		key := keyOf(o)
 		_, covered := c.Ends[key.Partition]
@@ -195,6 +220,7 @@ func (a *advancer) offsetsOf(c *cut.Cut) (all []journal.Offset) {
 			all = append(all, journal.Offset{Group: o.Group, Topic: o.Topic, Partition: o.Partition, Offset: journal.Deleted})
 		}
 	}
+
 	slices.SortFunc(all, func(x, y journal.Offset) int {
 		return cmp.Or(bytes.Compare(x.Group, y.Group), cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
 	})

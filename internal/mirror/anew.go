@@ -18,6 +18,7 @@ func (d *discovery) copyAnew(ctx context.Context, t *topic, has target.Topic) er
 	var cause error
 	var isNew bool
 	d.locked(func() { cause, isNew = t.mixed, t.New })
+
 	err := retry.Final(errors.New("a cut has covered it, it was adopted, or release 0.3.0 began it"))
 	if isNew {
 		err = d.deleteNew(ctx, t, has)
@@ -25,6 +26,7 @@ func (d *discovery) copyAnew(ctx context.Context, t *topic, has target.Topic) er
 	if retry.Temporary(err) || ctx.Err() != nil || errors.Is(err, target.ErrFenced) {
 		return fmt.Errorf("%w; to copy it anew: %w", cause, cmp.Or(err, ctx.Err()))
 	}
+
 	return d.save(ctx, func() bool {
 		if err != nil {
 			d.fail(t, fmt.Sprintf("%v; it was not copied anew, because %v", cause, err))
@@ -50,7 +52,9 @@ func (d *discovery) deleteNew(ctx context.Context, t *topic, has target.Topic) e
 	if len(positions) > 0 {
 		return retry.Final(fmt.Errorf("group %q has a position in it on the target", positions[0].Group))
 	}
-	if d.ownSettings[t.Name], err = policy.TargetsOwn(ctx, d.Target.Kafka(), t.Name); err != nil {
+
+	d.ownSettings[t.Name], err = policy.TargetsOwn(ctx, d.Target.Kafka(), t.Name)
+	if err != nil {
 		return err
 	}
 	return d.journal.Target.Delete(ctx, has.ID)

@@ -30,6 +30,7 @@ type discovery struct {
 func (d *discovery) discover(ctx context.Context) error {
 	retry.Sleep(ctx, d.tick/10-time.Since(d.began)) // every failed fetch wakes it
 	d.began = time.Now()
+
 	md, err := d.Source.Metadata(ctx)
 	if err == nil {
 		err = d.checkCluster(d.metadata.ClusterID, md.ClusterID)
@@ -37,12 +38,14 @@ func (d *discovery) discover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	d.locked(func() {
 		d.metadata = md
 		d.followInternal()
 		d.startLanes(ctx)
 		d.interruptLanes()
 	})
+
 	has, err := d.Target.Topics(ctx)
 	if err != nil {
 		return fmt.Errorf("the target: %w", err)
@@ -51,6 +54,7 @@ func (d *discovery) discover(ctx context.Context) error {
 		d.stop(target.ErrFenced)
 		return target.ErrFenced
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(d.topics)) {
 		err = cmp.Or(err, d.review(ctx, d.topics[name], has[name]))
 	}
@@ -85,9 +89,12 @@ func (d *discovery) review(ctx context.Context, t *topic, has target.Topic) erro
 		case t.Deleted && exists:
 			d.fail(t, "it was deleted and created again on the source")
 		case t.followed():
-			ask, grow, anew = !same, same && len(now.Partitions) > len(t.parts), same && t.mixed != nil
+			ask = !same
+			grow = same && len(now.Partitions) > len(t.parts)
+			anew = same && t.mixed != nil
 		}
 	})
+
 	if anew {
 		return d.copyAnew(ctx, t, has)
 	}
@@ -97,10 +104,12 @@ func (d *discovery) review(ctx context.Context, t *topic, has target.Topic) erro
 	if !ask {
 		return nil
 	}
+
 	gone, err := d.Source.Gone(ctx, d.metadata, t.Name, t.SourceID)
 	if !gone {
 		return err
 	}
+
 	return d.save(ctx, func() bool {
 		if exists {
 			d.fail(t, "it was deleted and created again on the source")
@@ -119,6 +128,7 @@ func (d *discovery) grow(ctx context.Context, t *topic, has target.Topic, total 
 			return fmt.Errorf("add partitions to %s on the target: %w", t.Name, err)
 		}
 	}
+
 	return d.save(ctx, func() bool {
 		for len(t.parts) < int(total) {
 			t.addPartition(journal.Partition{})
@@ -141,17 +151,21 @@ func (d *discovery) copyPolicy(ctx context.Context) error {
 	if !due && len(names) == 0 {
 		return nil
 	}
+
 	slices.Sort(names)
 	aclErr := d.copyACLs(ctx)
 	want, uncopied := d.copySettings(ctx, names)
 	err := aclErr
+
 	d.locked(func() {
 		for _, name := range names {
 			t, failed := d.topics[name], uncopied[name]
 			if errors.Is(failed, policy.ErrMirrored) {
 				d.fail(t, failed.Error())
 			}
-			if err = cmp.Or(err, failed); failed == nil && (aclErr == nil || t.settings != nil) {
+
+			err = cmp.Or(err, failed)
+			if failed == nil && (aclErr == nil || t.settings != nil) {
 				for _, change := range want[name].KeepsLess(t.settings) {
 					d.Log.Warn("the source keeps less of a topic, and the copy follows", "topic", name, "setting", change)
 				}
@@ -161,6 +175,7 @@ func (d *discovery) copyPolicy(ctx context.Context) error {
 			}
 		}
 	})
+
 	if due && err == nil {
 		d.policyCopied = time.Now()
 	}
@@ -199,10 +214,12 @@ func (d *discovery) copyACLs(ctx context.Context) error {
 	if d.NoACLs {
 		return nil
 	}
+
 	want, err := policy.ReadACLs(ctx, d.Source, policy.Scope{Topic: d.filter.Topic, Group: d.filter.Group})
 	if err != nil {
 		return err
 	}
+
 	return policy.SyncACLs(ctx, d.journal.Target, want, d.state.ACLs, func(copied []policy.ACL) error {
 		return d.save(ctx, func() bool {
 			d.state.ACLs = copied
@@ -222,12 +239,14 @@ func (d *discovery) measure(ctx context.Context) error {
 			}
 		}
 	})
+
 	bounds := d.Source.Bounds(ctx, d.metadata, ids)
 	// ListOffsets names no topic id, and a limit or log start of another topic would destroy the copy.
 	after, err := d.Source.Metadata(ctx)
 	if err != nil {
 		return err
 	}
+
 	var unmeasured error // a partition's lane reports its errors only once it has been measured
 	d.locked(func() {
 		for _, p := range parts {
@@ -237,6 +256,7 @@ func (d *discovery) measure(ctx context.Context) error {
 			}
 		}
 	})
+
 	parts = slices.DeleteFunc(parts, func(p *partition) bool {
 		return bounds[p.id()].Err != nil || after.Topics[p.At.Topic].ID != p.topic.SourceID
 	})
@@ -244,7 +264,8 @@ func (d *discovery) measure(ctx context.Context) error {
 	d.locked(func() {
 		for _, p := range parts {
 			if !p.measured {
-				p.measured, p.firstEnd = true, bounds[p.id()].End
+				p.measured = true
+				p.firstEnd = bounds[p.id()].End
 			}
 		}
 	})
@@ -260,13 +281,17 @@ func (d *discovery) noteBounds(parts []*partition, bounds map[cut.Partition]sour
 	free := d.state.Cut == nil && !d.Loose && time.Since(d.rounds.reset) > firstCopyPatience+d.Interval
 	for _, p := range parts {
 		b := bounds[p.id()]
-		p.sourceStart, p.sourceEnd, p.IDFloor = b.Start, b.End, b.IDFloor
+		p.sourceStart, p.sourceEnd = b.Start, b.End
+		p.IDFloor = b.IDFloor
 		if free && p.topic.followed() && b.End != p.Limit {
-			p.Limit, raised = b.End, true
+			p.Limit = b.End
+			raised = true
 		}
 	}
+
 	if raised {
-		d.rounds.begun, d.rounds.reset = nil, time.Now()
+		d.rounds.begun = nil
+		d.rounds.reset = time.Now()
 	}
 	return raised
 }

@@ -15,11 +15,13 @@ import (
 func (r *run) borrow(wanted func(*partition) bool) (parts []*partition, copies []*standby.Copy) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, t := range r.topics {
 		for _, p := range t.parts {
 			if !t.removed && !p.busy && p.savedLimit != unsaved && wanted(p) {
 				c := p.Copy
-				p.busy, c.Limit = true, p.savedLimit
+				p.busy = true
+				c.Limit = p.savedLimit
 				parts, copies = append(parts, p), append(copies, &c)
 			}
 		}
@@ -43,16 +45,20 @@ func (r *run) replay(ctx context.Context, stalled bool) error {
 		rest = slices.DeleteFunc(rest, func(c *standby.Copy) bool { return c.Err != nil || !c.Due() })
 		unread = standby.Replay(ctx, r.journal.Reader, r.journal.Target, rest)
 	}
+
 	err := unread
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i, p := range parts {
 		c := copies[i]
-		p.busy, p.End, p.From = false, c.End, c.From
+		p.busy = false
+		p.End, p.From = c.End, c.From
 		p.Waiting = c.Waiting && c.Limit == p.savedLimit && c.Clear == p.Clear
-		if p.Passed = c.Passed; unread == nil || !c.Due() { // nothing would clear the error of one that is done
+		p.Passed = c.Passed
+		if unread == nil || !c.Due() { // nothing would clear the error of one that is done
 			p.Err = c.Err
 		}
+
 		if errors.Is(c.Err, target.ErrMoved) {
 			p.Strand()
 		}
@@ -65,7 +71,9 @@ func (r *run) replay(ctx context.Context, stalled bool) error {
 		} else if errors.Is(c.Err, journal.ErrDamaged) {
 			p.Waiting, p.Err = true, nil // for keepHeld, which names what is lost and keeps the rest
 		}
-		if err = cmp.Or(err, p.Err); unread == nil && p.Err == nil {
+
+		err = cmp.Or(err, p.Err)
+		if unread == nil && p.Err == nil {
 			r.held.raise()
 			r.fed.raise()
 		}

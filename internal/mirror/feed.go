@@ -90,9 +90,13 @@ func (f *feed) verify(ctx context.Context, from *source.Fetcher, md *source.Meta
 			return err
 		}
 	}
+
 	tail := source.Tail{End: f.next, Epoch: -1, Batch: f.unsaved, Compacted: compacted}
-	if v := f.unsaved; v != nil && (target.IsFiller(v) || compacted && (isThinned(v) || v.Attrs().Horizon())) {
-		tail.Batch = nil // the target may have made it, or compacted it further than the source
+	if v := f.unsaved; v != nil {
+		cleaned := compacted && (isThinned(v) || v.Attrs().Horizon())
+		if target.IsFiller(v) || cleaned {
+			tail.Batch = nil // the target may have made it, or compacted it further than the source
+		}
 	}
 	_, err := from.Verify(ctx, md, f.id, tail)
 	return err
@@ -102,25 +106,35 @@ func isThinned(v batch.View) bool { return v.Count() <= v.LastOffsetDelta() }
 
 // accept advances the feed over a response to a request that was sent at the given time.
 func (f *feed) accept(got source.Fetched, asked time.Time) (delivery, error) {
-	d, now := delivery{feed: f, fetched: got}, time.Now().UnixMilli()
+	d := delivery{feed: f, fetched: got}
+	now := time.Now().UnixMilli()
+
 	base := f.next
 	if f.start > f.next {
 		// The first batch may begin below the log start. Without one, that is ruled out only at the end.
 		if first, _, err := batch.Next(got.Batches); err == nil {
 			base = max(min(f.start, first.BaseOffset()), f.next)
-		} else if base = f.start; got.Start != base || got.End != base {
-			return delivery{feed: f}, nil
+		} else {
+			base = f.start
+			if got.Start != base || got.End != base {
+				return delivery{feed: f}, nil
+			}
 		}
 	}
+
 	if base > f.next {
 		gap := journal.Chunk{Base: f.next, Next: base, Batches: target.AppendFiller(nil, f.next, base)}
 		if f.next > 0 {
 			gap.Batches = target.AppendSeal(target.AppendFiller(nil, f.next, base-1), base-1, now)
-			gap.Gap, d.skipped = true, base-f.next
+			gap.Gap = true
+			d.skipped = base - f.next
 		}
-		d.chunks, d.skipTo = append(d.chunks, gap), base
+		d.chunks = append(d.chunks, gap)
+		d.skipTo = base
 	}
-	if base > f.next || f.last == nil && f.unsaved == nil {
+
+	nothingRead := f.last == nil && f.unsaved == nil
+	if base > f.next || nothingRead {
 		// There is no earlier record that a tombstone or a marker could be meant for.
 		f.origin = journal.Origin{Node: f.replica.Node, Epoch: f.replica.Epoch, Time: asked.UnixMilli()}
 	} else if f.missedTombstones(got, now) {
@@ -130,6 +144,7 @@ func (f *feed) accept(got source.Fetched, asked time.Time) (delivery, error) {
 		}
 		return d, fmt.Errorf("source partition %s %w", f.id, why)
 	}
+
 	if got.Last != nil && f.part != nil {
 		batches, err := fillHoles(base, got.Batches)
 		if err != nil {
@@ -137,6 +152,7 @@ func (f *feed) accept(got source.Fetched, asked time.Time) (delivery, error) {
 		}
 		d.chunks = append(d.chunks, journal.Chunk{Base: base, Next: got.Next, Batches: batches})
 	}
+
 	if got.Last != nil {
 		f.last, f.unsaved = headerOf(got.Last), nil
 	}
@@ -146,7 +162,9 @@ func (f *feed) accept(got source.Fetched, asked time.Time) (delivery, error) {
 	if f.fresh >= f.origin.Time {
 		f.origin = journal.Origin{}
 	}
-	d.header, d.asOf, d.since = f.last, f.fresh, f.origin
+
+	d.header = f.last
+	d.asOf, d.since = f.fresh, f.origin
 	return d, nil
 }
 
@@ -156,7 +174,8 @@ func (f *feed) moveTo(replica source.Leader, confirmed time.Time) {
 	if f.begun && replica != f.replica {
 		f.fresh, f.markSet = min(f.fresh, confirmed.UnixMilli()), min(f.markSet, confirmed.UnixMilli())
 	}
-	f.replica, f.begun = replica, true
+	f.replica = replica
+	f.begun = true
 }
 
 // placeOrigin takes a partition's only replica for the one at which a copy began, if that was not recorded.
@@ -186,12 +205,16 @@ func (f *feed) missedTombstones(got source.Fetched, now int64) bool {
 	if f.part != nil {
 		retention, compacted = f.past.Since(since)
 	}
-	return (got.Gaps || got.Thinned && compacted) && (since == 0 || now-since > retention.Milliseconds())
+
+	cleaned := got.Gaps || (got.Thinned && compacted)
+	tooFarBehind := since == 0 || now-since > retention.Milliseconds()
+	return cleaned && tooFarBehind
 }
 
 func (f *feed) noteEnd(end, at int64) {
 	if f.next >= f.markEnd {
-		f.fresh, f.markEnd, f.markSet = max(f.fresh, f.markSet), end, at
+		f.fresh = max(f.fresh, f.markSet)
+		f.markEnd, f.markSet = end, at
 	}
 	if f.next >= end {
 		f.fresh = at
@@ -206,6 +229,7 @@ func fillHoles(next int64, batches []byte) ([]byte, error) {
 		if base != next && filled == nil {
 			filled = append(make([]byte, 0, len(batches)), batches[:len(batches)-len(rest)-len(v)]...)
 		}
+
 		switch {
 		case base < next && v.Count() > 0:
 			return nil, fmt.Errorf("%w: the copy ends at offset %d, inside a batch", source.ErrDiverged, next)
@@ -218,6 +242,7 @@ func fillHoles(next int64, batches []byte) ([]byte, error) {
 		}
 		next = end
 	}
+
 	if filled == nil {
 		return batches, nil
 	}

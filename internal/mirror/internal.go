@@ -43,11 +43,13 @@ func (r *run) noteProducers(ctx context.Context, deliveries []delivery) error {
 				p.Transactional = stillTransactional(p.Transactional && d.skipTo == 0, d.fetched.Batches)
 				changed = changed || was != r.undecided(p)
 				if p.NoProducers && hasProducerID(d.fetched.Batches) {
-					p.NoProducers, changed = false, true
+					p.NoProducers = false
+					changed = true
 				}
 			}
 		}
 	})
+
 	if !changed {
 		return nil
 	}
@@ -69,6 +71,7 @@ func (d *discovery) checkTransactions(ctx context.Context) error {
 			}
 		}
 	})
+
 	if marked == "" {
 		return nil
 	}

@@ -75,12 +75,14 @@ func (r *run) nextSlot(id cut.Partition) int {
 
 func (l *lane) work(ctx context.Context) {
 	var err error
-	if l.fetcher, err = l.Source.NewFetcher(); err != nil {
+	l.fetcher, err = l.Source.NewFetcher()
+	if err != nil {
 		l.stop(err)
 		return
 	}
 	defer l.fetcher.Close()
 	defer l.storing.Wait()
+
 	for needed := true; needed && ctx.Err() == nil; {
 		needed = l.turn(ctx)
 	}
@@ -90,24 +92,30 @@ func (l *lane) turn(ctx context.Context) (needed bool) {
 	reading, cancel := context.WithCancel(ctx)
 	defer cancel()
 	l.locked(func() { l.turnBegan, l.endTurn = time.Now(), cancel })
+
 	md, ready, unverified, leaving, needed := l.gather()
 	if !needed {
 		return false
 	}
+
 	if len(leaving)+len(unverified) > 0 {
 		l.storing.Wait()
 	}
 	l.locked(func() {
 		for _, f := range leaving {
-			f.lane, f.verified = nil, history{}
+			f.lane = nil
+			f.verified = history{}
 		}
 	})
+
 	var deliveries []delivery
-	if ready = append(ready, l.prepare(reading, md, unverified)...); len(ready) > 0 {
+	ready = append(ready, l.prepare(reading, md, unverified)...)
+	if len(ready) > 0 {
 		deliveries = l.fetch(reading, md, ready)
 		l.storing.Wait()
 		l.storing.Go(func() { l.store(ctx, deliveries) })
 	}
+
 	if !backlog(deliveries) {
 		retry.Sleep(ctx, pause(l.tick, deliveries))
 	}
@@ -136,20 +144,25 @@ func backlog(deliveries []delivery) bool {
 func (l *lane) gather() (md *source.Metadata, ready, unverified, leaving []*feed, needed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	now := time.Now()
 	for _, f := range l.feeds {
 		if f.slot != l.id.slot {
 			continue
 		}
+
 		id, ok := l.laneOf(f)
 		mine := ok && id == l.id
-		if needed = needed || mine || f.lane == l; mine && f.lane == nil {
+		needed = needed || mine || f.lane == l
+		if mine && f.lane == nil {
 			f.lane = l
 		}
+
 		p := f.part
 		if f.lane == l && p != nil {
 			f.settings, f.past = p.topic.settings, p.topic.History
 		}
+
 		switch {
 		case f.lane != l:
 		case !mine:
@@ -161,13 +174,14 @@ func (l *lane) gather() (md *source.Metadata, ready, unverified, leaving []*feed
 			unverified = append(unverified, f)
 		}
 	}
+
 	if !needed {
 		delete(l.lanes, l.id)
 	}
 	return l.metadata, ready, unverified, leaving, needed
 }
 
-// verifiedIn needs mu.
+// verifiedIn reports whether the feed was verified against the leader and topic that md names. It needs mu.
 func (f *feed) verifiedIn(md *source.Metadata) bool {
 	return f.verified == history{true, md.Leader(f.id), md.Topics[f.id.Topic].ID}
 }
@@ -178,39 +192,52 @@ func (l *lane) prepare(ctx context.Context, md *source.Metadata, feeds []*feed) 
 	if len(feeds) == 0 {
 		return nil
 	}
+
 	ids := make([]cut.Partition, len(feeds))
 	for i, f := range feeds {
 		ids[i] = f.id
 	}
+
 	confirmed := time.Now()
 	l.locked(func() {
 		if l.state.Cut != nil {
 			confirmed = l.state.Cut.Time
 		}
 	})
-	bounds, began := l.Source.Bounds(ctx, md, ids), time.Now()
+
+	bounds := l.Source.Bounds(ctx, md, ids)
+	began := time.Now()
 	for _, f := range feeds {
 		b, topicID := bounds[f.id], md.Topics[f.id.Topic].ID
 		f.moveTo(md.Replica(f.id), confirmed)
 		f.placeOrigin(md.Sole(f.id))
-		switch f.start, f.end = b.Start, b.End; {
+		f.start, f.end = b.Start, b.End
+
+		switch {
 		case b.Err != nil:
 		case f.part == nil && (f.lost || f.start > f.next || f.topicID != topicID):
-			f.lost, f.topicID, f.next, f.last = false, topicID, b.Start, nil
-			f.fresh, f.markEnd, f.markSet = 0, 0, 0
+			f.lost = false
+			f.topicID = topicID
+			f.next, f.last = b.Start, nil
+			f.fresh = 0
+			f.markEnd, f.markSet = 0, 0
 			l.finder.Track(f.id, b.Start)
 		default:
 			b.Err = f.verify(ctx, l.fetcher, md)
 		}
+
 		if b.Err != nil {
-			if l.suspend(f, b.Err); time.Since(began) > time.Second {
+			l.suspend(f, b.Err)
+			if time.Since(began) > time.Second {
 				break // the leader may hang, and have a successor by now
 			}
 			continue
 		}
+
 		l.locked(func() { f.verified = history{true, md.Leader(f.id), topicID} })
 		ready = append(ready, f)
 	}
+
 	l.locked(func() {
 		if l.rounds.postponed && len(ready) > 0 {
 			l.again.raise()
@@ -223,6 +250,7 @@ func (l *lane) prepare(ctx context.Context, md *source.Metadata, feeds []*feed) 
 func (l *lane) suspend(f *feed, err error) {
 	l.stopIfFatal(err)
 	l.outdated.raise()
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f.verified = history{}
@@ -230,14 +258,19 @@ func (l *lane) suspend(f *feed, err error) {
 		f.err = errUnverified // this is routine, unless it happens again
 		return
 	}
-	f.err, f.retryAt = err, time.Now().Add(l.tick/5)
+
+	f.err = err
+	f.retryAt = time.Now().Add(l.tick / 5)
 	switch {
 	case errors.Is(err, errMixed):
-		if f.lost = true; f.part != nil {
+		f.lost = true
+		if f.part != nil {
 			f.part.topic.mixed = err
 		}
 	case errors.Is(err, source.ErrDiverged), errors.Is(err, errCompacted):
-		if f.lost, f.rereads = true, f.rereads+1; f.part != nil {
+		f.lost = true
+		f.rereads++
+		if f.part != nil {
 			l.fail(f.part.topic, err.Error())
 		}
 	}
@@ -250,19 +283,22 @@ func (l *lane) fetch(ctx context.Context, md *source.Metadata, feeds []*feed) []
 	for i, f := range feeds {
 		wants[i] = source.Want{Partition: f.id, Offset: max(f.next, f.start)}
 	}
+
 	asked := time.Now()
 	all, err := l.fetcher.Fetch(ctx, md, l.id.node, wants, source.Limits{
 		Wait: l.tick / 4, Bytes: fetchBytes, PartitionBytes: int32(max(partitionBytes, fetchBytes/len(feeds))),
 	})
 	l.checkSettings(ctx, feeds, all)
+
 	deliveries := make([]delivery, 0, len(feeds))
 	for i, f := range feeds {
 		var d delivery
 		failed := err
 		if failed == nil {
-			if failed = all[i].Err; failed == nil {
-				d, failed = f.accept(all[i], asked)
-			}
+			failed = all[i].Err
+		}
+		if failed == nil {
+			d, failed = f.accept(all[i], asked)
 		}
 		if failed != nil {
 			l.suspend(f, failed)
@@ -270,6 +306,7 @@ func (l *lane) fetch(ctx context.Context, md *source.Metadata, feeds []*feed) []
 			deliveries = append(deliveries, d)
 		}
 	}
+
 	l.locked(func() {
 		for _, d := range deliveries {
 			d.err = nil

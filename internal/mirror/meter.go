@@ -19,10 +19,13 @@ func (m *meter) update(now sample) (bytesPerSecond, secondsLeft float64) {
 		m.samples = m.samples[1:]
 	}
 	m.samples = append(m.samples, now)
-	first, peak := m.samples[0], now
+
+	first := m.samples[0]
 	if took := now.at.Sub(first.at).Seconds(); took > 0 {
 		bytesPerSecond = float64(now.bytes-first.bytes) / took
 	}
+
+	peak := now
 	for _, s := range m.samples {
 		if s.lag > peak.lag {
 			peak = s

@@ -43,7 +43,9 @@ type Options struct {
 
 // Run follows the source until ctx ends, and outlasts failures of both sides. It returns nil after a takeover.
 func Run(ctx context.Context, o Options) error {
-	o.Interval, o.Log = cmp.Or(o.Interval, time.Second), cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	o.Interval = cmp.Or(o.Interval, time.Second)
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+
 	r := newRun(o)
 	err := r.follow(ctx)
 	for errors.Is(err, journal.ErrDamaged) && retry.Sleep(ctx, r.tick) {
@@ -52,6 +54,7 @@ func Run(ctx context.Context, o Options) error {
 		r.heldLost = true
 		err = r.follow(ctx)
 	}
+
 	if errors.Is(err, target.ErrFenced) || errors.Is(err, journal.ErrNoMirror) {
 		err = r.awaitSuccessor(ctx)
 	}
@@ -117,12 +120,14 @@ func (r *run) follow(ctx context.Context) error {
 	if err := r.start(ctx); err != nil {
 		return err
 	}
+
 	r.loop(ctx, taskDiscover, r.tick, r.outdated, (&discovery{run: r, ownSettings: map[string]policy.Settings{}}).discover)
 	r.loop(ctx, taskRound, r.Interval, r.again, (&rounder{run: r}).round)
 	r.loop(ctx, taskAdvance, r.tick, r.fed, (&advancer{run: r, copiedQueues: map[string]copiedQueue{}}).advance)
 	r.loop(ctx, taskDrain, r.tick, r.held, r.drain)
 	r.loop(ctx, taskMend, r.tick/4, r.unopened, r.mend)
 	r.loop(ctx, taskHeartbeat, r.tick/2, nil, r.heartbeat)
+
 	r.workers.Wait()
 	return context.Cause(ctx)
 }
@@ -132,6 +137,7 @@ func (r *run) loop(ctx context.Context, t task, every time.Duration, wake signal
 	r.workers.Go(func() {
 		ticker := time.NewTicker(max(every, time.Millisecond))
 		defer ticker.Stop()
+
 		for ctx.Err() == nil {
 			if err := step(ctx); ctx.Err() == nil {
 				r.troubles.set(t, err)

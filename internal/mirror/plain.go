@@ -35,7 +35,8 @@ func (r *run) clearPlain(ctx context.Context, deliveries []delivery) {
 	ends := map[*partition]int64{}
 	r.locked(func() {
 		for _, d := range deliveries {
-			p, worth := d.part, r.savedLogged == 0 || d.fetched.Next < d.fetched.End
+			p := d.part
+			worth := r.savedLogged == 0 || d.fetched.Next < d.fetched.End
 			if p != nil && worth && d.fetched.Next > max(p.savedLimit, p.Clear) && standby.HasPlain(d.fetched.Batches) {
 				ends[p] = max(d.fetched.Next, d.fetched.End) // so that a backlog needs only one request
 			}
@@ -44,19 +45,23 @@ func (r *run) clearPlain(ctx context.Context, deliveries []delivery) {
 	if len(ends) == 0 || !r.inLull(ctx) {
 		return
 	}
+
 	var checked bool // standby.Unvouched checks plain records against the saved cut, or against the next
 	r.locked(func() {
 		for p, end := range ends {
 			p.Cleared = max(p.Cleared, end)
 		}
-		checked = r.savedLogged > 0 || r.state.Cut != nil && r.state.Cut.Logged > 0
+		nextHasTransactions := r.state.Cut != nil && r.state.Cut.Logged > 0
+		checked = r.savedLogged > 0 || nextHasTransactions
 	})
 	if checked && r.save(ctx, nil) != nil {
 		return
 	}
+
 	r.locked(func() {
 		for p, end := range ends {
-			p.Clear, p.Waiting = end, false
+			p.Clear = end
+			p.Waiting = false
 		}
 	})
 	r.held.raise()
@@ -64,19 +69,23 @@ func (r *run) clearPlain(ctx context.Context, deliveries []delivery) {
 
 // inLull reports whether every commit that was acknowledged before the call is known to be in the journal's cut.
 func (r *run) inLull(ctx context.Context) bool {
-	l, called := &r.lull, time.Now()
+	l := &r.lull
+	called := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	r.mu.Lock()
 	md, covered := r.metadata, r.savedLogged
 	r.mu.Unlock()
 	if l.logged > covered || time.Now().Before(l.retryAt) {
 		return false
 	}
+
 	if !l.asked.After(called) {
 		retry.Sleep(ctx, r.tick/20-time.Since(l.asked))
 		ctx, cancel := context.WithTimeout(ctx, lullTimeout)
 		defer cancel()
+
 		asked := time.Now()
 		logged, err := r.Source.Logged(ctx, md)
 		if err != nil {

@@ -24,7 +24,8 @@ import (
 func (r *run) askQueues(ctx context.Context) (_ map[string]source.Queue, err error) {
 	var names []string
 	if r.Loose {
-		if names, err = r.Source.QueueNames(ctx); err != nil {
+		names, err = r.Source.QueueNames(ctx)
+		if err != nil {
 			return nil, err
 		}
 	} else {
@@ -55,30 +56,41 @@ func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal
 				asked = b.queues
 			}
 		}
+
 		a.rounds.toAsk = a.mirroredGroups(c.Queues.Others)
 		whole = !slices.ContainsFunc(a.rounds.toAsk, func(name string) bool { return asked[name].Partitions == nil })
+
 		for _, g := range c.Queues.Stored {
-			all, byTake[g.ID] = append(all, a.storedPositions(g)...), g.ByTake
+			all = append(all, a.storedPositions(g)...)
+			byTake[g.ID] = g.ByTake
 		}
 		for name, q := range asked {
 			if _, stored := byTake[name]; !stored {
-				all, byTake[name] = append(all, a.askedPositions(name, q)...), q.ByTake
+				all = append(all, a.askedPositions(name, q)...)
+				byTake[name] = q.ByTake
 			}
 		}
 	})
+
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
+
 	used := map[string]copiedQueue{}
 	for i, q := range all {
 		name, id := string(q.Group), cut.Partition{Topic: q.Topic, Index: q.Partition}
-		if used[name], err = a.copyQueue(ctx, name, byTake[name]); err != nil {
+		used[name], err = a.copyQueue(ctx, name, byTake[name])
+		if err != nil {
 			return nil, false, fmt.Errorf("settings of queue %q: %w", name, err)
 		}
+
 		all[i].ByTake = byTake[name]
-		if end, known := c.Ends[id]; q.Start < 0 && (used[name].earliest || known && end <= c.Starts[id]) {
+		end, known := c.Ends[id]
+		empty := known && end <= c.Starts[id]
+		if q.Start < 0 && (used[name].earliest || empty) {
 			all[i].Start = c.Starts[id]
 		}
 	}
+
 	a.copiedQueues = used
 	return all, whole, nil
 }
@@ -100,6 +112,7 @@ func (a *advancer) askedPositions(group string, q source.Queue) (all []journal.Q
 	for id := range q.Partitions {
 		read[id.Topic] = true
 	}
+
 	for p := range a.followed() {
 		at, ok := q.Partitions[p.id()]
 		if !ok {
@@ -118,10 +131,12 @@ func (a *advancer) copyQueue(ctx context.Context, name string, byTake bool) (cop
 	if q := a.copiedQueues[name]; time.Since(q.at) < policyTicks*a.tick && q.byTake == byTake {
 		return q, nil
 	}
+
 	want, err := policy.ReadQueue(ctx, a.Source, name, byTake)
 	if err == nil {
 		err = policy.SyncQueue(ctx, a.journal.Target, name, want)
 	}
+
 	q := copiedQueue{time.Now(), byTake, strings.EqualFold(want["share.auto.offset.reset"], "earliest"), nil}
 	if a.isRejection(err) {
 		q.rejected, err = err, nil
@@ -149,6 +164,7 @@ func (a *advancer) setQueues(all []journal.QueuePosition, keep func(cut.Partitio
 			all = append(all, q)
 		}
 	}
+
 	order := func(x, y journal.QueuePosition) int {
 		return cmp.Or(bytes.Compare(x.Group, y.Group), cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
 	}

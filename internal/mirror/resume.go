@@ -33,22 +33,27 @@ func (r *run) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	var ready, holding []opening
 	var held []*standby.Copy
 	r.locked(func() {
 		for i, p := range parts {
-			o, c := opening{p, copies[i], lasts[i]}, *copies[i]
+			o := opening{p, copies[i], lasts[i]}
+			c := *copies[i]
 			tracked := c.Err == nil && c.End >= p.End && p.topic.followed() && !r.Loose
 			if tracked {
 				r.track(p.id(), c.End)
 			}
-			if c.Limit = standby.NoLimit; tracked && c.Due() {
+
+			c.Limit = standby.NoLimit
+			if tracked && c.Due() {
 				holding, held = append(holding, o), append(held, &c)
 			} else {
 				ready = append(ready, o)
 			}
 		}
 	})
+
 	err = r.resumeAll(ctx, ready, nil)
 	// The Finder must judge every marker that a cut releases, also those that an earlier run fetched.
 	unread := standby.ReplayAll(ctx, r.journal.Reader, feeder{r}, held)
@@ -57,7 +62,8 @@ func (r *run) open(ctx context.Context) error {
 
 // track shows the Finder a partition from the end of its copy on. It needs mu.
 func (r *run) track(id cut.Partition, end int64) {
-	if r.finder.Track(id, end); r.state.Cut == nil {
+	r.finder.Track(id, end)
+	if r.state.Cut == nil {
 		r.finder.SuspectEarlier(id)
 	}
 }
@@ -66,10 +72,12 @@ func (r *run) track(id cut.Partition, end int64) {
 func (r *run) inspect(ctx context.Context, copies []*standby.Copy) (lasts []batch.View, _ error) {
 	var s journal.State
 	r.locked(func() { s = r.state })
+
 	spans, lasts := make([]standby.Span, len(copies)), make([]batch.View, len(copies))
 	for i, got := range r.journal.Target.Ends(ctx, standby.Partitions(copies)) {
 		c := copies[i]
-		if c.Err = standby.About(c.At, got.Err); c.Err == nil && got.End >= c.Stored && got.End > endOf(c.Last) {
+		c.Err = standby.About(c.At, got.Err)
+		if c.Err == nil && got.End >= c.Stored && got.End > endOf(c.Last) {
 			lasts[i], c.Err = r.lastBatch(ctx, c.At, got.End)
 		}
 		if c.Err == nil && s.Consistent() {
@@ -77,10 +85,12 @@ func (r *run) inspect(ctx context.Context, copies []*standby.Copy) (lasts []batc
 		}
 		c.End = got.End
 	}
+
 	standby.FindCommits(ctx, r.Target, spans)
 	return lasts, r.save(ctx, func() (voided bool) {
 		for i, c := range copies {
-			if c.Err = cmp.Or(c.Err, spans[i].Err); spans[i].Found || spans[i].Plain {
+			c.Err = cmp.Or(c.Err, spans[i].Err)
+			if spans[i].Found || spans[i].Plain {
 				r.voidCut(standby.Name(c.At) + " is ahead of the journal")
 				voided = true
 			}
@@ -115,12 +125,16 @@ func (f feeder) Trim(_ context.Context, to []target.Position) []error {
 func (r *run) resumeAll(ctx context.Context, all []opening, unread error) (err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, o := range all {
+		o.part.busy = false
 		failed := cmp.Or(o.found.Err, unread)
-		if o.part.busy, err = false, cmp.Or(err, failed); failed == nil {
+		err = cmp.Or(err, failed)
+		if failed == nil {
 			r.resume(o.part, o.found.End, o.last)
 		}
 	}
+
 	r.startLanes(ctx)
 	r.held.raise()
 	return err
@@ -130,11 +144,15 @@ func (r *run) resume(p *partition, end int64, last batch.View) {
 	if end < p.End {
 		r.fail(p.topic, fmt.Sprintf("%s ends at offset %d on the target, which had acknowledged %d", p.id(), end, p.End))
 		p.Strand() // End stays, so that the state still says where the held batches begin
-		p.open, p.Commit = true, nil
+		p.open = true
+		p.Commit = nil
 		return
 	}
-	p.open, p.End, p.Stored = true, end, max(p.Stored, end)
-	p.NoProducers = p.Stored == 0 || p.NoProducers && r.state.Damage == ""
+
+	p.open = true
+	p.End, p.Stored = end, max(p.Stored, end)
+	stillNone := p.NoProducers && r.state.Damage == ""
+	p.NoProducers = p.Stored == 0 || stillNone
 	if p.topic.followed() {
 		r.feeds[p.id()] = &feed{
 			id: p.id(), part: p, slot: r.nextSlot(p.id()), next: p.Stored, last: p.Last, unsaved: last,
@@ -149,10 +167,13 @@ func (r *run) lastBatch(ctx context.Context, at target.Partition, end int64) (ba
 	if errors.Is(err, kerr.OffsetOutOfRange) {
 		return nil, nil
 	}
+
 	v, _, short := batch.Next(page.Batches)
-	if err = cmp.Or(err, short); err != nil {
+	err = cmp.Or(err, short)
+	if err != nil {
 		return nil, standby.About(at, err)
 	}
+
 	v = headerOf(v)
 	v.Stamp(v.BaseOffset(), -1)
 	return v, nil

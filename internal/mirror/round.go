@@ -54,8 +54,10 @@ func (r *rounder) round(ctx context.Context) error {
 	r.journalMu.Lock()
 	b := begun{at: time.Now(), after: r.journal.End()}
 	r.journalMu.Unlock()
+
 	var err error
-	if b.queues, err = r.askQueues(ctx); err != nil {
+	b.queues, err = r.askQueues(ctx)
+	if err != nil {
 		return err
 	}
 	md, ids, err := r.beginRound(b)
@@ -65,12 +67,15 @@ func (r *rounder) round(ctx context.Context) error {
 	if r.Loose {
 		return r.looseRound(ctx, b, md, ids)
 	}
+
 	hold := (r.unpaired || r.finder.NeedsHold()) && b.at.After(r.holdAt)
 	r.finder.Begin()
 	ends, err := r.Source.Ends(ctx, md, ids, hold)
-	if r.unpaired = false; hold && !ends.Holdless {
+	r.unpaired = false
+	if hold && !ends.Holdless {
 		r.holdAt = time.Now().Add(holdRest * cmp.Or(ends.Took, time.Since(b.at)))
 	}
+
 	if err == nil {
 		err = cmp.Or(r.listMissing(ctx, ends.Topics), r.checkSettings(ctx))
 	}
@@ -79,6 +84,7 @@ func (r *rounder) round(ctx context.Context) error {
 		r.outdated.raise()
 		return err
 	}
+
 	ends.Time = b.at
 	r.finder.Add(ends)
 	r.locked(func() { r.rounds.judged = false })
@@ -93,7 +99,8 @@ func (r *rounder) listMissing(ctx context.Context, topics map[string]int32) erro
 	var unlisted []string
 	for _, name := range r.finder.Missing() {
 		if _, listed := topics[name]; !listed {
-			unlisted, topics[name] = append(unlisted, name), 0
+			unlisted = append(unlisted, name)
+			topics[name] = 0
 		}
 	}
 	if err := r.Source.CheckVisible(ctx, unlisted); err != nil {
@@ -108,6 +115,7 @@ func (r *rounder) awaitOutcome(ctx context.Context) {
 	if r.repeats > quickRepeats {
 		pause = slowPause
 	}
+
 	for began := time.Now(); retry.Sleep(ctx, min(pause, r.tick/2)); {
 		why := &cut.Obstacle{Kind: cut.Behind}
 		r.locked(func() {
@@ -115,6 +123,7 @@ func (r *rounder) awaitOutcome(ctx context.Context) {
 				why = r.rounds.obstacle
 			}
 		})
+
 		late := time.Since(began) > r.tick/2
 		switch {
 		case why == nil:
@@ -124,7 +133,8 @@ func (r *rounder) awaitOutcome(ctx context.Context) {
 			return
 		case late, slices.Contains([]cut.Kind{cut.Unpaired, cut.Unordered, cut.Overtaken}, why.Kind):
 			r.locked(func() { r.state.Progress.DroppedRounds++ })
-			if r.unpaired = why.Kind == cut.Unpaired; why.Again() {
+			r.unpaired = why.Kind == cut.Unpaired
+			if why.Again() {
 				r.repeats++
 				r.again.raise()
 			}
@@ -138,6 +148,7 @@ func (r *rounder) awaitOutcome(ctx context.Context) {
 func (r *run) beginRound(b begun) (md *source.Metadata, ids []cut.Partition, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.rounds.postponed = false
 	check := func(id cut.Partition) {
 		f := r.feeds[id]
@@ -148,6 +159,7 @@ func (r *run) beginRound(b begun) (md *source.Metadata, ids []cut.Partition, err
 			err = cmp.Or(err, f.err, f.unreadable)
 		}
 	}
+
 	for p := range r.followed() {
 		check(p.id())
 		r.rounds.postponed = r.rounds.postponed || p.topic.settings == nil
@@ -158,9 +170,11 @@ func (r *run) beginRound(b begun) (md *source.Metadata, ids []cut.Partition, err
 			check(id)
 		}
 	}
+
 	if err != nil || r.rounds.postponed || r.rounds.loose != nil {
 		return nil, nil, err
 	}
+
 	if len(r.rounds.begun) == begunMax {
 		r.rounds.begun = append(r.rounds.begun[:begunMax/4], r.rounds.begun[begunMax*3/4:]...)
 	}
@@ -174,12 +188,16 @@ func (r *run) looseRound(ctx context.Context, b begun, md *source.Metadata, ids 
 	offsets, err := r.Source.GroupOffsets(ctx, r.filter.Topic)
 	c := &cut.Cut{Time: b.at, Offsets: offsets, Starts: map[cut.Partition]int64{}, Ends: map[cut.Partition]int64{}}
 	for id, bounds := range r.Source.Bounds(ctx, md, ids) {
-		c.Starts[id], c.Ends[id], err = starts[id].Start, bounds.End, cmp.Or(err, starts[id].Err, bounds.Err)
+		c.Starts[id], c.Ends[id] = starts[id].Start, bounds.End
+		err = cmp.Or(err, starts[id].Err, bounds.Err)
 	}
+
 	now, unlisted := r.Source.Metadata(ctx)
-	if err = cmp.Or(err, unlisted, r.Source.Confirm(ctx, md, ids)); err != nil {
+	err = cmp.Or(err, unlisted, r.Source.Confirm(ctx, md, ids))
+	if err != nil {
 		return err
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for name, t := range now.Topics {
@@ -189,6 +207,7 @@ func (r *run) looseRound(ctx context.Context, b begun, md *source.Metadata, ids 
 			return nil
 		}
 	}
+
 	r.rounds.loose = c
 	r.fed.raise()
 	return nil

@@ -18,6 +18,7 @@ import (
 func (r *run) save(ctx context.Context, change func() bool) error {
 	r.journalMu.Lock()
 	defer r.journalMu.Unlock()
+
 	var s *journal.State
 	var limits map[*partition]int64
 	r.locked(func() {
@@ -28,10 +29,12 @@ func (r *run) save(ctx context.Context, change func() bool) error {
 	if s == nil {
 		return ctx.Err()
 	}
+
 	if err := r.journal.Save(ctx, s); err != nil {
 		r.stop(err)
 		return err
 	}
+
 	r.enforce(s.Cut, limits)
 	if r.Report != nil {
 		r.Report(status.Of(r.Name, s, standby.Risks(s, r.Flags)))
@@ -42,39 +45,53 @@ func (r *run) save(ctx context.Context, change func() bool) error {
 func (r *run) enforce(c *journal.Cut, limits map[*partition]int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.saved, r.savedLogged = time.Now(), 0; c != nil {
+
+	r.saved = time.Now()
+	r.savedLogged = 0
+	if c != nil {
 		r.savedLogged = c.Logged
 	}
+
 	for p, limit := range limits {
 		if r.Loose {
 			limit = standby.NoLimit
 		}
 		if p.savedLimit != limit {
-			p.savedLimit, p.Waiting = limit, false
+			p.savedLimit = limit
+			p.Waiting = false
 		}
 	}
+
 	r.held.raise()
 	r.unopened.raise()
 }
 
 func (r *run) snapshot() (*journal.State, map[*partition]int64) {
-	s, limits := r.state, map[*partition]int64{}
+	s := r.state
+	limits := map[*partition]int64{}
 	var lag int64
 	for _, name := range slices.Sorted(maps.Keys(r.topics)) {
 		t := r.topics[name]
 		r.shortenHistory(t)
 		saved := t.Topic
 		saved.Stalled, saved.Warning = r.stalled(t), t.warning()
+
 		for _, p := range t.parts {
-			if p.Lag = 0; t.followed() {
+			p.Lag = 0
+			if t.followed() {
 				p.Lag = max(p.sourceEnd-max(p.Stored, p.sourceStart), 0)
 			}
-			saved.Partitions, limits[p], lag = append(saved.Partitions, p.Partition), p.Limit, lag+p.Lag
+			saved.Partitions = append(saved.Partitions, p.Partition)
+			limits[p] = p.Limit
+			lag += p.Lag
 		}
 		s.Topics = append(s.Topics, saved)
 	}
+
 	s.Progress.BytesPerSecond, s.Progress.SecondsLeft = r.meter.update(sample{time.Now(), s.Progress.Bytes, lag})
-	s.Suspects, s.Progress.Outside, s.Progress.Obstacle = r.finder.Suspects(), r.finder.Outside(), ""
+	s.Suspects = r.finder.Suspects()
+	s.Progress.Outside = r.finder.Outside()
+	s.Progress.Obstacle = ""
 	if err := r.troubles.first(); err != nil {
 		s.Progress.Obstacle = err.Error()
 	} else if r.rounds.obstacle != nil {
@@ -101,6 +118,7 @@ func (r *run) heartbeat(ctx context.Context) error {
 	if err := r.save(ctx, func() bool { return time.Since(r.saved) > r.tick*5/4 }); err != nil {
 		return err
 	}
+
 	r.journalMu.Lock()
 	defer r.journalMu.Unlock()
 	return r.journal.Shorten(ctx)

@@ -23,6 +23,7 @@ func (r *rounder) checkSettings(ctx context.Context) error {
 			}
 		}
 	})
+
 	if failed := r.compareSettings(ctx, r.Source, copied); len(failed) > 0 {
 		return failed[slices.Min(slices.Collect(maps.Keys(failed)))]
 	}
@@ -38,6 +39,7 @@ func (l *lane) checkSettings(ctx context.Context, feeds []*feed, fetched []sourc
 			copied[got.Topic] = s
 		}
 	}
+
 	failed := l.compareSettings(ctx, l.fetcher.Broker(l.id.node), copied)
 	for i, got := range fetched {
 		if err := failed[got.Topic]; err != nil {

@@ -39,8 +39,10 @@ func (a *advancer) settleIfDue(ctx context.Context, s *journal.State) {
 	case s.Cut == nil:
 		last.err = nil
 	case s.Cut != last.cut && !failedJustNow:
-		last.err, last.triedAt = a.settle(ctx, s), time.Now()
+		last.err = a.settle(ctx, s)
+		last.triedAt = time.Now()
 	}
+
 	if s.Cut == nil || len(s.Uncovered) > 0 {
 		last.committed = nil // a copy may have been deleted, and its group offsets with it
 	}
@@ -50,32 +52,41 @@ func (a *advancer) settleIfDue(ctx context.Context, s *journal.State) {
 func (a *advancer) settle(ctx context.Context, s *journal.State) error {
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
+
 	var copies, toTrim []*standby.Copy
 	starts := map[*partition]int64{}
 	a.locked(func() {
 		for p := range a.followed() {
 			c := p.Copy
-			if copies = append(copies, &c); p.Start > p.trimmed {
-				toTrim, starts[p] = append(toTrim, &c), p.Start
+			copies = append(copies, &c)
+			if p.Start > p.trimmed {
+				toTrim = append(toTrim, &c)
+				starts[p] = p.Start
 			}
 		}
 	})
+
 	trimErr := standby.Trim(ctx, a.journal.Target, toTrim)
 	busy, failed := a.commit(ctx, standby.Groups(s.Offsets, copies))
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.state.Progress.BusyGroups, a.state.Rejections = busy, a.rejections(failed)
+	a.state.Progress.BusyGroups = busy
+	a.state.Rejections = a.rejections(failed)
 	if trimErr != nil {
 		return trimErr
 	}
+
 	for p, start := range starts {
 		p.trimmed = start
 	}
 	if len(failed) > 0 {
 		return failed[0]
 	}
+
 	if voided := a.state.Cut != s.Cut; !voided {
-		a.state.Applied, a.settlement.cut = s.Cut.After, s.Cut
+		a.state.Applied = s.Cut.After
+		a.settlement.cut = s.Cut
 	}
 	return nil
 }
@@ -88,6 +99,7 @@ func (a *advancer) rejections(failed []standby.GroupError) (risks []string) {
 	} else if since.IsZero() {
 		*since = time.Now()
 	}
+
 	for _, e := range failed {
 		if e.Lasting() || time.Since(*since) > failureTicks*a.tick {
 			risks = append(risks, e.Risk())
@@ -101,8 +113,10 @@ func (a *advancer) commit(ctx context.Context, groups map[string]standby.Offsets
 	last := &a.settlement
 	old := last.committed
 	if time.Since(last.recommittedAt) > recommitEvery {
-		old, last.recommittedAt = nil, time.Now()
+		old = nil
+		last.recommittedAt = time.Now()
 	}
+
 	var mu sync.Mutex
 	last.committed = map[string]standby.Offsets{}
 	return standby.EachGroup(groups, func(group string, want standby.Offsets) error {
@@ -116,6 +130,7 @@ func (a *advancer) commit(ctx context.Context, groups map[string]standby.Offsets
 				return err
 			}
 		}
+
 		mu.Lock()
 		defer mu.Unlock()
 		last.committed[group] = want

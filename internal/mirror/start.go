@@ -46,14 +46,17 @@ func (r *run) persist(ctx context.Context, try func() error) error {
 func (r *run) start(ctx context.Context) (err error) {
 	s := &journal.State{Scope: r.scope()}
 	r.filter, err = s.Filter()
-	if err = cmp.Or(target.CheckName(r.Name), err); err != nil {
+	err = cmp.Or(target.CheckName(r.Name), err)
+	if err != nil {
 		return err
 	}
 	if err := r.persist(ctx, func() error { return r.preflight(ctx) }); err != nil {
 		return err
 	}
+
 	err = r.persist(ctx, func() (err error) {
-		if r.journal, s, err = journal.Take(ctx, r.Target, r.Name, true); err != nil {
+		r.journal, s, err = journal.Take(ctx, r.Target, r.Name, true)
+		if err != nil {
 			return err
 		}
 		if s.Promotion.Step != journal.NotBegun {
@@ -64,6 +67,7 @@ func (r *run) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	r.journal.Repeat = r.persist
 	if err := r.persist(ctx, func() error { return standby.Claim(ctx, r.Target, r.journal) }); err != nil {
 		return err
@@ -74,6 +78,7 @@ func (r *run) start(ctx context.Context) (err error) {
 	if err := r.restore(s); err != nil {
 		return err
 	}
+
 	r.Log.Info("the mirror has started", "generation", r.journal.Owner.Generation, "source_cluster", s.SourceCluster)
 	return r.save(ctx, nil)
 }
@@ -84,21 +89,27 @@ func (r *run) preflight(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("the target: %w", err)
 	}
-	s, reader := new(journal.State), journal.NewReader(r.Target, r.Name)
+
+	s := new(journal.State)
+	reader := journal.NewReader(r.Target, r.Name)
 	if reader.Exists(topics) == nil {
-		if s, _, err = reader.Latest(ctx); err != nil {
+		s, _, err = reader.Latest(ctx)
+		if err != nil {
 			return err
 		}
 	}
 	if s.Promotion.Step != journal.NotBegun {
 		return errTakenOver
 	}
-	if r.metadata, err = r.Source.Metadata(ctx); err != nil {
+
+	r.metadata, err = r.Source.Metadata(ctx)
+	if err != nil {
 		return err
 	}
 	if err := cmp.Or(r.checkCluster(s.SourceCluster, r.metadata.ClusterID), r.checkDistinct(ctx)); err != nil {
 		return err
 	}
+
 	if r.metadata.Hidden != nil && !r.Loose {
 		return fmt.Errorf("%w; --loose works without that, but does not keep transactions whole", r.metadata.Hidden)
 	}
@@ -107,12 +118,15 @@ func (r *run) preflight(ctx context.Context) error {
 			return err
 		}
 	}
-	if err = r.Source.CheckNamed(ctx, r.Topics); s.Progress.Cuts == 0 {
+
+	err = r.Source.CheckNamed(ctx, r.Topics)
+	if s.Progress.Cuts == 0 {
 		err = errors.Join(err, r.checkConflicts(ctx, topics))
 	}
 	if err != nil || r.NoACLs {
 		return err
 	}
+
 	acls, err := policy.ReadACLs(ctx, r.Source, policy.Scope{Topic: r.filter.Topic, Group: r.filter.Group})
 	if err == nil {
 		_, err = policy.ACLsDiffer(ctx, r.Target.Kafka(), acls, nil)
@@ -125,7 +139,8 @@ func (r *run) checkConflicts(ctx context.Context, topics map[string]target.Topic
 	var foreign []string
 	for _, name := range slices.Sorted(maps.Keys(r.metadata.Topics)) {
 		if has, ok := topics[name]; ok && r.filter.Topic(name) && has.Owner.Name != r.Name {
-			foreign, err = append(foreign, name), errors.Join(err, r.mayTake(name, has))
+			foreign = append(foreign, name)
+			err = errors.Join(err, r.mayTake(name, has))
 		}
 	}
 	return cmp.Or(r.checkOriginals(ctx, foreign...), err)
@@ -146,6 +161,7 @@ func (r *run) checkDistinct(ctx context.Context) error {
 		if err != nil || resp.ClusterID == nil {
 			return err
 		}
+
 		for _, b := range resp.Brokers {
 			key := fmt.Sprintf("%s %d %s:%d", *resp.ClusterID, b.NodeID, b.Host, b.Port)
 			if seen[key] {
@@ -163,6 +179,7 @@ func (r *run) dropDiscarded(ctx context.Context, s *journal.State) error {
 	if err != nil {
 		return err
 	}
+
 	dropped := func(topic string) bool { return !r.filter.Topic(topic) && has[topic].Owner.Name != r.Name }
 	s.Topics = slices.DeleteFunc(s.Topics, func(t journal.Topic) bool { return dropped(t.Name) })
 	s.Offsets = slices.DeleteFunc(s.Offsets, func(o journal.Offset) bool { return dropped(o.Topic) })
@@ -176,17 +193,23 @@ func (r *run) restore(s *journal.State) error {
 	if err != nil {
 		return err
 	}
-	s.Scope, s.SourceCluster = r.scope(), r.metadata.ClusterID
-	if r.filter, err = s.Filter(); err != nil {
+
+	s.Scope = r.scope()
+	s.SourceCluster = r.metadata.ClusterID
+	r.filter, err = s.Filter()
+	if err != nil {
 		return err
 	}
-	r.finder, r.state = cut.New(r.filter.Topic), *s
+
+	r.finder = cut.New(r.filter.Topic)
+	r.state = *s
 	r.state.Topics = nil
 	r.finder.Suspect(s.Suspects)
 	r.state.Offsets = slices.DeleteFunc(s.Offsets, func(o journal.Offset) bool { return !r.filter.Group(string(o.Group)) })
 	r.state.Queues = slices.DeleteFunc(s.Queues, func(q journal.QueuePosition) bool {
 		return !r.filter.Group(string(q.Group))
 	})
+
 	for _, t := range s.Topics {
 		// The state may have forgotten group offsets that the mirror has committed.
 		t.Created = t.Created && s.Damage == "" && oldScope.ExcludeGroups == r.ExcludeGroups
@@ -194,6 +217,7 @@ func (r *run) restore(s *journal.State) error {
 			r.addTopic(t)
 		}
 	}
+
 	for name := range r.metadata.Topics {
 		if r.filter.Topic(name) && !old.Topic(name) {
 			r.voidCut("--topics now matches " + name)
@@ -218,6 +242,7 @@ func (r *run) restore(s *journal.State) error {
 func (r *run) awaitSuccessor(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, successorWait)
 	defer cancel()
+
 	for r.journal != nil {
 		s, _, err := r.journal.Latest(ctx)
 		if err == nil && s.Promotion.Step != journal.NotBegun {
@@ -226,7 +251,9 @@ func (r *run) awaitSuccessor(ctx context.Context) error {
 		if gone := r.checkJournal(ctx); gone != nil {
 			return gone
 		}
-		if err == nil && s.Generation > r.journal.Owner.Generation || !retry.Sleep(ctx, r.tick/10) {
+
+		superseded := err == nil && s.Generation > r.journal.Owner.Generation
+		if superseded || !retry.Sleep(ctx, r.tick/10) {
 			break
 		}
 	}
@@ -240,12 +267,15 @@ func (r *run) checkJournal(ctx context.Context) (gone error) {
 	if err == nil {
 		gone = r.journal.Exists(has)
 	}
+
 	owned, released := false, false
 	for name, t := range r.topics {
 		if len(t.parts) > 0 && has[name].ID == t.TargetID {
-			owned, released = owned || has[name].Owner.Name == r.Name, released || has[name].Owner.Name != r.Name
+			owned = owned || has[name].Owner.Name == r.Name
+			released = released || has[name].Owner.Name != r.Name
 		}
 	}
+
 	if gone != nil && released && !owned {
 		return errTakenOver
 	}

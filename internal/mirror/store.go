@@ -22,13 +22,15 @@ func (r *run) store(ctx context.Context, deliveries []delivery) {
 		return
 	}
 	r.clearPlain(ctx, deliveries)
+
 	straight, appends, held := r.route(deliveries)
 	var rejected []piece
 	if len(appends) > 0 {
 		results := r.journal.Target.Append(ctx, appends)
 		r.locked(func() {
 			for i, c := range straight {
-				if c.to.Err = standby.About(c.to.At, results[i].Err); c.to.Err == nil {
+				c.to.Err = standby.About(c.to.At, results[i].Err)
+				if c.to.Err == nil {
 					c.to.End, c.to.Stored = c.Next, c.Next
 				} else {
 					rejected = append(rejected, c)
@@ -36,9 +38,11 @@ func (r *run) store(ctx context.Context, deliveries []delivery) {
 			}
 		})
 	}
+
 	if err := r.hold(ctx, append(rejected, held...)); err != nil {
 		return
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, d := range deliveries {
@@ -52,17 +56,20 @@ func (r *run) store(ctx context.Context, deliveries []delivery) {
 func (r *run) route(deliveries []delivery) (straight []piece, appends []target.Append, held []piece) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, d := range deliveries {
 		p, chunks := d.part, d.chunks
 		if len(chunks) == 2 && !chunks[0].Gap {
 			all := slices.Concat(chunks[0].Batches, chunks[1].Batches)
 			chunks = []journal.Chunk{{Base: chunks[0].Base, Next: chunks[1].Next, Batches: all}}
 		}
+
 		for _, c := range chunks {
 			c.Topic, c.Partition = p.Topic, p.At.Partition
 			if p.End == c.Base && !c.Gap && p.topic.followed() {
 				var free journal.Chunk
-				if free, c = standby.Split(c, p.savedLimit, p.Clear); len(free.Batches) > 0 {
+				free, c = standby.Split(c, p.savedLimit, p.Clear)
+				if len(free.Batches) > 0 {
 					straight = append(straight, piece{free, p})
 					appends = append(appends, target.Append{Partition: p.At, End: p.End, Batches: free.Batches, IDFloor: p.IDFloor})
 				}
@@ -80,10 +87,12 @@ func (r *run) hold(ctx context.Context, pieces []piece) error {
 	if len(pieces) == 0 {
 		return ctx.Err()
 	}
+
 	chunks := make([]journal.Chunk, len(pieces))
 	for i, c := range pieces {
 		chunks[i] = c.Chunk
 	}
+
 	r.journalMu.Lock()
 	defer r.journalMu.Unlock()
 	if ctx.Err() != nil {
@@ -94,6 +103,7 @@ func (r *run) hold(ctx context.Context, pieces []piece) error {
 		r.stop(err)
 		return err
 	}
+
 	r.locked(func() {
 		for _, c := range pieces {
 			if c.to.topic.followed() {
@@ -107,27 +117,34 @@ func (r *run) hold(ctx context.Context, pieces []piece) error {
 
 func (r *run) noteStored(d delivery) {
 	if p, progress := d.part, &r.state.Progress; p != nil {
-		p.Fresh, p.sourceEnd = max(p.Fresh, d.asOf), max(p.sourceEnd, d.fetched.End)
+		p.Fresh = max(p.Fresh, d.asOf)
+		p.sourceEnd = max(p.sourceEnd, d.fetched.End)
 		if d.asOf > 0 || d.since.Time > 0 { // an empty delivery has neither
 			p.Origin = d.since
 		}
+
 		if d.fetched.Last != nil {
 			p.Last = d.header
 			progress.Offsets += d.fetched.Next - d.chunks[len(d.chunks)-1].Base
 			progress.Bytes += int64(len(d.fetched.Batches))
 			progress.Converted += int64(d.fetched.Converted)
 		}
-		if progress.Skipped += d.skipped; d.skipped > 0 {
+
+		progress.Skipped += d.skipped
+		if d.skipped > 0 {
 			r.Log.Warn("the source deleted records before they were copied",
 				"partition", d.id.String(), "from", d.skipTo-d.skipped, "to", d.skipTo)
 		}
 	}
+
 	if d.skipTo == 0 && d.fetched.Last == nil {
 		return
 	}
-	if r.fed.raise(); r.Loose {
+	r.fed.raise()
+	if r.Loose {
 		return
 	}
+
 	if d.skipTo > 0 {
 		r.finder.Track(d.id, d.skipTo)
 	}

@@ -85,7 +85,9 @@ func (r *run) followed() iter.Seq[*partition] {
 
 func (r *run) addTopic(saved journal.Topic) *topic {
 	t := &topic{Topic: saved}
-	t.Partitions, r.topics[t.Name] = nil, t
+	t.Partitions = nil
+	r.topics[t.Name] = t
+
 	for _, p := range saved.Partitions {
 		t.addPartition(p)
 	}
@@ -111,7 +113,9 @@ func (r *run) fail(t *topic, why string) {
 	if t.Failed != "" || t.removed {
 		return
 	}
-	t.Failed, t.Deleted = why+r.adviseDiscard(t.Name), false
+
+	t.Failed = why + r.adviseDiscard(t.Name)
+	t.Deleted = false
 	r.finder.Fail(t.Name)
 	r.Log.Error("a topic has failed", "topic", t.Name, "reason", t.Failed)
 }
@@ -127,7 +131,11 @@ func (r *run) voidCut(why string) {
 	if r.state.Cut != nil {
 		r.Log.Warn("the cut is void; until the next one, a promotion needs --accept-torn", "reason", why)
 	}
-	r.state.Cut, r.state.Uncovered, r.state.Applied, r.rounds = nil, nil, 0, rounds{}
+
+	r.state.Cut = nil
+	r.state.Uncovered = nil
+	r.state.Applied = 0
+	r.rounds = rounds{}
 	for _, t := range r.topics {
 		for _, p := range t.parts {
 			p.Commit = nil
@@ -145,17 +153,22 @@ func (r *run) uncover(topic string) {
 // remove forgets a topic that the target no longer has. That takes several calls if appends are under way, since they
 // must not reach a new topic of the same name.
 func (r *run) remove(t *topic) {
-	if r.rounds.begun = nil; !t.Deleted { // the cuts of those rounds may lack the topic
+	r.rounds.begun = nil // the cuts of those rounds may lack the topic
+	if !t.Deleted {
 		r.uncover(t.Name)
 	}
 	t.removed = true
 	r.finder.Forget(t.Name)
+
 	for _, p := range t.parts {
-		if f := r.feeds[p.id()]; p.busy || f != nil && f.lane != nil {
+		f := r.feeds[p.id()]
+		inLane := f != nil && f.lane != nil
+		if p.busy || inLane {
 			return
 		}
 		delete(r.feeds, p.id())
 	}
+
 	delete(r.topics, t.Name)
 	r.state.Offsets = slices.DeleteFunc(slices.Clone(r.state.Offsets), func(o journal.Offset) bool {
 		return o.Topic == t.Name

@@ -47,6 +47,7 @@ func (t *troubles) set(of task, err error) {
 		t.logged[of] = time.Now()
 	}
 	t.mu.Unlock()
+
 	if due {
 		t.log.Warn("the mirror is held up", "reason", err)
 	}

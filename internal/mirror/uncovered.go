@@ -21,6 +21,7 @@ func (d *discovery) noteUncovered(ctx context.Context) error {
 				ids = append(ids, cut.Partition{Topic: name, Index: int32(i)})
 			}
 		}
+
 		if len(ids) > 0 {
 			d.rounds.begun = nil // their cuts would lack these topics too
 		}
@@ -31,6 +32,7 @@ func (d *discovery) noteUncovered(ctx context.Context) error {
 	if len(ids) == 0 {
 		return nil
 	}
+
 	used := d.usedTopics(ctx, ids)
 	return d.save(ctx, func() bool {
 		d.state.Uncovered = slices.Concat(d.state.Uncovered, used)
@@ -40,8 +42,10 @@ func (d *discovery) noteUncovered(ctx context.Context) error {
 
 // usedTopics returns the topics of those partitions that may have records or group offsets.
 func (d *discovery) usedTopics(ctx context.Context, ids []cut.Partition) []string {
-	bounds, used := d.Source.Bounds(ctx, d.metadata, ids), map[string]bool{}
+	bounds := d.Source.Bounds(ctx, d.metadata, ids)
 	unconfirmed := d.Source.Confirm(ctx, d.metadata, ids)
+
+	used := map[string]bool{}
 	for id, b := range bounds {
 		if b.End > 0 || b.Err != nil || unconfirmed != nil {
 			used[id.Topic] = true
@@ -52,5 +56,6 @@ func (d *discovery) usedTopics(ctx context.Context, ids []cut.Partition) []strin
 			used[key.Topic] = true
 		}
 	}
+
 	return slices.Sorted(maps.Keys(used))
 }
