@@ -27,18 +27,22 @@ func newClosure(f *Finder, r *round) *closure {
 // solve returns nil if the round has a cut. An obstacle that is not final may give way to more data or rounds.
 func (c *closure) solve() (why *Obstacle, final bool) {
 	c.choose()
-	if why = c.checkDoubt(); why != nil { // this much shows before the markers arrive
+	why = c.checkDoubt()
+	if why != nil { // this much shows before the markers arrive
 		return why, true
 	}
-	if why, final = c.checkPairs(); why != nil {
+	why, final = c.checkPairs()
+	if why != nil {
 		return why, final
 	}
+
 	c.ends = make(map[Partition]int64, len(c.r.D))
 	for p := range c.f.logs {
 		if !Internal(p.Topic) {
 			c.ends[p] = c.r.D[p]
 		}
 	}
+
 	for _, t := range c.order {
 		for _, g := range t.legs {
 			if c.repeatedInto(g) {
@@ -50,11 +54,14 @@ func (c *closure) solve() (why *Obstacle, final bool) {
 			}
 		}
 	}
+
 	waiting := c.raiseOverPlain()
-	if why, final = c.checkEnds(); why != nil || waiting != nil {
+	why, final = c.checkEnds()
+	if why != nil || waiting != nil {
 		return cmp.Or(why, waiting), final
 	}
-	if why = c.checkDoubt(); why != nil {
+	why = c.checkDoubt()
+	if why != nil {
 		return why, true
 	}
 	return c.checkOffsets(), true
@@ -68,7 +75,9 @@ func (c *closure) choose() {
 		case !t.decidedIn(c.r):
 			c.after = append(c.after, t)
 		case t.ended < c.r.S3[t.state.Partition] || c.f.omit != ruleAcknowledged:
-			if c.taken[t], c.order = true, append(c.order, t); t.decided >= c.r.S1[t.state.Partition] {
+			c.taken[t] = true
+			c.order = append(c.order, t)
+			if t.decided >= c.r.S1[t.state.Partition] {
 				c.before = append(c.before, t)
 			}
 		}
@@ -114,23 +123,31 @@ func (c *closure) raiseOverPlain() (waiting *Obstacle) {
 	if len(c.before) == 0 {
 		return nil
 	}
+
 	for p := range c.ends {
-		l, from, to := c.f.logs[p], c.r.D[p], c.r.D2[p]
+		l := c.f.logs[p]
+		from, to := c.r.D[p], c.r.D2[p]
 		if l.next < to {
 			return &Obstacle{Kind: Behind, Partition: p}
 		}
-		if to = min(to, l.plainEnd); to <= from || c.f.omit == rulePlain {
+
+		to = min(to, l.plainEnd)
+		if to <= from || c.f.omit == rulePlain {
 			continue
 		}
 		if s := c.foreign(l, to); s != nil {
-			if to = s.marker; s.txn == nil && c.f.omit != ruleRepeat {
+			to = s.marker
+			if s.txn == nil && c.f.omit != ruleRepeat {
 				waiting = &Obstacle{Kind: Unpaired, Partition: p, ProducerID: s.pid}
 			}
 		}
+
 		if from < to {
 			c.latePlain[p] = [2]int64{from, to - 1}
 		}
-		c.beyond = c.beyond || c.ends[p] < to && c.f.omit != ruleLatePlain
+		if c.ends[p] < to && c.f.omit != ruleLatePlain {
+			c.beyond = true
+		}
 		c.raise(p, to)
 	}
 	return waiting
@@ -180,17 +197,20 @@ func (c *closure) checkOffsets() *Obstacle {
 			}
 		}
 	}
+
 	for _, t := range c.order {
 		excused := func(s *span) bool {
 			return c.f.undecided > patience &&
 				(c.doubt == nil || !slices.ContainsFunc(c.after, func(out *txn) bool { return out.pid == s.pid }))
 		}
+
 		for _, g := range t.legs {
 			for _, o := range g.span.staged {
 				input := func(s *span) bool { return (s.partial || s.first < o.value.Offset) && !excused(s) }
 				earlier := func(s *span) bool { return s.stagesBefore(o) && !excused(s) }
-				if slices.ContainsFunc(leftOut[o.key.Partition], input) && c.f.omit != ruleInput ||
-					slices.ContainsFunc(leftOut[g.log.Partition], earlier) && c.f.omit != ruleEarlier {
+				passesInput := slices.ContainsFunc(leftOut[o.key.Partition], input) && c.f.omit != ruleInput
+				passesEarlier := slices.ContainsFunc(leftOut[g.log.Partition], earlier) && c.f.omit != ruleEarlier
+				if passesInput || passesEarlier {
 					c.f.undecided++
 					return t.obstacle(Overtaken, o.key.Partition)
 				}
@@ -213,20 +233,25 @@ func (c *closure) cut() *Cut {
 	}
 	cut.Offsets, cut.Queues = c.groups()
 	for p, end := range c.ends {
-		cut.Starts[p], c.f.logs[p].lastCut = c.r.Starts[p], end
+		cut.Starts[p] = c.r.Starts[p]
+		c.f.logs[p].lastCut = end
 	}
+
 	for _, t := range c.f.txns {
 		out := Transaction{ID: t.id, ProducerID: t.pid, Epoch: t.epoch, Prepared: t.prepared}
 		if c.taken[t] {
-			if out.Partitions = c.unmarked(t); len(out.Partitions) > 0 {
+			out.Partitions = c.unmarked(t)
+			if len(out.Partitions) > 0 {
 				cut.Commit = append(cut.Commit, out)
 			}
 		} else if t.openIn(c.r) {
-			if out.Partitions = c.mirrored(t); len(out.Partitions) > 0 || c.stagesOffsets(t) {
+			out.Partitions = c.mirrored(t)
+			if len(out.Partitions) > 0 || c.stagesOffsets(t) {
 				cut.Open = append(cut.Open, out)
 			}
 		}
 	}
+
 	byID := func(a, b Transaction) int { return cmp.Compare(a.ID, b.ID) }
 	slices.SortStableFunc(cut.Commit, byID)
 	slices.SortStableFunc(cut.Open, byID)

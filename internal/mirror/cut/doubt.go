@@ -28,6 +28,7 @@ func (d *Doubt) String() string {
 	for _, p := range slices.SortedFunc(maps.Keys(d.Plain), Partition.Compare) {
 		taken = append(taken, fmt.Sprintf("the plain records in %s, offsets %d to %d", p, d.Plain[p][0], d.Plain[p][1]))
 	}
+
 	return fmt.Sprintf("the source was too busy to show the order of its last commits, so the cut leaves out %s, with "+
 		"the records behind their markers, though these may depend on them: %s",
 		commitsOf(d.LeftOut), strings.Join(taken, "; "))
@@ -53,6 +54,7 @@ func (c *closure) checkDoubt() *Obstacle {
 	rivals := func(t *txn, others []*txn) bool {
 		return slices.ContainsFunc(others, func(other *txn) bool { return other.state != t.state })
 	}
+
 	d := &Doubt{Plain: c.latePlain}
 	for _, t := range c.after {
 		if c.beyond || rivals(t, c.before) {
@@ -62,6 +64,7 @@ func (c *closure) checkDoubt() *Obstacle {
 	if len(d.LeftOut) == 0 || c.f.omit == ruleMoment {
 		return nil
 	}
+
 	if c.r.Holdless && c.f.unorderedSince.IsZero() {
 		c.f.unorderedSince = c.r.Time
 	}
@@ -69,6 +72,7 @@ func (c *closure) checkDoubt() *Obstacle {
 		c.f.needsHold = true
 		return c.after[0].obstacle(Unordered, c.after[0].state.Partition)
 	}
+
 	for _, t := range c.before {
 		if rivals(t, c.after) {
 			d.Commits = append(d.Commits, t.describe())

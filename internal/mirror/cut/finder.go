@@ -71,11 +71,13 @@ func New(matches func(topic string) bool) *Finder {
 func (f *Finder) Track(p Partition, from int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.untrack(p)
 	l := newLog(p, from)
 	f.logs[p] = l
 	delete(f.failed, p.Topic)
 	delete(f.missing, p)
+
 	for _, t := range f.txns {
 		if t.decided != never && slices.Contains(t.partitions, p) {
 			l.expect(t)
@@ -89,6 +91,7 @@ func (f *Finder) untrack(p Partition) {
 	if l == nil {
 		return
 	}
+
 	delete(f.logs, p)
 	for _, t := range f.txns {
 		t.legs = slices.DeleteFunc(t.legs, func(g *leg) bool { return g.log == l })
@@ -97,7 +100,8 @@ func (f *Finder) untrack(p Partition) {
 				f.suspects = append(f.suspects, t.pid)
 			}
 			// It is over as far as any round can tell. If it is not, the log has it again.
-			t.began, t.decided, t.ended, t.endSerial = -1, -1, -1, f.serial
+			t.began, t.decided, t.ended = -1, -1, -1
+			t.endSerial = f.serial
 		}
 	}
 	f.recount(l, Overtaken)
@@ -113,11 +117,13 @@ func (f *Finder) Forget(topic string) { f.remove(topic, false) }
 func (f *Finder) remove(topic string, failed bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	for p := range f.logs {
 		if p.Topic == topic {
 			f.untrack(p)
 		}
 	}
+
 	delete(f.deduplicated, topic)
 	delete(f.failed, topic)
 	if failed {
@@ -159,6 +165,9 @@ func (f *Finder) Missing() (topics []string) {
 // needs reports whether a cut depends on a topic.
 func (f *Finder) needs(topic string) bool { return Internal(topic) || f.matches(topic) }
 
+// mirrors reports whether the target gets a copy of a topic.
+func (f *Finder) mirrors(topic string) bool { return !Internal(topic) && f.matches(topic) }
+
 // recount drops all rounds, and the counts that depend on a log of which a part was not seen.
 func (f *Finder) recount(l *log, why Kind) {
 	if l.Topic == StateTopic && l.counted {
@@ -172,6 +181,7 @@ func (f *Finder) recount(l *log, why Kind) {
 
 func (f *Finder) dropRounds(why *Obstacle) {
 	if f.begun != nil || len(f.rounds) > 0 {
-		f.begun, f.rounds, f.dropped = nil, nil, why
+		f.begun, f.rounds = nil, nil
+		f.dropped = why
 	}
 }

@@ -66,10 +66,12 @@ func newLog(p Partition, from int64) *log {
 func (f *Finder) Feed(p Partition, batches []byte) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	l := f.logs[p]
 	if l == nil {
 		return fmt.Errorf("%s is not tracked", p)
 	}
+
 	for len(batches) > 0 && l.err == nil {
 		v, rest, err := batch.Next(batches)
 		if err == nil && v.LastOffset() >= l.next {
@@ -79,7 +81,9 @@ func (f *Finder) Feed(p Partition, batches []byte) error {
 			l.err = fmt.Errorf("%s at offset %d: %w", p, l.next, err)
 			f.recount(l, Unreadable)
 		}
-		if batches = rest; f.added > max(trimEvery, f.kept/4) {
+
+		batches = rest
+		if f.added > max(trimEvery, f.kept/4) {
 			f.trim()
 		}
 	}
@@ -101,6 +105,7 @@ func (f *Finder) read(l *log, v batch.View) (err error) {
 	default:
 		l.plainEnd = v.LastOffset() + 1
 	}
+
 	if err == nil {
 		l.next = v.LastOffset() + 1
 	}
@@ -143,7 +148,8 @@ func (l *log) spanOf(pid int64) *span {
 func (l *log) extend(v batch.View) *span {
 	pid, epoch := v.Producer()
 	s := l.spanOf(pid)
-	s.first, s.end, s.epoch = min(s.first, v.BaseOffset()), v.LastOffset()+1, epoch
+	s.first, s.end = min(s.first, v.BaseOffset()), v.LastOffset()+1
+	s.epoch = epoch
 	return s
 }
 
@@ -155,12 +161,16 @@ func (f *Finder) readMarker(l *log, v batch.View) error {
 	if err != nil {
 		return err
 	}
+
 	s := l.spanOf(m.PID)
 	delete(l.open, m.PID)
-	s.marker, l.lastMarker[m.PID] = v.BaseOffset(), v.BaseOffset()
+	s.marker = v.BaseOffset()
+	l.lastMarker[m.PID] = s.marker
 	f.added++
+
 	if m.Commit {
-		s.markedMs, s.sameEpoch = m.Time, s.mayHaveRecords() && (s.empty() || s.epoch == m.Epoch)
+		s.markedMs = m.Time
+		s.sameEpoch = s.mayHaveRecords() && (s.empty() || s.epoch == m.Epoch)
 		l.commits = append(l.commits, s)
 		t := l.tallyOf(producer{m.PID, m.Epoch})
 		t.markers = append(t.markers, s)

@@ -42,6 +42,7 @@ func (o *Obstacle) String() string {
 	if o.TransactionalID != "" {
 		producer = fmt.Sprintf("transactional id %q", o.TransactionalID)
 	}
+
 	switch o.Kind {
 	case Behind:
 		return fmt.Sprintf("%s has not been read up to its end yet", o.Partition)

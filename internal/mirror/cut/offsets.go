@@ -34,8 +34,10 @@ func (f *Finder) readOffsets(l *log, v batch.View) error {
 	if v.Attrs().Transactional() {
 		into = &l.extend(v).staged
 	}
+
 	return eachOffset(v, func(o offsetRecord) {
-		if o.queue != nil && o.key.Topic == "" || !Internal(o.key.Topic) && f.matches(o.key.Topic) {
+		wholeQueue := o.queue != nil && o.key.Topic == ""
+		if wholeQueue || f.mirrors(o.key.Topic) {
 			*into = append(*into, o)
 			f.added++
 		}
@@ -75,16 +77,19 @@ func eachOffset(v batch.View, visit func(offsetRecord)) error {
 			}
 			return err
 		}
+
 		rec, err := group.DecodeRecord(group.Record{Key: r.Key, Value: r.Value})
 		if err != nil {
 			return err
 		}
+
 		o := offsetRecord{
 			key: OffsetKey{rec.Group, Partition{rec.Topic, rec.Partition}},
 			at:  v.BaseOffset() + int64(r.OffsetDelta), value: Offset{Offset: -1}, deleted: true,
 		}
 		if c, ok := rec.Value.(*kmsg.OffsetCommitValue); ok {
-			o.value, o.deleted = Offset{Offset: c.Offset, Metadata: c.Metadata, Permanent: permanent(c)}, false
+			o.value = Offset{Offset: c.Offset, Metadata: c.Metadata, Permanent: permanent(c)}
+			o.deleted = false
 		}
 		visit(o)
 		return nil
@@ -93,7 +98,11 @@ func eachOffset(v batch.View, visit func(offsetRecord)) error {
 
 func permanent(c *kmsg.OffsetCommitValue) bool {
 	is := c.ExpireTimestamp == math.MaxInt64
-	c.UnknownTags.Each(func(tag uint32, value []byte) { is = is || tag == markTag && string(value) == markPermanent })
+	c.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == markTag && string(value) == markPermanent {
+			is = true
+		}
+	})
 	return is
 }
 
@@ -118,8 +127,10 @@ func (l *log) foldPlain(below int64) {
 	if len(old) == 0 {
 		return
 	}
+
 	apply(l.offsets, old)
 	l.plain = slices.Clone(l.plain[len(old):])
+
 	for _, s := range l.open {
 		below = min(below, s.first)
 	}
@@ -137,6 +148,7 @@ func (c *closure) groups() (all map[OffsetKey]Offset, queues Queues) {
 		if p.Topic != OffsetsTopic {
 			continue
 		}
+
 		state := maps.Clone(l.offsets)
 		plain := l.plainBelow(c.r.S1[p])
 		if c.f.omit == rulePlainOffsets {
@@ -148,6 +160,7 @@ func (c *closure) groups() (all map[OffsetKey]Offset, queues Queues) {
 				apply(state, s.staged)
 			}
 		}
+
 		for key, o := range state {
 			if end, ok := c.ends[key.Partition]; ok && !o.deleted && o.queue == nil {
 				o.value.Offset = min(o.value.Offset, end)
@@ -180,6 +193,7 @@ func (f *Finder) eachLatest(visit func(map[OffsetKey]offsetRecord)) {
 		if p.Topic != OffsetsTopic {
 			continue
 		}
+
 		state := maps.Clone(l.offsets)
 		apply(state, l.plain)
 		for _, s := range l.commits {

@@ -35,7 +35,8 @@ func decodeQueue(r batch.Record, at int64) (o offsetRecord, ok bool, err error) 
 	raw := kbin.Reader{Src: r.Key}
 	var key share.Key
 	var value share.Value
-	switch key.Type = raw.Int16(); {
+	key.Type = raw.Int16()
+	switch {
 	case share.IsType(key.Type):
 		key, value, err = share.Decode(r.Key, r.Value)
 	case key.Type == kafkaQueueKeyType:
@@ -43,6 +44,7 @@ func decodeQueue(r batch.Record, at int64) (o offsetRecord, ok bool, err error) 
 	default:
 		return o, false, nil
 	}
+
 	o = offsetRecord{
 		key: OffsetKey{string(r.Key), Partition{key.Topic, key.Partition}}, at: at, deleted: r.Value == nil,
 		queue: &queueRecord{key: key, value: slices.Clone(r.Value)},
@@ -74,6 +76,7 @@ func (q *Queues) add(state map[OffsetKey]offsetRecord, later []offsetRecord) {
 			_ = replay.Add([]byte(o.key.Group), o.queue.value) // it was decoded before
 		}
 	}
+
 	pages := map[Partition][]offsetRecord{} // they come before their state, which is void without them
 	for _, o := range later {
 		if o.queue != nil && !o.deleted && o.queue.key.Type == share.KeyPage {
@@ -93,6 +96,7 @@ func (q *Queues) add(state map[OffsetKey]offsetRecord, later []offsetRecord) {
 			}
 		}
 	}
+
 	for _, g := range replay.Groups() {
 		q.Stored = append(q.Stored, g)
 		delete(others, g.ID)
@@ -117,6 +121,7 @@ func (w *QueueWrites) Read(batches []byte) error {
 	if w.claimed == nil {
 		w.claimed = map[share.Key]bool{}
 	}
+
 	return eachWritten(batches, func(o offsetRecord) {
 		if o.queue == nil {
 			return
@@ -137,6 +142,7 @@ func (w *QueueWrites) Progress() map[share.Key]*share.Progress {
 	for key := range w.claimed {
 		all[key] = nil
 	}
+
 	for _, q := range w.replay.Queues() {
 		for _, p := range q.Partitions {
 			if key := (share.Key{Group: q.Group, TP: p.TP}); !w.claimed[key] {

@@ -32,6 +32,7 @@ func (r *round) bounds(p Partition) (first, last int64, ok bool) {
 	case OffsetsTopic:
 		before = r.S1
 	}
+
 	first, hasFirst := before[p]
 	last, hasLast := after[p]
 	return first, last, hasFirst && hasLast
@@ -41,6 +42,7 @@ func (r *round) bounds(p Partition) (first, last int64, ok bool) {
 func (f *Finder) Begin() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.serial++
 	f.begun = &round{serial: f.serial, thinned: map[Partition]int64{}}
 	for _, l := range f.logs {
@@ -53,18 +55,25 @@ func (f *Finder) Begin() {
 func (f *Finder) Add(ends Ends) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	r := f.begun
 	if r == nil {
 		return
 	}
-	r.Ends, f.begun = ends, nil
-	if f.dropped = f.checkCoverage(r); f.dropped != nil {
+	r.Ends = ends
+	f.begun = nil
+
+	f.dropped = f.checkCoverage(r)
+	if f.dropped != nil {
+
 		return
 	}
-	if f.dropped = f.checkOrder(r); f.dropped != nil {
+	f.dropped = f.checkOrder(r)
+	if f.dropped != nil {
 		f.rounds = nil
 		return
 	}
+
 	if len(f.rounds) == roundsMax {
 		// The oldest rounds are the first to succeed, and the newest give the best cut.
 		f.rounds = slices.Delete(f.rounds, roundsMax/2, roundsMax/2+1)
@@ -84,6 +93,7 @@ func (f *Finder) checkCoverage(r *round) *Obstacle {
 			}
 		}
 	}
+
 	for p, l := range f.logs {
 		switch _, _, ok := r.bounds(p); {
 		case l.err != nil:
@@ -100,7 +110,9 @@ func (f *Finder) checkOrder(r *round) (why *Obstacle) {
 	for p, l := range f.logs {
 		first, last, _ := r.bounds(p)
 		between, ok := r.S2[p]
-		if first < max(l.atBegin, l.reported) || last < first || ok && (between < first || last < between) {
+		wentBack := first < max(l.atBegin, l.reported) || last < first
+		outOfOrder := ok && (between < first || last < between)
+		if wentBack || outOfOrder {
 			why = &Obstacle{Kind: Stale, Partition: p}
 		}
 		l.reported = last
@@ -113,6 +125,7 @@ func (f *Finder) checkOrder(r *round) (why *Obstacle) {
 func (f *Finder) Next() (*Cut, *Obstacle) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	ready, behind := f.countRounds()
 	var why *Obstacle
 	for i := ready - 1; i >= 0; i-- {
@@ -120,20 +133,25 @@ func (f *Finder) Next() (*Cut, *Obstacle) {
 		obstacle, final := c.solve()
 		if obstacle == nil {
 			cut := c.cut()
-			f.cutSerial, f.undecided, f.needsHold = c.r.serial, 0, cut.Doubt != nil
+			f.cutSerial = c.r.serial
+			f.undecided = 0
+			f.needsHold = cut.Doubt != nil
 			if cut.Doubt == nil {
 				f.unorderedSince = time.Time{}
 			}
+
 			f.rounds = slices.Delete(f.rounds, 0, i+1)
 			f.trim()
 			return cut, nil
 		}
+
 		if final {
 			f.dropRound(i, obstacle)
 		} else if why == nil {
 			why = obstacle
 		}
 	}
+
 	for _, o := range []*Obstacle{f.dropped, why, behind} {
 		if o != nil {
 			return nil, o
@@ -161,7 +179,8 @@ func (f *Finder) countRounds() (ready int, behind *Obstacle) {
 	for ready < len(f.rounds) {
 		r := f.rounds[ready]
 		if !r.counted {
-			if r.lagging = f.lagging(r); r.lagging != nil {
+			r.lagging = f.lagging(r)
+			if r.lagging != nil {
 				return ready, &Obstacle{Kind: Behind, Partition: r.lagging.Partition}
 			}
 			if why := f.count(r); why != nil && f.omit != ruleBalance {
@@ -196,22 +215,27 @@ func (f *Finder) count(r *round) (why *Obstacle) {
 	r.counted = true
 	f.splitSuspects(r)
 	f.findEarlierSplits(r)
+
 	for _, l := range f.logs {
 		for _, t := range l.tallies {
 			if f.balance(l, t, r) {
 				continue
 			}
-			if why = (&Obstacle{Kind: Unbalanced, Partition: l.Partition, ProducerID: t.pid}); len(t.legs) > 0 {
+			why = &Obstacle{Kind: Unbalanced, Partition: l.Partition, ProducerID: t.pid}
+			if len(t.legs) > 0 {
 				why.TransactionalID = t.legs[0].txn.id
 			}
 		}
-		l.counted, l.unjudged = true, false
+		l.counted = true
+		l.unjudged = false
 	}
+
 	for _, t := range f.txns {
 		if t.split != nil && t.openIn(r) {
 			why = t.obstacle(Unbalanced, *t.split)
 		}
 	}
+
 	if o := f.checkNames(r); o != nil {
 		return o
 	}
@@ -222,10 +246,12 @@ func (f *Finder) count(r *round) (why *Obstacle) {
 func (f *Finder) checkNames(r *round) (why *Obstacle) {
 	for p, t := range f.missing {
 		_, listed := r.Topics[p.Topic]
-		if why = t.obstacle(Unknown, p); listed && t.endedBefore(r) {
+		why = t.obstacle(Unknown, p)
+		if listed && t.endedBefore(r) {
 			delete(f.missing, p) // if it exists, the next round lists it
 		}
 	}
+
 	for topic, t := range f.named {
 		switch {
 		case f.failed[topic] && t.endSerial >= f.cutSerial:
@@ -234,6 +260,7 @@ func (f *Finder) checkNames(r *round) (why *Obstacle) {
 			delete(f.named, topic)
 		}
 	}
+
 	for _, t := range f.txns {
 		f.noteOutside(t)
 		for _, p := range t.partitions {

@@ -11,6 +11,7 @@ func (t *txn) stillSplit() bool { return t.split != nil && t.ended == never }
 func (f *Finder) Suspects() []int64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	pids := slices.Clone(f.suspects)
 	for _, t := range f.txns {
 		if t.stillSplit() {
@@ -53,12 +54,14 @@ func (f *Finder) findEarlierSplits(r *round) {
 		if !t.openIn(r) || t.decidedIn(r) {
 			continue
 		}
+
 		for _, p := range t.partitions {
 			l := f.logs[p]
-			if l == nil || l.counted && (l.tallies[t.producer] == nil || !l.tallies[t.producer].adrift) {
+			if l == nil {
 				continue
 			}
-			if l.maySplit(t, r.D[p]) {
+			anchored := l.counted && (l.tallies[t.producer] == nil || !l.tallies[t.producer].adrift)
+			if !anchored && l.maySplit(t, r.D[p]) {
 				t.split = new(p)
 			}
 		}

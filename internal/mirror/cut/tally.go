@@ -69,6 +69,7 @@ func (f *Finder) balance(l *log, t *tally, r *round) bool {
 	markers := t.markersBelow(r.D[l.Partition])
 	ended := prefix(t.legs, func(g *leg) bool { return g.txn.endedBefore(r) })
 	decided := prefix(t.legs, func(g *leg) bool { return g.txn.decidedIn(r) })
+
 	switch {
 	case t.adrift || !l.counted:
 		t.adrift = ended < decided
@@ -84,6 +85,7 @@ func (f *Finder) balance(l *log, t *tally, r *round) bool {
 	case f.doubt(l, t, r, markers-ended):
 		return false
 	}
+
 	t.discard(markers, ended)
 	t.surplus, t.doubts = 0, 0
 	return true
@@ -104,17 +106,20 @@ func (f *Finder) doubt(l *log, t *tally, r *round, surplus int) bool {
 	var logged, writing, split bool
 	for _, open := range f.txns {
 		if open.pid == t.pid && open.openIn(r) {
-			logged, writing = true, writing || slices.Contains(open.partitions, l.Partition)
+			logged = true
+			writing = writing || slices.Contains(open.partitions, l.Partition)
 			if surplus > max(t.surplus, 0) {
 				open.split = new(l.Partition)
 			}
 			split = split || open.split != nil
 		}
 	}
+
 	if surplus != t.surplus {
 		t.surplus, t.doubts = surplus, 0
 	}
 	t.doubts++
+
 	if surplus > 0 && !logged {
 		for p, other := range f.logs {
 			if other.openAt(t.pid, r.D[p]) {
@@ -122,8 +127,10 @@ func (f *Finder) doubt(l *log, t *tally, r *round, surplus int) bool {
 			}
 		}
 	}
+
 	// sekali may omit a marker that would end no records. Records that wait for theirs are never given up.
-	return t.doubts <= patience || split || surplus < 0 && l.openAt(t.pid, r.D[l.Partition]) && !writing
+	awaitsMarker := surplus < 0 && l.openAt(t.pid, r.D[l.Partition]) && !writing
+	return t.doubts <= patience || split || awaitsMarker
 }
 
 // openAt reports whether a producer has records below an offset that may commit above it.

@@ -34,9 +34,11 @@ func (f *Finder) past(t *txn) bool {
 
 // trim frees what no round needs. If too much remains, it gives up the rounds and the counts.
 func (f *Finder) trim() {
-	if f.sweep(); f.kept <= f.keptMax {
+	f.sweep()
+	if f.kept <= f.keptMax {
 		return
 	}
+
 	f.dropRounds(&Obstacle{Kind: Overflow})
 	for _, l := range f.logs {
 		l.counted = false
@@ -57,12 +59,14 @@ func (f *Finder) sweepLog(l *log) (kept int) {
 	s1, d := f.floor(l)
 	old := prefix(l.commits, func(s *span) bool { return s.marker < d })
 	for _, s := range l.commits[:old] {
-		if apply(l.offsets, s.staged); s.sameEpoch {
+		apply(l.offsets, s.staged)
+		if s.sameEpoch {
 			l.lastCommit[s.pid] = s
 		}
 	}
 	l.commits = slices.Delete(l.commits, 0, old)
 	l.foldPlain(s1)
+
 	if len(l.lastMarker) > lastMarkersMax {
 		maps.DeleteFunc(l.lastMarker, func(_, at int64) bool { return at < d })
 	}
@@ -72,6 +76,7 @@ func (f *Finder) sweepLog(l *log) (kept int) {
 			delete(l.lastCommit, s.pid)
 		}
 	}
+
 	for _, s := range l.commits {
 		kept += 1 + len(s.staged)
 	}

@@ -86,19 +86,26 @@ func (f *Finder) readState(l *log, offset int64, rec *coord.Logged) {
 		f.noteTopics(t)
 		t = nil
 	}
-	if !underWay(rec) || t != nil && t.decided != never {
+
+	alreadyDecided := t != nil && t.decided != never
+	if !underWay(rec) || alreadyDecided {
 		return
 	}
+
 	if t == nil {
 		t = &txn{id: rec.TxnID, state: l, began: offset, decided: never, ended: never, endSerial: never}
 		l.current[t.id] = t
 		f.txns = append(f.txns, t)
 		f.added++
 	}
-	t.producer, t.startedMs, t.version2 = producer{rec.PID, rec.Epoch}, rec.StartedMs, rec.ClientTV >= 2
+
+	t.producer = producer{rec.PID, rec.Epoch}
+	t.startedMs = rec.StartedMs
+	t.version2 = rec.ClientTV >= 2
 	if token := rec.Prepared.Token; !token.IsZero() {
 		t.prepared = token.String()
 	}
+
 	t.partitions = t.partitions[:0]
 	for _, tp := range rec.TPs {
 		// A topic that was re-created during the transaction is listed under both its ids.
@@ -106,6 +113,7 @@ func (f *Finder) readState(l *log, offset int64, rec *coord.Logged) {
 			t.partitions = append(t.partitions, p)
 		}
 	}
+
 	if rec.State == coord.PrepareCommit {
 		f.decide(t, offset)
 	}
@@ -115,6 +123,7 @@ func (f *Finder) decide(t *txn, offset int64) {
 	t.decided = offset
 	f.added += len(t.partitions)
 	f.noteTopics(t)
+
 	for _, p := range t.partitions {
 		if l := f.logs[p]; l != nil {
 			l.expect(t)
@@ -129,10 +138,12 @@ func (f *Finder) noteTopics(t *txn) {
 	if t.decided == never {
 		return
 	}
+
 	f.noteOutside(t)
 	// The partitions of a topic are listed together.
 	for i, p := range t.partitions {
-		if first := i == 0 || t.partitions[i-1].Topic != p.Topic; first && f.needs(p.Topic) && f.reachesBeyond(t, p.Topic) {
+		first := i == 0 || t.partitions[i-1].Topic != p.Topic
+		if first && f.needs(p.Topic) && f.reachesBeyond(t, p.Topic) {
 			f.named[p.Topic] = t
 		}
 	}
@@ -148,11 +159,16 @@ func (f *Finder) reachesBeyond(t *txn, topic string) bool {
 // noteOutside remembers the topics that the target lacks of a decision, if it gets any part. Whether the decision has
 // mirrored group offsets shows only once it is paired with its marker.
 func (f *Finder) noteOutside(t *txn) {
-	records := func(p Partition) bool { return !Internal(p.Topic) && f.matches(p.Topic) }
-	offsets := func(g *leg) bool { return g.span != nil && len(g.span.staged) > 0 }
-	if t.decided == never || !slices.ContainsFunc(t.partitions, records) && !slices.ContainsFunc(t.legs, offsets) {
+	if t.decided == never {
 		return
 	}
+
+	records := func(p Partition) bool { return f.mirrors(p.Topic) }
+	offsets := func(g *leg) bool { return g.span != nil && len(g.span.staged) > 0 }
+	if !slices.ContainsFunc(t.partitions, records) && !slices.ContainsFunc(t.legs, offsets) {
+		return
+	}
+
 	for _, p := range t.partitions {
 		if f.logs[p] == nil && !f.needs(p.Topic) {
 			f.unmirrored[p.Topic] = true
