@@ -37,8 +37,10 @@ func findOrigin(ctx context.Context, src *source.Client, topic string, has targe
 	if md.Topics[topic].ID == has.ID {
 		return nil, retry.Final(fmt.Errorf("topic %s has the same id on both sides, so --from may name the target", topic))
 	}
+
 	settings, unread := policy.ReadSettings(ctx, src, []string{topic})
-	if err = unread[topic]; errors.Is(err, policy.ErrMirrored) || errors.Is(err, policy.ErrDenied) {
+	err = unread[topic]
+	if errors.Is(err, policy.ErrMirrored) || errors.Is(err, policy.ErrDenied) {
 		err = retry.Final(err)
 	}
 	return &origin{src, md, settings[topic].Compacted()}, err
@@ -57,11 +59,13 @@ func (o *origin) compare(ctx context.Context, c *target.Client, s *split) error 
 	if int(id.Index) >= len(o.metadata.Topics[id.Topic].Partitions) {
 		return nil
 	}
+
 	f, err := o.client.NewFetcher()
 	if err != nil {
 		return err
 	}
 	defer f.Close()
+
 	b := o.client.Bounds(ctx, o.metadata, []cut.Partition{id})[id]
 	theirs := &log{end: b.End, err: b.Err, read: func(offset int64) ([]byte, error) {
 		limits := source.Limits{Bytes: pageBytes, PartitionBytes: pageBytes}
@@ -72,33 +76,43 @@ func (o *origin) compare(ctx context.Context, c *target.Client, s *split) error 
 		}
 		return got[0].Batches, got[0].Err
 	}}
+
 	ours := &log{end: s.Next, read: func(offset int64) ([]byte, error) {
 		page, err := c.Read(ctx, s.At(), offset, pageBytes)
 		return page.Batches, standby.About(s.At(), err)
 	}}
+
 	s.walk(ours, theirs, b.Start, o.compacted)
 	return cmp.Or(ours.err, theirs.err)
 }
 
 func (s *split) walk(ours, theirs *log, theirStart int64, compacted bool) {
 	expired := journal.Range{Topic: s.Topic, Partition: s.Partition}
-	common, open := expired, map[int64]int64{}
+	common := expired
+	open := map[int64]int64{}
 	for v := ours.at(s.From); v != nil; v = ours.at(v.LastOffset() + 1) {
-		if track(open, v); v.LastOffset() < theirStart {
+		track(open, v)
+		if v.LastOffset() < theirStart {
 			expired.Add(v)
 			continue
 		}
+
 		other := theirs.at(max(v.BaseOffset(), theirStart))
 		if other == nil || other.GivenUp() {
 			break
 		}
+
 		// Each side compacts at its own times, so there only a later batch tells whether the logs have parted.
-		if common.Add(v); source.SameBatch(v, other) {
-			s.From, s.Open, s.expired, s.common = v.LastOffset()+1, maps.Clone(open), expired, common
+		common.Add(v)
+		if source.SameBatch(v, other) {
+			s.From = v.LastOffset() + 1
+			s.Open = maps.Clone(open)
+			s.expired, s.common = expired, common
 		} else if !compacted && v.Count() > 0 {
 			break
 		}
 	}
+
 	// A promotion ends the open transactions with markers of its own. The source has those that it has committed.
 	for v := theirs.again(s.From); len(s.Open) > 0 && v != nil && v.Attrs().Control(); v = theirs.at(v.LastOffset() + 1) {
 		if m, err := batch.ParseMarker(v); err != nil || target.IsSeal(v) {
@@ -140,7 +154,8 @@ func (l *log) at(offset int64) batch.View {
 		case short == nil:
 			l.page = rest
 		default:
-			if l.page, l.err = l.read(offset); l.err == nil && len(l.page) == 0 {
+			l.page, l.err = l.read(offset)
+			if l.err == nil && len(l.page) == 0 {
 				l.err = kerr.OffsetNotAvailable
 			}
 		}

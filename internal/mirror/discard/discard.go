@@ -45,8 +45,10 @@ func (j Job) Preview(ctx context.Context, topic string) (plan Plan, err error) {
 		if err != nil {
 			return err
 		}
+
 		var tails []journal.Tail
-		if plan, tails, err = j.survey(ctx, topic, has, from); err == nil {
+		plan, tails, err = j.survey(ctx, topic, has, from)
+		if err == nil {
 			err = j.keep(ctx, &plan, has, tails, keep.Keeper.Measure)
 		}
 		return err
@@ -59,18 +61,23 @@ func (j Job) Execute(ctx context.Context, topic string) (plan Plan, err error) {
 	var has target.Topic
 	var from *origin
 	err = retry.Briefly(ctx, func() (err error) {
-		if has, from, err = j.find(ctx, topic); err != nil {
+		has, from, err = j.find(ctx, topic)
+		if err != nil {
 			return err
 		}
-		if has, err = j.fence(ctx, topic, has); err != nil {
+		has, err = j.fence(ctx, topic, has)
+		if err != nil {
 			return err
 		}
+
 		var tails []journal.Tail
-		if plan, tails, err = j.survey(ctx, topic, has, from); err == nil {
+		plan, tails, err = j.survey(ctx, topic, has, from)
+		if err == nil {
 			err = j.keep(ctx, &plan, has, tails, keep.Keeper.Keep)
 		}
 		return err
 	})
+
 	w := j.Target.As(has.Owner)
 	if err == nil {
 		err = retry.Briefly(ctx, func() error { return w.Delete(ctx, has.ID) })
@@ -96,6 +103,7 @@ func (j Job) find(ctx context.Context, topic string) (target.Topic, *origin, err
 	case j.Source == nil:
 		return has, nil, nil
 	}
+
 	from, err := findOrigin(ctx, j.Source, topic, has)
 	return has, from, err
 }
@@ -106,12 +114,14 @@ func (j Job) fence(ctx context.Context, topic string, has target.Topic) (target.
 	if has.Owner.Name != "" && has.Owner.Name != owner.Discarding {
 		return has, nil
 	}
+
 	if has.Owner.Name == "" {
 		has.Owner = target.Owner{Name: owner.Discarding, Generation: time.Now().UnixMilli()}
 		if err := j.Target.As(has.Owner).Claim(ctx, []target.Claim{{Topic: topic}})[0]; err != nil {
 			return has, err
 		}
 	}
+
 	now, err := j.Target.Topics(ctx) // it may have grown before the fence
 	if err == nil && (now[topic].ID != has.ID || now[topic].Owner != has.Owner) {
 		err = errors.New("the topic has changed meanwhile")
@@ -119,6 +129,7 @@ func (j Job) fence(ctx context.Context, topic string, has target.Topic) (target.
 	if err != nil {
 		return has, err
 	}
+
 	has = now[topic]
 	at := partitions(topic, has)
 	for i, got := range j.Target.As(has.Owner).Ends(ctx, at) { // it waits for the appends that are under way
@@ -139,18 +150,22 @@ func partitions(topic string, has target.Topic) []target.Partition {
 func (j Job) survey(
 	ctx context.Context, topic string, has target.Topic, from *origin,
 ) (plan Plan, tails []journal.Tail, err error) {
-	if plan.Topic = topic; has.Owner.Name != owner.Discarding {
+	plan.Topic = topic
+	if has.Owner.Name != owner.Discarding {
 		plan.Mirror = has.Owner.Name
 	}
+
 	at := partitions(topic, has)
 	for i, b := range j.Target.Bounds(ctx, at) {
 		s := split{Tail: journal.Tail{Topic: topic, TopicID: has.ID, Partition: int32(i), From: b.Start, Next: b.End}}
-		if err = standby.About(at[i], b.Err); err == nil && from != nil {
+		err = standby.About(at[i], b.Err)
+		if err == nil && from != nil {
 			err = from.compare(ctx, j.Target, &s)
 		}
 		if err != nil {
 			return plan, nil, err
 		}
+
 		if s.expired.Bytes > 0 {
 			plan.Expired = append(plan.Expired, s.expired)
 		}
@@ -161,6 +176,7 @@ func (j Job) survey(
 			tails = append(tails, s.Tail)
 		}
 	}
+
 	plan.Positions, _, err = j.Target.Positions(ctx, func(name string) bool { return name == topic })
 	return plan, tails, err
 }

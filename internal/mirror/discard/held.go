@@ -17,17 +17,23 @@ type keeping func(keep.Keeper, context.Context, []journal.Tail) ([]journal.Range
 // keep adds to a plan the tails, and the batches of a copy that wait in its mirror's journal, which go with the copy.
 func (j Job) keep(ctx context.Context, plan *Plan, has target.Topic, tails []journal.Tail, do keeping) (err error) {
 	k := keep.Keeper{Client: j.Target}
-	if plan.Kept, err = do(k, ctx, tails); err != nil || plan.Mirror == "" {
+	plan.Kept, err = do(k, ctx, tails)
+	if err != nil || plan.Mirror == "" {
 		return err
 	}
+
 	k.Journal = journal.NewReader(j.Target, plan.Mirror)
-	if tails, err = j.heldTails(ctx, k.Journal, plan.Topic, has); err != nil {
+	tails, err = j.heldTails(ctx, k.Journal, plan.Topic, has)
+	if err != nil {
 		return err
 	}
+
 	held, err := do(k, ctx, tails)
 	held = slices.DeleteFunc(held, func(r journal.Range) bool { return r.KeptIn == "" }) // the plan has those already
-	if plan.Kept = append(plan.Kept, held...); errors.Is(err, keep.ErrUnreadable) {
-		plan.Unreadable, err = err.Error(), nil
+	plan.Kept = append(plan.Kept, held...)
+	if errors.Is(err, keep.ErrUnreadable) {
+		plan.Unreadable = err.Error()
+		err = nil
 	}
 	return err
 }
@@ -43,6 +49,7 @@ func (j Job) heldTails(
 	if err != nil {
 		return nil, err
 	}
+
 	var copies []*standby.Copy
 	for _, t := range s.Topics {
 		for i, p := range t.Partitions {
@@ -52,6 +59,7 @@ func (j Job) heldTails(
 			}
 		}
 	}
+
 	at := standby.Partitions(copies)
 	open, errs := j.Target.OpenTransactions(ctx, at)
 	for i, b := range j.Target.Bounds(ctx, at) {
@@ -59,7 +67,8 @@ func (j Job) heldTails(
 			return nil, standby.About(at[i], err)
 		}
 		if c := copies[i]; b.End < c.Stored {
-			c.End, c.Commit = b.End, nil // no promotion will commit what is open
+			c.End = b.End
+			c.Commit = nil // no promotion will commit what is open
 			tails = append(tails, c.Tail(open[i]))
 		}
 	}
