@@ -72,6 +72,7 @@ func (e *Entry) encodeState(s *State) error {
 	if err != nil {
 		return err
 	}
+
 	b := batch.Builder{BaseTime: time.Now().UnixMilli()}
 	b.Add(batch.Record{Key: e.key(kindState), Value: value, Headers: []batch.Header{{Key: notesHeader, Value: notes}}})
 	if b.Len() > batch.DecodedMax {
@@ -84,11 +85,13 @@ func (e *Entry) encodeState(s *State) error {
 
 func (e *Entry) encodeChunks() {
 	const overhead = chunkKeyLen + 32
-	b, size := batch.Builder{BaseTime: time.Now().UnixMilli()}, 0
+	b := batch.Builder{BaseTime: time.Now().UnixMilli()}
+	size := 0
 	for _, c := range e.Chunks {
 		size += overhead + len(c.Batches)
 	}
 	b.Grow(size)
+
 	for _, c := range e.Chunks {
 		kind := byte(kindHeld)
 		if c.Gap {
@@ -117,16 +120,20 @@ func (e *Entry) decodeRecord(r batch.Record) error {
 	if len(r.Key) < stateKeyLen || r.Key[0] != version {
 		return errors.New("unknown version")
 	}
+
 	kind := r.Key[1]
-	e.stateAt, e.position = int64(binary.BigEndian.Uint64(r.Key[2:])), int64(binary.BigEndian.Uint64(r.Key[10:]))
+	e.stateAt = int64(binary.BigEndian.Uint64(r.Key[2:]))
+	e.position = int64(binary.BigEndian.Uint64(r.Key[10:]))
 	if kind == kindState && len(r.Key) == stateKeyLen && e.stateAt == e.Offset && e.raw.Count() == 1 {
 		return nil
 	}
+
+	isChunk := (kind == kindHeld || kind == kindGap) && len(r.Key) == chunkKeyLen && e.stateAt != e.Offset
 	// Only the records of an uncompressed batch outlive this call.
-	if kind != kindHeld && kind != kindGap || len(r.Key) != chunkKeyLen || e.stateAt == e.Offset ||
-		e.raw.Attrs().Codec() != batch.None {
+	if !isChunk || e.raw.Attrs().Codec() != batch.None {
 		return errors.New("unknown kind of record")
 	}
+
 	c := Chunk{
 		Topic: ID(r.Key[stateKeyLen:]), Partition: int32(binary.BigEndian.Uint32(r.Key[chunkKeyLen-4:])),
 		Batches: r.Value, Gap: kind == kindGap,
@@ -143,8 +150,10 @@ func (e *Entry) decodeRecord(r batch.Record) error {
 			v.LastOffset() == math.MaxInt64 {
 			return errors.New("its batches are not consecutive")
 		}
-		c.Next, rest = v.LastOffset()+1, tail
+		c.Next = v.LastOffset() + 1
+		rest = tail
 	}
+
 	e.Chunks = append(e.Chunks, c)
 	return nil
 }
@@ -158,6 +167,7 @@ func (e *Entry) state() (*State, error) {
 		if err := d.Decode(s); err != nil {
 			return err
 		}
+
 		var notes []byte
 		for _, h := range r.Headers {
 			if h.Key == notesHeader {
@@ -179,9 +189,11 @@ func (s *State) validate() error {
 	if s.Promotion.Step < NotBegun || s.Promotion.Step > Done {
 		return errors.New("unknown step of a promotion")
 	}
+
 	for _, t := range s.Topics {
 		for i, p := range t.Partitions {
-			if min(p.End, p.From, p.Limit, p.Start) < 0 || p.Stored < p.End || p.Last != nil && len(p.Last) != batch.HeaderLen {
+			badHeader := p.Last != nil && len(p.Last) != batch.HeaderLen
+			if min(p.End, p.From, p.Limit, p.Start) < 0 || p.Stored < p.End || badHeader {
 				return fmt.Errorf("impossible state of %s-%d", t.Name, i)
 			}
 		}

@@ -82,6 +82,7 @@ func (s *State) encodeNotes() ([]byte, error) {
 			n.ByTake = append(n.ByTake, i)
 		}
 	}
+
 	for _, t := range s.Topics {
 		of := topicNotes{t.New, t.Created, t.Stalled, t.Warning, t.History, t.Shortened, map[int]PartitionNotes{}}
 		for i, p := range t.Partitions {
@@ -105,25 +106,30 @@ func (s *State) decodeNotes(text []byte) error {
 			return err
 		}
 	}
-	s.Damage, s.Unkept, s.Rejections, s.Promotion.PromotionNotes = n.Damage, n.Unkept, n.Rejections, n.PromotionNotes
-	s.QueueRisks = n.QueueRisks
+
+	s.Damage, s.Unkept = n.Damage, n.Unkept
+	s.Rejections, s.QueueRisks = n.Rejections, n.QueueRisks
+	s.Promotion.PromotionNotes = n.PromotionNotes
 	if s.Cut != nil {
 		s.Cut.CutNotes = n.CutNotes
 	}
 	for i := range s.Queues {
 		_, s.Queues[i].ByTake = slices.BinarySearch(n.ByTake, i)
 	}
+
 	for i := range s.Topics {
 		t := &s.Topics[i]
 		of := n.Topics[t.Name]
-		t.New, t.Created, t.Stalled, t.Warning = of.New, of.Created, of.Stalled, of.Warning
+		t.New, t.Created = of.New, of.Created
+		t.Stalled, t.Warning = of.Stalled, of.Warning
 		t.History, t.Shortened = of.History, of.Shortened
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			p.PartitionNotes = of.Partitions[j]
 			if text == nil && p.Lag > 0 && (s.Cut == nil || p.Limit == 0) {
 				// That release gives the start of a first copy as Fresh, without its replica.
-				p.Origin, p.Fresh = Origin{Node: UnknownNode, Time: p.Fresh}, 0
+				p.Origin = Origin{Node: UnknownNode, Time: p.Fresh}
+				p.Fresh = 0
 			}
 		}
 	}

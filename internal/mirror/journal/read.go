@@ -73,6 +73,7 @@ func (r *Reader) latest(ctx context.Context, held bool) (*State, int64, error) {
 		if b.Err != nil {
 			return nil, 0, fmt.Errorf("the journal %s: %w", r.at.Topic, b.Err)
 		}
+
 		found, err := r.stateIn(ctx, b.Start, b.End)
 		if err == nil && held {
 			err = r.addHeld(ctx, found, b.End)
@@ -100,21 +101,28 @@ func (r *Reader) stateIn(ctx context.Context, start, end int64) (found located, 
 			return found, err
 		}
 		if e.Lost {
-			lost, at = true, e.Offset-1
+			lost = true
+			at = e.Offset - 1
 			continue
 		}
-		if found.position = max(found.position, e.position+int64(len(e.raw))); e.stateAt != e.Offset {
+
+		found.position = max(found.position, e.position+int64(len(e.raw)))
+		if e.stateAt != e.Offset {
 			at = e.stateAt
 			continue
 		}
+
 		found.offset = e.Offset
-		if found.State, err = e.state(); err == nil && lost {
+		found.State, err = e.state()
+		if err == nil && lost {
 			found.Damage = fmt.Sprintf("%s, so its state of %s stands in for the last one", Damaged,
 				found.Time.Format("2006-01-02T15:04:05.000Z"))
 		}
 		return found, err
 	}
-	if found.State, found.offset = new(State), end; end > 0 {
+
+	found.State, found.offset = new(State), end
+	if end > 0 {
 		found.Damage = Damaged + ", and no state of it can be read"
 	}
 	return found, nil
@@ -129,14 +137,18 @@ func (r *Reader) addHeld(ctx context.Context, s located, end int64) error {
 			topics[t.TargetID] = t
 		}
 	}
-	lost, omitted := false, map[*Partition]string{}
+
+	lost := false
+	omitted := map[*Partition]string{}
 	for at := s.offset + 1; at < end; {
 		entries, err := r.Entries(ctx, at)
 		if err != nil {
 			return err
 		}
+
 		for _, e := range entries {
-			if at = e.Next; e.Offset >= end {
+			at = e.Next
+			if e.Offset >= end {
 				break
 			}
 			lost = lost || e.Lost
@@ -153,6 +165,7 @@ func (r *Reader) addHeld(ctx context.Context, s located, end int64) error {
 			}
 		}
 	}
+
 	if lost {
 		s.Damage = cmp.Or(s.Damage, Damaged) + ", and records that were fetched after the cut may be left out" +
 			strings.Join(slices.Sorted(maps.Values(omitted)), "")
@@ -205,18 +218,22 @@ func (r *Reader) read(ctx context.Context, offset int64, size int32) (entries []
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", r.at.Topic, err)
 	}
+
 	for v, rest, short := batch.Next(page.Batches); short == nil; v, rest, short = batch.Next(rest) {
 		if _, err := v.Validate(batch.Limits{}); err != nil || v.BaseOffset() > offset || v.LastOffset() < offset {
 			return append(entries, Entry{Offset: offset, Next: offset + 1, Lost: true}), nil
 		}
 		e := Entry{Offset: v.BaseOffset(), Next: v.LastOffset() + 1, Lost: true}
 		if !v.GivenUp() {
-			if e, err = decode(v); err != nil {
+			e, err = decode(v)
+			if err != nil {
 				return nil, err
 			}
 		}
-		entries, offset = append(entries, e), e.Next
+		entries = append(entries, e)
+		offset = e.Next
 	}
+
 	if len(entries) == 0 {
 		return nil, fmt.Errorf("%s %w %d", r.at.Topic, ErrEnd, offset)
 	}

@@ -71,12 +71,15 @@ type Filter struct {
 
 // Filter compiles the scope. A topic that has a copy stays in the mirror even if it no longer matches.
 func (s *State) Filter() (f Filter, err error) {
-	if f.topics, err = wholeNames(s.Scope.Topics); err != nil {
+	f.topics, err = wholeNames(s.Scope.Topics)
+	if err != nil {
 		return f, fmt.Errorf("--topics: %w", err)
 	}
-	if f.excluded, err = wholeNames(s.Scope.ExcludeGroups); err != nil {
+	f.excluded, err = wholeNames(s.Scope.ExcludeGroups)
+	if err != nil {
 		return f, fmt.Errorf("--exclude-groups: %w", err)
 	}
+
 	f.copied = map[string]bool{}
 	for _, t := range s.Topics {
 		f.copied[t.Name] = t.HasCopy()

@@ -37,8 +37,10 @@ func (r *Range) Add(v batch.View) {
 	if v.Count() == 0 || v.Attrs().Control() {
 		return
 	}
+
 	if r.Bytes == 0 {
 		r.First = v.BaseOffset()
 	}
-	r.Last, r.Bytes = v.LastOffset(), r.Bytes+int64(len(v))
+	r.Last = v.LastOffset()
+	r.Bytes += int64(len(v))
 }

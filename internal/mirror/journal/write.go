@@ -40,6 +40,7 @@ func Take(ctx context.Context, c *target.Client, name string, create bool) (*Wri
 	if err := w.claim(ctx, create); err != nil {
 		return nil, nil, err
 	}
+
 	end := w.Target.Ends(ctx, []target.Partition{w.at})[0]
 	b := c.Bounds(ctx, []target.Partition{w.at})[0]
 	if err := cmp.Or(end.Err, b.Err); err != nil {
@@ -49,7 +50,9 @@ func Take(ctx context.Context, c *target.Client, name string, create bool) (*Wri
 	if err != nil {
 		return nil, nil, err
 	}
-	w.end, w.stateAt, w.position = end.End, s.offset, s.position
+
+	w.end = end.End
+	w.stateAt, w.position = s.offset, s.position
 	w.startPosition = w.position - s.Progress.JournalBytes
 	return w, s.State, w.addHeld(ctx, s, w.end)
 }
@@ -59,11 +62,13 @@ func (w *Writer) claim(ctx context.Context, create bool) error {
 	if err != nil {
 		return err
 	}
+
 	old, exists := topics[w.at.Topic]
 	// The clock keeps a re-created journal from repeating a generation.
 	generation := max(old.Owner.Generation+1, time.Now().UnixMilli())
 	w.Owner = target.Owner{Name: w.name, Generation: generation}
 	w.Target = w.c.As(w.Owner)
+
 	switch missing := w.Exists(topics); {
 	case missing == nil:
 		err = w.Target.Claim(ctx, []target.Claim{{Topic: w.at.Topic, From: old.Owner}})[0]
@@ -85,7 +90,10 @@ func (w *Writer) End() int64 { return w.end }
 
 // Save appends a state, in which it sets the generation, the time and the size of the journal.
 func (w *Writer) Save(ctx context.Context, s *State) error {
-	s.Generation, s.Time, s.Progress.JournalBytes = w.Owner.Generation, time.Now().UTC(), w.position-w.startPosition
+	s.Generation = w.Owner.Generation
+	s.Time = time.Now().UTC()
+	s.Progress.JournalBytes = w.position - w.startPosition
+
 	e := Entry{Offset: w.end, stateAt: w.end, position: w.position}
 	if err := e.encodeState(s); err != nil {
 		return err
@@ -93,6 +101,7 @@ func (w *Writer) Save(ctx context.Context, s *State) error {
 	if err := w.append(ctx, &e); err != nil {
 		return err
 	}
+
 	needs := e.Offset
 	for _, t := range s.Topics {
 		for _, p := range t.Partitions {
@@ -101,7 +110,8 @@ func (w *Writer) Save(ctx context.Context, s *State) error {
 			}
 		}
 	}
-	w.needed, w.latestNeeds = min(needs, w.latestNeeds), needs
+	w.needed = min(needs, w.latestNeeds)
+	w.latestNeeds = needs
 	return nil
 }
 
@@ -128,7 +138,9 @@ func (w *Writer) append(ctx context.Context, e *Entry) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", w.at.Topic, err)
 	}
-	w.end, w.stateAt, w.position = e.Next, e.stateAt, w.position+int64(len(e.raw))
+
+	w.end, w.stateAt = e.Next, e.stateAt
+	w.position += int64(len(e.raw))
 	return nil
 }
 
@@ -137,11 +149,14 @@ func (w *Writer) Shorten(ctx context.Context) error {
 	if w.needed <= w.start || w.position-w.startPosition < shortenBytes {
 		return nil
 	}
+
 	first, err := w.entry(ctx, w.needed)
 	if err != nil || first.Lost {
 		return err
 	}
-	if err = w.Target.Trim(ctx, []target.Position{{Partition: w.at, Offset: w.needed}})[0]; err == nil {
+
+	err = w.Target.Trim(ctx, []target.Position{{Partition: w.at, Offset: w.needed}})[0]
+	if err == nil {
 		w.start, w.startPosition = w.needed, first.position
 	}
 	return err
