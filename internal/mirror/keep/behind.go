@@ -20,10 +20,13 @@ func (k Keeper) aroundLosses(ctx context.Context, tails []journal.Tail, do pass)
 	var lost []standby.Loss
 	for ; len(tails) > 0; k.Unapplied = nil {
 		ranges, losses, err := do(k, ctx, tails)
-		if all = append(all, ranges...); err != nil {
+		all = append(all, ranges...)
+		if err != nil {
 			return all, err
 		}
-		if tails, err = k.behind(ctx, losses); err != nil {
+
+		tails, err = k.behind(ctx, losses)
+		if err != nil {
 			return all, err
 		}
 		lost = append(lost, slices.DeleteFunc(losses, func(l standby.Loss) bool { return l.End == l.Next })...)
@@ -37,10 +40,13 @@ func (k Keeper) behind(ctx context.Context, losses []standby.Loss) (tails []jour
 		topic     journal.ID
 		partition int32
 	}
-	open, at := map[key]*standby.Loss{}, int64(math.MaxInt64)
+	open := map[key]*standby.Loss{}
+	at := int64(math.MaxInt64)
 	for i, l := range losses {
-		open[key{l.Topic, l.At.Partition}], at = &losses[i], min(at, l.From)
+		open[key{l.Topic, l.At.Partition}] = &losses[i]
+		at = min(at, l.From)
 	}
+
 	for len(open) > 0 {
 		entries, err := k.Journal.Entries(ctx, at)
 		if errors.Is(err, journal.ErrEnd) {
@@ -49,13 +55,19 @@ func (k Keeper) behind(ctx context.Context, losses []standby.Loss) (tails []jour
 		if err != nil {
 			return nil, err
 		}
+
 		for _, e := range entries {
 			at = e.Next
 			for _, c := range e.Chunks {
 				l := open[key{c.Topic, c.Partition}]
-				if l == nil || e.Offset < l.From || c.Base >= l.Next || l.End >= c.Base && (!c.Gap || l.End >= c.Next) {
+				if l == nil || e.Offset < l.From || c.Base >= l.Next {
 					continue
 				}
+				behindLoss := c.Base > l.End || (c.Gap && c.Next > l.End)
+				if !behindLoss {
+					continue
+				}
+
 				rest := journal.Tail{
 					Topic: l.At.Topic, TopicID: l.Topic, Partition: c.Partition,
 					From: c.Base, Next: l.Next, Held: true, Entry: e.Offset,
@@ -63,7 +75,8 @@ func (k Keeper) behind(ctx context.Context, losses []standby.Loss) (tails []jour
 				if c.Gap {
 					rest.From = c.Next
 				}
-				tails, l.Next = append(tails, rest), max(c.Base, l.End)
+				tails = append(tails, rest)
+				l.Next = max(c.Base, l.End)
 				delete(open, key{c.Topic, c.Partition})
 			}
 		}

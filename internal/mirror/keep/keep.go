@@ -35,6 +35,7 @@ func unreadable(losses []standby.Loss) error {
 	if len(losses) == 0 {
 		return nil
 	}
+
 	names := make([]string, len(losses))
 	for i, l := range losses {
 		names[i] = l.String()
@@ -80,6 +81,7 @@ func (k Keeper) measure(ctx context.Context, tails []journal.Tail) (all []journa
 		}
 		return nil
 	})
+
 	tails = readable(tails, losses)
 	names := keptNames(tails)
 	for _, t := range tails {
@@ -101,6 +103,7 @@ func keptNames(tails []journal.Tail) map[string]string {
 			described[t.Topic] = fmt.Appendln(described[t.Topic], t.TopicID, t.Partition, t.From, t.Next)
 		}
 	}
+
 	names := map[string]string{}
 	for topic, text := range described {
 		sum := sha256.Sum256(text)
@@ -119,10 +122,12 @@ func (k Keeper) keep(ctx context.Context, tails []journal.Tail) ([]journal.Range
 	if err != nil {
 		return nil, nil, err
 	}
+
 	w := writer{c: k.Client, w: k.Client.As(owner.OfKept), into: map[target.Partition]*kept{}}
 	if err := w.open(ctx, ranges); err != nil {
 		return ranges, nil, err
 	}
+
 	tails = slices.DeleteFunc(readable(tails, losses), func(t journal.Tail) bool { return w.into[t.At()] == nil })
 	later, err := k.scan(ctx, tails, func(appends []target.Append) error { return w.write(ctx, appends) })
 	if err != nil {
@@ -162,6 +167,7 @@ func (w *writer) open(ctx context.Context, ranges []journal.Range) (err error) {
 			w.into[target.Partition{Topic: r.Topic, Partition: r.Partition}] = &kept{at: at}
 		}
 	}
+
 	var topics []target.NewTopic
 	for name, count := range counts {
 		topics = append(topics, target.NewTopic{Name: name, Partitions: count})
@@ -171,9 +177,11 @@ func (w *writer) open(ctx context.Context, ranges []journal.Range) (err error) {
 			return fmt.Errorf("create topic %s: %w", topics[i].Name, failed)
 		}
 	}
+
 	list, at := w.all()
 	for i, got := range w.w.Ends(ctx, at) {
-		list[i].end, err = got.End, cmp.Or(err, standby.About(at[i], got.Err))
+		list[i].end = got.End
+		err = cmp.Or(err, standby.About(at[i], got.Err))
 	}
 	return err
 }
@@ -186,7 +194,8 @@ func (w *writer) write(ctx context.Context, originals []target.Append) error {
 		a := target.Append{Partition: k.at, End: k.end}
 		for v, rest, err := batch.Next(o.Batches); err == nil; v, rest, err = batch.Next(rest) {
 			if v.BaseOffset() >= k.end {
-				a.Batches, k.end = append(target.AppendFiller(a.Batches, k.end, v.BaseOffset()), v...), v.LastOffset()+1
+				a.Batches = append(target.AppendFiller(a.Batches, k.end, v.BaseOffset()), v...)
+				k.end = v.LastOffset() + 1
 			}
 		}
 		if len(a.Batches) > 0 {
@@ -200,6 +209,7 @@ func (w *writer) write(ctx context.Context, originals []target.Append) error {
 func (w *writer) close(ctx context.Context) error {
 	list, at := w.all()
 	open, errs := w.c.OpenTransactions(ctx, at)
+
 	var appends []target.Append
 	for i, k := range list {
 		if errs[i] != nil {

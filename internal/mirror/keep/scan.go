@@ -52,19 +52,25 @@ func (k Keeper) scan(ctx context.Context, tails []journal.Tail, into sink) ([]st
 	var cursors []*cursor
 	inJournal := map[target.Partition]*cursor{}
 	for _, t := range tails {
-		c, rest := &cursor{t, t.From, t.Next}, journal.Partition{End: t.Next}
+		c := &cursor{t, t.From, t.Next}
 		for _, first := range t.Open {
 			c.next = min(c.next, first)
 		}
+
+		rest := journal.Partition{End: t.Next}
 		if p, ok := k.Unapplied[t.At()]; ok {
 			rest = journal.Partition{End: p.End, From: p.From}
 		} else if t.Held {
 			rest = journal.Partition{End: t.From, From: t.Entry}
 		}
-		c.end, rest.Stored, rest.Limit = rest.End, t.Next, standby.NoLimit
-		cursors, inJournal[t.At()] = append(cursors, c), &cursor{Tail: t, end: t.Next}
+		c.end = rest.End
+		rest.Stored, rest.Limit = t.Next, standby.NoLimit
+
+		cursors = append(cursors, c)
+		inJournal[t.At()] = &cursor{Tail: t, end: t.Next}
 		held = append(held, &standby.Copy{Partition: rest, At: t.At(), Topic: t.TopicID})
 	}
+
 	for some := range slices.Chunk(cursors, scanPartitions) {
 		if err := k.scanPartitions(ctx, some, into); err != nil {
 			return nil, err
@@ -90,14 +96,18 @@ func (k Keeper) scanPartitions(ctx context.Context, cursors []*cursor, into sink
 		}
 		cursors[i].next = max(cursors[i].next, b.Start)
 	}
+
 	for {
-		if cursors = slices.DeleteFunc(cursors, func(c *cursor) bool { return c.next >= c.end }); len(cursors) == 0 {
+		cursors = slices.DeleteFunc(cursors, func(c *cursor) bool { return c.next >= c.end })
+		if len(cursors) == 0 {
 			return nil
 		}
+
 		from, appends := make([]target.Position, len(cursors)), make([]target.Append, len(cursors))
 		for i, c := range cursors {
 			from[i] = target.Position{Partition: c.At(), Offset: c.next}
 		}
+
 		pages, errs := k.Client.ReadAll(ctx, from, scanBytes)
 		for i, c := range cursors {
 			if errs[i] == nil && len(pages[i].Batches) == 0 {
@@ -117,9 +127,12 @@ func (k Keeper) scanPartitions(ctx context.Context, cursors []*cursor, into sink
 // take advances over a page, and returns those of its batches that belong to the tail.
 func (c *cursor) take(page []byte) (batches []byte) {
 	for v, rest, err := batch.Next(page); err == nil; v, rest, err = batch.Next(rest) {
+		c.next = v.LastOffset() + 1
+
 		pid, _ := v.Producer()
 		first, open := c.Open[pid]
-		if c.next = v.LastOffset() + 1; v.BaseOffset() < c.end && (c.next > c.From || open && c.next > first) {
+		ofOpenTransaction := open && c.next > first
+		if v.BaseOffset() < c.end && (c.next > c.From || ofOpenTransaction) {
 			batches = append(batches, v...)
 		}
 	}
