@@ -11,17 +11,20 @@ func (m *Monitor) Collect(out series.Sink) {
 	counter := func(name, help string, n int64) {
 		out.Counter(series.NewDesc(name, help, "mirror"), float64(n), m.name)
 	}
+
 	s := m.current()
 	gauge("sekali_mirror_problems", "Problems that need attention.", float64(len(s.Problems)))
 	if s.Phase == "" {
 		return
 	}
+
 	if !s.CutTime.IsZero() {
 		gauge("sekali_mirror_cut_age_seconds", "Age of the last cut: what a promotion would lose.", s.CutAgeSeconds)
 	}
 	if s.SecondsLeft >= 0 {
 		gauge("sekali_mirror_catch_up_seconds", "Estimated time until the lag is copied.", s.SecondsLeft)
 	}
+
 	var failed float64
 	for _, t := range s.Topics {
 		out.Gauge(topicLag, float64(t.Lag), m.name, t.Name)
@@ -30,11 +33,13 @@ func (m *Monitor) Collect(out series.Sink) {
 		}
 	}
 	gauge("sekali_mirror_failed_topics", "Topics that have failed, or were deleted on the source.", failed)
+
 	gauge("sekali_mirror_lag_offsets", "Offsets of the source that are not copied yet.", float64(s.Lag))
 	gauge("sekali_mirror_journal_bytes", "Size of the journal.", float64(s.JournalBytes))
 	gauge("sekali_mirror_outside_topics", "Topics that mirrored transactions write, but that are not mirrored.",
 		float64(len(s.OutsideTopics)))
 	gauge("sekali_mirror_busy_groups", "Mirrored groups that have members on the target.", float64(len(s.BusyGroups)))
+
 	counter("sekali_mirror_copied_offsets_total", "Offsets that were copied.", s.CopiedOffsets)
 	counter("sekali_mirror_copied_bytes_total", "Bytes of batches that were copied.", s.CopiedBytes)
 	counter("sekali_mirror_cuts_total", "Cuts that were written.", s.Cuts)

@@ -32,7 +32,8 @@ const Silent = "not reporting"
 // otherwise say for ever that it is following.
 func ForDisplay(s status.Status, now time.Time) status.Status {
 	if (s.Phase == status.Copying || s.Phase == status.Following) && now.Sub(s.Updated) >= silentAfter {
-		s.Phase, s.BytesPerSecond, s.SecondsLeft = Silent, 0, -1
+		s.Phase = Silent
+		s.BytesPerSecond, s.SecondsLeft = 0, -1
 		s.Obstacle = "the mirror is not running, or cannot write its journal, as on a full disk"
 	}
 	return s
@@ -57,19 +58,29 @@ func New(name string, clk clock.Clock, log *slog.Logger) *Monitor {
 
 // Report keeps s, and logs the progress if a line is due.
 func (m *Monitor) Report(s status.Status) {
-	behind := s.Phase == status.Copying || s.SecondsLeft > behindEvery.Seconds() ||
-		s.Obstacle != "" && (s.CutTime.IsZero() || s.CutAgeSeconds > behindEvery.Seconds())
+	heldUp := s.Obstacle != "" && (s.CutTime.IsZero() || s.CutAgeSeconds > behindEvery.Seconds())
+	behind := s.Phase == status.Copying || s.SecondsLeft > behindEvery.Seconds() || heldUp
+
 	m.mu.Lock()
 	now := m.clock.Mono()
-	due := s.Phase != m.last.Phase || now-m.logged >= steadyEvery || behind && now-m.logged >= behindEvery
-	if !behind || m.last.Phase == "" && s.Cuts > 0 {
+	every := steadyEvery
+	if behind {
+		every = behindEvery
+	}
+	due := s.Phase != m.last.Phase || now-m.logged >= every
+
+	restarted := m.last.Phase == "" && s.Cuts > 0
+	if !behind || restarted {
 		m.base = s.CopiedOffsets
 	}
 	copied := s.CopiedOffsets - m.base
-	if m.last, m.reported = s, now; due {
+
+	m.last, m.reported = s, now
+	if due {
 		m.logged = now
 	}
 	m.mu.Unlock()
+
 	if due {
 		m.log.Info(s.Phase, progress(s, behind, copied)...)
 		if s.Phase == status.Following && len(s.Topics) == 0 {
@@ -87,6 +98,7 @@ func progress(s status.Status, behind bool, copied int64) (attrs []any) {
 		done := 100 * float64(copied) / (float64(copied) + float64(s.Lag))
 		attrs = append(attrs, "done", fmt.Sprintf("%d%%", int(done)), "time_left", left)
 	}
+
 	size := func(n float64) string { return strings.ReplaceAll(humanize.IBytes(uint64(n)), " ", "") }
 	attrs = append(attrs, "topics", len(s.Topics), "lag", s.Lag, "copied", size(float64(s.CopiedBytes)),
 		"rate", size(s.BytesPerSecond)+"/s")
@@ -103,8 +115,10 @@ func progress(s status.Status, behind bool, copied int64) (attrs []any) {
 func (m *Monitor) current() status.Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s, silence := m.last, m.clock.Mono()-m.reported
+	s := m.last
+	silence := m.clock.Mono() - m.reported
 	s.CutAgeSeconds += silence.Seconds()
+
 	switch {
 	case s.Phase == "":
 		s.Problems = []string{"the mirror has not reached both clusters yet"}
