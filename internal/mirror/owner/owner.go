@@ -62,7 +62,8 @@ func (o Owner) String() string {
 func Parse(text string) (o Owner, ok bool) {
 	name, number, _ := strings.Cut(text, "/")
 	n, err := strconv.ParseInt(number, 10, 64)
-	if o = (Owner{name, n}); err != nil || n < 1 || CheckName(name) != nil || o.String() != text {
+	o = Owner{name, n}
+	if err != nil || n < 1 || CheckName(name) != nil || o.String() != text {
 		return Owner{}, text == ""
 	}
 	return o, true
