@@ -23,10 +23,12 @@ func Read(ctx context.Context, addr string, dial func(addr string) (net.Conn, er
 		return nil, err
 	}
 	defer c.Close()
+
 	names, err := status.Names(ctx, c)
 	if errors.Is(err, target.ErrUnsupported) {
 		return nil, nil // the feature level allows no mirror yet
 	}
+
 	var all []console.Mirror
 	for _, name := range names {
 		s, err := status.Read(ctx, c, name)
