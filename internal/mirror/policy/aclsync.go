@@ -32,16 +32,20 @@ func SyncACLs(ctx context.Context, tgt kmsg.Requestor, want, copied []ACL, remem
 	if err != nil {
 		return err
 	}
+
 	if fresh := without(missing, copied); len(fresh) > 0 {
 		copied = slices.Concat(copied, fresh)
 		if err := remember(copied); err != nil {
 			return err
 		}
 	}
+
+	// A DENY is created first and deleted last, so that no state in between allows too much.
 	err = inOrder(missing, auth.Deny, func(part []ACL) error { return createACLs(ctx, tgt, part) })
 	if err != nil || len(revoked) == 0 {
 		return err
 	}
+
 	if err := inOrder(revoked, auth.Allow, func(part []ACL) error { return deleteACLs(ctx, tgt, part) }); err != nil {
 		return err
 	}
@@ -65,6 +69,7 @@ func compareACLs(ctx context.Context, tgt kmsg.Requestor, want, copied []ACL) (m
 	if want == nil {
 		return nil, nil, nil
 	}
+
 	have, err := listACLs(ctx, tgt, onTarget)
 	if errors.Is(err, kerr.SecurityDisabled) {
 		return nil, nil, ErrNoAuthorizer
@@ -86,6 +91,7 @@ func listACLs(ctx context.Context, r kmsg.Requestor, s side) ([]ACL, error) {
 	if err := s.failure(resp.ErrorCode, resp.ErrorMessage, "Describe on the cluster"); err != nil {
 		return nil, fmt.Errorf("read the ACLs: %w", err)
 	}
+
 	all := []ACL{}
 	for _, res := range resp.Resources {
 		for _, a := range res.ACLs {
@@ -105,6 +111,7 @@ func createACLs(ctx context.Context, tgt kmsg.Requestor, all []ACL) error {
 			ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern), Principal: a.Principal, Host: a.Host,
 			Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission)})
 	}
+
 	resp, err := req.RequestWith(ctx, tgt)
 	if err == nil && len(resp.Results) != len(all) {
 		err = errIncomplete
@@ -112,6 +119,7 @@ func createACLs(ctx context.Context, tgt kmsg.Requestor, all []ACL) error {
 	if err != nil {
 		return fmt.Errorf("create ACLs on the target: %w", err)
 	}
+
 	for i, r := range resp.Results {
 		if err := onTarget.failure(r.ErrorCode, r.ErrorMessage, "Alter on the cluster"); err != nil {
 			return fmt.Errorf("create the ACL %v: %w", all[i], err)
@@ -128,6 +136,7 @@ func deleteACLs(ctx context.Context, tgt kmsg.Requestor, all []ACL) error {
 			ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern), Principal: &a.Principal, Host: &a.Host,
 			Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission)})
 	}
+
 	resp, err := req.RequestWith(ctx, tgt)
 	if err == nil && len(resp.Results) != len(all) {
 		err = errIncomplete
@@ -135,6 +144,7 @@ func deleteACLs(ctx context.Context, tgt kmsg.Requestor, all []ACL) error {
 	if err != nil {
 		return fmt.Errorf("delete ACLs on the target: %w", err)
 	}
+
 	for i, r := range resp.Results {
 		if err := onTarget.failure(r.ErrorCode, r.ErrorMessage, "Alter on the cluster"); err != nil {
 			return fmt.Errorf("delete the ACL %v: %w", all[i], err)

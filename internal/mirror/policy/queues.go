@@ -26,12 +26,14 @@ func ReadQueue(ctx context.Context, src kmsg.Requestor, group string, byTake boo
 // QueueChanges returns what SyncQueue would change. Settings that the target does not know are left out.
 func QueueChanges(ctx context.Context, tgt kmsg.Requestor, group string, want Settings) (map[string]*string, error) {
 	d, err := describeQueue(ctx, tgt, onTarget, group)
-	todo := map[string]*string{}
 	for name := range want {
 		if strings.HasPrefix(name, share.SettingPrefix) { // described only once it is set
 			d.effective[name] = d.own[name]
 		}
 	}
+
+	todo := map[string]*string{}
+
 	for name := range d.effective {
 		if value, wanted := want[name]; wanted && value != d.own[name] {
 			todo[name] = &value
@@ -63,13 +65,16 @@ func describeQueue(ctx context.Context, r kmsg.Requestor, s side, group string) 
 	if len(resp.Resources) != 1 {
 		return d, errIncomplete
 	}
+
 	res := resp.Resources[0]
 	for _, c := range res.Configs {
 		if !strings.HasPrefix(strings.TrimPrefix(c.Name, "sekali."), "share.") &&
 			!strings.HasPrefix(c.Name, "errors.deadletterqueue.") {
 			continue
 		}
-		if d.effective[c.Name] = ""; c.Value != nil {
+
+		d.effective[c.Name] = ""
+		if c.Value != nil {
 			d.effective[c.Name] = *c.Value
 		}
 		if c.Source == kmsg.ConfigSourceGroupConfig {

@@ -104,12 +104,14 @@ func choose(effective Settings) (Settings, error) {
 			return nil, fmt.Errorf("the source does not describe %s, and the target's default could delete records", name)
 		}
 	}
+
 	s := Settings{}
 	for name, value := range effective {
 		if known, ok := copiedSettings()[name]; ok {
 			s[name] = canonical(known, value)
 		}
 	}
+
 	// Kafka 3 has one bound for both directions, which applies where the newer setting is absent or unlimited.
 	if bound, ok := effective["message.timestamp.difference.max.ms"]; ok {
 		for _, name := range []string{"message.timestamp.before.max.ms", "message.timestamp.after.max.ms"} {
@@ -118,6 +120,7 @@ func choose(effective Settings) (Settings, error) {
 			}
 		}
 	}
+
 	if s.number("segment.bytes") < segmentBytesMin { // Kafka 3 allows 14
 		s["segment.bytes"] = strconv.Itoa(segmentBytesMin)
 	}
@@ -129,9 +132,11 @@ func canonical(s store.Setting, value string) string {
 	if s.Type != store.TypeList {
 		return value
 	}
+
 	var list []string
 	for element := range strings.SplitSeq(value, ",") {
-		if element = strings.TrimSpace(element); element != "" && !slices.Contains(list, element) {
+		element = strings.TrimSpace(element)
+		if element != "" && !slices.Contains(list, element) {
 			list = append(list, element)
 		}
 	}

@@ -77,6 +77,7 @@ func SyncSettings(ctx context.Context, tgt kmsg.Requestor, want map[string]Setti
 func SettingsDiffer(ctx context.Context, tgt kmsg.Requestor, want map[string]Settings) ([]string, error) {
 	topics := slices.Sorted(maps.Keys(want))
 	described, failed := describe(ctx, tgt, onTarget, topics)
+
 	var all []string
 	for _, topic := range topics {
 		if err := failed[topic]; err != nil {
@@ -97,6 +98,7 @@ func syncTopic(ctx context.Context, tgt kmsg.Requestor, topic string, own, want 
 		}
 		todo[idWindow] = new(want[idWindow])
 	}
+
 	if len(todo) == 0 {
 		return nil
 	}
@@ -117,6 +119,7 @@ func alterResource(ctx context.Context, tgt kmsg.Requestor, kind kmsg.ConfigReso
 		}
 		res.Configs = append(res.Configs, c)
 	}
+
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = append(req.Resources, res)
 	resp, err := req.RequestWith(ctx, tgt)
@@ -142,6 +145,7 @@ func describe(ctx context.Context, r kmsg.Requestor, s side, topics []string,
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
 				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: names})
 		}
+
 		resp, err := req.RequestWith(ctx, r)
 		for _, topic := range part {
 			if err != nil {
@@ -161,12 +165,14 @@ func descriptionOf(resp *kmsg.DescribeConfigsResponse, s side, topic string) (de
 		if res.ResourceName != topic {
 			continue
 		}
+
 		d := description{Settings{}, Settings{}}
 		for _, c := range res.Configs {
 			if c.Value == nil {
 				continue
 			}
-			if d.effective[c.Name] = *c.Value; c.Name == "delete.retention.ms" && *c.Value == "-1" {
+			d.effective[c.Name] = *c.Value
+			if c.Name == "delete.retention.ms" && *c.Value == "-1" {
 				d.effective[c.Name] = foreverMs
 			}
 			if c.Source == kmsg.ConfigSourceDynamicTopicConfig {

@@ -78,8 +78,9 @@ func safer(name, a, b string) string {
 	}
 
 	first, second := Settings{name: a}.number(name), Settings{name: b}.number(name)
-	idsOff := name == idWindow && first <= 0 // the ids are gone, and no window brings them back
-	if idsOff || first < 0 || second >= 0 && second <= first {
+	idsOff := name == idWindow && first <= 0                       // the ids are gone, and no window brings them back
+	firstSuffices := first < 0 || (second >= 0 && second <= first) // a negative value is no limit
+	if idsOff || firstSuffices {
 		return a
 	}
 	return b
