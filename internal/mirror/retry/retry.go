@@ -41,6 +41,7 @@ func Do(ctx context.Context, try func() error) error {
 		if !Temporary(err) {
 			return err
 		}
+
 		if last == nil || ctx.Err() == nil {
 			last = err
 		}
