@@ -24,6 +24,7 @@ func nextEntry(b []byte) (entry, rest []byte, err error) {
 	if len(b) <= magicAt {
 		return nil, b, nil
 	}
+
 	size := frameLen + int64(int32(binary.BigEndian.Uint32(b[lengthAt:])))
 	switch {
 	case size <= magicAt:
@@ -49,10 +50,13 @@ func (f *Fetched) take(data []byte) error {
 		case err != nil, entry == nil, f.Last != nil && v.BaseOffset() < f.Next:
 			return nil
 		}
-		if rest = tail; v.LastOffset() < f.Next {
+
+		rest = tail
+		if v.LastOffset() < f.Next {
 			data = rest
 			continue
 		}
+
 		if entry[magicAt] < 2 {
 			f.Converted++
 		}
@@ -61,10 +65,13 @@ func (f *Fetched) take(data []byte) error {
 		} else {
 			f.Batches = append(f.Batches, v...)
 		}
+
 		thinned := v.Count() <= v.LastOffsetDelta()
-		f.Gaps = f.Gaps || v.BaseOffset() > f.Next || thinned && v.Attrs().Control()
+		lacksMarker := thinned && v.Attrs().Control()
+		f.Gaps = f.Gaps || v.BaseOffset() > f.Next || lacksMarker
 		f.Thinned = f.Thinned || thinned
-		f.Last, f.Next = f.Batches[len(f.Batches)-len(v):], v.LastOffset()+1
+		f.Last = f.Batches[len(f.Batches)-len(v):]
+		f.Next = v.LastOffset() + 1
 	}
 }
 
@@ -72,9 +79,13 @@ func (f *Fetched) take(data []byte) error {
 func checked(entry []byte) (v batch.View, err error) {
 	if entry[magicAt] < 2 {
 		v, err = convert(entry)
-	} else if v, _, err = batch.Next(entry); err == nil {
-		_, err = v.Validate(batch.Limits{})
+	} else {
+		v, _, err = batch.Next(entry)
+		if err == nil {
+			_, err = v.Validate(batch.Limits{})
+		}
 	}
+
 	if err == nil && (v.BaseOffset() < 0 || v.BaseOffset() >= math.MaxInt64-math.MaxInt32) {
 		err = batch.ErrCorrupt
 	}

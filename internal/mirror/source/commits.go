@@ -31,11 +31,13 @@ func (c *Client) ReadOffsetsTopic(
 	if err := cmp.Or(m.Hidden, c.Confirm(ctx, m, parts)); err != nil {
 		return err
 	}
+
 	f, err := c.NewFetcher()
 	if err != nil {
 		return err
 	}
 	defer f.Close()
+
 	for _, p := range parts {
 		b := bounds[p]
 		if b.Err != nil {

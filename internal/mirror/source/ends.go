@@ -54,12 +54,14 @@ func (c *Client) list(ctx context.Context, m *Metadata, parts []cut.Partition, q
 		node := m.Leader(p).Node
 		byNode[node] = append(byNode[node], p)
 	}
+
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	all := make(map[cut.Partition]listed, len(parts))
 	for node, led := range byNode {
 		wg.Go(func() {
 			got, err := c.listAt(ctx, m, node, led, q)
+
 			mu.Lock()
 			defer mu.Unlock()
 			for _, p := range led {
@@ -84,11 +86,13 @@ func (c *Client) listAt(
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.IsolationLevel = q.isolation
 	if q.tag != nil {
 		q.tag(&req.UnknownTags)
 	}
+
 	slices.SortFunc(parts, cut.Partition.Compare)
 	for i, p := range parts {
 		if i == 0 || parts[i-1].Topic != p.Topic {
@@ -99,10 +103,12 @@ func (c *Client) listAt(
 			Partition: p.Index, CurrentLeaderEpoch: m.Leader(p).Epoch, Timestamp: q.timestamp,
 		})
 	}
+
 	resp, err := req.RequestWith(ctx, c.kafka.Broker(int(node)))
 	if err != nil {
 		return nil, err
 	}
+
 	_, knowsHolds := fronttag.Held(&resp.UnknownTags)
 	got := make(map[cut.Partition]listed, len(parts))
 	for _, t := range resp.Topics {
@@ -130,6 +136,7 @@ func (c *Client) Bounds(ctx context.Context, m *Metadata, parts []cut.Partition)
 	live := slices.DeleteFunc(slices.Clone(parts), func(p cut.Partition) bool { return starts[p].err != nil })
 	stable := c.list(ctx, m, live, queryStable)
 	ends := c.list(ctx, m, live, queryFloor)
+
 	all := make(map[cut.Partition]Bounds, len(parts))
 	for _, p := range parts {
 		all[p] = Bounds{
@@ -147,16 +154,22 @@ func (c *Client) Confirm(ctx context.Context, m *Metadata, parts []cut.Partition
 
 // Logged returns the cut.Length of the transaction log, from confirmed leaders. It is 0 if no broker has that topic.
 func (c *Client) Logged(ctx context.Context, m *Metadata) (int64, error) {
-	state, ends := m.partitions(cut.StateTopic), map[cut.Partition]int64{}
+	state := m.partitions(cut.StateTopic)
+	ends := map[cut.Partition]int64{}
 	for p, got := range c.list(ctx, m, state, queryEnd) {
-		if ends[p] = got.offset; got.err != nil {
+		ends[p] = got.offset
+		if got.err != nil {
 			return 0, got.err
 		}
 	}
+
 	views := c.survey(ctx, m, []string{cut.StateTopic})
 	for _, node := range m.brokers {
-		if view := views[node]; view == nil && len(state) == 0 ||
-			view != nil && len(view.partitions(cut.StateTopic)) != len(state) {
+		// Any one broker might be the only one that knows of a new topic, so all must say that there is none.
+		view := views[node]
+		silent := view == nil && len(state) == 0
+		differs := view != nil && len(view.partitions(cut.StateTopic)) != len(state)
+		if silent || differs {
 			return 0, fmt.Errorf("source broker %d does not confirm the partitions of %s", node, cut.StateTopic)
 		}
 	}
@@ -170,6 +183,7 @@ func (c *Client) Ends(ctx context.Context, m *Metadata, mirrored []cut.Partition
 	all := slices.Concat(mirrored, offsets, state)
 	began := time.UnixMilli(clock.Real().Wall())
 	e := cut.Ends{Time: began, Holdless: hold, Topics: map[string]int32{}}
+
 	err := m.Hidden
 	step := func(parts []cut.Partition, q query) map[cut.Partition]int64 {
 		if err != nil {
@@ -178,21 +192,26 @@ func (c *Client) Ends(ctx context.Context, m *Metadata, mirrored []cut.Partition
 		got := c.list(ctx, m, parts, q)
 		values := make(map[cut.Partition]int64, len(parts))
 		for _, p := range parts {
-			values[p], err = got[p].offset, cmp.Or(err, got[p].err)
+			values[p] = got[p].offset
+			err = cmp.Or(err, got[p].err)
 			e.Holdless = e.Holdless && !got[p].knowsHolds
 		}
 		return values
 	}
+
 	first, last := queryEnd, queryEnd
 	if hold {
 		token := rand.Uint64()
-		first.tag, last.tag = fronttag.Hold{Token: token}.Attach, fronttag.Hold{Token: token, Release: true}.Attach
+		first.tag = fronttag.Hold{Token: token}.Attach
+		last.tag = fronttag.Hold{Token: token, Release: true}.Attach
 	}
+
 	e.Starts = step(all, queryStart)
 	plain := step(offsets, queryEnd)
 	if err != nil {
 		return cut.Ends{}, err
 	}
+
 	asked := time.Now()
 	e.S1 = step(state, first)
 	e.D = step(slices.Concat(mirrored, offsets), queryEnd)
@@ -200,7 +219,9 @@ func (c *Client) Ends(ctx context.Context, m *Metadata, mirrored []cut.Partition
 		c.list(ctx, m, state, last) // otherwise the source's commits wait until the hold expires
 	}
 	e.S2 = step(state, last)
-	e.Took, e.D2, e.S3 = time.Since(asked), e.D, e.S2
+	e.Took = time.Since(asked)
+
+	e.D2, e.S3 = e.D, e.S2
 	if !maps.Equal(e.S1, e.S2) {
 		e.D2 = step(mirrored, queryEnd)
 		e.S3 = step(state, queryEnd)
@@ -209,10 +230,12 @@ func (c *Client) Ends(ctx context.Context, m *Metadata, mirrored []cut.Partition
 		return cut.Ends{}, err
 	}
 	maps.Copy(e.S1, plain)
+
 	views := c.survey(ctx, m, nil)
 	if len(views) == 0 {
 		return cut.Ends{}, cmp.Or(ctx.Err(), errors.New("no broker of the source responds"))
 	}
+
 	for _, view := range views {
 		for name, t := range view.Topics {
 			e.Topics[name] = max(e.Topics[name], int32(len(t.Partitions)))

@@ -116,6 +116,7 @@ func (f *Fetcher) fetch(ctx context.Context, m *Metadata, node int32, wants []Wa
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return nil, err
 	}
+
 	parts := make(map[cut.Partition]*kmsg.FetchResponseTopicPartition, len(wants))
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
@@ -123,21 +124,26 @@ func (f *Fetcher) fetch(ctx context.Context, m *Metadata, node int32, wants []Wa
 			parts[cut.Partition{Topic: cmp.Or(t.Topic, names[t.TopicID]), Index: p.Partition}] = p
 		}
 	}
+
 	f.turn++
 	all := make([]Fetched, len(wants))
 	for i, w := range wants {
 		got := &all[i]
-		got.Partition, got.Next, got.Err = w.Partition, w.Offset, errOmitted
+		got.Partition, got.Next = w.Partition, w.Offset
+		got.Err = errOmitted
 		if p := parts[w.Partition]; p != nil {
 			got.Start, got.End = p.LogStartOffset, p.HighWatermark
 			if p.ErrorCode == 0 && w.Offset < got.Start { // sekali lets readers of its internal topics skip to the start
 				p.ErrorCode = kerr.OffsetOutOfRange.Code
 			}
-			if got.Err = topicError(w.Topic, p.ErrorCode); got.Err == nil {
+			got.Err = topicError(w.Topic, p.ErrorCode)
+			if got.Err == nil {
 				got.Err = got.take(p.RecordBatches)
 			}
 		}
-		if got.Err = about(w.Partition, got.Err); got.Last != nil || got.Err != nil {
+
+		got.Err = about(w.Partition, got.Err)
+		if got.Last != nil || got.Err != nil {
 			f.served[w.Partition] = f.turn
 		}
 		got.End = max(got.End, got.Next)
@@ -152,11 +158,14 @@ func throttled(resp *kmsg.FetchResponse) bool {
 
 func (f *Fetcher) fetchRequest(m *Metadata, wants []Want, lim Limits) (kmsg.Request, map[[16]byte]string) {
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(lim.Wait.Milliseconds()), 1, lim.Bytes
+	req.MaxWaitMillis = int32(lim.Wait.Milliseconds())
+	req.MinBytes, req.MaxBytes = 1, lim.Bytes
+
 	wants = slices.Clone(wants)
 	slices.SortFunc(wants, func(a, b Want) int {
 		return cmp.Or(cmp.Compare(f.served[a.Partition], f.served[b.Partition]), a.Compare(b.Partition))
 	})
+
 	names := map[[16]byte]string{}
 	for i, w := range wants {
 		if i == 0 || wants[i-1].Topic != w.Topic {
@@ -165,11 +174,13 @@ func (f *Fetcher) fetchRequest(m *Metadata, wants []Want, lim Limits) (kmsg.Requ
 			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: w.Topic, TopicID: id})
 		}
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.FetchOffset, p.PartitionMaxBytes = w.Index, w.Offset, lim.PartitionBytes
+		p.Partition, p.FetchOffset = w.Index, w.Offset
+		p.PartitionMaxBytes = lim.PartitionBytes
 		p.CurrentLeaderEpoch = m.Leader(w.Partition).Epoch
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, p)
 	}
+
 	if _, unidentified := names[[16]byte{}]; unidentified {
 		return fetchByName{req}, names
 	}
@@ -191,6 +202,7 @@ func (f *Fetcher) send(ctx context.Context, node int32, req kmsg.Request) (kmsg.
 			return nil, err
 		}
 	}
+
 	resp, err := f.kafka.Broker(int(node)).Request(ctx, req)
 	f.failed = err != nil
 	return resp, err

@@ -34,6 +34,7 @@ func (c *Client) VisibleOffsets(
 	if err != nil {
 		return nil, nil, err
 	}
+
 	all = map[cut.OffsetKey]cut.Offset{}
 	for some := range slices.Chunk(names, groupsPerRequest) {
 		req := kmsg.NewPtrOffsetFetchRequest()
@@ -49,6 +50,7 @@ func (c *Client) VisibleOffsets(
 			}
 		}
 	}
+
 	slices.Sort(denied)
 	return all, denied, nil
 }
@@ -61,6 +63,7 @@ func takeDenied(shard *kgo.ResponseShard) (denied []string) {
 		}
 		shard.Resp, shard.Err = new(kmsg.OffsetFetchResponse), nil
 	}
+
 	if resp, ok := shard.Resp.(*kmsg.OffsetFetchResponse); ok && shard.Err == nil {
 		resp.Groups = slices.DeleteFunc(resp.Groups, func(g kmsg.OffsetFetchResponseGroup) bool {
 			if g.ErrorCode == kerr.GroupAuthorizationFailed.Code {
@@ -79,6 +82,7 @@ func addShard(all map[cut.OffsetKey]cut.Offset, shard kgo.ResponseShard, matches
 		}
 		return fmt.Errorf("group offsets of the source: %w", shard.Err)
 	}
+
 	for _, g := range shard.Resp.(*kmsg.OffsetFetchResponse).Groups {
 		if g.ErrorCode != 0 && g.ErrorCode != kerr.GroupIDNotFound.Code {
 			return groupError(g.Group, kerr.ErrorForCode(g.ErrorCode))
@@ -90,6 +94,7 @@ func addShard(all map[cut.OffsetKey]cut.Offset, shard kgo.ResponseShard, matches
 			if !matches(t.Topic) {
 				continue
 			}
+
 			for _, p := range t.Partitions {
 				if p.ErrorCode != 0 {
 					return groupError(g.Group, topicError(t.Topic, p.ErrorCode))

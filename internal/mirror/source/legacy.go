@@ -27,6 +27,7 @@ func parseMessage(entry []byte) (m kmsg.MessageV1, err error) {
 		err = m.ReadFrom(entry)
 		return m, err
 	}
+
 	var old kmsg.MessageV0
 	err = old.ReadFrom(entry)
 	return kmsg.MessageV1{
@@ -42,13 +43,16 @@ func convert(entry []byte) (batch.View, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	attrs := batch.Attrs(outer.Attributes)
 	messages := []kmsg.MessageV1{outer}
 	if attrs.Codec() != batch.None {
-		if messages, err = unwrap(outer); err != nil {
+		messages, err = unwrap(outer)
+		if err != nil {
 			return nil, err
 		}
 	}
+
 	first, previous := messages[0], int64(-1)
 	b := batch.Builder{BaseTime: first.Timestamp}
 	for _, m := range messages {
@@ -59,6 +63,7 @@ func convert(entry []byte) (batch.View, error) {
 		previous = delta
 		b.Add(batch.Record{OffsetDelta: int32(delta), TimeDelta: m.Timestamp - b.BaseTime, Key: m.Key, Value: m.Value})
 	}
+
 	v := b.Done(attrs&batch.AttrCodec, -1, -1, -1)
 	if attrs.AppendTime() {
 		v.StampAppendTime(outer.Timestamp)
@@ -74,9 +79,11 @@ func unwrap(outer kmsg.MessageV1) (messages []kmsg.MessageV1, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for len(rest) > 0 || len(messages) == 0 {
 		var entry []byte
-		if entry, rest, err = nextEntry(rest); err != nil || entry == nil {
+		entry, rest, err = nextEntry(rest)
+		if err != nil || entry == nil {
 			return nil, batch.ErrCorrupt
 		}
 		m, err := parseMessage(entry)
@@ -96,13 +103,16 @@ func decompress(codec uint8, data []byte) (plain []byte, err error) {
 	case batch.LZ4:
 		r = lz4.NewReader(bytes.NewReader(mendLZ4(data)))
 	case batch.Gzip:
-		if r, err = gzip.NewReader(bytes.NewReader(data)); err != nil {
+		r, err = gzip.NewReader(bytes.NewReader(data))
+		if err != nil {
 			return nil, err
 		}
 	default:
 		return nil, batch.ErrCodec
 	}
-	if plain, err = io.ReadAll(io.LimitReader(r, batch.DecodedMax+1)); len(plain) > batch.DecodedMax {
+
+	plain, err = io.ReadAll(io.LimitReader(r, batch.DecodedMax+1))
+	if len(plain) > batch.DecodedMax {
 		return nil, batch.ErrDecodedSize
 	}
 	return plain, err
@@ -119,6 +129,7 @@ func mendLZ4(frame []byte) []byte {
 	if len(frame) <= at {
 		return frame
 	}
+
 	frame = slices.Clone(frame)
 	for range 256 {
 		if ok, _ := lz4.ValidFrameHeader(frame); ok {
@@ -135,6 +146,7 @@ func unsnappy(data []byte) (plain []byte, err error) {
 	if len(data) < streamHeaderLen || !bytes.HasPrefix(data, []byte(streamMagic)) {
 		return appendSnappyBlock(nil, data)
 	}
+
 	for data = data[streamHeaderLen:]; len(data) > 0 && err == nil; {
 		if len(data) < 4 || int64(binary.BigEndian.Uint32(data)) > int64(len(data)-4) {
 			return nil, batch.ErrDecode

@@ -79,6 +79,7 @@ func (c *Client) Metadata(ctx context.Context) (*Metadata, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	absent := slices.DeleteFunc([]string{cut.StateTopic, cut.OffsetsTopic}, func(name string) bool {
 		return len(m.Topics[name].Partitions) > 0
 	})
@@ -100,6 +101,7 @@ func (c *Client) CheckNamed(ctx context.Context, pattern string) error {
 	if err != nil {
 		return err
 	}
+
 	var names []string
 	for part := range strings.SplitSeq(pattern, "|") {
 		if name := strings.ReplaceAll(part, `\`, ""); plainName.MatchString(part) && whole.MatchString(name) {
@@ -120,6 +122,7 @@ func (c *Client) denied(ctx context.Context, topics []string) (rights []error, e
 	if len(topics) == 0 {
 		return nil, nil
 	}
+
 	m, err := readMetadata(ctx, c.kafka, topics)
 	if err != nil {
 		return nil, err
@@ -136,6 +139,7 @@ func (c *Client) denied(ctx context.Context, topics []string) (rights []error, e
 func readMetadata(ctx context.Context, from kmsg.Requestor, topics []string) (*Metadata, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	req := &kmsg.MetadataRequest{}
 	for _, name := range topics {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
@@ -150,6 +154,7 @@ func readMetadata(ctx context.Context, from kmsg.Requestor, topics []string) (*M
 	if err != nil {
 		return nil, fmt.Errorf("metadata of the source: %w", err)
 	}
+
 	m := &Metadata{
 		ClusterID: *resp.ClusterID, Topics: map[string]Topic{},
 		inSync: map[cut.Partition][]int32{}, sole: map[cut.Partition]bool{},
@@ -171,7 +176,8 @@ func (m *Metadata) addTopic(name string, t kmsg.MetadataResponseTopic) {
 		if p.Partition >= 0 && int(p.Partition) < len(leaders) {
 			leaders[p.Partition] = Leader{Node: p.Leader, Epoch: p.LeaderEpoch}
 			id := cut.Partition{Topic: name, Index: p.Partition}
-			m.inSync[id], m.sole[id] = p.ISR, len(p.Replicas) == 1
+			m.inSync[id] = p.ISR
+			m.sole[id] = len(p.Replicas) == 1
 		}
 	}
 	m.Topics[name] = Topic{ID: t.TopicID, Partitions: leaders, Err: topicError(name, t.ErrorCode)}
@@ -219,6 +225,7 @@ func confirm(m *Metadata, views map[int32]*Metadata, parts []cut.Partition) erro
 			return fmt.Errorf("source broker %d belongs to cluster %s, not %s", node, view.ClusterID, m.ClusterID)
 		}
 	}
+
 	nodes := slices.Sorted(maps.Keys(views))
 	for _, p := range parts {
 		leader, id := m.Leader(p), m.Topics[p.Topic].ID
@@ -226,14 +233,17 @@ func confirm(m *Metadata, views map[int32]*Metadata, parts []cut.Partition) erro
 		if own == nil || own.Leader(p) != leader || own.Topics[p.Topic].ID != id {
 			return about(p, fmt.Errorf("broker %d does not confirm that it leads", leader.Node))
 		}
+
 		for _, node := range own.inSync[p] {
 			if views[node] == nil {
 				return about(p, fmt.Errorf("broker %d is an in-sync replica, and does not respond", node))
 			}
 		}
+
 		for _, node := range nodes {
 			other := views[node].Topics[p.Topic].ID
-			if views[node].Leader(p).Epoch > leader.Epoch || other != id && other != [16]byte{} {
+			otherTopic := other != id && other != [16]byte{}
+			if views[node].Leader(p).Epoch > leader.Epoch || otherTopic {
 				return about(p, fmt.Errorf("broker %d knows a newer leader or another topic id", node))
 			}
 		}

@@ -20,6 +20,7 @@ func (c *Client) CheckGroups(ctx context.Context, m *Metadata) error {
 	if len(m.partitions(cut.OffsetsTopic)) > 0 {
 		return nil
 	}
+
 	groups, err := c.listGroups(ctx)
 	if err != nil || len(groups) == 0 {
 		return err
@@ -33,6 +34,7 @@ func (c *Client) CheckTransactions(ctx context.Context, m *Metadata) error {
 	if len(m.partitions(cut.StateTopic)) > 0 {
 		return nil
 	}
+
 	list, _ := kmsg.NewPtrListTransactionsRequest().RequestWith(ctx, c.kafka)
 	if list == nil || len(list.TransactionStates) == 0 {
 		return nil

@@ -30,10 +30,12 @@ func (c *Client) Queues(ctx context.Context, groups []string, matches func(strin
 	if len(groups) == 0 {
 		return all, nil
 	}
+
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	for _, name := range groups {
 		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
 	}
+
 	for _, shard := range c.kafka.RequestSharded(ctx, req) {
 		if shard.Err != nil {
 			if failed, ok := shard.Req.(*kmsg.DescribeShareGroupOffsetsRequest); ok && len(failed.Groups) > 0 {
@@ -43,11 +45,13 @@ func (c *Client) Queues(ctx context.Context, groups []string, matches func(strin
 		}
 		for _, g := range shard.Resp.(*kmsg.DescribeShareGroupOffsetsResponse).Groups {
 			var err error
-			if all[g.GroupID], err = queueOf(&g, matches); err != nil {
+			all[g.GroupID], err = queueOf(&g, matches)
+			if err != nil {
 				return nil, groupError(g.GroupID, err)
 			}
 		}
 	}
+
 	for _, name := range groups {
 		if _, ok := all[name]; !ok {
 			return nil, groupError(name, errOmitted)
@@ -61,6 +65,7 @@ func queueOf(g *kmsg.DescribeShareGroupOffsetsResponseGroup, matches func(string
 	if g.ErrorCode != 0 && g.ErrorCode != kerr.GroupIDNotFound.Code {
 		return q, kerr.ErrorForCode(g.ErrorCode)
 	}
+
 	for _, t := range g.Topics {
 		if !matches(t.Topic) {
 			continue

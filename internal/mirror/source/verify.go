@@ -30,7 +30,9 @@ func (f *Fetcher) Verify(ctx context.Context, m *Metadata, p cut.Partition, tail
 	if tail.End == 0 {
 		return false, nil
 	}
-	if err = about(p, f.verifyEpoch(ctx, m, p, tail)); err == nil {
+
+	err = about(p, f.verifyEpoch(ctx, m, p, tail))
+	if err == nil {
 		compared, err = f.verifyBatch(ctx, m, p, tail)
 	}
 	if errors.Is(err, ErrDiverged) {
@@ -47,6 +49,7 @@ func (f *Fetcher) verifyEpoch(ctx context.Context, m *Metadata, p cut.Partition,
 	if tail.Epoch < 0 {
 		return nil
 	}
+
 	leader := m.Leader(p)
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.ReplicaID = -1
@@ -56,6 +59,7 @@ func (f *Fetcher) verifyEpoch(ctx context.Context, m *Metadata, p cut.Partition,
 			{Partition: p.Index, CurrentLeaderEpoch: leader.Epoch, LeaderEpoch: tail.Epoch},
 		},
 	}}
+
 	raw, err := f.send(ctx, leader.Node, req)
 	if err != nil {
 		return err
@@ -64,6 +68,7 @@ func (f *Fetcher) verifyEpoch(ctx context.Context, m *Metadata, p cut.Partition,
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return errOmitted
 	}
+
 	switch got := resp.Topics[0].Partitions[0]; {
 	case got.ErrorCode != 0:
 		return topicError(p.Topic, got.ErrorCode)
@@ -85,6 +90,7 @@ func (f *Fetcher) verifyBatch(ctx context.Context, m *Metadata, p cut.Partition,
 	if end.err != nil || tail.Batch == nil {
 		return false, end.err
 	}
+
 	at := tail.Batch.LastOffset()
 	all, err := f.fetch(ctx, m, m.Leader(p).Node, []Want{{p, at}}, Limits{Bytes: 1, PartitionBytes: 1})
 	if err != nil {
@@ -99,6 +105,7 @@ func (f *Fetcher) verifyBatch(ctx context.Context, m *Metadata, p cut.Partition,
 	if got.Err != nil {
 		return false, got.Err
 	}
+
 	now, _, err := batch.Next(got.Batches)
 	switch {
 	case err != nil:
@@ -121,9 +128,11 @@ func compactedFrom(now, old batch.View) bool {
 	if now.BaseOffset() > old.LastOffset() {
 		return true
 	}
+
 	pid, epoch := now.Producer()
 	oldPID, oldEpoch := old.Producer()
-	return now.BaseOffset() == old.BaseOffset() && now.LastOffset() == old.LastOffset() &&
-		pid == oldPID && epoch == oldEpoch &&
-		(now.Count() < old.Count() || now.Count() == old.Count() && now.Attrs().Horizon())
+	sameOffsets := now.BaseOffset() == old.BaseOffset() && now.LastOffset() == old.LastOffset()
+	sameProducer := pid == oldPID && epoch == oldEpoch
+	cleaned := now.Count() < old.Count() || (now.Count() == old.Count() && now.Attrs().Horizon())
+	return sameOffsets && sameProducer && cleaned
 }
