@@ -66,6 +66,7 @@ func Risks(s *journal.State, flags string) (risks []string) {
 	case s.Cut.Doubt != "":
 		risks = append(risks, s.Cut.Doubt)
 	}
+
 	for _, damage := range []string{s.Damage, s.Unkept} {
 		if damage != "" {
 			risks = append(risks, damage)
@@ -83,13 +84,15 @@ func Risks(s *journal.State, flags string) (risks []string) {
 func TopicRisks(s *journal.State, flags string) (risks []string) {
 	parts := map[string][]journal.Partition{}
 	for _, t := range s.Topics {
-		if parts[t.Name] = t.Partitions; t.Failed != "" {
+		parts[t.Name] = t.Partitions
+		if t.Failed != "" {
 			risks = append(risks, fmt.Sprintf("topic %s has failed: %s", t.Name, t.Failed))
 		} else if t.Deleted {
 			risks = append(risks, "topic "+t.Name+" was deleted on the source"+owner.AdviseAside+
 				owner.DiscardCommand(t.Name, flags))
 		}
 	}
+
 	risks = append(risks, s.QueueRisks...)
 	offsets := slices.Clip(s.Offsets)
 	for _, q := range s.Queues {
@@ -99,6 +102,7 @@ func TopicRisks(s *journal.State, flags string) (risks []string) {
 				"record; on the source, let it accept a record there or reset its offsets", q.Group, q.Topic, q.Partition))
 		}
 	}
+
 	for _, o := range offsets {
 		if o.Offset < 0 || o.Partition < 0 || int(o.Partition) >= len(parts[o.Topic]) {
 			continue
@@ -118,6 +122,7 @@ func Mirrors(topics map[string]target.Topic) (names []string) {
 			names = append(names, t.Owner.Name)
 		}
 	}
+
 	slices.Sort(names)
 	return slices.Compact(names)
 }
@@ -135,12 +140,17 @@ func Inspect(ctx context.Context, c *target.Client, name string, how Inspection)
 	if err != nil {
 		return nil, err
 	}
-	s, read, missing := &journal.State{Damage: "the journal is missing"}, r.Latest, r.Exists(topics)
+
+	read := r.Latest
 	if how.Held {
 		read = r.Complete
 	}
+
+	s := &journal.State{Damage: "the journal is missing"}
+	missing := r.Exists(topics)
 	if missing == nil {
-		if s, _, err = read(ctx); err == nil && !how.Held && isLegacy(s) {
+		s, _, err = read(ctx)
+		if err == nil && !how.Held && isLegacy(s) {
 			s, _, err = r.Complete(ctx) // for doubtLegacy
 		}
 	} else if !slices.Contains(Mirrors(topics), name) {
@@ -149,6 +159,7 @@ func Inspect(ctx context.Context, c *target.Client, name string, how Inspection)
 	if err != nil {
 		return nil, err
 	}
+
 	s.Promotion.Switch = s.Promotion.Switch || how.Quiet
 	ends := func(ctx context.Context, ps []target.Partition) (out []target.Result) {
 		for _, b := range c.Bounds(ctx, ps) {
@@ -157,24 +168,30 @@ func Inspect(ctx context.Context, c *target.Client, name string, how Inspection)
 		return out
 	}
 	a, found, err := compare(ctx, c, name, s, ends)
-	if a.NoJournal = missing != nil; err != nil || a.NoJournal {
+	a.NoJournal = missing != nil
+	if err != nil || a.NoJournal {
 		return a, err
 	}
+
 	if err := a.doubtLegacy(ctx, r); err != nil {
 		return a, err
 	}
+
 	// The mirror may have moved on. Only a state that was read after the ends covers all markers below them.
 	later, _, err := r.Latest(ctx)
 	if err != nil {
 		return a, err
 	}
+
 	known := len(a.Risks)
 	if err := a.findUncovered(ctx, c, later, found); err != nil || len(a.Risks) == known {
 		return a, err
 	}
+
 	last, _, err := r.Latest(ctx)
 	if err == nil && last.Progress.Cuts != later.Progress.Cuts && a.overtaken {
-		a.Risks, err = a.Risks[:known], errors.New("a new cut raised a log start during the check")
+		a.Risks = a.Risks[:known]
+		err = errors.New("a new cut raised a log start during the check")
 	}
 	return a, err
 }
@@ -200,13 +217,16 @@ func compare(ctx context.Context, c *target.Client, name string, s *journal.Stat
 	if err != nil {
 		return a, nil, err
 	}
+
 	all := maps.Clone(topics)
 	maps.DeleteFunc(topics, func(topic string, t target.Topic) bool {
 		return t.Owner.Name != name || topic == target.JournalTopic(name)
 	})
-	if a.Owned = slices.Sorted(maps.Keys(topics)); s.Promotion.Step >= journal.Committed {
+	a.Owned = slices.Sorted(maps.Keys(topics))
+	if s.Promotion.Step >= journal.Committed {
 		return a, topics, nil
 	}
+
 	present := *s
 	present.Topics = slices.DeleteFunc(slices.Clone(s.Topics), func(t journal.Topic) bool {
 		return t.Deleted && topics[t.Name].ID != t.TargetID
@@ -216,12 +236,14 @@ func compare(ctx context.Context, c *target.Client, name string, s *journal.Stat
 			present.Topics[i].Failed = owner.WithoutDiscard(t.Failed) + "; its copy is gone, and a new one needs the source"
 		}
 	}
+
 	a.Risks = Risks(&present, c.Flags)
 	for _, t := range present.Topics {
 		if t.Followed() && topics[t.Name].ID != t.TargetID {
 			a.Risks = append(a.Risks, fmt.Sprintf("the copy of topic %s was deleted on the target", t.Name))
 		}
 	}
+
 	known := states(s, topics)
 	for _, topic := range a.Owned {
 		for i := range topics[topic].Partitions {
@@ -229,16 +251,19 @@ func compare(ctx context.Context, c *target.Client, name string, s *journal.Stat
 			a.Copies = append(a.Copies, &Copy{Partition: known[at], At: at, Topic: topics[topic].ID})
 		}
 	}
+
 	for i, got := range ends(ctx, Partitions(a.Copies)) {
 		p := a.Copies[i]
 		if got.Err != nil {
 			return a, nil, About(p.At, got.Err)
 		}
+
 		if got.End < p.End {
 			p.Strand()
 			p.Stored = got.End
 		}
-		if p.End, p.Stored = got.End, max(p.Stored, got.End); s.Cut != nil && p.Stored < p.Limit {
+		p.End, p.Stored = got.End, max(p.Stored, got.End)
+		if s.Cut != nil && p.Stored < p.Limit {
 			a.Risks = append(a.Risks, Name(p.At)+" lacks records of the cut")
 			p.Commit = nil // what is open there may be another transaction
 		}
@@ -265,7 +290,9 @@ func (a *Audit) findUncovered(
 	if !s.Consistent() || s.Promotion.Step >= journal.Finished {
 		return nil
 	}
-	known, spans := states(s, topics), make([]Span, len(a.Copies))
+
+	known := states(s, topics)
+	spans := make([]Span, len(a.Copies))
 	for i, p := range a.Copies {
 		if state, ok := known[p.At]; ok {
 			spans[i] = Unvouched(s.Cut, p.At, state, p.End)
@@ -273,6 +300,7 @@ func (a *Audit) findUncovered(
 			a.Risks = append(a.Risks, Name(p.At)+" has records that the journal does not know")
 		}
 	}
+
 	FindCommits(ctx, c, spans)
 	for i, span := range spans {
 		if span.Err != nil {
@@ -280,7 +308,8 @@ func (a *Audit) findUncovered(
 		}
 		if span.Found {
 			a.Risks = append(a.Risks, Name(span.At)+" is ahead of the journal: it has a commit above the cut")
-			a.Copies[i].Commit, a.overtaken = nil, a.overtaken || span.deleted
+			a.Copies[i].Commit = nil
+			a.overtaken = a.overtaken || span.deleted
 		} else if span.Plain {
 			a.Risks = append(a.Risks, Name(span.At)+" is ahead of the journal: it has plain records above the cut, "+
 				"which may follow commits that the cut lacks")
@@ -318,12 +347,14 @@ func FindCommits(ctx context.Context, c *target.Client, spans []Span) {
 		var at []target.Position
 		for i := range spans {
 			if s := &spans[i]; s.From < s.To && !s.Found && s.Err == nil && len(open) < scanPartitions {
-				open, at = append(open, s), append(at, target.Position{Partition: s.At, Offset: s.From})
+				open = append(open, s)
+				at = append(at, target.Position{Partition: s.At, Offset: s.From})
 			}
 		}
 		if len(open) == 0 {
 			return
 		}
+
 		pages, errs := c.ReadAll(ctx, at, scanBytes)
 		for i, s := range open {
 			s.scan(pages[i].Batches, errs[i])
@@ -340,8 +371,15 @@ func (s *Span) scan(batches []byte, err error) {
 	case len(batches) == 0:
 		s.Err = About(s.At, kerr.OffsetNotAvailable)
 	}
+
 	for v, rest, short := batch.Next(batches); short == nil; v, rest, short = batch.Next(rest) {
-		s.From, s.Found = v.LastOffset()+1, s.Found || v.BaseOffset() < s.To && isCommit(v)
-		s.Plain = s.Plain || s.plainFrom <= v.BaseOffset() && v.BaseOffset() < s.To && isPlain(v)
+		s.From = v.LastOffset() + 1
+		inSpan := v.BaseOffset() < s.To
+		if inSpan && isCommit(v) {
+			s.Found = true
+		}
+		if inSpan && v.BaseOffset() >= s.plainFrom && isPlain(v) {
+			s.Plain = true
+		}
 	}
 }

@@ -14,6 +14,7 @@ func Blockers(ctx context.Context, c *target.Client, name string, s *journal.Sta
 	if s.Promotion.Step == journal.Done {
 		return nil, nil
 	}
+
 	o, err := c.Obstruction(ctx, name)
 	if o.DiskFull {
 		found = append(found, target.ErrDiskFull.Error()+"; add space, because a promotion has only a small reserve, "+
@@ -26,6 +27,7 @@ func Blockers(ctx context.Context, c *target.Client, name string, s *journal.Sta
 	if err != nil || s.Promotion.Step >= journal.Committed {
 		return found, err
 	}
+
 	groups, err := c.Groups(ctx)
 	mirrored, queues := mirroredGroups(s), s.QueueNames()
 	for _, g := range groups {

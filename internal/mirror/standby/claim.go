@@ -16,6 +16,7 @@ func Claim(ctx context.Context, c *target.Client, j *journal.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	var claims []target.Claim
 	for name, t := range topics {
 		switch {
@@ -25,7 +26,9 @@ func Claim(ctx context.Context, c *target.Client, j *journal.Writer) error {
 			claims = append(claims, target.Claim{Topic: name, From: t.Owner})
 		}
 	}
-	if err = cmp.Or(j.Target.Claim(ctx, claims)...); errors.Is(err, target.ErrFenced) {
+
+	err = cmp.Or(j.Target.Claim(ctx, claims)...)
+	if errors.Is(err, target.ErrFenced) {
 		// The Kafka client may have sent the request twice. The next attempt sees who the owner is.
 		return fmt.Errorf("a topic changed its owner while it was claimed: %s", err.Error())
 	}

@@ -24,9 +24,11 @@ func Groups(offsets []journal.Offset, copies []*Copy) map[string]Offsets {
 	for _, c := range copies {
 		ends[c.At] = c.End
 	}
+
 	groups := map[string]Offsets{}
 	for _, o := range offsets {
-		name, at := string(o.Group), target.Partition{Topic: o.Topic, Partition: o.Partition}
+		name := string(o.Group)
+		at := target.Partition{Topic: o.Topic, Partition: o.Partition}
 		end, ok := ends[at]
 		if !ok {
 			continue
@@ -67,7 +69,8 @@ func (e GroupError) Risk() string {
 // EachGroup calls commit for several groups at a time. It returns the groups that have members, and the other errors.
 func EachGroup[T any](groups map[string]T, commit func(string, T) error) (busy []string, failed []GroupError) {
 	names := slices.Sorted(maps.Keys(groups))
-	errs, slots := make([]error, len(names)), make(chan struct{}, groupsAtOnce)
+	errs := make([]error, len(names))
+	slots := make(chan struct{}, groupsAtOnce)
 	var wg sync.WaitGroup
 	for i, name := range names {
 		slots <- struct{}{}
@@ -77,6 +80,7 @@ func EachGroup[T any](groups map[string]T, commit func(string, T) error) (busy [
 		})
 	}
 	wg.Wait()
+
 	for i, name := range names {
 		if errors.Is(errs[i], target.ErrGroupBusy) {
 			busy = append(busy, name)

@@ -28,11 +28,13 @@ func (a *Audit) doubtLegacy(ctx context.Context, r *journal.Reader) error {
 	if !isLegacy(a.State) || a.State.Cut.Doubt != "" {
 		return nil
 	}
+
 	copies := make([]*Copy, len(a.Copies))
 	for i, c := range a.Copies {
 		copies[i] = new(*c)
 		copies[i].Clear = NoLimit // so that only a commit marker or a gap above the cut stops the replay
 	}
+
 	losses, err := ReplayReadable(ctx, r, nowhere{}, copies)
 	i := slices.IndexFunc(copies, func(c *Copy) bool {
 		return c.End < c.Stored && !slices.ContainsFunc(losses, func(l Loss) bool { return l.Copy == c })

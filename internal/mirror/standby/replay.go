@@ -37,13 +37,17 @@ type Copy struct {
 
 // Strand gives up appending the held batches, because the partition does not end where they begin. They become the
 // Tail without its open transactions, since their markers may belong to later ones.
-func (c *Copy) Strand() { c.Stranded, c.Waiting = c.Tail(nil), true }
+func (c *Copy) Strand() {
+	c.Stranded = c.Tail(nil)
+	c.Waiting = true
+}
 
 // Tail returns what would be overridden if the copy ended now, given its open transactions.
 func (c *Copy) Tail(open []target.Transaction) journal.Tail {
 	if c.Stranded.Held {
 		return c.Stranded
 	}
+
 	t := journal.Tail{
 		Topic: c.At.Topic, TopicID: c.Topic, Partition: c.At.Partition, Open: map[int64]int64{},
 		From: c.End, Next: c.Stored, Held: c.End < c.Stored, Entry: c.From,
@@ -107,15 +111,23 @@ func Split(c journal.Chunk, limit, plain int64) (free, held journal.Chunk) {
 	if c.Next <= limit {
 		return divide(c, len(c.Batches), c.Next)
 	}
+
 	return splitAt(c, func(v batch.View) bool {
-		return c.Gap || v.BaseOffset() >= limit && (isCommit(v) || v.BaseOffset() >= plain && isPlain(v))
+		switch {
+		case c.Gap:
+			return true
+		case v.BaseOffset() < limit:
+			return false
+		}
+		return isCommit(v) || (v.BaseOffset() >= plain && isPlain(v))
 	})
 }
 
 func splitAt(c journal.Chunk, found func(batch.View) bool) (head, tail journal.Chunk) {
 	size, offset := 0, c.Base
 	for v, rest, err := batch.Next(c.Batches); err == nil && !found(v); v, rest, err = batch.Next(rest) {
-		size, offset = size+len(v), v.LastOffset()+1
+		size += len(v)
+		offset = v.LastOffset() + 1
 	}
 	return divide(c, size, offset)
 }
@@ -149,17 +161,23 @@ func Replay(ctx context.Context, r *journal.Reader, to Appender, copies []*Copy)
 		topic     journal.ID
 		partition int32
 	}
+
 	var moves []*move
-	byKey, from := map[key]*move{}, int64(math.MaxInt64)
+	byKey := map[key]*move{}
+	from := int64(math.MaxInt64)
 	for _, c := range copies {
-		if c.Err = nil; c.Due() {
+		c.Err = nil
+		if c.Due() {
 			m := &move{Copy: c, next: c.End, from: max(c.From, c.Passed), passed: c.Passed > c.From}
-			moves, byKey[key{c.Topic, c.At.Partition}], from = append(moves, m), m, min(from, m.from)
+			moves = append(moves, m)
+			byKey[key{c.Topic, c.At.Partition}] = m
+			from = min(from, m.from)
 		}
 	}
 	if len(moves) == 0 {
 		return nil
 	}
+
 	entries, err := r.Entries(ctx, from)
 	if errors.Is(err, journal.ErrEnd) && slices.ContainsFunc(moves, func(m *move) bool { return m.passed }) {
 		for _, m := range moves {
@@ -172,6 +190,7 @@ func Replay(ctx context.Context, r *journal.Reader, to Appender, copies []*Copy)
 	if err != nil {
 		return err
 	}
+
 	for _, e := range entries {
 		for i := 0; e.Lost && i < len(moves); i++ {
 			moves[i].passed = moves[i].passed || e.Next > moves[i].From
@@ -183,6 +202,7 @@ func Replay(ctx context.Context, r *journal.Reader, to Appender, copies []*Copy)
 			}
 		}
 	}
+
 	for _, m := range moves {
 		if !m.closed {
 			m.from = max(m.from, entries[len(entries)-1].Next)
@@ -219,7 +239,9 @@ func ReplayReadable(ctx context.Context, r *journal.Reader, to Appender, copies 
 		err := ReplayAll(ctx, r, to, copies)
 		for _, c := range copies {
 			if errors.Is(c.Err, journal.ErrDamaged) {
-				losses, c.Err, c.Waiting = append(losses, Loss{c, c.Stored}), nil, true
+				losses = append(losses, Loss{c, c.Stored})
+				c.Err = nil
+				c.Waiting = true
 			}
 		}
 		if !errors.Is(err, journal.ErrDamaged) {
@@ -237,16 +259,22 @@ func (m *move) add(c journal.Chunk) {
 		m.closed = true // a gap needs an append of its own
 		return
 	}
-	if _, c = splitAt(c, func(v batch.View) bool { return v.LastOffset() >= m.next }); c.Base != m.next {
-		if m.closed = true; len(m.pieces) == 0 { // otherwise the next page begins here
+
+	_, c = splitAt(c, func(v batch.View) bool { return v.LastOffset() >= m.next })
+	if c.Base != m.next {
+		m.closed = true
+		if len(m.pieces) == 0 { // otherwise the next page begins here
 			m.lose()
 		}
 		return
 	}
+
 	m.passed = false
 	free, held := Split(c, m.Limit, m.Clear)
 	if len(free.Batches) > 0 {
-		m.pieces, m.next, m.gap = append(m.pieces, free.Batches), free.Next, m.gap || c.Gap
+		m.pieces = append(m.pieces, free.Batches)
+		m.next = free.Next
+		m.gap = m.gap || c.Gap
 	}
 	m.wait = len(held.Batches) > 0
 	m.closed = m.wait || m.next >= m.Stored
@@ -254,7 +282,10 @@ func (m *move) add(c journal.Chunk) {
 
 // advance follows the append of the pieces.
 func (m *move) advance() {
-	if m.End, m.Passed, m.Waiting = m.next, m.from, m.wait; !m.passed {
+	m.End = m.next
+	m.Waiting = m.wait
+	m.Passed = m.from
+	if !m.passed {
 		m.From = m.from
 	}
 }
@@ -282,6 +313,7 @@ func deliver(ctx context.Context, to Appender, moves []*move) {
 	if len(appends) == 0 {
 		return
 	}
+
 	for i, got := range to.Append(ctx, appends) {
 		switch m := sent[i]; {
 		case got.Err == nil:
@@ -305,6 +337,7 @@ func Trim(ctx context.Context, to Appender, copies []*Copy) error {
 	if len(starts) == 0 {
 		return nil
 	}
+
 	for i, err := range to.Trim(ctx, starts) {
 		if err != nil {
 			return About(starts[i].Partition, err)
