@@ -32,7 +32,8 @@ func Read(ctx context.Context, c *target.Client, name string) (Status, error) {
 		st, err = read(ctx, c, name, true) // the client now knows the current leaders
 	}
 	if err != nil && st.Name != "" {
-		st.Problems, err = append(st.Problems, "the target could not be checked: "+err.Error()), nil
+		st.Problems = append(st.Problems, "the target could not be checked: "+err.Error())
+		err = nil
 	}
 	return st, err
 }
@@ -42,6 +43,7 @@ func read(ctx context.Context, c *target.Client, name string, withBlockers bool)
 	if a == nil {
 		return Status{}, err
 	}
+
 	st := Of(name, a.State, a.Risks)
 	if a.State.Damage != "" {
 		st.Topics = append(st.Topics, unknownTopics(a)...)
@@ -49,9 +51,11 @@ func read(ctx context.Context, c *target.Client, name string, withBlockers bool)
 	if a.State.Promotion.Step == journal.Done && len(a.State.Promotion.Tails) > 0 {
 		st.Problems = append(st.Problems, standby.Unkept(name, c.Flags))
 	}
+
 	if withBlockers {
 		blockers, unchecked := standby.Blockers(ctx, c, name, a.State)
-		st.Problems, err = append(st.Problems, blockers...), cmp.Or(err, unchecked)
+		st.Problems = append(st.Problems, blockers...)
+		err = cmp.Or(err, unchecked)
 	} else {
 		topics, unlisted := c.Topics(ctx)
 		err = cmp.Or(unlisted, uncopied(name, a.State, topics), err)
@@ -65,7 +69,8 @@ func uncopied(name string, s *journal.State, topics map[string]target.Topic) err
 	for _, t := range s.Topics {
 		has, exists := topics[t.Name]
 		// The journal learns only afterwards that a topic was discarded, and that its new copy was created.
-		gone := !exists || has.Owner.Name == name && has.ID != t.TargetID
+		replaced := has.Owner.Name == name && has.ID != t.TargetID
+		gone := !exists || replaced
 		switch {
 		case gone && (t.Followed() || strings.Contains(t.Failed, owner.AdviseAnew)):
 			pending = append(pending, t.Name)
@@ -73,6 +78,7 @@ func uncopied(name string, s *journal.State, topics map[string]target.Topic) err
 			return retry.Final(fmt.Errorf("topic %s has failed: %s", t.Name, t.Failed))
 		}
 	}
+
 	if len(pending) > 0 {
 		return fmt.Errorf("no cut covers topic %s yet", pending[0])
 	}
@@ -91,6 +97,7 @@ func unknownTopics(a *standby.Audit) (all []Topic) {
 	for _, t := range a.State.Topics {
 		delete(partitions, t.Name)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(partitions)) {
 		all = append(all, Topic{Name: name, Partitions: partitions[name], Failed: "the journal does not know it"})
 	}
@@ -107,6 +114,7 @@ func Wait(ctx context.Context, c *target.Client, name string) (Status, error) {
 		if !retry.Temporary(err) && !errors.Is(err, journal.ErrNoMirror) {
 			return w.status, err
 		}
+
 		if last == nil || ctx.Err() == nil {
 			last = err
 		}
@@ -127,10 +135,12 @@ type waiter struct {
 func (w *waiter) poll(ctx context.Context) error {
 	if w.mark < 0 {
 		topics, err := w.c.Topics(ctx)
-		if err = cmp.Or(err, w.journal.Exists(topics)); err != nil {
+		err = cmp.Or(err, w.journal.Exists(topics))
+		if err != nil {
 			return err
 		}
 	}
+
 	s, end, err := w.journal.Latest(ctx)
 	if err != nil {
 		return err
@@ -138,6 +148,7 @@ func (w *waiter) poll(ctx context.Context) error {
 	if w.mark < 0 {
 		w.mark = end
 	}
+
 	w.status = Of(w.name, s, standby.Risks(s, w.c.Flags))
 	switch {
 	case s.Promotion.Step != journal.NotBegun:
@@ -147,6 +158,7 @@ func (w *waiter) poll(ctx context.Context) error {
 	case s.Cut == nil || s.Applied <= w.mark:
 		return errors.New(cmp.Or(s.Progress.Obstacle, "the mirror has not caught up"))
 	}
+
 	st, err := read(ctx, w.c, w.name, false) // the question is only whether the copy has caught up
 	if err == nil {
 		w.status = st

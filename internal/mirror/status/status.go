@@ -73,6 +73,7 @@ func Of(name string, s *journal.State, risks []string) Status {
 		OutsideTopics: append([]string{}, p.Outside...), BusyGroups: append([]string{}, p.BusyGroups...),
 		Problems: append([]string{}, risks...),
 	}
+
 	for _, t := range s.Topics {
 		topic := Topic{Name: t.Name, Partitions: len(t.Partitions), Failed: t.Failed, Deleted: t.Deleted, Stalled: t.Stalled,
 			Warning: t.Warning}
@@ -82,25 +83,34 @@ func Of(name string, s *journal.State, risks []string) Status {
 		for _, part := range t.Partitions {
 			topic.Lag += part.Lag
 		}
-		st.Topics, st.Lag = append(st.Topics, topic), st.Lag+topic.Lag
+		st.Topics = append(st.Topics, topic)
+		st.Lag += topic.Lag
 	}
+
 	var age time.Duration
 	if s.Cut != nil {
 		age = max(time.Since(s.Cut.Time), s.Time.Sub(s.Cut.Time), 0)
-		st.Phase, st.CutTime, st.CutAgeSeconds = Following, s.Cut.Time, age.Seconds()
+		st.Phase = Following
+		st.CutTime, st.CutAgeSeconds = s.Cut.Time, age.Seconds()
 		st.Unordered = s.Cut.Doubt != ""
 	}
+
 	switch {
 	case s.Promotion.Step == journal.Done:
-		st.Phase, st.Obstacle, st.Problems, st.BytesPerSecond, st.SecondsLeft = Promoted, "", []string{}, 0, 0
+		st.Phase = Promoted
+		st.Obstacle, st.Problems = "", []string{}
+		st.BytesPerSecond, st.SecondsLeft = 0, 0
 	case s.Promotion.Step != journal.NotBegun:
-		st.Phase, st.Obstacle = Promoting, ""
+		st.Phase = Promoting
+		st.Obstacle = ""
 		st.Problems = append(st.Problems, "a takeover has begun; if it was interrupted, repeat its command")
 	case age >= cutAgeMax:
 		st.Problems = append(st.Problems, fmt.Sprintf("the last cut is %s old", age.Round(time.Second)))
 	}
+
 	if s.Promotion.Step == journal.NotBegun && time.Since(s.Time) >= cutAgeMax {
-		st.Obstacle, st.BytesPerSecond, st.SecondsLeft = "the mirror is not running, or cannot write its journal", 0, -1
+		st.Obstacle = "the mirror is not running, or cannot write its journal"
+		st.BytesPerSecond, st.SecondsLeft = 0, -1
 	}
 	return st
 }
