@@ -43,6 +43,7 @@ func (p *promotion) keep(ctx context.Context) {
 			}
 			return err
 		})
+
 		if err == nil {
 			s.Promotion.Tails, s.Promotion.Overridden = nil, ranges
 			err = p.journal.Save(ctx, s)
@@ -53,6 +54,7 @@ func (p *promotion) keep(ctx context.Context) {
 		}
 		p.plan.Overridden = ranges
 	}
+
 	if !slices.ContainsFunc(s.Promotion.Accepted, standby.IsDamage) { // what it could not read may be mended
 		_ = p.journal.Shorten(ctx) // this only frees space
 	}

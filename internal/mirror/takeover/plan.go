@@ -67,21 +67,27 @@ func Preview(ctx context.Context, c *target.Client, name string) (plan Plan, err
 	if _, err := c.Check(ctx); err != nil {
 		return plan, err
 	}
+
 	err = retry.Briefly(ctx, func() error {
 		a, err := standby.Inspect(ctx, c, name, standby.Inspection{Held: true})
 		if err != nil {
 			return err
 		}
-		if plan, err = outline(ctx, c, a, verdicts{}); err != nil {
+
+		plan, err = outline(ctx, c, a, verdicts{})
+		if err != nil {
 			return err
 		}
-		if plan.Problems, err = standby.Blockers(ctx, c, name, a.State); err != nil {
+		plan.Problems, err = standby.Blockers(ctx, c, name, a.State)
+		if err != nil {
 			return err
 		}
+
 		k := keep.Keeper{Client: c, Journal: journal.NewReader(c, name)}
 		if a.State.Promotion.Step >= journal.Sealed {
 			return plan.noteUnkept(ctx, k, a.State.Promotion.Tails)
 		}
+
 		open, err := openTransactions(ctx, c, a.Copies)
 		if err != nil {
 			return err
@@ -100,6 +106,7 @@ func (plan *Plan) noteUnkept(ctx context.Context, k keep.Keeper, tails []journal
 	if err != nil { // the rest of the plan holds without them
 		plan.Notes = append(plan.Notes, err.Error())
 	}
+
 	for _, r := range ranges {
 		if r.KeptIn != "" {
 			plan.Notes = append(plan.Notes, fmt.Sprintf("would keep %s-%d, %s in topic %s",
@@ -114,7 +121,8 @@ func (plan *Plan) noteUnkept(ctx context.Context, k keep.Keeper, tails []journal
 
 // simulate adds what finishing the cut and sealing would do.
 func (plan *Plan) simulate(ctx context.Context, k keep.Keeper, a *standby.Audit, open openSet) (err error) {
-	tails, ends := a.State.Promotion.Tails, map[target.Partition]journal.Partition{}
+	tails := a.State.Promotion.Tails
+	ends := map[target.Partition]journal.Partition{}
 	if a.State.Promotion.Step < journal.Finished {
 		for _, c := range a.Copies {
 			if !c.Stranded.Held {
@@ -124,14 +132,20 @@ func (plan *Plan) simulate(ctx context.Context, k keep.Keeper, a *standby.Audit,
 		if err := finishCut(ctx, k.Journal, open, a); err != nil {
 			return err
 		}
-		plan.Risks, tails = risksOf(a), open.tails(a.Copies)
+		plan.Risks = risksOf(a)
+		tails = open.tails(a.Copies)
 	}
-	plan.Transactions, k.Unapplied = open.describe(a), ends
-	if plan.Overridden, err = k.Measure(ctx, tails); errors.Is(err, journal.ErrShortened) { // a repeat may be as slow
+
+	plan.Transactions = open.describe(a)
+
+	k.Unapplied = ends
+	plan.Overridden, err = k.Measure(ctx, tails)
+	if errors.Is(err, journal.ErrShortened) { // a repeat may be as slow
 		plan.Overridden, err = nil, nil
 		plan.Notes = append(plan.Notes, "the mirror has moved on, so the records beyond this cut could not be measured")
 	} else if errors.Is(err, keep.ErrUnreadable) {
-		plan.Notes, err = append(plan.Notes, err.Error()), nil
+		plan.Notes = append(plan.Notes, err.Error())
+		err = nil
 	}
 	return err
 }
@@ -158,6 +172,7 @@ func outline(ctx context.Context, c *target.Client, a *standby.Audit, v verdicts
 	if s.Cut != nil {
 		plan.CutTime = s.Cut.Time
 	}
+
 	if s.Consistent() && s.Cut.Legacy && !s.Promotion.Switch {
 		plan.Notes = append(plan.Notes, standby.LegacyNote)
 	}
@@ -166,14 +181,17 @@ func outline(ctx context.Context, c *target.Client, a *standby.Audit, v verdicts
 		plan.Notes = append(plan.Notes, "the target has only a part of the transactions that also wrote to these topics, "+
 			"which are not mirrored: "+some(outside))
 	}
+
 	if s.Promotion.Step >= journal.Committed { // some may have been released
 		plan.Topics = nil
 	}
 	for _, t := range s.Topics {
 		if t.HasCopy() && s.Promotion.Step >= journal.Committed {
-			plan.Topics, plan.Partitions = append(plan.Topics, t.Name), plan.Partitions+len(t.Partitions)
+			plan.Topics = append(plan.Topics, t.Name)
+			plan.Partitions += len(t.Partitions)
 		}
 	}
+
 	plan.Queues = s.QueueNames()
 	groups := map[string]bool{}
 	for _, o := range s.Offsets {
@@ -181,11 +199,14 @@ func outline(ctx context.Context, c *target.Client, a *standby.Audit, v verdicts
 			groups[string(o.Group)] = true
 		}
 	}
-	if plan.Groups = len(groups); s.Promotion.Step >= journal.Committed {
+	plan.Groups = len(groups)
+	if s.Promotion.Step >= journal.Committed {
 		return plan, nil
 	}
+
 	busy, err := c.BusyGroups(ctx)
-	if plan.BusyGroups = standby.Mirrored(s, slices.Clone(busy)); err == nil {
+	plan.BusyGroups = standby.Mirrored(s, slices.Clone(busy))
+	if err == nil {
 		err = plan.findPositions(ctx, c, a, busy, v)
 	}
 	return plan, err
@@ -232,22 +253,28 @@ func (o openSet) describe(a *standby.Audit) (list []Transaction) {
 		producer int64
 		commit   bool
 	}
-	found, names := map[key][]string{}, map[int64]string{}
+
+	found := map[key][]string{}
+	names := map[int64]string{}
 	tokens := map[key]string{}
 	if a.State.Cut != nil {
 		for _, t := range a.State.Cut.Transactions {
 			k := key{t.ProducerID, t.Commit}
-			if names[t.ProducerID] = t.ID; t.Token != "" {
-				tokens[k], found[k] = t.Token, nil // its owner must learn of it, even if it has only offsets
+			names[t.ProducerID] = t.ID
+			if t.Token != "" {
+				tokens[k] = t.Token
+				found[k] = nil // its owner must learn of it, even if it has only offsets
 			}
 		}
 	}
+
 	for _, p := range a.Copies {
 		for _, t := range o[p.At] {
 			k := key{t.ProducerID, slices.Contains(p.Commit, t.ProducerID)}
 			found[k] = append(found[k], standby.Name(p.At))
 		}
 	}
+
 	for k, partitions := range found {
 		list = append(list, Transaction{names[k.producer], k.producer, k.commit, tokens[k] != "", tokens[k], partitions})
 	}

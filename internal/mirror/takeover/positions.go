@@ -29,6 +29,7 @@ func undecidedError(all []target.GroupPosition) error {
 	if len(all) == 0 {
 		return nil
 	}
+
 	names := make([]string, len(all))
 	for i, p := range all {
 		names[i] = fmt.Sprintf("offset %d of %q in %s-%d", p.Offset, p.Group, p.Topic, p.Partition)
@@ -62,43 +63,56 @@ func (plan *Plan) findPositions(
 	if err != nil {
 		return err
 	}
+
 	found, denied, err := c.Positions(ctx, a.Owns)
 	if err != nil {
 		return err
 	}
-	if denied = slices.DeleteFunc(denied, func(g string) bool { return !filter.Group(g) }); len(denied) > 0 {
+	denied = slices.DeleteFunc(denied, func(g string) bool { return !filter.Group(g) })
+	if len(denied) > 0 {
 		plan.Notes = append(plan.Notes, "the target's user may not describe these groups, which keep any offsets that "+
 			"they have in the copies: "+quoted(denied))
 	}
-	wanted, mirrored, topics := map[target.GroupPosition]bool{}, map[string]bool{}, map[string]journal.Topic{}
+
+	wanted := map[target.GroupPosition]bool{}
+	mirrored := map[string]bool{}
 	for _, o := range s.Offsets {
 		key := target.GroupPosition{Group: string(o.Group), Topic: o.Topic, Partition: o.Partition}
-		wanted[key], mirrored[key.Group] = o.Offset != journal.Deleted, true
+		wanted[key] = o.Offset != journal.Deleted
+		mirrored[key.Group] = true
 	}
 	for _, q := range s.Queues { // a queue has all partitions of a topic, or none
 		wanted[target.GroupPosition{Group: string(q.Group), Queue: true, Topic: q.Topic}] = true
 	}
+
+	topics := map[string]journal.Topic{}
 	for _, t := range s.Topics {
 		topics[t.Name] = t
 	}
+
 	for _, p := range found {
 		key := p
-		if key.Offset = 0; p.Queue {
+		key.Offset = 0
+		if p.Queue {
 			key.Partition = 0
 		}
+
 		// The source is known to have no such position if a cut covers the topic, or the mirror has read the group.
 		// A loose mirror sees only the groups that its user may describe.
 		t := topics[p.Topic]
-		known := t.HasCopy() && t.Followed() && (s.Consistent() && !t.New || mirrored[p.Group])
+		covered := s.Consistent() && !t.New
+		known := t.HasCopy() && t.Followed() && (covered || mirrored[p.Group])
 		stale := mirrored[p.Group] && !p.Queue
 		active := slices.Contains(busy, p.Group)
+
 		switch into := &plan.RemainingPositions; {
 		case wanted[key]:
 		case !filter.Group(p.Group), s.Damage != "", active && !p.Queue && !mirrored[p.Group]:
 			*into = append(*into, p)
 		case known && (!s.Promotion.Switch || stale || v.proven(ctx, p)), v.choice == Remove && !t.Created,
 			slices.Contains(s.Promotion.Removed, p):
-			if plan.RemovedPositions = append(plan.RemovedPositions, p); active {
+			plan.RemovedPositions = append(plan.RemovedPositions, p)
+			if active {
 				plan.BusyGroups = append(plan.BusyGroups, p.Group)
 			}
 		default:
@@ -108,15 +122,18 @@ func (plan *Plan) findPositions(
 			*into = append(*into, p)
 		}
 	}
+
 	slices.Sort(plan.BusyGroups)
+	plan.BusyGroups = slices.Compact(plan.BusyGroups)
 	slices.SortFunc(plan.RemovedPositions, target.GroupPosition.Compare)
-	plan.BusyGroups, plan.RemovedPositions = slices.Compact(plan.BusyGroups), slices.Compact(plan.RemovedPositions)
+	plan.RemovedPositions = slices.Compact(plan.RemovedPositions)
 	return nil
 }
 
 // commitOffsets gives the groups and queues the positions of the cut, and removes those that the plan names (M11).
 func (p *promotion) commitOffsets(ctx context.Context) error {
-	groups, queues := standby.Groups(p.audit.State.Offsets, p.audit.Copies), map[string][]string{}
+	groups := standby.Groups(p.audit.State.Offsets, p.audit.Copies)
+	queues := map[string][]string{}
 	for _, old := range p.plan.RemovedPositions {
 		switch {
 		case !p.audit.Owns(old.Topic):
@@ -130,11 +147,13 @@ func (p *promotion) commitOffsets(ctx context.Context) error {
 			groups[old.Group][at] = target.Offset{Offset: journal.Deleted}
 		}
 	}
+
 	busy, failed := standby.EachGroup(groups, func(group string, want standby.Offsets) error {
 		return p.journal.Target.CommitOffsets(ctx, group, want)
 	})
 	busyQueues, failedQueues := p.resetQueues(ctx, queues)
-	if p.plan.BusyGroups = append(busy, busyQueues...); len(p.plan.BusyGroups) > 0 {
+	p.plan.BusyGroups = append(busy, busyQueues...)
+	if len(p.plan.BusyGroups) > 0 {
 		return busyError(p.plan.BusyGroups)
 	}
 	return p.passOver(append(failed, failedQueues...))
@@ -149,6 +168,7 @@ func (p *promotion) passOver(failed []standby.GroupError) error {
 			return e
 		}
 	}
+
 	for _, e := range failed {
 		p.audit.Risks = append(p.audit.Risks, e.Risk())
 		p.plan.RemovedPositions = slices.DeleteFunc(slices.Clone(p.plan.RemovedPositions),
@@ -157,7 +177,9 @@ func (p *promotion) passOver(failed []standby.GroupError) error {
 	if err := p.checkRisks(); err != nil {
 		return err
 	}
-	p.plan.Risks, p.plan.UnsetPositions = risksOf(p.audit), positionsOf(s, failed)
+
+	p.plan.Risks = risksOf(p.audit)
+	p.plan.UnsetPositions = positionsOf(s, failed)
 	s.Promotion.Accepted, s.Promotion.Unset = p.plan.Risks, p.plan.UnsetPositions
 	s.Promotion.Removed = p.plan.RemovedPositions
 	return nil
@@ -171,6 +193,7 @@ func positionsOf(s *journal.State, failed []standby.GroupError) (all []target.Gr
 			all = append(all, at)
 		}
 	}
+
 	for _, o := range s.Offsets {
 		add(o.Group, target.GroupPosition{Topic: o.Topic, Partition: o.Partition, Offset: o.Offset})
 	}

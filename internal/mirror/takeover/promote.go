@@ -27,6 +27,7 @@ func Promote(ctx context.Context, c *target.Client, name string, acceptTorn bool
 	if _, err := c.Check(ctx); err != nil {
 		return Plan{}, err
 	}
+
 	p := promotion{c: c, name: name, acceptTorn: acceptTorn}
 	err := p.run(ctx)
 	return p.plan, err
@@ -50,16 +51,22 @@ type promotion struct {
 func (p *promotion) run(ctx context.Context) error {
 	// A refusal at this point leaves the mirror running.
 	err := retry.Briefly(ctx, func() (err error) {
-		if p.audit, err = standby.Inspect(ctx, p.c, p.name, standby.Inspection{Quiet: p.note.Switch}); err != nil {
+		p.audit, err = standby.Inspect(ctx, p.c, p.name, standby.Inspection{Quiet: p.note.Switch})
+		if err != nil {
 			return err
 		}
 		return p.judge(ctx)
 	})
-	if err != nil || p.plan.AlreadyDone && len(p.audit.State.Promotion.Tails) == 0 {
+	if err != nil {
 		return err
 	}
+	if p.plan.AlreadyDone && len(p.audit.State.Promotion.Tails) == 0 {
+		return nil
+	}
+
 	for range fencesMax {
-		if err = retry.Briefly(ctx, func() error { return p.fence(ctx) }); err == nil {
+		err = retry.Briefly(ctx, func() error { return p.fence(ctx) })
+		if err == nil {
 			err = p.steps(ctx)
 		}
 		if !errors.Is(err, target.ErrFenced) {
@@ -72,7 +79,8 @@ func (p *promotion) run(ctx context.Context) error {
 // judge sets the plan, and returns what speaks against it.
 func (p *promotion) judge(ctx context.Context) (err error) {
 	ended := p.plan.Transactions
-	if p.plan, err = outline(ctx, p.c, p.audit, p.verdicts); err != nil {
+	p.plan, err = outline(ctx, p.c, p.audit, p.verdicts)
+	if err != nil {
 		return err
 	}
 	p.plan.Transactions = ended
@@ -111,13 +119,16 @@ func (p *promotion) fence(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	j.Target.Takeover = true
 	if p.audit.NoJournal && s.Generation == 0 {
 		s.Damage = p.audit.State.Damage
 	}
-	if p.journal = j; s.Promotion.Step == journal.NotBegun {
+	p.journal = j
+	if s.Promotion.Step == journal.NotBegun {
 		s.Promotion = p.note
 	}
+
 	if err := standby.Claim(ctx, p.c, j); err != nil {
 		return err
 	}
@@ -125,6 +136,7 @@ func (p *promotion) fence(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	p.audit = audit
 	return p.judge(ctx)
 }
@@ -135,6 +147,7 @@ func (p *promotion) steps(ctx context.Context) error {
 	if p.removing != nil && s.Promotion.Step < journal.Committed {
 		p.removing(p.plan.RemovedPositions)
 	}
+
 	steps := [...]func(context.Context) error{
 		journal.Begun: p.begin, journal.Finished: p.finish, journal.Sealed: p.seal,
 		journal.Committed: p.commitOffsets, journal.Done: p.release,
@@ -148,6 +161,7 @@ func (p *promotion) steps(ctx context.Context) error {
 			return err
 		}
 	}
+
 	p.keep(ctx)
 	return nil
 }
@@ -166,17 +180,23 @@ func (p *promotion) finish(ctx context.Context) error {
 	if err := p.checkRisks(); err != nil { // only now have the held batches been read
 		return err
 	}
+
 	open, err := openTransactions(ctx, p.c, p.audit.Copies)
 	if err != nil {
 		return err
 	}
-	s, copies := p.audit.State, map[target.Partition]*standby.Copy{}
+
+	s := p.audit.State
 	p.plan.Risks = risksOf(p.audit)
-	s.Promotion.Accepted, s.Promotion.Tails = p.plan.Risks, open.tails(p.audit.Copies)
+	s.Promotion.Accepted = p.plan.Risks
+	s.Promotion.Tails = open.tails(p.audit.Copies)
+
+	copies := map[target.Partition]*standby.Copy{}
 	for _, c := range p.audit.Copies {
 		copies[c.At] = c
 		enter(s, c)
 	}
+
 	for _, t := range s.Topics {
 		for i := range t.Partitions {
 			part := &t.Partitions[i]
@@ -193,7 +213,8 @@ func (p *promotion) finish(ctx context.Context) error {
 func enter(s *journal.State, c *standby.Copy) {
 	i := slices.IndexFunc(s.Topics, func(t journal.Topic) bool { return t.Name == c.At.Topic })
 	if i < 0 {
-		i, s.Topics = len(s.Topics), append(s.Topics, journal.Topic{Name: c.At.Topic, TargetID: c.Topic})
+		i = len(s.Topics)
+		s.Topics = append(s.Topics, journal.Topic{Name: c.At.Topic, TargetID: c.Topic})
 	}
 	if t := &s.Topics[i]; int(c.At.Partition) == len(t.Partitions) {
 		t.Partitions = append(t.Partitions, journal.Partition{})
@@ -208,13 +229,16 @@ func finishCut(ctx context.Context, r *journal.Reader, to standby.Appender, a *s
 			c.Limit = standby.NoLimit
 		}
 	}
+
 	endEarly := func(c *standby.Copy, why string) {
-		if c.Waiting = true; c.End < c.Limit {
+		c.Waiting = true
+		if c.End < c.Limit {
 			c.Commit = nil // what is open there may be another transaction
 			a.Risks = append(a.Risks, fmt.Sprintf("%s, so %s lacks %s", why, standby.Name(c.At),
 				standby.Range(c.End, c.Stored)))
 		}
 	}
+
 	for {
 		losses, err := standby.ReplayReadable(ctx, r, to, a.Copies)
 		for _, l := range losses {
@@ -226,6 +250,7 @@ func finishCut(ctx context.Context, r *journal.Reader, to standby.Appender, a *s
 		if !errors.Is(err, target.ErrRejected) {
 			return err
 		}
+
 		for _, c := range a.Copies {
 			if errors.Is(c.Err, target.ErrRejected) {
 				endEarly(c, c.Err.Error())
@@ -244,9 +269,11 @@ func (p *promotion) seal(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if p.plan.Transactions == nil {
 		p.plan.Transactions = open.describe(p.audit)
 	}
+
 	remembers, errs := p.c.HaveProducers(ctx, standby.Partitions(copies))
 	var appends []target.Append
 	now := time.Now().UnixMilli()
@@ -254,16 +281,21 @@ func (p *promotion) seal(ctx context.Context) error {
 		if err := cmp.Or(ends[i].Err, errs[i]); err != nil {
 			return standby.About(c.At, err)
 		}
-		a, offset := target.Append{Partition: c.At, End: ends[i].End, IDFloor: c.IDFloor}, ends[i].End
+
+		offset := ends[i].End
+		a := target.Append{Partition: c.At, End: offset, IDFloor: c.IDFloor}
+
 		// Some clients hand a seal to the application as a record. The partition is asked as well as the journal,
 		// which is behind it after damage or a restore.
-		if ends[i].End == 0 || c.NoProducers && !remembers[i] {
+		noProducers := c.NoProducers && !remembers[i]
+		if ends[i].End == 0 || noProducers {
 			if c.IDFloor > 0 && offset > 0 { // or a new record with an id that has expired would pass for a retry
 				a.Fallback = target.AppendSeal(nil, offset, now)
 				appends = append(appends, a)
 			}
 			continue
 		}
+
 		for _, t := range open[c.At] {
 			a.Batches = target.AppendEnd(a.Batches, offset, t, slices.Contains(c.Commit, t.ProducerID), now)
 			offset++
@@ -271,6 +303,7 @@ func (p *promotion) seal(ctx context.Context) error {
 		a.Batches = target.AppendSeal(a.Batches, offset, now)
 		appends = append(appends, a)
 	}
+
 	for i, got := range p.journal.Target.Append(ctx, appends) {
 		if errors.Is(got.Err, target.ErrMoved) {
 			got.Err = errors.New("an earlier attempt to seal it arrived late")

@@ -20,10 +20,12 @@ import (
 // resetQueues gives each mirrored queue the progress of the cut. None lies beyond the end of its copy (M11). A queue
 // whose position is not known begins at the earliest record. stale has, by queue, the topics to forget first.
 func (p *promotion) resetQueues(ctx context.Context, stale map[string][]string) ([]string, []standby.GroupError) {
-	ends, queues := map[target.Partition]int64{}, map[string][]share.Progress{}
+	ends := map[target.Partition]int64{}
 	for _, c := range p.audit.Copies {
 		ends[c.At] = c.End
 	}
+
+	queues := map[string][]share.Progress{}
 	byTake := map[string]bool{}
 	for _, q := range p.audit.State.Queues {
 		byTake[string(q.Group)] = byTake[string(q.Group)] || q.ByTake
@@ -32,6 +34,7 @@ func (p *promotion) resetQueues(ctx context.Context, stale map[string][]string) 
 			queues[string(q.Group)] = append(queues[string(q.Group)], q.Progress().Below(end))
 		}
 	}
+
 	mirrored := map[string]bool{}
 	for name := range stale {
 		mirrored[name] = false
@@ -39,6 +42,7 @@ func (p *promotion) resetQueues(ctx context.Context, stale map[string][]string) 
 	for _, name := range p.audit.State.QueueNames() {
 		mirrored[name] = true
 	}
+
 	return standby.EachGroup(mirrored, func(name string, isMirrored bool) (err error) {
 		if len(stale[name]) > 0 {
 			err = p.journal.Target.ForgetQueue(ctx, name, stale[name])
@@ -62,17 +66,20 @@ func (v *view) movedQueues(
 	names = slices.DeleteFunc(append(names, s.QueueNames()...), func(name string) bool { return !v.filter.Group(name) })
 	slices.Sort(names)
 	queues, err := src.Queues(ctx, slices.Compact(names), v.filter.Topic)
+
 	copied := map[cut.OffsetKey]*share.Progress{}
 	for _, q := range s.Queues {
 		id := cut.Partition{Topic: q.Topic, Index: q.Partition}
 		copied[cut.OffsetKey{Group: string(q.Group), Partition: id}] = new(q.Progress())
 	}
+
 	for name, q := range queues {
 		for id, now := range q.Partitions {
 			if how := differs(id, now, copied[cut.OffsetKey{Group: name, Partition: id}], v.bounds[id]); how != "" {
 				moved = append(moved, fmt.Sprintf("queue %q %s", name, how))
 			}
 		}
+
 		if len(q.Partitions) == 0 {
 			continue
 		}
@@ -85,6 +92,7 @@ func (v *view) movedQueues(
 			moved = append(moved, fmt.Sprintf("settings of queue %q are not copied yet", name))
 		}
 	}
+
 	rewritten, unread := v.rewrittenQueues(ctx, src, copied, ends)
 	moved = append(moved, rewritten...)
 	slices.Sort(moved)
@@ -100,10 +108,12 @@ func (v *view) rewrittenQueues(
 	if len(v.offsetEnds) == 0 || slices.Equal(ends, v.offsetEnds) {
 		return nil, nil
 	}
+
 	var written cut.QueueWrites
 	if err := src.ReadOffsetsTopic(ctx, v.metadata, ofOffsetsTopic(ends), written.Read); err != nil {
 		return nil, err
 	}
+
 	for key, now := range written.Progress() {
 		id := cut.Partition{Topic: key.Topic, Index: key.Partition}
 		was := copied[cut.OffsetKey{Group: key.Group, Partition: id}]

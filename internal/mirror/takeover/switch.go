@@ -55,17 +55,21 @@ func PreviewSwitch(
 		if err != nil {
 			return err
 		}
+
 		now, err := observe(ctx, src, a.State)
 		if err != nil {
 			return err
 		}
-		if _, err = now.askCoordinators(ctx, src, a.State.Scope.Loose); err != nil {
+		_, err = now.askCoordinators(ctx, src, a.State.Scope.Loose)
+		if err != nil {
 			return err
 		}
+
 		if cut := a.State.Cut; cut != nil { // a source at rest leaves no doubt
 			a.Risks = slices.DeleteFunc(a.Risks, func(risk string) bool { return risk == cut.Doubt })
 		}
-		if plan, err = outline(ctx, c, a, v); err == nil {
+		plan, err = outline(ctx, c, a, v)
+		if err == nil {
 			plan.Problems, err = standby.Blockers(ctx, c, name, a.State)
 		}
 		plan.Notes = append(plan.Notes, now.notes(ctx, src)...)
@@ -79,12 +83,14 @@ func PreviewSwitch(
 func Switch(ctx context.Context, src *source.Client, c *target.Client, name string, o SwitchOptions) (Plan, error) {
 	topics, err := c.Topics(ctx)
 	w := &watch{SwitchOptions: o, src: src, c: c, journal: journal.NewReader(c, name), names: map[int64]string{}}
-	if err = cmp.Or(err, w.journal.Exists(topics)); err != nil {
+	err = cmp.Or(err, w.journal.Exists(topics))
+	if err != nil {
 		return Plan{}, err
 	}
 	if err := w.await(ctx); err != nil {
 		return Plan{}, err
 	}
+
 	p := promotion{c: c, name: name, note: journal.Promotion{Switch: true}, removing: o.Removing}
 	p.verdicts = verdicts{deletionsOf(src), o.Positions}
 	if w.base != nil {
@@ -93,6 +99,7 @@ func Switch(ctx context.Context, src *source.Client, c *target.Client, name stri
 	if err := p.run(ctx); err != nil {
 		return p.plan, err
 	}
+
 	s := p.audit.State
 	err = retry.Briefly(ctx, func() error {
 		now, err := observe(ctx, src, s)
@@ -104,7 +111,9 @@ func Switch(ctx context.Context, src *source.Client, c *target.Client, name stri
 		if moved := slices.Concat(now.uncopied(s), groups, queues); len(moved) > 0 {
 			return retry.Final(errors.New(some(moved)))
 		}
-		if err = cmp.Or(err, unread); err == nil {
+
+		err = cmp.Or(err, unread)
+		if err == nil {
 			p.plan.Notes = append(p.plan.Notes, now.notes(ctx, src)...)
 		}
 		return err
@@ -155,6 +164,7 @@ type watch struct {
 func (w *watch) await(parent context.Context) error {
 	ctx, cancel := context.WithTimeout(parent, cmp.Or(w.Timeout, defaultTimeout))
 	defer cancel()
+
 	var reason string
 	for {
 		err := w.poll(ctx)
@@ -162,8 +172,10 @@ func (w *watch) await(parent context.Context) error {
 			errors.Is(err, source.ErrOmitted) || !retry.Temporary(err) {
 			return err
 		}
+
 		if err.Error() != reason && (reason == "" || ctx.Err() == nil) {
-			if reason = err.Error(); w.Waiting != nil {
+			reason = err.Error()
+			if w.Waiting != nil {
 				w.Waiting(reason)
 			}
 		}
@@ -186,9 +198,11 @@ func (w *watch) poll(ctx context.Context) error {
 	default:
 		return nil
 	}
+
 	if risks := standby.TopicRisks(s, w.c.Flags); len(risks) > 0 {
 		return errors.New(some(risks))
 	}
+
 	rested := w.copied != nil && time.Since(w.since) >= w.Quiet
 	now, err := observe(ctx, w.src, s)
 	if err != nil {
@@ -198,16 +212,21 @@ func (w *watch) poll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if w.base == nil || len(moved) > 0 {
 		_, mark, err := w.journal.Latest(ctx)
 		if err != nil {
 			return err
 		}
-		w.base, w.mark, w.copied, w.movers, rested = now, mark, nil, moved, false
+		w.base, w.mark = now, mark
+		w.copied = nil
+		w.movers = moved
 		w.since = time.Now()
+		rested = false
 	} else if w.copied == nil && s.Cut != nil && s.Applied > w.mark {
 		w.copied, w.since = s, time.Now()
 	}
+
 	switch {
 	case rested:
 		return cmp.Or(w.src.CheckNamed(ctx, s.Scope.Topics), w.checkPolicy(ctx, now, s))
@@ -228,10 +247,12 @@ func (w *watch) moved(ctx context.Context, now *view, latest *journal.State) ([]
 			w.names[t.ProducerID] = writerName(t)
 		}
 	}
+
 	moved := w.writers(ctx, now)
 	if len(moved) > 0 || w.copied == nil {
 		return moved, nil
 	}
+
 	for _, t := range w.copied.Cut.Transactions {
 		moved = append(moved, writerName(t)+" has an open transaction")
 	}
@@ -246,17 +267,20 @@ func (w *watch) checkPolicy(ctx context.Context, now *view, s *journal.State) er
 	for _, t := range s.Topics {
 		names = append(names, t.Name)
 	}
+
 	want, unread := policy.ReadSettings(ctx, w.src, names)
 	for _, name := range names {
 		if unread[name] != nil {
 			return unread[name]
 		}
 	}
+
 	differ, err := policy.SettingsDiffer(ctx, w.c.Kafka(), want)
 	if err == nil && len(differ) == 0 && !s.Scope.NoACLs {
 		var acls []policy.ACL
 		scope := policy.Scope{Topic: now.filter.Topic, Group: now.filter.Group}
-		if acls, err = policy.ReadACLs(ctx, w.src, scope); err == nil {
+		acls, err = policy.ReadACLs(ctx, w.src, scope)
+		if err == nil {
 			differ, err = policy.ACLsDiffer(ctx, w.c.Kafka(), acls, s.ACLs)
 		}
 	}

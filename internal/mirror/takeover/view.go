@@ -31,13 +31,17 @@ func observe(ctx context.Context, src *source.Client, s *journal.State) (v *view
 	if s.SourceCluster == "" {
 		return nil, errors.New("the mirror has not begun")
 	}
+
 	v = new(view)
-	if v.filter, err = s.Filter(); err != nil {
+	v.filter, err = s.Filter()
+	if err != nil {
 		return nil, retry.Final(err)
 	}
-	if v.metadata, err = src.Metadata(ctx); err != nil {
+	v.metadata, err = src.Metadata(ctx)
+	if err != nil {
 		return nil, err
 	}
+
 	if id := v.metadata.ClusterID; id != s.SourceCluster {
 		return nil, retry.Final(fmt.Errorf("the mirror follows cluster %s, but --from is cluster %s", s.SourceCluster, id))
 	}
@@ -49,6 +53,7 @@ func observe(ctx context.Context, src *source.Client, s *journal.State) (v *view
 			return nil, err
 		}
 	}
+
 	var offsets []cut.Partition
 	for _, name := range slices.Sorted(maps.Keys(v.metadata.Topics)) {
 		for i := range v.metadata.Topics[name].Partitions {
@@ -59,6 +64,7 @@ func observe(ctx context.Context, src *source.Client, s *journal.State) (v *view
 			}
 		}
 	}
+
 	all := slices.Concat(v.partitions, offsets)
 	v.bounds = src.Bounds(ctx, v.metadata, all)
 	for _, id := range all {
@@ -66,6 +72,7 @@ func observe(ctx context.Context, src *source.Client, s *journal.State) (v *view
 			return nil, err
 		}
 	}
+
 	for _, id := range offsets {
 		v.offsetEnds = append(v.offsetEnds, v.bounds[id].End)
 	}
@@ -83,6 +90,7 @@ func (v *view) uncopied(s *journal.State) (found []string) {
 			limits[cut.Partition{Topic: t.Name, Index: int32(i)}] = p.Limit
 		}
 	}
+
 	for _, id := range v.partitions {
 		switch limit, ok := limits[id]; {
 		case !ok:
@@ -105,10 +113,12 @@ func (v *view) movedGroups(ctx context.Context, src *source.Client, s *journal.S
 		key := cut.OffsetKey{Group: string(o.Group), Partition: cut.Partition{Topic: o.Topic, Index: o.Partition}}
 		copied[key] = cut.Offset{Offset: o.Offset, Metadata: string(o.Metadata)}
 	}
+
 	told, err := v.askCoordinators(ctx, src, s.Scope.Loose)
 	if err != nil {
 		return nil, err
 	}
+
 	logged := map[cut.OffsetKey]cut.Offset{}
 	if s.Scope.Loose {
 		for key := range copied {
@@ -118,6 +128,7 @@ func (v *view) movedGroups(ctx context.Context, src *source.Client, s *journal.S
 	} else if !slices.Equal(ends, v.offsetEnds) {
 		logged, err = src.Commits(ctx, v.metadata, ofOffsetsTopic(ends))
 	}
+
 	moved := map[string]string{}
 	for _, key := range v.differing(told, copied) {
 		moved[key.Group] = fmt.Sprintf("group %q has the offset %d in %s at its coordinator, which the cut lacks; if "+
@@ -148,6 +159,7 @@ func (v *view) askCoordinators(
 	} else {
 		told, v.denied, err = src.VisibleOffsets(ctx, v.filter.Topic)
 	}
+
 	excluded := map[string]bool{}
 	for key := range told {
 		if !v.filter.Group(key.Group) {
@@ -171,6 +183,7 @@ func (v *view) differing(now, copied map[cut.OffsetKey]cut.Offset) (keys []cut.O
 			keys = append(keys, key)
 		}
 	}
+
 	slices.SortFunc(keys, func(a, b cut.OffsetKey) int { return b.Compare(a.Partition) })
 	return keys
 }

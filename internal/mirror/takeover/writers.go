@@ -29,12 +29,14 @@ func (w *watch) writers(ctx context.Context, now *view) (found []string) {
 		default:
 			continue
 		}
+
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != id.Topic {
 			req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: id.Topic})
 		}
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, id.Index)
 	}
+
 	if len(found) == 0 {
 		return nil
 	}
@@ -47,6 +49,7 @@ func (w *watch) producers(ctx context.Context, req *kmsg.DescribeProducersReques
 	if err != nil {
 		return nil
 	}
+
 	topics := map[int64]string{}
 	for _, t := range described.Topics {
 		for _, part := range t.Partitions {
@@ -64,6 +67,7 @@ func (w *watch) producers(ctx context.Context, req *kmsg.DescribeProducersReques
 	if len(topics) == 0 {
 		return nil
 	}
+
 	list := kmsg.NewPtrListTransactionsRequest()
 	list.ProducerIDFilters = slices.Collect(maps.Keys(topics))
 	if listed, err := list.RequestWith(ctx, w.src); err == nil {
@@ -71,6 +75,7 @@ func (w *watch) producers(ctx context.Context, req *kmsg.DescribeProducersReques
 			w.names[t.ProducerID] = cmp.Or(w.names[t.ProducerID], writerName(journal.Transaction{ID: t.TransactionalID}))
 		}
 	}
+
 	for id, topic := range topics {
 		found = append(found, cmp.Or(w.names[id], fmt.Sprintf("producer %d", id))+" writes to "+topic)
 	}
