@@ -35,13 +35,16 @@ type Result struct {
 func (w *Writer) Append(ctx context.Context, in []Append) []Result {
 	ps, out := make([]Partition, len(in)), make([]Result, len(in))
 	for i := range in {
-		ps[i], out[i].End = in[i].Partition, in[i].End
+		ps[i] = in[i].Partition
+		out[i].End = in[i].End
 	}
+
 	errs := w.c.toLeaders(ctx, ps, func(s *share) error {
 		in, err := withFallbacks(ctx, s, in)
 		if err != nil {
 			return err
 		}
+
 		for items := s.items; len(items) > 0; {
 			n, size := 1, len(in[items[0]].Batches)
 			for ; n < len(items) && size+len(in[items[n]].Batches) <= appendBytesMax; n++ {
@@ -54,6 +57,7 @@ func (w *Writer) Append(ctx context.Context, in []Append) []Result {
 		}
 		return nil
 	})
+
 	for i, err := range errs {
 		out[i].Err = err
 	}
@@ -68,6 +72,7 @@ func withFallbacks(ctx context.Context, s *share, in []Append) ([]Append, error)
 	if _, newer, err := askObstruction(ctx, s.leader, ""); newer || err != nil {
 		return in, err
 	}
+
 	in = slices.Clone(in)
 	for _, i := range s.items {
 		if in[i].Fallback != nil {
@@ -89,10 +94,12 @@ func (w *Writer) produce(ctx context.Context, s *share, items []int, in []Append
 		req.Topics = append(req.Topics, kmsg.ProduceRequestTopic{Topic: a.Topic, TopicID: s.ids[a.Topic],
 			Partitions: []kmsg.ProduceRequestTopicPartition{p}})
 	}
+
 	resp, err := req.RequestWith(ctx, s.leader)
 	if err != nil {
 		return err
 	}
+
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			s.settle(s.name(t.Topic, t.TopicID), p.Partition, func(i int) (err error) {
@@ -117,6 +124,7 @@ func (a *Append) outcome(p *kmsg.ProduceResponseTopicPartition) (end int64, err 
 	case p.ErrorCode != 0:
 		return a.End, needs("ClusterAction", errorOf(p.ErrorCode, p.ErrorMessage))
 	}
+
 	for v, rest, cut := batch.Next(a.Batches); cut == nil; v, rest, cut = batch.Next(rest) {
 		end = v.LastOffset() + 1
 	}
@@ -129,6 +137,7 @@ func (w *Writer) Ends(ctx context.Context, ps []Partition) []Result {
 	for i, p := range ps {
 		in[i].Partition = p
 	}
+
 	out := w.Append(ctx, in)
 	for i := range out {
 		if errors.Is(out[i].Err, ErrMoved) {
@@ -148,10 +157,12 @@ func (w *Writer) Trim(ctx context.Context, to []Position) []error {
 			req.Topics = append(req.Topics, kmsg.DeleteRecordsRequestTopic{Topic: ps[i].Topic,
 				Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: ps[i].Partition, Offset: offset}}})
 		}
+
 		resp, err := w.send(ctx, s.leader, req)
 		if err != nil {
 			return err
 		}
+
 		for _, t := range resp.(*kmsg.DeleteRecordsResponse).Topics {
 			for _, p := range t.Partitions {
 				s.settle(t.Topic, p.Partition, func(int) error { return needs("Delete on the topic", errorOf(p.ErrorCode, nil)) })

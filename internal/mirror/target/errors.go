@@ -67,6 +67,7 @@ func errorOf(number int16, message *string) error {
 		}
 		return &codeError{code, code.Message + ": " + *message}
 	}
+
 	if message == nil || *message == "" {
 		return kind
 	}

@@ -56,9 +56,11 @@ func (c *Client) BusyGroups(ctx context.Context) (busy []string, err error) {
 // GroupOffsets returns the committed offsets of a group.
 func (c *Client) GroupOffsets(ctx context.Context, group string) (map[Partition]Offset, error) {
 	fetched, err := kadm.NewClient(c.kafka).FetchOffsets(ctx, group)
-	if err = cmp.Or(err, fetched.Error()); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+	err = cmp.Or(err, fetched.Error())
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, needs("Describe on the group", err)
 	}
+
 	offsets := map[Partition]Offset{}
 	fetched.Each(func(o kadm.OffsetResponse) {
 		if o.At >= 0 {
@@ -72,9 +74,10 @@ func (c *Client) GroupOffsets(ctx context.Context, group string) (map[Partition]
 // the source's epochs mean nothing on the target (M5). After an error some of them may be set.
 func (w *Writer) CommitOffsets(ctx context.Context, group string, offsets map[Partition]Offset) error {
 	var set, permanent, deleted []Partition
-	size := 1
+	size := 1 // of the largest record, roughly
 	for p, o := range offsets {
-		switch size = max(size, 64+len(group)+len(p.Topic)+len(o.Metadata)); {
+		size = max(size, 64+len(group)+len(p.Topic)+len(o.Metadata))
+		switch {
 		case o.Offset == -1:
 			deleted = append(deleted, p)
 		case o.Permanent:
@@ -83,14 +86,17 @@ func (w *Writer) CommitOffsets(ctx context.Context, group string, offsets map[Pa
 			set = append(set, p)
 		}
 	}
+
 	r, err := w.c.routesTo(ctx, slices.Concat(set, permanent, deleted))
 	if err != nil {
 		return err
 	}
+
 	for _, ps := range [][]Partition{set, permanent, deleted} {
 		for some := range slices.Chunk(ps, max(commitBytesMax/size, 1)) {
 			req := kmsg.NewPtrOffsetCommitRequest()
-			if req.Group = group; offsets[some[0]].Permanent {
+			req.Group = group
+			if offsets[some[0]].Permanent {
 				fronttag.Mark(&req.UnknownTags)
 			}
 			for _, p := range some {
@@ -98,6 +104,7 @@ func (w *Writer) CommitOffsets(ctx context.Context, group string, offsets map[Pa
 					Partitions: []kmsg.OffsetCommitRequestTopicPartition{
 						{Partition: p.Partition, Offset: offsets[p].Offset, LeaderEpoch: -1, Metadata: new(offsets[p].Metadata)}}})
 			}
+
 			if err := w.commit(ctx, req); err != nil {
 				if Retriable(err) {
 					w.c.routes.CompareAndSwap(r, nil)
@@ -115,10 +122,12 @@ func (w *Writer) commit(ctx context.Context, req *kmsg.OffsetCommitRequest) erro
 	if err != nil {
 		return needs(right, err)
 	}
+
 	left := len(req.Topics)
 	for _, t := range resp.(*kmsg.OffsetCommitResponse).Topics {
 		for _, p := range t.Partitions {
-			if left--; p.ErrorCode != 0 {
+			left--
+			if p.ErrorCode != 0 {
 				return needs(right, errorOf(p.ErrorCode, nil))
 			}
 		}

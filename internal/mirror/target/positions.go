@@ -31,7 +31,7 @@ func (c *Client) Positions(
 	if err != nil {
 		return nil, nil, err
 	}
-	var groups []string
+
 	note := func(group string, err error) error {
 		if _, is := errors.AsType[*kadm.AuthError](err); is || errors.Is(err, kerr.GroupAuthorizationFailed) {
 			denied = append(denied, group)
@@ -40,17 +40,21 @@ func (c *Client) Positions(
 		}
 		return nil
 	}
+
+	var groups []string
 	for _, g := range listed.Sorted() {
 		if g.ProtocolType != "share" {
 			groups = append(groups, g.Group)
 			continue
 		}
 		found, err := c.queuePositions(ctx, g.Group)
-		if err = note(g.Group, err); err != nil {
+		err = note(g.Group, err)
+		if err != nil {
 			return nil, nil, err
 		}
 		all = append(all, found...)
 	}
+
 	for some := range slices.Chunk(groups, topicsPerRequest) {
 		for group, got := range adm.FetchManyOffsets(ctx, some...) {
 			if err := note(group, cmp.Or(got.Err, got.Fetched.Error())); err != nil {
@@ -61,6 +65,7 @@ func (c *Client) Positions(
 			})
 		}
 	}
+
 	all = slices.DeleteFunc(all, func(p GroupPosition) bool { return p.Offset < 0 || !chosen(p.Topic) })
 	slices.SortFunc(all, GroupPosition.Compare)
 	slices.Sort(denied)
@@ -82,6 +87,7 @@ func (c *Client) queuePositions(ctx context.Context, queue string) (all []GroupP
 	if len(resp.Groups) != 1 {
 		return nil, errIncomplete
 	}
+
 	for _, t := range resp.Groups[0].Topics {
 		for _, p := range t.Partitions {
 			err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))

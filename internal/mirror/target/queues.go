@@ -19,6 +19,7 @@ func (w *Writer) ResetQueue(ctx context.Context, q queue.Queue) error {
 		if q.ByTake { // no setting can stand in for it: park.enable would also park what a queue without a limit keeps
 			fronttag.Mark(&req.UnknownTags)
 		}
+
 		resp, err := w.send(ctx, w.c.kafka, req)
 		if err == nil {
 			err = reset.Err(resp)
@@ -41,6 +42,7 @@ func (w *Writer) ForgetQueue(ctx context.Context, group string, topics []string)
 	for _, topic := range topics {
 		req.Topics = append(req.Topics, kmsg.DeleteShareGroupOffsetsRequestTopic{Topic: topic})
 	}
+
 	raw, err := w.send(ctx, w.c.kafka, req)
 	if err == nil {
 		resp := raw.(*kmsg.DeleteShareGroupOffsetsResponse)
@@ -51,6 +53,7 @@ func (w *Writer) ForgetQueue(ctx context.Context, group string, topics []string)
 			}
 		}
 	}
+
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		return nil
 	}

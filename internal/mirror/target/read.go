@@ -29,6 +29,7 @@ type Bounds struct {
 func (c *Client) Bounds(ctx context.Context, ps []Partition) []Bounds {
 	starts, failed := c.listOffsets(ctx, ps, earliest)
 	ends, errs := c.listOffsets(ctx, ps, latest)
+
 	out := make([]Bounds, len(ps))
 	for i := range out {
 		out[i] = Bounds{starts[i], ends[i], cmp.Or(failed[i], errs[i])}
@@ -45,10 +46,12 @@ func (c *Client) listOffsets(ctx context.Context, ps []Partition, timestamp int6
 				Partitions: []kmsg.ListOffsetsRequestTopicPartition{
 					{Partition: ps[i].Partition, CurrentLeaderEpoch: -1, Timestamp: timestamp}}})
 		}
+
 		resp, err := req.RequestWith(ctx, s.leader)
 		if err != nil {
 			return err
 		}
+
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
 				s.settle(t.Topic, p.Partition, func(i int) error {
@@ -92,17 +95,21 @@ func (c *Client) fetch(ctx context.Context, at []Position, maxBytes int32) ([]Pa
 	ps, pages := partitionsOf(at), make([]Page, len(at))
 	return pages, c.toLeaders(ctx, ps, func(s *share) error {
 		req := kmsg.NewPtrFetchRequest()
-		req.ReplicaID, req.SessionEpoch, req.MaxBytes = -1, -1, max(maxBytes, pagesBytesMax)
+		req.ReplicaID, req.SessionEpoch = -1, -1
+		req.MaxBytes = max(maxBytes, pagesBytesMax)
 		for _, i := range s.items {
 			p := kmsg.NewFetchRequestTopicPartition()
-			p.Partition, p.FetchOffset, p.PartitionMaxBytes = ps[i].Partition, at[i].Offset, max(maxBytes, 1)
+			p.Partition, p.FetchOffset = ps[i].Partition, at[i].Offset
+			p.PartitionMaxBytes = max(maxBytes, 1)
 			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: ps[i].Topic, TopicID: s.ids[ps[i].Topic],
 				Partitions: []kmsg.FetchRequestTopicPartition{p}})
 		}
+
 		resp, err := req.RequestWith(ctx, s.leader)
 		if err != nil {
 			return err
 		}
+
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
 				s.settle(s.name(t.Topic, t.TopicID), p.Partition, func(i int) error {
@@ -148,7 +155,8 @@ type producer = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
 
 func (c *Client) describeProducers(ctx context.Context, ps []Partition, found func(i int, all []producer)) []error {
 	return c.toLeaders(ctx, ps, func(s *share) error {
-		req, place := kmsg.NewPtrDescribeProducersRequest(), map[string]int{}
+		req := kmsg.NewPtrDescribeProducersRequest()
+		place := map[string]int{}
 		for _, i := range s.items {
 			if _, ok := place[ps[i].Topic]; !ok {
 				place[ps[i].Topic] = len(req.Topics)
@@ -157,10 +165,12 @@ func (c *Client) describeProducers(ctx context.Context, ps []Partition, found fu
 			t := &req.Topics[place[ps[i].Topic]]
 			t.Partitions = append(t.Partitions, ps[i].Partition)
 		}
+
 		resp, err := req.RequestWith(ctx, s.leader)
 		if err != nil {
 			return err
 		}
+
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
 				s.settle(t.Topic, p.Partition, func(i int) error {

@@ -43,11 +43,14 @@ func (c *Client) routesTo(ctx context.Context, ps []Partition) (*routes, error) 
 	if covers(known) {
 		return known, nil
 	}
+
 	c.refresh.Lock()
 	defer c.refresh.Unlock()
-	if known = c.routes.Load(); covers(known) {
+	known = c.routes.Load() // another call may have read them meanwhile
+	if covers(known) {
 		return known, nil
 	}
+
 	resp, err := new(kmsg.MetadataRequest).RequestWith(ctx, c.kafka)
 	if err != nil {
 		return nil, err
@@ -91,7 +94,10 @@ func (c *Client) toLeaders(ctx context.Context, ps []Partition, send func(*share
 	if err != nil {
 		return slices.Repeat([]error{err}, len(ps))
 	}
-	errs, byLeader, seen := make([]error, len(ps)), map[int32][]int{}, make(map[Partition]bool, len(ps))
+
+	errs := make([]error, len(ps))
+	byLeader := map[int32][]int{}
+	seen := make(map[Partition]bool, len(ps))
 	for i, p := range ps {
 		switch leader, ok := r.leaders[p]; {
 		case seen[p]:
@@ -103,9 +109,12 @@ func (c *Client) toLeaders(ctx context.Context, ps []Partition, send func(*share
 				"or stop a single node and repair its directory with check --repair; to see why, run: " +
 				"sekali cluster status" + c.Flags}
 		default:
-			errs[i], byLeader[leader], seen[p] = errIncomplete, append(byLeader[leader], i), true
+			errs[i] = errIncomplete // until a response names the partition
+			byLeader[leader] = append(byLeader[leader], i)
+			seen[p] = true
 		}
 	}
+
 	var all sync.WaitGroup
 	for leader, items := range byLeader {
 		for items := range slices.Chunk(items, partitionsPerRequest) {
@@ -123,6 +132,7 @@ func (c *Client) toLeaders(ctx context.Context, ps []Partition, send func(*share
 		}
 	}
 	all.Wait()
+
 	if slices.ContainsFunc(errs, func(err error) bool { return Retriable(err) || errors.Is(err, context.Canceled) }) {
 		c.routes.CompareAndSwap(r, nil)
 	}

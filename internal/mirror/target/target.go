@@ -107,6 +107,7 @@ func (c *Client) Topics(ctx context.Context) (map[string]Topic, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	topics := make(map[string]Topic, len(resp.Topics))
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
@@ -117,6 +118,7 @@ func (c *Client) Topics(ctx context.Context) (map[string]Topic, error) {
 		by, _ := owner.Parse(text)
 		topics[*t.Topic] = Topic{t.TopicID, int32(len(t.Partitions)), by}
 	}
+
 	c.routes.Store(routesOf(resp))
 	return topics, nil
 }
@@ -128,6 +130,7 @@ func (c *Client) metadata(ctx context.Context, topics []kmsg.MetadataRequestTopi
 	if err != nil {
 		return nil, err
 	}
+
 	a, ok := fronttag.AdmissionOf(&resp.UnknownTags)
 	if !ok {
 		return nil, fmt.Errorf("%w: all its nodes must run a release of sekali after 0.2.0", ErrUnsupported)
@@ -145,6 +148,7 @@ func askObstruction(ctx context.Context, of kmsg.Requestor, mirror string) (o fr
 	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
 	fronttag.AttachOwner(&req.UnknownTags, "")
 	fronttag.AttachTakeover(&req.UnknownTags, mirror)
+
 	resp, err := req.RequestWith(ctx, of)
 	if err == nil {
 		o, ok = fronttag.ObstructionOf(&resp.UnknownTags)

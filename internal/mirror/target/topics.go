@@ -37,14 +37,17 @@ type NewTopic struct {
 func (w *Writer) Create(ctx context.Context, topics []NewTopic) (errs []error) {
 	defer w.c.routes.Store(nil)
 	for len(topics) > 0 {
-		req, total := kmsg.NewPtrCreateTopicsRequest(), 0
+		req := kmsg.NewPtrCreateTopicsRequest()
+		total := 0
 		for _, t := range topics[:min(len(topics), topicsPerRequest)] {
-			if total += int(t.Partitions); total > partitionsPerRequest && len(req.Topics) > 0 {
+			total += int(t.Partitions)
+			if total > partitionsPerRequest && len(req.Topics) > 0 {
 				break
 			}
 			req.Topics = append(req.Topics, w.creation(t))
 		}
 		topics = topics[len(req.Topics):]
+
 		resp, err := req.RequestWith(ctx, w)
 		results := map[string]error{}
 		if err == nil {
@@ -66,6 +69,7 @@ func (w *Writer) creation(t NewTopic) kmsg.CreateTopicsRequestTopic {
 	}
 	maps.Copy(set, t.Settings)
 	set[owner.Setting] = w.owner
+
 	out := kmsg.CreateTopicsRequestTopic{Topic: t.Name, NumPartitions: t.Partitions, ReplicationFactor: -1}
 	for name, value := range set {
 		out.Configs = append(out.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
@@ -145,11 +149,12 @@ func (w *Writer) alter(ctx context.Context, changes []change) (errs []error) {
 	return errs
 }
 
-// changesPerRequest spares a node of release 0.3.0 a long request, since it commits each topic by itself.
+// changesPerRequest keeps requests short for a node of release 0.3.0, which commits each topic by itself.
 func (w *Writer) changesPerRequest(ctx context.Context, total int) int {
 	if total <= topicsPerRequest {
 		return topicsPerRequest
 	}
+
 	if to, err := w.controller(ctx); err == nil {
 		if _, newer, _ := askObstruction(ctx, to, ""); newer {
 			return ownersPerRequest
@@ -179,7 +184,9 @@ func (w *Writer) Delete(ctx context.Context, id [16]byte) error {
 	if err != nil {
 		return err
 	}
+
 	// A node of release 0.3.0 ignores the tag, and would also delete a topic that has been promoted meanwhile.
+	// A request without topics shows whether the node checks the owner.
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	resp, err := w.send(ctx, to, req)
 	if err != nil {
@@ -188,8 +195,10 @@ func (w *Writer) Delete(ctx context.Context, id [16]byte) error {
 	if _, checked := fronttag.AdmissionOf(fronttag.OwnerTags(resp)); !checked {
 		return fmt.Errorf("%w: to delete a copy, all its nodes must run a release after 0.3.0", ErrUnsupported)
 	}
+
 	req.Topics = []kmsg.DeleteTopicsRequestTopic{{TopicID: id}}
-	if resp, err = w.send(ctx, to, req); err != nil {
+	resp, err = w.send(ctx, to, req)
+	if err != nil {
 		return err
 	}
 	switch got := resp.(*kmsg.DeleteTopicsResponse).Topics; {

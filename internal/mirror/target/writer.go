@@ -27,6 +27,7 @@ func (w *Writer) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 	if fronttag.OwnerTags(req) == nil {
 		return w.c.kafka.Request(ctx, req)
 	}
+
 	to, err := w.controller(ctx)
 	if err != nil {
 		return nil, err
@@ -52,6 +53,7 @@ func (w *Writer) send(ctx context.Context, to kmsg.Requestor, req kmsg.Request) 
 	if err != nil {
 		return nil, err
 	}
+
 	a, _ := fronttag.AdmissionOf(fronttag.OwnerTags(resp))
 	return resp, errorOf(a.Code, &a.Message)
 }
