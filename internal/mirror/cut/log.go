@@ -105,7 +105,6 @@ func (f *Finder) read(l *log, v batch.View) (err error) {
 	default:
 		l.plainEnd = v.LastOffset() + 1
 	}
-
 	if err == nil {
 		l.next = v.LastOffset() + 1
 	}

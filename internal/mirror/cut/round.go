@@ -65,7 +65,6 @@ func (f *Finder) Add(ends Ends) {
 
 	f.dropped = f.checkCoverage(r)
 	if f.dropped != nil {
-
 		return
 	}
 	f.dropped = f.checkOrder(r)
