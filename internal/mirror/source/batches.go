@@ -85,7 +85,6 @@ func checked(entry []byte) (v batch.View, err error) {
 			_, err = v.Validate(batch.Limits{})
 		}
 	}
-
 	if err == nil && (v.BaseOffset() < 0 || v.BaseOffset() >= math.MaxInt64-math.MaxInt32) {
 		err = batch.ErrCorrupt
 	}
