@@ -43,7 +43,6 @@ func (p *promotion) keep(ctx context.Context) {
 			}
 			return err
 		})
-
 		if err == nil {
 			s.Promotion.Tails, s.Promotion.Overridden = nil, ranges
 			err = p.journal.Save(ctx, s)
