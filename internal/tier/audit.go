@@ -34,6 +34,7 @@ func Absent(ctx context.Context, bucket blob.Store, m tierformat.Manifest) (flaw
 	if len(m.Objects) == 0 {
 		return nil, nil
 	}
+
 	// It keeps only sizes, since the names of a long history take several times the memory of its manifest.
 	sizes := slices.Repeat([][2]int64{{-1, -1}}, len(m.Objects)) // of the batches and the index
 	err = bucket.Walk(ctx, m.ID.Prefix(), func(listed blob.Object) error {
@@ -50,6 +51,7 @@ func Absent(ctx context.Context, bucket blob.Store, m tierformat.Manifest) (flaw
 	if err != nil {
 		return nil, err
 	}
+
 	for i, o := range m.Objects {
 		for j, want := range []blob.Object{{Name: o.Log(m.ID), Size: o.Size}, {Name: o.Index(m.ID), Size: o.IndexSize}} {
 			if size := sizes[i][j]; size < 0 {
@@ -84,6 +86,7 @@ func readBack(ctx context.Context, bucket blob.Store, m tierformat.Manifest, o t
 		}
 		_, err = twice(func() ([]byte, error) { return tierformat.LoadChunk(ctx, bucket, m.ID, o, c) })
 	}
+
 	if errors.Is(err, blob.ErrNotFound) || errors.Is(err, tierformat.ErrDamaged) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return flawOf(m, o, err)
 	}
@@ -115,12 +118,14 @@ func (t *Tier) Scrub(ctx context.Context, p Partition, from int64, pace func(int
 	if err != nil {
 		return from, nil, err
 	}
+
 	var suspects []Flaw
 	var size int64
 	for i, o := range m.Overlap(from, m.End) {
 		if i == swapSegments || size >= swapBytes {
 			return o.From, suspects, nil
 		}
+
 		err := readBack(ctx, t.c.Bucket, m, o, o.From, o.Next, pace)
 		if f, ok := errors.AsType[Flaw](err); ok {
 			suspects = append(suspects, f)
@@ -154,10 +159,12 @@ func (t *Tier) Audit(ctx context.Context, p Partition, suspects []Flaw) (out Aud
 	if err != nil {
 		return out, err
 	}
+
 	absent, err := Absent(ctx, t.c.Bucket, m)
 	if err != nil {
 		return out, err
 	}
+
 	found := map[int64]error{} // by the end of the object
 	for _, f := range absent {
 		found[f.Next] = f
@@ -169,6 +176,7 @@ func (t *Tier) Audit(ctx context.Context, p Partition, suspects []Flaw) (out Aud
 			}
 		}
 	}
+
 	for _, o := range m.Objects {
 		f, flawed := errors.AsType[Flaw](found[o.Next])
 		if !flawed {
@@ -181,6 +189,7 @@ func (t *Tier) Audit(ctx context.Context, p Partition, suspects []Flaw) (out Aud
 			return out, err
 		}
 	}
+
 	v, err := t.look(ctx, nil, p) // retention and the sweep may have taken objects meanwhile
 	if err != nil {
 		return out, err
@@ -195,6 +204,7 @@ func (t *Tier) settleFlaw(ctx context.Context, p Partition, o tierformat.Object,
 		out.Flaws = append(out.Flaws, f)
 		return nil
 	}
+
 	m, err := t.reupload(ctx, p, o)
 	if err != nil {
 		if errors.Is(err, plog.ErrRange) {
@@ -204,6 +214,7 @@ func (t *Tier) settleFlaw(ctx context.Context, p Partition, o tierformat.Object,
 		out.Flaws = append(out.Flaws, f)
 		return nil
 	}
+
 	out.Mended = append(out.Mended, f)
 	for _, o := range m.Overlap(f.From, f.Next) {
 		err := readBack(ctx, t.c.Bucket, m, o, o.From, o.Next, nil)

@@ -50,6 +50,7 @@ func (t *Tier) takeCensus(ctx context.Context) (*census, error) {
 		}
 		c.listed = append(c.listed, listed...)
 	}
+
 	if err := t.findDamagedBackups(ctx, c); err != nil {
 		return nil, err
 	}
@@ -57,6 +58,7 @@ func (t *Tier) takeCensus(ctx context.Context) (*census, error) {
 	if err := t.judgePartitions(ctx, c); err != nil {
 		return nil, err
 	}
+
 	if c.missingObjects() == 0 { // otherwise an old backup may have the missing records as a segment
 		c.dead = append(old, c.dead...)
 	}
@@ -81,6 +83,7 @@ func (c *census) backups() (finished []tierformat.Stamp, newest tierformat.Stamp
 			newest = b
 		}
 	}
+
 	slices.SortFunc(finished, func(a, b tierformat.Stamp) int { return b.Compare(a) })
 	return finished, newest
 }
@@ -91,6 +94,7 @@ func (t *Tier) findDamagedBackups(ctx context.Context, c *census) error {
 	if len(finished) <= backupsKept || t.c.ReadBackup == nil {
 		return nil
 	}
+
 	for i := 0; i < len(finished) && i < backupsKept+len(c.damaged); i++ {
 		_, err := twice(func() (any, error) {
 			return nil, t.c.ReadBackup(ctx, c.bucket, tierformat.BackupsPrefix+finished[i].String()+"/")
@@ -123,6 +127,7 @@ func (c *census) keptBackups() []tierformat.Stamp {
 func (c *census) judgeBackups() []string {
 	kept := c.keptBackups()
 	c.copies = map[tierformat.ID][]string{}
+
 	var marks, files []string
 	for _, o := range c.listed {
 		b, file, ok := tierformat.ParseBackup(o.Name)
@@ -130,14 +135,18 @@ func (c *census) judgeBackups() []string {
 		switch keep := slices.Contains(kept, b); {
 		case !ok:
 		case !keep && file == store.ManifestFile:
-			marks, c.deadSizes[o.Name] = append(marks, o.Name), o.Size
+			marks = append(marks, o.Name)
+			c.deadSizes[o.Name] = o.Size
 		case !keep:
-			files, c.deadSizes[o.Name] = append(files, o.Name), o.Size
+			files = append(files, o.Name)
+			c.deadSizes[o.Name] = o.Size
 		case isManifest && strings.HasSuffix(manifest, tierformat.ManifestSuffix):
 			n, _ := tierformat.ParseName(manifest)
 			c.copies[n.ID] = append(c.copies[n.ID], o.Name)
 		}
 	}
+
+	// A backup's manifest goes first, so that one which is partly deleted does not pass for finished.
 	return append(marks, files...)
 }
 
@@ -151,24 +160,31 @@ type listing struct {
 // not list a partition's objects together costs more requests, since each object is judged by itself.
 func (t *Tier) judgePartitions(ctx context.Context, c *census) error {
 	var held []listing
-	count, seen := 0, map[tierformat.ID]bool{}
+	count := 0
+	seen := map[tierformat.ID]bool{}
 	err := c.bucket.Walk(ctx, tierformat.SegmentsPrefix, func(o blob.Object) (err error) {
 		n, ok := tierformat.ParseName(o.Name)
 		if !ok {
 			return nil
 		}
+
 		if len(held) == 0 || held[len(held)-1].id != n.ID {
 			if count >= max(objectsPerReading, len(c.ids)) {
-				held, count, err = nil, 0, t.judgeListings(ctx, c, held)
+				err = t.judgeListings(ctx, c, held)
+				held, count = nil, 0
 			}
-			held, seen[n.ID] = append(held, listing{n.ID, map[string]int64{}}), true
+			held = append(held, listing{n.ID, map[string]int64{}})
+			seen[n.ID] = true
 		}
-		held[len(held)-1].sizes[o.Name], count = o.Size, count+1
+
+		held[len(held)-1].sizes[o.Name] = o.Size
+		count++
 		return err
 	})
 	if err == nil {
 		err = t.judgeListings(ctx, c, held)
 	}
+
 	for _, id := range c.ids {
 		switch {
 		case seen[id] || err != nil:
@@ -183,9 +199,11 @@ func (t *Tier) judgePartitions(ctx context.Context, c *census) error {
 
 // judgeListings reads the metadata anew.
 func (t *Tier) judgeListings(ctx context.Context, c *census, held []listing) (err error) {
-	if c.state, c.claim, err = t.verify(ctx); err == nil {
+	c.state, c.claim, err = t.verify(ctx)
+	if err == nil {
 		c.catalog, err = t.readCatalog(c.state)
 	}
+
 	for i := 0; i < len(held) && err == nil; i++ {
 		err = c.judgeListing(ctx, held[i])
 	}
@@ -202,17 +220,23 @@ func (c *census) judgeListing(ctx context.Context, l listing) error {
 	if c.missing[l.id] > 0 { // the dead objects stay, since they may replace what is missing
 		return nil
 	}
+
 	if err := c.dropNamedByBackups(ctx, l); err != nil {
 		return err
 	}
+
 	var rest []string
 	for _, name := range slices.Sorted(maps.Keys(l.sizes)) {
 		n, _ := tierformat.ParseName(name)
-		switch past := n.Seq < max(k.Seq, c.claim.Void) || known && !c.topics[n.ID.Topic]; {
+		superseded := n.Seq < max(k.Seq, c.claim.Void)
+		topicDeleted := known && !c.topics[n.ID.Topic]
+		switch past := superseded || topicDeleted; {
 		case past && n.Suffix == tierformat.ManifestSuffix:
-			c.dead, c.deadSizes[name] = append(c.dead, name), l.sizes[name]
+			c.dead = append(c.dead, name)
+			c.deadSizes[name] = l.sizes[name]
 		case past:
-			rest, c.deadSizes[name] = append(rest, name), l.sizes[name]
+			rest = append(rest, name)
+			c.deadSizes[name] = l.sizes[name]
 		case !known:
 			c.unknown++
 		}
@@ -240,15 +264,19 @@ func (c *census) dropNamedByKey(ctx context.Context, l listing, k tierformat.Key
 	if err != nil || !k.Holds() {
 		return err
 	}
+
 	delete(l.sizes, k.Manifest)
 	for _, page := range root.Pages {
 		delete(l.sizes, page.Name(l.id))
 	}
+
 	// Pages outside the key's offsets are read too: a backup copies them, so their loss must show.
 	m, err := root.Load(ctx, c.bucket, root.Start, root.Tail.End)
-	if m = m.Within(k.Start, k.End); err != nil || l.drop(m) {
+	m = m.Within(k.Start, k.End)
+	if err != nil || l.drop(m) {
 		return err
 	}
+
 	flaws, err := Absent(ctx, c.bucket, m)
 	c.missing[l.id] = len(flaws)
 	return err
@@ -277,7 +305,7 @@ func (c *census) dropNamedByBackups(ctx context.Context, l listing) error {
 
 // judgeClaims returns the claims and knocks that may go at once, and the delete delay that counts: the longest that any
 // of the others states (B13). Those are dead like any object, so a longer delay counts once more after it was lowered.
-// As long as a twin's object is there, nothing else is dead, nor is what a fork spares. held explains these cases.
+// As long as a twin's object is there, nothing else is dead, nor is what a fork keeps. held explains these cases.
 func (c *census) judgeClaims(own time.Duration, lineage string) (old []string, delay time.Duration, held string) {
 	knocks := map[string]bool{} // of this cluster's nodes: whether they are over
 	for _, h := range c.claim.Guests {
@@ -286,15 +314,18 @@ func (c *census) judgeClaims(own time.Duration, lineage string) (old []string, d
 	for _, h := range c.claim.Homes {
 		knocks[h.Knock] = true
 	}
+
 	finished, _ := c.backups()
 	// Until the owner has a backup of its own, a restore needs the protests against the former one.
 	succeeded := len(finished) == 0 || finished[0].Generation >= c.claim.Taken
+
 	var twins []string
 	delay = own
 	for _, o := range c.listed {
 		if !strings.HasPrefix(o.Name, tierformat.ClaimsPrefix) {
 			continue
 		}
+
 		m := parseMark(o.Name)
 		over, ours := knocks[o.Name]
 		outdated := !m.twin && m.generation > 0 && m.generation < generationOf(c.claim.Confirmed)
@@ -309,17 +340,22 @@ func (c *census) judgeClaims(own time.Duration, lineage string) (old []string, d
 		case m.twin && !ours:
 			twins = append(twins, o.Name)
 		}
+
 		if m.delay > delay {
-			delay, held = m.delay, fmt.Sprintf("the delete delay is %v, not %v, until it has passed for %s", m.delay, own,
-				o.Name)
+			delay = m.delay
+			held = fmt.Sprintf("the delete delay is %v, not %v, until it has passed for %s", m.delay, own, o.Name)
 		}
 	}
+
 	if len(twins) > 0 {
-		c.dead, held = twins, fmt.Sprintf("a snapshot of this cluster, or its original, has been started on the same "+
+		c.dead = twins
+		held = fmt.Sprintf("a snapshot of this cluster, or its original, has been started on the same "+
 			"bucket: nothing is deleted there until it has been stopped for %v", delay)
 	}
 	if f := c.claim.fork(c.listed); f.Generation > 0 {
-		c.dead, held = slices.DeleteFunc(c.dead, f.spares), f.String()
+		c.dead = slices.DeleteFunc(c.dead, f.keeps)
+		held = f.String()
 	}
+
 	return old, delay, held
 }

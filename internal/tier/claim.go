@@ -86,11 +86,13 @@ func (t *Tier) Check(ctx context.Context) (generation int64, err error) {
 			return 0, err
 		}
 	}
+
 	_, c, listed, err := t.inspect(ctx)
 	for _, o := range listed {
 		m := parseMark(o.Name)
 		if err == nil && m.knocks() && m.generation >= generationOf(c.Confirmed) && m.lineage == t.lineage(c.Taken) {
-			if err = t.renew(ctx, m.generation); err == nil {
+			err = t.renew(ctx, m.generation)
+			if err == nil {
 				_, c, err = t.verify(ctx)
 			}
 		}
@@ -107,10 +109,12 @@ func (t *Tier) Outdate(ctx context.Context) error {
 	if err := t.enter(ctx); err != nil {
 		return err
 	}
+
 	state, _, err := t.c.Meta.Snapshot(ctx)
 	if err != nil {
 		return err
 	}
+
 	// A renewal that has failed is finished first, or each attempt would add a name. It does not do, since a snapshot
 	// may know its name.
 	c := readClaim(state)
@@ -129,23 +133,30 @@ func (t *Tier) verify(ctx context.Context) (*meta.State, claim, error) {
 // inspect is verify with its listing. Other nodes may renew the claim at any time, so the metadata is read on both
 // sides of the listing: all listed claims of this cluster are known after it.
 func (t *Tier) inspect(ctx context.Context) (state *meta.State, c claim, listed []blob.Object, err error) {
-	if state, _, err = t.c.Meta.Snapshot(ctx); err != nil {
+	state, _, err = t.c.Meta.Snapshot(ctx)
+	if err != nil {
 		return nil, c, nil, err
 	}
+
 	err = retry(func() (err error) {
 		before := readClaim(state).Confirmed
-		if listed, err = t.c.Bucket.List(ctx, tierformat.ClaimsPrefix); err != nil {
+		listed, err = t.c.Bucket.List(ctx, tierformat.ClaimsPrefix)
+		if err != nil {
 			return err
 		}
+
 		var unfit error
 		if before == "" && !readClaim(state).Disowned {
 			unfit = t.judgeFirst(ctx, state)
 		}
-		if state, _, err = t.c.Meta.Snapshot(ctx); err != nil {
+
+		state, _, err = t.c.Meta.Snapshot(ctx)
+		if err != nil {
 			return err
 		}
 		c = readClaim(state)
-		if err = cmp.Or(t.judge(listed, before, c), unfit); err != nil && c.Confirmed != before {
+		err = cmp.Or(t.judge(listed, before, c), unfit)
+		if err != nil && c.Confirmed != before {
 			return errChanged
 		}
 		return err
@@ -157,6 +168,7 @@ func (t *Tier) judge(listed []blob.Object, before string, c claim) error {
 	if c.Disowned {
 		return t.readOnly(ErrDisowned)
 	}
+
 	found := c.Confirmed == ""
 	for _, o := range listed {
 		if o.Name == c.Confirmed || o.Name == before {
@@ -165,6 +177,7 @@ func (t *Tier) judge(listed []blob.Object, before string, c claim) error {
 			return t.outdatedBy(o.Name, c)
 		}
 	}
+
 	if !found {
 		return t.notOwner("lacks this cluster's claim: check sekali.tier.url, and that all nodes reach the same place")
 	}
@@ -191,6 +204,7 @@ func (t *Tier) judgeFirst(ctx context.Context, state *meta.State) error {
 	if all.holds {
 		return t.notOwner("has no claim, although records were uploaded: check sekali.tier.url")
 	}
+
 	for _, prefix := range []string{store.ManifestFile, tierformat.SegmentsPrefix, tierformat.BackupsPrefix} {
 		listed, err := t.c.Bucket.List(ctx, prefix)
 		if err != nil {
@@ -221,13 +235,16 @@ func (t *Tier) renew(ctx context.Context, above int64) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	recent := false
 	err := retry(func() error {
 		state, c, err := t.verify(ctx)
 		recent = t.renewed.Load() && generationOf(c.Confirmed) > above
-		if err != nil || recent || slices.Contains(c.Pending, t.pending) && generationOf(t.pending) > above {
+		alreadyStored := slices.Contains(c.Pending, t.pending) && generationOf(t.pending) > above
+		if err != nil || recent || alreadyStored {
 			return err
 		}
+
 		t.pending = t.nameOf(tierformat.ClaimsPrefix, c.newest()+1, c.Taken)
 		c.Pending = append(c.Pending, t.pending)
 		return t.swap(ctx, state, c.op())
@@ -235,9 +252,11 @@ func (t *Tier) renew(ctx context.Context, above int64) error {
 	if err != nil || recent {
 		return err
 	}
+
 	if err := t.putClaim(ctx, t.pending); err != nil {
 		return err
 	}
+
 	var outdated string
 	var listed []blob.Object
 	err = retry(func() error {
@@ -247,20 +266,26 @@ func (t *Tier) renew(ctx context.Context, above int64) error {
 			outdated = ""
 			return nil
 		}
+
 		i := slices.Index(c.Pending, t.pending)
-		if outdated = t.pending; err != nil || i < 0 { // a later one may have been confirmed
+		outdated = t.pending
+		if err != nil || i < 0 { // a later one may have been confirmed
 			return err
 		}
+
 		if t.c.Home.Inode != 0 {
 			c.inherit(t.c.Now()) // 0.3.0 may have written since enter, and its names go now
 		}
-		outdated, c.Confirmed, c.Pending = c.Confirmed, t.pending, c.Pending[i+1:]
+		outdated = c.Confirmed
+		c.Confirmed, c.Pending = t.pending, c.Pending[i+1:]
 		return t.swap(ctx, state, c.op())
 	})
 	if err != nil {
 		return err
 	}
-	if t.renewed.Store(true); outdated != "" && !longest(outdated, listed) {
+
+	t.renewed.Store(true)
+	if outdated != "" && !longest(outdated, listed) {
 		_ = t.c.Bucket.Delete(ctx, outdated) // it only keeps the listing short, and the sweep tries again
 	}
 	return nil

@@ -39,11 +39,13 @@ func parseMark(name string) (m mark) {
 	rest, knock := strings.CutPrefix(name, knocksPrefix)
 	rest, protest := strings.CutPrefix(rest, protestsPrefix)
 	twin := knock || protest
+
 	fields := strings.Split(strings.TrimPrefix(rest, tierformat.ClaimsPrefix), "-")
 	generation, err := strconv.ParseUint(fields[0], 10, 35)
 	if err != nil {
 		return m
 	}
+
 	if len(fields) == 4 {
 		if ms, err := strconv.ParseUint(fields[3], 10, 43); err == nil {
 			return mark{twin, protest, int64(generation), fields[2], time.Duration(ms) * time.Millisecond}

@@ -55,9 +55,9 @@ func (c claim) fork(claims []blob.Object) Fork {
 	return Fork{Generation: c.Inherited}
 }
 
-// spares reports whether a fork keeps something that is dead in this cluster's eyes. Later backups are its own, and
+// keeps reports whether a fork keeps something that is dead in this cluster's eyes. Later backups are its own, and
 // would fill the bucket.
-func (f Fork) spares(name string) bool {
+func (f Fork) keeps(name string) bool {
 	if b, _, ok := tierformat.ParseBackup(name); ok {
 		return b.Generation <= f.Generation
 	}
@@ -72,7 +72,9 @@ func (t *Tier) endFork(ctx context.Context) error {
 		if err != nil || f.Generation == 0 {
 			return err
 		}
-		for c.Inherited, c.InheritedMs = 0, 0; f.Protest != ""; f = c.fork(listed) {
+
+		c.Inherited, c.InheritedMs = 0, 0
+		for ; f.Protest != ""; f = c.fork(listed) {
 			c.Overruled = f.Generation
 		}
 		return t.swap(ctx, state, c.op())
@@ -90,7 +92,8 @@ func PedigreeOf(ctx context.Context, bucket blob.Store, state *meta.State) (Pedi
 	listed, err := bucket.List(ctx, tierformat.ClaimsPrefix)
 	c := readClaim(state)
 	own, newest := parseMark(c.Confirmed), newestClaim(listed)
-	return Pedigree{c.fork(listed), own.lineage != "" && newest.lineage != "" && own.lineage != newest.lineage}, err
+	ousted := own.lineage != "" && newest.lineage != "" && own.lineage != newest.lineage
+	return Pedigree{c.fork(listed), ousted}, err
 }
 
 // newestClaim is zero if there is none.

@@ -22,6 +22,7 @@ func (t *Tier) closeGap(ctx context.Context, v *view) (tierformat.Key, error) {
 			return v.key, err
 		}
 	}
+
 	if v.key.Holds() {
 		return v.key, v.gapError()
 	}
@@ -55,16 +56,19 @@ func (t *Tier) findLost(ctx context.Context, v *view) (found tierformat.Key, err
 	if err != nil {
 		return found, err
 	}
+
 	var manifests []tierformat.Name
 	least, highest := max(v.key.Seq, v.claim.Void), v.key.Seq
 	for _, o := range listed {
 		if n, ok := tierformat.ParseName(o.Name); ok && n.Seq >= least {
-			if highest = max(highest, n.Seq); n.Suffix == tierformat.ManifestSuffix {
+			highest = max(highest, n.Seq)
+			if n.Suffix == tierformat.ManifestSuffix {
 				manifests = append(manifests, n)
 			}
 		}
 	}
 	slices.SortStableFunc(manifests, func(a, b tierformat.Name) int { return cmp.Compare(b.Seq, a.Seq) })
+
 	var damage error // it may be that of a failed upload, so it counts only if no other manifest fits
 	for _, n := range manifests {
 		m, err := tierformat.LoadNamed(ctx, t.c.Bucket, "", n.String())
@@ -75,7 +79,9 @@ func (t *Tier) findLost(ctx context.Context, v *view) (found tierformat.Key, err
 		if err != nil {
 			return found, err
 		}
-		if m = m.Within(v.key.Start, v.local.Start); m.End == v.local.Start {
+
+		m = m.Within(v.key.Start, v.local.Start)
+		if m.End == v.local.Start {
 			found = tierformat.KeyOf(n.String(), m)
 			found.Seq = highest + 1
 			return found, nil

@@ -54,6 +54,7 @@ func (t *Tier) enter(ctx context.Context) error {
 	if t.c.Home.Inode == 0 {
 		return nil
 	}
+
 	return retry(func() error {
 		state, _, err := t.c.Meta.Snapshot(ctx)
 		if err != nil {
@@ -64,6 +65,7 @@ func (t *Tier) enter(ctx context.Context) error {
 			t.entered.Store(true)
 			return nil
 		}
+
 		me, known := c.homeOf(t.c.Home.Place)
 		if len(c.Homes) == 0 {
 			c.inherit(t.c.Now())
@@ -73,14 +75,17 @@ func (t *Tier) enter(ctx context.Context) error {
 			}
 		}
 		t.entered.Store(true)
+
 		homes := map[int32]Home{}
 		maps.Copy(homes, c.Homes)
 		maps.Copy(homes, c.Guests)
 		me = t.c.Home
 		me.Knock = homes[t.c.Node].Knock
-		if homes[t.c.Node] = me; len(c.Guests) == 0 && maps.Equal(homes, c.Homes) {
+		homes[t.c.Node] = me
+		if len(c.Guests) == 0 && maps.Equal(homes, c.Homes) {
 			return nil
 		}
+
 		c.Homes, c.Guests = homes, nil
 		return t.swap(ctx, state, c.op())
 	})
@@ -104,17 +109,20 @@ func (t *Tier) ask(ctx context.Context, state *meta.State, c claim, known bool) 
 			return err
 		}
 	}
+
 	guest := c.Guests[t.c.Node]
 	if guest.Place != t.c.Home.Place {
 		// The claim remembers one knock for each node, and the sweep would take a forgotten one for a twin's.
 		earlier := cmp.Or(guest.Knock, c.Homes[t.c.Node].Knock)
 		guest = t.c.Home
-		if guest.Knock = earlier; known {
+		guest.Knock = earlier
+		if known {
 			if earlier != "" {
 				_ = t.c.Bucket.Delete(ctx, earlier) // a failure only delays the sweep, and must not stop uploads
 			}
 			guest.Knock = t.nameOf(knocksPrefix, c.newest(), c.Taken)
 		}
+
 		if c.Guests == nil {
 			c.Guests = map[int32]Home{}
 		}
@@ -123,6 +131,7 @@ func (t *Tier) ask(ctx context.Context, state *meta.State, c claim, known bool) 
 			return err
 		}
 	}
+
 	if t.asked.Load() == nil {
 		if known {
 			if err := t.putClaim(ctx, guest.Knock); err != nil {
@@ -131,12 +140,15 @@ func (t *Tier) ask(ctx context.Context, state *meta.State, c claim, known bool) 
 		}
 		t.asked.CompareAndSwap(nil, new(t.c.Mono()))
 	}
-	patience, allCopied := time.Duration(0), true
+
+	var patience time.Duration
+	allCopied := true
 	for id, h := range c.Homes {
 		patience = max(patience, h.patience())
 		g, waits := c.Guests[id]
 		allCopied = allCopied && waits && !g.SameFile(h.Place)
 	}
+
 	switch waited := t.c.Mono() - *t.asked.Load(); {
 	case !known && (allCopied || waited >= 2*patience): // the others may have to knock first
 		return t.readOnly(ErrCopy)
@@ -153,6 +165,7 @@ func (t *Tier) Protest(ctx context.Context) error {
 	if _, err := t.Check(ctx); !errors.Is(err, ErrTwin) {
 		return err
 	}
+
 	state, _, err := t.c.Meta.Snapshot(ctx)
 	if err != nil {
 		return err
@@ -167,20 +180,24 @@ func (t *Tier) OwnerRuns(ctx context.Context, pause func() error) (bool, error) 
 	if err != nil {
 		return false, err
 	}
+
 	listed, err := t.c.Bucket.List(ctx, tierformat.ClaimsPrefix)
 	owner := newestClaim(listed)
 	if err != nil || t.c.Home.Inode == 0 || owner.lineage == "" { // 0.3.0 does not respond; see Standing.Unproven
 		return false, err
 	}
+
 	knock := owner.name(knocksPrefix, t.c.Random())
 	defer func() { _ = t.c.Bucket.Delete(ctx, knock) }() // one that stays only delays the owner's sweep
 	if err := t.putClaim(ctx, knock); err != nil {
 		return false, err
 	}
+
 	patience := t.c.Home.patience()
 	for _, h := range readClaim(state).Homes {
 		patience = max(patience, h.patience())
 	}
+
 	for began, over := t.c.Mono(), false; !over; {
 		if err := pause(); err != nil {
 			return false, err

@@ -37,18 +37,22 @@ func (m *Mender) Mend(ctx context.Context, id tierformat.ID) (Mended, error) {
 	if err != nil || k.Manifest == "" {
 		return Mended{}, err
 	}
-	if _, err = tierformat.LoadRoot(ctx, t.c.Bucket, k); err == nil && k.Holds() {
+
+	_, err = tierformat.LoadRoot(ctx, t.c.Bucket, k)
+	if err == nil && k.Holds() {
 		_, err = tierformat.LoadNamed(ctx, t.c.Bucket, "", k.Manifest) // also the pages outside the key's offsets
 	}
 	if !rebuild.IsLoss(err) {
 		return Mended{}, err
 	}
+
 	if topics, err := t.c.Topics(state); err != nil || !topics[id.Topic] {
 		return Mended{}, err
 	}
 	if _, err := t.Check(ctx); err != nil {
 		return Mended{}, err
 	}
+
 	if c := readClaim(state); m.builder == nil {
 		builder, err := rebuild.New(ctx, t.c.Bucket, rebuild.Takeover{Generation: c.Taken, Seq: c.floor()})
 		if err != nil {
@@ -56,6 +60,7 @@ func (m *Mender) Mend(ctx context.Context, id tierformat.ID) (Mended, error) {
 		}
 		m.builder = builder
 	}
+
 	manifest, proven, err := m.builder.Manifest(ctx, id, k)
 	if err != nil {
 		return Mended{}, err
@@ -70,6 +75,7 @@ func (t *Tier) replaceManifest(ctx context.Context, lost string, m tierformat.Ma
 	if err := t.put(ctx, next.Manifest, bytes.NewReader(encoded), int64(len(encoded))); err != nil {
 		return err
 	}
+
 	return retry(func() error {
 		state, _, err := t.c.Meta.Snapshot(ctx)
 		if err != nil {
@@ -79,6 +85,7 @@ func (t *Tier) replaceManifest(ctx context.Context, lost string, m tierformat.Ma
 		if err != nil || k.Manifest != lost || k.Start < m.Start || k.End > m.End {
 			return err
 		}
+
 		k.Manifest = next.Manifest
 		return t.swap(ctx, state, meta.Op{Key: m.ID.Key(), Value: k.Summing(m).Encode()})
 	})

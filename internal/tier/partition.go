@@ -55,17 +55,21 @@ func (t *Tier) look(ctx context.Context, state *meta.State, p Partition) (v *vie
 	if err := p.Log.Err(); err != nil {
 		return nil, err
 	}
+
 	if state == nil {
-		if v.state, _, err = t.c.Meta.Snapshot(ctx); err != nil {
+		v.state, _, err = t.c.Meta.Snapshot(ctx)
+		if err != nil {
 			return nil, err
 		}
 	}
-	if v.policy, v.conds, err = p.Lead(v.state); err != nil {
+	v.policy, v.conds, err = p.Lead(v.state)
+	if err != nil {
 		return nil, err
 	}
 	if p.Log.Epoch() != v.epoch {
 		return nil, plog.ErrNotLeader
 	}
+
 	v.claim = readClaim(v.state)
 	v.key, v.exists, err = keyOf(v.state, v.id)
 	if m := plog.Tiered(p.Log).Mark(); !v.key.Holds() && v.key.Seq < m.LostSeq {
@@ -90,7 +94,10 @@ func (t *Tier) change(ctx context.Context, p Partition, next func(*view) (tierfo
 }
 
 // gap reports whether some offsets below the local start are neither in the key nor known to be deleted.
-func (v *view) gap() bool { return v.local.Start > v.key.End || v.key.Holds() && v.key.Manifest == "" }
+func (v *view) gap() bool {
+	noManifest := v.key.Holds() && v.key.Manifest == ""
+	return v.local.Start > v.key.End || noManifest
+}
 
 // settled reports whether the key fits the log, the settings and the claim.
 func (v *view) settled() bool {
@@ -98,7 +105,8 @@ func (v *view) settled() bool {
 		return false
 	}
 	if !v.policy.Tier.On {
-		return !v.exists || v.key.Paused && !v.key.Holds()
+		emptied := v.key.Paused && !v.key.Holds()
+		return !v.exists || emptied
 	}
 	return v.exists && !v.gap() && v.key.Paused == v.policy.paused() && v.key.Seq >= v.claim.floor()
 }
@@ -108,7 +116,8 @@ var errOffUnasked = errors.New("the topic is not tiered but has records in the b
 
 // settle returns a key that is settled. Its new sequence number hands the unfinished uploads to the sweep.
 func (t *Tier) settle(ctx context.Context, v *view) (k tierformat.Key, err error) {
-	switch k = v.key; {
+	k = v.key
+	switch {
 	case v.settled():
 		return k, nil
 	case v.lost.Known:
@@ -124,8 +133,10 @@ func (t *Tier) settle(ctx context.Context, v *view) (k tierformat.Key, err error
 	default:
 		k.Seq++
 	}
+
 	k.Surplus = k.Holds() && (k.Surplus || v.gap() || v.key.Seq < v.claim.floor()) // it may be cut out of a manifest
-	k.Seq, k.Paused = max(k.Seq, v.claim.floor(), v.lost.LostSeq), v.policy.paused()
+	k.Seq = max(k.Seq, v.claim.floor(), v.lost.LostSeq)
+	k.Paused = v.policy.paused()
 	return k, err
 }
 
@@ -136,11 +147,16 @@ func (t *Tier) Maintain(ctx context.Context, state *meta.State, p Partition) err
 	if err != nil {
 		return err
 	}
+
 	if !v.settled() {
 		err = t.change(ctx, p, func(v *view) (tierformat.Key, error) { return t.settle(ctx, v) })
 	}
-	if err != nil || v.settled() && !v.retentionDue() {
+	if err != nil {
 		return err
+	}
+
+	if v.settled() && !v.retentionDue() {
+		return nil
 	}
 	return t.retain(ctx, p)
 }

@@ -17,6 +17,7 @@ func (t *Tier) Probe(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if c := readClaim(state); c.Confirmed == "" {
 		t.entered.Store(true)
 		return t.judge(listed, "", c)

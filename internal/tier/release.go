@@ -32,6 +32,7 @@ func (t *Tier) release(ctx context.Context, l *plog.Log, below int64) error {
 	if err != nil {
 		return err
 	}
+
 	var id tierformat.ID
 	id.Topic, id.Partition = plog.Tiered(l).Partition()
 	k, _, err := keyOf(state, id)
@@ -43,6 +44,7 @@ func (t *Tier) release(ctx context.Context, l *plog.Log, below int64) error {
 	if err != nil {
 		return err
 	}
+
 	for _, o := range m.Overlap(from, below) {
 		if err := readBack(ctx, t.c.ReleaseFrom, m, o, from, below, nil); err != nil {
 			return err

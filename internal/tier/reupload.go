@@ -23,35 +23,44 @@ func (t *Tier) reupload(ctx context.Context, p Partition, old tierformat.Object)
 	if _, err := t.Check(ctx); err != nil {
 		return m, err
 	}
+
 	v, m, err := t.manifestOf(ctx, p)
 	if err != nil {
 		return m, err
 	}
-	i, from := slices.Index(m.Objects, old), max(old.From, v.local.Start)
+	i := slices.Index(m.Objects, old)
+	from := max(old.From, v.local.Start)
 	if i < 0 || from >= old.Next {
 		return m, errChanged
 	}
+
 	local, err := pin(v.log, from, old.Next)
 	if err != nil {
 		return m, err
 	}
 	body := &checkedBody{from: local}
 	defer body.close()
+
 	o := tierformat.Object{From: from, Next: old.Next, Seq: v.key.Seq, Tag: t.c.Random(), Written: old.Written}
 	encoded, err := t.describe(ctx, v.id, &o, body)
 	if err != nil {
 		return m, err
 	}
+
 	if o.From == old.From && o.IndexHash == old.IndexHash {
 		return m, t.putObject(ctx, v.id, old, body, encoded)
 	}
 	if err := t.putObject(ctx, v.id, o, body, encoded); err != nil {
 		return m, err
 	}
-	if m.Objects[i], m.Nonce = o, t.c.Random(); from > max(old.From, m.Start) {
+
+	m.Objects[i] = o
+	m.Nonce = t.c.Random()
+	if from > max(old.From, m.Start) {
 		old.Next, old.Cut = from, true
 		m.Objects = slices.Insert(m.Objects, i, old)
 	}
+
 	if done, err := t.publish(ctx, p, v, m.Root()); err != nil || done {
 		return m, err
 	}
@@ -69,7 +78,8 @@ func pin(l *plog.Log, from, next int64) (s span, err error) {
 			s.release()
 			return nil, err
 		}
-		s, from = append(s, r), r.Next
+		s = append(s, r)
+		from = r.Next
 	}
 	return s, nil
 }
@@ -115,12 +125,14 @@ func (s span) ReadAt(p []byte, pos int64) (n int, err error) {
 		if pos < r.Size && n < len(p) {
 			part := p[n : int64(n)+min(int64(len(p)-n), r.Size-pos)]
 			got, err := r.ReadAt(part, pos)
-			if n += got; got < len(part) {
+			n += got
+			if got < len(part) {
 				return n, err
 			}
 		}
 		pos = max(pos-r.Size, 0)
 	}
+
 	if n < len(p) {
 		return n, io.EOF
 	}

@@ -33,15 +33,20 @@ func (t *Tier) Standing(ctx context.Context) (s Standing, err error) {
 		}
 		c := readClaim(state)
 		s = Standing{State: state, Disowned: c.Disowned, Restored: c.Restored, Unproven: c.Inherited > 0}
+
 		if c.Confirmed != "" { // or Check would make the first claim
 			if _, err := t.Check(ctx); !errors.Is(err, ErrNotOwner) {
-				if s.Owner = err == nil; s.Owner {
+				s.Owner = err == nil
+				if s.Owner {
 					_, c, listed, failed := t.inspect(ctx)
-					s.Fork, s.Unproven, err = c.fork(listed), c.Inherited > 0, failed
+					s.Fork = c.fork(listed)
+					s.Unproven = c.Inherited > 0
+					err = failed
 				}
 				return err
 			}
 		}
+
 		all, err := t.readCatalog(state)
 		if err == nil {
 			err = t.recognise(ctx, all, c)
@@ -52,9 +57,12 @@ func (t *Tier) Standing(ctx context.Context) (s Standing, err error) {
 		if err != nil || t.c.Home.Inode == 0 {
 			return err
 		}
+
 		listed, err := t.c.Bucket.List(ctx, tierformat.ClaimsPrefix)
 		owner := newestClaim(listed)
-		s.Unproven = s.Unproven || owner.generation > 0 && owner.lineage == ""
+		if owner.generation > 0 && owner.lineage == "" { // only a claim of 0.3.0 has no lineage
+			s.Unproven = true
+		}
 		return err
 	})
 	return s, err
@@ -67,6 +75,7 @@ func (t *Tier) superseded(ctx context.Context, c claim) (bool, error) {
 		if own || generationOf(o.Name) < max(generationOf(c.Confirmed), 1) {
 			continue
 		}
+
 		text, err := blob.GetAll(ctx, t.c.Bucket, o.Name)
 		if errors.Is(err, blob.ErrNotFound) { // it was renewed
 			return false, errChanged

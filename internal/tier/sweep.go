@@ -35,19 +35,23 @@ func (t *Tier) Sweep(ctx context.Context, delay time.Duration) (n Swept, err err
 	if claimed, disowned := Claimed(state); !claimed && !disowned {
 		return n, nil
 	}
+
 	if err := t.enter(ctx); err != nil {
 		return n, err
 	}
 	if err := t.renew(ctx, generationOf(readClaim(state).Confirmed)); err != nil {
 		return n, err
 	}
+
 	c, err := t.takeCensus(ctx)
 	if err != nil {
 		return n, err
 	}
 	old, delay, held := c.judgeClaims(delay, t.lineage(c.claim.Taken))
-	n.Missing, n.Held = c.missingObjects(), cmp.Or(held, c.damageText())
+	n.Missing = c.missingObjects()
+	n.Held = cmp.Or(held, c.damageText())
 	n.Forked = c.claim.fork(c.listed).Protest != ""
+
 	ripe, spent, err := t.readNotes(ctx, c, delay.Milliseconds())
 	if err != nil {
 		return n, err
@@ -64,7 +68,9 @@ func (t *Tier) Sweep(ctx context.Context, delay time.Duration) (n Swept, err err
 			fresh = append(fresh, name)
 		}
 	}
-	n.Waiting, n.Unknown = len(c.dead)-len(doomed), c.unknown
+	n.Waiting = len(c.dead) - len(doomed)
+	n.Unknown = c.unknown
+
 	for i, name := range slices.Concat(doomed, spent, old) {
 		if i%deletesPerCheck == 0 {
 			if _, err := t.Check(ctx); err != nil {
@@ -79,6 +85,7 @@ func (t *Tier) Sweep(ctx context.Context, delay time.Duration) (n Swept, err err
 			t.c.Deleted(blob.Object{Name: name, Size: c.deadSizes[name]})
 		}
 	}
+
 	if len(fresh) > 0 {
 		at := tierformat.Stamp{Generation: generationOf(c.claim.Confirmed), TimeMs: t.c.Now()}
 		err = blob.PutBytes(ctx, t.c.Bucket, tierformat.DeadPrefix+at.String(), []byte(strings.Join(fresh, "\n")+"\n"))
@@ -89,15 +96,18 @@ func (t *Tier) Sweep(ctx context.Context, delay time.Duration) (n Swept, err err
 // readNotes returns for each noted name whether its delay has passed, and the lists that this sweep uses up. The lists
 // of a former owner and those from the future do not count, so the delay begins again.
 func (t *Tier) readNotes(ctx context.Context, c *census, delayMs int64) (map[string]bool, []string, error) {
-	ripe, now := map[string]bool{}, t.c.Now()
+	ripe := map[string]bool{}
+	now := t.c.Now()
 	var spent []string
 	for _, o := range c.listed {
 		name, below := strings.CutPrefix(o.Name, tierformat.DeadPrefix)
 		if !below {
 			continue
 		}
+
 		at, ok := tierformat.ParseStamp(name)
-		void, due := at.Generation < c.claim.Taken || at.TimeMs-now > delayMs, now-at.TimeMs >= delayMs
+		void := at.Generation < c.claim.Taken || at.TimeMs-now > delayMs
+		due := now-at.TimeMs >= delayMs
 		due = due && (t.c.Passed == nil || t.c.Passed(at.TimeMs, delayMs))
 		if ok && (void || due) {
 			spent = append(spent, o.Name)
@@ -105,6 +115,7 @@ func (t *Tier) readNotes(ctx context.Context, c *census, delayMs int64) (map[str
 		if !ok || void {
 			continue
 		}
+
 		b, err := blob.GetAll(ctx, t.c.Bucket, o.Name)
 		if err != nil {
 			return nil, nil, err

@@ -18,6 +18,7 @@ func (t *Tier) TakeOver(ctx context.Context) error {
 	} else if !errors.Is(err, ErrNotOwner) {
 		return err
 	}
+
 	if err := retry(func() error { return t.outbid(ctx) }); err != nil {
 		return err
 	}
@@ -41,6 +42,7 @@ func (t *Tier) outbid(ctx context.Context) error {
 	if err := t.recognise(ctx, all, old); err != nil {
 		return err
 	}
+
 	listed, err := t.c.Bucket.List(ctx, tierformat.ClaimsPrefix)
 	if err != nil {
 		return err
@@ -52,11 +54,14 @@ func (t *Tier) outbid(ctx context.Context) error {
 	for _, k := range all.keys {
 		newest = max(newest, tierformat.Era(k.Seq))
 	}
+
 	c := claim{Taken: newest + takeoverLead, Void: old.Void}
-	if c.Confirmed = t.claimName(c.Taken); old.Restored {
+	c.Confirmed = t.claimName(c.Taken)
+	if old.Restored {
 		c.Void = c.floor()
 		c.Inherited, c.InheritedMs = old.Inherited, old.InheritedMs // the backup may be a copy's, and nobody was asked
 	}
+
 	if err := t.putClaim(ctx, c.Confirmed); err != nil {
 		return err
 	}
@@ -71,6 +76,7 @@ func (t *Tier) recognise(ctx context.Context, all catalog, c claim) error {
 	if err := t.avoidBackup(ctx); err != nil {
 		return err
 	}
+
 	listed, err := t.c.Bucket.List(ctx, tierformat.SegmentsPrefix)
 	if err != nil {
 		return err
@@ -80,6 +86,7 @@ func (t *Tier) recognise(ctx context.Context, all catalog, c claim) error {
 			return nil
 		}
 	}
+
 	switch {
 	case all.holds:
 		if ousted, err := t.superseded(ctx, c); err != nil {
@@ -92,14 +99,19 @@ func (t *Tier) recognise(ctx context.Context, all catalog, c claim) error {
 		return fmt.Errorf("%s has none of the records that this cluster uploaded: start the nodes with the "+
 			"sekali.tier.url that it had. For a bucket that is lost for good, see docs/tiering.md", t.c.Bucket)
 	case len(listed) > 0 && c.Confirmed == "" && !c.Disowned:
-		if own, err := t.superseded(ctx, c); err != nil || own && t.c.ClusterID != "" {
-			return err // the metadata is from before the cluster's first claim
+		own, err := t.superseded(ctx, c)
+		if err != nil {
+			return err
+		}
+		if own && t.c.ClusterID != "" {
+			return nil // the metadata is from before the cluster's first claim
 		}
 		return fmt.Errorf("%s holds the topics of another cluster: give each cluster a prefix of its own", t.c.Bucket)
 	case t.c.ClusterID == "":
 		return nil
 	case len(listed) == 0:
-		if listed, err = t.c.Bucket.List(ctx, tierformat.BackupsPrefix); len(listed) == 0 {
+		listed, err = t.c.Bucket.List(ctx, tierformat.BackupsPrefix)
+		if len(listed) == 0 {
 			return err
 		}
 	}
@@ -112,6 +124,7 @@ func (t *Tier) avoidBackup(ctx context.Context) error {
 	if len(byHand) == 0 {
 		return err
 	}
+
 	if claims, err := t.c.Bucket.List(ctx, tierformat.ClaimsPrefix); err != nil || len(claims) > 0 {
 		return err
 	}
@@ -125,6 +138,7 @@ func (t *Tier) recogniseClaim(ctx context.Context) error {
 	if len(claims) == 0 {
 		return err
 	}
+
 	for _, o := range claims {
 		text, err := blob.GetAll(ctx, t.c.Bucket, o.Name)
 		if errors.Is(err, blob.ErrNotFound) { // it was renewed

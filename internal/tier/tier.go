@@ -75,10 +75,13 @@ type Tier struct {
 
 // New makes no request.
 func New(c Config) *Tier {
-	if c.ChunkBytes = cmp.Or(c.ChunkBytes, defaultChunkBytes); c.Random == nil {
+	c.ChunkBytes = cmp.Or(c.ChunkBytes, defaultChunkBytes)
+	c.PageObjects = cmp.Or(c.PageObjects, defaultPageObjects)
+
+	if c.Random == nil {
 		c.Random = c.unique
 	}
-	if c.PageObjects = cmp.Or(c.PageObjects, defaultPageObjects); c.AllowPages == nil {
+	if c.AllowPages == nil {
 		c.AllowPages = func() bool { return false }
 	}
 	if c.ReleaseFrom == nil {
@@ -93,6 +96,7 @@ func New(c Config) *Tier {
 	if c.Deleted == nil {
 		c.Deleted = func(blob.Object) {}
 	}
+
 	return &Tier{c: c, turn: make(chan struct{}, 1)}
 }
 
@@ -118,6 +122,7 @@ func (t *Tier) swap(ctx context.Context, state *meta.State, op meta.Op, conds ..
 			}
 		}
 	}
+
 	if err == nil && !out.Applied {
 		return errChanged
 	}
@@ -127,7 +132,8 @@ func (t *Tier) swap(ctx context.Context, state *meta.State, op meta.Op, conds ..
 // retry repeats a step while it fails with errChanged.
 func retry(step func() error) (err error) {
 	for range attemptsMax {
-		if err = step(); !errors.Is(err, errChanged) {
+		err = step()
+		if !errors.Is(err, errChanged) {
 			break
 		}
 	}
@@ -140,7 +146,9 @@ func keyOf(state *meta.State, id tierformat.ID) (k tierformat.Key, exists bool, 
 	if !exists {
 		return k, false, nil
 	}
-	if k, err = tierformat.DecodeKey(item.Value); err != nil {
+
+	k, err = tierformat.DecodeKey(item.Value)
+	if err != nil {
 		err = fmt.Errorf("%s: %w", item.Key, err)
 	}
 	return k, true, err
@@ -155,14 +163,19 @@ type catalog struct {
 }
 
 func (t *Tier) readCatalog(state *meta.State) (c catalog, err error) {
-	if c.topics, err = t.c.Topics(state); err != nil {
+	c.topics, err = t.c.Topics(state)
+	if err != nil {
 		return c, err
 	}
+
 	c.keys = map[tierformat.ID]tierformat.Key{}
 	state.Range(tierformat.KeyPrefix, func(item meta.Item) bool {
 		if id, ok := tierformat.ParseKeyName(item.Key); ok {
 			c.keys[id], _, err = keyOf(state, id)
-			c.ids, c.holds = append(c.ids, id), c.holds || c.topics[id.Topic] && c.keys[id].Holds()
+			c.ids = append(c.ids, id)
+			if c.topics[id.Topic] && c.keys[id].Holds() {
+				c.holds = true
+			}
 		}
 		return err == nil
 	})

@@ -41,6 +41,7 @@ func (t *Tier) Due(state *meta.State, p Partition) (b Backlog) {
 	if err != nil {
 		return b
 	}
+
 	due := v.due()
 	for _, s := range due {
 		b.Bytes += s.Size
@@ -63,6 +64,7 @@ func (v *view) due() []plog.SegmentInfo {
 	if v.policy.paused() {
 		return nil
 	}
+
 	lagMs, lagBytes := v.policy.LagMs, v.policy.LagBytes
 	if lagMs < 0 {
 		lagMs = v.policy.Tier.LocalMs
@@ -71,7 +73,9 @@ func (v *view) due() []plog.SegmentInfo {
 		lagBytes = v.policy.Tier.LocalBytes
 	}
 	noLag := lagMs < 0 && lagBytes < 0
-	list, newer := v.above(), int64(0)
+
+	list := v.above()
+	var newer int64
 	for ; len(list) > 0; list = list[:len(list)-1] {
 		s := list[len(list)-1]
 		oldEnough := lagMs >= 0 && max(v.now-s.Written, 0) >= lagMs
@@ -94,6 +98,7 @@ func (t *Tier) Upload(ctx context.Context, p Partition) (size int64, err error) 
 	if err != nil {
 		return 0, err
 	}
+
 	due := v.due()
 	if !v.hasWork(due) {
 		return 0, nil
@@ -104,6 +109,7 @@ func (t *Tier) Upload(ctx context.Context, p Partition) (size int64, err error) 
 	if plog.Tiered(p.Log).Diverged() {
 		return 0, errDiverged
 	}
+
 	if _, err := t.Check(ctx); err != nil {
 		return 0, err
 	}
@@ -114,13 +120,16 @@ func (t *Tier) Upload(ctx context.Context, p Partition) (size int64, err error) 
 	if err != nil {
 		return 0, err
 	}
-	m, unhurried := &root.Tail, len(due) == 1
+
+	m := &root.Tail
 	m.ID, m.Nonce = v.id, t.c.Random()
+	unhurried := len(due) == 1
 	for i, s := range due {
 		if swapIsFull := i == swapSegments || size >= swapBytes; swapIsFull || s.Next > v.local.Ready {
 			break
 		}
-		if err = t.putSegment(ctx, v, s, m, unhurried); err != nil {
+		err = t.putSegment(ctx, v, s, m, unhurried)
+		if err != nil {
 			break
 		}
 		size += m.Objects[len(m.Objects)-1].Size
@@ -128,6 +137,7 @@ func (t *Tier) Upload(ctx context.Context, p Partition) (size int64, err error) 
 	if errors.Is(err, plog.ErrRange) { // its records were deleted meanwhile
 		err = nil
 	}
+
 	if nothingPut := m.End == v.key.End; nothingPut && !v.key.Surplus {
 		return 0, err
 	}
@@ -152,6 +162,7 @@ func (t *Tier) putSegment(ctx context.Context, v *view, s plog.SegmentInfo, m *t
 	if r.Next != s.Next { // a last compaction has merged it with others
 		return plog.ErrRange
 	}
+
 	o := tierformat.Object{From: r.From, Next: r.Next, Seq: v.key.Seq, Tag: t.c.Random(), Written: s.Written}
 	encoded, err := t.describe(ctx, v.id, &o, body)
 	if err == nil {
@@ -160,7 +171,9 @@ func (t *Tier) putSegment(ctx context.Context, v *view, s plog.SegmentInfo, m *t
 	if err != nil {
 		return err
 	}
-	m.Objects, m.End = append(m.Objects, o), o.Next
+
+	m.Objects = append(m.Objects, o)
+	m.End = o.Next
 	m.BeginEpoch(-1, o.From)
 	for _, e := range r.Epochs {
 		m.BeginEpoch(e.Epoch, e.Start)
@@ -180,6 +193,7 @@ func (t *Tier) describe(ctx context.Context, id tierformat.ID, o *tierformat.Obj
 	if err != nil {
 		return nil, err
 	}
+
 	if _, err := tierformat.DecodeIndex(id, *o, encoded); err != nil {
 		return nil, fmt.Errorf("the batches from offset %d on are out of order", o.From)
 	}
@@ -208,10 +222,12 @@ func (t *Tier) put(ctx context.Context, name string, body io.ReaderAt, size int6
 func (t *Tier) putManifest(ctx context.Context, seq int64, root tierformat.Root) (name string, err error) {
 	put := func(name string, b []byte) error { return t.put(ctx, name, bytes.NewReader(b), int64(len(b))) }
 	if len(root.Tail.Objects) > max(t.c.PageObjects/foldsPerPage, 1) && t.c.AllowPages() {
-		if root, err = root.Fold(ctx, t.c.Bucket, seq, t.c.PageObjects, put); err != nil {
+		root, err = root.Fold(ctx, t.c.Bucket, seq, t.c.PageObjects, put)
+		if err != nil {
 			return "", err
 		}
 	}
+
 	name, encoded := root.Encode(seq)
 	return name, put(name, encoded)
 }
@@ -221,11 +237,15 @@ func (t *Tier) putManifest(ctx context.Context, seq int64, root tierformat.Root)
 func (t *Tier) nextKey(ctx context.Context, began *view, name string, root tierformat.Root, start int64,
 ) (tierformat.Key, error) {
 	k, end := began.key, root.Tail.End
-	k.Manifest, k.Seq, k.End, k.Epoch, k.Surplus = name, k.Seq+1, end, root.Tail.EpochAt(end-1), false
+	k.Manifest = name
+	k.Seq++
+	k.End, k.Epoch = end, root.Tail.EpochAt(end-1)
+	k.Surplus = false
 	k = k.Adding(root.Tail.Overlap(began.key.End, end)).From(start)
 	if len(root.Pages) > 0 && !outdated(began.key) && !outdated(k) {
 		return k, nil
 	}
+
 	m, err := root.Load(ctx, t.c.Bucket, root.Start, end)
 	k = tierformat.KeyOf(name, m)
 	k.Paused = began.key.Paused
@@ -238,15 +258,18 @@ func (t *Tier) publish(ctx context.Context, p Partition, began *view, root tierf
 	if err != nil {
 		return false, err
 	}
+
 	// The bucket may have been emptied or taken over meanwhile. And an older copy of the metadata must lose the claim,
 	// since its sweep would take these objects for orphans.
 	if err := t.renew(ctx, began.claim.newest()); err != nil {
 		return false, err
 	}
+
 	err = t.change(ctx, p, func(v *view) (tierformat.Key, error) {
 		// A higher sequence number has handed these objects to the sweep, and a rebuilt manifest the old pages.
 		sameKey := v.key.Seq == began.key.Seq && v.key.Manifest == began.key.Manifest
-		if done = sameKey && v.epoch == began.epoch && v.settled(); !done {
+		done = sameKey && v.epoch == began.epoch && v.settled()
+		if !done {
 			return v.key, nil
 		}
 		return t.nextKey(ctx, began, name, root, v.key.Start)
@@ -275,7 +298,8 @@ type pacer struct {
 }
 
 func (p *pacer) worked(bytes int) {
-	if p.bytes += bytes; p.rest != nil && p.bytes >= restBytes {
+	p.bytes += bytes
+	if p.rest != nil && p.bytes >= restBytes {
 		p.bytes = 0
 		p.rest()
 	}
@@ -286,6 +310,7 @@ func (b *checkedBody) ReadAt(p []byte, pos int64) (n int, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.pace.worked(len(p))
+
 	i := sort.Search(len(b.chunks), func(i int) bool { return b.chunks[i].Pos+b.chunks[i].Size > pos })
 	for ; n < len(p); i++ {
 		if i == len(b.chunks) {
@@ -306,7 +331,9 @@ func (b *checkedBody) hold(c *tierformat.Chunk) error {
 	case b.held == c:
 		return nil
 	}
-	b.held, b.buffer = nil, slices.Grow(b.buffer[:0], int(c.Size))[:c.Size]
+
+	b.held = nil
+	b.buffer = slices.Grow(b.buffer[:0], int(c.Size))[:c.Size]
 	if n, err := b.from.ReadAt(b.buffer, c.Pos); n < len(b.buffer) {
 		return err
 	}
