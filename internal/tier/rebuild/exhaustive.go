@@ -27,11 +27,13 @@ func (p *partition) provenChain(pieces []*piece) ([]*piece, error) {
 	slices.SortStableFunc(pieces, func(a, b *piece) int {
 		return cmp.Or(cmp.Compare(a.From, b.From), prefer(p.listed(b), p.listed(a)), cmp.Compare(a.Seq, b.Seq))
 	})
+
 	var reach int64
 	for _, c := range pieces {
 		reach = max(reach, c.Next)
 		s.reach = append(s.reach, reach)
 	}
+
 	if k.Start >= k.Oldest.Next { // the oldest object has been deleted since
 		k.Hash -= k.OldestHash
 	}
@@ -44,9 +46,11 @@ func (p *partition) provenChain(pieces []*piece) ([]*piece, error) {
 
 // complete reports whether a row of objects before an offset has a sum of hashes.
 func (s *rowSearch) complete(next int64, sum uint64) bool {
-	if s.steps++; next <= s.low || s.steps > stepsMax {
+	s.steps++
+	if next <= s.low || s.steps > stepsMax {
 		return next <= s.low && sum == 0
 	}
+
 	for _, c := range s.before(next) {
 		if s.complete(c.From, sum-c.IndexHash) {
 			s.row = append(s.row, c)
@@ -62,6 +66,7 @@ func (s *rowSearch) before(next int64) []*piece {
 	if known {
 		return found
 	}
+
 	last := sort.Search(len(s.pieces), func(i int) bool { return s.pieces[i].From >= next }) - 1
 	for i := last; i >= 0 && s.reach[i] >= min(next, s.reach[last]); i-- {
 		c := s.pieces[i]

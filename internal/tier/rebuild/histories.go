@@ -43,6 +43,7 @@ func (p *partition) onlyHistory(ctx context.Context, eras []int64, bases []base)
 		if err == nil && p.key.Epoch >= 0 && m.End > m.Start && m.EpochAt(m.End-1) != p.key.Epoch {
 			err = errMismatch
 		}
+
 		switch {
 		case misfit(err):
 			unfit = cmp.Or(unfit, err)
@@ -52,12 +53,15 @@ func (p *partition) onlyHistory(ctx context.Context, eras []int64, bases []base)
 			fit = append(fit, m)
 		}
 	}
-	if p.proven = false; len(eras) > erasMax {
+
+	p.proven = false
+	if len(eras) > erasMax {
 		return tierformat.Manifest{}, ErrAmbiguous
 	}
 	if len(fit) == 0 {
 		return tierformat.Manifest{}, unfit
 	}
+
 	for _, m := range fit[1:] {
 		if err := p.agree(ctx, fit[0].Objects, m.Objects); err != nil {
 			return m, err
@@ -73,6 +77,7 @@ func (p *partition) agree(ctx context.Context, a, b []tierformat.Object) error {
 			if x.From == y.From && x.IndexHash == y.IndexHash {
 				continue
 			}
+
 			from, next := max(x.From, y.From, p.key.Start), min(x.Next, y.Next, p.key.End)
 			sumX, errX := p.sum(ctx, x, from, next)
 			sumY, errY := p.sum(ctx, y, from, next)
@@ -94,6 +99,7 @@ func (p *partition) sum(ctx context.Context, o tierformat.Object, from, next int
 		if c.Next <= from || c.From >= next {
 			continue
 		}
+
 		b, err := tierformat.LoadChunk(ctx, p.bucket, p.id, o, c)
 		if err != nil {
 			return 0, err

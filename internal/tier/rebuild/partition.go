@@ -62,10 +62,13 @@ func (p *partition) build(ctx context.Context, known tierformat.Manifest, from i
 	if err != nil {
 		return m, err
 	}
+
 	next := m.End
 	for _, c := range chain {
 		o := c.Object
-		o.Next, o.Cut, next = next, o.Cut || o.Next > next, o.From
+		o.Cut = o.Cut || o.Next > next
+		o.Next = next
+		next = o.From
 		m.Objects = append(m.Objects, o)
 	}
 	m.Start = next
@@ -73,6 +76,7 @@ func (p *partition) build(ctx context.Context, known tierformat.Manifest, from i
 	if err := p.confirm(ctx, m, holes); err != nil {
 		return m, err
 	}
+
 	for i, o := range m.Objects {
 		if o.Next <= p.key.Start {
 			continue
@@ -105,6 +109,7 @@ func (p *partition) candidates(ctx context.Context, known tierformat.Manifest, f
 			all = append(all, &piece{Object: o, epochs: known.Within(o.From, o.Next).Epochs})
 		}
 	}
+
 	for _, n := range p.logs {
 		if n.Seq < from || !p.counts(n.Seq) || described[n.String()] {
 			continue
@@ -117,6 +122,7 @@ func (p *partition) candidates(ctx context.Context, known tierformat.Manifest, f
 			all = append(all, c)
 		}
 	}
+
 	slices.SortStableFunc(all, func(a, b *piece) int {
 		return cmp.Or(cmp.Compare(b.Next, a.Next), cmp.Compare(b.From, a.From))
 	})
@@ -128,6 +134,7 @@ func (p *partition) index(ctx context.Context, n tierformat.Name) (*piece, error
 	if c, done := p.indexed[n]; done {
 		return c, nil
 	}
+
 	o, x, err := Describe(ctx, p.bucket, n, p.sizes[n.String()])
 	if IsLoss(err) {
 		p.indexed[n] = nil
@@ -146,6 +153,7 @@ func Describe(ctx context.Context, bucket blob.Store, n tierformat.Name, size in
 	if err != nil {
 		return o, x, err
 	}
+
 	o.IndexSize, o.IndexHash = int64(len(b)), xxhash.Sum64(b)
 	x, err = tierformat.DecodeIndex(n.ID, o, b)
 	for _, c := range x.Chunks {
@@ -157,22 +165,26 @@ func Describe(ctx context.Context, bucket blob.Store, n tierformat.Name, size in
 // chain picks the objects from the tier end backwards, as far as the key sums them up. It also returns the offsets
 // that none has: either compaction removed them before the upload, or an object is missing.
 func (p *partition) chain(ctx context.Context, pieces []*piece) (chain []*piece, holes []Hole, _ error) {
-	var rivals []*piece
-	if p.ties = nil; p.exhaustive {
+	p.ties = nil
+	if p.exhaustive {
 		chain, err := p.provenChain(pieces)
 		return chain, nil, err
 	}
+
+	var rivals []*piece
 	for next, low := p.key.End, min(p.key.Start, p.key.Oldest.Next); next > low; {
 		rivals = slices.DeleteFunc(rivals, func(c *piece) bool { return c.From >= next })
 		reach := next
 		for ; len(pieces) > 0 && (len(rivals) == 0 || pieces[0].Next >= reach); pieces = pieces[1:] {
 			if c := pieces[0]; c.From < next {
-				rivals, reach = append(rivals, c), min(reach, c.Next)
+				rivals = append(rivals, c)
+				reach = min(reach, c.Next)
 			}
 		}
 		if len(rivals) == 0 {
 			return chain, append(holes, Hole{low, next}), nil
 		}
+
 		best, err := p.pick(ctx, rivals, next)
 		if err != nil {
 			return nil, nil, err
@@ -180,7 +192,8 @@ func (p *partition) chain(ctx context.Context, pieces []*piece) (chain []*piece,
 		if best.Next < next {
 			holes = append(holes, Hole{best.Next, next})
 		}
-		chain, next = append(chain, best), best.From
+		chain = append(chain, best)
+		next = best.From
 	}
 	return chain, holes, nil
 }
@@ -200,13 +213,17 @@ func (p *partition) pick(ctx context.Context, rivals []*piece, next int64) (*pie
 		if err := cmp.Or(p.read(ctx, best), p.read(ctx, c)); err != nil {
 			return nil, err
 		}
+
 		epoch := func(c *piece) int32 { return tierformat.Manifest{Epochs: c.epochs}.EpochAt(next - 1) }
 		last := func(c *piece) bool { return next == p.key.End && epoch(c) == p.key.Epoch }
 		// The key has the epoch of its last offset, which rules out what a deposed leader uploaded for that offset.
 		readsOtherEpoch := func(c *piece) bool { return !last(c) && !c.damaged && c.Next >= next }
-		if decided := last(best) && readsOtherEpoch(c) || last(c) && readsOtherEpoch(best); !decided {
+		bestWins := last(best) && readsOtherEpoch(c)
+		rivalWins := last(c) && readsOtherEpoch(best)
+		if !bestWins && !rivalWins {
 			p.ties = append(p.ties, [2]tierformat.Object{best.Object, c.Object})
 		}
+
 		if cmp.Or(prefer(last(c), last(best)), cmp.Compare(epoch(best), epoch(c)),
 			prefer(c.Next == next, best.Next == next)) < 0 {
 			best = c
@@ -224,6 +241,7 @@ func (p *partition) read(ctx context.Context, c *piece) error {
 			return err
 		}
 		c.damaged = c.damaged || err != nil
+
 		m := tierformat.Manifest{Epochs: c.epochs}
 		for _, v := range tierformat.Batches(b, c.From, c.Next) {
 			c.GivenUp = c.GivenUp || v.GivenUp()
@@ -241,8 +259,10 @@ func (p *partition) read(ctx context.Context, c *piece) error {
 // confirm holds m against the sums in the key. These begin at the key's oldest object, which may have been deleted
 // since, and depend on the objects' borders. If they cannot be compared, it is enough that no offset is lacking.
 func (p *partition) confirm(ctx context.Context, m tierformat.Manifest, holes []Hole) error {
-	k, exact := p.key, p.sumsUp(m)
-	switch p.proven = exact && k.Hash != 0; {
+	k := p.key
+	exact := p.sumsUp(m)
+	p.proven = exact && k.Hash != 0
+	switch {
 	case p.proven:
 		return nil
 	case exact:
@@ -251,6 +271,7 @@ func (p *partition) confirm(ctx context.Context, m tierformat.Manifest, holes []
 	case len(holes) > 0 && holes[0].Next > k.Start:
 		return Hole{max(holes[0].From, k.Start), holes[0].Next}
 	}
+
 	for _, tie := range p.ties { // epochs cannot tell the upload of a twin that lost the claim from the published one
 		if err := p.agree(ctx, tie[:1], tie[1:]); err != nil {
 			return err
@@ -262,11 +283,15 @@ func (p *partition) confirm(ctx context.Context, m tierformat.Manifest, holes []
 // sumsUp reports whether m has the sums in the key.
 func (p *partition) sumsUp(m tierformat.Manifest) bool {
 	k := p.key
-	rest, all := tierformat.Key{Start: k.Oldest.Next, End: k.End}.Summing(m), k.Summing(m)
+	rest := tierformat.Key{Start: k.Oldest.Next, End: k.End}.Summing(m)
+	all := k.Summing(m)
 	if k.Hash == 0 {
 		rest.Hash, all.Hash = 0, 0
 	}
-	return m.Start <= min(k.Start, k.Oldest.Next) &&
-		rest.Bytes == k.Bytes-k.Oldest.Bytes && rest.Hash == k.Hash-k.OldestHash &&
-		(k.Start >= k.Oldest.Next || all.Bytes == k.Bytes && all.MaxTime == k.MaxTime && all.Hash == k.Hash)
+
+	reachesBack := m.Start <= min(k.Start, k.Oldest.Next)
+	restFits := rest.Bytes == k.Bytes-k.Oldest.Bytes && rest.Hash == k.Hash-k.OldestHash
+	allFits := all.Bytes == k.Bytes && all.MaxTime == k.MaxTime && all.Hash == k.Hash
+	oldestDeleted := k.Start >= k.Oldest.Next
+	return reachesBack && restFits && (oldestDeleted || allFits)
 }

@@ -98,6 +98,7 @@ func (b *Builder) Manifest(ctx context.Context, id tierformat.ID, k tierformat.K
 	lost, _ := tierformat.ParseName(k.Manifest)
 	p := &partition{bucket: b.bucket, id: id, key: k, limit: lost.Seq, sizes: map[string]int64{},
 		indexed: map[tierformat.Name]*piece{}, abandoned: map[int64]bool{}}
+
 	bases, err := p.list(ctx)
 	if err != nil {
 		return m, false, err
@@ -107,7 +108,9 @@ func (b *Builder) Manifest(ctx context.Context, id tierformat.ID, k tierformat.K
 		return cmp.Or(prefer(a.name == lost, b.name == lost), cmp.Compare(b.sure, a.sure),
 			cmp.Compare(b.name.Seq, a.name.Seq))
 	})
-	if m, err = p.search(ctx, bases); k.Hash != 0 && (misfit(err) || errors.Is(err, ErrAmbiguous)) {
+
+	m, err = p.search(ctx, bases)
+	if k.Hash != 0 && (misfit(err) || errors.Is(err, ErrAmbiguous)) {
 		p.exhaustive = true
 		if exact, failed := p.onlyHistory(ctx, p.earlierEras(), bases); !misfit(failed) {
 			m, err = exact, failed
@@ -122,6 +125,7 @@ func (p *partition) search(ctx context.Context, bases []base) (tierformat.Manife
 	if len(eras) == 0 {
 		return p.buildOnAny(ctx, bases)
 	}
+
 	own := slices.DeleteFunc(slices.Clone(bases), func(c base) bool {
 		return !c.current && tierformat.Era(c.name.Seq) != tierformat.Era(p.limit)
 	})
@@ -129,6 +133,7 @@ func (p *partition) search(ctx context.Context, bases []base) (tierformat.Manife
 	if !misfit(ownErr) {
 		return m, ownErr
 	}
+
 	m, err := p.onlyHistory(ctx, eras, bases)
 	if !errors.Is(ownErr, errNoBase) && !p.proven && (err == nil || misfit(err)) {
 		return tierformat.Manifest{}, ownErr // an abandoned history must not fill what the present one has lost
@@ -155,6 +160,7 @@ func (p *partition) buildOn(ctx context.Context, bases []base) (tierformat.Manif
 		if tried[c.name] || len(tried) == basesMax {
 			continue
 		}
+
 		known, err := tierformat.LoadNamed(ctx, p.bucket, c.prefix, c.name.String())
 		if IsLoss(err) {
 			continue
@@ -162,6 +168,7 @@ func (p *partition) buildOn(ctx context.Context, bases []base) (tierformat.Manif
 		if err != nil {
 			return known, err
 		}
+
 		tried[c.name] = true
 		m, err := p.build(ctx, known, c.sure)
 		if !misfit(err) {

@@ -24,7 +24,12 @@ func (w *Watcher) Get(ctx context.Context, name string, off, n int64) ([]byte, e
 		return b, err
 	}
 	parsed, ok := tierformat.ParseName(name)
-	if ok && parsed.OfManifest() && (IsLoss(err) || err == nil && xxhash.Sum64(b) != parsed.Tag) {
+	if !ok || !parsed.OfManifest() {
+		return b, err
+	}
+
+	damaged := err == nil && xxhash.Sum64(b) != parsed.Tag
+	if IsLoss(err) || damaged {
 		w.Suspect(parsed.ID)
 	}
 	return b, err
