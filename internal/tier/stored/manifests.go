@@ -45,6 +45,7 @@ func Republish(ctx context.Context, fs vfs.FS, dir string, bucket blob.Store, cl
 	if err != nil {
 		return err
 	}
+
 	for _, o := range objects {
 		b, err := tierformat.LoadEncoded(ctx, overlay{bucket, local}, o.Name)
 		if err == nil {
@@ -54,6 +55,7 @@ func Republish(ctx context.Context, fs vfs.FS, dir string, bucket blob.Store, cl
 			return err
 		}
 	}
+
 	if !claimed || len(objects) == 0 {
 		return nil
 	}

@@ -34,7 +34,8 @@ func Partitions(state *meta.State) (map[store.Place]Partition, error) {
 		for n := int32(0); n < t.Partitions && !t.Deleting; n++ {
 			p := Partition{TP: store.TP{Topic: t.Name, ID: t.ID, Partition: n}}
 			if it, ok := state.Get(p.ID().Key()); ok {
-				if p.Key, err = tierformat.DecodeKey(it.Value); err != nil {
+				p.Key, err = tierformat.DecodeKey(it.Value)
+				if err != nil {
 					return nil, fmt.Errorf("%s: %w", p.TP, err)
 				}
 				all[p.Place()] = p
@@ -99,7 +100,8 @@ func (p Partition) Holding(name string, m tierformat.Manifest) Partition {
 
 // Base returns the offset at which the first of Batches begins, or the log start if that is lower.
 func (p Partition) Base(ctx context.Context, bucket blob.Store) (int64, error) {
-	base, found := p.Start, errors.New("found")
+	base := p.Start
+	found := errors.New("found") // it ends the reading after one batch
 	err := p.Batches(ctx, bucket, func(v batch.View) error {
 		base = min(base, v.BaseOffset())
 		return found
@@ -131,6 +133,7 @@ func (p Partition) read(ctx context.Context, bucket blob.Store, o tierformat.Obj
 	if err != nil {
 		return err
 	}
+
 	for _, c := range index.Chunks {
 		if c.Next <= from || c.From >= o.Next {
 			continue
@@ -174,11 +177,13 @@ func (p Partition) Verify(ctx context.Context, bucket blob.Store, count func(int
 		damage = append(damage, fmt.Errorf("offsets %d to %d: %w", max(from, p.Start), to-1, err))
 		return nil
 	}
+
 	m, err := tierformat.LoadManifest(ctx, bucket, p.Key)
 	if IsLoss(err) {
 		err = fmt.Errorf("%w: %w", ErrManifest, err)
 	}
 	err = judge(p.Start, p.End, err)
+
 	for i := 0; err == nil && i < len(m.Objects); i++ {
 		o := m.Objects[i]
 		err = judge(o.From, o.Next, p.read(ctx, bucket, o, p.Start, func(v batch.View) error {

@@ -43,11 +43,15 @@ func Recover(ctx context.Context, bucket blob.Store, state *meta.State, log Log)
 	if log.Start == 0 && !p.Holds() {
 		return p, nil, nil
 	}
+
 	names, err := manifestNames(ctx, bucket, p.ID())
 	if err != nil {
 		return p, nil, err
 	}
-	best, bestSeq, nextSeq, latest := p, int64(-1), p.Seq, int32(-1)
+
+	best, bestSeq := p, int64(-1)
+	nextSeq := p.Seq
+	latest := int32(-1)
 	for _, n := range names {
 		nextSeq = max(nextSeq, n.Seq+1)
 		if n.Seq < p.Seq && n.String() != p.Manifest {
@@ -57,6 +61,7 @@ func Recover(ctx context.Context, bucket blob.Store, state *meta.State, log Log)
 		if err != nil && !IsLoss(err) {
 			return p, nil, err
 		}
+
 		// What the log has itself is uploaded again.
 		found := p.Holding(n.String(), m.Within(p.Start, log.Start))
 		if !found.Holds() {
@@ -65,13 +70,16 @@ func Recover(ctx context.Context, bucket blob.Store, state *meta.State, log Log)
 		if err != nil || found.Epoch > log.startEpoch() {
 			continue
 		}
+
 		latest = max(latest, found.Epoch)
 		better := bestSeq < 0 || cmp.Or(cmp.Compare(found.Epoch, best.Epoch), cmp.Compare(n.Seq, bestSeq)) > 0
 		if better && m.End >= log.Start {
 			best, bestSeq = found, n.Seq
 		}
 	}
-	if bestSeq < 0 || best.Holds() && best.Epoch < latest { // only the other history reaches the log
+
+	otherHistory := best.Holds() && best.Epoch < latest // only that one reaches the log
+	if bestSeq < 0 || otherHistory {
 		return p, nil, nil
 	}
 	best.Seq = nextSeq
@@ -83,6 +91,7 @@ func manifestNames(ctx context.Context, bucket blob.Store, id tierformat.ID) (na
 	if o, ok := bucket.(overlay); ok {
 		places = append(places, o.local)
 	}
+
 	for _, place := range places {
 		objects, err := place.List(ctx, id.Prefix())
 		if err != nil {

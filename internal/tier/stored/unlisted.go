@@ -19,17 +19,20 @@ func Unlisted(ctx context.Context, bucket blob.Store, log Log, from, to int64) (
 	if err != nil || len(names) == 0 {
 		return p, cmp.Or(err, wasUsed(ctx, bucket))
 	}
+
 	slices.SortFunc(names, func(a, b tierformat.Name) int { return cmp.Compare(b.Seq, a.Seq) })
 	for i := 0; i < len(names) && p.End < to; i++ {
 		m, err := tierformat.LoadNamed(ctx, bucket, "", names[i].String())
 		if err != nil && !IsLoss(err) {
 			return p, err
 		}
+
 		for _, o := range m.Overlap(max(from, p.End), to) {
 			if len(log.Epochs) == 0 {
 				return p, errors.New("without the log's leader epochs its uploads cannot be recognised")
 			}
-			if log.Start = o.Next - 1; log.startEpoch() == m.EpochAt(o.Next-1) {
+			log.Start = o.Next - 1
+			if log.startEpoch() == m.EpochAt(o.Next-1) {
 				p = p.Holding(names[i].String(), m.Within(m.Start, o.Next))
 			}
 		}
