@@ -40,17 +40,20 @@ type comparison struct {
 // have parted never meet again, so a few batches tell. Those that cannot be compared count as different.
 func (c comparison) firstOther(ctx context.Context, m tierformat.Manifest, theirs prints, next int64) int64 {
 	differs := func(offset int64) bool {
-		ours, at := c.log.PrintAt, m.Overlap(offset, offset+1)
+		at := m.Overlap(offset, offset+1)
 		mine := c.own.Overlap(offset, offset+1)
 		if len(at) > 0 && len(mine) > 0 && at[0].Log(c.id) == mine[0].Log(c.id) {
 			return false
 		}
+
+		ours := c.log.PrintAt
 		if offset < c.log.Start || offset >= c.log.End {
 			if offset < c.own.Start || offset >= c.own.End {
 				return false // the claimant has deleted it, or will find it in the bucket
 			}
 			ours = c.uploaded(ctx, c.own)
 		}
+
 		if !c.patient() {
 			return true
 		}
@@ -58,6 +61,7 @@ func (c comparison) firstOther(ctx context.Context, m tierformat.Manifest, their
 		b, errTheirs := theirs(offset)
 		return errOurs != nil || errTheirs != nil || a != b
 	}
+
 	if next <= m.Start || !differs(next-1) {
 		return next
 	}
@@ -71,11 +75,13 @@ func (c comparison) uploaded(ctx context.Context, m tierformat.Manifest) prints 
 		if len(at) == 0 {
 			return Print{}, tierformat.ErrDamaged
 		}
+
 		x, err := tierformat.LoadIndex(ctx, c.bucket, c.id, at[0])
 		i := slices.IndexFunc(x.Chunks, func(chunk tierformat.Chunk) bool { return chunk.Next > offset })
 		if err != nil || i < 0 {
 			return Print{}, err
 		}
+
 		b, err := tierformat.LoadChunk(ctx, c.bucket, c.id, at[0], x.Chunks[i])
 		for _, v := range tierformat.Batches(b, offset, at[0].Next) {
 			return PrintOf(v), err
@@ -93,6 +99,7 @@ func (c comparison) saved(ctx context.Context, m tierformat.Manifest) prints {
 		if len(at) == 0 {
 			return Print{}, tierformat.ErrDamaged
 		}
+
 		if name := path.Join(c.newest.names[c.id].String(), segment.Name(at[0].From, segment.LogSuffix)); name != held {
 			held, all = "", nil
 			err := c.source.Files(ctx, func(file string) bool { return file == name },
@@ -105,6 +112,7 @@ func (c comparison) saved(ctx context.Context, m tierformat.Manifest) prints {
 			}
 			held = name
 		}
+
 		if i := sort.Search(len(all), func(i int) bool { return all[i].last >= offset }); i < len(all) {
 			return all[i], nil
 		}
@@ -123,6 +131,7 @@ func printsIn(r io.Reader) (all []Print, _ error) {
 		}
 		return len(v), v, err
 	})
+
 	for batches.Scan() {
 		all = append(all, PrintOf(batches.Bytes()))
 	}

@@ -32,10 +32,12 @@ func Wrap(ctx context.Context, image Image, bucket blob.Store, withObjects bool)
 		image.Close()
 		return nil, err
 	}
+
 	w := &wrapped{Image: image, ctx: ctx, bucket: bucket, withObjects: withObjects, size: image.Size()}
 	for _, p := range tiers {
 		if p.Holds() {
-			if w.tiers = append(w.tiers, p); withObjects {
+			w.tiers = append(w.tiers, p)
+			if withObjects {
 				w.size += p.Bytes
 			}
 		}
@@ -91,9 +93,11 @@ func (w *wrapped) Files(put plog.PutFile) error {
 			copied = append(copied, m.Within(p.Start, p.End))
 		}
 	}
+
 	if err := w.Image.Files(put); err != nil {
 		return err
 	}
+
 	for _, m := range copied {
 		for _, o := range m.Objects {
 			if err := w.object(put, m.ID, o); err != nil {
@@ -109,6 +113,7 @@ func (w *wrapped) copyManifest(put plog.PutFile, name string) (tierformat.Manife
 	if name == "" {
 		return tierformat.Manifest{}, tierformat.ErrNoManifest
 	}
+
 	read := &recorder{from: w.bucket}
 	m, err := tierformat.LoadNamed(w.ctx, read, "", name)
 	for i := len(read.names) - 1; i >= 0 && err == nil; i-- {
@@ -142,6 +147,7 @@ func (w *wrapped) object(put plog.PutFile, id tierformat.ID, o tierformat.Object
 	if err != nil {
 		return err
 	}
+
 	load := func(c tierformat.Chunk) ([]byte, error) { return tierformat.LoadChunk(w.ctx, w.bucket, id, o, c) }
 	return put(path.Join(store.RemoteDir, o.Log(id)), o.Size, &chunkReader{chunks: index.Chunks, load: load})
 }

@@ -35,6 +35,7 @@ func (s *Survey) Losses(ctx context.Context, c Claimant) (losses []tierstatus.Lo
 	if err != nil {
 		return nil, false, err
 	}
+
 	for id := range s.partitions() {
 		tp, has := own[id]
 		saved, inBackup := s.newest.logs[id]
@@ -42,12 +43,14 @@ func (s *Survey) Losses(ctx context.Context, c Claimant) (losses []tierstatus.Lo
 		if !has && !inBackup && once {
 			continue // its deletion was ordered before the backup
 		}
+
 		var k tierformat.Key
 		var log Log
 		if has {
 			k, _ = keyIn(c.State, id)
 			log = c.Log(id)
 		}
+
 		// An earlier takeover has given up what is older than it, but only here: the claimant may have taken another bucket.
 		takeover := tierformat.Era(k.Seq)
 		if once {
@@ -57,16 +60,23 @@ func (s *Survey) Losses(ctx context.Context, c Claimant) (losses []tierstatus.Lo
 		if err != nil {
 			return nil, false, err
 		}
-		lacking, notUploaded := firstLacking(saved, k, log), firstLacking(uploads, k, log)
+
+		lacking := firstLacking(saved, k, log)
+		notUploaded := firstLacking(uploads, k, log)
 		if has && c.Compare != nil {
 			with := comparison{Survey: s, id: id, log: log, patient: c.Compare}
-			if with.own, err = tierformat.LoadManifest(ctx, s.bucket, k); err != nil {
+			with.own, err = tierformat.LoadManifest(ctx, s.bucket, k)
+			if err != nil {
 				with.own = tierformat.Manifest{Start: k.Start, End: k.End}
 			}
 			lacking = with.firstOther(ctx, saved, with.saved(ctx, saved), lacking)
 			notUploaded = with.firstOther(ctx, uploads, with.uploaded(ctx, uploads), notUploaded)
 		}
-		behind = behind || inBackup && (!has || lacking < saved.End)
+
+		if inBackup && (!has || lacking < saved.End) {
+			behind = true
+		}
+
 		l := tierstatus.Loss{Partition: id.Partition, Last: -1,
 			Topic: cmp.Or(tp.Topic, s.newest.names[id].Topic, store.TopicID(id.Topic).String())}
 		if len(uploads.Objects) > 0 && uploads.Objects[0].Next <= k.Start { // the claimant has deleted them
@@ -74,10 +84,12 @@ func (s *Survey) Losses(ctx context.Context, c Claimant) (losses []tierstatus.Lo
 			uploads = uploads.Within(k.Start, uploads.End)
 		}
 		l = extend(l, uploads, max(notUploaded, uploads.Start), uploads.End)
-		if l = extend(l, saved, lacking, saved.End); l.Last >= 0 {
+		l = extend(l, saved, lacking, saved.End)
+		if l.Last >= 0 {
 			losses = append(losses, l)
 		}
 	}
+
 	slices.SortFunc(losses, func(a, b tierstatus.Loss) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.First, b.First))
 	})
@@ -106,8 +118,10 @@ func firstLacking(m tierformat.Manifest, k tierformat.Key, log Log) int64 {
 			return k.Epoch >= 0 && epoch > k.Epoch
 		case offset < log.Start:
 			return false
+		case offset >= log.End:
+			return true
 		default:
-			return offset >= log.End || epoch >= 0 && epoch != log.EpochAt(offset)
+			return epoch >= 0 && epoch != log.EpochAt(offset)
 		}
 	}))
 }
@@ -117,11 +131,13 @@ func extend(l tierstatus.Loss, m tierformat.Manifest, from, next int64) tierstat
 	if from >= next {
 		return l
 	}
+
 	if l.Last < 0 {
 		l.First = from
 	}
 	for _, o := range m.Overlap(from, next) {
-		if o.Next-1 > l.Last || o.From < l.First && from < l.First { // or it is counted already
+		extendsStart := o.From < l.First && from < l.First
+		if o.Next-1 > l.Last || extendsStart { // or it is counted already
 			l.Bytes += o.Size
 		}
 	}

@@ -39,6 +39,7 @@ func stampsOf(objects []blob.Object) (all []listed) {
 			all[len(all)-1].finished = true
 		}
 	}
+
 	slices.SortFunc(all, func(a, b listed) int { return a.Compare(b.Stamp) })
 	return all
 }
@@ -69,6 +70,7 @@ func entries(ctx context.Context, bucket blob.Store) (all []Entry, _ error) {
 	if len(top) > 0 && top[0].Name == store.ManifestFile {
 		all = append(all, Entry{Name: ByHand, ByHand: true})
 	}
+
 	objects, err := bucket.List(ctx, tierformat.BackupsPrefix)
 	for _, o := range objects {
 		dir, ok := strings.CutSuffix(o.Name, "/"+store.ManifestFile)
@@ -98,6 +100,7 @@ func List(ctx context.Context, bucket blob.Store) ([]Entry, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for i := range all {
 		switch source, err := all[i].in(bucket).Open(ctx); {
 		case err == nil:
@@ -138,6 +141,7 @@ func Find(ctx context.Context, bucket blob.Store, name string) (at backup.Locati
 	if len(all) == 0 {
 		return at, fmt.Errorf("%s: %w, and it holds none", bucket, backup.ErrNone)
 	}
+
 	switch first, last := all[0], all[len(all)-1]; {
 	case name != "":
 	case first.Name == ByHand && !last.ByHand:
@@ -148,9 +152,11 @@ func Find(ctx context.Context, bucket blob.Store, name string) (at backup.Locati
 	case !last.ByHand:
 		name = last.Name
 	}
+
 	var names []string
 	for _, e := range all {
-		if names = append(names, e.Name); e.Name == name {
+		names = append(names, e.Name)
+		if e.Name == name {
 			return e.in(bucket), nil
 		}
 	}

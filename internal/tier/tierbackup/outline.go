@@ -60,6 +60,7 @@ func readOutline(ctx context.Context, source *backup.Source) (o *outline, err er
 func (o *outline) readLogs() error {
 	starts, startsErr := store.ReadOffsets(o.files, outlineDir, store.StartFile)
 	ends, endsErr := store.ReadOffsets(o.files, outlineDir, store.MarkFile)
+
 	for id, tp := range o.names {
 		at := store.Place{Topic: tp.Topic, Partition: tp.Partition}
 		log := tierformat.Manifest{Start: starts[at], End: ends[at]}

@@ -62,6 +62,7 @@ func Restore(ctx context.Context, o Options) (Result, error) {
 	if o.Count == nil {
 		o.Begin, o.Count = func(int64) {}, func(int64) {}
 	}
+
 	if err := backup.Vacant(o.FS, o.Dir); err != nil {
 		return Result{}, err
 	}
@@ -69,6 +70,7 @@ func Restore(ctx context.Context, o Options) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+
 	r := &restore{o: o, source: source, Result: Result{Taken: source.Manifest.Taken}}
 	if err := r.plan(ctx); err != nil {
 		return Result{}, err
@@ -78,12 +80,14 @@ func Restore(ctx context.Context, o Options) (Result, error) {
 			"other backups before you give --accept-data-loss: an older one may hold these records itself, although it "+
 			"lacks what was written after it", ErrObjectsMissing, r.URL, len(r.Lost), strings.Join(r.Lost, "\n"))
 	}
+
 	if err := r.begin(ctx); err != nil {
 		return Result{}, err
 	}
 	if err := source.Restore(ctx, o.FS, o.Dir, o.Now, o.Count, r.amend); err != nil {
 		return Result{}, err
 	}
+
 	r.LaterErr = r.compare(ctx)
 	return r.Result, nil
 }
@@ -99,10 +103,12 @@ func (r *restore) compare(ctx context.Context) (err error) {
 	if r.bucket == nil {
 		r.bucket = r.o.From.Bucket // a tier may have begun beside a backup by hand
 	}
+
 	survey, err := newSurvey(ctx, r.bucket, tier.Fork{}, r.o.From.Serial)
 	if err != nil {
 		return err
 	}
+
 	var behind bool
 	r.Later, behind, err = survey.Losses(ctx, Claimant{State: r.state, Log: func(id tierformat.ID) Log {
 		log := r.logs[id]
@@ -128,6 +134,7 @@ func (r *restore) begin(ctx context.Context) error {
 		r.o.Begin(r.source.Size)
 		return nil
 	}
+
 	r.o.Begin(2 * r.source.Size)
 	return r.source.Files(ctx, func(string) bool { return true }, func(_ string, content io.Reader) error {
 		n, err := io.Copy(io.Discard, content)
@@ -138,30 +145,37 @@ func (r *restore) begin(ctx context.Context) error {
 
 // plan works out the metadata of the new directory.
 func (r *restore) plan(ctx context.Context) (err error) {
-	if r.outline, err = readOutline(ctx, r.source); err != nil {
+	r.outline, err = readOutline(ctx, r.source)
+	if err != nil {
 		return err
 	}
-	if r.Tiered = stored.InUse(r.state); !r.Tiered {
+	r.Tiered = stored.InUse(r.state)
+	if !r.Tiered {
 		return nil
 	}
+
 	if _, _, own := tierformat.ParseBackup(r.o.From.Prefix); own {
 		r.bucket, r.URL = r.o.From.Bucket, r.o.From.Bucket.String()
 		if err := r.judgeHistory(ctx); err != nil {
 			return err
 		}
 	}
+
 	tiers, err := stored.Sorted(r.state)
 	if err != nil {
 		return err
 	}
 	ops := []meta.Op{tier.Disown(r.state, true)}
 	for _, p := range tiers {
-		if p, err = r.fit(ctx, p, r.logs[p.ID()].Start, r.logs[p.ID()].End); err != nil {
+		p, err = r.fit(ctx, p, r.logs[p.ID()].Start, r.logs[p.ID()].End)
+		if err != nil {
 			return fmt.Errorf("%s: %w", p.TP, err)
 		}
 		ops = append(ops, p.Op())
 	}
-	r.state, r.rev = r.state.With(meta.Change{Rev: r.rev + 1, Ops: ops}), r.rev+1
+
+	r.rev++
+	r.state = r.state.With(meta.Change{Rev: r.rev, Ops: ops})
 	return nil
 }
 
@@ -172,10 +186,12 @@ func (r *restore) judgeHistory(ctx context.Context) error {
 		r.Doubts = append(r.Doubts, "the bucket was taken over after this backup, so it may be of a history that was "+
 			"given up")
 	}
+
 	this, _, _ := tierformat.ParseBackup(r.o.From.Prefix)
 	if err != nil || p.Fork.Generation == 0 || this.Generation <= p.Fork.Generation {
 		return err
 	}
+
 	all, err := list(ctx, r.bucket)
 	if err != nil {
 		return err
@@ -186,6 +202,7 @@ func (r *restore) judgeHistory(ctx context.Context) error {
 			other = "The last one from before that is --backup " + b.String()
 		}
 	}
+
 	switch {
 	case p.Fork.Protest == "":
 		r.Doubts = append(r.Doubts, "no claim has confirmed since the upgrade from 0.3.0 that this backup is not a test "+
@@ -204,11 +221,13 @@ func (r *restore) fit(ctx context.Context, p stored.Partition, start, end int64)
 	if !p.Holds() || p.Start >= start {
 		return p.Holding("", tierformat.Manifest{Start: min(max(p.Start, start), end)}), nil
 	}
+
 	m, err := tierformat.LoadManifest(ctx, stored.Bucket(r.files, outlineDir, nil), p.Key)
 	if err != nil {
 		return p, err
 	}
-	if m = m.Within(p.Start, start); !r.hasObjects {
+	m = m.Within(p.Start, start)
+	if !r.hasObjects {
 		m, err = r.present(ctx, p.TP, m)
 	}
 	if p.End < start {
@@ -223,9 +242,11 @@ func (r *restore) present(ctx context.Context, tp store.TP, m tierformat.Manifes
 	if err != nil {
 		return m, err
 	}
+
 	there := func(o tierformat.Object) bool {
 		return sizes[o.Log(m.ID)] == o.Size && sizes[o.Index(m.ID)] == o.IndexSize
 	}
+
 	start := m.Start
 	for i := 0; i < len(m.Objects); i++ {
 		first := m.Objects[i]
@@ -235,6 +256,7 @@ func (r *restore) present(ctx context.Context, tp store.TP, m tierformat.Manifes
 		for i+1 < len(m.Objects) && !there(m.Objects[i+1]) {
 			i++
 		}
+
 		from, next := max(first.From, m.Start), m.Objects[i].Next
 		if from == m.Start {
 			start = next
@@ -248,13 +270,15 @@ func (r *restore) present(ctx context.Context, tp store.TP, m tierformat.Manifes
 // list returns the sizes of objects in the tier's bucket.
 func (r *restore) list(ctx context.Context, prefix string) (_ map[string]int64, err error) {
 	if r.bucket == nil && r.o.OpenTier != nil {
-		if r.bucket, err = r.o.OpenTier(); err != nil {
+		r.bucket, err = r.o.OpenTier()
+		if err != nil {
 			return nil, err
 		}
 	}
 	if r.bucket == nil {
 		return nil, errors.New("its old records are in a bucket: give the daemon's sekali.tier.url by --config or --set")
 	}
+
 	r.URL = r.bucket.String()
 	objects, err := r.bucket.List(ctx, prefix)
 	sizes := make(map[string]int64, len(objects))

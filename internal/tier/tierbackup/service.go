@@ -74,7 +74,9 @@ func (s *Service) note(newest listed, err error) {
 		s.status.Name, s.status.TimeMs = newest.String(), min(newest.TimeMs, s.c.Clock.Wall())
 		s.generation = newest.Generation
 	}
-	if s.status.Error = ""; err != nil {
+
+	s.status.Error = ""
+	if err != nil {
 		s.status.Error = err.Error()
 	}
 }
@@ -87,6 +89,7 @@ func (s *Service) Run(ctx context.Context) {
 		longest = min(longest, s.c.Interval)
 	}
 	usual := min(longest, lookEvery)
+
 	for pause := usual; clock.SleepUnless(s.c.Clock, pause, ctx.Done()); {
 		if err := s.tend(ctx); err != nil && ctx.Err() == nil {
 			pause = min(2*pause, longest)
@@ -103,12 +106,14 @@ func (s *Service) tend(ctx context.Context) error {
 		s.note(listed{}, nil)
 		return unread
 	}
+
 	s.mu.Lock()
 	newest := tierformat.Stamp{Generation: s.generation, TimeMs: s.status.TimeMs}
 	s.mu.Unlock()
 	if !s.due(newest) {
 		return unread
 	}
+
 	_, err := s.take(ctx, true, func(int64, int64) {})
 	return err
 }
@@ -122,8 +127,10 @@ func (s *Service) discover(ctx context.Context) error {
 		return err
 	}
 	defer func() { <-s.turn }()
+
 	all, err := list(ctx, s.c.Bucket)
-	if all = finished(all); len(all) > 0 {
+	all = finished(all)
+	if len(all) > 0 {
 		s.note(all[len(all)-1], nil)
 	}
 	s.discovered = err == nil
@@ -149,6 +156,7 @@ func (s *Service) take(ctx context.Context, ifDue bool, progress func(done, tota
 	defer func() { <-s.turn }()
 	var newest listed
 	defer func() { s.note(newest, err) }()
+
 	generation, err := s.c.Generation(ctx)
 	if err != nil {
 		return "", err
@@ -157,6 +165,7 @@ func (s *Service) take(ctx context.Context, ifDue bool, progress func(done, tota
 	if err != nil {
 		return "", err
 	}
+
 	nameMs := max(s.c.Clock.Wall(), tierformat.BackupTimeMin) // above all others, whatever the clocks say
 	for _, b := range all {
 		if b.Generation == generation {
@@ -166,11 +175,14 @@ func (s *Service) take(ctx context.Context, ifDue bool, progress func(done, tota
 			newest = b
 		}
 	}
+
 	if ifDue && !s.due(newest.Stamp) { // another node has taken it
 		return newest.String(), nil
 	}
+
 	stamp := tierformat.Stamp{Generation: generation, TimeMs: nameMs}
-	if err = s.upload(ctx, stamp.String(), progress); err != nil && !errors.Is(err, ErrLacking) {
+	err = s.upload(ctx, stamp.String(), progress)
+	if err != nil && !errors.Is(err, ErrLacking) {
 		return "", err
 	}
 	newest = listed{stamp, true}
@@ -183,15 +195,19 @@ func (s *Service) upload(ctx context.Context, name string, progress func(done, t
 		return err
 	}
 	defer image.Close()
+
 	// No snapshot from before the image must get the claim. But a full disk, which fails the renewal, needs its backups.
 	if s.c.Outdate != nil {
 		if err := s.c.Outdate(ctx); errors.Is(err, tier.ErrNotOwner) {
 			return err
 		}
 	}
+
 	to := backup.Location{Bucket: s.c.Bucket, Prefix: tierformat.BackupsPrefix + name + "/",
 		Serial: clock.Simulated(s.c.Clock)}
-	taken, began, done := time.UnixMilli(s.c.Clock.Wall()).UTC().Format(time.RFC3339), s.c.Clock.Mono(), int64(0)
+	taken := time.UnixMilli(s.c.Clock.Wall()).UTC().Format(time.RFC3339)
+	began := s.c.Clock.Mono()
+	var done int64
 	_, err = to.Upload(ctx, image, taken, func(n int64) {
 		done += n
 		progress(done, image.Size())
@@ -199,6 +215,7 @@ func (s *Service) upload(ctx context.Context, name string, progress func(done, t
 	if err != nil {
 		return err
 	}
+
 	s.c.Log.Info("a backup was stored in the bucket", "name", name, "bytes", done, "took", s.c.Clock.Mono()-began)
 	return Lacks(image)
 }

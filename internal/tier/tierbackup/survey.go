@@ -46,7 +46,8 @@ func newSurvey(ctx context.Context, bucket blob.Store, fork tier.Fork, serial bo
 	err := bucket.Walk(ctx, tierformat.SegmentsPrefix, func(o blob.Object) error {
 		n, ok := tierformat.ParseName(o.Name)
 		if ok && (n.Suffix == tierformat.LogSuffix || n.Suffix == tierformat.ManifestSuffix) {
-			s.objects[n.ID], s.Takeover = append(s.objects[n.ID], object{n, o.Size}), max(s.Takeover, tierformat.Era(n.Seq))
+			s.objects[n.ID] = append(s.objects[n.ID], object{n, o.Size})
+			s.Takeover = max(s.Takeover, tierformat.Era(n.Seq))
 		}
 		return nil
 	})
@@ -56,6 +57,7 @@ func newSurvey(ctx context.Context, bucket blob.Store, fork tier.Fork, serial bo
 	for _, objects := range s.objects { // a store may walk in any order
 		slices.SortFunc(objects, func(a, b object) int { return strings.Compare(a.String(), b.String()) })
 	}
+
 	backups, err := list(ctx, bucket)
 	if err != nil {
 		return nil, err
@@ -88,6 +90,7 @@ func (s *Survey) readBackup(ctx context.Context, at backup.Location) error {
 	if err != nil {
 		return err
 	}
+
 	files, err := s.bucket.List(ctx, at.Prefix)
 	sizes := map[string]map[int64]int64{} // by directory and base offset
 	for _, f := range files {
@@ -100,6 +103,7 @@ func (s *Survey) readBackup(ctx context.Context, at backup.Location) error {
 			sizes[dir][base] += f.Size
 		}
 	}
+
 	for id, log := range o.logs {
 		segments := sizes[o.names[id].String()]
 		bases := append(slices.Sorted(maps.Keys(segments)), log.End)
@@ -108,7 +112,9 @@ func (s *Survey) readBackup(ctx context.Context, at backup.Location) error {
 		}
 		o.logs[id] = log
 	}
-	s.newest, s.source, s.Takeover = o, source, max(s.Takeover, tier.LastTakeover(o.state))
+
+	s.newest, s.source = o, source
+	s.Takeover = max(s.Takeover, tier.LastTakeover(o.state))
 	return err
 }
 
@@ -118,7 +124,8 @@ func (s *Survey) uploads(ctx context.Context, id tierformat.ID, takeover int64) 
 	var manifests, logs []object
 	there := map[string]bool{}
 	for _, o := range s.objects[id] {
-		switch there[o.String()] = true; {
+		there[o.String()] = true
+		switch {
 		case tierformat.Era(o.Seq) < takeover:
 		case o.Suffix == tierformat.ManifestSuffix:
 			manifests = append(manifests, o)
@@ -126,10 +133,12 @@ func (s *Survey) uploads(ctx context.Context, id tierformat.ID, takeover int64) 
 			logs = append(logs, o)
 		}
 	}
+
 	slices.SortFunc(manifests, func(a, b object) int { return cmp.Compare(b.Seq, a.Seq) })
 	seq := int64(0)
 	for _, o := range manifests {
-		if m, err = tierformat.LoadNamed(ctx, s.bucket, "", o.String()); err == nil {
+		m, err = tierformat.LoadNamed(ctx, s.bucket, "", o.String())
+		if err == nil {
 			seq = o.Seq
 			break
 		}
@@ -137,6 +146,7 @@ func (s *Survey) uploads(ctx context.Context, id tierformat.ID, takeover int64) 
 			return m, err
 		}
 	}
+
 	m.Objects = slices.DeleteFunc(m.Objects, func(o tierformat.Object) bool { return !there[o.Log(id)] })
 	for _, l := range logs {
 		if l.From < m.End || l.Seq < seq {
@@ -144,11 +154,13 @@ func (s *Survey) uploads(ctx context.Context, id tierformat.ID, takeover int64) 
 		}
 		o, _, err := rebuild.Describe(ctx, s.bucket, l.Name, l.size)
 		if err == nil {
-			m.Objects, m.End = append(m.Objects, o), o.Next
+			m.Objects = append(m.Objects, o)
+			m.End = o.Next
 		} else if !rebuild.IsLoss(err) {
 			return m, err
 		}
 	}
+
 	if s.fork.Generation > 0 {
 		m = withDead(m, logs)
 	}
@@ -164,10 +176,12 @@ func withDead(m tierformat.Manifest, logs []object) tierformat.Manifest {
 	if len(m.Objects) == 0 {
 		return m
 	}
+
 	slices.Reverse(m.Objects)
 	for _, l := range slices.Backward(logs) {
 		if next := m.Objects[len(m.Objects)-1].From; l.From < next {
-			m.Objects, m.Start = append(m.Objects, tierformat.Object{From: l.From, Next: next, Size: l.size}), l.From
+			m.Objects = append(m.Objects, tierformat.Object{From: l.From, Next: next, Size: l.size})
+			m.Start = l.From
 		}
 	}
 	slices.Reverse(m.Objects)
