@@ -37,7 +37,8 @@ func newDecoder(b []byte, magic string, hash uint64) *decoder {
 func (d *decoder) read(values ...any) {
 	for _, v := range values {
 		n, err := binary.Decode(d.rest, binary.BigEndian, v)
-		d.rest, d.ok = d.rest[n:], d.ok && err == nil
+		d.rest = d.rest[n:]
+		d.ok = d.ok && err == nil
 	}
 }
 
@@ -46,9 +47,11 @@ func (d *decoder) done() bool { return d.ok && len(d.rest) == 0 }
 func readList[T any](d *decoder) []T {
 	var n uint32
 	d.read(&n)
-	if d.ok = d.ok && int64(n) <= int64(len(d.rest)/binary.Size(new(T))); !d.ok || n == 0 {
+	d.ok = d.ok && int64(n) <= int64(len(d.rest)/binary.Size(new(T)))
+	if !d.ok || n == 0 {
 		return nil
 	}
+
 	list := make([]T, n)
 	d.read(list)
 	return list

@@ -39,10 +39,13 @@ func (x Index) Encode() []byte {
 func DecodeIndex(id ID, o Object, b []byte) (Index, error) {
 	d := newDecoder(b, indexMagic, o.IndexHash)
 	x := Index{readList[Chunk](d), readList[index.AbortedTxn](d)}
-	ok, pos, next := d.done(), int64(0), int64(0)
+
+	ok := d.done()
+	var pos, next int64
 	for _, c := range x.Chunks {
 		ok = ok && c.Pos == pos && c.Size > 0 && c.Size <= math.MaxInt32 && next <= c.From && c.From < c.Next
-		pos, next = pos+c.Size, c.Next
+		pos += c.Size
+		next = c.Next
 	}
 	if !ok || pos != o.Size {
 		return Index{}, damaged(o.Index(id))
@@ -55,7 +58,8 @@ func DecodeIndex(id ID, o Object, b []byte) (Index, error) {
 func (o *Object) Describe(each func(func(batch.View) error) error, aborted []index.AbortedTxn,
 	chunkBytes int64,
 ) (Index, []byte, error) {
-	x, hash := Index{Aborted: aborted}, xxhash.New()
+	x := Index{Aborted: aborted}
+	hash := xxhash.New()
 	o.Size, o.MaxTime = 0, -1
 	err := each(func(v batch.View) error {
 		size := int64(len(v))
@@ -63,15 +67,23 @@ func (o *Object) Describe(each func(func(batch.View) error) error, aborted []ind
 			x.Chunks = append(x.Chunks, Chunk{Pos: o.Size, From: v.BaseOffset(), LastRecord: -1, MaxTime: -1})
 			hash.Reset()
 		}
+
 		_, _ = hash.Write(v) // it never fails
 		c := &x.Chunks[len(x.Chunks)-1]
-		c.Size, c.Next, c.Hash = c.Size+size, v.LastOffset()+1, hash.Sum64()
+		c.Size += size
+		c.Next = v.LastOffset() + 1
+		c.Hash = hash.Sum64()
 		if v.Count() > 0 {
-			c.LastRecord, c.MaxTime = LastRecord(v), max(c.MaxTime, v.MaxTime())
+			c.LastRecord = LastRecord(v)
+			c.MaxTime = max(c.MaxTime, v.MaxTime())
 		}
-		o.Size, o.MaxTime, o.GivenUp = o.Size+size, max(o.MaxTime, c.MaxTime), o.GivenUp || v.GivenUp()
+
+		o.Size += size
+		o.MaxTime = max(o.MaxTime, c.MaxTime)
+		o.GivenUp = o.GivenUp || v.GivenUp()
 		return nil
 	})
+
 	b := x.Encode()
 	o.IndexSize, o.IndexHash = int64(len(b)), xxhash.Sum64(b)
 	return x, b, err
@@ -83,7 +95,15 @@ func LastRecord(v batch.View) int64 {
 	if v.Count() == 0 {
 		return last
 	}
-	if v.Count() > v.LastOffsetDelta() || v.Times(func(offset, _ int64) bool { last = offset; return true }) != nil {
+	if v.Count() > v.LastOffsetDelta() { // it has all its records
+		return v.LastOffset()
+	}
+
+	err := v.Times(func(offset, _ int64) bool {
+		last = offset
+		return true
+	})
+	if err != nil {
 		return v.LastOffset() // what cannot be read here is served as it is stored
 	}
 	return last
@@ -94,7 +114,10 @@ func Batches(chunk []byte, from, to int64) iter.Seq2[int, batch.View] {
 	return func(yield func(int, batch.View) bool) {
 		for pos := 0; ; {
 			v, _, err := batch.Next(chunk[pos:])
-			if err != nil || v.BaseOffset() >= to || v.LastOffset() >= from && !yield(pos, v) {
+			if err != nil || v.BaseOffset() >= to {
+				return
+			}
+			if v.LastOffset() >= from && !yield(pos, v) {
 				return
 			}
 			pos += len(v)

@@ -77,8 +77,11 @@ func (k Key) From(start int64) Key {
 	if start > k.Start && start >= k.End {
 		return k.EmptyAt(start)
 	}
+
 	k.Start = max(k.Start, start)
-	k.Surplus = k.Surplus || k.Holds() && k.Start >= k.Oldest.Next
+	if k.Holds() && k.Start >= k.Oldest.Next { // the manifest now lists a dead object
+		k.Surplus = true
+	}
 	return k
 }
 
@@ -96,7 +99,10 @@ func KeyOf(name string, m Manifest) Key {
 
 // Summing returns the key with an up-to-date summary of its manifest.
 func (k Key) Summing(m Manifest) Key {
-	k.Bytes, k.MaxTime, k.Written, k.Oldest, k.Hash, k.OldestHash = 0, -1, 0, Extent{}, 0, 0
+	k.Bytes, k.Hash = 0, 0
+	k.MaxTime, k.Written = -1, 0
+	k.Oldest, k.OldestHash = Extent{}, 0
+
 	objects := m.Within(k.Start, k.End).Objects
 	if len(objects) > 0 {
 		k.Oldest, k.OldestHash = objects[0].Extent(), objects[0].IndexHash
@@ -108,7 +114,9 @@ func (k Key) Summing(m Manifest) Key {
 func (k Key) Adding(objects []Object) Key {
 	for _, o := range objects {
 		k.Hash += o.IndexHash
-		k.Bytes, k.MaxTime, k.Written = k.Bytes+o.Extent().Bytes, max(k.MaxTime, o.MaxTime), max(k.Written, o.Written)
+		k.Bytes += o.Extent().Bytes
+		k.MaxTime = max(k.MaxTime, o.MaxTime)
+		k.Written = max(k.Written, o.Written)
 	}
 	return k
 }

@@ -38,6 +38,7 @@ func LoadRoot(ctx context.Context, bucket Getter, k Key) (Root, error) {
 	if k.Manifest == "" {
 		return Root{}, ErrNoManifest
 	}
+
 	r, err := loadRoot(ctx, bucket, k.Manifest)
 	if err == nil && (r.Start > k.Start || r.Tail.End < k.End) {
 		err = damaged(k.Manifest)
@@ -102,6 +103,7 @@ func LoadPieces(ctx context.Context, bucket Getter, id ID, o Object, base int64,
 	if err != nil {
 		return nil, err
 	}
+
 	rest := bytes.NewBuffer(all)
 	for _, c := range pieces {
 		if b := rest.Next(int(c.Size)); !c.Intact(b) {

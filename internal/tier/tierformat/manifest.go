@@ -67,6 +67,7 @@ func (m Manifest) Within(start, end int64) Manifest {
 	if len(out.Objects) == 0 {
 		return out
 	}
+
 	if last := &out.Objects[len(out.Objects)-1]; last.Next > end {
 		last.Next, last.Cut = end, true
 	}
@@ -121,11 +122,14 @@ func (m *Manifest) decode(d *decoder, id ID) (ok bool) {
 func (m Manifest) valid() bool {
 	next := m.Start
 	for i, o := range m.Objects {
-		if o.From < 0 || o.From > next || i > 0 && o.From != next || o.Next <= next || min(o.Size, o.IndexSize) < 0 {
+		// Only the first object may begin below the offset that is due.
+		continues := o.From == next || (i == 0 && o.From < next)
+		if o.From < 0 || !continues || o.Next <= next || min(o.Size, o.IndexSize) < 0 {
 			return false
 		}
 		next = o.Next
 	}
+
 	for i := 1; i < len(m.Epochs); i++ {
 		if m.Epochs[i].Start <= m.Epochs[i-1].Start {
 			return false

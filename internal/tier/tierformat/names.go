@@ -51,9 +51,11 @@ func (id ID) Prefix() string { return SegmentsPrefix + id.String() + "/" }
 func ParseKeyName(name string) (ID, bool) { return parseID(name, KeyPrefix) }
 
 func parseID(name, prefix string) (id ID, ok bool) {
-	if name, ok = strings.CutPrefix(name, prefix); !ok {
+	name, ok = strings.CutPrefix(name, prefix)
+	if !ok {
 		return id, false
 	}
+
 	topic, number, _ := strings.Cut(name, "/")
 	b, _ := base64.RawURLEncoding.DecodeString(topic)
 	copy(id.Topic[:], b)
@@ -91,13 +93,16 @@ func (n Name) String() string {
 func ParseName(name string) (n Name, ok bool) {
 	n.ID, ok = parseID(path.Dir(name), SegmentsPrefix)
 	n.Suffix = path.Ext(name)
+
 	fields := strings.Split(strings.TrimSuffix(path.Base(name), n.Suffix), "-")
 	switch {
 	case len(fields) == 3 && (n.Suffix == LogSuffix || n.Suffix == IndexSuffix):
-		n.From, fields = parseNumber(fields[0]), fields[1:]
+		n.From = parseNumber(fields[0])
+		fields = fields[1:]
 	case len(fields) != 2 || !n.OfManifest():
 		return n, false
 	}
+
 	n.Seq = parseNumber(fields[0])
 	n.Tag, _ = strconv.ParseUint(fields[1], 16, 64)
 	return n, ok && n.String() == name

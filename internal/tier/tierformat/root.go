@@ -38,7 +38,8 @@ func (m Manifest) Root() Root { return Root{Start: m.Start, Tail: m} }
 
 // Encode returns the name and the content of the object, for an upload that began at a sequence number.
 func (r Root) Encode(seq int64) (name string, b []byte) {
-	if b = r.Tail.Encode(); len(r.Pages) > 0 {
+	b = r.Tail.Encode()
+	if len(r.Pages) > 0 {
 		b = encode(rootMagic, r.Start, uint32(len(r.Pages)), r.Pages, b)
 	}
 	return Name{ID: r.Tail.ID, Suffix: ManifestSuffix, Seq: seq, Tag: xxhash.Sum64(b)}.String(), b
@@ -52,14 +53,17 @@ func DecodeRoot(name string, b []byte) (r Root, _ error) {
 		m, err := DecodeManifest(name, b)
 		return m.Root(), err
 	}
+
 	d.read(&r.Start)
 	r.Pages = readList[Page](d)
 	var magic [len(manifestMagic)]byte
 	d.read(&magic)
 	ok = ok && string(magic[:]) == manifestMagic && r.Tail.decode(d, n.ID)
+
 	next := r.Start
 	for _, p := range r.Pages {
-		ok, next = ok && p.Next > next && p.Seq >= 0, p.Next
+		ok = ok && p.Next > next && p.Seq >= 0
+		next = p.Next
 	}
 	if !ok || r.Start < 0 || len(r.Pages) == 0 || len(r.Tail.Objects) == 0 || r.Tail.Start != next {
 		return Root{}, damaged(name)
@@ -69,9 +73,11 @@ func DecodeRoot(name string, b []byte) (r Root, _ error) {
 
 // Load returns the manifest of the offsets in [start, end), and downloads only the pages that have some of them.
 func (r Root) Load(ctx context.Context, bucket Getter, start, end int64) (Manifest, error) {
-	if start = max(start, r.Start); start >= min(end, r.Tail.Start) {
+	start = max(start, r.Start)
+	if start >= min(end, r.Tail.Start) {
 		return r.Tail.Within(start, end), nil
 	}
+
 	m := Manifest{ID: r.Tail.ID, Start: start, End: start}
 	for _, p := range r.Pages {
 		if p.Next <= start || m.End >= end {
@@ -86,6 +92,7 @@ func (r Root) Load(ctx context.Context, bucket Getter, start, end int64) (Manife
 	if end > r.Tail.Start {
 		m.extend(r.Tail.Within(m.End, end))
 	}
+
 	if !m.valid() {
 		return Manifest{}, fmt.Errorf("the pages below %s do not fit together: %w", m.ID.Prefix(), ErrDamaged)
 	}
@@ -101,7 +108,9 @@ func (p Page) load(ctx context.Context, bucket Getter, id ID, from int64) (m Man
 	if err != nil {
 		return m, err
 	}
-	if m, err = DecodeManifest(p.Name(id), b); err == nil && (m.Start > from || m.End != p.Next) {
+
+	m, err = DecodeManifest(p.Name(id), b)
+	if err == nil && (m.Start > from || m.End != p.Next) {
 		err = damaged(p.Name(id))
 	}
 	return m, err
@@ -109,7 +118,8 @@ func (p Page) load(ctx context.Context, bucket Getter, id ID, from int64) (m Man
 
 // extend appends a manifest that begins where m ends.
 func (m *Manifest) extend(next Manifest) {
-	m.Objects, m.End = append(m.Objects, next.Objects...), next.End
+	m.Objects = append(m.Objects, next.Objects...)
+	m.End = next.End
 	m.BeginEpoch(-1, next.Start)
 	for _, e := range next.Epochs {
 		m.BeginEpoch(e.Epoch, e.Start)
@@ -123,6 +133,7 @@ func (r Root) Within(ctx context.Context, bucket Getter, start, end int64) (Root
 		m, err := r.Load(ctx, bucket, start, end)
 		return m.Root(), err
 	}
+
 	pages := slices.DeleteFunc(slices.Clone(r.Pages), func(p Page) bool { return p.Next <= start })
 	return Root{max(start, r.Start), pages, r.Tail.Within(start, end)}, nil
 }
@@ -138,10 +149,12 @@ func (r Root) Fold(ctx context.Context, bucket Getter, seq int64, pageObjects in
 	if n := len(pages); n > 0 {
 		from = pages[n-1].Next
 	}
+
 	m, err := r.Load(ctx, bucket, from, r.Tail.End)
 	if err != nil {
 		return r, err
 	}
+
 	for objects := range slices.Chunk(m.Objects[:len(m.Objects)-1], pageObjects) {
 		page := m.Within(from, objects[len(objects)-1].Next)
 		page.Nonce = r.Tail.Nonce
@@ -150,8 +163,10 @@ func (r Root) Fold(ctx context.Context, bucket Getter, seq int64, pageObjects in
 		if err := put(p.Name(m.ID), b); err != nil {
 			return r, err
 		}
-		pages, from = append(pages, p), page.End
+		pages = append(pages, p)
+		from = page.End
 	}
+
 	tail := m.Within(from, m.End)
 	tail.Nonce = r.Tail.Nonce
 	return Root{r.Start, pages, tail}, nil
