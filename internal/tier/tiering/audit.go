@@ -55,9 +55,13 @@ func (c *copies) lacking(l *plog.Log) []tier.Flaw {
 // watchCopies starts the audit and the scrub of a partition if they are due. Both are the owner's task. A
 // node that has lost the claim to a twin still looks for its objects, since the twin's sweep may have deleted them.
 func (s *Service) watchCopies(t *store.Topic, l *plog.Log, w *work, set Settings, auditors, scrubber chan struct{}) {
-	if !s.verified.Load() && !s.lostToTwin() || !plog.Tiered(l).Mark().Holds() && w.audit.lastError() == nil {
+	if !s.verified.Load() && !s.lostToTwin() {
 		return
 	}
+	if !plog.Tiered(l).Mark().Holds() && w.audit.lastError() == nil {
+		return
+	}
+
 	every := set.DeleteDelay / sweepsPerDelay
 	s.startFor(t, l, &w.audit, every, "audit", auditors, func(*meta.State, *plog.Log) (bool, error) {
 		return false, s.audit(t, l, w)
@@ -75,11 +79,13 @@ func (s *Service) audit(t *store.Topic, l *plog.Log, w *work) error {
 	known, taken := w.flaws, len(w.suspects)
 	suspects := slices.Concat(known, w.suspects)
 	w.mu.Unlock()
+
 	audit := s.core.Audit
 	if s.lostToTwin() {
 		audit = s.core.Inspect
 	}
 	out, err := audit(s.ctx, s.partition(l), suspects)
+
 	log := s.c.Log.With("topic", t.Name, "partition", idOf(l).Partition, "bucket", s.bucket.String())
 	for _, f := range out.Mended {
 		s.reuploads.Add(1)
@@ -89,9 +95,11 @@ func (s *Service) audit(t *store.Topic, l *plog.Log, w *work) error {
 	if err != nil {
 		return err
 	}
+
 	w.mu.Lock()
 	w.flaws, w.suspects = out.Flaws, w.suspects[taken:]
 	w.mu.Unlock()
+
 	if len(out.Flaws) == 0 {
 		return nil
 	}
@@ -104,19 +112,23 @@ func (s *Service) audit(t *store.Topic, l *plog.Log, w *work) error {
 
 func (s *Service) scrub(l *plog.Log, c *copies) (more bool, err error) {
 	if m := plog.Tiered(l).Mark(); !c.begun && m.Holds() {
-		c.begun, c.cursor = true, m.Start+rand.Int64N(m.End-m.Start)
+		c.begun = true
+		c.cursor = m.Start + rand.Int64N(m.End-m.Start)
 	}
+
 	next, suspects, err := s.core.Scrub(s.ctx, s.partition(l), c.cursor, s.paceScrub)
 	c.suspect(suspects...)
+
 	more = next >= 0 || !c.whole
-	c.cursor, c.whole = max(next, 0), c.whole || next < 0
+	c.cursor = max(next, 0)
+	c.whole = c.whole || next < 0
 	return more, err
 }
 
 func (s *Service) paceScrub(n int64) error {
 	for wait := time.Duration(1); wait > 0; {
-		if wait = s.scrubbing.take(s.c.Clock.Mono(), s.Settings().ScrubRate, n); wait > 0 &&
-			!clock.SleepUnless(s.c.Clock, wait, s.ctx.Done()) {
+		wait = s.scrubbing.take(s.c.Clock.Mono(), s.Settings().ScrubRate, n)
+		if wait > 0 && !clock.SleepUnless(s.c.Clock, wait, s.ctx.Done()) {
 			return s.ctx.Err()
 		}
 	}

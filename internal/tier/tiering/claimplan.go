@@ -31,13 +31,18 @@ const unproven = "release 0.3.0 has used the bucket, and nothing can show whethe
 // bucket shows no loss, since the disks of that copy may have newer records. So does one that follows 0.3.0.
 func (s *Service) PlanClaim(ctx context.Context, ask bool) (plan tierstatus.ClaimPlan, _ error) {
 	standing, err := s.core.Standing(ctx)
-	if err != nil || standing.Owner && standing.Fork.Generation == 0 {
+	if err != nil {
 		return plan, err
 	}
+	if standing.Owner && standing.Fork.Generation == 0 {
+		return plan, nil
+	}
+
 	survey, err := tierbackup.NewSurvey(ctx, s.bucket, standing.Fork)
 	if err != nil {
 		return plan, err
 	}
+
 	claimant := tierbackup.Claimant{State: standing.State,
 		Log: func(id tierformat.ID) tierbackup.Log { return s.claimantsLog(id, standing) }}
 	if began := s.c.Clock.Mono(); standing.Superseded {
@@ -47,8 +52,10 @@ func (s *Service) PlanClaim(ctx context.Context, ask bool) (plan tierstatus.Clai
 	if err != nil {
 		return plan, err
 	}
+
+	plan.Losses = losses
 	ousted := standing.Superseded && survey.Takeover > tier.LastTakeover(standing.State)
-	switch plan.Losses = losses; {
+	switch {
 	case standing.Fork.Protest != "":
 		plan.Refusal = "another directory has gone on from the same snapshot of this cluster, and may be the original"
 	case standing.Superseded && !ousted:
@@ -68,6 +75,7 @@ func (s *Service) PlanClaim(ctx context.Context, ask bool) (plan tierstatus.Clai
 		}
 		return plan, err
 	}
+
 	if plan.Refusal != "" && survey.Backup != "" && !standing.Owner {
 		plan.Advice = fmt.Sprintf("'sekali restore' makes a directory of the newest backup with --backup %s. To list the "+
 			"backups; run: sekali tier backups %s", survey.Backup, s.wayToBucket())
@@ -85,6 +93,7 @@ func (s *Service) claimantsLog(id tierformat.ID, standing tier.Standing) tierbac
 	case l == nil:
 		return tierbackup.Log{Start: math.MaxInt64}
 	}
+
 	at := l.Offsets()
 	return tierbackup.Log{Start: at.Start, End: at.End, EpochAt: l.EpochAt,
 		PrintAt: func(offset int64) (tierbackup.Print, error) {
@@ -105,7 +114,9 @@ func (s *Service) wayToBucket() string {
 		}
 		return word
 	}
-	c, words := s.Settings().Config, quoted(s.bucket.String())
+
+	c := s.Settings().Config
+	words := quoted(s.bucket.String())
 	for _, set := range [][2]string{
 		{"endpoint", c.Endpoint}, {"region", c.Region}, {"ca.file", c.CAFile}, {"credentials.file", c.CredentialsFile},
 		{"web.identity.token.file", c.TokenFile}, {"web.identity.role.arn", c.RoleARN},

@@ -29,6 +29,7 @@ func (s *Service) Findings() (all []status.Finding) {
 		}
 		all = append(all, f)
 	}
+
 	if sweep := s.sweepStatus(); sweep.Error != "" {
 		all = append(all, status.Finding{Kind: status.KindTierSweep,
 			Text: "the last sweep of the bucket failed: " + sweep.Error})
@@ -36,6 +37,7 @@ func (s *Service) Findings() (all []status.Finding) {
 		all = append(all, status.Finding{Kind: status.KindTierSweep, Text: sweep.Held,
 			Resolved: !sweep.Forked && !s.overdue()})
 	}
+
 	if err := s.mend.lastError(); err != nil {
 		all = append(all, status.Finding{Kind: status.KindTierObjects, Text: err.Error()})
 	}
@@ -47,6 +49,7 @@ func (s *Service) Findings() (all []status.Finding) {
 			}
 		}
 	}
+
 	slices.SortFunc(all, func(a, b status.Finding) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Partition, b.Partition))
 	})
@@ -61,6 +64,7 @@ func (s *Service) overdue() bool {
 			nodes = append(nodes, n.ID)
 		}
 	}
+
 	state, err := s.state()
 	return err == nil && tier.Overdue(state, nodes, s.meta.Now())
 }

@@ -18,12 +18,14 @@ func (s *Service) mendManifests(watcher *rebuild.Watcher) (first error) {
 		if topic == nil {
 			continue
 		}
+
 		mended, err := mender.Mend(s.ctx, id)
 		if err != nil {
 			watcher.Suspect(id)
 			first = cmp.Or(first, s.explainMend(topic.Name, id, err))
 			continue
 		}
+
 		if w := (*s.work.Load())[s.localLog(id)]; w != nil { // also if another node has rebuilt it
 			w.audit.hasten()
 			w.upload.hasten()
@@ -32,6 +34,7 @@ func (s *Service) mendManifests(watcher *rebuild.Watcher) (first error) {
 		if rebuild.IsLoss(s.sweep.lastError()) {
 			s.sweep.hasten()
 		}
+
 		if mended.Lost == "" {
 			continue
 		}
@@ -53,10 +56,12 @@ func (s *Service) explainMend(topic string, id tierformat.ID, err error) error {
 		return fmt.Errorf("%w. Put %s back from the store's versions, or move the objects of the abandoned history out "+
 			"of the bucket", err, key.Manifest)
 	}
+
 	var hole rebuild.Hole
 	if !errors.As(err, &hole) {
 		return err
 	}
+
 	err = fmt.Errorf("%w. Put the objects back below %s from the store's versions or a copy. %s", err, id.Prefix(),
 		tryBackups)
 	key, _ := s.meta.Key(id)

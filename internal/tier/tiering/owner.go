@@ -40,6 +40,7 @@ func (s *Service) tendBucket(set Settings, leads bool) {
 	if err != nil {
 		return
 	}
+
 	claimed, disowned := tier.Claimed(state)
 	if !leads && !claimed && !disowned {
 		if set.URL != "" {
@@ -47,6 +48,7 @@ func (s *Service) tendBucket(set Settings, leads bool) {
 		}
 		return
 	}
+
 	check := func() error {
 		_, err := s.Generation(s.ctx)
 		if err == nil && s.unreached.Swap(false) {
@@ -56,6 +58,7 @@ func (s *Service) tendBucket(set Settings, leads bool) {
 		}
 		return err
 	}
+
 	if rev, guests := tier.Guests(state); rev != s.claimRev && (guests || !s.verified.Load()) {
 		s.claimRev = rev
 		s.watch.hasten()
@@ -64,12 +67,14 @@ func (s *Service) tendBucket(set Settings, leads bool) {
 	if s.lostToTwin() {
 		s.start(&s.protest, set.DeleteDelay/sweepsPerDelay, func() error { return s.core.Protest(s.ctx) }, "protest")
 	}
+
 	// An idle node keeps asking, or its status would show neither a recovery nor a new owner.
 	if !s.verified.Load() || s.bucket.Traffic().LastError != "" {
 		s.start(&s.probe, min(set.Interval, backoffMax), check, "checking the claim")
 	} else {
 		s.start(&s.watch, watchEvery(set), check, "checking the claim")
 	}
+
 	if claimed && s.verified.Load() {
 		s.start(&s.renewal, watchEvery(set), s.renewIfChanged, "renewing the claim")
 	}
@@ -111,7 +116,8 @@ func (s *Service) check(ctx context.Context) (int64, error) {
 	for {
 		generation, err := s.core.Check(ctx)
 		asking := errors.Is(err, tier.ErrAsking)
-		if !s.asking.Swap(asking) && asking {
+		wasAsking := s.asking.Swap(asking)
+		if asking && !wasAsking {
 			s.c.Log.Info("uploads and backups begin later", "reason", err)
 		}
 		if !asking || s.pause(ctx) != nil {
@@ -132,7 +138,9 @@ func (s *Service) Generation(ctx context.Context) (int64, error) {
 	if err == nil && !s.verified.Load() {
 		err = s.republish(ctx, true)
 	}
-	if s.noteClaim(err); err == nil {
+
+	s.noteClaim(err)
+	if err == nil {
 		s.notOwner.Store(nil)
 		if !s.verified.Swap(true) {
 			for _, w := range *s.work.Load() {
@@ -148,7 +156,8 @@ func (s *Service) Generation(ctx context.Context) (int64, error) {
 // noteClaim remembers an error that says that the claim is not held.
 func (s *Service) noteClaim(err error) {
 	if errors.Is(err, tier.ErrNotOwner) {
-		if old := s.notOwner.Swap(&err); errors.Is(err, tier.ErrCopy) && (old == nil || !errors.Is(*old, tier.ErrCopy)) {
+		old := s.notOwner.Swap(&err)
+		if errors.Is(err, tier.ErrCopy) && (old == nil || !errors.Is(*old, tier.ErrCopy)) {
 			s.c.Log.Warn("the data directory is a copy", "dir", s.c.Store.Dir(), "err", err)
 		}
 		s.verified.Store(false)
@@ -160,12 +169,14 @@ func (s *Service) Claim(ctx context.Context) error {
 	if _, err := s.check(ctx); err != nil && !errors.Is(err, tier.ErrNotOwner) {
 		return err
 	}
+
 	if err := s.republish(ctx, false); err != nil {
 		return err
 	}
 	if err := s.core.TakeOver(ctx); err != nil {
 		return err
 	}
+
 	_, err := s.Generation(ctx)
 	s.sweep.hasten() // its last report may ask for this claim
 	return err

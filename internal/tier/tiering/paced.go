@@ -34,8 +34,11 @@ type debt struct {
 func (d *debt) take(now time.Duration, rate, n int64) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	now = max(now, d.asOf)
-	d.bytes, d.asOf = max(d.bytes-float64(rate)*(now-d.asOf).Seconds(), 0), now
+	d.bytes = max(d.bytes-float64(rate)*(now-d.asOf).Seconds(), 0)
+	d.asOf = now
+
 	wait := time.Duration(min(d.bytes/float64(rate)*float64(time.Second), float64(tickMax)))
 	if wait == 0 {
 		d.bytes += float64(n)

@@ -60,6 +60,7 @@ func (s *Service) DeleteBefore(t *store.Topic, l *plog.Log, offset int64) error 
 			return err
 		}
 	}
+
 	if err := l.DeleteBefore(offset); err != nil || plog.Tiered(l).LogStart() >= offset {
 		return err
 	}
@@ -72,7 +73,10 @@ func (s *Service) led() iter.Seq2[*store.Topic, *plog.Log] {
 		single := s.c.View() == nil
 		for _, t := range s.c.Store.Catalog().ByID {
 			for _, l := range t.Partitions {
-				if l == nil || !t.Config.Tier.On && !plog.Tiered(l).Mark().Known {
+				if l == nil {
+					continue
+				}
+				if !t.Config.Tier.On && !plog.Tiered(l).Mark().Known {
 					continue
 				}
 				if l.Err() == nil && (single || l.Role().Leader) && !yield(t, l) {
@@ -91,6 +95,7 @@ func (s *Service) partition(l *plog.Log) tier.Partition {
 		if t == nil {
 			return tier.Policy{}, nil, plog.ErrDeleted
 		}
+
 		if v := s.c.View(); v != nil {
 			p, role := v.Partition(cluster.TP{Topic: id.Topic, Partition: id.Partition}), l.Role()
 			if p == nil || p.Leader != s.c.Store.NodeID() || p.LeaderEpoch != epoch || !role.Leader || role.Epoch != epoch {
@@ -98,6 +103,7 @@ func (s *Service) partition(l *plog.Log) tier.Partition {
 			}
 			conds = append(conds, p.Unchanged())
 		}
+
 		r := t.Config.Remote
 		return tier.Policy{Config: t.Config.Config, CopyDisabled: r.CopyDisabled, DeleteOnDisable: r.DeleteOnDisable,
 			LagMs: r.LagMs, LagBytes: r.LagBytes}, conds, l.Err()

@@ -26,10 +26,12 @@ func (s *Service) renewIfChanged() error {
 	if err != nil {
 		return err
 	}
+
 	var now progress
 	state.Range("", func(item meta.Item) bool {
 		if item.Key != tier.ClaimKey {
-			now.rev, now.keys = max(now.rev, item.Rev), now.keys+1
+			now.rev = max(now.rev, item.Rev)
+			now.keys++
 		}
 		return true
 	})
@@ -40,10 +42,12 @@ func (s *Service) renewIfChanged() error {
 			}
 		}
 	}
+
 	if now == s.renewedAt {
 		return nil
 	}
-	if err = s.core.Outdate(s.ctx); err == nil {
+	err = s.core.Outdate(s.ctx)
+	if err == nil {
 		s.renewedAt = now
 	}
 	return err
@@ -55,6 +59,7 @@ func (s *Service) Leave(ctx context.Context) {
 	if !s.verified.Load() {
 		return
 	}
+
 	ctx, cancel := clock.WithTimeout(context.WithoutCancel(ctx), s.c.Clock, leaveMax)
 	defer cancel()
 	if err := s.core.Outdate(ctx); err != nil {

@@ -38,7 +38,8 @@ func (j *job) begin(now time.Duration) bool {
 	if j.running || now < j.due {
 		return false
 	}
-	j.running, j.due = true, now+1
+	j.running = true
+	j.due = now + 1 // not 0, so that end can tell whether hasten was called meanwhile
 	return true
 }
 
@@ -47,11 +48,13 @@ func (j *job) begin(now time.Duration) bool {
 func (j *job) end(now, interval time.Duration, err error) (first bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+
 	least, most := min(interval, tickMax), backoffMax
 	if j.slow {
 		least, most = min(interval, slowBackoff), interval
 	}
-	if j.backoff = min(max(2*j.backoff, least), most); err == nil {
+	j.backoff = min(max(2*j.backoff, least), most)
+	if err == nil {
 		j.backoff = 0
 	} else {
 		interval = j.backoff
@@ -59,7 +62,10 @@ func (j *job) end(now, interval time.Duration, err error) (first bool) {
 	if j.due != 0 { // not hastened meanwhile
 		j.due = now + interval
 	}
-	first, j.running, j.err = err != nil && j.err == nil, false, err
+
+	first = err != nil && j.err == nil
+	j.running = false
+	j.err = err
 	return first
 }
 
@@ -88,22 +94,27 @@ func (s *Service) run() {
 	var copiers chan struct{}
 	keepers, releasers := make(chan struct{}, maintainers), make(chan struct{}, maintainers)
 	auditors, scrubber := make(chan struct{}, maintainers), make(chan struct{}, 1)
+
 	for wait := time.Duration(0); clock.SleepUnless(s.c.Clock, wait, s.ctx.Done()); {
 		set := s.Settings()
-		if wait = min(set.Interval, tickMax); cap(copiers) != set.Copiers {
+		wait = min(set.Interval, tickMax)
+		if cap(copiers) != set.Copiers {
 			copiers = make(chan struct{}, set.Copiers)
 		}
+
 		old, now := *s.work.Load(), map[*plog.Log]*work{}
 		for t, l := range s.led() {
 			w := old[l]
 			if w == nil {
 				w = &work{copies: copies{audit: job{slow: true}, scrub: job{slow: true}}}
 			}
-			if now[l] = w; w.topic != t {
+			now[l] = w
+			if w.topic != t {
 				w.topic = t
 				w.maintain.hasten()
 				w.upload.hasten()
 			}
+
 			s.startFor(t, l, &w.maintain, set.Interval, "retention in the bucket", keepers, s.maintain)
 			if plog.Tiered(l).Mark().Known {
 				s.startFor(t, l, &w.upload, set.Interval, "upload", copiers, s.upload)
@@ -116,6 +127,7 @@ func (s *Service) run() {
 			}
 			s.watchCopies(t, l, w, set, auditors, scrubber)
 		}
+
 		if s.c.View() != nil && !s.paged.Load() && s.InUse() {
 			s.allowPages() // any node may write pages, which this one's backup or detached directory then needs
 		}
@@ -136,7 +148,8 @@ func (s *Service) startFor(t *store.Topic, l *plog.Log, j *job, interval time.Du
 		for more := true; more && err == nil && s.ctx.Err() == nil; <-slots {
 			slots <- struct{}{}
 			var state *meta.State
-			if state, err = s.state(); err == nil {
+			state, err = s.state()
+			if err == nil {
 				more, err = do(state, l)
 			}
 		}
@@ -148,6 +161,7 @@ func (s *Service) start(j *job, interval time.Duration, do func() error, what st
 	if !j.begin(s.c.Clock.Mono()) {
 		return
 	}
+
 	s.tasks.Go(func() {
 		err := do()
 		s.noteClaim(err)
@@ -195,6 +209,7 @@ func (s *Service) upload(state *meta.State, l *plog.Log) (more bool, err error) 
 	if !s.core.Due(state, p).Ready {
 		return false, nil
 	}
+
 	s.uploads.Add(1)
 	defer s.uploads.Add(-1)
 	before := plog.Tiered(l).Mark().End

@@ -96,7 +96,8 @@ func (s Settings) Off(clustered bool) error {
 func Open(c Config) (_ *Service, err error) {
 	var objects blob.Store = blob.NewDir(c.FS, path.Join(c.Store.Dir(), store.RemoteDir))
 	if set := c.Settings(); set.URL != "" {
-		if objects, err = bucket.Open(set.Config, c.FS, c.Clock); err != nil {
+		objects, err = bucket.Open(set.Config, c.FS, c.Clock)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -104,8 +105,10 @@ func Open(c Config) (_ *Service, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Service{c: c, bucket: tierstatus.NewMeter(objects), meta: store.TierMeta{MetadataStore: c.Meta, Store: c.Store}}
 	s.ctx, s.stop = context.WithCancel(context.Background())
+
 	s.manifests = &rebuild.Watcher{Store: stored.Bucket(c.FS, c.Store.Dir(), s.bucket)}
 	up := new(debt)
 	pace := func(downRate func(Settings) int64) blob.Store {
@@ -114,6 +117,7 @@ func Open(c Config) (_ *Service, err error) {
 	objects = pace(func(set Settings) int64 { return set.FetchRate })
 	// What was uploaded is read back at the rate of uploads, or a low limit for readers would fill the disk.
 	copyRate := func(set Settings) int64 { return set.CopyRate }
+
 	s.backups = s.newBackups(objects)
 	s.core = tier.New(tier.Config{Bucket: pace(copyRate), ReleaseFrom: pace(copyRate),
 		Meta: s.meta, Topics: topicsIn, Now: s.meta.Now,
@@ -121,6 +125,7 @@ func Open(c Config) (_ *Service, err error) {
 		Confirm:   c.Store.Timekeeper().Freshness().Await,
 		ClusterID: c.Store.ClusterID(), Node: c.Store.NodeID(), Home: home, Mono: c.Clock.Mono, Rest: s.rest,
 		Delay: func() time.Duration { return c.Settings().DeleteDelay }, Deleted: s.noteDeleted, ReadBackup: s.readBackup})
+
 	s.reader, err = tierread.New(tierread.Config{Context: s.ctx, Bucket: objects, Clock: c.Clock, Failed: s.readFailed,
 		CacheBytes: c.Settings().CacheBytes, Readers: c.Settings().Readers, Go: func(download func()) { go download() },
 		IsLoss: stored.IsLoss})
@@ -128,6 +133,7 @@ func Open(c Config) (_ *Service, err error) {
 		s.stop()
 		return nil, err
 	}
+
 	s.sweep.slow = true
 	s.work.Store(new(map[*plog.Log]*work))
 	s.tasks.Go(s.run)

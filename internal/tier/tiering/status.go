@@ -25,6 +25,7 @@ func (s *Service) Status() tierstatus.Node {
 	if err := s.mend.lastError(); err != nil {
 		out.ManifestError = err.Error()
 	}
+
 	state, err := s.state()
 	if err != nil {
 		out.Claim, out.ClaimError = tierstatus.Missing, err.Error()
@@ -45,6 +46,7 @@ func (s *Service) Status() tierstatus.Node {
 	if err := s.probe.lastError(); err != nil && !s.verified.Load() {
 		out.ClaimError = cmp.Or(out.ClaimError, err.Error())
 	}
+
 	for t, l := range s.led() {
 		if tiered(t, l) {
 			out.Partitions = append(out.Partitions, s.describe(state, t.Name, l))
@@ -62,12 +64,14 @@ func (s *Service) describe(state *meta.State, topic string, l *plog.Log) tiersta
 	out := tierstatus.Partition{Topic: topic, Partition: idOf(l).Partition, LogStart: plog.Tiered(l).LogStart(),
 		LocalStart: at.Start, TierEnd: key.End, LogEnd: at.End, LocalBytes: l.Size(), RemoteBytes: key.Bytes,
 		DueBytes: due.Bytes}
+
 	if due.Held {
 		l.OpenTxns(func(pid int64, _ int16, first int64) bool {
 			out.Blocked = fmt.Sprintf("producer %d has an open transaction from offset %d", pid, first)
 			return false
 		})
 	}
+
 	if w := (*s.work.Load())[l]; w != nil {
 		failed := cmp.Or(w.upload.lastError(), w.release.lastError())
 		if plog.Tiered(l).Mark().LostSeq > 0 {

@@ -30,6 +30,7 @@ type gone struct {
 func (s *Service) sweepOnce() error {
 	s.gone = map[string]*gone{}
 	swept, err := s.core.Sweep(s.ctx, s.Settings().DeleteDelay)
+
 	for _, name := range slices.Sorted(maps.Keys(s.gone)) {
 		g := s.gone[name]
 		if g.first >= 0 {
@@ -37,6 +38,7 @@ func (s *Service) sweepOnce() error {
 		}
 		s.c.Log.Info("the sweep deleted dead objects", append(g.about, "objects", g.objects, "bytes", g.bytes)...)
 	}
+
 	if swept.Unknown > 0 {
 		s.c.Log.Warn("the sweep keeps objects that the metadata does not explain", "objects", swept.Unknown)
 	}
@@ -47,6 +49,7 @@ func (s *Service) sweepOnce() error {
 	if err != nil {
 		return err
 	}
+
 	if last := s.swept.Load(); swept.Held != "" && (last == nil || last.Held != swept.Held) {
 		s.c.Log.Warn("the sweep keeps dead objects", "reason", swept.Held)
 	}
@@ -75,13 +78,16 @@ func (s *Service) noteDeleted(o blob.Object) {
 	case ofPartition:
 		name, about = n.ID.String(), []any{"deleted_topic", store.TopicID(n.ID.Topic).String(), "partition", n.ID.Partition}
 	}
+
 	if s.gone[name] == nil {
 		s.gone[name] = &gone{about: about, first: -1}
 	}
 	g := s.gone[name]
-	g.objects, g.bytes = g.objects+1, g.bytes+o.Size
+	g.objects++
+	g.bytes += o.Size
 	if ofPartition && n.Suffix == tierformat.LogSuffix { // they come in the order of their offsets
-		if g.last = n.From; g.first < 0 {
+		g.last = n.From
+		if g.first < 0 {
 			g.first = n.From
 		}
 	}
