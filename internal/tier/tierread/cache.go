@@ -67,7 +67,8 @@ func (e *entry) notify(wake func()) (cancel func()) {
 func (e *entry) countWaiter(n int) {
 	e.r.mu.Lock()
 	defer e.r.unlock()
-	e.waiters, e.r.waiters = e.waiters+n, e.r.waiters+n
+	e.waiters += n
+	e.r.waiters += n
 }
 
 // queue is the entries in one state, oldest first.
@@ -88,7 +89,8 @@ func (q *queue) oldest() *entry {
 func (q *queue) all(yield func(*entry) bool) {
 	for at := q.Front(); at != nil; {
 		e, _ := at.Value.(*entry)
-		if at = at.Next(); !yield(e) {
+		at = at.Next()
+		if !yield(e) {
 			return
 		}
 	}
@@ -100,12 +102,16 @@ func (r *Reader) move(e *entry, to *queue) {
 		e.in.Remove(e.at)
 		e.in.bytes -= e.cost
 	}
-	if e.in = to; to == nil {
+
+	e.in = to
+	if to == nil {
 		delete(r.entries, e.name)
 		return
 	}
+
 	r.entries[e.name] = e
-	e.at, e.since = to.PushBack(e), r.c.Clock.Mono()
+	e.at = to.PushBack(e)
+	e.since = r.c.Clock.Mono()
 	to.bytes += e.cost
 }
 
@@ -115,7 +121,9 @@ func (r *Reader) evict(q *queue, lease time.Duration) bool {
 	if e == nil || r.c.Clock.Mono()-e.since < lease {
 		return false
 	}
-	if r.move(e, nil); e.err == nil {
+
+	r.move(e, nil)
+	if e.err == nil {
 		r.popular.Set(e.name, e, e.cost)
 		if e.chunk > 0 && !e.partial && !e.drained {
 			r.keepSplit(e)
@@ -150,14 +158,17 @@ func (r *Reader) request(it item) *entry {
 	for r.evict(&r.failed, failureLease) {
 		continue
 	}
+
 	e := r.find(it.name)
 	if e == nil {
 		return r.enqueue(it)
 	}
+
 	if e.in == &r.tables {
 		r.move(e, &r.tables)
 	}
-	if e.asked = r.c.Clock.Mono(); e.asked-e.rounds[2] >= chunkLease {
+	e.asked = r.c.Clock.Mono()
+	if e.asked-e.rounds[2] >= chunkLease {
 		if e.in == &r.queuedChunks {
 			r.abandon(e.rounds[0] - chunkLease)
 		}
@@ -175,13 +186,14 @@ func (r *Reader) requestAhead(it item, current *entry) bool {
 		e.asked = r.c.Clock.Mono()
 		return true
 	}
-	spare := func() bool {
+
+	hasRoom := func() bool {
 		return r.queuedChunks.bytes+r.loading.bytes+r.unread.bytes+it.chunk+entryBytes <= r.chunkBytes/4*3
 	}
-	if !spare() {
+	if !hasRoom() {
 		r.abandon(current.born - idleLease)
 	}
-	if !spare() || r.entries[it.name+splitSuffix] != nil {
+	if !hasRoom() || r.entries[it.name+splitSuffix] != nil {
 		return false
 	}
 	r.enqueue(it).reached = true
@@ -191,7 +203,8 @@ func (r *Reader) requestAhead(it item, current *entry) bool {
 func (r *Reader) enqueue(it item) *entry {
 	now := r.c.Clock.Mono()
 	e := &entry{item: it, r: r, cost: it.chunk + entryBytes, born: now, asked: now}
-	if e.done, e.finish = context.WithCancel(context.Background()); it.chunk > 0 {
+	e.done, e.finish = context.WithCancel(context.Background())
+	if it.chunk > 0 {
 		r.move(e, &r.queuedChunks)
 	} else {
 		r.move(e, &r.queuedTables)
@@ -214,10 +227,12 @@ func (r *Reader) abandon(since time.Duration) {
 // that waits displaces unread chunks. One that does not has other records to go on with, most likely those very chunks.
 func (r *Reader) makeRoom(e *entry) bool {
 	now := r.c.Clock.Mono()
-	lease, displaces := chunkLease, e.waiters > 0 && now >= r.displaceFrom
+	lease := chunkLease
+	displaces := e.waiters > 0 && now >= r.displaceFrom
 	if r.c.Go == nil {
 		lease, displaces = 0, true
 	}
+
 	for r.loading.bytes+r.unread.bytes+r.spent.bytes > max(r.chunkBytes-e.cost, 0) {
 		if r.evict(&r.spent, 0) {
 			continue
@@ -252,12 +267,14 @@ func (r *Reader) next() *entry {
 	if e := r.queuedTables.oldest(); e != nil {
 		return e
 	}
+
 	if e := r.queuedChunks.oldest(); e == nil || r.c.Context.Err() != nil || r.makeRoom(e) {
 		return e
 	}
 	if e := r.awaited(); e == nil || r.makeRoom(e) {
 		return e
 	}
+
 	if e := r.unread.oldest(); e != nil && !r.alarmed {
 		r.alarmed = true
 		r.c.Clock.AfterFunc(max(e.since+chunkLease, r.displaceFrom)-r.c.Clock.Mono(), func() {
@@ -277,6 +294,7 @@ func (r *Reader) unlock() {
 		start = append(start, e)
 	}
 	r.mu.Unlock()
+
 	for _, e := range start {
 		if r.c.Go == nil || r.c.Context.Err() != nil {
 			r.download(e)
@@ -288,7 +306,8 @@ func (r *Reader) unlock() {
 
 func (r *Reader) download(e *entry) {
 	var size int64
-	if e.err = r.c.Context.Err(); e.err == nil {
+	e.err = r.c.Context.Err()
+	if e.err == nil {
 		e.value, size, e.err = e.load(r.c.Context)
 	}
 	if e.err != nil {
@@ -302,10 +321,15 @@ func (r *Reader) download(e *entry) {
 		// The cause stays text, so that nobody takes it for a fault of the local log (B11).
 		e.value, e.err = nil, fmt.Errorf("%w: %s", kind, e.err.Error())
 	}
+
 	r.mu.Lock()
 	defer r.unlock()
+
+	// The cost may change only while the entry is in no queue, since a queue adds up those of its entries.
 	r.move(e, nil)
-	switch e.cost, e.load = size+entryBytes, nil; {
+	e.cost = size + entryBytes
+	e.load = nil
+	switch {
 	case e.err != nil:
 		r.move(e, &r.failed)
 	case e.chunk > 0:
@@ -320,14 +344,19 @@ func (r *Reader) download(e *entry) {
 func (r *Reader) used(e *entry, toEnd bool) (sequential bool) {
 	r.mu.Lock()
 	defer r.unlock()
-	if e.in == &r.spent || e.in == &r.unread && toEnd {
+
+	finished := e.in == &r.unread && toEnd
+	if e.in == &r.spent || finished {
 		r.move(e, &r.spent)
 	}
-	if e.drained = e.drained || toEnd; toEnd {
+	if toEnd {
+		e.drained = true
 		if s := r.entries[e.ends+splitSuffix]; s != nil { // the next reader may be a fast one
 			r.move(s, nil)
 		}
 	}
-	sequential, e.reached = e.reached || toEnd, true
+
+	sequential = e.reached || toEnd
+	e.reached = true
 	return sequential
 }

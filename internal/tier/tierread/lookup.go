@@ -27,10 +27,12 @@ func (p *Partition) walk(ctx context.Context, o tierformat.Object, from int64, n
 	if err != nil {
 		return err
 	}
+
 	for _, c := range overlap(x, from, o.Next) {
 		if !need(c) {
 			continue
 		}
+
 		e := p.r.request(p.chunk(o, c))
 		b, err := await[[]byte](ctx, e)
 		if err != nil {
@@ -50,6 +52,7 @@ func (p *Partition) walk(ctx context.Context, o tierformat.Object, from int64, n
 func (p *Partition) OffsetForTime(ctx context.Context, ms int64) (offset, time int64, err error) {
 	m, err := await[tierformat.Manifest](ctx, p.manifest())
 	offset, time = -1, -1
+
 	for _, o := range m.Objects {
 		if o.MaxTime < ms {
 			continue
@@ -96,6 +99,7 @@ func (p *Partition) raiseTime(ctx context.Context, o tierformat.Object, best int
 	if o.From > start && !o.Cut {
 		return max(best, o.MaxTime), nil
 	}
+
 	need := func(c tierformat.Chunk) bool {
 		if c.From >= start && c.Next <= o.Next {
 			best = max(best, c.MaxTime)
@@ -133,6 +137,7 @@ func (p *Partition) TryEpochEnd(epoch int32) (int32, int64, whole.Download, erro
 		download, err := miss(manifest)
 		return -1, -1, download, err
 	}
+
 	found := epoch
 	for _, e := range m.Epochs {
 		if e.Epoch > epoch {
@@ -154,9 +159,11 @@ func (p *Partition) IntactUntil(ctx context.Context, from int64) int64 {
 			from = o.Next
 			continue
 		}
+
 		intact := true
 		err := p.walk(ctx, o, from, func(tierformat.Chunk) bool { return true }, func(v batch.View) (bool, error) {
-			if intact = !v.GivenUp(); intact {
+			intact = !v.GivenUp()
+			if intact {
 				from = v.LastOffset() + 1
 			}
 			return intact, nil

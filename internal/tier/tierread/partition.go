@@ -6,6 +6,7 @@ import (
 	"sort"
 	"strconv"
 
+	"sekali/batch"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/tier/whole"
 	"sekali/plog"
@@ -79,17 +80,20 @@ func (p *Partition) TryRead(in plog.ReadIn, out *plog.Fetch) (whole.Download, er
 	if in.Committed {
 		limit = out.Stable
 	}
+
 	e := p.manifest()
 	m, ok := try[tierformat.Manifest](e)
 	if !ok {
 		return miss(e)
 	}
+
 	for _, o := range m.Overlap(in.From, limit) {
 		e := p.index(o)
 		x, ok := try[tierformat.Index](e)
 		if !ok {
 			return miss(e)
 		}
+
 		in.From = max(in.From, o.From)
 		for _, c := range overlap(x, in.From, min(o.Next, limit)) {
 			if in.SkipSeals {
@@ -98,11 +102,13 @@ func (p *Partition) TryRead(in plog.ReadIn, out *plog.Fetch) (whole.Download, er
 			if in.SkipEmpty && c.LastRecord < in.From {
 				continue
 			}
+
 			e := p.partOf(o, c, in)
 			b, ok := try[[]byte](e)
 			if !ok {
 				return miss(e)
 			}
+
 			upto, full := take(b, in, min(o.Next, limit), out)
 			if out.Size == 0 && !full {
 				if upto == in.From {
@@ -113,17 +119,21 @@ func (p *Partition) TryRead(in plog.ReadIn, out *plog.Fetch) (whole.Download, er
 				in.From = upto
 				return p.TryRead(in, out) // b may be only a piece of the chunk
 			}
+
 			for _, t := range x.Aborted {
 				if in.Committed && out.Size > 0 && t.Last >= in.From && t.First < upto {
 					out.Aborted = append(out.Aborted, t)
 				}
 			}
-			if out.More = upto < limit; out.Size > 0 && p.r.used(e, !full) && !e.partial {
+
+			out.More = upto < limit
+			if out.Size > 0 && p.r.used(e, !full) && !e.partial {
 				p.readAhead(m, min(c.Next, o.Next), e)
 			}
 			return nil, nil
 		}
 	}
+
 	out.OnlyEmpty = true
 	return nil, nil
 }
@@ -134,7 +144,7 @@ func take(chunk []byte, in plog.ReadIn, to int64, out *plog.Fetch) (upto int64, 
 	upto = in.From
 	begin, end := 0, -1 // of the last part
 	for pos, v := range tierformat.Batches(chunk, in.From, to) {
-		if in.SkipEmpty && (v.Count() == 0 || v.BaseOffset() < in.From && tierformat.LastRecord(v) < in.From) {
+		if in.SkipEmpty && hasNoRecordFrom(v, in.From) {
 			continue
 		}
 		if in.SkipEmpty && in.SkipSeals && plog.IsSeal(v) {
@@ -144,13 +154,25 @@ func take(chunk []byte, in plog.ReadIn, to int64, out *plog.Fetch) (upto int64, 
 		if out.Size+len(v) > in.BytesMax && (out.Size > 0 || !in.AtLeast1) {
 			return upto, true
 		}
+
 		if pos != end {
-			begin, out.Parts = pos, append(out.Parts, nil)
+			begin = pos
+			out.Parts = append(out.Parts, nil)
 		}
-		end, upto = pos+len(v), v.LastOffset()+1
-		out.Parts[len(out.Parts)-1], out.Size = chunk[begin:end:end], out.Size+len(v)
+		end = pos + len(v)
+		out.Parts[len(out.Parts)-1] = chunk[begin:end:end]
+		out.Size += len(v)
+		upto = v.LastOffset() + 1
 	}
 	return upto, false
+}
+
+// hasNoRecordFrom reports whether a batch is empty, or has all its records below an offset.
+func hasNoRecordFrom(v batch.View, offset int64) bool {
+	if v.Count() == 0 {
+		return true
+	}
+	return v.BaseOffset() < offset && tierformat.LastRecord(v) < offset
 }
 
 // readAhead requests the chunks from an offset on, and the index for the one after them.

@@ -36,6 +36,7 @@ func (r *Reader) keepSplit(e *entry) {
 	if r.entries[e.name+splitSuffix] != nil {
 		return
 	}
+
 	x, _, err := new(tierformat.Object).Describe(func(add func(batch.View) error) error {
 		for _, v := range tierformat.Batches(chunk, 0, math.MaxInt64) {
 			if err := add(v); err != nil {
@@ -55,18 +56,21 @@ func (r *Reader) keepSplit(e *entry) {
 func (r *Reader) runFor(chunk string, in plog.ReadIn) (pieces []tierformat.Chunk, name string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	e := r.entries[chunk+splitSuffix]
 	s, ok := try[*split](e)
 	if !ok || r.find(chunk) != nil {
 		return nil, ""
 	}
 	r.move(e, &r.tables)
+
 	i := slices.IndexFunc(s.pieces, func(c tierformat.Chunk) bool {
 		return c.Next > in.From && (!in.SkipEmpty || c.LastRecord >= in.From)
 	})
 	if i < 0 {
 		return nil, ""
 	}
+
 	n := s.runs[i]
 	if r.find(n.name(chunk)) == nil {
 		// With a fair share of the room, the runs of all readers fit, and none is displaced before it is read.
@@ -91,6 +95,7 @@ func (p *Partition) partOf(o tierformat.Object, c tierformat.Chunk, in plog.Read
 	if pieces == nil {
 		return p.r.request(p.chunk(o, c))
 	}
+
 	last := pieces[len(pieces)-1]
 	it := item{name: name, chunk: last.Pos + last.Size - pieces[0].Pos, partial: true}
 	if last.Next == c.Next {

@@ -103,6 +103,7 @@ func await[T any](ctx context.Context, e *entry) (value T, err error) {
 		e.countWaiter(1)
 		defer e.countWaiter(-1)
 	}
+
 	select {
 	case <-e.done.Done():
 	case <-ctx.Done():
