@@ -56,6 +56,7 @@ const blockedMax = 10
 func Merge(nodes map[int32]*Node, silent map[int32]error) *Status {
 	s := &Status{Topics: []Topic{}, Partitions: []Partition{}, Nodes: []Member{}, Problems: []string{},
 		Warnings: []string{}}
+
 	tiered := 0
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		if n := nodes[id]; n != nil {
@@ -70,11 +71,13 @@ func Merge(nodes map[int32]*Node, silent map[int32]error) *Status {
 			s.warn("node %d sent no report: %v", id, silent[id])
 		}
 	}
+
 	s.sumPartitions()
 	if i := slices.IndexFunc(s.Partitions, func(p Partition) bool { return p.Failed }); i >= 0 {
 		p := s.Partitions[i]
 		s.problem("the last upload or check of %s-%d failed: %s", p.Topic, p.Partition, p.Blocked)
 	}
+
 	bad := slices.DeleteFunc(slices.Clone(s.Partitions), func(p Partition) bool { return p.BadObjects == 0 })
 	for _, p := range bad[:min(len(bad), blockedMax)] {
 		s.problem("objects of %s-%d: %s", p.Topic, p.Partition, p.Bad)
@@ -82,6 +85,7 @@ func Merge(nodes map[int32]*Node, silent map[int32]error) *Status {
 	if len(bad) > blockedMax {
 		s.problem("%d partitions in all have missing or damaged objects; `sekali tier status --json` lists them", len(bad))
 	}
+
 	if missing := tiered - len(s.Partitions); missing > 0 {
 		s.problem("no leader has reported on %d of %d tiered partitions; see `sekali cluster status`", missing, tiered)
 	}
@@ -97,9 +101,12 @@ func (s *Status) warn(format string, args ...any) {
 }
 
 func (s *Status) addNode(id int32, n Node) {
-	s.Enabled, s.URL = true, cmp.Or(s.URL, n.URL)
-	s.Partitions, n.Partitions = append(s.Partitions, n.Partitions...), nil
+	s.Enabled = true
+	s.URL = cmp.Or(s.URL, n.URL)
+	s.Partitions = append(s.Partitions, n.Partitions...)
+	n.Partitions = nil
 	s.Nodes = append(s.Nodes, Member{id, n})
+
 	if n.URL != s.URL {
 		s.warn("node %d uses %s, and node %d uses %s", id, n.URL, s.Nodes[0].ID, s.URL)
 	}
@@ -111,6 +118,7 @@ func (s *Status) addNode(id int32, n Node) {
 	} else if n.ClaimError != "" {
 		s.problem("node %d cannot confirm the claim: %s", id, n.ClaimError)
 	}
+
 	if n.Traffic.LastError != "" {
 		s.problem("the last request of node %d failed: %s", id, n.Traffic.LastError)
 	}
@@ -125,6 +133,7 @@ func (s *Status) addNode(id int32, n Node) {
 	if n.Reuploads > 0 {
 		s.warn("node %d has replaced %d missing or damaged objects since its start; its log names them", id, n.Reuploads)
 	}
+
 	if n.Backup.TimeMs >= s.Backup.TimeMs {
 		s.Backup = n.Backup
 	}
@@ -146,6 +155,7 @@ func (s *Status) sumPartitions() {
 		return cmp.Or(byName(a, b), cmp.Compare(b.TierEnd, a.TierEnd), cmp.Compare(b.LogEnd, a.LogEnd))
 	})
 	s.Partitions = slices.CompactFunc(s.Partitions, func(a, b Partition) bool { return byName(a, b) == 0 })
+
 	blocked := 0
 	for i, p := range s.Partitions {
 		if i == 0 || p.Topic != s.Partitions[i-1].Topic {
@@ -155,10 +165,12 @@ func (s *Status) sumPartitions() {
 		t.Partitions++
 		t.Add(p)
 		s.Add(p)
+
 		if p.Blocked == "" {
 			continue
 		}
-		if blocked++; blocked <= blockedMax {
+		blocked++
+		if blocked <= blockedMax {
 			s.warn("uploads of %s-%d wait: %s", p.Topic, p.Partition, p.Blocked)
 		}
 	}
