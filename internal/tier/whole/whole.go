@@ -23,7 +23,8 @@ func (d Download) await(ctx context.Context) error {
 	done, wake := context.WithCancel(ctx)
 	cancel := d(wake)
 	<-done.Done()
-	if cancel(); ctx.Err() != nil {
+	cancel()
+	if ctx.Err() != nil {
 		return errors.Join(errors.New("tier: the records are still being downloaded"), ctx.Err())
 	}
 	return nil
@@ -79,19 +80,24 @@ func (w Log) TryRead(in plog.ReadIn, out *plog.Fetch) (Download, error) {
 	for {
 		err := w.Local.Read(in, out)
 		outside := errors.Is(err, plog.ErrRange)
-		if !w.Mark().Known || err != nil && !outside {
+		failed := err != nil && !outside
+		if !w.Mark().Known || failed {
 			return nil, err
 		}
+
 		at := w.Offsets()
 		if !outside && in.From >= at.Start {
 			out.Start = min(at.Start, out.Stable)
 			return nil, nil
 		}
+
 		out.Release()
-		out.Start, out.Stable, out.High = at.Start, at.Stable, at.High
+		out.Start = at.Start
+		out.Stable, out.High = at.Stable, at.High
 		if in.From < at.Start || in.From >= w.Local.Offsets().Start {
 			return nil, plog.ErrRange
 		}
+
 		r := w.Tiers.Of(w.Local)
 		if r == nil || in.From >= r.Mark().End {
 			return nil, ErrUnreachable
@@ -99,7 +105,11 @@ func (w Log) TryRead(in plog.ReadIn, out *plog.Fetch) (Download, error) {
 		if download, err := r.TryRead(in, out); err != nil || !out.OnlyEmpty {
 			return download, err
 		}
-		if in.From = r.Mark().End; in.From >= at.High || in.Committed && in.From >= at.Stable {
+
+		// The tier has no record from that offset on, so the read goes on in the local log.
+		in.From = r.Mark().End
+		unstable := in.Committed && in.From >= at.Stable
+		if in.From >= at.High || unstable {
 			return nil, nil
 		}
 	}
@@ -120,9 +130,11 @@ func (w Log) Read(ctx context.Context, in plog.ReadIn, out *plog.Fetch) error {
 
 // OffsetForTime asks the bucket only if the tier has a timestamp that is large enough.
 func (w Log) OffsetForTime(ctx context.Context, ms int64) (offset, time int64, err error) {
-	if offset, time, err = w.Local.OffsetForTime(ms); err != nil {
+	offset, time, err = w.Local.OffsetForTime(ms)
+	if err != nil {
 		return -1, -1, err
 	}
+
 	r, err := w.remote()
 	if r != nil && r.MaxTime() >= ms {
 		if older, olderTime, err := r.OffsetForTime(ctx, ms); older >= 0 || err != nil {
@@ -134,9 +146,11 @@ func (w Log) OffsetForTime(ctx context.Context, ms int64) (offset, time int64, e
 
 // OffsetOfMaxTime asks the bucket only if the tier may have the largest timestamp.
 func (w Log) OffsetOfMaxTime(ctx context.Context) (offset, time int64, err error) {
-	if offset, time, err = w.Local.OffsetOfMaxTime(); err != nil {
+	offset, time, err = w.Local.OffsetOfMaxTime()
+	if err != nil {
 		return -1, -1, err
 	}
+
 	r, err := w.remote()
 	if r != nil && r.MaxTime() >= time {
 		if older, olderTime, err := r.OffsetOfMaxTime(ctx); olderTime >= time || err != nil {
@@ -174,6 +188,7 @@ func (w Log) TryEpochEnd(epoch int32) (int32, int64, Download, error) {
 	if found < 0 || !w.Mark().Known || end > w.Local.Offsets().Start || epoch == w.Local.Epoch() {
 		return found, end, nil, nil
 	}
+
 	switch r, err := w.remote(); {
 	case err != nil:
 		return -1, -1, nil, err
@@ -200,11 +215,13 @@ func (w Log) EpochEnd(ctx context.Context, epoch int32) (int32, int64, error) {
 
 // IntactUntil returns from itself where the tier cannot tell.
 func (w Log) IntactUntil(ctx context.Context, from int64) int64 {
-	if from = max(from, w.Offsets().Start); from >= w.Local.Offsets().Start {
+	from = max(from, w.Offsets().Start)
+	if from >= w.Local.Offsets().Start {
 		if to := w.Local.IntactUntil(from); !w.Mark().Holds() || from >= w.Local.Offsets().Start {
 			return to
 		}
 	}
+
 	if r, _ := w.remote(); r != nil {
 		return r.IntactUntil(ctx, from)
 	}
