@@ -45,17 +45,21 @@ func (d *Dir) Put(ctx context.Context, name string, body io.ReaderAt, size int64
 	if err := cmp.Or(CheckName(name), ctx.Err()); err != nil {
 		return err
 	}
+
 	f, partial, err := d.createPartial(name)
 	if err != nil {
 		return err
 	}
 	d.removeAbandoned(partial)
-	if err = errors.Join(fill(ctx, f, body, size), f.Close()); err == nil {
+
+	err = errors.Join(fill(ctx, f, body, size), f.Close())
+	if err == nil {
 		err = d.move(partial, name)
 	}
 	if err != nil {
 		return errors.Join(fmt.Errorf("%s/%s: %w", d, name, err), vfs.IgnoreMissing(d.fs.Remove(partial)))
 	}
+
 	// Whoever created the directories on the way may not have flushed them yet.
 	for dir := name; dir != "."; {
 		dir = path.Dir(dir)
@@ -71,6 +75,7 @@ func (d *Dir) createPartial(name string) (vfs.File, string, error) {
 	if err := d.create(dir); err != nil {
 		return nil, "", err
 	}
+
 	for {
 		partial := fmt.Sprintf("%s/%.12x-%d", dir, sha256.Sum256([]byte(name)), d.puts.Add(1))
 		f, err := d.fs.OpenFile(partial, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
@@ -88,6 +93,7 @@ func (d *Dir) create(partials string) error {
 	if err := vfs.MkdirAllSync(d.fs, d.root, 0o700); err != nil {
 		return err
 	}
+
 	// A parent that we may not read was set up by somebody else.
 	if err := d.fs.SyncDir(path.Dir(d.root)); err != nil && !errors.Is(err, fs.ErrPermission) {
 		return err
@@ -140,7 +146,8 @@ func readFull(r io.ReaderAt, b []byte, off int64) error {
 func (d *Dir) move(partial, name string) (err error) {
 	to := path.Join(d.root, name)
 	for range moveAttempts {
-		if err = d.fs.MkdirAll(path.Dir(to), 0o700); err == nil {
+		err = d.fs.MkdirAll(path.Dir(to), 0o700)
+		if err == nil {
 			err = d.fs.Rename(partial, to)
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
@@ -155,6 +162,7 @@ func (d *Dir) Get(ctx context.Context, name string, off, n int64) ([]byte, error
 	if err := cmp.Or(CheckName(name), ctx.Err()); err != nil {
 		return nil, err
 	}
+
 	f, err := d.fs.OpenFile(path.Join(d.root, name), os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s/%s: %w", d, name, ErrNotFound)
@@ -162,8 +170,10 @@ func (d *Dir) Get(ctx context.Context, name string, off, n int64) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
+
 	b, err := readRange(f, off, n)
-	if err = errors.Join(err, f.Close()); err != nil {
+	err = errors.Join(err, f.Close())
+	if err != nil {
 		return nil, fmt.Errorf("%s/%s: %w", d, name, err)
 	}
 	return b, nil
@@ -180,6 +190,7 @@ func readRange(f vfs.File, off, n int64) ([]byte, error) {
 	if n < 0 {
 		n = size - off
 	}
+
 	b := make([]byte, n)
 	return b, readFull(f, b, off)
 }
@@ -206,10 +217,13 @@ func (d *Dir) walk(ctx context.Context, dir, prefix string, visit func(Object) e
 	if err := cmp.Or(ctx.Err(), vfs.IgnoreMissing(err)); err != nil {
 		return err
 	}
+
 	for _, name := range names {
-		if name = dir + name; !strings.HasPrefix(name, prefix) || name == partialDir || name == "lost+found" {
+		name = dir + name
+		if !strings.HasPrefix(name, prefix) || name == partialDir || name == "lost+found" {
 			continue
 		}
+
 		info, err := d.fs.Stat(path.Join(d.root, name))
 		switch {
 		case err != nil:
@@ -235,6 +249,7 @@ func (d *Dir) Delete(ctx context.Context, name string) error {
 	if err := d.fs.Remove(path.Join(d.root, name)); err != nil {
 		return vfs.IgnoreMissing(err)
 	}
+
 	dir := path.Dir(name)
 	for strings.Contains(dir, "/") && d.removeEmpty(path.Join(d.root, dir)) {
 		dir = path.Dir(dir)
