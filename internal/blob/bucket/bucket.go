@@ -103,6 +103,7 @@ func (c Config) Check() error {
 	if _, err := Parse(c.URL); c.URL != "" && err != nil {
 		return fmt.Errorf("sekali.tier.url: %w", err)
 	}
+
 	switch {
 	case c.Endpoint != "" && !isEndpoint(c.Endpoint, false):
 		return errors.New("sekali.tier.endpoint: give it as https://HOST[:PORT] or http://HOST[:PORT], without the bucket")
