@@ -12,13 +12,15 @@ import (
 // durable. The caller has made sure that no other step of e is on its way.
 func (s *shard) change(e *entry, st step, written, done func(*kerr.Error)) {
 	check.That(e.flight == 0, "two transitions of one transactional id at once")
+
 	before := e.t.pending
 	if before == noState {
 		e.t.pending = st.txn.state
 	}
 	e.flight++
+
 	if len(s.holds) > 0 && decides(&e.t, &st.txn) {
-		held := st
+		held := st // only the copy escapes to the heap
 		s.postpone(e, func() { s.write(e, held, before, written, done) })
 		return
 	}
@@ -54,6 +56,7 @@ func newWriting() *writing {
 	if w, ok := writings.Get().(*writing); ok {
 		return w
 	}
+
 	w := new(writing)
 	w.appended, w.flushed = w.afterAppend, w.afterFlush
 	w.onAppend = func(base int64, err error) {
@@ -82,6 +85,7 @@ func (s *shard) write(e *entry, st step, before State, written, done func(*kerr.
 	} else {
 		w.rec[0] = Record{Key: encodeKey(e.id)}
 	}
+
 	s.journal.Append(w.rec[:], st.do&lazy != 0, w.onAppend, w.onFlush)
 }
 
@@ -96,12 +100,14 @@ func (w *writing) afterAppend() {
 		s.settle(e)
 		return
 	}
+
 	e.seq++
 	w.seq, e.offset = e.seq, w.offset
 	s.appended(e, w.offset, recordSize(w.rec[0]))
 	if w.st.do&early != 0 {
 		s.install(e, w.st)
 	}
+
 	w.written(nil)
 	s.settle(e)
 }
@@ -109,6 +115,7 @@ func (w *writing) afterAppend() {
 func (w *writing) afterFlush() {
 	defer w.release()
 	s, e := w.s, w.e
+
 	if w.flushErr != nil {
 		s.fail(w.flushErr)
 		w.done(kerr.NotCoordinator)
@@ -116,11 +123,13 @@ func (w *writing) afterFlush() {
 		s.abandon(e)
 		return
 	}
+
 	s.flushed(w.offset + 1)
 	if w.st.do&early == 0 {
 		s.install(e, w.st)
 	}
 	e.durable, e.committed = w.seq, w.offset
+
 	w.done(nil)
 	s.tell(e, w.seq, nil)
 	s.settle(e)

@@ -33,26 +33,35 @@ func (l Logged) InDoubt(lost int64, open []OpenTxn) (Logged, bool) {
 	if len(open) > 0 {
 		pid, epoch = open[0].PID, open[0].Epoch
 	}
+
 	same := pid == t.pid && epoch == t.epoch
+	tooFewEpochs := pid == t.pid && epoch-t.epoch < 2 // recover and init each raise the epoch
 	switch {
 	case lost == 0, pid == t.pid && epoch < t.epoch, epoch > maxClientEpoch:
 		return l, false
 	case lost == 1 && (t.state != Ongoing || !same || t.isPrepared()), lost > 1 && len(open) == 0:
 		return l, false
-	case t.two == nil && (lost < recordsToPrepare || pid == t.pid && epoch-t.epoch < 2): // recover and init raise it
+	case t.two == nil && (lost < recordsToPrepare || tooFewEpochs):
 		return l, false
 	}
+
 	if same && l.ClientTV < 2 && (t.state == PrepareCommit || t.state == PrepareAbort) {
 		decided := l
 		l.decided = &decided
 	}
+
 	two := twoPhase{claim: 1}
 	if t.two != nil {
 		two = *t.two
 	}
+
 	if !same || t.state != Ongoing {
-		l.TPs, l.NextPID, l.NextEpoch, l.LastEpoch, l.StartedMs = nil, -1, -1, -1, l.UpdatedMs
+		l.TPs = nil
+		l.NextPID, l.NextEpoch = -1, -1
+		l.LastEpoch = -1
+		l.StartedMs = l.UpdatedMs
 	}
+
 	if lost > 1 {
 		two.inits = initsUnknown
 	}
@@ -60,11 +69,18 @@ func (l Logged) InDoubt(lost int64, open []OpenTxn) (Logged, bool) {
 		two.count++
 	}
 	two.marked, two.sinceMs = true, max(l.UpdatedMs, 0)
+
 	l.TPs = slices.Clone(l.TPs)
 	for _, o := range open {
 		l.TPs = append(l.TPs, o.TP)
 	}
-	l.State, l.PID, l.Epoch, l.TPs, l.RemainingMs, l.two = Ongoing, pid, epoch, sortTPs(l.TPs), noRemaining, &two
+
+	l.TPs = sortTPs(l.TPs)
+
+	l.State = Ongoing
+	l.PID, l.Epoch = pid, epoch
+	l.RemainingMs = noRemaining
+	l.two = &two
 	l.Prepared = l.txn().mark()
 	return l, true
 }

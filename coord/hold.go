@@ -25,6 +25,7 @@ func (c *Coordinator) Hold(partition int, epoch int32, limit time.Duration, sett
 	if shards := c.all(); partition >= 0 && partition < len(shards) {
 		h.s = shards[partition]
 	}
+
 	if h.s == nil || !h.s.post(func() { h.begin(epoch, limit) }) {
 		settled(ErrHoldEnded)
 	}
@@ -33,12 +34,15 @@ func (c *Coordinator) Hold(partition int, epoch int32, limit time.Duration, sett
 
 func (h *Hold) begin(epoch int32, limit time.Duration) {
 	s := h.s
-	if s.term != nil && s.epoch != epoch || s.refusal() != nil {
+	otherTerm := s.term != nil && s.epoch != epoch
+	if otherTerm || s.refusal() != nil {
 		h.report(ErrHoldEnded)
 		return
 	}
+
 	s.holds = append(s.holds, h)
 	s.after(limit, func() { h.end() })
+
 	for _, e := range s.opened() {
 		h.left++
 		h.await(e)
@@ -61,7 +65,8 @@ func (h *Hold) await(e *entry) {
 }
 
 func (h *Hold) count() {
-	if h.left--; h.left == 0 {
+	h.left--
+	if h.left == 0 {
 		h.report(nil)
 	}
 }
@@ -76,13 +81,15 @@ func (h *Hold) report(err error) {
 // Release ends the hold. done runs once and must not block: with nil if the hold has lasted until now, else with
 // ErrHoldEnded. Whether another node has been elected meanwhile is for the caller to find out.
 func (h *Hold) Release(done func(error)) {
-	if h.s == nil || !h.s.post(func() {
+	release := func() {
 		if h.end() {
 			done(nil)
 			return
 		}
 		done(ErrHoldEnded)
-	}) {
+	}
+
+	if h.s == nil || !h.s.post(release) {
 		done(ErrHoldEnded)
 	}
 }
@@ -94,8 +101,10 @@ func (h *Hold) end() bool {
 	if at < 0 {
 		return false
 	}
+
 	h.report(ErrHoldEnded)
-	if s.holds = slices.Delete(s.holds, at, at+1); len(s.holds) == 0 {
+	s.holds = slices.Delete(s.holds, at, at+1)
+	if len(s.holds) == 0 {
 		postponed := s.postponed
 		s.postponed = nil
 		for _, write := range postponed {
@@ -115,8 +124,10 @@ func (s *shard) endHolds() {
 
 // decides reports whether a step gives a transaction its outcome, or leaves that to its producer's database.
 func decides(from, to *txn) bool {
-	return from.state != to.state && (to.state == PrepareCommit || to.state == PrepareAbort) ||
-		to.isPrepared() && !from.isPrepared()
+	if from.state != to.state && (to.state == PrepareCommit || to.state == PrepareAbort) {
+		return true
+	}
+	return to.isPrepared() && !from.isPrepared()
 }
 
 // postpone runs write when the last hold has ended. The entry stays busy.

@@ -38,7 +38,12 @@ func (t *txn) isPrepared() bool { return t.two != nil && t.two.marked }
 // fencedOut reports whether recover or complete has fenced a producer. Between a recovery and the next InitProducerId
 // that holds for all, so no retry that is recognised by its old epoch can learn the new one.
 func (t *txn) fencedOut(pid int64) bool {
-	return t.two != nil && pid != -1 && (t.two.inits == 0 || t.two.lastByCall && pid == t.two.last.PID)
+	if t.two == nil || pid == -1 {
+		return false
+	}
+
+	retired := t.two.lastByCall && pid == t.two.last.PID
+	return t.two.inits == 0 || retired
 }
 
 // forbids returns the code for a producer's request that recover, prepare or complete rule out, else nil.
@@ -75,7 +80,9 @@ func (t *txn) after(ev *event, n *txn) *twoPhase {
 // decided is the memory of t once its prepared transaction has an outcome.
 func (t *txn) decided(commit, byCall bool) *twoPhase {
 	two := *t.two
-	two.marked, two.sinceMs, two.last, two.lastCommit, two.lastByCall = false, 0, t.mark().Token, commit, byCall
+	two.marked, two.sinceMs = false, 0
+	two.last = t.mark().Token
+	two.lastCommit, two.lastByCall = commit, byCall
 	return &two
 }
 
@@ -102,6 +109,7 @@ func nextCall(t txn, call twophase.Call, ev event) (st step, res twophase.Result
 	default:
 		st, res = nextDecide(t, call, ev)
 	}
+
 	if st.do&write != 0 {
 		verify(t, st.txn, evCall)
 	}
@@ -128,12 +136,17 @@ func nextRecover(t txn, claim twophase.Claim, ev event) (step, twophase.Result) 
 	if st.do&needPID != 0 {
 		return st, twophase.Result{}
 	}
+
 	var two twoPhase
 	if t.two != nil {
 		two = *t.two
 	}
 	two.claim, two.inits = claim, 0
-	st.code, st.txn.two, st.txn.lastEpoch, st.txn.updateMs = nil, &two, -1, ev.nowMs
+
+	st.code = nil
+	st.txn.two = &two
+	st.txn.lastEpoch = -1
+	st.txn.updateMs = ev.nowMs
 	return st, twophase.Result{Claim: claim, Token: t.mark().Token}
 }
 
@@ -164,9 +177,12 @@ func nextPrepare(t txn, claim twophase.Claim, ev event) (step, twophase.Result) 
 	case t.isPrepared():
 		return step{txn: t, out: noOut}, twophase.Result{Token: t.mark().Token}
 	}
+
 	two := *t.two
-	two.count, two.marked, two.sinceMs = two.count+1, true, max(ev.nowMs, 0)
-	t.two, t.updateMs = &two, ev.nowMs
+	two.count++
+	two.marked, two.sinceMs = true, max(ev.nowMs, 0)
+	t.two = &two
+	t.updateMs = ev.nowMs
 	return step{txn: t, do: write, out: noOut}, twophase.Result{Token: t.mark().Token}
 }
 
@@ -178,14 +194,20 @@ func nextDecide(t txn, call twophase.Call, ev event) (step, twophase.Result) {
 	case token != call.Token:
 		return reject(t, kerr.InvalidTxnState, "the prepared transaction of this transactional id has another token")
 	}
+
 	st := step{txn: t, do: write, out: noOut}
 	if t.nextPID == -1 {
-		if st = retirePID(t, ev); st.do&needPID != 0 {
+		st = retirePID(t, ev)
+		if st.do&needPID != 0 {
 			return st, twophase.Result{}
 		}
 	}
+
 	n := &st.txn
-	n.state, n.updateMs, n.clientTV, n.lastEpoch = prepared(call.Commit), ev.nowMs, 2, -1
+	n.state = prepared(call.Commit)
+	n.updateMs = ev.nowMs
+	n.clientTV = 2
+	n.lastEpoch = -1
 	n.epoch++
 	n.two = t.decided(call.Commit, true)
 	return st, twophase.Result{}
@@ -195,6 +217,7 @@ func repeatComplete(t txn, call twophase.Call) (step, twophase.Result) {
 	if call.Commit == t.two.lastCommit {
 		return step{txn: t, out: noOut}, twophase.Result{}
 	}
+
 	outcome := "aborted"
 	if t.two.lastCommit {
 		outcome = "committed"

@@ -26,9 +26,11 @@ func (c *Coordinator) TwoPhase(txnID string, call twophase.Call, done func(twoph
 		done(twophase.Result{Reason: "prepared transactions need transaction.version 2"}, kerr.UnsupportedVersion)
 		return
 	}
+
 	for call.Op == twophase.Recover && call.Claim == 0 {
 		call.Claim = twophase.Claim(c.random())
 	}
+
 	fail := func(code *kerr.Error) { done(twophase.Result{}, c.told(code)) }
 	c.to(txnID, func(s *shard) { s.twoPhase(txnID, call, s.newAsk(fail), done) }, fail)
 }
@@ -48,6 +50,7 @@ func (s *shard) twoPhase(id string, call twophase.Call, a *ask, done func(twopha
 		}
 		s.twoPhase(id, call, a, done)
 	}
+
 	e := s.entries[id]
 	if e == nil {
 		switch {
@@ -62,10 +65,12 @@ func (s *shard) twoPhase(id string, call twophase.Call, a *ask, done func(twopha
 		e = &entry{id: id, t: newTxn(s.spare), offset: -1, slot: -1}
 		e.t.timeoutMs = int32(s.c.cfg.TimeoutMaxMs) // until a producer names its own
 	}
+
 	if e.held > 0 {
 		a.refuse(kerr.ConcurrentTransactions)
 		return
 	}
+
 	st, res := nextCall(e.t, call, event{timeoutMs: e.t.timeoutMs, tv: 2, nowMs: s.c.clk.Wall(), fresh: s.spare})
 	respond := func() {
 		if a.close() {
@@ -90,6 +95,7 @@ func (s *shard) perform(e *entry, st step, op twophase.Op, a *ask, respond func(
 		s.charge(e, weigh(e.id, nil))
 		s.spare = -1
 	}
+
 	s.change(e, st, nothing, func(code *kerr.Error) {
 		switch state := st.txn.state; {
 		case code != nil:
@@ -116,6 +122,7 @@ func (s *shard) checkNotPrepared(pid int64, epoch int16, a *ask, done func(Regis
 			return
 		}
 	}
+
 	s.confirmed(a, func() {
 		if a.close() {
 			done(Registration{})
@@ -127,6 +134,8 @@ func (s *shard) checkNotPrepared(pid int64, epoch int16, a *ask, done func(Regis
 // runs once, on any goroutine, also before Prepared returns.
 func (c *Coordinator) Prepared(done func([]Info)) {
 	shards := c.all()
+
+	// The extra count is this call's own, so that done also runs when there are no shards.
 	g := &gathering{left: len(shards) + 1, done: func(all []Info, _ *kerr.Error) { done(all) }}
 	for _, s := range shards {
 		if !s.post(func() { g.add(s.preparedInfos(), nil) }) {
@@ -140,6 +149,7 @@ func (s *shard) preparedInfos() (infos []Info) {
 	if s.refusal() != nil {
 		return nil
 	}
+
 	for e := range s.open {
 		if e.t.isPrepared() {
 			infos = append(infos, e.info())

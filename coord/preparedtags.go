@@ -40,6 +40,7 @@ func (two *twoPhase) setTags(tags *kmsg.Tags) {
 	if two.marked {
 		tags.Set(tagMarked, binary.BigEndian.AppendUint64(nil, uint64(two.sinceMs)))
 	}
+
 	if two.last.IsZero() {
 		return
 	}
@@ -58,6 +59,7 @@ func (t *txn) readTwoPhase(tag uint32, val []byte) bool {
 	if t.two == nil {
 		t.two = new(twoPhase)
 	}
+
 	switch two := t.two; {
 	case tag == tagClaim && len(val) == 17:
 		two.claim, two.inits = twophase.Claim(binary.BigEndian.Uint64(val)), val[8]
@@ -68,7 +70,9 @@ func (t *txn) readTwoPhase(tag uint32, val []byte) bool {
 		return true
 	case tag == tagOutcome && len(val) == twophase.TokenSize+1:
 		flags := val[twophase.TokenSize]
-		two.last, two.lastCommit, two.lastByCall = twophase.ReadToken(val), flags&outcomeCommit != 0, flags&outcomeByCall != 0
+		two.last = twophase.ReadToken(val)
+		two.lastCommit = flags&outcomeCommit != 0
+		two.lastByCall = flags&outcomeByCall != 0
 		return two.last.Valid()
 	}
 	return false

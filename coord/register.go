@@ -63,6 +63,7 @@ func (s *shard) checkRegistered(in Part, a *ask, done func(Registration)) {
 			done(r)
 			return
 		}
+
 		again := s.newAsk(a.fail)
 		s.confirmed(again, func() {
 			if again.close() {
@@ -91,7 +92,7 @@ func (s *shard) checkAndAdd(in Part, a *ask, done func(Registration)) {
 func (s *shard) checkOwner(in Part, a *ask, done func(Registration)) {
 	e := s.entries[in.TxnID]
 	switch {
-	case e == nil || !e.visible() || in.PID < 0 || in.PID != e.t.pid && in.PID != e.t.nextPID:
+	case e == nil || !e.visible() || in.PID < 0 || (in.PID != e.t.pid && in.PID != e.t.nextPID):
 		a.refuse(kerr.InvalidProducerIDMapping)
 	case a.close():
 		done(Registration{})

@@ -52,13 +52,16 @@ func (c *Coordinator) Resign(partition int) { c.shards.Vacate(partition, false) 
 func (c *Coordinator) Adopt(partition int, t Term, loaded func(error)) {
 	c.shards.Lock()
 	defer c.shards.Unlock()
+
 	if !c.shards.Has(partition) {
 		loaded(ErrClosed)
 		return
 	}
+
 	s := newShard(c, partition, t.Journal)
 	s.term, s.epoch = &t, t.Epoch
 	c.shards.Replace(partition, s)
+
 	load := func() {
 		err := s.replay(context.Background())
 		if err != nil {
@@ -91,6 +94,7 @@ func (s *shard) confirmed(a *ask, respond func()) {
 		respond()
 		return
 	}
+
 	s.term.Confirm(func(err error) {
 		s.post(func() { // a shard that has stopped has rejected its requests
 			if err != nil {
