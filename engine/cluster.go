@@ -110,6 +110,7 @@ func (c *shards) open() error {
 	c.groups.coordinator, c.txns.coordinator = c.e.groups, c.e.txns
 	c.e.st.Watch(func([]string) { c.topicsMoved.Store(true) })
 	c.topicsMoved.Store(true)
+
 	for _, j := range []*journals{&c.groups, &c.txns} {
 		j.coordinator.Share(1) // whatever their number turns out to be, none is led here yet
 		t := c.e.st.Catalog().ByName[j.topic]
@@ -122,6 +123,7 @@ func (c *shards) open() error {
 			}
 		}
 	}
+
 	c.e.loaded.Store(true)
 	return nil
 }
@@ -137,6 +139,7 @@ func (c *shards) ensure(topic string) error {
 			c.creation = attempt
 		}
 		c.mu.Unlock()
+
 		if first {
 			attempt.err = c.e.create(topic == TxnTopic)
 			c.mu.Lock()
@@ -144,7 +147,9 @@ func (c *shards) ensure(topic string) error {
 			c.mu.Unlock()
 			close(attempt.done)
 		}
-		if <-attempt.done; attempt.err != nil {
+
+		<-attempt.done
+		if attempt.err != nil {
 			return attempt.err
 		}
 	}
@@ -158,14 +163,17 @@ func (e *Engine) Lead(tp store.TP, l *plog.Log, epoch int32) {
 	if c == nil {
 		return
 	}
+
 	c.raiseFence(tp, l, epoch)
 	j, topic := c.journalsOf(tp.Topic), e.st.Catalog().ByName[tp.Topic]
 	if j == nil || topic == nil || n >= len(topic.Partitions) {
 		return
 	}
+
 	t := &term{c: c, of: j, log: l, epoch: epoch, pause: loadPauseFirst, reported: map[store.TopicID]bool{}}
 	t.journal = e.partition(tp)
 	t.journal.term = t
+
 	c.mu.Lock()
 	if j.terms == nil { // an internal topic never grows
 		j.terms = make([]*term, len(topic.Partitions))
@@ -177,6 +185,7 @@ func (e *Engine) Lead(tp store.TP, l *plog.Log, epoch int32) {
 	j.terms[n], t.file = t, j.file(n)
 	j.coordinator.Expect(n)
 	c.mu.Unlock()
+
 	l.AfterCommitted(epoch, l.Role().Start, &plog.Waiter{Fn: func(err error) {
 		if err != nil {
 			e.Resign(tp, epoch)
@@ -200,6 +209,7 @@ func (e *Engine) Resign(tp store.TP, epoch int32) {
 	if j == nil {
 		return
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if t := j.term(tp.Partition); t != nil && t.epoch == epoch {
@@ -215,6 +225,7 @@ func (e *Engine) Coordinates(partition, epoch int32) bool {
 	if c == nil {
 		return false
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t := c.groups.term(partition)
@@ -266,6 +277,7 @@ func (c *shards) load(t *term) {
 		c.e.groups.Adopt(int(tp.Partition), adopted, func(err error) { t.adopted("load groups", err) })
 		return
 	}
+
 	adopted := coord.Term{
 		Epoch: t.epoch, Journal: txnJournal{t.journal}, Snapshots: t, Confirm: t.confirm,
 		Markers: func(tps []coord.TP, m batch.Marker, prepare int64, done func(coord.TP, error)) {
@@ -282,6 +294,7 @@ func (t *term) adopted(what string, err error) {
 		t.c.Loaded()
 		return
 	}
+
 	if t.check() == nil && !errors.Is(err, group.ErrClosed) && !errors.Is(err, coord.ErrClosed) {
 		t.c.e.c.Fault(what, fmt.Errorf("%s, to be tried again: %w", t.journal.tp, err))
 	}
@@ -293,6 +306,7 @@ func (c *shards) tick() {
 	if c.topicsMoved.Swap(false) {
 		c.deleting = c.e.st.Deleting()
 	}
+
 	now := c.e.clk.Mono()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -323,6 +337,7 @@ func (c *shards) dropTopics(t *term) {
 		clear(t.reported)
 		return
 	}
+
 	var topics []group.TP
 	for _, d := range c.deleting {
 		if !t.reported[d.ID] {
@@ -332,6 +347,7 @@ func (c *shards) dropTopics(t *term) {
 	if len(topics) == 0 {
 		return
 	}
+
 	shard := t.journal.tp.Partition
 	t.dropping.Store(true)
 	c.e.groups.DropTopics(int(shard), topics, func(err error) {

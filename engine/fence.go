@@ -64,16 +64,19 @@ func (f *fence) sweep(now time.Duration) {
 	if f.producers == nil {
 		f.producers = map[int64]*ordering{}
 	}
+
 	before := len(f.producers)
 	if before < max(f.sweepAt, fenceSweepMin) {
 		return
 	}
+
 	f.log.OpenTxns(func(pid int64, _ int16, _ int64) bool {
 		if p := f.producers[pid]; p != nil {
 			p.used = now
 		}
 		return true
 	})
+
 	for pid, p := range f.producers {
 		if now-p.used >= fenceIdle {
 			delete(f.producers, pid)
@@ -82,6 +85,7 @@ func (f *fence) sweep(now time.Duration) {
 	if len(f.producers) < before {
 		f.log.VoidGuards()
 	}
+
 	f.sweepAt = 2 * len(f.producers)
 }
 
@@ -90,6 +94,7 @@ func (f *fence) sweep(now time.Duration) {
 func (f *fence) admit(pid, offset int64, now time.Duration) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	p := f.of(pid, now)
 	if offset <= p.prepare {
 		return false
@@ -103,6 +108,7 @@ func (f *fence) admit(pid, offset int64, now time.Duration) bool {
 func (f *fence) write(e *Engine, m batch.Marker, prepare int64) (ordering, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	p := f.of(m.PID, e.clk.Mono())
 	switch {
 	case prepare < p.prepare || prepare < p.verified:
@@ -110,13 +116,16 @@ func (f *fence) write(e *Engine, m batch.Marker, prepare int64) (ordering, error
 	case prepare == p.prepare && p.until > 0:
 		return *p, nil
 	}
-	p.prepare, p.until, p.fenced = prepare, 0, false
+
+	p.prepare = prepare
+	p.until, p.fenced = 0, false
 	m.CoordEpoch = max(m.CoordEpoch, f.log.CoordEpoch(m.PID)) // see sink.Marker
 	var out plog.AppendOut
 	err := e.st.Needed(func() (err error) {
 		out, err = f.log.AppendMarkerAt(f.epoch, m, false)
 		return err
 	})
+
 	switch {
 	case err == nil:
 		p.until = out.Until
@@ -146,11 +155,13 @@ func (e *Engine) Mark(tp coord.TP, epoch int32, m batch.Marker, prepare int64, d
 			return false
 		}
 	}
+
 	p, err := f.write(e, m, prepare)
 	if err != nil {
 		done(err)
 		return true
 	}
+
 	k := &marking{e: e, tp: coord.TP{Topic: f.tp.Topic, Partition: tp.Partition}, m: m, at: p.until - 1, done: done}
 	k.waiter.Fn = k.durable
 	if p.fenced {

@@ -11,6 +11,7 @@ func (e *Engine) Settle(ctx context.Context) error {
 	if !e.loaded.Load() {
 		return nil
 	}
+
 	settled := make(chan struct{})
 	e.txns.Reconcile(e.openTxns(), e.stillOpen, func() { close(settled) })
 	select {
@@ -18,6 +19,7 @@ func (e *Engine) Settle(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("engine: reconciling open transactions: %w", context.Cause(ctx))
 	}
+
 	if left := e.Unloaded(); len(left) > 0 {
 		return fmt.Errorf("engine: the journal %s cannot be read", left[0])
 	}

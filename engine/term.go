@@ -56,9 +56,11 @@ func (t *term) confirm(done func(error)) {
 func (t *term) Save(shard int, asOf int64, b []byte) error {
 	t.file <- struct{}{}
 	defer func() { <-t.file }()
+
 	if err := t.check(); err != nil {
 		return err
 	}
+
 	files := t.c.snapshots(t.of, t.journal)
 	err := files.Save(shard, asOf, b)
 	if over := t.check(); over != nil {
@@ -71,6 +73,7 @@ func (t *term) Save(shard int, asOf int64, b []byte) error {
 func (t *term) Load(shard int) (asOf int64, b []byte, err error) {
 	t.file <- struct{}{}
 	defer func() { <-t.file }()
+
 	if err := t.check(); err != nil {
 		return -1, nil, err
 	}
@@ -97,11 +100,14 @@ func (c *shards) checkSnapshot(of *journals, partition int, l *plog.Log) error {
 		return nil
 	}
 	high := l.Offsets().High
+
 	c.mu.Lock()
 	turn := of.file(partition)
 	c.mu.Unlock()
+
 	turn <- struct{}{}
 	defer func() { <-turn }()
+
 	files := c.snapshots(of, nil)
 	file, err := vfs.ReadFile(files.fs, path.Join(files.dir, files.name(partition)))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -38,15 +38,18 @@ func (e *Engine) useTwoPhase() error {
 func (e *Engine) CheckNotPrepared(pid int64, epoch int16) *kerr.Error {
 	log := e.st.Catalog().ByName[TxnTopic]
 	names, err := store.Features(e.c.FS, e.st.Dir())
-	if log == nil || err == nil && !slices.Contains(names, store.FeaturePrepared) {
+	unused := err == nil && !slices.Contains(names, store.FeaturePrepared)
+	if log == nil || unused {
 		return nil
 	}
+
 	register := e.txns.Register
 	if e.cluster != nil {
 		register = func(in coord.Part, check coord.Check, done func(coord.Registration)) {
 			done(e.cluster.ask(in, check))
 		}
 	}
+
 	verdict := make(chan *kerr.Error, 1)
 	for shard := range log.Partitions {
 		// Requests are routed by the hash of their id, and that of one character is its code.

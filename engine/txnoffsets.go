@@ -18,15 +18,18 @@ func (e *Engine) CommitTxn(in group.CommitIn, txnID string, add bool) []*kerr.Er
 	if guard == 0 && !slices.ContainsFunc(codes, rejectsMember) {
 		return codes
 	}
+
 	tp, _ := e.OffsetsTP(in.Group) // zero while there are no internal topics; the coordinator rejects everything then
 	part := coord.Part{TxnID: txnID, PID: in.PID, Epoch: in.Epoch, TPs: []coord.TP{tp}}
 	registered := make(chan *kerr.Error, 1)
 	if code := e.Confirm(part, add, func(code *kerr.Error) { registered <- code })[0]; code != nil {
 		return all(code)
 	}
+
 	if guard != 0 {
 		in.Guard = guard
-		switch codes, _ = e.commitOnce(in); {
+		codes, _ = e.commitOnce(in)
+		switch {
 		case !slices.Contains(codes, kerr.InvalidTxnState): // which stands for a void guard here
 		case add: // registered, but the marker of the transaction before came between
 			codes = all(kerr.ConcurrentTransactions)
@@ -34,6 +37,7 @@ func (e *Engine) CommitTxn(in group.CommitIn, txnID string, add bool) []*kerr.Er
 			codes = all(kerr.CoordinatorNotAvailable)
 		}
 	}
+
 	if !add {
 		return codes
 	}

@@ -20,9 +20,11 @@ func (e *Engine) Owns(txnID string, pid int64) *kerr.Error {
 	if e.cluster != nil {
 		return e.cluster.ask(coord.Part{TxnID: txnID, PID: pid}, coord.CheckOwner).Err
 	}
+
 	response := make(chan *kerr.Error, 1)
 	e.txns.Describe(txnID, func(in coord.Info, code *kerr.Error) {
-		if code == kerr.TransactionalIDNotFound || code == nil && in.PID != pid {
+		otherProducer := code == nil && in.PID != pid
+		if code == kerr.TransactionalIDNotFound || otherProducer {
 			code = kerr.InvalidProducerIDMapping
 		}
 		response <- code
@@ -36,6 +38,7 @@ func (c *shards) verify(in coord.Part, add bool, durable func(*kerr.Error)) []*k
 	if add {
 		check = coord.CheckAndAdd
 	}
+
 	out := c.ask(in, check)
 	if out.Err != nil {
 		return slices.Repeat([]*kerr.Error{out.Err}, len(in.TPs))
@@ -43,12 +46,14 @@ func (c *shards) verify(in coord.Part, add bool, durable func(*kerr.Error)) []*k
 	if out.Codes == nil {
 		out.Codes = make([]*kerr.Error, len(in.TPs))
 	}
+
 	now := c.e.clk.Mono()
 	for i, tp := range in.TPs {
 		if f := c.fence(tp); out.Codes[i] == nil && (f == nil || !f.admit(in.PID, out.Offset, now)) {
 			return slices.Repeat([]*kerr.Error{kerr.ConcurrentTransactions}, len(in.TPs))
 		}
 	}
+
 	if add {
 		durable(nil)
 	}
@@ -61,6 +66,7 @@ func (c *shards) ask(in coord.Part, check coord.Check) coord.Registration {
 	if c.ensure(TxnTopic) != nil {
 		return unavailable
 	}
+
 	in.TxnID = strings.Clone(in.TxnID) // it may lie in a frame, and the request may outlive this call
 	response := make(chan coord.Registration, 1)
 	c.Verify(in, check, func(out coord.Registration) { response <- out })
