@@ -8,10 +8,16 @@ func (m *Map) InheritRefusals(old *Map, touch int64) {
 	if old.lostBelow > 0 {
 		m.MarkLost(old.lostBelow, touch)
 	}
+
 	for c := range old.chunks {
 		for i := range old.chunks[c].entries {
 			e := &old.chunks[c].entries[i]
-			if e.pid >= 0 && (!e.stored() || e.n > 0 && int64(e.span) == int64(e.lastSeq[e.head])+1) {
+			if e.pid < 0 {
+				continue
+			}
+
+			holdsAll := e.n > 0 && int64(e.span) == int64(e.lastSeq[e.head])+1
+			if !e.stored() || holdsAll {
 				m.Refuse(&Batch{PID: e.pid, Epoch: e.epoch, Touch: touch})
 			}
 		}

@@ -14,7 +14,9 @@ const (
 func (m *Map) MarkLost(next, touch int64) {
 	m.observe(touch)
 	no, e, _ := m.obtain(lossPID)
-	e.epoch, e.coordEpoch, e.lastTime, e.touch = math.MaxInt16, lossCoordEpoch, next, m.now
+	e.epoch, e.coordEpoch = math.MaxInt16, lossCoordEpoch
+	e.lastTime = next
+	e.touch = m.now
 	m.lower(no, e)
 	m.lostBelow = next
 }
@@ -31,6 +33,7 @@ func (m *Map) Undecidable(b *Batch) bool {
 	if b.PID >= m.lostBelow || b.Txn || b.FirstSeq == noSequence {
 		return false
 	}
+
 	if e := m.find(b.PID); e != nil && e.stored() {
 		if b.Epoch != e.epoch || e.n == 0 || m.Check(b).Verdict != OutOfOrder {
 			return false
@@ -39,6 +42,7 @@ func (m *Map) Undecidable(b *Batch) bool {
 			return false // a gap
 		}
 	}
+
 	m.MarkLost(m.lostBelow, b.Touch)
 	return true
 }

@@ -19,11 +19,14 @@ func (m *Map) seal(offset int64) {
 		if e.pid < 0 {
 			continue
 		}
-		if m.keep(no >> chunkBits); e.txn != 0 {
+
+		m.keep(no >> chunkBits)
+		if e.txn != 0 {
 			m.txns.end(e.txn, offset)
 			e.txn = 0
 		}
 		m.remove(no)
 	}
+
 	m.guards, m.doubts = guardSet{}, nil
 }
