@@ -15,7 +15,8 @@ type Cursor struct {
 // Open moves before the first record of a batch, which it decompresses as Records does.
 func (c *Cursor) Open(v View) (err error) {
 	c.Close()
-	if c.rest, c.stream, err = v.plain(); err != nil {
+	c.rest, c.stream, err = v.plain()
+	if err != nil {
 		c.rest = nil
 		return err
 	}
@@ -35,6 +36,7 @@ func (c *Cursor) Next() (bool, error) {
 	if c.plain(p) {
 		return true, nil
 	}
+
 	if len(p) == 0 {
 		return false, &RecordError{c.read, codeInvalid, textMissing}
 	}
@@ -42,6 +44,7 @@ func (c *Cursor) Next() (bool, error) {
 	if at < 0 || n < 0 || int(n) > len(p)-at || !split(p[at:at+int(n)], &c.fields) {
 		return false, &RecordError{c.read, codeInvalid, textStructure}
 	}
+
 	c.fill(p[at:], &c.fields)
 	c.rest = p[at+int(n):]
 	c.read++
@@ -54,20 +57,27 @@ func (c *Cursor) plain(p []byte) bool {
 	if len(p) < skimHead {
 		return false
 	}
+
 	size, body := short(p, 0)
 	time, at := short(p, body+1)
 	offset, at := short(p, at)
 	key, keyAt := short(p, at)
 	end := body + size>>1
-	if (size|time|offset)&1 != 0 || key&1 != 0 && key != 1 || end > len(p) || keyAt+key>>1+2 > end {
+	// The numbers are zigzag encoded: an odd one is negative, and 1 is the length of a null key.
+	if (size|time|offset)&1 != 0 || (key&1 != 0 && key != 1) || end > len(p) || keyAt+key>>1+2 > end {
 		return false
 	}
+
 	value, at := short(p, keyAt+key>>1)
 	if value&1 != 0 || at+value>>1+1 != end || p[end-1] != 0 {
 		return false
 	}
-	c.Attrs, c.OffsetDelta, c.TimeDelta, c.Headers = int8(p[body]), int32(offset>>1), int64(time>>1), c.Headers[:0]
-	c.Key, c.Value, c.rest = nil, p[at:end-1:end-1], p[end:]
+
+	c.Attrs = int8(p[body])
+	c.OffsetDelta, c.TimeDelta = int32(offset>>1), int64(time>>1)
+	c.Headers = c.Headers[:0]
+	c.Key, c.Value = nil, p[at:end-1:end-1]
+	c.rest = p[end:]
 	if key != 1 {
 		c.Key = span{keyAt, key >> 1}.cut(p)
 	}
@@ -80,5 +90,6 @@ func (c *Cursor) Close() {
 	if c.stream != nil {
 		c.stream.close()
 	}
-	c.rest, c.stream, c.read, c.count = nil, nil, 0, 0
+	c.rest, c.stream = nil, nil
+	c.read, c.count = 0, 0
 }

@@ -38,13 +38,15 @@ func (w *walker) observeBig(n int, i int32) error {
 	for {
 		k := min(n-len(body), len(w.buf)-w.pos)
 		body = append(body, w.buf[w.pos:w.pos+k]...)
-		if w.pos += k; len(body) == n || w.last {
+		w.pos += k
+		if len(body) == n || w.last {
 			break
 		}
 		if !w.refill() {
 			return w.err
 		}
 	}
+
 	var f fields
 	if len(body) < n || !split(body, &f) {
 		return &RecordError{i, codeInvalid, textStructure}

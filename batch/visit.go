@@ -34,10 +34,12 @@ func (v View) RecordErrors(l Limits, err error, fn func(RecordError) bool) {
 	} else if !ok && !appendTime {
 		return
 	}
+
 	limit := l.DecodedMax
 	if limit <= 0 {
 		limit = DecodedMax
 	}
+
 	// An error here lies after the record that Validate stopped at; the batch is rejected in any case.
 	_ = v.visit(limit, func(i, _ int32, ms int64, keyLen int) error {
 		more := true
@@ -66,17 +68,20 @@ func (l *Limits) outOfRange(ms int64) bool {
 func (v View) visit(limit int, fn func(i, offset int32, ms int64, keyLen int) error) (err error) {
 	w := walker{buf: v[HeaderLen:], last: true, baseTime: v.BaseTime(), picky: true, visit: fn}
 	switch codec := v.Attrs().Codec(); {
-	case codec == None || v.Count() == 0 && len(v) == HeaderLen:
+	case codec == None, v.Count() == 0 && len(v) == HeaderLen:
 	case codec > Zstd:
 		return ErrCodec
 	default:
 		w.src = open(codec, v[HeaderLen:], limit)
 		defer w.src.close()
-		if w.buf, w.last, err = w.src.first(); err != nil {
+		w.buf, w.last, err = w.src.first()
+		if err != nil {
 			return err
 		}
 	}
-	if err = w.run(v.Count()); errors.Is(err, errEnough) {
+
+	err = w.run(v.Count())
+	if errors.Is(err, errEnough) {
 		return nil
 	}
 	return err

@@ -55,16 +55,20 @@ func fitZstdWindows(p []byte, limit uint64) (fitted []byte, window uint64, err e
 		case f.window > zstdWindowMax:
 			return nil, 0, ErrDecode
 		}
+
 		log := bits.Len64(max(min(f.most, left), zstdBlockMax) - 1)
 		need := uint64(1) << log
 		if !f.single && f.window > max(need, zstdWindowKeep) {
 			if !copied {
 				fitted, copied = bytes.Clone(p), true
 			}
-			fitted[at+zstdPosWindow], f.window = byte(log-zstdWindowLogMin)<<3, need
+			fitted[at+zstdPosWindow] = byte(log-zstdWindowLogMin) << 3
+			f.window = need
 		}
+
 		window = max(window, f.window)
-		at, left = at+f.size, left-f.least
+		at += f.size
+		left -= f.least
 	}
 	return fitted, window, nil
 }
@@ -75,13 +79,15 @@ func scanZstdFrame(p []byte) (f zstdFrame, ok bool) {
 	if h.Decode(p) != nil {
 		return f, false
 	}
+
 	f = zstdFrame{size: h.HeaderSize + int(h.SkippableSize), window: h.WindowSize, single: h.SingleSegment}
 	for last := h.Skippable; !last; {
 		if len(p)-f.size < zstdBlockHeadLen {
 			return f, false
 		}
 		head := int(p[f.size]) | int(p[f.size+1])<<8 | int(p[f.size+2])<<16
-		stored, least, most := head>>3, head>>3, head>>3
+		stored := head >> 3
+		least, most := stored, stored
 		switch head >> 1 & 3 {
 		case zstdBlockRaw:
 		case zstdBlockRLE:
@@ -89,9 +95,13 @@ func scanZstdFrame(p []byte) (f zstdFrame, ok bool) {
 		default:
 			least, most = 0, zstdBlockMax
 		}
-		f.size, f.least, f.most = f.size+zstdBlockHeadLen+stored, f.least+uint64(least), f.most+uint64(most)
+
+		f.size += zstdBlockHeadLen + stored
+		f.least += uint64(least)
+		f.most += uint64(most)
 		last = head&1 != 0
 	}
+
 	if h.HasCheckSum {
 		f.size += zstdChecksumLen
 	}
