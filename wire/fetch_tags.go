@@ -32,8 +32,11 @@ func (e *fetchEncoder) partTags(p *FetchPart) {
 	if !e.flexible {
 		return
 	}
+
+	// The number of tags is written as zero, and raised in place for each one.
 	count := len(e.f.head)
 	e.noTags()
+
 	if d := p.Diverging; d != nil {
 		e.f.head[count]++
 		e.f.head = append(e.f.head, tagDiverging, 4+8+1)
@@ -41,6 +44,7 @@ func (e *fetchEncoder) partTags(p *FetchPart) {
 		e.int64(d.End)
 		e.noTags()
 	}
+
 	if l := p.Leader; l != nil {
 		e.f.head[count]++
 		e.f.head = append(e.f.head, tagLeader, 4+4+1)
@@ -55,6 +59,7 @@ func (e *fetchEncoder) responseTags(a *FetchAnswer) {
 		e.noTags()
 		return
 	}
+
 	field := binary.AppendUvarint(nil, uint64(len(a.Nodes))+1)
 	for _, n := range a.Nodes {
 		field = binary.BigEndian.AppendUint32(field, uint32(n.ID))
@@ -62,6 +67,7 @@ func (e *fetchEncoder) responseTags(a *FetchAnswer) {
 		field = binary.BigEndian.AppendUint32(field, uint32(n.Port))
 		field = append(appendCompact(field, n.Rack), 0)
 	}
+
 	e.f.head = binary.AppendUvarint(append(e.f.head, 1, tagNodes), uint64(len(field)))
 	e.f.head = append(e.f.head, field...)
 }
