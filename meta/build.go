@@ -14,6 +14,7 @@ func (s *State) With(c Change) *State { return s.apply(c.Ops, c.Rev) }
 func NewState(items []Item) *State {
 	items = slices.Clone(items)
 	slices.SortStableFunc(items, func(a, b Item) int { return strings.Compare(a.Key, b.Key) })
+
 	e := editor{s: &State{}, fresh: map[*chunk]bool{}}
 	for _, it := range items {
 		if it.Value == nil {
@@ -33,6 +34,7 @@ func (s *State) Since(old *State) (ops []Op) {
 		}
 		return true
 	})
+
 	s.Range("", func(it Item) bool {
 		if was, ok := old.Get(it.Key); !ok || was.Rev != it.Rev {
 			ops = append(ops, Op{Key: it.Key, Value: it.Value})
