@@ -45,11 +45,13 @@ var batches = sync.Pool{New: func() any { return new(Batch) }}
 func Validate(v batch.View, l batch.Limits, header string) (*Batch, batch.Checked, error) {
 	b := batches.Get().(*Batch)
 	*b = Batch{Header: header, IDs: b.IDs[:0], Malformed: None, Missing: None, Keyless: None, twins: b.twins}
+
 	checked, err := v.Validate(l.Observed((*observer)(b)))
 	if err != nil {
 		b.Release()
 		return nil, checked, err
 	}
+
 	b.findTwins()
 	return b, checked, nil
 }
@@ -82,6 +84,7 @@ func (o *observer) Observe(delta int32, key, value []byte, headers batch.Headers
 			request, strict = v, true
 		}
 	}
+
 	switch {
 	case times == 0:
 		noteFirst(&o.Missing, delta)
@@ -117,19 +120,22 @@ func (b *Batch) findTwins() {
 	if len(b.IDs) < 2 {
 		return
 	}
+
 	size := 8
 	for size < 3*len(b.IDs) {
 		size *= 2
 	}
 	b.twins = slices.Grow(b.twins[:0], size)[:size]
 	clear(b.twins)
+
 	for i := range b.IDs {
 		id := &b.IDs[i]
 		at := int(id.hash>>8) & (size - 1)
 		for b.twins[at] != 0 && b.IDs[b.twins[at]-1].Digest != id.Digest {
 			at = (at + 1) & (size - 1)
 		}
-		if id.Twin = b.twins[at] - 1; id.Twin == None {
+		id.Twin = b.twins[at] - 1
+		if id.Twin == None {
 			b.twins[at] = int32(i) + 1
 		}
 	}

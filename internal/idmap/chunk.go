@@ -49,7 +49,9 @@ func (c *chunk) add(e Entry) ref {
 	if i == 0 {
 		c.start = e.Offset
 	}
-	c.items, c.low = append(c.items, item{e.Digest, e.Content}), min(c.low, e.Offset)
+
+	c.items = append(c.items, item{e.Digest, e.Content})
+	c.low = min(c.low, e.Offset)
 	if gap := e.Offset - c.start - int64(i); gap != 0 || c.gaps != nil || c.wideGaps != nil {
 		c.addGap(i, gap)
 	}
@@ -64,6 +66,7 @@ func (c *chunk) addGap(i int, gap int64) {
 		c.gaps = append(c.gaps, int16(gap))
 		return
 	}
+
 	if c.wideGaps == nil {
 		c.wideGaps = make([]int64, i, cap(c.items))
 		for j, narrow := range c.gaps {

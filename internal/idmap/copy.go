@@ -26,7 +26,9 @@ func (t *Table) Runs(from, to int64) (runs []Run) {
 		end = min(end, to)
 		c, i := t.settledAt(from)
 		before := len(all)
-		all, from = c.appendRemembered(all, i, int(end-c.first)), end
+		all = c.appendRemembered(all, i, int(end-c.first))
+		from = end
+
 		switch n := len(runs); {
 		case len(all) == before:
 		case n > 0 && runs[n-1].Stamp == when:
@@ -59,6 +61,7 @@ func (t *Table) Restore(runs []Run, txns []Txn) {
 			t.settle(e, e.Digest.hash(), r.Stamp)
 		}
 	}
+
 	for _, x := range txns {
 		into := t.open(x.Producer)
 		for _, e := range x.Entries {
@@ -69,13 +72,15 @@ func (t *Table) Restore(runs []Run, txns []Txn) {
 
 // Without returns a copy of a restored table that lacks some entries, and does not count them in Held.
 func (t *Table) Without(lost func(Entry) bool) *Table {
-	runs, txns, rest := t.Runs(t.Positions()), t.Txns(), new(Table)
+	runs, txns := t.Runs(t.Positions()), t.Txns()
 	for i := range runs {
 		runs[i].Entries = slices.DeleteFunc(runs[i].Entries, lost)
 	}
 	for i := range txns {
 		txns[i].Entries = slices.DeleteFunc(txns[i].Entries, lost)
 	}
+
+	rest := new(Table)
 	rest.Restore(runs, txns)
 	return rest
 }

@@ -67,6 +67,7 @@ func (f *File) Encode() []byte {
 	for _, r := range f.Runs {
 		size += 9 + entryBytes*len(r.Entries)
 	}
+
 	be := binary.BigEndian
 	b := append(make([]byte, 0, size), fileMagic...)
 	b = append(appendFlag(b, f.Newest), f.TopicID[:]...)
@@ -76,14 +77,17 @@ func (f *File) Encode() []byte {
 	for _, r := range f.Full {
 		b = be.AppendUint32(be.AppendUint64(b, uint64(r.Offset)), r.Sum)
 	}
+
 	b = be.AppendUint32(b, uint32(len(f.Runs)))
 	for _, r := range f.Runs {
 		b = appendEntries(appendFlag(be.AppendUint32(b, r.Second), r.Guessed), r.Entries)
 	}
+
 	b = be.AppendUint32(b, uint32(len(f.Txns)))
 	for _, x := range f.Txns {
 		b = appendEntries(be.AppendUint16(be.AppendUint64(b, uint64(x.PID)), uint16(x.Epoch)), x.Entries)
 	}
+
 	return be.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
@@ -113,11 +117,15 @@ func Decode(b []byte) (*File, error) {
 	if Sum(b) != crc32.Checksum(b[:len(b)-sumBytes], castagnoli) {
 		return nil, fmt.Errorf("%w: checksum mismatch", ErrFile)
 	}
+
 	r := reader{rest: b[len(fileMagic) : len(b)-sumBytes]}
 	f := &File{Newest: r.flag()}
 	copy(f.TopicID[:], r.take(len(f.TopicID)))
 	f.Header = string(r.take(int(r.number(2))))
-	f.End, f.Epoch, f.Oldest = int64(r.number(8)), int32(r.number(4)), int64(r.number(8))
+	f.End = int64(r.number(8))
+	f.Epoch = int32(r.number(4))
+	f.Oldest = int64(r.number(8))
+
 	for n := r.count(12); n > 0; n-- {
 		f.Full = append(f.Full, FileRef{r.offset(f.End), uint32(r.number(4))})
 	}
@@ -127,6 +135,7 @@ func Decode(b []byte) (*File, error) {
 	for n := r.count(14); n > 0; n-- {
 		f.Txns = append(f.Txns, Txn{Producer{int64(r.number(8)), int16(r.number(2))}, r.entries(f.End)})
 	}
+
 	if r.bad || len(r.rest) > 0 || f.End < 0 {
 		return nil, fmt.Errorf("%w: its parts do not fit together", ErrFile)
 	}
@@ -140,7 +149,8 @@ type reader struct {
 }
 
 func (r *reader) take(n int) (b []byte) {
-	if r.bad = r.bad || n > len(r.rest); !r.bad {
+	r.bad = r.bad || n > len(r.rest)
+	if !r.bad {
 		b, r.rest = r.rest[:n], r.rest[n:]
 	}
 	return b
@@ -162,7 +172,8 @@ func (r *reader) flag() bool {
 // count reads the length of a list whose elements have at least size bytes.
 func (r *reader) count(size uint64) int {
 	n := r.number(4)
-	if r.bad = r.bad || n*size > uint64(len(r.rest)); r.bad {
+	r.bad = r.bad || n*size > uint64(len(r.rest))
+	if r.bad {
 		return 0
 	}
 	return int(n)

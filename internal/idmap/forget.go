@@ -74,6 +74,7 @@ func (t *Table) forgetUpTo(position int64) {
 			sum += t.shardOf(hash).touch(hash)
 		}
 		t.touched = sum
+
 		for i := from; i < end; i++ {
 			t.forget(c, i)
 		}
@@ -129,6 +130,7 @@ func (t *Table) SettledBy(offset int64) (Stamp, bool) {
 	if t.head == t.tail {
 		return Stamp{}, false
 	}
+
 	n := sort.Search(int(t.tail-t.head), func(i int) bool {
 		c, at := t.settledAt(t.head + int64(i))
 		return c.offset(at) >= offset

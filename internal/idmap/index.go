@@ -89,7 +89,8 @@ func (s *shard) word(key uint64, r ref) uint64 { return key>>8<<(s.refBits&63) |
 func (s *shard) home(key uint64) int { return int(key*uint64(s.buckets)>>(s.keyBits&63)) * s.stride }
 
 func (s *shard) next(b int) int {
-	if b += s.stride; b < len(s.bytes) {
+	b += s.stride
+	if b < len(s.bytes) {
 		return b
 	}
 	return 0
@@ -151,9 +152,12 @@ func (t *Table) index(hash uint64, r ref) {
 	if len(t.chunks) >= s.widenAt {
 		t.widen(int(hash % shardCount))
 	}
-	if s.n++; s.n > s.buckets*fillMax {
+
+	s.n++
+	if s.n > s.buckets*fillMax {
 		s.resize()
 	}
+
 	key := s.key(hash)
 	s.put(key, s.word(key, r))
 }
@@ -182,12 +186,15 @@ func (s *shard) remove(hash uint64, r ref) {
 				h.count(-1)
 				h[i] = h[last]
 				s.store(b, i, s.load(b, last))
-				if s.n--; s.n < 3*s.buckets && s.buckets > 4 {
+
+				s.n--
+				if s.n < 3*s.buckets && s.buckets > 4 {
 					s.resize()
 				}
 				return
 			}
 		}
+
 		check.That(h.passed(), "idmap: an entry is not in the index")
 		h.count(-onePassed)
 	}
@@ -218,6 +225,7 @@ func (t *Table) widen(index int) {
 	old, s := &t.shards[index], newShard(index, len(t.chunks))
 	s.n = old.n
 	s.allocate()
+
 	for b := 0; b < len(old.bytes); b += old.stride {
 		for i := range old.control(b).used() {
 			c, at := t.at(old.refOf(old.load(b, i)))

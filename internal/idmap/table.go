@@ -68,6 +68,7 @@ func (t *Table) touch(ids []ID, i int) {
 	if i%touchAhead != 0 {
 		return
 	}
+
 	sum := byte(0)
 	for j := i; j < min(i+touchAhead, len(ids)); j++ {
 		sum += t.shardOf(ids[j].hash).touch(ids[j].hash)
@@ -91,12 +92,14 @@ func (t *Table) Find(ids []ID, fn func(i int, h Hit)) {
 	if t.n == 0 {
 		return
 	}
+
 	for i := range ids {
 		t.touch(ids, i)
 		copies := t.copies(ids[i].Digest, ids[i].hash)
 		if len(copies) > 1 {
 			slices.SortFunc(copies, func(a, b ref) int { return cmp.Compare(t.offsetOf(a), t.offsetOf(b)) })
 		}
+
 		for _, r := range copies {
 			c, at := t.at(r)
 			if e := c.entry(at); c.txn != nil {
@@ -127,9 +130,11 @@ func (id *ID) entry(base int64) Entry { return Entry{id.Digest, id.Content, base
 func (t *Table) settle(e Entry, hash uint64, when Stamp) {
 	if t.tail%chunkLen == 0 {
 		c := t.newChunk()
-		c.first, c.items = t.tail, make([]item, 0, chunkLen)
+		c.first = t.tail
+		c.items = make([]item, 0, chunkLen)
 		t.queue = append(t.queue, c)
 	}
+
 	c := t.queue[len(t.queue)-1]
 	r := c.add(e)
 	t.tail++
@@ -145,6 +150,7 @@ func (t *Table) settle(e Entry, hash uint64, when Stamp) {
 			break
 		}
 	}
+
 	t.index(hash, r)
 	t.n++
 }
@@ -162,9 +168,11 @@ func (t *Table) forget(c *chunk, i int) {
 // skipForgotten moves the head to the oldest id that is remembered.
 func (t *Table) skipForgotten() {
 	for t.head < t.tail && t.queue[0].forgotten(int(t.head%chunkLen)) {
-		if t.head++; t.head%chunkLen == 0 {
+		t.head++
+		if t.head%chunkLen == 0 {
 			t.freeChunk(t.queue[0])
-			t.queue[0], t.queue = nil, t.queue[1:]
+			t.queue[0] = nil
+			t.queue = t.queue[1:]
 		}
 	}
 }

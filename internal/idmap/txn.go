@@ -26,6 +26,7 @@ func (t *Table) AddPending(ids []ID, base int64, by Producer) {
 	if len(ids) == 0 {
 		return
 	}
+
 	x := t.open(by)
 	for i := range ids {
 		t.touch(ids, i)
@@ -53,10 +54,13 @@ func (t *Table) pend(x *txn, e Entry, hash uint64) {
 			return
 		}
 	}
+
 	if x.n%chunkLen == 0 {
 		c := t.newChunk()
-		c.txn, x.chunks = x, append(x.chunks, c)
+		c.txn = x
+		x.chunks = append(x.chunks, c)
 	}
+
 	t.index(hash, x.chunks[len(x.chunks)-1].add(e))
 	x.n++
 	t.pending++
@@ -98,6 +102,7 @@ func (t *Table) end(pid int64, fn func(Entry)) {
 	if x == nil {
 		return
 	}
+
 	for _, c := range x.chunks {
 		for i := range c.items {
 			if !c.forgotten(i) {
@@ -107,6 +112,7 @@ func (t *Table) end(pid int64, fn func(Entry)) {
 		}
 		t.freeChunk(c)
 	}
+
 	t.pending -= x.n
 	delete(t.txns, pid)
 }
