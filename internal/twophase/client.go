@@ -66,6 +66,7 @@ func (c Client) do(ctx context.Context, txnID string, call Call) (Result, error)
 	if c.Clock == nil {
 		c.Clock = clock.Real()
 	}
+
 	for pause := pauseFirst; ; pause = min(2*pause, pauseLast) {
 		r, again, err := c.try(ctx, txnID, call)
 		if !again {
@@ -84,6 +85,7 @@ func (c Client) try(ctx context.Context, txnID string, call Call) (r Result, aga
 		op, ok := errors.AsType[*net.OpError](err)
 		return Result{}, ok && op.Op == "dial", err
 	}
+
 	r, rejected := outcome(resp)
 	if rejected != nil {
 		return Result{}, rejected.Code.Retriable || rejected.Code == kerr.ConcurrentTransactions, rejected

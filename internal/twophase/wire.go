@@ -52,7 +52,9 @@ func (c Call) Check() error {
 // Request encodes c. The producer id is -1, so a broker that skips the tag rejects the request and ends nothing.
 func (c Call) Request(txnID string) *kmsg.EndTxnRequest {
 	req := kmsg.NewPtrEndTxnRequest()
-	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = txnID, -1, -1, c.Commit
+	req.TransactionalID = txnID
+	req.ProducerID, req.ProducerEpoch = -1, -1
+	req.Commit = c.Commit
 	req.UnknownTags.Set(tag, c.Token.Append(binary.BigEndian.AppendUint64([]byte{byte(c.Op)}, uint64(c.Claim))))
 	return req
 }
@@ -62,6 +64,7 @@ func CallOf(req *kmsg.EndTxnRequest) (c Call, ok bool) {
 	if req.ProducerID != -1 {
 		return c, false
 	}
+
 	b, ok := find(&req.UnknownTags)
 	if len(b) == callSize {
 		c = Call{Op: Op(b[0]), Claim: Claim(binary.BigEndian.Uint64(b[1:])), Token: ReadToken(b[9:]), Commit: req.Commit}
