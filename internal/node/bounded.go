@@ -22,6 +22,7 @@ type boundedMeta struct {
 func (b boundedMeta) call(parent context.Context, fn func(context.Context) error) error {
 	ctx, cancel := clock.WithTimeout(parent, b.clk, b.timeout)
 	defer cancel()
+
 	switch err := fn(ctx); {
 	case err == nil || ctx.Err() == nil || parent.Err() != nil:
 		return err

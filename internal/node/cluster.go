@@ -135,6 +135,7 @@ func newMember(c *Cluster) (*member, error) {
 	if !c.Members().Has(c.NodeID) || c.Meta == nil || c.Net == nil {
 		return nil, fmt.Errorf("a cluster node needs one of the ids %v, a metadata store and a network", c.Members().IDs())
 	}
+
 	m := &member{Cluster: c, timeout: cmp.Or(c.Timeout, timeoutDefault)}
 	m.breaks.down = map[int32]int64{}
 	return m, nil
@@ -146,23 +147,30 @@ func (n *Node) assembleMember(ctx context.Context, c store.Config) (err error) {
 	if err != nil {
 		return err
 	}
-	n.member, n.cfg.Meta = m, boundedMeta{m.Meta, n.clk, m.timeout}
-	c.NodeID, c.NewNodeID, c.Meta, c.MetaElsewhere = m.NodeID, &m.NodeID, m.Meta, true
+
+	n.member = m
+	n.cfg.Meta = boundedMeta{m.Meta, n.clk, m.timeout}
+	c.NodeID, c.NewNodeID = m.NodeID, &m.NodeID
+	c.Meta, c.MetaElsewhere = m.Meta, true
 	c.Cluster = &store.Cluster{
 		Prepare: m.prepare, Hosts: m.hosts, Applied: m.publish, Changed: m.logsChanged, Place: m.place, Timeout: m.timeout,
 		Removed: m.removed, Spared: m.spared, Dropped: m.dropped, CheckIDs: m.checkIDs, Files: m.files,
 		Shares: m.shares, InSync: m.inSync, ProducersLost: m.pids.need, Confirm: m.askForConfirmation,
 	}
+
 	if m.Lock == nil {
-		if n.lock, err = store.Lock(c); err != nil {
+		n.lock, err = store.Lock(c)
+		if err != nil {
 			return err
 		}
 	}
 	if err := n.share(&c); err != nil {
 		return err
 	}
+
 	for {
-		if err = n.openReplicas(ctx, c); !errors.Is(err, store.ErrNoQuorum) {
+		err = n.openReplicas(ctx, c)
+		if !errors.Is(err, store.ErrNoQuorum) {
 			break
 		}
 		n.log.Warn("waiting for a majority of the nodes; nothing is served until then",
@@ -173,6 +181,7 @@ func (n *Node) assembleMember(ctx context.Context, c store.Config) (err error) {
 	if err != nil {
 		return err
 	}
+
 	if f := n.cfg.StoreOpened; f != nil {
 		if err := f(n.store); err != nil {
 			return err
@@ -202,6 +211,7 @@ func (n *Node) openReplicas(ctx context.Context, c store.Config) (err error) {
 	if err := n.checkIncarnations(ctx, c); err != nil {
 		return err
 	}
+
 	if err := n.prepareStore(ctx, &c); err != nil {
 		return err
 	}
@@ -216,12 +226,15 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	if err != nil {
 		return err
 	}
+
 	incarnation := cmp.Or(m.Incarnation, rand.Text())
 	book, boot := n.openReceipts(identity.DirectoryID)
 	m.book = book
 	book.NoteRevision(m.view.Load().Rev())
+
 	m.ends = &soleEnds{n: n, directory: identity.DirectoryID}
 	m.ends.compare()
+
 	timers := m.Timers
 	timers.Stall = m.Stall
 	m.agent = cluster.NewAgent(cluster.Config{
@@ -236,6 +249,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		OutdatedChanged: n.outdatedChanged, MetaDiffering: m.Differing, Missing: m.Missing,
 		Probing: n.probing, Full: n.store.Disks().Data.Full,
 	})
+
 	m.healer = heal.New(heal.Config{
 		ID: m.NodeID, Store: n.store, Agent: m.agent, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load,
 		Receipts: book,
@@ -251,10 +265,12 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	})
 	m.queues = n.openShares(shareroute.Config{ID: m.NodeID, Incarnation: incarnation, Net: m.Net, View: m.view.Load})
 	m.joined.Store(true)
+
 	n.cfg.Engine.Cluster = m.engineHooks()
 	if err := n.loadEngine(ctx, c); err != nil {
 		return err
 	}
+
 	var cut []cluster.TP
 	for _, tp := range n.store.Shortened() {
 		cut = append(cut, keyOf(tp))
@@ -262,19 +278,23 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	if err := n.recordIncarnation(c, incarnation); err != nil {
 		return err
 	}
+
 	n.Watchers.Add(n.unkeptFindings)
 	n.Watchers.Add(n.demotionFindings)
 	n.Watchers.Add(n.staleFindings)
+
 	m.agent.Start(cut)
 	m.images = imaging.New(imaging.Config{
 		ID: m.NodeID, Incarnation: incarnation, Net: m.Net, Clock: n.clk, View: m.view.Load,
 		Store: n.store, Replicas: m.replicas, Txns: n.engine.Txns(),
 	})
 	m.tunnels = tunnel.New(m.Net, m.tunneled)
+
 	m.txns.Start(n.engine)
 	m.replicas.Start()
 	m.healer.Start(m.replicas.Changed)
 	m.Net.Listen(peer.Handler{Message: n.receive, Up: m.up, Broke: n.broke})
+
 	n.tickers.Go(n.markLevel)
 	n.tickers.Go(func() { n.releaseTombstones(c) })
 	n.tickers.Go(n.followViews)
@@ -334,9 +354,11 @@ func (n *Node) Handover(ctx context.Context) error {
 	if m == nil {
 		return nil
 	}
+
 	m.handedOver.Store(true)
 	ctx, cancel := clock.WithTimeout(ctx, n.clk, handoverMax)
 	defer cancel()
+
 	if m.MoveLeadership != nil {
 		moving, cancel := clock.WithTimeout(ctx, n.clk, leaveMax)
 		if err := m.MoveLeadership(moving); err != nil {
@@ -344,6 +366,7 @@ func (n *Node) Handover(ctx context.Context) error {
 		}
 		cancel()
 	}
+
 	return m.agent.Drain(ctx)
 }
 
@@ -353,6 +376,7 @@ func (n *Node) leave(ctx context.Context) {
 	if m == nil || !m.joined.Load() {
 		return
 	}
+
 	if m.handedOver.Load() {
 		ctx, cancel := clock.WithTimeout(context.WithoutCancel(ctx), n.clk, leaveMax)
 		defer cancel()
@@ -361,6 +385,7 @@ func (n *Node) leave(ctx context.Context) {
 			n.log.Info("the node stops without leaving the cluster; the others will fence it", "err", err)
 		}
 	}
+
 	if m.images != nil {
 		m.images.Close()
 		m.tunnels.Close()
@@ -369,6 +394,7 @@ func (n *Node) leave(ctx context.Context) {
 	m.healer.Close()
 	m.txns.Close()
 	m.agent.Close()
+
 	n.recordStop()
 	n.closeReceipts()
 }

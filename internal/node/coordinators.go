@@ -28,17 +28,20 @@ func (n *Node) awaitShard(topic, id string, partition func(string, int32) int32,
 	if serves(id) || n.Outdated() {
 		return
 	}
+
 	shard := func(v *cluster.View) *cluster.Partition {
 		if t := v.Topic(topic); t != nil && len(t.Partitions) > 0 {
 			return t.Partitions[partition(id, int32(len(t.Partitions)))]
 		}
 		return nil
 	}
+
 	tp := store.TP{Topic: topic}
 	if p := shard(n.View()); p != nil {
 		tp.Partition = p.TP.Partition
 	}
 	n.AwaitRoles([]store.TP{tp})
+
 	n.Await(loadMax, func(v *cluster.View) bool {
 		p := shard(v)
 		return p == nil || p.Leader != n.member.NodeID || serves(id)

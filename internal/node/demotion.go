@@ -17,11 +17,13 @@ const probeFile = store.ClusterFile + ".probe"
 // probeFlush is cluster.Config.Flush. It ignores errors: a full or failing disk is not slow, and has its own rules.
 func probeFlush(c store.Config, clk clock.Clock) {
 	clock.BeforeRound(clk)
+
 	name := path.Join(c.Dir, probeFile)
 	f, err := c.FS.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return
 	}
+
 	_ = c.FS.Remove(name)
 	if _, err := f.WriteAt([]byte{1}, 0); err == nil {
 		_ = f.Datasync()
@@ -60,7 +62,8 @@ func (n *Node) demotionFindings() []status.Finding {
 		if n.store.Disks().Data.Full() {
 			return nil // fullDisks reports it
 		}
-		f.Kind, f.Text = status.KindFull, "the disk of "+n.cfg.Store.Dir+" has rejected a write for lack of space"
+		f.Kind = status.KindFull
+		f.Text = "the disk of " + n.cfg.Store.Dir + " has rejected a write for lack of space"
 		f.Help = "check its free space, quota and inodes; remove no file of the data directory by hand"
 	case cluster.BrokenLink:
 		f.Kind = status.KindBrokenLink
@@ -72,6 +75,7 @@ func (n *Node) demotionFindings() []status.Finding {
 	default:
 		return nil
 	}
+
 	f.Text += ", so it leads only what no other node can"
 	return []status.Finding{f}
 }

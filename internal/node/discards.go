@@ -16,11 +16,13 @@ func (n *Node) discardFindings() (all []status.Finding) {
 	for _, d := range discards[:min(len(discards), listedMax)] {
 		all = append(all, status.Finding{Kind: status.KindDiscarded, Text: d.Text, Resolved: true})
 	}
+
 	if r := st.Recovery(); r.CutBytes > 0 {
 		all = append(all, status.Finding{Kind: status.KindDiscarded, Resolved: true,
 			Text: fmt.Sprintf("the start has cut %d torn or damaged bytes, with %d whole batches, from the ends of "+
 				"partitions; its log names them", r.CutBytes, r.CutBatches)})
 	}
+
 	if cut := meta.Cut(n.cfg.Meta); cut != nil {
 		all = append(all, status.Finding{Kind: status.KindDiscarded, Text: cut.Error(), Resolved: true})
 	}

@@ -29,9 +29,11 @@ func (n *Node) tendDisks() {
 		if err != nil && !failed {
 			n.log.Warn("cannot reserve blocks for a full disk", "err", err)
 		}
+
 		if m := n.member; m != nil {
 			m.replicas.DiskFull(m.NodeID, n.store.Disks().Data.Full())
 		}
+
 		found := n.fullDisks()
 		if len(found) > full {
 			for _, f := range found {
@@ -40,7 +42,9 @@ func (n *Node) tendDisks() {
 		} else if len(found) < full {
 			n.log.Info("a disk that was full has free space again")
 		}
-		full, failed = len(found), err != nil
+
+		full = len(found)
+		failed = err != nil
 	}
 }
 
@@ -52,6 +56,7 @@ func (n *Node) fullDisks() (found []status.Finding) {
 				"no space for %s on the disk of %s (%d MiB free, %d MiB needed)", rejected, u.Dir, u.Free>>20, u.Needed>>20+1)})
 		}
 	}
+
 	disks := n.store.Disks()
 	add(disks.Data, "new records", "enlarge the disk, or delete topics or records that nobody needs; "+
 		"remove no file of the data directory by hand")

@@ -23,10 +23,12 @@ func (n *Node) broke(node int32, gone bool) {
 	if peer := n.View().Node(node); peer != nil && peer.Live {
 		m.breaks.mu.Lock()
 		if _, known := m.breaks.down[node]; !known {
-			m.breaks.until, m.breaks.down[node] = n.clk.Mono()+failoverMax, peer.Epoch
+			m.breaks.until = n.clk.Mono() + failoverMax
+			m.breaks.down[node] = peer.Epoch
 		}
 		m.breaks.mu.Unlock()
 	}
+
 	m.agent.Broke(node, gone)
 	m.replicas.Broke(node, gone)
 	m.healer.Broke(node, gone)
@@ -40,6 +42,7 @@ func (m *member) up(node int32) {
 	m.breaks.mu.Lock()
 	delete(m.breaks.down, node)
 	m.breaks.mu.Unlock()
+
 	m.replicas.Up(node)
 	m.healer.Up(node)
 	m.txns.Up(node)
@@ -56,9 +59,15 @@ func (n *Node) AwaitFailover() {
 	b.mu.Lock()
 	left := b.until - n.clk.Mono()
 	b.mu.Unlock()
+
 	if left > 0 {
 		n.Await(left, func(v *cluster.View) bool {
-			return n.Outdated() || (v.Demotion(n.member.NodeID) == cluster.BrokenLink || !b.unfenced(v)) && !electing(v)
+			if n.Outdated() {
+				return true
+			}
+
+			decided := v.Demotion(n.member.NodeID) == cluster.BrokenLink || !b.unfenced(v)
+			return decided && !electing(v)
 		})
 	}
 }

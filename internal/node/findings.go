@@ -37,6 +37,7 @@ func (w *Watchers) findings() (all []status.Finding) {
 	w.mu.Lock()
 	sources := w.sources
 	w.mu.Unlock()
+
 	for _, source := range sources {
 		all = append(all, source()...)
 	}

@@ -15,6 +15,7 @@ import (
 func (n *Node) GiveUp(id int32, acceptLoss bool) error {
 	ctx, cancel := clock.WithTimeout(context.Background(), n.clk, n.member.timeout)
 	defer cancel()
+
 	if err := n.store.CatchUp(ctx); err != nil {
 		return err
 	}
@@ -25,14 +26,17 @@ func (n *Node) GiveUp(id int32, acceptLoss bool) error {
 func (n *Node) ElectStale(partition string, leaderEpoch, id int32, acceptLoss bool) error {
 	ctx, cancel := clock.WithTimeout(context.Background(), n.clk, n.member.timeout)
 	defer cancel()
+
 	if err := n.store.CatchUp(ctx); err != nil {
 		return err
 	}
+
 	place, moved, ok := store.ParseDir(partition)
 	t := n.View().Topic(place.Topic)
 	if !ok || moved != "" || t == nil {
 		return cluster.ErrUnknownPartition
 	}
+
 	tp := cluster.TP{Topic: t.ID, Partition: place.Partition}
 	return n.member.agent.ElectStale(ctx, tp, leaderEpoch, id, acceptLoss)
 }
@@ -60,11 +64,14 @@ func (n *Node) Leaderless(v *cluster.View) (all []status.Copy) {
 		if p.Leader != cluster.NoNode || !p.HasReplica(n.member.NodeID) || len(all) == status.ListedMax {
 			continue
 		}
+
 		c := status.Copy{Topic: v.TopicByID(p.TP.Topic).Name, Partition: p.TP.Partition, LastEpoch: -1}
 		log, err := n.store.Partition(store.TP{ID: p.TP.Topic, Partition: p.TP.Partition})
 		if err == nil {
 			at := log.Position()
-			c.Start, c.End, c.LastEpoch, c.Bytes = at.Start, at.End, at.LastEpoch, log.Size()
+			c.Start, c.End = at.Start, at.End
+			c.LastEpoch = at.LastEpoch
+			c.Bytes = log.Size()
 		}
 		if err == nil || errors.Is(err, store.ErrMissing) {
 			all = append(all, c)

@@ -55,6 +55,7 @@ func readIncarnations(c store.Config, log *slog.Logger) (incarnations, error) {
 	} else if err != nil {
 		return nil, err
 	}
+
 	var f incarnationsFile
 	if json.Unmarshal(text, &f) != nil || len(f.List) == 0 || f.CRC != f.List.checksum() {
 		log.Warn("a damaged file is rebuilt; this start cannot notice an old copy of the directory", "path", name)
@@ -68,9 +69,11 @@ func readIncarnations(c store.Config, log *slog.Logger) (incarnations, error) {
 // comparison.
 func (n *Node) checkIncarnations(ctx context.Context, c store.Config) (err error) {
 	m := n.member
-	if m.known, err = readIncarnations(c, n.log); m.known == nil {
+	m.known, err = readIncarnations(c, n.log)
+	if m.known == nil {
 		return err
 	}
+
 	state, rev, err := n.cfg.Meta.Snapshot(ctx)
 	if err != nil {
 		return err
@@ -80,10 +83,12 @@ func (n *Node) checkIncarnations(ctx context.Context, c store.Config) (err error
 	if registered == nil {
 		return nil
 	}
+
 	if i := slices.Index(m.known, registered.Incarnation); i >= 0 {
 		m.known = m.known[i:]
 		return nil
 	}
+
 	ledger, _ := store.ReadReplicas(c.FS, c.Dir) // the store reports what is wrong with these two files
 	id, err := store.ReadIdentity(c.FS, c.Dir)
 	if err != nil {
@@ -93,12 +98,16 @@ func (n *Node) checkIncarnations(ctx context.Context, c store.Config) (err error
 	if int64(ledger.Rev) >= registered.Epoch || id.NodeID != m.NodeID {
 		return nil
 	}
+
 	// The same directory's logs are unproven, and another one leaves every ISR. Neither can do harm while other nodes
 	// have the records. But a last copy would be lost by this start, although its directory may only be unmounted.
 	same := id.DirectoryID == registered.Directory
-	if last := view.LastCopies(m.NodeID); len(last) > 0 || same && !view.Verifies() {
+	last := view.LastCopies(m.NodeID)
+	unverified := same && !view.Verifies()
+	if len(last) > 0 || unverified {
 		return oldCopyError(m.NodeID, c.Dir, last, same)
 	}
+
 	f := status.Finding{Kind: status.KindOldCopy, Resolved: true,
 		Text: c.Dir + " is older than the directory that this node last ran on, and catches up from the other nodes",
 		Help: "if that was not intended, check the node's volume"}
@@ -118,6 +127,7 @@ func oldCopyError(node int32, dir string, last []string, sameID bool) error {
 		effect += fmt.Sprintf(", except %d of which it has the only in-sync copy that is known to be whole: %s. Those %s",
 			len(last), cluster.Listed(last), fate)
 	}
+
 	file := path.Join(dir, store.IncarnationsFile)
 	return fmt.Errorf("%w: node %d has run on a newer one than %s, which may lack acknowledged records; put the current "+
 		"directory back. Only if that is lost, move %s aside and start the node again. %s; for that, run: mv -- %s %s",
@@ -134,18 +144,21 @@ func (n *Node) recordIncarnation(c store.Config, own string) error {
 		if err == nil {
 			return nil
 		}
+
 		// A full disk must not stop the start, and a list without this start would reject the next one.
 		gone := vfs.IgnoreMissing(c.FS.Remove(path.Join(c.Dir, store.IncarnationsFile)))
 		if gone = errors.Join(gone, c.FS.SyncDir(c.Dir)); gone != nil {
 			return errors.Join(err, gone)
 		}
 	}
+
 	n.tickers.Go(func() {
 		select {
 		case <-n.Ready():
 		case <-n.closing:
 			return
 		}
+
 		if err := (incarnations{own}).write(c); err != nil {
 			n.log.Warn("an old copy of the directory cannot be noticed until the next start", "err", err)
 		}

@@ -33,6 +33,7 @@ func (n *Node) Leader(tp store.TP, epoch int32) (*plog.Log, int32, *kerr.Error) 
 	if tp.Partition < 0 || int(tp.Partition) >= len(t.Partitions) {
 		return nil, -1, kerr.UnknownTopicOrPartition
 	}
+
 	log, own := t.Partitions[tp.Partition], n.epoch
 	if n.member != nil {
 		l, code := n.Led(t, tp.Partition)
@@ -41,6 +42,7 @@ func (n *Node) Leader(tp store.TP, epoch int32) (*plog.Log, int32, *kerr.Error) 
 		}
 		log, own = l.Log, l.Epoch
 	}
+
 	switch {
 	case log == nil:
 		return nil, -1, kerr.KafkaStorageError
@@ -62,6 +64,7 @@ func (n *Node) mayBeDeposed(t *store.Topic, partition int32) bool {
 	if !n.Outdated() {
 		return false
 	}
+
 	p := n.View().Partition(cluster.TP{Topic: t.ID, Partition: partition})
 	return p == nil || len(p.Replicas) > 1
 }
@@ -73,6 +76,7 @@ func (n *Node) Led(t *store.Topic, partition int32) (*replica.Leader, *kerr.Erro
 	if l := m.leader(tp); l != nil && !n.mayBeDeposed(t, partition) {
 		return l, nil
 	}
+
 	if p := m.view.Load().Partition(tp); p != nil && p.Leader == m.NodeID && offline(t, partition) {
 		return nil, kerr.KafkaStorageError
 	}
@@ -109,9 +113,11 @@ func (n *Node) AwaitRoles(tps []store.TP) {
 	if len(tps) == 0 || n.Outdated() {
 		return
 	}
+
 	if m.MetaLeader == nil || m.MetaLeader() >= 0 {
 		n.CatchUp(catchUpMax)
 	}
+
 	n.Await(roleMax, func(v *cluster.View) bool {
 		catalog := n.store.Catalog()
 		return !slices.ContainsFunc(tps, func(tp store.TP) bool {
@@ -122,6 +128,7 @@ func (n *Node) AwaitRoles(tps []store.TP) {
 			if t == nil || tp.Partition < 0 || int(tp.Partition) >= len(t.Partitions) {
 				return false
 			}
+
 			p := v.Partition(cluster.TP{Topic: t.ID, Partition: tp.Partition})
 			return p != nil && p.Leader == m.NodeID && m.leader(p.TP) == nil && !offline(t, tp.Partition)
 		})

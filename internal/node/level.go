@@ -34,11 +34,13 @@ func (n *Node) markAt(level int, feature string) {
 			return
 		}
 	}
+
 	for pause := reloadFirst; ; pause = min(2*pause, reloadMax) {
 		err := n.store.UseFeature(feature)
 		if err == nil {
 			return
 		}
+
 		n.log.Warn("the cluster's feature level could not be noted in the data directory", "err", err, "retry_in", pause)
 		if !clock.SleepUnless(n.clk, pause, n.draining) {
 			return

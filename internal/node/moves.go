@@ -26,6 +26,7 @@ func (n *Node) Spread(factor int, byBytes bool) ([]cluster.Move, []cluster.Load,
 		moves, err := n.member.agent.Spread(factor)
 		return moves, nil, err
 	}
+
 	ctx, cancel := clock.WithTimeout(context.Background(), n.clk, n.member.timeout)
 	defer cancel()
 	return n.member.agent.SpreadBytes(ctx, factor)
@@ -37,6 +38,7 @@ func (n *Node) usage() (u peer.Usage) {
 		disk := guard.Usage()
 		u.Total, u.Free = disk.Total, disk.Free-disk.Needed
 	}
+
 	for _, t := range n.store.Catalog().ByID {
 		for i, l := range t.Partitions {
 			if l == nil {
@@ -55,6 +57,7 @@ func (n *Node) setbackFindings() (all []status.Finding) {
 	if n.member == nil {
 		return nil
 	}
+
 	for _, s := range n.member.replicas.Setbacks() {
 		f := status.Finding{Kind: status.KindCopyOvertaken, Partition: s.Partition,
 			Text: fmt.Sprintf("the copy to node %d has started again, since records were deleted before it reached them",

@@ -111,6 +111,7 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 		n.StartFailed()
 		return nil, errors.Join(err, n.Close(ctx))
 	}
+
 	n.opened = n.clk.Mono()
 	n.Watchers.Add(n.clockFindings)
 	n.tickers.Go(n.housekeep)
@@ -154,6 +155,7 @@ func newNode(c Config) *Node {
 	if c.Log == nil {
 		c.Log = slog.Default()
 	}
+
 	return &Node{
 		cfg: c, clk: c.Store.Clock, log: c.Log,
 		draining: make(chan struct{}), closing: make(chan struct{}), lost: make(chan struct{}),
@@ -164,32 +166,42 @@ func newNode(c Config) *Node {
 func (n *Node) assemble(ctx context.Context) (err error) {
 	c := n.cfg.Store
 	c.HoldTxns = n.cfg.Cluster == nil // a cluster node reconciles nothing, so nothing would end the hold
-	c.Notice, c.MetaElsewhere, c.AdmitTiered = n.notice, n.cfg.Meta != nil, n.admitTiered
+	c.Notice = n.notice
+	c.MetaElsewhere = n.cfg.Meta != nil
+	c.AdmitTiered = n.admitTiered
 	if n.cfg.Cluster != nil {
 		return n.assembleMember(ctx, c)
 	}
-	if n.lock, err = store.Lock(c); err != nil {
+
+	n.lock, err = store.Lock(c)
+	if err != nil {
 		return err
 	}
+
 	if n.cfg.Meta == nil {
-		if n.cfg.Meta, n.metaClose, err = meta.Open(c.Dir, c.FS, n.clk); err != nil {
+		n.cfg.Meta, n.metaClose, err = meta.Open(c.Dir, c.FS, n.clk)
+		if err != nil {
 			return err
 		}
 		if cut := meta.Cut(n.cfg.Meta); cut != nil {
 			n.log.Warn("recovery cut the torn or damaged last change of the metadata", "err", cut)
 		}
 	}
+
 	if err := n.prepareStore(ctx, &c); err != nil {
 		return err
 	}
-	if n.epoch, err = store.RaiseEpoch(ctx, c, n.cfg.Meta); err != nil {
+	n.epoch, err = store.RaiseEpoch(ctx, c, n.cfg.Meta)
+	if err != nil {
 		return err
 	}
 	if err := n.share(&c); err != nil {
 		return err
 	}
+
 	c.Epoch, c.Meta = n.epoch, n.cfg.Meta
-	if n.store, err = store.Open(c); err != nil {
+	n.store, err = store.Open(c)
+	if err != nil {
 		return err
 	}
 	if f := n.cfg.StoreOpened; f != nil {
@@ -197,6 +209,7 @@ func (n *Node) assemble(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	n.openShares(shareroute.Config{})
 	if err := n.openTier(); err != nil {
 		return err
@@ -226,11 +239,15 @@ func (n *Node) share(c *store.Config) (err error) {
 
 func (n *Node) loadEngine(ctx context.Context, c store.Config) error {
 	e := n.cfg.Engine
-	e.Store, e.Meta, e.FS, e.Clock = n.store, n.cfg.Meta, c.FS, n.clk
+	e.Store, e.Meta = n.store, n.cfg.Meta
+	e.FS, e.Clock = c.FS, n.clk
 	e.Groups.Queues.UseDelays = func() error { return n.store.UseFeature(store.FeatureQueueDelays) }
 	n.engine = engine.New(e)
+
 	n.engine.Groups().Queues().Hook(func(h *queues.Hooks) {
-		h.Notice, h.DiskFull, h.Delays = n.shares.Notify, n.AnyDiskFull, n.queuesDelay
+		h.Notice = n.shares.Notify
+		h.DiskFull = n.AnyDiskFull
+		h.Delays = n.queuesDelay
 	})
 	return n.engine.Load(ctx)
 }
@@ -298,18 +315,21 @@ func (n *Node) Close(ctx context.Context) error {
 	if n.tier != nil {
 		n.tier.Leave(ctx)
 	}
+
 	n.leave(ctx)
 	close(n.closing)
 	n.tickers.Wait()
 	if n.tier != nil {
 		n.tier.Close()
 	}
+
 	var errs []error
 	keep := func(what string, err error) {
 		if err != nil {
 			errs = append(errs, fmt.Errorf("close %s: %w", what, err))
 		}
 	}
+
 	if n.engine != nil {
 		n.CloseEngine()
 	}

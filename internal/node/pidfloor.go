@@ -37,9 +37,12 @@ func (f *pidFloor) observe(state *meta.State) {
 // tend applies the floor to this node's ids, and publishes what its own logs need.
 func (f *pidFloor) tend(ids *coord.ProducerIDs, m meta.MetadataStore) {
 	f.mu.Lock()
-	needed, stored, rev := f.needed, f.stored, f.rev
+	needed, stored := f.needed, f.stored
+	rev := f.rev
 	f.mu.Unlock()
-	if ids.Above(max(needed, stored) - 1); needed > stored {
+
+	ids.Above(max(needed, stored) - 1)
+	if needed > stored {
 		_, _ = m.Txn(context.Background(), []meta.Cond{{Key: cluster.PIDFloorKey, Rev: rev}}, // the next call retries
 			[]meta.Op{{Key: cluster.PIDFloorKey, Value: strconv.AppendInt(nil, needed, 10)}})
 	}

@@ -46,6 +46,7 @@ func (n *Node) recordStop() {
 	if !v.Verifies() || self == nil || self.Epoch != m.agent.Epoch() {
 		return
 	}
+
 	r := stopRecord{Incarnation: self.Incarnation}
 	if ends == nil {
 		r = stopRecord{Ended: self.Incarnation}
@@ -54,6 +55,7 @@ func (n *Node) recordStop() {
 		r.Copies = append(r.Copies, copyEnd{tp.Topic[:], tp.Partition, at.LastEpoch, at.Start, at.End})
 	}
 	r.CRC = r.checksum()
+
 	text, err := json.Marshal(r)
 	if err == nil {
 		err = vfs.WriteFileAtomic(c.FS, c.Dir, store.StopFile, append(text, '\n'))
@@ -85,9 +87,11 @@ func (n *Node) continued(c store.Config) string {
 	r, v := readStop(c), n.member.view.Load()
 	for _, was := range r.Copies {
 		tp := cluster.TP{Partition: was.Partition}
-		if copy(tp.Topic[:], was.Topic); !v.Hosts(n.member.NodeID, tp) {
+		copy(tp.Topic[:], was.Topic)
+		if !v.Hosts(n.member.NodeID, tp) {
 			continue
 		}
+
 		log, err := n.store.Partition(store.TP{ID: tp.Topic, Partition: tp.Partition})
 		if err != nil {
 			return ""
@@ -108,6 +112,7 @@ func (n *Node) haltFindings() (all []status.Finding) {
 	if n.member == nil {
 		return nil
 	}
+
 	for _, h := range n.member.replicas.Halts() {
 		if h.Unkept {
 			all = append(all, status.Finding{

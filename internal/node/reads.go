@@ -68,6 +68,7 @@ func (r Reads) AtFollower(c Consumer) (*plog.Log, int32, *kerr.Error) {
 	if !c.Debug && (c.Rack == "" || c.Rack != r.n.member.Rack || !c.recallable(r.n.View().Partition(c.TP))) {
 		return nil, -1, kerr.NotLeaderForPartition
 	}
+
 	log, epoch, no := r.Followed(c.TP, c.Epoch)
 	if no == nil && !c.fits(log) {
 		return nil, -1, kerr.NotLeaderForPartition
@@ -82,6 +83,7 @@ func (c Consumer) fits(log *plog.Log) bool {
 	if c.LastEpoch < 0 {
 		return true
 	}
+
 	epoch, end := log.EpochEnd(c.LastEpoch)
 	if m := plog.Tiered(log).Mark(); m.Holds() && end <= log.Offsets().Start && epoch != m.Epoch {
 		return false // only the bucket knows where that epoch ends
@@ -96,10 +98,12 @@ func (r Reads) Redirect(c Consumer, reaches func(*cluster.View, int32) bool) int
 	if c.Debug || c.Rack == "" || c.Rack == m.Rack {
 		return cluster.NoNode
 	}
+
 	l, p := m.leader(c.TP), v.Partition(c.TP)
 	if l == nil || !c.recallable(p) || !c.fits(l.Log) || c.Offset > l.Log.Offsets().High {
 		return cluster.NoNode
 	}
+
 	for _, id := range p.ISR {
 		if v.MayServeReads(p, id) && v.Node(id).Rack == c.Rack && reaches(v, id) && l.Redirect(id, c.Offset) {
 			return id
@@ -113,7 +117,8 @@ func (r Reads) Redirect(c Consumer, reaches func(*cluster.View, int32) bool) int
 // consumer's own epoch is named, so an old view misleads nobody. A Sticky consumer of this rack has no epoch, and would
 // stay after the error too.
 func (r Reads) SendBack(c Consumer) int32 {
-	p, stays := r.n.View().Partition(c.TP), c.Sticky && c.Rack != "" && c.Rack == r.n.member.Rack
+	p := r.n.View().Partition(c.TP)
+	stays := c.Sticky && c.Rack != "" && c.Rack == r.n.member.Rack
 	if p != nil && (stays || p.LeaderEpoch == c.Epoch) && p.Leader != r.n.member.NodeID {
 		return p.Leader
 	}

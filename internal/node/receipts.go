@@ -65,6 +65,7 @@ func withReceipts(c store.Config, trust Trust, use func(*receipts.Book)) {
 	if err != nil || trust == TrustNever {
 		return
 	}
+
 	shared, err := vfs.OpenSharedMemory(c.Dir, identity.DirectoryID)
 	if err != nil {
 		return
@@ -82,18 +83,26 @@ func (n *Node) openReceipts(directoryID string) (book *receipts.Book, boot strin
 	if m.Trust == TrustNever {
 		return nil, rand.Text()
 	}
+
 	book, boot = m.Receipts, m.Receipts.ID()
 	if m.SharedMemory {
 		var err error
-		if m.shared, err = vfs.OpenSharedMemory(n.cfg.Store.Dir, directoryID); err == nil {
+		m.shared, err = vfs.OpenSharedMemory(n.cfg.Store.Dir, directoryID)
+		if err == nil {
 			book, err = receipts.Open(m.shared, n.log)
 		}
-		if boot = book.ID(); err == nil {
+
+		boot = book.ID()
+		if err == nil {
 			book.Retain(func(tp cluster.TP) bool { return m.view.Load().Hosts(m.NodeID, tp) })
-		} else if boot = rand.Text(); m.Trust != TrustAlways {
-			n.log.Warn(receipts.Unavailable, "err", err)
+		} else {
+			boot = rand.Text()
+			if m.Trust != TrustAlways {
+				n.log.Warn(receipts.Unavailable, "err", err)
+			}
 		}
 	}
+
 	if m.Trust == TrustAlways {
 		return book, ""
 	}

@@ -39,13 +39,17 @@ func (n *Node) Remove(id int32) (done bool, hosted int, err error) {
 	removed := func(v *cluster.View) bool { return slices.Contains(m.RosterOf(v).Removed, id) }
 	ctx, cancel := clock.WithTimeout(context.Background(), n.clk, m.timeout)
 	defer cancel()
+
 	if err := n.store.CatchUp(ctx); err != nil || removed(n.View()) {
 		return err == nil, 0, err
 	}
+
 	if err := n.checkWithout(ctx, id); err != nil {
 		return false, 0, err
 	}
-	if hosted, err = m.agent.Retire(ctx, id); err != nil || hosted > 0 {
+
+	hosted, err = m.agent.Retire(ctx, id)
+	if err != nil || hosted > 0 {
 		return false, hosted, err
 	}
 	return n.Await(removalWait, removed), 0, nil
@@ -55,6 +59,7 @@ func (n *Node) Remove(id int32) (done bool, hosted int, err error) {
 func (n *Node) Keep(id int32) error {
 	ctx, cancel := clock.WithTimeout(context.Background(), n.clk, n.member.timeout)
 	defer cancel()
+
 	if err := n.store.CatchUp(ctx); err != nil {
 		return err
 	}
@@ -67,9 +72,11 @@ func (n *Node) Replace(id int32, acceptLoss bool) error {
 	m := n.member
 	ctx, cancel := clock.WithTimeout(context.Background(), n.clk, m.timeout)
 	defer cancel()
+
 	if err := n.store.CatchUp(ctx); err != nil {
 		return err
 	}
+
 	if !n.View().Live(id) { // which Abandon rejects
 		if err := n.checkWithout(ctx, id); err != nil {
 			return err
@@ -78,6 +85,7 @@ func (n *Node) Replace(id int32, acceptLoss bool) error {
 	if err := m.agent.Abandon(ctx, id, acceptLoss); err != nil {
 		return err
 	}
+
 	for q := n.Quorum(); slices.Contains(slices.Concat(q.Voters, q.Learners), id); q = n.Quorum() {
 		if !m.RosterOf(n.View()).Member(id).Vacant {
 			break // its successor is there already

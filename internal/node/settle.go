@@ -18,13 +18,17 @@ func Settle(ctx context.Context, c Config) (lock io.Closer, err error) {
 	c.Store.Clean.Off = true
 	n := newNode(c)
 	n.settling = true
-	if err = n.assemble(ctx); err == nil {
+
+	err = n.assemble(ctx)
+	if err == nil {
 		settling, cancel := clock.WithTimeout(ctx, n.clk, settleMax)
 		err = n.engine.Settle(settling)
 		cancel()
 	}
-	lock, n.lock = n.lock, nil
-	if err = errors.Join(err, n.Close(ctx)); err != nil && lock != nil {
+
+	lock, n.lock = n.lock, nil // so that Close does not release it
+	err = errors.Join(err, n.Close(ctx))
+	if err != nil && lock != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
 	return lock, err

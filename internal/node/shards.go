@@ -60,6 +60,7 @@ func (n *Node) resignShards(name string) {
 	if topic == nil {
 		return
 	}
+
 	for _, p := range topic.Partitions {
 		if p == nil || len(p.Replicas) == 1 {
 			continue

@@ -25,7 +25,7 @@ func (n *Node) openShares(c shareroute.Config) *shareroute.Router {
 
 func (n *Node) queuesDelay() bool {
 	v := n.View()
-	return n.cfg.Cluster == nil || v != nil && v.Level() >= cluster.Level5
+	return n.cfg.Cluster == nil || (v != nil && v.Level() >= cluster.Level5)
 }
 
 // CheckQueueDelays returns why queues cannot store delays and redrives yet.
@@ -70,12 +70,14 @@ func (n *Node) QueueFindings() (all []status.Finding) {
 		if k.Records-k.Delayed >= share.UnfinishedMax {
 			text += "; no new record is delivered until some are done"
 		}
+
 		read := fmt.Sprintf("--partition %d --from %d --count 1 --exit-at-end", k.Partition, k.First)
 		if strings.HasPrefix(k.Topic, "-") {
 			read += " -- " + k.Topic
 		} else {
 			read = k.Topic + " " + read
 		}
+
 		all = append(all, status.Finding{Kind: status.KindQueueKept, Partition: fmt.Sprintf("%s-%d", k.Topic, k.Partition),
 			Text: text, Help: "let the workers accept or reject them, or give the queue a dead-letter topic; to read " +
 				"the first, run: sekali consume " + read})

@@ -25,7 +25,9 @@ func (n *Node) forgetShortened(led map[store.TP]steadyLeader) {
 		clear(led)
 		return
 	}
-	v, now, whole := n.View(), n.clk.Mono(), map[store.TP]bool{}
+
+	v, now := n.View(), n.clk.Mono()
+	whole := map[store.TP]bool{}
 	for _, tp := range short {
 		was, seen := led[tp]
 		switch p := v.Partition(keyOf(tp)); {
@@ -43,6 +45,7 @@ func (n *Node) forgetShortened(led map[store.TP]steadyLeader) {
 			whole[tp] = true
 		}
 	}
+
 	if len(whole) > 0 {
 		_ = n.store.CaughtUp(whole) // at worst the next start is elected last for them
 	}

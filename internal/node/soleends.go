@@ -56,6 +56,7 @@ func (e *soleEnds) logs(yield func(cluster.TP, *plog.Log) bool) {
 		if !e.sole(p) {
 			continue
 		}
+
 		log, err := e.n.store.Partition(store.TP{ID: p.TP.Topic, Partition: p.TP.Partition})
 		if err != nil {
 			log = nil
@@ -73,6 +74,7 @@ func (e *soleEnds) compare() {
 	if it, ok := v.State().Get(e.key()); ok && json.Unmarshal(it.Value, &r) == nil && r.Directory == e.directory {
 		e.recorded = r.Ends
 	}
+
 	for tp, log := range e.logs {
 		if had := max(e.recorded[endName(tp)], n.member.book.End(tp)); log == nil {
 			e.unopened.Store(tp, had)
@@ -88,6 +90,7 @@ func (e *soleEnds) compareLate(tp cluster.TP) {
 	if err != nil {
 		return
 	}
+
 	value, _ := e.unopened.LoadAndDelete(tp)
 	if had, ok := value.(int64); ok {
 		e.compareLog(tp, log, had)
@@ -96,12 +99,18 @@ func (e *soleEnds) compareLate(tp cluster.TP) {
 }
 
 func (e *soleEnds) compareLog(tp cluster.TP, log *plog.Log, had int64) {
-	v, end, tierEnd := e.n.View(), log.Offsets().End, plog.Tiered(log).Mark().End
+	v := e.n.View()
+	end, tierEnd := log.Offsets().End, plog.Tiered(log).Mark().End
 	p, topic := v.Partition(tp), v.TopicByID(tp.Topic)
-	if p == nil || topic == nil || !e.sole(p) || p.Unclean() && end < tierEnd {
-		return // it was deleted, follows another copy, or was elected as a stale replica
+	if p == nil || topic == nil || !e.sole(p) {
+		return // it was deleted, or follows another copy
 	}
-	if had = max(had, tierEnd); had > end {
+	if p.Unclean() && end < tierEnd {
+		return // it was elected as a stale replica
+	}
+
+	had = max(had, tierEnd)
+	if had > end {
 		e.report(fmt.Sprint(topic.Name, "-", tp.Partition), max(end, tierEnd), had)
 	}
 }
@@ -147,6 +156,7 @@ func (e *soleEnds) follow() {
 func (e *soleEnds) record(ctx context.Context) int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	r := endsRecord{e.directory, map[string]int64{}}
 	for tp, log := range e.logs {
 		high := e.recorded[endName(tp)] // a closed log keeps its entry, to be compared when it opens
@@ -158,6 +168,7 @@ func (e *soleEnds) record(ctx context.Context) int {
 			r.Ends[endName(tp)] = high
 		}
 	}
+
 	// The metadata of a cluster of one would go back with the same disk.
 	if len(e.n.View().Nodes()) > 1 && !maps.Equal(r.Ends, e.recorded) {
 		value, _ := json.Marshal(r) // numbers and strings only

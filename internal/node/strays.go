@@ -32,6 +32,7 @@ func (n *Node) listStrays(s *strays) {
 	c := n.cfg.Store
 	s.listing.Lock()
 	defer s.listing.Unlock()
+
 	names, err := c.FS.ReadDir(c.Dir)
 	var all []status.Finding
 	for _, name := range names {
@@ -47,6 +48,8 @@ func (n *Node) listStrays(s *strays) {
 				Help: "they may be the only copy: read them with `sekali dump`, then move the directory elsewhere"})
 		}
 	}
+
+	// Nothing tells the node when an operator removes a directory, so the listing is repeated while it finds any.
 	if err != nil || len(all) > 0 {
 		s.stale.Store(true)
 	}
@@ -79,10 +82,12 @@ func overridden(r kept.Records) status.Finding {
 	} else if r.Committed > r.First {
 		acknowledged = fmt.Sprintf("those below %d were committed, and the others may have been", r.Committed)
 	}
+
 	file := r.FirstFile()
 	if !plainPath.MatchString(file) {
 		file = "-- '" + strings.ReplaceAll(file, "'", `'\''`) + "'"
 	}
+
 	text := fmt.Sprintf("%s has overridden offsets %d to %d (%d bytes); %s, and are kept in %s",
 		r.Cause, r.First, r.Last, r.Bytes, acknowledged, r.Dir)
 	help := "send again what you need from its .log files"
@@ -92,6 +97,7 @@ func overridden(r kept.Records) status.Finding {
 		help = "the leader may have these records, or have delivered them already: compare its .log files with the " +
 			"same offsets of the partition before you send any record a second time"
 	}
+
 	return status.Finding{Kind: status.KindOverridden, Partition: r.Partition, Text: text,
 		Help: help + ", and then move that directory elsewhere; to read the first on that node, run: " +
 			"sekali dump --records " + file}
@@ -109,9 +115,12 @@ func (n *Node) watchStrays() {
 		}
 		return nil
 	})
-	if n.listStrays(s); n.member == nil && !s.stale.Load() {
+
+	n.listStrays(s)
+	if n.member == nil && !s.stale.Load() {
 		return
 	}
+
 	n.tickers.Go(func() {
 		for clock.SleepUnless(n.clk, straysEvery, n.draining) {
 			if s.stale.Swap(false) {

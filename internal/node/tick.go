@@ -27,16 +27,19 @@ const (
 
 // housekeep gives the store its turn once a second until Drain.
 func (n *Node) housekeep() {
-	told, lock := map[store.TopicID]bool{}, n.lock
+	told := map[store.TopicID]bool{}
 	led := map[store.TP]steadyLeader{}
+	lock := n.lock
 	if lock == nil {
 		lock = n.member.Lock
 	}
+
 	for clock.SleepUnless(n.clk, TickEvery, n.draining) {
 		if vfs.Lost(lock) {
 			n.fail(nil)
 			return
 		}
+
 		n.watchingDisk(func() {
 			n.endDeletions(told)
 			n.store.Tick()

@@ -33,6 +33,7 @@ func (n *Node) openTier() (err error) {
 	if n.settling {
 		return nil
 	}
+
 	set := n.cfg.Tier()
 	off := set.Off(n.Clustered())
 	if off == nil {
@@ -44,9 +45,11 @@ func (n *Node) openTier() (err error) {
 		}
 		return err
 	}
+
 	if topic := tiering.InBucket(n.store); topic != "" {
 		return fmt.Errorf("topic %s has records in a bucket, but %w", topic, off)
 	}
+
 	store.TierMeta{Store: n.store}.Unattended()
 	if set.Enabled || set.URL != "" {
 		n.log.Warn("no topic can be tiered", "reason", off)

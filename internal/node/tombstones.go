@@ -21,10 +21,14 @@ const (
 // dropped is the store's evidence for a deletion. A node that sees the very write that takes its replica needs no
 // tombstone, which a controller of an earlier version does not leave.
 func (m *member) dropped(tp store.TP) bool {
-	before, v, key := m.view.Load(), m.next.Load(), keyOf(tp)
-	return v.Dropped(m.NodeID, key) ||
-		before != nil && v.Rev() == before.Rev()+1 && before.Hosts(m.NodeID, key) && v.Removed(m.NodeID, key) &&
-			!before.Partition(key).MayHoldOverridden(m.NodeID)
+	before, v := m.view.Load(), m.next.Load()
+	key := keyOf(tp)
+	if v.Dropped(m.NodeID, key) {
+		return true
+	}
+
+	sawRemoval := before != nil && v.Rev() == before.Rev()+1 && before.Hosts(m.NodeID, key) && v.Removed(m.NodeID, key)
+	return sawRemoval && !before.Partition(key).MayHoldOverridden(m.NodeID)
 }
 
 // releaseTombstones removes, until Drain, the tombstones that have done their work.
@@ -49,6 +53,7 @@ func (n *Node) spentTombstones(c store.Config, upTo meta.Rev) (spent []meta.Cond
 	if len(all) == 0 {
 		return nil
 	}
+
 	ledger, err := store.ReadReplicas(c.FS, c.Dir)
 	if err != nil {
 		return nil
@@ -58,8 +63,15 @@ func (n *Node) spentTombstones(c store.Config, upTo meta.Rev) (spent []meta.Cond
 		held[cluster.TP{Topic: r.ID, Partition: r.Partition}] = true
 		held[cluster.TP{Topic: r.ID, Partition: cluster.AllPartitions}] = true
 	}
+
 	for _, t := range all {
-		if t.Rev <= upTo && (t.Node == self && !held[t.TP] || v.Node(t.Node) == nil && v.Controller() == self) {
+		if t.Rev > upTo {
+			continue
+		}
+
+		copyGone := t.Node == self && !held[t.TP]
+		nodeGone := v.Node(t.Node) == nil && v.Controller() == self
+		if copyGone || nodeGone {
 			spent = append(spent, t.Cond)
 		}
 	}

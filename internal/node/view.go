@@ -61,6 +61,7 @@ func (m *member) place(ctx context.Context, in []store.Placement, _ []meta.Cond,
 		placements[i] = cluster.Placement{Name: p.Topic, ID: p.ID, Internal: p.Internal, First: p.First, Count: p.Count,
 			Factor: int(p.Factor), Assignment: p.Assignment, Settings: p.Settings, MinISR: int(p.MinISR), ValidateOnly: dry}
 	}
+
 	ops, err := m.agent.PlaceAll(ctx, placements)
 	if bad, ok := errors.AsType[*cluster.PlacementError](err); ok {
 		err = &store.TopicError{Topic: bad.Topic, Err: bad.Err}
@@ -85,11 +86,14 @@ func (n *Node) CatchUp(limit time.Duration) bool {
 func (n *Node) Await(limit time.Duration, ok func(*cluster.View) bool) bool {
 	ctx, cancel := clock.WithTimeout(context.Background(), n.clk, limit)
 	defer cancel()
+
 	for {
+		// The channel is taken before the test, so that a change in between is not missed.
 		changed := n.member.changed.next()
 		if ok(n.View()) {
 			return true
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():
