@@ -36,6 +36,7 @@ func next(l *plog.Log, from int64) int64 {
 	if f.OnlyEmpty {
 		return math.MaxInt64
 	}
+
 	v := make(batch.View, batch.HeaderLen)
 	if _, err := io.ReadFull(&f, v); err != nil {
 		return from
@@ -44,10 +45,12 @@ func next(l *plog.Log, from int64) int64 {
 	if v.Count() == v.LastOffsetDelta()+1 {
 		return found
 	}
+
 	v = append(v, make([]byte, f.Size-len(v))...)
 	if _, err := io.ReadFull(&f, v[batch.HeaderLen:]); err != nil {
 		return from
 	}
+
 	if v.Times(func(offset, _ int64) bool { found = offset; return offset < from }) != nil {
 		return from
 	}
