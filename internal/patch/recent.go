@@ -15,12 +15,14 @@ func (c *Files) RecentGaps(from int64) (gaps []*Gap, err error) {
 	if err != nil || i < 0 {
 		return nil, err
 	}
+
 	s, err := c.scanAt(bases, i)
 	if err != nil {
 		return nil, err
 	}
 	s.seek(from)
 	found, err := s.gaps()
+
 	for _, g := range found {
 		wanted := g.Next > max(from, c.High)
 		if g.Closed() {
@@ -29,13 +31,15 @@ func (c *Files) RecentGaps(from int64) (gaps []*Gap, err error) {
 		if !wanted {
 			continue
 		}
+
 		if g.before < 0 && g.First > c.Start {
 			g.before = c.readEpoch(g.First - 1)
 		}
 		if g.tail && !g.last {
 			g.after = c.readEpoch(g.Next)
 		}
-		gaps, err = append(gaps, g), errors.Join(err, c.lookBehind(g, bases, i))
+		gaps = append(gaps, g)
+		err = errors.Join(err, c.lookBehind(g, bases, i))
 	}
 	return gaps, errors.Join(err, s.close())
 }
@@ -47,6 +51,7 @@ func (c *Files) lookBehind(g *Gap, bases []int64, i int) error {
 		if err != nil {
 			return err
 		}
+
 		next, err := s.walk(func(_ int64, v batch.View) bool { g.later = new(v.LeaderEpoch()); return false })
 		if next != nil && next.Followed() {
 			g.later = &next.after
@@ -119,15 +124,20 @@ func (c *Files) bridges(g *Gap, v batch.View, theirs *Borders) bool {
 	if theirs == nil {
 		theirs = &own
 	}
-	return (g.First == c.Start || g.before >= 0 && (g.before == own.Before || g.before == theirs.Before)) &&
-		(g.after >= 0 && (g.after == own.After || g.after == theirs.After) || g.later != nil && *g.later == own.After)
+
+	sameBefore := g.before >= 0 && (g.before == own.Before || g.before == theirs.Before)
+	sameAfter := g.after >= 0 && (g.after == own.After || g.after == theirs.After)
+	sameLater := g.later != nil && *g.later == own.After
+	return (g.First == c.Start || sameBefore) && (sameAfter || sameLater)
 }
 
 // classify completes a gap that measure has found above the stored high watermark of an Undecided copy.
 func (s *scanner) classify(g *Gap) {
-	if g.Recent = s.c.Undecided && g.First >= s.c.High; !g.Recent {
+	g.Recent = s.c.Undecided && g.First >= s.c.High
+	if !g.Recent {
 		return
 	}
+
 	to := g.to
 	if g.last {
 		g.Next, g.Short = g.First+1, false
@@ -135,6 +145,7 @@ func (s *scanner) classify(g *Gap) {
 	if g.tail {
 		to = g.pos + lengthOf(s.f.bytes(g.pos, batch.HeaderLen))
 	}
+
 	complete, _ := segment.Complete(s.f, g.pos, to, s.size) // s.f keeps the error
 	if s.filled && g.tail && !g.last && !g.Closed() {       // behind a range that was given up, the rest has no header
 		complete = true

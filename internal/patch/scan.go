@@ -39,6 +39,7 @@ type lenient struct {
 func (f *lenient) ReadAt(p []byte, at int64) (int, error) {
 	n, err := f.File.ReadAt(p, at)
 	clear(p[n:])
+
 	switch room := int(sectorLen - at%sectorLen); {
 	case err == nil || errors.Is(err, io.EOF):
 	case !errors.Is(err, syscall.EIO):
@@ -85,16 +86,21 @@ func (c *Files) scan(base, end, size int64) (*scanner, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	whole := size < 0
 	if whole {
-		if size, err = f.Size(); err != nil {
+		size, err = f.Size()
+		if err != nil {
 			return nil, errors.Join(err, f.Close())
 		}
 	}
+
 	s := &scanner{c: c, f: &lenient{File: f}, base: base, size: size, end: end, holes: c.holes().Below, doubted: -1,
 		budget: searchFactor * size}
 	s.r = segment.NewReader(s.f, base, size)
-	s.r.Holes, s.r.Epoch, s.r.Ahead = s.holes, -1, whole
+	s.r.Holes = s.holes
+	s.r.Epoch = -1
+	s.r.Ahead = whole
 	return s, nil
 }
 
@@ -129,8 +135,11 @@ func (s *scanner) soundAt(pos int64) batch.View {
 	if pos < 0 || pos >= s.size {
 		return nil
 	}
+
 	r := segment.NewReader(s.f, s.base, s.size)
-	r.Pos, r.Holes, r.Epoch = pos, math.MaxInt64, -1
+	r.Pos = pos
+	r.Holes = math.MaxInt64
+	r.Epoch = -1
 	h, _ := r.Skip()
 	return h
 }
@@ -156,33 +165,52 @@ func (s *scanner) walk(fn func(pos int64, v batch.View) bool) (*Gap, error) {
 		v, err := r.Read()
 		if err == nil {
 			want := s.c.epochAt(v.BaseOffset())
-			if g.Doubt = v.LastOffset() == s.doubted; g.Doubt || want >= 0 && want != v.LeaderEpoch() {
-				g.Next, g.to, g.epochs, r.Epoch = r.Next, r.Pos, true, g.before
+			g.Doubt = v.LastOffset() == s.doubted
+			wrongEpoch := want >= 0 && want != v.LeaderEpoch()
+			if g.Doubt || wrongEpoch {
+				g.Next, g.to = r.Next, r.Pos
+				g.epochs = true
+				r.Epoch = g.before
 				return &g, nil
 			}
-			previous, rose, skipped = g, v.LeaderEpoch() > g.before, v.BaseOffset() > g.First
-			if s.filled = s.filled || v.GivenUp(); !fn(g.pos, v) {
+
+			previous = g
+			rose, skipped = v.LeaderEpoch() > g.before, v.BaseOffset() > g.First
+			s.filled = s.filled || v.GivenUp()
+			if !fn(g.pos, v) {
 				break
 			}
 			continue
 		}
+
+		// The damage may be in the previous batch, if this one contradicts its epoch or its base offset.
 		failed, falls := g.pos, errors.Is(err, segment.ErrEpoch)
-		if falls && rose && s.c.EpochAt == nil || skipped && errors.Is(err, segment.ErrBase) {
+		epochTooHigh := falls && rose && s.c.EpochAt == nil
+		baseTooHigh := skipped && errors.Is(err, segment.ErrBase)
+		if epochTooHigh || baseTooHigh {
 			g = previous
 		}
 		g.epochs = falls
+
 		eof := errors.Is(err, io.EOF)
 		if g.First == s.end && rose && !s.last && s.c.EpochAt == nil {
 			if after, ok := s.fallsBehind(previous.before); ok {
 				g = previous
-				g.Next, g.to, g.after, g.epochs, r.Epoch = r.Next, r.Pos, after, true, g.before
+				g.Next, g.to = r.Next, r.Pos
+				g.after = after
+				g.epochs = true
+				r.Epoch = g.before
 				return &g, nil
 			}
 		}
-		if g.First >= s.end && (eof || s.last && !falls && !s.c.Undecided) ||
-			eof && s.c.Adopted && !s.last && s.end <= s.holes {
+
+		tailIgnored := s.last && !falls && !s.c.Undecided
+		complete := g.First >= s.end && (eof || tailIgnored)
+		endsInHole := eof && s.c.Adopted && !s.last && s.end <= s.holes
+		if complete || endsInHole {
 			break
 		}
+
 		s.measure(&g, failed, eof)
 		s.classify(&g)
 		return &g, s.f.failed
@@ -199,6 +227,7 @@ func (s *scanner) fallsBehind(before int32) (int32, bool) {
 		if err != nil {
 			break
 		}
+
 		for len(epochs) < 2 {
 			h, err := next.r.Skip()
 			if err != nil {
@@ -206,8 +235,10 @@ func (s *scanner) fallsBehind(before int32) (int32, bool) {
 			}
 			epochs = append(epochs, h.LeaderEpoch())
 		}
+
 		base, more = next.r.Next, next.close() == nil && next.r.Next > base
 	}
+
 	if len(epochs) == 0 {
 		return 0, false
 	}
@@ -218,22 +249,30 @@ func (s *scanner) fallsBehind(before int32) (int32, bool) {
 func (s *scanner) measure(g *Gap, failed int64, eof bool) {
 	var h batch.View
 	if !eof {
-		if g.to, h = s.hop(g, failed); h == nil {
+		g.to, h = s.hop(g, failed)
+		if h == nil {
 			g.to, h = s.search(g, failed+1)
 		}
 	}
+
 	if h != nil {
 		g.Next, g.after = h.BaseOffset(), h.LeaderEpoch()
-		s.r.Pos, s.r.Next, s.r.Epoch = g.to, g.Next, g.before
+		s.r.Pos, s.r.Next = g.to, g.Next
+		s.r.Epoch = g.before
 		return
 	}
-	g.Next, g.to, g.tail, g.last = s.end, s.size, true, s.last
+
+	g.Next, g.to = s.end, s.size
+	g.tail, g.last = true, s.last
 	if g.epochs && s.last {
 		g.Next = max(g.Next, s.f.bytes(failed, batch.HeaderLen).LastOffset()+1)
 	}
 	g.Short = s.last && !s.framed(g, func(int64) {})
+
 	if g.pos == s.size && g.First > s.base {
-		g.base, g.pos, g.to, g.fresh = g.First, 0, 0, true
+		g.base = g.First
+		g.pos, g.to = 0, 0
+		g.fresh = true
 	}
 	s.r.Pos = -1
 }
@@ -255,9 +294,14 @@ func (s *scanner) framed(g *Gap, fn func(size int64)) bool {
 
 // follows reports whether a batch with this header may be the first behind a gap.
 func (s *scanner) follows(g *Gap, h batch.View) bool {
+	if h.Magic() != 2 {
+		return false
+	}
+
 	base := h.BaseOffset()
-	return h.Magic() == 2 && (base > g.First || base == g.First && s.filled) && (s.last || base < s.end) &&
-		h.LeaderEpoch() >= g.before
+	behindGap := base > g.First || (base == g.First && s.filled)
+	inFile := s.last || base < s.end
+	return behindGap && inFile && h.LeaderEpoch() >= g.before
 }
 
 // misnumbered reports whether the damage of a gap reaches into the base offset of the batch behind it, which no
@@ -266,23 +310,33 @@ func (s *scanner) follows(g *Gap, h batch.View) bool {
 func (s *scanner) misnumbered(g *Gap, pos int64, h batch.View) bool {
 	next, behind := h.LastOffset()+1, pos+lengthOf(h)
 	base := s.f.bytes(behind, batch.HeaderLen).BaseOffset()
-	if base >= next && base <= max(next, s.holes) || behind == s.size && next == s.end || s.indexed(pos) == next-1 {
+	nextConfirms := base >= next && base <= max(next, s.holes)
+	endConfirms := behind == s.size && next == s.end
+	if nextConfirms || endConfirms || s.indexed(pos) == next-1 {
 		return false
 	}
-	at, counted, intact := g.pos, g.First, !g.sparse && !s.filled
+
+	// The headers in the gap may still say how many offsets lie before the batch.
+	at, counted := g.pos, g.First
+	intact := !g.sparse && !s.filled
 	for at < pos {
 		d := s.f.bytes(at, batch.HeaderLen)
 		if lengthOf(d) < batch.HeaderLen {
 			break
 		}
 		offsets := d.LastOffset() + 1 - d.BaseOffset()
-		at, counted, intact = at+lengthOf(d), counted+offsets, intact && offsets == int64(d.Count())
+		at += lengthOf(d)
+		counted += offsets
+		intact = intact && offsets == int64(d.Count())
 	}
+
 	if counted == h.BaseOffset() {
 		return false
 	}
+
+	countContradicts := at == pos && intact
 	endsEarly := behind == s.size && next < s.end && next >= s.holes
-	if at == pos && intact || endsEarly || s.soundAt(behind) != nil {
+	if countContradicts || endsEarly || s.soundAt(behind) != nil {
 		return true
 	}
 	s.unproven = h
@@ -293,7 +347,8 @@ func (s *scanner) misnumbered(g *Gap, pos int64, h batch.View) bool {
 func (s *scanner) hop(g *Gap, pos int64) (int64, batch.View) {
 	for {
 		n := lengthOf(s.f.bytes(pos, batch.HeaderLen))
-		if pos += n; n < batch.HeaderLen || pos >= s.size {
+		pos += n
+		if n < batch.HeaderLen || pos >= s.size {
 			return 0, nil
 		}
 		if h := s.soundAt(pos); h != nil && s.follows(g, h) && !s.misnumbered(g, pos, h) {
@@ -309,10 +364,16 @@ func (s *scanner) search(g *Gap, from int64) (int64, batch.View) {
 		b := s.f.bytes(from, min(searchLen, s.size-from)+batch.HeaderLen)
 		for i := 0; i+batch.HeaderLen < len(b) && s.budget > 0; i++ {
 			pos, h := from+int64(i), b[i:i+batch.HeaderLen]
-			if !s.follows(g, h) || h.BaseOffset() > s.end && !s.openEnded() || !s.continued(pos, h) {
+			if !s.follows(g, h) {
 				continue
 			}
-			if s.budget -= lengthOf(h); s.soundAt(pos) != nil && !s.misnumbered(g, pos, h) {
+			pastEnd := h.BaseOffset() > s.end && !s.openEnded()
+			if pastEnd || !s.continued(pos, h) {
+				continue
+			}
+
+			s.budget -= lengthOf(h)
+			if s.soundAt(pos) != nil && !s.misnumbered(g, pos, h) {
 				return pos, h
 			}
 		}
@@ -323,7 +384,7 @@ func (s *scanner) search(g *Gap, from int64) (int64, batch.View) {
 // openEnded reports whether batches are also looked for above the offset that the file has to reach. Giving up
 // the front of a gap overwrites the length fields that led to them.
 func (s *scanner) openEnded() bool {
-	return s.last && (s.c.Undecided || s.filled && s.c.EpochAt == nil)
+	return s.last && (s.c.Undecided || (s.filled && s.c.EpochAt == nil))
 }
 
 // indexed returns the last offset of the batch at a position, or -1 if the index has no entry for it.
@@ -344,14 +405,18 @@ func (s *scanner) indexed(pos int64) int64 {
 func (s *scanner) continued(pos int64, h batch.View) bool {
 	for range chainLen {
 		n, next := lengthOf(h), h.LastOffset()+1
-		if pos += n; n < batch.HeaderLen || pos > s.size {
+		pos += n
+		if n < batch.HeaderLen || pos > s.size {
 			return false
 		}
-		if pos == s.size || next >= s.end && !s.openEnded() || s.indexed(pos-n) == next-1 {
+		reachesEnd := next >= s.end && !s.openEnded()
+		if pos == s.size || reachesEnd || s.indexed(pos-n) == next-1 {
 			return true
 		}
+
 		h = s.f.bytes(pos, batch.HeaderLen)
-		if s.openEnded() && (h.BaseOffset() == next || h.BaseOffset() == 0 && lengthOf(h) == posEpoch) {
+		unwritten := h.BaseOffset() == 0 && lengthOf(h) == posEpoch
+		if s.openEnded() && (h.BaseOffset() == next || unwritten) {
 			return true // the next batch may be torn or missing
 		}
 		if h.BaseOffset() < next || h.BaseOffset() > max(next, s.holes) {

@@ -109,6 +109,7 @@ func (c *Files) holes() plog.Holes {
 	if errors.Is(err, fs.ErrNotExist) && !c.Compacted {
 		return plog.Holes{}
 	}
+
 	h, bad := plog.DecodeHoles(b)
 	if err != nil || bad != nil {
 		return plog.Holes{Below: c.High}
@@ -123,10 +124,12 @@ func (c *Files) Within(e *segment.DamageError) ([]*Gap, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s.r.Pos, s.r.Next = e.Pos, e.First
 	gaps, err := s.gaps()
 	for _, g := range gaps {
-		g.tail, g.fresh, g.base = false, false, base
+		g.tail, g.fresh = false, false
+		g.base = base
 	}
 	return gaps, errors.Join(err, s.close())
 }
@@ -139,18 +142,22 @@ func (c *Files) Survey(cause error) (gaps []*Gap, err error) {
 	if err != nil || len(bases) == 0 || name == "" {
 		return nil, err
 	}
+
 	if bases[0] > c.Start {
 		gaps = append(gaps, &Gap{First: c.Start, Next: bases[0], base: c.Start, tail: true, fresh: true,
 			sparse: c.Start < c.holes().Below, before: -1, after: -1})
 	}
+
 	named, _, ok := segment.ParseName(path.Base(name))
 	if !ok {
 		named = math.MaxInt64
 	}
+
 	var s *scanner
 	for i := max(floor(bases, named)-1, 0); i <= floor(bases, named); i++ {
 		earlier := s
-		if s, err = c.scanAt(bases, i); err != nil {
+		s, err = c.scanAt(bases, i)
+		if err != nil {
 			return nil, err
 		}
 		if earlier != nil {
@@ -159,6 +166,7 @@ func (c *Files) Survey(cause error) (gaps []*Gap, err error) {
 		if e, ok := errors.AsType[*plog.CorruptError](cause); ok && errors.Is(cause, plog.ErrEpochInDoubt) {
 			s.doubted = e.End
 		}
+
 		found, err := s.gaps()
 		if err = errors.Join(err, s.close()); err != nil {
 			return nil, err
@@ -208,18 +216,22 @@ func (c *Files) Read(first, next int64, bytesMax int) (Piece, error) {
 	if err = vfs.IgnoreMissing(err); err != nil || len(bases) == 0 {
 		return p, err
 	}
+
 	i := floor(bases, first)
 	if i < 0 {
-		if p.Deleted = first < c.Start; !p.Deleted {
+		p.Deleted = first < c.Start
+		if !p.Deleted {
 			p.Resumes = bases[0]
 		}
 		return p, nil
 	}
+
 	s, err := c.scanAt(bases, i)
 	if err != nil {
 		return p, err
 	}
 	s.seek(first)
+
 	var from int64 // the position of Data
 	take := func(pos int64, v batch.View) bool {
 		if v.BaseOffset() >= next || len(p.Data) >= bytesMax {
@@ -227,24 +239,32 @@ func (c *Files) Read(first, next int64, bytesMax int) (Piece, error) {
 			return false
 		}
 		if v.LastOffset() >= first {
-			from, p.Data = pos-int64(len(p.Data)), append(p.Data, v...)
+			from = pos - int64(len(p.Data))
+			p.Data = append(p.Data, v...)
 		}
 		return true
 	}
+
 	g, err := s.walk(take)
 	for g != nil && g.Next <= first {
-		p.Data, p.Unsure, p.Shortened = nil, g.last && !g.Torn, g.last
+		p.Data = nil
+		p.Unsure = g.last && !g.Torn
+		p.Shortened = g.last
 		g, err = s.walk(take)
 	}
 	if g != nil && !g.fresh { // it may begin with the batch that was taken last
 		p.Data = p.Data[:max(min(g.pos-from, int64(len(p.Data))), 0)]
 	}
+
 	if g != nil && len(p.Data) == 0 && !g.Torn {
 		err = errors.Join(err, c.lookBehind(g, bases, i))
-		p.Resumes, p.Ends, p.Keeps = g.Next, g.Recent && !g.Inner(), g.Inner() || !g.Recent && !g.Short
+		p.Resumes = g.Next
+		p.Ends = g.Recent && !g.Inner()
+		p.Keeps = g.Inner() || (!g.Recent && !g.Short)
 	}
-	p.Shortened = p.Shortened || g != nil && len(p.Data) == 0
+	p.Shortened = p.Shortened || (g != nil && len(p.Data) == 0)
 	p.Keeps = c.EpochAt == nil && (p.Keeps || len(p.Data) > 0)
+
 	p.Dense = c.holes().Below // last: compaction raises it before it replaces a file
 	if h := s.unproven; h != nil && len(p.Data) > 0 && batch.View(p.Data).BaseOffset() == h.BaseOffset() {
 		p.Dense = max(p.Dense, h.LastOffset()+1) // so only a copy that recognizes the batch takes it

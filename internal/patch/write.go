@@ -33,6 +33,7 @@ func (c *Files) remains(g *Gap, fn func(*scanner)) error {
 		fn(nil)
 		return nil
 	}
+
 	s, err := c.scan(g.base, g.Next, g.to)
 	if err != nil {
 		return err
@@ -54,6 +55,7 @@ func (c *Files) Fit(g *Gap, p Piece, forked bool) (data []byte, seen int64, err 
 			if err != nil {
 				return
 			}
+
 			rest, seen = more, v.LastOffset()+1
 			if c.inPlace(&at, v) && (s.recognizes(&at, v) || c.sameHistory(&at, v, &p, forked)) {
 				data = append(data, v...)
@@ -71,7 +73,10 @@ func (g *Gap) Sparse() bool { return g.sparse }
 
 // inPlace reports whether offsets, leader epoch and size allow a batch to be the first of a gap.
 func (c *Files) inPlace(g *Gap, v batch.View) bool {
-	base, next, end, epoch := v.BaseOffset(), v.LastOffset()+1, g.pos+int64(len(v)), v.LeaderEpoch()
+	base, next := v.BaseOffset(), v.LastOffset()+1
+	end := g.pos + int64(len(v))
+	epoch := v.LeaderEpoch()
+
 	switch want := c.epochAt(base); {
 	case base < g.First && (!g.fresh || g.First != c.Start), base > g.First && !g.sparse:
 		return false
@@ -82,9 +87,9 @@ func (c *Files) inPlace(g *Gap, v batch.View) bool {
 	case g.tail:
 		return true
 	case next < g.Next:
-		return end < g.to || end == g.to && g.sparse
+		return end < g.to || (end == g.to && g.sparse)
 	}
-	return end == g.to || end < g.to && c.EpochAt == nil
+	return end == g.to || (end < g.to && c.EpochAt == nil)
 }
 
 // recognizes reports whether the damaged bytes are what is left of v. s may be nil.
@@ -92,12 +97,15 @@ func (s *scanner) recognizes(g *Gap, v batch.View) bool {
 	if s == nil {
 		return false
 	}
+
 	own := s.f.bytes(g.pos, int64(len(v)))
 	if g.epochs { // the epoch is what is in question
 		own.Stamp(own.BaseOffset(), v.LeaderEpoch())
 	}
-	return bytes.Equal(own[:posCovered], v[:posCovered]) ||
-		own.LeaderEpoch() == v.LeaderEpoch() && bytes.Equal(own[posCovered:], v[posCovered:])
+	if bytes.Equal(own[:posCovered], v[:posCovered]) {
+		return true
+	}
+	return own.LeaderEpoch() == v.LeaderEpoch() && bytes.Equal(own[posCovered:], v[posCovered:])
 }
 
 // sameHistory reports whether this copy must have had v. One leader writes one batch at an offset, and every copy has
@@ -109,15 +117,20 @@ func (c *Files) sameHistory(g *Gap, v batch.View, p *Piece, forked bool) bool {
 	if g.Recent {
 		return c.bridges(g, v, p.Borders)
 	}
+
 	epoch := v.LeaderEpoch()
-	return epoch >= 0 && (epoch == g.after || epoch == c.epochAt(v.BaseOffset())) ||
-		!forked && v.LastOffset() < min(p.High, c.High)
+	sameLeader := epoch >= 0 && (epoch == g.after || epoch == c.epochAt(v.BaseOffset()))
+	committed := !forked && v.LastOffset() < min(p.High, c.High)
+	return sameLeader || committed
 }
 
 // pass takes a batch off the front of a gap.
 func (g *Gap) pass(v batch.View) {
-	g.First, g.before, g.fresh = v.LastOffset()+1, v.LeaderEpoch(), false
-	if g.pos += int64(len(v)); g.pos == g.to && !g.tail {
+	g.First = v.LastOffset() + 1
+	g.before = v.LeaderEpoch()
+	g.fresh = false
+	g.pos += int64(len(v))
+	if g.pos == g.to && !g.tail {
 		g.First = g.Next
 	}
 }
@@ -129,10 +142,12 @@ func (c *Files) Own(g *Gap, latest int32) (data []byte, err error) {
 		if s == nil {
 			return
 		}
+
 		for _, n := range []int64{lengthOf(s.f.bytes(g.pos, batch.HeaderLen)), g.to - g.pos} {
 			if n < batch.HeaderLen || n > min(g.to-g.pos, ownMax) {
 				continue
 			}
+
 			v := s.f.bytes(g.pos, n)
 			base := g.First
 			if g.sparse {
@@ -141,6 +156,7 @@ func (c *Files) Own(g *Gap, latest int32) (data []byte, err error) {
 			v.Stamp(base, c.likelyEpoch(g, v, latest))
 			binary.BigEndian.PutUint32(v[posLength:], uint32(n-posEpoch))
 			v[posMagic] = 2
+
 			if m, ok := batch.MendMarker(v); ok && !valid(v) {
 				v = m
 			}
@@ -163,6 +179,7 @@ func (c *Files) likelyEpoch(g *Gap, h batch.View, latest int32) int32 {
 	if want := c.epochAt(g.First); want >= 0 {
 		return want
 	}
+
 	if g.after >= 0 {
 		latest = g.after
 	}
@@ -179,10 +196,16 @@ func (c *Files) Write(g *Gap, data []byte) error {
 			return err
 		}
 	}
+
 	flags := os.O_RDWR
-	if g.fresh = g.fresh || g.tail && g.pos >= max(g.to, rollFrom); g.fresh {
-		g.base, g.pos, g.to, flags = batch.View(data).BaseOffset(), 0, 0, flags|os.O_CREATE|os.O_EXCL
+	rolls := g.tail && g.pos >= max(g.to, rollFrom)
+	g.fresh = g.fresh || rolls
+	if g.fresh {
+		g.base = batch.View(data).BaseOffset()
+		g.pos, g.to = 0, 0
+		flags |= os.O_CREATE | os.O_EXCL
 	}
+
 	f, err := c.FS.OpenFile(c.Path(g), flags, 0o644)
 	if err != nil {
 		return err
@@ -195,9 +218,11 @@ func (c *Files) Write(g *Gap, data []byte) error {
 	if err = errors.Join(err, f.Close()); err == nil && g.fresh {
 		err = c.FS.SyncDir(c.Dir)
 	}
+
 	for len(data) > 0 && err == nil {
 		var v batch.View
-		if v, data, err = batch.Next(data); err == nil {
+		v, data, err = batch.Next(data)
+		if err == nil {
 			g.pass(v)
 		}
 	}
@@ -233,11 +258,13 @@ func (c *Files) Assess(g *Gap, latest int32) (epoch int32, marker bool, err erro
 	epoch, marker = max(g.before, 0), true
 	err = c.remains(g, func(s *scanner) {
 		if s != nil {
-			epoch, marker = c.likelyEpoch(g, s.f.bytes(g.pos, batch.HeaderLen), latest), false
+			epoch = c.likelyEpoch(g, s.f.bytes(g.pos, batch.HeaderLen), latest)
+			marker = false
 			framed := s.framed(g, func(size int64) { marker = marker || size == batch.MarkerLen })
 			marker = marker || !framed
 		}
 	})
+
 	if err == nil && marker {
 		marker, err = c.openTransactionAt(g.First)
 	}
@@ -259,9 +286,11 @@ func (c *Files) openTransactionAt(offset int64) (bool, error) {
 		}
 		return true
 	}
+
 	for i := 0; i < len(bases) && bases[i] < offset && err == nil; i++ {
 		var s *scanner
-		if s, err = c.scanAt(bases, i); err != nil {
+		s, err = c.scanAt(bases, i)
+		if err != nil {
 			break
 		}
 		for g := new(Gap); g != nil; {
@@ -275,15 +304,19 @@ func (c *Files) openTransactionAt(offset int64) (bool, error) {
 // GiveUp puts a batch without records in the place of the offsets of a gap below next. The damaged bytes are kept in a
 // file whose name ends in segment.CutSuffix. The log is closed, and Trim follows once the gap is.
 func (c *Files) GiveUp(g *Gap, next int64, epoch int32) error {
-	if next = min(next, g.Next); next-g.base > math.MaxInt32 || !g.tail && g.to-g.pos < batch.HeaderLen {
+	next = min(next, g.Next)
+	tooFewBytes := !g.tail && g.to-g.pos < batch.HeaderLen
+	if next-g.base > math.MaxInt32 || tooFewBytes {
 		return fmt.Errorf("patch: %s has no room for the offsets %d to %d", c.Path(g), g.First, next-1)
 	}
+
 	if err := c.unsettle(g); err != nil {
 		return err
 	}
 	if err := c.markIDsStale(); err != nil {
 		return err
 	}
+
 	if g.after >= 0 {
 		epoch = min(epoch, g.after)
 	}
@@ -323,12 +356,14 @@ func (c *Files) unsettle(g *Gap) error {
 		}
 		g.kept = true
 	}
+
 	if h := c.holes(); len(h.Sizes) > 0 {
 		h.Sizes = slices.DeleteFunc(h.Sizes, func(s plog.SegmentSize) bool { return s.Base < g.Next && s.End > g.base })
 		if err := vfs.WriteFileAtomic(c.FS, c.Dir, plog.HolesFile, h.Encode()); err != nil {
 			return err
 		}
 	}
+
 	return c.remove(c.path(g.base, segment.IndexSuffix), c.path(g.base, segment.TimeSuffix),
 		c.path(g.base, segment.TxnSuffix), path.Join(c.Dir, plog.EpochFile))
 }
@@ -339,11 +374,13 @@ func (c *Files) extract(g *Gap, name string, parts ...[2]int64) error {
 	if err != nil {
 		return err
 	}
+
 	tmp := c.Path(g) + ".tmp"
 	f, err := c.FS.OpenFile(tmp, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
 		return errors.Join(err, s.close())
 	}
+
 	var from []io.Reader
 	for _, p := range parts {
 		from = append(from, io.NewSectionReader(s.f, p[0], min(p[1], s.size)-p[0]))
