@@ -101,8 +101,10 @@ func Save(o Order) (Records, error) {
 	if err := s.run(); err != nil || len(s.pieces) == 0 {
 		return Records{}, err
 	}
+
 	r := Records{Kind: o.Kind, First: s.pieces[0].first, Committed: o.Committed, Cause: o.Cause}
-	r.Last, r.Undecided = max(s.last, r.First), s.guessed || s.whole && r.First < o.Sure
+	r.Last = max(s.last, r.First)
+	r.Undecided = s.guessed || (s.whole && r.First < o.Sure)
 	for _, p := range s.pieces {
 		r.Bytes += p.end - p.pos
 	}
@@ -129,6 +131,7 @@ func (s *search) store(r Records) (Records, error) {
 	r.Partition = path.Base(o.Dir)
 	id := sha256.Sum256(fmt.Append(s.head[:], r.Kind, r.Partition, r.First, r.Last, r.Bytes))
 	r.Dir = sibling(o.Dir, id[:16], "-stray")
+
 	if done, err := vfs.Exists(o.FS, r.Dir); err != nil {
 		return Records{}, err
 	} else if !done {
@@ -170,6 +173,7 @@ func (s *search) run() error {
 		}
 	}
 	slices.Sort(bases)
+
 	err = vfs.IgnoreMissing(err)
 	for i := 0; i < len(bases) && err == nil && !s.beyond(bases[i]); i++ {
 		next := int64(math.MaxInt64)
@@ -178,7 +182,8 @@ func (s *search) run() error {
 		}
 		if next > s.From {
 			err = s.segment(bases[i], next)
-			s.whole = s.whole || i == 0 && len(s.pieces) > 0 && s.pieces[0].pos == 0
+			fromStart := i == 0 && len(s.pieces) > 0 && s.pieces[0].pos == 0
+			s.whole = s.whole || fromStart
 		}
 	}
 	return err
@@ -187,7 +192,10 @@ func (s *search) run() error {
 func (s *search) beyond(base int64) bool { return s.Below > 0 && base >= s.Below }
 
 func (s *search) lost(last int64) bool {
-	return len(s.pieces) > 0 || last >= s.From && (s.Lost == nil || s.Lost(s.epoch, last))
+	if len(s.pieces) > 0 {
+		return true
+	}
+	return last >= s.From && (s.Lost == nil || s.Lost(s.epoch, last))
 }
 
 // segment looks through the file that has the offsets [base, next).
@@ -202,40 +210,54 @@ func (s *search) segment(base, next int64) (err error) {
 	if err != nil {
 		return err
 	}
+
 	r := segment.NewReader(f, base, size)
-	r.Holes, r.Epoch, r.Ahead = math.MaxInt64, math.MinInt32, true
+	r.Holes = math.MaxInt64
+	r.Epoch = math.MinInt32
+	r.Ahead = true
+
 	// The length and offsets of a batch that fails its checksum may be wrong, so it goes with the batch behind it.
 	var sound struct{ pos, next int64 }
 	for sound.next = base; p.end < size; {
 		first, last := sound.next, next-1
 		h, bad := r.Skip()
-		if (errors.Is(bad, io.EOF) || bad == nil && s.beyond(h.BaseOffset())) && sound.pos == p.end {
+		ended := errors.Is(bad, io.EOF) || (bad == nil && s.beyond(h.BaseOffset()))
+		if ended && sound.pos == p.end {
 			break
 		}
+
 		if errors.Is(bad, segment.ErrChecksum) {
 			h = make(batch.View, batch.HeaderLen)
 			_, bad = f.ReadAt(h, r.Pos)
-			if r.Pos += 12 + int64(binary.BigEndian.Uint32(h[8:])); bad == nil && r.Pos < size {
+			r.Pos += 12 + int64(binary.BigEndian.Uint32(h[8:]))
+			if bad == nil && r.Pos < size {
 				p.end = r.Pos
 				continue
 			}
 			bad = segment.ErrChecksum
 		}
+
 		end := size // behind a bad header nothing tells the batches apart, so all count as lost if the last may be
 		if bad == nil {
-			last, end, s.epoch, s.last = h.LastOffset(), r.Pos, h.LeaderEpoch(), h.LastOffset()
+			last, end = h.LastOffset(), r.Pos
+			s.epoch, s.last = h.LeaderEpoch(), h.LastOffset()
 		}
 		if bad == nil && sound.pos == p.end {
 			first = h.BaseOffset()
 		}
+
 		if p.pos < 0 && s.lost(last) {
-			if p.first, p.pos = first, sound.pos; len(s.pieces) == 0 {
+			p.first, p.pos = first, sound.pos
+			if len(s.pieces) == 0 {
 				copy(s.head[:], h)
 				s.guessed = bad != nil || sound.pos != p.end
 			}
 		}
-		p.end, sound.pos, sound.next = end, end, r.Next
+
+		p.end = end
+		sound.pos, sound.next = end, r.Next
 	}
+
 	if p.pos >= 0 {
 		s.pieces = append(s.pieces, p)
 	}
@@ -246,11 +268,13 @@ func (s *search) write(staged string, r Records) error {
 	if err := s.FS.MkdirAll(staged, 0o755); err != nil {
 		return err
 	}
+
 	for _, p := range s.pieces {
 		if err := s.copy(p, path.Join(staged, segment.Name(p.first, segment.LogSuffix))); err != nil {
 			return err
 		}
 	}
+
 	note, err := json.Marshal(r)
 	if err != nil {
 		return err
@@ -267,11 +291,13 @@ func (s *search) copy(p piece, name string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, from.Close()) }()
+
 	to, err := s.FS.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, to.Close()) }()
+
 	buffer := make([]byte, min(pieceBytes, p.end-p.pos))
 	for at := p.pos; at < p.end; at += pieceBytes {
 		b := buffer[:min(pieceBytes, p.end-at)]
