@@ -49,7 +49,8 @@ type plan struct {
 
 func planFor(total, etcd int64) plan {
 	unit := min(1<<20, total/256)
-	step, spare := min(max(total/512, 2*unit), 32*unit), etcd+12*unit
+	step := min(max(total/512, 2*unit), 32*unit)
+	spare := etcd + 12*unit
 	return plan{
 		unit: unit, step: step, spare: spare,
 		floors: [uses]int64{
@@ -93,6 +94,7 @@ func New(fs vfs.FS, dir string, withEtcd bool) *Guard {
 	if withEtcd {
 		g.etcd = EtcdBytes
 	}
+
 	g.usage.Store(&Usage{Dir: dir})
 	g.measure()
 	return g
@@ -107,12 +109,16 @@ func (g *Guard) admit(use Use, n int64) bool {
 	if g.credit.Add(-n-blockBytes) >= 0 {
 		return true
 	}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	free, known := g.measure()
-	if g.credit.Add(-n); !known || !g.stopped[use] && n <= free-g.etcd {
+	g.credit.Add(-n)
+	fits := !g.stopped[use] && n <= free-g.etcd
+	if !known || fits {
 		return true
 	}
+
 	if g.graced[use]+n >= g.plan.grace[use] || free-n < g.plan.unit {
 		return false
 	}
@@ -125,6 +131,7 @@ func (g *Guard) Fits(use Use) bool {
 	if g == nil {
 		return true
 	}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	_, known := g.measure()
@@ -177,14 +184,17 @@ func (g *Guard) measure() (free int64, known bool) {
 		g.usage.Store(&Usage{Dir: g.dir})
 		return 0, false
 	}
+
 	g.plan = planFor(total, g.etcd)
 	for use := range uses {
 		g.stopped[use] = free < g.needed(use)
 	}
+
 	u := Usage{Dir: g.dir, Total: total, Free: free, Needed: g.needed(Records), Full: g.stopped[Records]}
 	if !u.Full {
 		clear(g.graced[:])
 	}
+
 	g.usage.Store(&u)
 	g.credit.Store((free - u.Needed) / creditShare)
 	g.plenty.Store(free-u.Needed > plentyBytes)
@@ -218,7 +228,8 @@ type recordsFS struct {
 
 func (r recordsFS) Free(dir string) (total, usable int64, err error) {
 	total, usable, err = r.FS.Free(dir)
-	if usable -= r.g.Usage().Needed; usable <= plentyBytes { // the caller is about to take a part of it
+	usable -= r.g.Usage().Needed
+	if usable <= plentyBytes { // the caller is about to take a part of it
 		r.g.credit.Store(0)
 		r.g.plenty.Store(false)
 	}

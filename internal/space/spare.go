@@ -42,24 +42,32 @@ func (g *Guard) Tend() error {
 	if g == nil {
 		return nil
 	}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	free, known := g.measure()
 	if !known {
 		return nil
 	}
+
 	p, all := g.plan, free+g.held
 	least := min(4*p.unit, max(g.held, all/4))
 	want := min(max(all-p.floors[Journal], least), p.spare)
-	if g.rested++; want > g.held-p.unit || g.restsAt-all >= restBytes {
+
+	g.rested++
+	if want > g.held-p.unit || g.restsAt-all >= restBytes {
 		g.rested, g.restsAt = 0, all
 	}
 	if want < g.held && g.rested < restTends {
 		return nil
 	}
-	if change := max(want-g.held, g.held-want); change == 0 || change < p.unit && want != p.spare {
+
+	change := max(want-g.held, g.held-want)
+	negligible := change < p.unit && want != p.spare
+	if change == 0 || negligible {
 		return nil
 	}
+
 	err := reserve(g.fs, path.Join(g.dir, SpareFile), want)
 	if err == nil {
 		g.held = want
@@ -77,6 +85,7 @@ func reserve(fs vfs.FS, name string, size int64) error {
 	if err != nil {
 		return err
 	}
+
 	if err = f.Truncate(0); err == nil {
 		if err = f.Allocate(size); err != nil {
 			err = errors.Join(err, f.Truncate(0)) // ext4 keeps what it found before it failed
