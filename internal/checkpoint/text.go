@@ -29,11 +29,13 @@ func Parse(b []byte, fields int) (lines []Line, fault *Fault) {
 	if len(b) == 0 {
 		return nil, nil
 	}
+
 	defer func(all []byte) {
 		if err := Check(all); err != nil && fault == nil {
 			fault = &Fault{0, err.Error()}
 		}
 	}(b)
+
 	count := int64(-1)
 	pos := int64(0)
 	for n := 0; len(b) > 0; n++ {
@@ -57,9 +59,11 @@ func Parse(b []byte, fields int) (lines []Line, fault *Fault) {
 			}
 			lines = append(lines, Line{pos, f})
 		}
+
 		pos += int64(len(line)) + 1
 		b = rest
 	}
+
 	if count < 0 {
 		return nil, &Fault{pos, "no count"}
 	}
@@ -89,6 +93,7 @@ type Offset struct {
 // DecodeOffsets reads recovery-point-offset-checkpoint and its like.
 func DecodeOffsets(b []byte) (out []Offset, fault *Fault) {
 	lines, fault := Parse(b, 3)
+
 	type key struct {
 		topic     string
 		partition int32
@@ -105,6 +110,7 @@ func DecodeOffsets(b []byte) (out []Offset, fault *Fault) {
 		case seen[k]:
 			return out, &Fault{l.Pos, fmt.Sprintf("%s %d occurs twice", k.topic, k.partition)}
 		}
+
 		seen[k] = true
 		out = append(out, Offset{l.Pos, k.topic, k.partition, at})
 	}
@@ -132,6 +138,7 @@ func DecodeEpochs(b []byte) (out []Epoch, fault *Fault) {
 			return out, &Fault{l.Pos, fmt.Sprintf("epoch %d from offset %d does not follow epoch %d from %d",
 				epoch, start, out[n-1].Epoch, out[n-1].Start)}
 		}
+
 		out = append(out, Epoch{l.Pos, int32(epoch), start})
 	}
 	return out, fault
