@@ -84,6 +84,7 @@ func Decode(id ID, b []byte) (*List, error) {
 	if len(b)%entryLen != 4 || order.Uint32(b) != id.sum(b[4:]) {
 		return nil, ErrDamaged
 	}
+
 	l := &List{id, b[4:]}
 	for i := range l.count() {
 		if l.pos(i+1)-l.pos(i) < batch.HeaderLen {
@@ -114,7 +115,8 @@ func (b *Builder) Add(h batch.View, n int64) {
 	for _, field := range [...]int64{b.size, h.LastOffset() - b.Base, int64(h.CRC())} {
 		b.entries = order.AppendUint32(b.entries, uint32(field)) //nolint:gosec // a segment keeps each below 2^32
 	}
-	b.size, b.offsets = b.size+n, b.offsets+h.LastOffset()+1-h.BaseOffset()
+	b.size += n
+	b.offsets += h.LastOffset() + 1 - h.BaseOffset()
 }
 
 // List returns the result, given the base offset of the next segment.
@@ -137,6 +139,7 @@ func Build(f io.ReaderAt, id ID) (*List, error) {
 		}
 		b.Add(h, r.Pos-b.size)
 	}
+
 	if r.Next > id.End {
 		return nil, segment.ErrBase
 	}
@@ -149,10 +152,12 @@ func (l *List) Moved(pos int64, h batch.View) (base int64, moved bool) {
 	if l == nil {
 		return 0, false
 	}
+
 	i := sort.Search(l.count(), func(i int) bool { return l.pos(i) >= pos })
 	if i == l.count() || l.pos(i) != pos || order.Uint32(l.entries[i*entryLen+8:]) != h.CRC() {
 		return 0, false
 	}
+
 	base = l.last(i) - int64(h.LastOffsetDelta())
 	return base, base != h.BaseOffset()
 }
@@ -164,7 +169,9 @@ type Move struct{ Pos, Found, Base int64 }
 // damaged in another way, or was repaired.
 func (l *List) Compare(f io.ReaderAt) (moves []Move, other bool, err error) {
 	const windowLen = 64 << 10
-	window, from, to := make([]byte, windowLen), int64(0), int64(0)
+	window := make([]byte, windowLen)
+	var from, to int64
+
 	for i := range l.count() {
 		pos := l.pos(i)
 		if pos+batch.HeaderLen > to {
@@ -173,9 +180,11 @@ func (l *List) Compare(f io.ReaderAt) (moves []Move, other bool, err error) {
 				return moves, other, err
 			}
 		}
+
 		if batch.View(window[pos-from:]).LastOffset() == l.last(i) {
 			continue
 		}
+
 		v := make(batch.View, l.pos(i+1)-pos)
 		if n, err := f.ReadAt(v, pos); n < len(v) {
 			return moves, other, err
