@@ -15,6 +15,7 @@ func (b Binding) CheckEffect() error {
 	isAddress := err == nil && !addr.Unmap().IsUnspecified() && !addr.IsMulticast()
 	_, isRange := parseRange(b.Host)
 	everyName := b.Name == Wildcard && b.Pattern == Literal
+
 	switch {
 	case !strings.HasPrefix(b.Principal, "User:"):
 		return fmt.Errorf("principal %.100q matches no client; write User:NAME, with a capital U", b.Principal)

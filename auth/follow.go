@@ -11,7 +11,8 @@ type keySummary struct {
 func summarize(state *meta.State) (sum keySummary) {
 	for _, prefix := range []string{aclPrefix, scramPrefix} {
 		state.Range(prefix, func(it meta.Item) bool {
-			sum.count, sum.latest = sum.count+1, max(sum.latest, it.Rev)
+			sum.count++
+			sum.latest = max(sum.latest, it.Rev)
 			return true
 		})
 	}
@@ -26,12 +27,15 @@ func (s *Store) Follow(state *meta.State, rev meta.Rev) error {
 		if old != nil && old.rev >= rev {
 			return nil
 		}
+
 		next := &snapshot{rev: rev, since: rev, keys: summarize(state)}
 		if old != nil && old.keys == next.keys {
-			next.rules, next.users, next.since = old.rules, old.users, old.since
+			next.rules, next.users = old.rules, old.users
+			next.since = old.since
 		} else if err := next.read(state); err != nil {
 			return err
 		}
+
 		if s.now.CompareAndSwap(old, next) {
 			return nil
 		}

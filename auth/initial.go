@@ -16,6 +16,7 @@ func (s *Store) CreateInitialUser(ctx context.Context, name string, password fun
 	if err := CheckUser(name); err != nil || len(s.Users()) > 0 {
 		return false, err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	state, rev, err := s.m.Snapshot(ctx)
@@ -25,10 +26,12 @@ func (s *Store) CreateInitialUser(ctx context.Context, name string, password fun
 	if err := s.Follow(state, rev); err != nil || len(s.Users()) > 0 {
 		return false, err
 	}
+
 	secret, err := password()
 	if err != nil {
 		return false, err
 	}
+
 	guard, _ := state.Get(initialKey)
 	conds := []meta.Cond{{Key: initialKey, Rev: guard.Rev}}
 	ops := []meta.Op{{Key: initialKey, Value: []byte(name)}}
@@ -44,6 +47,7 @@ func (s *Store) CreateInitialUser(ctx context.Context, name string, password fun
 		conds = append(conds, meta.Cond{Key: scramKey(m, name)})
 		ops = append(ops, meta.Op{Key: scramKey(m, name), Value: value})
 	}
+
 	out, err := s.m.Txn(ctx, conds, ops)
 	if err != nil {
 		return false, fmt.Errorf("auth: store: %w", err)

@@ -42,6 +42,7 @@ func parseRange(cidr string) (netip.Prefix, bool) {
 	} else if len(length) <= 2 {
 		addr = parseIPv4(host)
 	}
+
 	bits, err := strconv.ParseUint(length, 10, 8)
 	prefix := netip.PrefixFrom(addr, int(bits))
 	return prefix, err == nil && prefix.IsValid() && !addr.Is4In6()
@@ -56,7 +57,8 @@ func parseIPv4(text string) netip.Addr {
 		if err != nil || len(digits) > 3 || more != (i < 3) {
 			return netip.Addr{}
 		}
-		octets[i], text = byte(n), rest
+		octets[i] = byte(n)
+		text = rest
 	}
 	return netip.AddrFrom4(octets)
 }

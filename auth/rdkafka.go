@@ -23,6 +23,7 @@ func (r *repeatedNonce) expect(clientFirst, serverFirst string) {
 	if !ok {
 		return
 	}
+
 	_, rest, _ := strings.Cut(bare, ",r=")
 	own, _, _ := strings.Cut(rest, ",")
 	combined, _, _ := strings.Cut(strings.TrimPrefix(serverFirst, "r="), ",")
@@ -36,11 +37,13 @@ func (r *repeatedNonce) verify(clientFinal string) (serverFinal string, ok bool)
 	if !ok || r.final == "" {
 		return "", false
 	}
+
 	proof, err := base64.StdEncoding.DecodeString(encoded)
 	clientKey := r.sign(r.credential.StoredKey)
 	if err != nil || len(proof) != len(clientKey) {
 		return "", false
 	}
+
 	subtle.XORBytes(clientKey, clientKey, proof)
 	h := r.mechanism.hash()()
 	h.Write(clientKey)

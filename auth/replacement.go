@@ -20,7 +20,8 @@ func expandTemplate(replacement string, groups int) string {
 			n = 2
 		case rest[0] == '$' && digitAt(rest, 1):
 			var group int
-			if group, n = groupReference(rest, groups); group > groups && groups > 0 {
+			group, n = groupReference(rest, groups)
+			if group > groups && groups > 0 {
 				out.WriteString("$" + rest[:n]) // Kafka keeps a reference to a missing group as text
 			} else {
 				out.WriteString("${" + strconv.Itoa(group) + "}")
