@@ -38,6 +38,7 @@ func (l Location) Open(ctx context.Context) (*Source, error) {
 	if err != nil {
 		return nil, fmt.Errorf("backup: %s: %w", l, err)
 	}
+
 	for _, e := range s.Manifest.files {
 		size, there := s.sizes[e.name]
 		if !there {
@@ -62,6 +63,7 @@ func (l Location) get(ctx context.Context, name string, off, n int64) (b []byte,
 	if n == 0 {
 		return nil, nil
 	}
+
 	err = l.persist(ctx, func() (err error) {
 		b, err = l.Bucket.Get(ctx, l.Prefix+name, off, n)
 		return err
@@ -77,12 +79,14 @@ func (s *Source) Files(ctx context.Context, wanted func(name string) bool, put f
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	d.ctx = ctx
+
 	for _, e := range s.Manifest.files {
 		size := s.sizes[e.name]
 		for off := int64(0); (off == 0 || off < size) && wanted(wholeName(e.name)); off += partLen {
 			d.pieces = append(d.pieces, &piece{entry: e, off: off, n: min(size-off, partLen), last: off+partLen >= size})
 		}
 	}
+
 	for len(d.pieces) > 0 {
 		d.file = wholeName(d.pieces[0].name)
 		if err := put(d.file, d); err != nil {
@@ -121,6 +125,7 @@ func (d *download) Read(b []byte) (int, error) {
 			return 0, err
 		}
 	}
+
 	n := copy(b, d.rest)
 	d.rest = d.rest[n:]
 	return n, nil
@@ -136,6 +141,7 @@ func (d *download) advance() error {
 	if err != nil {
 		return err
 	}
+
 	d.hash.Write(b)
 	if p.last {
 		if sum(d.hash.Sum(nil)) != p.sum {
@@ -143,20 +149,24 @@ func (d *download) advance() error {
 		}
 		d.hash.Reset()
 	}
+
 	d.pieces[0] = nil
-	d.pieces, d.rest = d.pieces[1:], b
+	d.pieces = d.pieces[1:]
+	d.rest = b
 	return nil
 }
 
 func (d *download) fetchAhead() {
 	bytes := int64(0)
 	for _, p := range d.pieces[:min(len(d.pieces), requestsMax)] {
-		if bytes += p.n; bytes > largeMax*partLen {
+		bytes += p.n
+		if bytes > largeMax*partLen {
 			return
 		}
 		if p.fetch != nil {
 			continue
 		}
+
 		p.fetch = sync.OnceValues(func() ([]byte, error) { return d.from.get(d.ctx, p.name, p.off, p.n) })
 		if !d.from.Serial {
 			d.wg.Go(func() { _, _ = p.fetch() }) // advance gets the same result

@@ -45,7 +45,8 @@ func (l Location) persist(ctx context.Context, request func() error) (err error)
 		if n > 0 && !l.Serial && !clock.SleepUnless(clock.Real(), n*n*retryPause, ctx.Done()) {
 			return ctx.Err()
 		}
-		if err = request(); err == nil || ctx.Err() != nil || errors.Is(err, blob.ErrNotFound) {
+		err = request()
+		if err == nil || ctx.Err() != nil || errors.Is(err, blob.ErrNotFound) {
 			break
 		}
 	}
@@ -110,14 +111,19 @@ func (l Location) upload(ctx context.Context, count func(int64), fill func(plog.
 	if err != nil {
 		return nil, err
 	}
+
 	u := &upload{to: l, count: count, requests: make(chan struct{}, requestsMax), large: make(chan struct{}, largeMax)}
 	u.ctx, u.fail = context.WithCancelCause(ctx)
 	defer u.fail(nil)
-	if u.manifest.Taken, err = fill(u.file); err != nil {
+
+	u.manifest.Taken, err = fill(u.file)
+	if err != nil {
 		u.fail(err)
 	}
 	u.wg.Wait()
-	if err = context.Cause(u.ctx); err == nil {
+
+	err = context.Cause(u.ctx)
+	if err == nil {
 		err = l.persist(u.ctx, u.checkListing)
 	}
 	if err == nil {
@@ -160,12 +166,14 @@ func (u *upload) object(name string, size int64, content io.Reader) error {
 	if _, err := io.ReadFull(content, b); err != nil {
 		return err
 	}
+
 	u.count(size)
 	u.manifest.files = append(u.manifest.files, entry{name, sha256.Sum256(b)})
 	u.sent = append(u.sent, blob.Object{Name: name, Size: size})
 	if u.to.Serial {
 		return u.put(name, b)
 	}
+
 	slots := u.requests
 	if size >= largeFrom {
 		slots = u.large
@@ -202,6 +210,7 @@ func (u *upload) checkListing() error {
 	if err != nil {
 		return err
 	}
+
 	for _, o := range u.sent {
 		if size, listed := sizes[o.Name]; !listed || size != o.Size {
 			return fmt.Errorf("%s was stored but is not listed with its %d bytes", o.Name, o.Size)
