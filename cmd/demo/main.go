@@ -25,10 +25,12 @@ const (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	d := start(program{}, os.Stdout)
 	fmt.Printf("Two producers send the same %d payments of 1.00 each, one with idempotence and one without.\n"+
 		"The link loses every %dth acknowledgement, so both send that payment again. This takes %v.\n\n"+
 		"Watch them at %s\n\n", payments, loseEvery, payments*pace, d.consoleURL())
+
 	tick := time.Tick(pace)
 	for {
 		select {
@@ -38,6 +40,7 @@ func main() {
 			return
 		case <-tick:
 		}
+
 		d.pay()
 		if d.sent == payments {
 			d.report()
@@ -95,13 +98,15 @@ func (d *demo) report() {
 	w := tabwriter.NewWriter(d.out, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(w, "producer\tpayments\tretries\trecords stored\tpaid twice\tpayments lost")
 	for _, p := range d.producers {
-		records, distinct := d.broker.Records(p.name), map[string]bool{}
+		records := d.broker.Records(p.name)
+		distinct := map[string]bool{}
 		for _, r := range records {
 			distinct[string(r.Key)] = true
 		}
 		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\n",
 			p.name, d.sent, p.retries.Load(), len(records), len(records)-len(distinct), d.sent-len(distinct))
 	}
+
 	if err := w.Flush(); err != nil {
 		d.t.Fatalf("print the counts: %v", err)
 	}

@@ -32,8 +32,10 @@ func newProducer(t testing.TB, addrs []string, name string, idempotent bool) *pr
 	if !idempotent {
 		opts = append(opts, kgo.DisableIdempotentWrite())
 	}
+
 	var err error
-	if p.client, err = kgo.NewClient(opts...); err != nil {
+	p.client, err = kgo.NewClient(opts...)
+	if err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
 	t.Cleanup(p.client.Close)
