@@ -33,12 +33,14 @@ func (s *source) readQueues() ([]*share.Stored, error) {
 		return nil, errors.New("the share groups that came from Kafka are not converted yet: run the daemon until the " +
 			"topic " + kafkaStateTopic + " is gone, and stop it")
 	}
+
 	type producer struct {
 		partition int32
 		id        int64
 	}
 	var replay share.Replay
 	open := map[producer][]batch.Record{}
+
 	err := s.journal(offsetsTopic, func(p planned, v batch.View) error {
 		pid, _ := v.Producer()
 		by := producer{p.n, pid}
@@ -55,6 +57,7 @@ func (s *source) readQueues() ([]*share.Stored, error) {
 			delete(open, by)
 			return err
 		}
+
 		return v.Records(func(r batch.Record) error {
 			switch {
 			case !share.IsKey(r.Key) || v.BaseOffset()+int64(r.OffsetDelta) < s.start(p):
@@ -75,6 +78,7 @@ func (s *source) spellOutDefaults() {
 	for _, set := range s.groups {
 		maps.DeleteFunc(set, func(name, _ string) bool { return strings.HasPrefix(name, share.SettingPrefix) })
 	}
+
 	for _, g := range s.queues {
 		if g.ByTake {
 			set := share.TakeSettings()
@@ -90,10 +94,12 @@ func (x *exporter) queues() error {
 		q := Queue{Group: g.ID, File: path.Join(x.o.To, fmt.Sprintf("sekali-queue-%d.csv", len(x.rep.Queues)+1))}
 		var lines []byte
 		for _, t := range x.src.topics {
-			if fresh, known := g.Fresh[t.Name]; !known || fresh.ID != t.ID ||
-				len(x.o.Topics) > 0 && !slices.Contains(x.o.Topics, t.Name) {
+			fresh, known := g.Fresh[t.Name]
+			leftOut := len(x.o.Topics) > 0 && !slices.Contains(x.o.Topics, t.Name)
+			if !known || fresh.ID != t.ID || leftOut {
 				continue
 			}
+
 			for _, p := range g.Positions(t.Name, t.Partitions) {
 				start := max(p.Start, x.src.start(planned{topic: t.Name, n: p.Partition}))
 				lines = fmt.Appendf(lines, "%s,%d,%d\n", t.Name, p.Partition, start)
@@ -103,6 +109,7 @@ func (x *exporter) queues() error {
 				}
 			}
 		}
+
 		if lines == nil {
 			continue
 		}

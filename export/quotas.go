@@ -20,10 +20,12 @@ func missingQuotas(src *source, dst *target) (missing []Quota) {
 	if len(src.quotas.Entries()) == 0 {
 		return nil
 	}
+
 	var inKafka []kraft.Quota
 	if k, err := kraft.Read(dst.fs, dst.dir, nodeOf(dst.fs, dst.dir)); err == nil && k != nil {
 		inKafka = k.Quotas()
 	}
+
 	for _, e := range src.quotas.Entries() {
 		q := Quota{Entity: map[string]*string{}, Values: e.Values.Named()}
 		for _, p := range e.Entity.Parts() {

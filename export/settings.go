@@ -21,6 +21,7 @@ func (s *source) settingsOf(t store.TopicInfo) map[string]string {
 	maps.Copy(set, s.recorded)
 	maps.Copy(set, keepingDefaults(s.servers, s.node))
 	maps.Copy(set, t.Set)
+
 	maps.DeleteFunc(set, func(name, _ string) bool { return strings.HasPrefix(name, store.IDSettingPrefix) })
 	maps.DeleteFunc(set, isTierSetting)
 	delete(set, protect.Setting)
@@ -34,6 +35,7 @@ func recordedDefaults(state *meta.State) map[string]string {
 	if it, ok := state.Get(retention.PolicyKey); ok {
 		policy = retention.Decode(it.Value)
 	}
+
 	set := map[string]string{}
 	for _, s := range retention.Settings {
 		if v, ok := policy[s.Name]; ok && s.Topic != "" && s.KeepsLess(store.TopicConfig{}.Value(s.Topic), v) {
@@ -76,10 +78,12 @@ func missingSettings(src *source, dst *target, plan []planned) map[string]map[st
 	if err != nil || k == nil {
 		k = &kraft.Metadata{}
 	}
+
 	exported := map[string]bool{}
 	for _, p := range plan {
 		exported[p.topic] = true
 	}
+
 	missing := map[string]map[string]string{}
 	for _, t := range src.topics {
 		if t.Internal || !exported[t.Name] {
@@ -115,10 +119,12 @@ func missingGroupSettings(src *source, dst *target) map[string]map[string]string
 	if len(src.groups) == 0 {
 		return nil
 	}
+
 	k, err := kraft.Read(dst.fs, dst.dir, nodeOf(dst.fs, dst.dir))
 	if err != nil || k == nil {
 		k = &kraft.Metadata{}
 	}
+
 	missing := map[string]map[string]string{}
 	for id, set := range src.groups {
 		set = maps.Clone(set)

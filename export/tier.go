@@ -27,6 +27,7 @@ func (s *source) firstOffset(ctx context.Context, p planned, base int64) (int64,
 	if !s.tier(p).Holds() {
 		return base, nil
 	}
+
 	base, err := s.tier(p).Base(ctx, s.bucket)
 	if err != nil {
 		return 0, fmt.Errorf("%w; give the daemon's sekali.tier settings by --config or --set", err)
@@ -53,6 +54,7 @@ func (s *source) whole(ctx context.Context, p planned, fn func(batch.View) error
 		return fmt.Errorf("the bucket ends at offset %d, and the disk begins at %d: see sekali check %s", t.End,
 			s.start(p), s.dir)
 	}
+
 	next := t.End
 	err := t.Batches(ctx, s.bucket, func(v batch.View) error {
 		if s.read != nil {
@@ -64,6 +66,7 @@ func (s *source) whole(ctx context.Context, p planned, fn func(batch.View) error
 	if err != nil {
 		return err
 	}
+
 	return s.each(p, func(v batch.View) error {
 		if v.LastOffset() < next {
 			return nil
