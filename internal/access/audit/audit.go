@@ -70,6 +70,7 @@ type Log struct {
 // Open starts a log. It fails if the destination is misconfigured, but not if it is full, slow or without a reader.
 func Open(c Config) (*Log, error) {
 	l := &Log{cfg: c, wake: make(chan struct{}, 1), done: make(chan struct{}), windowEnds: c.Clock.Mono() + repeatWindow}
+
 	var err error
 	opened := make(chan struct{})
 	go func() {
@@ -82,6 +83,7 @@ func Open(c Config) (*Log, error) {
 		close(l.wake)
 		return nil, err
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.ticker = c.Clock.AfterFunc(tickEvery, l.tick)
@@ -104,6 +106,7 @@ func (l *Log) Record(e Event) {
 	if l == nil {
 		return
 	}
+
 	line := &entry{facts: factsOf(&e), latest: bounded(e.Latest), count: 1}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,6 +119,7 @@ func (l *Log) Record(e Event) {
 	case !l.repeats.count(line, e.rejected()):
 		l.offer(line, queueBytesMax/2)
 	}
+
 	if l.repeats.bytes > repeatBytesMax {
 		l.endWindow()
 	}
@@ -176,6 +180,7 @@ func (l *Log) tick() {
 	if l.closed {
 		return
 	}
+
 	now := l.cfg.Clock.Mono()
 	if now >= l.windowEnds {
 		l.endWindow()
@@ -183,6 +188,7 @@ func (l *Log) tick() {
 	if len(l.queue) == 0 || now-l.progressAt < tickEvery {
 		l.noteLoss()
 	}
+
 	l.signal()
 	l.ticker.Reset(tickEvery)
 }
@@ -192,6 +198,7 @@ func (l *Log) Stats() Stats {
 	if l == nil {
 		return Stats{}
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	stats := l.stats
@@ -207,6 +214,7 @@ func (l *Log) Close() {
 	if l == nil {
 		return
 	}
+
 	l.mu.Lock()
 	if !l.closed {
 		l.closed = true
@@ -222,9 +230,11 @@ func (l *Log) Close() {
 
 	l.mu.Lock()
 	l.stats.Lost += l.stats.Waiting
-	l.stats.Waiting, l.queue = 0, nil
+	l.stats.Waiting = 0
+	l.queue = nil
 	lost := l.stats.Lost
 	l.mu.Unlock()
+
 	if lost > 0 {
 		l.cfg.Log.Error("the audit log lacks events of this run", "events", lost)
 	}

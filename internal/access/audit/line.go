@@ -30,7 +30,8 @@ type facts struct {
 
 func factsOf(e *Event) facts {
 	by := e.Actor
-	if by.Principal = text(by.Principal); e.Kind == Login {
+	by.Principal = text(by.Principal)
+	if e.Kind == Login {
 		by.Mechanism = "" // the action has it
 	}
 	return facts{e.Kind, by, text(e.ClientID), text(e.Action), e.Resource, text(e.Name), e.Outcome, text(e.Error),
@@ -65,6 +66,7 @@ func (e *entry) line(cluster string, node int32) []byte {
 	if e.firstMs != 0 {
 		out.Since = timestamp(e.firstMs)
 	}
+
 	b, _ := json.Marshal(out) // strings, numbers and valid JSON
 	return append(escapeInvisible(b), '\n')
 }
@@ -92,6 +94,7 @@ func text(s string) string {
 	if len(s) <= textBytesMax && utf8.ValidString(s) {
 		return strings.Clone(s)
 	}
+
 	var out strings.Builder
 	for s != "" && out.Len() < textBytesMax {
 		r, n := utf8.DecodeRuneInString(s)
@@ -113,6 +116,7 @@ func bounded(d Details) Details {
 	if len(d) == 0 {
 		return nil
 	}
+
 	out := make(Details, len(d))
 	for key, value := range d {
 		switch v := value.(type) {

@@ -29,25 +29,31 @@ func (r *repeats) count(e *entry, rejected bool) bool {
 	if r.seen == nil {
 		r.seen, r.rejectionBytes = map[facts]*entry{}, map[Actor]int{}
 	}
+
 	sum := r.seen[e.facts]
 	if sum == nil && rejected {
 		if r.rejectionBytes[e.Actor] < rejectionBytesMax {
 			r.rejectionBytes[e.Actor] += e.size()
 		} else {
-			e.ClientID, e.Name, e.Details, e.latest = "", "", omitted, nil
+			e.ClientID, e.Name = "", ""
+			e.Details, e.latest = omitted, nil
 			sum = r.seen[e.facts]
 		}
 	}
+
 	if sum == nil {
 		sum = &entry{facts: e.facts, latest: Details{}}
 		r.seen[e.facts] = sum
 		r.bytes += sum.size()
 		return false
 	}
+
 	r.bytes -= sum.size()
 	maps.Copy(sum.latest, e.latest)
 	r.bytes += sum.size()
-	sum.count, sum.firstMs, sum.lastMs = sum.count+1, cmp.Or(sum.firstMs, e.lastMs), e.lastMs
+	sum.count++
+	sum.firstMs = cmp.Or(sum.firstMs, e.lastMs)
+	sum.lastMs = e.lastMs
 	return true
 }
 
@@ -58,6 +64,7 @@ func (r *repeats) take() (sums []*entry) {
 			sums = append(sums, sum)
 		}
 	}
+
 	*r = repeats{}
 	slices.SortFunc(sums, func(a, b *entry) int { return cmp.Compare(a.lastMs, b.lastMs) })
 	return sums

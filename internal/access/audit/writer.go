@@ -20,12 +20,14 @@ func (w *writer) run() {
 			w.report(w.drain())
 		}
 		if now := c.Clock.Mono(); w.dirty && now >= w.syncAt {
-			w.dirty, w.syncAt = false, now+tickEvery
+			w.dirty = false
+			w.syncAt = now + tickEvery
 			if err := c.To.Sync(); err != nil {
 				w.report(err)
 			}
 		}
 	}
+
 	if err := c.To.Close(); err != nil {
 		w.report(err)
 	}
@@ -55,6 +57,7 @@ func (w *writer) report(err error) {
 		l.stats.WriteErrors++
 		l.mu.Unlock()
 	}
+
 	switch {
 	case err != nil && !w.failing:
 		l.cfg.Log.Error("the audit log cannot be written; events wait in memory", "err", err)
@@ -79,7 +82,8 @@ func (l *Log) advance() *entry {
 	l.mu.Lock()
 	if len(l.queue) > 0 { // unless Close has given up
 		e := l.queue[0]
-		l.queue[0], l.queue = nil, l.queue[1:]
+		l.queue[0] = nil
+		l.queue = l.queue[1:]
 		l.queueBytes -= e.size()
 		l.stats.Waiting -= e.count
 		l.stats.Written += e.count
