@@ -25,6 +25,7 @@ func parseClaims(payload []byte) (c claims, _ error) {
 	if json.Unmarshal(payload, &c.Claims) == nil {
 		return c, nil
 	}
+
 	// The decoder's error does not name the claim, and may quote its value.
 	for _, name := range []string{"iss", "sub", "aud", "exp", "nbf", "iat", "jti"} {
 		alone, _ := json.Marshal(map[string]any{name: c.byName[name]}) // it was JSON before
@@ -51,6 +52,7 @@ func (c *Config) grant(token claims, typ string) (Grant, error) {
 	case c.Type != "" && mediaType(typ) != mediaType(c.Type):
 		return Grant{}, errType
 	}
+
 	for _, r := range c.Required {
 		if !r.metBy(token.byName[r.claim], r.claim == c.ScopeClaim) {
 			return Grant{}, fmt.Errorf("%w: %s", errRequired, r.claim)
@@ -83,7 +85,8 @@ func ParseRequirements(list []string) (all []Requirement, _ error) {
 		text, absent := strings.CutPrefix(text, "!")
 		claim, value, compares := strings.Cut(text, "=")
 		r := Requirement{strings.TrimSpace(claim), strings.TrimSpace(value), absent}
-		if r.claim == "" || strings.ContainsAny(r.claim, "! ;\"") || compares && (absent || r.value == "") {
+		badComparison := compares && (absent || r.value == "")
+		if r.claim == "" || strings.ContainsAny(r.claim, "! ;\"") || badComparison {
 			return nil, errors.New("give a list of CLAIM, CLAIM=VALUE and !CLAIM, with commas between them")
 		}
 		all = append(all, r)
@@ -96,9 +99,10 @@ func (r Requirement) metBy(claim any, isScope bool) bool {
 	if r.value == "" {
 		return (claim == nil) == r.absent
 	}
+
 	switch v := claim.(type) {
 	case string:
-		return v == r.value || isScope && slices.Contains(strings.Fields(v), r.value)
+		return v == r.value || (isScope && slices.Contains(strings.Fields(v), r.value))
 	case []any:
 		return slices.ContainsFunc(v, func(item any) bool { return r.metBy(item, false) })
 	case bool:

@@ -47,10 +47,12 @@ func Call(req *http.Request, secure *tls.Config) (status int, body []byte, err e
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	defer client.CloseIdleConnections() // also ends a dial that has outlived the request
+
 	resp, err := client.Do(req)
 	if err != nil {
 		return 0, nil, err
 	}
+
 	body, err = io.ReadAll(io.LimitReader(resp.Body, responseBytesMax+1))
 	if len(body) > responseBytesMax {
 		err = errors.New("the response is larger than 1 MiB")
@@ -67,6 +69,7 @@ func Get(ctx context.Context, address, bearer string, secure *tls.Config) ([]byt
 	if bearer != "" {
 		req.Header.Set("Authorization", "Bearer "+bearer)
 	}
+
 	status, body, err := Call(req, secure)
 	if err == nil && status != http.StatusOK {
 		err = fmt.Errorf("%s responded with %d %s", address, status, http.StatusText(status))

@@ -46,6 +46,7 @@ func parseKeys(text []byte) (*keySet, error) {
 	if len(document.Keys) > keysMax {
 		return nil, fmt.Errorf("the key set has more than %d keys", keysMax)
 	}
+
 	set := &keySet{verified: map[digest]Grant{}}
 	for i, raw := range document.Keys {
 		var fields map[string]any
@@ -57,6 +58,7 @@ func parseKeys(text []byte) (*keySet, error) {
 			set.skipped = append(set.skipped, fmt.Sprintf("key %d with the id %.64q: %.200s", i+1, id, err))
 		}
 	}
+
 	if len(set.keys) == 0 {
 		const none = "the key set has no key for signatures: RSA of at least 2048 bits, ECDSA or Ed25519"
 		return nil, errors.New(strings.Join(append([]string{none}, set.skipped...), "; "))
@@ -78,10 +80,12 @@ func parseKey(fields map[string]any) (key jose.JSONWebKey, _ error) {
 			used[name] = base64URL.Replace(text)
 		}
 	}
+
 	text, _ := json.Marshal(used) // it was JSON before
 	if err := key.UnmarshalJSON(text); err != nil {
 		return key, err
 	}
+
 	switch r, isRSA := key.Key.(*rsa.PublicKey); {
 	case key.Use != "" && key.Use != "sig":
 		return key, fmt.Errorf("its use is %q, not signatures", key.Use)

@@ -50,6 +50,7 @@ func (l *loader) run(ctx context.Context) {
 	defer close(l.stopped)
 	clk := l.cfg.Clock
 	var backoff, gapEnds time.Duration
+
 	for ctx.Err() == nil {
 		pause := l.cfg.Refresh
 		if l.load(ctx) {
@@ -58,6 +59,7 @@ func (l *loader) run(ctx context.Context) {
 			backoff = min(max(2*backoff, l.cfg.Backoff, pauseMin), l.cfg.BackoffMax)
 			pause = backoff
 		}
+
 		due := make(chan struct{})
 		timer := clk.AfterFunc(max(pause, pauseMin), func() { close(due) })
 		select {
@@ -76,6 +78,8 @@ func (l *loader) run(ctx context.Context) {
 // load serves all requests that were made before it began, and reports whether it succeeded.
 func (l *loader) load(ctx context.Context) bool {
 	l.mu.Lock()
+
+	// The argument is evaluated now, so this closes the channel of the requests so far, and not the new one.
 	defer close(l.next)
 	l.next = make(chan struct{})
 	select {
@@ -95,6 +99,7 @@ func (l *loader) load(ctx context.Context) bool {
 		}
 		return false
 	}
+
 	old := l.current.Swap(set)
 	for _, cause := range set.skipped {
 		if !slices.Contains(old.skipped, cause) {
@@ -124,6 +129,7 @@ func (l *loader) reload(ctx context.Context) bool {
 	if l.failing.Load() {
 		return false
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer l.cfg.Clock.AfterFunc(reloadWait, cancel).Stop()

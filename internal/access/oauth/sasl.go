@@ -41,10 +41,12 @@ func (l *Login) Step(in []byte) (out []byte, done bool, err error) {
 	if l.Rejected != nil {
 		return nil, false, l.Rejected
 	}
+
 	name, token, err := parseMessage(in)
 	if err != nil {
 		return nil, false, err
 	}
+
 	g, err := l.verify(token)
 	switch {
 	case errors.Is(err, ErrUnavailable):
@@ -55,6 +57,7 @@ func (l *Login) Step(in []byte) (out []byte, done bool, err error) {
 	case name != "" && name != g.Subject:
 		return nil, false, errOtherName
 	}
+
 	l.Grant = g
 	return nil, true, nil
 }
@@ -71,6 +74,7 @@ func parseMessage(in []byte) (name, token string, err error) {
 	if m == nil {
 		return "", "", errSyntax
 	}
+
 	for pair := range strings.SplitSeq(m[2], "\x01") {
 		if value, ok := strings.CutPrefix(pair, "auth="); ok {
 			if token, ok := BearerToken(value); ok {

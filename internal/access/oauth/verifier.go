@@ -100,7 +100,8 @@ func (v *Verifier) Close() {
 func (v *Verifier) Keys() (n int, failing bool) {
 	n = keysMax
 	for _, p := range v.providers {
-		n, failing = min(n, len(p.current.Load().keys)), failing || p.failing.Load()
+		n = min(n, len(p.current.Load().keys))
+		failing = failing || p.failing.Load()
 	}
 	return n, failing
 }
@@ -111,36 +112,43 @@ func (v *Verifier) Verify(ctx context.Context, token string) (Grant, error) {
 	if len(token) > TokenBytesMax {
 		return Grant{}, errTooLarge
 	}
+
 	sum := sha256.Sum256([]byte(token))
 	for _, p := range v.providers {
 		if g, ok := p.current.Load().recall(sum); ok {
 			return p.cfg.unexpired(g)
 		}
 	}
+
 	signed, err := jose.ParseSignedCompact(token, algorithms)
 	if err != nil {
 		return Grant{}, errForm
 	}
+
 	// The claims come first, so that a foreign or expired token costs neither a signature check nor a load.
 	typ, _ := signed.Signatures[0].Header.ExtraHeaders[jose.HeaderType].(string)
 	p, g, err := v.checkClaims(signed.UnsafePayloadWithoutVerification(), typ)
 	if err != nil {
 		return Grant{}, err
 	}
+
 	set := p.current.Load()
-	switch err = set.verify(signed); {
+	err = set.verify(signed)
+	switch {
 	case errors.Is(err, errSignature):
 		p.request() // the provider may have given an old id to a new key
 	case errors.Is(err, errUnknownKey):
 		fresh := p.reload(ctx)
 		set = p.current.Load()
-		if err = set.verify(signed); errors.Is(err, errUnknownKey) && !fresh {
+		err = set.verify(signed)
+		if errors.Is(err, errUnknownKey) && !fresh {
 			err = ErrUnavailable
 		}
 	}
 	if err != nil {
 		return Grant{}, err
 	}
+
 	set.remember(sum, g)
 	return p.cfg.unexpired(g)
 }
@@ -152,6 +160,7 @@ func (v *Verifier) checkClaims(payload []byte, typ string) (*loader, Grant, erro
 	if err != nil {
 		return nil, Grant{}, err
 	}
+
 	for _, p := range v.providers {
 		if p.cfg.Issuer == "" || p.cfg.Issuer == token.Issuer {
 			g, err := p.cfg.grant(token, typ)
