@@ -55,6 +55,7 @@ func (c *cache) get(ctx context.Context) (string, error) {
 	case <-ctx.Done():
 		return "", ctx.Err()
 	}
+
 	began := c.now()
 	if began.Before(c.expires) {
 		if began.Before(c.renew) {
@@ -64,10 +65,14 @@ func (c *cache) get(ctx context.Context) (string, error) {
 		ctx, cancel = context.WithTimeout(ctx, renewalWait)
 		defer cancel()
 	}
+
 	switch token, lifetime, err := c.from.request(ctx); {
 	case err == nil:
+		c.token = token
+		c.renew = began.Add(lifetime / 2)
+
 		// The margin covers the rounding of exp to seconds and the way to the broker.
-		c.token, c.renew, c.expires = token, began.Add(lifetime/2), began.Add(lifetime*9/10-time.Second)
+		c.expires = began.Add(lifetime*9/10 - time.Second)
 	case c.now().Before(c.expires):
 		c.renew = c.now().Add(renewalWait)
 	default:
@@ -84,6 +89,7 @@ func (c Credentials) request(ctx context.Context) (token string, lifetime time.D
 	if c.Audience != "" {
 		form.Set("audience", c.Audience)
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.URL, strings.NewReader(form.Encode()))
 	if err != nil {
 		return "", 0, err
@@ -94,6 +100,7 @@ func (c Credentials) request(ctx context.Context) (token string, lifetime time.D
 	req.SetBasicAuth(c.ID, c.Secret)
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	req.Header.Set("Accept", "application/json")
+
 	status, body, err := oauth.Call(req, c.TLS)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		err = errors.New(c.URL + " did not respond in time") // callers must not take it for their own deadline
@@ -119,6 +126,7 @@ func parseResponse(status int, body []byte) (token string, lifetime time.Duratio
 		seconds, _ := r.Seconds.Float64()
 		return r.Token, time.Duration(max(0, min(seconds, lifetimeMax.Seconds()))) * time.Second, nil
 	}
+
 	text := fmt.Sprintf("the provider responded with %d %s and no token", status, http.StatusText(status))
 	if slices.Contains(errorCodes, r.Error) {
 		text += ": " + r.Error
