@@ -82,6 +82,7 @@ func (p *Provider) serve(w http.ResponseWriter, r *http.Request) {
 		p.Issued.Add(1)
 		body = []byte(`{"token_type":"Bearer","expires_in":3600,"access_token":"` + p.Token(id, time.Hour) + `"}`)
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_, _ = w.Write(body) // the client may be gone
