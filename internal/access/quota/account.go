@@ -58,7 +58,8 @@ func (a *account) advance(now time.Duration) {
 
 // until is how long it takes to pay up to a mark, or all that is owed if refunds have made that less; under mu.
 func (a *account) until(mark float64) time.Duration {
-	if mark = min(mark, a.used); a.rate == 0 || mark <= a.paid {
+	mark = min(mark, a.used)
+	if a.rate == 0 || mark <= a.paid {
 		return 0
 	}
 	return time.Duration(min((mark-a.paid)/a.rate, waitMax.Seconds()) * float64(time.Second))
@@ -69,10 +70,14 @@ func (a *account) until(mark float64) time.Duration {
 func (a *account) charge(n float64, now, patience time.Duration) (before, after ticket, ok bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	a.advance(now)
 	before = ticket{a, a.used, now + waitMax}
-	if ok = a.until(a.used) <= patience; ok && n != 0 {
-		a.used, a.recent, a.touched = a.used+n, max(a.recent+n, 0), now
+	ok = a.until(a.used) <= patience
+	if ok && n != 0 {
+		a.used += n
+		a.recent = max(a.recent+n, 0)
+		a.touched = now
 		a.paid = min(a.paid, a.used+a.burst())
 		if a.kind == Request { // its waits are cut short, so the debt could grow without end
 			a.paid = max(a.paid, a.used-a.rate*a.window.Span().Seconds())
@@ -134,6 +139,7 @@ func (t ticket) left(now time.Duration) time.Duration {
 	if t.a == nil || now >= t.ends {
 		return 0
 	}
+
 	t.a.mu.Lock()
 	defer t.a.mu.Unlock()
 	t.a.advance(now)

@@ -155,6 +155,7 @@ func ParseEntity(parts []Part) (e Entity, _ error) {
 			*n = Name{true, *p.Name}
 		}
 	}
+
 	switch {
 	case e == Entity{}:
 		return e, errors.New("the entity is empty; name a user, a client-id or an ip")
@@ -191,6 +192,7 @@ func (v *Values) Set(e Entity, name string, value float64) error {
 	case k == Produce || k == Fetch:
 		most = math.MaxInt64
 	}
+
 	switch {
 	case math.IsNaN(value) || math.IsInf(value, 0) || value <= 0:
 		return fmt.Errorf("%s must be a finite number above 0, not %v; delete the quota to lift it", k, value)
@@ -199,6 +201,7 @@ func (v *Values) Set(e Entity, name string, value float64) error {
 	case k != Request && k != Mutation && (value < 1 || math.Mod(value, 1) > 1e-6):
 		return fmt.Errorf("%s must be a whole number, not %v", k, value)
 	}
+
 	v[k] = value
 	return nil
 }

@@ -75,6 +75,7 @@ func (l *Limiter) Version() uint64 { return l.version.Load() }
 func (l *Limiter) Set(t *Table) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.table = t
 	now := l.cfg.Clock.Mono()
 	for key, a := range l.accounts {
@@ -82,10 +83,12 @@ func (l *Limiter) Set(t *Table) {
 		if r.shared != key.shared && (!r.unbounded || overflow(r, a.client) != key.shared) {
 			r.rate = 0
 		}
-		if a.setRate(r.rate, now); r.rate == 0 {
+		a.setRate(r.rate, now)
+		if r.rate == 0 {
 			delete(l.accounts, key)
 		}
 	}
+
 	l.generation.Add(1)
 	l.version.Add(1)
 	l.active.Store(len(t.sorted) > 0)
@@ -105,14 +108,17 @@ func overflow(r rule, c Client) Entity {
 func (l *Limiter) accountOf(k Kind, c Client) *account {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	r := l.table.resolve(k, c)
 	if r.rate == 0 {
 		return nil
 	}
+
 	key := accountKey{k, r.shared}
 	if l.accounts[key] == nil && r.unbounded && len(l.accounts) >= accountsMax {
 		key.shared = overflow(r, c)
 	}
+
 	a := l.accounts[key]
 	if a == nil {
 		now := l.cfg.Clock.Mono()
@@ -131,6 +137,7 @@ func (l *Limiter) accountOf(k Kind, c Client) *account {
 func (l *Limiter) Sweep() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	now, before := l.cfg.Clock.Mono(), len(l.accounts)
 	for key, a := range l.accounts {
 		idle := max(idleMax, a.window.Span())
@@ -141,6 +148,7 @@ func (l *Limiter) Sweep() {
 			delete(l.accounts, key)
 		}
 	}
+
 	if len(l.accounts) < before {
 		l.generation.Add(1)
 	}
@@ -152,6 +160,7 @@ func (l *Limiter) wait(left func(now time.Duration) time.Duration, cancel <-chan
 		l.mu.Lock()
 		changed := l.changed
 		l.mu.Unlock()
+
 		over := make(chan struct{})
 		timer := l.cfg.Clock.AfterFunc(left(l.cfg.Clock.Mono()), func() { close(over) })
 		select {
@@ -179,9 +188,11 @@ func (l *Limiter) Connect(ip string) (wait time.Duration, admitted bool) {
 	if a == nil {
 		return 0, true
 	}
+
 	now := l.cfg.Clock.Mono()
 	before, _, admitted := a.charge(1, now, a.window.Size)
-	if wait = before.endingBy(now + a.window.Size).left(now); wait > 0 {
+	wait = before.endingBy(now + a.window.Size).left(now)
+	if wait > 0 {
 		l.count(a, wait, now+wait)
 	}
 	return wait, admitted
@@ -205,6 +216,7 @@ func (l *Limiter) Usages() []Usage {
 		all = append(all, a.usage(now))
 	}
 	l.mu.Unlock()
+
 	slices.SortFunc(all, Usage.Compare)
 	return all
 }

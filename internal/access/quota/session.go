@@ -36,9 +36,13 @@ func (l *Limiter) NewSession(advisory bool) *Session {
 func (s *Session) Identify(user string, id []byte) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if id = shortID(id); s.client.User != user || s.client.ID != string(id) {
-		s.client, s.generation = Client{User: user, ID: string(id)}, math.MaxUint64
+
+	id = shortID(id)
+	if s.client.User != user || s.client.ID != string(id) {
+		s.client = Client{User: user, ID: string(id)}
+		s.generation = math.MaxUint64 // so that refresh looks the accounts up
 	}
+
 	s.refresh()
 	if s.accounts != [Connections]*account{} {
 		return true
@@ -62,6 +66,7 @@ func (s *Session) mute(t ticket, now time.Duration) time.Duration {
 	if left == 0 {
 		return 0
 	}
+
 	if !s.advisory {
 		s.mutes[k] = t
 	}
@@ -69,7 +74,8 @@ func (s *Session) mute(t ticket, now time.Duration) time.Duration {
 	if fresh := now + left - max(now, s.counted[k]); fresh >= time.Microsecond {
 		s.l.count(t.a, fresh, now+left)
 	}
-	s.counted[k], s.heldUntil = now+left, max(s.heldUntil, now+left)
+	s.counted[k] = now + left
+	s.heldUntil = max(s.heldUntil, now+left)
 	return left
 }
 
@@ -92,16 +98,20 @@ func (s *Session) Admit(produced int, cancel <-chan struct{}) bool {
 	copy(waits[:], s.mutes[:])
 	s.mutes = [Connections]ticket{}
 	muted := longest(waits[:], now)
+
 	a := s.accounts[Produce]
-	charged, turn := a != nil && produced > 0, now
+	charged := a != nil && produced > 0
+	turn := now
 	if charged {
 		before, after, _ := a.charge(float64(produced), now, waitMax)
-		if s.mute(after, now); !s.advisory {
+		s.mute(after, now)
+		if !s.advisory {
 			waits[Connections] = before.endingBy(now + muted + a.window.Span())
 			turn = a.pace(float64(produced), now)
 		}
 	}
 	s.mu.Unlock()
+
 	admitted := s.l.wait(func(now time.Duration) time.Duration { return max(longest(waits[:], now), turn-now) }, cancel)
 	if charged && !admitted {
 		a.charge(-float64(produced), s.l.cfg.Clock.Mono(), waitMax)
@@ -158,7 +168,8 @@ func (s *Session) Resume() {
 func (s *Session) lap(now time.Duration) {
 	if a := s.accounts[Request]; a != nil && s.allowance > 0 {
 		took := min(now-s.began, s.allowance)
-		s.began, s.allowance = now, s.allowance-took
+		s.began = now
+		s.allowance -= took
 		_, after, _ := a.charge(100*took.Seconds(), now, waitMax)
 		s.mute(after.endingBy(now+a.window.Size), now) // as in Kafka, so that heartbeats get through
 	}
@@ -168,6 +179,7 @@ func (s *Session) lap(now time.Duration) {
 func (s *Session) Throttle(ofProduce bool) (ms int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	now := s.l.cfg.Clock.Mono()
 	s.lap(now)
 	left := longest(s.mutes[:], now)
@@ -191,6 +203,7 @@ func (s *Session) FetchLimit(limit int) int {
 	if a == nil {
 		return limit
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.rate == 0 {
@@ -205,6 +218,7 @@ func (s *Session) FetchLimit(limit int) int {
 func (s *Session) Fetched(bytes int) (send bool, ms int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.refresh() // the Fetch may have been parked for minutes
 	a, now := s.accounts[Fetch], s.l.cfg.Clock.Mono()
 	hadTurn := s.reservedIn == a
@@ -212,6 +226,7 @@ func (s *Session) Fetched(bytes int) (send bool, ms int32) {
 	if a == nil || bytes == 0 {
 		return true, 0
 	}
+
 	before, after, _ := a.charge(float64(bytes), now, waitMax)
 	if s.advisory {
 		return true, millis(s.mute(after, now))
@@ -219,6 +234,7 @@ func (s *Session) Fetched(bytes int) (send bool, ms int32) {
 	if hadTurn {
 		return true, 0
 	}
+
 	left := s.mute(before, now)
 	if left > 0 {
 		s.reserved, s.reservedIn = float64(bytes), a
@@ -247,15 +263,19 @@ func (s *Session) Mutate(partitions int, strict bool) bool {
 	if s == nil {
 		return true
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	a, now, patience := s.accounts[Mutation], s.l.cfg.Clock.Mono(), waitMax
+	a, now := s.accounts[Mutation], s.l.cfg.Clock.Mono()
 	if a == nil {
 		return true
 	}
+
+	patience := waitMax
 	if strict {
 		patience = 0
 	}
+
 	_, after, ok := a.charge(float64(partitions), now, patience)
 	if !ok || !strict {
 		s.mute(after, now)

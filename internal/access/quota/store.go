@@ -32,7 +32,8 @@ type Resolver func(host string) ([]string, error)
 
 // NewChange checks operations. As in Kafka, removing what is no quota is no error.
 func NewChange(e Entity, ops []Op, resolve Resolver) (Change, error) {
-	c, seen := Change{Entry: Entry{Entity: e}}, map[string]bool{}
+	c := Change{Entry: Entry{Entity: e}}
+	seen := map[string]bool{}
 	for _, op := range ops {
 		if seen[op.Key] {
 			return Change{}, fmt.Errorf("the quota %.100q is named twice", op.Key)
@@ -46,10 +47,12 @@ func NewChange(e Entity, ops []Op, resolve Resolver) (Change, error) {
 			c.remove = append(c.remove, k)
 		}
 	}
+
 	// The quota of a name that no longer resolves can still be removed.
 	if _, literal := Address(e.IP.Text); !literal && e.IP.Text != "" && c.Sets() {
 		var err error
-		if c.Addresses, err = resolve(e.IP.Text); err != nil {
+		c.Addresses, err = resolve(e.IP.Text)
+		if err != nil {
 			return Change{}, fmt.Errorf("the ip %.100q is neither an address nor a host name that resolves: %w", e.IP.Text, err)
 		}
 	}
@@ -63,7 +66,8 @@ func (c Change) apply(e Entry) Entry {
 	e.Entity = c.Entity
 	for k, value := range c.Values {
 		if value > 0 {
-			e.Values[k], e.Addresses = value, c.Addresses
+			e.Values[k] = value
+			e.Addresses = c.Addresses
 		}
 	}
 	for _, k := range c.remove {
@@ -112,12 +116,15 @@ func (s *Store) Table() *Table {
 func (s *Store) Follow(state *meta.State, rev meta.Rev) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if rev <= s.rev {
 		return nil
 	}
+
 	count, latest := 0, meta.Rev(0)
 	state.Range(keyPrefix, func(it meta.Item) bool {
-		count, latest = count+1, max(latest, it.Rev)
+		count++
+		latest = max(latest, it.Rev)
 		return true
 	})
 	if count != s.count || latest != s.latest {
@@ -125,9 +132,11 @@ func (s *Store) Follow(state *meta.State, rev meta.Rev) error {
 		if err != nil {
 			return err
 		}
-		s.table, s.count, s.latest = table, count, latest
+		s.table = table
+		s.count, s.latest = count, latest
 		s.changed(table)
 	}
+
 	s.rev = rev
 	return nil
 }
@@ -146,6 +155,7 @@ func (s *Store) Apply(ctx context.Context, changes []Change, dry bool) error {
 		if err != nil || dry || len(ops) == 0 {
 			return err
 		}
+
 		out, err := s.m.Txn(ctx, conds, ops)
 		if err != nil {
 			return fmt.Errorf("quota: store: %w", err)
@@ -168,21 +178,26 @@ func plan(state *meta.State, weight int, changes []Change) (conds []meta.Cond, o
 		if stored {
 			was, readErr = decode(it)
 		}
+
 		now := changes[i].apply(was)
 		if now.Values == was.Values && slices.Equal(now.Addresses, was.Addresses) {
 			continue
 		}
+
 		op, err := now.op()
 		if err = errors.Join(readErr, err); err != nil {
 			return nil, nil, fmt.Errorf("quota: %s: %w", now.Entity, err)
 		}
+
 		if !stored {
 			added += now.Entity.Weight()
 		} else if op.Value == nil {
 			added -= now.Entity.Weight()
 		}
-		conds, ops = append(conds, meta.Cond{Key: key, Rev: it.Rev}), append(ops, op)
+		conds = append(conds, meta.Cond{Key: key, Rev: it.Rev})
+		ops = append(ops, op)
 	}
+
 	if added > 0 && weight+added > EntitiesMax {
 		return nil, nil, ErrTooMany
 	}

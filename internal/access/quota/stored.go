@@ -35,9 +35,11 @@ func keyOf(e Entity) string {
 
 // op stores the entry, or deletes it if it has no quota.
 func (e *Entry) op() (op meta.Op, err error) {
-	if op.Key = keyOf(e.Entity); e.Values == (Values{}) {
+	op.Key = keyOf(e.Entity)
+	if e.Values == (Values{}) {
 		return op, nil
 	}
+
 	s := storedEntry{Entity: map[string]*string{}, Quotas: e.Values.Named(), Addresses: e.Addresses}
 	for _, p := range e.Entity.Parts() {
 		s.Entity[p.Type] = p.Name
@@ -51,16 +53,19 @@ func decode(it meta.Item) (e Entry, err error) {
 	if err := json.Unmarshal(it.Value, &s); err != nil {
 		return e, err
 	}
+
 	var parts []Part
 	for entityType, name := range s.Entity {
 		parts = append(parts, Part{entityType, name})
 	}
-	if e.Entity, err = ParseEntity(parts); err != nil {
+	e.Entity, err = ParseEntity(parts)
+	if err != nil {
 		return e, err
 	}
 	if it.Key != keyOf(e.Entity) || len(s.Quotas) == 0 {
 		return e, errors.New("it has no quota, or the key of another entity")
 	}
+
 	for name, value := range s.Quotas {
 		if err := e.Values.Set(e.Entity, name, value); err != nil {
 			return e, err
@@ -75,7 +80,8 @@ func Read(state *meta.State) (_ *Table, err error) {
 	entries := map[Entity]Entry{}
 	state.Range(keyPrefix, func(it meta.Item) bool {
 		var e Entry
-		if e, err = decode(it); err != nil {
+		e, err = decode(it)
+		if err != nil {
 			err = fmt.Errorf("%w: %s: %w", ErrStored, it.Key, err)
 		}
 		entries[e.Entity] = e

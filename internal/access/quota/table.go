@@ -25,8 +25,10 @@ func newTable(entries map[Entity]Entry) *Table {
 	t := &Table{values: make(map[Entity]Values, len(entries)), byIP: map[string]float64{}}
 	order := make(map[Entity]string, len(entries))
 	for e, entry := range entries {
-		t.values[e.short()], order[e] = entry.Values, e.String()
+		t.values[e.short()] = entry.Values
+		order[e] = e.String()
 		t.weight += e.Weight()
+
 		ips := entry.Addresses
 		if ip, ok := Address(e.IP.Text); ok {
 			ips = []string{ip}
@@ -37,6 +39,7 @@ func newTable(entries map[Entity]Entry) *Table {
 			}
 		}
 	}
+
 	t.sorted = slices.SortedFunc(maps.Values(entries), func(a, b Entry) int {
 		return strings.Compare(order[a.Entity], order[b.Entity])
 	})
@@ -70,6 +73,7 @@ func (t *Table) Find(filter []Match, strict bool) (found []Entry) {
 				return *m.Name != n.Text
 			}
 		}
+
 		if !slices.ContainsFunc(filter, fails) && (!strict || len(entry.Entity.Parts()) == len(filter)) {
 			found = append(found, entry)
 		}
@@ -97,6 +101,7 @@ func (t *Table) resolve(k Kind, c Client) rule {
 		}
 		return rule{t.values[Entity{IP: other}][k], shared, true}
 	}
+
 	user, id := Name{true, c.User}, Name{true, c.ID}
 	for _, u := range []Name{user, other, none} {
 		for _, i := range []Name{id, other, none} {
