@@ -96,6 +96,7 @@ func (q *Queue) borrow(passes int) (done bool) {
 			check.Fail("%s: %v", q.opts.Name, v)
 		}
 	}()
+
 	for range passes {
 		if ran, stopped := q.pass(); !ran {
 			return !stopped
@@ -111,8 +112,10 @@ func (q *Queue) enqueue(fn func()) (ok, turn bool) {
 	if q.stopped {
 		return false, false
 	}
+
 	q.queue = append(q.queue, fn)
-	turn, q.running = !q.running, true
+	turn = !q.running
+	q.running = true
 	return true, turn
 }
 
@@ -132,13 +135,15 @@ func (q *Queue) pass() (ran, stopped bool) {
 	fns := q.queue
 	if len(fns) == 0 {
 		q.running = false
-		q.stopped = q.stopped || q.opts.Finished != nil && q.opts.Finished()
+		q.stopped = q.stopped || (q.opts.Finished != nil && q.opts.Finished())
 		stopped = q.stopped
 		q.mu.Unlock()
 		return false, stopped
 	}
+
 	q.queue, q.idle = q.idle[:0], nil
 	q.mu.Unlock()
+
 	for i, fn := range fns {
 		fns[i] = nil
 		fn()

@@ -32,6 +32,7 @@ func (s *Shards[S]) All() []S {
 func (s *Shards[S]) Share(partitions int, first func()) {
 	s.Lock()
 	defer s.Unlock()
+
 	old := s.All()
 	if s.Closed.Load() || len(old) == partitions {
 		return
@@ -39,11 +40,13 @@ func (s *Shards[S]) Share(partitions int, first func()) {
 	if old == nil {
 		first()
 	}
+
 	shards := make([]S, partitions)
 	for i := range shards {
 		shards[i] = s.Placeholder(i, false)
 	}
 	s.Store(&shards)
+
 	for _, shard := range old {
 		s.Retire(shard)
 	}

@@ -48,6 +48,7 @@ func (ts *Timers) FireNext(now time.Duration) bool {
 	if len(ts.heap) == 0 || ts.heap[0].at > now {
 		return false
 	}
+
 	t := ts.heap[0]
 	ts.Stop(t)
 	t.fn()
@@ -84,7 +85,10 @@ type timerHeap []*Timer
 func (h timerHeap) Len() int { return len(h) }
 
 func (h timerHeap) Less(i, j int) bool {
-	return h[i].at < h[j].at || h[i].at == h[j].at && h[i].seq < h[j].seq
+	if h[i].at != h[j].at {
+		return h[i].at < h[j].at
+	}
+	return h[i].seq < h[j].seq
 }
 
 func (h timerHeap) Swap(i, j int) {
