@@ -54,6 +54,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 			clock.SleepUnless(clock.Real(), acceptPause, nil)
 			continue
 		}
+
 		c := &conn{Conn: raw, of: l}
 		surplus := l.enter(c)
 		if surplus != nil {
@@ -69,9 +70,13 @@ func (l *Listener) Accept() (net.Conn, error) {
 func (l *Listener) enter(c *conn) *conn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.conns = append(l.conns, c); len(l.conns) <= l.limit {
+
+	l.conns = append(l.conns, c)
+	if len(l.conns) <= l.limit {
 		return nil
 	}
+
+	// The new connection is not busy, so there always is one.
 	return l.conns[slices.IndexFunc(l.conns, func(c *conn) bool { return !c.busy })]
 }
 
