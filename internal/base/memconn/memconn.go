@@ -67,16 +67,22 @@ func (f *flow) setDeadline(s *side, t time.Time) error {
 	if s.closed {
 		return net.ErrClosed
 	}
+
 	s.disarm()
-	if s.late = false; t.IsZero() {
+	s.late = false
+	if t.IsZero() {
 		return nil
 	}
+
 	wall := clock.Real()
-	left, nth := t.Sub(time.UnixMilli(wall.Wall())), s.deadlines
-	if s.late = left < time.Millisecond; s.late { // the clock counts whole milliseconds
+	left := t.Sub(time.UnixMilli(wall.Wall()))
+	nth := s.deadlines
+	s.late = left < time.Millisecond // the clock counts whole milliseconds
+	if s.late {
 		f.changed.Broadcast()
 		return nil
 	}
+
 	s.timer = wall.AfterFunc(left, func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -87,7 +93,8 @@ func (f *flow) setDeadline(s *side, t time.Time) error {
 }
 
 func (s *side) disarm() {
-	if s.deadlines++; s.timer != nil {
+	s.deadlines++
+	if s.timer != nil {
 		s.timer.Stop()
 		s.timer = nil
 	}
@@ -111,12 +118,14 @@ func (c *conn) Read(p []byte) (int, error) {
 	f := c.in
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	var mine *post
 	defer func() {
 		if f.posted == mine {
 			f.posted = nil
 		}
 	}()
+
 	for {
 		switch {
 		case mine != nil && mine.n > 0:
@@ -127,7 +136,8 @@ func (c *conn) Read(p []byte) (int, error) {
 			return 0, os.ErrDeadlineExceeded
 		case f.read < len(f.buf) || len(p) == 0:
 			n := copy(p, f.buf[f.read:])
-			if f.read += n; f.read == len(f.buf) {
+			f.read += n
+			if f.read == len(f.buf) {
 				f.buf, f.read = f.buf[:0], 0
 				f.changed.Broadcast()
 			}
@@ -147,8 +157,10 @@ func (c *conn) Write(p []byte) (n int, err error) {
 	f := c.out
 	f.writing.Lock()
 	defer f.writing.Unlock()
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	for {
 		switch {
 		case f.writer.closed:
@@ -158,15 +170,20 @@ func (c *conn) Write(p []byte) (n int, err error) {
 		case f.writer.late:
 			return n, os.ErrDeadlineExceeded
 		}
+
 		if to := f.posted; to != nil && len(f.buf) == 0 && n < len(p) {
-			to.n, f.posted = copy(to.into, p[n:]), nil
+			to.n = copy(to.into, p[n:])
+			f.posted = nil
 			n += to.n
 			f.changed.Broadcast()
 		}
+
 		if rest := p[n:]; len(rest) > 0 && len(f.buf)+len(rest) <= bufferMax {
-			f.buf, n = append(f.buf, rest...), len(p)
+			f.buf = append(f.buf, rest...)
+			n = len(p)
 			f.changed.Broadcast()
 		}
+
 		if n == len(p) {
 			return n, nil
 		}
