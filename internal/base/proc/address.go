@@ -34,6 +34,7 @@ func addressSpace(maps string, limit uint64) int64 {
 			top = 1 << min(bits.Len64(to-1), 62)
 		}
 	}
+
 	if top == 0 {
 		return 0
 	}

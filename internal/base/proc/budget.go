@@ -12,6 +12,7 @@ func Memory() int64 {
 			least = min(least, limit)
 		}
 	}
+
 	if least == unlimited {
 		return 0
 	}

@@ -17,6 +17,7 @@ func ReleaseStartupPages() error {
 	if err != nil {
 		return err
 	}
+
 	for _, m := range releasable(string(smaps), reflect.ValueOf(releasable).Pointer()) {
 		if _, _, errno := syscall.Syscall(syscall.SYS_MADVISE, m.start, m.end-m.start, syscall.MADV_DONTNEED); errno != 0 {
 			return fmt.Errorf("madvise: %w", errno)
@@ -56,6 +57,7 @@ func releasable(smaps string, code uintptr) []mapping {
 			all[len(all)-1].clean++
 		}
 	}
+
 	return slices.DeleteFunc(all, func(m mapping) bool {
 		return m.file == "" || m.file != executable || m.writable || m.clean != 2
 	})
