@@ -38,6 +38,7 @@ func decodeClock(b []byte) (s stored, err error) {
 	if !bytes.Equal(b[len(text):], checksumLine(text)) || json.Unmarshal(text, &s) != nil || len(s.Lines) == 0 {
 		return stored{}, ErrClockFile
 	}
+
 	numbers := []int64{s.Passed, s.Settled, s.Uptime, s.Files}
 	for _, l := range s.Lines {
 		numbers = append(numbers, l.Offset, l.From, l.To, l.Seen, l.By)
@@ -48,6 +49,7 @@ func decodeClock(b []byte) (s stored, err error) {
 	for _, w := range s.Witnesses {
 		numbers = append(numbers, w.Seen, w.Offset, w.At)
 	}
+
 	for _, n := range numbers {
 		if n < clock.Always || n > -clock.Always {
 			return stored{}, ErrClockFile

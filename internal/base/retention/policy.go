@@ -157,10 +157,12 @@ func Decide(recorded Policy, wishes []Wish) Policy {
 			next[s.Name] = most
 			continue
 		}
+
 		// A cleanup policy that keeps other records than the recorded one does not keep more, so the recorded one stays.
 		for _, w := range wishes {
 			if v, told := w.Values[s.Name]; told && s.KeepsLess(was, v) && !s.KeepsLess(v, was) {
-				was, next[s.Name] = v, v
+				was = v
+				next[s.Name] = v
 			}
 		}
 	}

@@ -68,11 +68,13 @@ func OpenTimekeeper(c clock.Clock, files vfs.FS, dir string, lastUsed func() int
 	} else if backdated(files, dir, s) {
 		s.Files = c.Wall()
 	}
+
 	offset := s.Lines[len(s.Lines)-1].Offset
 	if boot, up := uptime(c); boot != "" && boot == s.Boot {
 		// Both must agree, since a container may be shown an uptime of its own.
 		s.Passed += max(min(up-s.Uptime, c.Wall()-offset-s.Passed), 0)
 	}
+
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
@@ -114,8 +116,11 @@ func (t *Timekeeper) Tick() (step string, err error) {
 	h, changes := t.calm.History()
 	now := t.calm.Mono()
 	pause := min(max(t.savedAt-t.openedAt, saveFirst), saveEvery)
-	if step = t.follow(h, now); changes != t.savedChanges || now-t.savedAt >= pause {
-		if err = t.Save(); err == nil {
+
+	step = t.follow(h, now)
+	if changes != t.savedChanges || now-t.savedAt >= pause {
+		err = t.Save()
+		if err == nil {
 			t.savedAt, t.savedChanges = now, changes
 		}
 	}
@@ -125,13 +130,18 @@ func (t *Timekeeper) Tick() (step string, err error) {
 func (t *Timekeeper) follow(h clock.History, now time.Duration) (step string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	offset := h.Lines[len(h.Lines)-1].Offset
 	by := clock.Millis(offset - t.offset + h.Confirmed - t.confirmed) // a confirmed gap is no step back
 	t.confirmed = h.Confirmed
 	if by.Abs() > stepNoticed && (!t.starting || by < 0 || by > far) {
-		step, t.since = stepText(by), now
+		step = stepText(by)
+		t.since = now
 	}
-	if t.offset, t.starting = offset, false; now-t.since >= settlesAfter || clock.Millis(offset-t.settled).Abs() <= far {
+
+	t.offset = offset
+	t.starting = false
+	if now-t.since >= settlesAfter || clock.Millis(offset-t.settled).Abs() <= far {
 		t.settled = offset
 	}
 	return step
@@ -148,7 +158,8 @@ func stepText(by time.Duration) string {
 
 func spell(d time.Duration) string {
 	const day = 24 * time.Hour
-	if d = d.Abs(); d >= 2*day {
+	d = d.Abs()
+	if d >= 2*day {
 		return fmt.Sprintf("%d days", d.Round(day)/day)
 	}
 	return d.Round(time.Second).String()
@@ -183,6 +194,7 @@ func (t *Timekeeper) Doubts() (all []Doubt) {
 	t.mu.Lock()
 	by := clock.Millis(t.offset - t.settled)
 	t.mu.Unlock()
+
 	switch held := t.calm.Held(heldFor); {
 	case by != 0:
 		all = append(all, Doubt{stepText(by), "if the clock is wrong, set it; if it is right, there is nothing to do",
@@ -191,6 +203,7 @@ func (t *Timekeeper) Doubts() (all []Doubt) {
 		all = append(all, Doubt{Text: "something that has expired by its date is kept until its time has really passed; " +
 			spell(held) + " of its age are downtime or steps of a clock"})
 	}
+
 	skews := t.calm.Skews()
 	for _, node := range slices.Sorted(maps.Keys(skews)) {
 		way := "ahead of"
