@@ -60,7 +60,9 @@ func NewTimer(clk clock.Clock, nc net.Conn, expired func()) *Timer {
 func (t *Timer) Reset(limit time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.limit, t.ends, t.meter = limit, t.clk.Mono()+limit, Meter{}
+
+	t.limit, t.ends = limit, t.clk.Mono()+limit
+	t.meter = Meter{}
 	if t.timer == nil {
 		t.timer = t.clk.AfterFunc(limit/looks, t.look)
 	} else {
@@ -72,7 +74,8 @@ func (t *Timer) Reset(limit time.Duration) {
 func (t *Timer) Stop() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.limit = 0; t.timer != nil {
+	t.limit = 0
+	if t.timer != nil {
 		t.timer.Stop()
 	}
 }
@@ -90,6 +93,7 @@ func (t *Timer) due() bool {
 	if t.limit == 0 {
 		return false
 	}
+
 	now := t.clk.Mono()
 	if t.meter.Moving(t.nc, now, t.limit) {
 		t.ends = t.meter.until
