@@ -57,6 +57,7 @@ func fromUTF16(b []byte) (string, error) {
 	default:
 		return string(b), nil
 	}
+
 	if len(b)%2 != 0 {
 		return "", errors.New("the file begins as UTF-16 and ends in the middle of a character; save all of it as UTF-8")
 	}
@@ -65,6 +66,7 @@ func fromUTF16(b []byte) (string, error) {
 			return "", errors.New("the file begins as UTF-16 and has lines in ASCII or UTF-8; save all of it as UTF-8")
 		}
 	}
+
 	units := make([]uint16, len(b)/2)
 	for i := range units {
 		units[i] = order.Uint16(b[2*i:])
