@@ -23,6 +23,7 @@ func Of(setting string) Unit {
 		}
 		return false
 	}
+
 	switch {
 	case ends(".ms"):
 		return Unit{time: time.Millisecond}
@@ -57,6 +58,7 @@ func (u Unit) Parse(s string) (int64, error) {
 	case u.time != 0:
 		return Count(s, u.time)
 	}
+
 	n, err := strconv.ParseInt(strings.TrimSpace(s), 10, 64)
 	switch {
 	case errors.Is(err, strconv.ErrRange):

@@ -56,6 +56,7 @@ func Bytes(s string) (int64, error) {
 	case !size.MatchString(s):
 		return 0, errSize
 	}
+
 	n, err := humanize.ParseBigBytes(s)
 	if err != nil {
 		return 0, errSize
@@ -70,6 +71,7 @@ func Duration(s string) (time.Duration, error) {
 	if s == "0" {
 		return 0, nil
 	}
+
 	ns, ok := nanoseconds(s)
 	if !ok {
 		return 0, errDuration
@@ -84,11 +86,14 @@ func Count(s string, unit time.Duration) (int64, error) {
 	if len(s) <= maxLength && wholeNumber.MatchString(s) {
 		return whole(s)
 	}
+
 	ns, ok := nanoseconds(s)
 	if !ok {
 		return 0, fmt.Errorf("expected a number of %s, or a duration such as 30s, 12h or 7d", plural(unit))
 	}
-	if ns.Quo(ns, big.NewRat(int64(unit), 1)); !ns.IsInt() {
+
+	ns.Quo(ns, big.NewRat(int64(unit), 1))
+	if !ns.IsInt() {
 		return 0, fmt.Errorf("expected a whole number of %s", plural(unit))
 	}
 	return fit(ns.Num())
@@ -98,18 +103,21 @@ func nanoseconds(s string) (*big.Rat, bool) {
 	if s == "" || len(s) > maxLength {
 		return nil, false
 	}
+
 	sum := new(big.Rat)
 	add := func(number string, unit time.Duration) {
 		if n, ok := new(big.Rat).SetString(number); ok {
 			sum.Add(sum, n.Mul(n, big.NewRat(int64(unit), 1)))
 		}
 	}
+
 	if m := iso.FindStringSubmatch(s); m != nil {
 		for i, unit := range []time.Duration{7 * Day, Day, time.Hour, time.Minute, time.Second} {
 			add(m[i+1], unit)
 		}
 		return sum, strings.Join(m[1:], "") != ""
 	}
+
 	for s != "" {
 		m := term.FindStringSubmatch(s)
 		if m == nil || m[2] == "M" { // a capital M may mean months
