@@ -24,6 +24,7 @@ func (s *session) followAdded(ctx context.Context) {
 		if err != nil {
 			continue // watch reports a broker that is gone
 		}
+
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
 				if t.Topic != nil && s.adopt(Partition{*t.Topic, p.Partition}) {

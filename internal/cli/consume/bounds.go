@@ -28,7 +28,8 @@ type Offsets map[Partition]int64
 // shows.
 func (c *Config) Bounds(ctx context.Context, cl *kgo.Client) (starts, ends Offsets, err error) {
 	adm := kadm.NewClient(cl)
-	if starts, err = c.list(ctx, adm.ListStartOffsets); err != nil {
+	starts, err = c.list(ctx, adm.ListStartOffsets)
+	if err != nil {
 		if NoLeader(err) {
 			ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 			defer cancel()
@@ -37,6 +38,7 @@ func (c *Config) Bounds(ctx context.Context, cl *kgo.Client) (starts, ends Offse
 		}
 		return nil, nil, err
 	}
+
 	list := adm.ListCommittedOffsets
 	if c.Uncommitted {
 		list = adm.ListEndOffsets
@@ -54,6 +56,7 @@ func (c *Config) list(ctx context.Context, list lister) (Offsets, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	all := Offsets{}
 	for _, topic := range c.Topics {
 		whole := listed[topic][-1].Err // of the topic itself
@@ -68,6 +71,7 @@ func (c *Config) list(ctx context.Context, list lister) (Offsets, error) {
 				return nil, fmt.Errorf("%s has no partition %d", topic, p)
 			}
 		}
+
 		for p, o := range listed[topic] {
 			if len(c.Partitions) > 0 && !slices.Contains(c.Partitions, p) {
 				continue
@@ -110,7 +114,8 @@ func (c *Config) resolve(ctx context.Context, cl *kgo.Client, starts, ends Offse
 // last finds the offset of the Nth record before the end of each partition. Transaction markers, aborted records and
 // compaction use up offsets, so it counts records, in windows that grow backwards until they hold enough.
 func (c *Config) last(ctx context.Context, starts, ends Offsets) (Offsets, error) {
-	found, upto, wanted := maps.Clone(starts), Offsets{}, Offsets{}
+	found := maps.Clone(starts)
+	upto, wanted := Offsets{}, Offsets{}
 	for p, end := range ends {
 		if c.From.n == 0 {
 			found[p] = end
@@ -118,6 +123,7 @@ func (c *Config) last(ctx context.Context, starts, ends Offsets) (Offsets, error
 			upto[p], wanted[p] = end, c.From.n
 		}
 	}
+
 	for window := c.From.n + 64; len(upto) > 0; window *= 4 {
 		from, runs := Offsets{}, map[Partition][]run{}
 		for p, end := range upto {
@@ -127,13 +133,16 @@ func (c *Config) last(ctx context.Context, starts, ends Offsets) (Offsets, error
 		if err := s.readPartitions(ctx, from); err != nil {
 			return nil, err
 		}
+
 		for p := range from {
 			for _, r := range slices.Backward(runs[p]) {
 				if n := min(wanted[p], r.end-r.first); n > 0 {
-					found[p], wanted[p] = r.end-n, wanted[p]-n
+					found[p] = r.end - n
+					wanted[p] -= n
 				}
 			}
-			if upto[p] = from[p]; wanted[p] == 0 || from[p] == starts[p] {
+			upto[p] = from[p]
+			if wanted[p] == 0 || from[p] == starts[p] {
 				delete(upto, p)
 			}
 		}
@@ -166,10 +175,12 @@ func recordsEnd(v batch.View, end int64) int64 {
 	if v.Count() == 0 {
 		return found
 	}
+
 	v, _, err := batch.Next(v)
 	if err != nil || v.Count() == v.LastOffsetDelta()+1 {
 		return end
 	}
+
 	err = v.Records(func(r batch.Record) error {
 		if offset := v.BaseOffset() + int64(r.OffsetDelta); offset < end {
 			found = offset + 1

@@ -66,6 +66,7 @@ func (c *Config) run(ctx context.Context, cl *kgo.Client, out Sink) error {
 		c.Notice(fmt.Sprintf("--from end: the partitions took %v to respond, and records that arrived meanwhile may be "+
 			"skipped; give a time in --from to read them", took.Round(time.Second)))
 	}
+
 	if c.AtEnd || c.From.kind == atLast {
 		if err := c.trim(ctx, cl, starts, ends); err != nil {
 			return err
@@ -75,6 +76,7 @@ func (c *Config) run(ctx context.Context, cl *kgo.Client, out Sink) error {
 	if err != nil {
 		return err
 	}
+
 	s := &session{Config: c, ends: ends, bounded: c.AtEnd, left: c.Count, out: out, dialer: patientDialer(cl)}
 	if c.Group != "" {
 		return s.readGroup(ctx, cl, starts, from)
@@ -108,6 +110,7 @@ func (s *session) dial(opts ...kgo.Opt) (err error) {
 	if s.Uncommitted {
 		level = kgo.ReadUncommitted()
 	}
+
 	opts = append(opts, s.dialer...)
 	// Markers are kept because they show that the end is reached: a transaction's last offset is its marker.
 	s.cl, err = s.Dial(append(opts, kgo.FetchIsolationLevel(level), kgo.KeepRetryableFetchErrors(),
@@ -125,15 +128,18 @@ func (s *session) readPartitions(ctx context.Context, from Offsets) error {
 		if assign[p.Topic] == nil {
 			assign[p.Topic] = map[int32]kgo.Offset{}
 		}
-		assign[p.Topic][p.Number], s.open[p] = kgo.NewOffset().At(at), true
+		assign[p.Topic][p.Number] = kgo.NewOffset().At(at)
+		s.open[p] = true
 	}
 	if len(assign) == 0 {
 		return nil
 	}
+
 	if err := s.dial(kgo.ConsumePartitions(assign)); err != nil {
 		return err
 	}
 	defer s.cl.Close()
+
 	if !s.bounded && len(s.Partitions) == 0 {
 		var following sync.WaitGroup
 		defer following.Wait()
@@ -147,11 +153,14 @@ func (s *session) readPartitions(ctx context.Context, from Offsets) error {
 // loop polls until the session is complete; if ctx ends first, it returns its error.
 func (s *session) loop(ctx context.Context) error {
 	now := clock.Real().Mono
-	s.heard, s.stalls = now(), map[Partition]stall{}
+	s.heard = now()
+	s.stalls = map[Partition]stall{}
+
 	for ctx.Err() == nil {
 		wait, cancel := context.WithTimeout(ctx, pollWait)
 		fetches := s.cl.PollFetches(wait)
 		cancel()
+
 		last, counted, err := s.deliver(fetches)
 		if err == nil && s.member {
 			err = s.commit(context.WithoutCancel(ctx), last)
@@ -160,6 +169,7 @@ func (s *session) loop(ctx context.Context) error {
 		if err != nil || counted || s.complete() {
 			return err
 		}
+
 		if err := fatal(fetches); err != nil {
 			return err
 		}
@@ -178,17 +188,23 @@ func (s *session) loop(ctx context.Context) error {
 func (s *session) deliver(fetches kgo.Fetches) (last []*kgo.Record, counted bool, err error) {
 	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
 		p := Partition{f.Topic, f.Partition}
-		end, passed := s.ends[p], (*kgo.Record)(nil)
+		end := s.ends[p]
+		var passed *kgo.Record
 		for _, r := range f.Records {
-			if err != nil || s.bounded && r.Offset >= end || counted && !r.Attrs.IsControl() {
+			pastEnd := s.bounded && r.Offset >= end
+			pastCount := counted && !r.Attrs.IsControl()
+			if err != nil || pastEnd || pastCount {
 				break
 			}
-			if passed = r; !r.Attrs.IsControl() {
+
+			passed = r
+			if !r.Attrs.IsControl() {
 				err = s.out.Write(r)
 				s.left--
 				counted = s.left == 0
 			}
 		}
+
 		if passed != nil {
 			last = append(last, passed)
 			s.advance(&f, passed)
@@ -199,6 +215,7 @@ func (s *session) deliver(fetches kgo.Fetches) (last []*kgo.Record, counted bool
 			s.mu.Unlock()
 		}
 	})
+
 	if err == nil {
 		err = s.out.Flush()
 	}
@@ -241,12 +258,14 @@ func (s *session) watch(ctx context.Context, now func() time.Duration, active bo
 		if now()-s.heard < quietMax {
 			return nil
 		}
+
 		ping, cancel := context.WithTimeout(ctx, min(s.Timeout, pingWait))
 		err := s.cl.Ping(ping)
 		if err == nil && s.member {
 			err = s.pingCoordinator(ping)
 		}
 		cancel()
+
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -260,7 +279,9 @@ func (s *session) watch(ctx context.Context, now func() time.Duration, active bo
 			return nil
 		}
 	}
-	if s.heard = now(); s.gone {
+
+	s.heard = now()
+	if s.gone {
 		s.gone = false
 		s.Notice("the broker is back")
 	}

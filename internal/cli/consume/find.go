@@ -57,6 +57,7 @@ func (f *Finder) Run(ctx context.Context, cl *kgo.Client) error {
 	if err := f.start(ctx, cl); err != nil {
 		return err
 	}
+
 	err := f.read(ctx)
 	if f.failed != nil {
 		return f.failed // a cursor would pass hits that were not written
@@ -74,20 +75,26 @@ func (f *Finder) start(ctx context.Context, cl *kgo.Client) error {
 	} else if len(cursors) != len(f.Topics) || slices.Contains(cursors, "") {
 		return errors.New("--continue: the cursor belongs to a search of other topics")
 	}
+
 	last, err := f.lastRecords(ctx, cl)
 	if err != nil {
 		return err
 	}
-	f.reported, f.Query.Began = map[string]bool{}, clock.Real().Wall()
+
+	f.reported = map[string]bool{}
+	f.Query.Began = clock.Real().Wall()
 	for i, topic := range f.Topics {
 		q := f.Query
-		q.Topic, q.Partitions, q.Cursor, q.Starts = topic, f.Partitions, cursors[i], map[int32]int64{}
+		q.Topic, q.Partitions = topic, f.Partitions
+		q.Cursor = cursors[i]
+		q.Starts = map[int32]int64{}
 		q.Stable = q.Follow && !f.Uncommitted // or it would pass open records that commit later
 		for p, offset := range last {
 			if p.Topic == topic {
 				q.Starts[p.Number] = offset
 			}
 		}
+
 		s, err := search.Start(ctx, search.Config{Brokers: brokers{cl}, Clock: clock.Real(), Patience: f.Timeout}, q)
 		if err != nil {
 			return fmt.Errorf("topic %.300q: %w", topic, err)
@@ -120,7 +127,8 @@ func (f *Finder) read(ctx context.Context) error {
 			for !s.Done() && f.wantsMore() {
 				err := s.Page(ctx, func(h *search.Hit) bool { return f.take(f.Topics[i], h) })
 				f.show("")
-				if f.failed = cmp.Or(f.failed, f.Out.Flush()); err != nil {
+				f.failed = cmp.Or(f.failed, f.Out.Flush())
+				if err != nil {
 					return err
 				}
 				if st := f.status(); !st.Done {
@@ -128,6 +136,7 @@ func (f *Finder) read(ctx context.Context) error {
 				}
 			}
 		}
+
 		f.status()
 		if !f.Query.Follow || !f.wantsMore() || !clock.SleepUnless(clock.Real(), pollWait, ctx.Done()) {
 			return nil
@@ -149,16 +158,19 @@ func (f *Finder) show(text string) {
 func (f *Finder) take(topic string, h *search.Hit) bool {
 	f.show("")
 	if !f.Uncommitted && (h.State == search.Aborted || h.State == search.Open) {
-		if f.hidden++; f.hidden <= hiddenShown {
+		f.hidden++
+		if f.hidden <= hiddenShown {
 			f.Notice(fmt.Sprintf("%s-%d@%d matches, but its transaction is %s", topic, h.Partition, h.Offset, h.State))
 		}
 		return true
 	}
+
 	r := kgo.Record{Topic: topic, Partition: h.Partition, Offset: h.Offset, Timestamp: time.UnixMilli(h.Time),
 		Key: h.Key, Value: h.Value}
 	for _, header := range h.Headers {
 		r.Headers = append(r.Headers, kgo.RecordHeader(header))
 	}
+
 	f.failed = f.Out.WriteHit(&r, string(h.State))
 	f.written++
 	return f.wantsMore()
@@ -169,8 +181,13 @@ func (f *Finder) status() search.Status {
 	all := search.Status{Done: true}
 	for i, s := range f.searches {
 		st := s.Status()
-		all.Hits, all.Searched, all.Total = all.Hits+st.Hits, all.Searched+st.Searched, all.Total+st.Total
-		all.Done, all.Indexed, all.Unread = all.Done && st.Done, all.Indexed || st.Indexed, append(all.Unread, st.Unread...)
+		all.Hits += st.Hits
+		all.Searched += st.Searched
+		all.Total += st.Total
+		all.Done = all.Done && st.Done
+		all.Indexed = all.Indexed || st.Indexed
+		all.Unread = append(all.Unread, st.Unread...)
+
 		for _, u := range st.Unread {
 			if key := fmt.Sprint(i, u.Partition, u.From, u.Until < 0); !f.reported[key] {
 				f.reported[key] = true
@@ -191,6 +208,7 @@ func (f *Finder) summarize() error {
 	if f.hidden > 0 {
 		f.Notice(fmt.Sprintf("%d in aborted or open transactions; --isolation read_uncommitted prints them", f.hidden))
 	}
+
 	if !st.Done || len(st.Unread) > 0 || f.Query.Follow {
 		var cursors []string
 		for _, s := range f.searches {
@@ -198,6 +216,7 @@ func (f *Finder) summarize() error {
 		}
 		f.Notice("to go on, repeat the command with --continue " + strings.Join(cursors, "."))
 	}
+
 	switch {
 	case len(st.Unread) > 0, !st.Done && f.wantsMore() && !f.Query.Follow:
 		return fmt.Errorf("the search is incomplete: %s, and the rest may hold more", f.counts(st))

@@ -19,6 +19,7 @@ func (s *session) readGroup(ctx context.Context, cl *kgo.Client, starts, from Of
 	s.member = true
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
+
 	err := s.dial(kgo.WithContext(life), kgo.ConsumerGroup(s.Group), kgo.ConsumeTopics(s.Topics...),
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.SessionTimeout(sessionTimeout),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
@@ -36,11 +37,14 @@ func (s *session) readGroup(ctx context.Context, cl *kgo.Client, starts, from Of
 	if err != nil {
 		return err
 	}
-	if err = s.loop(ctx); !s.gone && (err == nil || errors.Is(err, ctx.Err())) {
+
+	err = s.loop(ctx)
+	if !s.gone && (err == nil || errors.Is(err, ctx.Err())) {
 		brief, cancel := context.WithTimeout(life, min(s.Timeout, pingWait))
 		_ = s.commitHoles(brief, cl) // otherwise the next reader passes them
 		cancel()
 	}
+
 	leave, cancel := context.WithTimeout(life, min(s.Timeout, pingWait))
 	defer cancel()
 	_ = s.cl.LeaveGroupContext(leave) // otherwise the session timeout removes the member
@@ -57,7 +61,10 @@ func (s *session) pingCoordinator(ctx context.Context) error {
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
-	if code, ok := errors.AsType[*kerr.Error](err); err == nil || ok && !code.Retriable { // a poll reports those
+
+	code, coded := errors.AsType[*kerr.Error](err)
+	final := coded && !code.Retriable // a poll reports those
+	if err == nil || final {
 		return nil
 	}
 	return fmt.Errorf("group %.300q has no coordinator, so __consumer_offsets may be offline; see sekali cluster "+
@@ -73,16 +80,19 @@ func (s *session) begin(at assignment, starts, from Offsets) {
 		for number, o := range partitions {
 			p, offset := Partition{topic, number}, o.EpochOffset().Offset
 			if first, ok := from[p]; ok && offset < 0 {
-				offset, partitions[number] = first, kgo.NewOffset().At(first)
+				offset = first
+				partitions[number] = kgo.NewOffset().At(first)
 			}
 			if offset >= 0 {
 				s.missed(p, offset, starts[p])
 			}
-			if next[p] = max(offset, starts[p]); next[p] < s.ends[p] {
+			next[p] = max(offset, starts[p])
+			if next[p] < s.ends[p] {
 				open[p] = true
 			}
 		}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.open, s.next = open, next
@@ -93,12 +103,14 @@ func (s *session) commit(ctx context.Context, last []*kgo.Record) error {
 	if len(last) == 0 {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
 	err := s.cl.CommitRecords(ctx, last...)
 	if err == nil {
 		return nil
 	}
+
 	err = fmt.Errorf("group %s: the last records were written but not committed, and will be read again: %w", s.Group, err)
 	if rebalanced(err) && !s.bounded && s.Count <= 0 {
 		s.Notice(err.Error())

@@ -27,6 +27,7 @@ func (c *Config) trim(ctx context.Context, cl *kgo.Client, starts, ends Offsets)
 	defer cancel(nil)
 	timer := clock.Real().AfterFunc(c.Timeout, func() { cancel(os.ErrDeadlineExceeded) })
 	defer timer.Stop()
+
 	err := trimTopics(ctx, cl, starts, ends, func(fronttag.Topic) bool {
 		timer.Reset(c.Timeout)
 		return true
@@ -46,20 +47,24 @@ func TrimDuplicates(ctx context.Context, cl *kgo.Client, starts, ends Offsets) e
 
 // trimTopics asks wanted before each partition.
 func trimTopics(ctx context.Context, cl *kgo.Client, starts, ends Offsets, wanted func(fronttag.Topic) bool) error {
-	req, named := kmsg.NewPtrMetadataRequest(), map[string]bool{}
+	req := kmsg.NewPtrMetadataRequest()
+	named := map[string]bool{}
 	for p, end := range ends {
 		if end > starts[p] && !named[p.Topic] {
-			named[p.Topic], req.Topics = true, append(req.Topics, kmsg.MetadataRequestTopic{Topic: &p.Topic})
+			named[p.Topic] = true
+			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &p.Topic})
 		}
 	}
 	if len(named) == 0 {
 		return nil
 	}
+
 	fronttag.Mark(&req.UnknownTags)
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
 		return err
 	}
+
 	for _, t := range resp.Topics {
 		set, _ := fronttag.TopicOf(&t.UnknownTags)
 		if t.Topic == nil {
@@ -68,7 +73,8 @@ func trimTopics(ctx context.Context, cl *kgo.Client, starts, ends Offsets, wante
 		for _, part := range t.Partitions {
 			l := remoteLog{Partition{*t.Topic, part.Partition}, t.TopicID, failfast.Node(cl, part.Leader)}
 			if end, ok := ends[l.Partition]; ok && wanted(set) {
-				if ends[l.Partition], err = l.recordsEnd(ctx, starts[l.Partition], end); err != nil {
+				ends[l.Partition], err = l.recordsEnd(ctx, starts[l.Partition], end)
+				if err != nil {
 					return err
 				}
 			}
@@ -93,7 +99,8 @@ func (l *remoteLog) recordsEnd(ctx context.Context, start, end int64) (int64, er
 		for at := from; at < end; {
 			v, more, err := batch.Next(rest)
 			if err != nil { // nothing is left of the last response, or a part of a batch
-				if rest, err = l.fetch(ctx, at, int32(window)*batch.HeaderLen); err != nil {
+				rest, err = l.fetch(ctx, at, int32(window)*batch.HeaderLen)
+				if err != nil {
 					return end, err
 				}
 				v, more, _ = batch.Next(rest)
@@ -101,11 +108,15 @@ func (l *remoteLog) recordsEnd(ctx context.Context, start, end int64) (int64, er
 			if len(v) < batch.HeaderLen || v.LastOffset() < at {
 				return end, nil
 			}
+
 			if last := recordsEnd(v, min(end, v.LastOffset()+1)); last > v.BaseOffset() {
 				found = last
 			}
-			from, at, rest = min(from, v.BaseOffset()), v.LastOffset()+1, more
+			from = min(from, v.BaseOffset())
+			at = v.LastOffset() + 1
+			rest = more
 		}
+
 		if found >= 0 {
 			return max(found, start), nil
 		}
@@ -117,10 +128,14 @@ func (l *remoteLog) recordsEnd(ctx context.Context, start, end int64) (int64, er
 // fetch returns batches from the one that holds an offset on; none if the broker rejects the request.
 func (l *remoteLog) fetch(ctx context.Context, offset int64, bytes int32) ([]byte, error) {
 	of := kmsg.NewFetchRequestTopicPartition()
-	of.Partition, of.FetchOffset, of.PartitionMaxBytes = l.Number, offset, bytes
+	of.Partition, of.FetchOffset = l.Number, offset
+	of.PartitionMaxBytes = bytes
 	r := kmsg.NewPtrFetchRequest()
-	r.ReplicaID, r.MaxBytes, r.SessionEpoch = -1, bytes, -1
+	r.ReplicaID = -1
+	r.MaxBytes = bytes
+	r.SessionEpoch = -1
 	r.Topics = []kmsg.FetchRequestTopic{{Topic: l.Topic, TopicID: l.id, Partitions: []kmsg.FetchRequestTopicPartition{of}}}
+
 	resp, err := r.RequestWith(ctx, l.leader)
 	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
 		return nil, err
@@ -135,6 +150,7 @@ func (s *session) commitHoles(ctx context.Context, cl *kgo.Client) error {
 	if err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	next := maps.Clone(s.next)
 	s.mu.Unlock()
@@ -142,10 +158,12 @@ func (s *session) commitHoles(ctx context.Context, cl *kgo.Client) error {
 		at, assigned := next[p]
 		return !assigned || at >= end
 	})
+
 	trimmed := maps.Clone(ends)
 	if err := s.trim(ctx, cl, next, trimmed); err != nil {
 		return err
 	}
+
 	var last []*kgo.Record
 	for p, end := range ends {
 		if trimmed[p] == next[p] {

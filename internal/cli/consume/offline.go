@@ -28,6 +28,7 @@ func Offline(topics kadm.TopicDetails) error {
 			}
 		}
 	}
+
 	if len(names) == 0 {
 		return nil
 	}

@@ -35,9 +35,11 @@ func ParsePosition(s string, now time.Time) (Position, error) {
 	case "end", "latest", "newest":
 		return Position{kind: atEnd}, nil
 	}
+
 	if n, err := strconv.ParseInt(s, 10, 64); err == nil && s[0] != '-' {
 		return Position{atOffset, n}, nil
 	}
+
 	rest, marked := strings.CutPrefix(s, "@")
 	if ms, err := strconv.ParseInt(rest, 10, 64); err == nil && marked {
 		return Position{atTime, ms}, nil
@@ -53,6 +55,7 @@ func ParsePosition(s string, now time.Time) (Position, error) {
 			return Position{atTime, now.Add(-d).UnixMilli()}, nil
 		}
 	}
+
 	return Position{}, errors.New("not start, end, an offset, -N (the last N), @MS, " +
 		"a time such as 2026-01-31 or 2026-01-31T12:00:00Z, or a time ago such as -1h")
 }

@@ -50,11 +50,13 @@ func (c *Config) runQueue(ctx context.Context, cl *kgo.Client, out Sink) error {
 		return err
 	}
 	defer client.Close()
+
 	w := queueWorker{Config: c, node: client.As(front.Identity{}), out: out}
 	defer w.node.Leave()
 	if _, err := w.node.QueueMembers(connecting, c.Group); errors.Is(err, front.ErrNotFound) { // as after a typo
 		c.Notice(fmt.Sprintf("there is no queue %.300q yet; creating it", c.Group))
 	}
+
 	for left := c.Count; ctx.Err() == nil && (c.Count <= 0 || left > 0); {
 		switch taken, err := w.take(ctx, left); {
 		case err != nil && ctx.Err() != nil:
@@ -82,6 +84,7 @@ func RemoteOf(cl *kgo.Client) (r front.Remote) {
 			r.Addrs[i] = addr + ":9092"
 		}
 	}
+
 	r.ClientID, _ = cl.OptValue(kgo.ClientID).(string)
 	r.Dial, _ = cl.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error)) // with cl's TLS
 	if logins, _ := cl.OptValue(kgo.SASL).([]sasl.Mechanism); len(logins) > 0 {
@@ -105,6 +108,7 @@ func (w *queueWorker) take(ctx context.Context, left int64) (*front.Taken, error
 	if !w.AtEnd {
 		o.Wait = queueWait
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, max(o.Wait+w.Timeout, w.Timeout))
 	defer cancel()
 	return w.node.Take(ctx, w.Group, w.Topics[0], o)
@@ -117,6 +121,7 @@ func (w *queueWorker) deliver(ctx context.Context, taken *front.Taken) error {
 		defer cancel()
 		return w.node.Acknowledge(ctx, ack, taken.Receipts...)
 	}
+
 	var renewing sync.WaitGroup
 	written := make(chan struct{})
 	renewing.Go(func() {
@@ -124,9 +129,11 @@ func (w *queueWorker) deliver(ctx context.Context, taken *front.Taken) error {
 			_ = acknowledge(front.Renew) // the accept shows whether a lock was lost
 		}
 	})
+
 	err := w.write(taken)
 	close(written)
-	if renewing.Wait(); err != nil {
+	renewing.Wait()
+	if err != nil {
 		if errors.Is(err, front.ErrStorage) { // a batch cannot be read; the others go on while it stays locked
 			w.node.Excuse(taken.Receipts...)
 		} else {
@@ -134,6 +141,7 @@ func (w *queueWorker) deliver(ctx context.Context, taken *front.Taken) error {
 		}
 		return err
 	}
+
 	if err := acknowledge(front.Accept); err != nil {
 		return fmt.Errorf("the last records were written but not accepted, and may be delivered again: %w", err)
 	}
@@ -145,6 +153,7 @@ func (w *queueWorker) write(taken *front.Taken) error {
 	if err != nil {
 		return err
 	}
+
 	for _, s := range page.Records {
 		r := &kgo.Record{Topic: s.At.Topic, Partition: s.At.Partition, Offset: s.At.Offset, Key: s.Key, Value: s.Value,
 			Timestamp: s.Time}

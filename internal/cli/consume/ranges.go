@@ -35,6 +35,7 @@ func (c *Config) checkFrom(starts, ends Offsets) error {
 	if len(outside) == 0 {
 		return nil
 	}
+
 	if more := len(outside) - rangesShown; more > 0 {
 		outside = append(outside[:rangesShown], fmt.Sprintf("and %d more", more))
 	}

@@ -31,6 +31,7 @@ func (s *session) awaitStorage(ctx context.Context, fetches kgo.Fetches, now tim
 			return err
 		}
 	}
+
 	if failed && fetches.NumRecords() == 0 {
 		clock.SleepUnless(clock.Real(), pollWait, ctx.Done())
 	}
@@ -43,6 +44,7 @@ func (s *session) stalled(p Partition, now time.Duration) error {
 	if s.bounded && !s.open[p] { // it was read to its end
 		return nil
 	}
+
 	at := s.next[p]
 	what := fmt.Sprintf("%s-%d: %s: the broker cannot read offset %d from its disk or bucket", p.Topic, p.Number,
 		kerr.KafkaStorageError.Message, at)
