@@ -46,6 +46,7 @@ func (r *Reader) detect() {
 	if r.mode == Raw {
 		return
 	}
+
 	need := func() int {
 		if bytes.Contains(r.buf, []byte{0, 0}) {
 			return 8 // two units of UTF-32
@@ -55,6 +56,7 @@ func (r *Reader) detect() {
 	for len(r.buf) < need() && r.err == nil && bytes.IndexByte(r.buf, '\n') < 0 {
 		r.fill()
 	}
+
 	say := func(text string) {
 		if r.mode == Plain {
 			r.notice(text)
@@ -65,6 +67,7 @@ func (r *Reader) detect() {
 		say("the byte order mark before line 1 is left out (--raw keeps it)")
 		return
 	}
+
 	for i := range encodings {
 		e := &encodings[i]
 		switch first := e.unit(r.buf, 0); {
@@ -84,13 +87,14 @@ func (r *Reader) detect() {
 	}
 }
 
-func printable(c rune) bool { return c >= ' ' && c <= '~' || c == '\n' || c == '\r' || c == '\t' }
+func printable(c rune) bool { return (c >= ' ' && c <= '~') || c == '\n' || c == '\r' || c == '\t' }
 
 // likeText distinguishes text from binary data that happens to begin with the bytes of a byte order mark.
 func (e *encoding) likeText(b []byte) bool {
 	if e.width == 4 {
-		return len(b) == 0 || e.unit(b, 0) > 0 && utf8.ValidRune(e.unit(b, 0))
+		return len(b) == 0 || (e.unit(b, 0) > 0 && utf8.ValidRune(e.unit(b, 0)))
 	}
+
 	if e.unit(b, 0) == 0 {
 		return false
 	}
@@ -138,7 +142,8 @@ func (u *decoder) Read(p []byte) (int, error) {
 				if len(u.in) < 4 {
 					break
 				}
-				if c, size = utf16.DecodeRune(c, u.unit(u.in, 1)), 4; c == utf8.RuneError {
+				c, size = utf16.DecodeRune(c, u.unit(u.in, 1)), 4
+				if c == utf8.RuneError {
 					return n, u.invalid
 				}
 			}
@@ -148,6 +153,7 @@ func (u *decoder) Read(p []byte) (int, error) {
 			n += utf8.EncodeRune(p[n:], c)
 			u.in = u.in[size:]
 		}
+
 		switch {
 		case n > 0:
 			return n, nil
@@ -156,6 +162,7 @@ func (u *decoder) Read(p []byte) (int, error) {
 		case u.err != nil:
 			return 0, u.err
 		}
+
 		n, u.err = u.src.Read(p)
 		u.in = append(u.in, p[:n]...)
 	}

@@ -76,6 +76,7 @@ func (r *Reader) Next() ([]byte, error) {
 		r.started = true
 		r.detect()
 	}
+
 	for {
 		if at := r.end(); at >= 0 {
 			r.afterCR = r.buf[at] == '\r'
@@ -99,8 +100,10 @@ func (r *Reader) end() int {
 		if r.buf[0] != '\n' {
 			r.loneCR.Store(true)
 		}
-		r.buf, r.afterCR = bytes.TrimPrefix(r.buf, []byte("\n")), false
+		r.buf = bytes.TrimPrefix(r.buf, []byte("\n"))
+		r.afterCR = false
 	}
+
 	rest := r.buf[r.scanned:]
 	at := bytes.IndexByte(rest, '\n')
 	if r.mode == Text {
@@ -111,6 +114,7 @@ func (r *Reader) end() int {
 			at = cr
 		}
 	}
+
 	if at < 0 {
 		r.scanned = len(r.buf)
 		return -1
@@ -128,6 +132,7 @@ func (r *Reader) fill() {
 		}
 		r.buf = append(make([]byte, 0, size), r.buf...)
 	}
+
 	n, err := r.src.Read(r.buf[len(r.buf):cap(r.buf)])
 	r.buf, r.err = r.buf[:len(r.buf)+n], err
 }
@@ -135,6 +140,7 @@ func (r *Reader) fill() {
 func (r *Reader) take(n, skip int) ([]byte, error) {
 	line := r.buf[:n:n]
 	r.buf, r.scanned = r.buf[n+skip:], 0
+
 	switch r.mode {
 	case Text:
 		line = bytes.TrimPrefix(line, utf8BOM) // files that were concatenated have one each
