@@ -29,18 +29,22 @@ func ParseLayout(s string) (l Layout, _ error) {
 	if !strings.Contains(s, "%") {
 		return nil, errors.New(`it has no field; write for example '%p %o %k %v\n', or use --json`)
 	}
+
 	for s != "" {
 		pair := s[:min(2, len(s))]
 		switch c, escape := escapes[pair]; {
 		case escape:
-			l, s = append(l, layoutPart{literal: c}), s[2:]
+			l = append(l, layoutPart{literal: c})
+			s = s[2:]
 		case s[0] != '%' && s[0] != '\\':
-			l, s = append(l, layoutPart{literal: s[0]}), s[1:]
+			l = append(l, layoutPart{literal: s[0]})
+			s = s[1:]
 		case s[0] == '%' && strings.ContainsAny(pair[1:], "tpokvshTdKVSx"):
 			if rpkModifier.MatchString(s[2:]) {
 				return nil, fmt.Errorf("%s takes no modifier in braces; --json prints binary data as base64", pair)
 			}
-			l, s = append(l, layoutPart{verb: s[1]}), s[2:]
+			l = append(l, layoutPart{verb: s[1]})
+			s = s[2:]
 		default:
 			return nil, fmt.Errorf("%q is none of %s", pair, `%t %p %o %k %v %s %h %T %d %K %V %S %x %% \n \t \r \0 \\`)
 		}
@@ -105,7 +109,9 @@ func visible(r rune) bool { return unicode.IsGraphic(r) || unicode.Is(unicode.Jo
 func (o *Output) appendField(b, field []byte) []byte {
 	for o.Escape && len(field) > 0 {
 		r, n := utf8.DecodeRune(field)
-		if visible(r) && (r != utf8.RuneError || n > 1) || o.Multiline && (r == '\n' || r == '\t') {
+		harmless := visible(r) && (r != utf8.RuneError || n > 1)
+		keptBreak := o.Multiline && (r == '\n' || r == '\t')
+		if harmless || keptBreak {
 			b = append(b, field[:n]...)
 		} else {
 			b = append(b, strings.Trim(strconv.QuoteToASCII(string(field[:n])), `"`)...)

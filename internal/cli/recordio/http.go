@@ -22,7 +22,7 @@ type form struct {
 	wrappers             bool
 }
 
-func (f form) ofHTTP() bool { return f.named || f.offset && !f.topic }
+func (f form) ofHTTP() bool { return f.named || (f.offset && !f.topic) }
 
 const wrapperNotice = `an object {"base64": ...} or {"json": ...} is stored as that text; to store its content ` +
 	`as the HTTP API does, add "id": null to the line`
@@ -33,11 +33,15 @@ func wrapper(v jsontext.Value) (name string, content jsontext.Value) {
 	if !object {
 		return "", nil
 	}
+
 	first, rest, _ := bytes.Cut(rest[:len(rest)-1], []byte(":"))
-	if name = string(bytes.TrimSpace(first)); name != `"base64"` && name != `"json"` {
+	name = string(bytes.TrimSpace(first))
+	if name != `"base64"` && name != `"json"` {
 		return "", nil
 	}
-	if content = bytes.TrimSpace(rest); !content.IsValid() { // another member follows
+
+	content = bytes.TrimSpace(rest)
+	if !content.IsValid() { // another member follows
 		return "", nil
 	}
 	return name[1 : len(name)-1], content
@@ -52,6 +56,7 @@ func (r *Reader) addID(rec *Record, id []byte) error {
 		return errors.New("it has an id, but the topic has no message ids, so duplicates would be stored; " +
 			"give the topic a sekali.dedup.window.ms, or leave out the id")
 	}
+
 	header := r.in.TopicIDHeader()
 	switch i := slices.IndexFunc(rec.Headers, func(h batch.Header) bool { return h.Key == header }); {
 	case i < 0:

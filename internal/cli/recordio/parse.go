@@ -44,6 +44,7 @@ func (p *jsonParser) parse(line []byte) (Record, error) {
 	if !utf8.Valid(line) {
 		return Record{}, errors.New("not UTF-8 (Latin-1?); convert the input with iconv, or give bytes as value_base64")
 	}
+
 	r, err := p.record(line, false)
 	switch {
 	case err != nil || !p.form.wrappers:
@@ -57,8 +58,10 @@ func (p *jsonParser) parse(line []byte) (Record, error) {
 }
 
 func (p *jsonParser) record(line []byte, unwrap bool) (Record, error) {
-	p.id, p.form, p.unwrap = field{}, form{}, unwrap
+	p.id, p.form = field{}, form{}
+	p.unwrap = unwrap
 	p.dec.Reset(bytes.NewBuffer(line))
+
 	r := Record{Partition: -1}
 	var key, value field
 	err := p.object("a record", recordFields, func(name string) (err error) {
@@ -73,20 +76,25 @@ func (p *jsonParser) record(line []byte, unwrap bool) (Record, error) {
 			r.Timestamp, r.Timed, err = p.integer("timestamp (milliseconds since 1970)", 64)
 		case "partition":
 			n, given, bad := p.integer(name, 32)
-			if err = bad; given {
+			err = bad
+			if given {
 				r.Partition = int32(n)
 			}
 		case "id":
-			p.form.named, err = true, p.field(name, &p.id)
+			err = p.field(name, &p.id)
+			p.form.named = true
 		case "transaction":
 			err = p.transaction()
 		case "offset":
-			p.form.offset, err = true, p.dec.SkipValue()
+			err = p.dec.SkipValue()
+			p.form.offset = true
 		case "topic":
-			p.form.topic, err = true, p.dec.SkipValue()
+			err = p.dec.SkipValue()
+			p.form.topic = true
 		}
 		return err
 	})
+
 	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 		if errors.Is(err, io.ErrUnexpectedEOF) {
 			return r, errors.New("the JSON ends too early; each record is one object on one line (jq -c writes that)")
@@ -99,7 +107,9 @@ func (p *jsonParser) record(line []byte, unwrap bool) (Record, error) {
 	if len(bytes.TrimSpace(line[p.dec.InputOffset():])) > 0 {
 		return r, errors.New("text after the JSON object; each record is one object on a line of its own")
 	}
-	if r.Key, err = key.bytes("key"); err != nil {
+
+	r.Key, err = key.bytes("key")
+	if err != nil {
 		return r, err
 	}
 	r.Value, err = value.bytes("value")
@@ -122,12 +132,14 @@ func (p *jsonParser) object(what string, known []string, member func(name string
 	} else if t.Kind() != '{' {
 		return fmt.Errorf(`%s is a JSON object such as {"key":"k","value":"v"}, not %s`, what, kindName(t.Kind()))
 	}
+
 	var seen uint
 	for {
 		t, err := p.dec.ReadToken()
 		if err != nil || t.Kind() == '}' {
 			return err
 		}
+
 		name := t.String()
 		at := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, name) })
 		if at < 0 {
@@ -137,6 +149,7 @@ func (p *jsonParser) object(what string, known []string, member func(name string
 		if seen&(1<<at) != 0 {
 			return fmt.Errorf("field %q is given twice", known[at])
 		}
+
 		seen |= 1 << at
 		if err := member(known[at]); err != nil {
 			return err
@@ -179,28 +192,40 @@ func (p *jsonParser) field(name string, f *field) error {
 	if err != nil || v.Kind() == 'n' {
 		return err
 	}
-	into, encoded, verbatim := &f.text, strings.HasSuffix(name, "_base64"), false
+
+	into := &f.text
+	encoded, verbatim := strings.HasSuffix(name, "_base64"), false
 	if encoded {
 		into = &f.binary
 	} else if kind, content := wrapper(v); kind != "" {
-		if p.form.wrappers = true; p.unwrap {
-			name, v, encoded, verbatim = name+"."+kind, content, kind == "base64", kind == "json"
+		p.form.wrappers = true
+		if p.unwrap {
+			name += "." + kind
+			v = content
+			encoded, verbatim = kind == "base64", kind == "json"
 		}
 	}
+
 	b := make([]byte, 0, len(v))
 	if v.Kind() != '"' || verbatim {
 		b = append(b, v...)
-	} else if b, err = jsontext.AppendUnquote(b, v); err != nil {
-		return err
+	} else {
+		b, err = jsontext.AppendUnquote(b, v)
+		if err != nil {
+			return err
+		}
 	}
+
 	if !encoded {
 		f.text = b
 		return nil
 	}
+
 	if v.Kind() != '"' {
 		return fmt.Errorf("%s is a string, not %s", name, kindName(v.Kind()))
 	}
-	if *into, err = base64.StdEncoding.AppendDecode([]byte{}, b); err != nil {
+	*into, err = base64.StdEncoding.AppendDecode([]byte{}, b)
+	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	return nil
@@ -211,7 +236,9 @@ func (p *jsonParser) integer(name string, bits int) (n int64, given bool, err er
 	if err != nil || v.Kind() == 'n' {
 		return 0, false, err
 	}
-	if n, err = strconv.ParseInt(string(v), 10, bits); err != nil {
+
+	n, err = strconv.ParseInt(string(v), 10, bits)
+	if err != nil {
 		return 0, false, fmt.Errorf("%s is a whole number of %d bits, not %.60s", name, bits, v)
 	}
 	return n, true, nil
@@ -222,6 +249,7 @@ func tooManyHeaders(rest []byte) bool {
 	if len(rest) < len("{},")*headersMax {
 		return false
 	}
+
 	dec := jsontext.NewDecoder(io.MultiReader(strings.NewReader("["), bytes.NewReader(rest)))
 	_, err := dec.ReadToken()
 	for n := 0; err == nil && n <= headersMax; n++ {
@@ -239,6 +267,7 @@ func (p *jsonParser) headers() ([]batch.Header, error) {
 	if tooManyHeaders(p.dec.UnreadBuffer()) {
 		return nil, fmt.Errorf("more than %d headers", headersMax)
 	}
+
 	var all []batch.Header
 	for p.dec.PeekKind() != ']' {
 		var key, named, value field
@@ -255,6 +284,7 @@ func (p *jsonParser) headers() ([]batch.Header, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if key.binary != nil { // Writer gives both, because readers rely on "key" being there
 			key.text = key.binary
 		}
@@ -263,12 +293,15 @@ func (p *jsonParser) headers() ([]batch.Header, error) {
 		} else if named.text != nil {
 			key = named
 		}
+
 		h := batch.Header{Key: string(key.text)}
-		if h.Value, err = value.bytes("the value of a header"); err != nil {
+		h.Value, err = value.bytes("the value of a header")
+		if err != nil {
 			return nil, err
 		}
 		all = append(all, h)
 	}
+
 	_, err := p.dec.ReadToken()
 	return all, err
 }

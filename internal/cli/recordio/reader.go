@@ -108,6 +108,7 @@ func NewReader(src io.Reader, in Input, lineMax int, notice func(string)) *Reade
 func (r *Reader) Read() ([]Record, error) {
 	all := r.records[:0]
 	defer func() { r.records = all }()
+
 	for {
 		line, err := r.lines.Next()
 		if errors.Is(err, io.EOF) {
@@ -115,10 +116,12 @@ func (r *Reader) Read() ([]Record, error) {
 		}
 		if err == nil && !r.blank(line) {
 			var rec Record
-			if rec, err = r.record(line); err == nil {
+			rec, err = r.record(line)
+			if err == nil {
 				all = append(all, rec)
 			}
 		}
+
 		if err != nil {
 			return all, &LineError{r.lines.Number(), err}
 		}
@@ -133,7 +136,8 @@ func (r *Reader) Filters() []string { return r.lines.Filters() }
 
 // blank reports whether a line is white space that cannot be a record. In plain input without keys, every line is one.
 func (r *Reader) blank(line []byte) bool {
-	if !r.in.JSON && r.in.KeySeparator == "" || len(bytes.TrimSpace(line)) > 0 {
+	onlyValues := !r.in.JSON && r.in.KeySeparator == ""
+	if onlyValues || len(bytes.TrimSpace(line)) > 0 {
 		return false
 	}
 	return r.in.JSON || !bytes.Contains(line, separator(r.in.KeySeparator, line))
@@ -142,7 +146,8 @@ func (r *Reader) blank(line []byte) bool {
 func (r *Reader) record(line []byte) (rec Record, err error) {
 	rec = Record{Partition: -1, Value: line}
 	if r.in.JSON {
-		if rec, err = r.json.parse(line); err != nil {
+		rec, err = r.json.parse(line)
+		if err != nil {
 			return rec, err
 		}
 	} else if r.in.KeySeparator != "" {
@@ -150,10 +155,12 @@ func (r *Reader) record(line []byte) (rec Record, err error) {
 			r.separator = separator(r.in.KeySeparator, line)
 		}
 		var found bool
-		if rec.Key, rec.Value, found = bytes.Cut(line, r.separator); !found {
+		rec.Key, rec.Value, found = bytes.Cut(line, r.separator)
+		if !found {
 			return rec, fmt.Errorf("no key separator %q", r.separator)
 		}
 	}
+
 	rec.Line = r.lines.Number()
 	if r.in.Key != nil {
 		if rec.Key != nil && !bytes.Equal(rec.Key, r.in.Key) {
@@ -169,6 +176,7 @@ func (r *Reader) record(line []byte) (rec Record, err error) {
 	} else {
 		rec.Headers = append(rec.Headers, r.in.Headers...)
 	}
+
 	if id := r.json.id.text; id != nil {
 		err = r.addID(&rec, id)
 	}
@@ -181,7 +189,8 @@ func (r *Reader) record(line []byte) (rec Record, err error) {
 // separator resolves the escapes in given, unless the first line has it only as it was typed.
 func separator(given string, first []byte) []byte {
 	resolved, err := strconv.Unquote(`"` + given + `"`)
-	if err != nil || !bytes.Contains(first, []byte(resolved)) && bytes.Contains(first, []byte(given)) {
+	onlyAsTyped := !bytes.Contains(first, []byte(resolved)) && bytes.Contains(first, []byte(given))
+	if err != nil || onlyAsTyped {
 		return []byte(given)
 	}
 	return []byte(resolved)

@@ -47,7 +47,8 @@ func (w *Writer) WriteHit(r *kgo.Record, state string) error {
 	switch {
 	case o.JSON:
 		j := toJSON(r)
-		if j.Transaction = state; !o.Escape {
+		j.Transaction = state
+		if !o.Escape {
 			return w.json.Encode(j)
 		}
 		text, err := json.Marshal(j)
@@ -66,6 +67,7 @@ func (w *Writer) WriteHit(r *kgo.Record, state string) error {
 		}
 		b = append(o.appendField(b, r.Value), '\n')
 	}
+
 	_, err := w.out.Write(b)
 	return err
 }
