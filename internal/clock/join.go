@@ -17,7 +17,8 @@ func (k *Calm) trim() {
 	past := k.lines[:len(k.lines)-1]
 	slices.SortFunc(past, func(a, b Line) int { return cmp.Compare(a.From, b.From) })
 
-	now, best, least := k.passed(), 1, math.Inf(1)
+	now := k.passed()
+	best, least := 1, math.Inf(1)
 	for i := 1; i < len(past); i++ {
 		a, b := past[i-1], past[i]
 		began, ended := min(a.From-a.Offset, b.From-b.Offset), max(a.ended(), b.ended())

@@ -39,14 +39,17 @@ func (k *Calm) Heard(node int32, r Reading) {
 	if r.Wall <= 0 || r.Wall >= -Always/2 || r.Seen <= Always || r.Seen > r.Wall+ownSlack {
 		return
 	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	wall, now := k.look()
-	if k.skews[node] = (skew{r.Wall - wall, now}); abs(r.Wall-wall) > peerSlack {
+	k.skews[node] = skew{r.Wall - wall, now}
+	if abs(r.Wall-wall) > peerSlack {
 		k.extend(r.Wall, now, peerSlack, r.Seen)
 		k.trim()
 		return
 	}
+
 	w, known := k.witnesses[node]
 	if gap := k.offset.Load() - w.Offset; !known || w.Seen != r.Seen {
 		k.changes++
@@ -66,6 +69,7 @@ func (k *Calm) dropLate(seen, now int64) {
 	if now-k.woke > peerHeardFor {
 		return
 	}
+
 	k.lines = slices.DeleteFunc(k.lines, func(l Line) bool {
 		late := l.By == 0 && l.From == seen && l.Offset < k.offset.Load()-peerSlack && l.Seen-l.Offset >= k.woke
 		if late {
@@ -86,13 +90,15 @@ func (k *Calm) confirm(w Witness, gap int64) {
 				l.Offset, l.By = l.Offset-gap, l.By+gap
 			}
 		case l.Offset == w.Offset:
-			own.From, own.To, own.Seen = min(own.From, l.From), max(own.To, l.To), l.Seen
+			own.From, own.To = min(own.From, l.From), max(own.To, l.To)
+			own.Seen = l.Seen
 			l.To = Always // it is removed below
 		case l == own || l.To-l.Offset >= w.At:
 			l.Offset -= gap
 		}
 	}
 	k.lines = slices.DeleteFunc(k.lines, func(l Line) bool { return l.To == Always })
+
 	for node, other := range k.witnesses {
 		if other.Offset == w.Offset+gap {
 			k.witnesses[node] = Witness{other.Seen, w.Offset, other.At + gap}
@@ -103,6 +109,7 @@ func (k *Calm) confirm(w Witness, gap int64) {
 	for node, s := range k.skews {
 		k.skews[node] = skew{s.by, s.at + gap}
 	}
+
 	k.base.Add(gap)
 	k.looked += gap
 	k.offset.Store(w.Offset)
@@ -131,6 +138,7 @@ func (k *Calm) slowest(date, wall, now int64) int64 {
 func (k *Calm) Skews() map[int32]time.Duration {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
 	all, now := map[int32]time.Duration{}, k.passed()
 	for node, s := range k.skews {
 		if now-s.at <= peerHeardFor {

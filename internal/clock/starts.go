@@ -56,10 +56,12 @@ func RanWithin(c Clock, ms int64) time.Duration {
 	if k == nil {
 		return 0
 	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 
-	from, ran := k.passed()-min(ms, -Always), int64(0)
+	from := k.passed() - min(ms, -Always)
+	ran := int64(0)
 	for _, s := range k.starts {
 		before := max(from-s.At, 0) // the node may have run for all of that
 		ran = max(ran, s.Ran-before)
@@ -87,6 +89,7 @@ func (k *Calm) FirstRunIn(period int64) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 
-	n, period := len(k.starts), max(period, 1)
+	period = max(period, 1)
+	n := len(k.starts)
 	return n == 0 || k.starts[n-1].At/period != k.began/period
 }
