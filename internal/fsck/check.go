@@ -54,6 +54,7 @@ func Check(o Options) (*Report, error) {
 	if k.readBucket && k.bucketErr != nil {
 		return nil, k.bucketErr
 	}
+
 	rep, err := k.check()
 	if err == nil && k.node && o.Quorum != nil {
 		err = rep.checkQuorum(o)
@@ -100,6 +101,7 @@ func Repair(o Options, rep *Report, say io.Writer, confirm func() bool) (ok bool
 		}
 		return rep.Damage == 0, nil
 	}
+
 	fmt.Fprintln(say, "\nThe repair would do this:")
 	if rep.fix != nil {
 		rep.fix.describe(say)
@@ -107,34 +109,41 @@ func Repair(o Options, rep *Report, say io.Writer, confirm func() bool) (ok bool
 	for _, r := range plans {
 		r.describe(say)
 	}
+
 	if !confirm() {
 		fmt.Fprintln(say, "Nothing was changed.")
 		return false, nil
 	}
+
 	if err = recycle.SettleAll(o.FS, o.Dir); err == nil {
 		err = rep.ring.settle(o.FS, path.Clean(o.Dir), plans)
 	}
 	if err != nil {
 		return false, fmt.Errorf("repair of %s: %w", rep.Dir, err)
 	}
+
 	if rep.fix != nil {
 		if err := rep.fix.apply(o.FS); err != nil {
 			return false, fmt.Errorf("repair of %s: %w", rep.Dir, err)
 		}
 		fmt.Fprintf(say, "repaired %s\n", rep.Dir)
 	}
+
 	for i, r := range plans {
 		if err := r.apply(o.FS, path.Clean(o.Dir)); err != nil {
 			return false, fmt.Errorf("repair of %s (%d of %d, those before are done): %w", r.part.name(), i+1, len(plans),
 				err)
 		}
+
 		done := "repaired"
 		if r.lost != nil {
 			done = "marked"
 		}
 		fmt.Fprintln(say, done, r.part.name())
 	}
-	if rep, err = Check(o); err != nil {
+
+	rep, err = Check(o)
+	if err != nil {
 		return false, err
 	}
 	if rep.onlyMarked() {
@@ -209,17 +218,21 @@ func (k *checker) check() (*Report, error) {
 	if !k.recognised(names) {
 		return nil, fmt.Errorf("%s does not look like a data directory", k.dir)
 	}
-	if k.node, err = store.IsClusterNode(k.fs, k.dir); err != nil {
+	k.node, err = store.IsClusterNode(k.fs, k.dir)
+	if err != nil {
 		return nil, err
 	}
+
 	if err := k.ownFiles(names); err != nil {
 		return nil, err
 	}
+
 	k.fs = recycle.View(k.fs)
 	if err := k.writeAhead(); err != nil {
 		return nil, err
 	}
 	k.readTiers()
+
 	parts, err := k.partitions(names)
 	if err != nil {
 		return nil, err
@@ -232,17 +245,20 @@ func (k *checker) check() (*Report, error) {
 		total += p.remoteBytes()
 		p.txns.markers.most = max(markersShare, markersMax/len(parts))
 	}
+
 	k.bar.begin(total)
 	err = k.each(parts)
 	k.bar.end()
 	if err != nil {
 		return nil, err
 	}
+
 	k.transactions(parts)
 	k.keepInDoubt(parts)
 	k.adoptTiers(parts)
 	k.refetch(parts)
 	k.bridgeTiers(parts)
+
 	rep := &Report{fix: k.fix, ring: k.ring, Dir: k.dir, CleanStop: slices.Contains(names, store.CleanFile),
 		Partitions: []*Partition{}}
 	for _, p := range parts {
@@ -264,15 +280,18 @@ func (k *checker) each(parts []*partCheck) error {
 	var next atomic.Int64
 	var wg sync.WaitGroup
 	errs := make([]error, len(parts))
+
 	for range min(workersMax, runtime.GOMAXPROCS(0), len(parts)) {
 		wg.Go(func() {
 			for i := int(next.Add(1)) - 1; i < len(parts); i = int(next.Add(1)) - 1 {
-				if errs[i] = parts[i].run(); errs[i] != nil {
-					next.Store(int64(len(parts)))
+				errs[i] = parts[i].run()
+				if errs[i] != nil {
+					next.Store(int64(len(parts))) // so that no worker begins another
 				}
 			}
 		})
 	}
+
 	wg.Wait()
 	return errors.Join(errs...)
 }
@@ -307,6 +326,7 @@ func (k *checker) changed(servers map[string]map[string]string, node int32) {
 		all = map[string]string{}
 	}
 	maps.Copy(all, servers[strconv.Itoa(int(node))])
+
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if err := k.conf.Set(name, all[name]); err != nil {
 			k.own.add(Finding{levelNote, k.dir, -1, -1, ruleCatalog,

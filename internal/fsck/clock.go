@@ -13,6 +13,7 @@ func (k *checker) clockFile() error {
 	if err != nil || !found {
 		return err
 	}
+
 	if err := retention.CheckClockFile(b); err != nil {
 		k.damage(retention.ClockFile, 0, ruleFormat, err.Error(), "the next start writes it anew")
 		k.mend("remove "+retention.ClockFile+": the next start writes it anew", func(fs vfs.FS, dir string) error {

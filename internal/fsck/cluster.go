@@ -24,6 +24,7 @@ func (k *checker) nodeFormat() error {
 	if err := k.features(mend); err != nil {
 		return err
 	}
+
 	b, _, err := k.read(store.FormatFile)
 	if err != nil {
 		return err
@@ -39,10 +40,12 @@ func (k *checker) nodeFormat() error {
 func (k *checker) nodeMetadata(node int32) {
 	k.epoch = -1 // each partition has its own
 	var err error
-	if k.replicas, err = store.ReadReplicas(k.fs, k.dir); err != nil {
+	k.replicas, err = store.ReadReplicas(k.fs, k.dir)
+	if err != nil {
 		k.damage(store.ReplicasFile, -1, ruleCatalog, err.Error(), "the next start writes it anew and takes each replica "+
 			"without a directory for lost; until then a repair cannot mark a copy")
 	}
+
 	var servers map[string]map[string]string
 	state, _, err := meta.Read(k.dir, k.fs)
 	if err == nil {
@@ -54,6 +57,7 @@ func (k *checker) nodeMetadata(node int32) {
 			"are not known: "+err.Error(), "the next start writes it anew")
 		return
 	}
+
 	k.catalog, k.gaps = true, store.Adopted(state)
 	k.changed(servers, node)
 }
@@ -74,9 +78,11 @@ func (k *checker) hosts(tp store.TP) bool {
 // unlistedReplica judges the directory of a partition that the copy of the metadata does not show here.
 func (k *checker) unlistedReplica(tp store.TP) *partCheck {
 	var err error
-	if tp.ID, err = store.ReadPartitionID(k.fs, path.Join(k.dir, tp.String())); err == nil && k.hosts(tp) {
+	tp.ID, err = store.ReadPartitionID(k.fs, path.Join(k.dir, tp.String()))
+	if err == nil && k.hosts(tp) {
 		return k.part(tp, nil)
 	}
+
 	k.note(tp.String(), ruleCatalog, "not among this node's replicas, and not checked",
 		"the next start decides by the cluster's metadata; it sets records of an unknown topic aside as -stray")
 	return nil
@@ -101,6 +107,7 @@ func (p *partCheck) spareRecords() {
 	if !marked && (p.fix == nil || !p.fix.changesRecords()) {
 		return
 	}
+
 	help := "a running node restores damaged batches from another replica, if there is one, once a read or the scrub " +
 		"meets them; to have the next start see to the copy at once, mark it as lost first: " + p.k.repairCommand()
 	if marked {
@@ -112,7 +119,9 @@ func (p *partCheck) spareRecords() {
 			f.Help = help
 		}
 	}
-	p.fix, p.out.fix, p.out.marked = nil, nil, marked
+
+	p.fix, p.out.fix = nil, nil
+	p.out.marked = marked
 	if listed && !marked {
 		p.out.fix = &repair{part: p.out, dir: p.dir, lost: &replica}
 		if p.unnamed && !p.gone {
@@ -136,6 +145,7 @@ func (r *repair) markLost(fs vfs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
+
 	replicas.Copies[*r.lost] = true
 	if err := store.WriteReplicas(fs, dir, replicas); err != nil || r.id == (store.TopicID{}) {
 		return err
@@ -149,6 +159,7 @@ func (r *Report) checkQuorum(o Options) error {
 	if there, err := vfs.Exists(o.FS, path.Join(dir, "member")); err != nil || !there {
 		return err
 	}
+
 	if err := o.Quorum(dir); err != nil {
 		r.Damage++
 		r.Findings = append(r.Findings, Finding{levelDamage, dir, -1, -1, ruleFiles, err.Error(),

@@ -80,6 +80,7 @@ func (d *dumper) line(fields ...field) error {
 		_, err := fmt.Fprintf(d.out, "%s}\n", b.String())
 		return err
 	}
+
 	words := make([]string, 0, len(fields))
 	for _, f := range fields {
 		value := f.value
@@ -104,6 +105,7 @@ func (d *dumper) dump() error {
 	if st.IsDir {
 		return fmt.Errorf("%s is a directory; sekali check verifies one", d.name)
 	}
+
 	base := path.Base(d.name)
 	if at, kind, _, ok := segmentName(base); ok {
 		return d.segmentFile(at, kind)
@@ -114,6 +116,7 @@ func (d *dumper) dump() error {
 	if prefix, shard, ok := snapshotOf(strings.TrimSuffix(base, ".tmp")); ok {
 		return d.coordSnapshot(prefix, shard)
 	}
+
 	show, ok := map[string]func([]byte) error{
 		store.FormatFile: d.format, store.PropertiesFile: d.properties, store.TopicIDFile: d.topicID,
 		store.CleanFile: d.text, store.LockFile: d.text, reserveName: d.text, store.ManifestFile: d.text,
@@ -134,6 +137,7 @@ func (d *dumper) dump() error {
 	if !ok {
 		return fmt.Errorf("%s is no file of a data directory by its name", d.name)
 	}
+
 	b, err := d.readWhole(strings.TrimSuffix(base, ".tmp"))
 	if err != nil {
 		return err
@@ -217,6 +221,7 @@ func (d *dumper) holes(b []byte) error {
 	if err != nil {
 		return d.damage(0, err.Error())
 	}
+
 	if err := d.line(field{"holes_below", h.Below}); err != nil {
 		return err
 	}
@@ -241,9 +246,11 @@ func (d *dumper) metaLog(b []byte) error {
 	if damage, ok := errors.AsType[*meta.CorruptError](err); ok && len(log.Changes) == 0 {
 		return d.damage(damage.Pos, damage.Err.Error())
 	}
+
 	if lerr := d.line(field{"base_revision", log.Base}); lerr != nil {
 		return lerr
 	}
+
 	pos := int64(20) // behind the header
 	for _, c := range log.Changes {
 		for _, op := range c.Ops {
@@ -263,6 +270,7 @@ func (d *dumper) metaLog(b []byte) error {
 		}
 		pos += 12 + int64(b[pos+4])<<24 + int64(b[pos+5])<<16 + int64(b[pos+6])<<8 + int64(b[pos+7])
 	}
+
 	if damage, ok := errors.AsType[*meta.CorruptError](err); ok {
 		return d.damage(damage.Pos, damage.Err.Error())
 	}
@@ -277,9 +285,11 @@ func (d *dumper) metaSnapshot(b []byte) error {
 	if err != nil {
 		return d.damage(0, err.Error())
 	}
+
 	if err = d.line(field{"revision", rev}, field{"keys", state.Len()}); err != nil {
 		return err
 	}
+
 	state.Range("", func(it meta.Item) bool {
 		value := fmt.Sprintf("%x", it.Value)
 		if text, _ := render.Text(it.Value); text != nil {

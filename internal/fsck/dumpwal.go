@@ -21,6 +21,7 @@ func (d *dumper) control(b []byte) error {
 	if err != nil {
 		return d.damage(0, "neither copy of its record can be decoded")
 	}
+
 	err = d.line(field{"ring_bytes", c.Size}, field{"first_round", c.Tail})
 	for _, key := range slices.SortedFunc(maps.Keys(c.Voids), func(a, b wal.Key) int {
 		return strings.Compare(fmt.Sprint(a), fmt.Sprint(b))
@@ -42,6 +43,7 @@ func (d *dumper) ring() error {
 	if err != nil {
 		return err
 	}
+
 	rep, err := r.Scan(func(e wal.Entry) error {
 		segment, _ := locate(e.Key) // empty for a deleted partition
 		if segment != "" {
@@ -55,6 +57,7 @@ func (d *dumper) ring() error {
 		}
 		return d.entryBatches(e, path.Join(dir, segment))
 	})
+
 	switch {
 	case err != nil:
 	case len(rep.Damage) > 0:
@@ -80,6 +83,7 @@ func (d *dumper) entryBatches(e wal.Entry, segment string) error {
 		if err != nil {
 			return d.damage(e.At+pos, err.Error())
 		}
+
 		if err := errors.Join(d.header(e.Pos+pos, v, int64(len(v)), true), of.batchRecords(v)); err != nil {
 			return err
 		}
@@ -95,6 +99,7 @@ func (d *dumper) replayed() (vfs.FS, string) {
 	if err != nil || d.dataDir == "" {
 		return d.fs, d.name
 	}
+
 	if r, _ := store.OpenWAL(d.fs, d.dataDir); r != nil {
 		if locate, err := store.LocateWAL(d.fs, d.dataDir); err == nil {
 			_, _, _ = r.Vet(locate) // Overlay meets the same error

@@ -12,6 +12,7 @@ func (k *checker) features(mend func()) error {
 	if err != nil {
 		return err
 	}
+
 	unknown, err := store.UnknownFeatures(b)
 	if len(unknown) > 0 {
 		return fmt.Errorf("%s uses the features %q, which this program does not know: use a newer one", k.dir, unknown)

@@ -26,10 +26,12 @@ type history struct {
 
 // historyOf collects them. If earlier ones may be gone, the list begins with enough unknown ones for any walk.
 func (x *crossCheck) historyOf(pid int64, p *partCheck) history {
-	h, whole := history{trail: &p.txns.trail}, false
+	h := history{trail: &p.txns.trail}
+	whole := false
 	held := func(tp coord.TP) bool {
 		return tp.Topic == p.out.Topic && tp.Partition == p.out.Partition && (tp.ID == p.id || tp.ID == [16]byte{})
 	}
+
 	for _, journal := range x.parts {
 		if journal.journal == nil {
 			continue
@@ -38,18 +40,22 @@ func (x *crossCheck) historyOf(pid int64, p *partCheck) history {
 			if d.pid != pid {
 				continue
 			}
+
 			whole = journal.start == 0 && !journal.cleaned && !journal.lossy && !journal.journal.decisions.dropped
-			if h.underWay = slices.ContainsFunc(d.tps, held); h.underWay {
+			h.underWay = slices.ContainsFunc(d.tps, held)
+			if h.underWay {
 				h.list = append(h.list, d)
 				l := journal.journal.ids[d.id]
 				h.underWay = l != nil && l.prepared.id != "" && !l.prepared.done
 			}
 		}
 	}
+
 	if !whole {
 		gone := decided{unknown: true, resent: true, epoch: math.MaxInt16, toMs: math.MaxInt64}
 		if len(h.list) > 0 {
-			gone.epoch, gone.toMs = h.list[0].epoch-int16(btoi(h.list[0].alone)), h.list[0].fromMs
+			gone.epoch = h.list[0].epoch - int16(btoi(h.list[0].alone))
+			gone.toMs = h.list[0].fromMs
 		}
 		h.list = append(slices.Repeat([]decided{gone}, 2*trailLen+2), h.list...)
 	}
@@ -61,7 +67,9 @@ func (d *decided) fits(m seenMarker) bool {
 	if d.unknown {
 		return m.epoch <= d.epoch && (m.made || m.ms <= d.toMs)
 	}
-	return d.epoch == m.epoch && d.commit == m.commit && (m.made || d.fromMs <= m.ms && m.ms <= d.toMs)
+
+	inTime := d.fromMs <= m.ms && m.ms <= d.toMs
+	return d.epoch == m.epoch && d.commit == m.commit && (m.made || inTime)
 }
 
 // candidates says for each decision of a history, and for its end, whether it can come next at a place of the log.
@@ -75,7 +83,9 @@ func (h history) anywhere() candidates { return slices.Repeat(candidates{true}, 
 // pass moves c over the offsets [from, to), in which no marker of the producer was read. Each lost offset may have been
 // one.
 func (h history) pass(c candidates, from, to int64, dir int) candidates {
-	next, lost, left := slices.Clone(c), h.trail.lostIn(from, to), int64(-1)
+	next := slices.Clone(c)
+	lost := h.trail.lostIn(from, to)
+	left := int64(-1)
 	for i := range h.list {
 		if dir == backwards {
 			i = len(h.list) - i
@@ -113,7 +123,8 @@ func (h history) upTo(before []seenMarker, offset int64) candidates {
 		clear(c[1:])
 	}
 	for _, m := range before {
-		c, at = h.step(h.pass(c, at, m.offset, forwards), m, forwards), m.offset+1
+		c = h.step(h.pass(c, at, m.offset, forwards), m, forwards)
+		at = m.offset + 1
 	}
 	return h.pass(c, at, offset, forwards)
 }
@@ -122,7 +133,8 @@ func (h history) upTo(before []seenMarker, offset int64) candidates {
 func (h history) downTo(after []seenMarker, offset int64) candidates {
 	c, at := h.anywhere(), int64(never)
 	for _, m := range slices.Backward(after) {
-		c, at = h.step(h.pass(c, m.offset+1, at, backwards), m, backwards), m.offset
+		c = h.step(h.pass(c, m.offset+1, at, backwards), m, backwards)
+		at = m.offset
 	}
 	return h.pass(c, offset, at, backwards)
 }
@@ -131,7 +143,8 @@ func (h history) downTo(after []seenMarker, offset int64) candidates {
 func (h history) rulingOn(o *openTxn) (v ruling, ok bool) {
 	front, back := h.upTo(o.before, o.first), h.downTo(o.after, o.first)
 	for i := range front {
-		fits, here := front[i] && back[i], ruling{}
+		fits := front[i] && back[i]
+		var here ruling
 		switch {
 		case i == len(h.list):
 			fenced := i > 0 && h.list[i-1].epoch > o.epoch
@@ -143,9 +156,11 @@ func (h history) rulingOn(o *openTxn) (v ruling, ok bool) {
 			continue
 		default:
 			d := &h.list[i]
-			fits = fits && (d.epoch == o.epoch && !d.alone || d.epoch == o.epoch+1)
+			sameEpoch := d.epoch == o.epoch && !d.alone
+			fits = fits && (sameEpoch || d.epoch == o.epoch+1)
 			here = ruling{true, d.commit, i < len(h.list)-1 || !h.underWay}
 		}
+
 		if fits && ok && here != v {
 			return v, false
 		}
@@ -162,6 +177,7 @@ func (h history) explains(pid int64, newest seenMarker) bool {
 	if !newest.made && len(before) > 0 {
 		before = before[:len(before)-1]
 	}
+
 	for i, next := range h.upTo(before, newest.offset)[:len(h.list)] {
 		if d := &h.list[i]; next && d.fits(newest) && (!d.unknown || !newest.made) {
 			return true

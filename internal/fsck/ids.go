@@ -37,6 +37,7 @@ func (p *partCheck) checkIDFiles() {
 			"no record is lost: the next start rebuilds the table of message ids from the log")
 		p.plan().badIDs = true
 	}
+
 	var newest idmap.File
 	sums := map[int64]uint32{} // of the sound ones
 	for _, at := range slices.Sorted(slices.Values(p.idFiles)) {
@@ -45,6 +46,7 @@ func (p *partCheck) checkIDFiles() {
 			flawed(at, err.Error())
 			continue
 		}
+
 		switch f, err := idmap.Decode(b); {
 		case err != nil:
 			flawed(at, idFileFlaw(err))
@@ -53,16 +55,20 @@ func (p *partCheck) checkIDFiles() {
 		case f.Newest && f.End != at:
 			flawed(at, fmt.Sprintf("it holds the ids as of offset %d, which its name does not say", f.End))
 		default:
-			if sums[at] = idmap.Sum(b); f.Newest {
+			sums[at] = idmap.Sum(b)
+			if f.Newest {
 				newest = *f
 			}
 		}
 	}
+
 	if newest.End > max(p.next, p.start) && !p.damageAt() {
 		flawed(newest.End, fmt.Sprintf("it holds the ids as of offset %d, but the log ends at %d", newest.End, p.next))
 	}
 	for _, ref := range newest.Full {
-		if sum, sound := sums[ref.Offset]; sound && sum != ref.Sum || !slices.Contains(p.idFiles, ref.Offset) {
+		sum, sound := sums[ref.Offset]
+		other := sound && sum != ref.Sum
+		if other || !slices.Contains(p.idFiles, ref.Offset) {
 			flawed(ref.Offset, "it is missing, or not the file that "+idmap.Name(newest.End)+" lists")
 		}
 	}
@@ -90,6 +96,7 @@ func (r *repair) removeIDFiles(fs vfs.FS) (err error) {
 	if len(r.staleIDFiles()) == 0 {
 		return nil
 	}
+
 	for _, at := range r.staleIDFiles() {
 		err = errors.Join(err, vfs.IgnoreMissing(fs.Remove(r.path(idmap.Name(at)))))
 	}
@@ -102,6 +109,7 @@ func (d *dumper) idFile(b []byte) error {
 	if err != nil {
 		return d.damage(0, idFileFlaw(err))
 	}
+
 	err = d.line(field{"topic_id", store.TopicID(f.TopicID).String()}, field{"header", f.Header},
 		field{"newest", f.Newest}, field{"end_offset", f.End}, field{"leader_epoch", f.Epoch},
 		field{"oldest_offset", f.Oldest})

@@ -39,23 +39,28 @@ func (r *lastRecords) add(l coord.Logged, offset, number int64) {
 
 // remember takes the next whole record of the journal.
 func (j *journalCheck) remember(l coord.Logged, offset int64) {
-	if j.last.read++; offset < j.asOf {
+	j.last.read++
+	if offset < j.asOf {
 		j.last.snapped++
 	}
-	if j.last.add(l, offset, j.last.read); j.last.byID[l.TxnID].Deleted {
+
+	j.last.add(l, offset, j.last.read)
+	if j.last.byID[l.TxnID].Deleted {
 		delete(j.last.byID, l.TxnID)
 	}
 }
 
 // lostBehind is how many records may have followed r that neither the log nor the snapshot knows.
 func (j *journalCheck) lostBehind(r lastRecord) int64 {
-	p, from, whole := j.p, r.offset+1, j.last.read-r.number
+	p := j.p
+	from, whole := r.offset+1, j.last.read-r.number
 	if from <= j.asOf {
 		from, whole = j.asOf, j.last.read-j.last.snapped
 	}
+
 	end := max(p.next, p.fix.oldEnd)
 	lost := max(end-from-whole, 0)
-	atEnd := p.tail && lost > 0 || p.fix.cuts() ||
+	atEnd := (p.tail && lost > 0) || p.fix.cuts() ||
 		slices.ContainsFunc(p.fix.breaches, func(b breach) bool { return b.next == end })
 	if atEnd && !p.k.clean { // nothing says how far above the durable mark the log went
 		lost += 2
@@ -66,8 +71,12 @@ func (j *journalCheck) lostBehind(r lastRecord) int64 {
 // losesTxnRecords reports whether the partition's repair gives up records of __transaction_state.
 func (p *partCheck) losesTxnRecords() bool {
 	r := p.fix
-	return p.out.Topic == engine.TxnTopic && r != nil && (r.newStart >= 0 || r.cuts() && r.oldEnd > r.to ||
-		slices.ContainsFunc(r.breaches, func(b breach) bool { return !b.kept }))
+	if p.out.Topic != engine.TxnTopic || r == nil {
+		return false
+	}
+
+	return r.newStart >= 0 || (r.cuts() && r.oldEnd > r.to) ||
+		slices.ContainsFunc(r.breaches, func(b breach) bool { return !b.kept })
 }
 
 // keepInDoubt plans those records. It runs when all partitions were read.
@@ -76,6 +85,7 @@ func (k *checker) keepInDoubt(parts []*partCheck) {
 	if first < 0 || k.node || !k.prepares() {
 		return
 	}
+
 	if len(k.only) > 0 {
 		for _, p := range parts {
 			if p.losesTxnRecords() {
@@ -86,18 +96,22 @@ func (k *checker) keepInDoubt(parts []*partCheck) {
 			"which show what is open", k.repairCommand())
 		return
 	}
-	open, newest := map[int64][]coord.OpenTxn{}, int64(0)
+
+	open := map[int64][]coord.OpenTxn{}
+	newest := int64(0)
 	for _, p := range parts {
 		newest = max(newest, p.newest)
 		for _, o := range p.txns.open {
 			open[o.PID] = append(open[o.PID], o)
 		}
 	}
+
 	for _, p := range parts {
 		if p.out.Topic == engine.TxnTopic {
 			p.journal.claimOpen(open)
 		}
 	}
+
 	p := parts[first]
 	for _, pid := range slices.Sorted(maps.Keys(open)) {
 		if l, ok := coord.Orphan(p.orphanID(pid), latestEpoch(open[pid]), cmp.Or(p.newest, newest)); ok {
@@ -119,15 +133,19 @@ func (j *journalCheck) claimOpen(open map[int64][]coord.OpenTxn) {
 		for _, pid := range [...]int64{r.PrevPID, r.PID, r.NextPID} {
 			delete(open, pid)
 		}
+
 		if !loses {
 			continue
 		}
+
 		claim, _, _ := r.TwoPhase()
-		leavesLog := r.number == 0 || j.p.fix.cuts() && r.offset >= j.p.fix.to
-		if l, doubted := r.InDoubt(j.lostBehind(r), latestEpoch(own)); doubted || leavesLog && claim != 0 && own != nil {
+		leavesLog := r.number == 0 || (j.p.fix.cuts() && r.offset >= j.p.fix.to)
+		writeAgain := leavesLog && claim != 0 && own != nil
+		if l, doubted := r.InDoubt(j.lostBehind(r), latestEpoch(own)); doubted || writeAgain {
 			kept = append(kept, l)
 		}
 	}
+
 	for _, l := range kept { // only now, since it changes the plan by which the ids are judged
 		j.p.keep(l)
 	}
@@ -162,6 +180,7 @@ func (p *partCheck) keep(l coord.Logged) {
 			p.fix.cut(last, p.segs[last].end, p.next)
 		}
 	}
+
 	if !l.Prepared.Token.IsZero() {
 		what, help := describeDoubt(&l)
 		p.k.note("", ruleTxn, "PREPARED TRANSACTIONS: the repair keeps "+what, help)
@@ -181,6 +200,7 @@ func describeDecision(l *coord.Logged) string {
 	if l == nil {
 		return ""
 	}
+
 	outcome, token := "abort", ""
 	if l.State == coord.PrepareCommit {
 		outcome = "commit"
@@ -219,6 +239,7 @@ func (r *repair) appendKept(fs vfs.FS) error {
 	if len(r.kept) == 0 {
 		return nil
 	}
+
 	var b batch.Builder
 	for _, l := range r.kept {
 		b.BaseTime = max(b.BaseTime, l.UpdatedMs)
@@ -227,6 +248,7 @@ func (r *repair) appendKept(fs vfs.FS) error {
 		record := l.Record()
 		b.Add(batch.Record{OffsetDelta: int32(i), Key: record.Key, Value: record.Value})
 	}
+
 	v := b.Done(0, -1, -1, -1)
 	v.Stamp(r.end(), max(r.told.above(r.end(), r.epochs), r.lastFillEpoch()))
 	_, err := r.put(fs, r.end(), func(to *segment.Segment) error {

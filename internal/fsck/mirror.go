@@ -24,7 +24,9 @@ type suspect struct {
 
 // dropMirrored takes all batches so far as mirrored.
 func (p *partCheck) dropMirrored() {
-	p.suspects, p.txns.markers.list, p.txns.last, p.txns.open = nil, nil, nil, nil
+	p.suspects = nil
+	p.txns.markers.list = nil
+	p.txns.last, p.txns.open = nil, nil
 }
 
 // reportSuspects runs when the whole log was read.
@@ -32,6 +34,7 @@ func (p *partCheck) reportSuspects() {
 	if p.cfg.Mirror != "" {
 		p.dropMirrored()
 	}
+
 	at := p.at
 	for _, s := range p.suspects {
 		p.at = s.seg

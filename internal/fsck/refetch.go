@@ -47,6 +47,7 @@ func (k *checker) refetch(parts []*partCheck) {
 		if p.fix == nil || k.node || k.acceptLoss {
 			continue
 		}
+
 		for _, l := range p.fix.losses() {
 			l.from = max(l.from, p.start)
 			k.refetchLoss(p, t, l)
@@ -63,10 +64,13 @@ func (k *checker) refetchUnlisted(p *partCheck, tierEnd int64) {
 	if !ok {
 		log.TP = store.TP{Topic: p.out.Topic, ID: p.id, Partition: p.out.Partition}
 	}
+
 	for _, l := range append(p.fix.losses(), loss{p.fix.start, p.fix.newStart, true}) {
-		if l.from = max(l.from, tierEnd, p.fix.start); l.from >= l.to {
+		l.from = max(l.from, tierEnd, p.fix.start)
+		if l.from >= l.to {
 			continue
 		}
+
 		t, err := stored.Unlisted(context.Background(), stored.Bucket(k.fs, k.dir, k.bucket), log, l.from, l.to)
 		if err = cmp.Or(k.bucketErr, err); err != nil {
 			k.cannotRefetch(p, l, err)
@@ -78,9 +82,11 @@ func (k *checker) refetchUnlisted(p *partCheck, tierEnd int64) {
 }
 
 func (k *checker) refetchLoss(p *partCheck, t stored.Partition, l loss) {
-	if l.from, l.to = max(l.from, t.Start), min(l.to, t.End); l.from >= l.to {
+	l.from, l.to = max(l.from, t.Start), min(l.to, t.End)
+	if l.from >= l.to {
 		return
 	}
+
 	k.stuck = true
 	if err := k.refetchRange(p.fix, t, l); err != nil {
 		k.cannotRefetch(p, l, err)
@@ -98,6 +104,7 @@ func (k *checker) refetchRange(r *repair, t stored.Partition, l loss) error {
 	if k.bucketErr != nil {
 		return k.bucketErr
 	}
+
 	bucket := stored.Bucket(k.fs, k.dir, k.bucket)
 	m, obstacle := tierformat.LoadManifest(context.Background(), bucket, t.Key)
 	for _, o := range m.Overlap(l.from, l.to) {
@@ -105,7 +112,8 @@ func (k *checker) refetchRange(r *repair, t stored.Partition, l loss) error {
 		if r.isSegment(o, l) {
 			err = t.WriteSegment(context.Background(), bucket, o, io.Discard)
 		}
-		if obstacle = cmp.Or(obstacle, err); err == nil {
+		obstacle = cmp.Or(obstacle, err)
+		if err == nil {
 			k.mend(fmt.Sprintf("download %s from the bucket; repair again if damage remains",
 				r.path(segment.Name(o.From, segment.LogSuffix))),
 				func(fs vfs.FS, _ string) error { return r.download(fs, bucket, t, o) })
@@ -119,13 +127,16 @@ func (r *repair) isSegment(o tierformat.Object, l loss) bool {
 	i, there := slices.BinarySearchFunc(r.segs, o.From,
 		func(s segFile, base int64) int { return cmp.Compare(s.base, base) })
 	later := r.segs[i+btoi(there):]
+	overlapsNext := len(later) > 0 && later[0].base < o.Next
+	meetsNext := len(later) > 0 && later[0].base == o.Next
+
 	switch {
-	case o.Cut || len(later) > 0 && later[0].base < o.Next:
+	case o.Cut || overlapsNext:
 		return false
 	case !there:
 		return l.absent && (i == 0 || l.from <= o.From)
 	}
-	return r.segs[i].suffix == "" && (r.segs[i].size <= o.Size || len(later) > 0 && later[0].base == o.Next)
+	return r.segs[i].suffix == "" && (r.segs[i].size <= o.Size || meetsNext)
 }
 
 // download keeps the damaged file aside. A crash leaves it in place or missing, and the next repair begins again.
@@ -133,16 +144,19 @@ func (r *repair) download(fs vfs.FS, bucket blob.Store, t stored.Partition, o ti
 	if err := vfs.MkdirAllSync(fs, r.dir, 0o755); err != nil {
 		return err
 	}
+
 	aside, err := r.aside(fs, o.From)
 	if err != nil {
 		return err
 	}
+
 	name := r.path(segment.Name(o.From, segment.LogSuffix))
 	partial := name + ".tmp"
 	f, err := fs.OpenFile(partial, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
 		return err
 	}
+
 	err = errors.Join(t.WriteSegment(context.Background(), bucket, o, io.NewOffsetWriter(f, 0)), f.Datasync(), f.Close())
 	if err == nil {
 		err = vfs.IgnoreMissing(fs.Rename(name, aside))

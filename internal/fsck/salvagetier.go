@@ -35,10 +35,13 @@ func (k *checker) salvageTiers(state *meta.State, names []string) (ops []meta.Op
 	if !k.listsTiering() && !inside && !stored.InUse(state) {
 		return nil, nil, nil
 	}
-	if k.bucketErr != nil || k.bucket == nil && !inside && !k.acceptLoss {
+	lacksBucket := k.bucket == nil && !inside && !k.acceptLoss
+	if k.bucketErr != nil || lacksBucket {
 		return nil, nil, cmp.Or(k.bucketErr, errors.New("sekali.tier.url is not set"))
 	}
-	bucket, tiered := stored.Bucket(k.fs, k.dir, k.bucket), map[string]bool{}
+
+	bucket := stored.Bucket(k.fs, k.dir, k.bucket)
+	tiered := map[string]bool{}
 	var gaps tierGaps
 	var outdated []string // directories whose copy of the key would make readers wait
 	for _, name := range names {
@@ -46,6 +49,7 @@ func (k *checker) salvageTiers(state *meta.State, names []string) (ops []meta.Op
 		if !ok {
 			continue
 		}
+
 		t, keyOps, err := stored.Recover(context.Background(), bucket, state, log)
 		_, copied, _ := k.read(path.Join(name, tierformat.KeyFile))
 		if copied && !t.Holds() {
@@ -57,6 +61,7 @@ func (k *checker) salvageTiers(state *meta.State, names []string) (ops []meta.Op
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", name, err)
 		}
+
 		ops = append(ops, keyOps...)
 		if topic := log.TP.Topic; t.Holds() {
 			note := fmt.Sprintf("%s has the offsets %d to %d in %s", name, t.Start, t.End-1, bucket)
@@ -73,10 +78,12 @@ func (k *checker) salvageTiers(state *meta.State, names []string) (ops []meta.Op
 				log.Start, bucket))
 		}
 	}
+
 	if lost := gaps.suspects(); len(lost) > 0 && !k.acceptLoss {
 		return nil, nil, fmt.Errorf("%s has nothing that leads up to %s (partitions like that: %d)", bucket, lost[0],
 			len(lost))
 	}
+
 	for _, name := range outdated {
 		k.mend("remove "+path.Join(name, tierformat.KeyFile), func(fs vfs.FS, dir string) error {
 			dir = path.Join(dir, name)
@@ -97,10 +104,13 @@ func (g *tierGaps) note(bucket blob.Store, t stored.Partition, log stored.Log, f
 	if store.IsInternalName(log.TP.Topic) {
 		return nil
 	}
+
 	objects, err := bucket.List(context.Background(), t.ID().Prefix())
-	if g.recognised = g.recognised || len(objects) > 0; !found && t.Start < log.Start {
+	g.recognised = g.recognised || len(objects) > 0
+	if !found && t.Start < log.Start {
 		gap := fmt.Sprintf("offset %d of %s", log.Start, log.TP)
-		if g.all = append(g.all, gap); on || t.Holds() || len(objects) > 0 {
+		g.all = append(g.all, gap)
+		if on || t.Holds() || len(objects) > 0 {
 			g.tiered = append(g.tiered, gap)
 		}
 	}
@@ -136,6 +146,7 @@ func (k *checker) localLog(name string) (log stored.Log, ok bool) {
 	if !isPart || moved != "" || err != nil {
 		return log, false
 	}
+
 	tp.ID = id
 	start, filed := k.starts[store.Place{Topic: tp.Topic, Partition: tp.Partition}]
 	log = stored.Log{TP: tp, Start: start}
@@ -146,6 +157,7 @@ func (k *checker) localLog(name string) (log stored.Log, ok bool) {
 			break
 		}
 	}
+
 	b, _, _ := k.read(path.Join(name, epochName))
 	if epochs, fault := checkpoint.DecodeEpochs(b); fault == nil {
 		log.Epochs = epochs

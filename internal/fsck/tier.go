@@ -30,6 +30,7 @@ func (k *checker) readTiers() {
 	if !k.catalog || k.metaLost {
 		return
 	}
+
 	state, _, err := meta.Read(k.dir, k.fs)
 	if err == nil {
 		k.tiers, err = stored.Partitions(state)
@@ -47,6 +48,7 @@ func (k *checker) adoptTiers(parts []*partCheck) {
 		if _, known := k.tiers[p.place()]; known || p.fix == nil || k.tierState == nil {
 			continue
 		}
+
 		log, _ := k.localLog(p.out.name())
 		t := stored.Partition{TP: log.TP}
 		if it, ok := k.tierState.Get(t.ID().Key()); ok {
@@ -70,6 +72,7 @@ func (p *partCheck) checkTier() error {
 	if !t.Holds() {
 		return nil
 	}
+
 	p.out.Tier = &Tier{Start: t.Start, End: t.End, Bytes: t.Bytes, Verified: k.readBucket}
 	switch {
 	case k.node: // its copy of the metadata may lag, and so may its log
@@ -79,6 +82,7 @@ func (p *partCheck) checkTier() error {
 	case p.out.End >= 0 && p.out.End < t.End:
 		p.note("", ruleTier, fmt.Sprintf("the log ends at offset %d, and the bucket at %d", p.out.End, t.End), "")
 	}
+
 	if !k.readBucket {
 		return nil
 	}
@@ -107,6 +111,7 @@ func (k *checker) bridgeTiers(parts []*partCheck) {
 		if k.stuck || !t.Holds() || p.fix == nil || p.fix.newStart <= t.End || p.out.Start > t.End {
 			continue
 		}
+
 		name := segment.Name(t.End, segment.LogSuffix)
 		k.mend(fmt.Sprintf("create the empty %s, where the bucket ends; then repair again", path.Join(p.out.name(), name)),
 			func(fs vfs.FS, _ string) error {
@@ -131,11 +136,13 @@ func (r *Report) tierSummary() string {
 	bytes, how := int64(0), "were not read (--tier)"
 	for _, p := range r.Partitions {
 		if p.Tier != nil {
-			if bytes += p.Tier.Bytes; p.Tier.Verified {
+			bytes += p.Tier.Bytes
+			if p.Tier.Verified {
 				how = "were checked too"
 			}
 		}
 	}
+
 	if bytes == 0 {
 		return ""
 	}

@@ -17,9 +17,13 @@ func (p *partCheck) unsaved(offset int64) bool {
 // place of later ones, whose batches a power cut must have taken.
 func (p *partCheck) learnEpoch(pos int64, v batch.View) {
 	e := &p.epochs
-	if !p.unsaved(v.BaseOffset()) || e.doubt != nil || e.i >= 0 && e.list[e.i].Epoch >= v.LeaderEpoch() {
+	if !p.unsaved(v.BaseOffset()) || e.doubt != nil {
 		return
 	}
+	if e.i >= 0 && e.list[e.i].Epoch >= v.LeaderEpoch() {
+		return
+	}
+
 	e.i++
 	e.list = append(e.list[:e.i], checkpoint.Epoch{Epoch: v.LeaderEpoch(), Start: v.BaseOffset()})
 	e.begun = new(p.placeOf(pos, v))
@@ -33,14 +37,19 @@ func (p *partCheck) blameUnsaved(v batch.View) bool {
 	if e.begun != nil {
 		wrong, known = e.begun, e.list[:e.i]
 	}
+
 	if wrong == nil || !p.unsaved(wrong.first) || v.LeaderEpoch() < 0 {
 		return false
 	}
 	if n := len(known); n > 0 && v.LeaderEpoch() < known[n-1].Epoch {
 		return false
 	}
+
 	if e.begun != nil {
-		e.list, e.i, e.agreed, e.begun = known, e.i-1, e.i-1, nil
+		e.list = known
+		e.i--
+		e.agreed = e.i
+		e.begun = nil
 		e.found = slices.DeleteFunc(e.found, func(f checkpoint.Epoch) bool { return f.Start == wrong.first })
 	}
 	p.plan().misstamped(*wrong, v.LeaderEpoch())

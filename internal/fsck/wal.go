@@ -27,13 +27,15 @@ func (k *checker) writeAhead() error {
 	var stale []wal.Key
 	r, err := store.OpenWAL(k.fs, k.dir)
 	if r != nil {
-		if locate, err = k.locator(); err == nil {
+		locate, err = k.locator()
+		if err == nil {
 			_, stale, err = r.Vet(locate)
 		}
 		if err == nil {
 			view, found, err = r.Overlay(locate)
 		}
 	}
+
 	if errors.Is(err, wal.ErrDamaged) {
 		k.lostRing(err)
 		return nil
@@ -45,7 +47,9 @@ func (k *checker) writeAhead() error {
 	if r == nil || err != nil {
 		return err
 	}
+
 	k.fs, k.ring = view, &ring{locate, found.Partitions, k.node}
+
 	if found.Entries > 0 {
 		k.note(wal.RingFile, ruleWAL, fmt.Sprintf("it holds %d bytes of %d partitions, which are checked as a part of "+
 			"their segments", found.Bytes, len(found.Partitions)), "the next start replays them: keep the file")
@@ -86,6 +90,7 @@ func (k *checker) shortRing(lacks int64) {
 	if k.node {
 		return
 	}
+
 	k.mend("keep the rounds that are left in "+wal.RingFile+"; records that only its end held are lost, and their "+
 		"offsets may be given out again", func(fs vfs.FS, dir string) error {
 		r, err := wal.Open(fs, dir)
@@ -106,6 +111,7 @@ func (k *checker) locator() (wal.Locate, error) {
 			names[t.ID] = t.Name
 		}
 	}
+
 	return func(key wal.Key) (string, error) {
 		dir, err := byID(key)
 		if name := names[key.Topic]; err != nil && name != "" {
@@ -132,6 +138,7 @@ func markAllLost(fs vfs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
+
 	for r := range replicas.Copies {
 		replicas.Copies[r] = true
 	}
@@ -153,6 +160,7 @@ func (g *ring) settle(fs vfs.FS, dir string, plans []*repair) error {
 	if g == nil || g.replica {
 		return nil
 	}
+
 	r, err := wal.Open(fs, dir)
 	if err == nil {
 		_, _, err = r.Vet(g.locate)
@@ -160,11 +168,14 @@ func (g *ring) settle(fs vfs.FS, dir string, plans []*repair) error {
 	if err != nil {
 		return err
 	}
+
 	var keys []wal.Key
 	repaired := map[wal.Key]bool{}
 	for _, plan := range plans {
-		keys, repaired[plan.part.key] = append(keys, plan.part.key), true
+		keys = append(keys, plan.part.key)
+		repaired[plan.part.key] = true
 	}
+
 	done, err := r.Replay(func(key wal.Key) (string, error) {
 		dir, err := g.locate(key)
 		if id, _ := store.ReadPartitionID(fs, dir); err == nil && id != key.Topic && !repaired[key] {
@@ -178,6 +189,7 @@ func (g *ring) settle(fs vfs.FS, dir string, plans []*repair) error {
 	if err != nil {
 		return err
 	}
+
 	resumed := r.Resume(done)
 	head, _ := resumed.Head()
 	return resumed.Void(head, keys...)
