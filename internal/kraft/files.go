@@ -33,7 +33,9 @@ func (k *Metadata) readSnapshot(fs vfs.FS, name string) error {
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
 	}
-	batches, header, footer := 0, false, false
+
+	batches := 0
+	var header, footer bool
 	for rest := all; len(rest) > 0; batches++ {
 		v, next, ok := nextBatch(rest)
 		if !ok {
@@ -49,7 +51,9 @@ func (k *Metadata) readSnapshot(fs vfs.FS, name string) error {
 		}
 		rest = next
 	}
-	if batches == 0 || header && !footer {
+
+	unfinished := header && !footer
+	if batches == 0 || unfinished {
 		return fmt.Errorf("%w: %s is cut short", errKraft, name)
 	}
 	return nil
@@ -62,10 +66,12 @@ func (k *Metadata) readLog(fs vfs.FS, name string, last bool) error {
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
 	}
+
 	k.next = max(k.next, k.from)
 	if base, err := strconv.ParseInt(strings.TrimSuffix(path.Base(name), ".log"), 10, 64); err == nil && base > k.next {
 		return k.missing(name, base)
 	}
+
 	for rest := all; len(rest) > 0; {
 		v, next, ok := nextBatch(rest)
 		switch {
@@ -80,7 +86,8 @@ func (k *Metadata) readLog(fs vfs.FS, name string, last bool) error {
 				return err
 			}
 		}
-		k.next, rest = max(k.next, v.LastOffset()+1), next
+		k.next = max(k.next, v.LastOffset()+1)
+		rest = next
 	}
 	return nil
 }

@@ -28,20 +28,27 @@ func (k *Metadata) quota(f *fields) {
 	for left := max(f.uvarint(), 1) - 1; left > 0 && !f.bad; left-- {
 		entityType := f.text()
 		null := len(f.b) > 0 && f.b[0] == 0
-		if name := f.text(); null {
-			entity[entityType], words = nil, append(words, entityType+"=<default>")
+		name := f.text()
+		if null {
+			entity[entityType] = nil
+			words = append(words, entityType+"=<default>")
 		} else {
-			entity[entityType], words = &name, append(words, fmt.Sprintf("%s=%q", entityType, name))
+			entity[entityType] = &name
+			words = append(words, fmt.Sprintf("%s=%q", entityType, name))
 		}
 		for tags := f.uvarint(); tags > 0 && !f.bad; tags-- {
 			f.uvarint()
 			f.bytes(f.uvarint())
 		}
 	}
-	key, value, remove := f.text(), math.Float64frombits(binary.BigEndian.Uint64(f.bytes(8))), f.int8() != 0
+
+	key := f.text()
+	value := math.Float64frombits(binary.BigEndian.Uint64(f.bytes(8)))
+	remove := f.int8() != 0
 	if f.bad {
 		return
 	}
+
 	slices.Sort(words)
 	name := strings.Join(words, " ")
 	q, ok := k.quotas[name]
@@ -49,7 +56,9 @@ func (k *Metadata) quota(f *fields) {
 		q = Quota{name, entity, map[string]float64{}}
 		k.quotas[name] = q
 	}
-	if q.Values[key] = value; remove {
+
+	q.Values[key] = value
+	if remove {
 		delete(q.Values, key)
 	}
 	if len(q.Values) == 0 {

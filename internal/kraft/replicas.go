@@ -42,6 +42,7 @@ func (k *Metadata) Copies() (c Copies) {
 			}
 		}
 	}
+
 	slices.Sort(c.Absent)
 	slices.Sort(c.Behind)
 	slices.Sort(c.InSync)
@@ -54,6 +55,7 @@ func (k *Metadata) hold(id [16]byte, n int32, replicas []int32) {
 		k.Held[id] = map[int32]bool{}
 	}
 	k.Held[id][n] = slices.Contains(replicas, k.node)
+
 	state := k.copies[partition{id, n}]
 	state.others = slices.ContainsFunc(replicas, func(node int32) bool { return node != k.node })
 	k.copies[partition{id, n}] = state
