@@ -34,6 +34,7 @@ func (c *streamLoad) open(ctx context.Context, x *benchClient) error {
 	if err := x.ProduceSync(ctx, records...).FirstErr(); err != nil {
 		return fmt.Errorf("produce to %s: %w", c.Topic, err)
 	}
+
 	for seen := map[int32]bool{}; len(seen) < len(records); {
 		fetches := x.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
