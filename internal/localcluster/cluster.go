@@ -77,6 +77,7 @@ func Sekali(binary string, settings ...string) Program {
 		for _, n := range c.Nodes {
 			peers = append(peers, n.Peer)
 		}
+
 		secret := filepath.Join(filepath.Dir(n.Dir), "secret")
 		command := Serve(binary, n.Dir, n.Addr, settings...).Args
 		if len(peers) > 1 {
@@ -101,6 +102,7 @@ func StartNodes(ctx context.Context, dir string, nodes int, program Program) (*C
 	if err != nil {
 		return nil, err
 	}
+
 	c := &Cluster{release: release}
 	if err := c.start(ctx, dir, peers, program); err != nil {
 		return nil, errors.Join(err, c.Close())
@@ -116,12 +118,15 @@ func (c *Cluster) start(ctx context.Context, dir string, peers []string, program
 		}
 		c.Nodes = append(c.Nodes, n)
 	}
+
 	for _, n := range c.Nodes {
 		var err error
-		if n.command, err = program(c, n); err != nil {
+		n.command, err = program(c, n)
+		if err != nil {
 			return err
 		}
 	}
+
 	for _, n := range c.Nodes {
 		if err := n.Start(); err != nil {
 			return err

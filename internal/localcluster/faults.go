@@ -21,11 +21,13 @@ func (n *Node) DelayFlushes(by time.Duration) (*Process, error) {
 	if err := os.RemoveAll(log); err != nil {
 		return nil, err
 	}
+
 	p, err := Launch(exec.Command("strace", "-f", "-p", fmt.Sprint(n.PID()), "-o", os.DevNull, "-e", "signal=none",
 		"-e", "trace="+FlushCalls, "-e", fmt.Sprint("inject=", FlushCalls, ":delay_enter=", by.Microseconds())), log)
 	if err != nil {
 		return nil, err
 	}
+
 	return p, p.Await(requestLimit, func() error {
 		text, err := os.ReadFile(log)
 		if err == nil && !bytes.Contains(text, []byte(" attached")) {
@@ -45,6 +47,7 @@ func RemoveReceipts(dir string) error {
 	if err != nil {
 		return err
 	}
+
 	names, err := filepath.Glob(fmt.Sprintf("/dev/shm/sekali-%d-*", os.Geteuid()))
 	for _, name := range names {
 		if text, _ := os.ReadFile(name); bytes.HasPrefix(text, []byte(dir+"\x00")) { // others' files come and go

@@ -20,11 +20,13 @@ func (c *Cluster) Add(dir string, id int32, program Program) error {
 		before()
 		release()
 	}
+
 	port := netip.MustParseAddrPort(peers[0]).Port()
 	n, err := newNode(id, peers[0], filepath.Join(dir, fmt.Sprint("node", id, "-", port)))
 	if err != nil {
 		return err
 	}
+
 	if int(id) > len(c.Nodes) {
 		c.Nodes = append(c.Nodes, n)
 	} else {
@@ -36,7 +38,8 @@ func (c *Cluster) Add(dir string, id int32, program Program) error {
 
 // StartAs starts a node that is down, and with this program from now on.
 func (c *Cluster) StartAs(n *Node, program Program) (err error) {
-	if n.command, err = program(c, n); err != nil {
+	n.command, err = program(c, n)
+	if err != nil {
 		return err
 	}
 	return n.Start()

@@ -28,11 +28,13 @@ func (c *Cluster) Reports(ctx context.Context, extra string) ([]*status.Report, 
 	failures := map[int32]error{}
 	for _, n := range c.Nodes {
 		if r, err := n.report(ctx, extra); err != nil {
-			failures[n.ID], all = err, errors.Join(all, err)
+			failures[n.ID] = err
+			all = errors.Join(all, err)
 		} else {
 			reports = append(reports, r)
 		}
 	}
+
 	if len(reports) == 0 {
 		return nil, nil, all
 	}
@@ -53,12 +55,14 @@ func (n *Node) report(ctx context.Context, extra string) (*status.Report, error)
 	if !n.running() {
 		return nil, fmt.Errorf("node %d does not run", n.ID)
 	}
+
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.UnknownTags.Set(status.Tag, []byte(extra))
 	resp, err := Request[*kmsg.DescribeQuorumResponse](ctx, n, req)
 	if err != nil {
 		return nil, err
 	}
+
 	r, err := new(status.Report), fmt.Errorf("node %d sends no report", n.ID)
 	resp.UnknownTags.Each(func(tag uint32, body []byte) {
 		if tag == status.Tag {

@@ -52,15 +52,19 @@ func (k KafkaBroker) format(ctx context.Context, n *Node, all []*Node) error {
 	for _, n := range all {
 		voters = append(voters, fmt.Sprint(n.ID, "@", n.Peer))
 	}
-	file, lines := n.Dir+".properties", []string{
+
+	file := n.Dir + ".properties"
+	lines := []string{
 		"process.roles=broker,controller", fmt.Sprint("node.id=", n.ID), "log.dirs=" + n.Dir,
 		"controller.quorum.voters=" + strings.Join(voters, ","), "controller.listener.names=CONTROLLER",
 	}
+
 	listeners, protocols := "PLAINTEXT://"+n.Addr, "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"
 	if n.linked { // the brokers cannot reach each other's client ports
 		at := netip.MustParseAddrPort(n.Peer)
 		listeners += ",PEERS://" + netip.AddrPortFrom(at.Addr(), at.Port()+1).String()
-		protocols, lines = protocols+",PEERS:PLAINTEXT", append(lines, "inter.broker.listener.name=PEERS")
+		protocols += ",PEERS:PLAINTEXT"
+		lines = append(lines, "inter.broker.listener.name=PEERS")
 	}
 	lines = append(lines, "listeners="+listeners+",CONTROLLER://"+n.Peer, "advertised.listeners="+listeners,
 		"listener.security.protocol.map="+protocols)
@@ -69,9 +73,11 @@ func (k KafkaBroker) format(ctx context.Context, n *Node, all []*Node) error {
 			"transaction.state.log.min.isr=1", "share.coordinator.state.topic.replication.factor=1",
 			"share.coordinator.state.topic.min.isr=1")
 	}
+
 	if err := os.WriteFile(file, []byte(strings.Join(append(lines, k.Settings...), "\n")+"\n"), 0o600); err != nil {
 		return err
 	}
+
 	format := exec.CommandContext(ctx, "java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(k.Lib, "*"),
 		"kafka.tools.StorageTool", "format", "-t", "c2VrYWxpLWNvbXBhdC0xMg", "-c", file)
 	format.Args = slices.Insert(format.Args, 1, k.FormatJVM...)

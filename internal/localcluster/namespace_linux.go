@@ -40,11 +40,13 @@ func enter(space *os.File) error { return unix.Setns(int(space.Fd()), unix.CLONE
 func onBorrowedThread[T any](move func() error, do func() (T, error)) (none T, _ error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
+
 	home, err := os.Open(threadNamespace)
 	if err != nil {
 		return none, err
 	}
 	defer func() { _ = home.Close() }()
+
 	if err := move(); err != nil {
 		return none, err
 	}

@@ -42,14 +42,17 @@ func (w *Network) add(n *Node) error {
 		return err
 	}
 	w.spaces = append(w.spaces, space)
+
 	ln, err := net.Listen("tcp", n.Addr)
 	if err != nil {
 		return err
 	}
 	w.relays = append(w.relays, ln)
 	go relay(ln, space)
+
 	_, port, _ := net.SplitHostPort(n.Peer)
-	n.Peer, n.linked = net.JoinHostPort(host(n.ID), port), true
+	n.Peer = net.JoinHostPort(host(n.ID), port)
+	n.linked = true
 	err = w.ip(n.ID, "link set lo up\naddress add %s dev lo", host(n.ID))
 	for other := int32(1); other < n.ID && err == nil; other++ {
 		err = errors.Join(w.ip(n.ID, "link add name to%d address %s type veth peer name to%d address %s netns %s",
@@ -87,7 +90,8 @@ func (w *Network) enter(node int32) []string {
 
 // ip runs commands of that program, one a line, in a node's namespace.
 func (w *Network) ip(node int32, format string, args ...any) error {
-	words, script := append(w.enter(node), "ip", "-batch", "-"), fmt.Sprintf(format+"\n", args...)
+	words := append(w.enter(node), "ip", "-batch", "-")
+	script := fmt.Sprintf(format+"\n", args...)
 	cmd := exec.Command(words[0], words[1:]...)
 	cmd.Stdin = strings.NewReader(script)
 	if out, err := cmd.CombinedOutput(); err != nil {

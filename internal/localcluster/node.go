@@ -30,7 +30,8 @@ type Node struct {
 func (n *Node) Start() error {
 	p, err := Launch(exec.Command(n.command[0], n.command[1:]...), n.Log)
 	if err == nil {
-		n.process, n.up, n.paused = p, true, false
+		n.process = p
+		n.up, n.paused = true, false
 	}
 	return err
 }
@@ -54,11 +55,13 @@ func (n *Node) Stop(ctx context.Context) error {
 	if err := errors.Join(n.crashed(), n.process.Signal(syscall.SIGTERM)); err != nil {
 		return err
 	}
+
 	select {
 	case <-n.process.Done():
 	case <-ctx.Done():
 		return fmt.Errorf("node %d does not stop: %w", n.ID, ctx.Err())
 	}
+
 	n.up = false
 	const terminatedJVM = 128 + int(syscall.SIGTERM)
 	if code := n.process.cmd.ProcessState.ExitCode(); code != 0 && code != terminatedJVM {

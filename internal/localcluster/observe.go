@@ -23,11 +23,13 @@ func (c *Cluster) Await(ctx context.Context, try func() error) error {
 		if err == nil {
 			return nil
 		}
+
 		for _, n := range c.Nodes {
 			if err := n.crashed(); err != nil {
 				return err
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 			return errors.Join(ctx.Err(), err)
@@ -70,9 +72,11 @@ func (c *Cluster) awaitPartitions(
 			if err != nil {
 				return err
 			}
-			if len(m.Brokers) != len(c.Nodes) || topic != "" && partitionsOf(m, topic) == nil {
+			lacksTopic := topic != "" && partitionsOf(m, topic) == nil
+			if len(m.Brokers) != len(c.Nodes) || lacksTopic {
 				return fmt.Errorf("node %d lists %d nodes and %d topics", n.ID, len(m.Brokers), len(m.Topics))
 			}
+
 			for _, t := range m.Topics {
 				if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
 					return fmt.Errorf("node %d: %s: %w", n.ID, *t.Topic, err)
@@ -107,6 +111,7 @@ func (c *Cluster) CreateTopic(ctx context.Context, name string, partitions int32
 	for setting, value := range settings {
 		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: setting, Value: &value})
 	}
+
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Topics = append(req.Topics, topic)
 	resp, err := Request[*kmsg.CreateTopicsResponse](ctx, c.anyNode(), req)
@@ -116,6 +121,7 @@ func (c *Cluster) CreateTopic(ctx context.Context, name string, partitions int32
 	if err != nil {
 		return fmt.Errorf("create topic %s: %w", name, err)
 	}
+
 	return c.awaitPartitions(ctx, name, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader > 0 })
 }
 
@@ -128,6 +134,7 @@ func (c *Cluster) Rebalance(ctx context.Context) error {
 		if _, err := Request[*kmsg.ElectLeadersResponse](ctx, c.anyNode(), kmsg.NewPtrElectLeadersRequest()); err != nil {
 			return err
 		}
+
 		soon, cancel := context.WithTimeout(ctx, 2*time.Second)
 		defer cancel()
 		return c.awaitPartitions(soon, "", func(p kmsg.MetadataResponseTopicPartition) bool {
@@ -140,7 +147,8 @@ func (c *Cluster) Rebalance(ctx context.Context) error {
 func (c *Cluster) await(ctx context.Context, role string, find func(ask *Node) (int32, error)) (*Node, error) {
 	var id int32
 	err := c.Await(ctx, func() (err error) {
-		if id, err = find(c.anyNode()); err == nil && (id < 1 || !c.Nodes[id-1].running()) {
+		id, err = find(c.anyNode())
+		if err == nil && (id < 1 || !c.Nodes[id-1].running()) {
 			err = fmt.Errorf("%s is node %d, which does not run", role, id)
 		}
 		return err
@@ -202,6 +210,7 @@ func (c *Cluster) QuorumLeader(ctx context.Context) (leader *Node, term int32, e
 		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 			return 0, err
 		}
+
 		p := resp.Topics[0].Partitions[0]
 		term = p.LeaderEpoch
 		return p.LeaderID, kerr.ErrorForCode(p.ErrorCode)

@@ -30,12 +30,14 @@ func Launch(cmd *exec.Cmd, log string) (*Process, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	p := &Process{cmd: cmd, log: file.Name(), ready: make(chan string, 1), exited: make(chan struct{})}
 	cmd.Stdout = io.MultiWriter(cmp.Or[io.Writer](cmd.Stdout, file), &readyWatch{found: p.ready})
 	cmd.Stderr = cmp.Or[io.Writer](cmd.Stderr, file) // no pipe: all that precedes the ready line is in the file by then
 	cmd.WaitDelay = 10 * time.Second                 // a child of the server may keep its output open
 	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, &syscall.SysProcAttr{})
 	dieWithParent(cmd.SysProcAttr)
+
 	if err := cmd.Start(); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
@@ -127,6 +129,7 @@ func (p *Process) Stop(signal syscall.Signal, limit time.Duration) error {
 	if err := cmp.Or(p.Alive(), p.Signal(signal)); err != nil {
 		return err
 	}
+
 	select {
 	case <-p.exited:
 	case <-time.After(limit):
