@@ -55,7 +55,9 @@ func Start(program, dir string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	data, s := filepath.Join(dir, "s3"), &Server{Direct: "http://" + addrs[0], keyFile: filepath.Join(dir, "s3.keys")}
+
+	data := filepath.Join(dir, "s3")
+	s := &Server{Direct: "http://" + addrs[0], keyFile: filepath.Join(dir, "s3.keys")}
 	cmd := exec.Command(program)
 	cmd.Env = []string{"HOME=" + dir} // it inherits no real credentials
 	switch filepath.Base(program) {
@@ -69,17 +71,21 @@ func Start(program, dir string) (*Server, error) {
 	default:
 		return nil, fmt.Errorf("%q is neither rclone nor minio; compat/tier/server.sh prints their paths", program)
 	}
+
 	err = errors.Join(os.MkdirAll(filepath.Join(data, bucketName), 0o700),
 		os.WriteFile(s.keyFile, []byte(Credentials), 0o600))
 	if err != nil {
 		return nil, err
 	}
-	if s.process, err = localcluster.Launch(cmd, data+".log"); err != nil {
+
+	s.process, err = localcluster.Launch(cmd, data+".log")
+	if err != nil {
 		return nil, err
 	}
 	if err := s.process.Await(time.Minute, s.serves); err != nil {
 		return nil, err
 	}
+
 	s.startRelay(addrs[0])
 	return s, nil
 }
@@ -96,8 +102,10 @@ func (s *Server) startRelay(addr string) {
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addr})
 	proxy.Transport = &http.Transport{MaxIdleConnsPerHost: 64, DisableCompression: true}
 	proxy.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
+
 	s.relay = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if time.Sleep(time.Duration(s.Delay.Load())); s.Down.Load() {
+		time.Sleep(time.Duration(s.Delay.Load()))
+		if s.Down.Load() {
 			panic(http.ErrAbortHandler)
 		}
 		if rand.Int64N(100) < s.BusyPercent.Load() {
