@@ -54,6 +54,7 @@ type Broker struct {
 // bubble's clock still. Its addresses are then reached only through [Broker.DB] and [Broker.DialContext].
 func Start(t testing.TB, o ...Option) *Broker {
 	t.Helper()
+
 	b := &Broker{t: t, clock: clock.Real()}
 	opts, err := newOptions(o)
 	b.check("Start", err)
@@ -61,11 +62,13 @@ func Start(t testing.TB, o ...Option) *Broker {
 	if clock.InBubble() {
 		b.memory = &network{}
 	}
+
 	_ = b.config.Anchor() // now, since a restart may come after t.Chdir; without it the paths stay relative
 	dir := ""
 	if opts.onDisk {
 		dir = b.config.Path(t.TempDir()) // first, so that it is removed after the nodes have ended
 	}
+
 	t.Cleanup(b.close)
 	b.check("Start", b.assemble(opts.nodes, dir))
 	b.check("Start", b.restart(b.nodes))
@@ -87,14 +90,18 @@ func (b *Broker) assemble(nodes int, dir string) (err error) {
 		if dir == "" {
 			n.mem = vfs.NewMem()
 		}
-		if n.port, err = b.listen(fmt.Sprintf(memoryKafkaAddr, id), func(c net.Conn) { b.relayKafka(n, c) }); err != nil {
+		n.port, err = b.listen(fmt.Sprintf(memoryKafkaAddr, id), func(c net.Conn) { b.relayKafka(n, c) })
+		if err != nil {
 			return err
 		}
 		b.nodes = append(b.nodes, n)
 	}
-	if b.web, err = b.listen(memoryHTTPAddr, b.relayHTTP); err != nil || nodes == 1 {
+
+	b.web, err = b.listen(memoryHTTPAddr, b.relayHTTP)
+	if err != nil || nodes == 1 {
 		return err
 	}
+
 	b.peers = peertest.New(b.clock)
 	b.meta, b.metaCloser, err = meta.Open("/", vfs.NewMem(), b.clock)
 	return err
@@ -103,12 +110,14 @@ func (b *Broker) assemble(nodes int, dir string) (err error) {
 func (b *Broker) createTopics(topics []topic) error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
+
 	running := b.running()
 	for _, t := range topics {
 		if err := running[0].owner().EnsureTopic(ctx, t.name, t.partitions, t.settings); err != nil {
 			return fmt.Errorf("topic %q: %w", t.name, err)
 		}
 	}
+
 	return b.await("the topics to have leaders", func(ctx context.Context, p *process) bool {
 		return !slices.ContainsFunc(topics, func(t topic) bool {
 			_, err := p.owner().Bounds(ctx, t.name)
@@ -122,12 +131,14 @@ func (b *Broker) close() {
 	if b.db != nil {
 		_ = b.db.Close() // only a DB from Open can fail
 	}
+
 	for _, n := range b.nodes {
 		_ = n.port.Close()
 	}
 	if b.web != nil {
 		_ = b.web.Close()
 	}
+
 	b.kill(b.nodes, false)
 	b.goroutines.Wait()
 	if b.peers != nil {
@@ -136,6 +147,7 @@ func (b *Broker) close() {
 	if b.metaCloser != nil {
 		_ = b.metaCloser.Close() // in memory, and not read again
 	}
+
 	for _, f := range b.faults.list() {
 		if fired, _ := f.progress(); fired == 0 {
 			b.t.Errorf("sekalitest: the fault %s never fired", f.describe())
@@ -185,11 +197,13 @@ func (b *Broker) Records(topic string) []sekali.Stored {
 		b.t.Fatalf("sekalitest: Records: no node runs; call Restart first")
 	}
 	b.check("Records", b.await("decided transactions to end", markersWritten))
+
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	owner := running[0].owner()
 	bounds, err := owner.Bounds(ctx, topic)
 	b.check("Records", err)
+
 	var all []sekali.Stored
 	for partition, bound := range bounds {
 		at := front.Position{Topic: topic, Partition: int32(partition), Offset: bound.Start}

@@ -113,6 +113,7 @@ func (b *Broker) inject(r Rule, acksOnly bool) *Fault {
 		r.Times = 1
 	}
 	f := &Fault{b: b, rule: r, acksOnly: acksOnly, done: make(chan struct{})}
+
 	b.faults.mu.Lock()
 	defer b.faults.mu.Unlock()
 	b.faults.all = append(b.faults.all, f)
@@ -158,28 +159,36 @@ func (f *Fault) describe() string {
 }
 
 func (f *Fault) matches(req *request, p *process) bool {
-	if req.msg == nil || req.header.Key != f.rule.Request.Int16() || f.rule.Do.needsResponse() && !req.getsResponse() {
+	if req.msg == nil || req.header.Key != f.rule.Request.Int16() {
+		return false
+	}
+	if f.rule.Do.needsResponse() && !req.getsResponse() {
 		return false
 	}
 	if f.rule.Topic == "" {
 		return true
 	}
+
 	var refs topicRefs
 	refs.collect("", reflect.ValueOf(req.msg))
 	if len(refs.ids) == 0 {
 		return slices.Contains(refs.names, f.rule.Topic)
 	}
+
 	ctx, cancel := context.WithTimeout(p.alive, patience)
 	defer cancel()
 	t, err := p.owner().Topic(ctx, f.rule.Topic)
-	return err == nil && slices.Contains(refs.ids, t.ID) || slices.Contains(refs.names, f.rule.Topic)
+	byID := err == nil && slices.Contains(refs.ids, t.ID)
+	return byID || slices.Contains(refs.names, f.rule.Topic)
 }
 
 // claim counts a matching request, and reports whether it is to be hit. Then fire or release must follow.
 func (f *Fault) claim() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.matched++; f.matched <= f.rule.Skip || f.claimed == f.rule.Times {
+
+	f.matched++
+	if f.matched <= f.rule.Skip || f.claimed == f.rule.Times {
 		return false
 	}
 	f.claimed++
@@ -196,7 +205,8 @@ func (f *Fault) release() {
 func (f *Fault) fire() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.fired++; f.fired == max(f.rule.Times, 1) {
+	f.fired++
+	if f.fired == max(f.rule.Times, 1) {
 		close(f.done)
 	}
 }

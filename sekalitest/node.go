@@ -69,6 +69,7 @@ func (b *Broker) Restart(node ...int) {
 	if down := slices.DeleteFunc(slices.Clone(nodes), isRunning); len(node) == 0 && len(down) > 0 {
 		nodes = down
 	}
+
 	b.kill(nodes, false)
 	b.check("Restart", b.restart(nodes))
 }
@@ -80,6 +81,7 @@ func (b *Broker) pick(call string, ids []int) []*node {
 	if len(ids) == 0 {
 		return b.nodes
 	}
+
 	var nodes []*node
 	for _, id := range ids {
 		if id < 1 || id > len(b.nodes) {
@@ -103,6 +105,7 @@ func (b *Broker) running() (all []*process) {
 func (b *Broker) kill(nodes []*node, powerCut bool) {
 	b.lifecycle.Lock()
 	defer b.lifecycle.Unlock()
+
 	var killed []*process
 	for _, n := range nodes {
 		if p := n.process.Swap(nil); p != nil {
@@ -110,6 +113,7 @@ func (b *Broker) kill(nodes []*node, powerCut bool) {
 			killed = append(killed, p)
 		}
 	}
+
 	for _, n := range nodes {
 		if b.peers != nil && n.started {
 			b.peers.Kill(n.id)
@@ -122,6 +126,7 @@ func (b *Broker) kill(nodes []*node, powerCut bool) {
 			n.mem = n.mem.Kill()
 		}
 	}
+
 	for _, p := range killed {
 		if p.disk != nil {
 			p.disk.Add(vfs.Rule{Err: vfs.ErrDead})
@@ -138,6 +143,7 @@ func (b *Broker) restart(nodes []*node) error {
 			return fmt.Errorf("node %d: %w", n.id, err)
 		}
 	}
+
 	if b.peers == nil {
 		return nil
 	}
@@ -150,8 +156,10 @@ func (b *Broker) start(n *node) error {
 	if isRunning(n) {
 		return nil
 	}
+
 	p := &process{kafka: newInbox(n.port.Addr()), web: newInbox(b.web.Addr())}
 	p.alive, p.die = context.WithCancel(context.Background())
+
 	c, addr := b.config, n.port.Addr().String()
 	c.Listeners = []broker.Listener{{Name: "PLAINTEXT", Addr: addr, Advertise: addr, Ln: p.kafka}}
 	c.HTTP.Listeners = []broker.Listener{{Name: "PLAINTEXT", Addr: b.web.Addr().String(), Ln: p.web}}
@@ -166,13 +174,16 @@ func (b *Broker) start(n *node) error {
 			Meta: metaWhileAlive{b.meta, p.alive}}
 		n.started = true
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	var err error
-	if p.server, err = broker.Open(ctx, c); err != nil {
+	p.server, err = broker.Open(ctx, c)
+	if err != nil {
 		p.die()
 		return err
 	}
+
 	b.goroutines.Go(func() {
 		if err := p.server.Serve(); err != nil && p.alive.Err() == nil {
 			b.t.Errorf("sekalitest: node %d has stopped: %v", n.id, err)
@@ -199,11 +210,11 @@ func (b *Broker) await(what string, ok func(context.Context, *process) bool) err
 // settled reports whether p sees the running nodes live and, if those are all, every replica in sync.
 func (b *Broker) settled(ctx context.Context, p *process) bool {
 	live, err := p.owner().Nodes(ctx)
-	if err != nil || slices.ContainsFunc(b.nodes, func(n *node) bool {
-		return isRunning(n) && !slices.Contains(live, n.id)
-	}) {
+	missing := func(n *node) bool { return isRunning(n) && !slices.Contains(live, n.id) }
+	if err != nil || slices.ContainsFunc(b.nodes, missing) {
 		return false
 	}
+
 	if len(b.running()) < len(b.nodes) {
 		return true
 	}

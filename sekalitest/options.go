@@ -30,8 +30,10 @@ const internalPartitions = 3
 func newOptions(given []Option) (*options, error) {
 	o := &options{config: broker.Defaults(), nodes: 1}
 	c := &o.config
-	c.Admin, c.Groups.InitialDelayMs = "", 0
+	c.Admin = ""
+	c.Groups.InitialDelayMs = 0
 	c.OffsetsPartitions, c.TxnPartitions = internalPartitions, internalPartitions
+
 	for _, apply := range given {
 		if err := apply(o); err != nil {
 			return nil, err
@@ -68,6 +70,7 @@ func Set(name, value string) Option {
 		case "listeners", "advertised.listeners", "sekali.http.listeners":
 			return fmt.Errorf("%s cannot be set; use the addresses of Addrs and URL", name)
 		}
+
 		if err := o.config.Set(name, value); err != nil {
 			return err
 		}

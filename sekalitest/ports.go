@@ -17,6 +17,7 @@ func (b *Broker) listen(memoryAddr string, serve func(net.Conn)) (net.Listener, 
 	if err != nil {
 		return nil, err
 	}
+
 	b.goroutines.Go(func() {
 		for {
 			switch c, err := ln.Accept(); {
@@ -85,6 +86,7 @@ func (b *Broker) spliceTo(p *process, in *inbox, client net.Conn) *splice {
 		reset(client)
 		return nil
 	}
+
 	s := &splice{client: client, server: ours, toClient: whileAlive{p.alive, client}}
 	s.ctx, s.cut = context.WithCancel(p.alive)
 	b.goroutines.Go(func() {
@@ -113,6 +115,7 @@ func (b *Broker) relayHTTP(client net.Conn) {
 	if s == nil {
 		return
 	}
+
 	b.goroutines.Go(func() {
 		if _, err := io.Copy(s.server, client); err == nil { // else a response may still be on its way
 			s.cut()

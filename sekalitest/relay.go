@@ -42,6 +42,7 @@ func (b *Broker) relayKafka(n *node, client net.Conn) {
 	if s == nil {
 		return
 	}
+
 	r := &relay{splice: s, b: b, node: n, process: p, pending: make(chan *exchange, pipelineMax)}
 	b.goroutines.Go(r.responses)
 	r.requests()
@@ -65,6 +66,7 @@ func (r *relay) requests() {
 		if err != nil {
 			return
 		}
+
 		req := parse(frame)
 		if f := r.b.faults.claim(req, r.process); f != nil {
 			ok = r.apply(f, req)
@@ -81,6 +83,7 @@ func (r *relay) responses() {
 		if err != nil {
 			return
 		}
+
 		select {
 		case e := <-r.pending:
 			if e.hold {
@@ -135,14 +138,18 @@ func (r *relay) apply(f *Fault, req *request) bool {
 	if f.acksOnly {
 		req.requireAllAcks()
 	}
-	if do.needsResponse() && !r.forward(req, true) || !r.drain() {
+
+	broken := do.needsResponse() && !r.forward(req, true)
+	if broken || !r.drain() {
 		f.release()
 		return false
 	}
+
 	if f.acksOnly && !req.acknowledgedBy(r.last.response) {
 		f.release()
 		return r.send(r.last.response)
 	}
+
 	if do.kind == killAfter && r.node.process.Load() == r.process {
 		r.b.kill([]*node{r.node}, false)
 	}

@@ -25,8 +25,10 @@ func parse(frame []byte) *request {
 	if err != nil {
 		return r
 	}
+
 	if msg, err := wire.Decode(header, body); err == nil {
-		r.header, r.bodyAt, r.msg = header, len(frame)-len(body), msg
+		r.header, r.msg = header, msg
+		r.bodyAt = len(frame) - len(body)
 	}
 	return r
 }
@@ -56,6 +58,7 @@ func (r *request) acknowledgedBy(frame []byte) bool {
 	if resp.ReadFrom(body) != nil {
 		return false
 	}
+
 	return slices.ContainsFunc(resp.Topics, func(t kmsg.ProduceResponseTopic) bool {
 		return slices.ContainsFunc(t.Partitions, func(p kmsg.ProduceResponseTopicPartition) bool { return p.ErrorCode == 0 })
 	})
@@ -98,6 +101,7 @@ func (r *request) rejection(code int16) []byte {
 	resp := r.msg.ResponseKind()
 	mirror(reflect.ValueOf(resp).Elem(), reflect.ValueOf(r.msg).Elem(), code)
 	resp.SetVersion(r.header.Version)
+
 	frame := wire.Encode(r.header, resp)
 	defer frame.Release()
 	var out bytes.Buffer
@@ -122,14 +126,17 @@ func mirror(resp, req reflect.Value, code int16) {
 	if d, ok := resp.Addr().Interface().(interface{ Default() }); ok {
 		d.Default()
 	}
+
 	for i := range resp.NumField() {
-		name, to, from := resp.Type().Field(i).Name, resp.Field(i), req
+		name := resp.Type().Field(i).Name
+		to, from := resp.Field(i), req
 		if req.Kind() == reflect.Struct {
 			from = req.FieldByName(name)
 			if other := req.FieldByName(listOfRequest[name]); other.IsValid() && (!from.IsValid() || from.IsZero()) {
 				from = other
 			}
 		}
+
 		switch {
 		case name == "ErrorCode":
 			to.SetInt(int64(code))
