@@ -47,6 +47,7 @@ func newKeySource(c bucket.Config, fs vfs.FS, t *transport, getenv func(string) 
 		_, err := read()
 		return read, err
 	}
+
 	keys, err := lookUpKeys(getenv)
 	if err != nil {
 		return nil, fmt.Errorf("credentials for %s: %w; set it in the environment, or set sekali.tier.credentials.file "+
@@ -61,6 +62,7 @@ func readSecret[T any](fs vfs.FS, setting, path string, parse func(string) (T, e
 	if err != nil {
 		return secret, fmt.Errorf("%s: %w", setting, err)
 	}
+
 	text, err := textfile.Decode(b)
 	if err == nil {
 		secret, err = parse(text)
@@ -85,6 +87,7 @@ func parseKeys(text string) (credentials.Value, error) {
 		if err != nil {
 			return credentials.Value{}, fmt.Errorf(`%s has a malformed escape; write \\ for a backslash`, name)
 		}
+
 		value := unquote(strings.TrimSpace(p.GetString(name, "")))
 		if before, twice := values[name]; twice && before != value {
 			return credentials.Value{}, fmt.Errorf("%s is set twice; keep one set of keys in the file", name)
@@ -104,7 +107,8 @@ func unquote(s string) string {
 func lookUpKeys(get func(name string) string) (credentials.Value, error) {
 	var found [3]string
 	for i, name := range []string{accessKeyName, secretKeyName, sessionTokenName} {
-		switch found[i] = strings.TrimSpace(get(name)); {
+		found[i] = strings.TrimSpace(get(name))
+		switch {
 		case found[i] == "" && name != sessionTokenName:
 			return credentials.Value{}, fmt.Errorf("%s is not set", name)
 		case !isWord(found[i]):

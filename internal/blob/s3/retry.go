@@ -91,8 +91,10 @@ func (t pageRetrier) RoundTrip(req *http.Request) (resp *http.Response, err erro
 	if !req.URL.Query().Has("list-type") {
 		return t.transport.RoundTrip(req)
 	}
+
 	retry(req.Context(), t.clk, func() bool {
-		if resp, err = t.wholePage(req); err != nil {
+		resp, err = t.wholePage(req)
+		if err != nil {
 			return broken(err)
 		}
 		return transientStatus(resp.StatusCode) || pageTimedOut(resp)
@@ -117,8 +119,10 @@ func (t pageRetrier) wholePage(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	page, err := io.ReadAll(http.MaxBytesReader(nil, resp.Body, pageBytesMax))
-	if _ = resp.Body.Close(); err != nil {
+	_ = resp.Body.Close()
+	if err != nil {
 		return nil, cutShort(len(page), resp.ContentLength, err)
 	}
 	resp.Body = io.NopCloser(bytes.NewReader(page))

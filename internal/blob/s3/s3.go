@@ -36,13 +36,15 @@ type store struct {
 // Open returns the store at an s3 URL. It checks the files that c names, and sends no request.
 func Open(c bucket.Config, fs vfs.FS, clk clock.Clock, getenv func(string) string) (blob.Store, error) {
 	at, err := bucket.Parse(c.URL)
-	if err = cmp.Or(err, c.Check()); err != nil {
+	err = cmp.Or(err, c.Check())
+	if err != nil {
 		return nil, err
 	}
 	endpoint, err := url.Parse(cmp.Or(c.Endpoint, "https://s3.amazonaws.com"))
 	if err != nil {
 		return nil, err
 	}
+
 	transport, err := newTransport(fs, c.CAFile, clk)
 	if err != nil {
 		return nil, fmt.Errorf("sekali.tier.ca.file: %w", err)
@@ -51,6 +53,7 @@ func Open(c bucket.Config, fs vfs.FS, clk clock.Clock, getenv func(string) strin
 	if err != nil {
 		return nil, err
 	}
+
 	options := &minio.Options{
 		Creds: credentials.New(keys), Secure: endpoint.Scheme == "https", Transport: pageRetrier{transport},
 		Region:     cmp.Or(c.Region, "us-east-1"),
@@ -73,6 +76,7 @@ func (s *store) Put(ctx context.Context, name string, body io.ReaderAt, size int
 	if err := blob.CheckName(name); err != nil {
 		return err
 	}
+
 	// After any other failure the attempt may still be writing, and could tear what the next has stored (B3).
 	var err error
 	retry(ctx, s.clk, func() bool {
@@ -86,12 +90,14 @@ func (s *store) put(ctx context.Context, name string, body io.ReaderAt, size int
 	if size > objectMax {
 		return fmt.Errorf("%d bytes exceed the limit of 5 GiB for one object", size)
 	}
+
 	lent := &borrowed{ctx: ctx, body: body}
 	defer lent.release()
 	sum := md5.New()
 	if n, err := io.Copy(sum, io.NewSectionReader(lent, 0, size)); err != nil || n != size {
 		return cmp.Or(err, io.ErrUnexpectedEOF)
 	}
+
 	// The signature covers Content-MD5, so the body needs no second hash.
 	stored, err := s.client.PutObject(ctx, s.Bucket, s.Prefix+name, io.NewSectionReader(lent, 0, size), size,
 		base64.StdEncoding.EncodeToString(sum.Sum(nil)), "", minio.PutObjectOptions{DisableContentSha256: true})
@@ -131,6 +137,7 @@ func (s *store) Get(ctx context.Context, name string, off, n int64) ([]byte, err
 		b, err := s.get(ctx, name, off, n)
 		return b, s.explain("get", name, err)
 	}
+
 	// HTTP has no empty range, so one that may be empty starts a byte earlier.
 	if n == 0 {
 		n = 1
@@ -160,11 +167,13 @@ func (s *store) getOnce(ctx context.Context, name string, off, n int64) ([]byte,
 	case off > 0:
 		options.Set("Range", fmt.Sprintf("bytes=%d-", off))
 	}
+
 	body, info, header, err := s.client.GetObject(ctx, s.Bucket, s.Prefix+name, options)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = body.Close() }()
+
 	if n < 0 {
 		n = info.Size
 	}
@@ -176,6 +185,7 @@ func (s *store) getOnce(ctx context.Context, name string, off, n int64) ([]byte,
 	case info.Size < n:
 		return nil, io.ErrUnexpectedEOF
 	}
+
 	b := make([]byte, n)
 	if got, err := io.ReadFull(body, b); err != nil {
 		return nil, cmp.Or(ctx.Err(), cutShort(got, n, err))
@@ -193,9 +203,10 @@ func (s *store) Walk(ctx context.Context, prefix string, visit func(blob.Object)
 		if o.Err != nil {
 			return s.explain("list", prefix, o.Err)
 		}
+
 		// The check of the name drops the markers that some tools store for folders.
-		if name := strings.TrimPrefix(o.Key, s.Prefix); strings.HasPrefix(o.Key, options.Prefix) &&
-			blob.CheckName(name) == nil {
+		name := strings.TrimPrefix(o.Key, s.Prefix)
+		if strings.HasPrefix(o.Key, options.Prefix) && blob.CheckName(name) == nil {
 			if err := visit(blob.Object{Name: name, Size: o.Size}); err != nil {
 				return err
 			}
@@ -208,6 +219,7 @@ func (s *store) Delete(ctx context.Context, name string) error {
 	if err := blob.CheckName(name); err != nil {
 		return err
 	}
+
 	var err error
 	retry(ctx, s.clk, func() bool {
 		err = s.client.RemoveObject(ctx, s.Bucket, s.Prefix+name, minio.RemoveObjectOptions{})
@@ -236,6 +248,7 @@ func (s *store) explain(verb, name string, err error) error {
 	if err == nil {
 		return nil
 	}
+
 	switch r := minio.ToErrorResponse(err); {
 	case r.Code == minio.NoSuchKey && verb == "get":
 		err = blob.ErrNotFound
@@ -249,6 +262,7 @@ func (s *store) explain(verb, name string, err error) error {
 	case r.StatusCode != 0:
 		err = fmt.Errorf("%s responded with %.60s: %.200q", s.client.EndpointURL(), r.Code, r.Message)
 	}
+
 	if failed, ok := errors.AsType[*url.Error](err); ok { // its text would repeat the object's name
 		err = fmt.Errorf("%s: %w", s.client.EndpointURL(), failed.Err)
 	}

@@ -39,6 +39,7 @@ func newTransport(fs vfs.FS, caFile string, clk clock.Clock) (*transport, error)
 			return nil, fmt.Errorf("%s: %w", caFile, err)
 		}
 	}
+
 	return &transport{clk: clk, next: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: stallMax}).DialContext,
 		TLSClientConfig: secure, TLSHandshakeTimeout: stallMax,
@@ -53,10 +54,12 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		timer.Stop()
 		cancel(nil)
 	}
+
 	req = req.WithContext(ctx)
 	if req.Body != nil {
 		req.Body = watchedBody{req.Body, timer, func() {}}
 	}
+
 	resp, err := t.next.RoundTrip(req)
 	if err != nil {
 		finish()

@@ -35,9 +35,11 @@ func (w *webIdentity) current() (credentials.Value, error) {
 	if valid && now.Before(w.renewAt) {
 		return w.keys, nil
 	}
+
 	switch keys, err := w.exchange(); {
 	case err == nil:
-		w.keys, w.renewAt = keys, now.Add(keys.Expiration.Sub(now)/2)
+		w.keys = keys
+		w.renewAt = now.Add(keys.Expiration.Sub(now) / 2)
 	case valid:
 		w.renewAt = now.Add(exchangeRetry)
 	default:
@@ -52,7 +54,8 @@ func (w *webIdentity) token() (string, error) {
 }
 
 func parseToken(text string) (string, error) {
-	if text = strings.TrimSpace(text); text == "" || !isWord(text) {
+	text = strings.TrimSpace(text)
+	if text == "" || !isWord(text) {
 		return "", errors.New("the file must hold one token on one line, and nothing else")
 	}
 	return text, nil
@@ -63,6 +66,7 @@ func (w *webIdentity) exchange() (credentials.Value, error) {
 	if err != nil {
 		return credentials.Value{}, err
 	}
+
 	service := credentials.STSWebIdentity{
 		STSEndpoint: w.config.STSEndpoint, RoleARN: w.config.RoleARN,
 		Client: &http.Client{
@@ -73,6 +77,7 @@ func (w *webIdentity) exchange() (credentials.Value, error) {
 			return &credentials.WebIdentityToken{Token: token}, nil
 		},
 	}
+
 	keys, err := service.RetrieveWithCredContext(nil)
 	if err == nil && (keys.AccessKeyID == "" || keys.SecretAccessKey == "") {
 		err = errors.New("the response has no keys")
