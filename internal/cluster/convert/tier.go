@@ -23,5 +23,5 @@ func NeedsBucket(c store.Config) bool {
 			return true
 		}
 	}
-	return err != nil && stored.InUse(state) // a key that cannot be decoded may hold records
+	return err != nil && stored.InUse(state) // a catalog or key that cannot be decoded may hide records
 }

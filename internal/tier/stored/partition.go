@@ -29,6 +29,10 @@ type Partition struct {
 // Partitions returns the partitions that have a key, without those of deleted topics.
 func Partitions(state *meta.State) (map[store.Place]Partition, error) {
 	topics, _, err := store.ReadCatalog(state)
+	if err != nil {
+		return nil, err
+	}
+
 	all := map[store.Place]Partition{}
 	for _, t := range topics {
 		for n := int32(0); n < t.Partitions && !t.Deleting; n++ {
@@ -42,7 +46,7 @@ func Partitions(state *meta.State) (map[store.Place]Partition, error) {
 			}
 		}
 	}
-	return all, err
+	return all, nil
 }
 
 // Topics names the topics for which tiering is on.
