@@ -38,10 +38,12 @@ func (w *ageWarner) warn(ctx context.Context, topic string, records []front.Reco
 func (w *ageWarner) due(topic string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	now := w.clk.Mono()
 	if at, ok := w.warned[topic]; ok && now-at < time.Minute {
 		return false
 	}
+
 	if w.warned == nil {
 		w.warned = map[string]time.Duration{}
 	}

@@ -62,10 +62,12 @@ func Connect(ctx context.Context, addrs []string, o ConnectOptions) (*DB, error)
 		Mechanism: o.Mechanism, ClientID: o.ClientID}
 	if o.OAuth != nil {
 		var err error
-		if r.Tokens, err = o.OAuth.source(); err != nil {
+		r.Tokens, err = o.OAuth.source()
+		if err != nil {
 			return nil, err
 		}
 	}
+
 	c, err := front.Connect(ctx, r)
 	if err != nil {
 		return nil, err

@@ -36,6 +36,7 @@ func (o *OAuth) source() (oauthclient.Source, error) {
 	if o.Token != nil && from == (oauthclient.Credentials{}) {
 		return o.Token, nil
 	}
+
 	if o.Token != nil || from.ID == "" || from.Secret == "" {
 		return nil, fmt.Errorf("%w: OAuth needs either TokenURL, ClientID and ClientSecret, or Token", ErrInvalid)
 	}

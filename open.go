@@ -108,10 +108,14 @@ func (o Options) config(dir string) (broker.Config, error) {
 	if dir == "" {
 		return c, errors.New("the name of the data directory is empty")
 	}
-	c.Listeners, c.Admin, c.Store.Dir, c.Log = nil, "", dir, o.Log
+
+	c.Listeners, c.Admin = nil, ""
+	c.Store.Dir = dir
+	c.Log = o.Log
 	if c.Log == nil {
 		c.Log = slog.New(warnings{slog.Default().Handler()})
 	}
+
 	names := slices.Sorted(maps.Keys(o.Settings))
 	if i := slices.Index(names, "listeners"); i > 0 { // other settings refer to the listeners
 		names = slices.Insert(slices.Delete(names, i, i+1), 0, "listeners")
@@ -124,6 +128,7 @@ func (o Options) config(dir string) (broker.Config, error) {
 			return c, fmt.Errorf("the setting %s names another directory than %s; leave it out", name, dir)
 		}
 	}
+
 	c.Store.FilesMax, c.Store.MapsMax = proc.OpenFiles(c.Log), proc.Mappings(c.Log)
 	c.Store.AddressMax = proc.AddressSpace()
 	c.Store.KeepFree = true // workers need space to drain a full disk

@@ -50,6 +50,7 @@ func (db *DB) Process(ctx context.Context, group, topic string, o ProcessOptions
 	if err := checkTxnTimeout(o.Timeout); err != nil {
 		return err
 	}
+
 	return worker.Run(ctx, worker.Config{
 		Caller: db.caller, Group: group, Topic: topic, Log: db.log.With("group", group, "topic", topic), Clock: clock.Real(),
 		MaxRecords: o.MaxRecords, Timeout: o.Timeout, SkipDeleted: o.SkipDeleted,

@@ -48,6 +48,7 @@ func (db *DB) Read(ctx context.Context, from Position, o ReadOptions) (Page, err
 		records[len(records)-1].fill(&from, r)
 		return true
 	}
+
 	got, err := db.read(ctx, from, front.ReadOptions{MaxBytes: o.MaxBytes, Wait: o.Wait, Uncommitted: o.Uncommitted},
 		front.Borrower{Take: keep, Until: endless})
 	if err != nil {
@@ -63,6 +64,7 @@ func (db *DB) read(ctx context.Context, from Position, o front.ReadOptions, to f
 	case from.Offset == -1:
 		from.Offset = front.Earliest
 	}
+
 	page, err := tail.Lend(ctx, db.caller, front.Position(from), o, to)
 	return page, readError(err)
 }
@@ -117,6 +119,7 @@ func (db *DB) Committed(ctx context.Context, group, topic string) ([]Position, e
 	if err != nil {
 		return nil, err
 	}
+
 	out := make([]Position, len(got))
 	for i := range got {
 		out[i] = Position(got[i])

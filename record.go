@@ -73,7 +73,10 @@ func appendFront(room []front.Record, rs []Record) []front.Record {
 	for i := range rs {
 		r := &rs[i]
 		to := &out[i]
-		to.ID, to.Key, to.Value, to.Time, to.Partition = r.ID, r.Key, r.Value, r.Time, r.Partition
+		to.ID = r.ID
+		to.Key, to.Value = r.Key, r.Value
+		to.Time = r.Time
+		to.Partition = r.Partition
 		for _, h := range r.Headers {
 			to.Headers = append(to.Headers, front.Header(h))
 		}
@@ -97,7 +100,9 @@ func resultsOf(topic string, records int, got []front.Result, err error) ([]Resu
 			out[i] = Result{Position: Position{topic, -1, -1}, Err: err}
 		} else {
 			to, r := &out[i], &got[i]
-			to.Position, to.Duplicate, to.Err = Position(r.Position), r.Duplicate, r.Err
+			to.Position = Position(r.Position)
+			to.Duplicate = r.Duplicate
+			to.Err = r.Err
 		}
 	}
 	return out, err

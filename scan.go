@@ -45,8 +45,13 @@ func (l *Lent) Copy() Stored {
 
 // fill makes l the record r of a partition.
 func (l *Lent) fill(of *Position, r *front.Lent) {
-	l.ID, l.Key, l.Value, l.Time, l.Headers = r.ID, r.Key, r.Value, r.Time, l.Headers[:0]
-	l.At.Topic, l.At.Partition, l.At.Offset = of.Topic, of.Partition, r.Offset
+	l.ID = r.ID
+	l.Key, l.Value = r.Key, r.Value
+	l.Time = r.Time
+	l.At.Topic, l.At.Partition = of.Topic, of.Partition
+	l.At.Offset = r.Offset
+
+	l.Headers = l.Headers[:0]
 	for _, h := range r.Headers {
 		l.Headers = append(l.Headers, Header{h.Key, h.Value})
 	}
@@ -54,11 +59,17 @@ func (l *Lent) fill(of *Position, r *front.Lent) {
 
 // fill makes s a copy of the record r of a partition. It leaves the Partition of its Record alone.
 func (s *Stored) fill(of *Position, r *front.Lent) {
-	s.ID, s.Key, s.Value, s.Time, s.Headers = "", front.Clone(r.Key), front.Clone(r.Value), r.Time, nil
-	s.At.Topic, s.At.Partition, s.At.Offset = of.Topic, of.Partition, r.Offset
+	s.Key, s.Value = front.Clone(r.Key), front.Clone(r.Value)
+	s.Time = r.Time
+	s.At.Topic, s.At.Partition = of.Topic, of.Partition
+	s.At.Offset = r.Offset
+
+	s.ID = ""
 	if r.ID != nil {
 		s.ID = string(r.ID)
 	}
+
+	s.Headers = nil
 	if len(r.Headers) > 0 {
 		s.Headers = make([]Header, len(r.Headers))
 		for i, h := range r.Headers {
@@ -78,12 +89,15 @@ func (db *DB) Scan(ctx context.Context, from Position, o ScanOptions, fn func(*L
 	if fn == nil {
 		return from, fmt.Errorf("%w: Scan needs a function", ErrInvalid)
 	}
+
 	s := scan{at: from, until: endless, o: front.ReadOptions{Uncommitted: o.Uncommitted}, buffer: new([]byte)}
 	if !o.Follow {
-		if s.until, s.o.TopicID, err = db.caller.End(ctx, front.Position(from), o.Uncommitted); err != nil {
+		s.until, s.o.TopicID, err = db.caller.End(ctx, front.Position(from), o.Uncommitted)
+		if err != nil {
 			return from, readError(err)
 		}
 	}
+
 	var lent Lent
 	var failed error
 	err = s.run(ctx, db, func(r *front.Lent) bool {
@@ -122,15 +136,19 @@ func (s *scan) copies(ctx context.Context, db *DB, yield func(Stored, error) boo
 // run passes on the records below s.until, until take returns false.
 func (s *scan) run(ctx context.Context, db *DB, take func(*front.Lent) bool) error {
 	to := front.Borrower{Buffer: s.buffer, Take: take, Until: s.until}
-	if s.o.Whole = true; s.until == endless {
+	s.o.Whole = true
+	if s.until == endless {
 		s.o.Wait = time.Minute
 	}
+
 	for {
 		page, err := db.read(ctx, s.at, s.o, to)
 		if err != nil {
 			return err
 		}
-		if s.at, s.o.TopicID = Position(page.Next), page.TopicID; page.Stopped || s.at.Offset >= s.until {
+
+		s.at, s.o.TopicID = Position(page.Next), page.TopicID
+		if page.Stopped || s.at.Offset >= s.until {
 			return nil
 		}
 		s.o.Wait = max(s.o.Wait, 100*time.Millisecond) // a new leader may not serve up to the bound yet

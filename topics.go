@@ -70,6 +70,7 @@ func (db *DB) readTopic(ctx context.Context, topic string, yield func(Stored, er
 	if err != nil {
 		return err
 	}
+
 	for _, b := range bounds {
 		if b.Start.Offset >= b.Stable.Offset {
 			continue

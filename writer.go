@@ -54,6 +54,7 @@ func (db *DB) NewWriter(ctx context.Context, id string, o WriterOptions) (*Write
 	if err := checkTxnTimeout(o.Timeout); err != nil {
 		return nil, err
 	}
+
 	if o.Stored != nil {
 		return db.recoverWriter(ctx, id, o)
 	}
