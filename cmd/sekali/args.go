@@ -39,6 +39,7 @@ func normalize(args []string) []string {
 		}
 		args = args[n:]
 	}
+
 	switch {
 	case len(words) == 0 && len(args) == 0:
 		return []string{"--help"}
@@ -90,6 +91,7 @@ func decodeDuration(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err != nil {
 		return err
 	}
+
 	d, err := time.ParseDuration(t.String())
 	if err != nil {
 		if d, err = units.Duration(t.String()); err != nil {
@@ -106,6 +108,7 @@ func decodeSize(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err != nil {
 		return err
 	}
+
 	n, err := units.Bytes(t.String())
 	if err != nil {
 		return fmt.Errorf("%.100q: %w", t.String(), err)

@@ -56,6 +56,7 @@ func (f bucketFlags) findExisting(place string) (blob.Store, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if dir, local := strings.CutPrefix(found.String(), "file://"); local {
 		if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 			return nil, fmt.Errorf("the directory %s does not exist", printable(dir))
@@ -72,7 +73,9 @@ func openBucket(conf *config.Resolved, url string) (blob.Store, error) {
 	if err := c.Check(); err != nil {
 		return nil, err
 	}
-	if c.URL = cmp.Or(url, c.URL); c.URL == "" {
+
+	c.URL = cmp.Or(url, c.URL)
+	if c.URL == "" {
 		return nil, nil
 	}
 	return bucket.Open(c, vfs.OS(), clock.Real())
@@ -93,6 +96,7 @@ func (c *backupCmd) receiver(ctx context.Context) (receiver, error) {
 			return to.Receive(ctx, r, count)
 		}, to.Vacant(ctx)
 	}
+
 	if err := bucket.RequireLocal(c.Target); err != nil {
 		return nil, fmt.Errorf("%w. A bucket is named as s3://BUCKET/PREFIX", err)
 	}
@@ -107,6 +111,7 @@ func (c *backupCmd) place() (url.Values, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	place := url.Values{"target": {to.String()}}
 	if bucket.IsURL(c.Target) {
 		conf, err := (&checkCmd{Config: c.Bucket.Config, Set: c.Bucket.Set}).settings()
@@ -125,11 +130,13 @@ func (c *backupCmd) toTier(ctx context.Context, s streams) error {
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	bar, lines := newMeter(s.err, "uploading"), json.NewDecoder(resp.Body)
 	var state tierbackup.Progress
 	for err == nil && state.Name+state.Error == "" {
 		before := state
-		if err = lines.Decode(&state); state.Total != before.Total {
+		err = lines.Decode(&state)
+		if state.Total != before.Total {
 			bar.begin(state.Total)
 		}
 		if state.Done > before.Done {
@@ -137,6 +144,7 @@ func (c *backupCmd) toTier(ctx context.Context, s streams) error {
 		}
 	}
 	bar.end()
+
 	switch {
 	case err != nil:
 		return fmt.Errorf("the daemon did not confirm the backup: %w", err)

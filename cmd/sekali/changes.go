@@ -21,6 +21,7 @@ func (f *planFlags) show(io streams, lines any, head []string, rows [][]string) 
 	} else {
 		err = printTable(io.out, head, rows)
 	}
+
 	if !f.Execute {
 		fmt.Fprintln(io.err, "Nothing was changed; to do it, add --execute.")
 	}
@@ -47,7 +48,9 @@ func (s *planStep) settle(responded bool, err error) error {
 	if !responded {
 		err = errUnconfirmed
 	}
-	if s.Executed = err == nil; s.Executed {
+
+	s.Executed = err == nil
+	if s.Executed {
 		return nil
 	}
 	s.Error = err.Error()

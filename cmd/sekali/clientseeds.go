@@ -24,6 +24,7 @@ func (f *clientFlags) dropSilentSeeds(ctx context.Context, cl *kgo.Client) error
 	if len(seeds) < 2 {
 		return nil
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	probe, err := f.client(kgo.SeedBrokers(seeds...), kgo.WithContext(ctx))
@@ -31,21 +32,28 @@ func (f *clientFlags) dropSilentSeeds(ctx context.Context, cl *kgo.Client) error
 		return err
 	}
 	defer probe.Close()
+
 	var wg sync.WaitGroup
 	kept := make([]string, len(seeds))
 	for i, seed := range probe.SeedBrokers() {
 		wg.Go(func() {
 			_, err := seed.Request(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
-			if failed, ok := errors.AsType[net.Error](err); ctx.Err() != nil || ok && failed.Timeout() {
+			failed, ok := errors.AsType[net.Error](err)
+			timedOut := ok && failed.Timeout()
+			if ctx.Err() != nil || timedOut {
 				return
 			}
-			if kept[i] = seeds[i]; err == nil || loginRejected(err) {
+
+			kept[i] = seeds[i]
+			if err == nil || loginRejected(err) {
 				clock.Real().AfterFunc(seedGrace, cancel)
 			}
 		})
 	}
 	wg.Wait()
-	if kept = slices.DeleteFunc(kept, func(addr string) bool { return addr == "" }); len(kept) == len(seeds) {
+
+	kept = slices.DeleteFunc(kept, func(addr string) bool { return addr == "" })
+	if len(kept) == len(seeds) {
 		return nil
 	}
 	f.responsive = kept

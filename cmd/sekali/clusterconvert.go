@@ -39,6 +39,7 @@ func (n stoppedNode) resolve(flags clusterFlags, warnings io.Writer) (*config.Re
 	if conf.From["log.dir"] == "" && conf.From["log.dirs"] == "" {
 		return nil, errors.New("name the data directory with --data DIR")
 	}
+
 	conf.Store.FS, conf.Store.Clock = vfs.OS(), clock.Real()
 	conf.Store.Notice = func(n store.Notice) {
 		if n.Text != "" {
@@ -60,6 +61,7 @@ func (c *clusterInitCmd) Run(io streams) error {
 	if err != nil {
 		return err
 	}
+
 	if conf.Get(peerSetting) == "" {
 		return errors.New("give --peer HOST[:PORT], the address at which other nodes will reach this one")
 	}
@@ -67,6 +69,7 @@ func (c *clusterInitCmd) Run(io streams) error {
 	if err != nil {
 		return fmt.Errorf("--peer (%s): %w", peerSetting, err)
 	}
+
 	if conf.Store.Written {
 		return errors.New("durability=written cannot be used on a cluster; remove that setting first")
 	}
@@ -75,6 +78,7 @@ func (c *clusterInitCmd) Run(io streams) error {
 			"sekali.tier.url by --config or --set; if the node had none, first copy the content of its " +
 			store.RemoteDir + " there")
 	}
+
 	secret, file, err := clusterSecret(conf, "")
 	if err == nil {
 		err = bootstrap.CheckSecret(secret, addr)
@@ -85,12 +89,14 @@ func (c *clusterInitCmd) Run(io streams) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, stop := interruptible()
 	defer stop()
 	id, already, err := convert.Init(ctx, conf.Store, addr, file)
 	if err != nil {
 		return conf.References.Hide(inUse(conf.Store.Dir, err))
 	}
+
 	printWarnings(io.err, growthRisks(conf))
 	verb := "is now"
 	if already {
@@ -106,7 +112,9 @@ func (c *clusterInitCmd) Run(io streams) error {
 
 // nextSteps has the commands that start the first node and add another.
 func (c *clusterInitCmd) nextSteps(conf *config.Resolved, addr, secretFile string, hasSecret bool) string {
-	first, listen, secret, note := " --data "+shellQuoted(conf.Store.Dir), "127.0.0.1:PORT --admin none", "", ""
+	first := " --data " + shellQuoted(conf.Store.Dir)
+	listen := "127.0.0.1:PORT --admin none"
+	secret, note := "", ""
 	if c.Node.Config != "" {
 		first += " --config " + shellQuoted(c.Node.Config)
 	}
@@ -115,16 +123,19 @@ func (c *clusterInitCmd) nextSteps(conf *config.Resolved, addr, secretFile strin
 	}
 	if !bootstrap.IsLoopback(addr) {
 		_, port, _ := net.SplitHostPort(conf.Listeners[0].Addr)
-		if listen = "0.0.0.0:" + port; !slices.ContainsFunc(conf.Listeners, reachableFromOutside) {
+		listen = "0.0.0.0:" + port
+		if !slices.ContainsFunc(conf.Listeners, reachableFromOutside) {
 			first += " --listen " + listen
 			note = "That --listen lets other machines in; docs/security.md says how to require TLS and a login.\n"
 		}
 	}
+
 	if secretFile != "" {
 		secret = " --cluster-secret-file " + shellQuoted(secretFile)
 	} else if hasSecret {
 		note += "Every node needs the same " + config.ClusterSecretVariable + " in its environment.\n"
 	}
+
 	return fmt.Sprintf("Start it with the other flags that it had, and:\n  sekali serve%s%s\n"+
 		"Then add each node, with its own address as ADDR:\n"+
 		"  sekali serve --data DIR --listen %s --join %s --peer ADDR%[2]s\n%[5]s",
@@ -133,7 +144,8 @@ func (c *clusterInitCmd) nextSteps(conf *config.Resolved, addr, secretFile strin
 
 // shellQuoted is a word as it can be pasted into a shell.
 func shellQuoted(word string) string {
-	if word = printable(word); strings.ContainsAny(word, " !\"#$&'()*;<>?[\\]`{|}~") {
+	word = printable(word)
+	if strings.ContainsAny(word, " !\"#$&'()*;<>?[\\]`{|}~") {
 		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 	}
 	return word
@@ -151,6 +163,7 @@ func (c *clusterDetachCmd) Run(io streams) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, stop := interruptible()
 	defer stop()
 	dir := printable(conf.Store.Dir)
@@ -158,10 +171,12 @@ func (c *clusterDetachCmd) Run(io streams) error {
 	if err != nil && !errors.Is(err, convert.ErrIncomplete) {
 		return conf.References.Hide(inUse(conf.Store.Dir, err))
 	}
+
 	if f.Single {
 		fmt.Fprintf(io.out, "%s is a single node's directory\n", dir)
 		return nil
 	}
+
 	printFindings(io.out, f, dir)
 	if err != nil {
 		return fmt.Errorf("%w, so nothing was changed; detach the node that stopped last, or copy this directory "+
@@ -199,6 +214,7 @@ func printFindings(w io.Writer, f convert.Findings, dir string) {
 	if len(f.Running) > 0 {
 		fmt.Fprintf(w, "! Other nodes still run (%s), and may have acknowledged more.\n", nodesCell(f.Running))
 	}
+
 	for _, list := range []struct {
 		names []string
 		text  string
@@ -213,6 +229,7 @@ func printFindings(w io.Writer, f convert.Findings, dir string) {
 			fmt.Fprintf(w, "! %d partitions %s: %s\n", len(list.names), list.text, printable(cluster.Listed(list.names)))
 		}
 	}
+
 	if len(f.Behind)+len(f.Missing) == 0 {
 		fmt.Fprintln(w, "By that metadata it was in sync with every partition.")
 	}
@@ -232,6 +249,7 @@ func clusterSecret(conf *config.Resolved, remembered string) (secret []byte, fil
 		}
 		return secret, remembered, err
 	}
+
 	if secret, err = config.ClusterSecret(file, variable); err == nil && file != "" {
 		file, err = filepath.Abs(file)
 	}

@@ -32,6 +32,7 @@ func (c *clusterElectCmd) Run(io streams) error {
 	if c.Topic == "" && (c.Unclean || len(c.Partitions) > 0) {
 		return errors.New("--unclean and --partition need the name of a topic")
 	}
+
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
 		var set kadm.TopicsSet
 		if c.Topic != "" {
@@ -39,11 +40,13 @@ func (c *clusterElectCmd) Run(io streams) error {
 			if err = cmp.Or(err, explain(topics.Error(), "")); err != nil {
 				return fmt.Errorf("%s: %w", cell(c.Topic), err)
 			}
-			if set = topics.TopicsSet(); len(c.Partitions) > 0 {
+			set = topics.TopicsSet()
+			if len(c.Partitions) > 0 {
 				set = kadm.TopicsSet{}
 				set.Add(c.Topic, c.Partitions...)
 			}
 		}
+
 		elections, err := electLeaders(ctx, adm, how, set)
 		if err != nil {
 			return err
@@ -51,6 +54,7 @@ func (c *clusterElectCmd) Run(io streams) error {
 		if !c.JSON {
 			return printElections(io.out, elections)
 		}
+
 		steps := make([]planStep, len(elections))
 		for i, e := range elections {
 			steps[i] = planStep{Topic: e.Topic, Partition: e.Partition}
@@ -79,6 +83,7 @@ func neededElections(results kadm.ElectLeadersResults) (all []election) {
 			}
 		}
 	}
+
 	slices.SortFunc(all, func(a, b election) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
@@ -100,6 +105,7 @@ func printElections(w io.Writer, all []election) error {
 		}
 		fmt.Fprintf(w, "partition %d of %s: %s\n", e.Partition, cell(e.Topic), why)
 	}
+
 	if len(failed) > 0 {
 		return fmt.Errorf("%s; see `sekali cluster status`",
 			counted(len(failed), "partition kept its leader, or has none", "partitions kept their leader, or have none"))

@@ -26,6 +26,7 @@ func (c *clusterGiveUpCmd) Run(io streams) error {
 		return err
 	}
 	fmt.Fprintf(io.out, "node %d is given up: partitions no longer wait for it. It may still return.\n", c.Node)
+
 	due := func(p status.Partition) bool {
 		return p.Condition == status.Offline && slices.Contains(p.GivenUp, c.Node) && len(p.Unproven) > 0 &&
 			len(p.Awaited) == 0 && !p.Stranded
@@ -56,6 +57,7 @@ func (c *clusterElectStaleCmd) Run(io streams) error {
 	if c.Topic == "" && len(c.Partitions) > 0 {
 		return errors.New("--partition needs the name of a topic")
 	}
+
 	s, err := (&clusterStatusCmd{clientFlags: c.clientFlags}).await()
 	if err != nil {
 		return err
@@ -63,13 +65,16 @@ func (c *clusterElectStaleCmd) Run(io streams) error {
 	if s.Etcd == nil {
 		return errors.New("this is a single node, not a cluster")
 	}
+
 	var plan []status.Change
 	listed := 0
 	for _, p := range s.Unhealthy {
-		if p.Condition != status.Offline || c.Topic != "" && p.Topic != c.Topic ||
-			len(c.Partitions) > 0 && !slices.Contains(c.Partitions, p.Partition) {
+		otherTopic := c.Topic != "" && p.Topic != c.Topic
+		otherPartition := len(c.Partitions) > 0 && !slices.Contains(c.Partitions, p.Partition)
+		if p.Condition != status.Offline || otherTopic || otherPartition {
 			continue
 		}
+
 		listed++
 		name := fmt.Sprint(p.Topic, "-", p.Partition)
 		if node := printStalePlan(io.out, printable(name), p, s.Nodes); node != cluster.NoNode {
@@ -77,6 +82,7 @@ func (c *clusterElectStaleCmd) Run(io streams) error {
 				AcceptLoss: c.AcceptLoss})
 		}
 	}
+
 	switch {
 	case listed == 0:
 		fmt.Fprintln(io.out, "no such partition is offline")
@@ -98,6 +104,7 @@ func (c *clusterElectStaleCmd) execute(io streams, plan []status.Change, listed 
 	if err != nil {
 		return err
 	}
+
 	for _, change := range plan {
 		out, err := sendChange(ctx, c.clientFlags, addrs[0], change)
 		if err != nil {
@@ -110,6 +117,7 @@ func (c *clusterElectStaleCmd) execute(io streams, plan []status.Change, listed 
 		}
 		fmt.Fprintf(io.out, "%s: %s\n", printable(change.Partition), printable(outcome))
 	}
+
 	if listed > 0 {
 		return fmt.Errorf("%s; see `sekali cluster status`",
 			counted(listed, "partition had no election", "partitions had no election"))
@@ -134,6 +142,7 @@ func printStalePlan(w io.Writer, name string, p status.Partition, nodes []status
 			nodesCell(p.Replicas))
 		return cluster.NoNode
 	}
+
 	fmt.Fprintf(w, "%s: node %d would lead with %s\n", name, best.Node, holding(best))
 	for _, id := range p.Replicas {
 		i := slices.IndexFunc(p.Copies, func(c status.Copy) bool { return c.Node == id })
@@ -146,6 +155,7 @@ func printStalePlan(w io.Writer, name string, p status.Partition, nodes []status
 				holding(p.Copies[i]))
 		}
 	}
+
 	for _, id := range p.KeepNothing {
 		fmt.Fprintf(w, "  %s: node %d last ran release 0.3.0, which deletes those offsets without keeping them: upgrade it "+
 			"or copy its directory before it starts; this election needs --accept-data-loss\n", name, id)

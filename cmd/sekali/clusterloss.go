@@ -19,6 +19,7 @@ type clusterAcceptLossCmd struct {
 func (c *clusterAcceptLossCmd) Run(io streams) error {
 	ctx, stop := interruptible()
 	defer stop()
+
 	addrs, err := otherNodes(ctx, c.clientFlags, cluster.NoNode)
 	if err != nil {
 		return err
@@ -28,6 +29,7 @@ func (c *clusterAcceptLossCmd) Run(io streams) error {
 	if err != nil {
 		return err
 	}
+
 	verb, kept := "would give up", 0
 	if c.Execute {
 		verb = "gave up"
@@ -44,6 +46,7 @@ func (c *clusterAcceptLossCmd) Run(io streams) error {
 			fmt.Fprintf(io.out, "%s: %s offsets %d to %d%s\n", l.Partition, verb, l.First, l.Last, size)
 		}
 	}
+
 	switch {
 	case !out.Done:
 		return errors.New(cmp.Or(out.Rejected, out.Stalled))

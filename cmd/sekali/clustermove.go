@@ -24,6 +24,7 @@ func (c *clusterMoveCmd) Run(io streams) (err error) {
 	if err != nil {
 		return err
 	}
+
 	var plan bootstrap.Plan
 	if !c.Cancel {
 		for i, word := range c.To {
@@ -34,6 +35,7 @@ func (c *clusterMoveCmd) Run(io streams) (err error) {
 			return err
 		}
 	}
+
 	place, err := bootstrap.WritePlan(conf.Store, plan)
 	if errors.Is(err, vfs.ErrLocked) {
 		err = fmt.Errorf("%w; stop the daemon first", err)
@@ -41,6 +43,7 @@ func (c *clusterMoveCmd) Run(io streams) (err error) {
 	if err != nil {
 		return conf.References.Hide(err)
 	}
+
 	text := fmt.Sprintf("node %d stays at %s\n", place.Node, place.Peer)
 	if !c.Cancel {
 		text = fmt.Sprintf("node %d moves to %s at its next start, once every other node is up. Put the new addresses "+

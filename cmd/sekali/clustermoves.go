@@ -18,8 +18,10 @@ func copiedCell(bytes, left int64) string {
 func movesSummary(s *status.Status) string {
 	var bytes, left int64
 	for _, m := range s.Moves {
-		bytes, left = bytes+m.Bytes, left+m.Left
+		bytes += m.Bytes
+		left += m.Left
 	}
+
 	text := ", " + copiedCell(bytes, left) + " copied"
 	for _, n := range s.Nodes {
 		awaited := slices.ContainsFunc(s.Moves, func(m status.Move) bool { return slices.Contains(m.Waiting, n.ID) })
@@ -36,6 +38,7 @@ func (c *clusterStatusCmd) printMoves(w io.Writer, s *status.Status) error {
 	}
 	fmt.Fprintf(w, "\n%s moving%s\n", counted(s.Partitions.Reassigning, "partition is", "partitions are"),
 		movesSummary(s))
+
 	var rows [][]string
 	for _, m := range s.Moves {
 		if c.All || len(rows) < statusRows {
@@ -57,11 +60,13 @@ func (c *clusterStatusCmd) printHeal(w io.Writer, h *status.Heal) error {
 	if h == nil {
 		return nil
 	}
+
 	line := printable(h.String())
 	if h.Left > 0 {
 		line += ", " + bytesCell(h.Left) + " to copy"
 	}
 	fmt.Fprintf(w, "\n%s\n", line)
+
 	var rows [][]string
 	for _, s := range h.Steps {
 		if s.State != "moving" {

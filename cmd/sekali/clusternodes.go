@@ -72,6 +72,7 @@ func changeNodes(flags clientFlags, change status.Change, io streams) error {
 	if err != nil {
 		return err
 	}
+
 	clk, shown := clock.Real(), ""
 	for heard := clk.Mono(); ; clock.SleepUnless(clk, changePause, ctx.Done()) {
 		out, err := sendChange(ctx, flags, addrs[0], change)
@@ -90,7 +91,8 @@ func changeNodes(flags clientFlags, change status.Change, io streams) error {
 			if len(out.Down) > 0 {
 				progress += "; a move that needs a node which is down waits for it, and down are: " + nodesCell(out.Down)
 			}
-			if heard = clk.Mono(); progress != shown && out.Hosted > 0 {
+			heard = clk.Mono()
+			if progress != shown && out.Hosted > 0 {
 				fmt.Fprintln(io.err, progress)
 			}
 			shown = progress
@@ -98,6 +100,7 @@ func changeNodes(flags clientFlags, change status.Change, io streams) error {
 		case err == nil:
 			err = errors.New(out.Stalled)
 		}
+
 		if clk.Mono()-heard >= max(flags.Timeout, time.Duration(len(addrs))*changePause) {
 			return fmt.Errorf("%s: %w; the same command goes on from here", addrs[0], err)
 		}
@@ -113,10 +116,12 @@ func otherNodes(ctx context.Context, flags clientFlags, node int32) ([]string, e
 	}
 	seeds, _ := cl.OptValue(kgo.SeedBrokers).([]string)
 	cl.Close()
+
 	report, err := (&clusterStatusCmd{clientFlags: flags}).askAny(ctx, seeds)
 	if err != nil {
 		return nil, err
 	}
+
 	var live, rest []string
 	for _, m := range report.Members {
 		switch {
@@ -134,10 +139,13 @@ func otherNodes(ctx context.Context, flags clientFlags, node int32) ([]string, e
 
 func sendChange(ctx context.Context, flags clientFlags, addr string, change status.Change) (status.Outcome, error) {
 	var out status.Outcome
-	timeout, what, opts := changeStepTimeout, "changing the nodes", []kgo.Opt{kgo.SeedBrokers(addr)}
+	timeout, what := changeStepTimeout, "changing the nodes"
+	opts := []kgo.Opt{kgo.SeedBrokers(addr)}
 	if change.Action == status.ClaimTier || change.Action == status.PlanClaim {
-		timeout, what, opts = claimTimeout, "a claim", append(opts, kgo.RequestTimeoutOverhead(claimTimeout))
+		timeout, what = claimTimeout, "a claim"
+		opts = append(opts, kgo.RequestTimeoutOverhead(claimTimeout))
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	cl, err := flags.client(append(opts, kgo.WithContext(ctx))...)
@@ -145,6 +153,7 @@ func sendChange(ctx context.Context, flags clientFlags, addr string, change stat
 		return out, err
 	}
 	defer cl.Close()
+
 	body, _ := json.Marshal(change) // strings and numbers
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.UnknownTags.Set(status.ChangeTag, body)
@@ -155,6 +164,7 @@ func sendChange(ctx context.Context, flags clientFlags, addr string, change stat
 	if resp.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
 		return out, explain(kerr.ClusterAuthorizationFailed, what+" needs the ACL to alter the cluster")
 	}
+
 	body, ok := wire.TaggedField(&resp.UnknownTags, status.ChangeTag)
 	if !ok {
 		return out, fmt.Errorf("%s %w %s", addr, errNoStatus, change.Action)

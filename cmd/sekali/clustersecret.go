@@ -18,6 +18,7 @@ func (c clusterSecretCmd) Run(io streams) error {
 		_, err := fmt.Fprintln(io.out, peer.NewSecret())
 		return err
 	}
+
 	f, err := os.OpenFile(*c.Out, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return fmt.Errorf("--out needs the name of a new file: %w", err)

@@ -36,9 +36,11 @@ type clusterSpreadCmd struct {
 
 // Run plans once and carries the plan out. It keeps no state: another run plans what is left.
 func (c *clusterSpreadCmd) Run(io streams) error {
-	if c.Replicas != nil && *c.Replicas < 1 || c.Parallel < 1 {
+	tooFewReplicas := c.Replicas != nil && *c.Replicas < 1
+	if tooFewReplicas || c.Parallel < 1 {
 		return errors.New("--replicas and --parallel must be at least 1")
 	}
+
 	ctx, stop := interruptible()
 	defer stop()
 	cl, err := c.client()
@@ -49,13 +51,16 @@ func (c *clusterSpreadCmd) Run(io streams) error {
 	if err := c.ping(ctx, cl); err != nil {
 		return err
 	}
+
 	s := &spreading{clusterSpreadCmd: c, cl: cl, adm: kadm.NewClient(cl), out: io.out, clk: clock.Real()}
 	if c.JSON {
 		s.out = io.err
 	}
-	if err = s.run(ctx); ctx.Err() != nil {
+	err = s.run(ctx)
+	if ctx.Err() != nil {
 		return errors.New("interrupted; the moves that have begun go on, and the same command does the rest")
 	}
+
 	if c.JSON && err == nil {
 		steps := []moveStep{}
 		for _, m := range s.planned {
@@ -88,6 +93,7 @@ func (s *spreading) run(ctx context.Context) error {
 	if err := s.printPlan(moves); err != nil || s.DryRun {
 		return err
 	}
+
 	s.total, s.shownAt = len(moves), s.clk.Mono()
 	first := slices.IndexFunc(moves, func(m status.Move) bool { return !m.Internal })
 	if first < 0 {
@@ -98,6 +104,7 @@ func (s *spreading) run(ctx context.Context) error {
 			return err
 		}
 	}
+
 	var elected []election
 	err = s.retry(ctx, func(ctx context.Context) (err error) {
 		elected, err = electLeaders(ctx, s.adm, kadm.ElectPreferredReplica, nil)
@@ -106,6 +113,7 @@ func (s *spreading) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	fmt.Fprintf(s.out, "done: %s reassigned\n", counted(s.total, "partition", "partitions"))
 	return printElections(s.out, elected)
 }
@@ -116,7 +124,9 @@ func (s *spreading) retry(ctx context.Context, request func(context.Context) err
 	defer cancel()
 	for {
 		err := request(ctx)
-		if code, coded := errors.AsType[*kerr.Error](err); err == nil || coded && !code.Retriable {
+		code, coded := errors.AsType[*kerr.Error](err)
+		final := coded && !code.Retriable
+		if err == nil || final {
 			return err
 		}
 		if !clock.SleepUnless(s.clk, spreadPause, ctx.Done()) {
@@ -135,12 +145,14 @@ func (s *spreading) plan(ctx context.Context) ([]status.Move, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.UnknownTags.Set(status.PlanTag, body)
 	resp, err := s.list(ctx, req)
 	if err != nil {
 		return nil, err
 	}
+
 	body, _ = wire.TaggedField(&resp.UnknownTags, status.PlanTag)
 	var plan status.Plan
 	if json.Unmarshal(body, &plan) != nil {
@@ -172,6 +184,7 @@ func (s *spreading) printPlan(moves []status.Move) error {
 			rows = append(rows, []string{cell(m.Topic), fmt.Sprint(m.Partition), nodesCell(m.From), nodesCell(m.To)})
 		}
 	}
+
 	fmt.Fprintf(s.out, "plan: %s to reassign, %s\n", counted(len(moves), "partition", "partitions"),
 		counted(copies, "new copy", "new copies"))
 	if len(moves) == 0 {
@@ -191,6 +204,7 @@ func (s *spreading) carryOut(ctx context.Context, moves []status.Move) error {
 		if err != nil {
 			return err
 		}
+
 		running := 0
 		for _, t := range resp.Topics {
 			running += len(t.Partitions)
@@ -198,10 +212,13 @@ func (s *spreading) carryOut(ctx context.Context, moves []status.Move) error {
 		if running == 0 && len(moves) == 0 {
 			return nil
 		}
+
 		if others := running - s.begun; others > 0 { // of an earlier run
-			s.total, s.begun = s.total+others, running
+			s.total += others
+			s.begun = running
 		}
 		s.showProgress(ctx, running)
+
 		n := min(len(moves), max(s.Parallel-running, 0))
 		for n > 0 && n < len(moves) && moves[n].Together && moves[n].Topic == moves[n-1].Topic {
 			n++
@@ -209,7 +226,8 @@ func (s *spreading) carryOut(ctx context.Context, moves []status.Move) error {
 		if err := s.retry(ctx, func(ctx context.Context) error { return s.begin(ctx, moves[:n]) }); err != nil {
 			return err
 		}
-		moves, s.begun = moves[n:], s.begun+n
+		moves = moves[n:]
+		s.begun += n
 	}
 	return ctx.Err()
 }
@@ -222,6 +240,7 @@ func (s *spreading) begin(ctx context.Context, moves []status.Move) error {
 	for _, m := range moves {
 		req.Assign(m.Topic, m.Partition, m.To)
 	}
+
 	results, err := s.adm.AlterPartitionAssignments(ctx, req)
 	for _, r := range results.Sorted() {
 		if r.Err != nil && !errors.Is(r.Err, kerr.UnknownTopicOrPartition) { // deleted since the plan was made
@@ -235,6 +254,7 @@ func (s *spreading) showProgress(ctx context.Context, running int) {
 	if running == 0 || s.clk.Mono() < s.shownAt+spreadProgress {
 		return
 	}
+
 	line := fmt.Sprintf("%d of %d done, %d moving", s.begun-running, s.total, running)
 	seeds, _ := s.cl.OptValue(kgo.SeedBrokers).([]string)
 	if reports, failures, err := (&clusterStatusCmd{clientFlags: s.clientFlags}).gather(ctx, seeds); err == nil {

@@ -75,6 +75,7 @@ func (c *clusterStatusCmd) poll(done func([]*status.Report, map[int32]error) boo
 	if c.Wait < 0 {
 		return errors.New("--wait must not be negative")
 	}
+
 	ctx, stop := interruptible()
 	defer stop()
 	cl, err := c.client()
@@ -83,14 +84,17 @@ func (c *clusterStatusCmd) poll(done func([]*status.Report, map[int32]error) boo
 	}
 	seeds, _ := cl.OptValue(kgo.SeedBrokers).([]string)
 	cl.Close()
+
 	for clk := clock.Real(); ; {
 		reports, failures, err := c.gather(ctx, seeds)
 		if ctx.Err() != nil {
 			return errors.New("interrupted")
 		}
+
 		_, rejected := errors.AsType[*kerr.Error](err)
 		final := rejected || errors.Is(err, errNoStatus) || errors.Is(err, errSeveralClusters)
-		if err == nil && done(reports, failures) || final || clk.Mono() >= c.Wait {
+		accepted := err == nil && done(reports, failures)
+		if accepted || final || clk.Mono() >= c.Wait {
 			return err
 		}
 		clock.SleepUnless(clk, statusPause, ctx.Done())
@@ -103,9 +107,11 @@ func (c *clusterStatusCmd) gather(ctx context.Context, seeds []string) ([]*statu
 	if err != nil {
 		return nil, nil, err
 	}
+
 	timeout := min(c.Timeout, statusNodeTimeout)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	reports, failures := []*status.Report{first}, map[int32]error{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -118,13 +124,16 @@ func (c *clusterStatusCmd) gather(ctx context.Context, seeds []string) ([]*statu
 			if errors.Is(err, context.DeadlineExceeded) {
 				err = fmt.Errorf("no response from %s within %v", m.Address, timeout)
 			}
+
 			mu.Lock()
 			defer mu.Unlock()
-			if failures[m.ID] = err; err == nil {
+			failures[m.ID] = err
+			if err == nil {
 				reports = append(reports, r)
 			}
 		})
 	}
+
 	err = c.checkOneCluster(ctx, seeds)
 	wg.Wait()
 	return reports, failures, err
@@ -137,12 +146,14 @@ func (c *clusterStatusCmd) checkOneCluster(ctx context.Context, addrs []string) 
 	if len(addrs) < 2 {
 		return nil
 	}
+
 	var wg sync.WaitGroup
 	reports := make([]*status.Report, len(addrs))
 	for i, addr := range addrs {
 		wg.Go(func() { reports[i], _ = c.ask(ctx, addr) })
 	}
 	wg.Wait()
+
 	var found []string
 	clusters := map[string]bool{}
 	for i, r := range reports {
@@ -153,8 +164,10 @@ func (c *clusterStatusCmd) checkOneCluster(ctx context.Context, addrs []string) 
 		if r.Etcd == nil { // the directories of one Kafka cluster have one id, and are still unrelated nodes
 			cluster = fmt.Sprintf("the single node %d of %s", r.Node, r.ClusterID)
 		}
-		clusters[cluster], found = true, append(found, addrs[i]+" is "+cluster)
+		clusters[cluster] = true
+		found = append(found, addrs[i]+" is "+cluster)
 	}
+
 	if len(clusters) < 2 {
 		return nil
 	}
@@ -170,12 +183,14 @@ func (c *clusterStatusCmd) askAny(ctx context.Context, addrs []string) (*status.
 	reports, errs := make([]*status.Report, len(addrs)), make([]error, len(addrs))
 	for i, addr := range addrs {
 		wg.Go(func() {
-			if reports[i], errs[i] = c.ask(ctx, addr); errs[i] == nil {
+			reports[i], errs[i] = c.ask(ctx, addr)
+			if errs[i] == nil {
 				cancel()
 			}
 		})
 	}
 	wg.Wait()
+
 	for _, r := range reports {
 		if r != nil {
 			return r, nil
@@ -209,6 +224,7 @@ func (c *clusterStatusCmd) ask(ctx context.Context, addr string) (*status.Report
 		return nil, err
 	}
 	defer cl.Close()
+
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.UnknownTags.Set(status.Tag, []byte(c.extra))
 	resp, err := req.RequestWith(ctx, cl.SeedBrokers()[0])
@@ -221,6 +237,7 @@ func (c *clusterStatusCmd) ask(ctx context.Context, addr string) (*status.Report
 	if resp.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
 		return nil, explain(kerr.ClusterAuthorizationFailed, "the status needs the ACL to describe the cluster")
 	}
+
 	body, _ := wire.TaggedField(&resp.UnknownTags, status.Tag)
 	r := new(status.Report)
 	if json.Unmarshal(body, r) != nil || len(r.Members) == 0 {
@@ -242,6 +259,7 @@ func (c *clusterStatusCmd) print(w io.Writer, s *status.Status) error {
 	}
 	fmt.Fprintf(w, "partitions  %d: %d offline, %d below min.insync.replicas, %d under-replicated\n\n",
 		p.Total, p.Offline, p.BelowMinISR, p.UnderReplicated)
+
 	var rows [][]string
 	for _, n := range s.Nodes {
 		rows = append(rows, []string{
@@ -254,6 +272,7 @@ func (c *clusterStatusCmd) print(w io.Writer, s *status.Status) error {
 	if err := printTable(w, head, rows); err != nil {
 		return err
 	}
+
 	if err := c.printPartitions(w, s); err != nil {
 		return err
 	}
@@ -306,6 +325,7 @@ func (c *clusterStatusCmd) printFirst(w io.Writer, head []string, all [][]string
 	if len(all) == 0 {
 		return nil
 	}
+
 	shown := all
 	if !c.All {
 		shown = all[:min(len(all), statusRows)]

@@ -58,6 +58,7 @@ func (c *completionCmd) Run(io streams) error {
 		_, err := fmt.Fprint(io.out, completionScripts[c.Shell])
 		return err
 	}
+
 	if os.Getenv("COMP_LINE") == "" {
 		return errors.New("--line needs the command line in COMP_LINE")
 	}

@@ -70,10 +70,12 @@ func (c *configAcceptCmd) Run(io streams) error {
 
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
 		for i := range plan {
-			if plan[i].Exposed, err = exposedBy(ctx, kadm.NewClient(cl), plan[i].HeldSetting, reports); err != nil {
+			plan[i].Exposed, err = exposedBy(ctx, kadm.NewClient(cl), plan[i].HeldSetting, reports)
+			if err != nil {
 				return fmt.Errorf("cannot tell what %s would delete: %w", cell(plan[i].Name), err)
 			}
 		}
+
 		if len(plan) > 0 {
 			if err := acceptSettings(ctx, cl, plan, !c.Execute); err != nil {
 				return err
@@ -97,6 +99,7 @@ func heldSettings(reports []*status.Report, names []string) ([]acceptance, error
 			}
 		}
 	}
+
 	for _, name := range names {
 		if !has(name) {
 			return nil, fmt.Errorf("%q has no new value on which the nodes agree; see: sekali cluster status", name)
@@ -113,6 +116,7 @@ func exposedBy(ctx context.Context, adm *kadm.Client, h status.HeldSetting, repo
 	if err != nil || len(topics) == 0 {
 		return all, err
 	}
+
 	starts, startErr := adm.ListStartOffsets(ctx, topics...)
 	ends, endErr := adm.ListEndOffsets(ctx, topics...)
 	kept, keptErr := ends, error(nil)
@@ -124,6 +128,7 @@ func exposedBy(ctx context.Context, adm *kadm.Client, h status.HeldSetting, repo
 	if err := cmp.Or(startErr, endErr, keptErr, sizeErr, starts.Error(), ends.Error(), kept.Error()); err != nil {
 		return nil, err
 	}
+
 	starts.Each(func(start kadm.ListedOffset) {
 		end, _ := ends.Lookup(start.Topic, start.Partition)
 		first, _ := kept.Lookup(start.Topic, start.Partition)
@@ -140,6 +145,7 @@ func exposedBy(ctx context.Context, adm *kadm.Client, h status.HeldSetting, repo
 				int64(float64(size) * float64(gone) / float64(max(records, gone)))})
 		}
 	})
+
 	slices.SortFunc(all, func(a, b exposed) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
@@ -158,6 +164,7 @@ func followers(ctx context.Context, adm *kadm.Client, h status.HeldSetting) (nam
 	case s.Topic == "" && h.Name != "log.cleaner.enable":
 		return nil, nil
 	}
+
 	topics, err := adm.ListTopics(ctx)
 	if err != nil || len(topics) == 0 {
 		return nil, err
@@ -166,8 +173,10 @@ func followers(ctx context.Context, adm *kadm.Client, h status.HeldSetting) (nam
 	for _, t := range configs {
 		err = cmp.Or(err, t.Err)
 		if !slices.ContainsFunc(t.Configs, func(c kadm.Config) bool {
-			return c.Key == s.Topic && c.Source == kmsg.ConfigSourceDynamicTopicConfig ||
-				c.Key == "cleanup.policy" && needs != "" && !slices.Contains(settings.SplitList(c.MaybeValue()), needs)
+			overridden := c.Key == s.Topic && c.Source == kmsg.ConfigSourceDynamicTopicConfig
+			otherPolicy := c.Key == "cleanup.policy" && needs != "" &&
+				!slices.Contains(settings.SplitList(c.MaybeValue()), needs)
+			return overridden || otherPolicy
 		}) {
 			names = append(names, t.Name)
 		}
@@ -185,10 +194,12 @@ func partitionBytes(ctx context.Context, adm *kadm.Client, reports []*status.Rep
 		}
 		sizes[topic][partition] = max(sizes[topic][partition], size)
 	}
+
 	dirs, err := logDirs(ctx, adm)
 	for _, node := range dirs {
 		node.EachPartition(func(p kadm.DescribedLogDirPartition) { raise(p.Topic, p.Partition, p.Size) })
 	}
+
 	for _, r := range reports {
 		if r.Tier == nil {
 			continue
@@ -206,8 +217,10 @@ func acceptSettings(ctx context.Context, cl *kgo.Client, plan []acceptance, vali
 	for _, a := range plan {
 		all.Configs = append(all.Configs, settingOp{Name: settings.AcceptPrefix + a.Name, Value: new(a.New)})
 	}
+
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Resources, req.ValidateOnly = append(req.Resources, all), validateOnly
+	req.Resources = append(req.Resources, all)
+	req.ValidateOnly = validateOnly
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
 		return errors.Join(err, errUnconfirmed)
@@ -217,6 +230,7 @@ func acceptSettings(ctx context.Context, cl *kgo.Client, plan []acceptance, vali
 			return explain(err, textOf(r.ErrorMessage))
 		}
 	}
+
 	for i := range plan {
 		plan[i].Executed = !validateOnly
 	}
@@ -231,6 +245,7 @@ func (c *configAcceptCmd) print(io streams, plan []acceptance) error {
 		_, err := fmt.Fprintln(io.out, "No setting is held.")
 		return err
 	}
+
 	var rows [][]string
 	for _, a := range plan {
 		change := fmt.Sprintf("from %s to %s", cell(orDash(a.InForce)), cell(orDash(a.New)))

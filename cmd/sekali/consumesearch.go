@@ -46,7 +46,8 @@ func (c *consumeCmd) parseOutput() (err error) {
 	case c.Format != nil && *c.Format == "json":
 		c.output.JSON = true
 	case c.Format != nil:
-		if c.output.Layout, err = recordio.ParseLayout(*c.Format); err != nil {
+		c.output.Layout, err = recordio.ParseLayout(*c.Format)
+		if err != nil {
 			return fmt.Errorf("--format %s: %w", cell(*c.Format), err)
 		}
 	case c.hasTerms() && !chosen:
@@ -66,6 +67,7 @@ func (c *consumeCmd) parseSearch(now time.Time) (err error) {
 	case c.Group != nil:
 		return errors.New("--group cannot be used with a search: the group would commit records that were not written out")
 	}
+
 	given := map[string]string{}
 	flags := map[string]*string{"until": c.Until, "continue": c.Cursor}
 	for name, values := range map[string][]string{"key": c.Key, "id": c.ID, "text": c.Text, "grep": c.Grep} {
@@ -82,17 +84,22 @@ func (c *consumeCmd) parseSearch(now time.Time) (err error) {
 			given[name] = *value
 		}
 	}
+
 	from, err := consume.ParsePosition(c.From, now)
 	if err != nil {
 		return fmt.Errorf("--from %s: %w", cell(c.From), err)
 	}
 	q := &search.Query{From: from.Bound(), Cursor: given["continue"]}
-	q.Follow = c.Follow || q.From.Kind == search.AtEnd && !c.AtEnd && c.Until == nil
-	if q.Until, err = search.ParseBound(given["until"], now); err != nil {
+	tails := q.From.Kind == search.AtEnd && !c.AtEnd && c.Until == nil
+	q.Follow = c.Follow || tails
+	q.Until, err = search.ParseBound(given["until"], now)
+	if err != nil {
 		return fmt.Errorf("--until %w", err)
 	}
+
 	terms := search.Terms{Key: given["key"], ID: given["id"], Headers: c.Header, Text: given["text"], Grep: given["grep"]}
-	if q.Filter, err = terms.Compile(); err == nil {
+	q.Filter, err = terms.Compile()
+	if err == nil {
 		err = q.CheckRange()
 	}
 	if err != nil {

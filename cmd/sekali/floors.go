@@ -47,6 +47,7 @@ func storedMinISROne(dir string) (places []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	topics, servers, err := store.ReadCatalog(state)
 	if strings.TrimSpace(servers[""][minISRSetting]) == "1" {
 		places = append(places, "the run-time defaults of all brokers")

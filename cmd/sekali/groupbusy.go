@@ -28,6 +28,7 @@ func whyInUse(ctx context.Context, cl *kgo.Client, l kadm.ListedGroup) (string, 
 		}
 		return "", nil
 	}
+
 	for ends := time.Now().Add(workersPatience); ; {
 		g, err := describeGroup(ctx, cl, l)
 		switch {
@@ -52,6 +53,7 @@ func warnIfInUse(ctx context.Context, io streams, cl *kgo.Client, group string) 
 	if !exists {
 		return
 	}
+
 	why, _ := whyInUse(ctx, cl, l)
 	if why == groupBusy {
 		why = "for the topics that the group reads, because " + why

@@ -36,11 +36,13 @@ func (c *groupPruneCmd) Run(io streams) (err error) {
 	if c.Idle <= 0 {
 		return errors.New("--idle must be above 0, such as 30d")
 	}
+
 	var coordinators map[string]int
 	err = c.adminAndClient(func(ctx context.Context, _ *kadm.Client, cl *kgo.Client) (err error) {
 		coordinators, err = c.list(ctx, cl)
 		return err
 	})
+
 	switch names := slices.Sorted(maps.Keys(coordinators)); {
 	case err != nil:
 	case len(names) == 0:
@@ -77,6 +79,7 @@ func (c *groupPruneCmd) list(ctx context.Context, cl *kgo.Client) (map[string]in
 	if err != nil {
 		return nil, err
 	}
+
 	found := map[string]int{}
 	for name, g := range all {
 		ms, known := fronttag.UnusedOf(&g.UnknownTags)
@@ -99,6 +102,7 @@ func (c *groupPruneCmd) delete(ctx context.Context, io streams, node kmsg.Reques
 	if err != nil {
 		return err
 	}
+
 	for _, r := range resp.Groups {
 		switch failed := kerr.ErrorForCode(r.ErrorCode); {
 		case failed == nil, errors.Is(failed, kerr.GroupIDNotFound):

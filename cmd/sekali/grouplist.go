@@ -61,6 +61,7 @@ func (q groupQuery) find(ctx context.Context, cl *kgo.Client) (map[string]*found
 		if code, ok := errors.AsType[*kerr.Error](err); ok && !code.Retriable {
 			return found, err
 		}
+
 		busy := err != nil && !errors.Is(err, kerr.CoordinatorNotAvailable) // loading or silent: it gets the whole timeout
 		if err == nil && before != nil && !q.satisfied(found) {
 			err = coordinatorsStayed(before, groupCoordinators(ctx, adm))
@@ -68,8 +69,10 @@ func (q groupQuery) find(ctx context.Context, cl *kgo.Client) (map[string]*found
 		if err == nil {
 			return found, nil
 		}
+
 		mayMove := (before != nil || len(m.Brokers) > 1) && time.Now().Before(ends)
-		if !busy && !mayMove || !clock.SleepUnless(clock.Real(), listPause, ctx.Done()) {
+		worthWaiting := busy || mayMove
+		if !worthWaiting || !clock.SleepUnless(clock.Real(), listPause, ctx.Done()) {
 			return found, fmt.Errorf("not all groups can be listed (see: sekali topic describe %s): %w",
 				engine.OffsetsTopic, err)
 		}
@@ -90,7 +93,9 @@ func (q groupQuery) ask(ctx context.Context, cl *kgo.Client,
 				found[g.Group] = &foundGroup{g, n.NodeID}
 			}
 		}
-		if failed = cmp.Or(failed, err); q.satisfied(found) {
+
+		failed = cmp.Or(failed, err)
+		if q.satisfied(found) {
 			return found, nil
 		}
 	}
@@ -115,6 +120,7 @@ func groupCoordinators(ctx context.Context, adm *kadm.Client) map[int32]leadersh
 	if err != nil || len(topic.Partitions[0].Replicas) < 2 {
 		return nil
 	}
+
 	leaders := map[int32]leadership{}
 	for n, p := range topic.Partitions {
 		leaders[n] = leadership{p.Leader, p.LeaderEpoch}

@@ -40,14 +40,17 @@ func (c *groupDeleteOffsetsCmd) Run(io streams) error {
 		if err != nil {
 			return err
 		}
+
 		remove, follows := c.delete, afterGroupDeletion
 		queue, err := isQueue(ctx, cl, c.Group)
 		if queue {
-			remove, follows, err = c.deleteOfQueue, afterQueueDeletion, c.checkWholeTopics()
+			remove, follows = c.deleteOfQueue, afterQueueDeletion
+			err = c.checkWholeTopics()
 		}
 		if err != nil {
 			return err
 		}
+
 		committed, err := groupOffsets(ctx, adm, c.Group, queue)
 		if err != nil {
 			return err
@@ -61,12 +64,14 @@ func (c *groupDeleteOffsetsCmd) Run(io streams) error {
 		if len(plan) == 0 {
 			return fmt.Errorf("%s has no offsets there; see: sekali group describe %[1]s", cell(c.Group))
 		}
+
 		printWarnings(io.err, []string{"without these offsets, " + follows})
 		if !c.Execute {
 			warnIfInUse(ctx, io, cl, c.Group)
 		} else if err = remove(ctx, adm, plan); deniedWhole(err) {
 			return explain(err, "this needs Delete on the group; nothing was changed")
 		}
+
 		var rows [][]string
 		for _, s := range plan {
 			rows = append(rows, s.row("deleted", known(s.Committed)))
@@ -89,6 +94,7 @@ func (c *groupDeleteOffsetsCmd) delete(ctx context.Context, adm *kadm.Client, pl
 	for _, s := range plan {
 		set.Add(s.Topic, s.Partition)
 	}
+
 	results, err := adm.DeleteOffsets(ctx, c.Group, set)
 	for i, s := range plan {
 		result, ok := results[s.Topic][s.Partition]

@@ -44,11 +44,13 @@ func (c *groupSettingsCmd) Run(io streams) error {
 				return fmt.Errorf("list the groups with settings: %w", err)
 			}
 		}
+
 		all, err := describeGroupSettings(ctx, cl, groups)
 		defer printWarnings(io.err, pendingDefaults(all))
 		if c.JSON {
 			return errors.Join(printJSON(io.out, all), err)
 		}
+
 		var rows [][]string
 		for _, s := range all {
 			rows = append(rows, []string{s.Group, s.Name, orDash(s.Value), s.Source})
@@ -67,6 +69,7 @@ func configuredGroups(ctx context.Context, cl *kgo.Client) (groups []string, err
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return nil, explain(err, "")
 	}
+
 	for _, r := range resp.ConfigResources {
 		groups = append(groups, r.Name)
 	}
@@ -87,6 +90,7 @@ func describeGroupSettings(ctx context.Context, cl *kgo.Client, groups []string)
 		if err != nil {
 			return all, err
 		}
+
 		for _, r := range resp.Resources {
 			errs = append(errs, groupError("settings of", r.ResourceName, r.ErrorCode, r.ErrorMessage))
 			queue := queues[r.ResourceName].GroupType == share.Type || isConfiguredQueue(r.Configs)
@@ -96,7 +100,9 @@ func describeGroupSettings(ctx context.Context, cl *kgo.Client, groups []string)
 				if own {
 					line.Source = "group"
 				}
-				if own || queue && queueSetting(s.Name) || !queue && strings.HasPrefix(s.Name, "consumer.") {
+				forQueue := queue && queueSetting(s.Name)
+				forConsumers := !queue && strings.HasPrefix(s.Name, "consumer.")
+				if own || forQueue || forConsumers {
 					all = append(all, line)
 				}
 			}
@@ -159,6 +165,7 @@ func (c *groupAlterCmd) Run(io streams) (err error) {
 	if err != nil {
 		return fmt.Errorf("--set: %w", err)
 	}
+
 	type change = kmsg.IncrementalAlterConfigsRequestResourceConfig
 	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig,
 		ResourceName: c.Group}
@@ -171,6 +178,7 @@ func (c *groupAlterCmd) Run(io streams) (err error) {
 	if len(r.Configs) == 0 {
 		return errors.New("nothing to change: give --set or --unset")
 	}
+
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		req.Resources = append(req.Resources, r)
@@ -184,6 +192,7 @@ func (c *groupAlterCmd) Run(io streams) (err error) {
 				return err
 			}
 		}
+
 		c.report(io, c.Group, "changed", "changed %d settings of %s\n", len(r.Configs), cell(c.Group))
 		printWarnings(io.err, dropped)
 		if topic := strings.TrimSpace(settings[deadTopicSetting]); topic != "" {
@@ -207,6 +216,7 @@ func (c *groupAlterCmd) droppedRecords(ctx context.Context, cl *kgo.Client, set 
 		(!named || strings.TrimSpace(topic) != "") {
 		return nil
 	}
+
 	groups, _ := describeGroups(ctx, cl, []string{c.Group})
 	for _, g := range groups {
 		for _, o := range g.Offsets {

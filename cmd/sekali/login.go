@@ -32,6 +32,7 @@ func (l *fileLogin) Authenticate(ctx context.Context, host string) (sasl.Session
 	if l.former.Load() {
 		user, password = l.file.Former.User, l.file.Former.Password
 	}
+
 	switch l.file.Mechanism {
 	case auth.Plain:
 		return plain.Auth{User: user, Pass: password}.AsMechanism().Authenticate(ctx, host)
@@ -48,6 +49,7 @@ func logIn(ctx context.Context, cl *kgo.Client) error {
 	if !errors.Is(err, kerr.SaslAuthenticationFailed) || len(mechanisms) != 1 {
 		return err
 	}
+
 	l, ok := mechanisms[0].(*fileLogin)
 	if !ok || l.file.Former == nil || l.former.Swap(true) || cl.Ping(ctx) != nil {
 		return err

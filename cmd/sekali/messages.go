@@ -25,7 +25,9 @@ func printable(s string) string {
 	var b strings.Builder
 	for len(s) > 0 {
 		r, n := utf8.DecodeRuneInString(s)
-		if r == '\n' || r == '\t' || strconv.IsPrint(r) && (r != utf8.RuneError || n > 1) {
+		wellFormed := r != utf8.RuneError || n > 1
+		visible := strconv.IsPrint(r) && wellFormed
+		if r == '\n' || r == '\t' || visible {
 			b.WriteString(s[:n])
 		} else {
 			b.WriteString(strings.Trim(strconv.Quote(s[:n]), `"`))
@@ -72,6 +74,7 @@ func (f *clientFlags) unreachable(addr string, err error) error {
 	if file == "" {
 		file = "a file for --command-config"
 	}
+
 	op, _ := errors.AsType[*net.OpError](err)
 	switch {
 	case isType[*oauthclient.Error](err):

@@ -110,6 +110,7 @@ func (d mirrorDialer) logIn(ctx context.Context, f *clientFlags, word func(error
 		return nil, errors.New(word(err))
 	}
 	defer cl.Close()
+
 	switch err := f.ping(ctx, cl); {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
@@ -119,6 +120,7 @@ func (d mirrorDialer) logIn(ctx context.Context, f *clientFlags, word func(error
 	default:
 		d.down(word(err))
 	}
+
 	if d.down != nil { // it outlasts outages, and may later need an address that is silent now
 		f.responsive = nil
 	}
@@ -128,7 +130,8 @@ func (d mirrorDialer) logIn(ctx context.Context, f *clientFlags, word func(error
 // loginRejected reports whether waiting is unlikely to cure a failed connection.
 func loginRejected(err error) bool {
 	code, _ := errors.AsType[*kerr.Error](err)
-	return code != nil && !code.Retriable || isType[*tls.CertificateVerificationError](err) ||
+	final := code != nil && !code.Retriable
+	return final || isType[*tls.CertificateVerificationError](err) ||
 		isType[x509.HostnameError](err) || isType[x509.UnknownAuthorityError](err) ||
 		isType[x509.CertificateInvalidError](err)
 }

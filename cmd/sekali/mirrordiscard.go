@@ -36,17 +36,21 @@ func (*mirrorDiscardCmd) Help() string {
 func (c *mirrorDiscardCmd) Run(io streams) (err error) {
 	ctx, stop := interruptible()
 	defer stop()
+
 	dial, job := mirrorDialer{io: io, timeout: c.Timeout}, discard.Job{}
-	if job.Target, err = dial.target(ctx, c.Target); err != nil {
+	job.Target, err = dial.target(ctx, c.Target)
+	if err != nil {
 		return err
 	}
 	defer job.Target.Close()
 	if len(c.From) > 0 {
-		if job.Source, err = dial.source(ctx, mirrorSource{c.From, c.FromConfig}); err != nil {
+		job.Source, err = dial.source(ctx, mirrorSource{c.From, c.FromConfig})
+		if err != nil {
 			return err
 		}
 		defer job.Source.Close()
 	}
+
 	do, reports := job.Preview, []discardReport{}
 	if c.Execute {
 		do = job.Execute
@@ -58,10 +62,12 @@ func (c *mirrorDiscardCmd) Run(io streams) (err error) {
 		}
 		plan.Expired, plan.OnSource = neverNull(plan.Expired), neverNull(plan.OnSource)
 		plan.Kept, plan.Positions = neverNull(plan.Kept), neverNull(plan.Positions)
-		if reports = append(reports, discardReport{c.Execute, plan}); !c.JSON {
+		reports = append(reports, discardReport{c.Execute, plan})
+		if !c.JSON {
 			reports[len(reports)-1].print(io.out)
 		}
 	}
+
 	if c.JSON {
 		return cmp.Or(err, printJSON(io.out, reports))
 	}
@@ -82,6 +88,7 @@ func (r discardReport) print(w io.Writer) {
 	if r.Discarded {
 		verb, remove, keep = "deleted", "removed", "kept"
 	}
+
 	fmt.Fprintf(w, "%s topic %s on the target\n", verb, cell(r.Topic))
 	for _, g := range r.Expired {
 		fmt.Fprintf(w, "%s %s, which the source has deleted too\n", verb, rangeText(g))

@@ -65,9 +65,11 @@ func (c *mirrorRunCmd) Run(io streams) error {
 	if err := c.check(); err != nil {
 		return err
 	}
+
 	ctx, stop := interruptible()
 	defer stop()
 	signal.Ignore(syscall.SIGPIPE) // the reader of the log may go away
+
 	lines, level := proc.NewLogLines(), new(slog.LevelVar)
 	go lines.Run(io.err, slog.New(proc.Handler(io.err, c.LogFormat, level)))
 	defer lines.Close()
@@ -100,6 +102,7 @@ func (c *mirrorRunCmd) follow(ctx context.Context, io streams, log *slog.Logger)
 		}()
 		log.Info("metrics", "url", "http://"+port.Addr().String()+"/metrics")
 	}
+
 	dial := mirrorDialer{io, c.Timeout, func(text string) { log.Warn("waiting for a cluster", "err", text) }}
 	tgt, err := dial.target(ctx, c.Target)
 	if err != nil {
@@ -111,6 +114,7 @@ func (c *mirrorRunCmd) follow(ctx context.Context, io streams, log *slog.Logger)
 		return err
 	}
 	defer src.Close()
+
 	return mirror.Run(ctx, mirror.Options{
 		Name: c.Name, Source: src, Target: tgt, Topics: c.Topics, ExcludeGroups: c.ExcludeGroups, Interval: c.Interval,
 		NoACLs: c.NoACLs, Adopt: c.Adopt, Loose: c.Loose, Log: log, Report: watcher.Report,
@@ -125,6 +129,7 @@ func openMirrorAdmin(addr string, watcher *monitor.Monitor) (*admin.Server, erro
 	if err != nil {
 		return nil, err
 	}
+
 	port.SetConsole(http.RedirectHandler("/metrics", http.StatusFound))
 	port.SetCheck(func(bool) string { return watcher.NotReady() })
 	port.Ready()

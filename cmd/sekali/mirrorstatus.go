@@ -34,12 +34,14 @@ func (c *mirrorStatusCmd) Run(io streams) error {
 	case c.Name != "" && err != nil:
 		return err
 	}
+
 	ctx, stop := interruptible()
 	defer stop()
 	all, err := c.read(ctx, io)
 	if ctx.Err() != nil {
 		return errors.New("interrupted")
 	}
+
 	switch {
 	case len(all) == 0 && err != nil:
 	case len(all) == 0 && !c.JSON:
@@ -49,6 +51,7 @@ func (c *mirrorStatusCmd) Run(io streams) error {
 	default:
 		err = printDescribed(io, c.JSON, all, err, printMirror)
 	}
+
 	for _, s := range all {
 		accepted := 0
 		if c.Wait > 0 && (s.Loose || s.Unordered) {
@@ -63,15 +66,21 @@ func (c *mirrorStatusCmd) Run(io streams) error {
 
 // read returns the statuses that it got, also beside an error.
 func (c *mirrorStatusCmd) read(ctx context.Context, io streams) ([]status.Status, error) {
-	dial, get, limit, flag := mirrorDialer{io: io, timeout: c.Timeout}, status.Read, c.Timeout, "--timeout"
+	dial := mirrorDialer{io: io, timeout: c.Timeout}
+	get := status.Read
+	limit, flag := c.Timeout, "--timeout"
 	if c.Wait > 0 {
-		dial.down, get, limit, flag = (&notices{w: io.err}).say, waitForCut, c.Wait, "--wait"
+		dial.down = (&notices{w: io.err}).say
+		get = waitForCut
+		limit, flag = c.Wait, "--wait"
 	}
+
 	tgt, err := dial.target(ctx, c.Target)
 	if err != nil {
 		return nil, err
 	}
 	defer tgt.Close()
+
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	names, all := []string{c.Name}, []status.Status{}
@@ -80,10 +89,12 @@ func (c *mirrorStatusCmd) read(ctx context.Context, io streams) ([]status.Status
 	}
 	for _, name := range names {
 		s, failed := get(ctx, tgt, name)
-		if err = errors.Join(err, failed); failed == nil || s.Phase != "" {
+		err = errors.Join(err, failed)
+		if failed == nil || s.Phase != "" {
 			all = append(all, s)
 		}
 	}
+
 	if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("gave up after %v (%s): %s", limit, flag, reasonOf(err))
 	}
@@ -101,6 +112,7 @@ func waitForCut(ctx context.Context, tgt *target.Client, name string) (status.St
 
 func printMirror(io streams, s status.Status) error {
 	printMirrorSummary(io.out, monitor.ForDisplay(s, time.Now()))
+
 	var rows [][]string
 	for _, t := range s.Topics {
 		state := "ok"
@@ -121,6 +133,7 @@ func printMirror(io streams, s status.Status) error {
 			return err
 		}
 	}
+
 	if len(s.Problems) > 0 {
 		fmt.Fprintln(io.out)
 	}
@@ -144,6 +157,7 @@ func printMirrorSummary(w io.Writer, s status.Status) {
 		line(true, "standby", "none: this mirror has ended, and copies nothing")
 		return
 	}
+
 	line(len(s.Topics) == 0, "topics", "none so far; check --topics and the rights on the source")
 	line(s.Obstacle != "", "next cut waits", s.Obstacle)
 	line(!s.Updated.IsZero(), "last report", cutText(s.Updated))

@@ -39,6 +39,7 @@ func (c *mirrorSwitchCmd) Run(io streams) error {
 	if c.Quiet < 0 || c.Timeout <= 0 {
 		return errors.New("--quiet cannot be negative, and --timeout must be above 0")
 	}
+
 	ctx, stop := interruptible()
 	defer stop()
 	said := &notices{w: io.err}
@@ -52,9 +53,11 @@ func (c *mirrorSwitchCmd) Run(io streams) error {
 		return takeoverError(ctx, err)
 	}
 	defer src.Close()
+
 	if c.DryRun {
 		return c.preview(ctx, io, src, tgt)
 	}
+
 	var last string
 	var lastAt time.Time
 	plan, err := takeover.Switch(ctx, src, tgt, c.Name, takeover.SwitchOptions{Quiet: c.Quiet, Timeout: c.Timeout,
@@ -73,6 +76,7 @@ func (c *mirrorSwitchCmd) Run(io streams) error {
 	if err != nil && !errors.Is(err, takeover.ErrSourceMoved) {
 		return takeoverError(ctx, advisePlan(err, c.Name, c.Target))
 	}
+
 	report := takeoverReport{Name: c.Name, Promoted: true, SourceMoved: err != nil, Plan: plan}.withDisk(ctx, tgt)
 	return errors.Join(err, report.check(), report.print(io.out, c.JSON))
 }
@@ -113,6 +117,7 @@ func (c *mirrorPromoteCmd) Run(io streams) error {
 	if err := target.CheckName(c.Name); err != nil {
 		return err
 	}
+
 	ctx, stop := interruptible()
 	defer stop()
 	tgt, err := mirrorDialer{io: io, timeout: c.Timeout}.target(ctx, c.Target)
@@ -120,6 +125,7 @@ func (c *mirrorPromoteCmd) Run(io streams) error {
 		return takeoverError(ctx, err)
 	}
 	defer tgt.Close()
+
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	var plan takeover.Plan
@@ -133,6 +139,7 @@ func (c *mirrorPromoteCmd) Run(io streams) error {
 	if err != nil {
 		return takeoverError(ctx, advisePlan(err, c.Name, c.Target))
 	}
+
 	report := takeoverReport{Name: c.Name, Promoted: c.Execute || plan.AlreadyDone, Plan: plan}.withDisk(ctx, tgt)
 	return errors.Join(report.check(), report.print(io.out, c.JSON))
 }
@@ -212,6 +219,7 @@ func (r takeoverReport) print(w io.Writer, asJSON bool) error {
 		}
 		return printJSON(w, r)
 	}
+
 	verb, commit, abort := "would promote", "would commit", "would abort"
 	if r.Promoted {
 		verb, commit, abort = "promoted", "committed", "aborted"
@@ -226,8 +234,10 @@ func (r takeoverReport) print(w io.Writer, asJSON bool) error {
 	if len(r.Queues) > 0 {
 		fmt.Fprintln(w, "queues:", someNames(r.Queues))
 	}
+
 	for _, t := range r.Transactions {
-		outcome, kind, who := abort, "transaction", fmt.Sprintf("producer %d", t.ProducerID)
+		outcome, kind := abort, "transaction"
+		who := fmt.Sprintf("producer %d", t.ProducerID)
 		if t.Commit {
 			outcome = commit
 		}
@@ -242,6 +252,7 @@ func (r takeoverReport) print(w io.Writer, asJSON bool) error {
 		}
 		fmt.Fprintf(w, "%s the %s of %s\n", outcome, kind, who)
 	}
+
 	r.printOverridden(w, abort)
 	for _, note := range r.Notes {
 		fmt.Fprintln(w, "note:", printable(note))
@@ -268,6 +279,7 @@ func (r takeoverReport) printOverridden(w io.Writer, abort string) {
 			fmt.Fprintf(w, "%s records beyond the cut in topic %s: %s\n", keep, g.KeptIn, rangeText(g))
 		}
 	}
+
 	printPositions(w, remove, r.RemovedPositions)
 	printPositions(w, leave, r.RemainingPositions)
 	printPositions(w, "could not set", r.UnsetPositions)

@@ -28,11 +28,13 @@ func readPassword(s streams, file, user string) (password string, err error) {
 		defer func() { _ = f.Close() }()
 		in = f
 	}
+
 	if f, ok := in.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		password, err = promptPassword(int(f.Fd()), s.err, user)
 	} else {
 		password, err = firstLine(in)
 	}
+
 	switch {
 	case err != nil:
 		return "", err
@@ -62,6 +64,7 @@ func promptPassword(fd int, prompts io.Writer, user string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("password: %w", err)
 	}
+
 	ctx, stop := interruptible()
 	defer stop()
 	var typed [2]string
@@ -74,6 +77,7 @@ func promptPassword(fd int, prompts io.Writer, user string) (string, error) {
 			line, err = term.ReadPassword(fd)
 			read <- err
 		}()
+
 		select {
 		case err = <-read:
 		case <-ctx.Done():
@@ -83,10 +87,12 @@ func promptPassword(fd int, prompts io.Writer, user string) (string, error) {
 		if err != nil && !errors.Is(err, io.EOF) {
 			return "", fmt.Errorf("password: %w", err)
 		}
-		if typed[i] = string(line); typed[i] == "" {
+		typed[i] = string(line)
+		if typed[i] == "" {
 			return "", errors.New("no password was typed; nothing was changed")
 		}
 	}
+
 	if typed[0] != typed[1] {
 		return "", errors.New("the two passwords differ; nothing was changed")
 	}

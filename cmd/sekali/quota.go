@@ -41,12 +41,14 @@ func (f *quotaEntity) parts() (parts []quota.Part) {
 			parts = append(parts, quota.Part{Type: entityType, Name: name})
 		}
 	}
+
 	user := f.User
 	if user != nil { // ACLs name a user so, and a quota for that name would apply to nobody
 		user = new(strings.TrimPrefix(*user, "User:"))
 	}
 	add(quota.TypeUser, user, f.DefaultUser)
 	add(quota.TypeClient, f.Client, f.DefaultClient)
+
 	ip := f.IP
 	if canonical, literal := quota.Address(orNothing(ip)); literal {
 		ip = &canonical
@@ -87,6 +89,7 @@ func (q printedQuota) row() (row []string) {
 			row = append(row, *name)
 		}
 	}
+
 	value := formatQuota(q.Value)
 	if isByteRate(q.Name) && q.Value >= 1024 {
 		value += " (" + humanize.IBytes(uint64(q.Value)) + "/s)"
@@ -116,10 +119,12 @@ func findQuotas(ctx context.Context, cl *kgo.Client, parts []quota.Part, strict 
 		if p.Name == nil {
 			c.MatchType = kmsg.QuotasMatchTypeDefault
 		} else if ip, literal := quota.Address(*p.Name); literal && p.Type == quota.TypeIP {
-			address, c.MatchType, c.Match = ip, kmsg.QuotasMatchTypeAny, nil
+			address = ip
+			c.MatchType, c.Match = kmsg.QuotasMatchTypeAny, nil
 		}
 		req.Components = append(req.Components, c)
 	}
+
 	resp, err := req.RequestWith(ctx, cl)
 	if err == nil {
 		err = explain(kerr.ErrorForCode(resp.ErrorCode), textOf(resp.ErrorMessage))
@@ -127,6 +132,7 @@ func findQuotas(ctx context.Context, cl *kgo.Client, parts []quota.Part, strict 
 	if err != nil {
 		return nil, fmt.Errorf("list quotas: %w", err)
 	}
+
 	all := []printedQuota{}
 	for _, e := range resp.Entries {
 		entity := map[string]*string{}
@@ -140,6 +146,7 @@ func findQuotas(ctx context.Context, cl *kgo.Client, parts []quota.Part, strict 
 			all = append(all, printedQuota{entity, v.Key, v.Value})
 		}
 	}
+
 	slices.SortFunc(all, func(a, b printedQuota) int { return slices.Compare(a.row(), b.row()) })
 	return all, nil
 }
@@ -150,6 +157,7 @@ func alterQuotas(ctx context.Context, cl *kgo.Client, e quota.Entity,
 	for _, p := range e.Parts() {
 		entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: p.Type, Name: p.Name})
 	}
+
 	req := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry}}
 	resp, err := req.RequestWith(ctx, cl)
 	if err == nil && len(resp.Entries) > 0 {
@@ -177,6 +185,7 @@ func (c *quotaListCmd) Run(io streams) error {
 		if c.JSON {
 			return printJSON(io.out, all)
 		}
+
 		var rows [][]string
 		for _, q := range all {
 			rows = append(rows, q.row())
@@ -212,6 +221,7 @@ func parseQuota(name, text string) (float64, error) {
 	if name == quota.Request.String() {
 		text = strings.TrimSpace(strings.TrimSuffix(text, "%"))
 	}
+
 	n, err := strconv.ParseFloat(text, 64)
 	if err != nil && isByteRate(name) {
 		size, err := units.Bytes(text)
@@ -233,6 +243,7 @@ func (c *quotaSetCmd) Run(io streams) (err error) {
 	if err != nil {
 		return err
 	}
+
 	var ops []kmsg.AlterClientQuotasRequestEntryOp
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		if err := new(quota.Values).Set(e, name, 1); err != nil {
@@ -244,6 +255,7 @@ func (c *quotaSetCmd) Run(io streams) (err error) {
 		}
 		ops = append(ops, kmsg.AlterClientQuotasRequestEntryOp{Key: name, Value: value})
 	}
+
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
 		if err := alterQuotas(ctx, cl, e, ops); err != nil {
 			return err
@@ -269,11 +281,13 @@ func (c *quotaDeleteCmd) Run(io streams) (err error) {
 	if err != nil {
 		return err
 	}
+
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
 		found, err := findQuotas(ctx, cl, e.Parts(), true)
 		if err != nil {
 			return err
 		}
+
 		ops := map[quota.Entity][]kmsg.AlterClientQuotasRequestEntryOp{}
 		for _, q := range found {
 			if len(c.Names) == 0 || slices.Contains(c.Names, q.Name) {
@@ -290,6 +304,7 @@ func (c *quotaDeleteCmd) Run(io streams) (err error) {
 		if len(ops) == 0 {
 			return fmt.Errorf("%s has no quotas; see: sekali quota list", e)
 		}
+
 		bySpelling := func(a, b quota.Entity) int { return strings.Compare(a.IP.Text, b.IP.Text) }
 		for _, stored := range slices.SortedFunc(maps.Keys(ops), bySpelling) {
 			if err := alterQuotas(ctx, cl, stored, ops[stored]); err != nil {

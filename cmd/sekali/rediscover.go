@@ -31,6 +31,7 @@ func (r *rediscover) OnBrokerConnect(node kgo.BrokerMetadata, _ time.Duration, _
 	if err == nil || node.NodeID < 0 {
 		return
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if now := r.clock.Mono(); now >= r.next {

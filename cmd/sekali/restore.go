@@ -31,6 +31,7 @@ func (c *restoreCmd) Run(s streams) error {
 	if err := bucket.RequireLocal(c.Dir); err != nil {
 		return err
 	}
+
 	ctx, stop := interruptible()
 	defer stop()
 	bar := newMeter(s.err, "restoring")
@@ -39,6 +40,7 @@ func (c *restoreCmd) Run(s streams) error {
 	if err := c.locate(ctx, &o); err != nil {
 		return err
 	}
+
 	done, err := tierbackup.Restore(ctx, o)
 	bar.end()
 	if errors.Is(err, tierbackup.ErrForked) {
@@ -50,6 +52,7 @@ func (c *restoreCmd) Run(s streams) error {
 	if err != nil {
 		return c.offerOlder(ctx, o, err)
 	}
+
 	printWarnings(s.err, done.Doubts)
 	for _, lost := range done.Lost {
 		fmt.Fprintln(s.err, "lost:", lost)
@@ -87,6 +90,7 @@ func (c *restoreCmd) offerOlder(ctx context.Context, o tierbackup.Options, err e
 	if older == "" {
 		return err
 	}
+
 	first := "To restore the backup before it"
 	if backup.Vacant(o.FS, c.Dir) != nil {
 		first += ", empty " + printable(c.Dir)
@@ -115,6 +119,7 @@ func (f bucketFlags) words(url string, sets ...string) (flags string) {
 	if url != "" {
 		sets = append(sets, setURL+url)
 	}
+
 	for _, set := range sets {
 		flags += " --set " + shellQuoted(set)
 	}
@@ -127,9 +132,11 @@ func (c *restoreCmd) locate(ctx context.Context, o *tierbackup.Options) error {
 	if err != nil {
 		return err
 	}
+
 	o.VerifyFirst = !bucket.IsURL(c.Backup)
 	o.OpenTier = func() (blob.Store, error) { return c.Bucket.open("") }
-	if o.From, err = tierbackup.Find(ctx, from, c.Name); errors.Is(err, tierbackup.ErrAmbiguous) {
+	o.From, err = tierbackup.Find(ctx, from, c.Name)
+	if errors.Is(err, tierbackup.ErrAmbiguous) {
 		return c.offerList(err, c.Backup)
 	}
 	return err

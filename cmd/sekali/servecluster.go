@@ -69,6 +69,7 @@ func rememberedSettings(conf *config.Resolved) (config.Layer, error) {
 	if is, _ := store.IsClusterNode(vfs.OS(), conf.Store.Dir); !is { // the start reports a directory that it cannot read
 		return config.Layer{}, nil
 	}
+
 	place, err := bootstrap.ReadPlace(vfs.OS(), conf.Store.Dir)
 	if err != nil || place.Peer == "" {
 		return config.Layer{}, err
@@ -82,23 +83,29 @@ func parseAddresses(conf *config.Resolved) (c bootstrap.Config, err error) {
 	if list != "" && join+own != "" {
 		return c, errors.New("--cluster founds a cluster, and --join with --peer enters one that runs; give only one")
 	}
+
 	if list != "" {
-		if c.Nodes, err = bootstrap.ParseNodes(list); err != nil {
+		c.Nodes, err = bootstrap.ParseNodes(list)
+		if err != nil {
 			return c, fmt.Errorf("--cluster (sekali.cluster.nodes): %w", err)
 		}
 	}
+
 	if join != "" {
-		if c.Join, err = bootstrap.ParseAddrs(join); err != nil {
+		c.Join, err = bootstrap.ParseAddrs(join)
+		if err != nil {
 			return c, fmt.Errorf("--join (%s): %w", joinSetting, err)
 		}
 		if own == "" {
 			return c, errors.New("--join needs --peer HOST[:PORT], the address at which the other nodes reach this one")
 		}
 	}
+
 	if own == "" {
 		return c, nil
 	}
-	if c.Peer, err = bootstrap.ParseAddr(own); err != nil {
+	c.Peer, err = bootstrap.ParseAddr(own)
+	if err != nil {
 		return c, fmt.Errorf("--peer (%s): %w", peerSetting, err)
 	}
 	if is, err := store.IsClusterNode(vfs.OS(), conf.Store.Dir); join == "" && !is && err == nil {
@@ -113,6 +120,7 @@ func (f clusterFlags) clusterConfig(conf *config.Resolved) (*bootstrap.Config, e
 	if err != nil {
 		return nil, err
 	}
+
 	nodes := given.Nodes
 	if given.Peer != "" {
 		nodes = []string{given.Peer}
@@ -121,6 +129,7 @@ func (f clusterFlags) clusterConfig(conf *config.Resolved) (*bootstrap.Config, e
 	} else if nodes == nil {
 		return nil, nil
 	}
+
 	number := func(setting string) int64 {
 		n, _ := strconv.ParseInt(conf.Get(setting), 10, 64) // checked when it was set
 		return n
@@ -133,6 +142,7 @@ func (f clusterFlags) clusterConfig(conf *config.Resolved) (*bootstrap.Config, e
 		Quota:     number("sekali.cluster.etcd.quota.bytes"),
 	}
 	c.Store.FS = vfs.OS()
+
 	patienceMs := max(number("sekali.replica.stall.ms"), number("sekali.cluster.silence.ms"))
 	c.LinkSilence = peer.SilenceBeyond(time.Duration(patienceMs) * time.Millisecond)
 	c.ResumeAfter = time.Duration(number(cluster.ResumeSetting)) * time.Millisecond
@@ -143,6 +153,7 @@ func (f clusterFlags) clusterConfig(conf *config.Resolved) (*bootstrap.Config, e
 	if conf.NamesNode() {
 		c.NodeID = conf.NewNodeID()
 	}
+
 	remote := func(addr string) bool { return !bootstrap.IsLoopback(addr) }
 	if slices.ContainsFunc(nodes, remote) && !slices.ContainsFunc(conf.Listeners, reachableFromOutside) {
 		return nil, fmt.Errorf("clients must reach every node of a cluster, but this one listens only at %s; "+
@@ -159,15 +170,18 @@ func reachableFromOutside(l broker.Listener) bool {
 func joinCluster(ctx context.Context, conf *config.Resolved, c bootstrap.Config) (*bootstrap.Member, error) {
 	place, _ := bootstrap.ReadPlace(c.Store.FS, c.Store.Dir) // Start reports what is wrong with it
 	var err error
-	if c.Secret, c.SecretFile, err = clusterSecret(conf, place.SecretFile); err != nil {
+	c.Secret, c.SecretFile, err = clusterSecret(conf, place.SecretFile)
+	if err != nil {
 		return nil, err
 	}
 	if warning := secretExposure(c.SecretFile); warning != "" {
 		conf.Log.Warn(warning)
 	}
+
 	if err := bypassProxies(); err != nil {
 		return nil, err
 	}
+
 	c.Log = conf.Log
 	c.Store.Notice = func(n store.Notice) { conf.Log.Warn(n.Text, "path", n.Path) }
 	member, err := bootstrap.Start(ctx, c)
@@ -178,6 +192,7 @@ func joinCluster(ctx context.Context, conf *config.Resolved, c bootstrap.Config)
 		conf.Log.Warn(renumbered(c.NodeID, member.NodeID))
 		conf.NodeID = member.NodeID
 	}
+
 	etcd := member.Meta()
 	conf.Cluster = &broker.Cluster{
 		NodeID: member.NodeID, Roster: member.Roster, Meta: etcd, Net: member.Net, Lock: member.Lock,
@@ -224,6 +239,7 @@ func serveCluster(ctx context.Context, conf *config.Resolved, c bootstrap.Config
 			return nil
 		}
 	}
+
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		conf.Log.Info("stopped while waiting for the cluster")
 		return nil

@@ -37,10 +37,12 @@ func planKafkaStart(conf *config.Resolved) (k kafkaStart) {
 		}
 		return k
 	}
+
 	member, err := store.IsClusterNode(vfs.OS(), conf.Store.Dir)
 	if err != nil { // the start reports a directory that it cannot read
 		return k
 	}
+
 	holds := func(name string) bool {
 		_, err := os.Stat(filepath.Join(conf.Store.Dir, name))
 		return err == nil
@@ -62,7 +64,8 @@ func planKafkaStart(conf *config.Resolved) (k kafkaStart) {
 			"  --single-node\nThen run `sekali cluster init` on it, and start the other nodes with --join and new "+
 			"directories", several, conf.Store.Dir)
 	default:
-		if k = foundAsVoter(conf, t); k.stop != nil {
+		k = foundAsVoter(conf, t)
+		if k.stop != nil {
 			k.stop = fmt.Errorf("%s, but no cluster can be formed: %w.\n%s", several, k.stop, clusterAdvice(conf, t))
 		}
 	}
@@ -72,9 +75,11 @@ func planKafkaStart(conf *config.Resolved) (k kafkaStart) {
 // foundAsVoter makes Kafka's voters the founders, in the order of their ids.
 func foundAsVoter(conf *config.Resolved, t config.Topology) (k kafkaStart) {
 	nodes, err := votersAsNodes(conf, t)
-	if k.stop = cmp.Or(t.Doubt, err); k.stop != nil {
+	k.stop = cmp.Or(t.Doubt, err)
+	if k.stop != nil {
 		return k
 	}
+
 	k = numberAsVoter(conf, t.ID())
 	k.layer.Values["sekali.cluster.nodes"] = strings.Join(bootstrap.WithIDs(nodes, t.FirstID()), ",")
 	if lacksSecret(conf, nodes) {
@@ -87,14 +92,16 @@ func foundAsVoter(conf *config.Resolved, t config.Topology) (k kafkaStart) {
 // has the addresses, and the voters may be out of date.
 func restartAsVoter(conf *config.Resolved, t config.Topology, served bool) (k kafkaStart) {
 	place, err := bootstrap.ReadPlace(vfs.OS(), conf.Store.Dir)
+	unreadable := err != nil && !errors.Is(err, bootstrap.ErrDamaged)
 	switch {
-	case err != nil && !errors.Is(err, bootstrap.ErrDamaged) || t.Doubt != nil:
+	case unreadable || t.Doubt != nil:
 	case !served || place.Peer == "":
 		k = foundAsVoter(conf, t)
 		k.stop = nil // the directory may remember what is missing, and the start says so if it does not
 	case place.FirstID == 1 && int(place.Node) == t.Position:
 		k = numberAsVoter(conf, place.Node)
 	}
+
 	if conf.Get(singleSetting) == "true" {
 		k.warnings = append(k.warnings, "--single-node has no effect: the directory is a cluster node's")
 	}
@@ -119,6 +126,7 @@ func votersAsNodes(conf *config.Resolved, t config.Topology) ([]string, error) {
 	if err != nil || t.Position == 0 {
 		return nodes, err
 	}
+
 	own := portNumber(nodes[t.Position-1])
 	for _, l := range conf.Listeners {
 		if port := portNumber(l.Addr); port == own || port == own+1 {
@@ -150,6 +158,7 @@ func clusterAdvice(conf *config.Resolved, t config.Topology) string {
 		entries = append(entries, net.JoinHostPort(host, strconv.Itoa(bootstrap.DefaultPort+2*onHost[host])))
 		onHost[host]++
 	}
+
 	position := "N"
 	nodes, err := bootstrap.ParseNodes(strings.Join(entries, ","))
 	if err != nil {
@@ -157,6 +166,7 @@ func clusterAdvice(conf *config.Resolved, t config.Topology) string {
 	} else if t.Position > 0 {
 		position = strconv.Itoa(int(t.ID()))
 	}
+
 	lines := []string{"Start every broker with the same list of brokers, and with its own position in it, by adding:",
 		"  --cluster " + strings.Join(bootstrap.WithIDs(nodes, t.FirstID()), ",") + " --node " + position,
 		"To enter a cluster that runs, add --join HOST --peer ADDR instead. For one node with one copy of each record, " +

@@ -42,6 +42,7 @@ func createInitialUser(ctx context.Context, conf *config.Resolved, server *broke
 	if name == "" {
 		return nil
 	}
+
 	return server.CreateInitialUser(ctx, name, func() (string, error) {
 		var warning strings.Builder
 		password, err := readPassword(streams{err: &warning}, conf.Get(initialPasswordSetting), name)

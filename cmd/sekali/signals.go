@@ -21,6 +21,7 @@ func interruptible() (context.Context, context.CancelFunc) {
 	if !hangupIgnored {
 		signal.Notify(signals, syscall.SIGHUP)
 	}
+
 	ctx, interrupt := context.WithCancel(context.Background())
 	done, stop := context.WithCancel(context.Background())
 	go func() {
@@ -39,6 +40,7 @@ func interruptible() (context.Context, context.CancelFunc) {
 			}
 		}
 	}()
+
 	return ctx, func() {
 		signal.Stop(signals)
 		stop()

@@ -31,6 +31,7 @@ func (c *serveCmd) Run(io streams) error {
 func outlastShortage(log *slog.Logger, opened <-chan struct{}, stop <-chan os.Signal, node func() error) error {
 	pause, cancel := context.WithTimeout(context.Background(), startOverEvery)
 	defer cancel()
+
 	err, passing := node(), space.DiskFull
 	select {
 	case <-opened:
@@ -40,6 +41,7 @@ func outlastShortage(log *slog.Logger, opened <-chan struct{}, stop <-chan os.Si
 	if !passing(err) {
 		return err
 	}
+
 	log.Error("the node is short of disk space or file descriptors, and starts over until it has them", "err", err,
 		"help", "enlarge the disk or move other programs' files off it; remove no file of the data directory")
 	select {
@@ -47,6 +49,8 @@ func outlastShortage(log *slog.Logger, opened <-chan struct{}, stop <-chan os.Si
 		return nil
 	case <-pause.Done():
 	}
+
+	// A select chooses at random if the pause has ended too, so a signal may still be waiting.
 	if len(stop) > 0 {
 		return nil
 	}

@@ -34,7 +34,8 @@ func (w *throttleWatch) notify(notice func(text string)) {
 func (w *throttleWatch) OnBrokerThrottle(_ kgo.BrokerMetadata, wait time.Duration, _ bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.sum, w.longest = min(w.sum+wait, noticeableThrottle), max(w.longest, wait)
+	w.sum = min(w.sum+wait, noticeableThrottle)
+	w.longest = max(w.longest, wait)
 	if w.notice != nil && w.reported == "" && w.sum >= noticeableThrottle {
 		w.reported = w.text()
 		w.notice(w.reported)
@@ -46,7 +47,10 @@ func (w *throttleWatch) report(out io.Writer, failed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.notice = nil
-	if failed && w.sum > 0 && w.reported != w.text() || w.sum >= noticeableThrottle && w.reported == "" {
+
+	mayExplainFailure := failed && w.sum > 0 && w.reported != w.text()
+	unreported := w.sum >= noticeableThrottle && w.reported == ""
+	if mayExplainFailure || unreported {
 		fmt.Fprintln(out, "sekali:", w.text())
 	}
 }

@@ -50,6 +50,7 @@ func (c *tierStatusCmd) Run(io streams) error {
 	if c.Wait > 0 && s.DueBytes > 0 {
 		s.Problems = append(s.Problems, fmt.Sprintf("%s still due after %v", bytesCell(s.DueBytes), c.Wait))
 	}
+
 	if c.JSON {
 		err = printJSON(io.out, s)
 	} else {
@@ -64,6 +65,7 @@ func printTier(w io.Writer, s *tierstatus.Status) error {
 		fmt.Fprintln(w, "bucket       none")
 		return nil
 	}
+
 	backup := "none known"
 	if b := s.Backup; b.Name != "" {
 		backup = cell(b.Name) + ", " + humanize.Time(time.UnixMilli(b.TimeMs))
@@ -75,6 +77,7 @@ func printTier(w io.Writer, s *tierstatus.Status) error {
 		fmt.Fprintln(w, "To tier a topic: sekali topic alter TOPIC --set remote.storage.enable=true")
 		return nil
 	}
+
 	var rows [][]string
 	for _, t := range s.Topics {
 		rows = append(rows, []string{
@@ -99,12 +102,14 @@ func (c *tierClaimCmd) Run(io streams) error {
 	if !s.Enabled {
 		return errors.New(s.Problems[0])
 	}
+
 	if !c.Execute {
 		out, err := c.send(view, status.PlanClaim)
 		fmt.Fprintf(io.out, "bucket  %s\nclaim   %s\n\n%s\n", printable(s.URL), cell(string(s.Claim)),
 			claimPlanText(out.Claim, err))
 		return nil
 	}
+
 	out, err := c.send(view, status.ClaimTier)
 	if err != nil {
 		return err
@@ -121,6 +126,7 @@ func (c *tierClaimCmd) send(view *status.Report, action status.Action) (status.O
 	if at < 0 || view.Members[at].Address == "" {
 		return status.Outcome{}, errors.New("the cluster has no controller to ask; see sekali cluster status")
 	}
+
 	ctx, stop := interruptible()
 	defer stop()
 	change := status.Change{Action: action, AcceptLoss: c.AcceptLoss}

@@ -21,6 +21,7 @@ func (c *tierBackupsCmd) Run(s streams) error {
 	if err != nil {
 		return err
 	}
+
 	all, err := tierbackup.List(ctx, from)
 	switch {
 	case err != nil:
@@ -31,15 +32,18 @@ func (c *tierBackupsCmd) Run(s streams) error {
 		_, err = fmt.Fprintln(s.out, printable(from.String()), "holds no finished backup")
 		return err
 	}
+
 	var rows [][]string
 	var warnings []string
 	for _, e := range all {
-		by, taken, size := "tier", e.Taken, bytesCell(e.Bytes)
+		by := "tier"
+		taken, size := e.Taken, bytesCell(e.Bytes)
 		if e.ByHand {
 			by = "hand"
 		}
 		if e.Problem != "" {
-			taken, size, warnings = "damaged", "-", append(warnings, e.Problem)
+			taken, size = "damaged", "-"
+			warnings = append(warnings, e.Problem)
 		}
 		rows = append(rows, []string{cell(e.Name), by, cell(taken), size})
 	}

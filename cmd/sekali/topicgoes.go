@@ -26,6 +26,7 @@ func whileListing(ctx context.Context) (context.Context, context.CancelFunc) {
 func topicBytes(ctx context.Context, flags clientFlags, adm *kadm.Client, topic string) map[int32]int64 {
 	ctx, cancel := whileListing(ctx)
 	defer cancel()
+
 	var reports []*status.Report
 	configs, _ := adm.DescribeTopicConfigs(ctx, topic)
 	own, _ := configs.On(topic, nil)
@@ -38,6 +39,7 @@ func topicBytes(ctx context.Context, flags clientFlags, adm *kadm.Client, topic 
 			return nil // the disks alone would make it look small
 		}
 	}
+
 	sizes, _ := partitionBytes(ctx, adm, reports)
 	return sizes[topic]
 }
@@ -83,12 +85,14 @@ func wholeTopic(ctx context.Context, flags clientFlags, adm *kadm.Client, topic 
 	if t.IsInternal {
 		return nil, fmt.Errorf("%s is internal and cannot be deleted", t.Topic)
 	}
+
 	sizes := topicBytes(ctx, flags, adm, topic)
 	starts, _ := adm.ListStartOffsets(ctx, topic) // rangeOf reports what is lacking
 	ends, _ := adm.ListEndOffsets(ctx, topic)
 	for _, p := range t.Partitions.Sorted() {
 		start, end, unknown := rangeOf(starts, ends, topic, p.Partition)
-		if err = cmp.Or(err, unknown); unknown == nil {
+		err = cmp.Or(err, unknown)
+		if unknown == nil {
 			plan = append(plan, trimStep{planStep: planStep{Topic: topic, Partition: p.Partition}, Start: start,
 				NewStart: end, End: end})
 			plan[len(plan)-1].estimate(sizes)

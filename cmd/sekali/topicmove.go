@@ -47,6 +47,7 @@ func (c *topicMoveCmd) Run(io streams) error {
 		if c.Partitions != nil && movesAsOne(ctx, adm, c.Name) {
 			printWarnings(io.err, []string{"with sekali.dedup.scope=topic, partitions only move together; leave out -p"})
 		}
+
 		done := "canceled"
 		if !c.Cancel {
 			done = "started"
@@ -55,11 +56,13 @@ func (c *topicMoveCmd) Run(io streams) error {
 					": --to is the whole list of replicas"})
 			}
 		}
+
 		if c.Execute {
 			if err = c.begin(ctx, adm, plan); deniedWhole(err) {
 				return explain(err, "this needs Alter on the cluster; nothing was changed")
 			}
 		}
+
 		var rows [][]string
 		for _, s := range plan {
 			rows = append(rows, s.row(done, nodesCell(s.From), nodesCell(s.To)))
@@ -80,6 +83,7 @@ func (c *topicMoveCmd) plan(ctx context.Context, adm *kadm.Client) (plan []moveS
 	if c.Cancel {
 		return planCancel(ctx, adm, t)
 	}
+
 	brokers, err := adm.ListBrokers(ctx)
 	if err != nil {
 		return nil, err
@@ -127,6 +131,7 @@ func (c *topicMoveCmd) begin(ctx context.Context, adm *kadm.Client, plan []moveS
 	for _, s := range plan {
 		req.Assign(s.Topic, s.Partition, c.To) // no replicas: cancel
 	}
+
 	results, err := adm.AlterPartitionAssignments(ctx, req)
 	for i, s := range plan {
 		r, ok := results[s.Topic][s.Partition]

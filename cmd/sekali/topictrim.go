@@ -25,14 +25,17 @@ type topicPart struct {
 
 // find returns the topic with only those partitions.
 func (c *topicPart) find(ctx context.Context, adm *kadm.Client) (kadm.TopicDetail, error) {
-	if c.Name == "" || c.Partitions != nil && len(c.Partitions) == 0 { // as from a variable that is not set
+	emptyList := c.Partitions != nil && len(c.Partitions) == 0
+	if c.Name == "" || emptyList { // as from a variable that is not set
 		return kadm.TopicDetail{}, errors.New("the topic or --partition is empty")
 	}
+
 	topics, err := adm.ListTopicsWithInternal(ctx, c.Name)
 	t := topics[c.Name]
 	if err = cmp.Or(err, explain(t.Err, "")); err != nil {
 		return t, fmt.Errorf("%s: %w", cell(c.Name), err)
 	}
+
 	for _, n := range c.Partitions {
 		if _, ok := t.Partitions[n]; !ok {
 			return t, fmt.Errorf("%s has the partitions 0 to %d, not %d", c.Name, len(t.Partitions)-1, n)
@@ -91,6 +94,7 @@ func (c *topicTrimCmd) Run(io streams) error {
 		if err := checkTrimmable(ctx, adm, io, t); err != nil {
 			return err
 		}
+
 		plan, err := c.plan(ctx, adm, t)
 		if err != nil {
 			return err
@@ -102,11 +106,13 @@ func (c *topicTrimCmd) Run(io streams) error {
 		for i := range plan {
 			plan[i].estimate(sizes)
 		}
+
 		if c.Execute {
 			err = trimPartitions(ctx, adm, plan)
 		}
 		printGoing(io.err, plan)
 		noteOpenLetters(io, &c.clientFlags, c.Name)
+
 		var rows [][]string
 		for _, s := range plan {
 			rows = append(rows, s.row("trimmed", known(s.Start), known(s.NewStart), known(s.End)))
@@ -160,6 +166,7 @@ func checkTrimmable(ctx context.Context, adm *kadm.Client, io streams, t kadm.To
 	if t.IsInternal {
 		return fmt.Errorf("%s is internal and cannot be trimmed", t.Topic)
 	}
+
 	configs, _ := adm.DescribeTopicConfigs(ctx, t.Topic)
 	own, _ := configs.On(t.Topic, nil)
 	for _, s := range own.Configs {
@@ -180,6 +187,7 @@ func (c *topicTrimCmd) plan(ctx context.Context, adm *kadm.Client, t kadm.TopicD
 				"or see: sekali cluster status", c.Name, p.Partition)
 		}
 	}
+
 	// A failure counts only if it concerns a partition of the plan.
 	starts, startErr := adm.ListStartOffsets(ctx, c.Name)
 	ends, endErr := adm.ListEndOffsets(ctx, c.Name)
@@ -188,12 +196,14 @@ func (c *topicTrimCmd) plan(ctx context.Context, adm *kadm.Client, t kadm.TopicD
 		targets, timeErr = adm.ListOffsetsAfterMilli(ctx, max(at.UnixMilli(), 0), c.Name)
 	}
 	stables, stableErr := adm.ListCommittedOffsets(ctx, c.Name) // last, so that only a transaction keeps it lower
+
 	for _, p := range t.Partitions.Sorted() {
 		start, end, err := rangeOf(starts, ends, c.Name, p.Partition)
 		target, stable, other := rangeOf(targets, stables, c.Name, p.Partition)
 		if err != nil || other != nil {
 			return nil, cmp.Or(startErr, endErr, timeErr, stableErr, err, other)
 		}
+
 		target = min(target, end) // what has arrived since the search by time stays
 		if offset, err := strconv.ParseInt(c.Before, 10, 64); err == nil {
 			target = offset
@@ -217,6 +227,7 @@ func trimPartitions(ctx context.Context, adm *kadm.Client, plan []trimStep) erro
 	for _, s := range plan {
 		offsets.AddOffset(s.Topic, s.Partition, s.NewStart, -1)
 	}
+
 	results, err := adm.DeleteRecords(ctx, offsets)
 	err = unwrapShards(err)
 	for i, s := range plan {

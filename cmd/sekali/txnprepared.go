@@ -36,6 +36,7 @@ func (c *txnCall) call(io streams, verb string, fn func(context.Context, twophas
 	if c.ID == "" {
 		return errors.New("the transactional id is empty")
 	}
+
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
 		r, err := fn(ctx, twophase.Client{Via: cl})
 		if errors.Is(err, kerr.TransactionalIDAuthorizationFailed) && !hasReason(err) {
@@ -44,6 +45,7 @@ func (c *txnCall) call(io streams, verb string, fn func(context.Context, twophas
 		if err != nil {
 			return fmt.Errorf("%s %s: %w", verb, cell(c.ID), err)
 		}
+
 		if c.JSON {
 			r.ID, r.Base64 = c.ID, exactName(c.ID)
 			return printJSON(io.out, r)
@@ -140,6 +142,7 @@ func (c *txnTerminateCmd) Run(io streams) error {
 	if c.Token == nil {
 		return c.abortOpen(io)
 	}
+
 	complete := txnCompleteCmd{c.txnCall, *c.Token, c.Commit, c.Abort}
 	token, err := complete.token()
 	if err != nil {
@@ -148,6 +151,7 @@ func (c *txnTerminateCmd) Run(io streams) error {
 	if c.Execute {
 		return complete.Run(io)
 	}
+
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
 		all, err := describePrepared(ctx, cl, []string{c.ID})
 		switch {
@@ -158,6 +162,7 @@ func (c *txnTerminateCmd) Run(io streams) error {
 		case all[0].Token != token.String():
 			return fmt.Errorf("the prepared transaction of %s has the token %s, not %s", cell(c.ID), all[0].Token, token)
 		}
+
 		verb, stored := "abort", "does not hold"
 		if c.Commit {
 			verb, stored = "commit", "holds"
@@ -203,12 +208,14 @@ func describePrepared(ctx context.Context, cl *kgo.Client, ids []string) ([]prep
 	if len(ids) == 0 {
 		return all, nil
 	}
+
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	req.TransactionalIDs = ids
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
+
 	for i := range resp.TransactionStates {
 		st := &resp.TransactionStates[i]
 		if err := kerr.ErrorForCode(st.ErrorCode); err != nil && !errors.Is(err, kerr.TransactionalIDNotFound) {
@@ -218,6 +225,7 @@ func describePrepared(ctx context.Context, cl *kgo.Client, ids []string) ([]prep
 		if mark.Token.IsZero() {
 			continue
 		}
+
 		t := preparedTxn{listedTxn: listedTxn{st.TransactionalID, st.State, st.ProducerID},
 			Base64: exactName(st.TransactionalID), Token: mark.Token.String(), Since: mark.SinceMs,
 			Started: st.StartTimestamp, Partitions: []topicPartitions{}}
@@ -226,6 +234,7 @@ func describePrepared(ctx context.Context, cl *kgo.Client, ids []string) ([]prep
 		}
 		all = append(all, t)
 	}
+
 	slices.SortFunc(all, func(a, b preparedTxn) int { return strings.Compare(a.ID, b.ID) })
 	return all, nil
 }
@@ -235,6 +244,7 @@ func (c *txnListCmd) listPrepared(io streams) error {
 	if len(c.States) > 0 && !slices.Contains(c.States, "Ongoing") {
 		return errors.New("a prepared transaction is in the state Ongoing: leave out --state")
 	}
+
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
 		listed, err := listTransactions(ctx, kadm.NewClient(cl), c.Producers, []string{"Ongoing"})
 		if err != nil {
@@ -248,6 +258,7 @@ func (c *txnListCmd) listPrepared(io streams) error {
 		if c.JSON {
 			return printJSON(io.out, all)
 		}
+
 		var rows [][]string
 		for _, t := range all {
 			rows = append(rows, []string{t.ID, t.Token, age(t.Since).String(), t.where()})
@@ -264,6 +275,7 @@ func addTokens(ctx context.Context, cl *kgo.Client, all []describedTxn) error {
 			open = append(open, t.ID)
 		}
 	}
+
 	prepared, err := describePrepared(ctx, cl, open)
 	tokens := map[string]string{}
 	for _, t := range prepared {

@@ -35,17 +35,21 @@ func (c *txnTerminateCmd) abortOpen(io streams) error {
 		if open.State != "Ongoing" {
 			return fmt.Errorf("%s has no open transaction: it is %s", cell(c.ID), open.State)
 		}
+
 		r := terminatedTxn{txnResult{ID: c.ID, Base64: exactName(c.ID)}, "abort", open.StartTimestamp, []topicPartitions{}}
 		for _, t := range open.Topics {
 			r.Partitions = append(r.Partitions, topicPartitions{t.Topic, t.Partitions})
 		}
+
 		verb, hint := "would abort", "Nothing was changed; add --execute.\n"
 		if c.Execute {
 			if err := abortTransaction(ctx, cl, open); err != nil {
 				return err
 			}
-			r.Would, r.Outcome, verb, hint = "", "aborted", "aborted", ""
+			r.Would, r.Outcome = "", "aborted"
+			verb, hint = "aborted", ""
 		}
+
 		if c.JSON {
 			return printJSON(io.out, r)
 		}
@@ -64,6 +68,7 @@ func describeUnprepared(ctx context.Context, cl *kgo.Client, id string) (*txnSta
 	if len(resp.TransactionStates) != 1 || resp.TransactionStates[0].ErrorCode == kerr.TransactionalIDNotFound.Code {
 		return nil, fmt.Errorf("%s: no such transactional id; see: sekali txn list", cell(id))
 	}
+
 	st := &resp.TransactionStates[0]
 	if token := twophase.MarkOf(&st.UnknownTags).Token; !token.IsZero() {
 		return nil, fmt.Errorf("the transaction of %s is prepared as %s, and its database may have committed: start its "+
@@ -79,6 +84,7 @@ func abortTransaction(ctx context.Context, cl *kgo.Client, open *txnState) error
 	req := &kmsg.InitProducerIDRequest{TransactionalID: &id, ProducerID: open.ProducerID,
 		ProducerEpoch: open.ProducerEpoch, TransactionTimeoutMillis: open.TimeoutMillis}
 	fronttag.AttachStart(&req.UnknownTags, open.StartTimestamp)
+
 	for {
 		coordinator := kadm.NewClient(cl).FindTxnCoordinators(ctx, id)[id]
 		err := coordinator.Err
@@ -88,17 +94,21 @@ func abortTransaction(ctx context.Context, cl *kgo.Client, open *txnState) error
 		if err == nil {
 			return nil
 		}
+
 		code, rejected := errors.AsType[*kerr.Error](err)
-		if errors.Is(err, errOldCoordinator) || rejected && !code.Retriable &&
-			!errors.Is(err, kerr.ConcurrentTransactions) && !errors.Is(err, kerr.ProducerFenced) {
+		final := rejected && !code.Retriable &&
+			!errors.Is(err, kerr.ConcurrentTransactions) && !errors.Is(err, kerr.ProducerFenced)
+		if errors.Is(err, errOldCoordinator) || final {
 			return fmt.Errorf("terminate %s: %w", cell(id), err)
 		}
+
 		// The abort may have begun all the same, by an attempt whose response was lost.
 		clock.SleepUnless(clock.Real(), listPause, ctx.Done())
 		now, err := describeUnprepared(ctx, cl, id)
 		if err != nil {
 			return err
 		}
+
 		same := now.StartTimestamp == open.StartTimestamp
 		switch {
 		case same && (now.State == "PrepareAbort" || now.State == "CompleteAbort"):
@@ -125,6 +135,7 @@ func sendAbort(ctx context.Context, node kmsg.Requestor, req *kmsg.InitProducerI
 	} else if !fronttag.Marked(&known.UnknownTags) {
 		return errOldCoordinator
 	}
+
 	resp, err := req.RequestWith(ctx, node)
 	if err != nil {
 		return err
