@@ -50,17 +50,21 @@ func ClientFile(path string) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	former := formerLogin(file, lines)
 	layers, refs, err := expand([]Layer{file}, func(name string) bool {
-		return clientUses(name) || strings.HasPrefix(name, providerCA) && file.Values[tokenURL] != ""
+		forProvider := strings.HasPrefix(name, providerCA) && file.Values[tokenURL] != ""
+		return clientUses(name) || forProvider
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	c, err := newClient(&layers[0])
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, refs.Hide(err))
 	}
+
 	if path != "" && len(file.Values) == 0 { // as a secret that was not mounted
 		layers[0].warnf("it has no settings, so it gives no address, TLS or login")
 	}
@@ -73,6 +77,7 @@ func newClient(l *Layer) (c *Client, err error) {
 	if err := cmp.Or(MisplacedSecret(set, mayShow), checkClientForm(l), checkClientNames(l)); err != nil {
 		return nil, err
 	}
+
 	protocol := strings.ToUpper(set[securityProtocol])
 	if !slices.Contains([]string{"", "PLAINTEXT", "SASL_PLAINTEXT", "SSL", "SASL_SSL"}, protocol) {
 		return nil, fmt.Errorf("%s=%.40q is none of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL", securityProtocol,
@@ -81,17 +86,21 @@ func newClient(l *Layer) (c *Client, err error) {
 	if err := checkUnused(l, protocol); err != nil {
 		return nil, err
 	}
+
 	c = &Client{}
 	for _, server := range splitList(cmp.Or(set["bootstrap.servers"], set["metadata.broker.list"])) {
 		if scheme, addr, ok := strings.Cut(server, "://"); ok {
-			if server = addr; protectedValue.MatchString(scheme) && !strings.EqualFold(scheme, protocol) {
+			server = addr
+			if protectedValue.MatchString(scheme) && !strings.EqualFold(scheme, protocol) {
 				l.warnf("%.40q in bootstrap.servers is ignored; only %s turns on TLS or SASL", scheme, securityProtocol)
 			}
 		}
 		c.Bootstrap = append(c.Bootstrap, server)
 	}
+
 	if strings.HasSuffix(protocol, "SSL") {
-		if c.TLS, err = clientTLS(l); err != nil {
+		c.TLS, err = clientTLS(l)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -107,12 +116,14 @@ func (c *Client) readSASL(l *Layer) error {
 	if err != nil {
 		return err
 	}
-	if c.Mechanism = strings.ToUpper(set[name]); c.Mechanism == oauth.Mechanism {
+	c.Mechanism = strings.ToUpper(set[name])
+	if c.Mechanism == oauth.Mechanism {
 		return c.readOAuth(l)
 	}
 	if err := checkNoOAuth(set); err != nil {
 		return err
 	}
+
 	c.User, c.Password = set["sasl.username"], set["sasl.password"]
 	if jaas := set["sasl.jaas.config"]; jaas != "" {
 		user, password, err := parseJAAS(jaas)
@@ -124,6 +135,7 @@ func (c *Client) readSASL(l *Layer) error {
 		}
 		c.User, c.Password = user, password
 	}
+
 	if c.User == "" || c.Password == "" {
 		return errors.New(`SASL needs sasl.username and sasl.password, or sasl.jaas.config with username="..." and ` +
 			`password="..."`)

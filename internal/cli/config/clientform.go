@@ -26,13 +26,16 @@ func checkClientForm(l *Layer) error {
 	if strings.HasSuffix(strings.ToUpper(protocol), "SSL") {
 		return nil
 	}
+
 	if _, isPEM := l.Values["-----BEGIN"]; isPEM && protocol == "" {
 		return errors.New("this is a PEM file; name it in a properties file with the lines security.protocol=SSL and " +
 			"ssl.truststore.location=FILE")
 	}
+
 	_, isRPK := l.Values["kafka_api"]
 	enabled := l.Values["enabled"]
-	asks := !declines.MatchString(enabled) || isRPK && enabled == ""
+	impliedByRPK := isRPK && enabled == ""
+	asks := !declines.MatchString(enabled) || impliedByRPK
 	for _, name := range slices.Sorted(maps.Keys(l.Values)) {
 		value := l.Values[name]
 		section := layerSection.MatchString(name) && (value == "" || value == "{}")

@@ -60,11 +60,15 @@ func checkClientNames(l *Layer) error {
 		if clientUses(name) {
 			continue
 		}
+
 		meant := nearClientSetting(name)
-		if meant == "" && protocol == "" && (protocolInside.MatchString(name+" "+value) ||
-			protocolName.MatchString(name) && protectedValue.MatchString(value)) {
-			meant = securityProtocol
+		if meant == "" && protocol == "" {
+			looksLikeProtocol := protocolName.MatchString(name) && protectedValue.MatchString(value)
+			if protocolInside.MatchString(name+" "+value) || looksLikeProtocol {
+				meant = securityProtocol
+			}
 		}
+
 		ofLayer := strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")
 		switch {
 		case ofLayer && value == "":
@@ -112,9 +116,11 @@ func checkUnused(l *Layer, protocol string) error {
 			layer = "SSL"
 		}
 		if known && name != securityProtocol && l.Values[name] != "" && !strings.Contains(protocol, layer) {
-			unused, asks = append(unused, name), asks || protects
+			unused = append(unused, name)
+			asks = asks || protects
 		}
 	}
+
 	if protocol == "" && asks {
 		return fmt.Errorf("%s would have no effect without %s; set that to SSL, SASL_SSL or SASL_PLAINTEXT, or to "+
 			"PLAINTEXT to connect without protection", strings.Join(unused, ", "), securityProtocol)

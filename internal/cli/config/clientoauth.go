@@ -71,23 +71,27 @@ func (c *Client) readOAuth(l *Layer) error {
 				"in a file and set %s=file:///PATH", name, v, tokenURL)
 		}
 	}
+
 	endpoint, err := oauth.ParseEndpoint(set[tokenURL])
 	if err != nil {
 		return fmt.Errorf("OAUTHBEARER needs %s: %w", tokenURL, err)
 	}
-	if c.Extensions, err = saslExtensions(set[oauthPrefix+"extensions"], options); err != nil {
+	c.Extensions, err = saslExtensions(set[oauthPrefix+"extensions"], options)
+	if err != nil {
 		return err
 	}
 	if endpoint.File != "" {
 		c.Tokens = func(context.Context) (string, error) { return readToken(endpoint.File) }
 		return nil
 	}
+
 	id, idErr := oneOf(set, oauthPrefix+"client.credentials.client.id", oauthPrefix+"client.id")
 	secret, secretErr := oneOf(set, oauthPrefix+"client.credentials.client.secret", oauthPrefix+"client.secret")
 	secure, tlsErr := providerTLS(l, options)
 	if err := cmp.Or(idErr, secretErr, tlsErr); err != nil {
 		return err
 	}
+
 	from := oauthclient.Credentials{
 		URL: set[tokenURL], ID: cmp.Or(set[id], options["clientId"]), Secret: cmp.Or(set[secret], options["clientSecret"]),
 		Scope: cmp.Or(set[oauthPrefix+"scope"], options["scope"]), Audience: set[audience], TLS: secure,
@@ -136,6 +140,7 @@ func providerTLS(l *Layer, options map[string]string) (*tls.Config, error) {
 			own.Values[name] = value
 		}
 	}
+
 	secure, err := clientTLS(&own)
 	if err = cmp.Or(checkClientNames(&own), err); err != nil {
 		return nil, fmt.Errorf("TLS to the OAuth provider: %w", err)

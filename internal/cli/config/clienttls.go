@@ -20,6 +20,7 @@ func clientTLS(l *Layer) (*tls.Config, error) {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
+
 	policy, err := tlsconf.NewPolicy(set["ssl.enabled.protocols"], set["ssl.cipher.suites"])
 	if err == nil {
 		policy, err = policy.ForClient(set["ssl.protocol"])
@@ -27,14 +28,18 @@ func clientTLS(l *Layer) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c := &tls.Config{}
 	policy.Apply(c)
-	if c.RootCAs, err = clientRoots(l); err != nil {
+	c.RootCAs, err = clientRoots(l)
+	if err != nil {
 		return nil, err
 	}
-	if c.Certificates, err = clientCertificates(l); err != nil {
+	c.Certificates, err = clientCertificates(l)
+	if err != nil {
 		return nil, err
 	}
+
 	if v, ok := set["ssl.endpoint.identification.algorithm"]; ok && (v == "" || strings.EqualFold(v, "none")) {
 		skipHostName(c)
 	}
@@ -61,9 +66,11 @@ func skipHostName(c *tls.Config) {
 func clientRoots(l *Layer) (*x509.CertPool, error) {
 	set := l.Values
 	name, err := oneOf(set, "ssl.truststore.location", "ssl.truststore.certificates", "ssl.ca.location", "ssl.ca.pem")
-	if err != nil || name == "" || name == "ssl.ca.location" && set[name] == "probe" {
+	wantsSystem := name == "ssl.ca.location" && set[name] == "probe"
+	if err != nil || name == "" || wantsSystem {
 		return nil, err
 	}
+
 	pool := x509.NewCertPool()
 	if entries, err := os.ReadDir(set[name]); err == nil && name == "ssl.ca.location" {
 		for _, entry := range entries {
@@ -76,6 +83,7 @@ func clientRoots(l *Layer) (*x509.CertPool, error) {
 		}
 		return pool, nil
 	}
+
 	b, err := pemSetting(set, name)
 	if err != nil {
 		return nil, err
@@ -102,6 +110,7 @@ func clientCertificates(l *Layer) ([]tls.Certificate, error) {
 		return nil, fmt.Errorf("%s needs its counterpart: set both a key and a certificate, or %s to a file with both",
 			keyName+chainName, both)
 	}
+
 	key, err := pemSetting(set, keyName)
 	chain, source := key, describePEM(set, keyName)
 	if err == nil && chainName != keyName {
@@ -111,6 +120,7 @@ func clientCertificates(l *Layer) ([]tls.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	pair, err := tlsconf.KeyPair(chain, key)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", source, err)

@@ -59,6 +59,7 @@ func (c *Resolved) ClusterRisks() (warnings []string) {
 	warn := func(name, value, risk string) {
 		warnings = append(warnings, fmt.Sprintf("%s: %s=%s %s; leave it out", c.From[name], name, value, risk))
 	}
+
 	if c.Store.Topic.StatedMinISR() == 1 {
 		warn(minISRSetting, "1", "lets a cluster acknowledge on one copy, where the default is a majority")
 	}
@@ -96,7 +97,7 @@ func (c *Resolved) idleTopicDefaults(clustered bool) (names []string) {
 func (c *Resolved) changedClusterSettings() []string {
 	defaults := broker.DaemonDefaults()
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.From)), func(name string) bool {
-		return !strings.HasPrefix(name, "sekali.cluster.") && !strings.HasPrefix(name, "sekali.replica.") ||
-			c.Get(name) == defaults.Get(name)
+		ofCluster := strings.HasPrefix(name, "sekali.cluster.") || strings.HasPrefix(name, "sekali.replica.")
+		return !ofCluster || c.Get(name) == defaults.Get(name)
 	})
 }

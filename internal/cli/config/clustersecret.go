@@ -21,14 +21,17 @@ func ClusterSecret(file, variable string) ([]byte, error) {
 	if file == "" {
 		return []byte(variable), nil
 	}
+
 	raw, err := readFile(file)
 	if cause, ok := errors.AsType[*fs.PathError](err); ok {
 		return nil, fmt.Errorf("%s: %w; give the name of a file that holds the secret", flag, cause.Err)
 	} else if err != nil {
 		return nil, fmt.Errorf("%s: %w", flag, err)
 	}
+
 	text, err := textfile.Decode(raw)
-	switch text = strings.TrimSpace(text); {
+	text = strings.TrimSpace(text)
+	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", flag, err)
 	case text == "":

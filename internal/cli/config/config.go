@@ -47,6 +47,7 @@ func apply(layers ...Layer) (*Resolved, error) {
 	if err := unknownNames(layers); err != nil {
 		return nil, err
 	}
+
 	for _, l := range layers {
 		c.signs = append(c.signs, l.signs...)
 		if err := MisplacedSecret(l.Values, isOurs); err != nil {
@@ -55,6 +56,7 @@ func apply(layers ...Layer) (*Resolved, error) {
 		if err := nameDirectory(l.Values); err != nil {
 			return nil, fmt.Errorf("%s: %w", l.Source, err)
 		}
+
 		for _, name := range slices.Sorted(maps.Keys(l.Values)) {
 			if refusal := unsafeToIgnore(name, l.Values[name]); refusal != "" {
 				return nil, fmt.Errorf("%s: %s: %s", l.Source, broker.ShownName(name), refusal)
@@ -68,9 +70,11 @@ func apply(layers ...Layer) (*Resolved, error) {
 				delete(values, s)
 				delete(c.From, s)
 			}
-			values[name], c.From[name] = l.Values[name], l.Source
+			values[name] = l.Values[name]
+			c.From[name] = l.Source
 		}
 	}
+
 	for _, name := range settingOrder(values) {
 		if err := c.Set(name, values[name]); err != nil && onlyWarns(name) {
 			c.Warnings = append(c.Warnings, fmt.Sprintf("%s: %v; the default applies", c.From[name], err))
@@ -79,6 +83,7 @@ func apply(layers ...Layer) (*Resolved, error) {
 			return nil, fmt.Errorf("%s: %w", c.From[name], err)
 		}
 	}
+
 	if c.From["node.id"] == VotersSetting {
 		idle = slices.DeleteFunc(idle, func(name string) bool { return name == VotersSetting })
 	}
@@ -165,6 +170,7 @@ func distance(a, b string) int {
 	for j := range row {
 		row[j] = j
 	}
+
 	for i := 1; i <= len(a); i++ {
 		diagonal := row[0]
 		row[0] = i
@@ -199,6 +205,7 @@ func Env(environ []string) (l Layer, unknown []string) {
 	for _, s := range KnownSettings() {
 		names[envName(s)] = s
 	}
+
 	for _, word := range environ {
 		name, value, _ := strings.Cut(word, "=")
 		if !strings.HasPrefix(name, envPrefix) {

@@ -64,8 +64,8 @@ func WithKafkaEnv(file Layer, environ []string, asked bool, stronger ...Layer) [
 // the directory that exists tells the two apart.
 func inImage(file, kafka Layer, m mounts, asked, named bool) []Layer {
 	own := file.Values["log.dir"]
-	spare := file.Values[imageDirSetting]
-	candidates := append(slices.Clone(m.dataDirs), spare)
+	separateDir := file.Values[imageDirSetting]
+	candidates := append(slices.Clone(m.dataDirs), separateDir)
 	if dir := cmp.Or(kafka.Values["log.dirs"], kafka.Values["log.dir"]); dir != "" {
 		candidates = []string{dir}
 	}
@@ -108,7 +108,7 @@ func inImage(file, kafka Layer, m mounts, asked, named bool) []Layer {
 				"describes, set KAFKA_LOG_DIRS=%[1]s, or else mount an empty volume", m.dataDirs[0]))
 		}
 	case len(kafka.variables) > 0 && !asked:
-		file.Values["log.dir"] = spare
+		file.Values["log.dir"] = separateDir
 	}
 	return []Layer{file, kafka}
 }

@@ -22,12 +22,14 @@ func fileWithLines(path string) (Layer, map[string]logicalLine, error) {
 	if path == "" {
 		return l, nil, nil
 	}
+
 	f, err := readProperties(path)
 	if err != nil {
 		return l, nil, err
 	}
 	l.Values = f.values
 	l.Warnings = f.warnings
+
 	for _, name := range slices.Sorted(maps.Keys(l.Values)) {
 		value := strings.TrimSpace(l.Values[name])
 		if old, ok := formerPath(name, value, f.lines[name].text); ok {

@@ -26,11 +26,13 @@ func followImages(layers []Layer, dirs []string) {
 	if i < 0 {
 		return
 	}
+
 	l := &layers[i]
 	if l.listeners != "" && strongest(layers, "listeners") < 0 {
 		l.Values["listeners"] = l.listeners
 		l.warnf("KAFKA_LISTENERS is not set, so the node listens on all interfaces, as Kafka's images do")
 	}
+
 	if strongest(layers, "log.dir") >= 0 || strongest(layers, "log.dirs") >= 0 {
 		return
 	}

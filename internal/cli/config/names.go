@@ -24,7 +24,8 @@ func unknownNames(layers []Layer) error {
 			if isSetting(name) || kafkaconf.Known(name) || unsafeToIgnore(name, l.Values[name]) != "" {
 				continue
 			}
-			if count++; count <= unknownShown {
+			count++
+			if count <= unknownShown {
 				hint := nearest(name)
 				if isSetting("sekali." + name) {
 					hint = ", did you mean sekali." + name + "?"
@@ -33,6 +34,7 @@ func unknownNames(layers []Layer) error {
 			}
 		}
 	}
+
 	if count > unknownShown {
 		lines = append(lines, fmt.Sprintf("and %d more unknown settings", count-unknownShown))
 	}

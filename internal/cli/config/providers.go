@@ -52,6 +52,7 @@ func (p *providers) lookup(provider, path, key string) (string, error) {
 		return "", fmt.Errorf("set %s.class to %s, FileConfigProvider or DirectoryConfigProvider; no other is supported",
 			prefix, providerClasses["env"])
 	}
+
 	if path == "" {
 		return "", fmt.Errorf("no path; write ${%s:PATH:KEY}", provider)
 	}
@@ -61,6 +62,7 @@ func (p *providers) lookup(provider, path, key string) (string, error) {
 			return "", fmt.Errorf("the path is outside %s.param.allowed.paths", prefix)
 		}
 	}
+
 	if class == providerClasses["file"] {
 		return p.lookupFile(path, key)
 	}
@@ -93,6 +95,7 @@ func lookupEnv(path, name, allowlist string) (string, error) {
 			return "", errors.New("the variable does not match the provider's allowlist.pattern")
 		}
 	}
+
 	value, ok := os.LookupEnv(name)
 	if !ok {
 		return "", errors.New("the environment variable is not set")
@@ -108,6 +111,7 @@ func (p *providers) lookupFile(path, key string) (string, error) {
 		}
 		p.files[path] = f
 	}
+
 	value, ok := p.files[path].values[key]
 	if !ok {
 		return "", errors.New("the file does not have that key")

@@ -31,12 +31,14 @@ func expand(layers []Layer, used func(name string) bool) ([]Layer, References, e
 	for i := range layers {
 		layers[i].Values = maps.Clone(layers[i].Values)
 		for name, value := range layers[i].Values {
-			if strongest[name] = i; declaresProvider(name) {
+			strongest[name] = i
+			if declaresProvider(name) {
 				p.settings[name] = value
 				delete(layers[i].Values, name)
 			}
 		}
 	}
+
 	refs := References{}
 	for i := range layers {
 		l := &layers[i]
@@ -53,7 +55,8 @@ func expand(layers []Layer, used func(name string) bool) ([]Layer, References, e
 					name, undeclared, providersSetting, providerClasses[undeclared])
 			}
 			if err == nil && len(r.provided) > 0 {
-				l.Values[name], refs[name] = r.value, r
+				l.Values[name] = r.value
+				refs[name] = r
 			}
 		}
 	}
@@ -73,8 +76,10 @@ func (p *providers) expand(written string) (r reference, undeclared string, err 
 			}
 			return text
 		}
+
 		value, lookupErr := p.lookup(m[1], m[2], m[3])
-		if size += len(value); size > textfile.MaxSize {
+		size += len(value)
+		if size > textfile.MaxSize {
 			lookupErr = fmt.Errorf("the value is %w", textfile.ErrTooLarge)
 		}
 		if lookupErr != nil {
@@ -96,6 +101,7 @@ func (refs References) hide(message string) string {
 		if !strings.Contains(message, name) {
 			continue
 		}
+
 		var pairs []string
 		if r.value != "" {
 			pairs = []string{"=" + r.value, "=" + r.written, strconv.Quote(r.value), strconv.Quote(r.written)}

@@ -20,6 +20,7 @@ func Resolve(layers ...Layer) (*Resolved, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	followImages(layers, imageDirs)
 	withoutControllers(layers)
 	withoutOverriddenID(layers)
@@ -27,6 +28,7 @@ func Resolve(layers ...Layer) (*Resolved, error) {
 	for _, l := range layers {
 		warnings = append(warnings, l.Warnings...)
 	}
+
 	c, err := apply(layers...)
 	if err != nil {
 		// A warning about the rejected setting may be the cause, such as a reference that was taken as text.
@@ -37,6 +39,7 @@ func Resolve(layers ...Layer) (*Resolved, error) {
 		}
 		return nil, shorten(refs.Hide(err))
 	}
+
 	if clustered(layers) {
 		c.Warnings = append(c.Warnings, c.ClusterRisks()...)
 		if c.Get(initial.TopicsSetting) != "" {
@@ -51,6 +54,7 @@ func Resolve(layers ...Layer) (*Resolved, error) {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("log.dir=%q has quotes in its name; write it without them",
 			c.Store.Dir))
 	}
+
 	if refs["log.dirs"].written != "" && refs["log.dirs"].value == c.Store.Dir {
 		refs["log.dir"] = refs["log.dirs"]
 	}
@@ -101,6 +105,7 @@ func withoutControllers(layers []Layer) {
 			names = v
 		}
 	}
+
 	for _, l := range layers {
 		if l.fromKafka && names != "" && l.Values != nil {
 			l.Values[setting] = names
@@ -110,6 +115,7 @@ func withoutControllers(layers []Layer) {
 			listeners = "," + strings.ToLower(strings.Join(splitList(v), ","))
 		}
 	}
+
 	for _, controller := range splitList(strings.ToLower(names)) {
 		if strings.Contains(listeners, ","+controller+"://") {
 			continue // it is served after all

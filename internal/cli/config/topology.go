@@ -65,14 +65,17 @@ func (c *Resolved) Topology() Topology {
 	default:
 		t = c.dynamicQuorum()
 	}
+
 	t.Signs = append(t.Signs, c.signs...)
 	for _, name := range copySettings {
 		if n, _ := strconv.Atoi(strings.TrimSpace(c.Get(name))); n > 1 {
 			t.Signs = append(t.Signs, fmt.Sprintf("%s=%d", name, n))
 		}
 	}
+
 	if len(t.Peers) < 2 {
-		t.Peers, t.Position, t.Doubt = nil, 0, cmp.Or(t.Doubt, errors.New("they do not name the other brokers"))
+		t.Peers, t.Position = nil, 0
+		t.Doubt = cmp.Or(t.Doubt, errors.New("they do not name the other brokers"))
 	}
 	return t
 }
@@ -96,24 +99,30 @@ func (c *Resolved) staticQuorum() (t Topology) {
 	if len(entries) > 1 {
 		t.Signs = []string{fmt.Sprintf("%s lists %d nodes", VotersSetting, len(entries))}
 	}
+
 	voters, err := parseVoters(entries)
 	if err != nil {
-		if t.Doubt = err; t.Signs == nil && strings.Count(c.Get(VotersSetting), "@") > 1 {
+		t.Doubt = err
+		if t.Signs == nil && strings.Count(c.Get(VotersSetting), "@") > 1 {
 			t.Signs = []string{VotersSetting + " lists several nodes"}
 		}
 		return t
 	}
+
 	t.fromZero = len(voters) > 0 && int(voters[len(voters)-1].id) == len(voters)-1
 	for i, v := range voters {
-		if t.Peers = append(t.Peers, v.addr); c.NamesNode() && v.id == c.NewNodeID() {
+		t.Peers = append(t.Peers, v.addr)
+		if c.NamesNode() && v.id == c.NewNodeID() {
 			t.Position = i + 1
 		}
 	}
+
 	switch {
 	case !c.NamesNode() && len(voters) > 1:
 		t.Doubt = errors.New("node.id is not set")
 	case c.NamesNode() && t.Position == 0 && len(voters) > 0 && (len(voters) > 1 || !isLocal(voters[0].addr)):
-		t.Peers, t.Signs = nil, append(t.Signs, fmt.Sprintf("node %d is not in %s", c.NewNodeID(), VotersSetting))
+		t.Peers = nil
+		t.Signs = append(t.Signs, fmt.Sprintf("node %d is not in %s", c.NewNodeID(), VotersSetting))
 	}
 	return t
 }
@@ -125,6 +134,7 @@ func (c *Resolved) dynamicQuorum() (t Topology) {
 	if len(own) == 1 {
 		t.Position = slices.Index(t.Peers, own[0]) + 1
 	}
+
 	switch {
 	case len(t.Peers) > 1:
 		t.Signs = []string{fmt.Sprintf("%s lists %d nodes", bootstrapSetting, len(t.Peers))}
@@ -164,7 +174,8 @@ func parseVoters(entries []string) (voters []voter, err error) {
 		if seen[id] {
 			return nil, fmt.Errorf("%s has the id %d twice", VotersSetting, id)
 		}
-		seen[id], voters = true, append(voters, voter{int32(id), addr})
+		seen[id] = true
+		voters = append(voters, voter{int32(id), addr})
 	}
 	slices.SortFunc(voters, func(a, b voter) int { return cmp.Compare(a.id, b.id) })
 	return voters, nil
@@ -179,5 +190,6 @@ func hostOf(addr string) string {
 
 func isLocal(addr string) bool {
 	ip, err := netip.ParseAddr(hostOf(addr))
-	return err == nil && ip.IsLoopback() || strings.EqualFold(hostOf(addr), "localhost")
+	loopback := err == nil && ip.IsLoopback()
+	return loopback || strings.EqualFold(hostOf(addr), "localhost")
 }
