@@ -50,7 +50,8 @@ func (c Change) after(described kadm.Config) string {
 
 	for name, value := range c.Values {
 		if value != nil && gives(name, described.Key, c.Source) {
-			sources, touched = slices.Insert(sources, 0, kadm.ConfigSynonym{Key: name, Value: value, Source: c.Source}), true
+			sources = slices.Insert(sources, 0, kadm.ConfigSynonym{Key: name, Value: value, Source: c.Source})
+			touched = true
 		}
 	}
 	if !touched || len(sources) == 0 {
