@@ -60,6 +60,7 @@ func (p *producer) describe(ctx context.Context) limits {
 	if err != nil || len(resp.Resources) != 1 {
 		return l
 	}
+
 	set := map[string]string{}
 	for _, c := range resp.Resources[0].Configs {
 		if c.Value != nil {
@@ -70,11 +71,16 @@ func (p *producer) describe(ctx context.Context) limits {
 		n, _ := strconv.ParseInt(set[name], 10, 64) // 0, the strictest, if the broker has no such setting
 		return n
 	}
-	if l.batchMax = int(number("max.message.bytes")); l.batchMax <= 0 {
+
+	l.batchMax = int(number("max.message.bytes"))
+	if l.batchMax <= 0 {
 		return l
 	}
-	l.known, l.size = true, l.batchMax
-	l.dedups, l.idHeader = number("sekali.dedup.window.ms") > 0, set["sekali.dedup.header"]
+	l.known = true
+	l.size = l.batchMax
+	l.dedups = number("sekali.dedup.window.ms") > 0
+	l.idHeader = set["sekali.dedup.header"]
+
 	for _, name := range []string{"segment.bytes", "internal.segment.bytes", "max.decompressed.message.bytes"} {
 		if n := number(name); n > 0 {
 			l.size = min(l.size, int(n))
@@ -84,6 +90,7 @@ func (p *producer) describe(ctx context.Context) limits {
 		l.size -= l.size/64 + 64 // what does not compress grows a little
 	}
 	l.fill = min(l.fill, l.size)
+
 	l.keyless = !strings.Contains(set["cleanup.policy"], "compact")
 	l.before, l.after = number("message.timestamp.before.max.ms"), number("message.timestamp.after.max.ms")
 	if set["message.timestamp.type"] == "LogAppendTime" {
@@ -115,7 +122,9 @@ func (p *producer) warnOfAge(round []recordio.Record) {
 		default:
 			continue
 		}
-		if p.warnedOfAge = true; r.Timestamp < secondsBelow {
+
+		p.warnedOfAge = true
+		if r.Timestamp < secondsBelow {
 			text += "; timestamps are in milliseconds, not seconds"
 		}
 		p.Notice(fmt.Sprintf("warning: line %d: the timestamp %d (%s) %s", r.Line, r.Timestamp,
@@ -144,15 +153,18 @@ func (p *producer) limitText() string {
 
 // safe reports whether the broker has no reason to reject r for what it holds.
 func (l *limits) safe(r *recordio.Record, now int64) bool {
-	if batch.HeaderLen+r.Size() > l.size || r.Key == nil && !l.keyless {
+	lacksKey := r.Key == nil && !l.keyless
+	if batch.HeaderLen+r.Size() > l.size || lacksKey {
 		return false
 	}
+
 	t := r.Timestamp
 	switch {
 	case !r.Timed || t == -1: // -1 is "no timestamp", which is not checked
 		return true
 	case t > now:
-		return t-now <= l.after-clockMargin || l.timed && t <= l.newest
+		acceptedBefore := l.timed && t <= l.newest
+		return t-now <= l.after-clockMargin || acceptedBefore
 	case t >= 0 && now-t <= l.before-clockMargin:
 		return true
 	}
@@ -168,7 +180,8 @@ func (l *limits) accepted(r *recordio.Record, batchSize int) {
 	l.keyless = l.keyless || r.Key == nil
 	if t := r.Timestamp; r.Timed && t != -1 {
 		if !l.timed {
-			l.timed, l.oldest, l.newest = true, t, t
+			l.timed = true
+			l.oldest, l.newest = t, t
 		}
 		l.oldest, l.newest = min(l.oldest, t), max(l.newest, t)
 	}
@@ -185,6 +198,7 @@ func (p *producer) plan(records []recordio.Record) int {
 		if i > 0 && (!safe || int(r.Partition) >= len(sizes) || p.checkNotBefore(r, now) != nil) {
 			return i
 		}
+
 		to, free := r.Partition, r.Partition < 0 && r.Key == nil
 		if free {
 			to = p.sticky
@@ -192,13 +206,17 @@ func (p *producer) plan(records []recordio.Record) int {
 			keyed.Key = r.Key
 			to = int32(p.keyed.Partition(&keyed, len(sizes)))
 		}
-		if sizes[to] += r.Size() + deltasMax; i > 0 && batch.HeaderLen+sizes[to] > p.limits.fill {
+
+		sizes[to] += r.Size() + deltasMax
+		if i > 0 && batch.HeaderLen+sizes[to] > p.limits.fill {
 			if free {
 				p.rotate()
 			}
 			return i
 		}
-		if r.Partition = to; !safe {
+
+		r.Partition = to
+		if !safe {
 			return 1
 		}
 	}

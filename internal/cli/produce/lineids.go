@@ -8,9 +8,11 @@ import (
 // topicIDHeader returns the TopicIDHeader of recordio.Input. Any goroutine may call the result.
 func (p *producer) topicIDHeader() func() string {
 	header, known := cmp.Or(p.limits.idHeader, idHeaderDefault), p.limits.known
-	if p.leaders == nil || known && !p.limits.dedups {
+	ignoresIDs := known && !p.limits.dedups
+	if p.leaders == nil || ignoresIDs {
 		return nil
 	}
+
 	return sync.OnceValue(func() string {
 		if !known {
 			p.Notice("the settings of " + p.Topic + " cannot be read: the ids go into the header " + header +

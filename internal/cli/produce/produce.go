@@ -56,6 +56,7 @@ func (c *Config) ClientOptions() []kgo.Opt {
 	versions.SetMaxKeyVersion(kmsg.Produce.Int16(), 11)
 	versions.SetMaxKeyVersion(kmsg.AddPartitionsToTxn.Int16(), 3)
 	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), 4)
+
 	acks := map[int16]kgo.Acks{-1: kgo.AllISRAcks(), 1: kgo.LeaderAck(), 0: kgo.NoAck()}[c.Acks]
 	return []kgo.Opt{kgo.MaxVersions(versions), kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite()}
 }
@@ -90,6 +91,7 @@ func Run(ctx context.Context, cl *kgo.Client, c Config, src io.Reader) (*Result,
 	p := &producer{Config: c, cl: cl, clock: clock.Real(), id: -1, inTxn: map[int32]bool{},
 		keyed: kgo.StickyKeyPartitioner(nil).ForTopic(c.Topic)}
 	p.result = Result{Next: 1, partitions: map[int32]bool{}}
+
 	err := p.open(ctx, false)
 	if err == nil && c.IDFromKey {
 		c.Input.IDHeader, err = p.idHeader()
@@ -101,6 +103,7 @@ func Run(ctx context.Context, cl *kgo.Client, c Config, src io.Reader) (*Result,
 			limit, remedy = int(most), fmt.Sprintf("the most that this process's memory limit of %d MiB allows; "+
 				"raise that (ulimit -d, ulimit -v or the container's)", c.Memory>>20)
 		}
+
 		c.Input.TopicIDHeader = p.topicIDHeader()
 		reader := recordio.NewReader(src, c.Input, limit, c.Notice)
 		q := newQueue(reader)
@@ -111,6 +114,7 @@ func Run(ctx context.Context, cl *kgo.Client, c Config, src io.Reader) (*Result,
 			err = fmt.Errorf("%w, %s", err, remedy)
 		}
 	}
+
 	if c.TransactionalID != "" {
 		err = p.endTransaction(context.WithoutCancel(ctx), err)
 	}
@@ -130,6 +134,7 @@ func (p *producer) pump(interrupt context.Context, q *queue) error {
 		if p.clock.Mono()-idle > stickyIdle {
 			p.rotate()
 		}
+
 		for len(records) > 0 {
 			if p.TransactionalID != "" && interrupt.Err() != nil {
 				return ErrInterrupted
@@ -140,6 +145,7 @@ func (p *producer) pump(interrupt context.Context, q *queue) error {
 			}
 			records = records[n:]
 		}
+
 		switch {
 		case p.TransactionalID != "" && interrupt.Err() != nil:
 			return ErrInterrupted
@@ -156,10 +162,12 @@ func (p *producer) sendNext(ctx context.Context, records []recordio.Record) (int
 	if err := p.prepare(ctx, &records[0]); err != nil {
 		return 0, err
 	}
+
 	round := records[:p.plan(records)]
 	p.warnOfAge(round)
 	failed := p.store(ctx, round)
 	p.result.add(round, failed)
+
 	for i := range round {
 		if f := failed[round[i].Partition]; f != nil && round[i].Line >= f.from {
 			return 0, p.explain(f, len(round) == 1)
@@ -179,6 +187,7 @@ func (p *producer) prepare(ctx context.Context, first *recordio.Record) error {
 		_ = p.refresh(ctx, false) // if it fails, what is known will do, and the round reports the fault
 		cancel()
 	}
+
 	if err := p.hasPartition(first.Partition); err != nil {
 		if p.Input.Partition < 0 {
 			err = fmt.Errorf("%w; add partitions, or use --any-partition", err)
@@ -199,6 +208,7 @@ func (p *producer) explain(f *failure, alone bool) error {
 	case p.TransactionalID != "" && fenced(err):
 		err = fmt.Errorf("%w; %s", err, p.fencedText())
 	}
+
 	if !alone {
 		err = fmt.Errorf("partition %d: %w", f.partition, err)
 	}
@@ -217,6 +227,7 @@ func retry(ctx context.Context, try func() error) error {
 		if last == nil || ctx.Err() == nil {
 			last = err
 		}
+
 		pause, cancel := context.WithTimeout(ctx, wait)
 		<-pause.Done()
 		cancel()
@@ -229,5 +240,10 @@ func retry(ctx context.Context, try func() error) error {
 // transient reports whether the same request may succeed later. Errors without a code are those of the connection.
 func transient(err error) bool {
 	code, ok := errors.AsType[*kerr.Error](err)
-	return !ok || code.Retriable && code != kerr.CorruptMessage || code == kerr.ConcurrentTransactions
+	if !ok {
+		return true
+	}
+
+	retriable := code.Retriable && code != kerr.CorruptMessage
+	return retriable || code == kerr.ConcurrentTransactions
 }

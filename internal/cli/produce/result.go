@@ -52,21 +52,27 @@ func (r *Result) add(round []recordio.Record, failed map[int32]*failure) {
 			r.Records++
 			r.Bytes += int64(len(rec.Key) + len(rec.Value))
 			if rec.Partition != partition {
-				partition, r.partitions[rec.Partition] = rec.Partition, true
+				partition = rec.Partition
+				r.partitions[rec.Partition] = true
 			}
-			next, last = rec.Line+1, nil
+			next = rec.Line + 1
+			last = nil
 			continue
 		}
+
 		list := &r.Missing
 		if rec.Line <= f.unknownTo {
-			list, next = &r.Unknown, rec.Line+1
+			list = &r.Unknown
+			next = rec.Line + 1
 		}
 		if list == last {
 			(*list)[len(*list)-1].To = rec.Line
 		} else {
-			*list, last = append(*list, Span{rec.Line, rec.Line}), list
+			*list = append(*list, Span{rec.Line, rec.Line})
+			last = list
 		}
 	}
+
 	if last == &r.Missing { // covered by Next
 		r.Missing = r.Missing[:len(r.Missing)-1]
 	}
@@ -93,6 +99,7 @@ func (r *Result) Report(stored string) string {
 		return fmt.Sprintf("%s %s, no later line is; to resume: %s",
 			linesAre([]Span{{1, r.Next - 1}}), stored, r.pipeline(fmt.Sprintf("tail -n +%d", r.Next)))
 	}
+
 	var parts []string
 	if len(r.Unknown) > 0 {
 		parts = append(parts, "outcome unknown: "+linesAre(r.Unknown)+" sent but not acknowledged, and may be stored "+

@@ -47,13 +47,15 @@ func (p *producer) store(ctx context.Context, round []recordio.Record) map[int32
 	for i := range round {
 		todo[round[i].Partition] = append(todo[round[i].Partition], &round[i])
 	}
+
 	for renewed := false; len(todo) > 0 && len(failed) == 0; {
 		forgotten := false
 		for _, o := range p.exchange(ctx, todo) {
 			switch {
 			case o.err == nil:
 				p.stored(o)
-				if todo[o.partition] = todo[o.partition][len(o.records):]; len(todo[o.partition]) == 0 {
+				todo[o.partition] = todo[o.partition][len(o.records):]
+				if len(todo[o.partition]) == 0 {
 					delete(todo, o.partition)
 				}
 			case !o.unsure && len(o.records) > 1 && tooLarge(o.err):
@@ -65,9 +67,11 @@ func (p *producer) store(ctx context.Context, round []recordio.Record) map[int32
 			}
 		}
 		if forgotten {
-			p.id, renewed = -1, true
+			p.id = -1
+			renewed = true
 		}
 	}
+
 	for partition, records := range todo {
 		if failed[partition] == nil {
 			failed[partition] = &failure{partition: partition, from: records[0].Line,
@@ -106,6 +110,7 @@ func (p *producer) failure(o *outgoing) *failure {
 	} else if tooLarge(o.err) {
 		f.err = fmt.Errorf("%w; the record takes %d bytes, more than %s", o.err, len(o.view), p.limitText())
 	}
+
 	if o.unsure {
 		f.unknownTo = o.records[len(o.records)-1].Line
 	}
@@ -117,23 +122,27 @@ func (p *producer) failure(o *outgoing) *failure {
 func (p *producer) exchange(ctx context.Context, todo map[int32][]*recordio.Record) []*outgoing {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
+
 	partitions := slices.Sorted(maps.Keys(todo))
 	err := p.enlist(ctx, partitions)
 	all := make([]*outgoing, len(partitions))
 	for i, partition := range partitions {
-		if all[i] = p.build(partition, todo[partition]); err != nil {
+		all[i] = p.build(partition, todo[partition])
+		if err != nil {
 			all[i].err = err
 		}
 	}
 	if err != nil {
 		return all
 	}
+
 	again := false
 	_ = retry(ctx, func() (open error) { // each batch keeps its own error
 		if again {
 			_ = p.refresh(ctx, false) // if it fails, so will the request
 		}
 		again = true
+
 		byLeader := map[int32][]*outgoing{}
 		for _, o := range all {
 			if o.err != nil && transient(o.err) && ctx.Err() == nil {
@@ -143,6 +152,7 @@ func (p *producer) exchange(ctx context.Context, todo map[int32][]*recordio.Reco
 		for leader, batches := range byLeader {
 			p.request(ctx, leader, batches)
 		}
+
 		for _, o := range all {
 			if o.err != nil && transient(o.err) {
 				open = o.err
@@ -158,6 +168,7 @@ func (p *producer) build(partition int32, records []*recordio.Record) *outgoing 
 	o := &outgoing{partition: partition, err: errUnsent}
 	now := p.clock.Wall()
 	var b batch.Builder
+
 	for i, r := range records {
 		if i > 0 && b.Len()+r.Size()+deltasMax > p.limits.fill {
 			break
@@ -173,6 +184,7 @@ func (p *producer) build(partition int32, records []*recordio.Record) *outgoing 
 		o.records = records[:i+1]
 	}
 	o.size = b.Len()
+
 	attrs := batch.Attrs(p.Codec)
 	if p.TransactionalID != "" {
 		attrs |= batch.AttrTransactional
@@ -182,6 +194,7 @@ func (p *producer) build(partition int32, records []*recordio.Record) *outgoing 
 	} else {
 		o.view = b.Done(attrs, p.id, p.epoch, p.sequence[partition])
 	}
+
 	if p.limits.known && len(o.view) > p.limits.batchMax { // with acks=0 the broker could not say so
 		o.err = &rejection{kerr.MessageTooLarge, fmt.Sprintf("max.message.bytes is %d", p.limits.batchMax)}
 	}
@@ -198,11 +211,15 @@ func (p *producer) request(ctx context.Context, leader int32, batches []*outgoin
 		}
 		topic.Partitions = append(topic.Partitions, part)
 	}
+
 	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis, req.Topics = p.Acks, millis(p.Timeout), []kmsg.ProduceRequestTopic{topic}
+	req.Acks = p.Acks
+	req.TimeoutMillis = millis(p.Timeout)
+	req.Topics = []kmsg.ProduceRequestTopic{topic}
 	if p.TransactionalID != "" {
 		req.TransactionID = &p.TransactionalID
 	}
+
 	err, sent := error(kerr.LeaderNotAvailable), false
 	results := map[int32]*kmsg.ProduceResponseTopicPartition{}
 	if leader >= 0 {
@@ -216,16 +233,19 @@ func (p *producer) request(ctx context.Context, leader int32, batches []*outgoin
 			}
 		}
 	}
+
 	for _, o := range batches {
 		switch r := results[o.partition]; {
 		case err != nil:
-			if o.unsure = o.unsure || sent; ctx.Err() == nil || errors.Is(o.err, errUnsent) {
+			o.unsure = o.unsure || sent
+			if ctx.Err() == nil || errors.Is(o.err, errUnsent) {
 				o.err = err
 			}
 		case p.Acks == 0:
 			o.err = nil
 		case r == nil:
-			o.err, o.unsure = errors.New("the response does not mention the partition"), true
+			o.err = errors.New("the response does not mention the partition")
+			o.unsure = true
 		default:
 			o.settle(r)
 		}
@@ -236,13 +256,15 @@ func (o *outgoing) settle(r *kmsg.ProduceResponseTopicPartition) {
 	code := kerr.TypedErrorForCode(r.ErrorCode)
 	switch code {
 	case nil, kerr.DuplicateSequenceNumber:
-		o.err, o.dropped = nil, len(fronttag.OutcomeOf(&r.UnknownTags).Drops)
+		o.err = nil
+		o.dropped = len(fronttag.OutcomeOf(&r.UnknownTags).Drops)
 		o.unlisted = code != nil
 		return
 	case kerr.RequestTimedOut, kerr.NotEnoughReplicasAfterAppend, kerr.KafkaStorageError, kerr.UnknownServerError,
 		kerr.NotLeaderForPartition, kerr.NetworkException:
 		o.unsure = true // these can come after the append
 	}
+
 	e := &rejection{code, code.Description}
 	if r.ErrorMessage != nil && *r.ErrorMessage != "" {
 		e.message = *r.ErrorMessage

@@ -24,19 +24,22 @@ const (
 func (p *producer) open(ctx context.Context, create bool) error {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
+
 	begin := p.clock.Mono()
 	missing, throttled := false, false
 	deadline := begin + p.Timeout
 	err := retry(ctx, func() error {
 		err := p.refresh(ctx, false)
 		if errors.Is(err, kerr.UnknownTopicOrPartition) {
-			if missing = true; create {
+			missing = true
+			if create {
 				err = p.refresh(ctx, true)
 			}
 		}
 		if errors.Is(err, kerr.UnknownTopicOrPartition) && create && p.throttle > 0 {
 			begin = p.clock.Mono() + p.throttle // the topic can be created only then
-			if throttled = begin >= deadline && p.throttle > creationWait; throttled {
+			throttled = begin >= deadline && p.throttle > creationWait
+			if throttled {
 				return nil
 			}
 		}
@@ -45,6 +48,7 @@ func (p *producer) open(ctx context.Context, create bool) error {
 		}
 		return err
 	})
+
 	switch {
 	case errors.Is(err, kerr.InvalidTopicException):
 		return fmt.Errorf("%s: a topic name has 1 to 249 of the characters a-z A-Z 0-9 . _ -",
@@ -63,6 +67,7 @@ func (p *producer) open(ctx context.Context, create bool) error {
 	case p.leaders == nil:
 		return nil
 	}
+
 	if missing {
 		p.Created(len(p.leaders))
 	}
@@ -91,19 +96,23 @@ func (p *producer) creationFailure(ctx context.Context, cause error) error {
 // refresh reads the topic's partitions and their leaders.
 func (p *producer) refresh(ctx context.Context, create bool) error {
 	req := kmsg.NewPtrMetadataRequest()
-	req.Topics, req.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &p.Topic}}, create
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &p.Topic}}
+	req.AllowAutoTopicCreation = create
 	fronttag.Mark(&req.UnknownTags)
+
 	p.refreshed = p.clock.Mono()
 	resp, err := req.RequestWith(ctx, p.cl)
 	if err != nil {
 		return err
 	}
+
 	p.throttle = time.Duration(resp.ThrottleMillis) * time.Millisecond
 	for _, t := range resp.Topics {
 		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
 			return err
 		}
-		p.delays.RetentionMs, p.delays.Delays = fronttag.RetentionOf(&t.UnknownTags), fronttag.Delays(&t.UnknownTags)
+		p.delays.RetentionMs = fronttag.RetentionOf(&t.UnknownTags)
+		p.delays.Delays = fronttag.Delays(&t.UnknownTags)
 		p.delays.Held = fronttag.QueueHold(&t.UnknownTags)
 		for _, part := range t.Partitions {
 			for len(p.leaders) < len(t.Partitions) {
@@ -114,6 +123,7 @@ func (p *producer) refresh(ctx context.Context, create bool) error {
 			}
 		}
 	}
+
 	if p.leaders == nil {
 		return kerr.LeaderNotAvailable
 	}
@@ -130,7 +140,8 @@ func (p *producer) hasPartition(partition int32) error {
 // rotate moves records without a key on to the next partition that has a leader.
 func (p *producer) rotate() {
 	for range p.leaders {
-		if p.sticky = (p.sticky + 1) % int32(len(p.leaders)); p.leaders[p.sticky] >= 0 {
+		p.sticky = (p.sticky + 1) % int32(len(p.leaders))
+		if p.leaders[p.sticky] >= 0 {
 			return
 		}
 	}

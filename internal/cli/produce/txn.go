@@ -26,6 +26,7 @@ func (p *producer) enlist(ctx context.Context, partitions []int32) error {
 	if p.TransactionalID == "" {
 		return nil
 	}
+
 	topic := kmsg.AddPartitionsToTxnRequestTopic{Topic: p.Topic}
 	for _, partition := range partitions {
 		if !p.inTxn[partition] {
@@ -36,14 +37,17 @@ func (p *producer) enlist(ctx context.Context, partitions []int32) error {
 	if len(topic.Partitions) == 0 {
 		return nil
 	}
+
 	return retry(ctx, func() error {
 		req := kmsg.NewPtrAddPartitionsToTxnRequest()
-		req.TransactionalID, req.ProducerID, req.ProducerEpoch = p.TransactionalID, p.id, p.epoch
+		req.TransactionalID = p.TransactionalID
+		req.ProducerID, req.ProducerEpoch = p.id, p.epoch
 		req.Topics = []kmsg.AddPartitionsToTxnRequestTopic{topic}
 		resp, err := req.RequestWith(ctx, p.cl)
 		if err != nil {
 			return err
 		}
+
 		for _, t := range resp.Topics {
 			for _, r := range t.Partitions {
 				if r.ErrorCode != 0 && (err == nil || errors.Is(err, kerr.OperationNotAttempted)) {
@@ -65,9 +69,11 @@ func (p *producer) initProducer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	switch code := kerr.TypedErrorForCode(resp.ErrorCode); code {
 	case nil:
-		p.id, p.epoch, p.sequence = resp.ProducerID, resp.ProducerEpoch, map[int32]int32{}
+		p.id, p.epoch = resp.ProducerID, resp.ProducerEpoch
+		p.sequence = map[int32]int32{}
 		return nil
 	case kerr.InvalidTransactionTimeout:
 		return &rejection{code, fmt.Sprintf("--transaction-timeout %v is above the broker's transaction.max.timeout.ms",
@@ -91,8 +97,10 @@ func (p *producer) endTransaction(ctx context.Context, cause error) error {
 		defer cancel()
 		err = retry(ctx, func() error {
 			req := kmsg.NewPtrEndTxnRequest()
-			req.TransactionalID, req.ProducerID, req.ProducerEpoch = p.TransactionalID, p.id, p.epoch
+			req.TransactionalID = p.TransactionalID
+			req.ProducerID, req.ProducerEpoch = p.id, p.epoch
 			req.Commit = cause == nil
+
 			// Sent to the coordinator by hand, because the client's own retries would hide a lost response.
 			coordinator, err := p.coordinator(ctx)
 			if err != nil {
@@ -102,10 +110,13 @@ func (p *producer) endTransaction(ctx context.Context, cause error) error {
 			if err == nil {
 				err = kerr.ErrorForCode(resp.ErrorCode)
 			}
-			lost = lost || err != nil && transient(err)
+			if err != nil && transient(err) {
+				lost = true
+			}
 			return err
 		})
 	}
+
 	switch {
 	case cause != nil && (fenced(err) || errors.Is(err, kerr.InvalidProducerIDMapping)):
 		p.result.Transaction = p.fencedOutcome(ctx)
@@ -120,6 +131,7 @@ func (p *producer) endTransaction(ctx context.Context, cause error) error {
 		p.result.Transaction = Committed
 		return nil
 	}
+
 	if fenced(err) && !lost {
 		p.result.Transaction = p.fencedOutcome(ctx)
 		return fmt.Errorf("commit: %w; %s", err, p.fencedText())
@@ -134,6 +146,7 @@ func (p *producer) endTransaction(ctx context.Context, cause error) error {
 func (p *producer) fencedOutcome(ctx context.Context) Outcome {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
+
 	all, err := kadm.NewClient(p.cl).DescribeTransactions(ctx, p.TransactionalID)
 	now, found := all[p.TransactionalID]
 	if err != nil || !found || now.Err != nil || now.ProducerID != p.id || now.ProducerEpoch <= p.epoch {
