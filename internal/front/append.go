@@ -132,7 +132,8 @@ func (a *appending) storeAs(ctx context.Context, lent *loan[producer]) {
 
 	// A batch that may yet be stored must not share its sequence numbers with another.
 	doubtful := slices.ContainsFunc(a.parts, func(p *part) bool { return p.err != nil && p.uncertain })
-	if doubtful || lent.item != nil && len(lent.item.sequences) > sequencesMax {
+	overgrown := lent.item != nil && len(lent.item.sequences) > sequencesMax
+	if doubtful || overgrown {
 		lent.item = nil
 	}
 }
@@ -144,6 +145,7 @@ func (a *appending) retry(ctx context.Context, attempt func() *Error) *Error {
 		if err == nil || a.stumbled == nil {
 			return err
 		}
+
 		if uncertain := slices.ContainsFunc(a.parts, func(p *part) bool { return p.uncertain }); a.stumbled(err, uncertain) {
 			return &Error{Kind: ErrUnavailable}
 		}
@@ -165,17 +167,22 @@ func (a *appending) deliverAs(ctx context.Context, lent *loan[producer], parts [
 			}
 			lent.item = p
 		}
+
 		a.deliver(ctx, lent.item, parts)
+
 		var lost []*part
 		for _, p := range parts {
 			if p.err.hasCode(kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID, kerr.InvalidProducerEpoch) {
-				if lent.item = nil; !p.uncertain && !replaced {
+				lent.item = nil
+				if !p.uncertain && !replaced {
 					p.err, p.done = nil, false
 					lost = append(lost, p)
 				}
 			}
 		}
-		if parts = lost; parts == nil {
+
+		parts = lost
+		if parts == nil {
 			return
 		}
 	}
@@ -187,16 +194,19 @@ func (c Caller) initProducer(ctx context.Context, p *producer, timeoutMs int32) 
 		ProducerID: p.pid, ProducerEpoch: p.epoch}
 	take := func(resp *kmsg.InitProducerIDResponse, err *Error) *Error {
 		if err == nil {
-			p.pid, p.epoch, p.sequences = resp.ProducerID, resp.ProducerEpoch, map[topicPartition]int32{}
+			p.pid, p.epoch = resp.ProducerID, resp.ProducerEpoch
+			p.sequences = map[topicPartition]int32{}
 		}
 		return err
 	}
+
 	if p.txnID != nil {
 		key := txnKey(*p.txnID)
 		return coordinate(ctx, c, key, req, func(resp *kmsg.InitProducerIDResponse) *Error {
 			return take(resp, key.error(resp.ErrorCode))
 		})
 	}
+
 	got, err := c.anyNode(ctx, req, 0)
 	if err != nil {
 		return err
@@ -216,6 +226,7 @@ func checkRecords(topic string, records []Record, o *AppendOptions) *Error {
 	case len(records) == 0:
 		return errorf(ErrInvalid, "an expected end needs at least one record")
 	}
+
 	for i := range records {
 		switch r := &records[i]; {
 		case len(r.ID) > idBytesMax:

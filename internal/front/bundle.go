@@ -60,7 +60,10 @@ func newBundle(to *route, full *bundle) *bundle {
 
 // takes reports whether a call that was divided by a route has room in the bundle.
 func (b *bundle) takes(to *route, portions []portion) bool {
-	if b.memory >= bundleBytesMax || to != b.to && to.Dedup != b.to.Dedup {
+	if b.memory >= bundleBytesMax {
+		return false
+	}
+	if to != b.to && to.Dedup != b.to.Dedup {
 		return false
 	}
 
@@ -142,7 +145,8 @@ func (b *bundle) separate(rejected int32) {
 		if piece.part == rejected {
 			p := &part{partition: b.parts[rejected].partition, indexes: b.indexes[i], ids: piece.ids}
 			b.alone = setIn(b.alone, i, p)
-			own, ends = append(own, p), append(ends, piece.first+piece.count)
+			own = append(own, p)
+			ends = append(ends, piece.first+piece.count)
 		}
 	}
 

@@ -21,17 +21,21 @@ func (c Caller) Settled(ctx context.Context, group string, t *Topic) (map[int32]
 	}
 	req := &kmsg.OffsetFetchRequest{Version: 10, RequireStable: true, Groups: []kmsg.OffsetFetchRequestGroup{
 		{Group: group, MemberEpoch: -1, Topics: []kmsg.OffsetFetchRequestGroupTopic{asked}}}}
+
 	key, offsets := groupKey(group), map[int32]int64{}
 	err := c.c.retry(ctx, func() *Error {
 		return coordinate(ctx, c, key, req, func(resp *kmsg.OffsetFetchResponse) *Error {
-			if clear(offsets); len(resp.Groups) != 1 {
+			clear(offsets)
+			if len(resp.Groups) != 1 {
 				return malformed("the group")
 			}
+
 			err := key.error(resp.Groups[0].ErrorCode)
 			for _, topic := range resp.Groups[0].Topics {
 				for _, p := range topic.Partitions {
 					if p.ErrorCode != kerr.UnstableOffsetCommit.Code {
-						offsets[p.Partition], err = p.Offset, cmp.Or(err, codeError(p.ErrorCode, nil, "topic", t.Name))
+						offsets[p.Partition] = p.Offset
+						err = cmp.Or(err, codeError(p.ErrorCode, nil, "topic", t.Name))
 					}
 				}
 			}
@@ -53,26 +57,32 @@ type Move struct {
 // Claim is Advance for several partitions, without the wait. It returns those whose offsets are staged; in the others
 // another transaction was first. If there are none, the error is ErrMoved.
 func (tx *Tx) Claim(ctx context.Context, group string, topic *Topic, moves []Move) (map[int32]bool, error) {
-	t, w, key := tx.t, tx.t.w, groupKey(group)
+	t, w := tx.t, tx.t.w
+	key := groupKey(group)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err := t.usable(); err != nil {
 		return nil, err
 	}
+
 	asked := kmsg.TxnOffsetCommitRequestTopic{TopicID: topic.ID}
 	for _, m := range moves {
 		p := kmsg.TxnOffsetCommitRequestTopicPartition{Partition: m.Partition, Offset: m.To, LeaderEpoch: -1}
 		fronttag.AttachFrom(&p.UnknownTags, m.From)
 		asked.Partitions = append(asked.Partitions, p)
 	}
+
 	req := &kmsg.TxnOffsetCommitRequest{Version: 6, TransactionalID: w.key.name, Group: group, Generation: -1,
 		ProducerID: w.producer.pid, ProducerEpoch: w.producer.epoch, Topics: []kmsg.TxnOffsetCommitRequestTopic{asked}}
-	t.begun, t.filled, t.claimed = true, true, [2]string{group, topic.Name}
+	t.begun, t.filled = true, true
+	t.claimed = [2]string{group, topic.Name}
+
 	won, attempts := map[int32]bool{}, 0
 	err := tx.caller.c.retry(ctx, func() *Error {
 		attempts++
 		return coordinate(ctx, tx.caller, key, req, func(resp *kmsg.TxnOffsetCommitResponse) *Error {
-			if clear(won); len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != len(moves) {
+			clear(won)
+			if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != len(moves) {
 				return malformed("a partition")
 			}
 			for _, p := range resp.Topics[0].Partitions {
@@ -85,8 +95,10 @@ func (tx *Tx) Claim(ctx context.Context, group string, topic *Topic, moves []Mov
 			return nil
 		})
 	})
+
 	// An earlier attempt may stage an offset that the last one did not get. A commit would then skip its records.
-	if err == nil && (len(won) == 0 || attempts > 1 && len(won) < len(moves)) {
+	maySkip := attempts > 1 && len(won) < len(moves)
+	if err == nil && (len(won) == 0 || maySkip) {
 		err = errorf(ErrMoved, "another transaction has moved group %q", group)
 	}
 	return won, t.doom(err).orNil()

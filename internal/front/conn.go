@@ -63,12 +63,14 @@ func (k *conn) exchange(ctx context.Context, req kmsg.Request, wait time.Duratio
 	if ctx.Done() != nil {
 		defer context.AfterFunc(ctx, func() { _ = k.nc.Close() })()
 	}
+
 	k.serial++
 	k.out = k.format.AppendRequest(k.out[:0], req, k.serial)
 	_, err := k.nc.Write(k.out)
 	if cap(k.out) > keptBytesMax {
 		k.out = nil
 	}
+
 	resp := req.ResponseKind()
 	if err == nil {
 		err = k.read(req, resp)
@@ -91,6 +93,7 @@ func (k *conn) read(req kmsg.Request, resp kmsg.Response) error {
 	if err != nil {
 		return err
 	}
+
 	size, most := int64(binary.BigEndian.Uint32(head)), int64(math.MaxInt32-4)
 	if k.versions == nil {
 		most = greetingBytesMax
@@ -98,6 +101,7 @@ func (k *conn) read(req kmsg.Request, resp kmsg.Response) error {
 	if size < 5 || size > most || int32(binary.BigEndian.Uint32(head[4:])) != k.serial {
 		return errProtocol
 	}
+
 	var frame []byte
 	if f, ok := req.(*bufferedFetch); ok {
 		frame = f.buffer(int(4 + size))
@@ -107,6 +111,7 @@ func (k *conn) read(req kmsg.Request, resp kmsg.Response) error {
 	if _, err := io.ReadFull(k.in, frame); err != nil {
 		return err
 	}
+
 	body := frame[8:]
 	if resp.IsFlexible() && resp.Key() != int16(kmsg.ApiVersions) {
 		body = body[1:] // a sekali broker puts no tags into the header
@@ -126,6 +131,7 @@ func (c Caller) connect(ctx context.Context, addr string) (*conn, *Error) {
 	if err != nil {
 		return nil, dialError(addr, err)
 	}
+
 	k := &conn{nc: nc, in: bufio.NewReader(nc), format: c.c.format, addr: addr, as: c.as}
 	k.timer = stall.NewTimer(c.c.clk, nc, func() {
 		k.late.Store(true)
@@ -134,6 +140,7 @@ func (c Caller) connect(ctx context.Context, addr string) (*conn, *Error) {
 	if !c.c.conns.add(k) {
 		return nil, &Error{Kind: ErrClosed}
 	}
+
 	failed := k.greet(ctx)
 	if failed == nil && c.c.remote != nil && c.c.remote.logsIn() {
 		failed = k.logIn(ctx, c.c.remote, c.c.clk.Mono())
@@ -152,11 +159,13 @@ func (k *conn) greet(ctx context.Context) *Error {
 	if err != nil {
 		return dialError(k.addr, err)
 	}
+
 	resp := got.(*kmsg.ApiVersionsResponse)
 	if !fronttag.Marked(&resp.UnknownTags) {
 		return &Error{Kind: ErrRejected, Cause: errors.ErrUnsupported, Message: "the broker at " + k.addr +
 			" would ignore message ids and expected offsets; upgrade it to a sekali version that has the Go API"}
 	}
+
 	k.versions = make(map[int16]int16, len(resp.ApiKeys))
 	for _, key := range resp.ApiKeys {
 		k.versions[key.ApiKey] = key.MaxVersion
@@ -174,6 +183,7 @@ func (c Caller) send(ctx context.Context, addr string, req kmsg.Request, wait ti
 			return nil, failed
 		}
 	}
+
 	if key := kmsg.Key(req.Key()); (key == kmsg.ShareFetch || key == kmsg.ShareAcknowledge) && k.versions[req.Key()] == 0 {
 		c.c.conns.discard(k)
 		return nil, &Error{Kind: ErrRejected, Cause: errors.ErrUnsupported,
@@ -182,10 +192,12 @@ func (c Caller) send(ctx context.Context, addr string, req kmsg.Request, wait ti
 	if req.GetVersion() == 0 {
 		req.SetVersion(min(req.MaxVersion(), k.versions[req.Key()]))
 	}
+
 	if failed := c.awaitUnmuted(ctx, k); failed != nil {
 		c.c.conns.put(k, c.c.clk.Mono())
 		return nil, failed
 	}
+
 	quotas := c.c.quotaVersion()
 	resp, err := k.exchange(ctx, req, wait)
 	c.noteThrottle(k, resp, quotas)
@@ -194,6 +206,7 @@ func (c Caller) send(ctx context.Context, addr string, req kmsg.Request, wait ti
 	} else {
 		c.c.conns.put(k, c.c.clk.Mono())
 	}
+
 	if err == nil {
 		return resp, nil
 	}
@@ -220,6 +233,7 @@ func (p *connPool) add(k *conn) bool {
 		k.close()
 		return false
 	}
+
 	if p.all == nil {
 		p.all = map[*conn]struct{}{}
 	}
@@ -236,6 +250,7 @@ func (p *connPool) take(addr string, as Identity, now time.Duration) *conn {
 		if k.as != as || k.addr != addr {
 			continue
 		}
+
 		p.idle = slices.Delete(p.idle, i, i+1)
 		if now-k.used < idleTimeMax && (k.ends == 0 || now < k.ends) {
 			return k
@@ -251,8 +266,10 @@ func (p *connPool) put(k *conn, now time.Duration) {
 	if p.closed {
 		return
 	}
+
 	k.used = now
-	if p.idle = append(p.idle, k); len(p.idle) > idleConnsMax || now-p.idle[0].used > idleTimeMax {
+	p.idle = append(p.idle, k)
+	if len(p.idle) > idleConnsMax || now-p.idle[0].used > idleTimeMax {
 		p.forget(p.idle[0])
 		p.idle = slices.Delete(p.idle, 0, 1)
 	}

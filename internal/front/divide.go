@@ -16,6 +16,7 @@ func (c Caller) plan(ctx context.Context, topic string, records []Record, o Appe
 	if err := checkRecords(topic, records, &o); err != nil {
 		return nil, err
 	}
+
 	a := &appending{Caller: c, topic: topic, records: records, o: o}
 	divide := func() *Error { return c.withRoute(ctx, topic, a.divide) }
 	err := c.c.retry(ctx, divide)
@@ -27,7 +28,11 @@ func (c Caller) plan(ctx context.Context, topic string, records []Record, o Appe
 }
 
 func (a *appending) divide(to *route) *Error {
-	a.to, a.parts, a.idHeader, a.now = to, nil, to.Dedup.Header, a.c.clk.Wall()
+	a.to = to
+	a.parts = nil
+	a.idHeader = to.Dedup.Header
+	a.now = a.c.clk.Wall()
+
 	own, most := a.o.ownPartition(to), int(to.BatchBytesMax)
 	open := map[int32]*part{} // the last of each partition
 	var p *part
@@ -42,12 +47,14 @@ func (a *appending) divide(to *route) *Error {
 				return err
 			}
 		}
+
 		if r.ID != "" && to.Dedup.WindowMs == 0 {
 			return errorf(ErrDedupOff, "record %d has an id; set sekali.dedup.window.ms of topic %q", i, a.topic)
 		}
 		if err := a.checkNotBefore(r); err != nil {
 			return &Error{Kind: ErrInvalid, Message: fmt.Sprint("record ", i), Cause: err}
 		}
+
 		size := a.sizeWith(p, r)
 		if p != nil && a.o.Split && size > min(most, splitBytes) {
 			p, size = nil, a.sizeWith(nil, r)
@@ -63,10 +70,15 @@ func (a *appending) divide(to *route) *Error {
 			if before := open[n]; before != nil {
 				before.next, p.follows = p, true
 			}
-			open[n], a.parts = p, append(a.parts, p)
+			open[n] = p
+			a.parts = append(a.parts, p)
 		}
-		p.indexes, p.bytes, p.ids = append(p.indexes, i), size, p.ids || r.ID != ""
+
+		p.indexes = append(p.indexes, i)
+		p.bytes = size
+		p.ids = p.ids || r.ID != ""
 	}
+
 	if most := a.o.PartitionsMax; most > 0 && len(open) > most {
 		return errorf(ErrInvalid, "the records go to %d partitions, and sekali.http.partitions.max is %d", len(open), most)
 	}
@@ -112,15 +124,18 @@ func timestamp(r *Record, now int64) int64 {
 
 // sizeWith is the exact size of p's batch with one more record; nil stands for an empty batch.
 func (a *appending) sizeWith(p *part, r *Record) int {
-	size, offsetDelta, timeDelta := batch.HeaderLen, 0, int64(0)
+	size := batch.HeaderLen
+	offsetDelta, timeDelta := 0, int64(0)
 	if p != nil {
 		size, offsetDelta = p.bytes, len(p.indexes)
 		timeDelta = timestamp(r, a.now) - timestamp(&a.records[p.indexes[0]], a.now)
 	}
+
 	body := 1 + varintLen(timeDelta) + varintLen(int64(offsetDelta)) + fieldLen(len(r.Key)) + fieldLen(len(r.Value))
 	headers := int64(len(r.Headers))
 	if r.ID != "" {
-		body, headers = body+fieldLen(len(a.idHeader))+fieldLen(len(r.ID)), headers+1
+		body += fieldLen(len(a.idHeader)) + fieldLen(len(r.ID))
+		headers++
 	}
 	for _, h := range r.Headers {
 		body += fieldLen(len(h.Name)) + fieldLen(len(h.Value))
@@ -142,9 +157,11 @@ func (a *appending) run(deliver func([]*part)) {
 			round = append(round, p)
 		}
 	}
+
 	if a.o.FirstAlone && len(round) > 1 {
 		first := round[0]
-		if deliver(round[:1]); first.err != nil {
+		deliver(round[:1])
+		if first.err != nil {
 			for _, p := range round {
 				p.failWith(first)
 			}
@@ -152,6 +169,7 @@ func (a *appending) run(deliver func([]*part)) {
 		}
 		round = append(successors(round[:1]), round[1:]...)
 	}
+
 	for ; len(round) > 0; round = successors(round) {
 		deliver(round)
 	}
@@ -160,7 +178,8 @@ func (a *appending) run(deliver func([]*part)) {
 // successors returns the parts that may be sent after these were delivered.
 func successors(delivered []*part) (next []*part) {
 	for _, p := range delivered {
-		if p.batch = nil; p.err != nil {
+		p.batch = nil
+		if p.err != nil {
 			p.failWith(p)
 		} else if p.next != nil {
 			next = append(next, p.next)

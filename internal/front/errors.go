@@ -172,6 +172,7 @@ func codeError(number int16, message *string, resource, name string) *Error {
 	if code == nil {
 		return nil
 	}
+
 	text := code.Message + ": " + code.Description
 	if message != nil && *message != "" {
 		text = *message
@@ -209,6 +210,7 @@ func kindOf(code *kerr.Error) error {
 	case kerr.ConcurrentTransactions:
 		return ErrUnavailable
 	}
+
 	if code.Retriable {
 		return ErrUnavailable
 	}

@@ -64,6 +64,7 @@ func (f *Feed) Ask(id [16]byte, from []Position) (pieces []Piece, _ error) {
 	if to.ID != id {
 		return nil, errorf(ErrRecreated, "topic %q", f.topic)
 	}
+
 	led := map[string][]Position{}
 	for _, at := range from {
 		if leader, err := to.leader(at.Partition); err != nil {
@@ -72,9 +73,11 @@ func (f *Feed) Ask(id [16]byte, from []Position) (pieces []Piece, _ error) {
 			led[leader] = append(led[leader], at)
 		}
 	}
+
 	for leader, all := range led {
 		first := f.turns[leader] % len(all) // a full response leaves out the last partitions
-		f.busy[leader], f.turns[leader] = true, first+1
+		f.busy[leader] = true
+		f.turns[leader] = first + 1
 		f.running.Go(func() {
 			select {
 			case f.done <- fetched{leader, f.fetch(to, leader, slices.Concat(all[first:], all[:first]))}:
@@ -90,6 +93,7 @@ func (f *Feed) Collect() (pieces []Piece) {
 	waiting, stop := context.WithCancel(f.ctx)
 	defer stop()
 	defer f.caller.c.clk.AfterFunc(feedWait, stop).Stop()
+
 	for {
 		var got fetched
 		select {
@@ -101,6 +105,7 @@ func (f *Feed) Collect() (pieces []Piece) {
 				return pieces
 			}
 		}
+
 		delete(f.busy, got.leader)
 		pieces = append(pieces, got.pieces...)
 		stop()
@@ -113,18 +118,25 @@ func (f *Feed) fetch(to *route, leader string, from []Position) (pieces []Piece)
 		reads[i] = reading{Caller: f.caller, earliest: at.Offset == Earliest, decoder: decoder{room: feedBytes,
 			o: ReadOptions{MemoryMax: feedMemory}, page: Page{Next: at, TopicID: to.ID}}}
 	}
+
 	req := &bufferedFetch{FetchRequest: reads[0].request(to, feedWait)}
 	defer req.release()
 	got, failed := f.exchange(to, leader, req, reads)
+
 	for i, memory := 0, 0; i < len(reads) && memory < feedMemory; i++ {
 		r, err := &reads[i], failed
 		if p := got[from[i].Partition]; p != nil {
 			err = r.accept(f.ctx, to, leader, p)
 		}
-		if err.is(ErrOutOfRange) && (r.earliest || err.Start <= from[i].Offset && from[i].Offset <= err.End) {
-			err.Kind = ErrUnavailable // the log has moved between two requests
+		if err.is(ErrOutOfRange) {
+			within := err.Start <= from[i].Offset && from[i].Offset <= err.End
+			if r.earliest || within {
+				err.Kind = ErrUnavailable // the log has moved between two requests
+			}
 		}
-		pieces, memory = append(pieces, Piece{from[i], r.page, err.orNil()}), memory+r.page.Memory
+
+		pieces = append(pieces, Piece{from[i], r.page, err.orNil()})
+		memory += r.page.Memory
 	}
 	return pieces
 }
@@ -146,14 +158,18 @@ func (f *Feed) exchange(to *route, leader string, req *bufferedFetch,
 			}
 			next.Offset = found[0]
 		}
+
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.FetchOffset, p.PartitionMaxBytes = next.Partition, next.Offset, pageBytesDefault
+		p.Partition, p.FetchOffset = next.Partition, next.Offset
+		p.PartitionMaxBytes = pageBytesDefault
 		t.Partitions = append(t.Partitions, p)
 	}
+
 	sent, err := f.caller.send(f.ctx, leader, req, feedWait)
 	if err != nil {
 		return nil, err
 	}
+
 	resp := sent.(*kmsg.FetchResponse)
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {

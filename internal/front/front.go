@@ -166,6 +166,7 @@ func (c *Client) retry(ctx context.Context, attempt func() *Error) *Error {
 	if err := c.ended(ctx); err != nil {
 		return err
 	}
+
 	var last *Error
 	for pause := pauseFirst; ; pause = min(2*pause, pauseLast) {
 		err := attempt()
@@ -175,6 +176,7 @@ func (c *Client) retry(ctx context.Context, attempt func() *Error) *Error {
 		if last == nil || ctx.Err() == nil { // an attempt that ctx cut short says less than the one before
 			last = err
 		}
+
 		c.sleep(ctx, pause)
 		if c.isClosed() {
 			return c.ended(ctx)
@@ -247,6 +249,7 @@ func (l *lender[T]) borrow(ctx context.Context, c *Client) (*loan[T], *Error) {
 	case <-c.closed:
 		return nil, c.ended(ctx)
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	lent := l.idle[len(l.idle)-1]

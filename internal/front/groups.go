@@ -22,6 +22,7 @@ func (c Caller) Committed(ctx context.Context, group, topic string) ([]Position,
 			asked[0].Partitions = append(asked[0].Partitions, p)
 		}
 	}
+
 	all, err := c.committed(ctx, group, asked)
 	return all, err.orNil()
 }
@@ -46,6 +47,7 @@ func (c Caller) committed(ctx context.Context, group string,
 	if err != nil {
 		return nil, err
 	}
+
 	slices.SortFunc(all, func(a, b Position) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
@@ -64,9 +66,11 @@ func (c Caller) Commit(ctx context.Context, group string, offsets []Position) er
 			if err != nil {
 				return err
 			}
-			i, req.Topics = len(req.Topics), append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: at.Topic})
+			i = len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: at.Topic})
 			topics[at.Topic], partitions[at.Topic] = i, len(t.Partitions)
 		}
+
 		switch n := partitions[at.Topic]; {
 		case at.Offset < 0:
 			return errorf(ErrInvalid, "the offset %d is negative", at.Offset)
@@ -76,6 +80,7 @@ func (c Caller) Commit(ctx context.Context, group string, offsets []Position) er
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions,
 			kmsg.OffsetCommitRequestTopicPartition{Partition: at.Partition, Offset: at.Offset, LeaderEpoch: -1})
 	}
+
 	uncertain := false
 	err := c.c.retry(ctx, func() *Error {
 		err := coordinate(ctx, c, key, req, func(resp *kmsg.OffsetCommitResponse) (err *Error) {
@@ -87,9 +92,12 @@ func (c Caller) Commit(ctx context.Context, group string, offsets []Position) er
 			uncertain = uncertain || mayHaveHappened(err)
 			return err
 		})
-		uncertain = uncertain || err != nil && err.sent
+		if err != nil && err.sent {
+			uncertain = true
+		}
 		return err
 	})
+
 	if err != nil && uncertain {
 		return err.unknown("commit the offsets again")
 	}

@@ -16,6 +16,7 @@ func (c Caller) Holds(ctx context.Context, topic string, r Record) (bool, error)
 	if failed != nil {
 		return false, failed
 	}
+
 	// No log ends there, and only a batch of duplicates passes an expected end that is wrong.
 	never := Position{Partition: partitionOf(&r, int32(len(t.Partitions)), 0), Offset: math.MaxInt64}
 	_, err := c.Append(ctx, topic, []Record{r}, AppendOptions{Expect: &never, NoWait: true})
@@ -36,11 +37,13 @@ func (c Caller) PastRetention(ctx context.Context, topic string, records []Recor
 	if err != nil || to.RetentionMs < 0 {
 		return ""
 	}
+
 	oldest := c.c.clk.Wall() - to.RetentionMs
 	i := slices.IndexFunc(records, func(r Record) bool { return !r.Time.IsZero() && r.Time.UnixMilli() < oldest })
 	if i < 0 {
 		return ""
 	}
+
 	at := records[i].Time.UTC()
 	return fmt.Sprintf("record %d has the timestamp %d (%s), which is past retention.ms=%d of topic %q, so it may be "+
 		"deleted within a day; timestamps are in milliseconds",

@@ -121,6 +121,7 @@ func (d *decoder) take(p *kmsg.FetchResponseTopicPartition, dedup *Dedup) error 
 	if !d.o.Whole {
 		d.left = countRecords(p.RecordBatches)
 	}
+
 	defer d.cursor.Close()
 	next := &d.page.Next.Offset
 	for rest, first := p.RecordBatches, true; len(rest) > 0; first = false {
@@ -134,6 +135,7 @@ func (d *decoder) take(p *kmsg.FetchResponseTopicPartition, dedup *Dedup) error 
 		if crc32.Checksum(v[checksumFrom:], castagnoli) != v.CRC() {
 			return errChecksum
 		}
+
 		for ; len(coming) > 0 && coming[0].FirstOffset <= v.LastOffset(); coming = coming[1:] {
 			aborting[coming[0].ProducerID] = true
 		}
@@ -149,6 +151,7 @@ func (d *decoder) take(p *kmsg.FetchResponseTopicPartition, dedup *Dedup) error 
 				return err // also errPageFull, which the caller ignores as records were offered
 			}
 		}
+
 		*next = max(*next, v.LastOffset()+1)
 	}
 	return nil
@@ -166,6 +169,7 @@ func (d *decoder) takeBatch(v batch.View, dedup *Dedup) error {
 	if err := d.cursor.Open(v); err != nil {
 		return err
 	}
+
 	for {
 		if found, err := d.cursor.Next(); !found {
 			return err
@@ -178,7 +182,9 @@ func (d *decoder) takeBatch(v batch.View, dedup *Dedup) error {
 
 // enter notes what the records of a batch count from.
 func (d *decoder) enter(v batch.View) {
-	d.base, d.baseTime, d.appendTime = v.BaseOffset(), v.Time(batch.Record{}), v.Attrs().AppendTime()
+	d.base = v.BaseOffset()
+	d.baseTime = v.Time(batch.Record{})
+	d.appendTime = v.Attrs().AppendTime()
 }
 
 func (d *decoder) timeOf(rec *batch.Record) int64 {
@@ -191,17 +197,23 @@ func (d *decoder) timeOf(rec *batch.Record) int64 {
 // offer passes a record of the batch on, unless it lies before the page or the page is full.
 func (d *decoder) offer(rec *batch.Record, dedup *Dedup) error {
 	l := &d.lent
-	if l.Offset = d.base + int64(rec.OffsetDelta); l.Offset < d.page.Next.Offset {
+	l.Offset = d.base + int64(rec.OffsetDelta)
+	if l.Offset < d.page.Next.Offset {
 		d.left--
 		return nil
 	}
+
 	size := 0
 	if !d.o.Whole {
 		if size = d.admit(rec); size == 0 {
 			return errPageFull
 		}
 	}
-	if l.Record, l.ID, l.Headers = rec, nil, rec.Headers; dedup.WindowMs > 0 {
+
+	l.Record = rec
+	l.ID = nil
+	l.Headers = rec.Headers
+	if dedup.WindowMs > 0 {
 		l.Headers = slices.Grow(d.withoutID[:0], len(rec.Headers))
 		for _, h := range rec.Headers {
 			if h.Key == dedup.Header && l.ID == nil && len(h.Value) > 0 {
@@ -212,11 +224,13 @@ func (d *decoder) offer(rec *batch.Record, dedup *Dedup) error {
 		}
 		d.withoutID = l.Headers
 	}
+
 	if ms := d.timeOf(rec); ms < 0 {
 		l.Time, d.ms = time.Time{}, 0
 	} else if ms != d.ms || ms == 0 {
 		l.Time, d.ms = time.UnixMilli(ms), ms
 	}
+
 	d.offered++
 	if d.to.Take == nil {
 		d.keep(l, size)
@@ -234,6 +248,7 @@ func (d *decoder) admit(rec *batch.Record) int {
 	for _, h := range rec.Headers {
 		size += recordCost + len(h.Key) + len(h.Value)
 	}
+
 	memory := size + recordMemory + headerMemory*len(rec.Headers)
 	fit := d.room / size
 	if d.o.MemoryMax > 0 {
@@ -245,21 +260,27 @@ func (d *decoder) admit(rec *batch.Record) int {
 	if fit <= 0 && d.offered > 0 {
 		return 0
 	}
+
 	d.lent.More = max(min(fit, d.left), 1)
-	d.left, d.room, d.page.Bytes, d.page.Memory = d.left-1, d.room-size, d.page.Bytes+size, d.page.Memory+memory
+	d.left--
+	d.room -= size
+	d.page.Bytes += size
+	d.page.Memory += memory
 	return size
 }
 
 // keep copies a record into the page.
 func (d *decoder) keep(l *Lent, size int) {
 	s := Stored{At: d.page.Next, Bytes: size}
-	if s.At.Offset = l.Offset; !d.o.Probe {
+	s.At.Offset = l.Offset
+	if !d.o.Probe {
 		s.Record = Record{ID: string(l.ID), Key: Clone(l.Key), Value: Clone(l.Value), Time: l.Time}
 		s.Headers = slices.Grow(s.Headers, len(l.Headers))
 		for _, h := range l.Headers {
 			s.Headers = append(s.Headers, Header{h.Key, Clone(h.Value)})
 		}
 	}
+
 	if len(d.page.Records) == cap(d.page.Records) {
 		d.page.Records = slices.Grow(d.page.Records, l.More)
 	}

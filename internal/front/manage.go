@@ -18,6 +18,7 @@ func (c Caller) DeleteTopic(ctx context.Context, name string) error {
 		return err
 	}
 	defer c.c.forgetRoute(name)
+
 	req := &kmsg.DeleteTopicsRequest{Version: 6, TimeoutMillis: int32(createWait.Milliseconds()),
 		Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: t.ID}}}
 	err = admin(ctx, c, req, createWait, func(resp *kmsg.DeleteTopicsResponse) *Error {
@@ -26,6 +27,7 @@ func (c Caller) DeleteTopic(ctx context.Context, name string) error {
 		}
 		return codeError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage, "topic", name)
 	})
+
 	switch {
 	case err.is(ErrNotFound):
 		return nil
@@ -51,6 +53,7 @@ func (c Caller) groups(ctx context.Context, partial bool) ([]Group, error) {
 		if err != nil {
 			return err
 		}
+
 		for _, b := range nodes.Brokers {
 			addr := address(b.Host, b.Port)
 			req := &kmsg.ListGroupsRequest{Version: 4}
@@ -61,6 +64,7 @@ func (c Caller) groups(ctx context.Context, partial bool) ([]Group, error) {
 			if err != nil {
 				return err
 			}
+
 			resp := got.(*kmsg.ListGroupsResponse)
 			if err := codeError(resp.ErrorCode, nil, "the groups of node", addr); err != nil {
 				return err
@@ -86,6 +90,7 @@ func (c Caller) FirstSince(ctx context.Context, topic string, partition int32, m
 			if err != nil {
 				return err
 			}
+
 			for _, which := range []int64{Latest, ms} { // the end first, or a record that comes between would be skipped
 				found, err := c.listOffsets(ctx, addr, topic, []int32{partition}, which, uncommitted)
 				if err != nil {

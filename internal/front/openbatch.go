@@ -53,7 +53,8 @@ func (to *route) fitAt(own int32, records []Record, o *AppendOptions) (all porti
 	all.partition, all.count = o.place(&records[0], to, own), int32(len(records))
 	for i := range records {
 		r := &records[i]
-		if i > 0 && o.place(r, to, own) != all.partition || isDelayed(r) {
+		elsewhere := i > 0 && o.place(r, to, own) != all.partition
+		if elsewhere || isDelayed(r) {
 			return all, false
 		}
 		all.bound += to.bound(r)
@@ -200,7 +201,8 @@ func (b *openBatch) giveBack() {
 // release gives up the records of a part. Its outcome stays.
 func (p *part) release() {
 	p.open.giveBack()
-	p.open.builder, p.open.write.Batch, p.batch = batch.Builder{}, nil, nil
+	p.open.builder = batch.Builder{}
+	p.open.write.Batch, p.batch = nil, nil
 }
 
 // sendingOpen returns the call that sends open batches of a topic.

@@ -68,5 +68,6 @@ func (p *part) fill(results []Result, topic string, at seat, indexes []int, err 
 // stored notes where the records of a part went.
 func (p *part) stored(base int64, drops []fronttag.Drop) {
 	slices.SortFunc(drops, func(a, b fronttag.Drop) int { return cmp.Compare(a.Index, b.Index) })
-	p.base, p.drops, p.done = base, drops, true
+	p.base, p.drops = base, drops
+	p.done = true
 }

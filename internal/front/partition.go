@@ -38,12 +38,14 @@ func murmur2(b []byte) uint32 {
 		k := binary.LittleEndian.Uint32(b) * m
 		h = h*m ^ (k^k>>24)*m
 	}
+
 	for i, c := range b {
 		h ^= uint32(c) << (8 * i)
 	}
 	if len(b) > 0 {
 		h *= m
 	}
+
 	h = (h ^ h>>13) * m
 	return h ^ h>>15
 }

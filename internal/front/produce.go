@@ -68,12 +68,15 @@ func (a *appending) request(ctx context.Context, by *producer, open []*part) {
 		if err != nil {
 			return err
 		}
+
 		late := a.c.clk.Mono()-mono > resendMax || a.c.clk.Wall()-wall > resendMax.Milliseconds()
 		if late && slices.ContainsFunc(open, func(p *part) bool { return p.uncertain }) {
 			return errorf(ErrUnavailable, "no acknowledgement within %v, and a later retry could be stored twice", resendMax)
 		}
+
 		a.shipAll(ctx, by, to, open)
-		if open = slices.DeleteFunc(open, func(p *part) bool { return p.done }); len(open) == 0 {
+		open = slices.DeleteFunc(open, func(p *part) bool { return p.done })
+		if len(open) == 0 {
 			return nil
 		}
 		if !open[0].err.is(ErrPending) {
@@ -81,6 +84,7 @@ func (a *appending) request(ctx context.Context, by *producer, open []*part) {
 		}
 		return open[0].err
 	})
+
 	for _, p := range open {
 		p.err = err
 	}
@@ -90,23 +94,29 @@ func (a *appending) request(ctx context.Context, by *producer, open []*part) {
 func (a *appending) shipAll(ctx context.Context, by *producer, to *route, parts []*part) {
 	var all []*produceCall
 	for _, p := range parts {
-		var addr string
-		if addr, p.err = to.leader(p.partition); p.err != nil {
+		addr, err := to.leader(p.partition)
+		p.err = err
+		if p.err != nil {
 			p.done = !p.err.retriable
 			continue
 		}
+
 		i := slices.IndexFunc(all, func(s *produceCall) bool {
 			return s.addr == addr && s.bytes+len(p.batch) <= requestBytes
 		})
 		if i < 0 {
-			i, all = len(all), append(all, &produceCall{addr: addr})
+			i = len(all)
+			all = append(all, &produceCall{addr: addr})
 		}
-		all[i].parts, all[i].bytes = append(all[i].parts, p), all[i].bytes+len(p.batch)
+		all[i].parts = append(all[i].parts, p)
+		all[i].bytes += len(p.batch)
 	}
+
 	if len(all) == 1 {
 		a.ship(ctx, by, all[0])
 		return
 	}
+
 	var wg sync.WaitGroup
 	for _, s := range all {
 		wg.Go(func() { a.ship(ctx, by, s) })
@@ -127,6 +137,7 @@ func (a *appending) ship(ctx context.Context, by *producer, s *produceCall) {
 		t.Partitions[i].Partition, t.Partitions[i].Records = p.partition, p.batch
 		c.Attach(&t.Partitions[i].UnknownTags)
 	}
+
 	got, err := a.send(ctx, s.addr, &kmsg.ProduceRequest{Version: 12, TransactionID: by.txnID, Acks: -1,
 		TimeoutMillis: int32(produceWait.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{t}}, produceWait)
 	resp, _ := got.(*kmsg.ProduceResponse)
@@ -134,9 +145,11 @@ func (a *appending) ship(ctx context.Context, by *producer, s *produceCall) {
 		err = malformed("a partition")
 		err.sent = true
 	}
+
 	for i, p := range s.parts {
 		if err != nil {
-			p.err, p.uncertain = err, p.uncertain || err.sent
+			p.err = err
+			p.uncertain = p.uncertain || err.sent
 		} else {
 			a.settle(p, &resp.Topics[0].Partitions[i])
 		}
@@ -147,7 +160,8 @@ func (a *appending) ship(ctx context.Context, by *producer, s *produceCall) {
 // settle takes the response for a part.
 func (a *appending) settle(p *part, resp *kmsg.ProduceResponseTopicPartition) {
 	outcome := fronttag.OutcomeOf(&resp.UnknownTags)
-	if p.err = partitionError(resp.ErrorCode, resp.ErrorMessage, a.topic); p.err != nil {
+	p.err = partitionError(resp.ErrorCode, resp.ErrorMessage, a.topic)
+	if p.err != nil {
 		if len(resp.ErrorRecords) > 0 {
 			p.blame(resp.ErrorRecords[0].RelativeOffset)
 		}
@@ -155,6 +169,7 @@ func (a *appending) settle(p *part, resp *kmsg.ProduceResponseTopicPartition) {
 		a.explain(p, &outcome)
 		return
 	}
+
 	base := resp.BaseOffset
 	if outcome.Verdict == fronttag.Dropped {
 		base = outcome.Offset
@@ -181,6 +196,7 @@ func (a *appending) explain(p *part, outcome *fronttag.Outcome) {
 	if err.is(ErrTooLarge) { // the route may have an earlier max.message.bytes
 		a.c.forgetRoute(a.topic)
 	}
+
 	switch outcome.Verdict {
 	case fronttag.Moved:
 		err.Kind, err.Actual = ErrMoved, outcome.Offset
@@ -192,11 +208,13 @@ func (a *appending) explain(p *part, outcome *fronttag.Outcome) {
 	case fronttag.IDConflict:
 		err.Kind = ErrConflict
 	case fronttag.IDPending:
-		err.Kind, err.retriable = ErrPending, !a.o.NoWait || p.uncertain
+		err.Kind = ErrPending
+		err.retriable = !a.o.NoWait || p.uncertain
 	case fronttag.IDsFull:
 		err.Kind, err.retriable = ErrFull, false
 	case fronttag.DiskFull:
-		err.Kind, err.Cause, err.retriable = ErrStorage, diskFull{}, false
+		err.Kind, err.Cause = ErrStorage, diskFull{}
+		err.retriable = false
 		err.Message = fmt.Sprintf("topic %q", a.topic)
 	}
 }

@@ -68,10 +68,12 @@ func (c Caller) Lend(ctx context.Context, from Position, o ReadOptions, to Borro
 		return Page{Next: from}, errorf(ErrInvalid, "offset %d, MaxBytes %d or Wait %v is negative", from.Offset,
 			o.MaxBytes, o.Wait)
 	}
+
 	r := reading{Caller: c, earliest: from.Offset == Earliest, decoder: decoder{o: o, to: to, page: Page{Next: from},
 		room: min(cmp.Or(o.MaxBytes, pageBytesDefault), math.MaxInt32)}}
 	began := c.c.clk.Mono()
 	left := func() time.Duration { return o.Wait - (c.c.clk.Mono() - began) }
+
 	for {
 		before := r.page.Next.Offset
 		err := c.c.retry(ctx, func() *Error {
@@ -84,8 +86,12 @@ func (c Caller) Lend(ctx context.Context, from Position, o ReadOptions, to Borro
 		if err != nil {
 			return Page{Next: from}, err
 		}
+
 		passing := r.page.Next.Offset > before && r.page.Next.Offset < r.page.End
-		if r.offered > 0 || !passing && left() < time.Millisecond {
+		if r.offered > 0 {
+			return r.page, nil
+		}
+		if !passing && left() < time.Millisecond {
 			return r.page, nil
 		}
 	}
@@ -103,6 +109,7 @@ func (c Caller) End(ctx context.Context, at Position, uncommitted bool) (end int
 		if err != nil {
 			return err
 		}
+
 		end, err = c.offsetAt(ctx, to, addr, Position{to.Name, at.Partition, Latest}, uncommitted)
 		if err == nil {
 			id = to.ID
@@ -118,6 +125,7 @@ func (r *reading) fetch(ctx context.Context, to *route, wait time.Duration) *Err
 	if r.o.TopicID != [16]byte{} && r.o.TopicID != to.ID {
 		return errorf(ErrRecreated, "offsets of the earlier topic %q mean nothing in this one", to.Name)
 	}
+
 	addr, err := to.leader(next.Partition)
 	if err != nil {
 		return err
@@ -129,6 +137,7 @@ func (r *reading) fetch(ctx context.Context, to *route, wait time.Duration) *Err
 		}
 		next.Offset = found
 	}
+
 	if err, ok := r.fetchDirect(ctx, to, addr); ok {
 		return err
 	}
@@ -140,6 +149,7 @@ func (r *reading) fetch(ctx context.Context, to *route, wait time.Duration) *Err
 	if err != nil {
 		return err
 	}
+
 	resp := got.(*kmsg.FetchResponse)
 	if resp.ThrottleMillis > 0 && resp.ErrorCode == 0 && len(resp.Topics) == 0 {
 		return withheld()
@@ -157,10 +167,13 @@ func (r *reading) accept(ctx context.Context, to *route, addr string, p *kmsg.Fe
 	} else if err != nil {
 		return err
 	}
-	r.o.TopicID, r.page.TopicID, r.page.End = to.ID, to.ID, p.LastStableOffset
+
+	r.o.TopicID, r.page.TopicID = to.ID, to.ID
+	r.page.End = p.LastStableOffset
 	if r.o.Uncommitted {
 		r.page.End = p.HighWatermark
 	}
+
 	if r.o.MemoryMax > 0 || r.o.Probe {
 		r.c.decoding <- struct{}{}
 		defer func() { <-r.c.decoding }()
@@ -189,13 +202,18 @@ func (r *reading) explain(code int16) *string {
 
 func (r *reading) request(to *route, wait time.Duration) *kmsg.FetchRequest {
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = r.page.Next.Partition, r.page.Next.Offset, int32(r.room)
+	p.Partition, p.FetchOffset = r.page.Next.Partition, r.page.Next.Offset
+	p.PartitionMaxBytes = int32(r.room)
 	if r.o.Probe {
 		p.PartitionMaxBytes = 0 // the first batch comes all the same
 	}
+
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.ReplicaID, req.SessionEpoch, req.IsolationLevel = 13, -1, -1, isolation(r.o.Uncommitted)
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), 1, int32(r.room)
+	req.Version = 13
+	req.ReplicaID, req.SessionEpoch = -1, -1
+	req.IsolationLevel = isolation(r.o.Uncommitted)
+	req.MaxWaitMillis = int32(wait.Milliseconds())
+	req.MinBytes, req.MaxBytes = 1, int32(r.room)
 	req.Topics = []kmsg.FetchRequestTopic{{TopicID: to.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	return req
 }
@@ -206,12 +224,14 @@ func (r *reading) outOfRange(ctx context.Context, addr string) *Error {
 	if err != nil {
 		return err
 	}
+
 	b := found[0]
 	err = errorf(ErrOutOfRange, "partition %d of topic %q can be read from offsets %d to %d, not %d", at.Partition,
 		at.Topic, b.Start, b.End, at.Offset)
 	err.Start, err.End = b.Start, b.End
 	if r.earliest && at.Offset < b.Start { // retention came between
-		r.page.Next.Offset, err.retriable = Earliest, true
+		r.page.Next.Offset = Earliest
+		err.retriable = true
 	}
 	return err
 }

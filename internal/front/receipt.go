@@ -49,6 +49,7 @@ func ParseReceipt(text string) (r Receipt) {
 	if len(text) > receiptTextMax {
 		return r
 	}
+
 	be := binary.BigEndian
 	b, err := receiptEncoding.DecodeString(text)
 	end := len(b) - crc32.Size
@@ -56,9 +57,14 @@ func ParseReceipt(text string) (r Receipt) {
 		be.Uint32(b[end:]) != crc32.Checksum(b[:end], castagnoli) {
 		return r
 	}
+
 	names, cut := string(b[receiptFixed:end]), b[receiptFixed-1]
-	r.Topic, r.Group, r.ID, r.Partition = names[:cut], names[cut:], [16]byte(b[1:]), int32(be.Uint32(b[17:]))
-	r.Incarnation, r.Offset, r.Count = int64(be.Uint64(b[21:])), int64(be.Uint64(b[29:])), int16(be.Uint16(b[37:]))
+	r.Topic, r.Group = names[:cut], names[cut:]
+	r.ID = [16]byte(b[1:])
+	r.Partition = int32(be.Uint32(b[17:]))
+	r.Incarnation = int64(be.Uint64(b[21:]))
+	r.Offset = int64(be.Uint64(b[29:]))
+	r.Count = int16(be.Uint16(b[37:]))
 	if !r.Valid() {
 		return Receipt{}
 	}
@@ -84,11 +90,13 @@ func gather(receipts []Receipt) (all []held, _ *Error) {
 	if i := slices.IndexFunc(receipts, func(r Receipt) bool { return !r.Valid() }); i >= 0 {
 		return nil, errorf(ErrInvalid, "receipt %d is malformed; pass it on unchanged from its delivery", i)
 	}
+
 	sorted := slices.Clone(receipts)
 	slices.SortFunc(sorted, func(a, b Receipt) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), a.Compare(b.TP), cmp.Compare(a.Incarnation, b.Incarnation),
 			cmp.Compare(a.Offset, b.Offset), cmp.Compare(a.Count, b.Count))
 	})
+
 	for _, r := range slices.Compact(sorted) {
 		if len(all) == 0 || !all[len(all)-1].add(r) {
 			all = append(all, held{r.Queue, []share.Span{{First: r.Offset, Last: r.Offset, Count: r.Count}}})

@@ -58,6 +58,7 @@ func Connect(ctx context.Context, r Remote) (*Client, error) {
 	if given, ok := ctx.Value(dialKey{}).(Remote); ok {
 		r.Dial = given.Dial
 	}
+
 	c := newClient(clock.Real(), cmp.Or(r.ClientID, clientID), slices.Clone(r.Addrs))
 	c.remote = &r
 	err := c.chooseSeed(ctx)
@@ -69,6 +70,7 @@ func Connect(ctx context.Context, r Remote) (*Client, error) {
 			break
 		}
 	}
+
 	c.Close()
 	switch closed := errors.Is(err, io.EOF); {
 	case closed && err.sent && !r.logsIn():
@@ -86,7 +88,9 @@ func (c *Client) chooseSeed(ctx context.Context) (last *Error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	addrs := c.remote.Addrs
-	errs, ended, turn := make([]*Error, len(addrs)), make(chan int, len(addrs)), make(chan struct{}, len(addrs)+1)
+	errs := make([]*Error, len(addrs))
+	ended := make(chan int, len(addrs))
+	turn := make(chan struct{}, len(addrs)+1)
 	try := func(i int) {
 		next := sync.OnceFunc(func() { turn <- struct{}{} })
 		defer c.clk.AfterFunc(seedHeadStart, next).Stop()
@@ -102,6 +106,7 @@ func (c *Client) chooseSeed(ctx context.Context) (last *Error) {
 		errs[i] = err
 		ended <- i
 	}
+
 	turn <- struct{}{}
 	for begun, failed := 0, 0; failed < len(addrs); {
 		select {
@@ -111,7 +116,8 @@ func (c *Client) chooseSeed(ctx context.Context) (last *Error) {
 				begun++
 			}
 		case i := <-ended:
-			if last = errs[i]; last == nil || !last.retriable {
+			last = errs[i]
+			if last == nil || !last.retriable {
 				c.passOverAll(addrs[:i])
 				return last
 			}
@@ -130,11 +136,13 @@ func (r *Remote) check() *Error {
 			return errorf(ErrInvalid, "the address %.300q is not HOST:PORT", addr)
 		}
 	}
+
 	switch {
 	case len(r.ClientID) > nameBytesMax:
 		return checkName("client id", r.ClientID)
 	case r.Tokens != nil:
-		if r.User+r.Password != "" || r.Mechanism != "" && !strings.EqualFold(r.Mechanism, r.mechanism().Name()) {
+		otherMechanism := r.Mechanism != "" && !strings.EqualFold(r.Mechanism, r.mechanism().Name())
+		if r.User+r.Password != "" || otherMechanism {
 			return errorf(ErrInvalid, "a login by OAuth takes no user, password or other mechanism")
 		}
 	case r.mechanism() == nil:
@@ -180,6 +188,7 @@ func (c *Client) Dial(ctx context.Context, network, addr string) (net.Conn, erro
 func (r *Remote) connect(ctx context.Context, network, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialWait)
 	defer cancel()
+
 	dial := r.Dial
 	if dial == nil {
 		dial = new(net.Dialer).DialContext
@@ -188,6 +197,7 @@ func (r *Remote) connect(ctx context.Context, network, addr string) (net.Conn, e
 	if err != nil || r.TLS == nil {
 		return nc, err
 	}
+
 	config := r.TLS.Clone()
 	if host, _, err := net.SplitHostPort(addr); err == nil && config.ServerName == "" {
 		config.ServerName = host
@@ -223,10 +233,12 @@ func (k *conn) logIn(ctx context.Context, r *Remote, now time.Duration) *Error {
 		return errorf(ErrDenied, "the listener at %s takes the mechanisms %q, not %s", k.addr, offer.SupportedMechanisms,
 			mechanism.Name())
 	}
+
 	session, token, err := mechanism.Authenticate(ctx, k.addr)
 	if noToken, ok := errors.AsType[*oauthclient.Error](err); ok && noToken.Temporary() {
 		return &Error{Kind: ErrUnavailable, Message: "login at " + k.addr, Cause: err, retriable: true}
 	}
+
 	kind, name := "user", r.User
 	if r.User == "" {
 		kind, name = "mechanism", mechanism.Name()
@@ -244,6 +256,7 @@ func (k *conn) logIn(ctx context.Context, r *Remote, now time.Duration) *Error {
 		}
 		done, token, err = session.Challenge(resp.SASLAuthBytes)
 	}
+
 	if err != nil {
 		return &Error{Kind: ErrDenied, Message: "login at " + k.addr, Cause: err}
 	}

@@ -85,16 +85,19 @@ func (c Caller) metadata(ctx context.Context, topics []kmsg.MetadataRequestTopic
 		return nil, err
 	}
 	resp := got.(*kmsg.MetadataResponse)
+
 	c.c.mu.Lock()
 	defer c.c.mu.Unlock()
 	before := maps.Clone(c.c.nodes)
 	clear(c.c.nodes)
 	for _, b := range resp.Brokers {
 		addr := address(b.Host, b.Port)
-		if c.c.nodes[b.NodeID] = addr; c.c.remote != nil && !slices.Contains(c.c.seeds, addr) {
+		c.c.nodes[b.NodeID] = addr
+		if c.c.remote != nil && !slices.Contains(c.c.seeds, addr) {
 			c.c.seeds = append(c.c.seeds, addr)
 		}
 	}
+
 	// A node that has left may be silent, and a transaction can time out before a request to it does.
 	for id, gone := range before {
 		if c.c.nodes[id] != gone {
@@ -127,6 +130,7 @@ func (c Caller) freshRoute(ctx context.Context, topic string) (*route, *Error) {
 	if err := checkName("topic name", topic); err != nil {
 		return nil, err
 	}
+
 	resp, err := c.metadata(ctx, []kmsg.MetadataRequestTopic{{Topic: &topic}})
 	switch {
 	case err != nil:
@@ -137,6 +141,7 @@ func (c Caller) freshRoute(ctx context.Context, topic string) (*route, *Error) {
 		c.c.forgetRoute(topic)
 		return nil, errorf(ErrNotFound, "there is no topic %q; create it first", topic)
 	}
+
 	t := &resp.Topics[0]
 	if err := codeError(t.ErrorCode, nil, "topic", topic); err != nil {
 		return nil, err
@@ -145,6 +150,7 @@ func (c Caller) freshRoute(ctx context.Context, topic string) (*route, *Error) {
 	if !ok {
 		return nil, malformed("the topic's settings")
 	}
+
 	r := &route{Topic: described, leaders: make([]string, len(t.Partitions)), read: c.c.clk.Mono(),
 		turn: new(atomic.Uint32)}
 	for _, b := range resp.Brokers {
@@ -155,6 +161,7 @@ func (c Caller) freshRoute(ctx context.Context, topic string) (*route, *Error) {
 			}
 		}
 	}
+
 	c.c.mu.Lock()
 	defer c.c.mu.Unlock()
 	if len(c.c.topics) >= cachedMax {
@@ -179,6 +186,7 @@ func (c Caller) withRoute(ctx context.Context, topic string, use func(*route) *E
 	if err != nil {
 		return err
 	}
+
 	if err = use(r); err == nil || fresh || ctx.Err() != nil {
 		return err
 	}
@@ -225,6 +233,7 @@ func (c Caller) coordinator(ctx context.Context, key coordinatorKey) (string, *E
 	if addr != "" {
 		return addr, nil
 	}
+
 	if err := checkName(key.resource(), key.name); err != nil {
 		return "", err
 	}
@@ -233,11 +242,13 @@ func (c Caller) coordinator(ctx context.Context, key coordinatorKey) (string, *E
 	if err != nil {
 		return "", err
 	}
+
 	resp := got.(*kmsg.FindCoordinatorResponse)
 	if err := codeError(resp.ErrorCode, resp.ErrorMessage, key.resource(), key.name); err != nil {
 		return "", err
 	}
 	addr = address(resp.Host, resp.Port)
+
 	c.c.mu.Lock()
 	defer c.c.mu.Unlock()
 	if len(c.c.coordinators) >= cachedMax {
@@ -254,10 +265,12 @@ func coordinate[R kmsg.Response](ctx context.Context, c Caller, key coordinatorK
 	if err != nil {
 		return err
 	}
+
 	resp, err := c.sendWhileListed(ctx, addr, req, 0)
 	if err == nil {
 		err = judge(resp.(R))
 	}
+
 	if err.is(ErrUnavailable) && !err.hasCode(kerr.ConcurrentTransactions) {
 		c.c.mu.Lock()
 		defer c.c.mu.Unlock()
@@ -287,6 +300,7 @@ func (c Caller) Request(ctx context.Context, req kmsg.Request) (resp kmsg.Respon
 	if !ok {
 		return c.twice(ctx, func() (kmsg.Response, *Error) { return c.anyNode(ctx, req, 0) })
 	}
+
 	key := txnKey(end.TransactionalID)
 	err := c.c.retry(ctx, func() *Error {
 		return coordinate(ctx, c, key, req, func(r *kmsg.EndTxnResponse) *Error {
@@ -307,12 +321,14 @@ func (c Caller) RequestAt(ctx context.Context, node int32, req kmsg.Request) (km
 		defer c.c.mu.Unlock()
 		return maps.Clone(c.c.nodes)
 	}
+
 	return c.twice(ctx, func() (kmsg.Response, *Error) {
 		if known()[node] == "" {
 			if _, err := c.metadata(ctx, []kmsg.MetadataRequestTopic{}); err != nil {
 				return nil, err
 			}
 		}
+
 		addr := known()[node]
 		if addr == "" {
 			return nil, errorf(ErrUnavailable, "node %d is not live", node)
@@ -326,6 +342,7 @@ func (c Caller) twice(ctx context.Context, attempt func() (kmsg.Response, *Error
 	if err := c.c.ended(ctx); err != nil {
 		return nil, err
 	}
+
 	resp, err := attempt()
 	if err != nil && err.sent && ctx.Err() == nil {
 		resp, err = attempt()

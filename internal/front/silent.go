@@ -94,6 +94,7 @@ func (c Caller) sendWhileListed(ctx context.Context, addr string, req kmsg.Reque
 	if err == nil || !errors.Is(context.Cause(listed), errUnlisted) {
 		return resp, err
 	}
+
 	c.c.conns.dropIdle(addr)
 	return nil, &Error{Kind: ErrUnavailable, Message: kmsg.NameForKey(req.Key()) + " to " + addr, Cause: errUnlisted,
 		retriable: true, sent: err.sent}

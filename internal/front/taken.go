@@ -18,6 +18,7 @@ func (w *Writer) wasAborted(ctx context.Context) (aborted bool) {
 			if len(resp.TransactionStates) != 1 {
 				return malformed("the transaction")
 			}
+
 			now, p := resp.TransactionStates[0], &w.producer
 			committing := now.ProducerEpoch == p.epoch+1 && strings.HasSuffix(now.State, "Commit")
 			aborted = now.ProducerID == p.pid && now.ProducerEpoch > p.epoch && !committing

@@ -36,6 +36,7 @@ func (c Caller) Throttled(class Traffic) time.Duration {
 	if version == 0 {
 		return 0
 	}
+
 	t := &c.c.throttles
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -63,18 +64,21 @@ func (c Caller) noteThrottle(k *conn, resp kmsg.Response, version uint64) {
 	if ms <= 0 {
 		return
 	}
+
 	now, class := c.c.clk.Mono(), Other
 	ends := now + time.Duration(ms)*time.Millisecond
 	if c.c.local == nil {
 		k.muted = ends
 		return
 	}
+
 	switch kmsg.Key(resp.Key()) {
 	case kmsg.Produce:
 		class = Writes
 	case kmsg.Fetch, kmsg.ShareFetch:
 		class = Reads
 	}
+
 	t := &c.c.throttles
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -88,6 +92,7 @@ func (c Caller) noteThrottle(k *conn, resp kmsg.Response, version uint64) {
 			return max(u[Other], u[Writes], u[Reads]) <= now
 		})
 	}
+
 	until := t.until[c.as.Principal]
 	until[class] = max(until[class], ends)
 	t.until[c.as.Principal] = until

@@ -54,6 +54,7 @@ func describe(t *kmsg.MetadataResponseTopic) (Topic, bool) {
 	if !ok || t.Topic == nil || len(t.Partitions) == 0 {
 		return Topic{}, false
 	}
+
 	out := Topic{Name: *t.Topic, ID: t.TopicID, Internal: t.IsInternal, BatchBytesMax: set.BatchBytesMax,
 		Dedup: Dedup{set.WindowMs, set.IDHeader, set.PerPartition}, Partitions: make([]Partition, len(t.Partitions))}
 	out.RetentionMs, out.Delays = fronttag.RetentionOf(&t.UnknownTags), fronttag.Delays(&t.UnknownTags)
@@ -89,6 +90,7 @@ func (c Caller) Topics(ctx context.Context) (all []Topic, _ error) {
 		if err != nil {
 			return err
 		}
+
 		for i := range resp.Topics {
 			if t, ok := describe(&resp.Topics[i]); ok {
 				all = append(all, t)
@@ -130,6 +132,7 @@ func (c Caller) settings(ctx context.Context, of resource) (map[string]string, e
 	if err := checkName(of.noun+" name", of.name); err != nil {
 		return nil, err
 	}
+
 	req := &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: of.kind, ResourceName: of.name}}}
 	settings := map[string]string{}
@@ -160,7 +163,8 @@ func admin[R kmsg.Response](ctx context.Context, c Caller, req kmsg.Request, wai
 			err = judge(resp.(R))
 		}
 		if err.is(ErrStorage) {
-			if err.retriable = false; space.DiskFull(err) { // only the message tells
+			err.retriable = false
+			if space.DiskFull(err) { // only the message tells
 				err.Cause = diskFull{}
 			}
 		}
@@ -178,6 +182,7 @@ func (c Caller) EnsureTopic(ctx context.Context, name string, partitions int32, 
 		return err
 	}
 	defer c.c.forgetRoute(name)
+
 	t, err := c.topic(ctx, name)
 	if err.is(ErrNotFound) {
 		if err = c.create(ctx, NewTopic{name, partitions, -1, settings}, true); !err.hasCode(kerr.TopicAlreadyExists) {
@@ -188,6 +193,7 @@ func (c Caller) EnsureTopic(ctx context.Context, name string, partitions int32, 
 	if err != nil {
 		return err
 	}
+
 	if len(t.Partitions) < int(partitions) {
 		return errorf(ErrConflict, "topic %q has %d partitions, not %d; more would move keys, so add them yourself",
 			name, len(t.Partitions), partitions)
@@ -272,6 +278,7 @@ func (c Caller) configure(ctx context.Context, of resource, settings map[string]
 	if err != nil {
 		return err
 	}
+
 	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: of.kind, ResourceName: of.name}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if value, known := now[name]; !known || value != settings[name] {
@@ -282,6 +289,7 @@ func (c Caller) configure(ctx context.Context, of resource, settings map[string]
 	if r.Configs == nil {
 		return nil
 	}
+
 	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{r}}
 	req.ValidateOnly = dry
 	return admin(ctx, c, req, 0, func(resp *kmsg.IncrementalAlterConfigsResponse) *Error {
@@ -299,6 +307,7 @@ func (c Caller) Bounds(ctx context.Context, topic string) (all []Bounds, _ error
 		if err != nil {
 			return err
 		}
+
 		led := map[string][]int32{}
 		for p := range int32(len(r.leaders)) {
 			addr, err := r.leader(p)
@@ -307,6 +316,7 @@ func (c Caller) Bounds(ctx context.Context, topic string) (all []Bounds, _ error
 			}
 			led[addr] = append(led[addr], p)
 		}
+
 		all = make([]Bounds, len(r.leaders))
 		for addr, partitions := range led {
 			found, err := c.bounds(ctx, addr, topic, partitions)
@@ -347,11 +357,13 @@ func (c Caller) BoundsOf(ctx context.Context, topic string, partition int32) (b 
 func (c Caller) bounds(ctx context.Context, addr, topic string, partitions []int32) ([]Bounds, *Error) {
 	var found [3][]int64
 	for i, which := range []int64{Earliest, Latest, Latest} {
-		var err *Error
-		if found[i], err = c.listOffsets(ctx, addr, topic, partitions, which, i != 1); err != nil {
+		offsets, err := c.listOffsets(ctx, addr, topic, partitions, which, i != 1)
+		if err != nil {
 			return nil, err
 		}
+		found[i] = offsets
 	}
+
 	all := make([]Bounds, len(partitions))
 	for i := range all {
 		all[i] = Bounds{found[0][i], found[1][i], found[2][i]}
@@ -373,11 +385,13 @@ func (c Caller) listOffsets(ctx context.Context, addr, topic string, partitions 
 		t.Partitions = append(t.Partitions,
 			kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: which})
 	}
+
 	got, err := c.sendWhileListed(ctx, addr, &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1,
 		IsolationLevel: isolation(uncommitted), Topics: []kmsg.ListOffsetsRequestTopic{t}}, 0)
 	if err != nil {
 		return nil, err
 	}
+
 	resp := got.(*kmsg.ListOffsetsResponse)
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != len(partitions) {
 		return nil, malformed("a partition")

@@ -21,24 +21,32 @@ func (c Caller) Trim(ctx context.Context, before Position) error {
 		return errorf(ErrInvalid, "the offset %d is below -1", before.Offset)
 	}
 	before.Offset = max(before.Offset, 0) // to DeleteRecords, -1 means all records
+
 	t, err := c.topic(ctx, before.Topic)
 	if err != nil {
 		return err
 	}
+
 	tried := false
 	err = c.c.retry(ctx, func() *Error {
 		addr, err := c.checkTrim(ctx, t.ID, before)
 		if err != nil {
 			return err
 		}
+
 		err = c.deleteRecords(ctx, addr, t.ID, before)
 		if err.is(ErrStorage) {
 			err.retriable = false
 		}
+
 		// A leader that fails to store the new start, or to replicate it, may have applied it.
-		tried = tried || err != nil && (err.sent || err.Code != nil && (err.retriable || err.is(ErrStorage)))
+		if err != nil {
+			leaderFailed := err.Code != nil && (err.retriable || err.is(ErrStorage))
+			tried = tried || err.sent || leaderFailed
+		}
 		return err
 	})
+
 	if err != nil && tried && !err.is(ErrNotFound) {
 		return err.unknown("the records may be deleted")
 	}
@@ -59,6 +67,7 @@ func (c Caller) checkTrim(ctx context.Context, id [16]byte, before Position) (le
 	if leader, err = r.leader(before.Partition); err != nil {
 		return "", err
 	}
+
 	found, err := c.bounds(ctx, leader, r.Name, []int32{before.Partition})
 	if err != nil {
 		return "", err
@@ -84,12 +93,14 @@ func (c Caller) deleteRecords(ctx context.Context, addr string, id [16]byte, bef
 	if err != nil {
 		return err
 	}
+
 	resp := got.(*kmsg.DeleteRecordsResponse)
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		err = malformed("the partition")
 		err.sent = true
 		return err
 	}
+
 	code := resp.Topics[0].Partitions[0].ErrorCode
 	reason := trimReasons[code]
 	if fronttag.Marked(&resp.Topics[0].Partitions[0].UnknownTags) {

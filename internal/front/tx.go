@@ -87,8 +87,10 @@ func (t *transaction) commit(ctx context.Context) *Error {
 	if !t.begun {
 		return nil
 	}
+
 	uncertain, err := t.w.end(ctx, true)
-	switch t.decided = uncertain; {
+	t.decided = uncertain
+	switch {
 	case err == nil:
 		return nil
 	case uncertain && !t.prepared:
@@ -103,10 +105,13 @@ func (t *transaction) fail(ctx context.Context, cause error) error {
 		t.w.ended = errorf(ErrInDoubt, "call Recover with the id %q, which decides it by the stored token", t.w.key.name)
 		return t.w.ended.because(cause)
 	}
+
 	if t.begun && !t.decided {
 		if len(t.receipts) > 0 && t.workersFault(ctx) {
 			t.taker.Excuse(t.receipts...) // before the abort, which counts as a failed delivery
 		}
+
+		// The abort is tried also if the caller's context has ended, which may be why the transaction has failed.
 		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		defer cancel()
 		defer t.w.caller.c.clk.AfterFunc(abortWait, cancel).Stop()
@@ -126,6 +131,7 @@ func (tx *Tx) Append(ctx context.Context, topic string, records []Record, o Appe
 	if err := t.usable(); err != nil {
 		return nil, err
 	}
+
 	o.Split = o.Expect == nil // the transaction makes several batches atomic
 	a, err := tx.caller.plan(ctx, topic, records, o)
 	if err != nil {
@@ -134,12 +140,14 @@ func (tx *Tx) Append(ctx context.Context, topic string, records []Record, o Appe
 	if len(records) == 0 {
 		return nil, nil
 	}
+
 	t.begun = true
 	a.run(func(parts []*part) { a.deliver(ctx, &t.w.producer, parts) })
 	for _, p := range a.parts {
 		t.filled = t.filled || p.uncertain || !p.err.is(ErrFenced)
 		p.uncertain = false // the abort settles it
 	}
+
 	results, err := a.finish()
 	return results, t.doom(err).orNil()
 }
@@ -167,6 +175,7 @@ func (tx *Tx) advance(ctx context.Context, group string, from, to Position) *Err
 	if t.claimed == [2]string{group, to.Topic} {
 		return errorf(ErrInvalid, "Process moves group %q in topic %q by itself; leave out Advance", group, to.Topic)
 	}
+
 	key, step := groupPartition{group, topicPartition{to.Topic, to.Partition}}, advance{from.Offset, to.Offset}
 	if before, ok := t.staged[key]; ok { // the broker compares with what is committed
 		if before.to != from.Offset { // not ErrMoved: the abort undoes before.to, so nobody may go on from there
@@ -175,6 +184,7 @@ func (tx *Tx) advance(ctx context.Context, group string, from, to Position) *Err
 		}
 		step.from = before.from
 	}
+
 	err := tx.stage(ctx, key, step)
 	if err.is(ErrOutOfRange) {
 		now, err := c.committed(ctx, group, []kmsg.OffsetFetchRequestTopic{
@@ -187,6 +197,7 @@ func (tx *Tx) advance(ctx context.Context, group string, from, to Position) *Err
 	if err != nil {
 		return err
 	}
+
 	if t.staged == nil {
 		t.staged = map[groupPartition]advance{}
 	}
@@ -202,12 +213,14 @@ func groupMoved(group string, from Position, actual int64) *Error {
 }
 
 func (tx *Tx) stage(ctx context.Context, at groupPartition, step advance) *Error {
-	w, c, key := tx.t.w, tx.caller, groupKey(at.group)
+	w, c := tx.t.w, tx.caller
+	key := groupKey(at.group)
 	p := kmsg.TxnOffsetCommitRequestTopicPartition{Partition: at.partition, Offset: step.to, LeaderEpoch: -1}
 	fronttag.AttachFrom(&p.UnknownTags, step.from)
 	req := &kmsg.TxnOffsetCommitRequest{Version: 5, TransactionalID: w.key.name, Group: at.group, Generation: -1,
 		ProducerID: w.producer.pid, ProducerEpoch: w.producer.epoch, Topics: []kmsg.TxnOffsetCommitRequestTopic{
 			{Topic: at.topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}}}}
+
 	tx.t.begun = true
 	began := c.c.clk.Mono()
 	return c.c.retry(ctx, func() *Error {
@@ -217,6 +230,7 @@ func (tx *Tx) stage(ctx context.Context, at groupPartition, step advance) *Error
 			}
 			return key.error(resp.Topics[0].Partitions[0].ErrorCode)
 		})
+
 		tx.t.filled = tx.t.filled || err == nil || mayHaveHappened(err)
 		switch {
 		case err.is(ErrPending) && w.own:
@@ -242,6 +256,7 @@ func (tx *Tx) Prepare(ctx context.Context) (twophase.Token, error) {
 	case !t.begun:
 		return twophase.Token{}, t.doom(errorf(ErrInvalid, "Prepare needs a record or an offset in the transaction"))
 	}
+
 	t.prepared = true
 	token, err := w.caller.TwoPhase().Prepare(ctx, w.key.name, w.claim)
 	if err != nil {

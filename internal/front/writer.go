@@ -91,11 +91,13 @@ func (c Caller) Recover(ctx context.Context, id string, timeout time.Duration,
 		if err != nil {
 			return nil, err
 		}
+
 		if !kept.IsZero() {
 			if err := c.TwoPhase().Complete(ctx, id, kept, kept == token); err != nil {
 				return nil, twoPhaseError(err, id)
 			}
 		}
+
 		w := c.newWriter(id, timeout)
 		w.claim = claim
 		switch repeated, err := w.init(ctx); {
@@ -113,11 +115,13 @@ func (c Caller) Transact(ctx context.Context, fn func(*Tx) error) error {
 	if c.c.local == nil {
 		return errorf(ErrInvalid, "only a node has transactional ids of its own")
 	}
+
 	lent, failed := c.c.writers.borrow(ctx, c.c)
 	if failed != nil {
 		return failed
 	}
 	defer c.c.writers.giveBack(lent)
+
 	c.as.Reserved = true
 	if w := lent.item; w != nil && w.owed == nil && !w.stale && w.ended == nil {
 		w.caller = c
@@ -130,11 +134,13 @@ func (c Caller) Transact(ctx context.Context, fn func(*Tx) error) error {
 			return err
 		}
 	}
+
 	w := c.newWriter(fmt.Sprintf("%s%d.%d", ReservedIDs, c.c.local.Node, lent.n), ownTimeout)
 	if _, err := w.init(ctx); err != nil {
 		return err
 	}
-	w.own, lent.item = true, w
+	w.own = true
+	lent.item = w
 	return w.Transact(ctx, fn)
 }
 
@@ -147,9 +153,11 @@ func (w *Writer) Transact(ctx context.Context, fn func(*Tx) error) error {
 		return &Error{Kind: ErrUnavailable, Message: "another transaction of this Writer runs", Cause: ctx.Err()}
 	}
 	defer func() { <-w.turn }()
+
 	if err := w.ready(ctx); err != nil {
 		return err
 	}
+
 	t := &transaction{w: w}
 	returned := false
 	defer func() {
@@ -160,7 +168,9 @@ func (w *Writer) Transact(ctx context.Context, fn func(*Tx) error) error {
 	}()
 	err := fn(&Tx{t, w.caller})
 	returned = true
-	if t.close(); err == nil {
+
+	t.close()
+	if err == nil {
 		err = t.failed.orNil()
 	}
 	if err == nil {
@@ -180,11 +190,13 @@ func (w *Writer) ready(ctx context.Context) *Error {
 	if err := w.caller.c.ended(ctx); err != nil {
 		return err
 	}
+
 	if w.owed != nil {
 		if _, err := w.end(ctx, *w.owed); w.owed != nil {
 			return err
 		}
 	}
+
 	if w.stale { // with its epoch the request fails if there is a successor, and fences nobody
 		_, err := w.init(ctx)
 		if err.is(ErrFenced) {
@@ -213,7 +225,9 @@ func (w *Writer) end(ctx context.Context, commit bool) (uncertain bool, _ *Error
 		uncertain = uncertain || mayHaveHappened(err)
 		return err
 	})
-	if w.owed = nil; err.is(ErrFenced) {
+
+	w.owed = nil
+	if err.is(ErrFenced) {
 		w.stale = true
 	} else if err != nil {
 		w.owed = new(commit && uncertain)
