@@ -20,6 +20,7 @@ func findNumber(tags *kmsg.Tags, number uint32) (value []byte, ok bool) {
 	if tags.Len() == 0 {
 		return nil, false
 	}
+
 	tags.Each(func(key uint32, v []byte) {
 		if key == number {
 			value, ok = v, true
@@ -142,6 +143,7 @@ func OutcomeOf(tags *kmsg.Tags) (o Outcome) {
 	if len(b) < 9 {
 		return o
 	}
+
 	o.Verdict, o.Offset = Verdict(b[0]), int64(be.Uint64(b[1:]))
 	for b = b[9:]; len(b) >= dropSize; b = b[dropSize:] {
 		o.Drops = append(o.Drops, Drop{int32(be.Uint32(b)), int32(be.Uint32(b[4:])), int64(be.Uint64(b[8:]))})
