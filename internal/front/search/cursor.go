@@ -66,6 +66,7 @@ func (p *progress) encode() string {
 			}
 		}
 	}
+
 	b := append([]byte{0}, p.topicID[:]...) // the zero keeps the text from beginning like a flag
 	for _, n := range numbers {
 		b = binary.AppendVarint(b, n)
@@ -92,13 +93,20 @@ func decodeProgress(b []byte) (p progress, _ error) {
 		if size <= 0 {
 			return p, errCursor
 		}
-		n, b = append(n, v), b[size:]
+		n = append(n, v)
+		b = b[size:]
 	}
 	if len(n) < head || (len(n)-head)%perSpan != 0 || n[0] != cursorVersion || slices.Min(n[6:head]) < 0 {
 		return p, errCursor
 	}
-	p.filter, p.from, p.until = uint32(n[1]), Bound{BoundKind(n[2]), n[3]}, Bound{BoundKind(n[4]), n[5]}
-	p.partitions, p.searched, p.hits, p.indexed = n[6], n[7], n[8], n[9] != 0
+
+	p.filter = uint32(n[1])
+	p.from = Bound{BoundKind(n[2]), n[3]}
+	p.until = Bound{BoundKind(n[4]), n[5]}
+	p.partitions = n[6]
+	p.searched, p.hits = n[7], n[8]
+	p.indexed = n[9] != 0
+
 	for s := range slices.Chunk(n[head:], perSpan) {
 		if s[0] < 0 || s[0]>>kindBits > math.MaxInt32 || s[1] < 0 || s[1]+s[2] < unlisted {
 			return p, errCursor

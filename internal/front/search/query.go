@@ -49,6 +49,7 @@ func (t Terms) Compile() (Filter, error) {
 			return f, fmt.Errorf("%s has %d bytes; the limit is %d", name, len(term), termBytesMax)
 		}
 	}
+
 	literals := []string{t.Key, t.ID, t.Text}
 	for _, h := range t.Headers {
 		name, value, _ := strings.Cut(h, "=")
@@ -59,12 +60,14 @@ func (t Terms) Compile() (Filter, error) {
 	}
 	if t.Grep != "" {
 		var err error
-		if f.pattern, err = compilePattern(t.Grep); err != nil {
+		f.pattern, err = compilePattern(t.Grep)
+		if err != nil {
 			return f, fmt.Errorf("grep %.100q is not a valid regular expression: %w", t.Grep, err)
 		}
 		prefix, _ := f.pattern.LiteralPrefix()
 		literals = append(literals, prefix)
 	}
+
 	f.needle = []byte(slices.MaxFunc(literals, func(a, b string) int { return len(a) - len(b) }))
 	return f, nil
 }
@@ -107,6 +110,7 @@ func contains(text, needle []byte) bool {
 	if len(text) < 4*sample || len(needle) < 2 {
 		return bytes.Contains(text, needle)
 	}
+
 	var seen [256]uint16
 	for _, c := range text[len(text)-sample:] {
 		seen[c]++
@@ -117,6 +121,7 @@ func contains(text, needle []byte) bool {
 			rare = i
 		}
 	}
+
 	at := 0
 	for misses := 0; at+len(needle) <= len(text) && misses < missesFree+at/bytesPerMiss; misses++ {
 		i := bytes.IndexByte(text[at+rare:], needle[rare])
@@ -130,7 +135,10 @@ func contains(text, needle []byte) bool {
 
 func (f *Filter) matches(r *batch.Record, idHeader string) bool {
 	t := &f.terms
-	if t.Key != "" && string(r.Key) != t.Key || t.ID != "" && !hasHeader(r, idHeader, t.ID, true) {
+	if t.Key != "" && string(r.Key) != t.Key {
+		return false
+	}
+	if t.ID != "" && !hasHeader(r, idHeader, t.ID, true) {
 		return false
 	}
 	for _, h := range t.Headers {
@@ -138,6 +146,7 @@ func (f *Filter) matches(r *batch.Record, idHeader string) bool {
 			return false
 		}
 	}
+
 	return anyField(r, func(b []byte) bool { return bytes.Contains(b, f.text) }) &&
 		(f.pattern == nil || anyField(r, func(b []byte) bool { return b != nil && f.pattern.Match(b) }))
 }
@@ -172,7 +181,8 @@ type Bound struct {
 
 // ParseBound reads start, end, an offset, @MS, a date or time, or a duration before now such as -1h.
 func ParseBound(s string, now time.Time) (Bound, error) {
-	switch s = strings.TrimSpace(s); strings.ToLower(s) {
+	s = strings.TrimSpace(s)
+	switch strings.ToLower(s) {
 	case "":
 		return Bound{}, nil
 	case "start", "earliest":
@@ -180,6 +190,7 @@ func ParseBound(s string, now time.Time) (Bound, error) {
 	case "end", "latest":
 		return Bound{Kind: AtEnd}, nil
 	}
+
 	rest, marked := strings.CutPrefix(s, "@")
 	switch n, err := strconv.ParseUint(rest, 10, 63); {
 	case err == nil && !marked:
@@ -189,6 +200,7 @@ func ParseBound(s string, now time.Time) (Bound, error) {
 	case err == nil:
 		return Bound{AtTime, int64(n)}, nil
 	}
+
 	if t, err := units.Time(strings.TrimSuffix(rest, " UTC")); err == nil {
 		return Bound{AtTime, t.UnixMilli()}, nil
 	}
@@ -229,15 +241,20 @@ func ParseQuery(topic string, v url.Values, now time.Time) (q Query, err error) 
 	if h := v.Get("header"); h != "" {
 		terms.Headers = []string{h}
 	}
-	if q.Filter, err = terms.Compile(); err != nil {
+	q.Filter, err = terms.Compile()
+	if err != nil {
 		return q, err
 	}
-	if q.From, err = ParseBound(v.Get("from"), now); err != nil {
+
+	q.From, err = ParseBound(v.Get("from"), now)
+	if err != nil {
 		return q, fmt.Errorf("from %w", err)
 	}
-	if q.Until, err = ParseBound(v.Get("until"), now); err != nil {
+	q.Until, err = ParseBound(v.Get("until"), now)
+	if err != nil {
 		return q, fmt.Errorf("until %w", err)
 	}
+
 	for word := range strings.FieldsSeq(strings.ReplaceAll(v.Get("partitions"), ",", " ")) {
 		n, err := strconv.ParseUint(word, 10, 31)
 		if err != nil {

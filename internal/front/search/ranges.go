@@ -38,12 +38,15 @@ func (s *Search) list(ctx context.Context) error {
 			timed = s.topic.offsets(ctx, spans, question{time: max(s.from.N, 0)})
 		}
 		starts := s.topic.offsets(ctx, spans, question{time: earliest})
+
 		for _, p := range spans {
 			start, end := starts[p.partition], ends[p.partition]
-			if p.err = cmp.Or(end.err, start.err, timed[p.partition].err); p.err != nil {
+			p.err = cmp.Or(end.err, start.err, timed[p.partition].err)
+			if p.err != nil {
 				failed = p.err
 				continue
 			}
+
 			p.next, p.end = max(p.next, start.offset), s.clip(end.offset)
 			switch {
 			case timed != nil:
@@ -81,11 +84,13 @@ func (s *Search) skipTo(p *span, first int64) {
 	if first <= p.next {
 		return
 	}
+
 	before := &span{partition: p.partition, next: p.next, end: first, kind: earlier}
 	if s.from.Kind == AtEnd {
 		before.kind, before.err = missed, errLate
 	}
-	s.spans, p.next = append(s.spans, before), first
+	s.spans = append(s.spans, before)
+	p.next = first
 }
 
 // clip applies an upper bound that is an offset. A time cannot end a range, since timestamps need not rise.
@@ -104,13 +109,16 @@ func (s *Search) Extend(ctx context.Context) error {
 		return err
 	}
 	s.addPartitions(0)
+
 	spans := s.spansWhere(func(p *span) bool { return p.kind == growing })
 	ends := s.topic.offsets(ctx, spans, question{time: latest, stable: s.query.Stable})
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+
 	for _, p := range spans {
-		if p.err = ends[p.partition].err; p.err == nil && p.end != unlisted {
+		p.err = ends[p.partition].err
+		if p.err == nil && p.end != unlisted {
 			p.end = max(p.end, s.clip(ends[p.partition].offset))
 		}
 	}
@@ -122,6 +130,7 @@ func (s *Search) Extend(ctx context.Context) error {
 func (s *Search) lookUpID(ctx context.Context) error {
 	asked := s.spansWhere(func(p *span) bool { return p.readable() && p.kind != earlier })
 	tables := s.topic.offsets(ctx, asked, question{time: latest, id: s.query.Filter.terms.ID})
+
 	var narrow []*span
 	for _, p := range s.spans {
 		table := tables[p.partition]
@@ -143,7 +152,9 @@ func (s *Search) lookUpID(ctx context.Context) error {
 			}
 		}
 	}
-	if s.hits = 0; s.indexed {
+
+	s.hits = 0 // the scans above have only probed
+	if s.indexed {
 		s.spans = narrow
 	}
 	return ctx.Err()
@@ -162,10 +173,14 @@ func (s *Search) setAside(ctx context.Context, p *span, err error) {
 			resume, err = start.offset, errDeleted
 		}
 	}
-	if resume = min(resume, p.end); resume <= p.next || resume == p.end && p.kind != growing {
+
+	resume = min(resume, p.end)
+	nothingLeft := resume == p.end && p.kind != growing
+	if resume <= p.next || nothingLeft {
 		p.err = err
 		return
 	}
+
 	s.spans = append(s.spans, &span{partition: p.partition, next: p.next, end: resume, err: err})
 	p.next = resume
 }
@@ -185,6 +200,7 @@ func (s *Search) pastDamage(ctx context.Context, p *span) int64 {
 			return p.next
 		}
 	}
+
 	if good == p.end {
 		return p.next
 	}

@@ -65,15 +65,18 @@ func (t *remoteTopic) retry(ctx context.Context, attempt func() error) error {
 			t.waited = max(t.waited-(t.Clock.Mono()-began), 0)
 			return nil
 		}
+
 		t.failed = true
 		_, bad := errors.AsType[*batchError](err)
 		if bad || fatal(err) || errors.Is(err, kerr.OffsetOutOfRange) || errors.Is(err, kerr.KafkaStorageError) {
 			return err
 		}
+
 		if gone := t.describe(ctx); fatal(gone) {
 			return gone
 		}
-		if t.waited = min(t.waited+t.Clock.Mono()-began+retryPause, t.Patience); t.waited == t.Patience {
+		t.waited = min(t.waited+t.Clock.Mono()-began+retryPause, t.Patience)
+		if t.waited == t.Patience {
 			return err
 		}
 		clock.SleepUnless(t.Clock, retryPause, ctx.Done())
@@ -94,12 +97,14 @@ func (t *remoteTopic) describe(ctx context.Context) error {
 	if t.name == "" || len(t.name) > nameBytesMax {
 		return ErrNoTopic
 	}
+
 	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &t.name}}}
 	fronttag.Mark(&req.UnknownTags)
 	got, err := t.Brokers.Request(ctx, req)
 	if err != nil {
 		return err
 	}
+
 	topics := got.(*kmsg.MetadataResponse).Topics
 	if len(topics) != 1 {
 		return errNoData
@@ -113,6 +118,7 @@ func (t *remoteTopic) describe(ctx context.Context) error {
 	case t.id != [16]byte{} && t.id != m.TopicID:
 		return ErrRecreated
 	}
+
 	t.id, t.leaders = m.TopicID, map[int32]int32{}
 	t.settings, _ = fronttag.TopicOf(&m.UnknownTags)
 	t.settings.IDHeader = cmp.Or(t.settings.IDHeader, "message-id")
@@ -131,6 +137,7 @@ func (t *remoteTopic) ask(ctx context.Context, partition int32, req kmsg.Request
 	if err := t.silent[node]; err != nil {
 		return nil, err
 	}
+
 	resp, err := t.Brokers.RequestAt(ctx, node, req)
 	if err != nil {
 		t.silent[node] = fmt.Errorf("node %d did not respond: %w", node, err)
@@ -160,6 +167,7 @@ func (t *remoteTopic) offsets(ctx context.Context, spans []*span, q question) ma
 		p.Partition, p.Timestamp = s.partition, q.time
 		byLeader[node] = append(byLeader[node], p)
 	}
+
 	for _, parts := range byLeader {
 		req := kmsg.NewPtrListOffsetsRequest()
 		req.IsolationLevel = int8(bit(q.stable))
@@ -167,6 +175,7 @@ func (t *remoteTopic) offsets(ctx context.Context, spans []*span, q question) ma
 		if q.id != "" {
 			fronttag.AttachID(&req.UnknownTags, q.id)
 		}
+
 		got, err := t.ask(ctx, parts[0].Partition, req)
 		for _, p := range parts {
 			all[p.Partition] = listed{err: cmp.Or(err, errNoData)}
@@ -190,10 +199,12 @@ func (t *remoteTopic) intactUntil(ctx context.Context, partition int32, from int
 	p.Partition, p.Timestamp = partition, earliest
 	fronttag.AttachIntact(&p.UnknownTags, from)
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: t.name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
+
 	got, err := t.ask(ctx, partition, req)
 	if err != nil {
 		return 0, false
 	}
+
 	topics := got.(*kmsg.ListOffsetsResponse).Topics
 	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
 		return 0, false
@@ -205,10 +216,14 @@ func (t *remoteTopic) intactUntil(ctx context.Context, partition int32, from int
 func (t *remoteTopic) fetch(ctx context.Context, partition int32, offset int64, bytes int32,
 	committed bool) (*kmsg.FetchResponseTopicPartition, error) {
 	p, req := kmsg.NewFetchRequestTopicPartition(), kmsg.NewPtrFetchRequest()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, bytes
-	req.ReplicaID, req.SessionEpoch, req.MaxBytes, req.IsolationLevel = -1, -1, bytes, int8(bit(committed))
+	p.Partition, p.FetchOffset = partition, offset
+	p.PartitionMaxBytes = bytes
+	req.ReplicaID, req.SessionEpoch = -1, -1
+	req.MaxBytes = bytes
+	req.IsolationLevel = int8(bit(committed))
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.name, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	fronttag.Mark(&req.UnknownTags)
+
 	for {
 		if wait := t.throttled(); wait > 0 && !clock.SleepUnless(t.Clock, wait, ctx.Done()) {
 			return nil, ctx.Err()
@@ -217,6 +232,7 @@ func (t *remoteTopic) fetch(ctx context.Context, partition int32, offset int64, 
 		if err != nil {
 			return nil, err
 		}
+
 		resp := got.(*kmsg.FetchResponse)
 		if len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1 {
 			part := &resp.Topics[0].Partitions[0]

@@ -60,6 +60,7 @@ func (s *Search) scan(ctx context.Context, p *span, visit Visitor) error {
 	if p.end-p.next == 1 {
 		size = 1 // the first batch comes whole
 	}
+
 	c := scanner{Search: s, span: p, visit: visit, stable: true, aborting: map[int64]bool{}}
 	got, err := s.topic.fetch(ctx, p.partition, p.next, size, true)
 	if err == nil && len(got.RecordBatches) == 0 && !s.query.Stable {
@@ -69,6 +70,7 @@ func (s *Search) scan(ctx context.Context, p *span, visit Visitor) error {
 	if err != nil {
 		return err
 	}
+
 	c.rest, c.high = got.RecordBatches, got.HighWatermark
 	before := p.next
 	switch err := c.batches(ctx, got.AbortedTransactions); {
@@ -94,6 +96,7 @@ func (c *scanner) batches(ctx context.Context, aborted []abortedTxn) error {
 		if _, err := v.Validate(batch.Limits{}); err != nil {
 			return fmt.Errorf("a batch is damaged: %w", err)
 		}
+
 		for ; len(aborted) > 0 && aborted[0].FirstOffset <= v.LastOffset(); aborted = aborted[1:] {
 			c.aborting[aborted[0].ProducerID] = true
 		}
@@ -110,6 +113,7 @@ func (c *scanner) batches(ctx context.Context, aborted []abortedTxn) error {
 				return err
 			}
 		}
+
 		c.span.next = max(c.span.next, min(v.LastOffset()+1, c.span.end))
 	}
 	return nil
@@ -136,19 +140,26 @@ func (c *scanner) decode(ctx context.Context, v batch.View, state State) (stoppe
 			return ctx.Err()
 		}
 	}
+
 	h := Hit{Partition: c.span.partition, State: state}
 	h.ProducerID, _ = v.Producer()
 	err := v.Records(func(r batch.Record) error {
-		h.Record, h.Offset, h.Time = r, v.BaseOffset()+int64(r.OffsetDelta), v.Time(r)
-		if stopped = ctx.Err(); stopped != nil || !c.inRange(&h) ||
-			!c.query.Filter.matches(&h.Record, c.topic.settings.IDHeader) {
+		h.Record = r
+		h.Offset = v.BaseOffset() + int64(r.OffsetDelta)
+		h.Time = v.Time(r)
+
+		stopped = ctx.Err()
+		if stopped != nil || !c.inRange(&h) || !c.query.Filter.matches(&h.Record, c.topic.settings.IDHeader) {
 			return stopped
 		}
 		if h.State == "" {
 			stopped = errNoState
 			return stopped
 		}
-		if c.span.next, c.hits = h.Offset+1, c.hits+1; !c.visit(&h) {
+
+		c.span.next = h.Offset + 1
+		c.hits++
+		if !c.visit(&h) {
 			stopped = errEnough
 		}
 		return stopped
@@ -209,9 +220,11 @@ func (c *scanner) knownState(v batch.View) State {
 func (c *scanner) findState(ctx context.Context, v batch.View) (State, error) {
 	pid, _ := v.Producer()
 	o := outcome{partition: c.span.partition, pid: pid, from: v.BaseOffset(), to: v.LastOffset() + 1}
-	if o.advance(c.rest); o.state == "" && o.to < c.high && c.topic.isOpen(ctx, o.partition, pid, o.from) {
+	o.advance(c.rest)
+	if o.state == "" && o.to < c.high && c.topic.isOpen(ctx, o.partition, pid, o.from) {
 		o.to = c.high
 	}
+
 	for o.state == "" && o.to < c.high {
 		at := o.to
 		got, err := c.topic.fetch(ctx, o.partition, at, FetchBytes, false)
@@ -222,6 +235,7 @@ func (c *scanner) findState(ctx context.Context, v batch.View) (State, error) {
 			return "", fmt.Errorf("a record matches, but the end of its transaction cannot be read: %w", cmp.Or(err, errNoData))
 		}
 	}
+
 	o.state = cmp.Or(o.state, Open)
 	c.recent = o
 	return o.state, nil

@@ -66,7 +66,8 @@ func Start(ctx context.Context, c Config, q Query) (_ *Search, err error) {
 		s.from.N = cmp.Or(q.Began, c.Clock.Wall())
 	}
 	if q.Cursor != "" {
-		if s.progress, err = decodeCursor(q.Cursor); err != nil {
+		s.progress, err = decodeCursor(q.Cursor)
+		if err != nil {
 			return nil, err
 		}
 		if s.filter != q.Filter.checksum() {
@@ -76,13 +77,16 @@ func Start(ctx context.Context, c Config, q Query) (_ *Search, err error) {
 			return nil, fmt.Errorf("%w: the cursor belongs to a search that does not follow new records", ErrInvalid)
 		}
 	}
+
 	s.topic = remoteTopic{Config: c, name: q.Topic, id: s.topicID, silent: map[int32]error{}}
 	if err := s.topic.retry(ctx, func() error { return s.topic.describe(ctx) }); err != nil {
 		return nil, err
 	}
-	if s.topicID = s.topic.id; q.Cursor != "" {
+	s.topicID = s.topic.id
+	if q.Cursor != "" {
 		return s, nil
 	}
+
 	if n := len(s.topic.leaders); slices.ContainsFunc(q.Partitions, func(p int32) bool { return p < 0 || int(p) >= n }) {
 		return nil, fmt.Errorf("%w: the partitions are 0 to %d", ErrNoTopic, n-1)
 	}
@@ -95,6 +99,7 @@ func Start(ctx context.Context, c Config, q Query) (_ *Search, err error) {
 		return nil, fmt.Errorf("%w: no partition reaches offset %d; a time in milliseconds begins with @",
 			ErrInvalid, q.From.N)
 	}
+
 	if q.Filter.terms.ID != "" && s.topic.settings.WindowMs > 0 && !q.Follow {
 		err = s.lookUpID(ctx)
 	}
@@ -139,9 +144,11 @@ func (s *Search) Step(ctx context.Context, visit Visitor) error {
 		if p.end == unlisted {
 			return s.list(ctx)
 		}
+
 		if s.query.Follow { // a busy partition must not starve the others
 			s.spans = append(slices.Delete(s.spans, s.turn, s.turn+1), p)
 		}
+
 		before := p.next
 		err := s.topic.retry(ctx, func() error { return s.scan(ctx, p, visit) })
 		s.searched += p.next - before
@@ -170,7 +177,12 @@ func (s *Search) Page(ctx context.Context, visit Visitor) error {
 		if err != nil && (fatal(err) || s.searched == first) {
 			return err
 		}
-		if err != nil || s.searched > before && (s.topic.Clock.Mono()-began > pageTime || s.topic.throttled() > 0) {
+		if err != nil {
+			break
+		}
+
+		progressed := s.searched > before
+		if progressed && (s.topic.Clock.Mono()-began > pageTime || s.topic.throttled() > 0) {
 			break
 		}
 	}
@@ -208,7 +220,8 @@ type Status struct {
 func (s *Search) Status() Status {
 	st := Status{Hits: s.hits, Searched: s.searched, Total: s.searched, Done: s.Done(), Indexed: s.indexed}
 	for _, p := range s.spans {
-		if st.Total += max(p.end-p.next, 0); p.err != nil {
+		st.Total += max(p.end-p.next, 0)
+		if p.err != nil {
 			u := Unread{p.partition, p.next, p.end, p.err.Error()}
 			if p.empty() {
 				u.Until = unlisted
@@ -216,6 +229,7 @@ func (s *Search) Status() Status {
 			st.Unread = append(st.Unread, u)
 		}
 	}
+
 	st.Complete = st.Done && len(st.Unread) == 0
 	return st
 }
