@@ -29,7 +29,9 @@ type share struct {
 
 // rewind drops what was read.
 func (p *partition) rewind() {
-	if p.records, p.next, p.gap = nil, p.at, nil; p.at < 0 {
+	p.records, p.gap = nil, nil
+	p.next = p.at
+	if p.at < 0 {
 		p.next = front.Earliest
 	}
 }
@@ -38,6 +40,7 @@ func (p *partition) rewind() {
 func (w *worker) refresh(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, callWait)
 	defer cancel()
+
 	t, err := w.Caller.Topic(ctx, w.Topic)
 	if err != nil {
 		return err
@@ -46,18 +49,23 @@ func (w *worker) refresh(ctx context.Context) error {
 		w.Log.Warn("sekali: the worker's topic was deleted and created again; it goes on with the new one")
 		w.partitions = nil
 	}
-	for w.input = t; len(w.partitions) < len(t.Partitions); {
+	w.input = t
+	for len(w.partitions) < len(t.Partitions) {
 		w.partitions = append(w.partitions, partition{at: -1})
 	}
+
 	if w.writer == nil { // this also settles a transaction whose outcome is unknown
-		if w.writer, err = w.Caller.Writer(ctx, w.id, w.Timeout); err != nil {
+		w.writer, err = w.Caller.Writer(ctx, w.id, w.Timeout)
+		if err != nil {
 			return err
 		}
 	}
+
 	offsets, err := w.Caller.Settled(ctx, w.Group, &t)
 	if err != nil {
 		return err
 	}
+
 	w.refreshAt = w.Clock.Mono() + refreshEvery
 	for n := range int32(len(w.partitions)) {
 		switch offset, settled := offsets[n]; {
@@ -86,7 +94,11 @@ func (w *worker) resume(n int32, stored int64) {
 		w.pause(n)
 		return
 	}
-	p.active, p.at, p.unsaved = true, stored, p.unsaved || p.at < 0 && stored >= 0
+
+	firstSeen := p.at < 0 && stored >= 0
+	p.active = true
+	p.at = stored
+	p.unsaved = p.unsaved || firstSeen
 	p.rewind()
 }
 
@@ -107,6 +119,7 @@ func (w *worker) poll() error {
 	if err != nil {
 		return err
 	}
+
 	backlog := false
 	for _, piece := range append(failed, w.feed.Collect()...) {
 		if piece.TopicID != w.input.ID || int(piece.From.Partition) >= len(w.partitions) {
@@ -131,6 +144,7 @@ func (w *worker) poll() error {
 			return piece.Err
 		}
 	}
+
 	if backlog { // without one, to read ahead would only make the next transaction smaller
 		_, err = w.ask()
 	}
@@ -146,14 +160,18 @@ func (w *worker) nextShares() (shares []share) {
 	for left, room := len(w.partitions), w.limit; left > 0 && room > 0 && len(shares) < sharesMax; left-- {
 		n := w.turn % len(w.partitions)
 		p := &w.partitions[n]
-		if w.turn = n + 1; !p.active || p.next <= p.at && !p.unsaved && p.gap == nil {
+		w.turn = n + 1
+		nothingToStore := p.next <= p.at && !p.unsaved && p.gap == nil
+		if !p.active || nothingToStore {
 			continue
 		}
+
 		s := share{front.Move{Partition: int32(n), From: p.at, To: p.next}, p.records, p.gap}
 		if len(p.records) > room {
 			s.records, s.To = p.records[:room], p.records[room].At.Offset
 		}
-		shares, room = append(shares, s), room-len(s.records)
+		shares = append(shares, s)
+		room -= len(s.records)
 	}
 	return shares
 }
@@ -165,8 +183,10 @@ func (w *worker) advance(s share) {
 		w.Log.Warn("sekali: the worker skipped offsets that were deleted before it read them", "partition", s.Partition,
 			"from", p.at, "to", s.To)
 	}
+
 	p.at, p.unsaved = s.To, false
-	if p.records = p.records[len(s.records):]; len(p.records) == 0 {
+	p.records = p.records[len(s.records):]
+	if len(p.records) == 0 {
 		p.rewind()
 	}
 }

@@ -67,6 +67,7 @@ func Run(ctx context.Context, c Config) error {
 	w := &worker{Config: c, id: c.Group + "." + strings.ToLower(rand.Text()), feed: c.Caller.Feed(ctx, c.Topic),
 		limit: c.MaxRecords, warned: map[string]time.Duration{}}
 	defer w.feed.Close()
+
 	for pause := pauseFirst; ctx.Err() == nil; {
 		committed, err := w.step(ctx)
 		if final, ok := errors.AsType[*finalError](err); ok {
@@ -84,7 +85,8 @@ func Run(ctx context.Context, c Config) error {
 		default:
 			w.warn("sekali: the worker retries after an error", "err", err)
 			clock.SleepUnless(w.Clock, pause, ctx.Done())
-			pause, w.refreshAt = min(2*pause, pauseLast), 0
+			pause = min(2*pause, pauseLast)
+			w.refreshAt = 0
 		}
 	}
 	return ctx.Err()
@@ -92,8 +94,8 @@ func Run(ctx context.Context, c Config) error {
 
 // temporary counts a missing input topic only once the worker has seen it.
 func (w *worker) temporary(err error) bool {
-	return front.Temporary(err) || errors.Is(err, front.ErrRecreated) ||
-		errors.Is(err, front.ErrNotFound) && w.partitions != nil
+	inputGone := errors.Is(err, front.ErrNotFound) && w.partitions != nil
+	return front.Temporary(err) || errors.Is(err, front.ErrRecreated) || inputGone
 }
 
 // warn logs each message at most once in warnEvery.
@@ -111,10 +113,12 @@ func (w *worker) step(ctx context.Context) (committed bool, _ error) {
 			return false, err
 		}
 	}
+
 	shares := w.nextShares()
 	if len(shares) == 0 {
 		return false, w.poll()
 	}
+
 	won, err := w.transact(ctx, shares)
 	for _, s := range shares {
 		if err == nil && won[s.Partition] {
@@ -123,6 +127,7 @@ func (w *worker) step(ctx context.Context) (committed bool, _ error) {
 			w.pause(s.Partition)
 		}
 	}
+
 	if errors.Is(err, front.ErrMoved) && !errors.Is(err, front.ErrUnknownOutcome) {
 		return false, nil
 	}
@@ -136,16 +141,20 @@ func (w *worker) step(ctx context.Context) (committed bool, _ error) {
 func (w *worker) transact(ctx context.Context, shares []share) (won map[int32]bool, err error) {
 	working, stopWork := context.WithTimeout(ctx, w.Timeout)
 	defer stopWork()
+
+	// The commit or abort outlasts the work by stopGrace, since an open transaction holds back readers.
 	ending, stopEnd := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopEnd()
 	defer context.AfterFunc(working, func() {
 		clock.SleepUnless(w.Clock, stopGrace, ending.Done())
 		stopEnd()
 	})()
+
 	moves := make([]front.Move, len(shares))
 	for i, s := range shares {
 		moves[i] = s.Move
 	}
+
 	var records []front.Stored
 	began := w.Clock.Mono()
 	err = w.writer.Transact(ending, func(tx *front.Tx) (err error) {
@@ -163,6 +172,7 @@ func (w *worker) transact(ctx context.Context, shares []share) (won map[int32]bo
 		}
 		return w.process(working, tx, records)
 	})
+
 	switch took := w.Clock.Mono() - began; {
 	case err != nil && working.Err() != nil && len(records) > 0: // as many records might never fit into the timeout
 		w.limit = max(len(records)/2, 1)
@@ -177,10 +187,12 @@ func (w *worker) process(ctx context.Context, tx *front.Tx, records []front.Stor
 	if len(records) == 0 {
 		return nil
 	}
+
 	err := w.Process(ctx, tx, records)
 	if err == nil { // a function that has left because ctx ended may have passed over records
 		err = ctx.Err()
 	}
+
 	switch failed := tx.Failed(); {
 	case err == nil && failed == nil:
 		return nil
