@@ -6,6 +6,7 @@ import "sekali/group"
 func (c *groupCollector) surveyShards() (infos []group.Info, lags []groupLag) {
 	listed := make(chan []group.Summary, 1)
 	c.groups.Summaries(func(all []group.Summary) { listed <- all })
+
 	catalog, leaders := c.store.Catalog(), c.leaders()
 	for _, s := range <-listed {
 		infos = append(infos, s.Info)

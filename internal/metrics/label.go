@@ -16,17 +16,21 @@ func labelText(s string) string {
 	if len(s) <= labelTextMax && utf8.ValidString(s) && !strings.ContainsFunc(s, unprintable) {
 		return s
 	}
+
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(s)) // never fails
 	suffix := fmt.Sprintf("#%016x", h.Sum64())
+
 	var b strings.Builder
 	for len(s) > 0 {
 		r, size := utf8.DecodeRuneInString(s)
 		piece := s[:size]
-		if r == utf8.RuneError && size == 1 || unprintable(r) {
+		invalid := r == utf8.RuneError && size == 1
+		if invalid || unprintable(r) {
 			quoted := strconv.Quote(piece)
 			piece = quoted[1 : len(quoted)-1]
 		}
+
 		if b.Len()+len(piece)+len(suffix) > labelTextMax {
 			break
 		}

@@ -21,6 +21,7 @@ func collectPrepared(out series.Sink, txns *coord.Coordinator, clk clock.Clock) 
 	for i := range all {
 		oldestMs = max(oldestMs, clk.Wall()-all[i].Prepared.SinceMs)
 	}
+
 	out.Gauge(preparedCount, float64(len(all)))
 	out.Gauge(preparedOldest, float64(oldestMs)/1000)
 }

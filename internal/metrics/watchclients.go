@@ -21,6 +21,7 @@ func (m *Metrics) WatchClients(t *telemetry.Table, most int) {
 	if most == 0 {
 		return
 	}
+
 	desc := func(name, help string, labels ...string) *series.Desc {
 		return series.NewDesc(name, help, append([]string{"client_id"}, labels...)...)
 	}
@@ -53,12 +54,16 @@ func (c *clientCollector) Collect(out series.Sink) {
 		r.dropped += s.Rate(s.Recent.Dropped())
 		r.rejected += s.Rate(s.Recent.Rejected)
 		r.sent += m.SendRate.N
-		r.retries, r.hasRetries = r.retries+m.RetryRate.N, r.hasRetries || m.RetryRate.Reported
-		r.errors, r.hasErrors = r.errors+m.ErrorRate.N, r.hasErrors || m.ErrorRate.Reported
+		r.retries += m.RetryRate.N
+		r.hasRetries = r.hasRetries || m.RetryRate.Reported
+		r.errors += m.ErrorRate.N
+		r.hasErrors = r.hasErrors || m.ErrorRate.Reported
 	}
+
 	all := slices.SortedFunc(maps.Values(byID), func(a, b *clientRates) int {
 		return cmp.Or(cmp.Compare(b.load(), a.load()), cmp.Compare(a.id, b.id))
 	})
+
 	gauge := out.Gauge
 	for _, r := range all[:min(len(all), c.most)] {
 		gauge(c.records, r.stored, r.id, "stored")

@@ -57,7 +57,8 @@ type samples series.Sink
 func (s samples) add(isCounter bool, name, help string, v float64, labels []string) {
 	sample := series.Sample{Desc: series.NewDesc(name, help), IsCounter: isCounter, Value: v}
 	for i := 0; i < len(labels); i += 2 {
-		sample.Desc.Labels, sample.Labels = append(sample.Desc.Labels, labels[i]), append(sample.Labels, labels[i+1])
+		sample.Desc.Labels = append(sample.Desc.Labels, labels[i])
+		sample.Labels = append(sample.Labels, labels[i+1])
 	}
 	s(sample)
 }
@@ -94,6 +95,7 @@ func (s samples) view(c Cluster) {
 	s.gauge("sekali_cluster_level", "The cluster's feature level.", int64(c.View.Level()))
 	s.gauge("sekali_cluster_node_level_max", "The highest feature level of this node's program.", cluster.Level)
 	s.gauge("sekali_cluster_revision", "Revision of the metadata that this node has applied.", int64(c.View.Rev()))
+
 	s.gauge("sekali_cluster_partitions_offline", "Partitions of the cluster without a leader.", int64(census.Offline))
 	s.gauge("sekali_cluster_partitions_unproven",
 		"Partitions of the cluster with a restarted in-sync replica that is not yet compared.", int64(census.Unproven))
@@ -155,6 +157,7 @@ func (s samples) lags(c Cluster, all []replica.Lag) {
 		records[l.Node] += l.Offsets
 		seconds[l.Node] = max(seconds[l.Node], l.Behind.Seconds())
 	}
+
 	s.gauge("sekali_reassignment_remaining_bytes", "Bytes of the partitions led here that added replicas still lack.",
 		left)
 	for _, id := range c.Nodes {

@@ -11,6 +11,7 @@ func (m *Metrics) WatchFindings(findings iter.Seq2[string, bool]) {
 			all[kind]++
 			resolved[kind] += oneIf(isResolved)
 		}
+
 		const name, help = "sekali_findings", "What this node has found in its files or on its disk."
 		for kind, n := range all {
 			s.gauge(name, help, n-resolved[kind], "kind", kind, "state", "open")

@@ -43,18 +43,22 @@ func (c *idCollector) collect(out series.Sink, t *store.Topic) {
 	if g == nil {
 		return
 	}
+
 	out.Counter(c.duplicates, float64(g.ByID.Load()), t.Name, "id")
 	out.Counter(c.duplicates, float64(g.BySequence.Load()), t.Name, "sequence")
 	out.Counter(c.forgotten, float64(g.Forgotten.Load()), t.Name)
 	for why := range plog.IDRejections {
 		out.Counter(c.refused, float64(g.Rejected[why].Load()), t.Name, why.String())
 	}
+
 	var sum int64
 	var most plog.IDStats
 	for _, l := range t.Partitions {
 		if l != nil && l.Err() == nil {
 			s := l.IDStats()
-			sum, most.IDs, most.Age = sum+s.IDs, max(most.IDs, s.IDs), max(most.Age, s.Age)
+			sum += s.IDs
+			most.IDs = max(most.IDs, s.IDs)
+			most.Age = max(most.Age, s.Age)
 		}
 	}
 	out.Gauge(c.ids, float64(sum), t.Name)

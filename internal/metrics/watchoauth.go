@@ -18,6 +18,7 @@ func (m *Metrics) WatchOAuth(mechanism string, all iter.Seq[OAuthKeys]) {
 		m.authFailures.WithLabelValues(mechanism)
 		m.authFailures.WithLabelValues(AuthBearer)
 	}
+
 	m.reg.Watch(sampler(func(s samples) {
 		for k := range all {
 			var failing int64

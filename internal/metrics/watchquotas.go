@@ -25,6 +25,7 @@ func (m *Metrics) WatchQuotas(l *quota.Limiter) {
 	each := func(name, help string) *series.Desc {
 		return series.NewDesc(name, help, "quota", "user", "client_id", "ip")
 	}
+
 	m.reg.Watch(&quotaCollector{
 		limiter:   l,
 		throttles: total("sekali_quota_throttles_total", "Times that a quota made a connection wait, or wait longer."),
@@ -43,6 +44,7 @@ func (c *quotaCollector) Collect(out series.Sink) {
 		out.Counter(c.throttles, float64(throttles), k.String())
 		out.Counter(c.seconds, seconds, k.String())
 	}
+
 	all, shown := c.limiter.Usages(), map[[4]string]bool{}
 	for _, u := range all[:min(len(all), quotaSeriesMax)] {
 		labels := [4]string{u.Kind.String(), labelText(u.Shared.User.Text), labelText(u.Shared.Client.Text), u.Shared.IP.Text}

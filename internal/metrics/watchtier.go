@@ -18,6 +18,7 @@ func (s samples) tier(n *tierstatus.Node) {
 		blocked += oneIf(p.Blocked != "")
 		bad += int64(p.BadObjects)
 	}
+
 	s.gauge("sekali_tier_partitions", "Tiered partitions that this node leads.", int64(len(n.Partitions)))
 	s.gauge("sekali_tier_blocked_partitions", "Led partitions whose uploads wait.", blocked)
 	s.gauge("sekali_tier_local_bytes", "Bytes of the led tiered partitions on this node's disk.", sum.LocalBytes)
@@ -27,11 +28,13 @@ func (s samples) tier(n *tierstatus.Node) {
 	s.gauge("sekali_tier_read_only", "1 while this node lacks the claim on the bucket.",
 		oneIf(n.Claim == tierstatus.Missing))
 	s.counter("sekali_tier_read_errors_total", "Failed downloads, and missing or damaged objects.", n.ReadErrors)
+
 	s.gauge("sekali_tier_backup_timestamp_seconds", "Time of the newest backup that this node knows of; 0: none.",
 		n.Backup.TimeMs/1000)
 	s.gauge("sekali_tier_backup_interval_seconds", "Time between periodic backups; 0: none are taken.",
 		max(0, (n.Backup.IntervalMs+999)/1000))
 	s.gauge("sekali_tier_backup_failed", "1 if this node's last attempt at a backup failed.", oneIf(n.Backup.Error != ""))
+
 	s.gauge("sekali_tier_bad_objects", "Objects of the led partitions that are missing or damaged in the bucket.", bad)
 	s.counter("sekali_tier_reuploads_total", "Missing or damaged objects that were replaced from the disk.", n.Reuploads)
 	s.counter("sekali_tier_scrubbed_bytes_total", "Bytes that the scrub has read from the bucket.", n.ScrubbedBytes)
