@@ -65,6 +65,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 			d = prometheus.NewDesc(s.Desc.Name, s.Desc.Help, s.Desc.Labels, nil)
 			descs[s.Desc] = d
 		}
+
 		kind := prometheus.GaugeValue
 		if s.IsCounter {
 			kind = prometheus.CounterValue
