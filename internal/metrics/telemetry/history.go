@@ -27,6 +27,7 @@ func (t *Table) Histories(keys []Key) map[Key]*History {
 	out := map[Key]*History{}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	first := stepOf(t.clk.Mono()) - Steps
 	for _, key := range keys {
 		h := &History{}
@@ -57,6 +58,7 @@ func (t *Table) addHistory(h *History, r *row, first int32) {
 			h.Dropped[at] += (float32(s.bySequence) + float32(s.byID)) / seconds
 			h.Rejected[at] += float32(s.fails) / seconds
 		}
+
 		if !s.pushed {
 			continue
 		}

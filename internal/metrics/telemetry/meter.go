@@ -69,6 +69,7 @@ func (m *Meter) take() (c Counts, rejected map[int16]int64) {
 	m.mu.Lock()
 	rejected, m.rejected = m.rejected, nil
 	m.mu.Unlock()
+
 	c = Counts{
 		Unprotected: m.unprotected.Swap(0), Stored: m.stored.Swap(0),
 		BySequence: m.bySequence.Swap(0), ByID: m.byID.Swap(0),

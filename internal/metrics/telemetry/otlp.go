@@ -96,15 +96,18 @@ func (m *Metrics) readMetric(metric []byte) error {
 	if err != nil || into == nil {
 		return err
 	}
+
 	points := func(data []byte) error { return each(data, fieldDataPoints, into.readPoint) }
 	return errors.Join(each(metric, fieldGauge, points), each(metric, fieldSum, points))
 }
 
 func (v *Value) readPoint(point []byte) error {
 	return fields(point, func(num protowire.Number, typ protowire.Type, raw []byte) error {
-		if typ != protowire.Fixed64Type || num != fieldAsDouble && num != fieldAsInt {
+		isValue := num == fieldAsDouble || num == fieldAsInt
+		if typ != protowire.Fixed64Type || !isValue {
 			return nil
 		}
+
 		bits, _ := protowire.ConsumeFixed64(raw)
 		n := math.Float64frombits(bits)
 		if num == fieldAsInt {
@@ -142,6 +145,7 @@ func fields(message []byte, fn func(protowire.Number, protowire.Type, []byte) er
 		if size < 0 {
 			return errMalformed
 		}
+
 		if err := fn(num, typ, message[n:n+size]); err != nil {
 			return err
 		}

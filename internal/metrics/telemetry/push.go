@@ -42,6 +42,7 @@ func (t *Table) Subscribe(
 		_, _ = rand.Read(id[:]) // never fails
 		id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
 	}
+
 	t.mu.Lock()
 	if r := t.rows[c.Key()]; r != nil {
 		if in := r.instance(id); in != nil {
@@ -49,9 +50,11 @@ func (t *Table) Subscribe(
 		}
 	}
 	t.mu.Unlock()
+
 	resp := req.ResponseKind().(*kmsg.GetTelemetrySubscriptionsResponse)
 	resp.ClientInstanceID, resp.SubscriptionID = id, subscriptionID(t.interval, id)
-	resp.PushIntervalMillis, resp.TelemetryMaxBytes = int32(t.interval.Milliseconds()), PushBytesMax
+	resp.PushIntervalMillis = int32(t.interval.Milliseconds())
+	resp.TelemetryMaxBytes = PushBytesMax
 	resp.RequestedMetrics = subscribed
 	return resp
 }
@@ -72,9 +75,11 @@ func (t *Table) Push(c Client, req *kmsg.PushTelemetryRequest) *kerr.Error {
 	if err != nil {
 		return kerr.InvalidRecord
 	}
+
 	key := c.Key()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	now := t.clk.Mono()
 	r := t.touch(key, c, now)
 	switch in := r.instance(req.ClientInstanceID); {
@@ -84,6 +89,7 @@ func (t *Table) Push(c Client, req *kmsg.PushTelemetryRequest) *kerr.Error {
 	case !in.subscribed && !req.Terminating && now-in.at < t.interval-t.interval/10: // a tenth for the client's timer
 		return kerr.ThrottlingQuotaExceeded
 	}
+
 	r.instances = slices.DeleteFunc(r.instances, func(in instance) bool { return in.id == req.ClientInstanceID })
 	if len(r.instances) == instancesMax {
 		r.instances = slices.Delete(r.instances, 0, 1)
@@ -111,7 +117,8 @@ func (r *row) notePush(reports []Report, now time.Duration) {
 	sum := sumOf(reports)
 	if sum.RetryRate.Reported || sum.ErrorRate.Reported {
 		s := r.sampleAt(now)
-		s.retries, s.errors, s.pushed = float32(sum.RetryRate.N), float32(sum.ErrorRate.N), true
+		s.retries, s.errors = float32(sum.RetryRate.N), float32(sum.ErrorRate.N)
+		s.pushed = true
 	}
 }
 

@@ -50,6 +50,7 @@ func javaClosesPromptly(version string) bool {
 		}
 		parsed = append(parsed, n)
 	}
+
 	least := []int{3, 9, 1}
 	if strings.HasSuffix(vendor, "ccs") || strings.HasSuffix(vendor, "ce") {
 		least = []int{8, 0, 0} // Confluent's builds have numbers of their own; this is Kafka 4.0

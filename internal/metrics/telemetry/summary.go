@@ -51,6 +51,7 @@ func (t *Table) Summaries() []Summary {
 	t.Gather()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	now := t.clk.Mono()
 	out := make([]Summary, 0, len(t.rows))
 	for _, r := range t.rows {
@@ -67,6 +68,7 @@ func (t *Table) summary(r *row, now time.Duration) Summary {
 		Key: r.key, Client: r.client, Known: now - r.first, Idle: now - r.last, Total: r.total,
 		Span: now - max(r.first, time.Duration(from)*Step), Reports: t.reports(r, now),
 	}
+
 	for _, x := range slices.Backward(r.samples) {
 		if x.step < from {
 			break
@@ -75,10 +77,14 @@ func (t *Table) summary(r *row, now time.Duration) Summary {
 			Stored: int64(x.stored), Unprotected: int64(x.unprotected), BySequence: int64(x.bySequence),
 			ByID: int64(x.byID), Rejected: int64(x.fails),
 		})
-		s.Retried, s.Failed = s.Retried || x.retries > 0, s.Failed || x.errors > 0
+		s.Retried = s.Retried || x.retries > 0
+		s.Failed = s.Failed || x.errors > 0
 	}
+
 	m := s.Metrics() // with a long interval the last push is older than the Window
-	s.Retried, s.Failed = s.Retried || m.RetryRate.N > 0, s.Failed || m.ErrorRate.N > 0
+	s.Retried = s.Retried || m.RetryRate.N > 0
+	s.Failed = s.Failed || m.ErrorRate.N > 0
+
 	for _, x := range r.rejections {
 		if x.step >= from {
 			s.addCode(x.code, x.records)
@@ -102,20 +108,24 @@ func Merge(all []Summary) []Summary {
 		if i, ok := at[s.Key]; ok {
 			out[i].merge(&s)
 		} else {
-			at[s.Key], out = len(out), append(out, s)
+			at[s.Key] = len(out)
+			out = append(out, s)
 		}
 	}
 	return out
 }
 
 func (s *Summary) merge(o *Summary) {
-	s.Known, s.Idle, s.Span = max(s.Known, o.Known), min(s.Idle, o.Idle), max(s.Span, o.Span)
+	s.Known = max(s.Known, o.Known)
+	s.Idle = min(s.Idle, o.Idle)
+	s.Span = max(s.Span, o.Span)
 	s.Total.add(o.Total)
 	s.Recent.add(o.Recent)
 	s.Retried, s.Failed = s.Retried || o.Retried, s.Failed || o.Failed
 	for code, n := range o.Codes {
 		s.addCode(code, n)
 	}
+
 	for _, r := range o.Reports { // an instance that changed nodes has a fresh push on both
 		switch i := slices.IndexFunc(s.Reports, func(x Report) bool { return x.Instance == r.Instance }); {
 		case i < 0:
@@ -145,6 +155,7 @@ func (s *Summary) Verdict() (v Verdict, code int16) {
 	if final != 0 {
 		return Errors, final
 	}
+
 	code = s.commonest(retried)
 	switch retries := s.Retried || code != 0; {
 	case s.Failed, code != 0 && s.Recent.Stored+s.Recent.Dropped() == 0:
@@ -168,7 +179,8 @@ func retried(code int16) bool {
 
 func (s *Summary) commonest(among func(int16) bool) (code int16) {
 	for c, n := range s.Codes {
-		if among(c) && (code == 0 || n > s.Codes[code] || n == s.Codes[code] && c < code) {
+		winsTie := n == s.Codes[code] && c < code
+		if among(c) && (code == 0 || n > s.Codes[code] || winsTie) {
 			code = c
 		}
 	}

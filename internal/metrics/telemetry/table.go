@@ -118,6 +118,7 @@ func (t *Table) Close(m *Meter) {
 func (t *Table) Gather() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	now := t.clk.Mono()
 	for m := range t.meters {
 		t.gather(m, now)
@@ -132,9 +133,11 @@ func (t *Table) gather(m *Meter, now time.Duration) {
 	if c == (Counts{}) {
 		return
 	}
+
 	r := t.touch(m.key, m.client, now)
 	r.producer = true
 	r.total.add(c)
+
 	s := r.sampleAt(now)
 	add := func(to *uint32, n int64) { *to = uint32(min(int64(*to)+n, math.MaxUint32)) }
 	add(&s.stored, c.Stored)
@@ -142,11 +145,13 @@ func (t *Table) gather(m *Meter, now time.Duration) {
 	add(&s.bySequence, c.BySequence)
 	add(&s.byID, c.ByID)
 	add(&s.fails, c.Rejected)
+
 	r.rejections = slices.DeleteFunc(r.rejections, func(x rejection) bool { return x.step < windowStart(now) })
 	for code, n := range rejected {
 		i := slices.IndexFunc(r.rejections, func(x rejection) bool { return x.step == s.step && x.code == code })
 		if i < 0 {
-			i, r.rejections = len(r.rejections), append(r.rejections, rejection{step: s.step, code: code})
+			i = len(r.rejections)
+			r.rejections = append(r.rejections, rejection{step: s.step, code: code})
 		}
 		r.rejections[i].records += n
 	}
@@ -161,17 +166,21 @@ func (t *Table) touch(key Key, c Client, now time.Duration) *row {
 		t.principals[r.client.Principal].MoveToBack(r.inOwn)
 		return r
 	}
+
 	c.Principal, c.ID = shorten(c.Principal), shorten(c.ID)
 	if own := t.principals[c.Principal]; own != nil && own.Len() >= perPrincipalMax {
 		t.remove(own.Front().Value.(*row))
 	} else if len(t.rows) >= clientsMax {
 		t.remove(t.idle.Front().Value.(*row))
 	}
+
 	if t.principals[c.Principal] == nil {
 		t.principals[c.Principal] = list.New()
 	}
 	r := &row{key: key, client: c, first: now, last: now}
-	t.rows[key], r.inAll, r.inOwn = r, t.idle.PushBack(r), t.principals[c.Principal].PushBack(r)
+	t.rows[key] = r
+	r.inAll = t.idle.PushBack(r)
+	r.inOwn = t.principals[c.Principal].PushBack(r)
 	return r
 }
 
@@ -179,7 +188,8 @@ func (t *Table) remove(r *row) {
 	delete(t.rows, r.key)
 	t.idle.Remove(r.inAll)
 	own := t.principals[r.client.Principal]
-	if own.Remove(r.inOwn); own.Len() == 0 {
+	own.Remove(r.inOwn)
+	if own.Len() == 0 {
 		delete(t.principals, r.client.Principal)
 	}
 }
