@@ -162,6 +162,7 @@ func (a *API) Routes() map[string]http.Handler {
 				problemOf(err).Write(w)
 			}
 		})
+
 		if pattern != "/" {
 			all[pattern] = h
 		}
@@ -191,6 +192,7 @@ func (a *API) serve(methods map[string]operation, w http.ResponseWriter, r *http
 	if !ok {
 		return problem.New(http.StatusForbidden, "denied", "the API is served only on sekali.http.listeners")
 	}
+
 	method := r.Method
 	if method == http.MethodHead { // net/http drops the body
 		method = http.MethodGet
@@ -201,15 +203,18 @@ func (a *API) serve(methods map[string]operation, w http.ResponseWriter, r *http
 		w.Header().Set("Allow", allowed)
 		return problem.New(http.StatusMethodNotAllowed, "method-not-allowed", "this route takes %s", allowed)
 	}
+
 	c := &call{API: a, w: w, r: r, ctx: r.Context(), who: auth.Principal{Name: caller.Principal, Host: caller.Host},
 		actor: caller.Actor(audit.ViaHTTP),
 		as: a.Front.As(front.Identity{Principal: caller.Principal, Host: caller.Host, Listener: caller.Listener,
 			Mechanism: caller.Mechanism})}
 	if !op.proxy {
-		if c.query, err = parseQuery(r.URL.RawQuery, op.query); err != nil {
+		c.query, err = parseQuery(r.URL.RawQuery, op.query)
+		if err != nil {
 			return err
 		}
 	}
+
 	if err = c.execute(op); err != nil && op.keyed {
 		err = c.writeProblem(err)
 	}
@@ -223,26 +228,32 @@ func (c *call) execute(op operation) error {
 	if err := c.awaitQuota(op.class); err != nil {
 		return err
 	}
+
 	if c.r.Method == http.MethodPost || c.r.Method == http.MethodPut {
 		if err := op.guard(c); err != nil {
 			return err
 		}
+
 		b := body{API: c.API}
 		defer b.release()
 		if err := b.read(c.w, c.r); err != nil {
 			return err
 		}
+
 		// A write is finished although its client has left: to break it off would leave its outcome open for longer.
-		c.body, c.ctx = b.bytes, context.WithoutCancel(c.ctx)
+		c.body = b.bytes
+		c.ctx = context.WithoutCancel(c.ctx)
 		c.memory.pool = c.writing
 		defer c.memory.release()
 		if err := c.reserve(); err != nil {
 			return err
 		}
 	}
+
 	var cancel context.CancelFunc
 	c.ctx, cancel = context.WithTimeout(c.ctx, c.Timeout)
 	defer cancel()
+
 	limited := c.r.Method == http.MethodPost && !c.Upgraded()
 	err := op.run(c)
 	if limited && err != nil && problemOf(err).Extra["results"] == nil &&
@@ -271,6 +282,7 @@ func parseQuery(raw string, known []string) (url.Values, error) {
 	if err != nil {
 		return nil, invalid("the query cannot be read: %v", err)
 	}
+
 	for name, values := range query {
 		switch {
 		case !slices.Contains(known, name):
@@ -298,8 +310,10 @@ func (c *call) sendIfFull(text *[]byte) bool {
 	if len(*text) < sendPiece {
 		return true
 	}
+
 	_, err := c.w.Write(*text)
-	if *text = (*text)[:0]; cap(*text) > 2*sendPiece {
+	*text = (*text)[:0]
+	if cap(*text) > 2*sendPiece {
 		*text = nil
 	}
 	return err == nil

@@ -34,6 +34,7 @@ func (b *body) read(w http.ResponseWriter, r *http.Request) error {
 	} else if r.ContentLength >= 0 {
 		most = r.ContentLength
 	}
+
 	for {
 		if done, err := b.readSome(w, r, most); done || err != nil {
 			return err
@@ -49,15 +50,19 @@ func (b *body) readSome(w http.ResponseWriter, r *http.Request, most int64) (don
 	if ends, _ := ctx.Deadline(); b.counted > 0 {
 		_ = http.NewResponseController(w).SetReadDeadline(ends) // after an error the earlier deadline holds
 	}
+
 	for enough := b.counted + stall.Least(b.Timeout); b.counted < enough || b.crowded(); {
 		// With one byte more, to find the end or the excess.
 		if len(b.bytes) == cap(b.bytes) && !b.grow(min(max(8*int64(len(b.bytes)), firstPiece), most+1)) {
 			return false, errBusy()
 		}
+
 		n, err := r.Body.Read(b.bytes[len(b.bytes):cap(b.bytes)])
-		if b.bytes = b.bytes[:len(b.bytes)+n]; int64(len(b.bytes)) > most {
+		b.bytes = b.bytes[:len(b.bytes)+n]
+		if int64(len(b.bytes)) > most {
 			return false, b.tooLarge()
 		}
+
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			b.Warn("peer too slow, request rejected", "remote", r.RemoteAddr, "limit", "sekali.http.timeout.ms")
@@ -83,7 +88,8 @@ func (b *body) crowded() bool {
 func (b *body) grow(size int64) bool {
 	if size > firstPiece {
 		all := b.buffers.Add(size - b.buffer)
-		if b.buffer = size; all > b.bufferShare && all > size {
+		b.buffer = size
+		if all > b.bufferShare && all > size {
 			return false
 		}
 	}

@@ -33,7 +33,8 @@ func parseCreate(body []byte) (front.NewTopic, error) {
 func (d *decoder) settings() map[string]string {
 	all := map[string]string{}
 	d.object(func(setting string) bool {
-		if all[setting] = string(d.text()); len(all) > settingsMax {
+		all[setting] = string(d.text())
+		if len(all) > settingsMax {
 			d.fail("is past the limit of %d settings", settingsMax)
 		}
 		return true
@@ -49,12 +50,15 @@ func (c *call) createTopic() error {
 	if err != nil {
 		return err
 	}
-	if t.Name, err = c.name("topic"); err != nil {
+
+	t.Name, err = c.name("topic")
+	if err != nil {
 		return err
 	}
 	if t.Name == WritesTopic {
 		return invalid("topic %q is internal; the first request to /v1/writes creates it", t.Name)
 	}
+
 	switch err := c.as.CreateTopic(c.ctx, t); {
 	case errors.Is(err, front.ErrExists):
 		return problem.New(http.StatusConflict, "exists", "topic %q exists, and is left as it is", t.Name)

@@ -31,14 +31,18 @@ func (c *cursor) appendTo(b []byte) []byte {
 func parseCursor(text string) (c cursor, ok bool) {
 	id, rest, _ := strings.Cut(text, ".")
 	raw, err := base64.RawURLEncoding.DecodeString(id)
-	if copy(c.topicID[:], raw); err != nil || c.topicID == [16]byte{} {
+	copy(c.topicID[:], raw)
+	if err != nil || c.topicID == [16]byte{} {
 		return c, false
 	}
+
 	for pair := range strings.SplitSeq(rest, ".") {
 		left, right, _ := strings.Cut(pair, ":")
 		partition, errLeft := strconv.ParseUint(left, 10, 31)
 		next, errRight := strconv.ParseUint(right, 10, 63)
-		if n := len(c.places); errLeft != nil || errRight != nil || n > 0 && c.places[n-1].partition >= int32(partition) {
+		n := len(c.places)
+		outOfOrder := n > 0 && c.places[n-1].partition >= int32(partition)
+		if errLeft != nil || errRight != nil || outOfOrder {
 			return c, false
 		}
 		c.places = append(c.places, place{int32(partition), int64(next)})

@@ -116,6 +116,7 @@ func (d *decoder) object(member func(name string) bool, required ...string) {
 	if !d.enter('{', "an object") {
 		return
 	}
+
 	var seen uint
 	for d.more('}') {
 		name := string(d.text())
@@ -126,6 +127,7 @@ func (d *decoder) object(member func(name string) bool, required ...string) {
 			seen |= 1 << i
 		}
 	}
+
 	for i, name := range required {
 		if seen&(1<<i) == 0 {
 			d.fail("the field %q is missing", name)
@@ -140,7 +142,12 @@ func (d *decoder) array(element func()) {
 }
 
 // null reads a null if one is next.
-func (d *decoder) null() bool { return d.err != nil || d.in.PeekKind() == 'n' && d.raw() != nil }
+func (d *decoder) null() bool {
+	if d.err != nil {
+		return true
+	}
+	return d.in.PeekKind() == 'n' && d.raw() != nil
+}
 
 // text reads a string. The result is not nil unless there is an error.
 func (d *decoder) text() []byte {
@@ -149,6 +156,7 @@ func (d *decoder) text() []byte {
 		d.fail("must be a string")
 		return nil
 	}
+
 	if bytes.IndexByte(v, '\\') < 0 {
 		return v[1 : len(v)-1 : len(v)-1]
 	}
@@ -194,6 +202,7 @@ func (d *decoder) bytes() (v []byte) {
 	if d.in.PeekKind() == '"' {
 		return d.text()
 	}
+
 	for in := d.enter('{', forms); in && d.more('}'); {
 		switch name := string(d.text()); {
 		case v == nil && name == "base64":

@@ -58,6 +58,7 @@ func problemOf(err error) *problem.Problem {
 	if !ok {
 		return newProblem(nil, "%v", err)
 	}
+
 	p := newProblem(e.Kind, "%s", strings.TrimPrefix(e.Error(), "sekali: "))
 	switch {
 	case errors.Is(e.Kind, front.ErrMoved):

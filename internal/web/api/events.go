@@ -43,15 +43,18 @@ func (c *call) events() error {
 		return err
 	}
 	defer leave()
+
 	s := &stream{call: c, topic: c.r.PathValue("topic")}
 	if err := s.begin(); err != nil {
 		return err
 	}
+
 	c.w.Header().Set("Content-Type", "text/event-stream")
 	c.w.Header().Set("X-Accel-Buffering", "no")
 	if c.r.Method == http.MethodHead {
 		return nil
 	}
+
 	ctx := c.r.Context()
 	if isEventSource(c.r) && c.r.Header.Get("Last-Event-ID") == "" {
 		// Some clients ignore an id without data, and would reconnect at the latest offset of that later time.
@@ -62,6 +65,7 @@ func (c *call) events() error {
 			clock.SleepUnless(s.Clock, watchPause, ctx.Done())
 		}
 	}
+
 	if ctx.Err() == nil {
 		s.text = appendProblem(s.text, err)
 		_ = s.flush() // the client may be gone
@@ -90,6 +94,7 @@ func postponeReconnect(w http.ResponseWriter, r *http.Request, err error) bool {
 	if !ok {
 		return false
 	}
+
 	w.Header().Set("Content-Type", "text/event-stream")
 	text := at.appendTo(fmt.Appendf(nil, "retry: %d\nid: ", max(p.RetryAfter, time.Second).Milliseconds()))
 	_, _ = w.Write(appendProblem(append(text, '\n'), err)) // the client may be gone
@@ -105,6 +110,7 @@ func (s *stream) begin() error {
 		return invalid("%d partitions are past sekali.http.partitions.max, %d; name fewer with partitions=0,1,...",
 			len(s.places), s.Partitions)
 	}
+
 	for i := range s.places {
 		at, err := s.seek(s.ctx, s.position(i), front.ReadOptions{TopicID: s.topicID})
 		if err != nil {
@@ -121,11 +127,13 @@ func (s *stream) choosePlaces() (err error) {
 	offset, plain := parseOffset(from)
 	if resume != "" || !plain {
 		var ok bool
-		if s.cursor, ok = parseCursor(cmp.Or(resume, from)); !ok {
+		s.cursor, ok = parseCursor(cmp.Or(resume, from))
+		if !ok {
 			return invalid("Last-Event-ID must be the id of an event, and from that, earliest, latest or an offset")
 		}
 		return nil
 	}
+
 	var partitions []int32
 	if s.query.Has("partitions") {
 		if partitions, err = parsePartitions(s.query.Get("partitions")); err != nil {
@@ -136,11 +144,14 @@ func (s *stream) choosePlaces() (err error) {
 	if err != nil {
 		return err
 	}
-	if s.topicID = t.ID; partitions == nil {
+
+	s.topicID = t.ID
+	if partitions == nil {
 		for p := range int32(len(t.Partitions)) {
 			partitions = append(partitions, p)
 		}
 	}
+
 	for _, p := range partitions {
 		s.places = append(s.places, place{p, offset})
 	}
@@ -153,7 +164,8 @@ func (s *stream) position(i int) front.Position {
 
 func (s *stream) flush() error {
 	_, err := s.w.Write(s.text)
-	if s.text = s.text[:0]; cap(s.text) > 2*sendPiece {
+	s.text = s.text[:0]
+	if cap(s.text) > 2*sendPiece {
 		s.text = nil
 	}
 	return cmp.Or(err, http.NewResponseController(s.w).Flush())
@@ -170,6 +182,7 @@ func (s *stream) deliver(i int) error {
 	if err := s.pace(s.r.Context()); err != nil {
 		return err
 	}
+
 	memory := lease{pool: s.pages}
 	defer memory.release()
 	page, err := s.readPage(s.position(i),
@@ -177,6 +190,7 @@ func (s *stream) deliver(i int) error {
 	if err != nil {
 		return err
 	}
+
 	for n := range page.Records {
 		r := &page.Records[n]
 		s.places[i].next = r.At.Offset + 1
@@ -198,6 +212,7 @@ func (s *stream) leaders(ctx context.Context) (map[int32][]int, error) {
 			return nil, err
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
 	t, err := s.as.Topic(ctx, s.topic)
@@ -207,6 +222,7 @@ func (s *stream) leaders(ctx context.Context) (map[int32][]int, error) {
 	if t.ID != s.topicID {
 		return nil, newProblem(front.ErrRecreated, "topic %q was deleted and created again", s.topic)
 	}
+
 	led := map[int32][]int{}
 	for i, p := range s.places {
 		leader := int32(-1) // this node may not know of the partition yet
@@ -224,11 +240,14 @@ func (s *stream) announce(partitions int) error {
 	if s.query.Has("partitions") || partitions <= max(s.announced, len(s.places)) {
 		return nil
 	}
-	if s.announced = partitions; isEventSource(s.r) {
+
+	s.announced = partitions
+	if isEventSource(s.r) {
 		s.text = append(s.appendTo(append(s.text, "event: partitions\nid: "...)), "\ndata: "...)
 	} else {
 		s.text = append(s.text, ": partitions "...)
 	}
+
 	var missing []string
 	for n := range int32(partitions) {
 		if !slices.ContainsFunc(s.places, func(p place) bool { return p.partition == n }) {
@@ -260,10 +279,12 @@ func (s *stream) follow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	var watches sync.WaitGroup
 	defer watches.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	woken, beat := make(chan wake, len(led)), make(chan struct{}, 1)
 	watch := func(leader int32) {
 		places := make([]place, len(led[leader]))
@@ -275,6 +296,7 @@ func (s *stream) follow(ctx context.Context) error {
 	for leader := range led {
 		watch(leader)
 	}
+
 	timer := s.Clock.AfterFunc(heartbeatEvery, func() { beat <- struct{}{} })
 	defer timer.Stop()
 	for err == nil {
@@ -303,20 +325,26 @@ func (s *stream) follow(ctx context.Context) error {
 // watch waits at a leader for committed records in any of its partitions.
 func (s *stream) watch(ctx context.Context, leader int32, places []place) wake {
 	req, t := kmsg.NewPtrFetchRequest(), kmsg.FetchRequestTopic{TopicID: s.topicID}
-	req.Version, req.ReplicaID, req.SessionEpoch, req.IsolationLevel = 13, -1, -1, 1
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(watchWait.Milliseconds()), 1, 1
+	req.Version = 13
+	req.ReplicaID, req.SessionEpoch = -1, -1
+	req.IsolationLevel = 1
+	req.MaxWaitMillis = int32(watchWait.Milliseconds())
+	req.MinBytes, req.MaxBytes = 1, 1
 	for _, at := range places {
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.FetchOffset, p.PartitionMaxBytes = at.partition, at.next, 0 // no quota is charged
+		p.Partition, p.FetchOffset = at.partition, at.next
+		p.PartitionMaxBytes = 0 // no quota is charged
 		t.Partitions = append(t.Partitions, p)
 	}
 	req.Topics = []kmsg.FetchRequestTopic{t}
+
 	w := wake{leader: leader}
 	got, err := s.as.RequestAt(ctx, leader, req)
 	resp, _ := got.(*kmsg.FetchResponse)
 	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != len(places) {
 		return w
 	}
+
 	for i, p := range resp.Topics[0].Partitions {
 		if p.ErrorCode != 0 || p.Partition != places[i].partition {
 			return w
@@ -325,6 +353,7 @@ func (s *stream) watch(ctx context.Context, leader int32, places []place) wake {
 			w.ready = append(w.ready, p.Partition)
 		}
 	}
+
 	w.ok = w.ready != nil || clock.SleepUnless(s.Clock, watchPause, ctx.Done())
 	return w
 }

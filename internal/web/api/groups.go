@@ -21,6 +21,7 @@ func (c *call) getOffsets() error {
 	if err != nil {
 		return err
 	}
+
 	offsets, err := c.as.Committed(c.ctx, group, c.query.Get("topic"))
 	none := len(offsets) > 0 && !slices.ContainsFunc(offsets, func(p front.Position) bool { return p.Offset >= 0 })
 	if none && c.as.IsQueue(c.ctx, group) {
@@ -54,6 +55,7 @@ func (c *call) putOffsets() error {
 	if err != nil {
 		return err
 	}
+
 	if err := c.authorize(readNeeds(group, offsets...)); err != nil {
 		return err
 	}
@@ -71,7 +73,9 @@ func parseOffsets(body []byte, l *Limits) (offsets []front.Position, err error) 
 		}
 		d.array(func() {
 			at := d.position()
-			offsets, at.Offset = append(offsets, at), 0
+			offsets = append(offsets, at)
+
+			at.Offset = 0 // seen is keyed by the partition alone
 			if len(offsets) > l.Partitions {
 				d.fail("is past sekali.http.partitions.max, %d", l.Partitions)
 			} else if seen[at] {
@@ -118,6 +122,7 @@ func (c *call) listGroups() error {
 	if err != nil {
 		return err
 	}
+
 	type groupJSON struct {
 		Name  string `json:"name"`
 		State string `json:"state"`

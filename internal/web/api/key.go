@@ -36,6 +36,7 @@ func (c *call) key() (*requestKey, error) {
 	if !ok || len(values) > 1 {
 		return nil, invalid("send one %s of 1 to %d printable ASCII characters, such as a UUID", keyHeader, keyBytesMax)
 	}
+
 	target := c.r.URL.Path
 	if len(c.query) > 0 {
 		target += "?" + c.query.Encode()
@@ -50,7 +51,8 @@ func (k *requestKey) recordID(i int) string { return k.id + "/" + strconv.Itoa(i
 
 // mark gives record i of the request its id and the digest.
 func (k *requestKey) mark(r *front.Record, i int) {
-	if r.ID = k.recordID(i); r.Headers == nil {
+	r.ID = k.recordID(i)
+	if r.Headers == nil {
 		r.Headers = k.digest
 	} else {
 		r.Headers = append(r.Headers, k.digest...)
@@ -98,6 +100,7 @@ func unquoteKey(v string) (string, bool) {
 	if strings.ContainsFunc(v, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return "", false
 	}
+
 	if rest, quoted := strings.CutPrefix(v, `"`); quoted {
 		var key []byte
 		for ; rest != `"`; rest = rest[1:] {

@@ -36,13 +36,16 @@ type lease struct {
 // acquire waits for n bytes, or for the whole budget if that is less. The lease must be empty.
 func (l *lease) acquire(ctx context.Context, n int, patience time.Duration) error {
 	var ok bool
-	if l.bytes, ok = l.pool.TryAcquire(int64(n)); ok {
+	l.bytes, ok = l.pool.TryAcquire(int64(n))
+	if ok {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	var err error
-	if l.bytes, err = l.pool.Acquire(ctx, int64(n)); err != nil {
+	l.bytes, err = l.pool.Acquire(ctx, int64(n))
+	if err != nil {
 		return errBusy()
 	}
 	return nil
@@ -57,9 +60,9 @@ func (l *lease) tryGrow(n int) bool {
 
 // shrink gives back all but n bytes.
 func (l *lease) shrink(n int) {
-	if spare := l.bytes - int64(n); spare > 0 {
-		l.pool.Release(spare)
-		l.bytes -= spare
+	if excess := l.bytes - int64(n); excess > 0 {
+		l.pool.Release(excess)
+		l.bytes -= excess
 	}
 }
 
@@ -91,7 +94,8 @@ func (c *call) decoded(writes ...write) {
 	records, headers := 0, 0
 	for _, w := range writes {
 		for i := range w.records {
-			records, headers = records+1, headers+len(w.records[i].Headers)
+			records++
+			headers += len(w.records[i].Headers)
 		}
 	}
 	c.memory.shrink(c.writeMemory(records, headers))
@@ -118,6 +122,7 @@ func textLen[T string | []byte](v T) int {
 	if len(v) < long {
 		return escapeLen * len(v)
 	}
+
 	n := len(v) + len(v)/3
 	for i := range len(v) {
 		if c := v[i]; c < ' ' {

@@ -55,6 +55,7 @@ func (c *call) produce() error {
 		}
 		limits.recordBytes = int(t.BatchBytesMax)
 	}
+
 	records, expect, err := parseProduce(c.body, &limits)
 	if err != nil {
 		return err
@@ -83,6 +84,7 @@ func (c *call) produceRecords(topic string, records []front.Record, expect *fron
 	if err := c.checkNamedPartitions(write{topic, records}); err != nil {
 		return err
 	}
+
 	key, err := c.key()
 	if err == nil && key != nil {
 		err = c.identify(topic, records, key)
@@ -90,17 +92,22 @@ func (c *call) produceRecords(topic string, records []front.Record, expect *fron
 	if err != nil {
 		return err
 	}
+
 	o := front.AppendOptions{Expect: expect}
 	if !c.Upgraded() { // the repeat may reach a node that counts every partition
 		o.PartitionsMax = c.Partitions
 	}
 	results, err := c.store(topic, records, key, o)
-	if err = key.explain(err, topic); results == nil {
+	err = key.explain(err, topic)
+	if results == nil {
 		return err
 	}
-	if c.warnOfAge(write{topic, records}); err != nil {
+
+	c.warnOfAge(write{topic, records})
+	if err != nil {
 		return problemOf(err).With("results", jsontext.Value(appendResults(nil, results)))
 	}
+
 	if key != nil && !slices.ContainsFunc(results, func(r front.Result) bool { return !r.Duplicate }) {
 		c.w.Header().Set(replayedHeader, "true")
 	}
@@ -112,14 +119,18 @@ func (c *call) produceRecords(topic string, records []front.Record, expect *fron
 // that nothing is stored.
 func (c *call) store(topic string, records []front.Record, key *requestKey,
 	o front.AppendOptions) ([]front.Result, error) {
-	if o.NoWait = true; key != nil {
+	o.NoWait = true
+	if key != nil {
 		// Record 0 of a changed request conflicts, so nothing of it is stored while that record goes first.
-		o.FirstAlone, o.Together = true, key.recordID(0)
+		o.FirstAlone = true
+		o.Together = key.recordID(0)
 	}
+
 	results, err := c.as.Append(c.ctx, topic, records, o)
 	if key != nil && !o.Split && results == nil && errors.Is(err, front.ErrTooLarge) {
 		results, err = c.spread(topic, records, o, err)
 	}
+
 	for i := 0; err != nil && i < len(results); i++ {
 		if errors.Is(results[i].Err, front.ErrUnknownOutcome) {
 			return results, results[i].Err
@@ -135,6 +146,7 @@ func (c *call) spread(topic string, records []front.Record, o front.AppendOption
 	if t, err := c.as.Topic(c.ctx, topic); err != nil || t.Dedup.PerPartition {
 		return nil, cmp.Or(err, tooLarge)
 	}
+
 	o.Together = ""
 	results, err := c.as.Append(c.ctx, topic, records, o)
 	if results != nil {
@@ -194,8 +206,10 @@ func (c *call) identify(topic string, records []front.Record, key *requestKey) e
 				return err
 			}
 		}
+
 		if r.ID != "" || slices.ContainsFunc(r.Headers, func(h front.Header) bool {
-			return h.Name == idmap.RequestHeader || described.Dedup.WindowMs > 0 && h.Name == described.Dedup.Header
+			holdsID := described.Dedup.WindowMs > 0 && h.Name == described.Dedup.Header
+			return h.Name == idmap.RequestHeader || holdsID
 		}) {
 			return invalid("record %d has an id or a %s header; send either those or an %s", i, idmap.RequestHeader,
 				keyHeader)

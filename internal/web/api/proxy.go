@@ -76,11 +76,13 @@ func (c *call) proxyProduce() error {
 	if err != nil {
 		return err
 	}
+
 	if w.once == nil {
 		err = w.storeAs(normalized)
 	} else {
 		err = w.storeOnce()
 	}
+
 	switch {
 	case w.stored == 0 && w.records.strict && errors.Is(err, front.ErrTooLarge):
 		return belowLevel(problemOf(err))
@@ -107,27 +109,33 @@ func (w *proxyWrite) parse() (err error) {
 		return problem.New(http.StatusUnsupportedMediaType, "unsupported-media-type",
 			"this route takes %s or %s; application/json goes to /v1/topics/{topic}/records", proxyJSON, proxyBinary)
 	}
-	if w.once, err = w.key(); err != nil {
+
+	w.once, err = w.key()
+	if err != nil {
 		return err
 	}
+
 	var strict *Limits
 	if w.once != nil && !w.Upgraded() { // the repeat may reach a node that would reject anything more
 		strict = &w.Limits
 	}
-	if w.records, err = parseProxy(w.body, kind == proxyBinary, strict); err != nil {
+	w.records, err = parseProxy(w.body, kind == proxyBinary, strict)
+	if err != nil {
 		if p := problemOf(err); strict != nil && p.Status == http.StatusRequestEntityTooLarge {
 			return belowLevel(p)
 		}
 		return err
 	}
 	w.memory.shrink(w.writeMemory(w.records.count, 0))
+
 	highest := w.records.partitionMax
 	if text := w.r.PathValue("partition"); text != "" {
 		n, err := parsePartition(text)
 		if err != nil {
 			return err
 		}
-		w.partition, highest = &n, max(highest, n)
+		w.partition = &n
+		highest = max(highest, n)
 	}
 	if highest > 0 {
 		_, err = w.topicWith(highest)
@@ -148,18 +156,23 @@ func (w *proxyWrite) storeAs(s spelling) error {
 	if w.records.strict && s == verbatim {
 		o.Split, o.PartitionsMax = false, w.Partitions
 	}
+
 	chunk := make([]front.Record, 0, min(w.records.count, w.chunkRecords()))
 	err := w.records.each(func(r front.Record) {
 		if w.halt != nil {
 			w.note(front.Result{Err: w.halt})
 			return
 		}
-		if r = w.prepare(r, s); key != nil {
+
+		r = w.prepare(r, s)
+		if key != nil {
 			key.mark(&r, len(w.placed)+len(chunk))
 		} else if r.Key == nil && r.Partition == nil {
 			r.Partition = w.keyless
 		}
-		if chunk = append(chunk, r); len(chunk) == cap(chunk) || len(w.placed)+len(chunk) == w.records.count {
+
+		chunk = append(chunk, r)
+		if len(chunk) == cap(chunk) || len(w.placed)+len(chunk) == w.records.count {
 			w.storeChunk(chunk, key, o)
 			chunk = chunk[:0]
 		}
@@ -174,7 +187,9 @@ func (w *proxyWrite) storeChunk(chunk []front.Record, key *requestKey, o front.A
 		if results != nil {
 			r = results[i]
 		}
-		switch w.note(r); {
+		w.note(r)
+
+		switch {
 		case r.Err == nil && w.keyless == nil && chunk[i].Key == nil && chunk[i].Partition == nil:
 			w.keyless = new(r.Partition)
 		case r.Err == nil, o.SkipLarge && errors.Is(r.Err, front.ErrTooLarge):
@@ -192,8 +207,11 @@ func (p *progress) note(r front.Result) {
 			p.failures = append(p.failures, r.Err)
 		}
 		at.failure = int32(len(p.failures))
-	} else if p.stored++; r.Duplicate {
-		p.duplicates++
+	} else {
+		p.stored++
+		if r.Duplicate {
+			p.duplicates++
+		}
 	}
 	p.placed = append(p.placed, at)
 }
@@ -201,13 +219,16 @@ func (p *progress) note(r front.Result) {
 func (w *proxyWrite) sendOffsets() error {
 	w.memory.shrink(placedMemory * len(w.placed))
 	w.w.Header().Set("Content-Type", proxyResponse)
+
 	problems := make([]*problem.Problem, len(w.failures))
 	for i, err := range w.failures {
 		problems[i] = w.writeProblem(err)
 	}
+
 	text := []byte(`{"offsets":[`)
 	for i, at := range w.placed {
-		if text = comma(text, i); at.failure == 0 {
+		text = comma(text, i)
+		if at.failure == 0 {
 			text = appendInt(appendInt(text, `{"partition":`, int64(at.partition)), `,"offset":`, at.offset)
 			text = append(text, `,"error_code":null,"error":null}`...)
 		} else {

@@ -31,14 +31,17 @@ func parseProxy(text []byte, binary bool, l *Limits) (*proxyBody, error) {
 	if !utf8.Valid(text) {
 		return nil, invalid("the body is not valid UTF-8")
 	}
+
 	err := b.each(func(r front.Record) {
-		if b.count++; b.count == 1 {
+		b.count++
+		if b.count == 1 {
 			b.first = r
 		}
 		if r.Partition != nil {
 			b.partitionMax = max(b.partitionMax, *r.Partition)
 		}
 	})
+
 	switch {
 	case err != nil:
 		return nil, err
@@ -57,7 +60,8 @@ func (b *proxyBody) each(use func(front.Record)) error {
 	return d.whole(func(name string) bool {
 		switch name {
 		case "records":
-			if lists++; lists > 1 {
+			lists++
+			if lists > 1 {
 				d.fail("is given twice")
 			}
 			d.array(func() {
@@ -104,6 +108,7 @@ func (b *proxyBody) content(d *decoder) []byte {
 	case b.strict:
 		return d.base64()
 	}
+
 	v, err := base64.RawStdEncoding.AppendDecode([]byte{}, bytes.TrimRight(d.text(), "=\r\n"))
 	if err != nil {
 		d.fail("must be base64: %v", err)
@@ -141,6 +146,7 @@ func (b *proxyBody) spell(r front.Record, s spelling) front.Record {
 	if s == normalized {
 		key, value = respell.Key, respell.Value
 	}
+
 	if r.Key != nil {
 		r.Key = key(r.Key)
 	}

@@ -68,6 +68,7 @@ func (c *call) proxyTopic() (any, error) {
 	if err != nil && !errors.Is(err, front.ErrDenied) { // a producer seldom has DescribeConfigs
 		return nil, err
 	}
+
 	return struct {
 		Name       string               `json:"name"`
 		Configs    map[string]string    `json:"configs"`

@@ -13,11 +13,14 @@ import (
 func (w *proxyWrite) storeOnce() error {
 	own := spelling(!w.records.strict)
 	var err error
-	if w.ambiguous, err = w.records.ambiguous(); err != nil {
+	w.ambiguous, err = w.records.ambiguous()
+	if err != nil {
 		return err
-	} else if !w.ambiguous {
+	}
+	if !w.ambiguous {
 		return w.storeAs(own)
 	}
+
 	t, err := w.as.Topic(w.ctx, w.topic)
 	if err != nil {
 		return err
@@ -26,10 +29,13 @@ func (w *proxyWrite) storeOnce() error {
 		// Two attempts in different spellings need not meet in one table of ids, so no conflict would tell.
 		return w.storeAs(verbatim)
 	}
+
 	failure := w.storeAs(own)
-	if w.stored > 0 || !errors.Is(failure, front.ErrConflict) && !errors.Is(failure, front.ErrTooLarge) {
+	mayBeOtherSpelling := errors.Is(failure, front.ErrConflict) || errors.Is(failure, front.ErrTooLarge)
+	if w.stored > 0 || !mayBeOtherSpelling {
 		return failure
 	}
+
 	if begun, err := w.begunAs(!own); err != nil {
 		return err
 	} else if !begun {

@@ -54,15 +54,18 @@ func parsePartition(text string) (int32, error) {
 
 func (c *call) parseRead() (from front.Position, o front.ReadOptions, err error) {
 	from = front.Position{Topic: c.r.PathValue("topic"), Offset: front.Earliest}
-	if from.Partition, err = parsePartition(c.r.PathValue("partition")); err != nil {
+	from.Partition, err = parsePartition(c.r.PathValue("partition"))
+	if err != nil {
 		return from, o, err
 	}
 	if c.query.Has("offset") {
 		var ok bool
-		if from.Offset, ok = parseOffset(c.query.Get("offset")); !ok {
+		from.Offset, ok = parseOffset(c.query.Get("offset"))
+		if !ok {
 			return from, o, invalid("offset must be earliest, latest or a whole number from -1")
 		}
 	}
+
 	switch c.query.Get("isolation") {
 	case "", "committed":
 	case "uncommitted":
@@ -70,16 +73,19 @@ func (c *call) parseRead() (from front.Position, o front.ReadOptions, err error)
 	default:
 		return from, o, invalid("isolation must be committed or uncommitted")
 	}
+
 	waitMs, err := c.number("wait_ms", 0, 0, c.Wait.Milliseconds())
 	if err != nil {
 		return from, o, err
 	}
 	limit, err := c.number("limit", 0, 1, math.MaxInt32)
-	if o.MaxRecords = int(limit); err != nil {
+	o.MaxRecords = int(limit)
+	if err != nil {
 		return from, o, err
 	}
 	most, err := c.number("max_bytes", int64(min(readBytesDefault, c.ReadBytes)), 1, int64(c.ReadBytes))
-	o.Wait, o.MaxBytes = time.Duration(waitMs)*time.Millisecond, int(most)
+	o.Wait = time.Duration(waitMs) * time.Millisecond
+	o.MaxBytes = int(most)
 	return from, o, err
 }
 
@@ -91,6 +97,7 @@ func (c *call) read() error {
 	if err != nil {
 		return err
 	}
+
 	memory, left := lease{pool: c.pages}, o.MaxBytes
 	defer memory.release()
 	o.MaxBytes = min(left, readPiece)
@@ -105,21 +112,29 @@ func (c *call) read() error {
 	if err != nil {
 		return err
 	}
+
 	c.w.Header().Set("Content-Type", "application/json")
 	text, sent := []byte(`{"records":[`), 0
 	for {
 		for i := range page.Records {
-			if text, sent = c.appendStored(comma(text, sent), &page.Records[i]), sent+1; !c.sendIfFull(&text) {
+			text = c.appendStored(comma(text, sent), &page.Records[i])
+			sent++
+			if !c.sendIfFull(&text) {
 				return nil
 			}
 		}
+
 		// A Fetch counts markers and aborted records too, so one may not reach the last records.
 		fetchedAll := o.MaxBytes == left && !c.query.Has("last")
 		if fetchedAll || page.Bytes >= left || page.Next.Offset >= page.End || len(page.Records) == o.MaxRecords {
 			break
 		}
-		left, o.MaxRecords = left-page.Bytes, max(o.MaxRecords-len(page.Records), 0)
-		page.Records, o.TopicID, o.MaxBytes = nil, page.TopicID, min(left, readPiece)
+
+		left -= page.Bytes
+		o.MaxRecords = max(o.MaxRecords-len(page.Records), 0)
+		o.MaxBytes = min(left, readPiece)
+		o.TopicID = page.TopicID
+		page.Records = nil
 		more, err := c.readPage(page.Next, o, &memory, readPatience)
 		if err != nil || more.Bytes == 0 || more.Bytes > left { // the next request meets an error that lasts
 			break
@@ -135,19 +150,24 @@ func (c *call) readPage(from front.Position, o front.ReadOptions, memory *lease,
 	if gate.Revoked(c.r.Context()) {
 		return front.Page{}, errRevoked()
 	}
+
 	ctx, cancel := context.WithTimeout(c.r.Context(), c.Timeout)
 	defer cancel()
-	o.Wait, o.MemoryMax = 0, 3*o.MaxBytes+sendPiece
+	o.Wait = 0
+	o.MemoryMax = 3*o.MaxBytes + sendPiece
+
 	// A whole batch is fetched, however little is asked for.
 	for need, limit := max(o.MemoryMax+sendPiece, readPiece), readStall; ; {
 		memory.release()
 		if err := memory.acquire(ctx, need, patience); err != nil {
 			return front.Page{}, err
 		}
+
 		attempt, cancel := context.WithTimeout(ctx, limit)
 		page, err := c.as.Read(attempt, from, o)
 		stalled := err != nil && attempt.Err() != nil && ctx.Err() == nil
 		cancel()
+
 		switch used := pageMemory(&page); {
 		case stalled: // readers of a partition without a leader must not hold the memory that others need
 			memory.release()
@@ -176,6 +196,7 @@ func (c *call) awaitRecord(from front.Position, o front.ReadOptions) (front.Posi
 		return from, err
 	}
 	defer leave()
+
 	ctx, cancel := context.WithTimeout(c.r.Context(), max(o.Wait+c.Timeout, o.Wait, c.Timeout))
 	defer cancel()
 	return c.seek(ctx, from, o)

@@ -42,6 +42,7 @@ func (c *call) ensureReceipts() error {
 	if c.receipts.ready.Load() {
 		return nil
 	}
+
 	select {
 	case c.receipts.turn <- struct{}{}:
 		defer func() { <-c.receipts.turn }()
@@ -51,6 +52,7 @@ func (c *call) ensureReceipts() error {
 	if c.receipts.ready.Load() {
 		return nil
 	}
+
 	owner, window := c.Front.As(front.Owner), strconv.FormatInt(c.IdempotencyMs, 10)
 	settings := map[string]string{"sekali.dedup.window.ms": window, "retention.ms": window, "cleanup.policy": "delete",
 		"sekali.dedup.scope": "partition", "max.message.bytes": "16777216"}
@@ -68,6 +70,7 @@ func (c *call) ensureReceipts() error {
 	default:
 		err = owner.EnsureTopic(c.ctx, WritesTopic, 1, settings)
 	}
+
 	if lacksIDMemory(err) {
 		return problem.New(http.StatusInsufficientStorage, "no-room", "%s, which holds the keys, cannot be created; "+
 			"raise %s by %d, or lower sekali.dedup.max.ids of another topic", WritesTopic, idMemorySetting,
@@ -75,6 +78,7 @@ func (c *call) ensureReceipts() error {
 	} else if err != nil {
 		return newProblem(front.ErrUnavailable, "%s cannot be set up: %v", WritesTopic, err)
 	}
+
 	c.receipts.ready.Store(true)
 	return nil
 }
@@ -87,7 +91,9 @@ func (c *call) createReceipts(settings map[string]string) error {
 			c.Warn("/v1/writes has room for fewer keys than usual", "keys", ids*writesPartitions,
 				"help", "raise "+idMemorySetting+", and then sekali.dedup.max.ids of topic "+WritesTopic)
 		}
-		if ids /= 2; !lacksIDMemory(err) || ids < writesIDsMin {
+
+		ids /= 2
+		if !lacksIDMemory(err) || ids < writesIDsMin {
 			return err
 		}
 		settings["sekali.dedup.max.ids"] = strconv.Itoa(ids)
@@ -144,6 +150,7 @@ func (c *call) storedResponse(key *requestKey, receipt front.Position) ([]byte, 
 			return nil, newProblem(front.ErrUnknownOutcome,
 				"the %s is known, but its response cannot be read; repeat with the same key: %v", keyHeader, err)
 		}
+
 		for _, r := range page.Records {
 			if h := r.Headers; string(r.Key) == key.id && len(h) == 1 && h[0].Name == receiptHeader &&
 				string(h[0].Value) == offset {

@@ -18,7 +18,8 @@ import (
 // records reads an array that may not be empty. count is the number of records in the request so far.
 func (d *decoder) records(count *int, most int) (all []front.Record) {
 	d.array(func() {
-		if *count++; *count > most {
+		*count++
+		if *count > most {
 			d.err = tooManyRecords(most)
 			return
 		}
@@ -92,6 +93,7 @@ func (d *decoder) field(name string, into *[]byte) {
 	if d.null() {
 		return
 	}
+
 	given := *into != nil
 	if strings.HasSuffix(name, "_base64") {
 		*into = d.base64()
@@ -108,7 +110,8 @@ func (d *decoder) headers() (all []front.Header) {
 	size := 0
 	d.array(func() {
 		h := d.header()
-		all, size = append(doubled(all), h), size+2+len(h.Name)+len(h.Value)
+		all = append(doubled(all), h)
+		size += 2 + len(h.Name) + len(h.Value)
 		if d.err == nil && d.recordBytes > 0 && size > d.recordBytes {
 			d.err = newProblem(front.ErrTooLarge, "the headers of a record are past the topic's max.message.bytes of %d",
 				d.recordBytes)
@@ -122,7 +125,8 @@ func (d *decoder) header() (h front.Header) {
 	d.object(func(name string) bool {
 		switch name {
 		case "name", "key":
-			if d.field(name, &text); text == nil {
+			d.field(name, &text)
+			if text == nil {
 				d.fail("must not be null")
 			}
 		case "key_base64":
@@ -134,10 +138,12 @@ func (d *decoder) header() (h front.Header) {
 		}
 		return true
 	})
+
 	if binary != nil { // the command gives a name that is not UTF-8 in both ways
 		text = binary
 	}
-	if h.Name = string(text); text == nil {
+	h.Name = string(text)
+	if text == nil {
 		d.fail(`the field "name" is missing`)
 	}
 	return h
@@ -178,6 +184,7 @@ func appendJSON(b, v []byte) []byte {
 	if !jsontext.Value(v).IsValid() {
 		return appendBytes(b, v)
 	}
+
 	b = append(append(b, `{"json":`...), v...)
 	for i := len(b) - len(v); i < len(b); i++ {
 		if b[i] == '\n' || b[i] == '\r' {
@@ -195,6 +202,7 @@ func appendRecordWith(b []byte, r *front.Stored, appendValue func(b, v []byte) [
 	if r.ID != "" {
 		b = appendText(append(b, `,"id":`...), r.ID)
 	}
+
 	b = appendBytes(append(b, `,"key":`...), r.Key)
 	b = append(appendValue(append(b, `,"value":`...), r.Value), `,"headers":[`...)
 	for i, h := range r.Headers {
@@ -209,7 +217,8 @@ func appendResults(b []byte, results []front.Result) []byte {
 	b = append(b, '[')
 	for i := range results {
 		r := &results[i]
-		if b = appendInt(comma(b, i), `{"partition":`, int64(r.Partition)); r.Err != nil {
+		b = appendInt(comma(b, i), `{"partition":`, int64(r.Partition))
+		if r.Err != nil {
 			b = appendText(append(b, `,"error":`...), problemOf(r.Err).Code)
 		} else {
 			b = strconv.AppendBool(append(appendInt(b, `,"offset":`, r.Offset), `,"duplicate":`...), r.Duplicate)

@@ -36,6 +36,7 @@ func (c *call) search() error {
 	if !c.May(c.actor, auth.Read, auth.Topic, q.Topic) {
 		return searchProblem(search.ErrDenied)
 	}
+
 	memory := lease{pool: c.pages}
 	defer memory.release()
 	s, text, err := c.searchPage(q, int(limit), &memory, searchMemory)
@@ -43,8 +44,10 @@ func (c *call) search() error {
 		return err
 	}
 	memory.shrink(cap(text))
+
 	status := s.Status()
-	if text = append(text, "],"...); !status.Complete {
+	text = append(text, "],"...)
+	if !status.Complete {
 		text = append(appendText(append(text, `"cursor":`...), s.Cursor()), ',')
 	}
 	fields, err := json.Marshal(status, jsontext.AllowInvalidUTF8(true))
@@ -61,22 +64,29 @@ func (c *call) searchPage(q search.Query, limit int, memory *lease, need int) (*
 	if err := memory.acquire(c.ctx, need, readPatience); err != nil {
 		return nil, nil, err
 	}
+
 	s, err := search.Start(c.ctx, search.Config{Brokers: c.as, Clock: c.Clock, Patience: min(searchPatience, c.Timeout/4),
 		Throttled: func() time.Duration { return c.as.Throttled(front.Reads) }}, q)
 	if err != nil {
 		return nil, nil, searchProblem(err)
 	}
-	text, hits, fits := []byte(`{"records":[`), 0, true
+
+	text := []byte(`{"records":[`)
+	hits, fits := 0, true
 	err = s.Page(c.ctx, func(h *search.Hit) bool {
 		r := recordOfHit(h, s.IDHeader())
 		if n := searchMemory - readPiece + pageMemory(&front.Page{Records: []front.Stored{r}}); n > need {
-			if need, fits = n, memory.tryGrow(n); !fits {
+			need = n
+			fits = memory.tryGrow(n)
+			if !fits {
 				return false
 			}
 		}
-		text, hits = appendHit(comma(text, hits), &r, h.State), hits+1
+		text = appendHit(comma(text, hits), &r, h.State)
+		hits++
 		return hits < limit && len(text) < min(readPiece, c.ReadBytes)
 	})
+
 	switch {
 	case err != nil:
 		return nil, nil, searchProblem(err)
@@ -89,9 +99,11 @@ func (c *call) searchPage(q search.Query, limit int, memory *lease, need int) (*
 // recordOfHit shares the hit's bytes.
 func recordOfHit(h *search.Hit, idHeader string) front.Stored {
 	r := front.Stored{At: front.Position{Partition: h.Partition, Offset: h.Offset}}
-	if r.Key, r.Value = h.Key, h.Value; h.Time >= 0 {
+	r.Key, r.Value = h.Key, h.Value
+	if h.Time >= 0 {
 		r.Time = time.UnixMilli(h.Time)
 	}
+
 	for _, header := range h.Headers {
 		if idHeader != "" && header.Key == idHeader && r.ID == "" && len(header.Value) > 0 {
 			r.ID = string(header.Value)

@@ -27,12 +27,13 @@ func (c *call) findStart(from *front.Position, o *front.ReadOptions) error {
 	switch {
 	case !since && !last:
 		return nil
-	case since && last || c.query.Has("offset"):
+	case since && last, c.query.Has("offset"):
 		return invalid("give only one of offset, since and last")
 	}
 	if err := c.authorizeRead(from.Topic); err != nil {
 		return err
 	}
+
 	if since {
 		ms, err := parseSince(c.query.Get("since"))
 		if err == nil {
@@ -40,6 +41,7 @@ func (c *call) findStart(from *front.Position, o *front.ReadOptions) error {
 		}
 		return err
 	}
+
 	n, err := c.number("last", 0, 1, int64(c.Records))
 	if err != nil {
 		return err
@@ -61,13 +63,17 @@ func (c *call) startOfLast(at front.Position, o front.ReadOptions, n int64) (int
 	if !o.Uncommitted {
 		b.End = max(b.Stable, b.Start)
 	}
-	memory, start, room := lease{pool: c.pages}, b.End, o.MaxBytes
+
+	memory := lease{pool: c.pages}
+	start, room := b.End, o.MaxBytes
 	defer memory.release()
 	o.MaxBytes, o.MaxRecords = min(room, readPiece), 0
+
 	for end, span := b.End, n; end > b.Start; {
 		if c.ctx.Err() != nil {
 			return 0, newProblem(front.ErrUnavailable, "the last records were not found in time; read from an offset")
 		}
+
 		span = min(span, end-b.Start)
 		at.Offset = end - span
 		page, err := c.readPage(at, o, &memory, readPatience)
@@ -77,22 +83,28 @@ func (c *call) startOfLast(at front.Position, o front.ReadOptions, n int64) (int
 		} else if err != nil {
 			return 0, err
 		}
+
 		if page.Next.Offset < end && span > 1 {
 			span /= 2
 			continue
 		}
+
 		for _, r := range slices.Backward(page.Records) {
 			if r.At.Offset >= end {
 				continue
 			}
-			if room -= r.Bytes; room < 0 && start < b.End {
+			room -= r.Bytes
+			if room < 0 && start < b.End {
 				return start, nil
 			}
-			if start, n = r.At.Offset, n-1; n == 0 {
+			start = r.At.Offset
+			n--
+			if n == 0 {
 				return start, nil
 			}
 		}
-		end, span = at.Offset, max(span, 2*span)
+		end = at.Offset
+		span = max(span, 2*span)
 	}
 	return max(start, b.Start), nil
 }

@@ -16,9 +16,13 @@ const throttleWaitMax = time.Second
 // awaitQuota delays or rejects a request whose user has overdrawn a quota, before anything of it is read or done.
 func (c *call) awaitQuota(class front.Traffic) error {
 	wait := c.as.Throttled(class)
-	if wait == 0 || wait <= throttleWaitMax && clock.SleepUnless(c.Clock, wait, c.ctx.Done()) {
+	if wait == 0 {
 		return nil
 	}
+	if wait <= throttleWaitMax && clock.SleepUnless(c.Clock, wait, c.ctx.Done()) {
+		return nil
+	}
+
 	p := problem.New(http.StatusTooManyRequests, "throttled",
 		"the user has overdrawn a quota, and nothing was done; try again in %v, or raise it with sekali quota set",
 		wait.Round(time.Millisecond))

@@ -37,6 +37,7 @@ func describe(t *front.Topic, bounds []front.Bounds) topicJSON {
 			out.Dedup.Scope = "partition"
 		}
 	}
+
 	for i, p := range t.Partitions {
 		one := partitionJSON{Partition: i, Leader: p.Leader, Replicas: p.Replicas}
 		if i < len(bounds) {

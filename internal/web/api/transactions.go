@@ -20,10 +20,12 @@ func (c *call) recoverTxn() error {
 	if err != nil {
 		return err
 	}
+
 	claim, token, err := c.as.TwoPhase().Recover(c.ctx, id)
 	if err != nil {
 		return twoPhaseProblem(err)
 	}
+
 	var kept *string
 	if !token.IsZero() {
 		kept = new(token.String())
@@ -61,6 +63,7 @@ func (c *call) prepareTxn() error {
 	if err != nil {
 		return err
 	}
+
 	token, err := c.as.PrepareAccepting(c.ctx, id, claim, accepts)
 	if err != nil {
 		return twoPhaseProblem(err)
@@ -92,6 +95,7 @@ func (c *call) completeTxn() error {
 	if err != nil {
 		return err
 	}
+
 	if err := c.as.TwoPhase().Complete(c.ctx, id, token, commit); err != nil {
 		return twoPhaseProblem(err)
 	}

@@ -33,12 +33,14 @@ func parseWrites(body []byte, l *Limits) (set writeSet, err error) {
 		}
 		n := 0
 		d.array(func() {
-			if element(); n == l.Partitions {
+			element()
+			if n == l.Partitions {
 				d.fail("is past sekali.http.partitions.max, %d", l.Partitions)
 			}
 			n++
 		})
 	}
+
 	err = decode(body, func(d *decoder, name string) bool {
 		switch name {
 		case "writes":
@@ -104,6 +106,7 @@ func (c *call) writes() error {
 	if key == nil {
 		return invalid("this route needs the header %s, such as a UUID, so that it can be repeated", keyHeader)
 	}
+
 	set, err := parseWrites(c.body, &c.Limits)
 	if err != nil {
 		return err
@@ -112,6 +115,7 @@ func (c *call) writes() error {
 	if err := c.authorize(set.needs()); err != nil {
 		return err
 	}
+
 	response, err := c.transact(key, &set)
 	if errors.Is(err, errNoReceipts) { // the topic has been deleted
 		response, err = c.transact(key, &set)
@@ -124,6 +128,7 @@ func (c *call) writes() error {
 	if err != nil {
 		return err
 	}
+
 	c.warnOfAge(set.writes...)
 	return c.send(response)
 }
@@ -143,11 +148,13 @@ func (c *call) transact(key *requestKey, set *writeSet) (response []byte, _ erro
 	if err := c.ensureReceipts(); err != nil {
 		return nil, err
 	}
+
 	err := c.as.Transact(c.ctx, func(tx *front.Tx) error {
 		receipt, err := c.writeReceipt(tx, key)
 		if err != nil {
 			return err
 		}
+
 		if err := tx.Accept(c.ctx, set.accepts...); err != nil {
 			return err
 		}
@@ -156,6 +163,7 @@ func (c *call) transact(key *requestKey, set *writeSet) (response []byte, _ erro
 				return problemOf(err).With("group", a.group).With("topic", a.to.Topic).With("partition", a.to.Partition)
 			}
 		}
+
 		if response, err = c.appendAll(tx, set.writes); err != nil {
 			return err
 		}
