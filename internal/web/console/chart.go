@@ -59,6 +59,7 @@ func draw(steps int, traces ...trace) *chart {
 	for _, t := range traces {
 		most = max(most, float64(slices.Max(t.values)))
 	}
+
 	top, length := roundUp(most), time.Duration(steps)*telemetry.Step
 	c := &chart{Width: steps - 1, Top: tick(top), Middle: tick(top / 2), Range: span(length), Halfway: span(length / 2)}
 	for _, t := range traces {
@@ -85,13 +86,15 @@ func (t trace) path(top float64, through func(x int) bool) string {
 			drawing = false
 			continue
 		}
+
 		command := byte('M')
 		if drawing {
 			command = 'L'
 		}
 		y := chartHeight - math.Ceil(float64(v)/top*chartHeight)
 		b = append(strconv.AppendInt(append(b, command), int64(x), 10), ' ')
-		b, drawing = strconv.AppendInt(b, int64(y), 10), true
+		b = strconv.AppendInt(b, int64(y), 10)
+		drawing = true
 	}
 	return string(b)
 }

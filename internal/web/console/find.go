@@ -53,16 +53,20 @@ func (v *visit) find() (any, *failure) {
 	if !v.may(auth.Read, auth.Topic, p.Topic) {
 		return nil, v.denied(auth.Read, auth.Topic, p.Topic)
 	}
-	if v.title = "Find in " + p.Topic; !v.query.Has("do") {
+
+	v.title = "Find in " + p.Topic
+	if !v.query.Has("do") {
 		return p, nil
 	}
+
 	terms, err := literalTerms(v.query)
 	if err != nil {
 		p.Problem = err.Error()
 		return p, nil
 	}
 	q, err := search.ParseQuery(p.Topic, terms, time.UnixMilli(v.cfg.Clock.Wall()))
-	if q.Follow = p.Tail; p.Tail && q.From.Kind == search.Unbounded {
+	q.Follow = p.Tail
+	if p.Tail && q.From.Kind == search.Unbounded {
 		q.From.Kind = search.AtEnd
 	}
 	if err == nil {
@@ -86,12 +90,15 @@ func (v *visit) searchConfig() search.Config {
 func (v *visit) searchPage(q search.Query, p *findPage) error {
 	ctx, cancel := context.WithTimeout(v.ctx, searchWait)
 	defer cancel()
+
 	c := v.searchConfig()
 	s, err := search.Start(ctx, c, q)
 	if err == nil && q.Follow {
 		err = s.Extend(ctx)
 	}
-	if p.Throttled = c.Throttled(); err == nil && p.Throttled == 0 {
+
+	p.Throttled = c.Throttled()
+	if err == nil && p.Throttled == 0 {
 		r := pageReader{RecordPage: &RecordPage{}, content: true}
 		err = s.Page(ctx, func(h *search.Hit) bool {
 			r.add(Entry{Kind: stateKinds[h.State], Offset: h.Offset, Time: h.Time, PID: h.ProducerID}, &h.Record)
@@ -102,7 +109,10 @@ func (v *visit) searchPage(q search.Query, p *findPage) error {
 	if err != nil {
 		return err
 	}
-	if p.Began, p.Status = true, s.Status(); p.Tail || !p.Complete {
+
+	p.Began = true
+	p.Status = s.Status()
+	if p.Tail || !p.Complete {
 		next := maps.Clone(v.query)
 		next.Set("cursor", s.Cursor())
 		p.Next = "?" + next.Encode()
@@ -113,21 +123,25 @@ func (v *visit) searchPage(q search.Query, p *findPage) error {
 // jump replaces an offset by that of the parameter "time", if there is one.
 func (v *visit) jump(tp TP, offset int64) (int64, *failure) {
 	given := strings.TrimSpace(v.query.Get("time"))
-	if v.query.Del("time"); given == "" {
+	v.query.Del("time")
+	if given == "" {
 		return offset, nil
 	}
 	if !v.private {
 		v.cfg.Audit.DeniedAccess(v.actor, "unauthenticated")
 		return 0, errAdminSearch
 	}
+
 	at, err := search.ParseBound(given, time.UnixMilli(v.cfg.Clock.Wall()))
 	if err != nil || at.Kind != search.AtTime {
 		return 0, &failure{Status: http.StatusBadRequest, Title: "Not a valid time",
 			Text: "Give a time in UTC such as `2026-01-31 12:00`, a time ago such as `-1h`, or `@` and milliseconds."}
 	}
+
 	ctx, cancel := context.WithTimeout(v.ctx, 2*nodeWait)
 	defer cancel()
-	switch offset, err = search.OffsetAt(ctx, v.searchConfig(), tp.Topic, tp.Partition, at); {
+	offset, err = search.OffsetAt(ctx, v.searchConfig(), tp.Topic, tp.Partition, at)
+	switch {
 	case errors.Is(err, search.ErrNoTopic):
 		return 0, notFound("No such partition", "Choose one from the list of topics.")
 	case err != nil:

@@ -43,8 +43,11 @@ func escaped(s, keep string, most int) string {
 		if n == most {
 			return b.String() + "…"
 		}
+
 		r, size := utf8.DecodeRuneInString(s)
-		if r == utf8.RuneError && size == 1 || invisible(r) && !strings.ContainsRune(keep, r) {
+		invalid := r == utf8.RuneError && size == 1
+		hidden := invisible(r) && !strings.ContainsRune(keep, r)
+		if invalid || hidden {
 			b.WriteString(strings.Trim(strconv.QuoteToASCII(s[:size]), `"`))
 		} else {
 			b.WriteString(s[:size])
@@ -85,6 +88,7 @@ func shellWord(s string) string {
 	case utf8.ValidString(s) && !strings.ContainsFunc(s, invisible):
 		return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 	}
+
 	var b strings.Builder
 	for _, c := range []byte(s) {
 		if c >= ' ' && c <= '~' && strings.IndexByte(`'\!`, c) < 0 {
@@ -138,6 +142,7 @@ func span(d time.Duration) string {
 		}
 		return fmt.Sprintf("%d %s", d/large, a)
 	}
+
 	switch {
 	case d < time.Second:
 		return "under 1 s"

@@ -30,6 +30,7 @@ func searched[T any](v *visit, rows []T, names func(*T) []string) *list[T] {
 			})
 		})
 	}
+
 	l := paged(v, "page", rows)
 	l.All, l.Search = all, search
 	return l
@@ -40,6 +41,7 @@ func paged[T any](v *visit, param string, rows []T) *list[T] {
 	last := max((len(rows)+pageRows-1)/pageRows, 1)
 	n, _ := strconv.Atoi(v.query.Get(param))
 	n = min(max(n, 1), last)
+
 	from, to := (n-1)*pageRows, min(n*pageRows, len(rows))
 	l := &list[T]{Rows: rows[from:to], All: len(rows), Found: len(rows), From: from + 1, To: to}
 	if n > 1 {

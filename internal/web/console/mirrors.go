@@ -54,12 +54,14 @@ func (v *visit) mirrors() (any, *failure) {
 		return nil, &failure{Status: http.StatusNotImplemented, Title: "Not in this program",
 			Text: "Use `sekali mirror status`, or add `import _ \"sekali/broker\"` to the program that embeds this node."}
 	}
+
 	ctx, cancel := clock.WithTimeout(v.ctx, v.cfg.Clock, mirrorsWait)
 	defer cancel()
 	all, err := v.cfg.Mirrors(ctx)
 	if err != nil {
 		return nil, unavailable("The mirrors could not be listed: " + err.Error())
 	}
+
 	var troubled, others []mirrorTopicRow
 	for _, m := range all {
 		for _, t := range m.Topics {
@@ -72,6 +74,7 @@ func (v *visit) mirrors() (any, *failure) {
 			}
 		}
 	}
+
 	topics := searched(v, append(troubled, others...), func(r *mirrorTopicRow) []string {
 		return []string{r.Name, r.Mirror}
 	})

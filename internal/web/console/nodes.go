@@ -32,13 +32,15 @@ func (v *visit) health(reports []*Report) (*status.Status, []nodeRow) {
 	if len(reports) == 0 {
 		return nil, nil
 	}
+
 	s := status.Merge(collect(reports, func(r *Report) []*status.Report { return []*status.Report{r.Status} }), v.missing)
 	rows := make([]nodeRow, len(s.Nodes))
 	for i, n := range s.Nodes {
 		rows[i] = nodeRow{Node: n, Controller: s.Etcd != nil && n.ID == s.Controller}
 		if at := slices.IndexFunc(reports, func(r *Report) bool { return r.Node == n.ID }); at >= 0 {
 			all, free := reports[at].DiskBytes, reports[at].DiskFree
-			rows[i].DiskBytes, rows[i].DiskFree, rows[i].DiskUsed = all, free, percent(all-free, all)
+			rows[i].DiskBytes, rows[i].DiskFree = all, free
+			rows[i].DiskUsed = percent(all-free, all)
 		}
 	}
 	return s, rows
@@ -61,10 +63,12 @@ func (v *visit) nodes() (any, *failure) {
 	if !v.seesCluster() {
 		return nil, v.denied(auth.Describe, auth.Cluster, auth.ClusterName)
 	}
+
 	s, rows := v.health(v.survey(Query{Health: true}))
 	if s == nil {
 		return nil, unavailable("No node has reported.")
 	}
+
 	unhealthy := searched(v, s.Unhealthy, func(p *status.Partition) []string { return []string{p.Topic} })
 	findings := s.Findings[:min(len(s.Findings), findingsMax)]
 	page := nodesPage{Status: s, Nodes: rows, Unhealthy: unhealthy, Findings: findings}

@@ -45,18 +45,21 @@ func (v *visit) overview() (any, *failure) {
 	p := &overviewPage{Tone: "good", Cluster: v.seesCluster(), Bootstrap: shellWord(v.cfg.Bootstrap)}
 	q := Query{Layout: true, Held: true, Queues: true}
 	if p.Cluster {
-		q.Health, q.Producers, q.Histories = true, true, []telemetry.Key{telemetry.Everybody}
+		q.Health, q.Producers = true, true
+		q.Histories = []telemetry.Key{telemetry.Everybody}
 	}
 	reports := v.survey(q)
 	if len(reports) == 0 {
 		return nil, unavailable("No node has reported.")
 	}
+
 	for _, t := range v.topicRows(reports) {
 		p.Topics++
 		p.Counts.Total += len(t.Partitions)
 		p.Counts.Offline += t.Offline
 		p.Counts.UnderReplicated += t.UnderReplicated
 	}
+
 	if p.Cluster {
 		p.addHealth(v.health(reports))
 		p.addTiering(tierOf(reports))
@@ -67,6 +70,7 @@ func (v *visit) overview() (any, *failure) {
 	} else if c.UnderReplicated > 0 {
 		p.problem("warn", "topics", "%d of %d partitions are under-replicated", c.UnderReplicated, c.Total)
 	}
+
 	p.addQueues(v, groupsIn(reports))
 	p.addHeld(v.heldRows(heldIn(reports)))
 	return p, nil
@@ -81,6 +85,7 @@ func (p *overviewPage) addHealth(s *status.Status, nodes []nodeRow) {
 	for _, text := range s.Problems {
 		p.problem(tone, "nodes", "%s", text)
 	}
+
 	for _, n := range nodes {
 		if n.Responds {
 			p.Responding++
@@ -101,6 +106,7 @@ func (p *overviewPage) addProducers(rows []producerRow, sum rates, h *telemetry.
 		dropped += float64(perSecond) * telemetry.Step.Seconds()
 	}
 	p.Dropped = int64(math.Round(dropped))
+
 	with := map[telemetry.Verdict]int{}
 	for _, r := range rows {
 		with[r.verdict]++
@@ -120,6 +126,7 @@ func (p *overviewPage) addHeld(rows []heldRow) {
 			p.Oldest = &r
 		}
 	}
+
 	rows = slices.DeleteFunc(rows, func(r heldRow) bool { return !r.needsLook() })
 	if len(rows) > 0 && rows[0].kind == holdHanging {
 		p.problem("bad", "transactions", "a hanging transaction holds back the readers of %s", rows[0].TP.Topic)

@@ -20,7 +20,9 @@ type rates struct {
 }
 
 func (r *rates) add(o rates) {
-	r.Stored, r.Dropped, r.Rejected = r.Stored+o.Stored, r.Dropped+o.Dropped, r.Rejected+o.Rejected
+	r.Stored += o.Stored
+	r.Dropped += o.Dropped
+	r.Rejected += o.Rejected
 	r.Retries = telemetry.Value{N: r.Retries.N + o.Retries.N, Reported: r.Retries.Reported || o.Retries.Reported}
 	r.Errors = telemetry.Value{N: r.Errors.N + o.Errors.N, Reported: r.Errors.Reported || o.Errors.Reported}
 }
@@ -64,6 +66,7 @@ func (v *visit) producerRows(reports []*Report) (rows []producerRow, sum rates, 
 		sum.add(rows[i].Rates)
 		known = max(known, s.Known)
 	}
+
 	slices.SortFunc(rows, func(a, b producerRow) int {
 		return cmp.Or(cmp.Compare(b.verdict, a.verdict), cmp.Compare(a.Client.ID, b.Client.ID), cmp.Compare(a.Key, b.Key))
 	})
@@ -137,10 +140,12 @@ func (v *visit) producers() (any, *failure) {
 	if !v.seesCluster() {
 		return nil, v.denied(auth.Describe, auth.Cluster, auth.ClusterName)
 	}
+
 	rows, sum, steps := v.producerRows(v.survey(Query{Producers: true}))
 	l := searched(v, rows, func(r *producerRow) []string {
 		return []string{r.Client.ID, r.Client.Principal, r.Client.Host}
 	})
+
 	keys := []telemetry.Key{telemetry.Everybody}
 	for _, r := range l.Rows {
 		keys = append(keys, r.Key)
@@ -170,6 +175,7 @@ func (v *visit) producer() (any, *failure) {
 	if !v.seesCluster() {
 		return nil, v.denied(auth.Describe, auth.Cluster, auth.ClusterName)
 	}
+
 	key := telemetry.Key(v.query.Get("key"))
 	reports := v.survey(Query{Producers: true, Histories: []telemetry.Key{key}})
 	rows, _, _ := v.producerRows(reports)
@@ -177,6 +183,7 @@ func (v *visit) producer() (any, *failure) {
 	if i < 0 {
 		return nil, notFound("No such producer", "A producer is kept for 15 minutes after its last record or push.")
 	}
+
 	r := rows[i]
 	r.explain()
 	v.title = r.Client.ID

@@ -50,15 +50,18 @@ func (v *visit) quotas() (any, *failure) {
 	if !v.may(auth.DescribeConfigs, auth.Cluster, auth.ClusterName) {
 		return nil, v.denied(auth.DescribeConfigs, auth.Cluster, auth.ClusterName)
 	}
+
 	reports := v.survey(Query{Usages: true, Quotas: true})
 	if len(reports) == 0 {
 		return nil, unavailable("No node has reported.")
 	}
+
 	p := quotasPage{Bootstrap: shellWord(v.cfg.Bootstrap)}
 	var usages []usageRow
 	for _, r := range reports {
 		for _, u := range r.Usages {
-			if usages = append(usages, usageRow{u, r.Node}); u.Throttled {
+			usages = append(usages, usageRow{u, r.Node})
+			if u.Throttled {
 				p.Throttled++
 			}
 		}
@@ -67,6 +70,7 @@ func (v *visit) quotas() (any, *failure) {
 	p.Usages = searched(v, usages, func(r *usageRow) []string {
 		return []string{r.Shared.User.Text, r.Shared.Client.Text, r.Shared.IP.Text}
 	})
+
 	var set []quotaRow
 	for _, e := range collect(reports, func(r *Report) []quota.Entry { return r.Quotas }) {
 		for k, value := range e.Values {

@@ -99,6 +99,7 @@ func ReadRecords(l *plog.Log, read ReadFunc, q *RecordQuery) *RecordPage {
 		r.open[pid] = first
 		return true
 	})
+
 	from := q.From
 	if from < 0 {
 		from = pageBefore(l, at.Start, at.High)
@@ -106,6 +107,7 @@ func ReadRecords(l *plog.Log, read ReadFunc, q *RecordQuery) *RecordPage {
 	from = min(max(from, at.Start), at.High)
 	r.RecordPage = &RecordPage{Start: at.Start, Stable: at.Stable, High: at.High, From: from, Next: from,
 		Back: from - pageBefore(l, at.Start, from)}
+
 	for reads := 0; r.Next < r.High && reads < readsMax; reads++ {
 		if err := r.read(read); errors.Is(err, errPageFull) {
 			break
@@ -133,11 +135,13 @@ func (r *pageReader) read(read ReadFunc) error {
 	if err := read(in, &r.fetch); err != nil {
 		return err
 	}
+
 	if r.fetch.Size == 0 && in.Committed {
 		r.skipTo(r.Stable)
 	} else if r.fetch.Size == 0 {
 		r.skipTo(r.High)
 	}
+
 	for rest := bytes.Join(r.fetch.Parts, nil); len(rest) > 0; {
 		v, more, err := batch.Next(rest)
 		if err != nil {
@@ -173,6 +177,7 @@ func (r *pageReader) kindOf(v batch.View, committed bool) Kind {
 	case !committed:
 		return InEnded
 	}
+
 	for _, a := range r.fetch.Aborted {
 		if a.PID == pid && a.First <= v.BaseOffset() && v.BaseOffset() <= a.Last {
 			return InAborted
@@ -188,7 +193,8 @@ func (r *pageReader) addBatch(v batch.View, kind Kind) error {
 		if offset < r.Next {
 			return nil
 		}
-		if r.skipTo(offset); len(r.Entries) >= pageRows {
+		r.skipTo(offset)
+		if len(r.Entries) >= pageRows {
 			return errPageFull
 		}
 		r.add(Entry{Kind: kind, Offset: offset, Last: offset, Time: v.Time(rec), PID: pid}, &rec)
@@ -216,7 +222,9 @@ func (r *pageReader) add(e Entry, rec *batch.Record) {
 			e.Headers = append(e.Headers, Header{name, r.field(h.Value, headerBytesMax)})
 		}
 	}
-	r.Entries, r.Next = append(r.Entries, e), e.Offset+1
+
+	r.Entries = append(r.Entries, e)
+	r.Next = e.Offset + 1
 }
 
 // resolve gives a marker's outcome to the records before it whose outcome the log could not tell.

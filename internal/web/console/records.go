@@ -53,6 +53,7 @@ func (v *visit) records() (any, *failure) {
 	if !v.may(auth.Read, auth.Topic, name) {
 		return nil, v.denied(auth.Read, auth.Topic, name)
 	}
+
 	partition, badPartition := v.number("partition", 0, 32)
 	from, badOffset := v.number("offset", -1, 64)
 	if failed := cmp.Or(badPartition, badOffset); failed != nil {
@@ -62,6 +63,7 @@ func (v *visit) records() (any, *failure) {
 	if failed != nil {
 		return nil, failed
 	}
+
 	q := &RecordQuery{TP: TP{name, int32(partition)}, From: from, Content: v.private}
 	t, reports, failed := v.oneTopic(name, Query{Records: q})
 	if failed != nil {
@@ -70,6 +72,7 @@ func (v *visit) records() (any, *failure) {
 	if partition >= int64(len(t.Partitions)) {
 		return nil, notFound("No such partition", "The topic has "+plural(len(t.Partitions), "partition")+", counted from 0.")
 	}
+
 	p := recordsPage{
 		TP: q.TP, LastPartition: len(t.Partitions) - 1, Offset: v.query.Get("offset"), Content: v.private, URLs: v.cfg.URLs,
 	}
@@ -79,6 +82,7 @@ func (v *visit) records() (any, *failure) {
 	if p.RecordPage == nil {
 		return nil, unavailable("The partition has no leader that responds.")
 	}
+
 	if p.From > p.Start {
 		p.Oldest = v.linkWith("offset", p.Start)
 		p.Older = v.linkWith("offset", max(p.From-cmp.Or(p.Back, pageRows), p.Start))

@@ -33,6 +33,7 @@ func literalTerms(query url.Values) (url.Values, error) {
 	if !query.Has("escapes") {
 		return query, nil
 	}
+
 	literal := maps.Clone(query)
 	for _, name := range escapableTerms {
 		var b strings.Builder
@@ -42,11 +43,13 @@ func literalTerms(query url.Values) (url.Values, error) {
 				s = s[1:]
 				continue
 			}
+
 			r, multibyte, rest, err := strconv.UnquoteChar(s, '"')
 			if err != nil {
 				return nil, fmt.Errorf(`%s has a backslash that begins no escape; write \\ for it, or turn off Escapes`, name)
 			}
-			if s = rest; multibyte {
+			s = rest
+			if multibyte {
 				b.WriteRune(r)
 			} else {
 				b.WriteByte(byte(r))

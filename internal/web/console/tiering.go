@@ -25,6 +25,7 @@ func (v *visit) tiering() (any, *failure) {
 	if len(reports) == 0 {
 		return nil, unavailable("No node has reported.")
 	}
+
 	s := tierOf(reports)
 	rows := searched(v, s.Topics, func(t *tierstatus.Topic) []string { return []string{t.Name} })
 	return tieringPage{s, rows, shellWord(v.cfg.Bootstrap)}, nil

@@ -43,13 +43,16 @@ func newTopicRow(t Topic, logs map[TP]*Log) topicRow {
 		} else if len(p.ISR) < len(p.Replicas) {
 			r.UnderReplicated++
 		}
+
 		l := logs[TP{t.Name, int32(i)}]
 		if l == nil {
 			r.Partial = true
 			continue
 		}
-		r.Offsets, r.Bytes = r.Offsets+l.High-l.Start, r.Bytes+l.Bytes
-		r.IDFill, r.IDAge = max(r.IDFill, percent(l.IDs, t.IDsMax)), max(r.IDAge, l.IDAge)
+		r.Offsets += l.High - l.Start
+		r.Bytes += l.Bytes
+		r.IDFill = max(r.IDFill, percent(l.IDs, t.IDsMax))
+		r.IDAge = max(r.IDAge, l.IDAge)
 	}
 	return r
 }
@@ -62,12 +65,14 @@ func (v *visit) topicRows(reports []*Report) (rows []topicRow) {
 			remote[t.Name] = t.RemoteBytes
 		}
 	}
+
 	for _, t := range collect(reports, func(r *Report) []Topic { return r.Layout }) {
 		if v.seesTopic(t.Name) {
 			rows = append(rows, newTopicRow(t, logs))
 			rows[len(rows)-1].Remote = remote[t.Name]
 		}
 	}
+
 	slices.SortFunc(rows, func(a, b topicRow) int {
 		switch {
 		case a.Internal == b.Internal:
@@ -117,6 +122,7 @@ func (v *visit) oneTopic(name string, q Query) (topicRow, []*Report, *failure) {
 	if !v.seesTopic(name) {
 		return topicRow{}, nil, v.denied(auth.Describe, auth.Topic, name)
 	}
+
 	q.Layout, q.Topic = true, name
 	reports := v.survey(q)
 	if rows := v.topicRows(reports); len(rows) > 0 {
@@ -141,6 +147,7 @@ func (v *visit) topic() (any, *failure) {
 	if !v.may(auth.DescribeConfigs, auth.Topic, t.Name) {
 		t.Settings = nil
 	}
+
 	logs, rows := logsOf(reports), make([]partitionRow, len(t.Partitions))
 	for i, p := range t.Partitions {
 		rows[i] = partitionRow{Placement: p, Number: int32(i), Log: logs[TP{t.Name, int32(i)}]}
@@ -148,6 +155,7 @@ func (v *visit) topic() (any, *failure) {
 			rows[i].IDFill = percent(l.IDs, t.IDsMax)
 		}
 	}
+
 	p := topicPage{
 		Row: t, List: paged(v, "page", rows), Sizes: v.seesCluster(), Readable: v.may(auth.Read, auth.Topic, t.Name),
 	}
@@ -158,7 +166,8 @@ func (v *visit) topic() (any, *failure) {
 	}
 	sortByLag(p.Readers)
 	if len(p.Readers) > readersShown {
-		p.Readers, p.Others = p.Readers[:readersShown], len(p.Readers)-readersShown
+		p.Others = len(p.Readers) - readersShown
+		p.Readers = p.Readers[:readersShown]
 	}
 	return p, nil
 }

@@ -68,12 +68,14 @@ func (v *visit) heldRows(held []Held) (rows []heldRow) {
 	if len(held) == 0 {
 		return nil
 	}
+
 	owners := ownersOf(v.survey(Query{Txns: true}))
 	var still map[holding]int64
 	for _, h := range held {
 		r := heldRow{Held: h, Age: h.For, Readable: v.may(auth.Read, auth.Topic, h.TP.Topic)}
 		if t := owners[holding{h.TP, h.PID}]; t != nil && (t.Epoch <= h.Epoch || kindOf(t) != holdOpen) {
-			r.Txn, r.Age, r.kind = t, max(t.Age, h.For), kindOf(t)
+			r.Txn, r.kind = t, kindOf(t)
+			r.Age = max(t.Age, h.For)
 		} else if v.liveReported() {
 			if still == nil {
 				still = firstOffsets(v.survey(Query{Held: true}))
@@ -83,11 +85,15 @@ func (v *visit) heldRows(held []Held) (rows []heldRow) {
 			}
 			r.kind = holdHanging
 		}
-		if !r.Readable || r.Txn != nil && !v.may(auth.Describe, auth.TransactionalID, r.Txn.ID) {
-			r.Txn, r.Age, r.kind, r.Hidden = nil, h.For, holdUnknown, true
+
+		if !r.Readable || (r.Txn != nil && !v.may(auth.Describe, auth.TransactionalID, r.Txn.ID)) {
+			r.Txn, r.kind = nil, holdUnknown
+			r.Age = h.For
+			r.Hidden = true
 		}
 		rows = append(rows, r)
 	}
+
 	slices.SortFunc(rows, func(a, b heldRow) int {
 		return cmp.Or(cmp.Compare(b.kind, a.kind), cmp.Compare(b.Age/time.Second, a.Age/time.Second), compareTPs(a.TP, b.TP))
 	})
@@ -168,8 +174,10 @@ func (r *heldRow) explain(bootstrap string) {
 			r.Advice = "To see which transaction it is, you need Read on the topic and Describe on its transactional id."
 		}
 	}
+
 	if r.Txn != nil && strings.Contains(r.Txn.ID, "\x00") { // a shell would cut the id there, and name another
-		r.Commands, r.Advice = nil, r.Advice+" No command line can name its id, which has a zero byte."
+		r.Commands = nil
+		r.Advice += " No command line can name its id, which has a zero byte."
 	}
 }
 
@@ -183,11 +191,13 @@ func (v *visit) transactions() (any, *failure) {
 	if len(l.Rows) == 0 {
 		return l, nil
 	}
+
 	byTP := map[TP]*heldRow{}
 	for i := range l.Rows {
 		l.Rows[i].explain(v.cfg.Bootstrap)
 		byTP[l.Rows[i].TP] = &l.Rows[i]
 	}
+
 	reports := v.survey(Query{Groups: true, Layout: true, Topic: offsetsTopic})
 	journal := collect(reports, func(r *Report) []Topic { return r.Layout })
 	for _, g := range groupsIn(reports) {

@@ -71,9 +71,11 @@ func (v *visit) survey(q Query) []*Report {
 		v.missing[id] = errDown
 	}
 	live = slices.DeleteFunc(live, func(id int32) bool { return v.missing[id] != nil })
+
 	ctx, cancel := context.WithCancelCause(v.ctx)
 	defer cancel(nil)
 	defer v.cfg.Clock.AfterFunc(nodeWait, func() { cancel(errSlow) }).Stop()
+
 	type result struct {
 		node   int32
 		report *Report
@@ -82,12 +84,14 @@ func (v *visit) survey(q Query) []*Report {
 	results := make(chan result, len(live))
 	for _, id := range live {
 		q := q
-		q.Layout, q.Quotas = q.Layout && id == v.cfg.Node, q.Quotas && id == v.cfg.Node
+		q.Layout = q.Layout && id == v.cfg.Node
+		q.Quotas = q.Quotas && id == v.cfg.Node
 		go func() {
 			r, err := v.cfg.Source.Ask(ctx, id, &q)
 			results <- result{id, r, err}
 		}()
 	}
+
 	var reports []*Report
 	for range live {
 		r := <-results
@@ -95,7 +99,8 @@ func (v *visit) survey(q Query) []*Report {
 			v.missing[r.node] = cmp.Or(context.Cause(ctx), r.err)
 			continue
 		}
-		reports, v.loading = append(reports, r.report), v.loading || r.report.Loading
+		reports = append(reports, r.report)
+		v.loading = v.loading || r.report.Loading
 	}
 	slices.SortFunc(reports, func(a, b *Report) int { return cmp.Compare(a.Node, b.Node) })
 	return reports
