@@ -21,10 +21,12 @@ func (g *Gate) auditAdmission(l *Listener, r *http.Request, s *session, rejected
 	if log == nil {
 		return
 	}
+
 	by := audit.Actor{Host: withoutPort(r.RemoteAddr), Via: audit.ViaHTTP, Listener: l.Name}
 	if strings.HasPrefix(r.URL.Path, "/console") {
 		by.Via = audit.ViaConsole
 	}
+
 	switch {
 	case s != nil && s.proven:
 		by.Principal, by.Mechanism = s.Principal, s.Mechanism

@@ -24,6 +24,7 @@ func (g *Gate) loginByToken(l *Listener, s *session, out http.Header, r *http.Re
 		}
 		return p
 	}
+
 	s.Mechanism = "Bearer"
 	grant, err := l.Tokens.Verify(r.Context(), token)
 	if err == nil {
@@ -31,11 +32,13 @@ func (g *Gate) loginByToken(l *Listener, s *session, out http.Header, r *http.Re
 		s.valid = func() bool { return grant.Left(g.cfg.Clock) > 0 }
 		return nil
 	}
+
 	s.fault = err.Error()
 	g.cfg.TokenFailed()
 	g.cfg.Warn("login failed, connection closed", "remote", r.RemoteAddr, "listener", s.Listener,
 		"mechanism", "Bearer", "err", err)
 	clock.SleepUnless(g.cfg.Clock, g.cfg.FailDelay, g.closing)
+
 	out.Set("Connection", "close")
 	if errors.Is(err, oauth.ErrUnavailable) {
 		return problem.New(http.StatusServiceUnavailable, "unavailable", "%v", err)

@@ -51,14 +51,17 @@ func checkBody(r *http.Request) *problem.Problem {
 	if r.Method != http.MethodPost && r.Method != http.MethodPut {
 		return nil
 	}
+
 	kind, params, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
-	isJSON := kind == "application/json" || strings.HasPrefix(kind, "application/") && strings.HasSuffix(kind, "+json")
+	hasJSONSuffix := strings.HasPrefix(kind, "application/") && strings.HasSuffix(kind, "+json")
+	isJSON := kind == "application/json" || hasJSONSuffix
 	isValue, _ := path.Match("/v1/topics/*/record", r.URL.EscapedPath())
+
 	var detail string
 	switch charset, encoding := params["charset"], strings.Join(r.Header.Values("Content-Encoding"), ","); {
 	case isValue && !isJSON && kind != "application/octet-stream":
 		detail = "send the header Content-Type: application/json, or application/octet-stream"
-	case err != nil || !isJSON && !isValue:
+	case err != nil, !isJSON && !isValue:
 		detail = "send the header Content-Type: application/json"
 	case charset != "" && !strings.EqualFold(charset, "utf-8") && !strings.EqualFold(charset, "utf8"):
 		detail = "send the body in UTF-8"

@@ -25,11 +25,13 @@ func (a acceptor) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		leave, ok := a.cfg.Admit(a.name, withoutPort(nc.RemoteAddr().String()))
 		if !ok {
 			_ = nc.Close() // nothing was written
 			continue
 		}
+
 		nc = &conn{Conn: nc, cfg: a.cfg, leave: sync.OnceFunc(leave)}
 		if a.tls != nil {
 			nc = tls.Server(nc, a.tls)
@@ -51,6 +53,7 @@ func (c *conn) Write(b []byte) (n int, err error) {
 		_ = c.Close()
 	})
 	defer timer.Stop()
+
 	for n < len(b) && err == nil {
 		timer.Reset(c.cfg.Timeout)
 		var k int

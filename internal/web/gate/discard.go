@@ -17,6 +17,7 @@ func discardBody(w http.ResponseWriter, r *http.Request) {
 	if control.Flush() != nil {
 		return
 	}
+
 	stop := context.AfterFunc(r.Context(), func() { _ = control.SetReadDeadline(time.Unix(1, 0)) }) // the gate closes
 	defer stop()
 	_, _ = io.CopyN(io.Discard, r.Body, discardMax) // net/http closes the connection if anything is left

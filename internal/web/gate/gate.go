@@ -81,6 +81,7 @@ func New(c Config) *Gate {
 		g.mux.Handle(pattern, h)
 	}
 	g.mux.HandleFunc("/", unknownPath)
+
 	var base context.Context
 	base, g.cancel = context.WithCancel(context.Background())
 	g.closing = base.Done()
@@ -143,11 +144,13 @@ func (g *Gate) serve(l *Listener, w http.ResponseWriter, r *http.Request) {
 	h.Set("Cache-Control", "no-store")
 	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+
 	if isProbe(r) {
 		g.serveProbe(out, r)
 		g.cfg.Served(r.URL.Path, out.status, g.cfg.Clock.Mono()-began)
 		return
 	}
+
 	s, rejected := g.admit(l, h, r)
 	g.auditAdmission(l, r, s, rejected)
 	if rejected != nil {
@@ -157,6 +160,7 @@ func (g *Gate) serve(l *Listener, w http.ResponseWriter, r *http.Request) {
 		r = r.WithContext(context.WithValue(r.Context(), sessionKey{}, s))
 		g.mux.ServeHTTP(out, r)
 	}
+
 	route := r.Pattern
 	if g.cfg.Routes[route] == nil {
 		route = "other" // a redirect's pattern may be the client's path
@@ -172,10 +176,12 @@ func (g *Gate) admit(l *Listener, out http.Header, r *http.Request) (*session, *
 	if p := g.checkOrigin(r); p != nil {
 		return nil, p
 	}
+
 	s, p := g.login(l, out, r)
 	if p != nil {
 		return s, p
 	}
+
 	if !s.proven {
 		if p := g.checkHost(r.Host); p != nil {
 			return nil, p

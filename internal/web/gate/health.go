@@ -22,6 +22,7 @@ func (g *Gate) serveProbe(w http.ResponseWriter, r *http.Request) {
 	default:
 		status, text = http.StatusServiceUnavailable, "not ready"
 	}
+
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.WriteHeader(status)
 	_, _ = fmt.Fprintln(w, text) // the client may be gone

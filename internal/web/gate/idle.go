@@ -28,6 +28,7 @@ func (q *idleConns) track(nc net.Conn, state http.ConnState, now time.Duration) 
 		q.order.Remove(e)
 		delete(q.places, nc)
 	}
+
 	if q.places == nil {
 		q.places = map[net.Conn]*list.Element{}
 	}
@@ -42,12 +43,14 @@ func (g *Gate) CloseIdle(least time.Duration) (remote string, closed bool) {
 	if g == nil {
 		return "", false
 	}
+
 	g.idle.mu.Lock()
 	defer g.idle.mu.Unlock()
 	e := g.idle.order.Front()
 	if e == nil || g.cfg.Clock.Mono()-e.Value.(idleConn).since <= least {
 		return "", false
 	}
+
 	nc := g.idle.order.Remove(e).(idleConn).Conn
 	if secure, ok := nc.(*tls.Conn); ok {
 		nc = secure.NetConn() // closing TLS may wait for the peer

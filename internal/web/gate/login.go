@@ -64,7 +64,8 @@ func (g *Gate) login(l *Listener, out http.Header, r *http.Request) (*session, *
 		return s, g.loginByPassword(s, out, r)
 	case r.TLS != nil && len(r.TLS.PeerCertificates) > 0:
 		s.Mechanism = "TLS"
-		if s.Principal, s.proven = l.Names.Principal(r.TLS.PeerCertificates[0].RawSubject); !s.proven {
+		s.Principal, s.proven = l.Names.Principal(r.TLS.PeerCertificates[0].RawSubject)
+		if !s.proven {
 			s.fault = "no principal for the certificate"
 			g.cfg.Warn("client certificate without a principal", "remote", r.RemoteAddr, "listener", l.Name)
 			return s, problem.New(http.StatusForbidden, "denied",
@@ -83,6 +84,7 @@ func (g *Gate) loginByPassword(s *session, out http.Header, r *http.Request) *pr
 			s.valid = func() bool { return g.passwords.fingerprint(name) == stored }
 			return nil
 		}
+
 		s.fault = "invalid credentials"
 		g.cfg.LoginFailed(false)
 		g.cfg.Warn("login failed, connection closed", "remote", r.RemoteAddr, "listener", s.Listener,
@@ -92,6 +94,7 @@ func (g *Gate) loginByPassword(s *session, out http.Header, r *http.Request) *pr
 		out.Set("Connection", "close")
 		detail = "wrong user or password"
 	}
+
 	out.Set("WWW-Authenticate", `Basic realm="sekali", charset="UTF-8"`)
 	return problem.New(http.StatusUnauthorized, "unauthenticated", "%s", detail)
 }
@@ -141,9 +144,11 @@ func (p *passwords) check(name, password string) (stored digest, ok bool) {
 	if ok {
 		return stored, true
 	}
+
 	if _, done, err := p.users.NewLogin(auth.Plain).Step(plain); err != nil || !done {
 		return stored, false
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.known[key] = struct{}{}
