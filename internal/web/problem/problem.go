@@ -69,6 +69,7 @@ func (p *Problem) Write(w http.ResponseWriter) {
 	if p.Retry {
 		w.Header().Set("Retry-After", strconv.FormatInt(int64(max((p.RetryAfter+time.Second-1)/time.Second, 1)), 10))
 	}
+
 	w.WriteHeader(p.Status)
 	_, _ = w.Write(text) // the client may be gone
 }
