@@ -31,6 +31,7 @@ func (s style) apply(v []byte) []byte {
 	if !s.java && !bytes.ContainsAny(v, " \t\r\n\\") {
 		return v
 	}
+
 	out := make([]byte, 0, len(v))
 	for len(v) > 0 {
 		switch c := v[0]; {
@@ -38,7 +39,7 @@ func (s style) apply(v []byte) []byte {
 			out, v = s.appendString(append(out, c), v[1:])
 		case c <= ' ':
 			v = v[1:]
-		case s.java && (c == '-' || '0' <= c && c <= '9'):
+		case s.java && (c == '-' || ('0' <= c && c <= '9')):
 			rest := bytes.TrimLeft(v, "+-.0123456789eE")
 			out, v = append(out, javaNumber(string(v[:len(v)-len(rest)]))...), rest
 		default:
@@ -56,7 +57,9 @@ func (s style) appendString(out, v []byte) (_, rest []byte) {
 		for v[n] != '"' && v[n] != '\\' && (v[n] < fourBytes || !s.java) {
 			n++
 		}
-		switch out, v = append(out, v[:n]...), v[n:]; {
+		out, v = append(out, v[:n]...), v[n:]
+
+		switch {
 		case v[0] == '"':
 			return append(out, '"'), v[1:]
 		case s.strings:
@@ -81,6 +84,7 @@ func decodeRune(v []byte) (r rune, size int) {
 	case v[1] != 'u':
 		return rune(shortRunes[strings.IndexByte(shortLetters, v[1])]), 2
 	}
+
 	if r = codeUnit(v); utf16.IsSurrogate(r) && bytes.HasPrefix(v[6:], []byte(`\u`)) {
 		if pair := utf16.DecodeRune(r, codeUnit(v[6:])); pair != utf8.RuneError {
 			return pair, 12
@@ -116,14 +120,18 @@ func javaNumber(text string) string {
 	if err != nil || !strings.ContainsAny(text, ".eE") {
 		return text
 	}
+
 	format := byte('e')
-	if size := math.Abs(f); size == 0 || 1e-3 <= size && size < 1e7 {
+	size := math.Abs(f)
+	moderate := 1e-3 <= size && size < 1e7
+	if size == 0 || moderate {
 		format = 'f'
 	}
 	digits, exponent, scientific := strings.Cut(strconv.FormatFloat(f, format, -1, 64), "e")
 	if !strings.Contains(digits, ".") {
 		digits += ".0"
 	}
+
 	if !scientific {
 		return digits
 	}
