@@ -40,6 +40,7 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 	if err != nil {
 		return nil, publicError(err)
 	}
+
 	if topics := c.Get(initial.TopicsSetting); topics != "" && c.Cluster == nil {
 		if err := initial.CreateTopics(ctx, topics, node.Front().As(front.Owner)); err != nil {
 			return nil, errors.Join(err, node.Shutdown(context.WithoutCancel(ctx)))

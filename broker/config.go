@@ -108,6 +108,7 @@ func (c *Config) Get(name string) string {
 func (c *Config) Set(name, value string) error {
 	in := c.internal()
 	err := in.Set(name, value)
+
 	next := publicConfig(in)
 	keepIfEqual(&next.Listeners, c.Listeners)
 	keepIfEqual(&next.HTTP.Listeners, c.HTTP.Listeners)
