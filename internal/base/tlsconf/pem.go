@@ -26,6 +26,7 @@ func KeyPair(chain, key []byte) (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, err
 	}
+
 	pair, err := tls.X509KeyPair(chainPEM, keyPEM)
 	switch {
 	case err == nil:
@@ -61,6 +62,7 @@ func Damage(file []byte) error {
 	if err != nil {
 		return err
 	}
+
 	begun, whole := 0, 0
 	for line := range strings.Lines(string(text)) {
 		isOther := beginMarker.MatchString(line) && !strings.Contains(line, " CERTIFICATE-----")
@@ -70,11 +72,13 @@ func Damage(file []byte) error {
 	}
 	headless := bytes.Count(text, []byte("END CERTIFICATE-----")) - bytes.Count(text, []byte("BEGIN CERTIFICATE-----"))
 	begun += max(headless, 0)
+
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if _, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" {
 			whole++
 		}
 	}
+
 	switch {
 	case whole < begun:
 		return fmt.Errorf("only %d of its %d certificates can be used; copy the others again with their BEGIN and END "+
@@ -120,6 +124,7 @@ func normalize(file []byte) ([]byte, error) {
 	if !strings.Contains(decoded, "-----BEGIN ") {
 		return nil, cmp.Or(binaryFormat(file), err)
 	}
+
 	var text []byte
 	for line := range strings.Lines(decoded) {
 		text = append(append(text, strings.TrimSpace(line)...), '\n')

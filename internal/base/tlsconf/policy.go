@@ -28,6 +28,7 @@ func NewPolicy(enabledProtocols, cipherSuites string) (Policy, error) {
 	if err != nil {
 		return Policy{}, fmt.Errorf("ssl.enabled.protocols: %w", err)
 	}
+
 	var p Policy
 	if len(words(cipherSuites)) > 0 {
 		suites, err := parseSuites(cipherSuites)
@@ -44,6 +45,7 @@ func NewPolicy(enabledProtocols, cipherSuites string) (Policy, error) {
 			return p, errors.New("ssl.cipher.suites has no suite for a version in ssl.enabled.protocols; add one")
 		}
 	}
+
 	p.min, p.max = slices.Min(enabled), slices.Max(enabled)
 	return p, nil
 }
@@ -74,10 +76,12 @@ func (p Policy) ForClient(protocol string) (Policy, error) {
 // Apply sets the versions, the suites and VerifyConnection. crypto/tls has no setting for the suites of TLS 1.3, so a
 // handshake that ends with one that is not listed is rejected.
 func (p Policy) Apply(c *tls.Config) {
-	c.MinVersion, c.MaxVersion, c.CipherSuites = p.min, p.max, p.suites
+	c.MinVersion, c.MaxVersion = p.min, p.max
+	c.CipherSuites = p.suites
 	if p.suites == nil {
 		return
 	}
+
 	c.VerifyConnection = func(s tls.ConnectionState) error {
 		if !slices.Contains(p.suites, s.CipherSuite) {
 			return fmt.Errorf("the handshake chose %s, which is not in ssl.cipher.suites", tls.CipherSuiteName(s.CipherSuite))
@@ -108,6 +112,7 @@ func parseVersions(list string) ([]uint16, error) {
 	if len(words(list)) == 0 {
 		return []uint16{tls.VersionTLS12, tls.VersionTLS13}, nil
 	}
+
 	var enabled []uint16
 	for _, name := range words(list) {
 		v, known := versions[strings.ToUpper(name)]
@@ -118,6 +123,7 @@ func parseVersions(list string) ([]uint16, error) {
 			enabled = append(enabled, v)
 		}
 	}
+
 	if len(enabled) == 0 {
 		return nil, errors.New("versions before TLSv1.2 are not supported; add TLSv1.2 or TLSv1.3")
 	}
@@ -138,6 +144,7 @@ func parseSuites(list string) ([]*tls.CipherSuite, error) {
 			suites = append(suites, known[i])
 		}
 	}
+
 	if len(suites) == 0 {
 		return nil, errors.New("none of the suites is supported; add one such as TLS_AES_256_GCM_SHA384")
 	}
