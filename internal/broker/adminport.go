@@ -15,6 +15,7 @@ func (s *Server) startAdmin() error {
 	if s.cfg.Admin == "" {
 		return nil
 	}
+
 	if s.clustered {
 		s.admin, _ = s.cfg.Cluster.AdminPort.(*admin.Server)
 	}

@@ -58,6 +58,7 @@ func (c *conn) auditFailedLogin(message []byte, reason string) {
 	case auth.ScramSHA256, auth.ScramSHA512:
 		name = strings.TrimPrefix(c.login.exchange.Principal(), auth.UserPrefix)
 	}
+
 	by := c.Actor()
 	if _, exists := c.s.auth.User(name); exists {
 		by.Principal = auth.UserPrefix + name

@@ -50,11 +50,13 @@ func (s *Server) register(ctx context.Context) error {
 	if err := s.listen(ctx); err != nil {
 		return err
 	}
+
 	c := s.cfg.Cluster
 	own, _, err := net.SplitHostPort(c.Peer())
 	if err != nil {
 		return fmt.Errorf("broker: address of node %d: %w", c.NodeID, err)
 	}
+
 	c.Listeners = nil
 	for _, l := range s.listeners {
 		if err := l.advertiseBound(own); err != nil {
@@ -80,6 +82,7 @@ func (l *listener) advertiseBound(own string) error {
 	if !ok {
 		return fmt.Errorf("broker: listener %s: no address that other nodes could name; set advertised.listeners", l.cfg.Name)
 	}
+
 	l.host, l.port = bound.IP.String(), int32(bound.Port)
 	if bound.IP.IsUnspecified() {
 		l.host = own
@@ -111,6 +114,7 @@ func (s *Server) viewApplied(v *cluster.View) {
 	if err := s.quotas.Follow(v.State(), v.Rev()); err != nil {
 		s.complaints.Warn("changed quotas cannot be read; the earlier ones stay in force", "err", err)
 	}
+
 	s.markQuotas()
 	s.settings.Follow(v.State(), v.Rev())
 	s.settingsDrift.Compare(s.log, v, s.nodeID)

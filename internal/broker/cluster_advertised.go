@@ -20,6 +20,7 @@ func (c *clashes) report(log *slog.Logger, v *cluster.View, id int32) {
 	if !v.Live(id) {
 		return
 	}
+
 	self := v.Node(id)
 	for _, other := range v.Nodes() {
 		if other.ID == id || !other.Live {
@@ -29,6 +30,7 @@ func (c *clashes) report(log *slog.Logger, v *cluster.View, id int32) {
 		if old, _ := c.compared.Swap(other.ID, epochs); old == epochs {
 			continue
 		}
+
 		for _, ours := range self.Listeners {
 			for _, theirs := range other.Listeners {
 				// A node with several listeners may keep one on loopback for the tools on its machine.

@@ -33,6 +33,7 @@ func (h *hints) leader(c *conn, t *store.Topic, partition int32, code int16) *wi
 	if t == nil || c.s.core.Outdated() {
 		return nil
 	}
+
 	v := c.s.core.View()
 	p := v.Partition(cluster.TP{Topic: t.ID, Partition: partition})
 	if p == nil {
@@ -42,6 +43,7 @@ func (h *hints) leader(c *conn, t *store.Topic, partition int32, code int16) *wi
 	if !ok {
 		return nil
 	}
+
 	if !slices.ContainsFunc(h.nodes, func(n wire.Endpoint) bool { return n.ID == e.ID }) {
 		h.nodes = append(h.nodes, e)
 	}
@@ -55,13 +57,14 @@ func (s *Server) awaitProduceRoles(req *kmsg.ProduceRequest) (mirrored bool) {
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		topic := s.produceTopic(req.Version, t)
-		mirrored = mirrored || topic != nil && topic.Config.Mirror != ""
+		mirrored = mirrored || (topic != nil && topic.Config.Mirror != "")
 		for j := range t.Partitions {
 			if p := t.Partitions[j].Partition; !s.core.Leads(topic, p) {
 				missing = append(missing, store.TP{Topic: t.Topic, ID: t.TopicID, Partition: p})
 			}
 		}
 	}
+
 	s.core.AwaitRoles(missing)
 	return mirrored
 }
@@ -86,7 +89,9 @@ func (q *part) leaderLog(s *Server, t *store.Topic, partition int32) (*plog.Log,
 
 // replicable completes an append for a replicated log, or rejects the batch.
 func (q *part) replicable(in *plog.AppendIn) bool {
-	if log := q.leader.Log; q.p.acks == acksAll && !q.leader.Writable() || q.leader.FollowersFull() {
+	log := q.leader.Log
+	tooFewInSync := q.p.acks == acksAll && !q.leader.Writable()
+	if tooFewInSync || q.leader.FollowersFull() {
 		log.Refuse(in.Batch)
 		q.refuse(kerr.NotEnoughReplicas.Code, plog.Tiered(log).LogStart())
 		return false
@@ -111,6 +116,7 @@ func (p *produce) nameLeaders() {
 			}
 		}
 	}
+
 	for _, n := range h.nodes {
 		p.resp.Brokers = append(p.resp.Brokers,
 			kmsg.ProduceResponseBroker{NodeID: n.ID, Host: n.Host, Port: n.Port, Rack: n.Rack})
@@ -129,6 +135,7 @@ func (f *fetch) awaitRoles() {
 			missing = append(missing, store.TP{Topic: w.Topic, ID: w.ID, Partition: w.Partition})
 		}
 	}
+
 	s.core.AwaitRoles(missing)
 }
 
@@ -138,6 +145,7 @@ func (p *fetchPart) resolveLed(w *fetchsession.Want, f *fetch) {
 		p.code = api.ByID(kerr.UnknownTopicOrPartition.Code, f.cx.IDs)
 		return
 	}
+
 	log, led, no := f.c.s.core.Leader(store.TP{ID: p.topic.ID, Partition: w.Partition}, w.LeaderEpoch)
 	if no != nil {
 		p.code = old(no.Code, f.version)
@@ -146,10 +154,14 @@ func (p *fetchPart) resolveLed(w *fetchsession.Want, f *fetch) {
 		}
 		return
 	}
-	p.log, p.epoch, p.code, w.Name = log, led, 0, p.topic.Name
+
+	p.log, p.epoch = log, led
+	p.code = 0
+	w.Name = p.topic.Name
 	if w.LastEpoch < 0 || p.from(w, f) > w.Offset {
 		return
 	}
+
 	switch epoch, end, download, err := f.c.s.core.Whole(log).TryEpochEnd(w.LastEpoch); {
 	case w.Offset < plog.Tiered(log).LogStart():
 		p.code = kerr.OffsetOutOfRange.Code

@@ -34,6 +34,7 @@ func (c *conn) sweep(now time.Duration, hurry bool) {
 			"limit", limit)
 		c.close(errStall)
 	}
+
 	moving := c.moving(now)
 	switch {
 	case moving && !hurry && !c.s.budget.usedUp(): // a slow link harms nobody
@@ -82,6 +83,7 @@ func (s *Server) enter(listener, ip string) bool {
 	try := func() (metrics.Refusal, bool) {
 		return s.door.enter(ip, conf.ConnsMax, conf.ConnsMaxFrom(ip), s.store.ConnsMax())
 	}
+
 	why, ok := try()
 	for !ok && why != metrics.RefusedPerIP {
 		remote, closed := s.web.gate.CloseIdle(yieldAfter)
@@ -94,6 +96,7 @@ func (s *Server) enter(listener, ip string) bool {
 		s.complaints.Warn("idle connection closed for a new one", "remote", remote, "limit", string(why))
 		why, ok = try()
 	}
+
 	if !ok {
 		s.metrics.ConnRefused(why)
 		s.complaints.Warn("connection refused", "remote", ip, "listener", listener, "limit", string(why))
@@ -121,9 +124,11 @@ func (q *idlers) closeOne(now time.Duration, open func() []*conn) (remote string
 	if now >= q.expires {
 		q.queue, q.expires = listIdlers(open(), now), now+sweepEvery
 	}
+
 	for len(q.queue) > 0 {
 		c := q.queue[0]
-		if q.queue = q.queue[1:]; !c.closed.Load() && c.idleFor(yieldAfter, now) {
+		q.queue = q.queue[1:]
+		if !c.closed.Load() && c.idleFor(yieldAfter, now) {
 			c.close(errIdle)
 			c.leave()
 			return c.remote, true
@@ -154,6 +159,7 @@ func listIdlers(open []*conn, now time.Duration) []idler {
 			known = append(known, idler{c, c.active.Load()})
 		}
 	}
+
 	bySince := func(a, b idler) int { return cmp.Compare(a.since, b.since) }
 	slices.SortFunc(strangers, bySince)
 	slices.SortFunc(known, bySince)

@@ -60,7 +60,7 @@ func reachable(l *listener) string {
 // adminShowsConsole reports whether the admin port reveals nothing that a local client could not ask for.
 func (s *Server) adminShowsConsole() bool {
 	hasLogin := func(l listenerSecurity) bool {
-		return len(l.mechanisms) > 0 || l.tls != nil && l.tls.files.clients != tls.NoClientCert
+		return len(l.mechanisms) > 0 || (l.tls != nil && l.tls.files.clients != tls.NoClientCert)
 	}
 	return s.admin != nil && isLoopback(hostOf(s.adminAddr())) && s.authorizer == nil &&
 		!slices.ContainsFunc(s.securities, hasLogin)
@@ -84,6 +84,7 @@ func (s *Server) newConsole() *console.Console {
 			return search.Config{Brokers: as, Throttled: func() time.Duration { return as.Throttled(front.Reads) }}
 		},
 	}
+
 	if len(s.listeners) > 0 {
 		c.Bootstrap = reachable(s.listeners[0])
 	}
@@ -127,6 +128,7 @@ func (c consoleSource) Nodes() (live, down []int32) {
 	if !c.s.clustered {
 		return live, nil
 	}
+
 	view := c.s.core.View()
 	for _, m := range c.s.cfg.Cluster.RosterOf(view).Members {
 		switch {
@@ -145,6 +147,7 @@ func (c consoleSource) Ask(ctx context.Context, node int32, q *console.Query) (*
 	if node == c.s.nodeID {
 		return c.s.reporter.Console(ctx, q)
 	}
+
 	body, err := console.Encode(q)
 	if err != nil {
 		return nil, err
@@ -155,6 +158,7 @@ func (c consoleSource) Ask(ctx context.Context, node int32, q *console.Query) (*
 	if err != nil {
 		return nil, err
 	}
+
 	resp := got.(*kmsg.DescribeQuorumResponse)
 	if body, ok := wire.TaggedField(&resp.UnknownTags, console.Tag); ok {
 		return console.Decode[console.Report](body)

@@ -37,6 +37,7 @@ func (c *copyServer) toDirectory(ctx context.Context, dir string) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", front.ErrInvalid, err)
 	}
+
 	var running sync.WaitGroup
 	defer running.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -51,11 +52,13 @@ func (c *copyServer) toDirectory(ctx context.Context, dir string) error {
 		w.CloseWithError(c.interrupted(ctx)) // ends both sides of the copy
 		cancel()                             // and the image's waits for the bucket
 	})
+
 	image, err := c.s.core.Image(ctx)
 	if err != nil {
 		return cmp.Or(c.interrupted(ctx), fmt.Errorf("%w: %w", front.ErrRejected, err))
 	}
 	defer image.Close()
+
 	received := make(chan error, 1)
 	go func() {
 		_, err := backup.Receive(r, c.s.cfg.Store.FS, dir, image.Size(), func(int64) {})
@@ -66,6 +69,7 @@ func (c *copyServer) toDirectory(ctx context.Context, dir string) error {
 		received <- err
 	}()
 	w.CloseWithError(c.send(w, image))
+
 	if err := cmp.Or(<-received, tierbackup.Lacks(image)); errors.Is(err, syscall.ENOSPC) {
 		return fmt.Errorf("%w: %w", front.ErrFull, err)
 	} else if errors.Is(err, tierbackup.ErrLacking) {
@@ -95,10 +99,12 @@ func (c *copyServer) checkTarget(dir string) (string, error) {
 	if err := bucket.RequireLocal(dir); err != nil {
 		return "", err
 	}
+
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return "", err
 	}
+
 	store := &c.s.cfg.Store
 	if err := tierbackup.CheckDirectory(store.FS, dir, store.Dir); err != nil {
 		return "", err

@@ -14,6 +14,7 @@ func (c *copyServer) toTier(w http.ResponseWriter, r *http.Request) (ok bool) {
 		http.Error(w, "tiered storage is off on this node; name a target, such as s3://BUCKET/PREFIX", http.StatusConflict)
 		return false
 	}
+
 	out := c.patient(w)
 	lines, state := json.NewEncoder(out), tierbackup.Progress{}
 	name, err := tier.Backups().Take(r.Context(), func(done, total int64) {
@@ -23,7 +24,9 @@ func (c *copyServer) toTier(w http.ResponseWriter, r *http.Request) (ok bool) {
 			_, _ = lines.Encode(state), out.rc.Flush() // a client that is gone ends the context
 		}
 	})
-	if state.Name, state.URL = name, tier.Bucket().String(); err != nil {
+
+	state.Name, state.URL = name, tier.Bucket().String()
+	if err != nil {
 		state.Error = err.Error()
 	}
 	_ = lines.Encode(state)

@@ -18,6 +18,7 @@ func newDeadLetters(s *Server) *deadletter.Sender {
 			return deadletter.Policy{Prefix: c.DeadLetterPrefix(), Create: c.CreatesDeadLetterTopics()}
 		},
 	})
+
 	service.Hook(func(h *queues.Hooks) { h.Dead = sender.Wake })
 	s.core.Watchers.Add(sender.Findings)
 	return sender
@@ -30,6 +31,7 @@ func watchQueues(s *Server) (run func()) {
 		All: service.All, Node: s.front.As(front.Owner), Clock: s.clk, Retention: s.core.QueueRetention,
 		Settings: s.settings.OfQueue,
 	})
+
 	service.Hook(func(h *queues.Hooks) { h.Date = w.Date })
 	s.core.Watchers.Add(w.Findings)
 	return func() { w.Run(s.stopped) }

@@ -32,7 +32,7 @@ func (q *part) condition(t *store.Topic, tags *kmsg.Tags, in *plog.AppendIn) boo
 
 // hasIDHeader reports whether a topic takes its ids from the header in which a batch has them; "": it has none.
 func hasIDHeader(t *store.Topic, header string) bool {
-	return header == "" || t.Config.IDs.On() && t.Config.IDs.Header == header
+	return header == "" || (t.Config.IDs.On() && t.Config.IDs.Header == header)
 }
 
 // outcome sets the verdict that a rejection of the part will carry.

@@ -36,9 +36,10 @@ const sealVersion = 11
 // clients and kafka-python 2.2 are told by their fetch sessions. Newer Java clients need no marker, since they
 // get the batches without records.
 func (f *fetch) passesMarkers() bool {
-	return f.c.librdkafka.Load() || f.c.software == "kafka-python" ||
-		strings.HasPrefix(f.slot.hdr.ClientID, "aiokafka-") ||
-		(f.cx.Sess != nil || f.c.software == "apache-kafka-java") && f.version < emptyBatchVersion
+	if f.c.librdkafka.Load() || f.c.software == "kafka-python" || strings.HasPrefix(f.slot.hdr.ClientID, "aiokafka-") {
+		return true
+	}
+	return (f.cx.Sess != nil || f.c.software == "apache-kafka-java") && f.version < emptyBatchVersion
 }
 
 // hidesSeals reports whether the client might take a mirror's seal for a record. Others need it to reach the end of the
@@ -86,9 +87,10 @@ func (p *fetchPart) markerAt(offset int64) []byte {
 func (p *fetchPart) batchBefore(in *plog.ReadIn) []byte {
 	var got plog.Fetch
 	defer got.Release()
+
 	from := holes.End(p.log, p.log.Offsets().Start, in.From) - 1
 	err := p.log.Read(plog.ReadIn{From: from, BytesMax: 1, AtLeast1: true, Copy: true}, &got)
-	if err != nil || got.Size == 0 || got.Size > in.BytesMax && !in.AtLeast1 {
+	if err != nil || got.Size == 0 || (got.Size > in.BytesMax && !in.AtLeast1) {
 		return nil
 	}
 	if v := batch.View(got.Parts[0]); v.Count() > 0 && v.BaseOffset() < in.From {

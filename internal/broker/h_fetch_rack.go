@@ -57,7 +57,10 @@ func (p *fetchPart) chooseReplica(w *fetchsession.Want, f *fetch) {
 			p.code = no.Code
 			return
 		}
-		p.log, p.epoch, p.code, p.followed, w.Name = log, epoch, 0, true, p.topic.Name
+		p.log, p.epoch = log, epoch
+		p.code = 0
+		p.followed = true
+		w.Name = p.topic.Name
 	case p.readable():
 		id := reads.Redirect(f.consumer(p.topic, w), func(v *cluster.View, id int32) bool {
 			_, ok := topology.EndpointIn(v, f.c, id)

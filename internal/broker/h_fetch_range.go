@@ -19,23 +19,28 @@ func (f *fetch) confirmRanges() {
 	if doubted == nil {
 		return
 	}
+
 	f.slot.quota.Pause()
 	defer f.slot.quota.Resume()
+
 	type result struct {
 		part *fetchPart
 		err  error
 	}
+
+	// There is room for every result, so that one which comes after the wait has ended blocks nobody.
 	results := make(chan result, len(doubted))
 	for _, i := range doubted {
 		p := &f.parts[i]
 		p.code = kerr.NotLeaderForPartition.Code
 		tp := cluster.TP{Topic: p.topic.ID, Partition: f.wants[i].Partition}
-		if l := s.core.Replicas().Leader(tp); l == nil || !l.Writable() && s.core.View().LacksMember(tp) {
+		if l := s.core.Replicas().Leader(tp); l == nil || (!l.Writable() && s.core.View().LacksMember(tp)) {
 			results <- result{p, kerr.NotLeaderForPartition} // no round ends without that member
 			continue
 		}
 		s.core.Replicas().Confirm(tp, p.epoch, func(err error) { results <- result{p, err} })
 	}
+
 	late := make(chan struct{})
 	defer s.clk.AfterFunc(commitWaitMax, func() { close(late) }).Stop()
 	for range doubted {

@@ -14,6 +14,7 @@ func (f *fetch) conditions() fetchsession.Conditions {
 	if s.clustered && s.core.Outdated() { // leadership is in doubt, which no log reports
 		return fetchsession.Conditions{}
 	}
+
 	now := fetchsession.Conditions{Catalog: s.store.Catalog(), Committed: f.committed}
 	if s.authorizer != nil {
 		now.Who, now.Rights = f.c.Who(), s.auth.Revision()

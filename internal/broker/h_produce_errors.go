@@ -26,6 +26,7 @@ func (q *part) nameRecords(v batch.View, l batch.Limits, err error) {
 	if p.version < recordErrorsVersion || p.acks == acksNone || p.named >= recordErrorsMax {
 		return
 	}
+
 	var named []kmsg.ProduceResponseTopicPartitionErrorRecord
 	v.RecordErrors(l, err, func(r batch.RecordError) bool {
 		e := kmsg.ProduceResponseTopicPartitionErrorRecord{RelativeOffset: r.Index}
@@ -37,6 +38,7 @@ func (q *part) nameRecords(v batch.View, l batch.Limits, err error) {
 		return p.named < recordErrorsMax
 	})
 	q.answer.ErrorRecords = named
+
 	// They weigh like partitions, so that a client which leaves its responses unread cannot pile them up.
 	p.slot.parts += len(named)
 	p.c.slots.parts.Add(int64(len(named)))

@@ -15,9 +15,10 @@ const fromZeroVersion = 12
 // code is what rejects the batch before it gets there.
 func (q *part) trackFirst(named store.TP, records []byte, log *plog.Log, code int16) {
 	v, _, err := batch.Next(records)
-	if err != nil || v.Attrs().Transactional() && q.p.version >= fromZeroVersion {
+	if err != nil || (v.Attrs().Transactional() && q.p.version >= fromZeroVersion) {
 		return
 	}
+
 	q.first, q.behind = q.p.c.firsts.Track(named, v, q.p.slot.read)
 	switch {
 	case log == nil:
@@ -34,9 +35,10 @@ func (q *part) settleFirst() {
 	if q.first == nil {
 		return
 	}
+
 	code := q.answer.ErrorCode
 	retried := code != kerr.CorruptMessage.Code && kerr.IsRetriable(kerr.ErrorForCode(code))
-	if code == 0 || !q.behind && !retried {
+	if code == 0 || (!q.behind && !retried) {
 		q.first.Remove()
 	}
 }

@@ -26,12 +26,14 @@ func (q *part) explainIDs(err error) {
 	if !named && api.IdCode(err) == 0 {
 		return
 	}
+
 	why := err.Error()
 	q.answer.ErrorMessage = &why
 	if named {
 		q.answer.ErrorRecords = []kmsg.ProduceResponseTopicPartitionErrorRecord{
 			{RelativeOffset: r.Index, ErrorMessage: &why}}
 	}
+
 	if c := q.p.c; errors.Is(err, plog.ErrIDsFull) {
 		c.s.complaints.Warn("a table of message ids is full, and new ids are rejected", "remote", c.remote, "err", err)
 	}

@@ -33,6 +33,7 @@ func (p *produce) appendMirrored(req *kmsg.ProduceRequest) {
 	if s.clustered && allowed {
 		s.awaitProduceRoles(req)
 	}
+
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		for j := range t.Partitions {
@@ -52,7 +53,8 @@ func (p *produce) appendMirrored(req *kmsg.ProduceRequest) {
 // catchUp reports whether the node has every change of a topic's settings that was made before the request.
 func (p *produce) catchUp() bool {
 	if s := p.c.s; s.clustered && !p.synced {
-		p.synced, p.stale = true, !s.core.CatchUp(topology.CatchUpPatient)
+		p.synced = true
+		p.stale = !s.core.CatchUp(topology.CatchUpPatient)
 	}
 	return !p.stale
 }
@@ -66,6 +68,7 @@ func (q *part) appendMirrored(named *kmsg.ProduceRequestTopic, in *kmsg.ProduceR
 	if s.clustered {
 		log, code = q.leaderLog(s, t, in.Partition)
 	}
+
 	switch {
 	case code != 0:
 	case (t.Config.Mirror != m.Owner || !owner.IsJournal(t.Name, m.Owner)) && !q.p.catchUp():
@@ -83,6 +86,7 @@ func (q *part) appendMirrored(named *kmsg.ProduceRequestTopic, in *kmsg.ProduceR
 		q.refuse(code, -1)
 		return
 	}
+
 	run := plog.MirroredIn{Owner: m.Owner, End: m.End, IDFloor: m.IDFloor, Batches: in.Records, Takeover: takeover}
 	if q.leader != nil {
 		run.Epoch = q.leader.Epoch
@@ -95,6 +99,7 @@ func (q *part) appendMirrored(named *kmsg.ProduceRequestTopic, in *kmsg.ProduceR
 	if errors.Is(err, plog.ErrFull) && records == 0 { // markers may use the reserve, as a coordinator's do
 		err = s.store.Needed(write)
 	}
+
 	switch {
 	case errors.Is(err, plog.ErrFollow):
 		q.answer.ErrorMessage = new(err.Error())

@@ -20,9 +20,12 @@ func (q *part) rejected(log *plog.Log, tp store.TP, err error) {
 	if errors.Is(err, plog.ErrFull) {
 		q.p.c.s.core.RejectedForSpace()
 	}
+
 	switch {
 	case code == kerr.DuplicateSequenceNumber.Code:
-		q.code, q.out.Base, q.out.Time, q.out.Start = code, -1, -1, plog.Tiered(log).LogStart()
+		q.code = code
+		q.out.Base, q.out.Time = -1, -1
+		q.out.Start = plog.Tiered(log).LogStart()
 		q.settle(log)
 	case q.p.acks == acksNone || !rejection.Provisional(err):
 		q.explain(err)
@@ -42,7 +45,8 @@ func (q *part) explain(err error) {
 	if errors.Is(err, plog.ErrFull) {
 		q.answer.ErrorMessage = new("no space: the broker's disk is full")
 	}
-	if q.explainIDs(err); q.tagged {
+	q.explainIDs(err)
+	if q.tagged {
 		q.judged(err)
 	}
 }
@@ -52,6 +56,7 @@ func (q *part) hold(log *plog.Log, tp store.TP, code int16, cause error) {
 	if _, ok := errors.AsType[*plog.RejectError](cause); ok {
 		cause = nil // it may lie in a pooled batch, and the code says it all
 	}
+
 	var epoch int32
 	var confirm func(func(error))
 	if q.leader != nil {
@@ -60,6 +65,7 @@ func (q *part) hold(log *plog.Log, tp store.TP, code int16, cause error) {
 			q.p.c.s.core.Replicas().Confirm(cluster.TP{Topic: tp.ID, Partition: tp.Partition}, epoch, done)
 		}
 	}
+
 	start := plog.Tiered(log).LogStart()
 	q.held.Store(true)
 	rejection.Uphold(log, epoch, confirm, func(err error) {

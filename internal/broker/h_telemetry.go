@@ -33,7 +33,8 @@ func (c *conn) offered() telemetry.Offer {
 
 // advertises reports whether ApiVersions lists a key that has a handler.
 func (c *conn) advertises(key int16) bool {
-	return c.offered() != telemetry.Hidden || key != wire.KeyGetTelemetrySubscriptions && key != wire.KeyPushTelemetry
+	ofTelemetry := key == wire.KeyGetTelemetrySubscriptions || key == wire.KeyPushTelemetry
+	return c.offered() != telemetry.Hidden || !ofTelemetry
 }
 
 func (c *conn) client(id string) telemetry.Client {
@@ -82,7 +83,7 @@ func claimedRecords(records []byte) int32 {
 // protected reports whether a retry of the batch would be recognised.
 func protected(v batch.View, ids *idmap.Batch) bool {
 	pid, _ := v.Producer()
-	return pid >= 0 || ids != nil && ids.Missing == idmap.None
+	return pid >= 0 || (ids != nil && ids.Missing == idmap.None)
 }
 
 // countAppended counts a batch that the log has stored or recognised.

@@ -32,6 +32,7 @@ func (s *Server) importKafka(k *kraft.Metadata) error {
 	if err := s.importQuotas(ctx, k); err != nil {
 		return fmt.Errorf("broker: import Kafka's quotas: %w", err)
 	}
+
 	for _, node := range slices.Sorted(maps.Keys(k.Brokers)) {
 		set := k.Brokers[node]
 		for _, name := range slices.Sorted(maps.Keys(set)) {
@@ -68,6 +69,7 @@ func (s *Server) importACLs(ctx context.Context, k *kraft.Metadata) error {
 		}
 		all = append(all, b)
 	}
+
 	for chunk := range slices.Chunk(all, importEntriesMax) {
 		if err := s.auth.Add(ctx, chunk); err != nil {
 			return err
@@ -91,6 +93,7 @@ func (s *Server) importUsers(ctx context.Context, k *kraft.Metadata) error {
 		all = append(all, auth.Change{User: user.Name, Mechanism: m, Credential: &auth.Credential{
 			Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: int(c.Iterations)}})
 	}
+
 	for chunk := range slices.Chunk(all, importEntriesMax) {
 		if err := s.auth.Apply(ctx, chunk); err != nil {
 			return err
@@ -99,6 +102,7 @@ func (s *Server) importUsers(ctx context.Context, k *kraft.Metadata) error {
 	if len(all) == 0 {
 		return nil
 	}
+
 	s.log.Info("SCRAM users imported from Kafka", "credentials", len(all))
 	for i, l := range s.cfg.AllListeners() {
 		if len(s.securities[i].mechanisms) == 0 {

@@ -37,6 +37,7 @@ func newQueueImport(ctx context.Context, s *Server) (*queueImport, error) {
 	if t == nil {
 		return nil, nil
 	}
+
 	state, _, err := s.meta.Snapshot(ctx)
 	if err != nil {
 		return nil, err
@@ -45,6 +46,7 @@ func newQueueImport(ctx context.Context, s *Server) (*queueImport, error) {
 	if !slices.ContainsFunc(topics, func(info store.TopicInfo) bool { return info.ID == t.ID && info.Imported }) {
 		return nil, err
 	}
+
 	q, fetch := &queueImport{s, t.ID, make(chan struct{})}, s.routes[kmsg.ShareFetch.Int16()]
 	fetch.handle = q.hold(fetch.handle)
 	s.routes[kmsg.ShareFetch.Int16()] = fetch
@@ -80,6 +82,7 @@ func (q *queueImport) run() {
 		<-s.stopped
 		cancel()
 	})
+
 	for rest := queueImportRestMin; q.pending(); rest = min(2*rest, queueImportRestMax) {
 		err := kafkastate.Convert(ctx, s.front.As(front.Owner), q.topicOf, s.log)
 		if err == nil {
@@ -88,6 +91,7 @@ func (q *queueImport) run() {
 		if !q.pending() {
 			break
 		}
+
 		if rest > queueImportWait { // the first attempts meet coordinators that still load
 			s.complaints.Warn("queues wait, because Kafka's share groups are not imported yet", "err", err,
 				"help", "to give up their progress, delete the topic "+kafkastate.Topic)

@@ -24,6 +24,7 @@ func (s *Server) CreateInitialUser(ctx context.Context, name string, password fu
 		case !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil:
 			return err
 		}
+
 		s.log.Warn("waiting for the cluster to create the initial user", "err", err)
 		if s.admin != nil {
 			s.admin.Waiting("a majority of the nodes must be up to create the initial user")

@@ -22,6 +22,7 @@ func (s *Server) openInProcess() {
 	s.front = front.New(front.Local{Node: s.nodeID, Addr: fmt.Sprintf("%s:%d", l.host, l.port), Clock: s.clk,
 		Dial: s.dialAs, Direct: newDirect(s).topic, QuotaVersion: s.limiter.Version,
 		Unfit: func() error { return diskHangs(s) }})
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.inProcess = l
@@ -36,6 +37,7 @@ func (s *Server) dialAs(addr string, as front.Identity) (net.Conn, error) {
 		return nil, front.ErrClosed
 	default:
 	}
+
 	var node int32
 	if _, err := fmt.Sscanf(addr, api.InProcessHost, &node); err == nil && node != s.nodeID && s.clustered {
 		caller, err := json.Marshal(tunneledCaller{[]byte(as.Principal), as.Host, as.Listener, as.Mechanism,
@@ -45,6 +47,7 @@ func (s *Server) dialAs(addr string, as front.Identity) (net.Conn, error) {
 		}
 		return s.core.DialNode(node, string(caller))
 	}
+
 	theirs, ours := memconn.Pipe("in-process:0", memconn.Addr(addr))
 	if err := s.admitInProcess(ours, as); err != nil {
 		return nil, err
@@ -79,6 +82,7 @@ func (s *Server) admitInProcess(nc net.Conn, as front.Identity) error {
 	if as.Owner {
 		who = auth.Principal{Name: api.OwnerPrincipal, Host: api.OwnerHost}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -87,11 +91,14 @@ func (s *Server) admitInProcess(nc net.Conn, as front.Identity) error {
 	case s.inProcess == nil:
 		return errNotServing
 	}
+
 	c := newConn(s, s.inProcess, nc, who.Host)
-	c.remote, c.reserved, c.httpListener = net.JoinHostPort(who.Host, "0"), as.Reserved, as.Listener
+	c.remote = net.JoinHostPort(who.Host, "0")
+	c.reserved, c.httpListener = as.Reserved, as.Listener
 	c.ident.Store(&identity{Principal: who, mechanism: as.Mechanism})
 	s.conns[c] = struct{}{}
 	s.metrics.ConnOpened()
+
 	s.goroutines.Go(c.read)
 	s.goroutines.Go(c.write)
 	return nil

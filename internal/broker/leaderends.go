@@ -31,6 +31,7 @@ func (e *leaderEnds) of(t *store.Topic, partition int32) (ends metrics.Ends, ok 
 	if p == nil || slices.Contains(p.ISR, e.s.nodeID) {
 		return ends, false
 	}
+
 	if e.byNode == nil {
 		e.askAll()
 	}
@@ -49,6 +50,7 @@ func (e *leaderEnds) askAll() {
 	if starting {
 		return
 	}
+
 	live, _ := consoleSource{e.s}.Nodes()
 	for _, node := range live {
 		if node != e.s.nodeID {
@@ -66,6 +68,7 @@ func (e *leaderEnds) ask(node int32) map[store.TP]metrics.Ends {
 		e.s.complaints.Warn("lag metrics lack the offsets of another node", "peer", node, "err", err)
 		return nil
 	}
+
 	all := map[store.TP]metrics.Ends{}
 	for _, t := range report.Logs {
 		for _, l := range t.Logs {

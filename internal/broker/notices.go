@@ -79,10 +79,12 @@ func (s *Server) notice(n store.Notice) {
 			return
 		}
 	}
+
 	kind := noticeKinds[n.Kind]
 	if errors.Is(n.Err, plog.ErrUndecided) { // usual after a power cut
 		kind.level = slog.LevelWarn
 	}
+
 	attrs := make([]slog.Attr, 0, 6)
 	if n.Text != "" {
 		attrs = append(attrs, slog.String("what", n.Text))
@@ -99,6 +101,7 @@ func (s *Server) notice(n store.Notice) {
 	if n.Err != nil {
 		attrs = append(attrs, slog.Any("err", n.Err))
 	}
+
 	s.log.LogAttrs(context.Background(), kind.level, kind.name, attrs...)
 }
 
@@ -113,7 +116,8 @@ func (f *foreignFiles) add(name string) {
 	if base := path.Base(name); base == api.MetadataTopic+"-0" || base == "bootstrap.checkpoint" {
 		return // Kafka's, and expected after an import
 	}
-	if f.count++; f.count <= shown {
+	f.count++
+	if f.count <= shown {
 		f.first = append(f.first, path.Base(name))
 	}
 }
@@ -132,6 +136,7 @@ func (s *Server) warnOfFloors() {
 	if !s.clustered {
 		return
 	}
+
 	var r status.Report
 	view := s.core.View()
 	r.SetView(view, s.cfg.Cluster.RosterOf(view), "")

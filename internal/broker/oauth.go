@@ -36,6 +36,7 @@ func openTokenLogins(c *Config, listener string, mechanisms []string) (tokenLogi
 	if err != nil {
 		return tokenLogins{}, err
 	}
+
 	var all []oauth.Config
 	for _, p := range c.Security.OAuthProviders(listener) {
 		o, err := openProvider(c, listener, p)
@@ -63,6 +64,7 @@ func openProvider(c *Config, listener string, p settings.OAuthProvider) (o oauth
 	if o, err = p.Config(); err != nil {
 		return o, err
 	}
+
 	fs := c.Store.FS
 	trustStore, tokenFile := c.Path(p.Get(settings.OAuthTrustSetting)), c.Path(p.Get(settings.OAuthTokenSetting))
 	keys.File = c.Path(keys.File)
@@ -74,9 +76,12 @@ func openProvider(c *Config, listener string, p settings.OAuthProvider) (o oauth
 	if _, _, err := readFiles(); err != nil {
 		return o, err
 	}
-	if o.Clock, o.Log = c.Clock, c.Log.With("listener", listener); p.Name != "" {
+
+	o.Clock, o.Log = c.Clock, c.Log.With("listener", listener)
+	if p.Name != "" {
 		o.Log = o.Log.With("provider", p.Name)
 	}
+
 	o.Load = func(ctx context.Context) ([]byte, error) {
 		if keys.File != "" {
 			return readPEM(fs, keys.File)
@@ -87,6 +92,7 @@ func openProvider(c *Config, listener string, p settings.OAuthProvider) (o oauth
 		}
 		return oauth.Get(ctx, keys.URL.String(), bearer, secure)
 	}
+
 	if u := keys.URL; u != nil && u.Scheme == "http" && !isLoopback(u.Hostname()) {
 		if tokenFile != "" {
 			return o, fmt.Errorf("%s needs https in %s", settings.OAuthTokenSetting, settings.OAuthKeysSetting)
@@ -102,6 +108,7 @@ func providerBearer(fs vfs.FS, file string) (string, error) {
 	if file == "" {
 		return "", nil
 	}
+
 	b, readErr := readPEM(fs, file)
 	text, err := textfile.Decode(b)
 	token, err := strings.TrimSpace(text), cmp.Or(readErr, err)
@@ -119,6 +126,7 @@ func providerTLS(fs vfs.FS, trustStore string) (*tls.Config, error) {
 	if trustStore == "" {
 		return &tls.Config{}, nil
 	}
+
 	roots := x509.NewCertPool()
 	text, err := readPEM(fs, trustStore)
 	if err == nil {

@@ -39,12 +39,14 @@ func (p *protection) check(ctx context.Context, s *Server) error {
 	if err != nil {
 		return fmt.Errorf("broker: recorded protection: %w", err)
 	}
+
 	var had []string
 	it, _ := state.Get(protectionKey)
 	_, restored := state.Get(retention.RestoredKey)
 	if json.Unmarshal(it.Value, &had) != nil && restored {
 		had = signsOfProtection(s.auth)
 	}
+
 	has := safeguards(s.securities, s.cfg.Security.Authorizer != "")
 	lacks := slices.DeleteFunc(slices.Clone(had), func(g string) bool { return slices.Contains(has, g) })
 	p.pending = nil
@@ -56,6 +58,7 @@ func (p *protection) check(ctx context.Context, s *Server) error {
 			"read and change its records. Start it with that node's security settings, or, to serve it as it is, add: "+
 			"--set %s=true", s.cfg.Store.Dir, strings.Join(lacks, " and "), settings.RestoredOpenSetting)
 	}
+
 	// A safeguard stays on record while it is off, since that may be a mistake which the next backup must not pass on.
 	if all := slices.Sorted(slices.Values(append(has, lacks...))); !slices.Equal(all, had) || restored {
 		value, err := json.Marshal(append([]string{}, all...))
@@ -82,10 +85,11 @@ func (p *protection) record(ctx context.Context, m meta.MetadataStore) error {
 func safeguards(listeners []listenerSecurity, authorizes bool) (has []string) {
 	logins := 0
 	for _, l := range listeners {
-		if len(l.mechanisms) > 0 || l.tls != nil && l.tls.files.clients == tls.RequireAndVerifyClientCert {
+		if len(l.mechanisms) > 0 || (l.tls != nil && l.tls.files.clients == tls.RequireAndVerifyClientCert) {
 			logins++
 		}
 	}
+
 	if logins > 0 {
 		has = append(has, someLogin)
 	}

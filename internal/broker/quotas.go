@@ -24,7 +24,8 @@ func (s *Server) openLimiter() {
 
 // openQuotas puts the stored quotas into force, and later changes too.
 func (s *Server) openQuotas(ctx context.Context) (err error) {
-	if s.quotas, err = quota.Open(ctx, s.meta, s.limiter.Set); err != nil {
+	s.quotas, err = quota.Open(ctx, s.meta, s.limiter.Set)
+	if err != nil {
 		return fmt.Errorf("broker: %w", err)
 	}
 	return nil
@@ -56,6 +57,7 @@ func (s *Server) importQuotas(ctx context.Context, k *kraft.Metadata) error {
 		for entityType, name := range q.Entity {
 			parts = append(parts, quota.Part{Type: entityType, Name: name})
 		}
+
 		var change quota.Change
 		entity, err := quota.ParseEntity(parts)
 		if err == nil {
@@ -69,8 +71,10 @@ func (s *Server) importQuotas(ctx context.Context, k *kraft.Metadata) error {
 				"help", "replace it with sekali quota set")
 			continue
 		}
-		changes, weight = append(changes, change), weight+entity.Weight()
+		changes = append(changes, change)
+		weight += entity.Weight()
 	}
+
 	if len(changes) == 0 {
 		return nil
 	}

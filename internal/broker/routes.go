@@ -157,22 +157,26 @@ func (s *Server) openRoutes() {
 		Auth: s.auth, Authorizer: s.authorizer, Quotas: s.quotas, Limiter: s.limiter, Audit: s.audit,
 		Metrics: s.metrics, OpenAges: s.openAges, Clients: s.clients, Complaints: &s.complaints, Stopped: s.stopped,
 	}
+
 	if s.clustered {
 		n.Topology, s.needs = topology.NewCluster(n, s.viewApplied)
 	} else {
 		n.Topology = topology.NewSingle(n)
 	}
 	s.topology = n.Topology
+
 	s.guard = guard.New(n, func(topic, reason string) { s.adminAPI.LogAutoRejected(topic, reason) })
 	s.coordAPI = coordapi.New(n)
 	s.shareAPI = shareapi.New(n, s.guard, newShareHost(s))
 	s.adminAPI = adminapi.New(n, s.guard)
 	s.reporter = report.New(n, s.adminAPI, s.coordAPI, s.firstListener)
+
 	s.routes = s.newRoutes()
 	mirrors := mirrorapi.New(n, s.guard)
 	for key, r := range s.routes {
 		r.handle = mirrors.Wrap(r.key, r.handle)
 		s.routes[key] = r
 	}
+
 	s.answers = newAnswers(s.cfg.InFlightBytesMax, s.routes)
 }

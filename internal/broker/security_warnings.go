@@ -20,6 +20,7 @@ func (s *Server) warnSecurity() {
 		used["ssl"], used["sasl"] = used["ssl"] || has["ssl"], used["sasl"] || has["sasl"]
 		used["oauth"] = used["oauth"] || l.security.takesTokens()
 		namesProvider = namesProvider || c.OAuthProviders(name)[0].Get(settings.OAuthKeysSetting) != ""
+
 		s.warnUnused(settings.ListenerPrefix+name+".", own, has)
 		_, overridden := own["ssl.client.auth"]
 		if v := c.Of(name, "ssl.client.auth"); has["ssl"] && has["sasl"] && !overridden && v != "none" {
@@ -28,10 +29,12 @@ func (s *Server) warnSecurity() {
 					settings.ListenerPrefix+name+".ssl.client.auth=none; to keep this, set it to "+v)
 		}
 	}
+
 	s.warnUnused("", c.Set, used)
 	if namesProvider && !used["oauth"] {
 		s.log.Warn("OAuth settings have no effect", "help", "add OAUTHBEARER to sasl.enabled.mechanisms of a SASL listener")
 	}
+
 	acls := s.auth.Find(auth.Filter{Type: auth.AnyResource, Pattern: auth.AnyPattern, Operation: auth.AnyOperation,
 		Permission: auth.AnyPermission})
 	if c.Authorizer == "" && c.Supers != "" {

@@ -40,6 +40,7 @@ func (c *conn) awaitConnectionQuota() error {
 	if !c.s.limitsConnections() || c.lis.inProcess {
 		return nil
 	}
+
 	wait, admitted := c.s.limiter.Connect(c.ip)
 	if wait > 0 && !clock.SleepUnless(c.s.clk, wait, c.ctx.Done()) {
 		return context.Cause(c.ctx)
@@ -76,10 +77,12 @@ func (c *conn) throttle(h wire.Head) (*quota.Session, error) {
 		h.Key == wire.KeySASLAuthenticate {
 		return nil, nil
 	}
+
 	id, err := c.peekClientID(h)
 	if err != nil {
 		return nil, err
 	}
+
 	q := c.quota.Load()
 	if q == nil {
 		// Connections in memory are shared and have deadlines, so an HTTP caller waits before a call, not within it.
@@ -90,6 +93,7 @@ func (c *conn) throttle(h wire.Head) (*quota.Session, error) {
 	if !q.Identify(strings.TrimPrefix(who.Name, "User:"), id) {
 		return nil, nil
 	}
+
 	produced := 0
 	if h.Key == wire.KeyProduce {
 		produced = h.Size
@@ -109,6 +113,7 @@ func (c *conn) peekClientID(h wire.Head) ([]byte, error) {
 	if err != nil || len(b) < from {
 		return nil, err
 	}
+
 	end := min(h.Size, from+max(int(int16(binary.BigEndian.Uint16(b[clientIDAt:]))), 0))
 	if end > c.br.Size() { // once for a connection: no id is longer
 		c.br = bufio.NewReaderSize(c.br, from+math.MaxInt16)
@@ -152,10 +157,13 @@ func (f *fetch) withheld() bool {
 			total += f.parts[i].bytes
 		}
 	}
+
 	send, ms := f.slot.quota.Fetched(total)
-	if f.answer.ThrottleMs = max(ms, f.slot.quota.Throttle(false)); send {
+	f.answer.ThrottleMs = max(ms, f.slot.quota.Throttle(false))
+	if send {
 		return false
 	}
+
 	for i := range f.parts {
 		f.parts[i].bytes = 0
 	}

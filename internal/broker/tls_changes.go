@@ -16,6 +16,7 @@ func (s *Server) tlsChanges(conf *Config) (func(), error) {
 		if source == nil {
 			continue
 		}
+
 		files, started := source.inUse().files, source.started.Swap(true)
 		key, trust := storesOf(conf, name)
 		setting, value := settings.KeyStoreSetting, key
@@ -25,6 +26,7 @@ func (s *Server) tlsChanges(conf *Config) (func(), error) {
 		if key == files.keyStore && trust == files.trustStore {
 			continue
 		}
+
 		files.keyStore, files.trustStore = key, trust
 		fresh := &tlsSource{files: files, fs: source.fs, clk: source.clk, log: source.log}
 		_, err := fresh.read()
@@ -41,6 +43,7 @@ func (s *Server) tlsChanges(conf *Config) (func(), error) {
 		}
 		next[source] = fresh
 	}
+
 	return func() {
 		for source, fresh := range next {
 			source.replacement.Store(fresh)

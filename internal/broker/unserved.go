@@ -34,6 +34,7 @@ func (e *unservedError) reason() string {
 	if !ok {
 		return "no version of this request is supported"
 	}
+
 	for !wire.Served(r.Key, r.Min) { // Produce advertises versions that it does not serve
 		r.Min++
 	}

@@ -45,16 +45,19 @@ func (s *Server) openWeb(ctx context.Context) error {
 	if len(c.Listeners) == 0 {
 		return nil
 	}
+
 	var open []webgate.Listener
 	for i, cfg := range c.Listeners {
 		l := &listener{cfg: cfg, ln: cfg.Ln, security: s.securities[len(s.cfg.Listeners)+i]}
 		if l.ln == nil {
 			var err error
-			if l.ln, err = vfs.ListenTCP(ctx, cfg.Addr); err != nil {
+			l.ln, err = vfs.ListenTCP(ctx, cfg.Addr)
+			if err != nil {
 				return fmt.Errorf("broker: sekali.http.listeners: %w", err)
 			}
 		}
 		s.web.listeners = append(s.web.listeners, l)
+
 		g := webgate.Listener{Name: settings.ListenerName(cfg.Name), Ln: l.ln, Passwords: l.security.takesPasswords(),
 			Tokens: l.security.tokens.verifier, Names: l.security.names}
 		if l.security.tls != nil {
@@ -62,6 +65,7 @@ func (s *Server) openWeb(ctx context.Context) error {
 		}
 		open = append(open, g)
 	}
+
 	s.web.api = s.newAPI()
 	s.web.gate = webgate.New(webgate.Config{
 		Listeners: open, Routes: s.webRoutes(), Hosts: c.Hosts, Users: s.auth, Audit: s.audit, Clock: s.clk,
@@ -82,8 +86,9 @@ const httpIdleMax = 1 << 60
 func (s *Server) warnOpenWeb() {
 	asksWho := func(l *listener) bool {
 		sec := &l.security
-		return len(sec.mechanisms) > 0 || sec.tls != nil && sec.tls.files.clients == tls.RequireAndVerifyClientCert
+		return len(sec.mechanisms) > 0 || (sec.tls != nil && sec.tls.files.clients == tls.RequireAndVerifyClientCert)
 	}
+
 	for _, l := range s.web.listeners {
 		switch {
 		case !asksWho(l) && s.authorizer == nil && slices.ContainsFunc(s.listeners, asksWho):
