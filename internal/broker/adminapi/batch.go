@@ -50,6 +50,7 @@ func commitAll(ctx context.Context, r *api.Request, n int, commit func() []error
 	if n == 0 {
 		return nil
 	}
+
 	err := r.ChangeErr(func() error {
 		errs = commit()
 		return errors.Join(errs...)
@@ -57,6 +58,7 @@ func commitAll(ctx context.Context, r *api.Request, n int, commit func() []error
 	if errs == nil {
 		return slices.Repeat([]error{err}, n)
 	}
+
 	for i, err := range errs {
 		if late := ctx.Err(); late != nil && (errors.Is(err, late) || errors.Is(err, store.ErrNoQuorum)) {
 			errs[i] = timedOut()
@@ -77,7 +79,8 @@ type batch struct {
 // add gives the current item an edit. finish gets its outcome, and returns the item's result.
 func (b *batch) add(e store.Edit, finish func(error) *api.Refused) {
 	item := len(b.results)
-	b.edits, b.finish = append(b.edits, e), append(b.finish, func(err error) { b.results[item] = finish(err) })
+	b.edits = append(b.edits, e)
+	b.finish = append(b.finish, func(err error) { b.results[item] = finish(err) })
 }
 
 // endItem ends the current item, with its result unless it has an edit.

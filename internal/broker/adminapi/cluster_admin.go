@@ -19,11 +19,13 @@ import (
 // n-1 once each. The cluster's placement checks both.
 func (s *Handlers) planReplicas(spec *store.NewTopic, t *kmsg.CreateTopicsRequestTopic) {
 	if len(t.ReplicaAssignment) == 0 {
-		if spec.Factor = t.ReplicationFactor; spec.Factor < 0 {
+		spec.Factor = t.ReplicationFactor
+		if spec.Factor < 0 {
 			spec.Factor = int16(s.cfg.DefaultFactor())
 		}
 		return
 	}
+
 	spec.Assignment = make([][]int32, len(t.ReplicaAssignment))
 	for _, a := range t.ReplicaAssignment {
 		spec.Assignment[a.Partition] = a.Replicas
@@ -40,6 +42,7 @@ func (s *Handlers) electOnCluster(r *api.Request, req *kmsg.ElectLeadersRequest,
 			topics = append(topics, kmsg.ElectLeadersRequestTopic{Topic: name, Partitions: wholeTopic(catalog.ByName[name])})
 		}
 	}
+
 	var tps []cluster.TP
 	for _, t := range topics {
 		var id store.TopicID
@@ -50,6 +53,7 @@ func (s *Handlers) electOnCluster(r *api.Request, req *kmsg.ElectLeadersRequest,
 			tps = append(tps, cluster.TP{Topic: id, Partition: p})
 		}
 	}
+
 	ctx, cancel := s.withAgentTimeout(r, req.TimeoutMillis)
 	defer cancel()
 	var results []error
@@ -57,6 +61,7 @@ func (s *Handlers) electOnCluster(r *api.Request, req *kmsg.ElectLeadersRequest,
 		results = s.core.Agent().Elect(ctx, tps, unclean)
 		return nil
 	})
+
 	for _, t := range topics {
 		out := kmsg.ElectLeadersResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
@@ -78,6 +83,7 @@ func electionResult(err error, unclean bool) *api.Refused {
 	if _, ok := errors.AsType[*protect.Error](err); ok {
 		return api.RefuseErr(err)
 	}
+
 	code := kerr.RequestTimedOut
 	switch {
 	case err == nil:
@@ -99,14 +105,18 @@ func electionResult(err error, unclean bool) *api.Refused {
 func (s *Handlers) describeVoters(r *api.Request, resp *kmsg.DescribeQuorumResponse) {
 	part, health := &resp.Topics[0].Partitions[0], s.core.Quorum()
 	own, v := part.CurrentVoters[0], s.core.View()
-	part.LeaderID, part.LeaderEpoch, part.CurrentVoters, resp.Nodes = health.Leader, int32(health.Term), nil, nil
+	part.LeaderID, part.LeaderEpoch = health.Leader, int32(health.Term)
+	part.CurrentVoters, resp.Nodes = nil, nil
+
 	for _, id := range s.cfg.Cluster.RosterOf(v).IDs() {
 		learner := slices.Contains(health.Learners, id)
 		if health.Voters != nil && !slices.Contains(health.Voters, id) && !learner {
 			continue
 		}
+
 		voter := own
-		if voter.ReplicaID = id; id != s.nodeID && id != health.Leader {
+		voter.ReplicaID = id
+		if id != s.nodeID && id != health.Leader {
 			voter.LogEndOffset, voter.LastFetchTimestamp = -1, -1
 			if p, ok := s.core.Progress(id); ok {
 				voter.LogEndOffset = min(int64(p.Rev), own.LogEndOffset)
@@ -114,6 +124,7 @@ func (s *Handlers) describeVoters(r *api.Request, resp *kmsg.DescribeQuorumRespo
 			}
 			voter.LastCaughtUpTimestamp = voter.LastFetchTimestamp
 		}
+
 		if learner {
 			part.Observers = append(part.Observers, voter)
 			continue

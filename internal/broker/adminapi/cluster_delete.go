@@ -25,6 +25,7 @@ func (s *Handlers) awaitStarts(resp *kmsg.DeleteRecordsResponse, timeoutMs int32
 	for _, t := range resp.Topics {
 		total += len(t.Partitions)
 	}
+
 	results, open := make(chan result, total), map[*kmsg.DeleteRecordsResponseTopicPartition]bool{}
 	for _, t := range resp.Topics {
 		topic := s.store.Catalog().ByName[t.Topic]
@@ -42,13 +43,15 @@ func (s *Handlers) awaitStarts(resp *kmsg.DeleteRecordsResponse, timeoutMs int32
 			}
 		}
 	}
+
 	late := make(chan struct{})
 	wait := min(max(time.Duration(timeoutMs)*time.Millisecond, topology.CatchUpPatient), deleteRecordsWaitMax)
 	defer s.clk.AfterFunc(wait, func() { close(late) }).Stop()
 	for len(open) > 0 {
 		select {
 		case r := <-results:
-			if delete(open, r.out); r.err != nil {
+			delete(open, r.out)
+			if r.err != nil {
 				r.out.ErrorCode, r.out.LowWatermark = kerr.NotLeaderForPartition.Code, -1
 			}
 			continue

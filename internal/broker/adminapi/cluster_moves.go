@@ -26,6 +26,7 @@ func (s *Handlers) reassignOnCluster(r *api.Request, req *kmsg.AlterPartitionAss
 		results = s.reassignAll(ctx, req)
 		return nil
 	})
+
 	for _, t := range req.Topics {
 		out := kmsg.AlterPartitionAssignmentsResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
@@ -60,12 +61,16 @@ func (s *Handlers) reassignAll(ctx context.Context, req *kmsg.AlterPartitionAssi
 			named[tp]++
 		}
 	}
+
 	// Two targets for one partition would undo each other.
 	twice := func(r cluster.Reassignment) bool { return named[r.TP] > 1 && view.Partition(r.TP) != nil }
 	done := s.core.Agent().Reassign(ctx, slices.DeleteFunc(slices.Clone(all), twice))
+
 	results := make([]error, len(all))
 	for i, r := range all {
-		if results[i] = errNamedTwice; !twice(r) {
+		if twice(r) {
+			results[i] = errNamedTwice
+		} else {
 			results[i], done = done[0], done[1:]
 		}
 	}
@@ -107,6 +112,7 @@ func (s *Handlers) listOnCluster(r *api.Request, req *kmsg.ListPartitionReassign
 		resp.ErrorCode, resp.ErrorMessage = no.Code, new(no.Why)
 		return
 	}
+
 	view, asked := s.core.View(), map[string][]int32{}
 	for _, t := range req.Topics {
 		asked[t.Topic] = append(asked[t.Topic], t.Partitions...)
@@ -119,6 +125,7 @@ func (s *Handlers) listOnCluster(r *api.Request, req *kmsg.ListPartitionReassign
 			}
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(asked)) {
 		t, out := view.Topic(name), kmsg.ListPartitionReassignmentsResponseTopic{Topic: name}
 		if t == nil {
@@ -148,6 +155,7 @@ func (s *Handlers) addPlan(req *kmsg.ListPartitionReassignmentsRequest,
 	if err := json.Unmarshal(body, &asked); err != nil {
 		return api.Refuse(kerr.InvalidRequest, "The request for a plan is malformed.")
 	}
+
 	moves, loads, err := s.core.Spread(asked.Replicas, asked.ByBytes)
 	if err != nil {
 		return moveResult(err)
@@ -160,6 +168,7 @@ func (s *Handlers) addPlan(req *kmsg.ListPartitionReassignmentsRequest,
 	for _, l := range loads {
 		plan.Loads = append(plan.Loads, status.Load(l))
 	}
+
 	if body, err = json.Marshal(plan); err != nil {
 		return api.RefuseErr(err)
 	}

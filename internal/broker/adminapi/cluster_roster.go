@@ -30,6 +30,7 @@ func (s *Handlers) ChangeNodes(r *api.Request, body []byte) kmsg.Response {
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp
 	}
+
 	out, err := s.applyChange(r.Caller.Context(), change)
 	switch {
 	case err == nil && change.Action == status.ClaimTier:
@@ -51,6 +52,7 @@ func (s *Handlers) ChangeNodes(r *api.Request, body []byte) kmsg.Response {
 	case err != nil:
 		out.Rejected = err.Error()
 	}
+
 	body, _ = json.Marshal(out) // strings and numbers
 	resp.UnknownTags.Set(status.ChangeTag, body)
 	return resp
@@ -63,6 +65,7 @@ func (s *Handlers) applyChange(ctx context.Context, c status.Change) (out status
 	if !s.clustered {
 		return out, errors.New("this is a single node, not a cluster")
 	}
+
 	switch c.Action {
 	case status.Remove:
 		out.Done, out.Hosted, err = s.core.Remove(c.Node)

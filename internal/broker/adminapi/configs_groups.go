@@ -26,6 +26,7 @@ func (s *Handlers) alterGroupSettings(id string, b *batch, fn alterFunc) *api.Re
 	if no := groupResource(id); no != nil {
 		return no
 	}
+
 	conf, old := s.settings.Current(), s.store.GroupConfig(id)
 	noList := func(string) (string, bool) { return "", false } // Kafka appends to no setting of a group
 	edit := store.EditGroup(id, func(set map[string]string) error {
@@ -52,6 +53,7 @@ func (s *Handlers) groupAltered(id string, old map[string]string, err error) *ap
 	case err != nil:
 		return api.RefuseErr(err)
 	}
+
 	s.settings.FollowGroups()
 	name, now := clipTo(id, store.NameBytesMax), s.store.GroupConfig(id)
 	s.settings.WarnOfGroup(name, old, now)
@@ -86,6 +88,7 @@ func (s *Handlers) guardDeadRecords(at resource, set map[string]string) *api.Ref
 		s.engine.Idle() {
 		return nil
 	}
+
 	replies := make(chan share.Reply, 1)
 	s.core.Shares().Call(share.Call{Group: at.name, Node: s.nodeID}, func(r share.Reply) { replies <- r })
 	var reply share.Reply
@@ -94,6 +97,7 @@ func (s *Handlers) guardDeadRecords(at resource, set map[string]string) *api.Ref
 	case <-s.stopped:
 		reply.Code = kerr.CoordinatorNotAvailable.Code
 	}
+
 	switch {
 	case reply.Code != 0:
 		return api.Refuse(kerr.RequestTimedOut, "The group's coordinator cannot tell whether records wait for dead letters.")

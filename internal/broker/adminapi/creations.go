@@ -33,6 +33,7 @@ func (s *Handlers) logTopic(b *api.LineBudget, level slog.Level, msg, topic stri
 	if !ok {
 		return
 	}
+
 	args = append([]any{"topic", clipTo(topic, store.NameBytesMax)}, args...)
 	if skipped > 0 {
 		args = append(args, "left_out_before", skipped)
@@ -53,6 +54,7 @@ func (s *Handlers) logRejected(resp *kmsg.CreateTopicsResponse, validateOnly boo
 		if t.ErrorCode == 0 {
 			continue
 		}
+
 		args := []any{"error", kerr.TypedErrorForCode(t.ErrorCode).Message}
 		if t.ErrorMessage != nil {
 			args = append(args, "reason", clipTo(*t.ErrorMessage, reasonBytesMax))
@@ -60,6 +62,7 @@ func (s *Handlers) logRejected(resp *kmsg.CreateTopicsResponse, validateOnly boo
 		if validateOnly {
 			args = append(args, "validate_only", true)
 		}
+
 		budget, level := &s.creations.rejected, slog.LevelWarn
 		if validateOnly || t.ErrorCode == kerr.TopicAlreadyExists.Code {
 			budget, level = &s.creations.harmless, slog.LevelInfo
@@ -84,6 +87,7 @@ func (c *creations) remember(req *kmsg.CreateTopicsRequest, plans []plannedTopic
 			asked[t.Topic] = true
 		}
 	}
+
 	for _, p := range plans {
 		name := p.spec.Name
 		rejected := p.no != nil && p.no.Code != kerr.TopicAlreadyExists.Code
@@ -112,12 +116,14 @@ func (s *Handlers) autoCreate(r *api.Request, name string) error {
 	if s.clustered {
 		fresh.Factor = int16(s.cfg.DefaultFactor())
 	}
+
 	level, reason := slog.LevelInfo, "first use with auto.create.topics.enable=true; it has the default settings"
 	if s.creations.wantedRetention.has(name) {
 		fresh.Config.Set = retention.KeepAll()
 		level, reason = slog.LevelWarn, "first use after its CreateTopics was rejected; it has none of the requested "+
 			"settings, and keeps every record until you set cleanup.policy, retention.ms and retention.bytes"
 	}
+
 	made, err := s.store.CreateTopics(fresh)
 	changes.AutoCreated(s.audit, r, fresh, err)
 	switch {
@@ -127,6 +133,7 @@ func (s *Handlers) autoCreate(r *api.Request, name string) error {
 		s.LogAutoRejected(name, api.ClientText(err))
 		return err
 	}
+
 	s.creations.wantedRetention.set(name, false)
 	s.warnOfFloor(made[0], fresh.Factor)
 	s.logTopic(&s.creations.automatic, level, "topic created automatically", name, "partitions", fresh.Partitions,

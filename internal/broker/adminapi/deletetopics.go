@@ -31,6 +31,7 @@ func (s *Handlers) DeleteTopics(r *api.Request) kmsg.Response {
 	began := s.clk.Mono()
 	ctx, cancel := s.withTimeout(r, req.TimeoutMillis)
 	defer cancel()
+
 	all := s.planDeletions(r, req)
 	var topics, journals []*deletion
 	for _, d := range all {
@@ -42,8 +43,10 @@ func (s *Handlers) DeleteTopics(r *api.Request) kmsg.Response {
 			topics = append(topics, d)
 		}
 	}
+
 	s.deletePlanned(ctx, r, topics)
 	s.deletePlanned(ctx, r, journals) // a mirror's journal can go only after its copies
+
 	for _, d := range all {
 		out := kmsg.DeleteTopicsResponseTopic{Topic: d.asked.Topic, TopicID: d.asked.TopicID}
 		if d.found != nil {
@@ -57,6 +60,7 @@ func (s *Handlers) DeleteTopics(r *api.Request) kmsg.Response {
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
+
 	if s.clustered {
 		s.awaitFreed(resp, timeoutOf(req.TimeoutMillis)-(s.clk.Mono()-began))
 	}
@@ -72,9 +76,11 @@ func (s *Handlers) planDeletions(r *api.Request, req *kmsg.DeleteTopicsRequest) 
 			asked = append(asked, kmsg.DeleteTopicsRequestTopic{Topic: new(name)})
 		}
 	}
+
 	noQuorum := r.Change(func() *api.Refused { return nil }) // brings a cluster node's catalog up to date
 	catalog := s.store.Catalog()
-	names, ids, targets := map[string]int{}, map[store.TopicID]int{}, map[store.TopicID]int{}
+	names := map[string]int{}
+	ids, targets := map[store.TopicID]int{}, map[store.TopicID]int{}
 	for _, t := range asked {
 		if t.Topic != nil {
 			names[*t.Topic]++
@@ -85,10 +91,11 @@ func (s *Handlers) planDeletions(r *api.Request, req *kmsg.DeleteTopicsRequest) 
 			targets[found.ID]++
 		}
 	}
+
 	for _, t := range asked {
 		d := &deletion{asked: t, no: noQuorum}
 		switch {
-		case t.Topic != nil && names[*t.Topic] == 0 || t.Topic == nil && ids[t.TopicID] == 0:
+		case t.Topic != nil && names[*t.Topic] == 0, t.Topic == nil && ids[t.TopicID] == 0:
 			continue // listed already
 		case t.Topic != nil && names[*t.Topic] > 1:
 			names[*t.Topic] = 0
@@ -123,6 +130,7 @@ func (s *Handlers) planDeletion(r *api.Request, c *store.Catalog, t kmsg.DeleteT
 	case s.settings.Current().KeepTopics:
 		return nil, api.Refuse(kerr.TopicDeletionDisabled, "Topic deletion is disabled.")
 	}
+
 	found := findTopic(c, t)
 	switch {
 	case found == nil && byID:
@@ -142,6 +150,7 @@ func (s *Handlers) deletePlanned(ctx context.Context, r *api.Request, todo []*de
 	for i, d := range todo {
 		ids[i] = d.found.ID
 	}
+
 	check := func(t *store.Topic) error {
 		if no := checkDeletion(s.store.Catalog(), t, r.Mirror); no != nil {
 			return no
@@ -151,6 +160,7 @@ func (s *Handlers) deletePlanned(ctx context.Context, r *api.Request, todo []*de
 	errs := commitAll(ctx, r, len(ids), func() []error {
 		return s.store.DeleteTopics(ctx, ids, check, s.engine.BeforeDeleteAll)
 	})
+
 	for i, d := range todo {
 		_, protected := errors.AsType[*protect.Error](errs[i])
 		if t := d.found; protected {

@@ -26,6 +26,7 @@ func (s *Handlers) acceptSettings(ops []kmsg.IncrementalAlterConfigsRequestResou
 		}
 		values[name] = *op.Value
 	}
+
 	if err := s.settings.Accept(context.Background(), values, validateOnly); err != nil {
 		return api.RefuseErr(err)
 	}

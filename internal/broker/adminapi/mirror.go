@@ -40,10 +40,12 @@ func checkDeletion(c *store.Catalog, t *store.Topic, sender string) *api.Refused
 	if sender != "" && t.Config.Mirror != sender {
 		return api.RefuseErr(plog.ErrMirrorFenced)
 	}
+
 	mirror, _ := owner.Parse(t.Config.Mirror)
 	if mirror.Name == "" || t.Name != owner.JournalPrefix+mirror.Name {
 		return nil
 	}
+
 	var copies []string
 	for name, other := range c.ByName {
 		if by, _ := owner.Parse(other.Config.Mirror); by.Name == mirror.Name && other.ID != t.ID {

@@ -13,6 +13,7 @@ func (s *Handlers) changeClaim(ctx context.Context, c status.Change) (status.Out
 	if tier == nil {
 		return status.Outcome{}, errors.New("tiering is off on this node")
 	}
+
 	plan, err := tier.PlanClaim(ctx, c.Action == status.ClaimTier && !c.AcceptLoss)
 	if err != nil {
 		return status.Outcome{}, err
@@ -24,10 +25,12 @@ func (s *Handlers) changeClaim(ctx context.Context, c status.Change) (status.Out
 	case plan.Refusal != "" && !c.AcceptLoss:
 		return out, errors.New(plan.Refused())
 	}
+
 	for _, l := range plan.Losses { // first, since a claim that fails may have taken effect
 		s.log.Warn("the claim gives up records in the bucket", "topic", l.Topic, "partition", l.Partition,
 			"first", l.First, "last", l.Last, "bytes", l.Bytes, "accept_data_loss", c.AcceptLoss)
 	}
+
 	err = tier.Claim(ctx)
 	out.Done = err == nil
 	return out, err
