@@ -32,13 +32,15 @@ func NonEmpty(v string) *string {
 // clients throw on the other form.
 func JoinAnswer(req *kmsg.JoinGroupRequest, out *group.JoinOut, code *kerr.Error) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.JoinGroupResponse)
-	resp.ErrorCode, resp.Generation, resp.MemberID = CodeNumber(code), out.Generation, out.Member
+	resp.ErrorCode = CodeNumber(code)
+	resp.Generation, resp.MemberID = out.Generation, out.Member
 	if code != nil {
 		if req.Version < 7 {
 			resp.Protocol = new("")
 		}
 		return resp
 	}
+
 	resp.ProtocolType, resp.Protocol = new(out.ProtocolType), new(out.Protocol)
 	resp.LeaderID, resp.SkipAssignment = out.Leader, out.SkipAssignment
 	for _, m := range out.Members {

@@ -49,7 +49,8 @@ func RefuseErr(err error) *Refused {
 // ClientText is what a client is told of an error: without the places in our code, which say nothing to it.
 func ClientText(err error) string {
 	if t, ok := errors.AsType[*store.TopicError](err); ok {
-		if err = t.Err; errors.Is(err, store.ErrTopicExists) {
+		err = t.Err
+		if errors.Is(err, store.ErrTopicExists) {
 			return "Topic '" + t.Topic + "' already exists."
 		}
 	}
