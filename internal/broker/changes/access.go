@@ -21,6 +21,7 @@ func createACLs(c *change, req *kmsg.CreateACLsRequest, resp *kmsg.CreateACLsRes
 	for i, r := range resp.Results {
 		c.note(i, r.ErrorCode)
 	}
+
 	for i, a := range req.Creations {
 		c.record(auth.ResourceType(a.ResourceType).String(), a.ResourceName, c.take(i),
 			aclDetails(a.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType))
@@ -36,6 +37,7 @@ func deleteACLs(c *change, req *kmsg.DeleteACLsRequest, resp *kmsg.DeleteACLsRes
 				aclDetails(a.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType))
 		}
 	}
+
 	for i, f := range req.Filters {
 		if i >= len(resp.Results) || len(resp.Results[i].MatchingACLs) == 0 {
 			d := aclDetails(f.ResourcePatternType, api.OrEmpty(f.Principal), api.OrEmpty(f.Host), f.Operation, f.PermissionType)
@@ -51,6 +53,7 @@ func alterUsers(c *change, req *kmsg.AlterUserSCRAMCredentialsRequest, resp *kms
 	for _, r := range resp.Results {
 		c.note(r.User, r.ErrorCode)
 	}
+
 	for _, u := range req.Deletions {
 		c.record("USER", u.Name, c.take(u.Name), audit.Details{"operation": "delete",
 			"mechanism": scramMechanisms[u.Mechanism]})
@@ -69,6 +72,7 @@ func alterQuotas(c *change, req *kmsg.AlterClientQuotasRequest, resp *kmsg.Alter
 		}
 		c.note(entityOf(parts), e.ErrorCode)
 	}
+
 	for _, e := range req.Entries {
 		var parts []quota.Part
 		for _, p := range e.Entity {

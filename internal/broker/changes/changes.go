@@ -73,7 +73,8 @@ func exempt(r *api.Request) bool {
 		return req.Generation >= 0 && req.MemberID != "" && !mirrored
 	case *kmsg.InitProducerIDRequest:
 		_, terminates := fronttag.StartOf(&req.UnknownTags)
-		return req.TransactionalID == nil || r.Caller.Reserved() || req.Version >= 3 && req.ProducerID >= 0 && !terminates
+		bumpsOwnEpoch := req.Version >= 3 && req.ProducerID >= 0 && !terminates
+		return req.TransactionalID == nil || r.Caller.Reserved() || bumpsOwnEpoch
 	case *kmsg.EndTxnRequest:
 		_, isCall := twophase.CallOf(req)
 		return !isCall
@@ -106,6 +107,7 @@ func Begin(log *audit.Log, st *store.Store, r *api.Request) Pending {
 	if rule == nil || exempt(r) {
 		return Pending{}
 	}
+
 	c := newChange(log, r)
 	c.catalog = st.Catalog()
 	return Pending{c, rule(r.Msg)}
@@ -117,6 +119,7 @@ func (p Pending) End(resp kmsg.Response) {
 	if c == nil {
 		return
 	}
+
 	if resp == nil {
 		resp, c.whole = c.key.Response(), kerr.UnknownServerError.Code
 	} else if tags := fronttag.OwnerTags(resp); tags != nil {
@@ -206,6 +209,7 @@ func (c *change) event(resource, name string, code int16, d audit.Details) audit
 		}
 		d["mirror"] = c.mirror
 	}
+
 	e := audit.Event{Kind: audit.Change, Actor: c.by, ClientID: c.clientID, Action: c.action, Resource: resource,
 		Name: name, Outcome: audit.Success, Details: d}
 	if err := kerr.TypedErrorForCode(code); err != nil {

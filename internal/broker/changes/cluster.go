@@ -21,6 +21,7 @@ func reassign(c *change, req *kmsg.AlterPartitionAssignmentsRequest, resp *kmsg.
 			c.note(partition{t.Topic, p.Partition}, p.ErrorCode)
 		}
 	}
+
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			c.record(topicResource, t.Topic, c.take(partition{t.Topic, p.Partition}),
@@ -35,6 +36,7 @@ func alterLogDirs(c *change, req *kmsg.AlterReplicaLogDirsRequest, resp *kmsg.Al
 			c.note(partition{t.Topic, p.Partition}, p.ErrorCode)
 		}
 	}
+
 	for _, dir := range req.Dirs {
 		for _, t := range dir.Topics {
 			for _, p := range t.Partitions {
@@ -63,6 +65,7 @@ func updateFeatures(c *change, req *kmsg.UpdateFeaturesRequest, resp *kmsg.Updat
 	for _, r := range resp.Results {
 		c.note(r.Feature, r.ErrorCode)
 	}
+
 	for _, u := range req.FeatureUpdates {
 		c.record("FEATURE", u.Feature, c.take(u.Feature), audit.Details{"level": u.MaxVersionLevel})
 	}
@@ -72,10 +75,14 @@ func updateFeatures(c *change, req *kmsg.UpdateFeaturesRequest, resp *kmsg.Updat
 func changeNodes(c *change, req *kmsg.DescribeQuorumRequest, resp *kmsg.DescribeQuorumResponse) {
 	var asked status.Change
 	body, tagged := wire.TaggedField(&req.UnknownTags, status.ChangeTag)
-	if !tagged || json.Unmarshal(body, &asked) != nil || asked.Action == status.PlanClaim ||
-		asked.Action == status.SkipLost && !asked.AcceptLoss {
+	if !tagged || json.Unmarshal(body, &asked) != nil {
 		return
 	}
+	onlyAsks := asked.Action == status.PlanClaim || (asked.Action == status.SkipLost && !asked.AcceptLoss)
+	if onlyAsks {
+		return
+	}
+
 	c.noteWhole(resp.ErrorCode)
 	c.action = "ChangeNode"
 	e := c.event("NODE", decimal(asked.Node), c.whole,
@@ -94,6 +101,7 @@ func changeNodes(c *change, req *kmsg.DescribeQuorumRequest, resp *kmsg.Describe
 		c.action = "AcceptLoss"
 		e = c.event("PARTITION", asked.Partition, c.whole, nil)
 	}
+
 	var out status.Outcome
 	body, _ = wire.TaggedField(&resp.UnknownTags, status.ChangeTag)
 	switch err := json.Unmarshal(body, &out); {
@@ -105,6 +113,7 @@ func changeNodes(c *change, req *kmsg.DescribeQuorumRequest, resp *kmsg.Describe
 	case !out.Done:
 		e.Outcome, e.Routine = audit.Started, true
 	}
+
 	if len(out.Losses) == 0 {
 		c.log.Record(e)
 	}

@@ -27,6 +27,7 @@ func commitOffsets(c *change, req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCo
 			c.note(partition{c.topicName(t.Topic, t.TopicID), p.Partition}, p.ErrorCode)
 		}
 	}
+
 	for _, t := range req.Topics {
 		topic, byCode := c.topicName(t.Topic, t.TopicID), map[int16]audit.Details{}
 		for _, p := range t.Partitions {
@@ -49,6 +50,7 @@ func deleteOffsets(c *change, req *kmsg.OffsetDeleteRequest, resp *kmsg.OffsetDe
 			c.note(partition{t.Topic, p.Partition}, p.ErrorCode)
 		}
 	}
+
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			c.record(groupResource, req.Group, c.take(partition{t.Topic, p.Partition}),
@@ -64,6 +66,7 @@ func removeMembers(c *change, req *kmsg.LeaveGroupRequest, resp *kmsg.LeaveGroup
 	for i, m := range resp.Members {
 		c.note(i, m.ErrorCode)
 	}
+
 	for i, m := range req.Members {
 		if m.MemberID == "" || len(req.Members) > 1 || strings.Contains(api.OrEmpty(m.Reason), "admin") {
 			c.record(groupResource, req.Group, c.take(i),
@@ -79,6 +82,7 @@ func alterShareOffsets(c *change, req *kmsg.AlterShareGroupOffsetsRequest, resp 
 			c.note(partition{t.Topic, p.Partition}, p.ErrorCode)
 		}
 	}
+
 	if r, _ := reset.RedriveOf(req); r != nil {
 		order := "redrive"
 		if r.Dismiss {
@@ -90,6 +94,7 @@ func alterShareOffsets(c *change, req *kmsg.AlterShareGroupOffsetsRequest, resp 
 		}
 		return
 	}
+
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			c.record(groupResource, req.GroupID, c.take(partition{t.Topic, p.Partition}),

@@ -37,6 +37,7 @@ func addSetting(d audit.Details, operation, name string, value *string, code int
 		list = audit.Details{}
 		d[operation] = list
 	}
+
 	switch {
 	case len(list) >= settingsMax && code != 0:
 		d["omitted"] = true
@@ -53,6 +54,7 @@ func alterConfigs(c *change, req *kmsg.AlterConfigsRequest, resp *kmsg.AlterConf
 	for _, r := range resp.Resources {
 		c.note(configurable{r.ResourceType, r.ResourceName}, r.ErrorCode)
 	}
+
 	for _, r := range req.Resources {
 		code, d := c.take(configurable{r.ResourceType, r.ResourceName}), audit.Details{}
 		for _, s := range r.Configs {
@@ -67,6 +69,7 @@ func incrementalAlterConfigs(c *change, req *kmsg.IncrementalAlterConfigsRequest
 	for _, r := range resp.Resources {
 		c.note(configurable{r.ResourceType, r.ResourceName}, r.ErrorCode)
 	}
+
 	for _, r := range req.Resources {
 		code, d := c.take(configurable{r.ResourceType, r.ResourceName}), audit.Details{}
 		for _, s := range r.Configs {

@@ -11,6 +11,7 @@ func createTopics(c *change, req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTop
 	for _, t := range resp.Topics {
 		c.note(t.Topic, t.ErrorCode)
 	}
+
 	for _, t := range req.Topics {
 		code, d := c.take(t.Topic), audit.Details{"partitions": t.NumPartitions, "replicas": t.ReplicationFactor}
 		if placed := t.ReplicaAssignment; len(placed) > 0 {
@@ -27,6 +28,7 @@ func deleteTopics(c *change, req *kmsg.DeleteTopicsRequest, resp *kmsg.DeleteTop
 	for _, t := range resp.Topics {
 		c.record(topicResource, c.topicName(api.OrEmpty(t.Topic), t.TopicID), t.ErrorCode, nil)
 	}
+
 	if c.whole == 0 {
 		return
 	}
@@ -56,6 +58,7 @@ func deleteRecords(c *change, req *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteR
 			starts[at] = max(starts[at], p.LowWatermark)
 		}
 	}
+
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			at := partition{t.Topic, p.Partition}

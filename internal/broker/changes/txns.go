@@ -48,6 +48,7 @@ func writeMarkers(c *change, req *kmsg.WriteTxnMarkersRequest, resp *kmsg.WriteT
 			}
 		}
 	}
+
 	for _, m := range req.Markers {
 		for _, t := range m.Topics {
 			for _, p := range t.Partitions {
