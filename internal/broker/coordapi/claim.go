@@ -18,6 +18,7 @@ import (
 // partition becomes that of all, and nothing goes to the group.
 func (s *Handlers) claim(c *commit, caller api.Caller, req *kmsg.TxnOffsetCommitRequest) {
 	code := cmp.Or(c.codes...)
+
 	// Under transaction version 1 an abort keeps the epoch. A delayed claim would join the producer's next transaction,
 	// and finish its records without their output.
 	if req.Version < api.TxnCommitAdds {
@@ -32,6 +33,7 @@ func (s *Handlers) claim(c *commit, caller api.Caller, req *kmsg.TxnOffsetCommit
 	if req.MemberID == share.LetterMember && code == 0 {
 		code = s.allowLetterClaims()
 	}
+
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			lease, ok := fronttag.LeaseOf(&p.UnknownTags)
@@ -41,9 +43,11 @@ func (s *Handlers) claim(c *commit, caller api.Caller, req *kmsg.TxnOffsetCommit
 			c.in.Incarnations = append(c.in.Incarnations, lease.Incarnation)
 		}
 	}
+
 	c.in.From = nil // a Lease has its tag
 	// A claim has no static member. Its instance is that of the producer, which only the connection shows.
 	c.in.Instance = caller.Remote()
+
 	if code != 0 {
 		c.in.TPs, c.codes = nil, slices.Repeat([]int16{code}, len(c.codes))
 	}

@@ -21,6 +21,7 @@ func (s *Handlers) handleTwoPhase(r *api.Request, txnID string, call twophase.Ca
 	} else {
 		res, code = api.Await(func(done func(twophase.Result, *kerr.Error)) { s.engine.TwoPhase(txnID, call, done) })
 	}
+
 	res.Attach(resp)
 	if code != nil {
 		resp.ErrorCode = code.Code
