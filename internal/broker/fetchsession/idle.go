@@ -42,12 +42,14 @@ func (cx Context) Active(now Conditions, dst []Want) ([]Want, bool) {
 	if s.epoch != cx.epoch {
 		return dst, false
 	}
+
 	s.bell.reset() // first, so that a change is either collected or rings
 	if now != s.conditions {
 		s.conditions = now
 		s.activateAll()
 	}
 	s.collect()
+
 	slices.SortFunc(s.active, func(a, b *sessionPart) int { return cmp.Compare(a.turn, b.turn) })
 	dst = slices.Grow(dst, len(s.active))
 	for _, p := range s.active {
@@ -132,6 +134,7 @@ func (t *Cache) Sweep() {
 		}
 	}
 	t.mu.Unlock()
+
 	for _, s := range unused {
 		s.release(false)
 	}
