@@ -52,19 +52,24 @@ type Pending struct {
 func (s *Set) Track(tp store.TP, v batch.View, now time.Duration) (p *Pending, behind bool) {
 	sequence, _ := v.Sequence()
 	pid, epoch := v.Producer()
-	if sequence != 0 && s.size.Load() == 0 || pid < 0 || len(tp.Topic) > store.NameBytesMax {
+	nothingToOvertake := sequence != 0 && s.size.Load() == 0
+	if nothingToOvertake || pid < 0 || len(tp.Topic) > store.NameBytesMax {
 		return nil, false
 	}
+
 	s.mu.Lock()
 	defer s.unlock()
 	if now-s.swept >= lifetime/10 {
 		s.swept = now
 		maps.DeleteFunc(s.pending, func(_ key, p *Pending) bool { return now-p.since >= lifetime })
 	}
+
 	k := key{tp, pid, epoch}
-	if p = s.pending[k]; sequence != 0 {
+	p = s.pending[k]
+	if sequence != 0 {
 		return p, p != nil
 	}
+
 	if p == nil && len(s.pending) >= pendingMax {
 		return nil, false
 	}
