@@ -41,6 +41,7 @@ func ShareGroupDescribe(g *Request) kmsg.Response {
 		}
 		return false
 	}
+
 	g.Amend(func(r kmsg.Response) {
 		groups := r.(*kmsg.ShareGroupDescribeResponse).Groups
 		for i, out := range groups {
@@ -51,6 +52,7 @@ func ShareGroupDescribe(g *Request) kmsg.Response {
 			}
 		}
 	})
+
 	req.GroupIDs = hold(g, req.GroupIDs, func(id *string) bool { return g.group(auth.Describe, *id) },
 		func(resp *kmsg.ShareGroupDescribeResponse, id *string) {
 			resp.Groups = append(resp.Groups, denied(*id, noGroup))
@@ -88,6 +90,7 @@ func DescribeShareGroupOffsets(g *Request) kmsg.Response {
 			resp.Groups = append(resp.Groups, kmsg.DescribeShareGroupOffsetsResponseGroup{
 				GroupID: a.GroupID, ErrorCode: noGroup.Code, ErrorMessage: &noGroup.Description})
 		})
+
 	g.Amend(func(r kmsg.Response) {
 		groups := r.(*kmsg.DescribeShareGroupOffsetsResponse).Groups
 		for i, a := range req.Groups {
@@ -108,6 +111,7 @@ func AlterShareGroupOffsets(g *Request) kmsg.Response {
 		return &kmsg.AlterShareGroupOffsetsResponse{Version: req.Version, ErrorCode: noGroup.Code,
 			ErrorMessage: &noGroup.Description}
 	}
+
 	req.Topics = hold(g, req.Topics,
 		func(t *kmsg.AlterShareGroupOffsetsRequestTopic) bool { return g.topic(auth.Read, t.Topic) },
 		func(resp *kmsg.AlterShareGroupOffsetsResponse, t *kmsg.AlterShareGroupOffsetsRequestTopic) {
@@ -128,6 +132,7 @@ func DeleteShareGroupOffsets(g *Request) kmsg.Response {
 		return &kmsg.DeleteShareGroupOffsetsResponse{Version: req.Version, ErrorCode: noGroup.Code,
 			ErrorMessage: &noGroup.Description}
 	}
+
 	req.Topics = hold(g, req.Topics,
 		func(t *kmsg.DeleteShareGroupOffsetsRequestTopic) bool { return g.topic(auth.Read, t.Topic) },
 		func(resp *kmsg.DeleteShareGroupOffsetsResponse, t *kmsg.DeleteShareGroupOffsetsRequestTopic) {
