@@ -44,6 +44,7 @@ var groupSettings = func() []GroupSetting {
 		own("share.renew.acknowledge.enable", kmsg.ConfigTypeBoolean, "true"),
 		{Setting{Name: "streams.assignor.name", Type: kmsg.ConfigTypeString}, "group.streams.assignors"},
 	}
+
 	for _, s := range []GroupSetting{
 		own("sekali.share.backoff.ms", kmsg.ConfigTypeLong, "0"),
 		own("sekali.share.backoff.max.ms", kmsg.ConfigTypeLong, "900000"),
@@ -54,9 +55,11 @@ var groupSettings = func() []GroupSetting {
 		own("sekali.share.paused", kmsg.ConfigTypeBoolean, "false"),
 		own("sekali.share.topic", kmsg.ConfigTypeString, ""),
 	} {
-		s.Internal, s.Min, s.Max = true, "0", "315360000000" // 10 years
+		s.Internal = true
+		s.Min, s.Max = "0", "315360000000" // 10 years
 		all = append(all, s)
 	}
+
 	for _, name := range strings.Fields(`consumer.assignment.interval.ms consumer.assignor.offload.enable
 		consumer.heartbeat.interval.ms consumer.session.timeout.ms share.assignment.interval.ms
 		share.assignor.offload.enable share.delivery.count.limit share.heartbeat.interval.ms
@@ -69,6 +72,7 @@ var groupSettings = func() []GroupSetting {
 		s.Name, s.Max = name, ""
 		all = append(all, GroupSetting{s, "group." + name})
 	}
+
 	slices.SortFunc(all, func(a, b GroupSetting) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }()
@@ -122,6 +126,7 @@ func GroupValue(name string, set map[string]string, b Broker) (value int64, own 
 		value, _ = strconv.ParseInt(s.Inherited(b), 10, 32) // the broker has checked it
 		return value, false
 	}
+
 	_, least := s.limit(b, "min", 0)
 	_, most := s.limit(b, "max", math.MaxInt32)
 	return max(min(value, most), least), true
@@ -141,6 +146,7 @@ func CheckGroup(set map[string]string, b Broker) error {
 		}
 		set[name] = value
 	}
+
 	for _, kind := range []string{"consumer", "share", "streams"} {
 		session, ownSession := GroupValue(kind+".session.timeout.ms", set, b)
 		beat, ownBeat := GroupValue(kind+".heartbeat.interval.ms", set, b)
@@ -167,6 +173,7 @@ func (s GroupSetting) check(value string, b Broker) (string, error) {
 		}
 		return "", err
 	}
+
 	n, _ := strconv.ParseInt(value, 10, 64) // only whole-number settings have limits
 	if name, least := s.limit(b, "min", n); n < least {
 		return "", fmt.Errorf("less than the broker's %s (%d)", name, least)
@@ -174,6 +181,7 @@ func (s GroupSetting) check(value string, b Broker) (string, error) {
 	if name, most := s.limit(b, "max", n); n > most {
 		return "", fmt.Errorf("more than the broker's %s (%d)", name, most)
 	}
+
 	words := strings.Split(value, ",")
 	switch {
 	case len(s.Values) > 0 && !slices.Contains(s.Values, value):

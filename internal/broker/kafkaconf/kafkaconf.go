@@ -102,6 +102,7 @@ func (s Setting) Bounds() (least, most int64, ok bool) {
 	default:
 		return 0, 0, false
 	}
+
 	least = -most - 1
 	if n, err := strconv.ParseInt(s.Min, 10, 64); err == nil {
 		least = n
@@ -123,10 +124,12 @@ func (s Setting) Parse(value string) (string, error) {
 		}
 		return strconv.FormatInt(n, 10), err
 	}
+
 	words := []string{value}
 	switch s.Type {
 	case kmsg.ConfigTypeBoolean:
-		if value = strings.ToLower(value); value != "true" && value != "false" {
+		value = strings.ToLower(value)
+		if value != "true" && value != "false" {
 			return "", errors.New("not true or false")
 		}
 	case kmsg.ConfigTypeDouble:
@@ -138,6 +141,7 @@ func (s Setting) Parse(value string) (string, error) {
 		}
 		value = strings.Join(words, ",")
 	}
+
 	for _, w := range words {
 		if len(s.Values) > 0 && !slices.ContainsFunc(s.Values, func(v string) bool { return strings.EqualFold(v, w) }) {
 			return "", fmt.Errorf("not one of %s", strings.Join(s.Values, ", "))
