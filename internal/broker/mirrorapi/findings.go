@@ -18,6 +18,7 @@ func findings(c *store.Catalog) (all []status.Finding) {
 			copies[by.Name] = append(copies[by.Name], name)
 		}
 	}
+
 	for _, mirror := range slices.Sorted(maps.Keys(copies)) {
 		topics := slices.Sorted(slices.Values(copies[mirror]))
 		switch mirror {

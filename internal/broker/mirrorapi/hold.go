@@ -28,6 +28,7 @@ func (s *Handlers) listOffsets(r *api.Request, next api.Handler) kmsg.Response {
 	if !tagged {
 		return next(r)
 	}
+
 	held := s.guard.May(r.Caller, auth.Read, auth.Topic, engine.TxnTopic)
 	if held && !asked.Release {
 		held = s.holds.begin(asked.Token, req)
@@ -79,16 +80,22 @@ func (h *holds) begin(token uint64, req *kmsg.ListOffsetsRequest) bool {
 	shards, now := h.shardsOf(req), h.node.Config.Clock.Mono()
 	outcomes := make(chan error, len(shards))
 	report := func(err error) { outcomes <- err }
+
 	h.mu.Lock()
 	if len(shards) == 0 || now < h.next {
 		h.mu.Unlock()
 		return false
 	}
-	h.token, h.shards, h.began, h.next = token, nil, now, now+(1+restFactor)*holdMax
+	h.token = token
+	h.shards = nil
+
+	// The rest is that of the longest hold, in case the mirror does not come back; release shortens it.
+	h.began, h.next = now, now+(1+restFactor)*holdMax
 	for partition, s := range shards {
 		h.shards = append(h.shards, h.node.Engine.Txns().Hold(int(partition), s.epoch, holdMax, report))
 	}
 	h.mu.Unlock()
+
 	if h.await(outcomes, now+holdMax) {
 		for _, s := range shards {
 			at := s.log.Offsets()
@@ -101,6 +108,7 @@ func (h *holds) begin(token uint64, req *kmsg.ListOffsetsRequest) bool {
 			return true
 		}
 	}
+
 	h.release(token)
 	return false
 }
@@ -114,8 +122,10 @@ func (h *holds) release(token uint64) bool {
 		h.mu.Unlock()
 		return false
 	}
-	h.shards, h.next = nil, min(h.next, now+restFactor*(now-h.began))
+	h.shards = nil
+	h.next = min(h.next, now+restFactor*(now-h.began))
 	h.mu.Unlock()
+
 	outcomes := make(chan error, len(shards))
 	for _, s := range shards {
 		s.Release(func(err error) { outcomes <- err })

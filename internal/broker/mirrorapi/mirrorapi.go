@@ -45,6 +45,7 @@ func (s *Handlers) Wrap(key kmsg.Key, next api.Handler) api.Handler {
 	if fronttag.OwnerTags(key.Request()) == nil {
 		return next
 	}
+
 	return func(r *api.Request) kmsg.Response {
 		sender, tagged := fronttag.OwnerOf(fronttag.OwnerTags(r.Msg))
 		switch {
@@ -74,6 +75,7 @@ func (s *Handlers) catchUp() *api.Refused {
 	if !core.CatchUp(core.Timeout()) {
 		return api.RefuseErr(store.ErrNoQuorum)
 	}
+
 	founders := len(s.node.Config.Cluster.Nodes)
 	if !core.Await(topology.CatchUpPatient, func(v *cluster.View) bool { return v.Level() > 0 && !v.LevelDue(founders) }) {
 		return api.Refuse(kerr.RequestTimedOut, "the cluster has not settled its feature level; start all of its nodes")
@@ -93,6 +95,7 @@ func (s *Handlers) metadata(r *api.Request, next api.Handler) kmsg.Response {
 		fronttag.Admission{Code: no.Code, Message: no.Why}.Attach(&resp.UnknownTags)
 		return resp
 	}
+
 	for i := range resp.Topics {
 		if t := s.node.Store.Catalog().ByID[resp.Topics[i].TopicID]; t != nil && t.Config.Mirror != "" {
 			fronttag.AttachOwner(&resp.Topics[i].UnknownTags, t.Config.Mirror)
@@ -118,6 +121,7 @@ func (s *Handlers) change(r *api.Request, text string, next api.Handler) kmsg.Re
 	if no := s.catchUp(); no != nil {
 		return reject(r, no)
 	}
+
 	if req, ok := r.Msg.(*kmsg.OffsetCommitRequest); ok || movesQueue(r.Msg) {
 		s.commits.Lock()
 		defer s.commits.Unlock()
@@ -128,6 +132,7 @@ func (s *Handlers) change(r *api.Request, text string, next api.Handler) kmsg.Re
 	if no := s.checkGeneration(r, sender); no != nil {
 		return reject(r, no)
 	}
+
 	r.Mirror = text
 	r.Amend(markAdmitted)
 	return next(r)
@@ -148,6 +153,7 @@ func (s *Handlers) checkGeneration(r *api.Request, sender owner.Owner) *api.Refu
 		}
 		return nil
 	}
+
 	switch r.Msg.(type) {
 	case *kmsg.OffsetCommitRequest, *kmsg.AlterShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsRequest,
 		*kmsg.CreateACLsRequest, *kmsg.DeleteACLsRequest:

@@ -16,6 +16,7 @@ func (s *Handlers) obstruction(mirror string) fronttag.Obstruction {
 	if view == nil || mirror == "" {
 		return o
 	}
+
 	var unwritable []string
 	for _, t := range s.node.Store.Catalog().ByID {
 		if by, _ := owner.Parse(t.Config.Mirror); by.Name != mirror && t.Name != engine.OffsetsTopic {

@@ -32,6 +32,7 @@ func (s *Handlers) deleteOffsets(r *api.Request) kmsg.Response {
 			}
 		}
 	}
+
 	respond := r.Later()
 	s.node.Engine.Groups().OffsetDelete(req.Group, tps, func(codes []*kerr.Error, code *kerr.Error) {
 		for i := 0; code == nil && i < len(codes); i++ {
@@ -40,6 +41,7 @@ func (s *Handlers) deleteOffsets(r *api.Request) kmsg.Response {
 		if code == kerr.GroupIDNotFound {
 			code = nil
 		}
+
 		resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 		for _, t := range req.Topics {
 			out := kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
