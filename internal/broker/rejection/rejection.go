@@ -30,6 +30,7 @@ func Uphold(log *plog.Log, epoch int32, confirm func(done func(error)), done fun
 	if at.High < at.End {
 		log.Hasten()
 	}
+
 	confirmed := func(err error) {
 		if err != nil {
 			done(err)
