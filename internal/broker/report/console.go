@@ -25,6 +25,7 @@ func (s *Reporter) consoleReport(q *console.Query) *console.Report {
 	if q.Health {
 		s.reportHealth(r)
 	}
+
 	for t := range s.topicsOf(q) {
 		if q.Layout {
 			r.Layout = append(r.Layout, s.layoutOf(t, q.Topic != ""))
@@ -41,6 +42,7 @@ func (s *Reporter) consoleReport(q *console.Query) *console.Report {
 			}
 		}
 	}
+
 	if q.Txns && !s.engine.Idle() {
 		s.reportTxns(r)
 	}
@@ -51,6 +53,7 @@ func (s *Reporter) consoleReport(q *console.Query) *console.Report {
 		s.reportQueues(r, q)
 		r.Loading = r.Loading || s.topology.LacksGroups()
 	}
+
 	if q.Producers {
 		r.Producers = s.clients.Summaries()
 	}
@@ -73,6 +76,7 @@ func (s *Reporter) reportHealth(r *console.Report) {
 	} else {
 		s.reportAlone(r.Status, address)
 	}
+
 	r.Status.Tier = s.Tier()
 	r.Status.Trim()
 	if total, usable, err := s.cfg.Store.FS.Free(s.store.Dir()); err == nil {
@@ -92,8 +96,10 @@ func (s *Reporter) topicsOf(q *console.Query) iter.Seq[*store.Topic] {
 
 // servedLog is the log of a partition that this node serves, else nil.
 func (s *Reporter) servedLog(t *store.Topic, partition int32) *plog.Log {
-	if partition < 0 || int(partition) >= len(t.Partitions) || api.Offline(t, partition) ||
-		s.clustered && !s.core.Leads(t, partition) {
+	if partition < 0 || int(partition) >= len(t.Partitions) || api.Offline(t, partition) {
+		return nil
+	}
+	if s.clustered && !s.core.Leads(t, partition) {
 		return nil
 	}
 	return t.Partitions[partition]
@@ -106,12 +112,14 @@ func (s *Reporter) layoutOf(t *store.Topic, withSettings bool) console.Topic {
 		Partitions: make([]console.Placement, len(t.Partitions)),
 		IDWindow:   time.Duration(ids.WindowMs) * time.Millisecond, IDsMax: int64(ids.MaxIDs),
 	}
+
 	var placed *cluster.Topic
 	var view *cluster.View
 	if s.clustered {
 		view = s.core.View()
 		placed = view.TopicByID(t.ID)
 	}
+
 	self := []int32{s.nodeID}
 	for i := range out.Partitions {
 		p := &out.Partitions[i]
@@ -128,6 +136,7 @@ func (s *Reporter) layoutOf(t *store.Topic, withSettings bool) console.Topic {
 			p.Leader = cluster.NoNode
 		}
 	}
+
 	if withSettings {
 		for _, c := range settings.ShowFloor(s.settings.DescribeTopic(t.Config, nil, false, false), s.topology.Factor(t)) {
 			value := settings.WithEffect(c, s.topology.Factor(t), s.clustered)
@@ -165,9 +174,11 @@ func (s *Reporter) appendHeld(all []console.Held, t *store.Topic) []console.Held
 		if at.Stable >= at.High {
 			continue
 		}
+
 		h := console.Held{TP: console.TP{Topic: t.Name, Partition: i}, High: at.High, Behind: -1}
 		l.OpenTxns(func(pid int64, epoch int16, first int64) bool {
-			if h.Behind++; h.Behind == 0 {
+			h.Behind++
+			if h.Behind == 0 {
 				h.PID, h.Epoch, h.First = pid, epoch, first
 			}
 			return true
@@ -187,6 +198,7 @@ func (s *Reporter) reportTxns(r *console.Report) {
 	}
 	infos, code := api.Await(func(done func([]coord.Info, *kerr.Error)) { s.engine.Txns().List(open, done) })
 	r.Loading = r.Loading || code != nil
+
 	now := s.clk.Wall()
 	for _, in := range infos {
 		t := console.Txn{
@@ -204,13 +216,15 @@ func (s *Reporter) reportTxns(r *console.Report) {
 }
 
 func (s *Reporter) reportGroups(r *console.Report, q *console.Query) {
-	r.Loading = r.Loading || s.topology.AdoptsGroups() || !s.clustered && !s.engine.Loaded()
+	r.Loading = r.Loading || s.topology.AdoptsGroups() || (!s.clustered && !s.engine.Loaded())
+
 	listed := make(chan []group.Summary, 1)
 	s.engine.Groups().Summaries(func(all []group.Summary) { listed <- all })
 	for _, g := range <-listed {
 		if q.Members && g.Group != q.Group {
 			continue
 		}
+
 		out := console.Group{ID: g.Group, Type: g.Type, State: g.State, Size: g.Size}
 		for tp, at := range g.Offsets {
 			if at.Offset.Offset >= 0 {
@@ -219,7 +233,8 @@ func (s *Reporter) reportGroups(r *console.Report, q *console.Query) {
 		}
 		if q.Members {
 			info, code := s.coordAPI.Group(g.Group)
-			out.Members, r.Loading = consoleMembers(&info), r.Loading || code != nil && code != kerr.GroupIDNotFound
+			out.Members = consoleMembers(&info)
+			r.Loading = r.Loading || (code != nil && code != kerr.GroupIDNotFound)
 		}
 		r.Groups = append(r.Groups, out)
 	}

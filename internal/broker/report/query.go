@@ -35,6 +35,7 @@ func (s *Reporter) handleConsoleQuery(r *api.Request, query []byte) kmsg.Respons
 			new("only nodes may ask for the console's reports")
 		return resp
 	}
+
 	body, err := s.encodedReport(r.Caller.Context(), query)
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = kerr.UnknownServerError.Code, new(err.Error())
@@ -49,6 +50,7 @@ func (s *Reporter) encodedReport(ctx context.Context, query []byte) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer s.clk.AfterFunc(reportWait, cancel).Stop()
@@ -65,6 +67,7 @@ func (s *Reporter) Console(ctx context.Context, q *console.Query) (*console.Repo
 		s.reports.Add(-1)
 		return nil, errReportsStalled
 	}
+
 	done := make(chan *console.Report, 1)
 	go func() {
 		defer s.reports.Add(-1)
@@ -72,6 +75,7 @@ func (s *Reporter) Console(ctx context.Context, q *console.Query) (*console.Repo
 		defer s.catchReport()
 		done <- s.consoleReport(q)
 	}()
+
 	select {
 	case r, ok := <-done:
 		if !ok {

@@ -40,6 +40,7 @@ func (s *Reporter) DescribeQuorum(r *api.Request) kmsg.Response {
 	if !asked {
 		return s.adminAPI.DescribeQuorum(r)
 	}
+
 	report := s.newReport()
 	if s.clustered {
 		s.reportCluster(report, r.Caller.Listener())
@@ -51,6 +52,7 @@ func (s *Reporter) DescribeQuorum(r *api.Request) kmsg.Response {
 		report.Tier = s.Tier()
 	}
 	report.Trim()
+
 	resp := req.ResponseKind().(*kmsg.DescribeQuorumResponse)
 	body, err := json.Marshal(report)
 	if err != nil {
@@ -79,6 +81,7 @@ func (s *Reporter) reportAlone(report *status.Report, address string) {
 			}
 		}
 	}
+
 	report.Controller, report.Counts.Offline = s.nodeID, len(report.Unhealthy)
 	served := report.Counts.Total - report.Counts.Offline
 	report.Members = []status.Member{{
@@ -91,13 +94,17 @@ func (s *Reporter) reportCluster(report *status.Report, listener string) {
 	report.SetView(view, s.cfg.Cluster.RosterOf(view), listener)
 	report.Copies = s.core.Leaderless(view)
 	report.Heal = status.HealOf(s.core.Agent().Rebuild())
-	report.NotReady, report.Seeding, report.Failed = s.NotReady(false), s.core.Replicas().Stats().Seeding, s.failedLogs()
+	report.NotReady = s.NotReady(false)
+	report.Seeding = s.core.Replicas().Stats().Seeding
+	report.Failed = s.failedLogs()
+
 	for p := range view.Partitions() {
 		l, err := s.store.Partition(store.TP{ID: p.TP.Topic, Partition: p.TP.Partition})
-		if p.Leader == s.nodeID && (errors.Is(err, store.ErrLost) || l != nil && l.Err() != nil) {
+		if p.Leader == s.nodeID && (errors.Is(err, store.ErrLost) || (l != nil && l.Err() != nil)) {
 			report.Closed++
 		}
 	}
+
 	q := s.core.Quorum()
 	report.Etcd = &status.Etcd{
 		Leader: q.Leader, Term: q.Term, Voters: append([]int32{}, q.Voters...),
@@ -109,15 +116,20 @@ func (s *Reporter) reportCluster(report *status.Report, listener string) {
 			report.Unlinked = append(report.Unlinked, l.Peer)
 		}
 	}
+
 	var lags []replica.Lag
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		lags = s.core.Replicas().Lags()
 	}()
-	if report.Stalled = clock.SleepUnless(s.clk, lagWait, done); report.Stalled {
+
+	// After a timeout the goroutine may still write lags, which is therefore read only once done is closed.
+	report.Stalled = clock.SleepUnless(s.clk, lagWait, done)
+	if report.Stalled {
 		return
 	}
+
 	for _, l := range lags {
 		if l.Offsets > 0 || l.Size > 0 {
 			report.Lags = append(report.Lags, status.Lag{
@@ -150,6 +162,7 @@ func (s *Reporter) NotReady(inSync bool) string {
 	default:
 		return "joining the cluster"
 	}
+
 	switch self := view.Node(s.nodeID); {
 	case agent.Hung():
 		return "its disk hangs"
