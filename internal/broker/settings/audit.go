@@ -29,8 +29,8 @@ func (c *Config) AuditFile() string { return c.auditFile }
 
 // ShownValue is what a log may show of a value that was accepted for a setting.
 func ShownValue(name, value string) string {
-	if isSecret(name) || NamesSecret(name) || HoldsSecret(value) || strings.Contains(value, "://") &&
-		strings.ContainsAny(value, "@?") {
+	urlWithCredentials := strings.Contains(value, "://") && strings.ContainsAny(value, "@?")
+	if isSecret(name) || NamesSecret(name) || HoldsSecret(value) || urlWithCredentials {
 		return Hidden
 	}
 	return value

@@ -144,15 +144,19 @@ func (c *Config) clusterDoc(name string) (doc string, ok bool) {
 // joinCluster gives the configuration a copy of its Cluster, completed from the settings.
 func (c *Config) joinCluster() {
 	own := *c.Cluster
-	own.Timers.Silence, own.Stall = cmp.Or(own.Timers.Silence, c.silence), cmp.Or(own.Stall, c.stall)
-	own.Lag, own.Rack = cmp.Or(own.Lag, c.lag()), c.rack
+	own.Timers.Silence = cmp.Or(own.Timers.Silence, c.silence)
+	own.Stall = cmp.Or(own.Stall, c.stall)
+	own.Lag = cmp.Or(own.Lag, c.lag())
+	own.Rack = c.rack
 	own.Timers.Rebalance = cmp.Or(own.Timers.Rebalance, c.rebalance())
 	own.LevelMax = cmp.Or(own.LevelMax, c.levelMax)
 	own.RackReads = c.idle[selectorSetting] == rackSelector
 	own.ResumeAfter = cmp.Or(own.ResumeAfter, c.resumeAfter())
-	if own.Trust = cmp.Or(corenode.TrustOf(c.trustFlushes), own.Trust); own.Trust == corenode.TrustNever {
+	own.Trust = cmp.Or(corenode.TrustOf(c.trustFlushes), own.Trust)
+	if own.Trust == corenode.TrustNever {
 		own.ResumeAfter = 0
 	}
+
 	c.Cluster, c.NodeID = &own, own.NodeID
 }
 
@@ -191,6 +195,7 @@ func (c *Config) shared() map[string]string {
 	for _, name := range sharedWithoutRow {
 		values[name] = c.Get(name)
 	}
+
 	for _, t := range store.Settings() {
 		if t.Server != "" {
 			values[t.Server] = c.Store.Topic.Value(t.Name)
@@ -214,6 +219,7 @@ func (a *Drift) Publish(ctx context.Context, m meta.MetadataStore, st *Live) err
 	if a.stored {
 		return nil
 	}
+
 	c := &st.static
 	if a.own == nil {
 		a.own, a.seen = c.shared(), map[int32]meta.Rev{}
@@ -223,6 +229,7 @@ func (a *Drift) Publish(ctx context.Context, m meta.MetadataStore, st *Live) err
 	if dirs := c.idle[cluster.CordonSetting]; dirs != "" {
 		published[cluster.CordonSetting] = dirs
 	}
+
 	value, err := json.Marshal(published)
 	if err == nil {
 		_, err = m.Txn(ctx, nil, []meta.Op{{Key: sharedPrefix + NodeName(c.NodeID), Value: value}})
@@ -244,6 +251,7 @@ func (a *Drift) Compare(log *slog.Logger, v *cluster.View, self int32) {
 			continue
 		}
 		a.seen[n.ID] = it.Rev
+
 		var theirs map[string]string
 		if json.Unmarshal(it.Value, &theirs) != nil {
 			continue
@@ -299,6 +307,7 @@ func (st *Live) changeOnCluster(all, validateOnly bool, fn func(map[string]strin
 		plainValues(set)
 		return set, st.check(all, set)
 	}
+
 	if validateOnly {
 		_, err := edit(st.store.BrokerConfig(resource))
 		return err
@@ -321,6 +330,7 @@ func (st *Live) check(all bool, set map[string]string) error {
 			}
 		}
 	}
+
 	live, err := st.resolve(forAll, forNode)
 	if err == nil {
 		err = live.conf.validate()
@@ -347,6 +357,7 @@ func (c *Config) validateCluster() error {
 	if c.Get("sekali.cluster.peer") != "" || len(roster.Removed) > 0 { // the cluster may be growing towards that number
 		most = cluster.MembersMax
 	}
+
 	switch id := c.Cluster.NodeID; {
 	case c.Store.Written:
 		return bad("sekali.durability", "a cluster acknowledges only what is flushed; use fsync")

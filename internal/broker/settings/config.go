@@ -55,6 +55,7 @@ func (c *Security) Protocol(listener string) (string, error) {
 			}
 		}
 	}
+
 	if !slices.Contains(protocols, p) {
 		return "", fmt.Errorf("broker: listener %s: no security protocol; set listener.security.protocol.map=%s:%s",
 			listener, listener, strings.Join(protocols, "|"))

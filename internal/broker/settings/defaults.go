@@ -84,6 +84,7 @@ func (c *Config) fillZeros() {
 			s.fill(c, s.byDefault)
 		}
 	}
+
 	setDefault(&c.ConnsMaxPerIP, connsPerIPDefault)
 	c.Store.Clean, c.Store.Scrub = c.Store.Clean.WithDefaults(), c.Store.Scrub.WithDefaults()
 	setDefault(&c.Txns.SnapshotEvery, txnSnapshotEvery)
@@ -130,6 +131,7 @@ func (c *Config) Complete() error {
 	if err := c.validate(); err != nil || c.Cluster == nil {
 		return err
 	}
+
 	if err := c.validateCluster(); err != nil {
 		return err
 	}

@@ -37,6 +37,7 @@ func (st *Live) DescribeNode(view *cluster.View, names []string, all, synonyms, 
 		}
 	}
 	slices.Sort(listed)
+
 	var out []Described
 	for _, name := range slices.Compact(listed) {
 		if !Asked(names, name) {
@@ -46,8 +47,9 @@ func (st *Live) DescribeNode(view *cluster.View, names []string, all, synonyms, 
 		if all {
 			chain = []sourced{{name, live.cluster[name], kmsg.ConfigSourceDynamicDefaultBrokerConfig}}
 		}
+
 		d := Described{Name: name, ConfigType: kind, Source: kmsg.ConfigSourceDefaultConfig, IsDefault: true}
-		d.IsSensitive = isSecret(name) && !IsSetting(name) || kind == kmsg.ConfigTypePassword
+		d.IsSensitive = (isSecret(name) && !IsSetting(name)) || kind == kmsg.ConfigTypePassword
 		if len(chain) > 0 && !d.IsSensitive {
 			d = described(name, chain[0].value, kind, doc, chain, synonyms, docs)
 		} else if docs {
@@ -70,6 +72,7 @@ func (st *Live) nodeSetting(view *cluster.View, name string, conf *Config) (kmsg
 		chain[0].value = conf.Get(name)
 		return t.Type, t.Doc, chain
 	}
+
 	kafka, present := kafkaconf.Lookup(name)
 	if !present {
 		kafka.Type = kmsg.ConfigTypeString
@@ -79,6 +82,7 @@ func (st *Live) nodeSetting(view *cluster.View, name string, conf *Config) (kmsg
 			return kafka.Type, "What the internal topic has; setting it has no effect.", chain
 		}
 	}
+
 	doc := "No effect on this broker."
 	if t, ok := topicDefault(name); ok && t.Server == name {
 		return kmsg.ConfigType(t.Type), t.Doc, inForce(st.chain(name, t.Synonyms, t.Default), t, conf)
@@ -128,6 +132,7 @@ func (st *Live) ListValue(name string) (string, bool) {
 			return st.store.Defaults().Value(t.Name), kmsg.ConfigType(t.Type) == kmsg.ConfigTypeList
 		}
 	}
+
 	kafka, _ := kafkaconf.Lookup(name)
 	value, given := st.Current().idle[name]
 	if !given {
@@ -156,6 +161,7 @@ func (st *Live) DescribeTopic(c store.TopicConfig, names []string, synonyms, doc
 		if (t.Name == owner.Setting || t.Name == protect.Setting) && !set && len(names) == 0 {
 			continue
 		}
+
 		var chain []sourced
 		if v, ok := c.Set[t.Name]; ok {
 			chain = append(chain, sourced{t.Name, v, kmsg.ConfigSourceDynamicTopicConfig})

@@ -56,6 +56,7 @@ func (c *Config) setAtRunTime(name, value string, all bool) error {
 	case kafka.Update == kafkaconf.PerBroker && c.holds(name, value):
 		return nil // tools write back what they have read
 	}
+
 	if t, ok := topicDefault(name); ok {
 		return fmt.Errorf("%w: %s; change %s instead", ErrReadOnly, name, t.Server)
 	}
@@ -124,6 +125,7 @@ func (st *Live) Preload(ctx context.Context, m meta.MetadataStore, c *store.Conf
 	if err != nil {
 		return fmt.Errorf("broker: stored settings: %w", err)
 	}
+
 	node := st.static.NewNodeID()
 	if id, err := store.ReadIdentity(c.FS, c.Dir); st.static.Cluster != nil {
 		node = st.static.NodeID
@@ -131,6 +133,7 @@ func (st *Live) Preload(ctx context.Context, m meta.MetadataStore, c *store.Conf
 		node = id.NodeID
 	}
 	st.loadPolicy(m, state, node, stored[NodeName(node)])
+
 	start := &liveSettings{}
 	start.conf, start.held = st.under(st.policy.current())
 	conf := &start.conf
@@ -141,6 +144,7 @@ func (st *Live) Preload(ctx context.Context, m meta.MetadataStore, c *store.Conf
 			}
 		}
 	}
+
 	c.ProducerExpire, c.RecoveryThreads = conf.Store.ProducerExpire, conf.Store.RecoveryThreads
 	c.Topic, c.ProducersMax = start.topicDefaults(), conf.Store.ProducersMax
 	return nil

@@ -18,8 +18,10 @@ func (c *Config) acts(name string) bool {
 	if t, ok := topicDefault(name); ok {
 		return t.Acts(c.Cluster != nil)
 	}
+
 	_, onCluster := c.clusterDoc(name)
-	return onCluster || IsSetting(name) && (name != moveRateSetting && name != healSetting || c.Cluster != nil)
+	needsCluster := name == moveRateSetting || name == healSetting
+	return onCluster || (IsSetting(name) && (!needsCluster || c.Cluster != nil))
 }
 
 // warnOfChanges names the run-time changes that are new in live and do nothing, or put acknowledged records at risk.
@@ -27,6 +29,7 @@ func (st *Live) warnOfChanges(old, live *liveSettings) {
 	fresh := changedValues(old.cluster, live.cluster)
 	maps.Copy(fresh, changedValues(old.node, live.node))
 	warnIdle(st.log, slices.DeleteFunc(slices.Sorted(maps.Keys(fresh)), live.conf.acts))
+
 	for name, risky := range map[string]string{minISRSetting: "1", "unclean.leader.election.enable": "true"} {
 		if live.conf.Cluster != nil && strings.EqualFold(strings.TrimSpace(fresh[name]), risky) {
 			st.log.Warn("a run-time default lets the cluster lose acknowledged records", "setting", name, "value", risky,
@@ -58,6 +61,7 @@ func WithEffect(c Described, replicas int, clustered bool) string {
 	if c.Value != nil {
 		value = *c.Value
 	}
+
 	if n, _ := strconv.Atoi(value); c.Name == minISRSetting && n > replicas {
 		return strconv.Itoa(replicas) + " (all replicas; set to " + value + ")"
 	}
@@ -78,6 +82,7 @@ func (c *Config) internalCopies(v *cluster.View, name string) ([]sourced, bool) 
 	} else if name != floorSetting && name != "transaction.state.log.replication.factor" {
 		return nil, false
 	}
+
 	var factors, floors []int
 	if t := v.Topic(topic); t != nil {
 		for _, p := range t.Partitions {
@@ -90,6 +95,7 @@ func (c *Config) internalCopies(v *cluster.View, name string) ([]sourced, bool) 
 		factors = []int{c.fittingFactor()}
 		floors = []int{cluster.Floor(int(c.Store.Topic.StatedMinISR()), factors[0])}
 	}
+
 	if name == floorSetting {
 		factors = floors
 	}

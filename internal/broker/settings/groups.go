@@ -27,6 +27,7 @@ func groupSettings() []Setting {
 			}
 			return err
 		}}}
+
 	for _, of := range slices.Sorted(maps.Keys(groupDocs)) {
 		all = append(all, limitRows(of)...)
 	}
@@ -65,11 +66,13 @@ func (st *Live) FollowGroups() {
 	if version == st.groupsVersion {
 		return
 	}
+
 	if len(stored) > 0 { // an import or another node may have stored them
 		if err := st.store.UseFeature(store.FeatureGroupSettings); err != nil {
 			st.log.Error("group settings are not listed among the directory's features", "err", err)
 		}
 	}
+
 	conf, all := st.Current(), make(map[string]group.Settings, len(stored))
 	for id, set := range stored {
 		session, _ := kafkaconf.GroupValue(kafkaconf.GroupSession, set, conf.Get)
@@ -83,6 +86,7 @@ func (st *Live) FollowGroups() {
 		}
 		all[id] = group.Settings{SessionMs: int32(session), HeartbeatMs: int32(beat), AssignIntervalMs: int32(interval)}
 	}
+
 	st.groups.Store(&all)
 	st.groupsVersion = version
 }
@@ -97,13 +101,16 @@ func (st *Live) OfGroup(id string) (own group.Settings, ok bool) {
 
 // DescribeGroup reports the settings of a group, which need not exist: its own, then the broker's.
 func (st *Live) DescribeGroup(id string, names []string, synonyms, docs bool) []Described {
-	conf, set, defaults := st.Current(), st.store.GroupConfig(id), st.queueDefaults(id)
+	conf := st.Current()
+	set, defaults := st.store.GroupConfig(id), st.queueDefaults(id)
+
 	var all []Described
 	for _, t := range kafkaconf.GroupSettings() {
 		value, own := set[t.Name]
-		if !Asked(names, t.Name) || t.Internal && !own {
+		if !Asked(names, t.Name) || (t.Internal && !own) {
 			continue
 		}
+
 		t.Default = cmp.Or(defaults[t.Name], t.Default)
 		chain := []sourced{{t.Name, t.Default, kmsg.ConfigSourceDefaultConfig}}
 		if t.Broker != "" {

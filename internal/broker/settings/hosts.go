@@ -34,6 +34,7 @@ func (h *hosts) resolve(c *Config) error {
 	if lookup == nil {
 		lookup = net.DefaultResolver.LookupNetIP
 	}
+
 	known, limits := map[string][]netip.Addr{}, map[string]int{}
 	for _, host := range slices.Sorted(maps.Keys(c.ConnsMaxPerIPOf)) {
 		if !hostName.MatchString(host) {
@@ -52,6 +53,7 @@ func (h *hosts) resolve(c *Config) error {
 			limits[a.Unmap().String()] = c.ConnsMaxPerIPOf[host]
 		}
 	}
+
 	h.known, c.hostLimits = known, limits
 	return nil
 }
@@ -68,12 +70,14 @@ func (st *Live) HostResolver(ctx context.Context) quota.Resolver {
 		if !hostName.MatchString(host) {
 			return nil, errors.New("check its spelling")
 		}
+
 		ctx, cancel := context.WithTimeout(ctx, ends-st.static.Clock.Mono())
 		defer cancel()
 		lookup := st.hosts.lookup
 		if lookup == nil {
 			lookup = net.DefaultResolver.LookupNetIP
 		}
+
 		addrs, err := lookup(ctx, "ip", host)
 		for _, a := range addrs {
 			ips = append(ips, a.Unmap().String())

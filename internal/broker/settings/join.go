@@ -48,7 +48,8 @@ func keptBool(name, doc string) Setting {
 	s := kept(name, "false", kmsg.ConfigTypeBoolean, doc)
 	keep := s.set
 	s.set = func(c *Config, v string) error {
-		if v = strings.ToLower(strings.TrimSpace(v)); v != "true" && v != "false" {
+		v = strings.ToLower(strings.TrimSpace(v))
+		if v != "true" && v != "false" {
 			return errors.New("neither true nor false")
 		}
 		return keep(c, v)

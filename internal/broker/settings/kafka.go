@@ -32,6 +32,7 @@ func (c *Config) setIdle(name, value string) error {
 	case isSecret(name):
 		return nil
 	}
+
 	value = strings.TrimSpace(value)
 	if present {
 		var err error
@@ -87,6 +88,7 @@ func (st *Live) idleChain(name string) []sourced {
 	if v, ok := st.static.fixedValue(name); ok {
 		return []sourced{{name, v, kmsg.ConfigSourceStaticBrokerConfig}}
 	}
+
 	chain := st.changed(name)
 	if v, ok := st.static.idle[name]; ok {
 		chain = append(chain, sourced{name, v, kmsg.ConfigSourceStaticBrokerConfig})

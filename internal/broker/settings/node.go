@@ -29,7 +29,9 @@ func nodeSettings() []Setting {
 				if err != nil {
 					return err
 				}
-				if c.brokerID = nil; n >= 0 {
+
+				c.brokerID = nil
+				if n >= 0 {
 					c.brokerID = new(int32(n))
 				}
 				return nil

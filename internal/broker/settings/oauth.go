@@ -199,6 +199,7 @@ func (c *Security) OAuthProviders(listener string) (all []OAuthProvider) {
 	if len(names) == 0 || c.OfOAuth(listener, OAuthKeysSetting) != "" {
 		names[""] = true
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		all = append(all, OAuthProvider{name, c, listener})
 	}
@@ -237,6 +238,7 @@ func (p OAuthProvider) Config() (o oauth.Config, _ error) {
 		err = cmp.Or(err, bad)
 		return d
 	}
+
 	o = oauth.Config{
 		Issuer: get("expected.issuer"), Audiences: SplitList(get("expected.audience")),
 		SubjectClaim: get("sub.claim.name"), ScopeClaim: get("scope.claim.name"),
@@ -246,6 +248,7 @@ func (p OAuthProvider) Config() (o oauth.Config, _ error) {
 		Backoff:    span(oauthPrefix+"jwks.endpoint.retry.backoff.ms", time.Millisecond),
 		BackoffMax: span(oauthPrefix+"jwks.endpoint.retry.backoff.max.ms", time.Millisecond),
 	}
+
 	require := func(claim string, given bool) error {
 		if given || strings.EqualFold(get("allow.unverified."+claim), "true") {
 			return nil

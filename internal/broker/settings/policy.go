@@ -63,7 +63,8 @@ func (st *Live) wishOf(node int32, stored map[string]string) retention.Wish {
 			_ = conf.Set(s.Name, value) // reload logs a bad value
 		}
 		value, named := conf.policyValue(s, &st.defaults)
-		if w.Values[s.Name] = value; named {
+		w.Values[s.Name] = value
+		if named {
 			w.Named = append(w.Named, s.Name)
 		}
 	}
@@ -77,6 +78,7 @@ func (st *Live) wishesIn(state *meta.State) []retention.Wish {
 	if st.static.Cluster == nil {
 		return []retention.Wish{own}
 	}
+
 	byNode := map[int32]retention.Wish{}
 	for _, id := range st.static.Cluster.Members().IDs() {
 		byNode[id] = retention.Wish{Node: id}
@@ -102,6 +104,7 @@ func (st *Live) readPolicy(state *meta.State) (changed bool) {
 	if it, ok := state.Get(retention.PolicyKey); ok && it.Rev > p.rev { // a view may be behind this node's own write
 		p.recorded, p.rev = retention.Decode(it.Value), it.Rev
 	}
+
 	was := p.inForce
 	p.wishes = st.wishesIn(state)
 	p.inForce = retention.Decide(p.recorded, p.wishes)
@@ -113,14 +116,17 @@ func (st *Live) loadPolicy(m meta.MetadataStore, state *meta.State, node int32, 
 	p := &st.policy
 	p.mu.Lock()
 	p.meta, p.own = m, st.wishOf(node, stored)
+
 	// Data without a record was written by 0.3.0 or earlier. At an upgrade the settings are taken to be those that it ran
 	// with; after a restore they were probably lost with the disks.
 	_, restored := state.Get(retention.RestoredKey)
 	_, renewed := state.Get("renewed")
-	if _, has := state.Get(retention.PolicyKey); !has && (restored || renewed && st.static.Cluster == nil) {
+	restoredWithoutSettings := restored || (renewed && st.static.Cluster == nil)
+	if _, has := state.Get(retention.PolicyKey); !has && restoredWithoutSettings {
 		p.recorded = retention.Unknown()
 	}
 	p.mu.Unlock()
+
 	st.readPolicy(state)
 	// The start counts as a change from the recorded policy, so that the log names what its settings shorten.
 	conf, held := st.under(p.recorded)
@@ -184,6 +190,7 @@ func (st *Live) record(ctx context.Context, accepted retention.Policy) error {
 	if same {
 		return nil
 	}
+
 	value, err := json.Marshal(next)
 	if err != nil {
 		return err
@@ -196,10 +203,12 @@ func (st *Live) record(ctx context.Context, accepted retention.Policy) error {
 	if !out.Applied {
 		return errPolicyChanged
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if out.Rev > p.rev {
-		p.recorded, p.rev, p.inForce = next, out.Rev, retention.Decide(next, p.wishes)
+		p.recorded, p.rev = next, out.Rev
+		p.inForce = retention.Decide(next, p.wishes)
 	}
 	return nil
 }
@@ -212,6 +221,7 @@ func (st *Live) Accept(ctx context.Context, values retention.Policy, validateOnl
 	st.policy.mu.Lock()
 	wishes := st.policy.wishes
 	st.policy.mu.Unlock()
+
 	for name, value := range values {
 		s, ok := retention.Named(name)
 		if !ok {
@@ -225,6 +235,7 @@ func (st *Live) Accept(ctx context.Context, values retention.Policy, validateOnl
 	if validateOnly {
 		return nil
 	}
+
 	if err := st.record(ctx, values); err != nil {
 		return err
 	}
@@ -237,6 +248,7 @@ func (st *Live) Findings() (all []status.Finding) {
 	live, p := st.now.Load(), &st.policy
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for _, s := range retention.Settings {
 		value := p.inForce[s.Name]
 		differs := slices.ContainsFunc(p.wishes, func(w retention.Wish) bool {
@@ -270,6 +282,7 @@ func heldFinding(s retention.Setting, inForce string, wishes []retention.Wish) s
 				shownValue(inForce)),
 			Help: "give it the same value in the settings of every node, and restart those that you change"}
 	}
+
 	return status.Finding{Kind: status.KindRetentionHeld,
 		Text: fmt.Sprintf("%s stays at %s, because %s keeps less and not every node's settings name it",
 			s.Name, shownValue(inForce), shownValue(most)),

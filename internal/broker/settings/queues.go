@@ -110,8 +110,10 @@ func (st *Live) OfQueue(id string, byTake bool) share.Settings {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if stored, version := st.store.GroupSettings(c.version); version != c.version || c.parsed == nil {
-		c.version, c.stored, c.parsed = version, stored, map[queueKey]share.Settings{}
+		c.version, c.stored = version, stored
+		c.parsed = map[queueKey]share.Settings{}
 	}
+
 	own, key := c.stored[id], queueKey{byTake: byTake}
 	if own != nil {
 		key.id = id
@@ -121,6 +123,7 @@ func (st *Live) OfQueue(id string, byTake bool) share.Settings {
 		set = parseQueue(own, byTake, st.Current().Get)
 		c.parsed[key] = set
 	}
+
 	set.LimitChosen = set.LimitChosen || st.policy.namedByAll("group."+queueLimit)
 	set.LimitChosen = set.LimitChosen && !stale
 	return set
@@ -141,7 +144,7 @@ func (st *Live) TrustsReceipts() bool { return st.Current().trustsReceipts }
 // DoubtsReceipts is queues.Config.Doubts. A restore counts for every topic, since one may have been created again.
 func (st *Live) DoubtsReceipts(topic string) bool {
 	t := st.store.Catalog().ByName[topic]
-	return !st.TrustsReceipts() && (st.store.RenewedBelow() > 0 || t != nil && t.Mirrored)
+	return !st.TrustsReceipts() && (st.store.RenewedBelow() > 0 || (t != nil && t.Mirrored))
 }
 
 // namedByAll reports whether the settings of every node give a setting of the policy a value.
@@ -159,26 +162,33 @@ func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) sha
 	}
 	millis := func(name string) time.Duration { return time.Duration(number(name)) * time.Millisecond }
 	word := func(name string) string { return strings.ToLower(strings.TrimSpace(own[name])) }
+
 	set := share.Defaults(byTake)
-	set.Lock, set.Session, set.Heartbeat = millis(queueLock), millis(queueSession), millis(queueHeartbeat)
+	set.Lock = millis(queueLock)
+	set.Session, set.Heartbeat = millis(queueSession), millis(queueHeartbeat)
 	if set.Heartbeat >= set.Session {
 		set.Heartbeat = max(set.Session/3, time.Millisecond)
 	}
+
 	set.DeliveryLimit, set.Window = int16(number(queueLimit)), number(queueWindow)
 	park := word(share.ParkSetting)
-	set.LimitChosen, set.Parks = own[queueLimit] != "" || park == "true", park == "true" || park == "" && set.Parks
+	set.LimitChosen = own[queueLimit] != "" || park == "true"
+	set.Parks = park == "true" || (park == "" && set.Parks)
 	if ms, err := strconv.ParseInt(own[share.BackoffSetting], 10, 64); err == nil {
 		set.Backoff = time.Duration(ms) * time.Millisecond
 	}
 	if ms, err := strconv.ParseInt(own[share.BackoffMaxSetting], 10, 64); err == nil {
 		set.BackoffMax = time.Duration(ms) * time.Millisecond
 	}
+
 	set.SizeMax, _ = strconv.Atoi(broker(queueSizeMax)) // checked when it was set
 	set.Renew, set.DeadCopy = word(queueRenew) != "false", word(queueDeadCopy) == "true"
 	set.Ordered, set.PassLetters = word(share.OrderedSetting) == "true", word(share.PassLettersSetting) == "true"
 	set.Holds = holds(own)
 	set.DeadTopic = strings.TrimSpace(own[queueDeadTopic])
-	set.Paused, set.Topic = word(share.PausedSetting) == "true", strings.TrimSpace(own[share.TopicSetting])
+	set.Paused = word(share.PausedSetting) == "true"
+	set.Topic = strings.TrimSpace(own[share.TopicSetting])
+
 	if level := word(queueIsolation); level != "" {
 		set.Committed = level == "read_committed"
 	}

@@ -17,7 +17,9 @@ type Tier = tiering.Settings
 // Tier returns the settings of tiered storage.
 func (c *Config) Tier() Tier {
 	t := c.tier
-	t.CAFile, t.CredentialsFile, t.TokenFile = c.Path(t.CAFile), c.Path(t.CredentialsFile), c.Path(t.TokenFile)
+	t.CAFile = c.Path(t.CAFile)
+	t.CredentialsFile = c.Path(t.CredentialsFile)
+	t.TokenFile = c.Path(t.TokenFile)
 	return t
 }
 

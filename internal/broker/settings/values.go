@@ -53,6 +53,7 @@ func (s Setting) assign(c *Config, value string) error {
 		}
 		value = s.get(c)
 	}
+
 	c.given = with(c.given, s.Name, given{text: value, stored: s.get(c)})
 	return nil
 }
@@ -63,6 +64,7 @@ func (s Setting) parse(c *Config, value string) error {
 	if unit.String() == "" {
 		return s.set(c, value)
 	}
+
 	n, err := unit.Parse(value)
 	if err != nil {
 		return err
@@ -88,6 +90,7 @@ func (c *Config) keepZeros(fill func()) {
 			zeros = append(zeros, s)
 		}
 	}
+
 	fill()
 	for _, s := range zeros {
 		_ = s.set(c, "0") // it was accepted before
@@ -156,6 +159,7 @@ func cleanerRate() Setting {
 		if intErr == nil || err != nil || math.IsNaN(f) || f <= 0 {
 			return false
 		}
+
 		c.Store.Clean.Rate = math.MaxInt64
 		if f < math.MaxInt64 {
 			c.Store.Clean.Rate = int64(math.Ceil(f))
@@ -179,6 +183,7 @@ func (c *Config) setTopicDefault(name, value string) error {
 		}
 		value = strconv.FormatInt(n, 10)
 	}
+
 	topic, err := store.ParseServer(with(c.Store.Topic.Set, name, value))
 	if bad, ok := errors.AsType[*store.InvalidConfigError](err); ok && bad.Name == name {
 		reason := strings.TrimPrefix(bad.Reason, strconv.Quote(value)+": ")
@@ -212,7 +217,8 @@ func topicDefault(name string) (store.Setting, bool) {
 func SplitList(v string) []string {
 	var parts []string
 	for p := range strings.SplitSeq(v, ",") {
-		if p = strings.TrimSpace(p); p != "" {
+		p = strings.TrimSpace(p)
+		if p != "" {
 			parts = append(parts, p)
 		}
 	}
