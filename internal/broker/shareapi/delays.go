@@ -75,6 +75,7 @@ func (s *Handlers) checkAges(ctx context.Context, in *serve.Request) error {
 	if len(delays) == 0 {
 		return nil
 	}
+
 	s.queues.Date(ctx, records)
 	for i, at := range records.Partitions {
 		ms, _ := s.node.Core.QueueRetention(at.ID)
@@ -98,6 +99,7 @@ func (s *Handlers) redrive(in *reset.Redrive, sound bool, resp *kmsg.AlterShareG
 			fmt.Sprintf("A redrive names at most %d spans of offsets, in ascending order.", share.RedriveMax))
 		return
 	}
+
 	order := queues.LetterOrder{TP: share.TP{Topic: in.Topic, Partition: in.Partition}, Chosen: in.Spans, Dry: in.Dry,
 		Dismiss: in.Dismiss}
 	letters, err := ask(s, in.Group, func(id string, done func(queues.Letters, *kerr.Error)) {
@@ -107,6 +109,7 @@ func (s *Handlers) redrive(in *reset.Redrive, sound bool, resp *kmsg.AlterShareG
 		resp.ErrorCode, resp.ErrorMessage = groupError(err, in.Group)
 		return
 	}
+
 	part := kmsg.AlterShareGroupOffsetsResponseTopicPartition{Partition: in.Partition}
 	fronttag.Records{Purpose: fronttag.Redrive, List: share.EncodeWaiting(letters.Found)}.Attach(&part.UnknownTags)
 	fronttag.Lease{Incarnation: letters.Incarnation}.Attach(&part.UnknownTags)

@@ -36,6 +36,7 @@ func (s *Handlers) ends(ctx context.Context, parts []share.Progress) map[store.T
 					{Partition: p.Partition, CurrentLeaderEpoch: -1, Timestamp: latest}}})
 		}
 	}
+
 	responses := make(chan []kmsg.ListOffsetsResponseTopic)
 	for node, topics := range elsewhere {
 		go func() {
@@ -46,6 +47,7 @@ func (s *Handlers) ends(ctx context.Context, parts []share.Progress) map[store.T
 			responses <- resp.(*kmsg.ListOffsetsResponse).Topics
 		}()
 	}
+
 	for range elsewhere {
 		for _, t := range <-responses {
 			for _, p := range t.Partitions {

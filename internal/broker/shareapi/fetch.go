@@ -35,6 +35,7 @@ func (s *Handlers) ShareFetch(r *api.Request) kmsg.Response {
 	case req.ShareAcquireMode != modeBatches && req.ShareAcquireMode != modeExact:
 		return respond(&serve.Response{Err: kerr.InvalidRequest, Reason: "The acquire mode must be 0 or 1."})
 	}
+
 	in := &serve.Request{
 		Group: api.OrEmpty(req.GroupID), Session: !fronttag.Marked(&req.UnknownTags), Member: api.OrEmpty(req.MemberID),
 		Epoch: req.ShareSessionEpoch, Renews: req.IsRenewAck, Fetch: true, Exact: req.ShareAcquireMode == modeExact,
@@ -47,6 +48,7 @@ func (s *Handlers) ShareFetch(r *api.Request) kmsg.Response {
 	if in.Session && req.MaxBytes == 0 { // as in Kafka; any other limit lets the first batch pass
 		in.MaxRecords = 0
 	}
+
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			in.Parts = append(in.Parts, asked(t.TopicID, p.Partition, p.AcknowledgementBatches))
@@ -57,6 +59,7 @@ func (s *Handlers) ShareFetch(r *api.Request) kmsg.Response {
 			in.Forget = append(in.Forget, serve.Key{Topic: t.TopicID, Partition: p})
 		}
 	}
+
 	in.Reserve = func(ctx context.Context) (func(), error) { return s.host.Reserve(ctx, r.Caller) }
 	if q := r.Quota; q != nil {
 		in.MaxBytes = int32(q.FetchLimit(int(in.MaxBytes)))
@@ -104,7 +107,9 @@ func (s *Handlers) serve(r *api.Request, in *serve.Request, encode func(*serve.R
 	if no := s.checkLevel(); no != nil {
 		return encode(&serve.Response{Err: kerr.TypedErrorForCode(no.Code), Reason: no.Why})
 	}
-	if in.Worker.ID = in.Member; !in.Session {
+
+	in.Worker.ID = in.Member
+	if !in.Session {
 		in.Worker = workerOf(r, in)
 	}
 	in.MayRead = func(id [16]byte) bool {
@@ -113,6 +118,7 @@ func (s *Handlers) serve(r *api.Request, in *serve.Request, encode func(*serve.R
 	if no := s.checkDelays(in); no != nil {
 		return encode(&serve.Response{Err: kerr.TypedErrorForCode(no.Code), Reason: no.Why})
 	}
+
 	respond := r.Later()
 	s.host.Go(r.Caller, func() {
 		s.awaitCluster(r, in)
@@ -146,6 +152,7 @@ func (s *Handlers) awaitCluster(r *api.Request, in *serve.Request) {
 	if v.Topic(cluster.OffsetsTopic) == nil {
 		s.node.Topology.Coordinators(r.Caller, false)
 	}
+
 	var missing []store.TP
 	for _, a := range in.Parts {
 		if !s.node.Core.Leads(s.node.Store.Catalog().ByID[a.Topic], a.Partition) {
@@ -172,6 +179,7 @@ func (s *Handlers) fetchResponse(r *api.Request, out *serve.Response) kmsg.Respo
 	if out.Ready {
 		fronttag.Mark(&resp.UnknownTags)
 	}
+
 	var nodes []wire.Endpoint
 	for i, p := range out.Parts {
 		part := kmsg.ShareFetchResponseTopicPartition{
@@ -187,6 +195,7 @@ func (s *Handlers) fetchResponse(r *api.Request, out *serve.Response) kmsg.Respo
 			fronttag.Lease{Incarnation: p.Incarnation}.Attach(&part.UnknownTags)
 			fronttag.AttachLast(&part.UnknownTags, int8(p.Last))
 		}
+
 		if i == 0 || out.Parts[i-1].Topic != p.Topic {
 			resp.Topics = append(resp.Topics, kmsg.ShareFetchResponseTopic{TopicID: p.Topic})
 		}
@@ -194,6 +203,7 @@ func (s *Handlers) fetchResponse(r *api.Request, out *serve.Response) kmsg.Respo
 		t.Partitions = append(t.Partitions, part)
 		s.node.Metrics.Fetched(len(p.Records))
 	}
+
 	for _, n := range nodes {
 		resp.NodeEndpoints = append(resp.NodeEndpoints,
 			kmsg.ShareFetchResponseNodeEndpoint{NodeID: n.ID, Host: n.Host, Port: n.Port, Rack: n.Rack})
@@ -207,6 +217,7 @@ func (s *Handlers) acknowledgeResponse(r *api.Request, out *serve.Response) kmsg
 		fronttag.Mark(&resp.UnknownTags) // 0.3.0, which ignores a Remark, does not
 	}
 	resp.ErrorCode, resp.ErrorMessage = errorFields(out.Err, out.Reason)
+
 	var nodes []wire.Endpoint
 	for i, p := range out.Parts {
 		part := kmsg.ShareAcknowledgeResponseTopicPartition{
@@ -218,6 +229,7 @@ func (s *Handlers) acknowledgeResponse(r *api.Request, out *serve.Response) kmsg
 		t := &resp.Topics[len(resp.Topics)-1]
 		t.Partitions = append(t.Partitions, part)
 	}
+
 	for _, n := range nodes {
 		resp.NodeEndpoints = append(resp.NodeEndpoints,
 			kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: n.ID, Host: n.Host, Port: n.Port, Rack: n.Rack})

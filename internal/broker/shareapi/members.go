@@ -19,6 +19,7 @@ func (s *Handlers) ShareGroupHeartbeat(r *api.Request) kmsg.Response {
 		resp.ErrorCode, resp.ErrorMessage = no.Code, &no.Why
 		return resp
 	}
+
 	in := queues.HeartbeatIn{Group: req.GroupID, Member: req.MemberID, Epoch: req.MemberEpoch, Rack: req.RackID,
 		ClientID: r.Header.ClientID, Host: api.MemberHost(r.Caller), Topics: req.SubscribedTopicNames}
 	respond := r.Later()
@@ -28,8 +29,10 @@ func (s *Handlers) ShareGroupHeartbeat(r *api.Request) kmsg.Response {
 			resp.ErrorCode, resp.ErrorMessage = errorFields(err, out.Reason)
 			return
 		}
+
 		resp.MemberID, resp.MemberEpoch = &req.MemberID, out.Epoch
-		if resp.HeartbeatIntervalMillis = int32(out.Interval.Milliseconds()); !out.Changed {
+		resp.HeartbeatIntervalMillis = int32(out.Interval.Milliseconds())
+		if !out.Changed {
 			return
 		}
 		resp.Assignment = &kmsg.ShareGroupHeartbeatResponseAssignment{}
@@ -82,8 +85,11 @@ func (s *Handlers) ShareGroupDescribe(r *api.Request) kmsg.Response {
 			out.ErrorCode, out.ErrorMessage = no.Code, &no.Why
 		} else if info, err := ask(s, id, s.queues.Describe); err != nil {
 			out.ErrorCode, out.ErrorMessage = groupError(err, id)
-		} else if describe(&out, &info); req.IncludeAuthorizedOperations {
-			out.AuthorizedOperations = api.GroupOperations
+		} else {
+			describe(&out, &info)
+			if req.IncludeAuthorizedOperations {
+				out.AuthorizedOperations = api.GroupOperations
+			}
 		}
 		seen[id] = true
 		resp.Groups = append(resp.Groups, out)
@@ -92,7 +98,10 @@ func (s *Handlers) ShareGroupDescribe(r *api.Request) kmsg.Response {
 }
 
 func describe(out *kmsg.ShareGroupDescribeResponseGroup, info *queues.Info) {
-	out.GroupState, out.GroupEpoch, out.AssignmentEpoch, out.Assignor = info.State, info.Epoch, info.Epoch, share.Assignor
+	out.GroupState = info.State
+	out.GroupEpoch, out.AssignmentEpoch = info.Epoch, info.Epoch
+	out.Assignor = share.Assignor
+
 	for _, m := range info.Members {
 		member := kmsg.ShareGroupDescribeResponseGroupMember{MemberID: m.ID, RackID: api.NonEmpty(m.Rack),
 			MemberEpoch: m.Epoch, ClientID: m.ClientID, ClientHost: m.Host, SubscribedTopicNames: m.Topics}

@@ -29,6 +29,7 @@ func (s *Handlers) DescribeShareGroupOffsets(r *api.Request) kmsg.Response {
 	resp := &kmsg.DescribeShareGroupOffsetsResponse{Version: req.Version}
 	ctx, cancel := clock.WithTimeout(r.Caller.Context(), s.node.Config.Clock, endsWait)
 	defer cancel()
+
 	seen := map[string]bool{}
 	for _, g := range req.Groups {
 		out := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID}
@@ -60,7 +61,8 @@ func (s *Handlers) describeOffsets(ctx context.Context, r *api.Request, topics [
 	state []share.Progress) (all []describedTopic) {
 	named, progress := topics != nil, map[store.TP]*share.Progress{}
 	for i, p := range state {
-		if progress[byName(p.TP)] = &state[i]; named {
+		progress[byName(p.TP)] = &state[i]
+		if named {
 			continue
 		}
 		if i == 0 || state[i-1].Topic != p.Topic {
@@ -68,6 +70,7 @@ func (s *Handlers) describeOffsets(ctx context.Context, r *api.Request, topics [
 		}
 		topics[len(topics)-1].Partitions = append(topics[len(topics)-1].Partitions, p.Partition)
 	}
+
 	ends := s.ends(ctx, state)
 	marked := fronttag.Marked(&r.Msg.(*kmsg.DescribeShareGroupOffsetsRequest).UnknownTags)
 	for _, t := range topics {
@@ -76,6 +79,7 @@ func (s *Handlers) describeOffsets(ctx context.Context, r *api.Request, topics [
 		if !denied {
 			out.TopicID = s.idOf(t.Topic)
 		}
+
 		for _, n := range t.Partitions {
 			part := describedPartition{Partition: n, StartOffset: -1, LeaderEpoch: -1, Lag: -1}
 			if p := progress[store.TP{Topic: t.Topic, Partition: n}]; denied {
@@ -119,6 +123,7 @@ func (s *Handlers) AlterShareGroupOffsets(r *api.Request) kmsg.Response {
 		s.redrive(in, sound, resp)
 		return resp
 	}
+
 	q, apply := share.Queue{Group: req.GroupID, ByTake: fronttag.Marked(&req.UnknownTags)}, s.queues.Reset
 	if len(req.Topics) > 0 && fronttag.Marked(&req.Topics[0].UnknownTags) {
 		apply = s.queues.Adopt
@@ -128,6 +133,7 @@ func (s *Handlers) AlterShareGroupOffsets(r *api.Request) kmsg.Response {
 			q.Partitions = append(q.Partitions, reset.ProgressOf(t.Topic, &p))
 		}
 	}
+
 	var codes []*kerr.Error
 	err := queues.NewPatience(s.node.Config.Clock, s.node.Stopped).Try(func() (err *kerr.Error) {
 		codes, err = api.Await(func(done func([]*kerr.Error, *kerr.Error)) { apply(q, done) })
@@ -137,6 +143,7 @@ func (s *Handlers) AlterShareGroupOffsets(r *api.Request) kmsg.Response {
 		resp.ErrorCode, resp.ErrorMessage = groupError(err, req.GroupID)
 		return resp
 	}
+
 	for _, t := range req.Topics {
 		out := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic, TopicID: s.idOf(t.Topic)}
 		for _, p := range t.Partitions {
@@ -157,6 +164,7 @@ func (s *Handlers) DeleteShareGroupOffsets(r *api.Request) kmsg.Response {
 	for _, t := range req.Topics {
 		topics = append(topics, t.Topic)
 	}
+
 	var codes []*kerr.Error
 	err := queues.NewPatience(s.node.Config.Clock, s.node.Stopped).Try(func() (err *kerr.Error) {
 		codes, err = ask(s, req.GroupID, func(id string, done func([]*kerr.Error, *kerr.Error)) {
@@ -168,6 +176,7 @@ func (s *Handlers) DeleteShareGroupOffsets(r *api.Request) kmsg.Response {
 		resp.ErrorCode, resp.ErrorMessage = groupError(err, req.GroupID)
 		return resp
 	}
+
 	for i, name := range topics {
 		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: name, TopicID: s.idOf(name)}
 		out.ErrorCode, out.ErrorMessage = errorFields(codes[i], "")
