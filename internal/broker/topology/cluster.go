@@ -104,7 +104,8 @@ func (s *clusterNode) Change(r *api.Request, item func() *api.Refused) *api.Refu
 		if r.Ends != 0 {
 			wait = min(wait, max(r.Ends-s.clk.Mono(), 0))
 		}
-		if r.Stale = !s.core.CatchUp(wait); r.Stale {
+		r.Stale = !s.core.CatchUp(wait)
+		if r.Stale {
 			r.NoQuorum = api.RefuseErr(store.ErrNoQuorum)
 		} else {
 			s.viewApplied(s.core.View())
@@ -113,6 +114,7 @@ func (s *clusterNode) Change(r *api.Request, item func() *api.Refused) *api.Refu
 	if r.NoQuorum != nil {
 		return r.NoQuorum
 	}
+
 	no := item()
 	if no != nil && no.Code == kerr.RequestTimedOut.Code {
 		r.NoQuorum = no
@@ -139,6 +141,7 @@ func (s *clusterNode) awaitReady() {
 		return
 	default:
 	}
+
 	late := make(chan struct{})
 	defer s.clk.AfterFunc(CatchUpPatient, func() { close(late) }).Stop()
 	select {
@@ -159,7 +162,8 @@ func EndpointIn(v *cluster.View, c api.Caller, id int32) (wire.Endpoint, bool) {
 func endpointOf(n *cluster.Node, c api.Caller) (wire.Endpoint, bool) {
 	at, ok := n.Listener(settings.ListenerName(c.Listener()))
 	if c.InProcess() {
-		at.Host, at.Port, ok = fmt.Sprintf(api.InProcessHost, n.ID), api.InProcessPort, true
+		at.Host, at.Port = fmt.Sprintf(api.InProcessHost, n.ID), api.InProcessPort
+		ok = true
 	}
 	e := wire.Endpoint{ID: n.ID, Host: at.Host, Port: at.Port}
 	if n.Rack != "" {

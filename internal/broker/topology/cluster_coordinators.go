@@ -37,9 +37,11 @@ func noCoordinator(code *kerr.Error, why string) kmsg.FindCoordinatorResponseCoo
 
 // internalTopic returns an internal topic, after creating it if need be, or why this node cannot name its leaders.
 func (s *clusterNode) internalTopic(name string) (_ *cluster.Topic, why string) {
-	if s.awaitReady(); !s.core.Current() {
+	s.awaitReady()
+	if !s.core.Current() {
 		return nil, "this node is not in contact with a majority of the cluster"
 	}
+
 	err := s.engine.Ensure(context.Background())
 	if err == nil && name == engine.TxnTopic {
 		err = s.engine.EnsureTxns()
@@ -56,6 +58,7 @@ func (s *clusterNode) coordinatorOf(c api.Caller, topic *cluster.Topic,
 	if p == nil || p.Leader == cluster.NoNode {
 		return noCoordinator(kerr.CoordinatorNotAvailable, fmt.Sprintf("partition %d of %s has no leader", n, topic.Name))
 	}
+
 	e, ok := EndpointIn(s.core.View(), c, p.Leader)
 	if !ok {
 		return noCoordinator(kerr.CoordinatorNotAvailable,
@@ -82,8 +85,15 @@ func (s *clusterNode) AdoptsGroups() bool {
 // LacksGroups is also true on a node that is cut off, since its clients may know of no other node to ask.
 func (s *clusterNode) LacksGroups() bool {
 	topic := s.core.View().Topic(engine.OffsetsTopic)
-	return !s.core.Current() || topic != nil && slices.ContainsFunc(topic.Partitions, func(p *cluster.Partition) bool {
-		return p == nil || p.Leader == cluster.NoNode || p.Leader == s.nodeID && s.engine.Groups().Omits(int(p.TP.Partition))
+	if !s.core.Current() {
+		return true
+	}
+
+	return topic != nil && slices.ContainsFunc(topic.Partitions, func(p *cluster.Partition) bool {
+		if p == nil || p.Leader == cluster.NoNode {
+			return true
+		}
+		return p.Leader == s.nodeID && s.engine.Groups().Omits(int(p.TP.Partition))
 	})
 }
 

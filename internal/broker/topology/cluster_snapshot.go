@@ -31,8 +31,13 @@ func (s *clusterNode) Snapshot(r *api.Request) api.Snapshot {
 	c := r.Caller
 	p := &clusterSnapshot{caller: c, current: s.core.Current(), version: listenerNotFoundVersion}
 	p.view = s.core.View()
+
 	for _, n := range p.view.Nodes() {
-		if e, ok := endpointOf(n, c); ok && (p.current && n.Live || !p.current && n.ID != s.nodeID) {
+		listed := n.Live
+		if !p.current {
+			listed = n.ID != s.nodeID
+		}
+		if e, ok := endpointOf(n, c); ok && listed {
 			p.brokers = append(p.brokers, e)
 		}
 	}
@@ -40,6 +45,7 @@ func (s *clusterNode) Snapshot(r *api.Request) api.Snapshot {
 		host, port := c.Advertised()
 		p.brokers = []wire.Endpoint{{ID: s.nodeID, Host: host, Port: port, Rack: s.cfg.Rack()}}
 	}
+
 	if req, ok := r.Msg.(*kmsg.MetadataRequest); ok {
 		p.version, p.kept = req.Version, p.keptBrokers(c, req)
 	}
@@ -64,11 +70,13 @@ func (p *clusterSnapshot) topic(id store.TopicID) (kmsg.MetadataResponseTopic, b
 	if t == nil || t.Deleting {
 		return kmsg.MetadataResponseTopic{}, false
 	}
+
 	out := kmsg.MetadataResponseTopic{Topic: new(t.Name), TopicID: t.ID, AuthorizedOperations: api.NoOperations}
 	if !p.current || slices.Contains(t.Partitions, nil) {
 		out.ErrorCode = kerr.LeaderNotAvailable.Code
 		return out, true
 	}
+
 	out.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
 	for i, part := range t.Partitions {
 		out.Partitions[i] = p.partition(part)
@@ -85,6 +93,7 @@ func (p *clusterSnapshot) partition(part *cluster.Partition) kmsg.MetadataRespon
 			out.OfflineReplicas = append(out.OfflineReplicas, id)
 		}
 	}
+
 	if !p.lists(part.Leader) {
 		out.ErrorCode, out.Leader = kerr.LeaderNotAvailable.Code, -1
 		if part.Leader != cluster.NoNode && p.version >= listenerNotFoundVersion {
@@ -129,6 +138,7 @@ func (p *clusterSnapshot) ClusterBrokers(fenced bool) []kmsg.DescribeClusterResp
 		out = append(out,
 			kmsg.DescribeClusterResponseBroker{NodeID: e.ID, Host: e.Host, Port: e.Port, Rack: e.Rack, IsFenced: fenced})
 	}
+
 	for _, e := range p.brokers {
 		add(e, false)
 	}

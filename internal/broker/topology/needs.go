@@ -156,11 +156,14 @@ func (s *Needs) AddPartitionsToTxn(r *api.Request) {
 	req := r.Msg.(*kmsg.AddPartitionsToTxnRequest)
 	if slices.ContainsFunc(req.Topics, func(t kmsg.AddPartitionsToTxnRequestTopic) bool {
 		topic := s.store.Catalog().ByName[t.Topic]
-		return topic == nil || topic.Config.Mirror != "" || // it may have been released
-			len(t.Partitions) > 0 && int(slices.Max(t.Partitions)) >= len(topic.Partitions)
+		if topic == nil || topic.Config.Mirror != "" { // it may have been released
+			return true
+		}
+		return len(t.Partitions) > 0 && int(slices.Max(t.Partitions)) >= len(topic.Partitions)
 	}) {
 		s.core.CatchUp(CatchUpPatient)
 	}
+
 	if req.Version < 4 {
 		s.core.AwaitTxnCoordinator(req.TransactionalID)
 	}
@@ -198,6 +201,7 @@ func (s *Needs) TxnOffsetCommit(r *api.Request) {
 	}) {
 		s.core.CatchUp(CatchUpPatient)
 	}
+
 	s.core.AwaitGroupCoordinator(req.Group)
 }
 
