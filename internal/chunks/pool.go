@@ -116,7 +116,8 @@ func (p *Pool) allocate(s *slab) {
 	all := make([]chunk, s.size)
 	for i := range slices.Backward(all) {
 		c := &all[i]
-		c.b, c.pool, c.slab = memory[i*Len:][:Len:Len], p, s
+		c.b = memory[i*Len:][:Len:Len]
+		c.pool, c.slab = p, s
 		s.idle = append(s.idle, c)
 	}
 }
