@@ -28,6 +28,7 @@ func (s *Status) addCopies(reports []*Report) {
 			copies[name{c.Topic, c.Partition}] = append(copies[name{c.Topic, c.Partition}], c)
 		}
 	}
+
 	for i, p := range s.Unhealthy {
 		s.Unhealthy[i].Copies = slices.SortedFunc(slices.Values(copies[name{p.Topic, p.Partition}]), func(a, b Copy) int {
 			return slices.Index(p.Replicas, a.Node) - slices.Index(p.Replicas, b.Node)
@@ -41,9 +42,11 @@ func (p Partition) BestCopy() (Copy, bool) {
 	if i := slices.IndexFunc(p.Copies, func(c Copy) bool { return p.Ahead != nil && c.Node == *p.Ahead }); i >= 0 {
 		return p.Copies[i], true
 	}
-	if len(p.Copies) == 0 || p.Ahead != nil && !slices.Contains(p.GivenUp, *p.Ahead) {
+	awaitsAhead := p.Ahead != nil && !slices.Contains(p.GivenUp, *p.Ahead)
+	if len(p.Copies) == 0 || awaitsAhead {
 		return Copy{}, false
 	}
+
 	return slices.MaxFunc(p.Copies, func(a, b Copy) int {
 		if min(a.LastEpoch, b.LastEpoch) < 0 {
 			return cmp.Compare(a.End, b.End)

@@ -37,12 +37,14 @@ func (s *Status) addFindings(reports []*Report) {
 				open[f.Kind]++
 			}
 		}
+
 		for _, f := range r.Findings {
 			f.Node = r.Node
 			s.Findings = append(s.Findings, f)
 			if n := open[f.Kind]; !f.Resolved && n > 0 {
+				open[f.Kind] = 0
 				more := ""
-				if open[f.Kind] = 0; n > 1 {
+				if n > 1 {
 					more = fmt.Sprintf(" (and %d more of this kind)", n-1)
 				}
 				s.problem(Degraded, "node %d: %s%s", f.Node, f, more)

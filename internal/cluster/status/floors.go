@@ -15,21 +15,22 @@ func FloorRisk(minISR, replicas int) string {
 	case floor == 1:
 		return "min.insync.replicas=1 lets it acknowledge on one copy: remove that setting"
 	case floor == replicas:
-		return fmt.Sprintf("it needs all %d replicas for acks=all, so any restart stops its writes: %s", replicas, spareCure)
+		return fmt.Sprintf("it needs all %d replicas for acks=all, so any restart stops its writes: %s", replicas, floorCure)
 	}
 	return ""
 }
 
-const spareCure = "keep min.insync.replicas below the number of replicas; on three nodes, " +
+const floorCure = "keep min.insync.replicas below the number of replicas; on three nodes, " +
 	"`sekali cluster spread --replicas 3` gives every topic three"
 
 // addFloor counts a partition by what its floor risks. Those of one topic are added one after the other.
 func (r *Report) addFloor(topic string, p *cluster.Partition) {
 	note := func(topics *[]string) {
-		if n := len(*topics); n == 0 || (*topics)[n-1] != topic && n < ListedMax {
+		if n := len(*topics); n == 0 || ((*topics)[n-1] != topic && n < ListedMax) {
 			*topics = append(*topics, topic)
 		}
 	}
+
 	switch {
 	case p.Factor() < 2:
 	case p.Floor == 1:
@@ -49,13 +50,14 @@ func (r *Report) FloorWarnings() (all []string) {
 		}
 		return " (of " + cluster.Listed(slices.Sorted(slices.Values(topics))) + ")"
 	}
+
 	if c := r.Counts; c.MinISROne > 0 {
 		all = append(all, fmt.Sprintf("%d of %d partitions%s have min.insync.replicas=1, and can acknowledge on one copy: "+
 			"remove that setting from topics, run-time defaults and settings files", c.MinISROne, c.Total, listed(r.MinISROne)))
 	}
 	if c := r.Counts; c.NoSpare > 0 {
 		all = append(all, fmt.Sprintf("%d of %d partitions%s need every replica for acks=all, so any restart stops their "+
-			"writes: %s", c.NoSpare, c.Total, listed(r.NoSpare), spareCure))
+			"writes: %s", c.NoSpare, c.Total, listed(r.NoSpare), floorCure))
 	}
 	return all
 }

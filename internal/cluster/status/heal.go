@@ -48,6 +48,7 @@ func HealOf(r *cluster.Rebuild) *Heal {
 	if r == nil {
 		return nil
 	}
+
 	h := &Heal{Nodes: r.Nodes, WaitMs: r.Wait.Milliseconds(), Held: r.Held, Steps: []HealStep{}}
 	h.Planned, h.Moving, h.Blocked = r.Count()
 	for _, s := range r.Steps {
@@ -62,6 +63,7 @@ func HealOf(r *cluster.Rebuild) *Heal {
 		}
 		h.Steps = append(h.Steps, HealStep{s.Topic, s.TP.Partition, state, s.Blocked, s.From, s.To, s.Bytes, 0})
 	}
+
 	slices.SortStableFunc(h.Steps, func(a, b HealStep) int {
 		return slices.Index(healStates, a.State) - slices.Index(healStates, b.State)
 	})
@@ -89,6 +91,7 @@ func (s *Status) addHeal(controller *Report) {
 	if controller == nil || controller.Heal == nil {
 		return
 	}
+
 	h := *controller.Heal
 	s.Heal, h.Steps = &h, slices.Clone(h.Steps)
 	for i, step := range h.Steps {
@@ -108,6 +111,7 @@ func (s *Status) judgeEmptyVoters() {
 	if s.Etcd == nil || s.Partitions.Total == 0 || s.Partitions.UnderReplicated > 0 {
 		return
 	}
+
 	down := slices.DeleteFunc(slices.Clone(s.Nodes), func(n Node) bool {
 		return n.Responds || !slices.Contains(s.Etcd.Voters, n.ID)
 	})

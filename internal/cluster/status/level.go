@@ -33,6 +33,7 @@ func (s *Status) addLevels(reports map[int32]*Report) {
 	if latest == nil {
 		return
 	}
+
 	s.Level = latest.Levels.Cluster
 	highest := 0
 	for i := range s.Nodes {
@@ -45,6 +46,7 @@ func (s *Status) addLevels(reports map[int32]*Report) {
 		n.HoldsLevel = allowed > 0 && allowed <= s.Level && s.Level < n.LevelMax
 		highest = max(highest, n.LevelMax)
 	}
+
 	for _, n := range s.Nodes {
 		if step := n.levelStep(s.Level); step != "" && s.Level < highest {
 			s.Warnings = append(s.Warnings, fmt.Sprintf("node %d keeps the feature level at %d of %d: to finish the "+

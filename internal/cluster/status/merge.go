@@ -65,6 +65,7 @@ func Merge(reports []*Report, failures map[int32]error) *Status {
 	for _, r := range reports {
 		byID[r.Node] = r
 	}
+
 	s.judgeEtcd(reports)
 	s.judgePartitions()
 	for _, m := range latest.Members {
@@ -93,6 +94,7 @@ func (s *Status) judgeCopies(replicasMax int) {
 	if growing > 0 {
 		s.problem(Degraded, "%d of %d partitions are still being copied to more replicas: stop no node", growing, c.Total)
 	}
+
 	s.Warnings = []string{}
 	if c.OneReplica > 0 && len(s.Nodes) > 1 {
 		next := fmt.Sprintf("run `sekali cluster spread --replicas %d`", min(len(s.Nodes), 3))
@@ -114,10 +116,15 @@ func (s *Status) problem(h Health, format string, args ...any) {
 // judgeEtcd goes by the member of the latest term that knows a leader.
 func (s *Status) judgeEtcd(reports []*Report) {
 	for _, r := range reports {
-		if e := r.Etcd; e != nil && (s.Etcd == nil || e.Leader >= 0 && (s.Etcd.Leader < 0 || e.Term > s.Etcd.Term)) {
+		e := r.Etcd
+		if e == nil {
+			continue
+		}
+		if s.Etcd == nil || (e.Leader >= 0 && (s.Etcd.Leader < 0 || e.Term > s.Etcd.Term)) {
 			s.Etcd = e
 		}
 	}
+
 	e := s.Etcd
 	if e == nil {
 		return
@@ -142,10 +149,12 @@ func (s *Status) judgePartitions() {
 	c := s.Partitions
 	lost := 0
 	for _, p := range s.Unhealthy {
-		if s.Etcd != nil && p.Condition == Offline && (len(p.ISR) == 0 || p.Stranded && p.Ahead == nil) {
+		noCopyLeft := len(p.ISR) == 0 || (p.Stranded && p.Ahead == nil)
+		if s.Etcd != nil && p.Condition == Offline && noCopyLeft {
 			lost++
 		}
 	}
+
 	if lost > 0 {
 		s.problem(Unavailable, "%d of %d partitions are offline because every in-sync copy is lost or given up; keep their "+
 			"directories on former disks. To see what is left, run: sekali cluster elect-stale", lost, c.Total)
@@ -171,6 +180,7 @@ func (s *Status) addNode(m Member, reports map[int32]*Report, failure error) {
 	if failure != nil {
 		n.Error = failure.Error()
 	}
+
 	switch {
 	case m.Removing:
 		s.problem(Degraded, "node %d is being removed: `sekali cluster remove %[1]d` finishes that", m.ID)
@@ -194,8 +204,11 @@ func (s *Status) addNode(m Member, reports map[int32]*Report, failure error) {
 	case r.NotReady != "":
 		s.problem(Degraded, "node %d is not ready: %s", m.ID, r.NotReady)
 	}
+
 	if r != nil {
-		n.Responds, n.Ready, n.Seeding = true, r.NotReady == "", r.Seeding
+		n.Responds = true
+		n.Ready = r.NotReady == ""
+		n.Seeding = r.Seeding
 		n.Etcd, n.Version = s.etcdRole(r), r.Version
 		for _, other := range r.Unlinked {
 			if o := reports[other]; o != nil && (m.ID < other || !slices.Contains(o.Unlinked, m.ID)) {
@@ -248,6 +261,7 @@ func (s *Status) addLags(reports []*Report) {
 			}
 		}
 	}
+
 	for i, p := range s.Unhealthy {
 		s.Unhealthy[i].Lag = slowest[name{p.Topic, p.Partition}]
 	}

@@ -71,10 +71,12 @@ func (s *Status) addMoves(latest *Report, reports []*Report) {
 	for i, m := range s.Moves {
 		moves[name{m.Topic, m.Partition}] = &s.Moves[i]
 	}
+
 	for _, r := range reports {
 		for _, l := range r.Lags {
 			if m := moves[name{l.Topic, l.Partition}]; m != nil {
-				m.Bytes, m.Left = m.Bytes+l.Bytes, m.Left+l.Left
+				m.Bytes += l.Bytes
+				m.Left += l.Left
 			}
 		}
 	}

@@ -10,8 +10,11 @@ import (
 
 // judgeProofs names the nodes that elections wait for, and returns how many offline partitions that explains.
 func (s *Status) judgeProofs() (waiting int) {
-	counts, comparing, total := map[string]int{}, 0, s.Partitions.Total
-	ahead, forked, resuming, resumeMs := map[int32]int{}, map[int32]int{}, 0, int64(0)
+	total := s.Partitions.Total
+	counts := map[string]int{}
+	ahead, forked := map[int32]int{}, map[int32]int{}
+	comparing := 0
+	resuming, resumeMs := 0, int64(0)
 	for _, p := range s.Unhealthy {
 		switch {
 		case p.Forked != nil:
@@ -21,7 +24,8 @@ func (s *Status) judgeProofs() (waiting int) {
 			ids := strings.Trim(fmt.Sprint(slices.Sorted(slices.Values(p.Awaited))), "[]")
 			counts[strings.ReplaceAll(ids, " ", " or ")]++
 			if p.ResumeAfterMs > 0 {
-				resuming, resumeMs = resuming+1, max(resumeMs, p.ResumeAfterMs)
+				resuming++
+				resumeMs = max(resumeMs, p.ResumeAfterMs)
 			}
 			waiting++
 		case p.Ahead != nil && len(p.ISR) > 0:
@@ -32,6 +36,7 @@ func (s *Status) judgeProofs() (waiting int) {
 			waiting++
 		}
 	}
+
 	if resuming > 0 { // first, so that nobody gives a node up in haste
 		s.problem(Unavailable, "no command is needed for %d offline partitions: they go on after a wait of %v, unless all "+
 			"their running copies have lost acknowledged records", resuming, time.Duration(resumeMs)*time.Millisecond)
@@ -44,6 +49,7 @@ func (s *Status) judgeProofs() (waiting int) {
 		s.problem(Unavailable, "%d of %d partitions are offline and wait for node %s, to compare a restarted copy with its "+
 			"own: %s", counts[nodes], total, nodes, next)
 	}
+
 	for _, node := range slices.Sorted(maps.Keys(forked)) {
 		s.problem(Unavailable, "%d of %d partitions are offline and wait for node %d, which may hold records that no other "+
 			"has: keep its directory, and see \"Two histories\" in docs/metadata.md", forked[node], total, node)
@@ -52,6 +58,7 @@ func (s *Status) judgeProofs() (waiting int) {
 		s.problem(Unavailable, "%d of %d partitions are offline because node %d, which is not in sync, has records that "+
 			"the restarted in-sync copies lack; to see the copies, run: sekali cluster elect-stale", ahead[node], total, node)
 	}
+
 	if comparing > 0 {
 		s.problem(Unavailable, "%d of %d partitions are offline until their restarted copies are open and compared: "+
 			"if that lasts, follow the findings, and see \"After a crash\" in docs/cluster.md", comparing, total)

@@ -164,11 +164,15 @@ type Lag struct {
 
 // SetView fills in what v shows. listener is the name of the one whose addresses are wanted.
 func (r *Report) SetView(v *cluster.View, roster cluster.Roster, listener string) {
-	r.Revision, r.Controller, r.Levels = int64(v.Rev()), v.Controller(), levelsOf(v)
+	r.Revision = int64(v.Rev())
+	r.Controller = v.Controller()
+	r.Levels = levelsOf(v)
+
 	r.Members = make([]Member, len(roster.Members))
 	for i, listed := range roster.Members {
 		r.Members[i] = member(v, listed, listener)
 	}
+
 	c := v.Census()
 	r.Counts = Counts{c.Partitions, c.Offline, c.BelowFloor, c.UnderReplicated, c.NotPreferred, c.Reassigning, 0,
 		c.Unproven, 0, 0}
@@ -193,15 +197,17 @@ func member(v *cluster.View, listed cluster.Member, listener string) Member {
 		return m
 	case n == nil:
 		return m
-	case listed.Leaving || v.Vacating(m.ID) && n.Live:
+	case listed.Leaving || (v.Vacating(m.ID) && n.Live):
 		m.State = Leaving
 	case !n.Live:
-		m.State, m.Forked, m.GivenUp = Fenced, v.Forked(m.ID), v.GivenUp(m.ID)
+		m.State = Fenced
+		m.Forked, m.GivenUp = v.Forked(m.ID), v.GivenUp(m.ID)
 	case n.Draining:
 		m.State = Draining
 	default:
 		m.State = Live
 	}
+
 	m.Rack = n.Rack
 	if l, ok := n.Listener(listener); ok {
 		m.Address = net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))
@@ -224,11 +230,13 @@ func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partitio
 			m.Leaders++
 		}
 	}
+
 	if p.Factor() == 1 && len(p.Target()) == 1 {
 		r.Counts.OneReplica++
 	}
 	r.addFloor(topic, p)
 	r.ReplicasMax = max(r.ReplicasMax, len(p.Target()))
+
 	var condition Condition
 	switch {
 	case p.Leader == cluster.NoNode:
@@ -242,6 +250,7 @@ func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partitio
 	default:
 		return
 	}
+
 	out := Partition{
 		Topic: topic, Partition: p.TP.Partition, Condition: condition, Leader: p.Leader,
 		Replicas: p.Replicas, ISR: append([]int32{}, p.ISR...), MinISR: p.Floor,
@@ -253,6 +262,7 @@ func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partitio
 	if i := slices.IndexFunc(out.Awaited, v.Forked); i >= 0 {
 		out.Forked = &out.Awaited[i]
 	}
+
 	if condition == Offline {
 		out.Epoch, out.Stranded = p.LeaderEpoch, v.Stranded(p)
 		if len(p.ISR) == 1 && !out.Stranded && v.Forked(p.ISR[0]) {
@@ -269,12 +279,14 @@ func (r *Report) Trim() {
 	r.trimMoves()
 	sortFindings(r.Findings)
 	r.Findings = r.Findings[:min(len(r.Findings), ListedMax)]
+
 	slices.SortFunc(r.Unhealthy, func(a, b Partition) int {
 		return cmp.Or(slices.Index(conditions, a.Condition)-slices.Index(conditions, b.Condition),
 			cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	slices.SortFunc(r.Lags, func(a, b Lag) int { return cmp.Compare(b.Records, a.Records) })
-	r.Unhealthy, r.Lags = r.Unhealthy[:min(len(r.Unhealthy), ListedMax)], r.Lags[:min(len(r.Lags), ListedMax)]
+	r.Unhealthy = r.Unhealthy[:min(len(r.Unhealthy), ListedMax)]
+	r.Lags = r.Lags[:min(len(r.Lags), ListedMax)]
 }
 
 func optional(node int32) *int32 {
