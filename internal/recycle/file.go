@@ -65,6 +65,7 @@ func (f *File) WritevAt(bufs [][]byte, off int64) (int, error) {
 	if f.stage == ordinary {
 		return f.File.WritevAt(f.pieces, off)
 	}
+
 	if end := off + int64(length(bufs)); end+zerosMin > f.zeroed {
 		f.pieces = append(f.pieces, zeros[:padded(end)-end])
 	}
@@ -92,14 +93,17 @@ func padded(end int64) int64 { return (end + zerosMin + blockLen - 1) &^ (blockL
 
 // append records the append that write makes; under mu.
 func (f *File) append(bufs [][]byte, off int64, write func() error) error {
+	// Copies are changed, so that a failed append leaves the entry and its sum as they were.
 	next, sum := f.open, f.sum
 	for _, b := range bufs {
 		n, _ := sum.Write(b) // it never fails
 		next.to += int64(n)
 	}
-	if next.sum = sum.Sum64(); f.stage != recycled || off != f.open.to || padded(next.to) > f.trailer {
+	next.sum = sum.Sum64()
+	if f.stage != recycled || off != f.open.to || padded(next.to) > f.trailer {
 		return &os.PathError{Op: "write", Path: f.name, Err: errNotAppend}
 	}
+
 	err := write()
 	if err == nil {
 		if err = f.record(&next); err != nil {
@@ -110,7 +114,9 @@ func (f *File) append(bufs [][]byte, off int64, write func() error) error {
 		f.zeroed = 0
 		return err
 	}
-	f.open, f.sum, f.zeroed = next, sum, padded(next.to)
+
+	f.open, f.sum = next, sum
+	f.zeroed = padded(next.to)
 	return nil
 }
 
@@ -131,6 +137,7 @@ func write(f io.WriterAt, b []byte, off int64) error {
 func (f *File) Datasync() error {
 	f.flushing.Lock()
 	defer f.flushing.Unlock()
+
 	f.mu.Lock()
 	size := f.open.to
 	if f.stage == recycled && f.failed == nil && f.open.from < size {
@@ -139,9 +146,11 @@ func (f *File) Datasync() error {
 		f.open.sum = f.sum.Sum64()
 	}
 	f.mu.Unlock()
+
 	if err := f.flush(); err != nil {
 		return err
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.stage == recycled && f.open.flushed < size {
@@ -188,6 +197,7 @@ func (f *File) Truncate(size int64) error {
 	if !plain && size == end {
 		return nil // what a failed write has left behind the length is as invisible as the old bytes
 	}
+
 	if err := f.Finish(); err != nil {
 		return err
 	}
@@ -207,6 +217,7 @@ func (f *File) Finish() error {
 	if f.stage == fenced {
 		return &os.PathError{Op: "truncate", Path: f.name, Err: os.ErrClosed}
 	}
+
 	f.stage = cutting
 	if err := cut(f.fs, f.name, f.open.to, f.flush, f.File.Truncate); f.failed != nil {
 		// Without its cause, or a flush that met a full disk would pass for an error that goes away.
@@ -214,6 +225,7 @@ func (f *File) Finish() error {
 	} else if err != nil {
 		return err
 	}
+
 	f.stage = ordinary
 	f.release()
 	return nil

@@ -41,16 +41,19 @@ func cut(fs vfs.FS, name string, length int64, flush func() error, truncate func
 	if err := flush(); err != nil {
 		return err
 	}
+
 	// On a full disk the cut goes ahead, since it is what frees space. Zeros still stand before the old bytes.
 	if err := create(fs, note); err != nil && !vfs.IsNoSpace(err) {
 		return err
 	}
+
 	if err := truncate(length); err != nil {
 		return err
 	}
 	if err := flush(); err != nil {
 		return err
 	}
+
 	if err := vfs.IgnoreMissing(fs.Remove(note)); err != nil {
 		return err
 	}
@@ -92,6 +95,7 @@ func (l listing) measure(f vfs.File, name string) (x extent, ok bool, err error)
 	if err != nil {
 		return x, false, err
 	}
+
 	if i, _ := slices.BinarySearch(l, name+cutInfix); i < len(l) {
 		digits, noted := strings.CutPrefix(l[i], name+cutInfix)
 		if n, err := strconv.ParseInt(digits, 10, 64); noted && err == nil && 0 <= n && n <= size {
@@ -108,6 +112,7 @@ func Settle(fs vfs.FS, dir string) ([]Torn, error) {
 	if names == nil || err != nil {
 		return nil, err
 	}
+
 	for _, name := range names {
 		if strings.HasSuffix(name, logSuffix) {
 			if err := names.settle(fs, path.Join(dir, name)); err != nil {
@@ -115,6 +120,7 @@ func Settle(fs vfs.FS, dir string) ([]Torn, error) {
 			}
 		}
 	}
+
 	// Notes of files that are gone may be left. The keys go last, since a crash could bring back a file's former name.
 	for _, chosen := range []func(string) bool{isNote, isKeyName} {
 		for _, name := range names {
@@ -126,6 +132,7 @@ func Settle(fs vfs.FS, dir string) ([]Torn, error) {
 			return nil, err
 		}
 	}
+
 	names, err = list(fs, dir)
 	return tornAmong(dir, names), err
 }
@@ -136,10 +143,12 @@ func (l listing) settle(fs vfs.FS, name string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+
 	x, ok, err := l.measure(f, path.Base(name))
 	if !ok || err != nil {
 		return err
 	}
+
 	// After a failed flush the page cache shows new bytes where the disk has old ones (I15). They are written again, and
 	// measured once more, since such a page may have left the cache in between.
 	again := io.NewOffsetWriter(f, x.flushed)
@@ -151,6 +160,7 @@ func (l listing) settle(fs vfs.FS, name string) (err error) {
 		return err
 	}
 	x.length = max(min(x.length, after.length), x.flushed)
+
 	if err := keepTorn(fs, f, name, x); err != nil {
 		return err
 	}

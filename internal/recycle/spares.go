@@ -60,6 +60,7 @@ func (p *Pool) Release() (some bool) {
 	if p == nil || p.held.Load() == 0 {
 		return false
 	}
+
 	p.mu.Lock()
 	logs := slices.Collect(maps.Keys(p.logs))
 	p.mu.Unlock()
@@ -182,19 +183,23 @@ func (s *Spares) keep(name string, segmentBytes int64) bool {
 	if !isLog || err != nil {
 		return false
 	}
+
 	p, f := s.pool, &spare{name: name, trailer: padded(segmentBytes), deleted: s.pool.Clock.Mono()}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed || base >= s.below || len(s.waiting) >= sparesMax || f.deleted-s.began[1] >= Lifetime/2 {
 		return false
 	}
+
 	st, err := p.FS.Stat(name)
 	if err != nil || st.Size > segmentBytes || st.Size < segmentBytes/2 || p.exceeds(s.dir, f.trailer, keepShare) {
 		return false
 	}
+
 	f.counted.Store(true)
 	p.held.Add(f.trailer)
 	s.waiting = append(s.waiting, f)
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.logs == nil {
@@ -215,21 +220,29 @@ func (s *Spares) take(name string, segmentBytes int64) (vfs.File, error) {
 			return nil, err
 		}
 	}
-	s.active, s.began = nil, [2]time.Duration{p.Clock.Mono(), s.began[0]}
+
+	s.active = nil
+	s.began = [2]time.Duration{p.Clock.Mono(), s.began[0]}
+
 	i := slices.IndexFunc(s.waiting, func(f *spare) bool { return f.ready && f.trailer == padded(segmentBytes) })
 	if i < 0 {
 		return nil, nil
 	}
+
 	f := s.waiting[i]
 	if _, err := p.FS.Stat(name); !errors.Is(err, iofs.ErrNotExist) || p.FS.Rename(f.name, name) != nil {
 		return nil, nil // a new file serves as well, or meets the same error
 	}
-	s.waiting, s.active, f.name = slices.Delete(s.waiting, i, i+1), f, name
+	s.waiting = slices.Delete(s.waiting, i, i+1)
+	s.active = f
+	f.name = name
+
 	raw, err := p.FS.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
 		p.uncount(f)
 		return nil, err
 	}
+
 	f.file = &File{File: raw, fs: p.FS, name: name, trailer: f.trailer, open: entry{key: s.key}}
 	f.file.release = func() {
 		p.uncount(f)
@@ -238,6 +251,7 @@ func (s *Spares) take(name string, segmentBytes int64) (vfs.File, error) {
 		delete(p.open, f.file)
 	}
 	f.file.sum.ResetWithSeed(s.key)
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.open[f.file] = struct{}{}
@@ -250,6 +264,7 @@ func (s *Spares) Tick() (roll bool) {
 	if s == nil {
 		return false
 	}
+
 	s.preparing.Lock()
 	defer s.preparing.Unlock()
 	s.mu.Lock()
@@ -258,16 +273,18 @@ func (s *Spares) Tick() (roll bool) {
 	if active == nil && len(waiting) == 0 {
 		return false
 	}
+
 	now, short := s.pool.Clock.Mono(), s.pool.exceeds(s.dir, 0, dropShare)
 	for _, f := range waiting {
 		s.mu.Lock()
 		ready, name := f.ready, f.name
 		s.mu.Unlock()
 		// A file that cannot be prepared is removed, as it would have been. The log's own writes report a bad disk.
-		if short || now-f.deleted >= Lifetime/2 || !ready && s.prepare(f, name) != nil {
+		if short || now-f.deleted >= Lifetime/2 || (!ready && s.prepare(f, name) != nil) {
 			s.discard(func(other *spare) bool { return other == f })
 		}
 	}
+
 	roll = active != nil && active.counted.Load() && (short || now-active.deleted >= Lifetime-sealTime)
 	if roll && active.empty() {
 		_ = active.file.Finish() // or the roll, which removes an empty file, would free its blocks under the log's lock
@@ -290,9 +307,11 @@ func (s *Spares) prepare(f *spare, name string) (err error) {
 		defer s.mu.Unlock()
 		f.ready = err == nil
 	}()
+
 	if !vfs.Unshared(raw) { // a hard link of a backup, or a copy that is under way, would get the new bytes
 		return errShared
 	}
+
 	// The file must not return under its old name once it has changed.
 	if err := errors.Join(s.makeKey(), fs.SyncDir(s.dir)); err != nil {
 		return err
@@ -303,6 +322,7 @@ func (s *Spares) prepare(f *spare, name string) (err error) {
 	if !vfs.Reserved(fs, s.dir, raw) { // appends count on the blocks
 		return errors.ErrUnsupported
 	}
+
 	var trailer [blockLen]byte
 	for slot := range slots {
 		(&entry{key: s.key}).encode((*[slotLen]byte)(trailer[slot*slotLen:]))
@@ -317,6 +337,7 @@ func (s *Spares) makeKey() error {
 	if s.key != 0 {
 		return nil
 	}
+
 	var random [8]byte
 	if _, err := io.ReadFull(s.pool.Rand, random[:]); err != nil {
 		return err
@@ -324,10 +345,12 @@ func (s *Spares) makeKey() error {
 	if err := s.pool.Begin(); err != nil {
 		return err
 	}
+
 	key := be.Uint64(random[:]) | 1
 	if err := create(s.pool.FS, path.Join(s.dir, keyName(key))); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.key = key
@@ -346,6 +369,7 @@ func (s *Spares) discard(chosen func(*spare) bool) bool {
 		return true
 	})
 	s.mu.Unlock()
+
 	for _, f := range gone {
 		_ = s.pool.FS.Remove(f.name) // otherwise the next start does
 		s.pool.uncount(f)
@@ -358,10 +382,12 @@ func (s *Spares) Close() {
 	if s == nil {
 		return
 	}
+
 	s.mu.Lock()
 	s.closed = true
 	s.mu.Unlock()
 	s.discard(func(*spare) bool { return true })
+
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
 	delete(s.pool.logs, s)

@@ -36,12 +36,14 @@ func keepTorn(fs vfs.FS, f io.ReaderAt, name string, x extent) error {
 	if x.written <= x.length {
 		return nil
 	}
+
 	dir, stem := path.Split(strings.TrimSuffix(name, logSuffix))
 	base, _ := strconv.ParseInt(stem, 10, 64) // 0 keeps everything
 	all := make([]byte, x.written-x.length)
 	if _, err := f.ReadAt(all, x.length); err != nil {
 		return err
 	}
+
 	whole, end := newBatches(all, base)
 	err := vfs.WriteFileAtomic(fs, path.Clean(dir), fmt.Sprintf("%s%s%d-%d", stem, tornInfix, end, x.written), whole)
 	if vfs.IsNoSpace(err) && len(whole) == 0 {
@@ -59,9 +61,11 @@ func newBatches(b []byte, base int64) (whole []byte, end int64) {
 			break
 		}
 		v, rest, err := batch.Next(b[skip:])
-		if b = b[skip+1:]; err != nil || v.BaseOffset() < max(base, end) {
+		b = b[skip+1:]
+		if err != nil || v.BaseOffset() < max(base, end) {
 			continue
 		}
+
 		effort -= len(v)
 		if _, err := v.Validate(batch.Limits{Stored: true}); err == nil {
 			end, b = max(v.LastOffset()+1, end), rest
@@ -88,9 +92,11 @@ func tornAmong(dir string, names []string) (found []Torn) {
 // If the log's end does not reach that of the copy, it keeps the copy for the operator and returns its new name.
 func (t Torn) Resolve(fs vfs.FS, logEnd int64) (lacks int64, kept string, err error) {
 	st, _ := fs.Stat(t.stem + logSuffix) // a file that is gone has no bytes
-	if lacks = max(t.written-st.Size, 0); logEnd >= t.end {
+	lacks = max(t.written-st.Size, 0)
+	if logEnd >= t.end {
 		return lacks, "", fs.Remove(t.Path)
 	}
+
 	if kept, err = vfs.FreeName(fs, fmt.Sprintf("%s.cut.%d", t.stem, t.end)); err != nil {
 		return lacks, t.Path, err
 	}

@@ -72,10 +72,12 @@ func measure(f io.ReaderAt, size int64, isKey func(uint64) bool) (x extent, ok b
 	if _, err := f.ReadAt(block[:], size-blockLen); err != nil && !errors.Is(err, io.EOF) {
 		return x, false, fmt.Errorf("reading the trailer: %w", err)
 	}
+
 	entries := decodeTrailer(&block, size-blockLen, isKey)
 	for _, e := range entries {
 		x.flushed, x.written = max(x.flushed, e.flushed), max(x.written, e.to)
 	}
+
 	x.length = x.flushed
 	for _, e := range entries {
 		if e.from > x.length || e.to <= x.length {

@@ -27,6 +27,7 @@ func (v *view) beside(name string) (names listing, err error) {
 	if !strings.HasSuffix(name, logSuffix) {
 		return nil, nil
 	}
+
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	names, known := v.dirs[path.Dir(name)]
@@ -44,6 +45,7 @@ func (v *view) OpenFile(name string, flag int, perm os.FileMode) (vfs.File, erro
 	if err != nil || flag != os.O_RDONLY {
 		return f, err
 	}
+
 	names, err := v.beside(name)
 	if names != nil && err == nil {
 		var x extent
@@ -67,6 +69,7 @@ func (v *view) Stat(name string) (vfs.Info, error) {
 	if names, err := v.beside(name); names == nil {
 		return st, err
 	}
+
 	f, err := v.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
 		return st, err
