@@ -35,14 +35,17 @@ func (f *LineFile) Open() error {
 			return err
 		}
 	}
+
 	file, err := f.open()
 	if err != nil {
 		return err
 	}
-	if f.opened, err = file.Stat(); err != nil {
+	f.opened, err = file.Stat()
+	if err != nil {
 		_ = file.Close() // nothing was written
 		return err
 	}
+
 	f.file = file
 	f.torn = f.regular() && endsInsideLine(f.Path, f.opened.Size())
 	return nil

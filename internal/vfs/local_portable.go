@@ -22,6 +22,7 @@ func ListenLocal(name string) (net.Listener, error) {
 	if err := IgnoreMissing(os.Remove(name)); err != nil {
 		return nil, err
 	}
+
 	syscall.ForkLock.RLock()
 	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM, 0)
 	if err == nil {
@@ -33,10 +34,12 @@ func ListenLocal(name string) (net.Listener, error) {
 	}
 	socket := os.NewFile(uintptr(fd), name)
 	defer func() { _ = socket.Close() }() // the listener has a descriptor of its own
+
 	err = viaShortName(name, func(short string) error { return unix.Bind(fd, &unix.SockaddrUnix{Name: short}) })
 	if err != nil {
 		return nil, pathErr("bind", name, err)
 	}
+
 	var l net.Listener
 	if err = os.Chmod(name, 0o600); err == nil { // nobody can connect before listen
 		err = unix.Listen(fd, unix.SOMAXCONN)
@@ -69,6 +72,7 @@ func viaShortName(name string, use func(short string) error) error {
 	if len(name) <= socketPathMax {
 		return use(name)
 	}
+
 	tmp, err := os.MkdirTemp("", "sekali")
 	if err != nil {
 		return err

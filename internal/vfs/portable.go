@@ -56,6 +56,7 @@ func (f *osFile) flush(call func(fd int) error) error {
 		return err
 	}
 	defer f.leave()
+
 	log := f.flushLog()
 	log.mu.Lock()
 	defer log.mu.Unlock()
@@ -65,6 +66,7 @@ func (f *osFile) flush(call func(fd int) error) error {
 		}
 		log.failed[f.id] = new(pathErr("sync", f.name, err))
 	}
+
 	latest := log.failed[f.id]
 	if latest == f.flushed.known {
 		return nil
@@ -91,6 +93,7 @@ func (f *osFile) Allocate(size int64) error {
 	if err := f.checkRange("allocate", 0, size); err != nil || size == 0 {
 		return err
 	}
+
 	mode, err := f.accessMode()
 	if err == nil && mode == unix.O_RDONLY {
 		err = unix.EBADF

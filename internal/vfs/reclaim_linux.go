@@ -45,6 +45,7 @@ func (r *reclaimer) remove(name string) error {
 	if unix.Lstat(name, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG || st.Size <= reclaimStep {
 		return os.Remove(name)
 	}
+
 	f, err := openOS(name, os.O_RDWR, 0)
 	if err != nil {
 		return os.Remove(name)
@@ -69,6 +70,7 @@ func (f *osFile) alone(names uint64) bool {
 	if unix.Fstat(f.fd, &st) != nil || uint64(st.Nlink) != names { //nolint:unconvert // not on every architecture
 		return false
 	}
+
 	if _, err := unix.FcntlInt(uintptr(f.fd), unix.F_SETLEASE, unix.F_WRLCK); err != nil {
 		return false
 	}
@@ -102,7 +104,10 @@ func canWait(f *osFile) bool {
 func (r *reclaimer) add(file removed) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.waiting, r.backlog = append(r.waiting, file), r.backlog+file.size; len(r.waiting) == 1 {
+
+	r.waiting = append(r.waiting, file)
+	r.backlog += file.size
+	if len(r.waiting) == 1 {
 		go r.run(file)
 	}
 }
@@ -111,9 +116,12 @@ func (r *reclaimer) run(file removed) {
 	for more := true; more; {
 		r.shorten(file)
 		_ = file.f.Close() // this frees the rest
+
 		r.mu.Lock()
-		r.waiting, r.backlog = r.waiting[1:], r.backlog-file.size
-		if more = len(r.waiting) > 0; more {
+		r.waiting = r.waiting[1:]
+		r.backlog -= file.size
+		more = len(r.waiting) > 0
+		if more {
 			file = r.waiting[0]
 		} else if r.finished != nil {
 			close(r.finished)
@@ -145,6 +153,7 @@ func (r *reclaimer) shorten(file removed) {
 		if file.f.Truncate(size) != nil {
 			return
 		}
+
 		r.mu.Lock()
 		backlog := max(r.backlog-file.size+size, reclaimCalm)
 		hurried := r.finished != nil
@@ -152,6 +161,7 @@ func (r *reclaimer) shorten(file removed) {
 		if hurried {
 			return
 		}
+
 		rest := time.Duration(float64(c.Mono()-began) * reclaimRest * reclaimCalm / float64(backlog))
 		if r.pause != nil {
 			r.pause(rest)

@@ -33,11 +33,13 @@ func OpenSharedMemory(dir, id string) (*SharedMemory, error) {
 		return nil, err
 	}
 	removeOrphanedMemory()
+
 	sum := sha256.Sum256([]byte(id + dir))
 	f, size, err := lockMemory(fmt.Sprintf("%s%d-%x", shmPrefix, os.Geteuid(), sum[:12]), os.O_CREATE)
 	if err != nil {
 		return nil, err
 	}
+
 	m, header := &SharedMemory{f: f, size: max(size, shmHeader)}, make([]byte, shmHeader)
 	copy(header, dir)
 	if _, err = f.WriteAt(header, 0); err == nil {
@@ -55,6 +57,7 @@ func lockMemory(name string, flag int) (*os.File, int, error) {
 	if err != nil {
 		return nil, 0, err
 	}
+
 	var st unix.Stat_t
 	err = errors.Join(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.Fstat(int(f.Fd()), &st))
 	if err == nil && (st.Mode != unix.S_IFREG|0o600 || int(st.Uid) != os.Geteuid() || st.Nlink != 1 || st.Size > shmMax) {
@@ -84,6 +87,7 @@ func orphaned(name string) bool {
 	if err != nil {
 		return false
 	}
+
 	header := make([]byte, shmHeader)
 	_, err = f.ReadAt(header, 0)
 	if errors.Join(err, f.Close()) != nil || header[0] != '/' {
@@ -95,9 +99,11 @@ func orphaned(name string) bool {
 
 // Grow returns all bytes, at least size. They stay valid until Close.
 func (m *SharedMemory) Grow(size int) ([]byte, error) {
-	if size += shmHeader; size > shmMax {
+	size += shmHeader
+	if size > shmMax {
 		return nil, pathErr("grow", m.f.Name(), unix.EFBIG)
 	}
+
 	if size > m.size { // written, because a store into a hole is SIGBUS when the file system is full
 		if _, err := m.f.WriteAt(make([]byte, size-m.size), int64(m.size)); err != nil {
 			return nil, err

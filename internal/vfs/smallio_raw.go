@@ -35,6 +35,7 @@ func smallIO(c io.ReadWriter) io.ReadWriter {
 	if err != nil {
 		return c
 	}
+
 	r := &rawSocket{
 		tcp: tcp, raw: raw,
 		in:  socketCall{trap: syscall.SYS_RECVFROM},
@@ -75,6 +76,7 @@ func (r *rawSocket) Read(p []byte) (int, error) {
 	if len(p) == 0 || len(p) > smallIOMax {
 		return r.tcp.Read(p)
 	}
+
 	r.in.buf = p
 	n, err := r.outcome(&r.in, "read", r.raw.Read(r.in.try))
 	if n == 0 && err == nil {
@@ -88,6 +90,7 @@ func (r *rawSocket) Write(p []byte) (int, error) {
 	if len(p) == 0 || len(p) > smallIOMax {
 		return r.tcp.Write(p)
 	}
+
 	r.out.buf = p
 	n, err := r.outcome(&r.out, "write", r.raw.Write(r.out.try))
 	if err != nil || n == len(p) {

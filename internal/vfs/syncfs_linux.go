@@ -46,7 +46,7 @@ func syncfsReportsErrors(release string) bool {
 	if _, err := fmt.Sscanf(release, "%d.%d", &major, &minor); err != nil {
 		return false
 	}
-	return major > 5 || major == 5 && minor >= 8
+	return major > 5 || (major == 5 && minor >= 8)
 }
 
 func (o *osFS) SyncAll(dir string) error {
@@ -55,6 +55,7 @@ func (o *osFS) SyncAll(dir string) error {
 	if err := o.anchor(dir); err != nil {
 		return err
 	}
+
 	if err := retry(func() error { return unix.Syncfs(o.all.fd) }); err != nil {
 		return pathErr("syncfs", dir, err)
 	}
@@ -69,6 +70,7 @@ func (o *osFS) anchor(dir string) error {
 	if o.all != nil && o.dir == dir && sameFile(o.all.fd, dir) {
 		return nil
 	}
+
 	f, err := openOS(dir, os.O_RDONLY, 0)
 	if err != nil {
 		return err

@@ -21,6 +21,7 @@ func Traffic(nc net.Conn) (bytes int64, ok bool) {
 	if err != nil {
 		return 0, false
 	}
+
 	err = raw.Control(func(fd uintptr) {
 		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
 			bytes, ok = int64(info.Bytes_acked+info.Bytes_received), true

@@ -20,9 +20,10 @@ func flushTree(dir string) error {
 
 func flushBelow(name string, seen map[fileID]bool) error {
 	st, err := os.Stat(name)
-	if err != nil || !st.IsDir() && !st.Mode().IsRegular() { // opening a pipe would block
+	if err != nil || (!st.IsDir() && !st.Mode().IsRegular()) { // opening a pipe would block
 		return ignoreUnreachable(err)
 	}
+
 	f, err := openOS(name, os.O_RDONLY, 0)
 	if err != nil {
 		return ignoreUnreachable(err)
@@ -34,6 +35,7 @@ func flushBelow(name string, seen map[fileID]bool) error {
 	if !f.dir {
 		return err
 	}
+
 	seen[f.id] = true
 	entries, listErr := os.ReadDir(name)
 	err = errors.Join(err, ignoreUnreachable(listErr))

@@ -27,6 +27,7 @@ func (f *osFile) allocateRange(off, size int64) error {
 	if size == 0 {
 		return nil
 	}
+
 	err := retry(func() error { return unix.Fallocate(f.fd, unix.FALLOC_FL_KEEP_SIZE, off, size) })
 	f.allocated = err == nil
 	if err != nil && !errors.Is(err, unix.EOPNOTSUPP) && !errors.Is(err, unix.ENOSYS) {
@@ -43,6 +44,7 @@ func (f *osFile) StartWriteback(off, n int64) error {
 	if n == 0 || f.dir { // the call takes 0 for "to the end"
 		return nil
 	}
+
 	for {
 		err := unix.SyncFileRange(f.fd, off, n, unix.SYNC_FILE_RANGE_WRITE)
 		switch err {
@@ -60,6 +62,7 @@ func (f *osFile) Datasync() error {
 		return err
 	}
 	defer f.leave()
+
 	for {
 		var err error
 		if f.dir {
@@ -82,6 +85,7 @@ func (f *osFile) Uncache(off, n int64) error {
 		return err
 	}
 	defer f.leave()
+
 	size, err := f.size()
 	if err != nil {
 		return err
@@ -89,6 +93,7 @@ func (f *osFile) Uncache(off, n int64) error {
 	if off < 0 || n < 0 {
 		return pathErr("uncache", f.name, unix.EINVAL)
 	}
+
 	end := size
 	if n > 0 {
 		end = min(off+n, size)
@@ -102,6 +107,7 @@ func (f *osFile) Uncache(off, n int64) error {
 	if end >= size {
 		length = 0 // to the end of the file, however large its last folio is
 	}
+
 	for range uncacheTries {
 		advise := func() error { return unix.Fadvise(f.fd, from, length, unix.FADV_DONTNEED) }
 		if err := retry(advise); err != nil {

@@ -17,6 +17,7 @@ func Uptime() (boot string, up time.Duration) {
 	if err != nil {
 		return "", 0
 	}
+
 	seconds, _, _ := strings.Cut(string(text), " ")
 	if up, err = time.ParseDuration(seconds + "s"); err != nil {
 		return "", 0
