@@ -27,6 +27,7 @@ func (m *roundBuffer) use(seq uint64, n int64, fn func(b []byte) error) error {
 		}
 		return fn(m.small[:n])
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.large == nil {

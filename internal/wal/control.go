@@ -41,7 +41,9 @@ func (c Control) Encode() []byte {
 	for _, k := range slices.SortedFunc(maps.Keys(c.Voids), compareKeys) {
 		b = be.AppendUint64(k.append(b), c.Voids[k])
 	}
-	if b = be.AppendUint32(b, sum(b)); c.Labelled {
+	b = be.AppendUint32(b, sum(b))
+
+	if c.Labelled {
 		b = append(b, labelledMark...)
 	}
 	return bytes.Repeat(b, 2)
@@ -55,7 +57,8 @@ func compareKeys(a, b Key) int {
 func DecodeControl(b []byte) (Control, error) {
 	for _, record := range [][]byte{b, b[len(b)/2:]} {
 		if c, ok := decodeRecord(record); ok {
-			c.Labelled = c.Labelled || len(b) > 2*c.recordLen() && bytes.HasSuffix(b, []byte(labelledMark))
+			marked := len(b) > 2*c.recordLen() && bytes.HasSuffix(b, []byte(labelledMark))
+			c.Labelled = c.Labelled || marked
 			return c, nil
 		}
 	}
@@ -69,10 +72,12 @@ func decodeRecord(b []byte) (c Control, ok bool) {
 	if len(b) < controlLen || string(b[:8]) != controlMagic {
 		return c, false
 	}
+
 	end := controlLen + int64(be.Uint32(b[40:]))*voidLen
 	if int64(len(b)) < end+4 || be.Uint32(b[end:]) != sum(b[:end]) {
 		return c, false
 	}
+
 	c = Control{Size: int64(be.Uint64(b[8:])), Salt: Salt(b[16:]), Tail: be.Uint64(b[32:]), Voids: map[Key]uint64{}}
 	for v := b[controlLen:end]; len(v) > 0; v = v[voidLen:] {
 		c.Voids[decodeKey(v)] = be.Uint64(v[keyLen:])

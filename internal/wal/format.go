@@ -161,6 +161,7 @@ func encodeRound(b []byte, salt Salt, seq uint64, entries []Entry) {
 		end += copy(b[end:], e.Data)
 	}
 	clear(b[end:])
+
 	h := be.AppendUint64(append(append(b[:0], roundMagic...), salt[:]...), seq)
 	h = be.AppendUint32(be.AppendUint32(h, uint32(len(entries))), uint32(end-dataAt))
 	h = be.AppendUint32(be.AppendUint32(h, sum(table)), sum(b[dataAt:end]))
@@ -186,6 +187,7 @@ func decodeEntries(dst []Entry, h *located, b []byte) (entries []Entry, whole bo
 		return dst, false
 	}
 	whole = int64(len(b)) == h.length() && sum(b[h.dataAt():]) == h.dataSum
+
 	entries = dst
 	at := h.dataAt()
 	for t := b[headerLen:at]; len(t) > 0; t = t[entryLen:] {
@@ -200,7 +202,8 @@ func decodeEntries(dst []Entry, h *located, b []byte) (entries []Entry, whole bo
 		if whole {
 			e.Data = b[at : at+n : at+n]
 		}
-		entries, at = append(entries, e), at+n
+		entries = append(entries, e)
+		at += n
 	}
 	return entries, whole
 }

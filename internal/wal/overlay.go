@@ -55,6 +55,7 @@ func (o *overlay) OpenFile(name string, flag int, perm os.FileMode) (vfs.File, e
 	if flag != os.O_RDONLY {
 		return nil, &os.PathError{Op: "open", Path: name, Err: errors.ErrUnsupported}
 	}
+
 	f, err := o.FS.OpenFile(name, flag, perm)
 	if err != nil {
 		return nil, err
@@ -84,6 +85,7 @@ func (f *patchedFile) ReadAt(b []byte, off int64) (int, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return n, err
 	}
+
 	clear(b[n:])
 	n = max(n, int(min(int64(len(b)), f.patches[len(f.patches)-1].end-off)))
 	end := off + int64(n)
@@ -96,6 +98,7 @@ func (f *patchedFile) ReadAt(b []byte, off int64) (int, error) {
 			return 0, err
 		}
 	}
+
 	if n < len(b) {
 		return n, io.EOF
 	}

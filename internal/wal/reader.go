@@ -33,6 +33,7 @@ func Open(fs vfs.FS, dir string) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c, err := DecodeControl(b)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s cannot be decoded", err, name)
@@ -69,9 +70,11 @@ type Report struct {
 // Scan calls fn with every entry that counts, in the order in which they were written. Data is valid during the call.
 // Errors: that of fn, of the file system, or ErrDamaged.
 func (r *Reader) Scan(fn func(Entry) error) (rep Report, err error) {
-	if rep.next = r.Tail; r.Size == 0 {
+	rep.next = r.Tail
+	if r.Size == 0 {
 		return rep, nil
 	}
+
 	name := path.Join(r.dir, RingFile)
 	f, err := r.fs.OpenFile(name, os.O_RDONLY, 0)
 	if errors.Is(err, iofs.ErrNotExist) {
@@ -81,6 +84,7 @@ func (r *Reader) Scan(fn func(Entry) error) (rep Report, err error) {
 		return rep, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+
 	if r.layout == nil {
 		found, err := r.survey(f)
 		if err != nil {
@@ -88,6 +92,7 @@ func (r *Reader) Scan(fn func(Entry) error) (rep Report, err error) {
 		}
 		r.layout = found
 	}
+
 	var b []byte
 	var entries []Entry
 	behind := int64(0) // the round before
@@ -96,13 +101,16 @@ func (r *Reader) Scan(fn func(Entry) error) (rep Report, err error) {
 			rep.Damage = append(rep.Damage, Damage{From: rep.next, To: h.seq, Pos: behind})
 		}
 		rep.next, behind = h.seq+1, h.pos+padded(h.length())
+
 		b = slices.Grow(b[:0], int(h.length()))[:h.length()]
 		n, err := f.ReadAt(b, h.pos)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return rep, err
 		}
+
 		var whole bool
-		switch entries, whole = decodeEntries(entries[:0], &h, b[:n]); {
+		entries, whole = decodeEntries(entries[:0], &h, b[:n])
+		switch {
 		case whole:
 			rep.Rounds++
 		case h.seq >= r.layout.flushed:
@@ -111,10 +119,12 @@ func (r *Reader) Scan(fn func(Entry) error) (rep Report, err error) {
 		default:
 			rep.Damage = append(rep.Damage, Damage{From: h.seq, To: h.seq + 1, Pos: h.pos, Named: len(entries) > 0})
 		}
+
 		if err := r.report(&rep, entries, fn); err != nil {
 			return rep, err
 		}
 	}
+
 	r.reportEnd(&rep, behind)
 	return rep, nil
 }
@@ -122,10 +132,13 @@ func (r *Reader) Scan(fn func(Entry) error) (rep Report, err error) {
 // reportEnd adds what is missing behind the last round that has a header, which ends at a position.
 func (r *Reader) reportEnd(rep *Report, behind int64) {
 	l := r.layout
-	if rep.Lacks = l.lacks; l.flushed > rep.next {
-		rep.Damage, rep.next = append(rep.Damage, Damage{From: rep.next, To: l.flushed, Pos: behind}), l.flushed
+	rep.Lacks = l.lacks
+	if l.flushed > rep.next {
+		rep.Damage = append(rep.Damage, Damage{From: rep.next, To: l.flushed, Pos: behind})
+		rep.next = l.flushed
 		return
 	}
+
 	for _, s := range l.suspects {
 		if rep.Torn == nil && s.is(rep.next, r.Salt) {
 			rep.Torn = &Torn{Seq: rep.next, Pos: s.pos, Bytes: BlockBytes}

@@ -75,9 +75,11 @@ func (r *Reader) Replay(locate Locate, workers int) (Replayed, error) {
 	if err != nil {
 		return Replayed{}, err
 	}
+
 	p.writeWindow()
 	p.each(workers, func(f vfs.File) error { return f.StartWriteback(0, 1<<31) }) // so that the flushes overlap
 	p.each(workers, vfs.File.Datasync)
+
 	for _, t := range p.targets {
 		if t.err != nil {
 			p.out[t.key] = Outcome{Err: fmt.Errorf("replaying the write-ahead log: %w", t.err)}
@@ -108,11 +110,13 @@ func (p *replay) targetOf(e Entry) *target {
 	if dir == "" {
 		return nil
 	}
+
 	p.out[e.Key] = Outcome{End: e.End, Base: e.Base, Size: e.Pos + int64(len(e.Data))}
 	t := p.byID[segmentID{e.Key, e.Base}]
 	if t == nil {
 		t = &target{key: e.Key, name: SegmentPath(dir, e.Base)}
-		p.byID[segmentID{e.Key, e.Base}], p.targets = t, append(p.targets, t)
+		p.byID[segmentID{e.Key, e.Base}] = t
+		p.targets = append(p.targets, t)
 	}
 	return t
 }
@@ -122,11 +126,13 @@ func (p *replay) add(e Entry) error {
 	if t == nil || e.Data == nil {
 		return nil
 	}
+
 	if p.window == nil {
 		p.window = make([]byte, 0, p.windowMax)
 	} else if len(p.window)+len(e.Data) > p.windowMax {
 		p.writeWindow()
 	}
+
 	at := len(p.window)
 	p.window = append(p.window, e.Data...)
 	e.Data = p.window[at:]
@@ -154,7 +160,8 @@ func (t *target) write(f vfs.File) error {
 	var run [][]byte
 	length := int64(0)
 	for i, e := range t.entries {
-		run, length = append(run, e.Data), length+int64(len(e.Data))
+		run = append(run, e.Data)
+		length += int64(len(e.Data))
 		end := e.Pos + int64(len(e.Data))
 		if i+1 < len(t.entries) && t.entries[i+1].Pos == end {
 			continue
@@ -172,10 +179,14 @@ func (p *replay) use(t *target, fn func(vfs.File) error) {
 	if t.missing || t.err != nil {
 		return
 	}
+
 	f, err := p.fs.OpenFile(t.name, os.O_RDWR, 0)
-	if err == nil {
+	switch {
+	case err == nil:
 		t.err = errors.Join(fn(f), f.Close())
-	} else if t.missing = errors.Is(err, iofs.ErrNotExist); !t.missing {
+	case errors.Is(err, iofs.ErrNotExist):
+		t.missing = true
+	default:
 		t.err = err
 	}
 }
@@ -186,6 +197,7 @@ func (p *replay) each(workers int, fn func(vfs.File) error) {
 			p.use(p.targets[i], fn)
 		}
 	}
+
 	var wg sync.WaitGroup
 	for first := 1; first < min(workers, len(p.targets)); first++ {
 		wg.Go(func() { share(first) })

@@ -59,11 +59,13 @@ func Create(fs vfs.FS, dir string, size int64, salt Salt) (*Ring, error) {
 	if size < SizeMin || size > SizeMax {
 		return nil, fmt.Errorf("wal: a ring of %d bytes; it must have from %d to %d", size, SizeMin, int64(SizeMax))
 	}
+
 	name := path.Join(dir, RingFile)
 	f, err := fs.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
 		return nil, fmt.Errorf("wal: %w", err)
 	}
+
 	c := Control{Size: size, Salt: salt, Tail: 1, Labelled: true}
 	r := &Ring{fs: fs, dir: dir, f: f, c: c, next: 1, last: map[Key]uint64{}}
 	if err = f.Allocate(size); err == nil {
@@ -78,6 +80,7 @@ func Create(fs vfs.FS, dir string, size int64, salt Salt) (*Ring, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("wal: %w", err), f.Close(), fs.Remove(name))
 	}
+
 	if err := r.c.write(fs, dir); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
@@ -94,14 +97,17 @@ func (r *Ring) Append(entries []Entry) (n int, err error) {
 		length += entryLen + int64(len(entries[n].Data))
 	}
 	length = padded(length)
+
 	c, at, ok := r.reserve(entries[:n], length)
 	if !ok {
 		return 0, ErrFull
 	}
 	err = r.write(&c, at, length, entries[:n])
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.next, r.head, r.failed = at.seq+1, at.pos+length, err != nil
+	r.next, r.head = at.seq+1, at.pos+length
+	r.failed = err != nil
 	if err != nil {
 		return 0, fmt.Errorf("wal: %w", err)
 	}
@@ -111,7 +117,8 @@ func (r *Ring) Append(entries []Entry) (n int, err error) {
 // Fitting returns how many of count entries, from the first on, one round holds.
 func (r *Ring) Fitting(count int, dataLen func(i int) int64) (n int) {
 	for rest := r.roundMax() - headerLen; n < count; n++ {
-		if rest -= entryLen + dataLen(n); rest < 0 {
+		rest -= entryLen + dataLen(n)
+		if rest < 0 {
 			break
 		}
 	}
@@ -131,13 +138,17 @@ func (r *Ring) reserve(entries []Entry, length int64) (c Control, at Mark, ok bo
 	if r.f == nil || r.failed || len(entries) == 0 {
 		return c, at, false
 	}
+
 	at = Mark{r.next, r.head}
+
+	// A round is written in one piece. If it does not fit before the end of the file, it begins the next lap.
 	if rest := r.c.Size - at.pos%r.c.Size; rest < length {
 		at.pos += rest
 	}
 	if at.pos+length-r.tail > r.c.Size {
 		return c, at, false
 	}
+
 	for i := range entries {
 		r.last[entries[i].Key] = at.seq
 	}
@@ -156,6 +167,7 @@ func (r *Ring) write(c *Control, at Mark, length int64, entries []Entry) error {
 		}
 		r.filled = end + zeros
 	}
+
 	err := r.buf.use(at.seq, length, func(b []byte) error {
 		encodeRound(b, c.Salt, at.seq, entries)
 		_, err := r.f.WriteAt(b, pos)
@@ -164,6 +176,7 @@ func (r *Ring) write(c *Control, at Mark, length int64, entries []Entry) error {
 	if err != nil {
 		return err
 	}
+
 	if zeros > 0 {
 		if err := r.writeZeros(pos+length, zeros); err != nil {
 			return err
@@ -223,12 +236,15 @@ func (r *Ring) Advance(m Mark) error {
 	if m.seq <= c.Tail {
 		return nil
 	}
+
 	r.buf.shrink(m.seq)
 	c.Tail = m.seq
 	maps.DeleteFunc(c.Voids, func(_ Key, below uint64) bool { return below <= m.seq })
 	if err := c.write(r.fs, r.dir); err != nil {
 		return err
 	}
+
+	// Rounds get the room only now. Until the new tail is durable, a replay would still look for the old rounds there.
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.c, r.tail = c, m.pos
@@ -250,9 +266,11 @@ func (r *Ring) Void(m Mark, keys ...Key) error {
 	if !changed {
 		return nil
 	}
+
 	if err := c.write(r.fs, r.dir); err != nil {
 		return err
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.c = c
@@ -286,7 +304,9 @@ func (r *Ring) Close() error {
 	f := r.f
 	r.f = nil
 	r.mu.Unlock()
-	if r.buf.shrink(math.MaxUint64); f == nil {
+
+	r.buf.shrink(math.MaxUint64)
+	if f == nil {
 		return nil
 	}
 	return f.Close()

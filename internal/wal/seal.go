@@ -27,6 +27,7 @@ func (r *Ring) Seal() error {
 	if !due {
 		return nil
 	}
+
 	r.sealed = next
 	err := r.buf.use(next, BlockBytes, func(b []byte) error {
 		encodeRound(b, c.Salt, next, nil)

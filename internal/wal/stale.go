@@ -21,13 +21,16 @@ const compareBytes = 16 << 10
 // segment files hold, and voids them in r. It returns the report of a Scan, and the partitions concerned, sorted. A
 // crash alone leaves none.
 func (r *Reader) Vet(locate Locate) (Report, []Key, error) {
-	p, files, voids := newReplay(r.fs, locate), map[Key]*vetted{}, map[Key]uint64{}
+	p := newReplay(r.fs, locate)
+	files, voids := map[Key]*vetted{}, map[Key]uint64{}
+
 	rep, err := r.Scan(func(e Entry) error {
 		t, f := p.targetOf(e), files[e.Key]
 		if t == nil || e.Data == nil {
 			return nil
 		}
-		rewinds := f != nil && (e.End <= f.end || f.name == t.name && e.Pos < f.behind)
+
+		rewinds := f != nil && (e.End <= f.end || (f.name == t.name && e.Pos < f.behind))
 		if rewinds { // the log was cut or replaced between the two entries
 			voids[e.Key] = e.Seq
 		}
@@ -35,12 +38,16 @@ func (r *Reader) Vet(locate Locate) (Report, []Key, error) {
 			f = newVetted(r.fs, t.name)
 			files[e.Key] = f
 		}
-		if f.stale = f.stale && e.Pos == f.behind || f.contradicts(&e); f.stale {
+
+		continuesStale := f.stale && e.Pos == f.behind
+		f.stale = continuesStale || f.contradicts(&e)
+		if f.stale {
 			voids[e.Key] = e.Seq + 1
 		}
 		f.end, f.behind = e.End, e.Pos+int64(len(e.Data))
 		return nil
 	})
+
 	maps.Copy(r.Voids, voids)
 	return rep, slices.SortedFunc(maps.Keys(voids), compareKeys), err
 }
@@ -75,19 +82,20 @@ func newVetted(fs vfs.FS, name string) *vetted {
 // offsets in another place. Those of an earlier leader epoch show that the file is the older of the two.
 func (f *vetted) contradicts(e *Entry) (found bool) {
 	own, _, err := batch.Next(e.Data)
-	if err != nil || e.Pos <= max(f.size, f.behind) && !f.differs(e) {
+	if err != nil || (e.Pos <= max(f.size, f.behind) && !f.differs(e)) {
 		return false
 	}
+
 	f.walk(e.Pos+int64(len(e.Data)), func(pos int64, v batch.View) {
 		switch at := pos - e.Pos; {
 		case v.LeaderEpoch() < own.LeaderEpoch():
 		case at+int64(len(v)) <= 0:
-			found = found || f.walked == f.size && e.Pos > f.size && v.LastOffset() >= own.BaseOffset()
+			found = found || (f.walked == f.size && e.Pos > f.size && v.LastOffset() >= own.BaseOffset())
 		case at < 0:
 			found = true
 		default: // base offset and leader epoch have no checksum: a difference there alone may be damage
 			twin, _, err := batch.Next(e.Data[at:])
-			found = found || err != nil || twin.CRC() != v.CRC() && v.LeaderEpoch() >= twin.LeaderEpoch()
+			found = found || err != nil || (twin.CRC() != v.CRC() && v.LeaderEpoch() >= twin.LeaderEpoch())
 		}
 	})
 	return found
@@ -99,6 +107,7 @@ func (f *vetted) differs(e *Entry) bool {
 	if n <= 0 {
 		return false
 	}
+
 	if e.Pos+n > f.windowAt+int64(len(f.window)) {
 		length := int(min(max(n, compareBytes), f.size-e.Pos))
 		f.window, f.windowAt = slices.Grow(f.window[:0], length)[:length], e.Pos
@@ -110,6 +119,7 @@ func (f *vetted) differs(e *Entry) bool {
 	if len(f.window) > compareBytes {
 		f.window = nil // it holds this entry alone, and there may be thousands of files
 	}
+
 	if bytes.Equal(has, e.Data[:n]) {
 		return false
 	}
@@ -129,6 +139,7 @@ func (f *vetted) walk(before int64, fn func(pos int64, v batch.View)) {
 	if f.broken || f.walked >= before {
 		return
 	}
+
 	err := f.read(f.walked, func(file io.Reader) error {
 		for r := bufio.NewReaderSize(file, compareBytes); f.walked < before; {
 			v, err := readBatch(r, f.size-f.walked)
@@ -154,6 +165,7 @@ func readBatch(r *bufio.Reader, most int64) (batch.View, error) {
 	if length > most {
 		return nil, io.ErrUnexpectedEOF
 	}
+
 	b := make([]byte, length)
 	if _, err := io.ReadFull(r, b); err != nil {
 		return nil, err

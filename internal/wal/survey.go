@@ -39,6 +39,7 @@ func (r *Reader) survey(f vfs.File) (*layout, error) {
 	if size < BlockBytes {
 		return nil, fmt.Errorf("%w: %s is cut to %d bytes", ErrDamaged, name, size)
 	}
+
 	b := make([]byte, min(size, r.Size, surveyBytes))
 	for pos, end := int64(0), min(size, r.Size); pos < end; {
 		n, err := f.ReadAt(b[:min(int64(len(b)), end-pos)], pos)
@@ -51,12 +52,15 @@ func (r *Reader) survey(f vfs.File) (*layout, error) {
 		}
 		pos += at
 	}
+
 	slices.SortStableFunc(l.rounds, func(a, b located) int { return cmp.Compare(a.seq, b.seq) })
 	l.rounds = slices.CompactFunc(l.rounds, func(a, b located) bool { return a.seq == b.seq })
+
 	if !r.Labelled {
 		return l, nil
 	}
-	if l.lacks = max(r.Size+BlockBytes-size, 0); l.lacks > 0 || l.salted {
+	l.lacks = max(r.Size+BlockBytes-size, 0)
+	if l.lacks > 0 || l.salted {
 		return l, nil
 	}
 	own, err := r.hasLabel(f)
@@ -71,15 +75,19 @@ func (r *Reader) surveyBlock(l *layout, b []byte, pos int64) int64 {
 	h, ok := decodeHeader(b, r.Salt)
 	if !ok {
 		if below := decodeSeal(b, r.Salt); below > 0 {
-			l.flushed, l.salted = max(l.flushed, min(below, r.until)), true
+			l.flushed = max(l.flushed, min(below, r.until))
+			l.salted = true
 		} else if resemblesRound(b, r.Salt) {
 			l.suspects = append(l.suspects, suspect{pos, [headerLen]byte(b)})
 		}
 		return BlockBytes
 	}
-	if l.salted = true; h.seq < r.Tail || h.seq >= r.until {
+
+	l.salted = true
+	if h.seq < r.Tail || h.seq >= r.until {
 		return BlockBytes // a round of the lap before may be partly overwritten: its length says nothing
 	}
-	l.rounds, l.flushed = append(l.rounds, located{h, pos}), max(l.flushed, h.seq)
+	l.rounds = append(l.rounds, located{h, pos})
+	l.flushed = max(l.flushed, h.seq)
 	return padded(h.length())
 }

@@ -20,8 +20,8 @@ const TornFile = ControlFile + ".round" + cutSuffix
 // Owns reports whether a file at the top of a data directory is this package's.
 func Owns(name string) bool {
 	kept, number, cut := strings.Cut(name, cutSuffix)
-	return strings.Trim(number, ".0123456789") == "" &&
-		(kept == ControlFile || kept == RingFile || cut && kept+cutSuffix == TornFile)
+	known := kept == ControlFile || kept == RingFile || (cut && kept+cutSuffix == TornFile)
+	return known && strings.Trim(number, ".0123456789") == ""
 }
 
 // Torn is a last round that is not whole, and of which nothing proves that it was flushed. A crash has torn it before
@@ -40,6 +40,7 @@ func (t *Torn) Describe(locate Locate) string {
 			held = append(held, fmt.Sprintf("%s up to offset %d", path.Base(dir), e.End-1))
 		}
 	}
+
 	text := fmt.Sprintf("the last round, number %d at byte %d, is torn or damaged", t.Seq, t.Pos)
 	if held == nil {
 		return text + ", and names no partition"
@@ -56,13 +57,14 @@ type suspect struct {
 // resemblesRound is true if b has the salt or would be a header with it, which no record can bring about.
 func resemblesRound(b []byte, salt Salt) bool {
 	switch {
-	case len(b) < headerLen || be.Uint32(b[28:]) == 0 && be.Uint32(b[32:]) == 0: // zeros, or a seal
+	case len(b) < headerLen || (be.Uint32(b[28:]) == 0 && be.Uint32(b[32:]) == 0): // zeros, or a seal
 		return false
 	case Salt(b[4:]) == salt:
 		return true
 	case string(b[:4]) != roundMagic:
 		return false
 	}
+
 	mended := [headerLen]byte(b)
 	copy(mended[4:], salt[:])
 	_, ok := decodeHeader(mended[:], salt)
@@ -83,6 +85,7 @@ func (r *Reader) KeepTorn(t *Torn) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("wal: %w", err)
 	}
+
 	f, err := r.fs.OpenFile(path.Join(r.dir, RingFile), os.O_RDONLY, 0)
 	if err != nil {
 		return "", fmt.Errorf("wal: %w", err)
