@@ -22,9 +22,11 @@ const verifiedBytesMax = 1 << 20
 // verifyAborted compares transaction indexes that have no checksums with the abort markers below the scan, and has all
 // of them rebuilt if one lacks an entry. A log without any trace of a transaction is not read.
 func (r *recovery) verifyAborted() error {
-	if r.judged = r.sumless && !r.unvouched && r.from > r.firstBase(); !r.judged || !r.hasTransactions() {
+	r.judged = r.sumless && !r.unvouched && r.from > r.firstBase()
+	if !r.judged || !r.hasTransactions() {
 		return nil
 	}
+
 	open := map[int64]bool{}
 	for _, base := range r.bases {
 		if base >= r.from {
@@ -71,16 +73,19 @@ func (r *recovery) verifyIndex(base int64, open map[int64]bool) error {
 	if err != nil || len(aborts) == 0 {
 		return err
 	}
+
 	name := path.Join(r.o.Dir, segment.Name(base, segment.TxnSuffix))
 	b, err := readHead(r.o.FS, name, segment.SizeMax)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // the scan rebuilds it
 	}
+
 	for i := range len(b) / index.TxnEntryLen {
 		if _, t := index.TxnAt(b, i); aborts[t.Last] == t.PID {
 			delete(aborts, t.Last)
 		}
 	}
+
 	if err == nil && len(aborts) > 0 {
 		err = &segment.IndexError{Path: name, Err: fmt.Errorf("%w: it lacks %d", ErrAborted, len(aborts))}
 	}
@@ -94,15 +99,19 @@ func (r *recovery) abortsIn(base int64, open map[int64]bool) (map[int64]int64, e
 	if err != nil {
 		return nil, err
 	}
+
 	size, err := f.Size()
-	aborts, in := map[int64]int64{}, segment.NewReader(f, base, size)
-	in.Holes, in.Epoch, in.Ahead = math.MaxInt64, math.MinInt32, true
+	aborts := map[int64]int64{}
+	in := segment.NewReader(f, base, size)
+	in.Holes, in.Epoch = math.MaxInt64, math.MinInt32
+	in.Ahead = true
 	for in.Next < r.from && in.Pos < size {
 		v, bad := in.Read()
 		if bad != nil { // reads and the scrub report damage, which must not keep the other batches offline
 			clear(open)
 			break
 		}
+
 		if pid, _ := v.Producer(); v.Attrs().Control() {
 			if m, err := batch.ParseMarker(v); err == nil && !m.Commit && open[pid] {
 				aborts[v.LastOffset()] = pid
@@ -112,5 +121,6 @@ func (r *recovery) abortsIn(base int64, open map[int64]bool) (map[int64]int64, e
 			open[pid] = true
 		}
 	}
+
 	return aborts, errors.Join(err, f.Close())
 }

@@ -27,27 +27,35 @@ func (l *Log) noteArrival(end int64) {
 	for n > 0 && a.marks[n-1].end > base {
 		n--
 	}
-	if a.marks = a.marks[:n]; n == cap(a.marks) {
+	a.marks = a.marks[:n]
+
+	if n == cap(a.marks) {
 		first := l.segs[0].ID().Base
 		a.marks = slices.DeleteFunc(a.marks, func(m arrival) bool { return m.end <= first })
 	}
-	a.found, a.marks = min(a.found, base), append(a.marks, arrival{end, l.wall()})
+
+	a.found = min(a.found, base)
+	a.marks = append(a.marks, arrival{end, l.wall()})
 }
 
 // arrived returns a date by which all records of a segment had arrived; mu is free.
 func (l *Log) arrived(s *segment.Segment, ages retention.Ages) int64 {
 	l.mu.Lock()
-	a, next, date := &l.arrivals, s.NextOffset(), ages.Now
+	a := &l.arrivals
+	next, date := s.NextOffset(), ages.Now
 	if i := sort.Search(len(a.marks), func(i int) bool { return a.marks[i].end >= next }); i < len(a.marks) {
 		date = a.marks[i].date
 	}
 	found, opened := next <= a.found, a.opened
 	l.mu.Unlock()
+
 	if !found {
 		return date
 	}
+
 	st, err := l.o.FS.Stat(path.Join(l.o.Dir, segment.Name(s.ID().Base, segment.LogSuffix)))
-	if date = ages.Written(st.Changed); err == nil && st.Changed > 0 && ages.Of(date) > ages.Of(opened) {
+	date = ages.Written(st.Changed)
+	if err == nil && st.Changed > 0 && ages.Of(date) > ages.Of(opened) {
 		return date
 	}
 	return opened

@@ -71,9 +71,11 @@ func (c *chain) step(h batch.View) bool {
 	if !c.on {
 		return true
 	}
-	if c.moved = c.listed.Listed() && !c.listed.Take(h.LastOffset()); c.moved {
+	c.moved = c.listed.Listed() && !c.listed.Take(h.LastOffset())
+	if c.moved {
 		return false
 	}
+
 	base := h.BaseOffset()
 	if !c.begun {
 		c.begun, c.next = true, min(base, c.from)
@@ -81,6 +83,7 @@ func (c *chain) step(h batch.View) bool {
 	if !c.leadsTo(base) || h.Magic() != 2 || batchLen(h) < batch.HeaderLen {
 		return false
 	}
+
 	if base >= c.until {
 		i := sort.Search(len(c.epochs), func(i int) bool { return c.epochs[i].start > base })
 		if i == 0 { // the batch begins below the log start, or is older than leader epochs
@@ -92,12 +95,13 @@ func (c *chain) step(h batch.View) bool {
 			c.until = c.epochs[i].start
 		}
 	}
+
 	c.next = h.LastOffset() + 1
 	return h.LeaderEpoch() == c.epoch
 }
 
 // leadsTo reports whether a batch with that base offset may come next.
-func (c *chain) leadsTo(base int64) bool { return base == c.next || base > c.next && base <= c.holes }
+func (c *chain) leadsTo(base int64) bool { return base == c.next || (base > c.next && base <= c.holes) }
 
 // endsAt reports whether all batches were whole and lead to the offset that is known to follow them; -1: none is. Only
 // that vouches for the last one.
@@ -105,20 +109,31 @@ func (c *chain) endsAt(next int64) bool {
 	if !c.begun {
 		c.next = c.from
 	}
-	return !c.on || c.skip == 0 && c.have == 0 && (next < 0 || c.leadsTo(next) && !c.listed.Owes(next))
+	if !c.on {
+		return true
+	}
+
+	whole := c.skip == 0 && c.have == 0
+	return whole && (next < 0 || (c.leadsTo(next) && !c.listed.Owes(next)))
 }
 
 // feed takes the next bytes of the batches, in pieces of any size.
 func (c *chain) feed(b []byte) bool {
 	for c.on && len(b) > 0 {
 		n := min(c.skip, int64(len(b)))
-		if c.skip, b = c.skip-n, b[n:]; c.have == 0 && !c.listed.Listed() {
+		c.skip -= n
+		b = b[n:]
+		if c.have == 0 && !c.listed.Listed() {
 			b = c.run(b)
 		}
+
 		copied := copy(c.head[c.have:], b)
-		if c.have, b = c.have+copied, b[copied:]; c.have < chainHead {
+		c.have += copied
+		b = b[copied:]
+		if c.have < chainHead {
 			break
 		}
+
 		if !c.step(c.head[:]) {
 			return false
 		}
@@ -163,6 +178,7 @@ func (c *chain) runLanes(b []byte, borders []int64) bool {
 	if len(b) < batch.HeaderLen || !begun.step(b[:chainHead]) {
 		return false
 	}
+
 	var all [lanesMax]lane
 	lanes, end := all[:len(borders)], int64(len(b))
 	for i, pos := range slices.Backward(borders) {
@@ -172,6 +188,7 @@ func (c *chain) runLanes(b []byte, borders []int64) bool {
 		base := batch.View(b[pos:]).BaseOffset()
 		lanes[i], end = lane{pos, end, base, base}, pos
 	}
+
 	epoch, holes := uint32(begun.epoch), c.holes //nolint:gosec // compared bit for bit
 	for busy := true; busy; {
 		busy = false
@@ -182,15 +199,18 @@ func (c *chain) runLanes(b []byte, borders []int64) bool {
 			}
 			h := (*[chainHead]byte)(b[l.pos:])
 			base, n := batch.View(h[:]).BaseOffset(), batchLen(h[:])
-			if base != l.next && (base < l.next || base > holes) || binary.BigEndian.Uint32(h[12:]) != epoch ||
-				h[16] != 2 || n < batch.HeaderLen {
+			misplaced := base != l.next && (base < l.next || base > holes)
+			if misplaced || binary.BigEndian.Uint32(h[12:]) != epoch || h[16] != 2 || n < batch.HeaderLen {
 				return false
 			}
-			l.pos, l.next, busy = l.pos+n, base+int64(binary.BigEndian.Uint32(h[23:]))+1, true
+			l.pos += n
+			l.next = base + int64(binary.BigEndian.Uint32(h[23:])) + 1
+			busy = true
 		}
 	}
+
 	for i, l := range lanes {
-		if l.pos != l.end || l.next > begun.until || i > 0 && !begun.leadsTo(l.first) {
+		if l.pos != l.end || l.next > begun.until || (i > 0 && !begun.leadsTo(l.first)) {
 			return false
 		}
 		begun.next = l.next
@@ -206,9 +226,14 @@ func (at *stretch) feedMapped(b []byte) bool {
 	if at.listed.Listed() {
 		return at.feed(b)
 	}
+
 	var room [lanesMax]int64
 	borders := at.s.Approach(at.pos, at.pos+int64(len(b)), room[:0])
-	return len(borders) > 1 && batchLen(b) >= lanesFrom && at.runLanes(b, borders) || at.feed(b)
+	lanesPay := len(borders) > 1 && batchLen(b) >= lanesFrom
+	if lanesPay && at.runLanes(b, borders) {
+		return true
+	}
+	return at.feed(b)
 }
 
 // batchLen is the size of a whole batch by its length field. A negative length gives more than any segment holds.
@@ -228,6 +253,7 @@ func (l *Log) reconsider(at *stretch) error {
 	if err := l.suspect(at.s); err != nil {
 		return err
 	}
+
 	pos, err := at.s.Find(at.from)
 	if err != nil {
 		return err
@@ -236,6 +262,7 @@ func (l *Log) reconsider(at *stretch) error {
 	if err == nil && sound < at.to {
 		_, err = at.s.Verify(sound, at.to)
 	}
+
 	if err == nil && at.moved {
 		// The file is right again, but not what was read from it.
 		err = &segment.DamageError{
@@ -255,7 +282,8 @@ func (l *Log) suspect(s *segment.Segment) error {
 // findTime is Segment.FindTime, but it gives no offset that the neighbouring batches contradict.
 func (l *Log) findTime(s *segment.Segment, ms, from int64) (offset, time int64, err error) {
 	offset, time, pos, err := s.FindTime(ms, from)
-	if suspicious(err) || err == nil && offset >= 0 && !l.holds(s, pos, offset) {
+	found := err == nil && offset >= 0
+	if suspicious(err) || (found && !l.holds(s, pos, offset)) {
 		if err = l.suspect(s); err == nil {
 			offset, time, _, err = s.FindTime(ms, from)
 		}
@@ -268,16 +296,19 @@ func (l *Log) holds(s *segment.Segment, pos, offset int64) bool {
 	l.mu.Lock()
 	size, follows := s.Size(), s.NextOffset()
 	l.mu.Unlock()
+
 	c, err := l.chainFrom(s, offset)
 	if err != nil {
 		return false
 	}
+
 	w := l.walk(s, size)
 	defer w.close()
 	h, next, err := w.header(pos)
 	if found, _ := s.Find(offset); found != pos || err != nil || !c.step(h) {
 		return false
 	}
+
 	if next < size {
 		if _, err := s.Verify(next, next+1); err != nil {
 			return true // which is known already

@@ -47,10 +47,13 @@ func (q *batchQueue) pop(n int) {
 	for _, b := range q.list[q.head : q.head+n] {
 		q.bytes -= b.bytes
 	}
-	if q.head += n; q.head < len(q.list) {
+	q.head += n
+	if q.head < len(q.list) {
 		return
 	}
-	if q.list, q.head = q.list[:0], 0; cap(q.list) > queueKept {
+
+	q.list, q.head = q.list[:0], 0
+	if cap(q.list) > queueKept {
 		q.list = nil
 	}
 }
@@ -75,6 +78,7 @@ func (l *Log) Commit(epoch int32, high int64) {
 	if l.rep == nil {
 		return
 	}
+
 	l.mu.Lock()
 	defer l.unlock()
 	switch role := l.rep.role.Load(); {
@@ -94,17 +98,22 @@ func (l *Log) advance(offset int64) {
 	passed := l.rep.uncommitted.below(min(offset, l.durable))
 	high, top := old, l.top
 	for _, b := range passed {
-		high.offset, high.pos, top.time = b.next, high.pos+b.bytes, b.peak
+		high.offset = b.next
+		high.pos += b.bytes
+		top.time = b.peak
 	}
+
 	if base := l.segs[l.view.Load().floor(high.offset)].ID().Base; base != high.base {
 		high.base, high.pos = base, 0
 		for i := len(passed) - 1; i >= 0 && passed[i].next > base; i-- {
 			high.pos += passed[i].bytes
 		}
-		if top.base = base; high.pos == 0 {
+		top.base = base
+		if high.pos == 0 {
 			top.time = -1
 		}
 	}
+
 	if high != old {
 		l.rep.uncommitted.pop(len(passed))
 		l.top = top
@@ -129,6 +138,7 @@ func (l *Log) AfterCommitted(epoch int32, end int64, w *Waiter) {
 		l.AfterDurable(end, w)
 		return
 	}
+
 	l.mu.Lock()
 	err := l.Err()
 	if err == nil && !l.rep.role.Load().leads(epoch) {
@@ -139,6 +149,7 @@ func (l *Log) AfterCommitted(epoch int32, end int64, w *Waiter) {
 		w.fire(err)
 		return
 	}
+
 	l.arm(&l.waiting, end, w)
 	l.o.Load.Waiting.Add(1)
 	l.mu.Unlock()
@@ -162,7 +173,9 @@ func (l *Log) Position() Position {
 		}
 		p.Uncommitted = r.uncommitted.bytes
 	}
-	p.Start, p.High, p.Durable, p.End = l.lim.start.Load(), l.lim.high.Load(), l.durable, l.end.Load()
+
+	p.Start, p.High = l.lim.start.Load(), l.lim.high.Load()
+	p.Durable, p.End = l.durable, l.end.Load()
 	if p.End > p.Start {
 		p.LastEpoch = l.EpochAt(p.End - 1)
 	}
@@ -210,6 +223,7 @@ func (l *Log) queueRecovered(high spot) (spot, error) {
 		}
 		w.close()
 	}
+
 	if base := l.segs[l.view.Load().floor(high.offset)].ID().Base; base != high.base {
 		high.base, high.pos = base, 0
 	}

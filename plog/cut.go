@@ -35,14 +35,17 @@ func (l *Log) Truncate(epoch int32, offset int64) error {
 	if l.rep == nil {
 		return ErrNotFollower
 	}
+
 	defer l.endCleaning()()
 	l.chore.Lock()
 	defer l.chore.Unlock()
+
 	resume, err := l.suspendIDs(max(offset, l.lim.high.Load()))
 	defer resume()
 	if err != nil {
 		return l.fail("truncate", err)
 	}
+
 	if err := l.lockFollower(epoch); err != nil {
 		return err
 	}
@@ -50,8 +53,11 @@ func (l *Log) Truncate(epoch int32, offset int64) error {
 		l.mu.Unlock()
 		return nil
 	}
+
+	// A round that is under way holds segments, so the cut waits for it. Later rounds see cutting, and flush nothing.
 	r := l.rep
-	for r.cutting = true; r.flushing; {
+	r.cutting = true
+	for r.flushing {
 		r.idle.Wait()
 	}
 	l.mu.Unlock()
@@ -75,6 +81,7 @@ func (l *Log) cutTail(offset int64) error {
 	} else if err != nil {
 		return l.fail("truncate", err)
 	}
+
 	// Holes end below the high watermark, but not always on a segment border.
 	if v := l.view.Load(); v.segs[max(v.floor(offset), 0)].ID().Base < l.holes.Load() && offset >= l.lim.high.Load() {
 		if err := l.allowCut(offset); vfs.IsNoSpace(err) {
@@ -83,6 +90,7 @@ func (l *Log) cutTail(offset int64) error {
 			return l.fail("truncate", err)
 		}
 	}
+
 	l.mu.Lock()
 	err := l.Err()
 	if high := l.lim.high.Load(); err == nil && offset < high {
@@ -92,6 +100,7 @@ func (l *Log) cutTail(offset int64) error {
 		l.mu.Unlock()
 		return err
 	}
+
 	lastEpoch := l.lastBatchEpoch()
 	offset, gone := l.unpublish(offset)
 	l.mu.Unlock()
@@ -103,6 +112,7 @@ func (l *Log) cutTail(offset int64) error {
 	if err != nil {
 		return l.fail("truncate", err)
 	}
+
 	l.mu.Lock()
 	pids.InheritRefusals(l.pids, l.touch())
 	l.pids = pids
@@ -111,6 +121,7 @@ func (l *Log) cutTail(offset int64) error {
 	l.tail.base = l.active.ID().Base
 	l.tail.time, l.tail.last = l.active.MaxTime()
 	l.unlock()
+
 	if l.lastBatchEpoch() == lastEpoch {
 		return nil
 	}
@@ -125,14 +136,16 @@ func (l *Log) cutTail(offset int64) error {
 func (l *Log) unpublish(offset int64) (end int64, gone []*segment.Segment) {
 	r := l.rep
 	kept := r.uncommitted.below(offset)
-	if end = l.lim.high.Load(); len(kept) > 0 {
+	end = l.lim.high.Load()
+	if len(kept) > 0 {
 		end = kept[len(kept)-1].next
 	}
 	removed := min(r.uncommitted.keep(len(kept)), l.unflushed)
 	l.unflushed -= removed
 	l.o.Load.Bytes.Add(-removed)
 	l.end.Store(end)
-	l.durable, r.leaderHigh = min(l.durable, end), min(r.leaderHigh, end)
+	l.durable = min(l.durable, end)
+	r.leaderHigh = min(r.leaderHigh, end)
 
 	i := l.view.Load().floor(end)
 	reopened := l.segs[i:]
@@ -165,18 +178,22 @@ func (l *Log) cutFiles(end int64, gone []*segment.Segment) error {
 	if err != nil {
 		return err
 	}
+
 	renamed := len(gone) > 0
 	for n := len(l.ck.files); n > 0 && l.ck.files[n-1] > end; n-- {
 		if err := vfs.IgnoreMissing(l.o.FS.Remove(l.snapshotPath(l.ck.files[n-1]))); err != nil {
 			return err
 		}
-		l.ck.files, renamed = l.ck.files[:n-1], true
+		l.ck.files = l.ck.files[:n-1]
+		renamed = true
 	}
 	if !renamed {
 		return nil
 	}
+
 	l.mu.Lock()
-	l.ck.written, l.ck.wanted = min(l.ck.written, end), true
+	l.ck.written = min(l.ck.written, end)
+	l.ck.wanted = true
 	l.mu.Unlock()
 	if err := l.o.FS.SyncDir(l.o.Dir); err != nil {
 		return err
@@ -213,6 +230,7 @@ func (l *Log) producersAtEnd() (*pidmap.Map, error) {
 		}
 		from = at
 	}
+
 	for _, s := range v.segs[v.floor(from):] {
 		pinned(s)
 		l.doubt(s) // a wrong header would outlive its healing in the producer state

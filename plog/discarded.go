@@ -15,6 +15,7 @@ func (l *Log) IntactUntil(from int64) int64 {
 	defer l.rep.enterRead().leaveRead()
 	high, _, start := l.lim.get()
 	from = max(from, start)
+
 	var runs []offsetRange // disjoint
 	known := l.intact.Load()
 	if known != nil {
@@ -24,12 +25,14 @@ func (l *Log) IntactUntil(from int64) int64 {
 	if i := slices.IndexFunc(runs, func(r offsetRange) bool { return r.from <= from && from <= r.to }); i >= 0 {
 		run = runs[i]
 	}
+
 	if run.to < high.offset && l.mayBeEmpty(run.to) {
 		run.to = l.walkIntact(run.to, high.offset)
 	}
 	if !l.mayBeEmpty(run.to) {
 		run.to = max(run.to, high.offset)
 	}
+
 	runs = slices.DeleteFunc(slices.Clone(runs), func(r offsetRange) bool {
 		touches := r.from <= run.to && run.from <= r.to
 		if touches {
@@ -50,12 +53,14 @@ func (l *Log) walkIntact(at, high int64) int64 {
 		return at
 	}
 	defer s.Unpin()
+
 	w := l.walk(s, s.Size())
 	defer w.close()
 	pos, err := s.Find(at)
 	if err != nil {
 		return at
 	}
+
 	for stop := pos + intactStepBytes; pos < w.end; {
 		if _, err := s.Verify(pos, pos+1); err != nil || pos >= stop || at >= high {
 			return at

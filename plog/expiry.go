@@ -15,6 +15,7 @@ func (l *Log) SetProducerExpire(d time.Duration) {
 	if l.o.Pids.ExpireAfter == d {
 		return
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.o.Pids.ExpireAfter = d

@@ -15,15 +15,18 @@ func IdentifyBatch(l *Log, offset int64, verify bool) (id BatchIdentity, ok bool
 	if offset < l.DenseFrom() || offset >= l.end.Load() {
 		return id, false
 	}
+
 	_, _, s := l.pin(offset)
 	if s == nil {
 		return id, false
 	}
 	defer s.Unpin()
+
 	pos, err := s.Find(offset)
 	if err != nil {
 		return id, false
 	}
+
 	w := l.walk(s, s.Size())
 	defer w.close()
 	h, next, err := w.header(pos)
@@ -36,6 +39,7 @@ func IdentifyBatch(l *Log, offset int64, verify bool) (id BatchIdentity, ok bool
 	if err != nil {
 		return id, false
 	}
+
 	id = BatchIdentity{First: h.BaseOffset(), Next: h.LastOffset() + 1, CRC: h.CRC()}
 	return id, id.First <= offset && offset < id.Next && offset >= l.DenseFrom()
 }

@@ -101,7 +101,11 @@ func (l *Log) newDedup(c idmap.Config, fromFiles bool) *dedup {
 	d.cfg.Store(&c)
 	if l.o.IDGroup == nil {
 		d.group = new(IDGroup)
-	} else if d.group = l.o.IDGroup(); c.TopicWide() {
+		return d
+	}
+
+	d.group = l.o.IDGroup()
+	if c.TopicWide() {
 		d.mu, d.wide = &d.group.mu, true
 	}
 	return d
@@ -117,7 +121,8 @@ func (l *Log) configureIDs(c idmap.Config) (load bool) {
 		}
 	case d == nil || d.header != c.Header || d.cfg.Load().PerPartition != c.PerPartition:
 		d = l.newDedup(c, false)
-		if d.promised = l.end.Load(); !l.leading() { // its leader may have learnt of the window earlier
+		d.promised = l.end.Load()
+		if !l.leading() { // its leader may have learnt of the window earlier
 			d.promised = min(d.promised, l.ids.bare.Load())
 		}
 		l.ids.state.Store(d)
@@ -147,7 +152,8 @@ func (d *dedup) due(now int64) idmap.Due {
 
 // dueAfterGrace is due for a process that has not yet given senders all of their time to retry.
 func (d *dedup) dueAfterGrace(now int64, left time.Duration) idmap.Due {
-	due, ages, window := d.due(now), d.l.ages(now), d.cfg.Load().WindowMs
+	due := d.due(now)
+	ages, window := d.l.ages(now), d.cfg.Load().WindowMs
 	if left <= 0 {
 		return due
 	}
@@ -165,12 +171,16 @@ func (l *Log) lockWithIDs(lock func() error) (d *dedup, now int64, err error) {
 			now = l.wall()
 			d.mu.Lock()
 		}
+
+		// The dedup is replaced under Log.mu, which is taken second. If that happened in between, the id lock that is
+		// held may be the wrong one, so both are given back.
 		if err = lock(); err == nil {
 			if l.ids.state.Load() == d {
 				return d, now, nil
 			}
 			l.mu.Unlock()
 		}
+
 		if d != nil {
 			d.mu.Unlock()
 		}
@@ -258,12 +268,14 @@ func (d *dedup) expire(now int64) {
 	if l.config().Mirror != "" { // senders cannot retry before the takeover
 		d.graceFrom = mono
 	}
+
 	graceLeft := min(clock.Millis(window), idGraceMax) - (mono - d.graceFrom)
 	for more := l.rep == nil || role.Leader; more; {
 		d.mu.Lock()
 		more = d.table.Expire(d.dueAfterGrace(now, graceLeft), idExpireBudget)
 		d.mu.Unlock()
 	}
+
 	d.mu.Lock()
 	high := l.lim.high.Load()
 	if role.follows(d.leaderEpoch) {
@@ -274,6 +286,7 @@ func (d *dedup) expire(now int64) {
 	moved := d.floor.Swap(floor) != floor
 	d.publish()
 	d.mu.Unlock()
+
 	if moved && role.Leader {
 		l.rep.notify(Forgot)
 	}

@@ -36,6 +36,7 @@ func (l *Log) appendWithIDs(in AppendIn) (AppendOut, error) {
 			a.ids.Release()
 		}
 	}()
+
 	for {
 		d := l.ids.state.Load()
 		if d == nil {
@@ -48,7 +49,9 @@ func (l *Log) appendWithIDs(in AppendIn) (AppendOut, error) {
 			}
 			a.ids = ids
 		}
-		if a.try(d); !errors.Is(a.out.Err, errAgain) {
+
+		a.try(d)
+		if !errors.Is(a.out.Err, errAgain) {
 			return a.out, a.out.Err
 		}
 	}
@@ -60,12 +63,15 @@ func (a *idAppend) try(d *dedup) {
 	l, c := a.l, d.cfg.Load()
 	now, touch := l.wall(), l.touch()
 	a.out = l.nothing()
+
 	d.mu.Lock()
 	verdict := d.judge(a.in.Batch, a.ids, c, now)
-	if a.out.Err = l.lockForWrite(); a.out.Err != nil {
+	a.out.Err = l.lockForWrite()
+	if a.out.Err != nil {
 		d.mu.Unlock()
 		return
 	}
+
 	wrote := a.write(d, &verdict, touch)
 	l.unlockWithIDs(d, func() {
 		if wrote {
@@ -75,16 +81,19 @@ func (a *idAppend) try(d *dedup) {
 			d.group.Forgotten.Add(int64(d.table.Shrink(c.MaxIDs, d.due(now))))
 		}
 	})
+
 	switch {
 	case wrote:
-		if l.announce(&a.in); verdict.lose != nil {
+		l.announce(&a.in)
+		if verdict.lose != nil {
 			d.group.ByID.Add(int64(len(verdict.lose)))
 			d.report(&a.out, a.ids.IDs, verdict.originals)
 		}
 	case errors.Is(a.out.Err, errAgain):
 		a.prepare(&verdict)
 	default:
-		if l.settle(&a.out); a.out.Duplicate {
+		l.settle(&a.out)
+		if a.out.Duplicate {
 			a.retried(d)
 		}
 	}
@@ -92,25 +101,31 @@ func (a *idAppend) try(d *dedup) {
 
 // write stores the batch if the producer map and the verdict allow it; under the id lock and mu.
 func (a *idAppend) write(d *dedup, verdict *idVerdict, touch int64) bool {
-	l, out, next := a.l, &a.out, a.l.end.Load()
+	l, out := a.l, &a.out
+	next := l.end.Load()
 	if l.ids.state.Load() != d {
 		out.Err, verdict.lose = errAgain, nil
 		return false
 	}
+
 	var p pending
 	if !l.screen(&a.in, &p, out, next, touch) {
 		a.whole = out.Duplicate && l.pids.Check(&p.b).Stamp.CRC != 0
 		return false
 	}
+
+	// The batch is rewritten with no lock held, so the verdict may name other duplicates by now.
 	stale := verdict.lose != nil && !slices.Equal(verdict.lose, a.lost)
 	if stale && (a.damaged || a.tries >= rewritesMax) {
 		*verdict = rejectIDs(IDPending, ErrIDPending)
 	}
+
 	in := &a.in
 	switch {
 	case verdict.err != nil:
 		d.group.Rejected[verdict.why].Add(1)
-		if out.Err = verdict.err; verdict.why == IDInvalid || verdict.why == IDConflict {
+		out.Err = verdict.err
+		if verdict.why == IDInvalid || verdict.why == IDConflict {
 			return false // for good: the producer goes on with its next batch
 		}
 		l.refused(&p, out)
@@ -128,8 +143,10 @@ func (a *idAppend) write(d *dedup, verdict *idVerdict, touch int64) bool {
 		}
 		l.foreignEnd.Store(next + int64(p.v.LastOffsetDelta()) + 1)
 	}
+
 	l.place(in, out, next)
-	if out.Err = l.write(&p); out.Err != nil {
+	out.Err = l.write(&p)
+	if out.Err != nil {
 		l.refused(&p, out)
 	}
 	return out.Err == nil
@@ -141,9 +158,11 @@ func (a *idAppend) prepare(verdict *idVerdict) {
 	if verdict.lose == nil {
 		return
 	}
+
 	a.tries++
 	forgot, err := verifyOriginals(verdict.originals)
-	if a.damaged = err != nil; !a.damaged && !forgot {
+	a.damaged = err != nil
+	if !a.damaged && !forgot {
 		a.rewrite(verdict.lose)
 	}
 }
@@ -162,8 +181,10 @@ func (a *idAppend) rewrite(lose []int32) {
 		a.out.Err = err
 		return
 	}
+
 	v := batch.View(b)
-	if a.without.Batch = v; v.Count() > 0 {
+	a.without.Batch = v
+	if v.Count() > 0 {
 		a.without.Checked = batch.Checked{MaxTime: v.MaxTime()} // Rewrite has set it; the log needs no more
 	}
 }
@@ -179,6 +200,7 @@ func (a *idAppend) retried(d *dedup) {
 			originals, _ = d.lookUp(peers, a.in.Batch, a.ids.IDs, a.out.Last+1)
 		}
 		d.mu.Unlock()
+
 		if peers == nil {
 			d.group.Rejected[IDUnavailable].Add(1)
 			a.out = a.l.nothing()
@@ -204,7 +226,8 @@ func (l *Log) appendEach(in []AppendIn, out []AppendOut) (err error) {
 	for i := range in {
 		var failed error
 		out[i], failed = l.Append(in[i])
-		if out[i].Err = failed; errors.Is(failed, ErrFull) || failed != nil && l.Err() != nil {
+		out[i].Err = failed
+		if errors.Is(failed, ErrFull) || (failed != nil && l.Err() != nil) {
 			err = failed
 		}
 	}

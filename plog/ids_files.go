@@ -15,8 +15,8 @@ import (
 // opIDs is the operation under which faults of the id table are reported.
 const opIDs = "message ids"
 
-// idStopSpare is the free bytes that id files leave to the rest of a stop.
-const idStopSpare = 128 << 20
+// idStopReserve is the free bytes that id files leave to the rest of a stop.
+const idStopReserve = 128 << 20
 
 var errIDFiles = errors.New("the id files do not fit the log or each other")
 
@@ -89,18 +89,25 @@ func (d *dedup) checkpoint(closing bool) {
 	l.mu.Lock()
 	when, limit := l.ck.when, l.markLimit()
 	l.mu.Unlock()
+
 	d.mu.Lock()
 	end := l.end.Load()
 	head, tail := d.table.Positions()
-	spent := len(f.full) > 0 && f.full[0].end <= head || head == tail && head != f.head
-	due := closing && end <= limit || f.begun == nil && (when != f.when || spent || d.unfile.Swap(false))
+	emptied := head == tail && head != f.head
+	spent := emptied || (len(f.full) > 0 && f.full[0].end <= head)
+	due := closing && end <= limit
+	if !due && f.begun == nil {
+		due = when != f.when || spent || d.unfile.Swap(false)
+	}
 	if due && (end != f.newest || head != f.head) {
 		f.begun = &idSnapshot{end, tail, d.table.Txns()}
 	}
 	d.mu.Unlock()
+
 	if due {
 		f.when = when
 	}
+
 	if f.begun == nil || f.begun.end > limit || l.ck.held > 0 || !d.hasRoom(closing) {
 		return
 	}
@@ -118,7 +125,7 @@ func (d *dedup) hasRoom(closing bool) bool {
 		return !full
 	}
 	_, usable, err := d.l.o.FS.Free(d.l.o.Dir)
-	return err == nil && usable > idStopSpare+d.held.Load()*idmap.BytesPerID
+	return err == nil && usable > idStopReserve+d.held.Load()*idmap.BytesPerID
 }
 
 // writeFiles adds full files, replaces the newest and only then removes those that it no longer lists.
@@ -135,6 +142,7 @@ func (d *dedup) writeFiles(s *idSnapshot) error {
 			file.Oldest = d.table.OldestOffset()
 		}
 		d.mu.Unlock()
+
 		if file.Newest {
 			file.Txns = s.txns
 			return d.writeNewest(&file, head)
@@ -168,8 +176,10 @@ func (d *dedup) writeNewest(file *idmap.File, head int64) error {
 	f.full = slices.DeleteFunc(f.full, func(full fullIDFile) bool { return full.end <= head })
 	used := map[string]bool{idmap.Name(file.End): true}
 	for _, full := range f.full {
-		file.Full, used[idmap.Name(full.Offset)] = append(file.Full, full.FileRef), true
+		file.Full = append(file.Full, full.FileRef)
+		used[idmap.Name(full.Offset)] = true
 	}
+
 	if err := vfs.WriteFileAtomic(l.o.FS, l.o.Dir, idmap.Name(file.End), file.Encode()); err != nil {
 		return err
 	}
@@ -187,6 +197,7 @@ func (d *dedup) readFiles(t *idmap.Table) (files idFiles, err error) {
 	if err != nil || len(offsets) == 0 {
 		return idFiles{newest: -1}, err
 	}
+
 	var newest *idmap.File
 	for i := len(offsets) - 1; newest == nil || !newest.Newest; i-- { // a crash may have left full ones after it
 		if i < 0 {
@@ -196,9 +207,10 @@ func (d *dedup) readFiles(t *idmap.Table) (files idFiles, err error) {
 			return files, err
 		}
 	}
-	if end := newest.End; end > l.end.Load() || end > l.lim.start.Load() && l.EpochAt(end-1) != newest.Epoch {
+	if end := newest.End; end > l.end.Load() || (end > l.lim.start.Load() && l.EpochAt(end-1) != newest.Epoch) {
 		return files, fmt.Errorf("%s: %w", l.idPath(end), errIDFiles)
 	}
+
 	for _, ref := range newest.Full {
 		file, sum, err := d.readFile(ref.Offset)
 		if err == nil && sum != ref.Sum {
@@ -211,6 +223,7 @@ func (d *dedup) readFiles(t *idmap.Table) (files idFiles, err error) {
 		_, files.sealed = t.Positions()
 		files.full = append(files.full, fullIDFile{ref, files.sealed})
 	}
+
 	restoreFrom(t, newest, newest.Oldest)
 	files.newest = newest.End
 	return files, nil
@@ -222,8 +235,9 @@ func (d *dedup) readFile(offset int64) (file *idmap.File, sum uint32, err error)
 	if err != nil {
 		return nil, 0, err
 	}
+
 	file, err = idmap.Decode(b)
-	if err == nil && (file.TopicID != d.l.o.TopicID || file.Header != d.header || file.Newest && file.End != offset) {
+	if err == nil && (file.TopicID != d.l.o.TopicID || file.Header != d.header || (file.Newest && file.End != offset)) {
 		err = errIDFiles
 	}
 	if err != nil {
@@ -253,6 +267,7 @@ func (m *Image) idFiles(put func(name string, b []byte) error) error {
 	if stale, err := m.l.idFilesStale(); stale || err != nil {
 		return err
 	}
+
 	offsets, err := m.l.listIDFiles()
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ func (l *Log) FindID(id []byte) (offsets []int64, ok bool) {
 	if d == nil || !d.ready.Load() || len(id) > idmap.IDBytesMax {
 		return nil, false
 	}
+
 	ids := []idmap.ID{idmap.IDOf(id)}
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -38,6 +38,7 @@ func (l *Log) IDProgress(from, next int64) IDProgress {
 	if d == nil || !d.ready.Load() {
 		return IDProgress{}
 	}
+
 	p := IDProgress{Floor: d.floor.Load(), Held: d.held.Load()}
 	if from < min(next, l.lim.high.Load()) { // what is uncommitted is taken for new
 		now := l.wall()
@@ -67,8 +68,10 @@ func (d *dedup) follow(raw []byte, end, now int64) {
 	arrived, kept := now, offsetRange{0, end}
 	if role := l.Role(); role.follows(d.leaderEpoch) {
 		kept.from = d.leader.Floor
-		arrived, limit = l.ages(now).Ago(max(d.leader.AgeMs, 0)), max(limit, int(d.leader.Held))
+		arrived = l.ages(now).Ago(max(d.leader.AgeMs, 0))
+		limit = max(limit, int(d.leader.Held))
 	}
+
 	for len(raw) > 0 {
 		v, rest, err := batch.Next(raw)
 		if err != nil || v.LastOffset() >= end {
@@ -110,6 +113,7 @@ func takeIDs(t *idmap.Table, header string, v batch.View, when idmap.Stamp) erro
 		}
 		return nil
 	}
+
 	ids, err := idmap.Stored(v, header)
 	if err != nil {
 		return fmt.Errorf("the message ids of the batch at offset %d are not known: %w", v.BaseOffset(), err)
@@ -122,6 +126,7 @@ func takeIDs(t *idmap.Table, header string, v batch.View, when idmap.Stamp) erro
 // suspendIDs gives up the table before the log is cut at an offset, and removes the files that reach beyond it; chore
 // is held. resume loads the table again, as at a start; it must be called after an error too.
 func (l *Log) suspendIDs(offset int64) (resume func(), err error) {
+	// The halt comes first: it ends a load under way, which holds the loader.
 	l.ids.halt.Add(1)
 	l.ids.loader.Lock()
 	resume = func() {
@@ -129,6 +134,7 @@ func (l *Log) suspendIDs(offset int64) (resume func(), err error) {
 		l.ids.halt.Add(-1)
 		l.loadIDs()
 	}
+
 	l.mu.Lock()
 	d := l.ids.state.Load()
 	if d != nil {
@@ -138,8 +144,10 @@ func (l *Log) suspendIDs(offset int64) (resume func(), err error) {
 	if d == nil && !l.ids.litter.Load() {
 		return resume, nil
 	}
+
 	offsets, err := l.listIDFiles()
-	if offsets = slices.DeleteFunc(offsets, func(at int64) bool { return at <= offset }); len(offsets) == 0 {
+	offsets = slices.DeleteFunc(offsets, func(at int64) bool { return at <= offset })
+	if len(offsets) == 0 {
 		return resume, err
 	}
 	for _, at := range offsets {

@@ -94,6 +94,7 @@ func (d *dedup) peers(dst []*dedup) []*dedup {
 	if !d.wide {
 		return append(dst, d)
 	}
+
 	logs, own := d.group.logs.Load(), int(d.l.o.Partition)
 	if logs == nil || own >= len(*logs) || (*logs)[own] != d.l {
 		return nil
@@ -118,6 +119,7 @@ func (d *dedup) lookUp(peers []*dedup, v batch.View, ids []idmap.ID, end int64) 
 	var own idmap.Producer
 	own.PID, own.Epoch = v.Producer()
 	txn := v.Attrs().Transactional()
+
 	for _, peer := range peers {
 		high := peer.l.lim.high.Load()
 		peer.table.Find(ids, func(i int, h idmap.Hit) {
@@ -128,10 +130,13 @@ func (d *dedup) lookUp(peers []*dedup, v batch.View, ids []idmap.ID, end int64) 
 			if peer == d && h.Offset >= end {
 				return
 			}
+
 			if originals == nil {
 				originals = make([]original, len(ids))
 			}
-			if o, same := &originals[i], h.Content == ids[i].Content; !o.found || same && (!o.same || peer == d) {
+			o, same := &originals[i], h.Content == ids[i].Content
+			better := same && (!o.same || peer == d)
+			if !o.found || better {
 				*o = original{true, same, peer.l.o.Partition, h.Offset, peer}
 			}
 		})
@@ -147,6 +152,7 @@ func (d *dedup) judge(v batch.View, ids *idmap.Batch, c *idmap.Config, now int64
 	if len(ids.IDs) == 0 {
 		return idVerdict{}
 	}
+
 	var room [8]*dedup
 	peers := d.peers(room[:0])
 	if peers == nil {
@@ -156,6 +162,7 @@ func (d *dedup) judge(v batch.View, ids *idmap.Batch, c *idmap.Config, now int64
 	if waits {
 		return rejectIDs(IDPending, ErrIDPending)
 	}
+
 	verdict := divide(ids.IDs, originals, c)
 	if verdict.err == nil {
 		if err := d.fits(v, len(verdict.fresh), c, now); err != nil {
@@ -197,13 +204,14 @@ func (d *dedup) fits(v batch.View, n int, c *idmap.Config, now int64) error {
 	if n == 0 || excess <= 0 {
 		return nil
 	}
+
 	pid, _ := v.Producer()
 	pending, own := d.table.Pending(pid)
 	txn := v.Attrs().Transactional()
 	switch {
 	case c.Forget && (!txn || pending+n <= c.MaxIDs):
 		return nil
-	case n > c.MaxIDs || txn && own+n > c.MaxIDs:
+	case n > c.MaxIDs || (txn && own+n > c.MaxIDs):
 		return ErrIDsTooMany
 	case !c.Forget && d.table.CanSpare(excess, d.due(now)):
 		return nil
@@ -229,6 +237,7 @@ func (d *dedup) report(out *AppendOut, ids []idmap.ID, originals []original) {
 	if drops.List == nil {
 		return
 	}
+
 	out.Drops = &Drops{drops.Base, drops.List}
 	first := drops.List[0].Offset
 	inOrder := int64(len(drops.List)) == out.Last-out.Base+1

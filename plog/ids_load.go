@@ -42,6 +42,7 @@ func (l *Log) loadIDs() {
 	if l.ids.state.Load() == nil || !l.ids.loader.TryLock() {
 		return
 	}
+
 	work := func() {
 		defer l.ids.loader.Unlock()
 		for d := l.ids.state.Load(); d != nil && !d.ready.Load() && !d.halted(); d = l.ids.state.Load() {
@@ -53,6 +54,7 @@ func (l *Log) loadIDs() {
 			}
 		}
 	}
+
 	if l.Size() <= idLoadSmall || clock.Simulated(l.o.Clock) {
 		work()
 	} else {
@@ -101,8 +103,10 @@ func (d *dedup) load() (err error) {
 			r.t, files = new(idmap.Table), idFiles{newest: -1}
 		}
 	}
+
 	r.limit, r.next = max(d.cfg.Load().MaxIDs, r.t.Held()), files.newest
-	if d.restored = files.newest; r.next < 0 {
+	d.restored = files.newest
+	if r.next < 0 {
 		r.guessTo = l.end.Load()
 		r.next, err = r.windowStart()
 	} else {
@@ -111,12 +115,15 @@ func (d *dedup) load() (err error) {
 	if err != nil {
 		return err
 	}
-	for pass := 0; pass == 0 || pass < idLoadPasses && r.bytes > idLoadSmall; pass++ {
+
+	// Most of the log is replayed beside the writers. They wait only for the last pass, which takes the id lock.
+	for pass := 0; pass == 0 || (pass < idLoadPasses && r.bytes > idLoadSmall); pass++ {
 		r.now = l.wall()
 		if err := r.replay(); err != nil {
 			return err
 		}
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err := r.replay(); err != nil {
@@ -132,6 +139,7 @@ func (r *idLoad) forgetGivenUp(files *idFiles) error {
 	if stale, err := r.d.l.idFilesStale(); !stale || err != nil {
 		return err
 	}
+
 	var lost []offsetRange
 	err := r.read(r.t.Floor(r.next), r.next, func(_ *segment.Segment, v batch.View) {
 		if v.GivenUp() {
@@ -141,6 +149,7 @@ func (r *idLoad) forgetGivenUp(files *idFiles) error {
 	if err != nil {
 		return err
 	}
+
 	r.t = r.t.Without(func(e idmap.Entry) bool {
 		return slices.ContainsFunc(lost, func(g offsetRange) bool { return g.from <= e.Offset && e.Offset < g.to })
 	})
@@ -158,8 +167,10 @@ func (r *idLoad) install(files idFiles) {
 	})
 	files.when = l.ck.when
 	l.mu.Unlock()
+
 	r.t.ForgetBelow(l.lim.start.Load())
-	d.table, d.disk, d.graceFrom = r.t, files, l.o.Clock.Mono()
+	d.table, d.disk = r.t, files
+	d.graceFrom = l.o.Clock.Mono()
 	d.floor.Store(r.t.Floor(r.next))
 	d.filed.Store(max(files.newest, 0))
 	d.unfile.Store(true)
@@ -174,6 +185,7 @@ func (r *idLoad) replay() error {
 	var written idmap.Stamp
 	mirrored := l.config().Mirror != "" // its source may have promised every id
 	r.bytes = 0
+
 	err := r.read(r.next, end, func(s *segment.Segment, v batch.View) {
 		when := idmap.StampAt(r.now)
 		if v.BaseOffset() < r.guessTo {
@@ -207,6 +219,7 @@ func (r *idLoad) read(from, to int64, fn func(*segment.Segment, batch.View), los
 		}
 		err := r.readSegment(s, from, to, fn)
 		s.Unpin()
+
 		next := v.next(i, to)
 		if damage, ok := errors.AsType[*segment.DamageError](err); ok {
 			if l.rep != nil { // it will be healed, and a table without its ids would take their duplicates
@@ -216,7 +229,8 @@ func (r *idLoad) read(from, to int64, fn func(*segment.Segment, batch.View), los
 		} else if _, passes := errors.AsType[*fs.PathError](err); passes || errors.Is(err, errLoadEnded) {
 			return err
 		}
-		if from = next; err != nil {
+		from = next
+		if err != nil {
 			lost(err)
 		}
 	}
@@ -226,12 +240,14 @@ func (r *idLoad) read(from, to int64, fn func(*segment.Segment, batch.View), los
 func (r *idLoad) readSegment(s *segment.Segment, from, to int64, fn func(*segment.Segment, batch.View)) (err error) {
 	reader := segment.NewReader(s, s.ID().Base, s.Size())
 	reader.Holes, reader.Epoch = math.MaxInt64, math.MinInt32
-	if reader.Pos, err = s.Find(from); err != nil {
+	reader.Pos, err = s.Find(from)
+	if err != nil {
 		return err
 	}
+
 	for !r.d.halted() {
 		v, err := nextVerified(s, reader)
-		if errors.Is(err, io.EOF) || err == nil && v.BaseOffset() >= to {
+		if errors.Is(err, io.EOF) || (err == nil && v.BaseOffset() >= to) {
 			return nil
 		}
 		if err != nil {
@@ -256,10 +272,12 @@ func (r *idLoad) fileTime(s *segment.Segment) int64 {
 func (r *idLoad) windowStart() (int64, error) {
 	l, c := r.d.l, r.d.cfg.Load()
 	segs := slices.DeleteFunc(slices.Clone(l.view.Load().segs), func(s *segment.Segment) bool { return s.Size() == 0 })
-	ages, idle, i, ids := l.ages(r.now), int64(0), len(segs), 0
+	ages, idle := l.ages(r.now), int64(0)
+	i, ids := len(segs), 0
 	if r.d.fromFiles && i > 0 {
 		idle = ages.Of(r.fileTime(segs[i-1]))
 	}
+
 	for ; i > 0 && ages.Of(r.fileTime(segs[i-1]))-idle <= c.WindowMs; i-- {
 		if i == len(segs) || r.guessTo-segs[0].ID().Base <= int64(c.MaxIDs) {
 			continue
@@ -268,10 +286,12 @@ func (r *idLoad) windowStart() (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		if ids += n; ids >= c.MaxIDs {
+		ids += n
+		if ids >= c.MaxIDs {
 			break
 		}
 	}
+
 	from := r.guessTo
 	if i < len(segs) {
 		from = r.firstOfOpen(segs, i)

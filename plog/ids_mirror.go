@@ -15,9 +15,12 @@ func (d *dedup) admitMirrored(raw []byte, floor, now int64) ([]byte, error) {
 	if !d.ready.Load() {
 		return nil, ErrIDsUnavailable
 	}
-	if d.table.ForgetBelow(floor); c.Forget {
+
+	d.table.ForgetBelow(floor)
+	if c.Forget {
 		return raw, nil
 	}
+
 	size, free := 0, max(c.MaxIDs-d.table.Held(), 0)
 	for v := range batchesOf(raw) {
 		if !v.Attrs().Control() && v.LastOffset() >= floor {
@@ -49,7 +52,9 @@ func (d *dedup) makeRoom(v batch.View, floor, now int64) error {
 	if n == 0 {
 		return nil
 	}
-	if d.table.Expire(d.due(now), d.table.Held()+n-c.MaxIDs); d.table.Held()+n > c.MaxIDs {
+
+	d.table.Expire(d.due(now), d.table.Held()+n-c.MaxIDs)
+	if d.table.Held()+n > c.MaxIDs {
 		d.group.Rejected[IDFull].Add(1)
 		return ErrIDsFull
 	}
@@ -59,13 +64,16 @@ func (d *dedup) makeRoom(v batch.View, floor, now int64) error {
 // takeMirrored enters the ids of the batches that lie below end; under the id lock.
 func (d *dedup) takeMirrored(raw []byte, end, floor, now int64) {
 	for v := range batchesOf(raw) {
-		if last := v.LastOffset(); last >= end || last < floor && !v.Attrs().Control() {
+		last := v.LastOffset()
+		forgotten := last < floor && !v.Attrs().Control()
+		if last >= end || forgotten {
 			continue
 		}
 		if err := takeIDs(d.table, d.header, v, idmap.StampAt(now)); err != nil {
 			d.l.late.put(opIDs, err)
 		}
 	}
+
 	d.table.ForgetBelow(floor)
 	if c := d.cfg.Load(); c.Forget {
 		d.group.Forgotten.Add(int64(d.table.Shrink(c.MaxIDs, d.due(now))))

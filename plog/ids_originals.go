@@ -7,9 +7,11 @@ func verifyOriginals(originals []original) (forgot bool, err error) {
 	var in *dedup
 	var checked offsetRange
 	for _, o := range originals {
-		if !o.found || o.in == in && checked.from <= o.offset && o.offset < checked.to {
+		covered := o.in == in && checked.from <= o.offset && o.offset < checked.to
+		if !o.found || covered {
 			continue
 		}
+
 		var givenUp bool
 		in = o.in
 		if checked, givenUp, err = in.verifyAt(o.offset); err != nil {
@@ -36,12 +38,14 @@ func (d *dedup) verifyAt(offset int64) (checked offsetRange, givenUp bool, err e
 		return checked, false, l.Err()
 	}
 	defer s.Unpin()
+
 	if offset < s.ID().Base || offset >= s.NextOffset() { // it was deleted or cut since, and the id with it
 		return checked, false, nil
 	}
 	if unverified, bad := s.Unverified(); unverified+bad == 0 && offset >= d.restored {
 		return offsetRange{offset, s.NextOffset()}, false, nil
 	}
+
 	pos, err := s.Find(offset)
 	if err == nil {
 		_, err = s.Verify(pos, pos+1)
@@ -50,6 +54,7 @@ func (d *dedup) verifyAt(offset int64) (checked offsetRange, givenUp bool, err e
 		l.distrust(err)
 		return checked, false, err
 	}
+
 	w := l.walk(s, s.Size())
 	defer w.close()
 	h, _, err := w.header(pos)

@@ -19,6 +19,7 @@ func KeepTail(l *Log, from int64) (string, error) {
 	}
 	end := spot{offset: l.end.Load(), base: l.active.ID().Base, pos: l.active.Size()}
 	l.mu.Unlock()
+
 	var tail Fetch
 	defer tail.Release()
 	in := ReadIn{From: from, BytesMax: math.MaxInt32, AtLeast1: true, Copy: true}
@@ -28,6 +29,7 @@ func KeepTail(l *Log, from int64) (string, error) {
 	if tail.More {
 		return "", fmt.Errorf("plog: only %d bytes from offset %d on can be read", tail.Size, from)
 	}
+
 	name, err := vfs.FreeName(l.o.FS, path.Join(l.o.Dir, segment.Name(from, segment.CutSuffix)))
 	if err != nil {
 		return "", err
@@ -43,7 +45,8 @@ func WriteBuffered(l *Log) error {
 			continue
 		}
 		err := s.WriteBuffered()
-		if s.Unpin(); err != nil {
+		s.Unpin()
+		if err != nil {
 			return err
 		}
 	}

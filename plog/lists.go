@@ -54,9 +54,10 @@ func (o *offsetLists) of(s *segment.Segment) (*offsetlist.List, error) {
 	if s.ID().Base >= o.l.holes.Load() {
 		return nil, nil
 	}
+
 	id, ok := o.id(s)
 	if held, _ := o.loaded.Load(s); held != nil {
-		if e, _ := held.(*loadedList); e.id == id || !ok && s.Sealed() && e.id.Size == s.Size() {
+		if e, _ := held.(*loadedList); e.id == id || (!ok && s.Sealed() && e.id.Size == s.Size()) {
 			e.idle.Store(0)
 			return e.list, nil
 		}
@@ -64,6 +65,7 @@ func (o *offsetLists) of(s *segment.Segment) (*offsetlist.List, error) {
 	if !ok {
 		return nil, nil
 	}
+
 	o.files.Lock()
 	list, err := offsetlist.Read(o.l.o.FS, o.l.o.Dir, id)
 	if err == nil || !scarce(err) {
@@ -73,7 +75,9 @@ func (o *offsetLists) of(s *segment.Segment) (*offsetlist.List, error) {
 	if unusable {
 		err = errors.Join(err, o.remove(id.Name()))
 	}
-	if o.files.Unlock(); unusable {
+	o.files.Unlock()
+
+	if unusable {
 		o.l.fault("index", fmt.Errorf("%s: %w", path.Join(o.l.o.Dir, id.Name()), err))
 		return nil, nil
 	}
@@ -104,6 +108,7 @@ func (o *offsetLists) restore(s *segment.Segment) error {
 	if list == nil {
 		return err
 	}
+
 	moves, other, _ := list.Compare(s) // what cannot be read is other damage
 	for _, m := range moves {
 		if err := o.write(s, m); err != nil { // the log's other batches can still be served
@@ -139,6 +144,7 @@ func (o *offsetLists) write(s *segment.Segment, m offsetlist.Move) error {
 	} else if err != nil {
 		return nil
 	}
+
 	if listed {
 		o.l.fault("checksum", fmt.Errorf("%s at %d: the base offset %d had turned into %d, and is restored; check the disk",
 			o.l.pathOf(s), m.Pos, m.Base, m.Found))
@@ -155,11 +161,13 @@ func (o *offsetLists) next(s *segment.Segment, r *segment.Reader) (batch.View, e
 	if err != nil {
 		return nil, err
 	}
+
 	pos := r.Pos
 	v, err := nextVerified(s, r)
 	if err != nil {
 		return nil, err
 	}
+
 	if base, moved := list.Moved(pos, v); moved {
 		err = o.write(s, offsetlist.Move{Pos: pos, Found: v.BaseOffset(), Base: base})
 		v.Stamp(base, v.LeaderEpoch())
@@ -176,6 +184,7 @@ func (o *offsetLists) scrub(s *segment.Segment, verified bool) (int64, error) {
 		return 0, nil
 	}
 	defer s.Unpin()
+
 	if damage := s.Damage(); len(damage) > 0 {
 		if !o.stored(id) {
 			return 0, nil
@@ -187,12 +196,14 @@ func (o *offsetLists) scrub(s *segment.Segment, verified bool) (int64, error) {
 		}
 		return id.Size, err
 	}
+
 	if o.stored(id) {
 		if !verified {
 			return 0, nil
 		}
 		return 0, o.restore(s)
 	}
+
 	if o.l.o.Load.Refuses() {
 		return 0, nil // a later call lists it, when the disk has room
 	}
@@ -202,6 +213,7 @@ func (o *offsetLists) scrub(s *segment.Segment, verified bool) (int64, error) {
 		o.l.doubt(s) // the next call names the damage
 		return id.Size, nil
 	}
+
 	o.l.chore.Lock() // the directory of a log that is down may be another's
 	defer o.l.chore.Unlock()
 	if o.l.down.Load() != nil {
@@ -233,10 +245,12 @@ func (o *offsetLists) prune() {
 		return
 	}
 	o.pruned = v
+
 	current := map[string]bool{HolesFile + ".tmp": true}
 	for i, s := range v.segs[:len(v.segs)-1] {
 		current[offsetlist.ID{Base: s.ID().Base, End: v.segs[i+1].ID().Base, Size: s.Size()}.Name()] = true
 	}
+
 	o.files.Lock()
 	defer o.files.Unlock()
 	names, _ := o.l.o.FS.ReadDir(o.l.o.Dir)

@@ -44,21 +44,25 @@ func (l *Log) AppendMirrored(in MirroredIn) (AppendOut, error) {
 	if l.rep == nil {
 		in.Epoch = l.epoch
 	}
+
 	a := mirroredAppend{l: l, MirroredIn: in}
 	if err := a.prepare(); err != nil {
 		return out, err
 	}
+
 	err := a.step()
 	for err == nil && len(a.Batches) > 0 {
 		err = a.step()
 	}
+
 	if l.o.Written {
 		if failed := l.Flush(l.end.Load()); failed != nil {
 			err = failed
 		}
 	}
 	if err == nil {
-		out.Base, out.Last, out.Until, out.Epoch = in.End, a.End-1, a.End, in.Epoch
+		out.Base, out.Last = in.End, a.End-1
+		out.Until, out.Epoch = a.End, in.Epoch
 	}
 	return out, err
 }
@@ -88,6 +92,7 @@ func (a *mirroredAppend) step() error {
 	if err != nil {
 		return err
 	}
+
 	run, before := a.Batches, l.end.Load()
 	if err = a.admit(); err == nil && d != nil {
 		run, err = d.admitMirrored(run, a.IDFloor, now)
@@ -96,16 +101,19 @@ func (a *mirroredAppend) step() error {
 		err = l.replicateRun(run, true, touch)
 		l.gather.reset()
 	}
+
 	end := l.end.Load()
 	if end != before && l.down.Load() == nil {
 		l.publish()
 	}
+
 	onlyFloor := len(a.Batches) == 0 && a.End == end && errors.As(err, new(*MovedError))
 	l.unlockWithIDs(d, func() {
 		if end != before || onlyFloor {
 			d.takeMirrored(run, end, a.IDFloor, now)
 		}
 	})
+
 	if end != before {
 		l.o.Dirty()
 	}
@@ -146,6 +154,7 @@ func (a *mirroredAppend) sealsOpenTxn() bool {
 			open[p.PID] = true
 		}
 	}
+
 	for v := range batchesOf(a.Batches) {
 		pid, _ := v.Producer()
 		switch _, err := batch.ParseMarker(v); {

@@ -19,12 +19,13 @@ func (l *Log) CheckPrefix(epoch int32, end int64, lastEpoch int32, high int64) (
 		return Prefix{}, err
 	}
 	defer l.mu.Unlock()
+
 	dense, committed := l.DenseFrom(), high >= end
 	known, next := endOfEpochs(*l.epochs.Load(), lastEpoch, l.end.Load())
 	switch {
 	case end < dense:
 		return Prefix{Seed: true}, nil
-	case committed && (end == dense || lastEpoch < 0 && end <= l.end.Load()):
+	case committed && (end == dense || (lastEpoch < 0 && end <= l.end.Load())):
 		return Prefix{}, nil
 	case end == l.holes.Load():
 		// Epochs that were rebuilt from compacted batches may seem to end later than they did.

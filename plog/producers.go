@@ -36,6 +36,7 @@ func (r *recovery) newest(limit int64) (m *pidmap.Map, at int64, err error) {
 		if at > limit || at < first {
 			continue
 		}
+
 		b, err := vfs.ReadFile(r.o.FS, r.l.snapshotPath(at))
 		if err != nil && space.Shortage(err) {
 			return nil, 0, err // nothing is wrong with the file
@@ -49,6 +50,7 @@ func (r *recovery) newest(limit int64) (m *pidmap.Map, at int64, err error) {
 		if err == nil {
 			return m, at, nil
 		}
+
 		r.l.fault("producer snapshot", err)
 		if err := r.removeSnapshot(i); err != nil {
 			return nil, 0, err
@@ -82,9 +84,11 @@ func (r *recovery) laterSnapshot() error {
 	if !r.lacksSnapshot() || len(r.bases) == 0 {
 		return nil
 	}
+
 	m, at, err := r.newest(r.mark)
 	if err == nil && at > r.state {
-		r.older, r.pids, r.state = r.pids, m, at
+		r.older = r.pids
+		r.pids, r.state = m, at
 	}
 	return err
 }
@@ -96,6 +100,7 @@ func (r *recovery) noteLostProducers() error {
 	if !r.lacksSnapshot() || neverHadOne {
 		return nil
 	}
+
 	lost := fmt.Errorf("%s: %w; what producers wrote below offset %d is not known any more",
 		r.l.snapshotPath(max(r.o.Recovery, r.state)), errNoSnapshot, r.state)
 	if r.o.Needed || r.o.NextProducerID == nil { // a coordinator's batches have no sequence numbers
@@ -105,6 +110,7 @@ func (r *recovery) noteLostProducers() error {
 	if r.o.Replaceable {
 		return lost
 	}
+
 	next, err := r.o.NextProducerID()
 	if err != nil {
 		return err

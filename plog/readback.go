@@ -23,7 +23,7 @@ func (r *Round) Stage() {
 	s.b = s.b[:n]
 	err := r.seg.Peek(s.b, r.from)
 	fromFile := r.seg.Buffered() > r.from // asked afterwards, since memory may be freed at any time
-	if err != nil || fromFile && !holdsOffsets(s.b, r.first, r.End) {
+	if err != nil || (fromFile && !holdsOffsets(s.b, r.first, r.End)) {
 		s.free()
 		return
 	}

@@ -6,6 +6,7 @@ func AdmitReaders(l *Log, epoch int32, open bool) {
 	if l.rep == nil {
 		return
 	}
+
 	l.mu.Lock()
 	defer l.unlock()
 	switch role := l.rep.role.Load(); {

@@ -20,6 +20,7 @@ func (l *Log) Replicate(epoch int32, raw []byte) error {
 	if err != nil {
 		return err
 	}
+
 	before, err := l.end.Load(), invalid
 	if err == nil && len(raw) > 0 {
 		err = l.replicateRun(raw, markers, touch)
@@ -27,6 +28,7 @@ func (l *Log) Replicate(epoch int32, raw []byte) error {
 	end := l.end.Load()
 	wrote := end != before
 	l.gather.reset()
+
 	l.unlockWithIDs(d, func() {
 		if wrote {
 			d.follow(raw, end, now)
@@ -52,7 +54,8 @@ func checkRun(epoch int32, raw []byte) (markers bool, err error) {
 		if err != nil {
 			return false, fmt.Errorf("%w: %w", ErrFollow, err)
 		}
-		last, markers = v, markers && v.Attrs().Control()
+		last = v
+		markers = markers && v.Attrs().Control()
 	}
 	return markers, nil
 }
@@ -95,12 +98,14 @@ func (l *Log) replicateRun(raw []byte, needed bool, touch int64) error {
 		v, rest, _ = batch.Next(rest)
 		g.views = append(g.views, v)
 	}
+
 	if err := continues(g.views[0], l.end.Load(), l.lastBatchEpoch()); err != nil {
 		return fmt.Errorf("%w: %w", ErrFollow, err)
 	}
 	if !needed && !l.mayCopy(len(raw)) {
 		return ErrFull
 	}
+
 	for vs := g.views; len(vs) > 0; {
 		n := l.active.FitsAll(vs)
 		if n == 0 || l.outgrown() {
@@ -109,12 +114,14 @@ func (l *Log) replicateRun(raw []byte, needed bool, touch int64) error {
 			}
 			n = max(l.active.FitsAll(vs), 1)
 		}
+
 		pos := l.active.Size()
 		l.active.Exact(l.o.Load.tight())
 		size, err := l.active.AppendRun(raw, vs[:n])
 		if err != nil {
 			return l.writeFailed("append", err)
 		}
+
 		for _, v := range vs[:n] {
 			l.replicated(v, pos, touch)
 			pos += int64(len(v))
@@ -129,6 +136,7 @@ func (l *Log) replicated(v batch.View, pos, touch int64) {
 	if v.LeaderEpoch() > l.lastBatchEpoch() {
 		l.follow(v.LeaderEpoch(), v.BaseOffset())
 	}
+
 	stale, err := takeIn(l.pids, l.active, pos, v, touch)
 	if err == nil && stale {
 		err = errStale
@@ -136,6 +144,7 @@ func (l *Log) replicated(v batch.View, pos, touch int64) {
 	if err != nil {
 		l.late.put("replicate", err)
 	}
+
 	time := v.MaxTime()
 	if int64(v.Count()) <= int64(v.LastOffsetDelta()) || IsSeal(v) {
 		l.foreignEnd.Store(v.LastOffset() + 1)
@@ -152,6 +161,7 @@ func (l *Log) FollowStart(epoch int32, start int64) (due bool) {
 	if l.rep == nil {
 		return false
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.rep.role.Load().follows(epoch) {

@@ -33,6 +33,7 @@ func (l *Log) Restore(e *segment.DamageError, write func() error) error {
 	if err := l.Err(); err != nil {
 		return err
 	}
+
 	segs := l.view.Load().segs
 	i := slices.IndexFunc(segs, func(s *segment.Segment) bool { return slices.Contains(s.Damage(), e) })
 	switch {
@@ -41,6 +42,7 @@ func (l *Log) Restore(e *segment.DamageError, write func() error) error {
 	case write != nil:
 		return write()
 	}
+
 	pinned(segs[i])
 	defer segs[i].Unpin()
 	err := segs[i].Reverify(e)
@@ -58,12 +60,15 @@ func mistimed(l *Log, s *segment.Segment, e *segment.DamageError) bool {
 	ms, holder := s.MaxTime()
 	w := l.walk(s, s.Size())
 	defer w.close()
+
 	for pos := e.Pos; pos < e.To; {
 		h, next, err := w.header(pos)
 		if err != nil {
 			return false
 		}
-		if h.Count() > 0 && h.MaxTime() > ms || h.LastOffset() == holder && h.MaxTime() != ms {
+		later := h.Count() > 0 && h.MaxTime() > ms
+		holderDiffers := h.LastOffset() == holder && h.MaxTime() != ms
+		if later || holderDiffers {
 			return true
 		}
 		pos = next

@@ -100,12 +100,14 @@ func (l *Log) Lead(epoch int32) (start int64, err error) {
 		return 0, err
 	}
 	defer l.unlock()
+
 	if role := l.rep.role.Load(); role.leads(epoch) {
 		return role.Start, nil
 	}
 	if seen := max(l.latestEpoch(), l.o.LeadFrom-1); epoch <= seen {
 		return 0, fmt.Errorf("%w: cannot lead epoch %d after epoch %d", ErrStaleEpoch, epoch, seen)
 	}
+
 	start = l.end.Load()
 	l.setRole(Role{Leader: true, Epoch: epoch, Start: start})
 	return start, nil
@@ -118,6 +120,7 @@ func (l *Log) Follow(epoch int32) error {
 		return err
 	}
 	defer l.unlock()
+
 	if seen := max(l.latestEpoch(), 0); epoch < seen {
 		return fmt.Errorf("%w: cannot follow epoch %d after epoch %d", ErrStaleEpoch, epoch, seen)
 	}
@@ -141,7 +144,8 @@ func (l *Log) setRole(role Role) {
 	r := l.rep
 	l.subscribers.deliver()
 	r.role.Store(&role)
-	r.leaderHigh, r.leaderStart, r.denseFrom = 0, 0, math.MaxInt64
+	r.leaderHigh, r.leaderStart = 0, 0
+	r.denseFrom = math.MaxInt64
 	l.epoch = role.Epoch
 	l.pids.VoidAll()
 	l.failWaiters(ErrDeposed)
@@ -171,6 +175,7 @@ func (l *Log) lockReplica(single error) error {
 	for l.rep.cutting {
 		l.rep.idle.Wait()
 	}
+
 	err := l.Err()
 	if err == nil && l.stopped {
 		err = ErrClosed

@@ -7,6 +7,7 @@ func (t Tier) Shorten(m *Image) {
 	if len(snapshots) == 0 {
 		return
 	}
+
 	limit, n := min(m.tiered, snapshots[len(snapshots)-1]), 0
 	for n+1 < len(m.segs) && m.segs[n+1].ID().Base <= limit {
 		n++

@@ -26,11 +26,13 @@ func (l *Log) collectRecords(in *ReadIn, limit spot, out *Fetch) (upto int64, er
 	if run != nil && run.from <= from && from < run.to {
 		from = run.to
 	}
+
 	if from < limit.offset {
 		if upto, err = l.collect(in, from, limit, out); err != nil {
 			return 0, err
 		}
 	}
+
 	if out.skipped > from && (run == nil || out.skipped >= run.to) {
 		known.CompareAndSwap(run, &offsetRange{in.From, out.skipped})
 	}
@@ -51,6 +53,7 @@ func (l *Log) takeRecords(at *stretch, left int64, in *ReadIn, out *Fetch) (n, u
 		n += kept.to - kept.pos
 		return l.add(&kept, in, out)
 	}
+
 	for upto = at.follows; kept.to < at.to && !out.More; {
 		nothing := out.Size == 0 && kept.pos == kept.to
 		h, next, holds, err := l.holdsRecord(&w, kept.to, in.From)
@@ -75,6 +78,7 @@ func (l *Log) takeRecords(at *stretch, left int64, in *ReadIn, out *Fetch) (n, u
 			kept.to = next
 		}
 	}
+
 	if !out.More && !at.endsAt(at.follows) {
 		return n, 0, errChain
 	}
@@ -94,6 +98,7 @@ func (l *Log) holdsRecord(w *walker, pos, from int64) (h batch.View, next int64,
 	if count := int64(h.Count()); count == 0 || count > from-h.BaseOffset() {
 		return h, next, count > 0, nil
 	}
+
 	// So few records are left that all of them may be below from.
 	b := w.pool.Get(int(next - pos))
 	defer w.pool.Put(b)

@@ -52,7 +52,9 @@ func (l *Log) hasSpace(use space.Use, n int) bool {
 	if admitted || d.Space.Admit(use, n) {
 		return true
 	}
-	l.todo.any, l.todo.fault, l.todo.err = true, "append", errKeptFree
+
+	l.todo.any = true
+	l.todo.fault, l.todo.err = "append", errKeptFree
 	return false
 }
 
@@ -78,6 +80,7 @@ func (d *Load) releaseAhead(own *Log) {
 	if d.Logs == nil || !d.ahead.Swap(false) {
 		return
 	}
+
 	for l := range d.Logs {
 		if l != own && !l.mu.TryLock() {
 			d.ahead.Store(true)
@@ -100,6 +103,7 @@ func (l *Log) madeSpace(err error) bool {
 	if err == nil || !vfs.IsNoSpace(err) {
 		return false
 	}
+
 	_, before, _ := l.o.FS.Free(l.o.Dir) // 0 if it is not known
 	l.o.Load.releaseAhead(l)
 	_, after, _ := l.o.FS.Free(l.o.Dir)

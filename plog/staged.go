@@ -99,7 +99,8 @@ func (g *staging) skip() {
 // keep copies a batch that was written; under mu.
 func (l *Log) keep(b []byte) {
 	g := &l.staging
-	switch g.bytes += int64(len(b)); {
+	g.bytes += int64(len(b))
+	switch {
 	case g.skipped:
 	case g.copy.len()+len(b) > StagedBytesMax || l.o.Load.Bytes.Load() > l.o.Load.copiesMax():
 		g.skip()
@@ -118,10 +119,13 @@ func (l *Log) offer(r *Round) {
 		}
 		r.offered, r.first = true, l.durable
 		r.light = g.copy != nil && l.o.Load.Bytes.Load() <= lightLoadMax
-		r.staged, g.copy, g.seg, g.size = g.copy, nil, r.seg, r.size
+		r.staged, g.copy = g.copy, nil
+		g.seg, g.size = r.seg, r.size
 	}
+
 	g.copy.free()
-	g.bytes, g.copy, g.skipped, g.voided = 0, nil, false, false
+	g.bytes, g.copy = 0, nil
+	g.skipped, g.voided = false, false
 }
 
 // Staged returns the bytes that the round has to make durable, with the base offset of their segment and their position
@@ -144,6 +148,7 @@ func (l *Log) chooseWrites(r *Round) {
 		l.staging.zeros = r.light && !r.logged
 		l.active.Buffer(l.rep == nil && (r.logged || r.heavy))
 	}
+
 	l.active.ExpectFlush(l.staging.zeros)
 	l.active.KeepFrom(l.from)
 }
@@ -237,6 +242,7 @@ func (l *Log) StartFiles(from, most int64) (to, n int64) {
 		return from, 0
 	}
 	defer s.Unpin()
+
 	from = max(from, s.Synced())
 	n = max(min(most, s.Size()-from), 0)
 	if err := s.StartWrite(from, from+n); err != nil {
@@ -255,9 +261,11 @@ func (l *Log) SyncFiles() error {
 		return l.Err()
 	}
 	defer s.Unpin()
+
 	if err := s.Sync(); err != nil {
 		return l.fail("flush", err)
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.staging.from = max(l.staging.from, durable)
@@ -273,10 +281,12 @@ func (l *Log) voidEntries() error {
 	if err := l.o.Void(l); err != nil {
 		return err
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.staging.voided = true
-	if l.staging.skip(); !l.staging.behind() {
+	l.staging.skip()
+	if !l.staging.behind() {
 		l.staging.seg = nil
 	}
 	return nil

@@ -42,11 +42,15 @@ func (in *Inbox) Subscribe(seen Seen, committed bool, owner any) *Subscription {
 		return nil
 	}
 	defer l.mu.Unlock()
+
 	at := Tiered(l).Offsets()
-	if at.Start != seen.Start || at.Stable != seen.Stable || at.High != seen.High || l.Err() != nil ||
-		l.rep != nil && !l.rep.role.Load().leads(seen.Epoch) && !AdmitsReaders(l, seen.Epoch) {
+	if at.Start != seen.Start || at.Stable != seen.Stable || at.High != seen.High || l.Err() != nil {
 		return nil
 	}
+	if l.rep != nil && !l.rep.role.Load().leads(seen.Epoch) && !AdmitsReaders(l, seen.Epoch) {
+		return nil
+	}
+
 	s := &Subscription{Owner: owner, log: l, inbox: in, index: len(l.subscribers)}
 	l.subscribers = append(l.subscribers, s)
 	s.readable.Fn = in.Readable
@@ -73,6 +77,7 @@ func (s *Subscription) Cancel() {
 	if !l.cancel(&s.readable) {
 		return // whatever fired the waiter has delivered the subscription first
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.subscribers.remove(s)

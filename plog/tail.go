@@ -17,6 +17,7 @@ func (l *Log) ReadTail(epoch int32, from int64, bytesMax int, out *Fetch) (next 
 	if err = l.readTail(epoch, &in, out); err != nil && l.distrust(err) {
 		err = l.readTail(epoch, &in, out)
 	}
+
 	switch {
 	case errors.Is(err, ErrNotLeader):
 	case from < l.DenseFrom(): // tested last: compaction raises it before it publishes a segment
@@ -41,6 +42,7 @@ func (l *Log) readTail(epoch int32, in *ReadIn, out *Fetch) error {
 	end := spot{offset: l.end.Load(), base: l.active.ID().Base, pos: l.active.Size()}
 	out.Start, out.Stable, out.High = l.lim.start.Load(), l.lim.stable.Load(), l.lim.high.Load()
 	l.mu.Unlock()
+
 	if in.From < out.Start || in.From > end.offset {
 		return ErrRange
 	}
@@ -80,11 +82,13 @@ func (l *Log) damagedAt(offset int64, cause error) error {
 		return l.Err()
 	}
 	defer s.Unpin()
+
 	l.doubt(s)
 	pos, err := s.Find(offset)
 	if e, ok := errors.AsType[*segment.DamageError](err); ok { // reported by the segment
 		return &segment.CorruptError{Path: e.Path, Pos: e.Pos, Err: e}
 	}
+
 	if err == nil {
 		err = &segment.CorruptError{Path: l.pathOf(s), Pos: pos, Err: cause}
 	}

@@ -79,7 +79,9 @@ func (t Tier) ceiling(c *Config) int64 {
 // localRetention returns the settings by which the log deletes its own segments.
 func localRetention(c Config) Config {
 	if c.Tier.On {
-		c.Delete, c.Mirror, c.RetainMs, c.RetainBytes = true, "", c.Tier.LocalMs, c.Tier.LocalBytes
+		c.Delete = true
+		c.Mirror = ""
+		c.RetainMs, c.RetainBytes = c.Tier.LocalMs, c.Tier.LocalBytes
 	}
 	return c
 }
@@ -94,12 +96,15 @@ func (t Tier) tick(now int64) {
 	if m.Start > l.lim.start.Load() && l.leading() {
 		_ = l.DeleteBefore(min(m.Start, l.lim.high.Load())) // a failure was reported, and the next Tick tries again
 	}
+
 	l.mu.Lock()
-	c, active, age := localRetention(l.cfg), l.active, (l.o.Clock.Mono() - l.born).Milliseconds()
+	c, active := localRetention(l.cfg), l.active
+	age := (l.o.Clock.Mono() - l.born).Milliseconds()
 	l.mu.Unlock()
 	if !c.Tier.On || active.Size() == 0 || active.ID().Base > m.End {
 		return
 	}
+
 	overdue := c.RetainMs >= 0 && age > rollAge(c.RetainMs, active.Size())
 	if overdue || l.expired(&c, active, active.NextOffset(), 0, active.Size(), now) {
 		l.mu.Lock()
@@ -128,6 +133,7 @@ func (t Tier) Diverged() bool {
 	if at.End < m.End {
 		return true
 	}
+
 	if l.rep == nil || !m.Holds() || at.Start >= m.End || m.Epoch < 0 {
 		return false
 	}
@@ -167,6 +173,7 @@ func EmptyImage(end, nextProducerID int64, put PutFile) error {
 	head, middle := pidmap.SnapshotHead(entries, trailer)
 	b := slices.Concat(head[:], entries, middle[:], trailer)
 	err := put(segment.Name(end, snapshotSuffix), int64(len(b)), bytes.NewReader(b))
+
 	for _, suffix := range []string{segment.IndexSuffix, segment.TimeSuffix, segment.TxnSuffix, segment.LogSuffix} {
 		if err == nil {
 			err = put(segment.Name(end, suffix), 0, bytes.NewReader(nil))

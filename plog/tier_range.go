@@ -34,6 +34,7 @@ func (t Tier) Survey(now int64) Survey {
 	l := t.l
 	l.chore.Lock()
 	defer l.chore.Unlock()
+
 	l.marks.Lock()
 	out := Survey{Start: l.lim.start.Load(), Ready: t.ready(), Keep: l.belowIDs(l.lim.stable.Load())}
 	l.marks.Unlock()
@@ -41,6 +42,7 @@ func (t Tier) Survey(now int64) Survey {
 	if l.Err() != nil {
 		return out
 	}
+
 	v, c := l.view.Load(), l.config()
 	for i := max(v.floor(out.Start), 0); i < len(v.segs); i++ {
 		s := v.segs[i]
@@ -67,6 +69,7 @@ func (t Tier) BytesFrom(offset int64) (n int64, err error) {
 		return 0, t.l.Err()
 	}
 	defer first.Unpin()
+
 	var pos int64
 	if offset > first.ID().Base {
 		pos, err = first.Find(offset)
@@ -99,6 +102,7 @@ func (t Tier) Pin(from int64) (*Range, error) {
 	if s == nil {
 		return nil, l.Err()
 	}
+
 	r := &Range{From: from, Next: v.next(i, math.MaxInt64), l: l, s: s}
 	err := ErrRange
 	if r.Next <= ready {
@@ -119,12 +123,15 @@ func (r *Range) describe() (err error) {
 	if _, damaged := r.s.Unverified(); damaged == 0 {
 		l.doubt(r.s) // the copy will be all that is left
 	}
-	if r.pos, err = r.s.Find(r.From); err != nil {
+	r.pos, err = r.s.Find(r.From)
+	if err != nil {
 		return err
 	}
+
 	for _, e := range cutEpochs(*l.epochs.Load(), r.From, r.Next) {
 		r.Epochs = append(r.Epochs, ckpt.Epoch{Epoch: e.epoch, Start: e.start})
 	}
+
 	var found Fetch
 	err = l.aborted(r.From, r.Next, &found)
 	r.Size, r.Aborted = r.s.Size()-r.pos, found.Aborted
@@ -134,7 +141,9 @@ func (r *Range) describe() (err error) {
 // Batches calls fn with each batch, verified, which is valid until fn returns.
 func (r *Range) Batches(fn func(batch.View) error) error {
 	reader := segment.NewReader(r.s, r.s.ID().Base, r.pos+r.Size)
-	reader.Pos, reader.Holes, reader.Epoch = r.pos, math.MaxInt64, math.MinInt32
+	reader.Pos = r.pos
+	reader.Holes, reader.Epoch = math.MaxInt64, math.MinInt32
+
 	for reader.Pos < r.pos+r.Size {
 		pos, gate := reader.Pos, r.l.rep.enterRead()
 		v, err := r.l.lists.next(r.s, reader)

@@ -28,6 +28,7 @@ func (t Tier) released(c *Config, expired []*segment.Segment) int {
 		r.granted.Store(0)
 		return n
 	}
+
 	r.wanted.Store(expired[n-1].NextOffset())
 	limit := max(r.granted.Load(), t.Mark().Start, t.l.lim.start.Load())
 	for n > 0 && expired[n-1].NextOffset() > limit {

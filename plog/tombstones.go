@@ -67,13 +67,16 @@ func FindTombstones(l *Log, in CleanIn) error {
 	if l.horizon.Load() != unknownHorizon || l.firstDirty.Load() == 0 {
 		return nil
 	}
+
 	l.cleaner.Lock()
 	defer l.cleaner.Unlock()
 	c := cleaning{l: l, in: in, horizon: noHorizon}
-	if c.segs, c.cfg = l.cleanable(in.Now); !l.coverClean(c.segs) || !c.pin() {
+	c.segs, c.cfg = l.cleanable(in.Now)
+	if !l.coverClean(c.segs) || !c.pin() {
 		return nil
 	}
 	defer c.unpin()
+
 	for _, s := range c.segs {
 		for r := reader(s); r.Pos < s.Size() && s.ID().Base < l.firstDirty.Load(); {
 			pos := r.Pos
@@ -87,6 +90,7 @@ func FindTombstones(l *Log, in CleanIn) error {
 			}
 		}
 	}
+
 	l.horizon.Store(c.horizon)
 	return nil
 }

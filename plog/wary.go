@@ -47,6 +47,7 @@ func (l *Log) askedAgain(from int64) bool {
 	if from >= l.lim.high.Load() {
 		return false
 	}
+
 	slot := &l.wary.asked[uint64(from)*0x9e3779b97f4a7c15>>61]
 	if slot.from.Swap(from) != from {
 		slot.times.Store(0)
@@ -54,6 +55,7 @@ func (l *Log) askedAgain(from int64) bool {
 	if slot.times.Add(1) < againReads {
 		return false
 	}
+
 	now, due := l.o.Clock.Mono(), l.wary.again.Load()
 	return int64(now) >= due && l.wary.again.CompareAndSwap(due, int64(now+againEvery))
 }
@@ -83,6 +85,7 @@ func (l *Log) newestTime(s *segment.Segment) int64 {
 	if known.of == s && known.size == size {
 		return known.ms
 	}
+
 	pinned(s)
 	defer s.Unpin()
 	ms, holder := s.MaxTime()
@@ -94,13 +97,15 @@ func (l *Log) newestTime(s *segment.Segment) int64 {
 		if _, err = s.Verify(pos, pos+1); bad != nil {
 			return -1
 		}
-		if pos = next; h.Count() > 0 {
+		pos = next
+		if h.Count() > 0 {
 			ms = max(ms, h.MaxTime())
 		}
 	}
 	if err != nil {
 		return -1
 	}
+
 	known.of, known.size, known.ms = s, size, ms
 	return ms
 }
@@ -118,6 +123,7 @@ func (l *Log) noteLastEpoch(r *recovery) {
 	if l.rep == nil || len(list) == 0 || end == l.lim.start.Load() {
 		return
 	}
+
 	last := &lastEpoch{epochStart: list[len(list)-1], end: end, filed: noEpoch}
 	if filed := cutEpochs(r.filed, 0, end); len(filed) > 0 {
 		last.filed = filed[len(filed)-1].epoch
@@ -135,18 +141,21 @@ func (l *Log) CheckLastEpoch(latest int32) {
 		return
 	}
 	last := l.rep.last.Swap(nil)
-	if last == nil || last.end != l.end.Load() || !last.contradicted && last.epoch <= latest {
+	if last == nil || last.end != l.end.Load() || (!last.contradicted && last.epoch <= latest) {
 		return
 	}
+
 	defer l.rep.enterRead().leaveRead()
 	_, _, s := l.pin(last.end - 1)
 	if s == nil {
 		return
 	}
 	defer s.Unpin()
+
 	pos, err := s.Find(last.end - 1)
 	first, _ := s.Find(last.start)
-	if err != nil || last.filed > last.epoch || first == pos && last.start >= s.ID().Base {
+	restsOnOneBatch := first == pos && last.start >= s.ID().Base
+	if err != nil || last.filed > last.epoch || restsOnOneBatch {
 		_ = l.fail("leader epoch", &CorruptError{
 			Dir: l.o.Dir, End: last.end - 1, Mark: l.lim.high.Load(), Path: l.pathOf(s), Pos: pos, Err: ErrEpochInDoubt,
 			HelpCommand: "sekali cluster status",

@@ -28,7 +28,13 @@ func (l *Log) Watch(fn func(Change)) {
 
 // Damaged reports whether stored batches of a replicated log were found damaged and are not restored yet.
 func (l *Log) Damaged() bool {
-	return l.rep != nil && (l.rep.damaged.Load() || Corrupt(l.Err()) || l.rep.listed.Load() && len(l.Damage()) > 0)
+	if l.rep == nil {
+		return false
+	}
+	if l.rep.damaged.Load() || Corrupt(l.Err()) {
+		return true
+	}
+	return l.rep.listed.Load() && len(l.Damage()) > 0
 }
 
 func (r *replication) notify(c Change) {
