@@ -32,15 +32,18 @@ func (h *Handles) hold(s *Segment, key uint64, x *index.Sealed) {
 	if h == nil {
 		return
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.at[s] == nil || x.Cost() > h.heldMax {
 		return
 	}
+
 	h.release(s)
 	for h.heldBytes+x.Cost() > h.heldMax {
 		h.release(h.leastRecent())
 	}
+
 	held := &heldIndex{key: key, x: x}
 	held.used.Store(h.holds.Add(1) - 1)
 	s.held.Store(held)

@@ -13,6 +13,7 @@ func (s *Segment) AppendRun(raw []byte, vs []batch.View) (size int, err error) {
 		}
 		next = v.LastOffset() + 1
 	}
+
 	kept, err := s.keepInMemory(pos+int64(size), raw[:size])
 	if err == nil && !kept {
 		err = s.write(raw[:size], pos)
@@ -20,6 +21,7 @@ func (s *Segment) AppendRun(raw []byte, vs []batch.View) (size int, err error) {
 	if err != nil {
 		return 0, err
 	}
+
 	for _, v := range vs {
 		s.track(pos, v, int64(len(v)))
 		pos += int64(len(v))

@@ -19,6 +19,7 @@ func mayBeAcknowledged(f io.ReaderAt, base, pos, size int64) (bool, error) {
 	if size-pos < batch.HeaderLen {
 		return false, nil
 	}
+
 	header := make(batch.View, batch.HeaderLen)
 	if err := readFull(f, header, pos); err != nil {
 		return false, err
@@ -36,9 +37,12 @@ func Complete(f io.ReaderAt, from, to, size int64) (bool, error) {
 	if to-from < batch.HeaderLen || to > size {
 		return false, nil
 	}
+
 	for from < to {
 		next := min(from-from%sectorLen+sectorLen, size)
-		if missing, err := allZero(f, from, next); missing && min(next, to)-from > ownZeros || err != nil {
+		missing, err := allZero(f, from, next)
+		leftOut := missing && min(next, to)-from > ownZeros
+		if leftOut || err != nil {
 			return false, err
 		}
 		from = next

@@ -84,6 +84,7 @@ func (s *Segment) writeBelow(end int64, patient bool) error {
 	if !t.lacks(end) {
 		return nil
 	}
+
 	t.writing.Lock()
 	defer t.writing.Unlock()
 	from, to := t.unwritten()
