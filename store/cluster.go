@@ -123,11 +123,13 @@ func newMember(c *Cluster) *member {
 	if c == nil {
 		return nil
 	}
+
 	m := &member{Cluster: *c, state: &meta.State{}, unexplained: map[*part]bool{},
 		admin: make(chan struct{}, 1), disk: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
 	if m.Timeout <= 0 {
 		m.Timeout = clusterTimeout
 	}
+
 	m.life, m.end = context.WithCancel(context.Background())
 	return m
 }

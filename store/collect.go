@@ -33,12 +33,14 @@ func (c *Collector) Partition(tp TP, fill func(plog.PutFile) (Marks, error)) err
 	if err := c.small(path.Join(dir, TopicIDFile), encodeTopicID(tp.ID)); err != nil {
 		return err
 	}
+
 	marks, err := fill(func(name string, size int64, content io.Reader) error {
 		return c.put(path.Join(dir, name), size, content)
 	})
 	if err != nil {
 		return err
 	}
+
 	at := Place{tp.Topic, tp.Partition}
 	c.recovery[at], c.marks[at] = marks.Recovery, marks.End
 	if marks.Start > 0 {
@@ -58,6 +60,7 @@ func (c *Collector) Finish(state *meta.State, rev meta.Rev, features []string) e
 			return err
 		}
 	}
+
 	log, snapshot := meta.Image(state, rev)
 	for _, f := range []struct {
 		name string
@@ -75,10 +78,12 @@ func (c *Collector) Finish(state *meta.State, rev meta.Rev, features []string) e
 			return err
 		}
 	}
+
 	// A copy is read from the segments, which have every byte, so it needs no write-ahead log.
 	features = withoutFeatures(slices.Compact(slices.Sorted(slices.Values(features))), featureWAL, featureRecycled)
 	features = WithQueueRules(WithProtection(features, state), state)
 	features = slices.DeleteFunc(features, IsClusterFeature)
+
 	if len(features) == 0 {
 		return c.small(FormatFile, encodeFormat(FormatVersion))
 	}

@@ -27,6 +27,7 @@ func Partitions(fs vfs.FS, dir string) (tps []TP, epoch int32, err error) {
 	if err != nil {
 		return nil, 0, fmt.Errorf("store: %w", err)
 	}
+
 	for _, name := range names {
 		topic, n, kind := parseDir(name)
 		if kind != dirLive {
@@ -37,6 +38,7 @@ func Partitions(fs vfs.FS, dir string) (tps []TP, epoch int32, err error) {
 			tps = append(tps, TP{Topic: topic, ID: id, Partition: n})
 		}
 	}
+
 	largest, err := largestEpoch(Config{FS: fs, Dir: dir})
 	return tps, int32(largest), err
 }
@@ -48,16 +50,19 @@ func RemoveClusterFiles(fs vfs.FS, dir string) error {
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
 	}
+
 	last, err := vfs.Exists(fs, path.Join(dir, ClusterFile))
 	for _, name := range names {
 		_, _, kind := parseDir(name)
-		own := clusterName(name) && name != FeaturesFile && kind != dirLive || name == ReplicasFile+".tmp"
+		own := (clusterName(name) && name != FeaturesFile && kind != dirLive) || name == ReplicasFile+".tmp"
+		unfinishedSeed := last && kind == dirFuture
 		if err == nil && name == QuorumDir {
 			err = removeQuorum(fs, path.Join(dir, name))
-		} else if err == nil && name != ClusterFile && (own || last && kind == dirFuture) {
+		} else if err == nil && name != ClusterFile && (own || unfinishedSeed) {
 			err = vfs.RemoveAll(fs, path.Join(dir, name))
 		}
 	}
+
 	if err == nil {
 		err = fs.SyncDir(dir)
 	}

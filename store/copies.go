@@ -34,6 +34,7 @@ func (s *Store) Lost() (out []LostCopy) {
 			parts = append(parts, p)
 		}
 	})
+
 	slices.SortFunc(parts, comparePlaces)
 	for _, p := range parts {
 		out = append(out, LostCopy{TP: p.tp, Missing: errors.Is(p.fault, ErrMissing), Err: p.fault})
@@ -49,15 +50,17 @@ func (s *Store) openCopy(p *part, clean bool) (l *plog.Log, report plog.Report, 
 		s.mu.Unlock()
 		l, report, err = s.openWith(p, c, clean)
 	}
+
 	if err == nil {
 		p.owners.Add(1)
 		if report.LostBelow > 0 && s.cl.ProducersLost != nil {
 			s.cl.ProducersLost(report.LostBelow)
 		}
 	}
-	if report.Cut.Batches > 0 || report.Cut.Bytes > 0 && p.compared() {
+	if report.Cut.Batches > 0 || (report.Cut.Bytes > 0 && p.compared()) {
 		p.shortened.Store(true)
 	}
+
 	if err == nil || vfs.IsNoSpace(err) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) ||
 		errors.Is(err, syscall.ENOMEM) {
 		return l, report, err
@@ -76,6 +79,7 @@ func (s *Store) checkCopy(p *part) error {
 	if p.marked {
 		return fmt.Errorf("%s: %w", p.dir, errMarked)
 	}
+
 	id, err := ReadPartitionID(s.c.FS, p.dir)
 	if err == nil && id != p.tp.ID {
 		err = fmt.Errorf("%w: %s bears the topic id %s, not %s", ErrIdentity, p.dir, id, p.tp.ID)
@@ -109,6 +113,7 @@ func (s *Store) copyOf(tp TP) (*part, error) {
 	if tp.Partition < 0 || int(tp.Partition) >= len(t.parts) {
 		return nil, ErrUnknownPartition
 	}
+
 	p := t.parts[tp.Partition]
 	if p.away.Load() {
 		if _, err = t.Partition(tp.Partition); err == nil {
@@ -126,6 +131,7 @@ func (s *Store) Keep(tp TP) error {
 	if err != nil {
 		return err
 	}
+
 	if !s.lockDisk() {
 		return ErrClosed
 	}
@@ -134,6 +140,7 @@ func (s *Store) Keep(tp TP) error {
 	if err != nil {
 		return err
 	}
+
 	p.best.Store(true)
 	defer p.best.Store(false)
 	return s.reopen(p)
@@ -145,9 +152,12 @@ func (s *Store) unmark(parts []*part) error {
 	if len(marked) == 0 {
 		return nil
 	}
+
 	for _, p := range marked {
 		p.marked = false
 	}
+
+	// The ledger is written from the parts, so the marks go first, and come back if the write fails.
 	err := s.needed(s.fileReplicas)
 	for _, p := range marked {
 		p.marked = err != nil
@@ -164,6 +174,7 @@ func (s *Store) Discard(tps ...TP) error {
 	if !s.lockDisk() {
 		return ErrClosed
 	}
+
 	var parts []*part
 	for _, tp := range tps {
 		if p, err := s.copyOf(tp); err == nil {
@@ -172,6 +183,7 @@ func (s *Store) Discard(tps ...TP) error {
 	}
 	slices.SortFunc(parts, comparePlaces)
 	parts = slices.Compact(parts)
+
 	var err error
 	if len(parts) > 0 {
 		faults := make([]error, len(parts))
@@ -180,6 +192,7 @@ func (s *Store) Discard(tps ...TP) error {
 		}
 		err = s.reveal(parts, faults, err)
 	}
+
 	s.unlockDisk()
 	s.announce(parts)
 	return err
@@ -194,6 +207,7 @@ func (s *Store) vacate(parts []*part, next Marks) error {
 	}
 	s.refresh(parts)
 	s.mu.Unlock()
+
 	for _, p := range parts {
 		if name := journalSnapshot(p.tp); name != "" {
 			if err := vfs.IgnoreMissing(s.c.FS.Remove(path.Join(s.c.Dir, name))); err != nil {
@@ -204,6 +218,7 @@ func (s *Store) vacate(parts []*part, next Marks) error {
 	if err := s.retire(parts); err != nil {
 		return err
 	}
+
 	s.setMarks(parts, next)
 	if err := s.makingRoom(len(parts), s.fileOffsets); err != nil {
 		return err
@@ -251,10 +266,12 @@ func (s *Store) reveal(parts []*part, faults []error, failed error) (first error
 			p.noteRole(l)
 		}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, p := range parts {
-		if p.fault = faults[i]; p.fault != nil && !errors.Is(p.fault, ErrLost) {
+		p.fault = faults[i]
+		if p.fault != nil && !errors.Is(p.fault, ErrLost) {
 			p.fault = fmt.Errorf("%w: %w", ErrLost, p.fault)
 		}
 		if first == nil && p.fault != nil {

@@ -21,12 +21,14 @@ func (s *Store) keepCutFiles(p *part) error {
 		return err
 	}
 	s.report("looking for .cut files", vfs.IgnoreMissing(err)) // an unreadable replica must still be replaced
+
 	names = slices.DeleteFunc(names, func(name string) bool {
 		return !strings.Contains(name, segment.CutSuffix) || strings.HasSuffix(name, ".tmp")
 	})
 	if len(names) == 0 {
 		return nil
 	}
+
 	fs, dir := s.c.FS, path.Join(s.c.Dir, CutDir, p.tp.String())
 	if err := errors.Join(fs.MkdirAll(dir, 0o755), fs.SyncDir(path.Dir(dir)), fs.SyncDir(s.c.Dir)); err != nil {
 		return err
@@ -40,6 +42,7 @@ func (s *Store) keepCutFiles(p *part) error {
 			return err
 		}
 	}
+
 	s.c.notice(Notice{Kind: NoticeCutFiles, TP: p.tp, Path: dir})
 	return nil
 }

@@ -32,6 +32,7 @@ func (s *Store) DiskUsage() map[string]space.Usage {
 		total, free, _ := s.c.FS.Free(s.c.Dir) // 0 if it is not known
 		return map[string]space.Usage{"data": {Dir: s.c.Dir, Total: total, Free: free}}
 	}
+
 	all := map[string]space.Usage{"data": s.disks.Data.Usage()}
 	if s.disks.Quorum != nil {
 		all["quorum"] = s.disks.Quorum.Usage()
@@ -43,6 +44,7 @@ func newDisks(c Config) (d Disks) {
 	if !c.KeepFree {
 		return d
 	}
+
 	if quorum := path.Join(c.Dir, QuorumDir); c.Cluster != nil && vfs.OtherDevice(c.FS, c.Dir, quorum) {
 		d.Quorum = space.New(c.FS, quorum, true)
 	}

@@ -59,6 +59,7 @@ func (s *Store) Apply(ctx context.Context, dry bool, edits ...Edit) []error {
 			limit = n / 2 // to find the edit that is to blame
 			continue
 		}
+
 		for end := next + max(n, 1); next < end; next++ {
 			errs[next] = cmp.Or(errs[next], err)
 		}
@@ -71,17 +72,20 @@ func (s *Store) commitEdits(ctx context.Context, dry bool, edits []Edit, rejecte
 	if err := ctx.Err(); err != nil {
 		return 0, err
 	}
+
 	var d *draft
 	plan := func(state *meta.State) (_ *draft, err error) {
 		d = &draft{s: s, state: state, dry: dry, keys: map[string]bool{}}
 		n, err = d.fill(edits, rejected)
 		return d, err
 	}
+
 	if s.cl != nil {
 		err = s.commitShared(ctx, plan)
 	} else {
 		err = s.commitLocal(plan)
 	}
+
 	if err == nil && !dry {
 		for _, fn := range d.committed {
 			fn()
@@ -115,13 +119,17 @@ func (d *draft) add(p planned) bool {
 	for _, op := range p.ops {
 		keys = append(keys, op.Key)
 	}
-	if p.reserves && d.reserves || slices.ContainsFunc(keys, func(key string) bool { return d.keys[key] }) {
+	bothReserve := p.reserves && d.reserves
+	if bothReserve || slices.ContainsFunc(keys, func(key string) bool { return d.keys[key] }) {
 		return false
 	}
+
 	for _, key := range keys {
 		d.keys[key] = true
 	}
-	d.conds, d.ops, d.reserves = append(d.conds, p.conds...), append(d.ops, p.ops...), d.reserves || p.reserves
+	d.conds = append(d.conds, p.conds...)
+	d.ops = append(d.ops, p.ops...)
+	d.reserves = d.reserves || p.reserves
 	if p.growth != nil {
 		d.growths = append(d.growths, p.growth)
 	}
@@ -137,10 +145,12 @@ func (d *draft) add(p planned) bool {
 func (s *Store) commitLocal(plan func(*meta.State) (*draft, error)) error {
 	s.admin.Lock()
 	defer s.admin.Unlock()
+
 	state, _, err := s.c.Meta.Snapshot(context.Background())
 	if err != nil {
 		return fmt.Errorf("store: metadata: %w", err)
 	}
+
 	d, err := plan(state)
 	if err != nil || d.dry || len(d.ops) == 0 {
 		return err
@@ -148,6 +158,7 @@ func (s *Store) commitLocal(plan func(*meta.State) (*draft, error)) error {
 	if len(d.growths) == 0 {
 		return s.commit(d.conds, d.ops)
 	}
+
 	var parts []*part
 	configs := map[string]TopicConfig{}
 	for _, g := range d.growths {
@@ -162,10 +173,12 @@ func (s *Store) commitLocal(plan func(*meta.State) (*draft, error)) error {
 func (s *Store) commitShared(ctx context.Context, plan func(*meta.State) (*draft, error)) error {
 	ctx, done := s.deadline(ctx)
 	defer done()
+
 	var grown []TopicID
 	err := s.decide(ctx, func(state *meta.State) (txn, error) {
 		d, err := plan(state)
-		if grown = nil; err != nil || d.dry && len(d.growths) == 0 {
+		grown = nil
+		if err != nil || (d.dry && len(d.growths) == 0) {
 			return txn{}, err
 		}
 		if d.reserves {
@@ -174,9 +187,11 @@ func (s *Store) commitShared(ctx context.Context, plan func(*meta.State) (*draft
 		if len(d.growths) == 0 {
 			return d.txn, nil
 		}
+
 		var places []Placement
 		for _, g := range d.growths {
-			if places = append(places, g.Placement); !d.dry {
+			places = append(places, g.Placement)
+			if !d.dry {
 				grown = append(grown, g.ID)
 			}
 		}

@@ -24,15 +24,19 @@ func (s *Store) evict(parts []*part) {
 	if len(parts) == 0 {
 		return
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range parts {
-		if p.hosted = false; !p.evicted {
-			p.evicted, s.cl.evicted = true, append(s.cl.evicted, p)
+		p.hosted = false
+		if !p.evicted {
+			p.evicted = true
+			s.cl.evicted = append(s.cl.evicted, p)
 			s.cl.weigh(p)
 		}
 		p.evictions.Add(1)
 	}
+
 	s.cl.due = slices.DeleteFunc(s.cl.due, func(p *part) bool { return p.evicted })
 	s.refresh(parts)
 }
@@ -57,6 +61,7 @@ func (s *Store) removeEvicted() error {
 	if len(parts) == 0 {
 		return nil
 	}
+
 	held := slices.DeleteFunc(slices.Clone(parts), func(p *part) bool { return p.away.Load() })
 	for _, p := range held {
 		if l := p.log.Load(); l != nil {
@@ -66,19 +71,25 @@ func (s *Store) removeEvicted() error {
 	if err := s.vacate(held, Marks{}); err != nil {
 		return err
 	}
+
 	for _, p := range held {
 		p.away.Store(true)
 	}
 	if err := s.makingRoom(len(parts), s.fileReplicas); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range parts {
 		if !p.evicted { // its topic was deleted meanwhile
 			continue
 		}
-		if p.fault, p.evicted = p.shownFault(), false; p.hosted {
+
+		// shownFault goes by evicted, so it is asked before that is cleared.
+		p.fault = p.shownFault()
+		p.evicted = false
+		if p.hosted {
 			s.cl.due = append(s.cl.due, p)
 		}
 	}

@@ -22,11 +22,13 @@ func (s *Store) keepUnexplained(p *part) error {
 	if !keep {
 		return nil
 	}
+
 	if l := p.log.Swap(nil); l != nil {
 		l.Resign()
 		s.report("closing a partition", l.Close())
 		p.noteRole(l)
 	}
+
 	empty, err := removeLaid(s.c.FS, p.dir)
 	if !empty && err == nil {
 		err = s.setStray(p.tp, p.dir)
@@ -34,6 +36,7 @@ func (s *Store) keepUnexplained(p *part) error {
 	if err := vfs.IgnoreMissing(err); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.cl.unexplained, p)

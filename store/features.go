@@ -79,9 +79,11 @@ func IsClusterNode(fs vfs.FS, dir string) (bool, error) {
 	if version, err := DecodeFormat(b); err == nil && version != FormatFeatures {
 		return false, nil
 	}
+
 	if names, err := listedFeatures(fs, dir); err == nil {
 		return slices.Contains(names, featureCluster), nil
 	}
+
 	for _, name := range []string{ReplicasFile, ClusterFile, QuorumDir} {
 		there, err := vfs.Exists(fs, path.Join(dir, name))
 		if err != nil {
@@ -131,6 +133,7 @@ func checkFeatures(fs vfs.FS, dir string) error {
 	if err != nil && !errors.Is(err, errNotExist) {
 		return fmt.Errorf("store: %w", err)
 	}
+
 	unknown, err := UnknownFeatures(b)
 	if err != nil {
 		return fmt.Errorf("%w: %s is of format %d, but %s is missing or damaged; run: "+
@@ -150,6 +153,7 @@ func checkClusterDir(c Config) (marked bool, err error) {
 		return false, errors.New("store: durability=written cannot be used in a cluster, where an acknowledgement " +
 			"means that every in-sync replica has flushed the record: remove the setting")
 	}
+
 	version, err := readMarker(c.FS, c.Dir)
 	if err != nil {
 		return false, err
@@ -159,6 +163,7 @@ func checkClusterDir(c Config) (marked bool, err error) {
 	if version == FormatFeatures && !single {
 		return true, nil
 	}
+
 	names, err := c.FS.ReadDir(c.Dir)
 	if err != nil {
 		return false, fmt.Errorf("store: %w", err)
@@ -170,6 +175,7 @@ func checkClusterDir(c Config) (marked bool, err error) {
 			used = slices.ContainsFunc(files, ourFile)
 		}
 	}
+
 	switch {
 	case version == 0 && !single && slices.Contains(names, FeaturesFile): // the marker is still to be written, or was lost
 		return false, checkFeatures(c.FS, c.Dir)

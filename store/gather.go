@@ -13,9 +13,12 @@ func (y *syncer) gather() {
 	if clock.Simulated(y.s.c.Clock) {
 		return
 	}
+
 	y.turn.Lock()
-	want, usual, most := slices.Min(y.crowds[:]), y.usual, y.most
+	want := slices.Min(y.crowds[:])
+	usual, most := y.usual, y.most
 	y.turn.Unlock()
+
 	if want > 1 {
 		// The goroutines that the last round woke wait for this processor, which a flush would keep from them.
 		runtime.Gosched()
@@ -28,10 +31,13 @@ func (y *syncer) gather() {
 			y.nap(gatherNap)
 		}
 	}
+
 	coming := y.expected.Load()
 	if y.arrived.Load() >= coming {
 		return
 	}
+
+	// awaited is stored before arrived is read again, so the last arrival is either seen below or signals.
 	y.awaited.Store(coming)
 	defer y.awaited.Store(0)
 	until := y.s.c.Clock.Mono() + most

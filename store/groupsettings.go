@@ -60,16 +60,19 @@ func (s *Store) applyGroup(it meta.Item) (err error) {
 	if !ok {
 		return nil
 	}
+
 	var set map[string]string
 	if it.Value != nil {
 		if set, err = decodeSet(it); err != nil {
 			return err
 		}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.groups.version++
-	if delete(s.groups.byID, id); len(set) > 0 {
+	delete(s.groups.byID, id)
+	if len(set) > 0 {
 		s.groups.byID[id] = set
 	}
 	return nil
@@ -109,6 +112,7 @@ func EditGroup(id string, edit func(set map[string]string) error) Edit {
 		if err := edit(set); err != nil || maps.Equal(was, set) {
 			return p, err
 		}
+
 		s.mu.Lock()
 		count := len(s.groups.byID) + d.newGroups
 		s.mu.Unlock()
@@ -118,7 +122,9 @@ func EditGroup(id string, edit func(set map[string]string) error) Edit {
 		case len(was) == 0 && count >= groupCountMax:
 			return p, fmt.Errorf("%w: %d groups have some already; delete those of unused groups", ErrGroupSettings, count)
 		}
-		p.txn, p.newGroup = txn{[]meta.Cond{asRead(d.state, key)}, []meta.Op{setOp(key, set)}}, len(was) == 0
+
+		p.txn = txn{[]meta.Cond{asRead(d.state, key)}, []meta.Op{setOp(key, set)}}
+		p.newGroup = len(was) == 0
 		if d.dry {
 			return p, nil
 		}

@@ -27,11 +27,13 @@ func (s *Store) Copy(tp TP) (*Copy, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c := &Copy{p: p, generation: p.generation(), Log: p.log.Load(), Fault: s.faultOf(p), Files: patch.Files{
 		FS: s.c.FS, Dir: p.dir, Start: max(p.start.Load(), 0), High: max(p.durable.Load(), p.start.Load()),
 		Compacted: p.cleaned.Load() > 0, Adopted: s.gaps,
 	}}
-	c.Files.Undecided, c.Files.Flushed = errors.Is(c.Fault, plog.ErrUndecided), p.undecided.flushed.Load()
+	c.Files.Undecided = errors.Is(c.Fault, plog.ErrUndecided)
+	c.Files.Flushed = p.undecided.flushed.Load()
 	if c.Log != nil {
 		c.Files.High, c.Files.EpochAt = c.Log.Offsets().High, c.Log.EpochAt
 	} else if !errors.Is(c.Fault, ErrLost) {
@@ -55,7 +57,7 @@ func (c *Copy) Foreign() bool {
 		return false
 	}
 	id, err := ReadPartitionID(c.Files.FS, c.Files.Dir)
-	return errors.Is(c.Fault, ErrIdentity) || err == nil && id != c.p.tp.ID
+	return errors.Is(c.Fault, ErrIdentity) || (err == nil && id != c.p.tp.ID)
 }
 
 // MayRewrite is Store.MayGrow for a second copy of the segment that holds an offset, and for its indexes.
@@ -66,6 +68,7 @@ func (c *Copy) MayRewrite(offset int64) error {
 	if err != nil {
 		return err
 	}
+
 	if _, usable, err := s.disks.Data.ForRecords(s.c.FS).Free(s.c.Dir); err == nil && usable < size+indexBytes {
 		return noSpace(s.c.Dir)
 	}
@@ -81,6 +84,7 @@ func (c *Copy) Change(fn func() error) error {
 	defer s.unlockDisk()
 	p.chore.Lock()
 	defer p.chore.Unlock()
+
 	if p.gone || p.away.Load() || !c.Current() {
 		return ErrReplaced
 	}
@@ -96,6 +100,7 @@ func (c *Copy) Close(cause error) error {
 				return err
 			}
 		}
+
 		c.Log.Fail("heal", cause)
 		if err := s.checkCopy(p); errors.Is(err, ErrMissing) {
 			cause = err

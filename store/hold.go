@@ -29,6 +29,7 @@ func (s *Store) holdImported(c *TopicConfig) {
 	if states(s.c.Topic.Set, "retention.ms") {
 		return
 	}
+
 	stated := func(setting string) bool {
 		_, own := c.Set[setting]
 		return own || states(s.defaults.Set, setting)
@@ -61,15 +62,20 @@ func (s *Store) warnHeld() {
 	if !s.AwaitsKafkaSettings() {
 		return
 	}
+
 	var held []string
 	for name, t := range s.cat.Load().ByName {
 		c := &t.Config
-		if !t.Internal && (c.Compact && c.compactionHeld ||
-			c.Delete && c.Value("retention.ms") != s.overDefaults(*c).Value("retention.ms")) {
+		if t.Internal {
+			continue
+		}
+		compactionHeld := c.Compact && c.compactionHeld
+		if compactionHeld || (c.Delete && c.Value("retention.ms") != s.overDefaults(*c).Value("retention.ms")) {
 			held = append(held, name)
 		}
 	}
 	slices.Sort(held)
+
 	which := ""
 	if len(held) > 0 {
 		which = fmt.Sprintf(", and %d imported topics (%s) are neither trimmed by age nor compacted", len(held),
@@ -94,6 +100,7 @@ func (s *Store) storedDefaults() TopicConfig {
 	if len(props) == 0 {
 		return s.c.Topic
 	}
+
 	all := map[string]string{}
 	maps.Copy(all, s.c.Topic.Set)
 	maps.Copy(all, props)

@@ -196,6 +196,7 @@ func (s *Store) reserveIDs(c idmap.Config, partitions int32, more int64) error {
 	if s.cl != nil {
 		return nil
 	}
+
 	limit := s.c.IDBytes()
 	for _, t := range s.cat.Load().ByID {
 		more += t.Config.IDs.Reserved(len(t.parts))
@@ -224,6 +225,7 @@ func (s *Store) shareIDs(state *meta.State, topic *Topic, set map[string]string,
 		mark, err := rewrite(state, topic, "mirrored", true)
 		return txn{t.conds, append(t.ops, mark.ops...)}, err
 	}
+
 	if !c.IDs.On() {
 		return t, nil
 	}

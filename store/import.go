@@ -36,6 +36,7 @@ type importer struct {
 func (s *Store) importCatalog(state *meta.State, names []string, found map[string]record, k *kraft.Metadata) error {
 	im := importer{s: s, k: k, repaired: hasServed(state, names), compacted: s.compactedTopics(),
 		policy: states(s.c.Topic.Set, "cleanup.policy")}
+
 	var ops []meta.Op
 	if !im.repaired && !Adopted(state) {
 		var err error
@@ -46,11 +47,13 @@ func (s *Store) importCatalog(state *meta.State, names []string, found map[strin
 	if len(found) > 0 || !im.repaired {
 		ops = append(ops, meta.Op{Key: adoptedKey, Value: []byte("1")})
 	}
+
 	if k != nil {
 		for _, set := range k.Brokers {
 			im.policy = im.policy || states(set, "cleanup.policy")
 		}
 	}
+
 	for _, topic := range slices.Sorted(maps.Keys(found)) {
 		rec := found[topic]
 		if _, stored := state.Get(configPrefix + topic); !stored { // by a repair, or by an import that was cut short
@@ -61,6 +64,7 @@ func (s *Store) importCatalog(state *meta.State, names []string, found map[strin
 		rec.Imported = !im.repaired
 		ops = append(ops, meta.Op{Key: topicPrefix + topic, Value: encodeRecord(rec)})
 	}
+
 	for chunk := range slices.Chunk(ops, importOpsMax) {
 		if _, err := s.c.Meta.Txn(context.Background(), nil, chunk); err != nil {
 			return fmt.Errorf("store: metadata: %w", err)
@@ -104,10 +108,12 @@ func (im *importer) brokers() (ops []meta.Op, err error) {
 			"set what is missing before clients connect")
 		return nil, nil
 	}
+
 	im.warnOfCopies()
 	for _, feature := range slices.Sorted(maps.Keys(k.Unread)) {
 		im.warn(NoticeNotImported, "", feature)
 	}
+
 	if take := im.s.c.Import; take != nil {
 		if err := take(k); err != nil {
 			return nil, err
@@ -115,6 +121,7 @@ func (im *importer) brokers() (ops []meta.Op, err error) {
 	} else if len(k.ACLs)+len(k.Users) > 0 {
 		im.warn(NoticeNotImported, "", "ACLs and SCRAM users")
 	}
+
 	for _, node := range slices.Sorted(maps.Keys(k.Brokers)) {
 		if set := im.broker(node); len(set) > 0 {
 			ops = append(ops, meta.Op{Key: serverPrefix + node, Value: encodeSet(set)})
@@ -158,6 +165,7 @@ func (im *importer) broker(node string) map[string]string {
 	if node != "" {
 		scope = "broker " + node
 	}
+
 	set := map[string]string{}
 	var unusable []*rule
 	for _, name := range slices.Sorted(maps.Keys(im.k.Brokers[node])) {
@@ -167,10 +175,13 @@ func (im *importer) broker(node string) map[string]string {
 			// directory acknowledge on one copy.
 			continue
 		}
+
 		_, err := ParseServer(map[string]string{name: value})
 		def, isDefault := serverRules[name]
 		// Only the strongest name of a default can be set at run time; versions of Kafka differ on the others.
-		if err == nil && (isDefault && def.r.server[0].name == name || !isDefault && im.s.c.Import != nil) {
+		strongest := isDefault && def.r.server[0].name == name
+		forImporter := !isDefault && im.s.c.Import != nil
+		if err == nil && (strongest || forImporter) {
 			set[name] = value
 			im.warn(NoticeImported, "", name+"="+value+" for "+scope)
 			continue
@@ -180,6 +191,7 @@ func (im *importer) broker(node string) map[string]string {
 			unusable = append(unusable, def.r)
 		}
 	}
+
 	for _, r := range unusable {
 		name := r.server[0].name
 		if keep, ok := keepValues[r.name]; ok && !states(set, r.name) {
@@ -196,6 +208,7 @@ func (im *importer) topic(name string, rec record) map[string]string {
 	if rec.Internal {
 		return map[string]string{"cleanup.policy": "compact"}
 	}
+
 	var inKafka map[string]string
 	known := im.k != nil && im.k.Names[rec.id] == name
 	if im.k != nil {
@@ -206,11 +219,13 @@ func (im *importer) topic(name string, rec record) map[string]string {
 		set = map[string]string{}
 	}
 	im.s.warnNoEffect(name, nil, set)
+
 	if strings.EqualFold(strings.TrimSpace(inKafka[tierSetting]), "true") {
 		delete(set, tierSetting)
 		im.warn(NoticeNotImported, name, "the segments in tiered storage: the topic begins with its first local record. "+
 			"Remote storage is left as it is; copy older records from Kafka with a client")
 	}
+
 	unusable := slices.ContainsFunc(slices.Collect(maps.Keys(inKafka)), func(setting string) bool {
 		_, taken := set[setting]
 		return !taken && retention.Concerns(setting)
@@ -218,8 +233,8 @@ func (im *importer) topic(name string, rec record) map[string]string {
 	policy, own := set["cleanup.policy"]
 	switch {
 	case !known || im.repaired:
-		im.keepAll(name, set, im.compacted[name] && !own || strings.Contains(policy, "compact"),
-			"its settings are not in this directory")
+		compact := (im.compacted[name] && !own) || strings.Contains(policy, "compact")
+		im.keepAll(name, set, compact, "its settings are not in this directory")
 	case unusable:
 		im.keepAll(name, set, strings.Contains(policy, "compact"), "one of its settings about retention cannot be used")
 	case im.compacted[name] && !own && !im.policy:
@@ -234,9 +249,11 @@ func (im *importer) topic(name string, rec record) map[string]string {
 func (im *importer) keepAll(topic string, set map[string]string, compact bool, why string) {
 	keep := retention.KeepAll()
 	if compact {
-		keep["cleanup.policy"], keep["min.compaction.lag.ms"], keep["max.compaction.lag.ms"] = "compact", forEver, forEver
+		keep["cleanup.policy"] = "compact"
+		keep["min.compaction.lag.ms"], keep["max.compaction.lag.ms"] = forEver, forEver
 	}
 	maps.Copy(set, keep)
+
 	var pairs []string
 	for _, name := range slices.Sorted(maps.Keys(keep)) {
 		pairs = append(pairs, name+"="+keep[name])

@@ -19,6 +19,7 @@ func (s *Store) join() error {
 	if m := s.cl; m.Prepare == nil || m.Hosts == nil || m.Applied == nil || m.Changed == nil || m.Place == nil {
 		return errors.New("store: Config.Cluster lacks a hook")
 	}
+
 	marked, err := checkClusterDir(s.c)
 	if err != nil {
 		return err
@@ -31,6 +32,7 @@ func (s *Store) join() error {
 	if ledgerErr != nil && !s.cl.fresh {
 		s.c.notice(Notice{Kind: NoticeCheckpoint, Path: path.Join(s.c.Dir, ReplicasFile), Err: ledgerErr})
 	}
+
 	if !marked {
 		if err := WriteClusterFormat(s.c.FS, s.c.Dir); err != nil {
 			return fmt.Errorf("store: %s: %w", FormatFile, err)
@@ -39,19 +41,25 @@ func (s *Store) join() error {
 	if err := s.identify(); err != nil {
 		return err
 	}
+
 	if err := s.takeCleanFile(); err != nil {
 		return err
 	}
 	if err := s.wal.recover(); err != nil {
 		return err
 	}
+
 	s.absorb(state, meta.Change{Rev: rev, Ops: state.Since(&meta.State{})})
-	s.gaps, s.applied, s.defaults = Adopted(state), rev, s.storedDefaults()
+	s.gaps = Adopted(state)
+	s.applied = rev
+	s.defaults = s.storedDefaults()
 	if err := s.openReplicas(ledger); err != nil {
 		return err
 	}
+
 	s.report("copy of the metadata", s.copyView(true))
-	s.recovery.Clean, s.recovery.Took = s.clean, s.c.Clock.Mono()-began
+	s.recovery.Clean = s.clean
+	s.recovery.Took = s.c.Clock.Mono() - began
 	s.cl.Applied()
 	return nil
 }
@@ -61,23 +69,29 @@ func (s *Store) join() error {
 func (s *Store) meet(ledger Replicas) (*meta.State, meta.Rev, error) {
 	id, err := ReadIdentity(s.c.FS, s.c.Dir)
 	if errors.Is(err, errNotExist) { // a new directory id would make the cluster take every copy here for lost
-		id, s.id.DirectoryID, s.cl.fresh, err = ledger.Identity, ledger.DirectoryID, ledger.Copies == nil, nil
+		id, err = ledger.Identity, nil
+		s.id.DirectoryID = ledger.DirectoryID
+		s.cl.fresh = ledger.Copies == nil
 	}
+
+	numbered := s.c.NodeID != 0 || (s.c.NewNodeID != nil && *s.c.NewNodeID == 0)
 	switch {
 	case s.cl.fresh:
 	case err != nil:
 		return nil, 0, fmt.Errorf("%w; move %s aside and start the node again (without the file it is written again)",
 			err, path.Join(s.c.Dir, PropertiesFile))
-	case (s.c.NodeID != 0 || s.c.NewNodeID != nil && *s.c.NewNodeID == 0) && id.NodeID != s.c.NodeID:
+	case numbered && id.NodeID != s.c.NodeID:
 		return nil, 0, fmt.Errorf("%w: %s is of node %d, but this is node %d: give each node its own directory",
 			ErrIdentity, s.c.Dir, id.NodeID, s.c.NodeID)
 	}
+
 	ctx, done := s.deadline(context.Background())
 	defer done()
 	state, rev, err := s.named(ctx, id.ClusterID == "")
 	if err != nil {
 		return nil, 0, s.metaError(ctx, err)
 	}
+
 	it, _ := state.Get(clusterKey)
 	s.id.ClusterID = string(it.Value)
 	for _, own := range []string{id.ClusterID, ledger.ClusterID} {
@@ -107,6 +121,7 @@ func (s *Store) named(ctx context.Context, found bool) (*meta.State, meta.Rev, e
 		if _, ok := state.Get(clusterKey); ok || !found {
 			return state, rev, nil
 		}
+
 		id, err := newID(s.c.Rand)
 		if err != nil {
 			return nil, 0, err
@@ -126,15 +141,17 @@ func (s *Store) openReplicas(ledger Replicas) error {
 	if err != nil {
 		return err
 	}
+
 	for _, t := range s.cat.Load().ByID {
 		for _, p := range t.parts {
 			marked, listed := ledger.Copies[p.replica()]
-			if listed || found[p] || ledger.Copies == nil && s.cl.Hosts(p.tp) {
+			if listed || found[p] || (ledger.Copies == nil && s.cl.Hosts(p.tp)) {
 				p.hosted, p.marked = true, marked
 				p.away.Store(false)
 			}
 		}
 	}
+
 	if err := s.mayOpen(); err != nil {
 		return err
 	}
@@ -144,14 +161,16 @@ func (s *Store) openReplicas(ledger Replicas) error {
 	opened := s.openAll()
 	_ = s.sync.flush(opened, false) // a log whose flush failed is offline and says so
 	s.showAll()
+
 	if s.cl.fresh { // it has yet to copy them, which is no fault
 		s.parts(func(p *part) { p.told = errors.Is(p.fault, ErrMissing) })
 	}
 	s.parts(func(p *part) {
-		if p.hosted && (s.wal.doubtful || s.wal.torn && p.compared() || ledger.Short[p.replica()]) {
+		if p.hosted && (s.wal.doubtful || (s.wal.torn && p.compared()) || ledger.Short[p.replica()]) {
 			p.shortened.Store(true)
 		}
 	})
+
 	if err := s.fileOffsets(); err != nil { // from here on a new replica inherits nothing by its name
 		return err
 	}
@@ -161,6 +180,7 @@ func (s *Store) openReplicas(ledger Replicas) error {
 	if err := s.wal.begin(); err != nil {
 		return err
 	}
+
 	s.evict(s.newlyRemoved())
 	s.host(s.newlyHosted())
 	_, err = s.createDue()
@@ -174,6 +194,7 @@ func (s *Store) settleReplicas(ledger Replicas) (map[*part]bool, error) {
 	if err != nil {
 		return nil, fmt.Errorf("store: %w", err)
 	}
+
 	found := map[*part]bool{}
 	var others []string
 	for _, name := range names {
@@ -184,6 +205,7 @@ func (s *Store) settleReplicas(ledger Replicas) (map[*part]bool, error) {
 				return nil, err
 			}
 		}
+
 		switch {
 		case holds != contentForeign:
 			err = s.settleReplica(TP{Topic: topic, Partition: n}, ledger, found)
@@ -213,18 +235,21 @@ func (s *Store) settleReplica(tp TP, ledger Replicas, found map[*part]bool) erro
 			own = p
 		}
 		_, listed := ledger.Copies[p.replica()]
-		if listed || ledger.Copies == nil && (own != nil || tp.ID == TopicID{} && s.cl.Hosts(p.tp)) {
+		if listed || (ledger.Copies == nil && (own != nil || (tp.ID == TopicID{} && s.cl.Hosts(p.tp)))) {
 			found[p] = true
 			return nil
 		}
 	}
+
 	_, listed := ledger.Copies[Replica{tp.ID, tp.Partition}]
 	rec := s.records[tp.Topic]
 	gone := (listed || s.cl.Dropped != nil) && s.cat.Load().ByID[tp.ID] == nil
-	if gone && s.cl.dropped(tp) || rec.id == tp.ID && rec.State == stateDeleting {
+	deleting := rec.id == tp.ID && rec.State == stateDeleting
+	if (gone && s.cl.dropped(tp)) || deleting {
 		s.sched.purge = true
 		return s.moveAside(tp, dir, dirDelete)
 	}
+
 	if removed, err := removeLaid(s.c.FS, dir); removed || err != nil {
 		return err
 	}
@@ -245,6 +270,7 @@ func (s *Store) Shortened() (out []TP) {
 	if s.cl == nil {
 		return nil
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var parts []*part
@@ -253,6 +279,7 @@ func (s *Store) Shortened() (out []TP) {
 			parts = append(parts, p)
 		}
 	})
+
 	slices.SortFunc(parts, comparePlaces)
 	for _, p := range parts {
 		out = append(out, p.tp)

@@ -59,6 +59,7 @@ func decodeReplicas(b []byte) (Replicas, error) {
 	if err != nil {
 		return Replicas{}, err
 	}
+
 	r := Replicas{Copies: make(map[Replica]bool, len(o))}
 	for at, value := range o {
 		if at.Partition == clusterEntry {
@@ -69,15 +70,18 @@ func decodeReplicas(b []byte) (Replicas, error) {
 			r.DirectoryID, r.NodeID = at.Topic, int32(value)
 			continue
 		}
+
 		id, err := ParseTopicID(at.Topic)
 		if err != nil {
 			return Replicas{}, err
 		}
 		c := Replica{id, at.Partition}
-		if r.Copies[c] = value == entryLost; value == entryShort {
+		r.Copies[c] = value == entryLost
+		if value == entryShort {
 			r.noteShort(c)
 		}
 	}
+
 	if r.ClusterID == "" || r.DirectoryID == "" {
 		return Replicas{}, errors.New("it names no node")
 	}
@@ -99,10 +103,13 @@ func (r Replicas) entries() Offsets {
 	o := Offsets{{r.ClusterID, clusterEntry}: int64(r.Rev), {r.DirectoryID, directoryEntry}: int64(r.NodeID)}
 	for c, lost := range r.Copies {
 		at := Place{c.ID.String(), c.Partition}
-		if o[at] = 0; lost {
+		switch {
+		case lost:
 			o[at] = entryLost
-		} else if r.Short[c] {
+		case r.Short[c]:
 			o[at] = entryShort
+		default:
+			o[at] = 0
 		}
 	}
 	return o
@@ -118,10 +125,12 @@ func WriteReplicas(fs vfs.FS, dir string, r Replicas) error {
 func (s *Store) fileReplicas() error {
 	r := Replicas{Identity: s.id, Copies: map[Replica]bool{}}
 	enter := func(p *part) { r.Copies[p.replica()] = p.marked }
+
 	s.mu.Lock()
 	r.Rev = s.cl.rev
 	s.parts(func(p *part) {
-		if enter(p); p.shortened.Load() {
+		enter(p)
+		if p.shortened.Load() {
 			r.noteShort(p.replica())
 		}
 	})
@@ -131,5 +140,6 @@ func (s *Store) fileReplicas() error {
 		}
 	}
 	s.mu.Unlock()
+
 	return WriteReplicas(s.c.FS, s.c.Dir, r)
 }

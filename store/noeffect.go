@@ -24,12 +24,15 @@ func (s *Store) warnNoEffect(topic string, old, set map[string]string) {
 	var ignored []string
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		r := rules[name]
-		if was, had := old[name]; r == nil || had && was == set[name] || acts(r.doc, s.cl != nil) {
+		was, had := old[name]
+		unchanged := had && was == set[name]
+		if r == nil || unchanged || acts(r.doc, s.cl != nil) {
 			continue
 		}
 		if strings.HasPrefix(name, "flush.") && !s.c.Written {
 			continue // every acknowledged batch is flushed, which is all that the setting can ask for
 		}
+
 		if v, err := r.parse(name, set[name]); err == nil && v.text != r.def {
 			_, why, _ := strings.Cut(strings.TrimSuffix(r.doc, "."), ": ")
 			if acts(r.doc, true) {
@@ -41,6 +44,7 @@ func (s *Store) warnNoEffect(topic string, old, set map[string]string) {
 			ignored = append(ignored, name+": "+why)
 		}
 	}
+
 	if len(ignored) > 0 {
 		s.c.notice(Notice{Kind: NoticeNoEffect, TP: TP{Topic: topic}, Text: strings.Join(ignored, "; ")})
 	}

@@ -16,6 +16,7 @@ func (s *Store) withIDs(o Offsets) Offsets {
 	if s.cl == nil {
 		return o
 	}
+
 	ids := map[TopicID]bool{}
 	s.parts(func(p *part) {
 		if o[p.place()] > 0 {
@@ -36,6 +37,7 @@ func (s *Store) dropNamesakes(o Offsets) {
 			ids[at.Topic] = true
 		}
 	}
+
 	topics := s.cat.Load().ByName
 	maps.DeleteFunc(o, func(at Place, _ int64) bool {
 		t := topics[at.Topic]

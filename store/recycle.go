@@ -49,17 +49,21 @@ func openSettled(s *Store, o plog.Options) (*plog.Log, plog.Report, error) {
 	if err != nil {
 		return nil, plog.Report{}, err
 	}
+
 	l, report, err := plog.Open(o)
 	if err != nil {
 		return nil, report, err
 	}
+
 	for _, t := range torn {
 		lacks, kept, err := t.Resolve(o.FS, l.Offsets().End)
-		if s.report(t.Path, err); lacks == 0 {
+		s.report(t.Path, err)
+		if lacks == 0 {
 			continue
 		}
 		c := segment.Cut{Bytes: lacks, Copy: kept, Torn: true, Reason: errTorn}
-		if report.Cut.Bytes += c.Bytes; o.Events != nil {
+		report.Cut.Bytes += c.Bytes
+		if o.Events != nil {
 			o.Events.Cut(c)
 		}
 	}

@@ -18,6 +18,7 @@ func (s *Store) keepReplicas() {
 		case <-s.stop:
 			return
 		}
+
 		if !s.lockDisk() {
 			return
 		}
@@ -78,12 +79,14 @@ func (s *Store) createDue() (changed []*part, err error) {
 	s.mu.Lock()
 	doomed, due := slices.Clone(s.cl.doomed), slices.Clone(s.cl.due)
 	s.mu.Unlock()
+
 	faults := make([]error, len(due))
 	if err = s.removeDoomed(doomed); err == nil && len(due) > 0 {
 		if err = s.mayCreate(due); err == nil {
 			err = s.createEntered(due, faults)
 		}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	failed := err
@@ -94,10 +97,12 @@ func (s *Store) createDue() (changed []*part, err error) {
 		if faults[i] == nil || errors.Is(p.fault, ErrPending) {
 			changed = append(changed, p)
 		}
-		if p.fault = faults[i]; err == nil {
+		p.fault = faults[i]
+		if err == nil {
 			err = p.fault
 		}
 	}
+
 	s.cl.due = slices.DeleteFunc(s.cl.due, func(p *part) bool { return p.fault == nil })
 	s.refresh(due)
 	return append(changed, doomed...), errors.Join(unremoved, err)
@@ -109,6 +114,7 @@ func (s *Store) createEntered(parts []*part, faults []error) error {
 	if len(made) == 0 {
 		return nil
 	}
+
 	for _, p := range made {
 		p.away.Store(false)
 	}
@@ -130,14 +136,17 @@ func (s *Store) createEmpty(parts []*part, faults []error) (made []*part) {
 		c := s.configOf(p.tp.Topic)
 		s.mu.Unlock()
 		p.laid = false
-		if faults[i] = s.layOne(p, c); faults[i] == nil {
+		faults[i] = s.layOne(p, c)
+		if faults[i] == nil {
 			made = append(made, p)
 		}
 	}
+
 	var err error
 	if len(made) > 0 {
 		err = s.sync.flush(made, true)
 	}
+
 	made = made[:0]
 	for i, p := range parts {
 		if faults[i] == nil {
@@ -165,24 +174,29 @@ func (s *Store) removeDoomed(doomed []*part) error {
 	if len(doomed) == 0 {
 		return nil
 	}
+
 	var held []*part
 	for _, p := range doomed {
-		if p.gone = true; !p.away.Load() {
+		p.gone = true
+		if !p.away.Load() {
 			held = append(held, p)
 		}
 	}
+
 	if err := s.retire(held); err != nil {
 		return err
 	}
 	for _, p := range held {
 		p.away.Store(true)
 	}
+
 	if err := s.makingRoom(len(doomed), s.fileOffsets); err != nil {
 		return err
 	}
 	if err := s.makingRoom(len(doomed), s.fileReplicas); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cl.doomed = slices.Delete(s.cl.doomed, 0, len(doomed))
@@ -214,6 +228,7 @@ func (s *Store) retire(parts []*part) error {
 				return err
 			}
 		}
+
 		if l := p.log.Swap(nil); l != nil {
 			_ = plog.DeleteUnflushed(over, l) // it has ended the service; where its rename failed, the one below decides
 			p.noteRole(l)
@@ -222,6 +237,7 @@ func (s *Store) retire(parts []*part) error {
 			return err
 		}
 	}
+
 	s.mu.Lock()
 	s.sched.purge = true
 	s.mu.Unlock()

@@ -34,11 +34,13 @@ func (s *Store) Seed(tp TP, fill func(put plog.PutFile) (Marks, error)) error {
 	if err != nil {
 		return err
 	}
+
 	id, err := newID(s.c.Rand)
 	if err != nil {
 		return err
 	}
 	dir := path.Join(s.c.Dir, movedName(p.tp.Topic, p.tp.Partition, id, dirFuture))
+
 	evictions := p.evictions.Load()
 	marks, err := s.build(p, dir, fill)
 	if err == nil {
@@ -55,6 +57,7 @@ func (s *Store) build(p *part, dir string, fill func(plog.PutFile) (Marks, error
 	if err := s.c.FS.MkdirAll(dir, 0o755); err != nil {
 		return Marks{}, fmt.Errorf("store: %w", err)
 	}
+
 	buffer := make([]byte, seedBufferBytes)
 	m, err := fill(func(name string, size int64, content io.Reader) error {
 		if strings.ContainsAny(name, `/\`) || !ourFile(name) || name == TopicIDFile || size < 0 {
@@ -71,6 +74,7 @@ func (s *Store) build(p *part, dir string, fill func(plog.PutFile) (Marks, error
 	if min(m.Start, m.Recovery, m.FirstDirty) < 0 || max(m.Start, m.Recovery) > m.End {
 		return m, fmt.Errorf("store: the image of %s has impossible offsets: %+v", p.tp, m)
 	}
+
 	// From level 5 on, every sender has verified its transaction indexes. Without this file the copy is read for that.
 	features, err := Features(s.c.FS, s.c.Dir)
 	if slices.Contains(features, FeatureClusterLevel5) {
@@ -92,6 +96,7 @@ func (s *Store) receive(name string, size int64, content io.Reader, buffer []byt
 		return fmt.Errorf("store: %w", err)
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+
 	for at := int64(0); at < size && err == nil; at += int64(len(buffer)) {
 		piece := buffer[:min(size-at, int64(len(buffer)))]
 		if _, err = io.ReadFull(content, piece); err == nil {
@@ -108,6 +113,7 @@ func (s *Store) receive(name string, size int64, content io.Reader, buffer []byt
 			err = f.StartWriteback(at, end-at)
 		}
 	}
+
 	if err == nil {
 		err = f.Datasync()
 	}
@@ -130,6 +136,7 @@ func (s *Store) install(p *part, evictions int64, dir string, marks Marks) error
 		s.unlockDisk()
 		return ErrNotHosted
 	}
+
 	parts := []*part{p}
 	err := s.vacate(parts, marks)
 	if err == nil {
@@ -138,6 +145,7 @@ func (s *Store) install(p *part, evictions int64, dir string, marks Marks) error
 	if err == nil {
 		err = s.c.FS.SyncDir(s.c.Dir)
 	}
+
 	var l *plog.Log
 	if err == nil {
 		p.best.Store(true)
@@ -150,6 +158,7 @@ func (s *Store) install(p *part, evictions int64, dir string, marks Marks) error
 		s.sync.bringBack(p)
 		err = l.Err()
 	}
+
 	err = s.reveal(parts, []error{err}, nil)
 	s.unlockDisk()
 	s.announce(parts)

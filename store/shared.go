@@ -40,6 +40,7 @@ func (s *Store) decide(ctx context.Context, plan func(state *meta.State) (txn, e
 	case <-ctx.Done():
 		return s.metaError(ctx, ctx.Err())
 	}
+
 	for {
 		if err := s.catchUp(ctx); err != nil {
 			return err
@@ -63,6 +64,7 @@ func (s *Store) submit(ctx context.Context, t txn) error {
 	for ; errors.Is(err, meta.ErrUnknown) && ctx.Err() == nil && resends < resendsMax; resends++ {
 		out, err = s.c.Meta.Txn(ctx, t.conds, t.ops)
 	}
+
 	if err == nil {
 		err = s.Await(ctx, out.Rev)
 	}
@@ -72,6 +74,7 @@ func (s *Store) submit(ctx context.Context, t txn) error {
 	if err != nil || out.Applied {
 		return s.metaError(ctx, err)
 	}
+
 	state, _ := s.State()
 	differs := func(op meta.Op) bool {
 		it, _ := state.Get(op.Key)
@@ -90,6 +93,7 @@ func (s *Store) place(ctx context.Context, in []Placement, t txn, dry bool) (txn
 			return txn{}, err
 		}
 	}
+
 	conds, ops, err := s.cl.Place(ctx, in, slices.Clone(t.conds), dry)
 	if err != nil {
 		if late := s.catchUp(ctx); late != nil {
@@ -122,15 +126,18 @@ func (s *Store) awaitReplicas(ctx context.Context, ids ...TopicID) {
 func (s *Store) createShared(in []NewTopic, dry bool) ([]*Topic, error) {
 	ctx, done := s.deadline(context.Background())
 	defer done()
+
 	ids := make([]TopicID, len(in))
 	err := s.decide(ctx, func(state *meta.State) (t txn, err error) {
 		if err := s.validate(in); err != nil || len(in) == 0 {
 			return t, err
 		}
+
 		t = txn{[]meta.Cond{asRead(state, createdKey)}, []meta.Op{{Key: createdKey, Value: []byte("{}")}}}
 		places := make([]Placement, len(in))
 		for i, n := range in {
-			if ids[i], err = newID(s.c.Rand); err != nil {
+			ids[i], err = newID(s.c.Rand)
+			if err != nil {
 				return t, err
 			}
 			c := s.overDefaults(n.Config)
@@ -149,10 +156,12 @@ func (s *Store) createShared(in []NewTopic, dry bool) ([]*Topic, error) {
 	if err != nil || dry {
 		return nil, err
 	}
+
 	s.awaitReplicas(ctx, ids...)
 	cat, out := s.cat.Load(), make([]*Topic, len(in))
 	for i, id := range ids {
-		if out[i] = cat.ByID[id]; out[i] == nil {
+		out[i] = cat.ByID[id]
+		if out[i] == nil {
 			return nil, &TopicError{in[i].Name, ErrUnknownTopicID} // deleted again meanwhile
 		}
 		s.warnNoEffect(in[i].Name, nil, out[i].Config.Set)
@@ -182,6 +191,7 @@ func rewrite(state *meta.State, t *Topic, field string, value any) (txn, error) 
 	if rec.id != t.ID || int(rec.Partitions) != len(t.parts) {
 		return txn{}, errConflict
 	}
+
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(it.Value, &fields); err != nil {
 		return txn{}, fmt.Errorf("store: metadata key %q: %w", it.Key, err)

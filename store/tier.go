@@ -57,6 +57,7 @@ func RestartAtTier(s *Store, tp TP) error {
 	if err != nil {
 		return err
 	}
+
 	end := p.tierMark().End
 	s.tiers.tellRestart(p, end)
 	return s.Seed(tp, func(put plog.PutFile) (Marks, error) {
@@ -106,6 +107,7 @@ func (t *tiers) open(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Report
 			"replica that was out of sync may; move it out of the data directory, keep it, and run: sekali check --repair %s",
 			ErrIdentity, p.dir, p.tierMark().End, t.s.c.Dir), t.s.wal.void(p, l), l.Close())
 	}
+
 	if err != nil || !plog.Tiered(l).Diverged() {
 		return l, report, err
 	}
@@ -118,7 +120,9 @@ func (t *tiers) open(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Report
 // restart is RestartAtTier for a single node, whose log l was just opened. It closes l, and leaves the files as
 // retention would if it were interrupted, for the next open to finish.
 func (t *tiers) restart(p *part, l *plog.Log) error {
-	s, end, buffer := t.s, p.tierMark().End, make([]byte, seedBufferBytes)
+	s, end := t.s, p.tierMark().End
+	buffer := make([]byte, seedBufferBytes)
+
 	t.tellRestart(p, end)
 	if err := errors.Join(s.wal.void(p, l), l.Close()); err != nil {
 		return err
@@ -126,6 +130,7 @@ func (t *tiers) restart(p *part, l *plog.Log) error {
 	if _, err := t.keep(p, l, end); err != nil { // the bucket cannot be read yet
 		return fmt.Errorf("setting aside the records below the tier end: %w", err)
 	}
+
 	err := t.putEmpty(end, func(name string, size int64, content io.Reader) error {
 		return s.receive(path.Join(p.dir, name), size, content, buffer)
 	})

@@ -53,10 +53,14 @@ func (c *TopicConfig) resolveTier() {
 	if !c.Tier.On {
 		return
 	}
-	if c.Tier.LocalMs = c.Remote.localMs; c.Tier.LocalMs == asTotal {
+
+	c.Tier.LocalMs = c.Remote.localMs
+	if c.Tier.LocalMs == asTotal {
 		c.Tier.LocalMs = c.RetainMs
 	}
-	if c.Tier.LocalBytes = c.Remote.localBytes; c.Tier.LocalBytes == asTotal {
+
+	c.Tier.LocalBytes = c.Remote.localBytes
+	if c.Tier.LocalBytes == asTotal {
 		c.Tier.LocalBytes = c.RetainBytes
 	}
 }
@@ -70,6 +74,7 @@ func describeTiers(t *Topic) string {
 			lines = append(lines, fmt.Sprintf("%s: offsets %d to %d, %d bytes", p.tp, k.Start, k.End-1, k.Bytes))
 		}
 	}
+
 	if len(lines) > listedMax {
 		lines = append(lines[:listedMax], fmt.Sprintf("and more in %d partitions", len(lines)-listedMax))
 	}
@@ -98,6 +103,7 @@ func checkTier(t *Topic, c *TopicConfig, admit func() error) error {
 			return &InvalidConfigError{tierSetting, err.Error()}
 		}
 	}
+
 	if c.Mirror != "" { // its total retention follows the source
 		return nil
 	}

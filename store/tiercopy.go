@@ -20,7 +20,7 @@ type tierCopy struct {
 
 // lostBy returns the copy if the metadata's key, which may be nil, is from before the tier had records.
 func (c *tierCopy) lostBy(k *tierformat.Key) *tierformat.Key {
-	if own := c.key.Load(); own != nil && (k == nil || !k.Holds() && k.Seq < own.Seq) {
+	if own := c.key.Load(); own != nil && (k == nil || (!k.Holds() && k.Seq < own.Seq)) {
 		return own
 	}
 	return nil
@@ -39,6 +39,7 @@ func (t *tiers) loadCopy(p *part) error {
 	c, name := &p.tierCopy, path.Join(p.dir, tierformat.KeyFile)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	b, err := vfs.ReadFile(t.s.c.FS, name)
 	if errors.Is(err, iofs.ErrNotExist) {
 		c.key.Store(nil)
@@ -46,11 +47,14 @@ func (t *tiers) loadCopy(p *part) error {
 	} else if err != nil {
 		return err
 	}
+
 	key, err := tierformat.DecodeKey(b)
 	if err != nil || !key.Holds() { // the file still shows that there was a tier
 		key = tierformat.Key{Seq: 1}
 	}
-	if c.key.Store(&key); c.lostBy(p.tier.Load()) != nil {
+	c.key.Store(&key)
+
+	if c.lostBy(p.tier.Load()) != nil {
 		t.s.c.notice(Notice{Kind: NoticeFault, TP: p.tp, Path: name, Text: "readers of old records wait",
 			Err: tierformat.ErrKeyLost})
 	}
@@ -62,9 +66,12 @@ func (t *tiers) saveCopy(p *part) (err error) {
 	c, fs := &p.tierCopy, t.s.c.FS
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	k, own := p.tier.Load(), c.key.Load()
 	switch {
-	case k == nil || c.lostBy(k) != nil || own == nil && !k.Holds() || own != nil && *own == *k:
+	case k == nil || c.lostBy(k) != nil:
+		return nil
+	case own == nil && !k.Holds(), own != nil && *own == *k: // the file is up to date
 		return nil
 	case k.Holds():
 		err = vfs.WriteFileAtomic(fs, p.dir, tierformat.KeyFile, k.Encode())
@@ -81,7 +88,13 @@ func (t *tiers) saveCopy(p *part) (err error) {
 // restore. A failure is left to the next call.
 func (t *tiers) tendCopy(p *part) {
 	k, own := p.tier.Load(), p.tierCopy.key.Load()
-	if k != nil && (k.Holds() != (own != nil) || own != nil && (k.Seq < own.Seq || !own.Holds())) {
+	if k == nil {
+		return
+	}
+
+	begunOrEnded := k.Holds() != (own != nil)
+	outdated := own != nil && (k.Seq < own.Seq || !own.Holds())
+	if begunOrEnded || outdated {
 		_ = t.saveCopy(p)
 	}
 }

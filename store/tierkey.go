@@ -37,7 +37,9 @@ func (p *part) tierMark() plog.TierMark {
 	if own := p.tierCopy.lostBy(k); own != nil && k == p.tier.Load() {
 		return plog.TierMark{Known: true, Start: own.Start, End: own.Start, Epoch: -1, Uploading: true, LostSeq: own.Seq}
 	}
-	if k = p.tier.Load(); k == nil { // again, since the copy may be of a key that has just arrived
+
+	k = p.tier.Load() // again, since the copy may be of a key that has just arrived
+	if k == nil {
 		return plog.TierMark{}
 	}
 	t := p.s.cat.Load().ByID[p.tp.ID]

@@ -21,7 +21,8 @@ func (s *Store) openTimekeeper() {
 	var err error
 	s.time, err = retention.OpenTimekeeper(s.c.Clock, s.c.FS, s.c.Dir,
 		func() int64 { return lastUsed(s.c.FS, s.c.Dir) })
-	if s.calm = s.time.Calm(); err != nil {
+	s.calm = s.time.Calm()
+	if err != nil {
 		s.c.notice(Notice{Kind: NoticeFault, Path: path.Join(s.c.Dir, retention.ClockFile), Err: err,
 			Text: "the history of the clock begins anew"})
 	}
@@ -53,14 +54,17 @@ func lastUsed(files vfs.FS, dir string) int64 {
 		info, _ := files.Stat(path.Join(dir, name)) // a missing file has no time
 		return info.Changed
 	}
+
 	last, newest := max(changed(CleanFile), changed(MarkFile), changed(RecoveryFile)), int64(0)
 	created := changed(PropertiesFile)
 	names, _ := files.ReadDir(dir) // the start fails on that later
 	for _, name := range names {
-		if newest = max(newest, lastSegmentBegan(files, path.Join(dir, name))); newest >= created {
+		newest = max(newest, lastSegmentBegan(files, path.Join(dir, name)))
+		if newest >= created {
 			return last
 		}
 	}
+
 	if newest == 0 {
 		return last
 	}
@@ -75,12 +79,14 @@ func lastSegmentBegan(files vfs.FS, dir string) int64 {
 		if _, suffix, ok := segment.ParseName(name); !ok || suffix != segment.LogSuffix {
 			continue
 		}
+
 		f, err := files.OpenFile(path.Join(dir, name), os.O_RDONLY, 0)
 		if err != nil {
 			continue
 		}
 		_, err = f.ReadAt(header, 0)
-		if _ = f.Close(); err == nil && header.MaxTime() > 0 {
+		_ = f.Close()
+		if err == nil && header.MaxTime() > 0 {
 			return header.MaxTime()
 		}
 	}

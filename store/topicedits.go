@@ -15,14 +15,17 @@ func EditSettings(id TopicID, fn func(old map[string]string) (map[string]string,
 		if err != nil {
 			return p, err
 		}
+
 		key, ids := configPrefix+t.Name, s.overDefaults(TopicConfig{Set: set}).IDs
 		p.txn = txn{[]meta.Cond{asRead(d.state, topicPrefix+t.Name), asRead(d.state, key)}, []meta.Op{setOp(key, set)}}
 		p.reserves = ids.On() && ids != t.Config.IDs
 		p.committed = func() { s.warnNoEffect(t.Name, t.Config.Set, set) }
+
 		if s.cl != nil {
 			p.txn, err = s.shareIDs(d.state, t, set, p.txn)
 			return p, err
 		}
+
 		rec, err := d.activeRecord(t)
 		if err != nil || d.dry {
 			return p, err
@@ -61,6 +64,7 @@ func EditPartitions(name string, total int32, assignment [][]int32) Edit {
 		if t == nil {
 			return p, ErrUnknownTopic
 		}
+
 		have := int32(len(t.parts))
 		if total <= have || total > PartitionsMax {
 			return p, fmt.Errorf("%w: the topic has %d, %d were asked for", ErrPartitions, have, total)
@@ -68,13 +72,16 @@ func EditPartitions(name string, total int32, assignment [][]int32) Edit {
 		if err := d.s.admitIDPartitions(t, total); err != nil {
 			return p, err
 		}
+
 		more, mapped := int(total-have), mappedBy(total-have, &t.Config)
 		for _, g := range d.growths {
-			more, mapped = more+int(g.Count), mapped+mappedBy(g.Count, &g.config)
+			more += int(g.Count)
+			mapped += mappedBy(g.Count, &g.config)
 		}
 		if err := d.s.room(more, mapped); err != nil {
 			return p, err
 		}
+
 		p.reserves = t.Config.IDs.On() // a change that sets a window rewrites the record, so this one has seen it
 		p.growth = &growth{Placement{Topic: name, ID: t.ID, Internal: t.Internal, First: have, Count: total - have,
 			Assignment: assignment, Settings: t.Config.Set, MinISR: t.Config.StatedMinISR()}, t.Config}
@@ -100,6 +107,7 @@ func markDeleting(id TopicID, check func(*Topic) error) Edit {
 				return p, err
 			}
 		}
+
 		sent = true
 		p.txn, err = rewrite(d.state, t, "state", stateDeleting)
 		p.conds = append(p.conds, asRead(d.state, configPrefix+t.Name))
@@ -112,7 +120,8 @@ func freeName(name string) Edit {
 	return Edit{func(d *draft) (p planned, _ error) {
 		for _, key := range []string{topicPrefix + name, configPrefix + name} {
 			if _, ok := d.state.Get(key); ok {
-				p.conds, p.ops = append(p.conds, asRead(d.state, key)), append(p.ops, meta.Op{Key: key})
+				p.conds = append(p.conds, asRead(d.state, key))
+				p.ops = append(p.ops, meta.Op{Key: key})
 			}
 		}
 		return p, nil

@@ -22,7 +22,8 @@ func (p *part) compared() bool { return p.s.cl.Shares != nil && p.s.cl.Shares(p.
 
 // opened takes the outcome of an opening, and returns the offset that the log has to reach.
 func (u *undecided) opened(flushed int64, err error) int64 {
-	if flushed = max(flushed, u.flushed.Load()); errors.Is(err, plog.ErrUndecided) {
+	flushed = max(flushed, u.flushed.Load())
+	if errors.Is(err, plog.ErrUndecided) {
 		u.flushed.Store(flushed)
 	} else {
 		u.flushed.Store(0)

@@ -65,6 +65,7 @@ func (s *Store) UseFeature(name string) error {
 	if !slices.Contains(optionalFeatures, name) && !slices.Contains(levelFeatures, name) {
 		return fmt.Errorf("store: unknown feature %q", name)
 	}
+
 	s.marks.Lock()
 	defer s.marks.Unlock()
 	names, err := Features(s.c.FS, s.c.Dir)
@@ -104,6 +105,7 @@ func WriteFeatures(fs vfs.FS, dir string, names ...string) error {
 		}
 		return fs.SyncDir(dir)
 	}
+
 	if err := vfs.WriteFileAtomic(fs, dir, FeaturesFile, encodeFeatures(names...)); err != nil {
 		return err
 	}
@@ -114,7 +116,10 @@ func WriteFeatures(fs vfs.FS, dir string, names ...string) error {
 // every feature may be in use.
 func MendFormat(fs vfs.FS, dir string) error {
 	names, err := listedFeatures(fs, dir)
-	if version, _ := markedVersion(fs, dir); vfs.IgnoreMissing(err) != nil || err != nil && version == FormatFeatures {
+	version, _ := markedVersion(fs, dir)
+	unreadable := vfs.IgnoreMissing(err) != nil
+	missed := err != nil && version == FormatFeatures
+	if unreadable || missed {
 		names = optionalFeatures
 		if there, _ := vfs.Exists(fs, path.Join(dir, wal.ControlFile)); !there {
 			names = withoutFeatures(names, featureWAL)

@@ -56,6 +56,7 @@ func (s *Store) until(ctx context.Context, holds func() bool) error {
 		if done {
 			return nil
 		}
+
 		select {
 		case <-moved:
 		case <-s.stop:
@@ -85,6 +86,7 @@ func (s *Store) follow(ctx context.Context) {
 			told = err.Error()
 			s.report("watching the metadata", err)
 		}
+
 		_, after := s.State()
 		if after > before {
 			told = ""
@@ -111,6 +113,7 @@ func (s *Store) followOnce(ctx context.Context, after meta.Rev) error {
 	if err != nil {
 		return err
 	}
+
 	for c := range changes {
 		old, _ := s.State()
 		s.advance(old.With(c), c)
@@ -124,11 +127,13 @@ func (s *Store) advance(state *meta.State, c meta.Change) {
 	s.evict(s.newlyRemoved())
 	s.host(s.newlyHosted())
 	s.cl.Applied()
+
 	s.mu.Lock()
 	s.applied = c.Rev
 	s.signal()
 	watchers := s.watchers
 	s.mu.Unlock()
+
 	s.wakeKeeper()
 	if len(names) > 0 {
 		for _, fn := range watchers {
@@ -142,6 +147,7 @@ func (s *Store) absorb(state *meta.State, c meta.Change) []string {
 	s.cl.Prepare(state, c)
 	sets, topics := s.decode(c)
 	names := slices.Sorted(maps.Keys(topics))
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.Copy(s.sets, sets)
@@ -164,13 +170,15 @@ func (s *Store) absorbTopic(name string, r *record) {
 		s.drop(t)
 		for _, p := range t.parts {
 			if p.hosted || p.evicted {
-				s.cl.doomed, p.evicted = append(s.cl.doomed, p), false
+				s.cl.doomed = append(s.cl.doomed, p)
+				p.evicted = false
 				s.cl.weigh(p)
 			}
 		}
 		s.cl.evicted = slices.DeleteFunc(s.cl.evicted, func(p *part) bool { return !p.evicted })
 		s.cl.due = slices.DeleteFunc(s.cl.due, func(p *part) bool { return p.tp.ID == t.ID })
 	}
+
 	for n := int32(have); active && n < r.Partitions; n++ {
 		p := s.newPart(name, r.id, n)
 		p.fault = ErrNotHosted
@@ -199,11 +207,14 @@ func (s *Store) host(parts []*part) {
 	if len(parts) == 0 {
 		return
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range parts {
-		if p.hosted = true; !p.evicted { // else it is due once its old copy is gone
-			p.fault, s.cl.due = ErrPending, append(s.cl.due, p)
+		p.hosted = true
+		if !p.evicted { // else it is due once its old copy is gone
+			p.fault = ErrPending
+			s.cl.due = append(s.cl.due, p)
 		}
 	}
 	s.refresh(parts)
@@ -222,6 +233,7 @@ func (s *Store) refresh(parts []*part) {
 			l.Configure(t.Config.forLog(p.tp)) // the settings may have changed while it was being opened
 		}
 	}
+
 	s.swap(slices.Collect(maps.Values(topics))...)
 	s.signal()
 }
@@ -231,13 +243,17 @@ func (s *Store) refresh(parts []*part) {
 func (s *Store) copyView(force bool) error {
 	s.marks.Lock()
 	defer s.marks.Unlock()
+
 	m, now := s.cl, s.c.Clock.Mono()
 	s.mu.Lock()
 	state, rev, topicsMoved := m.state, m.rev, m.topicsMoved
 	s.mu.Unlock()
-	if rev == m.copied || !force && topicsMoved <= m.copied && now-m.copiedAt < viewCopyEvery {
+
+	due := force || topicsMoved > m.copied || now-m.copiedAt >= viewCopyEvery
+	if rev == m.copied || !due {
 		return nil
 	}
+
 	log, snapshot := meta.Image(state, rev)
 	err := vfs.WriteFileAtomic(s.c.FS, s.c.Dir, meta.SnapshotName, snapshot) // first: the log may lag behind it
 	if err == nil {
@@ -246,6 +262,7 @@ func (s *Store) copyView(force bool) error {
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
 	}
+
 	m.copied, m.copiedAt = rev, now
 	return nil
 }

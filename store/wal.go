@@ -75,7 +75,9 @@ type writeAhead struct {
 }
 
 func (w *writeAhead) init(s *Store) {
-	w.s, w.owners, w.wiper = s, map[wal.Key]*part{}, wiper{w: w}
+	w.s = s
+	w.owners = map[wal.Key]*part{}
+	w.wiper = wiper{w: w}
 	w.behind = newWriteBehind(s.c.Clock)
 	s.load.CopiesMax = max(s.c.WALBytes, 0) / walCopiesShare
 	w.wake, w.resume = make(chan struct{}, 1), make(chan struct{}, 1)
@@ -143,6 +145,7 @@ func (w *writeAhead) append(r *wal.Ring, entries []wal.Entry) (n int) {
 		w.roundBytes.Add((int64(bytes) - w.roundBytes.Load()) / walPieceRounds)
 		w.bytes.Add(int64(bytes))
 	}
+
 	u := r.Usage()
 	if u.Used >= u.Size/2 || err != nil {
 		w.hasten()
@@ -215,6 +218,7 @@ func (w *writeAhead) checkpointIfDue() {
 	case u.Open && u.Used < u.Size/2 && now-w.since.Load() < int64(walAge):
 		return
 	}
+
 	err := w.checkpoint(r)
 	if err == nil && w.inherited {
 		err = w.renew()
@@ -232,9 +236,11 @@ func (w *writeAhead) checkpointIfDue() {
 // checkpoint flushes the segment files of all entries and then moves the ring's tail past those. Rounds go on
 // meanwhile. The pages of a log that is down may only look clean (I15): its entries are replayed instead.
 func (w *writeAhead) checkpoint(r *wal.Ring) error {
+	// The head is taken before the flush, so that the tail passes only entries whose files were flushed.
 	head, keys := r.Head()
 	w.since.Store(int64(w.s.c.Clock.Mono()))
 	down := w.flushFiles(keys, w.newPace(r))
+
 	w.files.Lock()
 	defer w.files.Unlock()
 	if err := w.restore(down...); err != nil {
@@ -253,13 +259,14 @@ func (w *writeAhead) restore(parts ...*part) error {
 	if r == nil || len(parts) == 0 {
 		return nil
 	}
+
 	head, _ := r.Holds(wal.Key{}) // first: a log that is down after this has no entry of a successor before it
 	chosen := map[wal.Key]*part{}
 	var void []wal.Key
 	var errs error
 	for _, p := range parts {
 		k, l := p.walKey(), p.log.Load()
-		if _, holds := r.Holds(k); !holds || l != nil && l.Err() == nil {
+		if _, holds := r.Holds(k); !holds || (l != nil && l.Err() == nil) {
 			continue
 		}
 		if w.owner(k) == nil {
@@ -270,6 +277,7 @@ func (w *writeAhead) restore(parts ...*part) error {
 			chosen[k] = p
 		}
 	}
+
 	if len(chosen) > 0 {
 		done, err := w.replay(r.Reader(head), settled(w.s, func(k wal.Key) (string, error) {
 			if p := chosen[k]; p != nil {
@@ -297,10 +305,12 @@ func (w *writeAhead) void(p *part, l *plog.Log) error {
 	if r == nil {
 		return l.SyncFiles()
 	}
+
 	head, holds := r.Holds(p.walKey())
 	if err := l.SyncFiles(); err != nil || !holds {
 		return err
 	}
+
 	w.files.Lock()
 	defer w.files.Unlock()
 	return w.s.needed(func() error { return r.Void(head, p.walKey()) })
@@ -330,6 +340,7 @@ func (w *writeAhead) forget(parts []*part) error {
 	if r == nil {
 		return nil
 	}
+
 	keys := make([]wal.Key, len(parts))
 	for i, p := range parts {
 		keys[i] = p.walKey()

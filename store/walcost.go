@@ -51,9 +51,12 @@ func (c *deviceCost) limit(logs, workers int) int64 {
 	if logs <= workers {
 		return plog.StagedBytesMax
 	}
-	if c.unmeasured++; c.unmeasured%probeRounds == 0 {
+
+	c.unmeasured++
+	if c.unmeasured%probeRounds == 0 {
 		return sharedBytesMax
 	}
+
 	perMiB := c.perMiB.typical()
 	if perMiB == 0 {
 		return plog.StagedBytesMax

@@ -42,6 +42,7 @@ func (w *writeAhead) flushFiles(keys []wal.Key, pace *checkpointPace) (down []*p
 		down = append(down, slices.DeleteFunc(parts, func(p *part) bool { return p == nil })...)
 		parts, logs = parts[:0], logs[:0]
 	}
+
 	for _, k := range keys {
 		p := w.owner(k)
 		if p == nil {
@@ -51,7 +52,8 @@ func (w *writeAhead) flushFiles(keys []wal.Key, pace *checkpointPace) (down []*p
 		if l != nil {
 			pace.startFiles(l, flush)
 		}
-		if parts, logs = append(parts, p), append(logs, l); len(parts) >= pace.atOnce() {
+		parts, logs = append(parts, p), append(logs, l)
+		if len(parts) >= pace.atOnce() {
 			flush()
 		}
 	}
@@ -100,9 +102,13 @@ func (c *checkpointPace) atOnce() int {
 func (c *checkpointPace) startFiles(l *plog.Log, flush func()) {
 	for from := int64(0); ; {
 		to, n := l.StartFiles(from, c.rest)
-		if from, c.done, c.rest = to, c.done+n, c.rest-n; c.rest > 0 {
+		from = to
+		c.done += n
+		c.rest -= n
+		if c.rest > 0 {
 			return
 		}
+
 		flush()
 		c.pause()
 		c.nextPiece()
@@ -127,6 +133,7 @@ func (c *checkpointPace) pause() {
 	if clock.Simulated(w.s.c.Clock) {
 		return
 	}
+
 	select {
 	case <-w.resume: // meant for an earlier pause
 	default:

@@ -32,6 +32,7 @@ func OpenWAL(fs vfs.FS, dir string) (*wal.Reader, error) {
 	if version == FormatVersion {
 		return nil, nil
 	}
+
 	r, err := wal.Open(fs, dir)
 	if !errors.Is(err, errNotExist) {
 		return r, err
@@ -48,12 +49,14 @@ func LocateWAL(fs vfs.FS, dir string) (wal.Locate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("store: %w", err)
 	}
+
 	byNumber := map[int32][]string{}
 	for _, name := range names {
 		if _, n, kind := parseDir(name); kind == dirLive {
 			byNumber[n] = append(byNumber[n], path.Join(dir, name))
 		}
 	}
+
 	dirs := map[wal.Key]string{}
 	return func(k wal.Key) (string, error) {
 		for _, name := range byNumber[k.Partition] {
@@ -61,7 +64,9 @@ func LocateWAL(fs vfs.FS, dir string) (wal.Locate, error) {
 				dirs[wal.Key{Topic: id, Partition: k.Partition}] = name
 			}
 		}
-		if delete(byNumber, k.Partition); dirs[k] == "" {
+		delete(byNumber, k.Partition)
+
+		if dirs[k] == "" {
 			return "", errNoDirectory
 		}
 		return dirs[k], nil
@@ -103,6 +108,7 @@ func (w *writeAhead) recover() error {
 		w.discard(WALStale, path.Join(c.Dir, wal.RingFile)+" holds records, but "+FormatFile+" says that there is no "+
 			"write-ahead log", "one of them is an old copy; the ring is not replayed, and kept under a name that ends in .cut")
 	}
+
 	if errors.Is(err, wal.ErrDamaged) && w.s.cl != nil {
 		w.doubtful, w.unreadable = true, true
 		w.discard(WALUnreadable, err.Error(), "its files are kept under names that end in .cut; "+catchesUp)
@@ -124,9 +130,11 @@ func (w *writeAhead) inherit(r *wal.Reader) error {
 		return err
 	}
 	locate = settled(w.s, locate)
+
 	if err := w.vet(r, locate); err != nil {
 		return err
 	}
+
 	done, err := r.Replay(locate, w.s.choreWorkers())
 	if err != nil {
 		return err
@@ -134,7 +142,9 @@ func (w *writeAhead) inherit(r *wal.Reader) error {
 	for _, d := range done.Damage {
 		w.doubtful = w.doubtful || !d.Named
 	}
-	w.found, w.inherited, w.s.recovery.ReplayedBytes = done.Partitions, true, done.Bytes
+	w.found = done.Partitions
+	w.inherited = true
+	w.s.recovery.ReplayedBytes = done.Bytes
 	w.ring.Store(r.Resume(done))
 	return nil
 }
@@ -160,6 +170,7 @@ func (w *writeAhead) open(p *part, o plog.Options) (*plog.Log, plog.Report, erro
 	if found.Err != nil {
 		return nil, plog.Report{}, found.Err
 	}
+
 	if w.s.c.usesWAL() {
 		o.Void = func(l *plog.Log) error { return w.void(p, l) }
 	}
@@ -168,6 +179,7 @@ func (w *writeAhead) open(p *part, o plog.Options) (*plog.Log, plog.Report, erro
 		p.durable.Store(found.End)
 	}
 	o.Replayed.Base, o.Replayed.Size = found.Base, found.Size
+
 	l, report, err := openSettled(w.s, o)
 	found.End = p.undecided.opened(found.End, err)
 	if err == nil && l.Offsets().End < found.End { // a replica, whose mark must not pass its high watermark (R9)
@@ -189,10 +201,12 @@ func (w *writeAhead) begin() error {
 			kept = true
 		}
 	})
+
 	if !kept {
 		w.late.Store(w.s.c.LateWAL && w.s.c.usesWAL())
 		return w.renew()
 	}
+
 	w.notice("it holds records of a partition that is offline; meanwhile each partition is flushed by itself", nil)
 	r := w.ring.Load()
 	head, keys := r.Head()
@@ -210,6 +224,7 @@ func (w *writeAhead) renew() error {
 	c := &w.s.c
 	w.files.Lock()
 	defer w.files.Unlock()
+
 	if w.unreadable {
 		if err := wal.SetAside(c.FS, c.Dir); err != nil {
 			return err
@@ -222,6 +237,7 @@ func (w *writeAhead) renew() error {
 		w.ring.Store(nil)
 		w.inherited, w.unreadable = false, false
 	}
+
 	if c.usesWAL() && !w.late.Load() {
 		err := w.create()
 		if err == nil {
@@ -287,10 +303,12 @@ func (w *writeAhead) create() error {
 		size = WALBytesDefault
 	}
 	if _, usable, err := c.FS.Free(c.Dir); err == nil && usable/walShare < size { // otherwise Create finds out
-		if size = usable / walShare; size < walBytesLeast {
+		size = usable / walShare
+		if size < walBytesLeast {
 			return fmt.Errorf("the disk has only %d bytes free", usable)
 		}
 	}
+
 	var salt wal.Salt
 	source := c.Rand
 	if source == nil {
@@ -299,12 +317,14 @@ func (w *writeAhead) create() error {
 	if _, err := io.ReadFull(source, salt[:]); err != nil {
 		return err
 	}
+
 	began := c.Clock.Mono()
 	r, err := wal.Create(c.FS, c.Dir, size, salt)
 	if err != nil {
 		return err
 	}
 	w.createTook.Store(int64(c.Clock.Mono() - began))
+
 	if err := w.s.UseFeature(featureWAL); err != nil {
 		return errors.Join(err, r.Close())
 	}
@@ -334,6 +354,7 @@ func (w *writeAhead) end() error {
 	if r == nil {
 		return nil
 	}
+
 	err := errors.Join(r.Close(), w.checkpoint(r))
 	if err == nil {
 		w.files.Lock()

@@ -46,6 +46,7 @@ func (w *writeAhead) vet(r *wal.Reader, locate wal.Locate) error {
 	if err != nil {
 		return err
 	}
+
 	ring := path.Join(w.s.c.Dir, wal.RingFile)
 	if rep.Lacks > 0 {
 		what := fmt.Sprintf("%s lacks its last %d bytes", ring, rep.Lacks)
@@ -54,6 +55,7 @@ func (w *writeAhead) vet(r *wal.Reader, locate wal.Locate) error {
 		}
 		w.discard(WALShortened, what, catchesUp)
 	}
+
 	for _, d := range rep.Damage {
 		w.discard(WALDamaged, ring+": "+d.String(), "flushed rounds cannot be read; "+lacksRounds)
 	}
@@ -62,6 +64,7 @@ func (w *writeAhead) vet(r *wal.Reader, locate wal.Locate) error {
 		w.discard(WALStale, fmt.Sprintf("%s is older than the segment files of %s", path.Join(w.s.c.Dir, wal.ControlFile),
 			path.Base(dir)), "the entries that contradict them are skipped")
 	}
+
 	if rep.Torn != nil {
 		name, err := r.KeepTorn(rep.Torn)
 		kept := "it is kept as " + name
@@ -71,6 +74,7 @@ func (w *writeAhead) vet(r *wal.Reader, locate wal.Locate) error {
 		w.discard(WALTorn, ring+": "+rep.Torn.Describe(locate), "the round is skipped, which loses no acknowledged "+
 			"record if a crash has torn it; "+kept)
 	}
+
 	w.doubtful, w.torn = rep.Lacks > 0 || stale != nil, rep.Torn != nil
 	return nil
 }

@@ -20,12 +20,13 @@ type loneLog struct {
 // flushesItself notes the parts that a round offers to the ring, and reports whether they are to stay out of it.
 func (l *loneLog) flushesItself(parts []*part) bool {
 	switch key := parts[0].walKey(); {
-	case len(parts) > 1 || key != l.key && l.key != (wal.Key{}):
+	case len(parts) > 1 || (key != l.key && l.key != (wal.Key{})):
 		*l = loneLog{key: key, wait: walAloneRounds}
 	case l.wait > 0:
 		l.wait--
 	default:
-		l.key, l.busy = key, l.busy || parts[0].round.Offered() > walAloneMax
+		l.key = key
+		l.busy = l.busy || parts[0].round.Offered() > walAloneMax
 	}
 	return l.busy
 }
@@ -41,9 +42,11 @@ func (y *syncer) divide() *wal.Ring {
 	if !u.Open {
 		return nil
 	}
+
 	if y.cost.flush.count == 0 { // a heavy load may never have a small round
 		y.cost.flush.add(time.Duration(y.s.wal.createTook.Load()) / createFlushes)
 	}
+
 	most := min(y.cost.limit(len(y.batch), y.workers), max(u.Size/walEntryShare, plog.StagedBytesMax))
 	own := y.batch[:0]
 	for _, p := range y.batch {
@@ -53,6 +56,7 @@ func (y *syncer) divide() *wal.Ring {
 			y.shared = append(y.shared, p)
 		}
 	}
+
 	if len(y.shared) > 0 && y.lone.flushesItself(y.shared) {
 		own, y.shared = append(own, y.shared[0]), y.shared[:0]
 	}
@@ -78,6 +82,7 @@ func (y *syncer) flushShared(r *wal.Ring) {
 func (y *syncer) logSome(r *wal.Ring, parts []*part) (n int) {
 	parts = parts[:max(r.Fitting(len(parts), func(i int) int64 { return parts[i].round.Offered() }), 1)]
 	y.each(parts, func(p *part) { p.round.Stage() })
+
 	for _, p := range parts {
 		base, pos, data := p.round.Staged()
 		if data == nil {
@@ -89,11 +94,13 @@ func (y *syncer) logSome(r *wal.Ring, parts []*part) (n int) {
 	if len(y.entries) == 0 {
 		return 0
 	}
+
 	began := y.s.c.Clock.Mono()
 	n = y.s.wal.append(r, y.entries)
 	clear(y.entries)
 	y.entries = y.entries[:0]
 	took := y.s.c.Clock.Mono() - began
+
 	bytes := int64(0)
 	for _, p := range parts[:n] {
 		bytes += p.round.Offered()
