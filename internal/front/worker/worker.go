@@ -142,7 +142,6 @@ func (w *worker) transact(ctx context.Context, shares []share) (won map[int32]bo
 	working, stopWork := context.WithTimeout(ctx, w.Timeout)
 	defer stopWork()
 
-	// The commit or abort outlasts the work by stopGrace, since an open transaction holds back readers.
 	ending, stopEnd := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopEnd()
 	defer context.AfterFunc(working, func() {

@@ -239,9 +239,9 @@ func (c *call) execute(op operation) error {
 		if err := b.read(c.w, c.r); err != nil {
 			return err
 		}
+		c.body = b.bytes
 
 		// A write is finished although its client has left: to break it off would leave its outcome open for longer.
-		c.body = b.bytes
 		c.ctx = context.WithoutCancel(c.ctx)
 		c.memory.pool = c.writing
 		defer c.memory.release()
