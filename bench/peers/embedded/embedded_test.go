@@ -53,8 +53,9 @@ func BenchmarkNoDeadline(b *testing.B) {
 		}
 	}
 
-	row := load{goroutines: 1, perCall: 1, size: 100}
-	b.Run(row.String(), func(b *testing.B) { writeInTurns(b, sides, row) })
+	for _, row := range []load{{goroutines: 1, perCall: 1, size: 100}, bulk} {
+		b.Run(row.String(), func(b *testing.B) { writeInTurns(b, sides, row) })
+	}
 }
 
 func writeInTurns(b *testing.B, sides []side, row load) {
