@@ -3,6 +3,7 @@ package shareapi_test
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -88,6 +89,66 @@ func TestLetterStaysOpenUnlessItsCopyIsStored(t *testing.T) {
 	s.expect(fmt.Sprint(s.letters(), len(s.Records("t"))), "[{{t 0 0} 1  true} {{t 0 1} 1 closed true}] 1")
 	s.await("<nil>", func() string { return fmt.Sprint(s.DB().Dismiss(ctx, "g", letters...)) })
 	s.expect(fmt.Sprint(s.letters()), "[]")
+}
+
+func TestTheCopyOfADeletedTopicsLetterIsNotRedriven(t *testing.T) {
+	s, ctx := start(t), t.Context()
+	letters := s.rejectAll(sekali.Record{Value: []byte("a")})
+	s.must(s.DB().Trim(ctx, sekali.Position{Topic: "t", Offset: 1}))
+
+	// This is the letter of the same offset of another topic with that name.
+	other := s.Records("dlq.g")[0].Record
+	other.Value, other.Time = []byte("another payment"), time.Time{}
+	for i, h := range other.Headers {
+		if h.Name == "__dlq.errors.topic.id" {
+			other.Headers[i].Value = []byte(strings.Repeat("0", 32))
+		}
+	}
+	_, err := s.DB().Append(ctx, "dlq.g", other)
+	s.must(err)
+
+	s.must(s.DB().RedriveCopies(ctx, "g", letters...))
+	s.expect(string(s.Records("t")[0].Value), "a")
+}
+
+func TestARecordThatDoesNotFitGetsNoLetterWithoutItsCopy(t *testing.T) {
+	s, ctx := start(t), t.Context()
+	s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
+	s.alterTopic("dlq.g", "max.message.bytes", "1000")
+	_, err := s.DB().Append(ctx, "t", sekali.Record{Value: make([]byte, 2000)}, sekali.Record{Value: []byte("b")})
+	s.must(err)
+
+	for range 2 {
+		s.expect(s.remark(reject, fronttag.Remark{Reason: "closed"}), "")
+	}
+	sizes := func() (all string) {
+		for _, r := range s.Records("dlq.g") {
+			all += fmt.Sprint(len(r.Value), " ")
+		}
+		return all
+	}
+	s.await("1 ", sizes)
+
+	s.alterTopic("dlq.g", "max.message.bytes", "9000")
+	s.await("1 2000 ", sizes)
+}
+
+func TestATopicThatTheNodeCreatesKeepsItsLetters(t *testing.T) {
+	s := start(t, sekalitest.Set("errors.deadletterqueue.auto.create.topics.enable", "true"))
+	s.configure("errors.deadletterqueue.topic.name", "dlq.made")
+	s.put(0, 1)
+	s.expect(s.remark(reject, fronttag.Remark{}), "")
+
+	s.await("-1", func() string {
+		described, err := s.admin().DescribeTopicConfigs(t.Context(), "dlq.made")
+		s.must(err)
+		for _, c := range described[0].Configs {
+			if c.Key == "retention.ms" {
+				return c.MaybeValue()
+			}
+		}
+		return "no topic"
+	})
 }
 
 func TestCopiesNeedTheirFeatureLevel(t *testing.T) {

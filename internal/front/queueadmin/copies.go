@@ -69,8 +69,8 @@ func identity(l Letter) Letter {
 	return Letter{Topic: l.Topic, Partition: l.Partition, Offset: l.Offset, Count: l.Count}
 }
 
-// locate finds the letters in the dead-letter topic. Of several alike, the earlier ones are from before a reset, or of
-// a deleted topic of that name.
+// locate finds the letters in the dead-letter topic. Of several alike, it takes the latest: the others are from before
+// a reset, or of a deleted topic of that name.
 func (cp *copier) locate(ctx context.Context, letters []openLetter) error {
 	settings, err := cp.c.GroupSettings(ctx, cp.queue)
 	if err != nil {
@@ -78,17 +78,31 @@ func (cp *copier) locate(ctx context.Context, letters []openLetter) error {
 	}
 
 	cp.places = map[Letter]front.Position{}
+	ids := map[string][16]byte{}
 	for _, l := range letters {
 		cp.places[identity(l.Letter)] = front.Position{}
+		if _, known := ids[l.Topic]; known {
+			continue
+		}
+
+		source, err := cp.c.Topic(ctx, l.Topic)
+		if err != nil {
+			return err
+		}
+		ids[l.Topic] = source.ID
 	}
 
 	topic := strings.TrimSpace(settings[LetterTopicSetting])
 	if topic == "" {
 		return nil
 	}
+
+	written := map[Letter]time.Time{}
 	err = readLetters(ctx, cp.c, topic, cp.queue, func(l Letter, stored *front.Stored) {
-		if _, wanted := cp.places[identity(l)]; wanted {
-			cp.places[identity(l)] = stored.At
+		l = identity(l)
+		_, wanted := cp.places[l]
+		if wanted && deadletter.MayBeOf(&stored.Record, ids[l.Topic]) && !stored.Time.Before(written[l]) {
+			cp.places[l], written[l] = stored.At, stored.Time
 		}
 	})
 	if errors.Is(err, front.ErrNotFound) {

@@ -6,16 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 
 	"sekali/internal/front"
 	"sekali/internal/share"
+	"sekali/internal/share/deadletter"
 )
-
-// letterRoom is what a letter's own headers may add to the original.
-const letterRoom = 4096
 
 // Ensure creates a queue with safe defaults and its dead-letter topic, and reports whether it was missing. One that
 // exists only gets the given settings, and keeps its progress. The queue itself is created last, so that it never
@@ -113,7 +110,7 @@ func checkTopic(ctx context.Context, c front.Caller, queue, topic string) error 
 	return err
 }
 
-// ensureLetterTopic changes no topic that exists. A new one keeps its letters for good, as they may be the only copies.
+// ensureLetterTopic changes no topic that exists.
 func ensureLetterTopic(ctx context.Context, c front.Caller, prefix, name string, source *front.Topic) error {
 	why := checkLetterTopic(ctx, c, prefix, name, source.Name)
 	switch _, unread := errors.AsType[*front.Error](why); {
@@ -122,10 +119,9 @@ func ensureLetterTopic(ctx context.Context, c front.Caller, prefix, name string,
 	case !errors.Is(why, errNoLetterTopic):
 		return invalid("dead letters cannot be written to %.300q: %v", name, why)
 	}
-	err := c.CreateTopic(ctx, front.NewTopic{Name: name, Partitions: 1, Replicas: -1, Settings: map[string]string{
-		enableSetting: "true", "cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1",
-		"max.message.bytes": fmt.Sprint(min(int64(source.BatchBytesMax)+letterRoom, math.MaxInt32)),
-	}})
+
+	settings := deadletter.Settings(source)
+	err := c.CreateTopic(ctx, front.NewTopic{Name: name, Partitions: 1, Replicas: -1, Settings: settings})
 	if errors.Is(err, front.ErrExists) {
 		return nil
 	}

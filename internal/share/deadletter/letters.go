@@ -3,6 +3,7 @@ package deadletter
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
@@ -24,11 +25,14 @@ const (
 	readMax    = 4 << 20
 	pageBytes  = 64 << 10
 
-	headerPrefix = "__dlq.errors."
+	headerPrefix  = "__dlq.errors."
+	topicIDHeader = headerPrefix + "topic.id"
 
 	limitMessage    = "The record reached the delivery limit."
 	rejectedMessage = "A worker rejected the record."
 )
+
+var errTooLarge = errors.New("the record does not fit into a letter; raise max.message.bytes of the dead-letter topic")
 
 func (s *Sender) step(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -39,7 +43,8 @@ func (s *Sender) step(ctx context.Context) (context.Context, context.CancelFunc)
 	}
 }
 
-// send commits letters for the first of a partition's dead records. It passes over those that are damaged.
+// send commits letters for the first of a partition's dead records. It passes over those that are damaged, or too
+// large for the topic.
 func (s *Sender) send(ctx context.Context, d *queues.DeadRecords) error {
 	to, err := s.target(ctx, d)
 	if err != nil {
@@ -85,7 +90,7 @@ func (m *mail) compose(ctx context.Context) (failed error) {
 			switch letter, err := m.letter(ctx, r, f); {
 			case err == nil:
 				m.letters, m.receipts = append(m.letters, letter), append(m.receipts, r)
-			case errors.Is(err, front.ErrStorage):
+			case errors.Is(err, front.ErrStorage), errors.Is(err, errTooLarge):
 				failed = err
 			default:
 				return err
@@ -123,10 +128,13 @@ func (m *mail) letter(ctx context.Context, r front.Receipt, f share.Failed) (fro
 		return letter, nil
 	}
 	letter.Headers = bare(" Its headers did not fit.").Headers // the letter may become the only copy of the value
-	if batchBytes(&letter) > int(m.to.BatchBytesMax) {
-		return bare(" It was too large to be copied."), nil
+	switch {
+	case batchBytes(&letter) <= int(m.to.BatchBytesMax):
+		return letter, nil
+	case m.dead.Holds: // a letter would let retention delete the original, which is the only copy
+		return letter, errTooLarge
 	}
-	return letter, nil
+	return bare(" It was too large to be copied."), nil
 }
 
 func (m *mail) findIDHeader(ctx context.Context) error {
@@ -158,6 +166,7 @@ func (m *mail) copied(original *front.Stored) (all []front.Header) {
 func headers(r front.Receipt, message, reason string) []front.Header {
 	all := []front.Header{
 		{Name: headerPrefix + "topic", Value: []byte(r.Topic)},
+		{Name: topicIDHeader, Value: hex.AppendEncode(nil, r.ID[:])},
 		{Name: headerPrefix + "partition", Value: strconv.AppendInt(nil, int64(r.Partition), 10)},
 		{Name: headerPrefix + "offset", Value: strconv.AppendInt(nil, r.Offset, 10)},
 		{Name: headerPrefix + "group", Value: []byte(r.Group)},

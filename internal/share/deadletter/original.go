@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"encoding/hex"
 	"strings"
 
 	"sekali/internal/front"
@@ -28,4 +29,15 @@ func Original(letter *front.Record) (original front.Record, whole bool) {
 	unabridged := message == limitMessage || message == rejectedMessage
 	empty := original.Key == nil && original.Value == nil && len(original.Headers) == 0
 	return original, unabridged && !empty
+}
+
+// MayBeOf reports whether a letter can be for a record of the topic with an id, and not of a deleted one with the same
+// name. One that an earlier release wrote does not say.
+func MayBeOf(letter *front.Record, topicID [16]byte) bool {
+	for _, h := range letter.Headers {
+		if h.Name == topicIDHeader {
+			return string(h.Value) == hex.EncodeToString(topicID[:])
+		}
+	}
+	return true
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"strconv"
 	"strings"
 
 	"sekali/internal/front"
@@ -14,6 +16,9 @@ import (
 
 // enableSetting is a topic's consent. Letters are written with the node's rights, so no ACL protects it.
 const enableSetting = "errors.deadletterqueue.group.enable"
+
+// letterRoom is what a letter's own headers may add to the original.
+const letterRoom = 4096
 
 var errMissing = errors.New("the dead-letter topic does not exist")
 
@@ -27,8 +32,7 @@ func (s *Sender) target(ctx context.Context, d *queues.DeadRecords) (front.Topic
 	}
 	t, err := s.c.Node.Topic(ctx, name)
 	if errors.Is(err, front.ErrNotFound) && policy.Create {
-		err = s.c.Node.CreateTopic(ctx, front.NewTopic{Name: name, Partitions: -1, Replicas: -1,
-			Settings: map[string]string{enableSetting: "true", "cleanup.policy": "delete"}})
+		err = s.create(ctx, name, d.Topic)
 		if err == nil || errors.Is(err, front.ErrExists) {
 			t, err = s.c.Node.Topic(ctx, name)
 		}
@@ -43,6 +47,26 @@ func (s *Sender) target(ctx context.Context, d *queues.DeadRecords) (front.Topic
 		return t, err
 	}
 	return t, CheckSettings(settings)
+}
+
+func (s *Sender) create(ctx context.Context, name, source string) error {
+	from, err := s.c.Node.Topic(ctx, source)
+	if err != nil {
+		return err
+	}
+	return s.c.Node.CreateTopic(ctx, front.NewTopic{Name: name, Partitions: -1, Replicas: -1, Settings: Settings(&from)})
+}
+
+// Settings are those of a new topic for the letters of a source. It keeps them for good, as they may be the only
+// copies, and has room for the source's largest record.
+func Settings(source *front.Topic) map[string]string {
+	return map[string]string{
+		enableSetting:       "true",
+		"cleanup.policy":    "delete",
+		"retention.ms":      "-1",
+		"retention.bytes":   "-1",
+		"max.message.bytes": strconv.FormatInt(min(int64(source.BatchBytesMax)+letterRoom, math.MaxInt32), 10),
+	}
 }
 
 // CheckName returns why a topic of this name may not have the letters for records of source.

@@ -91,4 +91,5 @@ type DeadRecords struct {
 	Records     []share.Failed
 	DeadTopic   string
 	DeadCopy    bool
+	Holds       bool // see share.HoldSetting
 }
