@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -63,6 +64,9 @@ func (w *world) dismiss(ctx context.Context, c client) error {
 		if err != nil {
 			return err
 		}
+
+		// The list also has records that only rest after a failure on a full disk.
+		open = slices.DeleteFunc(open, func(w share.Waiting) bool { return w.Due != share.Lettered })
 
 		order.Dry, order.Dismiss, order.Spans = false, true, nil
 		for _, s := range open {
@@ -178,7 +182,7 @@ func (l *ledger) checkOrder(in, out, dead []front.Stored) {
 			continue
 		}
 
-		name, later := fmt.Sprint(r.At.Partition, r.Key), l.tenureOf(r, out, dead)
+		name, later := fmt.Sprintf("%d/%s", r.At.Partition, r.Key), l.tenureOf(r, out, dead)
 		for _, earlier := range lines[name] {
 			l.checkTurn(earlier, later)
 		}
