@@ -75,6 +75,23 @@ func TestQueueCommandsRejectBadInput(t *testing.T) {
 	x.prints("consume t -e", "a")
 }
 
+func TestQueueCreateNamesTheMissingRight(t *testing.T) {
+	t.Parallel()
+	s := startSecuredSite(t, "a-long-password")
+	s.asRoot("topic create t")
+	s.allowMirror("--topic t", "read")
+	s.allowMirror("--group q", "read")
+	create := append(strings.Fields("queue create q -t t --command-config"), s.mirror)
+
+	s.refused("needs DescribeConfigs and AlterConfigs on the group", create...)
+	s.allowMirror("--group q", "describe-configs")
+	s.refused("AlterConfigs on the group", create...)
+	s.allowMirror("--group q", "alter-configs")
+	s.refused("needs DescribeConfigs on the dead-letter topic", create...)
+	s.allowMirror("--topic dlq.q", "describe-configs", "create")
+	s.must(create...)
+}
+
 func TestQueueBeginsWhenItIsCreated(t *testing.T) {
 	x := toolsOf(t, sekalitest.Start(t, sekalitest.Nodes(3), sekalitest.Topic("t", 6)))
 	fill := func() {
@@ -107,6 +124,9 @@ func TestQueueShowsItsLosses(t *testing.T) {
 	}
 	x.shows("none, so a rejected record is dropped problem records dropped without a dead letter: 1",
 		"queue", "describe", "q")
+	ok(t, db.EnsureQueue(ctx, "q", "t", nil))
+	x.shows("retention does not wait for unfinished records, since the queue lacks sekali.share.hold.enable=true",
+		"queue", "describe", "q")
 	x.shows("dropped 1, parked 1", "group", "describe", "q")
 	webShows(t, b, "has 1 dropped record and 1 parked record", "GET /console/", "")
 	webShows(t, b, "no dead-letter topic", "GET /console/group?id=q", "")
@@ -136,6 +156,9 @@ func TestQueueCreatedAgainKeepsItsRecords(t *testing.T) {
 	invalid(db.EnsureQueue(ctx, "q", "u", nil), `reads topic "t"`)
 	receipt := takeOne(t, db).Receipt
 	x.refused("locked records (1)", "queue", "delete", "q", "--force")
+	if out := x.must("queue", "describe", "q"); strings.Contains(out, "does not wait") {
+		t.Errorf("a queue with the hold is described as %q", out)
+	}
 	x.must("group", "alter", "q", "--set", "sekali.share.hold.enable=false")
 	invalid(db.ReleaseAfter(ctx, 19*time.Hour, receipt), "is 14h")
 	ok(t, db.ReleaseAfter(ctx, 5*time.Hour, receipt))

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -87,6 +88,13 @@ func printQueue(io streams, q *queueadmin.Queue) error {
 	for _, text := range q.Problems {
 		fmt.Fprintln(io.out, "problem      ", printable(text))
 	}
+
+	holds := strings.EqualFold(strings.TrimSpace(q.Settings[share.HoldSetting]), "true")
+	if q.Settings != nil && !holds {
+		fmt.Fprintf(io.out, "retention     does not wait for unfinished records, since the queue lacks %s=true\n",
+			share.HoldSetting)
+	}
+
 	var rows [][]string
 	for _, p := range q.Partitions {
 		rows = append(rows, figureCells(p.Figures, p.Topic, fmt.Sprint(p.Partition), known(p.Start)))

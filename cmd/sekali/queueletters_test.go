@@ -4,7 +4,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"sekali/internal/front/queueadmin"
+	"sekali/internal/share"
 	"sekali/sekalitest"
 )
 
@@ -26,13 +29,21 @@ func TestLettersStayOpenUntilTheyAreClosed(t *testing.T) {
 
 	x.shows("t 0 0 1 (original gone) closed t 0 1 1 (original gone) frozen t 0 2 1 unknown", "queue", "dismiss", "q")
 	x.feeds("", exitOK, "topic trim dlq.q --before end", "3 open letters", "sekali queue dismiss q")
-	x.feeds("", exitOK, "queue redrive q --execute", "stay open", "--copy", "delivers 1 record again")
+	x.feeds("", exitOK, "queue redrive q", "originals are gone: 2", "to deliver 1 record again")
+	x.feeds("", exitFailed, "queue redrive q --execute", "2 letters stay open", "--copy", "delivers 1 record again")
 	x.prints("consume t --queue q -e", "c")
 
 	x.feeds("", exitOK, "queue redrive q --reason closed --copy", "audit reads it too", "mail reads it too", "--execute")
 	x.feeds("", exitOK, "queue redrive q --reason closed --copy --execute", "delivers 1 record again")
 	x.feeds("", exitOK, "queue redrive q --reason closed --copy --execute", "nothing to redrive")
 	x.prints("consume t --queue q -e", "a")
+
+	x.must(words("topic trim dlq.q --before end --execute")...)
+	_, said := x.feed("", words("queue redrive q --copy")...)
+	if !strings.Contains(said, "no whole copies that you may read: 1") || strings.Contains(said, "--execute") {
+		t.Errorf("the plan for a letter without a copy said %q", said)
+	}
+	x.feeds("", exitFailed, "queue redrive q --copy --execute", "Nothing was changed.", "1 letter stays open")
 
 	x.feeds("", exitOK, "queue dismiss q", "give up 1 record")
 	x.refused("--force", "queue", "delete", "q")
@@ -44,4 +55,33 @@ func TestLettersStayOpenUntilTheyAreClosed(t *testing.T) {
 
 	x.refused("empty", words("queue dismiss q --reason= --execute")...)
 	x.feeds("a\n", exitFailed, "produce t -H sekali-not-before=1900000000", "not seconds")
+}
+
+func TestRedriveLeavesOutBadDueTimes(t *testing.T) {
+	t.Parallel()
+	x, ctx := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("t", 1))), t.Context()
+	x.must(strings.Fields("queue create q -t t --dead-letter-topic= --deliveries 2 --backoff 0s")...)
+
+	producer := x.client()
+	for _, due := range []string{"1900000000", "tomorrow"} {
+		header := kgo.RecordHeader{Key: share.NotBeforeHeader, Value: []byte(due)}
+		record := &kgo.Record{Topic: "t", Value: []byte(due), Headers: []kgo.RecordHeader{header}}
+		ok(t, producer.ProduceSync(ctx, record).FirstErr())
+	}
+	x.feeds("failed\n", exitOK, "produce t")
+
+	db := x.connect()
+	for range 2 {
+		ok(t, db.Release(ctx, takeOne(t, db).Receipt))
+	}
+
+	x.feeds("", exitOK, "queue redrive q --count 1 --execute", "delivers 1 record again")
+	x.feeds("", exitOK, "queue redrive q --execute", "bad due time: 2", "again with the right time", "Nothing was changed")
+	x.prints("consume t --queue q -e", "failed")
+
+	x.feeds("", exitOK, "queue redrive q -p 0 --offset 1 --execute", "may be too early: 1")
+	x.prints("consume t --queue q -e", "tomorrow")
+
+	x.feeds("", exitOK, "queue redrive q --ignore-due-time --execute", "may be too early: 1")
+	x.prints("consume t --queue q -e", "1900000000")
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,19 +89,11 @@ func (c *letterChoice) print(io streams, plan *queueadmin.Plan) error {
 	return err
 }
 
-func countGone(letters []queueadmin.Letter) (n int) {
-	for _, l := range letters {
-		if l.Gone {
-			n++
-		}
-	}
-	return n
-}
-
 type queueRedriveCmd struct {
 	clientFlags
 	letterChoice
 	Copy    bool `name:"copy" help:"Where an original is gone, append the letter's copy, which every reader sees."`
+	Early   bool `name:"ignore-due-time" help:"Also deliver records that are parked for a bad due time, at once."`
 	Execute bool `name:"execute" help:"Deliver them again. Without it nothing changes."`
 }
 
@@ -114,9 +107,11 @@ func (c *queueRedriveCmd) Run(io streams) error {
 		if err != nil {
 			return err
 		}
-		if !c.Copy { // so that --count does not choose the same gone letters again and again
-			slices.SortStableFunc(plan.Letters, goneLast)
-		}
+
+		// Letters that stay open come last, so that --count does not choose the same ones again and again.
+		slices.SortStableFunc(plan.Letters, func(a, b queueadmin.Letter) int {
+			return cmp.Compare(c.obstacleTo(a), c.obstacleTo(b))
+		})
 		c.limit(plan)
 
 		if err := c.print(io, plan); err != nil {
@@ -130,23 +125,53 @@ func (c *queueRedriveCmd) Run(io streams) error {
 	})
 }
 
-func goneLast(a, b queueadmin.Letter) int {
+// obstacle is why a redrive leaves a chosen letter open.
+type obstacle int
+
+const (
+	noObstacle obstacle = iota
+	badDueTime
+	copyNotAllowed
+	copyMissing
+)
+
+func (c *queueRedriveCmd) obstacleTo(l queueadmin.Letter) obstacle {
+	acceptsEarly := c.Early || len(c.Offsets) > 0
+
 	switch {
-	case a.Gone == b.Gone:
-		return 0
-	case a.Gone:
-		return 1
+	case l.Gone && !l.HasCopy:
+		return copyMissing
+	case l.Gone && !c.Copy:
+		return copyNotAllowed
+	case l.BadTime && !acceptsEarly:
+		return badDueTime
 	}
-	return -1
+	return noObstacle
 }
 
 func (c *queueRedriveCmd) redrive(ctx context.Context, io streams, as front.Caller, plan *queueadmin.Plan) error {
-	letters, apply := plan.Letters, queueadmin.RedriveCopies
-	if gone := countGone(letters); gone > 0 {
-		c.explainCopies(io, gone, plan.Readers)
+	byObstacle := map[obstacle][]queueadmin.Letter{}
+	for _, l := range plan.Letters {
+		o := c.obstacleTo(l)
+		byObstacle[o] = append(byObstacle[o], l)
 	}
-	if !c.Copy {
-		letters, apply = letters[:len(letters)-countGone(letters)], queueadmin.Redrive
+	explainRedrive(io, byObstacle, plan.Readers)
+
+	if err := c.deliver(ctx, io, as, byObstacle[noObstacle]); err != nil {
+		return err
+	}
+
+	gone := len(byObstacle[copyNotAllowed]) + len(byObstacle[copyMissing])
+	if c.Execute && gone > 0 {
+		return fmt.Errorf("%s open, because the original is gone", counted(gone, "letter stays", "letters stay"))
+	}
+	return nil
+}
+
+func (c *queueRedriveCmd) deliver(ctx context.Context, io streams, as front.Caller, letters []queueadmin.Letter) error {
+	apply := queueadmin.Redrive
+	if c.Copy {
+		apply = queueadmin.RedriveCopies
 	}
 
 	records := counted(len(letters), "record", "records")
@@ -164,14 +189,39 @@ func (c *queueRedriveCmd) redrive(ctx context.Context, io streams, as front.Call
 	return nil
 }
 
-func (c *queueRedriveCmd) explainCopies(io streams, gone int, readers []string) {
-	if c.Copy {
-		fmt.Fprintf(io.err, "Letters whose originals are gone, and whose copies go to the end of the topic: %d\n", gone)
-	} else {
-		fmt.Fprintf(io.err, "Letters that stay open because their originals are gone: %d. To append their copies to the "+
-			"topic, add --copy; to close them without a delivery, use sekali queue dismiss.\n", gone)
+// explainRedrive says which letters stay open, and which are delivered early or as copies.
+func explainRedrive(io streams, byObstacle map[obstacle][]queueadmin.Letter, readers []string) {
+	var early, copies int
+	for _, l := range byObstacle[noObstacle] {
+		if l.BadTime {
+			early++
+		}
+		if l.Gone {
+			copies++
+		}
 	}
 
+	note := func(n int, format string) {
+		if n > 0 {
+			fmt.Fprintf(io.err, format+"\n", n)
+		}
+	}
+	note(len(byObstacle[badDueTime]), "Records that stay parked because a redrive would ignore their bad due time: %d. "+
+		"Produce each again with the right time, then close it with sekali queue dismiss. To deliver them at once, "+
+		"name them with --partition and --offset, or add --ignore-due-time.")
+	note(early, "Records with a bad due time that are delivered at once, which may be too early: %d")
+	note(len(byObstacle[copyMissing]), "Letters that stay open because their originals are gone, and the dead-letter "+
+		"topic has no whole copies that you may read: %d. Settle them by hand, then use sekali queue dismiss.")
+	note(len(byObstacle[copyNotAllowed]), "Letters that stay open because their originals are gone: %d. To append their "+
+		"copies to the topic, add --copy; to close them without a delivery, use sekali queue dismiss.")
+	note(copies, "Letters whose originals are gone, and whose copies go to the end of the topic: %d")
+
+	if copies+len(byObstacle[copyNotAllowed]) > 0 {
+		explainReaders(io, readers)
+	}
+}
+
+func explainReaders(io streams, readers []string) {
 	fmt.Fprintln(io.err, "Every reader of the topic sees a copy as a new record, behind all others of its key.")
 	if len(readers) == 0 {
 		fmt.Fprintln(io.err, "No other group or queue that you may describe has a position there.")

@@ -244,7 +244,9 @@ var queueKinds = []Kind{{
 	Meaning: "The queue has parked records: it does not deliver them until you send them back. They have reached the " +
 		"[delivery limit](../queue-reference.md#the-delivery-limit), or their due time is malformed.",
 	Risk: "Yes, unless [retention waits](../queue-reference.md#retention) for the queue.",
-	Next: "Remove the cause, and run `sekali queue redrive`. `sekali queue dismiss` gives them up.",
+	Next: "If the due time is malformed, produce the record again with the right time, then run " +
+		"`sekali queue dismiss`. Otherwise remove the cause and run `sekali queue redrive`, or dismiss the " +
+		"record to give it up.",
 }, {
 	Name:    KindQueueRetention,
 	Meaning: "The topic's retention may delete a delayed record before it has had its deliveries.",

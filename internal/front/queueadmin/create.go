@@ -14,6 +14,12 @@ import (
 	"sekali/internal/share/deadletter"
 )
 
+// The rights that Ensure needs beyond those of a worker.
+const (
+	groupRights       = "DescribeConfigs and AlterConfigs on the group"
+	letterTopicRights = "DescribeConfigs on the dead-letter topic, and Create if that is missing"
+)
+
 // Ensure creates a queue with safe defaults and its dead-letter topic, and reports whether it was missing. One that
 // exists only gets the given settings, and keeps its progress. The queue itself is created last, so that it never
 // exists without its settings, and a call that has failed can be repeated.
@@ -28,7 +34,7 @@ func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[
 	}
 	own, err := c.GroupSettings(ctx, queue)
 	if err != nil {
-		return false, err
+		return false, explainDenial(err, groupRights)
 	}
 	node, _ := c.NodeSettings(ctx) // without the right to read it, the prefix is not checked
 	prefix, settings := node[prefixSetting], map[string]string{}
@@ -50,11 +56,11 @@ func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[
 		if settings[share.BackoffSetting]+settings[share.BackoffMaxSetting]+settings[share.ParkSetting] != "" {
 			err = explainLevel(err, &source)
 		}
-		return false, err
+		return false, explainDenial(err, groupRights)
 	}
 	if name := strings.TrimSpace(settings[LetterTopicSetting]); name != "" {
 		if err := ensureLetterTopic(ctx, c, prefix, name, &source); err != nil {
-			return false, err
+			return false, explainDenial(err, letterTopicRights)
 		}
 	}
 	if err := c.ConfigureGroup(ctx, queue, settings); err != nil {

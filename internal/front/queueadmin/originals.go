@@ -80,10 +80,14 @@ func (o *originals) gone(ctx context.Context, offset int64) (bool, error) {
 	return record == nil, err
 }
 
-// badTime returns what is wrong with the due time of the record at an offset, if it can be read and anything is.
+// badTime returns what is wrong with the due time of the record at an offset, if anything is. A record that cannot be
+// read does not pass for one with a good time.
 func (o *originals) badTime(ctx context.Context, offset int64) (reason string) {
 	record, err := o.lookup.at(ctx, front.Position{Topic: o.topic, Partition: o.partition, Offset: offset})
-	if err != nil || record == nil {
+	if err != nil {
+		return "the record cannot be read now, so its due time is not known"
+	}
+	if record == nil {
 		return ""
 	}
 
@@ -92,7 +96,8 @@ func (o *originals) badTime(ctx context.Context, offset int64) (reason string) {
 			continue
 		}
 		if _, err := share.ParseNotBefore(h.Value); err != nil {
-			return err.Error() + "; a redrive delivers the record at once"
+			return err.Error() + "; a redrive would deliver it at once, so produce it again with the right time, " +
+				"then dismiss it"
 		}
 	}
 	return ""

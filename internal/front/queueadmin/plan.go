@@ -11,6 +11,7 @@ import (
 
 	"sekali/internal/front"
 	"sekali/internal/share"
+	"sekali/internal/share/deadletter"
 	"sekali/internal/share/reset"
 )
 
@@ -87,7 +88,7 @@ func List(ctx context.Context, c front.Caller, queue string, f Filter) (*Plan, e
 
 	slices.SortFunc(p.Letters, compareLetters)
 	if q.LetterTopic() != "" {
-		err := readLetters(ctx, c, q.LetterTopic(), queue, func(l Letter, _ *front.Stored) { p.note(l) })
+		err := readLetters(ctx, c, q.LetterTopic(), queue, p.note)
 		if err != nil && (f.Reason != "" || !errors.Is(err, front.ErrDenied) && !errors.Is(err, front.ErrNotFound)) {
 			return nil, err
 		}
@@ -174,6 +175,7 @@ func (p *planner) chooseIn(ctx context.Context, tp topicPartition, gone bool) {
 			l := letterOf(tp, w, offset)
 			if l.Parked && l.Count == 1 { // as the queue parks a record for its header, without a delivery
 				l.Reason = in.badTime(ctx, offset)
+				l.BadTime = l.Reason != ""
 			}
 			if strings.Contains(l.Reason, p.Reason) {
 				p.choose(l)
@@ -204,12 +206,15 @@ func readLetters(ctx context.Context, c front.Caller, topic, queue string, visit
 	return err
 }
 
-func (p *planner) note(l Letter) {
+func (p *planner) note(l Letter, stored *front.Stored) {
 	in := p.pending[topicPartition{l.Topic, l.Partition}]
 	i, _ := slices.BinarySearchFunc(in.spans, l.Offset, func(w share.Waiting, offset int64) int {
 		return cmp.Compare(w.Last, offset)
 	})
 	open := i < len(in.spans) && in.spans[i].First <= l.Offset && int(in.spans[i].Count) == l.Count
+	if open {
+		_, l.HasCopy = deadletter.Original(&stored.Record)
+	}
 
 	switch {
 	case !strings.Contains(l.Reason, p.Reason):
@@ -222,7 +227,7 @@ func (p *planner) note(l Letter) {
 		p.choose(l)
 	default:
 		if i, found := slices.BinarySearchFunc(p.Letters, l, compareLetters); found {
-			p.Letters[i].Reason = l.Reason
+			p.Letters[i].Reason, p.Letters[i].HasCopy = l.Reason, l.HasCopy
 		}
 	}
 }
@@ -240,6 +245,7 @@ func parseLetter(headers []front.Header, queue string) (Letter, bool) {
 	count, errCount := strconv.ParseUint(h["delivery.count"], 10, 15)
 	reason := cmp.Or(h["reason"], h["message"])
 	reason = strings.Clone(reason[:min(len(reason), share.ReasonMax)])
-	return Letter{h["topic"], int32(partition), int64(offset), int(count), false, reason, false},
-		h["group"] == queue && cmp.Or(errPartition, errOffset, errCount) == nil
+
+	l := Letter{Topic: h["topic"], Partition: int32(partition), Offset: int64(offset), Count: int(count), Reason: reason}
+	return l, h["group"] == queue && cmp.Or(errPartition, errOffset, errCount) == nil
 }

@@ -5,6 +5,7 @@ package queueadmin
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"sekali/internal/front"
 )
@@ -23,6 +24,18 @@ const (
 
 func invalid(format string, args ...any) error {
 	return &front.Error{Kind: front.ErrInvalid, Message: fmt.Sprintf(format, args...)}
+}
+
+// explainDenial adds the rights that a step needs to its denial, since the broker names none.
+func explainDenial(err error, rights string) error {
+	e, _ := errors.AsType[*front.Error](err)
+	if e == nil || !errors.Is(err, front.ErrDenied) {
+		return err
+	}
+
+	explained := *e
+	explained.Message = strings.TrimSuffix(e.Message, ".") + "; to create or ensure a queue needs " + rights
+	return &explained
 }
 
 // explainLevel replaces the rejection of a backoff or a redrive by its cause, if the cluster has neither yet. A node of

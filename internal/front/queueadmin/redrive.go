@@ -20,6 +20,10 @@ type Letter struct {
 	Parked    bool   `json:"parked"` // it has no record in a dead-letter topic
 	Reason    string `json:"reason"`
 	Gone      bool   `json:"gone,omitzero"` // its original is deleted, so only its copy can be redriven
+
+	// Only List sets these.
+	BadTime bool `json:"-"` // it is parked for its due time, or may be, so a redrive could deliver it early
+	HasCopy bool `json:"-"` // the dead-letter topic has a whole copy that the caller may read
 }
 
 func compareLetters(a, b Letter) int {

@@ -136,7 +136,8 @@ func (w *Watcher) look(all []share.Queue, stop <-chan struct{}) (found []status.
 				add(status.Finding{Kind: status.KindQueueParked,
 					Text: fmt.Sprintf("has parked %d records that have used up their deliveries or have a "+
 						"malformed %s header", p.Parked, share.NotBeforeHeader),
-					Help: "remove the cause, and use sekali queue redrive, or give them up with sekali queue dismiss"})
+					Help: "sekali queue redrive lists them; for a malformed header, produce the record again with the " +
+						"right time, then use sekali queue dismiss; for the others, remove the cause and redrive them"})
 			}
 			if text, help := w.threat(&q, &p); text != "" {
 				add(status.Finding{Kind: status.KindQueueRetention, Text: text, Help: help})
