@@ -54,11 +54,13 @@ func (db *DB) Take(ctx context.Context, group, topic string, o TakeOptions) ([]D
 	} else if err != nil {
 		return nil, err
 	}
+
 	page, err := taken.Page(0, 0)
 	if err != nil {
 		db.caller.Excuse(taken.Receipts...)
 		return nil, err
 	}
+
 	out := make([]Delivery, len(taken.Receipts))
 	for i, r := range taken.Receipts {
 		out[i] = Delivery{storedOf(&page.Records[i]), int(r.Count), Receipt(r.String()), taken.Lock}

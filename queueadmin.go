@@ -107,6 +107,7 @@ func (db *DB) Letters(ctx context.Context, queue string, o LetterOptions) ([]Let
 	if err != nil {
 		return nil, err
 	}
+
 	out := make([]Letter, len(plan.Letters))
 	for i, l := range plan.Letters {
 		out[i] = Letter{Position{l.Topic, l.Partition, l.Offset}, l.Count, l.Reason, l.Gone}

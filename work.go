@@ -47,13 +47,15 @@ func (j *Job) Append(topic string, rs ...Record) {
 	records := toFront(rs)
 	for i := range records {
 		r := &records[i]
-		if r.Key, r.Value = bytes.Clone(r.Key), bytes.Clone(r.Value); r.Partition != nil {
+		r.Key, r.Value = bytes.Clone(r.Key), bytes.Clone(r.Value)
+		if r.Partition != nil {
 			r.Partition = new(*r.Partition)
 		}
 		for n, h := range r.Headers {
 			r.Headers[n].Value = bytes.Clone(h.Value)
 		}
 	}
+
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch last := len(j.outputs) - 1; {
@@ -120,6 +122,7 @@ func (db *DB) Work(ctx context.Context, queue, topic string, o WorkOptions,
 	case o.Jobs < 0 || o.Timeout < 0 || o.Grace < 0:
 		return fmt.Errorf("%w: Jobs %d, Timeout %v or Grace %v is negative", ErrInvalid, o.Jobs, o.Timeout, o.Grace)
 	}
+
 	return jobs.Run(ctx, jobs.Config{
 		Caller: db.caller, Queue: queue, Topic: topic, Log: db.log.With("queue", queue, "topic", topic), Clock: clock.Real(),
 		Jobs: cmp.Or(o.Jobs, 8), Timeout: cmp.Or(o.Timeout, 15*time.Minute), Grace: o.Grace,
