@@ -24,11 +24,13 @@ func (s *shard) claim(in *CommitIn, done func([]*kerr.Error, uint64)) {
 			claim.Parts[i].Incarnation = in.Incarnations[i]
 		}
 	}
+
 	recs, undo, code := s.queues.Claim(&claim)
 	if len(recs) == 0 {
 		done(repeat(code, len(in.TPs)), 0)
 		return
 	}
+
 	s.stage(in, ownRecords(recs), undo, func(code *kerr.Error, guard uint64) { done(repeat(code, len(in.TPs)), guard) })
 }
 
@@ -37,6 +39,7 @@ func (s *shard) applyLogged(at, pid int64, epoch int16, r *Record) error {
 	if pid < 0 || !share.IsKey(r.Key) {
 		return s.apply(at, pid, r)
 	}
+
 	s.loggedBytes += len(r.Key) + len(r.Value)
 	return s.queues.Logged(at, pid, epoch, queues.Record(*r))
 }

@@ -51,6 +51,7 @@ func (s *shard) newReply(r rule, reject codeDone) *reply {
 	s.replies.last++
 	re := &reply{s: s, id: s.replies.last, reject: reject}
 	s.replies.open[re.id] = re
+
 	if r&bounded != 0 {
 		re.limit()
 	} else {
@@ -68,6 +69,7 @@ func (re *reply) watchJournal(after time.Duration) {
 		if len(s.flights) > 0 {
 			left -= s.now() - s.flights[0].since
 		}
+
 		if left > 0 {
 			re.watchJournal(left)
 			return
@@ -153,6 +155,7 @@ func (s *shard) vouchCommit(reject codeDone, done func([]*kerr.Error, uint64)) f
 	if s.replies == nil {
 		return done
 	}
+
 	re := s.newReply(bounded, reject)
 	return func(codes []*kerr.Error, guard uint64) {
 		confirm := !slices.Contains(codes, nil) && slices.ContainsFunc(codes, bounded.confirms)

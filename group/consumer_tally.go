@@ -17,7 +17,9 @@ func newTally() tally {
 }
 
 func (t tally) clone() tally {
-	t.topics, t.regexes, t.stableAt = maps.Clone(t.topics), maps.Clone(t.regexes), maps.Clone(t.stableAt)
+	t.topics = maps.Clone(t.topics)
+	t.regexes = maps.Clone(t.regexes)
+	t.stableAt = maps.Clone(t.stableAt)
 	return t
 }
 
@@ -28,6 +30,7 @@ func (st *consumerState) setMember(id string, m *consumerMember) {
 	if old != nil {
 		st.tally.add(old, -1, subscription)
 	}
+
 	if m == nil {
 		delete(st.members, id)
 		return
@@ -45,6 +48,7 @@ func (t *tally) add(m *consumerMember, n int, subscription bool) {
 	if m.state == memberStable {
 		addCount(t.stableAt, m.epoch, n)
 	}
+
 	if !subscription {
 		return
 	}
@@ -57,7 +61,8 @@ func (t *tally) add(m *consumerMember, n int, subscription bool) {
 }
 
 func addCount[K comparable](counts map[K]int, key K, n int) {
-	if counts[key] += n; counts[key] == 0 {
+	counts[key] += n
+	if counts[key] == 0 {
 		delete(counts, key)
 	}
 }

@@ -5,21 +5,26 @@ import "github.com/twmb/franz-go/pkg/kerr"
 // checkFrom tests the condition of a transaction's offset. What the producer itself has staged does not count: it
 // states the committed offset again when it repeats or replaces that.
 func (s *shard) checkFrom(in *CommitIn, tp TP, from int64) *kerr.Error {
-	k, now, own := tpKey{tp.Topic, tp.Partition}, int64(-1), false
+	k := tpKey{tp.Topic, tp.Partition}
+	now, own := int64(-1), false
 	if g := s.groups[in.Group]; g != nil {
 		if !g.empty() {
 			return kerr.NonEmptyGroup
 		}
+
 		for pid, keys := range g.offsets.staged {
 			_, staged := keys[k]
-			if own = own || staged; staged && pid != in.PID {
+			own = own || staged
+			if staged && pid != in.PID {
 				return kerr.UnstableOffsetCommit
 			}
 		}
+
 		if c, ok := g.offsets.live[k]; ok {
 			now = c.offset
 		}
 	}
+
 	switch {
 	case s.flyingAt(in.Group, k):
 		return kerr.UnstableOffsetCommit
@@ -35,7 +40,8 @@ func (s *shard) checkFrom(in *CommitIn, tp TP, from int64) *kerr.Error {
 func (s *shard) flyingAt(group string, k tpKey) (flying bool) {
 	if s.flyingOf(group) {
 		s.flyingOffsets(func(r *recordKey) {
-			flying = flying || r.group == group && r.topic == k.topic && r.partition == k.partition
+			matches := r.group == group && r.topic == k.topic && r.partition == k.partition
+			flying = flying || matches
 		})
 	}
 	return flying

@@ -22,6 +22,7 @@ func (s *shard) forgetting(g *group, keys []tpKey, why string) (log func()) {
 			byTopic[k.topic] = append(byTopic[k.topic], fmt.Sprintf("%d:%d", k.partition, c.offset))
 		}
 	}
+
 	return func() {
 		for _, topic := range sortedStrings(byTopic) {
 			slices.Sort(byTopic[topic])

@@ -26,7 +26,7 @@ type conversion struct {
 // enter runs fn for a group, at once or after its conversion, unless the group or the shard takes no requests.
 func (s *shard) enter(id string, reject codeDone, fn func(*shard)) {
 	switch g := s.groups[id]; {
-	case s.closing || g != nil && g.dead:
+	case s.closing, g != nil && g.dead:
 		reject(s.unavailable())
 	case g != nil && g.converting != nil:
 		g.converting.waiting = append(g.converting.waiting, func() { s.enter(id, reject, fn) })
@@ -44,11 +44,13 @@ func (g *group) convert(recs []Record, done codeDone) {
 		g.dead = true
 		g.release()
 	})
+
 	s.append(recs, func(_ int64, code *kerr.Error) {
 		s.stop(limit)
 		g.dead = false
 		waiting := g.converting.take()
 		g.converting = nil
+
 		if code == nil && s.closing {
 			code = s.unavailable()
 		}
@@ -81,6 +83,7 @@ func (m *Manager) useMixed() error {
 	if m.mayMix() {
 		return nil
 	}
+
 	err := m.cfg.UseMixed()
 	if err == nil {
 		m.mixed.Store(true)

@@ -25,11 +25,13 @@ func decodeSubscription(b []byte, topics Topics) (sub consumerSubscription, ok b
 	if err := v.ReadFrom(b); err != nil || v.Version < 0 {
 		return sub, false
 	}
+
 	slices.Sort(v.Topics)
 	sub.topics, sub.owned = append([]string{}, slices.Compact(v.Topics)...), []TP{}
 	if v.Rack != nil {
 		sub.rack = *v.Rack
 	}
+
 	for _, t := range v.OwnedPartitions {
 		sub.owned = appendExisting(sub.owned, topics, t.Topic, t.Partitions)
 	}
@@ -41,10 +43,12 @@ func decodeAssignment(b []byte, topics Topics) (assigned []TP, userData, ok bool
 	if len(b) == 0 {
 		return nil, false, true
 	}
+
 	var v kmsg.ConsumerMemberAssignment
 	if err := v.ReadFrom(b); err != nil || v.Version < 0 {
 		return nil, false, false
 	}
+
 	for _, t := range v.Topics {
 		assigned = appendExisting(assigned, topics, t.Topic, t.Partitions)
 	}
@@ -66,10 +70,12 @@ func appendExisting(tps []TP, topics Topics, name string, partitions []int32) []
 func encodeAssignment(m *consumerMember, topics Topics) []byte {
 	version := (&flexReader{b: m.classic.protocols[0].Metadata}).int16()
 	v := kmsg.ConsumerMemberAssignment{Version: min(max(version, 0), embeddedVersionMax)}
+
 	partitions := map[[16]byte][]int32{}
 	for _, p := range m.assigned.sorted() {
 		partitions[p.id] = append(partitions[p.id], p.partition)
 	}
+
 	for _, name := range m.topics {
 		if id, _, ok := topics.Lookup(name); ok && partitions[id] != nil {
 			v.Topics = append(v.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: name, Partitions: partitions[id]})
@@ -94,6 +100,7 @@ func (w *flexWriter) memberTags(m *consumerMember) {
 	} else {
 		tag.uvarint(0) // null; Kafka reads an absent field as a classic member without protocols
 	}
+
 	w.uvarint(1)
 	w.uvarint(tagClassicMember)
 	w.uvarint(len(tag.b))
@@ -106,6 +113,7 @@ func (r *flexReader) memberTags(m *consumerMember) {
 		if tag != tagClassicMember || f.int8() <= 0 {
 			return
 		}
+
 		m.classic.sessionMs = f.int32()
 		for range f.length(3) {
 			m.classic.protocols = append(m.classic.protocols, Protocol{Name: f.string(), Metadata: []byte(f.string())})
@@ -120,6 +128,7 @@ func (c classicInfo) fields() []Field {
 	if len(c.protocols) == 0 {
 		return nil
 	}
+
 	names := make([]string, len(c.protocols))
 	for i, p := range c.protocols {
 		names[i] = p.Name

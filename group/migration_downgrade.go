@@ -24,11 +24,13 @@ func (d *draft) downgrade() *downgrade {
 		len(st.members) > s.m.cfg.SizeMax {
 		return nil
 	}
+
 	ids := slices.Sorted(maps.Keys(st.members))
 	epoch := st.members[ids[0]].epoch
 	if slices.ContainsFunc(ids, func(id string) bool { return st.members[id].epoch != epoch }) {
 		return nil
 	}
+
 	c := &classic{g: d.c.g, state: stateStable, stateMs: s.wall(), protocolType: typeConsumer, generation: epoch,
 		inherited: true}
 	c.reset()
@@ -37,14 +39,19 @@ func (d *draft) downgrade() *downgrade {
 		c.insert(&member{id: id, instance: m.instance, clientID: m.clientID, host: m.host, protocols: m.classic.protocols,
 			sessionMs: m.classic.sessionMs, rebalanceMs: m.rebalanceMs, assignment: encodeAssignment(m, s.m.topics)})
 	}
-	if c.protocol = c.selected(); c.protocol == "" {
+
+	c.protocol = c.selected()
+	if c.protocol == "" {
 		return nil
 	}
+
 	// Only a static member that takes over from its consumer-protocol instance leaves the assignment complete.
 	next := &downgrade{from: d, classic: c, rebalance: !d.takenOver || st.name() != consumerStable ||
 		slices.ContainsFunc(c.members, func(m *member) bool { return m.protocols[0].Name != c.protocol })}
+
 	v := c.value(func(m *member) []byte { return m.assignment })
-	if next.records = append(d.c.tombstones(), encodeClassic(c.g.id, v)); !s.fits(next.records) {
+	next.records = append(d.c.tombstones(), encodeClassic(c.g.id, v))
+	if !s.fits(next.records) {
 		return nil
 	}
 	return next
@@ -54,6 +61,7 @@ func (d *draft) downgrade() *downgrade {
 func (c *consumerGroup) writeDowngrade(next *downgrade, responses []codeDone) {
 	g := c.g
 	c.writing = true
+
 	g.convert(next.records, func(code *kerr.Error) {
 		c.writing = false
 		if code != nil {
@@ -63,20 +71,24 @@ func (c *consumerGroup) writeDowngrade(next *downgrade, responses []codeDone) {
 			c.abandon()
 			return
 		}
+
 		if c.was != nil {
 			c.was.close(kerr.UnknownMemberID)
 		}
 		g.s.m.event(g, c.state.name(), "")
 		g.classic, g.consumer = next.classic, nil
 		g.s.m.event(g, "", stateStable.String())
+
 		next.classic.subscribe()
 		for _, m := range next.classic.members {
 			next.classic.renew(m)
 		}
+
 		// A topic may have changed while the batch was written.
 		if next.rebalance || topicsHash(next.from.topics()) != next.from.state.hash {
 			next.classic.prepare()
 		}
+
 		c.closed, c.downgraded = true, true
 		answerAll(responses, nil)
 		c.closing()

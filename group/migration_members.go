@@ -37,18 +37,21 @@ func (c *consumerGroup) joinClassic(in JoinIn, done joinDone) {
 	s := c.g.s
 	reject := func(code *kerr.Error) { refuseJoin(&in, done, code) }
 	retry := func(s *shard) { s.join(in, done) }
+
 	var sub consumerSubscription
 	policy := s.m.cfg.Migration
 	ok := (policy.upgrades() || policy.downgrades()) && in.ProtocolType == typeConsumer && len(in.Protocols) > 0
 	if ok {
 		sub, ok = decodeSubscription(in.Protocols[0].Metadata, s.m.topics)
 	}
+
 	beat := &ConsumerIn{Member: Member{Group: in.Group, Member: in.Member.Member, Instance: in.Instance},
 		ClientID: in.ClientID, Host: in.Host, RebalanceMs: in.RebalanceMs, Topics: sub.topics, Regex: new(""),
 		Owned: sub.owned}
 	if sub.rack != "" {
 		beat.Rack = &sub.rack
 	}
+
 	switch {
 	case !ok:
 		reject(kerr.InconsistentGroupProtocol)
@@ -64,6 +67,7 @@ func (c *consumerGroup) joinClassic(in JoinIn, done joinDone) {
 			if code == nil {
 				c.alive(out.Member)
 			}
+
 			return func(failed *kerr.Error) {
 				if failed != nil {
 					reject(failed)
@@ -99,6 +103,7 @@ func (d *draft) joinClassic(in *JoinIn, beat *ConsumerIn) (JoinOut, *kerr.Error)
 	if id == "" {
 		id = d.c.g.s.m.uuid()
 	}
+
 	old := d.state.members[id]
 	switch holder, held := d.state.instances[in.Instance]; {
 	case d.full(id, in.Instance):
@@ -116,6 +121,7 @@ func (d *draft) joinClassic(in *JoinIn, beat *ConsumerIn) (JoinOut, *kerr.Error)
 	case holder != id:
 		return rejected, kerr.FencedInstanceID
 	}
+
 	var copied member
 	copied.update(in)
 	resubscribed := d.join(old, beat, id, classicInfo{in.SessionMs, copied.protocols})
@@ -195,6 +201,7 @@ func (c *consumerGroup) syncClassic(in SyncIn, done syncDone) {
 			c.alive(m.id)
 			c.expect(m.id, stepNone)
 		}
+
 		return func(failed *kerr.Error) {
 			if code = firstCode(failed, code); code != nil {
 				reject(code)
@@ -212,10 +219,12 @@ func (c *consumerGroup) heartbeatClassic(in Member, done codeDone) {
 		m, code := d.state.checkClassic(&in)
 		if code == nil {
 			c.alive(m.id)
-			if d.refreshClassic(m.id, false); d.state.mustJoin(m) {
+			d.refreshClassic(m.id, false)
+			if d.state.mustJoin(m) {
 				code = kerr.RebalanceInProgress
 			}
 		}
+
 		return func(failed *kerr.Error) {
 			if failed == nil && m != nil && code != nil {
 				c.expect(m.id, stepJoin)
@@ -234,6 +243,7 @@ func (st *consumerState) mustJoin(m *consumerMember) bool {
 	if m.state != memberUnreleased {
 		return false
 	}
+
 	for p := range st.target[m.id] {
 		if owner, owned := st.owner[p]; owned && owner != m.id {
 			return false
@@ -251,14 +261,17 @@ func (c *consumerGroup) leaveClassic(members []Member, done codesDone) {
 			if in.Member == "" {
 				in.Member = d.state.instances[in.Instance]
 			}
-			if _, codes[i] = d.state.named(&in); codes[i] == nil {
+			_, codes[i] = d.state.named(&in)
+			if codes[i] == nil {
 				d.forget(in.Member)
 			}
 		}
+
 		if slices.Contains(codes, nil) {
 			d.dropRegexes()
 			d.bump()
 		}
+
 		return func(failed *kerr.Error) {
 			if failed != nil {
 				reject(failed)
@@ -280,9 +293,13 @@ func firstCode(a, b *kerr.Error) *kerr.Error {
 // JoinGroup runs from the first call, and only a JoinGroup ends it.
 func (c *consumerGroup) expect(id string, step classicStep) {
 	session, m := c.sessions[id], c.state.members[id]
-	if c.closed || session == nil || m == nil || session.step == stepJoin && step != stepSync {
+	if c.closed || session == nil || m == nil {
 		return
 	}
+	if session.step == stepJoin && step != stepSync {
+		return
+	}
+
 	session.step = step
 	c.awaitStep(id, session, time.Duration(m.rebalanceMs)*time.Millisecond)
 }
@@ -290,9 +307,11 @@ func (c *consumerGroup) expect(id string, step classicStep) {
 func (c *consumerGroup) awaitStep(id string, session *consumerSession, wait time.Duration) {
 	s := c.g.s
 	s.stop(session.stepTimer)
-	if session.stepTimer = nil; session.step == stepNone {
+	session.stepTimer = nil
+	if session.step == stepNone {
 		return
 	}
+
 	var armed *timer
 	overdue := func() bool { return c.sessions[id] == session && session.stepTimer == armed }
 	armed = s.after(wait, func() {

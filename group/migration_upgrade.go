@@ -14,6 +14,7 @@ func (s *shard) upgrade(g *group, in *ConsumerIn, done func(ConsumerOut, *kerr.E
 	old, c := g.classic, newConsumerGroup(g)
 	reject := func(code *kerr.Error) { done(ConsumerOut{Member: in.Member.Member}, code) }
 	retry := func(s *shard) { s.consumerHeartbeat(*in, done) }
+
 	d := &draft{c: c, state: c.state}
 	var out ConsumerOut
 	var code *kerr.Error
@@ -21,10 +22,12 @@ func (s *shard) upgrade(g *group, in *ConsumerIn, done func(ConsumerOut, *kerr.E
 	if err == nil {
 		out, code = d.heartbeat(in)
 	}
+
 	recs := append([]Record{tombstoneClassic(g.id)}, d.last()...)
 	if err == nil && (d.huge || !s.fits(recs)) {
 		err = errors.New("its members do not fit into one batch; raise max.message.bytes of __consumer_offsets")
 	}
+
 	switch {
 	case err != nil:
 		why := fmt.Sprintf("Group %s has members of the classic protocol and cannot be upgraded: %v.", g.id, err)
@@ -49,6 +52,7 @@ func (s *shard) upgrade(g *group, in *ConsumerIn, done func(ConsumerOut, *kerr.E
 				reject(code)
 				return
 			}
+
 			s.m.event(g, old.state.String(), "")
 			g.classic, g.consumer = nil, c
 			c.stale = true // no change of a topic has reached it while the batch was written
@@ -66,6 +70,7 @@ func (c *classic) suspend() {
 	for id := range c.pending {
 		c.withdraw(id)
 	}
+
 	s.stop(c.rebalance)
 	s.stop(c.syncTimer)
 	for _, m := range c.members {
@@ -78,11 +83,14 @@ func (c *classic) resume() {
 	if c.state == stateDead {
 		return
 	}
+
 	for _, m := range c.members {
-		if c.renew(m); m.fresh {
+		c.renew(m)
+		if m.fresh {
 			c.expireIn(m, freshTimeout)
 		}
 	}
+
 	if generation := c.generation; len(c.pendingSync) > 0 {
 		c.syncTimer = c.g.s.after(c.rebalanceMs(), func() { c.syncExpired(generation) })
 	}
@@ -105,18 +113,24 @@ func (d *draft) inherit(c *classic) error {
 	case len(c.members) > cfg.ConsumerSizeMax:
 		return errors.New("it is larger than group.consumer.max.size")
 	}
+
 	d.do(groupChange{epoch: c.generation})
 	d.do(targetEpochChange{epoch: c.generation})
+
 	claims := make([][]TP, len(c.members))
 	for i, m := range c.members {
 		var err error
-		if claims[i], err = d.inheritMember(c, m); err != nil {
+		claims[i], err = d.inheritMember(c, m)
+		if err != nil {
 			return err
 		}
 	}
+
+	// The claims come after all members, since only then is it known which partitions are assigned to nobody.
 	for i, m := range c.members {
 		d.inheritClaims(m.id, claims[i])
 	}
+
 	topics, partitions := d.topics(), 0
 	for _, t := range topics {
 		partitions += int(t.partitions)
@@ -136,23 +150,29 @@ func (d *draft) inheritMember(c *classic, m *member) (claims []TP, err error) {
 	if metadata == nil && len(m.protocols) > 0 { // it has joined since the protocol was selected
 		metadata = m.protocols[0].Metadata
 	}
+
 	topics := c.g.s.m.topics
 	sub, ok := decodeSubscription(metadata, topics)
 	assigned, userData, decoded := decodeAssignment(m.assignment, topics)
 	if !ok || !decoded {
 		return nil, errors.New("a subscription or an assignment is malformed")
 	}
+
 	next := &consumerMember{id: m.id, instance: m.instance, clientID: m.clientID, host: m.host, rack: sub.rack,
 		hasRegex: true, topics: sub.topics, rebalanceMs: m.rebalanceMs, classic: classicInfo{m.sessionMs, m.protocols},
 		epoch: c.generation, previousEpoch: c.generation, assigned: epochMap{}}
 	target := partitionSet{}
 	for _, tp := range assigned {
 		p := partitionKey{tp.ID, tp.Partition}
-		next.assigned[p], target[p] = c.generation, struct{}{}
+		next.assigned[p] = c.generation
+		target[p] = struct{}{}
 	}
-	if userData && !slices.Contains(standardAssignors, c.protocol) || slices.ContainsFunc(assigned, d.isOwned) {
+
+	needsUserData := userData && !slices.Contains(standardAssignors, c.protocol)
+	if needsUserData || slices.ContainsFunc(assigned, d.isOwned) {
 		return nil, errors.New("it uses a custom assignor; move it to the range, round-robin or a sticky assignor first")
 	}
+
 	d.do(memberChange{m.id, next})
 	d.do(targetChange{m.id, target})
 	d.do(currentChange{m.id, next})
@@ -169,6 +189,7 @@ func (d *draft) inheritClaims(id string, claims []TP) {
 			m.revoking[partitionKey{tp.ID, tp.Partition}] = m.epoch
 		}
 	}
+
 	if len(m.revoking) > 0 {
 		d.do(currentChange{id, &m})
 	}

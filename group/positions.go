@@ -62,15 +62,18 @@ func (s *shard) classify(in *CommitIn, k tpKey, c *committed) {
 	permanent := false
 	if g := s.groups[in.Group]; g != nil && !c.isPermanent() {
 		old, ok := g.offsets.live[k]
-		if ok && old.isPosition() || g.offsets.isStaged(k) {
+		replacesPosition := ok && old.isPosition()
+		if replacesPosition || g.offsets.isStaged(k) {
 			c.expireMs = -1
 		}
+
 		permanent = old.isPermanent()
 		for _, keys := range g.offsets.staged {
 			staged := keys[k]
 			permanent = permanent || staged.isPermanent()
 		}
 	}
+
 	switch {
 	case !permanent:
 		c.mark = s.markFor(in, k, c)
@@ -84,11 +87,13 @@ func (s *shard) classify(in *CommitIn, k tpKey, c *committed) {
 // markFor returns the mark for the new offset c. A transaction's offset is a position, and so is one that replaces a
 // position: a consumer that visits the group commits too. Any other offset of a member is ordinary.
 func (s *shard) markFor(in *CommitIn, k tpKey, c *committed) offsetMark {
-	position := in.PID >= 0 || in.Mirrored || in.Generation < 0 && c.isPosition()
+	position := in.PID >= 0 || in.Mirrored || (in.Generation < 0 && c.isPosition())
 	if g := s.groups[in.Group]; g != nil && !position {
 		old, ok := g.offsets.live[k]
-		position = ok && old.isPosition() || g.offsets.isStaged(k)
+		replacesPosition := ok && old.isPosition()
+		position = replacesPosition || g.offsets.isStaged(k)
 	}
+
 	switch {
 	case c.expireMs >= 0 || position == c.isPosition():
 		return unmarked
@@ -119,13 +124,15 @@ func (s *shard) fromStart(k tpKey, offset int64) int64 {
 func (s *shard) keptTopics(g *group) map[string]bool {
 	found := false
 	for _, c := range g.offsets.live {
-		if found = c.isPosition(); found {
+		if c.isPosition() {
+			found = true
 			break
 		}
 	}
 	if !found {
 		return nil
 	}
+
 	kept := map[string]bool{}
 	for k, c := range g.offsets.live {
 		kept[k.topic] = kept[k.topic] || s.fromStart(k, c.offset) > 0

@@ -61,6 +61,7 @@ func (s queueShard) Random() uint64 {
 	if s.m.cfg.Random == nil {
 		return rand.Uint64()
 	}
+
 	var b [8]byte
 	s.m.cfg.Random(b[:])
 	return binary.BigEndian.Uint64(b[:])
@@ -119,6 +120,7 @@ func (s *shard) queueInfo(id string, members bool) Info {
 		Group: id, Type: TypeShare, State: q.State, ProtocolType: share.Type, Generation: q.Epoch, AssignmentEpoch: q.Epoch,
 		Assignor: share.Assignor, Size: len(q.Members),
 	}
+
 	if members {
 		for _, m := range q.Members {
 			in.Members = append(in.Members, MemberInfo{Member: m.ID, ClientID: m.ClientID, Host: m.Host})

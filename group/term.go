@@ -35,13 +35,16 @@ func (m *Manager) Expect(partition int) { m.shards.Vacate(partition, true) }
 // Manager. After an error the partition responds NOT_COORDINATOR until it is adopted again.
 func (m *Manager) Adopt(partition int, t Term, loaded func(error)) {
 	s := newShard(m, int32(partition), t.Journal)
-	s.snaps, s.replies = t.Snapshots, &replies{confirm: t.Confirm, open: map[uint64]*reply{}}
+	s.snaps = t.Snapshots
+	s.replies = &replies{confirm: t.Confirm, open: map[uint64]*reply{}}
+
 	m.shards.Lock()
 	defer m.shards.Unlock()
 	if !m.shards.Has(partition) {
 		loaded(ErrClosed)
 		return
 	}
+
 	m.shards.Replace(partition, s)
 	m.start(s, loaded)
 }
@@ -84,6 +87,7 @@ func (m *Manager) DropTopics(partition int, topics []TP, done func(error)) {
 		done(ErrStorage)
 		return
 	}
+
 	s := shards[partition]
 	posted := s.post(func() {
 		finish := s.vouchCode(confirmSuccess, func(code *kerr.Error) {
@@ -93,10 +97,12 @@ func (m *Manager) DropTopics(partition int, topics []TP, done func(error)) {
 			}
 			done(nil)
 		})
+
 		if s.closing {
 			finish(s.unavailable())
 			return
 		}
+
 		gone := slices.DeleteFunc(slices.Clone(topics), func(tp TP) bool {
 			_, _, exists := m.topics.Lookup(tp.Topic)
 			return exists
@@ -123,6 +129,7 @@ func (m *Manager) Summaries(done func([]Summary)) {
 	shards := m.all()
 	found := make([][]Summary, len(shards))
 	all := newGather(len(shards), func(error) { done(slices.Concat(found...)) })
+
 	for i, s := range shards {
 		posted := s.ready.Load() && s.post(func() {
 			defer all.one(nil)
