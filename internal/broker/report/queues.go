@@ -17,23 +17,28 @@ import (
 func (s *Reporter) reportQueues(r *console.Report, q *console.Query) {
 	service, listed := s.engine.Groups().Queues(), make(chan []share.Queue, 1)
 	service.All(func(all []share.Queue) { listed <- all })
+
 	for _, queue := range <-listed {
 		if q.Members && queue.Group != q.Group {
 			continue
 		}
+
 		info, code := api.Await(func(done func(queues.Info, *kerr.Error)) { service.Describe(queue.Group, done) })
 		if code != nil {
 			r.Loading = r.Loading || code != kerr.GroupIDNotFound
 			continue
 		}
+
 		out := console.Group{ID: queue.Group, Type: share.Type, State: info.State, Size: len(info.Members)}
 		set := s.settings.OfQueue(queue.Group, queue.ByTake)
 		out.Idle, out.HasSettings = queue.Idle, true
-		out.LetterTopic, out.Paused, out.Ordered = set.DeadTopic, set.Paused, set.Ordered
+		out.LetterTopic = set.DeadTopic
+		out.Paused, out.Ordered = set.Paused, set.Ordered
 		if q.Members {
 			out.Settings = s.store.GroupConfig(queue.Group)
 			service.Date(context.Background(), queue)
 		}
+
 		for _, p := range queue.Partitions {
 			backlog := &console.Backlog{Done: p.DoneCount(), Locked: p.Acquired, Claimed: p.Staged, Dead: p.Dead,
 				Delayed: p.Delayed, Parked: p.Parked, Held: p.Held, Letters: p.Lettered, Dropped: p.Dropped}
@@ -43,6 +48,7 @@ func (s *Reporter) reportQueues(r *console.Report, q *console.Query) {
 			out.Offsets = append(out.Offsets,
 				console.Committed{TP: console.TP{Topic: p.Topic, Partition: p.Partition}, Offset: p.Start, Queue: backlog})
 		}
+
 		for i := 0; q.Members && i < len(info.Members); i++ {
 			out.Members = append(out.Members, queueMember(&info.Members[i]))
 		}
