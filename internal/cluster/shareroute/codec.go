@@ -44,7 +44,9 @@ func (c *codec) flags(all ...*bool) {
 		if *v {
 			n = 1
 		}
-		if numbers(c, &n); c.decoding {
+
+		numbers(c, &n)
+		if c.decoding {
 			*v = n != 0
 		}
 	}
@@ -61,8 +63,10 @@ func (c *codec) added() bool {
 
 // length codes the length of something whose elements take at least a byte each.
 func (c *codec) length(n int) int {
-	if numbers(c, &n); c.decoding && (n < 0 || n > len(c.b)) {
-		c.bad, c.b, n = true, nil, 0
+	numbers(c, &n)
+	if c.decoding && (n < 0 || n > len(c.b)) {
+		c.bad, c.b = true, nil
+		return 0
 	}
 	return n
 }
@@ -89,6 +93,7 @@ func (c *codec) call(v *share.Call) {
 	numbers(c, &v.Node, &v.MaxRecords, &v.MaxBytes)
 	c.flags(&v.Session, &v.Exact, &v.Dry)
 	list(c, &v.Parts, (*codec).part)
+
 	if w := &v.Worker; c.added() {
 		c.text(&w.ID)
 		c.text(&w.ClientID)
@@ -98,6 +103,7 @@ func (c *codec) call(v *share.Call) {
 			c.delays(&v.Parts[i])
 		}
 	}
+
 	if c.added() { // 0.4.0 ends here
 		for i := range min(c.length(len(v.Parts)), len(v.Parts)) {
 			c.keys(&v.Parts[i])
@@ -132,6 +138,7 @@ func (c *codec) delays(v *share.Part) {
 		c.flags(&v.Acks[i].HasDelay)
 		c.text(&v.Acks[i].Reason)
 	}
+
 	list(c, &v.Outline.Times, func(c *codec, w *share.Waiting) {
 		c.span(&w.Span)
 		numbers(c, &w.Due)
@@ -185,9 +192,11 @@ func (c *codec) reply(v *share.Reply) {
 	numbers(c, &v.LockMs)
 	c.flags(&v.Committed)
 	list(c, &v.Parts, (*codec).partReply)
+
 	if c.added() {
 		numbers(c, &v.Dead)
 	}
+
 	if c.added() { // 0.4.0 ends here
 		c.flags(&v.Ordered)
 		for i := range min(c.length(len(v.Parts)), len(v.Parts)) {

@@ -79,14 +79,17 @@ func (r *Router) Call(call share.Call, done func(share.Reply)) {
 		r.c.Local(call, done)
 		return
 	}
+
 	r.mu.Lock()
 	to := r.coordinator(call.Group) // under mu, so that the Wake of a later view finds the flight
 	r.lastID++
-	id, ok := r.lastID, r.up[to] && len(r.flights) < flightsMax
+	id := r.lastID
+	ok := r.up[to] && len(r.flights) < flightsMax
 	if ok {
 		r.flights[id] = flight{to, len(call.Parts), done}
 	}
 	r.mu.Unlock()
+
 	if !ok {
 		done(unavailable())
 		return
@@ -108,6 +111,7 @@ func (r *Router) TellFull() {
 	r.mu.Lock()
 	nodes := slices.Sorted(maps.Keys(r.up))
 	r.mu.Unlock()
+
 	for _, node := range nodes {
 		r.send(node, peer.Share{Full: true})
 	}
@@ -153,6 +157,7 @@ func (r *Router) land(id int64, b []byte) {
 	if !waits {
 		return
 	}
+
 	reply, ok := decode(b, (*codec).reply)
 	if reply.Code != 0 {
 		f.parts = 0
@@ -190,6 +195,7 @@ func (r *Router) Wake() {
 		}
 	}
 	r.mu.Unlock()
+
 	for _, f := range failed {
 		f.done(unavailable())
 	}
