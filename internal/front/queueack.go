@@ -44,6 +44,7 @@ func (c Caller) Settle(ctx context.Context, v Verdict, receipts ...Receipt) erro
 	if v.Delay != nil && *v.Delay < 0 {
 		return errorf(ErrInvalid, "the delay %v is negative", *v.Delay)
 	}
+
 	all, failed := gather(receipts)
 	for some := range slices.Chunk(all, acksAtOnce) {
 		errs := make([]*Error, len(some))
@@ -69,6 +70,7 @@ func (c Caller) acknowledge(ctx context.Context, v Verdict, h *held) *Error {
 			if err != nil {
 				return err
 			}
+
 			got, err := c.send(ctx, addr, h.request(v, c.workerID()), 0)
 			if err == nil {
 				err = h.outcome(v, got.(*kmsg.ShareAcknowledgeResponse))
@@ -79,6 +81,7 @@ func (c Caller) acknowledge(ctx context.Context, v Verdict, h *held) *Error {
 			return err
 		})
 	})
+
 	if err.is(ErrNotFound) {
 		return topicGone(h.Topic)
 	}
@@ -98,6 +101,7 @@ func (h *held) request(v Verdict, worker *string) *kmsg.ShareAcknowledgeRequest 
 		v.remark().Attach(&b.UnknownTags)
 		p.AcknowledgementBatches = append(p.AcknowledgementBatches, b)
 	}
+
 	req := &kmsg.ShareAcknowledgeRequest{Version: 2, GroupID: &h.Group, MemberID: worker, IsRenewAck: v.Ack == Renew,
 		Topics: []kmsg.ShareAcknowledgeRequestTopic{
 			{TopicID: h.ID, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p}}}}
@@ -114,6 +118,7 @@ func (h *held) outcome(v Verdict, resp *kmsg.ShareAcknowledgeResponse) *Error {
 		p := &resp.Topics[0].Partitions[0]
 		err = partitionError(p.ErrorCode, p.ErrorMessage, h.Topic)
 	}
+
 	if err.hasCode(kerr.InvalidRecordState, kerr.GroupIDNotFound) {
 		return lockLost(h.Group)
 	}

@@ -41,10 +41,13 @@ func (tx *Tx) accept(ctx context.Context, member string, receipts []Receipt) err
 	if err := t.usable(); err != nil {
 		return err
 	}
+
 	all, err := gather(receipts)
 	if len(all) > 0 {
-		if t.begun = true; member == share.ClaimMember {
-			t.receipts, t.taker = append(t.receipts, receipts...), tx.caller
+		t.begun = true
+		if member == share.ClaimMember {
+			t.receipts = append(t.receipts, receipts...)
+			t.taker = tx.caller
 		}
 		err = tx.caller.claim(ctx, &t.w.producer, member, all, &t.filled)
 	}
@@ -59,6 +62,7 @@ func (c Caller) claim(ctx context.Context, by *producer, member string, all []he
 		for n < len(all) && all[n].Group == all[0].Group && all[n].TP != all[n-1].TP {
 			n++
 		}
+
 		if err := c.claimTogether(ctx, by, member, all[:n], filled); err != nil {
 			return err
 		}
@@ -81,12 +85,14 @@ func (c Caller) claimTogether(ctx context.Context, by *producer, member string, 
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, p)
 	}
+
 	err := c.c.retry(ctx, func() *Error {
 		err := coordinate(ctx, c, key, req, func(resp *kmsg.TxnOffsetCommitResponse) (err *Error) {
 			partitions := 0
 			for _, t := range resp.Topics {
 				for _, p := range t.Partitions {
-					if partitions++; !err.is(ErrDenied) {
+					partitions++
+					if !err.is(ErrDenied) {
 						err = cmp.Or(key.error(p.ErrorCode), err)
 					}
 				}
@@ -99,6 +105,7 @@ func (c Caller) claimTogether(ctx context.Context, by *producer, member string, 
 		*filled = *filled || !err.is(ErrFenced)
 		return err
 	})
+
 	switch {
 	case err.hasCode(kerr.IllegalGeneration, kerr.GroupIDNotFound, kerr.UnknownMemberID), err.is(ErrNotFound):
 		return lockLost(key.name)
@@ -124,14 +131,17 @@ func (c Caller) PrepareAccepting(ctx context.Context, id string, owner twophase.
 	if failed != nil {
 		return twophase.Token{}, failed
 	}
+
 	token, err := c.TwoPhase().Prepare(ctx, id, owner)
 	if err != nil {
 		return twophase.Token{}, err
 	}
+
 	failed = c.claim(ctx, &producer{pid: token.PID, epoch: token.Epoch, txnID: &id}, share.ClaimMember, all, new(bool))
 	if failed == nil {
 		return token, nil
 	}
+
 	// This fences the producer, which could else commit without the claim. An abort would be wrong if the request is a
 	// late duplicate, and the token has been stored.
 	if !Temporary(failed) {
@@ -151,6 +161,7 @@ func (c Caller) addGroup(ctx context.Context, key coordinatorKey, group string) 
 			if len(resp.TransactionStates) != 1 {
 				return malformed("the transaction")
 			}
+
 			now := &resp.TransactionStates[0]
 			if err := key.error(now.ErrorCode); err != nil && !err.hasCode(kerr.TransactionalIDNotFound) {
 				return err
@@ -158,6 +169,7 @@ func (c Caller) addGroup(ctx context.Context, key coordinatorKey, group string) 
 			if now.State != "Ongoing" {
 				return nil // prepare says why
 			}
+
 			add := &kmsg.AddOffsetsToTxnRequest{Version: 3, TransactionalID: key.name, ProducerID: now.ProducerID,
 				ProducerEpoch: now.ProducerEpoch, Group: group}
 			return coordinate(ctx, c, key, add, func(r *kmsg.AddOffsetsToTxnResponse) *Error { return key.error(r.ErrorCode) })

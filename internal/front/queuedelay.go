@@ -19,8 +19,10 @@ type Verdict struct {
 
 func (v Verdict) remark() fronttag.Remark {
 	r := fronttag.Remark{Reason: strings.ToValidUTF8(v.Reason[:min(len(v.Reason), share.ReasonMax)], "")}
-	if r.HasDelay = v.Delay != nil; r.HasDelay {
-		if r.DelayMs = v.Delay.Milliseconds(); *v.Delay%time.Millisecond > 0 {
+	r.HasDelay = v.Delay != nil
+	if r.HasDelay {
+		r.DelayMs = v.Delay.Milliseconds()
+		if *v.Delay%time.Millisecond > 0 {
 			r.DelayMs++ // never early
 		}
 	}
@@ -39,6 +41,7 @@ func (t *Topic) CheckNotBefore(value []byte, timestamp, now int64) error {
 	if err != nil || due <= now {
 		return err
 	}
+
 	if !t.Delays {
 		return errors.New("queues would deliver it at once, because delays need feature level 5; upgrade every node")
 	}

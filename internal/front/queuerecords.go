@@ -47,7 +47,8 @@ func (t *Taken) add(q Queue, p *kmsg.ShareFetchResponseTopicPartition) *Error {
 			case err != nil:
 				return unreadable(q.Topic, err)
 			case found:
-				t.Receipts, t.batches = append(t.Receipts, r), append(t.batches, at.view)
+				t.Receipts = append(t.Receipts, r)
+				t.batches = append(t.batches, at.view)
 			default:
 				t.gaps = append(t.gaps, r)
 			}
@@ -85,6 +86,7 @@ func (c *batchCursor) seek(offset int64) (found bool, err error) {
 	case offset < c.view.BaseOffset():
 		return false, errNoBatch
 	}
+
 	_, found = slices.BinarySearch(c.kept, offset)
 	return found || !c.sparse, nil
 }
@@ -93,14 +95,19 @@ func (c *batchCursor) next() (err error) {
 	if len(c.rest) == 0 {
 		return errNoBatch
 	}
-	if c.view, c.rest, err = batch.Next(c.rest); err != nil {
+
+	c.view, c.rest, err = batch.Next(c.rest)
+	if err != nil {
 		return err
 	}
 	v := c.view
 	if crc32.Checksum(v[checksumFrom:], castagnoli) != v.CRC() {
 		return errChecksum
 	}
-	if c.sparse, c.kept = int64(v.Count()) <= v.LastOffset()-v.BaseOffset(), c.kept[:0]; !c.sparse || v.Count() <= 0 {
+
+	c.sparse = int64(v.Count()) <= v.LastOffset()-v.BaseOffset()
+	c.kept = c.kept[:0]
+	if !c.sparse || v.Count() <= 0 {
 		return nil
 	}
 	return v.Records(func(rec batch.Record) error {
@@ -115,11 +122,14 @@ func (t *Taken) Page(from, memoryMax int) (Page, error) {
 		t.c.decoding <- struct{}{}
 		defer func() { <-t.c.decoding }()
 	}
+
 	r := decoder{o: ReadOptions{MemoryMax: memoryMax}, room: math.MaxInt, left: len(t.Receipts) - from}
 	for i := from; i < len(t.Receipts); {
-		v, first, before := t.batches[i], &t.Receipts[i], i
+		v, first := t.batches[i], &t.Receipts[i]
+		before := i
 		r.page.Next = Position{first.Topic, first.Partition, first.Offset}
 		r.enter(v)
+
 		err := v.Records(func(rec batch.Record) error {
 			if i == len(t.Receipts) {
 				return errPageFull
@@ -131,6 +141,7 @@ func (t *Taken) Page(from, memoryMax int) (Page, error) {
 			i++
 			return r.offer(&rec, &t.dedup)
 		})
+
 		switch {
 		case errors.Is(err, errPageFull):
 			return r.page, nil

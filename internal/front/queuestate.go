@@ -22,6 +22,7 @@ func (c Caller) QueueMembers(ctx context.Context, queue string) (g kmsg.ShareGro
 			return queueError(g.ErrorCode, g.ErrorMessage, queue)
 		})
 	})
+
 	if err.hasCode(kerr.GroupIDNotFound) {
 		return g, errorf(ErrNotFound, "there is no queue %.300q", queue)
 	}
@@ -45,6 +46,7 @@ func (c Caller) QueueProgress(ctx context.Context,
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Version: 1,
 		Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: queue}}}
 	fronttag.Mark(&req.UnknownTags)
+
 	err := c.c.retry(ctx, func() *Error {
 		return coordinate(ctx, c, groupKey(queue), req, func(resp *kmsg.DescribeShareGroupOffsetsResponse) *Error {
 			if len(resp.Groups) != 1 {
@@ -74,6 +76,7 @@ func (c Caller) beginAt(ctx context.Context, l led, queue string, to *route) *Er
 	if _, err := to.leader(l.partitions[0]); err != nil {
 		return err
 	}
+
 	req := c.shareFetch(l, queue, to)
 	req.MemberID, req.ShareSessionEpoch = new("begin"), 0
 	defer c.leave(ctx, l.addr, queue, req.MemberID)
@@ -81,6 +84,7 @@ func (c Caller) beginAt(ctx context.Context, l led, queue string, to *route) *Er
 	if err != nil {
 		return err
 	}
+
 	resp := got.(*kmsg.ShareFetchResponse)
 	err = queueError(resp.ErrorCode, resp.ErrorMessage, queue)
 	for _, t := range resp.Topics {

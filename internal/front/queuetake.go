@@ -59,6 +59,7 @@ func (c Caller) Take(ctx context.Context, group, topic string, o TakeOptions) (*
 	if err := checkName("group", group); err != nil {
 		return nil, err
 	}
+
 	t, began := &taking{Caller: c, group: group, o: o}, c.c.clk.Mono()
 	for {
 		err := c.c.retry(ctx, func() *Error {
@@ -67,12 +68,14 @@ func (c Caller) Take(ctx context.Context, group, topic string, o TakeOptions) (*
 		if err != nil {
 			return nil, err
 		}
+
 		if len(t.got.gaps) > 0 {
 			err := c.Acknowledge(ctx, gap, t.got.gaps...) // after a failure they come again
 			if len(t.got.Receipts) == 0 && err == nil {
 				continue
 			}
 		}
+
 		left := o.Wait - (c.c.clk.Mono() - began)
 		if len(t.got.Receipts) > 0 || t.got.LastWaitsIn != nil || left < time.Millisecond {
 			return &t.got, nil
@@ -95,18 +98,22 @@ func (t *taking) attempt(ctx context.Context, to *route) (failed *Error) {
 			}
 		}()
 	}
+
 	for _, l := range t.leaders(to) {
 		_, err := to.leader(l.partitions[0])
 		if err == nil {
 			err = t.fetch(ctx, l)
 		}
-		if failed = cmp.Or(failed, err); len(t.got.Receipts)+len(t.got.gaps) > 0 {
+
+		failed = cmp.Or(failed, err)
+		if len(t.got.Receipts)+len(t.got.gaps) > 0 {
 			if failed != nil {
 				t.c.forgetRoute(to.Name)
 			}
 			return nil
 		}
 	}
+
 	if failed.is(ErrStorage) {
 		failed.retriable = false // damage stays until it is repaired
 	}
@@ -145,12 +152,15 @@ func (t *taking) fetch(ctx context.Context, l led) *Error {
 
 	req := t.shareFetch(l, t.group, t.to)
 	req.MaxRecords = int32(min(max(t.o.MaxRecords, 1), math.MaxInt32))
-	req.BatchSize, req.MaxBytes = req.MaxRecords, int32(min(cmp.Or(t.o.MaxBytes, pageBytesDefault), math.MaxInt32))
+	req.BatchSize = req.MaxRecords
+	req.MaxBytes = int32(min(cmp.Or(t.o.MaxBytes, pageBytesDefault), math.MaxInt32))
 	fronttag.AttachLoad(&req.UnknownTags, int8(t.o.load()))
+
 	got, err := t.send(ctx, l.addr, req, 0)
 	if err != nil {
 		return err
 	}
+
 	resp := got.(*kmsg.ShareFetchResponse)
 	t.got.Lock = time.Duration(resp.AcquisitionLockTimeoutMillis) * time.Millisecond
 	switch resp.ErrorCode {
@@ -160,6 +170,7 @@ func (t *taking) fetch(ctx context.Context, l led) *Error {
 		return errorf(ErrInvalid, "queue %.300q was created for another topic than %q; sekali queue describe shows it as %s",
 			t.group, t.to.Name, share.TopicSetting)
 	}
+
 	err = queueError(resp.ErrorCode, resp.ErrorMessage, t.group)
 	for _, topic := range resp.Topics {
 		for i := range topic.Partitions {
@@ -177,6 +188,7 @@ func (t *taking) fetch(ctx context.Context, l led) *Error {
 			err = cmp.Or(err, failed)
 		}
 	}
+
 	if err == nil && resp.ThrottleMillis > 0 && t.got.Bytes == 0 && t.c.remote != nil {
 		return withheld()
 	}
@@ -195,7 +207,8 @@ func (r *route) byLeader(first int) (all []led) {
 		p := (first + n) % len(r.leaders)
 		i := slices.IndexFunc(all, func(l led) bool { return l.addr == r.leaders[p] })
 		if i < 0 {
-			i, all = len(all), append(all, led{addr: r.leaders[p]})
+			i = len(all)
+			all = append(all, led{addr: r.leaders[p]})
 		}
 		all[i].partitions = append(all[i].partitions, int32(p))
 	}
@@ -209,6 +222,7 @@ func (c Caller) shareFetch(l led, group string, to *route) *kmsg.ShareFetchReque
 	for _, p := range l.partitions {
 		t.Partitions = append(t.Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: p})
 	}
+
 	req := &kmsg.ShareFetchRequest{Version: 2, GroupID: &group, MinBytes: 1, MaxBytes: pageBytesDefault,
 		MemberID: c.workerID(), ShareSessionEpoch: c.workerEpoch(queueTopic{group, to.ID}),
 		ShareAcquireMode: exactLimit, Topics: []kmsg.ShareFetchRequestTopic{t}}

@@ -44,6 +44,7 @@ func (w *queueWaits) firstPartition(n int) int {
 func (c Caller) awaitAvailable(ctx context.Context, group string, to *route, load share.Load, limit time.Duration) {
 	waiting, wake := context.WithCancel(ctx)
 	defer wake()
+
 	for _, l := range to.byLeader(0) {
 		r := c.joinWait(group, to, l, load, limit)
 		defer context.AfterFunc(r.ctx, wake)()
@@ -54,6 +55,7 @@ func (c Caller) awaitAvailable(ctx context.Context, group string, to *route, loa
 			}
 		}()
 	}
+
 	c.c.sleep(waiting, limit)
 }
 
@@ -61,10 +63,12 @@ func (c Caller) joinWait(group string, to *route, l led, load share.Load, limit 
 	w, key := &c.c.waits, queueWait{c.as, l.addr, group, to.ID, load}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if r := w.running[key]; r != nil && r.ctx.Err() == nil {
 		r.callers.Add(1)
 		return r
 	}
+
 	if w.running == nil {
 		w.running = map[queueWait]*waitRequest{}
 	}
@@ -72,16 +76,19 @@ func (c Caller) joinWait(group string, to *route, l led, load share.Load, limit 
 	r.ctx, r.end = context.WithCancel(context.Background())
 	r.callers.Add(1)
 	w.running[key] = r
+
 	go func() {
 		defer r.end()
 		req, began := c.shareFetch(l, group, to), c.c.clk.Mono()
 		req.MaxWaitMillis = int32(min(limit, fetchWaitMax).Milliseconds())
 		fronttag.AttachLoad(&req.UnknownTags, int8(load))
 		got, err := c.send(r.ctx, l.addr, req, fetchWaitMax)
+
 		ready := err == nil && fronttag.Marked(&got.(*kmsg.ShareFetchResponse).UnknownTags)
 		if early := min(pauseLast, limit) - (c.c.clk.Mono() - began); !ready && early > 0 {
 			c.c.sleep(r.ctx, early) // a failure must not make callers spin
 		}
+
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if w.running[key] == r {

@@ -38,7 +38,9 @@ type queueTopic struct {
 func (k *knownQueues) add(q queueTopic, addr string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.leader == nil || len(k.leader) >= knownQueuesMax && k.leader[q] == "" {
+
+	full := len(k.leader) >= knownQueuesMax && k.leader[q] == ""
+	if k.leader == nil || full {
 		k.leader = map[queueTopic]string{}
 	}
 	k.leader[q] = addr
@@ -49,6 +51,7 @@ func (c Caller) workerID() *string {
 	if c.c.local != nil {
 		return new(fmt.Sprint("take-node", c.c.local.Node, "/", c.as.Host))
 	}
+
 	k := &c.c.queues
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -83,6 +86,7 @@ func (c Caller) Leave() {
 		nodes[q.group] = addr
 	}
 	k.mu.Unlock()
+
 	ctx, cancel := c.briefly()
 	defer cancel()
 	for _, group := range slices.Sorted(maps.Keys(nodes)) {
@@ -93,7 +97,8 @@ func (c Caller) Leave() {
 func (c Caller) leave(ctx context.Context, addr, group string, worker *string) {
 	req := &kmsg.ShareAcknowledgeRequest{Version: 2, GroupID: &group, MemberID: worker,
 		ShareSessionEpoch: share.WorkerLeaves}
-	if fronttag.Mark(&req.UnknownTags); ctx.Err() == nil {
+	fronttag.Mark(&req.UnknownTags)
+	if ctx.Err() == nil {
 		_, _ = c.send(ctx, addr, req, 0)
 	}
 }
@@ -112,8 +117,10 @@ func (c Caller) tell(ack Ack, receipts []Receipt) {
 	if len(all) == 0 {
 		return
 	}
+
 	ctx, cancel := c.briefly()
 	defer cancel()
+
 	var wg sync.WaitGroup
 	for some := range slices.Chunk(all, acksAtOnce) {
 		for _, h := range some {
