@@ -143,6 +143,7 @@ func (j *job) commit(ctx context.Context, outputs []Output) error {
 	if len(outputs) == 0 {
 		return j.retry(ctx, func() error { return j.Caller.Acknowledge(ctx, front.Accept, j.Receipt) })
 	}
+
 	by, timeout := j.borrow(), txnTimeout
 	defer j.giveBack(by)
 	return j.retry(ctx, func() error {
@@ -154,9 +155,12 @@ func (j *job) commit(ctx context.Context, outputs []Output) error {
 		if err != nil {
 			return err
 		}
+
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		if err = by.Transact(ctx, func(tx *front.Tx) error { return j.stage(ctx, tx, outputs) }); err != nil {
+		err = by.Transact(ctx, func(tx *front.Tx) error { return j.stage(ctx, tx, outputs) })
+		if err != nil {
+			// The outcome may be unknown. The next open takes the id anew, which settles it.
 			by.Writer = nil
 		}
 		if ctx.Err() != nil {

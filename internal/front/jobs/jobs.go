@@ -213,6 +213,7 @@ func (w *worker) retry(ctx context.Context, call func() error) error {
 		if ctx.Err() != nil || !front.Temporary(err) || errors.Is(err, front.ErrClosed) {
 			return err
 		}
+
 		w.warn("sekali: the worker retries after an error", "err", err)
 		clock.SleepUnless(w.Clock, pause, ctx.Done())
 	}
@@ -241,6 +242,7 @@ func (w *worker) borrow() *writer {
 	if len(w.idle) == 0 {
 		return &writer{id: w.Queue + "." + strings.ToLower(rand.Text())}
 	}
+
 	last := w.idle[len(w.idle)-1]
 	w.idle = w.idle[:len(w.idle)-1]
 	return last
