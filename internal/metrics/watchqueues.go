@@ -65,6 +65,7 @@ func (m *Metrics) WatchQueues(q *queues.Service, s *store.Store, leaders func() 
 			"Offsets below the high watermark that are not done, for the 500 queues with the most.", "group"),
 		records: series.NewDesc("sekali_queue_records", "Records that queues have delivered and that are not done.", "state"),
 	}, clk)
+
 	m.deadLetters = m.counter("sekali_queue_dead_letters_total", "Dead letters whose commit was confirmed.")
 	m.deadLetterFailures = m.counter("sekali_queue_dead_letter_failures_total", "Failed attempts to write dead letters.")
 	redelivered := m.counter("sekali_queue_redeliveries_total", "Deliveries of records that had been delivered before.")
@@ -73,6 +74,7 @@ func (m *Metrics) WatchQueues(q *queues.Service, s *store.Store, leaders func() 
 	for _, cause := range []share.Cause{share.Rejected, share.DeliveryLimit, share.Retention, share.Compaction} {
 		dropped.WithLabelValues(cause.String()) // an alert sees no increase in a series that is new
 	}
+
 	q.Hook(func(h *queues.Hooks) {
 		h.Redelivered = func(records int64) { redelivered.Add(float64(records)) }
 		h.ClaimRefused = func(string, *kerr.Error) { rejected.Inc() }
@@ -92,13 +94,19 @@ func (m *Metrics) DeadLettersFailed() { m.deadLetterFailures.Inc() }
 func (c *queueCollector) Collect(out series.Sink) {
 	listed := make(chan []share.Queue, 1)
 	c.queues.All(func(all []share.Queue) { listed <- all })
+
 	var lags []groupLag
 	var available, acquired, staged, dead int64
-	catalog, leaders, byID := c.store.Catalog(), c.leaders(), map[string]share.Queue{}
+	catalog, leaders := c.store.Catalog(), c.leaders()
+	byID := map[string]share.Queue{}
 	for _, q := range <-listed {
 		g := groupLag{id: q.Group}
 		for _, p := range q.Partitions {
-			available, acquired, staged, dead = available+p.Available, acquired+p.Acquired, staged+p.Staged, dead+p.Dead
+			available += p.Available
+			acquired += p.Acquired
+			staged += p.Staged
+			dead += p.Dead
+
 			if t := catalog.ByID[p.ID]; t != nil && int(p.Partition) < len(t.Partitions) {
 				if at, ok := leaders(t, p.Partition); ok {
 					g.lag += p.Lag(at.High)
@@ -107,8 +115,10 @@ func (c *queueCollector) Collect(out series.Sink) {
 				}
 			}
 		}
-		lags, byID[q.Group] = append(lags, g), q
+		lags = append(lags, g)
+		byID[q.Group] = q
 	}
+
 	out.Gauge(c.count, float64(len(lags)))
 	out.Gauge(c.records, float64(available), "available")
 	out.Gauge(c.records, float64(acquired), "locked")
@@ -116,13 +126,16 @@ func (c *queueCollector) Collect(out series.Sink) {
 	out.Gauge(c.records, float64(dead), "dead")
 	sortLags(lags)
 	showLags(out, c.lag, lags)
+
 	var shown []share.Queue
 	seen := map[string]bool{}
 	for _, g := range lags[:min(len(lags), groupSeriesMax)] {
 		if name := labelText(g.id); !seen[name] {
-			shown, seen[name] = append(shown, byID[g.id]), true
+			shown = append(shown, byID[g.id])
+			seen[name] = true
 		}
 	}
+
 	c.queues.Date(context.Background(), shown...)
 	for _, q := range shown {
 		c.showFigures(out, q)
@@ -132,11 +145,16 @@ func (c *queueCollector) Collect(out series.Sink) {
 func (c *queueCollector) showFigures(out series.Sink, q share.Queue) {
 	s := queueSums{idle: q.Idle}
 	for _, p := range q.Partitions {
-		s.Delayed, s.Parked, s.Dead = s.Delayed+p.Delayed, s.Parked+p.Parked, s.Dead+p.Dead
-		if s.Lettered, s.Dropped = s.Lettered+p.Lettered, s.Dropped+p.Dropped; p.OldestMs > 0 {
+		s.Delayed += p.Delayed
+		s.Parked += p.Parked
+		s.Dead += p.Dead
+		s.Lettered += p.Lettered
+		s.Dropped += p.Dropped
+		if p.OldestMs > 0 {
 			s.ageMs = max(s.ageMs, c.clk.Wall()-p.OldestMs)
 		}
 	}
+
 	for i, f := range queueFigures {
 		out.Gauge(c.figures[i], f.of(&s), labelText(q.Group))
 	}
