@@ -23,11 +23,14 @@ func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) er
 	if err != nil {
 		return err
 	}
+	// All are checked before any applies, so that a failure changes nothing.
 	for _, a := range acks {
-		if !a.Type.Releases() && (!p.holds(a) || a.Type == Renew && !set.Renew) {
+		renewalRefused := a.Type == Renew && !set.Renew
+		if !a.Type.Releases() && (!p.holds(a) || renewalRefused) {
 			return ErrStale
 		}
 	}
+
 	for _, a := range acks {
 		p.runs.edit(a.Span, func(r *run) {
 			if a.Type == Excuse && r.Count == a.Count && set.Drops() {
@@ -36,9 +39,11 @@ func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) er
 			if r.claimed(a.Count) {
 				p.remark(r, &a, set)
 			}
+
 			if !r.current(a.Count) {
 				return
 			}
+
 			p.remark(r, &a, set)
 			switch a.Type {
 			case Gap:
@@ -66,6 +71,7 @@ func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) er
 			}
 		})
 	}
+
 	return nil
 }
 
@@ -77,10 +83,12 @@ func (p *Partition) remark(r *run, a *Ack, set *Settings) {
 	case Reject:
 		r.state, r.reason = rejected, a.Reason
 	case Release, Return, Postpone:
-		if r.reason = cmp.Or(a.Reason, r.reason); a.HasDelay {
+		r.reason = cmp.Or(a.Reason, r.reason)
+		if a.HasDelay {
 			r.due = set.after(time.Duration(a.DelayMs) * time.Millisecond)
 		}
 	}
+
 	p.effects.Changed = p.effects.Changed || r.status != was
 }
 
@@ -99,6 +107,7 @@ func (p *Partition) distinct(acks []Ack) ([]Ack, error) {
 	slices.SortFunc(acks, func(a, b Ack) int {
 		return cmp.Or(cmp.Compare(a.Count, b.Count), cmp.Compare(a.First, b.First))
 	})
+
 	out := acks[:0]
 	for _, a := range acks {
 		switch n := len(out) - 1; {
@@ -116,6 +125,7 @@ func (p *Partition) distinct(acks []Ack) ([]Ack, error) {
 			out[n].Last = max(out[n].Last, a.Last)
 		}
 	}
+
 	return out, nil
 }
 
@@ -127,6 +137,7 @@ func (p *Partition) holds(a Ack) bool {
 	if slices.ContainsFunc(found, stale) {
 		return false
 	}
+
 	if offsets == a.Len() {
 		return true
 	}

@@ -23,6 +23,7 @@ func FormatReceipts(receipts []Span) string {
 		}
 		b = strconv.AppendInt(append(b, ':'), int64(s.Count), 10)
 	}
+
 	return string(b)
 }
 
@@ -36,14 +37,17 @@ func ParseReceipts(text string) ([]Span, error) {
 		if !isRange {
 			lastText = firstText
 		}
+
 		first, errFirst := strconv.ParseUint(firstText, 10, 62)
 		last, errLast := strconv.ParseUint(lastText, 10, 62)
 		count, errCount := strconv.ParseUint(countText, 10, 15)
 		if cmp.Or(errFirst, errLast, errCount) != nil || last < first || count == 0 || len(all) == UnfinishedMax {
 			return nil, ErrMalformed
 		}
+
 		all = append(all, Span{int64(first), int64(last), int16(count)})
 	}
+
 	slices.SortFunc(all, func(a, b Span) int { return cmp.Compare(a.First, b.First) })
 	out := all[:1]
 	for _, s := range all[1:] {
@@ -56,6 +60,7 @@ func ParseReceipts(text string) ([]Span, error) {
 			before.Last = max(before.Last, s.Last)
 		}
 	}
+
 	return out, nil
 }
 
@@ -82,6 +87,7 @@ func (p *Partition) Claimable(receipts []Span, dead bool) (ok, staged bool) {
 		if offsets != s.Len() {
 			return false, false
 		}
+
 		for _, r := range found {
 			held := r.state == acquired && r.until != Never && p.committed
 			if dead {
@@ -93,6 +99,7 @@ func (p *Partition) Claimable(receipts []Span, dead bool) (ok, staged bool) {
 			staged = staged || r.claims > 0
 		}
 	}
+
 	return true, staged
 }
 
@@ -102,7 +109,8 @@ func (p *Partition) Stage(receipts []Span) {
 	for _, s := range receipts {
 		p.reach(s, s.Count)
 		p.runs.edit(s, func(r *run) {
-			if r.claims++; r.Count < s.Count && r.state != done {
+			r.claims++
+			if r.Count < s.Count && r.state != done {
 				r.Count, r.state = s.Count, acquired
 			}
 		})
@@ -118,6 +126,7 @@ func (p *Partition) Decide(receipts []Span, commit bool, set *Settings) {
 		p.Finish(receipts)
 		return
 	}
+
 	p.unstage(receipts, func(r *run) {
 		if r.state == acquired {
 			p.fail(r, set)
@@ -133,7 +142,9 @@ func (p *Partition) unstage(receipts []Span, freed func(*run)) {
 			if r.claims == 0 {
 				return
 			}
-			if r.claims--; r.claims == 0 {
+
+			r.claims--
+			if r.claims == 0 {
 				freed(r)
 			}
 		})
@@ -164,6 +175,7 @@ func (p *Partition) Letter(receipts []Span) {
 			}
 		})
 	}
+
 	p.runs.compact()
 }
 

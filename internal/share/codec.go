@@ -71,6 +71,7 @@ func (r *reader) number(most int64) int64 {
 		r.fail()
 		return 0
 	}
+
 	r.b = r.b[size:]
 	return int64(n)
 }
@@ -79,6 +80,7 @@ func (r *reader) number(most int64) int64 {
 func (r *reader) span(next *int64) (s Span) {
 	s.First = *next + r.number(OffsetMax-1-*next)
 	s.Last = s.First + r.number(OffsetMax-1-s.First)
-	s.Count, *next = int16(r.number(CountMax)), s.Last+1
+	s.Count = int16(r.number(CountMax))
+	*next = s.Last + 1
 	return s
 }

@@ -76,6 +76,7 @@ func parseTime(value []byte) (ms int64, ok bool) {
 	if n, err := strconv.ParseUint(string(value), 10, 48); err == nil {
 		return int64(n), true
 	}
+
 	t, err := time.Parse(time.RFC3339, string(value))
 	return t.Add(time.Millisecond - 1).UnixMilli(), err == nil && t.Unix() >= 0
 }
@@ -106,7 +107,8 @@ func (s *Settings) BackoffSpan() (sum time.Duration) {
 func EncodeWaiting(all []Waiting) (b []byte) {
 	next := int64(0)
 	for _, w := range all {
-		b, next = appendNumbers(appendSpanAfter(b, w.Span, next), w.Due, int64(w.Base)), w.Last+1
+		b = appendNumbers(appendSpanAfter(b, w.Span, next), w.Due, int64(w.Base))
+		next = w.Last + 1
 	}
 	return b
 }

@@ -87,15 +87,18 @@ func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants
 			p.runs.edit(s.Span, func(r *run) { p.set(r, done) })
 			continue
 		}
+
 		if s.First >= p.end && p.crowded(set) {
 			return grants, Drained
 		}
 		if known && s.Count == 0 {
 			var waits bool
-			if s.Span, waits = p.postpone(s.Span, set); waits {
+			s.Span, waits = p.postpone(s.Span, set)
+			if waits {
 				continue
 			}
 		}
+
 		begun := s.First <= paid
 		rounding := begun && !b.Exact
 		last := set.isLast(&s, b.Load)
@@ -106,7 +109,7 @@ func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants
 			continue
 		case set.DiskFull && s.Count >= CountMax/2: // a full disk must not use up its receipts
 			continue
-		case s.Count == 0 && (unfinished >= UnfinishedMax || unfinished >= window && !rounding):
+		case s.Count == 0 && (unfinished >= UnfinishedMax || (unfinished >= window && !rounding)):
 			p.blocked = true
 			if s.First >= p.end {
 				return grants, Drained
@@ -126,7 +129,8 @@ func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants
 		}
 
 		tooLarge := !begun && int64(batch.Bytes) > b.Bytes
-		if b.Dry || b.used && (alone || tooLarge) {
+		needsOwnResponse := b.used && (alone || tooLarge)
+		if b.Dry || needsOwnResponse {
 			return grants, More
 		}
 
@@ -134,16 +138,21 @@ func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants
 		if s.Count == 0 {
 			unfinished += s.Len()
 		}
+
 		if !begun {
-			b.Bytes, paid = b.Bytes-int64(batch.Bytes), batch.Last
+			b.Bytes -= int64(batch.Bytes)
+			paid = batch.Last
 		}
-		b.Records, b.used = b.Records-s.Len(), true
+		b.Records -= s.Len()
+		b.used = true
 		if alone {
-			b.Records, paid = 0, -1
+			b.Records = 0
+			paid = -1
 		}
 		if last {
 			b.Last = LastGranted
 		}
+
 		grants = appendSpan(grants, p.acquire(s.Span, b.Session))
 	}
 	return grants, Drained
@@ -151,7 +160,9 @@ func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants
 
 // crowded reports whether there is no place for more waiting records.
 func (p *Partition) crowded(set *Settings) bool {
-	return set.Crowded && p.Paged() || !p.extensible && len(p.runs) > 3*UnfinishedMax
+	outOfMemory := set.Crowded && p.Paged()
+	tooManyRuns := !p.extensible && len(p.runs) > 3*UnfinishedMax
+	return outOfMemory || tooManyRuns
 }
 
 func (p *Partition) acquire(s Span, session bool) Span {
@@ -159,7 +170,9 @@ func (p *Partition) acquire(s Span, session bool) Span {
 	p.extend(s.Last + 1)
 	p.runs.edit(s, func(r *run) {
 		p.set(r, acquired)
-		r.Count, r.session, r.until = s.Count, session, Never
+		r.Count = s.Count
+		r.session = session
+		r.until = Never
 	})
 	return s
 }

@@ -58,7 +58,9 @@ func (p *Partition) unhold(s Span) {
 		p.overlay(back)
 		return
 	}
-	p.runs, p.effects.Changed = slices.Insert(p.runs, p.runs.search(back[0].First), back[0]), true
+
+	p.runs = slices.Insert(p.runs, p.runs.search(back[0].First), back[0])
+	p.effects.Changed = true
 }
 
 // holdScattered sets the undelivered runs aside if they are many, as when a mirror's takeover brings the progress of an

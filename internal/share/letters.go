@@ -25,7 +25,8 @@ func (w Waiting) Gone() bool { return w.Due == Lettered && w.Base == w.Count }
 
 func (p *Partition) loseOriginal(r *run) {
 	if r.base != r.Count {
-		r.base, p.effects.Changed = r.Count, true
+		r.base = r.Count
+		p.effects.Changed = true
 	}
 }
 

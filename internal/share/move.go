@@ -4,15 +4,19 @@ package share
 func (p Progress) Below(end int64) Progress {
 	out := Progress{TP: p.TP, Start: min(p.Start, end)}
 	for _, s := range p.Done {
-		if s.Last = min(s.Last, end-1); s.First <= s.Last {
+		s.Last = min(s.Last, end-1)
+		if s.First <= s.Last {
 			out.Done = append(out.Done, s)
 		}
 	}
+
 	for _, w := range p.Waiting {
-		if w.Last = min(w.Last, end-1); w.First <= w.Last {
+		w.Last = min(w.Last, end-1)
+		if w.First <= w.Last {
 			out.Waiting = append(out.Waiting, w)
 		}
 	}
+
 	return out
 }
 

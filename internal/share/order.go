@@ -80,7 +80,10 @@ type place struct {
 }
 
 // working reports whether a worker has the run, or a transaction that may yet accept it.
-func (r *run) working() bool { return r.state == acquired || r.state == rejected && r.claims > 0 }
+func (r *run) working() bool {
+	claimedReject := r.state == rejected && r.claims > 0
+	return r.state == acquired || claimedReject
+}
 
 // scheduled reports whether an available run waits for the time in its NotBeforeHeader.
 func (r *run) scheduled() bool { return r.Count == 0 && r.due != 0 }
@@ -191,7 +194,8 @@ func (p *Partition) followOrder(set *Settings) {
 		p.order = p.newOrder(set)
 	}
 
-	p.order.starved, p.order.lookAhead = false, LookAhead
+	p.order.starved = false
+	p.order.lookAhead = LookAhead
 	if set.Tight {
 		p.order.lookAhead = tightLookAhead
 	}
@@ -468,7 +472,8 @@ func (p *Partition) reviewPlace(offset int64) {
 
 	// No load could read the key of a deleted record again, so it does not hold one before a load either.
 	deleted := offset < o.logStart || at.key == lostKey
-	if at.working || r != nil && !deleted && o.holdsKey(r) {
+	holds := at.working || (r != nil && !deleted && o.holdsKey(r))
+	if holds {
 		o.places[offset] = at
 	} else {
 		o.leave(offset, at.key)

@@ -25,11 +25,13 @@ func (p *Partition) learn(o Outline) (learned Span, ok bool) {
 	if o.Committed != p.committed || !(Span{First: o.From, Last: o.To - 1}).valid() {
 		return Span{}, false
 	}
+
 	fresh, next := make([]Batch, 0, len(o.Batches)+3), o.From
 	from, to := p.outlined(o.From), p.outlined(o.To)
 	if from < len(p.outline) && p.outline[from].First < o.From {
 		fresh = append(fresh, Batch{p.outline[from].First, o.From - 1, p.outline[from].Bytes})
 	}
+
 	for _, b := range o.Batches {
 		if b.Last < o.From || b.First >= o.To {
 			continue
@@ -41,14 +43,17 @@ func (p *Partition) learn(o Outline) (learned Span, ok bool) {
 		if b.First > next {
 			fresh = append(fresh, Batch{First: next, Last: b.First - 1})
 		}
-		fresh, next = append(fresh, b), b.Last+1
+		fresh = append(fresh, b)
+		next = b.Last + 1
 	}
+
 	if next < o.To {
 		fresh = append(fresh, Batch{First: next, Last: o.To - 1})
 	}
 	if to < len(p.outline) {
 		p.outline[to].First = max(p.outline[to].First, o.To)
 	}
+
 	p.outline = slices.Replace(p.outline, from, to, fresh...)
 	p.learnTimes(&o)
 	return Span{First: o.From, Last: o.To - 1}, true
@@ -82,6 +87,7 @@ func (p *Partition) pruneOutline() {
 			p.outline[keep] = b
 		}
 	}
+
 	p.outline = p.outline[keep:min(len(p.outline), behind+aheadMax, keep+UnfinishedMax+aheadMax)]
 	if len(p.outline) == 0 {
 		p.outline = nil
@@ -102,6 +108,7 @@ func (p *Partition) Wanted() (next, ahead int64) {
 			}
 			next = b.Last + 1
 		}
+
 		if next <= s.Last {
 			return p.wantedKeys(next, ahead)
 		}

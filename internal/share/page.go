@@ -12,7 +12,8 @@ type Page []byte
 func encodePage(all []shelved) Page {
 	b, due := []byte{0, 0}, int64(0)
 	for _, e := range all {
-		b, due = appendNumbers(appendSpanAfter(b, e.Span, 0), e.Due-due, int64(e.Base), int64(e.bytes)), e.Due
+		b = appendNumbers(appendSpanAfter(b, e.Span, 0), e.Due-due, int64(e.Base), int64(e.bytes))
+		due = e.Due
 	}
 	return slices.Clone(b) // without spare capacity
 }
@@ -28,7 +29,8 @@ func readPage(r *reader) Page {
 	stored := append(Page{0, 0}, r.b...)
 	for before := (shelved{}); r.more(); {
 		e := r.shelved(before.Due)
-		if !e.valid() || e.Due == before.Due && e.First <= before.Last {
+		overlapsPrevious := e.Due == before.Due && e.First <= before.Last
+		if !e.valid() || overlapsPrevious {
 			r.fail()
 		}
 		before = e
@@ -55,6 +57,7 @@ func (p Page) Fields(add func(string, any)) {
 		add("held", FormatReceipts(spans))
 		return
 	}
+
 	add("waiting", formatWaiting(slices.Collect(p.start().entries(&bounds{}))))
 }
 

@@ -73,10 +73,12 @@ func (p *Partition) Continue(from Progress) bool {
 	if len(p.runs) > 2*UnfinishedMax {
 		return false
 	}
+
 	for _, s := range from.Done {
 		p.extend(s.First)
 		p.end = max(p.end, s.Last+1)
 	}
+
 	// If the shelf has any of these records, the request is a repetition.
 	if n := len(from.Waiting); n > 0 && !p.shelf.has(Span{from.Waiting[0].First, from.Waiting[n-1].Last, CountMax}) {
 		top := make(runs, n)
@@ -86,6 +88,7 @@ func (p *Partition) Continue(from Progress) bool {
 		p.extend(top[n-1].Last + 1)
 		p.overlay(top)
 	}
+
 	p.order = nil
 	p.effects.Changed, p.effects.Freed = true, true
 	return true
@@ -100,6 +103,7 @@ func (p *Progress) Valid() bool {
 		}
 		next = s.Last + 1
 	}
+
 	next = 0
 	for _, w := range p.Waiting {
 		if !w.valid() || w.First < next {
@@ -107,6 +111,7 @@ func (p *Progress) Valid() bool {
 		}
 		next = w.Last + 1
 	}
+
 	return 0 <= p.Start && p.Start < OffsetMax && len(p.Done) <= 2*UnfinishedMax
 }
 
@@ -124,7 +129,8 @@ func (p *Partition) Weight() int {
 // extend gives a run to the undelivered offsets below end.
 func (p *Partition) extend(end int64) {
 	if end > p.end {
-		p.runs, p.end = append(p.runs, run{Span: Span{First: p.end, Last: end - 1}}), end
+		p.runs = append(p.runs, run{Span: Span{First: p.end, Last: end - 1}})
+		p.end = end
 	}
 }
 
@@ -144,13 +150,15 @@ func (p *Partition) release(r *run, limit int16) {
 	if r.excused {
 		limit = CountMax
 	}
+
 	switch was := r.status; {
 	case r.tries() >= limit || r.Count == CountMax: // the count cannot rise further, whatever the limit
 		p.set(r, exhausted)
 		r.reason = was.reason
 	case was.due > atOnce:
 		r.become(available) // not set, since nothing is freed yet
-		r.due, p.effects.Changed = was.due, true
+		r.due = was.due
+		p.effects.Changed = true
 		p.order.touch(r.Span)
 	default:
 		p.set(r, available)
@@ -164,6 +172,7 @@ func (p *Partition) fail(r *run, set *Settings) {
 		r.due = set.after(backoff)
 		p.backingOff = append(p.backingOff, backingOff{r.Span, backoff})
 	}
+
 	r.forgive(set)
 	if r.due > atOnce && set.keeps() { // the delay takes the place of a rest
 		p.release(r, CountMax)
@@ -216,10 +225,14 @@ func (p *Partition) Expire(now time.Duration, set *Settings) {
 			p.fail(r, set)
 		}
 	}
+
 	p.effects.Freed = p.effects.Freed || p.shelf.due() <= set.Wall
 }
 
-func (p *Partition) wake(r *run) { r.until, p.effects.Freed = 0, true }
+func (p *Partition) wake(r *run) {
+	r.until = 0
+	p.effects.Freed = true
+}
 
 // Relock starts the locks of a loaded state again.
 func (p *Partition) Relock(until time.Duration) {
@@ -238,10 +251,12 @@ func (p *Partition) Lead(epoch int32, high int64) {
 	if unproven := p.epoch < 0 && high < p.end; epoch <= p.epoch || unproven {
 		return
 	}
+
 	if p.epoch >= 0 {
 		p.returnAll(true)
 	}
-	p.epoch, p.effects.Changed = epoch, true
+	p.epoch = epoch
+	p.effects.Changed = true
 	p.unlearn()
 }
 
@@ -254,9 +269,11 @@ func (p *Partition) Forget(end, incarnation int64) {
 	p.unshelve()
 	p.unlearn()
 	p.held.remove(Span{First: end, Last: OffsetMax - 1})
+
 	keep := p.runs.split(end)
 	p.runs, p.end = p.runs[:keep], end
-	p.incarnation, p.effects.Changed = incarnation, true
+	p.incarnation = incarnation
+	p.effects.Changed = true
 	p.returnAll(false)
 }
 
@@ -265,10 +282,12 @@ func (p *Partition) Isolate(committed bool) {
 	if committed == p.committed {
 		return
 	}
+
 	if committed {
 		p.returnAll(false)
 	}
-	p.committed, p.effects.Changed = committed, true
+	p.committed = committed
+	p.effects.Changed = true
 	p.unlearn()
 }
 
@@ -277,12 +296,14 @@ func (p *Partition) Settle(now time.Duration, set *Settings) Effects {
 	p.extensible = p.extensible || set.Delays
 	p.spread()
 	p.runs.compact()
+
 	expiry, due := Never, Parked
 	for i := range p.runs {
 		r := &p.runs[i]
 		if set.DiskFull {
 			p.excuse(r)
 		}
+
 		kept := set.keeps() && r.tries() >= set.DeliveryLimit
 		switch {
 		case r.rests() && !kept && !set.DiskFull: // the settings have changed, or the disk has space again
@@ -292,26 +313,31 @@ func (p *Partition) Settle(now time.Duration, set *Settings) Effects {
 		case r.dead() && r.claims == 0:
 			p.dispose(r, now, set)
 		}
+
 		if r.is(acquired) || r.rests() {
 			expiry = min(expiry, r.until)
 		} else if r.waits() && r.due > set.Wall {
 			due = min(due, r.due)
 		}
 	}
+
 	p.runs.compact()
 	p.review()
 	p.holdScattered(set)
 	if p.extensible {
 		p.shelve(set)
 	}
+
 	if next := p.shelf.due(); next > set.Wall { // what is due already needs a fetch, not a timer
 		due = min(due, next)
 	}
 	if due < Parked {
 		expiry = min(expiry, now+time.Duration(min(due-set.Wall, DelayMax.Milliseconds()))*time.Millisecond)
 	}
+
 	p.pruneOutline()
 	p.pruneTimes()
+
 	e := p.effects
 	e.Pages, p.shelf.touched = append(p.shelf.touched, p.held.seal(p.incarnation)...), nil
 	if p.blocked {
@@ -319,6 +345,7 @@ func (p *Partition) Settle(now time.Duration, set *Settings) Effects {
 		p.blocked = unfinished >= min(window, UnfinishedMax)
 		e.Freed = e.Freed || !p.blocked
 	}
+
 	e.Expiry, e.Died = expiry, e.Died && set.DeadTopic != ""
 	p.effects = Effects{}
 	return e
@@ -366,6 +393,7 @@ func (p *Partition) Kept(set *Settings) Kept {
 	if !set.keeps() {
 		return k
 	}
+
 	count := func(w Waiting) {
 		if w.Due >= Parked || w.Count-w.Base < set.DeliveryLimit { // parked, or it has deliveries left
 			return
@@ -373,13 +401,17 @@ func (p *Partition) Kept(set *Settings) Kept {
 		if k.Records == 0 || w.First < k.First {
 			k.First = w.First
 		}
-		k.Records, k.Delayed, k.Last = k.Records+w.Len(), k.Delayed+w.Len(), max(k.Last, w.Last)
+		k.Records += w.Len()
+		k.Delayed += w.Len()
+		k.Last = max(k.Last, w.Last)
 	}
+
 	for i := range p.runs {
 		if r := &p.runs[i]; r.waits() {
 			count(r.waiting())
 		}
 	}
+
 	for _, page := range p.shelf.pages {
 		if p.shelf.tallyOf(page).tries >= set.DeliveryLimit {
 			for w := range page.entries(&p.shelf.bounds) {
@@ -387,6 +419,7 @@ func (p *Partition) Kept(set *Settings) Kept {
 			}
 		}
 	}
+
 	return k
 }
 
@@ -394,13 +427,17 @@ func (p *Partition) Kept(set *Settings) Kept {
 func (p *Partition) keptInWindow(set *Settings) (k Kept) {
 	for i := 0; set.DeadTopic == "" && i < len(p.runs); i++ {
 		r := &p.runs[i]
-		if kept := r.spent() || set.keeps() && r.overdue(set.DeliveryLimit); !kept {
+		kept := r.spent() || (set.keeps() && r.overdue(set.DeliveryLimit))
+		if !kept {
 			continue
 		}
+
 		if k.Records == 0 {
 			k.First = r.First
 		}
-		if k.Records, k.Last = k.Records+r.Len(), r.Last; r.spent() {
+		k.Records += r.Len()
+		k.Last = r.Last
+		if r.spent() {
 			k.Spent += r.Len()
 		}
 	}

@@ -22,9 +22,11 @@ func (t *tally) count(w Waiting) {
 	case Parked:
 		one.parked = w.Len()
 	default:
-		one.delayed, one.oldest, one.latest = w.Len(), Wait{w.First, w.Due}, Wait{w.First, w.Due}
+		one.delayed = w.Len()
+		one.oldest, one.latest = Wait{w.First, w.Due}, Wait{w.First, w.Due}
 		one.tries = w.Count - w.Base
 	}
+
 	t.add(&one)
 }
 
@@ -35,8 +37,14 @@ func (t *tally) add(o *tally) {
 	if o.latest.Due > t.latest.Due {
 		t.latest = o.latest
 	}
-	t.delayed, t.parked, t.lettered = t.delayed+o.delayed, t.parked+o.parked, t.lettered+o.lettered
-	t.lowest, t.highest, t.start = min(t.lowest, o.lowest), max(t.highest, o.highest), min(t.start, o.start)
+
+	t.delayed += o.delayed
+	t.parked += o.parked
+	t.lettered += o.lettered
+
+	t.lowest = min(t.lowest, o.lowest)
+	t.highest = max(t.highest, o.highest)
+	t.start = min(t.start, o.start)
 	t.tries = max(t.tries, o.tries)
 }
 
@@ -47,10 +55,12 @@ func (p *Partition) Progress() Progress {
 	for _, page := range p.shelf.pages {
 		t.add(p.shelf.tallyOf(page))
 	}
+
 	out, shelved := Progress{TP: p.TP, Start: p.end, Dropped: p.dropped}, t.delayed+t.parked+p.held.records
 	if first, found := p.held.from(0); found {
 		out.Start = first.First
 	}
+
 	next, unfinished := p.end, shelved
 	for i := range p.runs {
 		r := &p.runs[i]
@@ -66,22 +76,29 @@ func (p *Partition) Progress() Progress {
 		case r.Count > 0:
 			out.Available += r.Len()
 		}
+
 		if r.due == Lettered {
 			continue
 		}
 		if next < r.First {
 			out.Done = append(out.Done, Span{First: next, Last: r.First - 1})
 		}
-		out.Start, next, unfinished = min(out.Start, r.First), r.Last+1, unfinished+r.Len()
+		out.Start = min(out.Start, r.First)
+		next = r.Last + 1
+		unfinished += r.Len()
 	}
+
 	if next < p.end {
 		out.Done = append(out.Done, Span{First: next, Last: p.end - 1})
 	}
+
 	if shelved > 0 {
 		out.Start = min(out.Start, t.start)
 		out.Done, out.Unlisted = nil, p.end-out.Start-unfinished
 	}
-	out.Delayed, out.Parked, out.Lettered, out.Exposed = t.delayed, t.parked, t.lettered, [2]Wait{t.oldest, t.latest}
+
+	out.Delayed, out.Parked, out.Lettered = t.delayed, t.parked, t.lettered
+	out.Exposed = [2]Wait{t.oldest, t.latest}
 	return out
 }
 
@@ -94,6 +111,7 @@ func (p *Partition) ProgressAt(wall int64) Progress {
 			ripe += r.Len()
 		}
 	}
+
 	for _, page := range p.shelf.pages {
 		if t := p.shelf.tallyOf(page); t.latest.Due <= wall {
 			ripe += t.delayed
@@ -106,6 +124,7 @@ func (p *Partition) ProgressAt(wall int64) Progress {
 			ripe += w.Len()
 		}
 	}
+
 	out.Delayed, out.Available = out.Delayed-ripe, out.Available+ripe
 	p.describeOrder(&out, wall)
 	return out
@@ -115,6 +134,7 @@ func (p *Partition) ProgressAt(wall int64) Progress {
 func (p *Partition) Whole() Progress {
 	flat := Partition{TP: p.TP, end: p.end, dropped: p.dropped, runs: p.runs.overlaid(p.shelf.runs(everything))}
 	flat.runs = flat.runs.overlaid(p.held.runs(everything))
+
 	out := flat.Progress()
 	for _, r := range flat.runs {
 		if r.waits() {

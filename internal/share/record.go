@@ -53,7 +53,9 @@ func Decode(key, value []byte) (k Key, v Value, err error) {
 	r := reader{b: key}
 	k.Type, k.Group = int16(r.fixed(2)), r.text()
 	if k.Type != KeyGroup {
-		k.Topic, k.ID, k.Partition = r.text(), r.id(), int32(r.fixed(4))
+		k.Topic = r.text()
+		k.ID = r.id()
+		k.Partition = int32(r.fixed(4))
 	}
 	if k.Type >= KeyClaim {
 		k.Serial = int64(r.fixed(8))
@@ -61,15 +63,18 @@ func Decode(key, value []byte) (k Key, v Value, err error) {
 	if !r.finished() || !IsType(k.Type) || k.Partition < 0 {
 		return k, nil, fmt.Errorf("%w: key of type %d", ErrRecord, k.Type)
 	}
+
 	if value == nil {
 		return k, nil, nil
 	}
+
 	r = reader{b: value}
 	version := int64(r.fixed(2))
 	newest := bitIf(k.Type == KeyState, heldStateVersion) | bitIf(k.Type == KeyPage, heldVersion)
 	if version > newest {
 		return k, nil, fmt.Errorf("%w: value of version %d, the newest known is %d", ErrRecord, version, newest)
 	}
+
 	switch k.Type {
 	case KeyGroup:
 		v = readGroup(&r)
@@ -84,6 +89,7 @@ func Decode(key, value []byte) (k Key, v Value, err error) {
 	default:
 		v = readClaim(&r)
 	}
+
 	if !r.finished() {
 		return k, nil, fmt.Errorf("%w: value of type %d, group %.100q", ErrRecord, k.Type, k.Group)
 	}
@@ -148,6 +154,7 @@ func (g *Group) Encode() []byte {
 	for _, name := range slices.Sorted(maps.Keys(g.Strays)) {
 		b = appendSpanAfter(appendText(b, name), g.Strays[name], 0)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(g.Fresh)) {
 		s := g.Fresh[name]
 		b = append(appendText(b, name), s.ID[:]...)
@@ -163,6 +170,7 @@ func readGroup(r *reader) *Group {
 		name := r.text()
 		g.Strays[name] = r.span(new(int64))
 	}
+
 	for r.more() {
 		name := r.text()
 		g.Fresh[name] = Bits{r.id(), string(r.take(int(r.number(math.MaxInt32))))}
@@ -190,7 +198,8 @@ type Claim struct {
 func (c *Claim) Encode() []byte {
 	b, next := be.AppendUint64(make([]byte, 2, 16+4*len(c.Receipts)), uint64(c.Incarnation)), int64(0)
 	for _, s := range c.Receipts {
-		b, next = appendSpanAfter(b, s, next), s.Last+1
+		b = appendSpanAfter(b, s, next)
+		next = s.Last + 1
 	}
 	return b
 }

@@ -25,6 +25,7 @@ func (r *Replay) Add(key, value []byte) error {
 	if !IsKey(key) {
 		return nil
 	}
+
 	k, v, err := Decode(key, value)
 	switch {
 	case err != nil:
@@ -48,12 +49,14 @@ func (r *Replay) Groups() (all []*Stored) {
 			pages[of] = append(pages[of], k)
 		}
 	}
+
 	for _, k := range keys {
 		if g == nil || g.ID != k.Group {
 			g = &Stored{ID: k.Group, Partitions: map[TP]*Partition{}, Incomplete: true}
 			g.Fresh, g.Joined = map[string]Bits{}, true
 			all = append(all, g)
 		}
+
 		switch v := r.last[k].(type) {
 		case *Group:
 			g.Group, g.Incomplete = *v, false
@@ -82,6 +85,7 @@ func (r *Replay) Groups() (all []*Stored) {
 				continue
 			}
 		}
+
 		if g.Fresh[k.Topic].ID != k.ID {
 			g.Fresh[k.Topic] = Bits{ID: k.ID}
 		}
@@ -115,6 +119,7 @@ func (r *Replay) load(s *State, all []Key) *Partition {
 	if records != p.shelf.records {
 		return nil
 	}
+
 	// An interrupted write leaves pages ahead of the state. They would count once the shelf reached their serials, until
 	// their tombstones are stored, so the shelf begins anew behind them.
 	if n := len(pages); n > 0 && pages[n-1].Serial >= p.shelf.next {

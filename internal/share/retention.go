@@ -69,7 +69,8 @@ func (p *Partition) Trim(logStart int64) {
 }
 
 func (p *Partition) drop(r *run, why Failed) {
-	p.effects.Dropped, p.dropped = append(p.effects.Dropped, why), p.dropped+why.Len()
+	p.effects.Dropped = append(p.effects.Dropped, why)
+	p.dropped += why.Len()
 	p.set(r, done)
 }
 

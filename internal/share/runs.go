@@ -120,6 +120,7 @@ func (rs *runs) split(offset int64) int {
 	if i == len(*rs) || (*rs)[i].First >= offset {
 		return i
 	}
+
 	*rs = slices.Insert(*rs, i, (*rs)[i])
 	(*rs)[i].Last, (*rs)[i+1].First = offset-1, offset
 	return i + 1
@@ -156,10 +157,13 @@ func (rs runs) sorted() runs {
 func (rs runs) overlaid(top runs) runs {
 	out, next := make(runs, 0, len(rs)+len(top)), int64(0)
 	add := func(r run, last int64) {
-		if r.First, r.Last = max(r.First, next), last; r.First <= r.Last {
-			out, next = append(out, r), last+1
+		r.First, r.Last = max(r.First, next), last
+		if r.First <= r.Last {
+			out = append(out, r)
+			next = last + 1
 		}
 	}
+
 	for _, r := range rs {
 		for ; len(top) > 0 && top[0].First <= r.Last; top = top[1:] {
 			add(r, top[0].First-1)

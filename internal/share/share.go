@@ -148,7 +148,9 @@ func Defaults(byTake bool) Settings {
 		Session: 45 * time.Second, Heartbeat: 5 * time.Second, SizeMax: 200, BackoffMax: 15 * time.Minute,
 	}
 	if byTake {
-		s.Start, s.Committed, s.Parks = Earliest, true, true
+		s.Start = Earliest
+		s.Committed = true
+		s.Parks = true
 	}
 	return s
 }

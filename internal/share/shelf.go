@@ -112,7 +112,8 @@ const (
 func (s *shelf) put(all []shelved) {
 	slices.SortFunc(all, byTime)
 	for some := range slices.Chunk(all, pageEntries) {
-		s.next, s.touched = s.next+1, append(s.touched, s.next)
+		s.touched = append(s.touched, s.next)
+		s.next++
 		s.records += s.open(s.next-1, encodePage(some))
 	}
 }
@@ -123,19 +124,25 @@ func (s *shelf) open(serial int64, stored Page) int64 {
 	if serial < s.first || serial >= s.next || !p.advance(&s.bounds) {
 		return 0
 	}
+
 	if s.bySerial == nil {
 		s.bySerial = map[int64]*page{}
 	}
 	heap.Push(&s.pages, p)
+	s.bySerial[serial] = p
+	s.bytes += pageCost + len(p.Page)
+
 	t := s.tallyOf(p)
-	s.bySerial[serial], s.bytes, s.lowest = p, s.bytes+pageCost+len(p.Page), min(s.lowest, t.lowest)
+	s.lowest = min(s.lowest, t.lowest)
 	return t.delayed + t.parked + t.lettered
 }
 
 // remove forgets a page that is out of the heap. After the last one, the shelf takes records of any time again.
 func (s *shelf) remove(p *page) {
 	delete(s.bySerial, p.serial)
-	s.bytes, s.touched = s.bytes-pageCost-len(p.Page), append(s.touched, p.serial)
+	s.bytes -= pageCost + len(p.Page)
+	s.touched = append(s.touched, p.serial)
+
 	if len(s.bySerial) == 0 {
 		s.bounds, s.bySerial = bounds{first: s.next, next: s.next}, nil
 	}
@@ -161,7 +168,11 @@ func (s *shelf) take(most int64) shelved {
 	p := s.pages[0]
 	e := p.head
 	e.Last = min(e.Last, e.First+most-1)
-	s.takenDue, s.takenOffset, s.records, p.tallied = e.Due, e.Last+1, s.records-e.Len(), false
+
+	s.takenDue, s.takenOffset = e.Due, e.Last+1
+	s.records -= e.Len()
+	p.tallied = false
+
 	if p.advance(&s.bounds) {
 		heap.Fix(&s.pages, 0)
 	} else {
@@ -190,14 +201,17 @@ func (s *shelf) trim(floor int64) (gone []Waiting, ok bool) {
 	for _, w := range gone {
 		s.records -= w.Len()
 	}
+
 	s.floor = floor
 	s.pages = slices.DeleteFunc(s.pages, func(p *page) bool {
-		if p.tallied = p.tally.lowest >= floor; p.advance(&s.bounds) {
+		p.tallied = p.tally.lowest >= floor
+		if p.advance(&s.bounds) {
 			return false
 		}
 		s.remove(p)
 		return true
 	})
+
 	heap.Init(&s.pages)
 	return gone, true
 }
@@ -209,8 +223,10 @@ func (s *shelf) within(span Span) iter.Seq[Waiting] {
 			if t := s.tallyOf(p); t.highest < span.First || t.lowest > span.Last {
 				continue
 			}
+
 			for w := range p.entries(&s.bounds) {
-				if w.First, w.Last = max(w.First, span.First), min(w.Last, span.Last); w.Len() > 0 && !yield(w) {
+				w.First, w.Last = max(w.First, span.First), min(w.Last, span.Last)
+				if w.Len() > 0 && !yield(w) {
 					return
 				}
 			}

@@ -49,9 +49,11 @@ func (s *State) Encode() []byte {
 	if len(s.held.chunks) > 0 {
 		version = heldStateVersion
 	}
+
 	b := append(make([]byte, 0, 32+6*len(s.runs)+3*len(s.held.chunks)), 0, byte(version), flags(s.ByTake, s.committed))
 	b = be.AppendUint32(be.AppendUint64(b, uint64(s.incarnation)), uint32(s.epoch))
 	b = appendSpanAfter(appendNumbers(b, s.end), s.strayReceipts, 0)
+
 	if extended {
 		b = appendNumbers(b, s.dropped)
 		for _, n := range s.shelf.fields() {
@@ -61,23 +63,31 @@ func (s *State) Encode() []byte {
 	if version == heldStateVersion {
 		b = s.held.appendPages(b)
 	}
-	next, reason, reasonBytes := int64(0), "", 0
+
+	next := int64(0)
+	reason, reasonBytes := "", 0
 	for i := range s.runs {
 		r := &s.runs[i]
 		timed := extended && (r.due != 0 || r.base != 0)
 		reasoned := extended && r.reason != "" && reasonBytes < reasonsBytesMax
 		kind := int64(r.state) | bitIf(r.session, sessionBit) | bitIf(r.excused, excusedBit) | bitIf(timed, timedBit) |
 			bitIf(reasoned, reasonBit)
-		b, next = appendNumbers(appendSpanAfter(b, r.Span, next), kind), r.Last+1
+
+		b = appendNumbers(appendSpanAfter(b, r.Span, next), kind)
+		next = r.Last + 1
+
 		if timed {
 			b = appendNumbers(b, r.due, int64(r.base))
 		}
 		if reasoned && r.reason == reason {
 			b = appendText(b, "")
 		} else if reasoned {
-			b, reason, reasonBytes = appendText(b, r.reason), r.reason, reasonBytes+len(r.reason)
+			b = appendText(b, r.reason)
+			reason = r.reason
+			reasonBytes += len(r.reason)
 		}
 	}
+
 	return b
 }
 
@@ -86,11 +96,15 @@ func readState(r *reader, tp TP, version int64) *State {
 	extended := version >= 1
 	s := &State{Partition: &Partition{TP: tp, extensible: extended}}
 	s.ByTake, s.committed = r.flags()
-	s.incarnation, s.epoch, s.end = int64(r.fixed(8)), int32(r.fixed(4)), r.number(OffsetMax)
+	s.incarnation = int64(r.fixed(8))
+	s.epoch = int32(r.fixed(4))
+	s.end = r.number(OffsetMax)
 	s.strayReceipts = r.span(new(int64))
+
 	kindMax := int64(2*excusedBit - 1)
 	if extended {
-		s.dropped, kindMax = r.number(math.MaxInt64), 2*reasonBit-1
+		s.dropped = r.number(math.MaxInt64)
+		kindMax = 2*reasonBit - 1
 		for _, n := range s.shelf.fields() {
 			*n = r.number(OffsetMax)
 		}
@@ -98,6 +112,7 @@ func readState(r *reader, tp TP, version int64) *State {
 	if version == heldStateVersion {
 		s.held.readPages(r)
 	}
+
 	for next, reason := int64(0), ""; r.more(); {
 		span, kind := r.span(&next), r.number(kindMax)
 		st := status{state: state(kind % sessionBit), session: kind&sessionBit != 0, excused: kind&excusedBit != 0}
@@ -110,11 +125,15 @@ func readState(r *reader, tp TP, version int64) *State {
 			}
 			st.reason = reason
 		}
-		if next > s.end || st.state == available && span.Count == CountMax || st.state != available && span.Count == 0 {
+
+		noReceiptLeft := st.state == available && span.Count == CountMax
+		neverDelivered := st.state != available && span.Count == 0
+		if next > s.end || noReceiptLeft || neverDelivered {
 			r.fail()
 		}
 		s.runs = append(s.runs, run{span, st})
 	}
+
 	s.extensible = s.Extended()
 	return s
 }
@@ -127,6 +146,7 @@ func (s *State) Fields(add func(string, any)) {
 		add("start_offset", s.Progress().Start)
 	}
 	add("end_offset", s.end)
+
 	var spans [done][]Span
 	for _, r := range s.runs {
 		if !r.waits() {
@@ -136,6 +156,7 @@ func (s *State) Fields(add func(string, any)) {
 	for i, name := range []string{"available", "acquired", "rejected", "over_limit"} {
 		add(name, FormatReceipts(spans[i]))
 	}
+
 	if s.Extended() {
 		add("waiting", formatWaiting(s.Whole().Waiting))
 		add("records_in_pages", s.shelf.records)

@@ -25,6 +25,7 @@ func (s Strays) With(topic string, more Span) Strays {
 	if _, known := s[topic]; !known && len(s) >= strayTopicsMax {
 		topic = AnyTopic
 	}
+
 	out := Strays{}
 	maps.Copy(out, s)
 	out[topic] = cover(s[topic], more)
@@ -86,6 +87,7 @@ func (p *Partition) Strays(from int64) (Span, bool) {
 			s = cover(s, r.Span)
 		}
 	}
+
 	s.First = max(s.First, from)
 	s.Count = min(s.Count, CountMax-1) // leaves the next record a delivery that can be claimed
 	return s, s.Count > 0 && s.First <= s.Last
@@ -107,6 +109,7 @@ func (p *Partition) Excuse(spans ...Span) {
 
 func (p *Partition) excuse(r *run) {
 	if r.state == acquired && !r.excused {
-		r.excused, p.effects.Changed = true, true
+		r.excused = true
+		p.effects.Changed = true
 	}
 }

@@ -52,25 +52,30 @@ func (p *Partition) ripen(records int64, set *Settings) {
 			if r.scheduled() {
 				p.order.joins(r.Span)
 			}
-			r.due, wanted = 0, wanted-r.Len()
+			r.due = 0
+			wanted -= r.Len()
 		}
 	}
+
 	if p.order != nil {
 		p.ripenInOrder(set)
 	}
 	if p.shelf.due() > set.Wall {
 		return
 	}
+
 	unfinished, window := p.unfinished(set)
 	room := min(window, UnfinishedMax) - unfinished
 	p.blocked = p.blocked || room <= 0
+
 	var ripe runs
 	for wanted = min(wanted, room); wanted > 0 && p.shelf.due() <= set.Wall; {
 		e := p.shelf.take(wanted)
 		if _, known := p.batchAt(e.First); !known && e.bytes > 0 {
 			p.Learn(Outline{From: e.First, To: e.Last + 1, Committed: p.committed, Batches: []Batch{{e.First, e.Last, e.bytes}}})
 		}
-		ripe, wanted = append(ripe, run{Span: e.Span, status: status{base: e.Base}}), wanted-e.Len()
+		ripe = append(ripe, run{Span: e.Span, status: status{base: e.Base}})
+		wanted -= e.Len()
 	}
 	p.overlay(ripe.sorted())
 }
@@ -90,10 +95,13 @@ func (p *Partition) postpone(s Span, set *Settings) (_ Span, waits bool) {
 			s.Last = min(s.Last, w.Last)
 			p.extend(s.Last + 1)
 			p.runs.edit(s, func(r *run) {
-				if r.due, p.effects.Changed = w.Due, true; w.Due == Parked {
+				r.due = w.Due
+				p.effects.Changed = true
+				if w.Due == Parked {
 					r.Count = 1 // the header is malformed; with a count, it is not read again after a redrive
 				}
 			})
+
 			p.order.touch(s)
 			p.review()
 			return s, true
@@ -115,12 +123,15 @@ func (p *Partition) learnTimes(o *Outline) {
 		fresh = append(fresh, p.times[from])
 		fresh[0].Last = o.From - 1
 	}
+
 	next := o.From
 	for _, w := range o.Times {
 		if s := (Span{First: max(w.First, next), Last: min(w.Last, o.To-1)}); s.valid() {
-			fresh, next = append(fresh, Waiting{Span: s, Due: min(w.Due, Parked)}), s.Last+1
+			fresh = append(fresh, Waiting{Span: s, Due: min(w.Due, Parked)})
+			next = s.Last + 1
 		}
 	}
+
 	if to < len(p.times) {
 		p.times[to].First = max(p.times[to].First, o.To)
 	}
@@ -138,7 +149,9 @@ func (p *Partition) pruneTimes() {
 			p.times[keep] = p.times[i]
 		}
 	}
-	if p.times = p.times[keep:]; len(p.times) == 0 || len(p.outline) == 0 {
+
+	p.times = p.times[keep:]
+	if len(p.times) == 0 || len(p.outline) == 0 {
 		p.times = nil
 	}
 }
@@ -149,25 +162,31 @@ func (p *Partition) shelve(set *Settings) {
 	if p.Paged() && p.shelf.takenDue > set.Wall+stepBack {
 		p.unshelve() // it would take no record until the clock has caught up
 	}
+
 	spans, records := 0, int64(0)
 	for i := range p.runs {
 		if r := &p.runs[i]; r.due != 0 && fits(*r) {
-			spans, records = spans+1, records+r.Len()
+			spans++
+			records += r.Len()
 		}
 	}
 	if spans <= waitingRunsMax && records <= waitingRecordsMax {
 		return
 	}
+
 	all := make([]shelved, 0, spans)
 	for _, r := range p.runs {
 		if fits(r) {
 			all = append(all, shelved{r.waiting(), p.bytesOf(r.Span)})
 		}
 	}
-	p.runs, p.effects.Changed = slices.Clone(slices.DeleteFunc(p.runs, fits)), true
+
+	p.runs = slices.Clone(slices.DeleteFunc(p.runs, fits))
+	p.effects.Changed = true
 	if len(p.runs) == 0 {
 		p.runs = nil // an empty clone would keep the array
 	}
+
 	if p.shelf.next == 0 { // the pages of the state before a reset count until this one is stored, and keep their keys
 		p.shelf.first = int64(uint64(p.incarnation)>>3) + 1
 		p.shelf.next = p.shelf.first
@@ -179,10 +198,13 @@ func (p *Partition) shelve(set *Settings) {
 func (p *Partition) bytesOf(s Span) (bytes int32) {
 	for next := s.First; next <= s.Last; {
 		b, _ := p.batchAt(next)
-		if b.Bytes == 0 || bytes > 0 && b.Bytes > shelvedBytesMax-bytes {
+		tooLarge := bytes > 0 && b.Bytes > shelvedBytesMax-bytes
+		if b.Bytes == 0 || tooLarge {
 			return 0
 		}
-		bytes, next = bytes+b.Bytes, b.Last+1
+
+		bytes += b.Bytes
+		next = b.Last + 1
 	}
 	return bytes
 }
@@ -195,6 +217,7 @@ func (p *Partition) unshelve() {
 
 func (p *Partition) overlay(top runs) {
 	if len(top) > 0 {
-		p.runs, p.effects.Changed = p.runs.overlaid(top), true
+		p.runs = p.runs.overlaid(top)
+		p.effects.Changed = true
 	}
 }
