@@ -35,6 +35,7 @@ func finding(d *queues.DeadRecords, err error) status.Finding {
 		Text: fmt.Sprintf("queue %.300q cannot write dead letters to %.300q, so records between offsets %d and %d "+
 			"wait: %v", d.Group, d.DeadTopic, d.Records[0].First, d.Records[len(d.Records)-1].Last, err),
 		Help: "remove the cause; the node tries again every " + pauseLast.String()}
+
 	if errors.Is(err, errMissing) { // the name has passed CheckName, and needs no quotes
 		words := d.DeadTopic + " --set " + enableSetting + "=true"
 		if strings.HasPrefix(d.DeadTopic, "-") {

@@ -50,10 +50,12 @@ func (s *Sender) send(ctx context.Context, d *queues.DeadRecords) error {
 	if err != nil {
 		return err
 	}
+
 	m := mail{Sender: s, dead: d, to: to}
 	if err := m.compose(ctx); len(m.letters) == 0 {
 		return err
 	}
+
 	ctx, cancel := s.step(ctx)
 	defer cancel()
 	err = s.c.Node.Transact(ctx, func(tx *front.Tx) error {
@@ -109,24 +111,30 @@ func (m *mail) letter(ctx context.Context, r front.Receipt, f share.Failed) (fro
 		return front.Record{Partition: new(r.Partition % int32(len(m.to.Partitions))),
 			Headers: headers(r, message+note, f.Reason)}
 	}
+
 	letter := bare("")
 	if !m.dead.DeadCopy {
 		return letter, nil
 	}
+
 	original, err := m.original(ctx, r.Offset)
 	if original == nil {
 		return bare(" It no longer exists, and was not copied."), err
 	}
+
 	if original.ID != "" { // the read has taken it out of the headers
 		if err := m.findIDHeader(ctx); err != nil {
 			return letter, err
 		}
 		original.Headers = append(slices.Clip(original.Headers), front.Header{Name: m.idHeader, Value: []byte(original.ID)})
 	}
-	letter.Key, letter.Value, letter.Headers = original.Key, original.Value, append(m.copied(original), letter.Headers...)
+
+	letter.Key, letter.Value = original.Key, original.Value
+	letter.Headers = append(m.copied(original), letter.Headers...)
 	if batchBytes(&letter) <= int(m.to.BatchBytesMax) {
 		return letter, nil
 	}
+
 	letter.Headers = bare(" Its headers did not fit.").Headers // the letter may become the only copy of the value
 	switch {
 	case batchBytes(&letter) <= int(m.to.BatchBytesMax):
@@ -141,6 +149,7 @@ func (m *mail) findIDHeader(ctx context.Context) error {
 	if m.idHeader != "" {
 		return nil
 	}
+
 	ctx, cancel := m.step(ctx)
 	defer cancel()
 	source, err := m.c.Node.Topic(ctx, m.dead.Topic)
@@ -155,7 +164,9 @@ func (m *mail) copied(original *front.Stored) (all []front.Header) {
 		if strings.HasPrefix(h.Name, headerPrefix) {
 			continue
 		}
-		if h.Name == share.NotBeforeHeader || m.to.Dedup.WindowMs > 0 && h.Name == m.to.Dedup.Header {
+
+		isMessageID := m.to.Dedup.WindowMs > 0 && h.Name == m.to.Dedup.Header
+		if h.Name == share.NotBeforeHeader || isMessageID {
 			h.Name = headerPrefix + "original." + h.Name
 		}
 		all = append(all, h)
@@ -185,6 +196,7 @@ func batchBytes(r *front.Record) int {
 	for _, h := range r.Headers {
 		record.Headers = append(record.Headers, batch.Header{Key: h.Name, Value: h.Value})
 	}
+
 	var b batch.Builder
 	b.Add(record)
 	return len(b.Done(0, -1, -1, -1))
@@ -205,8 +217,11 @@ func (m *mail) original(ctx context.Context, offset int64) (*front.Stored, error
 		case page.Next.Offset <= offset:
 			return nil, fmt.Errorf("the leader does not show offset %d yet", offset)
 		}
-		m.page, m.read = page, m.read+page.Bytes
+
+		m.page = page
+		m.read += page.Bytes
 	}
+
 	i, found := slices.BinarySearchFunc(m.page.Records, offset, func(s front.Stored, offset int64) int {
 		return cmp.Compare(s.At.Offset, offset)
 	})

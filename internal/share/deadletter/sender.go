@@ -87,9 +87,11 @@ func (s *Sender) Wake() {
 
 // Stop ends Run, and waits while ctx lasts until open transactions are aborted: they would hold back readers.
 func (s *Sender) Stop(ctx context.Context) {
-	if s.cancel(); !s.begun.Load() {
+	s.cancel()
+	if !s.begun.Load() {
 		return
 	}
+
 	select {
 	case <-s.ended:
 	case <-ctx.Done():
@@ -101,6 +103,7 @@ func (s *Sender) Run() {
 	s.begun.Store(true)
 	defer close(s.ended)
 	defer s.running.Wait()
+
 	for s.ctx.Err() == nil {
 		listed := make(chan []queues.DeadRecords, 1)
 		s.c.Dead(func(all []queues.DeadRecords) { listed <- all })
@@ -114,7 +117,8 @@ func (s *Sender) Run() {
 
 // begin starts the attempts that are due. It returns the time until the next one is, or 0 if none has to wait for that.
 func (s *Sender) begin(all []queues.DeadRecords) (wait time.Duration) {
-	now, running, ofGroup := s.c.Clock.Mono(), 0, map[string]int{}
+	now := s.c.Clock.Mono()
+	running, ofGroup := 0, map[string]int{}
 	kept := map[front.Queue]*attempt{}
 	for q, a := range s.attempts {
 		if a.running {
@@ -126,6 +130,7 @@ func (s *Sender) begin(all []queues.DeadRecords) (wait time.Duration) {
 		}
 	}
 	s.attempts = kept
+
 	for _, dead := range longestWaitingFirst(all, kept) {
 		a := kept[queueOf(&dead)]
 		switch {
@@ -133,7 +138,8 @@ func (s *Sender) begin(all []queues.DeadRecords) (wait time.Duration) {
 		case now < a.next:
 			wait = min(cmp.Or(wait, pauseLast), a.next-now)
 		default:
-			a.running, running = true, running+1
+			a.running = true
+			running++
 			ofGroup[dead.Group]++
 			s.running.Go(func() {
 				a.err = s.send(s.ctx, &dead)
@@ -142,6 +148,7 @@ func (s *Sender) begin(all []queues.DeadRecords) (wait time.Duration) {
 			})
 		}
 	}
+
 	s.publishFindings(all)
 	return wait
 }
@@ -153,6 +160,7 @@ func longestWaitingFirst(all []queues.DeadRecords, attempts map[front.Queue]*att
 			attempts[q] = &attempt{}
 		}
 	}
+
 	slices.SortStableFunc(all, func(a, b queues.DeadRecords) int {
 		return cmp.Compare(attempts[queueOf(&a)].next, attempts[queueOf(&b)].next)
 	})
@@ -168,15 +176,21 @@ func (s *Sender) await(wait time.Duration) {
 	if wait > 0 {
 		defer s.c.Clock.AfterFunc(wait, s.Wake).Stop()
 	}
+
 	select {
 	case a := <-s.finished:
-		if a.pause = min(max(2*a.pause, pauseFirst), pauseLast); a.err == nil {
+		a.pause = min(max(2*a.pause, pauseFirst), pauseLast)
+		if a.err == nil {
 			a.pause = 0
 		}
-		if a.failure = a.err; errors.Is(a.err, front.ErrLockLost) {
+
+		a.failure = a.err
+		if errors.Is(a.err, front.ErrLockLost) {
 			a.failure = nil
 		}
-		a.running, a.next = false, s.c.Clock.Mono()+a.pause
+
+		a.running = false
+		a.next = s.c.Clock.Mono() + a.pause
 	case <-s.wake:
 	case <-s.ctx.Done():
 	}
@@ -187,6 +201,7 @@ func (s *Sender) report(d *queues.DeadRecords, err error) {
 	if err == nil || errors.Is(err, front.ErrLockLost) || s.ctx.Err() != nil {
 		return
 	}
+
 	s.c.Failed()
 	s.c.Warn("dead letters cannot be written; their records wait in the queue", "group", fmt.Sprintf("%.300s", d.Group),
 		"topic", d.Topic, "partition", d.Partition, "to", fmt.Sprintf("%.300s", d.DeadTopic), "err", err)

@@ -26,10 +26,12 @@ var errMissing = errors.New("the dead-letter topic does not exist")
 func (s *Sender) target(ctx context.Context, d *queues.DeadRecords) (front.Topic, error) {
 	ctx, cancel := s.step(ctx)
 	defer cancel()
+
 	name, policy := d.DeadTopic, s.c.Policy()
 	if err := policy.CheckName(name, d.Topic); err != nil {
 		return front.Topic{}, err
 	}
+
 	t, err := s.c.Node.Topic(ctx, name)
 	if errors.Is(err, front.ErrNotFound) && policy.Create {
 		err = s.create(ctx, name, d.Topic)
@@ -42,6 +44,7 @@ func (s *Sender) target(ctx context.Context, d *queues.DeadRecords) (front.Topic
 	} else if err != nil {
 		return t, err
 	}
+
 	settings, err := s.c.Node.Settings(ctx, name)
 	if err != nil {
 		return t, err
