@@ -83,7 +83,10 @@ func (k *Keeper) led(node Leader) (all []held) {
 func (k *Keeper) plan(all []held) map[string]*share.Call {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	now, calls, kept := k.clk.Mono(), map[string]*share.Call{}, map[serve.Key]*partition{}
+
+	now := k.clk.Mono()
+	calls := map[string]*share.Call{}
+	kept := map[serve.Key]*partition{}
 
 	for _, h := range all {
 		p, at := k.partition(h.Key), h.Log.Offsets()
