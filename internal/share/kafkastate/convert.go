@@ -24,6 +24,7 @@ func Convert(ctx context.Context, c front.Caller, topicOf func(share.TP) string,
 	if err != nil {
 		return fmt.Errorf("read %s: %w", Topic, err)
 	}
+
 	for _, inKafka := range state.Queues() {
 		q, err := place(ctx, c, inKafka, topicOf)
 		if err == nil {
@@ -32,6 +33,7 @@ func Convert(ctx context.Context, c front.Caller, topicOf func(share.TP) string,
 		if err != nil {
 			return fmt.Errorf("group %q: %w", q.Group, err)
 		}
+
 		log.Info("imported a share group from Kafka", "group", q.Group, "partitions", len(q.Partitions))
 	}
 	return nil
@@ -49,14 +51,17 @@ func place(ctx context.Context, c front.Caller, in share.Queue, topicOf func(sha
 		stored[topic][int(p.Partition)] = p
 	}
 	delete(stored, "")
+
 	for _, topic := range slices.Sorted(maps.Keys(stored)) {
 		bounds, err := c.Bounds(ctx, topic)
 		if err != nil {
 			return q, err
 		}
+
 		for n, b := range bounds {
 			p, ok := stored[topic][n]
-			if p.Topic, p.Partition = topic, int32(n); !ok || p.Start < 0 {
+			p.Topic, p.Partition = topic, int32(n)
+			if !ok || p.Start < 0 {
 				p.Start = b.Start
 			}
 			q.Partitions = append(q.Partitions, p.Below(b.End))
@@ -70,12 +75,14 @@ func read(ctx context.Context, c front.Caller) (state State, _ error) {
 	if err != nil {
 		return state, err
 	}
+
 	for n, b := range bounds {
 		for at := (front.Position{Topic: Topic, Partition: int32(n), Offset: b.Start}); at.Offset < b.End; {
 			page, err := c.Read(ctx, at, front.ReadOptions{Uncommitted: true})
 			if err != nil {
 				return state, err
 			}
+
 			for _, r := range page.Records {
 				if err := state.Add(r.Key, r.Value); err != nil {
 					return state, fmt.Errorf("partition %d, offset %d: %w", n, r.At.Offset, err)
@@ -95,6 +102,7 @@ func store(ctx context.Context, c front.Caller, q share.Queue) error {
 	if found.ErrorCode != 0 {
 		return kerr.ErrorForCode(found.ErrorCode)
 	}
+
 	for _, req := range reset.Requests(q) {
 		fronttag.Mark(&req.Topics[0].UnknownTags)
 		resp, err := c.RequestAt(ctx, found.NodeID, req)

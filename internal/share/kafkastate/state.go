@@ -36,23 +36,28 @@ func (s *State) Add(rawKey, value []byte) error {
 	r := kbin.Reader{Src: rawKey}
 	kind := r.Int16()
 	k := key{r.String(), share.TP{ID: r.Uuid(), Partition: r.Int32()}}
-	if !r.Ok() || kind != snapshot && kind != update || k.tp.Partition < 0 {
+	knownKind := kind == snapshot || kind == update
+	if !r.Ok() || !knownKind || k.tp.Partition < 0 {
 		return fmt.Errorf("the key of a record of type %d cannot be read", kind)
 	}
+
 	if value == nil {
 		delete(s.progress, k)
 		return nil
 	}
+
 	p, err := decode(kind, value)
 	if err != nil {
 		return fmt.Errorf("a record of group %q: %w", k.group, err)
 	}
+
 	if old, ok := s.progress[k]; kind == update {
 		if !ok {
 			return nil // its snapshot was pruned, so a newer one or a deletion follows
 		}
 		p.Start, p.Done = max(p.Start, old.Start), append(p.Done, old.Done...)
 	}
+
 	if s.progress == nil {
 		s.progress = map[key]share.Progress{}
 	}
@@ -66,24 +71,32 @@ func decode(kind int16, value []byte) (p share.Progress, _ error) {
 	if version := r.Int16(); version != 0 {
 		return p, fmt.Errorf("its version %d is unknown", version)
 	}
-	if r.Span(8); kind == snapshot { // two epochs, or three
-		r.Span(4)
+
+	r.Span(8) // two epochs
+	if kind == snapshot {
+		r.Span(4) // a third
 	}
-	if p.Start = r.Int64(); kind == snapshot {
+	p.Start = r.Int64()
+	if kind == snapshot {
 		r.Span(16) // two timestamps
 	}
+
 	valid := p.Start < share.OffsetMax
 	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
-		span, state, _ := share.Span{First: r.Int64(), Last: r.Int64()}, r.Int8(), r.Int16()
+		span := share.Span{First: r.Int64(), Last: r.Int64()}
+		state := r.Int8()
+		r.Int16() // the delivery count
 		for tags := r.Uvarint(); tags > 0 && r.Ok(); tags-- {
 			r.Uvarint()
 			r.Span(int(r.Uvarint()))
 		}
+
 		valid = valid && 0 <= span.First && span.First <= span.Last && span.Last < share.OffsetMax-1
 		if state == acknowledged || state == archived {
 			p.Done = append(p.Done, span)
 		}
 	}
+
 	if !valid || !r.Ok() {
 		return p, errors.New("it is malformed")
 	}
