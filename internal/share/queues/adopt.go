@@ -13,13 +13,16 @@ func (s *Service) Adopt(to share.Queue, done func(codes []*kerr.Error, code *ker
 		if g == nil {
 			g = r.create(to.Group, to.ByTake)
 		}
+
 		codes := make([]*kerr.Error, len(to.Partitions))
 		for i, from := range to.Partitions {
 			tp := from.TP
-			if tp.ID, _, _ = g.shard.Topic(tp.Topic); g.parts[tp] == nil {
+			tp.ID, _, _ = g.shard.Topic(tp.Topic)
+			if g.parts[tp] == nil {
 				codes[i] = g.reset(from)
 			}
 		}
+
 		r.commit(g, func() { done(codes, nil) })
 	})
 }

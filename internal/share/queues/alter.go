@@ -16,6 +16,7 @@ func (s *Service) Reset(to share.Queue, done func(codes []*kerr.Error, code *ker
 		if g == nil {
 			g = r.create(to.Group, to.ByTake)
 		}
+
 		codes := make([]*kerr.Error, len(to.Partitions))
 		r.alter(g, func() {
 			g.record.ByTake = g.record.ByTake || to.ByTake
@@ -28,9 +29,11 @@ func (s *Service) Reset(to share.Queue, done func(codes []*kerr.Error, code *ker
 
 func (g *group) reset(from share.Progress) *kerr.Error {
 	id, partitions, ok := g.shard.Topic(from.Topic)
-	if !ok || from.ID != [16]byte{} && from.ID != id || from.Partition < 0 || from.Partition >= partitions {
+	otherTopic := from.ID != [16]byte{} && from.ID != id
+	if !ok || otherTopic || from.Partition < 0 || from.Partition >= partitions {
 		return kerr.UnknownTopicOrPartition
 	}
+
 	from.ID = id
 	p, spans := g.parts[from.TP], len(from.Done)+len(from.Waiting)
 	switch {
@@ -45,6 +48,7 @@ func (g *group) reset(from share.Progress) *kerr.Error {
 	case p == nil || !p.Continue(from):
 		return kerr.InvalidRequest
 	}
+
 	g.settle(p, g.settings())
 	return nil
 }
@@ -55,10 +59,12 @@ func (s *Service) DeleteOffsets(id string, topics []string, done func(codes []*k
 	s.on(id, false, func(code *kerr.Error) { done(nil, code) }, func(r *request, g *group) {
 		codes, named := make([]*kerr.Error, len(topics)), map[string]bool{}
 		for i, name := range topics {
-			if _, named[name] = g.record.Fresh[name]; !named[name] {
+			_, named[name] = g.record.Fresh[name]
+			if !named[name] {
 				codes[i] = kerr.UnknownTopicOrPartition
 			}
 		}
+
 		chosen := func(name string) bool { return named[name] }
 		r.alter(g, func() { g.deleteProgress(chosen) }, func() { done(codes, nil) })
 	})
@@ -81,6 +87,7 @@ func (g *group) forget(chosen func(topic string) bool) {
 			g.remove(tp)
 		}
 	}
+
 	for name := range g.record.Fresh {
 		if chosen(name) {
 			delete(g.record.Fresh, name)
@@ -109,9 +116,14 @@ func (r *request) alter(g *group, change, send func()) {
 		r.fail(code)
 		return
 	}
-	before, fresh, strays := g.sorted(), maps.Clone(g.record.Fresh), g.record.Strays
+
+	before := g.sorted()
+	fresh, strays := maps.Clone(g.record.Fresh), g.record.Strays
+
 	change()
-	g.altering, g.pending.record, g.pending.spare = true, true, true
+	g.altering = true
+	g.pending.record, g.pending.spare = true, true
+
 	g.sync(func(code *kerr.Error) {
 		g.altering = false
 		if code != nil {
@@ -120,10 +132,12 @@ func (r *request) alter(g *group, change, send func()) {
 			r.fail(code)
 			return
 		}
+
 		g.logReplaced(before)
 		for _, w := range g.workers { // they have stopped; a return after this order is no pause between polls
 			g.forgetWorker(w)
 		}
+
 		if g.deleted {
 			if !slices.ContainsFunc(before, (*partition).advanced) {
 				g.unused = &group{id: g.id, record: share.Group{Fresh: fresh}}
@@ -131,6 +145,7 @@ func (r *request) alter(g *group, change, send func()) {
 			delete(g.groups, g.id)
 			g.shard.Hold(-groupCost - len(g.id))
 		}
+
 		r.respond(false, send)
 	})
 }
@@ -147,6 +162,7 @@ func (g *group) logReplaced(before []*partition) {
 		if now == p {
 			continue
 		}
+
 		was, message := p.Progress(), "a request has deleted the progress of a share group"
 		args := []any{"group", g.id, "topic", p.Topic, "partition", p.TP.Partition, "start", was.Start}
 		if n := len(was.Done); n > 0 {
@@ -156,8 +172,10 @@ func (g *group) logReplaced(before []*partition) {
 			args = append(args, "delayed", was.Delayed, "parked", was.Parked)
 		}
 		if now != nil {
-			message, args = "a request has reset a share group", append(args, "new_start", now.Progress().Start)
+			message = "a request has reset a share group"
+			args = append(args, "new_start", now.Progress().Start)
 		}
+
 		g.service.cfg.Logger.Info(message, args...)
 	}
 }
@@ -165,6 +183,7 @@ func (g *group) logReplaced(before []*partition) {
 func (g *group) revert(parts []*partition, fresh map[string]share.Bits) {
 	g.forget(func(string) bool { return true })
 	g.record.Fresh, g.deleted = fresh, false
+
 	set := g.settings()
 	for _, p := range parts {
 		g.parts[p.TP] = p
@@ -187,7 +206,9 @@ func (t *Table) DropTopics(id string, gone map[string]bool, done func(*kerr.Erro
 			}
 		}
 		g.forget(func(name string) bool { return gone[name] })
-		if g.pending.names(gone) || g.flying != nil && g.flying.names(gone) {
+
+		unwritten := g.pending.names(gone) || (g.flying != nil && g.flying.names(gone))
+		if unwritten {
 			g.sync(done)
 			return
 		}

@@ -24,26 +24,31 @@ func (s *Service) Call(in share.Call, done func(share.Reply)) {
 		}
 		done(share.Reply{Code: code.Code})
 	}
+
 	s.on(in.Group, fetches, reject, func(r *request, g *group) {
 		if in.Worker.Resumes && r.hasForgotten(g, &in) {
 			r.fail(kerr.UnknownMemberID)
 			return
 		}
+
 		if g == nil {
 			g = r.create(in.Group, !in.Session)
 		}
 		if !in.Session {
 			g.serveTake(&in, fetches)
 		}
+
 		c := &call{Call: in, g: g, set: g.settings()}
 		c.run()
 		if fetches {
 			g.noteFetch(&in, &c.reply)
 		}
+
 		if !c.binding {
 			r.respond(false, func() { done(c.reply) })
 			return
 		}
+
 		r.rejected = func() { c.granted(revoke) }
 		r.commit(g, func() {
 			c.granted(c.deliver)
@@ -86,6 +91,7 @@ func (c *call) run() {
 		LockMs: int32(c.set.Lock.Milliseconds()), Committed: c.set.Committed, Ordered: c.set.Ordered,
 		Parts: make([]share.PartReply, len(c.Parts)),
 	}
+
 	for i := range c.Parts {
 		in, out := &c.Parts[i], &c.reply.Parts[i]
 		out.Next = -1
@@ -95,12 +101,14 @@ func (c *call) run() {
 		if in.Fetch {
 			c.fetch(in, out)
 		}
+
 		if p := c.g.parts[in.TP]; p != nil {
 			out.Incarnation = p.Incarnation()
 			c.g.settle(p, c.set)
 		}
 		c.binding = c.binding || len(out.Grants) > 0
 	}
+
 	if len(c.Parts) == 0 {
 		for _, p := range c.g.parts {
 			c.reply.Dead += p.Progress().Dead
@@ -108,8 +116,10 @@ func (c *call) run() {
 		c.binding = c.Worker.Leaves
 	}
 	c.excuseAmbiguous()
+
 	// Even an empty response promises that the start is fixed, and the group's record goes with each start.
-	c.binding = c.binding || c.g.pending.record || c.g.flying != nil && c.g.flying.record
+	recordInFlight := c.g.flying != nil && c.g.flying.record
+	c.binding = c.binding || c.g.pending.record || recordInFlight
 }
 
 func (c *call) acknowledge(in *share.Part) int16 {
@@ -120,12 +130,14 @@ func (c *call) acknowledge(in *share.Part) int16 {
 	case in.LeaderEpoch < p.Epoch():
 		return kerr.FencedLeaderEpoch.Code
 	}
+
 	switch err := p.Acknowledge(in.Acks, c.g.shard.Now(), c.set); {
 	case errors.Is(err, share.ErrStale):
 		return kerr.InvalidRecordState.Code
 	case err != nil:
 		return kerr.InvalidRequest.Code
 	}
+
 	if in.Fetch {
 		c.g.settle(p, c.set) // records that are dropped leave the window
 	}
@@ -137,6 +149,7 @@ func (c *call) fetch(in *share.Part, out *share.PartReply) {
 	if c.set.Committed {
 		readable = in.Stable
 	}
+
 	p := c.g.parts[in.TP]
 	if p == nil {
 		p = c.start(in, out, readable)
@@ -144,25 +157,32 @@ func (c *call) fetch(in *share.Part, out *share.PartReply) {
 	if p == nil || !c.follow(p, in, out) {
 		return
 	}
+
 	p.Isolate(c.set.Committed)
 	p.Trim(in.LogStart)
 	p.Compact(in.Compacted, in.Holes, c.set)
 	if c.set.Paused { // a fetch that waits asks again each second, so the resumption needs no notice
 		return
 	}
+
 	if in.Keyed {
 		p.LearnKeyed(in.Outline, in.Keys)
 	} else {
 		p.Learn(in.Outline)
 	}
+
 	c.set.Crowded = p.Paged() && !c.g.shard.Admit(groupCost)
 	c.set.Tight = c.set.Ordered && c.g.shard.Tight()
 	grants, outcome := p.Grant(&c.budget, readable, c.set)
-	out.Grants, out.Starved, out.Ready = grants, outcome == share.Starved, c.Dry && outcome == share.More
+	out.Grants = grants
+	out.Starved = outcome == share.Starved
+	out.Ready = c.Dry && outcome == share.More
 	c.reportLast(out)
 	out.Next, out.Ahead = p.Wanted()
+
 	c.g.settle(p, c.set) // before the leader is parked: it needs no notice of what this call has freed
-	p.leader, p.parked = c.Node, p.parked || outcome != share.More
+	p.leader = c.Node
+	p.parked = p.parked || outcome != share.More
 }
 
 // start makes the state of a partition, or returns nil.
@@ -176,6 +196,7 @@ func (c *call) start(in *share.Part, out *share.PartReply, readable int64) *part
 	if c.refusesTopic(in.Topic) || !g.shard.Admit(groupCost+len(g.id)) {
 		return nil
 	}
+
 	start := readable
 	switch {
 	case c.set.Start == share.Earliest || !g.fresh(in.TP, partitions).Has(in.Partition):
@@ -187,6 +208,7 @@ func (c *call) start(in *share.Part, out *share.PartReply, readable int64) *part
 	case in.Answer.Offset >= 0:
 		start = min(in.Answer.Offset, readable)
 	}
+
 	if start > in.LogStart {
 		g.service.cfg.Logger.Info("a share group starts behind existing records, as share.auto.offset.reset says",
 			"group", g.id, "topic", in.Topic, "partition", in.Partition, "start", start, "skipped", start-in.LogStart)
@@ -216,6 +238,7 @@ func (c *call) follow(p *partition, in *share.Part, out *share.PartReply) bool {
 		g.keepStrays(p, end)
 		p.Forget(max(end, in.LogStart), g.newIncarnation())
 	}
+
 	p.Lead(in.LeaderEpoch, in.High)
 	return true
 }

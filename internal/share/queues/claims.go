@@ -55,10 +55,13 @@ func (t *Table) Claim(in *ClaimIn) (recs []Record, undo func(), code *kerr.Error
 		}
 		return nil, nil, code
 	}
+
 	for _, c := range claims {
 		g.stage(c)
-		recs, t.claims[in.PID] = append(recs, c.record()), append(t.claims[in.PID], c)
+		recs = append(recs, c.record())
+		t.claims[in.PID] = append(t.claims[in.PID], c)
 	}
+
 	return recs, func() {
 		t.end(in.PID, func(c *claim) bool { return slices.Contains(claims, c) },
 			func(c *claim, p *partition, _ *share.Settings) { p.Unstage(c.Receipts) })
@@ -80,6 +83,7 @@ func (t *Table) check(g *group, in *ClaimIn) (claims []*claim, _ *kerr.Error) {
 		g.excuseLocks(g.settings()) // their workers are likely to stop
 		return nil, kerr.InvalidRequest
 	}
+
 	seen := make(map[*partition]bool)
 	for _, part := range in.Parts {
 		if part.ID == [16]byte{} {
@@ -92,9 +96,10 @@ func (t *Table) check(g *group, in *ClaimIn) (claims []*claim, _ *kerr.Error) {
 				"group", g.id, "topic", part.Topic, "partition", part.Partition)
 			return nil, kerr.InvalidRequest
 		}
-		if err != nil || p == nil || part.Incarnation != 0 && part.Incarnation != p.Incarnation() {
+		if err != nil || p == nil || (part.Incarnation != 0 && part.Incarnation != p.Incarnation()) {
 			return nil, kerr.IllegalGeneration
 		}
+
 		c := &claim{
 			Claim: share.Claim{Incarnation: p.Incarnation(), Receipts: receipts}, at: unplaced, epoch: in.Epoch,
 			key: share.Key{Type: share.KeyClaim, Group: g.id, TP: part.TP, Serial: in.Serial},
@@ -102,6 +107,7 @@ func (t *Table) check(g *group, in *ClaimIn) (claims []*claim, _ *kerr.Error) {
 		if dead && g.settings().Delays {
 			c.key.Serial |= share.LetterBit
 		}
+
 		ok, staged := p.Claimable(receipts, dead)
 		if in.Member == share.LetterMember {
 			ok, staged = p.LettersClaimable(receipts)
@@ -112,8 +118,11 @@ func (t *Table) check(g *group, in *ClaimIn) (claims []*claim, _ *kerr.Error) {
 		if g.ambiguous(&part, receipts) {
 			return nil, kerr.IllegalGeneration
 		}
-		claims, seen[p] = append(claims, c), true
+
+		claims = append(claims, c)
+		seen[p] = true
 	}
+
 	if g.unverified(in, claims) {
 		return nil, kerr.IllegalGeneration
 	}
@@ -155,6 +164,7 @@ func (t *Table) end(pid int64, chosen func(*claim) bool, apply func(*claim, *par
 	if len(t.claims[pid]) == 0 {
 		delete(t.claims, pid)
 	}
+
 	for _, c := range ended {
 		if c.g == nil {
 			continue
@@ -177,6 +187,7 @@ func (t *Table) Logged(at, pid int64, epoch int16, r Record) error {
 	if !ok {
 		return errors.Join(errors.New("queues: a transaction has a record that is no claim"), err)
 	}
+
 	// A rejected append leaves its serial to the next one, but is undone before that one is logged.
 	for _, c := range t.claims[pid] {
 		if c.at == unplaced && c.key == key {
@@ -184,6 +195,7 @@ func (t *Table) Logged(at, pid int64, epoch int16, r Record) error {
 			return nil
 		}
 	}
+
 	t.claims[pid] = append(t.claims[pid], &claim{Claim: *logged, key: key, at: at, epoch: epoch})
 	return nil
 }
@@ -202,6 +214,7 @@ func (t *Table) Decide(pid, offset int64, commit bool, keep func(at int64, r Rec
 	if len(t.claims[pid]) == 0 {
 		return
 	}
+
 	decided := t.end(pid, func(c *claim) bool { return c.at <= offset },
 		func(c *claim, p *partition, set *share.Settings) {
 			if commit && c.key.Serial&share.LetterBit != 0 {
@@ -210,6 +223,7 @@ func (t *Table) Decide(pid, offset int64, commit bool, keep func(at int64, r Rec
 				p.Decide(c.Receipts, commit, set)
 			}
 		})
+
 	if !commit {
 		return
 	}

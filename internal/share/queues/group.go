@@ -39,7 +39,9 @@ type partition struct {
 // create makes a group of which the journal has no record.
 func (t *Table) create(id string, byTake bool) *group {
 	g := t.add(id, share.Group{ByTake: byTake, Fresh: map[string]share.Bits{}})
-	if g.pending.record = true; t.unused != nil && t.unused.id == id {
+	g.pending.record = true
+
+	if t.unused != nil && t.unused.id == id {
 		t.unused = nil
 	}
 	return g
@@ -49,6 +51,7 @@ func (t *Table) add(id string, record share.Group) *group {
 	g := &group{Table: t, id: id, record: record, parts: map[share.TP]*partition{}, members: map[string]*member{}}
 	g.workers = map[string]*worker{}
 	g.recall()
+
 	t.groups[id] = g
 	t.shard.Hold(groupCost + len(id))
 	return g
@@ -62,6 +65,7 @@ func (g *group) settings() *share.Settings {
 	if delays := g.hooks().Delays; delays != nil {
 		set.Delays = delays()
 	}
+
 	set.Wall = g.shard.Wall()
 	return &set
 }
@@ -84,8 +88,10 @@ func (g *group) begin(from share.Progress, partitions int32) *partition {
 	if old := g.parts[from.TP]; old != nil {
 		p.Inherit(old.Partition)
 	}
+
 	g.remove(from.TP)
 	g.parts[from.TP] = p
+
 	g.record.Fresh[from.Topic] = g.fresh(from.TP, partitions).Without(from.Partition)
 	g.pending.record, g.pending.spare = true, true
 	return p
@@ -116,6 +122,7 @@ func (g *group) settle(p *partition, set *share.Settings) bool {
 	e, hooks := p.Settle(g.shard.Now(), set), g.hooks()
 	g.shard.Hold(p.Weight() - p.weight)
 	p.weight = p.Weight()
+
 	for _, records := range e.Dropped {
 		g.pending.drops = append(g.pending.drops, drop{p.TP, records})
 	}
@@ -124,6 +131,7 @@ func (g *group) settle(p *partition, set *share.Settings) bool {
 		g.pending.touch(p.TP)
 		g.writeSoon()
 	}
+
 	if timers := g.shard.Timers(); e.Expiry != share.Never && !p.expiry.FiresBy(e.Expiry) {
 		timers.Stop(p.expiry)
 		p.expiry = timers.At(e.Expiry, func() {
@@ -132,6 +140,7 @@ func (g *group) settle(p *partition, set *share.Settings) bool {
 			g.settle(p, set)
 		})
 	}
+
 	if e.Freed && p.parked && hooks.Notice != nil {
 		p.parked = false
 		hooks.Notice(p.leader, g.id, p.TP)

@@ -29,6 +29,7 @@ func (m *Member) weight() int {
 	if m.ID == "" {
 		return 0
 	}
+
 	n := memberCost + len(m.ID) + len(m.Rack) + len(m.ClientID)
 	for _, name := range m.Topics {
 		n += itemCost + len(name)
@@ -58,18 +59,21 @@ func (s *Service) Heartbeat(in HeartbeatIn, done func(HeartbeatOut, *kerr.Error)
 		done(HeartbeatOut{Reason: reason}, kerr.InvalidRequest)
 		return
 	}
+
 	joins := in.Epoch == epochJoin
 	s.on(in.Group, joins, func(code *kerr.Error) { done(HeartbeatOut{}, code) }, func(r *request, g *group) {
 		if g == nil {
 			g = r.create(in.Group, false)
 			g.writeSoon()
 		}
+
 		out, code := g.heartbeat(&in)
 		switch send := func() { done(out, nil) }; {
 		case code != nil:
 			r.fail(code)
 		case joins:
-			g.record.Joined, g.pending.record = true, g.pending.record || !g.record.Joined
+			g.pending.record = g.pending.record || !g.record.Joined
+			g.record.Joined = true
 			r.commit(g, send)
 		default:
 			r.respond(false, send)
@@ -92,29 +96,37 @@ func (g *group) heartbeat(in *HeartbeatIn) (HeartbeatOut, *kerr.Error) {
 	case in.Epoch != epochJoin && in.Epoch != m.Epoch && in.Epoch != m.previous:
 		return HeartbeatOut{}, kerr.FencedMemberEpoch
 	}
+
 	next := m.Member
-	next.ID, next.ClientID, next.Host = in.Member, in.ClientID, in.Host
+	next.ID = in.Member
+	next.ClientID, next.Host = in.ClientID, in.Host
 	if in.Rack != nil {
 		next.Rack = *in.Rack
 	}
 	if in.Topics != nil {
 		next.Topics = slices.Clone(slices.Compact(slices.Sorted(slices.Values(in.Topics))))
 	}
+
 	growth := next.weight() - m.weight()
 	if !g.shard.Admit(growth) {
 		return HeartbeatOut{}, kerr.CoordinatorNotAvailable
 	}
 	g.shard.Hold(growth)
+
 	next.Assigned = g.assign(next.Topics)
 	if !slices.Equal(next.Topics, m.Topics) || !slices.Equal(next.Assigned, m.Assigned) {
 		g.nextEpoch()
 	}
-	if next.Epoch = g.epoch; next.Epoch != in.Epoch {
+	next.Epoch = g.epoch
+	if next.Epoch != in.Epoch {
 		m.previous = in.Epoch
 	}
-	m.Member, g.members[in.Member] = next, m
+	m.Member = next
+	g.members[in.Member] = m
+
 	g.shard.Timers().Stop(m.session)
 	m.session = g.shard.Timers().At(g.shard.Now()+set.Session, func() { g.leave(m) })
+
 	return HeartbeatOut{
 		Epoch: m.Epoch, Interval: set.Heartbeat, Assigned: m.Assigned, Changed: in.Epoch != m.Epoch || in.Topics != nil,
 	}, nil
@@ -143,7 +155,9 @@ func (g *group) info() Info {
 	for _, id := range sortedKeys(g.members) {
 		info.Members = append(info.Members, g.members[id].Member)
 	}
-	if info.Members = append(info.Members, g.presentWorkers()...); len(info.Members) > 0 {
+
+	info.Members = append(info.Members, g.presentWorkers()...)
+	if len(info.Members) > 0 {
 		info.State = "Stable"
 	}
 	return info

@@ -40,6 +40,7 @@ func NewService(c Config, r Router) *Service {
 		c.Settings = func(_ string, byTake bool) share.Settings { return share.Defaults(byTake) }
 	}
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+
 	s := &Service{cfg: c, router: r}
 	s.listed.Store(c.UseFeature == nil)
 	s.delays.Store(c.UseDelays == nil)
@@ -64,6 +65,7 @@ func untilSuccess(succeeded *atomic.Bool, fn func() error) error {
 	if succeeded.Load() {
 		return nil
 	}
+
 	err := fn()
 	if err == nil {
 		succeeded.Store(true)
@@ -88,6 +90,7 @@ func (s *Service) on(id string, creates bool, reject func(*kerr.Error), fn func(
 		reject(kerr.InvalidGroupID)
 		return
 	}
+
 	s.router.On(id, reject, func(t *Table) {
 		if creates && !s.listed.Load() && !t.shard.Taken(id) {
 			t.shard.Aside(s.useFeature, func(err error) {
@@ -100,6 +103,7 @@ func (s *Service) on(id string, creates bool, reject func(*kerr.Error), fn func(
 			})
 			return
 		}
+
 		r := &request{Table: t}
 		r.reject = func(code *kerr.Error) {
 			if r.rejected != nil {
@@ -108,6 +112,7 @@ func (s *Service) on(id string, creates bool, reject func(*kerr.Error), fn func(
 			reject(code)
 		}
 		r.respond = t.shard.Accept(r.reject)
+
 		switch g := t.groups[id]; {
 		case g == nil && (!creates || t.shard.Taken(id)):
 			r.fail(kerr.GroupIDNotFound)

@@ -38,31 +38,37 @@ func (g *group) recall() {
 	if spares == nil {
 		return
 	}
+
 	spare := spares.Get(g.id)
 	if spare == nil {
 		g.pending.spare = len(g.record.Fresh) > 0
 		return
 	}
+
 	g.record.ByTake = g.record.ByTake || spare.ByTake
 	for _, name := range sortedKeys(spare.Strays) {
 		if strays := spare.Strays[name]; strays != g.record.Strays[name] {
 			g.record.Strays = g.record.Strays.With(name, strays)
 		}
 	}
+
 	for _, name := range sortedKeys(spare.Fresh) {
 		fresh, own := spare.Fresh[name], g.record.Fresh[name]
 		if id, _, _ := g.shard.Topic(name); id != fresh.ID {
 			continue
 		}
+
 		if own.ID == fresh.ID {
 			fresh = own.Within(fresh)
 		}
 		if fresh != own {
-			g.record.Fresh[name], g.pending.record = fresh, true
+			g.record.Fresh[name] = fresh
+			g.pending.record = true
 			g.service.cfg.Logger.Warn("a share group has lost its progress in partitions of a topic, and delivers their "+
 				"records from the beginning", "group", g.id, "topic", name)
 		}
 	}
+
 	g.pending.spare = !maps.Equal(g.record.Fresh, spare.Fresh) || g.record.ByTake != spare.ByTake
 }
 
@@ -74,6 +80,7 @@ func (g *group) store(c *changes, done func(*kerr.Error)) {
 		first(done)
 		return
 	}
+
 	var record []byte
 	if !g.deleted {
 		record = g.record.Encode()
@@ -86,6 +93,7 @@ func (g *group) store(c *changes, done func(*kerr.Error)) {
 		}
 		return spares.Put(g.id, record)
 	}
+
 	second := func(then func(*kerr.Error)) {
 		g.shard.Aside(put, func(err error) {
 			if err != nil {
@@ -96,6 +104,7 @@ func (g *group) store(c *changes, done func(*kerr.Error)) {
 			then(nil)
 		})
 	}
+
 	if g.altering {
 		first, second = second, first
 	}

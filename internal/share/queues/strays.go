@@ -19,13 +19,16 @@ func (g *group) deleteProgress(chosen func(topic string) bool) {
 			all[topic] = share.Forgotten{Span: strays}
 		}
 	}
+
 	for tp, p := range g.parts {
 		if strays, found := p.Strays(0); found && chosen(tp.Topic) {
 			all[tp.Topic] = all[tp.Topic].With(share.Forgotten{ID: tp.ID, Span: strays})
 		}
 	}
+
 	g.forget(chosen)
-	g.record.Strays, g.pending.forgotten = g.record.Strays.Without(chosen), all
+	g.record.Strays = g.record.Strays.Without(chosen)
+	g.pending.forgotten = all
 }
 
 // strays covers the receipts that workers may hold for other records than a topic has at their offsets.
@@ -48,6 +51,7 @@ func (g *group) ambiguous(part *ClaimPart, receipts []share.Span) bool {
 	if part.Incarnation != 0 || !share.MayBe(g.strays(part.Topic), receipts) {
 		return false
 	}
+
 	g.warn("a claim was rejected because a worker may hold the same receipt for a record that no longer exists; a "+
 		"later delivery will pass", "group", g.id, "topic", part.Topic, "partition", part.Partition)
 	return true
@@ -59,10 +63,12 @@ func (c *call) excuseAmbiguous() {
 	if !c.Session || !c.set.Committed {
 		return
 	}
+
 	ambiguous := false
 	c.granted(func(p *partition, grants []share.Span) {
 		ambiguous = ambiguous || share.MayBe(c.g.strays(p.Topic), grants)
 	})
+
 	c.granted(func(p *partition, grants []share.Span) {
 		if s := c.g.strays(p.Topic); s.Count > 0 {
 			s.Count += min(c.set.DeliveryLimit-1, share.CountMax-s.Count)

@@ -78,22 +78,27 @@ func (t *Table) Restore(live *share.Replay) error {
 	if err := t.service.useFeature(); err != nil {
 		return err
 	}
+
 	for _, s := range stored {
 		g := t.add(s.ID, s.Group)
-		g.pending.record, g.pending.spent = g.pending.record || g.pending.spare || s.Incomplete, s.Spent
+		g.pending.record = g.pending.record || g.pending.spare || s.Incomplete
+		g.pending.spent = s.Spent
 		for tp, p := range s.Partitions {
 			g.parts[tp] = &partition{Partition: p}
 		}
+
 		if g.extended() {
 			if err := t.service.useDelays(); err != nil {
 				return err
 			}
 		}
+
 		for _, key := range s.Pages {
 			if g.page(key) == nil { // a write has ended half way
 				g.touchPages(key.TP, []int64{key.Serial})
 			}
 		}
+
 		for _, tp := range s.Lost {
 			g.pending.touch(tp)
 			g.pending.record = true
@@ -101,11 +106,13 @@ func (t *Table) Restore(live *share.Replay) error {
 				"from the beginning, finished records too", "group", g.id, "topic", tp.Topic, "partition", tp.Partition)
 		}
 	}
+
 	for _, id := range spared {
 		if !t.Has(id) {
 			t.create(id, false)
 		}
 	}
+
 	for _, pid := range slices.Sorted(maps.Keys(t.claims)) {
 		for _, c := range t.claims[pid] {
 			g := t.groups[c.key.Group]
@@ -115,12 +122,14 @@ func (t *Table) Restore(live *share.Replay) error {
 			g.stage(c)
 		}
 	}
+
 	for _, id := range sortedKeys(t.groups) {
 		g := t.groups[id]
 		set := g.settings()
 		if g.record.Joined {
 			g.rejoinBy = t.shard.Now() + 2*set.Heartbeat
 		}
+
 		for _, p := range g.sorted() {
 			p.Relock(t.shard.Now() + set.Lock)
 			g.settle(p, set)

@@ -25,10 +25,12 @@ func (g *group) tend(logStart func(share.TP) int64) (kept []KeptRecords) {
 	if g.altering {
 		return nil
 	}
+
 	set := g.settings()
 	for _, p := range g.sorted() {
 		p.Trim(logStart(p.TP))
 		g.settle(p, set)
+
 		if k := p.Kept(set); k.Records > 0 {
 			kept = append(kept, KeptRecords{g.id, p.TP, k})
 			g.warn("a share group keeps records that have used up their deliveries", "group", g.id, "topic", p.Topic,

@@ -39,6 +39,7 @@ func (v *verifier) verify(who claimant, claims []*claim) bool {
 			if v.verified[who] {
 				return true
 			}
+
 			at := attempt{who, c.key.TP, s.First}
 			if before, ok := v.counts[at]; ok && before < s.Count {
 				putBounded(&v.verified, who, true)
@@ -55,6 +56,7 @@ func putBounded[K comparable, V any](m *map[K]V, key K, value V) {
 	if *m == nil {
 		*m = map[K]V{}
 	}
+
 	for old := range *m {
 		if len(*m) < verifyMax {
 			break
@@ -69,16 +71,18 @@ func putBounded[K comparable, V any](m *map[K]V, key K, value V) {
 func (g *group) unverified(in *ClaimIn, claims []*claim) bool {
 	doubts, doubted := g.service.cfg.Doubts, false
 	for _, part := range in.Parts {
-		doubted = doubted || part.Incarnation == 0 && doubts != nil && doubts(part.Topic)
+		doubted = doubted || (part.Incarnation == 0 && doubts != nil && doubts(part.Topic))
 	}
 	if !doubted || g.verifier.verify(claimant{g.id, in.Connection, in.PID}, claims) {
 		return false
 	}
+
 	for _, c := range claims {
 		p := g.parts[c.key.TP]
 		p.Excuse(c.Receipts...)
 		g.settle(p, g.settings())
 	}
+
 	g.warn("a claim was rejected because its receipts may be from before a restore or a mirror's takeover; the "+
 		"producer passes once it claims one of these records again", "group", g.id, "connection", in.Connection,
 		"help", "a worker that polls only once for each producer never passes; see sekali.share.verify.producers")

@@ -39,13 +39,15 @@ type worker struct {
 // serveTake notes a call without a session.
 func (g *group) serveTake(in *share.Call, fetches bool) {
 	if fetches && !g.record.ByTake {
-		g.record.ByTake, g.pending.record, g.pending.spare = true, true, true
+		g.record.ByTake = true
+		g.pending.record, g.pending.spare = true, true
 		for tp := range g.parts {
 			g.pending.touch(tp)
 		}
 		g.service.cfg.Logger.Info("a share group has its first worker of Go, HTTP or sekali consume; its defaults are "+
 			"now earliest and read_committed", "group", g.id)
 	}
+
 	w := g.workers[in.Worker.ID]
 	if in.Worker.Leaves {
 		g.forgetWorker(w)
@@ -55,17 +57,20 @@ func (g *group) serveTake(in *share.Call, fetches bool) {
 		}
 		return
 	}
+
 	if w == nil && fetches && in.Worker.ID != "" {
 		w = g.addWorker(in.Worker)
 	}
 	if w == nil {
 		return
 	}
+
 	now := g.shard.Now()
 	if now-w.seen > w.stay { // it pauses between its calls, so silence does not show that it has stopped
 		w.stay = max(g.settings().Session, workerStay)
 	}
 	w.seen = now
+
 	for _, part := range in.Parts {
 		if part.Fetch && len(w.Topics) < workerTopicsMax && !slices.Contains(w.Topics, part.Topic) {
 			w.Topics = slices.Sorted(slices.Values(append(slices.Clip(w.Topics), part.Topic)))
@@ -80,10 +85,13 @@ func (g *group) addWorker(who share.Worker) *worker {
 	if w := g.workers[who.ID]; w != nil {
 		return w
 	}
+
 	w := &worker{Member: Member{ID: who.ID, ClientID: who.ClientID, Host: who.Host}, seen: g.shard.Now(), stay: workerStay}
 	g.workers[w.ID] = w
 	g.shard.Hold(workerCost)
-	g.record.Joined, g.pending.record = true, g.pending.record || !g.record.Joined
+
+	g.pending.record = g.pending.record || !g.record.Joined
+	g.record.Joined = true
 	g.watchWorker(w)
 	return w
 }
@@ -142,6 +150,7 @@ func (g *group) noteFetch(in *share.Call, out *share.Reply) {
 	if slices.ContainsFunc(out.Parts, func(p share.PartReply) bool { return len(p.Grants) > 0 }) {
 		until = 0
 	}
+
 	if m := g.members[in.Worker.ID]; m != nil {
 		m.idleUntil = until
 	} else if w := g.workers[in.Worker.ID]; w != nil {
@@ -173,10 +182,12 @@ func (g *group) working() bool {
 // progress in a topic that it fetches from.
 func (t *Table) hasForgotten(g *group, in *share.Call) bool {
 	if g == nil {
-		if g = t.unused; g == nil || g.id != in.Group {
+		g = t.unused
+		if g == nil || g.id != in.Group {
 			return true
 		}
 	}
+
 	return slices.ContainsFunc(in.Parts, func(p share.Part) bool {
 		id, _, _ := t.shard.Topic(p.Topic)
 		return p.Fetch && id == p.ID && g.record.Fresh[p.Topic].ID != id

@@ -76,6 +76,7 @@ func (g *group) extended() bool {
 	if g.service.delays.Load() {
 		return false
 	}
+
 	for _, p := range g.parts {
 		if p.Extended() {
 			return true
@@ -90,6 +91,7 @@ func (g *group) journal(c *changes) func(done func(*kerr.Error)) {
 	if !g.extended() {
 		return func(done func(*kerr.Error)) { g.shard.Write(recs, done) }
 	}
+
 	return func(done func(*kerr.Error)) {
 		g.shard.Aside(g.service.useDelays, func(err error) {
 			if err != nil {
@@ -139,9 +141,11 @@ func (g *group) write() {
 	if g.flying != nil || g.pending.empty() {
 		return
 	}
+
 	c := g.pending
 	g.pending, g.flying = changes{}, &c
 	g.shard.Timers().Stop(g.delay)
+
 	g.store(&c, func(code *kerr.Error) {
 		g.flying = nil
 		if code == nil {
@@ -149,9 +153,11 @@ func (g *group) write() {
 		} else {
 			g.pending.retry(&c)
 		}
+
 		for _, done := range c.waiting {
 			done(code)
 		}
+
 		if len(g.pending.waiting) > 0 {
 			g.write()
 		}
@@ -161,8 +167,12 @@ func (g *group) write() {
 
 // retry adds the changes of a write that has failed.
 func (c *changes) retry(failed *changes) {
-	c.record, c.spare, c.strays = c.record || failed.record, c.spare || failed.spare, c.strays || failed.strays
-	c.spent, c.drops = append(failed.spent, c.spent...), append(failed.drops, c.drops...)
+	c.record = c.record || failed.record
+	c.spare = c.spare || failed.spare
+	c.strays = c.strays || failed.strays
+	c.spent = append(failed.spent, c.spent...)
+	c.drops = append(failed.drops, c.drops...)
+
 	for key := range failed.pages {
 		c.touchPage(key)
 	}
@@ -178,6 +188,7 @@ func (g *group) records(c *changes) (recs []Record) {
 	if c.strays {
 		recs = append(recs, Record{share.Key{Type: share.KeyGroup, Group: g.id}.Encode(), g.record.Encode()})
 	}
+
 	var unused []Record
 	for _, key := range slices.SortedFunc(maps.Keys(c.pages), share.Key.Compare) {
 		if value := g.page(key); value != nil {
@@ -186,6 +197,7 @@ func (g *group) records(c *changes) (recs []Record) {
 			unused = append(unused, Record{Key: key.Encode()})
 		}
 	}
+
 	for _, tp := range slices.SortedFunc(maps.Keys(c.parts), share.TP.Compare) {
 		r := Record{Key: share.Key{Type: share.KeyState, Group: g.id, TP: tp}.Encode()}
 		if p := g.parts[tp]; p != nil {
@@ -193,10 +205,12 @@ func (g *group) records(c *changes) (recs []Record) {
 		}
 		recs = append(recs, r)
 	}
+
 	recs = append(recs, unused...)
 	for _, key := range c.spent {
 		recs = append(recs, Record{Key: key.Encode()})
 	}
+
 	if c.record {
 		r := Record{Key: share.Key{Type: share.KeyGroup, Group: g.id}.Encode()}
 		if !g.deleted {
@@ -214,11 +228,13 @@ func (g *group) report(drops []drop) {
 		if dropped := g.hooks().Dropped; dropped != nil {
 			dropped(g.id, d.tp, d.records)
 		}
+
 		spans = append(spans, d.records.Span)
 		if i+1 < len(drops) && drops[i+1].tp == d.tp && drops[i+1].records.Cause == d.records.Cause &&
 			len(spans) < share.UnfinishedMax {
 			continue
 		}
+
 		g.service.cfg.Logger.Warn("a share group has dropped records that no worker accepted", "group", g.id,
 			"topic", d.tp.Topic, "partition", d.tp.Partition, "cause", d.records.Cause.String(),
 			"receipts", share.FormatReceipts(spans))
