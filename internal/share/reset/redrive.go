@@ -24,6 +24,7 @@ func (r Redrive) Request() *kmsg.AlterShareGroupOffsetsRequest {
 	for i, s := range r.Spans {
 		chosen[i].Span = s
 	}
+
 	part := kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: r.Partition, StartOffset: -1}
 	list := fronttag.Records{Purpose: fronttag.Redrive, List: share.EncodeWaiting(chosen)}
 	if r.Dry {
@@ -32,6 +33,7 @@ func (r Redrive) Request() *kmsg.AlterShareGroupOffsetsRequest {
 		list.Purpose = fronttag.Dismiss
 	}
 	list.Attach(&part.UnknownTags)
+
 	return &kmsg.AlterShareGroupOffsetsRequest{GroupID: r.Group, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
 		{Topic: r.Topic, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{part}}}}
 }
@@ -41,12 +43,14 @@ func RedriveOf(req *kmsg.AlterShareGroupOffsetsRequest) (_ *Redrive, ok bool) {
 	if len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 {
 		return nil, true
 	}
+
 	part := &req.Topics[0].Partitions[0]
 	list, _ := fronttag.RecordsOf(&part.UnknownTags)
 	dry, dismiss := list.Purpose == fronttag.PlanRedrive, list.Purpose == fronttag.Dismiss
 	if list.Purpose != fronttag.Redrive && !dry && !dismiss {
 		return nil, true
 	}
+
 	r := &Redrive{Group: req.GroupID, Topic: req.Topics[0].Topic, Partition: part.Partition, Dry: dry, Dismiss: dismiss}
 	chosen, ok := requested(list)
 	for _, w := range chosen {
@@ -74,6 +78,7 @@ func FoundIn(resp *kmsg.AlterShareGroupOffsetsResponse) (Found, error) {
 	if err := Err(resp); err != nil {
 		return Found{}, err
 	}
+
 	for _, p := range resp.Topics[0].Partitions {
 		list, tagged := fronttag.RecordsOf(&p.UnknownTags)
 		lease, _ := fronttag.LeaseOf(&p.UnknownTags)

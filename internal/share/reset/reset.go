@@ -24,10 +24,12 @@ func Requests(q share.Queue) (all []*kmsg.AlterShareGroupOffsetsRequest) {
 	for _, whole := range q.Partitions {
 		for _, p := range pieces(whole) {
 			if len(all) == 0 || p.Topic != all[len(all)-1].Topics[0].Topic || size > bytesMax || p.Continues {
-				all, size = append(all, &kmsg.AlterShareGroupOffsetsRequest{
+				all = append(all, &kmsg.AlterShareGroupOffsetsRequest{
 					GroupID: q.Group, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{Topic: p.Topic}},
-				}), 0
+				})
+				size = 0
 			}
+
 			part := kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: p.Partition, StartOffset: p.Start}
 			list := fronttag.Records{List: share.EncodeWaiting(p.Waiting)}
 			if p.Continues {
@@ -35,8 +37,10 @@ func Requests(q share.Queue) (all []*kmsg.AlterShareGroupOffsetsRequest) {
 			}
 			Pairs(p.Done).Attach(&part.UnknownTags)
 			list.Attach(&part.UnknownTags)
+
 			t := &all[len(all)-1].Topics[0]
-			t.Partitions, size = append(t.Partitions, part), size+32+16*len(p.Done)+len(list.List)
+			t.Partitions = append(t.Partitions, part)
+			size += 32 + 16*len(p.Done) + len(list.List)
 		}
 	}
 	return all
@@ -49,15 +53,21 @@ func pieces(p share.Progress) (all []share.Progress) {
 	for divides && len(p.Done)+len(p.Waiting) > spansMax {
 		done, waiting := 0, 0
 		for done+waiting < spansMax {
-			if waiting == len(p.Waiting) || done < len(p.Done) && p.Done[done].First <= p.Waiting[waiting].First {
+			doneIsNext := waiting == len(p.Waiting) ||
+				(done < len(p.Done) && p.Done[done].First <= p.Waiting[waiting].First)
+			if doneIsNext {
 				done++
 			} else {
 				waiting++
 			}
 		}
+
 		piece := p
 		piece.Done, piece.Waiting = p.Done[:done], p.Waiting[:waiting]
-		all, p.Done, p.Waiting, p.Continues = append(all, piece), p.Done[done:], p.Waiting[waiting:], true
+		all = append(all, piece)
+
+		p.Done, p.Waiting = p.Done[done:], p.Waiting[waiting:]
+		p.Continues = true
 	}
 	return append(all, p)
 }
@@ -77,7 +87,8 @@ func ProgressOf(topic string, part *kmsg.AlterShareGroupOffsetsRequestTopicParti
 	list, _ := fronttag.RecordsOf(&part.UnknownTags)
 	waiting, sound := requested(list)
 	if done, ok := fronttag.DoneOf(&part.UnknownTags); ok && sound && list.Purpose <= fronttag.Continue {
-		p.Start, p.Done, p.Waiting = part.StartOffset, Spans(done), waiting
+		p.Start = part.StartOffset
+		p.Done, p.Waiting = Spans(done), waiting
 		if list.Purpose == fronttag.Continue {
 			p.Start, p.Continues = 0, true
 		}
@@ -110,9 +121,11 @@ func Err(resp kmsg.Response) error {
 	if r.ErrorCode != 0 {
 		return kerr.ErrorForCode(r.ErrorCode)
 	}
+
 	if len(r.Topics) != 1 {
 		return errors.New("the response is incomplete")
 	}
+
 	for _, p := range r.Topics[0].Partitions {
 		if p.ErrorCode != 0 {
 			return fmt.Errorf("%s-%d: %w", r.Topics[0].Topic, p.Partition, kerr.ErrorForCode(p.ErrorCode))
