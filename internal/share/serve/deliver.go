@@ -28,8 +28,10 @@ func (x *exchange) deliver(ctx context.Context) (next step) {
 	if !x.acquired() {
 		return wait
 	}
+
 	reading, cancel := clock.WithTimeout(ctx, x.c.Clock, deliverWait)
 	defer cancel()
+
 	back, bytes := make([][]share.Ack, len(x.parts)), 0
 	unreserve, crowded := x.req.Reserve(reading)
 	for i, p := range x.parts {
@@ -37,20 +39,25 @@ func (x *exchange) deliver(ctx context.Context) (next step) {
 			next = respond
 			break
 		}
+
 		began := x.c.Clock.Mono()
 		gaps, unread, err := p.read(reading)
 		x.rest(reading, p, began, err)
 		back[i] = append(acksOf(gaps, p.Incarnation, share.Gap), acksOf(unread, p.Incarnation, share.Unsent)...)
-		if bytes += len(p.Records); len(p.Acquired) > 0 {
+
+		bytes += len(p.Records)
+		if len(p.Acquired) > 0 {
 			next = respond
 		} else if err != nil {
 			next = max(next, x.failed(p, err))
 		}
 	}
+
 	sent := bytes > 0 && ctx.Err() == nil && (x.req.Charge == nil || x.req.Charge(bytes)) && x.remember()
 	if !sent {
 		unreserve()
 	}
+
 	call := share.Call{Group: x.req.Group, Session: x.req.Session}
 	for i, p := range x.parts {
 		if !sent {
@@ -59,6 +66,7 @@ func (x *exchange) deliver(ctx context.Context) (next step) {
 		}
 		addAcks(&call, p.tp(), p.led.Epoch, back[i])
 	}
+
 	if len(call.Parts) > 0 {
 		x.call(call) // never repeated: an unsent receipt may be granted again. If it fails, the locks expire.
 	}
@@ -97,6 +105,7 @@ func (p *part) read(ctx context.Context) (gaps, unread []share.Span, err error) 
 			} else {
 				unread = unread[1:]
 			}
+
 			if n := len(*to) - 1; n >= 0 && (*to)[n].Last+1 == s.First && (*to)[n].Count == s.Count {
 				(*to)[n].Last = s.Last
 			} else {
@@ -105,6 +114,7 @@ func (p *part) read(ctx context.Context) (gaps, unread []share.Span, err error) 
 		}
 		return took
 	}
+
 	add := func(v batch.View) bool {
 		take(v.BaseOffset(), &gaps)
 		if take(v.LastOffset()+1, &p.Acquired) {
@@ -112,6 +122,7 @@ func (p *part) read(ctx context.Context) (gaps, unread []share.Span, err error) 
 		}
 		return len(unread) > 0
 	}
+
 	// The first read is one batch. It tells about how many bytes an offset takes.
 	for perOffset := int64(0); len(unread) > 0; {
 		in := plog.ReadIn{From: unread[0].First, BytesMax: int(min(perOffset*unread[0].Len(), outlineBytes)),
@@ -121,6 +132,7 @@ func (p *part) read(ctx context.Context) (gaps, unread []share.Span, err error) 
 		if err != nil || next == in.From {
 			return gaps, unread, err
 		}
+
 		take(next, &gaps)
 		perOffset = int64(size)/(next-in.From) + 1
 	}

@@ -88,20 +88,28 @@ func (x *exchange) begin(conn context.Context, interrupt func()) (err *kerr.Erro
 		}
 		return byKey[k]
 	}
+
 	for _, a := range req.Parts {
 		p := partOf(a.Key)
-		p.named, p.fetch, p.acks = true, req.Fetch && !req.Session, append(p.acks, a.Acks...)
+		p.named = true
+		p.fetch = req.Fetch && !req.Session
+		p.acks = append(p.acks, a.Acks...)
 	}
+
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.lastSerial++
 	x.serial = x.lastSerial
+
 	if !req.Session {
 		return nil
 	}
-	if x.session, err = x.advance(conn, req); err != nil || !req.Fetch {
+
+	x.session, err = x.advance(conn, req)
+	if err != nil || !req.Fetch {
 		return err
 	}
+
 	x.session.interrupt() // its client has given that fetch up
 	x.session.interrupt = interrupt
 	if req.MaxRecords > 0 && req.Epoch != finalEpoch {
@@ -127,6 +135,7 @@ func (x *exchange) run(ctx context.Context) {
 		next := x.callOnce(ctx)
 		spent := x.c.Clock.Mono() - x.began
 		left := x.req.Wait - spent
+
 		switch {
 		case next == respond && x.onlyFailed(): // clients ask again at once
 			clock.SleepUnless(x.c.Clock, min(left, failurePause), ctx.Done())
@@ -148,7 +157,13 @@ func (x *exchange) run(ctx context.Context) {
 				return
 			}
 		default:
-			if left <= 0 || !x.park(ctx, min(left, recallEvery)) && left <= recallEvery || ctx.Err() != nil {
+			if left <= 0 {
+				return
+			}
+
+			changed := x.park(ctx, min(left, recallEvery))
+			waitedOut := !changed && left <= recallEvery
+			if waitedOut || ctx.Err() != nil {
 				return
 			}
 			calls = 0
@@ -172,6 +187,7 @@ func (x *exchange) callOnce(ctx context.Context) step {
 	if x.resp.Err != nil {
 		return respond
 	}
+
 	call, called := x.prepare(ctx)
 	if slices.ContainsFunc(x.parts, func(p *part) bool { return p.Code != 0 }) {
 		next = respond
@@ -179,6 +195,7 @@ func (x *exchange) callOnce(ctx context.Context) step {
 	if len(called) == 0 {
 		return next
 	}
+
 	reply := x.call(call)
 	if reply.Code != 0 {
 		if err := kerr.TypedErrorForCode(reply.Code); !err.Retriable {
@@ -190,6 +207,7 @@ func (x *exchange) callOnce(ctx context.Context) step {
 		}
 		return pause
 	}
+
 	x.resp.LockMs = reply.LockMs
 	x.mu.Lock()
 	for i, p := range called {
@@ -206,6 +224,7 @@ func (x *exchange) resolve() (next step) {
 		if !p.fetch && p.acks == nil {
 			continue
 		}
+
 		var code int16
 		p.led, code = x.c.Lead(p.Key)
 		if code != kerr.UnknownTopicID.Code {
@@ -216,18 +235,22 @@ func (x *exchange) resolve() (next step) {
 				code = kerr.TopicAuthorizationFailed.Code
 			}
 		}
+
 		if code != 0 {
 			p.fail(code)
 		} else if p.fetch {
-			p.offsets, fetches = p.led.Log.Offsets(), true
+			p.offsets = p.led.Log.Offsets()
+			fetches = true
 			if p.led.Mirrored {
 				x.withhold(p)
 			}
 		}
 	}
+
 	if !fetches {
 		return respond
 	}
+
 	x.mu.Lock()
 	for _, p := range x.parts {
 		if !p.fetch {
@@ -236,6 +259,7 @@ func (x *exchange) resolve() (next step) {
 		if !p.led.grants() {
 			next = pause
 		}
+
 		if p.cursor == nil {
 			p.cursor = x.use(cursorKey{x.req.Group, p.Key}, x.began)
 		}
@@ -243,9 +267,11 @@ func (x *exchange) resolve() (next step) {
 		if x.began < c.rests {
 			p.Code, p.fetch = kerr.KafkaStorageError.Code, false
 		}
-		p.hint, p.notices, p.users, p.served = c.hint, c.notices, c.users, c.served
+		p.hint, p.notices = c.hint, c.notices
+		p.users, p.served = c.users, c.served
 	}
 	x.mu.Unlock()
+
 	slices.SortFunc(x.parts, func(a, b *part) int { return cmp.Or(cmp.Compare(a.served, b.served), a.compare(b.Key)) })
 	return next
 }
@@ -276,6 +302,7 @@ func (x *exchange) prepare(ctx context.Context) (call share.Call, called []*part
 	call = share.Call{Group: req.Group, Session: req.Session, MaxRecords: max(req.MaxRecords, 0),
 		MaxBytes: min(max(req.MaxBytes, 0), responseBytesMax), Exact: req.Exact, Dry: x.dry(), Worker: req.Worker,
 		Load: req.Load}
+
 	ctx, cancel := clock.WithTimeout(ctx, x.c.Clock, answerWait)
 	defer cancel()
 	reading, stop := clock.WithTimeout(ctx, x.c.Clock, downloadStep)
@@ -283,27 +310,34 @@ func (x *exchange) prepare(ctx context.Context) (call share.Call, called []*part
 	if !x.patient {
 		stop()
 	}
+
 	budget := outlineBytesMax
 	for _, p := range x.parts {
 		out := share.Part{TP: p.tp(), LeaderEpoch: p.led.Epoch, Fetch: p.fetch && p.led.grants()}
 		if p.acks != nil {
-			if out.Acks, p.AckCode = x.receiptsFor(p); p.AckCode != 0 {
+			out.Acks, p.AckCode = x.receiptsFor(p)
+			if p.AckCode != 0 {
 				p.acks = nil
 			}
 		}
+
 		if out.Fetch {
 			began := x.c.Clock.Mono()
 			p.unread = p.answer(ctx, &out)
-			if x.rest(ctx, p, began, p.unread); p.unread == nil {
+			x.rest(ctx, p, began, p.unread)
+			if p.unread == nil {
 				p.unread = p.outline(reading, &call, &out, &budget)
 			}
 			out.LogStart, out.Stable, out.High = p.offsets.Start, p.offsets.Stable, p.offsets.High
 			out.Compacted = p.led.Compacted
+
+			// This check follows the reads: only an epoch that still lasts vouches for what they have found (Q6).
 			if !p.led.Log.Leads() {
 				p.fail(kerr.NotLeaderForPartition.Code)
 				continue
 			}
 		}
+
 		if out.Fetch || out.Acks != nil {
 			call.Parts, called = append(call.Parts, out), append(called, p)
 		}
@@ -314,13 +348,18 @@ func (x *exchange) prepare(ctx context.Context) (call share.Call, called []*part
 // note takes a partition's reply; under mu.
 func (x *exchange) note(p *part, asked *share.Part, r *share.PartReply, whole *share.Reply) step {
 	if p.acks != nil {
-		switch p.AckCode, p.acks = r.AckCode, nil; {
+		p.AckCode = r.AckCode
+		p.acks = nil
+
+		final := r.AckCode == kerr.InvalidRecordState.Code || r.AckCode == kerr.InvalidRequest.Code
+		switch {
 		case r.AckCode == 0:
 			x.acknowledged(p, asked.Acks)
-		case p.unsure || r.AckCode != kerr.InvalidRecordState.Code && r.AckCode != kerr.InvalidRequest.Code:
+		case p.unsure || !final:
 			p.AckCode = kerr.NotLeaderForPartition.Code
 		}
 	}
+
 	switch {
 	case !asked.Fetch:
 		return wait
@@ -330,10 +369,13 @@ func (x *exchange) note(p *part, asked *share.Part, r *share.PartReply, whole *s
 	case r.Code != 0: // the coordinator's view is behind this node's, or ahead of it
 		return pause
 	}
+
 	p.hint = hint{next: r.Next, ahead: r.Ahead, starved: r.Starved, ask: r.Ask,
 		committed: whole.Committed, ordered: whole.Ordered}
-	p.cursor.hint, p.Acquired, p.Incarnation = p.hint, r.Grants, r.Incarnation
+	p.cursor.hint = p.hint
+	p.Acquired, p.Incarnation = r.Grants, r.Incarnation
 	p.Last = r.Last
+
 	switch {
 	case len(r.Grants) > 0:
 		x.lastSerial++
@@ -357,6 +399,7 @@ func (x *exchange) response() Response {
 	if x.resp.Err != nil {
 		return Response{Err: x.resp.Err, Reason: x.resp.Reason}
 	}
+
 	for _, p := range x.parts {
 		if p.acks != nil { // Java's client throws at a coordinator's error
 			p.AckCode = kerr.NotLeaderForPartition.Code
@@ -365,6 +408,7 @@ func (x *exchange) response() Response {
 			x.resp.Parts = append(x.resp.Parts, p.Result)
 		}
 	}
+
 	slices.SortFunc(x.resp.Parts, func(a, b Result) int { return a.compare(b.Key) })
 	return x.resp
 }

@@ -40,12 +40,14 @@ func scan(ctx context.Context, log Log, in plog.ReadIn, visit func(batch.View) b
 	} else if err != nil {
 		return in.From, 0, err
 	}
+
 	if read.Size == 0 && !read.More {
 		if in.Committed {
 			return max(in.From, read.Stable), 0, nil
 		}
 		return max(in.From, read.High), 0, nil
 	}
+
 	next = in.From
 	aborted, abortedBelow := read.Aborted, map[int64]int64{} // by producer id: the offset of its abort marker
 	for _, rest := range read.Parts {
@@ -54,13 +56,17 @@ func scan(ctx context.Context, log Log, in plog.ReadIn, visit func(batch.View) b
 			if err != nil {
 				return next, read.Size, err
 			}
+
 			for ; len(aborted) > 0 && aborted[0].First <= v.LastOffset(); aborted = aborted[1:] {
 				abortedBelow[aborted[0].PID] = aborted[0].Last
 			}
+
 			empty.note(next, v)
 			rest, next = after, max(next, v.LastOffset()+1)
+
 			pid, _ := v.Producer()
-			void := v.Count() == 0 || v.Attrs().Control() || v.Attrs().Transactional() && v.BaseOffset() < abortedBelow[pid]
+			inAborted := v.Attrs().Transactional() && v.BaseOffset() < abortedBelow[pid]
+			void := v.Count() == 0 || v.Attrs().Control() || inAborted
 			if !void && v.LastOffset() >= in.From && !visit(v) {
 				return next, read.Size, nil
 			}
@@ -89,15 +95,18 @@ func (p *part) answer(ctx context.Context, out *share.Part) (err error) {
 func (p *part) outline(ctx context.Context, call *share.Call, out *share.Part, budget *int) (err error) {
 	// The other fetches of the group take their share before the hint is renewed.
 	records := min(int64(max(call.MaxRecords, 1))*int64(p.users), share.UnfinishedMax)
-	if p.hint.next < 0 || !p.hint.starved && p.hint.ahead >= records {
+	enoughAhead := !p.hint.starved && p.hint.ahead >= records
+	if p.hint.next < 0 || enoughAhead {
 		return nil
 	}
+
 	from, bytes := max(p.hint.next, p.offsets.Start), int64(max(call.MaxBytes, 1))
 	o := share.Outline{From: from, To: from, Committed: p.hint.committed}
 	t := times{from: from, now: p.of.c.Clock.Wall(), end: share.OffsetMax}
 	k := keys{from: from, end: share.OffsetMax}
 	var empty holes
 	var damage error
+
 	add := func(v batch.View) bool {
 		var later int64
 		later, damage = t.add(v)
@@ -109,12 +118,15 @@ func (p *part) outline(ctx context.Context, call *share.Call, out *share.Part, b
 			t.end = max(v.BaseOffset(), from)
 			return false
 		}
+
 		o.Batches = append(o.Batches, share.Batch{First: v.BaseOffset(), Last: v.LastOffset(), Bytes: int32(len(v))})
 		if later < int64(v.Count()) { // otherwise the fetch gets nothing of it
-			records, bytes = records-int64(v.Count())+later, bytes-int64(len(v))
+			records -= int64(v.Count()) - later
+			bytes -= int64(len(v))
 		}
 		return len(o.Batches) < outlineBatches && t.end == share.OffsetMax
 	}
+
 	for size := 1; size > 0 && err == nil && o.To < min(p.limit(), t.end); *budget -= size {
 		if records <= 0 || bytes <= 0 || *budget <= 0 || len(o.Batches) >= outlineBatches {
 			break
@@ -122,18 +134,24 @@ func (p *part) outline(ctx context.Context, call *share.Call, out *share.Part, b
 		in := plog.ReadIn{From: o.To, BytesMax: outlineBytes, Committed: o.Committed}
 		o.To, size, err = scan(ctx, p.led.Log, in, add, &empty)
 	}
+
 	if t.malformed != nil {
 		p.of.c.Warn("a queue parks a record until a redrive", "group", call.Group, "topic", p.led.Topic,
 			"partition", p.Partition, "reason", t.malformed)
 	}
-	if o.To, o.Times = min(o.To, t.end), t.list; o.To == from {
+
+	o.To = min(o.To, t.end)
+	o.Times = t.list
+	if o.To == from {
 		if errors.Is(err, context.Canceled) {
 			return errDownloading
 		}
 		return cmp.Or(err, damage)
 	}
+
 	p.offsets = p.led.Log.Offsets() // the read may have seen more
-	out.Outline, out.Keyed, out.Keys = o, p.hint.ordered, k.list
+	out.Outline = o
+	out.Keyed, out.Keys = p.hint.ordered, k.list
 	if p.led.Compacted.On {
 		out.Holes = empty.list
 	}

@@ -57,11 +57,13 @@ func (l *Leader) use(key cursorKey, now time.Duration) *cursor {
 		l.swept = now
 		maps.DeleteFunc(l.cursors, func(_ cursorKey, c *cursor) bool { return c.users == 0 && now-c.used > cursorIdle })
 	}
+
 	c := l.cursors[key]
 	if c == nil {
 		c = &cursor{hint: hint{next: -1}}
 		l.cursors[key] = c
 	}
+
 	c.users++
 	c.used = now
 	return c
@@ -82,7 +84,8 @@ func (c *cursor) wake() {
 	taken := false
 	for _, p := range c.parked {
 		if dry := p.of.dry(); dry || !taken {
-			taken, p.turn = taken || !dry, true
+			taken = taken || !dry
+			p.turn = true
 			p.of.wake()
 		}
 	}
@@ -104,9 +107,13 @@ func (x *exchange) park(ctx context.Context, limit time.Duration) (changed bool)
 		if c == nil {
 			continue
 		}
+
 		at := sort.Search(len(c.parked), func(i int) bool { return c.parked[i].of.serial > x.serial })
 		c.parked = slices.Insert(c.parked, at, p)
-		if p.turn = c.notices != p.notices; p.turn {
+
+		// A notice that came between the call and this moment could not wake the fetch, so the fetch wakes itself.
+		p.turn = c.notices != p.notices
+		if p.turn {
 			x.wake()
 		}
 		if c.watch == nil {
@@ -114,9 +121,11 @@ func (x *exchange) park(ctx context.Context, limit time.Duration) (changed bool)
 		}
 	}
 	x.mu.Unlock()
+
 	for _, f := range arm {
 		f()
 	}
+
 	timer := x.c.Clock.AfterFunc(limit, x.wake)
 	select {
 	case <-x.woken:
@@ -128,7 +137,8 @@ func (x *exchange) park(ctx context.Context, limit time.Duration) (changed bool)
 
 // watch gives the part's cursor a watch, under mu. The result arms it, outside mu and before the part is unparked.
 func (x *exchange) watch(p *part) (arm func()) {
-	l, c, w := x.Leader, p.cursor, &watch{}
+	l, c := x.Leader, p.cursor
+	w := &watch{}
 	c.watch = w
 	w.Fn = func(error) {
 		l.mu.Lock()
@@ -138,6 +148,7 @@ func (x *exchange) watch(p *part) (arm func()) {
 			c.wake()
 		}
 	}
+
 	return func() { w.cancel = p.led.Log.AfterReadable(p.limit(), p.hint.committed, &w.Waiter) }
 }
 
@@ -149,14 +160,17 @@ func (x *exchange) unpark() (changed bool) {
 			changed = changed || p.turn
 			c.parked = slices.DeleteFunc(c.parked, func(other *part) bool { return other == p })
 			if len(c.parked) == 0 && c.watch != nil {
-				unwanted, c.watch = append(unwanted, c.watch), nil
+				unwanted = append(unwanted, c.watch)
+				c.watch = nil
 			}
 		}
 	}
 	x.mu.Unlock()
+
 	for _, w := range unwanted {
 		w.cancel()
 	}
+
 	select {
 	case <-x.woken:
 	default:
@@ -168,15 +182,19 @@ func (x *exchange) unpark() (changed bool) {
 func (x *exchange) leave() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	for _, p := range x.parts {
 		c := p.cursor
 		if c == nil {
 			continue
 		}
+
 		if p.turn || len(p.Acquired) > 0 {
 			c.wake()
 		}
-		if c.users--; c.users == 0 && len(x.cursors) > cursorsMax {
+
+		c.users--
+		if c.users == 0 && len(x.cursors) > cursorsMax {
 			delete(x.cursors, cursorKey{x.req.Group, p.Key})
 		}
 	}

@@ -39,6 +39,7 @@ func (r *receipts) remove(spans []share.Span) {
 		for len(spans) > 0 && spans[0].Last < h.First {
 			spans = spans[1:]
 		}
+
 		for _, s := range spans {
 			if s.First > h.Last {
 				break
@@ -51,6 +52,7 @@ func (r *receipts) remove(spans []share.Span) {
 			}
 			h.First = s.Last + 1
 		}
+
 		if h.First <= h.Last {
 			kept = append(kept, h)
 		}
@@ -66,10 +68,12 @@ func (r *receipts) add(spans []share.Span, now, lock time.Duration) {
 		replaced[i].Count = share.CountMax
 	}
 	r.remove(replaced)
+
 	r.runs = slices.DeleteFunc(r.runs, func(h run) bool { return h.until < now })
 	for _, s := range spans {
 		r.runs = append(r.runs, run{s, now + receiptLocks*lock})
 	}
+
 	if len(r.runs) > 2*share.UnfinishedMax {
 		sort.SliceStable(r.runs, func(i, j int) bool { return r.runs[i].until > r.runs[j].until })
 		r.runs = r.runs[:share.UnfinishedMax]
@@ -105,6 +109,7 @@ func (r *receipts) translate(batches []Acks) (acks []share.Ack, ok bool) {
 			if i == len(r.runs) || r.runs[i].First > first {
 				return nil, false
 			}
+
 			t, last := b.Types[0], min(b.Last, r.runs[i].Last)
 			if len(b.Types) > 1 {
 				types := b.Types[first-b.First : last-b.First+1]
@@ -113,6 +118,7 @@ func (r *receipts) translate(batches []Acks) (acks []share.Ack, ok bool) {
 					last = first + int64(n) - 1
 				}
 			}
+
 			acks = append(acks, share.Ack{Span: share.Span{First: first, Last: last, Count: r.runs[i].Count},
 				Incarnation: r.incarnation, Type: share.AckType(t)})
 			first = last + 1
@@ -134,13 +140,19 @@ func (r *Request) wellFormed(batches []Acks) bool {
 		}
 		return true
 	}
+
 	from := int64(0)
 	for _, b := range batches {
-		if b.First < from || b.Last < b.First || b.Last >= share.OffsetMax ||
-			len(b.Types) != 1 && (!r.Session || int64(len(b.Types)) != b.Len()) ||
-			slices.ContainsFunc(b.Types, unknown) {
+		if b.First < from || b.Last < b.First || b.Last >= share.OffsetMax {
 			return false
 		}
+
+		typePerOffset := r.Session && int64(len(b.Types)) == b.Len()
+		typesFit := len(b.Types) == 1 || typePerOffset
+		if !typesFit || slices.ContainsFunc(b.Types, unknown) {
+			return false
+		}
+
 		if r.Session {
 			from = b.Last + 1
 		} else if b.Count < 1 || b.Incarnation == 0 {
@@ -155,6 +167,7 @@ func (x *exchange) receiptsFor(p *part) (acks []share.Ack, code int16) {
 	if !x.req.wellFormed(p.acks) {
 		return nil, kerr.InvalidRequest.Code
 	}
+
 	if x.session == nil {
 		for _, b := range p.acks {
 			acks = append(acks, share.Ack{Span: b.Span, Incarnation: b.Incarnation, Type: share.AckType(b.Types[0]),
@@ -162,6 +175,7 @@ func (x *exchange) receiptsFor(p *part) (acks []share.Ack, code int16) {
 		}
 		return acks, 0
 	}
+
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if r := x.session.held[p.Key]; r != nil && r.epoch == p.led.Epoch {
@@ -183,15 +197,18 @@ func (x *exchange) remember() bool {
 	if s == nil {
 		return true
 	}
+
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if s.held == nil {
 		return false
 	}
+
 	for _, p := range x.parts {
 		if len(p.Acquired) == 0 {
 			continue
 		}
+
 		r := s.held[p.Key]
 		if r == nil || r.epoch != p.led.Epoch || r.incarnation != p.Incarnation {
 			r = &receipts{tp: p.tp(), epoch: p.led.Epoch, incarnation: p.Incarnation}
@@ -207,8 +224,10 @@ func (x *exchange) acknowledged(p *part, acks []share.Ack) {
 	if x.session == nil {
 		return
 	}
+
 	if r := x.session.held[p.Key]; r != nil {
-		if r.settle(acks, x.c.Clock.Mono(), x.lock()); len(r.runs) == 0 {
+		r.settle(acks, x.c.Clock.Mono(), x.lock())
+		if len(r.runs) == 0 {
 			delete(x.session.held, p.Key)
 		}
 	}

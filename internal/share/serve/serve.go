@@ -164,8 +164,10 @@ func (l *Leader) Serve(conn context.Context, req *Request) Response {
 	if req.Worker.Leaves {
 		return Response{Err: kerr.TypedErrorForCode(l.call(share.Call{Group: req.Group, Worker: req.Worker}).Code)}
 	}
+
 	ctx, cancel := context.WithCancel(conn)
 	defer cancel()
+
 	x := &exchange{Leader: l, req: req, began: l.c.Clock.Mono(), woken: make(chan struct{}, 1)}
 	if err := x.begin(conn, cancel); err != nil {
 		if err == kerr.ShareSessionLimitReached { // clients ask again at once
@@ -174,6 +176,7 @@ func (l *Leader) Serve(conn context.Context, req *Request) Response {
 		return Response{Err: err}
 	}
 	defer x.leave()
+
 	x.run(ctx)
 	if req.Session && req.Epoch == finalEpoch {
 		l.end(x.session, nil)
@@ -189,6 +192,7 @@ func (l *Leader) Close() {
 		go l.end(s, nil)
 	}
 	l.mu.Unlock()
+
 	giveUp := sync.OnceFunc(func() { close(l.closed) })
 	defer l.c.Clock.AfterFunc(closeWait, giveUp).Stop()
 	l.ending.Wait()
@@ -200,16 +204,21 @@ func (l *Leader) call(call share.Call) share.Reply {
 	var once sync.Once
 	replies := make(chan share.Reply, 1)
 	settle := func(r share.Reply) (first bool) {
-		once.Do(func() { first = true; replies <- r })
+		once.Do(func() {
+			first = true
+			replies <- r
+		})
 		return first
 	}
 	giveUp := func() { settle(share.Reply{Code: kerr.CoordinatorNotAvailable.Code}) }
 	defer l.c.Clock.AfterFunc(callWait, giveUp).Stop()
+
 	call.Node = l.c.Node
 	l.c.Call(call, func(r share.Reply) {
 		if settle(r) {
 			return
 		}
+
 		back := share.Call{Group: call.Group, Node: call.Node, Session: call.Session}
 		for i, p := range r.Parts {
 			addAcks(&back, call.Parts[i].TP, call.Parts[i].LeaderEpoch, acksOf(p.Grants, p.Incarnation, share.Unsent))
@@ -218,6 +227,7 @@ func (l *Leader) call(call share.Call) share.Reply {
 			l.c.Call(back, func(share.Reply) {})
 		}
 	})
+
 	select {
 	case r := <-replies:
 		return r

@@ -54,7 +54,7 @@ func (l *Leader) advance(conn context.Context, req *Request) (*session, *kerr.Er
 	switch opens := req.Epoch == firstEpoch; {
 	case opens && !req.Fetch:
 		return nil, kerr.InvalidShareSessionEpoch
-	case l.closing || s == nil && !opens:
+	case l.closing, s == nil && !opens:
 		return nil, kerr.ShareSessionNotFound
 	case req.Epoch == finalEpoch:
 		return s, nil
@@ -66,6 +66,7 @@ func (l *Leader) advance(conn context.Context, req *Request) (*session, *kerr.Er
 	case opens:
 		s = l.open(conn, key)
 	}
+
 	s.epoch = req.Epoch%math.MaxInt32 + 1
 	if req.Fetch {
 		l.sessionParts -= len(s.parts)
@@ -85,6 +86,7 @@ func (s *session) lacks(parts []Asked) (n int) {
 	if s == nil {
 		return len(parts)
 	}
+
 	for _, a := range parts {
 		if _, ok := s.parts[a.Key]; !ok {
 			n++
@@ -103,6 +105,7 @@ func (l *Leader) open(conn context.Context, key sessionKey) *session {
 	} else {
 		s.unbind()
 	}
+
 	l.sessionParts -= len(s.parts)
 	s.parts, s.conn = map[Key]struct{}{}, conn.Done()
 	s.unbind = context.AfterFunc(conn, func() { l.end(s, conn.Done()) })
@@ -113,11 +116,13 @@ func (l *Leader) open(conn context.Context, key sessionKey) *session {
 // If the coordinator is away, the locks expire.
 func (l *Leader) end(s *session, conn <-chan struct{}) {
 	l.mu.Lock()
-	if l.sessions[s.sessionKey] != s || conn != nil && conn != s.conn {
+	otherConn := conn != nil && conn != s.conn
+	if l.sessions[s.sessionKey] != s || otherConn {
 		l.mu.Unlock()
 		return
 	}
 	defer l.ending.Done()
+
 	delete(l.sessions, s.sessionKey)
 	l.sessionParts -= len(s.parts)
 	s.unbind()
@@ -131,6 +136,7 @@ func (l *Leader) end(s *session, conn <-chan struct{}) {
 		stopping = true
 	default:
 	}
+
 	call := share.Call{Group: s.group, Session: true}
 	for _, k := range slices.SortedFunc(maps.Keys(held), Key.compare) {
 		r, how := held[k], share.Release
@@ -141,6 +147,7 @@ func (l *Leader) end(s *session, conn <-chan struct{}) {
 		}
 		addAcks(&call, r.tp, r.epoch, r.all(how))
 	}
+
 	if len(call.Parts) > 0 {
 		l.call(call)
 	}

@@ -26,6 +26,7 @@ func (t *times) add(v batch.View) (later int64, _ error) {
 	if v.Attrs().Codec() == batch.None && !bytes.Contains(v, []byte(share.NotBeforeHeader)) {
 		return 0, nil
 	}
+
 	t.base, t.later = v.BaseOffset(), 0
 	_, err := v.Validate(batch.Limits{Deep: true, Stored: true}.Observed(t))
 	if !errors.Is(err, batch.ErrCRC) { // an intact batch that this node cannot decode is left to the workers
@@ -41,6 +42,7 @@ func (t *times) Observe(delta int32, _, _ []byte, headers batch.Headers) {
 	if offset < t.from || offset > t.end {
 		return
 	}
+
 	for key, value, ok := headers.Next(); ok; key, value, ok = headers.Next() {
 		if string(key) == share.NotBeforeHeader {
 			ms, err := share.ParseNotBefore(value)
@@ -50,6 +52,7 @@ func (t *times) Observe(delta int32, _, _ []byte, headers batch.Headers) {
 			due = max(due, ms)
 		}
 	}
+
 	if due > t.now {
 		t.later++
 	}
