@@ -45,7 +45,10 @@ type Records struct {
 func (r *Records) Attach(m meta.MetadataStore, s *store.Store, clk clock.Clock, clustered bool,
 	trusts func() bool,
 ) error {
-	r.meta, r.clk, r.clustered, r.trusts = store.TierMeta{MetadataStore: m, Store: s}, clk, clustered, trusts
+	r.meta = store.TierMeta{MetadataStore: m, Store: s}
+	r.clk = clk
+	r.clustered = clustered
+	r.trusts = trusts
 	return r.renew()
 }
 
@@ -53,6 +56,7 @@ func (r *Records) renew() error {
 	if r.clustered {
 		return nil
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	state, _, err := r.meta.MetadataStore.Snapshot(context.Background())
@@ -84,6 +88,7 @@ func (r *Records) each(prefix string, fn func(group string, record []byte)) {
 	if state == nil {
 		return
 	}
+
 	state.Range(prefix, func(it meta.Item) bool {
 		value := kbin.Reader{Src: it.Value}
 		if group := value.String(); value.Ok() {
@@ -116,10 +121,12 @@ func (r *Records) Put(group string, record []byte) error {
 	if bytes.Equal(r.stored(group), record) {
 		return nil
 	}
+
 	op := meta.Op{Key: keyOf(group)}
 	if record != nil {
 		op.Value = append(kbin.AppendString(nil, group), record...)
 	}
+
 	ctx, cancel := clock.WithTimeout(context.Background(), r.clk, putWait)
 	defer cancel()
 	if _, err := r.meta.Txn(ctx, nil, []meta.Op{op}); err != nil {

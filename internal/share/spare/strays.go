@@ -44,12 +44,14 @@ func (r *Records) KeepStrays(group, topic string, more share.Forgotten) error {
 func (r *Records) addStrays(group, topic string, more share.Forgotten) error {
 	ctx, cancel := clock.WithTimeout(context.Background(), r.clk, putWait)
 	defer cancel()
+
 	key := strayKey(group, topic)
 	for was := r.item(key); ; {
 		value := encodeStrays(decodeStrays(was.Value).With(more))
 		if bytes.Equal(value, was.Value) {
 			return r.renew()
 		}
+
 		out, err := r.meta.Txn(ctx, []meta.Cond{{Key: key, Rev: was.Rev}}, []meta.Op{{Key: key, Value: value}})
 		if err != nil {
 			return err
@@ -57,7 +59,10 @@ func (r *Records) addStrays(group, topic string, more share.Forgotten) error {
 		if out.Applied {
 			return r.renew()
 		}
-		if was = (meta.Item{}); len(out.Now) > 0 {
+
+		// Another write came first, so the next round adds to its value.
+		was = meta.Item{}
+		if len(out.Now) > 0 {
 			was = out.Now[0]
 		}
 	}
