@@ -60,6 +60,7 @@ func New(c Config) *Watcher {
 func (w *Watcher) Date(ctx context.Context, all []share.Queue) {
 	ctx, cancel := clock.WithTimeout(ctx, w.c.Clock, readWait)
 	defer cancel()
+
 	var reads sync.WaitGroup
 	turns := make(chan struct{}, readsAtOnce)
 	for _, q := range all {
@@ -83,6 +84,7 @@ func (w *Watcher) timeOf(ctx context.Context, at place) int64 {
 	if known || ctx.Err() != nil {
 		return ms
 	}
+
 	page, err := w.c.Node.Read(ctx, front.Position{Topic: at.Topic, Partition: at.Partition, Offset: at.offset},
 		front.ReadOptions{MaxRecords: 1, MaxBytes: 4 << 10, TopicID: at.ID})
 	switch e, _ := errors.AsType[*front.Error](err); {
@@ -91,6 +93,7 @@ func (w *Watcher) timeOf(ctx context.Context, at place) int64 {
 	case err != nil || len(page.Records) == 0:
 		return 0
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.known) == knownMax {
@@ -124,11 +127,13 @@ func (w *Watcher) look(all []share.Queue, stop <-chan struct{}) (found []status.
 				return nil
 			default:
 			}
+
 			add := func(f status.Finding) {
 				f.Partition = fmt.Sprintf("%s-%d", p.Topic, p.Partition)
 				f.Text = fmt.Sprintf("queue %.300q %s", q.Group, f.Text)
 				found = append(found, f)
 			}
+
 			if p.Stalled && len(p.WaitingKeys) > 0 {
 				add(stalled(p.WaitingKeys[0]))
 			}
@@ -153,12 +158,15 @@ func (w *Watcher) threat(q *share.Queue, p *share.Progress) (text, help string) 
 	if p.Delayed == 0 {
 		return "", ""
 	}
+
 	ctx, cancel := clock.WithTimeout(context.Background(), w.c.Clock, readWait)
 	defer cancel()
+
 	ms, bytes := w.c.Retention(p.ID)
 	if w.c.Settings(q.Group, q.ByTake).Holds {
 		ms = -1
 	}
+
 	date := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 	for i := 0; ms >= 0 && i < len(p.Exposed); i++ {
 		e := p.Exposed[i]
@@ -167,12 +175,14 @@ func (w *Watcher) threat(q *share.Queue, p *share.Progress) (text, help string) 
 				date(written+ms)), share.HoldAdvice
 		}
 	}
+
 	// The backoff that outlasts a record may begin just before its deletion, too late for a warning.
 	set := w.c.Settings(q.Group, q.ByTake)
 	if span := set.BackoffSpan(); ms >= 0 && span.Milliseconds() > ms {
 		return fmt.Sprintf("has delayed records, and the backoffs add up to %v, but the topic's retention.ms is %v, so a "+
 			"record that keeps failing would be deleted before its last delivery", span, clock.Millis(ms)), share.HoldAdvice
 	}
+
 	// When a size is reached cannot be foreseen. A short delay is no more at risk than any backlog.
 	if last := p.Exposed[1]; bytes >= 0 && last.Due-w.c.Clock.Wall() > time.Hour.Milliseconds() {
 		return fmt.Sprintf("delays offset %d until %s, but retention deletes it once %d bytes follow it", last.Offset,
