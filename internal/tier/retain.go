@@ -13,7 +13,8 @@ import (
 func (t *Tier) DeleteBefore(ctx context.Context, p Partition, offset int64) error {
 	tiered := false
 	err := t.change(ctx, p, func(v *view) (tierformat.Key, error) {
-		switch tiered = v.exists || v.policy.Tier.On || v.lost.Known; {
+		tiered = v.exists || v.policy.Tier.On || v.lost.Known
+		switch {
 		case offset < 0 || offset > p.Log.Offsets().High:
 			return v.key, plog.ErrRange
 		case v.lost.Known && offset < v.local.Start:
@@ -31,6 +32,7 @@ func (t *Tier) DeleteBefore(ctx context.Context, p Partition, offset int64) erro
 	if err != nil {
 		return err
 	}
+
 	if err := p.Log.DeleteBefore(offset); !tiered { // a tiered log follows its key at the next tick anyway
 		return err
 	}
@@ -44,14 +46,17 @@ func (t *Tier) retain(ctx context.Context, p Partition) error {
 	if err != nil {
 		return err
 	}
+
 	return t.expire(ctx, p, func(v *view) (tierformat.Key, error) {
 		if !outdated(v.key) {
 			return v.key, nil
 		}
+
 		m, err := tierformat.LoadManifest(ctx, t.c.Bucket, v.key)
 		if err != nil {
 			return v.key, err
 		}
+
 		var objects []tierformat.Extent
 		for _, o := range m.Objects {
 			objects = append(objects, o.Extent())
@@ -72,6 +77,7 @@ func (t *Tier) expire(ctx context.Context, p Partition, next func(*view) (tierfo
 		}
 		return after, err
 	})
+
 	if err == nil && after.Start > seen.key.Start && t.c.Retained != nil {
 		t.c.Retained(seen.id, seen.key.Start, after.Start)
 	}
@@ -116,6 +122,7 @@ func (v *view) retained(extents []tierformat.Extent) tierformat.Key {
 	if !c.Tier.On || !c.Delete || c.Mirror != "" || !v.settled() {
 		return v.key
 	}
+
 	for _, s := range v.above() {
 		extents = append(extents, tierformat.Extent{Next: s.Next, Bytes: s.Size, Written: s.Written})
 	}
@@ -155,7 +162,8 @@ func (v *view) expired(extents []tierformat.Extent) (ends, byTime []int64) {
 			break
 		}
 
-		start, ends = e.Next, append(ends, e.Next)
+		start = e.Next
+		ends = append(ends, e.Next)
 		if !oversize {
 			byTime = append(byTime, e.Next)
 		}
@@ -168,9 +176,11 @@ func (v *view) above() (list []plog.SegmentInfo) {
 	var total int64
 	for _, s := range v.local.Segments {
 		if s.Next > max(v.key.End, s.Base) {
-			list, total = append(list, s), total+s.Size
+			list = append(list, s)
+			total += s.Size
 		}
 	}
+
 	if len(list) > 0 && list[0].Base < v.key.End {
 		rest, err := plog.Tiered(v.log).BytesFrom(v.key.End)
 		if err != nil {
