@@ -61,6 +61,7 @@ func (c *call) ensureQueue(queue string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	created, err := queueadmin.Ensure(c.ctx, c.as, queue, topic, settings)
 	if errors.Is(err, front.ErrUnavailable) || errors.Is(err, front.ErrClosed) {
 		err = mayBeDone(err)
@@ -71,10 +72,12 @@ func (c *call) ensureQueue(queue string) (any, error) {
 func (c *call) listLetters(queue string) (_ any, err error) {
 	f := queueadmin.Filter{Reason: c.query.Get("reason"), Limit: min(100, c.Records)}
 	if c.query.Has("limit") {
-		if f.Limit, err = strconv.Atoi(c.query.Get("limit")); err != nil || f.Limit < 1 || f.Limit > c.Records {
+		f.Limit, err = strconv.Atoi(c.query.Get("limit"))
+		if err != nil || f.Limit < 1 || f.Limit > c.Records {
 			return nil, invalid("limit must be from 1 to sekali.http.records.max, %d", c.Records)
 		}
 	}
+
 	memory := lease{pool: c.pages}
 	defer memory.release()
 	if err := memory.acquire(c.ctx, 2*(readBytesDefault+f.Limit*share.ReasonMax), readPatience); err != nil {
@@ -105,8 +108,10 @@ func parseLetters(body []byte, l *Limits, copies *bool) (letters []queueadmin.Le
 		default:
 			return false
 		}
+
 		d.array(func() {
-			if letters = append(letters, d.letter()); len(letters) > l.Records {
+			letters = append(letters, d.letter())
+			if len(letters) > l.Records {
 				d.fail("is past sekali.http.records.max, %d", l.Records)
 			}
 		})

@@ -36,6 +36,7 @@ func (c *call) take() error {
 	if err != nil {
 		return err
 	}
+
 	topic, o, err := parseTake(c.body, &c.Limits)
 	if err == nil {
 		err = c.authorizeRead(topic)
@@ -43,6 +44,7 @@ func (c *call) take() error {
 	if err != nil {
 		return err
 	}
+
 	c.memory.release()
 	memory, patience := lease{pool: c.pages}, readPatience
 	defer memory.release()
@@ -54,6 +56,7 @@ func (c *call) take() error {
 		defer leave()
 		patience = c.Timeout // one record wakes many polls at once
 	}
+
 	// Unlike a write, a take ends with its client: what it locked afterwards would lose a delivery.
 	ctx, cancel := context.WithTimeout(c.r.Context(), max(o.Wait+c.Timeout, o.Wait, c.Timeout))
 	defer cancel()
@@ -63,6 +66,7 @@ func (c *call) take() error {
 		}
 		return memory.release, memory.acquire(ctx, max(o.MaxBytes, readPiece)+readPiece+sendPiece, patience)
 	}
+
 	taken, err := c.as.Take(ctx, group, topic, o)
 	if err != nil {
 		return err
@@ -76,6 +80,7 @@ func (c *call) sendTaken(taken *front.Taken, memory *lease) error {
 		c.as.Unsend(taken.Receipts...)
 		return &front.Error{Kind: front.ErrUnavailable, Cause: err}
 	}
+
 	c.w.Header().Set("Content-Type", "application/json")
 	text := append(appendInt(nil, `{"lock_ms":`, taken.Lock.Milliseconds()), `,"records":[`...)
 	for sent := 0; sent < len(taken.Receipts); {
@@ -90,17 +95,22 @@ func (c *call) sendTaken(taken *front.Taken, memory *lease) error {
 		} else if err != nil {
 			break
 		}
+
 		for i := range page.Records {
 			r := &taken.Receipts[sent]
 			text = c.appendStored(comma(text, sent), &page.Records[i])
 			text = append(appendInt(text[:len(text)-len("}")], `,"count":`, int64(r.Count)), `,"receipt":"`...)
-			if text, sent = append(append(text, r.String()...), `"}`...), sent+1; !c.sendIfFull(&text) {
+			text = append(append(text, r.String()...), `"}`...)
+			sent++
+
+			if !c.sendIfFull(&text) {
 				c.as.Excuse(taken.Receipts[:sent]...) // the client may have read some
 				c.as.Unsend(taken.Receipts[sent:]...)
 				return nil
 			}
 		}
 	}
+
 	if _, err := c.w.Write(append(text, "]}\n"...)); err != nil {
 		c.as.Excuse(taken.Receipts...)
 	}
@@ -114,6 +124,7 @@ func (c *call) takenPage(taken *front.Taken, from int, memory *lease) (front.Pag
 	if err != nil || int64(need) <= memory.bytes || memory.tryGrow(need) {
 		return page, err
 	}
+
 	memory.release()
 	if err := memory.acquire(c.r.Context(), need, c.Timeout); err != nil {
 		return front.Page{}, err
@@ -126,9 +137,11 @@ func (d *decoder) receipts(most int) (all []front.Receipt) {
 	if d.null() {
 		return nil
 	}
+
 	d.array(func() {
 		r := front.ParseReceipt(string(d.text()))
-		if all = append(all, r); !r.Valid() {
+		all = append(all, r)
+		if !r.Valid() {
 			d.fail("is not a receipt; pass it on unchanged from take")
 		} else if len(all) > most {
 			d.fail("is past sekali.http.records.max, %d", most)
@@ -179,6 +192,7 @@ func (c *call) acknowledge(v front.Verdict) error {
 	if err != nil {
 		return err
 	}
+
 	for i, r := range receipts {
 		if r.Group != c.r.PathValue("group") {
 			return invalid("receipt %d is of another queue, %.300q", i, r.Group)
@@ -187,6 +201,7 @@ func (c *call) acknowledge(v front.Verdict) error {
 	if err := c.authorize(receiptNeeds(receipts)); err != nil {
 		return err
 	}
+
 	if err := c.as.Settle(c.ctx, v, receipts...); err != nil {
 		return err
 	}
