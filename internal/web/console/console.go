@@ -153,6 +153,7 @@ func (c *Console) serve(w http.ResponseWriter, r *http.Request, v *visit, admitt
 	h.Set("Cache-Control", "no-store")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Referrer-Policy", "no-referrer")
+
 	name := strings.Trim(strings.TrimPrefix(r.URL.Path, Path), "/")
 	to, known := routes()[name]
 	switch {
@@ -172,7 +173,8 @@ func (c *Console) serve(w http.ResponseWriter, r *http.Request, v *visit, admitt
 		v.Console = c
 		v.fail(w, "", notFound("No such page", "Choose one from the menu."))
 	default:
-		v.Console, v.ctx, v.query = c, r.Context(), r.URL.Query()
+		v.Console = c
+		v.ctx, v.query = r.Context(), r.URL.Query()
 		v.show(w, to)
 	}
 }
@@ -184,6 +186,7 @@ func crossOrigin(r *http.Request) bool {
 			return true
 		}
 	}
+
 	site := r.Header.Get("Sec-Fetch-Site")
 	return (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document"
 }
@@ -214,6 +217,7 @@ func (v *visit) show(w http.ResponseWriter, to route) {
 		v.fail(w, to.menu, failed)
 		return
 	}
+
 	p := v.frame(to.menu, cmp.Or(v.menu, to.menu), data)
 	if v.title != "" {
 		p.Title = v.title
@@ -227,6 +231,7 @@ func (v *visit) inTurn(to route) (any, *failure) {
 	if to.template == "find" {
 		turns = v.searches
 	}
+
 	select {
 	case turns <- struct{}{}:
 		defer func() { <-turns }()
@@ -250,6 +255,7 @@ func render(w http.ResponseWriter, status int, name string, p *page) {
 		http.Error(w, "The page could not be rendered: "+err.Error(), http.StatusInternalServerError)
 		return
 	}
+
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
 	_, _ = w.Write(body.Bytes()) // a viewer may go away
@@ -262,6 +268,7 @@ func notFound(title, text string) *failure {
 // denied audits that the viewer lacks the ACL that a page needs, and names it.
 func (v *visit) denied(op auth.Operation, kind auth.ResourceType, name string) *failure {
 	v.cfg.Audit.Denied(v.actor, op.String(), kind.String(), name)
+
 	var acl string
 	for word := range strings.SplitSeq(op.String(), "_") {
 		acl += word[:1] + strings.ToLower(word[1:])

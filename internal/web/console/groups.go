@@ -60,7 +60,9 @@ func newGroupRow(g Group, logs map[TP]*Log, counts func(topic string) bool) grou
 		if !counts(c.TP.Topic) {
 			continue
 		}
-		if topics[c.TP.Topic] = true; c.Queue != nil {
+
+		topics[c.TP.Topic] = true
+		if c.Queue != nil {
 			r.Sum.add(c.Queue)
 		}
 		if l := logs[c.TP]; l != nil {
@@ -69,6 +71,7 @@ func newGroupRow(g Group, logs map[TP]*Log, counts func(topic string) bool) grou
 			r.Partial = true
 		}
 	}
+
 	r.Topics = len(topics)
 	return r
 }
@@ -84,7 +87,9 @@ func (v *visit) groups() (any, *failure) {
 // listGroups lists the queues, or the other groups.
 func (v *visit) listGroups(q Query, queues bool) *list[groupRow] {
 	reports := v.survey(q)
-	logs, sees, lists := logsOf(reports), v.topicFilter(), v.seesCluster()
+	logs := logsOf(reports)
+	sees, lists := v.topicFilter(), v.seesCluster()
+
 	var rows []groupRow
 	for _, g := range groupsIn(reports) {
 		if isQueue := g.Type == share.Type; isQueue != queues {
@@ -96,6 +101,7 @@ func (v *visit) listGroups(q Query, queues bool) *list[groupRow] {
 			rows = append(rows, groupRow{Group: Group{ID: g.ID, Type: g.Type, State: g.State}, Listed: true})
 		}
 	}
+
 	sortByLag(rows)
 	return searched(v, rows, func(r *groupRow) []string { return []string{r.ID} })
 }
@@ -123,6 +129,7 @@ func (v *visit) group() (any, *failure) {
 	if !v.seesGroup(id) {
 		return nil, v.denied(auth.Describe, auth.Group, id)
 	}
+
 	reports := v.survey(Query{Groups: true, Members: true, Group: id, Logs: true})
 	found := groupsIn(reports)
 	if len(found) == 0 && !v.complete() {
@@ -131,8 +138,11 @@ func (v *visit) group() (any, *failure) {
 		return nil, notFound("No such group",
 			"A group exists while it has members or committed offsets, and a queue until it is deleted.")
 	}
-	g, logs, sees := found[0], logsOf(reports), v.topicFilter()
+
+	g := found[0]
+	logs, sees := logsOf(reports), v.topicFilter()
 	v.title = id
+
 	byTP := map[TP]offsetRow{}
 	for i := range g.Members {
 		m := &g.Members[i]
@@ -141,6 +151,7 @@ func (v *visit) group() (any, *failure) {
 			byTP[tp] = offsetRow{TP: tp, Offset: -1, Log: logs[tp], Member: m}
 		}
 	}
+
 	for _, c := range g.Offsets {
 		if sees(c.TP.Topic) {
 			r := offsetRow{TP: c.TP, Offset: c.Offset, Log: logs[c.TP], Member: byTP[c.TP].Member, Queue: c.Queue}
@@ -150,6 +161,7 @@ func (v *visit) group() (any, *failure) {
 			byTP[c.TP] = r
 		}
 	}
+
 	rows := slices.SortedFunc(maps.Values(byTP), func(a, b offsetRow) int { return compareTPs(a.TP, b.TP) })
 	row := newGroupRow(g, logs, sees)
 	if g.Type == share.Type {

@@ -93,7 +93,8 @@ func (v *visit) letters(row *groupRow) lettersPanel {
 		(row.LetterTopic == "" || v.may(auth.Read, auth.Topic, row.LetterTopic))
 	switch {
 	case !v.private:
-		seesReasons, panel.Note = false, "The admin port shows no reasons, since they may quote a record."
+		seesReasons = false
+		panel.Note = "The admin port shows no reasons, since they may quote a record."
 	case !seesReasons:
 		panel.Note = "Reasons need DescribeConfigs on the group, and Read on the dead-letter topic."
 	case plan.More:
