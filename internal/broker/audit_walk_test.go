@@ -174,7 +174,7 @@ func TestEveryHTTPRouteIsAudited(t *testing.T) {
 		line := strings.Replace(g.line, "PUT /v1/topics/t", "PUT /v1/topics/new", 1)
 		text := log.checkUnchangedOrAudited(line, func() { admin.do(line, g.body, guardHeaders(line)...) })
 		want := method != "GET" && !slices.Contains(writesRecords, line) && !strings.HasPrefix(line, postQueue) ||
-			line == postQueue+"redrive"
+			line == postQueue+"redrive" || line == postQueue+"dismiss"
 		if want != hasAuditLine(text, "event:change,principal:User:ANONYMOUS,host:127.0.0.1,via:http,listener:PLAINTEXT") {
 			t.Errorf("%s: want an event: %v, got\n%s", line, want, text)
 		}

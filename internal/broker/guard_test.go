@@ -379,7 +379,7 @@ func TestNothingIsWrittenWithoutARule(t *testing.T) {
 		t.Error("the topic was made")
 	}
 	s.allow("alice", auth.Create, auth.Topic, "new")
-	for i, want := range []int16{3, 0} { // made by the first, told by the second
+	for i, want := range []int16{0, 0} { // the response that makes it describes it
 		if code := call[*kmsg.MetadataResponse](t, s.loggedIn("alice"), at(m, 9)).Topics[0].ErrorCode; code != want {
 			t.Errorf("a new topic with the rule, asked %d times: code %d, want %d", i+1, code, want)
 		}
