@@ -206,12 +206,13 @@ func TestParkedJoin(t *testing.T) {
 
 func TestShutdownAnswersParkedJoin(t *testing.T) {
 	n, a := grouped(t, nil)
-	stable(t, a, "g")
+	j := stable(t, a, "g")
 	b := n.dial()
 	r := joinRequest(3, "g", "")
 	if err := b.Send(r); err != nil {
 		t.Fatal(err)
 	}
+	eventually(t, "the join is read", func() bool { return beat(t, a, 3, "g", j) == kerr.RebalanceInProgress.Code })
 	if !silent(b, 50*time.Millisecond) {
 		t.Fatal("not parked")
 	}
