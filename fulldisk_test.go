@@ -255,6 +255,9 @@ func TestFailedJobsReturnOnAFullDisk(t *testing.T) {
 				d.is("queue", d.EnsureQueue(d.ctx, "q", "in", settings), nil)
 				d.fill()
 
+				// The journals shrink now and then. With a little less space, that does not end the full disk for a moment.
+				d.disk.SetCapacity(smallDiskBytes - 256<<10)
+
 				const outage = 4 // deliveries of each record
 				var seen tally
 				d.await("end of the backlog", func() bool {
