@@ -120,7 +120,7 @@ func (s *Setup) writeDirectly(seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 297))
 	s.BufferBytes, s.WALBytes = pick(r, 64<<10, 1<<20, 1<<20), 1<<20
 	s.Written, s.SyncFS = false, false
-	s.SegmentBytes, s.Steps, s.Deaths = 200_000, max(s.Steps, 240), min(s.Deaths, 2)
+	s.SegmentBytes, s.Steps, s.Deaths = 200_000, max(s.Steps, 720), min(s.Deaths, 2)
 	if s.Busy {
 		s.SegmentBytes, s.RetainBytes = 48_000, 36_000
 	}
