@@ -45,7 +45,7 @@ func lay(fs vfs.FS, dir string, wall int64, edit ...func(*broker.Config)) (*bed,
 			return nil, err
 		}
 	}
-	c.Txns.SnapshotEvery, c.Groups.SnapshotEvery = 400, 4
+	c.Txns.SnapshotEvery, c.Groups.SnapshotEvery = 1, 4
 	c.Admin, c.Store.Dir, c.Store.FS, c.Clock = "", dir, fs, b.sim
 	c.Log = slog.New(slog.NewTextHandler(&b.log, nil))
 	c.Listeners = []broker.Listener{{Name: "PLAINTEXT", Ln: ln}}

@@ -6,9 +6,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"sekali/batch"
 	"sekali/broker"
+	"sekali/engine"
 	"sekali/internal/clock"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
@@ -298,6 +300,26 @@ func (b *bed) offset(topic string, time int64, level int8) (int64, error) {
 	return p.Offset, nil
 }
 
+// awaitTxnSnapshot lets time pass until the transaction coordinator's snapshot stands for its whole journal. A timer
+// begins it and a goroutine writes it, so on a busy machine no fixed time is enough.
+func (s *story) awaitTxnSnapshot() {
+	s.t.Helper()
+	end, err := s.b.offset(engine.TxnTopic, -1, 0)
+	s.must(err)
+
+	for range 3000 {
+		file, _ := vfs.ReadFile(s.b.fs, homeDir+"/"+engine.TxnSnapshotPrefix+"0") // it may not exist yet
+		asOf, _, _ := engine.DecodeSnapshot(engine.TxnSnapshotPrefix, 0, file)
+		if asOf >= end {
+			return
+		}
+
+		s.b.sim.Advance(100 * time.Millisecond)
+		time.Sleep(10 * time.Millisecond)
+	}
+	s.t.Fatalf("no snapshot of the transactions as of offset %d\n%s", end, s.b.log.String())
+}
+
 // written tells the story and returns the directory after a clean stop, after a process death, and after one with
 // durability=written.
 func written(t testing.TB) (*story, []*image) {
@@ -324,6 +346,7 @@ func written(t testing.TB) (*story, []*image) {
 	s.commitOffsets("workers", damagedTrimmed, 7, "pay-2", open)
 	s.put(damagedPlain, "", s.begin(""), 0, 2)
 	s.b.pass(5)
+	s.awaitTxnSnapshot()
 	dead := files(t, m, homeDir)
 	wall = s.b.sim.Wall() + 1000
 	s.must(s.b.stop())
