@@ -13,6 +13,13 @@ import (
 // restoredFrom returns a directory restored from the backup of a daemon with these settings, after prepare.
 func restoredFrom(t *testing.T, prepare func(*tools), settings ...string) (serve []string) {
 	t.Helper()
+	restored, _ := backUpAndRestore(t, prepare, settings...)
+	return []string{"--data", restored, "--admin", "none", "--listen", "127.0.0.1:0"}
+}
+
+// backUpAndRestore returns the directory of restoredFrom, and what the restore has printed.
+func backUpAndRestore(t *testing.T, prepare func(*tools), settings ...string) (dir, printed string) {
+	t.Helper()
 	top := t.TempDir()
 	data, target, restored := filepath.Join(top, "data"), filepath.Join(top, "backup"), filepath.Join(top, "restored")
 	words := []string{"--data", data, "--admin", "none"}
@@ -24,12 +31,12 @@ func restoredFrom(t *testing.T, prepare func(*tools), settings ...string) (serve
 	code, _, errs := command("", "backup", data, target)
 	x.d.stop(t)
 	if code == exitOK {
-		code, _, errs = command("", "restore", target, restored)
+		code, printed, errs = command("", "restore", target, restored)
 	}
 	if code != exitOK {
 		t.Fatal(errs)
 	}
-	return []string{"--data", restored, "--admin", "none", "--listen", "127.0.0.1:0"}
+	return restored, printed
 }
 
 func TestARestoreKeepsTheRetentionUntilTheDefaultIsAccepted(t *testing.T) {
@@ -96,4 +103,23 @@ func TestARestoredNodeDoesNotComeUpOpen(t *testing.T) {
 	serve = restoredFrom(t, func(*tools) {}, secured...)
 	startDaemon(t, append(serve, "--set", "sekali.restored.open=true")...).stop(t)
 	startDaemon(t, serve...).stop(t)
+}
+
+func TestTheCommandThatARestorePrintsStartsTheNode(t *testing.T) {
+	for name, settings := range map[string][]string{
+		"open":   nil,
+		"logins": {"listeners=SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=SCRAM-SHA-256"},
+		"ACLs":   {"authorizer.class.name=acl"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, printed := backUpAndRestore(t, func(*tools) {}, settings...)
+			if warns := strings.Contains(printed, "open to everybody"); warns != (settings != nil) {
+				t.Errorf("the restore prints: %s", printed)
+			}
+
+			_, rest, _ := strings.Cut(printed, "start it by: sekali serve ")
+			flags, _, _ := strings.Cut(rest, "\n")
+			startDaemon(t, append(strings.Fields(flags), "--admin", "none", "--listen", "127.0.0.1:0")...).stop(t)
+		})
+	}
 }

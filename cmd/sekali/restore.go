@@ -8,12 +8,15 @@ import (
 	"strings"
 
 	"sekali/backup"
+	"sekali/internal/access/safeguard"
 	"sekali/internal/blob"
 	"sekali/internal/blob/bucket"
+	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
 	"sekali/internal/tier/tierbackup"
 	"sekali/internal/tier/tierstatus"
 	"sekali/internal/vfs"
+	"sekali/meta"
 )
 
 // restoreCmd makes a data directory of a backup.
@@ -57,15 +60,48 @@ func (c *restoreCmd) Run(s streams) error {
 	for _, lost := range done.Lost {
 		fmt.Fprintln(s.err, "lost:", lost)
 	}
-	fmt.Fprintf(s.out, "%s holds what the daemon had at %s; start it by: sekali serve --data %s", c.Dir, done.Taken,
-		shellQuoted(c.Dir))
-	if done.Tiered {
-		fmt.Fprint(s.out, c.tierFlags(done.URL), "\nIt needs the daemon's sekali.tier.url and other sekali.tier settings, "+
-			"if it had any. The node only reads the bucket until it takes it over by: sekali tier claim --execute")
+	if err := c.printStart(s, done); err != nil {
+		return err
 	}
-	fmt.Fprintln(s.out)
 	printLater(s, done)
 	return nil
+}
+
+// printStart says how to serve the new directory. One whose node kept strangers out does not start by a bare command.
+func (c *restoreCmd) printStart(s streams, done tierbackup.Result) error {
+	had, err := safeguardsOf(c.Dir)
+	if err != nil {
+		return fmt.Errorf("%s is restored, but its metadata cannot be read: %w", printable(c.Dir), err)
+	}
+
+	serve := "sekali serve --data " + shellQuoted(c.Dir)
+	if done.Tiered {
+		serve += c.tierFlags(done.URL)
+	}
+
+	fmt.Fprintf(s.out, "%s holds what the daemon had at %s", c.Dir, done.Taken)
+	if len(had) == 0 {
+		fmt.Fprintf(s.out, "; start it by: %s\n", serve)
+	} else {
+		fmt.Fprintf(s.out, ". Its node had logins or ACLs, and a backup lacks the settings that enforce them.\n"+
+			"To try it without them, open to everybody who reaches it, start it by: %s --set %s=true\n"+
+			"To keep them, replace that last --set with --config and a file that has the node's listeners and "+
+			"security settings, but no sekali.cluster setting.\n", serve, settings.RestoredOpenSetting)
+	}
+
+	if done.Tiered {
+		fmt.Fprintln(s.out, "It needs the daemon's sekali.tier.url and other sekali.tier settings, "+
+			"if it had any. The node only reads the bucket until it takes it over by: sekali tier claim --execute")
+	}
+	return nil
+}
+
+func safeguardsOf(dir string) ([]string, error) {
+	state, rev, err := meta.Read(dir, vfs.OS())
+	if err != nil {
+		return nil, err
+	}
+	return safeguard.Had(state, rev)
 }
 
 // printLater says what the bucket has beyond the backup.

@@ -8,20 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/auth"
+	"sekali/internal/access/safeguard"
 	"sekali/internal/base/retention"
 	"sekali/internal/broker/settings"
 	"sekali/meta"
-)
-
-// protectionKey holds the safeguards that a node of this data has had, as a JSON list.
-const protectionKey = "protection"
-
-// The safeguards, as the record and the refusal name them.
-const (
-	someLogin  = "a listener with logins"
-	onlyLogins = "logins on every listener"
-	authorizer = "ACLs"
 )
 
 // protection keeps a restored node from coming up open. Users and ACLs are in the backup, but the settings that enforce
@@ -35,17 +25,16 @@ func (p *protection) check(ctx context.Context, s *Server) error {
 	if len(s.securities) == 0 { // only the program that has opened the directory reaches it
 		return nil
 	}
-	state, _, err := s.meta.Snapshot(ctx)
+	state, rev, err := s.meta.Snapshot(ctx)
 	if err != nil {
 		return fmt.Errorf("broker: recorded protection: %w", err)
 	}
 
-	var had []string
-	it, _ := state.Get(protectionKey)
-	_, restored := state.Get(retention.RestoredKey)
-	if json.Unmarshal(it.Value, &had) != nil && restored {
-		had = signsOfProtection(s.auth)
+	had, err := safeguard.Had(state, rev)
+	if err != nil {
+		return fmt.Errorf("broker: recorded protection: %w", err)
 	}
+	_, restored := state.Get(retention.RestoredKey)
 
 	has := safeguards(s.securities, s.cfg.Security.Authorizer != "")
 	lacks := slices.DeleteFunc(slices.Clone(had), func(g string) bool { return slices.Contains(has, g) })
@@ -65,7 +54,7 @@ func (p *protection) check(ctx context.Context, s *Server) error {
 		if err != nil {
 			return err
 		}
-		p.pending = []meta.Op{{Key: protectionKey, Value: value}, {Key: retention.RestoredKey}}
+		p.pending = []meta.Op{{Key: safeguard.Key, Value: value}, {Key: retention.RestoredKey}}
 	}
 	return nil
 }
@@ -91,25 +80,13 @@ func safeguards(listeners []listenerSecurity, authorizes bool) (has []string) {
 	}
 
 	if logins > 0 {
-		has = append(has, someLogin)
+		has = append(has, safeguard.SomeLogin)
 	}
 	if logins == len(listeners) {
-		has = append(has, onlyLogins)
+		has = append(has, safeguard.OnlyLogins)
 	}
 	if authorizes {
-		has = append(has, authorizer)
+		has = append(has, safeguard.Authorizer)
 	}
 	return has
-}
-
-// signsOfProtection stands in for the record in a backup that has none, such as one of 0.3.0.
-func signsOfProtection(stored *auth.Store) (had []string) {
-	if len(stored.Users()) > 0 {
-		had = append(had, someLogin)
-	}
-	if len(stored.Find(auth.Filter{Type: auth.AnyResource, Pattern: auth.AnyPattern, Operation: auth.AnyOperation,
-		Permission: auth.AnyPermission})) > 0 {
-		had = append(had, authorizer)
-	}
-	return had
 }
