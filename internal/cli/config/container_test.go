@@ -151,6 +151,13 @@ func TestSecurityVariablesStopTheStart(t *testing.T) {
 		"KAFKA_ADVERTISED_LISTENERS=A://_{HOSTNAME_COMMAND}:1":         "write the host",
 		"KAFKA_CONFLUENT_AUTHORIZER_ACCESS_RULE_PROVIDERS=hunter2":     "looks like a security setting",
 
+		"KAFKA_SECURITY_PROTOCOL=SASL_PLAINTEXT":        "looks like a security setting",
+		"KAFKA_SECURITY_PROTOCOL_MAP=A:PLAINTEXT,B:SSL": "looks like a security setting",
+		"KAFKA_ENABLE_SSL=true":                         "looks like a security setting",
+		"KAFKA_SKIP_TLS=false":                          "looks like a security setting",
+		"KAFKA_ENABLE_ANONYMOUS_AUTH=false":             "looks like a security setting",
+		"KAFKA_OPTS=-Djava.security.manager -Xss1m":     "no Java",
+
 		"KAFKA_CLIENT_PASSWORDS=hunter2":      "KAFKA_CLIENT_PASSWORDS cannot be followed",
 		"KAFKA_CLIENT_USERS_FILE=/hunter2":    "sekali user set",
 		"KAFKA_INTER_BROKER_PASSWORD=hunter2": ClusterSecretVariable,
@@ -185,6 +192,31 @@ func TestOtherVariablesNameTheirReplacement(t *testing.T) {
 			t.Errorf("%s: %v", word, err)
 		} else if !strings.Contains(fmt.Sprint(c.Warnings), want) {
 			t.Errorf("%s: %q, want %q", word, c.Warnings, want)
+		}
+	}
+}
+
+// Release 0.4.0 starts with each of these.
+func TestVariablesThatAskForNoProtectionOnlyWarn(t *testing.T) {
+	for _, word := range []string{
+		"KAFKA_SECURITY_PROTOCOL=PLAINTEXT",
+		"KAFKA_CFG_SECURITY_PROTOCOL=PLAINTEXT",
+		"KAFKA_SECURITY_PROTOCOL_MAP=A:PLAINTEXT, B:PLAINTEXT",
+		"KAFKA_CONFLUENT_METRICS_REPORTER_SECURITY_PROTOCOL=PLAINTEXT",
+		"KAFKA_CONFLUENT_SECURITY_EVENT_LOGGER_EXPORTER_KAFKA_TOPIC_REPLICAS=1",
+		"KAFKA_CONFLUENT_SECURITY_EVENT_LOGGER_ENABLE=false",
+		"KAFKA_CONFLUENT_METADATA_SERVER_AUTHENTICATION_METHOD=NONE",
+		"KAFKA_ZOOKEEPER_SASL_ENABLED=false",
+		"KAFKA_ENABLE_SSL=false",
+		"KAFKA_AUTH_ENABLED=no",
+		"KAFKA_OPTS=-Djava.security.manager=allow",
+	} {
+		variable, _, _ := strings.Cut(word, "=")
+		c, err := Resolve(KafkaEnv([]string{word}))
+		if err != nil {
+			t.Errorf("%s: %v", word, err)
+		} else if !strings.Contains(fmt.Sprint(c.Warnings), variable) {
+			t.Errorf("%s: the warnings are %q", word, c.Warnings)
 		}
 	}
 }

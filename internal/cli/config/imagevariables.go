@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -26,8 +27,11 @@ var replacements = []struct {
 	advice   string
 }{
 	{begins(`KAFKA_\w+=.*java\.security\.auth\.login\.config`), refuse, "a JAAS file is not read; " + usersAdvice},
-	{begins(`KAFKA_\w*OPTS=.*-D(java\.security\.(krb5|manager|policy|properties)|javax\.net\.ssl|jdk\.tls)`), refuse,
+	{begins(`KAFKA_\w*OPTS=.*-D(java\.security\.(krb5|policy|properties)|javax\.net\.ssl|jdk\.tls)`), refuse,
 		"Java's security properties have no effect; use the ssl.* settings of docs/security.md"},
+	// The values allow and disallow install no security manager.
+	{begins(`KAFKA_\w*OPTS=.*-Djava\.security\.manager(=default|=\w+\.|=?(\s|$))`), refuse,
+		"there is no Java machine; confine the process by its container"},
 	{begins(`KAFKA_(CLIENT|BROKER)_(USER|PASSWORD)S?(_FILE)?=`), refuse, usersAdvice},
 	{begins(`KAFKA_(INTER_BROKER|CONTROLLER)_(USER|PASSWORD)(_FILE)?=`), refuse,
 		"nodes authenticate each other with " + ClusterSecretVariable},
@@ -37,7 +41,8 @@ var replacements = []struct {
 		"name the files in KAFKA_SSL_KEYSTORE_LOCATION and KAFKA_SSL_TRUSTSTORE_LOCATION"},
 	{begins(`KAFKA_TLS_(\w+_)?CLIENT_AUTH=`), refuse, "set KAFKA_SSL_CLIENT_AUTH"},
 	{begins(`ALLOW_PLAINTEXT_LISTENER=(?i:no|false|0)$`), refuse,
-		"give each listener SSL, SASL_SSL or SASL_PLAINTEXT in KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"},
+		"give each listener SSL, SASL_SSL or SASL_PLAINTEXT in KAFKA_LISTENER_SECURITY_PROTOCOL_MAP, " +
+			"and then remove this variable"},
 	{begins(`KAFKA_\w+=.*_\{(HOSTNAME|PORT)_COMMAND\}`), refuse, "no command is run; write the host and the port out"},
 	{begins(`KAFKA_MOUNTED_CONF_DIR=`), refuse, "name the settings file with --config"},
 
@@ -51,7 +56,7 @@ var replacements = []struct {
 	{begins(`(KAFKA_(KRAFT_)?)?CLUSTER_ID=`), warn, "a cluster chooses its own id"},
 	{begins(`KAFKA_(ENABLE_KRAFT|SKIP_KRAFT_STORAGE_INIT|INITIAL_CONTROLLERS)=`), warn,
 		"an empty directory needs no preparation"},
-	{begins(`KAFKA_ZOOKEEPER_(PROTOCOL|USER|PASSWORD|TLS_\w+)(_FILE)?=`), warn, "sekali connects to no ZooKeeper"},
+	{begins(`KAFKA_ZOOKEEPER_(PROTOCOL|USER|PASSWORD|(TLS|SASL)_\w+)(_FILE)?=`), warn, "sekali connects to no ZooKeeper"},
 	{begins(`KAFKA_CLIENT_LISTENER_NAME=`), warn, "give the commands a file with --command-config"},
 	{begins(`KAFKA_HEAP_OPTS=`), warn, "the heap follows the container's memory limit, or GOMEMLIMIT"},
 	{begins(`(KAFKA_JMX_\w+|JMX_PORT)=`), warn, "metrics are at /metrics of the admin port"},
@@ -62,6 +67,24 @@ var replacements = []struct {
 // securityVariable matches a name that may ask for a protection.
 var securityVariable = regexp.MustCompile(
 	`_(SSL|TLS|SASL|JAAS|ACLS?|AUTH\w*|KERBEROS|LDAP|SECURITY|PASSWORDS?|KEYSTORE|TRUSTSTORE|CERTIFICATES?)(_|$)`)
+
+// noProtection matches the forms of NAME=VALUE that have such a name and plainly ask for none. A value of false is not
+// enough, since the name may be a negation, as in KAFKA_SKIP_TLS.
+var noProtection = []*regexp.Regexp{
+	begins(`\w+_SECURITY_PROTOCOL(_MAP)?=((\w+:)?PLAINTEXT,?\s*)+$`),
+	begins(`KAFKA_(CFG_)?(ENABLE|USE)_(SSL|TLS|SASL|ACLS?|AUTH[A-Z]*|SECURITY)=(?i:false|no|0)$`),
+	begins(`KAFKA_(CFG_)?(ACLS?|AUTH[A-Z]*|SECURITY|CONFLUENT_SECURITY_EVENT_LOGGER)_ENABLED?=(?i:false|no|0)$`),
+	begins(`\w+_AUTH[A-Z]*_(TYPE|METHOD)=(?i:none)$`),
+	begins(`\w+_(REPLICAS|REPLICATION_FACTOR)=\d+$`), // of a topic that one of Confluent's features keeps
+}
+
+// mayAskForProtection judges a variable that names no setting.
+func mayAskForProtection(variable, value string) bool {
+	if value == "" || !securityVariable.MatchString(variable) {
+		return false
+	}
+	return !slices.ContainsFunc(noProtection, func(r *regexp.Regexp) bool { return r.MatchString(variable + "=" + value) })
+}
 
 func begins(pattern string) *regexp.Regexp { return regexp.MustCompile(`(?s)^` + pattern) }
 

@@ -44,7 +44,7 @@ func readKafkaEnv(environ []string, secrets string) Layer {
 		case !strings.HasPrefix(variable, "KAFKA_"):
 		case l.setFrom(variable, value):
 			l.variables = append(l.variables, shownVariable(variable))
-		case value != "" && securityVariable.MatchString(variable):
+		case mayAskForProtection(variable, value):
 			l.refuse(variable, "it looks like a security setting, and sekali has none of that name; see docs/security.md")
 		default:
 			unknown = append(unknown, shownVariable(variable))
