@@ -44,6 +44,7 @@ zlib1g-dev /usr/include/zlib.h
 libzstd-dev /usr/include/zstd.h
 LIST
   [ -n "$(find /usr/include -path '*curl/curl.h' -print -quit)" ] || echo libcurl4-openssl-dev
+  python3 -m pip --version >/dev/null 2>&1 || echo python3-pip
 }
 
 packages=$(missing)
@@ -95,11 +96,35 @@ wait $node || { cat "$work/npm.log" >&2; exit 2; }
 echo "compat: ready after $((SECONDS - began)) s"
 [ "${1:-}" != -prepare ] || exit 0
 
+# The manual's loop in Python. The test would skip the page without the client, which must not pass here. It is built
+# without cgo, like the other tests of its package, so that it shares their compiled packages.
+python_page() {
+  local client
+  client=$(./python.sh)
+  PYTHONPATH=$client CGO_ENABLED=0 go test -C .. -vet=off -count=1 -v ./cmd/sekali -run '^TestGuides$/^transactions$' |
+    tee "$work/python.out"
+  grep -q -e '--- PASS: TestGuides/transactions' "$work/python.out"
+}
+
+pids=()
+page=
+if [ -z "${BOOTSTRAP:-}" ] && [[ $* =~ ^(-part)?$ ]]; then
+  python_page >"$work/python.log" 2>&1 &
+  page=$!
+  pids+=($page)
+fi
+
 if [ -n "${BOOTSTRAP:-}" ]; then
   broker=(-bootstrap "$BOOTSTRAP")
 else
   broker=(-sekali "$PWD/../sekali")
 fi
 "$work/compat" "${broker[@]}" -dir "$work" -home "$PWD" "$@" &
-pids=($!)
-wait ${pids[0]}
+scenarios=$!
+pids+=($scenarios)
+wait $scenarios
+
+if [ -n "$page" ]; then
+  wait $page || { cat "$work/python.log" >&2; exit 1; }
+  echo "compat: the Python program of docs/transactions.md passed"
+fi
