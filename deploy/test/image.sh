@@ -28,11 +28,15 @@ build() {
 # within N COMMAND...: runs a command in container N.
 within() { nsenter "--net=/run/netns/host$1" chroot --userspec "$user" "${roots[$1]}" "${@:2}"; }
 
-# start N VARIABLE=VALUE...: makes container N and starts the image's command in it.
+# start N VARIABLE=VALUE...: makes container N and starts the image's command in it. $volume may name a directory of
+# the image, which gets a file system of its own with that directory's owner, as a new volume does.
 start() {
   roots[$1]=$(buildah mount "$(buildah from "${policy[@]}" --pull-never sekali)")
   cp /etc/hosts "${roots[$1]}/etc/"
   mount --mkdir -t proc proc "${roots[$1]}/proc"
+  if [ -n "${volume:-}" ]; then
+    mount -t tmpfs -o "$(stat -c uid=%u,gid=%g,mode=%a "${roots[$1]}$volume")" tmpfs "${roots[$1]}$volume"
+  fi
   (for variable in "${@:2}"; do export "${variable?}"; done && within "$1" "${command[@]}") >"$work/node$1.log" 2>&1 &
 }
 
@@ -40,7 +44,7 @@ build >"$work/build.log" 2>&1
 config=$(buildah inspect --type image sekali | jq .OCIv1.config)
 user=$(jq -r .User <<<"$config")
 mapfile -t command < <(jq -r '.Entrypoint[], .Cmd[]' <<<"$config")
-hosts single sekali1 sekali2 sekali3 broker
+hosts single sekali1 sekali2 sekali3 broker bitnami
 
 start 0
 same "the image's commit" "$(within 0 /usr/bin/sekali version --json | jq -r .revision)" \
@@ -62,9 +66,20 @@ seq 200 | within 0 /usr/bin/sekali produce payments -q --transaction -b sekali1:
 same "three containers" "$(within 0 /usr/bin/sekali consume payments -e -b sekali3:9092)" "$(seq 200)"
 ok "Compose's three nodes form one cluster and pass their health checks"
 
-start 4 KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://broker:29092,HOST://localhost:9092 KAFKA_LOG_DIRS=/tmp/kraft-combined-logs \
-  KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT
+# shellcheck disable=SC2016 # the backticks are Markdown's
+sed -n '/^```yaml$/,/^```$/{/^```/!p}' docs/kafka-images.md >"$work/compose.yaml"
+broker=$(compose -f "$work/compose.yaml" config --format json | jq .services.broker)
+mapfile -t variables < <(jq -r '.environment | to_entries[] | .key + "=" + .value' <<<"$broker")
+target=$(jq -r '.volumes[0].target' <<<"$broker")
+volume=$target start 4 "${variables[@]}"
 eventually grep -q ' is ready on ' "$work/node4.log"
 seq 10 | within 0 /usr/bin/sekali produce payments -q -b broker:29092
 same "a container with Kafka's variables" "$(within 4 /usr/bin/sekali consume payments -e)" "$(seq 10)"
-ok "the image follows the variables of Kafka's images"
+[ -d "${roots[4]}$target/payments-0" ] || fail "the records are not on the volume at $target"
+ok "the manual's Compose file for Kafka runs with the image, and its records are on its volume"
+
+start 5 KAFKA_CFG_ADVERTISED_LISTENERS=PLAINTEXT://bitnami:9092 KAFKA_LOG_DIRS=/tmp/kraft-combined-logs
+eventually grep -q ' is ready on ' "$work/node5.log"
+seq 10 | within 0 /usr/bin/sekali produce payments -q -b bitnami:9092
+[ -d "${roots[5]}/tmp/kraft-combined-logs/payments-0" ] || fail "the records are not in KAFKA_LOG_DIRS"
+ok "the image follows Bitnami's variables, and KAFKA_LOG_DIRS"
