@@ -3,6 +3,7 @@ package broker
 import (
 	"sekali/internal/front"
 	"sekali/internal/share/deadletter"
+	"sekali/internal/share/originals"
 	"sekali/internal/share/queues"
 	"sekali/internal/share/watch"
 )
@@ -22,6 +23,17 @@ func newDeadLetters(s *Server) *deadletter.Sender {
 	service.Hook(func(h *queues.Hooks) { h.Dead = sender.Wake })
 	s.core.Watchers.Add(sender.Findings)
 	return sender
+}
+
+// checkOriginals returns what lets retention have the originals of letters, for the queues that this node coordinates.
+func checkOriginals(s *Server) (run func()) {
+	service := s.engine.Groups().Queues()
+	checker := originals.New(originals.Config{
+		Release: service.ReleaseOriginals, Node: s.front.As(front.Owner), Clock: s.clk, Warn: s.complaints.Warn,
+	})
+
+	service.Hook(func(h *queues.Hooks) { h.Expiring = checker.Ask })
+	return func() { checker.Run(s.stopped) }
 }
 
 // watchQueues dates the queues that this node coordinates, and returns what keeps their findings current.

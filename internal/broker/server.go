@@ -158,6 +158,7 @@ func (s *Server) Serve() error {
 	s.serveWeb()
 	s.goroutines.Go(s.letters.Run)
 	s.goroutines.Go(watchQueues(s))
+	s.goroutines.Go(checkOriginals(s))
 	s.goroutines.Go(func() { s.holds.Run(s.shareAPI.Holder(), s.stopped) })
 	if s.clustered {
 		s.goroutines.Go(func() { closeStuckConns(s) })

@@ -9,6 +9,7 @@
 //	share/serve       the leader: sessions, reads of the log, and fetches that wait
 //	share/watch       reads timestamps, for the age of a queue and for warnings about retention
 //	share/hold        the leader: makes retention by time wait for what the coordinator has not finished
+//	share/originals   lets retention have the original of an open letter, if the dead-letter topic keeps a whole copy
 //	share/reset       requests that set a queue's progress, or redrive its records
 //	share/spare       a second copy of where each group has started, in the metadata
 //	share/kafkastate  converts the share groups of an imported Kafka

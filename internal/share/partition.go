@@ -41,6 +41,7 @@ type Partition struct {
 	outline       []Batch
 	times         []Waiting // the Times of the outlines
 	dropped       int64     // Progress.Dropped
+	expired       int64     // retention by time has asked for the offsets below it; not stored
 	compaction    compaction
 	extensible    bool // Settings.Delays has held; until then, times and reasons are not stored
 

@@ -1,11 +1,14 @@
 package share
 
+import "slices"
+
 // What deletions in the log mean for a queue (Q11):
 //
 //   - Retention by time asks first, if the queue has HoldSetting, and gets only what is finished (Yield).
 //   - Whatever else raises the log start drops the unfinished records below it (Trim).
 //   - Compaction does not ask, and what it takes is counted as dropped too (Compact).
-//   - A record with a letter counts as finished, if a copy can replace it. The letter outlives it (letters.go).
+//   - An open letter keeps its original from retention by time, until someone has seen that the dead-letter topic
+//     keeps a whole copy (Expiring, ReleaseOriginals). The letter outlives its original (letters.go).
 
 // HoldSetting makes retention by time wait for the records that a queue has not finished.
 const HoldSetting = SettingPrefix + "hold.enable"
@@ -13,26 +16,61 @@ const HoldSetting = SettingPrefix + "hold.enable"
 // HoldAdvice is the remedy for a delay that outlasts retention.
 const HoldAdvice = "retention waits for a queue that has " + HoldSetting + "=true"
 
-// Yield gives up the offsets below expired to retention, as far as they are finished. It returns the lowest offset that
-// is not. The state must be settled.
+// Yield notes that retention by time wants the offsets below expired, and returns the lowest offset that it must keep.
+// The state must be settled.
 //
-// A redrive could make a lettered record unfinished again just before its deletion, so from now on its original counts
-// as gone. The log may delete it once that is committed.
+// A letter that a copy may replace stands in the way only once retention has asked for its offset. Otherwise retention
+// would never ask, or the original would be released while the log is going to keep it for days.
 func (p *Partition) Yield(expired int64, set *Settings) (start int64) {
 	start = p.Progress().Start
+	p.expired = max(p.expired, min(expired, start))
+
+	lettersBelow := p.expired
 	if set.lettersNeedOriginals() {
-		start = p.firstRedrivable(start)
+		lettersBelow = start
 	}
 
-	p.Trim(min(expired, start))
+	if first := p.firstRedrivable(lettersBelow); first < lettersBelow {
+		return min(first, start)
+	}
 	return start
 }
 
-// lettersNeedOriginals reports whether no copy can replace the original of a letter: the letters have none, or it would
-// come after the records that wait for its key.
+// lettersNeedOriginals reports whether it is no use to look for the copies of letters: the queue writes none, or one
+// would come after the records that wait for its key.
 func (s *Settings) lettersNeedOriginals() bool {
-	uncopied := s.DeadTopic != "" && !s.DeadCopy
-	return uncopied || s.LettersHold()
+	return s.DeadTopic == "" || !s.DeadCopy || s.LettersHold()
+}
+
+// Expiring returns the first letters whose originals retention has asked for, and could get if they have copies.
+func (p *Partition) Expiring(set *Settings) (letters []Span) {
+	if p.expired == 0 {
+		return nil
+	}
+
+	for _, w := range p.releasable([]Span{{Last: p.expired - 1}}, set) {
+		letters = append(letters, w.Span)
+	}
+	return letters
+}
+
+// ReleaseOriginals lets retention have the originals of letters whose copies are kept. A redrive could make such a
+// record unfinished again just before its deletion, so from now on the original counts as gone.
+func (p *Partition) ReleaseOriginals(copied []Span, set *Settings) {
+	p.replace(p.releasable(copied, set), func(w Waiting) Waiting { return Waiting{w.Span, Lettered, w.Count} })
+}
+
+func (p *Partition) releasable(chosen []Span, set *Settings) []Waiting {
+	if set.lettersNeedOriginals() {
+		return nil
+	}
+	return p.givenUp(chosen, set, func(r *run) bool { return r.due == Lettered && r.claims == 0 && !r.waiting().Gone() })
+}
+
+// HasLetters reports whether a letter is open or about to be written. Unlike Progress, it counts claimed ones too.
+func (p *Partition) HasLetters() bool {
+	inRuns := slices.ContainsFunc(p.runs, func(r run) bool { return r.due == Lettered || r.dead() })
+	return inRuns || p.Progress().Lettered > 0
 }
 
 // firstRedrivable returns the lowest offset of a letter that has its original, or below if that is lower.

@@ -30,6 +30,7 @@ type timedModel struct {
 	journal  Replay
 	logStart int64
 	dropped  int64
+	asked    int64  // retention by time has asked this coordinator for the offsets below it
 	plan     []Span // of the last redrive
 }
 
@@ -182,6 +183,7 @@ func (m *timedModel) claimLetters(claim []Span) (commit bool) {
 	if m.IntN(2) == 0 {
 		m.p = m.journal.Groups()[0].Partitions[TP{}]
 		m.p.Relock(time.Hour)
+		m.asked = 0
 		m.p.Stage(claim)
 	}
 	if found := append(m.p.Dismiss(claim, &m.set), m.p.Redrive(claim, false, &m.set)...); found != nil {
@@ -193,14 +195,31 @@ func (m *timedModel) claimLetters(claim []Span) (commit bool) {
 	return commit
 }
 
-// yield lets retention by time ask for some offsets, which must cost no unfinished record.
+// yield lets retention by time ask for some offsets, which must cost no unfinished record and no letter's original.
+// Half of the time, the copies of the letters are found.
 func (m *timedModel) yield() {
+	set := m.set
+	set.DeadTopic, set.DeadCopy = "dlq.a", true
+
 	expired := m.Int64N(int64(len(m.fates)))
-	want := slices.IndexFunc(append(m.fates, fate{}), func(f fate) bool { return !f.done && f.due != Lettered })
-	if start := m.p.Yield(expired, &m.set); start != int64(want) {
+	unfinished := slices.IndexFunc(append(m.fates, fate{}), func(f fate) bool { return !f.done && f.due != Lettered })
+	m.asked = max(m.asked, min(expired, int64(unfinished)))
+	start := m.p.Yield(expired, &set)
+
+	if m.IntN(2) == 0 {
+		m.p.ReleaseOriginals(m.p.Expiring(&set), &set)
+		m.settle()
+		m.each(Span{Last: m.asked - 1}, func(f *fate) { f.gone = f.gone || f.due == Lettered })
+		start = m.p.Yield(expired, &set)
+	}
+
+	want := slices.IndexFunc(m.fates[:m.asked], func(f fate) bool { return !f.done && !f.gone && f.due == Lettered })
+	if want < 0 || want > unfinished {
+		want = unfinished
+	}
+	if start != int64(want) {
 		m.Fatalf("retention may delete below %d, want %d", start, want)
 	}
-	m.each(Span{Last: min(expired, int64(want)) - 1}, func(f *fate) { f.gone = true })
 }
 
 func (m *timedModel) trim() {
@@ -286,6 +305,7 @@ func TestModelOfWaitingRecords(t *testing.T) {
 			default:
 				m.p = m.journal.Groups()[0].Partitions[TP{}]
 				m.p.Relock(time.Hour)
+				m.asked = 0
 				pagedLoads += len(m.p.Pages())
 			}
 			m.trim()
@@ -310,6 +330,12 @@ func TestLetterHoldsRetentionUnlessACopyCanReplaceIt(t *testing.T) {
 	} {
 		c.set.DeadTopic = "dlq.a"
 		p := NewPartition(Progress{Start: 9, Waiting: []Waiting{{Span: letter, Due: Lettered}}}, 1)
+		if start := p.Yield(9, &c.set); start != 3 {
+			t.Errorf("%+v: retention may delete below %d before the copy is found", c.set, start)
+		}
+
+		p.ReleaseOriginals(p.Expiring(&c.set), &c.set)
+		p.Settle(0, &c.set)
 		start := p.Yield(9, &c.set)
 		if redriven := p.Redrive([]Span{letter}, false, &c.set); start != c.start || (redriven != nil) != (start == 3) {
 			t.Errorf("%+v: retention may delete below %d, and a redrive finds %v", c.set, start, redriven)

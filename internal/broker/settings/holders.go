@@ -8,15 +8,23 @@ import (
 
 	"sekali/internal/share"
 	"sekali/meta"
+	"sekali/store"
 )
 
-// holderCache has the result of Holders for one version of the groups' settings and one state of the metadata.
+// holderCache has the result of Holders for one version of the groups' settings, of the metadata and of the catalog.
 type holderCache struct {
 	mu      sync.Mutex
 	version uint64
-	queues  []string // sorted; those with share.HoldSetting
+	queues  []holder // sorted
 	state   *meta.State
+	catalog *store.Catalog
 	byTopic map[[16]byte][]string
+}
+
+// holder is a queue with share.HoldSetting.
+type holder struct {
+	id                 string
+	topic, letterTopic string // as its settings name them, or empty
 }
 
 // Holders is hold.Holders. Both the settings and the topics of a queue are in the metadata, so every node knows them
@@ -33,21 +41,49 @@ func (st *Live) Holders() (byTopic map[[16]byte][]string, known bool) {
 
 	stored, version := st.store.GroupSettings(c.version)
 	if version != c.version {
-		c.version, c.state = version, nil
-		c.queues = slices.DeleteFunc(slices.Sorted(maps.Keys(stored)), func(id string) bool { return !holds(stored[id]) })
+		c.version, c.queues = version, holdersAmong(stored)
+		c.state = nil
 	}
 
-	if state != c.state {
-		c.state, c.byTopic = state, map[[16]byte][]string{}
-		for _, id := range c.queues {
-			if g := st.spares.Get(id); g != nil {
-				for _, topic := range g.Fresh {
-					c.byTopic[topic.ID] = append(c.byTopic[topic.ID], id)
-				}
+	catalog := st.store.Catalog()
+	if state != c.state || catalog != c.catalog {
+		c.state, c.catalog = state, catalog
+		c.byTopic = map[[16]byte][]string{}
+		for _, h := range c.queues {
+			for topic := range h.topics(st.spares.Get(h.id), catalog) {
+				c.byTopic[topic] = append(c.byTopic[topic], h.id)
 			}
 		}
 	}
 	return c.byTopic, true
+}
+
+func holdersAmong(groups map[string]map[string]string) (all []holder) {
+	for _, id := range slices.Sorted(maps.Keys(groups)) {
+		if own := groups[id]; holds(own) {
+			all = append(all, holder{id, strings.TrimSpace(own[share.TopicSetting]), strings.TrimSpace(own[queueDeadTopic])})
+		}
+	}
+	return all
+}
+
+// topics returns the ids of the topics that a queue has begun to read, and of those that its settings name. The names
+// make a topic that is created again held from its first record on. A deleted queue has no record, and holds nothing.
+func (h holder) topics(record *share.Group, catalog *store.Catalog) map[[16]byte]bool {
+	if record == nil {
+		return nil
+	}
+
+	ids := map[[16]byte]bool{}
+	for _, begun := range record.Fresh {
+		ids[begun.ID] = true
+	}
+	for _, name := range []string{h.topic, h.letterTopic} {
+		if t := catalog.ByName[name]; t != nil {
+			ids[t.ID] = true
+		}
+	}
+	return ids
 }
 
 func holds(own map[string]string) bool {

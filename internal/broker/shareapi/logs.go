@@ -22,7 +22,9 @@ func (s *Handlers) Holder() hold.Leader {
 		}
 		return 0
 	}
-	return hold.Leader{Partitions: partitions, Lead: s.lead, Call: s.node.Core.Shares().Call}
+	letterTopic := func(queue string) string { return s.node.Settings.OfQueue(queue, false).DeadTopic }
+
+	return hold.Leader{Partitions: partitions, LetterTopic: letterTopic, Lead: s.lead, Call: s.node.Core.Shares().Call}
 }
 
 // lead is serve.Config.Lead.

@@ -97,3 +97,13 @@ func CheckSettings(settings map[string]string) error {
 	}
 	return nil
 }
+
+// CheckKeeps returns why a topic with these settings may not have the last copy of a record.
+func CheckKeeps(settings map[string]string) error {
+	for _, limit := range []string{"retention.ms", "retention.bytes"} {
+		if !strings.HasPrefix(strings.TrimSpace(settings[limit]), "-") {
+			return fmt.Errorf("the dead-letter topic does not keep its records for good; set its %s to -1", limit)
+		}
+	}
+	return CheckSettings(settings)
+}

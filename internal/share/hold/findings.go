@@ -19,7 +19,13 @@ const (
 func (k *Keeper) Findings() []status.Finding { return *k.findings.Load() }
 
 // look returns the findings of one partition. They begin with the first segment that outlives its retention.
-func (k *Keeper) look(h held) (found []status.Finding) {
+func (k *Keeper) look(node Leader, h held) (found []status.Finding) {
+	// The settings are read first, because the store asks for permits, which need mu.
+	getsLetters := map[string]bool{}
+	for _, queue := range h.queues {
+		getsLetters[queue] = node.LetterTopic(queue) == h.Led.Topic
+	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	p, now := k.partitions[h.Key], k.clk.Mono()
@@ -29,12 +35,21 @@ func (k *Keeper) look(h held) (found []status.Finding) {
 
 	for _, queue := range h.queues {
 		f := status.Finding{Kind: status.KindQueueHolds, Partition: fmt.Sprintf("%s-%d", h.Led.Topic, h.Partition)}
-		switch s := p.queues[queue]; {
-		case s.current(now) && s.start < p.expired[0]:
+		s := p.queues[queue]
+		holds := s.current(now) && s.start < p.expired[0]
+
+		switch {
+		case holds && getsLetters[queue]:
+			f.Text = fmt.Sprintf("queue %.300q has open letters, so retention keeps the expired records of its "+
+				"dead-letter topic and the partition grows", queue)
+			f.Help = "sekali queue redrive lists the letters; redrive or dismiss all of them"
+		case holds:
 			f.Text = fmt.Sprintf("queue %.300q has not finished offset %d, so retention keeps expired records and the "+
 				"partition grows", queue, max(s.start, s.logStart))
 			f.Help = "sekali queue describe shows why: run its workers, wait for a delay, or redrive or dismiss " +
-				"what it has given up; " + share.HoldSetting + "=false on the queue lets retention drop them"
+				"what it has given up; a letter that holds no key lets its original go if it has a whole copy in a " +
+				"dead-letter topic with retention.ms=-1 and retention.bytes=-1; " +
+				share.HoldSetting + "=false on the queue lets retention drop the records"
 		case now-s.at > silenceMax:
 			f.Text = fmt.Sprintf("the coordinator of queue %.300q does not say what is finished, so retention keeps "+
 				"expired records and the partition grows", queue)

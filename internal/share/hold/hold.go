@@ -6,10 +6,13 @@
 // keeps everything. A permit takes two rounds of calls:
 //
 //  1. Retention names the ends of the segments that have expired. The leader asks each queue for its start.
-//  2. The leader picks the last end that no start is below, and asks each queue to yield the offsets below it. The
-//     queue commits that its letters there have lost their originals, so that no redrive counts on them.
+//  2. The leader picks the last end that no start is below, and asks each queue to yield the offsets below it. A queue
+//     with open letters there does so once it has found their copies, and has committed that no redrive counts on the
+//     originals (package originals).
 //
 // The first round spares the letters of one queue while another still holds their segment.
+//
+// A queue holds its dead-letter topic in the same way, and yields nothing of it while a letter is open.
 package hold
 
 import (

@@ -25,6 +25,8 @@ const (
 type Leader struct {
 	// Partitions returns how many a topic has.
 	Partitions func(topic [16]byte) int32
+	// LetterTopic returns the name of a queue's dead-letter topic.
+	LetterTopic func(queue string) string
 	// Lead and Call are as in serve.Config.
 	Lead func(serve.Key) (serve.Led, int16)
 	Call func(call share.Call, done func(share.Reply))
@@ -54,7 +56,7 @@ func (k *Keeper) round(node Leader, stop <-chan struct{}) {
 
 	var found []status.Finding
 	for _, h := range all {
-		found = append(found, k.look(h)...)
+		found = append(found, k.look(node, h)...)
 	}
 	found = found[:min(len(found), findingsMax)]
 	k.findings.Store(&found)

@@ -17,12 +17,17 @@ func (s *Service) yield(in share.Call, done func(share.Reply)) {
 			c.yield(&c.Parts[i], &c.reply.Parts[i])
 		}
 
+		g.reportExpiring(c.set)
 		r.commit(g, func() { done(c.reply) })
 	})
 }
 
 // yield leaves the Start at 0 if the state cannot vouch for the caller's log, so that everything is kept.
 func (c *call) yield(in *share.Part, out *share.PartReply) {
+	if in.Topic == c.set.DeadTopic && c.g.hasLetters() {
+		return // the queue does not know where their copies are, and they may be the last ones
+	}
+
 	p := c.g.parts[in.TP]
 	if p == nil {
 		p = c.startUnfetched(in, out)
@@ -35,19 +40,69 @@ func (c *call) yield(in *share.Part, out *share.PartReply) {
 	c.g.settle(p, c.set)
 
 	out.Start = p.Yield(in.Expired, c.set)
-	c.g.settle(p, c.set)
 }
 
 // startUnfetched makes the state of a partition that no worker has fetched from, such as one that was added to the
-// topic, so that its losses are counted. It returns nil if the queue would skip the records, or has left the topic.
+// topic, so that its losses are counted. It returns nil if the queue would skip the records, or has not begun the
+// topic.
 func (c *call) startUnfetched(in *share.Part, out *share.PartReply) *partition {
 	fresh := c.g.record.Fresh[in.Topic]
-	switch {
-	case fresh.ID != in.ID:
+	if fresh.ID != in.ID {
+		c.yieldUnbegun(in, out)
 		return nil
-	case fresh.Has(in.Partition) && c.set.Start == share.Latest:
+	}
+
+	if fresh.Has(in.Partition) && c.set.Start == share.Latest {
 		out.Start = in.Stable
 		return nil
 	}
 	return c.start(in, out, in.Stable)
+}
+
+// yieldUnbegun is for a topic that only the queue's settings name: its dead-letter topic, or its own after that was
+// created again or its progress deleted. It makes no state, which would hide that deletion from a worker that resumes.
+func (c *call) yieldUnbegun(in *share.Part, out *share.PartReply) {
+	skipsRecords := in.Topic == c.set.Topic && c.set.Start == share.Latest
+	if skipsRecords || in.Topic == c.set.DeadTopic {
+		out.Start = in.Stable
+	}
+}
+
+// hasLetters reports whether any letter of the group is open, or is about to be written.
+func (g *group) hasLetters() bool {
+	for _, p := range g.parts {
+		if p.HasLetters() {
+			return true
+		}
+	}
+	return false
+}
+
+func (g *group) reportExpiring(set *share.Settings) {
+	e := Expiring{Group: g.id, DeadTopic: set.DeadTopic}
+	for _, p := range g.sorted() {
+		if letters := p.Expiring(set); len(letters) > 0 {
+			e.Partitions = append(e.Partitions, ExpiringLetters{p.TP, p.Incarnation(), letters})
+		}
+	}
+
+	if report := g.hooks().Expiring; report != nil && len(e.Partitions) > 0 {
+		report(e)
+	}
+}
+
+// ReleaseOriginals takes those of the Expiring letters that have whole copies in their dead-letter topic. It reports no
+// failure, since the letters are then reported again. Retention learns of the release when that is committed (yield).
+func (s *Service) ReleaseOriginals(copied Expiring) {
+	s.on(copied.Group, false, func(*kerr.Error) {}, func(r *request, g *group) {
+		set := g.settings()
+		for _, in := range copied.Partitions {
+			if p := g.current(in.TP, in.Incarnation); p != nil && set.DeadTopic == copied.DeadTopic {
+				p.ReleaseOriginals(in.Letters, set)
+				g.settle(p, set)
+			}
+		}
+
+		r.commit(g, func() {})
+	})
 }

@@ -31,6 +31,8 @@ type Hooks struct {
 	Notice func(node int32, group string, tp share.TP)
 	// Dead reports that Service.Dead may have something new.
 	Dead func()
+	// Expiring reports letters that keep retention from their originals, each time that it asks.
+	Expiring func(Expiring)
 	// DiskFull returns share.Settings.DiskFull.
 	DiskFull func() bool
 	// Delays returns share.Settings.Delays.
@@ -92,4 +94,18 @@ type DeadRecords struct {
 	DeadTopic   string
 	DeadCopy    bool
 	Holds       bool // see share.HoldSetting
+}
+
+// Expiring are the open letters of a group whose originals retention by time has asked for.
+type Expiring struct {
+	Group      string
+	DeadTopic  string
+	Partitions []ExpiringLetters
+}
+
+// ExpiringLetters are those of one partition.
+type ExpiringLetters struct {
+	share.TP
+	Incarnation int64
+	Letters     []share.Span // ascending
 }

@@ -10,7 +10,7 @@ var layers = []struct{ name, packages string }{
 	{"storage", "store plog segment clean meta wal patch kept recycle offsetlist"},
 	{"coordination", "engine coord group share/queues share/spare auth access"},
 	{"node", "node cluster tier backup export"},
-	{"clients", "front share/deadletter share/serve share/reset share/watch share/hold share/kafkastate"},
+	{"clients", "front share/deadletter share/serve share/reset share/watch share/hold share/originals share/kafkastate"},
 	{"serving", "internal/broker web metrics"},
 	{"programs", ". cmd broker sekalitest cli fsck mirror loadgen"},
 	{"tests", "fuzz bench testkit localcluster"},

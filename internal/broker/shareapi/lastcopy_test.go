@@ -1,0 +1,193 @@
+package shareapi_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali"
+	"sekali/internal/cluster/status"
+	"sekali/internal/front/fronttag"
+	"sekali/internal/front/queueadmin"
+	"sekali/sekalitest"
+	"sekali/wire"
+)
+
+// In these tests retention by time meets what may be the last copy of an unfinished record or an open letter.
+
+const copySetting = "errors.deadletterqueue.copy.record.enable"
+
+// holdFinding returns what the leader says about a queue that holds the first partition of a topic back.
+func (s *site) holdFinding(topic string) string {
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	req.UnknownTags.Set(status.Tag, nil)
+	body, _ := wire.TaggedField(&ask[*kmsg.DescribeQuorumResponse](s, s.leader, req).UnknownTags, status.Tag)
+
+	var report status.Report
+	s.must(json.Unmarshal(body, &report))
+	for _, f := range report.Findings {
+		if f.Kind == status.KindQueueHolds && f.Partition == topic+"-0" {
+			return f.Text + "; " + f.Help
+		}
+	}
+	return ""
+}
+
+// awaitStart waits until a topic starts at an offset, and has a finding with some words, which may be none. It looks
+// seldom, since each step of retention takes a second.
+func (s *site) awaitStart(topic string, offset int64, words string) {
+	s.t.Helper()
+	admin := s.admin()
+
+	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(50 * time.Millisecond) {
+		starts, err := admin.ListStartOffsets(s.t.Context(), topic)
+		s.must(err)
+
+		start := starts[topic][0].Offset
+		if start > offset {
+			s.t.Fatalf("retention has deleted offset %d of %s", offset, topic)
+		}
+		if start == offset && strings.Contains(s.holdFinding(topic), words) {
+			return
+		}
+	}
+	s.t.Fatalf("%s does not start at %d with a finding that says %q", topic, offset, words)
+}
+
+// expireUpTo lets all of a topic expire. Retention must stop at an offset, as in awaitStart.
+func (s *site) expireUpTo(topic string, offset int64, words string) {
+	s.t.Helper()
+	s.alterTopic(topic, "retention.ms", "1")
+	s.awaitStart(topic, offset, words)
+}
+
+// finishAlone appends a record that has a segment to itself, acknowledges it, and waits for its letter if it gets one.
+func (s *site) finishAlone(how int8, headers ...sekali.Header) {
+	letters := len(s.letters())
+	if how == reject {
+		letters++
+	}
+
+	s.alterTopic("t", "internal.segment.bytes", "1024")
+	_, err := s.DB().Append(s.t.Context(), "t", sekali.Record{Value: make([]byte, 600), Headers: headers})
+	s.must(err)
+
+	s.expect(s.remark(how, fronttag.Remark{}), "")
+	s.await(fmt.Sprint(letters), func() string { return fmt.Sprint(len(s.letters())) })
+}
+
+func TestLetterKeepsItsOriginalUnlessItsCopyIsKept(t *testing.T) {
+	for name, giveUp := range map[string]func(*site){
+		"the dead-letter topic has the default retention": func(s *site) {
+			_, err := s.admin().CreateTopic(s.t.Context(), 1, -1,
+				map[string]*string{"errors.deadletterqueue.group.enable": new("true")}, "dlq.own")
+			s.must(err)
+			s.configure(queueadmin.LetterTopicSetting, "dlq.own")
+			s.finishAlone(reject)
+		},
+		"the dead-letter topic has a size limit": func(s *site) {
+			s.finishAlone(reject)
+			s.alterTopic("dlq.g", "retention.bytes", "1000000")
+		},
+		"the dead-letter topic is compacted since": func(s *site) {
+			s.finishAlone(reject)
+			s.alterTopic("dlq.g", "cleanup.policy", "compact")
+		},
+		"the dead-letter topic is trimmed since": func(s *site) {
+			s.finishAlone(reject)
+			s.must(s.DB().Trim(s.t.Context(), sekali.Position{Topic: "dlq.g", Offset: 1}))
+		},
+		"the dead-letter topic is deleted since": func(s *site) {
+			s.finishAlone(reject)
+			_, err := s.admin().DeleteTopic(s.t.Context(), "dlq.g")
+			s.must(err)
+		},
+		"the queue has no dead-letter topic any more": func(s *site) {
+			s.finishAlone(reject)
+			s.configure(queueadmin.LetterTopicSetting, "")
+		},
+		"copies were turned on later": func(s *site) {
+			s.configure(copySetting, "false")
+			s.finishAlone(reject)
+			s.configure(copySetting, "true")
+		},
+		"the headers did not fit": func(s *site) {
+			s.alterTopic("dlq.g", "max.message.bytes", "1100")
+			s.finishAlone(reject, sekali.Header{Name: "trace", Value: make([]byte, 300)})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, ctx := start(t), t.Context()
+			s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
+			s.finishAlone(accept)
+			giveUp(s)
+
+			s.expireUpTo("t", 1, "retention.ms=-1")
+			s.must(s.DB().Redrive(ctx, "g", s.letters()...))
+			s.expect(s.worker("a").fetch(9), "1-1:2")
+		})
+	}
+}
+
+func TestEachLetterIsJudgedByItsOwnCopy(t *testing.T) {
+	s, ctx := start(t), t.Context()
+	s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
+	s.finishAlone(reject)
+	s.configure(copySetting, "false")
+	s.finishAlone(reject)
+	s.configure(copySetting, "true")
+
+	s.expireUpTo("t", 1, "offset 1")
+	letters := s.letters()
+	s.expect(fmt.Sprint(letters[0].Gone, letters[1].Gone), "true false")
+
+	s.must(s.DB().Dismiss(ctx, "g", letters[1]))
+	s.awaitStart("t", 2, "")
+}
+
+// The leader of the queue's topic is not its coordinator.
+func TestLetterGivesUpItsOriginalOnceItsCopyIsKept(t *testing.T) {
+	s, ctx := start(t, sekalitest.Nodes(3)), t.Context()
+	s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
+	s.alterTopic("dlq.g", "retention.ms", fmt.Sprint(time.Hour.Milliseconds()))
+	s.finishAlone(accept)
+	s.finishAlone(reject)
+	s.expireUpTo("t", 1, "offset 1")
+
+	s.alterTopic("dlq.g", "retention.ms", "-1")
+	s.awaitStart("t", 2, "")
+	s.must(s.DB().RedriveCopies(ctx, "g", s.letters()...))
+}
+
+func TestRetentionOfTheDeadLetterTopicWaitsForOpenLetters(t *testing.T) {
+	s, ctx := start(t), t.Context()
+	s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
+	s.finishAlone(reject)
+	s.expireUpTo("t", 1, "")
+
+	s.expireUpTo("dlq.g", 0, "has open letters")
+	s.must(s.DB().RedriveCopies(ctx, "g", s.letters()...))
+	s.awaitStart("dlq.g", 2, "")
+}
+
+func TestTopicThatIsCreatedAgainIsHeld(t *testing.T) {
+	s, ctx := start(t), t.Context()
+	s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
+	_, err := s.admin().DeleteTopic(ctx, "t")
+	s.must(err)
+
+	created, err := s.admin().CreateTopic(ctx, 1, -1, nil, "t")
+	s.must(err)
+	s.id = created.ID
+	s.putAlone(2)
+	s.expireUpTo("t", 0, "offset 0")
+
+	s.Kill()
+	s.Restart()
+	s.expireUpTo("t", 0, "offset 0")
+	s.expect(s.worker("a").fetch(1), "0-0:1")
+}
