@@ -88,11 +88,29 @@ func (c *queueCreateCmd) Run(io streams) (err error) {
 			return err
 		}
 		c.report(io, c.Name, "created", "created queue %s for topic %s\n", cell(c.Name), cell(c.Topic))
-		if settings, err = as.GroupSettings(ctx, c.Name); err != nil || c.JSON {
+
+		settings, err = as.GroupSettings(ctx, c.Name)
+		if err != nil {
 			return err
+		}
+		warnOfMissingHold(io, c.Name, settings)
+
+		if c.JSON {
+			return nil
 		}
 		return printQueueSettings(io, settings)
 	})
+}
+
+// warnOfMissingHold is for a new queue, which lacks the setting only if its cluster cannot store that.
+func warnOfMissingHold(io streams, queue string, settings map[string]string) {
+	if _, has := settings[share.HoldSetting]; has {
+		return
+	}
+
+	fmt.Fprintf(io.err, "warning: retention can delete the unfinished records of %s, because it waits for a queue only "+
+		"from feature level 6 on; once sekali cluster status shows that level, set %s=true and %s with sekali group "+
+		"alter\n", cell(queue), share.HoldSetting, share.TopicSetting)
 }
 
 type queueDeleteCmd struct {

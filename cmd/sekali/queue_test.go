@@ -180,3 +180,9 @@ func TestSilentBootstrapAddressStopsNoCommand(t *testing.T) {
 	x.shows("dlq.q", "topic", "list", "--timeout=9s")
 	x.shows("q 0 0 1", "queue", "list", "--timeout=9s")
 }
+
+func TestQueueCreateSaysIfRetentionWillNotWait(t *testing.T) {
+	level5 := sekalitest.Set("sekali.cluster.level.max", "5")
+	b := sekalitest.Start(t, sekalitest.Nodes(3), level5, sekalitest.Topic("t", 1))
+	toolsOf(t, b).feeds("", exitOK, "queue create q --topic t", "retention can delete the unfinished records of q")
+}
