@@ -141,16 +141,25 @@ func (r *Round) Staged() (base, pos int64, data []byte) {
 func (r *Round) Logged(took time.Duration) { r.logged, r.took = true, took }
 
 // chooseWrites expects the next round to go the way of this one; under mu. Zeros ahead pay where rounds flush a few
-// bytes in the log's own file. Buffered appends pay where rounds do not flush it, or the load is heavy. A replica
-// buffers nothing, because healing reads its files by name while it serves or is offline.
+// bytes in the log's own file. A replica buffers nothing, because healing reads its files by name while it serves or is
+// offline.
 func (l *Log) chooseWrites(r *Round) {
 	if r.from < r.size {
 		l.staging.zeros = r.light && !r.logged
-		l.active.Buffer(l.rep == nil && (r.logged || r.heavy))
+		l.active.Buffer(l.rep == nil && l.bufferingPays(r))
 	}
 
 	l.active.ExpectFlush(l.staging.zeros)
 	l.active.KeepFrom(l.from)
+}
+
+// bufferingPays reports whether appends like those of a round are worth a copy in memory: if rounds do not flush the
+// log's own file, if the load is heavy, or if the copy lets the write go past the page cache; under mu.
+func (l *Log) bufferingPays(r *Round) bool {
+	if r.logged || r.heavy {
+		return true
+	}
+	return !r.light && l.active.WouldWriteDirect(r.size-r.from)
 }
 
 // WriteDue reports whether the round's log has buffered enough for WriteBehind. Before EndSync.

@@ -96,7 +96,14 @@ func (t *buffered) rewind() {
 // Buffer says whether the next appends may stay in memory. Owner.
 func (s *Segment) Buffer(on bool) {
 	s.w.buffer = on && s.o.Buffers != nil
-	if s.w.buffer && !s.w.probed && s.w.f != nil {
+	if s.w.buffer {
+		s.probeDirect()
+	}
+}
+
+// probeDirect finds out, once, whether the file takes direct writes. Owner.
+func (s *Segment) probeDirect() {
+	if !s.w.probed && s.w.f != nil {
 		s.w.probed = true
 		s.tail.direct.Store(vfs.TakesDirect(plain(s.w.f)))
 	}
@@ -158,17 +165,16 @@ func (s *Segment) shed() {
 
 // noteRead records that a reader asks for the bytes from pos on.
 func (s *Segment) noteRead(pos int64) {
-	t := &s.tail
-	start, end := t.span.Range()
-	if end == 0 {
+	if s.o.Buffers == nil || s.sealed.Load() {
 		return
 	}
 
+	end := s.size.Load()
 	until := end + readerWrites*s.o.Buffers.due
-	if pos >= start || end-pos <= s.o.Buffers.share() {
-		t.closeUntil.Store(until)
+	if pos >= s.Buffered() || end-pos <= s.o.Buffers.share() {
+		s.tail.closeUntil.Store(until)
 	} else {
-		t.farUntil.Store(until)
+		s.tail.farUntil.Store(until)
 	}
 }
 

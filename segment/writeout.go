@@ -115,6 +115,16 @@ func (s *Segment) writeBelow(end int64, patient bool) error {
 	return nil
 }
 
+// WouldWriteDirect reports whether so many further bytes would go past the page cache, if they were buffered. Owner.
+func (s *Segment) WouldWriteDirect(n int64) bool {
+	if s.o.Buffers == nil || s.w.f == nil || !s.large(0, n) {
+		return false
+	}
+
+	s.probeDirect()
+	return s.paysDirect(s.w.f, s.size.Load()+n)
+}
+
 // large reports whether a write of the buffered bytes [from, to) is worth a wait for the device.
 func (s *Segment) large(from, to int64) bool {
 	return from < to && to-from >= s.o.Buffers.due/largeShare

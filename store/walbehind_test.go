@@ -68,6 +68,31 @@ func TestDirectAppendsSurvive(t *testing.T) {
 	}
 }
 
+// A stock producer sends one batch of up to 1 MB at a time, which is no heavy load and does not use the ring.
+func TestLoneLargeBatchesGoDirectOnlyWithAReader(t *testing.T) {
+	t.Parallel()
+	const rounds = 4
+	for _, end := range []func(*vfs.Mem, *node) *vfs.Mem{kill, cutPower} {
+		m := vfs.NewMem()
+		in := vfs.Inject(m)
+		direct := in.Add(vfs.Rule{Op: "writedirect", Match: "*.log"})
+		n := mustStart(t, in, withRing(1024))
+		topic := n.create(t, "t", 1, nil)
+
+		for range rounds {
+			ok(t, errors.Join(commitTogether(t, n, topic, ownSize, func() {})...))
+		}
+		equal(t, "memory without a reader", n.s.c.Shared.BufferBytes(), 0)
+
+		equal(t, "rounds", commitRounds(t, n, topic, ownSize, rounds), rounds)
+		equal(t, "some writes are direct", direct.Hits() > 0, true)
+
+		n = mustStart(t, end(m, n), nil)
+		hasRounds(t, n, 0, ownSize, 2*rounds)
+		mustClose(t, n)
+	}
+}
+
 // A program may keep a closed store for long, and the garbage collector does not count this memory.
 func TestCloseFreesTheBuffers(t *testing.T) {
 	t.Parallel()
