@@ -44,6 +44,10 @@ var plants = []struct{ rule, name, test, file, right, wrong string }{
 	{"Q12", "a letter frees its key", "OneNode", "order.go", "return o.lettersHold", "@ && !PLANT"},
 	{"Q12", "a load forgets who holds a key", "OneNode", "order.go", "o.unread.addOffsets(r.Span)",
 		"if !PLANT || r.Count == 0 { @ }"},
+	{"Ends", "a postponement uses a delivery", "OneNode", "postpone.go", "r.base++", "if !PLANT { @ }"},
+	{"Ends", "a pause is ignored", "OneNode", "queues/call.go", "if c.set.Paused", "@ && !PLANT"},
+	{"Ends", "a busy worker gets a last delivery", "OneNode", "grant.go", "last && b.Load == Busy", "@ && !PLANT"},
+	{"Ends", "a last delivery has company", "OneNode", "grant.go", "last || set.comesAlone(&s)", "(@) && !PLANT"},
 }
 
 func TestCanaryQueue(t *testing.T) {

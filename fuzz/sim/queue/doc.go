@@ -16,6 +16,10 @@
 // finished, and the outputs of a key must be in the order of its inputs. The operator dismisses the letters that hold
 // keys.
 //
+// Workers postpone jobs, which must use no delivery and keep their keys' order. An operator pauses the queue once: it
+// must deliver nothing meanwhile, and finish everything afterwards. A delivery whose failure led to a letter must have
+// come alone, and not to a worker that said it was busy.
+//
 // The runtime schedules the goroutines, so a seed fixes the faults but not every interleaving. A violation therefore
 // comes with the trace of its own run.
 //

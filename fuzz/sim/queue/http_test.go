@@ -67,13 +67,17 @@ func (k httpWorker) take(ctx context.Context, most int) (jobs []job, _ error) {
 	err := k.post(ctx, "/v1/queues/"+queueName+"/take", "",
 		object{"topic": input, "max_records": most, "wait_ms": takeWait.Milliseconds()}, &got)
 	for _, r := range got.Records {
-		jobs = append(jobs, job{r.Value, r.Partition, r.Offset, r.Count, r.Receipt, 0})
+		jobs = append(jobs, job{value: r.Value, partition: r.Partition, offset: r.Offset, count: r.Count, receipt: r.Receipt})
 	}
 	return jobs, err
 }
 
 func (k httpWorker) acknowledge(ctx context.Context, j job, v verdict) error {
-	return k.post(ctx, "/v1/queues/"+queueName+"/"+v.String(), "", object{"receipts": []any{j.receipt}}, new(object))
+	body := object{"receipts": []any{j.receipt}}
+	if v == postpone {
+		body["delay_ms"] = j.delay.Milliseconds()
+	}
+	return k.post(ctx, "/v1/queues/"+queueName+"/"+v.String(), "", body, new(object))
 }
 
 func (k httpWorker) commit(ctx context.Context, jobs []job, by string) error {

@@ -6,9 +6,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"sekali/internal/front"
+	"sekali/internal/share"
 )
 
 // The kinds of inputs, with which their values begin.
@@ -40,6 +42,11 @@ type job struct {
 	count     int
 	receipt   string        // none in a session
 	delay     time.Duration // that its worker names if it releases it
+	postpones bool          // its worker does so, whatever the record
+
+	load   share.Load // that its worker has told
+	last   bool       // the queue has announced it as a last delivery
+	others int        // how many jobs came with it
 }
 
 func (j job) String() string {
@@ -63,6 +70,9 @@ type history struct {
 	doneAt     time.Time       // when a worker learned that it is finished
 	committed  string          // the output whose commit was acknowledged
 	refused    map[string]bool // outputs whose claim failed
+
+	jobs      map[int]job // by delivery count
+	postponed []int       // the counts of the deliveries that were certainly postponed
 }
 
 // ledger is the oracle.
@@ -73,6 +83,8 @@ type ledger struct {
 	partial bool // it has not seen the deliveries before a backup
 
 	ordered, passLetters bool
+
+	pausedSince atomic.Pointer[time.Time] // nil unless a pause is certainly in force
 
 	mu     sync.Mutex
 	inputs map[string]*history
@@ -88,7 +100,7 @@ func (l *ledger) with(value string, fn func(*history)) {
 	defer l.mu.Unlock()
 	if l.inputs[value] == nil {
 		l.inputs[value] = &history{delivered: map[int]time.Time{}, earliest: map[int]time.Time{},
-			asked: map[int]time.Time{}, ending: map[int]time.Time{}, refused: map[string]bool{}}
+			asked: map[int]time.Time{}, ending: map[int]time.Time{}, refused: map[string]bool{}, jobs: map[int]job{}}
 	}
 	fn(l.inputs[value])
 }
@@ -110,6 +122,7 @@ func (l *ledger) delivered(j job, asked time.Time) {
 	l.with(j.value, func(h *history) {
 		l.checkTime(j, h, asked)
 		h.asked[j.count] = asked
+		h.jobs[j.count] = j
 		if h.rejected > 0 && h.rejectedAt.Before(asked) && !l.run.orders.redrives(letter{j.partition, j.offset, h.rejected}) {
 			l.run.failf("%v is delivered after its rejection, without a redrive", j)
 		}
@@ -214,8 +227,8 @@ func (l *ledger) checkLetter(r front.Stored, source front.Position) letter {
 	if n["partition"] != int(source.Partition) || n["offset"] != int(source.Offset) {
 		l.run.failf("the dead letter of %s at %v has the headers %v", r.Value, source, n)
 	}
-	if n["delivery.count"] < l.limit && kindOf(string(r.Value)) != invalid {
-		l.run.failf("%s is a dead letter after %d of %d deliveries", r.Value, n["delivery.count"], l.limit)
+	if kindOf(string(r.Value)) != invalid {
+		l.checkGivenUp(string(r.Value), n["delivery.count"])
 	}
 	return letter{source.Partition, source.Offset, n["delivery.count"]}
 }

@@ -103,6 +103,7 @@ type tenure struct {
 	front.Stored
 	from, until time.Time
 	lettered    bool
+	postponed   bool
 	output      int // its place in the output topic, or -1
 }
 
@@ -116,6 +117,8 @@ func (l *ledger) tenureOf(in front.Stored, out, dead []front.Stored) tenure {
 
 	var ends []time.Time
 	l.with(value, func(seen *history) {
+		h.postponed = len(seen.postponed) > 0
+
 		for i, r := range out {
 			if words := strings.Fields(string(r.Value)); words[0] == value {
 				count, _ := strconv.Atoi(words[1])
@@ -200,6 +203,9 @@ func (l *ledger) checkTurn(earlier, later tenure) {
 			l.run.count(keyWaits)
 			if earlier.lettered && !l.passLetters {
 				l.run.count(letterWaits)
+			}
+			if earlier.postponed {
+				l.run.count(postponedWaits)
 			}
 			if at.Before(earlier.until) {
 				l.run.failf("delivery %d of %s at %v is out of order, %v before %s at %v can have been finished", count,

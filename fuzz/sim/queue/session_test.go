@@ -127,7 +127,7 @@ func (k *sessionWorker) take(ctx context.Context, most int) (jobs []job, _ error
 		}
 		for _, a := range p.AcquiredRecords {
 			for at := a.FirstOffset; at <= a.LastOffset; at++ {
-				jobs = append(jobs, job{values[at], k.partition, at, int(a.DeliveryCount), "", 0})
+				jobs = append(jobs, job{value: values[at], partition: k.partition, offset: at, count: int(a.DeliveryCount)})
 			}
 		}
 		return p.ErrorCode

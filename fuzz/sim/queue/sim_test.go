@@ -30,7 +30,8 @@ func campaign(t *testing.T, nodes int) {
 	t.Parallel()
 	ballast := make([]byte, 64<<20) // or the collector would run all the time
 	defer runtime.KeepAlive(ballast)
-	missing := []string{redeliveries, refusedClaims, letters, restores, redrives, scheduled, keyWaits, letterWaits}
+	missing := []string{redeliveries, refusedClaims, letters, restores, redrives, scheduled, keyWaits, letterWaits,
+		postponements, postponedLetters, postponedWaits, pausedTakes, lastDeliveries}
 	for _, name := range frontEnds {
 		missing = append(missing, commitsBy+name)
 	}

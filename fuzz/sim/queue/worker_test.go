@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sekali/internal/front"
+	"sekali/internal/share"
 	"sekali/internal/twophase"
 )
 
@@ -23,9 +24,16 @@ const (
 	release
 	reject
 	renew
+
+	postpone = verdict(front.Postpone)
 )
 
-func (v verdict) String() string { return []string{"gap", "accept", "release", "reject", "renew"}[v] }
+func (v verdict) String() string {
+	if v == postpone {
+		return "postpone"
+	}
+	return []string{"gap", "accept", "release", "reject", "renew"}[v]
+}
 
 // A worker is one life of a client of some front end. It ends at an error other than errAbort and front.ErrLockLost.
 type worker interface {
@@ -77,9 +85,14 @@ func (w *world) employ(name string, c client, hire func(context.Context, client)
 			jobs, err = k.take(ctx, 1+w.intN(4))
 			return err
 		})
+		if err == nil {
+			w.ledger.checkPause(jobs, asked)
+		}
 		if err == nil && len(jobs) > 0 {
 			w.tracef("%s takes %v", name, jobs)
+			w.postponeSome(jobs)
 			for _, j := range jobs {
+				j.others = len(jobs) - 1
 				w.ledger.delivered(j, asked)
 			}
 			err = w.work(name, c.p, k, jobs)
@@ -98,12 +111,16 @@ func (w *world) work(name string, p *process, k worker, jobs []job) error {
 			w.ledger.finished(j)
 		} else if err == nil && v == reject {
 			w.ledger.rejected(j)
+		} else if err == nil && v == postpone {
+			w.ledger.postponed(j)
 		}
 	}
 	w.stall()
 	var payments []job
 	for _, j := range jobs {
-		if v := map[string]verdict{poison: release, invalid: reject, noOutput: accept}[kindOf(j.value)]; v != 0 {
+		if j.postpones {
+			acknowledge(j, postpone)
+		} else if v := map[string]verdict{poison: release, invalid: reject, noOutput: accept}[kindOf(j.value)]; v != 0 {
 			acknowledge(j, v)
 		} else if kindOf(j.value) == outage && j.count <= w.limit {
 			acknowledge(j, release)
@@ -160,14 +177,21 @@ type goWorker struct {
 func (k *goWorker) close() {}
 
 func (k *goWorker) take(ctx context.Context, most int) (jobs []job, _ error) {
-	got, err := k.Take(ctx, queueName, input, front.TakeOptions{MaxRecords: most, Wait: takeWait})
+	o, load := front.TakeOptions{MaxRecords: most, Wait: takeWait}, share.UnknownLoad
+	if k.database == nil { // as DB.Work does
+		load = []share.Load{share.Busy, share.Idle, share.Idle}[k.p.w.intN(3)]
+		o.Busy = func() bool { return load == share.Busy }
+	}
+
+	got, err := k.Take(ctx, queueName, input, o)
 	if err != nil {
 		return nil, err
 	}
 	page, err := got.Page(0, 0)
 	for i, r := range page.Records {
 		receipt := got.Receipts[i]
-		jobs = append(jobs, job{string(r.Value), r.At.Partition, r.At.Offset, int(receipt.Count), receipt.String(), 0})
+		jobs = append(jobs, job{value: string(r.Value), partition: r.At.Partition, offset: r.At.Offset,
+			count: int(receipt.Count), receipt: receipt.String(), load: load, last: got.Last})
 		if kindOf(jobs[i].value) == outage && jobs[i].count <= k.p.w.limit {
 			jobs[i].delay = 700 * ms // more than the first backoff, and less than a lock
 		}
@@ -176,8 +200,8 @@ func (k *goWorker) take(ctx context.Context, most int) (jobs []job, _ error) {
 }
 
 func (k *goWorker) acknowledge(ctx context.Context, j job, v verdict) error {
-	if v == release && j.delay > 0 {
-		return k.Settle(ctx, front.Verdict{Ack: front.Release, Delay: &j.delay}, front.ParseReceipt(j.receipt))
+	if j.delay > 0 && (v == release || v == postpone) {
+		return k.Settle(ctx, front.Verdict{Ack: front.Ack(v), Delay: &j.delay}, front.ParseReceipt(j.receipt))
 	}
 	return k.Acknowledge(ctx, front.Ack(v), front.ParseReceipt(j.receipt))
 }

@@ -155,6 +155,7 @@ func play(seed uint64, nodes int) *run {
 		w.startWorkers()
 		w.faults.Go(func() { w.produce("a", 24) })
 		w.faults.Go(func() { w.redrive(4) })
+		w.faults.Go(w.pauseOnce)
 		for _, s := range script {
 			time.Sleep(s.wait)
 			w.inject(s)
@@ -170,6 +171,7 @@ func play(seed uint64, nodes int) *run {
 			w.calm.Store(true)
 			w.produce("b", 6)
 			w.startWorkers()
+			w.setPaused(false) // the backup may be from the pause
 		})
 	}
 	return r
