@@ -42,7 +42,36 @@ func (r *run) mirroredGroups(names []string) []string {
 type copiedQueue struct {
 	at               time.Time
 	byTake, earliest bool
-	rejected         error // why the target lacks them
+	rejected         error    // why the target lacks them
+	lacking          []string // those for which the target is too old, if it has the others
+}
+
+// lackOf says what a queue does without a setting of feature level 6.
+var lackOf = map[string]string{
+	share.HoldSetting:    "retention would delete its unfinished records",
+	share.OrderedSetting: "it would deliver the records of a key out of order",
+	share.PausedSetting:  "it would deliver records although it is paused",
+	share.TopicSetting:   "it would serve any topic",
+}
+
+// shortfall says what the target lacks, if anything, and whether that speaks against a takeover.
+func (q copiedQueue) shortfall() (text string, isRisk bool) {
+	if q.rejected != nil {
+		return "its settings, which cannot be copied: " + q.rejected.Error() +
+			"; correct that, or run the mirror with --exclude-groups", true
+	}
+	if len(q.lacking) == 0 {
+		return "", false
+	}
+
+	text = strings.Join(q.lacking, ", ") + ", for which the target needs feature level 6"
+	for _, name := range q.lacking {
+		if lackOf[name] != "" {
+			text += "; " + lackOf[name]
+		}
+		isRisk = isRisk || !policy.Dispensable(name)
+	}
+	return text + "; upgrade the target, and the mirror copies the rest", isRisk
 }
 
 // prepareQueues copies the settings of the queues, and returns their positions in the followed topics. It returns false
@@ -133,18 +162,24 @@ func (a *advancer) copyQueue(ctx context.Context, name string, byTake bool) (cop
 	}
 
 	want, err := policy.ReadQueue(ctx, a.Source, name, byTake)
+	q := copiedQueue{byTake: byTake, earliest: strings.EqualFold(want["share.auto.offset.reset"], "earliest")}
 	if err == nil {
-		err = policy.SyncQueue(ctx, a.journal.Target, name, want)
+		q.lacking, err = policy.SyncQueue(ctx, a.journal.Target, name, want)
 	}
 
-	q := copiedQueue{time.Now(), byTake, strings.EqualFold(want["share.auto.offset.reset"], "earliest"), nil}
+	q.at = time.Now()
 	if a.isRejection(err) {
 		q.rejected, err = err, nil
 	}
-	if err == nil {
-		a.copiedQueues[name] = q
+	if err != nil {
+		return q, err
 	}
-	return q, err
+
+	if text, _ := q.shortfall(); text != "" && !slices.Equal(q.lacking, a.copiedQueues[name].lacking) {
+		a.Log.Warn("after a takeover, a queue would go on without some settings", "queue", name, "without", text)
+	}
+	a.copiedQueues[name] = q
+	return q, nil
 }
 
 // isRejection reports whether cuts would wait in vain for an error to pass. Before the first cut, a missing right ends
@@ -170,22 +205,37 @@ func (a *advancer) setQueues(all []journal.QueuePosition, keep func(cut.Partitio
 	}
 	slices.SortStableFunc(all, order)
 	a.state.Queues = slices.CompactFunc(all, func(x, y journal.QueuePosition) bool { return order(x, y) == 0 })
-	a.state.QueueRisks = a.queueRisks()
+	a.state.QueueRisks, a.state.QueueNotes = a.queueShortfalls()
 }
 
-// queueRisks names the queues whose settings the target has rejected. A queue whose topics have all failed keeps its
-// positions but is not copied again, so its risk stays, also from an earlier run. It needs mu.
-func (a *advancer) queueRisks() (risks []string) {
+// queueShortfalls names the queues whose settings the target has rejected. A queue whose topics have all failed keeps
+// its positions but is not copied again, so what was said of it stays, also from an earlier run. It needs mu.
+func (a *advancer) queueShortfalls() (risks, notes []string) {
 	for _, name := range a.state.QueueNames() {
-		head := fmt.Sprintf("queue %q would go on without its settings, which cannot be copied: ", name)
-		old := slices.IndexFunc(a.state.QueueRisks, func(risk string) bool { return strings.HasPrefix(risk, head) })
-		if q, tried := a.copiedQueues[name]; q.rejected != nil {
-			risks = append(risks, head+q.rejected.Error()+"; correct that, or run the mirror with --exclude-groups")
-		} else if !tried && old >= 0 {
-			risks = append(risks, a.state.QueueRisks[old])
+		head := fmt.Sprintf("queue %q would go on without ", name)
+		q, tried := a.copiedQueues[name]
+		text, isRisk := q.shortfall()
+
+		switch {
+		case !tried:
+			risks = appendWithPrefix(risks, a.state.QueueRisks, head)
+			notes = appendWithPrefix(notes, a.state.QueueNotes, head)
+		case isRisk:
+			risks = append(risks, head+text)
+		case text != "":
+			notes = append(notes, head+text)
 		}
 	}
-	return risks
+	return risks, notes
+}
+
+func appendWithPrefix(to, from []string, prefix string) []string {
+	for _, text := range from {
+		if strings.HasPrefix(text, prefix) {
+			to = append(to, text)
+		}
+	}
+	return to
 }
 
 // noteQueues gives a mirror without a cut the latest positions, for a promotion with --accept-torn.

@@ -2,10 +2,12 @@ package policy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/share"
@@ -20,6 +22,13 @@ func ReadQueue(ctx context.Context, src kmsg.Requestor, group string, byTake boo
 		want = share.TakeSettings()
 	}
 	maps.Copy(want, d.own)
+
+	// A switch that is off is as good as unset, and an older target would reject even that.
+	for _, name := range share.Level6Settings {
+		if name != share.TopicSetting && strings.EqualFold(strings.TrimSpace(want[name]), "false") {
+			delete(want, name)
+		}
+	}
 	return want, err
 }
 
@@ -44,11 +53,41 @@ func QueueChanges(ctx context.Context, tgt kmsg.Requestor, group string, want Se
 	return todo, err
 }
 
-// SyncQueue gives a group of the target the settings of a queue.
-func SyncQueue(ctx context.Context, tgt kmsg.Requestor, group string, want Settings) error {
+// SyncQueue gives a group of the target the settings of a queue. A target below feature level 6 rejects a whole request
+// for one setting of that level. It then gets the others, and lacking has the names of those that it has not taken.
+func SyncQueue(ctx context.Context, tgt kmsg.Requestor, group string, want Settings) (lacking []string, _ error) {
 	todo, err := QueueChanges(ctx, tgt, group, want)
-	if err != nil || len(todo) == 0 {
-		return err
+	if err != nil {
+		return nil, err
+	}
+
+	err = alterQueue(ctx, tgt, group, todo)
+	if !errors.Is(err, kerr.InvalidConfig) {
+		return nil, err
+	}
+
+	for _, name := range share.Level6Settings {
+		if todo[name] != nil {
+			lacking = append(lacking, name)
+			delete(todo, name)
+		}
+	}
+	if len(lacking) == 0 {
+		return nil, err
+	}
+	return lacking, alterQueue(ctx, tgt, group, todo)
+}
+
+// Dispensable reports whether a takeover may go on although the target is too old for this setting. Every new queue has
+// the hold and its topic unasked, and works without them as any older queue does. Its order and a pause are different:
+// without them it delivers records that must wait.
+func Dispensable(setting string) bool {
+	return setting == share.HoldSetting || setting == share.TopicSetting || setting == share.PassLettersSetting
+}
+
+func alterQueue(ctx context.Context, tgt kmsg.Requestor, group string, todo map[string]*string) error {
+	if len(todo) == 0 {
+		return nil
 	}
 	return alterResource(ctx, tgt, kmsg.ConfigResourceTypeGroupConfig, group, fmt.Sprintf("group %q", group), todo)
 }

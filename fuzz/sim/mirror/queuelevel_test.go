@@ -1,0 +1,55 @@
+package mirror
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"sekali"
+	"sekali/internal/mirror"
+	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/policy"
+	"sekali/internal/mirror/takeover"
+	"sekali/internal/share"
+	"sekali/sekalitest"
+)
+
+// The target is held at feature level 5, and the source's queue is new.
+func TestQueueOnATargetOfLevel5(t *testing.T) {
+	t.Parallel()
+	p := &pair{t, newSite(t, sekalitest.Topic("jobs", 1)),
+		newSite(t, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "5"))}
+	ctx, db := t.Context(), p.from.DB()
+
+	must(t, db.EnsureQueueWith(ctx, "q", "jobs", sekali.QueueOptions{Ordered: true}))
+	p.from.write("jobs", "a", "b")
+	must(t, db.ReleaseAfter(ctx, time.Hour, p.from.take("q", "a", "b")[0]))
+	must(t, db.PauseQueue(ctx, "q"))
+
+	p.run(mirror.Options{})
+	p.from.transact("c", "jobs")
+	p.catchUp()
+	p.to.wantValues("M14", "jobs", "a", "b", "c")
+	p.wantRisk("M14", "out of order")
+	p.wantRisk("M14", "although it is paused")
+
+	got, err := policy.ReadQueue(ctx, p.to.c.Kafka(), "q", false)
+	if got[share.BackoffSetting] != "5000" || got["errors.deadletterqueue.topic.name"] != "dlq.q" {
+		t.Fatalf("M14: the target has the settings %v, %v", got, err)
+	}
+
+	// What a queue has unasked stops no takeover.
+	must(t, db.ConfigureQueue(ctx, "q", map[string]string{share.OrderedSetting: "false", share.PausedSetting: "false"}))
+	p.await("the end of the risk", func(s *journal.State) bool { return len(s.QueueRisks) == 0 })
+	if st := p.catchUp(); len(st.Problems) > 0 || !strings.Contains(strings.Join(st.Notes, ""), share.HoldSetting) {
+		t.Errorf("the status has the problems %q and the notes %q", st.Problems, st.Notes)
+	}
+
+	plan, err := takeover.Switch(ctx, p.from.asSource(t, nil), p.to.c, name,
+		takeover.SwitchOptions{Quiet: interval, Timeout: patience})
+	must(t, err)
+	if !strings.Contains(strings.Join(plan.Notes, ""), "retention would delete") {
+		t.Errorf("the plan has the notes %q", plan.Notes)
+	}
+	p.to.take("q", "b", "c")
+}
