@@ -41,6 +41,8 @@ var queueFigures = []struct {
 		func(q *queueSums) float64 { return float64(q.Dropped) }},
 	{"sekali_queue_waiting_workers", "Members that wait for records.",
 		func(q *queueSums) float64 { return float64(q.idle) }},
+	{"sekali_queue_paused", "1 while the queue is paused, and otherwise 0.",
+		func(q *queueSums) float64 { return float64(q.paused) }},
 	{"sekali_queue_oldest_age_seconds", "The age of the oldest record that is not done, by its timestamp.",
 		func(q *queueSums) float64 { return float64(q.ageMs) / 1000 }},
 }
@@ -48,8 +50,9 @@ var queueFigures = []struct {
 // queueSums has the sums over a queue's partitions.
 type queueSums struct {
 	share.Progress
-	idle  int
-	ageMs int64
+	idle   int
+	paused int
+	ageMs  int64
 }
 
 // WatchQueues shows the queues from now on. It is called once.
@@ -144,6 +147,10 @@ func (c *queueCollector) Collect(out series.Sink) {
 
 func (c *queueCollector) showFigures(out series.Sink, q share.Queue) {
 	s := queueSums{idle: q.Idle}
+	if q.Paused {
+		s.paused = 1
+	}
+
 	for _, p := range q.Partitions {
 		s.Delayed += p.Delayed
 		s.Parked += p.Parked

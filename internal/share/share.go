@@ -207,4 +207,5 @@ type Queue struct {
 	Partitions []Progress
 	Idle       int  // members that wait for records
 	Ordered    bool // Settings.Ordered; only a coordinator tells
+	Paused     bool // Settings.Paused; the same
 }

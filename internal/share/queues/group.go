@@ -152,7 +152,8 @@ func (g *group) settle(p *partition, set *share.Settings) bool {
 }
 
 func (g *group) progress() share.Queue {
-	q := share.Queue{Group: g.id, ByTake: g.record.ByTake, Idle: g.idle(), Ordered: g.settings().Ordered}
+	set := g.settings()
+	q := share.Queue{Group: g.id, ByTake: g.record.ByTake, Idle: g.idle(), Ordered: set.Ordered, Paused: set.Paused}
 	for _, p := range g.sorted() {
 		q.Partitions = append(q.Partitions, p.ProgressAt(g.shard.Wall()))
 	}
