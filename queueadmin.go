@@ -91,19 +91,22 @@ type Letter struct {
 	Gone bool
 }
 
-// LetterOptions are the options of [DB.Letters]. The zero value chooses all.
+// LetterOptions are the options of [DB.Letters]. The zero value chooses all whose originals exist.
 type LetterOptions struct {
 	// Reason chooses the letters whose reason contains this text.
 	Reason string
 
 	// Limit, if above 0, bounds their number.
 	Limit int
+
+	// WithGone also chooses the letters whose originals are gone, for [DB.RedriveCopies] or [DB.Dismiss].
+	WithGone bool
 }
 
-// Letters lists the records that are parked or have an open dead letter, also if retention has deleted the original
-// since. It reads the whole dead-letter topic.
+// Letters lists the records that are parked or have an open dead letter. It reads the whole dead-letter topic.
 func (db *DB) Letters(ctx context.Context, queue string, o LetterOptions) ([]Letter, error) {
-	plan, err := queueadmin.List(ctx, db.caller, queue, queueadmin.Filter(o))
+	filter := queueadmin.Filter{Reason: o.Reason, Limit: o.Limit, Redrivable: !o.WithGone}
+	plan, err := queueadmin.List(ctx, db.caller, queue, filter)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +120,9 @@ func (db *DB) Letters(ctx context.Context, queue string, o LetterOptions) ([]Let
 
 // Redrive delivers the records of these letters again, to this queue alone, each with a new allowance of deliveries. A
 // letter is redriven at most once, so the call is safe to repeat after any error. After nil, none of the letters waits.
-// A letter whose original is gone stays open, which is [ErrRejected] after the others are redriven.
+//
+// A letter stays open if its original is gone, or if its record is parked for a malformed due time and so could be
+// delivered early. That is [ErrRejected], after the others are redriven.
 func (db *DB) Redrive(ctx context.Context, queue string, letters ...Letter) error {
 	_, err := queueadmin.Redrive(ctx, db.caller, queue, chosenLetters(letters))
 	return err

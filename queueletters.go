@@ -15,7 +15,8 @@ func (db *DB) Dismiss(ctx context.Context, queue string, letters ...Letter) erro
 
 // RedriveCopies is [DB.Redrive], but where the original is gone it appends the letter's copy to the original's
 // partition, exactly once. The copy has the original's key, value, headers and id, and the header sekali-redriven.
-// Every reader of the topic sees it as a new record, so ask [DB.OtherReaders] first.
+// Every reader of the topic sees it as a new record, so ask [DB.OtherReaders] first. [DB.Letters] lists such
+// letters with [LetterOptions.WithGone].
 //
 // It needs the rights to write to the topic and to read the dead-letter topic, and transactional ids that begin with
 // the queue's name and a dot. A letter without a whole copy stays open, which is [ErrRejected].

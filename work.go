@@ -75,12 +75,14 @@ func (j *Job) end() []jobs.Output {
 	return j.outputs
 }
 
-// Reject returns the error with which a job gives its record up until a redrive. The record gets a dead letter with the
-// error's text, or is parked if the queue has no dead-letter topic. The error may be wrapped.
+// Reject returns the error with which a job gives its record up. The record gets a dead letter with the error's text.
+// Without a dead-letter topic it is parked if retention waits for the queue, as for a new one of [DB.EnsureQueue], and
+// otherwise dropped. The error may be wrapped.
 func Reject(reason error) error { return &jobs.Failure{Ack: front.Reject, Cause: reason} }
 
 // RetryAfter returns the error with which a job fails and names the delay before the next delivery, as
-// [DB.ReleaseAfter] does. If the queue cannot keep the record that long, it acts as [Reject]. It may be wrapped.
+// [DB.ReleaseAfter] does. If the queue cannot keep the record that long, the record waits for a redrive. The
+// error may be wrapped.
 func RetryAfter(delay time.Duration, reason error) error {
 	return &jobs.Failure{Ack: front.Release, Delay: &delay, Cause: reason}
 }
@@ -98,7 +100,7 @@ func Postpone(delay time.Duration) error {
 //   - After nil, the record is accepted in one transaction with what fn gave to [Job.Append]. So the output of each
 //     record is stored exactly once, wherever workers or brokers die.
 //   - After [Postpone], the record is delivered again when the delay is over.
-//   - After [Reject], the record waits for a redrive.
+//   - After [Reject], the record gets a dead letter. A queue that Work has created has none, and drops the record.
 //   - After any other error or a panic, the record is delivered again after the queue's backoff, or the delay of
 //     [RetryAfter], up to the queue's delivery limit. If the queue's settings show no backoff, Work uses that of
 //     [DB.EnsureQueue].

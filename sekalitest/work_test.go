@@ -91,8 +91,7 @@ func TestWorkRetriesFailedJobs(t *testing.T) {
 		}
 		return nil
 	})
-	d.settled(1, 0) // the rejected one is parked
-	d.wantOutputs("error:2", "hangs:2", "large:2", "panic:2")
+	d.drained("error:2", "hangs:2", "large:2", "panic:2")
 }
 
 func TestWorkWaitsOutAnOutage(t *testing.T) {

@@ -336,6 +336,8 @@ func TestWorkKeepsWhatItGivesUp(t *testing.T) {
 			inBubble(t, func(d *desk) {
 				if c.letters > 0 {
 					d.ensure()
+				} else {
+					d.ensure("errors.deadletterqueue.topic.name=")
 				}
 				d.put(0, "postponed", "rejected", "retried")
 
@@ -353,6 +355,39 @@ func TestWorkKeepsWhatItGivesUp(t *testing.T) {
 				d.must(err, d.db.Redrive(d.ctx, "q", letters...))
 				d.settled(0, 0)
 				d.wantOutputs("postponed:2", "rejected:2", "retried:2")
+			})
+		})
+	}
+}
+
+// A delay that is rejected parks its record even here, since the job has not given that up.
+func TestRejectDropsWhereNobodyAskedToKeep(t *testing.T) {
+	for name, settings := range map[string][]string{
+		"created by Work": nil,
+		"without parking": {"errors.deadletterqueue.topic.name=", "sekali.share.park.enable=false"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(d *desk) {
+				if settings != nil {
+					d.ensure(settings...)
+				}
+				d.put(0, "rejected", "retried")
+
+				d.serve(sekali.WorkOptions{}, func(_ context.Context, job *sekali.Job) error {
+					if string(job.Value) == "retried" {
+						return sekali.RetryAfter(11*365*24*time.Hour, errors.New("later"))
+					}
+					return sekali.Reject(errors.New("closed"))
+				})
+
+				var q sekali.QueueInfo
+				for d.ctx.Err() == nil && q.Parked+q.Dropped < 2 {
+					time.Sleep(500 * time.Millisecond)
+					q, _ = d.db.DescribeQueue(d.ctx, "q") // it fails until Work has created the queue
+				}
+				if q.Dropped != 1 || q.Parked != 1 || q.Depth != 1 {
+					d.t.Errorf("the queue has %+v, want one record dropped and one parked", q)
+				}
 			})
 		})
 	}

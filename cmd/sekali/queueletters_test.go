@@ -30,7 +30,8 @@ func TestLettersStayOpenUntilTheyAreClosed(t *testing.T) {
 	x.shows("t 0 0 1 (original gone) closed t 0 1 1 (original gone) frozen t 0 2 1 unknown", "queue", "dismiss", "q")
 	x.feeds("", exitOK, "topic trim dlq.q --before end", "3 open letters", "sekali queue dismiss q")
 	x.feeds("", exitOK, "queue redrive q", "originals are gone: 2", "to deliver 1 record again")
-	x.feeds("", exitFailed, "queue redrive q --execute", "2 letters stay open", "--copy", "delivers 1 record again")
+	x.feeds("", exitOK, "queue redrive q --execute", "originals are gone: 2", "--copy", "delivers 1 record again")
+	x.feeds("", exitFailed, "queue redrive q -p 0 --offset 0 --execute", "1 letter stays open", "--copy")
 	x.prints("consume t --queue q -e", "c")
 
 	x.feeds("", exitOK, "queue redrive q --reason closed --copy", "audit reads it too", "mail reads it too", "--execute")

@@ -108,6 +108,10 @@ func (c *queueRedriveCmd) Run(io streams) error {
 			return err
 		}
 
+		for i := range plan.Letters {
+			plan.Letters[i].IgnoreTime = c.Early || len(c.Offsets) > 0
+		}
+
 		// Letters that stay open come last, so that --count does not choose the same ones again and again.
 		slices.SortStableFunc(plan.Letters, func(a, b queueadmin.Letter) int {
 			return cmp.Compare(c.obstacleTo(a), c.obstacleTo(b))
@@ -136,14 +140,12 @@ const (
 )
 
 func (c *queueRedriveCmd) obstacleTo(l queueadmin.Letter) obstacle {
-	acceptsEarly := c.Early || len(c.Offsets) > 0
-
 	switch {
 	case l.Gone && !l.HasCopy:
 		return copyMissing
 	case l.Gone && !c.Copy:
 		return copyNotAllowed
-	case l.BadTime && !acceptsEarly:
+	case l.TooEarly():
 		return badDueTime
 	}
 	return noObstacle
@@ -162,7 +164,8 @@ func (c *queueRedriveCmd) redrive(ctx context.Context, io streams, as front.Call
 	}
 
 	gone := len(byObstacle[copyNotAllowed]) + len(byObstacle[copyMissing])
-	if c.Execute && gone > 0 {
+	askedForThem := c.Copy || len(c.Offsets) > 0 // otherwise one old letter would fail every later run of a script
+	if c.Execute && askedForThem && gone > 0 {
 		return fmt.Errorf("%s open, because the original is gone", counted(gone, "letter stays", "letters stay"))
 	}
 	return nil

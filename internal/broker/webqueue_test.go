@@ -200,7 +200,9 @@ func TestHTTPLettersOutliveTheirOriginals(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	w.want(200, `"gone":true`, "GET"+queue+"/letters", "")
+	w.want(200, `"letters":[],"more":false,"expired":2`, "GET"+queue+"/letters", "")
+	w.want(200, `"gone":true`, "GET"+queue+"/letters?with_gone=true", "")
+	w.want(400, "with_gone", "GET"+queue+"/letters?with_gone=yes", "")
 	if got := metricstest.Scrape(t, n.metrics.Registry())[`sekali_queue_open_letters{group="q"}`]; got != 2 {
 		t.Errorf("the metric counts %v open letters", got)
 	}
@@ -212,7 +214,20 @@ func TestHTTPLettersOutliveTheirOriginals(t *testing.T) {
 		w.want(200, "{}", postQueue+"redrive", fmt.Sprintf(letter, 0, `, "copy": true, "readers": ["audit"]`))
 		w.want(200, "{}", postQueue+"dismiss", fmt.Sprintf(letter, 1, ""))
 	}
-	w.want(200, `"letters":[]`, "GET"+queue+"/letters", "")
+	w.want(200, `"letters":[]`, "GET"+queue+"/letters?with_gone=true", "")
 	w.take("c", 1)
 	w.want(200, `"value":"a","headers":[{"name":"sekali-redriven"`, postQueue+"take", `{"topic": "t"}`)
+}
+
+func TestAPauseHasAMetric(t *testing.T) {
+	n, w := startWebQueue(t)
+	w.want(200, `"created":true`, "PUT /v1/queues/q", `{"topic": "t"}`)
+
+	for i, route := range []string{"pause", "resume"} {
+		w.want(200, "{}", postQueue+route, "")
+		got, shown := metricstest.Scrape(t, n.metrics.Registry())[`sekali_queue_paused{group="q"}`]
+		if !shown || got != float64(1-i) {
+			t.Errorf("after %s the metric is %v, and shown: %v", route, got, shown)
+		}
+	}
 }

@@ -29,6 +29,7 @@ const (
 
 	Postpone = Ack(share.Postpone)
 	SetAside = Ack(share.SetAside)
+	GiveUp   = Ack(share.GiveUp)
 )
 
 // acksAtOnce is how many requests of one call are in flight, so that they share a flush.

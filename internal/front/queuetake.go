@@ -167,8 +167,8 @@ func (t *taking) fetch(ctx context.Context, l led) *Error {
 	case kerr.UnknownMemberID.Code:
 		return queueForgotten(t.group, t.to.Name)
 	case kerr.InvalidTopicException.Code:
-		return errorf(ErrInvalid, "queue %.300q was created for another topic than %q; sekali queue describe shows it as %s",
-			t.group, t.to.Name, share.TopicSetting)
+		return errorf(ErrInvalid, "queue %.300q was created for another topic than %q; if it is to read both, "+
+			"unset its %s with sekali group alter", t.group, t.to.Name, share.TopicSetting)
 	}
 
 	err = queueError(resp.ErrorCode, resp.ErrorMessage, t.group)

@@ -63,6 +63,8 @@ func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) er
 				p.putOff(r, set)
 			case SetAside:
 				p.setAside(r, a.Reason, set)
+			case GiveUp:
+				p.giveUp(r, a.Reason, set)
 			case Unsent:
 				p.unsend(r)
 			case Leave:
@@ -111,7 +113,7 @@ func (p *Partition) distinct(acks []Ack) ([]Ack, error) {
 	out := acks[:0]
 	for _, a := range acks {
 		switch n := len(out) - 1; {
-		case !a.valid() || a.Type < Gap || a.Type > SetAside || len(a.Reason) > ReasonMax,
+		case !a.valid() || a.Type < Gap || a.Type > GiveUp || len(a.Reason) > ReasonMax,
 			CheckDelay(a.DelayMs, -1) != nil:
 			return nil, ErrMalformed
 		case a.Incarnation != p.incarnation && !a.Type.Releases():

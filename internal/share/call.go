@@ -86,6 +86,7 @@ const (
 
 	Postpone // a Release that is no failure, so it counts towards neither the limit nor the backoff
 	SetAside // a Reject that parks the record if the queue has no dead-letter topic
+	GiveUp   // SetAside in a queue that holds retention back and parks, and Reject in any other
 )
 
 // Outline describes the offsets from From up to, but without, To, as a successful read has found them (Q7). Those in

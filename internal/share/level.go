@@ -14,7 +14,7 @@ const (
 	// PausedSetting keeps a queue from delivering records.
 	PausedSetting = SettingPrefix + "paused"
 
-	// TopicSetting names the only topic that a queue may begin to read.
+	// TopicSetting names the only topic that a worker without a session may make a queue begin.
 	TopicSetting = SettingPrefix + "topic"
 )
 

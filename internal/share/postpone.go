@@ -30,3 +30,15 @@ func (p *Partition) setAside(r *run, reason string, set *Settings) {
 		p.fail(r, set)
 	}
 }
+
+// giveUp ends a delivery with GiveUp. Only a queue with the hold promises to forget no record. In any other, workers
+// reject a record to be rid of it, and may wait for the depth to reach 0.
+func (p *Partition) giveUp(r *run, reason string, set *Settings) {
+	if set.Holds && set.Parks {
+		p.setAside(r, reason, set)
+		return
+	}
+
+	p.set(r, rejected)
+	r.reason = reason
+}

@@ -116,7 +116,7 @@ func TestAcknowledgeIsAllOrNothing(t *testing.T) {
 	for bad, want := range map[Ack]error{
 		{Span{2, 5, 1}, 1, Accept, none}: ErrStale, {Span{2, 2, 2}, 1, Reject, none}: ErrStale,
 		{Span{2, 2, 1}, 2, Accept, none}: ErrStale, {Span{2, 2, 1}, 1, Renew, none}: ErrStale,
-		{Span{1, 2, 1}, 1, Reject, none}: ErrMalformed, {Span{2, 2, 1}, 1, SetAside + 1, none}: ErrMalformed,
+		{Span{1, 2, 1}, 1, Reject, none}: ErrMalformed, {Span{2, 2, 1}, 1, GiveUp + 1, none}: ErrMalformed,
 		{Span{3, 2, 1}, 1, Release, none}: ErrMalformed, {Span{2, 1<<63 - 1, 1}, 1, Release, none}: ErrMalformed,
 		{Span{2, 2, 1}, 1, Release, Remark{DelayMs: -1, HasDelay: true}}: ErrMalformed,
 	} {

@@ -46,7 +46,7 @@ var queueDocs = map[string]string{
 	share.HoldSetting:       "Whether retention by time waits for the records that the queue has not finished.",
 	share.ParkSetting:       "Whether a record at the delivery limit waits for a redrive if it gets no dead letter.",
 	share.PausedSetting:     "Whether the queue is paused, and delivers no records.",
-	share.TopicSetting:      "The only topic that the queue may begin to read.",
+	share.TopicSetting:      "The only topic that a worker of Go, HTTP or consume may make the queue begin.",
 
 	share.OrderedSetting:     "Whether a record is delivered only when every earlier one with its key is finished.",
 	share.PassLettersSetting: "Whether a key of an ordered queue goes on behind its dead letter or parked record.",

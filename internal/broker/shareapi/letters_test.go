@@ -16,7 +16,7 @@ import (
 )
 
 func (s *site) letters() []sekali.Letter {
-	all, err := s.DB().Letters(s.t.Context(), "g", sekali.LetterOptions{})
+	all, err := s.DB().Letters(s.t.Context(), "g", sekali.LetterOptions{WithGone: true})
 	s.must(err)
 	return all
 }

@@ -35,8 +35,8 @@
 //     matches any. With 3 they are only looked up. The response lists those found. Each list of a redrive has at
 //     most 8,192 spans.
 //
-// 0.4.0 ignores the following in tag 1001. It rejects the acknowledgement types 9 (share.Postpone) and 10
-// (share.SetAside) with INVALID_REQUEST.
+// 0.4.0 ignores the following in tag 1001. It rejects the acknowledgement types 9 (share.Postpone), 10
+// (share.SetAside) and 11 (share.GiveUp) with INVALID_REQUEST.
 //
 //   - In a ShareFetch without a session, it has the byte 1 if the worker has no job running, and 2 if it has.
 //   - In a partition of the response, it has the byte 1 if the granted record has its last delivery, and 2 if such a

@@ -49,13 +49,13 @@ func failureOf(cause error) *failure {
 	return &failure{v, cause}
 }
 
-// fail ends a delivery that has not succeeded. Whatever the job has asked for, the record is kept.
+// fail ends a delivery that has not succeeded.
 func (j *job) fail(ctx context.Context, f *failure) {
 	var err error
 	switch f.Ack {
 	case front.Reject:
 		j.warnOf("sekali: a job rejected its record", f.cause)
-		err = j.settle(ctx, f.Verdict, front.SetAside, front.Reject)
+		err = j.settle(ctx, f.Verdict, front.GiveUp, front.Reject)
 	case front.Postpone:
 		err = j.delay(ctx, f.Verdict, front.Postpone, front.Return)
 	default:

@@ -1,6 +1,7 @@
 package queueadmin
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -29,9 +30,10 @@ const CopiesMemory = pageMemory + 2*copiesBytes
 // RedriveCopies is Redrive, but where an original is gone it appends the letter's copy to the original's partition.
 // The transaction that appends a copy also closes its letter, so each is appended once, whoever tries and how often.
 func RedriveCopies(ctx context.Context, c front.Caller, queue string, letters []Letter) (n int, _ error) {
-	n, left, err := redriveOriginals(ctx, c, queue, letters)
+	r, err := redriveOriginals(ctx, c, queue, letters)
+	n, left := r.confirmed, r.gone
 	if err != nil || len(left) == 0 {
-		return n, err
+		return n, cmp.Or(err, r.earlyError())
 	}
 
 	cp := &copier{c: c, queue: queue, lookup: lookup{c: c}}
@@ -49,7 +51,7 @@ func RedriveCopies(ctx context.Context, c front.Caller, queue string, letters []
 		err = stillOpen(cp.uncopied, "their originals are gone, and the dead-letter topic has no whole copies; "+
 			"settle them by hand, and dismiss them")
 	}
-	return n + cp.appended, err
+	return n + cp.appended, cmp.Or(err, r.earlyError())
 }
 
 // copier is one call of RedriveCopies.

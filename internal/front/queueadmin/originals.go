@@ -53,22 +53,22 @@ type originals struct {
 	topicPartition
 	front.Bounds
 	compacted bool // or the caller may not know
-	lookup    lookup
+	lookup    *lookup
 }
 
-func openOriginals(ctx context.Context, c front.Caller, tp topicPartition) (*originals, error) {
-	bounds, err := c.BoundsOf(ctx, tp.topic, tp.partition)
+func openOriginals(ctx context.Context, l *lookup, tp topicPartition) (*originals, error) {
+	bounds, err := l.c.BoundsOf(ctx, tp.topic, tp.partition)
 	if err != nil {
 		return nil, err
 	}
 
-	settings, err := c.Settings(ctx, tp.topic)
+	settings, err := l.c.Settings(ctx, tp.topic)
 	if err != nil && !errors.Is(err, front.ErrDenied) {
 		return nil, err
 	}
 
 	compacted := err != nil || strings.Contains(settings["cleanup.policy"], "compact")
-	return &originals{tp, bounds, compacted, lookup{c: c}}, nil
+	return &originals{tp, bounds, compacted, l}, nil
 }
 
 // gone reports whether the record at an offset has been deleted. It reads only where compaction may have done that.
@@ -78,6 +78,15 @@ func (o *originals) gone(ctx context.Context, offset int64) (bool, error) {
 	}
 	record, err := o.lookup.at(ctx, front.Position{Topic: o.topic, Partition: o.partition, Offset: offset})
 	return record == nil, err
+}
+
+// checkTime sets BadTime, with its reason, in a letter that the queue has listed. The queue parks a record for its due
+// time without a delivery, which leaves it with a count of 1.
+func (o *originals) checkTime(ctx context.Context, l *Letter) {
+	if l.Parked && l.Count == 1 {
+		l.Reason = o.badTime(ctx, l.Offset)
+		l.BadTime = l.Reason != ""
+	}
 }
 
 // badTime returns what is wrong with the due time of the record at an offset, if anything is. A record that cannot be
@@ -96,8 +105,7 @@ func (o *originals) badTime(ctx context.Context, offset int64) (reason string) {
 			continue
 		}
 		if _, err := share.ParseNotBefore(h.Value); err != nil {
-			return err.Error() + "; a redrive would deliver it at once, so produce it again with the right time, " +
-				"then dismiss it"
+			return err.Error() + "; produce it again with the right time, then dismiss it"
 		}
 	}
 	return ""

@@ -22,6 +22,9 @@ const pageMemory = 1 << 20
 type Filter struct {
 	Reason string // occurs in the letter's
 	Limit  int
+
+	// Redrivable leaves out the letters whose originals are gone, so that Redrive can close all that are listed.
+	Redrivable bool
 }
 
 // Plan is the open letters of a queue, and its parked records.
@@ -34,7 +37,7 @@ type Plan struct {
 
 	// The queue's records in its dead-letter topic that are not open: redriven, dismissed, or from before a reset or
 	// feature level 5.
-	Expired int `json:"expired"` // their originals are deleted
+	Expired int `json:"expired"` // their originals are deleted; with Filter.Redrivable also the open ones
 	Closed  int `json:"closed"`  // the others
 }
 
@@ -56,6 +59,10 @@ type planner struct {
 	c       front.Caller
 	queue   string
 	pending map[topicPartition]pending
+
+	opened map[topicPartition]*originals
+	lookup lookup // shared by those, so that only one page is held
+	failed error  // of a look for an original
 }
 
 // List returns a queue's letters in the order of their originals. Without the right to read the dead-letter topic,
@@ -72,7 +79,9 @@ func List(ctx context.Context, c front.Caller, queue string, f Filter) (*Plan, e
 	if f.Reason != "" && q.LetterTopic() == "" && q.Parked == 0 {
 		return nil, invalid("reasons are in the dead-letter topic, and queue %.300q has none that the caller may see", queue)
 	}
-	p := &planner{Plan{Letters: []Letter{}}, f, c, queue, map[topicPartition]pending{}}
+
+	p := &planner{Plan: Plan{Letters: []Letter{}}, Filter: f, c: c, queue: queue, lookup: lookup{c: c},
+		pending: map[topicPartition]pending{}, opened: map[topicPartition]*originals{}}
 	for _, part := range q.Partitions {
 		if err := p.ask(ctx, topicPartition{part.Topic, part.Partition}); err != nil {
 			return nil, err
@@ -88,7 +97,7 @@ func List(ctx context.Context, c front.Caller, queue string, f Filter) (*Plan, e
 
 	slices.SortFunc(p.Letters, compareLetters)
 	if q.LetterTopic() != "" {
-		err := readLetters(ctx, c, q.LetterTopic(), queue, p.note)
+		err := readLetters(ctx, c, q.LetterTopic(), queue, func(l Letter, stored *front.Stored) { p.note(ctx, l, stored) })
 		if err != nil && (f.Reason != "" || !errors.Is(err, front.ErrDenied) && !errors.Is(err, front.ErrNotFound)) {
 			return nil, err
 		}
@@ -96,29 +105,35 @@ func List(ctx context.Context, c front.Caller, queue string, f Filter) (*Plan, e
 	slices.SortFunc(p.Letters, compareLetters)
 	p.Letters = slices.CompactFunc(p.Letters, sameLetter)
 
-	if err := p.findGone(ctx); err != nil {
+	if p.failed != nil {
+		return nil, p.failed
+	}
+	if err := p.findReaders(ctx); err != nil {
 		return nil, err
 	}
 	return &p.Plan, nil
 }
 
-// findGone marks the letters whose originals are deleted although the queue has not heard of it, and names the readers
-// who would see their copies.
-func (p *planner) findGone(ctx context.Context) (err error) {
-	var in *originals
-	var topics []string
-	for i := range p.Letters {
-		l := &p.Letters[i]
-		if tp := (topicPartition{l.Topic, l.Partition}); in == nil || in.topicPartition != tp {
-			in, err = openOriginals(ctx, p.c, tp)
-		}
-		if err == nil && !l.Gone {
-			l.Gone, err = in.gone(ctx, l.Offset)
-		}
-		if err != nil {
-			return err
-		}
+// isGone also knows of an original that is deleted although the queue has not heard of it.
+func (p *planner) isGone(ctx context.Context, l Letter) (gone bool) {
+	if l.Gone || p.failed != nil {
+		return l.Gone
+	}
 
+	tp := topicPartition{l.Topic, l.Partition}
+	if p.opened[tp] == nil {
+		p.opened[tp], p.failed = openOriginals(ctx, &p.lookup, tp)
+	}
+	if p.failed == nil {
+		gone, p.failed = p.opened[tp].gone(ctx, l.Offset)
+	}
+	return gone
+}
+
+// findReaders names those who would see the copies of the letters whose originals are gone.
+func (p *planner) findReaders(ctx context.Context) error {
+	var topics []string
+	for _, l := range p.Letters {
 		if l.Gone && !slices.Contains(topics, l.Topic) {
 			topics = append(topics, l.Topic)
 		}
@@ -136,8 +151,17 @@ func (p *planner) findGone(ctx context.Context) (err error) {
 	return nil
 }
 
-func (p *planner) choose(l Letter) {
-	if p.More = len(p.Letters) == p.Limit; !p.More {
+func (p *planner) choose(ctx context.Context, l Letter) {
+	if p.More {
+		return
+	}
+
+	l.Gone = p.isGone(ctx, l)
+	switch {
+	case l.Gone && p.Redrivable:
+	case len(p.Letters) == p.Limit:
+		p.More = true
+	default:
 		p.Letters = append(p.Letters, l)
 	}
 }
@@ -169,16 +193,13 @@ func (p *planner) ask(ctx context.Context, tp topicPartition) error {
 // chooseIn chooses the letters of a partition whose originals are gone, or the others, unless reasons in the
 // dead-letter topic decide.
 func (p *planner) chooseIn(ctx context.Context, tp topicPartition, gone bool) {
-	in := originals{topicPartition: tp, lookup: lookup{c: p.c}}
+	in := originals{topicPartition: tp, lookup: &p.lookup}
 	for _, w := range p.pending[tp].spans {
 		for offset := w.First; offset <= w.Last && w.Gone() == gone && !p.More; offset++ {
 			l := letterOf(tp, w, offset)
-			if l.Parked && l.Count == 1 { // as the queue parks a record for its header, without a delivery
-				l.Reason = in.badTime(ctx, offset)
-				l.BadTime = l.Reason != ""
-			}
+			in.checkTime(ctx, &l)
 			if strings.Contains(l.Reason, p.Reason) {
-				p.choose(l)
+				p.choose(ctx, l)
 			}
 		}
 	}
@@ -206,7 +227,7 @@ func readLetters(ctx context.Context, c front.Caller, topic, queue string, visit
 	return err
 }
 
-func (p *planner) note(l Letter, stored *front.Stored) {
+func (p *planner) note(ctx context.Context, l Letter, stored *front.Stored) {
 	in := p.pending[topicPartition{l.Topic, l.Partition}]
 	i, _ := slices.BinarySearchFunc(in.spans, l.Offset, func(w share.Waiting, offset int64) int {
 		return cmp.Compare(w.Last, offset)
@@ -218,13 +239,13 @@ func (p *planner) note(l Letter, stored *front.Stored) {
 
 	switch {
 	case !strings.Contains(l.Reason, p.Reason):
-	case !open && l.Offset < in.logStart:
+	case l.Offset < in.logStart && (!open || p.Redrivable):
 		p.Expired++
 	case !open:
 		p.Closed++
 	case p.Reason != "":
 		l.Gone = in.spans[i].Gone()
-		p.choose(l)
+		p.choose(ctx, l)
 	default:
 		if i, found := slices.BinarySearchFunc(p.Letters, l, compareLetters); found {
 			p.Letters[i].Reason, p.Letters[i].HasCopy = l.Reason, l.HasCopy

@@ -24,7 +24,14 @@ type Letter struct {
 	// Only List sets these.
 	BadTime bool `json:"-"` // it is parked for its due time, or may be, so a redrive could deliver it early
 	HasCopy bool `json:"-"` // the dead-letter topic has a whole copy that the caller may read
+
+	// IgnoreTime is the caller's consent to a delivery at once in spite of BadTime.
+	IgnoreTime bool `json:"-"`
 }
+
+// TooEarly reports whether a redrive leaves the record parked. Nobody knows when it is due, and an early payment cannot
+// be taken back.
+func (l Letter) TooEarly() bool { return l.BadTime && !l.IgnoreTime }
 
 func compareLetters(a, b Letter) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset),
@@ -33,64 +40,100 @@ func compareLetters(a, b Letter) int {
 
 // Redrive makes the originals of the letters available again, and returns for how many the broker has confirmed that.
 // A letter's count matches only until its record is redriven, so a repeat changes nothing, even if the record has been
-// given up again since. A letter whose original is gone stays open, and is an error after the others are redriven.
+// given up again since. A letter that is Gone or TooEarly stays open, and is an error after the others are redriven.
 func Redrive(ctx context.Context, c front.Caller, queue string, letters []Letter) (n int, _ error) {
-	n, left, err := redriveOriginals(ctx, c, queue, letters)
-	if err != nil || len(left) == 0 {
-		return n, err
+	r, err := redriveOriginals(ctx, c, queue, letters)
+	if err == nil && len(r.gone) > 0 {
+		err = stillOpen(r.gone, "their originals are gone; redrive their copies, or dismiss them")
 	}
-	return n, stillOpen(left, "their originals are gone; redrive their copies, or dismiss them")
+	return r.confirmed, cmp.Or(err, r.earlyError())
 }
 
-// redriveOriginals also returns the letters that are open afterwards.
-func redriveOriginals(ctx context.Context, c front.Caller, queue string,
-	letters []Letter) (n int, left []openLetter, _ error) {
+// redriven is the outcome of redriveOriginals.
+type redriven struct {
+	confirmed   int
+	gone, early []openLetter // these stay open
+}
+
+func (r *redriven) earlyError() error {
+	if len(r.early) == 0 {
+		return nil
+	}
+	return stillOpen(r.early, r.early[0].Reason)
+}
+
+// redriveOriginals is the only sender of orders that deliver, so its checks hold for every API.
+func redriveOriginals(ctx context.Context, c front.Caller, queue string, letters []Letter) (r redriven, _ error) {
 	orders, err := ordersFor(ctx, c, queue, letters)
 	if err != nil {
-		return 0, nil, err
+		return r, err
 	}
 
-	for _, whole := range orders {
-		order, err := withOriginals(ctx, c, whole)
+	ignoresTime := map[Letter]bool{}
+	for _, l := range letters {
+		if l.IgnoreTime {
+			ignoresTime[identity(l)] = true
+		}
+	}
+
+	for _, order := range orders {
+		order.Spans, err = r.deliverable(ctx, c, order, ignoresTime)
 		if err != nil {
-			return n, nil, err
+			return r, err
+		}
+		if len(order.Spans) == 0 {
+			continue
 		}
 
 		found, err := send(ctx, c, order)
 		if err != nil {
-			return n, nil, err
+			return r, err
 		}
-		n += found.Records()
+		r.confirmed += found.Records()
 
-		open, err := stillOpenOf(ctx, c, whole)
+		// Their originals have gone meanwhile, or a redrive of their copies has claimed them.
+		open, err := stillOpenOf(ctx, c, order)
 		if err != nil {
-			return n, nil, err
+			return r, err
 		}
-		left = append(left, open...)
+		r.gone = append(r.gone, open...)
 	}
-	return n, left, nil
+
+	slices.SortFunc(r.gone, func(a, b openLetter) int { return compareLetters(a.Letter, b.Letter) })
+	return r, nil
 }
 
-// withOriginals leaves out the letters whose originals are gone. The queue may not know that yet, and would close
-// them and then find nothing to deliver.
-func withOriginals(ctx context.Context, c front.Caller, order reset.Redrive) (reset.Redrive, error) {
-	originals, err := openOriginals(ctx, c, topicPartition{order.Topic, order.Partition})
+// deliverable returns the open letters of an order that may be delivered, and notes the others. It looks at the
+// originals itself: the queue may not know yet that one is gone, and does not store why it has parked a record.
+func (r *redriven) deliverable(ctx context.Context, c front.Caller, order reset.Redrive,
+	ignoresTime map[Letter]bool) (spans []share.Span, _ error) {
+	originals, err := openOriginals(ctx, &lookup{c: c}, topicPartition{order.Topic, order.Partition})
 	if err != nil {
-		return order, err
+		return nil, err
+	}
+	open, err := stillOpenOf(ctx, c, order)
+	if err != nil {
+		return nil, err
 	}
 
-	chosen := order.Spans
-	order.Spans = nil
-	for _, s := range chosen {
-		gone, err := originals.gone(ctx, s.First)
+	for _, l := range open {
+		gone, err := originals.gone(ctx, l.Offset)
 		if err != nil {
-			return order, err
+			return nil, err
 		}
-		if !gone {
-			order.Spans = append(order.Spans, s)
+		originals.checkTime(ctx, &l.Letter)
+		l.IgnoreTime = ignoresTime[identity(l.Letter)]
+
+		switch {
+		case gone:
+			r.gone = append(r.gone, l)
+		case l.TooEarly():
+			r.early = append(r.early, l)
+		default:
+			spans = append(spans, share.Span{First: l.Offset, Last: l.Offset, Count: int16(l.Count)})
 		}
 	}
-	return order, nil
+	return spans, nil
 }
 
 // Dismiss closes letters without a delivery, and returns for how many the broker has confirmed that. A repeat changes

@@ -135,7 +135,7 @@ func (r *Request) wellFormed(batches []Acks) bool {
 			return false
 		case share.Renew:
 			return !r.Renews
-		case share.Return, share.Unsent, share.Excuse, share.Postpone, share.SetAside:
+		case share.Return, share.Unsent, share.Excuse, share.Postpone, share.SetAside, share.GiveUp:
 			return r.Session
 		}
 		return true

@@ -78,6 +78,14 @@ func (c *call) listLetters(queue string) (_ any, err error) {
 		}
 	}
 
+	switch c.query.Get("with_gone") {
+	case "", "false":
+		f.Redrivable = true
+	case "true":
+	default:
+		return nil, invalid("with_gone must be true or false")
+	}
+
 	memory := lease{pool: c.pages}
 	defer memory.release()
 	if err := memory.acquire(c.ctx, 2*(readBytesDefault+f.Limit*share.ReasonMax), readPatience); err != nil {
