@@ -119,6 +119,10 @@ func TestLetterKeepsItsOriginalUnlessItsCopyIsKept(t *testing.T) {
 			s.alterTopic("dlq.g", "max.message.bytes", "1100")
 			s.finishAlone(reject, sekali.Header{Name: "trace", Value: make([]byte, 300)})
 		},
+		"the value did not fit": func(s *site) {
+			s.alterTopic("dlq.g", "max.message.bytes", "500")
+			s.finishAlone(reject)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, ctx := start(t), t.Context()

@@ -111,28 +111,6 @@ func TestTheCopyOfADeletedTopicsLetterIsNotRedriven(t *testing.T) {
 	s.expect(string(s.Records("t")[0].Value), "a")
 }
 
-func TestARecordThatDoesNotFitGetsNoLetterWithoutItsCopy(t *testing.T) {
-	s, ctx := start(t), t.Context()
-	s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
-	s.alterTopic("dlq.g", "max.message.bytes", "1000")
-	_, err := s.DB().Append(ctx, "t", sekali.Record{Value: make([]byte, 2000)}, sekali.Record{Value: []byte("b")})
-	s.must(err)
-
-	for range 2 {
-		s.expect(s.remark(reject, fronttag.Remark{Reason: "closed"}), "")
-	}
-	sizes := func() (all string) {
-		for _, r := range s.Records("dlq.g") {
-			all += fmt.Sprint(len(r.Value), " ")
-		}
-		return all
-	}
-	s.await("1 ", sizes)
-
-	s.alterTopic("dlq.g", "max.message.bytes", "9000")
-	s.await("1 2000 ", sizes)
-}
-
 func TestATopicThatTheNodeCreatesKeepsItsLetters(t *testing.T) {
 	s := start(t, sekalitest.Set("errors.deadletterqueue.auto.create.topics.enable", "true"))
 	s.configure("errors.deadletterqueue.topic.name", "dlq.made")

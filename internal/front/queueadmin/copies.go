@@ -60,57 +60,30 @@ type copier struct {
 	queue  string
 	writer *front.Writer
 	lookup lookup
-	places map[Letter]front.Position // of the letters in the dead-letter topic, by identity
+	found  map[Letter]foundCopy // by identity
 
 	appended int
 	uncopied []openLetter
 }
 
-// identity leaves out what only describes a letter.
-func identity(l Letter) Letter {
-	return Letter{Topic: l.Topic, Partition: l.Partition, Offset: l.Offset, Count: l.Count}
-}
-
-// locate finds the letters in the dead-letter topic. Of several alike, it takes the latest: the others are from before
-// a reset, or of a deleted topic of that name.
-func (cp *copier) locate(ctx context.Context, letters []openLetter) error {
+// locate finds the letters in the queue's dead-letter topic.
+func (cp *copier) locate(ctx context.Context, open []openLetter) error {
 	settings, err := cp.c.GroupSettings(ctx, cp.queue)
 	if err != nil {
 		return err
 	}
 
-	cp.places = map[Letter]front.Position{}
-	ids := map[string][16]byte{}
-	for _, l := range letters {
-		cp.places[identity(l.Letter)] = front.Position{}
-		if _, known := ids[l.Topic]; known {
-			continue
-		}
-
-		source, err := cp.c.Topic(ctx, l.Topic)
-		if err != nil {
-			return err
-		}
-		ids[l.Topic] = source.ID
-	}
-
 	topic := strings.TrimSpace(settings[LetterTopicSetting])
-	if topic == "" {
-		return nil
-	}
-
-	written := map[Letter]time.Time{}
-	err = readLetters(ctx, cp.c, topic, cp.queue, func(l Letter, stored *front.Stored) {
-		l = identity(l)
-		_, wanted := cp.places[l]
-		if wanted && deadletter.MayBeOf(&stored.Record, ids[l.Topic]) && !stored.Time.Before(written[l]) {
-			cp.places[l], written[l] = stored.At, stored.Time
-		}
-	})
-	if errors.Is(err, front.ErrNotFound) {
-		return nil
-	}
+	cp.found, err = findCopies(ctx, cp.c, cp.queue, topic, lettersOf(open))
 	return err
+}
+
+func lettersOf(open []openLetter) []Letter {
+	letters := make([]Letter, len(open))
+	for i, l := range open {
+		letters[i] = l.Letter
+	}
+	return letters
 }
 
 // appendSome commits the copies of the first letters, which are of one partition, and returns those that are left.
@@ -156,7 +129,7 @@ func (cp *copier) appendSome(ctx context.Context, letters []openLetter) (left []
 
 // copyOf returns the record to append for a letter, or nil if there is none.
 func (cp *copier) copyOf(ctx context.Context, l Letter, to *front.Topic) (_ *front.Record, bytes int, _ error) {
-	place := cp.places[identity(l)]
+	place := cp.found[identity(l)].at
 	if place.Topic == "" {
 		return nil, 0, nil
 	}
@@ -213,11 +186,7 @@ func (cp *copier) commit(ctx context.Context, to *front.Topic, letters []openLet
 
 // reconsider returns those letters of a rejected claim that are still open. Someone else has closed the others.
 func (cp *copier) reconsider(ctx context.Context, claimed []openLetter) (open []openLetter, _ error) {
-	letters := make([]Letter, len(claimed))
-	for i, l := range claimed {
-		letters[i] = l.Letter
-	}
-	orders, err := ordersFor(ctx, cp.c, cp.queue, letters)
+	orders, err := ordersFor(ctx, cp.c, cp.queue, lettersOf(claimed))
 	if err != nil {
 		return nil, err
 	}

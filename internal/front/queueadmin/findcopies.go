@@ -16,6 +16,11 @@ type foundCopy struct {
 	whole   bool
 }
 
+// identity leaves out what only describes a letter.
+func identity(l Letter) Letter {
+	return Letter{Topic: l.Topic, Partition: l.Partition, Offset: l.Offset, Count: l.Count}
+}
+
 // KeptCopies returns the letters that RedriveCopies could append from a dead-letter topic. It fails if that topic does
 // not keep its records for good.
 func KeptCopies(ctx context.Context, c front.Caller, queue, topic string, letters []Letter) (map[Letter]bool, error) {

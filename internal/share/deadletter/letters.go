@@ -32,8 +32,6 @@ const (
 	rejectedMessage = "A worker rejected the record."
 )
 
-var errTooLarge = errors.New("the record does not fit into a letter; raise max.message.bytes of the dead-letter topic")
-
 func (s *Sender) step(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	timer := s.c.Clock.AfterFunc(stepMax, cancel)
@@ -43,8 +41,7 @@ func (s *Sender) step(ctx context.Context) (context.Context, context.CancelFunc)
 	}
 }
 
-// send commits letters for the first of a partition's dead records. It passes over those that are damaged, or too
-// large for the topic.
+// send commits letters for the first of a partition's dead records. It passes over those that are damaged.
 func (s *Sender) send(ctx context.Context, d *queues.DeadRecords) error {
 	to, err := s.target(ctx, d)
 	if err != nil {
@@ -92,7 +89,7 @@ func (m *mail) compose(ctx context.Context) (failed error) {
 			switch letter, err := m.letter(ctx, r, f); {
 			case err == nil:
 				m.letters, m.receipts = append(m.letters, letter), append(m.receipts, r)
-			case errors.Is(err, front.ErrStorage), errors.Is(err, errTooLarge):
+			case errors.Is(err, front.ErrStorage):
 				failed = err
 			default:
 				return err
@@ -136,11 +133,8 @@ func (m *mail) letter(ctx context.Context, r front.Receipt, f share.Failed) (fro
 	}
 
 	letter.Headers = bare(" Its headers did not fit.").Headers // the letter may become the only copy of the value
-	switch {
-	case batchBytes(&letter) <= int(m.to.BatchBytesMax):
+	if batchBytes(&letter) <= int(m.to.BatchBytesMax) {
 		return letter, nil
-	case m.dead.Holds: // a letter would let retention delete the original, which is the only copy
-		return letter, errTooLarge
 	}
 	return bare(" It was too large to be copied."), nil
 }

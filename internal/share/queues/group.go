@@ -168,7 +168,7 @@ func (g *group) dead() (all []DeadRecords) {
 		case set.DeadTopic == "": // the setting was removed, or the records are kept
 			g.settle(p, set)
 		default:
-			all = append(all, DeadRecords{g.id, p.TP, p.Incarnation(), records, set.DeadTopic, set.DeadCopy, set.Holds})
+			all = append(all, DeadRecords{g.id, p.TP, p.Incarnation(), records, set.DeadTopic, set.DeadCopy})
 		}
 	}
 	return all

@@ -93,7 +93,6 @@ type DeadRecords struct {
 	Records     []share.Failed
 	DeadTopic   string
 	DeadCopy    bool
-	Holds       bool // see share.HoldSetting
 }
 
 // Expiring are the open letters of a group whose originals retention by time has asked for.
