@@ -44,11 +44,14 @@ func offsetsOnce(ctx context.Context, adm *kadm.Client, group string, queue bool
 	if !queue {
 		return adm.FetchOffsets(ctx, group)
 	}
+
 	described, err := adm.DescribeShareGroupOffsets(ctx, group)
-	d, all := described[group], kadm.OffsetResponses{}
+	d := described[group]
+	all := kadm.OffsetResponses{}
 	if errors.Is(d.Err, kerr.GroupIDNotFound) {
 		return all, nil
 	}
+
 	d.Offsets.Each(func(o kadm.ShareOffset) {
 		if o.StartOffset >= 0 {
 			all.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset}})
@@ -83,6 +86,7 @@ func (c *groupDeleteOffsetsCmd) deleteOfQueue(ctx context.Context, adm *kadm.Cli
 	for _, s := range plan {
 		set.Add(s.Topic, s.Partition)
 	}
+
 	results, err := adm.DeleteShareGroupOffsets(ctx, c.Group, set.Topics()...)
 	err = explainBusy(err)
 	for i, s := range plan {
@@ -97,20 +101,26 @@ func (g *describedGroup) queue(ctx context.Context, cl *kgo.Client) error {
 	adm := kadm.NewClient(cl)
 	described, err := adm.DescribeShareGroups(ctx, g.Group)
 	d := described[g.Group]
-	if err = errors.Join(err, d.Err); err != nil {
+	err = errors.Join(err, d.Err)
+	if err != nil {
 		return err
 	}
-	g.State, g.Assignor, g.Epoch = d.GroupState, d.Assignor, d.GroupEpoch
+
+	g.State = d.GroupState
+	g.Assignor = d.Assignor
+	g.Epoch = d.GroupEpoch
 	for _, m := range d.Members {
 		g.Members = append(g.Members, describedMember{ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost,
 			Epoch: m.MemberEpoch, Partitions: topicsOf(m.Assignment)})
 	}
+
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: g.Group}}}
 	fronttag.Mark(&req.UnknownTags)
 	resp, err := req.RequestWith(ctx, failfast.Node(cl, d.Coordinator.NodeID)) // the client's own routing drops the tag
 	if err != nil {
 		return err
 	}
+
 	for _, group := range resp.Groups {
 		if err := kerr.ErrorForCode(group.ErrorCode); err != nil {
 			return explain(err, textOf(group.ErrorMessage))
@@ -130,11 +140,15 @@ func (g *describedGroup) addProgress(ctx context.Context, adm *kadm.Client,
 		if n, ok := fronttag.BacklogOf(&p.UnknownTags); ok {
 			o.Queue = &queueBacklog{n.Acquired, n.Staged, n.Dead}
 			f, _ := fronttag.FiguresOf(&p.UnknownTags)
-			g.Dropped, g.Parked, g.dead = g.Dropped+f.Dropped, g.Parked+f.Parked, g.dead+n.Dead
+			g.Dropped += f.Dropped
+			g.Parked += f.Parked
+			g.dead += n.Dead
 		}
+
 		switch end, ok := ends.Lookup(t.Topic, p.Partition); {
 		case p.ErrorCode != 0:
-			o.Error, o.Lag = kerr.TypedErrorForCode(p.ErrorCode).Message, -1
+			o.Error = kerr.TypedErrorForCode(p.ErrorCode).Message
+			o.Lag = -1
 		case end.Err != nil:
 			o.Error = end.Err.Error()
 		case ok:
@@ -142,8 +156,11 @@ func (g *describedGroup) addProgress(ctx context.Context, adm *kadm.Client,
 		default:
 			o.Error = whyUnlisted(err)
 		}
-		g.Offsets, g.Lag = append(g.Offsets, o), g.Lag+max(o.Lag, 0)
+
+		g.Offsets = append(g.Offsets, o)
+		g.Lag += max(o.Lag, 0)
 	}
+
 	g.endsErr = errors.Join(g.endsErr, explainOffsets(ctx, adm, err, t.Topic))
 }
 
@@ -154,8 +171,10 @@ func (g *describedGroup) printProgress(io streams) error {
 		rows = append(rows, []string{o.Topic, strconv.Itoa(int(o.Partition)), known(o.Committed), known(o.End),
 			known(o.Lag), known(n.Locked), known(n.Claimed), known(n.Dead), o.Error})
 	}
+
 	head := []string{"TOPIC", "PARTITION", "START", "END", "LAG", "LOCKED", "CLAIMED", "DEAD", "ERROR"}
 	err := printTable(io.out, head, rows)
+
 	if g.Dropped+g.Parked+g.dead > 0 {
 		fmt.Fprintf(io.out, "\nRecords were given up: dropped %d, parked %d, dead %d; see: sekali queue describe\n",
 			g.Dropped, g.Parked, g.dead)

@@ -46,6 +46,7 @@ type queueCreateCmd struct {
 func (c *queueCreateCmd) settings() (map[string]string, error) {
 	words := c.Set
 	set := func(name string, value any) { words = append(words, fmt.Sprintf("%s=%v", name, value)) }
+
 	if c.Backoff != nil {
 		set(share.BackoffSetting, c.Backoff.Milliseconds())
 	}
@@ -61,19 +62,23 @@ func (c *queueCreateCmd) settings() (map[string]string, error) {
 	if c.FromEnd {
 		set(queueadmin.StartSetting, "latest")
 	}
+
 	return pairs(words)
 }
 
 // Run creates the queue, and shows its settings, among which may be those of an earlier queue of that name.
 func (c *queueCreateCmd) Run(io streams) (err error) {
 	defer c.finish(io, &err)
+
 	settings, err := c.settings()
 	if err != nil {
 		return fmt.Errorf("--set: %w", err)
 	}
-	if settings, err = queueadmin.WithOrder(settings, c.Ordered, c.PassLetters); err != nil {
+	settings, err = queueadmin.WithOrder(settings, c.Ordered, c.PassLetters)
+	if err != nil {
 		return err
 	}
+
 	return c.withCaller(func(ctx context.Context, as front.Caller) error {
 		switch exists, err := queueadmin.Exists(ctx, as, c.Name); {
 		case err != nil:
@@ -84,6 +89,7 @@ func (c *queueCreateCmd) Run(io streams) (err error) {
 		case exists:
 			return fmt.Errorf("queue %s exists already; sekali group alter changes its settings", cell(c.Name))
 		}
+
 		if _, err := queueadmin.Ensure(ctx, as, c.Name, c.Topic, settings); err != nil {
 			return err
 		}
@@ -134,20 +140,31 @@ func (c *queueDeleteCmd) Run(io streams) error {
 		c.finish(io, &err)
 		return err
 	}
+
 	return (&groupDeleteCmd{c.clientFlags, c.changeReport, c.Names, c.IfPresent, c.DryRun, question{Yes: true}}).Run(io)
 }
 
 func (c *queueDeleteCmd) check(ctx context.Context, as front.Caller, name string) error {
-	if exists, err := queueadmin.Exists(ctx, as, name); err != nil || !exists && c.IfPresent {
+	exists, err := queueadmin.Exists(ctx, as, name)
+	if err != nil {
 		return err
 	}
+	if !exists && c.IfPresent {
+		return nil
+	}
+
 	q, err := queueadmin.Describe(ctx, as, name, 0)
-	if err == nil && !c.Force && (q.Depth != 0 || q.Letters > 0) {
+	if err != nil {
+		return err
+	}
+
+	unfinished := q.Depth != 0 || q.Letters > 0 // an unknown depth is -1, and counts too
+	if unfinished && !c.Force {
 		return fmt.Errorf("delete %s: its depth is %s, and %s be redriven; a new queue cannot tell those records from "+
 			"finished ones; to delete it all the same, add --force", cell(name), known(q.Depth),
 			counted(int(q.Letters), "letter can", "letters can"))
 	}
-	return err
+	return nil
 }
 
 // whyBusy names what keeps a queue from being deleted, and for how long.
@@ -157,6 +174,7 @@ func whyBusy(ctx context.Context, cl *kgo.Client, name string) string {
 		q, err = queueadmin.Describe(ctx, as, name, 0)
 		return err
 	})
+
 	switch {
 	case err != nil:
 	case q.Dead > 0:

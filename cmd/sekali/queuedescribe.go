@@ -31,10 +31,13 @@ func (c *queueListCmd) Run(io streams) error {
 		if err != nil && len(listed) == 0 {
 			return err
 		}
+
 		all, failed := describeQueues(ctx, cl, listed.Groups())
-		if err = errors.Join(err, failed); c.JSON {
+		err = errors.Join(err, failed)
+		if c.JSON {
 			return errors.Join(printJSON(io.out, all), err)
 		}
+
 		var rows [][]string
 		for _, q := range all {
 			rows = append(rows, figureCells(q.Figures, q.Name, fmt.Sprint(q.Workers), fmt.Sprint(q.Waiting)))
@@ -66,7 +69,8 @@ func describeQueues(ctx context.Context, cl *kgo.Client, names []string) ([]*que
 	err := asCaller(ctx, cl, func(as front.Caller) (failed error) {
 		for _, name := range names {
 			q, err := queueadmin.Describe(ctx, as, name, time.Now().UnixMilli())
-			if failed = errors.Join(failed, consume.Unnamed(err)); err == nil {
+			failed = errors.Join(failed, consume.Unnamed(err))
+			if err == nil {
 				all = append(all, q)
 			}
 		}
@@ -80,6 +84,7 @@ func printQueue(io streams, q *queueadmin.Queue) error {
 	if q.Settings == nil {
 		letters = "unknown without DescribeConfigs on the group"
 	}
+
 	fmt.Fprintf(io.out, "queue         %s\nworkers       %d, %d waiting\ndepth         %s\ndead letters  %s\n",
 		cell(q.Name), q.Workers, q.Waiting, known(q.Depth), cell(letters))
 	if q.Ordered {
@@ -99,6 +104,7 @@ func printQueue(io streams, q *queueadmin.Queue) error {
 	for _, p := range q.Partitions {
 		rows = append(rows, figureCells(p.Figures, p.Topic, fmt.Sprint(p.Partition), known(p.Start)))
 	}
+
 	fmt.Fprintln(io.out)
 	return errors.Join(printTable(io.out, figureHeads("TOPIC", "PARTITION", "START"), rows),
 		printWaitingKeys(io, q.WaitingKeys), printQueueSettings(io, q.Settings))
@@ -108,10 +114,12 @@ func printQueueSettings(io streams, settings map[string]string) error {
 	if len(settings) == 0 {
 		return nil
 	}
+
 	var rows [][]string
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		rows = append(rows, []string{name, orDash(settings[name])})
 	}
+
 	fmt.Fprintln(io.out)
 	return printTable(io.out, []string{"SETTING", "VALUE"}, rows)
 }
@@ -124,6 +132,7 @@ func figureCells(f queueadmin.Figures, cells ...string) []string {
 	for _, n := range []int64{f.Depth, f.Locked, f.Claimed, f.Delayed, f.Parked, f.Dead, f.Letters, f.Dropped} {
 		cells = append(cells, known(n))
 	}
+
 	if f.OldestMs == 0 {
 		return append(cells, "-")
 	}

@@ -28,9 +28,13 @@ type letterChoice struct {
 
 // check rejects an empty filter, as from a variable that is not set, which would choose every letter.
 func (c *letterChoice) check() error {
+	emptyReason := c.Reason != nil && *c.Reason == ""
+	emptyTopic := c.Topic != nil && *c.Topic == ""
+	emptyPartitions := c.Partitions != nil && len(c.Partitions) == 0
+	emptyOffsets := c.Offsets != nil && len(c.Offsets) == 0
+
 	switch {
-	case c.Reason != nil && *c.Reason == "", c.Topic != nil && *c.Topic == "",
-		c.Partitions != nil && len(c.Partitions) == 0, c.Offsets != nil && len(c.Offsets) == 0:
+	case emptyReason, emptyTopic, emptyPartitions, emptyOffsets:
 		return errors.New("a filter is empty; leave it out to choose all letters")
 	case len(c.Offsets) > 0 && len(c.Partitions) != 1:
 		return errors.New("--offset needs one --partition")
@@ -41,8 +45,10 @@ func (c *letterChoice) check() error {
 }
 
 func (c *letterChoice) leavesOut(l queueadmin.Letter) bool {
-	return c.Topic != nil && l.Topic != *c.Topic || c.Partitions != nil && !slices.Contains(c.Partitions, l.Partition) ||
-		c.Offsets != nil && !slices.Contains(c.Offsets, l.Offset)
+	otherTopic := c.Topic != nil && l.Topic != *c.Topic
+	otherPartition := c.Partitions != nil && !slices.Contains(c.Partitions, l.Partition)
+	otherOffset := c.Offsets != nil && !slices.Contains(c.Offsets, l.Offset)
+	return otherTopic || otherPartition || otherOffset
 }
 
 // plan lists the letters that the filters choose, but for --count.
@@ -57,7 +63,8 @@ func (c *letterChoice) plan(ctx context.Context, as front.Caller) (*queueadmin.P
 // limit applies --count.
 func (c *letterChoice) limit(plan *queueadmin.Plan) {
 	if c.Count != nil && len(plan.Letters) > *c.Count {
-		plan.Letters, plan.More = plan.Letters[:*c.Count], true
+		plan.Letters = plan.Letters[:*c.Count]
+		plan.More = true
 	}
 }
 
@@ -250,6 +257,7 @@ func (c *queueDismissCmd) Run(io streams) error {
 		if err != nil {
 			return err
 		}
+
 		c.limit(plan)
 		if err := c.print(io, plan); err != nil {
 			return err
