@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"sekali/internal/front"
+	"sekali/internal/share"
 	"sekali/internal/share/deadletter"
 )
 
@@ -113,8 +114,11 @@ func (cp *copier) appendSome(ctx context.Context, letters []openLetter) (left []
 			cp.uncopied = append(cp.uncopied, l)
 			continue
 		}
-		taken, copies, bytes = append(taken, l), append(copies, *record), bytes+size
+		taken = append(taken, l)
+		copies = append(copies, *record)
+		bytes += size
 	}
+
 	if len(taken) == 0 {
 		return letters, nil
 	}
@@ -123,6 +127,7 @@ func (cp *copier) appendSome(ctx context.Context, letters []openLetter) (left []
 	if !errors.Is(err, front.ErrLockLost) {
 		return letters, err
 	}
+
 	open, err := cp.reconsider(ctx, taken)
 	return append(open, letters...), err
 }
@@ -133,10 +138,12 @@ func (cp *copier) copyOf(ctx context.Context, l Letter, to *front.Topic) (_ *fro
 	if place.Topic == "" {
 		return nil, 0, nil
 	}
+
 	stored, err := cp.lookup.at(ctx, place)
 	if err != nil || stored == nil {
 		return nil, 0, err
 	}
+
 	record, whole := deadletter.Original(&stored.Record)
 	if !whole {
 		return nil, 0, nil
@@ -152,7 +159,8 @@ func (cp *copier) copyOf(ctx context.Context, l Letter, to *front.Topic) (_ *fro
 	})
 
 	mark := front.Header{Name: RedrivenHeader, Value: fmt.Appendf(nil, "%s/%d", cp.queue, l.Offset)}
-	record.Headers, record.Partition = append(record.Headers, mark), new(l.Partition)
+	record.Headers = append(record.Headers, mark)
+	record.Partition = new(l.Partition)
 	return &record, stored.Bytes, nil
 }
 
@@ -160,8 +168,9 @@ func (cp *copier) commit(ctx context.Context, to *front.Topic, letters []openLet
 	receipts := make([]front.Receipt, len(letters))
 	for i, l := range letters {
 		receipts[i] = front.Receipt{Offset: l.Offset, Count: int16(l.Count)}
-		receipts[i].Group, receipts[i].Incarnation = cp.queue, l.incarnation
-		receipts[i].Topic, receipts[i].ID, receipts[i].Partition = to.Name, to.ID, l.Partition
+		receipts[i].Group = cp.queue
+		receipts[i].Incarnation = l.incarnation
+		receipts[i].TP = share.TP{Topic: to.Name, ID: to.ID, Partition: l.Partition}
 	}
 
 	err := cp.writer.Transact(ctx, func(tx *front.Tx) error {
@@ -218,6 +227,7 @@ func OtherReaders(ctx context.Context, c front.Caller, queue, topic string) ([]s
 		if g.Name == queue {
 			continue
 		}
+
 		reads, err := readsTopic(ctx, c, g.Name, topic)
 		if err != nil && !errors.Is(err, front.ErrDenied) && !errors.Is(err, front.ErrNotFound) {
 			return nil, err
@@ -234,6 +244,7 @@ func readsTopic(ctx context.Context, c front.Caller, group, topic string) (bool,
 	if err != nil {
 		return false, err
 	}
+
 	for _, t := range progress.Topics {
 		if t.Topic == topic {
 			return true, nil

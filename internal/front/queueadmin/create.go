@@ -31,12 +31,16 @@ func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[
 	if err != nil {
 		return false, err
 	}
+
 	own, err := c.GroupSettings(ctx, queue)
 	if err != nil {
 		return false, explainDenial(err, groupRights)
 	}
+
 	node, _ := c.NodeSettings(ctx) // without the right to read it, the prefix is not checked
-	prefix, settings := node[prefixSetting], map[string]string{}
+	prefix := node[prefixSetting]
+
+	settings := map[string]string{}
 	maps.Copy(settings, own)
 	if !exists { // settings outlive a deleted queue, whose start would make this one skip records
 		maps.Copy(settings, defaults(cmp.Or(prefix, "dlq.")+queue))
@@ -46,22 +50,28 @@ func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[
 	} else if err := checkTopic(ctx, c, queue, topic); err != nil {
 		return false, err
 	}
+
 	if source.QueueRules && (!exists || own[share.TopicSetting] != "") {
 		settings[share.TopicSetting] = topic
 	}
+
 	delete(settings, share.PausedSetting) // written back, it could undo a pause or a resumption of this moment
 	maps.Copy(settings, given)
+
 	if err := c.CheckGroupSettings(ctx, queue, settings); err != nil {
-		if settings[share.BackoffSetting]+settings[share.BackoffMaxSetting]+settings[share.ParkSetting] != "" {
+		hasDelays := settings[share.BackoffSetting]+settings[share.BackoffMaxSetting]+settings[share.ParkSetting] != ""
+		if hasDelays {
 			err = explainLevel(err, &source)
 		}
 		return false, explainDenial(err, groupRights)
 	}
+
 	if name := strings.TrimSpace(settings[LetterTopicSetting]); name != "" {
 		if err := ensureLetterTopic(ctx, c, prefix, name, &source); err != nil {
 			return false, explainDenial(err, letterTopicRights)
 		}
 	}
+
 	if err := c.ConfigureGroup(ctx, queue, settings); err != nil {
 		return false, err
 	}
@@ -85,11 +95,14 @@ func Exists(ctx context.Context, c front.Caller, queue string) (bool, error) {
 	if _, err := c.QueueMembers(ctx, queue); !errors.Is(err, front.ErrNotFound) {
 		return err == nil, err
 	}
+
 	groups, err := c.AvailableGroups(ctx) // the coordinator of this name has just responded
 	if err != nil {
 		return false, err
 	}
-	switch _, err := c.QueueMembers(ctx, queue); { // another program may have created it meanwhile
+
+	_, err = c.QueueMembers(ctx, queue) // another program may have created it meanwhile
+	switch {
 	case !errors.Is(err, front.ErrNotFound):
 		return err == nil, err
 	case slices.ContainsFunc(groups, func(g front.Group) bool { return g.Name == queue }):
@@ -104,6 +117,7 @@ func checkTopic(ctx context.Context, c front.Caller, queue, topic string) error 
 	if err != nil {
 		return err
 	}
+
 	for _, t := range progress.Topics {
 		if t.Topic == topic {
 			return nil
@@ -118,7 +132,8 @@ func checkTopic(ctx context.Context, c front.Caller, queue, topic string) error 
 // ensureLetterTopic changes no topic that exists.
 func ensureLetterTopic(ctx context.Context, c front.Caller, prefix, name string, source *front.Topic) error {
 	why := checkLetterTopic(ctx, c, prefix, name, source.Name)
-	switch _, unread := errors.AsType[*front.Error](why); {
+	_, unread := errors.AsType[*front.Error](why) // the topic's settings could not be read, so it has not been judged
+	switch {
 	case why == nil, unread:
 		return why
 	case !errors.Is(why, errNoLetterTopic):

@@ -10,7 +10,7 @@ import (
 	"sekali/internal/front/fronttag"
 )
 
-// Figures count the records of a queue or of one of its partitions. docs/queues.md defines them.
+// Figures count the records of a queue or of one of its partitions. docs/queue-reference.md defines them.
 type Figures struct {
 	Depth    int64 `json:"depth"` // -1: a leader has not responded
 	Locked   int64 `json:"locked"`
@@ -25,13 +25,21 @@ type Figures struct {
 }
 
 func (f *Figures) add(p Figures) {
-	depth := f.Depth + p.Depth
 	if f.Depth < 0 || p.Depth < 0 {
-		depth = -1
+		f.Depth = -1
+	} else {
+		f.Depth += p.Depth
 	}
-	*f = Figures{depth, f.Locked + p.Locked, f.Claimed + p.Claimed, f.Delayed + p.Delayed, f.Held + p.Held,
-		f.Parked + p.Parked, f.Dead + p.Dead, f.Letters + p.Letters, f.Dropped + p.Dropped,
-		max(f.OldestMs, p.OldestMs)}
+
+	f.Locked += p.Locked
+	f.Claimed += p.Claimed
+	f.Delayed += p.Delayed
+	f.Held += p.Held
+	f.Parked += p.Parked
+	f.Dead += p.Dead
+	f.Letters += p.Letters
+	f.Dropped += p.Dropped
+	f.OldestMs = max(f.OldestMs, p.OldestMs)
 }
 
 // Partition is a queue's state in one partition.
@@ -70,14 +78,17 @@ func Describe(ctx context.Context, c front.Caller, queue string, nowMs int64) (*
 	if err != nil {
 		return nil, err
 	}
+
 	q := &Queue{Name: queue, Workers: len(group.Members), Partitions: []Partition{}, Problems: []string{}}
 	q.Waiting, _ = fronttag.IdleOf(&progress.UnknownTags)
 	q.Ordered = fronttag.Ordered(&progress.UnknownTags)
+
 	for _, t := range progress.Topics {
 		for _, p := range t.Partitions {
 			if p.StartOffset < 0 { // of a deleted topic
 				continue
 			}
+
 			backlog, _ := fronttag.BacklogOf(&p.UnknownTags)
 			more, _ := fronttag.FiguresOf(&p.UnknownTags)
 			f := Figures{Depth: p.Lag, Locked: backlog.Acquired, Claimed: backlog.Staged, Dead: backlog.Dead,
@@ -94,9 +105,12 @@ func Describe(ctx context.Context, c front.Caller, queue string, nowMs int64) (*
 			q.Partitions = append(q.Partitions, Partition{t.Topic, p.Partition, p.StartOffset, f})
 		}
 	}
-	if q.Settings, err = c.GroupSettings(ctx, queue); err != nil && !errors.Is(err, front.ErrDenied) {
+
+	q.Settings, err = c.GroupSettings(ctx, queue)
+	if err != nil && !errors.Is(err, front.ErrDenied) {
 		return nil, err
 	}
+
 	q.readWaitingKeys(ctx, c)
 	q.Paused = isPaused(q.Settings)
 	q.findProblems(ctx, c)
@@ -114,9 +128,11 @@ func (q *Queue) findProblems(ctx context.Context, c front.Caller) {
 	if q.Parked > 0 {
 		problem("records parked until a redrive: %d", q.Parked)
 	}
+
 	if q.Dead == 0 {
 		return
 	}
+
 	why := errors.New("if they stay, sekali cluster status has the cause")
 	if topic := q.LetterTopic(); topic != "" {
 		if err := CheckLetterTopic(ctx, c, topic); err != nil {

@@ -14,8 +14,10 @@ var errNoLetterTopic = errors.New("the topic does not exist; create it with " + 
 func CheckLetterTopic(ctx context.Context, c front.Caller, topic string) error {
 	node, _ := c.NodeSettings(ctx)
 	err := checkLetterTopic(ctx, c, node[prefixSetting], topic, "")
-	if errors.Is(err, errNoLetterTopic) && node["errors.deadletterqueue.auto.create.topics.enable"] == "true" ||
-		errors.Is(err, front.ErrDenied) {
+
+	nodeCreates := node["errors.deadletterqueue.auto.create.topics.enable"] == "true"
+	willBeCreated := errors.Is(err, errNoLetterTopic) && nodeCreates
+	if willBeCreated || errors.Is(err, front.ErrDenied) {
 		return nil
 	}
 	return err
@@ -25,7 +27,9 @@ func checkLetterTopic(ctx context.Context, c front.Caller, prefix, topic, source
 	if err := (deadletter.Policy{Prefix: prefix}).CheckName(topic, source); err != nil {
 		return err
 	}
-	switch settings, err := c.Settings(ctx, topic); {
+
+	settings, err := c.Settings(ctx, topic)
+	switch {
 	case err == nil:
 		return deadletter.CheckSettings(settings)
 	case errors.Is(err, front.ErrNotFound):

@@ -19,7 +19,7 @@ import (
 const (
 	// waitingKeysMax is how many keys a Queue names, beside one for each stalled partition.
 	waitingKeysMax = 20
-	// keysWait bounds the reads of those keys, so that a partition without a leader does not hold up a description.
+	// keysWait bounds the reads of waiting keys, so that a partition without a leader holds up no description.
 	keysWait = 2 * time.Second
 )
 
@@ -78,7 +78,8 @@ func WithOrder(settings map[string]string, ordered, passLetters bool) (map[strin
 	}
 
 	for name, asked := range map[string]bool{share.OrderedSetting: ordered, share.PassLettersSetting: passLetters} {
-		if _, named := all[name]; asked && named && !isTrue(all[name]) {
+		_, named := all[name]
+		if asked && named && !isTrue(all[name]) {
 			return nil, invalid("the setting %s=%.100q contradicts the option that turns it on", name, all[name])
 		}
 		if asked {
@@ -98,7 +99,7 @@ func awaitOrder(ctx context.Context, c front.Caller, queue string, settings map[
 	return c.AwaitQueueSettings(ctx, queue)
 }
 
-// addWaitingKeys takes those of one partition.
+// addWaitingKeys adds the keys that wait in one partition, so far without their bytes.
 func (q *Queue) addWaitingKeys(topic string, partition int32, o fronttag.Order) {
 	for i, k := range o.Keys {
 		q.WaitingKeys = append(q.WaitingKeys, WaitingKey{Topic: topic, Partition: partition, Offset: k.Offset,

@@ -25,9 +25,11 @@ type lookup struct {
 // at returns the record at a position, or nil if it has been deleted.
 func (l *lookup) at(ctx context.Context, at front.Position) (*front.Stored, error) {
 	samePartition := at.Topic == l.from.Topic && at.Partition == l.from.Partition
-	if !samePartition || at.Offset < l.from.Offset || at.Offset >= l.page.Next.Offset {
+	inPage := samePartition && l.from.Offset <= at.Offset && at.Offset < l.page.Next.Offset
+	if !inPage {
 		page, err := l.c.Read(ctx, at, front.ReadOptions{MaxBytes: lookupBytes, Uncommitted: true})
-		switch e, _ := errors.AsType[*front.Error](err); {
+		e, _ := errors.AsType[*front.Error](err)
+		switch {
 		case errors.Is(err, front.ErrOutOfRange) && at.Offset < e.Start:
 			page.Next.Offset = e.Start
 		case err != nil:
@@ -36,6 +38,7 @@ func (l *lookup) at(ctx context.Context, at front.Position) (*front.Stored, erro
 			return nil, &front.Error{Kind: front.ErrUnavailable,
 				Message: fmt.Sprintf("the leader of %s-%d does not show offset %d", at.Topic, at.Partition, at.Offset)}
 		}
+
 		l.from, l.page = at, page
 	}
 
@@ -76,6 +79,7 @@ func (o *originals) gone(ctx context.Context, offset int64) (bool, error) {
 	if offset < o.Start || offset >= o.End || !o.compacted {
 		return offset < o.Start, nil
 	}
+
 	record, err := o.lookup.at(ctx, front.Position{Topic: o.topic, Partition: o.partition, Offset: offset})
 	return record == nil, err
 }

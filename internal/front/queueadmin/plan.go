@@ -20,7 +20,7 @@ const pageMemory = 1 << 20
 
 // Filter chooses letters. The zero value chooses all.
 type Filter struct {
-	Reason string // occurs in the letter's
+	Reason string // text that a letter's reason contains
 	Limit  int
 
 	// Redrivable leaves out the letters whose originals are gone, so that Redrive can close all that are listed.
@@ -61,7 +61,7 @@ type planner struct {
 	pending map[topicPartition]pending
 
 	opened map[topicPartition]*originals
-	lookup lookup // shared by those, so that only one page is held
+	lookup lookup // shared by the opened originals, so that only one page is held
 	failed error  // of a look for an original
 }
 
@@ -71,15 +71,17 @@ func List(ctx context.Context, c front.Caller, queue string, f Filter) (*Plan, e
 	if f.Limit < 0 {
 		return nil, invalid("the limit %d is negative", f.Limit)
 	}
+
 	q, err := Describe(ctx, c, queue, 0)
 	if err != nil {
 		return nil, err
 	}
-	f.Limit = cmp.Or(f.Limit, math.MaxInt)
+
 	if f.Reason != "" && q.LetterTopic() == "" && q.Parked == 0 {
 		return nil, invalid("reasons are in the dead-letter topic, and queue %.300q has none that the caller may see", queue)
 	}
 
+	f.Limit = cmp.Or(f.Limit, math.MaxInt)
 	p := &planner{Plan: Plan{Letters: []Letter{}}, Filter: f, c: c, queue: queue, lookup: lookup{c: c},
 		pending: map[topicPartition]pending{}, opened: map[topicPartition]*originals{}}
 	for _, part := range q.Partitions {
@@ -98,10 +100,15 @@ func List(ctx context.Context, c front.Caller, queue string, f Filter) (*Plan, e
 	slices.SortFunc(p.Letters, compareLetters)
 	if q.LetterTopic() != "" {
 		err := readLetters(ctx, c, q.LetterTopic(), queue, func(l Letter, stored *front.Stored) { p.note(ctx, l, stored) })
-		if err != nil && (f.Reason != "" || !errors.Is(err, front.ErrDenied) && !errors.Is(err, front.ErrNotFound)) {
+
+		// A plan can do without reasons, unless they choose its letters.
+		unreadable := errors.Is(err, front.ErrDenied) || errors.Is(err, front.ErrNotFound)
+		tolerated := unreadable && f.Reason == ""
+		if err != nil && !tolerated {
 			return nil, err
 		}
 	}
+
 	slices.SortFunc(p.Letters, compareLetters)
 	p.Letters = slices.CompactFunc(p.Letters, sameLetter)
 
@@ -146,6 +153,7 @@ func (p *planner) findReaders(ctx context.Context) error {
 		}
 		p.Readers = append(p.Readers, readers...)
 	}
+
 	slices.Sort(p.Readers)
 	p.Readers = slices.Compact(p.Readers)
 	return nil
@@ -180,13 +188,14 @@ func (p *planner) ask(ctx context.Context, tp topicPartition) error {
 		if err != nil {
 			return err
 		}
+
 		spans = append(spans, found.Waiting...)
 		if len(found.Waiting) < share.RedriveMax {
 			break
 		}
 	}
-	p.pending[tp] = pending{bounds.Start, spans}
 
+	p.pending[tp] = pending{bounds.Start, spans}
 	return nil
 }
 
@@ -214,12 +223,15 @@ func readLetters(ctx context.Context, c front.Caller, topic, queue string, visit
 			if err != nil {
 				return err
 			}
+
 			for i := range page.Records {
 				if l, ok := parseLetter(page.Records[i].Headers, queue); ok {
 					visit(l, &page.Records[i])
 				}
 			}
-			if at = page.Next; at.Offset >= page.End {
+
+			at = page.Next
+			if at.Offset >= page.End {
 				break
 			}
 		}
@@ -227,6 +239,7 @@ func readLetters(ctx context.Context, c front.Caller, topic, queue string, visit
 	return err
 }
 
+// note takes in a record of the dead-letter topic. An open letter gets its reason from it, and any other is counted.
 func (p *planner) note(ctx context.Context, l Letter, stored *front.Stored) {
 	in := p.pending[topicPartition{l.Topic, l.Partition}]
 	i, _ := slices.BinarySearchFunc(in.spans, l.Offset, func(w share.Waiting, offset int64) int {
@@ -237,9 +250,12 @@ func (p *planner) note(ctx context.Context, l Letter, stored *front.Stored) {
 		_, l.HasCopy = deadletter.Original(&stored.Record)
 	}
 
+	expired := l.Offset < in.logStart
+	unlisted := !open || p.Redrivable // Redrivable leaves an expired letter out although it is open
+
 	switch {
 	case !strings.Contains(l.Reason, p.Reason):
-	case l.Offset < in.logStart && (!open || p.Redrivable):
+	case expired && unlisted:
 		p.Expired++
 	case !open:
 		p.Closed++
@@ -248,7 +264,8 @@ func (p *planner) note(ctx context.Context, l Letter, stored *front.Stored) {
 		p.choose(ctx, l)
 	default:
 		if i, found := slices.BinarySearchFunc(p.Letters, l, compareLetters); found {
-			p.Letters[i].Reason, p.Letters[i].HasCopy = l.Reason, l.HasCopy
+			p.Letters[i].Reason = l.Reason
+			p.Letters[i].HasCopy = l.HasCopy
 		}
 	}
 }
@@ -261,6 +278,7 @@ func parseLetter(headers []front.Header, queue string) (Letter, bool) {
 			h[name] = string(header.Value)
 		}
 	}
+
 	partition, errPartition := strconv.ParseUint(h["partition"], 10, 31)
 	offset, errOffset := strconv.ParseUint(h["offset"], 10, 62)
 	count, errCount := strconv.ParseUint(h["delivery.count"], 10, 15)

@@ -111,6 +111,7 @@ func (r *redriven) deliverable(ctx context.Context, c front.Caller, order reset.
 	if err != nil {
 		return nil, err
 	}
+
 	open, err := stillOpenOf(ctx, c, order)
 	if err != nil {
 		return nil, err
@@ -121,6 +122,7 @@ func (r *redriven) deliverable(ctx context.Context, c front.Caller, order reset.
 		if err != nil {
 			return nil, err
 		}
+
 		originals.checkTime(ctx, &l.Letter)
 		l.IgnoreTime = ignoresTime[identity(l.Letter)]
 
@@ -202,32 +204,43 @@ func letterOf(tp topicPartition, w share.Waiting, offset int64) Letter {
 // ordersFor checks letters, and divides them into requests, with a span for each letter.
 func ordersFor(ctx context.Context, c front.Caller, queue string, letters []Letter) (all []reset.Redrive, _ error) {
 	for i, l := range letters {
-		if l.Topic == "" || len(l.Topic) > 249 || l.Partition < 0 || l.Offset < 0 || l.Offset >= share.OffsetMax ||
-			l.Count < 1 || l.Count > share.CountMax {
+		if !l.wellFormed() {
 			return nil, invalid("letter %d is malformed; pass it on unchanged from the queue's list", i)
 		}
 	}
+
 	if _, err := c.QueueMembers(ctx, queue); err != nil {
 		return nil, err
 	}
 
 	sorted := slices.SortedFunc(slices.Values(letters), compareLetters)
 	for rest := slices.CompactFunc(sorted, sameLetter); len(rest) > 0; {
-		r, next := reset.Redrive{Group: queue, Topic: rest[0].Topic, Partition: rest[0].Partition}, int64(0)
+		r := reset.Redrive{Group: queue, Topic: rest[0].Topic, Partition: rest[0].Partition}
+		next := int64(0) // the spans of a request must not overlap, so another count of an offset begins a new one
 		for ; len(rest) > 0 && len(r.Spans) < share.RedriveMax; rest = rest[1:] {
 			l := &rest[0]
 			if l.Topic != r.Topic || l.Partition != r.Partition || l.Offset < next {
 				break
 			}
-			r.Spans, next = append(r.Spans, share.Span{First: l.Offset, Last: l.Offset, Count: int16(l.Count)}), l.Offset+1
+
+			r.Spans = append(r.Spans, share.Span{First: l.Offset, Last: l.Offset, Count: int16(l.Count)})
+			next = l.Offset + 1
 		}
 		all = append(all, r)
 	}
 	return all, nil
 }
 
+func (l Letter) wellFormed() bool {
+	goodTopic := l.Topic != "" && len(l.Topic) <= 249
+	goodOffset := 0 <= l.Offset && l.Offset < share.OffsetMax
+	goodCount := 1 <= l.Count && l.Count <= share.CountMax
+	return goodTopic && l.Partition >= 0 && goodOffset && goodCount
+}
+
 func sameLetter(a, b Letter) bool { return compareLetters(a, b) == 0 }
 
+// send sends an order, and explains a rejection that comes from the cluster's feature level.
 func send(ctx context.Context, c front.Caller, r reset.Redrive) (reset.Found, error) {
 	resp, err := c.AlterQueue(ctx, r.Request())
 	if err != nil && !front.Temporary(err) {
@@ -238,6 +251,7 @@ func send(ctx context.Context, c front.Caller, r reset.Redrive) (reset.Found, er
 			}
 		}
 	}
+
 	if err != nil {
 		return reset.Found{}, err
 	}
