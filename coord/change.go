@@ -13,12 +13,14 @@ import (
 func (s *shard) change(e *entry, st step, written, done func(*kerr.Error)) {
 	check.That(e.flight == 0, "two transitions of one transactional id at once")
 
+	// Other requests see by pending that a transition is under way. If the append fails, before is put back.
 	before := e.t.pending
 	if before == noState {
 		e.t.pending = st.txn.state
 	}
 	e.flight++
 
+	// While logs are being copied, no transaction may be decided or prepared (see Hold).
 	if len(s.holds) > 0 && decides(&e.t, &st.txn) {
 		held := st // only the copy escapes to the heap
 		s.postpone(e, func() { s.write(e, held, before, written, done) })
@@ -70,13 +72,14 @@ func newWriting() *writing {
 	return w
 }
 
-// release follows the journal's last callback.
+// release returns w to the pool. It must come after the journal's last callback.
 func (w *writing) release() {
 	w.stepWrite = stepWrite{}
 	writings.Put(w)
 }
 
-// write is change from the record on. before is what was pending.
+// write hands the record of a step to the journal, once no hold is in its way. before is the state that was pending
+// until the step began; written and done are those of change.
 func (s *shard) write(e *entry, st step, before State, written, done func(*kerr.Error)) {
 	w := newWriting()
 	w.stepWrite = stepWrite{s: s, e: e, st: st, before: before, written: written, done: done}
@@ -89,6 +92,8 @@ func (s *shard) write(e *entry, st step, before State, written, done func(*kerr.
 	s.journal.Append(w.rec[:], st.do&lazy != 0, w.onAppend, w.onFlush)
 }
 
+// afterAppend runs on the shard when the journal has taken the record or rejected it. No flush follows a rejection, so
+// then the step ends here.
 func (w *writing) afterAppend() {
 	s, e := w.s, w.e
 	if w.appendErr != nil {
@@ -112,6 +117,8 @@ func (w *writing) afterAppend() {
 	s.settle(e)
 }
 
+// afterFlush runs on the shard when the record is durable, and installs the step unless it was early. A failed flush
+// fails the whole shard.
 func (w *writing) afterFlush() {
 	defer w.release()
 	s, e := w.s, w.e

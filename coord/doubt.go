@@ -37,10 +37,14 @@ func (l Logged) InDoubt(lost int64, open []OpenTxn) (Logged, bool) {
 	same := pid == t.pid && epoch == t.epoch
 	tooFewEpochs := pid == t.pid && epoch-t.epoch < 2 // recover and init each raise the epoch
 	switch {
+	// Nothing was lost, or what is open is older than the record, or has an epoch that no client gets.
 	case lost == 0, pid == t.pid && epoch < t.epoch, epoch > maxClientEpoch:
 		return l, false
+		// One lost record can only have prepared the transaction that l has open. Behind several, only one that is open in a
+		// partition is kept.
 	case lost == 1 && (t.state != Ongoing || !same || t.isPrepared()), lost > 1 && len(open) == 0:
 		return l, false
+		// The id had no claim, and too little has happened since for a recover and a prepare.
 	case t.two == nil && (lost < recordsToPrepare || tooFewEpochs):
 		return l, false
 	}
@@ -55,6 +59,7 @@ func (l Logged) InDoubt(lost int64, open []OpenTxn) (Logged, bool) {
 		two = *t.two
 	}
 
+	// If l is not of the open transaction, its partitions and its start say nothing about that one.
 	if !same || t.state != Ongoing {
 		l.TPs = nil
 		l.NextPID, l.NextEpoch = -1, -1
@@ -62,6 +67,7 @@ func (l Logged) InDoubt(lost int64, open []OpenTxn) (Logged, bool) {
 		l.StartedMs = l.UpdatedMs
 	}
 
+	// Behind one lost record the token is exact, since only that can be the prepare. Behind several it is a guess.
 	if lost > 1 {
 		two.inits = initsUnknown
 	}

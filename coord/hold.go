@@ -54,6 +54,7 @@ func (h *Hold) begin(epoch int32, limit time.Duration) {
 func (h *Hold) await(e *entry) {
 	switch {
 	case e.postponed:
+		// Its decision is not written before the hold ends.
 		h.count()
 	case h.s.busy(e):
 		e.later = append(e.later, func() { h.await(e) })

@@ -55,16 +55,19 @@ func (t *txn) forbids(ev *event) *kerr.Error {
 	case !t.isPrepared() || t.pending != noState:
 		return nil
 	case ev.kind == evInit && (ev.pid == -1 || current):
+		// It would abort the prepared transaction, so the client has to retry until that is decided.
 		return kerr.ConcurrentTransactions
 	case ev.kind == evEnd && current && !ev.commit:
 		return kerr.ProducerFenced // the database may have committed
 	case ev.kind == evAdd && current && !contains(t.tps, ev.tps):
+		// A prepared transaction takes no further partition.
 		return kerr.InvalidTxnState
 	}
 	return nil
 }
 
-// after is the memory of t after a step of its producer that leads to n.
+// after returns t.two as it is after a producer's request ev, which leads to the state n. It counts the producers that
+// start after a recover, and notes the outcome if the producer ends its prepared transaction itself.
 func (t *txn) after(ev *event, n *txn) *twoPhase {
 	switch {
 	case ev.kind == evInit && ev.pid == -1 && n.state == Empty && t.two.inits < 2:
@@ -77,7 +80,7 @@ func (t *txn) after(ev *event, n *txn) *twoPhase {
 	return t.two
 }
 
-// decided is the memory of t once its prepared transaction has an outcome.
+// decided returns a copy of t.two in which the prepared transaction has this outcome.
 func (t *txn) decided(commit, byCall bool) *twoPhase {
 	two := *t.two
 	two.marked, two.sinceMs = false, 0
@@ -126,6 +129,7 @@ func nextRecover(t txn, claim twophase.Claim, ev event) (step, twophase.Result) 
 	st := step{txn: t, do: write, out: noOut}
 	switch {
 	case !t.isPrepared():
+		// Without an expected pair, as from a producer that starts anew.
 		ev.pid, ev.epoch = -1, -1
 		st = nextInit(t, ev)
 	case t.nextPID != -1 && t.nextEpoch < maxClientEpoch:

@@ -27,6 +27,7 @@ func (c *Coordinator) TwoPhase(txnID string, call twophase.Call, done func(twoph
 		return
 	}
 
+	// A claim of 0 stands for none, so it is never handed out.
 	for call.Op == twophase.Recover && call.Claim == 0 {
 		call.Claim = twophase.Claim(c.random())
 	}
@@ -42,6 +43,8 @@ func (c *Coordinator) random() uint64 {
 	return rand.Uint64()
 }
 
+// twoPhase performs a call on the shard. If it needs a fresh producer id, it gets one and begins again. A call that
+// writes nothing responds from memory, on a cluster after a confirm round.
 func (s *shard) twoPhase(id string, call twophase.Call, a *ask, done func(twophase.Result, *kerr.Error)) {
 	again := func(code *kerr.Error) {
 		if code != nil {
@@ -52,6 +55,8 @@ func (s *shard) twoPhase(id string, call twophase.Call, a *ask, done func(twopha
 	}
 
 	e := s.entries[id]
+
+	// Only recover creates an id. For another call the entry is a stand-in, by which nextCall rejects it.
 	if e == nil {
 		switch {
 		case call.Op != twophase.Recover:
@@ -66,7 +71,7 @@ func (s *shard) twoPhase(id string, call twophase.Call, a *ask, done func(twopha
 		e.t.timeoutMs = int32(s.c.cfg.TimeoutMaxMs) // until a producer names its own
 	}
 
-	if e.held > 0 {
+	if e.held > 0 { // what the start has found open must be settled first
 		a.refuse(kerr.ConcurrentTransactions)
 		return
 	}
@@ -90,6 +95,8 @@ func (s *shard) twoPhase(id string, call twophase.Call, a *ask, done func(twopha
 // perform writes the step of a call, and the markers if it decides a transaction.
 func (s *shard) perform(e *entry, st step, op twophase.Op, a *ask, respond func()) {
 	s.took(st)
+
+	// A new id enters the table with its first record. Its producer id is the fresh one.
 	if e.t.epoch == -1 {
 		s.entries[e.id] = e
 		s.charge(e, weigh(e.id, nil))

@@ -64,6 +64,7 @@ func (s *shard) checkRegistered(in Part, a *ask, done func(Registration)) {
 			return
 		}
 
+		// A rejection comes from memory, so it needs a confirm round (R12). verify has closed the first ask.
 		again := s.newAsk(a.fail)
 		s.confirmed(again, func() {
 			if again.close() {
@@ -73,6 +74,8 @@ func (s *shard) checkRegistered(in Part, a *ask, done func(Registration)) {
 	})
 }
 
+// checkAndAdd registers the partitions. It waits behind a record that is on its way, and behind the markers of the
+// previous transaction, unless too many wait already.
 func (s *shard) checkAndAdd(in Part, a *ask, done func(Registration)) {
 	again := func() { s.checkAndAdd(in, a, done) }
 	switch e := s.entries[in.TxnID]; {

@@ -82,8 +82,8 @@ func (c *Coordinator) Adopt(partition int, t Term, loaded func(error)) {
 func (c *Coordinator) placeholder(partition int, loading bool) *shard {
 	s := &shard{c: c, index: partition, loading: loading, offline: !loading, foreign: !loading,
 		queue: actor.NewQueue(actor.Options{Inline: true})}
-	s.asks.prev, s.asks.next = &s.asks, &s.asks
-	s.ticking.Store(true) // nothing is ever due
+	s.asks.prev, s.asks.next = &s.asks, &s.asks // the empty ring
+	s.ticking.Store(true)                       // nothing is ever due
 	return s
 }
 
