@@ -131,6 +131,7 @@ func (c *shards) open() error {
 // ensure creates an internal topic, and the offsets topic with it, unless this or another node has. Callers that
 // overlap share one attempt.
 func (c *shards) ensure(topic string) error {
+	// An attempt that this call has only joined may have been for the offsets topic alone, so a second one may be needed.
 	for attempts := 0; attempts < 2 && c.e.st.Catalog().ByName[topic] == nil; attempts++ {
 		c.mu.Lock()
 		attempt, first := c.creation, c.creation == nil
@@ -319,6 +320,7 @@ func (c *shards) tick() {
 					c.dropTopics(t)
 				}
 			case t.failed.Swap(false):
+				// The load has failed since the last tick: plan its next attempt.
 				t.retryAt, t.pause = now+t.pause, min(2*t.pause, loadPauseMax)
 			case t.retryAt > 0 && now >= t.retryAt:
 				t.retryAt = 0

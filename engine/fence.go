@@ -70,6 +70,7 @@ func (f *fence) sweep(now time.Duration) {
 		return
 	}
 
+	// A producer with an open transaction counts as in use, however long it has been silent.
 	f.log.OpenTxns(func(pid int64, _ int16, _ int64) bool {
 		if p := f.producers[pid]; p != nil {
 			p.used = now
@@ -82,6 +83,8 @@ func (f *fence) sweep(now time.Duration) {
 			delete(f.producers, pid)
 		}
 	}
+
+	// A verification that admit has passed relies on its producer's entry, so none under way may outlive a removal.
 	if len(f.producers) < before {
 		f.log.VoidGuards()
 	}
@@ -112,8 +115,10 @@ func (f *fence) write(e *Engine, m batch.Marker, prepare int64) (ordering, error
 	p := f.of(m.PID, e.clk.Mono())
 	switch {
 	case prepare < p.prepare || prepare < p.verified:
+		// A later decision has arrived, or a registration of the producer's next transaction (R11).
 		return ordering{}, errSuperseded
 	case prepare == p.prepare && p.until > 0:
+		// This is a copy of the last marker, and waits for the same commit.
 		return *p, nil
 	}
 
@@ -130,6 +135,7 @@ func (f *fence) write(e *Engine, m batch.Marker, prepare int64) (ordering, error
 	case err == nil:
 		p.until = out.Until
 	case errors.Is(err, pidmap.ErrFenced):
+		// The newer epoch that fences the marker counts only once it is committed, so the response waits for the log's end.
 		p.until, p.fenced = f.log.Offsets().End, true
 	case errors.Is(err, plog.ErrNotLeader):
 		return ordering{}, plog.ErrDeposed

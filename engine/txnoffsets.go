@@ -14,6 +14,9 @@ import (
 // the coordinator before it looks at the group, so its rejection goes before the group's.
 func (e *Engine) CommitTxn(in group.CommitIn, txnID string, add bool) []*kerr.Error {
 	all := func(code *kerr.Error) []*kerr.Error { return slices.Repeat([]*kerr.Error{code}, len(in.TPs)) }
+
+	// Without a guard, the transaction is open in the partition already, or the commit has failed. Only a rejection of
+	// the member still needs the coordinator asked.
 	codes, guard := e.commitOnce(in)
 	if guard == 0 && !slices.ContainsFunc(codes, rejectsMember) {
 		return codes
@@ -26,6 +29,7 @@ func (e *Engine) CommitTxn(in group.CommitIn, txnID string, add bool) []*kerr.Er
 		return all(code)
 	}
 
+	// The coordinator has agreed, so the commit is repeated with the guard, which shows that no marker came in between.
 	if guard != 0 {
 		in.Guard = guard
 		codes, _ = e.commitOnce(in)
@@ -41,6 +45,8 @@ func (e *Engine) CommitTxn(in group.CommitIn, txnID string, add bool) []*kerr.Er
 	if !add {
 		return codes
 	}
+
+	// The offsets are acknowledged only when their registration is durable too (I8).
 	if code := <-registered; code != nil {
 		e.Doubt(part)
 		return all(code)

@@ -47,6 +47,8 @@ func (c *shards) verify(in coord.Part, add bool, durable func(*kerr.Error)) []*k
 		out.Codes = make([]*kerr.Error, len(in.TPs))
 	}
 
+	// Each partition must still be led here, and no later decision may have reached it meanwhile (R11). Otherwise the
+	// producer retries.
 	now := c.e.clk.Mono()
 	for i, tp := range in.TPs {
 		if f := c.fence(tp); out.Codes[i] == nil && (f == nil || !f.admit(in.PID, out.Offset, now)) {
