@@ -12,7 +12,7 @@ func (in *CommitIn) isClaim() bool {
 	return in.PID >= 0 && share.Claims(in.Member.Member)
 }
 
-// claim is commit for a share group: it reserves the receipts and appends them in one step (Q3).
+// claim handles a transaction's commit to a share group: it reserves the receipts and appends them in one step (Q3).
 func (s *shard) claim(in *CommitIn, done func([]*kerr.Error, uint64)) {
 	claim := queues.ClaimIn{
 		Group: in.Group, Member: in.Member.Member, Generation: in.Generation, PID: in.PID, Epoch: in.Epoch,
@@ -34,7 +34,7 @@ func (s *shard) claim(in *CommitIn, done func([]*kerr.Error, uint64)) {
 	s.stage(in, ownRecords(recs), undo, func(code *kerr.Error, guard uint64) { done(repeat(code, len(in.TPs)), guard) })
 }
 
-// applyLogged is apply, but a claim waits for its marker.
+// applyLogged applies a record of the journal. A transaction's record for a queue is a claim, and waits for its marker.
 func (s *shard) applyLogged(at, pid int64, epoch int16, r *Record) error {
 	if pid < 0 || !share.IsKey(r.Key) {
 		return s.apply(at, pid, r)
@@ -47,6 +47,8 @@ func (s *shard) applyLogged(at, pid int64, epoch int16, r *Record) error {
 // keepClaim makes a committed claim a live record, which snapshots and rewrites carry until its tombstone.
 func (s *shard) keepClaim(at int64, r queues.Record) {
 	s.applyOther(at, &recordKey{version: share.KeyClaim}, (*Record)(&r))
+
+	// A rewrite under way has listed its keys without this one, and would drop it with the old records.
 	if s.rewrite.active && at < s.rewrite.upTo {
 		s.rewrite.keys = append(s.rewrite.keys, string(r.Key))
 	}

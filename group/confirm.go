@@ -99,11 +99,13 @@ func (re *reply) fail(code *kerr.Error) {
 	}
 }
 
-// send runs respond, with confirm after a round that begins now, when the response is already decided.
+// send ends the request by respond, which must have its response decided already. With confirm, a confirm round begins
+// now and comes first.
 func (re *reply) send(confirm bool, respond func()) {
 	s := re.s
 	switch {
 	case s.replies.open[re.id] == nil:
+		// The request has ended already, as by its time limit.
 	case s.closing || s.resigned.Load():
 		re.fail(s.unavailable())
 	case !confirm:

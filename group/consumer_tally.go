@@ -26,6 +26,8 @@ func (t tally) clone() tally {
 // setMember adds, replaces or, with nil, removes a member. Nothing else may write st.members.
 func (st *consumerState) setMember(id string, m *consumerMember) {
 	old := st.members[id]
+
+	// Most changes keep the subscription, and then its topics need not be counted out and in again.
 	subscription := old == nil || m == nil || !m.sameSubscription(old)
 	if old != nil {
 		st.tally.add(old, -1, subscription)

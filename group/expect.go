@@ -12,6 +12,7 @@ func (s *shard) checkFrom(in *CommitIn, tp TP, from int64) *kerr.Error {
 			return kerr.NonEmptyGroup
 		}
 
+		// While another producer's transaction has an offset staged, the committed one may yet change.
 		for pid, keys := range g.offsets.staged {
 			_, staged := keys[k]
 			own = own || staged

@@ -40,6 +40,8 @@ func (s *shard) enter(id string, reject codeDone, fn func(*shard)) {
 func (g *group) convert(recs []Record, done codeDone) {
 	s := g.s
 	g.converting = &conversion{}
+
+	// A dead group rejects its requests. It comes back to life when the append has its outcome.
 	limit := s.after(replicaWait, func() {
 		g.dead = true
 		g.release()

@@ -68,6 +68,7 @@ func appendExisting(tps []TP, topics Topics, name string, partitions []int32) []
 
 // encodeAssignment writes the partitions of a classic member in the version of its subscription.
 func encodeAssignment(m *consumerMember, topics Topics) []byte {
+	// A subscription begins with its version.
 	version := (&flexReader{b: m.classic.protocols[0].Metadata}).int16()
 	v := kmsg.ConsumerMemberAssignment{Version: min(max(version, 0), embeddedVersionMax)}
 

@@ -20,8 +20,8 @@ type downgrade struct {
 // group reconciles on as a consumer group.
 func (d *draft) downgrade() *downgrade {
 	st, s := d.state, d.c.g.s
-	if st.tally.classic == 0 || st.tally.classic < len(st.members) || !s.m.cfg.Migration.downgrades() ||
-		len(st.members) > s.m.cfg.SizeMax {
+	onlyClassic := st.tally.classic != 0 && st.tally.classic >= len(st.members)
+	if !onlyClassic || !s.m.cfg.Migration.downgrades() || len(st.members) > s.m.cfg.SizeMax {
 		return nil
 	}
 

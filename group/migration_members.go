@@ -113,9 +113,11 @@ func (d *draft) joinClassic(in *JoinIn, beat *ConsumerIn) (JoinOut, *kerr.Error)
 	case in.Member.Member == "" && in.Instance == "" && in.Version >= 4:
 		return JoinOut{Member: id, Generation: -1}, kerr.MemberIDRequired
 	case in.Member.Member == "" && held:
+		// A static member that has restarted takes the place of its former self.
 		old = d.state.members[holder]
 		d.takenOver = !old.isClassic()
 	case in.Member.Member == "" || in.Instance == "":
+		// A new member, or one without an instance id, has no instance to check.
 	case !held:
 		return rejected, kerr.UnknownMemberID
 	case holder != id:
@@ -195,6 +197,8 @@ func (c *consumerGroup) syncClassic(in SyncIn, done syncDone) {
 		case in.ProtocolType != "" && in.ProtocolType != typeConsumer, !slices.ContainsFunc(m.classic.protocols, asked):
 			code = kerr.InconsistentGroupProtocol
 		case m.epoch < d.state.targetEpoch && m.state != memberUnrevoked:
+			// The group has moved on since its JoinGroup. A member that has partitions to give up still gets its assignment,
+			// which tells it so.
 			code = kerr.RebalanceInProgress
 			c.expect(m.id, stepJoin)
 		default:
@@ -226,6 +230,7 @@ func (c *consumerGroup) heartbeatClassic(in Member, done codeDone) {
 		}
 
 		return func(failed *kerr.Error) {
+			// The member is told to join, and its time for that runs from this response.
 			if failed == nil && m != nil && code != nil {
 				c.expect(m.id, stepJoin)
 			}
@@ -304,6 +309,8 @@ func (c *consumerGroup) expect(id string, step classicStep) {
 	c.awaitStep(id, session, time.Duration(m.rebalanceMs)*time.Millisecond)
 }
 
+// awaitStep arms the timer that removes a member which has not sent its step within wait. If the removal cannot be
+// written, it is tried again.
 func (c *consumerGroup) awaitStep(id string, session *consumerSession, wait time.Duration) {
 	s := c.g.s
 	s.stop(session.stepTimer)
@@ -312,6 +319,7 @@ func (c *consumerGroup) awaitStep(id string, session *consumerSession, wait time
 		return
 	}
 
+	// The removal waits for its turn, and meanwhile the member may have sent its step or begun another session.
 	var armed *timer
 	overdue := func() bool { return c.sessions[id] == session && session.stepTimer == armed }
 	armed = s.after(wait, func() {

@@ -15,6 +15,7 @@ func (s *shard) upgrade(g *group, in *ConsumerIn, done func(ConsumerOut, *kerr.E
 	reject := func(code *kerr.Error) { done(ConsumerOut{Member: in.Member.Member}, code) }
 	retry := func(s *shard) { s.consumerHeartbeat(*in, done) }
 
+	// The new group is computed as a draft, so the classic one stays untouched if the upgrade is rejected.
 	d := &draft{c: c, state: c.state}
 	var out ConsumerOut
 	var code *kerr.Error
@@ -136,6 +137,8 @@ func (d *draft) inherit(c *classic) error {
 		partitions += int(t.partitions)
 	}
 	d.do(groupChange{epoch: c.generation, hash: topicsHash(topics)})
+
+	// An inherited assignment that is unsettled or incomplete must not stand, so the epoch will rise.
 	d.outdated = c.state != stateStable || len(d.state.owner) != partitions || d.state.name() != consumerStable
 	return nil
 }

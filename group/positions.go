@@ -63,10 +63,13 @@ func (s *shard) classify(in *CommitIn, k tpKey, c *committed) {
 	if g := s.groups[in.Group]; g != nil && !c.isPermanent() {
 		old, ok := g.offsets.live[k]
 		replacesPosition := ok && old.isPosition()
+
+		// A client's own retention does not apply to an offset that replaces a position or a staged one.
 		if replacesPosition || g.offsets.isStaged(k) {
 			c.expireMs = -1
 		}
 
+		// Once a permanent offset is committed or staged, its successors are permanent too.
 		permanent = old.isPermanent()
 		for _, keys := range g.offsets.staged {
 			staged := keys[k]
@@ -94,6 +97,7 @@ func (s *shard) markFor(in *CommitIn, k tpKey, c *committed) offsetMark {
 		position = replacesPosition || g.offsets.isStaged(k)
 	}
 
+	// A mark is stored only where the offset's other fields would say the opposite.
 	switch {
 	case c.expireMs >= 0 || position == c.isPosition():
 		return unmarked

@@ -37,6 +37,8 @@ func (r queueRouter) Each(fn func(*queues.Table), done func()) {
 			all.one(nil)
 		}
 	}
+
+	// The gather counts one more than there are shards, and that one is this call's own.
 	all.one(nil)
 }
 

@@ -145,5 +145,7 @@ func (m *Manager) Summaries(done func([]Summary)) {
 			all.one(nil)
 		}
 	}
+
+	// The gather counts one more than there are shards, and that one is this call's own.
 	all.one(nil)
 }
