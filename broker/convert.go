@@ -12,6 +12,7 @@ import (
 // This file converts between them and those of the implementation.
 
 func (c *Config) internal() broker.Config {
+	// The exchange empties the side that it takes from, so it works on a copy of c.
 	public, in := *c, c.rest
 	public.exchange(&in)
 	return in

@@ -17,6 +17,8 @@ type acceptRate struct {
 func (r *acceptRate) delay(now time.Duration, perSecond int) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
+	// busy lags at most a second behind now, which is the burst that a quiet time earns.
 	r.busy = max(r.busy, now-time.Second) + time.Second/time.Duration(max(perSecond, 1))
 	return min(max(r.busy-now, 0), time.Second)
 }

@@ -26,6 +26,8 @@ func (c *clashes) report(log *slog.Logger, v *cluster.View, id int32) {
 		if other.ID == id || !other.Live {
 			continue
 		}
+
+		// Each pair of starts is compared only once.
 		epochs := [2]int64{other.Epoch, self.Epoch}
 		if old, _ := c.compared.Swap(other.ID, epochs); old == epochs {
 			continue

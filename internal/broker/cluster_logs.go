@@ -158,6 +158,9 @@ func (p *fetchPart) resolveLed(w *fetchsession.Want, f *fetch) {
 	p.log, p.epoch = log, led
 	p.code = 0
 	w.Name = p.topic.Name
+
+	// The rest finds out whether the client's last epoch ends before its offset. A client that names no epoch,
+	// or skips to the log's start, has no history to compare.
 	if w.LastEpoch < 0 || p.from(w, f) > w.Offset {
 		return
 	}

@@ -128,6 +128,8 @@ func (q *idlers) closeOne(now time.Duration, open func() []*conn) (remote string
 	for len(q.queue) > 0 {
 		c := q.queue[0]
 		q.queue = q.queue[1:]
+
+		// The list may be a second old, and the connection may have become active since.
 		if !c.closed.Load() && c.idleFor(yieldAfter, now) {
 			c.close(errIdle)
 			c.leave()

@@ -34,6 +34,7 @@ func closeStuckConns(s *Server) {
 		// What is under way at first has mostly waited since the disk stopped.
 		for waiting := waitingConns(s); s.core.Hung(); {
 			for c, oldest := range waiting {
+				// The oldest response that it owed at the last look is still outstanding.
 				if c.slots.head.Load() == oldest {
 					c.close(errDiskHangs)
 					c.leave() // its goroutines end only when the disk returns

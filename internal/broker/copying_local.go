@@ -42,6 +42,8 @@ func (c *copyServer) toDirectory(ctx context.Context, dir string) error {
 	defer running.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
+	// The image is sent through a pipe to the code that receives a backup over the socket, so both write the same files.
 	r, w := io.Pipe()
 	running.Go(func() {
 		select {

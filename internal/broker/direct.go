@@ -65,6 +65,7 @@ func (d *directTopic) Append(writes []*front.DirectWrite) {
 	}
 	defer d.leave()
 
+	// The appends of one call share a commit round.
 	if len(writes) > 1 {
 		d.s.store.Expect()
 		defer d.s.store.Arrived()
@@ -75,6 +76,8 @@ func (d *directTopic) Append(writes []*front.DirectWrite) {
 	}
 }
 
+// append appends one batch. If it returns without setting w.Flushed, the batch is left to be sent as a request;
+// Uncertain then says that the log may have it all the same.
 func (d *directTopic) append(w *front.DirectWrite, limits *batch.Limits) {
 	s, began := d.s, d.s.clk.Mono()
 	log, code := api.LogOf(d.t, w.Partition, false)

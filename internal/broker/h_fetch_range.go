@@ -30,6 +30,8 @@ func (f *fetch) confirmRanges() {
 
 	// There is room for every result, so that one which comes after the wait has ended blocks nobody.
 	results := make(chan result, len(doubted))
+
+	// Each partition gets a retriable error first, and its own back only with the confirmation.
 	for _, i := range doubted {
 		p := &f.parts[i]
 		p.code = kerr.NotLeaderForPartition.Code

@@ -20,6 +20,9 @@ func (q *part) trackFirst(named store.TP, records []byte, log *plog.Log, code in
 	}
 
 	q.first, q.behind = q.p.c.firsts.Track(named, v, q.p.slot.read)
+
+	// The log learns of a first batch that never reaches it, so that it rejects those behind it as out of order and does
+	// not take one of them for the first.
 	switch {
 	case log == nil:
 	case q.behind:

@@ -59,6 +59,8 @@ func (p *produce) catchUp() bool {
 	return !p.stale
 }
 
+// appendMirrored appends a mirror's batches to one partition, at the offsets that they have on the source, or rejects
+// them.
 func (q *part) appendMirrored(named *kmsg.ProduceRequestTopic, in *kmsg.ProduceRequestTopicPartition,
 	m fronttag.Mirrored) {
 	s, records := q.p.c.s, recordsIn(in.Records)

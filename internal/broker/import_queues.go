@@ -47,6 +47,7 @@ func newQueueImport(ctx context.Context, s *Server) (*queueImport, error) {
 		return nil, err
 	}
 
+	// Fetches of queues are held back until the conversion is done.
 	q, fetch := &queueImport{s, t.ID, make(chan struct{})}, s.routes[kmsg.ShareFetch.Int16()]
 	fetch.handle = q.hold(fetch.handle)
 	s.routes[kmsg.ShareFetch.Int16()] = fetch

@@ -21,6 +21,7 @@ func (s *Server) CreateInitialUser(ctx context.Context, name string, password fu
 		case err == nil:
 			s.log.Info("initial user skipped: a user exists", "user", name)
 			return nil
+			// Only an attempt that has timed out by itself, as without a quorum, is repeated.
 		case !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil:
 			return err
 		}

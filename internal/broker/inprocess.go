@@ -31,6 +31,8 @@ func (s *Server) openInProcess() {
 // Front is the node's own client, which Shutdown closes.
 func (s *Server) Front() *front.Client { return s.front }
 
+// dialAs connects the node's own client to the node that addr names: to another one through the link between the nodes,
+// and to this one in memory.
 func (s *Server) dialAs(addr string, as front.Identity) (net.Conn, error) {
 	select {
 	case <-s.stopped:

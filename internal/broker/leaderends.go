@@ -28,6 +28,8 @@ func (e *leaderEnds) of(t *store.Topic, partition int32) (ends metrics.Ends, ok 
 		return ends, false
 	}
 	p := e.s.core.View().Partition(cluster.TP{Topic: t.ID, Partition: partition})
+
+	// A member of the ISR has the offsets in its own log.
 	if p == nil || slices.Contains(p.ISR, e.s.nodeID) {
 		return ends, false
 	}

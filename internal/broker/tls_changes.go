@@ -17,6 +17,7 @@ func (s *Server) tlsChanges(conf *Config) (func(), error) {
 			continue
 		}
 
+		// The setting that an error names is the key store's, unless only the trust store has changed.
 		files, started := source.inUse().files, source.started.Swap(true)
 		key, trust := storesOf(conf, name)
 		setting, value := settings.KeyStoreSetting, key

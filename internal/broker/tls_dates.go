@@ -76,7 +76,7 @@ func (s *Server) certificates() iter.Seq[metrics.Certificate] {
 			}
 			seen[name] = true
 			source := s.securities[i].tls.inUse()
-			source.config()
+			source.config() // reads the files again if they have changed
 			for _, store := range source.now.Load().stores {
 				if at, ok := store.Expiry(); ok && !yield(metrics.Certificate{Listener: name, Store: store.kind, Expiry: at}) {
 					return

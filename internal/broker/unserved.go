@@ -11,7 +11,7 @@ import (
 	"sekali/wire"
 )
 
-// unsupportedKeys are the requests of those features.
+// unsupportedKeys are the requests of Kafka's features that sekali lacks, each with the reason to give.
 var unsupportedKeys = map[int16]string{
 	38: api.NoDelegationTokens, 39: api.NoDelegationTokens, 40: api.NoDelegationTokens, 41: api.NoDelegationTokens,
 	64: api.NoUnregister,

@@ -48,6 +48,7 @@ func (s *Server) openWeb(ctx context.Context) error {
 
 	var open []webgate.Listener
 	for i, cfg := range c.Listeners {
+		// securities has those of the Kafka listeners first.
 		l := &listener{cfg: cfg, ln: cfg.Ln, security: s.securities[len(s.cfg.Listeners)+i]}
 		if l.ln == nil {
 			var err error
@@ -134,7 +135,7 @@ func (s *Server) stopWeb(ctx context.Context) {
 	s.web.gate.Close(ctx)
 }
 
-// releaseWeb follows stopWeb, or an Open that failed.
+// releaseWeb closes the listeners and waits for the handlers. It comes after stopWeb, or after an Open that failed.
 func (s *Server) releaseWeb() {
 	for _, l := range s.web.listeners {
 		_ = l.ln.Close() // closed already, but after a failed Open
