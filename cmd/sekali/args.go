@@ -24,6 +24,8 @@ var negativeFlags = map[string]string{
 
 // normalize rewrites the spellings that users of other tools expect into those of the grammar.
 func normalize(args []string) []string {
+	// Separate the command's words, two at most, from the client flags before and between them. The grammar wants those
+	// flags behind the words.
 	var words, flags []string
 	for len(args) > 0 && len(words) < 2 {
 		n := 1
@@ -53,6 +55,7 @@ func normalize(args []string) []string {
 	return joinNegatives(slices.Concat(words, flags, args))
 }
 
+// joinNegatives turns "--from -5" into "--from=-5", so that the parser takes the number for a value.
 func joinNegatives(args []string) []string {
 	for i := 0; i+1 < len(args) && args[i] != "--"; i++ {
 		next := args[i+1]

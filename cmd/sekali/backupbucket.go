@@ -37,7 +37,7 @@ func (f bucketFlags) open(url string) (blob.Store, error) {
 	return openBucket(conf, url)
 }
 
-// find is open for a path too, and fails where there is no URL at all.
+// find returns the store at a URL or a path. Unlike open, it fails if neither place nor sekali.tier.url names one.
 func (f bucketFlags) find(place string) (blob.Store, error) {
 	if place != "" && !bucket.IsURL(place) {
 		dir, err := filepath.Abs(place)
@@ -50,7 +50,8 @@ func (f bucketFlags) find(place string) (blob.Store, error) {
 	return found, err
 }
 
-// findExisting is find for a reader, to whom a mistyped directory would look like an empty bucket.
+// findExisting is like find, but rejects a missing directory. To a reader, a mistyped one would look like an empty
+// bucket.
 func (f bucketFlags) findExisting(place string) (blob.Store, error) {
 	found, err := f.find(place)
 	if err != nil {
@@ -133,6 +134,8 @@ func (c *backupCmd) toTier(ctx context.Context, s streams) error {
 
 	bar, lines := newMeter(s.err, "uploading"), json.NewDecoder(resp.Body)
 	var state tierbackup.Progress
+
+	// The daemon sends lines of progress. The last one has the backup's name or an error.
 	for err == nil && state.Name+state.Error == "" {
 		before := state
 		err = lines.Decode(&state)

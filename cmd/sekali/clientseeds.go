@@ -33,6 +33,7 @@ func (f *clientFlags) dropSilentSeeds(ctx context.Context, cl *kgo.Client) error
 	}
 	defer probe.Close()
 
+	// Ask all addresses at once. One that fails quickly costs no time later, so only the silent ones are dropped.
 	var wg sync.WaitGroup
 	kept := make([]string, len(seeds))
 	for i, seed := range probe.SeedBrokers() {

@@ -27,6 +27,7 @@ func (c *clusterGiveUpCmd) Run(io streams) error {
 	}
 	fmt.Fprintf(io.out, "node %d is given up: partitions no longer wait for it. It may still return.\n", c.Node)
 
+	// An election is due for an offline partition that has an unproven copy in the ISR and waits for no other node.
 	due := func(p status.Partition) bool {
 		return p.Condition == status.Offline && slices.Contains(p.GivenUp, c.Node) && len(p.Unproven) > 0 &&
 			len(p.Awaited) == 0 && !p.Stranded

@@ -74,6 +74,8 @@ func changeNodes(flags clientFlags, change status.Change, io streams) error {
 	}
 
 	clk, shown := clock.Real(), ""
+
+	// heard is when a node last reported progress. Such a node is asked again, and after a failure the next one.
 	for heard := clk.Mono(); ; clock.SleepUnless(clk, changePause, ctx.Done()) {
 		out, err := sendChange(ctx, flags, addrs[0], change)
 		_, rejected := errors.AsType[*kerr.Error](err)
@@ -101,6 +103,7 @@ func changeNodes(flags clientFlags, change status.Change, io streams) error {
 			err = errors.New(out.Stalled)
 		}
 
+		// A short --timeout is extended to one pause for each address.
 		if clk.Mono()-heard >= max(flags.Timeout, time.Duration(len(addrs))*changePause) {
 			return fmt.Errorf("%s: %w; the same command goes on from here", addrs[0], err)
 		}

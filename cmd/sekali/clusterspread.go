@@ -95,6 +95,8 @@ func (s *spreading) run(ctx context.Context) error {
 	}
 
 	s.total, s.shownAt = len(moves), s.clk.Mono()
+
+	// The plan lists the internal topics first. Their moves end before any other begins.
 	first := slices.IndexFunc(moves, func(m status.Move) bool { return !m.Internal })
 	if first < 0 {
 		first = len(moves)
@@ -219,6 +221,7 @@ func (s *spreading) carryOut(ctx context.Context, moves []status.Move) error {
 		}
 		s.showProgress(ctx, running)
 
+		// Begin as many moves as --parallel has room for, and more where those of a topic must begin in one request.
 		n := min(len(moves), max(s.Parallel-running, 0))
 		for n > 0 && n < len(moves) && moves[n].Together && moves[n].Topic == moves[n-1].Topic {
 			n++

@@ -196,6 +196,8 @@ func (c *clusterStatusCmd) askAny(ctx context.Context, addrs []string) (*status.
 			return r, nil
 		}
 	}
+
+	// A rejection by one node tells the user more than the failure to reach another.
 	for _, err := range errs {
 		if errors.Is(err, errNoStatus) || errors.Is(err, kerr.ClusterAuthorizationFailed) {
 			return nil, err

@@ -108,7 +108,8 @@ func heldSettings(reports []*status.Report, names []string) ([]acceptance, error
 	return plan, nil
 }
 
-// exposedBy lists the partitions that follow a setting's default.
+// exposedBy estimates which records the new value of a held setting lets go at once, in each partition that follows
+// that default.
 func exposedBy(ctx context.Context, adm *kadm.Client, h status.HeldSetting, reports []*status.Report) (
 	[]exposed, error) {
 	all := []exposed{}
@@ -119,6 +120,9 @@ func exposedBy(ctx context.Context, adm *kadm.Client, h status.HeldSetting, repo
 
 	starts, startErr := adm.ListStartOffsets(ctx, topics...)
 	ends, endErr := adm.ListEndOffsets(ctx, topics...)
+
+	// kept is the first offset that stays. A limit by time gives it, and one by size is applied below. Under any other
+	// setting, every record counts as exposed.
 	kept, keptErr := ends, error(nil)
 	limit, _ := strconv.ParseInt(h.New, 10, 64)
 	if h.Name == "log.retention.ms" {
@@ -152,9 +156,12 @@ func exposedBy(ctx context.Context, adm *kadm.Client, h status.HeldSetting, repo
 	return all, nil
 }
 
-// followers returns the topics on which a broker setting acts.
+// followers returns the topics on which a broker setting acts: those that do not override it, and whose cleanup policy
+// uses it.
 func followers(ctx context.Context, adm *kadm.Client, h status.HeldSetting) (names []string, _ error) {
 	s, _ := retention.Named(h.Name)
+
+	// needs is what a topic's cleanup.policy must include for the setting to act on it; "": any policy will do.
 	needs := "compact"
 	switch {
 	case s.Topic == "retention.ms" || s.Topic == "retention.bytes":
@@ -205,6 +212,7 @@ func partitionBytes(ctx context.Context, adm *kadm.Client, reports []*status.Rep
 			continue
 		}
 		for _, p := range r.Tier.Partitions {
+			// The bucket also has records that are still on the disk. Count only its share of the offsets below them.
 			onlyThere := float64(p.LocalStart-p.LogStart) / float64(max(p.TierEnd-p.LogStart, 1))
 			raise(p.Topic, p.Partition, p.LocalBytes+int64(float64(p.RemoteBytes)*onlyThere))
 		}

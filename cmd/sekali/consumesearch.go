@@ -68,6 +68,7 @@ func (c *consumeCmd) parseSearch(now time.Time) (err error) {
 		return errors.New("--group cannot be used with a search: the group would commit records that were not written out")
 	}
 
+	// Collect the flags that take one value, and reject those that are repeated or empty.
 	given := map[string]string{}
 	flags := map[string]*string{"until": c.Until, "continue": c.Cursor}
 	for name, values := range map[string][]string{"key": c.Key, "id": c.ID, "text": c.Text, "grep": c.Grep} {

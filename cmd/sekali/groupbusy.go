@@ -29,6 +29,8 @@ func whyInUse(ctx context.Context, cl *kgo.Client, l kadm.ListedGroup) (string, 
 		return "", nil
 	}
 
+	// A queue with unfinished deliveries is in use. If it only has members, they may have just stopped, so wait for them
+	// as the coordinator would.
 	for ends := time.Now().Add(workersPatience); ; {
 		g, err := describeGroup(ctx, cl, l)
 		switch {

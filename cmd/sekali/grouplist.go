@@ -70,6 +70,7 @@ func (q groupQuery) find(ctx context.Context, cl *kgo.Client) (map[string]*found
 			return found, nil
 		}
 
+		// On a cluster, a coordinator that is missing may be about to be replaced.
 		mayMove := (before != nil || len(m.Brokers) > 1) && time.Now().Before(ends)
 		worthWaiting := busy || mayMove
 		if !worthWaiting || !clock.SleepUnless(clock.Real(), listPause, ctx.Done()) {

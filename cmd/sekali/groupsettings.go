@@ -182,7 +182,7 @@ func (c *groupAlterCmd) Run(io streams) (err error) {
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		req.Resources = append(req.Resources, r)
-		dropped := c.droppedRecords(ctx, cl, settings)
+		dropped := c.droppedRecords(ctx, cl, settings) // before the change, which drops them
 		resp, err := req.RequestWith(ctx, cl)
 		if err != nil {
 			return err
@@ -212,8 +212,9 @@ const deadTopicSetting = queueadmin.LetterTopicSetting
 // droppedRecords names the dead records that go if the change removes the dead-letter topic, as far as the user may
 // see them.
 func (c *groupAlterCmd) droppedRecords(ctx context.Context, cl *kgo.Client, set map[string]string) (lines []string) {
-	if topic, named := set[deadTopicSetting]; !slices.Contains(c.Unset, deadTopicSetting) &&
-		(!named || strings.TrimSpace(topic) != "") {
+	topic, named := set[deadTopicSetting]
+	setsEmpty := named && strings.TrimSpace(topic) == ""
+	if !slices.Contains(c.Unset, deadTopicSetting) && !setsEmpty {
 		return nil
 	}
 

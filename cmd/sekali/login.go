@@ -50,6 +50,7 @@ func logIn(ctx context.Context, cl *kgo.Client) error {
 		return err
 	}
 
+	// The swap changes the login for all clients of the command, and lets only the first of them try it.
 	l, ok := mechanisms[0].(*fileLogin)
 	if !ok || l.file.Former == nil || l.former.Swap(true) || cl.Ping(ctx) != nil {
 		return err

@@ -246,6 +246,7 @@ func (c *quotaSetCmd) Run(io streams) (err error) {
 
 	var ops []kmsg.AlterClientQuotasRequestEntryOp
 	for _, name := range slices.Sorted(maps.Keys(given)) {
+		// The name is checked with a value that every quota accepts, so that a wrong name is not reported as a wrong value.
 		if err := new(quota.Values).Set(e, name, 1); err != nil {
 			return err
 		}
@@ -288,6 +289,7 @@ func (c *quotaDeleteCmd) Run(io streams) (err error) {
 			return err
 		}
 
+		// One address may be stored in several spellings, and each is an entity of its own.
 		ops := map[quota.Entity][]kmsg.AlterClientQuotasRequestEntryOp{}
 		for _, q := range found {
 			if len(c.Names) == 0 || slices.Contains(c.Names, q.Name) {

@@ -148,7 +148,8 @@ func (f bucketFlags) words(url string, sets ...string) (flags string) {
 		flags = " --config " + shellQuoted(f.Config)
 	}
 	for _, set := range f.Set {
-		if strings.HasPrefix(set, "sekali.tier.") && (url == "" || !strings.HasPrefix(set, setURL)) {
+		replaced := url != "" && strings.HasPrefix(set, setURL)
+		if strings.HasPrefix(set, "sekali.tier.") && !replaced {
 			sets = append(sets, set)
 		}
 	}

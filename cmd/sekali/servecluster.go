@@ -79,7 +79,8 @@ func rememberedSettings(conf *config.Resolved) (config.Layer, error) {
 
 // parseAddresses reads who is in the cluster, whom to ask, and this node's own address, as far as they are given.
 func parseAddresses(conf *config.Resolved) (c bootstrap.Config, err error) {
-	list, join, own := conf.Get("sekali.cluster.nodes"), conf.Get(joinSetting), conf.Get(peerSetting)
+	list := conf.Get("sekali.cluster.nodes")
+	join, own := conf.Get(joinSetting), conf.Get(peerSetting)
 	if list != "" && join+own != "" {
 		return c, errors.New("--cluster founds a cluster, and --join with --peer enters one that runs; give only one")
 	}
@@ -226,6 +227,8 @@ func serveCluster(ctx context.Context, conf *config.Resolved, c bootstrap.Config
 	if err == nil {
 		defer leaveCluster(conf.Log, member)
 		wait.handOver(conf.Cluster)
+
+		// The server stops if the node's member of etcd fails.
 		failed := make(chan error, 1)
 		go func() {
 			select {

@@ -55,7 +55,8 @@ func planKafkaStart(conf *config.Resolved) (k kafkaStart) {
 		k.warnings = []string{"this is a single node: it finds no other broker through " + config.ZooKeeperSetting +
 			"; if there are others, start all with --cluster"}
 	case len(t.Signs) == 0:
-	case single || holds(store.FormatFile) || holds(meta.LogName):
+	// Nothing points to other brokers, so this is an ordinary single node.
+	case single || holds(store.FormatFile) || holds(meta.LogName): // asked for, or a single node already
 		k.warnings = []string{several + ", but this is a single node: it keeps one copy of each record and shares " +
 			"nothing with other nodes, so give clients only its address; `sekali cluster init` lets it grow into a cluster"}
 	case holds(store.PropertiesFile):
@@ -95,6 +96,7 @@ func restartAsVoter(conf *config.Resolved, t config.Topology, served bool) (k ka
 	unreadable := err != nil && !errors.Is(err, bootstrap.ErrDamaged)
 	switch {
 	case unreadable || t.Doubt != nil:
+		// The start reports an unreadable directory, and doubtful voters give no id.
 	case !served || place.Peer == "":
 		k = foundAsVoter(conf, t)
 		k.stop = nil // the directory may remember what is missing, and the start says so if it does not
@@ -152,6 +154,8 @@ func lacksSecret(conf *config.Resolved, nodes []string) bool {
 // ports, so that every node prints the same list whatever its own listeners are.
 func clusterAdvice(conf *config.Resolved, t config.Topology) string {
 	var entries []string
+
+	// Each node takes two ports, so the nodes on one host lie two apart.
 	onHost := map[string]int{}
 	for _, addr := range t.Peers {
 		host, _, _ := net.SplitHostPort(addr)

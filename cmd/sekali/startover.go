@@ -32,6 +32,7 @@ func outlastShortage(log *slog.Logger, opened <-chan struct{}, stop <-chan os.Si
 	pause, cancel := context.WithTimeout(context.Background(), startOverEvery)
 	defer cancel()
 
+	// A full disk may pass at any time. A lack of descriptors counts only once the server has opened.
 	err, passing := node(), space.DiskFull
 	select {
 	case <-opened:
