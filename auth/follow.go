@@ -29,6 +29,8 @@ func (s *Store) Follow(state *meta.State, rev meta.Rev) error {
 		}
 
 		next := &snapshot{rev: rev, since: rev, keys: summarize(state)}
+
+		// Most revisions change neither rules nor credentials, and then nothing has to be decoded again.
 		if old != nil && old.keys == next.keys {
 			next.rules, next.users = old.rules, old.users
 			next.since = old.since

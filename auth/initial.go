@@ -19,6 +19,8 @@ func (s *Store) CreateInitialUser(ctx context.Context, name string, password fun
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	// Another node may have created a user that this one does not know of yet.
 	state, rev, err := s.m.Snapshot(ctx)
 	if err != nil {
 		return false, fmt.Errorf("auth: read credentials: %w", err)

@@ -44,6 +44,8 @@ func (r *repeatedNonce) verify(clientFinal string) (serverFinal string, ok bool)
 		return "", false
 	}
 
+	// The proof is the client's key XOR its signature (RFC 5802). This recovers the key, whose hash must be the stored
+	// one.
 	subtle.XORBytes(clientKey, clientKey, proof)
 	h := r.mechanism.hash()()
 	h.Write(clientKey)

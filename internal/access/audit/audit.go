@@ -71,6 +71,7 @@ type Log struct {
 func Open(c Config) (*Log, error) {
 	l := &Log{cfg: c, wake: make(chan struct{}, 1), done: make(chan struct{}), windowEnds: c.Clock.Mono() + repeatWindow}
 
+	// The writer opens the destination, because that may block. If it takes too long, the log starts all the same.
 	var err error
 	opened := make(chan struct{})
 	go func() {
@@ -185,6 +186,8 @@ func (l *Log) tick() {
 	if now >= l.windowEnds {
 		l.endWindow()
 	}
+
+	// The line about a loss is exempt from the queue's limit, so none is added while the writer is stuck.
 	if len(l.queue) == 0 || now-l.progressAt < tickEvery {
 		l.noteLoss()
 	}

@@ -99,6 +99,8 @@ func parseKey(fields map[string]any) (key jose.JSONWebKey, _ error) {
 
 // verify checks a signature. A key that the token brings or points to (jwk, jku, x5c, x5u) is never used.
 func (s *keySet) verify(signed *jose.JSONWebSignature) error {
+	// A token that names a key is tried with that one alone, and its failure is then a wrong signature. Any other failure
+	// may be for a key that is not loaded yet.
 	header, failure := signed.Signatures[0].Header, errUnknownKey
 	for _, key := range s.keys {
 		if header.KeyID != "" {

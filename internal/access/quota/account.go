@@ -40,6 +40,7 @@ type account struct {
 	throttledUntil time.Duration
 }
 
+// burst is how much may be used at once after a pause.
 func (a *account) burst() float64 {
 	if a.kind == Mutation {
 		return a.rate * a.window.Span().Seconds()

@@ -79,6 +79,7 @@ func (l *Limiter) Set(t *Table) {
 	l.table = t
 	now := l.cfg.Clock.Mono()
 	for key, a := range l.accounts {
+		// An account stays open only if its first client still belongs in it, as its own or as the shared one for overflow.
 		r := t.resolve(key.kind, a.client)
 		if r.shared != key.shared && (!r.unbounded || overflow(r, a.client) != key.shared) {
 			r.rate = 0
@@ -141,7 +142,7 @@ func (l *Limiter) Sweep() {
 	now, before := l.cfg.Clock.Mono(), len(l.accounts)
 	for key, a := range l.accounts {
 		idle := max(idleMax, a.window.Span())
-		if before > accountsMax/2 {
+		if before > accountsMax/2 { // room is getting short
 			idle = a.window.Span()
 		}
 		if a.unused(now, idle) {
@@ -238,6 +239,9 @@ func (a *account) usage(now time.Duration) Usage {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.advance(now)
+
+	// recent fades exponentially, so it holds the use of less than a span while the account is young. Dividing by what it
+	// does cover gives the rate.
 	span := a.window.Span()
 	covered := span.Seconds() * (1 - math.Exp(-max(now-a.opened, a.window.Size).Seconds()/span.Seconds()))
 	return Usage{Kind: a.kind, Shared: a.shared, Quota: a.rate, Rate: a.recent / covered,

@@ -94,6 +94,8 @@ func longest(tickets []ticket, now time.Duration) (left time.Duration) {
 func (s *Session) Admit(produced int, cancel <-chan struct{}) bool {
 	s.mu.Lock()
 	now := s.l.cfg.Clock.Mono()
+
+	// waits has the mute of each kind, and in its last place the debt that was there before this Produce.
 	var waits [Connections + 1]ticket
 	copy(waits[:], s.mutes[:])
 	s.mutes = [Connections]ticket{}
@@ -113,7 +115,7 @@ func (s *Session) Admit(produced int, cancel <-chan struct{}) bool {
 	s.mu.Unlock()
 
 	admitted := s.l.wait(func(now time.Duration) time.Duration { return max(longest(waits[:], now), turn-now) }, cancel)
-	if charged && !admitted {
+	if charged && !admitted { // the request is never read, so its bytes are refunded
 		a.charge(-float64(produced), s.l.cfg.Clock.Mono(), waitMax)
 	}
 	return admitted
@@ -135,7 +137,7 @@ func (s *Session) Begin(allowance time.Duration) {
 	}
 }
 
-// End follows Begin.
+// End charges the rest of the time that Begin has started to count.
 func (s *Session) End() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -155,7 +157,7 @@ func (s *Session) Pause() {
 	}
 }
 
-// Resume follows Pause.
+// Resume goes on charging the time of a request after Pause.
 func (s *Session) Resume() {
 	if s != nil {
 		s.mu.Lock()
@@ -221,6 +223,8 @@ func (s *Session) Fetched(bytes int) (send bool, ms int32) {
 
 	s.refresh() // the Fetch may have been parked for minutes
 	a, now := s.accounts[Fetch], s.l.cfg.Clock.Mono()
+
+	// A connection that has waited for its reserved bytes may send now, whatever others have used since.
 	hadTurn := s.reservedIn == a
 	s.refund(now)
 	if a == nil || bytes == 0 {
@@ -277,6 +281,8 @@ func (s *Session) Mutate(partitions int, strict bool) bool {
 	}
 
 	_, after, ok := a.charge(float64(partitions), now, patience)
+
+	// A strict request that is accepted may overdraw the quota without a wait: the next one is rejected for it.
 	if !ok || !strict {
 		s.mute(after, now)
 	}

@@ -67,7 +67,7 @@ func (t *Table) Find(filter []Match, strict bool) (found []Entry) {
 				return true
 			case m.Any:
 				return false
-			case m.Name == nil || n.isDefault():
+			case m.Name == nil || n.isDefault(): // the default matches only the default
 				return m.Name != nil || !n.isDefault()
 			default:
 				return *m.Name != n.Text
@@ -102,6 +102,7 @@ func (t *Table) resolve(k Kind, c Client) rule {
 		return rule{t.values[Entity{IP: other}][k], shared, true}
 	}
 
+	// The user decides before the client id. For each, its own name goes before the default, and that before none.
 	user, id := Name{true, c.User}, Name{true, c.ID}
 	for _, u := range []Name{user, other, none} {
 		for _, i := range []Name{id, other, none} {

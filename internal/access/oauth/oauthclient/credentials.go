@@ -57,6 +57,8 @@ func (c *cache) get(ctx context.Context) (string, error) {
 	}
 
 	began := c.now()
+
+	// While the old token is valid, a login does not wait long for its renewal.
 	if began.Before(c.expires) {
 		if began.Before(c.renew) {
 			return c.token, nil
@@ -73,7 +75,7 @@ func (c *cache) get(ctx context.Context) (string, error) {
 
 		// The margin covers the rounding of exp to seconds and the way to the broker.
 		c.expires = began.Add(lifetime*9/10 - time.Second)
-	case c.now().Before(c.expires):
+	case c.now().Before(c.expires): // the renewal has failed, and the old token still serves
 		c.renew = c.now().Add(renewalWait)
 	default:
 		return "", err
