@@ -82,11 +82,14 @@ func (s *Source) Files(ctx context.Context, wanted func(name string) bool, put f
 
 	for _, e := range s.Manifest.files {
 		size := s.sizes[e.name]
+
+		// An empty file gets one piece too, so that put is called for it and its checksum is compared.
 		for off := int64(0); (off == 0 || off < size) && wanted(wholeName(e.name)); off += partLen {
 			d.pieces = append(d.pieces, &piece{entry: e, off: off, n: min(size-off, partLen), last: off+partLen >= size})
 		}
 	}
 
+	// Each put reads the pieces of one file, which takes them off the list.
 	for len(d.pieces) > 0 {
 		d.file = wholeName(d.pieces[0].name)
 		if err := put(d.file, d); err != nil {
@@ -131,6 +134,7 @@ func (d *download) Read(b []byte) (int, error) {
 	return n, nil
 }
 
+// advance waits for the next piece and makes it d.rest. With the last piece of an entry it compares the checksum.
 func (d *download) advance() error {
 	d.fetchAhead()
 	p := d.pieces[0]
@@ -156,6 +160,8 @@ func (d *download) advance() error {
 	return nil
 }
 
+// fetchAhead begins the requests for the next pieces, within the limits on requests and on memory. With Serial it only
+// prepares them, and advance makes each in turn.
 func (d *download) fetchAhead() {
 	bytes := int64(0)
 	for _, p := range d.pieces[:min(len(d.pieces), requestsMax)] {

@@ -40,6 +40,7 @@ const attempts = 3
 // retryPause precedes the second attempt, and four times as much the third.
 const retryPause = 200 * time.Millisecond
 
+// persist makes a request, and repeats it after a failure. A missing object is a result, and is not asked for again.
 func (l Location) persist(ctx context.Context, request func() error) (err error) {
 	for n := range time.Duration(attempts) {
 		if n > 0 && !l.Serial && !clock.SleepUnless(clock.Real(), n*n*retryPause, ctx.Done()) {
@@ -105,6 +106,8 @@ func (l Location) Receive(ctx context.Context, r io.Reader, count func(int64)) (
 	})
 }
 
+// upload stores the files that fill puts, checks that the bucket lists them, and only then stores the manifest, which
+// makes them a backup. fill returns when the image was taken.
 func (l Location) upload(ctx context.Context, count func(int64), fill func(plog.PutFile) (string, error),
 ) (*Manifest, error) {
 	err := l.Vacant(ctx)
@@ -161,6 +164,8 @@ func (u *upload) file(name string, size int64, content io.Reader) error {
 	return nil
 }
 
+// object reads one object into memory and begins to store it. Unless the location is Serial, it waits only for a free
+// slot, so its error may be that of an earlier object.
 func (u *upload) object(name string, size int64, content io.Reader) error {
 	b := make([]byte, size)
 	if _, err := io.ReadFull(content, b); err != nil {

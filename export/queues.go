@@ -39,6 +39,8 @@ func (s *source) readQueues() ([]*share.Stored, error) {
 		id        int64
 	}
 	var replay share.Replay
+
+	// A record of a transaction waits here until its marker, and counts only if that commits.
 	open := map[producer][]batch.Record{}
 
 	err := s.journal(offsetsTopic, func(p planned, v batch.View) error {
@@ -61,6 +63,7 @@ func (s *source) readQueues() ([]*share.Stored, error) {
 		return v.Records(func(r batch.Record) error {
 			switch {
 			case !share.IsKey(r.Key) || v.BaseOffset()+int64(r.OffsetDelta) < s.start(p):
+				// Not of a queue, or deleted.
 			case v.Attrs().Transactional():
 				open[by] = append(open[by], batch.Record{Key: slices.Clone(r.Key), Value: slices.Clone(r.Value)})
 			default:

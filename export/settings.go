@@ -17,6 +17,7 @@ import (
 // settingsOf returns what Kafka must be told about a topic: its own settings but those that Kafka lacks, and the
 // stored defaults that decide how long its records are kept.
 func (s *source) settingsOf(t store.TopicInfo) map[string]string {
+	// Each source overrides those before it.
 	set := map[string]string{}
 	maps.Copy(set, s.recorded)
 	maps.Copy(set, keepingDefaults(s.servers, s.node))

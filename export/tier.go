@@ -44,7 +44,8 @@ func (s *source) logStart(p planned, base int64) int64 {
 	return max(t.Start, s.start(p), base)
 }
 
-// whole is each for a partition that may be tiered: it goes through the bucket's batches, then through the later ones.
+// whole calls fn for every batch of a partition that may be tiered: first for those in the bucket, then for the later
+// ones on the disk.
 func (s *source) whole(ctx context.Context, p planned, fn func(batch.View) error) error {
 	t := s.tier(p)
 	if !t.Holds() {
@@ -67,6 +68,7 @@ func (s *source) whole(ctx context.Context, p planned, fn func(batch.View) error
 		return err
 	}
 
+	// The disk may still have batches that the bucket has given already.
 	return s.each(p, func(v batch.View) error {
 		if v.LastOffset() < next {
 			return nil

@@ -77,7 +77,8 @@ func (s *store) Put(ctx context.Context, name string, body io.ReaderAt, size int
 		return err
 	}
 
-	// After any other failure the attempt may still be writing, and could tear what the next has stored (B3).
+	// A PUT is repeated only if the server has said that it is done with it. After any other failure the attempt may
+	// still be writing, and could tear what the next has stored (B3).
 	var err error
 	retry(ctx, s.clk, func() bool {
 		err = s.put(ctx, name, body, size)
