@@ -69,6 +69,8 @@ func (c *Cursor) plain(p []byte) bool {
 	}
 
 	value, at := short(p, keyAt+key>>1)
+
+	// Behind the value, the record must have just one byte: its number of headers, which is 0.
 	if value&1 != 0 || at+value>>1+1 != end || p[end-1] != 0 {
 		return false
 	}

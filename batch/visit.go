@@ -69,6 +69,7 @@ func (v View) visit(limit int, fn func(i, offset int32, ms int64, keyLen int) er
 	w := walker{buf: v[HeaderLen:], last: true, baseTime: v.BaseTime(), picky: true, visit: fn}
 	switch codec := v.Attrs().Codec(); {
 	case codec == None, v.Count() == 0 && len(v) == HeaderLen:
+		// The records are not compressed, or there are none, so the walker reads the batch in place.
 	case codec > Zstd:
 		return ErrCodec
 	default:

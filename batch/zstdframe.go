@@ -56,13 +56,14 @@ func fitZstdWindows(p []byte, limit uint64) (fitted []byte, window uint64, err e
 			return nil, 0, ErrDecode
 		}
 
+		// The window that is needed is the power of two that covers the content, and at least one block.
 		log := bits.Len64(max(min(f.most, left), zstdBlockMax) - 1)
 		need := uint64(1) << log
 		if !f.single && f.window > max(need, zstdWindowKeep) {
 			if !copied {
 				fitted, copied = bytes.Clone(p), true
 			}
-			fitted[at+zstdPosWindow] = byte(log-zstdWindowLogMin) << 3
+			fitted[at+zstdPosWindow] = byte(log-zstdWindowLogMin) << 3 // the exponent is in the upper five bits
 			f.window = need
 		}
 
@@ -85,14 +86,16 @@ func scanZstdFrame(p []byte) (f zstdFrame, ok bool) {
 		if len(p)-f.size < zstdBlockHeadLen {
 			return f, false
 		}
+
+		// From its lowest bit up, a block's header has one bit for "last block", two for the type, and the size.
 		head := int(p[f.size]) | int(p[f.size+1])<<8 | int(p[f.size+2])<<16
 		stored := head >> 3
 		least, most := stored, stored
 		switch head >> 1 & 3 {
 		case zstdBlockRaw:
 		case zstdBlockRLE:
-			stored = 1
-		default:
+			stored = 1 // the size says how often this byte is repeated
+		default: // compressed, so the size says nothing about the content
 			least, most = 0, zstdBlockMax
 		}
 

@@ -52,6 +52,7 @@ func (q *Queue) Post(fn func()) bool {
 	ok, turn := q.enqueue(fn)
 	switch {
 	case !turn:
+		// Whoever has the turn will run fn, if it was accepted.
 	case q.opts.Inline:
 		q.drain()
 	default:
@@ -141,6 +142,7 @@ func (q *Queue) pass() (ran, stopped bool) {
 		return false, stopped
 	}
 
+	// The two buffers change places, so that others can post while these functions run without the lock.
 	q.queue, q.idle = q.idle[:0], nil
 	q.mu.Unlock()
 

@@ -145,6 +145,7 @@ func (c *conn) Read(p []byte) (int, error) {
 		case f.writer.closed:
 			return 0, io.EOF
 		case f.posted == nil:
+			// Nothing is buffered, so offer p for the next Write to fill.
 			mine = &post{into: p}
 			f.posted = mine
 			f.changed.Broadcast()
@@ -171,6 +172,7 @@ func (c *conn) Write(p []byte) (n int, err error) {
 			return n, os.ErrDeadlineExceeded
 		}
 
+		// A waiting Read gets the bytes directly, unless earlier ones are still buffered.
 		if to := f.posted; to != nil && len(f.buf) == 0 && n < len(p) {
 			to.n = copy(to.into, p[n:])
 			f.posted = nil
@@ -178,6 +180,7 @@ func (c *conn) Write(p []byte) (n int, err error) {
 			f.changed.Broadcast()
 		}
 
+		// The rest is buffered only if all of it fits. Otherwise it waits for a Read, and is copied once.
 		if rest := p[n:]; len(rest) > 0 && len(f.buf)+len(rest) <= bufferMax {
 			f.buf = append(f.buf, rest...)
 			n = len(p)

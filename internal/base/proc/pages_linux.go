@@ -40,6 +40,7 @@ func releasable(smaps string, code uintptr) []mapping {
 	var all []mapping
 	var executable string
 	for line := range strings.Lines(smaps) {
+		// An entry begins with "START-END PERMISSIONS OFFSET DEVICE INODE", and goes on with lines such as "Swap: 0 kB".
 		switch f := strings.Fields(line); {
 		case len(f) >= 5 && !strings.HasSuffix(f[0], ":"):
 			m := mapping{writable: strings.Contains(f[1], "w")}

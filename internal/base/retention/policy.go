@@ -150,6 +150,8 @@ func Decide(recorded Policy, wishes []Wish) Policy {
 	for _, s := range Settings {
 		most, ok := s.Most(wishes)
 		was, had := recorded[s.Name]
+
+		// A value counts as an order if every node names the setting, and with that value.
 		ordered := !slices.ContainsFunc(wishes, func(w Wish) bool {
 			return !slices.Contains(w.Named, s.Name) || !s.Same(w.Values[s.Name], most)
 		})

@@ -69,6 +69,7 @@ func OpenTimekeeper(c clock.Clock, files vfs.FS, dir string, lastUsed func() int
 		s.Files = c.Wall()
 	}
 
+	// If the machine has not rebooted, its uptime tells how long the node was down.
 	offset := s.Lines[len(s.Lines)-1].Offset
 	if boot, up := uptime(c); boot != "" && boot == s.Boot {
 		// Both must agree, since a container may be shown an uptime of its own.
@@ -134,6 +135,8 @@ func (t *Timekeeper) follow(h clock.History, now time.Duration) (step string) {
 	offset := h.Lines[len(h.Lines)-1].Offset
 	by := clock.Millis(offset - t.offset + h.Confirmed - t.confirmed) // a confirmed gap is no step back
 	t.confirmed = h.Confirmed
+
+	// At a start, a step forward may be just the downtime, so only a far one is logged.
 	if by.Abs() > stepNoticed && (!t.starting || by < 0 || by > far) {
 		step = stepText(by)
 		t.since = now
@@ -141,6 +144,8 @@ func (t *Timekeeper) follow(h clock.History, now time.Duration) (step string) {
 
 	t.offset = offset
 	t.starting = false
+
+	// A far step stays a finding for a while: Doubts reports the difference between offset and settled.
 	if now-t.since >= settlesAfter || clock.Millis(offset-t.settled).Abs() <= far {
 		t.settled = offset
 	}

@@ -61,6 +61,8 @@ func fromUTF16(b []byte) (string, error) {
 	if len(b)%2 != 0 {
 		return "", errors.New("the file begins as UTF-16 and ends in the middle of a character; save all of it as UTF-8")
 	}
+
+	// ASCII in UTF-16 has a zero in every other byte, so a long run without one may be text in another encoding.
 	for run := range bytes.SplitSeq(b, []byte{0}) {
 		if len(run) >= 8 && narrowText.Match(run) {
 			return "", errors.New("the file begins as UTF-16 and has lines in ASCII or UTF-8; save all of it as UTF-8")

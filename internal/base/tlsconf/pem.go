@@ -63,6 +63,8 @@ func Damage(file []byte) error {
 		return err
 	}
 
+	// encoding/pem skips a damaged block silently, so the markers are counted by hand, and compared with the certificates
+	// that parse. A marker that is cut off counts too.
 	begun, whole := 0, 0
 	for line := range strings.Lines(string(text)) {
 		isOther := beginMarker.MatchString(line) && !strings.Contains(line, " CERTIFICATE-----")
@@ -136,6 +138,7 @@ const fromPKCS12 = "openssl pkcs12 -in FILE.p12 -nodes -out FILE.pem"
 
 // binaryFormat names the format of a key store that is not PEM, with the command that converts it; nil for others.
 func binaryFormat(file []byte) error {
+	// The first bytes, in hex: the magic numbers of JKS and JCEKS, or an ASN.1 sequence as certificates and keys have it.
 	switch start := fmt.Sprintf("%.8x", file); {
 	case strings.HasPrefix(start, "feedfeed"), strings.HasPrefix(start, "cececece"):
 		return errors.New("the file is a Java store (JKS or JCEKS) that is not read here; convert it with: " +

@@ -98,6 +98,7 @@ func (p Policy) Steer(hello *tls.ClientHelloInfo) {
 		return
 	}
 	for i, id := range hello.CipherSuites {
+		// The ids of the TLS 1.3 suites share their upper byte.
 		if id>>8 == tls.TLS_AES_128_GCM_SHA256>>8 && !slices.Contains(p.suites, id) {
 			hello.CipherSuites[i] = 0 // TLS_NULL_WITH_NULL_NULL, which is never chosen
 		}

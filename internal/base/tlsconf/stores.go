@@ -179,6 +179,8 @@ func pkcs12Entries(file []byte, password string) (key any, chain, others []*x509
 	if next < 0 {
 		return nil, nil, nil, errors.New("no certificate belongs to its private key")
 	}
+
+	// Follow the issuers, up to a self-signed certificate or one whose issuer the file lacks.
 	for next >= 0 {
 		last := others[next]
 		chain = append(chain, last)
