@@ -35,6 +35,7 @@ func (w *ageWarner) warn(ctx context.Context, topic string, records []front.Reco
 	}
 }
 
+// due reports whether the topic has had no warning for a minute, and if so notes that it gets one now.
 func (w *ageWarner) due(topic string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -57,6 +57,7 @@ func (db *DB) Take(ctx context.Context, group, topic string, o TakeOptions) ([]D
 
 	page, err := taken.Page(0, 0)
 	if err != nil {
+		// The caller gets none of these records, so none of them may be dropped for this failed delivery.
 		db.caller.Excuse(taken.Receipts...)
 		return nil, err
 	}

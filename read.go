@@ -69,6 +69,8 @@ func (db *DB) read(ctx context.Context, from Position, o front.ReadOptions, to f
 	return page, readError(err)
 }
 
+// readError turns the error of a read into the one that the API documents. A topic that was deleted and created again
+// counts as records that are gone.
 func readError(err error) error {
 	if e, ok := errors.AsType[*front.Error](err); ok && e.OnlyContext() {
 		return e.Cause

@@ -121,7 +121,7 @@ type scan struct {
 	buffer *[]byte // see front.Borrower
 }
 
-// copies is run for an iterator, and reports whether that wants more.
+// copies runs the scan for an iterator: it yields a copy of each record, and reports whether the iterator wants more.
 func (s *scan) copies(ctx context.Context, db *DB, yield func(Stored, error) bool) (more bool, err error) {
 	var record Stored
 	of, more := s.at, true

@@ -75,6 +75,8 @@ func (db *DB) readTopic(ctx context.Context, topic string, yield func(Stored, er
 		if b.Start.Offset >= b.Stable.Offset {
 			continue
 		}
+
+		// With the id, the scan fails rather than read a new topic of the same name.
 		s := scan{at: Position{topic, b.Start.Partition, -1}, until: b.Stable.Offset, o: front.ReadOptions{TopicID: t.ID}}
 		if more, err := s.copies(ctx, db, yield); err != nil || !more {
 			return err
