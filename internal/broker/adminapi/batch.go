@@ -45,7 +45,8 @@ func timedOut() *api.Refused {
 	return api.Refuse(kerr.RequestTimedOut, "The request's timeout has passed; the change may still take effect.")
 }
 
-// commitAll runs a call of the store that changes n items under ctx, and returns the error of each.
+// commitAll runs commit, a call of the store that changes n items under ctx, and returns the error of each item. If the
+// node lacks the quorum, commit is not run and every item gets that error.
 func commitAll(ctx context.Context, r *api.Request, n int, commit func() []error) (errs []error) {
 	if n == 0 {
 		return nil

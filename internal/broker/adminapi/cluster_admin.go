@@ -62,6 +62,7 @@ func (s *Handlers) electOnCluster(r *api.Request, req *kmsg.ElectLeadersRequest,
 		return nil
 	})
 
+	// The results are in the order of tps, so each partition takes the next one.
 	for _, t := range topics {
 		out := kmsg.ElectLeadersResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
@@ -117,6 +118,7 @@ func (s *Handlers) describeVoters(r *api.Request, resp *kmsg.DescribeQuorumRespo
 		voter := own
 		voter.ReplicaID = id
 		if id != s.nodeID && id != health.Leader {
+			// Another follower is known only by its heartbeat, whose age is turned into a time on this node's clock.
 			voter.LogEndOffset, voter.LastFetchTimestamp = -1, -1
 			if p, ok := s.core.Progress(id); ok {
 				voter.LogEndOffset = min(int64(p.Rev), own.LogEndOffset)

@@ -26,6 +26,7 @@ func (s *Handlers) awaitStarts(resp *kmsg.DeleteRecordsResponse, timeoutMs int32
 		total += len(t.Partitions)
 	}
 
+	// Each partition reports once, and the channel has room for all, so no callback blocks after a timeout.
 	results, open := make(chan result, total), map[*kmsg.DeleteRecordsResponseTopicPartition]bool{}
 	for _, t := range resp.Topics {
 		topic := s.store.Catalog().ByName[t.Topic]
@@ -58,6 +59,8 @@ func (s *Handlers) awaitStarts(resp *kmsg.DeleteRecordsResponse, timeoutMs int32
 		case <-late:
 		case <-s.stopped:
 		}
+
+		// The time is up or the server stops: the partitions that have not reported time out.
 		for out := range open {
 			out.ErrorCode, out.LowWatermark = kerr.RequestTimedOut.Code, -1
 		}

@@ -89,6 +89,7 @@ func (s *Handlers) guardDeadRecords(at resource, set map[string]string) *api.Ref
 		return nil
 	}
 
+	// Ask the coordinator, by a call that names no partition, how many records wait for dead letters.
 	replies := make(chan share.Reply, 1)
 	s.core.Shares().Call(share.Call{Group: at.name, Node: s.nodeID}, func(r share.Reply) { replies <- r })
 	var reply share.Reply

@@ -95,8 +95,8 @@ func (c *creations) remember(req *kmsg.CreateTopicsRequest, plans []plannedTopic
 	}
 }
 
-// watch keeps existed up to date. It takes a name when the topic comes, since the store tells of a deletion only after
-// the catalog shows it.
+// watch keeps existed up to date. It adds a name when the topic is created, since the store reports a deletion only
+// after the catalog has lost the topic.
 func (c *creations) watch(st *store.Store) {
 	st.Watch(func(names []string) {
 		for _, name := range names {

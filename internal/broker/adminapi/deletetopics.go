@@ -78,6 +78,8 @@ func (s *Handlers) planDeletions(r *api.Request, req *kmsg.DeleteTopicsRequest) 
 	}
 
 	noQuorum := r.Change(func() *api.Refused { return nil }) // brings a cluster node's catalog up to date
+
+	// Count how often each name and each id occurs, and how often each topic is meant by either of them.
 	catalog := s.store.Catalog()
 	names := map[string]int{}
 	ids, targets := map[store.TopicID]int{}, map[store.TopicID]int{}
@@ -92,6 +94,7 @@ func (s *Handlers) planDeletions(r *api.Request, req *kmsg.DeleteTopicsRequest) 
 		}
 	}
 
+	// A duplicate is listed where it first occurs. Its count is then set to 0, which skips the other occurrences.
 	for _, t := range asked {
 		d := &deletion{asked: t, no: noQuorum}
 		switch {
@@ -145,6 +148,7 @@ func (s *Handlers) planDeletion(r *api.Request, c *store.Catalog, t kmsg.DeleteT
 	return found, r.Mutate(len(found.Partitions))
 }
 
+// deletePlanned deletes topics that have passed planDeletion, and gives each that fails its refusal.
 func (s *Handlers) deletePlanned(ctx context.Context, r *api.Request, todo []*deletion) {
 	ids := make([]store.TopicID, len(todo))
 	for i, d := range todo {

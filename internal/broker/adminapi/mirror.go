@@ -66,6 +66,8 @@ type author struct {
 	expects string // the owner that the topic must have
 }
 
+// authorOf returns who changes a resource. A mirror expects to own the topic, unless the resource's tags name another
+// owner.
 func authorOf(r *api.Request, resource *kmsg.Tags) author {
 	if from, ok := fronttag.OwnerOf(resource); ok && r.Mirror != "" {
 		return author{r.Mirror, from}
@@ -79,22 +81,23 @@ func (a author) check(t *store.Topic, old, set map[string]string) *api.Refused {
 	was, _ := owner.Parse(has)
 	sender, _ := owner.Parse(a.mirror)
 	switch {
-	case a.mirror == "" && has != "":
+	case a.mirror == "" && has != "": // a client changes a mirror's topic
 		if maps.Equal(followed(old), followed(set)) {
 			return nil
 		}
 		return api.RefuseErr(plog.ErrMirrored)
-	case a.mirror == "":
+	case a.mirror == "": // a client changes an ordinary topic
 	case t.Internal:
 		return api.Refuse(kerr.InvalidRequest, "Topic "+t.Name+" is internal and cannot be mirrored.")
 	case has == "" && maps.Equal(old, set): // the repeat of a release
 	case has != a.expects, has != "" && (was.Name != sender.Name || was.Generation > sender.Generation):
+		// The owner is not the expected one, or is another mirror, or is a newer generation of this one.
 		return api.RefuseErr(plog.ErrMirrorFenced)
 	}
 	return checkNewOwner(set, a.mirror)
 }
 
-// followed leaves out the settings that an operator may change on a mirror's topic.
+// followed returns the settings in which a mirror's topic follows its source: all but those that operators may change.
 func followed(set map[string]string) map[string]string {
 	set = maps.Clone(set)
 	maps.DeleteFunc(set, func(name, _ string) bool {

@@ -22,7 +22,8 @@ func (s *Handlers) bucketContext(timeoutMs int32) (context.Context, context.Canc
 	return clock.WithTimeout(s.core.Tier().Context(), s.clk, limit)
 }
 
-// listTierEnd responds to the two questions about the end of the tier. Both find nothing while the tier is empty.
+// listTierEnd responds to ListOffsets for the last offset in the tier (latestTiered), or else for the first that is not
+// uploaded yet. Both find nothing while the tier is empty.
 func (s *Handlers) listTierEnd(out *kmsg.ListOffsetsResponseTopicPartition, w whole.Log, question int64) {
 	switch m := w.Mark(); {
 	case !m.Holds():

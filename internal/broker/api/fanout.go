@@ -12,7 +12,7 @@ type Fanout[K comparable] struct {
 	keys    map[K]bool
 }
 
-// Go starts an item.
+// Go starts an item. If its key is in use or the limit is reached, it first waits for all items that were started.
 func (f *Fanout[K]) Go(key K, item func()) {
 	if f.keys == nil || f.keys[key] || len(f.keys) == fanoutMax {
 		f.Wait()

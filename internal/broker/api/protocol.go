@@ -20,7 +20,7 @@ func OrEmpty(v *string) string {
 	return *v
 }
 
-// NonEmpty is the text where an answer has null for "".
+// NonEmpty returns a pointer to v, or nil if v is empty, for a field of a response that has null in place of "".
 func NonEmpty(v string) *string {
 	if v == "" {
 		return nil
@@ -68,8 +68,8 @@ const (
 	TxnCommitAdds = 5
 )
 
-// The operations a client may do, as bit fields over Kafka's AclOperation numbers. There is no authorizer: everything a
-// resource knows is allowed.
+// The operations that a client may do, as bit fields over Kafka's AclOperation numbers. They hold without an
+// authorizer, where every operation that applies to a resource is allowed.
 const (
 	TopicOperations   = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11
 	ClusterOperations = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12

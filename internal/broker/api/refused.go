@@ -10,8 +10,8 @@ import (
 	"sekali/store"
 )
 
-// Again refuses what a request has named before: an answer for each time it is named could be many thousand times as
-// large as the request.
+// Again rejects a resource if the request has named it before. A response with an entry for each repeat could be many
+// thousand times as large as the request.
 func Again(before bool) *Refused {
 	if before {
 		return Refuse(kerr.InvalidRequest, "Each resource must appear at most once.")

@@ -33,9 +33,9 @@ type Request struct {
 	seen     Snapshot
 }
 
-// Later says that the answer comes by another way than the handler's return value, perhaps minutes later: the handler
-// then returns nil, and whoever has the answer calls the function, once, on any goroutine; it does not block. Until
-// then the next request of the connection waits, but no goroutine does, so that a peer which goes away is noticed.
+// Later lets a handler respond after it has returned, perhaps minutes later. The handler returns nil, and whoever has
+// the response calls the returned function once, on any goroutine; that call does not block. Until then the next
+// request of the connection waits, but no goroutine does, so a peer that goes away is noticed.
 func (r *Request) Later() func(kmsg.Response) {
 	r.Deferred = true
 	return func(resp kmsg.Response) { r.Responder.Respond(r.Amended(resp)) }

@@ -85,6 +85,7 @@ func exempt(r *api.Request) bool {
 // rule keeps a request, and returns what records its events once the response is known.
 type rule func(kmsg.Request) func(*change, kmsg.Response)
 
+// with makes a rule from a function that takes the request and the response as their own types.
 func with[Q any, R kmsg.Response](record func(*change, *Q, R)) rule {
 	return func(msg kmsg.Request) func(*change, kmsg.Response) {
 		req := *any(msg).(*Q) // a copy: the guard replaces the lists from which it removes something
@@ -120,6 +121,7 @@ func (p Pending) End(resp kmsg.Response) {
 		return
 	}
 
+	// Without a response the outcome of every item is unknown. The rejection of a mirror holds for every item too.
 	if resp == nil {
 		resp, c.whole = c.key.Response(), kerr.UnknownServerError.Code
 	} else if tags := fronttag.OwnerTags(resp); tags != nil {
@@ -222,7 +224,7 @@ func (c *change) record(resource, name string, code int16, d audit.Details) {
 	c.log.Record(c.event(resource, name, code, d))
 }
 
-// recordRoutine records a change whose repeats are counted, although they may differ in latest.
+// recordRoutine records a change whose repeats are only counted. latest has the details in which repeats may differ.
 func (c *change) recordRoutine(resource, name string, code int16, d, latest audit.Details) {
 	e := c.event(resource, name, code, d)
 	e.Routine = true

@@ -102,6 +102,8 @@ func changeNodes(c *change, req *kmsg.DescribeQuorumRequest, resp *kmsg.Describe
 		e = c.event("PARTITION", asked.Partition, c.whole, nil)
 	}
 
+	// Without an error code, the outcome is in the response's tag. A change that is stalled or under way is routine,
+	// since its sender asks again.
 	var out status.Outcome
 	body, _ = wire.TaggedField(&resp.UnknownTags, status.ChangeTag)
 	switch err := json.Unmarshal(body, &out); {
@@ -114,6 +116,7 @@ func changeNodes(c *change, req *kmsg.DescribeQuorumRequest, resp *kmsg.Describe
 		e.Outcome, e.Routine = audit.Started, true
 	}
 
+	// Each range of lost records gets an event of its own, in place of the one for the request.
 	if len(out.Losses) == 0 {
 		c.log.Record(e)
 	}

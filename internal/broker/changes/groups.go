@@ -28,6 +28,7 @@ func commitOffsets(c *change, req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCo
 		}
 	}
 
+	// Partitions with the same outcome share one event.
 	for _, t := range req.Topics {
 		topic, byCode := c.topicName(t.Topic, t.TopicID), map[int16]audit.Details{}
 		for _, p := range t.Partitions {
@@ -83,6 +84,7 @@ func alterShareOffsets(c *change, req *kmsg.AlterShareGroupOffsetsRequest, resp 
 		}
 	}
 
+	// A redrive or a dismissal travels in this request too. Its event has the range from its first span to its last.
 	if r, _ := reset.RedriveOf(req); r != nil {
 		order := "redrive"
 		if r.Dismiss {

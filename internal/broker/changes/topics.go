@@ -29,6 +29,7 @@ func deleteTopics(c *change, req *kmsg.DeleteTopicsRequest, resp *kmsg.DeleteTop
 		c.record(topicResource, c.topicName(api.OrEmpty(t.Topic), t.TopicID), t.ErrorCode, nil)
 	}
 
+	// After an error of the whole request the response lists no topics, so they are taken from the request.
 	if c.whole == 0 {
 		return
 	}

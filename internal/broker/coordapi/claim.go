@@ -27,6 +27,8 @@ func (s *Handlers) claim(c *commit, caller api.Caller, req *kmsg.TxnOffsetCommit
 			"remote", caller.Remote(), "group", api.Clip(req.Group), "transactional_id", api.Clip(req.TransactionalID),
 			"help", "use a producer of transaction version 2, such as Java's from 4.0 on, or give the outputs message ids")
 	}
+
+	// Only the nodes themselves may claim records for dead letters.
 	if req.MemberID == share.DeadMember && !caller.Reserved() {
 		code = kerr.GroupIDNotFound.Code
 	}
@@ -53,8 +55,9 @@ func (s *Handlers) claim(c *commit, caller api.Caller, req *kmsg.TxnOffsetCommit
 	}
 }
 
-// allowLetterClaims returns an error code while 0.4.0 could still load the journal. It may overlook such a claim,
-// and leave a letter open whose copy is committed.
+// allowLetterClaims returns an error code while 0.4.0 could still load the journal. That release may overlook the claim
+// of a dead letter, and leave the letter open although its copy is committed. On a single node the call lists the
+// feature in the data directory, which keeps that release out.
 func (s *Handlers) allowLetterClaims() int16 {
 	if v := s.topology.View(); v != nil {
 		if v.Level() < cluster.Level6 {

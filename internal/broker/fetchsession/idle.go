@@ -70,7 +70,8 @@ func (cx Context) Notify(wake func()) {
 	}
 }
 
-// rest makes a partition idle if its answer allows that; under mu. The caller takes it off the active list.
+// rest makes a partition idle if the response has left the client at its end; under mu. The caller takes it off the
+// active list.
 func (s *Session) rest(p *sessionPart, a *Answered) {
 	if a.AtEnd.Log != nil && !s.removed && s.conditions != (Conditions{}) {
 		p.idle = s.inbox.Subscribe(a.AtEnd, s.conditions.Committed, p)

@@ -76,12 +76,15 @@ func (s *Set) Track(tp store.TP, v batch.View, now time.Duration) (p *Pending, b
 	if s.pending == nil {
 		s.pending = map[key]*Pending{}
 	}
+
+	// The key outlives the request, so it must not share the memory of the request's topic name.
 	k.tp.Topic = strings.Clone(tp.Topic)
 	p = &Pending{set: s, key: k, header: [batch.HeaderLen]byte(v), since: now}
 	s.pending[k] = p
 	return p, false
 }
 
+// unlock releases mu, and first publishes the size, which Track reads without the lock.
 func (s *Set) unlock() {
 	s.size.Store(int32(len(s.pending)))
 	s.mu.Unlock()

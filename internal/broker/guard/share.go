@@ -93,6 +93,8 @@ func DescribeShareGroupOffsets(g *Request) kmsg.Response {
 
 	g.Amend(func(r kmsg.Response) {
 		groups := r.(*kmsg.DescribeShareGroupOffsetsResponse).Groups
+
+		// The handler responds to the groups that hold has left in the request in their order, so the indexes match.
 		for i, a := range req.Groups {
 			if a.Topics == nil {
 				groups[i].Topics, _ = split(groups[i].Topics, func(t *kmsg.DescribeShareGroupOffsetsResponseGroupTopic) bool {

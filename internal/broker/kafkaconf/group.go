@@ -45,6 +45,7 @@ var groupSettings = func() []GroupSetting {
 		{Setting{Name: "streams.assignor.name", Type: kmsg.ConfigTypeString}, "group.streams.assignors"},
 	}
 
+	// Queues have settings that Kafka lacks. They are internal, so that they are described only when they are set.
 	for _, s := range []GroupSetting{
 		own("sekali.share.backoff.ms", kmsg.ConfigTypeLong, "0"),
 		own("sekali.share.backoff.max.ms", kmsg.ConfigTypeLong, "900000"),
@@ -60,6 +61,7 @@ var groupSettings = func() []GroupSetting {
 		all = append(all, s)
 	}
 
+	// The others take their type and default from the broker setting of the same name with the prefix "group.".
 	for _, name := range strings.Fields(`consumer.assignment.interval.ms consumer.assignor.offload.enable
 		consumer.heartbeat.interval.ms consumer.session.timeout.ms share.assignment.interval.ms
 		share.assignor.offload.enable share.delivery.count.limit share.heartbeat.interval.ms
@@ -106,8 +108,8 @@ func (s GroupSetting) Inherited(b Broker) string {
 	return b.value(s.Broker)
 }
 
-// limit returns the broker setting that is the "min" or "max" of a whole-number setting, and its value. Without such
-// a setting the value is otherwise.
+// limit returns the name and the value of the broker setting that bounds a whole-number setting; which is "min" or
+// "max". If the broker has no such setting, it returns no name and the value of otherwise.
 func (s GroupSetting) limit(b Broker, which string, otherwise int64) (name string, value int64) {
 	kind, rest, _ := strings.Cut(s.Name, ".")
 	name = "group." + kind + "." + which + "." + strings.TrimPrefix(rest, "num.")
@@ -161,6 +163,7 @@ func CheckGroup(set map[string]string, b Broker) error {
 // resetRule matches a share group's start: an end of the log, or a duration of ISO 8601 before now.
 var resetRule = regexp.MustCompile(`^(earliest|latest|by_duration:(?i:P(\d+D)?(T(\d+H)?(\d+M)?(\d+(\.\d+)?S)?)?))$`)
 
+// check validates one value against its type and the broker's limits, and returns its plain form.
 func (s GroupSetting) check(value string, b Broker) (string, error) {
 	if len(value) > math.MaxInt16 {
 		return "", fmt.Errorf("longer than %d bytes", math.MaxInt16)
@@ -193,7 +196,7 @@ func (s GroupSetting) check(value string, b Broker) (string, error) {
 	case s.Name == "errors.deadletterqueue.topic.name" && strings.HasPrefix(value, "__"):
 		err = errors.New("must not begin with two underscores")
 	case s.Name == "share.auto.offset.reset" && (!resetRule.MatchString(value) || strings.ContainsAny(
-		value[len(value)-1:], "PT")):
+		value[len(value)-1:], "PT")): // the pattern also matches a duration that ends in P or T, without a number
 		err = errors.New("not earliest, latest or by_duration:PnDTnHnMn.nS")
 	}
 	return value, err

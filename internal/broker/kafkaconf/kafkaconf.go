@@ -58,6 +58,7 @@ var all = sync.OnceValue(func() (settings []Setting) {
 			continue
 		}
 		f := strings.Split(strings.TrimSpace(line), "\t")
+		// The columns: name, type, default, minimum, maximum, allowed values, update mode, and whether it is internal.
 		s := Setting{Name: f[0], Type: types[f[1]], Min: f[3], Max: f[4], Update: Update(f[6]), Internal: f[7] == "internal"}
 		if f[2] != "null" {
 			s.Default, s.HasDefault = f[2], true

@@ -75,7 +75,8 @@ func (h *holds) shardsOf(req *kmsg.ListOffsetsRequest) map[int32]shard {
 	return shards
 }
 
-// begin reports whether new decisions wait, and every earlier one is complete below the high watermark.
+// begin starts a hold on the shards that a request names. It reports whether new decisions now wait, and every earlier
+// one is complete below the high watermark.
 func (h *holds) begin(token uint64, req *kmsg.ListOffsetsRequest) bool {
 	shards, now := h.shardsOf(req), h.node.Config.Clock.Mono()
 	outcomes := make(chan error, len(shards))
@@ -89,13 +90,15 @@ func (h *holds) begin(token uint64, req *kmsg.ListOffsetsRequest) bool {
 	h.token = token
 	h.shards = nil
 
-	// The rest is that of the longest hold, in case the mirror does not come back; release shortens it.
+	// No other hold may begin until the longest possible one and the pause after it have passed, in case the mirror does
+	// not come back. release shortens that time.
 	h.began, h.next = now, now+(1+restFactor)*holdMax
 	for partition, s := range shards {
 		h.shards = append(h.shards, h.node.Engine.Txns().Hold(int(partition), s.epoch, holdMax, report))
 	}
 	h.mu.Unlock()
 
+	// Wait for every shard to hold, and then for all that its log has by then to be committed.
 	if h.await(outcomes, now+holdMax) {
 		for _, s := range shards {
 			at := s.log.Offsets()

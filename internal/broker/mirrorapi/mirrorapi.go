@@ -122,6 +122,7 @@ func (s *Handlers) change(r *api.Request, text string, next api.Handler) kmsg.Re
 		return reject(r, no)
 	}
 
+	// A commit of offsets or a move of a queue must not overtake that of a newer generation: see Handlers.commits.
 	if req, ok := r.Msg.(*kmsg.OffsetCommitRequest); ok || movesQueue(r.Msg) {
 		s.commits.Lock()
 		defer s.commits.Unlock()

@@ -21,7 +21,7 @@ func deletesOffsets(req *kmsg.OffsetCommitRequest) bool {
 	return len(req.Topics) > 0
 }
 
-// deleteOffsets serves such a commit. Every partition gets the first error that any has.
+// deleteOffsets serves a commit for which deletesOffsets holds. Every partition gets the first error that any has.
 func (s *Handlers) deleteOffsets(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.OffsetCommitRequest)
 	var tps []group.TP

@@ -15,7 +15,7 @@ import (
 // must pass Uphold before the client learns of it.
 func Provisional(err error) bool {
 	if r, ok := errors.AsType[*plog.RejectError](err); ok {
-		// The first is retriable, and the second waits for its original like any duplicate.
+		// Full is retriable, and DuplicateOld waits for its original like any duplicate.
 		return r.Decision.Verdict != pidmap.Full && r.Decision.Verdict != pidmap.DuplicateOld
 	}
 	_, moved := errors.AsType[*plog.MovedError](err)

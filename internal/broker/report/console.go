@@ -163,7 +163,8 @@ func (s *Reporter) logsOf(t *store.Topic) console.TopicLogs {
 	return out
 }
 
-// appendHeld takes the lock only of logs whose stable offset is behind.
+// appendHeld adds the partitions of a topic in which an open transaction holds the stable offset back. It takes the
+// lock only of logs whose stable offset is behind.
 func (s *Reporter) appendHeld(all []console.Held, t *store.Topic) []console.Held {
 	for i := range int32(len(t.Partitions)) {
 		l := s.servedLog(t, i)
@@ -175,11 +176,13 @@ func (s *Reporter) appendHeld(all []console.Held, t *store.Topic) []console.Held
 			continue
 		}
 
+		// The first open transaction is named, and Behind counts the others. It stays -1 if none is open.
 		h := console.Held{TP: console.TP{Topic: t.Name, Partition: i}, High: at.High, Behind: -1}
 		l.OpenTxns(func(pid int64, epoch int16, first int64) bool {
 			h.Behind++
 			if h.Behind == 0 {
-				h.PID, h.Epoch, h.First = pid, epoch, first
+				h.PID, h.Epoch = pid, epoch
+				h.First = first
 			}
 			return true
 		})
@@ -234,7 +237,8 @@ func (s *Reporter) reportGroups(r *console.Report, q *console.Query) {
 		if q.Members {
 			info, code := s.coordAPI.Group(g.Group)
 			out.Members = consoleMembers(&info)
-			r.Loading = r.Loading || (code != nil && code != kerr.GroupIDNotFound)
+			failed := code != nil && code != kerr.GroupIDNotFound
+			r.Loading = r.Loading || failed
 		}
 		r.Groups = append(r.Groups, out)
 	}
@@ -242,6 +246,8 @@ func (s *Reporter) reportGroups(r *console.Report, q *console.Query) {
 
 func consoleTP(tp group.TP) console.TP { return console.TP{Topic: tp.Topic, Partition: tp.Partition} }
 
+// consoleMembers lists a group's members with their partitions. The assignment of a classic member is opaque bytes,
+// which can be decoded only if the group's protocol type is "consumer".
 func consoleMembers(info *group.Info) (all []console.Member) {
 	for _, m := range info.Members {
 		out := console.Member{ID: m.Member, Instance: m.Instance, ClientID: m.ClientID}

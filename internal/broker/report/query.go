@@ -68,6 +68,7 @@ func (s *Reporter) Console(ctx context.Context, q *console.Query) (*console.Repo
 		return nil, errReportsStalled
 	}
 
+	// The report runs on a goroutine of its own, which can be left behind. After a panic, done is closed and empty.
 	done := make(chan *console.Report, 1)
 	go func() {
 		defer s.reports.Add(-1)

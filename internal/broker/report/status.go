@@ -89,6 +89,7 @@ func (s *Reporter) reportAlone(report *status.Report, address string) {
 	}}
 }
 
+// reportCluster fills in a cluster node's report: its view, its own replicas, etcd, its links and its followers' lags.
 func (s *Reporter) reportCluster(report *status.Report, listener string) {
 	view := s.core.View()
 	report.SetView(view, s.cfg.Cluster.RosterOf(view), listener)
@@ -98,6 +99,7 @@ func (s *Reporter) reportCluster(report *status.Report, listener string) {
 	report.Seeding = s.core.Replicas().Stats().Seeding
 	report.Failed = s.failedLogs()
 
+	// Count the partitions that this node should lead, but whose log is lost or has failed.
 	for p := range view.Partitions() {
 		l, err := s.store.Partition(store.TP{ID: p.TP.Topic, Partition: p.TP.Partition})
 		if p.Leader == s.nodeID && (errors.Is(err, store.ErrLost) || (l != nil && l.Err() != nil)) {
@@ -117,6 +119,7 @@ func (s *Reporter) reportCluster(report *status.Report, listener string) {
 		}
 	}
 
+	// A stalled disk can block Lags, so it runs aside, and the report goes out without the lags after lagWait.
 	var lags []replica.Lag
 	done := make(chan struct{})
 	go func() {

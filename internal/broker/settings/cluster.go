@@ -241,7 +241,7 @@ func (a *Drift) Publish(ctx context.Context, m meta.MetadataStore, st *Live) err
 	return nil
 }
 
-// Compare logs once for each start of another node in what its values differ.
+// Compare logs the shared settings in which another node differs from this one, once for each start of that node.
 func (a *Drift) Compare(log *slog.Logger, v *cluster.View, self int32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -277,6 +277,7 @@ func (st *Live) Follow(state *meta.State, rev meta.Rev) {
 	}
 	st.followedRev = rev
 
+	// Reload if the policy or the stored changes differ from those seen last, or if the last reload has failed.
 	changed := st.readPolicy(state)
 	stored := [2]map[string]string{st.store.BrokerConfig(""), st.store.BrokerConfig(st.NodeName())}
 	was := st.followed.Load()
@@ -318,7 +319,8 @@ func (st *Live) changeOnCluster(all, validateOnly bool, fn func(map[string]strin
 	return st.reload()
 }
 
-// check tests the run-time changes for all nodes, or those for this one, beside the others that are in force.
+// check tests new run-time changes together with the others in force. set replaces those for all nodes if all is true,
+// and else those for this node.
 func (st *Live) check(all bool, set map[string]string) error {
 	was := st.now.Load()
 	forAll, forNode := set, was.node

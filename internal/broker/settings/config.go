@@ -18,8 +18,8 @@ import (
 	"sekali/wire"
 )
 
-// Security is what a configuration says about who may come in and what they may do, by Kafka's names; secured makes of
-// it what a listener does. Durations are what Kafka tells in milliseconds.
+// Security has the settings that say who may connect and what they may do, by Kafka's names. A listener's behaviour is
+// derived from it. Kafka's milliseconds are durations here.
 type Security struct {
 	Protocols  map[string]string            // listener.security.protocol.map: listener name to protocol
 	Set        map[string]string            // settings that a listener may have of its own
@@ -40,11 +40,11 @@ const (
 
 var protocols = []string{protocolPlain, ProtocolTLS, ProtocolSASL, ProtocolSASLTLS}
 
-// authorizers are the names under which the one there is may be asked for: Kafka's own and a short one.
+// authorizers are the names that select the built-in authorizer: a short one and those of Kafka's classes.
 var authorizers = []string{"acl", "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 	"kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer"}
 
-// Protocol is that of a listener; one without an entry in the map has that of its name.
+// Protocol returns the security protocol of a listener. Without an entry in the map, its name is taken as the protocol.
 func (c *Security) Protocol(listener string) (string, error) {
 	p, ok := c.Protocols[listener]
 	if !ok {
@@ -81,8 +81,7 @@ type Listener struct {
 	Ln                    net.Listener // already open; Addr is then not listened on
 }
 
-// Config is everything a server needs; Open fills zero values with their defaults. Bytes, milliseconds and
-// durations as the names say.
+// Config is everything that a server needs; Open fills zero values with their defaults.
 type Config struct {
 	Listeners             []Listener
 	Admin                 string // metrics, health, pprof; empty: none

@@ -83,6 +83,8 @@ func (st *Live) nodeSetting(view *cluster.View, name string, conf *Config) (kmsg
 		}
 	}
 
+	// The other settings have no row of their own. A topic's default acts under its main name, and the rest is reported
+	// as it was given, with a text that says what it does here.
 	doc := "No effect on this broker."
 	if t, ok := topicDefault(name); ok && t.Server == name {
 		return kmsg.ConfigType(t.Type), t.Doc, inForce(st.chain(name, t.Synonyms, t.Default), t, conf)
@@ -147,7 +149,7 @@ type Described = kmsg.DescribeConfigsResponseResourceConfig
 // Asked reports whether a setting is among the names of a request; no names mean all.
 func Asked(names []string, name string) bool { return len(names) == 0 || slices.Contains(names, name) }
 
-// DescribeTopic tells the settings of a topic: its own come first, then what holds for the node.
+// DescribeTopic reports the settings of a topic. Among the sources of each, the topic's own value precedes the node's.
 func (st *Live) DescribeTopic(c store.TopicConfig, names []string, synonyms, docs bool) []Described {
 	var all []Described
 	for _, t := range store.Settings() {
@@ -176,7 +178,7 @@ func (st *Live) DescribeTopic(c store.TopicConfig, names []string, synonyms, doc
 	return all
 }
 
-// described builds one answer from a chain of sources, of which the first holds.
+// described builds one setting of a response from the chain of its sources, of which the first is in force.
 func described(name, value string, kind kmsg.ConfigType, doc string, chain []sourced, synonyms,
 	docs bool) Described {
 	d := Described{Name: name, Value: new(value), ConfigType: kind, Source: chain[0].source,

@@ -100,6 +100,8 @@ var errLockout = &SettingError{Name: "max.connections", Value: "0", Reason: "no 
 func (st *Live) resolve(cluster, node map[string]string) (*liveSettings, error) {
 	live := &liveSettings{cluster: cluster, node: node}
 	live.conf, live.held = st.under(st.policy.current())
+
+	// The changes for all nodes come first, so that those for this node override them.
 	for i, changes := range []map[string]string{cluster, node} {
 		for _, name := range slices.Sorted(maps.Keys(changes)) {
 			if err := live.conf.setAtRunTime(name, changes[name], i == 0); err != nil {
@@ -126,6 +128,7 @@ func (st *Live) Preload(ctx context.Context, m meta.MetadataStore, c *store.Conf
 		return fmt.Errorf("broker: stored settings: %w", err)
 	}
 
+	// A single node has the id that its data directory records, or else the one that a new directory will get.
 	node := st.static.NewNodeID()
 	if id, err := store.ReadIdentity(c.FS, c.Dir); st.static.Cluster != nil {
 		node = st.static.NodeID

@@ -34,7 +34,7 @@ func groupSettings() []Setting {
 	return append(all, queueRows()...)
 }
 
-// limitRows are the broker's limits of a group setting.
+// limitRows returns the rows for the broker's minimum and maximum of a group setting.
 func limitRows(of string) []Setting {
 	row := func(which, word string) Setting {
 		return kafkaRow("group."+strings.Replace(of, ".", "."+which+".", 1),

@@ -39,6 +39,7 @@ func (st *Live) Holders() (byTopic map[[16]byte][]string, known bool) {
 		return nil, false
 	}
 
+	// The queues that hold change only with the groups' settings. Clearing the state has their topics looked up again.
 	stored, version := st.store.GroupSettings(c.version)
 	if version != c.version {
 		c.version, c.queues = version, holdersAmong(stored)

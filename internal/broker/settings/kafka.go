@@ -44,8 +44,8 @@ func (c *Config) setIdle(name, value string) error {
 	return nil
 }
 
-// isSecret reports whether the value of a setting must not be shown. That holds for the settings of Kafka's plugins
-// too, whose types are unknown.
+// isSecret reports whether the value of a setting must not be shown. The settings of Kafka's plugins all count as
+// secret, since their types are unknown.
 func isSecret(name string) bool {
 	kafka, present := kafkaconf.Lookup(name)
 	if present || kafkaconf.Former(name) {

@@ -91,6 +91,8 @@ func listenerRow(name string) (listenerSetting, bool) {
 		row, ok := oauthSettings[m[2]]
 		return row, ok
 	}
+
+	// The prefix "oauthbearer." may precede the OAuth settings, connections.max.reauth.ms and the choice of classes.
 	name, ofMechanism := strings.CutPrefix(name, mechanismPrefix)
 	rows := listenerSettings
 	if _, ok := oauthSettings[name]; ofMechanism && !ok && name != "connections.max.reauth.ms" {
@@ -221,6 +223,7 @@ func (p OAuthProvider) Get(name string) string {
 	return oauthSettings[name].value
 }
 
+// span reads a setting that is a number of units, and cuts it at LongestMs.
 func (p OAuthProvider) span(name string, unit time.Duration) (time.Duration, error) {
 	n, err := ParseBetween(p.Get(name), 0, math.MaxInt64)
 	if err != nil {

@@ -79,6 +79,7 @@ func (st *Live) wishesIn(state *meta.State) []retention.Wish {
 		return []retention.Wish{own}
 	}
 
+	// A member that has published nothing yet has an empty wish. This node's own may be newer than the stored one.
 	byNode := map[int32]retention.Wish{}
 	for _, id := range st.static.Cluster.Members().IDs() {
 		byNode[id] = retention.Wish{Node: id}
@@ -139,7 +140,7 @@ func (p *policy) current() retention.Policy {
 	return p.inForce
 }
 
-// under returns the configuration of the start under a policy, and the values in which the two differ.
+// under returns the configuration of the start with a policy applied, and the values that the policy overrides in it.
 func (st *Live) under(inForce retention.Policy) (conf Config, held retention.Policy) {
 	conf, held = st.static, retention.Policy{}
 	for _, s := range retention.Settings {
@@ -168,8 +169,8 @@ func (l *liveSettings) topicDefaults() store.TopicConfig {
 	return l.conf.Store.Topic
 }
 
-// RecordPolicy writes the policy in force to the metadata if that has another. It is to be called again and again,
-// since a full disk or a lost quorum can fail it; the policy holds meanwhile.
+// RecordPolicy writes the policy in force to the metadata, unless it is recorded already. Call it again and again,
+// since a full disk or a lost quorum can make it fail; the policy holds meanwhile.
 func (st *Live) RecordPolicy(ctx context.Context) error {
 	if err := st.record(ctx, nil); !errors.Is(err, errPolicyChanged) {
 		return err
@@ -204,6 +205,7 @@ func (st *Live) record(ctx context.Context, accepted retention.Policy) error {
 		return errPolicyChanged
 	}
 
+	// The lock was free during the write, so readPolicy may have seen this record or a later one already.
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if out.Rev > p.rev {
@@ -262,11 +264,14 @@ func (st *Live) Findings() (all []status.Finding) {
 	return all
 }
 
+// isOfOlderRelease reports whether a wish was published by a release that does not write namedKey.
 func isOfOlderRelease(w retention.Wish) bool {
 	_, names := w.Values[namedKey]
 	return w.Values != nil && !names
 }
 
+// heldFinding explains why a setting's value in force is not a node's own: either the nodes disagree, or they agree on
+// a value that keeps less and has not been accepted.
 func heldFinding(s retention.Setting, inForce string, wishes []retention.Wish) status.Finding {
 	most, _ := s.Most(wishes)
 	if slices.ContainsFunc(wishes, func(w retention.Wish) bool {

@@ -124,6 +124,8 @@ func (st *Live) OfQueue(id string, byTake bool) share.Settings {
 		c.parsed[key] = set
 	}
 
+	// The delivery limit may drop records only if somebody chose it, for the group or on every node, and only while
+	// the settings are known to be current: see limitLeaseMs.
 	set.LimitChosen = set.LimitChosen || st.policy.namedByAll("group."+queueLimit)
 	set.LimitChosen = set.LimitChosen && !stale
 	return set
@@ -155,6 +157,7 @@ func (p *policy) namedByAll(name string) bool {
 		!slices.ContainsFunc(p.wishes, func(w retention.Wish) bool { return !slices.Contains(w.Named, name) })
 }
 
+// parseQueue returns a queue's settings: its own, and for the rest the broker's values or the defaults of its kind.
 func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) share.Settings {
 	number := func(name string) int64 {
 		n, _ := kafkaconf.GroupValue(name, own, broker)
@@ -166,7 +169,7 @@ func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) sha
 	set := share.Defaults(byTake)
 	set.Lock = millis(queueLock)
 	set.Session, set.Heartbeat = millis(queueSession), millis(queueHeartbeat)
-	if set.Heartbeat >= set.Session {
+	if set.Heartbeat >= set.Session { // the broker's settings have changed since the group's were checked
 		set.Heartbeat = max(set.Session/3, time.Millisecond)
 	}
 
@@ -193,7 +196,7 @@ func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) sha
 		set.Committed = level == "read_committed"
 	}
 	switch start, age, _ := strings.Cut(word(queueStart), ":"); start {
-	case "":
+	case "": // the default stays
 	case "latest":
 		set.Start = share.Latest
 	case "by_duration":

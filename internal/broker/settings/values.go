@@ -40,7 +40,8 @@ func (c *Config) IsGiven(name string) bool {
 	return ok
 }
 
-// assign parses a value into the configuration.
+// assign parses a value into the configuration, and records that it was given. A special value, such as -1 for no
+// limit, is recorded as it was written.
 func (s Setting) assign(c *Config, value string) error {
 	special := false
 	if s.special != nil {
@@ -184,6 +185,7 @@ func (c *Config) setTopicDefault(name, value string) error {
 		value = strconv.FormatInt(n, 10)
 	}
 
+	// The store checks all topic defaults together, so its error may concern another setting, which is then named.
 	topic, err := store.ParseServer(with(c.Store.Topic.Set, name, value))
 	if bad, ok := errors.AsType[*store.InvalidConfigError](err); ok && bad.Name == name {
 		reason := strings.TrimPrefix(bad.Reason, strconv.Quote(value)+": ")

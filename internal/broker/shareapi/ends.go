@@ -37,6 +37,7 @@ func (s *Handlers) ends(ctx context.Context, parts []share.Progress) map[store.T
 		}
 	}
 
+	// The other leaders are asked at the same time. Each goroutine sends once, an empty list after a failure.
 	responses := make(chan []kmsg.ListOffsetsResponseTopic)
 	for node, topics := range elsewhere {
 		go func() {

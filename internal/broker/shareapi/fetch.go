@@ -91,6 +91,7 @@ type (
 	acknowledgeBatch = kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
 )
 
+// asked converts one partition of a ShareFetch or a ShareAcknowledge, whose batches have the same fields.
 func asked[B fetchBatch | acknowledgeBatch](topic [16]byte, partition int32, batches []B) serve.Asked {
 	a := serve.Asked{Key: serve.Key{Topic: topic, Partition: partition}}
 	for i := range batches {
@@ -214,7 +215,7 @@ func (s *Handlers) fetchResponse(r *api.Request, out *serve.Response) kmsg.Respo
 func (s *Handlers) acknowledgeResponse(r *api.Request, out *serve.Response) kmsg.Response {
 	resp := &kmsg.ShareAcknowledgeResponse{Version: r.Header.Version, AcquisitionLockTimeoutMillis: out.LockMs}
 	if fronttag.Marked(&r.Msg.(*kmsg.ShareAcknowledgeRequest).UnknownTags) {
-		fronttag.Mark(&resp.UnknownTags) // 0.3.0, which ignores a Remark, does not
+		fronttag.Mark(&resp.UnknownTags) // tells the client that its Remarks were read: 0.3.0 ignores them, and sets no mark
 	}
 	resp.ErrorCode, resp.ErrorMessage = errorFields(out.Err, out.Reason)
 

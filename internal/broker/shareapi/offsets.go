@@ -59,6 +59,8 @@ func (s *Handlers) DescribeShareGroupOffsets(r *api.Request) kmsg.Response {
 // describeOffsets describes the named partitions, or with nil all that have state.
 func (s *Handlers) describeOffsets(ctx context.Context, r *api.Request, topics []askedTopic,
 	state []share.Progress) (all []describedTopic) {
+	// Index the state by partition. If the request names no topics, list those of the state, where the partitions of a
+	// topic are adjacent.
 	named, progress := topics != nil, map[store.TP]*share.Progress{}
 	for i, p := range state {
 		progress[byName(p.TP)] = &state[i]
@@ -84,7 +86,7 @@ func (s *Handlers) describeOffsets(ctx context.Context, r *api.Request, topics [
 			part := describedPartition{Partition: n, StartOffset: -1, LeaderEpoch: -1, Lag: -1}
 			if p := progress[store.TP{Topic: t.Topic, Partition: n}]; denied {
 				part.ErrorCode, part.ErrorMessage = errorFields(kerr.TopicAuthorizationFailed, "")
-			} else if p != nil && p.ID == out.TopicID {
+			} else if p != nil && p.ID == out.TopicID { // the state of a deleted topic of that name does not count
 				part.StartOffset = p.Start
 				if e, known := ends[byName(p.TP)]; known {
 					part.LeaderEpoch, part.Lag = e.epoch, p.Lag(e.high)
@@ -124,6 +126,8 @@ func (s *Handlers) AlterShareGroupOffsets(r *api.Request) kmsg.Response {
 		return resp
 	}
 
+	// A mark on the request gives the group the defaults of Take. One on its first topic sets only the partitions in
+	// which the group has no state.
 	q, apply := share.Queue{Group: req.GroupID, ByTake: fronttag.Marked(&req.UnknownTags)}, s.queues.Reset
 	if len(req.Topics) > 0 && fronttag.Marked(&req.Topics[0].UnknownTags) {
 		apply = s.queues.Adopt

@@ -86,6 +86,7 @@ func (s *clusterNode) FollowedLog(topic string, partition, epoch int32) (*plog.L
 	return log, 0
 }
 
+// Settled holds once the high watermark has reached the offset at which this leadership began.
 func (s *clusterNode) Settled(log *plog.Log) bool {
 	role := log.Role()
 	return role.Leader && log.Offsets().High >= role.Start
@@ -98,6 +99,8 @@ func (s *clusterNode) Factor(t *store.Topic) int {
 	return s.cfg.DefaultFactor()
 }
 
+// Change first brings a stale view up to date, within what is left of the request's timeout. Once that or an item has
+// timed out, the request's remaining items get the same refusal without another wait.
 func (s *clusterNode) Change(r *api.Request, item func() *api.Refused) *api.Refused {
 	if r.Stale && r.NoQuorum == nil {
 		wait := s.core.Timeout()
@@ -134,7 +137,7 @@ func (s *clusterNode) SendsAway(resp kmsg.Response) bool {
 	return false
 }
 
-// awaitReady spares clients of a node that has just started an error.
+// awaitReady waits briefly for a node that has just started to join its cluster, so that its clients get no error.
 func (s *clusterNode) awaitReady() {
 	select {
 	case <-s.core.Ready():

@@ -94,6 +94,8 @@ func (p *clusterSnapshot) partition(part *cluster.Partition) kmsg.MetadataRespon
 		}
 	}
 
+	// A leader that is not among the brokers is reported as none. If there is one, the client cannot reach it through
+	// its listener, and newer clients are told so.
 	if !p.lists(part.Leader) {
 		out.ErrorCode, out.Leader = kerr.LeaderNotAvailable.Code, -1
 		if part.Leader != cluster.NoNode && p.version >= listenerNotFoundVersion {

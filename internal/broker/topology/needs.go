@@ -53,7 +53,7 @@ func (s *Needs) Metadata(r *api.Request) {
 	s.core.AwaitFailover()
 	if s.namesUnknownTopic(r.Msg.(*kmsg.MetadataRequest)) {
 		r.Stale = !s.core.CatchUp(CatchUpPatient)
-	} else if leader := s.cfg.Cluster.MetaLeader; leader == nil || leader() >= 0 {
+	} else if leader := s.cfg.Cluster.MetaLeader; leader == nil || leader() >= 0 { // without a leader, a wait is in vain
 		r.Stale = !s.core.CatchUp(CatchUpBrief)
 	}
 }
@@ -164,7 +164,7 @@ func (s *Needs) AddPartitionsToTxn(r *api.Request) {
 		s.core.CatchUp(CatchUpPatient)
 	}
 
-	if req.Version < 4 {
+	if req.Version < 4 { // later versions list their transactions in another field
 		s.core.AwaitTxnCoordinator(req.TransactionalID)
 	}
 }
