@@ -72,6 +72,7 @@ func ClientFile(path string) (*Client, error) {
 	return c, nil
 }
 
+// newClient reads the addresses, TLS and login from a layer whose references are replaced. It adds warnings to l.
 func newClient(l *Layer) (c *Client, err error) {
 	set := l.Values
 	if err := cmp.Or(MisplacedSecret(set, mayShow), checkClientForm(l), checkClientNames(l)); err != nil {

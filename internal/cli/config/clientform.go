@@ -32,6 +32,8 @@ func checkClientForm(l *Layer) error {
 			"ssl.truststore.location=FILE")
 	}
 
+	// In YAML, a section named ssl, tls or sasl asks for protection by an "enabled" that does not decline. In rpk's
+	// files, which have kafka_api, the section asks by being there.
 	_, isRPK := l.Values["kafka_api"]
 	enabled := l.Values["enabled"]
 	impliedByRPK := isRPK && enabled == ""

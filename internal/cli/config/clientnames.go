@@ -71,7 +71,7 @@ func checkClientNames(l *Layer) error {
 
 		ofLayer := strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")
 		switch {
-		case ofLayer && value == "":
+		case ofLayer && value == "": // it asks for nothing
 		case meant == securityProtocol && strings.EqualFold(value, "PLAINTEXT"):
 			l.warnf("%s is ignored, did you mean %s?", shown, meant)
 		case meant != "":
@@ -94,6 +94,8 @@ func checkClientNames(l *Layer) error {
 // nearClientSetting returns the security setting that a name misses by letter case, punctuation or a few letters.
 func nearClientSetting(name string) string {
 	letters := notInName.ReplaceAllString(strings.ToLower(name), "")
+
+	// The tolerance grows with the length of the known name, up to 3 edits. After a match only a nearer one counts.
 	best, at := "", len(letters)
 	for _, known := range slices.Sorted(maps.Keys(clientSettings)) {
 		want := strings.ReplaceAll(known, ".", "")

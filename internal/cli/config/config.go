@@ -48,6 +48,7 @@ func apply(layers ...Layer) (*Resolved, error) {
 		return nil, err
 	}
 
+	// Collect the strongest value of each setting first, so that a value that is overridden is never parsed.
 	for _, l := range layers {
 		c.signs = append(c.signs, l.signs...)
 		if err := MisplacedSecret(l.Values, isOurs); err != nil {
@@ -84,7 +85,7 @@ func apply(layers ...Layer) (*Resolved, error) {
 		}
 	}
 
-	if c.From["node.id"] == VotersSetting {
+	if c.From["node.id"] == VotersSetting { // it gave the node its id, so it has had an effect
 		idle = slices.DeleteFunc(idle, func(name string) bool { return name == VotersSetting })
 	}
 	idle = append(idle, c.idleTopicDefaults(clustered(layers))...)
@@ -164,7 +165,7 @@ func nearest(name string) string {
 	return ", did you mean " + best + "?"
 }
 
-// distance counts the single-character edits between two names.
+// distance counts the single-character edits between two names. It keeps one row of Levenshtein's table.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {

@@ -70,12 +70,15 @@ func inImage(file, kafka Layer, m mounts, asked, named bool) []Layer {
 		candidates = []string{dir}
 	}
 
+	// used is the directory in which an earlier start has followed the variables, if there is one.
 	used := ""
 	if at := slices.IndexFunc(candidates, holdsData); at >= 0 && candidates[at] != own {
 		used = candidates[at]
 	}
 	ranWithout := exists(own) && used == ""
 
+	// Unless they are asked for, the variables are ignored or refused where following them could change an existing node
+	// or lose a setting.
 	switch {
 	case !named && !asked && used != "" && holdsData(own):
 		kafka.refusals = append(kafka.refusals, fmt.Sprintf("%s and %s both hold data; move one away", own, used))
@@ -97,6 +100,7 @@ func inImage(file, kafka Layer, m mounts, asked, named bool) []Layer {
 		delete(file.Values, "advertised.listeners")
 	}
 
+	// Choose the data directory. The one that is named or in use stays; a new node prefers a volume for Kafka's data.
 	switch {
 	case named || ranWithout || namesDirectory(kafka):
 	case used != "":

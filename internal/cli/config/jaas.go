@@ -20,7 +20,7 @@ var (
 func jaasOptions(text string) map[string]string {
 	options := map[string]string{}
 	for _, m := range jaasToken.FindAllStringSubmatch(text, -1) {
-		options[m[1]] = doubleQuoted.Replace(m[2]) + singleQuoted.Replace(m[3]) + m[4]
+		options[m[1]] = doubleQuoted.Replace(m[2]) + singleQuoted.Replace(m[3]) + m[4] // at most one of the three matched
 	}
 	return options
 }

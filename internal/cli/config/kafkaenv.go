@@ -40,7 +40,7 @@ func readKafkaEnv(environ []string, secrets string) Layer {
 		switch {
 		case slices.Contains(scriptVariables, variable):
 			l.variables = append(l.variables, variable)
-		case l.replace(variable, value):
+		case l.replace(variable, value): // it has been warned of or refused
 		case !strings.HasPrefix(variable, "KAFKA_"):
 		case l.setFrom(variable, value):
 			l.variables = append(l.variables, shownVariable(variable))
@@ -87,6 +87,8 @@ func shownVariable(variable string) string {
 	return broker.ShownName(variable)
 }
 
+// meantAsSetting reports whether a name is a setting, concerns security, or is a likely typo of a setting. Resolve
+// rejects the unknown ones among these, where other variables only give a warning.
 func meantAsSetting(name string) bool {
 	first, _, _ := strings.Cut(name, ".")
 	return isOurs(name) || kafkaKnows(name) || declaresProvider(name) ||

@@ -102,6 +102,8 @@ func (refs References) hide(message string) string {
 			continue
 		}
 
+		// Where the whole value is quoted, show it as it was written. The setting's name replaces itself, so that no word of
+		// the value is hidden inside it: a Replacer takes the first pair that matches.
 		var pairs []string
 		if r.value != "" {
 			pairs = []string{"=" + r.value, "=" + r.written, strconv.Quote(r.value), strconv.Quote(r.written)}

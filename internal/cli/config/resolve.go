@@ -55,6 +55,7 @@ func Resolve(layers ...Layer) (*Resolved, error) {
 			c.Store.Dir))
 	}
 
+	// log.dirs is reported as log.dir, so its reference must be found under that name too.
 	if refs["log.dirs"].written != "" && refs["log.dirs"].value == c.Store.Dir {
 		refs["log.dir"] = refs["log.dirs"]
 	}
@@ -82,6 +83,7 @@ func shorten(err error) error {
 	return errors.New(strings.ToValidUTF8(text[:keep]+" ... "+text[len(text)-keep:], ""))
 }
 
+// firstSetting returns the first word of a message that is the name of one of our settings.
 func firstSetting(message string) (string, bool) {
 	for word := range strings.FieldsSeq(message) {
 		if word = strings.TrimSuffix(word, ":"); isOurs(word) {

@@ -94,6 +94,7 @@ func (c *Resolved) zooKeeperSigns() []string {
 	return nil
 }
 
+// staticQuorum reads controller.quorum.voters, which lists every controller with its id.
 func (c *Resolved) staticQuorum() (t Topology) {
 	entries := splitList(c.Get(VotersSetting))
 	if len(entries) > 1 {
@@ -109,6 +110,7 @@ func (c *Resolved) staticQuorum() (t Topology) {
 		return t
 	}
 
+	// The ids are sorted and distinct, so the last one shows whether they count from 0 without a gap.
 	t.fromZero = len(voters) > 0 && int(voters[len(voters)-1].id) == len(voters)-1
 	for i, v := range voters {
 		t.Peers = append(t.Peers, v.addr)
@@ -121,7 +123,7 @@ func (c *Resolved) staticQuorum() (t Topology) {
 	case !c.NamesNode() && len(voters) > 1:
 		t.Doubt = errors.New("node.id is not set")
 	case c.NamesNode() && t.Position == 0 && len(voters) > 0 && (len(voters) > 1 || !isLocal(voters[0].addr)):
-		t.Peers = nil
+		t.Peers = nil // the voters are controllers of a cluster in which this node is only a broker
 		t.Signs = append(t.Signs, fmt.Sprintf("node %d is not in %s", c.NewNodeID(), VotersSetting))
 	}
 	return t

@@ -63,6 +63,8 @@ func (c Change) after(described kadm.Config) string {
 		return ""
 	}
 
+	// The store turns the winning value into that of the topic setting, since a broker's name for it may have another
+	// unit.
 	set := map[string]string{first.Key: *first.Value}
 	parsed, err := store.ParseServer(set)
 	if first.Key == described.Key {
@@ -107,6 +109,8 @@ func (c Change) shortens(topic kadm.ResourceConfig) []protect.Change {
 
 	changes := protect.KeepsLess(func(name string) string { return before[name] },
 		func(name string) string { return after[name] })
+
+	// A setting does not count if the topic's cleanup policy after the change makes no use of it.
 	return slices.DeleteFunc(changes, func(change protect.Change) bool {
 		switch change.Setting {
 		case "retention.ms", "retention.bytes":
@@ -157,6 +161,7 @@ func (c Change) Exposed(ctx context.Context, adm *kadm.Client, described kadm.Re
 			case first.Timestamp > now.UnixMilli():
 				before = end // a record from the future ages by its arrival, and hides how old those behind it are
 			case sized:
+				// Estimate how many offsets hold the excess, taking all records to be of one size.
 				before = start.Offset + int64(float64(end-start.Offset)*float64(size-limit)/float64(max(size, 1)))
 			}
 
@@ -169,6 +174,7 @@ func (c Change) Exposed(ctx context.Context, adm *kadm.Client, described kadm.Re
 
 // with adds the offsets that one more change lets go.
 func (g Going) with(change protect.Change, from, before int64) Going {
+	// Up to this offset records go whatever their age, and so also if a queue holds retention back.
 	regardless := g.Before - g.ByAge
 	if change.Setting != "retention.ms" {
 		regardless = max(regardless, before)

@@ -49,6 +49,7 @@ func (c *Config) Bounds(ctx context.Context, cl *kgo.Client) (starts, ends Offse
 
 type lister func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error)
 
+// list returns the offsets that list reports for the chosen partitions. A missing topic or partition is an error.
 func (c *Config) list(ctx context.Context, list lister) (Offsets, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
@@ -124,6 +125,7 @@ func (c *Config) last(ctx context.Context, starts, ends Offsets) (Offsets, error
 		}
 	}
 
+	// upto has the partitions that still lack records, each with the offset below which the next window lies.
 	for window := c.From.n + 64; len(upto) > 0; window *= 4 {
 		from, runs := Offsets{}, map[Partition][]run{}
 		for p, end := range upto {
@@ -177,7 +179,7 @@ func recordsEnd(v batch.View, end int64) int64 {
 	}
 
 	v, _, err := batch.Next(v)
-	if err != nil || v.Count() == v.LastOffsetDelta()+1 {
+	if err != nil || v.Count() == v.LastOffsetDelta()+1 { // in a batch without holes, every offset has a record
 		return end
 	}
 

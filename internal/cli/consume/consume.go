@@ -67,6 +67,8 @@ func (c *Config) run(ctx context.Context, cl *kgo.Client, out Sink) error {
 			"skipped; give a time in --from to read them", took.Round(time.Second)))
 	}
 
+	// Stopping at the end and counting back from it both need the end of the records, which lies before the end of the
+	// log if its last offsets are empty.
 	if c.AtEnd || c.From.kind == atLast {
 		if err := c.trim(ctx, cl, starts, ends); err != nil {
 			return err
@@ -140,6 +142,7 @@ func (s *session) readPartitions(ctx context.Context, from Offsets) error {
 	}
 	defer s.cl.Close()
 
+	// A reader of whole topics without an end also reads the partitions that are added meanwhile.
 	if !s.bounded && len(s.Partitions) == 0 {
 		var following sync.WaitGroup
 		defer following.Wait()
@@ -209,6 +212,8 @@ func (s *session) deliver(fetches kgo.Fetches) (last []*kgo.Record, counted bool
 			last = append(last, passed)
 			s.advance(&f, passed)
 		}
+
+		// The partition is read to its end once the fetch has reached the last offset, or has passed it.
 		if n := len(f.Records); s.bounded && n > 0 && f.Records[n-1].Offset >= end-1 {
 			s.mu.Lock()
 			delete(s.open, p)
@@ -235,8 +240,11 @@ func fatal(fetches kgo.Fetches) error {
 		_, ofGroup := errors.AsType[*kgo.ErrGroupSession](f.Err)
 		switch {
 		case errors.Is(f.Err, context.DeadlineExceeded), errors.Is(f.Err, context.Canceled):
+		// The poll's own wait has ended, or the run has.
 		case ofGroup && (!coded || code.Retriable || rebalanced(code)):
+		// The client joins the group again by itself.
 		case code == kerr.NotLeaderForPartition, code == kerr.FencedLeaderEpoch, code == kerr.UnknownLeaderEpoch:
+			// The leader has changed, and the client looks up the new one.
 		case code == kerr.InconsistentGroupProtocol:
 			return fmt.Errorf("%s: the group is a queue, which needs --queue, or its members use another protocol or "+
 				"assignor; see: sekali group list", code.Message)

@@ -68,6 +68,7 @@ func (f *Finder) Run(ctx context.Context, cl *kgo.Client) error {
 	return cmp.Or(err, f.summarize())
 }
 
+// start begins one search for each topic, from that topic's part of the cursor if there is one.
 func (f *Finder) start(ctx context.Context, cl *kgo.Client) error {
 	cursors := strings.Split(f.Query.Cursor, ".")
 	if f.Query.Cursor == "" {
@@ -121,6 +122,8 @@ func (f *Finder) lastRecords(ctx context.Context, cl *kgo.Client) (Offsets, erro
 
 func (f *Finder) wantsMore() bool { return f.failed == nil && (f.Count <= 0 || f.written < f.Count) }
 
+// read searches the topics one after the other, and flushes after each page. With Follow it then extends the searches
+// to the new ends and goes on. A failure of the output is left in f.failed.
 func (f *Finder) read(ctx context.Context) error {
 	for {
 		for i, s := range f.searches {
@@ -155,6 +158,8 @@ func (f *Finder) show(text string) {
 	}
 }
 
+// take writes a hit and reports whether to go on. Under read_committed, one of an aborted or open transaction is only
+// counted, and the first few are named.
 func (f *Finder) take(topic string, h *search.Hit) bool {
 	f.show("")
 	if !f.Uncommitted && (h.State == search.Aborted || h.State == search.Open) {

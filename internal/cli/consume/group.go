@@ -17,7 +17,7 @@ const sessionTimeout = 10 * time.Second
 // readGroup reads as a member of the group. Partitions without a committed offset begin at from.
 func (s *session) readGroup(ctx context.Context, cl *kgo.Client, starts, from Offsets) error {
 	s.member = true
-	life, end := context.WithCancel(context.WithoutCancel(ctx))
+	life, end := context.WithCancel(context.WithoutCancel(ctx)) // outlasts an interrupt, to commit and leave the group
 	defer end()
 
 	err := s.dial(kgo.WithContext(life), kgo.ConsumerGroup(s.Group), kgo.ConsumeTopics(s.Topics...),
@@ -112,6 +112,8 @@ func (s *session) commit(ctx context.Context, last []*kgo.Record) error {
 	}
 
 	err = fmt.Errorf("group %s: the last records were written but not committed, and will be read again: %w", s.Group, err)
+
+	// A reader without an end or a count can go on after a rebalance. Any other must not report success.
 	if rebalanced(err) && !s.bounded && s.Count <= 0 {
 		s.Notice(err.Error())
 		return nil

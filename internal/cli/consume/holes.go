@@ -45,7 +45,8 @@ func TrimDuplicates(ctx context.Context, cl *kgo.Client, starts, ends Offsets) e
 	return trimTopics(ctx, cl, starts, ends, func(t fronttag.Topic) bool { return t.WindowMs > 0 })
 }
 
-// trimTopics asks wanted before each partition.
+// trimTopics lowers each end to the offset after its partition's last record. It calls wanted before each partition,
+// with the settings of its topic, and skips those for which that is false.
 func trimTopics(ctx context.Context, cl *kgo.Client, starts, ends Offsets, wanted func(fronttag.Topic) bool) error {
 	req := kmsg.NewPtrMetadataRequest()
 	named := map[string]bool{}
@@ -93,6 +94,7 @@ type remoteLog struct {
 // recordsEnd returns the offset after the last record in [start, end), or start. What the broker does not return counts
 // as records, also with an error.
 func (l *remoteLog) recordsEnd(ctx context.Context, start, end int64) (int64, error) {
+	// Go back from the end in windows that double. Each is read forwards, and its last record ends the search.
 	for window := int64(1); end > start; window = min(2*window, searchWindow) {
 		from, found := max(start, end-window), int64(-1)
 		var rest []byte
@@ -106,7 +108,7 @@ func (l *remoteLog) recordsEnd(ctx context.Context, start, end int64) (int64, er
 				v, more, _ = batch.Next(rest)
 			}
 			if len(v) < batch.HeaderLen || v.LastOffset() < at {
-				return end, nil
+				return end, nil // the broker gave no batch for this offset
 			}
 
 			if last := recordsEnd(v, min(end, v.LastOffset()+1)); last > v.BaseOffset() {
@@ -164,6 +166,7 @@ func (s *session) commitHoles(ctx context.Context, cl *kgo.Client) error {
 		return err
 	}
 
+	// A commit stores the offset after a record, so a made-up record just before the end stands for the empty offsets.
 	var last []*kgo.Record
 	for p, end := range ends {
 		if trimmed[p] == next[p] {

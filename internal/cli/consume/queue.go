@@ -59,7 +59,7 @@ func (c *Config) runQueue(ctx context.Context, cl *kgo.Client, out Sink) error {
 
 	for left := c.Count; ctx.Err() == nil && (c.Count <= 0 || left > 0); {
 		switch taken, err := w.take(ctx, left); {
-		case err != nil && ctx.Err() != nil:
+		case err != nil && ctx.Err() != nil: // an interrupt is no failure, and ends the loop
 		case errors.Is(err, front.ErrUnavailable) && !c.AtEnd:
 			c.Notice(fmt.Sprintf("the queue does not respond (%v); still trying. A slow link needs a longer --timeout",
 				unnamed{err}))
@@ -99,7 +99,7 @@ type queueWorker struct {
 	out  Sink
 }
 
-// take locks no more than left records, if that is above 0: each would lose a delivery.
+// take locks no more than left records, if that is above 0: a record that is locked and not written loses a delivery.
 func (w *queueWorker) take(ctx context.Context, left int64) (*front.Taken, error) {
 	o := front.TakeOptions{MaxRecords: queueRecords}
 	if left > 0 {

@@ -38,6 +38,8 @@ func (s *session) awaitStorage(ctx context.Context, fetches kgo.Fetches, now tim
 	return nil
 }
 
+// stalled notes that a read of a partition has failed. It returns an error once the same offset has failed for longer
+// than the timeout.
 func (s *session) stalled(p Partition, now time.Duration) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

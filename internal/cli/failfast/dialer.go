@@ -73,7 +73,8 @@ func (d *Dialer) Dial(ctx context.Context, network, addr string) (net.Conn, erro
 	return secured, nil
 }
 
-// limitFor returns how long a new connection may stay silent; 0: no other node is known to respond.
+// limitFor returns how long a new connection may stay silent, and whether the node is avoided for now. The limit is 0
+// if no other node is known to respond, or after missesMax misses.
 func (d *Dialer) limitFor(addr string) (limit time.Duration, avoided bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -91,7 +92,7 @@ func (d *Dialer) limitFor(addr string) (limit time.Duration, avoided bool) {
 	return (grace + slowFactor*max(quickest, own.took)) << own.misses, d.Clock.Mono() < own.avoidUntil
 }
 
-// node needs d.mu.
+// node returns the entry of an address, and creates it if need be; under mu.
 func (d *Dialer) node(addr string) *node {
 	if d.nodes == nil {
 		d.nodes = map[string]*node{}

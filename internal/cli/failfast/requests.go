@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Node returns a way to a node that no other can stand in for. It repeats a request until the node responds or the
-// cluster stops listing it, so the request must be safe to repeat.
+// Node returns a Requestor for requests that only one node can serve. It repeats a request until the node responds or
+// the cluster stops listing it, so the request must be safe to repeat.
 func Node(cl *kgo.Client, id int32) kmsg.Requestor { return retrying{cl, id} }
 
 type retrying struct {

@@ -68,6 +68,8 @@ func (r *Reader) detect() {
 		return
 	}
 
+	// Without a byte order mark, two printable ASCII characters suggest an encoding. Text is then converted, whereas
+	// Plain input may be binary, and only gets a warning.
 	for i := range encodings {
 		e := &encodings[i]
 		switch first := e.unit(r.buf, 0); {
@@ -95,6 +97,7 @@ func (e *encoding) likeText(b []byte) bool {
 		return len(b) == 0 || (e.unit(b, 0) > 0 && utf8.ValidRune(e.unit(b, 0)))
 	}
 
+	// UTF-16 is believed if it has a line feed as a whole unit, or else begins with ASCII and has no such byte at all.
 	if e.unit(b, 0) == 0 {
 		return false
 	}
@@ -106,6 +109,7 @@ func (e *encoding) likeText(b []byte) bool {
 	return len(b)%2 == 0 && printable(e.unit(b, 0)) && bytes.IndexByte(b, '\n') < 0
 }
 
+// decode converts the rest of the input from e, beginning with head, which has been read already.
 func (r *Reader) decode(head []byte, e *encoding) {
 	r.src = &decoder{encoding: e, src: r.src, in: head, err: r.err}
 	r.buf, r.err = nil, nil
@@ -163,6 +167,7 @@ func (u *decoder) Read(p []byte) (int, error) {
 			return 0, u.err
 		}
 
+		// Nothing could be converted, so read more. p is still empty, and serves as the buffer.
 		n, u.err = u.src.Read(p)
 		u.in = append(u.in, p[:n]...)
 	}

@@ -96,6 +96,7 @@ func (r *Reader) Next() ([]byte, error) {
 
 // end is the position of the first line end in buf, or -1.
 func (r *Reader) end() int {
+	// A line feed directly after a carriage return is the rest of a CRLF, and ends no line of its own.
 	if r.afterCR && len(r.buf) > 0 {
 		if r.buf[0] != '\n' {
 			r.loneCR.Store(true)
@@ -127,7 +128,7 @@ func (r *Reader) end() int {
 func (r *Reader) fill() {
 	if n := len(r.buf); cap(r.buf)-n < readMin {
 		size := max(bufferSize, 4*n)
-		if 8*n > r.max { // the last step
+		if 8*n > r.max { // close to the limit: grow one last time, to hold the longest line
 			size = r.max + bufferSize
 		}
 		r.buf = append(make([]byte, 0, size), r.buf...)
@@ -137,6 +138,7 @@ func (r *Reader) fill() {
 	r.buf, r.err = r.buf[:len(r.buf)+n], err
 }
 
+// take returns the first n bytes of buf as a line, and drops the skip bytes of its line end.
 func (r *Reader) take(n, skip int) ([]byte, error) {
 	line := r.buf[:n:n]
 	r.buf, r.scanned = r.buf[n+skip:], 0

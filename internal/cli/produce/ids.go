@@ -45,8 +45,8 @@ func (p *producer) asksForDrops(o *outgoing) bool {
 // countDuplicates accounts for a stored batch. Without a producer id, a retry can meet its own first attempt.
 func (p *producer) countDuplicates(o *outgoing) {
 	switch {
-	case p.Acks == 0:
-	case p.limits.dedups && (o.unlisted || !p.asksForDrops(o)):
+	case p.Acks == 0: // there is no response to tell
+	case p.limits.dedups && (o.unlisted || !p.asksForDrops(o)): // any of them may have been dropped
 		p.result.Doubtful += len(o.records)
 	case o.unsure && p.id < 0:
 		p.result.Doubtful += o.dropped

@@ -151,7 +151,7 @@ func (p *producer) limitText() string {
 	return fmt.Sprintf("the topic's limit; to raise it: sekali topic alter %s --set max.message.bytes=N", p.Topic)
 }
 
-// safe reports whether the broker has no reason to reject r for what it holds.
+// safe reports whether the broker has no reason to reject r for its size, its key or its timestamp.
 func (l *limits) safe(r *recordio.Record, now int64) bool {
 	lacksKey := r.Key == nil && !l.keyless
 	if batch.HeaderLen+r.Size() > l.size || lacksKey {
@@ -187,7 +187,8 @@ func (l *limits) accepted(r *recordio.Record, batchSize int) {
 	}
 }
 
-// plan assigns partitions to the records of the next round and returns their number, which is at least 1.
+// plan assigns partitions to the records of the next round and returns their number, which is at least 1. The round
+// ends before a record that might be rejected, which gets one to itself, and before a record that overfills its batch.
 func (p *producer) plan(records []recordio.Record) int {
 	now := p.clock.Wall()
 	sizes := make([]int, len(p.leaders))
@@ -199,7 +200,7 @@ func (p *producer) plan(records []recordio.Record) int {
 			return i
 		}
 
-		to, free := r.Partition, r.Partition < 0 && r.Key == nil
+		to, free := r.Partition, r.Partition < 0 && r.Key == nil // free: neither a partition nor a key decides where it goes
 		if free {
 			to = p.sticky
 		} else if to < 0 {

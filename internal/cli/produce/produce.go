@@ -125,7 +125,8 @@ func Run(ctx context.Context, cl *kgo.Client, c Config, src io.Reader) (*Result,
 // together stay together, and so in their order.
 const stickyIdle = 4 * interruptGrace
 
-// pump sends what the queue yields.
+// pump sends what the queue yields. An interrupt cancels no request, so that the outcome of each line stays known: the
+// lines already read are still sent, unless they belong to a transaction.
 func (p *producer) pump(interrupt context.Context, q *queue) error {
 	ctx := context.WithoutCancel(interrupt)
 	for {
@@ -168,6 +169,7 @@ func (p *producer) sendNext(ctx context.Context, records []recordio.Record) (int
 	failed := p.store(ctx, round)
 	p.result.add(round, failed)
 
+	// Report the failure of the earliest line.
 	for i := range round {
 		if f := failed[round[i].Partition]; f != nil && round[i].Line >= f.from {
 			return 0, p.explain(f, len(round) == 1)

@@ -32,9 +32,11 @@ func (g *guardedInput) Read(p []byte) (int, error) {
 		g.midLine = p[n-1] != '\n'
 	}
 	if errors.Is(err, io.EOF) && (g.whole || g.midLine) {
+		// Give a signal that is on its way the time to arrive.
 		grace, cancel := context.WithTimeout(g.ctx, interruptGrace)
 		defer cancel()
-		if <-grace.Done(); g.ctx.Err() != nil {
+		<-grace.Done()
+		if g.ctx.Err() != nil {
 			err = ErrInterrupted
 		}
 	}
@@ -71,10 +73,12 @@ func (q *queue) put(records []recordio.Record, end error) bool {
 	for i := range records {
 		q.bytes += records[i].Size()
 	}
+
 	select {
 	case q.filled <- struct{}{}:
 	default:
 	}
+
 	for end == nil && !q.closed && (q.bytes > queueBytes || len(q.records) >= roundRecords) {
 		q.room.Wait()
 	}
@@ -87,6 +91,8 @@ func (q *queue) take(ctx context.Context) ([]recordio.Record, error) {
 	case <-q.filled:
 	case <-ctx.Done():
 	}
+
+	// A read in progress may have taken lines from the input already. Wait for it briefly, so that they are not dropped.
 	interrupted := ctx.Err() != nil
 	if interrupted {
 		q.close()
@@ -94,11 +100,13 @@ func (q *queue) take(ctx context.Context) ([]recordio.Record, error) {
 		<-grace.Done()
 		cancel()
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	records := q.records
 	q.records, q.bytes = make([]recordio.Record, 0, len(records)), 0
 	q.room.Signal()
+
 	if interrupted {
 		return records, ErrInterrupted
 	}

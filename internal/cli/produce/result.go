@@ -41,7 +41,8 @@ type Result struct {
 // Partitions is the number of partitions that got a record.
 func (r *Result) Partitions() int { return len(r.partitions) }
 
-// add accounts for a round.
+// add accounts for a round. Consecutive lines with the same fate share a span. Next moves behind the last line that is
+// stored or may be.
 func (r *Result) add(round []recordio.Record, failed map[int32]*failure) {
 	var last *[]Span // the list that the previous record went to
 	next, partition := r.Next, int32(-1)

@@ -41,7 +41,8 @@ type outgoing struct {
 // errUnsent is the state of a batch before its first attempt.
 var errUnsent = errors.New("not sent")
 
-// store sends a round and returns its failures by partition.
+// store sends a round and returns its failures by partition. It sends records again only if their batch is surely not
+// stored, and only while no partition has failed.
 func (p *producer) store(ctx context.Context, round []recordio.Record) map[int32]*failure {
 	todo, failed := map[int32][]*recordio.Record{}, map[int32]*failure{}
 	for i := range round {
@@ -59,9 +60,9 @@ func (p *producer) store(ctx context.Context, round []recordio.Record) map[int32
 					delete(todo, o.partition)
 				}
 			case !o.unsure && len(o.records) > 1 && tooLarge(o.err):
-				p.limits.fill = min(p.limits.fill, o.size/2)
+				p.limits.fill = min(p.limits.fill, o.size/2) // try again in smaller batches
 			case !o.unsure && !renewed && p.TransactionalID == "" && lostProducer(o.err):
-				forgotten = true
+				forgotten = true // try again, once, under a new producer id
 			default:
 				failed[o.partition] = p.failure(o)
 			}
@@ -220,6 +221,7 @@ func (p *producer) request(ctx context.Context, leader int32, batches []*outgoin
 		req.TransactionID = &p.TransactionalID
 	}
 
+	// Without a leader, or if the connect fails, nothing was sent. After any other error the batches may be stored.
 	err, sent := error(kerr.LeaderNotAvailable), false
 	results := map[int32]*kmsg.ProduceResponseTopicPartition{}
 	if leader >= 0 {
@@ -238,7 +240,7 @@ func (p *producer) request(ctx context.Context, leader int32, batches []*outgoin
 		switch r := results[o.partition]; {
 		case err != nil:
 			o.unsure = o.unsure || sent
-			if ctx.Err() == nil || errors.Is(o.err, errUnsent) {
+			if ctx.Err() == nil || errors.Is(o.err, errUnsent) { // an earlier error says more than that the time is up
 				o.err = err
 			}
 		case p.Acks == 0:
@@ -252,6 +254,7 @@ func (p *producer) request(ctx context.Context, leader int32, batches []*outgoin
 	}
 }
 
+// settle takes the outcome of one attempt from the broker's response.
 func (o *outgoing) settle(r *kmsg.ProduceResponseTopicPartition) {
 	code := kerr.TypedErrorForCode(r.ErrorCode)
 	switch code {

@@ -25,6 +25,8 @@ func (p *producer) open(ctx context.Context, create bool) error {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 
+	// An unknown topic ends the attempts if it is not to be created, if it is still unknown creationWait after begin, or
+	// if a quota would delay its creation beyond the deadline.
 	begin := p.clock.Mono()
 	missing, throttled := false, false
 	deadline := begin + p.Timeout

@@ -48,6 +48,7 @@ func (p *producer) enlist(ctx context.Context, partitions []int32) error {
 			return err
 		}
 
+		// OPERATION_NOT_ATTEMPTED only says that another partition has failed, so any other error replaces it.
 		for _, t := range resp.Topics {
 			for _, r := range t.Partitions {
 				if r.ErrorCode != 0 && (err == nil || errors.Is(err, kerr.OperationNotAttempted)) {
@@ -132,6 +133,7 @@ func (p *producer) endTransaction(ctx context.Context, cause error) error {
 		return nil
 	}
 
+	// The commit has failed. Being fenced says that it did not happen only if no earlier response was lost.
 	if fenced(err) && !lost {
 		p.result.Transaction = p.fencedOutcome(ctx)
 		return fmt.Errorf("commit: %w; %s", err, p.fencedText())

@@ -106,10 +106,11 @@ func (o *Output) appendHeaders(b []byte, headers []kgo.RecordHeader) []byte {
 
 func visible(r rune) bool { return unicode.IsGraphic(r) || unicode.Is(unicode.Join_Control, r) }
 
+// appendField appends a key or a value. With Escape, what a terminal would not show as text becomes an escape.
 func (o *Output) appendField(b, field []byte) []byte {
 	for o.Escape && len(field) > 0 {
 		r, n := utf8.DecodeRune(field)
-		harmless := visible(r) && (r != utf8.RuneError || n > 1)
+		harmless := visible(r) && (r != utf8.RuneError || n > 1) // a RuneError of one byte is invalid UTF-8
 		keptBreak := o.Multiline && (r == '\n' || r == '\t')
 		if harmless || keptBreak {
 			b = append(b, field[:n]...)

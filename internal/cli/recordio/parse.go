@@ -45,6 +45,7 @@ func (p *jsonParser) parse(line []byte) (Record, error) {
 		return Record{}, errors.New("not UTF-8 (Latin-1?); convert the input with iconv, or give bytes as value_base64")
 	}
 
+	// Whether the line is of the HTTP API is known only at its end, so such a line with wrappers is parsed twice.
 	r, err := p.record(line, false)
 	switch {
 	case err != nil || !p.form.wrappers:
@@ -57,6 +58,7 @@ func (p *jsonParser) parse(line []byte) (Record, error) {
 	return r, err
 }
 
+// record reads one line, and notes its id and its form in p. With unwrap, a wrapper stands for its content.
 func (p *jsonParser) record(line []byte, unwrap bool) (Record, error) {
 	p.id, p.form = field{}, form{}
 	p.unwrap = unwrap
@@ -252,6 +254,8 @@ func tooManyHeaders(rest []byte) bool {
 
 	dec := jsontext.NewDecoder(io.MultiReader(strings.NewReader("["), bytes.NewReader(rest)))
 	_, err := dec.ReadToken()
+
+	// Skipping fails at the end of the array, so no error means that it has more elements than headersMax.
 	for n := 0; err == nil && n <= headersMax; n++ {
 		err = dec.SkipValue()
 	}

@@ -34,7 +34,9 @@ func (r *Record) Size() int {
 	return sized(n)
 }
 
-func sized(n int) int     { return varintLen(n) + n }
+func sized(n int) int { return varintLen(n) + n }
+
+// varintLen is the length of n as a zigzag varint, which has one bit more than n, at 7 bits a byte.
 func varintLen(n int) int { return (bits.Len(uint(n)<<1|1) + 6) / 7 }
 
 // Input says how lines become records.
@@ -134,7 +136,8 @@ func (r *Reader) Read() ([]Record, error) {
 // Filters are those of the lines.Reader. Any goroutine may call it.
 func (r *Reader) Filters() []string { return r.lines.Filters() }
 
-// blank reports whether a line is white space that cannot be a record. In plain input without keys, every line is one.
+// blank reports whether a line is white space that cannot be a record. In plain input without keys, every line is a
+// record.
 func (r *Reader) blank(line []byte) bool {
 	onlyValues := !r.in.JSON && r.in.KeySeparator == ""
 	if onlyValues || len(bytes.TrimSpace(line)) > 0 {
@@ -143,6 +146,7 @@ func (r *Reader) blank(line []byte) bool {
 	return r.in.JSON || !bytes.Contains(line, separator(r.in.KeySeparator, line))
 }
 
+// record parses a line, and applies the key, partition, headers and message id that Input gives every record.
 func (r *Reader) record(line []byte) (rec Record, err error) {
 	rec = Record{Partition: -1, Value: line}
 	if r.in.JSON {
