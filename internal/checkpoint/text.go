@@ -30,6 +30,7 @@ func Parse(b []byte, fields int) (lines []Line, fault *Fault) {
 		return nil, nil
 	}
 
+	// The checksum is tested last, so that a fault with a position takes precedence.
 	defer func(all []byte) {
 		if err := Check(all); err != nil && fault == nil {
 			fault = &Fault{0, err.Error()}

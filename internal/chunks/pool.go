@@ -84,6 +84,7 @@ func (p *Pool) take(dst []*chunk, n int) (all []*chunk, ok bool) {
 	}
 	p.idle -= n
 
+	// The count above guarantees enough idle chunks, so the loop ends before the slabs do.
 	for i := 0; n > 0; i++ {
 		s := &p.slabs[i]
 		if s.free == nil {
@@ -107,12 +108,13 @@ func (p *Pool) allocate(s *slab) {
 		get = vfs.Sparse
 	}
 	memory, free := get(s.size * Len)
-	cleanup := runtime.AddCleanup(p, func(free func()) { free() }, free)
+	cleanup := runtime.AddCleanup(p, func(free func()) { free() }, free) // the collector does not free this memory
 	s.free = func() {
 		cleanup.Stop()
 		free()
 	}
 
+	// The idle list is used from its end. Filling it backwards hands the chunks out in the order of their addresses.
 	all := make([]chunk, s.size)
 	for i := range slices.Backward(all) {
 		c := &all[i]

@@ -47,6 +47,7 @@ func (s *Span) Append(p *Pool, pos int64, pieces ...[]byte) (ok bool) {
 	}
 	check.That(empty || pos == s.end, "chunks: an append leaves a gap")
 
+	// Take the chunks that the span needs for [start, end) and does not have yet.
 	if more := int((end-1)/Len-start/Len) + 1 - len(s.chunks); more > 0 {
 		s.chunks, ok = p.take(s.chunks, more)
 		if !ok {
@@ -124,7 +125,7 @@ func (s *Span) DropBelow(pos int64) {
 	defer s.mu.Unlock()
 
 	switch passed := int(pos/Len - s.start/Len); {
-	case len(s.chunks) == 0:
+	case len(s.chunks) == 0: // another goroutine has emptied it since holds was read
 	case pos >= s.end:
 		s.chunks[0].pool.spans.Add(-1)
 		release(s.chunks)

@@ -36,7 +36,7 @@ func (k *Calm) Reading() Reading {
 // Heard takes a reading of another node's clock. What that node dates is judged here once the leader changes. And if it
 // agrees with the own clock before and after a gap, on one line, then its monotonic clock has counted the gap.
 func (k *Calm) Heard(node int32, r Reading) {
-	if r.Wall <= 0 || r.Wall >= -Always/2 || r.Seen <= Always || r.Seen > r.Wall+ownSlack {
+	if r.Wall <= 0 || r.Wall >= -Always/2 || r.Seen <= Always || r.Seen > r.Wall+ownSlack { // no clock reads like that
 		return
 	}
 
@@ -50,6 +50,8 @@ func (k *Calm) Heard(node int32, r Reading) {
 		return
 	}
 
+	// The two clocks agree. If they also did on the same line of that node before, a step of the own clock since then
+	// is time that has really passed.
 	w, known := k.witnesses[node]
 	if gap := k.offset.Load() - w.Offset; !known || w.Seen != r.Seen {
 		k.changes++
@@ -117,7 +119,7 @@ func (k *Calm) confirm(w Witness, gap int64) {
 	k.changes++
 }
 
-// dropWitnesses is for a line that gains dates for which its witnesses do not vouch; under mu.
+// dropWitnesses forgets the witnesses of a line that gains dates for which they do not vouch; under mu.
 func (k *Calm) dropWitnesses(offset int64) {
 	maps.DeleteFunc(k.witnesses, func(_ int32, w Witness) bool { return w.Offset == offset })
 }

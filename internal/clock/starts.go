@@ -38,6 +38,7 @@ func (k *Calm) allStarts(now int64) []Start {
 		return slices.Clone(k.starts)
 	}
 
+	// Add the present run to each start. A start is left out if its neighbours differ by little: see startsShare.
 	all := make([]Start, 0, len(k.starts)+1)
 	for _, s := range slices.Concat(k.starts, []Start{{At: k.began}}) {
 		s.Ran += now - k.began
