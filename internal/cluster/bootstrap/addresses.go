@@ -69,7 +69,7 @@ func (m *Member) learn(from record, whole bool) {
 		return
 	}
 
-	theirs := from.roster().With(own.roster().Member(own.Node))
+	theirs := from.roster().With(own.roster().Member(own.Node)) // this node's own entry is never taken from another
 	roster, changed := withMoves(own.roster(), theirs)
 	if whole && from.MembersRev > own.MembersRev {
 		roster, _ = withMoves(theirs, roster)

@@ -151,6 +151,8 @@ func Start(ctx context.Context, cfg Config) (*Member, error) {
 	}
 }
 
+// start takes a locked directory to a running member: it settles the node's id and place, inspects etcd's files, opens
+// the peer port, carries out a planned move, and joins the cluster.
 func (m *Member) start(ctx context.Context, keys *peer.Keys) (err error) {
 	here := thisMachine(net.InterfaceAddrs)
 	if here.blind != nil {
@@ -224,7 +226,7 @@ func (m *Member) identify(ctx context.Context, here machine, keys *peer.Keys) er
 		return err
 	}
 	if r.Phase == ready && len(m.cfg.Join) > 0 {
-		r = record{}
+		r = record{} // it was only prepared for a founding, and now asks for a place instead
 	}
 
 	first, err := m.number(ctx, r, here, keys)
@@ -244,6 +246,7 @@ func (m *Member) identify(ctx context.Context, here machine, keys *peer.Keys) er
 		return err
 	}
 
+	// Until the cluster is founded, the command line's list holds.
 	if r.Cluster == "" && len(nodes) > 0 {
 		if r.Phase == ready && (r.Node != m.NodeID || r.roster().FirstID() != first || !slices.Equal(r.Nodes, nodes)) {
 			r = record{} // its nonce was given for another place

@@ -77,7 +77,8 @@ func (m *Member) listenAsGuest(bind string, keys *peer.Keys) (*peer.TCP, error) 
 	return guest, nil
 }
 
-// askSeed asks for the id 0 only in a cluster that is numbered from 0. Release 0.3.0 would assign the next free id.
+// askSeed sends a request to enroll to one node. It asks for the id 0 only after it has seen that the cluster is
+// numbered from 0, since release 0.3.0 would assign the next free id instead.
 func askSeed(ctx context.Context, guest *peer.TCP, addr string, ask request) reply {
 	if ask.Node != nil && *ask.Node == 0 {
 		if got := exchange(ctx, guest.CallAt, addr, request{}, callTimeout); got.Cluster == "" {
@@ -164,7 +165,7 @@ func (m *Member) vet(ctx context.Context, r request) error {
 	return nil
 }
 
-// place stores what assign decides.
+// place stores what assign decides, and returns the node's id. It repeats until the roster has that entry.
 func (m *Member) place(ctx context.Context, r request) (int32, error) {
 	for {
 		roster, rev, err := m.currentRoster(ctx)

@@ -30,7 +30,8 @@ const holdPollMax = 100 * time.Millisecond
 // just cut off or paused still names the last one for two.
 const leaderLasts = 3
 
-// awaitTurn returns the latest survey's step once the member may start.
+// awaitTurn surveys the other nodes until the member may start, and returns the latest survey's step. A doubted member
+// first waits for missing voters. Then every member holds back for as long as holdBack says.
 func (m *Member) awaitTurn(ctx context.Context, own record, s step) (_ step, err error) {
 	voters, election := etcdmeta.VotersOf(m.files), m.etcdCfg.ElectionTimeout()
 	timeout := 3 * restartTimeout
@@ -43,6 +44,7 @@ func (m *Member) awaitTurn(ctx context.Context, own record, s step) (_ step, err
 	carried := m.carryWait()
 	m.absences.begin(began)
 
+	// The time of holding back counts from released, the end of the wait. asked is when the latest survey began.
 	released, asked := began, began
 	for pause := 2 * pollMin; ; pause = min(2*pause, holdPollMax) {
 		now, missing := m.clock.Mono(), witnesses(m.NodeID, m.files.Position, voters, s.from)
@@ -166,7 +168,7 @@ func holdBack(self int32, doubted bool, at metacheck.Position, voters []int32, u
 	responding := 1
 	old := slices.ContainsFunc(up, func(r reply) bool { return r.Position != nil && !r.Running && r.Doubted == nil })
 	for _, r := range up {
-		if r.Applied != nil {
+		if r.Applied != nil { // etcd has a leader
 			return 0
 		}
 		if !slices.Contains(voters, r.node) {
@@ -185,6 +187,7 @@ func holdBack(self int32, doubted bool, at metacheck.Position, voters []int32, u
 		}
 	}
 
+	// The members that may start first are those that have every committed entry, and those that precede this one.
 	latest := at
 	for _, p := range positions {
 		latest.Reach(p.Committed)

@@ -49,6 +49,7 @@ func (m *Member) join(ctx context.Context) error {
 			return err
 		}
 
+		// A step that has changed the phase is followed by the next one at once.
 		if m.etcd.Load() == nil && m.record.Load().Phase == own.Phase {
 			m.reportWait(s.brief, s.why)
 			clock.SleepUnless(m.clock, pause, ctx.Done())
@@ -82,6 +83,7 @@ func (m *Member) becomeMember() error {
 	return m.save(own)
 }
 
+// take carries out a step. id is that of the etcd member to ask for, if the node needs a new one.
 func (m *Member) take(ctx context.Context, own record, s step, id uint64) error {
 	switch s.action {
 	case prepare:
@@ -191,7 +193,7 @@ func (m *Member) awaitQuorum(ctx context.Context) error {
 		defer close(surveyed)
 		for clock.SleepUnless(m.clock, time.Second, ctx.Done()) {
 			own := *m.record.Load()
-			own.Phase = member
+			own.Phase = member // the member runs already, so decide only has to say what it waits for
 			if s, err := decide(own, m.instance, m.survey(ctx, callTimeout)); err != nil {
 				end(err)
 			} else if nodes := m.Meta().Differing(); len(nodes) > 0 {

@@ -71,7 +71,8 @@ func (m *mover) run(ctx context.Context) error {
 	return nil
 }
 
-// step returns a rejection, or what there is to wait for.
+// step makes one attempt at the move. It asks whether all nodes would agree, has them store the new address, and ends
+// the plan once the other nodes in it have moved too. It returns a rejection, or what there is to wait for.
 func (m *mover) step(ctx context.Context) error {
 	plan := m.record.Load().Move
 	c := m.newClaim(plan[m.NodeID])
@@ -102,7 +103,8 @@ func (m *mover) step(ctx context.Context) error {
 	})
 }
 
-// newClaim leaves out what it cannot read. The store reports those files when it opens.
+// newClaim builds this node's claim of an address. It leaves out what it cannot read: the store reports those files
+// when it opens.
 func (m *mover) newClaim(addr string) claim {
 	files, dir := m.cfg.Store.FS, m.cfg.Store.Dir
 	var starts struct{ Incarnations []string }
@@ -215,6 +217,8 @@ func (m *Member) claimFor(ctx context.Context, r request, out *status) {
 	}
 }
 
+// vetClaim tests that the sender may take its new address: it is a node of this cluster, its directory is the current
+// one, it is found at that address, and it has left the former one. A rejection is final; any other error is not.
 func (m *Member) vetClaim(ctx context.Context, r request) error {
 	c, own := r.Claim, m.record.Load()
 	node := own.roster().Member(c.Node)

@@ -115,6 +115,7 @@ func parseNode(entry string) (string, error) {
 	return net.JoinHostPort(host, strconv.FormatUint(n, 10)), nil
 }
 
+// isHostName accepts the characters of a host name, but not digits and dots alone, as in a malformed IPv4 address.
 func isHostName(host string) bool {
 	return len(host) <= 254 && strings.Trim(host, "0123456789.") != "" &&
 		strings.Trim(host, "abcdefghijklmnopqrstuvwxyz0123456789.-_") == ""
@@ -180,7 +181,7 @@ func (m machine) has(ip netip.Addr) bool {
 	return m.blind != nil && canBind(ip)
 }
 
-// canBind sends nothing.
+// canBind tests whether an address is this machine's by binding a socket to it. It sends nothing.
 func canBind(ip netip.Addr) bool {
 	socket, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
 	return err == nil && socket.Close() == nil

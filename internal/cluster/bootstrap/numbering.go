@@ -113,6 +113,7 @@ func (m *Member) number(ctx context.Context, r record, here machine, keys *peer.
 // findFirstID learns how the cluster is numbered from the directory's data, or else from the other listed nodes.
 // Meanwhile the node is a guest, since its id in the list may be that of another node.
 func (m *Member) findFirstID(ctx context.Context, here machine, keys *peer.Keys) (int32, error) {
+	// The data of a node that release 0.3.0 has numbered has an id one above its position in the list.
 	if ids := m.identities(); len(ids) > 0 && ids[0].NodeID == m.NodeID+1 {
 		return 1, nil
 	} else if len(ids) > 0 {

@@ -205,6 +205,8 @@ func (m *Member) reconcileMembers(ctx context.Context) {
 	}
 }
 
+// changeMembers carries out what nextMemberChange decides on the current members and roster. A leader that is to go
+// itself only hands the leadership over, and leaves its removal to the next one.
 func (m *Member) changeMembers(ctx context.Context, up func(int32) bool) error {
 	etcd := m.Meta()
 	// Members first: one is added only after the roster has its place, so none that is new can pass for one that is out.

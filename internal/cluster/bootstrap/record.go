@@ -177,7 +177,7 @@ func (r record) writeAddresses(files vfs.FS, dir string) error {
 	return r.write(files, dir)
 }
 
-// agrees reports whether a list is that of the founders, or gives the nodes that there are their present addresses.
+// agrees reports whether a list is that of the founders, or gives every node that it names its present address.
 func (r record) agrees(nodes []string) bool {
 	roster := r.roster()
 	for i, addr := range nodes {

@@ -75,6 +75,7 @@ func (m *Member) restart(ctx context.Context, own record, s step) (err error) {
 		return err
 	}
 
+	// Name the members that are known to run, so that they can be consulted about this one's files.
 	cfg := m.etcdCfg
 	cfg.Files, cfg.Running = m.files, map[int32]string{}
 	for _, r := range s.from {
