@@ -303,6 +303,7 @@ func (a *Agent) run(wake signal, plan func(*View) []*change) {
 			continue
 		}
 
+		// A failure is logged once while it repeats, and not at all if it is a timeout or the agent is stopping.
 		res, err := w.commit(a.ctx, changes)
 		if err == nil {
 			failure = ""
@@ -317,7 +318,8 @@ func (a *Agent) run(wake signal, plan func(*View) []*change) {
 	}
 }
 
-// catchUp waits until the next decision can be better than the one that was made on v and ended with res and failure.
+// catchUp waits for a view on which to plan again, after a write that was planned on v. If the store has reported a
+// later revision, it waits for that. Otherwise it pauses briefly, unless a timeout has taken that time already.
 func (a *Agent) catchUp(ctx context.Context, v *View, res result, failure error) error {
 	if res.rev > v.rev {
 		return a.await(ctx, func(v *View) bool { return v.rev >= res.rev })
@@ -331,6 +333,7 @@ func (a *Agent) catchUp(ctx context.Context, v *View, res result, failure error)
 	return ctx.Err()
 }
 
+// applied counts a change that has been written, and logs those that an operator should know of.
 func (a *Agent) applied(c *change) {
 	a.counters.count(c.events)
 	if c.events&fenced != 0 {

@@ -51,6 +51,7 @@ func (ps *positions) add(now time.Duration, from int32, reports []peer.Position)
 			ps.polls[r.TP] = o
 		}
 
+		// A node's first report for a revision stands, unless the node has restarted or has opened its log since.
 		known := o.members[from]
 		opened := known.NodeEpoch == r.NodeEpoch && known.Closed && !r.Closed
 		if o.rev == r.Rev && (known.NodeEpoch < r.NodeEpoch || opened) {
@@ -84,6 +85,7 @@ func (ps *positions) elections(v *View, y policy, now, patience time.Duration) (
 			continue
 		}
 
+		// Shortly after the latest report, decide only if no live member's report is still missing.
 		if ids := o.reporters(v, p); now-o.latest < stragglerWait {
 			if !slices.ContainsFunc(without(p.ISR, ids), v.Live) {
 				changes = append(changes, o.elect(v, p, ids, false))
@@ -129,7 +131,8 @@ func (o *poll) open(v *View, p *Partition, ids []int32) []int32 {
 	})
 }
 
-// conclude decides without waiting for anybody. If the best copy's node is gone again, the others are compared.
+// conclude decides without waiting for anybody. It tries a clean election, then one without the overdue nodes, and
+// then one among the eligible nodes alone, since the best copy's node may be gone again. Only the last can be unclean.
 func (o *poll) conclude(v *View, p *Partition, overdue []int32, unclean bool) *change {
 	ids := o.reporters(v, p)
 	if c := o.elect(v, p, ids, false); c != nil {
@@ -176,6 +179,7 @@ func (o *poll) conclusive(v *View, p *Partition, ids []int32) bool {
 		return len(ids) >= min(2, len(p.ISR)) || o.receipted(v, ids[0])
 	}
 
+	// Suspect copies are enough only if nobody is left to ask: all members and all outsiders have reported.
 	outsiders := p.outsiders()
 	return len(ids) == len(p.ISR) && len(o.open(v, p, outsiders)) == len(outsiders)
 }
@@ -210,6 +214,8 @@ func (o *poll) elect(v *View, p *Partition, ids []int32, unclean bool) *change {
 		e.events |= electedUnclean
 	}
 
+	// If all of these copies are suspect, a replica outside the ISR that is ahead of them leads. An unclean election
+	// passes it over if its node is not eligible.
 	top := o.top(ids)
 	if id := o.ahead(v, p, o.members[top]); id != NoNode && !o.credible(v, p, ids) {
 		if !unclean || v.eligible(id) {

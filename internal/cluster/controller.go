@@ -54,7 +54,9 @@ func newController(self int32, y policy, timers Timers, log *slog.Logger) *contr
 		restored: map[TP]int32{}, gathered: map[[16]byte]time.Duration{}, positions: new(positions)}
 }
 
-// plan returns nothing unless this process, of that node epoch, is the controller.
+// plan returns the changes of the first kind that has any, in the order of urgency: elections that compare copies, what
+// the view itself calls for, gathering, and last the preferred leaders and orphaned keys. It returns nothing unless
+// this process, of that node epoch, is the controller.
 func (c *controller) plan(v *View, epoch int64, now time.Duration) []*change {
 	c.observe(v, now)
 	c.positions.observe(v, now)
@@ -66,6 +68,7 @@ func (c *controller) plan(v *View, epoch int64, now time.Duration) []*change {
 		return changes
 	}
 
+	// converge depends on the view alone, so a view that needed nothing is not examined again.
 	if v != c.clean {
 		if changes := c.policy.converge(v); len(changes) > 0 {
 			return changes
@@ -79,6 +82,7 @@ func (c *controller) plan(v *View, epoch int64, now time.Duration) []*change {
 	return append(c.rebalance(v, now), c.sweep(v, now)...)
 }
 
+// observe notes when each node became live, and logs each key that cannot be decoded once.
 func (c *controller) observe(v *View, now time.Duration) {
 	for _, n := range v.nodes {
 		if r := c.returns[n.ID]; n.Live && (r == nil || r.liveRev != n.liveRev) {
@@ -125,7 +129,7 @@ func (y policy) converge(v *View) []*change {
 		if slices.Contains(t.Partitions, nil) {
 			rest = append(rest, y.replace(v, t)...)
 		}
-		if t.together() && planned == len(elections)+len(rest) {
+		if t.together() && planned == len(elections)+len(rest) { // only if none of its partitions changes in this round
 			if c := align(v, t, s); c != nil {
 				rest = append(rest, c)
 			}
@@ -172,6 +176,7 @@ func (c *controller) rebalance(v *View, now time.Duration) []*change {
 		clear(c.restored)
 	}
 
+	// A node is due once it has been live for the settle time: during a round, and for one interval after that time.
 	settle := min(settleTime, c.timers.Rebalance)
 	due := map[int32]bool{}
 	for id, r := range c.returns {
@@ -202,6 +207,7 @@ func (c *controller) rebalance(v *View, now time.Duration) []*change {
 		}
 	}
 
+	// A round ends with the first tick that finds nothing to restore.
 	c.inRound = c.inRound && len(changes) > 0
 	return changes
 }

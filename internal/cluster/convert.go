@@ -39,6 +39,8 @@ func DropKeys(state *meta.State) (ops []meta.Op) {
 // partition has that node as its only replica, no leader yet, and a leader epoch above every start epoch.
 func Adopt(single *meta.State, former int32, self Member) []meta.Op {
 	ops := []meta.Op{Roster{Members: []Member{self}}.Op()}
+
+	// The node's own settings move to its new id. Those of any other id are dropped, like the keys of a former cluster.
 	single.Range("", func(it meta.Item) bool {
 		switch {
 		case it.Key == serverConfigKey+strconv.Itoa(int(former)):

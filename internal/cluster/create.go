@@ -34,6 +34,8 @@ func (y policy) newKeys(v *View, placements []Placement) (keys []newKey, factor 
 	for i := range placements {
 		p := &placements[i]
 		records, err := y.place(v, p, taken)
+
+		// reserved adds up the memory for message ids over all the placements, since they need room together.
 		if ids := p.ids(v.Topic(p.Name)); err == nil && ids.On() {
 			own := reservation{}
 			for _, r := range records {
@@ -92,6 +94,8 @@ func (a *Agent) PlaceAll(ctx context.Context, placements []Placement) ([]meta.Op
 	return ops, nil
 }
 
+// writeKeys writes the keys of new partitions, and tries again on later views until all are there. It fails with
+// ErrTopicChanged if one of their topics changes meanwhile.
 func (a *Agent) writeKeys(ctx context.Context, keys []newKey) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -108,6 +112,7 @@ func (a *Agent) writeKeys(ctx context.Context, keys []newKey) error {
 			changes[i] = create(v, keys[i].tp, &keys[i].record)
 		}
 
+		// Leave out the keys that an earlier attempt has written.
 		changes = slices.DeleteFunc(changes, func(c *change) bool {
 			it, _ := v.state.Get(c.ops[0].Key)
 			return bytes.Equal(it.Value, c.ops[0].Value)

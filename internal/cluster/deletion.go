@@ -7,7 +7,8 @@ import (
 	"sekali/meta"
 )
 
-// markGone returns nil if the mark exists or is not needed.
+// markGone returns the change which records that a group shard has forgotten a topic in deletion. It returns nil if the
+// mark exists or is not needed.
 func markGone(v *View, topic [16]byte, shard int32) *change {
 	t := v.TopicByID(topic)
 	if t == nil || !t.Deleting || hasForgotten(v, t, shard) {
@@ -25,6 +26,7 @@ func markGone(v *View, topic [16]byte, shard int32) *change {
 // That saves a key for each topic and shard.
 func goneUpToKey(shard int32) string { return gonePrefix + "all/" + strconv.Itoa(int(shard)) }
 
+// hasForgotten reports whether a shard has committed the tombstones of a topic in deletion, by either form of mark.
 func hasForgotten(v *View, t *Topic, shard int32) bool {
 	it, _ := v.state.Get(goneUpToKey(shard))
 	upTo, err := strconv.ParseInt(string(it.Value), 10, 64)

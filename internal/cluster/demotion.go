@@ -78,6 +78,8 @@ func (d *detector) demotion(now time.Duration, v *View, metaLeader int32) []*cha
 		case (staysSlow || c.last.Hung) && n.Demoted != SlowDisk:
 			return demote(v, d.self, n, SlowDisk)
 		case n.Demoted != "":
+			// The controller is the node with the oldest live key. If that is a demoted one, rewriting its key hands the
+			// role to another.
 			if v.Controller() == c.id && !v.demoted(d.self) { // the others have restarted since
 				return demote(v, d.self, n, n.Demoted)
 			}
@@ -132,6 +134,7 @@ func (p *probation) passed(now time.Duration, demoted, sound bool) bool {
 		return false
 	}
 
+	// A new demotion begins, and doubles the probation.
 	if p.ends == 0 {
 		if now-p.last >= probationMax {
 			p.length = 0
@@ -150,6 +153,8 @@ func (p *probation) passed(now time.Duration, demoted, sound bool) bool {
 // demoted, and this node is demoted or hears fewer nodes. That is a strict order, so the leadership cannot circle.
 func (d *detector) betterMetaLeader(now time.Duration, v *View) int32 {
 	best := NoNode
+
+	// fewest is the number of unheard nodes that a better leader must stay below. A demotion raises it for all.
 	fewest := len(d.peers) * one(v.demoted(d.self))
 	for _, c := range d.peers {
 		fewest += one(!d.hears(now, c))

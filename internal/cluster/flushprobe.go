@@ -21,7 +21,7 @@ type flushProbe struct {
 	took  time.Duration // the latest; 0: the node does not probe
 }
 
-// latest counts a flush that hangs too.
+// latest is how long the last flush took, or the present one so far if that is longer, so that one which hangs counts.
 func (p *flushProbe) latest(now time.Duration) time.Duration { return max(p.took, p.underWay(now)) }
 
 // underWay is how long the present flush has taken so far; 0 if there is none.
@@ -39,6 +39,8 @@ func (a *Agent) SuspectDisks() {
 	a.detector.flush.until = a.now() + flushProbeSpell
 }
 
+// probeFlushes times flushes while this node or one that it hears asks for that. A slow flush, or a demotion for a
+// slow disk, prolongs the spell.
 func (a *Agent) probeFlushes() {
 	d, p := a.detector, &a.detector.flush
 	for clock.SleepUnless(a.cfg.Clock, flushProbeEvery, a.ctx.Done()) {

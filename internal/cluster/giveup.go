@@ -32,7 +32,7 @@ func (v *View) marked(prefix string, id int32) bool {
 	return exists && n != nil && int64(it.Rev) > n.Epoch
 }
 
-// mark is void if the node starts or is unfenced first.
+// mark returns the change that sets a node's mark under a prefix. It is void if the node starts or is unfenced first.
 func (v *View) mark(prefix string, id int32) *change {
 	return v.put(nodeKey(prefix, id), []byte("{}"), nodeKey(livePrefix, id), nodeKey(nodePrefix, id))
 }
@@ -75,6 +75,7 @@ func (a *Agent) GiveUpNode(ctx context.Context, id int32, acceptLoss bool) error
 	return a.submit(ctx, func(v *View) (*change, error) { return a.policy.markLost(v, id, acceptLoss) })[0]
 }
 
+// markLost returns the change that gives a node up, nil if none is needed, or why the node cannot be given up.
 func (y policy) markLost(v *View, id int32, acceptLoss bool) (*change, error) {
 	if err := v.roster(y.nodes).Check(id); err != nil {
 		return nil, err
@@ -138,7 +139,7 @@ func (o *poll) electRest(v *View, p *Partition, overdue []int32) *change {
 	if overdue != nil && o.showsLoss(v, p, members, overdue) {
 		return nil
 	}
-	if !o.credible(v, p, members) {
+	if !o.credible(v, p, members) { // then the remaining outsiders must all have reported, and none may have more
 		if len(o.open(v, p, outsiders)) < len(outsiders) {
 			return nil
 		}
@@ -166,7 +167,7 @@ func (a *Agent) ElectStale(ctx context.Context, tp TP, leaderEpoch, id int32, ac
 		switch {
 		case p == nil:
 			return nil, ErrUnknownPartition
-		case tried && p.LeaderEpoch > leaderEpoch && p.InISR(id):
+		case tried && p.LeaderEpoch > leaderEpoch && p.InISR(id): // this request's own election has taken effect
 			return nil, nil
 		case p.Leader != NoNode || p.LeaderEpoch != leaderEpoch:
 			return nil, ErrNotNeeded

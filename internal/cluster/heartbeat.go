@@ -73,7 +73,7 @@ func (a *Agent) beat() {
 	}
 }
 
-// updateCurrent needs a.mu.
+// updateCurrent sets what Current and Outdated report, once the node is ready. It needs a.mu.
 func (a *Agent) updateCurrent(now time.Duration, v *View) {
 	select {
 	case <-a.ready:
@@ -98,7 +98,7 @@ func (a *Agent) Probe() { a.wakeProbe.send() }
 // probe finds out whether the metadata store responds and the view follows it.
 func (a *Agent) probe() {
 	lag := a.detector.metaLag()
-	defer context.AfterFunc(a.ctx, a.Probe)()
+	defer context.AfterFunc(a.ctx, a.Probe)() // the end of the agent cuts the pause below short
 
 	for {
 		caughtUp := func() {}

@@ -63,6 +63,7 @@ func (u unit) home(v *View, ids []int32, skip int32) int32 {
 		for _, p := range u {
 			fit = fit && v.Proven(p, id) && !slices.Contains(p.Damaged, id)
 			if fit {
+				// The lowest rank wins. One cut partition outweighs leading all the others.
 				rank += 2*len(u)*one(v.Node(id).cut[p.TP] && p.Leader != id) - one(p.Leader == id)
 			}
 		}
@@ -135,6 +136,7 @@ func align(v *View, t *Topic, s settings) *change {
 		return c
 	}
 
+	// All partitions have the same target. The error of one that cannot finish yet keeps the others waiting.
 	c, _ = u.decide(v, func(v *View, p *Partition) (*change, error) {
 		if !p.Reassigning() {
 			return nil, nil
@@ -263,7 +265,7 @@ func (v *View) CheckIDs(id [16]byte, set map[string]string) error {
 	for _, p := range u {
 		more.add(p.Replicas, ids.Reserved(1)-t.ids.Reserved(1))
 		own.add(p.Replicas, 1)
-		if ids.TopicWide() {
+		if ids.TopicWide() { // the partition will move to the replicas of the first
 			more.add(without(u[0].Target(), p.Replicas), ids.Reserved(1))
 		}
 	}

@@ -52,7 +52,7 @@ func (v *View) sortedTopics() []*Topic {
 	})
 }
 
-// newLayout takes the reassignments that are under way for finished.
+// newLayout returns the layout of a view, in which the reassignments that are under way count as finished.
 func newLayout(v *View, nodes []int32) *layout {
 	l := &layout{v: v, nodes: nodes, total: newTally()}
 	l.cordoned = slices.DeleteFunc(slices.Clone(nodes), func(id int32) bool { return !v.Cordoned(id) })
@@ -84,7 +84,8 @@ func (l *layout) compare(r *row, what role, a, b int32) int {
 	return cmp.Or(r.tally[what][a]-r.tally[what][b], l.total[what][a]-l.total[what][b])
 }
 
-// best returns the node that should join some replicas of a row, or NoNode.
+// best returns the node that should join some replicas of a row, or NoNode. It prefers the rack with the fewest of
+// them, then a node that is in sync already, and then the one that holds least.
 func (l *layout) best(r *row, replicas []int32) int32 {
 	free := without(l.nodes, replicas)
 	if len(free) == 0 {
@@ -101,7 +102,8 @@ func (l *layout) best(r *row, replicas []int32) int32 {
 	})
 }
 
-// worst returns the replica that a row can best do without.
+// worst returns the replica that a row can best do without, by the reverse of the order of best. Among equals the
+// leader stays.
 func (l *layout) worst(r *row) int32 {
 	p := r.unit[0]
 	return slices.MaxFunc(r.replicas, func(a, b int32) int {

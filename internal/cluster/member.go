@@ -43,6 +43,8 @@ func newMember(a *Agent, cut []TP) *member {
 	return m
 }
 
+// plan takes the node's next step: it registers this start, takes an emptied node out of every ISR, and then follows
+// liveness. It fails the agent if the feature level is too high, or if another process has registered with this id.
 func (m *member) plan(v *View) []*change {
 	id := m.cfg.ID
 	n := v.Node(id)
@@ -75,6 +77,8 @@ func (m *member) plan(v *View) []*change {
 	return m.planLiveness(v, n)
 }
 
+// planLiveness returns the most urgent change of a live or drain key: this node's return or departure, the fence of a
+// suspect, the start of its drain, the end of its demotion, and last a new demotion.
 func (m *member) planLiveness(v *View, n *Node) []*change {
 	metaLeader := NoNode
 	if m.cfg.MetaLeader != nil {
@@ -119,7 +123,8 @@ func (m *member) planLiveness(v *View, n *Node) []*change {
 	return demotion
 }
 
-// track follows the node's own liveness.
+// track reacts to a change of the node's own live key: it logs it, makes the node ready when it is first live, and
+// after a fence sets the time at which it may return.
 func (m *member) track(now time.Duration, n *Node, stopping stage) {
 	if n.liveRev == m.liveRev {
 		return

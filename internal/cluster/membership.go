@@ -68,6 +68,7 @@ func demote(v *View, other int32, n *Node, why Demotion) []*change {
 // withElections adds to a change that ends a node's terms the elections that fit into its transaction, which saves a
 // failover one round trip and the wait for a new controller. They share its conditions, so none happens without it.
 func withElections(v *View, c *change, suspect int32) []*change {
+	// The elections are decided on a copy of the view in which the node is down already.
 	after := *v
 	after.nodes = slices.Clone(v.nodes)
 	for i, n := range after.nodes {

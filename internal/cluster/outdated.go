@@ -46,6 +46,7 @@ func (d *detector) noteDeposed(v *View) {
 	}
 }
 
+// outdated reports whether a node that is out of touch with the metadata store must assume that it was deposed.
 func (d *detector) outdated(now time.Duration, v *View) bool {
 	knowsMore := func(c *contact) bool { return d.hears(now, c) && c.last.Deposed > int64(v.rev) }
 	switch {

@@ -17,7 +17,8 @@ func (p *Partition) Ahead() int32 {
 	return *p.record.Ahead
 }
 
-// outsiders leaves out those whose records an unclean election has given up.
+// outsiders returns the replicas outside the ISR. A Recovering partition has none, since an unclean election has
+// given their records up.
 func (p *Partition) outsiders() []int32 {
 	if p.Recovering {
 		return nil

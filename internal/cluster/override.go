@@ -23,7 +23,8 @@ func (p *Partition) Unclean() bool { return p.record.unclean() }
 
 func (r *partRecord) unclean() bool { return r.Recovering && !r.Compared }
 
-// overrides returns the list for the edited key.
+// overrides returns the list for the edited key. It adds the edit's own election if that goes without a copy, and gives
+// each entry the first history that is stored after it.
 func (e *edit) overrides() []override {
 	if !e.Recovering {
 		return nil

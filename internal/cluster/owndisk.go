@@ -60,6 +60,8 @@ func (a *Agent) watchOwnDisk(now time.Duration, v *View) {
 	}
 }
 
+// judgeOwnDisk notes whether the disk is full, and whether it hangs. It begins to count as hung only when another node
+// could take over, and then stays so until the hang ends.
 func (d *detector) judgeOwnDisk(now time.Duration, v *View, noSpace bool) {
 	own := &d.disk
 	if noSpace {

@@ -57,7 +57,7 @@ type edit struct {
 
 func (v *View) edit(p *Partition) edit { return edit{partRecord: p.record, v: v, p: p} }
 
-// change compares the key's revision (R5).
+// change returns the edit as a write of the partition's key, on the condition that the key is unchanged (R5).
 func (e *edit) change() *change {
 	record := e.partRecord
 	record.prove(e.v)
@@ -95,6 +95,8 @@ func (e *edit) candidate(ids []int32, skip int32) int32 {
 		}
 
 		ousted := id == e.Leader && e.v.demoted(id)
+
+		// The lowest rank wins, and each weight exceeds the sum of those after it.
 		rank := 8*e.handicap(id) + 4*one(e.v.Node(id).cut[e.p.TP]) + 2*one(ousted) + one(id != home)
 		if best == NoNode || rank < bestRank {
 			best, bestRank = id, rank
@@ -213,6 +215,8 @@ func alterISR(v *View, proposal *Proposal) *change {
 	}
 
 	e := v.edit(p)
+
+	// A replica is admitted only under the node epoch in which it caught up (R6), and only if it stays eligible.
 	for _, id := range among(p.Replicas, proposal.ISR) {
 		if !p.InISR(id) && v.eligible(id) && v.Node(id).Epoch == proposal.Epochs[id] {
 			e.ISR = among(p.Replicas, including(e.ISR, id))
@@ -263,6 +267,7 @@ func resign(v *View, p *Partition, self, leaderEpoch int32, why Reason) (*change
 
 	var err error
 	if p.Leader == self && p.LeaderEpoch == leaderEpoch {
+		// Only a leader that is unable hands over to a damaged copy.
 		next := e.candidate(e.ISR, self)
 		if why != Unable && e.damaged(next) {
 			next = NoNode

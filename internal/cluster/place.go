@@ -50,7 +50,7 @@ type seat struct {
 	position     int
 }
 
-// seats counts how often each seat is taken.
+// seats counts how often each seat is taken. The seat with the leader NoNode counts all replicas of a node.
 type seats map[seat]int
 
 func (s seats) add(replicas []int32) {

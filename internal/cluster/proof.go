@@ -185,6 +185,7 @@ func (a *Agent) Disprove(tp TP, done func(error)) {
 			return nil, nil
 		}
 
+		// The request is done once the epoch has risen above the one that it first saw, and no stored proof is left.
 		if before < 0 {
 			before = p.LeaderEpoch
 		}

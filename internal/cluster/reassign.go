@@ -141,6 +141,7 @@ func retarget(v *View, p *Partition, target []int32, s settings, rebuild bool) (
 	e := v.edit(p)
 	e.Missing = p.Missing()
 	if rebuild {
+		// Note the replicas that go only because their nodes are down: see keepsMissing.
 		e.Missing = append(e.Missing, slices.DeleteFunc(slices.Clone(p.Target()), v.Live)...)
 	}
 	if !p.Reassigning() {
@@ -152,6 +153,7 @@ func retarget(v *View, p *Partition, target []int32, s settings, rebuild bool) (
 	e.Removing = without(slices.Concat(e.Origin, without(p.ISR, e.Origin)), target)
 	e.Missing = among(e.Missing, e.Removing)
 
+	// Old replicas are dropped only if the target has a whole copy, or can get one.
 	switch {
 	case e.Removing == nil || slices.ContainsFunc(target, e.whole):
 	case !slices.ContainsFunc(target, v.Live):
@@ -229,7 +231,7 @@ func (a *Agent) Reassign(ctx context.Context, requests []Reassignment) []error {
 				if p.Reassigning() {
 					origin = p.Origin
 				} else if slices.Equal(p.Replicas, origin) {
-					return nil, nil
+					return nil, nil // this request's cancel has taken effect
 				}
 			}
 			return a.policy.alterUnit(v, &r, requests)

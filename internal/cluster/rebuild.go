@@ -99,6 +99,8 @@ func (b *rebuilder) observe(v *View, now time.Duration) {
 	}
 }
 
+// assess returns the plan for the replicas of nodes that are gone, or why it is held. It returns nil if healing is off,
+// there is nothing to rebuild, or this process is not the controller. Every node calls it, to time an outage.
 func (b *rebuilder) assess(v *View, now time.Duration) *Rebuild {
 	after := b.cfg.HealAfter()
 	if after <= 0 {

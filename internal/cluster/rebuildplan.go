@@ -81,6 +81,7 @@ func (y policy) planRebuild(v *View, gone int32, d disks) (steps []RebuildStep) 
 		return cmp.Or(one(b.topic.Internal)-one(a.topic.Internal), inSync(a)-inSync(b))
 	})
 
+	// The node's replica is to move unless the unit may need it, and so is a new one that is stuck on a full disk.
 	units := make([]*balance.Unit, len(rows))
 	for i, r := range rows {
 		units[i] = d.unit(r)

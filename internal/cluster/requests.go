@@ -52,7 +52,7 @@ func (a *Agent) planRequests(*View) []*change {
 
 	var changes []*change
 	taken := map[string]bool{}
-	add := func(c *change) {
+	add := func(c *change) { // a change of a key that is taken waits for the next view
 		if slices.ContainsFunc(c.ops, func(op meta.Op) bool { return taken[op.Key] }) {
 			return
 		}
@@ -87,7 +87,7 @@ func (a *Agent) planRequests(*View) []*change {
 	defer a.mu.Unlock()
 	a.requests = slices.DeleteFunc(a.requests, func(r *request) bool { return r.finished })
 	for _, p := range settled {
-		if a.proposals[p.TP] == p {
+		if a.proposals[p.TP] == p { // a newer proposal may have replaced it meanwhile
 			delete(a.proposals, p.TP)
 		}
 	}
@@ -120,7 +120,7 @@ func (a *Agent) Resign(tp TP, leaderEpoch int32, why Reason, done func(error)) {
 // replica. Unless the copy is lost already, it gets ErrLastCopy if no other is known to be whole.
 func (a *Agent) GiveUp(tp TP, lost bool, done func(error)) {
 	a.mu.Lock()
-	a.givingUp++
+	a.givingUp++ // holds back the node's first unfence: see Start
 	a.mu.Unlock()
 
 	before := int32(-1)
@@ -166,6 +166,7 @@ func (a *Agent) Elect(ctx context.Context, tps []TP, unclean bool) []error {
 		return v.decide(tp, prefer)
 	}
 
+	// A step runs again on each view. It remembers what it saw, to recognise the outcome of its own election as success.
 	steps := make([]step, len(tps))
 	for i, tp := range tps {
 		tried := false

@@ -32,6 +32,7 @@ func (a *Agent) Retire(ctx context.Context, id int32) (hosted int, err error) {
 	return 0, err
 }
 
+// retire returns the change that marks an emptied node as leaving, which only one node may be at a time.
 func (y policy) retire(v *View, id int32) (*change, error) {
 	r := v.roster(y.nodes)
 	if r.Gone(id) {
@@ -117,6 +118,7 @@ func dropCopy(v *View, tp TP, id int32, acceptLoss bool) *change {
 	return c
 }
 
+// markVacant returns the next step of Abandon: it takes the node out of one more ISR, or else marks its place vacant.
 func (y policy) markVacant(v *View, id int32, acceptLoss bool) (*change, error) {
 	if err := y.checkAbandon(v, id, acceptLoss); err != nil {
 		return nil, err

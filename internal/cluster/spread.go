@@ -125,7 +125,8 @@ func (l *layout) even(rows []*row, what role, count map[int32]int, overall bool)
 	return changed
 }
 
-// handovers yields the pairs of nodes between which a row can pass a role.
+// handovers yields the pairs of nodes between which a row can pass a role. With overall, it yields only those that do
+// not make the row's topic less even.
 func (l *layout) handovers(r *row, what role, overall bool, yield func(from, to int32)) {
 	givers, takers := r.replicas, l.nodes
 	if what == leads {
@@ -190,6 +191,9 @@ func (l *layout) relay(rows []*row, what role, count map[int32]int, overall bool
 		row      *row
 		from, to int32
 	}
+
+	// able has, for each pair of nodes, rows that can pass the role between them. A chain has fewer hops than there are
+	// nodes, so that many rows are enough.
 	able := map[[2]int32][]*row{}
 	for _, r := range rows {
 		l.handovers(r, what, overall, func(from, to int32) {
@@ -199,6 +203,7 @@ func (l *layout) relay(rows []*row, what role, count map[int32]int, overall bool
 		})
 	}
 
+	// Search breadth first from each node for one that has at least two fewer. A chain uses no row twice.
 	for _, start := range l.nodes {
 		chains := map[int32][]hop{start: nil}
 		for queue := []int32{start}; len(queue) > 0; queue = queue[1:] {

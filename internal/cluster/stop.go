@@ -47,7 +47,7 @@ func (a *Agent) stop(ctx context.Context, to stage, done func(*View, *Node) bool
 		n := v.Node(a.cfg.ID)
 		return n == nil || n.Epoch != a.Epoch() || !n.Live || done(v, n)
 	}
-	for {
+	for { // the wait is cut into heartbeats, to notice that the majority is lost
 		step, cancel := clock.WithTimeout(ctx, a.cfg.Clock, a.cfg.Timers.Heartbeat)
 		err := a.await(step, finished)
 		cancel()

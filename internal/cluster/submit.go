@@ -25,7 +25,7 @@ func (a *Agent) submit(ctx context.Context, steps ...step) []error {
 		case errs[i] = <-result:
 		case <-ctx.Done():
 			errs[i] = ctx.Err()
-			if len(result) > 0 {
+			if len(result) > 0 { // select may have passed over a result that was ready
 				errs[i] = <-result
 			}
 		}

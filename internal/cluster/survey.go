@@ -77,7 +77,8 @@ func (s *survey) send(to int32, m *peer.Replication) {
 	}
 }
 
-// respond runs apart from the links, since it visits every segment of the node.
+// respond measures the node's usage and sends it to those who have asked. It has a goroutine of its own, since the
+// measurement visits every segment and must not hold up a link.
 func (s *survey) respond(ctx context.Context) {
 	for s.cfg.Usage != nil {
 		select {
@@ -92,6 +93,8 @@ func (s *survey) respond(ctx context.Context) {
 		s.mu.Unlock()
 
 		u := s.cfg.Usage()
+
+		// A message has a limited number of entries, so only the largest replicas are reported.
 		slices.SortFunc(u.Sizes, func(a, b peer.Size) int { return cmp.Compare(b.Bytes, a.Bytes) })
 		u.Sizes = u.Sizes[:min(len(u.Sizes), peer.EntriesMax-1)]
 		for _, id := range askers {

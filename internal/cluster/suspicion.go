@@ -81,6 +81,8 @@ func (d *detector) receive(now time.Duration, epoch int64, from int32, h *peer.H
 	}
 
 	c.last = *h
+
+	// Only the echo of a heartbeat that this process sent after the other node's end was noticed shows that it hears.
 	if h.EchoEpoch == epoch && h.Echo <= now && h.Echo > c.goneAt {
 		c.echo = max(c.echo, h.Echo)
 		if h.NodeEpoch >= c.goneEpoch {
@@ -118,7 +120,7 @@ func (d *detector) reachesMeta(now time.Duration) bool {
 	return d.reached > 0 && now-d.reached <= d.metaLag()
 }
 
-// observe must come before every verdict.
+// observe brings the detector up to date with the time and a view. It must come before every verdict.
 func (d *detector) observe(now time.Duration, v *View) {
 	if it, _ := v.state.Get(RosterKey); it.Rev > d.roster {
 		d.roster = it.Rev
@@ -173,6 +175,8 @@ func (d *detector) majority(counts func(*contact) bool) bool {
 	return 2*heard > len(voters)
 }
 
+// suspects reports whether a node's registered process has ended, the node has been silent for too long, or it has been
+// without the metadata store for too long.
 func (d *detector) suspects(now time.Duration, v *View, c *contact) bool {
 	if n := v.Node(c.id); n != nil && n.Epoch <= c.goneEpoch {
 		return true

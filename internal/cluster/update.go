@@ -57,6 +57,7 @@ func (v *View) Next(state *meta.State, c meta.Change) *View {
 		}
 	}
 
+	// Nodes come first, since a partition's leader depends on them.
 	if nodes {
 		b.readNodes()
 	}

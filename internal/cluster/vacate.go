@@ -103,6 +103,7 @@ func (y policy) vacate(v *View) (changes []*change) {
 		return nil
 	}
 
+	// Each move under way takes one of the places, unless it is stuck without a leader.
 	hosts, free := y.hosts(v), vacateMoves
 	for p := range v.Partitions() {
 		free -= one(p.Leader != NoNode && len(among(p.Removing, leaving)) > 0)

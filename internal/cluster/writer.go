@@ -95,6 +95,7 @@ func (w *writer) commitBatch(ctx context.Context, batch []*change, rejections in
 	return w.commitBatch(ctx, rest[half:], rejections+1, res)
 }
 
+// stillValid returns the changes whose conditions hold, given the items that a rejected transaction has returned.
 func stillValid(batch []*change, now []meta.Item) []*change {
 	revs := make(map[string]meta.Rev, len(now))
 	for _, it := range now {
@@ -122,6 +123,8 @@ func transaction(batch []*change) (conds []meta.Cond, ops []meta.Op) {
 
 var errTimeout = errors.New("the metadata store did not respond in time")
 
+// attempt sends one transaction under the present time limit. After a timeout the limit doubles, unless the store has
+// no leader: it is then absent, not slow.
 func (w *writer) attempt(parent context.Context, batch []*change) (meta.Outcome, error) {
 	conds, ops := transaction(batch)
 	limit := max(w.limit, attemptMin)
@@ -151,6 +154,7 @@ func (w *writer) attempt(parent context.Context, batch []*change) (meta.Outcome,
 	return out, errTimeout
 }
 
+// remember keeps the changes with an unknown outcome for resolve, so that they are counted and logged if they happened.
 func (w *writer) remember(batch []*change) {
 	if w.unsure == nil {
 		w.unsure = map[string]*change{}

@@ -70,6 +70,7 @@ func (p *Plan) Overfull() (ids []int32) {
 	return ids
 }
 
+// count adds n copies of a unit to a node; -1 takes one away. It ignores a node that is not in the plan.
 func (p *Plan) count(u *Unit, id int32, n int64) {
 	h := p.byID[id]
 	if h == nil {
