@@ -138,7 +138,7 @@ func (a *appending) storeAs(ctx context.Context, lent *loan[producer]) {
 	}
 }
 
-// retry is Client.retry, which a.stumbled may end.
+// retry repeats an attempt as Client.retry does, but reports each failure to a.stumbled, which may give up.
 func (a *appending) retry(ctx context.Context, attempt func() *Error) *Error {
 	return a.c.retry(ctx, func() *Error {
 		err := attempt()
@@ -170,6 +170,7 @@ func (a *appending) deliverAs(ctx context.Context, lent *loan[producer], parts [
 
 		a.deliver(ctx, lent.item, parts)
 
+		// If a log has rejected the producer, the parts that are surely not stored go once more, with a new one.
 		var lost []*part
 		for _, p := range parts {
 			if p.err.hasCode(kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID, kerr.InvalidProducerEpoch) {

@@ -172,6 +172,7 @@ func (e *Error) behind() *Error {
 func (q *Appender) drain() {
 	defer q.caller.c.drains.end()
 	for more := true; more; {
+		// The route is kept fresh, because calls are queued by it during an outage.
 		if to, _, err := q.caller.route(q.ctx, q.topic); err == nil {
 			q.route.Store(to)
 		}

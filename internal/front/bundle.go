@@ -231,6 +231,7 @@ func (s *bundleSender) store(b *bundle) {
 	s.dropped = 0
 	s.attempt(b.to, b.parts)
 
+	// A shared batch that is surely not stored is taken apart, so that no call fails for another's records.
 	sound := true
 	for n, p := range b.parts {
 		sound = sound && p.err == nil
@@ -241,6 +242,7 @@ func (s *bundleSender) store(b *bundle) {
 		p.release()
 	}
 
+	// After a failure the calls are settled one by one, in their order. Pieces from to to-1 are those of one call.
 	for from := 0; !sound && from < len(b.pieces); {
 		to := from + 1
 		for to < len(b.pieces) && !b.pieces[to].opens {

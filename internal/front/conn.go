@@ -94,6 +94,7 @@ func (k *conn) read(req kmsg.Request, resp kmsg.Response) error {
 		return err
 	}
 
+	// A frame begins with its size and the request's serial number. A peer of another protocol fails this check.
 	size, most := int64(binary.BigEndian.Uint32(head)), int64(math.MaxInt32-4)
 	if k.versions == nil {
 		most = greetingBytesMax

@@ -27,6 +27,8 @@ func (c Caller) plan(ctx context.Context, topic string, records []Record, o Appe
 	return a, err.about(records)
 }
 
+// divide places each record in a partition and a batch, by one route, and fills a.parts. It only measures the batches:
+// build encodes them. It starts afresh each time, so it can be repeated with a newer route.
 func (a *appending) divide(to *route) *Error {
 	a.to = to
 	a.parts = nil
@@ -55,6 +57,7 @@ func (a *appending) divide(to *route) *Error {
 			return &Error{Kind: ErrInvalid, Message: fmt.Sprint("record ", i), Cause: err}
 		}
 
+		// With Split, a record that overfills its partition's batch begins the next. A nil p stands for a new batch.
 		size := a.sizeWith(p, r)
 		if p != nil && a.o.Split && size > min(most, splitBytes) {
 			p, size = nil, a.sizeWith(nil, r)
@@ -131,6 +134,7 @@ func (a *appending) sizeWith(p *part, r *Record) int {
 		timeDelta = timestamp(r, a.now) - timestamp(&a.records[p.indexes[0]], a.now)
 	}
 
+	// The record's length comes before its body, which begins with one byte of attributes.
 	body := 1 + varintLen(timeDelta) + varintLen(int64(offsetDelta)) + fieldLen(len(r.Key)) + fieldLen(len(r.Value))
 	headers := int64(len(r.Headers))
 	if r.ID != "" {
@@ -143,6 +147,7 @@ func (a *appending) sizeWith(p *part, r *Record) int {
 	return size + fieldLen(body+varintLen(headers))
 }
 
+// varintLen is the size of n as a zigzag varint, which has seven bits in each byte.
 func varintLen(n int64) int { return (bits.Len64(uint64(n<<1^n>>63)|1) + 6) / 7 }
 
 // fieldLen is the size of n bytes with their length before them.

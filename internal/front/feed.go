@@ -95,6 +95,7 @@ func (f *Feed) Collect() (pieces []Piece) {
 	defer f.caller.c.clk.AfterFunc(feedWait, stop).Stop()
 
 	for {
+		// A response that is there goes first: after stop, a single select would choose at random between it and the end.
 		var got fetched
 		select {
 		case got = <-f.done:
@@ -108,10 +109,12 @@ func (f *Feed) Collect() (pieces []Piece) {
 
 		delete(f.busy, got.leader)
 		pieces = append(pieces, got.pieces...)
-		stop()
+		stop() // from now on nothing is waited for
 	}
 }
 
+// fetch reads at some positions with one request to their leader. Once feedMemory is used up, it returns no piece for
+// the remaining positions.
 func (f *Feed) fetch(to *route, leader string, from []Position) (pieces []Piece) {
 	reads := make([]reading, len(from))
 	for i, at := range from {

@@ -268,7 +268,7 @@ func (l *lanes) vacate(g *group, own seat) (sent, shared bool) {
 	switch {
 	case g.sent && g.waiting == 0 && g.cancel != nil:
 		g.cancel()
-	case g.sent:
+	case g.sent: // its records cannot be taken back
 	case g.waiting == 0: // or calls that time out during an outage would pile up
 		g.release()
 		g.open, g.left = openBatch{}, nil

@@ -136,6 +136,7 @@ func (d *decoder) take(p *kmsg.FetchResponseTopicPartition, dedup *Dedup) error 
 			return errChecksum
 		}
 
+		// An aborted transaction covers its producer's transactional batches from its first offset to its abort marker.
 		for ; len(coming) > 0 && coming[0].FirstOffset <= v.LastOffset(); coming = coming[1:] {
 			aborting[coming[0].ProducerID] = true
 		}
@@ -213,6 +214,7 @@ func (d *decoder) offer(rec *batch.Record, dedup *Dedup) error {
 	l.Record = rec
 	l.ID = nil
 	l.Headers = rec.Headers
+	// In a topic that deduplicates, the first header that has the id's name and a value is the record's ID.
 	if dedup.WindowMs > 0 {
 		l.Headers = slices.Grow(d.withoutID[:0], len(rec.Headers))
 		for _, h := range rec.Headers {
@@ -225,6 +227,7 @@ func (d *decoder) offer(rec *batch.Record, dedup *Dedup) error {
 		d.withoutID = l.Headers
 	}
 
+	// A negative timestamp means none. Neighbours often have the same one, so the last conversion is reused.
 	if ms := d.timeOf(rec); ms < 0 {
 		l.Time, d.ms = time.Time{}, 0
 	} else if ms != d.ms || ms == 0 {
@@ -249,6 +252,7 @@ func (d *decoder) admit(rec *batch.Record) int {
 		size += recordCost + len(h.Key) + len(h.Value)
 	}
 
+	// fit is how many records of this size the tightest limit still allows. A page takes its first record in any case.
 	memory := size + recordMemory + headerMemory*len(rec.Headers)
 	fit := d.room / size
 	if d.o.MemoryMax > 0 {

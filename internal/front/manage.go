@@ -30,7 +30,7 @@ func (c Caller) DeleteTopic(ctx context.Context, name string) error {
 
 	switch {
 	case err.is(ErrNotFound):
-		return nil
+		return nil // the topic existed above, so it is deleted, perhaps by an earlier attempt
 	case err.is(ErrUnavailable), err.is(ErrClosed), err.is(ErrStorage):
 		return err.unknown("the topic may be deleted")
 	}

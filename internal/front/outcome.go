@@ -54,6 +54,7 @@ func (p *part) fill(results []Result, topic string, at seat, indexes []int, err 
 		of(n).Position = Position{topic, p.partition, p.base + int64(at.first+n)}
 	}
 
+	// The drops are the duplicates of the whole batch, in order. Those within the seat get their originals' positions.
 	from, _ := slices.BinarySearchFunc(p.drops, at.first, func(d fronttag.Drop, n int32) int {
 		return cmp.Compare(d.Index, n)
 	})

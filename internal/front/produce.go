@@ -31,6 +31,7 @@ type produceCall struct {
 
 // deliver sends parts until each is stored or has an error. A batch that is sent again has the same sequence numbers.
 func (a *appending) deliver(ctx context.Context, by *producer, parts []*part) {
+	// Open batches that have no numbers yet are offered to the own node's logs. What is left is sent as requests.
 	if parts[0].isOpen() && parts[0].by == nil {
 		a.tryDirect(ctx, by, parts)
 	}
@@ -53,6 +54,7 @@ func (a *appending) deliver(ctx context.Context, by *producer, parts []*part) {
 		a.request(ctx, by, open)
 	}
 
+	// A failed part gives its sequence numbers back, so that the producer's next batch leaves no gap.
 	for _, p := range parts {
 		if p.err != nil && p.by == by {
 			by.sequences[topicPartition{a.topic, p.partition}] = p.sequence
@@ -60,9 +62,10 @@ func (a *appending) deliver(ctx context.Context, by *producer, parts []*part) {
 	}
 }
 
-// request is deliver for parts that have their numbers. It takes the slice.
+// request sends parts whose batches are built, and repeats that until each is stored or has an error. It overwrites
+// the slice open.
 func (a *appending) request(ctx context.Context, by *producer, open []*part) {
-	mono, wall := a.c.clk.Mono(), a.c.clk.Wall() // only the second counts the time that a machine sleeps
+	mono, wall := a.c.clk.Mono(), a.c.clk.Wall() // only the wall clock counts the time that a machine sleeps
 	err := a.retry(ctx, func() *Error {
 		to, _, err := a.route(ctx, a.topic)
 		if err != nil {
@@ -124,6 +127,7 @@ func (a *appending) shipAll(ctx context.Context, by *producer, to *route, parts 
 	wg.Wait()
 }
 
+// ship sends one Produce request, and notes the outcome in each of its parts.
 func (a *appending) ship(ctx context.Context, by *producer, s *produceCall) {
 	t := kmsg.ProduceRequestTopic{Topic: a.topic, Partitions: make([]kmsg.ProduceRequestTopicPartition, len(s.parts))}
 	for i, p := range s.parts {
@@ -165,6 +169,8 @@ func (a *appending) settle(p *part, resp *kmsg.ProduceResponseTopicPartition) {
 		if len(resp.ErrorRecords) > 0 {
 			p.blame(resp.ErrorRecords[0].RelativeOffset)
 		}
+
+		// Only a verdict of rejection proves that this attempt has stored nothing.
 		p.uncertain = p.uncertain || outcome.Verdict < fronttag.Rejected
 		a.explain(p, &outcome)
 		return

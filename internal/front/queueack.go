@@ -60,6 +60,8 @@ func (c Caller) Settle(ctx context.Context, v Verdict, receipts ...Receipt) erro
 	return failed.orNil()
 }
 
+// acknowledge applies a verdict to the receipts of one request. If it fails after an attempt that may have been
+// applied, the error can be ErrUnknownOutcome.
 func (c Caller) acknowledge(ctx context.Context, v Verdict, h *held) *Error {
 	uncertain := false
 	err := c.c.retry(ctx, func() *Error {
@@ -86,7 +88,7 @@ func (c Caller) acknowledge(ctx context.Context, v Verdict, h *held) *Error {
 	if err.is(ErrNotFound) {
 		return topicGone(h.Topic)
 	}
-	// Only a rejection fails because of its own earlier attempt.
+	// A lost lock is certain, unless the verdict is Reject: only that fails because of its own earlier attempt.
 	if err != nil && uncertain && (v.Ack == Reject || !err.is(ErrLockLost)) {
 		return err.unknown("an earlier attempt may have been applied")
 	}

@@ -71,6 +71,8 @@ func (c Caller) claim(ctx context.Context, by *producer, member string, all []he
 	return nil
 }
 
+// claimTogether stages receipts of one group, each of another partition, with one request. Of the partitions' errors it
+// prefers ErrDenied.
 func (c Caller) claimTogether(ctx context.Context, by *producer, member string, all []held, filled *bool) *Error {
 	key := groupKey(all[0].Group)
 	req := &kmsg.TxnOffsetCommitRequest{Version: 6, TransactionalID: *by.txnID, ProducerID: by.pid,

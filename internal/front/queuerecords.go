@@ -105,6 +105,7 @@ func (c *batchCursor) next() (err error) {
 		return errChecksum
 	}
 
+	// A batch with fewer records than its span has to be decoded, to learn which offsets are left.
 	c.sparse = int64(v.Count()) <= v.LastOffset()-v.BaseOffset()
 	c.kept = c.kept[:0]
 	if !c.sparse || v.Count() <= 0 {
@@ -130,6 +131,7 @@ func (t *Taken) Page(from, memoryMax int) (Page, error) {
 		r.page.Next = Position{first.Topic, first.Partition, first.Offset}
 		r.enter(v)
 
+		// Of the batch's records, only those with a receipt are offered. Each moves i on to the next receipt.
 		err := v.Records(func(rec batch.Record) error {
 			if i == len(t.Receipts) {
 				return errPageFull

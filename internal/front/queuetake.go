@@ -142,6 +142,8 @@ func (c Caller) outlast(ctx context.Context) (context.Context, func()) {
 	}
 }
 
+// fetch asks one leader to lock records, and adds what it grants to t.got. It may do so and return an error too, since
+// each partition fails by itself.
 func (t *taking) fetch(ctx context.Context, l led) *Error {
 	// A worker that stops waits for the response, so that it can give back what the broker has locked for it.
 	if t.o.Busy != nil && ctx.Err() == nil {

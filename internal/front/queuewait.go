@@ -59,6 +59,8 @@ func (c Caller) awaitAvailable(ctx context.Context, group string, to *route, loa
 	c.c.sleep(waiting, limit)
 }
 
+// joinWait counts the caller into the request that waits at a leader, and starts one if none runs. The request asks for
+// no records, so it locks none.
 func (c Caller) joinWait(group string, to *route, l led, load share.Load, limit time.Duration) *waitRequest {
 	w, key := &c.c.waits, queueWait{c.as, l.addr, group, to.ID, load}
 	w.mu.Lock()

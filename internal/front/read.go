@@ -87,6 +87,7 @@ func (c Caller) Lend(ctx context.Context, from Position, o ReadOptions, to Borro
 			return Page{Next: from}, err
 		}
 
+		// A read that only passes markers, holes or aborted records goes on after its wait is over, as records may follow.
 		passing := r.page.Next.Offset > before && r.page.Next.Offset < r.page.End
 		if r.offered > 0 {
 			return r.page, nil

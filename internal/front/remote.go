@@ -62,6 +62,7 @@ func Connect(ctx context.Context, r Remote) (*Client, error) {
 	c := newClient(clock.Real(), cmp.Or(r.ClientID, clientID), slices.Clone(r.Addrs))
 	c.remote = &r
 	err := c.chooseSeed(ctx)
+	// Once a broker has let the client in, each address gets at most one turn at telling the nodes.
 	for i, reached := 0, err == nil; reached && i < len(r.Addrs); i++ {
 		if _, err = c.As(Identity{}).metadata(ctx, []kmsg.MetadataRequestTopic{}); err == nil {
 			return c, nil
@@ -71,6 +72,7 @@ func Connect(ctx context.Context, r Remote) (*Client, error) {
 		}
 	}
 
+	// A connection that the broker just closes gives no reason, so the error suggests the likely one.
 	c.Close()
 	switch closed := errors.Is(err, io.EOF); {
 	case closed && err.sent && !r.logsIn():
@@ -91,6 +93,9 @@ func (c *Client) chooseSeed(ctx context.Context) (last *Error) {
 	errs := make([]*Error, len(addrs))
 	ended := make(chan int, len(addrs))
 	turn := make(chan struct{}, len(addrs)+1)
+
+	// Each attempt gives the next address its turn, once: when its head start is over, or when it fails in a way that
+	// another address may not.
 	try := func(i int) {
 		next := sync.OnceFunc(func() { turn <- struct{}{} })
 		defer c.clk.AfterFunc(seedHeadStart, next).Stop()
@@ -251,6 +256,7 @@ func (k *conn) logIn(ctx context.Context, r *Remote, now time.Duration) *Error {
 		if failed := codeError(resp.ErrorCode, resp.ErrorMessage, kind, name); failed != nil {
 			return failed
 		}
+		// A login that expires is used for three quarters of its lifetime. Then the pool drops the connection.
 		if ms := min(resp.SessionLifetimeMillis, (24 * time.Hour).Milliseconds()); ms > 0 {
 			k.ends = now + time.Duration(ms)*time.Millisecond*3/4
 		}

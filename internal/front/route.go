@@ -66,6 +66,7 @@ func (c Caller) anyNode(ctx context.Context, req kmsg.Request, wait time.Duratio
 	return resp, err
 }
 
+// passOver moves the first seed to the end, if it is addr, so that another node is asked next.
 func (c *Client) passOver(addr string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -271,6 +272,7 @@ func coordinate[R kmsg.Response](ctx context.Context, c Caller, key coordinatorK
 		err = judge(resp.(R))
 	}
 
+	// The coordinator may have moved, so the next attempt looks it up again. A busy one is still the right one.
 	if err.is(ErrUnavailable) && !err.hasCode(kerr.ConcurrentTransactions) {
 		c.c.mu.Lock()
 		defer c.c.mu.Unlock()

@@ -42,6 +42,7 @@ func (c Caller) firstToRespond(ctx context.Context, req kmsg.MetadataRequest) (k
 		ended <- attempt{seed, resp, err}
 	}
 
+	// A further seed is asked whenever one is overdue or has failed. The call fails once all that were asked have.
 	go try(0)
 	for begun, failed := 1, 0; ; {
 		select {

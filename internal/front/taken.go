@@ -20,6 +20,7 @@ func (w *Writer) wasAborted(ctx context.Context) (aborted bool) {
 			}
 
 			now, p := resp.TransactionStates[0], &w.producer
+			// A commit raises the epoch too, by one, and only the state tells it from an abort.
 			committing := now.ProducerEpoch == p.epoch+1 && strings.HasSuffix(now.State, "Commit")
 			aborted = now.ProducerID == p.pid && now.ProducerEpoch > p.epoch && !committing
 			return w.key.error(now.ErrorCode)

@@ -82,6 +82,7 @@ func (c Caller) noteThrottle(k *conn, resp kmsg.Response, version uint64) {
 	t := &c.c.throttles
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	// Throttles of earlier quotas are void: a late one is ignored, and a newer version drops all.
 	switch {
 	case version < t.version:
 		return

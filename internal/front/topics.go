@@ -356,7 +356,7 @@ func (c Caller) BoundsOf(ctx context.Context, topic string, partition int32) (b 
 // bounds asks a leader for the three offsets in rising order, so that they are in order although the log moves.
 func (c Caller) bounds(ctx context.Context, addr, topic string, partitions []int32) ([]Bounds, *Error) {
 	var found [3][]int64
-	for i, which := range []int64{Earliest, Latest, Latest} {
+	for i, which := range []int64{Earliest, Latest, Latest} { // the second reads committed, and so gets the stable offset
 		offsets, err := c.listOffsets(ctx, addr, topic, partitions, which, i != 1)
 		if err != nil {
 			return nil, err

@@ -22,7 +22,7 @@ type transaction struct {
 	mu       sync.Mutex // held during a step
 	begun    bool       // a request has been sent
 	filled   bool       // it may hold a record or an offset
-	prepared bool       // or it may be
+	prepared bool       // Prepare was called, so it may be prepared
 	closed   bool
 	decided  bool // a commit may have reached the coordinator
 	failed   *Error
@@ -73,7 +73,7 @@ func (t *transaction) usable() *Error {
 // doom notes the failure of a step. The transaction will abort, so the step's own outcome no longer matters.
 func (t *transaction) doom(err *Error) *Error {
 	switch {
-	case !err.is(ErrFenced):
+	case !err.is(ErrFenced): // only a fencing needs an explanation
 	case t.w.own: // nobody else has the id, and a repeat gets a new epoch
 		err = errorf(ErrUnavailable, "the transaction was aborted, probably by its timeout of %v", ownTimeout)
 	default:
@@ -164,6 +164,8 @@ func (tx *Tx) Advance(ctx context.Context, group string, from, to Position) erro
 	return t.doom(tx.advance(ctx, group, from, to)).orNil()
 }
 
+// advance does the work of Advance, under the transaction's mu. A partition that is advanced again must go on from the
+// offset that the transaction has staged there.
 func (tx *Tx) advance(ctx context.Context, group string, from, to Position) *Error {
 	t, c := tx.t, tx.caller
 	if from.Topic != to.Topic || from.Partition != to.Partition || from.Offset < -1 || to.Offset < 0 {

@@ -123,6 +123,9 @@ func (c Caller) Transact(ctx context.Context, fn func(*Tx) error) error {
 	defer c.c.writers.giveBack(lent)
 
 	c.as.Reserved = true
+
+	// The Writer of the last use serves again if it has left nothing open. If its id turns out to have expired before the
+	// transaction held anything, fn can safely run again with a new one.
 	if w := lent.item; w != nil && w.owed == nil && !w.stale && w.ended == nil {
 		w.caller = c
 		filled := false
@@ -191,13 +194,15 @@ func (w *Writer) ready(ctx context.Context) *Error {
 		return err
 	}
 
+	// A commit or abort that got no response is repeated first.
 	if w.owed != nil {
 		if _, err := w.end(ctx, *w.owed); w.owed != nil {
 			return err
 		}
 	}
 
-	if w.stale { // with its epoch the request fails if there is a successor, and fences nobody
+	// A stale Writer asks for the next epoch. It names its own, so if there is a successor it fails and fences nobody.
+	if w.stale {
 		_, err := w.init(ctx)
 		if err.is(ErrFenced) {
 			w.ended = errorf(ErrFenced, "another writer has taken the transactional id %q", w.key.name)
@@ -226,6 +231,7 @@ func (w *Writer) end(ctx context.Context, commit bool) (uncertain bool, _ *Error
 		return err
 	})
 
+	// An end that has failed is owed to the next transaction. If a commit surely did not happen, its abort is owed.
 	w.owed = nil
 	if err.is(ErrFenced) {
 		w.stale = true
