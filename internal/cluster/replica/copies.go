@@ -96,6 +96,7 @@ func (m *Manager) tendCopy(p *partition, err error) (usable bool) {
 		c.released = true // it has nothing to give up, and another epoch would fail the leader's waiters
 	}
 
+	// A fetch ends if the copy is called on again, or has turned out to be sound. Until then the copy has no role.
 	if p.fetch != nil {
 		sound := f == whole && err == nil
 		if !c.released || sound {
@@ -106,6 +107,8 @@ func (m *Manager) tendCopy(p *partition, err error) (usable bool) {
 		}
 	}
 
+	// The copy is given up only when no case below applies. It keeps its role while the healer works on it, and while
+	// nothing better is known to exist.
 	switch {
 	case f == whole:
 		c.crowding, c.sampled = false, false
@@ -213,6 +216,7 @@ func (m *Manager) replace(p *partition, f fault) {
 func (m *Manager) replaceCopies() {
 	c := &m.copies
 
+	// Waiting fetches take the free places. Each counts itself in fetching only at its next step, so n counts ahead.
 	for n := c.fetching; n < fetchesMax && len(c.queued) > 0; c.queued = c.queued[1:] {
 		if p := c.queued[0]; p.fetch != nil && p.fetch.queued {
 			p.fetch.queued = false
@@ -221,6 +225,7 @@ func (m *Manager) replaceCopies() {
 		}
 	}
 
+	// All copies that wait to be discarded go in one call, so that they share its flush.
 	if c.discarding || len(c.discards) == 0 {
 		return
 	}
@@ -262,6 +267,7 @@ func (m *Manager) seeded(p *partition, err error) {
 		m.count.seeds.Add(1)
 		m.log.Info("replica was seeded", "partition", p.place.String())
 	case vfs.IsNoSpace(err) || errors.Is(err, plog.ErrFull):
+		// If an old copy takes up room, the next image is only a sample: see replace.
 		p.copy.crowding = p.log == nil || p.log.Offsets().End > 0
 		fallthrough
 	default:

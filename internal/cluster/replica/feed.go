@@ -152,6 +152,7 @@ func (m *Manager) feedBatches(p *partition, f *progress, at plog.Position, last 
 		on = live
 	}
 
+	// A follower that has to wait goes into one of the link's queues, which catchUp serves.
 	switch open := k.unacked[on] < m.windows[on]; {
 	case on == live && !open:
 		d.waiting = true
@@ -197,6 +198,7 @@ func (d *feed) carry(p *partition, session int64, t *tail, on lane) {
 	d.flights = append(d.flights, flight{t.next, int64(read.Size), on})
 }
 
+// tell adds an entry to the link's next frame, and notes what the follower will know from it.
 func (d *feed) tell(p *partition, session int64, b peer.Batches) {
 	b.TP = p.tp
 	b.Epoch, b.Session = p.lead.shown.Epoch, session
@@ -253,6 +255,7 @@ func (m *Manager) catchUp(k *link) {
 		return
 	}
 
+	// One worker at a time reads for the followers that are behind, except those that the throttle holds back.
 	var reads []backlog
 	if m.now >= k.pausedUntil {
 		k.behind, k.paused = append(k.behind, k.paused...), nil

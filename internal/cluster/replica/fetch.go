@@ -106,7 +106,7 @@ func (f *fetch) next(stop <-chan struct{}) fetchEvent {
 func (m *Manager) stepFetch(p *partition) {
 	f, leader := p.fetch, p.key.Leader
 	switch {
-	case f.session != 0 || f.canceled || f.queued:
+	case f.session != 0 || f.canceled || f.queued: // under way, ending, or waiting for a worker
 	case f.running && m.now-f.idleSince >= fetchPatience:
 		m.cancelFetch(p)
 	case leader == cluster.NoNode || leader == m.cfg.ID || m.nodeEpoch == 0 || !m.link(leader).up:
@@ -269,10 +269,13 @@ func (r *receiver) fill(put plog.PutFile) (store.Marks, error) {
 	}
 }
 
+// session asks for an image, offering the whole segment files of earlier sessions, and puts the files that arrive. At
+// the end it removes those that the image lacks.
 func (r *receiver) session(req *request, put plog.PutFile) (store.Marks, error) {
 	r.request = req
 	r.received, r.acked = 0, 0
 
+	// left is the files of earlier sessions that this image has not named yet.
 	left := maps.Clone(r.files)
 	for _, name := range slices.Sorted(maps.Keys(left)) {
 		if left[name].Size > 0 && strings.HasSuffix(name, ".log") {
@@ -330,6 +333,7 @@ func (r *receiver) Read(b []byte) (int, error) {
 	c.Data, c.Offset = c.Data[n:], c.Offset+int64(n)
 	r.m.count.seedBytesReceived.Add(int64(n))
 
+	// The sender's window is opened a quarter at a time.
 	r.received += int64(n)
 	if r.received-r.acked >= seedWindow/4 {
 		r.acked = r.received

@@ -31,7 +31,7 @@ func (m *Manager) stepFollower(p *partition) {
 			End: at.End, LastEpoch: at.LastEpoch, High: at.High, LostTail: p.lostTail(),
 		}))
 	case f.phase == streaming && m.holdsStart(p): // once it is admitted, the key would not show the reason any more
-	case f.phase == streaming && m.replacesForHead(p):
+	case f.phase == streaming && m.replacesForHead(p): // it acknowledges nothing more
 	case f.phase == streaming:
 		durable, start := p.log.Durable(), p.log.Offsets().Start
 		m.cfg.Receipts.Note(p.tp, p.log, durable, !p.key.InISR(m.cfg.ID) || m.view.Proven(p.key, m.cfg.ID))
@@ -124,6 +124,8 @@ func (m *Manager) onConfirm(k *link, c peer.Confirm) {
 	})
 }
 
+// onDiverged truncates a follower's log to the part that it shares with its leader. A worker does that, after it has
+// set aside what may be the last copy of acknowledged records. The follower then asks again.
 func (m *Manager) onDiverged(k *link, d peer.Diverged) {
 	p := m.following(k, d.TP, d.Epoch, d.Session)
 	if p == nil {
@@ -144,6 +146,8 @@ func (m *Manager) onDiverged(k *link, d peer.Diverged) {
 	high := log.Offsets().High
 	overridden := p.key.MayOverride(log.EpochAt(offset)) // the high watermark here may trail what was acknowledged
 	m.beside(&m.cuts, func() (err error) {
+		// A divergence among committed batches may be no more than a damaged leader epoch, which no checksum covers. Then
+		// only the uncommitted tail goes, and the healer corrects the epoch.
 		var misstamped bool
 		if offset < high {
 			misstamped, err = m.cfg.Heal.DiffersInEpoch(p.tp, k.id, log, offset)

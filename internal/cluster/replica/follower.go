@@ -93,6 +93,7 @@ func (f *follower) acknowledge(durable, start int64) bool {
 		return false
 	}
 
+	// The pauses start over only with a session's second acknowledgement. The first may report nothing new.
 	if f.durable != unknown {
 		f.retry = backoff{}
 	}

@@ -75,6 +75,7 @@ func (m *Manager) circling(p *partition) bool {
 		return false
 	}
 
+	// When all disks of the ISR are full, no other leader is better, so the pauses are far longer.
 	b := m.full.resigns[p.tp]
 	if b == nil {
 		b = new(backoff)

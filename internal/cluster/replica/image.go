@@ -80,6 +80,7 @@ func (m *Manager) onSeedRequest(k *link, req peer.SeedRequest) {
 	})
 }
 
+// imageSent takes the outcome of sending an image. Damage that it met counts even if the transfer has been canceled.
 func (m *Manager) imageSent(k *link, p *partition, s *image, err error) {
 	if plog.Corrupt(err) && p.log == s.log && !errors.As(err, new(*segment.DamageError)) { // which the log knows of
 		p.copy.corrupt = true
@@ -173,6 +174,7 @@ func (s *image) put(name string, size int64, content io.Reader) error {
 		chunk.Keep, size = true, 0
 	}
 
+	// An empty file, and one that the receiver keeps, still takes one chunk, which announces it.
 	for first := true; first || chunk.Offset < size; first = false {
 		buffer := newChunkBuffer()
 		chunk.Data = buffer[:min(size-chunk.Offset, seedChunk)]
@@ -195,13 +197,14 @@ func (s *image) put(name string, size int64, content io.Reader) error {
 	return nil
 }
 
+// compare returns errNamesake unless the content has the checksum of the file that the receiver has kept.
 func (s *image) compare(kept peer.SeedFile, content io.Reader) error {
 	sum := xxhash.New()
 	for left := kept.Size; left > 0; left -= seedChunk {
 		if _, err := io.CopyN(sum, content, min(left, seedChunk)); err != nil {
 			return err
 		}
-		if err := s.admit(0); err != nil {
+		if err := s.admit(0); err != nil { // nothing is sent, but a canceled transfer ends here
 			return err
 		}
 	}
@@ -222,6 +225,7 @@ func (s *image) admit(n int64) error {
 		}
 	}
 
+	// A charge of 0 only asks how long to wait. The bytes are charged once they may go, unless a credit pays for them.
 	for clk := s.m.cfg.Clock; n > 0; {
 		wait := s.m.throttle.charge(s.request.TP, s.to, true, 0, clk.Mono())
 		if wait == 0 {

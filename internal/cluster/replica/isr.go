@@ -85,6 +85,8 @@ func (l *leader) admissions(a *alarm, at plog.Position, needed bool) (out []*pro
 			continue
 		}
 
+		// The probation runs while the follower keeps up, and begins anew when it stalls. If it was joining, it has held
+		// commits back, and gets a strike.
 		owing := l.owingSince(f, at.High)
 		if a.elapsed(owing, l.timers.Stall) {
 			if f.joining {
@@ -99,10 +101,10 @@ func (l *leader) admissions(a *alarm, at plog.Position, needed bool) (out []*pro
 		case f.start < at.Start: // elected, it would bring deleted records back
 		case !needed && f.node.slow: // it keeps up only while nothing is written
 			f.joining = false
-		case !needed && !a.elapsed(f.steadySince, f.probation):
+		case !needed && !a.elapsed(f.steadySince, f.probation): // still on probation
 		case l.caughtUp(f, at.High):
 			out = append(out, f)
-		case f.acked >= l.start && a.now-owing < l.timers.Stall/4:
+		case f.acked >= l.start && a.now-owing < l.timers.Stall/4: // nearly there, so the high watermark waits for it
 			f.joining = true
 		}
 	}

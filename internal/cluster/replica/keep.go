@@ -31,6 +31,7 @@ func (m *Manager) keepOverridden(tp TP, place store.TP, from int64) error {
 		return nil
 	}
 
+	// kept.Save reads the files, so they must have all that the copy holds.
 	var r kept.Records
 	c, err := m.cfg.Store.Copy(place)
 	if err == nil && c.Log != nil && c.Log.Err() == nil {

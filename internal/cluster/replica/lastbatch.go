@@ -35,6 +35,8 @@ func checkPrefix(log *plog.Log, req peer.Follow) (plog.Prefix, error) {
 	return prefix, err
 }
 
+// lastBatchDiffers reports whether the follower's last batch is surely not the leader's. It compares with its own batch
+// unverified first, and verifies that batch before it reports a difference.
 func lastBatchDiffers(log *plog.Log, req peer.Follow) bool {
 	theirs := plog.BatchIdentity{First: req.End - req.LastSpan, Next: req.End, CRC: uint32(req.LastCRC)}
 

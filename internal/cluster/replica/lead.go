@@ -21,6 +21,7 @@ func (m *Manager) stepLeader(p *partition) {
 		m.report(p, Settled)
 	}
 
+	// All callers of Confirm that have come since the last round began share the next one.
 	if n := len(t.confirms); n > 0 && t.confirms[n-1].until > t.round {
 		t.round++
 		m.count.confirmRounds.Add(1)
@@ -158,7 +159,7 @@ func (m *Manager) serve(k *link, p *partition, f *progress, req peer.Follow, rev
 		k.reject(req.TP, req.Epoch, req.Session, peer.Unavailable)
 	case p.lead.awaitsHistory(f, prefix.Diverged || req.LostTail):
 		k.parked[req.TP] = parked{request: req, revision: revision}
-	case prefix.Seed, req.End == 0 && p.key.Adds(k.id) && !p.key.InISR(k.id) && worthAnImage(p.log):
+	case prefix.Seed, req.End == 0 && p.key.Adds(k.id) && !p.key.InISR(k.id) && worthAnImage(p.log): // see seedAbove
 		k.out.Seeds = append(k.out.Seeds, peer.Seed{TP: req.TP, Epoch: req.Epoch, Session: req.Session})
 	case prefix.Diverged:
 		k.out.Diverged = append(k.out.Diverged, peer.Diverged{

@@ -225,6 +225,8 @@ func (l *leader) step(now time.Duration, at plog.Position) verdict {
 	l.settled.note(l.floorth(l.round, func(f *progress) int64 { return f.confirmed }), now, grain)
 	l.passed = max(l.passed, l.confirmedRound())
 
+	// Of the ISR, healthy counts the members that keep within the lag limit, and prompt those within the stall limit too.
+	// Both include the leader. A follower outside it holds compaction back, unless it has been absent for too long.
 	v := verdict{hold: math.MaxInt64}
 	healthy, prompt := 1, 1
 	for _, f := range l.followers {
@@ -249,6 +251,7 @@ func (l *leader) step(now time.Duration, at plog.Position) verdict {
 	v.writable = healthy >= l.key.Floor
 	v.flush, v.slow = l.timeFlush(&a, at.Durable)
 
+	// Only one proposal is in force at a time.
 	added := l.admissions(&a, at, prompt < l.key.Floor)
 	if l.proposed == nil {
 		v.removed = l.removals(&a, at)
@@ -277,6 +280,7 @@ func (l *leader) floorth(own int64, of func(*progress) int64) int64 {
 
 func (f *progress) reachable() bool { return f.node.live && !f.node.broken }
 
+// track keeps behindSince. The follower is held to a fixed goal, since under load it may never be at the present end.
 func (f *progress) track(now time.Duration, at plog.Position) {
 	if f.behindSince != never && (f.acked < f.owedEnd || f.start < f.owedStart) {
 		return

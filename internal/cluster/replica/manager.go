@@ -358,6 +358,7 @@ func (m *Manager) step(p *partition) {
 	p.expired = false
 }
 
+// readClock sets m.now. If the timer's deadline is over by more than a tick, the excess counts as a pause.
 func (m *Manager) readClock() {
 	m.now = m.cfg.Clock.Mono() - m.paused
 	if m.armed != never && m.now > m.armed+tick {
@@ -409,6 +410,7 @@ func (m *Manager) expire() {
 	}
 }
 
+// arm sets the timer to the next deadline, which it converts from m.now's time back to the clock's.
 func (m *Manager) arm() {
 	if m.due == m.armed {
 		return

@@ -19,6 +19,8 @@ func epochsOf(log *plog.Log, at plog.Position) (epochs []peer.EpochEnd) {
 // agreedEnd returns the end of the part of a log that a history does not contradict (R16). What is deleted or
 // compacted cannot be compared: it counts as agreed, but with the epoch -1.
 func agreedEnd(log *plog.Log, at plog.Position, h cluster.History) peer.EpochEnd {
+	// The log and the history agree up to the end of the latest epoch that both have. If the log has nothing more from
+	// before the history's own epoch, all of it is agreed.
 	settled := max(log.DenseFrom(), h.Start)
 	agreed := settled
 	for _, e := range h.Epochs {
@@ -57,6 +59,7 @@ func (m *Manager) reportPosition(p *partition) {
 	}
 
 	at := p.log.Position()
+	// Only what is flushed is reported, so the report waits for the flush.
 	if at.Durable < at.End {
 		m.wakeAt(p, m.now+tick)
 		return
@@ -105,6 +108,7 @@ func (p *partition) noteLength(next *plog.Log) {
 	}
 }
 
+// disprove voids the proof of a copy that has lost what it had flushed. The copy has no role until that is stored.
 func (m *Manager) disprove(p *partition) {
 	p.busy = true
 	m.cfg.Agent.Disprove(p.tp, func(err error) {

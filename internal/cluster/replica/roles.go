@@ -78,6 +78,7 @@ func (m *Manager) observe(v *cluster.View) {
 	}
 
 	changed := v.Diff(old)
+	// Every partition's role depends on these two, so all are assigned again.
 	if epoch != m.nodeEpoch || v.Verifies() != old.Verifies() {
 		m.nodeEpoch = epoch
 		changed = append(changed, v.Diff(nil)...)
@@ -121,6 +122,8 @@ func (m *Manager) assign(tp TP) {
 	}
 
 	m.touch(p)
+
+	// The first reason against a role decides. Only a usable, open copy on a registered node leads or follows.
 	switch {
 	case !m.tendCopy(p, err):
 		m.endRole(p)
@@ -149,6 +152,8 @@ func (p *partition) mayLead(nodeEpoch int64) bool {
 	return p.key.LeaderNodeEpoch == nodeEpoch && p.key.LeaderEpoch > p.led
 }
 
+// lead begins a term for the key's leader epoch, unless one runs or the copy may not lead. It then gives the term the
+// present key.
 func (m *Manager) lead(p *partition) {
 	epoch := p.key.LeaderEpoch
 	if p.lead == nil || p.lead.shown.Epoch != epoch {
@@ -258,6 +263,7 @@ func (m *Manager) attach(p *partition, log *plog.Log) {
 	}
 
 	log.Watch(func(c plog.Change) {
+		// Changes gather in p.changes, and only the first since the last notice puts the partition on the list.
 		if p.changes.Or(uint32(c)) == 0 {
 			m.mu.Lock()
 			m.noticed = append(m.noticed, p)

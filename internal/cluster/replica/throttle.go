@@ -90,6 +90,7 @@ func (t *throttle) ratesOf(v *cluster.View, id int32) *nodeRates {
 func (t *throttle) limits(tp TP, to int32, image bool) (out [2]limit) {
 	v := t.view()
 	all, one := &out[0], &out[1]
+	// shared is this node's part of a receiver's rate. It never rounds a limit down to 0, which would lift it.
 	shared := func(rate int64) int64 { return max(rate/t.ratesOf(v, to).sources, min(rate, 1)) }
 
 	sending, receiving := v.Throttled(tp, t.self, to)
@@ -138,6 +139,7 @@ type pacer struct {
 
 func (p *pacer) charge(n, rate int64, now time.Duration) time.Duration {
 	now = max(now, p.at)
+	// Time pays the debt off at the rate, and the new bytes add to it.
 	p.debt = max(p.debt-float64(rate)*(now-p.at).Seconds(), -float64(rate)*tick.Seconds()) + float64(n)
 	p.at = now
 

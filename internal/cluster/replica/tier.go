@@ -19,7 +19,7 @@ func (m *Manager) continuesTier(p *partition) bool {
 	case !t.Diverged(), p.trustedEnd() >= t.Mark().End:
 		p.leftToISR = nil
 		return true
-	case p.resigning:
+	case p.resigning: // the outcome is awaited
 	case len(p.key.ISR) > 1 && (p.leftToISR == nil || *p.leftToISR == p.key.LeaderEpoch):
 		m.resignFrom(p, cluster.Unable, "its log does not continue the bucket")
 		p.leftToISR = new(p.key.LeaderEpoch)

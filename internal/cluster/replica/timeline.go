@@ -29,6 +29,7 @@ func (t *timeline) note(value int64, now, grain time.Duration) {
 	case n > 0 && now-s[n-1].at < grain:
 		s[n-1].upTo = value
 	case n == samplesMax:
+		// The two oldest samples merge under the earlier time.
 		s[1].at = s[0].at
 		*t = append(slices.Delete(s, 0, 1), sample{value, now})
 	default:

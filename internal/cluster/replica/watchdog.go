@@ -46,6 +46,7 @@ func (m *Manager) armWatchdog() {
 	m.watchdog.timer = m.cfg.Clock.AfterFunc(m.cfg.Timers.SlowFlush/watchdogLooks, m.look)
 }
 
+// look is the watchdog's timer. It counts for how many looks one pass has lasted, and reports a disk that holds it up.
 func (m *Manager) look() {
 	d := &m.watchdog
 	d.mu.Lock()
