@@ -24,6 +24,7 @@ func (s *Service) DiffersInEpoch(tp peer.TP, leader int32, log *plog.Log, offset
 		return false, nil
 	}
 
+	// The batch before must have the same epoch on both nodes, or the logs have really parted.
 	if offset > log.DenseFrom() {
 		before, ok := s.ask(leader, tp, offset-1, offset)
 		if !ok {

@@ -137,6 +137,7 @@ func (s *Service) copyOf(tp peer.TP) (*store.Copy, error) {
 	return s.cfg.Store.Copy(placeOf(v, tp))
 }
 
+// read returns what this node's copy has of a range, whether it is open or not, and how far its word can be trusted.
 func (s *Service) read(r peer.RangeRequest) (p patch.Piece, err error) {
 	c, err := s.copyOf(r.TP)
 	if err == nil && c.Foreign() { // not an empty response: the id may be what is damaged

@@ -82,7 +82,7 @@ type Service struct {
 // New makes a Service, which heals nothing before Start.
 func New(c Config) *Service {
 	s := &Service{
-		cfg: c, started: make(chan struct{}), sessions: c.Clock.Wall() << 20,
+		cfg: c, started: make(chan struct{}), sessions: c.Clock.Wall() << 20, // above those of an earlier process
 		healing: make(chan struct{}, workersMax), serving: make(chan struct{}, workersMax),
 		jobs: map[peer.TP]*job{}, up: map[int32]bool{}, calls: map[int64]call{},
 	}

@@ -20,7 +20,7 @@ func (j *job) remember(f status.Finding) {
 
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.history = append(j.history[max(len(j.history)+1-historyMax, 0):], f)
+	j.history = append(j.history[max(len(j.history)+1-historyMax, 0):], f) // the oldest makes room
 }
 
 // reportHealed reports the known range with this end as healed.

@@ -67,6 +67,7 @@ func (j *job) whole() bool {
 	return j.damagedCopy() == nil
 }
 
+// run makes attempts until the copy is whole or the service closes. See the package comment.
 func (j *job) run() {
 	select {
 	case <-j.started:
@@ -102,6 +103,7 @@ func (j *job) run() {
 		}
 		j.publish(&a)
 
+		// The pause ends early when something has changed that could give the next attempt another outcome.
 		for waited := time.Duration(0); j.sleep(lookEvery) && waited < pause && j.situation() == before; {
 			waited += lookEvery
 		}
@@ -192,6 +194,7 @@ func (a *attempt) awaitSilent(what string) {
 	a.conclude(Stuck, what, fmt.Sprintf("waiting for the nodes %v, which may have them", a.silent))
 }
 
+// run heals what it can, and concludes why the copy stays damaged, if it does.
 func (a *attempt) run() {
 	a.key = a.cfg.View().Partition(a.tp)
 	a.copy = a.damagedCopy()
@@ -228,6 +231,7 @@ func (a *attempt) run() {
 	}
 }
 
+// healOpen fills the gaps of a log that goes on serving, one damaged stretch after the other.
 func (a *attempt) healOpen() error {
 	l := a.copy.Log
 	for _, a.stretch = range l.Damage() {
@@ -253,6 +257,7 @@ func (a *attempt) healOpen() error {
 	return nil
 }
 
+// healClosed fills the gaps in the files of a log that does not open, and opens it again if anything has changed.
 func (a *attempt) healClosed() error {
 	c := a.copy
 	if err := c.Settle(); err != nil {
@@ -367,6 +372,8 @@ type offer struct {
 	kept      bool // an ISR member has batches from there on, and its log is still closed
 }
 
+// gather asks one replica after the other until one has batches that fit the front of a gap. If none has, it may offer
+// a repair from the copy's own bytes. Otherwise the offer says what the responses have shown.
 func (a *attempt) gather(g *patch.Gap) (o offer, err error) {
 	o.resumes, o.lostTo = g.Next, g.Next
 	for _, o.from = range a.sources() {
@@ -461,6 +468,7 @@ func (a *attempt) consult(g *patch.Gap, o *offer) error {
 	}
 }
 
+// write puts the offered batches into the front of a gap, which moves g.First behind them.
 func (a *attempt) write(g *patch.Gap, o *offer) (err error) {
 	c := a.copy
 	if g.Grows(len(o.data)) {
@@ -499,7 +507,7 @@ func (a *attempt) giveUp(g *patch.Gap, loss cluster.Loss) error {
 	}
 
 	a.repeats[first]++
-	a.known[g.Next] = g.First
+	a.known[g.Next] = g.First // GiveUp has moved the gap's front past the skipped offsets
 	delete(a.restored, g.Next)
 	a.givenUp.Add(1)
 	a.remember(status.Finding{Kind: status.KindGivenUp, Text: offsets(first, g.First) + ": given up by an operator"})
@@ -534,6 +542,7 @@ func (a *attempt) lose(g *patch.Gap, o *offer, listed bool) error {
 	return nil
 }
 
+// list enters the offsets from the gap's front to next as a loss in the partition's key, for an operator to decide on.
 func (a *attempt) list(g *patch.Gap, next int64) error {
 	epoch, marker, err := a.copy.Files.Assess(g, a.key.LeaderEpoch)
 	if err != nil {

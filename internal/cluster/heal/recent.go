@@ -33,6 +33,8 @@ func (a *attempt) healRecent() error {
 	return err
 }
 
+// fillRecent fills the recent gaps in order, and stops at the first that stays open. It returns errCut if the copy is
+// to be cut there.
 func (a *attempt) fillRecent() error {
 	c := a.copy
 	cause, ok := errors.AsType[*plog.CorruptError](c.Fault)
@@ -80,6 +82,7 @@ func (a *attempt) judgeRecent(g *patch.Gap, o *offer, listed bool) error {
 		return nil
 	}
 
+	// absent: a silent replica is worth waiting for. A member of the ISR always is.
 	absent := slices.ContainsFunc(a.silent, func(id int32) bool {
 		unreadable := a.cfg.View().Live(id) && slices.Contains(a.key.Damaged, id) // until a leader seeds it
 		mayKnowMore := !o.credible && !a.key.Recovering && !unreadable

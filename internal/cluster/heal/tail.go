@@ -34,6 +34,8 @@ func (a *attempt) restoreTail(g *patch.Gap) (bool, error) {
 		return false, err
 	}
 
+	// The best tail has the highest epoch, and then the highest end. reach is the furthest end of a log that could not be
+	// sent whole: if the best tail ends before it, acknowledged records could be missing.
 	best := tail{end: g.Next, epoch: -1}
 	reach := g.Next
 	member := false // an ISR member has responded with a tail whose epoch is known
@@ -99,7 +101,7 @@ func (a *attempt) tailOf(node int32, mark int64) (tail, bool) {
 
 			t.reach = max(t.reach, next)
 			switch {
-			case v.LeaderEpoch() > a.key.LeaderEpoch:
+			case v.LeaderEpoch() > a.key.LeaderEpoch: // no leader of this view has written it
 			case next == mark:
 				t.epoch = v.LeaderEpoch()
 			case v.BaseOffset() == t.end && t.end >= p.Dense && len(t.data) < tailBytesMax:
@@ -125,6 +127,7 @@ func contradicts(h cluster.History, v batch.View) bool {
 		return false
 	}
 
+	// The batch must have the epoch that the history has at its offset. Only the first entry covers older epochs too.
 	i := slices.IndexFunc(h.Epochs, func(e peer.EpochEnd) bool { return last < e.End })
 	return i < 0 || epoch > h.Epochs[i].Epoch || (i > 0 && epoch < h.Epochs[i].Epoch)
 }
