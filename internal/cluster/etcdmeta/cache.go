@@ -134,6 +134,7 @@ func (c *cache) watch(ctx context.Context, after meta.Rev, out chan<- meta.Chang
 			return
 		}
 
+		// Without a next change, the nil channel keeps the select from sending.
 		send := out
 		if wait != nil {
 			send = nil

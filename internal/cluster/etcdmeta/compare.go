@@ -118,6 +118,7 @@ func (p *poll) count(node int32, v verdict) {
 	}
 }
 
+// majority reports whether the nodes include more than half of the voters. Learners among them do not count.
 func (p *poll) majority(nodes []int32) bool {
 	others := slices.DeleteFunc(slices.Clone(p.voters), func(id int32) bool { return slices.Contains(nodes, id) })
 	return 2*len(others) < len(p.voters)
@@ -280,6 +281,7 @@ func (s *Store) compare(ctx context.Context, hurry bool) bool {
 	return p.majority(p.agreeing)
 }
 
+// compareWith asks one member whether the claim is part of its history. The verdict is empty if that stays open.
 func (s *Store) compareWith(ctx context.Context, m Member, claim metacheck.Claim) verdict {
 	m.Addr = s.route(m)
 	q := s.question(claim)

@@ -62,6 +62,7 @@ func (s *Store) load() error {
 
 // follow keeps the cache current. After a gap, or when the audit distrusts the cache, it loads everything again.
 func (s *Store) follow() {
+	// The history that the file holds already counts towards the first compaction. It is estimated from the file's size.
 	written := s.srv.Backend().SizeInUse() - 2*s.cache.now.Load().bytes
 	for s.life.Err() == nil {
 		s.applyEvents(&written)
@@ -172,6 +173,7 @@ func (s *Store) planCompaction(rev meta.Rev, written *int64) {
 		return
 	}
 
+	// Only the latest target matters, so one that still waits is merged into it, and the send cannot block.
 	select {
 	case waiting := <-s.compactAt:
 		at = max(at, waiting)
@@ -180,7 +182,8 @@ func (s *Store) planCompaction(rev meta.Rev, written *int64) {
 	s.compactAt <- at
 }
 
-// compact also seals the store again when the last seal of this member has been compacted.
+// compact compacts the history as far as planCompaction asks. It seals the store again when that has taken the last
+// seal of this member.
 func (s *Store) compact() {
 	for {
 		select {

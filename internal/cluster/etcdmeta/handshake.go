@@ -86,8 +86,8 @@ func (g *gate) due(member uint64) bool {
 	return true
 }
 
-// turn needs mu and a known member. It avoids the transport's CutPeer and MendPeer, which panic or hang if they are
-// repeated on a member that has joined.
+// turn shuts or opens the gate for a known member; under mu. It avoids the transport's CutPeer and MendPeer, which
+// panic or hang if they are repeated on a member that has joined.
 func (g *gate) turn(member uint64, shut bool) {
 	g.peers[member].shut = shut
 	if peer, ok := g.transport.Get(types.ID(member)).(rafthttp.Pausable); ok && shut {
@@ -136,6 +136,7 @@ func (g *gate) exchange(ctx context.Context, m Member) (differ bool, err error) 
 	return false, err
 }
 
+// respond answers a handshake. If the other member is ahead, this one cannot judge it, and returns its own claim.
 func (g *gate) respond(ctx context.Context, q question) (response, error) {
 	s := g.s
 	addr := s.listed(q.Node)

@@ -74,7 +74,7 @@ func (c logCore) OnWrite(e *zapcore.CheckedEntry, fields []zapcore.Field) {
 			return
 		}
 		c.s.fail(err)
-	} else if strings.HasPrefix(e.Message, "tocommit(") {
+	} else if strings.HasPrefix(e.Message, "tocommit(") { // raft was told to commit beyond the end of its log
 		c.s.fail(c.s.outdated("etcd's log lacks entries that it acknowledged"))
 	} else {
 		c.s.fail(c.s.damaged(errors.New(describe(e.Entry, fields))))

@@ -181,6 +181,7 @@ func (s *Store) start(lg *zap.Logger) error {
 		return s.damaged(err)
 	}
 
+	// The member sends nothing until it is checked. A new one resumes below; any other, as the gate lets each peer in.
 	s.srv = srv
 	srv.PauseSending()
 	routes := router{s: s, diverted: map[uint64]bool{}}

@@ -68,6 +68,7 @@ func (s *Store) serve(
 	return json.NewEncoder(w).Encode(r)
 }
 
+// respond answers a comparison. It catches up with a quorum first, so that a claim from further on proves a difference.
 func (s *Store) respond(ctx context.Context, q question) (r response, err error) {
 	if s.Leader() == noNode {
 		return r, errors.New("this member has no quorum")
@@ -97,6 +98,7 @@ func (s *Store) judge(ctx context.Context, c metacheck.Claim, latest int64) verd
 		var err error
 		digest, err = s.list(ctx, c.Rev, nil)
 		if err != nil {
+			// The revision may be compacted. The hidden keys can still show another history, but no agreement.
 			if hidden, err := s.hidden(ctx, latest); err == nil && c.Lacks(hidden) {
 				return differs
 			}

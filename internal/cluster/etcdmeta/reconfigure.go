@@ -98,6 +98,7 @@ func (s *Store) Admit(ctx context.Context, node int32, addr string, member uint6
 	for {
 		members, err := s.CurrentMembers(ctx)
 		at := slices.IndexFunc(members, func(m Member) bool { return m.Node == node })
+		// Each round takes one step: it removes the node's former member, or adds the new one, or finds that done.
 		switch {
 		case err != nil:
 		case at < 0:

@@ -44,6 +44,7 @@ func makeSpace(fs vfs.FS, dir string) (tight bool, err error) {
 		return false, nil
 	}
 
+	// The file that etcd has prepared for its next log goes first, and then, if need be, the unused end of the last log.
 	names, err := fs.ReadDir(logs)
 	err = vfs.IgnoreMissing(err) // a new member has no log yet
 	last := ""
@@ -129,6 +130,7 @@ func (s *Store) resumePurge(message string) bool {
 	}
 	s.cfg.Log.Warn("etcd's old files are removed later: the process is short of file descriptors or disk space")
 
+	// With a stop channel that is closed already, each of etcd's purges makes one pass and ends.
 	stop, c := s.srv.StoppingNotify(), &s.srv.Cfg
 	once := make(chan struct{})
 	close(once)

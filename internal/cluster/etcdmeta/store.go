@@ -147,6 +147,7 @@ func (s *Store) test(ctx context.Context, conds []meta.Cond) (meta.Outcome, erro
 	return out, nil
 }
 
+// checkQuota rejects a write only if it takes the store past its quota and adds one of the limited keys.
 func (s *Store) checkQuota(ops []meta.Op) error {
 	v := s.cache.now.Load()
 	if grows := growth(v.state, ops); grows <= 0 || v.bytes+grows <= s.cfg.Quota {

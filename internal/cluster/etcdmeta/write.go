@@ -140,7 +140,8 @@ func (s *Store) propose(ctx context.Context, request *pb.TxnRequest, patience ti
 	return s.srv.Txn(ctx, request)
 }
 
-// translate also completes the seal.
+// translate returns the caller's conditions and operations as a transaction of etcd, which ends by putting the seal
+// into the slot. It completes the seal on the way.
 func (p *proposal) translate(conds []meta.Cond, ops []meta.Op) *pb.TxnRequest {
 	txn := &pb.TxnRequest{}
 	for _, c := range conds {
@@ -171,6 +172,7 @@ func (p *proposal) translate(conds []meta.Cond, ops []meta.Op) *pb.TxnRequest {
 	return txn
 }
 
+// request wraps the transaction in a test of the slot, so that at most one of its copies applies.
 func (p *proposal) request() *pb.TxnRequest {
 	txn := &pb.TxnRequest{Compare: p.txn.Compare, Success: p.txn.Success, Failure: p.txn.Failure}
 	if p.unsure {
@@ -186,6 +188,7 @@ func (p *proposal) request() *pb.TxnRequest {
 
 // outcome reads a response. If it is not done, no copy has applied or ever will, and p is ready to be sent again.
 func (p *proposal) outcome(response *pb.TxnResponse) (out meta.Outcome, done bool) {
+	// The slot has changed: by an earlier copy of this write, if it has the token, or else by another write.
 	if !response.Succeeded {
 		p.slotRev, p.unsure = 0, false
 		for _, kv := range response.Responses[0].GetResponseRange().GetKvs() {

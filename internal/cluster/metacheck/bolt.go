@@ -42,6 +42,7 @@ func readBolt(data []byte) (map[string][]pair, error) {
 		return nil, err
 	}
 
+	// A meta page has the page size at byte 8, the root page at 16, the number of pages at 40 and its transaction at 48.
 	f := boltFile{data: data, pageSize: uint64(native.Uint32(head[8:]))}
 	pages := native.Uint64(head[40:])
 	if have := uint64(len(data)) / f.pageSize; have < pages {
@@ -66,6 +67,7 @@ func readBolt(data []byte) (map[string][]pair, error) {
 
 // latestMeta chooses between the first two pages as bbolt does. A crash can tear one of them.
 func latestMeta(data []byte) (latest []byte, err error) {
+	// The second page begins at the page size, which is not known yet, so each power of two is tried.
 	for at := 0; at <= pageMax && at+pageHeader+metaBytes <= len(data); at = max(2*at, pageMin) {
 		m, sum := data[at+pageHeader:][:metaBytes], fnv.New64a()
 		_, _ = sum.Write(m[:metaBytes-8]) // a hash takes all
@@ -89,6 +91,7 @@ func latestMeta(data []byte) (latest []byte, err error) {
 	return latest, nil
 }
 
+// bucket returns the pairs of a bucket, which has a tree of its own, or one page inline behind its header.
 func (f *boltFile) bucket(b pair) (pairs []pair, err error) {
 	switch {
 	case b.bucket && len(b.value) == bucketHeader:
@@ -145,6 +148,7 @@ func (f *boltFile) elements(pairs []pair, page []byte, depth int) (_ []pair, err
 
 	for i := range count {
 		at := pageHeader + i*elementBytes
+		// A leaf's element has flags, position, key size and value size. A branch's has position, key size and a page id.
 		field := func(n uint64) uint64 { return uint64(native.Uint32(page[at+4*n:])) }
 		pos := field(1)
 		keySize, valueSize := field(2), field(3)

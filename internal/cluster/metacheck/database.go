@@ -80,7 +80,7 @@ func number(pairs []pair, key []byte) uint64 {
 	return 0
 }
 
-// readMembers matters because etcd counts its majorities by this list.
+// readMembers reads etcd's list of members and checks it against raft's, because etcd counts its majorities by it.
 func (d *Database) readMembers(buckets map[string][]pair) error {
 	listed, removed := buckets[schema.Members.String()], buckets[schema.MembersRemoved.String()]
 	for _, p := range listed {
@@ -115,6 +115,8 @@ type record struct {
 	deleted  bool
 }
 
+// readRecord decodes an entry of etcd's history. Its key is the revision in 8 bytes, '_', the number within the
+// revision in 8 more, and for a deletion 't'.
 func readRecord(p pair) (record, error) {
 	r := record{KeyValue: new(mvccpb.KeyValue), deleted: len(p.key) == 18 && p.key[17] == 't'}
 	wrongLength := len(p.key) != 17 && !r.deleted
@@ -166,6 +168,7 @@ func (d *Database) replay(history []pair, member uint64) error {
 			delete(d.Keys, string(r.Key))
 		}
 
+		// What is left of compacted revisions yields only the first digest. Each later write is checked against its seal.
 		switch {
 		case r.rev <= d.compacted:
 			d.digests[0] = tally.Digest
@@ -187,6 +190,8 @@ func (d *Database) replay(history []pair, member uint64) error {
 	return nil
 }
 
+// checkSeal checks a write against the seal in its slot. Any seal vouches for the write's own operations; only the
+// member's own count for the list of members and the digest. See ReadDatabase for a member of 0.
 func (d *Database) checkSeal(slot record, ops Ops, members Members, member uint64) error {
 	seal, err := ReadSeal(slot.KeyValue)
 	switch {
@@ -196,7 +201,7 @@ func (d *Database) checkSeal(slot record, ops Ops, members Members, member uint6
 		return fmt.Errorf("revision %d has a wrong checksum", slot.rev)
 	case member != 0 && seal.Writer != member:
 		return nil
-	case seal.Members.IDs != members.IDs:
+	case seal.Members.IDs != members.IDs: // sealed under another set of members, so their places cannot be compared
 	case uint32(seal.Members.Places) != uint32(members.Places):
 		return errMembers
 	case seal.Members != members:

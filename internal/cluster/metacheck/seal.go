@@ -76,6 +76,7 @@ func (o *Ops) Add(key, value []byte, deleted bool) {
 	}
 }
 
+// explains reports whether a write with this checksum can have left the stored one. That may lack deletions.
 func (o Ops) explains(stored Ops) bool {
 	deletedFewer := o.Puts == stored.Puts && stored.Deleted < o.Deleted
 	return o == stored || deletedFewer

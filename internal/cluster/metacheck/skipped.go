@@ -25,6 +25,7 @@ func (d *Database) skips(applied [][]byte) bool {
 		}
 
 		slot := write.Compare[0]
+		// This is the write of the last revision. All before it are in the database.
 		if d.Keys[string(slot.Key)].GetModRevision() == d.Rev && slot.GetModRevision() < d.Rev {
 			return false
 		}
