@@ -111,6 +111,7 @@ func (r *remote) admit(theirs *hello) verdict {
 		return notReady
 	}
 
+	// An incarnation that is not known yet is checked against the process that responds at the node's address.
 	changes := r.changes.Load()
 	if r.known.Load() == theirs.incarnation {
 		return accepted

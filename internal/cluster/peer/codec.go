@@ -31,7 +31,7 @@ func (c *codec) key(tag, form uint64) { c.b = binary.AppendUvarint(c.b, tag<<1|f
 // begin opens a field of bytes whose length end fills in.
 func (c *codec) begin(tag uint64) (at int) {
 	c.key(tag, formBytes)
-	c.b = append(c.b, 0)
+	c.b = append(c.b, 0) // one byte for the length; end inserts any others
 	return len(c.b)
 }
 
@@ -75,7 +75,7 @@ func (c *codec) take(tag, form uint64) (number int64, value []byte, found bool) 
 				c.fail()
 				break
 			}
-			return int64(u>>1) ^ -int64(u&1), value, true
+			return int64(u>>1) ^ -int64(u&1), value, true // a signed varint is zigzag-coded
 		}
 	}
 	return 0, nil, false

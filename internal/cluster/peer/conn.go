@@ -137,6 +137,7 @@ func (c *conn) enqueue(m Message, release func()) (kept bool, err error) {
 	c.queued += size
 	c.giant = max(c.giant, size)
 
+	// Small payloads are copied. A large one stays the sender's memory until it is written, so its release has to wait.
 	for _, p := range c.codec.out {
 		if len(p) <= inlineMax {
 			q.inline = append(q.inline, p...)
@@ -208,6 +209,8 @@ type ping struct{}
 func (ping) kind() kind    { return kindPing }
 func (ping) fields(*codec) {}
 
+// writeQueued writes what send queues, until the connection is closed. It swaps two queues, so that senders fill one
+// while it writes the other. Its last pass only releases what is left.
 func (c *conn) writeQueued() {
 	var q queue
 	for open := true; open; {

@@ -48,12 +48,14 @@ func (r *remote) keepDialed(why purpose, l lane) {
 			began := t.cfg.Clock.Mono()
 			r.carry(c, l, theirs.incarnation)
 			c.finish()
+			// A connection that has outlasted the pause is dialed again at once.
 			if t.cfg.Clock.Mono()-began > pause {
 				pause = 0
 			}
 		case theirs != nil && theirs.incarnation != before,
 			errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, ErrSecret),
 			hangups >= hangupsMax && !r.connected():
+			// Each of these shows that the known process no longer listens at that address.
 			r.meet(changes, 0)
 		}
 

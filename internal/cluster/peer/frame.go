@@ -137,6 +137,7 @@ func blank(k kind) Message {
 	return nil
 }
 
+// fill reads the two sections of a frame into m. The payloads stay in their buffer until a Replication's Done.
 func (d *decoder) fill(m Message, fieldBytes, payloadBytes int) error {
 	pool := d.pool
 	fields, err := d.section(fieldBytes)
@@ -166,7 +167,7 @@ func (d *decoder) fill(m Message, fieldBytes, payloadBytes int) error {
 	return nil
 }
 
-// section reads n bytes into a pooled buffer.
+// section reads n bytes into a pooled buffer. That grows as the bytes arrive, so a false size costs little memory.
 func (d *decoder) section(n int) ([]byte, error) {
 	if n == 0 {
 		return nil, nil

@@ -94,6 +94,7 @@ func (h *hello) match(theirs *hello, addr string) error {
 		return fmt.Errorf("%w: the node at %s speaks levels %d to %d, this node %d to %d; run the same sekali version "+
 			"on both", ErrLevel, addr, theirs.levelMin, theirs.level, h.levelMin, h.level)
 	case h.purpose == forGuest || theirs.purpose == forGuest || h.fromGuest() || theirs.fromGuest():
+		// A guest has no id or list to compare.
 	case differ(h.cluster, theirs.cluster) && h.purpose != forCall && theirs.purpose != forCall:
 		return fmt.Errorf("%w: the node at %s belongs to another cluster; check the address, and that both nodes "+
 			"were started with their own directories; keep both, since each may hold the only copy of its records",

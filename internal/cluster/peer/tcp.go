@@ -108,7 +108,7 @@ func Open(cfg Config) (*TCP, error) {
 	_, _ = rand.Read(random[:]) // never fails
 	t := &TCP{
 		cfg: cfg, tls: cfg.Keys.TLS(), list: strings.Join(cfg.Nodes, ","), warned: map[warning]time.Duration{},
-		incarnation: int64(binary.BigEndian.Uint64(random[:])>>1 | 1),
+		incarnation: int64(binary.BigEndian.Uint64(random[:])>>1 | 1), // never 0, which stands for none
 	}
 
 	t.ctx, t.cancel = context.WithCancel(context.Background())

@@ -105,6 +105,7 @@ func (c *codec) call(v *share.Call) {
 	}
 
 	if c.added() { // 0.4.0 ends here
+		// The number of parts is coded again here. A wrong one must not index past the parts.
 		for i := range min(c.length(len(v.Parts)), len(v.Parts)) {
 			c.keys(&v.Parts[i])
 			c.deletions(&v.Parts[i])

@@ -159,6 +159,7 @@ func (r *Router) land(id int64, b []byte) {
 	}
 
 	reply, ok := decode(b, (*codec).reply)
+	// A reply has one part for each of the call's, or none if the whole call has failed.
 	if reply.Code != 0 {
 		f.parts = 0
 	}

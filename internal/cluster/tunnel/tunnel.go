@@ -175,6 +175,8 @@ func (h *Hub) receive(from int32, e *peer.Tunnel) net.Conn {
 	if l == nil {
 		return nil
 	}
+
+	// The two ends know a stream by opposite numbers, the dialer by the positive one. An entry has its sender's.
 	s := l.streams[-e.Stream]
 	if s == nil {
 		if e.Caller != "" && e.Stream > 0 {
@@ -183,6 +185,7 @@ func (h *Hub) receive(from int32, e *peer.Tunnel) net.Conn {
 		return nil
 	}
 
+	// The chunks that the receiver reports as taken make room in the window.
 	for range min(int(e.Taken), len(s.unread)) {
 		<-s.unread
 	}

@@ -42,6 +42,7 @@ func (r *Router) Markers(shard cluster.TP, tps []coord.TP, m batch.Marker, prepa
 		v := r.c.View()
 		for _, tp := range tps {
 			key := cluster.TP{Topic: tp.ID, Partition: tp.Partition}
+			// A participant without a topic id is resolved by its name.
 			if tp.ID == ([16]byte{}) {
 				if t := v.Topic(tp.Topic); t != nil {
 					key.Topic = t.ID

@@ -121,7 +121,8 @@ func (r *Router) Receive(from int32, m *peer.Replication) {
 	})
 }
 
-// readdress sends again whatever has another addressee in the present view, or was sent to the node again.
+// readdress sends again each request that has another addressee in the present view. It also repeats those that went
+// to the node named by again, whose link may have lost them; cluster.NoNode names none.
 func (r *Router) readdress(again int32) {
 	v := r.c.View()
 	for _, id := range sorted(r.verifications) {

@@ -43,6 +43,8 @@ func (r *Router) serveVerify(from int32, rev int64, m *peer.Verify) {
 func (r *Router) tryVerify(from int32, rev int64, m *peer.Verify) (settled bool) {
 	v := r.c.View()
 	current := int64(v.Rev()) >= rev
+	// Without such a shard the request waits, for the view to catch up or for the shard to load. If a current view names
+	// another coordinator or epoch, it is dropped: the sender will address that one.
 	if epoch, loaded := r.local.TxnEpoch(m.Coordinator.TP.Partition); !loaded || epoch < m.Coordinator.Epoch {
 		return current && !r.leads(v.Partition(m.Coordinator.TP), m.Coordinator.Epoch)
 	}
@@ -94,6 +96,9 @@ func (r *Router) tryMarker(from int32, rev int64, m *peer.Marker, targets []peer
 		if r.local.Mark(tp, t.Epoch, marker, m.Prepare, func(err error) { out.add(m.ID, t, err) }) {
 			continue
 		}
+
+		// The target waits if the view is behind the sender's, or if the log has yet to take the role that the view gives it.
+		// Either way it gets no response now, and the others must not wait for it.
 		if int64(v.Rev()) < rev || r.leads(v.Partition(t.TP), t.Epoch) {
 			left = append(left, t)
 		}
@@ -112,6 +117,8 @@ type outcomes struct {
 	marked []peer.Marked
 }
 
+// add notes what became of one target. plog.ErrDeposed counts it without a response, since the sender follows the
+// leadership by itself.
 func (o *outcomes) add(id int64, t peer.Target, err error) {
 	m := peer.Marked{Target: t, ID: id}
 	switch {
