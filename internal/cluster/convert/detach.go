@@ -78,6 +78,7 @@ func Detach(ctx context.Context, c store.Config, o Options) (f Findings, err err
 // separate ends with the deciding write. Up to there it changes only what a cluster node does not depend on.
 func separate(ctx context.Context, c store.Config, o Options) (f Findings, err error) {
 	place, _ := bootstrap.ReadPlace(c.FS, c.Dir) // without it the metadata still names the nodes
+	// A node whose first start has not yet copied the metadata into etcd still has the single node's.
 	if place.Importing {
 		f.Alone = true
 		if o.DryRun {
@@ -103,6 +104,7 @@ func separate(ctx context.Context, c store.Config, o Options) (f Findings, err e
 		return f, ErrIncomplete
 	}
 
+	// The latest metadata becomes the single node's own files.
 	ops := append(cluster.DropThrottles(state), view.RaiseEpoch(epoch))
 	if f.Tiered {
 		ops = append(ops, tier.Disown(state, false))

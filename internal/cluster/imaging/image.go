@@ -50,6 +50,7 @@ func (s *Service) Take(ctx context.Context) (*Image, error) {
 		if err == nil {
 			return m, nil
 		}
+		// The error of an attempt that ctx has cut short says less than the one before.
 		if cause == nil || ctx.Err() == nil {
 			cause = err
 		}
@@ -62,6 +63,7 @@ func (s *Service) Take(ctx context.Context) (*Image, error) {
 	}
 }
 
+// attempt has every leader take its images, and fails if the cluster has changed meanwhile in a way that spoils them.
 func (m *Image) attempt() error {
 	before, err := m.currentView()
 	if err != nil {
@@ -77,6 +79,7 @@ func (m *Image) attempt() error {
 	go m.s.watchLeaders(ctx, before, cancel)
 
 	m.size, m.features = 0, nil
+	// No leader begins a step before all have ended the one before: see the package comment.
 	for step := peer.BackupBegin; step <= peer.BackupRelease; step++ {
 		for _, src := range m.sources {
 			src.ask(step)
@@ -175,6 +178,7 @@ func (m *Image) Files(put plog.PutFile) error {
 		}
 	}
 
+	// The backup's metadata is a single node's: without the cluster's keys, and with a leader epoch above the cluster's.
 	state, rev := m.view.State(), m.view.Rev()+1
 	ops := append(slices.Concat(cluster.DropKeys(state), cluster.DropThrottles(state)), m.view.RaiseEpoch(0))
 	return into.Finish(state.With(meta.Change{Rev: rev, Ops: ops}), rev, m.features)

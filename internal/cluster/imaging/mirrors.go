@@ -24,6 +24,8 @@ type journalHold struct {
 	ended func()
 }
 
+// holdJournals keeps mirrors from appending to the journals that the node leads, for holdMax at most, and notes where
+// each ends once it is committed.
 func (n *session) holdJournals() error {
 	topics := n.s.c.Store.Catalog().ByName
 	journals := slices.DeleteFunc(slices.Clone(n.logs), func(l *led) bool {

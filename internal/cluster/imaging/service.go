@@ -129,6 +129,7 @@ func (s *Service) accept(from int32, req peer.BackupRequest) bool {
 		return false
 	}
 
+	// The session ends at its last step, and also if its queue overflows, since this must not block.
 	if req.Step != peer.BackupEnd {
 		select {
 		case served.requests <- req:

@@ -64,7 +64,7 @@ func (n *session) run() {
 			resp.Failure = err.Error()
 		}
 		n.s.respond(n.to, resp)
-		if err != nil || req.Step == peer.BackupRead {
+		if err != nil || req.Step == peer.BackupRead { // stream has taken the further requests itself
 			return
 		}
 	}
@@ -173,6 +173,7 @@ func (n *session) takeImages(of func(*led) bool) error {
 	return nil
 }
 
+// release ends the holds, and fails unless all have lasted until now. It then settles the size of the images.
 func (n *session) release(tiered []peer.Target, resp *peer.BackupResponse) error {
 	if err := n.journals.release(); err != nil {
 		return err

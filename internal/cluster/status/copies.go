@@ -48,6 +48,7 @@ func (p Partition) BestCopy() (Copy, bool) {
 	}
 
 	return slices.MaxFunc(p.Copies, func(a, b Copy) int {
+		// A copy without a batch has no epoch to compare.
 		if min(a.LastEpoch, b.LastEpoch) < 0 {
 			return cmp.Compare(a.End, b.End)
 		}

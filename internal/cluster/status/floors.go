@@ -32,7 +32,7 @@ func (r *Report) addFloor(topic string, p *cluster.Partition) {
 	}
 
 	switch {
-	case p.Factor() < 2:
+	case p.Factor() < 2: // not replicated
 	case p.Floor == 1:
 		r.Counts.MinISROne++
 		note(&r.MinISROne)

@@ -43,7 +43,7 @@ func (s *Status) addLevels(reports map[int32]*Report) {
 		if r := reports[n.ID]; r != nil && r.Levels != nil {
 			n.LevelMax = r.Levels.Supported
 		}
-		n.HoldsLevel = allowed > 0 && allowed <= s.Level && s.Level < n.LevelMax
+		n.HoldsLevel = allowed > 0 && allowed <= s.Level && s.Level < n.LevelMax // it allows less than its program could
 		highest = max(highest, n.LevelMax)
 	}
 

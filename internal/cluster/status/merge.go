@@ -175,6 +175,8 @@ func (s *Status) judgePartitions() {
 	}
 }
 
+// addNode lists a member. Of the reasons why it may not serve, only the first becomes a problem; what its report says
+// of links and storage is added to that. failure is why it sent no report.
 func (s *Status) addNode(m Member, reports map[int32]*Report, failure error) {
 	n, r := Node{Member: m}, reports[m.ID]
 	if failure != nil {
@@ -211,6 +213,7 @@ func (s *Status) addNode(m Member, reports map[int32]*Report, failure error) {
 		n.Seeding = r.Seeding
 		n.Etcd, n.Version = s.etcdRole(r), r.Version
 		for _, other := range r.Unlinked {
+			// A link that both ends report is named once, by the lower id.
 			if o := reports[other]; o != nil && (m.ID < other || !slices.Contains(o.Unlinked, m.ID)) {
 				s.problem(Degraded, "nodes %d and %d have no link: check the network between their peer ports", m.ID, other)
 			}

@@ -15,6 +15,8 @@ func (s *Status) judgeProofs() (waiting int) {
 	ahead, forked := map[int32]int{}, map[int32]int{}
 	comparing := 0
 	resuming, resumeMs := 0, int64(0)
+
+	// Each partition counts once, under the first reason that applies.
 	for _, p := range s.Unhealthy {
 		switch {
 		case p.Forked != nil:

@@ -215,6 +215,7 @@ func member(v *cluster.View, listed cluster.Member, listener string) Member {
 	return m
 }
 
+// addPartition counts a partition for its nodes and the cluster, and lists it in r.Unhealthy if anything is wrong.
 func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partition) {
 	live := 0
 	for i := range r.Members {
