@@ -62,6 +62,7 @@ func (d *discovery) admit(ctx context.Context, has map[string]target.Topic) (err
 			continue
 		}
 
+		// A topic that this run has rejected is tried again only once the target has another one of that name.
 		if found, ok := has[name]; !ok {
 			missing = append(missing, name)
 		} else if t == nil || t.rejected != found.ID {
@@ -77,6 +78,8 @@ func (d *discovery) admit(ctx context.Context, has map[string]target.Topic) (err
 	return cmp.Or(err, d.create(ctx, missing))
 }
 
+// create makes the copies of some topics with the source's settings, and enters those that the mirror then owns into
+// the state. It goes on after a topic's error, and returns the first.
 func (d *discovery) create(ctx context.Context, names []string) (err error) {
 	settings, unread := policy.ReadSettings(ctx, d.Source, names)
 	var topics []target.NewTopic
@@ -159,6 +162,8 @@ func (d *discovery) adopt(ctx context.Context, name string, has target.Topic) er
 		if errors.Is(err, errRejected) {
 			err = fmt.Errorf("%w%s", err, d.adviseDiscard(name))
 		}
+
+		// A topic that turns out not to fit gets its fence taken off again, so that clients can go on writing it.
 		if misconfigured(err) && d.Adopt {
 			err = cmp.Or(d.journal.Target.Release(ctx, []string{name})[0], err)
 		}
@@ -212,6 +217,8 @@ func (d *discovery) compare(ctx context.Context, name string, has target.Topic) 
 	return parts, nil
 }
 
+// compareEnd returns the state of an adopted partition that ends at end. It rejects the topic unless the source has the
+// same last batch, or neither side has a record below that end.
 func (d *discovery) compareEnd(
 	ctx context.Context, f *source.Fetcher, at target.Partition, end int64,
 ) (journal.Partition, error) {

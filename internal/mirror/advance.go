@@ -30,6 +30,8 @@ type advancer struct {
 	prepareErr     error // why the groups or queues have kept the latest cut from being recorded
 }
 
+// advance takes the cuts as far through their states as they can go now. It does not wait for batches: its loop is
+// woken when some have been stored or appended.
 func (a *advancer) advance(ctx context.Context) error {
 	var s journal.State
 	var cutAppended, noteDue bool
@@ -134,6 +136,7 @@ func (a *advancer) record(c *cut.Cut, queues []journal.QueuePosition) bool {
 		recorded.Doubt = c.Doubt.String()
 	}
 
+	// The ends of the cut become the limits, which drain acts on once the state is saved.
 	for id, p := range parts {
 		// A new copy never had the records below its first log start.
 		if was, start := max(p.Start, p.Floor), c.Starts[id]; start > was && !p.topic.New {
@@ -147,6 +150,7 @@ func (a *advancer) record(c *cut.Cut, queues []journal.QueuePosition) bool {
 		p.topic.New = false
 	}
 
+	// Each partition notes the producers whose open transactions a promotion must commit there. It aborts the others.
 	for n, t := range slices.Concat(c.Commit, c.Open) {
 		commit := n < len(c.Commit)
 		recorded.Transactions = append(recorded.Transactions,
@@ -208,6 +212,7 @@ func (a *advancer) offsetsOf(c *cut.Cut) (all []journal.Offset) {
 		}
 	}
 
+	// An offset that the source has dropped stays in the state as a deletion until the target has taken that.
 	for _, o := range a.state.Offsets {
 		key := keyOf(o)
 		_, covered := c.Ends[key.Partition]

@@ -27,6 +27,8 @@ type discovery struct {
 	ownSettings         map[string]policy.Settings // what the operator had set on the copies that are made anew
 }
 
+// discover reads the source's metadata, reviews the known topics, admits new ones, and copies settings and ACLs. Once
+// both sides have been read, an error of one of these steps does not skip the others.
 func (d *discovery) discover(ctx context.Context) error {
 	retry.Sleep(ctx, d.tick/10-time.Since(d.began)) // every failed fetch wakes it
 	d.began = time.Now()
@@ -74,6 +76,8 @@ func (d *discovery) followInternal() {
 func (d *discovery) review(ctx context.Context, t *topic, has target.Topic) error {
 	now, exists := d.metadata.Topics[t.Name]
 	same := exists && now.ID == t.SourceID
+
+	// The decision is made under mu, and the requests that it calls for are sent afterwards.
 	var ask, grow, anew bool
 	d.locked(func() {
 		switch {
@@ -105,6 +109,7 @@ func (d *discovery) review(ctx context.Context, t *topic, has target.Topic) erro
 		return nil
 	}
 
+	// One broker's view may be old, so a topic counts as deleted only when all of them say so.
 	gone, err := d.Source.Gone(ctx, d.metadata, t.Name, t.SourceID)
 	if !gone {
 		return err
@@ -165,6 +170,9 @@ func (d *discovery) copyPolicy(ctx context.Context) error {
 			}
 
 			err = cmp.Or(err, failed)
+
+			// Settings that are set let the lanes fetch. So a topic gets its first ones only after the ACLs are copied
+			// (M13).
 			if failed == nil && (aclErr == nil || t.settings != nil) {
 				for _, change := range want[name].KeepsLess(t.settings) {
 					d.Log.Warn("the source keeps less of a topic, and the copy follows", "topic", name, "setting", change)

@@ -59,6 +59,7 @@ func (r *run) replay(ctx context.Context, stalled bool) error {
 			p.Err = c.Err
 		}
 
+		// A partition that ends elsewhere than expected, or rejects its batches, fails its topic.
 		if errors.Is(c.Err, target.ErrMoved) {
 			p.Strand()
 		}
@@ -66,6 +67,8 @@ func (r *run) replay(ctx context.Context, stalled bool) error {
 			r.fail(p.topic, c.Err.Error())
 			p.Waiting = true // for keepHeld
 		}
+
+		// For a followed topic the run ends, and Run starts another that fetches the lost batches again.
 		if errors.Is(c.Err, journal.ErrDamaged) && p.topic.followed() {
 			r.stop(c.Err)
 		} else if errors.Is(c.Err, journal.ErrDamaged) {

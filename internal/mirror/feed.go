@@ -81,7 +81,8 @@ type delivery struct {
 	since   journal.Origin // the feed's origin
 }
 
-// verify checks that a leader continues what was read.
+// verify checks that a leader continues what was read (M8). It compares the last batch whose leader epoch is known, and
+// then the end of the copy if that lies further on.
 func (f *feed) verify(ctx context.Context, from *source.Fetcher, md *source.Metadata) error {
 	compacted := f.part == nil || f.past.EverCompacted()
 	if f.last != nil {
@@ -122,6 +123,8 @@ func (f *feed) accept(got source.Fetched, asked time.Time) (delivery, error) {
 		}
 	}
 
+	// The source has deleted the offsets up to base, so fillers take their place. If the copy has begun, they end with
+	// a seal, because the markers of its open transactions may have been among them.
 	if base > f.next {
 		gap := journal.Chunk{Base: f.next, Next: base, Batches: target.AppendFiller(nil, f.next, base)}
 		if f.next > 0 {
@@ -159,6 +162,8 @@ func (f *feed) accept(got source.Fetched, asked time.Time) (delivery, error) {
 	f.next = got.Next
 	f.end = max(f.end, got.End)
 	f.noteEnd(f.end, asked.UnixMilli())
+
+	// The origin only stands in for fresh until the feed has reached an end.
 	if f.fresh >= f.origin.Time {
 		f.origin = journal.Origin{}
 	}
@@ -211,6 +216,8 @@ func (f *feed) missedTombstones(got source.Fetched, now int64) bool {
 	return cleaned && tooFarBehind
 }
 
+// noteEnd takes an end that the source had at a time, and raises fresh to the time of the latest end that the feed has
+// reached. A feed that is always a little behind never reaches the newest end, so an older one is kept as a mark.
 func (f *feed) noteEnd(end, at int64) {
 	if f.next >= f.markEnd {
 		f.fresh = max(f.fresh, f.markSet)
@@ -230,6 +237,7 @@ func fillHoles(next int64, batches []byte) ([]byte, error) {
 			filled = append(make([]byte, 0, len(batches)), batches[:len(batches)-len(rest)-len(v)]...)
 		}
 
+		// An empty batch that begins below next is replaced by one for the rest of its offsets. A hole gets fillers.
 		switch {
 		case base < next && v.Count() > 0:
 			return nil, fmt.Errorf("%w: the copy ends at offset %d, inside a batch", source.ErrDiverged, next)

@@ -88,6 +88,8 @@ func (l *lane) work(ctx context.Context) {
 	}
 }
 
+// turn verifies and fetches the lane's feeds once, and starts to store the response. It returns false when the lane has
+// no feed left.
 func (l *lane) turn(ctx context.Context) (needed bool) {
 	reading, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -98,6 +100,7 @@ func (l *lane) turn(ctx context.Context) (needed bool) {
 		return false
 	}
 
+	// A feed may be verified or handed to another lane only after its last response is stored.
 	if len(leaving)+len(unverified) > 0 {
 		l.storing.Wait()
 	}
@@ -168,6 +171,7 @@ func (l *lane) gather() (md *source.Metadata, ready, unverified, leaving []*feed
 		case !mine:
 			leaving = append(leaving, f)
 		case now.Before(f.retryAt), p != nil && (p.Err != nil || !p.measured || f.settings == nil):
+			// The feed stays with this lane, but sits out the turn.
 		case f.verifiedIn(l.metadata):
 			ready = append(ready, f)
 		default:
@@ -216,6 +220,7 @@ func (l *lane) prepare(ctx context.Context, md *source.Metadata, feeds []*feed) 
 		switch {
 		case b.Err != nil:
 		case f.part == nil && (f.lost || f.start > f.next || f.topicID != topicID):
+			// An internal partition has no copy to continue, so it is read again from its log start.
 			f.lost = false
 			f.topicID = topicID
 			f.next, f.last = b.Start, nil
@@ -246,7 +251,8 @@ func (l *lane) prepare(ctx context.Context, md *source.Metadata, feeds []*feed) 
 	return ready
 }
 
-// suspend handles an error of a feed.
+// suspend handles an error of a feed, which must then be verified again. If the source no longer continues what was
+// read, a mirrored topic fails or is copied anew, and an internal partition is read from its start.
 func (l *lane) suspend(f *feed, err error) {
 	l.stopIfFatal(err)
 	l.outdated.raise()
@@ -278,6 +284,7 @@ func (l *lane) suspend(f *feed, err error) {
 
 var errUnverified = errors.New("a partition of the source is being verified")
 
+// fetch sends one Fetch for the feeds, and returns a delivery for each that accepts its part. It suspends the others.
 func (l *lane) fetch(ctx context.Context, md *source.Metadata, feeds []*feed) []delivery {
 	wants := make([]source.Want, len(feeds))
 	for i, f := range feeds {

@@ -86,6 +86,7 @@ func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal
 			}
 		}
 
+		// Only their coordinators know the positions of these queues, so the next rounds ask for them.
 		a.rounds.toAsk = a.mirroredGroups(c.Queues.Others)
 		whole = !slices.ContainsFunc(a.rounds.toAsk, func(name string) bool { return asked[name].Partitions == nil })
 
@@ -115,6 +116,8 @@ func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal
 		all[i].ByTake = byTake[name]
 		end, known := c.Ends[id]
 		empty := known && end <= c.Starts[id]
+
+		// A queue without a stored position begins at the log start if its settings say so, or if there are no records.
 		if q.Start < 0 && (used[name].earliest || empty) {
 			all[i].Start = c.Starts[id]
 		}

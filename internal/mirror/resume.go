@@ -34,6 +34,7 @@ func (r *run) open(ctx context.Context) error {
 		return err
 	}
 
+	// A partition with held batches resumes only after the Finder has seen them. The others resume at once.
 	var ready, holding []opening
 	var held []*standby.Copy
 	r.locked(func() {
@@ -140,6 +141,8 @@ func (r *run) resumeAll(ctx context.Context, all []opening, unread error) (err e
 	return err
 }
 
+// resume opens a partition whose true end on the target is end, and starts its feed. If the target has lost batches
+// that it had acknowledged, the topic fails instead.
 func (r *run) resume(p *partition, end int64, last batch.View) {
 	if end < p.End {
 		r.fail(p.topic, fmt.Sprintf("%s ends at offset %d on the target, which had acknowledged %d", p.id(), end, p.End))

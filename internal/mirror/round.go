@@ -50,6 +50,7 @@ type rounder struct {
 	repeats  int // early rounds since the last cut
 }
 
+// round reads the ends of the source once and gives them to the Finder. It does nothing while a feed is not verified.
 func (r *rounder) round(ctx context.Context) error {
 	r.journalMu.Lock()
 	b := begun{at: time.Now(), after: r.journal.End()}
@@ -68,6 +69,7 @@ func (r *rounder) round(ctx context.Context) error {
 		return r.looseRound(ctx, b, md, ids)
 	}
 
+	// A hold delays the source's commits, so it is asked for only when rounds without one have not been enough.
 	hold := (r.unpaired || r.finder.NeedsHold()) && b.at.After(r.holdAt)
 	r.finder.Begin()
 	ends, err := r.Source.Ends(ctx, md, ids, hold)
@@ -175,6 +177,7 @@ func (r *run) beginRound(b begun) (md *source.Metadata, ids []cut.Partition, err
 		return nil, nil, err
 	}
 
+	// The middle half goes: the oldest rounds are the first to succeed, and the newest give the best cut.
 	if len(r.rounds.begun) == begunMax {
 		r.rounds.begun = append(r.rounds.begun[:begunMax/4], r.rounds.begun[begunMax*3/4:]...)
 	}
@@ -200,6 +203,8 @@ func (r *run) looseRound(ctx context.Context, b begun, md *source.Metadata, ids 
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
+	// The round counts only if it has every partition of the matching topics. Otherwise it waits for discover.
 	for name, t := range now.Topics {
 		_, covered := c.Ends[cut.Partition{Topic: name, Index: int32(len(t.Partitions) - 1)}]
 		if known := r.topics[name]; r.filter.Topic(name) && !covered && (known == nil || known.Failed == "") {

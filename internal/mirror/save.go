@@ -42,6 +42,7 @@ func (r *run) save(ctx context.Context, change func() bool) error {
 	return nil
 }
 
+// enforce puts a cut and limits in force that the journal now has, and wakes the loops that wait for them.
 func (r *run) enforce(c *journal.Cut, limits map[*partition]int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -66,6 +67,7 @@ func (r *run) enforce(c *journal.Cut, limits map[*partition]int64) {
 	r.unopened.raise()
 }
 
+// snapshot returns the whole state as it is to be saved, and the limits that it gives the partitions. It needs mu.
 func (r *run) snapshot() (*journal.State, map[*partition]int64) {
 	s := r.state
 	limits := map[*partition]int64{}
@@ -114,6 +116,7 @@ func (r *run) stalled(t *topic) string {
 	return ""
 }
 
+// heartbeat saves the state if nothing else has for over a tick, and shortens the journal.
 func (r *run) heartbeat(ctx context.Context) error {
 	if err := r.save(ctx, func() bool { return time.Since(r.saved) > r.tick*5/4 }); err != nil {
 		return err

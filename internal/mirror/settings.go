@@ -57,7 +57,8 @@ func (l *lane) checkSettings(ctx context.Context, feeds []*feed, fetched []sourc
 	})
 }
 
-// compareSettings is policy.CheckSettings. It adds to the histories, and has changed settings copied again.
+// compareSettings returns the topics that fail policy.CheckSettings, and enters the source's settings into the
+// histories. A topic whose settings have changed loses its copied ones, so that discover copies them again.
 func (r *run) compareSettings(
 	ctx context.Context, from kmsg.Requestor, copied map[string]policy.Settings,
 ) map[string]error {

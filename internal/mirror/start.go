@@ -187,6 +187,8 @@ func (r *run) dropDiscarded(ctx context.Context, s *journal.State) error {
 	return nil
 }
 
+// restore continues from the state of the last generation under this run's flags. It voids the cut if other flags or
+// lost batches mean that it no longer holds.
 func (r *run) restore(s *journal.State) error {
 	oldScope := s.Scope
 	old, err := s.Filter()

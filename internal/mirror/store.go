@@ -59,6 +59,8 @@ func (r *run) route(deliveries []delivery) (straight []piece, appends []target.A
 
 	for _, d := range deliveries {
 		p, chunks := d.part, d.chunks
+
+		// Leading fillers are joined with the batches behind them, since a request takes one append for each partition.
 		if len(chunks) == 2 && !chunks[0].Gap {
 			all := slices.Concat(chunks[0].Batches, chunks[1].Batches)
 			chunks = []journal.Chunk{{Base: chunks[0].Base, Next: chunks[1].Next, Batches: all}}
@@ -66,6 +68,8 @@ func (r *run) route(deliveries []delivery) (straight []piece, appends []target.A
 
 		for _, c := range chunks {
 			c.Topic, c.Partition = p.Topic, p.At.Partition
+
+			// Batches can go straight to the partition only if none before them are held.
 			if p.End == c.Base && !c.Gap && p.topic.followed() {
 				var free journal.Chunk
 				free, c = standby.Split(c, p.savedLimit, p.Clear)
@@ -115,6 +119,7 @@ func (r *run) hold(ctx context.Context, pieces []piece) error {
 	return nil
 }
 
+// noteStored counts a delivery that is durable on the target, and shows its batches to the Finder. It needs mu.
 func (r *run) noteStored(d delivery) {
 	if p, progress := d.part, &r.state.Progress; p != nil {
 		p.Fresh = max(p.Fresh, d.asOf)

@@ -35,7 +35,8 @@ func (t *topic) fed() bool { return t.followed() && t.mixed == nil }
 // briefTombstones is a delete.retention.ms that a restart of the mirror or a short outage can outlast.
 const briefTombstones = 10 * time.Minute
 
-// warning announces errCompacted, or is empty.
+// warning says that the topic is likely to fail with errCompacted, because the source keeps its tombstones only
+// briefly. Otherwise it is empty.
 func (t *topic) warning() string {
 	retention, compacted := t.History.Since(t.caughtUp())
 	if !t.followed() || !compacted || retention >= briefTombstones {

@@ -36,6 +36,7 @@ func (c *closure) solve() (why *Obstacle, final bool) {
 		return why, final
 	}
 
+	// The cut starts at D, and rises over the records of each decision and to the offsets that it commits.
 	c.ends = make(map[Partition]int64, len(c.r.D))
 	for p := range c.f.logs {
 		if !Internal(p.Topic) {
@@ -60,6 +61,8 @@ func (c *closure) solve() (why *Obstacle, final bool) {
 	if why != nil || waiting != nil {
 		return cmp.Or(why, waiting), final
 	}
+
+	// Plain records that were taken in may have brought a new doubt.
 	why = c.checkDoubt()
 	if why != nil {
 		return why, true
@@ -188,6 +191,7 @@ func (c *closure) checkEnds() (why *Obstacle, final bool) {
 // It is also the source's true state if a consumer reads uncommitted records, which must not stop all cuts. So it is
 // accepted after some rounds, unless the transaction that is left out is one of a Doubt.
 func (c *closure) checkOffsets() *Obstacle {
+	// These are the spans that have their markers above the cut, or none yet, and belong to no decision in it.
 	leftOut := map[Partition][]*span{}
 	for p, l := range c.f.logs {
 		end := max(c.ends[p], c.r.D[p])
@@ -237,6 +241,7 @@ func (c *closure) cut() *Cut {
 		c.f.logs[p].lastCut = end
 	}
 
+	// Name the transactions that a promotion finds open at the cut: it commits those that are taken in.
 	for _, t := range c.f.txns {
 		out := Transaction{ID: t.id, ProducerID: t.pid, Epoch: t.epoch, Prepared: t.prepared}
 		if c.taken[t] {

@@ -65,6 +65,7 @@ func (c *closure) checkDoubt() *Obstacle {
 		return nil
 	}
 
+	// A source with holds is asked for one. Any other gets doubtPatience to give a quiet round.
 	if c.r.Holdless && c.f.unorderedSince.IsZero() {
 		c.f.unorderedSince = c.r.Time
 	}

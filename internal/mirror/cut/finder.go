@@ -86,6 +86,7 @@ func (f *Finder) Track(p Partition, from int64) {
 	f.recount(l, Overtaken)
 }
 
+// untrack forgets what was read of a partition, and drops the rounds and counts that relied on it.
 func (f *Finder) untrack(p Partition) {
 	l := f.logs[p]
 	if l == nil {
@@ -100,7 +101,9 @@ func (f *Finder) untrack(p Partition) {
 				f.suspects = append(f.suspects, t.pid)
 			}
 			// It is over as far as any round can tell. If it is not, the log has it again.
-			t.began, t.decided, t.ended = -1, -1, -1
+			t.began = -1
+			t.decided = -1
+			t.ended = -1
 			t.endSerial = f.serial
 		}
 	}

@@ -131,6 +131,7 @@ func (l *log) foldPlain(below int64) {
 	apply(l.offsets, old)
 	l.plain = slices.Clone(l.plain[len(old):])
 
+	// A transaction that is not folded yet may still bring an earlier commit, which a deletion must override.
 	for _, s := range l.open {
 		below = min(below, s.first)
 	}

@@ -127,6 +127,8 @@ func (f *Finder) Next() (*Cut, *Obstacle) {
 
 	ready, behind := f.countRounds()
 	var why *Obstacle
+
+	// The newest round is tried first, since its cut makes those of the older ones needless.
 	for i := ready - 1; i >= 0; i-- {
 		c := newClosure(f, f.rounds[i])
 		obstacle, final := c.solve()

@@ -68,6 +68,7 @@ func (f *Finder) findEarlierSplits(r *round) {
 	}
 }
 
+// maySplit reports whether a commit marker of t's producer below end could be a repeat that has committed a part of t.
 func (l *log) maySplit(t *txn, end int64) bool {
 	version1 := !t.version2 && t.prepared == ""
 	late := func(s *span) bool {

@@ -70,6 +70,8 @@ func (f *Finder) balance(l *log, t *tally, r *round) bool {
 	ended := prefix(t.legs, func(g *leg) bool { return g.txn.endedBefore(r) })
 	decided := prefix(t.legs, func(g *leg) bool { return g.txn.decidedIn(r) })
 
+	// A count without an anchor gets one as soon as the producer is at rest. While a decision is in flight, its marker
+	// may lie on either side of D, so the markers need only be within bounds. At rest the two numbers must be equal.
 	switch {
 	case t.adrift || !l.counted:
 		t.adrift = ended < decided

@@ -57,6 +57,9 @@ func (f *Finder) sweep() {
 // sweepLog returns the number of events that remain.
 func (f *Finder) sweepLog(l *log) (kept int) {
 	s1, d := f.floor(l)
+
+	// Commits below every round are folded into the offsets. Of each producer, the last one whose marker could be a
+	// repeat is remembered for maySplit.
 	old := prefix(l.commits, func(s *span) bool { return s.marker < d })
 	for _, s := range l.commits[:old] {
 		apply(l.offsets, s.staged)
@@ -80,6 +83,8 @@ func (f *Finder) sweepLog(l *log) (kept int) {
 	for _, s := range l.commits {
 		kept += 1 + len(s.staged)
 	}
+
+	// A tally that is not being counted keeps only what a coming round can see.
 	for key, t := range l.tallies {
 		if !l.counted {
 			t.discard(t.markersBelow(d), prefix(t.legs, func(g *leg) bool { return f.past(g.txn) }))

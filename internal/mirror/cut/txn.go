@@ -78,6 +78,7 @@ func (f *Finder) readStates(l *log, v batch.View) error {
 	})
 }
 
+// readState applies one record of the transaction log, which may end a transaction, begin or extend one, or decide it.
 func (f *Finder) readState(l *log, offset int64, rec *coord.Logged) {
 	t := l.current[rec.TxnID]
 	if t != nil && !t.continuedBy(rec) {

@@ -86,6 +86,8 @@ func (o *origin) compare(ctx context.Context, c *target.Client, s *split) error 
 	return cmp.Or(ours.err, theirs.err)
 }
 
+// walk compares the two logs batch by batch, and moves From behind the last batch that both have. Open then has the
+// transactions whose outcome the source does not show.
 func (s *split) walk(ours, theirs *log, theirStart int64, compacted bool) {
 	expired := journal.Range{Topic: s.Topic, Partition: s.Partition}
 	common := expired

@@ -82,6 +82,8 @@ func (j Job) Execute(ctx context.Context, topic string) (plan Plan, err error) {
 	if err == nil {
 		err = retry.Briefly(ctx, func() error { return w.Delete(ctx, has.ID) })
 	}
+
+	// After a failure the fence of an ordinary topic comes off again, so that its clients can go on.
 	if err != nil && has.Owner.Name == owner.Discarding && w.Release(ctx, []string{topic})[0] != nil {
 		err = fmt.Errorf("%w; topic %s stays read-only until the command is repeated", err, topic)
 	}
@@ -92,6 +94,8 @@ func (j Job) Execute(ctx context.Context, topic string) (plan Plan, err error) {
 func (j Job) find(ctx context.Context, topic string) (target.Topic, *origin, error) {
 	topics, err := j.Target.Topics(ctx)
 	has, exists := topics[topic]
+
+	// A filter that matches every name rejects only the topics that no mirror copies.
 	anyName, _ := (&journal.State{Scope: journal.Scope{Topics: ".*"}}).Filter()
 	switch {
 	case err != nil:

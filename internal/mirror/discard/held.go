@@ -38,6 +38,7 @@ func (j Job) keep(ctx context.Context, plan *Plan, has target.Topic, tails []jou
 	return err
 }
 
+// heldTails returns the batches of a copy that are in its mirror's journal and not in its partitions.
 func (j Job) heldTails(
 	ctx context.Context, r *journal.Reader, topic string, has target.Topic,
 ) (tails []journal.Tail, _ error) {

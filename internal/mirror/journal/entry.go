@@ -138,6 +138,8 @@ func (e *Entry) decodeRecord(r batch.Record) error {
 		Topic: ID(r.Key[stateKeyLen:]), Partition: int32(binary.BigEndian.Uint32(r.Key[chunkKeyLen-4:])),
 		Batches: r.Value, Gap: kind == kindGap,
 	}
+
+	// The chunk's offsets are those of its batches, of which there must be at least one.
 	for rest, first := r.Value, true; first || len(rest) > 0; first = false {
 		v, tail, err := batch.Next(rest)
 		if err != nil {

@@ -99,7 +99,7 @@ func (s *State) encodeNotes() ([]byte, error) {
 	return json.Marshal(n)
 }
 
-// decodeNotes takes nil for a state of release 0.3.0.
+// decodeNotes puts the notes back into a state. text is nil for a state of release 0.3.0, which has none.
 func (s *State) decodeNotes(text []byte) error {
 	n := notes{CutNotes: CutNotes{Legacy: text == nil}}
 	if text != nil {

@@ -68,6 +68,7 @@ func (r *Reader) Latest(ctx context.Context) (*State, int64, error) { return r.l
 func (r *Reader) Complete(ctx context.Context) (*State, int64, error) { return r.latest(ctx, true) }
 
 func (r *Reader) latest(ctx context.Context, held bool) (*State, int64, error) {
+	// A running mirror may delete a state while it is read. The next attempt then finds a newer one.
 	for attempt := 1; ; attempt++ {
 		b := r.c.Bounds(ctx, []target.Partition{r.at})[0]
 		if b.Err != nil {
@@ -95,6 +96,8 @@ type located struct {
 // earlier one serves if the last is lost.
 func (r *Reader) stateIn(ctx context.Context, start, end int64) (found located, _ error) {
 	lost := false
+
+	// Each entry points to the latest state. A lost entry points nowhere, so the search goes on with the one before it.
 	for at := end - 1; at >= start; {
 		e, err := r.entry(ctx, at)
 		if err != nil {
@@ -207,6 +210,7 @@ func (r *Reader) fetch(ctx context.Context, offset int64, size int32) (_ target.
 	}
 }
 
+// read returns the entries of one page from offset on, at least one. A damaged entry is returned as Lost.
 func (r *Reader) read(ctx context.Context, offset int64, size int32) (entries []Entry, _ error) {
 	page, lost, err := r.fetch(ctx, offset, size)
 	if lost {

@@ -57,6 +57,7 @@ func Take(ctx context.Context, c *target.Client, name string, create bool) (*Wri
 	return w, s.State, w.addHeld(ctx, s, w.end)
 }
 
+// claim makes a new generation the owner of the journal. With create, it creates a journal that is missing.
 func (w *Writer) claim(ctx context.Context, create bool) error {
 	topics, err := w.c.Topics(ctx)
 	if err != nil {
@@ -102,6 +103,7 @@ func (w *Writer) Save(ctx context.Context, s *State) error {
 		return err
 	}
 
+	// Shorten must leave this state, and every entry that has batches which are still held.
 	needs := e.Offset
 	for _, t := range s.Topics {
 		for _, p := range t.Partitions {
@@ -128,6 +130,8 @@ func (w *Writer) append(ctx context.Context, e *Entry) error {
 		if errors.Is(got.Err, target.ErrMoved) && got.End == e.Next {
 			return nil // only an earlier attempt can have moved it
 		}
+
+		// A deleted journal gives the same codes as old metadata, but no repeat brings it back.
 		if errors.Is(got.Err, kerr.UnknownTopicOrPartition) || errors.Is(got.Err, kerr.UnknownTopicID) {
 			if topics, err := w.c.Topics(ctx); err == nil && w.Exists(topics) != nil {
 				return w.Exists(topics)

@@ -112,7 +112,7 @@ func keptNames(tails []journal.Tail) map[string]string {
 	return names
 }
 
-// Keep makes one attempt to save the tails, and returns what Measure does. A repeat goes on where it stopped.
+// Keep makes one attempt to save the tails, and returns the same ranges as Measure. A repeat goes on where it stopped.
 func (k Keeper) Keep(ctx context.Context, tails []journal.Tail) ([]journal.Range, error) {
 	return k.aroundLosses(ctx, tails, Keeper.keep)
 }
@@ -158,6 +158,7 @@ func (w *writer) all() (list []*kept, at []target.Partition) {
 	return list, at
 }
 
+// open creates the kept topics of the ranges, and reads how far an earlier attempt has filled them.
 func (w *writer) open(ctx context.Context, ranges []journal.Range) (err error) {
 	counts := map[string]int32{}
 	for _, r := range ranges {

@@ -57,6 +57,7 @@ func (k Keeper) scan(ctx context.Context, tails []journal.Tail, into sink) ([]st
 			c.next = min(c.next, first)
 		}
 
+		// The first part of a tail is read from its partition, and the rest from the journal.
 		rest := journal.Partition{End: t.Next}
 		if p, ok := k.Unapplied[t.At()]; ok {
 			rest = journal.Partition{End: p.End, From: p.From}

@@ -69,6 +69,7 @@ func (m *Monitor) Report(s status.Status) {
 	}
 	due := s.Phase != m.last.Phase || now-m.logged >= every
 
+	// The percentage is that of the present catch-up, so it counts from where the mirror last kept up or was restarted.
 	restarted := m.last.Phase == "" && s.Cuts > 0
 	if !behind || restarted {
 		m.base = s.CopiedOffsets

@@ -38,6 +38,7 @@ func nextEntry(b []byte) (entry, rest []byte, err error) {
 // take accepts the batches of a response from f.Next on, and copies them only if one must be converted. Kafka cuts the
 // last one short. A damaged batch is an error once it comes first.
 func (f *Fetched) take(data []byte) error {
+	// Until a batch is converted, f.Batches is a part of data. Its capacity is cut, so that the first append copies it.
 	for rest := data; ; {
 		entry, tail, err := nextEntry(rest)
 		var v batch.View

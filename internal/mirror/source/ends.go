@@ -206,6 +206,7 @@ func (c *Client) Ends(ctx context.Context, m *Metadata, mirrored []cut.Partition
 		last.tag = fronttag.Hold{Token: token, Release: true}.Attach
 	}
 
+	// The order of the following requests is what a cut's proof rests on; see cut.Ends and the comment of package cut.
 	e.Starts = step(all, queryStart)
 	plain := step(offsets, queryEnd)
 	if err != nil {
@@ -221,6 +222,7 @@ func (c *Client) Ends(ctx context.Context, m *Metadata, mirrored []cut.Partition
 	e.S2 = step(state, last)
 	e.Took = time.Since(asked)
 
+	// If the transaction log has not moved, there is no decision that a second reading would have to order.
 	e.D2, e.S3 = e.D, e.S2
 	if !maps.Equal(e.S1, e.S2) {
 		e.D2 = step(mirrored, queryEnd)
@@ -236,6 +238,7 @@ func (c *Client) Ends(ctx context.Context, m *Metadata, mirrored []cut.Partition
 		return cut.Ends{}, cmp.Or(ctx.Err(), errors.New("no broker of the source responds"))
 	}
 
+	// One broker may be the only one that knows of a new topic or partition, so the highest count holds.
 	for _, view := range views {
 		for name, t := range view.Topics {
 			e.Topics[name] = max(e.Topics[name], int32(len(t.Partitions)))

@@ -103,6 +103,7 @@ func (f *Fetcher) Fetch(ctx context.Context, m *Metadata, node int32, wants []Wa
 	return got, nil
 }
 
+// fetch returns a result for each want, in their order. Unlike Fetch, it does not check for a reconnect.
 func (f *Fetcher) fetch(ctx context.Context, m *Metadata, node int32, wants []Want, lim Limits) ([]Fetched, error) {
 	req, names := f.fetchRequest(m, wants, lim)
 	raw, err := f.send(ctx, node, req)
@@ -161,6 +162,7 @@ func (f *Fetcher) fetchRequest(m *Metadata, wants []Want, lim Limits) (kmsg.Requ
 	req.MaxWaitMillis = int32(lim.Wait.Milliseconds())
 	req.MinBytes, req.MaxBytes = 1, lim.Bytes
 
+	// The broker fills its response in the order of the request, so those that were served longest ago come first.
 	wants = slices.Clone(wants)
 	slices.SortFunc(wants, func(a, b Want) int {
 		return cmp.Or(cmp.Compare(f.served[a.Partition], f.served[b.Partition]), a.Compare(b.Partition))
@@ -197,6 +199,8 @@ func (f *Fetcher) send(ctx context.Context, node int32, req kmsg.Request) (kmsg.
 	if node < 0 {
 		return nil, kerr.LeaderNotAvailable
 	}
+
+	// After a failure, reading any metadata tells the client the broker's present address.
 	if f.failed {
 		if _, err := readMetadata(ctx, f.kafka, []string{cut.StateTopic}); err != nil {
 			return nil, err

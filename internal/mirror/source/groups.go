@@ -26,7 +26,8 @@ func (c *Client) GroupOffsets(ctx context.Context, matches func(string) bool) (m
 	return all, err
 }
 
-// VisibleOffsets is GroupOffsets, but passes over the groups that the user may not describe, and returns their names.
+// VisibleOffsets returns the offsets of the groups that the user may describe, and the names of the others, for which
+// GroupOffsets would fail.
 func (c *Client) VisibleOffsets(
 	ctx context.Context, matches func(string) bool,
 ) (all map[cut.OffsetKey]cut.Offset, denied []string, _ error) {

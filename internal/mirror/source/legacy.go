@@ -131,6 +131,8 @@ func mendLZ4(frame []byte) []byte {
 	}
 
 	frame = slices.Clone(frame)
+
+	// The checksum has only 256 values, so they are tried until the header is valid.
 	for range 256 {
 		if ok, _ := lz4.ValidFrameHeader(frame); ok {
 			break

@@ -81,6 +81,8 @@ func (f *Fetcher) verifyEpoch(ctx context.Context, m *Metadata, p cut.Partition,
 	return nil
 }
 
+// verifyBatch checks that the source reaches the end of the copy, and reports whether it has the copy's last batch
+// unchanged. A batch that it has deleted, given up or compacted proves nothing, and is no error.
 func (f *Fetcher) verifyBatch(ctx context.Context, m *Metadata, p cut.Partition, tail Tail) (bool, error) {
 	// A new leader's high watermark may lag. Unlike Fetch, ListOffsets does not show it until it has caught up.
 	end := f.client.list(ctx, m, []cut.Partition{p}, queryEnd)[p]
@@ -97,6 +99,8 @@ func (f *Fetcher) verifyBatch(ctx context.Context, m *Metadata, p cut.Partition,
 		return false, about(p, err)
 	}
 	got := all[0]
+
+	// The offset is out of range for a harmless reason only if the log start has passed it.
 	if errors.Is(got.Err, kerr.OffsetOutOfRange) {
 		if start := f.client.list(ctx, m, []cut.Partition{p}, queryStart)[p]; start.err == nil && at < start.offset {
 			return false, nil

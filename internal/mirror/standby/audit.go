@@ -103,6 +103,7 @@ func TopicRisks(s *journal.State, flags string) (risks []string) {
 		}
 	}
 
+	// A position below the start of an adopted partition needs records that only the source has.
 	for _, o := range offsets {
 		if o.Offset < 0 || o.Partition < 0 || int(o.Partition) >= len(parts[o.Topic]) {
 			continue
@@ -188,6 +189,8 @@ func Inspect(ctx context.Context, c *target.Client, name string, how Inspection)
 		return a, err
 	}
 
+	// A span that was deleted under the scan looks like a commit above the cut. If a new cut explains that, the
+	// findings are void, and the caller tries again.
 	last, _, err := r.Latest(ctx)
 	if err == nil && last.Progress.Cuts != later.Progress.Cuts && a.overtaken {
 		a.Risks = a.Risks[:known]
@@ -227,6 +230,7 @@ func compare(ctx context.Context, c *target.Client, name string, s *journal.Stat
 		return a, topics, nil
 	}
 
+	// A topic that is gone from both sides is no risk.
 	present := *s
 	present.Topics = slices.DeleteFunc(slices.Clone(s.Topics), func(t journal.Topic) bool {
 		return t.Deleted && topics[t.Name].ID != t.TargetID
@@ -258,6 +262,7 @@ func compare(ctx context.Context, c *target.Client, name string, s *journal.Stat
 			return a, nil, About(p.At, got.Err)
 		}
 
+		// A partition that has lost acknowledged batches no longer ends where its held ones begin.
 		if got.End < p.End {
 			p.Strand()
 			p.Stored = got.End

@@ -179,6 +179,8 @@ func Replay(ctx context.Context, r *journal.Reader, to Appender, copies []*Copy)
 	}
 
 	entries, err := r.Entries(ctx, from)
+
+	// A copy that has passed a lost entry and then reached the end had its next batches in that entry.
 	if errors.Is(err, journal.ErrEnd) && slices.ContainsFunc(moves, func(m *move) bool { return m.passed }) {
 		for _, m := range moves {
 			if m.passed {
@@ -192,6 +194,8 @@ func Replay(ctx context.Context, r *journal.Reader, to Appender, copies []*Copy)
 	}
 
 	for _, e := range entries {
+		// A lost entry may have had batches of any copy whose From lies below its end. The copy's next chunk shows
+		// whether some are missing.
 		for i := 0; e.Lost && i < len(moves); i++ {
 			moves[i].passed = moves[i].passed || e.Next > moves[i].From
 		}
@@ -203,6 +207,7 @@ func Replay(ctx context.Context, r *journal.Reader, to Appender, copies []*Copy)
 		}
 	}
 
+	// A copy that has taken all its batches from this page goes on with the next.
 	for _, m := range moves {
 		if !m.closed {
 			m.from = max(m.from, entries[len(entries)-1].Next)
@@ -254,6 +259,8 @@ func (m *move) lose() {
 	m.Err = fmt.Errorf("%w: it lacks offset %d of %s", journal.ErrDamaged, m.next, Name(m.At))
 }
 
+// add takes the part of a chunk that continues the copy and that its limits allow. It closes the move if no later chunk
+// of the page may follow.
 func (m *move) add(c journal.Chunk) {
 	if c.Gap && len(m.pieces) > 0 {
 		m.closed = true // a gap needs an append of its own
@@ -290,6 +297,7 @@ func (m *move) advance() {
 	}
 }
 
+// deliver appends the pieces of the moves in one call, and advances each copy or sets its Err.
 func deliver(ctx context.Context, to Appender, moves []*move) {
 	var appends []target.Append
 	var sent []*move

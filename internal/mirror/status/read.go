@@ -38,6 +38,8 @@ func Read(ctx context.Context, c *target.Client, name string) (Status, error) {
 	return st, err
 }
 
+// read makes one attempt at the status. Without withBlockers it fails for a topic that the cut lacks, and does not look
+// for what would hold up a promotion.
 func read(ctx context.Context, c *target.Client, name string, withBlockers bool) (Status, error) {
 	a, err := standby.Inspect(ctx, c, name, standby.Inspection{})
 	if a == nil {
@@ -132,6 +134,7 @@ type waiter struct {
 	status  Status
 }
 
+// poll returns nil once a cut is applied whose round began after the first look, and otherwise why there is none.
 func (w *waiter) poll(ctx context.Context) error {
 	if w.mark < 0 {
 		topics, err := w.c.Topics(ctx)

@@ -91,6 +91,7 @@ func Of(name string, s *journal.State, risks []string) Status {
 
 	var age time.Duration
 	if s.Cut != nil {
+		// The cut's time is from the mirror's clock. If the reader's is behind, the age at the last save still holds.
 		age = max(time.Since(s.Cut.Time), s.Time.Sub(s.Cut.Time), 0)
 		st.Phase = Following
 		st.CutTime, st.CutAgeSeconds = s.Cut.Time, age.Seconds()

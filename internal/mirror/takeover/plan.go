@@ -249,6 +249,7 @@ func (o openSet) Append(_ context.Context, appends []target.Append) []target.Res
 // Trim has no effect on transactions.
 func (o openSet) Trim(_ context.Context, to []target.Position) []error { return make([]error, len(to)) }
 
+// describe lists the open transactions, with whether a promotion commits them. Prepared ones come first, then commits.
 func (o openSet) describe(a *standby.Audit) (list []Transaction) {
 	type key struct {
 		producer int64
@@ -279,6 +280,8 @@ func (o openSet) describe(a *standby.Audit) (list []Transaction) {
 	for k, partitions := range found {
 		list = append(list, Transaction{names[k.producer], k.producer, k.commit, tokens[k] != "", tokens[k], partitions})
 	}
+
+	// As a key to sort by, this puts true before false.
 	first := map[bool]int{true: -1}
 	slices.SortFunc(list, func(a, b Transaction) int {
 		return cmp.Or(first[a.Prepared]-first[b.Prepared], first[a.Commit]-first[b.Commit],

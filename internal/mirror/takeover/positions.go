@@ -107,7 +107,9 @@ func (plan *Plan) findPositions(
 
 		switch into := &plan.RemainingPositions; {
 		case wanted[key]:
+			// commitOffsets gives it the source's value.
 		case !filter.Group(p.Group), s.Damage != "", active && !p.Queue && !mirrored[p.Group]:
+			// The group is excluded or the target's own, or the journal may have forgotten what the source has.
 			*into = append(*into, p)
 		case known && (!s.Promotion.Switch || stale || v.proven(ctx, p)), v.choice == Remove && !t.Created,
 			slices.Contains(s.Promotion.Removed, p):

@@ -48,6 +48,8 @@ type promotion struct {
 	plan    Plan
 }
 
+// run judges the plan, and then fences the mirror and does the steps that remain. If a restarted run takes the journal
+// back meanwhile, it fences again.
 func (p *promotion) run(ctx context.Context) error {
 	// A refusal at this point leaves the mirror running.
 	err := retry.Briefly(ctx, func() (err error) {
@@ -78,6 +80,7 @@ func (p *promotion) run(ctx context.Context) error {
 
 // judge sets the plan, and returns what speaks against it.
 func (p *promotion) judge(ctx context.Context) (err error) {
+	// Only seal lists the transactions, and it is not repeated, so they outlast a new plan.
 	ended := p.plan.Transactions
 	p.plan, err = outline(ctx, p.c, p.audit, p.verdicts)
 	if err != nil {
@@ -239,6 +242,7 @@ func finishCut(ctx context.Context, r *journal.Reader, to standby.Appender, a *s
 		}
 	}
 
+	// A partition that rejects its batches ends early, and the replay is repeated for the others.
 	for {
 		losses, err := standby.ReplayReadable(ctx, r, to, a.Copies)
 		for _, l := range losses {

@@ -100,6 +100,7 @@ func Switch(ctx context.Context, src *source.Client, c *target.Client, name stri
 		return p.plan, err
 	}
 
+	// Something may have written to the source since it was last seen at rest, so it is compared once more.
 	s := p.audit.State
 	err = retry.Briefly(ctx, func() error {
 		now, err := observe(ctx, src, s)
@@ -173,6 +174,7 @@ func (w *watch) await(parent context.Context) error {
 			return err
 		}
 
+		// An error that the timeout itself has caused must not replace the real reason.
 		if err.Error() != reason && (reason == "" || ctx.Err() == nil) {
 			reason = err.Error()
 			if w.Waiting != nil {
@@ -203,6 +205,7 @@ func (w *watch) poll(ctx context.Context) error {
 		return errors.New(some(risks))
 	}
 
+	// The quiet time is taken before the source is read, so that the reading vouches for all of that time.
 	rested := w.copied != nil && time.Since(w.since) >= w.Quiet
 	now, err := observe(ctx, w.src, s)
 	if err != nil {
@@ -213,6 +216,7 @@ func (w *watch) poll(ctx context.Context) error {
 		return err
 	}
 
+	// Each movement starts the wait anew: first for a cut whose round began after it, and then for Quiet.
 	if w.base == nil || len(moved) > 0 {
 		_, mark, err := w.journal.Latest(ctx)
 		if err != nil {

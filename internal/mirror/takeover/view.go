@@ -27,6 +27,7 @@ type view struct {
 	denied   []string // groups whose coordinators did not tell their offsets
 }
 
+// observe reads the bounds of the mirrored partitions and of the offsets topic, and then confirms their leaders.
 func observe(ctx context.Context, src *source.Client, s *journal.State) (v *view, err error) {
 	if s.SourceCluster == "" {
 		return nil, errors.New("the mirror has not begun")
@@ -119,6 +120,7 @@ func (v *view) movedGroups(ctx context.Context, src *source.Client, s *journal.S
 		return nil, err
 	}
 
+	// A loose mirror reads no log of offsets. For it, an offset that the coordinators do not tell counts as deleted.
 	logged := map[cut.OffsetKey]cut.Offset{}
 	if s.Scope.Loose {
 		for key := range copied {
@@ -184,6 +186,7 @@ func (v *view) differing(now, copied map[cut.OffsetKey]cut.Offset) (keys []cut.O
 		}
 	}
 
+	// The order is descending, so the lowest partition is the one that the caller's map keeps for a group.
 	slices.SortFunc(keys, func(a, b cut.OffsetKey) int { return b.Compare(a.Partition) })
 	return keys
 }

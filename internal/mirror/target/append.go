@@ -45,6 +45,7 @@ func (w *Writer) Append(ctx context.Context, in []Append) []Result {
 			return err
 		}
 
+		// Each request takes as many partitions as fit into appendBytesMax, and at least one.
 		for items := s.items; len(items) > 0; {
 			n, size := 1, len(in[items[0]].Batches)
 			for ; n < len(items) && size+len(in[items[n]].Batches) <= appendBytesMax; n++ {
@@ -111,6 +112,8 @@ func (w *Writer) produce(ctx context.Context, s *share, items []int, in []Append
 	return nil
 }
 
+// outcome turns a partition's response into a Result. The target answers every empty append with Moved, which is a
+// success if the log ends where it was expected to.
 func (a *Append) outcome(p *kmsg.ProduceResponseTopicPartition) (end int64, err error) {
 	switch o := fronttag.OutcomeOf(&p.UnknownTags); {
 	case o.Verdict == fronttag.Moved && o.Offset == a.End && len(a.Batches) == 0:
@@ -138,6 +141,7 @@ func (w *Writer) Ends(ctx context.Context, ps []Partition) []Result {
 		in[i].Partition = p
 	}
 
+	// An empty append stores nothing, and its response has the end once that is committed.
 	out := w.Append(ctx, in)
 	for i := range out {
 		if errors.Is(out[i].Err, ErrMoved) {

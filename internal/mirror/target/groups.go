@@ -92,6 +92,7 @@ func (w *Writer) CommitOffsets(ctx context.Context, group string, offsets map[Pa
 		return err
 	}
 
+	// The mark of permanence holds for a whole request, and only a request that has nothing but -1 deletes.
 	for _, ps := range [][]Partition{set, permanent, deleted} {
 		for some := range slices.Chunk(ps, max(commitBytesMax/size, 1)) {
 			req := kmsg.NewPtrOffsetCommitRequest()

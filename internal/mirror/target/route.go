@@ -133,6 +133,7 @@ func (c *Client) toLeaders(ctx context.Context, ps []Partition, send func(*share
 	}
 	all.Wait()
 
+	// The error may come from a leader that has moved, so the next call reads the routes again.
 	if slices.ContainsFunc(errs, func(err error) bool { return Retriable(err) || errors.Is(err, context.Canceled) }) {
 		c.routes.CompareAndSwap(r, nil)
 	}

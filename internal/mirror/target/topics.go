@@ -37,6 +37,7 @@ type NewTopic struct {
 func (w *Writer) Create(ctx context.Context, topics []NewTopic) (errs []error) {
 	defer w.c.routes.Store(nil)
 	for len(topics) > 0 {
+		// A request has a bounded number of topics and partitions, but always at least one topic.
 		req := kmsg.NewPtrCreateTopicsRequest()
 		total := 0
 		for _, t := range topics[:min(len(topics), topicsPerRequest)] {
