@@ -40,7 +40,7 @@ type failure struct {
 	cause error
 }
 
-// failureOf calls methods of the error, which may panic.
+// failureOf turns a job's error into a verdict. It calls methods of the error, which may panic.
 func failureOf(cause error) *failure {
 	v := front.Verdict{Ack: front.Release, Reason: cause.Error()}
 	if f, ok := errors.AsType[*Failure](cause); ok {
@@ -79,7 +79,7 @@ func (j *job) settle(ctx context.Context, v front.Verdict, acks ...front.Ack) (e
 	return err
 }
 
-// release is for a delivery that has failed. A delay that is over already does not cut the backoff short.
+// release gives back a delivery that has failed. A delay that is over already does not cut the backoff short.
 func (j *job) release(ctx context.Context, v front.Verdict) error {
 	if v.Delay == nil || *v.Delay < 0 {
 		return j.backOff(ctx, v.Reason)
@@ -139,8 +139,9 @@ func (j *job) backOff(ctx context.Context, reason string) error {
 	return j.settle(ctx, v, front.Release)
 }
 
-// queueHasBackoff matters because without one, an outage would use up all deliveries within seconds. It looks again at
-// each failure, until the queue has one or its settings prove to be hidden.
+// queueHasBackoff reports whether the queue delays a failed record itself. Without a backoff, an outage would use up
+// all deliveries within seconds. It looks again at each failure, until the queue has one or its settings prove to be
+// hidden.
 func (j *job) queueHasBackoff(ctx context.Context) bool {
 	if j.queueBacksOff.Load() {
 		return true
@@ -154,7 +155,7 @@ func (j *job) queueHasBackoff(ctx context.Context) bool {
 	return has
 }
 
-// settings waits out an outage, since a guess could cut the queue's backoff short.
+// settings reads the queue's settings. It waits out an outage, since a guess could cut the queue's backoff short.
 func (j *job) settings(ctx context.Context) (settings map[string]string, err error) {
 	err = j.retry(ctx, func() (err error) {
 		settings, err = j.Caller.GroupSettings(ctx, j.Queue)
@@ -163,7 +164,8 @@ func (j *job) settings(ctx context.Context) (settings map[string]string, err err
 	return settings, err
 }
 
-// ownBackoff is spread like that of a queue.
+// ownBackoff returns the delay in a queue without a backoff. It doubles with each delivery, and has a random part as a
+// queue's backoff does.
 func (j *job) ownBackoff() time.Duration {
 	backoff := min(backoffFirst<<min(j.Receipt.Count-1, 16), backoffLast)
 	return backoff + rand.N(backoff/share.SpreadShare)
@@ -177,6 +179,7 @@ func (j *job) abandon(delay time.Duration) {
 		v.Delay = &delay
 	}
 
+	// A broker of 0.4.0 rejects Postpone, and then gets Return without the delay.
 	for _, ack := range []front.Ack{front.Postpone, front.Return} {
 		v.Ack = ack
 		if err := j.Caller.Settle(j.reporting, v, j.Receipt); err == nil || front.Temporary(err) {

@@ -21,6 +21,8 @@ type job struct {
 	failed   *failure
 }
 
+// run calls the user's function while it renews the record's lock, and reports the outcome. The function's context ends
+// when the lock is lost, the Timeout has passed, or the worker interrupts its jobs.
 func (j *job) run() {
 	locked, unlock := context.WithCancelCause(j.reporting)
 	defer unlock(nil)
@@ -67,6 +69,7 @@ func (j *job) call(ctx context.Context) {
 		}
 	}()
 
+	// This result stays only if the function neither returns nor panics.
 	j.failed = exited
 	outputs, err := j.Work(ctx, j.Delivery)
 	if err != nil {
@@ -138,7 +141,8 @@ func (j *job) finish(ctx context.Context, outputs []Output) {
 	}
 }
 
-// commit outlasts an outage. A repeat is safe after an unknown outcome too: of all claims of a record, one commits.
+// commit stores the outputs and accepts the record, and retries through an outage. A repeat is safe after an unknown
+// outcome too: of all claims of a record, one commits.
 func (j *job) commit(ctx context.Context, outputs []Output) error {
 	if len(outputs) == 0 {
 		return j.retry(ctx, func() error { return j.Caller.Acknowledge(ctx, front.Accept, j.Receipt) })
@@ -170,8 +174,8 @@ func (j *job) commit(ctx context.Context, outputs []Output) error {
 	})
 }
 
-// stage claims last. An abort after the claim releases the record, whereas after a failed append the job still has
-// its lock, and can try again without repeating its work.
+// stage appends the outputs, and claims the record last. An abort after the claim releases the record, whereas after a
+// failed append the job still has its lock, and can try again without repeating its work.
 func (j *job) stage(ctx context.Context, tx *front.Tx, outputs []Output) error {
 	for _, o := range outputs {
 		if _, err := tx.Append(ctx, o.Topic, o.Records, front.AppendOptions{}); err != nil {

@@ -85,6 +85,7 @@ func decodeCursor(text string) (progress, error) {
 	return decodeProgress(b[1:end])
 }
 
+// decodeProgress is the inverse of encode, for the bytes between the leading zero and the checksum.
 func decodeProgress(b []byte) (p progress, _ error) {
 	const head, perSpan = 10, 3
 	var n []int64

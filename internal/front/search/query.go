@@ -68,6 +68,7 @@ func (t Terms) Compile() (Filter, error) {
 		literals = append(literals, prefix)
 	}
 
+	// A match contains each of the literals, and the longest one lets excludes pass over the most batches.
 	f.needle = []byte(slices.MaxFunc(literals, func(a, b string) int { return len(a) - len(b) }))
 	return f, nil
 }
@@ -122,6 +123,7 @@ func contains(text, needle []byte) bool {
 		}
 	}
 
+	// If even that byte is common in the text, the misses mount up, and bytes.Contains takes the rest.
 	at := 0
 	for misses := 0; at+len(needle) <= len(text) && misses < missesFree+at/bytesPerMiss; misses++ {
 		i := bytes.IndexByte(text[at+rare:], needle[rare])

@@ -174,6 +174,7 @@ func (s *Search) setAside(ctx context.Context, p *span, err error) {
 		}
 	}
 
+	// The span is split only if something can be read behind the bad part. Otherwise it takes the error as a whole.
 	resume = min(resume, p.end)
 	nothingLeft := resume == p.end && p.kind != growing
 	if resume <= p.next || nothingLeft {

@@ -92,6 +92,7 @@ func codeError(code int16) error {
 	return kerr.ErrorForCode(code)
 }
 
+// describe reads the topic's id, leaders and settings. It returns ErrRecreated if the id is not the one that it knew.
 func (t *remoteTopic) describe(ctx context.Context) error {
 	const nameBytesMax = 249
 	if t.name == "" || len(t.name) > nameBytesMax {
@@ -247,6 +248,8 @@ func (t *remoteTopic) fetch(ctx context.Context, partition int32, offset int64, 
 			}
 			return part, codeError(part.ErrorCode)
 		}
+
+		// A response that a quota has emptied is no error, and the request is sent again.
 		if resp.ErrorCode != 0 || resp.ThrottleMillis == 0 {
 			return nil, cmp.Or(codeError(resp.ErrorCode), errNoData)
 		}

@@ -48,6 +48,9 @@ type scanner struct {
 // scan makes one attempt to move a span on.
 func (s *Search) scan(ctx context.Context, p *span, visit Visitor) error {
 	size := int32(FetchBytes)
+
+	// An earlier span is only checked for discarded records. The leader may tell how far there are none. If it names
+	// this very offset, one batch is enough.
 	if p.kind == earlier {
 		to, told := s.topic.intactUntil(ctx, p.partition, p.next)
 		if to > p.next {
@@ -63,6 +66,8 @@ func (s *Search) scan(ctx context.Context, p *span, visit Visitor) error {
 
 	c := scanner{Search: s, span: p, visit: visit, stable: true, aborting: map[int64]bool{}}
 	got, err := s.topic.fetch(ctx, p.partition, p.next, size, true)
+
+	// A read of committed records is empty from the last stable offset on. What lies above needs an uncommitted one.
 	if err == nil && len(got.RecordBatches) == 0 && !s.query.Stable {
 		c.stable = false
 		got, err = s.topic.fetch(ctx, p.partition, p.next, size, false)
@@ -85,6 +90,8 @@ func (s *Search) scan(ctx context.Context, p *span, visit Visitor) error {
 
 type abortedTxn = kmsg.FetchResponseTopicPartitionAbortedTransaction
 
+// batches searches the batches of the response, and moves the span over each. As a consumer does, it takes a producer's
+// records for aborted from the first offset that the leader lists up to the abort marker.
 func (c *scanner) batches(ctx context.Context, aborted []abortedTxn) error {
 	slices.SortFunc(aborted, func(a, b abortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
 	for !c.span.empty() {
@@ -131,6 +138,8 @@ func (c *scanner) records(ctx context.Context, v batch.View) error {
 	return c.decode(ctx, v, state)
 }
 
+// decode visits the hits of a batch, which have the given state. If that is empty, it stops at the first hit with
+// errNoState.
 func (c *scanner) decode(ctx context.Context, v batch.View, state State) (stopped error) {
 	if v.Attrs().Codec() != batch.None {
 		select {
@@ -216,11 +225,13 @@ func (c *scanner) knownState(v batch.View) State {
 	return ""
 }
 
-// findState is for a batch above the last stable offset, where only its producer's next marker tells.
+// findState returns the state of a batch above the last stable offset, where only its producer's next marker tells.
 func (c *scanner) findState(ctx context.Context, v batch.View) (State, error) {
 	pid, _ := v.Producer()
 	o := outcome{partition: c.span.partition, pid: pid, from: v.BaseOffset(), to: v.LastOffset() + 1}
 	o.advance(c.rest)
+
+	// If the leader says that the transaction is open, the rest of the log need not be read for its marker.
 	if o.state == "" && o.to < c.high && c.topic.isOpen(ctx, o.partition, pid, o.from) {
 		o.to = c.high
 	}

@@ -106,6 +106,7 @@ func Start(ctx context.Context, c Config, q Query) (_ *Search, err error) {
 	return s, err
 }
 
+// addPartitions adds a span that ends at end for each wanted partition that the search has not seen yet.
 func (s *Search) addPartitions(end int64) {
 	kind := fixed
 	if s.query.Follow {

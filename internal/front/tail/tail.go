@@ -46,7 +46,8 @@ type crowd struct {
 	requests chan struct{} // an element for each member that reads for itself
 }
 
-// Lend is that of the caller, for a borrower with Take and a position other than front.Latest.
+// Lend does what c.Lend does, but shares a long wait with other reads. The borrower must have Take, and the position
+// must not be front.Latest.
 func Lend(ctx context.Context, c front.Caller, from front.Position, o front.ReadOptions, to front.Borrower,
 ) (front.Page, error) {
 	rd := &read{question: question{c, from, o}, to: to, wait: o.Wait, clk: clock.Real()}
@@ -62,6 +63,8 @@ func Lend(ctx context.Context, c front.Caller, from front.Position, o front.Read
 		if rd.over() {
 			return rd.page, rd.err
 		}
+
+		// The position may have moved without a record for the borrower, so the rest of the wait is in another crowd.
 		rd.question.from, rd.question.o.TopicID = rd.page.Next, rd.page.TopicID
 	}
 }
@@ -93,6 +96,7 @@ func (rd *read) inCrowd(ctx context.Context) {
 	timeout := make(chan struct{})
 	defer rd.clk.AfterFunc(rd.left(), func() { close(timeout) }).Stop()
 
+	// One member gets to wait at the broker. The others wait here, and then read for themselves without a wait.
 	select {
 	case c.polling <- struct{}{}:
 		rd.poll(ctx, c)
@@ -123,8 +127,8 @@ func (rd *read) poll(ctx context.Context, c *crowd) {
 	})
 }
 
-// askAndTell is ask, and calls answered once. That comes before the borrower sees a record, since it may take any time.
-// An error is news for others, unless the reader's own context has ended.
+// askAndTell gets a page, and calls answered once. That comes before the borrower sees a record, since it may take any
+// time. An error is news for others, unless the reader's own context has ended.
 func (rd *read) askAndTell(ctx context.Context, wait time.Duration, answered func(news bool)) {
 	to := rd.to
 	to.Take = func(record *front.Lent) bool {

@@ -78,12 +78,14 @@ func (w *worker) refresh(ctx context.Context) error {
 	return nil
 }
 
+// pause drops what was read of a partition, and stops reading it until a refresh, which it brings forward.
 func (w *worker) pause(n int32) {
 	w.partitions[n].active = false
 	w.partitions[n].rewind()
 	w.refreshAt = min(w.refreshAt, w.Clock.Mono()+refreshSoon)
 }
 
+// resume reads a partition again from the group's stored offset, which is negative if there is none.
 func (w *worker) resume(n int32, stored int64) {
 	p := &w.partitions[n]
 	if stored < 0 && p.at >= 0 {

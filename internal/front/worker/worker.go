@@ -92,7 +92,8 @@ func Run(ctx context.Context, c Config) error {
 	return ctx.Err()
 }
 
-// temporary counts a missing input topic only once the worker has seen it.
+// temporary reports whether the worker retries after an error. A missing input topic counts only once the worker has
+// seen it.
 func (w *worker) temporary(err error) bool {
 	inputGone := errors.Is(err, front.ErrNotFound) && w.partitions != nil
 	return front.Temporary(err) || errors.Is(err, front.ErrRecreated) || inputGone
@@ -120,6 +121,8 @@ func (w *worker) step(ctx context.Context) (committed bool, _ error) {
 	}
 
 	won, err := w.transact(ctx, shares)
+
+	// After a lost claim or an error the group's offset is not known, so the partition waits for a refresh.
 	for _, s := range shares {
 		if err == nil && won[s.Partition] {
 			w.advance(s)
@@ -142,6 +145,7 @@ func (w *worker) transact(ctx context.Context, shares []share) (won map[int32]bo
 	working, stopWork := context.WithTimeout(ctx, w.Timeout)
 	defer stopWork()
 
+	// The commit or abort may outlast the work by stopGrace, since an open transaction holds back readers.
 	ending, stopEnd := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopEnd()
 	defer context.AfterFunc(working, func() {
@@ -172,6 +176,7 @@ func (w *worker) transact(ctx context.Context, shares []share) (won map[int32]bo
 		return w.process(working, tx, records)
 	})
 
+	// The number of records is halved after a timeout, and doubles again up to MaxRecords while transactions are quick.
 	switch took := w.Clock.Mono() - began; {
 	case err != nil && working.Err() != nil && len(records) > 0: // as many records might never fit into the timeout
 		w.limit = max(len(records)/2, 1)
