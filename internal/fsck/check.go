@@ -319,7 +319,7 @@ func (k *checker) size(parts []*partCheck) (total int64, err error) {
 // chosen tells whether a partition is to be looked at.
 func (k *checker) chosen(name string) bool { return len(k.only) == 0 || slices.Contains(k.only, name) }
 
-// changed are the settings made at run time that a state of the metadata holds, those for this node over those for all.
+// changed applies the settings that were made at run time. Those for this node override those for all.
 func (k *checker) changed(servers map[string]map[string]string, node int32) {
 	all := maps.Clone(servers[""])
 	if all == nil {

@@ -268,6 +268,8 @@ func (d *dumper) metaLog(b []byte) error {
 				return err
 			}
 		}
+
+		// A record has 12 bytes before its content, whose length is in the second four.
 		pos += 12 + int64(b[pos+4])<<24 + int64(b[pos+5])<<16 + int64(b[pos+6])<<8 + int64(b[pos+7])
 	}
 

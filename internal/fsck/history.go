@@ -83,6 +83,8 @@ func (h history) anywhere() candidates { return slices.Repeat(candidates{true}, 
 // pass moves c over the offsets [from, to), in which no marker of the producer was read. Each lost offset may have been
 // one.
 func (h history) pass(c candidates, from, to int64, dir int) candidates {
+	// Each lost offset lets the walk pass one decision, and a resent decision needs none. left is how many lost offsets
+	// remain since the last candidate.
 	next := slices.Clone(c)
 	lost := h.trail.lostIn(from, to)
 	left := int64(-1)
@@ -141,6 +143,8 @@ func (h history) downTo(after []seenMarker, offset int64) candidates {
 
 // rulingOn finds the decision about a transaction. ok is false if none fits, or several that do not agree.
 func (h history) rulingOn(o *openTxn) (v ruling, ok bool) {
+	// A decision is possible only if the walks from both sides can reach it. The place behind the last one stands for a
+	// transaction that is not decided yet.
 	front, back := h.upTo(o.before, o.first), h.downTo(o.after, o.first)
 	for i := range front {
 		fits := front[i] && back[i]

@@ -79,7 +79,8 @@ func (p *partCheck) losesTxnRecords() bool {
 		slices.ContainsFunc(r.breaches, func(b breach) bool { return !b.kept })
 }
 
-// keepInDoubt plans those records. It runs when all partitions were read.
+// keepInDoubt plans the records that keep a transaction from timing out, if a lost record of __transaction_state may
+// have marked it as prepared. It runs when all partitions were read.
 func (k *checker) keepInDoubt(parts []*partCheck) {
 	first := slices.IndexFunc(parts, (*partCheck).losesTxnRecords)
 	if first < 0 || k.node || !k.prepares() {
@@ -112,6 +113,7 @@ func (k *checker) keepInDoubt(parts []*partCheck) {
 		}
 	}
 
+	// What is still open has no transactional id left in any journal, so it is kept under one that is made up.
 	p := parts[first]
 	for _, pid := range slices.Sorted(maps.Keys(open)) {
 		if l, ok := coord.Orphan(p.orphanID(pid), latestEpoch(open[pid]), cmp.Or(p.newest, newest)); ok {

@@ -81,6 +81,7 @@ func (k *checker) refetchUnlisted(p *partCheck, tierEnd int64) {
 	}
 }
 
+// refetchLoss plans to download the part of a loss that the bucket has.
 func (k *checker) refetchLoss(p *partCheck, t stored.Partition, l loss) {
 	l.from, l.to = max(l.from, t.Start), min(l.to, t.End)
 	if l.from >= l.to {

@@ -29,6 +29,7 @@ func (t *Table) Runs(from, to int64) (runs []Run) {
 		all = c.appendRemembered(all, i, int(end-c.first))
 		from = end
 
+		// A date can go on over several chunks. Its entries lie side by side in all, so the last run is only extended.
 		switch n := len(runs); {
 		case len(all) == before:
 		case n > 0 && runs[n-1].Stamp == when:

@@ -68,6 +68,7 @@ func (t *Table) Spare(limit int, from, to int64, due Due) {
 func (t *Table) forgetUpTo(position int64) {
 	c, from := t.settledAt(t.head)
 	for to := int(position - c.first); from < to; from += touchAhead {
+		// The slots of some ids are loaded before the first is removed, so that they wait for memory side by side.
 		sum, end := byte(0), min(from+touchAhead, to)
 		for i := from; i < end; i++ {
 			hash := c.items[i].digest.hash()

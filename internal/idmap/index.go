@@ -176,6 +176,8 @@ func (s *shard) put(key, word uint64) {
 	}
 }
 
+// remove takes an entry out of the index. The last slot of its bucket fills the hole, and each bucket before that has
+// one slot fewer that passed it.
 func (s *shard) remove(hash uint64, r ref) {
 	key := s.key(hash)
 	word := s.word(key, r)

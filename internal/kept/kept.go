@@ -163,6 +163,7 @@ type search struct {
 	guessed bool // the first piece begins with damaged bytes, which may be older than the loss
 }
 
+// run looks through the segment files that may have lost offsets, oldest first, and collects the pieces to keep.
 func (s *search) run() error {
 	names, err := s.FS.ReadDir(s.Dir)
 	var bases []int64
@@ -191,6 +192,7 @@ func (s *search) run() error {
 
 func (s *search) beyond(base int64) bool { return s.Below > 0 && base >= s.Below }
 
+// lost reports whether the batch that ends at last is to be kept. All that follow a lost one are.
 func (s *search) lost(last int64) bool {
 	if len(s.pieces) > 0 {
 		return true
@@ -264,6 +266,7 @@ func (s *search) segment(base, next int64) (err error) {
 	return nil
 }
 
+// write fills the staged directory and renames it, so that r.Dir exists only when it is complete.
 func (s *search) write(staged string, r Records) error {
 	if err := s.FS.MkdirAll(staged, 0o755); err != nil {
 		return err

@@ -25,6 +25,9 @@ func (k *Metadata) Quotas() []Quota {
 func (k *Metadata) quota(f *fields) {
 	entity := map[string]*string{}
 	var words []string
+
+	// The entity is a compact array of types and names. A null name stands for the default, and tagged fields are
+	// skipped.
 	for left := max(f.uvarint(), 1) - 1; left > 0 && !f.bad; left-- {
 		entityType := f.text()
 		null := len(f.b) > 0 && f.b[0] == 0

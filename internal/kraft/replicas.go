@@ -61,7 +61,8 @@ func (k *Metadata) hold(id [16]byte, n int32, replicas []int32) {
 	k.copies[partition{id, n}] = state
 }
 
-// noteISR ignores an empty ISR: Kafka 4 empties it when its last member stops, and that member has every record.
+// noteISR notes whether the node is in sync. It ignores an empty ISR: Kafka 4 empties it when its last member stops,
+// and that member has every record.
 func (k *Metadata) noteISR(id [16]byte, n int32, isr []int32) {
 	if len(isr) > 0 {
 		state := k.copies[partition{id, n}]
