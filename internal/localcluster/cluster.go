@@ -135,6 +135,7 @@ func (c *Cluster) start(ctx context.Context, dir string, peers []string, program
 	return c.AwaitInSync(ctx)
 }
 
+// newNode describes a node whose clients' port lies two above its peer port.
 func newNode(id int32, peer, dir string) (n *Node, err error) {
 	at := netip.MustParseAddrPort(peer)
 	n = &Node{ID: id, Peer: peer, Addr: netip.AddrPortFrom(at.Addr(), at.Port()+2).String(), Dir: dir, Log: dir + ".log"}

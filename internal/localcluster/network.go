@@ -36,6 +36,7 @@ func host(node int32) string { return fmt.Sprint("192.0.2.", node) }
 
 func mac(node int32) string { return fmt.Sprintf("02:00:00:00:00:%02x", node) }
 
+// add gives a node its namespace and relay, moves its peer address there, and links it to each node with a lower id.
 func (w *Network) add(n *Node) error {
 	space, err := newNamespace()
 	if err != nil {

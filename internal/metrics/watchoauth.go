@@ -14,6 +14,7 @@ type OAuthKeys struct {
 
 // WatchOAuth exports the state of the listeners that take tokens by a SASL mechanism.
 func (m *Metrics) WatchOAuth(mechanism string, all iter.Seq[OAuthKeys]) {
+	// The failure counters are created at zero, but only if some listener takes tokens.
 	for range all {
 		m.authFailures.WithLabelValues(mechanism)
 		m.authFailures.WithLabelValues(AuthBearer)

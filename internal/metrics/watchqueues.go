@@ -130,6 +130,7 @@ func (c *queueCollector) Collect(out series.Sink) {
 	sortLags(lags)
 	showLags(out, c.lag, lags)
 
+	// Only the queues with the most lag get these figures, and of two with the same label only the first.
 	var shown []share.Queue
 	seen := map[string]bool{}
 	for _, g := range lags[:min(len(lags), groupSeriesMax)] {

@@ -40,6 +40,8 @@ func (t *Table) Subscribe(
 	id := req.ClientInstanceID
 	if id == [16]byte{} {
 		_, _ = rand.Read(id[:]) // never fails
+
+		// These bits make it a random UUID of version 4.
 		id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
 	}
 
