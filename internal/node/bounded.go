@@ -23,6 +23,7 @@ func (b boundedMeta) call(parent context.Context, fn func(context.Context) error
 	ctx, cancel := clock.WithTimeout(parent, b.clk, b.timeout)
 	defer cancel()
 
+	// Only the end of this timeout is translated. ErrUnknown stays in the error, since the change may have been applied.
 	switch err := fn(ctx); {
 	case err == nil || ctx.Err() == nil || parent.Err() != nil:
 		return err

@@ -141,7 +141,8 @@ func newMember(c *Cluster) (*member, error) {
 	return m, nil
 }
 
-// assembleMember is assemble for a cluster node.
+// assembleMember is assemble for a cluster node. It opens the store as soon as a majority of the nodes is up, and then
+// joins the cluster.
 func (n *Node) assembleMember(ctx context.Context, c store.Config) (err error) {
 	m, err := newMember(n.cfg.Cluster)
 	if err != nil {
@@ -200,7 +201,8 @@ func (m *member) reportWait(reason string) {
 	}
 }
 
-// openReplicas changes nothing if it fails for lack of a quorum.
+// openReplicas checks that this program and this directory fit the cluster, and opens the store. If it fails for lack
+// of a quorum it has changed nothing, and may be called again.
 func (n *Node) openReplicas(ctx context.Context, c store.Config) (err error) {
 	if _, err := n.cfg.Meta.Barrier(ctx); err != nil {
 		return err
@@ -219,7 +221,8 @@ func (n *Node) openReplicas(ctx context.Context, c store.Config) (err error) {
 	return err
 }
 
-// join starts the parts that talk to the other nodes.
+// join builds the parts that talk to the other nodes, loads the engine, and starts them all. It listens to the peers
+// only then, so that no message meets a part that is missing.
 func (n *Node) join(ctx context.Context, c store.Config) error {
 	m := n.member
 	identity, err := store.ReadIdentity(c.FS, c.Dir)
@@ -271,6 +274,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		return err
 	}
 
+	// The agent registers the node together with the copies that a recovery has cut, which may lack records.
 	var cut []cluster.TP
 	for _, tp := range n.store.Shortened() {
 		cut = append(cut, keyOf(tp))
@@ -305,6 +309,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 
 const uncleanSetting = "unclean.leader.election.enable"
 
+// receive hands a peer's message to the part of the node that it is for.
 func (n *Node) receive(from int32, msg peer.Message) {
 	switch m := n.member; msg := msg.(type) {
 	case *peer.Heartbeat:

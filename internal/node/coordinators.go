@@ -24,6 +24,8 @@ func (n *Node) AwaitGroupCoordinator(id string) {
 	n.awaitShard(engine.OffsetsTopic, id, group.Partition, n.engine.ServesGroup)
 }
 
+// awaitShard waits until this node serves an id, unless the view gives the id's shard to another node. partition maps
+// an id to its shard, which is a partition of the topic.
 func (n *Node) awaitShard(topic, id string, partition func(string, int32) int32, serves func(string) bool) {
 	if serves(id) || n.Outdated() {
 		return

@@ -11,10 +11,12 @@ import (
 	"sekali/store"
 )
 
-// probeFile loses its name at once. If a crash leaves it, every release takes it for one of the cluster's files.
+// probeFile is removed as soon as it is open. If a crash leaves it, every release takes it for one of the cluster's
+// files.
 const probeFile = store.ClusterFile + ".probe"
 
-// probeFlush is cluster.Config.Flush. It ignores errors: a full or failing disk is not slow, and has its own rules.
+// probeFlush writes and flushes one byte, for the agent to time (cluster.Config.Flush). It ignores errors: a full or
+// failing disk is not slow, and has its own rules.
 func probeFlush(c store.Config, clk clock.Clock) {
 	clock.BeforeRound(clk)
 

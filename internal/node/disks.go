@@ -23,7 +23,7 @@ func (m *member) files() int {
 
 // tendDisks looks after the free space until Close, apart from the housekeeping, which a full disk can slow down.
 func (n *Node) tendDisks() {
-	full, failed := 0, false
+	full, failed := 0, false // as of the previous round, so that only changes are logged
 	for more := true; more; more = clock.SleepUnless(n.clk, space.TendEvery, n.closing) {
 		err := n.store.Disks().Tend()
 		if err != nil && !failed {

@@ -18,6 +18,8 @@ type breaks struct {
 	down  map[int32]int64 // by node id: the node epoch of the process at the other end
 }
 
+// broke tells every part that the link to a node has broken. The first break of a live node's link begins the time in
+// which AwaitFailover waits.
 func (n *Node) broke(node int32, gone bool) {
 	m := n.member
 	if peer := n.View().Node(node); peer != nil && peer.Live {
@@ -66,6 +68,7 @@ func (n *Node) AwaitFailover() {
 				return true
 			}
 
+			// The cluster has decided once it blames this node's links, or has fenced or demoted the nodes at their other ends.
 			decided := v.Demotion(n.member.NodeID) == cluster.BrokenLink || !b.unfenced(v)
 			return decided && !electing(v)
 		})

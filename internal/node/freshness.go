@@ -12,7 +12,7 @@ import (
 
 func (n *Node) freshness() *retention.Freshness { return n.store.Timekeeper().Freshness() }
 
-// askForConfirmation is store.Cluster.Confirm.
+// askForConfirmation has the agent find out whether the view, and so the settings, are current (store.Cluster.Confirm).
 func (m *member) askForConfirmation() {
 	if m.joined.Load() {
 		m.agent.Probe()

@@ -73,7 +73,7 @@ func (n *Node) Leaderless(v *cluster.View) (all []status.Copy) {
 			c.LastEpoch = at.LastEpoch
 			c.Bytes = log.Size()
 		}
-		if err == nil || errors.Is(err, store.ErrMissing) {
+		if err == nil || errors.Is(err, store.ErrMissing) { // a missing copy is listed as an empty one
 			all = append(all, c)
 		}
 	}

@@ -89,6 +89,7 @@ func (n *Node) checkIncarnations(ctx context.Context, c store.Config) (err error
 		return nil
 	}
 
+	// The cluster has registered a start that this directory does not list, so the directory may be an old copy.
 	ledger, _ := store.ReadReplicas(c.FS, c.Dir) // the store reports what is wrong with these two files
 	id, err := store.ReadIdentity(c.FS, c.Dir)
 	if err != nil {

@@ -83,7 +83,8 @@ func (n *Node) Led(t *store.Topic, partition int32) (*replica.Leader, *kerr.Erro
 	return nil, kerr.NotLeaderForPartition
 }
 
-// leader asks the log too: its role ends a moment before the manager says so.
+// leader returns this node's leadership of a partition, or nil. It asks the log too, whose role ends a moment before
+// the manager says so.
 func (m *member) leader(tp cluster.TP) *replica.Leader {
 	if l := m.replicas.Leader(tp); l != nil {
 		if role := l.Log.Role(); role.Leader && role.Epoch == l.Epoch {
@@ -93,6 +94,7 @@ func (m *member) leader(tp cluster.TP) *replica.Leader {
 	return nil
 }
 
+// offline reports whether this node's copy of a partition has failed or did not open.
 func offline(t *store.Topic, partition int32) bool {
 	if l := t.Partitions[partition]; l != nil {
 		return l.Err() != nil
@@ -118,6 +120,7 @@ func (n *Node) AwaitRoles(tps []store.TP) {
 		n.CatchUp(catchUpMax)
 	}
 
+	// Wait while the view makes this node the leader of a partition whose log has yet to take the role, and can.
 	n.Await(roleMax, func(v *cluster.View) bool {
 		catalog := n.store.Catalog()
 		return !slices.ContainsFunc(tps, func(tp store.TP) bool {

@@ -18,7 +18,7 @@ type pidFloor struct {
 	rev            meta.Rev // of cluster.PIDFloorKey
 }
 
-// need is store.Cluster.ProducersLost.
+// need notes that a log rejects the producer ids below a number (store.Cluster.ProducersLost).
 func (f *pidFloor) need(below int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -38,7 +38,8 @@ func (r stopRecord) checksum() uint32 {
 	return crc32.Checksum(text, crc32.MakeTable(crc32.Castagnoli))
 }
 
-// recordStop follows the end of replication.
+// recordStop writes the stopRecord, if the cluster has proofs and this start is the registered one. Replication must
+// have ended, so that no copy changes afterwards.
 func (n *Node) recordStop() {
 	m, c := n.member, n.cfg.Store
 	v, ends := m.view.Load(), m.replicas.Ends()

@@ -76,6 +76,7 @@ func (r Reads) AtFollower(c Consumer) (*plog.Log, int32, *kerr.Error) {
 	return log, epoch, no
 }
 
+// fits reports whether the consumer's offset lies in the log, and its last epoch agrees with the log's history.
 func (c Consumer) fits(log *plog.Log) bool {
 	if at := log.Offsets(); c.Offset < at.Start || c.Offset > at.End {
 		return false

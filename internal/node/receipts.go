@@ -77,7 +77,8 @@ func withReceipts(c store.Config, trust Trust, use func(*receipts.Book)) {
 	}
 }
 
-// openReceipts returns the node's receipts, which may be nil, and cluster.Config.Boot.
+// openReceipts returns the node's receipts, which may be nil, and cluster.Config.Boot. That is the id of the receipts,
+// which stays the same while they survive. A random one makes the start look like one after a reboot.
 func (n *Node) openReceipts(directoryID string) (book *receipts.Book, boot string) {
 	m := n.member
 	if m.Trust == TrustNever {
@@ -109,7 +110,7 @@ func (n *Node) openReceipts(directoryID string) (book *receipts.Book, boot strin
 	return book, boot
 }
 
-// closeReceipts follows the end of replication.
+// closeReceipts releases the shared memory of the receipts. Replication, which writes them, must have ended.
 func (n *Node) closeReceipts() {
 	if m := n.member; m.shared != nil {
 		m.book.Detach()

@@ -17,8 +17,9 @@ type steadyLeader struct {
 	since time.Duration
 }
 
-// forgetShortened lets later starts be elected as usual for the copies that no longer may be short. A copy outside the
-// ISR is one: it returns only with all that is committed (R3). Housekeeping only, which owns led.
+// forgetShortened tells the store which of the copies that a recovery has cut are whole again, so that later starts
+// are elected as usual for them. A copy outside the ISR counts as whole: it returns only with all that is committed
+// (R3). Only the housekeeping calls it, which owns led.
 func (n *Node) forgetShortened(led map[store.TP]steadyLeader) {
 	short := n.store.Shortened()
 	if len(short) == 0 || !n.member.agent.Current() {

@@ -98,6 +98,7 @@ func (e *soleEnds) compareLate(tp cluster.TP) {
 	}
 }
 
+// compareLog reports a loss if a sole copy ends below the offset that it had reached, or below the end of its tier.
 func (e *soleEnds) compareLog(tp cluster.TP, log *plog.Log, had int64) {
 	v := e.n.View()
 	end, tierEnd := log.Offsets().End, plog.Tiered(log).Mark().End
@@ -115,6 +116,7 @@ func (e *soleEnds) compareLog(tp cluster.TP, log *plog.Log, had int64) {
 	}
 }
 
+// report logs the loss of [first, next) and notes it on the disk. If that fails, the finding lasts until a restart.
 func (e *soleEnds) report(partition string, first, next int64) {
 	c := e.n.cfg.Store
 	f := lossFinding(kept.Records{Partition: partition, First: first, Last: next - 1}, "a restart ends this finding")

@@ -103,7 +103,7 @@ func overridden(r kept.Records) status.Finding {
 			"sekali dump --records " + file}
 }
 
-// watchStrays keeps their findings current until Drain.
+// watchStrays keeps the findings about kept directories current until Drain.
 func (n *Node) watchStrays() {
 	s := new(strays)
 	if n.member != nil {

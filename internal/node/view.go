@@ -20,6 +20,7 @@ func (n *Node) View() *cluster.View {
 	return n.member.view.Load()
 }
 
+// prepare builds the view of a change before the store applies it. publish shows that view afterwards.
 func (m *member) prepare(state *meta.State, c meta.Change) {
 	m.next.Store(m.next.Load().Next(state, c))
 	m.pids.observe(state)

@@ -14,6 +14,7 @@ import (
 // offset has a record, and otherwise a number that grows with the logarithm of the hole. What cannot be read counts as
 // records.
 func End(l *plog.Log, from, to int64) int64 {
+	// Look back from the end in steps that double, but never past the middle, where this becomes a binary search.
 	for step := int64(1); from < to; step = min(2*step, math.MaxInt64/4) {
 		at := max(to-step, from+(to-from)/2)
 		if found := next(l, at); found < to {
@@ -46,6 +47,7 @@ func next(l *plog.Log, from int64) int64 {
 		return found
 	}
 
+	// Some offsets of the batch have no record, so its records have to be read.
 	v = append(v, make([]byte, f.Size-len(v))...)
 	if _, err := io.ReadFull(&f, v[batch.HeaderLen:]); err != nil {
 		return from
