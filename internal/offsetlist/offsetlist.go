@@ -122,7 +122,7 @@ func (b *Builder) Add(h batch.View, n int64) {
 // List returns the result, given the base offset of the next segment.
 func (b *Builder) List(end int64) *List {
 	l := &List{ID: ID{b.Base, end, b.size}}
-	if b.offsets != end-b.Base {
+	if b.offsets != end-b.Base { // there is a hole
 		l.entries = b.entries
 	}
 	return l
@@ -132,7 +132,7 @@ func (b *Builder) List(end int64) *List {
 func Build(f io.ReaderAt, id ID) (*List, error) {
 	b, r := Builder{Base: id.Base}, segment.NewReader(f, id.Base, id.Size)
 	for r.Holes = id.End; r.Pos < id.Size; {
-		r.Epoch = math.MinInt32
+		r.Epoch = math.MinInt32 // the order of leader epochs is not checked
 		h, err := r.Skip()
 		if err != nil {
 			return nil, err
@@ -185,11 +185,12 @@ func (l *List) Compare(f io.ReaderAt) (moves []Move, other bool, err error) {
 			continue
 		}
 
+		// The offset differs from the list's. Only the whole batch shows whether the rest of it is sound.
 		v := make(batch.View, l.pos(i+1)-pos)
 		if n, err := f.ReadAt(v, pos); n < len(v) {
 			return moves, other, err
 		}
-		const covered = 21
+		const covered = 21 // where the bytes begin that a batch's checksum covers
 		if base, moved := l.Moved(pos, v); moved && crc32.Checksum(v[covered:], castagnoli) == v.CRC() {
 			moves = append(moves, Move{pos, v.BaseOffset(), base})
 		} else {

@@ -44,7 +44,7 @@ func (c *Files) RecentGaps(from int64) (gaps []*Gap, err error) {
 	return gaps, errors.Join(err, s.close())
 }
 
-// lookBehind completes Inner for a gap in the file bases[i].
+// lookBehind searches the files after bases[i] for the first sound batch behind a gap, so that Gap.Inner can answer.
 func (c *Files) lookBehind(g *Gap, bases []int64, i int) error {
 	for i++; i < len(bases) && !g.Inner(); i++ {
 		s, err := c.scanAt(bases, i)
@@ -93,7 +93,7 @@ func (g *Gap) Padded() bool { return g.Torn && g.tail && !g.kept }
 // the gap, the same epoch at a later batch shows that it had this copy's.
 func (c *Files) EpochBehind(g *Gap, theirs func(offset int64) int32) int32 {
 	offset := g.Next
-	for range sectorLen/batch.HeaderLen + 2 {
+	for range sectorLen/batch.HeaderLen + 2 { // enough batches to get past one damaged sector
 		own, _ := c.Read(offset, offset+1, 1) // what cannot be read has no epoch
 		if own.Epoch() < 0 {
 			break
@@ -131,7 +131,8 @@ func (c *Files) bridges(g *Gap, v batch.View, theirs *Borders) bool {
 	return (g.First == c.Start || sameBefore) && (sameAfter || sameLater)
 }
 
-// classify completes a gap that measure has found above the stored high watermark of an Undecided copy.
+// classify sets Recent and Torn of a gap that measure has found. Both can hold only above the stored high watermark of
+// an Undecided copy.
 func (s *scanner) classify(g *Gap) {
 	g.Recent = s.c.Undecided && g.First >= s.c.High
 	if !g.Recent {

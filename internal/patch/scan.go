@@ -40,6 +40,8 @@ func (f *lenient) ReadAt(p []byte, at int64) (int, error) {
 	n, err := f.File.ReadAt(p, at)
 	clear(p[n:])
 
+	// EIO fails a whole read for one bad sector. A read that spans several is repeated sector by sector, so that only the
+	// bad ones read as zeros. room is what is left of the first sector.
 	switch room := int(sectorLen - at%sectorLen); {
 	case err == nil || errors.Is(err, io.EOF):
 	case !errors.Is(err, syscall.EIO):
@@ -104,6 +106,7 @@ func (c *Files) scan(base, end, size int64) (*scanner, error) {
 	return s, nil
 }
 
+// scanAt opens all of the file bases[i]. It has to reach the next file's base, or as the last one the high watermark.
 func (c *Files) scanAt(bases []int64, i int) (*scanner, error) {
 	if i+1 < len(bases) {
 		return c.scan(bases[i], bases[i+1], -1)
@@ -159,11 +162,12 @@ func (s *scanner) gaps() (all []*Gap, err error) {
 // next batch, so a gap may begin with the batch that fn got last.
 func (s *scanner) walk(fn func(pos int64, v batch.View) bool) (*Gap, error) {
 	var previous Gap
-	var rose, skipped bool // of the previous batch
+	var rose, skipped bool // the previous batch has raised the leader epoch; it began behind a hole
 	for r := s.r; s.f.failed == nil && r.Pos >= 0; {
 		g := Gap{First: r.Next, base: s.base, pos: r.Pos, before: r.Epoch, after: -1, sparse: r.Next < s.holes}
 		v, err := r.Read()
 		if err == nil {
+			// A batch with a right checksum is still a gap if its leader epoch is in doubt, or is not the open log's.
 			want := s.c.epochAt(v.BaseOffset())
 			g.Doubt = v.LastOffset() == s.doubted
 			wrongEpoch := want >= 0 && want != v.LeaderEpoch()
@@ -193,6 +197,8 @@ func (s *scanner) walk(fn func(pos int64, v batch.View) bool) (*Gap, error) {
 		g.epochs = falls
 
 		eof := errors.Is(err, io.EOF)
+
+		// If the file's last batch has raised the epoch, only the following files can contradict it.
 		if g.First == s.end && rose && !s.last && s.c.EpochAt == nil {
 			if after, ok := s.fallsBehind(previous.before); ok {
 				g = previous
@@ -204,6 +210,7 @@ func (s *scanner) walk(fn func(pos int64, v batch.View) bool) (*Gap, error) {
 			}
 		}
 
+		// There is no gap if the file has all the offsets that it owes, or if it ends in a hole of an adopted log.
 		tailIgnored := s.last && !falls && !s.c.Undecided
 		complete := g.First >= s.end && (eof || tailIgnored)
 		endsInHole := eof && s.c.Adopted && !s.last && s.end <= s.holes
@@ -262,6 +269,7 @@ func (s *scanner) measure(g *Gap, failed int64, eof bool) {
 		return
 	}
 
+	// No sound batch follows, so the gap takes the rest of the file.
 	g.Next, g.to = s.end, s.size
 	g.tail, g.last = true, s.last
 	if g.epochs && s.last {
@@ -269,6 +277,7 @@ func (s *scanner) measure(g *Gap, failed int64, eof bool) {
 	}
 	g.Short = s.last && !s.framed(g, func(int64) {})
 
+	// The file is sound but ends early: the missing batches get a file of their own.
 	if g.pos == s.size && g.First > s.base {
 		g.base = g.First
 		g.pos, g.to = 0, 0

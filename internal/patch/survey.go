@@ -143,6 +143,7 @@ func (c *Files) Survey(cause error) (gaps []*Gap, err error) {
 		return nil, err
 	}
 
+	// Whole files are missing at the start of the log.
 	if bases[0] > c.Start {
 		gaps = append(gaps, &Gap{First: c.Start, Next: bases[0], base: c.Start, tail: true, fresh: true,
 			sparse: c.Start < c.holes().Below, before: -1, after: -1})
@@ -246,6 +247,8 @@ func (c *Files) Read(first, next int64, bytesMax int) (Piece, error) {
 	}
 
 	g, err := s.walk(take)
+
+	// Gaps that end before the range are passed over.
 	for g != nil && g.Next <= first {
 		p.Data = nil
 		p.Unsure = g.last && !g.Torn
@@ -256,6 +259,7 @@ func (c *Files) Read(first, next int64, bytesMax int) (Piece, error) {
 		p.Data = p.Data[:max(min(g.pos-from, int64(len(p.Data))), 0)]
 	}
 
+	// The range begins in a gap: say where this copy resumes, and whether it has anything behind the gap.
 	if g != nil && len(p.Data) == 0 && !g.Torn {
 		err = errors.Join(err, c.lookBehind(g, bases, i))
 		p.Resumes = g.Next

@@ -77,6 +77,8 @@ func (c *Files) inPlace(g *Gap, v batch.View) bool {
 	end := g.pos + int64(len(v))
 	epoch := v.LeaderEpoch()
 
+	// The first three cases reject a batch by its base offset, its last offset and its epoch. The others compare sizes:
+	// the file may grow at its tail, and elsewhere the batch must leave room for the offsets that are still missing.
 	switch want := c.epochAt(base); {
 	case base < g.First && (!g.fresh || g.First != c.Start), base > g.First && !g.sparse:
 		return false
@@ -143,11 +145,13 @@ func (c *Files) Own(g *Gap, latest int32) (data []byte, err error) {
 			return
 		}
 
+		// The length field may be what is damaged, so the size of the whole gap is tried too.
 		for _, n := range []int64{lengthOf(s.f.bytes(g.pos, batch.HeaderLen)), g.to - g.pos} {
 			if n < batch.HeaderLen || n > min(g.to-g.pos, ownMax) {
 				continue
 			}
 
+			// Rebuild the fields that the checksum does not cover. The checksum then says whether the rest is sound.
 			v := s.f.bytes(g.pos, n)
 			base := g.First
 			if g.sparse {
@@ -219,6 +223,7 @@ func (c *Files) Write(g *Gap, data []byte) error {
 		err = c.FS.SyncDir(c.Dir)
 	}
 
+	// The gap shrinks only once the batches are durable.
 	for len(data) > 0 && err == nil {
 		var v batch.View
 		v, data, err = batch.Next(data)
@@ -256,6 +261,7 @@ func (c *Files) remove(names ...string) error {
 // a transaction that began before it. Without that marker its records would share the outcome of the producer's next.
 func (c *Files) Assess(g *Gap, latest int32) (epoch int32, marker bool, err error) {
 	epoch, marker = max(g.before, 0), true
+	// The gap may hold a marker if one of its batches has a marker's size, or if their sizes cannot be told.
 	err = c.remains(g, func(s *scanner) {
 		if s != nil {
 			epoch = c.likelyEpoch(g, s.f.bytes(g.pos, batch.HeaderLen), latest)
@@ -293,7 +299,7 @@ func (c *Files) openTransactionAt(offset int64) (bool, error) {
 		if err != nil {
 			break
 		}
-		for g := new(Gap); g != nil; {
+		for g := new(Gap); g != nil; { // walk returns at each gap, and nil at the end
 			g, err = s.walk(note)
 		}
 		err = errors.Join(err, s.close())

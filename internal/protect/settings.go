@@ -29,6 +29,7 @@ func becomes(worse string) func(value, was string) bool {
 	return func(value, was string) bool { return value == worse && was != worse }
 }
 
+// leavesOne reports whether a ratio falls from 1 to less.
 func leavesOne(value, was string) bool {
 	isOne := func(text string) bool {
 		ratio, err := strconv.ParseFloat(text, 64)

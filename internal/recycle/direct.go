@@ -19,6 +19,7 @@ func (f *File) AppendDirect(blocks [][]byte, from, to int64) error {
 		return errors.ErrUnsupported // its user does not expect zeros behind the end
 	}
 
+	// The trailer's sum covers only the new bytes, so these are cut out of the blocks.
 	defer func() { clear(f.pieces) }()
 	f.pieces = f.pieces[:0]
 	pos := first
@@ -29,7 +30,7 @@ func (f *File) AppendDirect(blocks [][]byte, from, to int64) error {
 	}
 
 	return f.append(f.pieces, from, func() error {
-		if pos < padded(to) {
+		if pos < padded(to) { // the last block has room for fewer than zerosMin zeros
 			blocks = append(blocks, zeroBlock)
 		}
 		return vfs.WriteDirect(f.File, blocks, first)

@@ -91,7 +91,7 @@ func length(bufs [][]byte) (n int) {
 // padded is where the zeros end that follow an append up to end.
 func padded(end int64) int64 { return (end + zerosMin + blockLen - 1) &^ (blockLen - 1) }
 
-// append records the append that write makes; under mu.
+// append runs write, which puts bufs at off, and then extends the trailer's open entry by them; under mu.
 func (f *File) append(bufs [][]byte, off int64, write func() error) error {
 	// Copies are changed, so that a failed append leaves the entry and its sum as they were.
 	next, sum := f.open, f.sum
@@ -138,6 +138,7 @@ func (f *File) Datasync() error {
 	f.flushing.Lock()
 	defer f.flushing.Unlock()
 
+	// Close the entry of the appends that this flush covers. Later ones go to the next slot, and so cannot tear it.
 	f.mu.Lock()
 	size := f.open.to
 	if f.stage == recycled && f.failed == nil && f.open.from < size {

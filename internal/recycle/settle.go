@@ -96,6 +96,7 @@ func (l listing) measure(f vfs.File, name string) (x extent, ok bool, err error)
 		return x, false, err
 	}
 
+	// The note of an interrupted cut has the length, and the trailer may be gone.
 	if i, _ := slices.BinarySearch(l, name+cutInfix); i < len(l) {
 		digits, noted := strings.CutPrefix(l[i], name+cutInfix)
 		if n, err := strconv.ParseInt(digits, 10, 64); noted && err == nil && 0 <= n && n <= size {
@@ -137,6 +138,7 @@ func Settle(fs vfs.FS, dir string) ([]Torn, error) {
 	return tornAmong(dir, names), err
 }
 
+// settle cuts one segment file to its length if it is a recycled one, after it has copied torn appends aside.
 func (l listing) settle(fs vfs.FS, name string) (err error) {
 	f, err := fs.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {

@@ -104,7 +104,7 @@ type Spares struct {
 	mu      sync.Mutex
 	closed  bool
 	below   int64            // only segments below this offset are kept
-	began   [2]time.Duration // the last two segments did, the later one first
+	began   [2]time.Duration // when the last two segments began, the later one first
 	waiting []*spare
 	active  *spare // the log's last segment, if it is recycled
 }
@@ -346,7 +346,7 @@ func (s *Spares) makeKey() error {
 		return err
 	}
 
-	key := be.Uint64(random[:]) | 1
+	key := be.Uint64(random[:]) | 1 // never 0, which means no key
 	if err := create(s.pool.FS, path.Join(s.dir, keyName(key))); err != nil {
 		return err
 	}

@@ -56,7 +56,7 @@ func keepTorn(fs vfs.FS, f io.ReaderAt, name string, x extent) error {
 func newBatches(b []byte, base int64) (whole []byte, end int64) {
 	whole = b[:0]
 	for effort := effortFactor * len(b); len(b) >= batch.HeaderLen && effort > 0; {
-		skip := bytes.IndexByte(b[magicAt:], 2)
+		skip := bytes.IndexByte(b[magicAt:], 2) // to the next place where a header could have its magic byte
 		if skip < 0 {
 			break
 		}

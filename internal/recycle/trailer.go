@@ -42,7 +42,7 @@ func (e *entry) encode(slot *[slotLen]byte) {
 	copy(slot[sectorLen:], be.AppendUint64(b, xxhash.Sum64(b)))
 }
 
-// decodeTrailer returns the whole entries of a trailer that lies at a position, by from.
+// decodeTrailer returns the sound entries of a trailer that lies at a position, each once and sorted by from.
 func decodeTrailer(block *[blockLen]byte, at int64, isKey func(uint64) bool) (found []entry) {
 	for b := range slices.Chunk(block[:slots*slotLen], sectorLen) {
 		number := func(i int) int64 { return int64(be.Uint64(b[8*i:])) } //nolint:gosec // checked below
@@ -78,6 +78,7 @@ func measure(f io.ReaderAt, size int64, isKey func(uint64) bool) (x extent, ok b
 		x.flushed, x.written = max(x.flushed, e.flushed), max(x.written, e.to)
 	}
 
+	// From the flushed bytes on, each entry that continues the file extends it, if its appends have their sum.
 	x.length = x.flushed
 	for _, e := range entries {
 		if e.from > x.length || e.to <= x.length {

@@ -22,7 +22,7 @@ type view struct {
 	dirs map[string]listing
 }
 
-// beside returns nil unless the file may be a recycled one.
+// beside returns the listing of a file's directory, or nil if the file cannot be a recycled one.
 func (v *view) beside(name string) (names listing, err error) {
 	if !strings.HasSuffix(name, logSuffix) {
 		return nil, nil

@@ -105,6 +105,7 @@ func (g *Guard) Admit(use Use, n int) bool {
 	return g == nil || g.plenty.Load() || g.admit(use, int64(n))
 }
 
+// admit spends the credit, and measures the disk only when that is used up.
 func (g *Guard) admit(use Use, n int64) bool {
 	if g.credit.Add(-n-blockBytes) >= 0 {
 		return true
@@ -119,6 +120,7 @@ func (g *Guard) admit(use Use, n int64) bool {
 		return true
 	}
 
+	// The write does not fit. It may still use what is left of its use's grace, as long as a unit stays free.
 	if g.graced[use]+n >= g.plan.grace[use] || free-n < g.plan.unit {
 		return false
 	}
@@ -176,7 +178,8 @@ func (g *Guard) SegmentMax() int64 {
 // Usage does no I/O. g must not be nil.
 func (g *Guard) Usage() Usage { return *g.usage.Load() }
 
-// measure needs mu. Where the file system gives no figures, the writes themselves find out.
+// measure asks the file system, and renews the plan, the stopped uses and the credit; under mu. Where the file system
+// gives no figures, everything is admitted, and the writes themselves find out.
 func (g *Guard) measure() (free int64, known bool) {
 	total, free, err := g.fs.Free(g.dir)
 	if err != nil || total <= 0 {

@@ -50,10 +50,12 @@ func (g *Guard) Tend() error {
 		return nil
 	}
 
+	// The file holds whatever lies above the floor of the journals, up to its whole size. least is kept for a start.
 	p, all := g.plan, free+g.held
 	least := min(4*p.unit, max(g.held, all/4))
 	want := min(max(all-p.floors[Journal], least), p.spare)
 
+	// Blocks are freed only after the free space has been at rest for restTends calls.
 	g.rested++
 	if want > g.held-p.unit || g.restsAt-all >= restBytes {
 		g.rested, g.restsAt = 0, all
