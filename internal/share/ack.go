@@ -118,8 +118,8 @@ func (p *Partition) distinct(acks []Ack) ([]Ack, error) {
 			return nil, ErrMalformed
 		case a.Incarnation != p.incarnation && !a.Type.Releases():
 			return nil, ErrStale
-		case a.Incarnation != p.incarnation:
-		case n < 0 || out[n].Count != a.Count || out[n].Last < a.First:
+		case a.Incarnation != p.incarnation: // a release succeeds with any receipt, and this one names nothing here
+		case n < 0 || out[n].Count != a.Count || out[n].Last < a.First: // it does not overlap the previous one
 			out = append(out, a)
 		case out[n].Type != a.Type || out[n].Remark != a.Remark:
 			return nil, ErrMalformed

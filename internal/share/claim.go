@@ -48,6 +48,7 @@ func ParseReceipts(text string) ([]Span, error) {
 		all = append(all, Span{int64(first), int64(last), int16(count)})
 	}
 
+	// Join the items that overlap or touch. The list is not empty, since an empty text is malformed.
 	slices.SortFunc(all, func(a, b Span) int { return cmp.Compare(a.First, b.First) })
 	out := all[:1]
 	for _, s := range all[1:] {

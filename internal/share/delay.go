@@ -78,7 +78,7 @@ func parseTime(value []byte) (ms int64, ok bool) {
 	}
 
 	t, err := time.Parse(time.RFC3339, string(value))
-	return t.Add(time.Millisecond - 1).UnixMilli(), err == nil && t.Unix() >= 0
+	return t.Add(time.Millisecond - 1).UnixMilli(), err == nil && t.Unix() >= 0 // rounded up, so that it is never early
 }
 
 // CheckDelay returns why a record may not wait so long in a topic with this retention.ms, which is negative for none.

@@ -69,6 +69,8 @@ func (p *Partition) Grant(b *Budget, readable int64, set *Settings) (grants []Sp
 	return grants, outcome
 }
 
+// grantBelow is the loop of Grant. Each turn takes the next available offsets that are alike, at most to the end of
+// their batch, and finishes them, passes over them, acquires them, or stops with the reason as the outcome.
 func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants []Span, _ Outcome) {
 	unfinished, window := p.unfinished(set)
 	next := func(from int64) run {
@@ -82,7 +84,7 @@ func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants
 		if known {
 			s.Last = min(s.Last, batch.Last, readable-1)
 		}
-		if known && batch.Bytes == 0 {
+		if known && batch.Bytes == 0 { // these offsets hold nothing to deliver
 			p.extend(s.Last + 1)
 			p.runs.edit(s.Span, func(r *run) { p.set(r, done) })
 			continue
@@ -99,6 +101,7 @@ func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants
 			}
 		}
 
+		// A batch is sent whole. Unless the budget is Exact, the rest of one that is begun may exceed budget and window.
 		begun := s.First <= paid
 		rounding := begun && !b.Exact
 		last := set.isLast(&s, b.Load)
@@ -134,6 +137,7 @@ func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants
 			return grants, More
 		}
 
+		// Charge the grant to the window and the budget. A record that comes alone uses the budget up.
 		s.Last = min(s.Last, s.First+b.allows(s.Count, alone, unfinished, window)-1)
 		if s.Count == 0 {
 			unfinished += s.Len()
@@ -165,6 +169,7 @@ func (p *Partition) crowded(set *Settings) bool {
 	return outOfMemory || tooManyRuns
 }
 
+// acquire locks a span for its next delivery, and returns the receipts. The lock has no end until Deliver.
 func (p *Partition) acquire(s Span, session bool) Span {
 	s.Count++
 	p.extend(s.Last + 1)
@@ -199,6 +204,7 @@ func (p *Partition) unsend(r *run) {
 	p.set(r, available)
 }
 
+// editGranted calls fn for the records of the grants that still wait for Deliver.
 func (p *Partition) editGranted(grants []Span, fn func(*run)) {
 	for _, s := range grants {
 		p.runs.edit(s, func(r *run) {

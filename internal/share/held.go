@@ -98,7 +98,9 @@ func (h *held) seal(incarnation int64) (touched []int64) {
 			continue
 		}
 
-		if h.next == 0 { // the pages of the state before a reset count until this one is stored, and keep their keys
+		// The pages of the state before a reset count until this one is stored. Serials that begin at a number from the
+		// incarnation do not take their keys.
+		if h.next == 0 {
 			h.next = heldSerials + int64(uint64(incarnation)>>4)
 		}
 		if c.serial != 0 {

@@ -39,6 +39,8 @@ func (p *Partition) Redrive(chosen []Span, dry bool, set *Settings) (found []Wai
 	}
 
 	found = p.givenUp(chosen, set, func(r *run) bool { return r.claims == 0 && !r.waiting().Gone() })
+
+	// The time must lie after that of every record that has left the shelf, or the shelf could not take these.
 	due := max(set.Wall, p.shelf.takenDue+1)
 	again := p.replace(found, func(w Waiting) Waiting { return Waiting{w.Span, due, w.Count} })
 	p.order.redriven(again)

@@ -122,6 +122,7 @@ func (p *Partition) horizon() int64 {
 		return OffsetMax
 	}
 
+	// The unknown key of a record that a worker has may be any key, so nothing is delivered meanwhile.
 	next, working := p.nextUnread()
 	if working || p.order.lines[lostKey] != nil {
 		return 0
@@ -175,7 +176,7 @@ func (p *Partition) wantedKeys(next, ahead int64) (int64, int64) {
 
 	unread, working := p.nextUnread()
 	switch {
-	case next < unread && !working:
+	case next < unread && !working: // the outline is needed before the key is
 	case o.full() && !o.starved:
 		next = -1
 	default:
@@ -387,7 +388,7 @@ func (p *Partition) enter(k RecordKey) {
 	}
 	o.places[k.Offset] = at
 
-	if index > 0 {
+	if index > 0 { // an earlier record has its key, so it is not its turn
 		o.ready.remove(Span{First: k.Offset, Last: k.Offset})
 	}
 }
@@ -438,6 +439,7 @@ func (p *Partition) reviewUnread(s Span) {
 
 // lined returns the offsets of a span that are in a line, ascending.
 func (o *order) lined(s Span) (offsets []int64) {
+	// Walk whichever is smaller, the span or the map.
 	if s.Len() <= int64(len(o.places)) {
 		for offset := s.First; offset <= s.Last; offset++ {
 			if _, lined := o.places[offset]; lined {

@@ -18,6 +18,7 @@ func (p *Partition) LearnKeyed(o Outline, keys []RecordKey) {
 	}
 }
 
+// learn is Learn, and returns the offsets that the outline has described; false: it was ignored.
 func (p *Partition) learn(o Outline) (learned Span, ok bool) {
 	if len(o.Batches) > OutlineMax {
 		o.Batches, o.To = o.Batches[:OutlineMax], min(o.To, o.Batches[OutlineMax].First)
@@ -26,6 +27,8 @@ func (p *Partition) learn(o Outline) (learned Span, ok bool) {
 		return Span{}, false
 	}
 
+	// fresh replaces p.outline[from:to]. It has what is left of an old batch that begins before the new outline, the
+	// new batches, and one of no bytes for each stretch between and behind them.
 	fresh, next := make([]Batch, 0, len(o.Batches)+3), o.From
 	from, to := p.outlined(o.From), p.outlined(o.To)
 	if from < len(p.outline) && p.outline[from].First < o.From {
@@ -78,6 +81,7 @@ func (p *Partition) batchAt(offset int64) (Batch, bool) {
 // pruneOutline keeps the batches of unfinished records, and a bounded number of those to come.
 func (p *Partition) pruneOutline() {
 	const aheadMax = 2*OutlineMax + 1 // batches, and what lies between them
+	// The batches below the end that still have a run are moved up, so that they adjoin those to come.
 	behind := p.outlined(p.end)
 	keep := behind
 	for i := behind - 1; i >= 0; i-- {

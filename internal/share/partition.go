@@ -156,7 +156,7 @@ func (p *Partition) release(r *run, limit int16) {
 	case r.tries() >= limit || r.Count == CountMax: // the count cannot rise further, whatever the limit
 		p.set(r, exhausted)
 		r.reason = was.reason
-	case was.due > atOnce:
+	case was.due > atOnce: // it has a delay
 		r.become(available) // not set, since nothing is freed yet
 		r.due = was.due
 		p.effects.Changed = true
@@ -219,7 +219,7 @@ func (p *Partition) Expire(now time.Duration, set *Settings) {
 			p.wake(r)
 		case r.waits():
 			p.effects.Freed = p.effects.Freed || r.due <= set.Wall
-		case !r.is(acquired) || r.until > now:
+		case !r.is(acquired) || r.until > now: // no lock has ended
 		case r.loaded: // its session may have ended with a node, which is no failure of the worker
 			p.release(r, CountMax)
 		default:
@@ -298,6 +298,7 @@ func (p *Partition) Settle(now time.Duration, set *Settings) Effects {
 	p.spread()
 	p.runs.compact()
 
+	// Deal with the resting and the dead runs, and find the earliest end of a lock or rest, and of a delay.
 	expiry, due := Never, Parked
 	for i := range p.runs {
 		r := &p.runs[i]
@@ -341,6 +342,8 @@ func (p *Partition) Settle(now time.Duration, set *Settings) Effects {
 
 	e := p.effects
 	e.Pages, p.shelf.touched = append(p.shelf.touched, p.held.seal(p.incarnation)...), nil
+
+	// A fetch that a full window has stopped may go on once there is room.
 	if p.blocked {
 		unfinished, window := p.unfinished(set)
 		p.blocked = unfinished >= min(window, UnfinishedMax)

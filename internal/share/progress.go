@@ -77,6 +77,7 @@ func (p *Partition) Progress() Progress {
 			out.Available += r.Len()
 		}
 
+		// The offsets between the runs are done, and a lettered run counts as done too.
 		if r.due == Lettered {
 			continue
 		}
@@ -92,12 +93,15 @@ func (p *Partition) Progress() Progress {
 		out.Done = append(out.Done, Span{First: next, Last: p.end - 1})
 	}
 
+	// Records on the shelf or held lie between the runs too, so the done offsets can only be counted.
 	if shelved > 0 {
 		out.Start = min(out.Start, t.start)
 		out.Done, out.Unlisted = nil, p.end-out.Start-unfinished
 	}
 
-	out.Delayed, out.Parked, out.Lettered = t.delayed, t.parked, t.lettered
+	out.Delayed = t.delayed
+	out.Parked = t.parked
+	out.Lettered = t.lettered
 	out.Exposed = [2]Wait{t.oldest, t.latest}
 	return out
 }

@@ -70,7 +70,7 @@ func Decode(key, value []byte) (k Key, v Value, err error) {
 
 	r = reader{b: value}
 	version := int64(r.fixed(2))
-	newest := bitIf(k.Type == KeyState, heldStateVersion) | bitIf(k.Type == KeyPage, heldVersion)
+	newest := bitIf(k.Type == KeyState, heldStateVersion) | bitIf(k.Type == KeyPage, heldVersion) // 0 for the others
 	if version > newest {
 		return k, nil, fmt.Errorf("%w: value of version %d, the newest known is %d", ErrRecord, version, newest)
 	}

@@ -50,6 +50,7 @@ func (r *Replay) Groups() (all []*Stored) {
 		}
 	}
 
+	// The keys of a group are sorted by type: its own record, then states, claims and pages.
 	for _, k := range keys {
 		if g == nil || g.ID != k.Group {
 			g = &Stored{ID: k.Group, Partitions: map[TP]*Partition{}, Incomplete: true}
@@ -74,7 +75,7 @@ func (r *Replay) Groups() (all []*Stored) {
 			continue
 		case *Claim:
 			switch p := g.Partitions[k.TP]; {
-			case p == nil || p.incarnation != v.Incarnation:
+			case p == nil || p.incarnation != v.Incarnation: // its state is gone, or was reset
 			case k.Serial&LetterBit != 0:
 				p.Letter(v.Receipts)
 			default:
@@ -86,6 +87,8 @@ func (r *Replay) Groups() (all []*Stored) {
 			}
 		}
 
+		// A state shows that the group has begun this partition, even if its own record does not say so. Without that
+		// record, a claim shows it too.
 		if g.Fresh[k.Topic].ID != k.ID {
 			g.Fresh[k.Topic] = Bits{ID: k.ID}
 		}

@@ -156,6 +156,7 @@ func (rs runs) sorted() runs {
 // overlaid returns new runs: those of top, and what these leave of rs.
 func (rs runs) overlaid(top runs) runs {
 	out, next := make(runs, 0, len(rs)+len(top)), int64(0)
+	// add appends the part of r up to last that out does not cover yet.
 	add := func(r run, last int64) {
 		r.First, r.Last = max(r.First, next), last
 		if r.First <= r.Last {

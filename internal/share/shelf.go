@@ -181,8 +181,8 @@ func (s *shelf) take(most int64) shelved {
 	return e
 }
 
-// trim removes and returns the records below an offset. A floor cannot spare some of them, so it does nothing and
-// reports false if there is something to change beside a letter, which must stay.
+// trim removes and returns the records below an offset. Letters must stay, and a floor cannot leave some records out.
+// So if a letter is among them it does nothing, and reports false unless they are all letters that are Gone already.
 func (s *shelf) trim(floor int64) (gone []Waiting, ok bool) {
 	if floor <= s.lowest {
 		return nil, true
@@ -252,6 +252,7 @@ func (s *shelf) runs(span Span) (all runs) {
 	return all.sorted()
 }
 
+// tallyOf sums up what is left of a page, and keeps the result until records leave that page.
 func (s *shelf) tallyOf(p *page) *tally {
 	if !p.tallied {
 		p.tally, p.tallied = noTally, true

@@ -84,6 +84,7 @@ func (set *spanSet) addOffsets(s Span) { set.add(Waiting{Span: Span{First: s.Fir
 func (set *spanSet) add(w Waiting) {
 	set.remove(w.Span)
 
+	// The search begins one offset earlier, so that w goes into the chunk of a span that it continues, and can join it.
 	at, index := set.find(w.First - 1)
 	switch {
 	case len(set.chunks) == 0:

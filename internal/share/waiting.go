@@ -87,7 +87,7 @@ func (p *Partition) postpone(s Span, set *Settings) (_ Span, waits bool) {
 		switch {
 		case w.First > s.Last:
 			return s, false
-		case w.Due <= set.Wall:
+		case w.Due <= set.Wall: // its time has passed
 		case w.First > s.First:
 			s.Last = w.First - 1
 			return s, false
@@ -187,14 +187,17 @@ func (p *Partition) shelve(set *Settings) {
 		p.runs = nil // an empty clone would keep the array
 	}
 
-	if p.shelf.next == 0 { // the pages of the state before a reset count until this one is stored, and keep their keys
+	// The pages of the state before a reset count until this one is stored. Serials that begin at a number from the
+	// incarnation do not take their keys.
+	if p.shelf.next == 0 {
 		p.shelf.first = int64(uint64(p.incarnation)>>3) + 1
 		p.shelf.next = p.shelf.first
 	}
 	p.shelf.put(all)
 }
 
-// bytesOf returns shelved.bytes.
+// bytesOf returns the bytes of a span's batches, for shelved.bytes. It is 0 if one is unknown, or if several are too
+// large together.
 func (p *Partition) bytesOf(s Span) (bytes int32) {
 	for next := s.First; next <= s.Last; {
 		b, _ := p.batchAt(next)

@@ -32,6 +32,7 @@ const (
 	rejectedMessage = "A worker rejected the record."
 )
 
+// step returns a context that ends after stepMax.
 func (s *Sender) step(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	timer := s.c.Clock.AfterFunc(stepMax, cancel)
@@ -81,7 +82,8 @@ type mail struct {
 	idHeader string     // of the source
 }
 
-// compose returns why a record has got no letter.
+// compose adds letters for the dead records until the transaction is full. Its error says why a record has got none;
+// the letters that it has added are still good.
 func (m *mail) compose(ctx context.Context) (failed error) {
 	for _, f := range m.dead.Records {
 		for offset := f.First; offset <= f.Last && len(m.letters) < lettersMax && m.read < readMax; offset++ {
@@ -99,6 +101,8 @@ func (m *mail) compose(ctx context.Context) (failed error) {
 	return failed
 }
 
+// letter returns the letter for one record. If a copy is wanted and is too large, it leaves out the original's headers,
+// and then the whole copy unless the queue holds retention back. The message says what is missing.
 func (m *mail) letter(ctx context.Context, r front.Receipt, f share.Failed) (front.Record, error) {
 	message := limitMessage
 	if f.Cause == share.Rejected {

@@ -125,7 +125,8 @@ func (s *Sender) begin(all []queues.DeadRecords) (wait time.Duration) {
 			running++
 			ofGroup[q.Group]++
 		}
-		if a.running || now < a.next+pauseLast { // records are not listed while an abort is under way
+		// An ended attempt is kept for a while, with its pause: its records are not listed while an abort is under way.
+		if a.running || now < a.next+pauseLast {
 			kept[q] = a
 		}
 	}
@@ -153,7 +154,7 @@ func (s *Sender) begin(all []queues.DeadRecords) (wait time.Duration) {
 	return wait
 }
 
-// longestWaitingFirst also gives each partition an entry in attempts.
+// longestWaitingFirst sorts the partitions by when their next attempt may begin. It gives each an entry in attempts.
 func longestWaitingFirst(all []queues.DeadRecords, attempts map[front.Queue]*attempt) []queues.DeadRecords {
 	for i := range all {
 		if q := queueOf(&all[i]); attempts[q] == nil {
@@ -196,7 +197,8 @@ func (s *Sender) await(wait time.Duration) {
 	}
 }
 
-// report leaves out a lost claim: another node has sent those letters, or the queue was reset.
+// report counts and logs a failed attempt. A lost claim is no failure: another node has sent those letters, or the
+// queue was reset.
 func (s *Sender) report(d *queues.DeadRecords, err error) {
 	if err == nil || errors.Is(err, front.ErrLockLost) || s.ctx.Err() != nil {
 		return

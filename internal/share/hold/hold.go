@@ -74,7 +74,8 @@ func New(clk clock.Clock, holders Holders) *Keeper {
 	return k
 }
 
-// Permit is plog.Options.Hold for a partition.
+// Permit returns the offset below which retention by time may delete records of a partition (plog.Options.Hold).
+// expired has the ends of the segments that it would delete, which the next rounds ask the queues about.
 func (k *Keeper) Permit(topic [16]byte, number int32, expired []int64) (below int64) {
 	key := serve.Key{Topic: topic, Partition: number}
 	if len(expired) == 0 {
@@ -115,7 +116,7 @@ func (k *Keeper) withdraw(key serve.Key) {
 	}
 }
 
-// partition is called under mu.
+// partition returns what is known of a partition, and begins an entry if nothing is; under mu.
 func (k *Keeper) partition(key serve.Key) *partition {
 	if k.partitions[key] == nil {
 		k.partitions[key] = &partition{queues: map[string]*standing{}}

@@ -195,6 +195,7 @@ func (k *Keeper) exchange(node Leader, calls map[string]*share.Call, stop <-chan
 	}
 }
 
+// hear takes in a queue's reply. An answer ages from when its call was sent, since it may describe any moment after.
 func (k *Keeper) hear(call *share.Call, reply share.Reply, sent time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

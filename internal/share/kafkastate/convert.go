@@ -50,7 +50,7 @@ func place(ctx context.Context, c front.Caller, in share.Queue, topicOf func(sha
 		}
 		stored[topic][int(p.Partition)] = p
 	}
-	delete(stored, "")
+	delete(stored, "") // the partitions of deleted topics
 
 	for _, topic := range slices.Sorted(maps.Keys(stored)) {
 		bounds, err := c.Bounds(ctx, topic)
@@ -104,7 +104,7 @@ func store(ctx context.Context, c front.Caller, q share.Queue) error {
 	}
 
 	for _, req := range reset.Requests(q) {
-		fronttag.Mark(&req.Topics[0].UnknownTags)
+		fronttag.Mark(&req.Topics[0].UnknownTags) // a partition that has a state keeps it
 		resp, err := c.RequestAt(ctx, found.NodeID, req)
 		if err != nil {
 			return err

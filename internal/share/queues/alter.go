@@ -27,6 +27,7 @@ func (s *Service) Reset(to share.Queue, done func(codes []*kerr.Error, code *ker
 	})
 }
 
+// reset gives one partition the progress of a request, or adds to it if the request continues an earlier one.
 func (g *group) reset(from share.Progress) *kerr.Error {
 	id, partitions, ok := g.shard.Topic(from.Topic)
 	otherTopic := from.ID != [16]byte{} && from.ID != id
@@ -139,6 +140,7 @@ func (r *request) alter(g *group, change, send func()) {
 		}
 
 		if g.deleted {
+			// A worker that resumes such a group can repeat no finished record, so hasForgotten lets it go on.
 			if !slices.ContainsFunc(before, (*partition).advanced) {
 				g.unused = &group{id: g.id, record: share.Group{Fresh: fresh}}
 			}
@@ -180,6 +182,7 @@ func (g *group) logReplaced(before []*partition) {
 	}
 }
 
+// revert gives the group back the states that it had before a change that could not be written.
 func (g *group) revert(parts []*partition, fresh map[string]share.Bits) {
 	g.forget(func(string) bool { return true })
 	g.record.Fresh, g.deleted = fresh, false

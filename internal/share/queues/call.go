@@ -49,6 +49,7 @@ func (s *Service) Call(in share.Call, done func(share.Reply)) {
 			return
 		}
 
+		// The locks start only once the grants are committed. If the request fails, the grants are taken back.
 		r.rejected = func() { c.granted(revoke) }
 		r.commit(g, func() {
 			c.granted(c.deliver)
@@ -65,6 +66,7 @@ func withoutGroup(in *share.Call) (out share.Reply) {
 	return out
 }
 
+// withoutState is the code for acknowledgements in a partition that has no state. Only releases succeed.
 func withoutState(acks []share.Ack) int16 {
 	if slices.ContainsFunc(acks, func(a share.Ack) bool { return !a.Type.Releases() }) {
 		return kerr.InvalidRecordState.Code
@@ -82,6 +84,7 @@ type call struct {
 	binding bool // the reply reports something that must be committed
 }
 
+// run applies the call to the group's memory, and fills in reply and binding.
 func (c *call) run() {
 	c.budget = share.Budget{
 		Records: int64(c.MaxRecords), Bytes: int64(c.MaxBytes), Exact: c.Exact, Session: c.Session, Dry: c.Dry,
@@ -144,6 +147,7 @@ func (c *call) acknowledge(in *share.Part) int16 {
 	return 0
 }
 
+// fetch brings a partition's state in line with the leader's log, and grants what the budget allows.
 func (c *call) fetch(in *share.Part, out *share.PartReply) {
 	readable := in.High
 	if c.set.Committed {
@@ -197,6 +201,7 @@ func (c *call) start(in *share.Part, out *share.PartReply, readable int64) *part
 		return nil
 	}
 
+	// share.auto.offset.reset applies only to a fresh partition. A start by duration needs the leader to look up a time.
 	start := readable
 	switch {
 	case c.set.Start == share.Earliest || !g.fresh(in.TP, partitions).Has(in.Partition):
@@ -223,11 +228,11 @@ func (c *call) follow(p *partition, in *share.Part, out *share.PartReply) bool {
 	case in.LeaderEpoch < epoch:
 		out.Code = kerr.FencedLeaderEpoch.Code
 		return false
-	case in.LeaderEpoch == epoch || epoch < 0:
+	case in.LeaderEpoch == epoch || epoch < 0: // there is no earlier leader to compare with
 	case in.Answer.Kind != share.EpochEnd || in.Answer.Of != int64(epoch):
 		out.Ask = share.Question{Kind: share.EpochEnd, Of: int64(epoch)}
 		return false
-	case end < 0 || !p.Beyond(max(end, in.LogStart)):
+	case end < 0 || !p.Beyond(max(end, in.LogStart)): // nothing shows that the log has lost offsets of the state
 	case p.Progress().Staged > 0:
 		g.warn("a share group waits for open transactions, because its partition has lost records", "group", g.id,
 			"topic", in.Topic, "partition", in.Partition)
@@ -253,7 +258,8 @@ func (c *call) granted(fn func(*partition, []share.Span)) {
 	}
 }
 
-// revoke sends no notice: the fetches that it woke would fail too, and wake each other without end.
+// revoke takes back grants that were not committed. It sends no notice: the fetches that it woke would fail too, and
+// wake each other without end.
 func revoke(p *partition, grants []share.Span) {
 	p.Revoke(grants)
 	p.parked = false

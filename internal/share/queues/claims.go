@@ -68,6 +68,8 @@ func (t *Table) Claim(in *ClaimIn) (recs []Record, undo func(), code *kerr.Error
 	}, nil
 }
 
+// check returns a claim for each partition of a request, or why the whole request is rejected. It stages nothing.
+// ILLEGAL_GENERATION stands for every receipt that may not be claimed.
 func (t *Table) check(g *group, in *ClaimIn) (claims []*claim, _ *kerr.Error) {
 	dead := in.Member == share.DeadMember
 	switch {
@@ -112,7 +114,7 @@ func (t *Table) check(g *group, in *ClaimIn) (claims []*claim, _ *kerr.Error) {
 		if in.Member == share.LetterMember {
 			ok, staged = p.LettersClaimable(receipts)
 		}
-		if !ok || staged && t.contested(in.PID, c) {
+		if !ok || (staged && t.contested(in.PID, c)) {
 			return nil, kerr.IllegalGeneration
 		}
 		if g.ambiguous(&part, receipts) {

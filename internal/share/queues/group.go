@@ -132,6 +132,7 @@ func (g *group) settle(p *partition, set *share.Settings) bool {
 		g.writeSoon()
 	}
 
+	// Only an earlier expiry moves the timer. One that fires too early settles the partition again, and so is set anew.
 	if timers := g.shard.Timers(); e.Expiry != share.Never && !p.expiry.FiresBy(e.Expiry) {
 		timers.Stop(p.expiry)
 		p.expiry = timers.At(e.Expiry, func() {

@@ -81,6 +81,7 @@ func (s *Service) Heartbeat(in HeartbeatIn, done func(HeartbeatOut, *kerr.Error)
 	})
 }
 
+// heartbeat lets a member join, stay or leave. A changed subscription or assignment raises the group's epoch.
 func (g *group) heartbeat(in *HeartbeatIn) (HeartbeatOut, *kerr.Error) {
 	set, m := g.settings(), g.members[in.Member]
 	switch {

@@ -92,6 +92,8 @@ func (s *Service) on(id string, creates bool, reject func(*kerr.Error), fn func(
 	}
 
 	s.router.On(id, reject, func(t *Table) {
+		// The directory must list the feature before its first group exists. That may block, so it runs beside the shard,
+		// and the request then begins again.
 		if creates && !s.listed.Load() && !t.shard.Taken(id) {
 			t.shard.Aside(s.useFeature, func(err error) {
 				if err != nil {
@@ -148,6 +150,7 @@ func (s *Service) All(done func([]share.Queue)) {
 // Dead lists the records of the loaded shards that wait for their dead letters.
 func (s *Service) Dead(done func([]DeadRecords)) { collect(s, (*group).dead, done) }
 
+// collect calls of for each group on its shard, and gives done the results in the order of the groups' ids.
 func collect[T any](s *Service, of func(*group) []T, done func([]T)) {
 	var mu sync.Mutex
 	found := map[string][]T{}

@@ -105,7 +105,7 @@ func (g *group) store(c *changes, done func(*kerr.Error)) {
 		})
 	}
 
-	if g.altering {
+	if g.altering { // a deletion or a reset goes to the spare record first
 		first, second = second, first
 	}
 	first(func(code *kerr.Error) {

@@ -107,6 +107,7 @@ func (t *Table) Restore(live *share.Replay) error {
 		}
 	}
 
+	// A group that has only its spare record, or only an open claim, has lost its other records. It is made again.
 	for _, id := range spared {
 		if !t.Has(id) {
 			t.create(id, false)
@@ -123,6 +124,7 @@ func (t *Table) Restore(live *share.Replay) error {
 		}
 	}
 
+	// The locks begin anew, since their ends are not stored.
 	for _, id := range sortedKeys(t.groups) {
 		g := t.groups[id]
 		set := g.settings()

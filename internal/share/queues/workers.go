@@ -96,6 +96,7 @@ func (g *group) addWorker(who share.Worker) *worker {
 	return w
 }
 
+// watchWorker forgets a worker that stays silent. A call does not move the timer, which is set again when it fires.
 func (g *group) watchWorker(w *worker) {
 	seen := w.seen
 	w.forget = g.shard.Timers().At(seen+max(g.settings().Session, w.stay), func() {
@@ -210,7 +211,7 @@ func NewPatience(clk clock.Clock, stop <-chan struct{}) Patience {
 // Try repeats an order for as long as only such workers are in its way, and returns its error.
 func (p Patience) Try(order func() *kerr.Error) *kerr.Error {
 	for {
-		last := p.clk.Mono() >= p.ends
+		last := p.clk.Mono() >= p.ends // read first, so that one try begins after the wait has ended
 		if code := order(); code != errWorkerWasHere {
 			return code
 		}

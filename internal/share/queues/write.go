@@ -137,6 +137,7 @@ func (g *group) writeSoon() {
 	}
 }
 
+// write begins to store the pending changes, unless a write is in flight. Those of a failed write are pending again.
 func (g *group) write() {
 	if g.flying != nil || g.pending.empty() {
 		return
@@ -181,9 +182,9 @@ func (c *changes) retry(failed *changes) {
 	}
 }
 
-// records has an order in which no prefix loses a record: a state may go only after the group's record has its stray
-// receipts, and a claim only after the state that has its records done. A page comes before the state that uses it, and
-// goes after the one that does not (Q9).
+// records returns the journal records for the changes, in an order in which no prefix loses a record: a state may go
+// only after the group's record has its stray receipts, and a claim only after the state that has its records done. A
+// page comes before the state that uses it, and goes after the one that does not (Q9).
 func (g *group) records(c *changes) (recs []Record) {
 	if c.strays {
 		recs = append(recs, Record{share.Key{Type: share.KeyGroup, Group: g.id}.Encode(), g.record.Encode()})

@@ -18,7 +18,8 @@ type Redrive struct {
 	Dismiss      bool         // finish them without a delivery
 }
 
-// Request has the start offset -1, so that a broker which does not know the tag resets nothing.
+// Request returns the request for the redrive. It has the start offset -1, so that a broker which does not know the
+// tag resets nothing.
 func (r Redrive) Request() *kmsg.AlterShareGroupOffsetsRequest {
 	chosen := make([]share.Waiting, len(r.Spans))
 	for i, s := range r.Spans {

@@ -53,6 +53,8 @@ func (x *exchange) deliver(ctx context.Context) (next step) {
 		}
 	}
 
+	// Records are sent only if the client is still there, their bytes are allowed, and the session has taken their
+	// receipts. Otherwise they go back as unsent, which uses up no delivery.
 	sent := bytes > 0 && ctx.Err() == nil && (x.req.Charge == nil || x.req.Charge(bytes)) && x.remember()
 	if !sent {
 		unreserve()
@@ -115,6 +117,7 @@ func (p *part) read(ctx context.Context) (gaps, unread []share.Span, err error) 
 		return took
 	}
 
+	// Granted offsets before a batch hold nothing. The batch is sent if any of its own are granted.
 	add := func(v batch.View) bool {
 		take(v.BaseOffset(), &gaps)
 		if take(v.LastOffset()+1, &p.Acquired) {

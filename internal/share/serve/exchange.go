@@ -130,6 +130,8 @@ const (
 	respond             // with records or errors
 )
 
+// run calls the coordinator until there is something to respond, or the request's wait is over. Between two calls it
+// pauses if the coordinator or a partition is not ready, and parks if nothing can be granted.
 func (x *exchange) run(ctx context.Context) {
 	for calls := 1; ; calls++ {
 		next := x.callOnce(ctx)
@@ -272,6 +274,7 @@ func (x *exchange) resolve() (next step) {
 	}
 	x.mu.Unlock()
 
+	// The call serves its parts in order, so the one that has gone longest without a grant comes first.
 	slices.SortFunc(x.parts, func(a, b *part) int { return cmp.Or(cmp.Compare(a.served, b.served), a.compare(b.Key)) })
 	return next
 }
@@ -307,7 +310,7 @@ func (x *exchange) prepare(ctx context.Context) (call share.Call, called []*part
 	defer cancel()
 	reading, stop := clock.WithTimeout(ctx, x.c.Clock, downloadStep)
 	defer stop()
-	if !x.patient {
+	if !x.patient { // with its context ended, a read serves only what is at hand
 		stop()
 	}
 
@@ -328,7 +331,9 @@ func (x *exchange) prepare(ctx context.Context) (call share.Call, called []*part
 			if p.unread == nil {
 				p.unread = p.outline(reading, &call, &out, &budget)
 			}
-			out.LogStart, out.Stable, out.High = p.offsets.Start, p.offsets.Stable, p.offsets.High
+			out.LogStart = p.offsets.Start
+			out.Stable = p.offsets.Stable
+			out.High = p.offsets.High
 			out.Compacted = p.led.Compacted
 
 			// This check follows the reads: only an epoch that still lasts vouches for what they have found (Q6).
@@ -351,6 +356,7 @@ func (x *exchange) note(p *part, asked *share.Part, r *share.PartReply, whole *s
 		p.AckCode = r.AckCode
 		p.acks = nil
 
+		// A rejection is passed on only if it is final, and no earlier call may have applied the acknowledgements.
 		final := r.AckCode == kerr.InvalidRecordState.Code || r.AckCode == kerr.InvalidRequest.Code
 		switch {
 		case r.AckCode == 0:
@@ -384,7 +390,7 @@ func (x *exchange) note(p *part, asked *share.Part, r *share.PartReply, whole *s
 	case r.Ready:
 		x.resp.Ready = true
 		return respond
-	case r.Ask.Kind == share.NoQuestion && (!r.Starved || r.Next >= p.limit()):
+	case r.Ask.Kind == share.NoQuestion && (!r.Starved || r.Next >= p.limit()): // the leader has nothing more to tell
 		return wait
 	case errors.Is(p.unread, errDownloading) && p.waits < downloadSteps:
 		p.waits++

@@ -57,6 +57,7 @@ func scan(ctx context.Context, log Log, in plog.ReadIn, visit func(batch.View) b
 				return next, read.Size, err
 			}
 
+			// An aborted transaction counts from the batch that reaches its first offset on, up to its marker.
 			for ; len(aborted) > 0 && aborted[0].First <= v.LastOffset(); aborted = aborted[1:] {
 				abortedBelow[aborted[0].PID] = aborted[0].Last
 			}
@@ -107,6 +108,7 @@ func (p *part) outline(ctx context.Context, call *share.Call, out *share.Part, b
 	var empty holes
 	var damage error
 
+	// add takes a batch into the outline, and reports whether to go on. The outline ends before a damaged batch.
 	add := func(v batch.View) bool {
 		var later int64
 		later, damage = t.add(v)
@@ -127,6 +129,7 @@ func (p *part) outline(ctx context.Context, call *share.Call, out *share.Part, b
 		return len(o.Batches) < outlineBatches && t.end == share.OffsetMax
 	}
 
+	// Read until the outline has enough for the fetches, reaches a limit, or the log has no more.
 	for size := 1; size > 0 && err == nil && o.To < min(p.limit(), t.end); *budget -= size {
 		if records <= 0 || bytes <= 0 || *budget <= 0 || len(o.Batches) >= outlineBatches {
 			break

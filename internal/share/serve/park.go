@@ -152,6 +152,8 @@ func (x *exchange) watch(p *part) (arm func()) {
 	return func() { w.cancel = p.led.Log.AfterReadable(p.limit(), p.hint.committed, &w.Waiter) }
 }
 
+// unpark takes the fetch off its cursors, and cancels the watches that nobody waits for any more. It reports whether
+// the fetch was woken for one of its partitions.
 func (x *exchange) unpark() (changed bool) {
 	var unwanted []*watch
 	x.mu.Lock()
@@ -171,6 +173,7 @@ func (x *exchange) unpark() (changed bool) {
 		w.cancel()
 	}
 
+	// A wake-up that is left over would end the next park at once.
 	select {
 	case <-x.woken:
 	default:

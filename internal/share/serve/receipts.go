@@ -63,6 +63,7 @@ func (r *receipts) remove(spans []share.Span) {
 // add remembers the receipts of spans, which ascend, in place of any others of their offsets. It forgets those that
 // are too old or too many to be current.
 func (r *receipts) add(spans []share.Span, now, lock time.Duration) {
+	// With the highest count, remove forgets every receipt of these offsets.
 	replaced := slices.Clone(spans)
 	for i := range replaced {
 		replaced[i].Count = share.CountMax
@@ -111,7 +112,7 @@ func (r *receipts) translate(batches []Acks) (acks []share.Ack, ok bool) {
 			}
 
 			t, last := b.Types[0], min(b.Last, r.runs[i].Last)
-			if len(b.Types) > 1 {
+			if len(b.Types) > 1 { // there is one for each offset, and an Ack takes as many as are equal
 				types := b.Types[first-b.First : last-b.First+1]
 				t = types[0]
 				if n := slices.IndexFunc(types, func(other int8) bool { return other != t }); n > 0 {

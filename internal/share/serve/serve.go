@@ -201,6 +201,7 @@ func (l *Leader) Close() {
 
 // call waits for the coordinator's reply. What a reply grants after the wait is over goes back unsent.
 func (l *Leader) call(call share.Call) share.Reply {
+	// Whichever comes first counts: the reply, the timeout or Close.
 	var once sync.Once
 	replies := make(chan share.Reply, 1)
 	settle := func(r share.Reply) (first bool) {

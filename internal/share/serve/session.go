@@ -139,6 +139,8 @@ func (l *Leader) end(s *session, conn <-chan struct{}) {
 
 	call := share.Call{Group: s.group, Session: true}
 	for _, k := range slices.SortedFunc(maps.Keys(held), Key.compare) {
+		// The end of the connection is a failure of the worker, unless this node stops or has lost the partition. Without
+		// conn, the client has closed the session itself.
 		r, how := held[k], share.Release
 		if _, code := l.c.Lead(k); stopping || code != 0 {
 			how = share.Return

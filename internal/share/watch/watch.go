@@ -56,7 +56,7 @@ func New(c Config) *Watcher {
 	return w
 }
 
-// Date is queues.Hooks.Date.
+// Date fills in the OldestMs of each partition, as far as the reads end within readWait (queues.Hooks.Date).
 func (w *Watcher) Date(ctx context.Context, all []share.Queue) {
 	ctx, cancel := clock.WithTimeout(ctx, w.c.Clock, readWait)
 	defer cancel()
