@@ -39,6 +39,7 @@ func Absent(ctx context.Context, bucket blob.Store, m tierformat.Manifest) (flaw
 	sizes := slices.Repeat([][2]int64{{-1, -1}}, len(m.Objects)) // of the batches and the index
 	err = bucket.Walk(ctx, m.ID.Prefix(), func(listed blob.Object) error {
 		n, _ := tierformat.ParseName(listed.Name)
+		// The search leaves out the last object, so that i is valid even if nothing matches. The names are compared below.
 		i := sort.Search(len(m.Objects)-1, func(i int) bool { return m.Objects[i].From >= n.From })
 		switch o := m.Objects[i]; listed.Name {
 		case o.Log(m.ID):
@@ -200,7 +201,7 @@ func (t *Tier) Audit(ctx context.Context, p Partition, suspects []Flaw) (out Aud
 
 // settleFlaw mends an object if it can, and adds the outcome to out.
 func (t *Tier) settleFlaw(ctx context.Context, p Partition, o tierformat.Object, f Flaw, out *Audited) error {
-	if p.Log.Offsets().Start >= o.Next {
+	if p.Log.Offsets().Start >= o.Next { // the disk has none of it
 		out.Flaws = append(out.Flaws, f)
 		return nil
 	}
@@ -215,6 +216,7 @@ func (t *Tier) settleFlaw(ctx context.Context, p Partition, o tierformat.Object,
 		return nil
 	}
 
+	// What has its offsets now is verified in full. The disk may have had only a part of them.
 	out.Mended = append(out.Mended, f)
 	for _, o := range m.Overlap(f.From, f.Next) {
 		err := readBack(ctx, t.c.Bucket, m, o, o.From, o.Next, nil)

@@ -185,6 +185,7 @@ func (t *Tier) judgePartitions(ctx context.Context, c *census) error {
 		err = t.judgeListings(ctx, c, held)
 	}
 
+	// The walk has not shown the partitions that have a key and no objects.
 	for _, id := range c.ids {
 		switch {
 		case seen[id] || err != nil:
@@ -197,7 +198,7 @@ func (t *Tier) judgePartitions(ctx context.Context, c *census) error {
 	return err
 }
 
-// judgeListings reads the metadata anew.
+// judgeListings judges partitions that have been listed, by metadata that it reads only now.
 func (t *Tier) judgeListings(ctx context.Context, c *census, held []listing) (err error) {
 	c.state, c.claim, err = t.verify(ctx)
 	if err == nil {
@@ -210,6 +211,8 @@ func (t *Tier) judgeListings(ctx context.Context, c *census, held []listing) (er
 	return err
 }
 
+// judgeListing adds a partition's dead objects to the census: those that neither its key nor a kept backup names, and
+// that can no longer be published or belong to a deleted topic. Manifests go before the objects that they list.
 func (c *census) judgeListing(ctx context.Context, l listing) error {
 	k, known := c.keys[l.id]
 	if known && c.topics[l.id.Topic] {
@@ -258,7 +261,8 @@ func (l listing) drop(m tierformat.Manifest) (complete bool) {
 	return complete
 }
 
-// dropNamedByKey also counts the missing objects. It lists again for them, since they may be newer than the listing.
+// dropNamedByKey takes what a key needs out of the listing, and counts the objects that are missing. It lists again for
+// those, since they may be newer than the listing.
 func (c *census) dropNamedByKey(ctx context.Context, l listing, k tierformat.Key) error {
 	root, err := tierformat.LoadRoot(ctx, c.bucket, k)
 	if err != nil || !k.Holds() {
@@ -282,7 +286,8 @@ func (c *census) dropNamedByKey(ctx context.Context, l listing, k tierformat.Key
 	return err
 }
 
-// dropNamedByBackups empties the listing if a backup's manifest is damaged, since that may name anything.
+// dropNamedByBackups takes what the kept backups need out of the listing. It empties the listing if a backup's manifest
+// is damaged, since that may name anything.
 func (c *census) dropNamedByBackups(ctx context.Context, l listing) error {
 	for _, name := range c.copies[l.id] {
 		b, file, _ := tierformat.ParseBackup(name)

@@ -164,6 +164,8 @@ func (t *Tier) inspect(ctx context.Context) (state *meta.State, c claim, listed 
 	return state, c, listed, err
 }
 
+// judge fails unless the listed claims show this cluster as the owner: its confirmed claim is there, and no unknown one
+// is as new. before is the claim that was confirmed when the listing began, and counts as well.
 func (t *Tier) judge(listed []blob.Object, before string, c claim) error {
 	if c.Disowned {
 		return t.readOnly(ErrDisowned)
@@ -236,6 +238,7 @@ func (t *Tier) renew(ctx context.Context, above int64) error {
 		return ctx.Err()
 	}
 
+	// The name is stored as pending before it is put, so that no node of this cluster takes it for another's claim.
 	recent := false
 	err := retry(func() error {
 		state, c, err := t.verify(ctx)
@@ -257,6 +260,7 @@ func (t *Tier) renew(ctx context.Context, above int64) error {
 		return err
 	}
 
+	// The claim is confirmed only if a listing after the put shows no rival. outdated is the object that it replaces.
 	var outdated string
 	var listed []blob.Object
 	err = retry(func() error {

@@ -76,6 +76,7 @@ func (t *Tier) enter(ctx context.Context) error {
 		}
 		t.entered.Store(true)
 
+		// The guests become homes, and this node's own entry is brought up to date.
 		homes := map[int32]Home{}
 		maps.Copy(homes, c.Homes)
 		maps.Copy(homes, c.Guests)
@@ -110,6 +111,7 @@ func (t *Tier) ask(ctx context.Context, state *meta.State, c claim, known bool) 
 		}
 	}
 
+	// Enter this directory as a guest, unless the claim has it already.
 	guest := c.Guests[t.c.Node]
 	if guest.Place != t.c.Home.Place {
 		// The claim remembers one knock for each node, and the sweep would take a forgotten one for a twin's.
@@ -132,6 +134,7 @@ func (t *Tier) ask(ctx context.Context, state *meta.State, c claim, known bool) 
 		}
 	}
 
+	// The wait begins once in each start, after the knock is in the bucket.
 	if t.asked.Load() == nil {
 		if known {
 			if err := t.putClaim(ctx, guest.Knock); err != nil {
@@ -141,6 +144,7 @@ func (t *Tier) ask(ctx context.Context, state *meta.State, c claim, known bool) 
 		t.asked.CompareAndSwap(nil, new(t.c.Mono()))
 	}
 
+	// Wait as long as the slowest home may need. If each home's node asks from another directory, none is left to vouch.
 	var patience time.Duration
 	allCopied := true
 	for id, h := range c.Homes {
@@ -202,7 +206,7 @@ func (t *Tier) OwnerRuns(ctx context.Context, pause func() error) (bool, error) 
 		if err := pause(); err != nil {
 			return false, err
 		}
-		over = t.c.Mono()-began >= patience
+		over = t.c.Mono()-began >= patience // before the listing, so that the last one begins after the wait
 		listed, err := t.c.Bucket.List(ctx, tierformat.ClaimsPrefix)
 		if err != nil || newestClaim(listed).generation > owner.generation {
 			return err == nil, err

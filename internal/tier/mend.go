@@ -68,6 +68,7 @@ func (m *Mender) Mend(ctx context.Context, id tierformat.ID) (Mended, error) {
 	return Mended{k.Manifest, proven}, t.replaceManifest(ctx, k.Manifest, manifest)
 }
 
+// replaceManifest puts a rebuilt manifest, and has the key name it. It leaves alone a key that has moved on meanwhile.
 func (t *Tier) replaceManifest(ctx context.Context, lost string, m tierformat.Manifest) error {
 	old, _ := tierformat.ParseName(lost)
 	m.Nonce = t.c.Random()

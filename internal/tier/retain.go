@@ -22,7 +22,7 @@ func (t *Tier) DeleteBefore(ctx context.Context, p Partition, offset int64) erro
 		case v.lost.Known:
 			k := tierformat.Key{Seq: v.lost.LostSeq}.EmptyAt(max(offset, v.key.Start, v.lost.Start))
 			return k, p.Log.Flush(offset)
-		case !tiered || !v.key.Holds() && offset < v.local.Start:
+		case !tiered || (!v.key.Holds() && offset < v.local.Start):
 			return v.key, nil
 		case v.key.End <= offset && offset < v.local.Start: // an empty key would hide the rest of the gap
 			return v.key, v.gapError()
@@ -127,6 +127,7 @@ func (v *view) retained(extents []tierformat.Extent) tierformat.Key {
 		extents = append(extents, tierformat.Extent{Next: s.Next, Bytes: s.Size, Written: s.Written})
 	}
 
+	// What is over the size limit goes in any case. What has expired only by time needs the permit of the queues.
 	ends, byTime := v.expired(extents)
 	permit := plog.Tiered(v.log).Permit(byTime)
 	v.asked, v.permitted = byTime, 0
@@ -145,7 +146,7 @@ func (v *view) retained(extents []tierformat.Extent) tierformat.Key {
 
 // expired returns the ends of the first extents that have expired, and those of them that are within the size limit.
 func (v *view) expired(extents []tierformat.Extent) (ends, byTime []int64) {
-	start, newer := v.key.Start, int64(0)
+	start, newer := v.key.Start, int64(0) // newer is the bytes behind the extent that is being judged
 	for _, e := range extents {
 		newer += e.Bytes
 	}

@@ -68,6 +68,8 @@ func (t *Tier) Standing(ctx context.Context) (s Standing, err error) {
 	return s, err
 }
 
+// superseded reports whether the bucket has a claim with this cluster's id that the metadata does not know, and that is
+// at least as new as its own.
 func (t *Tier) superseded(ctx context.Context, c claim) (bool, error) {
 	listed, err := t.c.Bucket.List(ctx, tierformat.ClaimsPrefix)
 	for _, o := range listed {

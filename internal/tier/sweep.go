@@ -60,6 +60,7 @@ func (t *Tier) Sweep(ctx context.Context, delay time.Duration) (n Swept, err err
 		return n, err
 	}
 
+	// A dead object goes if its note is old enough, and gets a note if it has none.
 	var fresh, doomed []string
 	for _, name := range c.dead {
 		if due, noted := ripe[name]; due {

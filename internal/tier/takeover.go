@@ -29,6 +29,7 @@ func (t *Tier) TakeOver(ctx context.Context) error {
 // LastTakeover returns the generation at which the cluster last took the bucket over, or 0.
 func LastTakeover(state *meta.State) int64 { return readClaim(state).Taken }
 
+// outbid puts and confirms a claim whose generation lies above all that the bucket, the metadata and the keys show.
 func (t *Tier) outbid(ctx context.Context) error {
 	state, _, err := t.c.Meta.Snapshot(ctx)
 	if err != nil {
@@ -87,6 +88,8 @@ func (t *Tier) recognise(ctx context.Context, all catalog, c claim) error {
 		}
 	}
 
+	// No records in the bucket belong to a topic of this cluster. That is right only if it has none there, and the
+	// bucket is unused or was claimed under its id.
 	switch {
 	case all.holds:
 		if ousted, err := t.superseded(ctx, c); err != nil {

@@ -123,7 +123,7 @@ func (t *Tier) Upload(ctx context.Context, p Partition) (size int64, err error) 
 
 	m := &root.Tail
 	m.ID, m.Nonce = v.id, t.c.Random()
-	unhurried := len(due) == 1
+	unhurried := len(due) == 1 // no further segment waits, so the upload may rest
 	for i, s := range due {
 		if swapIsFull := i == swapSegments || size >= swapBytes; swapIsFull || s.Next > v.local.Ready {
 			break
@@ -208,8 +208,8 @@ func (t *Tier) putObject(ctx context.Context, id tierformat.ID, o tierformat.Obj
 	return t.put(ctx, o.Index(id), bytes.NewReader(x), o.IndexSize)
 }
 
-// put also reads the last byte back. A store that cuts objects short, or a key that may only write, must show before
-// the local copy goes.
+// put stores an object and reads its last byte back. A store that cuts objects short, or a key that may only write,
+// must show before the local copy goes.
 func (t *Tier) put(ctx context.Context, name string, body io.ReaderAt, size int64) error {
 	err := t.c.Bucket.Put(ctx, name, body, size)
 	if err == nil && size > 0 {
@@ -324,6 +324,7 @@ func (b *checkedBody) ReadAt(p []byte, pos int64) (n int, err error) {
 	return n, nil
 }
 
+// hold reads a chunk into the buffer, and verifies it against the hash that the index has.
 func (b *checkedBody) hold(c *tierformat.Chunk) error {
 	switch {
 	case b.from == nil:

@@ -20,7 +20,7 @@ type rowSearch struct {
 	row     []*piece // the result, from its start on
 }
 
-// provenChain is chain for an exhaustive search.
+// provenChain returns the row of pieces whose hashes add up to the key's, from the tier end backwards as chain does.
 func (p *partition) provenChain(pieces []*piece) ([]*piece, error) {
 	k := p.key
 	s := rowSearch{pieces: pieces, choices: map[int64][]*piece{}, low: min(k.Start, k.Oldest.Next)}

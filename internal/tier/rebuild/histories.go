@@ -34,7 +34,7 @@ func (p *partition) earlierEras() (eras []int64) {
 func (p *partition) onlyHistory(ctx context.Context, eras []int64, bases []base) (tierformat.Manifest, error) {
 	var fit []tierformat.Manifest
 	var unfit error
-	for without := range 1 << min(len(eras), erasMax) {
+	for without := range 1 << min(len(eras), erasMax) { // bit i leaves out eras[i]
 		for i, era := range eras {
 			p.abandoned[era] = without>>i&1 == 1
 		}

@@ -63,6 +63,7 @@ func (p *partition) build(ctx context.Context, known tierformat.Manifest, from i
 		return m, err
 	}
 
+	// The chain runs backwards. Each object ends where the next begins, and is cut if it has batches beyond that.
 	next := m.End
 	for _, c := range chain {
 		o := c.Object
@@ -77,6 +78,7 @@ func (p *partition) build(ctx context.Context, known tierformat.Manifest, from i
 		return m, err
 	}
 
+	// Only a manifest that fits the key is worth the downloads that give the leader epochs.
 	for i, o := range m.Objects {
 		if o.Next <= p.key.Start {
 			continue
@@ -100,7 +102,8 @@ func (p *partition) counts(seq int64) bool {
 	return seq <= p.limit && !p.abandoned[tierformat.Era(seq)]
 }
 
-// candidates returns the pieces that end last first.
+// candidates returns the objects of a known manifest, and the other listed ones from a sequence number on. Those that
+// end last come first.
 func (p *partition) candidates(ctx context.Context, known tierformat.Manifest, from int64) (all []*piece, _ error) {
 	described := map[string]bool{}
 	for _, o := range known.Objects {
@@ -129,7 +132,7 @@ func (p *partition) candidates(ctx context.Context, known tierformat.Manifest, f
 	return all, nil
 }
 
-// index returns nil for an object that is not whole.
+// index describes a listed object by its index, which it downloads once. It returns nil for one that is not whole.
 func (p *partition) index(ctx context.Context, n tierformat.Name) (*piece, error) {
 	if c, done := p.indexed[n]; done {
 		return c, nil
@@ -173,6 +176,7 @@ func (p *partition) chain(ctx context.Context, pieces []*piece) (chain []*piece,
 
 	var rivals []*piece
 	for next, low := p.key.End, min(p.key.Start, p.key.Oldest.Next); next > low; {
+		// The rivals are the pieces that have the offset before next, or else those that end nearest below it.
 		rivals = slices.DeleteFunc(rivals, func(c *piece) bool { return c.From >= next })
 		reach := next
 		for ; len(pieces) > 0 && (len(rivals) == 0 || pieces[0].Next >= reach); pieces = pieces[1:] {
@@ -224,6 +228,7 @@ func (p *partition) pick(ctx context.Context, rivals []*piece, next int64) (*pie
 			p.ties = append(p.ties, [2]tierformat.Object{best.Object, c.Object})
 		}
 
+		// The better one has the key's last epoch, or else the higher epoch, or else ends exactly at next.
 		if cmp.Or(prefer(last(c), last(best)), cmp.Compare(epoch(best), epoch(c)),
 			prefer(c.Next == next, best.Next == next)) < 0 {
 			best = c

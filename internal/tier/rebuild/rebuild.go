@@ -109,6 +109,7 @@ func (b *Builder) Manifest(ctx context.Context, id tierformat.ID, k tierformat.K
 			cmp.Compare(b.name.Seq, a.name.Seq))
 	})
 
+	// If the rules give no result, the key's hash may still single out a row of objects.
 	m, err = p.search(ctx, bases)
 	if k.Hash != 0 && (misfit(err) || errors.Is(err, ErrAmbiguous)) {
 		p.exhaustive = true

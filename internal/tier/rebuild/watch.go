@@ -20,7 +20,7 @@ type Watcher struct {
 // Get implements blob.Store.
 func (w *Watcher) Get(ctx context.Context, name string, off, n int64) ([]byte, error) {
 	b, err := w.Store.Get(ctx, name, off, n)
-	if off != 0 || n >= 0 {
+	if off != 0 || n >= 0 { // a manifest is always read whole
 		return b, err
 	}
 	parsed, ok := tierformat.ParseName(name)

@@ -31,7 +31,7 @@ func Unlisted(ctx context.Context, bucket blob.Store, log Log, from, to int64) (
 			if len(log.Epochs) == 0 {
 				return p, errors.New("without the log's leader epochs its uploads cannot be recognised")
 			}
-			log.Start = o.Next - 1
+			log.Start = o.Next - 1 // so that startEpoch is the log's epoch at the object's last offset
 			if log.startEpoch() == m.EpochAt(o.Next-1) {
 				p = p.Holding(names[i].String(), m.Within(m.Start, o.Next))
 			}

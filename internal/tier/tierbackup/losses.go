@@ -61,6 +61,8 @@ func (s *Survey) Losses(ctx context.Context, c Claimant) (losses []tierstatus.Lo
 			return nil, false, err
 		}
 
+		// From these offsets on, the claimant lacks the backup's records and the uploaded ones. Where epochs may mislead, a
+		// comparison of the records can only lower them.
 		lacking := firstLacking(saved, k, log)
 		notUploaded := firstLacking(uploads, k, log)
 		if has && c.Compare != nil {

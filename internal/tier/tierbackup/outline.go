@@ -31,6 +31,8 @@ type outline struct {
 	logs       map[tierformat.ID]tierformat.Manifest // their offsets and leader epochs
 }
 
+// readOutline downloads the files at the top of a backup, its manifests and its epoch checkpoints into memory, and
+// reads the metadata and the logs' offsets from them.
 func readOutline(ctx context.Context, source *backup.Source) (o *outline, err error) {
 	o = &outline{files: vfs.NewMem(), logs: map[tierformat.ID]tierformat.Manifest{}}
 	files := blob.NewDir(o.files, outlineDir)

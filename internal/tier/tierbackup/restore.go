@@ -253,7 +253,7 @@ func (r *restore) present(ctx context.Context, tp store.TP, m tierformat.Manifes
 		if there(first) {
 			continue
 		}
-		for i+1 < len(m.Objects) && !there(m.Objects[i+1]) {
+		for i+1 < len(m.Objects) && !there(m.Objects[i+1]) { // missing objects in a row are one loss
 			i++
 		}
 
@@ -288,6 +288,7 @@ func (r *restore) list(ctx context.Context, prefix string) (_ map[string]int64, 
 	return sizes, err
 }
 
+// amend replaces the restored metadata by what plan has made of it.
 func (r *restore) amend() error {
 	if !r.Tiered {
 		return nil

@@ -137,7 +137,8 @@ func (s *Service) discover(ctx context.Context) error {
 	return err
 }
 
-// due also holds for a time far ahead: a clock that was once wrong must not end the backups.
+// due reports whether a backup is to follow the last one: there is none, a takeover came after it, or the interval has
+// passed. A time far ahead counts too, since a clock that was once wrong must not end the backups.
 func (s *Service) due(last tierformat.Stamp) bool {
 	age := s.c.Clock.Wall() - last.TimeMs
 	return last.TimeMs == 0 || last.Generation < s.c.Takeover() || max(age, -age) >= s.c.Interval.Milliseconds()
@@ -149,6 +150,8 @@ func (s *Service) Take(ctx context.Context, progress func(done, total int64)) (s
 	return s.take(ctx, false, progress)
 }
 
+// take stores a backup, one at a time, and notes the outcome for Status. With ifDue it takes none if the bucket has a
+// recent one, and returns that one's name.
 func (s *Service) take(ctx context.Context, ifDue bool, progress func(done, total int64)) (_ string, err error) {
 	if err := s.await(ctx); err != nil {
 		return "", err
@@ -237,6 +240,7 @@ func (s *Service) image(ctx context.Context, withObjects bool) (Image, error) {
 	return Wrap(ctx, image, s.c.Bucket, withObjects)
 }
 
+// await takes the turn, which the caller gives back by receiving from it.
 func (s *Service) await(ctx context.Context) error {
 	select {
 	case s.turn <- struct{}{}:

@@ -40,7 +40,7 @@ func NewSurvey(ctx context.Context, bucket blob.Store, fork tier.Fork) (*Survey,
 	return newSurvey(ctx, bucket, fork, false)
 }
 
-// newSurvey takes backup.Location.Serial.
+// newSurvey is NewSurvey with a value for backup.Location.Serial.
 func newSurvey(ctx context.Context, bucket blob.Store, fork tier.Fork, serial bool) (*Survey, error) {
 	s := &Survey{bucket: bucket, objects: map[tierformat.ID][]object{}, newest: &outline{state: &meta.State{}}, fork: fork}
 	err := bucket.Walk(ctx, tierformat.SegmentsPrefix, func(o blob.Object) error {
@@ -80,7 +80,7 @@ func IsDamage(err error) bool {
 	return errors.Is(err, backup.ErrDamaged) || errors.Is(err, backup.ErrNone)
 }
 
-// readBackup gives the outline's logs their segments, as objects.
+// readBackup makes a backup the survey's newest. Its logs get their segments as objects, with sizes from a listing.
 func (s *Survey) readBackup(ctx context.Context, at backup.Location) error {
 	source, err := at.Open(ctx)
 	if err != nil {
@@ -171,7 +171,7 @@ func (s *Survey) uploads(ctx context.Context, id tierformat.ID, takeover int64) 
 	return m.Within(max(m.Objects[0].From, known.Start), m.End), nil
 }
 
-// withDead puts the objects before m that it has dropped. They are in the order of their offsets.
+// withDead extends m backwards by the listed objects that it has dropped. logs is in the order of offsets.
 func withDead(m tierformat.Manifest, logs []object) tierformat.Manifest {
 	if len(m.Objects) == 0 {
 		return m

@@ -49,7 +49,7 @@ func (r Root) Encode(seq int64) (name string, b []byte) {
 func DecodeRoot(name string, b []byte) (r Root, _ error) {
 	n, ok := ParseName(name)
 	d := newDecoder(b, rootMagic, n.Tag)
-	if !d.ok {
+	if !d.ok { // a root without pages is a plain manifest
 		m, err := DecodeManifest(name, b)
 		return m.Root(), err
 	}

@@ -73,7 +73,8 @@ func (s *Service) watchCopies(t *store.Topic, l *plog.Log, w *work, set Settings
 	}
 }
 
-// audit fails while flaws remain, so that it is repeated sooner than usual.
+// audit checks a partition's objects and the suspects among them. It fails while flaws remain, so that it is repeated
+// sooner than usual.
 func (s *Service) audit(t *store.Topic, l *plog.Log, w *work) error {
 	w.mu.Lock()
 	known, taken := w.flaws, len(w.suspects)
@@ -97,7 +98,7 @@ func (s *Service) audit(t *store.Topic, l *plog.Log, w *work) error {
 	}
 
 	w.mu.Lock()
-	w.flaws, w.suspects = out.Flaws, w.suspects[taken:]
+	w.flaws, w.suspects = out.Flaws, w.suspects[taken:] // those found meanwhile wait for the next audit
 	w.mu.Unlock()
 
 	if len(out.Flaws) == 0 {
@@ -110,6 +111,7 @@ func (s *Service) audit(t *store.Topic, l *plog.Log, w *work) error {
 	return errFlawed
 }
 
+// scrub verifies the next objects of a partition. It asks for more until a pass from the log start has ended.
 func (s *Service) scrub(l *plog.Log, c *copies) (more bool, err error) {
 	if m := plog.Tiered(l).Mark(); !c.begun && m.Holds() {
 		c.begun = true

@@ -59,6 +59,7 @@ func (s *Service) tendBucket(set Settings, leads bool) {
 		return err
 	}
 
+	// A changed claim is checked at once if a guest waits for that, or if this node's own right may have come with it.
 	if rev, guests := tier.Guests(state); rev != s.claimRev && (guests || !s.verified.Load()) {
 		s.claimRev = rev
 		s.watch.hasten()
@@ -142,7 +143,7 @@ func (s *Service) Generation(ctx context.Context) (int64, error) {
 	s.noteClaim(err)
 	if err == nil {
 		s.notOwner.Store(nil)
-		if !s.verified.Swap(true) {
+		if !s.verified.Swap(true) { // the jobs that have lacked the claim need not wait out their pauses
 			for _, w := range *s.work.Load() {
 				w.maintain.hasten()
 				w.upload.hasten()

@@ -91,6 +91,7 @@ type work struct {
 
 // run starts the jobs that are due, until Stop.
 func (s *Service) run() {
+	// Each channel has a slot for each step of its kind that may run at a time.
 	var copiers chan struct{}
 	keepers, releasers := make(chan struct{}, maintainers), make(chan struct{}, maintainers)
 	auditors, scrubber := make(chan struct{}, maintainers), make(chan struct{}, 1)
@@ -109,7 +110,7 @@ func (s *Service) run() {
 				w = &work{copies: copies{audit: job{slow: true}, scrub: job{slow: true}}}
 			}
 			now[l] = w
-			if w.topic != t {
+			if w.topic != t { // it is new here, or its settings may have changed
 				w.topic = t
 				w.maintain.hasten()
 				w.upload.hasten()
@@ -157,6 +158,7 @@ func (s *Service) startFor(t *store.Topic, l *plog.Log, j *job, interval time.Du
 	}, what, "topic", t.Name, "partition", idOf(l).Partition)
 }
 
+// start runs a job on a goroutine of its own if it is due, and logs the first failure after a success.
 func (s *Service) start(j *job, interval time.Duration, do func() error, what string, about ...any) {
 	if !j.begin(s.c.Clock.Mono()) {
 		return
@@ -165,7 +167,7 @@ func (s *Service) start(j *job, interval time.Duration, do func() error, what st
 	s.tasks.Go(func() {
 		err := do()
 		s.noteClaim(err)
-		told := errors.Is(err, errFlawed) || errors.Is(err, tier.ErrCopy)
+		told := errors.Is(err, errFlawed) || errors.Is(err, tier.ErrCopy) // audit and noteClaim have logged these
 		if j.end(s.c.Clock.Mono(), interval, err) && s.ctx.Err() == nil && !expected(err) && !told {
 			s.c.Log.Warn("a task of tiered storage failed and will be repeated", append(about, "task", what,
 				"bucket", s.bucket.String(), "err", err, "help", "sekali tier status")...)
@@ -197,7 +199,8 @@ func (s *Service) releaseFor(t *store.Topic, w *work) step {
 	}
 }
 
-// rest is tier.Config.Rest. Several uploads at once are a backlog, and nobody might advance a simulated clock.
+// rest is tier.Config.Rest. It does not sleep while several uploads run, which is a backlog, nor under a simulated
+// clock, which nobody might advance.
 func (s *Service) rest() {
 	if s.uploads.Load() == 1 && !clock.Simulated(s.c.Clock) {
 		clock.SleepUnless(s.c.Clock, 500*time.Microsecond, s.ctx.Done())

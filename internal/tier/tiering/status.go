@@ -87,6 +87,7 @@ func (s *Service) describe(state *meta.State, topic string, l *plog.Log) tiersta
 	return out
 }
 
+// readFailed counts a failed download. The job complaint runs nothing, and only spaces out the log lines.
 func (s *Service) readFailed(err error) {
 	s.readErrors.Add(1)
 	if now := s.c.Clock.Mono(); s.ctx.Err() == nil && s.complaint.begin(now) {

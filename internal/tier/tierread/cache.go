@@ -115,7 +115,8 @@ func (r *Reader) move(e *entry, to *queue) {
 	to.bytes += e.cost
 }
 
-// evict passes on the oldest entry of a queue if its lease has ended. Responses may still hold the value.
+// evict passes the oldest entry of a queue on to the popular ones, if its lease has ended, and reports whether it has.
+// Responses may still hold the value.
 func (r *Reader) evict(q *queue, lease time.Duration) bool {
 	e := q.oldest()
 	if e == nil || r.c.Clock.Mono()-e.since < lease {
@@ -168,6 +169,7 @@ func (r *Reader) request(it item) *entry {
 		r.move(e, &r.tables)
 	}
 	e.asked = r.c.Clock.Mono()
+	// A reader that asks again and again for a chunk without room frees those that nobody has wanted in its last rounds.
 	if e.asked-e.rounds[2] >= chunkLease {
 		if e.in == &r.queuedChunks {
 			r.abandon(e.rounds[0] - chunkLease)
@@ -275,6 +277,7 @@ func (r *Reader) next() *entry {
 		return e
 	}
 
+	// There is no room until a lease ends. The timer does nothing but unlock, which starts what is possible then.
 	if e := r.unread.oldest(); e != nil && !r.alarmed {
 		r.alarmed = true
 		r.c.Clock.AfterFunc(max(e.since+chunkLease, r.displaceFrom)-r.c.Clock.Mono(), func() {

@@ -110,7 +110,7 @@ func (p *Partition) TryRead(in plog.ReadIn, out *plog.Fetch) (whole.Download, er
 			}
 
 			upto, full := take(b, in, min(o.Next, limit), out)
-			if out.Size == 0 && !full {
+			if out.Size == 0 && !full { // all its batches were skipped; if upto has moved, some were seals
 				if upto == in.From {
 					continue
 				}
@@ -155,7 +155,7 @@ func take(chunk []byte, in plog.ReadIn, to int64, out *plog.Fetch) (upto int64, 
 			return upto, true
 		}
 
-		if pos != end {
+		if pos != end { // adjacent batches share a part
 			begin = pos
 			out.Parts = append(out.Parts, nil)
 		}
@@ -183,7 +183,7 @@ func (p *Partition) readAhead(m tierformat.Manifest, from int64, current *entry)
 		if left == 0 {
 			return
 		}
-		if !ok {
+		if !ok { // an index that has yet to arrive counts as a chunk
 			left--
 		}
 		for _, c := range overlap(x, from, o.Next) {

@@ -71,6 +71,7 @@ func (r *Reader) runFor(chunk string, in plog.ReadIn) (pieces []tierformat.Chunk
 		return nil, ""
 	}
 
+	// The last download that had this piece serves if it is still there. Otherwise a new run begins at the piece.
 	n := s.runs[i]
 	if r.find(n.name(chunk)) == nil {
 		// With a fair share of the room, the runs of all readers fit, and none is displaced before it is read.
