@@ -42,7 +42,8 @@ func (s *Store) Lost() (out []LostCopy) {
 	return out
 }
 
-// openCopy is openLog on a cluster node. Its errors wrap ErrLost, but for a lack of resources.
+// openCopy is openLog on a cluster node. Its errors wrap ErrLost, except those for a lack of space, descriptors or
+// memory, which say nothing about the copy.
 func (s *Store) openCopy(p *part, clean bool) (l *plog.Log, report plog.Report, err error) {
 	if err = s.checkCopy(p); err == nil {
 		s.mu.Lock()
@@ -68,6 +69,8 @@ func (s *Store) openCopy(p *part, clean bool) (l *plog.Log, report plog.Report, 
 	return nil, report, fmt.Errorf("%w: %w", ErrLost, err)
 }
 
+// checkCopy returns why a replica's directory must not be opened: it is missing or has no segment, a repair has marked
+// it, or it does not bear the partition's topic id.
 func (s *Store) checkCopy(p *part) error {
 	names, err := s.c.FS.ReadDir(p.dir)
 	if vfs.IgnoreMissing(err) != nil {
@@ -141,6 +144,7 @@ func (s *Store) Keep(tp TP) error {
 		return err
 	}
 
+	// With best set, a log that has lost its producer snapshot opens all the same, instead of waiting for a seed.
 	p.best.Store(true)
 	defer p.best.Store(false)
 	return s.reopen(p)
@@ -208,6 +212,7 @@ func (s *Store) vacate(parts []*part, next Marks) error {
 	s.refresh(parts)
 	s.mu.Unlock()
 
+	// A coordinator's snapshot describes the old copy, so it goes with it.
 	for _, p := range parts {
 		if name := journalSnapshot(p.tp); name != "" {
 			if err := vfs.IgnoreMissing(s.c.FS.Remove(path.Join(s.c.Dir, name))); err != nil {

@@ -60,6 +60,8 @@ func (s *Store) Apply(ctx context.Context, dry bool, edits ...Edit) []error {
 			continue
 		}
 
+		// A failed commit is the error of each of its edits that has none of its own. If it failed before any edit was
+		// planned, n is 0, and the first edit takes the error so that the loop goes on.
 		for end := next + max(n, 1); next < end; next++ {
 			errs[next] = cmp.Or(errs[next], err)
 		}
@@ -142,6 +144,8 @@ func (d *draft) add(p planned) bool {
 	return true
 }
 
+// commitLocal plans one draft from the metadata of a single node and, unless it is dry, commits it together with the
+// creation of its new partitions.
 func (s *Store) commitLocal(plan func(*meta.State) (*draft, error)) error {
 	s.admin.Lock()
 	defer s.admin.Unlock()
@@ -170,6 +174,9 @@ func (s *Store) commitLocal(plan func(*meta.State) (*draft, error)) error {
 	return s.introduce(parts, configs, d.conds, d.ops)
 }
 
+// commitShared commits one draft in a cluster. plan is called again, with a newer state, after each conflict. New
+// partitions get their replicas in the same transaction; for a dry draft the placement is only validated. After the
+// commit it waits, until the deadline at most, for this node's replicas of the new partitions.
 func (s *Store) commitShared(ctx context.Context, plan func(*meta.State) (*draft, error)) error {
 	ctx, done := s.deadline(ctx)
 	defer done()

@@ -2,7 +2,7 @@ package store
 
 import "slices"
 
-// newlyRemoved lists the partitions whose replica has been taken off this node; of the watch.
+// newlyRemoved lists the partitions whose replica has been taken off this node. The watch's goroutine calls it.
 func (s *Store) newlyRemoved() (parts []*part) {
 	if s.cl.Removed == nil {
 		return nil
@@ -18,8 +18,8 @@ func (s *Store) newlyRemoved() (parts []*part) {
 	return parts
 }
 
-// evict hides copies and queues them for their removal; of the watch. A copy is never shown again once it is evicted:
-// if the partition comes back meanwhile, it gets an empty log afterwards.
+// evict hides copies and queues them for their removal. The watch's goroutine calls it. A copy is never shown again
+// once it is evicted: if the partition comes back meanwhile, it gets an empty log afterwards.
 func (s *Store) evict(parts []*part) {
 	if len(parts) == 0 {
 		return

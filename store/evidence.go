@@ -2,10 +2,11 @@ package store
 
 import "sekali/internal/vfs"
 
-// dropped reports whether there is evidence that this node's copy is to be deleted (R18); of the watch.
+// dropped reports whether there is evidence that this node's copy is to be deleted (R18). Only the start and the
+// watch's goroutine call it.
 func (m *member) dropped(tp TP) bool { return m.Dropped == nil || m.Dropped(tp) }
 
-// weigh notes whether a copy that is leaving the node has to be kept; of the watch, under Store.mu.
+// weigh notes whether a copy that is leaving the node has to be kept. The watch's goroutine calls it, under Store.mu.
 func (m *member) weigh(p *part) {
 	if m.dropped(p.tp) || p.away.Load() {
 		delete(m.unexplained, p)

@@ -41,6 +41,7 @@ func FinishDue(ctx context.Context, s *Store, limit time.Duration) {
 	ctx, cancel := clock.WithTimeout(ctx, s.c.Clock, limit)
 	defer cancel()
 
+	// The signal ends the cleaner's loop, which holds the lock for as long as it runs.
 	close(s.sched.handover.begun)
 	s.sched.handover.cleaner.Lock()
 	defer s.sched.handover.cleaner.Unlock()
@@ -57,6 +58,8 @@ func FinishDue(ctx context.Context, s *Store, limit time.Duration) {
 	if s.c.Clean.Off {
 		return
 	}
+
+	// The second call of compact is for the tombstones that findTombstones has found to be due.
 	c.compact()
 	c.findTombstones()
 	c.compact()
@@ -99,6 +102,7 @@ func (c finisher) compact() {
 			continue
 		}
 
+		// The log is given up for this stop, so that dirtiest does not offer it again.
 		p.cleanAfter = math.MaxInt64
 		if !fits || c.ctx.Err() != nil {
 			c.s.c.notice(Notice{Kind: NoticeBriefRun, TP: p.tp, Path: p.dir,

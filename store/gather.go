@@ -32,6 +32,7 @@ func (y *syncer) gather() {
 		}
 	}
 
+	// Wait for the appends that Expect has announced.
 	coming := y.expected.Load()
 	if y.arrived.Load() >= coming {
 		return

@@ -191,7 +191,7 @@ func (s *Store) admitIDPartitions(t *Topic, total int32) error {
 	return s.reserveIDs(t.Config.IDs, total, t.Config.IDs.Reserved(int(total)-len(t.parts)))
 }
 
-// reserveIDs tests that a single node has room for so many more bytes of ids. In a cluster the placement does.
+// reserveIDs tests that a single node has room for so many more bytes of ids. In a cluster, Cluster.Place tests that.
 func (s *Store) reserveIDs(c idmap.Config, partitions int32, more int64) error {
 	if s.cl != nil {
 		return nil

@@ -192,6 +192,7 @@ func (im *importer) broker(node string) map[string]string {
 		}
 	}
 
+	// A default about retention that could not be taken over is set to keep everything: any other value is a guess.
 	for _, r := range unusable {
 		name := r.server[0].name
 		if keep, ok := keepValues[r.name]; ok && !states(set, r.name) {

@@ -111,14 +111,14 @@ func (s *Store) meet(ledger Replicas) (*meta.State, meta.Rev, error) {
 	return state, rev, s.readRenewed(state)
 }
 
-// named returns the metadata, with found after giving the cluster an id if it has none.
-func (s *Store) named(ctx context.Context, found bool) (*meta.State, meta.Rev, error) {
+// named returns the metadata. If the cluster has no id yet and mayName is set, it first gives it one.
+func (s *Store) named(ctx context.Context, mayName bool) (*meta.State, meta.Rev, error) {
 	for {
 		state, rev, err := s.c.Meta.Snapshot(ctx)
 		if err != nil {
 			return nil, 0, err
 		}
-		if _, ok := state.Get(clusterKey); ok || !found {
+		if _, ok := state.Get(clusterKey); ok || !mayName {
 			return state, rev, nil
 		}
 
@@ -126,6 +126,8 @@ func (s *Store) named(ctx context.Context, found bool) (*meta.State, meta.Rev, e
 		if err != nil {
 			return nil, 0, err
 		}
+
+		// Another node may be first, or the outcome unknown. Either way the next snapshot tells.
 		_, err = s.c.Meta.Txn(ctx, []meta.Cond{{Key: clusterKey}}, []meta.Op{{Key: clusterKey, Value: []byte(id.String())}})
 		if err != nil && !errors.Is(err, meta.ErrUnknown) {
 			return nil, 0, err
@@ -165,6 +167,9 @@ func (s *Store) openReplicas(ledger Replicas) error {
 	if s.cl.fresh { // it has yet to copy them, which is no fault
 		s.parts(func(p *part) { p.told = errors.Is(p.fault, ErrMissing) })
 	}
+
+	// A copy may lack acknowledged records if the replay of the write-ahead log may have skipped some of its own, or if
+	// an earlier start has listed it.
 	s.parts(func(p *part) {
 		if p.hosted && (s.wal.doubtful || (s.wal.torn && p.compared()) || ledger.Short[p.replica()]) {
 			p.shortened.Store(true)
@@ -241,6 +246,7 @@ func (s *Store) settleReplica(tp TP, ledger Replicas, found map[*part]bool) erro
 		}
 	}
 
+	// The node does not answer for the directory. It is deleted only with evidence that its topic was.
 	_, listed := ledger.Copies[Replica{tp.ID, tp.Partition}]
 	rec := s.records[tp.Topic]
 	gone := (listed || s.cl.Dropped != nil) && s.cat.Load().ByID[tp.ID] == nil

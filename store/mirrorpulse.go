@@ -33,7 +33,8 @@ func (p *mirrorPulse) confirms(end int64, inSync bool, inSyncAt, now, pause time
 		p.confirmedUntil = p.inSyncAt + pulseMargin + 2*min(pause, 24*time.Hour)
 	}
 
-	p.inSync, p.inSyncAt, p.end = inSync, inSyncAt, end
+	p.inSync, p.inSyncAt = inSync, inSyncAt
+	p.end = end
 	return now < p.confirmedUntil
 }
 

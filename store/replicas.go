@@ -89,6 +89,8 @@ func (s *Store) createDue() (changed []*part, err error) {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	// An error of the whole step is the fault of every partition. One that fails again has not changed.
 	failed := err
 	for i, p := range due {
 		if failed != nil {
@@ -147,6 +149,7 @@ func (s *Store) createEmpty(parts []*part, faults []error) (made []*part) {
 		err = s.sync.flush(made, true)
 	}
 
+	// Only the logs that are sound after the flush count as made.
 	made = made[:0]
 	for i, p := range parts {
 		if faults[i] == nil {
@@ -216,6 +219,7 @@ func (s *Store) makingRoom(n int, write func() error) error {
 // retire takes logs out of service and renames their directories for removal, durably; under member.disk. Fetches under
 // way keep their bytes and are not waited for.
 func (s *Store) retire(parts []*part) error {
+	// A context that has ended already keeps the deletion below from waiting for fetches.
 	over, cancel := context.WithCancel(context.Background())
 	cancel()
 	s.sync.keepOut(parts...)

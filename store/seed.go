@@ -147,6 +147,8 @@ func (s *Store) install(p *part, evictions int64, dir string, marks Marks) error
 	}
 
 	var l *plog.Log
+
+	// With best set, a log that has lost its producer snapshot opens all the same, instead of waiting for a seed.
 	if err == nil {
 		p.best.Store(true)
 		l, _, err = s.openCopy(p, false)

@@ -68,6 +68,8 @@ func (s *Store) submit(ctx context.Context, t txn) error {
 	if err == nil {
 		err = s.Await(ctx, out.Rev)
 	}
+
+	// An earlier attempt may have been applied, or this one was, so the error must not say that nothing has changed.
 	if err != nil && (resends > 0 || out.Applied) {
 		err = errors.Join(meta.ErrUnknown, err)
 	}
@@ -75,6 +77,7 @@ func (s *Store) submit(ctx context.Context, t txn) error {
 		return s.metaError(ctx, err)
 	}
 
+	// The conditions have failed. After a resend that may be due to an earlier attempt, whose values the state then has.
 	state, _ := s.State()
 	differs := func(op meta.Op) bool {
 		it, _ := state.Get(op.Key)

@@ -74,7 +74,7 @@ func KeepUnverified(s *Store, tp TP, below int64) (kept.Records, error) {
 	return s.tiers.keep(p, p.log.Load(), below)
 }
 
-// keep goes by the files, so l may be nil.
+// keep sets aside the local records that the tier has too, up to below. It goes by the files, so l may be nil.
 func (t *tiers) keep(p *part, l *plog.Log, below int64) (kept.Records, error) {
 	mark := p.tierMark()
 	from := mark.Start

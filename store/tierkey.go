@@ -32,6 +32,8 @@ func (t *tiers) part(id tierformat.ID) *part {
 	return nil
 }
 
+// tierMark is what the log of p sees of its tier. If the metadata has lost the tier, the mark is an empty one at
+// the start that p.tierCopy names, so that the log deletes nothing more.
 func (p *part) tierMark() plog.TierMark {
 	k := p.tier.Load()
 	if own := p.tierCopy.lostBy(k); own != nil && k == p.tier.Load() {

@@ -58,6 +58,8 @@ func lastUsed(files vfs.FS, dir string) int64 {
 	last, newest := max(changed(CleanFile), changed(MarkFile), changed(RecoveryFile)), int64(0)
 	created := changed(PropertiesFile)
 	names, _ := files.ReadDir(dir) // the start fails on that later
+
+	// One segment that began after meta.properties was written shows that the files are no copy.
 	for _, name := range names {
 		newest = max(newest, lastSegmentBegan(files, path.Join(dir, name)))
 		if newest >= created {
@@ -93,7 +95,7 @@ func lastSegmentBegan(files vfs.FS, dir string) int64 {
 	return 0
 }
 
-// keepTime is of the ticker.
+// keepTime lets the Timekeeper tick, and reports a step of the clock. The ticker's goroutine calls it.
 func (s *Store) keepTime() {
 	s.checkServing()
 	step, err := s.time.Tick()

@@ -87,6 +87,7 @@ func (s *Store) follow(ctx context.Context) {
 			s.report("watching the metadata", err)
 		}
 
+		// After two watches in a row without progress there is a pause, so that a lasting failure does not spin.
 		_, after := s.State()
 		if after > before {
 			told = ""
@@ -189,7 +190,7 @@ func (s *Store) absorbTopic(name string, r *record) {
 	clear(s.leaving) // no call ends a deletion here: every node removes its own replicas
 }
 
-// newlyHosted lists the partitions that have become this node's; of the watch.
+// newlyHosted lists the partitions that have become this node's. The watch's goroutine calls it.
 func (s *Store) newlyHosted() (parts []*part) {
 	for _, t := range s.cat.Load().ByID {
 		for _, p := range t.parts {
@@ -202,7 +203,7 @@ func (s *Store) newlyHosted() (parts []*part) {
 	return parts
 }
 
-// host queues partitions for their creation; of the watch.
+// host queues partitions for their creation. The watch's goroutine calls it.
 func (s *Store) host(parts []*part) {
 	if len(parts) == 0 {
 		return
@@ -246,7 +247,8 @@ func (s *Store) copyView(force bool) error {
 
 	m, now := s.cl, s.c.Clock.Mono()
 	s.mu.Lock()
-	state, rev, topicsMoved := m.state, m.rev, m.topicsMoved
+	state, rev := m.state, m.rev
+	topicsMoved := m.topicsMoved
 	s.mu.Unlock()
 
 	due := force || topicsMoved > m.copied || now-m.copiedAt >= viewCopyEvery

@@ -99,7 +99,8 @@ func (s *Store) WAL() WALStats {
 	st := WALStats{Rounds: w.rounds.Load(), Bytes: w.bytes.Load(), Full: w.full.Load(), Checkpoints: w.checkpoints.Load()}
 	if r := w.ring.Load(); r != nil {
 		u := r.Usage()
-		st.Active, st.Size, st.Used = u.Open, u.Size, u.Used
+		st.Active = u.Open
+		st.Size, st.Used = u.Size, u.Used
 	}
 	return st
 }
@@ -200,6 +201,8 @@ func (w *writeAhead) tick() {
 	}
 }
 
+// checkpointIfDue runs a checkpoint if the ring is half full, has entries older than walAge, or takes no rounds. A ring
+// that is inherited or has failed is given up afterwards. Without a ring, it creates one if that is due.
 func (w *writeAhead) checkpointIfDue() {
 	r, now := w.ring.Load(), int64(w.s.c.Clock.Mono())
 	if r == nil {
@@ -269,6 +272,9 @@ func (w *writeAhead) restore(parts ...*part) error {
 		if _, holds := r.Holds(k); !holds || (l != nil && l.Err() == nil) {
 			continue
 		}
+
+		// Entries without an owner belong to a removed directory, and are voided without a replay. The others are
+		// replayed only into a directory that bears their topic id.
 		if w.owner(k) == nil {
 			void = append(void, k)
 		} else if id, err := ReadPartitionID(w.s.c.FS, p.dir); err != nil || id != p.tp.ID {

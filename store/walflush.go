@@ -35,7 +35,7 @@ func (w *writeAhead) flushFiles(keys []wal.Key, pace *checkpointPace) (down []*p
 	flush := func() {
 		inParallel(len(parts), w.s.choreWorkers(), func(i int) bool {
 			if logs[i] != nil && logs[i].SyncFiles() == nil {
-				parts[i] = nil
+				parts[i] = nil // flushed; the parts that remain are down
 			}
 			return true
 		})
@@ -88,6 +88,8 @@ func (c *checkpointPace) nextPiece() {
 		c.piece = math.MaxInt64
 	} else {
 		usual := min(max(c.w.roundBytes.Load()*walPieceRounds, walPieceMin), walPieceMax, u.Size/walPieceShare)
+
+		// The checkpoint keeps up if it has written as large a share of its bytes as the rounds have used of their room.
 		share := float64(u.Used-c.began.Used) / float64(c.due(c.total)-c.began.Used)
 		c.piece = max(usual, wal.BlockBytes, int64(share*float64(c.total))-c.done)
 	}
@@ -138,6 +140,9 @@ func (c *checkpointPace) pause() {
 	case <-w.resume: // meant for an earlier pause
 	default:
 	}
+
+	// The round that fills the ring up to resumeAt ends the pause. The ring may be there already, so early is asked
+	// only after resumeAt is set.
 	w.resumeAt.Store(c.due(c.done))
 	defer w.resumeAt.Store(0)
 	if c.early(c.done) {

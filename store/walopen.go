@@ -59,6 +59,7 @@ func LocateWAL(fs vfs.FS, dir string) (wal.Locate, error) {
 
 	dirs := map[wal.Key]string{}
 	return func(k wal.Key) (string, error) {
+		// The topic ids are read for one partition number at a time, when it is first asked for.
 		for _, name := range byNumber[k.Partition] {
 			if id, err := ReadPartitionID(fs, name); err == nil {
 				dirs[wal.Key{Topic: id, Partition: k.Partition}] = name
@@ -124,6 +125,7 @@ func (w *writeAhead) recover() error {
 	return nil
 }
 
+// inherit vets and replays the ring of the last process, and keeps it as a ring that takes no rounds.
 func (w *writeAhead) inherit(r *wal.Reader) error {
 	locate, err := LocateWAL(w.s.c.FS, w.s.c.Dir)
 	if err != nil {
@@ -174,6 +176,8 @@ func (w *writeAhead) open(p *part, o plog.Options) (*plog.Log, plog.Report, erro
 	if w.s.c.usesWAL() {
 		o.Void = func(l *plog.Log) error { return w.void(p, l) }
 	}
+
+	// The ring proves that the log was flushed up to found.End, so a single node's mark rises to there.
 	if w.s.cl == nil && found.End > o.Mark {
 		o.Mark, p.seen = found.End, found.End
 		p.durable.Store(found.End)
@@ -208,6 +212,9 @@ func (w *writeAhead) begin() error {
 	}
 
 	w.notice("it holds records of a partition that is offline; meanwhile each partition is flushed by itself", nil)
+
+	// Only the entries of the partitions that failed still count. The others have been replayed, and are voided so
+	// that no later replay undoes what happens to their logs from now on.
 	r := w.ring.Load()
 	head, keys := r.Head()
 	void := keys[:0]
