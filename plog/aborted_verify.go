@@ -27,6 +27,7 @@ func (r *recovery) verifyAborted() error {
 		return nil
 	}
 
+	// An index that lacks an entry ends the search, since all of them are rebuilt then.
 	open := map[int64]bool{}
 	for _, base := range r.bases {
 		if base >= r.from {

@@ -23,12 +23,15 @@ type arrival struct{ end, date int64 }
 // noteArrival notes a write to the active segment, which now ends at end; under mu.
 func (l *Log) noteArrival(end int64) {
 	a, base := &l.arrivals, l.active.ID().Base
+
+	// The active segment has one mark, which the new one replaces.
 	n := len(a.marks)
 	for n > 0 && a.marks[n-1].end > base {
 		n--
 	}
 	a.marks = a.marks[:n]
 
+	// The marks of deleted segments are dropped only when the slice would have to grow.
 	if n == cap(a.marks) {
 		first := l.segs[0].ID().Base
 		a.marks = slices.DeleteFunc(a.marks, func(m arrival) bool { return m.end <= first })
@@ -53,6 +56,7 @@ func (l *Log) arrived(s *segment.Segment, ages retention.Ages) int64 {
 		return date
 	}
 
+	// The segment has not been written since the log was opened. The time of its file is used if that is the earlier.
 	st, err := l.o.FS.Stat(path.Join(l.o.Dir, segment.Name(s.ID().Base, segment.LogSuffix)))
 	date = ages.Written(st.Changed)
 	if err == nil && st.Changed > 0 && ages.Of(date) > ages.Of(opened) {

@@ -84,6 +84,7 @@ func (c *chain) step(h batch.View) bool {
 		return false
 	}
 
+	// Look up the epoch that this offset must have, and how far it reaches.
 	if base >= c.until {
 		i := sort.Search(len(c.epochs), func(i int) bool { return c.epochs[i].start > base })
 		if i == 0 { // the batch begins below the log start, or is older than leader epochs
@@ -144,7 +145,8 @@ func (c *chain) feed(b []byte) bool {
 
 // run passes the whole batches at the front of b that need no second look, and returns the rest.
 func (c *chain) run(b []byte) []byte {
-	next, until, epoch := c.next, c.until, uint32(c.epoch) //nolint:gosec // compared bit for bit
+	next, until := c.next, c.until
+	epoch := uint32(c.epoch) //nolint:gosec // compared bit for bit
 	for len(b) >= batch.HeaderLen && next < until {
 		h := (*[chainHead]byte)(b)
 		n := batchLen(h[:])
@@ -190,6 +192,8 @@ func (c *chain) runLanes(b []byte, borders []int64) bool {
 	}
 
 	epoch, holes := uint32(begun.epoch), c.holes //nolint:gosec // compared bit for bit
+
+	// Each pass takes one header from every lane, so that their reads from memory overlap.
 	for busy := true; busy; {
 		busy = false
 		for i := range lanes {
@@ -209,6 +213,7 @@ func (c *chain) runLanes(b []byte, borders []int64) bool {
 		}
 	}
 
+	// The lanes must join: each ends at its border and within the epoch, and begins where the one before leads.
 	for i, l := range lanes {
 		if l.pos != l.end || l.next > begun.until || (i > 0 && !begun.leadsTo(l.first)) {
 			return false
@@ -259,6 +264,8 @@ func (l *Log) reconsider(at *stretch) error {
 		return err
 	}
 	sound, err := at.s.Verify(min(pos, at.start), at.to)
+
+	// Verify may stop short of damage without an error. A second call that begins there reports it.
 	if err == nil && sound < at.to {
 		_, err = at.s.Verify(sound, at.to)
 	}

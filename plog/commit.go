@@ -29,6 +29,7 @@ type batchQueue struct {
 }
 
 func (q *batchQueue) push(b queuedBatch) {
+	// The space of popped batches is reused once it is over half of a full list.
 	if len(q.list) == cap(q.list) && q.head > len(q.list)/2 {
 		q.list, q.head = q.list[:copy(q.list, q.list[q.head:])], 0
 	}
@@ -103,6 +104,7 @@ func (l *Log) advance(offset int64) {
 		top.time = b.peak
 	}
 
+	// If the watermark has entered another segment, only the passed batches of that segment count towards its position.
 	if base := l.segs[l.view.Load().floor(high.offset)].ID().Base; base != high.base {
 		high.base, high.pos = base, 0
 		for i := len(passed) - 1; i >= 0 && passed[i].next > base; i-- {

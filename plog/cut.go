@@ -122,6 +122,7 @@ func (l *Log) cutTail(offset int64) error {
 	l.tail.time, l.tail.last = l.active.MaxTime()
 	l.unlock()
 
+	// The file of the epochs changes only if the cut has removed an epoch.
 	if l.lastBatchEpoch() == lastEpoch {
 		return nil
 	}
@@ -180,6 +181,8 @@ func (l *Log) cutFiles(end int64, gone []*segment.Segment) error {
 	}
 
 	renamed := len(gone) > 0
+
+	// Producer snapshots above the new end describe batches that are gone.
 	for n := len(l.ck.files); n > 0 && l.ck.files[n-1] > end; n-- {
 		if err := vfs.IgnoreMissing(l.o.FS.Remove(l.snapshotPath(l.ck.files[n-1]))); err != nil {
 			return err

@@ -33,6 +33,8 @@ func (l *Log) IntactUntil(from int64) int64 {
 		run.to = max(run.to, high.offset)
 	}
 
+	// Merge the run with those that it touches, and drop those below the log start. If another call has stored its
+	// result meanwhile, this one is merely not remembered.
 	runs = slices.DeleteFunc(slices.Clone(runs), func(r offsetRange) bool {
 		touches := r.from <= run.to && run.from <= r.to
 		if touches {

@@ -270,6 +270,8 @@ func (d *dedup) expire(now int64) {
 	}
 
 	graceLeft := min(clock.Millis(window), idGraceMax) - (mono - d.graceFrom)
+
+	// Only a log that decides for itself expires ids by their age. It gives back the id lock after each budget.
 	for more := l.rep == nil || role.Leader; more; {
 		d.mu.Lock()
 		more = d.table.Expire(d.dueAfterGrace(now, graceLeft), idExpireBudget)

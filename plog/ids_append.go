@@ -110,7 +110,7 @@ func (a *idAppend) write(d *dedup, verdict *idVerdict, touch int64) bool {
 
 	var p pending
 	if !l.screen(&a.in, &p, out, next, touch) {
-		a.whole = out.Duplicate && l.pids.Check(&p.b).Stamp.CRC != 0
+		a.whole = out.Duplicate && l.pids.Check(&p.b).Stamp.CRC != 0 // a batch that lost records is noted with CRC 0
 		return false
 	}
 
@@ -136,7 +136,8 @@ func (a *idAppend) write(d *dedup, verdict *idVerdict, touch int64) bool {
 		out.Err = errAgain
 		return false
 	case verdict.lose != nil:
-		in, p.v, p.b.CRC = &a.without, a.without.Batch, 0
+		in, p.v = &a.without, a.without.Batch
+		p.b.CRC = 0
 		if int64(len(p.v)) > l.cfg.SegmentBytes { // compressed again, it may have grown
 			out.Err = ErrTooLarge
 			return false

@@ -93,6 +93,8 @@ func (d *dedup) checkpoint(closing bool) {
 	d.mu.Lock()
 	end := l.end.Load()
 	head, tail := d.table.Positions()
+
+	// A snapshot is also due when the files hold ids that have left the table: all of them, or those of a full file.
 	emptied := head == tail && head != f.head
 	spent := emptied || (len(f.full) > 0 && f.full[0].end <= head)
 	due := closing && end <= limit
@@ -171,6 +173,7 @@ func (d *dedup) writeFull(file *idmap.File, end int64) error {
 	return nil
 }
 
+// writeNewest writes the file that lists the full ones still in use, and then removes all others.
 func (d *dedup) writeNewest(file *idmap.File, head int64) error {
 	l, f := d.l, &d.disk
 	f.full = slices.DeleteFunc(f.full, func(full fullIDFile) bool { return full.end <= head })
@@ -249,6 +252,8 @@ func (d *dedup) readFile(offset int64) (file *idmap.File, sum uint32, err error)
 // restoreFrom enters the ids of a file, but none that was settled before the one at the offset oldest.
 func restoreFrom(t *idmap.Table, file *idmap.File, oldest int64) {
 	runs := file.Runs
+
+	// While the table is empty, the id at oldest has not been met yet, and the runs before it are skipped.
 	for _, tail := t.Positions(); tail == 0 && len(runs) > 0; runs = runs[1:] {
 		if i := slices.IndexFunc(runs[0].Entries, func(e idmap.Entry) bool { return e.Offset == oldest }); i >= 0 {
 			runs[0].Entries = runs[0].Entries[i:]

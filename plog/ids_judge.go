@@ -123,6 +123,8 @@ func (d *dedup) lookUp(peers []*dedup, v batch.View, ids []idmap.ID, end int64) 
 	for _, peer := range peers {
 		high := peer.l.lim.high.Load()
 		peer.table.Find(ids, func(i int, h idmap.Hit) {
+			// A copy may still vanish if it is in an open transaction other than the batch's, or if it depends on
+			// offsets above the high watermark of another partition.
 			if h.Pending && (!txn || h.Producer != own) || peer != d && h.Needs >= high {
 				waits = true
 				return
@@ -134,6 +136,8 @@ func (d *dedup) lookUp(peers []*dedup, v batch.View, ids []idmap.ID, end int64) 
 			if originals == nil {
 				originals = make([]original, len(ids))
 			}
+
+			// Of several copies, one with the same content is preferred, and among those the one in this partition.
 			o, same := &originals[i], h.Content == ids[i].Content
 			better := same && (!o.same || peer == d)
 			if !o.found || better {
@@ -224,6 +228,7 @@ func (d *dedup) fits(v batch.View, n int, c *idmap.Config, now int64) error {
 func (d *dedup) report(out *AppendOut, ids []idmap.ID, originals []original) {
 	drops, here := Drops{Base: out.Base}, d.l.o.Partition
 	for i := range ids {
+		// The original is a stored record, or else the earlier record of this batch with the same id.
 		o := original{ids[i].Twin != idmap.None, true, here, 0, nil}
 		if originals != nil && originals[i].found {
 			o = originals[i]
@@ -239,6 +244,8 @@ func (d *dedup) report(out *AppendOut, ids []idmap.ID, originals []original) {
 	}
 
 	out.Drops = &Drops{drops.Base, drops.List}
+
+	// Only if the whole batch repeats consecutive records of this partition can their offsets stand for it.
 	first := drops.List[0].Offset
 	inOrder := int64(len(drops.List)) == out.Last-out.Base+1
 	for i, drop := range drops.List {

@@ -220,6 +220,8 @@ func (r *idLoad) read(from, to int64, fn func(*segment.Segment, batch.View), los
 		err := r.readSegment(s, from, to, fn)
 		s.Unpin()
 
+		// Unreadable batches are skipped: a stretch of known damage, or else the rest of the segment. An error of the
+		// file system, or damage in a replica, ends the load instead, and the next Tick tries again.
 		next := v.next(i, to)
 		if damage, ok := errors.AsType[*segment.DamageError](err); ok {
 			if l.rep != nil { // it will be healed, and a table without its ids would take their duplicates
@@ -278,6 +280,8 @@ func (r *idLoad) windowStart() (int64, error) {
 		idle = ages.Of(r.fileTime(segs[i-1]))
 	}
 
+	// Go back a segment at a time, until the window is covered or the later segments have enough ids. They need not be
+	// counted if the whole log has no more offsets than the table takes.
 	for ; i > 0 && ages.Of(r.fileTime(segs[i-1]))-idle <= c.WindowMs; i-- {
 		if i == len(segs) || r.guessTo-segs[0].ID().Base <= int64(c.MaxIDs) {
 			continue

@@ -21,6 +21,8 @@ func (d *dedup) admitMirrored(raw []byte, floor, now int64) ([]byte, error) {
 		return raw, nil
 	}
 
+	// Records are counted in place of their ids, which is cheap and never too few. Only if the first batch seems not
+	// to fit are its ids counted.
 	size, free := 0, max(c.MaxIDs-d.table.Held(), 0)
 	for v := range batchesOf(raw) {
 		if !v.Attrs().Control() && v.LastOffset() >= floor {

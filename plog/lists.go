@@ -34,8 +34,8 @@ type loadedList struct {
 	idle atomic.Int32
 }
 
-// id is false for a segment that needs no list, may still change, or has left the log. A segment whose index a start
-// has rebuilt is not sealed yet, and needs its list most.
+// id names the list of a segment. ok is false for a segment that needs no list, may still change, or has left the log.
+// A segment whose index a start has rebuilt is not sealed yet, and needs its list most.
 func (o *offsetLists) id(s *segment.Segment) (id offsetlist.ID, ok bool) {
 	base, v := s.ID().Base, o.l.view.Load()
 	if base >= o.l.holes.Load() {
@@ -134,6 +134,7 @@ func (o *offsetLists) relist(s *segment.Segment, id offsetlist.ID) {
 	}
 }
 
+// write puts the listed base offset back into one batch, durably. It does nothing if the segment has left the log.
 func (o *offsetLists) write(s *segment.Segment, m offsetlist.Move) error {
 	f, err := o.l.o.FS.OpenFile(o.l.pathOf(s), os.O_RDWR, 0)
 	// Only after the opening: compaction gives the name to another segment, and a new replica takes the whole directory.

@@ -43,6 +43,8 @@ var errKeptFree = fmt.Errorf("%w (the remaining space is reserved for the node's
 func (l *Log) hasSpace(use space.Use, n int) bool {
 	d := l.o.Load
 	admitted := d.Space.Admit(use, n)
+
+	// Blocks that were reserved ahead are given back first, and recycled files only if the bytes were not admitted.
 	if !admitted || d.Space.Low() { // early, since a cluster node whose disk counts as full gives its partitions away
 		d.releaseAhead(l)
 	}

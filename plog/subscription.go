@@ -100,6 +100,7 @@ func (all *subscribers) remove(s *Subscription) {
 // deliver moves every subscription into its inbox. It comes before the change is stored.
 func (all *subscribers) deliver() {
 	for _, s := range *all {
+		// Push the subscription on the inbox's stack, which other logs push on too.
 		s.index, s.below = -1, nil
 		for !s.inbox.top.CompareAndSwap(s.below, s) {
 			s.below = s.inbox.top.Load()

@@ -40,7 +40,8 @@ func (l *Log) readTail(epoch int32, in *ReadIn, out *Fetch) error {
 		return err
 	}
 	end := spot{offset: l.end.Load(), base: l.active.ID().Base, pos: l.active.Size()}
-	out.Start, out.Stable, out.High = l.lim.start.Load(), l.lim.stable.Load(), l.lim.high.Load()
+	out.Start = l.lim.start.Load()
+	out.Stable, out.High = l.lim.stable.Load(), l.lim.high.Load()
 	l.mu.Unlock()
 
 	if in.From < out.Start || in.From > end.offset {

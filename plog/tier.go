@@ -140,6 +140,8 @@ func (t Tier) Diverged() bool {
 	if epoch := l.EpochAt(m.End - 1); epoch == m.Epoch || epoch < 0 {
 		return false
 	}
+
+	// The epochs differ. That counts if the offset is not committed here, or if a batch with records bears it out.
 	_, proven := t.recordsAt(m.End - 1)
 	return at.High < m.End || proven
 }
@@ -155,7 +157,8 @@ func (t Tier) Contradicts() bool {
 	return ok && epoch >= 0 && epoch != m.Epoch
 }
 
-// recordsAt is false for a hole, for damage, and for the empty batch of a repair. Their epochs prove nothing.
+// recordsAt returns the leader epoch of the batch that holds an offset. ok is false for a hole, for damage, and for the
+// empty batch of a repair, whose epochs prove nothing.
 func (t Tier) recordsAt(offset int64) (epoch int32, ok bool) {
 	var f Fetch
 	defer f.Release()

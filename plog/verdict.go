@@ -23,6 +23,8 @@ func (v *verdict) confirmed(
 		return len(expired)
 	}
 
+	// A verdict lets segments go once the settings are the same and were confirmed after it. Until then it is not
+	// replaced, or its moment would keep moving ahead of the confirmations.
 	stands := v.below > start && v.by == *cfg
 	waits := stands && asOf < v.at
 	limit := start

@@ -48,6 +48,7 @@ func (l *Log) askedAgain(from int64) bool {
 		return false
 	}
 
+	// The top three bits of a multiplicative hash choose one of the eight slots.
 	slot := &l.wary.asked[uint64(from)*0x9e3779b97f4a7c15>>61]
 	if slot.from.Swap(from) != from {
 		slot.times.Store(0)
@@ -106,7 +107,8 @@ func (l *Log) newestTime(s *segment.Segment) int64 {
 		return -1
 	}
 
-	known.of, known.size, known.ms = s, size, ms
+	known.of, known.size = s, size
+	known.ms = ms
 	return ms
 }
 
@@ -118,6 +120,7 @@ type lastEpoch struct {
 	contradicted bool  // the checkpoint had to know it
 }
 
+// noteLastEpoch keeps the epoch of a replica's last batch for CheckLastEpoch, unless the epoch checkpoint confirms it.
 func (l *Log) noteLastEpoch(r *recovery) {
 	end, list := l.end.Load(), *l.epochs.Load()
 	if l.rep == nil || len(list) == 0 || end == l.lim.start.Load() {
