@@ -134,6 +134,8 @@ func (s *Segment) keepInMemory(end int64, pieces ...[]byte) (kept bool, err erro
 	if s.tail.span.Append(pool, w.end, pieces...) {
 		return true, nil
 	}
+
+	// The pool is used up. Writing this segment's bytes frees their memory for a second try.
 	if err := s.WriteBuffered(); err != nil {
 		return false, err
 	}

@@ -168,6 +168,8 @@ func (t *buffered) writeDirect(f vfs.File, from, to int64) error {
 
 	last := lastBlocks.Get().(*[blockLen]byte)
 	defer lastBlocks.Put(last)
+
+	// The partial last block is written from a copy that is filled up with zeros.
 	if rest := int(to % blockLen); rest > 0 {
 		piece := &t.loan.Pieces[len(t.loan.Pieces)-1]
 		whole := len(*piece) - rest

@@ -13,6 +13,8 @@ func Contiguous(n int) (b []byte, free func()) {
 	if err != nil {
 		return Aligned(n), func() {}
 	}
+
+	// Skip to the first border of a huge page. The mapping has one such page to spare for that.
 	b = all[-uintptr(unsafe.Pointer(&all[0]))&(hugePage-1):][:n:n]
 	adviseHuge(b)
 	return b, func() { _ = unmapOS(all) } // it fails only for a range that is not a mapping

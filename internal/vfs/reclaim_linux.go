@@ -50,6 +50,8 @@ func (r *reclaimer) remove(name string) error {
 	if err != nil {
 		return os.Remove(name)
 	}
+
+	// Pacing truncates the file, so it is only for one that nobody else can see.
 	if err = os.Remove(name); err != nil || !canWait(f) || !f.alone(0) {
 		_ = f.Close() // nothing was written
 		return err

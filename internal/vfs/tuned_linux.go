@@ -108,6 +108,7 @@ func (f *osFile) Uncache(off, n int64) error {
 		length = 0 // to the end of the file, however large its last folio is
 	}
 
+	// The advice may be ignored, so the pages are looked up after each try.
 	for range uncacheTries {
 		advise := func() error { return unix.Fadvise(f.fd, from, length, unix.FADV_DONTNEED) }
 		if err := retry(advise); err != nil {

@@ -55,6 +55,8 @@ func compareKeys(a, b Key) int {
 
 // DecodeControl reads the bytes of ControlFile. The error is ErrDamaged.
 func DecodeControl(b []byte) (Control, error) {
+	// The second copy, which begins in the middle, serves if the first is damaged. No checksum covers the mark of the
+	// label, so either copy of that counts.
 	for _, record := range [][]byte{b, b[len(b)/2:]} {
 		if c, ok := decodeRecord(record); ok {
 			marked := len(b) > 2*c.recordLen() && bytes.HasSuffix(b, []byte(labelledMark))

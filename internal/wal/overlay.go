@@ -86,6 +86,7 @@ func (f *patchedFile) ReadAt(b []byte, off int64) (int, error) {
 		return n, err
 	}
 
+	// Entries may reach beyond the end of the file. What lies between reads as zeros.
 	clear(b[n:])
 	n = max(n, int(min(int64(len(b)), f.patches[len(f.patches)-1].end-off)))
 	end := off + int64(n)

@@ -97,6 +97,7 @@ func (r *Reader) Scan(fn func(Entry) error) (rep Report, err error) {
 	var entries []Entry
 	behind := int64(0) // the round before
 	for _, h := range r.layout.rounds {
+		// A gap in the numbers is rounds that were flushed, as this later one proves.
 		if h.seq > rep.next {
 			rep.Damage = append(rep.Damage, Damage{From: rep.next, To: h.seq, Pos: behind})
 		}
@@ -139,6 +140,7 @@ func (r *Reader) reportEnd(rep *Report, behind int64) {
 		return
 	}
 
+	// A block that resembles the next round is that round with a torn header.
 	for _, s := range l.suspects {
 		if rep.Torn == nil && s.is(rep.next, r.Salt) {
 			rep.Torn = &Torn{Seq: rep.next, Pos: s.pos, Bytes: BlockBytes}

@@ -161,6 +161,8 @@ func (r *Ring) write(c *Control, at Mark, length int64, entries []Entry) error {
 	}
 
 	pos, zeros := at.pos%c.Size, int64(0)
+
+	// A round that reaches unwritten blocks also writes zeros ahead, which spares the next flushes a change of metadata.
 	if end := pos + length; end > r.filled {
 		if length <= growRoundMax {
 			zeros = min(max(end, growMin), growMax, c.Size-end)

@@ -21,7 +21,8 @@ const sealMagic = "SKWE"
 // It is for the goroutine of Append.
 func (r *Ring) Seal() error {
 	r.mu.Lock()
-	c, next, head := r.c, r.next, r.head
+	c := r.c
+	next, head := r.next, r.head
 	due := r.f != nil && !r.failed && next > max(r.sealed, c.Tail) && head+BlockBytes-r.tail <= c.Size
 	r.mu.Unlock()
 	if !due {
@@ -30,6 +31,7 @@ func (r *Ring) Seal() error {
 
 	r.sealed = next
 	err := r.buf.use(next, BlockBytes, func(b []byte) error {
+		// A seal is the header of an empty round, with another magic and so another checksum.
 		encodeRound(b, c.Salt, next, nil)
 		copy(b, sealMagic)
 		be.PutUint32(b[44:], sum(b[:44]))

@@ -88,10 +88,10 @@ func (f *vetted) contradicts(e *Entry) (found bool) {
 
 	f.walk(e.Pos+int64(len(e.Data)), func(pos int64, v batch.View) {
 		switch at := pos - e.Pos; {
-		case v.LeaderEpoch() < own.LeaderEpoch():
-		case at+int64(len(v)) <= 0:
+		case v.LeaderEpoch() < own.LeaderEpoch(): // older than the entry
+		case at+int64(len(v)) <= 0: // before the entry: it counts if the file is short and has the entry's offsets
 			found = found || (f.walked == f.size && e.Pos > f.size && v.LastOffset() >= own.BaseOffset())
-		case at < 0:
+		case at < 0: // it lies across the entry's beginning
 			found = true
 		default: // base offset and leader epoch have no checksum: a difference there alone may be damage
 			twin, _, err := batch.Next(e.Data[at:])

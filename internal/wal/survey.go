@@ -56,6 +56,7 @@ func (r *Reader) survey(f vfs.File) (*layout, error) {
 	slices.SortStableFunc(l.rounds, func(a, b located) int { return cmp.Compare(a.seq, b.seq) })
 	l.rounds = slices.CompactFunc(l.rounds, func(a, b located) bool { return a.seq == b.seq })
 
+	// A file of full length in which no block bears the salt is this ring only if it has the label.
 	if !r.Labelled {
 		return l, nil
 	}

@@ -86,6 +86,8 @@ func (w Log) TryRead(in plog.ReadIn, out *plog.Fetch) (Download, error) {
 		}
 
 		at := w.Offsets()
+
+		// The local log has the offset, and the tier's key has not deleted it.
 		if !outside && in.From >= at.Start {
 			out.Start = min(at.Start, out.Stable)
 			return nil, nil
@@ -217,6 +219,7 @@ func (w Log) EpochEnd(ctx context.Context, epoch int32) (int32, int64, error) {
 func (w Log) IntactUntil(ctx context.Context, from int64) int64 {
 	from = max(from, w.Offsets().Start)
 	if from >= w.Local.Offsets().Start {
+		// The start is read again, since retention may have deleted that offset during the walk.
 		if to := w.Local.IntactUntil(from); !w.Mark().Holds() || from >= w.Local.Offsets().Start {
 			return to
 		}
