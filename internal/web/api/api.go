@@ -254,6 +254,8 @@ func (c *call) execute(op operation) error {
 	c.ctx, cancel = context.WithTimeout(c.ctx, c.Timeout)
 	defer cancel()
 
+	// The level is read before the handler runs, because it may rise meanwhile. A problem that lists results is
+	// passed on as it is, since some records may be stored.
 	limited := c.r.Method == http.MethodPost && !c.Upgraded()
 	err := op.run(c)
 	if limited && err != nil && problemOf(err).Extra["results"] == nil &&

@@ -42,8 +42,8 @@ func (b *body) read(w http.ResponseWriter, r *http.Request) error {
 	}
 }
 
-// readSome reads until the end, or until so much has arrived that the time limit begins anew. It does not while memory
-// is short, so that slow clients cannot keep others out.
+// readSome reads until the end, or until so much has arrived that the time limit begins anew. While memory is short the
+// limit does not begin anew, so that slow clients cannot keep others out.
 func (b *body) readSome(w http.ResponseWriter, r *http.Request, most int64) (done bool, _ error) {
 	ctx, cancel := context.WithTimeout(r.Context(), b.Timeout)
 	defer cancel()
@@ -102,6 +102,8 @@ func (b *body) tooLarge() error {
 		"the body is past sekali.http.request.max.bytes, %d; send fewer records at once", b.RequestBytes)
 }
 
+// charge counts n more bytes of the body, and waits for room for them in the pool. Beyond the share of all bodies it
+// charges nothing, and succeeds only for a body that is alone.
 func (b *body) charge(ctx context.Context, n int64) bool {
 	b.counted += n
 	if all := b.bodies.Add(n); all > b.bodyShare && n > 0 {

@@ -112,12 +112,13 @@ func (d *decoder) more(end jsontext.Kind) bool {
 	return false
 }
 
+// object reads an object. member is called for each name, and reads the value or returns false for an unknown name.
 func (d *decoder) object(member func(name string) bool, required ...string) {
 	if !d.enter('{', "an object") {
 		return
 	}
 
-	var seen uint
+	var seen uint // bit i stands for required[i]
 	for d.more('}') {
 		name := string(d.text())
 		if d.err == nil && !member(name) {

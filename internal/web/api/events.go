@@ -37,6 +37,8 @@ type stream struct {
 	announced int // how many partitions the topic had at the last look
 }
 
+// events streams records until the client leaves or an error ends it. Once the stream has begun, an error can have no
+// status, and is sent as the last event.
 func (c *call) events() error {
 	leave, err := c.enterStream()
 	if err != nil {
@@ -273,7 +275,8 @@ type wake struct {
 	ok     bool
 }
 
-// follow sends records until a watch fails, and then returns nil.
+// follow sends records as they are committed. It returns nil when a watch fails, so that the caller looks up the
+// leaders again.
 func (s *stream) follow(ctx context.Context) error {
 	led, err := s.leaders(ctx)
 	if err != nil {
@@ -324,6 +327,7 @@ func (s *stream) follow(ctx context.Context) error {
 
 // watch waits at a leader for committed records in any of its partitions.
 func (s *stream) watch(ctx context.Context, leader int32, places []place) wake {
+	// The Fetch asks for no records, only for the last stable offsets once there is something to read.
 	req, t := kmsg.NewPtrFetchRequest(), kmsg.FetchRequestTopic{TopicID: s.topicID}
 	req.Version = 13
 	req.ReplicaID, req.SessionEpoch = -1, -1
@@ -354,6 +358,7 @@ func (s *stream) watch(ctx context.Context, leader int32, places []place) wake {
 		}
 	}
 
+	// A watch that has found nothing pauses, so that one that keeps returning at once does not spin.
 	w.ok = w.ready != nil || clock.SleepUnless(s.Clock, watchPause, ctx.Done())
 	return w
 }

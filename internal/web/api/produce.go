@@ -48,6 +48,8 @@ func (d *decoder) expect() *front.Position {
 
 func (c *call) produce() error {
 	topic, limits := c.r.PathValue("topic"), c.Limits
+
+	// For a large body the topic's limit is looked up first, so that the decoder can stop at headers that exceed it.
 	if len(c.body) > smallWrite {
 		t, err := c.as.Topic(c.ctx, topic)
 		if err != nil {
@@ -79,6 +81,8 @@ func (c *call) produceOne() error {
 	return c.produceRecords(c.r.PathValue("topic"), []front.Record{r}, nil)
 }
 
+// produceRecords stores the records of one request, and responds. If only some of them fail, the problem has the result
+// of each.
 func (c *call) produceRecords(topic string, records []front.Record, expect *front.Position) error {
 	c.decoded(write{topic, records})
 	if err := c.checkNamedPartitions(write{topic, records}); err != nil {
@@ -200,6 +204,8 @@ func (c *call) identify(topic string, records []front.Record, key *requestKey) e
 	var described front.Topic
 	for i := range records {
 		r := &records[i]
+
+		// The topic is looked up only if a record has headers, one of which could be that of the message id.
 		if len(r.Headers) > 0 && described.Name == "" {
 			var err error
 			if described, err = c.as.Topic(c.ctx, topic); err != nil {

@@ -180,6 +180,8 @@ func (w *proxyWrite) storeAs(s spelling) error {
 	return cmp.Or(err, w.halt, cmp.Or(w.failures...))
 }
 
+// storeChunk stores some records and notes their results. A failure halts the later chunks, unless it is that of a
+// record which is skipped for its size. An unknown outcome goes before other reasons to halt.
 func (w *proxyWrite) storeChunk(chunk []front.Record, key *requestKey, o front.AppendOptions) {
 	results, err := w.store(w.topic, chunk, key, o)
 	for i := range chunk {
@@ -203,6 +205,7 @@ func (w *proxyWrite) storeChunk(chunk []front.Record, key *requestKey, o front.A
 func (p *progress) note(r front.Result) {
 	at := placed{offset: r.Offset, partition: r.Partition}
 	if r.Err != nil {
+		// Consecutive records that have failed for one reason share an entry.
 		if n := len(p.failures); n == 0 || !errors.Is(r.Err, p.failures[n-1]) {
 			p.failures = append(p.failures, r.Err)
 		}

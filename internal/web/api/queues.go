@@ -45,6 +45,7 @@ func (c *call) take() error {
 		return err
 	}
 
+	// The body is decoded, so its memory is given back before the wait. Records count towards the budget of pages.
 	c.memory.release()
 	memory, patience := lease{pool: c.pages}, readPatience
 	defer memory.release()
@@ -74,7 +75,8 @@ func (c *call) take() error {
 	return c.sendTaken(taken, &memory)
 }
 
-// sendTaken sees to it that no record is dropped because its response could not be sent.
+// sendTaken responds with the records that a take has locked. It gives back or excuses those that it cannot send, so
+// that no record is dropped because of a response that was not sent.
 func (c *call) sendTaken(taken *front.Taken, memory *lease) error {
 	if err := c.r.Context().Err(); err != nil && len(taken.Receipts) > 0 {
 		c.as.Unsend(taken.Receipts...)

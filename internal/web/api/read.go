@@ -89,6 +89,8 @@ func (c *call) parseRead() (from front.Position, o front.ReadOptions, err error)
 	return from, o, err
 }
 
+// read responds with records of one partition, after a wait for the first if that is asked for. A large response is
+// read and sent in pieces of readPiece, so that a slow client holds little memory.
 func (c *call) read() error {
 	from, o, err := c.parseRead()
 	if err == nil {

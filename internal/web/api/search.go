@@ -54,6 +54,8 @@ func (c *call) search() error {
 	if err != nil {
 		return err
 	}
+
+	// The fields of the status continue the object, so their opening brace is left out.
 	return c.send(append(append(text, fields[1:]...), '\n'))
 }
 

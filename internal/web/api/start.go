@@ -84,6 +84,7 @@ func (c *call) startOfLast(at front.Position, o front.ReadOptions, n int64) (int
 			return 0, err
 		}
 
+		// The page has not reached the end of the span, whose last records are the ones wanted.
 		if page.Next.Offset < end && span > 1 {
 			span /= 2
 			continue
@@ -104,7 +105,7 @@ func (c *call) startOfLast(at front.Position, o front.ReadOptions, n int64) (int
 			}
 		}
 		end = at.Offset
-		span = max(span, 2*span)
+		span = max(span, 2*span) // the product may overflow
 	}
 	return max(start, b.Start), nil
 }

@@ -41,7 +41,8 @@ func describe(t *front.Topic, bounds []front.Bounds) topicJSON {
 	for i, p := range t.Partitions {
 		one := partitionJSON{Partition: i, Leader: p.Leader, Replicas: p.Replicas}
 		if i < len(bounds) {
-			one.Start, one.Stable, one.End = &bounds[i].Start, &bounds[i].Stable, &bounds[i].End
+			one.Start = &bounds[i].Start
+			one.Stable, one.End = &bounds[i].Stable, &bounds[i].End
 		}
 		out.Partitions = append(out.Partitions, one)
 	}

@@ -144,6 +144,8 @@ func (s *writeSet) needs() (all []need) {
 	return append(all, receiptNeeds(s.accepts)...)
 }
 
+// transact makes one attempt at the transaction of a request. The error is a knownReceipt if the key has been used, and
+// errNoReceipts if WritesTopic has to be set up again.
 func (c *call) transact(key *requestKey, set *writeSet) (response []byte, _ error) {
 	if err := c.ensureReceipts(); err != nil {
 		return nil, err
@@ -175,7 +177,7 @@ func (c *call) transact(key *requestKey, set *writeSet) (response []byte, _ erro
 	return response, err
 }
 
-// appendAll returns the response.
+// appendAll appends the records of all writes in tx, and returns the text of the response.
 func (c *call) appendAll(tx *front.Tx, writes []write) ([]byte, error) {
 	if err := c.checkNamedPartitions(writes...); err != nil {
 		return nil, err

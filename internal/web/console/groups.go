@@ -143,6 +143,7 @@ func (v *visit) group() (any, *failure) {
 	logs, sees := logsOf(reports), v.topicFilter()
 	v.title = id
 
+	// A partition gets a row if a member is assigned to it, or if it has a committed offset.
 	byTP := map[TP]offsetRow{}
 	for i := range g.Members {
 		m := &g.Members[i]

@@ -146,6 +146,7 @@ func (v *visit) producers() (any, *failure) {
 		return []string{r.Client.ID, r.Client.Principal, r.Client.Host}
 	})
 
+	// The histories are fetched in a second survey, only for the producers on this page.
 	keys := []telemetry.Key{telemetry.Everybody}
 	for _, r := range l.Rows {
 		keys = append(keys, r.Key)

@@ -159,6 +159,8 @@ func (r *pageReader) read(read ReadFunc) error {
 	return nil
 }
 
+// kindOf tells what the records of a batch are. committed says whether it came from a committed read, the only kind
+// that lists the aborted transactions.
 func (r *pageReader) kindOf(v batch.View, committed bool) Kind {
 	pid, _ := v.Producer()
 	first, open := r.open[pid]

@@ -198,6 +198,8 @@ func (v *visit) transactions() (any, *failure) {
 		byTP[l.Rows[i].TP] = &l.Rows[i]
 	}
 
+	// Name the groups that wait at each held partition. For a partition of offsetsTopic, also name the queues that
+	// have open claims there.
 	reports := v.survey(Query{Groups: true, Layout: true, Topic: offsetsTopic})
 	journal := collect(reports, func(r *Report) []Topic { return r.Layout })
 	for _, g := range groupsIn(reports) {

@@ -38,7 +38,8 @@ type visit struct {
 
 func (v *visit) may(op auth.Operation, kind auth.ResourceType, name string) bool {
 	if op == auth.Read && kind == auth.Topic && v.cfg.IsJournal != nil && v.cfg.IsJournal(name) { // as for a Fetch
-		op, kind, name = auth.ClusterAction, auth.Cluster, auth.ClusterName
+		op = auth.ClusterAction
+		kind, name = auth.Cluster, auth.ClusterName
 	}
 	return v.cfg.Authorizer == nil || v.cfg.Authorizer.May(v.who, op, kind, name)
 }

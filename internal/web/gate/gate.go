@@ -166,6 +166,8 @@ func (g *Gate) serve(l *Listener, w http.ResponseWriter, r *http.Request) {
 		route = "other" // a redirect's pattern may be the client's path
 	}
 	g.cfg.Served(route, out.status, g.cfg.Clock.Mono()-began)
+
+	// The rest of a rejected request is read only if the response has a length, and so is complete once it is flushed.
 	if out.status >= http.StatusBadRequest && r.ContentLength != 0 && h.Get("Content-Length") != "" {
 		discardBody(w, r)
 	}
@@ -182,6 +184,7 @@ func (g *Gate) admit(l *Listener, out http.Header, r *http.Request) (*session, *
 		return s, p
 	}
 
+	// DNS rebinding gains a page nothing but the rights of a caller without a login, so only such a caller is checked.
 	if !s.proven {
 		if p := g.checkHost(r.Host); p != nil {
 			return nil, p
