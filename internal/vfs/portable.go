@@ -81,7 +81,8 @@ func (f *osFile) WritevAt(bufs [][]byte, off int64) (n int, err error) {
 	}
 	for _, b := range bufs {
 		k, err := f.WriteAt(b, off+int64(n))
-		if n += k; err != nil {
+		n += k
+		if err != nil {
 			return n, err
 		}
 	}

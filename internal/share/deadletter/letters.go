@@ -102,7 +102,7 @@ func (m *mail) compose(ctx context.Context) (failed error) {
 }
 
 // letter returns the letter for one record. If a copy is wanted and is too large, it leaves out the original's headers,
-// and then the whole copy unless the queue holds retention back. The message says what is missing.
+// and then the whole copy. The message says what is missing.
 func (m *mail) letter(ctx context.Context, r front.Receipt, f share.Failed) (front.Record, error) {
 	message := limitMessage
 	if f.Cause == share.Rejected {
