@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,9 +79,17 @@ func describeQueues(ctx context.Context, cl *kgo.Client, names []string) ([]*que
 }
 
 func printQueue(io streams, q *queueadmin.Queue) error {
-	letters := cmp.Or(q.LetterTopic(), "none, so a rejected record is dropped")
-	if q.Settings == nil {
+	enabled := func(setting string) bool { return strings.EqualFold(strings.TrimSpace(q.Settings[setting]), "true") }
+	holds := enabled(share.HoldSetting)
+
+	letters := q.LetterTopic()
+	switch {
+	case q.Settings == nil:
 		letters = "unknown without DescribeConfigs on the group"
+	case letters == "" && holds && enabled(share.ParkSetting):
+		letters = "none, so a rejected record is dropped, but parked if a job of Work rejects it"
+	case letters == "":
+		letters = "none, so a rejected record is dropped"
 	}
 
 	fmt.Fprintf(io.out, "queue         %s\nworkers       %d, %d waiting\ndepth         %s\ndead letters  %s\n",
@@ -94,7 +101,6 @@ func printQueue(io streams, q *queueadmin.Queue) error {
 		fmt.Fprintln(io.out, "problem      ", printable(text))
 	}
 
-	holds := strings.EqualFold(strings.TrimSpace(q.Settings[share.HoldSetting]), "true")
 	if q.Settings != nil && !holds {
 		fmt.Fprintf(io.out, "retention     does not wait for unfinished records, since the queue lacks %s=true\n",
 			share.HoldSetting)
