@@ -117,6 +117,10 @@ func TestTheCommandThatARestorePrintsStartsTheNode(t *testing.T) {
 				t.Errorf("the restore prints: %s", printed)
 			}
 
+			if permanent := strings.Contains(printed, "off for good"); permanent != (settings != nil) {
+				t.Errorf("the restore does not say whether a trial is permanent: %s", printed)
+			}
+
 			_, rest, _ := strings.Cut(printed, "start it by: sekali serve ")
 			flags, _, _ := strings.Cut(rest, "\n")
 			startDaemon(t, append(strings.Fields(flags), "--admin", "none", "--listen", "127.0.0.1:0")...).stop(t)

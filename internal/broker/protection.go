@@ -41,11 +41,15 @@ func (p *protection) check(ctx context.Context, s *Server) error {
 	p.pending = nil
 	switch {
 	case s.cfg.RestoredOpen():
+		if restored && len(lacks) > 0 {
+			s.log.Warn("the restored directory is served with less protection than its node had, and no later start "+
+				"checks that; after a trial, remove it and restore again", "lacks", strings.Join(lacks, " and "))
+		}
 		lacks = nil
 	case restored && len(lacks) > 0:
 		return fmt.Errorf("broker: %s was restored from a node that had %s, and these settings lack that: others could "+
-			"read and change its records. Start it with that node's security settings, or, to serve it as it is, add: "+
-			"--set %s=true", s.cfg.Store.Dir, strings.Join(lacks, " and "), settings.RestoredOpenSetting)
+			"read and change its records. Start it with that node's security settings, or, to serve it as it is, now and "+
+			"at every later start, add: --set %s=true", s.cfg.Store.Dir, strings.Join(lacks, " and "), settings.RestoredOpenSetting)
 	}
 
 	// A safeguard stays on record while it is off, since that may be a mistake which the next backup must not pass on.
