@@ -25,6 +25,8 @@ type Queue struct {
 	Repeated int64 `json:"repeated_offsets"`
 	// Early is the number of delayed and parked records, which Kafka delivers at once.
 	Early int64 `json:"early_records"`
+	// Letters is the number of open letters, which count as finished in Kafka.
+	Letters int64 `json:"open_letters,omitzero"`
 }
 
 // readQueues returns the share groups. Open claims do not count, since the copy aborts their transactions.
@@ -107,6 +109,7 @@ func (x *exporter) queues() error {
 				start := max(p.Start, x.src.start(planned{topic: t.Name, n: p.Partition}))
 				lines = fmt.Appendf(lines, "%s,%d,%d\n", t.Name, p.Partition, start)
 				q.Early += p.Delayed + p.Parked
+				q.Letters += p.Lettered
 				for _, done := range p.Done {
 					q.Repeated += max(done.Last+1-max(done.First, start), 0)
 				}

@@ -14,7 +14,8 @@ func TestQueuesGetFilesOfTheirStarts(t *testing.T) {
 	h := mustOpenHome(t, m)
 	tp := share.TP{Topic: topicOrders, ID: h.Store.Catalog().ByName[topicOrders].ID}
 	state := share.State{Partition: share.NewPartition(share.Progress{TP: tp, Start: 1,
-		Waiting: []share.Waiting{{Span: share.Span{First: 5, Last: 6}, Due: 1 << 42}}}, 7), ByTake: true}
+		Waiting: []share.Waiting{{Span: share.Span{First: 0, Last: 0, Count: 1}, Due: share.Lettered},
+			{Span: share.Span{First: 5, Last: 6}, Due: 1 << 42}}}, 7), ByTake: true}
 	state.Settle(0, &share.Settings{Delays: true})
 	h.journal(t, journal, -1, share.Key{Type: share.KeyState, Group: "billing", TP: tp}.Encode(), state.Encode())
 	for offset, end := range map[int64]string{1: "commit", 2: "abort", 3: "open", 4: "commit"} {
@@ -28,7 +29,7 @@ func TestQueuesGetFilesOfTheirStarts(t *testing.T) {
 	emptyKafka(t, m, kafkaTopics)
 	rep, err := exportAll(m, false)
 	if ok(t, err); len(rep.Queues) != 1 || rep.Queues[0].Group != "billing" || rep.Queues[0].Repeated != 1 ||
-		rep.Queues[0].Early != 2 {
+		rep.Queues[0].Early != 2 || rep.Queues[0].Letters != 1 {
 		t.Fatalf("queues: %+v", rep.Queues)
 	}
 	lines, err := vfs.ReadFile(m, rep.Queues[0].File)

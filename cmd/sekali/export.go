@@ -97,6 +97,10 @@ func warnOfQueues(w io.Writer, queues []export.Queue) {
 		if q.Early > 0 {
 			fmt.Fprintf(w, "    Kafka has no delays, and will deliver %d delayed or parked records at once\n", q.Early)
 		}
+		if q.Letters > 0 {
+			fmt.Fprintf(w, "    Kafka cannot redrive its %d open letters; close them first, or export and keep their "+
+				"dead-letter topics\n", q.Letters)
+		}
 	}
 }
 
