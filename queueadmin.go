@@ -91,7 +91,7 @@ type Letter struct {
 	Gone bool
 }
 
-// LetterOptions are the options of [DB.Letters]. The zero value chooses all whose originals exist.
+// LetterOptions are the options of [DB.Letters]. The zero value chooses all that [DB.Redrive] can close.
 type LetterOptions struct {
 	// Reason chooses the letters whose reason contains this text.
 	Reason string
@@ -99,7 +99,8 @@ type LetterOptions struct {
 	// Limit, if above 0, bounds their number.
 	Limit int
 
-	// WithGone also chooses the letters whose originals are gone, for [DB.RedriveCopies] or [DB.Dismiss].
+	// WithGone also chooses the letters whose originals are gone, for [DB.RedriveCopies] or [DB.Dismiss], and the records
+	// that are parked for a malformed due time.
 	WithGone bool
 }
 

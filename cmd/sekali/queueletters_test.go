@@ -86,3 +86,36 @@ func TestRedriveLeavesOutBadDueTimes(t *testing.T) {
 	x.feeds("", exitOK, "queue redrive q --ignore-due-time --execute", "may be too early: 1")
 	x.prints("consume t --queue q -e", "1900000000")
 }
+
+func TestDescribeNamesATopicThatIsHeldButNotBegun(t *testing.T) {
+	t.Parallel()
+	b := sekalitest.Start(t, sekalitest.Topic("t", 1), sekalitest.Topic("second", 1))
+	x, words := toolsOf(t, b), strings.Fields
+	x.must(words("queue create q --topic t")...)
+	x.must(words("queue delete q")...)
+	x.must(words("group reset-offsets q -t second --to-earliest --queue --execute")...)
+
+	x.shows(`it has not begun topic "t", but holds its retention back because sekali.share.topic names it`,
+		"queue", "describe", "q")
+}
+
+func TestARestoreKeepsTheHoldAndTheCopiesOfLetters(t *testing.T) {
+	words := strings.Fields
+	serve := restoredFrom(t, func(x *tools) {
+		x.must(words("topic create t")...)
+		x.must(words("queue create q --topic t")...)
+		x.feeds("a\n", exitOK, "produce t")
+
+		db := x.connect()
+		ok(t, db.RejectBecause(t.Context(), "closed", takeOne(t, db).Receipt))
+		x.comesToShow("t 0 0 1 closed", "queue", "redrive", "q")
+		x.must(words("topic trim t --before end --execute")...)
+		x.must(words("group alter q --unset " + queueadmin.LetterTopicSetting)...)
+	})
+
+	x := &tools{t, startDaemon(t, serve...)}
+	defer x.d.stop(t)
+	x.shows(share.HoldSetting+" true", "queue", "describe", "q")
+	x.feeds("", exitOK, "queue redrive q --copy --execute", "delivers 1 record again")
+	x.prints("consume t --queue q -e", "a")
+}

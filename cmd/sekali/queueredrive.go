@@ -221,7 +221,8 @@ func explainRedrive(io streams, byObstacle map[obstacle][]queueadmin.Letter, rea
 		"name them with --partition and --offset, or add --ignore-due-time.")
 	note(early, "Records with a bad due time that are delivered at once, which may be too early: %d")
 	note(len(byObstacle[copyMissing]), "Letters that stay open because their originals are gone, and the dead-letter "+
-		"topic has no whole copies that you may read: %d. Settle them by hand, then use sekali queue dismiss.")
+		"topics have no whole copies that you may read: %d. Make sure that you may read those topics and the queue's "+
+		"settings; "+queueadmin.MissingCopyAdvice+".")
 	note(len(byObstacle[copyNotAllowed]), "Letters that stay open because their originals are gone: %d. To append their "+
 		"copies to the topic, add --copy; to close them without a delivery, use sekali queue dismiss.")
 	note(copies, "Letters whose originals are gone, and whose copies go to the end of the topic: %d")

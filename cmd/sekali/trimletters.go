@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -22,9 +23,10 @@ func noteOpenLetters(io streams, flags *clientFlags, topic string) {
 		listed, _ := groupQuery{types: []string{share.Type}}.list(ctx, cl)
 		queues, _ := describeQueues(ctx, cl, listed.Groups())
 		for _, q := range queues {
-			if q.LetterTopic() == topic && q.Letters > 0 {
-				fmt.Fprintf(io.err, "Queue %s has %s. A trim closes none, and takes their reasons and copies; to close "+
-					"them, run: sekali queue dismiss %[1]s\n", cell(q.Name), counted(int(q.Letters), "open letter", "open letters"))
+			if slices.Contains(q.LetterTopics(), topic) && q.Letters > 0 {
+				fmt.Fprintf(io.err, "Queue %s has %s. A trim closes none, and takes their reasons and copies. First "+
+					"deliver them by sekali queue redrive %[1]s --copy, or give them up by sekali queue dismiss %[1]s\n",
+					cell(q.Name), counted(int(q.Letters), "open letter", "open letters"))
 			}
 		}
 		return nil

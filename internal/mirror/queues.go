@@ -52,6 +52,8 @@ var lackOf = map[string]string{
 	share.OrderedSetting: "it would deliver the records of a key out of order",
 	share.PausedSetting:  "it would deliver records although it is paused",
 	share.TopicSetting:   "it would serve any topic",
+
+	share.FormerDeadTopicsSetting: "it would not find the copies of letters in its former dead-letter topics",
 }
 
 // shortfall says what the target lacks, if anything, and whether that speaks against a takeover.
@@ -78,6 +80,7 @@ func (q copiedQueue) shortfall() (text string, isRisk bool) {
 // if a queue is new and the round has not asked for it.
 func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal.QueuePosition, whole bool, err error) {
 	byTake := map[string]bool{}
+	var unbegun []journal.QueuePosition
 	a.locked(func() {
 		var asked map[string]source.Queue
 		for _, b := range a.rounds.begun {
@@ -92,6 +95,7 @@ func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal
 
 		for _, g := range c.Queues.Stored {
 			all = append(all, a.storedPositions(g)...)
+			unbegun = append(unbegun, a.unbegunPositions(g)...)
 			byTake[g.ID] = g.ByTake
 		}
 		for name, q := range asked {
@@ -104,6 +108,17 @@ func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal
 
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
+
+	// A queue that starts elsewhere than at the earliest record has no place in such a topic before it fetches.
+	for _, q := range unbegun {
+		copied, err := a.copyQueue(ctx, string(q.Group), byTake[string(q.Group)])
+		if err != nil {
+			return nil, false, fmt.Errorf("settings of queue %q: %w", q.Group, err)
+		}
+		if copied.earliest {
+			all = append(all, q)
+		}
+	}
 
 	used := map[string]copiedQueue{}
 	for i, q := range all {
@@ -123,6 +138,10 @@ func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal
 		}
 	}
 
+	for _, q := range unbegun {
+		used[string(q.Group)] = a.copiedQueues[string(q.Group)]
+	}
+
 	a.copiedQueues = used
 	return all, whole, nil
 }
@@ -133,6 +152,22 @@ func (a *advancer) storedPositions(g *share.Stored) (all []journal.QueuePosition
 			for _, p := range g.Positions(name, int32(len(t.parts))) {
 				all = append(all, journal.PositionOf(g.ID, p))
 			}
+		}
+	}
+	return all
+}
+
+// unbegunPositions has every partition of the topics that a queue holds by name, since they were created again. Without
+// a position there, the target might not get the queue at all, and its retention would not wait.
+func (a *advancer) unbegunPositions(g *share.Stored) (all []journal.QueuePosition) {
+	for name, fresh := range g.Fresh {
+		t := a.topics[name]
+		if !fresh.NameOnly() || t == nil || !t.followed() || !a.filter.Group(g.ID) {
+			continue
+		}
+
+		for n := range int32(len(t.parts)) {
+			all = append(all, journal.QueuePosition{Group: []byte(g.ID), Topic: name, Partition: n, Start: journal.Unplaced})
 		}
 	}
 	return all

@@ -3,6 +3,7 @@ package share
 // Level6Settings are the settings of a group that 0.4.0 would ignore. A cluster takes them from feature level 6 on, and
 // a single node lists a feature before it stores one.
 var Level6Settings = []string{
+	FormerDeadTopicsSetting,
 	HoldSetting,
 	OrderedSetting,
 	PassLettersSetting,

@@ -108,7 +108,8 @@ type Group struct {
 	ByTake bool // see Defaults
 	Joined bool // it has had members
 	// Fresh has, for each topic that the group has read, a bit for each partition to which share.auto.offset.reset still
-	// applies. Any other partition without a state is new or has lost it, and starts at its beginning.
+	// applies. Any other partition without a state is new or has lost it, and starts at its beginning. An empty
+	// entry, without an id, is the name of a deleted topic that the group holds (HoldSetting).
 	Fresh  map[string]Bits
 	Strays Strays
 }
@@ -124,6 +125,9 @@ func AllOf(id [16]byte, partitions int32) Bits {
 	b := slices.Repeat([]byte{0xff}, int(partitions/8))
 	return Bits{id, string(append(b, 1<<(partitions%8)-1))}
 }
+
+// NameOnly reports whether an entry of Group.Fresh is that of a deleted topic.
+func (s Bits) NameOnly() bool { return s == Bits{} }
 
 // Has reports whether a partition is in the set.
 func (s Bits) Has(n int32) bool { return int(n/8) < len(s.bits) && s.bits[n/8]&(1<<(n%8)) != 0 }

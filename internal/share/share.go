@@ -93,6 +93,8 @@ type Settings struct {
 	Ordered       bool          // [sekali.share.ordered] records with the same key are delivered one after the other
 	PassLetters   bool          // [sekali.share.ordered.pass.letters] a key goes on behind a record that was given up
 
+	FormerDeadTopics string // [sekali.share.former.letter.topics] see LetterTopics
+
 	// The coordinator fills in the rest for each use.
 
 	Wall    int64 // the time, in milliseconds since 1970

@@ -131,3 +131,45 @@ func TestQueueWithoutAPositionIsNamed(t *testing.T) {
 	must(t, err)
 	p.to.take("q", "a")
 }
+
+func TestHoldOfATopicThatWasCreatedAgainIsCopied(t *testing.T) {
+	p, ctx := newPair(t, "jobs"), t.Context()
+	must(t, p.from.DB().EnsureQueue(ctx, "q", "jobs", nil))
+	must(t, p.from.DB().EnsureQueue(ctx, "q", "jobs", map[string]string{"errors.deadletterqueue.topic.name": "dlq.b"}))
+	p.from.delete("jobs")
+	p.from.create("jobs")
+	p.from.write("jobs", "a")
+
+	p.run(mirror.Options{})
+	p.catchUp()
+	must(t, p.switchOver())
+
+	got, err := p.to.DB().DescribeQueue(ctx, "q")
+	holds, former := got.Settings[share.HoldSetting], got.Settings[share.FormerDeadTopicsSetting]
+	if got.Depth < 1 || holds != "true" || former != "dlq.q" {
+		t.Errorf("M14: after the switch the queue is %+v, %v", got, err)
+	}
+	p.to.take("q", "a")
+}
+
+// The letter names its topic by an id that the target does not have.
+func TestCopyOfALetterIsFoundAfterAPromotion(t *testing.T) {
+	p, ctx := newPair(t, "jobs"), t.Context()
+	must(t, p.from.DB().EnsureQueue(ctx, "q", "jobs", nil))
+	p.from.write("jobs", "a")
+	must(t, p.from.DB().Reject(ctx, p.from.take("q", "a")...))
+
+	var letters []sekali.Letter
+	testkit.Eventually(t, "the letter is open", func() bool {
+		letters, _ = p.from.DB().Letters(ctx, "q", sekali.LetterOptions{})
+		return len(letters) == 1
+	})
+	must(t, p.from.DB().ConfigureQueue(ctx, "q", map[string]string{"errors.deadletterqueue.topic.name": ""}))
+
+	p.copyAll(mirror.Options{})
+	p.from.Kill()
+	p.promote()
+	must(t, p.to.DB().Trim(ctx, sekali.Position{Topic: "jobs", Offset: 1}))
+	must(t, p.to.DB().RedriveCopies(ctx, "q", letters...))
+	p.to.take("q", "a")
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,6 +15,8 @@ import (
 	"sekali/internal/share"
 	"sekali/store"
 )
+
+const deadTopicSetting = "errors.deadletterqueue.topic.name"
 
 func groupResource(id string) *api.Refused {
 	if id == "" {
@@ -30,9 +33,12 @@ func (s *Handlers) alterGroupSettings(id string, b *batch, fn alterFunc) *api.Re
 	conf, old := s.settings.Current(), s.store.GroupConfig(id)
 	noList := func(string) (string, bool) { return "", false } // Kafka appends to no setting of a group
 	edit := store.EditGroup(id, func(set map[string]string) error {
+		before := maps.Clone(set)
 		if err := fn(set, noList); err != nil {
 			return err
 		}
+		keepLetterTopics(before, set)
+
 		if err := kafkaconf.CheckGroup(set, conf.Get); err != nil {
 			return api.Refuse(kerr.InvalidConfig, "Setting "+err.Error())
 		}
@@ -43,6 +49,24 @@ func (s *Handlers) alterGroupSettings(id string, b *batch, fn alterFunc) *api.Re
 	})
 	b.add(edit, func(err error) *api.Refused { return s.groupAltered(id, old, err) })
 	return nil
+}
+
+// keepLetterTopics adds a dead-letter topic that a request replaces or removes to the former ones. It does not ask
+// whether letters are open, since one may be written at this moment. Only a request that gives the list a value can
+// shorten it, because a tool that resets the settings that it does not know would give up last copies.
+func keepLetterTopics(before, set map[string]string) {
+	const list = share.FormerDeadTopicsSetting
+	if _, given := set[list]; !given && before[list] != "" {
+		set[list] = before[list]
+	}
+
+	was := strings.TrimSpace(before[deadTopicSetting])
+	replaced := was != strings.TrimSpace(set[deadTopicSetting]) && store.CheckName(was) == nil
+
+	// The list needs feature level 6, which a queue that has nothing else of that level must not bring about.
+	if replaced && share.NeedsLevel6(before) {
+		set[list] = strings.Join(share.LetterTopics(set[list], was), ",")
+	}
 }
 
 // groupAltered puts a group's new settings into effect, unless storing them has failed with err.
@@ -82,9 +106,8 @@ func (s *Handlers) checkDelays(old, set map[string]string) error {
 // guardDeadRecords rejects an AlterConfigs that would drop records by leaving out a group's dead-letter topic. Any
 // other setting that it leaves out falls back to its default, as in Kafka.
 func (s *Handlers) guardDeadRecords(at resource, set map[string]string) *api.Refused {
-	const setting = "errors.deadletterqueue.topic.name"
-	_, named := set[setting]
-	if at.kind != kmsg.ConfigResourceTypeGroupConfig || named || s.store.GroupConfig(at.name)[setting] == "" ||
+	_, named := set[deadTopicSetting]
+	if at.kind != kmsg.ConfigResourceTypeGroupConfig || named || s.store.GroupConfig(at.name)[deadTopicSetting] == "" ||
 		s.engine.Idle() {
 		return nil
 	}
@@ -104,7 +127,7 @@ func (s *Handlers) guardDeadRecords(at resource, set map[string]string) *api.Ref
 		return api.Refuse(kerr.RequestTimedOut, "The group's coordinator cannot tell whether records wait for dead letters.")
 	case reply.Dead > 0:
 		return api.Refuse(kerr.PolicyViolation, fmt.Sprintf("The request leaves out %s, which would drop %d records that "+
-			"wait for their dead letters. Name the setting; an empty value accepts the loss.", setting, reply.Dead))
+			"wait for their dead letters. Name the setting; an empty value accepts the loss.", deadTopicSetting, reply.Dead))
 	}
 	return nil
 }

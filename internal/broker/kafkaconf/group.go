@@ -51,6 +51,7 @@ var groupSettings = func() []GroupSetting {
 		own("sekali.share.backoff.max.ms", kmsg.ConfigTypeLong, "900000"),
 		own("sekali.share.ordered", kmsg.ConfigTypeBoolean, "false"),
 		own("sekali.share.ordered.pass.letters", kmsg.ConfigTypeBoolean, "false"),
+		own("sekali.share.former.letter.topics", kmsg.ConfigTypeString, ""),
 		own("sekali.share.hold.enable", kmsg.ConfigTypeBoolean, "false"),
 		own("sekali.share.park.enable", kmsg.ConfigTypeBoolean, "false"),
 		own("sekali.share.paused", kmsg.ConfigTypeBoolean, "false"),

@@ -23,8 +23,8 @@ type holderCache struct {
 
 // holder is a queue with share.HoldSetting.
 type holder struct {
-	id                 string
-	topic, letterTopic string // as its settings name them, or empty
+	id    string
+	named []string // the topics that its settings name
 }
 
 // Holders is hold.Holders. Both the settings and the topics of a queue are in the metadata, so every node knows them
@@ -62,24 +62,22 @@ func (st *Live) Holders() (byTopic map[[16]byte][]string, known bool) {
 func holdersAmong(groups map[string]map[string]string) (all []holder) {
 	for _, id := range slices.Sorted(maps.Keys(groups)) {
 		if own := groups[id]; holds(own) {
-			all = append(all, holder{id, strings.TrimSpace(own[share.TopicSetting]), strings.TrimSpace(own[queueDeadTopic])})
+			letterTopics := share.LetterTopics(own[share.FormerDeadTopicsSetting], own[queueDeadTopic])
+			all = append(all, holder{id, append(letterTopics, strings.TrimSpace(own[share.TopicSetting]))})
 		}
 	}
 	return all
 }
 
-// topics returns the ids of the topics that a queue has begun to read, and of those that its settings name. The names
-// make a topic that is created again held from its first record on. A deleted queue has no record, and holds nothing.
+// topics returns the ids of the topics that a queue's record or settings name. Going by the names holds a topic that is
+// created again from its first record on. A deleted queue has no record, and holds nothing.
 func (h holder) topics(record *share.Group, catalog *store.Catalog) map[[16]byte]bool {
 	if record == nil {
 		return nil
 	}
 
 	ids := map[[16]byte]bool{}
-	for _, begun := range record.Fresh {
-		ids[begun.ID] = true
-	}
-	for _, name := range []string{h.topic, h.letterTopic} {
+	for _, name := range slices.AppendSeq(slices.Clone(h.named), maps.Keys(record.Fresh)) {
 		if t := catalog.ByName[name]; t != nil {
 			ids[t.ID] = true
 		}

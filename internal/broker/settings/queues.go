@@ -50,6 +50,8 @@ var queueDocs = map[string]string{
 
 	share.OrderedSetting:     "Whether a record is delivered only when every earlier one with its key is finished.",
 	share.PassLettersSetting: "Whether a key of an ordered queue goes on behind its dead letter or parked record.",
+
+	share.FormerDeadTopicsSetting: "Earlier dead-letter topics, which may have copies of open letters. The node adds them.",
 }
 
 // queueRows are the rows of serverSettings for the defaults and limits of share groups.
@@ -189,6 +191,7 @@ func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) sha
 	set.Ordered, set.PassLetters = word(share.OrderedSetting) == "true", word(share.PassLettersSetting) == "true"
 	set.Holds = holds(own)
 	set.DeadTopic = strings.TrimSpace(own[queueDeadTopic])
+	set.FormerDeadTopics = own[share.FormerDeadTopicsSetting]
 	set.Paused = word(share.PausedSetting) == "true"
 	set.Topic = strings.TrimSpace(own[share.TopicSetting])
 

@@ -2,6 +2,7 @@ package shareapi_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"sekali/internal/cluster/status"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/front/queueadmin"
+	"sekali/internal/share"
 	"sekali/sekalitest"
 	"sekali/wire"
 )
@@ -178,20 +180,95 @@ func TestRetentionOfTheDeadLetterTopicWaitsForOpenLetters(t *testing.T) {
 	s.awaitStart("dlq.g", 2, "")
 }
 
-func TestTopicThatIsCreatedAgainIsHeld(t *testing.T) {
-	s, ctx := start(t), t.Context()
+func TestLastCopyOutlivesAChangeOfTheDeadLetterTopic(t *testing.T) {
+	for name, change := range map[string]func(*site){
+		"to two others in turn": func(s *site) {
+			s.configure(queueadmin.LetterTopicSetting, "dlq.b")
+			s.must(s.DB().EnsureQueue(s.t.Context(), "g", "t", map[string]string{queueadmin.LetterTopicSetting: "dlq.c"}))
+		},
+		"to none, and then by a request that resets all else": func(s *site) {
+			s.configure(queueadmin.LetterTopicSetting, "")
+			resp := ask[*kmsg.AlterConfigsResponse](s, s.coordinator(), &kmsg.AlterConfigsRequest{
+				Resources: []kmsg.AlterConfigsRequestResource{{
+					ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
+					Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: share.HoldSetting, Value: new("true")}}}}})
+			s.expect(fmt.Sprint(resp.Resources[0].ErrorCode), "0")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, ctx := start(t), t.Context()
+			s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
+			s.finishAlone(reject)
+			s.expireUpTo("t", 1, "")
+
+			change(s)
+			s.Kill()
+			s.Restart()
+			s.expireUpTo("dlq.g", 0, "has open letters")
+
+			letters := s.letters()
+			if letters[0].Reason == "" {
+				t.Errorf("the letter has lost its reason: %+v", letters)
+			}
+			s.must(s.DB().RedriveCopies(ctx, "g", letters...))
+			s.awaitStart("dlq.g", 2, "")
+		})
+	}
+}
+
+func TestHoldOfAReusedQueueNameIsExplained(t *testing.T) {
+	s, ctx := start(t, sekalitest.Topic("second", 1)), t.Context()
 	s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
-	_, err := s.admin().DeleteTopic(ctx, "t")
+	deleted, err := s.admin().DeleteGroup(ctx, "g")
+	s.must(errors.Join(err, deleted.Err))
+	_, err = s.DB().Take(ctx, "g", "second", sekali.TakeOptions{})
 	s.must(err)
 
-	created, err := s.admin().CreateTopic(ctx, 1, -1, nil, "t")
+	s.putAlone(2)
+	s.expireUpTo("t", 0, "offset 0")
+	s.contains(s.holdFinding("t"), "unset "+share.TopicSetting)
+
+	s.configure(share.TopicSetting, "")
+	s.awaitStart("t", 2, "")
+}
+
+func TestTopicThatIsCreatedAgainIsHeld(t *testing.T) {
+	for _, named := range []string{"t", ""} {
+		t.Run(share.TopicSetting+"="+named, func(t *testing.T) {
+			s, ctx := start(t), t.Context()
+			s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
+			s.configure(share.TopicSetting, named)
+			s.createAgain()
+			s.expireUpTo("t", 0, "offset 0")
+
+			s.Kill()
+			s.Restart()
+			s.expireUpTo("t", 0, "offset 0")
+			s.expect(s.worker("a").fetch(1), "0-0:1")
+		})
+	}
+}
+
+func TestDeleteOffsetsEndsTheHoldOfAName(t *testing.T) {
+	s, ctx := start(t), t.Context()
+	s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
+	s.configure(share.TopicSetting, "")
+	s.createAgain()
+	s.expireUpTo("t", 0, "delete-offsets")
+
+	resp := ask[*kmsg.DeleteShareGroupOffsetsResponse](s, s.coordinator(), &kmsg.DeleteShareGroupOffsetsRequest{
+		GroupID: "g", Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: "t"}}})
+	s.expect(fmt.Sprint(resp.ErrorCode, resp.Topics[0].ErrorCode), "0 0")
+	s.awaitStart("t", 2, "")
+}
+
+// createAgain replaces the topic by one that has two records, each in a segment of its own.
+func (s *site) createAgain() {
+	_, err := s.admin().DeleteTopic(s.t.Context(), "t")
+	s.must(err)
+
+	created, err := s.admin().CreateTopic(s.t.Context(), 1, -1, nil, "t")
 	s.must(err)
 	s.id = created.ID
 	s.putAlone(2)
-	s.expireUpTo("t", 0, "offset 0")
-
-	s.Kill()
-	s.Restart()
-	s.expireUpTo("t", 0, "offset 0")
-	s.expect(s.worker("a").fetch(1), "0-0:1")
 }

@@ -22,9 +22,30 @@ func (s *Handlers) Holder() hold.Leader {
 		}
 		return 0
 	}
-	letterTopic := func(queue string) string { return s.node.Settings.OfQueue(queue, false).DeadTopic }
 
-	return hold.Leader{Partitions: partitions, LetterTopic: letterTopic, Lead: s.lead, Call: s.node.Core.Shares().Call}
+	return hold.Leader{Partitions: partitions, Cause: s.causeOfHold, Lead: s.lead, Call: s.node.Core.Shares().Call}
+}
+
+// causeOfHold is hold.Leader.Cause.
+func (s *Handlers) causeOfHold(queue, topic string, id [16]byte) hold.Cause {
+	set := s.node.Settings.OfQueue(queue, false)
+	var fresh share.Bits
+	var hasRead bool
+	if record := s.node.Settings.Spares().Get(queue); record != nil {
+		fresh, hasRead = record.Fresh[topic]
+	}
+
+	switch {
+	case set.HasLettersIn(topic):
+		return hold.ForLetters
+	case fresh.ID == id:
+		return hold.Begun
+	case topic == set.Topic:
+		return hold.BySetting
+	case hasRead:
+		return hold.CreatedAgain
+	}
+	return hold.Begun
 }
 
 // lead is serve.Config.Lead.

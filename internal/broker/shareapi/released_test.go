@@ -96,9 +96,13 @@ func TestRedriveLeavesABadDueTimeParked(t *testing.T) {
 
 	var letters []sekali.Letter
 	testkit.Eventually(t, "a parked record and a letter", func() bool {
-		letters, _ = db.Letters(ctx, "q", sekali.LetterOptions{})
+		letters, _ = db.Letters(ctx, "q", sekali.LetterOptions{WithGone: true})
 		return len(letters) == 2
 	})
+	if plain, err := db.Letters(ctx, "q", sekali.LetterOptions{Limit: 1}); len(plain) != 1 || plain[0].At.Offset != 1 {
+		t.Errorf("a program that redrives all that it lists gets %+v, %v", plain, err)
+	}
+
 	s.isRejected(db.Redrive(ctx, "q", letters...), "with the right time")
 	s.isRejected(db.RedriveCopies(ctx, "q", letters...), "with the right time")
 

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"sekali/internal/front"
@@ -24,6 +23,11 @@ const (
 	copiesBytes   = 1 << 20
 	copiesTimeout = 30 * time.Second
 )
+
+// MissingCopyAdvice is the remedy for a letter of which neither the original nor a copy was found. A queue that has no
+// setting of feature level 6 does not list its former dead-letter topics by itself.
+const MissingCopyAdvice = "if the queue has had another dead-letter topic, add that to its " +
+	share.FormerDeadTopicsSetting + " and try again; only if no copy is left, settle them by hand and dismiss them"
 
 // CopiesMemory is about what RedriveCopies holds at a time: a page of letters, and copies both as records and encoded.
 const CopiesMemory = pageMemory + 2*copiesBytes
@@ -49,8 +53,8 @@ func RedriveCopies(ctx context.Context, c front.Caller, queue string, letters []
 	}
 
 	if err == nil && len(cp.uncopied) > 0 {
-		err = stillOpen(cp.uncopied, "their originals are gone, and the dead-letter topic has no whole copies; "+
-			"settle them by hand, and dismiss them")
+		err = stillOpen(cp.uncopied, "their originals are gone, and the queue's dead-letter topics have no whole copies; "+
+			MissingCopyAdvice)
 	}
 	return n + cp.appended, cmp.Or(err, r.earlyError())
 }
@@ -67,15 +71,14 @@ type copier struct {
 	uncopied []openLetter
 }
 
-// locate finds the letters in the queue's dead-letter topic.
+// locate finds the letters in the queue's present and former dead-letter topics.
 func (cp *copier) locate(ctx context.Context, open []openLetter) error {
 	settings, err := cp.c.GroupSettings(ctx, cp.queue)
 	if err != nil {
 		return err
 	}
 
-	topic := strings.TrimSpace(settings[LetterTopicSetting])
-	cp.found, err = findCopies(ctx, cp.c, cp.queue, topic, lettersOf(open))
+	cp.found, err = findCopies(ctx, cp.c, cp.queue, letterTopics(settings), lettersOf(open))
 	return err
 }
 

@@ -55,7 +55,9 @@ func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[
 		settings[share.TopicSetting] = topic
 	}
 
-	delete(settings, share.PausedSetting) // written back, it could undo a pause or a resumption of this moment
+	// Written back, these could undo a change of this moment.
+	delete(settings, share.PausedSetting)
+	delete(settings, share.FormerDeadTopicsSetting)
 	maps.Copy(settings, given)
 
 	if err := c.CheckGroupSettings(ctx, queue, settings); err != nil {

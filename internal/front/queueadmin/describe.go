@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"sekali/internal/front"
 	"sekali/internal/front/fronttag"
+	"sekali/internal/share"
 )
 
 // Figures count the records of a queue or of one of its partitions. docs/queue-reference.md defines them.
@@ -68,6 +70,13 @@ type Queue struct {
 // LetterTopic is the name of the dead-letter topic, or empty.
 func (q *Queue) LetterTopic() string { return strings.TrimSpace(q.Settings[LetterTopicSetting]) }
 
+// LetterTopics are the dead-letter topic and the former ones.
+func (q *Queue) LetterTopics() []string { return letterTopics(q.Settings) }
+
+func letterTopics(settings map[string]string) []string {
+	return share.LetterTopics(settings[share.FormerDeadTopicsSetting], settings[LetterTopicSetting])
+}
+
 // Describe returns the figures of a queue, with ages as of nowMs. It creates none.
 func Describe(ctx context.Context, c front.Caller, queue string, nowMs int64) (*Queue, error) {
 	group, err := c.QueueMembers(ctx, queue)
@@ -117,6 +126,21 @@ func Describe(ctx context.Context, c front.Caller, queue string, nowMs int64) (*
 	return q, nil
 }
 
+// heldUnbegun returns the topic that the queue holds by its settings although it has no partition there, if any.
+func (q *Queue) heldUnbegun(ctx context.Context, c front.Caller) string {
+	topic := strings.TrimSpace(q.Settings[share.TopicSetting])
+	holds := q.Settings[share.HoldSetting] == "true" && q.Settings[StartSetting] != "latest"
+	begun := slices.ContainsFunc(q.Partitions, func(p Partition) bool { return p.Topic == topic })
+	if topic == "" || !holds || begun {
+		return ""
+	}
+
+	if _, err := c.Topic(ctx, topic); err != nil { // it is deleted, or the caller may not see its partitions
+		return ""
+	}
+	return topic
+}
+
 func (q *Queue) findProblems(ctx context.Context, c front.Caller) {
 	problem := func(format string, args ...any) { q.Problems = append(q.Problems, fmt.Sprintf(format, args...)) }
 	if q.Paused {
@@ -127,6 +151,10 @@ func (q *Queue) findProblems(ctx context.Context, c front.Caller) {
 	}
 	if q.Parked > 0 {
 		problem("records parked until a redrive: %d", q.Parked)
+	}
+	if topic := q.heldUnbegun(ctx, c); topic != "" {
+		problem("it has not begun topic %.300q, but holds its retention back because %s names it; if the queue is not "+
+			"meant to read it, unset that setting with sekali group alter", topic, share.TopicSetting)
 	}
 
 	if q.Dead == 0 {

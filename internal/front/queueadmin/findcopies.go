@@ -32,7 +32,7 @@ func KeptCopies(ctx context.Context, c front.Caller, queue, topic string, letter
 		return nil, err
 	}
 
-	copies, err := findCopies(ctx, c, queue, topic, letters)
+	copies, err := findCopies(ctx, c, queue, []string{topic}, letters)
 	if err != nil {
 		return nil, err
 	}
@@ -44,15 +44,15 @@ func KeptCopies(ctx context.Context, c front.Caller, queue, topic string, letter
 	return kept, nil
 }
 
-// findCopies finds letters in a dead-letter topic, and returns them by identity. Of several alike, it takes the latest:
+// findCopies finds letters in dead-letter topics, and returns them by identity. Of several alike, it takes the latest:
 // the others are from before a reset, or of a deleted topic of that name.
-func findCopies(ctx context.Context, c front.Caller, queue, topic string,
+func findCopies(ctx context.Context, c front.Caller, queue string, topics []string,
 	letters []Letter) (map[Letter]foundCopy, error) {
 	copies := map[Letter]foundCopy{}
-	ids := map[string][16]byte{}
+	sources := map[string]front.Topic{}
 	for _, l := range letters {
 		copies[identity(l)] = foundCopy{}
-		if _, known := ids[l.Topic]; known {
+		if _, known := sources[l.Topic]; known {
 			continue
 		}
 
@@ -60,23 +60,28 @@ func findCopies(ctx context.Context, c front.Caller, queue, topic string,
 		if err != nil {
 			return nil, err
 		}
-		ids[l.Topic] = source.ID
+		sources[l.Topic] = source
 	}
 
-	if topic == "" {
-		return copies, nil
-	}
-
-	err := readLetters(ctx, c, topic, queue, func(l Letter, stored *front.Stored) {
+	note := func(l Letter, stored *front.Stored) {
 		l = identity(l)
 		latest, wanted := copies[l]
-		if wanted && deadletter.MayBeOf(&stored.Record, ids[l.Topic]) && !stored.Time.Before(latest.written) {
+
+		// A mirror copies no topic ids, so a letter from before a takeover names the id that its topic had on the source.
+		source := sources[l.Topic]
+		ofSource := source.Mirrored || deadletter.MayBeOf(&stored.Record, source.ID)
+
+		if wanted && ofSource && !stored.Time.Before(latest.written) {
 			_, whole := deadletter.Original(&stored.Record)
 			copies[l] = foundCopy{stored.At, stored.Time, whole}
 		}
-	})
-	if errors.Is(err, front.ErrNotFound) {
-		return copies, nil
 	}
-	return copies, err
+
+	for _, topic := range topics {
+		err := readLetters(ctx, c, topic, queue, note)
+		if err != nil && !errors.Is(err, front.ErrNotFound) {
+			return nil, err
+		}
+	}
+	return copies, nil
 }

@@ -23,7 +23,7 @@ type Filter struct {
 	Reason string // text that a letter's reason contains
 	Limit  int
 
-	// Redrivable leaves out the letters whose originals are gone, so that Redrive can close all that are listed.
+	// Redrivable leaves out the letters that are Gone or have a BadTime, which Redrive would leave open.
 	Redrivable bool
 }
 
@@ -77,7 +77,7 @@ func List(ctx context.Context, c front.Caller, queue string, f Filter) (*Plan, e
 		return nil, err
 	}
 
-	if f.Reason != "" && q.LetterTopic() == "" && q.Parked == 0 {
+	if f.Reason != "" && len(q.LetterTopics()) == 0 && q.Parked == 0 {
 		return nil, invalid("reasons are in the dead-letter topic, and queue %.300q has none that the caller may see", queue)
 	}
 
@@ -98,12 +98,13 @@ func List(ctx context.Context, c front.Caller, queue string, f Filter) (*Plan, e
 	}
 
 	slices.SortFunc(p.Letters, compareLetters)
-	if q.LetterTopic() != "" {
-		err := readLetters(ctx, c, q.LetterTopic(), queue, func(l Letter, stored *front.Stored) { p.note(ctx, l, stored) })
+	for _, topic := range q.LetterTopics() {
+		err := readLetters(ctx, c, topic, queue, func(l Letter, stored *front.Stored) { p.note(ctx, l, stored) })
 
 		// A plan can do without reasons, unless they choose its letters.
 		unreadable := errors.Is(err, front.ErrDenied) || errors.Is(err, front.ErrNotFound)
-		tolerated := unreadable && f.Reason == ""
+		formerIsDeleted := topic != q.LetterTopic() && errors.Is(err, front.ErrNotFound)
+		tolerated := formerIsDeleted || (unreadable && f.Reason == "")
 		if err != nil && !tolerated {
 			return nil, err
 		}
@@ -166,7 +167,7 @@ func (p *planner) choose(ctx context.Context, l Letter) {
 
 	l.Gone = p.isGone(ctx, l)
 	switch {
-	case l.Gone && p.Redrivable:
+	case p.Redrivable && (l.Gone || l.BadTime):
 	case len(p.Letters) == p.Limit:
 		p.More = true
 	default:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -50,6 +51,14 @@ func QueueChanges(ctx context.Context, tgt kmsg.Requestor, group string, want Se
 			todo[name] = nil
 		}
 	}
+
+	// This list only grows, since the target's own entries may have the last copies of its letters.
+	const former = share.FormerDeadTopicsSetting
+	delete(todo, former)
+	has, both := share.LetterTopics(d.own[former], ""), share.LetterTopics(d.own[former], want[former])
+	if len(both) > len(has) {
+		todo[former] = new(strings.Join(both, ","))
+	}
 	return todo, err
 }
 
@@ -78,11 +87,15 @@ func SyncQueue(ctx context.Context, tgt kmsg.Requestor, group string, want Setti
 	return lacking, alterQueue(ctx, tgt, group, todo)
 }
 
+var dispensable = []string{
+	share.FormerDeadTopicsSetting, share.HoldSetting, share.PassLettersSetting, share.TopicSetting,
+}
+
 // Dispensable reports whether a takeover may go on although the target is too old for this setting. Every new queue has
 // the hold and its topic unasked, and works without them as any older queue does. Its order and a pause are different:
 // without them it delivers records that must wait.
 func Dispensable(setting string) bool {
-	return setting == share.HoldSetting || setting == share.TopicSetting || setting == share.PassLettersSetting
+	return slices.Contains(dispensable, setting)
 }
 
 func alterQueue(ctx context.Context, tgt kmsg.Requestor, group string, todo map[string]*string) error {

@@ -15,15 +15,26 @@ const (
 	silenceMax = 30 * time.Second
 )
 
+// Cause is why a queue holds a topic. Each has its own remedy.
+type Cause int
+
+// The causes.
+const (
+	Begun        Cause = iota // the queue reads the topic
+	ForLetters                // it is one of share.LetterTopics
+	BySetting                 // the queue has not begun it, but share.TopicSetting names it
+	CreatedAgain              // the queue has read a deleted topic of this name
+)
+
 // Findings names the queues that keep expired records from being deleted. It waits for nothing.
 func (k *Keeper) Findings() []status.Finding { return *k.findings.Load() }
 
 // look returns the findings of one partition. They begin with the first segment that outlives its retention.
 func (k *Keeper) look(node Leader, h held) (found []status.Finding) {
 	// The settings are read first, because the store asks for permits, which need mu.
-	getsLetters := map[string]bool{}
+	causes := map[string]Cause{}
 	for _, queue := range h.queues {
-		getsLetters[queue] = node.LetterTopic(queue) == h.Led.Topic
+		causes[queue] = node.Cause(queue, h.Led.Topic, h.Key.Topic)
 	}
 
 	k.mu.Lock()
@@ -39,10 +50,20 @@ func (k *Keeper) look(node Leader, h held) (found []status.Finding) {
 		holds := s.current(now) && s.start < p.expired[0]
 
 		switch {
-		case holds && getsLetters[queue]:
+		case holds && causes[queue] == ForLetters:
 			f.Text = fmt.Sprintf("queue %.300q has open letters, so retention keeps the expired records of its "+
-				"dead-letter topic and the partition grows", queue)
+				"present or former dead-letter topic and the partition grows", queue)
 			f.Help = "sekali queue redrive lists the letters; redrive or dismiss all of them"
+		case holds && causes[queue] == BySetting:
+			f.Text = fmt.Sprintf("queue %.300q has not begun the topic, but its %s names it, so retention keeps expired "+
+				"records from offset %d on and the partition grows", queue, share.TopicSetting, s.logStart)
+			f.Help = "run a worker on this topic; if the queue is not meant to read it, unset " + share.TopicSetting +
+				" with sekali group alter"
+		case holds && causes[queue] == CreatedAgain:
+			f.Text = fmt.Sprintf("queue %.300q has read a deleted topic of this name and not begun the new one, so "+
+				"retention keeps expired records from offset %d on and the partition grows", queue, s.logStart)
+			f.Help = "run a worker on this topic; if the queue is not meant to read it, stop its workers, and use " +
+				"sekali group reset-offsets and then delete-offsets for this topic"
 		case holds:
 			f.Text = fmt.Sprintf("queue %.300q has not finished offset %d, so retention keeps expired records and the "+
 				"partition grows", queue, max(s.start, s.logStart))

@@ -12,7 +12,8 @@
 //
 // The first round spares the letters of one queue while another still holds their segment.
 //
-// A queue holds its dead-letter topic in the same way, and yields nothing of it while a letter is open.
+// A queue holds its present and former dead-letter topics in the same way, and yields nothing of them while a
+// letter is open.
 package hold
 
 import (

@@ -40,10 +40,10 @@ func (s *site) call(call share.Call, done func(share.Reply)) {
 // permitAfter lets retention ask for three expired segments over so many rounds.
 func (s *site) permitAfter(rounds int) int64 {
 	node := Leader{
-		Partitions:  func([16]byte) int32 { return 1 },
-		Lead:        func(serve.Key) (serve.Led, int16) { return serve.Led{Topic: "t", Log: s, Settled: true}, 0 },
-		Call:        s.call,
-		LetterTopic: func(string) string { return "" },
+		Partitions: func([16]byte) int32 { return 1 },
+		Lead:       func(serve.Key) (serve.Led, int16) { return serve.Led{Topic: "t", Log: s, Settled: true}, 0 },
+		Call:       s.call,
+		Cause:      func(string, string, [16]byte) Cause { return Begun },
 	}
 
 	expired := []int64{10, 20, 30}

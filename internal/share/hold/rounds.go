@@ -25,8 +25,8 @@ const (
 type Leader struct {
 	// Partitions returns how many a topic has.
 	Partitions func(topic [16]byte) int32
-	// LetterTopic returns the name of a queue's dead-letter topic.
-	LetterTopic func(queue string) string
+	// Cause returns why a queue holds a topic.
+	Cause func(queue, topic string, id [16]byte) Cause
 	// Lead and Call are as in serve.Config.
 	Lead func(serve.Key) (serve.Led, int16)
 	Call func(call share.Call, done func(share.Reply))

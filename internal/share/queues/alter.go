@@ -208,7 +208,7 @@ func (t *Table) DropTopics(id string, gone map[string]bool, done func(*kerr.Erro
 				g.keepStrays(p, 0)
 			}
 		}
-		g.forget(func(name string) bool { return gone[name] })
+		g.forgetDeleted(gone)
 
 		unwritten := g.pending.names(gone) || (g.flying != nil && g.flying.names(gone))
 		if unwritten {

@@ -24,7 +24,7 @@ func (s *Service) yield(in share.Call, done func(share.Reply)) {
 
 // yield leaves the Start at 0 if the state cannot vouch for the caller's log, so that everything is kept.
 func (c *call) yield(in *share.Part, out *share.PartReply) {
-	if in.Topic == c.set.DeadTopic && c.g.hasLetters() {
+	if c.set.HasLettersIn(in.Topic) && c.g.hasLetters() {
 		return // the queue does not know where their copies are, and they may be the last ones
 	}
 
@@ -59,12 +59,43 @@ func (c *call) startUnfetched(in *share.Part, out *share.PartReply) *partition {
 	return c.start(in, out, in.Stable)
 }
 
-// yieldUnbegun is for a topic that only the queue's settings name: its dead-letter topic, or its own after that was
-// created again or its progress deleted. It makes no state, which would hide that deletion from a worker that resumes.
+// yieldUnbegun is for a topic that the queue holds by its name: one for its letters, or one to read that was created
+// again or whose progress was deleted. It makes no state, which would hide that deletion from a worker that resumes.
 func (c *call) yieldUnbegun(in *share.Part, out *share.PartReply) {
-	skipsRecords := in.Topic == c.set.Topic && c.set.Start == share.Latest
-	if skipsRecords || in.Topic == c.set.DeadTopic {
+	_, hasRead := c.g.record.Fresh[in.Topic]
+	toRead := hasRead || in.Topic == c.set.Topic
+
+	skipsRecords := toRead && c.set.Start == share.Latest
+	onlyForLetters := !toRead && c.set.HasLettersIn(in.Topic)
+	if skipsRecords || onlyForLetters {
 		out.Start = in.Stable
+	}
+}
+
+// heldNamesMax bounds the deleted topics that a queue's record names.
+const heldNamesMax = 1000
+
+// forgetDeleted forgets deleted topics. A queue with the hold keeps their names, so that a topic that is created again
+// is held from its first record on.
+func (g *group) forgetDeleted(gone map[string]bool) {
+	read := sortedKeys(g.record.Fresh)
+	g.forget(func(name string) bool { return gone[name] })
+	if !g.settings().Holds {
+		return
+	}
+
+	room := heldNamesMax
+	for _, fresh := range g.record.Fresh {
+		if fresh.NameOnly() {
+			room--
+		}
+	}
+
+	for _, name := range read {
+		if gone[name] && room > 0 {
+			g.record.Fresh[name] = share.Bits{}
+			room--
+		}
 	}
 }
 

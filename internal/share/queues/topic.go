@@ -6,7 +6,8 @@ import "github.com/twmb/franz-go/pkg/kerr"
 // A Kafka client may subscribe to several topics, as with any share group, so a session is never refused.
 func (c *call) refusesTopic(topic string) bool {
 	_, begun := c.g.record.Fresh[topic]
-	_, readsOwn := c.g.record.Fresh[c.set.Topic]
+	own, known := c.g.record.Fresh[c.set.Topic]
+	readsOwn := known && !own.NameOnly()
 	if c.Session || begun || !readsOwn {
 		return false
 	}
