@@ -49,7 +49,8 @@ func (p *protection) check(ctx context.Context, s *Server) error {
 	case restored && len(lacks) > 0:
 		return fmt.Errorf("broker: %s was restored from a node that had %s, and these settings lack that: others could "+
 			"read and change its records. Start it with that node's security settings, or, to serve it as it is, now and "+
-			"at every later start, add: --set %s=true", s.cfg.Store.Dir, strings.Join(lacks, " and "), settings.RestoredOpenSetting)
+			"at every later start, add: --set %s=true",
+			s.cfg.Store.Dir, strings.Join(lacks, " and "), settings.RestoredOpenSetting)
 	}
 
 	// A safeguard stays on record while it is off, since that may be a mistake which the next backup must not pass on.

@@ -51,7 +51,7 @@ var queueDocs = map[string]string{
 	share.OrderedSetting:     "Whether a record is delivered only when every earlier one with its key is finished.",
 	share.PassLettersSetting: "Whether a key of an ordered queue goes on behind its dead letter or parked record.",
 
-	share.FormerDeadTopicsSetting: "Earlier dead-letter topics, which may have copies of open letters. The node adds them.",
+	share.FormerDeadTopicsSetting: "Earlier dead-letter topics, which may have the last copies of open letters.",
 }
 
 // queueRows are the rows of serverSettings for the defaults and limits of share groups.
