@@ -24,6 +24,8 @@ type local struct {
 
 	cut error // what Open has cut off the log; nil: nothing
 
+	report atomic.Pointer[func(error)] // by WhenFailed
+
 	// Of the goroutine alone.
 	f        vfs.File
 	size     int64 // of the log: everything below is synced
@@ -110,6 +112,9 @@ func (s *local) run() {
 func (s *local) fail(err error) {
 	s.fault = err
 	s.endSessions()
+	if report := s.report.Load(); report != nil {
+		(*report)(fmt.Errorf("%w: %w", ErrFailed, err))
+	}
 }
 
 func (s *local) commit(r *request) (Outcome, error) {
