@@ -103,8 +103,10 @@ func redriveOriginals(ctx context.Context, c front.Caller, queue string, letters
 	return r, nil
 }
 
-// deliverable returns the open letters of an order that may be delivered, and notes the others. It looks at the
-// originals itself: the queue may not know yet that one is gone, and does not store why it has parked a record.
+// deliverable leaves the letters out of an order that must not be delivered, and notes those that are open. It looks at
+// the originals itself: the queue may not know yet that one is gone, and does not store why it has parked a record.
+//
+// A letter that is closed stays in the order. That changes nothing, but the audit log then shows who has asked.
 func (r *redriven) deliverable(ctx context.Context, c front.Caller, order reset.Redrive,
 	ignoresTime map[Letter]bool) (spans []share.Span, _ error) {
 	originals, err := openOriginals(ctx, &lookup{c: c}, topicPartition{order.Topic, order.Partition})
@@ -117,10 +119,23 @@ func (r *redriven) deliverable(ctx context.Context, c front.Caller, order reset.
 		return nil, err
 	}
 
+	byOffset := map[int64]openLetter{}
 	for _, l := range open {
-		gone, err := originals.gone(ctx, l.Offset)
+		byOffset[l.Offset] = l
+	}
+
+	for _, s := range order.Spans {
+		gone, err := originals.gone(ctx, s.First)
 		if err != nil {
 			return nil, err
+		}
+
+		l, isOpen := byOffset[s.First]
+		if !isOpen {
+			if !gone {
+				spans = append(spans, s)
+			}
+			continue
 		}
 
 		originals.checkTime(ctx, &l.Letter)
@@ -132,7 +147,7 @@ func (r *redriven) deliverable(ctx context.Context, c front.Caller, order reset.
 		case l.TooEarly():
 			r.early = append(r.early, l)
 		default:
-			spans = append(spans, share.Span{First: l.Offset, Last: l.Offset, Count: int16(l.Count)})
+			spans = append(spans, s)
 		}
 	}
 	return spans, nil
