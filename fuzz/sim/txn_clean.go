@@ -8,6 +8,7 @@ import (
 
 	"sekali/internal/vfs"
 	"sekali/plog"
+	"sekali/segment"
 )
 
 // topicSet is the settings of both topics.
@@ -54,6 +55,11 @@ func (c *txnCleaner) state() (held, done bool) {
 
 // clean begins to compact a partition, or lets a compaction go on. The process may die at any of its changes.
 func (w *txnWorld) clean(r *rand.Rand) {
+	if w.setup.Deaths > 0 && r.IntN(3) == 0 {
+		disarm := w.cutInSwap(r)
+		defer disarm()
+	}
+
 	if w.cleaner == nil {
 		w.node.clk.Advance(time.Second)
 		w.node.through(w.node.store.Tick) // compaction stays below the recovery point
@@ -65,6 +71,29 @@ func (w *txnWorld) clean(r *rand.Rand) {
 		w.node.plant(1+r.IntN(pick(r, 5, 60)), pick(r, nil, randomPlan(r)))
 	}
 	w.compact(pick(r, 1, 3, 10, -1, -1, -1))
+}
+
+// swapChanges is about how many changes of files a swap of two segments makes, from its first rename on.
+const swapChanges = 30
+
+// cutInSwap plants a power cut once a compaction begins to swap segments, unless disarm is called first.
+//
+// A death that is counted from the start of a compaction seldom falls among the few renames of a swap. The cut keeps
+// half of what is not synced: a missing sync shows only when a rename survives and an earlier one is lost.
+func (w *txnWorld) cutInSwap(r *rand.Rand) (disarm func()) {
+	n := w.node
+	count := 1 + r.IntN(swapChanges)
+	plan := randomPlan(r)
+	plan.KeepUnsynced = 50
+
+	rule := n.inj.Add(vfs.Rule{Op: "rename", Match: "*" + segment.SwapSuffix, Nth: 1, Do: func() { n.plant(count, plan) }})
+
+	return func() {
+		rule.Remove()
+		if rule.Hits() > 0 && n.dead() {
+			w.stats.SwapCuts++
+		}
+	}
 }
 
 // dirty is a partition in which compaction has something to look at, nil: there is none.

@@ -3,7 +3,7 @@ package sim
 // TxnStats counts what runs have met.
 type TxnStats struct {
 	Steps, Begun, Committed, Aborted, Fenced, Refused, Kills, Cuts, Mines, Timeouts, Zombies, Late, Deleted,
-	Fetched, Unstable, Restarts, Sick, Compacted, Interrupted, Retried, Copies int
+	Fetched, Unstable, Restarts, Sick, Compacted, Interrupted, Retried, Copies, SwapCuts int
 	IDsDropped, IDsPending, IDCommits, IDFilesLost, IDRemovals int
 
 	Recipe RecipeStats
@@ -19,6 +19,7 @@ func (s *TxnStats) all() map[string]*int {
 		"deaths of a compaction": &s.Interrupted, "old batches sent again": &s.Retried,
 		"starts from a copy": &s.Copies, "records dropped by their id": &s.IDsDropped, "pending ids": &s.IDsPending,
 		"commits with ids": &s.IDCommits, "lost id files": &s.IDFilesLost, "removals beside ids": &s.IDRemovals,
+		"power cuts in a swap": &s.SwapCuts,
 	}
 }
 
