@@ -134,11 +134,8 @@ func printMirror(io streams, s status.Status) error {
 		}
 	}
 
-	if len(s.Problems)+len(s.Notes) > 0 {
+	if len(s.Problems) > 0 {
 		fmt.Fprintln(io.out)
-	}
-	for _, note := range s.Notes {
-		fmt.Fprintln(io.out, "note:", printable(note))
 	}
 	for _, p := range s.Problems {
 		fmt.Fprintln(io.out, "problem:", printable(p))

@@ -56,24 +56,24 @@ var lackOf = map[string]string{
 	share.FormerDeadTopicsSetting: "it would not find the copies of letters in its former dead-letter topics",
 }
 
-// shortfall says what the target lacks, if anything, and whether that speaks against a takeover.
-func (q copiedQueue) shortfall() (text string, isRisk bool) {
+// shortfall says what the target lacks, if anything. That is a risk of a takeover, even for settings that a new queue
+// has unasked: without the hold, retention would delete records that the source would have kept.
+func (q copiedQueue) shortfall() string {
 	if q.rejected != nil {
 		return "its settings, which cannot be copied: " + q.rejected.Error() +
-			"; correct that, or run the mirror with --exclude-groups", true
+			"; correct that, or run the mirror with --exclude-groups"
 	}
 	if len(q.lacking) == 0 {
-		return "", false
+		return ""
 	}
 
-	text = strings.Join(q.lacking, ", ") + ", for which the target needs feature level 6"
+	text := strings.Join(q.lacking, ", ") + ", for which the target needs feature level 6"
 	for _, name := range q.lacking {
 		if lackOf[name] != "" {
 			text += "; " + lackOf[name]
 		}
-		isRisk = isRisk || !policy.Dispensable(name)
 	}
-	return text + "; upgrade the target, and the mirror copies the rest", isRisk
+	return text + "; upgrade the target, and the mirror copies the rest"
 }
 
 // prepareQueues copies the settings of the queues, and returns their positions in the followed topics. It returns false
@@ -213,7 +213,7 @@ func (a *advancer) copyQueue(ctx context.Context, name string, byTake bool) (cop
 		return q, err
 	}
 
-	if text, _ := q.shortfall(); text != "" && !slices.Equal(q.lacking, a.copiedQueues[name].lacking) {
+	if text := q.shortfall(); text != "" && !slices.Equal(q.lacking, a.copiedQueues[name].lacking) {
 		a.Log.Warn("after a takeover, a queue would go on without some settings", "queue", name, "without", text)
 	}
 	a.copiedQueues[name] = q
@@ -243,37 +243,26 @@ func (a *advancer) setQueues(all []journal.QueuePosition, keep func(cut.Partitio
 	}
 	slices.SortStableFunc(all, order)
 	a.state.Queues = slices.CompactFunc(all, func(x, y journal.QueuePosition) bool { return order(x, y) == 0 })
-	a.state.QueueRisks, a.state.QueueNotes = a.queueShortfalls()
+	a.state.QueueRisks = a.queueRisks()
 }
 
-// queueShortfalls names the queues whose settings the target has rejected. A queue whose topics have all failed keeps
-// its positions but is not copied again, so what was said of it stays, also from an earlier run. It needs mu.
-func (a *advancer) queueShortfalls() (risks, notes []string) {
+// queueRisks names the queues whose settings the target has rejected. A queue whose topics have all failed keeps its
+// positions but is not copied again, so its risk stays, also from an earlier run. It needs mu.
+func (a *advancer) queueRisks() (risks []string) {
 	for _, name := range a.state.QueueNames() {
 		head := fmt.Sprintf("queue %q would go on without ", name)
 		q, tried := a.copiedQueues[name]
-		text, isRisk := q.shortfall()
-
-		switch {
-		case !tried:
-			risks = appendWithPrefix(risks, a.state.QueueRisks, head)
-			notes = appendWithPrefix(notes, a.state.QueueNotes, head)
-		case isRisk:
+		if text := q.shortfall(); text != "" {
 			risks = append(risks, head+text)
-		case text != "":
-			notes = append(notes, head+text)
 		}
-	}
-	return risks, notes
-}
 
-func appendWithPrefix(to, from []string, prefix string) []string {
-	for _, text := range from {
-		if strings.HasPrefix(text, prefix) {
-			to = append(to, text)
+		for _, earlier := range a.state.QueueRisks {
+			if !tried && strings.HasPrefix(earlier, head) {
+				risks = append(risks, earlier)
+			}
 		}
 	}
-	return to
+	return risks
 }
 
 // noteQueues gives a mirror without a cut the latest positions, for a promotion with --accept-torn.

@@ -9,7 +9,6 @@ import (
 	"sekali/internal/mirror"
 	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/policy"
-	"sekali/internal/mirror/takeover"
 	"sekali/internal/share"
 	"sekali/sekalitest"
 )
@@ -38,18 +37,17 @@ func TestQueueOnATargetOfLevel5(t *testing.T) {
 		t.Fatalf("M14: the target has the settings %v, %v", got, err)
 	}
 
-	// What a queue has unasked stops no takeover.
+	// The hold is a risk too, although the queue has it unasked.
 	must(t, db.ConfigureQueue(ctx, "q", map[string]string{share.OrderedSetting: "false", share.PausedSetting: "false"}))
-	p.await("the end of the risk", func(s *journal.State) bool { return len(s.QueueRisks) == 0 })
-	if st := p.catchUp(); len(st.Problems) > 0 || !strings.Contains(strings.Join(st.Notes, ""), share.HoldSetting) {
-		t.Errorf("the status has the problems %q and the notes %q", st.Problems, st.Notes)
-	}
+	p.await("a risk without the order", func(s *journal.State) bool {
+		return !strings.Contains(strings.Join(s.QueueRisks, ""), share.OrderedSetting)
+	})
+	p.wantRisk("M14", "retention would delete")
+	p.wantSwitchWaits(interval, "retention would delete")
 
-	plan, err := takeover.Switch(ctx, p.from.asSource(t, nil), p.to.c, name,
-		takeover.SwitchOptions{Quiet: interval, Timeout: patience})
-	must(t, err)
-	if !strings.Contains(strings.Join(plan.Notes, ""), "retention would delete") {
-		t.Errorf("the plan has the notes %q", plan.Notes)
-	}
+	// The operator can give these settings up on the source.
+	must(t, db.ConfigureQueue(ctx, "q", map[string]string{share.HoldSetting: "false", share.TopicSetting: ""}))
+	p.await("the end of the risk", func(s *journal.State) bool { return len(s.QueueRisks) == 0 })
+	must(t, p.switchOver())
 	p.to.take("q", "b", "c")
 }

@@ -55,7 +55,6 @@ type notes struct {
 	Unkept     string   `json:"unkept,omitzero"`
 	Rejections []string `json:"rejections,omitempty"`
 	QueueRisks []string `json:"queue_risks,omitempty"`
-	QueueNotes []string `json:"queue_notes,omitempty"`
 	ByTake     []int    `json:"by_take,omitempty"` // indexes of Queues
 	CutNotes
 	PromotionNotes
@@ -73,7 +72,7 @@ type topicNotes struct {
 }
 
 func (s *State) encodeNotes() ([]byte, error) {
-	n := notes{s.Damage, s.Unkept, s.Rejections, s.QueueRisks, s.QueueNotes, nil, CutNotes{}, s.Promotion.PromotionNotes,
+	n := notes{s.Damage, s.Unkept, s.Rejections, s.QueueRisks, nil, CutNotes{}, s.Promotion.PromotionNotes,
 		map[string]topicNotes{}}
 	if s.Cut != nil {
 		n.CutNotes = s.Cut.CutNotes
@@ -109,8 +108,7 @@ func (s *State) decodeNotes(text []byte) error {
 	}
 
 	s.Damage, s.Unkept = n.Damage, n.Unkept
-	s.Rejections = n.Rejections
-	s.QueueRisks, s.QueueNotes = n.QueueRisks, n.QueueNotes
+	s.Rejections, s.QueueRisks = n.Rejections, n.QueueRisks
 	s.Promotion.PromotionNotes = n.PromotionNotes
 	if s.Cut != nil {
 		s.Cut.CutNotes = n.CutNotes

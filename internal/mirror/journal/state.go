@@ -50,8 +50,6 @@ type State struct {
 	Rejections []string `json:"-"`
 	// QueueRisks has a risk for each queue whose settings cannot be copied. It is a note.
 	QueueRisks []string `json:"-"`
-	// QueueNotes names the queues that lack only policy.Dispensable settings on the target. It is a note.
-	QueueNotes []string `json:"-"`
 }
 
 // Consistent reports whether the limits of the partitions form a cut in which all transactions are whole.

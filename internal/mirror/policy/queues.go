@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -85,17 +84,6 @@ func SyncQueue(ctx context.Context, tgt kmsg.Requestor, group string, want Setti
 		return nil, err
 	}
 	return lacking, alterQueue(ctx, tgt, group, todo)
-}
-
-var dispensable = []string{
-	share.FormerDeadTopicsSetting, share.HoldSetting, share.PassLettersSetting, share.TopicSetting,
-}
-
-// Dispensable reports whether a takeover may go on although the target is too old for this setting. Every new queue has
-// the hold and its topic unasked, and works without them as any older queue does. Its order and a pause are different:
-// without them it delivers records that must wait.
-func Dispensable(setting string) bool {
-	return slices.Contains(dispensable, setting)
 }
 
 func alterQueue(ctx context.Context, tgt kmsg.Requestor, group string, todo map[string]*string) error {

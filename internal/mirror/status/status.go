@@ -49,8 +49,6 @@ type Status struct {
 	BusyGroups    []string `json:"busy_groups"`
 	// Problems is empty only if the cut is recent and nothing speaks against a promotion, or the mirror is promoted.
 	Problems []string `json:"problems"`
-	// Notes are what the operator must know, and stops no takeover.
-	Notes []string `json:"notes,omitempty"`
 }
 
 // Topic is one topic of a mirror.
@@ -73,7 +71,7 @@ func Of(name string, s *journal.State, risks []string) Status {
 		DroppedRounds: p.DroppedRounds, SkippedOffsets: p.Skipped, ConvertedBatches: p.Converted,
 		BytesPerSecond: p.BytesPerSecond, SecondsLeft: p.SecondsLeft, Obstacle: p.Obstacle, Topics: []Topic{},
 		OutsideTopics: append([]string{}, p.Outside...), BusyGroups: append([]string{}, p.BusyGroups...),
-		Problems: append([]string{}, risks...), Notes: s.QueueNotes,
+		Problems: append([]string{}, risks...),
 	}
 
 	for _, t := range s.Topics {
@@ -102,7 +100,6 @@ func Of(name string, s *journal.State, risks []string) Status {
 	case s.Promotion.Step == journal.Done:
 		st.Phase = Promoted
 		st.Obstacle, st.Problems = "", []string{}
-		st.Notes = nil
 		st.BytesPerSecond, st.SecondsLeft = 0, 0
 	case s.Promotion.Step != journal.NotBegun:
 		st.Phase = Promoting

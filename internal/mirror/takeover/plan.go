@@ -176,7 +176,6 @@ func outline(ctx context.Context, c *target.Client, a *standby.Audit, v verdicts
 	if s.Consistent() && s.Cut.Legacy && !s.Promotion.Switch {
 		plan.Notes = append(plan.Notes, standby.LegacyNote)
 	}
-	plan.Notes = append(plan.Notes, s.QueueNotes...)
 	plan.noteShortened(a, v, c.Flags)
 	if outside := s.Progress.Outside; len(outside) > 0 {
 		plan.Notes = append(plan.Notes, "the target has only a part of the transactions that also wrote to these topics, "+

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"sekali/internal/mirror/cut"
@@ -88,9 +87,6 @@ func (v *view) movedQueues(
 		todo, undescribed := policy.QueueChanges(ctx, c.Kafka(), name, want)
 		if err := errors.Join(unread, undescribed); err != nil {
 			return nil, err
-		}
-		if len(s.QueueNotes) > 0 { // the target is too old for these, so waiting would not bring them
-			maps.DeleteFunc(todo, func(setting string, _ *string) bool { return policy.Dispensable(setting) })
 		}
 		if len(todo) > 0 {
 			moved = append(moved, fmt.Sprintf("settings of queue %q are not copied yet", name))
