@@ -27,6 +27,7 @@ type advancer struct {
 	settlement     settlement
 	offsetsNotedAt time.Time // while there is no cut
 	copiedQueues   map[string]copiedQueue
+	queueHolds     map[string]queueHold
 	prepareErr     error // why the groups or queues have kept the latest cut from being recorded
 }
 

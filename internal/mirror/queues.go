@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -80,7 +81,7 @@ func (q copiedQueue) shortfall() string {
 // if a queue is new and the round has not asked for it.
 func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal.QueuePosition, whole bool, err error) {
 	byTake := map[string]bool{}
-	var unbegun []journal.QueuePosition
+	recorded := map[string][]string{}
 	a.locked(func() {
 		var asked map[string]source.Queue
 		for _, b := range a.rounds.begun {
@@ -95,7 +96,7 @@ func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal
 
 		for _, g := range c.Queues.Stored {
 			all = append(all, a.storedPositions(g)...)
-			unbegun = append(unbegun, a.unbegunPositions(g)...)
+			recorded[g.ID] = slices.Collect(maps.Keys(g.Fresh))
 			byTake[g.ID] = g.ByTake
 		}
 		for name, q := range asked {
@@ -109,16 +110,11 @@ func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 
-	// A queue that starts elsewhere than at the earliest record has no place in such a topic before it fetches.
-	for _, q := range unbegun {
-		copied, err := a.copyQueue(ctx, string(q.Group), byTake[string(q.Group)])
-		if err != nil {
-			return nil, false, fmt.Errorf("settings of queue %q: %w", q.Group, err)
-		}
-		if copied.earliest {
-			all = append(all, q)
-		}
+	unbegun, err := a.unbegunPositions(ctx, byTake, recorded, all)
+	if err != nil {
+		return nil, false, err
 	}
+	all = append(all, unbegun...)
 
 	used := map[string]copiedQueue{}
 	for i, q := range all {
@@ -138,10 +134,6 @@ func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal
 		}
 	}
 
-	for _, q := range unbegun {
-		used[string(q.Group)] = a.copiedQueues[string(q.Group)]
-	}
-
 	a.copiedQueues = used
 	return all, whole, nil
 }
@@ -152,22 +144,6 @@ func (a *advancer) storedPositions(g *share.Stored) (all []journal.QueuePosition
 			for _, p := range g.Positions(name, int32(len(t.parts))) {
 				all = append(all, journal.PositionOf(g.ID, p))
 			}
-		}
-	}
-	return all
-}
-
-// unbegunPositions has every partition of the topics that a queue holds by name, since they were created again. Without
-// a position there, the target might not get the queue at all, and its retention would not wait.
-func (a *advancer) unbegunPositions(g *share.Stored) (all []journal.QueuePosition) {
-	for name, fresh := range g.Fresh {
-		t := a.topics[name]
-		if !fresh.NameOnly() || t == nil || !t.followed() || !a.filter.Group(g.ID) {
-			continue
-		}
-
-		for n := range int32(len(t.parts)) {
-			all = append(all, journal.QueuePosition{Group: []byte(g.ID), Topic: name, Partition: n, Start: journal.Unplaced})
 		}
 	}
 	return all

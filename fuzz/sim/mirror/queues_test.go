@@ -152,6 +152,67 @@ func TestHoldOfATopicThatWasCreatedAgainIsCopied(t *testing.T) {
 	p.to.take("q", "a")
 }
 
+// forgetTopic leaves a queue with only its settings to hold the topic "jobs".
+func (s *site) forgetTopic(queue string) {
+	s.t.Helper()
+	resp, err := s.c.Kafka().Request(s.t.Context(), &kmsg.DeleteShareGroupOffsetsRequest{
+		GroupID: queue, Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: "jobs"}}})
+	must(s.t, err)
+	if got := resp.(*kmsg.DeleteShareGroupOffsetsResponse); got.ErrorCode != 0 || got.Topics[0].ErrorCode != 0 {
+		s.t.Fatalf("the offsets are not deleted: %+v", got)
+	}
+}
+
+func (s *site) wantHeldRecord() {
+	s.t.Helper()
+	got, err := s.DB().DescribeQueue(s.t.Context(), "q")
+	if got.Depth != 1 || got.Settings[share.HoldSetting] != "true" {
+		s.t.Fatalf("M14: after the takeover the queue is %+v, %v", got, err)
+	}
+	s.take("q", "a")
+}
+
+func TestHoldThatRestsOnASettingIsCopied(t *testing.T) {
+	for _, loose := range []bool{false, true} {
+		p := newPair(t, "jobs")
+		must(t, p.from.DB().EnsureQueue(t.Context(), "q", "jobs", nil))
+		p.from.forgetTopic("q")
+		p.from.write("jobs", "a")
+
+		p.run(mirror.Options{Loose: loose})
+		p.catchUp()
+		must(t, p.switchOver())
+		p.to.wantHeldRecord()
+	}
+}
+
+// The mirror has just read the queue's settings, and would not do so again before the switch ends.
+func TestSwitchWaitsForANewHold(t *testing.T) {
+	p, ctx := newPair(t, "jobs"), t.Context()
+	must(t, p.from.DB().EnsureQueue(ctx, "q", "jobs", map[string]string{share.HoldSetting: "false"}))
+	p.from.forgetTopic("q")
+	p.from.write("jobs", "a")
+	p.run(mirror.Options{})
+	p.catchUp()
+
+	must(t, p.from.DB().ConfigureQueue(ctx, "q", map[string]string{share.HoldSetting: "true"}))
+	must(t, p.switchOver())
+	p.to.wantHeldRecord()
+}
+
+// Only its first fetch will tell where this queue starts, and until then it holds the whole topic.
+func TestHoldOfAQueueThatStartsByAgeIsARisk(t *testing.T) {
+	p := newPair(t, "jobs")
+	byAge := map[string]string{"share.auto.offset.reset": "by_duration:PT1H"}
+	must(t, p.from.DB().EnsureQueue(t.Context(), "q", "jobs", byAge))
+	p.from.forgetTopic("q")
+	p.from.write("jobs", "a")
+
+	p.run(mirror.Options{})
+	p.await("a cut", func(s *journal.State) bool { return s.Cut != nil })
+	p.wantSwitchWaits(interval, `queue "q" has no stored position in jobs-0`)
+}
+
 // The letter names its topic by an id that the target does not have.
 func TestCopyOfALetterIsFoundAfterAPromotion(t *testing.T) {
 	p, ctx := newPair(t, "jobs"), t.Context()

@@ -80,23 +80,54 @@ func (v *view) movedQueues(
 			}
 		}
 
-		if len(q.Partitions) == 0 {
-			continue
-		}
-		want, unread := policy.ReadQueue(ctx, src, name, q.ByTake)
-		todo, undescribed := policy.QueueChanges(ctx, c.Kafka(), name, want)
-		if err := errors.Join(unread, undescribed); err != nil {
+		lacks, err := v.uncopiedSettings(ctx, src, c, name, q, copied)
+		if err != nil {
 			return nil, err
 		}
-		if len(todo) > 0 {
-			moved = append(moved, fmt.Sprintf("settings of queue %q are not copied yet", name))
-		}
+		moved = append(moved, lacks...)
 	}
 
 	rewritten, unread := v.rewrittenQueues(ctx, src, copied, ends)
 	moved = append(moved, rewritten...)
 	slices.Sort(moved)
 	return slices.Compact(moved), cmp.Or(err, unread)
+}
+
+// uncopiedSettings says what the target lacks of a queue's settings, and of its hold on a topic that it has not begun.
+func (v *view) uncopiedSettings(
+	ctx context.Context, src *source.Client, c *target.Client, name string, q source.Queue,
+	copied map[cut.OffsetKey]*share.Progress,
+) (lacks []string, _ error) {
+	isMirrored := len(q.Partitions) > 0
+
+	want, err := policy.ReadQueue(ctx, src, name, q.ByTake)
+	if errors.Is(err, policy.ErrDenied) && !isMirrored {
+		return nil, nil // it may have nothing to do with these topics, and the mirror has warned of it
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	for _, topic := range policy.HoldOf(want).Topics(nil) {
+		first := cut.Partition{Topic: topic}
+		if _, exists := v.bounds[first]; !exists || !v.filter.Topic(topic) {
+			continue
+		}
+
+		isMirrored = true
+		if len(q.Partitions) == 0 && copied[cut.OffsetKey{Group: name, Partition: first}] == nil {
+			lacks = append(lacks, fmt.Sprintf("the hold of queue %q on %s is not copied yet", name, topic))
+		}
+	}
+	if !isMirrored {
+		return nil, nil
+	}
+
+	todo, err := policy.QueueChanges(ctx, c.Kafka(), name, want)
+	if len(todo) > 0 {
+		lacks = append(lacks, fmt.Sprintf("settings of queue %q are not copied yet", name))
+	}
+	return lacks, err
 }
 
 // rewrittenQueues names the queues that may have stored another progress than the copied one since the source's
