@@ -31,7 +31,6 @@ type Topic struct {
 	Delays        bool  // queues obey share.NotBeforeHeader
 	Held          bool  // retention by time waits for a queue
 	QueueRules    bool  // queues take share.Level6Settings
-	Mirrored      bool  // it is or was a mirror's copy, so its records have had another topic id
 }
 
 // Partition says where a partition is. Leader is -1 if it has none.
@@ -60,7 +59,6 @@ func describe(t *kmsg.MetadataResponseTopic) (Topic, bool) {
 		Dedup: Dedup{set.WindowMs, set.IDHeader, set.PerPartition}, Partitions: make([]Partition, len(t.Partitions))}
 	out.RetentionMs, out.Delays = fronttag.RetentionOf(&t.UnknownTags), fronttag.Delays(&t.UnknownTags)
 	out.QueueRules = fronttag.QueueRules(&t.UnknownTags)
-	out.Mirrored = fronttag.EverMirrored(&t.UnknownTags)
 	out.Held = fronttag.QueueHold(&t.UnknownTags)
 	for i, p := range t.Partitions { // a sekali broker lists them in order
 		out.Partitions[i] = Partition{p.Leader, p.Replicas, p.ISR}

@@ -55,6 +55,7 @@ var lackOf = map[string]string{
 	share.TopicSetting:   "it would serve any topic",
 
 	share.FormerDeadTopicsSetting: "it would not find the copies of letters in its former dead-letter topics",
+	share.FormerIDsSetting:        "it would not find the copies of letters from before an earlier takeover",
 }
 
 // shortfall says what the target lacks, if anything. That is a risk of a takeover, even for settings that a new queue

@@ -4,6 +4,7 @@ package share
 // a single node lists a feature before it stores one.
 var Level6Settings = []string{
 	FormerDeadTopicsSetting,
+	FormerIDsSetting,
 	HoldSetting,
 	OrderedSetting,
 	PassLettersSetting,

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -166,7 +167,7 @@ func (s *site) forgetTopic(queue string) {
 func (s *site) wantHeldRecord() {
 	s.t.Helper()
 	got, err := s.DB().DescribeQueue(s.t.Context(), "q")
-	if got.Depth != 1 || got.Settings[share.HoldSetting] != "true" {
+	if got.Depth < 1 || got.Settings[share.HoldSetting] != "true" { // the depth also counts the seal
 		s.t.Fatalf("M14: after the takeover the queue is %+v, %v", got, err)
 	}
 	s.take("q", "a")
@@ -174,15 +175,17 @@ func (s *site) wantHeldRecord() {
 
 func TestHoldThatRestsOnASettingIsCopied(t *testing.T) {
 	for _, loose := range []bool{false, true} {
-		p := newPair(t, "jobs")
-		must(t, p.from.DB().EnsureQueue(t.Context(), "q", "jobs", nil))
-		p.from.forgetTopic("q")
-		p.from.write("jobs", "a")
+		t.Run(fmt.Sprint("loose=", loose), func(t *testing.T) {
+			p := newPair(t, "jobs")
+			must(t, p.from.DB().EnsureQueue(t.Context(), "q", "jobs", nil))
+			p.from.forgetTopic("q")
+			p.from.write("jobs", "a")
 
-		p.run(mirror.Options{Loose: loose})
-		p.catchUp()
-		must(t, p.switchOver())
-		p.to.wantHeldRecord()
+			p.run(mirror.Options{Loose: loose})
+			p.catchUp()
+			must(t, p.switchOver())
+			p.to.wantHeldRecord()
+		})
 	}
 }
 
@@ -213,24 +216,67 @@ func TestHoldOfAQueueThatStartsByAgeIsARisk(t *testing.T) {
 	p.wantSwitchWaits(interval, `queue "q" has no stored position in jobs-0`)
 }
 
+// giveUp appends a record to the topic "jobs", and returns its letter in queue "q".
+func (s *site) giveUp(value string) (letters []sekali.Letter) {
+	s.t.Helper()
+	s.write("jobs", value)
+	must(s.t, s.DB().RejectBecause(s.t.Context(), "for "+value, s.take("q", value)...))
+
+	testkit.Eventually(s.t, "the letter is open", func() bool {
+		letters, _ = s.DB().Letters(s.t.Context(), "q", sekali.LetterOptions{})
+		return len(letters) == 1 && letters[0].Reason == "for "+value
+	})
+	return letters
+}
+
 // The letter names its topic by an id that the target does not have.
-func TestCopyOfALetterIsFoundAfterAPromotion(t *testing.T) {
+func TestCopyOfALetterIsFoundAfterATakeover(t *testing.T) {
+	for _, bySwitch := range []bool{false, true} {
+		t.Run(fmt.Sprint("switch=", bySwitch), func(t *testing.T) {
+			p, ctx := newPair(t, "jobs"), t.Context()
+			must(t, p.from.DB().EnsureQueue(ctx, "q", "jobs", nil))
+			letters := p.from.giveUp("a")
+			must(t, p.from.DB().ConfigureQueue(ctx, "q", map[string]string{"errors.deadletterqueue.topic.name": ""}))
+
+			if bySwitch {
+				p.run(mirror.Options{})
+				p.catchUp()
+				must(t, p.switchOver())
+			} else {
+				p.copyAll(mirror.Options{})
+				p.from.Kill()
+				p.promote()
+			}
+
+			must(t, p.to.DB().Trim(ctx, sekali.Position{Topic: "jobs", Offset: 1}))
+			must(t, p.to.DB().RedriveCopies(ctx, "q", letters...))
+			p.to.take("q", "a")
+		})
+	}
+}
+
+// Both letters have the same offset and count, and only that of the deleted topic is left.
+func TestLetterOfADeletedTopicIsNoCopyAfterATakeover(t *testing.T) {
 	p, ctx := newPair(t, "jobs"), t.Context()
 	must(t, p.from.DB().EnsureQueue(ctx, "q", "jobs", nil))
-	p.from.write("jobs", "a")
-	must(t, p.from.DB().Reject(ctx, p.from.take("q", "a")...))
+	p.from.giveUp("old")
 
-	var letters []sekali.Letter
-	testkit.Eventually(t, "the letter is open", func() bool {
-		letters, _ = p.from.DB().Letters(ctx, "q", sekali.LetterOptions{})
-		return len(letters) == 1
-	})
-	must(t, p.from.DB().ConfigureQueue(ctx, "q", map[string]string{"errors.deadletterqueue.topic.name": ""}))
+	p.from.delete("jobs")
+	p.from.create("jobs")
+	must(t, p.from.DB().EnsureQueue(ctx, "q", "jobs", map[string]string{"errors.deadletterqueue.topic.name": "dlq.b"}))
+	letters := p.from.giveUp("new")
+	p.from.delete("dlq.b")
 
 	p.copyAll(mirror.Options{})
 	p.from.Kill()
 	p.promote()
+
+	listed, err := p.to.DB().Letters(ctx, "q", sekali.LetterOptions{})
+	if len(listed) != 1 || listed[0].Reason != "" {
+		t.Errorf("the letters are %+v, %v", listed, err)
+	}
+
 	must(t, p.to.DB().Trim(ctx, sekali.Position{Topic: "jobs", Offset: 1}))
-	must(t, p.to.DB().RedriveCopies(ctx, "q", letters...))
-	p.to.take("q", "a")
+	wantError(t, "Q11", p.to.DB().RedriveCopies(ctx, "q", letters...), "no whole copies")
+	p.to.take("q")
 }

@@ -37,7 +37,10 @@ func (s *Handlers) alterGroupSettings(id string, b *batch, fn alterFunc) *api.Re
 		if err := fn(set, noList); err != nil {
 			return err
 		}
-		keepLetterTopics(before, set)
+		keepFormer(before, set)
+		if atLevel6(s.topology.View()) {
+			listLetterTopic(before, set)
+		}
 
 		if err := kafkaconf.CheckGroup(set, conf.Get); err != nil {
 			return api.Refuse(kerr.InvalidConfig, "Setting "+err.Error())
@@ -51,21 +54,25 @@ func (s *Handlers) alterGroupSettings(id string, b *batch, fn alterFunc) *api.Re
 	return nil
 }
 
-// keepLetterTopics adds a dead-letter topic that a request replaces or removes to the former ones. It does not ask
-// whether letters are open, since one may be written at this moment. Only a request that gives the list a value can
+// keepFormer restores the share.FormerSettings that a request has removed. Only one that gives a list a value can
 // shorten it, because a tool that resets the settings that it does not know would give up last copies.
-func keepLetterTopics(before, set map[string]string) {
-	const list = share.FormerDeadTopicsSetting
-	if _, given := set[list]; !given && before[list] != "" {
-		set[list] = before[list]
+func keepFormer(before, set map[string]string) {
+	for _, list := range share.FormerSettings {
+		if _, given := set[list]; !given && before[list] != "" {
+			set[list] = before[list]
+		}
 	}
+}
+
+// listLetterTopic adds a dead-letter topic that a request replaces or removes to the former ones. It does not ask
+// whether letters are open, since one may be written at this moment.
+func listLetterTopic(before, set map[string]string) {
+	const list = share.FormerDeadTopicsSetting
 
 	was := strings.TrimSpace(before[deadTopicSetting])
-	replaced := was != strings.TrimSpace(set[deadTopicSetting]) && store.CheckName(was) == nil
-
-	// The list needs feature level 6, which a queue that has nothing else of that level must not bring about.
-	if replaced && share.NeedsLevel6(before) {
-		set[list] = strings.Join(share.LetterTopics(set[list], was), ",")
+	replaced := was != strings.TrimSpace(set[deadTopicSetting])
+	if replaced && store.CheckName(was) == nil {
+		set[list] = strings.Join(share.Entries(set[list], was), ",")
 	}
 }
 

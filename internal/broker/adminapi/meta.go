@@ -189,9 +189,6 @@ func (s *Handlers) tagTopics(topics []kmsg.MetadataResponseTopic) {
 			if atLevel6(s.topology.View()) {
 				fronttag.AttachQueueRules(&topics[i].UnknownTags)
 			}
-			if t.Mirrored {
-				fronttag.AttachEverMirrored(&topics[i].UnknownTags)
-			}
 			if holders, _ := s.settings.Holders(); len(holders[t.ID]) > 0 {
 				fronttag.AttachQueueHold(&topics[i].UnknownTags)
 			}

@@ -52,6 +52,7 @@ var groupSettings = func() []GroupSetting {
 		own("sekali.share.ordered", kmsg.ConfigTypeBoolean, "false"),
 		own("sekali.share.ordered.pass.letters", kmsg.ConfigTypeBoolean, "false"),
 		own("sekali.share.former.letter.topics", kmsg.ConfigTypeString, ""),
+		own("sekali.share.former.topic.ids", kmsg.ConfigTypeString, ""),
 		own("sekali.share.hold.enable", kmsg.ConfigTypeBoolean, "false"),
 		own("sekali.share.park.enable", kmsg.ConfigTypeBoolean, "false"),
 		own("sekali.share.paused", kmsg.ConfigTypeBoolean, "false"),
@@ -164,6 +165,9 @@ func CheckGroup(set map[string]string, b Broker) error {
 // resetRule matches a share group's start: an end of the log, or a duration of ISO 8601 before now.
 var resetRule = regexp.MustCompile(`^(earliest|latest|by_duration:(?i:P(\d+D)?(T(\d+H)?(\d+M)?(\d+(\.\d+)?S)?)?))$`)
 
+// formerIDsRule matches a list of pairs of topic ids.
+var formerIDsRule = regexp.MustCompile(`^([0-9a-f]{32}:[0-9a-f]{32}(, *|$))*$`)
+
 // check validates one value against its type and the broker's limits, and returns its plain form.
 func (s GroupSetting) check(value string, b Broker) (string, error) {
 	if len(value) > math.MaxInt16 {
@@ -196,6 +200,8 @@ func (s GroupSetting) check(value string, b Broker) (string, error) {
 		err = fmt.Errorf("not one of %s", b.value(s.Broker))
 	case s.Name == "errors.deadletterqueue.topic.name" && strings.HasPrefix(value, "__"):
 		err = errors.New("must not begin with two underscores")
+	case s.Name == "sekali.share.former.topic.ids" && !formerIDsRule.MatchString(value):
+		err = errors.New("not a list of ID:FORMER_ID, each of 32 hexadecimal digits in lower case")
 	case s.Name == "share.auto.offset.reset" && (!resetRule.MatchString(value) || strings.ContainsAny(
 		value[len(value)-1:], "PT")): // the pattern also matches a duration that ends in P or T, without a number
 		err = errors.New("not earliest, latest or by_duration:PnDTnHnMn.nS")

@@ -52,6 +52,7 @@ var queueDocs = map[string]string{
 	share.PassLettersSetting: "Whether a key of an ordered queue goes on behind its dead letter or parked record.",
 
 	share.FormerDeadTopicsSetting: "Earlier dead-letter topics, which may have the last copies of open letters.",
+	share.FormerIDsSetting:        "The ids by which letters from before a mirror's takeover name the queue's topics.",
 }
 
 // queueRows are the rows of serverSettings for the defaults and limits of share groups.

@@ -216,6 +216,31 @@ func TestLastCopyOutlivesAChangeOfTheDeadLetterTopic(t *testing.T) {
 	}
 }
 
+func TestQueueWithoutTheHoldFindsACopyInItsFormerTopic(t *testing.T) {
+	s, ctx := start(t), t.Context()
+	s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
+	unset := kmsg.IncrementalAlterConfigOpDelete
+	resp := ask[*kmsg.IncrementalAlterConfigsResponse](s, s.coordinator(), &kmsg.IncrementalAlterConfigsRequest{
+		Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+				{Name: share.HoldSetting, Op: unset}, {Name: share.TopicSetting, Op: unset}}}}})
+	s.expect(fmt.Sprint(resp.Resources[0].ErrorCode), "0")
+
+	s.finishAlone(reject)
+	letters := s.letters()
+
+	s.configure(queueadmin.LetterTopicSetting, "dlq.b")
+	s.must(s.DB().Trim(ctx, sekali.Position{Topic: "t", Offset: 1}))
+	s.must(s.DB().RedriveCopies(ctx, "g", letters...))
+}
+
+func TestMalformedFormerIDsAreRejected(t *testing.T) {
+	s := start(t)
+	err := s.DB().ConfigureQueue(t.Context(), "g", map[string]string{share.FormerIDsSetting: "a:b"})
+	s.contains(fmt.Sprint(err), "not a list of ID:FORMER_ID")
+}
+
 func TestHoldOfAReusedQueueNameIsExplained(t *testing.T) {
 	s, ctx := start(t, sekalitest.Topic("second", 1)), t.Context()
 	s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))

@@ -13,17 +13,6 @@ func Delays(tags *kmsg.Tags) bool {
 	return ok
 }
 
-const everMirroredTag = 1012
-
-// AttachEverMirrored tells, beside a Topic, that it is or was a mirror's copy.
-func AttachEverMirrored(tags *kmsg.Tags) { tags.Set(everMirroredTag, []byte{1}) }
-
-// EverMirrored reads that tag.
-func EverMirrored(tags *kmsg.Tags) bool {
-	_, ok := findNumber(tags, everMirroredTag)
-	return ok
-}
-
 const queueRulesTag = 1011
 
 // AttachQueueRules tells, beside a Topic, that queues take the settings of feature level 6.

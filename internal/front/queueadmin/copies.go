@@ -24,10 +24,11 @@ const (
 	copiesTimeout = 30 * time.Second
 )
 
-// MissingCopyAdvice is the remedy for a letter of which neither the original nor a copy was found. A queue that has no
-// setting of feature level 6 does not list its former dead-letter topics by itself.
+// MissingCopyAdvice is the remedy for a letter of which neither the original nor a copy was found. Below feature level
+// 6, nothing is added to the two lists that it names.
 const MissingCopyAdvice = "if the queue has had another dead-letter topic, add that to its " +
-	share.FormerDeadTopicsSetting + " and try again; only if no copy is left, settle them by hand and dismiss them"
+	share.FormerDeadTopicsSetting + " and try again, and if a mirror's takeover has printed an entry for its " +
+	share.FormerIDsSetting + ", add that; only if no copy is left, settle them by hand and dismiss them"
 
 // CopiesMemory is about what RedriveCopies holds at a time: a page of letters, and copies both as records and encoded.
 const CopiesMemory = pageMemory + 2*copiesBytes
@@ -78,7 +79,7 @@ func (cp *copier) locate(ctx context.Context, open []openLetter) error {
 		return err
 	}
 
-	cp.found, err = findCopies(ctx, cp.c, cp.queue, letterTopics(settings), lettersOf(open))
+	cp.found, err = findCopies(ctx, cp.c, cp.queue, settings, letterTopics(settings), lettersOf(open))
 	return err
 }
 

@@ -57,7 +57,9 @@ func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[
 
 	// Written back, these could undo a change of this moment.
 	delete(settings, share.PausedSetting)
-	delete(settings, share.FormerDeadTopicsSetting)
+	for _, list := range share.FormerSettings {
+		delete(settings, list)
+	}
 	maps.Copy(settings, given)
 
 	if err := c.CheckGroupSettings(ctx, queue, settings); err != nil {

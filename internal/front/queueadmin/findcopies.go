@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"sekali/internal/front"
+	"sekali/internal/share"
 	"sekali/internal/share/deadletter"
 )
 
@@ -32,7 +33,11 @@ func KeptCopies(ctx context.Context, c front.Caller, queue, topic string, letter
 		return nil, err
 	}
 
-	copies, err := findCopies(ctx, c, queue, []string{topic}, letters)
+	own, err := c.GroupSettings(ctx, queue)
+	if err != nil {
+		return nil, err
+	}
+	copies, err := findCopies(ctx, c, queue, own, []string{topic}, letters)
 	if err != nil {
 		return nil, err
 	}
@@ -44,32 +49,40 @@ func KeptCopies(ctx context.Context, c front.Caller, queue, topic string, letter
 	return kept, nil
 }
 
+// sourceIDs has the share.TopicIDs of a queue's topics, by name.
+type sourceIDs map[string][]string
+
+// add looks a topic up, unless it is known. settings are those of the queue.
+func (ids sourceIDs) add(ctx context.Context, c front.Caller, topic string, settings map[string]string) error {
+	if ids[topic] != nil {
+		return nil
+	}
+
+	source, err := c.Topic(ctx, topic)
+	if err != nil {
+		return err
+	}
+	ids[topic] = share.TopicIDs(source.ID, settings[share.FormerIDsSetting])
+	return nil
+}
+
 // findCopies finds letters in dead-letter topics, and returns them by identity. Of several alike, it takes the latest:
-// the others are from before a reset, or of a deleted topic of that name.
-func findCopies(ctx context.Context, c front.Caller, queue string, topics []string,
+// the others are from before a reset.
+func findCopies(ctx context.Context, c front.Caller, queue string, settings map[string]string, topics []string,
 	letters []Letter) (map[Letter]foundCopy, error) {
 	copies := map[Letter]foundCopy{}
-	sources := map[string]front.Topic{}
+	ids := sourceIDs{}
 	for _, l := range letters {
 		copies[identity(l)] = foundCopy{}
-		if _, known := sources[l.Topic]; known {
-			continue
-		}
-
-		source, err := c.Topic(ctx, l.Topic)
-		if err != nil {
+		if err := ids.add(ctx, c, l.Topic, settings); err != nil {
 			return nil, err
 		}
-		sources[l.Topic] = source
 	}
 
 	note := func(l Letter, stored *front.Stored) {
 		l = identity(l)
 		latest, wanted := copies[l]
-
-		// A mirror copies no topic ids, so a letter from before a takeover names the id that its topic had on the source.
-		source := sources[l.Topic]
-		ofSource := source.Mirrored || deadletter.MayBeOf(&stored.Record, source.ID)
+		ofSource := deadletter.MayBeOf(&stored.Record, ids[l.Topic])
 
 		if wanted && ofSource && !stored.Time.Before(latest.written) {
 			_, whole := deadletter.Original(&stored.Record)

@@ -59,6 +59,7 @@ type planner struct {
 	c       front.Caller
 	queue   string
 	pending map[topicPartition]pending
+	ids     sourceIDs
 
 	opened map[topicPartition]*originals
 	lookup lookup // shared by the opened originals, so that only one page is held
@@ -83,9 +84,12 @@ func List(ctx context.Context, c front.Caller, queue string, f Filter) (*Plan, e
 
 	f.Limit = cmp.Or(f.Limit, math.MaxInt)
 	p := &planner{Plan: Plan{Letters: []Letter{}}, Filter: f, c: c, queue: queue, lookup: lookup{c: c},
-		pending: map[topicPartition]pending{}, opened: map[topicPartition]*originals{}}
+		pending: map[topicPartition]pending{}, ids: sourceIDs{}, opened: map[topicPartition]*originals{}}
 	for _, part := range q.Partitions {
 		if err := p.ask(ctx, topicPartition{part.Topic, part.Partition}); err != nil {
+			return nil, err
+		}
+		if err := p.ids.add(ctx, c, part.Topic, q.Settings); err != nil {
 			return nil, err
 		}
 	}
@@ -246,7 +250,8 @@ func (p *planner) note(ctx context.Context, l Letter, stored *front.Stored) {
 	i, _ := slices.BinarySearchFunc(in.spans, l.Offset, func(w share.Waiting, offset int64) int {
 		return cmp.Compare(w.Last, offset)
 	})
-	open := i < len(in.spans) && in.spans[i].First <= l.Offset && int(in.spans[i].Count) == l.Count
+	waits := i < len(in.spans) && in.spans[i].First <= l.Offset && int(in.spans[i].Count) == l.Count
+	open := waits && deadletter.MayBeOf(&stored.Record, p.ids[l.Topic])
 	if open {
 		_, l.HasCopy = deadletter.Original(&stored.Record)
 	}

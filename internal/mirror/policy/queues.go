@@ -51,12 +51,12 @@ func QueueChanges(ctx context.Context, tgt kmsg.Requestor, group string, want Se
 		}
 	}
 
-	// This list only grows, since the target's own entries may have the last copies of its letters.
-	const former = share.FormerDeadTopicsSetting
-	delete(todo, former)
-	has, both := share.LetterTopics(d.own[former], ""), share.LetterTopics(d.own[former], want[former])
-	if len(both) > len(has) {
-		todo[former] = new(strings.Join(both, ","))
+	// These lists only grow, since the target's own entries may lead to the last copies of its letters.
+	for _, list := range share.FormerSettings {
+		delete(todo, list)
+		if both := share.Entries(d.own[list], want[list]); len(both) > len(share.Entries(d.own[list])) {
+			todo[list] = new(strings.Join(both, ","))
+		}
 	}
 	return todo, err
 }
@@ -84,6 +84,17 @@ func SyncQueue(ctx context.Context, tgt kmsg.Requestor, group string, want Setti
 		return nil, err
 	}
 	return lacking, alterQueue(ctx, tgt, group, todo)
+}
+
+// AddFormerIDs adds entries of share.FormerID to a queue of the target.
+func AddFormerIDs(ctx context.Context, tgt kmsg.Requestor, group string, entries []string) error {
+	d, err := describeQueue(ctx, tgt, onTarget, group)
+	if err != nil {
+		return err
+	}
+
+	both := share.Entries(d.own[share.FormerIDsSetting], strings.Join(entries, ","))
+	return alterQueue(ctx, tgt, group, map[string]*string{share.FormerIDsSetting: new(strings.Join(both, ","))})
 }
 
 func alterQueue(ctx context.Context, tgt kmsg.Requestor, group string, todo map[string]*string) error {

@@ -158,7 +158,10 @@ func (p *promotion) commitOffsets(ctx context.Context) error {
 	if len(p.plan.BusyGroups) > 0 {
 		return busyError(p.plan.BusyGroups)
 	}
-	return p.passOver(append(failed, failedQueues...))
+	if err := p.passOver(append(failed, failedQueues...)); err != nil {
+		return err
+	}
+	return p.linkLetters(ctx)
 }
 
 // passOver makes risks of the groups that the target rejects, so that they need not keep all topics read-only. An error

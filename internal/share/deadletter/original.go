@@ -1,7 +1,7 @@
 package deadletter
 
 import (
-	"encoding/hex"
+	"slices"
 	"strings"
 
 	"sekali/internal/front"
@@ -31,12 +31,12 @@ func Original(letter *front.Record) (original front.Record, whole bool) {
 	return original, unabridged && !empty
 }
 
-// MayBeOf reports whether a letter can be for a record of the topic with an id, and not of a deleted one with the same
-// name. One that an earlier release wrote does not say.
-func MayBeOf(letter *front.Record, topicID [16]byte) bool {
+// MayBeOf reports whether a letter can be for a record of the topic with these share.TopicIDs, and not of a deleted one
+// with the same name. One that an earlier release wrote does not say.
+func MayBeOf(letter *front.Record, topicIDs []string) bool {
 	for _, h := range letter.Headers {
 		if h.Name == topicIDHeader {
-			return string(h.Value) == hex.EncodeToString(topicID[:])
+			return slices.Contains(topicIDs, string(h.Value))
 		}
 	}
 	return true
