@@ -55,11 +55,12 @@ func lastUsed(files vfs.FS, dir string) int64 {
 		return info.Changed
 	}
 
-	last, newest := max(changed(CleanFile), changed(MarkFile), changed(RecoveryFile)), int64(0)
+	last := max(changed(CleanFile), changed(MarkFile), changed(RecoveryFile))
 	created := changed(PropertiesFile)
 	names, _ := files.ReadDir(dir) // the start fails on that later
 
 	// One segment that began after meta.properties was written shows that the files are no copy.
+	var newest int64
 	for _, name := range names {
 		newest = max(newest, lastSegmentBegan(files, path.Join(dir, name)))
 		if newest >= created {

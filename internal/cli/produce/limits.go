@@ -193,6 +193,7 @@ func (p *producer) plan(records []recordio.Record) int {
 	now := p.clock.Wall()
 	sizes := make([]int, len(p.leaders))
 	var keyed kgo.Record
+
 	for i := range min(len(records), roundRecords) {
 		r := &records[i]
 		safe := p.limits.safe(r, now)
@@ -200,8 +201,9 @@ func (p *producer) plan(records []recordio.Record) int {
 			return i
 		}
 
-		to, free := r.Partition, r.Partition < 0 && r.Key == nil // free: neither a partition nor a key decides where it goes
-		if free {
+		to := r.Partition
+		goesAnywhere := to < 0 && r.Key == nil
+		if goesAnywhere {
 			to = p.sticky
 		} else if to < 0 {
 			keyed.Key = r.Key
@@ -209,8 +211,9 @@ func (p *producer) plan(records []recordio.Record) int {
 		}
 
 		sizes[to] += r.Size() + deltasMax
-		if i > 0 && batch.HeaderLen+sizes[to] > p.limits.fill {
-			if free {
+		overfills := batch.HeaderLen+sizes[to] > p.limits.fill
+		if i > 0 && overfills {
+			if goesAnywhere {
 				p.rotate()
 			}
 			return i

@@ -64,6 +64,8 @@ func (a *attempt) fillRecent() error {
 		if err != nil || !g.Closed() {
 			return err
 		}
+
+		// Trimming the bytes that are left moves all behind them, so the later gaps must be found anew.
 		if g.Loose() && !g.Padded() {
 			err = c.Change(func() error { return c.Files.Trim(g) })
 			a.progress = a.progress || err == nil

@@ -142,10 +142,12 @@ func (r Root) Within(ctx context.Context, bucket Getter, start, end int64) (Root
 // fills up the last page, so that a reader of the whole history makes few requests.
 func (r Root) Fold(ctx context.Context, bucket Getter, seq int64, pageObjects int, put func(string, []byte) error,
 ) (Root, error) {
-	pages, from := slices.Clone(r.Pages), r.Start
+	pages := slices.Clone(r.Pages)
 	if n := len(pages); n > 0 && int(pages[n-1].Objects) < pageObjects {
-		pages = pages[:n-1]
+		pages = pages[:n-1] // its objects are loaded and paged again
 	}
+
+	from := r.Start
 	if n := len(pages); n > 0 {
 		from = pages[n-1].Next
 	}
@@ -158,12 +160,14 @@ func (r Root) Fold(ctx context.Context, bucket Getter, seq int64, pageObjects in
 	for objects := range slices.Chunk(m.Objects[:len(m.Objects)-1], pageObjects) {
 		page := m.Within(from, objects[len(objects)-1].Next)
 		page.Nonce = r.Tail.Nonce
-		b := page.Encode()
-		p := Page{page.End, seq, xxhash.Sum64(b), int32(len(objects))}
-		if err := put(p.Name(m.ID), b); err != nil {
+
+		encoded := page.Encode()
+		entry := Page{page.End, seq, xxhash.Sum64(encoded), int32(len(objects))}
+		if err := put(entry.Name(m.ID), encoded); err != nil {
 			return r, err
 		}
-		pages = append(pages, p)
+
+		pages = append(pages, entry)
 		from = page.End
 	}
 
