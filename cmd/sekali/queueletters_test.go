@@ -1,11 +1,13 @@
 package main
 
 import (
+	"crypto/tls"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sekali"
 	"sekali/internal/front/queueadmin"
 	"sekali/internal/share"
 	"sekali/sekalitest"
@@ -118,4 +120,30 @@ func TestARestoreKeepsTheHoldAndTheCopiesOfLetters(t *testing.T) {
 	x.shows(share.HoldSetting+" true", "queue", "describe", "q")
 	x.feeds("", exitOK, "queue redrive q --copy --execute", "delivers 1 record again")
 	x.prints("consume t --queue q -e", "a")
+}
+
+func TestARedriveNeedsNoRightOnAFormerTopicWithoutItsCopy(t *testing.T) {
+	t.Parallel()
+	const password = "a-long-password"
+	s := startSecuredSite(t, password)
+	s.asRoot("topic create t")
+	s.asRoot("queue create q --topic t")
+	s.asRoot("topic create dlq.b --set errors.deadletterqueue.group.enable=true")
+	s.asRoot("group alter q --set " + share.DeadTopicSetting + "=dlq.b")
+	s.feeds("a\n", exitOK, "produce t --command-config "+s.root)
+
+	db, err := sekali.Connect(t.Context(), []string{s.d.addr},
+		sekali.ConnectOptions{TLS: &tls.Config{InsecureSkipVerify: true}, User: "root", Password: password})
+	ok(t, err)
+	defer func() { ok(t, db.Close()) }()
+	ok(t, db.RejectBecause(t.Context(), "closed", takeOne(t, db).Receipt))
+	s.comesToShow("t 0 0 1 closed", "queue", "redrive", "q", "--command-config", s.root)
+	s.asRoot("topic trim t --before end --execute")
+
+	s.allowMirror("--topic t", "all")
+	s.allowMirror("--topic dlq.b", "read")
+	s.allowMirror("--group q", "all")
+	s.allowMirror("--transactional-id *", "write")
+	s.feeds("", exitOK, "queue redrive q --reason closed --copy --execute --command-config "+s.mirror,
+		"delivers 1 record again")
 }

@@ -10,6 +10,7 @@ import (
 
 	"sekali/internal/mirror/cut"
 	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/policy"
 	"sekali/internal/mirror/standby"
 	"sekali/internal/mirror/target"
 )
@@ -27,7 +28,7 @@ type advancer struct {
 	settlement     settlement
 	offsetsNotedAt time.Time // while there is no cut
 	copiedQueues   map[string]copiedQueue
-	queueHolds     map[string]queueHold
+	queueHolds     map[string]policy.Hold
 	prepareErr     error // why the groups or queues have kept the latest cut from being recorded
 }
 

@@ -123,8 +123,7 @@ func (r *run) follow(ctx context.Context) error {
 
 	r.loop(ctx, taskDiscover, r.tick, r.outdated, (&discovery{run: r, ownSettings: map[string]policy.Settings{}}).discover)
 	r.loop(ctx, taskRound, r.Interval, r.again, (&rounder{run: r}).round)
-	a := &advancer{run: r, copiedQueues: map[string]copiedQueue{}, queueHolds: map[string]queueHold{}}
-	r.loop(ctx, taskAdvance, r.tick, r.fed, a.advance)
+	r.loop(ctx, taskAdvance, r.tick, r.fed, (&advancer{run: r, copiedQueues: map[string]copiedQueue{}}).advance)
 	r.loop(ctx, taskDrain, r.tick, r.held, r.drain)
 	r.loop(ctx, taskMend, r.tick/4, r.unopened, r.mend)
 	r.loop(ctx, taskHeartbeat, r.tick/2, nil, r.heartbeat)

@@ -2,87 +2,103 @@ package mirror
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"time"
+	"maps"
+	"slices"
 
 	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/policy"
+	"sekali/internal/share"
 )
 
-// queueHold is a queue's hold on retention, as it was last read from the source.
-type queueHold struct {
-	policy.Hold
-	at     time.Time
-	byTake bool
-	unread bool // the source has rejected the request
+// readHolds returns the holds of the mirrored queues among those of byTake. It asks for none unless the source says
+// that retention waits for some queue in a followed topic.
+func (a *advancer) readHolds(ctx context.Context, byTake map[string]bool) (map[string]policy.Hold, error) {
+	anyHeld := false
+	a.locked(func() {
+		for name, t := range a.topics {
+			anyHeld = anyHeld || (t.followed() && a.metadata.Topics[name].Held)
+		}
+	})
+	if !anyHeld {
+		return nil, nil
+	}
+
+	mirrored := maps.Clone(byTake)
+	maps.DeleteFunc(mirrored, func(name string, _ bool) bool { return !a.filter.Group(name) })
+	return policy.ReadHolds(ctx, a.Source, mirrored)
 }
 
 // unbegunPositions has every partition of the topics that a queue holds by name although begun has no position there,
 // as after a topic was created again or the queue's offsets were deleted. Without a position, the target might not get
 // the queue at all, and its retention would not wait.
 //
-// byTake has all queues of the source, and recorded the topics that their own records name.
+// recorded has, by queue, the topics that its own record names. It needs mu.
 func (a *advancer) unbegunPositions(
-	ctx context.Context, byTake map[string]bool, recorded map[string][]string, begun []journal.QueuePosition,
-) (all []journal.QueuePosition, _ error) {
-	holds := map[string]queueHold{}
-	for name := range byTake {
-		if !a.filter.Group(name) {
-			continue
-		}
-
-		hold, err := a.readHold(ctx, name, byTake[name])
-		if err != nil {
-			return nil, fmt.Errorf("settings of queue %q: %w", name, err)
-		}
-		holds[name] = hold
-	}
-	a.queueHolds = holds
-
+	recorded map[string][]string, begun []journal.QueuePosition,
+) (all []journal.QueuePosition) {
 	type reading struct{ queue, topic string }
 	placed := map[reading]bool{}
 	for _, q := range begun {
 		placed[reading{string(q.Group), q.Topic}] = true
 	}
 
-	a.locked(func() {
-		for name, hold := range holds {
-			for _, topic := range hold.Topics(recorded[name]) {
-				t := a.topics[topic]
-				if t == nil || !t.followed() || placed[reading{name, topic}] {
-					continue
-				}
+	for name, hold := range a.queueHolds {
+		for _, topic := range hold.Topics(recorded[name]) {
+			t := a.topics[topic]
+			if t == nil || !t.followed() || placed[reading{name, topic}] {
+				continue
+			}
 
-				for n := range int32(len(t.parts)) {
-					all = append(all, journal.QueuePosition{Group: []byte(name), Topic: topic, Partition: n, Start: journal.Unplaced})
-				}
+			for n := range int32(len(t.parts)) {
+				all = append(all, journal.QueuePosition{Group: []byte(name), Topic: topic, Partition: n, Start: journal.Unplaced})
 			}
 		}
-	})
-	return all, nil
+	}
+	return all
 }
 
-// readHold asks the source, unless it has done so recently. A rejection holds up no cut, since the queue may have
-// nothing to do with the mirrored topics. If it has a position in one, copyQueue meets the rejection too.
-func (a *advancer) readHold(ctx context.Context, name string, byTake bool) (queueHold, error) {
-	last := a.queueHolds[name]
-	if time.Since(last.at) < policyTicks*a.tick && last.byTake == byTake {
-		return last, nil
+// unreadHolds has a risk for each queue that may hold a followed topic without the mirror's knowledge. Such a queue
+// holds up no cut, since it may as well have nothing to do with these topics.
+func (a *advancer) unreadHolds() (risks []string) {
+	for _, name := range slices.Sorted(maps.Keys(a.queueHolds)) {
+		if err := a.queueHolds[name].Unread; err != nil {
+			risks = append(risks, fmt.Sprintf("queue %q may hold retention back on the source, but its settings cannot be "+
+				"read: %v; correct that, or run the mirror with --exclude-groups", name, err))
+		}
+	}
+	return risks
+}
+
+// strandedLetters has a risk for each queue whose open letters have only their copies left, if the target could not
+// redrive those. It needs mu.
+func (a *advancer) strandedLetters() (risks []string) {
+	for _, q := range a.state.Queues {
+		t := a.topics[q.Topic]
+		if t == nil || !t.followed() || t.OldQueues || int(q.Partition) >= len(t.parts) {
+			continue
+		}
+
+		start := t.parts[q.Partition].sourceStart
+		lacksOriginal := func(w share.Waiting) bool { return w.Gone() || (w.Due == share.Lettered && w.First < start) }
+		if !slices.ContainsFunc(q.Progress().Waiting, lacksOriginal) {
+			continue
+		}
+
+		head := fmt.Sprintf("queue %q has open letters whose originals are gone, ", q.Group)
+		const orClose = ", or redrive or dismiss them on the source"
+		if t.oldTarget {
+			risks = append(risks, head+"which a target below feature level 6 forgets; upgrade it"+orClose)
+		}
+
+		for _, name := range a.copiedQueues[string(q.Group)].letterTopics {
+			_, exists := a.metadata.Topics[name]
+			if exists && !a.filter.Topic(name) {
+				risks = append(risks, head+"and topic "+name+" may have their last copies; add it to --topics"+orClose)
+			}
+		}
 	}
 
-	settings, err := policy.ReadQueue(ctx, a.Source, name, byTake)
-	hold := queueHold{Hold: policy.HoldOf(settings), at: time.Now(), byTake: byTake}
-
-	hold.unread = errors.Is(err, policy.ErrDenied) || a.isRejection(err)
-	if hold.unread && !last.unread {
-		a.Log.Warn("the settings of a queue cannot be read, so a takeover would not carry its hold on a topic that it has "+
-			"not begun", "queue", name, "error", err)
-	}
-	if err != nil && !hold.unread {
-		return hold, err
-	}
-
-	a.queueHolds[name] = hold
-	return hold, nil
+	slices.Sort(risks)
+	return slices.Compact(risks)
 }

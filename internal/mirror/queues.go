@@ -43,6 +43,7 @@ func (r *run) mirroredGroups(names []string) []string {
 type copiedQueue struct {
 	at               time.Time
 	byTake, earliest bool
+	letterTopics     []string
 	rejected         error    // why the target lacks them
 	lacking          []string // those for which the target is too old, if it has the others
 }
@@ -104,6 +105,7 @@ func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal
 			if _, stored := byTake[name]; !stored {
 				all = append(all, a.askedPositions(name, q)...)
 				byTake[name] = q.ByTake
+				recorded[name] = q.Deleted
 			}
 		}
 	})
@@ -111,11 +113,11 @@ func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 
-	unbegun, err := a.unbegunPositions(ctx, byTake, recorded, all)
+	a.queueHolds, err = a.readHolds(ctx, byTake)
 	if err != nil {
-		return nil, false, err
+		return nil, false, fmt.Errorf("settings of the queues: %w", err)
 	}
-	all = append(all, unbegun...)
+	a.locked(func() { all = append(all, a.unbegunPositions(recorded, all)...) })
 
 	used := map[string]copiedQueue{}
 	for i, q := range all {
@@ -178,6 +180,7 @@ func (a *advancer) copyQueue(ctx context.Context, name string, byTake bool) (cop
 
 	want, err := policy.ReadQueue(ctx, a.Source, name, byTake)
 	q := copiedQueue{byTake: byTake, earliest: strings.EqualFold(want["share.auto.offset.reset"], "earliest")}
+	q.letterTopics = share.LetterTopics(want[share.FormerDeadTopicsSetting], want[share.DeadTopicSetting])
 	if err == nil {
 		q.lacking, err = policy.SyncQueue(ctx, a.journal.Target, name, want)
 	}
@@ -220,7 +223,7 @@ func (a *advancer) setQueues(all []journal.QueuePosition, keep func(cut.Partitio
 	}
 	slices.SortStableFunc(all, order)
 	a.state.Queues = slices.CompactFunc(all, func(x, y journal.QueuePosition) bool { return order(x, y) == 0 })
-	a.state.QueueRisks = a.queueRisks()
+	a.state.QueueRisks = slices.Concat(a.queueRisks(), a.unreadHolds(), a.strandedLetters())
 }
 
 // queueRisks names the queues whose settings the target has rejected. A queue whose topics have all failed keeps its

@@ -6,6 +6,9 @@ import (
 	"strings"
 )
 
+// DeadTopicSetting names a queue's dead-letter topic.
+const DeadTopicSetting = "errors.deadletterqueue.topic.name"
+
 // Two lists, with commas between their entries, lead to the copies of a queue's open letters, which may be the last
 // ones (Q11). They are settings so that every node, a backup and a mirror's target have them.
 const (

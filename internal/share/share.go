@@ -210,4 +210,6 @@ type Queue struct {
 	Idle       int  // members that wait for records
 	Ordered    bool // Settings.Ordered; only a coordinator tells
 	Paused     bool // Settings.Paused; the same
+
+	Deleted []string // topics of which it holds only the names; the same
 }

@@ -9,6 +9,7 @@ import (
 	"sekali/internal/mirror"
 	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/policy"
+	"sekali/internal/mirror/takeover"
 	"sekali/internal/share"
 	"sekali/sekalitest"
 )
@@ -50,4 +51,52 @@ func TestQueueOnATargetOfLevel5(t *testing.T) {
 	p.await("the end of the risk", func(s *journal.State) bool { return len(s.QueueRisks) == 0 })
 	must(t, p.switchOver())
 	p.to.take("q", "b", "c")
+}
+
+func TestLetterOnATargetOfLevel5(t *testing.T) {
+	t.Parallel()
+	p := &pair{t, newSite(t, sekalitest.Topic("jobs", 1)),
+		newSite(t, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "5"))}
+	ctx, db := t.Context(), p.from.DB()
+
+	must(t, db.EnsureQueue(ctx, "q", "jobs", map[string]string{share.HoldSetting: "false", share.TopicSetting: ""}))
+	p.from.giveUp("a")
+	must(t, db.Trim(ctx, sekali.Position{Topic: "jobs", Offset: 1}))
+
+	p.run(mirror.Options{})
+	p.await("the risk", func(s *journal.State) bool { return len(s.QueueRisks) > 0 })
+	p.wantSwitchWaits(interval, "which a target below feature level 6 forgets")
+
+	// A repeat prints the entry too, since the first command may have been interrupted.
+	for range 2 {
+		plan, err := takeover.Promote(ctx, p.to.c, name, true)
+		if !strings.Contains(strings.Join(plan.Notes, ""), share.FormerIDsSetting) {
+			t.Errorf("the plan has the notes %q, %v", plan.Notes, err)
+		}
+	}
+}
+
+// The target gets no setting of level 6, which would stand in the way of a switch back.
+func TestQueueFromASourceOfLevel5(t *testing.T) {
+	t.Parallel()
+	p := &pair{t, newSite(t, sekalitest.Topic("jobs", 1), sekalitest.Nodes(3),
+		sekalitest.Set("sekali.cluster.level.max", "5")), newSite(t)}
+	ctx, db := t.Context(), p.from.DB()
+
+	must(t, db.EnsureQueue(ctx, "q", "jobs", nil))
+	p.run(mirror.Options{})
+	p.catchUp()
+	must(t, db.EnsureQueue(ctx, "q", "jobs", map[string]string{share.DeadTopicSetting: "dlq.b"}))
+	p.from.giveUp("a")
+	must(t, p.switchOver())
+
+	got, err := policy.ReadQueue(ctx, p.to.c.Kafka(), "q", false)
+	if share.NeedsLevel6(got) || got[share.DeadTopicSetting] != "dlq.b" {
+		t.Errorf("the target has the settings %v, %v", got, err)
+	}
+
+	letters, err := p.to.DB().Letters(ctx, "q", sekali.LetterOptions{})
+	if len(letters) != 1 || letters[0].Reason != "for a" {
+		t.Errorf("the letters are %+v, %v", letters, err)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali"
@@ -134,23 +135,27 @@ func TestQueueWithoutAPositionIsNamed(t *testing.T) {
 }
 
 func TestHoldOfATopicThatWasCreatedAgainIsCopied(t *testing.T) {
-	p, ctx := newPair(t, "jobs"), t.Context()
-	must(t, p.from.DB().EnsureQueue(ctx, "q", "jobs", nil))
-	must(t, p.from.DB().EnsureQueue(ctx, "q", "jobs", map[string]string{"errors.deadletterqueue.topic.name": "dlq.b"}))
-	p.from.delete("jobs")
-	p.from.create("jobs")
-	p.from.write("jobs", "a")
+	for _, loose := range []bool{false, true} {
+		t.Run(fmt.Sprint("loose=", loose), func(t *testing.T) {
+			p, ctx := newPair(t, "jobs"), t.Context()
+			must(t, p.from.DB().EnsureQueue(ctx, "q", "jobs", nil))
+			must(t, p.from.DB().EnsureQueue(ctx, "q", "jobs",
+				map[string]string{share.DeadTopicSetting: "dlq.b", share.TopicSetting: ""}))
+			p.from.delete("jobs")
+			p.from.create("jobs")
+			p.from.write("jobs", "a")
 
-	p.run(mirror.Options{})
-	p.catchUp()
-	must(t, p.switchOver())
+			p.run(mirror.Options{Loose: loose})
+			p.catchUp()
+			must(t, p.switchOver())
 
-	got, err := p.to.DB().DescribeQueue(ctx, "q")
-	holds, former := got.Settings[share.HoldSetting], got.Settings[share.FormerDeadTopicsSetting]
-	if got.Depth < 1 || holds != "true" || former != "dlq.q" {
-		t.Errorf("M14: after the switch the queue is %+v, %v", got, err)
+			got, err := p.to.DB().DescribeQueue(ctx, "q")
+			if former := got.Settings[share.FormerDeadTopicsSetting]; former != "dlq.q" {
+				t.Errorf("M14: after the switch the queue is %+v, %v", got, err)
+			}
+			p.to.wantHeldRecord()
+		})
 	}
-	p.to.take("q", "a")
 }
 
 // forgetTopic leaves a queue with only its settings to hold the topic "jobs".
@@ -189,8 +194,7 @@ func TestHoldThatRestsOnASettingIsCopied(t *testing.T) {
 	}
 }
 
-// The mirror has just read the queue's settings, and would not do so again before the switch ends.
-func TestSwitchWaitsForANewHold(t *testing.T) {
+func TestSwitchCarriesAHoldThatWasJustSet(t *testing.T) {
 	p, ctx := newPair(t, "jobs"), t.Context()
 	must(t, p.from.DB().EnsureQueue(ctx, "q", "jobs", map[string]string{share.HoldSetting: "false"}))
 	p.from.forgetTopic("q")
@@ -201,6 +205,21 @@ func TestSwitchWaitsForANewHold(t *testing.T) {
 	must(t, p.from.DB().ConfigureQueue(ctx, "q", map[string]string{share.HoldSetting: "true"}))
 	must(t, p.switchOver())
 	p.to.wantHeldRecord()
+}
+
+func TestHoldThatCannotBeReadIsARisk(t *testing.T) {
+	p := newPair(t, "jobs")
+	must(t, p.from.DB().EnsureQueue(t.Context(), "q", "jobs", nil))
+	p.from.forgetTopic("q")
+
+	deny := proxy(func(_ string, resp kmsg.Response) {
+		if r, ok := resp.(*kmsg.DescribeConfigsResponse); ok && len(r.Resources) == 1 && r.Resources[0].ResourceName == "q" {
+			r.Resources[0].ErrorCode, r.Resources[0].Configs = kerr.GroupAuthorizationFailed.Code, nil
+		}
+	})
+	p.run(mirror.Options{Source: deny.source(p.from)})
+	p.await("a cut", func(s *journal.State) bool { return s.Cut != nil })
+	p.wantRisk("M14", `queue "q" may hold retention back on the source`)
 }
 
 // Only its first fetch will tell where this queue starts, and until then it holds the whole topic.
@@ -253,6 +272,22 @@ func TestCopyOfALetterIsFoundAfterATakeover(t *testing.T) {
 			p.to.take("q", "a")
 		})
 	}
+}
+
+func TestLastCopyOutsideTheMirrorIsARisk(t *testing.T) {
+	p, ctx := newPair(t, "jobs"), t.Context()
+	must(t, p.from.DB().EnsureQueue(ctx, "q", "jobs", nil))
+	letters := p.from.giveUp("a")
+	must(t, p.from.DB().Trim(ctx, sekali.Position{Topic: "jobs", Offset: 1}))
+
+	p.run(mirror.Options{Topics: "jobs"})
+	p.await("the risk", func(s *journal.State) bool { return len(s.QueueRisks) > 0 })
+	p.wantSwitchWaits(interval, "topic dlq.q may have their last copies")
+
+	must(t, p.from.DB().RedriveCopies(ctx, "q", letters...))
+	p.await("the end of the risk", func(s *journal.State) bool { return len(s.QueueRisks) == 0 })
+	must(t, p.switchOver())
+	p.to.take("q", "a")
 }
 
 // Both letters have the same offset and count, and only that of the deleted topic is left.

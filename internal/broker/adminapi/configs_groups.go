@@ -16,7 +16,7 @@ import (
 	"sekali/store"
 )
 
-const deadTopicSetting = "errors.deadletterqueue.topic.name"
+const deadTopicSetting = share.DeadTopicSetting
 
 func groupResource(id string) *api.Refused {
 	if id == "" {
@@ -38,7 +38,7 @@ func (s *Handlers) alterGroupSettings(id string, b *batch, fn alterFunc) *api.Re
 			return err
 		}
 		keepFormer(before, set)
-		if atLevel6(s.topology.View()) {
+		if s.listsLetterTopics(id, before) {
 			listLetterTopic(before, set)
 		}
 
@@ -62,6 +62,13 @@ func keepFormer(before, set map[string]string) {
 			set[list] = before[list]
 		}
 	}
+}
+
+// listsLetterTopics reports whether a group may have letters, and the cluster can store where they are. A mirror's
+// target has only the settings of a queue, and a mirror of 0.4.0 waits for it to have no others than the source.
+func (s *Handlers) listsLetterTopics(id string, own map[string]string) bool {
+	mayHaveLetters := s.settings.Spares().Get(id) != nil || share.NeedsLevel6(own)
+	return mayHaveLetters && atLevel6(s.topology.View())
 }
 
 // listLetterTopic adds a dead-letter topic that a request replaces or removes to the former ones. It does not ask

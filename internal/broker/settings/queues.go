@@ -24,7 +24,7 @@ const (
 	queueStart     = "share.auto.offset.reset"
 	queueIsolation = "share.isolation.level"
 	queueRenew     = "share.renew.acknowledge.enable"
-	queueDeadTopic = "errors.deadletterqueue.topic.name"
+	queueDeadTopic = share.DeadTopicSetting
 	queueDeadCopy  = "errors.deadletterqueue.copy.record.enable"
 	queueSizeMax   = "group.share.max.size"
 )

@@ -25,10 +25,10 @@ const (
 )
 
 // MissingCopyAdvice is the remedy for a letter of which neither the original nor a copy was found. Below feature level
-// 6, nothing is added to the two lists that it names.
+// 6, nothing is added to a queue's share.FormerSettings.
 const MissingCopyAdvice = "if the queue has had another dead-letter topic, add that to its " +
-	share.FormerDeadTopicsSetting + " and try again, and if a mirror's takeover has printed an entry for its " +
-	share.FormerIDsSetting + ", add that; only if no copy is left, settle them by hand and dismiss them"
+	share.FormerDeadTopicsSetting + " and try again; after a mirror's takeover, heed the notes in the plan of " +
+	"sekali mirror promote, and look on the source too; only if no copy is left, settle them by hand and dismiss them"
 
 // CopiesMemory is about what RedriveCopies holds at a time: a page of letters, and copies both as records and encoded.
 const CopiesMemory = pageMemory + 2*copiesBytes

@@ -90,10 +90,20 @@ func findCopies(ctx context.Context, c front.Caller, queue string, settings map[
 		}
 	}
 
+	var denied error
 	for _, topic := range topics {
-		err := readLetters(ctx, c, topic, queue, note)
-		if err != nil && !errors.Is(err, front.ErrNotFound) {
+		switch err := readLetters(ctx, c, topic, queue, note); {
+		case errors.Is(err, front.ErrDenied):
+			denied = err
+		case err != nil && !errors.Is(err, front.ErrNotFound):
 			return nil, err
+		}
+	}
+
+	// A topic that the caller may not read matters only if it may have a copy that is still missing.
+	for _, found := range copies {
+		if denied != nil && !found.whole {
+			return nil, denied
 		}
 	}
 	return copies, nil

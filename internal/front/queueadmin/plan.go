@@ -105,10 +105,10 @@ func List(ctx context.Context, c front.Caller, queue string, f Filter) (*Plan, e
 	for _, topic := range q.LetterTopics() {
 		err := readLetters(ctx, c, topic, queue, func(l Letter, stored *front.Stored) { p.note(ctx, l, stored) })
 
-		// A plan can do without reasons, unless they choose its letters.
+		// A plan can do without reasons, unless they choose its letters. Its caller may not know of a former topic.
 		unreadable := errors.Is(err, front.ErrDenied) || errors.Is(err, front.ErrNotFound)
-		formerIsDeleted := topic != q.LetterTopic() && errors.Is(err, front.ErrNotFound)
-		tolerated := formerIsDeleted || (unreadable && f.Reason == "")
+		isFormer := topic != q.LetterTopic()
+		tolerated := unreadable && (isFormer || f.Reason == "")
 		if err != nil && !tolerated {
 			return nil, err
 		}

@@ -8,11 +8,12 @@ import (
 	"strings"
 
 	"sekali/internal/front"
+	"sekali/internal/share"
 )
 
 // Settings of a queue.
 const (
-	LetterTopicSetting = "errors.deadletterqueue.topic.name"
+	LetterTopicSetting = share.DeadTopicSetting
 	LimitSetting       = "share.delivery.count.limit"
 	StartSetting       = "share.auto.offset.reset"
 )

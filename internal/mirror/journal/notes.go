@@ -64,6 +64,7 @@ type notes struct {
 type topicNotes struct {
 	New        bool                   `json:"new,omitzero"`
 	Created    bool                   `json:"created,omitzero"`
+	OldQueues  bool                   `json:"old_queues,omitzero"`
 	Stalled    string                 `json:"stalled,omitzero"`
 	Warning    string                 `json:"warning,omitzero"`
 	History    policy.History         `json:"history,omitempty"`
@@ -84,14 +85,15 @@ func (s *State) encodeNotes() ([]byte, error) {
 	}
 
 	for _, t := range s.Topics {
-		of := topicNotes{t.New, t.Created, t.Stalled, t.Warning, t.History, t.Shortened, map[int]PartitionNotes{}}
+		of := topicNotes{t.New, t.Created, t.OldQueues, t.Stalled, t.Warning, t.History, t.Shortened,
+			map[int]PartitionNotes{}}
 		for i, p := range t.Partitions {
 			if p.PartitionNotes != (PartitionNotes{}) {
 				of.Partitions[i] = p.PartitionNotes
 			}
 		}
 		listed := len(of.History) + len(of.Shortened) + len(of.Partitions)
-		if of.New || of.Created || of.Stalled != "" || of.Warning != "" || listed > 0 {
+		if of.New || of.Created || of.OldQueues || of.Stalled != "" || of.Warning != "" || listed > 0 {
 			n.Topics[t.Name] = of
 		}
 	}
@@ -121,6 +123,7 @@ func (s *State) decodeNotes(text []byte) error {
 		t := &s.Topics[i]
 		of := n.Topics[t.Name]
 		t.New, t.Created = of.New, of.Created
+		t.OldQueues = of.OldQueues
 		t.Stalled, t.Warning = of.Stalled, of.Warning
 		t.History, t.Shortened = of.History, of.Shortened
 		for j := range t.Partitions {

@@ -17,11 +17,7 @@ import (
 // Take has created.
 func ReadQueue(ctx context.Context, src kmsg.Requestor, group string, byTake bool) (Settings, error) {
 	d, err := describeQueue(ctx, src, onSource, group)
-	want := Settings{}
-	if byTake {
-		want = share.TakeSettings()
-	}
-	maps.Copy(want, d.own)
+	want := withDefaults(d.own, byTake)
 
 	// A switch that is off is as good as unset, and an older target would reject even that.
 	for _, name := range share.Level6Settings {
@@ -30,6 +26,15 @@ func ReadQueue(ctx context.Context, src kmsg.Requestor, group string, byTake boo
 		}
 	}
 	return want, err
+}
+
+func withDefaults(own Settings, byTake bool) Settings {
+	all := Settings{}
+	if byTake {
+		all = share.TakeSettings()
+	}
+	maps.Copy(all, own)
+	return all
 }
 
 // QueueChanges returns what SyncQueue would change. Settings that the target does not know are left out.
@@ -86,14 +91,20 @@ func SyncQueue(ctx context.Context, tgt kmsg.Requestor, group string, want Setti
 	return lacking, alterQueue(ctx, tgt, group, todo)
 }
 
-// AddFormerIDs adds entries of share.FormerID to a queue of the target.
-func AddFormerIDs(ctx context.Context, tgt kmsg.Requestor, group string, entries []string) error {
+// FormerIDs returns the entries of share.FormerID that a queue of the target has.
+func FormerIDs(ctx context.Context, tgt kmsg.Requestor, group string) ([]string, error) {
 	d, err := describeQueue(ctx, tgt, onTarget, group)
+	return share.Entries(d.own[share.FormerIDsSetting]), err
+}
+
+// AddFormerIDs adds to those entries.
+func AddFormerIDs(ctx context.Context, tgt kmsg.Requestor, group string, entries []string) error {
+	has, err := FormerIDs(ctx, tgt, group)
 	if err != nil {
 		return err
 	}
 
-	both := share.Entries(d.own[share.FormerIDsSetting], strings.Join(entries, ","))
+	both := share.Entries(append(has, entries...)...)
 	return alterQueue(ctx, tgt, group, map[string]*string{share.FormerIDsSetting: new(strings.Join(both, ","))})
 }
 
@@ -105,19 +116,21 @@ func alterQueue(ctx context.Context, tgt kmsg.Requestor, group string, todo map[
 }
 
 func describeQueue(ctx context.Context, r kmsg.Requestor, s side, group string) (description, error) {
-	d := description{Settings{}, Settings{}}
 	req := kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group},
 	}}
 	resp, err := req.RequestWith(ctx, r)
+	if err == nil && len(resp.Resources) != 1 {
+		err = errIncomplete
+	}
 	if err != nil {
-		return d, err
+		return description{Settings{}, Settings{}}, err
 	}
-	if len(resp.Resources) != 1 {
-		return d, errIncomplete
-	}
+	return queueDescription(resp.Resources[0], s)
+}
 
-	res := resp.Resources[0]
+func queueDescription(res kmsg.DescribeConfigsResponseResource, s side) (description, error) {
+	d := description{Settings{}, Settings{}}
 	for _, c := range res.Configs {
 		if !strings.HasPrefix(strings.TrimPrefix(c.Name, "sekali."), "share.") &&
 			!strings.HasPrefix(c.Name, "errors.deadletterqueue.") {
@@ -132,5 +145,5 @@ func describeQueue(ctx context.Context, r kmsg.Requestor, s side, group string) 
 			d.own[c.Name] = d.effective[c.Name]
 		}
 	}
-	return d, s.failure(res.ErrorCode, res.ErrorMessage, fmt.Sprintf("DescribeConfigs on group %q", group))
+	return d, s.failure(res.ErrorCode, res.ErrorMessage, fmt.Sprintf("DescribeConfigs on group %q", res.ResourceName))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/front/fronttag"
 	"sekali/internal/mirror/cut"
 )
 
@@ -32,6 +33,9 @@ type Topic struct {
 	ID         [16]byte
 	Partitions []Leader
 	Err        error
+
+	QueueRules bool // the source is sekali, at feature level 6 or above
+	Held       bool // retention by time waits for a queue
 }
 
 // Leader is the leader of a partition. Node is -1 if there is none.
@@ -141,6 +145,7 @@ func readMetadata(ctx context.Context, from kmsg.Requestor, topics []string) (*M
 	defer cancel()
 
 	req := &kmsg.MetadataRequest{}
+	fronttag.Mark(&req.UnknownTags)
 	for _, name := range topics {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
@@ -180,7 +185,8 @@ func (m *Metadata) addTopic(name string, t kmsg.MetadataResponseTopic) {
 			m.sole[id] = len(p.Replicas) == 1
 		}
 	}
-	m.Topics[name] = Topic{ID: t.TopicID, Partitions: leaders, Err: topicError(name, t.ErrorCode)}
+	m.Topics[name] = Topic{ID: t.TopicID, Partitions: leaders, Err: topicError(name, t.ErrorCode),
+		QueueRules: fronttag.QueueRules(&t.UnknownTags), Held: fronttag.QueueHold(&t.UnknownTags)}
 }
 
 // survey returns the view of each broker that responds.

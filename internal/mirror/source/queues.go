@@ -15,6 +15,7 @@ import (
 type Queue struct {
 	ByTake     bool
 	Partitions map[cut.Partition]QueuePosition
+	Deleted    []string // topics that it has read, and holds when they are created again
 }
 
 // QueuePosition is the lowest unfinished offset, and the number of such offsets. Each is -1 if it is not known.
@@ -61,7 +62,7 @@ func (c *Client) Queues(ctx context.Context, groups []string, matches func(strin
 }
 
 func queueOf(g *kmsg.DescribeShareGroupOffsetsResponseGroup, matches func(string) bool) (Queue, error) {
-	q := Queue{fronttag.Marked(&g.UnknownTags), map[cut.Partition]QueuePosition{}}
+	q := Queue{fronttag.Marked(&g.UnknownTags), map[cut.Partition]QueuePosition{}, fronttag.HeldNames(&g.UnknownTags)}
 	if g.ErrorCode != 0 && g.ErrorCode != kerr.GroupIDNotFound.Code {
 		return q, kerr.ErrorForCode(g.ErrorCode)
 	}

@@ -18,7 +18,8 @@ import (
 // linkLetters tells each queue that has open letters which ids their topics had on the source. A redrive needs that to
 // tell their copies from those of a deleted topic with the same name.
 //
-// A failure stops no takeover and loses nothing: the letters stay open, and a note says how to make up for it.
+// A failure stops no takeover and loses nothing. The letters stay open, and this plan and every later one say how to
+// make up for it.
 func (p *promotion) linkLetters(ctx context.Context) error {
 	byQueue := formerIDs(p.audit.State)
 
@@ -27,21 +28,34 @@ func (p *promotion) linkLetters(ctx context.Context) error {
 		if ctx.Err() != nil || errors.Is(err, target.ErrFenced) {
 			return err
 		}
-
-		if err != nil {
-			p.plan.Notes = append(p.plan.Notes, fmt.Sprintf("queue %q will not find the reasons and copies of its open "+
-				"letters until you add %s to its %s, which needs feature level 6: %v",
-				queue, strings.Join(byQueue[queue], ","), share.FormerIDsSetting, err))
-		}
 	}
+
+	p.plan.noteUnlinked(ctx, p.c, p.audit.State)
 	return nil
 }
 
-// formerIDs returns, by queue, a share.FormerID for each topic in which it has open letters.
+// noteUnlinked names the entries of linkLetters that the target is not known to have.
+func (plan *Plan) noteUnlinked(ctx context.Context, c *target.Client, s *journal.State) {
+	byQueue := formerIDs(s)
+
+	for _, queue := range slices.Sorted(maps.Keys(byQueue)) {
+		has, _ := policy.FormerIDs(ctx, c.Kafka(), queue)
+		lacking := slices.DeleteFunc(byQueue[queue], func(entry string) bool { return slices.Contains(has, entry) })
+		if len(lacking) > 0 {
+			plan.Notes = append(plan.Notes, fmt.Sprintf("a release after 0.4.0 finds the reasons and copies of the open "+
+				"letters of queue %q only if its %s has %s; add that with sekali group alter, from feature level 6 on",
+				queue, share.FormerIDsSetting, strings.Join(lacking, ",")))
+		}
+	}
+}
+
+// formerIDs returns, by queue, a share.FormerID for each topic in which it has open letters that name it by id.
 func formerIDs(s *journal.State) map[string][]string {
 	ofTopic := map[string]string{}
 	for _, t := range s.Topics {
-		ofTopic[t.Name] = share.FormerID(t.TargetID, t.SourceID)
+		if !t.OldQueues {
+			ofTopic[t.Name] = share.FormerID(t.TargetID, t.SourceID)
+		}
 	}
 
 	isLetter := func(w share.Waiting) bool { return w.Due == share.Lettered }

@@ -201,6 +201,7 @@ func outline(ctx context.Context, c *target.Client, a *standby.Audit, v verdicts
 	}
 	plan.Groups = len(groups)
 	if s.Promotion.Step >= journal.Committed {
+		plan.noteUnlinked(ctx, c, s)
 		return plan, nil
 	}
 

@@ -63,7 +63,8 @@ func (v *view) movedQueues(
 	if err != nil {
 		return nil, err
 	}
-	names = slices.DeleteFunc(append(names, s.QueueNames()...), func(name string) bool { return !v.filter.Group(name) })
+	mirrored := s.QueueNames()
+	names = slices.DeleteFunc(append(names, mirrored...), func(name string) bool { return !v.filter.Group(name) })
 	slices.Sort(names)
 	queues, err := src.Queues(ctx, slices.Compact(names), v.filter.Topic)
 
@@ -80,54 +81,60 @@ func (v *view) movedQueues(
 			}
 		}
 
-		lacks, err := v.uncopiedSettings(ctx, src, c, name, q, copied)
-		if err != nil {
-			return nil, err
-		}
-		moved = append(moved, lacks...)
-	}
-
-	rewritten, unread := v.rewrittenQueues(ctx, src, copied, ends)
-	moved = append(moved, rewritten...)
-	slices.Sort(moved)
-	return slices.Compact(moved), cmp.Or(err, unread)
-}
-
-// uncopiedSettings says what the target lacks of a queue's settings, and of its hold on a topic that it has not begun.
-func (v *view) uncopiedSettings(
-	ctx context.Context, src *source.Client, c *target.Client, name string, q source.Queue,
-	copied map[cut.OffsetKey]*share.Progress,
-) (lacks []string, _ error) {
-	isMirrored := len(q.Partitions) > 0
-
-	want, err := policy.ReadQueue(ctx, src, name, q.ByTake)
-	if errors.Is(err, policy.ErrDenied) && !isMirrored {
-		return nil, nil // it may have nothing to do with these topics, and the mirror has warned of it
-	}
-	if err != nil {
-		return nil, err
-	}
-
-	for _, topic := range policy.HoldOf(want).Topics(nil) {
-		first := cut.Partition{Topic: topic}
-		if _, exists := v.bounds[first]; !exists || !v.filter.Topic(topic) {
+		if len(q.Partitions) == 0 && !slices.Contains(mirrored, name) {
 			continue
 		}
-
-		isMirrored = true
-		if len(q.Partitions) == 0 && copied[cut.OffsetKey{Group: name, Partition: first}] == nil {
-			lacks = append(lacks, fmt.Sprintf("the hold of queue %q on %s is not copied yet", name, topic))
+		want, unread := policy.ReadQueue(ctx, src, name, q.ByTake)
+		todo, undescribed := policy.QueueChanges(ctx, c.Kafka(), name, want)
+		if err := errors.Join(unread, undescribed); err != nil {
+			return nil, err
+		}
+		if len(todo) > 0 {
+			moved = append(moved, fmt.Sprintf("settings of queue %q are not copied yet", name))
 		}
 	}
-	if !isMirrored {
+
+	holding, unasked := v.uncopiedHolds(ctx, src, queues, copied)
+	rewritten, unread := v.rewrittenQueues(ctx, src, copied, ends)
+	moved = slices.Concat(moved, holding, rewritten)
+	slices.Sort(moved)
+	return slices.Compact(moved), cmp.Or(err, unasked, unread)
+}
+
+// uncopiedHolds names the queues that hold a mirrored topic in which the target would not have them.
+func (v *view) uncopiedHolds(
+	ctx context.Context, src *source.Client, queues map[string]source.Queue, copied map[cut.OffsetKey]*share.Progress,
+) (moved []string, _ error) {
+	held := map[string]bool{}
+	for name, t := range v.metadata.Topics {
+		if t.Held && v.filter.Topic(name) {
+			held[name] = true
+		}
+	}
+	if len(held) == 0 {
 		return nil, nil
 	}
 
-	todo, err := policy.QueueChanges(ctx, c.Kafka(), name, want)
-	if len(todo) > 0 {
-		lacks = append(lacks, fmt.Sprintf("settings of queue %q are not copied yet", name))
+	byTake := map[string]bool{}
+	for name, q := range queues {
+		byTake[name] = q.ByTake
 	}
-	return lacks, err
+	holds, err := policy.ReadHolds(ctx, src, byTake)
+
+	placed := map[[2]string]bool{} // by queue and topic
+	for key := range copied {
+		placed[[2]string{key.Group, key.Topic}] = true
+	}
+
+	for name, hold := range holds {
+		err = cmp.Or(err, hold.Unread)
+		for _, topic := range hold.Topics(queues[name].Deleted) {
+			if held[topic] && !placed[[2]string{name, topic}] {
+				moved = append(moved, fmt.Sprintf("the hold of queue %q on %s is not copied yet", name, topic))
+			}
+		}
+	}
+	return moved, err
 }
 
 // rewrittenQueues names the queues that may have stored another progress than the copied one since the source's

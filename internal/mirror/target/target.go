@@ -99,6 +99,7 @@ type Topic struct {
 	ID         [16]byte
 	Partitions int32
 	Owner      Owner
+	QueueRules bool // the target is at feature level 6 or above
 }
 
 // Topics returns all topics that the caller may describe, with every change that was made before the call.
@@ -116,7 +117,7 @@ func (c *Client) Topics(ctx context.Context) (map[string]Topic, error) {
 		}
 		text, _ := fronttag.OwnerOf(&t.UnknownTags)
 		by, _ := owner.Parse(text)
-		topics[*t.Topic] = Topic{t.TopicID, int32(len(t.Partitions)), by}
+		topics[*t.Topic] = Topic{t.TopicID, int32(len(t.Partitions)), by, fronttag.QueueRules(&t.UnknownTags)}
 	}
 
 	c.routes.Store(routesOf(resp))
@@ -125,6 +126,7 @@ func (c *Client) Topics(ctx context.Context) (map[string]Topic, error) {
 
 func (c *Client) metadata(ctx context.Context, topics []kmsg.MetadataRequestTopic) (*kmsg.MetadataResponse, error) {
 	req := &kmsg.MetadataRequest{Topics: topics}
+	fronttag.Mark(&req.UnknownTags)
 	fronttag.AttachOwner(&req.UnknownTags, "")
 	resp, err := req.RequestWith(ctx, c.kafka)
 	if err != nil {

@@ -110,7 +110,7 @@ func (m *mail) letter(ctx context.Context, r front.Receipt, f share.Failed) (fro
 	}
 	bare := func(note string) front.Record {
 		return front.Record{Partition: new(r.Partition % int32(len(m.to.Partitions))),
-			Headers: headers(r, message+note, f.Reason)}
+			Headers: m.headers(r, message+note, f.Reason)}
 	}
 
 	letter := bare("")
@@ -172,15 +172,19 @@ func (m *mail) copied(original *front.Stored) (all []front.Header) {
 	return all
 }
 
-func headers(r front.Receipt, message, reason string) []front.Header {
+func (m *mail) headers(r front.Receipt, message, reason string) []front.Header {
 	all := []front.Header{
 		{Name: headerPrefix + "topic", Value: []byte(r.Topic)},
-		{Name: topicIDHeader, Value: hex.AppendEncode(nil, r.ID[:])},
 		{Name: headerPrefix + "partition", Value: strconv.AppendInt(nil, int64(r.Partition), 10)},
 		{Name: headerPrefix + "offset", Value: strconv.AppendInt(nil, r.Offset, 10)},
 		{Name: headerPrefix + "group", Value: []byte(r.Group)},
 		{Name: headerPrefix + "delivery.count", Value: strconv.AppendInt(nil, int64(r.Count), 10)},
 		{Name: headerPrefix + "message", Value: []byte(message)},
+	}
+
+	// Only from feature level 6 on does a mirror's takeover record what this id has become.
+	if m.to.QueueRules {
+		all = slices.Insert(all, 1, front.Header{Name: topicIDHeader, Value: hex.AppendEncode(nil, r.ID[:])})
 	}
 	if reason != "" {
 		all = append(all, front.Header{Name: headerPrefix + "reason", Value: []byte(reason)})

@@ -32,7 +32,7 @@ func Original(letter *front.Record) (original front.Record, whole bool) {
 }
 
 // MayBeOf reports whether a letter can be for a record of the topic with these share.TopicIDs, and not of a deleted one
-// with the same name. One that an earlier release wrote does not say.
+// with the same name. One that was written below feature level 6 does not say.
 func MayBeOf(letter *front.Record, topicIDs []string) bool {
 	for _, h := range letter.Headers {
 		if h.Name == topicIDHeader {

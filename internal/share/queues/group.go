@@ -158,6 +158,12 @@ func (g *group) progress() share.Queue {
 	for _, p := range g.sorted() {
 		q.Partitions = append(q.Partitions, p.ProgressAt(g.shard.Wall()))
 	}
+
+	for _, name := range sortedKeys(g.record.Fresh) {
+		if g.record.Fresh[name].NameOnly() {
+			q.Deleted = append(q.Deleted, name)
+		}
+	}
 	return q
 }
 
