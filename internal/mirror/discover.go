@@ -96,7 +96,7 @@ func (d *discovery) review(ctx context.Context, t *topic, has target.Topic) erro
 			ask = !same
 			grow = same && len(now.Partitions) > len(t.parts)
 			anew = same && t.mixed != nil
-			t.OldQueues = t.OldQueues && !now.QueueRules
+			t.OldQueues = same && !now.QueueRules
 			t.oldTarget = !has.QueueRules
 		}
 	})

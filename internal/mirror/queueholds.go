@@ -75,12 +75,16 @@ func (a *advancer) unreadHolds() (risks []string) {
 func (a *advancer) strandedLetters() (risks []string) {
 	for _, q := range a.state.Queues {
 		t := a.topics[q.Topic]
-		if t == nil || !t.followed() || t.OldQueues || int(q.Partition) >= len(t.parts) {
+		if t == nil || !t.followed() || int(q.Partition) >= len(t.parts) {
 			continue
 		}
 
-		start := t.parts[q.Partition].sourceStart
-		lacksOriginal := func(w share.Waiting) bool { return w.Gone() || (w.Due == share.Lettered && w.First < start) }
+		// The queue may not have heard of a deletion yet. One of 0.4.0 then forgets the letter on the source too.
+		p := t.parts[q.Partition]
+		lacksOriginal := func(w share.Waiting) bool {
+			justDeleted := w.Due == share.Lettered && w.First < max(p.Start, p.sourceStart)
+			return w.Gone() || (justDeleted && !t.OldQueues)
+		}
 		if !slices.ContainsFunc(q.Progress().Waiting, lacksOriginal) {
 			continue
 		}
@@ -92,9 +96,8 @@ func (a *advancer) strandedLetters() (risks []string) {
 		}
 
 		for _, name := range a.copiedQueues[string(q.Group)].letterTopics {
-			_, exists := a.metadata.Topics[name]
-			if exists && !a.filter.Topic(name) {
-				risks = append(risks, head+"and topic "+name+" may have their last copies; add it to --topics"+orClose)
+			if letters := a.topics[name]; letters == nil || !letters.followed() {
+				risks = append(risks, head+"and topic "+name+" may have their last copies; mirror it too"+orClose)
 			}
 		}
 	}

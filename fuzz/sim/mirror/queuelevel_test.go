@@ -100,3 +100,21 @@ func TestQueueFromASourceOfLevel5(t *testing.T) {
 		t.Errorf("the letters are %+v, %v", letters, err)
 	}
 }
+
+func TestLastCopyOfASourceOfLevel5IsARisk(t *testing.T) {
+	t.Parallel()
+	p := &pair{t, newSite(t, sekalitest.Topic("jobs", 1), sekalitest.Nodes(3),
+		sekalitest.Set("sekali.cluster.level.max", "5")), newSite(t)}
+	ctx, db := t.Context(), p.from.DB()
+
+	must(t, db.EnsureQueue(ctx, "q", "jobs", nil))
+	p.from.giveUp("a")
+	must(t, db.Trim(ctx, sekali.Position{Topic: "jobs", Offset: 1}))
+	p.from.write("jobs", "b")
+	_, err := db.Take(ctx, "q", "jobs", sekali.TakeOptions{Wait: patience}) // tells the queue of the trim
+	must(t, err)
+
+	p.run(mirror.Options{Topics: "jobs"})
+	p.await("the risk", func(s *journal.State) bool { return len(s.QueueRisks) > 0 })
+	p.wantRisk("M14", "topic dlq.q may have their last copies")
+}

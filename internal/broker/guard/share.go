@@ -8,6 +8,7 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/broker/api"
+	"sekali/internal/front/fronttag"
 )
 
 // ShareGroupHeartbeat needs Read on the group and Describe on the topics subscribed to.
@@ -101,6 +102,10 @@ func DescribeShareGroupOffsets(g *Request) kmsg.Response {
 					return g.quietly(auth.Describe, auth.Topic, t.Topic)
 				})
 			}
+
+			fronttag.FilterHeldNames(&groups[i].UnknownTags, func(topic string) bool {
+				return g.quietly(auth.Describe, auth.Topic, topic)
+			})
 		}
 	})
 	return nil

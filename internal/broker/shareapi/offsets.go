@@ -2,7 +2,6 @@ package shareapi
 
 import (
 	"context"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,7 +30,6 @@ func (s *Handlers) DescribeShareGroupOffsets(r *api.Request) kmsg.Response {
 	ctx, cancel := clock.WithTimeout(r.Caller.Context(), s.node.Config.Clock, endsWait)
 	defer cancel()
 
-	hidden := func(topic string) bool { return !s.guard.May(r.Caller, auth.Describe, auth.Topic, topic) }
 	seen := map[string]bool{}
 	for _, g := range req.Groups {
 		out := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID}
@@ -48,7 +46,7 @@ func (s *Handlers) DescribeShareGroupOffsets(r *api.Request) kmsg.Response {
 				}
 			}
 			out.Topics = s.describeOffsets(ctx, r, g.Topics, q.Partitions)
-			fronttag.AttachHeldNames(&out.UnknownTags, slices.DeleteFunc(q.Deleted, hidden))
+			fronttag.AttachHeldNames(&out.UnknownTags, q.Deleted)
 			if q.ByTake {
 				fronttag.Mark(&out.UnknownTags)
 			}

@@ -1,10 +1,6 @@
 package fronttag
 
-import (
-	"strings"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
-)
+import "github.com/twmb/franz-go/pkg/kmsg"
 
 const delaysTag = 1010
 
@@ -26,20 +22,4 @@ func AttachQueueRules(tags *kmsg.Tags) { tags.Set(queueRulesTag, []byte{1}) }
 func QueueRules(tags *kmsg.Tags) bool {
 	_, ok := findNumber(tags, queueRulesTag)
 	return ok
-}
-
-const heldNamesTag = 1012
-
-// AttachHeldNames tells, in a group of a DescribeShareGroupOffsets response, the deleted topics whose names the queue
-// holds. It sets no tag for none.
-func AttachHeldNames(tags *kmsg.Tags, topics []string) {
-	if len(topics) > 0 {
-		tags.Set(heldNamesTag, []byte(strings.Join(topics, " ")))
-	}
-}
-
-// HeldNames reads that tag.
-func HeldNames(tags *kmsg.Tags) []string {
-	b, _ := findNumber(tags, heldNamesTag)
-	return strings.Fields(string(b))
 }

@@ -3,6 +3,7 @@ package queueadmin
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"sekali/internal/front"
@@ -100,9 +101,11 @@ func findCopies(ctx context.Context, c front.Caller, queue string, settings map[
 		}
 	}
 
-	// A topic that the caller may not read matters only if it may have a copy that is still missing.
+	// The present topic has the latest letters, so only a copy from there makes up for a topic that was not read.
+	present := strings.TrimSpace(settings[LetterTopicSetting])
 	for _, found := range copies {
-		if denied != nil && !found.whole {
+		settled := found.whole && found.at.Topic == present
+		if denied != nil && !settled {
 			return nil, denied
 		}
 	}

@@ -139,8 +139,8 @@ type Topic struct {
 	New bool `json:"-"`
 	// Created says that the mirror has created the copy, so that no position in it is older. It is a note.
 	Created bool `json:"-"`
-	// OldQueues says that the source has been below feature level 6 all along, so that no dead letter names the topic by
-	// id, or outlasts its original. It is a note.
+	// OldQueues says that the source is below feature level 6, at which dead letters begin to name their topic by id.
+	// It is a note.
 	OldQueues bool `json:"-"`
 	// Stalled is an error that keeps one of its partitions from being copied for now. It is a note.
 	Stalled string `json:"-"`
