@@ -20,7 +20,7 @@ const (
 	stagedLoadMax = 3 << 20
 	// offeredBytesMax is the most that a round offers of one log.
 	offeredBytesMax = 1 << 20
-	// lightLoadMax: while more bytes wait for a flush, no zeros are written ahead, and all appends are buffered.
+	// lightLoadMax: while more bytes wait for a flush, no zeros are written ahead, and appends may be buffered.
 	lightLoadMax = 1 << 20
 
 	// bufferedBytesMax is the size of the segment.Buffers that all logs share. They lie outside the heap, and so take no
@@ -154,9 +154,11 @@ func (l *Log) chooseWrites(r *Round) {
 }
 
 // bufferingPays reports whether appends like those of a round are worth a copy in memory: if rounds do not flush the
-// log's own file, if the load is heavy, or if the copy lets the write go past the page cache; under mu.
+// log's own file, if it has a small part in a heavy load, or if the copy lets the write go past the page cache. A log
+// that is a heavy load by itself would only delay its flush by the write from memory. Under mu.
 func (l *Log) bufferingPays(r *Round) bool {
-	if r.logged || r.heavy {
+	smallPart := r.heavy && r.bytes <= lightLoadMax
+	if r.logged || smallPart {
 		return true
 	}
 	return !r.light && l.active.WouldWriteDirect(r.size-r.from)

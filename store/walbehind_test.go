@@ -94,6 +94,23 @@ func TestLoneLargeBatchesGoDirectOnlyWithAReader(t *testing.T) {
 }
 
 // A program may keep a closed store for long, and the garbage collector does not count this memory.
+func TestLoneHeavyLogWithoutAReaderIsNotBuffered(t *testing.T) {
+	t.Parallel()
+	n := mustStart(t, vfs.NewMem(), withRing(1024))
+	topic := n.create(t, "t", 1, nil)
+
+	secondBatch := func() {
+		_, err := put(topic.Partitions[0], oneBatch(-1, 0, sizedValue(0, ownSize)))
+		ok(t, err)
+	}
+	for range 3 {
+		ok(t, errors.Join(commitTogether(t, n, topic, ownSize, secondBatch)...))
+	}
+
+	equal(t, "memory", n.s.c.Shared.BufferBytes(), 0)
+	mustClose(t, n)
+}
+
 func TestCloseFreesTheBuffers(t *testing.T) {
 	t.Parallel()
 	n := mustStart(t, vfs.NewMem(), withRing(1024))
