@@ -93,7 +93,6 @@ func TestLoneLargeBatchesGoDirectOnlyWithAReader(t *testing.T) {
 	}
 }
 
-// A program may keep a closed store for long, and the garbage collector does not count this memory.
 func TestLoneHeavyLogWithoutAReaderIsNotBuffered(t *testing.T) {
 	t.Parallel()
 	n := mustStart(t, vfs.NewMem(), withRing(1024))
@@ -111,6 +110,7 @@ func TestLoneHeavyLogWithoutAReaderIsNotBuffered(t *testing.T) {
 	mustClose(t, n)
 }
 
+// A program may keep a closed store for long, and the garbage collector does not count this memory.
 func TestCloseFreesTheBuffers(t *testing.T) {
 	t.Parallel()
 	n := mustStart(t, vfs.NewMem(), withRing(1024))
