@@ -14,11 +14,14 @@ import (
 	"sekali/sekalitest"
 )
 
+func newSiteOfLevel5(t *testing.T, options ...sekalitest.Option) *site {
+	return newSite(t, append(options, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "5"))...)
+}
+
 // The target is held at feature level 5, and the source's queue is new.
 func TestQueueOnATargetOfLevel5(t *testing.T) {
 	t.Parallel()
-	p := &pair{t, newSite(t, sekalitest.Topic("jobs", 1)),
-		newSite(t, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "5"))}
+	p := &pair{t, newSite(t, sekalitest.Topic("jobs", 1)), newSiteOfLevel5(t)}
 	ctx, db := t.Context(), p.from.DB()
 
 	must(t, db.EnsureQueueWith(ctx, "q", "jobs", sekali.QueueOptions{Ordered: true}))
@@ -55,8 +58,7 @@ func TestQueueOnATargetOfLevel5(t *testing.T) {
 
 func TestLetterOnATargetOfLevel5(t *testing.T) {
 	t.Parallel()
-	p := &pair{t, newSite(t, sekalitest.Topic("jobs", 1)),
-		newSite(t, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "5"))}
+	p := &pair{t, newSite(t, sekalitest.Topic("jobs", 1)), newSiteOfLevel5(t)}
 	ctx, db := t.Context(), p.from.DB()
 
 	must(t, db.EnsureQueue(ctx, "q", "jobs", map[string]string{share.HoldSetting: "false", share.TopicSetting: ""}))
@@ -79,8 +81,7 @@ func TestLetterOnATargetOfLevel5(t *testing.T) {
 // The target gets no setting of level 6, which would stand in the way of a switch back.
 func TestQueueFromASourceOfLevel5(t *testing.T) {
 	t.Parallel()
-	p := &pair{t, newSite(t, sekalitest.Topic("jobs", 1), sekalitest.Nodes(3),
-		sekalitest.Set("sekali.cluster.level.max", "5")), newSite(t)}
+	p := &pair{t, newSiteOfLevel5(t, sekalitest.Topic("jobs", 1)), newSite(t)}
 	ctx, db := t.Context(), p.from.DB()
 
 	must(t, db.EnsureQueue(ctx, "q", "jobs", nil))
@@ -103,8 +104,7 @@ func TestQueueFromASourceOfLevel5(t *testing.T) {
 
 func TestLastCopyOfASourceOfLevel5IsARisk(t *testing.T) {
 	t.Parallel()
-	p := &pair{t, newSite(t, sekalitest.Topic("jobs", 1), sekalitest.Nodes(3),
-		sekalitest.Set("sekali.cluster.level.max", "5")), newSite(t)}
+	p := &pair{t, newSiteOfLevel5(t, sekalitest.Topic("jobs", 1)), newSite(t)}
 	ctx, db := t.Context(), p.from.DB()
 
 	must(t, db.EnsureQueue(ctx, "q", "jobs", nil))
