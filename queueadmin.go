@@ -89,6 +89,10 @@ type Letter struct {
 
 	// Gone says that the original is deleted, so that only [DB.RedriveCopies] can deliver the record again.
 	Gone bool
+
+	// AssumeSameTopic is for the caller to set. With it, [DB.RedriveCopies] also appends a copy that was written below
+	// feature level 6. Such a copy has no topic id, and may be a record of a deleted topic with the same name.
+	AssumeSameTopic bool
 }
 
 // LetterOptions are the options of [DB.Letters]. The zero value chooses all that [DB.Redrive] can close.
@@ -114,7 +118,7 @@ func (db *DB) Letters(ctx context.Context, queue string, o LetterOptions) ([]Let
 
 	out := make([]Letter, len(plan.Letters))
 	for i, l := range plan.Letters {
-		out[i] = Letter{Position{l.Topic, l.Partition, l.Offset}, l.Count, l.Reason, l.Gone}
+		out[i] = Letter{At: Position{l.Topic, l.Partition, l.Offset}, Count: l.Count, Reason: l.Reason, Gone: l.Gone}
 	}
 	return out, nil
 }

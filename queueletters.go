@@ -19,7 +19,8 @@ func (db *DB) Dismiss(ctx context.Context, queue string, letters ...Letter) erro
 // letters with [LetterOptions.WithGone].
 //
 // It needs the rights to write to the topic and to read the dead-letter topic, and transactional ids that begin with
-// the queue's name and a dot. A letter without a whole copy stays open, which is [ErrRejected].
+// the queue's name and a dot. A letter without a whole copy stays open, which is [ErrRejected]. So does one
+// whose copy needs [Letter.AssumeSameTopic].
 func (db *DB) RedriveCopies(ctx context.Context, queue string, letters ...Letter) error {
 	_, err := queueadmin.RedriveCopies(ctx, db.caller, queue, chosenLetters(letters))
 	return err
@@ -34,7 +35,8 @@ func (db *DB) OtherReaders(ctx context.Context, queue, topic string) ([]string, 
 func chosenLetters(letters []Letter) []queueadmin.Letter {
 	chosen := make([]queueadmin.Letter, len(letters))
 	for i, l := range letters {
-		chosen[i] = queueadmin.Letter{Topic: l.At.Topic, Partition: l.At.Partition, Offset: l.At.Offset, Count: l.Count}
+		chosen[i] = queueadmin.Letter{Topic: l.At.Topic, Partition: l.At.Partition, Offset: l.At.Offset, Count: l.Count,
+			AssumeSameTopic: l.AssumeSameTopic}
 	}
 	return chosen
 }

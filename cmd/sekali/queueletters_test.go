@@ -2,6 +2,9 @@ package main
 
 import (
 	"crypto/tls"
+	"fmt"
+	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -58,6 +61,48 @@ func TestLettersStayOpenUntilTheyAreClosed(t *testing.T) {
 
 	x.refused("empty", words("queue dismiss q --reason= --execute")...)
 	x.feeds("a\n", exitFailed, "produce t -H sekali-not-before=1900000000", "not seconds")
+}
+
+func TestCopyWithoutATopicIDNeedsConsent(t *testing.T) {
+	t.Parallel()
+	b := sekalitest.Start(t, sekalitest.Topic("t", 1))
+	x, words := toolsOf(t, b), strings.Fields
+	x.feeds("a\nb\n", exitOK, "produce t")
+	x.must(words("queue create q --topic t")...)
+
+	db := x.connect()
+	for _, reason := range []string{"closed", "frozen"} {
+		ok(t, db.RejectBecause(t.Context(), reason, takeOne(t, db).Receipt))
+	}
+	x.comesToShow("t 0 1 1 frozen", "queue", "redrive", "q")
+	x.must(words("topic trim t --before end --execute")...)
+
+	// The letters become what a node below feature level 6 writes.
+	letters := b.Records("dlq.q")
+	x.must(words("topic trim dlq.q --before end --execute")...)
+	for _, l := range letters {
+		l.Headers = slices.DeleteFunc(l.Headers, func(h sekali.Header) bool { return h.Name == "__dlq.errors.topic.id" })
+		_, err := db.Append(t.Context(), "dlq.q", l.Record)
+		ok(t, err)
+	}
+
+	x.refused("needs --copy", words("queue redrive q --assume-same-topic")...)
+	x.feeds("", exitFailed, "queue redrive q --copy --execute", "of dlq.q-0", "--assume-same-topic", "2 letters stay open")
+	x.feeds("", exitOK, "queue redrive q --reason closed --copy --assume-same-topic --execute", "delivers 1 record again")
+
+	post := func(consent bool) int {
+		const body = `{"letters": [{"topic": "t", "partition": 0, "offset": 1, "count": 1}], "copy": true, ` +
+			`"assume_same_topic": %v}`
+		resp, err := http.Post(b.URL()+"/v1/queues/q/redrive", "application/json",
+			strings.NewReader(fmt.Sprintf(body, consent)))
+		ok(t, err)
+		ok(t, resp.Body.Close())
+		return resp.StatusCode
+	}
+	if without, with := post(false), post(true); without != http.StatusUnprocessableEntity || with != http.StatusOK {
+		t.Errorf("HTTP responds with %d without the consent, and %d with it", without, with)
+	}
+	x.prints("consume t --queue q -e", "a b")
 }
 
 func TestRedriveLeavesOutBadDueTimes(t *testing.T) {

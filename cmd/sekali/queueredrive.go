@@ -101,11 +101,17 @@ type queueRedriveCmd struct {
 	letterChoice
 	Copy    bool `name:"copy" help:"Where an original is gone, append the letter's copy, which every reader sees."`
 	Early   bool `name:"ignore-due-time" help:"Also deliver records that are parked for a bad due time, at once."`
+	Same    bool `name:"assume-same-topic" help:"With --copy: trust that copies without a topic id are of this topic."`
 	Execute bool `name:"execute" help:"Deliver them again. Without it nothing changes."`
 }
 
 // Validate is called by the parser.
-func (c *queueRedriveCmd) Validate() error { return c.check() }
+func (c *queueRedriveCmd) Validate() error {
+	if c.Same && !c.Copy {
+		return errors.New("--assume-same-topic needs --copy")
+	}
+	return c.check()
+}
 
 // Run shows the chosen letters, and with --execute redrives them.
 func (c *queueRedriveCmd) Run(io streams) error {
@@ -117,6 +123,7 @@ func (c *queueRedriveCmd) Run(io streams) error {
 
 		for i := range plan.Letters {
 			plan.Letters[i].IgnoreTime = c.Early || len(c.Offsets) > 0
+			plan.Letters[i].AssumeSameTopic = c.Same
 		}
 
 		// Letters that stay open come last, so that --count does not choose the same ones again and again.
@@ -143,15 +150,18 @@ const (
 	noObstacle obstacle = iota
 	badDueTime
 	copyNotAllowed
+	copyUnproven
 	copyMissing
 )
 
 func (c *queueRedriveCmd) obstacleTo(l queueadmin.Letter) obstacle {
 	switch {
-	case l.Gone && !l.HasCopy:
+	case l.Gone && !l.Copy.Whole:
 		return copyMissing
 	case l.Gone && !c.Copy:
 		return copyNotAllowed
+	case l.Gone && l.Copy.Unproven && !c.Same:
+		return copyUnproven
 	case l.TooEarly():
 		return badDueTime
 	}
@@ -170,7 +180,7 @@ func (c *queueRedriveCmd) redrive(ctx context.Context, io streams, as front.Call
 		return err
 	}
 
-	gone := len(byObstacle[copyNotAllowed]) + len(byObstacle[copyMissing])
+	gone := len(byObstacle[copyNotAllowed]) + len(byObstacle[copyUnproven]) + len(byObstacle[copyMissing])
 	askedForThem := c.Copy || len(c.Offsets) > 0 // otherwise one old letter would fail every later run of a script
 	if c.Execute && askedForThem && gone > 0 {
 		return fmt.Errorf("%s open, because the original is gone", counted(gone, "letter stays", "letters stay"))
@@ -225,6 +235,10 @@ func explainRedrive(io streams, byObstacle map[obstacle][]queueadmin.Letter, rea
 		"settings; "+queueadmin.MissingCopyAdvice+".")
 	note(len(byObstacle[copyNotAllowed]), "Letters that stay open because their originals are gone: %d. To append their "+
 		"copies to the topic, add --copy; to close them without a delivery, use sekali queue dismiss.")
+	if unproven := byObstacle[copyUnproven]; len(unproven) > 0 {
+		fmt.Fprintf(io.err, "Letters that stay open because their copies may be of another topic: %d; %s.\n",
+			len(unproven), queueadmin.UnprovenCopyAdvice(unproven[0], "--assume-same-topic"))
+	}
 	note(copies, "Letters whose originals are gone, and whose copies go to the end of the topic: %d")
 
 	if copies+len(byObstacle[copyNotAllowed]) > 0 {

@@ -98,8 +98,15 @@ func TestQueueFromASourceOfLevel5(t *testing.T) {
 
 	letters, err := p.to.DB().Letters(ctx, "q", sekali.LetterOptions{})
 	if len(letters) != 1 || letters[0].Reason != "for a" {
-		t.Errorf("the letters are %+v, %v", letters, err)
+		t.Fatalf("the letters are %+v, %v", letters, err)
 	}
+
+	// Its letter has no topic id.
+	must(t, p.to.DB().Trim(ctx, sekali.Position{Topic: "jobs", Offset: 1}))
+	wantError(t, "Q11", p.to.DB().RedriveCopies(ctx, "q", letters...), "Letter.AssumeSameTopic")
+	letters[0].AssumeSameTopic = true
+	must(t, p.to.DB().RedriveCopies(ctx, "q", letters...))
+	p.to.take("q", "a")
 }
 
 func TestLastCopyOfASourceOfLevel5IsARisk(t *testing.T) {

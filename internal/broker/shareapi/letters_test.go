@@ -59,7 +59,7 @@ func TestCopyOfALetterIsTheOriginalAgain(t *testing.T) {
 	s.must(s.DB().Trim(ctx, sekali.Position{Topic: "t", Offset: 1}))
 
 	s.isRejected(s.DB().Redrive(ctx, "g", letters...), "originals are gone")
-	s.expect(fmt.Sprint(s.letters()), "[{{t 0 0} 1 closed true}]")
+	s.expect(fmt.Sprint(s.letters()), "[{{t 0 0} 1 closed true false}]")
 
 	for range 2 {
 		s.must(s.DB().RedriveCopies(ctx, "g", letters...))
@@ -86,7 +86,7 @@ func TestLetterStaysOpenUnlessItsCopyIsStored(t *testing.T) {
 	s.must(err)
 	s.isRejected(s.DB().RedriveCopies(ctx, "g", letters[1]), "knows the message id")
 
-	s.expect(fmt.Sprint(s.letters(), len(s.Records("t"))), "[{{t 0 0} 1  true} {{t 0 1} 1 closed true}] 1")
+	s.expect(fmt.Sprint(s.letters(), len(s.Records("t"))), "[{{t 0 0} 1  true false} {{t 0 1} 1 closed true false}] 1")
 	s.await("<nil>", func() string { return fmt.Sprint(s.DB().Dismiss(ctx, "g", letters...)) })
 	s.expect(fmt.Sprint(s.letters()), "[]")
 }
@@ -134,7 +134,7 @@ func TestCopiesNeedTheirFeatureLevel(t *testing.T) {
 	letters := s.rejectAll(sekali.Record{Value: []byte("a")})
 	s.must(s.DB().Trim(ctx, sekali.Position{Topic: "t", Offset: 1}))
 
-	s.isRejected(s.DB().RedriveCopies(ctx, "g", letters...), "feature level 6")
+	s.isRejected(s.DB().RedriveCopies(ctx, "g", letters...), "needs feature level 6")
 	s.expect(fmt.Sprint(len(s.letters()), len(s.Records("t"))), "1 0")
 }
 

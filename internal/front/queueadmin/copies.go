@@ -30,6 +30,14 @@ const MissingCopyAdvice = "if the queue has had another dead-letter topic, add t
 	share.FormerDeadTopicsSetting + " and try again; after a mirror's takeover, heed the notes in the plan of " +
 	"sekali mirror promote, and look on the source too; only if no copy is left, settle them by hand and dismiss them"
 
+// UnprovenCopyAdvice is the remedy for a letter whose Copy is Unproven. option is how the caller consents.
+func UnprovenCopyAdvice(l Letter, option string) string {
+	return fmt.Sprintf("a copy from below feature level 6 has no topic id, so it may be a record of a deleted topic with "+
+		"the same name; the first is at offset %d of %s-%d, written at %s; only if topic %s has not been deleted and "+
+		"created again since such copies were written, or you have checked them, try again with %s",
+		l.Copy.At.Offset, l.Copy.At.Topic, l.Copy.At.Partition, l.Copy.Written.UTC().Format(time.RFC3339), l.Topic, option)
+}
+
 // CopiesMemory is about what RedriveCopies holds at a time: a page of letters, and copies both as records and encoded.
 const CopiesMemory = pageMemory + 2*copiesBytes
 
@@ -42,7 +50,7 @@ func RedriveCopies(ctx context.Context, c front.Caller, queue string, letters []
 		return n, cmp.Or(err, r.earlyError())
 	}
 
-	cp := &copier{c: c, queue: queue, lookup: lookup{c: c}}
+	cp := &copier{c: c, queue: queue, lookup: lookup{c: c}, assumed: assumedOf(letters)}
 	if err := cp.locate(ctx, left); err != nil {
 		return n, err
 	}
@@ -53,23 +61,44 @@ func RedriveCopies(ctx context.Context, c front.Caller, queue string, letters []
 		left, err = cp.appendSome(ctx, left)
 	}
 
-	if err == nil && len(cp.uncopied) > 0 {
-		err = stillOpen(cp.uncopied, "their originals are gone, and the queue's dead-letter topics have no whole copies; "+
-			MissingCopyAdvice)
+	return n + cp.appended, cmp.Or(err, cp.leftOpenError(), r.earlyError())
+}
+
+// assumedOf returns the identities of the letters that have AssumeSameTopic.
+func assumedOf(letters []Letter) map[Letter]bool {
+	assumed := map[Letter]bool{}
+	for _, l := range letters {
+		if l.AssumeSameTopic {
+			assumed[identity(l)] = true
+		}
 	}
-	return n + cp.appended, cmp.Or(err, r.earlyError())
+	return assumed
 }
 
 // copier is one call of RedriveCopies.
 type copier struct {
-	c      front.Caller
-	queue  string
-	writer *front.Writer
-	lookup lookup
-	found  map[Letter]foundCopy // by identity
+	c       front.Caller
+	queue   string
+	writer  *front.Writer
+	lookup  lookup
+	found   map[Letter]Copy // by identity
+	assumed map[Letter]bool // by identity
 
 	appended int
 	uncopied []openLetter
+	unproven []openLetter // these have their Copy set
+}
+
+func (cp *copier) leftOpenError() error {
+	switch {
+	case len(cp.uncopied) > 0:
+		return stillOpen(cp.uncopied, "their originals are gone, and the queue's dead-letter topics have no whole copies; "+
+			MissingCopyAdvice)
+	case len(cp.unproven) > 0:
+		consent := "Letter.AssumeSameTopic in Go, or assume_same_topic over HTTP"
+		return stillOpen(cp.unproven, UnprovenCopyAdvice(cp.unproven[0].Letter, consent))
+	}
+	return nil
 }
 
 // locate finds the letters in the queue's present and former dead-letter topics.
@@ -79,7 +108,7 @@ func (cp *copier) locate(ctx context.Context, open []openLetter) error {
 		return err
 	}
 
-	cp.found, err = findCopies(ctx, cp.c, cp.queue, settings, letterTopics(settings), lettersOf(open))
+	cp.found, err = findCopies(ctx, cp.c, cp.queue, settings, lettersOf(open))
 	return err
 }
 
@@ -110,6 +139,12 @@ func (cp *copier) appendSome(ctx context.Context, letters []openLetter) (left []
 			break
 		}
 
+		l.Copy = cp.found[identity(l.Letter)]
+		if l.Copy.Whole && l.Copy.Unproven && !cp.assumed[identity(l.Letter)] {
+			cp.unproven = append(cp.unproven, l)
+			continue
+		}
+
 		record, size, err := cp.copyOf(ctx, l.Letter, &topic)
 		if err != nil {
 			return nil, err
@@ -138,12 +173,11 @@ func (cp *copier) appendSome(ctx context.Context, letters []openLetter) (left []
 
 // copyOf returns the record to append for a letter, or nil if there is none.
 func (cp *copier) copyOf(ctx context.Context, l Letter, to *front.Topic) (_ *front.Record, bytes int, _ error) {
-	place := cp.found[identity(l)].at
-	if place.Topic == "" {
+	if !l.Copy.Whole {
 		return nil, 0, nil
 	}
 
-	stored, err := cp.lookup.at(ctx, place)
+	stored, err := cp.lookup.at(ctx, l.Copy.At)
 	if err != nil || stored == nil {
 		return nil, 0, err
 	}

@@ -3,6 +3,7 @@ package queueadmin
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,11 +12,22 @@ import (
 	"sekali/internal/share/deadletter"
 )
 
-// foundCopy is the record of a letter in the dead-letter topic. The zero value stands for none.
-type foundCopy struct {
-	at      front.Position
-	written time.Time
-	whole   bool
+// Copy is the record of a letter in a dead-letter topic. The zero value stands for none.
+type Copy struct {
+	At      front.Position
+	Written time.Time
+	Whole   bool // it has all of the original
+
+	// Unproven says that it has no topic id. If the letter's own record is deleted, this may be one for the same offset
+	// of a deleted topic with the same name, and nothing that is stored tells the two apart.
+	Unproven bool
+}
+
+// replaces reports whether c, which was read after another record for the same letter, is the later one. That is the
+// letter's own record, and the other is from before a reset.
+func (c Copy) replaces(other Copy) bool {
+	samePartition := c.At.Topic == other.At.Topic && c.At.Partition == other.At.Partition
+	return samePartition || !c.Written.Before(other.Written)
 }
 
 // identity leaves out what only describes a letter.
@@ -23,9 +35,9 @@ func identity(l Letter) Letter {
 	return Letter{Topic: l.Topic, Partition: l.Partition, Offset: l.Offset, Count: l.Count}
 }
 
-// KeptCopies returns the letters that RedriveCopies could append from a dead-letter topic. It fails if that topic does
-// not keep its records for good.
-func KeptCopies(ctx context.Context, c front.Caller, queue, topic string, letters []Letter) (map[Letter]bool, error) {
+// CheckCopies returns, for each letter, why a dead-letter topic has no copy that RedriveCopies would append without
+// anyone's consent, or nil if it has one. It fails if that topic does not keep its records for good.
+func CheckCopies(ctx context.Context, c front.Caller, queue, topic string, letters []Letter) (map[Letter]error, error) {
 	settings, err := c.Settings(ctx, topic)
 	if err != nil {
 		return nil, err
@@ -38,17 +50,27 @@ func KeptCopies(ctx context.Context, c front.Caller, queue, topic string, letter
 	if err != nil {
 		return nil, err
 	}
-	copies, err := findCopies(ctx, c, queue, own, []string{topic}, letters)
+	copies, err := findCopies(ctx, c, queue, own, letters)
 	if err != nil {
 		return nil, err
 	}
 
-	kept := map[Letter]bool{}
+	faults := map[Letter]error{}
 	for _, l := range letters {
-		kept[l] = copies[identity(l)].whole
+		switch found := copies[identity(l)]; {
+		case !found.Whole || found.At.Topic != topic:
+			faults[l] = errNoWholeCopy
+		case found.Unproven:
+			faults[l] = errUnprovenCopy
+		}
 	}
-	return kept, nil
+	return faults, nil
 }
+
+var (
+	errNoWholeCopy  = errors.New("has no whole copy")
+	errUnprovenCopy = errors.New("was written below feature level 6, so its copy has no topic id; redrive or dismiss it")
+)
 
 // sourceIDs has the share.TopicIDs of a queue's topics, by name.
 type sourceIDs map[string][]string
@@ -67,14 +89,24 @@ func (ids sourceIDs) add(ctx context.Context, c front.Caller, topic string, sett
 	return nil
 }
 
-// findCopies finds letters in dead-letter topics, and returns them by identity. Of several alike, it takes the latest:
-// the others are from before a reset.
-func findCopies(ctx context.Context, c front.Caller, queue string, settings map[string]string, topics []string,
-	letters []Letter) (map[Letter]foundCopy, error) {
-	copies := map[Letter]foundCopy{}
+// copyIn describes the record of a dead-letter topic that names l. It reports false if the record has the id of
+// another topic.
+func (ids sourceIDs) copyIn(stored *front.Stored, l Letter) (_ Copy, mayBeOwn bool) {
+	id := deadletter.TopicID(&stored.Record)
+	_, whole := deadletter.Original(&stored.Record)
+
+	found := Copy{At: stored.At, Written: stored.Time, Whole: whole, Unproven: id == ""}
+	return found, found.Unproven || slices.Contains(ids[l.Topic], id)
+}
+
+// findCopies finds letters in the present and former dead-letter topics of a queue with these settings, and returns
+// them by identity.
+func findCopies(ctx context.Context, c front.Caller, queue string, settings map[string]string,
+	letters []Letter) (map[Letter]Copy, error) {
+	copies := map[Letter]Copy{}
 	ids := sourceIDs{}
 	for _, l := range letters {
-		copies[identity(l)] = foundCopy{}
+		copies[identity(l)] = Copy{}
 		if err := ids.add(ctx, c, l.Topic, settings); err != nil {
 			return nil, err
 		}
@@ -83,16 +115,15 @@ func findCopies(ctx context.Context, c front.Caller, queue string, settings map[
 	note := func(l Letter, stored *front.Stored) {
 		l = identity(l)
 		latest, wanted := copies[l]
-		ofSource := deadletter.MayBeOf(&stored.Record, ids[l.Topic])
+		found, mayBeOwn := ids.copyIn(stored, l)
 
-		if wanted && ofSource && !stored.Time.Before(latest.written) {
-			_, whole := deadletter.Original(&stored.Record)
-			copies[l] = foundCopy{stored.At, stored.Time, whole}
+		if wanted && mayBeOwn && found.replaces(latest) {
+			copies[l] = found
 		}
 	}
 
 	var denied error
-	for _, topic := range topics {
+	for _, topic := range letterTopics(settings) {
 		switch err := readLetters(ctx, c, topic, queue, note); {
 		case errors.Is(err, front.ErrDenied):
 			denied = err
@@ -104,7 +135,7 @@ func findCopies(ctx context.Context, c front.Caller, queue string, settings map[
 	// The present topic has the latest letters, so only a copy from there makes up for a topic that was not read.
 	present := strings.TrimSpace(settings[LetterTopicSetting])
 	for _, found := range copies {
-		settled := found.whole && found.at.Topic == present
+		settled := found.Whole && found.At.Topic == present
 		if denied != nil && !settled {
 			return nil, denied
 		}

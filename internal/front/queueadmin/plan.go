@@ -11,7 +11,6 @@ import (
 
 	"sekali/internal/front"
 	"sekali/internal/share"
-	"sekali/internal/share/deadletter"
 	"sekali/internal/share/reset"
 )
 
@@ -50,6 +49,13 @@ type topicPartition struct {
 type pending struct {
 	logStart int64
 	spans    []share.Waiting
+	matches  map[int64]match // by offset, if the filter has a reason
+}
+
+// match says whether the reason in the latest record of a letter passes the filter.
+type match struct {
+	latest Copy
+	passes bool
 }
 
 // planner joins two sources: only the queue knows which records wait, and only its dead-letter topic has the reasons.
@@ -94,6 +100,13 @@ func List(ctx context.Context, c front.Caller, queue string, f Filter) (*Plan, e
 		}
 	}
 
+	// A letter may have several records, and its reason is known only when all have been read.
+	if f.Reason != "" {
+		if err := p.read(ctx, q, p.matchReason); err != nil {
+			return nil, err
+		}
+	}
+
 	// Letters that only a copy can redrive come last, so that they do not use up the limit of a program that never does.
 	for _, gone := range []bool{false, true} {
 		for _, part := range q.Partitions {
@@ -102,20 +115,9 @@ func List(ctx context.Context, c front.Caller, queue string, f Filter) (*Plan, e
 	}
 
 	slices.SortFunc(p.Letters, compareLetters)
-	for _, topic := range q.LetterTopics() {
-		err := readLetters(ctx, c, topic, queue, func(l Letter, stored *front.Stored) { p.note(ctx, l, stored) })
-
-		// A plan can do without reasons, unless they choose its letters. Its caller may not know of a former topic.
-		unreadable := errors.Is(err, front.ErrDenied) || errors.Is(err, front.ErrNotFound)
-		isFormer := topic != q.LetterTopic()
-		tolerated := unreadable && (isFormer || f.Reason == "")
-		if err != nil && !tolerated {
-			return nil, err
-		}
+	if err := p.read(ctx, q, p.note); err != nil {
+		return nil, err
 	}
-
-	slices.SortFunc(p.Letters, compareLetters)
-	p.Letters = slices.CompactFunc(p.Letters, sameLetter)
 
 	if p.failed != nil {
 		return nil, p.failed
@@ -124,6 +126,22 @@ func List(ctx context.Context, c front.Caller, queue string, f Filter) (*Plan, e
 		return nil, err
 	}
 	return &p.Plan, nil
+}
+
+// read visits the queue's records in all its dead-letter topics.
+func (p *planner) read(ctx context.Context, q *Queue, visit func(Letter, *front.Stored)) error {
+	for _, topic := range q.LetterTopics() {
+		err := readLetters(ctx, p.c, topic, p.queue, visit)
+
+		// A plan can do without reasons, unless they choose its letters. Its caller may not know of a former topic.
+		unreadable := errors.Is(err, front.ErrDenied) || errors.Is(err, front.ErrNotFound)
+		isFormer := topic != q.LetterTopic()
+		tolerated := unreadable && (isFormer || p.Reason == "")
+		if err != nil && !tolerated {
+			return err
+		}
+	}
+	return nil
 }
 
 // isGone also knows of an original that is deleted although the queue has not heard of it.
@@ -200,19 +218,18 @@ func (p *planner) ask(ctx context.Context, tp topicPartition) error {
 		}
 	}
 
-	p.pending[tp] = pending{bounds.Start, spans}
+	p.pending[tp] = pending{bounds.Start, spans, map[int64]match{}}
 	return nil
 }
 
-// chooseIn chooses the letters of a partition whose originals are gone, or the others, unless reasons in the
-// dead-letter topic decide.
+// chooseIn chooses the letters of a partition whose originals are gone, or the others.
 func (p *planner) chooseIn(ctx context.Context, tp topicPartition, gone bool) {
 	in := originals{topicPartition: tp, lookup: &p.lookup}
 	for _, w := range p.pending[tp].spans {
 		for offset := w.First; offset <= w.Last && w.Gone() == gone && !p.More; offset++ {
 			l := letterOf(tp, w, offset)
 			in.checkTime(ctx, &l)
-			if strings.Contains(l.Reason, p.Reason) {
+			if strings.Contains(l.Reason, p.Reason) || p.pending[tp].matches[offset].passes {
 				p.choose(ctx, l)
 			}
 		}
@@ -244,19 +261,40 @@ func readLetters(ctx context.Context, c front.Caller, topic, queue string, visit
 	return err
 }
 
-// note takes in a record of the dead-letter topic. An open letter gets its reason from it, and any other is counted.
-func (p *planner) note(ctx context.Context, l Letter, stored *front.Stored) {
-	in := p.pending[topicPartition{l.Topic, l.Partition}]
-	i, _ := slices.BinarySearchFunc(in.spans, l.Offset, func(w share.Waiting, offset int64) int {
+// copyIn describes the record of a dead-letter topic that names l, and reports whether l is open.
+func (p *planner) copyIn(stored *front.Stored, l Letter) (_ Copy, open bool) {
+	spans := p.pending[topicPartition{l.Topic, l.Partition}].spans
+	i, _ := slices.BinarySearchFunc(spans, l.Offset, func(w share.Waiting, offset int64) int {
 		return cmp.Compare(w.Last, offset)
 	})
-	waits := i < len(in.spans) && in.spans[i].First <= l.Offset && int(in.spans[i].Count) == l.Count
-	open := waits && deadletter.MayBeOf(&stored.Record, p.ids[l.Topic])
-	if open {
-		_, l.HasCopy = deadletter.Original(&stored.Record)
+	waits := i < len(spans) && spans[i].First <= l.Offset && int(spans[i].Count) == l.Count
+	if !waits || spans[i].Due == share.Parked {
+		return Copy{}, false
+	}
+	return p.ids.copyIn(stored, l)
+}
+
+// matchReason takes in a record of a dead-letter topic before the letters are chosen.
+func (p *planner) matchReason(l Letter, stored *front.Stored) {
+	found, open := p.copyIn(stored, l)
+	matches := p.pending[topicPartition{l.Topic, l.Partition}].matches
+
+	if open && found.replaces(matches[l.Offset].latest) {
+		matches[l.Offset] = match{found, strings.Contains(l.Reason, p.Reason)}
+	}
+}
+
+// note takes in a record of a dead-letter topic. A chosen letter gets its reason from it, and a closed one is counted.
+func (p *planner) note(l Letter, stored *front.Stored) {
+	found, open := p.copyIn(stored, l)
+
+	i, chosen := slices.BinarySearchFunc(p.Letters, l, compareLetters)
+	if open && chosen && found.replaces(p.Letters[i].Copy) {
+		p.Letters[i].Reason = l.Reason
+		p.Letters[i].Copy = found
 	}
 
-	expired := l.Offset < in.logStart
+	expired := l.Offset < p.pending[topicPartition{l.Topic, l.Partition}].logStart
 	unlisted := !open || p.Redrivable // Redrivable leaves an expired letter out although it is open
 
 	switch {
@@ -265,14 +303,6 @@ func (p *planner) note(ctx context.Context, l Letter, stored *front.Stored) {
 		p.Expired++
 	case !open:
 		p.Closed++
-	case p.Reason != "":
-		l.Gone = in.spans[i].Gone()
-		p.choose(ctx, l)
-	default:
-		if i, found := slices.BinarySearchFunc(p.Letters, l, compareLetters); found {
-			p.Letters[i].Reason = l.Reason
-			p.Letters[i].HasCopy = l.HasCopy
-		}
 	}
 }
 

@@ -23,10 +23,13 @@ type Letter struct {
 
 	// Only List sets these.
 	BadTime bool `json:"-"` // it is parked for its due time, or may be, so a redrive could deliver it early
-	HasCopy bool `json:"-"` // the dead-letter topic has a whole copy that the caller may read
+	Copy    Copy `json:"-"` // as far as the caller may read the dead-letter topics
 
 	// IgnoreTime is the caller's consent to a delivery at once in spite of BadTime.
 	IgnoreTime bool `json:"-"`
+
+	// AssumeSameTopic is the caller's consent to the append of a copy that is Unproven.
+	AssumeSameTopic bool `json:"-"`
 }
 
 // TooEarly reports whether a redrive leaves the record parked. Nobody knows when it is due, and an early payment cannot

@@ -1,7 +1,6 @@
 package deadletter
 
 import (
-	"slices"
 	"strings"
 
 	"sekali/internal/front"
@@ -31,13 +30,13 @@ func Original(letter *front.Record) (original front.Record, whole bool) {
 	return original, unabridged && !empty
 }
 
-// MayBeOf reports whether a letter can be for a record of the topic with these share.TopicIDs, and not of a deleted one
-// with the same name. One that was written below feature level 6 does not say.
-func MayBeOf(letter *front.Record, topicIDs []string) bool {
+// TopicID returns, in hexadecimal, the id of the topic that a letter is for. It is empty in a letter that was written
+// below feature level 6, which may therefore be for a deleted topic with the same name.
+func TopicID(letter *front.Record) string {
 	for _, h := range letter.Headers {
 		if h.Name == topicIDHeader {
-			return slices.Contains(topicIDs, string(h.Value))
+			return string(h.Value)
 		}
 	}
-	return true
+	return ""
 }

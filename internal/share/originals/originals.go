@@ -129,7 +129,7 @@ func (c *Checker) release(ctx context.Context, e queues.Expiring) (why error) {
 		all = append(all, byPartition[i]...)
 	}
 
-	kept, err := queueadmin.KeptCopies(ctx, c.c.Node, e.Group, e.DeadTopic, all)
+	faults, err := queueadmin.CheckCopies(ctx, c.c.Node, e.Group, e.DeadTopic, all)
 	if err != nil {
 		return err
 	}
@@ -137,8 +137,8 @@ func (c *Checker) release(ctx context.Context, e queues.Expiring) (why error) {
 	for i, letters := range byPartition {
 		var copied []share.Span
 		for _, l := range letters {
-			if !kept[l] {
-				why = fmt.Errorf("the letter for offset %d of %s-%d has no whole copy", l.Offset, l.Topic, l.Partition)
+			if faults[l] != nil {
+				why = fmt.Errorf("the letter for offset %d of %s-%d %w", l.Offset, l.Topic, l.Partition, faults[l])
 				break
 			}
 			copied = append(copied, share.Span{First: l.Offset, Last: l.Offset, Count: int16(l.Count)})

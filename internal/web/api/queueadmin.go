@@ -94,8 +94,9 @@ func (c *call) listLetters(queue string) (_ any, err error) {
 	return queueadmin.List(c.ctx, c.as, queue, f)
 }
 
-// parseLetters takes the field "copy" only if copies is not nil.
+// parseLetters takes the fields "copy" and "assume_same_topic" only if copies is not nil.
 func parseLetters(body []byte, l *Limits, copies *bool) (letters []queueadmin.Letter, err error) {
+	sameTopic := false
 	err = decode(body, func(d *decoder, name string) bool {
 		switch name {
 		case "letters":
@@ -109,6 +110,9 @@ func parseLetters(body []byte, l *Limits, copies *bool) (letters []queueadmin.Le
 			if copies != nil {
 				*copies = d.boolean()
 			}
+			return copies != nil
+		case "assume_same_topic":
+			sameTopic = copies != nil && d.boolean()
 			return copies != nil
 		case "expired", "closed":
 			d.offset()
@@ -125,6 +129,10 @@ func parseLetters(body []byte, l *Limits, copies *bool) (letters []queueadmin.Le
 		})
 		return true
 	}, "letters")
+
+	for i := range letters {
+		letters[i].AssumeSameTopic = sameTopic
+	}
 	return letters, err
 }
 
