@@ -7,6 +7,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/front/queueadmin"
+	"sekali/internal/share"
 )
 
 // EnsureQueue creates a queue for a topic, with the dead-letter topic dlq.QUEUE. Unless settings say otherwise, it
@@ -23,7 +24,7 @@ func (db *DB) EnsureQueue(ctx context.Context, queue, topic string, settings map
 // queue need not exist yet. It logs a warning if dead letters cannot be written to the topic that it names.
 func (db *DB) ConfigureQueue(ctx context.Context, group string, settings map[string]string) error {
 	err := db.caller.ConfigureGroup(ctx, group, settings)
-	if topic := strings.TrimSpace(settings[queueadmin.LetterTopicSetting]); err == nil && topic != "" {
+	if topic := strings.TrimSpace(settings[share.DeadTopicSetting]); err == nil && topic != "" {
 		if err := queueadmin.CheckLetterTopic(ctx, db.caller, topic); err != nil {
 			db.log.Warn("sekali: dead letters cannot be written", "queue", group, "topic", topic, "err", err)
 		}

@@ -195,7 +195,7 @@ func (c *groupAlterCmd) Run(io streams) (err error) {
 
 		c.report(io, c.Group, "changed", "changed %d settings of %s\n", len(r.Configs), cell(c.Group))
 		printWarnings(io.err, dropped)
-		if topic := strings.TrimSpace(settings[deadTopicSetting]); topic != "" {
+		if topic := strings.TrimSpace(settings[share.DeadTopicSetting]); topic != "" {
 			_ = asCaller(ctx, cl, func(as front.Caller) error { // another kind of broker has rules of its own
 				if err := queueadmin.CheckLetterTopic(ctx, as, topic); err != nil {
 					printWarnings(io.err, []string{fmt.Sprintf("dead letters cannot be written to %s: %v", cell(topic), err)})
@@ -207,14 +207,12 @@ func (c *groupAlterCmd) Run(io streams) (err error) {
 	})
 }
 
-const deadTopicSetting = queueadmin.LetterTopicSetting
-
 // droppedRecords names the dead records that go if the change removes the dead-letter topic, as far as the user may
 // see them.
 func (c *groupAlterCmd) droppedRecords(ctx context.Context, cl *kgo.Client, set map[string]string) (lines []string) {
-	topic, named := set[deadTopicSetting]
+	topic, named := set[share.DeadTopicSetting]
 	setsEmpty := named && strings.TrimSpace(topic) == ""
-	if !slices.Contains(c.Unset, deadTopicSetting) && !setsEmpty {
+	if !slices.Contains(c.Unset, share.DeadTopicSetting) && !setsEmpty {
 		return nil
 	}
 

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali"
+	"sekali/internal/share"
 	"sekali/sekalitest"
 )
 
@@ -221,13 +222,13 @@ func TestDeadRecordsGoOnlyByAnOrder(t *testing.T) {
 		if nodes == 1 {
 			x.must(strings.Fields(missing)...)
 			ok(t, replace(0))
-			x.shows(deadTopicSetting+" - broker", "group", "settings", "q")
+			x.shows(share.DeadTopicSetting+" - broker", "group", "settings", "q")
 		}
 		x.must(strings.Fields(missing)...)
 		for _, node := range each {
 			until(t, func() error { // from that node's own copy of the settings
 				req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceName: "q",
-					ResourceType: kmsg.ConfigResourceTypeGroupConfig, ConfigNames: []string{deadTopicSetting}}}}
+					ResourceType: kmsg.ConfigResourceTypeGroupConfig, ConfigNames: []string{share.DeadTopicSetting}}}}
 				resp, err := req.RequestWith(t.Context(), node.client().SeedBrokers()[0])
 				if err == nil && textOf(resp.Resources[0].Configs[0].Value) == "" {
 					err = errors.New("a node lacks the setting")

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali"
+	"sekali/internal/share"
 	"sekali/internal/tier/tierstatus"
 	"sekali/sekalitest"
 )
@@ -67,7 +68,7 @@ func TestConfigureQueueWarnsOfItsDeadLetterTopic(t *testing.T) {
 	db, err := sekali.Connect(t.Context(), sekalitest.Start(t, sekalitest.Nodes(3)).Addrs()[2:],
 		sekali.ConnectOptions{Log: slog.New(slog.NewTextHandler(&log, nil))})
 	ok(t, err)
-	ok(t, db.ConfigureQueue(t.Context(), "q", map[string]string{deadTopicSetting: "failed"}))
+	ok(t, db.ConfigureQueue(t.Context(), "q", map[string]string{share.DeadTopicSetting: "failed"}))
 	if ok(t, db.Close()); !strings.Contains(log.String(), "must begin with") {
 		t.Errorf("the log is %q", &log)
 	}

@@ -57,7 +57,7 @@ func (c *queueCreateCmd) settings() (map[string]string, error) {
 		set(queueadmin.LimitSetting, *c.Deliveries)
 	}
 	if c.Letters != nil {
-		set(queueadmin.LetterTopicSetting, *c.Letters)
+		set(share.DeadTopicSetting, *c.Letters)
 	}
 	if c.FromEnd {
 		set(queueadmin.StartSetting, "latest")

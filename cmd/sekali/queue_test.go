@@ -10,6 +10,7 @@ import (
 
 	"sekali"
 	"sekali/internal/front/queueadmin"
+	"sekali/internal/share"
 	"sekali/sekalitest"
 )
 
@@ -132,7 +133,7 @@ func TestQueueShowsItsLosses(t *testing.T) {
 	webShows(t, b, "no dead-letter topic", "GET /console/group?id=q", "")
 	x.shows("t 0 1 2 (parked)", "queue", "redrive", "q", "--execute")
 	x.prints("consume t --queue q -n 1", "b")
-	x.must("group", "alter", "q", "--set", deadTopicSetting+"=dlq.none")
+	x.must("group", "alter", "q", "--set", share.DeadTopicSetting+"=dlq.none")
 	ok(t, db.Reject(ctx, takeOne(t, db).Receipt))
 	x.shows(`"dlq.none": the topic does not exist`, "queue", "describe", "q")
 	x.comesToShow("queue_dead", "cluster", "status")

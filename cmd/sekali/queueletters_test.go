@@ -157,7 +157,7 @@ func TestARestoreKeepsTheHoldAndTheCopiesOfLetters(t *testing.T) {
 		ok(t, db.RejectBecause(t.Context(), "closed", takeOne(t, db).Receipt))
 		x.comesToShow("t 0 0 1 closed", "queue", "redrive", "q")
 		x.must(words("topic trim t --before end --execute")...)
-		x.must(words("group alter q --unset " + queueadmin.LetterTopicSetting)...)
+		x.must(words("group alter q --unset " + share.DeadTopicSetting)...)
 	})
 
 	x := &tools{t, startDaemon(t, serve...)}

@@ -16,8 +16,6 @@ import (
 	"sekali/store"
 )
 
-const deadTopicSetting = share.DeadTopicSetting
-
 func groupResource(id string) *api.Refused {
 	if id == "" {
 		return api.Refuse(kerr.InvalidRequest, "Name a group; the defaults for all groups are the broker's group.* settings.")
@@ -76,8 +74,8 @@ func (s *Handlers) listsLetterTopics(id string, own map[string]string) bool {
 func listLetterTopic(before, set map[string]string) {
 	const list = share.FormerDeadTopicsSetting
 
-	was := strings.TrimSpace(before[deadTopicSetting])
-	replaced := was != strings.TrimSpace(set[deadTopicSetting])
+	was := strings.TrimSpace(before[share.DeadTopicSetting])
+	replaced := was != strings.TrimSpace(set[share.DeadTopicSetting])
 	if replaced && store.CheckName(was) == nil {
 		set[list] = strings.Join(share.Entries(set[list], was), ",")
 	}
@@ -120,9 +118,10 @@ func (s *Handlers) checkDelays(old, set map[string]string) error {
 // guardDeadRecords rejects an AlterConfigs that would drop records by leaving out a group's dead-letter topic. Any
 // other setting that it leaves out falls back to its default, as in Kafka.
 func (s *Handlers) guardDeadRecords(at resource, set map[string]string) *api.Refused {
-	_, named := set[deadTopicSetting]
-	if at.kind != kmsg.ConfigResourceTypeGroupConfig || named || s.store.GroupConfig(at.name)[deadTopicSetting] == "" ||
-		s.engine.Idle() {
+	_, named := set[share.DeadTopicSetting]
+	isGroup := at.kind == kmsg.ConfigResourceTypeGroupConfig
+	removesTopic := isGroup && !named && s.store.GroupConfig(at.name)[share.DeadTopicSetting] != ""
+	if !removesTopic || s.engine.Idle() {
 		return nil
 	}
 
@@ -141,7 +140,8 @@ func (s *Handlers) guardDeadRecords(at resource, set map[string]string) *api.Ref
 		return api.Refuse(kerr.RequestTimedOut, "The group's coordinator cannot tell whether records wait for dead letters.")
 	case reply.Dead > 0:
 		return api.Refuse(kerr.PolicyViolation, fmt.Sprintf("The request leaves out %s, which would drop %d records that "+
-			"wait for their dead letters. Name the setting; an empty value accepts the loss.", deadTopicSetting, reply.Dead))
+			"wait for their dead letters. Name the setting; an empty value accepts the loss.",
+			share.DeadTopicSetting, reply.Dead))
 	}
 	return nil
 }

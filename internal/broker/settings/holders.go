@@ -62,7 +62,7 @@ func (st *Live) Holders() (byTopic map[[16]byte][]string, known bool) {
 func holdersAmong(groups map[string]map[string]string) (all []holder) {
 	for _, id := range slices.Sorted(maps.Keys(groups)) {
 		if own := groups[id]; holds(own) {
-			letterTopics := share.LetterTopics(own[share.FormerDeadTopicsSetting], own[queueDeadTopic])
+			letterTopics := share.LetterTopics(own[share.FormerDeadTopicsSetting], own[share.DeadTopicSetting])
 			all = append(all, holder{id, append(letterTopics, strings.TrimSpace(own[share.TopicSetting]))})
 		}
 	}

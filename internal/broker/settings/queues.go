@@ -24,7 +24,6 @@ const (
 	queueStart     = "share.auto.offset.reset"
 	queueIsolation = "share.isolation.level"
 	queueRenew     = "share.renew.acknowledge.enable"
-	queueDeadTopic = share.DeadTopicSetting
 	queueDeadCopy  = "errors.deadletterqueue.copy.record.enable"
 	queueSizeMax   = "group.share.max.size"
 )
@@ -38,9 +37,9 @@ var queueDocs = map[string]string{
 	queueStart:     "Where a share group starts in a topic. The default is earliest for a group that Take has used.",
 	queueIsolation: "Which records a share group gets. The default is read_committed for a group that Take has used.",
 	queueRenew:     "Whether workers may renew their locks.",
-	queueDeadTopic: "The topic for dead letters. Without one, records that are given up are dropped.",
 	queueDeadCopy:  "Whether a dead letter has the key, value and headers of its record.",
 
+	share.DeadTopicSetting:  "The topic for dead letters. Without one, records that are given up are dropped.",
 	share.BackoffSetting:    "How long a record waits after its first failed delivery. Each further failure doubles that.",
 	share.BackoffMaxSetting: "The longest wait that the doubling of the backoff leads to.",
 	share.HoldSetting:       "Whether retention by time waits for the records that the queue has not finished.",
@@ -191,7 +190,7 @@ func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) sha
 	set.Renew, set.DeadCopy = word(queueRenew) != "false", word(queueDeadCopy) == "true"
 	set.Ordered, set.PassLetters = word(share.OrderedSetting) == "true", word(share.PassLettersSetting) == "true"
 	set.Holds = holds(own)
-	set.DeadTopic = strings.TrimSpace(own[queueDeadTopic])
+	set.DeadTopic = strings.TrimSpace(own[share.DeadTopicSetting])
 	set.FormerDeadTopics = own[share.FormerDeadTopicsSetting]
 	set.Paused = word(share.PausedSetting) == "true"
 	set.Topic = strings.TrimSpace(own[share.TopicSetting])

@@ -16,7 +16,7 @@ func TestParseQueue(t *testing.T) {
 	}
 	got := parseQueue(map[string]string{
 		queueLock: "1", queueLimit: "3", queueWindow: "100", queueStart: "by_duration:P2DT3H4M5.5S", queueRenew: "false",
-		queueIsolation: "read_uncommitted", queueDeadTopic: "dlq.A", queueDeadCopy: "true",
+		queueIsolation: "read_uncommitted", share.DeadTopicSetting: "dlq.A", queueDeadCopy: "true",
 		share.BackoffSetting: "1000", share.BackoffMaxSetting: "3600000000", share.ParkSetting: "false",
 	}, true, c.Get)
 	want := share.Defaults(false)

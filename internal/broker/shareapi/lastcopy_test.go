@@ -13,7 +13,6 @@ import (
 	"sekali"
 	"sekali/internal/cluster/status"
 	"sekali/internal/front/fronttag"
-	"sekali/internal/front/queueadmin"
 	"sekali/internal/share"
 	"sekali/sekalitest"
 	"sekali/wire"
@@ -88,7 +87,7 @@ func TestLetterKeepsItsOriginalUnlessItsCopyIsKept(t *testing.T) {
 			_, err := s.admin().CreateTopic(s.t.Context(), 1, -1,
 				map[string]*string{"errors.deadletterqueue.group.enable": new("true")}, "dlq.own")
 			s.must(err)
-			s.configure(queueadmin.LetterTopicSetting, "dlq.own")
+			s.configure(share.DeadTopicSetting, "dlq.own")
 			s.finishAlone(reject)
 		},
 		"the dead-letter topic has a size limit": func(s *site) {
@@ -110,7 +109,7 @@ func TestLetterKeepsItsOriginalUnlessItsCopyIsKept(t *testing.T) {
 		},
 		"the queue has no dead-letter topic any more": func(s *site) {
 			s.finishAlone(reject)
-			s.configure(queueadmin.LetterTopicSetting, "")
+			s.configure(share.DeadTopicSetting, "")
 		},
 		"copies were turned on later": func(s *site) {
 			s.configure(copySetting, "false")
@@ -183,11 +182,11 @@ func TestRetentionOfTheDeadLetterTopicWaitsForOpenLetters(t *testing.T) {
 func TestLastCopyOutlivesAChangeOfTheDeadLetterTopic(t *testing.T) {
 	for name, change := range map[string]func(*site){
 		"to two others in turn": func(s *site) {
-			s.configure(queueadmin.LetterTopicSetting, "dlq.b")
-			s.must(s.DB().EnsureQueue(s.t.Context(), "g", "t", map[string]string{queueadmin.LetterTopicSetting: "dlq.c"}))
+			s.configure(share.DeadTopicSetting, "dlq.b")
+			s.must(s.DB().EnsureQueue(s.t.Context(), "g", "t", map[string]string{share.DeadTopicSetting: "dlq.c"}))
 		},
 		"to none, and then by a request that resets all else": func(s *site) {
-			s.configure(queueadmin.LetterTopicSetting, "")
+			s.configure(share.DeadTopicSetting, "")
 			resp := ask[*kmsg.AlterConfigsResponse](s, s.coordinator(), &kmsg.AlterConfigsRequest{
 				Resources: []kmsg.AlterConfigsRequestResource{{
 					ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
@@ -230,7 +229,7 @@ func TestQueueWithoutTheHoldFindsACopyInItsFormerTopic(t *testing.T) {
 	s.finishAlone(reject)
 	letters := s.letters()
 
-	s.configure(queueadmin.LetterTopicSetting, "dlq.b")
+	s.configure(share.DeadTopicSetting, "dlq.b")
 	s.must(s.DB().Trim(ctx, sekali.Position{Topic: "t", Offset: 1}))
 	s.must(s.DB().RedriveCopies(ctx, "g", letters...))
 }

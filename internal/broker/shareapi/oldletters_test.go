@@ -10,7 +10,6 @@ import (
 
 	"sekali"
 	"sekali/internal/front/fronttag"
-	"sekali/internal/front/queueadmin"
 	"sekali/internal/share"
 )
 
@@ -31,7 +30,7 @@ func (s *site) dropTopicID() {
 
 // sendLettersTo creates a topic, and makes it the dead-letter topic.
 func (s *site) sendLettersTo(topic string) {
-	s.must(s.DB().EnsureQueue(s.t.Context(), "g", "t", map[string]string{queueadmin.LetterTopicSetting: topic}))
+	s.must(s.DB().EnsureQueue(s.t.Context(), "g", "t", map[string]string{share.DeadTopicSetting: topic}))
 }
 
 // rewind closes all letters, and lets the queue deliver its topic again.
@@ -143,6 +142,6 @@ func TestParkedRecordHasNoReasonOfAnEarlierLetter(t *testing.T) {
 	s.expect(reasonAtTheLimit(), "test data")
 
 	s.rewind()
-	s.configure(queueadmin.LetterTopicSetting, "")
+	s.configure(share.DeadTopicSetting, "")
 	s.expect(reasonAtTheLimit(), "")
 }

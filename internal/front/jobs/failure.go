@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"sekali/internal/front"
-	"sekali/internal/front/queueadmin"
 	"sekali/internal/share"
 )
 
@@ -116,7 +115,7 @@ func (j *job) setAside(ctx context.Context, reason string) error {
 	}
 
 	settings, _ := j.settings(ctx)
-	if strings.TrimSpace(settings[queueadmin.LetterTopicSetting]) == "" {
+	if strings.TrimSpace(settings[share.DeadTopicSetting]) == "" {
 		return err
 	}
 	return j.settle(ctx, v, front.Reject)

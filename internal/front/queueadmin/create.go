@@ -70,7 +70,7 @@ func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[
 		return false, explainDenial(err, groupRights)
 	}
 
-	if name := strings.TrimSpace(settings[LetterTopicSetting]); name != "" {
+	if name := strings.TrimSpace(settings[share.DeadTopicSetting]); name != "" {
 		if err := ensureLetterTopic(ctx, c, prefix, name, &source); err != nil {
 			return false, explainDenial(err, letterTopicRights)
 		}
@@ -90,7 +90,7 @@ func defaults(letterTopic string) map[string]string {
 	return map[string]string{
 		StartSetting: "earliest", "share.isolation.level": "read_committed",
 		LimitSetting: "10", share.BackoffSetting: "5000", share.ParkSetting: "true",
-		LetterTopicSetting: letterTopic, "errors.deadletterqueue.copy.record.enable": "true",
+		share.DeadTopicSetting: letterTopic, "errors.deadletterqueue.copy.record.enable": "true",
 	}
 }
 

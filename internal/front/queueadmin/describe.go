@@ -68,13 +68,13 @@ type Queue struct {
 }
 
 // LetterTopic is the name of the dead-letter topic, or empty.
-func (q *Queue) LetterTopic() string { return strings.TrimSpace(q.Settings[LetterTopicSetting]) }
+func (q *Queue) LetterTopic() string { return strings.TrimSpace(q.Settings[share.DeadTopicSetting]) }
 
 // LetterTopics are the dead-letter topic and the former ones.
 func (q *Queue) LetterTopics() []string { return letterTopics(q.Settings) }
 
 func letterTopics(settings map[string]string) []string {
-	return share.LetterTopics(settings[share.FormerDeadTopicsSetting], settings[LetterTopicSetting])
+	return share.LetterTopics(settings[share.FormerDeadTopicsSetting], settings[share.DeadTopicSetting])
 }
 
 // Describe returns the figures of a queue, with ages as of nowMs. It creates none.

@@ -133,7 +133,7 @@ func findCopies(ctx context.Context, c front.Caller, queue string, settings map[
 	}
 
 	// The present topic has the latest letters, so only a copy from there makes up for a topic that was not read.
-	present := strings.TrimSpace(settings[LetterTopicSetting])
+	present := strings.TrimSpace(settings[share.DeadTopicSetting])
 	for _, found := range copies {
 		settled := found.Whole && found.At.Topic == present
 		if denied != nil && !settled {

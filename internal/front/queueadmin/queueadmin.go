@@ -8,14 +8,12 @@ import (
 	"strings"
 
 	"sekali/internal/front"
-	"sekali/internal/share"
 )
 
 // Settings of a queue.
 const (
-	LetterTopicSetting = share.DeadTopicSetting
-	LimitSetting       = "share.delivery.count.limit"
-	StartSetting       = "share.auto.offset.reset"
+	LimitSetting = "share.delivery.count.limit"
+	StartSetting = "share.auto.offset.reset"
 )
 
 const (
