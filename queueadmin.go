@@ -91,8 +91,12 @@ type Letter struct {
 	// Gone says that the original is deleted, so that only [DB.RedriveCopies] can deliver the record again.
 	Gone bool
 
-	// AssumeSameTopic is for the caller to set. With it, [DB.RedriveCopies] also appends a copy that was written below
-	// feature level 6. Such a copy has no topic id, and may be a record of a deleted topic with the same name.
+	// Unproven says that the letter was written below feature level 6, without its topic's id. Its reason and its copy
+	// may then be those of a deleted topic with the same name.
+	Unproven bool
+
+	// AssumeSameTopic is for the caller to set, who thereby vouches that they are not. Without it, [DB.RedriveCopies]
+	// appends no such copy, and [DB.Dismiss] rejects a letter that is Unproven.
 	AssumeSameTopic bool
 }
 
@@ -119,7 +123,8 @@ func (db *DB) Letters(ctx context.Context, queue string, o LetterOptions) ([]Let
 
 	out := make([]Letter, len(plan.Letters))
 	for i, l := range plan.Letters {
-		out[i] = Letter{At: Position{l.Topic, l.Partition, l.Offset}, Count: l.Count, Reason: l.Reason, Gone: l.Gone}
+		out[i] = Letter{At: Position{l.Topic, l.Partition, l.Offset}, Count: l.Count, Reason: l.Reason, Gone: l.Gone,
+			Unproven: l.Unproven}
 	}
 	return out, nil
 }

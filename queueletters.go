@@ -7,7 +7,8 @@ import (
 )
 
 // Dismiss closes these letters for good, without a delivery, as when their work was done by hand. The dead-letter topic
-// keeps its records. The call is safe to repeat after any error, and after nil none of the letters is open.
+// keeps its records. The call is safe to repeat after any error, and after nil none of the letters is open. It
+// closes none if one needs [Letter.AssumeSameTopic].
 func (db *DB) Dismiss(ctx context.Context, queue string, letters ...Letter) error {
 	_, err := queueadmin.Dismiss(ctx, db.caller, queue, chosenLetters(letters))
 	return err
@@ -36,7 +37,7 @@ func chosenLetters(letters []Letter) []queueadmin.Letter {
 	chosen := make([]queueadmin.Letter, len(letters))
 	for i, l := range letters {
 		chosen[i] = queueadmin.Letter{Topic: l.At.Topic, Partition: l.At.Partition, Offset: l.At.Offset, Count: l.Count,
-			AssumeSameTopic: l.AssumeSameTopic}
+			Unproven: l.Unproven, AssumeSameTopic: l.AssumeSameTopic}
 	}
 	return chosen
 }

@@ -63,7 +63,7 @@ func TestLettersStayOpenUntilTheyAreClosed(t *testing.T) {
 	x.feeds("a\n", exitFailed, "produce t -H sekali-not-before=1900000000", "not seconds")
 }
 
-func TestCopyWithoutATopicIDNeedsConsent(t *testing.T) {
+func TestLetterWithoutATopicIDNeedsConsent(t *testing.T) {
 	t.Parallel()
 	b := sekalitest.Start(t, sekalitest.Topic("t", 1))
 	x, words := toolsOf(t, b), strings.Fields
@@ -86,21 +86,32 @@ func TestCopyWithoutATopicIDNeedsConsent(t *testing.T) {
 		ok(t, err)
 	}
 
+	x.feeds("", exitFailed, "queue dismiss q --reason closed --execute", "1 unproven letter", `"t"`, "--assume-same-topic")
+	x.feeds("", exitOK, "queue dismiss q --reason closed --assume-same-topic", "give up 1 record")
+	x.feeds("", exitOK, "queue dismiss q", "give up 2 records")
+
 	x.refused("needs --copy", words("queue redrive q --assume-same-topic")...)
 	x.feeds("", exitFailed, "queue redrive q --copy --execute", "of dlq.q-0", "--assume-same-topic", "2 letters stay open")
 	x.feeds("", exitOK, "queue redrive q --reason closed --copy --assume-same-topic --execute", "delivers 1 record again")
 
-	post := func(consent bool) int {
-		const body = `{"letters": [{"topic": "t", "partition": 0, "offset": 1, "count": 1}], "copy": true, ` +
-			`"assume_same_topic": %v}`
-		resp, err := http.Post(b.URL()+"/v1/queues/q/redrive", "application/json",
-			strings.NewReader(fmt.Sprintf(body, consent)))
+	const letter = `{"letters": [{"topic": "t", "partition": 0, "offset": 1, "count": 1, "unproven": true}]%s}`
+	for _, c := range []struct {
+		route, fields string
+		want          int
+	}{
+		{"dismiss", ``, http.StatusUnprocessableEntity},
+		{"redrive", `, "copy": true`, http.StatusUnprocessableEntity},
+		{"redrive", `, "assume_same_topic": true`, http.StatusBadRequest},
+		{"redrive", `, "copy": true, "assume_same_topic": true`, http.StatusOK},
+		{"dismiss", `, "assume_same_topic": true`, http.StatusOK},
+	} {
+		body := strings.NewReader(fmt.Sprintf(letter, c.fields))
+		resp, err := http.Post(b.URL()+"/v1/queues/q/"+c.route, "application/json", body)
 		ok(t, err)
 		ok(t, resp.Body.Close())
-		return resp.StatusCode
-	}
-	if without, with := post(false), post(true); without != http.StatusUnprocessableEntity || with != http.StatusOK {
-		t.Errorf("HTTP responds with %d without the consent, and %d with it", without, with)
+		if resp.StatusCode != c.want {
+			t.Errorf("%+v got the status %d", c, resp.StatusCode)
+		}
 	}
 	x.prints("consume t --queue q -e", "a b")
 }
@@ -191,4 +202,32 @@ func TestARedriveNeedsNoRightOnAFormerTopicWithoutItsCopy(t *testing.T) {
 	s.allowMirror("--transactional-id *", "write")
 	s.feeds("", exitOK, "queue redrive q --reason closed --copy --execute --command-config "+s.mirror,
 		"delivers 1 record again")
+}
+
+// Without the queue's settings the caller knows no dead-letter topic, and a filter would miss every letter.
+func TestAFilterByReasonNeedsTheDeadLetterTopic(t *testing.T) {
+	t.Parallel()
+	const password = "a-long-password"
+	s := startSecuredSite(t, password)
+	s.asRoot("topic create t")
+	s.asRoot("queue create q --topic t")
+	s.feeds("a\nb\n", exitOK, "produce t --command-config "+s.root)
+
+	db, err := sekali.Connect(t.Context(), []string{s.d.addr},
+		sekali.ConnectOptions{TLS: &tls.Config{InsecureSkipVerify: true}, User: "root", Password: password})
+	ok(t, err)
+	defer func() { ok(t, db.Close()) }()
+	ok(t, db.RejectBecause(t.Context(), "closed", takeOne(t, db).Receipt))
+	s.comesToShow("t 0 0 1 closed", "queue", "redrive", "q", "--command-config", s.root)
+
+	s.asRoot("group alter q --set share.delivery.count.limit=2 --set " + share.BackoffSetting + "=0 --unset " +
+		share.DeadTopicSetting)
+	for range 2 {
+		ok(t, db.Release(t.Context(), takeOne(t, db).Receipt))
+	}
+	s.comesToShow("t 0 1 2 (parked)", "queue", "redrive", "q", "--command-config", s.root)
+
+	s.allowMirror("--topic t", "read")
+	s.allowMirror("--group q", "read")
+	s.feeds("", exitFailed, "queue redrive q --reason closed --command-config "+s.mirror, "none that the caller may see")
 }

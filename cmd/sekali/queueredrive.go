@@ -23,6 +23,7 @@ type letterChoice struct {
 	Partitions []int32 `name:"partition" short:"p" help:"Only originals in this partition; may be repeated."`
 	Offsets    []int64 `name:"offset" help:"Only the original at this offset of --partition; may be repeated."`
 	Count      *int    `name:"count" short:"n" help:"Only so many."`
+	Same       bool    `name:"assume-same-topic" help:"Vouch that no unproven letter is of a deleted topic of that name."`
 	JSON       bool    `name:"json" help:"JSON with every letter, instead of a table."`
 }
 
@@ -78,6 +79,9 @@ func (c *letterChoice) print(io streams, plan *queueadmin.Plan) error {
 		if l.Parked {
 			l.Reason = strings.TrimSpace("(parked) " + l.Reason)
 		}
+		if l.Unproven {
+			l.Reason = strings.TrimSpace("(unproven) " + l.Reason)
+		}
 		if l.Gone {
 			l.Reason = strings.TrimSpace("(original gone) " + l.Reason)
 		}
@@ -92,7 +96,8 @@ func (c *letterChoice) print(io streams, plan *queueadmin.Plan) error {
 	}
 	note(len(plan.Letters)-len(rows), "Further records, which --json lists")
 	note(plan.Closed+plan.Expired,
-		"Letters left out because they were redriven or dismissed, or are older than a reset or feature level 5")
+		"Letters left out because they were redriven or dismissed, are older than a reset, their topic or feature level 5, "+
+			"or lost their originals under 0.4.0")
 	return err
 }
 
@@ -101,7 +106,6 @@ type queueRedriveCmd struct {
 	letterChoice
 	Copy    bool `name:"copy" help:"Where an original is gone, append the letter's copy, which every reader sees."`
 	Early   bool `name:"ignore-due-time" help:"Also deliver records that are parked for a bad due time, at once."`
-	Same    bool `name:"assume-same-topic" help:"With --copy: trust that copies without a topic id are of this topic."`
 	Execute bool `name:"execute" help:"Deliver them again. Without it nothing changes."`
 }
 
@@ -160,7 +164,7 @@ func (c *queueRedriveCmd) obstacleTo(l queueadmin.Letter) obstacle {
 		return copyMissing
 	case l.Gone && !c.Copy:
 		return copyNotAllowed
-	case l.Gone && l.Copy.Unproven && !c.Same:
+	case l.Gone && l.Unproven && !c.Same:
 		return copyUnproven
 	case l.TooEarly():
 		return badDueTime
@@ -183,7 +187,8 @@ func (c *queueRedriveCmd) redrive(ctx context.Context, io streams, as front.Call
 	gone := len(byObstacle[copyNotAllowed]) + len(byObstacle[copyUnproven]) + len(byObstacle[copyMissing])
 	askedForThem := c.Copy || len(c.Offsets) > 0 // otherwise one old letter would fail every later run of a script
 	if c.Execute && askedForThem && gone > 0 {
-		return fmt.Errorf("%s open, because the original is gone", counted(gone, "letter stays", "letters stay"))
+		return fmt.Errorf("%s open, because the original is gone and no copy was appended",
+			counted(gone, "letter stays", "letters stay"))
 	}
 	return nil
 }
@@ -211,13 +216,16 @@ func (c *queueRedriveCmd) deliver(ctx context.Context, io streams, as front.Call
 
 // explainRedrive says which letters stay open, and which are delivered early or as copies.
 func explainRedrive(io streams, byObstacle map[obstacle][]queueadmin.Letter, readers []string) {
-	var early, copies int
+	var early, copies, vouched int
 	for _, l := range byObstacle[noObstacle] {
 		if l.BadTime {
 			early++
 		}
 		if l.Gone {
 			copies++
+		}
+		if l.Gone && l.Unproven {
+			vouched++
 		}
 	}
 
@@ -237,11 +245,12 @@ func explainRedrive(io streams, byObstacle map[obstacle][]queueadmin.Letter, rea
 		"copies to the topic, add --copy; to close them without a delivery, use sekali queue dismiss.")
 	if unproven := byObstacle[copyUnproven]; len(unproven) > 0 {
 		fmt.Fprintf(io.err, "Letters that stay open because their copies may be of another topic: %d; %s.\n",
-			len(unproven), queueadmin.UnprovenCopyAdvice(unproven[0], "--assume-same-topic"))
+			len(unproven), queueadmin.UnprovenAdvice(unproven, "--assume-same-topic"))
 	}
 	note(copies, "Letters whose originals are gone, and whose copies go to the end of the topic: %d")
+	note(vouched, "Copies among them without a topic id, which are wrong if they are of a deleted topic of that name: %d")
 
-	if copies+len(byObstacle[copyNotAllowed]) > 0 {
+	if copies+len(byObstacle[copyNotAllowed])+len(byObstacle[copyUnproven]) > 0 {
 		explainReaders(io, readers)
 	}
 }
@@ -278,10 +287,19 @@ func (c *queueDismissCmd) Run(io streams) error {
 			return err
 		}
 
+		// Only a choice by reason depends on what the dead-letter topic has.
+		for i := range plan.Letters {
+			plan.Letters[i].AssumeSameTopic = c.Same || c.Reason == nil
+		}
+		doubtful := queueadmin.Doubtful(plan.Letters)
+
 		records := counted(len(plan.Letters), "record", "records")
 		switch {
 		case len(plan.Letters) == 0:
 			fmt.Fprintln(io.err, "There is nothing to dismiss.")
+		case len(doubtful) > 0:
+			return fmt.Errorf("--reason has chosen %s; %s", counted(len(doubtful), "unproven letter", "unproven letters"),
+				queueadmin.UnprovenAdvice(doubtful, "--assume-same-topic"))
 		case !c.Execute:
 			fmt.Fprintf(io.err, "Nothing was changed; to give up %s for good, add --execute.\n", records)
 		default:

@@ -24,6 +24,7 @@ const policyTicks = 10
 type discovery struct {
 	*run
 	began, policyCopied time.Time
+	sourceLevel6        bool                       // some broker has said so; another may lag, but the level never falls
 	ownSettings         map[string]policy.Settings // what the operator had set on the copies that are made anew
 }
 
@@ -96,7 +97,8 @@ func (d *discovery) review(ctx context.Context, t *topic, has target.Topic) erro
 			ask = !same
 			grow = same && len(now.Partitions) > len(t.parts)
 			anew = same && t.mixed != nil
-			t.OldQueues = same && !now.QueueRules
+			d.sourceLevel6 = d.sourceLevel6 || now.QueueRules
+			t.OldQueues = same && !d.sourceLevel6
 			t.oldTarget = !has.QueueRules
 		}
 	})

@@ -97,7 +97,8 @@ func (a *advancer) strandedLetters() (risks []string) {
 
 		for _, name := range a.copiedQueues[string(q.Group)].letterTopics {
 			if letters := a.topics[name]; letters == nil || !letters.followed() {
-				risks = append(risks, head+"and topic "+name+" may have their last copies; mirror it too"+orClose)
+				risks = append(risks, head+"and topic "+name+" may have their last copies; mirror it too"+orClose+
+					"; take a former dead-letter topic that is deleted out of the queue's "+share.FormerDeadTopicsSetting)
 			}
 		}
 	}

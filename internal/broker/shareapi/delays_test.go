@@ -112,10 +112,11 @@ func TestRedriveOfALetter(t *testing.T) {
 		s.expect(s.redrive(0, 2-count)+s.redrive(0, count+1)+s.redrive(0, count+1), "0 <nil>1 <nil>0 <nil>")
 	}
 	headers := fmt.Sprintf("%s", s.Records("dlq.t")[1].Headers)
-	for _, want := range []string{"{trace 7}", "original.message-id p1}", "reason no such account}", "count 2}"} {
+	for _, want := range []string{"{trace 7}", "original.message-id p1}", "reason no such account}", "count 2}",
+		"original.__dlq.errors.offset 99}"} {
 		s.contains(headers, want)
 	}
-	s.expect(fmt.Sprint(strings.Count(headers, "errors.offset"), len(s.Records("t"))), "1 1")
+	s.expect(fmt.Sprint(strings.Count(headers, "{__dlq.errors.offset"), len(s.Records("t"))), "1 1")
 }
 
 func TestBadDelaysAreRejected(t *testing.T) {

@@ -55,11 +55,12 @@ func TestCopyOfALetterIsTheOriginalAgain(t *testing.T) {
 	s, ctx := start(t), t.Context()
 	s.alterTopic("t", "sekali.dedup.window.ms", "3600000")
 	letters := s.rejectAll(sekali.Record{ID: "p1", Key: []byte("k"), Value: []byte("v"),
-		Headers: []sekali.Header{{Name: "trace", Value: []byte("7")}, sekali.NotBefore(time.Now().Add(-time.Hour))}})
+		Headers: []sekali.Header{{Name: "trace", Value: []byte("7")}, sekali.NotBefore(time.Now().Add(-time.Hour)),
+			{Name: "__dlq.errors.message", Value: []byte("m")}}})
 	s.must(s.DB().Trim(ctx, sekali.Position{Topic: "t", Offset: 1}))
 
 	s.isRejected(s.DB().Redrive(ctx, "g", letters...), "originals are gone")
-	s.expect(fmt.Sprint(s.letters()), "[{{t 0 0} 1 closed true false}]")
+	s.expect(fmt.Sprint(s.letters()), "[{{t 0 0} 1 closed true false false}]")
 
 	for range 2 {
 		s.must(s.DB().RedriveCopies(ctx, "g", letters...))
@@ -68,7 +69,7 @@ func TestCopyOfALetterIsTheOriginalAgain(t *testing.T) {
 	}
 	copies := s.Records("t")
 	s.expect(fmt.Sprintf("%d %s %s %s %s", len(copies), copies[0].ID, copies[0].Key, copies[0].Value, copies[0].Headers),
-		"1 p1 k v [{trace 7} {sekali-redriven g/0}]")
+		"1 p1 k v [{trace 7} {__dlq.errors.message m} {sekali-redriven g/0}]")
 	s.expect(fmt.Sprint(s.letters()), "[]")
 }
 
@@ -86,7 +87,8 @@ func TestLetterStaysOpenUnlessItsCopyIsStored(t *testing.T) {
 	s.must(err)
 	s.isRejected(s.DB().RedriveCopies(ctx, "g", letters[1]), "knows the message id")
 
-	s.expect(fmt.Sprint(s.letters(), len(s.Records("t"))), "[{{t 0 0} 1  true false} {{t 0 1} 1 closed true false}] 1")
+	s.expect(fmt.Sprint(s.letters(), len(s.Records("t"))),
+		"[{{t 0 0} 1  true false false} {{t 0 1} 1 closed true false false}] 1")
 	s.await("<nil>", func() string { return fmt.Sprint(s.DB().Dismiss(ctx, "g", letters...)) })
 	s.expect(fmt.Sprint(s.letters()), "[]")
 }

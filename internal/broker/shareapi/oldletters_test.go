@@ -50,7 +50,7 @@ func (s *site) rejectOne(reason string) {
 	s.await(fmt.Sprint(want), func() string { return fmt.Sprint(len(s.letters())) })
 }
 
-func TestCopyWithoutATopicIDIsNotRedrivenUnasked(t *testing.T) {
+func TestLetterOfADeletedTopicClosesNoOther(t *testing.T) {
 	s, ctx := start(t), t.Context()
 	s.rejectAll(sekali.Record{Value: []byte("a payment of the deleted topic")})
 	s.dropTopicID()
@@ -62,6 +62,7 @@ func TestCopyWithoutATopicIDIsNotRedrivenUnasked(t *testing.T) {
 	s.must(s.DB().Trim(ctx, sekali.Position{Topic: "dlq.b", Offset: 1}))
 
 	s.isRejected(s.DB().RedriveCopies(ctx, "g", s.letters()...), "at offset 2 of dlq.g-0")
+	s.isRejected(s.DB().Dismiss(ctx, "g", s.letters()...), "AssumeSameTopic")
 	s.expect(fmt.Sprint(len(s.letters()), len(s.Records("t"))), "1 0")
 }
 

@@ -30,14 +30,6 @@ const MissingCopyAdvice = "if the queue has had another dead-letter topic, add t
 	share.FormerDeadTopicsSetting + " and try again; after a mirror's takeover, heed the notes in the plan of " +
 	"sekali mirror promote, and look on the source too; only if no copy is left, settle them by hand and dismiss them"
 
-// UnprovenCopyAdvice is the remedy for a letter whose Copy is Unproven. option is how the caller consents.
-func UnprovenCopyAdvice(l Letter, option string) string {
-	return fmt.Sprintf("a copy from below feature level 6 has no topic id, so it may be a record of a deleted topic with "+
-		"the same name; the first is at offset %d of %s-%d, written at %s; only if topic %s has not been deleted and "+
-		"created again since such copies were written, or you have checked them, try again with %s",
-		l.Copy.At.Offset, l.Copy.At.Topic, l.Copy.At.Partition, l.Copy.Written.UTC().Format(time.RFC3339), l.Topic, option)
-}
-
 // CopiesMemory is about what RedriveCopies holds at a time: a page of letters, and copies both as records and encoded.
 const CopiesMemory = pageMemory + 2*copiesBytes
 
@@ -64,17 +56,6 @@ func RedriveCopies(ctx context.Context, c front.Caller, queue string, letters []
 	return n + cp.appended, cmp.Or(err, cp.leftOpenError(), r.earlyError())
 }
 
-// assumedOf returns the identities of the letters that have AssumeSameTopic.
-func assumedOf(letters []Letter) map[Letter]bool {
-	assumed := map[Letter]bool{}
-	for _, l := range letters {
-		if l.AssumeSameTopic {
-			assumed[identity(l)] = true
-		}
-	}
-	return assumed
-}
-
 // copier is one call of RedriveCopies.
 type copier struct {
 	c       front.Caller
@@ -89,14 +70,14 @@ type copier struct {
 	unproven []openLetter // these have their Copy set
 }
 
+// leftOpenError explains the unproven letters first, because the advice for the others ends in a dismissal.
 func (cp *copier) leftOpenError() error {
 	switch {
+	case len(cp.unproven) > 0:
+		return stillOpen(cp.unproven, UnprovenAdvice(lettersOf(cp.unproven), consentInAPIs))
 	case len(cp.uncopied) > 0:
 		return stillOpen(cp.uncopied, "their originals are gone, and the queue's dead-letter topics have no whole copies; "+
 			MissingCopyAdvice)
-	case len(cp.unproven) > 0:
-		consent := "Letter.AssumeSameTopic in Go, or assume_same_topic over HTTP"
-		return stillOpen(cp.unproven, UnprovenCopyAdvice(cp.unproven[0].Letter, consent))
 	}
 	return nil
 }
@@ -139,7 +120,9 @@ func (cp *copier) appendSome(ctx context.Context, letters []openLetter) (left []
 			break
 		}
 
-		l.Copy = cp.found[identity(l.Letter)]
+		if !l.Parked { // what looks like the copy of a parked record is from before a reset
+			l.Copy = cp.found[identity(l.Letter)]
+		}
 		if l.Copy.Whole && l.Copy.Unproven && !cp.assumed[identity(l.Letter)] {
 			cp.unproven = append(cp.unproven, l)
 			continue

@@ -72,31 +72,36 @@ var (
 	errUnprovenCopy = errors.New("was written below feature level 6, so its copy has no topic id; redrive or dismiss it")
 )
 
-// sourceIDs has the share.TopicIDs of a queue's topics, by name.
-type sourceIDs map[string][]string
+// sources has the topics that a queue reads, by name.
+type sources map[string]source
+
+type source struct {
+	ids    []string // its share.TopicIDs
+	level6 bool     // of the cluster
+}
 
 // add looks a topic up, unless it is known. settings are those of the queue.
-func (ids sourceIDs) add(ctx context.Context, c front.Caller, topic string, settings map[string]string) error {
-	if ids[topic] != nil {
+func (s sources) add(ctx context.Context, c front.Caller, topic string, settings map[string]string) error {
+	if _, known := s[topic]; known {
 		return nil
 	}
 
-	source, err := c.Topic(ctx, topic)
+	t, err := c.Topic(ctx, topic)
 	if err != nil {
 		return err
 	}
-	ids[topic] = share.TopicIDs(source.ID, settings[share.FormerIDsSetting])
+	s[topic] = source{share.TopicIDs(t.ID, settings[share.FormerIDsSetting]), t.QueueRules}
 	return nil
 }
 
 // copyIn describes the record of a dead-letter topic that names l. It reports false if the record has the id of
 // another topic.
-func (ids sourceIDs) copyIn(stored *front.Stored, l Letter) (_ Copy, mayBeOwn bool) {
+func (s sources) copyIn(stored *front.Stored, l Letter) (_ Copy, mayBeOwn bool) {
 	id := deadletter.TopicID(&stored.Record)
 	_, whole := deadletter.Original(&stored.Record)
 
 	found := Copy{At: stored.At, Written: stored.Time, Whole: whole, Unproven: id == ""}
-	return found, found.Unproven || slices.Contains(ids[l.Topic], id)
+	return found, found.Unproven || slices.Contains(s[l.Topic].ids, id)
 }
 
 // findCopies finds letters in the present and former dead-letter topics of a queue with these settings, and returns
@@ -104,10 +109,10 @@ func (ids sourceIDs) copyIn(stored *front.Stored, l Letter) (_ Copy, mayBeOwn bo
 func findCopies(ctx context.Context, c front.Caller, queue string, settings map[string]string,
 	letters []Letter) (map[Letter]Copy, error) {
 	copies := map[Letter]Copy{}
-	ids := sourceIDs{}
+	topics := sources{}
 	for _, l := range letters {
 		copies[identity(l)] = Copy{}
-		if err := ids.add(ctx, c, l.Topic, settings); err != nil {
+		if err := topics.add(ctx, c, l.Topic, settings); err != nil {
 			return nil, err
 		}
 	}
@@ -115,7 +120,7 @@ func findCopies(ctx context.Context, c front.Caller, queue string, settings map[
 	note := func(l Letter, stored *front.Stored) {
 		l = identity(l)
 		latest, wanted := copies[l]
-		found, mayBeOwn := ids.copyIn(stored, l)
+		found, mayBeOwn := topics.copyIn(stored, l)
 
 		if wanted && mayBeOwn && found.replaces(latest) {
 			copies[l] = found
@@ -132,7 +137,7 @@ func findCopies(ctx context.Context, c front.Caller, queue string, settings map[
 		}
 	}
 
-	// The present topic has the latest letters, so only a copy from there makes up for a topic that was not read.
+	// A topic that may not be read matters, unless the present one has a whole copy of every letter.
 	present := strings.TrimSpace(settings[share.DeadTopicSetting])
 	for _, found := range copies {
 		settled := found.Whole && found.At.Topic == present

@@ -93,12 +93,15 @@ func (o *originals) checkTime(ctx context.Context, l *Letter) {
 	}
 }
 
+// unknownDueTime stands in for a reason. It says nothing about the record, so no filter matches it.
+const unknownDueTime = "the record cannot be read now, so its due time is not known"
+
 // badTime returns what is wrong with the due time of the record at an offset, if anything is. A record that cannot be
 // read does not pass for one with a good time.
 func (o *originals) badTime(ctx context.Context, offset int64) (reason string) {
 	record, err := o.lookup.at(ctx, front.Position{Topic: o.topic, Partition: o.partition, Offset: offset})
 	if err != nil {
-		return "the record cannot be read now, so its due time is not known"
+		return unknownDueTime
 	}
 	if record == nil {
 		return ""

@@ -65,7 +65,7 @@ type planner struct {
 	c       front.Caller
 	queue   string
 	pending map[topicPartition]pending
-	ids     sourceIDs
+	sources sources
 
 	opened map[topicPartition]*originals
 	lookup lookup // shared by the opened originals, so that only one page is held
@@ -84,18 +84,19 @@ func List(ctx context.Context, c front.Caller, queue string, f Filter) (*Plan, e
 		return nil, err
 	}
 
-	if f.Reason != "" && len(q.LetterTopics()) == 0 && q.Parked == 0 {
+	onlyParked := q.Parked > 0 && q.Letters == 0
+	if f.Reason != "" && len(q.LetterTopics()) == 0 && !onlyParked {
 		return nil, invalid("reasons are in the dead-letter topic, and queue %.300q has none that the caller may see", queue)
 	}
 
 	f.Limit = cmp.Or(f.Limit, math.MaxInt)
 	p := &planner{Plan: Plan{Letters: []Letter{}}, Filter: f, c: c, queue: queue, lookup: lookup{c: c},
-		pending: map[topicPartition]pending{}, ids: sourceIDs{}, opened: map[topicPartition]*originals{}}
+		pending: map[topicPartition]pending{}, sources: sources{}, opened: map[topicPartition]*originals{}}
 	for _, part := range q.Partitions {
 		if err := p.ask(ctx, topicPartition{part.Topic, part.Partition}); err != nil {
 			return nil, err
 		}
-		if err := p.ids.add(ctx, c, part.Topic, q.Settings); err != nil {
+		if err := p.sources.add(ctx, c, part.Topic, q.Settings); err != nil {
 			return nil, err
 		}
 	}
@@ -229,7 +230,8 @@ func (p *planner) chooseIn(ctx context.Context, tp topicPartition, gone bool) {
 		for offset := w.First; offset <= w.Last && w.Gone() == gone && !p.More; offset++ {
 			l := letterOf(tp, w, offset)
 			in.checkTime(ctx, &l)
-			if strings.Contains(l.Reason, p.Reason) || p.pending[tp].matches[offset].passes {
+			ownPasses := strings.Contains(l.Reason, p.Reason) && (p.Reason == "" || l.Reason != unknownDueTime)
+			if ownPasses || p.pending[tp].matches[offset].passes {
 				p.choose(ctx, l)
 			}
 		}
@@ -271,7 +273,7 @@ func (p *planner) copyIn(stored *front.Stored, l Letter) (_ Copy, open bool) {
 	if !waits || spans[i].Due == share.Parked {
 		return Copy{}, false
 	}
-	return p.ids.copyIn(stored, l)
+	return p.sources.copyIn(stored, l)
 }
 
 // matchReason takes in a record of a dead-letter topic before the letters are chosen.
@@ -292,6 +294,9 @@ func (p *planner) note(l Letter, stored *front.Stored) {
 	if open && chosen && found.replaces(p.Letters[i].Copy) {
 		p.Letters[i].Reason = l.Reason
 		p.Letters[i].Copy = found
+
+		// Below level 6 nothing depends on it, and a node of 0.4.0 would reject a letter with that field.
+		p.Letters[i].Unproven = found.Unproven && p.sources[l.Topic].level6
 	}
 
 	expired := l.Offset < p.pending[topicPartition{l.Topic, l.Partition}].logStart

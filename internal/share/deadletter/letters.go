@@ -155,16 +155,12 @@ func (m *mail) findIDHeader(ctx context.Context) error {
 	return err
 }
 
-// copied returns the headers that a letter takes from its original. It renames those that would act on the letter: a
-// message id would make the second letter of a record a duplicate. It leaves out those that could pass for its own.
+// copied returns the headers that a letter takes from its original. It renames those that could pass for its own, and
+// those that would act on it: a message id would make the second letter of a record a duplicate.
 func (m *mail) copied(original *front.Stored) (all []front.Header) {
 	for _, h := range original.Headers {
-		if strings.HasPrefix(h.Name, headerPrefix) {
-			continue
-		}
-
 		isMessageID := m.to.Dedup.WindowMs > 0 && h.Name == m.to.Dedup.Header
-		if h.Name == share.NotBeforeHeader || isMessageID {
+		if strings.HasPrefix(h.Name, headerPrefix) || h.Name == share.NotBeforeHeader || isMessageID {
 			h.Name = headerPrefix + "original." + h.Name
 		}
 		all = append(all, h)

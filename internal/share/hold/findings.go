@@ -68,8 +68,8 @@ func (k *Keeper) look(node Leader, h held) (found []status.Finding) {
 			f.Text = fmt.Sprintf("queue %.300q has not finished offset %d, so retention keeps expired records and the "+
 				"partition grows", queue, max(s.start, s.logStart))
 			f.Help = "sekali queue describe shows why: run its workers, wait for a delay, or redrive or dismiss " +
-				"what it has given up; a letter that holds no key lets its original go if it has a whole copy in a " +
-				"dead-letter topic with retention.ms=-1 and retention.bytes=-1; " +
+				"what it has given up; a letter that holds no key lets its original go if it was written from feature " +
+				"level 6 on, and has a whole copy in a dead-letter topic with retention.ms=-1 and retention.bytes=-1; " +
 				share.HoldSetting + "=false on the queue lets retention drop the records"
 		case now-s.at > silenceMax:
 			f.Text = fmt.Sprintf("the coordinator of queue %.300q does not say what is finished, so retention keeps "+

@@ -94,7 +94,7 @@ func (c *call) listLetters(queue string) (_ any, err error) {
 	return queueadmin.List(c.ctx, c.as, queue, f)
 }
 
-// parseLetters takes the fields "copy" and "assume_same_topic" only if copies is not nil.
+// parseLetters takes the field "copy" only if copies is not nil.
 func parseLetters(body []byte, l *Limits, copies *bool) (letters []queueadmin.Letter, err error) {
 	sameTopic := false
 	err = decode(body, func(d *decoder, name string) bool {
@@ -112,8 +112,8 @@ func parseLetters(body []byte, l *Limits, copies *bool) (letters []queueadmin.Le
 			}
 			return copies != nil
 		case "assume_same_topic":
-			sameTopic = copies != nil && d.boolean()
-			return copies != nil
+			sameTopic = d.boolean()
+			return true
 		case "expired", "closed":
 			d.offset()
 			return true
@@ -129,6 +129,10 @@ func parseLetters(body []byte, l *Limits, copies *bool) (letters []queueadmin.Le
 		})
 		return true
 	}, "letters")
+
+	if err == nil && sameTopic && copies != nil && !*copies {
+		return nil, invalid("assume_same_topic needs copy")
+	}
 
 	for i := range letters {
 		letters[i].AssumeSameTopic = sameTopic
@@ -147,6 +151,8 @@ func (d *decoder) letter() (l queueadmin.Letter) {
 			l.Offset = d.offset()
 		case "count":
 			l.Count = int(d.integer(1, share.CountMax))
+		case "unproven":
+			l.Unproven = d.boolean()
 		case "parked", "gone":
 			d.boolean()
 		case "reason":
