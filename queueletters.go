@@ -8,7 +8,7 @@ import (
 
 // Dismiss closes these letters for good, without a delivery, as when their work was done by hand. The dead-letter topic
 // keeps its records. The call is safe to repeat after any error, and after nil none of the letters is open. It
-// closes none if one needs [Letter.AssumeSameTopic].
+// reads the dead-letter topics to see whether a letter needs [Letter.AssumeSameTopic], and closes none if one lacks it.
 func (db *DB) Dismiss(ctx context.Context, queue string, letters ...Letter) error {
 	_, err := queueadmin.Dismiss(ctx, db.caller, queue, chosenLetters(letters))
 	return err
@@ -37,7 +37,7 @@ func chosenLetters(letters []Letter) []queueadmin.Letter {
 	chosen := make([]queueadmin.Letter, len(letters))
 	for i, l := range letters {
 		chosen[i] = queueadmin.Letter{Topic: l.At.Topic, Partition: l.At.Partition, Offset: l.At.Offset, Count: l.Count,
-			Unproven: l.Unproven, AssumeSameTopic: l.AssumeSameTopic}
+			AssumeSameTopic: l.AssumeSameTopic}
 	}
 	return chosen
 }

@@ -94,7 +94,7 @@ func TestLetterWithoutATopicIDNeedsConsent(t *testing.T) {
 	x.feeds("", exitFailed, "queue redrive q --copy --execute", "of dlq.q-0", "--assume-same-topic", "2 letters stay open")
 	x.feeds("", exitOK, "queue redrive q --reason closed --copy --assume-same-topic --execute", "delivers 1 record again")
 
-	const letter = `{"letters": [{"topic": "t", "partition": 0, "offset": 1, "count": 1, "unproven": true}]%s}`
+	const letter = `{"letters": [{"topic": "t", "partition": 0, "offset": 1, "count": 1}]%s}`
 	for _, c := range []struct {
 		route, fields string
 		want          int

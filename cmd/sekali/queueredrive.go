@@ -288,10 +288,14 @@ func (c *queueDismissCmd) Run(io streams) error {
 		}
 
 		// Only a choice by reason depends on what the dead-letter topic has.
-		for i := range plan.Letters {
-			plan.Letters[i].AssumeSameTopic = c.Same || c.Reason == nil
+		assumed := c.Same || c.Reason == nil
+		var doubtful []queueadmin.Letter
+		for i, l := range plan.Letters {
+			plan.Letters[i].AssumeSameTopic = assumed
+			if l.Unproven && !assumed {
+				doubtful = append(doubtful, l)
+			}
 		}
-		doubtful := queueadmin.Doubtful(plan.Letters)
 
 		records := counted(len(plan.Letters), "record", "records")
 		switch {

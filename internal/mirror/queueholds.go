@@ -96,9 +96,14 @@ func (a *advancer) strandedLetters() (risks []string) {
 		}
 
 		for _, name := range a.copiedQueues[string(q.Group)].letterTopics {
-			if letters := a.topics[name]; letters == nil || !letters.followed() {
-				risks = append(risks, head+"and topic "+name+" may have their last copies; mirror it too"+orClose+
-					"; take a former dead-letter topic that is deleted out of the queue's "+share.FormerDeadTopicsSetting)
+			mayHave := head + "and topic " + name + " may have their last copies; "
+
+			switch letters := a.topics[name]; {
+			case letters != nil && letters.Deleted:
+				risks = append(risks, mayHave+"only the target still has it, so do not discard it while you need them")
+			case letters == nil || !letters.followed():
+				risks = append(risks, mayHave+"mirror it too"+orClose+
+					"; if neither side has that topic, remove it from the queue's "+share.FormerDeadTopicsSetting)
 			}
 		}
 	}

@@ -290,6 +290,31 @@ func TestLastCopyOutsideTheMirrorIsARisk(t *testing.T) {
 	p.to.take("q", "a")
 }
 
+func TestLastCopyThatOnlyTheTargetHasIsNamed(t *testing.T) {
+	p, ctx := newPair(t, "jobs"), t.Context()
+	must(t, p.from.DB().EnsureQueue(ctx, "q", "jobs", nil))
+	letters := p.from.giveUp("a")
+	must(t, p.from.DB().Trim(ctx, sekali.Position{Topic: "jobs", Offset: 1}))
+	must(t, p.from.DB().EnsureQueue(ctx, "q", "jobs", map[string]string{share.DeadTopicSetting: "dlq.b"}))
+
+	m := p.run(mirror.Options{})
+	p.catchUp()
+	p.from.delete("dlq.q")
+	p.await("the deletion", func(s *journal.State) bool {
+		return slices.ContainsFunc(s.Topics, func(t journal.Topic) bool { return t.Deleted })
+	})
+
+	p.from.write("jobs", "b")
+	p.catchUp()
+	m.stop()
+
+	p.wantRisk("M14", "do not discard it")
+	_, err := takeover.Promote(ctx, p.to.c, name, true)
+	must(t, err)
+	must(t, p.to.DB().RedriveCopies(ctx, "q", letters...))
+	p.to.take("q", "b", "a")
+}
+
 // Both letters have the same offset and count, and only that of the deleted topic is left.
 func TestLetterOfADeletedTopicIsNoCopyAfterATakeover(t *testing.T) {
 	p, ctx := newPair(t, "jobs"), t.Context()

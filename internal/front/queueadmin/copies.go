@@ -31,7 +31,7 @@ const MissingCopyAdvice = "if the queue has had another dead-letter topic, add t
 	"sekali mirror promote, and look on the source too; only if no copy is left, settle them by hand and dismiss them"
 
 // CopiesMemory is about what RedriveCopies holds at a time: a page of letters, and copies both as records and encoded.
-const CopiesMemory = pageMemory + 2*copiesBytes
+const CopiesMemory = PageMemory + 2*copiesBytes
 
 // RedriveCopies is Redrive, but where an original is gone it appends the letter's copy to the original's partition.
 // The transaction that appends a copy also closes its letter, so each is appended once, whoever tries and how often.

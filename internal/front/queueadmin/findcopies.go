@@ -105,7 +105,7 @@ func (s sources) copyIn(stored *front.Stored, l Letter) (_ Copy, mayBeOwn bool) 
 }
 
 // findCopies finds letters in the present and former dead-letter topics of a queue with these settings, and returns
-// them by identity.
+// them by identity. With ErrDenied it returns what the other topics have.
 func findCopies(ctx context.Context, c front.Caller, queue string, settings map[string]string,
 	letters []Letter) (map[Letter]Copy, error) {
 	copies := map[Letter]Copy{}
@@ -142,7 +142,7 @@ func findCopies(ctx context.Context, c front.Caller, queue string, settings map[
 	for _, found := range copies {
 		settled := found.Whole && found.At.Topic == present
 		if denied != nil && !settled {
-			return nil, denied
+			return copies, denied
 		}
 	}
 	return copies, nil

@@ -14,8 +14,8 @@ import (
 	"sekali/internal/share/reset"
 )
 
-// pageMemory bounds the letters that are decoded at once.
-const pageMemory = 1 << 20
+// PageMemory bounds the letters that are decoded at once.
+const PageMemory = 1 << 20
 
 // Filter chooses letters. The zero value chooses all.
 type Filter struct {
@@ -243,7 +243,7 @@ func readLetters(ctx context.Context, c front.Caller, topic, queue string, visit
 	all, err := c.Bounds(ctx, topic)
 	for n, bounds := range all {
 		for at := (front.Position{Topic: topic, Partition: int32(n), Offset: front.Earliest}); at.Offset < bounds.Stable; {
-			page, err := c.Read(ctx, at, front.ReadOptions{MemoryMax: pageMemory})
+			page, err := c.Read(ctx, at, front.ReadOptions{MemoryMax: PageMemory})
 			if err != nil {
 				return err
 			}
@@ -295,7 +295,7 @@ func (p *planner) note(l Letter, stored *front.Stored) {
 		p.Letters[i].Reason = l.Reason
 		p.Letters[i].Copy = found
 
-		// Below level 6 nothing depends on it, and a node of 0.4.0 would reject a letter with that field.
+		// Below level 6 no consent is asked for, and a node of 0.4.0 would reject a letter with that field.
 		p.Letters[i].Unproven = found.Unproven && p.sources[l.Topic].level6
 	}
 

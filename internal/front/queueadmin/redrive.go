@@ -21,12 +21,10 @@ type Letter struct {
 	Reason    string `json:"reason"`
 	Gone      bool   `json:"gone,omitzero"` // its original is deleted, so only its copy can be redriven
 
-	// Unproven says that its reason comes from a Copy that is Unproven, and so may be that of another record.
-	Unproven bool `json:"unproven,omitzero"`
-
 	// Only List sets these.
-	BadTime bool `json:"-"` // it is parked for its due time, or may be, so a redrive could deliver it early
-	Copy    Copy `json:"-"` // as far as the caller may read the dead-letter topics
+	BadTime  bool `json:"-"`                 // it is, or may be, parked for its due time, so a redrive could be early
+	Copy     Copy `json:"-"`                 // as far as the caller may read the dead-letter topics
+	Unproven bool `json:"unproven,omitzero"` // its reason comes from a Copy that is Unproven
 
 	// IgnoreTime is the caller's consent to a delivery at once in spite of BadTime.
 	IgnoreTime bool `json:"-"`
@@ -160,16 +158,14 @@ func (r *redriven) deliverable(ctx context.Context, c front.Caller, order reset.
 }
 
 // Dismiss closes letters without a delivery, and returns for how many the broker has confirmed that. A repeat changes
-// nothing, as with Redrive. If a letter is Unproven without AssumeSameTopic, it closes none: the caller may have chosen
-// by the reason of another record.
+// nothing, as with Redrive. If a letter is unproven and lacks AssumeSameTopic, it closes none: the caller may have
+// chosen by the reason of another record.
 func Dismiss(ctx context.Context, c front.Caller, queue string, letters []Letter) (n int, _ error) {
-	if doubtful := Doubtful(letters); len(doubtful) > 0 {
-		return 0, &front.Error{Kind: front.ErrRejected,
-			Message: "no letter was dismissed; " + UnprovenAdvice(doubtful, consentInAPIs)}
-	}
-
 	orders, err := ordersFor(ctx, c, queue, letters)
 	if err != nil {
+		return 0, err
+	}
+	if err := checkProven(ctx, c, queue, orders, assumedOf(letters)); err != nil {
 		return 0, err
 	}
 

@@ -151,9 +151,7 @@ func (d *decoder) letter() (l queueadmin.Letter) {
 			l.Offset = d.offset()
 		case "count":
 			l.Count = int(d.integer(1, share.CountMax))
-		case "unproven":
-			l.Unproven = d.boolean()
-		case "parked", "gone":
+		case "parked", "gone", "unproven":
 			d.boolean()
 		case "reason":
 			d.text()
@@ -200,6 +198,12 @@ func (c *call) redrive(queue string) (any, error) {
 func (c *call) dismiss(queue string) (any, error) {
 	letters, err := c.chosenLetters(nil)
 	if err != nil {
+		return nil, err
+	}
+
+	memory := lease{pool: c.pages}
+	defer memory.release()
+	if err := memory.acquire(c.ctx, queueadmin.PageMemory, readPatience); err != nil {
 		return nil, err
 	}
 
