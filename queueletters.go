@@ -37,7 +37,7 @@ func chosenLetters(letters []Letter) []queueadmin.Letter {
 	chosen := make([]queueadmin.Letter, len(letters))
 	for i, l := range letters {
 		chosen[i] = queueadmin.Letter{Topic: l.At.Topic, Partition: l.At.Partition, Offset: l.At.Offset, Count: l.Count,
-			AssumeSameTopic: l.AssumeSameTopic}
+			Unproven: l.Unproven, AssumeSameTopic: l.AssumeSameTopic}
 	}
 	return chosen
 }

@@ -3,6 +3,7 @@ package broker
 import (
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"path/filepath"
@@ -19,6 +20,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/front"
 	"sekali/internal/front/fronttag"
+	"sekali/internal/front/queueadmin"
 	"sekali/internal/testkit/rawclient"
 	"sekali/store"
 )
@@ -153,6 +155,20 @@ func TestAuditCountsRetriesOfAnAutomaticCreation(t *testing.T) {
 	if text := (&trail{n: n}).next(); strings.Count(text, "name:t,outcome:unknown") != 1 {
 		t.Errorf("want one line, got\n%s", text)
 	}
+}
+
+func TestAuditOfADeniedDismissal(t *testing.T) {
+	s, log := startAudited(t)
+	s.webClient().want(200, "", "PUT /v1/queues/q", `{"topic": "t"}`)
+	s.user("alice", "alice", auth.SHA256)
+	s.grant("*", need{auth.Read, auth.Topic, "t"}, need{auth.Describe, auth.Group, "q"})
+
+	alice := s.Front().As(front.Identity{Principal: "User:alice", Host: "127.0.0.1"})
+	_, err := queueadmin.Dismiss(t.Context(), alice, "q", []queueadmin.Letter{{Topic: "t", Offset: 7, Count: 1}})
+	if !errors.Is(err, front.ErrDenied) {
+		t.Fatal(err)
+	}
+	log.want("event:change,principal:User:alice dismiss_first:7")
 }
 
 func TestAuditOfTokens(t *testing.T) {

@@ -62,7 +62,13 @@ func TestLetterOfADeletedTopicClosesNoOther(t *testing.T) {
 	s.must(s.DB().Trim(ctx, sekali.Position{Topic: "dlq.b", Offset: 1}))
 
 	s.isRejected(s.DB().RedriveCopies(ctx, "g", s.letters()...), "at offset 2 of dlq.g-0")
-	s.isRejected(s.DB().Dismiss(ctx, "g", s.letters()...), "AssumeSameTopic")
+
+	// Either the record or the mark of a plan is enough to reject a dismissal.
+	marked := s.letters()[0]
+	s.isRejected(s.DB().Dismiss(ctx, "g", sekali.Letter{At: marked.At, Count: marked.Count}), "AssumeSameTopic")
+	s.must(s.DB().Trim(ctx, sekali.Position{Topic: "dlq.g", Offset: 3}))
+	s.isRejected(s.DB().Dismiss(ctx, "g", marked), "AssumeSameTopic")
+
 	s.expect(fmt.Sprint(len(s.letters()), len(s.Records("t"))), "1 0")
 }
 

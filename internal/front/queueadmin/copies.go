@@ -42,7 +42,8 @@ func RedriveCopies(ctx context.Context, c front.Caller, queue string, letters []
 		return n, cmp.Or(err, r.earlyError())
 	}
 
-	cp := &copier{c: c, queue: queue, lookup: lookup{c: c}, assumed: assumedOf(letters)}
+	cp := &copier{c: c, queue: queue, lookup: lookup{c: c}}
+	cp.assumed = identities(letters, func(l Letter) bool { return l.AssumeSameTopic })
 	if err := cp.locate(ctx, left); err != nil {
 		return n, err
 	}

@@ -73,13 +73,7 @@ func redriveOriginals(ctx context.Context, c front.Caller, queue string, letters
 		return r, err
 	}
 
-	ignoresTime := map[Letter]bool{}
-	for _, l := range letters {
-		if l.IgnoreTime {
-			ignoresTime[identity(l)] = true
-		}
-	}
-
+	ignoresTime := identities(letters, func(l Letter) bool { return l.IgnoreTime })
 	for _, order := range orders {
 		order.Spans, err = r.deliverable(ctx, c, order, ignoresTime)
 		if err != nil {
@@ -165,7 +159,7 @@ func Dismiss(ctx context.Context, c front.Caller, queue string, letters []Letter
 	if err != nil {
 		return 0, err
 	}
-	if err := checkProven(ctx, c, queue, orders, assumedOf(letters)); err != nil {
+	if err := checkProven(ctx, c, queue, orders, letters); err != nil {
 		return 0, err
 	}
 

@@ -16,38 +16,32 @@ import (
 // consentInAPIs names the ways to set Letter.AssumeSameTopic. The command line asks before it calls this package.
 const consentInAPIs = "Letter.AssumeSameTopic in Go, or assume_same_topic over HTTP"
 
-// checkProven rejects the dismissal of open letters whose records are Unproven, unless they are assumed. It reads the
-// dead-letter topics itself, since a caller need not pass on the mark of a plan.
-func checkProven(ctx context.Context, c front.Caller, queue string, orders []reset.Redrive,
-	assumed map[Letter]bool) error {
-	var letters []Letter
-	for _, order := range orders {
-		open, err := stillOpenOf(ctx, c, order)
-		if err != nil {
-			return err
-		}
-		letters = append(letters, lettersOf(open)...)
+// checkProven rejects the dismissal of open letters that are unproven, unless they have AssumeSameTopic. A mark in
+// chosen counts, since the record behind it may be deleted by now. So does the record, since a caller need not pass
+// the mark on.
+func checkProven(ctx context.Context, c front.Caller, queue string, orders []reset.Redrive, chosen []Letter) error {
+	letters, err := openAmong(ctx, c, orders)
+	if err != nil {
+		return err
 	}
 
+	assumed := identities(chosen, func(l Letter) bool { return l.AssumeSameTopic })
 	letters = slices.DeleteFunc(letters, func(l Letter) bool { return l.Parked || assumed[identity(l)] })
 	if len(letters) == 0 {
 		return nil
 	}
 
-	// What the caller may not read has given it no reason to choose by.
-	settings, err := c.GroupSettings(ctx, queue)
-	if err != nil && !errors.Is(err, front.ErrDenied) {
-		return err
-	}
-	copies, err := findCopies(ctx, c, queue, settings, letters)
-	if err != nil && !errors.Is(err, front.ErrDenied) {
-		return err
+	copies, err := readableCopies(ctx, c, queue, letters)
+	if err != nil {
+		return fmt.Errorf("no letter was dismissed, because the dead-letter topics cannot be read: %w; if you did not "+
+			"choose them by their reasons, try again with %s", err, consentInAPIs)
 	}
 
+	marked := identities(chosen, func(l Letter) bool { return l.Unproven })
 	var unproven []Letter
 	for _, l := range letters {
 		l.Copy = copies[identity(l)]
-		if l.Copy.Unproven {
+		if l.Copy.Unproven || marked[identity(l)] {
 			unproven = append(unproven, l)
 		}
 	}
@@ -62,6 +56,33 @@ func checkProven(ctx context.Context, c front.Caller, queue string, orders []res
 	return cmp.Or(err, explainLevel6(rejection, &topic))
 }
 
+// openAmong returns the open letters of some orders. It passes over an order that the caller may not give, which is
+// then sent and denied, so that the audit log shows what was asked.
+func openAmong(ctx context.Context, c front.Caller, orders []reset.Redrive) (letters []Letter, _ error) {
+	for _, order := range orders {
+		open, err := stillOpenOf(ctx, c, order)
+		if err != nil && !errors.Is(err, front.ErrDenied) {
+			return nil, err
+		}
+		letters = append(letters, lettersOf(open)...)
+	}
+	return letters, nil
+}
+
+// readableCopies is findCopies without what the caller may not read, which has given it no reason to choose by.
+func readableCopies(ctx context.Context, c front.Caller, queue string, letters []Letter) (map[Letter]Copy, error) {
+	settings, err := c.GroupSettings(ctx, queue)
+	if err != nil && !errors.Is(err, front.ErrDenied) {
+		return nil, err
+	}
+
+	copies, err := findCopies(ctx, c, queue, settings, letters)
+	if errors.Is(err, front.ErrDenied) {
+		return copies, nil
+	}
+	return copies, err
+}
+
 // UnprovenAdvice is the remedy for one or more letters that are Unproven. option is how the caller vouches for them.
 func UnprovenAdvice(letters []Letter, option string) string {
 	var topics []string
@@ -71,9 +92,11 @@ func UnprovenAdvice(letters []Letter, option string) string {
 		}
 	}
 
-	first := letters[0].Copy
-	where := fmt.Sprintf(" (the first is at offset %d of %s-%d, written at %s)",
-		first.At.Offset, first.At.Topic, first.At.Partition, first.Written.UTC().Format(time.RFC3339))
+	where := ""
+	if first := letters[0].Copy; first.Unproven {
+		where = fmt.Sprintf(" (the first is at offset %d of %s-%d, written at %s)",
+			first.At.Offset, first.At.Topic, first.At.Partition, first.Written.UTC().Format(time.RFC3339))
+	}
 
 	return "records in a dead-letter topic from below feature level 6 have no topic id" + where + ", so their reasons " +
 		"and copies may be those of a deleted topic with the same name; only if nobody has ever deleted and created " +
@@ -81,13 +104,13 @@ func UnprovenAdvice(letters []Letter, option string) string {
 		"topic, try again with " + option
 }
 
-// assumedOf returns the identities of the letters that have AssumeSameTopic.
-func assumedOf(letters []Letter) map[Letter]bool {
-	assumed := map[Letter]bool{}
+// identities returns those of the letters that pass a test.
+func identities(letters []Letter, passes func(Letter) bool) map[Letter]bool {
+	all := map[Letter]bool{}
 	for _, l := range letters {
-		if l.AssumeSameTopic {
-			assumed[identity(l)] = true
+		if passes(l) {
+			all[identity(l)] = true
 		}
 	}
-	return assumed
+	return all
 }

@@ -151,7 +151,9 @@ func (d *decoder) letter() (l queueadmin.Letter) {
 			l.Offset = d.offset()
 		case "count":
 			l.Count = int(d.integer(1, share.CountMax))
-		case "parked", "gone", "unproven":
+		case "unproven":
+			l.Unproven = d.boolean()
+		case "parked", "gone":
 			d.boolean()
 		case "reason":
 			d.text()
