@@ -88,7 +88,7 @@ func TestLetterWithoutATopicIDNeedsConsent(t *testing.T) {
 
 	x.feeds("", exitFailed, "queue dismiss q --reason closed --execute", "1 unproven letter", `"t"`, "--assume-same-topic")
 	x.feeds("", exitOK, "queue dismiss q --reason closed --assume-same-topic", "give up 1 record")
-	x.feeds("", exitOK, "queue dismiss q", "give up 2 records")
+	x.feeds("", exitOK, "queue dismiss q", "as unproven: 2", "give up 2 records")
 
 	x.refused("needs --copy", words("queue redrive q --assume-same-topic")...)
 	x.feeds("", exitFailed, "queue redrive q --copy --execute", "of dlq.q-0", "--assume-same-topic", "2 letters stay open")

@@ -79,9 +79,6 @@ func (c *letterChoice) print(io streams, plan *queueadmin.Plan) error {
 		if l.Parked {
 			l.Reason = strings.TrimSpace("(parked) " + l.Reason)
 		}
-		if l.Unproven {
-			l.Reason = strings.TrimSpace("(unproven) " + l.Reason)
-		}
 		if l.Gone {
 			l.Reason = strings.TrimSpace("(original gone) " + l.Reason)
 		}
@@ -89,12 +86,21 @@ func (c *letterChoice) print(io streams, plan *queueadmin.Plan) error {
 	}
 	err := printTable(io.out, []string{"TOPIC", "PARTITION", "OFFSET", "DELIVERIES", "REASON"}, rows)
 
+	unproven := 0
+	for _, l := range plan.Letters {
+		if l.Unproven {
+			unproven++
+		}
+	}
+
 	note := func(n int, text string) {
 		if n > 0 {
 			fmt.Fprintf(io.err, "%s: %d\n", text, n)
 		}
 	}
 	note(len(plan.Letters)-len(rows), "Further records, which --json lists")
+	note(unproven, "Letters from below feature level 6, whose reasons may be those of a deleted topic with the same "+
+		"name, and which --json marks as unproven")
 	note(plan.Closed+plan.Expired,
 		"Letters left out because they were redriven or dismissed, are older than a reset, their topic or feature level 5, "+
 			"or lost their originals under 0.4.0")
