@@ -178,6 +178,18 @@ func TestARestoreKeepsTheHoldAndTheCopiesOfLetters(t *testing.T) {
 	x.prints("consume t --queue q -e", "a")
 }
 
+// rejectFirst gives up the first record of queue q as root, waits for its letter, and returns the connection.
+func (s *securedSite) rejectFirst(t *testing.T, password string) *sekali.DB {
+	db, err := sekali.Connect(t.Context(), []string{s.d.addr},
+		sekali.ConnectOptions{TLS: &tls.Config{InsecureSkipVerify: true}, User: "root", Password: password})
+	ok(t, err)
+	t.Cleanup(func() { ok(t, db.Close()) })
+
+	ok(t, db.RejectBecause(t.Context(), "closed", takeOne(t, db).Receipt))
+	s.comesToShow("t 0 0 1 closed", "queue", "redrive", "q", "--command-config", s.root)
+	return db
+}
+
 func TestARedriveNeedsNoRightOnAFormerTopicWithoutItsCopy(t *testing.T) {
 	t.Parallel()
 	const password = "a-long-password"
@@ -188,12 +200,7 @@ func TestARedriveNeedsNoRightOnAFormerTopicWithoutItsCopy(t *testing.T) {
 	s.asRoot("group alter q --set " + share.DeadTopicSetting + "=dlq.b")
 	s.feeds("a\n", exitOK, "produce t --command-config "+s.root)
 
-	db, err := sekali.Connect(t.Context(), []string{s.d.addr},
-		sekali.ConnectOptions{TLS: &tls.Config{InsecureSkipVerify: true}, User: "root", Password: password})
-	ok(t, err)
-	defer func() { ok(t, db.Close()) }()
-	ok(t, db.RejectBecause(t.Context(), "closed", takeOne(t, db).Receipt))
-	s.comesToShow("t 0 0 1 closed", "queue", "redrive", "q", "--command-config", s.root)
+	s.rejectFirst(t, password)
 	s.asRoot("topic trim t --before end --execute")
 
 	s.allowMirror("--topic t", "all")
@@ -213,12 +220,7 @@ func TestAFilterByReasonNeedsTheDeadLetterTopic(t *testing.T) {
 	s.asRoot("queue create q --topic t")
 	s.feeds("a\nb\n", exitOK, "produce t --command-config "+s.root)
 
-	db, err := sekali.Connect(t.Context(), []string{s.d.addr},
-		sekali.ConnectOptions{TLS: &tls.Config{InsecureSkipVerify: true}, User: "root", Password: password})
-	ok(t, err)
-	defer func() { ok(t, db.Close()) }()
-	ok(t, db.RejectBecause(t.Context(), "closed", takeOne(t, db).Receipt))
-	s.comesToShow("t 0 0 1 closed", "queue", "redrive", "q", "--command-config", s.root)
+	db := s.rejectFirst(t, password)
 
 	s.asRoot("group alter q --set share.delivery.count.limit=2 --set " + share.BackoffSetting + "=0 --unset " +
 		share.DeadTopicSetting)
