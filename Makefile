@@ -18,17 +18,20 @@ LDFLAGS   := -X main.version=$(VERSION) -X main.revision=$(shell ./packaging/ver
 
 CASES_PART := ^Test(A(1|4|11|13)|B[135]|C[17]|D[24]|E[12]|F(1b|2|3|4Full|6|8)|G[135]|H4|I[45])[A-Z]
 
-# Sweeps repeat one scenario for every crash point, damaged place, state, seed, day or set of imports. `make sweeps` runs
-# those that `make test` skips, except those that `make sim` runs at a larger size.
-SWEEPS := [A-Za-z]*(Crash|Death|Paused)AtEvery(Step|FileChange)|EveryCrash[A-Za-z]*|EveryState|MutantsAreCaught|SwapProtocol
-SWEEPS := $(SWEEPS)|F1TornTail|F4DiskFull|NoFlippedBitChangesTheContent|HarmedMemberNeverVotesAndReturnsAsANewOne|BatchVanishes
-SWEEPS := $(SWEEPS)|I1LengthsThatLie|ClientWritesThroughEveryOneWayCut|Damage|Cluster|Transactions|Recipe
-SWEEPS := $(SWEEPS)|[A-Za-z]*AfterEveryWrite|Model|OneNode|ThreeNodes|TieredPartitionReadsLikeItsTwin
-SWEEPS := $(SWEEPS)|Simulation|Mend|Repair|Year|AThousandBriefLivesDoWhatIsDue|WhatAnImportChanges
-SWEEPS := Test($(SWEEPS)|RepairKeepsOutcomesOfLostSegments|RepairOfInterleavedTransactions|Mend(Journals|Wide|Crash)|CheckCrash)
+# Every target compiles with the flags of the daemon, so that all share one set of compiled packages, also between
+# checkouts. Only what needs cgo turns it on.
+export CGO_ENABLED := 0
+export GOFLAGS     := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS 2>/dev/null)) -trimpath
 
 # Tests with daemons spend much of their time waiting, so more packages and tests run at once than there are cores.
 PACKAGES_AT_ONCE ?= $(shell echo $$(( $$(getconf _NPROCESSORS_ONLN) + 2 )))
+
+# The time limit only ends a test that hangs, so it leaves room for a slow and busy machine. `make lint` has go vet.
+TEST = $(GO) test -vet=off -timeout 60m -p $(PACKAGES_AT_ONCE) -parallel $(PACKAGES_AT_ONCE)
+
+# Packages start in the order given, so the longest come first. Those below fuzz/ belong to `make sweeps`.
+PKG = ./cmd/sekali ./internal/broker . $$($(GO) list ./... | grep -v '^sekali/fuzz/')
+RUN =
 
 # Property tests repeat from run to run; `make soak` and `make properties` draw fresh seeds.
 export RAPID_SEED ?= 1
@@ -39,7 +42,7 @@ export RAPID_SEED ?= 1
 	test-portable cluster-test cluster-cases cluster-full bench-cluster bench-partitions
 
 build: ## the one binary, ./sekali, statically linked
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o sekali ./cmd/sekali
+	$(GO) build -ldflags '$(LDFLAGS)' -o sekali ./cmd/sekali
 
 # A target belongs to the first subject that matches its name.
 DAILY    := build|run|demo|cluster|test|sweeps|lint|race-part|sim|cluster-test|compat-part|bench-compare|install|clean|help-all
@@ -67,48 +70,29 @@ demo: ## payments over a link that loses acknowledgements, with and without idem
 cluster: build ## build and run three nodes on 127.0.0.1:9092 to 9094 until Ctrl-C, data in DATA-cluster
 	@./packaging/cluster.sh ./sekali $(DATA)-cluster
 
-test: ## go vet and all ordinary tests; the fault simulations are in sweeps
-	@$(MAKE) --no-print-directory -k -j5 $(TEST_PARTS)
-
-# The daemons in the tests of cmd/sekali share their process's signals and environment, so those tests run one at a
-# time, and mostly wait. Three processes divide them by name, and the last takes whatever the others leave.
-TEST_PARTS := test-packages test-cmd-1 test-cmd-2 test-cmd-3 test-vet
-TEST_CMD    = $(GO) test -vet=off ./cmd/sekali
-.PHONY: $(TEST_PARTS)
-test-vet:
-	@$(GO) vet ./...
-test-cmd-1:
-	@$(TEST_CMD) -skip '^$(SWEEPS)$$' -run '^Test[A-C]'
-test-cmd-2:
-	@$(TEST_CMD) -skip '^$(SWEEPS)$$' -run '^Test[D-P]'
-test-cmd-3:
-	@$(TEST_CMD) -skip '^$(SWEEPS)$$|^Test[A-P]'
-
-# Packages start in the order given, so the longest come first.
-test-packages:
-	@all=$$($(GO) list ./...) && $(GO) test -vet=off -p $(PACKAGES_AT_ONCE) -parallel $(PACKAGES_AT_ONCE) \
-		-skip '^$(SWEEPS)$$' . ./internal/broker $$(echo "$$all" | grep -vx -e sekali/cmd/sekali -e 'sekali/fuzz/.*')
+test: ## the ordinary tests; or PKG=./store, and RUN=Trim for the tests of that name, sweeps too
+	@$(if $(RUN),$(TEST) -run '$(value RUN)',TEST_SWEEPS=skip $(TEST)) $(PKG)
 
 .PHONY: sweeps
 sweeps: ## the fault simulations below fuzz/, and the tests that try every crash point, damaged place or state
-	$(GO) test -vet=off -p $(PACKAGES_AT_ONCE) -parallel $(PACKAGES_AT_ONCE) -skip '^$(SWEEPS)$$' \
-		$$($(GO) list ./fuzz/... | grep -vx sekali/fuzz)
-	$(GO) test -vet=off -p $(PACKAGES_AT_ONCE) -run '^$(SWEEPS)$$' \
-		$$(grep -rlE --include='*_test.go' '^func $(SWEEPS)\(' . | sed 's|/[^/]*$$||' | sort -u | grep -vx -e ./fuzz/sim -e ./fuzz/internal/trio)
+	@TEST_SWEEPS=skip $(TEST) $$($(GO) list ./fuzz/... | grep -vx sekali/fuzz)
+	@sweeps=$$(./fuzz/sweeps.sh) && $(TEST) -parallel $$(getconf _NPROCESSORS_ONLN) -run $$sweeps
 
 test-portable: ## the tests of vfs, store and broker on the portable file layer, the one that macOS uses
 	$(GO) vet -tags sekali_portable ./internal/vfs
 	$(GO) test -tags sekali_portable -vet=off ./internal/broker ./internal/vfs ./store
 
+RACE = CGO_ENABLED=1 $(GO) test -race -tags sekali_check -vet=off
+
 race: ## all ordinary tests under the race detector, costly invariant checks on
-	$(GO) test -race -tags sekali_check -timeout 25m ./...
+	$(RACE) -timeout 25m ./...
 
 race-part: ## the race detector on the packages whose goroutines share the daemon's state, without the sweeps
-	$(GO) test -race -tags sekali_check -vet=off -p 3 -timeout 15m -skip '^$(SWEEPS)$$' \
+	TEST_SWEEPS=skip $(RACE) -p 3 -timeout 15m \
 		./internal/broker ./coord ./engine ./group ./meta ./plog ./segment ./store \
 		$(addprefix ./internal/,base/actor access/audit access/oauth buf cluster cluster/peer/... cluster/replica cli/consume cli/produce metrics node) \
 		$(addprefix ./internal/,blob/s3 tier tier/tierread share/serve broker/shareapi)
-	$(GO) test -race -tags sekali_check -vet=off -run 'Append|Call|Scan|Lent' .
+	$(RACE) -run 'Append|Call|Scan|Lent' .
 
 check: ## the rules of the house, the released Go API and the module file
 	$(GO) test ./internal/testkit/tidy
@@ -205,7 +189,7 @@ year: ## a year on three nodes under a fast clock, with daily restarts: nothing 
 mistakes: ROUNDS = $(if $(SEED),1,300)
 mistakes: REF =
 mistakes: ## ROUNDS mistakes of an operator who then runs all advice, with the table; or SEED=7, or REF=COMMIT's daemon
-	CGO_ENABLED=0 $(GO) run -trimpath ./fuzz/cluster/mistakes -rounds $(ROUNDS) -seed $(or $(SEED),1) -ref '$(REF)' $(ARGS)
+	$(GO) run ./fuzz/cluster/mistakes -rounds $(ROUNDS) -seed $(or $(SEED),1) -ref '$(REF)' $(ARGS)
 
 cluster-full: build ## three daemons whose disks fill, on ext4 and xfs, with restarts (as root)
 	released=$$(./packaging/released.sh a2ef75b) && $(GO) test -count=1 -timeout 30m -v ./fuzz/cluster -run '^TestFull$$' \
@@ -300,9 +284,10 @@ bench-ids: ## message ids beside NATS JetStream and beside no ids: rates, and me
 bench-sekalitest: ## from sekalitest.Start to the first acknowledged record, beside franz-go's kfake
 	$(GO) test -C bench/peers -run '^$$' -bench . -benchtime 100x ./start
 
+# Pebble allocates its caches through cgo, and would be at a disadvantage without it.
 .PHONY: bench-embedded
 bench-embedded: ## sekali.Open beside Pebble, tidwall/wal, Badger and NATS in one process; or ARGS='-bench Write -sides sekali'
-	$(GO) test -C bench/peers -run '^$$' -bench . ./embedded $(ARGS)
+	CGO_ENABLED=1 $(GO) test -C bench/peers -run '^$$' -bench . ./embedded $(ARGS)
 
 bench-partitions: build ## many partitions, a slow disk and three nodes beside Apache Kafka 4.4.0; or ARGS='-rows p128'
 	$(GO) run ./bench/run partitions $(ARGS)

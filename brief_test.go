@@ -17,6 +17,7 @@ import (
 	"sekali"
 	"sekali/internal/broker"
 	"sekali/internal/clock"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 )
 
@@ -156,6 +157,7 @@ func (p *briefProgram) producers(topic string) int {
 }
 
 func TestAThousandBriefLivesDoWhatIsDue(t *testing.T) {
+	slow.Sweep(t)
 	p := &briefProgram{bed: &bed{t: t, ctx: t.Context()}, disk: vfs.NewMem(), sizes: map[string]int64{}}
 	p.start(0)
 	p.firstLife()

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"sekali/internal/testkit/porttest"
+	"sekali/internal/testkit/slow"
 )
 
 func goCommand(t *testing.T, dir string, args ...string) string {
@@ -63,6 +64,7 @@ func TestAClientLinksNoServer(t *testing.T) {
 // Each set of imports is tried in a program of its own. The root package changes nothing. Package broker adds the
 // routes that programs rely on to the default mux, and metrics and profiles to the admin port.
 func TestWhatAnImportChanges(t *testing.T) {
+	slow.Sweep(t)
 	const (
 		all  = "/debug/pprof/ /debug/pprof/cmdline /debug/pprof/profile /debug/pprof/symbol /debug/pprof/trace /debug/vars"
 		rest = `flags [] metrics []

@@ -5,6 +5,7 @@
 # temporary directory on free ports and is gone in the end.
 #   arguments go to the program: -phases REGEXP of differential|oauth|clients|compared|tools|dump|moved, -run REGEXP of scripts
 set -euo pipefail
+export CGO_ENABLED=1 # for librdkafka
 cd "$(dirname "$0")"
 . ./workdir.sh compat-kafka
 

@@ -5,6 +5,7 @@
 #   arguments             go to the program: -run REGEXP chooses scenarios, for instance -run '^java/'
 #   -prepare              only install and build
 set -euo pipefail
+export CGO_ENABLED=1 # for librdkafka
 set -m # background jobs are process groups: what they started ends with them
 cd "$(dirname "$0")"
 work=$(mktemp -d "${TMPDIR:-/tmp}/compat.XXXXXX")

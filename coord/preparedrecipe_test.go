@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"sekali/internal/testkit/slow"
 	"sekali/internal/twophase"
 )
 
@@ -124,6 +125,7 @@ func playRecipe(t *testing.T, r *rig, tv int8, turns ...int) {
 }
 
 func TestThreeInstancesPausedAtEveryStep(t *testing.T) {
+	slow.Sweep(t)
 	const pauses = startSteps + unitSteps + 3 // into the second unit
 	r := newPreparedRig(t)
 	for _, tv := range []int8{0, 2} {

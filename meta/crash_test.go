@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )
@@ -126,6 +127,7 @@ var plans = []vfs.CrashPlan{
 // opens, writes, takes snapshots and closes, lets the machine die, and opens again: every acknowledged transaction
 // is there, at most the one in doubt beside them, and none in part. A second crash after the first is survived too.
 func TestCrashAtEveryStep(t *testing.T) {
+	slow.Sweep(t)
 	const txns, pad = 5, 600_000
 	for _, plan := range plans {
 		for step := 1; ; step++ {

@@ -41,8 +41,7 @@ image-check: ## the last commit's image, built by buildah; it serves alone and a
 unit-check: build ## the unit under systemd in a container, alone and as a cluster's node (as root)
 	./deploy/test/unit.sh
 
-cross: ## compile for the systems that are not tested: the binary for arm64 and macOS, the libraries for Windows
-	CGO_ENABLED=0 GOOS=linux GOARCH=arm64 $(GO) build -trimpath -o /dev/null ./cmd/sekali
-	CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 $(GO) build -trimpath -o /dev/null ./cmd/sekali
-	CGO_ENABLED=0 GOOS=windows GOARCH=amd64 $(GO) build -trimpath \
-		$$($(GO) list ./... | grep -vE '^sekali/(bench|cmd|fuzz|internal)(/|$$)')
+# The macOS build also covers the arm64 processor, and `make dist` builds linux/arm64 before a release.
+cross: ## compile for the systems that are not tested: the binary for macOS on arm64, the libraries for Windows
+	GOOS=darwin GOARCH=arm64 $(GO) build -o /dev/null ./cmd/sekali
+	GOOS=windows GOARCH=amd64 $(GO) build $$($(GO) list ./... | grep -vE '^sekali/(bench|cmd|fuzz|internal)(/|$$)')

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"sekali/internal/testkit/slow"
 )
 
 // model is the specification as slow code: per producer every batch ever written, with sequence numbers that never
@@ -409,6 +411,7 @@ func (m *model) half() int64 { return min(m.mod/2, 40) }
 // TestModel: in random streams of appends, retries, raised epochs, markers, restarts and expiries each record of a
 // producer's life is accepted once, a duplicate is claimed only where it is proven, and the state is the model's.
 func TestModel(t *testing.T) {
+	slow.Sweep(t)
 	for _, mod := range []int64{64, 1 << 31} {
 		t.Run(fmt.Sprint(mod), func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {

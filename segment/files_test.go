@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"sekali/index"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 )
 
@@ -74,6 +75,7 @@ func swapDir(t *testing.T, fs vfs.FS) (g *maker, o Options, old []*Segment) {
 // TestSwapProtocol: whatever moment a crash picks during the replacement of two segments by one, the directory comes
 // back with either the old two or the new one, and the third as it was (spec/on-disk.md 7 step 1).
 func TestSwapProtocol(t *testing.T) {
+	slow.Sweep(t)
 	// run does the swap up to the given operation of the file system.
 	run := func(fs *vfs.Mem, in *vfs.Injector, die int) (g *maker, want [2][]byte, bases [2][]int64, done bool) {
 		g, o, old := swapDir(t, in)

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -282,6 +283,7 @@ func TestReplicaThatCannotBeCreated(t *testing.T) {
 // follows a deletion and a creation, and discards. A copy that was shown is then whole or lost, and never silently
 // empty or another topic's.
 func TestClusterCrashAtEveryStep(t *testing.T) {
+	slow.Sweep(t)
 	for step, done := 1, false; !done; step++ {
 		synctest.Test(t, func(t *testing.T) {
 			w := newTrio(t)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 )
 
@@ -218,6 +219,7 @@ func (f *facts) goOn(n *node) error {
 // the one following a clean stop. So it is, together with all that a start after a mere death of the process has
 // shown, if the power fails after that.
 func TestCrashAtEveryStep(t *testing.T) {
+	slow.Sweep(t)
 	for _, c := range []struct {
 		plan   vfs.CrashPlan
 		kill   bool

@@ -6,6 +6,7 @@ import (
 	"path"
 	"testing"
 
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/internal/wal"
 )
@@ -43,6 +44,7 @@ func TestLateWALIsHastenedByManyFlushes(t *testing.T) {
 }
 
 func TestLateWALCrashAtEveryStep(t *testing.T) {
+	slow.Sweep(t)
 	for step, done := 1, false; !done; step++ {
 		plan := vfs.CrashPlan{Seed: uint64(step), KeepUnsynced: step % 4 * 25, Garble: true}
 		m, f := vfs.NewMem(), newFacts()

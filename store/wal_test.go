@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/internal/wal"
 	"sekali/plog"
@@ -47,6 +48,7 @@ func cutPower(m *vfs.Mem, n *node) *vfs.Mem {
 }
 
 func TestWALCrashAtEveryStep(t *testing.T) {
+	slow.Sweep(t)
 	for step, done := 1, false; !done; step++ {
 		kill, plan := step%3 == 0, vfs.CrashPlan{Seed: uint64(step), KeepUnsynced: step % 4 * 25, Garble: true}
 		m, f := vfs.NewMem(), newFacts()

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
+
+	"sekali/internal/testkit/slow"
 )
 
 // TestVersions: the table agrees with kmsg about flexible versions, and kmsg knows every version advertised.
@@ -180,6 +182,7 @@ func TestProduceAllocations(t *testing.T) {
 // I1 of the cases: every advertised request, every position, lengths that lie. Nothing panics, nothing is allocated
 // for a claim.
 func TestI1LengthsThatLie(t *testing.T) {
+	slow.Sweep(t)
 	lies := [][]byte{
 		{0x7f, 0xff, 0xff, 0xff}, {0xff, 0xff, 0xff, 0xfe}, {0xff, 0xff, 0xff, 0xff}, {0x80, 0, 0, 0},
 		{0x7f, 0xff}, {0xff, 0xfe},

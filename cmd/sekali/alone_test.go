@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	if words := os.Getenv(aloneVar); words != "" {
 		os.Exit(run(strings.Fields(words), streams{in: os.Stdin, out: os.Stdout, err: os.Stderr}))
 	}
-	os.Exit(m.Run())
+	os.Exit(runTests(m))
 }
 
 // serveAlone starts a daemon as a process of its own and returns when it serves. It is killed after 20 seconds.

@@ -18,6 +18,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/convert"
 	"sekali/internal/cluster/peer/peertest"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"
@@ -231,6 +232,7 @@ func commitsSample(x *tools) {
 }
 
 func TestInitSurvivesACrashAtEveryFileChange(t *testing.T) {
+	slow.Sweep(t)
 	t.Parallel()
 	initialize := func(c store.Config) error {
 		_, _, err := convert.Init(t.Context(), c, initPeer, "")
@@ -254,6 +256,7 @@ func TestInitSurvivesACrashAtEveryFileChange(t *testing.T) {
 }
 
 func TestDetachSurvivesACrashAtEveryFileChange(t *testing.T) {
+	slow.Sweep(t)
 	t.Parallel()
 	detach := func(c store.Config) error {
 		_, err := convert.Detach(t.Context(), c, convert.Options{AcceptLoss: true})

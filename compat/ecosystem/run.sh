@@ -2,6 +2,7 @@
 # Kafka Connect with an exactly-once source and Flink's exactly-once sink against ../../sekali, which is killed while
 # they write; see ../README.md. Needs a JDK and Maven. A regular expression as argument chooses pipelines by name.
 set -euo pipefail
+export CGO_ENABLED=1 # for librdkafka
 cd "$(dirname "$0")"
 work=$(mktemp -d "${TMPDIR:-/tmp}/ecosystem.XXXXXX")
 trap 'status=$?; [ $status -eq 0 ] || tail -n 15 "$work"/*.log | cut -c1-240 >&2; rm -rf "$work"' EXIT

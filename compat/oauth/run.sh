@@ -2,6 +2,7 @@
 # Real clients with the tokens of a real provider; see docs/testing.md. Needs a C compiler, a JDK, Maven and Node.js.
 # With the argument keycloak, the provider is Keycloak (176 MB from Maven) and not npm's oidc-provider.
 set -euo pipefail
+export CGO_ENABLED=1 # for librdkafka
 cd "$(dirname "$0")"
 . ../workdir.sh compat-oauth
 

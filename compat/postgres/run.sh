@@ -3,6 +3,7 @@
 #   CLIENTS='franz-go'   only these of franz-go, librdkafka, go-api and java
 #   arguments            go to the checker: -run REGEXP chooses scenarios, for instance -run '^daemon/'
 set -euo pipefail
+export CGO_ENABLED=1 # for librdkafka
 cd "$(dirname "$0")"
 . ../workdir.sh example-postgres
 chmod 711 "$work" # under root the server runs as the user postgres

@@ -2,6 +2,7 @@
 # Releases of four client libraries since 2021 against ../../sekali; see ../README.md. Needs a C compiler, a JDK and Maven.
 #   arguments go to the program: -run REGEXP chooses other scenarios, for instance -run '^java-2.8.2/'
 set -euo pipefail
+export CGO_ENABLED=1 # for librdkafka
 cd "$(dirname "$0")/.."
 . ./workdir.sh compat-versions
 

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"sekali/internal/testkit/slow"
 )
 
 // Sizes of the logs that roll often.
@@ -25,6 +27,7 @@ func (n *node) rolling(name string, partitions int32) tp {
 // F4. The disk fills up, also in the middle of a roll, of a snapshot and of the growth of an index. (EndTxn comes with
 // transactions.)
 func TestF4DiskFull(t *testing.T) {
+	slow.Sweep(t)
 	for _, ahead := range []string{"false", "true"} {
 		t.Run("zeros ahead "+ahead, func(t *testing.T) { diskFull(t, ahead) })
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"sekali/batch"
+	"sekali/internal/testkit/slow"
 )
 
 // filled is a topic with acknowledged single-record batches of one producer, and another topic beside it.
@@ -47,6 +48,7 @@ func (n *node) unflushed(f filled, i int32) (sent, written batch.View) {
 
 // F1. A torn tail that was never acknowledged is cut, wherever it was torn.
 func TestF1TornTail(t *testing.T) {
+	slow.Sweep(t)
 	n := launch(t, options{})
 	f := n.fill("f1", size[int32](100, 1000))
 	n.kill()

@@ -15,12 +15,14 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/testkit/rawclient"
+	"sekali/internal/testkit/slow"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // I1. Lengths that lie, at every place of every request.
 func TestI1LengthsThatLie(t *testing.T) {
+	slow.Sweep(t)
 	const perAttempt = 10 << 20
 	n := launch(t, options{realTime: true, counters: true, settings: map[string]string{"sekali.fetch.max.wait.ms": "20"}})
 	p := n.topic("i1", 1)

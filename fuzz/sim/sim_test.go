@@ -6,6 +6,8 @@ import (
 	"os"
 	"runtime/debug"
 	"testing"
+
+	"sekali/internal/testkit/slow"
 )
 
 var (
@@ -41,6 +43,7 @@ func play(t *testing.T, seed uint64, s Setup, ops []Op) (stats Stats, trace uint
 // TestSimulation plays seeds, -seeds of them or the one of -seed, on all processors, and stops at the first that finds
 // something wrong.
 func TestSimulation(t *testing.T) {
+	slow.Sweep(t)
 	if *seedFlag >= 0 {
 		one(t, uint64(*seedFlag))
 		return

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 )
 
@@ -38,6 +39,7 @@ func crashes(at int) []crash {
 // ends the process before each change of a file from the first request to the last answer, in every way. The client
 // repeats what was not answered; afterwards everything must be decided and as answered.
 func TestEveryCrash(t *testing.T) {
+	slow.Sweep(t)
 	began, points, cases := time.Now(), 0, 0
 	for _, v2 := range []bool{false, true} {
 		for _, commit := range []bool{true, false} {
@@ -129,6 +131,7 @@ const compacting = 60
 // tombstones and markers of the first are due, and ends the process before each change of a file on the way (spec: on
 // disk, 7). What counts must be there afterwards, and the next compaction come to its end.
 func TestEveryCrashOfCompaction(t *testing.T) {
+	slow.Sweep(t)
 	points := 0
 	for at, died := 1, true; died; at++ {
 		for _, how := range crashes(at) {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/coord"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 )
 
@@ -18,6 +19,7 @@ var recipeSeedsFlag = flag.Int("recipeseeds", 40, "how many seeds TestRecipe pla
 
 // TestRecipe plays three instances of the recipe for prepared transactions through the faults of TestTransactions.
 func TestRecipe(t *testing.T) {
+	slow.Sweep(t)
 	play := func(t *testing.T, seed uint64, keep func([]TxnOp) []TxnOp) (TxnStats, *Violation, func(*testing.T)) {
 		s, ops := RecipeScript(seed)
 		ops = keep(ops)
@@ -54,6 +56,7 @@ func TestRecipe(t *testing.T) {
 // TestEveryCrashOfAPreparedTransaction ends the process before each change of a file, from the first recover to the end
 // of a prepared transaction. In between the transaction meets everything that must not end it.
 func TestEveryCrashOfAPreparedTransaction(t *testing.T) {
+	slow.Sweep(t)
 	for _, c := range []struct {
 		v2   bool
 		dies recipeStep // the program, before this step; toWrite: it does not

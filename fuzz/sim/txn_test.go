@@ -4,6 +4,8 @@ import (
 	"flag"
 	"fmt"
 	"testing"
+
+	"sekali/internal/testkit/slow"
 )
 
 var txnSeedsFlag = flag.Int("txnseeds", 150, "how many seeds TestTransactions plays")
@@ -20,6 +22,7 @@ func playTxns(t *testing.T, seed uint64, s TxnSetup, ops []TxnOp) (stats TxnStat
 // TestTransactions plays seeds with transactions, -txnseeds of them or the one of -seed, on all processors, and stops
 // at the first that finds something wrong.
 func TestTransactions(t *testing.T) {
+	slow.Sweep(t)
 	if *seedFlag >= 0 {
 		oneTxns(t, uint64(*seedFlag))
 		return

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"sekali/engine"
+	"sekali/internal/testkit/slow"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // TestClientWritesThroughEveryOneWayCut: each node leads a partition, so every cut parts a leader from a follower.
 func TestClientWritesThroughEveryOneWayCut(t *testing.T) {
+	slow.Sweep(t)
 	t.Parallel()
 	for _, cut := range [][2]int32{{1, 2}, {2, 1}, {1, 3}, {3, 1}, {2, 3}, {3, 2}} {
 		t.Run(fmt.Sprint(cut), func(t *testing.T) {

@@ -22,6 +22,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
 	"sekali/internal/testkit/rawclient"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/wire"
 )
@@ -96,6 +97,7 @@ func TestG1ApiVersionsOfTheFuture(t *testing.T) {
 // I1 over the socket, for every advertised request: lengths that lie close the connection or are answered 42; memory
 // stays where it was, nothing panics, another connection works on.
 func TestI1LengthsThatLie(t *testing.T) {
+	slow.Sweep(t)
 	n := start(t, nil)
 	n.topic("t", 1, nil)
 	other := n.dial()

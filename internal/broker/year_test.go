@@ -18,6 +18,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )
@@ -40,6 +41,7 @@ type year struct {
 // TestYear: with a restart of every node each day, and topics, groups and producers that come and go, nothing grows
 // with age. The highest figure of the last month is compared with that of the first.
 func TestYear(t *testing.T) {
+	slow.Sweep(t)
 	days, month, life := *yearDays, 30, 7*simulatedDay
 	if days == 0 {
 		// With a life of a whole day, yesterday's group would expire just as today's figures are taken, before or after.

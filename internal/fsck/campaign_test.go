@@ -15,6 +15,7 @@ import (
 
 	"sekali/broker"
 	"sekali/internal/cli/render"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 )
 
@@ -137,6 +138,7 @@ func picked(all []*row) (out []*row) {
 // TestDamage damages a data directory in every way, starts the daemon on it twice and asks it for all that its clients
 // had been told. Nothing may be gone or changed without a word, and what a start complains of the repair puts right.
 func TestDamage(t *testing.T) {
+	slow.Sweep(t)
 	s, images := written(t)
 	var all []*row
 	for _, im := range append(images, afterPowerCut(t)) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 )
 
@@ -13,6 +14,7 @@ var errDead = errors.New("the process is dead")
 // TestCheckCrash: whatever a dying process or a power cut leaves is no damage, in directories that go through
 // everything a store does to them: the check must say so before the next start, and after it.
 func TestCheckCrash(t *testing.T) {
+	slow.Sweep(t)
 	t.Parallel()
 	for _, c := range []struct {
 		plan   vfs.CrashPlan

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/store"
 )
@@ -48,6 +49,7 @@ func tableSound(t *testing.T, fs vfs.FS) bool {
 // TestBatchVanishes: whichever batch is taken out of a compacted topic, the daemon and the check notice, and the repair
 // brings the partition back.
 func TestBatchVanishes(t *testing.T) {
+	slow.Sweep(t)
 	t.Parallel()
 	for _, passes := range []int{0, 2} {
 		was := tabled(t, passes)

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"sekali/batch"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/plog"
 	"sekali/segment"
@@ -143,6 +144,7 @@ func without(want []string, v batch.View) []string {
 // TestMend flips one bit in one batch after the other: the repair gives up that batch and no other record, or nothing
 // where the bit lies outside the checksum or in a marker. The log ends where it did.
 func TestMend(t *testing.T) {
+	slow.Sweep(t)
 	t.Parallel()
 	for name, was := range map[string]map[string][]byte{"stopped": furnished(t), "killed": killed(t)} {
 		t.Run(name, func(t *testing.T) { mendEach(t, was) })
@@ -196,6 +198,7 @@ func logsOf(all map[string][]byte, part string) []string {
 // whole segments. The repair gives up the batches that were hit and no other record, and committed readers are shown no
 // record of an aborted transaction, though its marker may be among what was lost.
 func TestMendWide(t *testing.T) {
+	slow.Sweep(t)
 	t.Parallel()
 	for _, c := range ends {
 		was := c.make(t)

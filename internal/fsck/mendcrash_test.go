@@ -11,6 +11,7 @@ import (
 
 	"sekali/batch"
 	"sekali/engine"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/store"
 )
@@ -19,6 +20,7 @@ import (
 // the next one comes to the same end, whether a daemon was started in between or not: no other batches are given up,
 // and each log ends where it did, also one whose last batch or whole directory is gone.
 func TestMendCrash(t *testing.T) {
+	slow.Sweep(t)
 	t.Parallel()
 	was := furnished(t)
 	h := mustOpenHome(t, laidOut(t, was))
@@ -99,6 +101,7 @@ func TestMendCrash(t *testing.T) {
 // TestMendJournals: one bit in the log of a coordinator, with no snapshot file to go by, costs one record after the
 // repair: all groups and transactional ids are served, and at most one of them is told an older state.
 func TestMendJournals(t *testing.T) {
+	slow.Sweep(t)
 	t.Parallel()
 	s, images := written(t)
 	for _, im := range images[:2] {

@@ -10,6 +10,7 @@ import (
 
 	"sekali/batch"
 	"sekali/engine"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/plog"
 	"sekali/segment"
@@ -207,6 +208,7 @@ func rolledHome(t *testing.T, tv int8) (was map[string][]byte, want []string) {
 // checksums of the transaction indexes, or not. One repair is enough, and what is left is committed or aborted as it
 // was: to a reader, and again when all was made anew from the logs.
 func TestRepairKeepsOutcomesOfLostSegments(t *testing.T) {
+	slow.Sweep(t)
 	t.Parallel()
 	sums := homeDir + "/a-0/" + plog.AbortedFile
 	for _, tv := range []int8{0, 2} {

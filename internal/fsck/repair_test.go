@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"sekali/batch"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/plog"
 	"sekali/segment"
@@ -198,6 +199,7 @@ var ends = []struct {
 // TestRepair: whatever happens to a log, the repair leaves a directory that opens, with every record below the cut as
 // it was, and nothing of other partitions touched. What keeps a partition offline is always repaired.
 func TestRepair(t *testing.T) {
+	slow.Sweep(t)
 	t.Parallel()
 	for _, c := range ends {
 		was := c.make(t)

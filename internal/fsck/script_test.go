@@ -15,6 +15,7 @@ import (
 	"sekali/batch"
 	"sekali/coord"
 	"sekali/engine"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/plog"
 	"sekali/segment"
@@ -183,6 +184,7 @@ func (h harm) do(t *testing.T, was map[string][]byte, want []string) (*vfs.Mem, 
 // TestRepairOfInterleavedTransactions (I10): wherever batches of interleaved producers are lost, one repair leaves
 // no damage but a guessed marker, and no record changes its outcome unless the plan has called it not known.
 func TestRepairOfInterleavedTransactions(t *testing.T) {
+	slow.Sweep(t)
 	t.Parallel()
 	seeds, doubts, wrong := 40, 0, 0
 	if os.Getenv(sizeVar) != "" {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	kt "sekali/internal/kraft/krafttest"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 )
 
@@ -19,6 +20,7 @@ const (
 
 // Only a torn end of the log, or damage to what the snapshot covers, may go unnoticed.
 func TestDamage(t *testing.T) {
+	slow.Sweep(t)
 	flip := func(b []byte) []byte { b[70] ^= 1; return b }
 	for name, c := range map[string]struct {
 		file   string

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"sekali/internal/testkit/slow"
 )
 
 var seeds = flag.Uint64("seeds", 200, "random histories of TestModel")
@@ -256,6 +258,7 @@ func (m *model) compare() {
 }
 
 func TestModel(t *testing.T) {
+	slow.Sweep(t)
 	var seed uint64
 	defer func() { t.Log("last seed:", seed) }()
 	for seed = range *seeds {

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 )
 
@@ -139,6 +140,7 @@ func TestRecordCannotForgeRound(t *testing.T) {
 }
 
 func TestDamage(t *testing.T) {
+	slow.Sweep(t)
 	for name, c := range map[string]struct {
 		pos    int64
 		want   []string

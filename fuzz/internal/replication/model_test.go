@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"sekali/internal/testkit/slow"
 )
 
 var (
@@ -85,6 +87,7 @@ func TestRandomBehaviours(t *testing.T) {
 }
 
 func TestEveryState(t *testing.T) {
+	slow.Sweep(t)
 	budgets := []Budget{{Writes: 2, Elections: 1}, {Writes: 1, Proposals: 2}, {Writes: 1, Faults: 1}}
 	if *deep {
 		budgets = append(budgets, Budget{Writes: 2, Elections: 1, Proposals: 1}, Budget{Writes: 1, Elections: 1, Faults: 1})
@@ -102,6 +105,7 @@ func TestEveryState(t *testing.T) {
 }
 
 func TestMutantsAreCaught(t *testing.T) {
+	slow.Sweep(t)
 	for _, m := range []Mutant{OldAckCounts, NoPrefixTest, ShrinkCountsEarly, ExpandCountsLate, AdmitBelowHigh,
 		AdmitBelowStart, RestartResumes, ReopenResumes, CompareLeaderOnly, LostCopyStays, LostCopyKeepsTerm,
 		AckUnflushed, NoFloor, MarkPassesHigh, ProofOutlivesRun, OneCopyDecides} {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"sekali/internal/testkit/slow"
 )
 
 var (
@@ -98,6 +100,7 @@ func TestRandomBehaviours(t *testing.T) {
 }
 
 func TestEveryState(t *testing.T) {
+	slow.Sweep(t)
 	budgets := []Budget{{Coordinators: 1, Timeouts: 1}, {Leaders: 1}, {Timeouts: 1, Rewrites: 1}}
 	if *deep {
 		budgets = append(budgets, Budget{Coordinators: 1, Timeouts: 1, Rewrites: 1}, Budget{Coordinators: 2},
@@ -116,6 +119,7 @@ func TestEveryState(t *testing.T) {
 
 // Each mutant has the least budget in which it does harm.
 func TestMutantsAreCaught(t *testing.T) {
+	slow.Sweep(t)
 	const (
 		hangs     = "hangs"
 		undecided = "was not decided"

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"sekali/internal/testkit/slow"
 )
 
 var (
@@ -59,7 +61,10 @@ func play(t *testing.T, s script) (out outcome) {
 	return out
 }
 
-func TestCluster(t *testing.T) { playSeeds(t, faults, *seedsFlag, stats.missing) }
+func TestCluster(t *testing.T) {
+	slow.Sweep(t)
+	playSeeds(t, faults, *seedsFlag, stats.missing)
+}
 
 func TestOneFaultNeedsNoCommand(t *testing.T) {
 	playSeeds(t, lastingFaults, *lastingFlag, func(stats) []string { return nil })

@@ -18,6 +18,7 @@ import (
 	"sekali/internal/mirror/takeover"
 	"sekali/internal/mirror/target"
 	"sekali/internal/testkit"
+	"sekali/internal/testkit/slow"
 )
 
 // oldPositions is a pair on its way back after a switch. The new site has deleted the groups "deleted" and "excluded",
@@ -260,6 +261,7 @@ func TestFailbackKeepsWhatThePromotionOverrode(t *testing.T) {
 }
 
 func TestDiscardStopsAfterEveryWrite(t *testing.T) {
+	slow.Sweep(t)
 	back := lostSite(t)
 	src := back.from.asSource(t, nil)
 	for writes := 0; ; writes++ {

@@ -1,6 +1,10 @@
 package mirror
 
-import "testing"
+import (
+	"testing"
+
+	"sekali/internal/testkit/slow"
+)
 
 // The model has two partitions with the same log on the source: a record, its commit marker, a record, its commit
 // marker. Each of the two transactions writes to both, and advances a group by one. The search tries every order of
@@ -159,6 +163,7 @@ func searchModel(f flaw) (states, promoted int, bad *modelState) {
 }
 
 func TestModel(t *testing.T) {
+	slow.Sweep(t)
 	states, promoted, bad := searchModel("")
 	if t.Logf("%d states, %d of them promoted", states, promoted); bad != nil || promoted == 0 {
 		t.Fatalf("%+v", bad)

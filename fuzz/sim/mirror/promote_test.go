@@ -14,6 +14,7 @@ import (
 	"sekali/internal/mirror/standby"
 	"sekali/internal/mirror/takeover"
 	"sekali/internal/mirror/target"
+	"sekali/internal/testkit/slow"
 )
 
 func data(offset, producer int64, sequence int32, value string) []byte {
@@ -84,6 +85,7 @@ func TestPreviewIsWhatHappens(t *testing.T) {
 }
 
 func TestPromotionStopsAfterEveryWrite(t *testing.T) {
+	slow.Sweep(t)
 	t.Parallel()
 	for writes, last := 0, false; !last && !t.Failed(); writes++ {
 		last = true

@@ -18,6 +18,7 @@ import (
 	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/status"
 	"sekali/internal/mirror/takeover"
+	"sekali/internal/testkit/slow"
 	"sekali/sekalitest"
 )
 
@@ -67,6 +68,7 @@ func (p *pair) runFor(writes int, skew hook) {
 
 // The mirror dies after each number of writes twice: in its first copy, and after a restart with a cut.
 func TestPromotionAfterEveryWrite(t *testing.T) {
+	slow.Sweep(t)
 	t.Parallel()
 	var stops, committed, aborted int
 	for writes := *stride - 1; writes <= *writesMax && !t.Failed(); writes += *stride {

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"sekali/internal/testkit/slow"
 )
 
 var (
@@ -23,8 +25,15 @@ var (
 // extraSeedsMax bounds the seeds that are played beyond -seeds until every event has occurred.
 const extraSeedsMax = 100
 
-func TestOneNode(t *testing.T)    { campaign(t, 1) }
-func TestThreeNodes(t *testing.T) { campaign(t, 3) }
+func TestOneNode(t *testing.T) {
+	slow.Sweep(t)
+	campaign(t, 1)
+}
+
+func TestThreeNodes(t *testing.T) {
+	slow.Sweep(t)
+	campaign(t, 3)
+}
 
 func campaign(t *testing.T, nodes int) {
 	t.Parallel()

@@ -15,6 +15,7 @@ import (
 
 	"sekali/internal/buf"
 	"sekali/internal/clock"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -125,6 +126,7 @@ func run(seed uint64) (w *world, broken violation) {
 }
 
 func TestTieredPartitionReadsLikeItsTwin(t *testing.T) {
+	slow.Sweep(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(1000))
 	var (
 		workers sync.WaitGroup

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"sekali/internal/cluster/peer"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/store"
 )
@@ -56,6 +57,7 @@ func (f *dyingFS) Rename(from, to string) error {
 }
 
 func TestFoundingSurvivesDeathAtEveryStep(t *testing.T) {
+	slow.Sweep(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		at     phase

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"sekali/internal/cluster/metacheck"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"
@@ -28,6 +29,7 @@ func stopAll(ps []*process) {
 }
 
 func TestHarmedMemberNeverVotesAndReturnsAsANewOne(t *testing.T) {
+	slow.Sweep(t)
 	t.Parallel()
 	flip := func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("ms=-1"), []byte("ms=-0")) }
 	for name, c := range map[string]struct {

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"sekali/internal/cluster/metacheck"
+	"sekali/internal/testkit/slow"
 	"sekali/meta"
 )
 
@@ -289,6 +290,7 @@ func TestShortageIsNoDamage(t *testing.T) {
 // Each flipped bit and each cut is either rejected, or changes nothing that the member would show or count votes by.
 // The exception is an earlier state of the same history, which takes the log to notice.
 func TestNoFlippedBitChangesTheContent(t *testing.T) {
+	slow.Sweep(t)
 	t.Parallel()
 	c := configs(t, 1)[0]
 	s := start(t, c)

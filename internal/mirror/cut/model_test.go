@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sekali/coord"
+	"sekali/internal/testkit/slow"
 )
 
 var seeds = flag.Int("seeds", 25, "seeds of the model for each scenario")
@@ -533,6 +534,7 @@ func (w *world) judgeOrder(c *Cut, seen map[place]bool) error {
 }
 
 func TestModel(t *testing.T) {
+	slow.Sweep(t)
 	for _, s := range []scenario{version1, version2, repeats, stale, restarts, busy, holding} {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()

@@ -1,0 +1,24 @@
+#!/usr/bin/env bash
+# Prints a pattern for go test's -run that names the tests which call slow.Sweep, and then their packages. Those of
+# the two simulators are left out, because `make sim` runs them at a larger size.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+grep -rl --include='*_test.go' 'slow\.Sweep(' . | sort | xargs awk '
+  /^func / { name = $2; sub(/\(.*/, "", name) }
+
+  /slow\.Sweep\(/ {
+    if (name !~ /^Test/) {
+      print FILENAME ":" FNR ": call slow.Sweep in the test function itself" >"/dev/stderr"
+      exit 1
+    }
+
+    package = FILENAME
+    sub(/\/[^\/]*$/, "", package)
+    if (package == "./fuzz/sim" || package == "./fuzz/internal/trio") next
+
+    names = names (names == "" ? "" : "|") name
+    if (!seen[package]++) packages = packages " " package
+  }
+
+  END { print "^(" names ")$" packages }'
