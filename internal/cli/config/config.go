@@ -24,6 +24,7 @@ type Layer struct {
 	variables []string // the KAFKA_* variables behind its values
 	refusals  []string // why a node must not start with it
 	signs     []string // for Topology.Signs
+	volumes   volumes  // of the container
 }
 
 // Resolved is a configuration with the place of each value that is not a default.

@@ -8,40 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/internal/vfs"
 	"sekali/store"
 )
 
 // imageDirSetting marks the settings file of sekali's own container image.
 const imageDirSetting = "sekali.image.kafka.log.dir"
-
-// mounts is what a Compose file that was written for one of Kafka's images has put into the container.
-type mounts struct {
-	dataDirs []string // on volumes
-	settings []string // files
-}
-
-func findMounts() (m mounts) {
-	for _, place := range [][2]string{ // where a volume is, and the data directory in it
-		{"/var/lib/kafka/data", "/var/lib/kafka/data"},
-		{"/var/lib/kafka", "/var/lib/kafka/data"},
-		{"/bitnami/kafka/data", "/bitnami/kafka/data"},
-		{"/bitnami/kafka", "/bitnami/kafka/data"},
-		{"/kafka", "/kafka/kafka-logs"},
-	} {
-		if exists(place[0]) && vfs.OtherDevice(vfs.OS(), "/", place[0]) {
-			m.dataDirs = append(m.dataDirs, place[1])
-		}
-	}
-
-	for _, file := range []string{"/mnt/shared/config/server.properties", "/bitnami/kafka/config/server.properties",
-		"/opt/bitnami/kafka/config/server.properties"} {
-		if exists(file) {
-			m.settings = append(m.settings, file)
-		}
-	}
-	return m
-}
 
 // WithKafkaEnv returns the layers of a settings file and of the KAFKA_* variables. The variables count if asked is set,
 // and under the file of the container image, which then gives way to them. Otherwise their layer only says that they
@@ -50,7 +21,7 @@ func WithKafkaEnv(file Layer, environ []string, asked bool, stronger ...Layer) [
 	kafka := KafkaEnv(environ)
 	switch {
 	case file.Values[imageDirSetting] != "":
-		return inImage(file, kafka, findMounts(), asked, namesDirectory(stronger...))
+		return inImage(file, kafka, findMounts("/", writableMounts()), asked, namesDirectory(stronger...))
 	case asked:
 		return []Layer{file, kafka}
 	}
@@ -63,6 +34,8 @@ func WithKafkaEnv(file Layer, environ []string, asked bool, stronger ...Layer) [
 // or a shorter retention. So a node that follows them unasked keeps its data elsewhere than in the file's log.dir, and
 // the directory that exists tells the two apart.
 func inImage(file, kafka Layer, m mounts, asked, named bool) []Layer {
+	file.volumes = m.volumes
+
 	own := file.Values["log.dir"]
 	separateDir := file.Values[imageDirSetting]
 	candidates := append(slices.Clone(m.dataDirs), separateDir)

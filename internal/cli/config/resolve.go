@@ -46,6 +46,9 @@ func Resolve(layers ...Layer) (*Resolved, error) {
 			c.Warnings = append(c.Warnings, initial.TopicsSetting+" is for a single node; run `sekali topic create`")
 		}
 	}
+	for _, l := range layers {
+		c.Warnings = append(c.Warnings, l.volumes.passedOver(c.Store.Dir)...)
+	}
 	if strings.HasPrefix(c.Store.Dir, "~") {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("log.dir=%q is below the working directory: ~ is not expanded; "+
 			"write the full path for the home directory", c.Store.Dir))
