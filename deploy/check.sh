@@ -36,6 +36,12 @@ renders serviceAccountToken tiered --set tiering.webIdentity.endpoint=https://st
 renders StatefulSet plain --set tiering=null
 rejected 'either existingSecret or' tiered
 
+renders '"runAsUser":65532' plain
+renders 'runAsUser: 65532' plain --set securityContext=null
+renders '"runAsUser":10001' plain --set securityContext.runAsUser=10001
+without_ids=$(secured --set securityContext.runAsUser=null,securityContext.runAsGroup=null,securityContext.fsGroup=null)
+[[ $without_ids != *65532* ]] || fail "a pod keeps the id 65532"
+
 renders 'port: 9194, endPort: 65535' plain
 renders 'port: 9194, endPort: 9643' plain --set auth.existingSecret=mine
 renders 'port: 9194, endPort: 9643' plain --set-json 'admin.allowFrom=[{"podSelector":{}}]'

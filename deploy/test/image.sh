@@ -44,7 +44,7 @@ build >"$work/build.log" 2>&1
 config=$(buildah inspect --type image sekali | jq .OCIv1.config)
 user=$(jq -r .User <<<"$config")
 mapfile -t command < <(jq -r '.Entrypoint[], .Cmd[]' <<<"$config")
-hosts single sekali1 sekali2 sekali3 broker bitnami
+hosts single sekali1 sekali2 sekali3 broker bitnami openshift
 
 start 0
 same "the image's commit" "$(within 0 /usr/bin/sekali version --json | jq -r .revision)" \
@@ -83,3 +83,7 @@ eventually grep -q ' is ready on ' "$work/node5.log"
 seq 10 | within 0 /usr/bin/sekali produce payments -q -b bitnami:9092
 [ -d "${roots[5]}/tmp/kraft-combined-logs/payments-0" ] || fail "the records are not in KAFKA_LOG_DIRS"
 ok "the image follows Bitnami's variables, and KAFKA_LOG_DIRS"
+
+user=10001:0 start 6
+eventually grep -q ' is ready on ' "$work/node6.log"
+ok "the image serves as any user of group 0"

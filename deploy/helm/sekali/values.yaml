@@ -103,6 +103,15 @@ antiAffinity:
 # Only the nodes reach each other's peer ports.
 networkPolicy: true
 
+# Of all pods. Where the platform chooses the ids, as OpenShift does, set runAsUser, runAsGroup and fsGroup to null.
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""

@@ -3,6 +3,9 @@
 # A service named sekali would set SEKALI_PORT and others, which the daemon reads as settings.
 enableServiceLinks: false
 automountServiceAccountToken: false
+{{- with .Values.securityContext }}
+securityContext: {{ toJson . }}
+{{- else }}{{/* An upgrade with --reuse-values keeps the values of a chart that may not have had this one. */}}
 securityContext:
   runAsNonRoot: true
   runAsUser: 65532
@@ -10,6 +13,7 @@ securityContext:
   fsGroup: 65532
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
+{{- end }}
 {{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
 {{- with index $.Values $field }}
 {{ $field }}: {{ toJson . }}
