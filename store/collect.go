@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"sekali/internal/base/retention"
+	"sekali/internal/feature"
 	"sekali/meta"
 	"sekali/plog"
 )
@@ -80,9 +81,8 @@ func (c *Collector) Finish(state *meta.State, rev meta.Rev, features []string) e
 	}
 
 	// A copy is read from the segments, which have every byte, so it needs no write-ahead log.
-	features = withoutFeatures(slices.Compact(slices.Sorted(slices.Values(features))), featureWAL, featureRecycled)
-	features = WithQueueRules(WithProtection(features, state), state)
-	features = slices.DeleteFunc(features, IsClusterFeature)
+	features = slices.Compact(slices.Sorted(slices.Values(features)))
+	features = SingleNodeFeatures(withoutFeatures(features, feature.Names(feature.UntilStop)...), state)
 
 	if len(features) == 0 {
 		return c.small(FormatFile, encodeFormat(FormatVersion))

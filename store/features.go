@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"sekali/internal/feature"
 	"sekali/internal/vfs"
 	"sekali/internal/wal"
 	"sekali/meta"
@@ -30,7 +31,7 @@ const FormatFeatures = 2
 
 const (
 	featuresMagic  = "sekali-features"
-	featureCluster = "cluster"
+	featureCluster = feature.Cluster
 )
 
 // encodeFeatures is one line: magic, the names, and the CRC-32C of what precedes it.
@@ -43,9 +44,7 @@ func encodeFeatures(names ...string) []byte {
 // of a damaged file wraps ErrFormat.
 func UnknownFeatures(b []byte) ([]string, error) {
 	names, err := decodeFeatures(b)
-	return slices.DeleteFunc(names, func(name string) bool {
-		return IsClusterFeature(name) || slices.Contains(optionalFeatures, name)
-	}), err
+	return slices.DeleteFunc(names, feature.Known), err
 }
 
 func decodeFeatures(b []byte) ([]string, error) {

@@ -8,18 +8,18 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/internal/share"
+	"sekali/internal/feature"
 	"sekali/meta"
 )
 
 // FeatureGroupSettings is the feature of a directory in which a group has, or once had, settings of its own.
-const FeatureGroupSettings = "group-settings"
+const FeatureGroupSettings = feature.OwnSettings
 
 // FeatureMixedGroups is the feature of a directory whose offsets log may hold classic members of a consumer group.
-const FeatureMixedGroups = "mixed-groups"
+const FeatureMixedGroups = feature.MixedGroups
 
 // FeatureShareGroups is the feature of a directory whose offsets log may hold the state of share groups.
-const FeatureShareGroups = "share-groups"
+const FeatureShareGroups = feature.ShareGroups
 
 const (
 	groupPrefix   = "config/group/" // config/group/<id>: what is set, name to value
@@ -129,12 +129,7 @@ func EditGroup(id string, edit func(set map[string]string) error) Edit {
 			return p, nil
 		}
 
-		if share.NeedsLevel6(set) {
-			if err := s.UseFeature(FeatureQueueRules); err != nil {
-				return p, err
-			}
-		}
-		return p, s.UseFeature(FeatureGroupSettings)
+		return p, s.useFeatures(append(feature.OfGroup(set), FeatureGroupSettings)...)
 	}}
 }
 

@@ -1,12 +1,13 @@
 package store
 
 import (
+	"sekali/internal/feature"
 	"sekali/internal/idmap"
 	"sekali/internal/mirror/owner"
 )
 
 // FeatureMirror is the feature of a directory in which a topic belongs, or once belonged, to a mirror.
-const FeatureMirror = "mirror"
+const FeatureMirror = feature.Mirror
 
 var mirrorRule = rule{name: owner.Setting, typ: TypeString,
 	valid: func(v string) string {

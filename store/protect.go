@@ -5,33 +5,17 @@ import (
 	"slices"
 	"strings"
 
+	"sekali/internal/feature"
 	"sekali/internal/protect"
-	"sekali/meta"
 )
 
 // FeatureProtected is the feature of a single node's directory in which a topic is, or once was, protected. A cluster
 // node has FeatureClusterLevel6 instead.
-const FeatureProtected = "protected-topics"
+const FeatureProtected = feature.Protected
 
 var protectRule = rule{name: protect.Setting, typ: TypeBool, def: "false",
 	doc: "Rejects the topic's deletion, its trimming and every change that keeps less, until a separate request sets " +
 		"it to false. The defaults of retention and compaction become the topic's own settings."}
-
-// WithProtection adds FeatureProtected to the features of a directory that is made of a cluster's metadata, if a topic
-// needs it.
-func WithProtection(features []string, state *meta.State) []string {
-	needed := false
-	state.Range(configPrefix, func(it meta.Item) bool {
-		own, _ := decodeSet(it) // settings that cannot be read protect nothing
-		needed = protect.Asked(own)
-		return !needed
-	})
-
-	if needed && !slices.Contains(features, FeatureProtected) {
-		return append(slices.Clone(features), FeatureProtected)
-	}
-	return features
-}
 
 // canonical is protect.Values.
 func (c TopicConfig) canonical(name string) string {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"sekali/internal/feature"
 	"sekali/internal/recycle"
 	"sekali/internal/wal"
 	"sekali/plog"
@@ -14,7 +15,7 @@ import (
 
 // featureRecycled is listed while segment files may hold old batches behind their end, which an older program would
 // take for the log's.
-const featureRecycled = "recycled-segments"
+const featureRecycled = feature.Recycled
 
 // newSpares returns nil unless every flush of a log is one of its own file, which records the length of a recycled one.
 // Replicas do without: their files are also read and patched while the log is closed.

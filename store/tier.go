@@ -7,12 +7,13 @@ import (
 	"path"
 	"sync/atomic"
 
+	"sekali/internal/feature"
 	"sekali/internal/kept"
 	"sekali/plog"
 )
 
 // FeatureTiering is the feature of a directory in which a topic is, or once was, tiered.
-const FeatureTiering = "tiering"
+const FeatureTiering = feature.Tiering
 
 // RemoteDir is the default bucket of a single node, at the top of its data directory.
 const RemoteDir = "sekali.remote"

@@ -8,7 +8,7 @@ import (
 	"os"
 	"path"
 
-	"sekali/internal/protect"
+	"sekali/internal/feature"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )
@@ -92,8 +92,8 @@ func (s *Store) noteFeatures(rec record, c TopicConfig) (_ record, err error) {
 	if err == nil && c.Tier.On {
 		err = s.tiers.use()
 	}
-	if err == nil && protect.Asked(c.Set) {
-		err = s.UseFeature(FeatureProtected)
+	if err == nil {
+		err = s.useFeatures(feature.OfTopic(c.Set)...)
 	}
 	return rec, err
 }

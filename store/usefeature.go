@@ -5,64 +5,45 @@ import (
 	"path"
 	"slices"
 
+	"sekali/internal/feature"
 	"sekali/internal/vfs"
 	"sekali/internal/wal"
 )
 
 // FeatureMessageIDs is the feature of a directory in which a topic has, or once had, message ids.
-const FeatureMessageIDs = "message-ids"
+const FeatureMessageIDs = feature.MessageIDs
 
 // FeaturePrepared is the feature of a directory whose transaction log may hold prepared transactions.
-const FeaturePrepared = "prepared-transactions"
+const FeaturePrepared = feature.Prepared
 
 // FeatureQuotas is the feature of a directory that has, or once had, client quotas.
-const FeatureQuotas = "quotas"
+const FeatureQuotas = feature.Quotas
 
 // FeatureClusterLevel3 is the feature of a node whose cluster has reached feature level 3.
-const FeatureClusterLevel3 = "cluster-level-3"
+const FeatureClusterLevel3 = feature.ClusterLevel3
 
 // FeatureClusterLevel5 is the feature of a node whose cluster has reached feature level 5.
-const FeatureClusterLevel5 = "cluster-level-5"
+const FeatureClusterLevel5 = feature.ClusterLevel5
 
 // FeatureClusterLevel6 is the feature of a node whose cluster has reached feature level 6.
-const FeatureClusterLevel6 = "cluster-level-6"
+const FeatureClusterLevel6 = feature.ClusterLevel6
 
 // FeatureQueueDelays is the feature of a directory whose queues may have delayed or redriven records, or reasons.
-const FeatureQueueDelays = "queue-delays"
+const FeatureQueueDelays = feature.QueueDelays
+
+// FeatureQueueRules is the feature of a directory in which a queue has, or once had, a setting that 0.4.0 would ignore.
+const FeatureQueueRules = feature.QueueRules
 
 // FeatureTierPages is the feature of a directory whose tiers may have manifests with pages.
-const FeatureTierPages = "tier-pages"
+const FeatureTierPages = feature.TierPages
 
 // IsClusterFeature reports whether a feature is one that only a cluster node's directory has.
-func IsClusterFeature(name string) bool {
-	return name == featureCluster || slices.Contains(levelFeatures, name)
-}
-
-// levelFeatures are the features that stand for a cluster's feature level.
-var levelFeatures = []string{FeatureClusterLevel3, FeatureClusterLevel5, FeatureClusterLevel6}
-
-// optionalFeatures are the features that this program knows, besides those of a cluster node.
-var optionalFeatures = []string{
-	FeatureMessageIDs,
-	FeaturePrepared,
-	FeatureGroupSettings,
-	FeatureMixedGroups,
-	FeatureShareGroups,
-	FeatureQueueDelays,
-	FeatureQueueRules,
-	FeatureTiering,
-	FeatureTierPages,
-	FeatureQuotas,
-	FeatureMirror,
-	FeatureProtected,
-	featureWAL,
-	featureRecycled,
-}
+func IsClusterFeature(name string) bool { return feature.Named(name).Kind == feature.OfNode }
 
 // UseFeature makes the directory one of format 2 that lists a feature, durably, so that no older program opens it. Call
 // it before the first data of that feature is written. Every call reads two small files.
 func (s *Store) UseFeature(name string) error {
-	if !slices.Contains(optionalFeatures, name) && !slices.Contains(levelFeatures, name) {
+	if !feature.Known(name) || name == featureCluster {
 		return fmt.Errorf("store: unknown feature %q", name)
 	}
 
@@ -73,6 +54,16 @@ func (s *Store) UseFeature(name string) error {
 		return err
 	}
 	return s.needed(func() error { return WriteFeatures(s.c.FS, s.c.Dir, append(names, name)...) })
+}
+
+// useFeatures is UseFeature for each of some.
+func (s *Store) useFeatures(names ...string) error {
+	for _, name := range names {
+		if err := s.UseFeature(name); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Features lists the features of a directory. One that is not of format 2 has none.
@@ -120,7 +111,7 @@ func MendFormat(fs vfs.FS, dir string) error {
 	unreadable := vfs.IgnoreMissing(err) != nil
 	missed := err != nil && version == FormatFeatures
 	if unreadable || missed {
-		names = optionalFeatures
+		names = feature.Names(feature.Listed, feature.OfSettings, feature.UntilStop)
 		if there, _ := vfs.Exists(fs, path.Join(dir, wal.ControlFile)); !there {
 			names = withoutFeatures(names, featureWAL)
 		}

@@ -6,6 +6,7 @@ import (
 	"path"
 	"testing"
 
+	"sekali/internal/feature"
 	"sekali/internal/vfs"
 )
 
@@ -52,7 +53,7 @@ func TestASingleNodeListsAFeatureFromItsFirstUse(t *testing.T) {
 		t.Errorf("without the list of features: %v", err)
 	}
 	ok(t, MendFormat(fs, dataDir))
-	listed(withoutFeatures(optionalFeatures, featureWAL)...)
+	listed(append(feature.Names(feature.Listed, feature.OfSettings), featureRecycled)...)
 	ok(t, WriteFeatures(fs, dataDir, FeatureMessageIDs, "teleport"))
 	if _, err := start(fs, nil); !errors.Is(err, ErrFormat) {
 		t.Errorf("with an unknown feature: %v", err)

@@ -8,13 +8,14 @@ import (
 	"path"
 	"slices"
 
+	"sekali/internal/feature"
 	"sekali/internal/vfs"
 	"sekali/internal/wal"
 	"sekali/plog"
 )
 
 const (
-	featureWAL = "wal"
+	featureWAL = feature.WAL
 
 	// The ring takes at most this part of the free space, and is not made smaller than walBytesLeast for that.
 	walShare      = 16

@@ -13,6 +13,7 @@ import (
 
 	"sekali/internal/check"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/feature"
 )
 
 // TP names a partition by its topic's id.
@@ -22,17 +23,9 @@ const (
 	// NoNode stands where there is no leader or controller.
 	NoNode int32 = -1
 	// Level is the highest feature level of this program.
-	Level = 6
-	// LevelBeyondKafka is the feature level that message ids and prepared transactions need.
-	LevelBeyondKafka = 2
+	Level = feature.Highest
 	// LevelVerified is the feature level from which nodes verify each other's copies and metadata.
 	LevelVerified = 3
-	// LevelMirror is the feature level that the target of a mirror needs.
-	LevelMirror = 4
-	// LevelQueues is the level from which share groups may be used.
-	LevelQueues = 4
-	// LevelTiering is the feature level that tiered topics need.
-	LevelTiering = 4
 	// Level5 is the feature level of all that 0.3.0 would misread. docs/upgrading.md lists it.
 	Level5 = 5
 	// Level6 is the feature level of all that 0.4.0 would misread or ignore. docs/upgrading.md lists it.

@@ -1,6 +1,30 @@
 package cluster
 
-import "fmt"
+import (
+	"fmt"
+
+	"sekali/internal/feature"
+)
+
+// The feature levels that some features need.
+var (
+	// LevelBeyondKafka is that of message ids and prepared transactions.
+	LevelBeyondKafka = feature.Named(feature.MessageIDs).Level
+	// LevelMirror is that of a mirror's target.
+	LevelMirror = feature.Named(feature.Mirror).Level
+	// LevelQueues is that of share groups.
+	LevelQueues = feature.Named(feature.ShareGroups).Level
+	// LevelTiering is that of tiered topics.
+	LevelTiering = feature.Named(feature.Tiering).Level
+)
+
+// LevelOf returns the feature level in force. v is nil on a single node, which has the highest.
+func LevelOf(v *View) int {
+	if v == nil {
+		return Level
+	}
+	return v.Level()
+}
 
 // CheckLevel returns an error that wraps ErrLevel if this program may misread the view.
 func (v *View) CheckLevel() error {

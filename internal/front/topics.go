@@ -30,7 +30,7 @@ type Topic struct {
 	RetentionMs   int64 // -1: the timestamp that a writer gives deletes no record, or the node does not tell
 	Delays        bool  // queues obey share.NotBeforeHeader
 	Held          bool  // retention by time waits for a queue
-	QueueRules    bool  // queues take share.Level6Settings
+	QueueRules    bool  // queues take the settings of feature.QueueRules
 }
 
 // Partition says where a partition is. Leader is -1 if it has none.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"sekali/internal/feature"
 	"sekali/internal/mirror/cut"
 	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/policy"
@@ -48,17 +49,6 @@ type copiedQueue struct {
 	lacking          []string // those for which the target is too old, if it has the others
 }
 
-// lackOf says what a queue does without a setting of feature level 6.
-var lackOf = map[string]string{
-	share.HoldSetting:    "retention would delete its unfinished records",
-	share.OrderedSetting: "it would deliver the records of a key out of order",
-	share.PausedSetting:  "it would deliver records although it is paused",
-	share.TopicSetting:   "it would serve any topic",
-
-	share.FormerDeadTopicsSetting: "it would not find the copies of letters in its former dead-letter topics",
-	share.FormerIDsSetting:        "it would not find the copies of letters from before an earlier takeover",
-}
-
 // shortfall says what the target lacks, if anything. That is a risk of a takeover, even for settings that a new queue
 // has unasked: without the hold, retention would delete records that the source would have kept.
 func (q copiedQueue) shortfall() string {
@@ -70,13 +60,16 @@ func (q copiedQueue) shortfall() string {
 		return ""
 	}
 
-	text := strings.Join(q.lacking, ", ") + ", for which the target needs feature level 6"
+	level, effects := 0, ""
 	for _, name := range q.lacking {
-		if lackOf[name] != "" {
-			text += "; " + lackOf[name]
+		s := feature.GroupSettingNamed(name)
+		level = max(level, s.Level())
+		if s.Without != "" {
+			effects += "; " + s.Without
 		}
 	}
-	return text + "; upgrade the target, and the mirror copies the rest"
+	return fmt.Sprintf("%s, for which the target needs feature level %d%s; upgrade the target, and the mirror copies "+
+		"the rest", strings.Join(q.lacking, ", "), level, effects)
 }
 
 // prepareQueues copies the settings of the queues, and returns their positions in the followed topics. It returns false

@@ -5,7 +5,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
-	"sekali/store"
+	"sekali/internal/feature"
 )
 
 // checkLevel keeps a program that is too old for its cluster from opening the store, which acts on the metadata.
@@ -20,13 +20,15 @@ func (n *Node) checkLevel(ctx context.Context) error {
 // markLevel lists the levels that the cluster reaches among the directory's features. A program without such a level
 // thus rejects the directory before it starts etcd or opens a log.
 func (n *Node) markLevel() {
-	n.markAt(cluster.LevelVerified, store.FeatureClusterLevel3)
-	n.markAt(cluster.Level5, store.FeatureClusterLevel5)
-	n.markAt(cluster.Level6, store.FeatureClusterLevel6)
+	for _, f := range feature.All {
+		if f.Kind == feature.OfNode && f.Level > 0 {
+			n.markAt(f.Level, f.Name)
+		}
+	}
 }
 
 // markAt waits for a level and lists its feature, unless the node stops first.
-func (n *Node) markAt(level int, feature string) {
+func (n *Node) markAt(level int, name string) {
 	for changed := n.member.changed.next(); n.View().Level() < level; changed = n.member.changed.next() {
 		select {
 		case <-changed:
@@ -36,7 +38,7 @@ func (n *Node) markAt(level int, feature string) {
 	}
 
 	for pause := reloadFirst; ; pause = min(2*pause, reloadMax) {
-		err := n.store.UseFeature(feature)
+		err := n.store.UseFeature(name)
 		if err == nil {
 			return
 		}

@@ -9,14 +9,6 @@ import (
 	"time"
 )
 
-// The settings of a group that Kafka lacks.
-const (
-	SettingPrefix     = "sekali.share."
-	BackoffSetting    = SettingPrefix + "backoff.ms"
-	BackoffMaxSetting = SettingPrefix + "backoff.max.ms"
-	ParkSetting       = SettingPrefix + "park.enable"
-)
-
 // NotBeforeHeader is the header with the time before which no queue delivers its record.
 const NotBeforeHeader = "sekali-not-before"
 

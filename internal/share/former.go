@@ -4,21 +4,23 @@ import (
 	"encoding/hex"
 	"slices"
 	"strings"
+
+	"sekali/internal/feature"
 )
 
 // DeadTopicSetting names a queue's dead-letter topic.
-const DeadTopicSetting = "errors.deadletterqueue.topic.name"
+const DeadTopicSetting = feature.DeadTopicSetting
 
 // Two lists, with commas between their entries, lead to the copies of a queue's open letters, which may be the last
 // ones (Q11). They are settings so that every node, a backup and a mirror's target have them.
 const (
 	// FormerDeadTopicsSetting lists earlier dead-letter topics. The node adds to it in the write that names another
 	// topic, or none.
-	FormerDeadTopicsSetting = SettingPrefix + "former.letter.topics"
+	FormerDeadTopicsSetting = feature.FormerDeadTopicsSetting
 
 	// FormerIDsSetting lists entries of FormerID. A letter names its topic by id, and a mirror's copy has a new one, so a
 	// takeover adds to it.
-	FormerIDsSetting = SettingPrefix + "former.topic.ids"
+	FormerIDsSetting = feature.FormerIDsSetting
 )
 
 // FormerSettings are those lists. They shrink only when a request gives them a shorter value.

@@ -18,12 +18,6 @@ import (
 // Keys are not stored. The leader outlines them, and after a load, a move of the queue or a change of leader the lines
 // are rebuilt from the log. Until a record's key is known, no later record is delivered.
 
-// The settings of an ordered queue.
-const (
-	OrderedSetting     = SettingPrefix + "ordered"
-	PassLettersSetting = SettingPrefix + "ordered.pass.letters"
-)
-
 // LookAhead is how many records of a partition may wait behind their keys before the queue reads no further.
 const LookAhead = 1 << 17
 

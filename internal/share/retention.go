@@ -10,9 +10,6 @@ import "slices"
 //   - An open letter keeps its original from retention by time, until someone has seen that the dead-letter topic
 //     keeps a whole copy (Expiring, ReleaseOriginals). The letter outlives its original (letters.go).
 
-// HoldSetting makes retention by time wait for the records that a queue has not finished.
-const HoldSetting = SettingPrefix + "hold.enable"
-
 // HoldAdvice is the remedy for a delay that outlasts retention.
 const HoldAdvice = "retention waits for a queue that has " + HoldSetting + "=true"
 

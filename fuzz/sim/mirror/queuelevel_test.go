@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"sekali"
+	"sekali/internal/feature"
 	"sekali/internal/mirror"
 	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/policy"
@@ -92,7 +93,7 @@ func TestQueueFromASourceOfLevel5(t *testing.T) {
 	must(t, p.switchOver())
 
 	got, err := policy.ReadQueue(ctx, p.to.c.Kafka(), "q", false)
-	if share.NeedsLevel6(got) || got[share.DeadTopicSetting] != "dlq.b" {
+	if len(feature.OfGroup(got)) > 0 || got[share.DeadTopicSetting] != "dlq.b" {
 		t.Errorf("the target has the settings %v, %v", got, err)
 	}
 

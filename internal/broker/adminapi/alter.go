@@ -224,7 +224,7 @@ func (s *Handlers) alterTopic(t *store.Topic, by author, b *batch, fn alterFunc)
 		if no := by.check(t, old, own); no != nil {
 			return nil, no
 		}
-		if no := checkProtectionLevel(s.topology.View(), old, own); no != nil {
+		if no := s.checkTopicLevel(old, own); no != nil {
 			return nil, no
 		}
 		return own, nil

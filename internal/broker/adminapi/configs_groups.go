@@ -12,6 +12,7 @@ import (
 
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/kafkaconf"
+	"sekali/internal/feature"
 	"sekali/internal/share"
 	"sekali/store"
 )
@@ -43,10 +44,10 @@ func (s *Handlers) alterGroupSettings(id string, b *batch, fn alterFunc) *api.Re
 		if err := kafkaconf.CheckGroup(set, conf.Get); err != nil {
 			return api.Refuse(kerr.InvalidConfig, "Setting "+err.Error())
 		}
-		if err := checkQueueLevel(s.topology.View(), old, set); err != nil {
-			return err
+		if err := feature.CheckGroup(s.level(), old, set); err != nil {
+			return api.Refuse(kerr.InvalidConfig, err.Error())
 		}
-		return s.checkDelays(old, set)
+		return nil
 	})
 	b.add(edit, func(err error) *api.Refused { return s.groupAltered(id, old, err) })
 	return nil
@@ -65,8 +66,8 @@ func keepFormer(before, set map[string]string) {
 // listsLetterTopics reports whether a group may have letters, and the cluster can store where they are. A mirror's
 // target has only the settings of a queue, and a mirror of 0.4.0 waits for it to have no others than the source.
 func (s *Handlers) listsLetterTopics(id string, own map[string]string) bool {
-	mayHaveLetters := s.settings.Spares().Get(id) != nil || share.NeedsLevel6(own)
-	return mayHaveLetters && atLevel6(s.topology.View())
+	mayHaveLetters := s.settings.Spares().Get(id) != nil || slices.Contains(feature.OfGroup(own), feature.QueueRules)
+	return mayHaveLetters && s.level() >= feature.Named(feature.QueueRules).Level
 }
 
 // listLetterTopic adds a dead-letter topic that a request replaces or removes to the former ones. It does not ask
@@ -97,19 +98,6 @@ func (s *Handlers) groupAltered(id string, old map[string]string, err error) *ap
 		if _, kept := now[setting]; !kept {
 			s.log.Info("a request has removed a setting of a group", "group", name, "setting", setting,
 				"was", api.Clip(old[setting]))
-		}
-	}
-	return nil
-}
-
-// checkDelays rejects new values of a queue's own settings below their feature level.
-func (s *Handlers) checkDelays(old, set map[string]string) error {
-	for _, name := range []string{share.BackoffSetting, share.BackoffMaxSetting, share.ParkSetting} {
-		if set[name] == "" || set[name] == old[name] {
-			continue
-		}
-		if err := s.core.CheckQueueDelays(); err != nil {
-			return api.Refuse(kerr.InvalidConfig, fmt.Sprintf("Setting %s: %v", name, err))
 		}
 	}
 	return nil

@@ -10,8 +10,8 @@ import (
 	"sekali/internal/broker/api"
 )
 
-// feature is one feature of the node (KIP-584): the levels it knows, and the one that holds, which is fixed.
-type feature struct {
+// kafkaFeature is one feature of the node (KIP-584): the levels it knows, and the one that holds, which is fixed.
+type kafkaFeature struct {
 	name            string
 	min, max, level int16
 }
@@ -23,7 +23,7 @@ const featureEpoch = 3
 // features is the one table of features. The metadata level is that of Apache Kafka 4.4, whose administration tools
 // look at it; transaction.version 2 turns on the transactions of KIP-890 in clients, group.version 1 the consumer
 // protocol of KIP-848, share.version 2 share groups with dead letters.
-var features = []feature{
+var features = []kafkaFeature{
 	{"group.version", 0, 1, 1},
 	{"metadata.version", 7, 33, 33},
 	{"share.version", 0, 2, 2},
@@ -82,7 +82,7 @@ func checkFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate, version int16) *ap
 		return api.Refuse(kerr.InvalidUpdateVersion,
 			fmt.Sprintf("Invalid update version %d for feature %s. %s", u.MaxVersionLevel, api.Clip(u.Feature), why))
 	}
-	i := slices.IndexFunc(features, func(f feature) bool { return f.name == u.Feature })
+	i := slices.IndexFunc(features, func(f kafkaFeature) bool { return f.name == u.Feature })
 	switch level := u.MaxVersionLevel; {
 	case how < featureUpgrade || how > featureUnsafeDowngrade:
 		return bad("The controller does not support the given upgrade type.")

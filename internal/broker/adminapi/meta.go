@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
+	"sekali/internal/feature"
 	"sekali/internal/front/fronttag"
 	"sekali/store"
 )
@@ -186,7 +187,7 @@ func (s *Handlers) tagTopics(topics []kmsg.MetadataResponseTopic) {
 			if s.core.CheckQueueDelays() == nil {
 				fronttag.AttachDelays(&topics[i].UnknownTags)
 			}
-			if atLevel6(s.topology.View()) {
+			if s.level() >= feature.Named(feature.QueueRules).Level {
 				fronttag.AttachQueueRules(&topics[i].UnknownTags)
 			}
 			if holders, _ := s.settings.Holders(); len(holders[t.ID]) > 0 {

@@ -68,7 +68,7 @@ func (s *Handlers) planTopics(r *api.Request, req *kmsg.CreateTopicsRequest) []p
 					no = checkNewOwner(plan.spec.Config.Set, r.Mirror)
 				}
 				if no == nil {
-					no = checkProtectionLevel(s.topology.View(), nil, plan.spec.Config.Set)
+					no = s.checkTopicLevel(nil, plan.spec.Config.Set)
 				}
 				return no
 			})

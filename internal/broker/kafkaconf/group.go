@@ -11,16 +11,11 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/feature"
 )
 
-// The group settings that concern the consumer protocol. The others belong to share groups and streams groups.
-const (
-	GroupSession        = "consumer.session.timeout.ms"
-	GroupHeartbeat      = "consumer.heartbeat.interval.ms"
-	GroupAssignInterval = "consumer.assignment.interval.ms"
-)
-
-// GroupSetting is one setting that a group can have in Kafka 4.4, or one of sekali's queues.
+// GroupSetting is one setting that a group can have in Kafka 4.4, or one of sekali's own.
 type GroupSetting struct {
 	Setting
 	Broker string // the broker setting that is its default; empty: Default is
@@ -37,27 +32,24 @@ var groupSettings = func() []GroupSetting {
 		return GroupSetting{Setting: Setting{Name: name, Type: kind, Default: def, HasDefault: true, Values: values}}
 	}
 	all := []GroupSetting{
-		own("errors.deadletterqueue.copy.record.enable", kmsg.ConfigTypeBoolean, "false"),
-		own("errors.deadletterqueue.topic.name", kmsg.ConfigTypeString, ""),
-		own("share.auto.offset.reset", kmsg.ConfigTypeString, "latest"),
-		own("share.isolation.level", kmsg.ConfigTypeString, "read_uncommitted", "read_committed", "read_uncommitted"),
-		own("share.renew.acknowledge.enable", kmsg.ConfigTypeBoolean, "true"),
+		own(feature.DeadCopySetting, kmsg.ConfigTypeBoolean, "false"),
+		own(feature.DeadTopicSetting, kmsg.ConfigTypeString, ""),
+		own(feature.StartSetting, kmsg.ConfigTypeString, "latest"),
+		own(feature.IsolationSetting, kmsg.ConfigTypeString, "read_uncommitted", "read_committed", "read_uncommitted"),
+		own(feature.RenewSetting, kmsg.ConfigTypeBoolean, "true"),
 		{Setting{Name: "streams.assignor.name", Type: kmsg.ConfigTypeString}, "group.streams.assignors"},
 	}
 
-	// Queues have settings that Kafka lacks. They are internal, so that they are described only when they are set.
-	for _, s := range []GroupSetting{
-		own("sekali.share.backoff.ms", kmsg.ConfigTypeLong, "0"),
-		own("sekali.share.backoff.max.ms", kmsg.ConfigTypeLong, "900000"),
-		own("sekali.share.ordered", kmsg.ConfigTypeBoolean, "false"),
-		own("sekali.share.ordered.pass.letters", kmsg.ConfigTypeBoolean, "false"),
-		own("sekali.share.former.letter.topics", kmsg.ConfigTypeString, ""),
-		own("sekali.share.former.topic.ids", kmsg.ConfigTypeString, ""),
-		own("sekali.share.hold.enable", kmsg.ConfigTypeBoolean, "false"),
-		own("sekali.share.park.enable", kmsg.ConfigTypeBoolean, "false"),
-		own("sekali.share.paused", kmsg.ConfigTypeBoolean, "false"),
-		own("sekali.share.topic", kmsg.ConfigTypeString, ""),
-	} {
+	// The settings that Kafka lacks are internal, so that they are described only when they are set.
+	kinds := map[feature.Type]kmsg.ConfigType{
+		feature.Switch: kmsg.ConfigTypeBoolean, feature.Millis: kmsg.ConfigTypeLong, feature.Text: kmsg.ConfigTypeString,
+	}
+	for _, row := range feature.GroupSettings {
+		if row.Type == feature.AsKafka {
+			continue
+		}
+
+		s := own(row.Name, kinds[row.Type], row.Default)
 		s.Internal = true
 		s.Min, s.Max = "0", "315360000000" // 10 years
 		all = append(all, s)
@@ -198,11 +190,11 @@ func (s GroupSetting) check(value string, b Broker) (string, error) {
 		err = errors.New("has an entry twice")
 	case s.Name == "streams.assignor.name" && !slices.Contains(strings.Split(b.value(s.Broker), ","), value):
 		err = fmt.Errorf("not one of %s", b.value(s.Broker))
-	case s.Name == "errors.deadletterqueue.topic.name" && strings.HasPrefix(value, "__"):
+	case s.Name == feature.DeadTopicSetting && strings.HasPrefix(value, "__"):
 		err = errors.New("must not begin with two underscores")
-	case s.Name == "sekali.share.former.topic.ids" && !formerIDsRule.MatchString(value):
+	case s.Name == feature.FormerIDsSetting && !formerIDsRule.MatchString(value):
 		err = errors.New("not a list of ID:FORMER_ID, each of 32 hexadecimal digits in lower case")
-	case s.Name == "share.auto.offset.reset" && (!resetRule.MatchString(value) || strings.ContainsAny(
+	case s.Name == feature.StartSetting && (!resetRule.MatchString(value) || strings.ContainsAny(
 		value[len(value)-1:], "PT")): // the pattern also matches a duration that ends in P or T, without a number
 		err = errors.New("not earliest, latest or by_duration:PnDTnHnMn.nS")
 	}

@@ -10,6 +10,7 @@ import (
 
 	"sekali/group"
 	"sekali/internal/broker/kafkaconf"
+	"sekali/internal/feature"
 	"sekali/store"
 )
 
@@ -28,8 +29,10 @@ func groupSettings() []Setting {
 			return err
 		}}}
 
-	for _, of := range slices.Sorted(maps.Keys(groupDocs)) {
-		all = append(all, limitRows(of)...)
+	for _, s := range feature.GroupSettings {
+		if !s.OfQueues() && s.Type == feature.AsKafka {
+			all = append(all, limitRows(s.Name)...)
+		}
 	}
 	return append(all, queueRows()...)
 }
@@ -51,13 +54,6 @@ func kafkaRow(name, doc string) Setting {
 		set: func(c *Config, v string) error { return c.setIdle(name, v) }}
 }
 
-// groupDocs describe the settings of consumer groups that have an effect.
-var groupDocs = map[string]string{
-	kafkaconf.GroupSession:        "A member of the consumer protocol silent for this long is removed.",
-	kafkaconf.GroupHeartbeat:      "How often members of the consumer protocol send a heartbeat.",
-	kafkaconf.GroupAssignInterval: "The least time between two assignments; if set, it holds for a group of any size.",
-}
-
 // FollowGroups puts the stored settings of groups into force, if they have changed.
 func (st *Live) FollowGroups() {
 	st.groupsMu.Lock()
@@ -75,12 +71,12 @@ func (st *Live) FollowGroups() {
 
 	conf, all := st.Current(), make(map[string]group.Settings, len(stored))
 	for id, set := range stored {
-		session, _ := kafkaconf.GroupValue(kafkaconf.GroupSession, set, conf.Get)
-		beat, _ := kafkaconf.GroupValue(kafkaconf.GroupHeartbeat, set, conf.Get)
+		session, _ := kafkaconf.GroupValue(feature.SessionSetting, set, conf.Get)
+		beat, _ := kafkaconf.GroupValue(feature.HeartbeatSetting, set, conf.Get)
 		if beat >= session { // the broker's settings have changed since the group's were checked
 			beat = max(session/3, 1)
 		}
-		interval, own := kafkaconf.GroupValue(kafkaconf.GroupAssignInterval, set, conf.Get)
+		interval, own := kafkaconf.GroupValue(feature.AssignIntervalSetting, set, conf.Get)
 		if !own {
 			interval = -1
 		}
@@ -121,7 +117,7 @@ func (st *Live) DescribeGroup(id string, names []string, synonyms, docs bool) []
 		} else {
 			value = t.Inherited(conf.Get)
 		}
-		doc := cmp.Or(groupDocs[t.Name], queueDocs[t.Name], "No effect on this broker.")
+		doc := cmp.Or(feature.GroupSettingNamed(t.Name).Doc, "No effect on this broker.")
 		all = append(all, described(t.Name, value, t.Type, doc, chain, synonyms, docs))
 	}
 	return all
@@ -130,6 +126,6 @@ func (st *Live) DescribeGroup(id string, names []string, synonyms, docs bool) []
 // WarnOfGroup logs the settings of a group that are new in set and have no effect.
 func (st *Live) WarnOfGroup(id string, old, set map[string]string) {
 	fresh := slices.Sorted(maps.Keys(changedValues(old, set)))
-	idle := slices.DeleteFunc(fresh, func(name string) bool { return groupDocs[name]+queueDocs[name] != "" })
+	idle := slices.DeleteFunc(fresh, func(name string) bool { return feature.GroupSettingNamed(name).Doc != "" })
 	warnIdle(st.log, idle, "group", id)
 }

@@ -1,7 +1,6 @@
 package settings
 
 import (
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,49 +9,13 @@ import (
 
 	"sekali/internal/base/retention"
 	"sekali/internal/broker/kafkaconf"
+	"sekali/internal/feature"
 	"sekali/internal/share"
 	"sekali/internal/share/spare"
 )
 
-// The settings of a share group, and the broker's limit of its size.
-const (
-	queueLock      = "share.record.lock.duration.ms"
-	queueLimit     = "share.delivery.count.limit"
-	queueWindow    = "share.partition.max.record.locks"
-	queueSession   = "share.session.timeout.ms"
-	queueHeartbeat = "share.heartbeat.interval.ms"
-	queueStart     = "share.auto.offset.reset"
-	queueIsolation = "share.isolation.level"
-	queueRenew     = "share.renew.acknowledge.enable"
-	queueDeadCopy  = "errors.deadletterqueue.copy.record.enable"
-	queueSizeMax   = "group.share.max.size"
-)
-
-var queueDocs = map[string]string{
-	queueLock:      "How long a worker of a share group may hold a record before it is delivered again.",
-	queueLimit:     "How often a share group delivers a record before it gives the record up. The default drops none.",
-	queueWindow:    "How many delivered records of one partition may be unfinished in a share group.",
-	queueSession:   "A member of a share group silent for this long is removed.",
-	queueHeartbeat: "How often members of a share group send a heartbeat.",
-	queueStart:     "Where a share group starts in a topic. The default is earliest for a group that Take has used.",
-	queueIsolation: "Which records a share group gets. The default is read_committed for a group that Take has used.",
-	queueRenew:     "Whether workers may renew their locks.",
-	queueDeadCopy:  "Whether a dead letter has the key, value and headers of its record.",
-
-	share.DeadTopicSetting:  "The topic for dead letters. Without one, records that are given up are dropped.",
-	share.BackoffSetting:    "How long a record waits after its first failed delivery. Each further failure doubles that.",
-	share.BackoffMaxSetting: "The longest wait that the doubling of the backoff leads to.",
-	share.HoldSetting:       "Whether retention by time waits for the records that the queue has not finished.",
-	share.ParkSetting:       "Whether a record at the delivery limit waits for a redrive if it gets no dead letter.",
-	share.PausedSetting:     "Whether the queue is paused, and delivers no records.",
-	share.TopicSetting:      "The only topic that a worker of Go, HTTP or consume may make the queue begin.",
-
-	share.OrderedSetting:     "Whether a record is delivered only when every earlier one with its key is finished.",
-	share.PassLettersSetting: "Whether a key of an ordered queue goes on behind its dead letter or parked record.",
-
-	share.FormerDeadTopicsSetting: "Earlier dead-letter topics, which may have the last copies of open letters.",
-	share.FormerIDsSetting:        "The ids by which letters from before a mirror's takeover name the queue's topics.",
-}
+// queueSizeMax is the broker's limit of a share group's size.
+const queueSizeMax = "group.share.max.size"
 
 // queueRows are the rows of serverSettings for the defaults and limits of share groups.
 func queueRows() []Setting {
@@ -60,9 +23,9 @@ func queueRows() []Setting {
 		shared(dynamic(unless("sekali.share.verify.producers",
 			"Reject a Java worker's queue claims that may predate a restore, a takeover or the queue's deletion.",
 			func(c *Config) *bool { return &c.trustsReceipts })))}
-	for _, name := range slices.Sorted(maps.Keys(queueDocs)) {
-		if s, _ := kafkaconf.LookupGroup(name); s.Broker != "" {
-			all = append(append(all, kafkaRow(s.Broker, queueDocs[name])), limitRows(name)...)
+	for _, row := range feature.GroupSettings {
+		if s, _ := kafkaconf.LookupGroup(row.Name); row.OfQueues() && s.Broker != "" {
+			all = append(append(all, kafkaRow(s.Broker, row.Doc)), limitRows(row.Name)...)
 		}
 	}
 	return all
@@ -128,14 +91,14 @@ func (st *Live) OfQueue(id string, byTake bool) share.Settings {
 
 	// The delivery limit may drop records only if somebody chose it, for the group or on every node, and only while
 	// the settings are known to be current: see limitLeaseMs.
-	set.LimitChosen = set.LimitChosen || st.policy.namedByAll("group."+queueLimit)
+	set.LimitChosen = set.LimitChosen || st.policy.namedByAll("group."+feature.LimitSetting)
 	set.LimitChosen = set.LimitChosen && !stale
 	return set
 }
 
 // LongestLock is the longest that any share group may lock a record without a renewal.
 func (st *Live) LongestLock() (longest time.Duration) {
-	for _, name := range []string{"group." + queueLock, "group.share.max.record.lock.duration.ms"} {
+	for _, name := range []string{"group." + feature.LockSetting, "group.share.max.record.lock.duration.ms"} {
 		ms, _ := strconv.ParseInt(st.Current().Get(name), 10, 64) // Set has checked it
 		longest = max(longest, time.Duration(ms)*time.Millisecond)
 	}
@@ -169,15 +132,15 @@ func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) sha
 	word := func(name string) string { return strings.ToLower(strings.TrimSpace(own[name])) }
 
 	set := share.Defaults(byTake)
-	set.Lock = millis(queueLock)
-	set.Session, set.Heartbeat = millis(queueSession), millis(queueHeartbeat)
+	set.Lock = millis(feature.LockSetting)
+	set.Session, set.Heartbeat = millis(feature.QueueSessionSetting), millis(feature.QueueHeartbeatSetting)
 	if set.Heartbeat >= set.Session { // the broker's settings have changed since the group's were checked
 		set.Heartbeat = max(set.Session/3, time.Millisecond)
 	}
 
-	set.DeliveryLimit, set.Window = int16(number(queueLimit)), number(queueWindow)
+	set.DeliveryLimit, set.Window = int16(number(feature.LimitSetting)), number(feature.WindowSetting)
 	park := word(share.ParkSetting)
-	set.LimitChosen = own[queueLimit] != "" || park == "true"
+	set.LimitChosen = own[feature.LimitSetting] != "" || park == "true"
 	set.Parks = park == "true" || (park == "" && set.Parks)
 	if ms, err := strconv.ParseInt(own[share.BackoffSetting], 10, 64); err == nil {
 		set.Backoff = time.Duration(ms) * time.Millisecond
@@ -187,7 +150,7 @@ func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) sha
 	}
 
 	set.SizeMax, _ = strconv.Atoi(broker(queueSizeMax)) // checked when it was set
-	set.Renew, set.DeadCopy = word(queueRenew) != "false", word(queueDeadCopy) == "true"
+	set.Renew, set.DeadCopy = word(feature.RenewSetting) != "false", word(feature.DeadCopySetting) == "true"
 	set.Ordered, set.PassLetters = word(share.OrderedSetting) == "true", word(share.PassLettersSetting) == "true"
 	set.Holds = holds(own)
 	set.DeadTopic = strings.TrimSpace(own[share.DeadTopicSetting])
@@ -195,10 +158,10 @@ func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) sha
 	set.Paused = word(share.PausedSetting) == "true"
 	set.Topic = strings.TrimSpace(own[share.TopicSetting])
 
-	if level := word(queueIsolation); level != "" {
+	if level := word(feature.IsolationSetting); level != "" {
 		set.Committed = level == "read_committed"
 	}
-	switch start, age, _ := strings.Cut(word(queueStart), ":"); start {
+	switch start, age, _ := strings.Cut(word(feature.StartSetting), ":"); start {
 	case "": // the default stays
 	case "latest":
 		set.Start = share.Latest

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"sekali/internal/feature"
 	"sekali/internal/share"
 )
 
@@ -15,8 +16,9 @@ func TestParseQueue(t *testing.T) {
 		}
 	}
 	got := parseQueue(map[string]string{
-		queueLock: "1", queueLimit: "3", queueWindow: "100", queueStart: "by_duration:P2DT3H4M5.5S", queueRenew: "false",
-		queueIsolation: "read_uncommitted", share.DeadTopicSetting: "dlq.A", queueDeadCopy: "true",
+		feature.LockSetting: "1", feature.LimitSetting: "3", feature.WindowSetting: "100",
+		feature.StartSetting: "by_duration:P2DT3H4M5.5S", feature.RenewSetting: "false",
+		feature.IsolationSetting: "read_uncommitted", share.DeadTopicSetting: "dlq.A", feature.DeadCopySetting: "true",
 		share.BackoffSetting: "1000", share.BackoffMaxSetting: "3600000000", share.ParkSetting: "false",
 	}, true, c.Get)
 	want := share.Defaults(false)

@@ -139,6 +139,6 @@ func TestDelaysNeedTheirFeatureLevel(t *testing.T) {
 	s.contains(s.remark(release, fronttag.Remark{DelayMs: 1, HasDelay: true}), "level 5")
 	s.contains(s.redrive(0, 0), "level 5")
 	err := s.DB().ConfigureQueue(t.Context(), "g", map[string]string{share.BackoffSetting: "1"})
-	s.contains(fmt.Sprint(err), "level 5")
+	s.contains(fmt.Sprint(err), "level is 4, and "+share.BackoffSetting+" needs 5")
 	s.expect(s.remark(reject, fronttag.Remark{Reason: "bad"}), "")
 }

@@ -203,8 +203,7 @@ func dropFeature(c store.Config, state *meta.State) error {
 	if err != nil {
 		return err
 	}
-	features = store.WithQueueRules(store.WithProtection(features, state), state)
-	return store.WriteFeatures(c.FS, c.Dir, slices.DeleteFunc(features, store.IsClusterFeature)...)
+	return store.WriteFeatures(c.FS, c.Dir, store.SingleNodeFeatures(features, state)...)
 }
 
 // tidy removes the cluster's keys and files from a single node's directory.

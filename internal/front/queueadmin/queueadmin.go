@@ -7,13 +7,14 @@ import (
 	"fmt"
 	"strings"
 
+	"sekali/internal/feature"
 	"sekali/internal/front"
 )
 
 // Settings of a queue.
 const (
-	LimitSetting = "share.delivery.count.limit"
-	StartSetting = "share.auto.offset.reset"
+	LimitSetting = feature.LimitSetting
+	StartSetting = feature.StartSetting
 )
 
 const (

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/feature"
 	"sekali/internal/share"
 )
 
@@ -20,9 +22,10 @@ func ReadQueue(ctx context.Context, src kmsg.Requestor, group string, byTake boo
 	want := withDefaults(d.own, byTake)
 
 	// A switch that is off is as good as unset, and an older target would reject even that.
-	for _, name := range share.Level6Settings {
-		if name != share.TopicSetting && strings.EqualFold(strings.TrimSpace(want[name]), "false") {
-			delete(want, name)
+	for _, s := range feature.GroupSettings {
+		isOff := s.Type == feature.Switch && strings.EqualFold(strings.TrimSpace(want[s.Name]), "false")
+		if isOff && s.Feature != "" {
+			delete(want, s.Name)
 		}
 	}
 	return want, err
@@ -66,29 +69,34 @@ func QueueChanges(ctx context.Context, tgt kmsg.Requestor, group string, want Se
 	return todo, err
 }
 
-// SyncQueue gives a group of the target the settings of a queue. A target below feature level 6 rejects a whole request
-// for one setting of that level. It then gets the others, and lacking has the names of those that it has not taken.
+// SyncQueue gives a group of the target the settings of a queue. A target rejects a whole request for one setting that
+// is above its feature level. It then gets the others, and lacking has the names of those that it has not taken.
 func SyncQueue(ctx context.Context, tgt kmsg.Requestor, group string, want Settings) (lacking []string, _ error) {
 	todo, err := QueueChanges(ctx, tgt, group, want)
 	if err != nil {
 		return nil, err
 	}
 
+	// A rejection does not tell the target's level, so the settings are left out level by level, from the highest.
 	err = alterQueue(ctx, tgt, group, todo)
-	if !errors.Is(err, kerr.InvalidConfig) {
-		return nil, err
-	}
-
-	for _, name := range share.Level6Settings {
-		if todo[name] != nil {
-			lacking = append(lacking, name)
-			delete(todo, name)
+	for level := feature.Highest; level > 0 && errors.Is(err, kerr.InvalidConfig); level-- {
+		if left := leaveOut(todo, level); len(left) > 0 {
+			lacking = slices.Concat(left, lacking)
+			err = alterQueue(ctx, tgt, group, todo)
 		}
 	}
-	if len(lacking) == 0 {
-		return nil, err
+	return lacking, err
+}
+
+// leaveOut takes from a request the values that would turn on a feature of a level, and returns their settings.
+func leaveOut(todo map[string]*string, level int) (names []string) {
+	for _, s := range feature.GroupSettings {
+		if s.Feature != "" && s.Level() == level && todo[s.Name] != nil {
+			names = append(names, s.Name)
+			delete(todo, s.Name)
+		}
 	}
-	return lacking, alterQueue(ctx, tgt, group, todo)
+	return names
 }
 
 // FormerIDs returns the entries of share.FormerID that a queue of the target has.

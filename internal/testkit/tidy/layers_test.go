@@ -6,7 +6,8 @@ import "strings"
 // the packages below it, unless a longer name does, and "internal/" is left out. A package without a layer fails.
 var layers = []struct{ name, packages string }{
 	{"ground", "base vfs clock buf chunks check space checkpoint blob"},
-	{"formats", "batch index pidmap wire idmap kraft twophase protect share front/fronttag mirror/owner tier/tierformat"},
+	{"formats", "batch index pidmap wire idmap kraft twophase protect feature share front/fronttag mirror/owner " +
+		"tier/tierformat"},
 	{"storage", "store plog segment clean meta wal patch kept recycle offsetlist"},
 	{"coordination", "engine coord group share/queues share/spare auth access"},
 	{"node", "node cluster tier backup export"},
@@ -20,6 +21,7 @@ var layers = []struct{ name, packages string }{
 var bans = []struct{ packages, imports, why string }{
 	{"index pidmap wire", "batch", "these formats know offsets and bytes, not batches"},
 	{"segment clean meta wal kept recycle offsetlist", "plog store patch", "they are the parts of a log or a store"},
+	{"store feature", "share", "a change to the queues would rebuild all that stores a record"},
 	{"plog", "store meta wal patch", "a log knows neither its directory nor other logs"},
 	{"coord group share/queues", "store plog segment meta wal vfs", "they see only a journal, so that models run them"},
 	{layers[0].packages + " " + layers[2].packages + " batch index pidmap idmap", "github.com/twmb/franz-go",
