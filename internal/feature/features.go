@@ -12,6 +12,7 @@ const (
 	ClusterLevel3 = "cluster-level-3"
 	ClusterLevel5 = "cluster-level-5"
 	ClusterLevel6 = "cluster-level-6"
+	ClusterLevel7 = "cluster-level-7"
 	MessageIDs    = "message-ids"
 	Prepared      = "prepared-transactions"
 	OwnSettings   = "group-settings"
@@ -63,6 +64,7 @@ var All = []Feature{
 	levelMark(ClusterLevel3, 3),
 	levelMark(ClusterLevel5, 5),
 	levelMark(ClusterLevel6, 6),
+	levelMark(ClusterLevel7, 7),
 
 	{Name: MessageIDs, Kind: Listed, Level: 2, Adds: "message ids",
 		When: "a topic has had `sekali.dedup.window.ms`"},

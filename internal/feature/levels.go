@@ -3,7 +3,7 @@ package feature
 import "fmt"
 
 // Highest is the highest feature level of this program.
-const Highest = 6
+const Highest = 7
 
 // Level is a feature level of a cluster.
 type Level struct {
@@ -22,6 +22,7 @@ var Levels = []Level{
 	{5, "0.4.0", "a learner takes the vote of a [healed node](cluster-healing.md#afterwards); faster deletion of " +
 		"many topics"},
 	{6, "0.5.0", ""},
+	{7, "the next release", ""},
 }
 
 // levelMark is the row of the feature that a node lists once its cluster has a level. A program without that level thus

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
-	"sekali/internal/feature"
 	"sekali/internal/front/fronttag"
 	"sekali/store"
 )
@@ -184,12 +183,7 @@ func (s *Handlers) tagTopics(topics []kmsg.MetadataResponseTopic) {
 			ids := &t.Config.IDs
 			fronttag.Topic{WindowMs: ids.WindowMs, PerPartition: ids.PerPartition, IDHeader: ids.Header,
 				BatchBytesMax: int32(t.Config.BatchBytesMax)}.Attach(&topics[i].UnknownTags)
-			if s.core.CheckQueueDelays() == nil {
-				fronttag.AttachDelays(&topics[i].UnknownTags)
-			}
-			if s.level() >= feature.Named(feature.QueueRules).Level {
-				fronttag.AttachQueueRules(&topics[i].UnknownTags)
-			}
+			fronttag.AttachLevel(&topics[i].UnknownTags, s.level())
 			if holders, _ := s.settings.Holders(); len(holders[t.ID]) > 0 {
 				fronttag.AttachQueueHold(&topics[i].UnknownTags)
 			}
