@@ -194,13 +194,28 @@ groups:
           action: The log has the cause. The records wait, and their partition stops when share.partition.max.record.locks of them do.
   - name: sekali-groups
     rules:
+      # One alert for groups and queues. It is a warning after 15 minutes, and critical at a quarter of the topic's
+      # retention, however short that is. For a group that runs only now and then, add {group!="NAME"} to the warning.
       - alert: SekaliGroupFallsBehind
-        expr: sekali_group_lag > 10000 and deriv(sekali_group_lag[15m]) > 0
-        for: 15m
+        expr: (sekali_group_oldest_age_seconds > 900 or (sekali_queue_due_age_seconds > 900 unless sekali_queue_paused == 1)) unless min_over_time(sekali_group_retention_used_ratio[90s]) > 0.25
+        for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "group {{ $labels.group }} lies {{ $value }} records behind and falls further"
-          action: Its members are too few, too slow, or a read_committed reader waits for an open transaction.
+          summary: "a record has waited {{ $value | humanizeDuration }} for the group or queue {{ $labels.group }}"
+          action: Its workers are stopped, stuck or too slow; see sekali group describe. If nobody needs it any more, remove it with sekali group delete.
+      - alert: SekaliGroupFallsBehind
+        expr: sekali_group_retention_used_ratio > 0.25
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "the records that {{ $labels.group }} has yet to read have used up {{ $value | humanizePercentage }} of their topic's retention"
+          action: Start or repair its workers, and raise the retention meanwhile; see sekali group describe. If nobody needs it any more, remove it with sekali group delete.
+      - alert: SekaliGroupLostRecords
+        expr: sekali_group_lost_records > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "group {{ $labels.group }} has lost {{ $value }} offsets that it had not read"
+          action: The records were deleted, or the group's offsets expired; the log has the offsets and the remedy. With sekali.consumer.hold.enable=true, retention waits for a group. The alert ends an hour after the group has moved on or is deleted.
       - alert: SekaliGroupsRebalanceOften
         expr: sum by (instance, type) (rate(sekali_group_rebalance_seconds_count[15m])) > 0.2
         for: 15m

@@ -17,18 +17,34 @@ const whyExpired = "they have expired"
 // topic, once they are gone: the log is then the only place from which an operator can set them again.
 func (s *shard) forgetting(g *group, keys []tpKey, why string) (log func()) {
 	logger, byTopic := s.m.cfg.Queues.Logger, map[string][]string{}
+	expired := map[tpKey]int64{}
 	for _, k := range keys {
-		if c, ok := g.offsets.live[k]; ok && logger != nil {
+		c, ok := g.offsets.live[k]
+		if ok && logger != nil {
 			byTopic[k.topic] = append(byTopic[k.topic], fmt.Sprintf("%d:%d", k.partition, c.offset))
+		}
+		if ok && why == whyExpired {
+			expired[k] = c.offset
 		}
 	}
 
 	return func() {
+		for _, k := range sortedKeys(expired) {
+			s.left(g.id, k, expired[k], -1)
+		}
+
 		for _, topic := range sortedStrings(byTopic) {
 			slices.Sort(byTopic[topic])
 			logger.Info("a group's offsets were removed", "group", fmt.Sprintf("%.300s", g.id), "topic", topic,
 				"partition_offsets", strings.Join(byTopic[topic], ","), "cause", why)
 		}
+	}
+}
+
+// left calls Events.Left, unless from is no offset.
+func (s *shard) left(id string, k tpKey, from, to int64) {
+	if tell := s.m.cfg.Events.Left; tell != nil && from >= 0 {
+		tell(id, TP{Topic: k.topic, Partition: k.partition}, from, to)
 	}
 }
 

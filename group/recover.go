@@ -162,6 +162,10 @@ func (s *shard) set(g *group, k tpKey, c committed) {
 		}
 	}
 	g.offsets.live[k] = c
+
+	if ok && c.offset > old.offset && !s.loading {
+		s.left(g.id, k, old.offset, c.offset)
+	}
 }
 
 // unset is a tombstone at offset at: it removes the installed offset and every staged one.

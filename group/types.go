@@ -181,6 +181,9 @@ type Events struct {
 	PlaceLost func(group string, offsets int)
 	// Limited reports that a request for a group was rejected because of the setting with that name.
 	Limited func(group, setting string)
+	// Left reports that a group's committed offset from was replaced by the higher one to, or has expired if to is -1.
+	// tp has no ID.
+	Left func(group string, tp TP, from, to int64)
 }
 
 // Offset is a committed position. LeaderEpoch is -1 where the client gave none.

@@ -35,6 +35,7 @@ type describedGroup struct {
 	Members     []describedMember `json:"members"`
 	Offsets     []describedOffset `json:"offsets"`
 	Lag         int64             `json:"lag"` // of all partitions whose lag is known
+	unreadFigures
 
 	Dropped int64 `json:"dropped,omitempty"` // of a queue
 	Parked  int64 `json:"parked,omitempty"`
@@ -64,6 +65,7 @@ type describedOffset struct {
 	Metadata  string `json:"metadata,omitempty"`
 	Member    string `json:"member,omitempty"`
 	Error     string `json:"error,omitempty"`
+	unreadFigures
 
 	Queue *queueBacklog `json:"queue,omitempty"`
 }
@@ -74,6 +76,7 @@ func (c *groupDescribeCmd) Run(io streams) error {
 		all, err := describeGroups(ctx, cl, c.Groups)
 		for _, g := range all {
 			g.discountDuplicates(ctx, cl)
+			g.addUnread(ctx, cl)
 		}
 		return unwrapShards(
 			printDescribed(io, c.JSON, all, err, func(io streams, g *describedGroup) error { return g.print(io) }))
@@ -270,6 +273,7 @@ func (g *describedGroup) print(io streams) error {
 		lag = "at least " + lag
 	}
 	fmt.Fprintf(io.out, "%s  %s, %s, %d members, lag %s\n", cell(g.Group), g.Type, g.State, len(g.Members), lag)
+	g.printUnread(io)
 	if g.Assignor != "" {
 		fmt.Fprintf(io.out, "assignor: %s\n", cell(g.Assignor))
 	}

@@ -8,7 +8,8 @@ needs promtool
 declare -A tested
 
 # expect COUNT ALERT MINUTE [SERIES VALUES]...: writes a test. VALUES has a sample for each minute, in promtool's
-# notation: 1x5 is six ones, 0+2x5 rises by two, and _x5 is five missing scrapes.
+# notation: 1x5 is six ones, 0+2x5 rises by two, and _x5 is five missing scrapes. If severity is set, only
+# an alert with that label counts.
 expect() {
   local file=$work/Sekali$2.yml
   tested[Sekali$2 $1]=yes
@@ -17,7 +18,7 @@ expect() {
   - interval: 1m
     name: 'Sekali$2 on ${*:4}'
     promql_expr_test:
-      - expr: count(ALERTS{alertname="Sekali$2", alertstate="firing"}) or vector(0)
+      - expr: count(ALERTS{alertname="Sekali$2", alertstate="firing", severity=~"${severity:-.*}"}) or vector(0)
         eval_time: $3m
         exp_samples: [{labels: '{}', value: $1}]
     input_series:
@@ -78,10 +79,41 @@ lasting TransactionsTimeOut 11 'sekali_transactions_aborted_total{cause="timeout
 lasting ProducersFenceEachOther 11 'sekali_transactions_aborted_total{cause="fence"}' 0+5 0+100
 lasting MarkersNotWritten 6 sekali_transaction_marker_retries_total 7 0+1
 event QueueDropsRecords 'sekali_queue_dropped_records_total{cause="retention"}'
+lasting QueueHasLetters 15 sekali_queue_open_letters 0 1 sekali_queue_parked_records 0x15
+lasting QueueHasLetters 15 sekali_queue_parked_records 0 1 sekali_queue_open_letters 0x15
 lasting DeadLettersFail 11 sekali_queue_dead_letter_failures_total 7 0+1
 event TransactionLogOffline sekali_transaction_log_failures_total
 
-lasting GroupFallsBehind 16 sekali_group_lag 20000-10 20000+10
+age='sekali_group_oldest_age_seconds{group="g"}' due='sekali_queue_due_age_seconds{group="g"}'
+used='sekali_group_retention_used_ratio{group="g"}' lag='sekali_group_lag{group="g"}'
+lasting GroupFallsBehind 1 "$age" 900 901
+lasting GroupFallsBehind 1 "$due" 900 901
+lasting GroupFallsBehind 1 "$used" 0.25 0.26
+
+# A dead group whose topic gets five records a minute, and keeps them for a day.
+dead=("$lag" 0+5x400 "$age" 0+60x400 "$used" 0+0.000694x400)
+quiet GroupFallsBehind 15 "${dead[@]}"
+severity=warning fires GroupFallsBehind 17 "${dead[@]}"
+for minute in 360 361 362 363; do fires GroupFallsBehind $minute "${dead[@]}"; done # no gap, and never both
+severity=critical fires GroupFallsBehind 363 "${dead[@]}"
+
+# The same on a topic that keeps records for ten minutes, and on one that keeps them for ever.
+severity=critical fires GroupFallsBehind 4 "$lag" 0+5x4 "$age" 0+60x4 "$used" 0+0.1x4
+severity=warning fires GroupFallsBehind 400 "$lag" 0+5x400 "$age" 0+60x400 "$used" 0x400
+
+# A steady lag counts by its age, not by its size.
+fires GroupFallsBehind 30 "$lag" 500000x30 "$age" 7200x30 "$used" 0.012x30
+quiet GroupFallsBehind 30 "$lag" 500000x30 "$age" 5x30 "$used" 0x30
+
+# A queue whose oldest record is 30 hours old: due, scheduled, and in a pause, which retention does not observe.
+old=('sekali_queue_oldest_age_seconds{group="g"}' 108000+60x5) paused='sekali_queue_paused{group="g"}'
+fires GroupFallsBehind 5 "${old[@]}" "$due" 108000+60x5 "$used" 0.18x5 "$paused" 0x5
+quiet GroupFallsBehind 5 "${old[@]}" "$due" 0x5 "$used" 0x5 "$paused" 0x5
+quiet GroupFallsBehind 5 "${old[@]}" "$due" 108000+60x5 "$used" 0.18x5 "$paused" 1x5
+severity=critical fires GroupFallsBehind 5 "${old[@]}" "$due" 108000+60x5 "$used" 0.5x5 "$paused" 1x5
+
+lasting GroupLostRecords 0 'sekali_group_lost_records{group="g"}' 0 1
+fires GroupLostRecords 2 'sekali_group_lost_records{group="g"}' '0 0 900' "$lag" '900 900 0'
 lasting GroupsRebalanceOften 16 sekali_group_rebalance_seconds_count 0+10 0+200
 lasting BadRequests 6 sekali_bad_requests_total 0+50 0+400
 event ConnectionsRefused sekali_connections_refused_total

@@ -8,29 +8,36 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
-	"sekali/internal/metrics"
+	"sekali/internal/front"
+	"sekali/internal/metrics/unread"
 	"sekali/internal/web/console"
 	"sekali/store"
 )
 
-// leadersWait is how long a collector waits for other nodes. Of its 2 s, the ages of queues may take another second.
+// leadersWait is how long a collector waits for other nodes. Of its 2 s, the ages may take another second.
 const leadersWait = 700 * time.Millisecond
 
-// leaderEnds serves one collection of lags. It uses the console's report, since ListOffsets would take several requests
-// and would count dropped duplicates.
+// leaderEnds implements unread.Leaders for one measurement. It uses the console's report, since ListOffsets would take
+// several requests and would count dropped duplicates.
 type leaderEnds struct {
 	s      *Server
-	byNode map[int32]func() map[store.TP]metrics.Ends // each waits for its node; nil until a partition needs one
+	byNode map[int32]func() map[store.TP]unread.Ends // each waits for its node; nil until a partition needs one
 }
 
-func (e *leaderEnds) of(t *store.Topic, partition int32) (ends metrics.Ends, ok bool) {
+// Replica implements unread.Leaders.
+func (e *leaderEnds) Replica(t *store.Topic, partition int32) (leads, inSync bool) {
 	if !e.s.clustered {
-		return ends, false
+		return true, true
 	}
-	p := e.s.core.View().Partition(cluster.TP{Topic: t.ID, Partition: partition})
 
-	// A member of the ISR has the offsets in its own log.
-	if p == nil || slices.Contains(p.ISR, e.s.nodeID) {
+	p := e.s.core.View().Partition(cluster.TP{Topic: t.ID, Partition: partition})
+	return e.s.core.Leads(t, partition), p == nil || slices.Contains(p.ISR, e.s.nodeID)
+}
+
+// Ask implements unread.Leaders.
+func (e *leaderEnds) Ask(t *store.Topic, partition int32) (ends unread.Ends, ok bool) {
+	p := e.s.core.View().Partition(cluster.TP{Topic: t.ID, Partition: partition})
+	if p == nil {
 		return ends, false
 	}
 
@@ -45,24 +52,18 @@ func (e *leaderEnds) of(t *store.Topic, partition int32) (ends metrics.Ends, ok 
 
 // askAll asks the other nodes at once, so that the waits for silent ones do not add up.
 func (e *leaderEnds) askAll() {
-	e.byNode = map[int32]func() map[store.TP]metrics.Ends{}
-	e.s.mu.Lock()
-	starting := e.s.inProcess == nil // the admin port opens before the node has its own client
-	e.s.mu.Unlock()
-	if starting {
-		return
-	}
+	e.byNode = map[int32]func() map[store.TP]unread.Ends{}
 
 	live, _ := consoleSource{e.s}.Nodes()
 	for _, node := range live {
 		if node != e.s.nodeID {
-			e.byNode[node] = sync.OnceValue(func() map[store.TP]metrics.Ends { return e.ask(node) })
+			e.byNode[node] = sync.OnceValue(func() map[store.TP]unread.Ends { return e.ask(node) })
 			go e.byNode[node]()
 		}
 	}
 }
 
-func (e *leaderEnds) ask(node int32) map[store.TP]metrics.Ends {
+func (e *leaderEnds) ask(node int32) map[store.TP]unread.Ends {
 	ctx, cancel := clock.WithTimeout(context.Background(), e.s.clk, leadersWait)
 	defer cancel()
 	report, err := consoleSource{e.s}.Ask(ctx, node, &console.Query{Logs: true})
@@ -71,12 +72,20 @@ func (e *leaderEnds) ask(node int32) map[store.TP]metrics.Ends {
 		return nil
 	}
 
-	all := map[store.TP]metrics.Ends{}
+	all := map[store.TP]unread.Ends{}
 	for _, t := range report.Logs {
 		for _, l := range t.Logs {
 			tp := store.TP{Topic: t.Topic, Partition: l.Partition}
-			all[tp] = metrics.Ends{Start: l.Start, Stable: l.Stable - l.Dropped, High: l.High}
+			all[tp] = unread.Ends{Start: l.Start, Stable: l.Stable, High: l.High, Dropped: l.Dropped, Bytes: l.Bytes}
 		}
 	}
 	return all
+}
+
+// attachUnread lets the node measure its groups and queues. It needs the node's own client.
+func attachUnread(s *Server) {
+	s.unread.Attach(unread.Node{
+		Groups: s.engine.Groups().Summaries, Store: s.store, Client: s.front.As(front.Owner),
+		Leaders: func() unread.Leaders { return &leaderEnds{s: s} },
+	})
 }

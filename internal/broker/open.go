@@ -13,6 +13,7 @@ import (
 	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
 	"sekali/internal/metrics"
+	"sekali/internal/metrics/unread"
 	corenode "sekali/internal/node"
 	"sekali/internal/share/hold"
 	"sekali/internal/vfs"
@@ -104,6 +105,8 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	}
 	s.cfg.Txns.Events = s.metrics.TxnEvents(s.log, s.complaints.Warn)
 	s.cfg.Groups.Events = s.metrics.GroupEvents(s.complaints.Warn)
+	s.unread = unread.New(s.clk, s.log)
+	s.cfg.Groups.Events.Left = s.unread.Left
 	s.cfg.Txns.IDExpiry = func() int64 { return s.settings.Current().Txns.IDExpireMs }
 	s.cfg.Groups.Retention = func() int64 { return s.settings.Current().Groups.RetainMs }
 	s.cfg.Groups.Settings = s.settings.OfGroup
@@ -129,9 +132,8 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.metrics.WatchTxns(s.engine.Txns(), s.clk)
 	s.metrics.WatchKept(metrics.OfTxns, s.engine.Txns().Kept)
 	s.metrics.WatchKept(metrics.OfGroups, s.engine.Groups().Kept)
-	leaders := func() metrics.Leaders { return (&leaderEnds{s: s}).of }
-	s.metrics.WatchGroups(s.engine.Groups(), s.store, leaders, s.clk)
-	s.metrics.WatchQueues(s.engine.Groups().Queues(), s.store, leaders, s.clk)
+	s.metrics.WatchGroups(s.engine.Groups(), s.store, s.unread, s.clk)
+	s.metrics.WatchQueues(s.engine.Groups().Queues(), s.unread, s.clk)
 	s.metrics.ShowVersion(s.cfg.Version)
 	s.metrics.WatchCertificates(s.certificates())
 	s.metrics.WatchOAuth(oauth.Mechanism, oauthKeys(s.securities))
@@ -158,6 +160,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	}
 	s.startCopies()
 	s.openInProcess()
+	attachUnread(s)
 	s.letters = newDeadLetters(s)
 	return s.openWeb(ctx)
 }

@@ -29,6 +29,7 @@ import (
 	"sekali/internal/front"
 	"sekali/internal/metrics"
 	"sekali/internal/metrics/telemetry"
+	"sekali/internal/metrics/unread"
 	corenode "sekali/internal/node"
 	"sekali/internal/share/deadletter"
 	"sekali/internal/share/hold"
@@ -67,6 +68,7 @@ type Server struct {
 	metrics    *metrics.Metrics
 	clients    *telemetry.Table
 	openAges   *metrics.OpenAges
+	unread     *unread.Watcher
 	settings   *settings.Live
 	admin      *admin.Server
 	copies     *copyServer // nil: none can be taken
@@ -158,6 +160,7 @@ func (s *Server) Serve() error {
 	s.serveWeb()
 	s.goroutines.Go(s.letters.Run)
 	s.goroutines.Go(watchQueues(s))
+	s.goroutines.Go(func() { s.unread.Run(s.stopped) })
 	s.goroutines.Go(checkOriginals(s))
 	s.goroutines.Go(func() { s.holds.Run(s.shareAPI.Holder(), s.stopped) })
 	if s.clustered {

@@ -1,16 +1,13 @@
 package metrics
 
 import (
-	"cmp"
-	"slices"
-	"strings"
+	"context"
 
 	"sekali/group"
 	"sekali/internal/clock"
 	"sekali/internal/metrics/series"
-	"sekali/internal/node/holes"
+	"sekali/internal/metrics/unread"
 	"sekali/internal/share"
-	"sekali/plog"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,54 +16,60 @@ import (
 // groupCollector asks the groups at the time of a scrape: how many there are in which state, their members, and how far
 // behind the last stable offset what they committed lies. It implements series.Collector.
 type groupCollector struct {
-	groups  *group.Manager
-	store   *store.Store
-	leaders func() Leaders
+	groups *group.Manager
+	store  *store.Store
+	unread *unread.Watcher
 
-	states, members, lag, behind *series.Desc
+	states, members, lag, behind, age, lost *series.Desc
 }
 
 // WatchGroups shows the groups from now on; it is called once.
-func (m *Metrics) WatchGroups(g *group.Manager, s *store.Store, leaders func() Leaders, clk clock.Clock) {
+func (m *Metrics) WatchGroups(g *group.Manager, s *store.Store, u *unread.Watcher, clk clock.Clock) {
 	desc := series.NewDesc
 	m.registerDeadlined(OfGroups, &groupCollector{
-		groups: g, store: s, leaders: leaders,
+		groups: g, store: s, unread: u,
 		states:  desc("sekali_groups", "Groups by protocol and state.", "type", "state"),
 		members: desc("sekali_group_members", "Members of all groups, by protocol.", "type"),
 		lag: desc("sekali_group_lag", "Offsets between what a group committed and the last stable offset, summed over "+
 			"the partitions it committed for; told for the 500 groups of the largest lag.", "group"),
 		behind: desc("sekali_groups_behind", "Groups whose committed offsets lie below the last stable offset."),
+		age: desc("sekali_group_oldest_age_seconds", "The age of the oldest record that a group has not committed, by "+
+			"its timestamp; for the 500 groups with the oldest.", "group"),
+		lost: desc("sekali_group_lost_records", "Offsets that were deleted before a group had read them, or that were "+
+			"unread when its offsets expired. They count until an hour after it has moved on; for the 500 groups with "+
+			"the most.", "group"),
 	}, clk)
 }
 
-// groupLag is one group with the offsets it has not committed.
-type groupLag struct {
-	id  string
-	lag int64
-}
+// survey lists the groups that this node coordinates, and those with their offsets; false while a single node loads
+// them.
+func (c *groupCollector) survey() (infos []group.Info, groups []group.Summary, ok bool) {
+	if !c.store.Clustered() {
+		loading := make(chan bool, 1)
+		c.groups.List(nil, nil, func(all []group.Info, code *kerr.Error) {
+			infos = all
+			loading <- code != nil
+		})
+		if <-loading {
+			return nil, nil, false
+		}
+	}
 
-// survey lists the groups and their lags, the largest first; false while they are being loaded.
-func (c *groupCollector) survey() (infos []group.Info, lags []groupLag, ok bool) {
+	listed := make(chan []group.Summary, 1)
+	c.groups.Summaries(func(all []group.Summary) { listed <- all })
+	groups = <-listed
+
 	if c.store.Clustered() {
-		infos, lags = c.surveyShards()
-		return infos, lags, true
+		for _, g := range groups {
+			infos = append(infos, g.Info)
+		}
 	}
-	type answer struct {
-		infos []group.Info
-		code  *kerr.Error
-	}
-	listed := make(chan answer, 1)
-	c.groups.List(nil, nil, func(infos []group.Info, code *kerr.Error) { listed <- answer{infos, code} })
-	a := <-listed
-	if a.code != nil {
-		return nil, nil, false
-	}
-	return a.infos, c.lags(a.infos), true
+	return infos, groups, true
 }
 
 // Collect implements series.Collector. While the groups are being loaded it tells nothing.
 func (c *groupCollector) Collect(out series.Sink) {
-	infos, lags, ok := c.survey()
+	infos, groups, ok := c.survey()
 	if !ok {
 		return
 	}
@@ -86,82 +89,41 @@ func (c *groupCollector) Collect(out series.Sink) {
 	for kind, n := range members {
 		gauge(c.members, float64(n), kind)
 	}
-	behind := 0
-	for _, g := range lags {
-		if g.lag > 0 {
+	c.showBacklogs(out, groups)
+}
+
+// showBacklogs covers the groups that have committed something, and those whose offsets have gone with a loss.
+func (c *groupCollector) showBacklogs(out series.Sink, groups []group.Summary) {
+	backlogs := map[string]*unread.Backlog{}
+	for _, g := range groups {
+		if len(g.Offsets) > 0 {
+			backlogs[g.Group] = new(unread.Backlog)
+		}
+	}
+	for _, at := range c.unread.Measure(context.Background(), groups) {
+		backlogs[at.Group].Add(at.Backlog)
+	}
+
+	var lags, ages, used, losses []figure
+	lost, behind := c.unread.Lost(), 0
+	for id, b := range backlogs {
+		lags = append(lags, figure{id, float64(b.Lag)})
+		ages = append(ages, figure{id, b.Age.Seconds()})
+		used = append(used, figure{id, b.Used})
+		losses = append(losses, figure{id, float64(lost[id])})
+		if b.Lag > 0 {
 			behind++
 		}
 	}
-	gauge(c.behind, float64(behind))
-	showLags(out, c.lag, lags)
-}
-
-// showLags makes series of the first lags.
-func showLags(out series.Sink, desc *series.Desc, lags []groupLag) {
-	seen := map[string]bool{}
-	for _, g := range lags[:min(len(lags), groupSeriesMax)] {
-		if name := labelText(g.id); !seen[name] {
-			seen[name] = true
-			out.Gauge(desc, float64(g.lag), name)
+	for id, offsets := range lost {
+		if backlogs[id] == nil {
+			losses = append(losses, figure{id, float64(offsets)})
 		}
 	}
-}
 
-// lags computes the lag of every group that committed something, the largest first.
-func (c *groupCollector) lags(infos []group.Info) []groupLag {
-	type fetched struct {
-		id  string
-		all map[group.TP]group.Fetched
-	}
-	answers := make(chan fetched, len(infos))
-	for _, in := range infos {
-		c.groups.Fetch(group.FetchIn{Member: group.Member{Group: in.Group, Generation: -1}},
-			func(all map[group.TP]group.Fetched, _ *kerr.Error) { answers <- fetched{in.Group, all} })
-	}
-	catalog, leaders := c.store.Catalog(), c.leaders()
-	var out []groupLag
-	for range infos {
-		f := <-answers
-		if len(f.all) == 0 {
-			continue
-		}
-		out = append(out, lagOf(catalog, leaders, f.id, f.all))
-	}
-	sortLags(out)
-	return out
-}
-
-func lagOf(c *store.Catalog, leaders Leaders, id string, offsets map[group.TP]group.Fetched) groupLag {
-	g := groupLag{id: id}
-	for tp, at := range offsets {
-		g.lag += behind(c, leaders, tp, at.Offset.Offset)
-	}
-	return g
-}
-
-func sortLags(lags []groupLag) {
-	slices.SortFunc(lags, func(a, b groupLag) int {
-		return cmp.Or(cmp.Compare(b.lag, a.lag), strings.Compare(a.id, b.id))
-	})
-}
-
-// behind is how many offsets a reader at this one has yet to read; what lies below the log start is gone.
-func behind(c *store.Catalog, leaders Leaders, tp group.TP, offset int64) int64 {
-	t := c.ByName[tp.Topic]
-	if t == nil || int(tp.Partition) >= len(t.Partitions) || offset < 0 {
-		return 0
-	}
-	if at, ok := leaders(t, tp.Partition); ok {
-		return max(at.Stable-max(offset, at.Start), 0)
-	}
-	l := t.Partitions[tp.Partition]
-	if l == nil || l.Err() != nil {
-		return 0
-	}
-	at := plog.Tiered(l).Offsets()
-	from := max(offset, at.Start)
-	if t.Config.IDs.WindowMs > 0 { // most consumers never commit past dropped duplicates at the end
-		return holes.End(l, from, at.Stable) - from
-	}
-	return max(at.Stable-from, 0)
+	out.Gauge(c.behind, float64(behind))
+	showLargest(out, c.lag, lags)
+	showLargest(out, c.age, ages)
+	showLargest(out, retentionUsed, used)
+	showLargest(out, c.lost, losses)
 }

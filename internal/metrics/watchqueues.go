@@ -2,26 +2,26 @@ package metrics
 
 import (
 	"context"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/clock"
 	"sekali/internal/metrics/series"
+	"sekali/internal/metrics/unread"
 	"sekali/internal/share"
 	"sekali/internal/share/queues"
-	"sekali/store"
 )
 
 // queueCollector covers the queues that this node coordinates.
 type queueCollector struct {
-	queues  *queues.Service
-	store   *store.Store
-	leaders func() Leaders
+	queues *queues.Service
+	unread *unread.Watcher
 
 	clk clock.Clock
 
-	count, lag, records *series.Desc
-	figures             []*series.Desc // as queueFigures
+	count, lag, dueAge, records *series.Desc
+	figures                     []*series.Desc // as queueFigures
 }
 
 // queueFigures are shown for the same queues as the lag.
@@ -56,16 +56,18 @@ type queueSums struct {
 }
 
 // WatchQueues shows the queues from now on. It is called once.
-func (m *Metrics) WatchQueues(q *queues.Service, s *store.Store, leaders func() Leaders, clk clock.Clock) {
+func (m *Metrics) WatchQueues(q *queues.Service, u *unread.Watcher, clk clock.Clock) {
 	var figures []*series.Desc
 	for _, f := range queueFigures {
 		figures = append(figures, series.NewDesc(f.name, f.help, "group"))
 	}
 	m.registerDeadlined("queues", &queueCollector{
-		queues: q, store: s, leaders: leaders, clk: clk, figures: figures,
+		queues: q, unread: u, clk: clk, figures: figures,
 		count: series.NewDesc("sekali_queues", "Queues, which are share groups."),
 		lag: series.NewDesc("sekali_queue_lag",
 			"Offsets below the high watermark that are not done, for the 500 queues with the most.", "group"),
+		dueAge: series.NewDesc("sekali_queue_due_age_seconds", "For how long a queue's oldest due record has been due. "+
+			"Delayed and parked records do not count; for the 500 queues with the oldest.", "group"),
 		records: series.NewDesc("sekali_queue_records", "Records that queues have delivered and that are not done.", "state"),
 	}, clk)
 
@@ -97,53 +99,55 @@ func (m *Metrics) DeadLettersFailed() { m.deadLetterFailures.Inc() }
 func (c *queueCollector) Collect(out series.Sink) {
 	listed := make(chan []share.Queue, 1)
 	c.queues.All(func(all []share.Queue) { listed <- all })
+	all := <-listed
 
-	var lags []groupLag
 	var available, acquired, staged, dead int64
-	catalog, leaders := c.store.Catalog(), c.leaders()
-	byID := map[string]share.Queue{}
-	for _, q := range <-listed {
-		g := groupLag{id: q.Group}
+	for _, q := range all {
 		for _, p := range q.Partitions {
 			available += p.Available
 			acquired += p.Acquired
 			staged += p.Staged
 			dead += p.Dead
-
-			if t := catalog.ByID[p.ID]; t != nil && int(p.Partition) < len(t.Partitions) {
-				if at, ok := leaders(t, p.Partition); ok {
-					g.lag += p.Lag(at.High)
-				} else if l := t.Partitions[p.Partition]; l != nil && l.Err() == nil {
-					g.lag += p.Lag(l.Offsets().High)
-				}
-			}
 		}
-		lags = append(lags, g)
-		byID[q.Group] = q
 	}
 
-	out.Gauge(c.count, float64(len(lags)))
+	out.Gauge(c.count, float64(len(all)))
 	out.Gauge(c.records, float64(available), "available")
 	out.Gauge(c.records, float64(acquired), "locked")
 	out.Gauge(c.records, float64(staged), "claimed")
 	out.Gauge(c.records, float64(dead), "dead")
-	sortLags(lags)
-	showLags(out, c.lag, lags)
 
-	// Only the queues with the most lag get these figures, and of two with the same label only the first.
-	var shown []share.Queue
-	seen := map[string]bool{}
-	for _, g := range lags[:min(len(lags), groupSeriesMax)] {
-		if name := labelText(g.id); !seen[name] {
-			shown = append(shown, byID[g.id])
-			seen[name] = true
-		}
+	measured := c.unread.MeasureQueues(all)
+	var lags []figure
+	byID := map[string]share.Queue{}
+	for i, q := range all {
+		lags = append(lags, figure{q.Group, float64(measured.Backlogs[i].Lag)})
+		byID[q.Group] = q
 	}
 
+	// Only the queues with the most lag get the queueFigures.
+	var shown []share.Queue
+	for _, f := range showLargest(out, c.lag, lags) {
+		shown = append(shown, byID[f.id])
+	}
+
+	// Both may wait for a second, and a scrape has no time for one after the other.
+	var dating sync.WaitGroup
+	dating.Go(func() { measured.Date(context.Background()) })
 	c.queues.Date(context.Background(), shown...)
+	dating.Wait()
+
 	for _, q := range shown {
 		c.showFigures(out, q)
 	}
+
+	var ages, used []figure
+	for i, b := range measured.Backlogs {
+		ages = append(ages, figure{all[i].Group, b.Age.Seconds()})
+		used = append(used, figure{all[i].Group, b.Used})
+	}
+	showLargest(out, c.dueAge, ages)
+	showLargest(out, retentionUsed, used)
 }
 
 func (c *queueCollector) showFigures(out series.Sink, q share.Queue) {

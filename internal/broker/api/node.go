@@ -10,6 +10,7 @@ import (
 	"sekali/internal/broker/settings"
 	"sekali/internal/metrics"
 	"sekali/internal/metrics/telemetry"
+	"sekali/internal/metrics/unread"
 	corenode "sekali/internal/node"
 	"sekali/meta"
 	"sekali/store"
@@ -31,6 +32,7 @@ type Node struct {
 	Limiter    *quota.Limiter
 	Metrics    *metrics.Metrics
 	OpenAges   *metrics.OpenAges
+	Unread     *unread.Watcher
 	Clients    *telemetry.Table
 	Complaints *Complaints
 	Stopped    <-chan struct{} // closed when the server begins to stop

@@ -11,6 +11,7 @@ import (
 	"sekali/engine"
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
+	"sekali/internal/metrics/unread"
 	"sekali/store"
 )
 
@@ -23,6 +24,7 @@ type Handlers struct {
 	log        *slog.Logger
 	clk        clock.Clock
 	complaints *api.Complaints
+	unread     *unread.Watcher
 	clustered  bool
 }
 
@@ -30,6 +32,6 @@ type Handlers struct {
 func New(n *api.Node) *Handlers {
 	return &Handlers{
 		store: n.Store, engine: n.Engine, topology: n.Topology, authorizer: n.Authorizer, log: n.Config.Log,
-		clk: n.Config.Clock, complaints: n.Complaints, clustered: n.Config.Cluster != nil,
+		clk: n.Config.Clock, complaints: n.Complaints, clustered: n.Config.Cluster != nil, unread: n.Unread,
 	}
 }

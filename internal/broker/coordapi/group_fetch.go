@@ -9,6 +9,7 @@ import (
 
 	"sekali/group"
 	"sekali/internal/broker/api"
+	"sekali/internal/front/fronttag"
 	"sekali/store"
 )
 
@@ -44,6 +45,11 @@ func (s *Handlers) OffsetFetch(r *api.Request) kmsg.Response {
 			}
 			for _, t := range wanted {
 				out.Topics = append(out.Topics, t.answer(found, req.Version >= api.CommitByID))
+			}
+
+			// A measurement may wait, so a request gets only one.
+			if len(req.Groups) == 1 && fronttag.Marked(&g.UnknownTags) {
+				s.tagUnread(r.Caller.Context(), &out, wanted, found)
 			}
 		}
 		resp.Groups = append(resp.Groups, out)

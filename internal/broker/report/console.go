@@ -1,7 +1,9 @@
 package report
 
 import (
+	"context"
 	"iter"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,7 +15,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/internal/cluster"
-	"sekali/internal/node/holes"
+	"sekali/internal/metrics/unread"
 	"sekali/internal/web/console"
 	"sekali/plog"
 	"sekali/store"
@@ -151,13 +153,11 @@ func (s *Reporter) logsOf(t *store.Topic) console.TopicLogs {
 	out := console.TopicLogs{Topic: t.Name}
 	for i := range int32(len(t.Partitions)) {
 		if l := s.servedLog(t, i); l != nil {
-			at, ids := plog.Tiered(l).Offsets(), l.IDStats()
+			at, ids := s.unread.LocalEnds(t, i, l), l.IDStats()
 			out.Logs = append(out.Logs, console.Log{
-				Partition: i, Start: at.Start, Stable: at.Stable, High: at.High, Bytes: l.Size(), IDs: ids.IDs, IDAge: ids.Age,
+				Partition: i, Start: at.Start, Stable: at.Stable, High: at.High, Bytes: at.Bytes, IDs: ids.IDs, IDAge: ids.Age,
+				Dropped: at.Dropped,
 			})
-			if t.Config.IDs.WindowMs > 0 {
-				out.Logs[len(out.Logs)-1].Dropped = at.Stable - holes.End(l, at.Start, at.Stable)
-			}
 		}
 	}
 	return out
@@ -223,15 +223,22 @@ func (s *Reporter) reportGroups(r *console.Report, q *console.Query) {
 
 	listed := make(chan []group.Summary, 1)
 	s.engine.Groups().Summaries(func(all []group.Summary) { listed <- all })
-	for _, g := range <-listed {
-		if q.Members && g.Group != q.Group {
-			continue
-		}
+	groups := slices.DeleteFunc(<-listed, func(g group.Summary) bool { return q.Members && g.Group != q.Group })
 
+	var standings map[groupPartition]*unread.Standing
+	if q.Unread {
+		standings = s.standings(groups)
+	}
+
+	for _, g := range groups {
 		out := console.Group{ID: g.Group, Type: g.Type, State: g.State, Size: g.Size}
 		for tp, at := range g.Offsets {
-			if at.Offset.Offset >= 0 {
-				out.Offsets = append(out.Offsets, console.Committed{TP: consoleTP(tp), Offset: at.Offset.Offset})
+			c := console.Committed{TP: consoleTP(tp), Offset: at.Offset.Offset}
+			if found := standings[groupPartition{g.Group, c.TP}]; found != nil {
+				c.Measured, c.Oldest, c.Lost = true, found.Age, found.Lost
+			}
+			if c.Offset >= 0 {
+				out.Offsets = append(out.Offsets, c)
 			}
 		}
 		if q.Members {
@@ -242,6 +249,22 @@ func (s *Reporter) reportGroups(r *console.Report, q *console.Query) {
 		}
 		r.Groups = append(r.Groups, out)
 	}
+}
+
+type groupPartition struct {
+	group string
+	tp    console.TP
+}
+
+func (s *Reporter) standings(groups []group.Summary) map[groupPartition]*unread.Standing {
+	all := s.unread.Measure(context.Background(), groups)
+
+	byKey := make(map[groupPartition]*unread.Standing, len(all))
+	for i := range all {
+		tp := all[i].TP()
+		byKey[groupPartition{all[i].Group, console.TP{Topic: tp.Topic, Partition: tp.Partition}}] = &all[i]
+	}
+	return byKey
 }
 
 func consoleTP(tp group.TP) console.TP { return console.TP{Topic: tp.Topic, Partition: tp.Partition} }

@@ -16,6 +16,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/metrics"
 	"sekali/internal/metrics/telemetry"
+	"sekali/internal/metrics/unread"
 	corenode "sekali/internal/node"
 	"sekali/store"
 )
@@ -33,6 +34,7 @@ type Reporter struct {
 	metrics   *metrics.Metrics
 	clients   *telemetry.Table
 	openAges  *metrics.OpenAges
+	unread    *unread.Watcher
 	audit     *audit.Log
 	log       *slog.Logger
 	clk       clock.Clock
@@ -49,8 +51,8 @@ type Reporter struct {
 // New returns the reporter of a node. listener returns the name and the address that the console shows.
 func New(n *api.Node, a *adminapi.Handlers, c *coordapi.Handlers, listener func() (name, address string)) *Reporter {
 	return &Reporter{
-		audit: n.Audit,
-		cfg:   n.Config, settings: n.Settings, core: n.Core, store: n.Store, engine: n.Engine, topology: n.Topology,
+		audit: n.Audit, unread: n.Unread,
+		cfg: n.Config, settings: n.Settings, core: n.Core, store: n.Store, engine: n.Engine, topology: n.Topology,
 		quotas: n.Quotas, limiter: n.Limiter, metrics: n.Metrics, clients: n.Clients, openAges: n.OpenAges,
 		log: n.Config.Log, clk: n.Config.Clock, clusterID: n.Store.ClusterID(), nodeID: n.Store.NodeID(),
 		clustered: n.Config.Cluster != nil, adminAPI: a, coordAPI: c, listener: listener,

@@ -5,23 +5,21 @@ package watch
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"sync"
+	"math"
 	"sync/atomic"
 	"time"
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster/status"
 	"sekali/internal/front"
+	"sekali/internal/front/dates"
 	"sekali/internal/share"
 )
 
 const (
-	lookEvery   = 5 * time.Second // for findings
-	readWait    = time.Second     // for the timestamps of one call
-	readsAtOnce = 16
-	knownMax    = 1 << 14 // timestamps that are remembered
+	lookEvery   = 5 * time.Second  // for findings
+	remembered  = 10 * time.Minute // a timestamp that nobody asks for
 	findingsMax = 100
 )
 
@@ -39,68 +37,64 @@ type Config struct {
 type Watcher struct {
 	c        Config
 	findings atomic.Pointer[[]status.Finding]
-
-	mu    sync.Mutex
-	known map[place]int64
-}
-
-type place struct {
-	share.TP
-	offset int64
+	dates    *dates.Reader
 }
 
 // New returns a Watcher that has no findings before Run.
 func New(c Config) *Watcher {
-	w := &Watcher{c: c, known: map[place]int64{}}
+	w := &Watcher{c: c, dates: dates.New(c.Node, c.Clock)}
 	w.findings.Store(new([]status.Finding))
 	return w
 }
 
-// Date fills in the OldestMs of each partition, as far as the reads end within readWait (queues.Hooks.Date).
+// Date fills in the OldestMs of each partition, as far as the reads end within dates.Wait (queues.Hooks.Date).
 func (w *Watcher) Date(ctx context.Context, all []share.Queue) {
-	ctx, cancel := clock.WithTimeout(ctx, w.c.Clock, readWait)
-	defer cancel()
-
-	var reads sync.WaitGroup
-	turns := make(chan struct{}, readsAtOnce)
+	var asks []dates.Ask
 	for _, q := range all {
 		for i := range q.Partitions {
-			p := &q.Partitions[i]
-			turns <- struct{}{}
-			reads.Go(func() {
-				p.OldestMs = w.timeOf(ctx, place{p.TP, p.Start})
-				<-turns
-			})
+			asks = append(asks, askAt(q.Partitions[i].TP, q.Partitions[i].Start))
 		}
 	}
-	reads.Wait()
+	w.answer(ctx, asks)
+
+	for _, q := range all {
+		for i := range q.Partitions {
+			q.Partitions[i].OldestMs, asks = asks[0].Ms, asks[1:]
+		}
+	}
 }
 
-// timeOf returns the timestamp of the first committed record from a place on, or 0.
-func (w *Watcher) timeOf(ctx context.Context, at place) int64 {
-	w.mu.Lock()
-	ms, known := w.known[at]
-	w.mu.Unlock()
-	if known || ctx.Err() != nil {
-		return ms
-	}
+func askAt(tp share.TP, offset int64) dates.Ask {
+	at := dates.Place{TopicID: tp.ID, Partition: tp.Partition, Offset: offset}
+	return dates.Ask{Place: at, Topic: tp.Topic, End: math.MaxInt64}
+}
 
-	page, err := w.c.Node.Read(ctx, front.Position{Topic: at.Topic, Partition: at.Partition, Offset: at.offset},
-		front.ReadOptions{MaxRecords: 1, MaxBytes: 4 << 10, TopicID: at.ID})
-	switch e, _ := errors.AsType[*front.Error](err); {
-	case errors.Is(err, front.ErrOutOfRange) && at.offset < e.Start:
-		return w.timeOf(ctx, place{at.TP, e.Start})
-	case err != nil || len(page.Records) == 0:
-		return 0
-	}
+// answer dates the asks. One below the start of its log gets the time of the first record that is left.
+func (w *Watcher) answer(ctx context.Context, asks []dates.Ask) {
+	ctx, cancel := clock.WithTimeout(ctx, w.c.Clock, dates.Wait)
+	defer cancel()
+	w.dates.Date(ctx, asks, len(asks))
 
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.known) == knownMax {
-		clear(w.known)
+	var moved []dates.Ask
+	for _, a := range asks {
+		if a.Start > a.Offset {
+			moved = append(moved, askAt(share.TP{Topic: a.Topic, ID: a.TopicID, Partition: a.Partition}, a.Start))
+		}
 	}
-	w.known[at] = max(page.Records[0].Time.UnixMilli(), 0)
-	return w.known[at]
+	w.dates.Date(ctx, moved, len(moved))
+
+	for i := range asks {
+		if asks[i].Start > asks[i].Offset {
+			asks[i].Ms, moved = moved[0].Ms, moved[1:]
+		}
+	}
+}
+
+// timeOf returns the timestamp of the first committed record from an offset on, or 0.
+func (w *Watcher) timeOf(ctx context.Context, tp share.TP, offset int64) int64 {
+	asks := []dates.Ask{askAt(tp, offset)}
+	w.answer(ctx, asks)
+	return asks[0].Ms
 }
 
 // Findings names parked records, and delayed ones that retention threatens. It waits for nothing.
@@ -114,6 +108,7 @@ func (w *Watcher) Run(stop <-chan struct{}) {
 		select {
 		case all := <-listed:
 			w.findings.Store(new(w.look(all, stop)))
+			w.dates.Forget(remembered)
 		case <-stop:
 		}
 	}
@@ -159,7 +154,7 @@ func (w *Watcher) threat(q *share.Queue, p *share.Progress) (text, help string) 
 		return "", ""
 	}
 
-	ctx, cancel := clock.WithTimeout(context.Background(), w.c.Clock, readWait)
+	ctx, cancel := clock.WithTimeout(context.Background(), w.c.Clock, dates.Wait)
 	defer cancel()
 
 	ms, bytes := w.c.Retention(p.ID)
@@ -170,7 +165,7 @@ func (w *Watcher) threat(q *share.Queue, p *share.Progress) (text, help string) 
 	date := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 	for i := 0; ms >= 0 && i < len(p.Exposed); i++ {
 		e := p.Exposed[i]
-		if written := w.timeOf(ctx, place{p.TP, e.Offset}); written > 0 && e.Due-written > ms {
+		if written := w.timeOf(ctx, p.TP, e.Offset); written > 0 && e.Due-written > ms {
 			return fmt.Sprintf("delays offset %d until %s, but retention may delete it from %s on", e.Offset, date(e.Due),
 				date(written+ms)), share.HoldAdvice
 		}

@@ -117,7 +117,7 @@ func hostileReport(*Query) *Report {
 		Logs: []TopicLogs{{hostile, []Log{{High: 1}}}},
 		Held: []Held{{TP: tp, PID: 7, High: 1}},
 		Txns: []Txn{{ID: hostile, PID: 7, Token: "7:0:1", Partitions: []TP{tp}}},
-		Groups: []Group{{ID: hostile, Offsets: []Committed{{tp, 0, nil}},
+		Groups: []Group{{ID: hostile, Offsets: []Committed{{TP: tp, Offset: 0}},
 			Members: []Member{{hostile, hostile, hostile, hostile, []TP{tp}}}},
 			{ID: hostile + "q", Type: "share"}},
 		Producers: []telemetry.Summary{{Key: "k", Client: telemetry.Client{Principal: hostile, ID: hostile, Host: hostile},
@@ -236,8 +236,8 @@ func TestWhoHoldsAPartition(t *testing.T) {
 					held = nil
 				}
 				return &Report{Held: held, Txns: []Txn{c.txn}, Loading: c.loads, Groups: []Group{
-					{ID: "behind", Offsets: []Committed{{tp, 10, nil}}},
-					{ID: "uncommitted", Offsets: []Committed{{tp, 12, nil}}}}}
+					{ID: "behind", Offsets: []Committed{{TP: tp, Offset: 10}}},
+					{ID: "uncommitted", Offsets: []Committed{{TP: tp, Offset: 12}}}}}
 			}), "transactions"), c.want...)
 		})
 	}

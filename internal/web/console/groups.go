@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"time"
 
 	"sekali/auth"
 	"sekali/internal/share"
@@ -14,9 +15,23 @@ type groupRow struct {
 	Group
 	Topics  int
 	Lag     int64
+	Unread  unread
 	Sum     Backlog // of a queue
 	Partial bool    // some leader has not reported, so Lag is a lower bound
 	Listed  bool    // the viewer may list it, but not describe it
+}
+
+// unread is what a consumer group has not read in some partitions.
+type unread struct {
+	Oldest  time.Duration
+	Lost    int64
+	Unknown bool // for one of them
+}
+
+func (u *unread) add(c *Committed) {
+	u.Oldest = max(u.Oldest, c.Oldest)
+	u.Lost += c.Lost
+	u.Unknown = u.Unknown || !c.Measured
 }
 
 // Badge is the state of the group.
@@ -62,6 +77,7 @@ func newGroupRow(g Group, logs map[TP]*Log, counts func(topic string) bool) grou
 		}
 
 		topics[c.TP.Topic] = true
+		r.Unread.add(&c)
 		if c.Queue != nil {
 			r.Sum.add(c.Queue)
 		}
@@ -81,7 +97,7 @@ func sortByLag(rows []groupRow) {
 }
 
 func (v *visit) groups() (any, *failure) {
-	return v.listGroups(Query{Groups: true, Logs: true}, false), nil
+	return v.listGroups(Query{Groups: true, Unread: true, Logs: true}, false), nil
 }
 
 // listGroups lists the queues, or the other groups.
@@ -111,6 +127,7 @@ type offsetRow struct {
 	Offset int64 // -1: none is committed
 	Log    *Log
 	Lag    int64
+	Unread unread
 	Member *Member
 	Queue  *Backlog
 }
@@ -130,7 +147,7 @@ func (v *visit) group() (any, *failure) {
 		return nil, v.denied(auth.Describe, auth.Group, id)
 	}
 
-	reports := v.survey(Query{Groups: true, Members: true, Group: id, Logs: true})
+	reports := v.survey(Query{Groups: true, Members: true, Unread: true, Group: id, Logs: true})
 	found := groupsIn(reports)
 	if len(found) == 0 && !v.complete() {
 		return nil, unavailable("The group's coordinator may be among the nodes that did not report.")
@@ -149,13 +166,14 @@ func (v *visit) group() (any, *failure) {
 		m := &g.Members[i]
 		m.Assigned = slices.DeleteFunc(m.Assigned, func(tp TP) bool { return !sees(tp.Topic) })
 		for _, tp := range m.Assigned {
-			byTP[tp] = offsetRow{TP: tp, Offset: -1, Log: logs[tp], Member: m}
+			byTP[tp] = offsetRow{TP: tp, Offset: -1, Log: logs[tp], Unread: unread{Unknown: true}, Member: m}
 		}
 	}
 
 	for _, c := range g.Offsets {
 		if sees(c.TP.Topic) {
 			r := offsetRow{TP: c.TP, Offset: c.Offset, Log: logs[c.TP], Member: byTP[c.TP].Member, Queue: c.Queue}
+			r.Unread.add(&c)
 			if r.Log != nil {
 				r.Lag = c.lag(r.Log)
 			}

@@ -38,7 +38,7 @@ func (b *queueBook) Letters(ctx context.Context, _ string, _ int) (*queueadmin.P
 func overQueue(book *queueBook, edit func(*Group)) *Console {
 	g := Group{ID: "q", Type: share.Type, State: "Empty", Ordered: true, HasSettings: true, LetterTopic: "dlq.q",
 		Settings: map[string]string{"share.delivery.count.limit": "10"},
-		Offsets:  []Committed{{TP{"t", 0}, 0, &Backlog{Letters: 1, Held: 3}}}}
+		Offsets:  []Committed{{TP: TP{"t", 0}, Queue: &Backlog{Letters: 1, Held: 3}}}}
 	edit(&g)
 
 	c := over(func(*Query) *Report {

@@ -34,6 +34,7 @@ type Query struct {
 	Groups    bool
 	Queues    bool // Groups, but only the queues
 	Members   bool // Groups covers only Group, and has its members
+	Unread    bool // Groups has the ages and the losses of consumer groups
 	Group     string
 	Producers bool
 	Usages    bool
@@ -147,6 +148,11 @@ type Committed struct {
 	TP     TP
 	Offset int64
 	Queue  *Backlog // of a share group, whose Offset is the lowest that is not done
+
+	// These need Query.Unread.
+	Measured bool          // the next two are known
+	Oldest   time.Duration // of the first unread record; 0: there is none
+	Lost     int64         // offsets that were deleted unread
 }
 
 // Backlog counts a queue's records from its start offset on, by state.

@@ -1,0 +1,133 @@
+//go:build linux
+
+package bench
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/testkit/rawclient"
+)
+
+const (
+	agesTopics, agesPartitions = 100, 30 // the partitions of each topic
+	agesGroups                 = 2000    // each reads one topic, from an offset of its own
+	agesScrapeEvery            = 15 * time.Second
+)
+
+// BenchmarkGroupAges measures the CPU time of an idle daemon with 3,000 partitions, which is scraped every 15 s: first
+// without groups, and then with 2,000 that are behind at 60,000 different places. "added-%core" is the difference,
+// which has the lags too, and must not exceed 2. The scrapes that it covers must read no record.
+func BenchmarkGroupAges(b *testing.B) {
+	const addedMax = 2
+	admin := freeAddress(b)
+	d := startDaemon(b, "admin="+admin)
+	c := d.dial()
+	awaitGroupCoordinator(c)
+
+	records := rawclient.BatchAt(time.Now().Add(-time.Hour).UnixMilli(), 0, -1, -1, -1, agesGroups/agesTopics, 100)
+	for i := range agesTopics {
+		fillTopic(d, c, fmt.Sprint("t", i), records)
+	}
+	without, _ := idleShare(d, admin, 4)
+
+	for i := range agesGroups {
+		commitAll(c, fmt.Sprint("g", i), fmt.Sprint("t", i%agesTopics), int64(i/agesTopics))
+	}
+	for fetchCount(b, admin) < agesGroups*agesPartitions { // each place is read once
+		time.Sleep(100 * time.Millisecond)
+	}
+
+	var with float64
+	for b.Loop() {
+		share, fetches := idleShare(d, admin, 4)
+		if fetches > 0 {
+			b.Errorf("the scrapes have made %d fetches", fetches)
+		}
+		with += share
+	}
+
+	with /= float64(b.N)
+	b.ReportMetric(without, "without-%core")
+	b.ReportMetric(with-without, "added-%core")
+	if with-without > addedMax {
+		b.Errorf("the groups add %.2f %% of a core, more than %d %%", with-without, addedMax)
+	}
+}
+
+func freeAddress(b *testing.B) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(b, err)
+	must(b, l.Close())
+	return l.Addr().String()
+}
+
+// fillTopic creates a topic and writes a batch to each partition.
+func fillTopic(d *daemon, c *client, topic string, records []byte) {
+	_, err := c.CreateTopic(topic, agesPartitions, nil)
+	must(d.b, err)
+
+	req := rawclient.Produce(9, topic, 0, records)
+	for p := int32(1); p < agesPartitions; p++ {
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions,
+			kmsg.ProduceRequestTopicPartition{Partition: p, Records: records})
+	}
+	for _, p := range call[*kmsg.ProduceResponse](c, req).Topics[0].Partitions {
+		must(d.b, kerr.ErrorForCode(p.ErrorCode))
+	}
+}
+
+// commitAll commits one offset for all partitions of a topic.
+func commitAll(c *client, group, topic string, offset int64) {
+	t := kmsg.OffsetCommitRequestTopic{Topic: topic}
+	for p := range int32(agesPartitions) {
+		t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p, Offset: offset})
+	}
+
+	req := &kmsg.OffsetCommitRequest{Version: 8, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{t}}
+	for _, p := range call[*kmsg.OffsetCommitResponse](c, req).Topics[0].Partitions {
+		must(c.b, kerr.ErrorForCode(p.ErrorCode))
+	}
+}
+
+// idleShare returns the percentage of a core that the daemon takes over some scrapes, and the fetches that it serves.
+// One interval passes first, for what the daemon has left to do.
+func idleShare(d *daemon, admin string, scrapes int) (percent float64, fetches int) {
+	time.Sleep(agesScrapeEvery)
+	first := fetchCount(d.b, admin)
+	before, err := d.CPU()
+	must(d.b, err)
+
+	took := timed(func() {
+		for range scrapes {
+			time.Sleep(agesScrapeEvery)
+			fetches = fetchCount(d.b, admin) - first
+		}
+	})
+
+	after, err := d.CPU()
+	must(d.b, err)
+	return 100 * (after - before).Seconds() / took.Seconds(), fetches
+}
+
+// fetchCount scrapes the daemon, and returns how many fetches it has served.
+func fetchCount(b *testing.B, admin string) (n int) {
+	resp, err := http.Get("http://" + admin + "/metrics")
+	must(b, err)
+	page, err := io.ReadAll(resp.Body)
+	must(b, err)
+	must(b, resp.Body.Close())
+
+	_, rest, _ := strings.Cut(string(page), "\nsekali_fetch_seconds_count ")
+	_, err = fmt.Sscan(rest, &n)
+	must(b, err)
+	return n
+}

@@ -1,0 +1,84 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/cli/consume"
+	"sekali/internal/clock"
+	"sekali/internal/front/fronttag"
+	"sekali/internal/share"
+)
+
+// unreadFigures tell what a consumer group has not read. They are missing where its coordinator does not tell them.
+type unreadFigures struct {
+	OldestMs *int64 `json:"oldest_age_ms,omitempty"` // 0: nothing is unread
+	Lost     *int64 `json:"lost,omitempty"`
+}
+
+func (f *unreadFigures) add(u fronttag.Unread) {
+	if f.Lost == nil {
+		f.OldestMs, f.Lost = new(int64), new(int64)
+	}
+	*f.OldestMs = max(*f.OldestMs, u.AgeMs)
+	*f.Lost += u.Lost
+}
+
+// addUnread asks the coordinator for the ages and the losses. Without a response the group is shown without them.
+func (g *describedGroup) addUnread(ctx context.Context, cl *kgo.Client) {
+	if g.Type == share.Type || len(g.Offsets) == 0 {
+		return
+	}
+
+	asked := kmsg.NewOffsetFetchRequestGroup()
+	asked.Group = g.Group
+	fronttag.Mark(&asked.UnknownTags)
+	req := kmsg.NewPtrOffsetFetchRequest()
+	req.Groups = append(req.Groups, asked)
+
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil || len(resp.Groups) != 1 {
+		return
+	}
+
+	found := map[consume.Partition]fronttag.Unread{}
+	for _, t := range resp.Groups[0].Topics {
+		for _, p := range t.Partitions {
+			if u, ok := fronttag.UnreadOf(&p.UnknownTags); ok {
+				found[consume.Partition{Topic: t.Topic, Number: p.Partition}] = u
+			}
+		}
+	}
+
+	for i := range g.Offsets {
+		o := &g.Offsets[i]
+		if u, ok := found[consume.Partition{Topic: o.Topic, Number: o.Partition}]; ok {
+			o.add(u)
+			g.add(u)
+		}
+	}
+}
+
+// printUnread prints a line for the age and one for a loss, where there is any. They are not columns, because scripts
+// read the table.
+func (g *describedGroup) printUnread(io streams) {
+	if g.Lost == nil {
+		return
+	}
+
+	isOldest := func(o describedOffset) bool { return o.OldestMs != nil && *o.OldestMs == *g.OldestMs }
+	if *g.OldestMs > 0 {
+		o := g.Offsets[slices.IndexFunc(g.Offsets, isOldest)]
+		age := clock.Millis(*g.OldestMs).Round(time.Second)
+		fmt.Fprintf(io.out, "oldest unread record: %v old, in %s-%d\n", age, cell(o.Topic), o.Partition)
+	}
+
+	if *g.Lost > 0 {
+		fmt.Fprintf(io.out, "lost: %d offsets were deleted before the group had read them\n", *g.Lost)
+	}
+}

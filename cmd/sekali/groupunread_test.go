@@ -1,0 +1,36 @@
+package main
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+func TestGroupDescribeShowsAgeAndLoss(t *testing.T) {
+	x := withDaemon(t)
+	x.must("topic", "create", "orders", "--partitions", "2", "--set", "retention.ms=-1")
+	x.fill("orders", 2, 10)
+	x.must("group", "reset-offsets", "g", "--topic", "orders:0", "--to-latest", "--execute")
+	if out := x.must("group", "describe", "g"); strings.Contains(out, "oldest") || strings.Contains(out, "lost") {
+		t.Errorf("a group that has read everything: %q", out)
+	}
+
+	x.must("group", "reset-offsets", "g", "--topic", "orders:1", "--to-offset", "2", "--execute")
+	var below kadm.Offsets
+	below.AddOffset("orders", 1, 6, -1)
+	_, err := kadm.NewClient(x.client()).DeleteRecords(t.Context(), below)
+	ok(t, err)
+	least := time.Since(time.Date(2026, 1, 1, 0, 0, 6, 0, time.UTC)).Milliseconds()
+
+	g := read[[]describedGroup](x, "group", "describe", "g")[0]
+	if g.Lost == nil || *g.Lost != 4 || *g.OldestMs < least || *g.Offsets[0].OldestMs != 0 || *g.Offsets[1].Lost != 4 {
+		t.Errorf("described %+v", g)
+	}
+
+	out := x.must("group", "describe", "g")
+	if !strings.Contains(out, "s old, in orders-1\nlost: 4 offsets were deleted before the group had read them\n") {
+		t.Errorf("described as %q", out)
+	}
+}

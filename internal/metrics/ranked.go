@@ -1,0 +1,39 @@
+package metrics
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"sekali/internal/metrics/series"
+)
+
+// retentionUsed is shown for groups and for queues, whose names never collide.
+var retentionUsed = series.NewDesc("sekali_group_retention_used_ratio",
+	"The part of its topic's retention.ms or retention.bytes that a group's oldest unread record, or a queue's oldest "+
+		"due one, has used up; for the 500 groups and the 500 queues with the largest.", "group")
+
+// figure is the value of a metric for one group or queue.
+type figure struct {
+	id    string
+	value float64
+}
+
+// showLargest makes series of the largest figures, and returns those. Of two with the same label it shows the first.
+//
+// Each metric chooses its own: a stopped group on a quiet topic is among the oldest, and not among those that lag most.
+func showLargest(out series.Sink, desc *series.Desc, all []figure) (shown []figure) {
+	slices.SortFunc(all, func(a, b figure) int {
+		return cmp.Or(cmp.Compare(b.value, a.value), strings.Compare(a.id, b.id))
+	})
+
+	seen := map[string]bool{}
+	for _, f := range all[:min(len(all), groupSeriesMax)] {
+		if name := labelText(f.id); !seen[name] {
+			seen[name] = true
+			out.Gauge(desc, f.value, name)
+			shown = append(shown, f)
+		}
+	}
+	return shown
+}

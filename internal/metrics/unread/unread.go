@@ -1,0 +1,212 @@
+// Package unread measures what consumer groups and queues have yet to read: how much it is, how old, and how near to
+// its deletion. It also tells what a group has lost, by a count and by a warning.
+//
+// It runs on the coordinator's node, which may have no replica of the partitions. So it takes the ends of a log from
+// its leader where it must, and reads timestamps as a client (package dates).
+package unread
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"sekali/group"
+	"sekali/internal/clock"
+	"sekali/internal/front/dates"
+	"sekali/store"
+)
+
+const (
+	// lookEvery is how often the node looks for losses, whether or not anybody asks.
+	lookEvery = 10 * time.Second
+
+	// newReadsMax bounds the reads of one measurement at offsets that have moved since the one before.
+	newReadsMax = 1000
+
+	// queuesRemembered is how long the times of queues are kept. Only scrapes renew them.
+	queuesRemembered = 10 * time.Minute
+)
+
+// Node is what a Watcher needs of its open node.
+type Node struct {
+	Groups  func(done func([]group.Summary)) // lists the groups that the node coordinates
+	Store   *store.Store
+	Leaders func() Leaders // returns new ones for each measurement
+	Client  dates.Source   // with the node's own rights
+}
+
+// attached is a Node with the readers that need it.
+type attached struct {
+	Node
+	timestamps, dueTimes *dates.Reader
+}
+
+// Watcher serves the groups and queues of one node. Any goroutine may call it.
+type Watcher struct {
+	clk    clock.Clock
+	node   atomic.Pointer[attached] // nil before Attach
+	memos  memos
+	exits  exits
+	losses ledger
+}
+
+// New returns a Watcher that only takes note of Left until Attach.
+func New(clk clock.Clock, log *slog.Logger) *Watcher {
+	return &Watcher{
+		clk:    clk,
+		memos:  memos{of: map[partitionKey]memo{}},
+		exits:  exits{wake: make(chan struct{}, 1)},
+		losses: ledger{clk: clk, log: log, groups: map[string]*account{}},
+	}
+}
+
+// Attach is called once, before Run.
+func (w *Watcher) Attach(n Node) {
+	w.node.Store(&attached{n, dates.New(n.Client, w.clk), dates.NewDue(n.Client, w.clk, w.dueOf)})
+}
+
+// Backlog is what a reader has yet to read in a partition, or in several.
+type Backlog struct {
+	Lag  int64
+	Age  time.Duration // of the oldest record; 0: there is none
+	Used float64       // the part of retention.ms or of retention.bytes that it has used up, whichever is larger
+}
+
+// Add takes in the backlog of another partition.
+func (b *Backlog) Add(o Backlog) {
+	b.Lag += o.Lag
+	b.Age = max(b.Age, o.Age)
+	b.Used = max(b.Used, o.Used)
+}
+
+// Standing is a group's committed offset in a partition, and what follows it.
+type Standing struct {
+	Backlog
+	Group  string
+	Offset int64
+	Lost   int64 // its part of Watcher.Lost
+
+	in *partition
+}
+
+// TP names the partition.
+func (s *Standing) TP() store.TP {
+	return store.TP{Topic: s.in.topic.Name, Partition: s.in.number}
+}
+
+// Measure returns a Standing for each offset of the groups, except in partitions whose ends are not known. It waits
+// for the leaders on other nodes, and then at most dates.Wait for reads. The age of a record that it could not read
+// counts from when this node first found it unread.
+func (w *Watcher) Measure(ctx context.Context, groups []group.Summary) []Standing {
+	if w.node.Load() == nil {
+		return nil
+	}
+	return w.measure(ctx, groups, newReadsMax)
+}
+
+func (w *Watcher) measure(ctx context.Context, groups []group.Summary, newReads int) []Standing {
+	offsets := 0
+	for i := range groups {
+		offsets += len(groups[i].Offsets)
+	}
+
+	v := w.newView()
+	all := make([]Standing, 0, offsets)
+	for i := range groups {
+		for tp, at := range groups[i].Offsets {
+			if p := v.partition(tp); p != nil && at.Offset.Offset >= 0 {
+				all = append(all, Standing{Group: groups[i].Group, Offset: at.Offset.Offset, in: p})
+			}
+		}
+	}
+
+	w.findLosses(ctx, v, all)
+	w.losses.fill(all)
+	w.date(ctx, all, newReads)
+	return all
+}
+
+// date fills in the backlogs.
+func (w *Watcher) date(ctx context.Context, all []Standing, newReads int) {
+	asks := make([]dates.Ask, len(all))
+	for i := range all {
+		asks[i] = all[i].in.ask(all[i].Offset)
+	}
+	w.node.Load().timestamps.Date(ctx, asks, newReads)
+
+	wall := w.clk.Wall()
+	for i := range all {
+		s, a := &all[i], &asks[i]
+		if !s.in.stale {
+			s.Lag = max(s.in.Stable-s.in.Dropped-a.Offset, 0)
+		}
+
+		since := a.SeenMs
+		if a.Ms > 0 {
+			since = min(a.Ms, since)
+		}
+		if since > 0 {
+			s.Age = ageAt(wall, since)
+			s.Used = s.in.used(a.Offset, s.Age)
+		}
+	}
+}
+
+// ageAt is never 0, which stands for no record.
+func ageAt(wall, since int64) time.Duration { return clock.Millis(max(wall-since, 1)) }
+
+// Run looks for losses until stop is closed.
+func (w *Watcher) Run(stop <-chan struct{}) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go func() {
+		<-stop
+		cancel()
+	}()
+
+	due := make(chan struct{}, 1)
+	timer := w.clk.AfterFunc(lookEvery, func() { due <- struct{}{} })
+	defer timer.Stop()
+
+	for ctx.Err() == nil {
+		select {
+		case <-due:
+			w.look(ctx)
+			timer.Reset(lookEvery)
+		case <-w.exits.wake:
+			w.settle(ctx)
+			clock.SleepUnless(w.clk, time.Second, stop) // commits set the pace otherwise
+		case <-stop:
+		}
+	}
+
+	w.settle(ctx)
+	w.losses.warn(0)
+}
+
+// look measures all groups, but reads only at offsets that stand still. That is what tells, once the offsets behind
+// one are deleted, whether they had records.
+func (w *Watcher) look(ctx context.Context) {
+	node := w.node.Load()
+	w.measure(ctx, w.list(ctx), 0)
+	w.settle(ctx)
+
+	w.losses.expire()
+	w.memos.prune(node.Store.Catalog())
+	node.timestamps.Forget(2 * lookEvery)
+	node.dueTimes.Forget(queuesRemembered)
+}
+
+// list returns the groups, or none if ctx ends first.
+func (w *Watcher) list(ctx context.Context) []group.Summary {
+	listed := make(chan []group.Summary, 1)
+	w.node.Load().Groups(func(all []group.Summary) { listed <- all })
+
+	select {
+	case all := <-listed:
+		return all
+	case <-ctx.Done():
+		return nil
+	}
+}

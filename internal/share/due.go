@@ -1,0 +1,40 @@
+package share
+
+// DueWork says where the work of a partition lies that has been due for longest. Only a record's timestamp and header
+// tell since when it is due, unless the queue has delayed it.
+//
+// Records that wait for their time, for a redrive or for their key are not due. Nor does a further delivery count
+// while a worker has it, since its timestamp would make every retry after a long delay look late.
+type DueWork struct {
+	SinceMs     int64 // the earliest time of a delayed record that has passed; 0: none
+	Begun       int64 // the lowest other offset below Undelivered that is due; -1: none
+	Undelivered int64 // from here on no fetch has seen the records, so they may be scheduled
+}
+
+func (p *Partition) dueWork(wall int64) DueWork {
+	work := DueWork{Begun: -1, Undelivered: p.end}
+	count := func(offset, due int64) {
+		switch {
+		case due > wall:
+		case due > atOnce && (work.SinceMs == 0 || due < work.SinceMs):
+			work.SinceMs = due
+		case due <= atOnce && (work.Begun < 0 || offset < work.Begun):
+			work.Begun = offset
+		}
+	}
+
+	for i := range p.runs {
+		switch r := &p.runs[i]; {
+		case r.is(available) && !r.rests():
+			count(r.First, r.due)
+		case r.working() && r.Count == 1:
+			count(r.First, 0)
+		}
+	}
+
+	if len(p.shelf.pages) > 0 {
+		head := &p.shelf.pages[0].head
+		count(head.First, head.Due)
+	}
+	return work
+}
