@@ -64,15 +64,17 @@ func (s *Server) secured(name string) (sec listenerSecurity, err error) {
 	}
 	files := tlsFiles{clients: clientAuth[get("ssl.client.auth")], keyStorePassword: get(tlsconf.KeyStorePassword),
 		keyPassword: get(tlsconf.KeyPassword), trustStorePassword: get(tlsconf.TrustStorePassword)}
-	files.keyStore, files.trustStore = storesOf(&s.cfg, name)
+	if err := files.chooseStores(&s.cfg, name); err != nil {
+		return sec, fmt.Errorf("broker: listener %s: %w", name, err)
+	}
 	if files.policy, err = tlsconf.NewPolicy(get("ssl.enabled.protocols"), get("ssl.cipher.suites")); err != nil {
 		return sec, fmt.Errorf("broker: listener %s: %w", name, err)
 	}
 	switch {
-	case files.keyStore == "":
+	case !files.hasKey():
 		return sec, fmt.Errorf("broker: listener %s: %s needs ssl.keystore.location, a file with key and certificates",
 			name, protocol)
-	case files.clients != tls.NoClientCert && files.trustStore == "":
+	case files.clients != tls.NoClientCert && !files.hasTrust():
 		return sec, fmt.Errorf("broker: listener %s: ssl.client.auth=%s needs ssl.truststore.location, a file with "+
 			"the certificates of those who sign clients' certificates", name, get("ssl.client.auth"))
 	}

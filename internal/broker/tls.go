@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -27,7 +28,9 @@ type tlsFiles struct {
 	clients    tls.ClientAuthType
 	policy     tlsconf.Policy
 
-	keyStorePassword, keyPassword, trustStorePassword string // for JKS and PKCS#12
+	inlineKey, inlineTrust string // the PEM text of settings, in place of either file
+
+	keyStorePassword, keyPassword, trustStorePassword string
 }
 
 // tlsSource gives the TLS configuration of a listener and reads the files again once they have changed, so that a new
@@ -108,7 +111,7 @@ func (s *tlsSource) read() (changed bool, err error) {
 	}
 	for i, name := range []string{s.files.keyStore, s.files.trustStore} {
 		if err := tlsconf.Damage([][]byte{key, trust}[i]); err != nil {
-			s.log.Warn("a TLS file is damaged in part", "path", name, "err", err)
+			s.log.Warn("a TLS file is damaged in part", "path", cmp.Or(name, "none: it is the value of a setting"), "err", err)
 		}
 	}
 	s.held = s.files.dated(conf, key, trust)
@@ -117,11 +120,16 @@ func (s *tlsSource) read() (changed bool, err error) {
 
 // load reads each file that can be read; the error names those that cannot.
 func (f *tlsFiles) load(fs vfs.FS) (key, trust []byte, err error) {
-	if key, err = readPEM(fs, f.keyStore); err != nil {
+	key = tlsconf.Inline(f.inlineKey)
+	if f.inlineKey == "" {
+		key, err = readPEM(fs, f.keyStore)
+	}
+	if err != nil {
 		err = fmt.Errorf("broker: ssl.keystore.location: %w", err)
 	}
+
 	if f.trustStore == "" {
-		return key, nil, err
+		return key, tlsconf.Inline(f.inlineTrust), err
 	}
 	trust, trustErr := readPEM(fs, f.trustStore)
 	if trustErr != nil {
@@ -143,13 +151,13 @@ func readPEM(fs vfs.FS, name string) ([]byte, error) {
 	return b, nil
 }
 
-// asPEM converts those of the files that are Java's stores.
+// asPEM converts those of the files that are Java's stores, and decrypts the key.
 func (f *tlsFiles) asPEM(key, trust []byte) (_, _ []byte, err error) {
 	if key, err = tlsconf.KeyStorePEM(key, f.keyStorePassword, f.keyPassword); err != nil {
-		return nil, nil, fmt.Errorf("broker: ssl.keystore.location %s: %w", f.keyStore, err)
+		return nil, nil, fmt.Errorf("broker: %s: %w", f.keySource(), err)
 	}
 	if trust, err = tlsconf.TrustStorePEM(trust, f.trustStorePassword); err != nil {
-		return nil, nil, fmt.Errorf("broker: ssl.truststore.location %s: %w", f.trustStore, err)
+		return nil, nil, fmt.Errorf("broker: %s: %w", f.trustSource(), err)
 	}
 	return key, trust, nil
 }
@@ -157,16 +165,16 @@ func (f *tlsFiles) asPEM(key, trust []byte) (_, _ []byte, err error) {
 func (f *tlsFiles) parse(key, trust []byte) (*tls.Config, error) {
 	pair, err := tlsconf.KeyPair(key, key)
 	if err != nil {
-		return nil, fmt.Errorf("broker: ssl.keystore.location %s: %w", f.keyStore, err)
+		return nil, fmt.Errorf("broker: %s: %w", f.keySource(), err)
 	}
 	conf := &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: f.clients}
 	f.policy.Apply(conf)
 	conf.ClientCAs = x509.NewCertPool()
-	if f.trustStore == "" {
+	if !f.hasTrust() {
 		return conf, nil
 	}
 	if err := tlsconf.Trust(conf.ClientCAs, trust); err != nil {
-		return nil, fmt.Errorf("broker: ssl.truststore.location %s: %w", f.trustStore, err)
+		return nil, fmt.Errorf("broker: %s: %w", f.trustSource(), err)
 	}
 	return conf, nil
 }

@@ -17,24 +17,27 @@ func (s *Server) tlsChanges(conf *Config) (func(), error) {
 			continue
 		}
 
-		// The setting that an error names is the key store's, unless only the trust store has changed.
-		files, started := source.inUse().files, source.started.Swap(true)
-		key, trust := storesOf(conf, name)
-		setting, value := settings.KeyStoreSetting, key
-		if key == files.keyStore {
-			setting, value = settings.TrustStoreSetting, trust
-		}
-		if key == files.keyStore && trust == files.trustStore {
+		old, started := source.inUse().files, source.started.Swap(true)
+		files := old
+		err := files.chooseStores(conf, name)
+		if err == nil && files.keyStore == old.keyStore && files.trustStore == old.trustStore {
 			continue
 		}
 
-		files.keyStore, files.trustStore = key, trust
+		// The setting that an error names is the key store's, unless only the trust store has changed.
+		setting, value := settings.KeyStoreSetting, files.keyStore
+		if files.keyStore == old.keyStore && files.inlineKey == old.inlineKey {
+			setting, value = settings.TrustStoreSetting, files.trustStore
+		}
+
 		fresh := &tlsSource{files: files, fs: source.fs, clk: source.clk, log: source.log}
-		_, err := fresh.read()
+		if err == nil {
+			_, err = fresh.read()
+		}
 		if err == nil && started {
 			err = fresh.now.Load().check(source.clk.Wall(), source.inUse().now.Load())
 		}
-		if err == nil && trust == "" && s.cfg.Security.Of(name, settings.TrustStoreSetting) != "" {
+		if err == nil && !files.hasTrust() && s.cfg.Security.Of(name, settings.TrustStoreSetting) != "" {
 			err = errors.New("client certificates could no longer be verified")
 		}
 		if err != nil {
@@ -51,13 +54,6 @@ func (s *Server) tlsChanges(conf *Config) (func(), error) {
 			fresh.reportDates()
 		}
 	}, nil
-}
-
-// storesOf returns the paths of a listener's key store and trust store.
-func storesOf(c *Config, listener string) (key, trust string) {
-	key = c.Path(c.Security.Of(listener, settings.KeyStoreSetting))
-	trust = c.Path(c.Security.Of(listener, settings.TrustStoreSetting))
-	return key, trust
 }
 
 // inUse returns the source whose files new connections get: s itself, until a run-time change names other files.

@@ -19,23 +19,27 @@ type datedTLS struct {
 }
 
 type datedStore struct {
-	kind, path string // kind is "keystore" or "truststore"
+	kind, source string // kind is "keystore" or "truststore"
 	tlsconf.Validity
 }
 
 func (f *tlsFiles) dated(conf *tls.Config, key, trust []byte) *datedTLS {
 	return &datedTLS{conf, [2]datedStore{
-		{"keystore", f.keyStore, tlsconf.ChainValidity(key)}, {"truststore", f.trustStore, tlsconf.TrustValidity(trust)},
+		{"keystore", f.keySource(), tlsconf.ChainValidity(key)},
+		{"truststore", f.trustSource(), tlsconf.TrustValidity(trust)},
 	}}
 }
 
-// check returns why the files are not valid at a wall time. If they are to replace old, a store that is not valid
-// there either does not count.
+// check returns why the files are not valid at a wall time or, if they are to replace old, why they must not.
 func (d *datedTLS) check(wall int64, old *datedTLS) (err error) {
 	now := time.UnixMilli(wall)
 	for i, s := range d.stores {
-		if cause := s.Check(now); cause != nil && (old == nil || old.stores[i].Check(now) == nil) {
-			err = errors.Join(err, fmt.Errorf("broker: ssl.%s.location %s: %w", s.kind, s.path, cause))
+		cause := s.Check(now)
+		if old != nil {
+			cause = s.MayReplace(old.stores[i].Validity, now)
+		}
+		if cause != nil {
+			err = errors.Join(err, fmt.Errorf("broker: %s: %w", s.source, cause))
 		}
 	}
 	return err

@@ -16,7 +16,8 @@ import (
 	"sekali/internal/base/textfile"
 )
 
-// KeyPair reads a private key and its certificate chain. Both may be the same file.
+// KeyPair reads a private key and its certificate chain. Both may be the same file. An encrypted key needs DecryptKey
+// first.
 func KeyPair(chain, key []byte) (tls.Certificate, error) {
 	chainPEM, err := normalize(chain)
 	if err != nil {
@@ -27,19 +28,19 @@ func KeyPair(chain, key []byte) (tls.Certificate, error) {
 		return tls.Certificate{}, err
 	}
 
-	pair, err := tls.X509KeyPair(chainPEM, keyPEM)
+	pair, err := pairInAnyOrder(chainPEM, keyPEM)
+	keyBlock := firstBlock(keyPEM, "PRIVATE KEY")
 	switch {
 	case err == nil:
 		return pair, nil
-	case bytes.Contains(keyPEM, []byte("ENCRYPTED PRIVATE KEY-----")), bytes.Contains(keyPEM, []byte("4,ENCRYPTED")):
-		return pair, errors.New("the private key is encrypted; decrypt it and add the certificates: " +
-			"openssl pkey -in KEY.pem -out FILE.pem && cat CERTIFICATES.pem >> FILE.pem")
-	case firstBlock(keyPEM, "PRIVATE KEY") == nil:
+	case keyBlock == nil:
 		return pair, missing("private key", "PRIVATE KEY", keyPEM)
+	case keyBlock.Type == "DSA PRIVATE KEY", isDSA(keyBlock.Bytes):
+		return pair, errDSA
 	case firstBlock(chainPEM, "CERTIFICATE") == nil:
 		return pair, missing("certificate", "CERTIFICATE", chainPEM)
 	}
-	return pair, fmt.Errorf("%w; the file needs one private key, its certificate, then those of the issuers", err)
+	return pair, fmt.Errorf("%w; the file needs one private key, its certificate, and those of the issuers", err)
 }
 
 // Trust adds the certificates of a file to pool. It is an error if the file has none that can be used.
@@ -65,7 +66,7 @@ func Damage(file []byte) error {
 
 	// encoding/pem skips a damaged block silently, so the markers are counted by hand, and compared with the certificates
 	// that parse. A marker that is cut off counts too.
-	begun, whole := 0, 0
+	begun, whole := 0, len(certificatesIn(text))
 	for line := range strings.Lines(string(text)) {
 		isOther := beginMarker.MatchString(line) && !strings.Contains(line, " CERTIFICATE-----")
 		if strings.HasPrefix(line, "-----B") && !isOther {
@@ -74,12 +75,6 @@ func Damage(file []byte) error {
 	}
 	headless := bytes.Count(text, []byte("END CERTIFICATE-----")) - bytes.Count(text, []byte("BEGIN CERTIFICATE-----"))
 	begun += max(headless, 0)
-
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if _, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" {
-			whole++
-		}
-	}
 
 	switch {
 	case whole < begun:
@@ -131,7 +126,8 @@ func normalize(file []byte) ([]byte, error) {
 	for line := range strings.Lines(decoded) {
 		text = append(append(text, strings.TrimSpace(line)...), '\n')
 	}
-	return beginMarker.ReplaceAll(endMarker.ReplaceAll(text, []byte("\n$1\n")), []byte("$1\n")), nil
+	text = beginMarker.ReplaceAll(endMarker.ReplaceAll(text, []byte("\n$1\n")), []byte("$1\n"))
+	return otherLabel.ReplaceAllFunc(text, relabel), nil
 }
 
 const fromPKCS12 = "openssl pkcs12 -in FILE.p12 -nodes -out FILE.pem"

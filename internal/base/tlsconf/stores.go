@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"unicode"
 
 	"github.com/pavlo-v-chernykh/keystore-go/v4"
 	"software.sslmate.com/src/go-pkcs12"
@@ -31,15 +33,15 @@ func CheckStoreType(upperCase string) error {
 }
 
 // KeyStorePEM returns the private key and the certificate chain of a JKS or PKCS#12 file as PEM. Any other file is
-// returned as it is. The key's password defaults to the store's.
+// passed to DecryptKey. The key's password defaults to the store's.
 func KeyStorePEM(file []byte, storePassword, keyPassword string) ([]byte, error) {
 	switch {
 	case isJKS(file):
 		return jksKey(file, storePassword, cmp.Or(keyPassword, storePassword))
 	case isPKCS12(file):
-		return pkcs12Key(file, cmp.Or(storePassword, keyPassword))
+		return pkcs12Key(file, cmp.Or(storePassword, keyPassword), cmp.Or(keyPassword, storePassword))
 	}
-	return file, nil
+	return DecryptKey(file, cmp.Or(keyPassword, storePassword))
 }
 
 // TrustStorePEM returns the certificates that Java would trust in a JKS or PKCS#12 file as PEM: the trusted entries,
@@ -81,6 +83,15 @@ func latin1(password string) (narrow []byte) {
 	return narrow
 }
 
+func beyondLatin1(password string) bool {
+	return strings.ContainsFunc(password, func(r rune) bool { return r > unicode.MaxLatin1 })
+}
+
+func errBeyondLatin1(setting, command string) error {
+	return fmt.Errorf("%s has a character beyond Latin-1, which is not supported for a JKS file; change the password "+
+		"with: keytool %s -keystore FILE", setting, command)
+}
+
 // loadJKS reads a store. Its password only guards a digest, which Java does not check if no password is set.
 func loadJKS(file []byte, password, setting string) (keystore.KeyStore, error) {
 	store := keystore.New(keystore.WithOrderedAliases(), keystore.WithCaseExactAliases())
@@ -91,6 +102,8 @@ func loadJKS(file []byte, password, setting string) (keystore.KeyStore, error) {
 	switch {
 	case err == nil, wrongDigest && password == "":
 		return store, nil
+	case wrongDigest && beyondLatin1(password):
+		return store, errBeyondLatin1(setting, "-storepasswd")
 	case wrongDigest:
 		return store, fmt.Errorf("%s is wrong for this JKS file, or the file is damaged", setting)
 	}
@@ -106,10 +119,14 @@ func jksKey(file []byte, storePassword, keyPassword string) ([]byte, error) {
 	keys := slices.DeleteFunc(store.Aliases(), func(alias string) bool { return !store.IsPrivateKeyEntry(alias) })
 	if len(keys) != 1 {
 		return nil, fmt.Errorf("the JKS file has %d private keys, and a key store needs exactly one; "+
-			"see them with: keytool -list -keystore FILE", len(keys))
+			"see them with: keytool -list -keystore FILE, and copy one with: keytool -importkeystore -srcalias NAME",
+			len(keys))
 	}
 
 	entry, err := store.GetPrivateKeyEntry(keys[0], latin1(keyPassword))
+	if err != nil && beyondLatin1(keyPassword) {
+		return nil, errBeyondLatin1(KeyPassword, "-keypasswd -alias NAME")
+	}
 	if err != nil {
 		return nil, fmt.Errorf("the key in the JKS file cannot be decrypted; check %s, which defaults to %s",
 			KeyPassword, KeyStorePassword)
@@ -139,8 +156,33 @@ func jksTrusted(file []byte, password string) (trusted [][]byte, err error) {
 	return trusted, nil
 }
 
-func pkcs12Key(file []byte, password string) ([]byte, error) {
+// openPKCS12 returns a file as the library can read it. Like Java, it takes any password for a file without a MAC.
+func openPKCS12(file []byte, password string) (pfx, []byte, error) {
+	outside, err := parsePFX(file)
+	if err == nil && !outside.hasMAC {
+		file, err = outside.seal(password)
+	}
+	return outside, file, err
+}
+
+func pkcs12Key(file []byte, password, keyPassword string) ([]byte, error) {
+	outside, file, err := openPKCS12(file, password)
+	if err != nil {
+		return nil, pkcs12Error(err, KeyStorePassword)
+	}
+
+	// If the library gets past the MAC and fails, the key may have a password of its own.
 	key, chain, _, err := pkcs12Entries(file, password)
+	_, unsupported := errors.AsType[pkcs12.NotImplementedError](err)
+	if err != nil && !unsupported && !isWrongPassword(err) {
+		if err := outside.decryptKey(keyPassword); err != nil {
+			return nil, err
+		}
+		file, err = outside.seal(password)
+		if err == nil {
+			key, chain, _, err = pkcs12Entries(file, password)
+		}
+	}
 	if err != nil {
 		return nil, pkcs12Error(err, KeyStorePassword)
 	}
@@ -153,6 +195,11 @@ func pkcs12Key(file []byte, password string) ([]byte, error) {
 }
 
 func pkcs12Trusted(file []byte, password string) ([][]byte, error) {
+	_, file, err := openPKCS12(file, password)
+	if err != nil {
+		return nil, pkcs12Error(err, TrustStorePassword)
+	}
+
 	trusted, err := pkcs12.DecodeTrustStore(file, password)
 	if err == nil {
 		return encodings(trusted), nil
@@ -173,23 +220,13 @@ func pkcs12Entries(file []byte, password string) (key any, chain, others []*x509
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	others = append([]*x509.Certificate{first}, rest...)
+	all := append([]*x509.Certificate{first}, rest...)
 
-	next := slices.IndexFunc(others, func(c *x509.Certificate) bool { return belongsTo(c, key) })
-	if next < 0 {
+	leaf := slices.IndexFunc(all, func(c *x509.Certificate) bool { return belongsTo(c, key) })
+	if leaf < 0 {
 		return nil, nil, nil, errors.New("no certificate belongs to its private key")
 	}
-
-	// Follow the issuers, up to a self-signed certificate or one whose issuer the file lacks.
-	for next >= 0 {
-		last := others[next]
-		chain = append(chain, last)
-		others = slices.Delete(others, next, next+1)
-		if bytes.Equal(last.RawIssuer, last.RawSubject) {
-			break
-		}
-		next = slices.IndexFunc(others, func(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, last.RawIssuer) })
-	}
+	chain, others = chainFrom(all, leaf)
 	return key, chain, others, nil
 }
 
@@ -206,8 +243,12 @@ func encodings(certificates []*x509.Certificate) (all [][]byte) {
 	return all
 }
 
+func isWrongPassword(err error) bool {
+	return errors.Is(err, pkcs12.ErrIncorrectPassword) || errors.Is(err, pkcs12.ErrDecryption)
+}
+
 func pkcs12Error(err error, setting string) error {
-	if errors.Is(err, pkcs12.ErrIncorrectPassword) {
+	if isWrongPassword(err) {
 		return fmt.Errorf("%s is missing or wrong for this PKCS#12 file, or the file is damaged", setting)
 	}
 	return fmt.Errorf("the PKCS#12 file cannot be used (%w); if it is whole, convert it with: %s", err, fromPKCS12)

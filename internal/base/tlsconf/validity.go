@@ -1,8 +1,9 @@
 package tlsconf
 
 import (
+	"bytes"
 	"crypto/x509"
-	"encoding/pem"
+	"errors"
 	"fmt"
 	"time"
 )
@@ -10,6 +11,7 @@ import (
 // Validity is the time in which the certificates of a file can be used. The zero value has no limits.
 type Validity struct {
 	begins, ends *x509.Certificate // those that set the limits
+	cutOff       bool              // the file ends within a block
 }
 
 // ChainValidity is that of a key store, which needs all of its certificates.
@@ -21,11 +23,10 @@ func TrustValidity(file []byte) Validity { return validity(file, time.Time.After
 // validity prefers one end to another by decides, and one beginning to another by its opposite.
 func validity(file []byte, decides func(a, b time.Time) bool) (v Validity) {
 	text, _ := normalize(file) // KeyPair and Trust report it
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		cert, err := x509.ParseCertificate(block.Bytes)
-		if err != nil || block.Type != "CERTIFICATE" {
-			continue
-		}
+	lastBlock := text[max(bytes.LastIndex(text, []byte("\n-----B")), 0):]
+	v.cutOff = len(text) > 0 && !endMarker.Match(lastBlock)
+
+	for _, cert := range certificatesIn(text) {
 		if v.ends == nil || decides(cert.NotAfter, v.ends.NotAfter) {
 			v.ends = cert
 		}
@@ -55,4 +56,16 @@ func (v Validity) Check(now time.Time) error {
 			v.begins.NotBefore.Format(time.RFC3339))
 	}
 	return nil
+}
+
+// MayReplace says why a renewed file must not take the place of one that works; nil if it may. A file that is still
+// being written can be usable, and yet lack the issuer or the CA that the other side needs.
+func (v Validity) MayReplace(old Validity, now time.Time) error {
+	switch {
+	case old.Check(now) != nil:
+		return nil
+	case v.cutOff && !old.cutOff:
+		return errors.New("the file ends within a block, as if it were half written; write all of it")
+	}
+	return v.Check(now)
 }

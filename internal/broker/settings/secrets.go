@@ -6,9 +6,10 @@ import (
 	"strings"
 )
 
-// This daemon's only secret settings are the passwords of stores, for which Get returns Hidden. Kafka has more, and
-// they are given to it. So the value of a setting that is not ours is never shown, which holds for a misspelt name,
-// too. What is here is for the secret that a slip of the hand has put into a name, or into the value of one of ours.
+// This daemon's only secret settings are the passwords of stores and PEM text, for which Get returns Hidden. Kafka has
+// more, and they are given to it. So the value of a setting that is not ours is never shown, which holds for a misspelt
+// name, too. What is here is for the secret that a slip of the hand has put into a name, or into the value of one of
+// ours.
 
 // Hidden stands in a message where something is left out that may be a secret.
 const Hidden = "[hidden]"

@@ -63,8 +63,14 @@ var listenerSettings = withOAuth(map[string]listenerSetting{
 		"read again when it has changed.", "", kmsg.ConfigTypeString, nil},
 	"ssl.keystore.type":      {storeTypeDoc, "PEM", kmsg.ConfigTypeString, tlsconf.CheckStoreType},
 	tlsconf.KeyStorePassword: {"Password of a JKS or PKCS#12 key store.", "", kmsg.ConfigTypePassword, nil},
-	tlsconf.KeyPassword: {"Password of the key in a JKS key store; by default that of the store.", "",
+	tlsconf.KeyPassword: {"Password of an encrypted private key; by default that of the key store.", "",
 		kmsg.ConfigTypePassword, nil},
+	tlsconf.InlineKey: {"The private key as PEM text, in place of ssl.keystore.location.", "",
+		kmsg.ConfigTypePassword, ifGiven(tlsconf.CheckInlineKey)},
+	tlsconf.InlineChain: {"The certificates of ssl.keystore.key as PEM text.", "",
+		kmsg.ConfigTypePassword, ifGiven(tlsconf.CheckInlineCertificates)},
+	tlsconf.InlineTrust: {"The CAs as PEM text, in place of ssl.truststore.location.", "",
+		kmsg.ConfigTypePassword, ifGiven(tlsconf.CheckInlineCertificates)},
 	"ssl.principal.mapping.rules": {"How a client certificate's distinguished name becomes a user's name: DEFAULT, or " +
 		"RULE:pattern/replacement/[LU].", "DEFAULT", kmsg.ConfigTypeString, func(v string) error {
 		_, err := auth.ParseNameRules(v)
@@ -75,6 +81,16 @@ var listenerSettings = withOAuth(map[string]listenerSetting{
 	"ssl.truststore.type":      {storeTypeDoc, "PEM", kmsg.ConfigTypeString, tlsconf.CheckStoreType},
 	tlsconf.TrustStorePassword: {"Password of a JKS or PKCS#12 trust store.", "", kmsg.ConfigTypePassword, nil},
 })
+
+// ifGiven skips a check for the two values that Get returns of a secret, so that Set takes them back.
+func ifGiven(check func(string) error) func(string) error {
+	return func(v string) error {
+		if v == "" || v == Hidden {
+			return nil
+		}
+		return check(v)
+	}
+}
 
 const storeTypeDoc = "PEM, JKS or PKCS12. The file's content decides how it is read."
 
@@ -152,7 +168,7 @@ func listenerScoped(
 			switch {
 			case !ok:
 				return row.value
-			case v != "" && strings.HasSuffix(base, ".password"):
+			case v != "" && (strings.HasSuffix(base, ".password") || tlsconf.IsInline(base)):
 				return Hidden // whatever shows settings asks here; a listener asks Security.Of
 			}
 			return v

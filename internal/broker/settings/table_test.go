@@ -56,6 +56,7 @@ func TestSettingsRoundTrip(t *testing.T) {
 		"sasl.oauthbearer.allow.unverified.issuer": "true", "sasl.oauthbearer.allow.unverified.audience": "true",
 		"ssl.keystore.type": "PEM", "ssl.truststore.type": "PEM", "sekali.initial.topics": "a:1:1",
 		"ssl.keystore.password": Hidden, "ssl.key.password": Hidden, "ssl.truststore.password": Hidden,
+		"ssl.keystore.key": Hidden, "ssl.keystore.certificate.chain": Hidden, "ssl.truststore.certificates": Hidden,
 		"ssl.principal.mapping.rules":    "RULE:^CN=(.*)$/$1/L,DEFAULT",
 		"sekali.request.other.max.bytes": "65536", "socket.request.max.bytes": "65536",
 		"transaction.partition.verification.enable": "false", "transaction.state.log.segment.bytes": "2000000",

@@ -100,7 +100,8 @@ func bucketSettings() []Setting {
 			"a single node.", func(t *Tier) *string { return &t.URL }),
 		text("endpoint", "The URL of the S3 service. Not set: AWS.", func(t *Tier) *string { return &t.Endpoint }),
 		text("region", "The region of the bucket. Not set: us-east-1.", func(t *Tier) *string { return &t.Region }),
-		text("ca.file", "The certificates, in PEM, by which the S3 service is verified. Not set: the system's.",
+		text("ca.file", "The certificates, in PEM, by which the S3 service is verified; it is read again when it has "+
+			"changed. Not set: the system's.",
 			func(t *Tier) *string { return &t.CAFile }),
 		text("credentials.file", "A properties file with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and perhaps "+
 			"AWS_SESSION_TOKEN. Not set: those environment variables.", func(t *Tier) *string { return &t.CredentialsFile }),

@@ -27,6 +27,12 @@ var clientSettings = withOAuth(map[string]bool{
 	"ssl.certificate.location": true, "ssl.certificate.pem": true, "ssl.key.location": true, "ssl.key.pem": true,
 })
 
+// brokersOnly are settings that people copy from a broker's file to a client's, where Java ignores them.
+var brokersOnly = map[string]bool{
+	"ssl.client.auth": true, "ssl.principal.mapping.rules": true, "sasl.enabled.mechanisms": true,
+	"sasl.mechanism.inter.broker.protocol": true, "sasl.mechanism.controller.protocol": true,
+}
+
 func clientUses(name string) bool {
 	_, ok := clientSettings[name]
 	return ok || name == "bootstrap.servers" || name == "metadata.broker.list"
@@ -72,6 +78,7 @@ func checkClientNames(l *Layer) error {
 		ofLayer := strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")
 		switch {
 		case ofLayer && value == "": // it asks for nothing
+		case protocol != "" && (brokersOnly[name] || choosesPartOfJava(name, value)):
 		case meant == securityProtocol && strings.EqualFold(value, "PLAINTEXT"):
 			l.warnf("%s is ignored, did you mean %s?", shown, meant)
 		case meant != "":

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"sekali/broker"
+	"sekali/internal/base/tlsconf"
 	"sekali/internal/broker/kafkaconf"
 	"sekali/store"
 )
@@ -117,7 +118,7 @@ func isOurs(name string) bool { return isSetting(name) || name == "log.dirs" }
 // MisplacedSecret refuses a secret within the value of a setting that is shown, before anything shows it.
 func MisplacedSecret(values map[string]string, shown func(name string) bool) error {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if shown(name) && broker.HoldsSecret(values[name]) {
+		if shown(name) && !tlsconf.IsInline(name) && broker.HoldsSecret(values[name]) {
 			return fmt.Errorf("%s: the value holds a key or a secret setting; give each setting by itself, "+
 				"and a key by the name of its file", name)
 		}

@@ -51,15 +51,12 @@ func unsafeToIgnore(name, value string) string {
 	}
 	kafka, present := kafkaconf.Lookup(name)
 	switch {
-	case isSetting(name) || safelyIdle[base] || present && kafka.IsDefault(value):
+	case isSetting(name) || safelyIdle[base] || choosesPartOfJava(base, value) || present && kafka.IsDefault(value):
 	case present && strings.HasSuffix(base, ".policy.class.name"):
 		return "Java policies cannot be run, so nothing would be checked; restrict the operation with ACLs (sekali acl) " +
 			"and leave this out"
 	case strings.HasSuffix(base, "sasl.jaas.config") && set:
 		return "users are not kept in the configuration; make them with: sekali user set NAME"
-	case strings.HasPrefix(base, "ssl.") && strings.Contains(base, "store.") && set:
-		return "key and certificates are read from files; set ssl.keystore.location and " +
-			"ssl.truststore.location"
 	case strings.HasPrefix(base, "sasl.") && set, strings.HasPrefix(base, "ssl.") && set,
 		base == "principal.builder.class" && set:
 		return "this version does not do that; leave it out to serve without"
@@ -74,4 +71,16 @@ func unsafeToIgnore(name, value string) string {
 var safelyIdle = map[string]bool{
 	"sasl.mechanism.inter.broker.protocol": true, "sasl.mechanism.controller.protocol": true,
 	"ssl.endpoint.identification.algorithm": true,
+}
+
+// choosesPartOfJava reports whether a setting only chooses among Java's own implementations of TLS, which all protect
+// alike. Another value names a plugin, which may do more.
+func choosesPartOfJava(name, value string) bool {
+	switch name {
+	case "ssl.keymanager.algorithm", "ssl.trustmanager.algorithm":
+		return slices.Contains([]string{"PKIX", "SUNX509", "NEWSUNX509"}, strings.ToUpper(value))
+	case "ssl.secure.random.implementation":
+		return true
+	}
+	return false
 }

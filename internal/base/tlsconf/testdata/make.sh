@@ -23,3 +23,4 @@ for store in JKS:jks:key-pass PKCS12:p12:store-pass; do
   keytool -importcert -noprompt -keystore "key.$suffix" -storepass store-pass -alias other -file "$work/other.pem"
 done
 openssl pkcs12 -export -in "$work/node.pem" -passout pass:store-pass -out openssl.p12
+./forms.sh
