@@ -68,6 +68,17 @@ const connectionLimits = "It also closes connections beyond a limit (max.connect
 	"(connection_creation_rate), and logs which. To get past such a quota, connect from another machine, or restart " +
 	"it with --set sekali.connection.quotas.enable=false"
 
+// lacksAlternativeName reports whether a certificate names its host only as the common name, which Java accepts.
+func lacksAlternativeName(err error) bool {
+	mismatch, is := errors.AsType[x509.HostnameError](err)
+	if !is {
+		return false
+	}
+
+	c := mismatch.Certificate
+	return len(c.DNSNames)+len(c.IPAddresses) == 0 || strings.EqualFold(c.Subject.CommonName, mismatch.Host)
+}
+
 // unreachable explains why the first request to the daemon failed, and what to do next.
 func (f *clientFlags) unreachable(addr string, err error) error {
 	file := f.Security
@@ -85,6 +96,10 @@ func (f *clientFlags) unreachable(addr string, err error) error {
 		return fmt.Errorf("%s: %w\nCheck the user name, the password and sasl.mechanism in %s", addr, err, file)
 	case isType[*kerr.Error](err):
 		return fmt.Errorf("%s: %w\nCheck security.protocol and sasl.mechanism in %s", addr, err, file)
+	case lacksAlternativeName(err):
+		return fmt.Errorf("%s: %w\nOnly a certificate's alternative names count: have the broker's issued with its host "+
+			"as subjectAltName\nTo check the issuer and not the name, add the line ssl.endpoint.identification.algorithm= "+
+			"to %s", addr, err, file)
 	case isType[x509.HostnameError](err):
 		return fmt.Errorf("%s: %w\nUse a name in the broker's certificate with -b", addr, err)
 	case isType[x509.UnknownAuthorityError](err):
