@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"crypto/tls"
+	"net"
 	"time"
 
 	"sekali/internal/cli/failfast"
@@ -15,10 +16,21 @@ import (
 // A client retries after retryPause, and each time waits that much longer, up to retryPauseMax.
 const retryPause, retryPauseMax = 250 * time.Millisecond, time.Second
 
-// withTLS is kgo.DialTLSConfig with its configuration in view, for a dialer that takes its place.
+const dialTimeoutMax = 5 * time.Second
+
+// withTLS is a kgo.Dialer for TLS with its configuration in view, for a dialer that takes its place.
 type withTLS struct {
 	kgo.Opt
-	config *tls.Config
+	config func() *tls.Config
+}
+
+// dialWithTLS asks config for each connection, so that a renewed certificate needs no restart.
+func dialWithTLS(config func() *tls.Config) withTLS {
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeoutMax}, Config: config()}
+		return dialer.DialContext(ctx, network, addr)
+	}
+	return withTLS{kgo.Dialer(dial), config}
 }
 
 // passOverFrozenNodes returns what makes a client with these options leave a silent node, and notice its successor.
@@ -32,14 +44,14 @@ func (f *clientFlags) passOverFrozenNodes(given []kgo.Opt) []kgo.Opt {
 
 	const libraryRetries = 20
 	return []kgo.Opt{
-		kgo.DialTLSConfig(nil), kgo.Dialer(dialer.Dial),
+		kgo.Dialer(dialer.Dial),
 		kgo.MetadataMinAge(retryPause / 2), // a retry must not find the old leader in the cache
 		kgo.RetryBackoffFn(func(tries int) time.Duration { return min(time.Duration(tries)*retryPause, retryPauseMax) }),
 		kgo.RequestRetries(libraryRetries + int(f.Timeout/retryPauseMax)),
 	}
 }
 
-func (f *clientFlags) dialTimeout() time.Duration { return min(f.Timeout, 5*time.Second) }
+func (f *clientFlags) dialTimeout() time.Duration { return min(f.Timeout, dialTimeoutMax) }
 
 // logDirs describes the directories of all live nodes.
 func logDirs(ctx context.Context, adm *kadm.Client) (kadm.DescribedAllLogDirs, error) {

@@ -35,12 +35,14 @@ func securityOpts(path string, warnings io.Writer) ([]kgo.Opt, error) {
 		return nil, err
 	}
 	printWarnings(warnings, c.Warnings)
+	c.Warn = func(text string) { printWarnings(warnings, []string{path + ": " + text}) }
+
 	var opts []kgo.Opt
 	if len(c.Bootstrap) > 0 {
 		opts = append(opts, kgo.SeedBrokers(c.Bootstrap...))
 	}
 	if c.TLS != nil {
-		opts = append(opts, withTLS{kgo.DialTLSConfig(c.TLS), c.TLS})
+		opts = append(opts, dialWithTLS(c.TLS.Config))
 	}
 	if c.Tokens != nil {
 		opts = append(opts, kgo.SASL(oauthclient.Mechanism(c.Tokens, c.Extensions)))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -21,30 +22,44 @@ const stallMax = 30 * time.Second
 
 var errStalled = fmt.Errorf("no progress for %v", stallMax)
 
-// transport ends requests that stall.
+// caLookEvery is how often the CA file is read while there are requests.
+const caLookEvery = 5 * time.Second
+
+// transport ends requests that stall, and follows a renewed CA file. Each content of that file gets connections of its
+// own; those of the one before end when they have been idle.
 type transport struct {
-	next http.RoundTripper
+	next func() (http.RoundTripper, error) // the error is that of a CA file which is not in force
 	clk  clock.Clock
 }
 
 func newTransport(fs vfs.FS, caFile string, clk clock.Clock) (*transport, error) {
-	secure := &tls.Config{MinVersion: tls.VersionTLS12}
-	if caFile != "" {
-		pem, err := vfs.ReadFileMax(fs, caFile, textfile.MaxSize)
-		if err != nil {
-			return nil, err
-		}
-		secure.RootCAs = x509.NewCertPool()
-		if err := tlsconf.Trust(secure.RootCAs, pem); err != nil {
-			return nil, fmt.Errorf("%s: %w", caFile, err)
-		}
+	if caFile == "" {
+		system := trusting(nil)
+		return &transport{clk: clk, next: func() (http.RoundTripper, error) { return system, nil }}, nil
 	}
 
-	return &transport{clk: clk, next: &http.Transport{
+	renewal := &tlsconf.Renewal[http.RoundTripper]{Source: caFile, Clock: clk, Every: caLookEvery}
+	renewal.Read = func() ([][]byte, error) {
+		pem, err := vfs.ReadFileMax(fs, caFile, textfile.MaxSize)
+		return [][]byte{pem}, err
+	}
+	renewal.Parse = func(files [][]byte) (http.RoundTripper, tlsconf.Validity, error) {
+		roots := x509.NewCertPool()
+		err := tlsconf.Trust(roots, files[0])
+		return trusting(roots), tlsconf.TrustValidity(files[0]), err
+	}
+
+	_, err := renewal.Current()
+	return &transport{clk: clk, next: renewal.Current}, err
+}
+
+// trusting returns connections that trust these CAs, or with nil those of the system.
+func trusting(roots *x509.CertPool) http.RoundTripper {
+	return &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: stallMax}).DialContext,
-		TLSClientConfig: secure, TLSHandshakeTimeout: stallMax,
+		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}, TLSHandshakeTimeout: stallMax,
 		MaxIdleConnsPerHost: 64, IdleConnTimeout: 15 * time.Second, DisableCompression: true,
-	}}, nil
+	}
 }
 
 func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -60,7 +75,11 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		req.Body = watchedBody{req.Body, timer, func() {}}
 	}
 
-	resp, err := t.next.RoundTrip(req)
+	next, unusable := t.next()
+	resp, err := next.RoundTrip(req)
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted && unusable != nil {
+		err = fmt.Errorf("%w; the changed sekali.tier.ca.file is not in force: %s", err, unusable.Error())
+	}
 	if err != nil {
 		finish()
 		return nil, err

@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,17 +14,24 @@ import (
 
 // Client is what a client properties file (--command-config) says about reaching the daemon.
 type Client struct {
-	Bootstrap      []string    // bootstrap.servers, as HOST:PORT or HOST
-	TLS            *tls.Config // nil: no TLS
-	Mechanism      string      // one of auth.Mechanisms, or OAUTHBEARER; empty: no SASL
+	Bootstrap      []string   // bootstrap.servers, as HOST:PORT or HOST
+	TLS            *ClientTLS // nil: no TLS
+	Mechanism      string     // one of auth.Mechanisms, or OAUTHBEARER; empty: no SASL
 	User, Password string
 	Warnings       []string
+	Warn           func(string) // if set, receives the warnings about renewed TLS files, from any goroutine
 
 	Tokens     oauthclient.Source // of OAUTHBEARER
 	Extensions map[string]string
 
 	// Former is the login as the first release read it, if that differs: Latin-1 as bytes, \u without its backslash.
 	Former *Login
+}
+
+func (c *Client) warnLater(text string) {
+	if c.Warn != nil {
+		c.Warn(text)
+	}
 }
 
 // Login is a user name with its password.
@@ -100,7 +106,7 @@ func newClient(l *Layer) (c *Client, err error) {
 	}
 
 	if strings.HasSuffix(protocol, "SSL") {
-		c.TLS, err = clientTLS(l)
+		c.TLS, err = clientTLS(l, c.warnLater)
 		if err != nil {
 			return nil, err
 		}

@@ -81,7 +81,7 @@ func TestClientWarnings(t *testing.T) {
 
 func TestClientVersionsAndServers(t *testing.T) {
 	c, err := ClientFile(saved(t, "security.protocol=SSL\nssl.protocol=TLSv1.2\nbootstrap.servers=a:1, SSL://b:2,\n"))
-	if err != nil || c.TLS.MaxVersion != tls.VersionTLS12 || !slices.Equal(c.Bootstrap, []string{"a:1", "b:2"}) {
+	if err != nil || c.TLS.Config().MaxVersion != tls.VersionTLS12 || !slices.Equal(c.Bootstrap, []string{"a:1", "b:2"}) {
 		t.Errorf("%+v, %v", c, err)
 	}
 }

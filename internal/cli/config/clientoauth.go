@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
@@ -87,14 +86,14 @@ func (c *Client) readOAuth(l *Layer) error {
 
 	id, idErr := oneOf(set, oauthPrefix+"client.credentials.client.id", oauthPrefix+"client.id")
 	secret, secretErr := oneOf(set, oauthPrefix+"client.credentials.client.secret", oauthPrefix+"client.secret")
-	secure, tlsErr := providerTLS(l, options)
+	secure, tlsErr := providerTLS(l, options, c.warnLater)
 	if err := cmp.Or(idErr, secretErr, tlsErr); err != nil {
 		return err
 	}
 
 	from := oauthclient.Credentials{
 		URL: set[tokenURL], ID: cmp.Or(set[id], options["clientId"]), Secret: cmp.Or(set[secret], options["clientSecret"]),
-		Scope: cmp.Or(set[oauthPrefix+"scope"], options["scope"]), Audience: set[audience], TLS: secure,
+		Scope: cmp.Or(set[oauthPrefix+"scope"], options["scope"]), Audience: set[audience], Renewed: secure,
 		Verbatim: !strings.EqualFold(set[oauthPrefix+"header.urlencode"], "true"),
 	}
 	if from.ID == "" || from.Secret == "" {
@@ -132,7 +131,7 @@ func saslExtensions(list string, options map[string]string) (map[string]string, 
 }
 
 // providerTLS secures the connection to the provider, by Java's ssl.* options or librdkafka's https.ca.location.
-func providerTLS(l *Layer, options map[string]string) (*tls.Config, error) {
+func providerTLS(l *Layer, options map[string]string, later func(string)) (*ClientTLS, error) {
 	own := Layer{Source: l.Source, Values: map[string]string{securityProtocol: "SSL"}}
 	own.Values["ssl.ca.location"], own.Values["ssl.ca.pem"] = l.Values[providerCA+"location"], l.Values[providerCA+"pem"]
 	for name, value := range options {
@@ -141,7 +140,7 @@ func providerTLS(l *Layer, options map[string]string) (*tls.Config, error) {
 		}
 	}
 
-	secure, err := clientTLS(&own)
+	secure, err := clientTLS(&own, later)
 	if err = cmp.Or(checkClientNames(&own), err); err != nil {
 		return nil, fmt.Errorf("TLS to the OAuth provider: %w", err)
 	}

@@ -9,11 +9,59 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 
 	"sekali/internal/base/tlsconf"
+	"sekali/internal/clock"
 )
 
-func clientTLS(l *Layer) (*tls.Config, error) {
+// ClientTLS is the TLS of a client file. A command may run for longer than its certificate lasts, so each connection
+// gets the files that the client file names as they are then. Any goroutine may use it.
+type ClientTLS struct {
+	policy       tlsconf.Policy
+	skipHostName bool
+	roots        *tlsconf.Renewal[*x509.CertPool]    // nil: those of the system
+	own          *tlsconf.Renewal[[]tls.Certificate] // nil: none
+	warn         func(string)
+
+	mu     sync.Mutex
+	warned string // the last failure, which is told once
+}
+
+// Config returns the configuration for a connection that begins now.
+func (t *ClientTLS) Config() *tls.Config {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	c, err := t.read()
+	failure := fmt.Sprint(err)
+	if err != nil && failure != t.warned {
+		t.warn("TLS files cannot be used, the last ones stay in force: " + failure)
+	}
+	t.warned = failure
+	return c
+}
+
+func (t *ClientTLS) read() (*tls.Config, error) {
+	c := &tls.Config{}
+	t.policy.Apply(c)
+
+	var rootsErr, ownErr error
+	if t.roots != nil {
+		c.RootCAs, rootsErr = t.roots.Current()
+	}
+	if t.own != nil {
+		c.Certificates, ownErr = t.own.Current()
+	}
+
+	if t.skipHostName {
+		skipHostName(c)
+	}
+	return c, errors.Join(rootsErr, ownErr)
+}
+
+// clientTLS reads the files once. Its warnings go to l, and those about renewed files to later.
+func clientTLS(l *Layer, later func(string)) (*ClientTLS, error) {
 	set := l.Values
 	for _, name := range []string{"ssl.truststore.type", "ssl.keystore.type"} {
 		if err := tlsconf.CheckStoreType(cmp.Or(strings.ToUpper(set[name]), "PEM")); err != nil {
@@ -29,21 +77,19 @@ func clientTLS(l *Layer) (*tls.Config, error) {
 		return nil, err
 	}
 
-	c := &tls.Config{}
-	policy.Apply(c)
-	c.RootCAs, err = clientRoots(l)
-	if err != nil {
+	t := &ClientTLS{policy: policy, warn: func(text string) { l.warnf("%s", text) }}
+	if v, ok := set["ssl.endpoint.identification.algorithm"]; ok {
+		t.skipHostName = v == "" || strings.EqualFold(v, "none")
+	}
+	if err := cmp.Or(t.followRoots(set), t.followCertificate(set)); err != nil {
 		return nil, err
 	}
-	c.Certificates, err = clientCertificates(l)
-	if err != nil {
+	if _, err := t.read(); err != nil {
 		return nil, err
 	}
 
-	if v, ok := set["ssl.endpoint.identification.algorithm"]; ok && (v == "" || strings.EqualFold(v, "none")) {
-		skipHostName(c)
-	}
-	return c, nil
+	t.warn = later
+	return t, nil
 }
 
 // skipHostName makes c verify the server's certificate chain but not the name in it.
@@ -62,96 +108,130 @@ func skipHostName(c *tls.Config) {
 	}
 }
 
-// clientRoots returns the certificates to trust; nil stands for those of the system.
-func clientRoots(l *Layer) (*x509.CertPool, error) {
-	set := l.Values
-	name, err := oneOf(set, "ssl.truststore.location", "ssl.truststore.certificates", "ssl.ca.location", "ssl.ca.pem")
+// followRoots sets t.roots, unless those of the system are to be trusted.
+func (t *ClientTLS) followRoots(set map[string]string) error {
+	name, err := oneOf(set, "ssl.truststore.location", tlsconf.InlineTrust, "ssl.ca.location", "ssl.ca.pem")
 	wantsSystem := name == "ssl.ca.location" && set[name] == "probe"
 	if err != nil || name == "" || wantsSystem {
-		return nil, err
+		return err
 	}
 
-	pool := x509.NewCertPool()
-	if entries, err := os.ReadDir(set[name]); err == nil && name == "ssl.ca.location" {
-		for _, entry := range entries {
-			if b, err := readFile(filepath.Join(set[name], entry.Name())); err == nil {
-				_ = tlsconf.Trust(pool, b) // such a directory holds other files too
-			}
-		}
-		if pool.Equal(x509.NewCertPool()) {
-			return nil, fmt.Errorf("%s: no certificate in PEM form in the directory %s", name, set[name])
-		}
-		return pool, nil
+	if info, err := os.Stat(set[name]); err == nil && info.IsDir() && name == "ssl.ca.location" {
+		t.roots = rootsInDirectory(set[name])
+		return nil
 	}
 
-	b, err := pemSetting(set, name)
-	if err != nil {
-		return nil, err
+	source := describePEM(set, name)
+	t.roots = &tlsconf.Renewal[*x509.CertPool]{Clock: clock.Real(), Source: source, Read: pemReader(set, name)}
+	t.roots.Parse = func(files [][]byte) (_ *x509.CertPool, _ tlsconf.Validity, err error) {
+		pool, text := x509.NewCertPool(), files[0]
+		if name == "ssl.truststore.location" {
+			text, err = tlsconf.TrustStorePEM(text, set[tlsconf.TrustStorePassword])
+		}
+		if err == nil {
+			err = tlsconf.Trust(pool, text)
+		}
+		if err == nil {
+			t.warnOfDamage(source, text)
+		}
+		return pool, tlsconf.TrustValidity(text), err
 	}
-	if err := tlsconf.Trust(pool, b); err != nil {
-		return nil, fmt.Errorf("%s: %w", describePEM(set, name), err)
-	}
-	if err := tlsconf.Damage(b); err != nil {
-		l.warnf("%s: %v", describePEM(set, name), err)
-	}
-	return pool, nil
+	return nil
 }
 
-func clientCertificates(l *Layer) ([]tls.Certificate, error) {
-	set := l.Values
+func rootsInDirectory(dir string) *tlsconf.Renewal[*x509.CertPool] {
+	roots := &tlsconf.Renewal[*x509.CertPool]{Clock: clock.Real(), Source: "ssl.ca.location"}
+	roots.Read = func() (files [][]byte, err error) {
+		entries, err := os.ReadDir(dir)
+		for _, entry := range entries {
+			if b, err := readFile(filepath.Join(dir, entry.Name())); err == nil {
+				files = append(files, b)
+			}
+		}
+		return files, err
+	}
+
+	roots.Parse = func(files [][]byte) (_ *x509.CertPool, _ tlsconf.Validity, err error) {
+		pool := x509.NewCertPool()
+		for _, b := range files {
+			_ = tlsconf.Trust(pool, b) // such a directory holds other files too
+		}
+		if pool.Equal(x509.NewCertPool()) {
+			err = fmt.Errorf("no certificate in PEM form in the directory %s", dir)
+		}
+		return pool, tlsconf.Validity{}, err
+	}
+	return roots
+}
+
+// followCertificate sets t.own if the client has a certificate.
+func (t *ClientTLS) followCertificate(set map[string]string) error {
 	const both = "ssl.keystore.location"
-	keyName, keyErr := oneOf(set, both, "ssl.keystore.key", "ssl.key.location", "ssl.key.pem")
-	chainName, chainErr := oneOf(set, both, "ssl.keystore.certificate.chain", "ssl.certificate.location",
-		"ssl.certificate.pem")
+	keyName, keyErr := oneOf(set, both, tlsconf.InlineKey, "ssl.key.location", "ssl.key.pem")
+	chainName, chainErr := oneOf(set, both, tlsconf.InlineChain, "ssl.certificate.location", "ssl.certificate.pem")
 	if err := errors.Join(keyErr, chainErr); err != nil || keyName+chainName == "" {
-		return nil, err
+		return err
 	}
 	if keyName == "" || chainName == "" {
-		return nil, fmt.Errorf("%s needs its counterpart: set both a key and a certificate, or %s to a file with both",
+		return fmt.Errorf("%s needs its counterpart: set both a key and a certificate, or %s to a file with both",
 			keyName+chainName, both)
 	}
 
-	key, err := pemSetting(set, keyName)
-	chain, source := key, describePEM(set, keyName)
-	if err == nil && chainName != keyName {
-		chain, err = pemSetting(set, chainName)
+	names, source := []string{keyName}, describePEM(set, keyName)
+	if chainName != keyName {
+		names = append(names, chainName)
 		source += ", " + describePEM(set, chainName)
 	}
-	if err != nil {
-		return nil, err
-	}
 
-	pair, err := tlsconf.KeyPair(chain, key)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", source, err)
+	t.own = &tlsconf.Renewal[[]tls.Certificate]{Clock: clock.Real(), Source: source, Read: pemReader(set, names...)}
+	t.own.Parse = func(files [][]byte) ([]tls.Certificate, tlsconf.Validity, error) {
+		key, err := tlsconf.KeyStorePEM(files[0], set[tlsconf.KeyStorePassword], set[tlsconf.KeyPassword])
+		if err != nil {
+			return nil, tlsconf.Validity{}, err
+		}
+		chain := key
+		if chainName != keyName {
+			chain = files[1]
+		}
+
+		pair, err := tlsconf.KeyPair(chain, key)
+		if err == nil {
+			t.warnOfDamage(describePEM(set, chainName), chain)
+		}
+		return []tls.Certificate{pair}, tlsconf.ChainValidity(chain), err
 	}
-	if err := tlsconf.Damage(chain); err != nil {
-		l.warnf("%s: %v", describePEM(set, chainName), err)
-	}
-	return []tls.Certificate{pair}, nil
+	return nil
 }
 
-// pemSetting returns the file that a *.location names, as PEM if it is one of Java's stores, and
-// the value itself of other settings.
-func pemSetting(set map[string]string, name string) ([]byte, error) {
-	if !strings.HasSuffix(name, ".location") {
-		return []byte(set[name]), nil
+func (t *ClientTLS) warnOfDamage(source string, text []byte) {
+	if err := tlsconf.Damage(text); err != nil {
+		t.warn(fmt.Sprintf("%s: %v", source, err))
 	}
-	b, err := readFile(set[name])
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+}
+
+// pemReader returns a function that gives, for each setting, the file that a *.location names or the value of another.
+func pemReader(set map[string]string, names ...string) func() ([][]byte, error) {
+	var readers []func() ([]byte, error)
+	for _, name := range names {
+		read := func() ([]byte, error) { return readFile(set[name]) }
+		if !strings.HasSuffix(name, ".location") {
+			read = func() ([]byte, error) { return tlsconf.Inline(set[name]), nil }
+		} else if info, err := os.Stat(set[name]); err == nil && !info.Mode().IsRegular() {
+			read = sync.OnceValues(read) // a second reader of a pipe would find it empty, or wait for ever
+		}
+		readers = append(readers, read)
 	}
 
-	switch name {
-	case "ssl.keystore.location":
-		b, err = tlsconf.KeyStorePEM(b, set[tlsconf.KeyStorePassword], set[tlsconf.KeyPassword])
-	case "ssl.truststore.location":
-		b, err = tlsconf.TrustStorePEM(b, set[tlsconf.TrustStorePassword])
+	return func() (files [][]byte, err error) {
+		for _, read := range readers {
+			b, err := read()
+			if err != nil {
+				return nil, err
+			}
+			files = append(files, b)
+		}
+		return files, nil
 	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", describePEM(set, name), err)
-	}
-	return b, nil
 }
 
 func describePEM(set map[string]string, name string) string {

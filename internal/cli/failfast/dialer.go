@@ -30,8 +30,8 @@ const (
 // may use it.
 type Dialer struct {
 	Clock   clock.Clock
-	Timeout time.Duration // of the connect, with the TLS handshake
-	TLS     *tls.Config   // nil: none
+	Timeout time.Duration      // of the connect, with the TLS handshake
+	TLS     func() *tls.Config // is asked for each connection; nil: none
 
 	mu    sync.Mutex
 	nodes map[string]*node // by address
@@ -61,7 +61,7 @@ func (d *Dialer) Dial(ctx context.Context, network, addr string) (net.Conn, erro
 		return c, nil
 	}
 
-	config := d.TLS.Clone()
+	config := d.TLS().Clone()
 	if host, _, err := net.SplitHostPort(addr); err == nil && config.ServerName == "" {
 		config.ServerName = host
 	}

@@ -46,7 +46,9 @@ func TestSilentNodeFailsAsADial(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		d.TLS = config
+		if config != nil {
+			d.TLS = config.Clone
+		}
 		err := greet(t, d, listen(t, false))
 		if op, is := errors.AsType[*net.OpError](err); !is || op.Op != "dial" || !op.Timeout() {
 			t.Errorf("with TLS %v: %v", config != nil, err)

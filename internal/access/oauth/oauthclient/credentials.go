@@ -29,6 +29,8 @@ type Credentials struct {
 	TLS                    *tls.Config // nil: trust the system's CAs
 	// Verbatim sends ID and Secret without the URL encoding that the RFC asks for, as Kafka's clients do by default.
 	Verbatim bool
+	// Renewed, if set, takes the place of TLS, and is asked for each request.
+	Renewed interface{ Config() *tls.Config }
 }
 
 // Source renews its token after half of the token's lifetime. While that fails, the token serves until it expires.
@@ -103,6 +105,9 @@ func (c Credentials) request(ctx context.Context) (token string, lifetime time.D
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	req.Header.Set("Accept", "application/json")
 
+	if c.Renewed != nil {
+		c.TLS = c.Renewed.Config()
+	}
 	status, body, err := oauth.Call(req, c.TLS)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		err = errors.New(c.URL + " did not respond in time") // callers must not take it for their own deadline
