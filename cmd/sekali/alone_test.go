@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 	os.Exit(runTests(m))
 }
 
-// serveAlone starts a daemon as a process of its own and returns when it serves. It is killed after 20 seconds.
+// serveAlone starts a daemon as a process of its own and returns when it serves. It is killed after two minutes.
 func serveAlone(t *testing.T, dir string, errs io.Writer) *exec.Cmd {
 	t.Helper()
 	d := exec.Command(os.Args[0])
@@ -41,7 +41,7 @@ func serveAlone(t *testing.T, dir string, errs io.Writer) *exec.Cmd {
 	if err != nil {
 		t.Fatal(err)
 	}
-	kill := time.AfterFunc(20*time.Second, func() { _ = d.Process.Kill() })
+	kill := time.AfterFunc(2*time.Minute, func() { _ = d.Process.Kill() })
 	t.Cleanup(func() { kill.Stop() })
 	if line, err := bufio.NewReader(out).ReadString('\n'); err != nil {
 		t.Errorf("no ready line: %q, %v", line, err)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"flag"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -24,24 +23,7 @@ import (
 // writeClusterSample is writeSample for the directories of three nodes. It too is used once.
 var writeClusterSample = flag.Bool("write-cluster-sample", false, "write the sample directories of a cluster")
 
-const (
-	clusterSample = "testdata/format-2-cluster.tar.gz"
-
-	// A directory knows its peer address, so the sample has fixed ports. They lie above those of porttest and below those
-	// that systems hand out. Whoever listens on samplePortsLock may use them.
-	samplePeers     = "127.0.0.1:29192,127.0.0.1:29194,127.0.0.1:29196"
-	samplePortsLock = "127.0.0.1:29198"
-)
-
-func lockSamplePorts(t *testing.T) {
-	until(t, func() error {
-		lock, err := net.Listen("tcp", samplePortsLock)
-		if err == nil {
-			t.Cleanup(func() { _ = lock.Close() })
-		}
-		return err
-	})
-}
+const clusterSample = "testdata/format-2-cluster.tar.gz"
 
 // sampleCluster is three daemons on the directories node1 to node3, or a single node on the first.
 type sampleCluster struct {
@@ -52,17 +34,19 @@ type sampleCluster struct {
 }
 
 func startSampleCluster(t *testing.T, home string) *sampleCluster {
-	return startSampleNodes(t, home, 3, "")
+	return portsUpTo040.start(t, home, 3, "")
 }
 
-// startSampleNodes runs one node or three. An empty program is this one.
-func startSampleNodes(t *testing.T, home string, nodes int, program string, settings ...string) *sampleCluster {
+// start runs one node or three. An empty program is this one. A test may start only one cluster on the same ports.
+func (p samplePorts) start(t *testing.T, home string, nodes int, program string, settings ...string) *sampleCluster {
+	clients, peers := p.reserve(t, nodes)
+
 	c := &sampleCluster{t: t}
 	for id := 1; id <= nodes; id++ {
-		n := &clusterNode{t: t, dir: filepath.Join(home, fmt.Sprint("node", id)), addr: fmt.Sprint("127.0.0.1:2909", id)}
+		n := &clusterNode{t: t, dir: filepath.Join(home, fmt.Sprint("node", id)), addr: clients[id-1]}
 		n.program, n.words = program, []string{"serve", "--data", n.dir, "--listen", n.addr, "--admin", "none"}
 		if nodes > 1 {
-			n.words = append(n.words, "--cluster", samplePeers, "--node", fmt.Sprint(id))
+			n.words = append(n.words, "--cluster", strings.Join(peers, ","), "--node", fmt.Sprint(id))
 			n.env = []string{"SEKALI_CLUSTER_SECRET=the secret of the sample"}
 		}
 		for _, s := range slices.Concat(sampleSettings, settings) {
@@ -198,11 +182,12 @@ func trimPreallocated(t *testing.T, dir string) {
 // TestFormatOfACluster: this program opens the directories of three nodes with their etcd members, and has all records,
 // offsets, users, settings and responses to retries.
 func TestFormatOfACluster(t *testing.T) {
-	lockSamplePorts(t)
 	if *writeClusterSample {
-		home := t.TempDir()
-		fillClusterSample(t, home)
-		ok(t, pack(home, clusterSample))
+		t.Run("write", func(t *testing.T) {
+			home := t.TempDir()
+			fillClusterSample(t, home)
+			ok(t, pack(home, clusterSample))
+		})
 	}
 	home := t.TempDir()
 	ok(t, unpack(clusterSample, home))

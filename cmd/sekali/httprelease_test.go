@@ -122,10 +122,9 @@ func (c *sampleCluster) wantRounds(rounds int) {
 // a start, however old the sample is.
 func TestHTTPRepeatsAfterAnUpgrade(t *testing.T) {
 	const sample = "testdata/a2ef75b-http.tar.gz"
-	lockSamplePorts(t)
 	if *writeReleaseSamples != "" {
 		home := t.TempDir()
-		c := startSampleNodes(t, home, 1, *writeReleaseSamples, httpOn, "sekali.wal.bytes=2MiB")
+		c := portsUpTo040.start(t, home, 1, *writeReleaseSamples, httpOn, "sekali.wal.bytes=2MiB")
 		c.createScopes()
 		ok(t, os.WriteFile(filepath.Join(home, "responses"), []byte(c.nodes[0].sendKeyed("a")), 0o600))
 		c.nodes[0].signal(syscall.SIGTERM)
@@ -135,7 +134,7 @@ func TestHTTPRepeatsAfterAnUpgrade(t *testing.T) {
 	ok(t, unpack(sample, home))
 	want, err := os.ReadFile(filepath.Join(home, "responses"))
 	ok(t, err)
-	c := startSampleNodes(t, home, 1, "", httpOn, "sekali.wal.bytes=2MiB")
+	c := portsUpTo040.start(t, home, 1, "", httpOn, "sekali.wal.bytes=2MiB")
 	c.nodes[0].repeatKeyed("a", string(want))
 	c.wantRounds(1)
 }
@@ -145,8 +144,7 @@ func TestHTTPRepeatsInAMixedCluster(t *testing.T) {
 	if *httpReleased == "" {
 		t.Skip("needs -http-released, which make cluster-upgrade gives")
 	}
-	lockSamplePorts(t)
-	c := startSampleNodes(t, t.TempDir(), 3, *httpReleased, httpOn)
+	c := portsUpTo040.start(t, t.TempDir(), 3, *httpReleased, httpOn)
 	c.tools().must("cluster", "status", "--wait", "1m")
 	if read[struct{ Level int }](c.tools(), "cluster", "status").Level > 0 { // a2ef75b reports none
 		t.Skip("releases after a2ef75b place and spell records as this program does")

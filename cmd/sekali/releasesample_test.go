@@ -131,7 +131,6 @@ func needsItsRing(t *testing.T, dir string) {
 
 // TestSamplesOfTheRelease: this program opens what a2ef75b left when it was killed, as one node and as three.
 func TestSamplesOfTheRelease(t *testing.T) {
-	lockSamplePorts(t)
 	for name, nodes := range map[string]int{"single": 1, "cluster": 3} {
 		sample := fmt.Sprintf("testdata/a2ef75b-%s.tar.gz", name)
 		if *writeReleaseSamples != "" {
@@ -146,7 +145,7 @@ func TestSamplesOfTheRelease(t *testing.T) {
 			if nodes == 1 {
 				needsItsRing(t, filepath.Join(home, "node1"))
 			}
-			c := startSampleNodes(t, home, nodes, "", releaseSettings...)
+			c := portsUpTo040.start(t, home, nodes, "", releaseSettings...)
 			c.hasEveryFeature()
 			c.wentOn()
 		})
@@ -163,7 +162,7 @@ func (c *sampleCluster) wentOn() {
 
 func writeReleaseSample(t *testing.T, sample string, nodes int) {
 	home := t.TempDir()
-	c := startSampleNodes(t, home, nodes, *writeReleaseSamples, releaseSettings...)
+	c := portsUpTo040.start(t, home, nodes, *writeReleaseSamples, releaseSettings...)
 	c.tools().must("cluster", "status", "--wait", "1m")
 	c.useEveryFeature()
 	c.killAndPack(home, sample)

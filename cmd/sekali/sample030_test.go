@@ -30,8 +30,8 @@ type sample030 struct {
 
 func tierURL(home string) string { return "sekali.tier.url=file://" + filepath.Join(home, "bucket") }
 
-func startSample030(t *testing.T, home string, nodes int, program string) *sample030 {
-	c := startSampleNodes(t, home, nodes, program, slices.Concat(releaseSettings, []string{tierURL(home),
+func startSample030(t *testing.T, ports samplePorts, home string, nodes int, program string) *sample030 {
+	c := ports.start(t, home, nodes, program, slices.Concat(releaseSettings, []string{tierURL(home),
 		"remote.log.storage.system.enable=true", "remote.log.manager.task.interval.ms=20",
 		"sekali.tier.backup.interval.ms=-1", "log.retention.check.interval.ms=100", "log.initial.task.delay.ms=0"})...)
 	return &sample030{c, home}
@@ -150,7 +150,7 @@ func bucketRestores(t *testing.T, home string) *sample030 {
 	}
 	ok(t, os.RemoveAll(filepath.Join(home, "node1")))
 	offlineSays(t, exitOK, "", "restore", "file://"+filepath.Join(home, "bucket"), filepath.Join(home, "node1"))
-	s := startSample030(t, home, 1, "")
+	s := startSample030(t, portsUpTo040, home, 1, "")
 	s.tools().prints("consume archive -e", strings.Join(strings.Fields(numberLines(2*archiveRecords)), " "))
 	return s
 }
@@ -195,12 +195,11 @@ func (s *sample030) hasMirror(notes ...string) {
 
 // TestSamplesOf030: this program opens what 69d2d2b left when it was killed, as one node and as three.
 func TestSamplesOf030(t *testing.T) {
-	lockSamplePorts(t)
 	for name, nodes := range map[string]int{"single": 1, "cluster": 3} {
 		sample := fmt.Sprintf("testdata/69d2d2b-%s.tar.gz", name)
 		if *write030Samples != "" {
 			t.Run("write "+name, func(t *testing.T) {
-				s := startSample030(t, t.TempDir(), nodes, *write030Samples)
+				s := startSample030(t, portsUpTo040, t.TempDir(), nodes, *write030Samples)
 				s.tools().must("cluster", "status", "--wait", "1m")
 				s.fillTier() // first, so that the backups are small
 				s.fillMirror(*write030Samples)
@@ -216,7 +215,7 @@ func TestSamplesOf030(t *testing.T) {
 				offlineSays(t, exitOK, "checked too", "check", "--tier", filepath.Join(home, fmt.Sprint("node", id)),
 					"--set", tierURL(home))
 			}
-			s := startSample030(t, home, nodes, "")
+			s := startSample030(t, portsUpTo040, home, nodes, "")
 			ok(t, s.onlyInBucket())
 			s.hasEveryFeature()
 			s.hasQueue()

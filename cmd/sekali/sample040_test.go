@@ -24,10 +24,10 @@ var write040Samples = flag.String("write-040-samples", "", "the daemon of 867088
 // a single node a recycled file.
 type sample040 struct{ *sample030 }
 
-// take waits for the next n records of a queue on "payouts".
-func (s sample040) take(db *sekali.DB, queue string, n int) (receipts []sekali.Receipt) {
+// take waits for the next n records of a queue.
+func (s sample040) take(db *sekali.DB, queue, topic string, n int) (receipts []sekali.Receipt) {
 	until(s.t, func() error {
-		got, err := db.Take(s.t.Context(), queue, "payouts", sekali.TakeOptions{MaxRecords: n - len(receipts)})
+		got, err := db.Take(s.t.Context(), queue, topic, sekali.TakeOptions{MaxRecords: n - len(receipts)})
 		ok(s.t, err)
 
 		for _, delivery := range got {
@@ -55,15 +55,15 @@ func (s sample040) fillRetries() {
 	ok(t, x.client().ProduceSync(ctx, &kgo.Record{Topic: "payouts", Headers: notBefore}).FirstErr())
 	x.feeds("given-up\nredriven\naccepted\n", exitOK, "produce payouts")
 
-	held := s.take(db, "letters", 3)
+	held := s.take(db, "letters", "payouts", 3)
 	ok(t, db.RejectBecause(ctx, "account-closed", held[0], held[1]))
 	ok(t, db.Accept(ctx, held[2]))
 	x.comesToShow("payouts 0 2 1 account-closed", "queue", "redrive", "letters")
 
-	held = s.take(db, "parking", 3)
+	held = s.take(db, "parking", "payouts", 3)
 	ok(t, db.Release(ctx, held[0], held[1]))
 	ok(t, db.Accept(ctx, held[2]))
-	ok(t, db.Release(ctx, s.take(db, "parking", 2)...))
+	ok(t, db.Release(ctx, s.take(db, "parking", "payouts", 2)...))
 	x.comesToShow("payouts 0 2 2 (parked)", "queue", "redrive", "parking")
 
 	for _, queue := range []string{"letters", "parking"} {
@@ -184,73 +184,96 @@ func (s sample040) hasRecycled() {
 	s.hasSegments("busy", end-2, end+1)
 }
 
-// usesNewFormats checks that a sample's files have the formats that it is kept for.
-func usesNewFormats(t *testing.T, home string, nodes int) {
-	want := []string{store.FeatureTierPages, "cluster-level-5"}
-	if nodes == 1 {
-		want = []string{"queue-delays", store.FeatureTierPages, "recycled-segments", "wal"}
-		ok(t, endsInARecycledFile(home))
-	}
-
+// hasFeatures checks that the first node of a sample has used these features.
+func hasFeatures(t *testing.T, home string, want ...string) {
 	features, err := store.Features(vfs.OS(), filepath.Join(home, "node1"))
 	ok(t, err)
+
 	for _, feature := range want {
 		if !slices.Contains(features, feature) {
 			t.Errorf("the sample has the features %q, and not %s", features, feature)
 		}
+	}
+}
+
+// unpackSample040 returns a folder with a sample's files, after it has checked them and their formats.
+func unpackSample040(t *testing.T, sample string, nodes int) (home string) {
+	home = t.TempDir()
+	ok(t, unpack(sample, home))
+
+	if nodes == 1 {
+		hasFeatures(t, home, "queue-delays", store.FeatureTierPages, "recycled-segments", "wal")
+		ok(t, endsInARecycledFile(home))
+	} else {
+		hasFeatures(t, home, store.FeatureTierPages, "cluster-level-5")
 	}
 
 	pages, err := filepath.Glob(filepath.Join(home, "bucket", "segments", "*", "*", "*.page"))
 	if len(pages) == 0 {
 		t.Errorf("the sample's bucket has no page: %v", err)
 	}
-}
 
-func writeSample040(t *testing.T, sample string, nodes int) {
-	s := sample040{startSample030(t, t.TempDir(), nodes, *write040Samples)}
-	s.tools().must("cluster", "status", "--wait", "1m")
-
-	s.fillPages() // before the backups of fillTier, which then have pages too
-	s.fillTier()
-	s.fillMirror(*write040Samples)
-	s.fillQueue()
-	s.fillRetries()
-	if nodes == 1 {
-		s.fillRecycled()
-	}
-	s.useEveryFeature()
-
-	s.killAndPack(s.home, sample)
-}
-
-func openSample040(t *testing.T, sample string, nodes int) {
-	home := t.TempDir()
-	ok(t, unpack(sample, home))
-	usesNewFormats(t, home, nodes)
 	for id := 1; id <= nodes; id++ {
 		dir := filepath.Join(home, fmt.Sprint("node", id))
 		offlineSays(t, exitOK, "checked too", "check", "--tier", dir, "--set", tierURL(home))
 	}
+	return home
+}
 
-	s := sample040{startSample030(t, home, nodes, "")}
-	ok(t, s.onlyInBucket())
+// fill writes what has expects. The kill must follow at once, while the last records are in the write-ahead log alone.
+func (s sample040) fill(program string) {
+	s.fillPages() // before the backups of fillTier, which then have pages too
+	s.fillTier()
+	s.fillMirror(program)
+	s.fillQueue()
+	s.fillRetries()
+	if len(s.nodes) == 1 {
+		s.fillRecycled()
+	}
+	s.useEveryFeature()
+}
+
+func (s sample040) has() {
+	ok(s.t, s.onlyInBucket())
 	s.claimBucket()
 
+	s.hasRetries() // first, since the status is not healthy while a record is parked
 	s.hasEveryFeature()
 	s.hasQueue()
-	s.hasRetries()
 	s.hasTier()
 	s.hasPages()
 	s.hasMirror()
-	if nodes == 1 {
+	if len(s.nodes) == 1 {
 		s.hasRecycled()
 	}
+}
+
+func writeSample040(t *testing.T, sample string, nodes int) {
+	s := sample040{startSample030(t, portsUpTo040, t.TempDir(), nodes, *write040Samples)}
+	s.tools().must("cluster", "status", "--wait", "1m")
+
+	s.fill(*write040Samples)
+	s.killAndPack(s.home, sample)
+}
+
+func openSample040(t *testing.T, sample string, nodes int) {
+	s := sample040{startSample030(t, portsUpTo040, unpackSample040(t, sample, nodes), nodes, "")}
+	s.has()
 	s.wentOn()
+}
+
+// restoreSample040 serves the newest backup in a sample's bucket.
+func restoreSample040(t *testing.T, sample string) sample040 {
+	home := t.TempDir()
+	ok(t, unpack(sample, home))
+
+	s := sample040{bucketRestores(t, home)}
+	s.hasSegments("history", 0, pagedRecords)
+	return s
 }
 
 // TestSamplesOf040: this program opens what 8670882 left when it was killed, as one node and as three.
 func TestSamplesOf040(t *testing.T) {
-	lockSamplePorts(t)
 	for name, nodes := range map[string]int{"single": 1, "cluster": 3} {
 		sample := fmt.Sprintf("testdata/8670882-%s.tar.gz", name)
 		if *write040Samples != "" {
@@ -258,10 +281,6 @@ func TestSamplesOf040(t *testing.T) {
 		}
 
 		t.Run(name, func(t *testing.T) { openSample040(t, sample, nodes) })
-		t.Run(name+" from its bucket", func(t *testing.T) {
-			home := t.TempDir()
-			ok(t, unpack(sample, home))
-			sample040{bucketRestores(t, home)}.hasSegments("history", 0, pagedRecords)
-		})
+		t.Run(name+" from its bucket", func(t *testing.T) { restoreSample040(t, sample) })
 	}
 }

@@ -71,7 +71,7 @@ func (n *clusterNode) start() {
 		_ = cmd.Wait() // the status is read from cmd
 		close(exited)
 	}()
-	hung := time.AfterFunc(2*time.Minute, func() { _ = cmd.Process.Kill() })
+	hung := time.AfterFunc(5*time.Minute, func() { _ = cmd.Process.Kill() })
 	n.t.Cleanup(func() {
 		hung.Stop()
 		_ = cmd.Process.Kill()

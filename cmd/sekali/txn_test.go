@@ -39,7 +39,7 @@ func (x *tools) must(words ...string) string {
 	x.t.Helper()
 	code, out, errs := x.run(words...)
 	if code != exitOK {
-		x.t.Fatalf("%v: status %d: %s", words, code, errs)
+		x.t.Fatalf("%v: status %d: %s%s", words, code, errs, out)
 	}
 	return out
 }
