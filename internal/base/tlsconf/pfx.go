@@ -61,17 +61,23 @@ var (
 	oidEncryptedKeyBag = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 12, 10, 1, 2}
 )
 
+var errPFXDamaged = errors.New("it is incomplete, damaged or not in DER")
+
 // parsePFX rejects a file that asks for too many iterations. It cannot see a key inside an encrypted safe, where
 // neither Java nor OpenSSL puts one.
 func parsePFX(file []byte) (p pfx, err error) {
 	var pdu pfxPDU
 	if !parses(file, &pdu) || !pdu.Safes.holds(&p.safes) {
-		return p, errors.New("it is incomplete, damaged or not in DER")
+		return p, errPFXDamaged
 	}
 	p.hasMAC = len(pdu.MAC.Digest.Algorithm.Algorithm) > 0
 
 	schemes := []pkix.AlgorithmIdentifier{pdu.MAC.Digest.Algorithm}
 	for _, safe := range p.safes {
+		if len(safe.Content.Bytes) == 0 {
+			return p, errPFXDamaged
+		}
+
 		var encrypted encryptedSafe
 		if parses(safe.Content.Bytes, &encrypted) {
 			schemes = append(schemes, encrypted.Info.Scheme)
