@@ -63,7 +63,8 @@ func pairInAnyOrder(chainPEM, keyPEM []byte) (tls.Certificate, error) {
 var otherLabel = regexp.MustCompile(`(?m)^-----BEGIN (TRUSTED|X509) CERTIFICATE-----\n[^-]*-----END [A-Z0-9 ]+-----$`)
 
 // relabel turns such a block into an ordinary one. OpenSSL's TRUSTED CERTIFICATE is followed by the uses for which it
-// is trusted and rejected. Systems list their distrusted CAs in that way, so one with a rejected use stays as it is.
+// is trusted and rejected. Systems list their distrusted CAs in that way, and those that may sign only mail or code. So
+// a certificate stays as it is if it has a rejected use, or only trusted ones other than TLS.
 func relabel(text []byte) []byte {
 	block, _ := pem.Decode(text)
 	if block == nil {
@@ -79,5 +80,13 @@ func relabel(text []byte) []byte {
 	if err != nil || len(rest) > 0 && !parses(rest, &uses) || len(uses.Rejected) > 0 {
 		return text
 	}
+	if len(uses.Trusted) > 0 && !slices.ContainsFunc(uses.Trusted, allowsTLS) {
+		return text
+	}
 	return blocks("CERTIFICATE", certificate.FullBytes)
+}
+
+// allowsTLS reports whether an extended key usage is serverAuth, clientAuth or anyExtendedKeyUsage.
+func allowsTLS(use asn1.ObjectIdentifier) bool {
+	return slices.Contains([]string{"1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2", "2.5.29.37.0"}, use.String())
 }

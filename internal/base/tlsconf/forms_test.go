@@ -89,6 +89,9 @@ func TestOtherLabelsOfACertificate(t *testing.T) {
 	if Trust(x509.NewCertPool(), storeFile(t, "forms/rejected.pem")) == nil {
 		t.Error("a CA that is marked as rejected is trusted")
 	}
+	if Trust(x509.NewCertPool(), storeFile(t, "forms/mail.pem")) == nil {
+		t.Error("a CA that may sign only mail is trusted")
+	}
 }
 
 func TestUnusableFormsNameTheCause(t *testing.T) {

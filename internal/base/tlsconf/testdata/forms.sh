@@ -30,6 +30,7 @@ openssl pkcs12 -export -inkey "$work/key.pem" -in forms/node.crt -passout pass:s
 
 openssl x509 -in ca.pem -addtrust serverAuth -out forms/trusted.pem
 openssl x509 -in ca.pem -addreject serverAuth -out forms/rejected.pem
+openssl x509 -in ca.pem -addtrust emailProtection -out forms/mail.pem
 
 no_mac=-J-Dkeystore.pkcs12.macAlgorithm=NONE
 trust=(-importcert -noprompt -alias ca -file ca.pem)
