@@ -80,6 +80,10 @@ func (s *shard) expireStep() {
 
 // expire removes the offsets of a group that are too old, and the group with its last one.
 func (s *shard) expire(g *group, flying map[string]bool) {
+	if len(g.offsets.live) > 0 && g.holdsRetention() {
+		return
+	}
+
 	now := s.m.cfg.Aged()
 	var keys []tpKey
 	more, kept := false, s.keptTopics(g)
@@ -171,7 +175,7 @@ func (g *group) inUse() bool {
 
 // idleMs is Info.IdleMs.
 func (g *group) idleMs() int64 {
-	if g.inUse() || len(g.offsets.live) == 0 {
+	if g.inUse() || len(g.offsets.live) == 0 || g.holdsRetention() {
 		return 0
 	}
 	idle := int64(math.MaxInt64)

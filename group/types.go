@@ -126,6 +126,10 @@ type Config struct {
 	// loaded, from any goroutine, and must not block. nil: no group has any.
 	Settings func(group string) (Settings, bool)
 
+	// Holds reports whether retention waits for a consumer group, whose offsets then do not expire. Any goroutine calls
+	// it, and it must not block. nil: it waits for none.
+	Holds func(group string) bool
+
 	Migration Migration // [group.consumer.migration.policy]
 	// UseMixed is called before a consumer group first has a classic member, and when such a group is loaded, until it
 	// has succeeded once. It may block, and calls may overlap. nil: nothing to do.

@@ -100,14 +100,19 @@ func allPositions(ctx context.Context, cl *kgo.Client) ([]confirm.Position, erro
 	groups, err := describeGroups(ctx, cl, nil)
 	for _, g := range groups {
 		g.discountDuplicates(ctx, cl)
-		g.holds = g.Type == share.Type && holdsRetention(ctx, cl, g.Group)
+		g.holds = holdsRetention(ctx, cl, g)
 	}
 	return positionsIn(groups...), err
 }
 
-// holdsRetention reports false too where the queue's settings cannot be read.
-func holdsRetention(ctx context.Context, cl *kgo.Client, queue string) bool {
-	settings, _ := policy.ReadQueue(ctx, cl, queue, false)
+// holdsRetention reports false too where the reader's settings cannot be read.
+func holdsRetention(ctx context.Context, cl *kgo.Client, g *describedGroup) bool {
+	if g.Type != share.Type {
+		h, _ := policy.ReadGroupHold(ctx, cl, g.Group)
+		return h.On
+	}
+
+	settings, _ := policy.ReadQueue(ctx, cl, g.Group, false)
 	return strings.EqualFold(settings[share.HoldSetting], "true")
 }
 

@@ -195,6 +195,7 @@ func (c *groupAlterCmd) Run(io streams) (err error) {
 
 		c.report(io, c.Group, "changed", "changed %d settings of %s\n", len(r.Configs), cell(c.Group))
 		printWarnings(io.err, dropped)
+		c.tellHold(ctx, cl, io, settings)
 		if topic := strings.TrimSpace(settings[share.DeadTopicSetting]); topic != "" {
 			_ = asCaller(ctx, cl, func(as front.Caller) error { // another kind of broker has rules of its own
 				if err := queueadmin.CheckLetterTopic(ctx, as, topic); err != nil {

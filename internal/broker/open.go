@@ -95,7 +95,8 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	c.Clock, c.Events, c.Notice, c.NodeID = s.clk, s.events, s.notice, s.cfg.NodeID
 	c.Conns, c.Import = s.door.count, s.importKafka
 	c.NewNodeID = new(s.cfg.NewNodeID())
-	s.holds = hold.New(s.clk, s.settings.Holders)
+	s.heldLists = newHeldLists(s)
+	s.holds = hold.New(s.clk, s.settings.Holders, s.heldLists)
 	c.Hold = s.holds.Permit
 	if err := s.secureAll(); err != nil {
 		return SettingsError{err}
@@ -109,7 +110,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.cfg.Groups.Events.Left = s.unread.Left
 	s.cfg.Txns.IDExpiry = func() int64 { return s.settings.Current().Txns.IDExpireMs }
 	s.cfg.Groups.Retention = func() int64 { return s.settings.Current().Groups.RetainMs }
-	s.cfg.Groups.Settings = s.settings.OfGroup
+	s.cfg.Groups.Settings, s.cfg.Groups.Holds = s.settings.OfGroup, s.settings.GroupHolds
 	s.cfg.Groups.Queues.Settings, s.cfg.Groups.Queues.Logger = s.settings.OfQueue, s.log
 	s.cfg.Groups.Queues.Spares, s.cfg.Groups.Queues.Doubts = s.settings.Spares(), s.settings.DoubtsReceipts
 	core := corenode.Config{

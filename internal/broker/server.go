@@ -98,6 +98,7 @@ type Server struct {
 	front      *front.Client
 	letters    *deadletter.Sender
 	holds      *hold.Keeper
+	heldLists  *hold.Lists
 	importing  *queueImport // nil without share groups from Kafka
 	web        web
 
@@ -163,6 +164,7 @@ func (s *Server) Serve() error {
 	s.goroutines.Go(func() { s.unread.Run(s.stopped) })
 	s.goroutines.Go(checkOriginals(s))
 	s.goroutines.Go(func() { s.holds.Run(s.shareAPI.Holder(), s.stopped) })
+	s.goroutines.Go(func() { s.heldLists.Run(s.stopped) })
 	if s.clustered {
 		s.goroutines.Go(func() { closeStuckConns(s) })
 	}
@@ -295,6 +297,9 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		s.handOver(ctx)
 	}
 	s.core.FinishDue(ctx)
+	if s.core.Finishing() {
+		s.holds.FinishDue(ctx, s.shareAPI.Holder())
+	}
 	return s.stopServing(ctx)
 }
 

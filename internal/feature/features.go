@@ -20,6 +20,7 @@ const (
 	ShareGroups   = "share-groups"
 	QueueDelays   = "queue-delays"
 	QueueRules    = "queue-rules"
+	GroupHolds    = "group-holds"
 	Tiering       = "tiering"
 	TierPages     = "tier-pages"
 	Quotas        = "quotas"
@@ -87,6 +88,10 @@ var All = []Feature{
 			"and the queue's own topic",
 		When: "a queue has had a [setting that needs feature level 6](../queue-reference.md#settings), or a redrive " +
 			"has appended a letter's copy"},
+
+	{Name: GroupHolds, Kind: OfSettings, Level: 7,
+		Adds: "a consumer group's [hold on retention](reference/groups.md#the-hold)",
+		When: "a group has had `sekali.consumer.hold.enable`"},
 
 	{Name: Tiering, Kind: Listed, Level: 4, Adds: "[tiering](tiering.md)",
 		When: "a topic has been [tiered](tier.md)"},

@@ -24,6 +24,12 @@ const (
 	DeadTopicSetting      = "errors.deadletterqueue.topic.name"
 )
 
+// The settings of consumer groups that Kafka lacks.
+const (
+	GroupHoldSetting  = "sekali.consumer.hold.enable"
+	HeldTopicsSetting = "sekali.consumer.hold.topics"
+)
+
 // The settings of queues that Kafka lacks.
 const (
 	QueuePrefix = "sekali.share."
@@ -72,6 +78,12 @@ var GroupSettings = []GroupSetting{
 		Doc: "The least time between two assignments; if set, it holds for a group of any size."},
 	{Name: HeartbeatSetting, Doc: "How often members of the consumer protocol send a heartbeat."},
 	{Name: SessionSetting, Doc: "A member of the consumer protocol silent for this long is removed."},
+
+	{Name: GroupHoldSetting, Type: Switch, Default: "false", Feature: GroupHolds,
+		Doc: "Whether retention by time waits for the records that the consumer group has not committed."},
+
+	{Name: HeldTopicsSetting, Type: Text, Feature: GroupHolds,
+		Doc: "The topics in which retention waits for the consumer group. Its coordinator adds those that it reads."},
 
 	{Name: DeadCopySetting, Doc: "Whether a dead letter has the key, value and headers of its record."},
 	{Name: DeadTopicSetting, Doc: "The topic for dead letters. Without one, records that are given up are dropped."},

@@ -29,6 +29,7 @@ type advancer struct {
 	offsetsNotedAt time.Time // while there is no cut
 	copiedQueues   map[string]copiedQueue
 	queueHolds     map[string]policy.Hold
+	groupHolds     groupHolds
 	prepareErr     error // why the groups or queues have kept the latest cut from being recorded
 }
 

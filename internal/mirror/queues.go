@@ -106,6 +106,10 @@ func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 
+	if err := a.copyGroupHolds(ctx); err != nil {
+		return nil, false, fmt.Errorf("holds of the groups: %w", err)
+	}
+
 	a.queueHolds, err = a.readHolds(ctx, byTake)
 	if err != nil {
 		return nil, false, fmt.Errorf("settings of the queues: %w", err)
@@ -216,7 +220,7 @@ func (a *advancer) setQueues(all []journal.QueuePosition, keep func(cut.Partitio
 	}
 	slices.SortStableFunc(all, order)
 	a.state.Queues = slices.CompactFunc(all, func(x, y journal.QueuePosition) bool { return order(x, y) == 0 })
-	a.state.QueueRisks = slices.Concat(a.queueRisks(), a.unreadHolds(), a.strandedLetters())
+	a.state.QueueRisks = slices.Concat(a.queueRisks(), a.unreadHolds(), a.strandedLetters(), a.groupHolds.risks)
 }
 
 // queueRisks names the queues whose settings the target has rejected. A queue whose topics have all failed keeps its

@@ -19,6 +19,9 @@ const (
 	finishPause = time.Millisecond // while a journal is written
 )
 
+// Finishing reports whether FinishDue has left the work of the logs to Close.
+func (n *Node) Finishing() bool { return n.finishing.Load() }
+
 // FinishDue ends a brief run of a single node with the work that its timers would have done: that of the coordinators
 // now, and that of the logs in Close. It comes before any coordinator is closed, and ends with ctx.
 //

@@ -17,7 +17,7 @@ func (n *Node) Shares() *shareroute.Router { return n.shares }
 
 // openShares makes the router. It comes before loadEngine, which connects the coordinators' notices.
 func (n *Node) openShares(c shareroute.Config) *shareroute.Router {
-	c.Local = func(call share.Call, done func(share.Reply)) { n.engine.Groups().Queues().Call(call, done) }
+	c.Local = func(call share.Call, done func(share.Reply)) { n.engine.Groups().Call(call, done) }
 	c.Full = n.noteFullDisk
 	n.shares = shareroute.New(c)
 	return n.shares

@@ -37,6 +37,8 @@
 //     again under it. A cut needs root, ip and nsenter.
 //   - taken back from a mirror: A short delete.retention.ms is raised while a mirror is paused or down, after it has
 //     cost a tombstone. The mirror must fail the topic, and never show the deleted key as current.
+//   - workers stop: A consumer group's workers stay away for longer than the retention. With the hold, a finding names
+//     the group, and they get every record. Without it, a metric and a warning name the group and what it has lost.
 //
 // The operator confirms a plan that names no loss. Only after a restore or a snapshot does it confirm one that does,
 // and the offsets in that plan are then the only ones that may be missing. It confirms nothing on a test copy. An alert

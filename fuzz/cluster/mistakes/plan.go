@@ -54,6 +54,7 @@ var kinds = []*kind{
 	{name: "taken back", nodes: []int{3}, make: (*round).takeBack, variants: slipNames(),
 		absences: []string{paused, cutOff, down}},
 	{name: "taken back from a mirror", nodes: both, make: (*round).takeBackFromMirror, absences: []string{paused, down}},
+	{name: "workers stop", nodes: both, make: (*round).stopWorkers, variants: []string{withHold, "without the hold"}},
 }
 
 // The variants that their kinds tell apart by name.
@@ -63,6 +64,7 @@ const (
 	freshBackup = "nothing written since the backup"
 	staleBackup = "more written since the backup"
 	inPlace     = "rolled back in place"
+	withHold    = "with the hold"
 	removed     = "removed"
 	flipped     = "a bit flipped"
 )

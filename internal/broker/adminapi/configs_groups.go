@@ -14,6 +14,7 @@ import (
 	"sekali/internal/broker/kafkaconf"
 	"sekali/internal/feature"
 	"sekali/internal/share"
+	"sekali/internal/share/grouphold"
 	"sekali/store"
 )
 
@@ -42,6 +43,9 @@ func (s *Handlers) alterGroupSettings(id string, b *batch, fn alterFunc) *api.Re
 		}
 
 		if err := kafkaconf.CheckGroup(set, conf.Get); err != nil {
+			return api.Refuse(kerr.InvalidConfig, "Setting "+err.Error())
+		}
+		if err := grouphold.Settle(before, set, s.settings.Spares().Get(id) != nil); err != nil {
 			return api.Refuse(kerr.InvalidConfig, "Setting "+err.Error())
 		}
 		if err := feature.CheckGroup(s.level(), old, set); err != nil {

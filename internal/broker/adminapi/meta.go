@@ -184,8 +184,12 @@ func (s *Handlers) tagTopics(topics []kmsg.MetadataResponseTopic) {
 			fronttag.Topic{WindowMs: ids.WindowMs, PerPartition: ids.PerPartition, IDHeader: ids.Header,
 				BatchBytesMax: int32(t.Config.BatchBytesMax)}.Attach(&topics[i].UnknownTags)
 			fronttag.AttachLevel(&topics[i].UnknownTags, s.level())
-			if holders, _ := s.settings.Holders(); len(holders[t.ID]) > 0 {
+			byQueue, byGroup := s.settings.HeldBy(t.ID)
+			if byQueue {
 				fronttag.AttachQueueHold(&topics[i].UnknownTags)
+			}
+			if byGroup {
+				fronttag.AttachGroupHold(&topics[i].UnknownTags)
 			}
 			if t.Config.Delete && !t.Config.AppendTime {
 				fronttag.AttachRetention(&topics[i].UnknownTags, t.Config.RetainMs)

@@ -12,6 +12,7 @@ import (
 	"sekali/internal/metrics/telemetry"
 	"sekali/internal/metrics/unread"
 	corenode "sekali/internal/node"
+	"sekali/internal/share/hold"
 	"sekali/meta"
 	"sekali/store"
 )
@@ -35,5 +36,6 @@ type Node struct {
 	Unread     *unread.Watcher
 	Clients    *telemetry.Table
 	Complaints *Complaints
+	HeldLists  *hold.Lists
 	Stopped    <-chan struct{} // closed when the server begins to stop
 }

@@ -12,6 +12,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
 	"sekali/internal/metrics/unread"
+	"sekali/internal/share/hold"
 	"sekali/store"
 )
 
@@ -25,6 +26,7 @@ type Handlers struct {
 	clk        clock.Clock
 	complaints *api.Complaints
 	unread     *unread.Watcher
+	heldLists  *hold.Lists
 	clustered  bool
 }
 
@@ -33,5 +35,6 @@ func New(n *api.Node) *Handlers {
 	return &Handlers{
 		store: n.Store, engine: n.Engine, topology: n.Topology, authorizer: n.Authorizer, log: n.Config.Log,
 		clk: n.Config.Clock, complaints: n.Complaints, clustered: n.Config.Cluster != nil, unread: n.Unread,
+		heldLists: n.HeldLists,
 	}
 }

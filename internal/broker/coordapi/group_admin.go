@@ -1,6 +1,7 @@
 package coordapi
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -126,6 +127,9 @@ func (s *Handlers) DeleteGroups(r *api.Request) kmsg.Response {
 					return code
 				})
 			}
+			if code == nil {
+				s.heldLists.Leave(context.Background(), id, func(string) bool { return true })
+			}
 			if out.Group, out.ErrorCode = id, api.CodeNumber(code); code != nil && req.Version >= 3 {
 				out.ErrorMessage = new(code.Description)
 			}
@@ -158,6 +162,13 @@ func (s *Handlers) OffsetDelete(r *api.Request) kmsg.Response {
 		resp.ErrorCode = code.Code
 		return resp
 	}
+
+	left := map[string]bool{}
+	for i, tp := range tps {
+		left[tp.Topic] = left[tp.Topic] || codes[i] == nil
+	}
+	s.heldLists.Leave(context.Background(), req.Group, func(topic string) bool { return left[topic] })
+
 	for _, t := range req.Topics {
 		out := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/feature"
+	"sekali/internal/share/grouphold"
 )
 
 // GroupSetting is one setting that a group can have in Kafka 4.4, or one of sekali's own.
@@ -194,6 +195,8 @@ func (s GroupSetting) check(value string, b Broker) (string, error) {
 		err = errors.New("must not begin with two underscores")
 	case s.Name == feature.FormerIDsSetting && !formerIDsRule.MatchString(value):
 		err = errors.New("not a list of ID:FORMER_ID, each of 32 hexadecimal digits in lower case")
+	case s.Name == feature.HeldTopicsSetting:
+		err = grouphold.CheckTopics(value)
 	case s.Name == feature.StartSetting && (!resetRule.MatchString(value) || strings.ContainsAny(
 		value[len(value)-1:], "PT")): // the pattern also matches a duration that ends in P or T, without a number
 		err = errors.New("not earliest, latest or by_duration:PnDTnHnMn.nS")

@@ -7,18 +7,28 @@ import (
 	"sync"
 
 	"sekali/internal/share"
+	"sekali/internal/share/grouphold"
+	"sekali/internal/share/spare"
 	"sekali/meta"
 	"sekali/store"
 )
 
-// holderCache has the result of Holders for one version of the groups' settings, of the metadata and of the catalog.
+// holderCache has the holders for one version of the groups' settings, of the metadata and of the catalog.
 type holderCache struct {
 	mu      sync.Mutex
 	version uint64
 	queues  []holder // sorted
+	groups  map[string]grouphold.Hold
 	state   *meta.State
 	catalog *store.Catalog
-	byTopic map[[16]byte][]string
+	result  *holders
+}
+
+// holders are the readers that hold retention back. They are replaced, never changed.
+type holders struct {
+	byTopic  map[[16]byte][]string // the queues, and then the consumer groups
+	groups   map[string]grouphold.Hold
+	unlisted bool // one of the groups has no list of topics yet
 }
 
 // holder is a queue with share.HoldSetting.
@@ -27,36 +37,105 @@ type holder struct {
 	named []string // the topics that its settings name
 }
 
-// Holders is hold.Holders. Both the settings and the topics of a queue are in the metadata, so every node knows them
-// from its start on, whether or not the queue's coordinator runs.
+// Holders is hold.Holders. Both the settings and the topics of a reader are in the metadata, so every node knows them
+// from its start on, whether or not the reader's coordinator runs.
 func (st *Live) Holders() (byTopic map[[16]byte][]string, known bool) {
+	all := st.currentHolders()
+	if all == nil {
+		return nil, false
+	}
+	return all.byTopic, !all.unlisted
+}
+
+// HoldingGroups is hold.ListConfig.Groups.
+func (st *Live) HoldingGroups() map[string]grouphold.Hold {
+	if all := st.currentHolders(); all != nil {
+		return all.groups
+	}
+	return nil
+}
+
+// GroupHolds is group.Config.Holds.
+func (st *Live) GroupHolds(id string) bool { return grouphold.On(st.store.GroupConfig(id)) }
+
+// HeldBy reports which kinds of readers hold a topic. A consumer group without a list may hold any.
+func (st *Live) HeldBy(topic [16]byte) (queue, group bool) {
+	all := st.currentHolders()
+	if all == nil {
+		return false, false
+	}
+
+	readers := all.byTopic[topic]
+	if len(readers) == 0 {
+		return false, all.unlisted
+	}
+	return !all.groups[readers[0]].On, all.unlisted || all.groups[readers[len(readers)-1]].On
+}
+
+// currentHolders returns nil before the node has its metadata.
+func (st *Live) currentHolders() *holders {
 	c := &st.holders
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	state := st.spares.Version()
 	if state == nil {
-		return nil, false
+		return nil
 	}
 
-	// The queues that hold change only with the groups' settings. Clearing the state has their topics looked up again.
+	// The readers that hold change only with the groups' settings. Clearing the state has their topics looked up again.
 	stored, version := st.store.GroupSettings(c.version)
 	if version != c.version {
-		c.version, c.queues = version, holdersAmong(stored)
+		c.version, c.queues, c.groups = version, holdersAmong(stored), holdingGroupsAmong(stored)
 		c.state = nil
 	}
 
 	catalog := st.store.Catalog()
 	if state != c.state || catalog != c.catalog {
 		c.state, c.catalog = state, catalog
-		c.byTopic = map[[16]byte][]string{}
-		for _, h := range c.queues {
-			for topic := range h.topics(st.spares.Get(h.id), catalog) {
-				c.byTopic[topic] = append(c.byTopic[topic], h.id)
+		c.result = c.lookUp(&st.spares)
+	}
+	return c.result
+}
+
+func (c *holderCache) lookUp(spares *spare.Records) *holders {
+	all := &holders{byTopic: map[[16]byte][]string{}, groups: map[string]grouphold.Hold{}}
+	for _, h := range c.queues {
+		for topic := range h.topics(spares.Get(h.id), c.catalog) {
+			all.byTopic[topic] = append(all.byTopic[topic], h.id)
+		}
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(c.groups)) {
+		if spares.Get(id) != nil {
+			continue // a queue has taken the name, and goes by its own setting
+		}
+
+		h := c.groups[id]
+		all.groups[id] = h
+		all.unlisted = all.unlisted || !h.Listed
+
+		names := h.Topics
+		if h.HasAll() {
+			names = slices.Collect(maps.Keys(c.catalog.ByName))
+		}
+		for _, name := range names {
+			if t := c.catalog.ByName[name]; t != nil && !store.IsInternalName(name) {
+				all.byTopic[t.ID] = append(all.byTopic[t.ID], id)
 			}
 		}
 	}
-	return c.byTopic, true
+	return all
+}
+
+func holdingGroupsAmong(groups map[string]map[string]string) map[string]grouphold.Hold {
+	all := map[string]grouphold.Hold{}
+	for id, own := range groups {
+		if h := grouphold.Of(own); h.On {
+			all[id] = h
+		}
+	}
+	return all
 }
 
 func holdersAmong(groups map[string]map[string]string) (all []holder) {

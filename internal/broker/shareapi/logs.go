@@ -3,10 +3,12 @@ package shareapi
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/broker/api"
+	"sekali/internal/cluster"
 	"sekali/internal/share"
 	"sekali/internal/share/hold"
 	"sekali/internal/share/serve"
@@ -23,11 +25,32 @@ func (s *Handlers) Holder() hold.Leader {
 		return 0
 	}
 
-	return hold.Leader{Partitions: partitions, Cause: s.causeOfHold, Lead: s.lead, Call: s.node.Core.Shares().Call}
+	return hold.Leader{Partitions: partitions, Cause: s.causeOfHold, Retain: s.retain, Lead: s.lead, Call: s.askReader}
+}
+
+// retain is hold.Leader.Retain.
+func (s *Handlers) retain(k serve.Key) {
+	log, _, no := s.node.Core.Leader(store.TP{ID: k.Topic, Partition: k.Partition}, -1)
+	if no == nil {
+		log.Tick(s.node.Store.Timekeeper().Calm().Wall())
+	}
+}
+
+// askReader is hold.Leader.Call. Before the first group exists there are no coordinators, and no offsets.
+func (s *Handlers) askReader(call share.Call, done func(share.Reply)) {
+	if s.node.Store.Catalog().ByName[cluster.OffsetsTopic] == nil {
+		done(share.Reply{Parts: slices.Repeat([]share.PartReply{{Start: -1}}, len(call.Parts))})
+		return
+	}
+	s.node.Core.Shares().Call(call, done)
 }
 
 // causeOfHold is hold.Leader.Cause.
 func (s *Handlers) causeOfHold(queue, topic string, id [16]byte) hold.Cause {
+	if s.node.Settings.HoldingGroups()[queue].On {
+		return hold.OfGroup
+	}
+
 	set := s.node.Settings.OfQueue(queue, false)
 	var fresh share.Bits
 	var hasRead bool

@@ -231,12 +231,15 @@ var queueKinds = []Kind{{
 	Meaning: "Records have outlived `retention.ms`, and [retention waits](../queue-reference.md#retention) because the " +
 		"queue has not finished one of them, or because its coordinator does not respond. An open letter keeps an " +
 		"original that no copy can replace, and keeps the queue's present and former dead-letter topics. A queue also " +
-		"holds a topic that it has not begun, if `sekali.share.topic` names it or it has read a deleted one of that name.",
+		"holds a topic that it has not begun, if `sekali.share.topic` names it or it has read a deleted one of that name. " +
+		"A [consumer group with the hold](groups.md#the-hold) raises the same finding for records that it has not " +
+		"committed.",
 	Risk: "No. The partition grows, and the disks may fill.",
 	Next: "See with `sekali queue describe` what is unfinished. Run the workers, redrive or dismiss letters and " +
 		"parked records, or wait for the delay. Give the dead-letter topic `retention.ms=-1` and `retention.bytes=-1`; " +
 		"the log of the queue's coordinator says why it cannot use a letter's copy. Delete a queue that nobody needs. " +
-		"The finding says how to leave a topic that the queue has not begun.",
+		"The finding says how to leave a topic that the queue has not begun. For a group, see `sekali group describe`, " +
+		"and run its workers or delete it.",
 }, {
 	Name: KindQueueKept,
 	Meaning: "Records have reached the [delivery limit](../queue-reference.md#the-delivery-limit) of a queue without a " +

@@ -18,6 +18,17 @@ func QueueHold(tags *kmsg.Tags) bool {
 	return ok
 }
 
+const groupHoldTag = 1021
+
+// AttachGroupHold tells, beside a Topic, that its retention by time waits for a consumer group, or may.
+func AttachGroupHold(tags *kmsg.Tags) { tags.Set(groupHoldTag, []byte{1}) }
+
+// GroupHold reads that tag.
+func GroupHold(tags *kmsg.Tags) bool {
+	_, ok := findNumber(tags, groupHoldTag)
+	return ok
+}
+
 const heldNamesTag = 1012
 
 // AttachHeldNames tells, in a group of a DescribeShareGroupOffsets response, the deleted topics whose names the queue

@@ -36,6 +36,7 @@ type Topic struct {
 
 	QueueRules bool // the source is sekali, at feature level 6 or above
 	Held       bool // retention by time waits for a queue
+	GroupHeld  bool // or for a consumer group
 }
 
 // Leader is the leader of a partition. Node is -1 if there is none.
@@ -186,7 +187,8 @@ func (m *Metadata) addTopic(name string, t kmsg.MetadataResponseTopic) {
 		}
 	}
 	m.Topics[name] = Topic{ID: t.TopicID, Partitions: leaders, Err: topicError(name, t.ErrorCode),
-		QueueRules: fronttag.QueueRules(&t.UnknownTags), Held: fronttag.QueueHold(&t.UnknownTags)}
+		QueueRules: fronttag.QueueRules(&t.UnknownTags), Held: fronttag.QueueHold(&t.UnknownTags),
+		GroupHeld: fronttag.GroupHold(&t.UnknownTags)}
 }
 
 // survey returns the view of each broker that responds.

@@ -63,7 +63,7 @@ func readOnly(req kmsg.Request) bool {
 		return !r.AllowAutoTopicCreation
 	case *kmsg.ApiVersionsRequest, *kmsg.DescribeClusterRequest, *kmsg.DescribeConfigsRequest,
 		*kmsg.DescribeACLsRequest, *kmsg.DescribeProducersRequest, *kmsg.ListOffsetsRequest,
-		*kmsg.ListGroupsRequest, *kmsg.ListTransactionsRequest:
+		*kmsg.ListGroupsRequest, *kmsg.ListTransactionsRequest, *kmsg.ListConfigResourcesRequest:
 		return true
 	}
 	return false // that includes requests to a coordinator, since looking one up creates its topic

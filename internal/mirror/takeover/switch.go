@@ -288,6 +288,9 @@ func (w *watch) checkPolicy(ctx context.Context, now *view, s *journal.State) er
 			differ, err = policy.ACLsDiffer(ctx, w.c.Kafka(), acls, s.ACLs)
 		}
 	}
+	if err == nil && len(differ) == 0 {
+		differ, err = now.uncopiedGroupHolds(ctx, w.src, w.c)
+	}
 	if len(differ) > 0 {
 		return errors.New(some(differ))
 	}

@@ -6,6 +6,7 @@ import (
 
 	"sekali/internal/cluster/status"
 	"sekali/internal/share"
+	"sekali/internal/share/grouphold"
 )
 
 const (
@@ -15,7 +16,7 @@ const (
 	silenceMax = 30 * time.Second
 )
 
-// Cause is why a queue holds a topic. Each has its own remedy.
+// Cause is why a reader holds a topic. Each has its own remedy.
 type Cause int
 
 // The causes.
@@ -24,17 +25,24 @@ const (
 	ForLetters                // it is one of share.LetterTopics
 	BySetting                 // the queue has not begun it, but share.TopicSetting names it
 	CreatedAgain              // the queue has read a deleted topic of this name
+	OfGroup                   // the reader is a consumer group, and lists the topic
 )
 
-// Findings names the queues that keep expired records from being deleted. It waits for nothing.
-func (k *Keeper) Findings() []status.Finding { return *k.findings.Load() }
+// Findings names the readers that keep expired records from being deleted. It waits for nothing.
+func (k *Keeper) Findings() []status.Finding {
+	found := *k.findings.Load()
+	if f := k.lists.finding.Load(); f != nil {
+		return append([]status.Finding{*f}, found...)
+	}
+	return found
+}
 
 // look returns the findings of one partition. They begin with the first segment that outlives its retention.
 func (k *Keeper) look(node Leader, h held) (found []status.Finding) {
 	// The settings are read first, because the store asks for permits, which need mu.
 	causes := map[string]Cause{}
-	for _, queue := range h.queues {
-		causes[queue] = node.Cause(queue, h.Led.Topic, h.Key.Topic)
+	for _, reader := range h.readers {
+		causes[reader] = node.Cause(reader, h.Led.Topic, h.Key.Topic)
 	}
 
 	k.mu.Lock()
@@ -44,41 +52,67 @@ func (k *Keeper) look(node Leader, h held) (found []status.Finding) {
 		return nil
 	}
 
-	for _, queue := range h.queues {
+	for _, reader := range h.readers {
 		f := status.Finding{Kind: status.KindQueueHolds, Partition: fmt.Sprintf("%s-%d", h.Led.Topic, h.Partition)}
-		s := p.queues[queue]
+		s := p.readers[reader]
 		holds := s.current(now) && s.start < p.expired[0]
 
+		kind := "queue"
+		if causes[reader] == OfGroup {
+			kind = "group"
+		}
+
 		switch {
-		case holds && causes[queue] == ForLetters:
+		case holds && causes[reader] == OfGroup:
+			f.Text, f.Help = s.ofGroup(reader)
+		case holds && causes[reader] == ForLetters:
 			f.Text = fmt.Sprintf("queue %.300q has open letters, so retention keeps the expired records of its "+
-				"present or former dead-letter topic and the partition grows", queue)
+				"present or former dead-letter topic and the partition grows", reader)
 			f.Help = "sekali queue redrive lists the letters; redrive or dismiss all of them"
-		case holds && causes[queue] == BySetting:
+		case holds && causes[reader] == BySetting:
 			f.Text = fmt.Sprintf("queue %.300q has not begun the topic, but its %s names it, so retention keeps expired "+
-				"records from offset %d on and the partition grows", queue, share.TopicSetting, s.logStart)
+				"records from offset %d on and the partition grows", reader, share.TopicSetting, s.logStart)
 			f.Help = "run a worker on this topic; if the queue is not meant to read it, unset " + share.TopicSetting +
 				" with sekali group alter"
-		case holds && causes[queue] == CreatedAgain:
+		case holds && causes[reader] == CreatedAgain:
 			f.Text = fmt.Sprintf("queue %.300q has read a deleted topic of this name and not begun the new one, so "+
-				"retention keeps expired records from offset %d on and the partition grows", queue, s.logStart)
+				"retention keeps expired records from offset %d on and the partition grows", reader, s.logStart)
 			f.Help = "run a worker on this topic; if the queue is not meant to read it, stop its workers, and use " +
 				"sekali group reset-offsets and then delete-offsets for this topic"
 		case holds:
 			f.Text = fmt.Sprintf("queue %.300q has not finished offset %d, so retention keeps expired records and the "+
-				"partition grows", queue, max(s.start, s.logStart))
+				"partition grows", reader, max(s.start, s.logStart))
 			f.Help = "sekali queue describe shows why: run its workers, wait for a delay, or redrive or dismiss " +
 				"what it has given up; a letter that holds no key lets its original go if it was written from feature " +
 				"level 6 on, and has a whole copy in a dead-letter topic with retention.ms=-1 and retention.bytes=-1; " +
 				share.HoldSetting + "=false on the queue lets retention drop the records"
 		case now-s.at > silenceMax:
-			f.Text = fmt.Sprintf("the coordinator of queue %.300q does not say what is finished, so retention keeps "+
-				"expired records and the partition grows", queue)
-			f.Help = "make the queue's partition of __consumer_offsets available; sekali cluster status shows what it lacks"
+			f.Text = fmt.Sprintf("the coordinator of %s %.300q does not say what is finished, so retention keeps "+
+				"expired records and the partition grows", kind, reader)
+			f.Help = "make the " + kind + "'s partition of __consumer_offsets available; sekali cluster status shows " +
+				"what it lacks"
 		default:
 			continue
 		}
 		found = append(found, f)
 	}
 	return found
+}
+
+// ofGroup words the finding for a consumer group that holds an expired segment.
+func (s *standing) ofGroup(group string) (text, help string) {
+	if s.unbegun {
+		text = fmt.Sprintf("group %.300q has no offset here, but its %s has the topic, so retention keeps expired "+
+			"records from offset %d on and the partition grows", group, grouphold.TopicsSetting, s.logStart)
+		help = "run a worker on this partition, or give the group an offset with sekali group reset-offsets; if the " +
+			"group is not meant to read the topic, delete its offsets there with sekali group delete-offsets, or, if it " +
+			"has none, unset " + grouphold.TopicsSetting + " with sekali group alter"
+		return text, help
+	}
+
+	text = fmt.Sprintf("group %.300q has not committed offset %d, so retention keeps expired records and the partition "+
+		"grows", group, max(s.start, s.logStart))
+	help = "sekali group describe shows its members and its lag: run its workers; if nobody needs the group, delete " +
+		"it; " + grouphold.EnableSetting + "=false on the group lets retention delete the unread records"
+	return text, help
 }

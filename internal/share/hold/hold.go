@@ -1,12 +1,13 @@
-// Package hold makes retention by time wait for the records that queues have not finished (Q11).
+// Package hold makes retention by time wait for the records that readers have not finished (Q11). A reader is a queue
+// or a consumer group that has asked for that.
 //
 // Only a partition's leader applies retention, on its disks and in the bucket; the other replicas follow its log start.
-// Every node knows from the metadata which queues hold a topic, but only a queue's coordinator knows what it has
+// Every node knows from the metadata which readers hold a topic, but only a reader's coordinator knows what it has
 // finished. So nothing is deleted without a permit, and a leader that has just started, or cannot reach a coordinator,
 // keeps everything. A permit takes two rounds of calls:
 //
-//  1. Retention names the ends of the segments that have expired. The leader asks each queue for its start.
-//  2. The leader picks the last end that no start is below, and asks each queue to yield the offsets below it. A queue
+//  1. Retention names the ends of the segments that have expired. The leader asks each reader for its start.
+//  2. The leader picks the last end that no start is below, and asks each reader to yield the offsets below it. A queue
 //     with open letters there does so once it has found their copies, and has committed that no redrive counts on the
 //     originals (package originals).
 //
@@ -14,6 +15,8 @@
 //
 // A queue holds its present and former dead-letter topics in the same way, and yields nothing of them while a
 // letter is open.
+//
+// The start of a consumer group is its committed offset, and the topics that it holds are in its settings (Lists).
 package hold
 
 import (
@@ -30,53 +33,59 @@ import (
 )
 
 const (
-	// permitLife bounds for how long a reset that moves a queue back can go unnoticed.
+	// permitLife bounds for how long a reset that moves a reader back can go unnoticed.
 	permitLife = 10 * time.Second
 
 	// endsMax bounds the expired segments that are remembered of a partition. Later ones get their turn afterwards.
 	endsMax = 4096
 )
 
-// Holders returns the queues that hold a topic, for every topic that has any. It reports false while that is not known.
-// It does not block, and the result must not be modified.
+// Holders returns the readers that hold a topic, for every topic that has any. It reports false while there may be
+// others. It does not block, and the result must not be modified.
 type Holders func() (byTopic map[[16]byte][]string, known bool)
 
 // Keeper issues the permits of one node. Any goroutine may call it.
 type Keeper struct {
 	clk      clock.Clock
 	holders  Holders
+	lists    *Lists
+	turn     turn // of a round
 	findings atomic.Pointer[[]status.Finding]
 
 	mu         sync.Mutex
 	partitions map[serve.Key]*partition
 }
 
-// partition is what a leader knows of a partition that queues hold.
+// partition is what a leader knows of a partition that readers hold.
 type partition struct {
 	epoch   int32
 	expired []int64 // ascending; the ends of the segments that retention by time would delete
-	queues  map[string]*standing
+	readers map[string]*standing
 }
 
-// standing is what one queue has last said about a partition.
+// standing is what one reader has last said about a partition.
 type standing struct {
 	answered bool
 	at       time.Duration // when the answered call was sent; before that, when the first one was
-	start    int64         // the queue's lowest unfinished offset
+	start    int64         // the reader's lowest unfinished offset
 	yielded  int64         // the offsets below it may go
-	logStart int64         // as the queue has been told
+	logStart int64         // as the reader has been told
 	question share.Question
+
+	// These are of a consumer group.
+	unbegun bool // it has no offset in the partition
+	gap     gap
 }
 
 // New returns a Keeper that permits nothing in a held topic before Run.
-func New(clk clock.Clock, holders Holders) *Keeper {
-	k := &Keeper{clk: clk, holders: holders, partitions: map[serve.Key]*partition{}}
+func New(clk clock.Clock, holders Holders, lists *Lists) *Keeper {
+	k := &Keeper{clk: clk, holders: holders, lists: lists, turn: newTurn(), partitions: map[serve.Key]*partition{}}
 	k.findings.Store(new([]status.Finding))
 	return k
 }
 
 // Permit returns the offset below which retention by time may delete records of a partition (plog.Options.Hold).
-// expired has the ends of the segments that it would delete, which the next rounds ask the queues about.
+// expired has the ends of the segments that it would delete, which the next rounds ask the readers about.
 func (k *Keeper) Permit(topic [16]byte, number int32, expired []int64) (below int64) {
 	key := serve.Key{Topic: topic, Partition: number}
 	if len(expired) == 0 {
@@ -84,8 +93,10 @@ func (k *Keeper) Permit(topic [16]byte, number int32, expired []int64) (below in
 		return 0
 	}
 
+	// The lists come first, so that the holders are at least as new as the lists that were found to be current.
+	current := k.lists.current()
 	byTopic, known := k.holders()
-	if !known {
+	if !current || !known {
 		return 0
 	}
 	below = math.MaxInt64
@@ -98,8 +109,8 @@ func (k *Keeper) Permit(topic [16]byte, number int32, expired []int64) (below in
 	p := k.partition(key)
 	p.note(expired)
 
-	for _, queue := range byTopic[topic] {
-		s := p.queues[queue]
+	for _, reader := range byTopic[topic] {
+		s := p.readers[reader]
 		if !s.current(k.clk.Mono()) {
 			return 0
 		}
@@ -120,7 +131,7 @@ func (k *Keeper) withdraw(key serve.Key) {
 // partition returns what is known of a partition, and begins an entry if nothing is; under mu.
 func (k *Keeper) partition(key serve.Key) *partition {
 	if k.partitions[key] == nil {
-		k.partitions[key] = &partition{queues: map[string]*standing{}}
+		k.partitions[key] = &partition{readers: map[string]*standing{}}
 	}
 	return k.partitions[key]
 }
@@ -133,10 +144,18 @@ func (p *partition) note(expired []int64) {
 	p.expired = p.expired[:min(len(p.expired), endsMax)]
 }
 
-// finishedEnd returns the last expired end that all queues have reached, or 0.
+// lastExpired returns the end of the last expired segment, or 0.
+func (p *partition) lastExpired() int64 {
+	if len(p.expired) == 0 {
+		return 0
+	}
+	return p.expired[len(p.expired)-1]
+}
+
+// finishedEnd returns the last expired end that all readers have reached, or 0.
 func (p *partition) finishedEnd(now time.Duration) (end int64) {
 	start := int64(math.MaxInt64)
-	for _, s := range p.queues {
+	for _, s := range p.readers {
 		if !s.current(now) {
 			return 0
 		}

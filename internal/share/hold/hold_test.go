@@ -1,6 +1,7 @@
 package hold
 
 import (
+	"context"
 	"math"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/share"
+	"sekali/internal/share/grouphold"
 	"sekali/internal/share/serve"
 	"sekali/plog"
 )
@@ -25,7 +27,8 @@ type site struct {
 
 func newSite(starts map[string]int64) *site {
 	holders := func() (map[[16]byte][]string, bool) { return map[[16]byte][]string{topic: {"a", "b"}}, true }
-	return &site{Keeper: New(clock.Real(), holders), starts: starts, yielded: map[string]int64{}}
+	lists := NewLists(ListConfig{Clock: clock.Real(), Groups: func() map[string]grouphold.Hold { return nil }})
+	return &site{Keeper: New(clock.Real(), holders, lists), starts: starts, yielded: map[string]int64{}}
 }
 
 func (*site) Offsets() plog.Offsets { return plog.Offsets{Stable: 30, High: 30} }
@@ -50,7 +53,7 @@ func (s *site) permitAfter(rounds int) int64 {
 	for range rounds {
 		s.Permit(topic, 0, expired)
 		time.Sleep(roundEvery)
-		s.round(node, nil)
+		s.round(context.Background(), node)
 	}
 	return s.Permit(topic, 0, expired)
 }

@@ -16,42 +16,76 @@ import (
 const (
 	roundEvery = time.Second
 
-	// stepWait bounds the reads of a round, and then its wait for the coordinators. Both together are well below
-	// permitLife, so that one coordinator that hangs holds up no other queue's topic.
+	// stepWait bounds each of the three steps of a round: the reads for the coordinators' questions, the wait for their
+	// replies, and the reads of gaps. Together they are below permitLife, so that one coordinator that hangs holds up no
+	// other reader's topic.
 	stepWait = 2 * time.Second
+
+	// A permit takes two rounds, and one more if a coordinator has a question. finishWait bounds them all at a stop.
+	finishRounds = 3
+	finishWait   = time.Second
 )
 
 // Leader is what a Keeper needs of a node that serves.
 type Leader struct {
 	// Partitions returns how many a topic has.
 	Partitions func(topic [16]byte) int32
-	// Cause returns why a queue holds a topic.
-	Cause func(queue, topic string, id [16]byte) Cause
+	// Cause returns why a reader holds a topic.
+	Cause func(reader, topic string, id [16]byte) Cause
+	// Retain applies retention to a partition now, and so asks for a permit if anything has expired.
+	Retain func(serve.Key)
 	// Lead and Call are as in serve.Config.
 	Lead func(serve.Key) (serve.Led, int16)
 	Call func(call share.Call, done func(share.Reply))
 }
 
-// held is a partition that this node leads, and that queues hold.
+// held is a partition that this node leads, and that readers hold.
 type held struct {
 	serve.Key
 	serve.Led
-	queues []string
+	readers []string
 }
 
-// Run asks the queues until stop is closed.
+// Run asks the readers until stop is closed.
 func (k *Keeper) Run(node Leader, stop <-chan struct{}) {
+	ctx, cancel := until(stop)
+	defer cancel()
+
 	for clock.SleepUnless(k.clk, roundEvery, stop) {
-		k.round(node, stop)
+		k.round(ctx, node)
 	}
 }
 
-func (k *Keeper) round(node Leader, stop <-chan struct{}) {
+// FinishDue gets the permits for the retention that ends a brief run, when the coordinators have closed. A program
+// whose runs are shorter than the rounds would otherwise never delete a record of a held topic.
+func (k *Keeper) FinishDue(ctx context.Context, node Leader) {
+	ctx, cancel := clock.WithTimeout(ctx, k.clk, finishWait)
+	defer cancel()
+
+	k.lists.update(ctx)
+	for _, h := range k.led(node) {
+		if ctx.Err() == nil {
+			node.Retain(h.Key)
+		}
+	}
+
+	for range finishRounds {
+		k.round(ctx, node)
+	}
+}
+
+func (k *Keeper) round(ctx context.Context, node Leader) {
+	if !k.turn.take(ctx) {
+		return
+	}
+	defer k.turn.end()
+
 	all := k.led(node)
 	calls := k.plan(all)
 	if len(calls) > 0 {
-		k.answerQuestions(node, calls)
-		k.exchange(node, calls, stop)
+		k.answerQuestions(ctx, node, calls)
+		k.exchange(ctx, node, calls)
+		k.passGaps(ctx, all)
 	}
 
 	var found []status.Finding
@@ -63,7 +97,7 @@ func (k *Keeper) round(node Leader, stop <-chan struct{}) {
 }
 
 // led lists the partitions in a fixed order, so that a simulated run can be repeated. A mirror's copy is left out: it
-// applies no retention, and only the source knows what its queues have finished.
+// applies no retention, and only the source knows what its readers have finished.
 func (k *Keeper) led(node Leader) (all []held) {
 	byTopic, _ := k.holders()
 	byID := func(a, b [16]byte) int { return bytes.Compare(a[:], b[:]) }
@@ -80,8 +114,9 @@ func (k *Keeper) led(node Leader) (all []held) {
 	return all
 }
 
-// plan forgets all other partitions, and returns a call for each queue that has something to be asked or told. A queue
-// is told of every new log start, so that it counts what a size limit or a trim has taken although no worker fetches.
+// plan forgets all other partitions, and returns a call for each reader that has something to be asked or told. A
+// queue is told of every new log start, so that it counts what a size limit or a trim has taken although no worker
+// fetches.
 func (k *Keeper) plan(all []held) map[string]*share.Call {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -100,18 +135,18 @@ func (k *Keeper) plan(all []held) map[string]*share.Call {
 			LeaderEpoch: h.Epoch, LogStart: at.Start, Stable: at.Stable, High: at.High,
 			Expired: p.finishedEnd(now),
 		}
-		for _, queue := range h.queues {
-			s := p.queues[queue]
+		for _, reader := range h.readers {
+			s := p.readers[reader]
 			if s.logStart == at.Start && len(p.expired) == 0 {
 				*s = standing{at: now, logStart: at.Start} // an answer that is not renewed permits nothing
 				continue
 			}
 
-			if calls[queue] == nil {
-				calls[queue] = &share.Call{Group: queue, Retention: true}
+			if calls[reader] == nil {
+				calls[reader] = &share.Call{Group: reader, Retention: true}
 			}
 			part.Answer = s.question
-			calls[queue].Parts = append(calls[queue].Parts, part)
+			calls[reader].Parts = append(calls[reader].Parts, part)
 		}
 	}
 
@@ -119,30 +154,30 @@ func (k *Keeper) plan(all []held) map[string]*share.Call {
 	return calls
 }
 
-// follow drops what is known of deleted segments, of queues that no longer hold, and from an earlier leadership.
+// follow drops what is known of deleted segments, of readers that no longer hold, and from an earlier leadership.
 func (p *partition) follow(h held, logStart int64, now time.Duration) {
 	p.expired = slices.DeleteFunc(p.expired, func(end int64) bool { return end <= logStart })
 
-	maps.DeleteFunc(p.queues, func(queue string, _ *standing) bool {
-		return p.epoch != h.Epoch || !slices.Contains(h.queues, queue)
+	maps.DeleteFunc(p.readers, func(reader string, _ *standing) bool {
+		return p.epoch != h.Epoch || !slices.Contains(h.readers, reader)
 	})
 	p.epoch = h.Epoch
 
-	for _, queue := range h.queues {
-		if p.queues[queue] == nil {
-			p.queues[queue] = &standing{at: now, logStart: -1}
+	for _, reader := range h.readers {
+		if p.readers[reader] == nil {
+			p.readers[reader] = &standing{at: now, logStart: -1}
 		}
 	}
 }
 
 // answerQuestions looks up what the coordinators have asked. A question that is left without an answer comes again.
-func (k *Keeper) answerQuestions(node Leader, calls map[string]*share.Call) {
-	ctx, cancel := clock.WithTimeout(context.Background(), k.clk, stepWait)
+func (k *Keeper) answerQuestions(ctx context.Context, node Leader, calls map[string]*share.Call) {
+	ctx, cancel := clock.WithTimeout(ctx, k.clk, stepWait)
 	defer cancel()
 
-	for _, queue := range slices.Sorted(maps.Keys(calls)) {
-		for i := range calls[queue].Parts {
-			part := &calls[queue].Parts[i]
+	for _, reader := range slices.Sorted(maps.Keys(calls)) {
+		for i := range calls[reader].Parts {
+			part := &calls[reader].Parts[i]
 			if part.Answer.Kind != share.NoQuestion {
 				part.Answer = answer(ctx, node, part)
 			}
@@ -169,17 +204,17 @@ func answer(ctx context.Context, node Leader, part *share.Part) share.Question {
 }
 
 // exchange sends the calls, and takes in the replies that come in time.
-func (k *Keeper) exchange(node Leader, calls map[string]*share.Call, stop <-chan struct{}) {
+func (k *Keeper) exchange(ctx context.Context, node Leader, calls map[string]*share.Call) {
 	type replied struct {
 		call  *share.Call
 		reply share.Reply
 	}
-	ctx, cancel := clock.WithTimeout(context.Background(), k.clk, stepWait)
+	ctx, cancel := clock.WithTimeout(ctx, k.clk, stepWait)
 	defer cancel()
 
 	sent, replies := k.clk.Mono(), make(chan replied, len(calls))
-	for _, queue := range slices.Sorted(maps.Keys(calls)) {
-		call := calls[queue]
+	for _, reader := range slices.Sorted(maps.Keys(calls)) {
+		call := calls[reader]
 		node.Call(*call, func(reply share.Reply) { replies <- replied{call, reply} })
 	}
 
@@ -189,24 +224,25 @@ func (k *Keeper) exchange(node Leader, calls map[string]*share.Call, stop <-chan
 			k.hear(r.call, r.reply, sent)
 		case <-ctx.Done():
 			return
-		case <-stop:
-			return
 		}
 	}
 }
 
-// hear takes in a queue's reply. An answer ages from when its call was sent, since it may describe any moment after.
+// hear takes in a reader's reply. An answer ages from when its call was sent, since it may describe any moment after.
 func (k *Keeper) hear(call *share.Call, reply share.Reply, sent time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 
 	for i, out := range reply.Parts {
 		in := &call.Parts[i]
-		s := k.partitions[serve.Key{Topic: in.ID, Partition: in.Partition}].queues[call.Group]
+		s := k.partitions[serve.Key{Topic: in.ID, Partition: in.Partition}].readers[call.Group]
 		s.question = out.Ask
 		if out.Code == 0 && out.Ask.Kind == share.NoQuestion {
-			yielded := min(in.Expired, out.Start)
-			*s = standing{answered: true, at: sent, start: out.Start, yielded: yielded, logStart: in.LogStart}
+			start := s.gap.pass(out.Start)
+			*s = standing{
+				answered: true, at: sent, start: start, yielded: min(in.Expired, start), logStart: in.LogStart,
+				unbegun: out.Start < 0, gap: s.gap,
+			}
 		}
 	}
 }

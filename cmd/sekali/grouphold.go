@@ -1,0 +1,78 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sekali/internal/mirror/policy"
+	"sekali/internal/mirror/retry"
+	"sekali/internal/share/grouphold"
+)
+
+const (
+	// listWait is how long a command waits for a group's coordinator to list the topics of a new hold.
+	listWait = 10 * time.Second
+	listPoll = 100 * time.Millisecond
+)
+
+// tellHold says which topics a consumer group holds, if the command has changed that and the user may see it.
+func (c *groupAlterCmd) tellHold(ctx context.Context, cl *kgo.Client, io streams, set map[string]string) {
+	_, listSet := set[grouphold.TopicsSetting]
+	if !grouphold.On(set) && !listSet && !slices.Contains(c.Unset, grouphold.TopicsSetting) {
+		return
+	}
+
+	// The node that is asked may not know of the change yet.
+	h, err := policy.ReadGroupHold(ctx, cl, c.Group)
+	awaited := func() bool { return !h.Listed && (h.On || grouphold.On(set)) }
+	for end := time.Now().Add(listWait); err == nil && awaited() && time.Now().Before(end); {
+		if !retry.Sleep(ctx, listPoll) {
+			break
+		}
+		h, err = policy.ReadGroupHold(ctx, cl, c.Group)
+	}
+	if err != nil || !h.On {
+		return
+	}
+
+	if len(h.Topics) > 0 && !c.JSON {
+		fmt.Fprintf(io.out, "retention by time waits for %s in %s\n", cell(c.Group), heldTopics(h))
+	}
+	printWarnings(io.err, holdWarnings(ctx, cl, c.Group, h))
+}
+
+func heldTopics(h grouphold.Hold) string {
+	if h.HasAll() {
+		return "all topics"
+	}
+	return printable(strings.Join(h.Topics, ", "))
+}
+
+// holdWarnings name the ways in which a hold may be another than its user means.
+func holdWarnings(ctx context.Context, cl *kgo.Client, group string, h grouphold.Hold) (lines []string) {
+	switch {
+	case !h.Listed:
+		return []string{fmt.Sprintf("the coordinator of %s has not said yet which topics it reads; until it does, "+
+			"retention by time waits in all topics", cell(group))}
+	case len(h.Topics) == 0:
+		return []string{fmt.Sprintf("%s has no offsets yet, so it holds no topic until it subscribes to one or commits "+
+			"there; to hold one from now on, add --set %s=TOPIC", cell(group), grouphold.TopicsSetting)}
+	case h.HasAll():
+		return nil
+	}
+
+	existing, err := kadm.NewClient(cl).ListTopics(ctx)
+	for _, topic := range h.Topics {
+		if err == nil && !existing.Has(topic) {
+			lines = append(lines, fmt.Sprintf("there is no topic %s that you may describe; %s holds it once it exists",
+				cell(topic), cell(group)))
+		}
+	}
+	return lines
+}

@@ -1,0 +1,206 @@
+package shareapi_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali"
+	"sekali/internal/mirror/policy"
+	"sekali/internal/share/grouphold"
+	"sekali/sekalitest"
+)
+
+// commit sets the offset of the consumer group g from outside the group.
+func (s *site) commit(topic string, partition int32, offset int64) {
+	var offsets kadm.Offsets
+	offsets.AddOffset(topic, partition, offset, -1)
+	s.await("<nil>", func() string { return fmt.Sprint(s.admin().CommitAllOffsets(s.t.Context(), "g", offsets)) })
+}
+
+// awaitHeld waits until g has this list of topics.
+func (s *site) awaitHeld(topics string) {
+	client := s.client()
+	s.await("true "+topics, func() string {
+		h, _ := policy.ReadGroupHold(s.t.Context(), client, "g")
+		return fmt.Sprint(h.Listed, " ", strings.Join(h.Topics, ","))
+	})
+}
+
+func TestRetentionWaitsForAGroup(t *testing.T) {
+	tiered := []sekalitest.Option{sekalitest.Set("remote.log.storage.system.enable", "true"),
+		sekalitest.Set("remote.log.manager.task.interval.ms", "50")}
+
+	for name, options := range map[string][]sekalitest.Option{"disk": nil, "bucket": tiered} {
+		t.Run(name, func(t *testing.T) {
+			s := start(t, options...)
+			if options != nil {
+				s.alterTopic("t", "remote.storage.enable", "true", "local.retention.bytes", "0")
+			}
+			s.putAlone(4)
+			s.commit("t", 0, 1)
+
+			// Nothing goes between the two changes, although no list names the topic yet.
+			s.configure(grouphold.EnableSetting, "true")
+			s.alterTopic("t", "retention.ms", "1")
+			s.awaitStart("t", 1, `group "g" has not committed offset 1`)
+
+			s.configure(grouphold.EnableSetting, "false")
+			s.awaitStart("t", 4, "")
+		})
+	}
+}
+
+func TestAGroupHoldsAcrossFailovers(t *testing.T) {
+	s := start(t, sekalitest.Nodes(3))
+	s.putAlone(4)
+	s.commit("t", 0, 1)
+	s.configure(grouphold.EnableSetting, "true")
+	s.alterTopic("t", "retention.ms", "1")
+	s.awaitStart("t", 1, "")
+
+	for _, node := range []int32{s.coordinator(), s.leader} {
+		s.Kill(int(node))
+		s.Restart(int(node))
+	}
+	s.awaitStart("t", 1, `group "g" has not committed offset 1`)
+
+	s.commit("t", 0, 3)
+	s.awaitStart("t", 3, "")
+	if kept := s.Records("t"); len(kept) != 1 {
+		t.Errorf("the topic has %v", kept)
+	}
+}
+
+// The member leaves without a commit, as one does that crashes at its first record.
+func TestASubscriptionHoldsATopic(t *testing.T) {
+	for _, protocol := range []string{"classic", "consumer"} {
+		t.Run(protocol, func(t *testing.T) {
+			s := start(t)
+			s.putAlone(2)
+			s.configure(grouphold.EnableSetting, "true")
+			s.awaitHeld("")
+
+			options := []kgo.Opt{kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t", "absent"), kgo.DisableAutoCommit()}
+			if protocol == "consumer" {
+				options = append(options, kgo.ServerSideBalancer(), kgo.Balancers(kgo.StickyBalancer()))
+			}
+			member := s.client(options...)
+			s.awaitHeld("t")
+
+			listed, err := s.admin().ListGroupsByType(t.Context(), []string{protocol})
+			s.expect(fmt.Sprint(listed.Groups(), err), "[g] <nil>")
+			member.Close()
+
+			s.alterTopic("t", "retention.ms", "1")
+			s.awaitStart("t", 0, `group "g" has no offset here`)
+		})
+	}
+}
+
+// The group commits the offset after its last record, so it never passes the marker behind that.
+func TestOnlyCommittedOffsetsReleaseRecords(t *testing.T) {
+	s, ctx := start(t), t.Context()
+	s.putAlone(2)
+	s.commit("t", 0, 1)
+	s.configure(grouphold.EnableSetting, "true")
+
+	producer := s.client(kgo.TransactionalID("x"))
+	s.must(producer.BeginTransaction())
+	s.must(producer.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: make([]byte, 900)}).FirstErr())
+	s.must(producer.EndTransaction(ctx, kgo.TryCommit))
+
+	end := s.stageOffset(3)
+	s.alterTopic("t", "retention.ms", "1")
+	s.awaitStart("t", 1, `group "g" has not committed offset 1`)
+
+	end()
+	s.awaitStart("t", 4, "")
+}
+
+// stageOffset puts an offset of g in t into a transaction, which the result commits.
+func (s *site) stageOffset(offset int64) (commit func()) {
+	c, ctx := s.client(), s.t.Context()
+	id, err := (&kmsg.InitProducerIDRequest{TransactionalID: new("y"), TransactionTimeoutMillis: 600_000,
+		ProducerID: -1, ProducerEpoch: -1}).RequestWith(ctx, c)
+	s.must(err)
+
+	staged, err := (&kmsg.TxnOffsetCommitRequest{TransactionalID: "y", Group: "g", Generation: -1,
+		ProducerID: id.ProducerID, ProducerEpoch: id.ProducerEpoch,
+		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", TopicID: s.id,
+			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}},
+	}).RequestWith(ctx, c)
+	s.must(err)
+	s.must(kerr.ErrorForCode(staged.Topics[0].Partitions[0].ErrorCode))
+
+	return func() {
+		ended, err := (&kmsg.EndTxnRequest{TransactionalID: "y", ProducerID: id.ProducerID,
+			ProducerEpoch: id.ProducerEpoch, Commit: true}).RequestWith(ctx, c)
+		s.must(err)
+		s.must(kerr.ErrorForCode(ended.ErrorCode))
+	}
+}
+
+func TestAGroupHoldsAnAddedPartition(t *testing.T) {
+	s, ctx := start(t), t.Context()
+	s.putAlone(1)
+	s.commit("t", 0, 1)
+	s.configure(grouphold.EnableSetting, "true")
+
+	added, err := s.admin().CreatePartitions(ctx, 1, "t")
+	s.must(errors.Join(err, added.Error()))
+	s.put(1, 2)
+	s.alterTopic("t", "retention.ms", "1")
+	s.awaitStart("t", 1, "")
+
+	if kept := s.Records("t"); len(kept) != 2 {
+		t.Errorf("the topic has %v", kept)
+	}
+}
+
+func TestAGroupHoldsATopicThatIsCreatedAgain(t *testing.T) {
+	s, ctx := start(t), t.Context()
+	s.commit("t", 0, 7)
+	s.configure(grouphold.EnableSetting, "true")
+	s.awaitHeld("t")
+
+	s.must(s.DB().DeleteTopic(ctx, "t"))
+	s.must(s.DB().EnsureTopic(ctx, "t", 1, map[string]string{"retention.ms": "1"}))
+	_, err := s.DB().Append(ctx, "t", sekali.Record{})
+	s.must(err)
+	s.awaitStart("t", 0, `group "g" has no offset here`)
+}
+
+func TestAGroupLeavesTopicsWithItsOffsets(t *testing.T) {
+	s, ctx := start(t), t.Context()
+	s.putAlone(2)
+	s.must(s.DB().EnsureTopic(ctx, "u", 2, nil))
+	s.commit("t", 0, 0)
+	s.commit("u", 0, 0)
+	s.commit("u", 1, 0)
+	s.configure(grouphold.EnableSetting, "true")
+	s.alterTopic("t", "retention.ms", "1")
+	s.awaitHeld("t,u")
+
+	deleted, err := s.admin().DeleteOffsets(ctx, "g", kadm.TopicsSet{"t": {0: {}}, "u": {0: {}}})
+	s.must(errors.Join(err, deleted.Error()))
+	s.awaitHeld("u")
+	s.awaitStart("t", 2, "")
+
+	_, err = s.admin().DeleteGroup(ctx, "g")
+	s.must(err)
+	s.awaitHeld("")
+}
+
+func TestAGroupsHoldNeedsItsFeatureLevel(t *testing.T) {
+	s := start(t, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "6"))
+	err := s.DB().ConfigureQueue(t.Context(), "g", map[string]string{grouphold.EnableSetting: "true"})
+	s.contains(fmt.Sprint(err), grouphold.EnableSetting)
+	s.contains(fmt.Sprint(err), "needs 7")
+}
