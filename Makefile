@@ -111,7 +111,7 @@ fuzz: ## every fuzz target for ten minutes
 
 sim: ## SEEDS seeds of one node, a tenth with small sequences, half as many of a cluster, planted faults; or SEED=4711
 ifeq ($(SEED),)
-	$(GO) test -v ./fuzz/sim -count=1 -timeout 120m -run '^(TestSimulation|TestTransactions|TestRecipe|TestEveryCrash.*|TestCanary.*)$$' \
+	sweeps=$$(./fuzz/sweeps.sh ./fuzz/sim) && $(GO) test -v -count=1 -timeout 120m -run '^TestCanary|'$$sweeps \
 		-skip TestCanaryMirrorTarget -args -seeds=$(SEEDS) -txnseeds=$(SEEDS) -recipeseeds=$(SEEDS) -ways=5 -plants=$(PLANTS)
 	$(GO) test -v -tags sekali_smallseq ./fuzz/sim -count=1 -timeout 120m -run '^TestSimulation$$' \
 		-args -seeds=$$(( ($(SEEDS) + 9) / 10 ))

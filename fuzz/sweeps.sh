@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Prints a pattern for go test's -run that names the tests which call slow.Sweep, and then their packages. Those of
-# the two simulators are left out, because `make sim` runs them at a larger size.
+# the two simulators are left out, because `make sim` runs them at a larger size. With a package as its argument, such
+# as ./fuzz/sim, it prints those of that package alone.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-grep -rl --include='*_test.go' 'slow\.Sweep(' . | sort | xargs awk '
+grep -rl --include='*_test.go' 'slow\.Sweep(' . | sort | xargs awk -v only="${1:-}" '
   /^func / { name = $2; sub(/\(.*/, "", name) }
 
   /slow\.Sweep\(/ {
@@ -15,7 +16,8 @@ grep -rl --include='*_test.go' 'slow\.Sweep(' . | sort | xargs awk '
 
     package = FILENAME
     sub(/\/[^\/]*$/, "", package)
-    if (package == "./fuzz/sim" || package == "./fuzz/internal/trio") next
+    if (only != "" && package != only) next
+    if (only == "" && (package == "./fuzz/sim" || package == "./fuzz/internal/trio")) next
 
     names = names (names == "" ? "" : "|") name
     if (!seen[package]++) packages = packages " " package
