@@ -13,3 +13,14 @@ func TestKafkaIsNotToldOfAProtection(t *testing.T) {
 		t.Errorf("Kafka would get %v", got)
 	}
 }
+
+func TestKafkaIsToldOfTheFloors(t *testing.T) {
+	src := source{recorded: map[string]string{"retention.ms": "-1", "delete.retention.ms": "1"}}
+	topic := store.TopicInfo{Set: map[string]string{"retention.bytes": "7"},
+		Floors: map[string]string{"retention.ms": "5", "delete.retention.ms": "6", "retention.bytes": "-1"}}
+
+	want := map[string]string{"retention.ms": "-1", "delete.retention.ms": "6", "retention.bytes": "7"}
+	if got := src.settingsOf(topic); !maps.Equal(got, want) {
+		t.Errorf("Kafka would get %v", got)
+	}
+}

@@ -21,6 +21,12 @@ func (s *source) settingsOf(t store.TopicInfo) map[string]string {
 	set := map[string]string{}
 	maps.Copy(set, s.recorded)
 	maps.Copy(set, keepingDefaults(s.servers, s.node))
+	for name, floor := range t.Floors {
+		if value, ok := set[name]; ok {
+			floor = protect.Most(name, floor, value)
+		}
+		set[name] = floor
+	}
 	maps.Copy(set, t.Set)
 
 	maps.DeleteFunc(set, func(name, _ string) bool { return strings.HasPrefix(name, store.IDSettingPrefix) })

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"sekali/internal/protect"
 	"sekali/meta"
 	"sekali/plog"
 )
@@ -64,8 +65,7 @@ func (s *Store) makeTopic(name string, r record, parts []*part) *Topic {
 // configOf resolves the settings of a topic; under mu. What this version does not take is left out, with a notice
 // given by vetSet when the settings came in.
 func (s *Store) configOf(name string) TopicConfig {
-	// vetSet has left only what parses. Compaction lags may still contradict the defaults: both then hold.
-	c, _ := ParseTopic(s.sets[name], s.defaults)
+	c := s.past.resolve(s.sets[name], s.defaults)
 	if s.records[name].Mirrored {
 		s.mirrorSeen.Store(true)
 	}
@@ -80,6 +80,9 @@ func (s *Store) configOf(name string) TopicConfig {
 func (s *Store) vetSet(name string, set map[string]string) map[string]string {
 	set = maps.Clone(set)
 	for _, setting := range slices.Sorted(maps.Keys(set)) {
+		if strings.HasPrefix(setting, protect.FloorPrefix) {
+			continue
+		}
 		if _, err := ParseTopic(map[string]string{setting: set[setting]}, builtin); err != nil {
 			s.c.notice(Notice{Kind: NoticeSetting, TP: TP{Topic: name}, Text: setting + "=" + set[setting], Err: err})
 			delete(set, setting)
@@ -346,6 +349,7 @@ func (s *Store) SetDefaults(d TopicConfig) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.defaults = d
+	s.past.add(d)
 	s.reconfigure(maps.Keys(s.cat.Load().ByName))
 }
 

@@ -29,6 +29,9 @@ type TopicConfig struct {
 	jitterMs        int64
 	compactionHeld  bool // see holdImported
 	serverMinISR    bool // the defaults set min.insync.replicas
+
+	floors     map[string]string // of a protected topic; see floors.go
+	floorsRose bool              // the metadata does not have them yet
 }
 
 // builtin is the configuration of a topic and a server that set nothing.

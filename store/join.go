@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 	"strings"
 
+	"sekali/internal/protect"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )
@@ -49,10 +49,13 @@ func (s *Store) join() error {
 		return err
 	}
 
+	s.past = newPastDefaults(state)
 	s.absorb(state, meta.Change{Rev: rev, Ops: state.Since(&meta.State{})})
 	s.gaps = Adopted(state)
 	s.applied = rev
 	s.defaults = s.storedDefaults()
+	s.past.add(s.defaults)
+	s.warnOfCopies()
 	if err := s.openReplicas(ledger); err != nil {
 		return err
 	}
@@ -315,8 +318,7 @@ func (s *Store) Deleting() (out []TopicInfo) {
 	defer s.mu.Unlock()
 	for name, r := range s.records {
 		if r.State == stateDeleting {
-			set := map[string]string{}
-			maps.Copy(set, s.sets[name])
+			set, _ := protect.Split(s.sets[name])
 			out = append(out, TopicInfo{Name: name, ID: r.id, Partitions: r.Partitions, Internal: r.Internal,
 				Deleting: true, Set: set, Imported: r.Imported})
 		}

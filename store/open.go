@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/protect"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -127,6 +128,7 @@ func (s *Store) recover() (meta.Rev, error) {
 	s.showAll()
 	s.tellLoss()
 	s.warnHeld()
+	s.warnOfCopies()
 	if err := s.fileOffsets(); err != nil {
 		return 0, err
 	}
@@ -182,14 +184,15 @@ func (s *Store) loadCatalog() (meta.Rev, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.servers, s.applied = servers, rev
-	s.defaults = s.storedDefaults()
+	s.defaults, s.past = s.storedDefaults(), newPastDefaults(state)
+	s.past.add(s.defaults)
 	for _, t := range topics {
 		r := record{id: t.ID, Partitions: t.Partitions, State: stateActive, Internal: t.Internal, Imported: t.Imported}
 		r.IDs, r.Mirrored = t.HadIDs, t.Mirrored
 		if t.Deleting {
 			r.State = stateDeleting
 		}
-		s.sets[t.Name] = t.Set
+		s.sets[t.Name] = protect.Join(t.Set, t.Floors)
 		if !t.Deleting {
 			s.prepared[t.ID] = s.deadParts(t.Name, r)
 		}

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -15,7 +14,7 @@ const FeatureProtected = feature.Protected
 
 var protectRule = rule{name: protect.Setting, typ: TypeBool, def: "false",
 	doc: "Rejects the topic's deletion, its trimming and every change that keeps less, until a separate request sets " +
-		"it to false. The defaults of retention and compaction become the topic's own settings."}
+		"it to false. A later default reaches the topic only if it keeps more."}
 
 // canonical is protect.Values.
 func (c TopicConfig) canonical(name string) string {
@@ -26,23 +25,42 @@ func (c TopicConfig) canonical(name string) string {
 	return strings.TrimSpace(text)
 }
 
-// pinned returns own settings with the defaults of c that their protection, if any, takes over.
-func (c TopicConfig) pinned(own map[string]string) map[string]string {
-	own = maps.Clone(own)
-	protect.Pin(own, TopicConfig{base: c.base}.canonical)
-	return own
-}
-
-// pinNew returns new topics with the settings that they are stored with.
-func pinNew(in []NewTopic, defaults TopicConfig) []NewTopic {
+// protectNew returns new topics with the settings and the floors that they are stored with.
+func (s *Store) protectNew(in []NewTopic) []NewTopic {
 	in = slices.Clone(in)
+	defaults, apart := s.Defaults(), s.hasFloors()
 	for i := range in {
-		in[i].Config.Set = defaults.pinned(in[i].Config.Set)
+		c := &in[i].Config
+		c.floors = nil
+		if protect.On(c.Set) {
+			asked := TopicConfig{Set: c.Set, base: defaults.base}
+			asked.recordFloors(apart, nil)
+			c.Set, c.floors = asked.Set, asked.floors
+		}
 	}
 	return in
 }
 
-// checkProtection tests the settings that a topic is to have. asked are those of the request, before they were pinned.
+// resolveChange returns the configuration of a topic whose own settings are replaced.
+func (s *Store) resolveChange(t *Topic, asked map[string]string) (TopicConfig, error) {
+	before, defaults, apart := &t.Config, s.Defaults(), s.hasFloors()
+	c, err := ParseTopic(asked, defaults.over(before.floorsAfter(asked, apart)))
+	if err == nil {
+		err = checkProtection(t, asked, &c, &defaults)
+	}
+	if err != nil {
+		return c, err
+	}
+
+	if protect.On(c.Set) {
+		c.recordFloors(apart, before)
+	} else {
+		c.ownFloors(defaults)
+	}
+	return c, nil
+}
+
+// checkProtection tests the settings that a topic is to have. asked are those of the request.
 func checkProtection(t *Topic, asked map[string]string, c, defaults *TopicConfig) error {
 	if protect.On(t.Config.Set) {
 		return protect.CheckChange(t.Name, t.Config.canonical, c.canonical)
@@ -55,7 +73,7 @@ func checkProtection(t *Topic, asked map[string]string, c, defaults *TopicConfig
 		return &InvalidConfigError{protect.Setting, "an internal topic cannot be deleted or trimmed anyway"}
 	}
 
-	// Pinning would state the built-in values, and so end the hold of holdImported by a guess.
+	// A copied default would state the built-in value, and so end the hold of holdImported by a guess.
 	held := c.Compact && t.Config.compactionHeld && !defaults.compactionHeld
 	stated := asked["min.compaction.lag.ms"] != "" && asked["delete.retention.ms"] != ""
 	if held && !stated {

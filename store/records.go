@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"sekali/internal/protect"
 	"sekali/meta"
 )
 
@@ -91,6 +92,9 @@ type TopicInfo struct {
 	Imported   bool              // from a directory of Apache Kafka
 	HadIDs     bool              // it has, or once had, message ids: its batches may lack records
 	Mirrored   bool              // it belongs, or once belonged, to a mirror
+
+	// Floors are what a protected topic keeps at least by a setting that is not in Set, whatever the default is.
+	Floors map[string]string
 }
 
 // Adopted reports whether some topic was written by Apache Kafka, whose compaction leaves holes between segments too.
@@ -114,6 +118,7 @@ func ReadCatalog(st *meta.State) (topics []TopicInfo, servers map[string]map[str
 				Mirrored: r.Mirrored}
 			if c, ok := st.Get(configPrefix + name); ok {
 				info.Set, err = decodeSet(c)
+				info.Set, info.Floors = protect.Split(info.Set)
 			}
 			topics = append(topics, info)
 		} else if node, ok := strings.CutPrefix(it.Key, serverPrefix); ok {

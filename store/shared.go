@@ -151,7 +151,7 @@ func (s *Store) createShared(in []NewTopic, dry bool) ([]*Topic, error) {
 			t.conds = append(t.conds, meta.Cond{Key: topicPrefix + n.Name})
 			t.ops = append(t.ops, meta.Op{Key: topicPrefix + n.Name, Value: encodeRecord(rec)})
 			if _, left := state.Get(configPrefix + n.Name); left || len(c.Set) > 0 {
-				t.ops = append(t.ops, setOp(configPrefix+n.Name, c.Set))
+				t.ops = append(t.ops, setOp(configPrefix+n.Name, c.stored()))
 			}
 		}
 		return s.place(ctx, places, t, dry)

@@ -127,6 +127,7 @@ const (
 	NoticeRestarted                     // a log did not continue its tier, and is replaced by an empty one
 	NoticeCutFiles                      // the .cut files of a removed replica went to CutDir
 	NoticeBriefRun                      // a run has ended before a compaction that is due
+	NoticeProtected                     // a protected topic keeps less than the default, perhaps without anybody's order
 )
 
 // Notice is something an operator should read. Which fields are set depends on the kind.
@@ -210,6 +211,7 @@ type Store struct {
 	applied  meta.Rev   // the catalog shows this revision
 	moved    chan struct{}
 	defaults TopicConfig
+	past     pastDefaults
 	records  map[string]record            // by name: what meta says
 	sets     map[string]map[string]string // topic settings by name
 	servers  map[string]map[string]string // server settings by node, "": of all

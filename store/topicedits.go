@@ -11,13 +11,14 @@ import (
 func EditSettings(id TopicID, fn func(old map[string]string) (map[string]string, error)) Edit {
 	return Edit{func(d *draft) (p planned, err error) {
 		s := d.s
-		t, set, err := s.resolveUpdate(id, fn)
+		t, c, err := s.resolveUpdate(id, fn)
 		if err != nil {
 			return p, err
 		}
 
-		key, ids := configPrefix+t.Name, s.overDefaults(TopicConfig{Set: set}).IDs
-		p.txn = txn{[]meta.Cond{asRead(d.state, topicPrefix+t.Name), asRead(d.state, key)}, []meta.Op{setOp(key, set)}}
+		key, set, ids := configPrefix+t.Name, c.Set, c.IDs
+		p.conds = []meta.Cond{asRead(d.state, topicPrefix+t.Name), asRead(d.state, key)}
+		p.ops = []meta.Op{setOp(key, c.stored())}
 		p.reserves = ids.On() && ids != t.Config.IDs
 		p.committed = func() { s.warnNoEffect(t.Name, t.Config.Set, set) }
 
@@ -30,7 +31,7 @@ func EditSettings(id TopicID, fn func(old map[string]string) (map[string]string,
 		if err != nil || d.dry {
 			return p, err
 		}
-		noted, err := s.noteFeatures(rec, TopicConfig{Set: set})
+		noted, err := s.noteFeatures(rec, c)
 		if noted != rec {
 			p.ops = append(p.ops, meta.Op{Key: topicPrefix + t.Name, Value: encodeRecord(noted)})
 		}

@@ -28,7 +28,7 @@ type NewTopic struct {
 // topic, with ErrInvalidName, ErrTopicExists, ErrTwice, ErrPartitions, ErrTooMany or an *InvalidConfigError below
 // it. An error that wraps meta.ErrUnknown leaves open whether the topics exist.
 func (s *Store) CreateTopics(in ...NewTopic) ([]*Topic, error) {
-	in = pinNew(in, s.Defaults())
+	in = s.protectNew(in)
 	if s.cl != nil {
 		return s.createShared(in, false)
 	}
@@ -57,7 +57,7 @@ func (s *Store) CreateTopics(in ...NewTopic) ([]*Topic, error) {
 		}
 		ops = append(ops, meta.Op{Key: topicPrefix + n.Name, Value: encodeRecord(rec)})
 		if len(n.Config.Set) > 0 {
-			ops = append(ops, meta.Op{Key: configPrefix + n.Name, Value: encodeSet(s.overDefaults(n.Config).Set)})
+			ops = append(ops, meta.Op{Key: configPrefix + n.Name, Value: encodeSet(s.overDefaults(n.Config).stored())})
 		}
 	}
 	configs := make(map[string]TopicConfig, len(in))
@@ -93,14 +93,14 @@ func (s *Store) noteFeatures(rec record, c TopicConfig) (_ record, err error) {
 		err = s.tiers.use()
 	}
 	if err == nil {
-		err = s.useFeatures(feature.OfTopic(c.Set)...)
+		err = s.useFeatures(feature.OfTopic(c.stored())...)
 	}
 	return rec, err
 }
 
 // overDefaults puts a topic's own settings over the present defaults; they have been checked.
 func (s *Store) overDefaults(c TopicConfig) TopicConfig {
-	if r, err := ParseTopic(c.Set, s.Defaults()); err == nil {
+	if r, err := ParseTopic(c.Set, s.Defaults().over(c.floors)); err == nil {
 		return r
 	}
 	return c
@@ -207,7 +207,7 @@ func writePlain(fs vfs.FS, name string, b []byte) error {
 
 // Validate makes every check of CreateTopics and nothing else.
 func (s *Store) Validate(in ...NewTopic) error {
-	in = pinNew(in, s.Defaults())
+	in = s.protectNew(in)
 	if s.cl != nil {
 		_, err := s.createShared(in, true)
 		return err
@@ -310,10 +310,10 @@ func (s *Store) ValidateUpdate(id TopicID, fn func(old map[string]string) (map[s
 }
 
 func (s *Store) resolveUpdate(id TopicID, fn func(map[string]string) (map[string]string, error)) (
-	*Topic, map[string]string, error) {
+	*Topic, TopicConfig, error) {
 	t, ok := s.cat.Load().ByID[id]
 	if !ok {
-		return nil, nil, ErrUnknownTopicID
+		return nil, TopicConfig{}, ErrUnknownTopicID
 	}
 	old := maps.Clone(t.Config.Set)
 	if old == nil {
@@ -321,13 +321,9 @@ func (s *Store) resolveUpdate(id TopicID, fn func(map[string]string) (map[string
 	}
 	set, err := fn(old)
 	if err != nil {
-		return nil, nil, err
+		return nil, TopicConfig{}, err
 	}
-	defaults := s.Defaults()
-	c, err := ParseTopic(t.Config.pinned(set), defaults)
-	if err == nil {
-		err = checkProtection(t, set, &c, &defaults)
-	}
+	c, err := s.resolveChange(t, set)
 	if err == nil && t.Internal && (c.Delete || !c.Compact) {
 		err = &InvalidConfigError{"cleanup.policy", "this topic must stay compact: committed offsets and transactions are " +
 			"read from it at each start, however old they are"}
@@ -342,7 +338,7 @@ func (s *Store) resolveUpdate(id TopicID, fn func(map[string]string) (map[string
 	if err == nil {
 		err = s.admitIDs(ids, c.IDs, int32(len(t.parts)), t.Internal, 0)
 	}
-	return t, c.Set, err
+	return t, c, err
 }
 
 // removeLaid removes a partition directory that no topic has and that holds no record: the rest of a call that a

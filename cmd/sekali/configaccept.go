@@ -179,6 +179,9 @@ func followers(ctx context.Context, adm *kadm.Client, h status.HeldSetting) (nam
 	configs, err := adm.DescribeTopicConfigs(ctx, topics.Names()...)
 	for _, t := range configs {
 		err = cmp.Or(err, t.Err)
+		if s.Topic != "" && confirm.Protected(t) {
+			continue
+		}
 		if !slices.ContainsFunc(t.Configs, func(c kadm.Config) bool {
 			overridden := c.Key == s.Topic && c.Source == kmsg.ConfigSourceDynamicTopicConfig
 			otherPolicy := c.Key == "cleanup.policy" && needs != "" &&

@@ -203,7 +203,7 @@ func unfinishedOf(groups []string, goes func(*describedGroup, confirm.Position) 
 	}
 }
 
-// unreached warns that a change of defaults leaves out the protected topics, lest somebody think that they keep more.
+// unreached warns that a change of defaults shortens no protected topic, also if it takes an earlier change back.
 func unreached(ctx context.Context, adm *kadm.Client, change confirm.Change) (warnings []string) {
 	settings := change.Deleting()
 	if len(settings) == 0 || change.Source == kmsg.ConfigSourceDynamicTopicConfig {
@@ -223,6 +223,6 @@ func unreached(ctx context.Context, adm *kadm.Client, change confirm.Change) (wa
 	}
 
 	slices.Sort(names)
-	return []string{fmt.Sprintf("protected topics keep their own %s: %.500s; to change one, use: sekali topic alter",
+	return []string{fmt.Sprintf("protected topics follow %s only where it keeps more, and never back: %.500s",
 		strings.Join(settings, " and "), printable(strings.Join(names, ", ")))}
 }

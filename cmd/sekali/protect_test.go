@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"sekali/internal/feature"
 	"sekali/internal/testkit"
 	"sekali/internal/vfs"
 	"sekali/sekalitest"
@@ -20,7 +21,7 @@ func TestCommandsNameTheProtection(t *testing.T) {
 	x := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("pay", 1)))
 	x.feeds("a\nb\n", exitOK, "produce pay")
 	x.must("topic", "alter", "pay", "--set", "sekali.protected=true")
-	wantParts(t, x.must("topic", "describe", "pay"), "sekali.protected=true", "retention.ms=604800000")
+	wantParts(t, x.must("topic", "describe", "pay"), "sekali.protected=true")
 
 	for _, words := range []string{
 		"topic delete pay", "topic delete pay --dry-run", "topic trim pay --before end",
@@ -32,7 +33,7 @@ func TestCommandsNameTheProtection(t *testing.T) {
 	x.prints("consume pay -e", "a b")
 
 	_, _, warnings := x.run("config", "set", "log.retention.ms=30d")
-	wantParts(t, warnings, "protected topics keep their own retention.ms: pay")
+	wantParts(t, warnings, "protected topics follow retention.ms only where it keeps more, and never back: pay")
 
 	x.must(strings.Fields(liftAdvice)[1:]...)
 	x.must("topic", "delete", "pay")
@@ -42,7 +43,7 @@ func TestCommandsNameTheProtection(t *testing.T) {
 func wantProtected(t *testing.T, dir string) {
 	t.Helper()
 	features, err := store.Features(vfs.OS(), dir)
-	if !slices.Contains(features, store.FeatureProtected) {
+	if !slices.Contains(features, store.FeatureProtected) || !slices.Contains(features, feature.Floors) {
 		t.Errorf("an older release would open %s: %v, %v", dir, features, err)
 	}
 

@@ -206,6 +206,9 @@ func (s *Server) storeSettings() {
 	if s.clustered {
 		err = s.settingsDrift.Publish(ctx, s.meta, s.settings)
 	}
+	if err == nil { // before the policy, whose old record tells a protected topic's copied defaults from its own values
+		err = s.store.RecordFloors(ctx)
+	}
 	if err == nil {
 		err = s.settings.RecordPolicy(ctx)
 	}

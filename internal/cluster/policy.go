@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"sekali/internal/protect"
 )
 
 // settings are those that elections and throttles depend on, as one source gives them. Zero values are not set.
@@ -19,6 +21,10 @@ type settings struct {
 
 func parseSettings(set map[string]string) settings {
 	s := settings{unclean: strings.ToLower(strings.TrimSpace(set["unclean.leader.election.enable"]))}
+	if s.unclean == "" && set[protect.FloorPrefix+"unclean.leader.election.enable"] == "false" {
+		s.unclean = "false"
+	}
+
 	s.throttledLeaders = set[leaderListSetting]
 	s.throttledFollowers = set[followerListSetting]
 	if n, err := strconv.Atoi(strings.TrimSpace(set["min.insync.replicas"])); err == nil && n > 0 {

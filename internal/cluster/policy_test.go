@@ -25,3 +25,11 @@ func TestARiskyDefaultNeedsEveryNode(t *testing.T) {
 	equal(t, "the leader once all agree", f.p().Leader, 3)
 	equal(t, "the floor once all agree", f.p().Floor, 1)
 }
+
+func TestAFloorKeepsUncleanElectionsOff(t *testing.T) {
+	for floor, want := range map[string]string{"false": "false", "true": "true"} {
+		own := parseSettings(map[string]string{"sekali.floor.unclean.leader.election.enable": floor})
+		equal(t, "under a default of true", own.over(settings{unclean: "true"}).unclean, want)
+		equal(t, "under a default of false", own.over(settings{unclean: "false"}).unclean, "false")
+	}
+}

@@ -26,6 +26,7 @@ const (
 	Quotas        = "quotas"
 	Mirror        = "mirror"
 	Protected     = "protected-topics"
+	Floors        = "protection-floors"
 	WAL           = "wal"
 	Recycled      = "recycled-segments"
 )
@@ -56,7 +57,7 @@ type Feature struct {
 	// Topic finds a feature of the kind OfSettings in a topic's stored settings. Those of groups name their features in
 	// GroupSettings.
 	Topic   func(set map[string]string) bool
-	Setting string // the topic setting that a refusal below Level names
+	Setting string // the topic setting that turns it on, if a client sets that
 }
 
 // All are the features that this program knows. It must not be changed.
@@ -106,6 +107,10 @@ var All = []Feature{
 
 	{Name: Protected, Kind: OfSettings, Level: 6, Adds: "[protected topics](deletions.md#protect-a-topic)",
 		When: "a topic has had `sekali.protected=true`", Topic: protect.Asked, Setting: protect.Setting},
+
+	{Name: Floors, Kind: OfSettings, Level: 7,
+		Adds: "the [floors](deletions.md#protect-a-topic) of a protected topic are apart from its own settings",
+		When: "a protected topic has had a [floor](../deletions.md#protect-a-topic)", Topic: protect.HasFloors},
 
 	{Name: WAL, Kind: UntilStop, When: "each start with a [write-ahead log](wal.md), until the next clean shutdown"},
 

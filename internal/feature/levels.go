@@ -48,7 +48,7 @@ func (e *LevelError) Error() string {
 // CheckTopic returns a *LevelError if a change of a topic's own settings turns on a feature above a level.
 func CheckTopic(level int, old, set map[string]string) error {
 	for _, f := range All {
-		isNew := f.Topic != nil && f.Topic(set) && !f.Topic(old)
+		isNew := f.Setting != "" && f.Topic(set) && !f.Topic(old)
 		if isNew && level < f.Level {
 			return &LevelError{f.Setting, level, f.Level}
 		}

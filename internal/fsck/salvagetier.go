@@ -12,6 +12,7 @@ import (
 
 	"sekali/internal/blob"
 	"sekali/internal/checkpoint"
+	"sekali/internal/protect"
 	"sekali/internal/tier"
 	"sekali/internal/tier/stored"
 	"sekali/internal/tier/tierformat"
@@ -135,7 +136,8 @@ func isTiered(state *meta.State, topic string) bool {
 	var set map[string]string
 	it, _ := state.Get(metaConfig + topic)
 	_ = json.Unmarshal(it.Value, &set) // no settings: not tiered
-	c, _ := store.ParseTopic(set, store.TopicConfig{})
+	own, _ := protect.Split(set)
+	c, _ := store.ParseTopic(own, store.TopicConfig{})
 	return c.Tier.On
 }
 

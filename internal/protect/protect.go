@@ -2,8 +2,8 @@
 // of its settings that keeps less.
 //
 // The callers ask inside the change that they are about to commit, so that no other request comes between the check and
-// the change. The defaults of the brokers need no check at all, because a protected topic inherits none that decides
-// what it keeps: Pin makes them its own.
+// the change. A change of the brokers' defaults is not checked, since it may come from a settings file or a restore. A
+// protected topic has a floor under each default instead: see floor.go.
 package protect
 
 import (

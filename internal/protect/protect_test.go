@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali"
 	"sekali/internal/protect"
@@ -181,7 +182,7 @@ func TestReplacingAllSettingsKeepsTheProtection(t *testing.T) {
 	})
 }
 
-func TestNoDefaultReachesAProtectedTopic(t *testing.T) {
+func TestNoDefaultShortensAProtectedTopic(t *testing.T) {
 	onOneAndThree(t, func(s site) {
 		defaults := func(settings string) { s.must(outcome(s.adm.AlterBrokerConfigs(s.Context(), ops(settings)))) }
 		defaults("log.retention.ms=90d")
@@ -192,6 +193,7 @@ func TestNoDefaultReachesAProtectedTopic(t *testing.T) {
 		s.must(s.ensure("unset", "sekali.protected=true"))
 		s.must(s.alter("unset", "retention.ms cleanup.policy"))
 		want := s.settings("created")
+		want["cleanup.policy"] = "" // it was not compacted, and without protection it would not be trimmed
 
 		defaults("log.retention.ms=1h log.retention.bytes=1 log.cleanup.policy=compact " +
 			"log.cleaner.delete.retention.ms=1 unclean.leader.election.enable=true")
@@ -202,6 +204,58 @@ func TestNoDefaultReachesAProtectedTopic(t *testing.T) {
 			}
 		}
 	})
+}
+
+// own returns the settings that a tool finds set on a topic.
+func (s site) own(topic string) map[string]string {
+	s.Helper()
+	described, err := s.adm.DescribeTopicConfigs(s.Context(), topic)
+	s.must(err)
+
+	all := map[string]string{}
+	for _, c := range described[0].Configs {
+		if c.Source == kmsg.ConfigSourceDynamicTopicConfig {
+			all[c.Key] = c.MaybeValue()
+		}
+	}
+	return all
+}
+
+func TestAProtectedTopicFollowsALongerDefaultForGood(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		options []sekalitest.Option
+		own     int
+	}{
+		"one node":    {nil, 1},
+		"three nodes": {[]sekalitest.Option{sekalitest.Nodes(3)}, 1},
+		"at level 6":  {[]sekalitest.Option{sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "6")}, 7},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := start(t, c.options...)
+			s.must(s.ensure("plain", ""))
+			s.must(s.ensure("t", "sekali.protected=true"))
+			retains := func(topic, ms string) {
+				testkit.Eventually(t, topic+" to keep "+ms, func() bool { return s.settings(topic)["retention.ms"] == ms })
+			}
+
+			s.must(outcome(s.adm.AlterBrokerConfigs(t.Context(), ops("log.retention.ms=-1"))))
+			retains("t", "-1")
+			s.broker.Restart() // a start records the floor, if no tick has yet
+
+			s.must(outcome(s.adm.AlterBrokerConfigs(t.Context(), ops("log.retention.ms=1h"))))
+			retains("plain", "3600000")
+			retains("t", "-1")
+			if own := s.own("t"); len(own) != c.own {
+				t.Errorf("a tool finds %v set on the topic", own)
+			}
+
+			s.must(s.alter("t", "sekali.protected=false"))
+			if own := s.own("t"); own["retention.ms"] != "-1" {
+				t.Errorf("once the protection is lifted, the topic has %v", own)
+			}
+		})
+	}
 }
 
 // Whichever comes first, the topic is never both protected and gone.

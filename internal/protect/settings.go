@@ -10,7 +10,10 @@ import (
 	"sekali/internal/mirror/owner"
 )
 
-const idWindow = "sekali.dedup.window.ms"
+const (
+	idWindow   = "sekali.dedup.window.ms"
+	dirtyRatio = "min.cleanable.dirty.ratio"
+)
 
 // Values returns the value in force of a topic setting, in its canonical form and without a unit.
 type Values func(name string) string
@@ -20,8 +23,14 @@ type guard struct {
 	name      string
 	goes      string // what the topic then gives up
 	keepsLess func(value, was string) bool
-	ofIDs     bool // it matters only while the topic has message ids
+	while     func(Values) bool // it matters only then; nil: always
 }
+
+func (g guard) matters(values Values) bool { return g.while == nil || g.while(values) }
+
+func hasIDs(values Values) bool { return values(idWindow) != "0" }
+
+func holdsCompaction(values Values) bool { return isOne(values(dirtyRatio)) }
 
 func lower(value, was string) bool { return retention.Setting{}.KeepsLess(value, was) }
 
@@ -30,16 +39,15 @@ func becomes(worse string) func(value, was string) bool {
 }
 
 // leavesOne reports whether a ratio falls from 1 to less.
-func leavesOne(value, was string) bool {
-	isOne := func(text string) bool {
-		ratio, err := strconv.ParseFloat(text, 64)
-		return err == nil && ratio >= 1
-	}
-	return isOne(was) && !isOne(value)
+func leavesOne(value, was string) bool { return isOne(was) && !isOne(value) }
+
+func isOne(ratio string) bool {
+	n, err := strconv.ParseFloat(ratio, 64)
+	return err == nil && n >= 1
 }
 
-// inherited are the guards of the settings that have a default among the brokers' settings.
-var inherited = func() (all []guard) {
+// ofPolicy are the guards of the settings whose defaults are part of the recorded policy.
+var ofPolicy = func() (all []guard) {
 	for _, s := range retention.Settings {
 		if s.Topic != "" {
 			all = append(all, guard{name: s.Topic, goes: s.Goes, keepsLess: s.KeepsLess})
@@ -52,30 +60,19 @@ var inherited = func() (all []guard) {
 // that only decide how promptly retention and compaction do what the others allow.
 var guards = append([]guard{
 	{name: idWindow, goes: "message ids are forgotten sooner, and their repeats stored again", keepsLess: lower},
-	{name: "sekali.dedup.max.ids", goes: "fewer message ids are remembered", keepsLess: lower, ofIDs: true},
+	{name: "sekali.dedup.max.ids", goes: "fewer message ids are remembered", keepsLess: lower, while: hasIDs},
 	{name: "sekali.dedup.when.full", goes: "message ids are forgotten early, and their repeats stored again",
-		keepsLess: becomes("forget"), ofIDs: true},
+		keepsLess: becomes("forget"), while: hasIDs},
 	{name: "sekali.dedup.on.conflict", goes: "a different record with a known message id is dropped",
-		keepsLess: becomes("drop"), ofIDs: true},
+		keepsLess: becomes("drop"), while: hasIDs},
 	{name: "remote.storage.enable", goes: "the records that only the bucket has are deleted", keepsLess: becomes("false")},
-	{name: "min.cleanable.dirty.ratio", goes: "compaction begins, which a ratio of 1 holds off", keepsLess: leavesOne},
+	{name: dirtyRatio, goes: "compaction begins, which a ratio of 1 holds off", keepsLess: leavesOne,
+		while: holdsCompaction},
+	{name: "max.compaction.lag.ms", goes: "compaction begins sooner, although a ratio of 1 holds it off",
+		keepsLess: lower, while: holdsCompaction},
 	{name: owner.Setting, goes: "the mirror deletes whatever its source deletes",
 		keepsLess: func(value, was string) bool { return value != "" && was == "" }},
-}, inherited...)
-
-// Pin adds to the own settings of a protected topic the defaults that decide what it keeps, so that no later change of
-// a default reaches it, whether by a request, a settings file or a restore.
-func Pin(own map[string]string, defaults Values) {
-	if !On(own) {
-		return
-	}
-
-	for _, g := range inherited {
-		if _, set := own[g.name]; !set {
-			own[g.name] = defaults(g.name)
-		}
-	}
-}
+}, ofPolicy...)
 
 // Change is a change of a setting under which a topic keeps less.
 type Change struct{ Setting, Was, Value, Goes string }
@@ -88,11 +85,9 @@ func (c Change) String() string {
 
 // KeepsLess lists the settings by which a topic keeps less after a change than before it.
 func KeepsLess(before, after Values) (all []Change) {
-	hasIDs := before(idWindow) != "0"
 	for _, g := range guards {
 		was, value := before(g.name), after(g.name)
-		matters := hasIDs || !g.ofIDs
-		if matters && g.keepsLess(value, was) {
+		if g.matters(before) && g.keepsLess(value, was) {
 			all = append(all, Change{g.name, was, value, g.goes})
 		}
 	}

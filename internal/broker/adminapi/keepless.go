@@ -12,6 +12,7 @@ import (
 	"sekali/internal/base/retention"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
+	"sekali/internal/protect"
 	"sekali/store"
 )
 
@@ -35,6 +36,10 @@ func (s *Handlers) acceptSettings(ops []kmsg.IncrementalAlterConfigsRequestResou
 
 // logShortened logs each setting by which a topic keeps less under its new own settings than under the old ones.
 func logShortened(log *slog.Logger, topic string, old, set map[string]string, defaults store.TopicConfig) {
+	if protect.On(old) { // a change that keeps less was rejected
+		return
+	}
+
 	before, _ := store.ParseTopic(old, defaults) // both were stored, so they parse
 	after, _ := store.ParseTopic(set, defaults)
 	window := retention.Setting{Topic: store.IDSettingPrefix + "window.ms", Goes: "message ids are forgotten sooner"}

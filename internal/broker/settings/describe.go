@@ -173,6 +173,11 @@ func (st *Live) DescribeTopic(c store.TopicConfig, names []string, synonyms, doc
 		} else {
 			chain = append(chain, sourced{t.Name, t.Default, kmsg.ConfigSourceDefaultConfig})
 		}
+
+		// A floor has the source of the default that it overrides, so that no tool takes it for a setting of the topic.
+		if value := c.Value(t.Name); !set && protect.On(c.Set) && value != st.store.Defaults().Value(t.Name) {
+			chain = slices.Insert(chain, 0, sourced{protect.FloorPrefix + t.Name, value, chain[0].source})
+		}
 		all = append(all, described(t.Name, c.Value(t.Name), kmsg.ConfigType(t.Type), t.Doc, chain, synonyms, docs))
 	}
 	return all
