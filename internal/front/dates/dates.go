@@ -261,6 +261,7 @@ func (r *Reader) learn(e *entry, got result) {
 		e.next, e.ms = got.next, min(e.ms, got.ms)
 	case got.found:
 		e.found, e.first, e.next, e.ms = true, got.first, got.next, got.ms
+		e.seenMs = cmp.Or(e.seenMs, r.clk.Wall()) // another call's read may have found none since this one was noted
 	case e.found:
 		e.next = got.next
 	default:
