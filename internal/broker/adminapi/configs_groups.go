@@ -48,6 +48,7 @@ func (s *Handlers) alterGroupSettings(id string, b *batch, fn alterFunc) *api.Re
 		if err := grouphold.Settle(before, set, s.settings.Spares().Get(id) != nil); err != nil {
 			return api.Refuse(kerr.InvalidConfig, "Setting "+err.Error())
 		}
+		keepHeldTopics(before, set, s.store.Catalog())
 		if err := feature.CheckGroup(s.level(), old, set); err != nil {
 			return api.Refuse(kerr.InvalidConfig, err.Error())
 		}
@@ -64,6 +65,26 @@ func keepFormer(before, set map[string]string) {
 		if _, given := set[list]; !given && before[list] != "" {
 			set[list] = before[list]
 		}
+	}
+}
+
+// keepHeldTopics puts back the topics that a request's list leaves out. Only the group's coordinator knows whether the
+// group reads one, and retention could delete its unread records before the coordinator has listed it again. To unset
+// the list is safe, since retention then waits in all topics. So is to drop a missing topic or a mirror's copy, to
+// which no retention applies.
+func keepHeldTopics(before, set map[string]string, catalog *store.Catalog) {
+	given := grouphold.Of(set)
+	if !given.Listed {
+		return
+	}
+
+	kept := slices.DeleteFunc(grouphold.Of(before).Topics, func(name string) bool {
+		t := catalog.ByName[name]
+		atRisk := name == grouphold.All || (t != nil && t.Config.Mirror == "")
+		return given.Has(name) || !atRisk
+	})
+	if len(kept) > 0 {
+		set[grouphold.TopicsSetting] = grouphold.Format(append(kept, given.Topics...))
 	}
 }
 

@@ -198,6 +198,21 @@ func TestAGroupLeavesTopicsWithItsOffsets(t *testing.T) {
 	s.awaitHeld("")
 }
 
+// The group does not read t, so no coordinator hides the result by listing it again.
+func TestANewListTakesNoTopicFromAHold(t *testing.T) {
+	s := start(t)
+	s.configure(grouphold.EnableSetting, "true")
+	s.configure(grouphold.TopicsSetting, "t,typo")
+	s.awaitHeld("t,typo")
+
+	s.configure(grouphold.TopicsSetting, "u")
+	s.awaitHeld("t,u")
+
+	s.configure(grouphold.TopicsSetting, grouphold.All)
+	s.configure(grouphold.TopicsSetting, "u")
+	s.awaitHeld(grouphold.All)
+}
+
 func TestAGroupsHoldNeedsItsFeatureLevel(t *testing.T) {
 	s := start(t, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "6"))
 	err := s.DB().ConfigureQueue(t.Context(), "g", map[string]string{grouphold.EnableSetting: "true"})
