@@ -278,6 +278,8 @@ func (m *timedModel) compare() {
 			m.Fatalf("%+v, want %+v and lag %d", all, want, lag)
 		}
 	}
+
+	m.compareDueWork()
 }
 
 func TestModelOfWaitingRecords(t *testing.T) {
