@@ -100,7 +100,7 @@ func (c *groupCollector) showBacklogs(out series.Sink, groups []group.Summary) {
 			backlogs[g.Group] = new(unread.Backlog)
 		}
 	}
-	for _, at := range c.unread.Measure(context.Background(), groups) {
+	for _, at := range c.unread.MeasureAll(context.Background(), groups) {
 		backlogs[at.Group].Add(at.Backlog)
 	}
 

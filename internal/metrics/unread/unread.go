@@ -21,6 +21,9 @@ const (
 	// lookEvery is how often the node looks for losses, whether or not anybody asks.
 	lookEvery = 10 * time.Second
 
+	// scrapeCounts is how long a scrape's measurement spares the node its own. Scrapes usually come more often.
+	scrapeCounts = 2 * lookEvery
+
 	// newReadsMax bounds the reads of one measurement at offsets that have moved since the one before.
 	newReadsMax = 1000
 
@@ -49,6 +52,8 @@ type Watcher struct {
 	memos  memos
 	exits  exits
 	losses ledger
+
+	spared atomic.Int64 // the monotonic time until which a look measures nothing
 }
 
 // New returns a Watcher that only takes note of Left until Attach.
@@ -103,6 +108,12 @@ func (w *Watcher) Measure(ctx context.Context, groups []group.Summary) []Standin
 		return nil
 	}
 	return w.measure(ctx, groups, newReadsMax)
+}
+
+// MeasureAll is Measure for all groups that the node coordinates.
+func (w *Watcher) MeasureAll(ctx context.Context, groups []group.Summary) []Standing {
+	w.spared.Store(int64(w.clk.Mono() + scrapeCounts))
+	return w.Measure(ctx, groups)
 }
 
 func (w *Watcher) measure(ctx context.Context, groups []group.Summary, newReads int) []Standing {
@@ -189,12 +200,14 @@ func (w *Watcher) Run(stop <-chan struct{}) {
 // one are deleted, whether they had records.
 func (w *Watcher) look(ctx context.Context) {
 	node := w.node.Load()
-	w.measure(ctx, w.list(ctx), 0)
+	if w.clk.Mono() >= time.Duration(w.spared.Load()) {
+		w.measure(ctx, w.list(ctx), 0)
+	}
 	w.settle(ctx)
 
 	w.losses.expire()
 	w.memos.prune(node.Store.Catalog())
-	node.timestamps.Forget(2 * lookEvery)
+	node.timestamps.Forget(scrapeCounts + lookEvery)
 	node.dueTimes.Forget(queuesRemembered)
 }
 
