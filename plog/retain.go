@@ -24,6 +24,7 @@ func (l *Log) Tick(now int64) {
 	l.inheritAge(now)
 	l.rollByAge(now)
 	l.rollForSpace()
+	l.rollTrimmed()
 	Tiered(l).tick(now)
 	l.checkpoint()
 	l.tickIDs(now)

@@ -217,7 +217,10 @@ func heavyLoadOnARecycledFile(t *testing.T, fails bool) {
 	for range 10 { // the third segment has two batches then
 		_, err := round()
 		ok(t, err)
-		ok(t, l.DeleteBefore(l.Offsets().High-1))
+
+		// Only full segments are recycled, and a trim inside the active one would roll it early.
+		const perSegment = 14
+		ok(t, l.DeleteBefore((l.Offsets().High-1)/perSegment*perSegment))
 		n.tick(2)
 	}
 	early, err := round()
