@@ -64,7 +64,8 @@ var (
 	ErrClosed = front.ErrClosed
 
 	// ErrUnknownOutcome means that a write may or may not have happened. Repeat it with the same ids, or the same
-	// expected position.
+	// expected position. Such a write may even be stored behind the caller's next one, so use [DB.AppendAt] or an
+	// [Appender] where the order matters.
 	ErrUnknownOutcome = front.ErrUnknownOutcome
 
 	// ErrInDoubt means that a transaction failed after [Tx.Prepare]. It stays undecided, and holds back the readers of
