@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cespare/xxhash/v2"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -48,44 +47,36 @@ func (s *shard) left(id string, k tpKey, from, to int64) {
 	}
 }
 
-// resetting notes the committed offsets that a commit from outside the group is about to replace. The result logs those
-// that it did replace, given the commit's codes.
-//
-// On the wire a reset is the same as the commit of a consumer that assigns its partitions itself. So the line is
-// written for the first commit of each connection to a partition: a tool's every reset, and a consumer's start.
+// resetting notes the committed offsets that a reset is about to replace. The result logs those that it did replace,
+// given the commit's codes.
 func (s *shard) resetting(in *CommitIn, codes []*kerr.Error) (log func([]*kerr.Error)) {
 	g, logger := s.groups[in.Group], s.m.cfg.Queues.Logger
-	if g == nil || logger == nil {
-		return func([]*kerr.Error) {}
+	if g != nil && in.Sender == "" {
+		g.offsets.setOutside = nil
 	}
-	if in.Sender == "" {
-		g.offsets.setBy = nil
+	if logger == nil || in.Sender == "" {
 		return func([]*kerr.Error) {}
 	}
 
-	sender, former := xxhash.Sum64String(in.Sender), map[int]int64{}
+	former := map[int]int64{} // by the place in the commit
 	for i, tp := range in.TPs {
 		k := tpKey{tp.Topic, tp.Partition}
-		was, committed := g.offsets.live[k]
-		moves := codes[i] == nil && committed && was.offset != in.Offsets[i].Offset
-		if moves && g.offsets.setBy[k] != sender {
-			former[i] = was.offset
+		if g != nil && codes[i] == nil && g.offsets.isReset(k, in.Offsets[i].Offset, in.FromTool) {
+			former[i] = g.offsets.live[k].offset
 		}
 	}
 
 	return func(codes []*kerr.Error) {
+		s.noteSetOutside(in, codes)
+
 		from, to := map[string][]string{}, map[string][]string{}
 		byPartition := func(i, j int) int { return cmp.Compare(in.TPs[i].Partition, in.TPs[j].Partition) }
 		for _, i := range slices.SortedFunc(maps.Keys(former), byPartition) {
 			if codes[i] != nil {
 				continue
 			}
-			if g.offsets.setBy == nil {
-				g.offsets.setBy = map[tpKey]uint64{}
-			}
 
 			tp := in.TPs[i]
-			g.offsets.setBy[tpKey{tp.Topic, tp.Partition}] = sender
 			from[tp.Topic] = append(from[tp.Topic], fmt.Sprintf("%d:%d", tp.Partition, former[i]))
 			to[tp.Topic] = append(to[tp.Topic], fmt.Sprintf("%d:%d", tp.Partition, in.Offsets[i].Offset))
 		}
@@ -94,6 +85,36 @@ func (s *shard) resetting(in *CommitIn, codes []*kerr.Error) (log func([]*kerr.E
 			logger.Info("a group's offsets were set from outside the group", "group", fmt.Sprintf("%.300s", g.id),
 				"topic", topic, "partition_offsets", strings.Join(from[topic], ","),
 				"new_offsets", strings.Join(to[topic], ","), "client", in.Sender)
+		}
+	}
+}
+
+// isReset reports whether a commit from outside the group resets a partition's offset.
+//
+// On the wire, a jump over unread records is the same as the progress of a consumer that assigns its partitions itself.
+// A move forward therefore counts as progress if the offset that it replaces came from outside too, unless a known tool
+// sends it. Where an offset came from is not stored, so the first move after the group was loaded counts as a reset.
+func (t *offsetTable) isReset(k tpKey, to int64, fromTool bool) bool {
+	was, committed := t.live[k]
+	if !committed || to == was.offset {
+		return false
+	}
+	return to < was.offset || fromTool || !t.setOutside[k]
+}
+
+// noteSetOutside remembers the partitions for which a commit from outside the group has succeeded.
+func (s *shard) noteSetOutside(in *CommitIn, codes []*kerr.Error) {
+	g := s.groups[in.Group]
+	if g == nil {
+		return
+	}
+	if g.offsets.setOutside == nil {
+		g.offsets.setOutside = map[tpKey]bool{}
+	}
+
+	for i, tp := range in.TPs {
+		if codes[i] == nil {
+			g.offsets.setOutside[tpKey{tp.Topic, tp.Partition}] = true
 		}
 	}
 }

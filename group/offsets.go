@@ -28,7 +28,8 @@ type offsetTable struct {
 	live   map[tpKey]committed
 	staged map[int64]map[tpKey]committed // by producer id: offsets of open transactions (I12)
 	flying int                           // appended commits that are not applied yet
-	setBy  map[tpKey]uint64              // see resetting
+
+	setOutside map[tpKey]bool // the live offsets that are known to have come from outside the group; see isReset
 }
 
 // none reports whether the group holds no offset, neither committed nor staged.

@@ -294,6 +294,9 @@ type CommitIn struct {
 	// Sender is the address of the connection, if it may be a tool's that resets offsets; else empty.
 	Sender string
 
+	// FromTool says that the Sender is known to be such a tool, and no consumer that assigns its partitions itself.
+	FromTool bool
+
 	Incarnations []int64 // of the receipts in a share group's claim, by their place in TPs; nil or 0: not checked
 }
 

@@ -119,9 +119,10 @@ func TestAResetIsLoggedWithTheFormerOffsets(t *testing.T) {
 		x.must("group", "reset-offsets", "billing", "--topic", "pay", "--to-offset", to, "--execute")
 	}
 
-	// A consumer that assigns its partitions itself gets one line, not one for each commit.
-	adm := kadm.NewClient(x.client())
+	// A consumer that assigns its partitions itself gets a line for going back, and none for its progress, even if it
+	// connects anew for each commit.
 	for at := range int64(4) {
+		adm := kadm.NewClient(x.client())
 		offsets := kadm.Offsets{}
 		offsets.AddOffset("pay", 0, at, -1)
 		ok(t, adm.CommitAllOffsets(t.Context(), "billing", offsets))

@@ -3,6 +3,7 @@ package coordapi
 import (
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -52,6 +53,7 @@ func (s *Handlers) OffsetCommit(r *api.Request) kmsg.Response {
 	outside := req.Generation < 0 && !c.in.Mirrored
 	if outside && !r.Caller.InProcess() { // callers of HTTP commit their ordinary progress this way
 		c.in.Sender = r.Caller.Remote()
+		c.in.FromTool = isAdminTool(r.Header.ClientID)
 	}
 	if req.Version >= 7 {
 		c.in.Instance = api.OrEmpty(req.InstanceID)
@@ -82,6 +84,12 @@ func (s *Handlers) OffsetCommit(r *api.Request) kmsg.Response {
 		answer(commitAnswer(req, c.codes))
 	})
 	return nil
+}
+
+// isAdminTool reports whether a client id is that of sekali's commands, or a default of Java's admin client, which
+// Kafka's tools use.
+func isAdminTool(clientID string) bool {
+	return clientID == "sekali" || strings.HasPrefix(clientID, "adminclient-")
 }
 
 func commitAnswer(req *kmsg.OffsetCommitRequest, codes []int16) kmsg.Response {
