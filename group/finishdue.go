@@ -2,8 +2,8 @@ package group
 
 import "context"
 
-// FinishDue is a Tick that returns when every shard has had it, or when ctx ends. It reports whether an expiry or a
-// rewrite is under way that another call would bring forward.
+// FinishDue is a Tick that returns when every shard has had it, or when ctx ends. It reports whether an expiry, a
+// rewrite or a queue's write is under way that another call would bring forward.
 func (m *Manager) FinishDue(ctx context.Context) (more bool) {
 	shards := m.all()
 	busy, posted := make(chan bool, len(shards)), 0
@@ -26,6 +26,9 @@ func (m *Manager) FinishDue(ctx context.Context) (more bool) {
 
 func (s *shard) finishDue() (more bool) {
 	s.fire()
+	if !s.closing && s.queues.WriteNow() {
+		return true
+	}
 
 	begun := s.rewrite.active || len(s.expiry.todo) > 0
 	resting := s.inflight == 0 && !s.timers.Due(s.now()) // as a rewrite does while it waits for a transaction

@@ -47,6 +47,7 @@ type queueShard struct{ *shard }
 
 func (s queueShard) Now() time.Duration    { return s.now() }
 func (s queueShard) Wall() int64           { return s.wall() }
+func (s queueShard) Single() bool          { return s.replies == nil }
 func (s queueShard) Timers() *actor.Timers { return &s.timers }
 func (s queueShard) Taken(id string) bool  { return s.groups[id] != nil || s.flyingOf(id) }
 func (s queueShard) Admit(bytes int) bool  { return s.admit(bytes, false) }

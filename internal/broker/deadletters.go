@@ -32,6 +32,7 @@ func checkOriginals(s *Server) (run func()) {
 		Release: service.ReleaseOriginals, Node: s.front.As(front.Owner), Clock: s.clk, Warn: s.complaints.Warn,
 	})
 
+	s.originals = checker
 	service.Hook(func(h *queues.Hooks) { h.Expiring = checker.Ask })
 	return func() { checker.Run(s.stopped) }
 }

@@ -33,6 +33,7 @@ import (
 	corenode "sekali/internal/node"
 	"sekali/internal/share/deadletter"
 	"sekali/internal/share/hold"
+	"sekali/internal/share/originals"
 	"sekali/internal/vfs"
 	"sekali/internal/web/admin"
 	"sekali/meta"
@@ -96,6 +97,7 @@ type Server struct {
 	securities []listenerSecurity // of Config.AllListeners, in their order
 	listeners  []*listener
 	front      *front.Client
+	originals  *originals.Checker // under mu; nil before Serve
 	letters    *deadletter.Sender
 	holds      *hold.Keeper
 	heldLists  *hold.Lists
@@ -299,6 +301,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	s.core.FinishDue(ctx)
 	if s.core.Finishing() {
 		s.holds.FinishDue(ctx, s.shareAPI.Holder())
+		finishQueues(ctx, s)
 	}
 	return s.stopServing(ctx)
 }

@@ -57,6 +57,7 @@ func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) er
 				r.reason = a.Reason
 			case Renew:
 				r.until = now + set.Lock
+				p.effects.Changed = r.undate() || p.effects.Changed
 			case Return:
 				p.release(r, CountMax)
 			case Postpone:
@@ -87,7 +88,7 @@ func (p *Partition) remark(r *run, a *Ack, set *Settings) {
 	case Release, Return, Postpone:
 		r.reason = cmp.Or(a.Reason, r.reason)
 		if a.HasDelay {
-			r.due = set.after(time.Duration(a.DelayMs) * time.Millisecond)
+			r.due, r.dated = set.after(time.Duration(a.DelayMs)*time.Millisecond), false
 		}
 	}
 

@@ -145,6 +145,7 @@ func (p *Partition) set(r *run, s state) {
 
 // release ends a lock. The record is dead if it has had so many deliveries.
 func (p *Partition) release(r *run, limit int16) {
+	r.undate()
 	if r.session {
 		p.strayReceipts = cover(p.strayReceipts, r.Span)
 	}
@@ -168,6 +169,7 @@ func (p *Partition) release(r *run, limit int16) {
 
 // fail is release for a delivery that has failed. The backoff applies unless the worker has named a delay.
 func (p *Partition) fail(r *run, set *Settings) {
+	r.undate()
 	if r.due == 0 && set.Backoff > 0 {
 		backoff := set.backoff(r.failures(set))
 		r.due = set.after(backoff)
@@ -223,7 +225,7 @@ func (p *Partition) Expire(now time.Duration, set *Settings) {
 		case r.loaded: // its session may have ended with a node, which is no failure of the worker
 			p.release(r, CountMax)
 		default:
-			p.fail(r, set)
+			p.expire(r, set)
 		}
 	}
 

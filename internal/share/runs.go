@@ -39,6 +39,7 @@ type status struct {
 	// due is Waiting.Due, or 0. An acquired run has the time that its worker has named, in case its claim aborts.
 	due    int64
 	base   int16  // Waiting.Base
+	dated  bool   // due is the end of the lock instead; see restart.go
 	reason string // why the worker has rejected or released the present delivery
 }
 

@@ -55,6 +55,9 @@ type Sender struct {
 	begun  atomic.Bool
 	ended  chan struct{}
 
+	finishing atomic.Bool   // Finish has been called
+	rested    chan struct{} // Run has since found no letter that it can send now
+
 	attempts map[front.Queue]*attempt // owned by Run
 	finished chan *attempt
 	running  sync.WaitGroup
@@ -73,6 +76,7 @@ type attempt struct {
 // New returns a Sender that does nothing before Run.
 func New(c Config) *Sender {
 	s := &Sender{c: c, wake: make(chan struct{}, 1), ended: make(chan struct{}), finished: make(chan *attempt, runningMax)}
+	s.rested = make(chan struct{}, 1)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
@@ -82,6 +86,18 @@ func (s *Sender) Wake() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
+	}
+}
+
+// Finish waits while ctx lasts until every letter is sent, or waits for a pause after a failure. It is called once at
+// most, before Stop.
+func (s *Sender) Finish(ctx context.Context) {
+	s.finishing.Store(true)
+	s.Wake()
+
+	select {
+	case <-s.rested:
+	case <-ctx.Done():
 	}
 }
 
@@ -105,13 +121,32 @@ func (s *Sender) Run() {
 	defer s.running.Wait()
 
 	for s.ctx.Err() == nil {
+		finishing := s.finishing.Load() // before the listing, which must not be older than the call of Finish
 		listed := make(chan []queues.DeadRecords, 1)
 		s.c.Dead(func(all []queues.DeadRecords) { listed <- all })
 		select {
 		case all := <-listed:
-			s.await(s.begin(all))
+			wait := s.begin(all)
+			if finishing {
+				s.reportRest()
+			}
+			s.await(wait)
 		case <-s.ctx.Done():
 		}
+	}
+}
+
+// reportRest ends Finish unless an attempt is running.
+func (s *Sender) reportRest() {
+	for _, a := range s.attempts {
+		if a.running {
+			return
+		}
+	}
+
+	select {
+	case s.rested <- struct{}{}:
+	default:
 	}
 }
 

@@ -40,9 +40,10 @@ type Config struct {
 
 // Checker serves the queues of one node.
 type Checker struct {
-	c     Config
-	asked chan queues.Expiring
-	ended chan outcome
+	c      Config
+	asked  chan queues.Expiring
+	ended  chan outcome
+	rested chan struct{} // Run sends on it while it has nothing to do
 
 	// Owned by Run, by queue.
 	running map[string]bool
@@ -59,7 +60,7 @@ type pause struct{ length, end time.Duration }
 // New returns a Checker that does nothing before Run.
 func New(c Config) *Checker {
 	return &Checker{c: c, asked: make(chan queues.Expiring, 64), ended: make(chan outcome, runningMax),
-		running: map[string]bool{}, paused: map[string]pause{}}
+		rested: make(chan struct{}), running: map[string]bool{}, paused: map[string]pause{}}
 }
 
 // Ask is queues.Hooks.Expiring. It may drop a request, since retention asks again every second.
@@ -67,6 +68,14 @@ func (c *Checker) Ask(e queues.Expiring) {
 	select {
 	case c.asked <- e:
 	default:
+	}
+}
+
+// Finish waits while ctx lasts until the checks that were asked for have ended.
+func (c *Checker) Finish(ctx context.Context) {
+	select {
+	case <-c.rested:
+	case <-ctx.Done():
 	}
 }
 
@@ -78,7 +87,13 @@ func (c *Checker) Run(stop <-chan struct{}) {
 	defer cancel()
 
 	for {
+		var rested chan struct{}
+		if len(c.asked)+len(c.running) == 0 {
+			rested = c.rested
+		}
+
 		select {
+		case rested <- struct{}{}:
 		case e := <-c.asked:
 			if c.mayBegin(e.Group) {
 				c.running[e.Group] = true

@@ -22,6 +22,8 @@ type Respond func(confirm bool, send func())
 type Shard interface {
 	Now() time.Duration // monotonic
 	Wall() int64        // milliseconds
+	// Single reports whether the node is no member of a cluster.
+	Single() bool
 	Random() uint64
 	Timers() *actor.Timers
 	Topic(name string) (id [16]byte, partitions int32, ok bool)
@@ -124,7 +126,7 @@ func (t *Table) Restore(live *share.Replay) error {
 		}
 	}
 
-	// The locks begin anew, since their ends are not stored.
+	// The locks begin anew. A cluster stores no ends for them, since its next coordinator has another clock.
 	for _, id := range sortedKeys(t.groups) {
 		g := t.groups[id]
 		set := g.settings()
@@ -134,6 +136,9 @@ func (t *Table) Restore(live *share.Replay) error {
 
 		for _, p := range g.sorted() {
 			p.Relock(t.shard.Now() + set.Lock)
+			if t.shard.Single() {
+				p.Resume(t.shard.Now(), set)
+			}
 			g.settle(p, set)
 		}
 		g.writeSoon()

@@ -137,6 +137,18 @@ func (g *group) writeSoon() {
 	}
 }
 
+// WriteNow begins the writes that wait for writeDelay, and reports whether any write is in flight. A node that is about
+// to stop would otherwise forget what its timers have done.
+func (t *Table) WriteNow() (writing bool) {
+	for _, id := range sortedKeys(t.groups) {
+		if g := t.groups[id]; g != nil {
+			g.write()
+			writing = writing || g.flying != nil
+		}
+	}
+	return writing
+}
+
 // write begins to store the pending changes, unless a write is in flight. Those of a failed write are pending again.
 func (g *group) write() {
 	if g.flying != nil || g.pending.empty() {
