@@ -12,6 +12,7 @@ func (n *Node) Findings() (all []status.Finding) {
 	all = append(all, n.discardFindings()...)
 	all = append(all, n.haltFindings()...)
 	all = append(all, n.setbackFindings()...)
+	all = append(all, n.holdBackFindings()...)
 	all = append(all, n.metadataFindings()...)
 	all = append(all, n.absenceFindings()...)
 	if h := n.Healer(); h != nil {

@@ -118,13 +118,13 @@ type Timers struct {
 	Stall     time.Duration
 	Lag       time.Duration // how long it may lack what the leader has; default: 10 s
 	SlowFlush time.Duration // after which a write of this node hangs; default: cluster.HangLimit
-	Hold      time.Duration // how long compaction waits for an absent replica; default: 1 h
+	Hold      time.Duration // how long compaction waits for a replica that does not advance; default: 5 min
 }
 
 func (t Timers) withDefaults() Timers {
 	return Timers{
 		Stall: cmp.Or(t.Stall, cluster.DefaultStall), Lag: cmp.Or(t.Lag, 10*time.Second),
-		SlowFlush: cmp.Or(t.SlowFlush, cluster.HangLimit(t.Stall)), Hold: cmp.Or(t.Hold, time.Hour),
+		SlowFlush: cmp.Or(t.SlowFlush, cluster.HangLimit(t.Stall)), Hold: cmp.Or(t.Hold, 5*time.Minute),
 	}
 }
 

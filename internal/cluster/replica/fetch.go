@@ -187,7 +187,7 @@ func (m *Manager) receiveImages(k *link, r *peer.Replication) {
 		m.onSeedRequest(k, req)
 	}
 	for _, a := range r.SeedAcks {
-		k.onSeedAck(a)
+		m.onSeedAck(k, a)
 	}
 
 	for _, c := range r.SeedChunks {

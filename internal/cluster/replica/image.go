@@ -21,7 +21,10 @@ const (
 	seedAbove = 4 << 20
 )
 
-var errNamesake = errors.New("a file kept from an earlier transfer differs from the image's")
+var (
+	errNamesake = errors.New("a file kept from an earlier transfer differs from the image's")
+	errStands   = errors.New("the receiver has stopped acknowledging the image")
+)
 
 // image is the sending end of seeding.
 type image struct {
@@ -56,7 +59,7 @@ func (m *Manager) onSeedRequest(k *link, req peer.SeedRequest) {
 	}
 
 	m.closeSession(f)
-	f.present = m.now // compaction waits until it has caught up from the image
+	f.catchUp.reach(p.log.Offsets().High, m.now) // the image has what lies below
 	m.touch(p)
 
 	s := &image{
@@ -99,14 +102,9 @@ func (m *Manager) imageSent(k *link, p *partition, s *image, err error) {
 	} else {
 		m.updateAttempts(p, k.id, func(a *attempts) { a.imageEnd = s.end })
 	}
-
-	if p.lead != nil && p.lead.follower(k.id) != nil {
-		p.lead.follower(k.id).present = m.now
-		m.touch(p)
-	}
 }
 
-func (k *link) onSeedAck(a peer.SeedAck) {
+func (m *Manager) onSeedAck(k *link, a peer.SeedAck) {
 	switch s := k.images[a.TP]; {
 	case s == nil || s.request.Session != a.Session:
 	case a.Cancel:
@@ -114,7 +112,19 @@ func (k *link) onSeedAck(a peer.SeedAck) {
 	default:
 		s.received.Store(a.Received)
 		s.acked.send()
+		m.noteImageAdvance(a.TP, k.id)
 	}
+}
+
+// noteImageAdvance keeps compaction waiting for a follower that has received another part of its image.
+func (m *Manager) noteImageAdvance(tp TP, node int32) {
+	p := m.partitions[tp]
+	if p == nil || p.lead == nil || p.lead.follower(node) == nil {
+		return
+	}
+
+	p.lead.follower(node).catchUp.advanced = m.now
+	m.touch(p)
 }
 
 func (k *link) cancelImage(tp TP) {
@@ -215,13 +225,12 @@ func (s *image) compare(kept peer.SeedFile, content io.Reader) error {
 	return nil
 }
 
-// admit waits until the window and the rate allow n more bytes.
+// admit waits until the window and the rate allow n more bytes. An image keeps all compaction of its log away, and
+// deleted segments on the disk, so it ends if the receiver does not advance.
 func (s *image) admit(n int64) error {
 	for s.sent-s.received.Load() >= seedWindow {
-		select {
-		case <-s.acked:
-		case <-s.cancel:
-			return errCanceled
+		if err := s.awaitAck(); err != nil {
+			return err
 		}
 	}
 
@@ -242,6 +251,20 @@ func (s *image) admit(n int64) error {
 		return errCanceled
 	default:
 		return nil
+	}
+}
+
+func (s *image) awaitAck() error {
+	late := newSignal()
+	defer s.m.cfg.Clock.AfterFunc(s.m.cfg.Timers.Hold, late.send).Stop()
+
+	select {
+	case <-s.acked:
+		return nil
+	case <-late:
+		return errStands
+	case <-s.cancel:
+		return errCanceled
 	}
 }
 

@@ -32,6 +32,7 @@ func (m *Manager) stepLeader(p *partition) {
 
 	joining := t.joiners()
 	t.timers.Stall = m.pace.stall(m.now, m.cfg.Timers)
+	t.full = m.full.nodes
 	v := t.step(m.now, at)
 	m.pace.note(m.now, v.flush)
 	if t.joiners() < joining {
@@ -69,6 +70,9 @@ func (m *Manager) obey(p *partition, v *verdict) {
 	if v.hold != t.hold {
 		t.hold = v.hold
 		p.log.HoldCompaction(t.shown.Epoch, v.hold)
+	}
+	if t.shown.heldBy.Load() != v.heldBy {
+		t.shown.heldBy.Store(v.heldBy)
 	}
 
 	if v.proposal != nil {
@@ -176,7 +180,6 @@ func (m *Manager) closeSession(f *progress) {
 		f.feed.release(f.feed.next)
 		f.feed = feed{}
 		f.open(0, 0)
-		f.present = m.now
 	}
 }
 

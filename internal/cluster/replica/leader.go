@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"math"
 	"slices"
 	"time"
 
@@ -29,6 +28,7 @@ type leader struct {
 	self      int32
 	start     int64 // where the epoch begins
 	timers    Timers
+	full      []int32 // the nodes without space for records
 	key       *cluster.Partition
 	proposed  []int32 // the ISR that was proposed on key.Rev; nil: none
 	followers []*progress
@@ -53,7 +53,7 @@ type progress struct {
 
 	acked, start, confirmed int64 // as reported in the session, or unknown
 	needs                   int64 // the latest acked of any session
-	present                 time.Duration
+	catchUp                 catchUp
 
 	// A follower is behind from a time on until it has the end and the log start that the leader had then.
 	behindSince        time.Duration
@@ -94,7 +94,7 @@ func (l *leader) update(key *cluster.Partition, now time.Duration, node func(int
 
 	for _, id := range key.Replicas {
 		if id != l.self && l.follower(id) == nil {
-			f := &progress{node: node(id), present: now, behindSince: never}
+			f := &progress{node: node(id), catchUp: catchUp{advanced: now}, behindSince: never}
 			f.open(0, 0)
 			l.followers = append(l.followers, f)
 		}
@@ -110,6 +110,8 @@ func (l *leader) follower(id int32) *progress {
 	}
 	return nil
 }
+
+func (l *leader) isFull(node int32) bool { return slices.Contains(l.full, node) }
 
 // screen returns the follower that a request comes from, or why it is rejected (R1).
 func (l *leader) screen(from, epoch int32, nodeEpoch int64) (*progress, peer.Reason) {
@@ -213,6 +215,7 @@ type verdict struct {
 	flush    time.Duration     // how long the leader's latest flush has taken
 	slow     bool              // the leader's flush holds commits back
 	hold     int64             // compaction stays below it
+	heldBy   *peerState        // the follower that needs it, or nil
 	due      time.Duration     // when to step again if nothing happens, or never
 }
 
@@ -225,21 +228,16 @@ func (l *leader) step(now time.Duration, at plog.Position) verdict {
 	l.settled.note(l.floorth(l.round, func(f *progress) int64 { return f.confirmed }), now, grain)
 	l.passed = max(l.passed, l.confirmedRound())
 
+	var v verdict
+	v.hold, v.heldBy = l.holdBack(&a)
+
 	// Of the ISR, healthy counts the members that keep within the lag limit, and prompt those within the stall limit too.
-	// Both include the leader. A follower outside it holds compaction back, unless it has been absent for too long.
-	v := verdict{hold: math.MaxInt64}
+	// Both include the leader.
 	healthy, prompt := 1, 1
 	for _, f := range l.followers {
 		f.track(now, at)
-		if f.session != 0 || l.counts(f) {
-			f.present = now
-		}
 		switch {
 		case !l.key.InISR(f.node.id):
-			if !a.elapsed(f.present, l.timers.Hold) {
-				// One below: a log that ends just where compaction stopped may have to be seeded.
-				v.hold = min(v.hold, max(f.needs-1, 0))
-			}
 		case f.reachable() && !a.elapsed(f.behindSince, l.timers.Lag):
 			healthy++
 			if !a.elapsed(f.behindSince, l.timers.Stall) {

@@ -260,12 +260,12 @@ func TestScreening(t *testing.T) {
 	}
 }
 
-func TestCompactionWaitsAnHour(t *testing.T) {
+func TestCompactionWaitsForAnAbsentFollower(t *testing.T) {
 	b := newBench(1, 2)
 	b.ack(3, 8)
 	b.follower(3).open(0, 0)
 	b.write(20, 2)
-	b.wait(time.Hour - 1)
+	b.wait(b.timers.Hold - 1)
 	equal(t, "hold", b.last.hold, 7)
 	b.wait(1)
 	equal(t, "hold", b.last.hold, math.MaxInt64)

@@ -15,6 +15,7 @@ type Leader struct {
 
 	writable      atomic.Bool
 	followersFull atomic.Bool
+	heldBy        atomic.Pointer[peerState] // see HoldBacks; only its id may be read
 	offers        atomic.Pointer[[]*offer]
 }
 

@@ -4,6 +4,7 @@ package status
 const (
 	KindBrokenLink       = "broken_link"
 	KindClock            = "clock"
+	KindCompactionHeld   = "compaction_held"
 	KindCopyFailing      = "copy_failing"
 	KindCopyOvertaken    = "copy_overtaken"
 	KindDamaged          = "damaged"
@@ -218,6 +219,13 @@ var retentionKinds = []Kind{{
 	Meaning: "The nodes disagree about a setting of the [recorded policy](../deletions.md#the-recorded-policy).",
 	Risk:    "No, unless the text says that a node of an older release deletes by its own value.",
 	Next:    "Give it the same value on every node, and restart those that you change.",
+}, {
+	Name: KindCompactionHeld,
+	Meaning: "A leader [holds compaction back](../replication.md#copying) for a replica outside the ISR, so that it can " +
+		"catch up without a new copy.",
+	Risk: "No. It is always resolved. The partitions grow meanwhile.",
+	Next: "Nothing. The wait ends when the replica is in sync or has not advanced for five minutes, or when its disk or " +
+		"the leader's is full.",
 }, {
 	Name: KindStaleSettings,
 	Meaning: "The node has not been able to [confirm its settings](../deletions.md#a-mistake-that-is-taken-back) for a " +
