@@ -86,6 +86,8 @@ type Config struct {
 	Flush func()
 	// Full reports whether the node's disk has no space for records. It may be nil, and must not block.
 	Full func() bool
+	// NearlyFull is the same for a disk that has too little space to relieve a full one.
+	NearlyFull func() bool
 	// OutdatedChanged gets each new result of Agent.Outdated. It may be nil, and must neither block nor call the Agent.
 	OutdatedChanged func(bool)
 	// Probing is called before each probe of the metadata store, and its result once the view has every change from before

@@ -3,10 +3,15 @@ package cluster
 import (
 	"sync/atomic"
 	"time"
+
+	"sekali/internal/cluster/peer"
 )
 
 // A node knows best that its disk is full or hangs, so it judges that itself. It acts on either only while another node
 // is better off. Where all disks have the same trouble, leaders and clients therefore stay where they are.
+//
+// Such a trouble does not begin and end for all nodes at one instant, and each learns of its own a moment late. So the
+// other node must have been better off throughout the time that the judgment covers (diskRecord).
 
 const (
 	// hangMemory is how long a call of WriteHangs counts. It outlasts the pause between two calls.
@@ -15,6 +20,10 @@ const (
 	// rejectionMemory is how long a disk counts as full that has rejected a write although it shows free space, as under
 	// a quota. Only another write can tell that this is over.
 	rejectionMemory = 30 * time.Second
+
+	// roomFor is how long a disk must have had room before it counts as better than a full one. Retention frees the
+	// replicas of a partition one after the other, and each node then has to measure its disk.
+	roomFor = 5 * time.Second
 )
 
 // HangLimit returns how long a write may take before its disk is said to hang. stall is Timers.Stall.
@@ -24,9 +33,27 @@ func HangLimit(stall time.Duration) time.Duration { return max(2*time.Second, sl
 type ownDisk struct {
 	hangsUntil, rejectsUntil time.Duration
 
-	noSpace bool        // by measurement
-	full    bool        // by measurement, or by a rejected write
-	hung    atomic.Bool // see Agent.Hung
+	noSpace    bool        // by measurement
+	nearlyFull bool        // the same
+	full       bool        // by measurement, or by a rejected write
+	hung       atomic.Bool // see Agent.Hung
+}
+
+// diskRecord is what the heartbeats of another node have said of its disk. Each field is the time from which the disk
+// counts as sound in that respect, unless a later heartbeat objects.
+type diskRecord struct{ quickFrom, roomyFrom time.Duration }
+
+func (r *diskRecord) note(now time.Duration, h *peer.Heartbeat, t Timers) {
+	switch {
+	case h.Flush > t.Stall: // a write that has hung here may have hung for the same reason
+		r.quickFrom = now + HangLimit(t.Stall)
+	case h.Flush == 0: // it has not begun to probe, and a probe that hangs looks quick until it exceeds Stall
+		r.quickFrom = max(r.quickFrom, now+t.Stall+3*t.Heartbeat)
+	}
+
+	if h.Full || h.NearlyFull {
+		r.roomyFrom = now + roomFor
+	}
 }
 
 // WriteHangs says that a write to the node's disk is under way and has exceeded HangLimit.
@@ -49,6 +76,7 @@ func (a *Agent) Hung() bool { return a.detector.disk.hung.Load() }
 // watchOwnDisk comes before each round of heartbeats. It needs a.mu.
 func (a *Agent) watchOwnDisk(now time.Duration, v *View) {
 	wasHung := a.Hung()
+	a.detector.disk.nearlyFull = a.cfg.NearlyFull != nil && a.cfg.NearlyFull()
 	a.detector.judgeOwnDisk(now, v, a.cfg.Full != nil && a.cfg.Full())
 
 	switch hung := a.Hung(); {
@@ -71,7 +99,9 @@ func (d *detector) judgeOwnDisk(now time.Duration, v *View, noSpace bool) {
 	own.full = noSpace || now < own.rejectsUntil
 
 	hangs := now < own.hangsUntil || d.flush.underWay(now) >= HangLimit(d.timers.Stall)
-	prompt := func(c *contact) bool { return c.last.Flush <= d.timers.Stall }
+	prompt := func(c *contact) bool {
+		return now >= c.disk.quickFrom || v.Node(c.id).ranOldRelease() // release 0.3.0 does not probe
+	}
 	switch {
 	case !hangs:
 		own.hung.Store(false)
@@ -100,7 +130,7 @@ func (d *detector) ownDemotion(now time.Duration, v *View, self *Node) []*change
 		return nil
 	}
 
-	hasSpace := func(c *contact) bool { return !c.last.Full && v.Demotion(c.id) != FullDisk }
+	hasSpace := func(c *contact) bool { return now >= c.disk.roomyFrom && v.Demotion(c.id) != FullDisk }
 	other := d.successor(now, v, hasSpace)
 	if other == NoNode {
 		return nil

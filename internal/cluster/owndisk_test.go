@@ -119,3 +119,83 @@ func TestClientsStayWhereAllDisksHang(t *testing.T) {
 		}
 	})
 }
+
+// hangs does what the replicas of these nodes do for as long as a write exceeds the limit.
+func (w *world) hangs(d time.Duration, ids ...int32) {
+	for range d / (100 * time.Millisecond) {
+		for _, id := range ids {
+			w.nodes[id].SuspectDisks()
+			w.nodes[id].WriteHangs()
+		}
+		w.sleep(100 * time.Millisecond)
+	}
+}
+
+func TestAStallOfAllDisksDemotesNobody(t *testing.T) {
+	for name, stall := range map[string]func(*world){
+		"that ends for all at once":           func(w *world) { w.freeze(1, 2, 3); w.hangs(2*time.Second, 1, 2, 3) },
+		"that one node notices before others": func(w *world) { w.hangs(4*time.Second, 1) },
+		"that ends later for one": func(w *world) {
+			w.freeze(1, 2, 3)
+			w.nodes[2].frozen.Store(false)
+			w.nodes[3].frozen.Store(false)
+			w.hangs(time.Second, 1)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				w.create("t", 3)
+				w.sleep(10 * time.Second)
+				rev := w.view().Rev()
+				for _, n := range w.nodes {
+					n.frozen.Store(true)
+				}
+
+				stall(w)
+				for _, n := range w.nodes {
+					n.frozen.Store(false)
+				}
+				w.sleep(5 * time.Second)
+				equal(t, "revision", w.view().Rev(), rev)
+			})
+		})
+	}
+}
+
+func TestAWriteThatHangsOnOneDiskDemotesItsNode(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.hangs(1500*time.Millisecond, 1)
+		equal(t, "the mark", w.view().Demotion(1), SlowDisk)
+	})
+}
+
+func TestDisksThatFillTogetherDemoteNobody(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.create("t", 3)
+		w.sleep(10 * time.Second)
+		rev := w.view().Rev()
+		nearly := func(is bool, ids ...int32) {
+			for _, id := range ids {
+				w.nodes[id].nearly.Store(is)
+			}
+			w.sleep(time.Second)
+		}
+
+		// They reach the limit one after the other, and retention frees them in the same way.
+		for range 3 {
+			nearly(true, 1, 2, 3)
+			for id := int32(1); id <= 3; id++ {
+				w.fill(true, id)
+			}
+			for id := int32(1); id <= 3; id++ {
+				w.nodes[id].full.Store(false)
+				nearly(false, id)
+			}
+		}
+		equal(t, "revision", w.view().Rev(), rev)
+
+		w.fill(true, 1)
+		w.sleep(roomFor)
+		w.wantDemoted(FullDisk, "", "")
+	})
+}

@@ -49,6 +49,7 @@ type contact struct {
 
 	deposed   meta.Rev      // see peer.Heartbeat
 	slowSince time.Duration // since when its disk is slower than a majority's; 0: it is not
+	disk      diskRecord
 }
 
 func newDetector(self int32, nodes int, timers Timers, now time.Duration) *detector {
@@ -81,6 +82,7 @@ func (d *detector) receive(now time.Duration, epoch int64, from int32, h *peer.H
 	}
 
 	c.last = *h
+	c.disk.note(now, h, d.timers)
 
 	// Only the echo of a heartbeat that this process sent after the other node's end was noticed shows that it hears.
 	if h.EchoEpoch == epoch && h.Echo <= now && h.Echo > c.goneAt {
@@ -208,7 +210,8 @@ func (d *detector) accused(now time.Duration, v *View) int32 {
 // heartbeats returns one for each of d.peers.
 func (d *detector) heartbeats(now time.Duration, epoch int64, v *View) []peer.Heartbeat {
 	h := peer.Heartbeat{NodeEpoch: epoch, Revision: int64(v.rev), NoEtcd: !d.reachesMeta(now), Sent: now,
-		Probe: now < d.flush.until, Flush: d.flush.latest(now), Full: d.disk.noSpace, Hung: d.disk.hung.Load()}
+		Probe: now < d.flush.until, Flush: d.flush.latest(now), Full: d.disk.noSpace, Hung: d.disk.hung.Load(),
+		NearlyFull: d.disk.nearlyFull}
 	for _, c := range d.peers {
 		if !d.hears(now, c) {
 			h.Unheard = append(h.Unheard, c.id)

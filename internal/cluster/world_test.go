@@ -51,6 +51,7 @@ type process struct {
 	flush  atomic.Int64 // how long one takes
 	frozen atomic.Bool  // flushes hang
 	full   atomic.Bool  // the disk
+	nearly atomic.Bool  // it is nearly full
 }
 
 const storeLatency = 5 * time.Millisecond
@@ -104,7 +105,8 @@ func (w *world) start(id int32, directory string, before ...func(*process)) *pro
 	net := w.net.Start(id)
 	p.Agent = NewAgent(Config{ID: id, Nodes: 3, Directory: directory, Incarnation: fmt.Sprint(w.starts), Meta: p,
 		Net: net, Clock: clock.Real(), View: p.latest.Load, Timers: w.timers, Fatal: func(err error) { p.fatal <- err },
-		Flush: p.flushOnce, Full: p.full.Load, Voters: func() []int32 { return []int32{1, 2, 3} },
+		Flush: p.flushOnce, Full: p.full.Load, NearlyFull: p.nearly.Load,
+		Voters:     func() []int32 { return []int32{1, 2, 3} },
 		MetaLeader: func() int32 { return max(w.metaLeader.Load(), 1) },
 		MoveMetaLeader: func(_ context.Context, to int32) error {
 			w.metaMoves.Add(1)

@@ -143,6 +143,20 @@ func (g *Guard) Fits(use Use) bool {
 // Full reports whether Records have stopped. It does no I/O.
 func (g *Guard) Full() bool { return g != nil && g.usage.Load().Full }
 
+// nearlySteps is the space above the floor of Records that NearlyFull asks for. A follower goes on for as many steps
+// below that floor, so the equal disks of a cluster differ by that much.
+const nearlySteps = 4
+
+// NearlyFull reports whether Records have stopped, or have only a few steps left. It does no I/O.
+func (g *Guard) NearlyFull() bool {
+	if g == nil {
+		return false
+	}
+
+	u := g.usage.Load()
+	return u.Free-u.Needed < nearlySteps*planFor(u.Total, g.etcd).step
+}
+
 // Low reports whether Records have stopped or are about to. It does no I/O.
 func (g *Guard) Low() bool {
 	if g == nil {

@@ -170,3 +170,14 @@ func TestSegmentMax(t *testing.T) {
 		}
 	}
 }
+
+func TestADiskIsNearlyFullFourStepsAboveItsFloor(t *testing.T) {
+	d := &disk{total: 64 << 30}
+	g := New(d, "/", false)
+	for above, want := range map[int64]bool{129 * mib: false, 127 * mib: true} {
+		d.taken += d.free() - g.Usage().Needed - above
+		if !g.Fits(Records) || g.NearlyFull() != want {
+			t.Errorf("%d MiB above the floor: %+v is nearly full: %v", above/mib, g.Usage(), !want)
+		}
+	}
+}

@@ -36,6 +36,8 @@ type Heartbeat struct {
 	Probe bool
 	Flush time.Duration
 	Hung  bool // the sender's disk hangs, and it asks to be demoted
+
+	NearlyFull bool // the sender's disk has too little space to relieve a full one
 }
 
 func (*Heartbeat) kind() kind { return kindHeartbeat }
@@ -56,6 +58,7 @@ func (h *Heartbeat) fields(c *codec) {
 	c.flag(13, &h.Probe)
 	integer(c, 14, &h.Flush)
 	c.flag(15, &h.Hung)
+	c.flag(16, &h.NearlyFull)
 }
 
 // Replication carries entries for any number of partitions, in both roles. Each list keeps its order; entries whose

@@ -57,6 +57,8 @@ func (l *leader) timeFlush(a *alarm, durable int64) (took time.Duration, slow bo
 		return took, false
 	}
 
+	a.elapsed(own.since, l.timers.SlowFlush/2) // early, so that the other disks have been timed when this one is judged
+
 	own.outrunAt = min(own.outrunAt, a.now)
 	return took, a.elapsed(own.since, max(l.timers.SlowFlush, 4*(own.outrunAt-own.since)))
 }
