@@ -115,7 +115,8 @@ func (r *round) awaitHeldRecords(ctx context.Context) error {
 		}))
 	}
 
-	return inTurn(ctx, r.awaitingStart(readFirst), named, r.perhapsRestart, r.linger,
+	// The times of files do not follow the round's clock, so a node that restarts may let its segments age anew.
+	return inTurn(ctx, r.awaitingStart(readFirst), named, r.perhapsRestart, r.passing(4*day), r.linger, named,
 		r.consuming(readFirst, leftUnread), r.awaitingStart(readFirst+leftUnread))
 }
 
