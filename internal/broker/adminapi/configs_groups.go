@@ -25,13 +25,17 @@ func groupResource(id string) *api.Refused {
 	return nil
 }
 
+// noList is the list of an alterFunc for a group. Kafka appends to no setting of a group.
+func noList(string) (string, bool) { return "", false }
+
 func (s *Handlers) alterGroupSettings(id string, b *batch, fn alterFunc) *api.Refused {
 	if no := groupResource(id); no != nil {
 		return no
 	}
 
+	s.awaitHeldTopics(id, fn)
+
 	conf, old := s.settings.Current(), s.store.GroupConfig(id)
-	noList := func(string) (string, bool) { return "", false } // Kafka appends to no setting of a group
 	edit := store.EditGroup(id, func(set map[string]string) error {
 		before := maps.Clone(set)
 		if err := fn(set, noList); err != nil {
@@ -47,6 +51,10 @@ func (s *Handlers) alterGroupSettings(id string, b *batch, fn alterFunc) *api.Re
 		}
 		if err := grouphold.Settle(before, set, s.settings.Spares().Get(id) != nil); err != nil {
 			return api.Refuse(kerr.InvalidConfig, "Setting "+err.Error())
+		}
+		if outrunsCoordinator(before, set) {
+			return api.Refuse(kerr.RequestTimedOut, "The group's coordinator has not yet listed the topics that the group "+
+				"reads, and "+grouphold.TopicsSetting+" adds to those. Try again when the coordinator is available.")
 		}
 		keepHeldTopics(before, set, s.store.Catalog())
 		if err := feature.CheckGroup(s.level(), old, set); err != nil {
@@ -65,26 +73,6 @@ func keepFormer(before, set map[string]string) {
 		if _, given := set[list]; !given && before[list] != "" {
 			set[list] = before[list]
 		}
-	}
-}
-
-// keepHeldTopics puts back the topics that a request's list leaves out. Only the group's coordinator knows whether the
-// group reads one, and retention could delete its unread records before the coordinator has listed it again. To unset
-// the list is safe, since retention then waits in all topics. So is to drop a missing topic or a mirror's copy, to
-// which no retention applies.
-func keepHeldTopics(before, set map[string]string, catalog *store.Catalog) {
-	given := grouphold.Of(set)
-	if !given.Listed {
-		return
-	}
-
-	kept := slices.DeleteFunc(grouphold.Of(before).Topics, func(name string) bool {
-		t := catalog.ByName[name]
-		atRisk := name == grouphold.All || (t != nil && t.Config.Mirror == "")
-		return given.Has(name) || !atRisk
-	})
-	if len(kept) > 0 {
-		set[grouphold.TopicsSetting] = grouphold.Format(append(kept, given.Topics...))
 	}
 }
 

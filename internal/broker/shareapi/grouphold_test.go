@@ -213,6 +213,25 @@ func TestANewListTakesNoTopicFromAHold(t *testing.T) {
 	s.awaitHeld(grouphold.All)
 }
 
+func TestAListRightAfterAnUnsetKeepsWhatTheGroupReads(t *testing.T) {
+	s := start(t)
+	s.commit("t", 0, 0)
+	s.configure(grouphold.EnableSetting, "true")
+	s.awaitHeld("t")
+
+	client := s.client()
+	s.alterGroup(kmsg.IncrementalAlterConfigsRequestResourceConfig{
+		Name: grouphold.TopicsSetting, Op: kmsg.IncrementalAlterConfigOpDelete,
+	})
+	s.configure(grouphold.TopicsSetting, "u")
+
+	// The list is read at once, because the coordinator would mend it within a second.
+	h, err := policy.ReadGroupHold(t.Context(), client, "g")
+	if got := strings.Join(h.Topics, ","); err != nil || got != "t,u" {
+		t.Errorf("the list is %q, %v; want t,u", got, err)
+	}
+}
+
 func TestAGroupsHoldNeedsItsFeatureLevel(t *testing.T) {
 	s := start(t, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "6"))
 	err := s.DB().ConfigureQueue(t.Context(), "g", map[string]string{grouphold.EnableSetting: "true"})

@@ -115,10 +115,13 @@ func (s *site) coordinator() (node int32) {
 
 // configure sets a setting of the group, at its coordinator so that it holds at once.
 func (s *site) configure(name, value string) {
+	s.alterGroup(kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
+}
+
+func (s *site) alterGroup(changes ...kmsg.IncrementalAlterConfigsRequestResourceConfig) {
 	resp := ask[*kmsg.IncrementalAlterConfigsResponse](s, s.coordinator(), &kmsg.IncrementalAlterConfigsRequest{
 		Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}}}}})
+			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g", Configs: changes}}})
 	s.must(kerr.ErrorForCode(resp.Resources[0].ErrorCode))
 }
 

@@ -1,0 +1,64 @@
+package adminapi
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/internal/share/grouphold"
+	"sekali/store"
+)
+
+// A request waits this long for a coordinator's first list of held topics, which is due within a second.
+const (
+	heldTopicsWait = 10 * time.Second
+	heldTopicsPoll = 50 * time.Millisecond
+)
+
+// keepHeldTopics puts back the topics that a request's list leaves out. Only the group's coordinator knows whether the
+// group reads one, and retention could delete its unread records before the coordinator has listed it again. To unset
+// the list is safe, since retention then waits in all topics. So is to drop a missing topic or a mirror's copy, to
+// which no retention applies.
+func keepHeldTopics(before, set map[string]string, catalog *store.Catalog) {
+	given := grouphold.Of(set)
+	if !given.Listed {
+		return
+	}
+
+	kept := slices.DeleteFunc(grouphold.Of(before).Topics, func(name string) bool {
+		t := catalog.ByName[name]
+		atRisk := name == grouphold.All || (t != nil && t.Config.Mirror == "")
+		return given.Has(name) || !atRisk
+	})
+	if len(kept) > 0 {
+		set[grouphold.TopicsSetting] = grouphold.Format(append(kept, given.Topics...))
+	}
+}
+
+// outrunsCoordinator reports whether a request gives the first list to a hold that is already on. Such a hold covers all
+// topics, and there is no list from which keepHeldTopics could tell those that the group reads.
+func outrunsCoordinator(before, set map[string]string) bool {
+	was := grouphold.Of(before)
+	return was.On && !was.Listed && grouphold.Of(set).Listed
+}
+
+// awaitHeldTopics delays a change of a group's settings for as long as it would outrun the coordinator, or until
+// heldTopicsWait has passed.
+func (s *Handlers) awaitHeldTopics(id string, fn alterFunc) {
+	for range heldTopicsWait / heldTopicsPoll {
+		before := s.store.GroupConfig(id)
+		if !grouphold.On(before) {
+			return
+		}
+
+		set := maps.Clone(before)
+		if fn(set, noList) != nil || !outrunsCoordinator(before, set) {
+			return
+		}
+
+		if !clock.SleepUnless(s.clk, heldTopicsPoll, s.stopped) {
+			return
+		}
+	}
+}
