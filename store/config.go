@@ -32,6 +32,7 @@ type TopicConfig struct {
 
 	floors     map[string]string // of a protected topic; see floors.go
 	floorsRose bool              // the metadata does not have them yet
+	copiesWere map[string]string // the stored values of the copies that have risen with them
 }
 
 // builtin is the configuration of a topic and a server that set nothing.

@@ -161,34 +161,55 @@ func (p pastDefaults) resolve(stored map[string]string, defaults TopicConfig) To
 		return c
 	}
 
+	were := map[string]string{}
 	for _, name := range c.floored() {
 		if value := c.canonical(name); c.mayBeCopy(name) && p[[2]string{name, value}] {
 			own[name] = protect.Most(name, value, defaults.canonical(name))
+			if own[name] != value {
+				were[name] = value
+			}
 		}
 	}
 
 	c, _ = ParseTopic(own, defaults.over(floors))
 	c.recordFloors(len(floors) > 0, new(c))
 	c.floorsRose = !maps.Equal(c.stored(), stored)
+	c.copiesWere = were
 	return c
 }
 
 // RecordFloors stores that protected topics have followed a default that keeps more, so that they do not follow it
 // back. Call it again and again, since a full disk or a lost quorum can make it fail. It does no I/O if nothing is due.
 func (s *Store) RecordFloors(ctx context.Context) error {
+	var topics []*Topic
 	var edits []Edit
 	for id, t := range s.cat.Load().ByID {
 		if t.Config.floorsRose {
+			topics = append(topics, t)
 			edits = append(edits, editFloors(id))
 		}
 	}
 
-	for _, err := range s.Apply(ctx, false, edits...) {
+	var failed error
+	for i, err := range s.Apply(ctx, false, edits...) {
 		if err != nil {
-			return fmt.Errorf("store: record what protected topics keep: %w", err)
+			failed = fmt.Errorf("store: record what protected topics keep: %w", err)
+			continue
 		}
+		s.tellRisenCopies(topics[i])
 	}
-	return nil
+	return failed
+}
+
+// tellRisenCopies names the own values of a topic that were raised as copies, since a user may have set them.
+func (s *Store) tellRisenCopies(t *Topic) {
+	for _, name := range slices.Sorted(maps.Keys(t.Config.copiesWere)) {
+		text := fmt.Sprintf("its own %s was raised from %s to the default, %s; if you had chosen %[2]s, run sekali topic "+
+			"alter %[4]s three times: with --set sekali.protected=false, with --set %[1]s=%[2]s, and with --set "+
+			"sekali.protected=true; the last rules out going back to 0.5.0",
+			name, t.Config.copiesWere[name], t.Config.canonical(name), t.Name)
+		s.c.notice(Notice{Kind: NoticeProtected, TP: TP{Topic: t.Name}, Text: text})
+	}
 }
 
 func editFloors(id TopicID) Edit {
@@ -216,7 +237,7 @@ func (s *Store) warnOfCopies() {
 		if t.Config.Delete && t.Config.mayBeCopy(name) && protect.Most(name, own, longer) != own {
 			s.c.notice(Notice{Kind: NoticeProtected, TP: TP{Topic: t.Name}, Text: fmt.Sprintf("its own %s=%s may be a "+
 				"default that its protection has copied; to follow the present one, %s, run: sekali topic alter %s "+
-				"--unset %[1]s", name, own, longer, t.Name)})
+				"--unset %[1]s; that rules out going back to 0.5.0", name, own, longer, t.Name)})
 		}
 	}
 }

@@ -222,6 +222,16 @@ func TestCopiedDefaultsRiseWithoutANewFeature(t *testing.T) {
 		same(t, "cleanup", []string{n.config("compact").Value("cleanup.policy")}, "compact")
 		same(t, "warnings", []bool{n.told(NoticeProtected) == 1}, ms == "-1")
 		ok(t, n.s.RecordFloors(t.Context()))
+
+		n.mu.Lock()
+		told := fmt.Sprint(n.notices)
+		n.mu.Unlock()
+		for _, text := range []string{
+			"retention.ms was raised from 45000 to the default, -1", "retention.ms was raised from 604800000",
+			"alter builtin three times", "unknown --unset retention.ms; that rules out going back to 0.5.0",
+		} {
+			same(t, text, []bool{strings.Contains(told, text)}, ms == "-1")
+		}
 	}
 	defer mustClose(t, n)
 

@@ -127,7 +127,7 @@ const (
 	NoticeRestarted                     // a log did not continue its tier, and is replaced by an empty one
 	NoticeCutFiles                      // the .cut files of a removed replica went to CutDir
 	NoticeBriefRun                      // a run has ended before a compaction that is due
-	NoticeProtected                     // a protected topic keeps less than the default, perhaps without anybody's order
+	NoticeProtected                     // a protected topic's own setting may be a copy of a default
 )
 
 // Notice is something an operator should read. Which fields are set depends on the kind.

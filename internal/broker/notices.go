@@ -62,7 +62,7 @@ var noticeKinds = map[store.NoticeKind]struct {
 	store.NoticeRestarted:   {"data loss", slog.LevelError},
 	store.NoticeCutFiles:    {"the .cut files of a removed replica are kept", slog.LevelWarn},
 	store.NoticeBriefRun:    {"a compaction is due and was not done", slog.LevelWarn},
-	store.NoticeProtected:   {"a protected topic keeps less than the default", slog.LevelWarn},
+	store.NoticeProtected:   {"a setting of a protected topic may be a copied default", slog.LevelWarn},
 }
 
 // notice logs what the data directory wants an operator to read, one line each. It needs s.log and s.metrics alone, so
