@@ -107,6 +107,35 @@ func TestAShorterRetentionTakesNothingThatAQueueHolds(t *testing.T) {
 	}
 }
 
+func TestATerminalIsAskedBeforeAHoldEnds(t *testing.T) {
+	const (
+		alter  = "group alter billing "
+		pay    = "pay-0: group billing has not finished offsets 1 to 2"
+		idle   = "idle-0: group billing has not finished offsets 0 to 0"
+		enable = "sekali.consumer.hold.enable"
+		topics = "sekali.consumer.hold.topics"
+	)
+	x := withReaders(t, 1)
+	x.must(strings.Fields(alter + "--set " + enable + "=true --set " + topics + "=idle")...)
+
+	for words, releasesPay := range map[string]bool{
+		alter + "--set " + enable + "=false": true,
+		alter + "--unset " + enable:          true,
+		alter + "--unset " + topics:          false,
+		"group delete billing":               true,
+	} {
+		code, screen := x.atTerminal(words, no)
+		wantParts(t, screen, idle, "nothing was changed")
+		if code != exitFailed || strings.Contains(screen, pay) != releasesPay {
+			t.Errorf("%s: status %d:\n%s", words, code, screen)
+		}
+	}
+
+	// A script is not asked, but told.
+	x.feeds("", exitOK, alter+"--unset "+topics, "ends the hold of billing in idle;")
+	x.feeds("", exitOK, alter+"--unset "+enable, "ends the hold of billing in pay;")
+}
+
 func TestATrimTakesOnlyWhatWasShown(t *testing.T) {
 	x := withReaders(t, 1)
 	code, screen := x.atTerminal("topic trim pay --before end --execute", func() string {

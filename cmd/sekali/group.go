@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sekali/internal/cli/confirm"
 	"sekali/internal/share"
 )
 
@@ -164,6 +163,11 @@ func (c *groupDeleteCmd) plan(ctx context.Context, io streams, cl *kgo.Client, l
 		if !exists {
 			continue
 		}
+		if _, isListed := listed[group]; !isListed { // it has only its hold
+			c.report(io, group, "planned", "would delete %s\n", cell(group))
+			fmt.Fprint(io.err, text)
+			continue
+		}
 		switch why, failed := whyInUse(ctx, cl, listed[group]); {
 		case failed != nil:
 			err = errors.Join(err, fmt.Errorf("describe %s: %w", cell(group), failed))
@@ -188,8 +192,7 @@ func notDeleted(group, why string) error {
 func (c *groupDeleteCmd) Run(io streams) (err error) {
 	defer c.finish(io, &err)
 	if !c.DryRun {
-		deletable := func(g *describedGroup, _ confirm.Position) bool { return len(g.Members) == 0 }
-		if err := c.ask(io, &c.clientFlags, unfinishedOf(c.Groups, deletable)); err != nil {
+		if err := c.ask(io, &c.clientFlags, c.survey); err != nil {
 			return err
 		}
 	}
@@ -197,6 +200,12 @@ func (c *groupDeleteCmd) Run(io streams) (err error) {
 	return c.adminAndClient(func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) error {
 		listed, unlisted := groupQuery{names: c.Groups}.list(ctx, cl) // a deletion does not need the right to read them
 		positions, err := positionsOf(ctx, adm, listed, c.Groups)
+		for group, topics := range c.released(ctx, cl, listed) {
+			for _, line := range releaseWarning(group, topics) {
+				positions[group] += line + "\n"
+			}
+		}
+
 		if err = errors.Join(unlisted, err); c.DryRun && err != nil {
 			return err
 		} else if c.DryRun {

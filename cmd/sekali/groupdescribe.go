@@ -9,7 +9,9 @@ import (
 
 	"sekali/internal/cli/consume"
 	"sekali/internal/cli/failfast"
+	"sekali/internal/mirror/policy"
 	"sekali/internal/share"
+	"sekali/internal/share/grouphold"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -42,7 +44,12 @@ type describedGroup struct {
 	dead    int64
 	holds   bool  // retention by time waits for it; only a survey fills it in
 	endsErr error // why the ends of some partitions are unknown
+
+	hold grouphold.Hold // only group describe fills it in
 }
+
+// absentState is Kafka's state of a group that does not exist. Such a group is described if it holds a topic.
+const absentState = "Dead"
 
 // describedMember is a member as group describe shows it. Epoch is -1 in groups of the classic protocol.
 type describedMember struct {
@@ -77,6 +84,9 @@ func (c *groupDescribeCmd) Run(io streams) error {
 		for _, g := range all {
 			g.discountDuplicates(ctx, cl)
 			g.addUnread(ctx, cl)
+			if g.Type != share.Type && !c.JSON {
+				g.hold, _ = policy.ReadGroupHold(ctx, cl, g.Group) // that takes another right
+			}
 		}
 		return unwrapShards(
 			printDescribed(io, c.JSON, all, err, func(io streams, g *describedGroup) error { return g.print(io) }))
@@ -118,6 +128,12 @@ func describeGroups(ctx context.Context, cl *kgo.Client, names []string) ([]*des
 			errs = append(errs, fmt.Errorf("%s: its coordinator may be unavailable", cell(name)))
 			continue
 		} else if !known {
+			if h, _ := policy.ReadGroupHold(ctx, cl, name); h.HasAny() {
+				all = append(all, &describedGroup{Group: name, Base64: exactName(name), State: absentState, Epoch: -1,
+					Coordinator: -1, Members: []describedMember{}, Offsets: []describedOffset{}})
+				continue
+			}
+
 			errs = append(errs, fmt.Errorf("%s: no such group; see: sekali group list", cell(name)))
 			continue
 		}
@@ -268,12 +284,19 @@ func (g *describedGroup) addOffsets(ctx context.Context, adm *kadm.Client, owner
 }
 
 func (g *describedGroup) print(io streams) error {
+	if g.Type == "" && g.State == absentState {
+		fmt.Fprintf(io.out, "%s  no members or offsets, so it holds every record of its topics\n", cell(g.Group))
+		printHold(io, g.Group, g.hold)
+		return nil
+	}
+
 	lag := known(g.Lag)
 	if slices.ContainsFunc(g.Offsets, func(o describedOffset) bool { return o.Error != "" }) {
 		lag = "at least " + lag
 	}
 	fmt.Fprintf(io.out, "%s  %s, %s, %d members, lag %s\n", cell(g.Group), g.Type, g.State, len(g.Members), lag)
 	g.printUnread(io)
+	printHold(io, g.Group, g.hold)
 	if g.Assignor != "" {
 		fmt.Fprintf(io.out, "assignor: %s\n", cell(g.Assignor))
 	}

@@ -12,6 +12,7 @@ import (
 
 	"sekali/internal/mirror/policy"
 	"sekali/internal/mirror/retry"
+	"sekali/internal/share"
 	"sekali/internal/share/grouphold"
 )
 
@@ -21,6 +22,20 @@ const (
 	listPoll = 100 * time.Millisecond
 )
 
+// tellGroup says if the group does not exist, as after a typo, and if it was given the hold of another kind of group.
+func (c *groupAlterCmd) tellGroup(ctx context.Context, cl *kgo.Client, io streams, set map[string]string) {
+	listed, err := groupQuery{names: []string{c.Group}}.list(ctx, cl)
+	g, exists := listed[c.Group]
+	if err == nil && !exists && !c.JSON {
+		fmt.Fprintf(io.out, "%s does not exist yet, or you may not describe it\n", cell(c.Group))
+	}
+
+	queueHold := strings.EqualFold(strings.TrimSpace(set[share.HoldSetting]), "true")
+	if queueHold && g.GroupType != share.Type && !grouphold.On(set) {
+		printWarnings(io.err, []string{grouphold.WrongSetting})
+	}
+}
+
 // tellHold says which topics a consumer group holds, if the command has changed that and the user may see it.
 func (c *groupAlterCmd) tellHold(ctx context.Context, cl *kgo.Client, io streams, set map[string]string) {
 	_, listSet := set[grouphold.TopicsSetting]
@@ -28,9 +43,13 @@ func (c *groupAlterCmd) tellHold(ctx context.Context, cl *kgo.Client, io streams
 		return
 	}
 
-	// The node that is asked may not know of the change yet.
+	// The node that is asked may not know of the change yet, and the coordinator has yet to add what the group reads.
+	due, _ := topicsReadBy(ctx, cl, c.Group)
+	due = append(due, grouphold.Parse(set[grouphold.TopicsSetting])...)
+
 	h, err := policy.ReadGroupHold(ctx, cl, c.Group)
-	awaited := func() bool { return !h.Listed && (h.On || grouphold.On(set)) }
+	unlisted := func(topic string) bool { return !h.Has(topic) }
+	awaited := func() bool { return (h.On || grouphold.On(set)) && (!h.Listed || slices.ContainsFunc(due, unlisted)) }
 	for end := time.Now().Add(listWait); err == nil && awaited() && time.Now().Before(end); {
 		if !retry.Sleep(ctx, listPoll) {
 			break
@@ -42,13 +61,40 @@ func (c *groupAlterCmd) tellHold(ctx context.Context, cl *kgo.Client, io streams
 	}
 
 	if len(h.Topics) > 0 && !c.JSON {
-		fmt.Fprintf(io.out, "retention by time waits for %s in %s\n", cell(c.Group), heldTopics(h))
+		printHold(io, c.Group, h)
 	}
 	printWarnings(io.err, holdWarnings(ctx, cl, c.Group, h))
 }
 
+// topicsReadBy returns the existing topics in which a consumer group has an offset or an assignment.
+func topicsReadBy(ctx context.Context, cl *kgo.Client, group string) (topics []string, _ error) {
+	listed, err := groupQuery{names: []string{group}}.list(ctx, cl)
+	l, exists := listed[group]
+	if !exists || l.GroupType == share.Type {
+		return nil, err
+	}
+
+	g, err := describeGroup(ctx, cl, l)
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range g.Offsets {
+		if o.Error == "" {
+			topics = append(topics, o.Topic)
+		}
+	}
+	return slices.Compact(topics), nil
+}
+
+// printHold prints nothing for a group that holds nothing.
+func printHold(io streams, group string, h grouphold.Hold) {
+	if h.HasAny() {
+		fmt.Fprintf(io.out, "retention by time waits for %s in %s\n", cell(group), heldTopics(h))
+	}
+}
+
 func heldTopics(h grouphold.Hold) string {
-	if h.HasAll() {
+	if h.HasAll() || !h.Listed {
 		return "all topics"
 	}
 	return printable(strings.Join(h.Topics, ", "))

@@ -29,6 +29,50 @@ func TestAHoldSaysWhatItHolds(t *testing.T) {
 	x.feeds("", exitFailed, "group alter q --set "+grouphold.EnableSetting+"=true", "sekali.share.hold.enable=true")
 }
 
+func TestAQueuesHoldOnAConsumerGroupIsWarnedOf(t *testing.T) {
+	x := withDaemon(t)
+	x.must("topic", "create", "pay")
+	x.must(strings.Fields("group reset-offsets billing --topic pay --to-offset 0 --execute")...)
+	x.must(strings.Fields("queue create q --topic pay")...)
+
+	x.feeds("", exitOK, "group alter billing --set sekali.share.hold.enable=true", grouphold.EnableSetting)
+	x.d.says(t, grouphold.WrongSetting)
+
+	if _, _, said := x.run("group", "alter", "q", "--set", "sekali.share.hold.enable=true"); said != "" {
+		t.Errorf("a queue is told %q", said)
+	}
+}
+
+func TestAHoldWithoutAGroupIsDescribedAndDeleted(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{1, 3} {
+		x := toolsOf(t, sekalitest.Start(t, sekalitest.Nodes(nodes), sekalitest.Topic("pay", 1)))
+		x.feeds("a\n", exitOK, "produce pay")
+		x.shows("billing does not exist yet", strings.Fields(holdBilling+" --set "+grouphold.TopicsSetting+"=pay")...)
+		x.must(strings.Fields("topic alter pay --set retention.ms=1")...)
+		x.comesToShow("delete-offsets for this topic, which releases no other", "cluster", "status")
+
+		x.shows("retention by time waits for billing in pay", "group", "describe", "billing")
+		x.feeds("", exitOK, "group delete billing --dry-run", "ends the hold of billing in pay")
+		x.feeds("", exitOK, "group delete billing", "ends the hold of billing in pay")
+		x.comesToShow(grouphold.TopicsSetting+" - group", "group", "settings", "billing")
+		x.refused("no such group", "group", "delete", "billing")
+	}
+}
+
+// The commands are the advice of the finding for a held topic in which the group has no offset.
+func TestAHoldNamesItsWholeListAndLeavesOneTopic(t *testing.T) {
+	t.Parallel()
+	x := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("a", 1), sekalitest.Topic("b", 1), sekalitest.Topic("pay", 1)))
+	x.must(strings.Fields("group reset-offsets billing --topic pay --to-offset 0 --execute")...)
+	x.prints(holdBilling+" --set "+grouphold.TopicsSetting+"=a,b",
+		"changed 2 settings of billing retention by time waits for billing in a, b, pay")
+
+	x.must(strings.Fields("group reset-offsets billing --topic a --to-offset 0 --execute")...)
+	x.must(strings.Fields("group delete-offsets billing --topic a --execute")...)
+	x.shows("waits for billing in b, pay", "group", "describe", "billing")
+}
+
 // fallBehind leaves billing with one of three records read. Each record has a segment.
 func (x *tools) fallBehind(topicFlags string) {
 	x.must(strings.Fields("topic create pay --partitions 1 --set internal.segment.bytes=1024" + topicFlags)...)

@@ -16,6 +16,7 @@ import (
 	"sekali/internal/front"
 	"sekali/internal/front/queueadmin"
 	"sekali/internal/share"
+	"sekali/internal/share/grouphold"
 )
 
 // groupSettingsCmd shows the settings of groups.
@@ -156,6 +157,7 @@ type groupAlterCmd struct {
 	Group string   `arg:"" name:"group" help:"It need not exist yet."`
 	Set   []string `name:"set" sep:"none" placeholder:"NAME=VALUE" help:"Set a group setting; may be repeated."`
 	Unset []string `name:"unset" placeholder:"NAME" help:"Go back to the broker's value; may be repeated."`
+	question
 }
 
 // Run makes all changes or none.
@@ -179,10 +181,17 @@ func (c *groupAlterCmd) Run(io streams) (err error) {
 		return errors.New("nothing to change: give --set or --unset")
 	}
 
+	if c.endsHold(settings) || slices.Contains(c.Unset, grouphold.TopicsSetting) {
+		if err := c.ask(io, &c.clientFlags, c.survey(settings)); err != nil {
+			return err
+		}
+	}
+
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		req.Resources = append(req.Resources, r)
 		dropped := c.droppedRecords(ctx, cl, settings) // before the change, which drops them
+		released, _ := c.released(ctx, cl, settings)   // a change does not need the right to read
 		resp, err := req.RequestWith(ctx, cl)
 		if err != nil {
 			return err
@@ -195,7 +204,7 @@ func (c *groupAlterCmd) Run(io streams) (err error) {
 
 		c.report(io, c.Group, "changed", "changed %d settings of %s\n", len(r.Configs), cell(c.Group))
 		printWarnings(io.err, dropped)
-		c.tellHold(ctx, cl, io, settings)
+		printWarnings(io.err, releaseWarning(c.Group, released))
 		if topic := strings.TrimSpace(settings[share.DeadTopicSetting]); topic != "" {
 			_ = asCaller(ctx, cl, func(as front.Caller) error { // another kind of broker has rules of its own
 				if err := queueadmin.CheckLetterTopic(ctx, as, topic); err != nil {
@@ -204,6 +213,9 @@ func (c *groupAlterCmd) Run(io streams) (err error) {
 				return nil
 			})
 		}
+
+		c.tellGroup(ctx, cl, io, settings)
+		c.tellHold(ctx, cl, io, settings)
 		return nil
 	})
 }

@@ -37,6 +37,7 @@ func newHeldLists(s *Server) *hold.Lists {
 
 	return hold.NewLists(hold.ListConfig{
 		Clock: s.clk, Log: s.log, Groups: s.settings.HoldingGroups, Reads: reads, Edit: edit,
-		Exists: func(topic string) bool { return s.store.Catalog().ByName[topic] != nil },
+		NoQueues: s.settings.NoQueues,
+		Exists:   func(topic string) bool { return s.store.Catalog().ByName[topic] != nil },
 	})
 }

@@ -127,9 +127,7 @@ func (s *Handlers) DeleteGroups(r *api.Request) kmsg.Response {
 					return code
 				})
 			}
-			if code == nil {
-				s.heldLists.Leave(context.Background(), id, func(string) bool { return true })
-			}
+			code = s.releaseTopics(req, id, code)
 			if out.Group, out.ErrorCode = id, api.CodeNumber(code); code != nil && req.Version >= 3 {
 				out.ErrorMessage = new(code.Description)
 			}
@@ -137,6 +135,22 @@ func (s *Handlers) DeleteGroups(r *api.Request) kmsg.Response {
 	}
 	all.Wait()
 	return resp
+}
+
+// releaseTopics empties the list of held topics of a group whose deletion has ended with code, and returns the code for
+// the client. A group that consists only of its hold is deleted by that, though never as an idle one.
+func (s *Handlers) releaseTopics(req *kmsg.DeleteGroupsRequest, id string, code *kerr.Error) *kerr.Error {
+	_, ifIdle := fronttag.UnusedOf(&req.UnknownTags)
+	onlyHolds := code != nil && code.Code == kerr.GroupIDNotFound.Code && !ifIdle && s.heldLists.Holds(id)
+	if code != nil && !onlyHolds {
+		return code
+	}
+
+	s.heldLists.Leave(context.Background(), id, func(string) bool { return true })
+	if onlyHolds && s.heldLists.Holds(id) {
+		return kerr.CoordinatorNotAvailable
+	}
+	return nil
 }
 
 // OffsetDelete removes committed offsets of topics that no member of the group reads.

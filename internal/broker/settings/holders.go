@@ -28,7 +28,8 @@ type holderCache struct {
 type holders struct {
 	byTopic  map[[16]byte][]string // the queues, and then the consumer groups
 	groups   map[string]grouphold.Hold
-	unlisted bool // one of the groups has no list of topics yet
+	unlisted bool     // one of the groups has no list of topics yet
+	noQueues []string // see NoQueues
 }
 
 // holder is a queue with share.HoldSetting.
@@ -51,6 +52,14 @@ func (st *Live) Holders() (byTopic map[[16]byte][]string, known bool) {
 func (st *Live) HoldingGroups() map[string]grouphold.Hold {
 	if all := st.currentHolders(); all != nil {
 		return all.groups
+	}
+	return nil
+}
+
+// NoQueues is hold.ListConfig.NoQueues.
+func (st *Live) NoQueues() []string {
+	if all := st.currentHolders(); all != nil {
+		return all.noQueues
 	}
 	return nil
 }
@@ -101,7 +110,12 @@ func (st *Live) currentHolders() *holders {
 func (c *holderCache) lookUp(spares *spare.Records) *holders {
 	all := &holders{byTopic: map[[16]byte][]string{}, groups: map[string]grouphold.Hold{}}
 	for _, h := range c.queues {
-		for topic := range h.topics(spares.Get(h.id), c.catalog) {
+		record := spares.Get(h.id)
+		if record == nil && !c.groups[h.id].On {
+			all.noQueues = append(all.noQueues, h.id)
+		}
+
+		for topic := range h.topics(record, c.catalog) {
 			all.byTopic[topic] = append(all.byTopic[topic], h.id)
 		}
 	}

@@ -25,6 +25,10 @@ const (
 
 	// All is the entry of TopicsSetting that stands for every topic.
 	All = "*"
+
+	// WrongSetting is the advice for a consumer group that has the hold of a queue.
+	WrongSetting = feature.QueueHoldSetting + " is for queues, and holds nothing for a consumer group; set " +
+		EnableSetting + "=true for that"
 )
 
 // Hold is what a group's settings say. The zero value holds nothing.
@@ -46,10 +50,11 @@ func Of(settings map[string]string) Hold {
 	}
 
 	list, listed := settings[TopicsSetting]
-	return Hold{On: true, Listed: listed, Topics: parse(list)}
+	return Hold{On: true, Listed: listed, Topics: Parse(list)}
 }
 
-func parse(list string) (topics []string) {
+// Parse returns the entries of a value of TopicsSetting, sorted.
+func Parse(list string) (topics []string) {
 	for entry := range strings.SplitSeq(list, ",") {
 		if name := strings.TrimSpace(entry); name != "" {
 			topics = append(topics, name)
@@ -70,6 +75,9 @@ func (h Hold) Has(topic string) bool {
 	_, named := slices.BinarySearch(h.Topics, topic)
 	return named || h.HasAll()
 }
+
+// HasAny reports whether retention waits in any topic. Without a list it does in all.
+func (h Hold) HasAny() bool { return h.On && (!h.Listed || len(h.Topics) > 0) }
 
 // HasAll reports whether the list covers every topic.
 func (h Hold) HasAll() bool { return len(h.Topics) == 1 && h.Topics[0] == All }

@@ -30,7 +30,7 @@ func FuzzTopics(f *testing.F) {
 			return
 		}
 
-		if again := parse(Format(h.Topics)); !slices.Equal(again, h.Topics) {
+		if again := Parse(Format(h.Topics)); !slices.Equal(again, h.Topics) {
 			t.Errorf("%q reads as %q, and then as %q", list, h.Topics, again)
 		}
 		for entry := range strings.SplitSeq(list, ",") {

@@ -105,14 +105,16 @@ func (s *standing) ofGroup(group string) (text, help string) {
 		text = fmt.Sprintf("group %.300q has no offset here, but its %s has the topic, so retention keeps expired "+
 			"records from offset %d on and the partition grows", group, grouphold.TopicsSetting, s.logStart)
 		help = "run a worker on this partition, or give the group an offset with sekali group reset-offsets; if the " +
-			"group is not meant to read the topic, delete its offsets there with sekali group delete-offsets, or, if it " +
-			"has none, unset " + grouphold.TopicsSetting + " with sekali group alter"
+			"group is not meant to read the topic, stop its workers, and use sekali group reset-offsets and then " +
+			"delete-offsets for this topic, which releases no other; a list of " + grouphold.All + " must be unset " +
+			"instead, which releases every topic where the group has no offset or subscription"
 		return text, help
 	}
 
 	text = fmt.Sprintf("group %.300q has not committed offset %d, so retention keeps expired records and the partition "+
 		"grows", group, max(s.start, s.logStart))
 	help = "sekali group describe shows its members and its lag: run its workers; if nobody needs the group, delete " +
-		"it; " + grouphold.EnableSetting + "=false on the group lets retention delete the unread records"
+		"it or set " + grouphold.EnableSetting + "=false on it; either lets retention delete its expired, unread " +
+		"records at once, in all its topics"
 	return text, help
 }

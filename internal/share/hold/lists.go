@@ -23,6 +23,8 @@ type ListConfig struct {
 	Log   *slog.Logger
 	// Groups returns the consumer groups that hold retention back. It does not block, and the result must not be modified.
 	Groups func() map[string]grouphold.Hold
+	// NoQueues returns the groups that have a queue's hold and no other, but are no queue. It does not block, and may be nil.
+	NoQueues func() []string
 	// Reads is group.Manager.Reads. It gives NOT_COORDINATOR for a group of another node.
 	Reads func(group string, done func(topics []string, code *kerr.Error))
 	// Exists reports whether a topic does.
@@ -58,9 +60,12 @@ func (l *Lists) Run(stop <-chan struct{}) {
 	ctx, cancel := until(stop)
 	defer cancel()
 
+	var mistaken mistakenHolds
+
 	l.update(ctx)
 	for clock.SleepUnless(l.c.Clock, roundEvery, stop) {
 		l.update(ctx)
+		mistaken.warn(l.c)
 	}
 }
 
@@ -90,6 +95,9 @@ func (l *Lists) update(ctx context.Context) {
 	l.watch(behind)
 }
 
+// Holds reports whether a group holds any topic, which it can without existing.
+func (l *Lists) Holds(group string) bool { return l.c.Groups()[group].HasAny() }
+
 // Leave takes the topics that leaves accepts out of a group's list, except those that the group still reads. It is
 // called on the coordinator's node, after a request has deleted the group or some of its offsets. A failure is logged.
 func (l *Lists) Leave(ctx context.Context, group string, leaves func(topic string) bool) {
@@ -102,7 +110,8 @@ func (l *Lists) Leave(ctx context.Context, group string, leaves func(topic strin
 	reads, _ := l.ask(ctx, ids)
 	if len(reads) == 0 || l.store(ctx, ids, reads, leaves) != nil {
 		l.c.Log.Warn("a group still holds retention back in topics whose offsets were deleted", "group", group,
-			"help", "unset "+grouphold.TopicsSetting+" with sekali group alter")
+			"help", "delete a deleted group again; otherwise unset "+grouphold.TopicsSetting+" with sekali group alter, "+
+				"which releases every topic where the group has no offset or subscription")
 	}
 }
 
