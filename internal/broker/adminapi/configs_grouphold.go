@@ -36,8 +36,8 @@ func keepHeldTopics(before, set map[string]string, catalog *store.Catalog) {
 	}
 }
 
-// outrunsCoordinator reports whether a request gives the first list to a hold that is already on. Such a hold covers all
-// topics, and there is no list from which keepHeldTopics could tell those that the group reads.
+// outrunsCoordinator reports whether a request gives the first list to a hold that is already on. Such a hold covers
+// all topics, and there is no list from which keepHeldTopics could tell those that the group reads.
 func outrunsCoordinator(before, set map[string]string) bool {
 	was := grouphold.Of(before)
 	return was.On && !was.Listed && grouphold.Of(set).Listed

@@ -23,7 +23,8 @@ type ListConfig struct {
 	Log   *slog.Logger
 	// Groups returns the consumer groups that hold retention back. It does not block, and the result must not be modified.
 	Groups func() map[string]grouphold.Hold
-	// NoQueues returns the groups that have a queue's hold and no other, but are no queue. It does not block, and may be nil.
+	// NoQueues returns the groups that have a queue's hold and no other, but are no queue. It does not block, and
+	// may be nil.
 	NoQueues func() []string
 	// Reads is group.Manager.Reads. It gives NOT_COORDINATOR for a group of another node.
 	Reads func(group string, done func(topics []string, code *kerr.Error))
