@@ -25,7 +25,8 @@ const (
 
 // BenchmarkGroupAges measures the CPU time of an idle daemon with 3,000 partitions, which is scraped every 15 s: first
 // without groups, and then with 2,000 that are behind at 60,000 different places. "added-%core" is the difference,
-// which has the lags too, and must not exceed 2. The scrapes that it covers must read no record.
+// which has the lags too, and must not exceed 2. The scrapes that it covers must read no record. Three further
+// loads have no target: no scraper, offsets that have all moved since the last scrape, and groups that are caught up.
 func BenchmarkGroupAges(b *testing.B) {
 	const addedMax = 2
 	admin := freeAddress(b)
@@ -39,9 +40,7 @@ func BenchmarkGroupAges(b *testing.B) {
 	}
 	without, _ := idleShare(d, admin, 4)
 
-	for i := range agesGroups {
-		commitAll(c, fmt.Sprint("g", i), fmt.Sprint("t", i%agesTopics), int64(i/agesTopics))
-	}
+	commitGroups(c, func(place int64) int64 { return place })
 	for fetchCount(b, admin) < agesGroups*agesPartitions { // each place is read once
 		time.Sleep(100 * time.Millisecond)
 	}
@@ -58,8 +57,38 @@ func BenchmarkGroupAges(b *testing.B) {
 	with /= float64(b.N)
 	b.ReportMetric(without, "without-%core")
 	b.ReportMetric(with-without, "added-%core")
+	reportOtherLoads(d, c, admin, records, without)
 	if with-without > addedMax {
 		b.Errorf("the groups add %.2f %% of a core, more than %d %%", with-without, addedMax)
+	}
+}
+
+// reportOtherLoads reports the daemon's whole share without a scraper, and otherwise what the groups add to without.
+func reportOtherLoads(d *daemon, c *client, admin string, records []byte, without float64) {
+	const places = agesGroups / agesTopics
+
+	time.Sleep(20 * time.Second) // for so long a scrape spares the node its own look
+	d.b.ReportMetric(shareDuring(d, func() { time.Sleep(30 * time.Second) }), "unscraped-%core")
+
+	for i := range agesTopics {
+		produceToAll(d, c, fmt.Sprint("t", i), records)
+	}
+	fetchCount(d.b, admin)
+	commitGroups(c, func(place int64) int64 { return places + place })
+	d.b.ReportMetric(shareDuring(d, func() {
+		fetchCount(d.b, admin)
+		time.Sleep(agesScrapeEvery)
+	})-without, "moved-%core")
+
+	commitGroups(c, func(int64) int64 { return 2 * places })
+	caughtUp, _ := idleShare(d, admin, 2)
+	d.b.ReportMetric(caughtUp-without, "caughtup-%core")
+}
+
+// commitGroups commits for every group. Its place is its number among the groups of its topic.
+func commitGroups(c *client, offsetOf func(place int64) int64) {
+	for i := range agesGroups {
+		commitAll(c, fmt.Sprint("g", i), fmt.Sprint("t", i%agesTopics), offsetOf(int64(i/agesTopics)))
 	}
 }
 
@@ -74,7 +103,10 @@ func freeAddress(b *testing.B) string {
 func fillTopic(d *daemon, c *client, topic string, records []byte) {
 	_, err := c.CreateTopic(topic, agesPartitions, nil)
 	must(d.b, err)
+	produceToAll(d, c, topic, records)
+}
 
+func produceToAll(d *daemon, c *client, topic string, records []byte) {
 	req := rawclient.Produce(9, topic, 0, records)
 	for p := int32(1); p < agesPartitions; p++ {
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions,
@@ -103,19 +135,25 @@ func commitAll(c *client, group, topic string, offset int64) {
 func idleShare(d *daemon, admin string, scrapes int) (percent float64, fetches int) {
 	time.Sleep(agesScrapeEvery)
 	first := fetchCount(d.b, admin)
-	before, err := d.CPU()
-	must(d.b, err)
 
-	took := timed(func() {
+	percent = shareDuring(d, func() {
 		for range scrapes {
 			time.Sleep(agesScrapeEvery)
 			fetches = fetchCount(d.b, admin) - first
 		}
 	})
+	return percent, fetches
+}
+
+// shareDuring returns the percentage of a core that the daemon takes while run runs.
+func shareDuring(d *daemon, run func()) float64 {
+	before, err := d.CPU()
+	must(d.b, err)
+	took := timed(run)
 
 	after, err := d.CPU()
 	must(d.b, err)
-	return 100 * (after - before).Seconds() / took.Seconds(), fetches
+	return 100 * (after - before).Seconds() / took.Seconds()
 }
 
 // fetchCount scrapes the daemon, and returns how many fetches it has served.

@@ -209,13 +209,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "the records that {{ $labels.group }} has yet to read have used up {{ $value | humanizePercentage }} of their topic's retention"
-          action: Start or repair its workers, and raise the retention meanwhile; see sekali group describe. If nobody needs it any more, remove it with sekali group delete.
+          action: Start or repair its workers; see sekali group describe. A hold (sekali.consumer.hold.enable=true, or that of a queue) keeps its records past retention.ms, though not past retention.bytes. Without one, raise the retention meanwhile. If nobody needs it any more, remove it with sekali group delete.
       - alert: SekaliGroupLostRecords
         expr: sekali_group_lost_records > 0
         labels: {severity: critical}
         annotations:
           summary: "group {{ $labels.group }} has lost {{ $value }} offsets that it had not read"
-          action: The records were deleted, or the group's offsets expired; the log has the offsets and the remedy. With sekali.consumer.hold.enable=true, retention waits for a group. The alert ends an hour after the group has moved on or is deleted.
+          action: The records were deleted, or the group's offsets expired; the log has the offsets and the remedy. With sekali.consumer.hold.enable=true, retention waits for a group. The alert ends an hour after the group has moved on or is deleted. Its consumers move on only with a new record; without one, use sekali group reset-offsets as the log says.
       - alert: SekaliGroupsRebalanceOften
         expr: sum by (instance, type) (rate(sekali_group_rebalance_seconds_count[15m])) > 0.2
         for: 15m

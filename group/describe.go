@@ -70,16 +70,20 @@ func (m *Manager) List(states, types []string, done func([]Info, *kerr.Error)) {
 }
 
 func (s *shard) list(states, types []string) []Info {
+	unwanted := func(in Info) bool { return !wanted(states, in.State) || !wanted(types, in.Type) }
+
 	var out []Info
 	for _, g := range s.groups {
-		in := g.info(false)
-		in.IdleMs = g.idleMs()
-		out = append(out, in)
+		if in := g.info(false); !unwanted(in) {
+			in.IdleMs = g.idleMs() // it looks at every offset
+			out = append(out, in)
+		}
 	}
+
 	for _, id := range s.queues.IDs() {
 		out = append(out, s.queueInfo(id, false))
 	}
-	return slices.DeleteFunc(out, func(in Info) bool { return !wanted(states, in.State) || !wanted(types, in.Type) })
+	return slices.DeleteFunc(out, unwanted)
 }
 
 func wanted(list []string, what string) bool {

@@ -163,7 +163,10 @@ func (s *shard) set(g *group, k tpKey, c committed) {
 	}
 	g.offsets.live[k] = c
 
-	if ok && c.offset > old.offset && !s.loading {
+	if !ok {
+		old.offset = -1
+	}
+	if c.offset > old.offset && !s.loading {
 		s.left(g.id, k, old.offset, c.offset)
 	}
 }

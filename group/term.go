@@ -120,7 +120,8 @@ func (m *Manager) DropTopics(partition int, topics []TP, done func(error)) {
 // Summary is a group without its members, and the offsets that it has committed.
 type Summary struct {
 	Info
-	Offsets map[TP]Fetched
+	Offsets  map[TP]Fetched
+	CommitMs int64 // the wall time of the latest commit among them
 }
 
 // Summaries lists the groups of the partitions that are loaded, in no order. It is for metrics: it waits for no other
@@ -138,7 +139,7 @@ func (m *Manager) Summaries(done func([]Summary)) {
 			}
 			for id, g := range s.groups {
 				offsets, _ := s.read(&FetchIn{Member: Member{Group: id, Generation: -1}})
-				found[i] = append(found[i], Summary{g.info(false), offsets})
+				found[i] = append(found[i], Summary{g.info(false), offsets, g.offsets.latestCommitMs()})
 			}
 		})
 		if !posted {
@@ -148,4 +149,11 @@ func (m *Manager) Summaries(done func([]Summary)) {
 
 	// The gather counts one more than there are shards, and that one is this call's own.
 	all.one(nil)
+}
+
+func (t *offsetTable) latestCommitMs() (ms int64) {
+	for _, c := range t.live {
+		ms = max(ms, c.timeMs)
+	}
+	return ms
 }

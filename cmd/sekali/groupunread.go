@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -19,13 +18,18 @@ import (
 type unreadFigures struct {
 	OldestMs *int64 `json:"oldest_age_ms,omitempty"` // 0: nothing is unread
 	Lost     *int64 `json:"lost,omitempty"`
+
+	oldestIn consume.Partition
 }
 
-func (f *unreadFigures) add(u fronttag.Unread) {
+func (f *unreadFigures) add(in consume.Partition, u fronttag.Unread) {
 	if f.Lost == nil {
 		f.OldestMs, f.Lost = new(int64), new(int64)
 	}
-	*f.OldestMs = max(*f.OldestMs, u.AgeMs)
+
+	if u.AgeMs > *f.OldestMs {
+		*f.OldestMs, f.oldestIn = u.AgeMs, in
+	}
 	*f.Lost += u.Lost
 }
 
@@ -50,16 +54,18 @@ func (g *describedGroup) addUnread(ctx context.Context, cl *kgo.Client) {
 	for _, t := range resp.Groups[0].Topics {
 		for _, p := range t.Partitions {
 			if u, ok := fronttag.UnreadOf(&p.UnknownTags); ok {
-				found[consume.Partition{Topic: t.Topic, Number: p.Partition}] = u
+				in := consume.Partition{Topic: t.Topic, Number: p.Partition}
+				found[in] = u
+				g.add(in, u) // also where the group has no offset
 			}
 		}
 	}
 
 	for i := range g.Offsets {
 		o := &g.Offsets[i]
-		if u, ok := found[consume.Partition{Topic: o.Topic, Number: o.Partition}]; ok {
-			o.add(u)
-			g.add(u)
+		in := consume.Partition{Topic: o.Topic, Number: o.Partition}
+		if u, ok := found[in]; ok {
+			o.add(in, u)
 		}
 	}
 }
@@ -71,11 +77,9 @@ func (g *describedGroup) printUnread(io streams) {
 		return
 	}
 
-	isOldest := func(o describedOffset) bool { return o.OldestMs != nil && *o.OldestMs == *g.OldestMs }
 	if *g.OldestMs > 0 {
-		o := g.Offsets[slices.IndexFunc(g.Offsets, isOldest)]
 		age := clock.Millis(*g.OldestMs).Round(time.Second)
-		fmt.Fprintf(io.out, "oldest unread record: %v old, in %s-%d\n", age, cell(o.Topic), o.Partition)
+		fmt.Fprintf(io.out, "oldest unread record: %v old, in %s-%d\n", age, cell(g.oldestIn.Topic), g.oldestIn.Number)
 	}
 
 	if *g.Lost > 0 {

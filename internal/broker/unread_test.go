@@ -200,6 +200,9 @@ func TestLossIsToldOnce(t *testing.T) {
 	if strings.Count(r.said.String(), lossWarning) != 1 || !r.said.has("group=billing offsets=9 first_ranges=t-0:2-10") {
 		t.Errorf("the log has %s", r.said)
 	}
+	if !r.said.has("sekali group reset-offsets") {
+		t.Errorf("the advice does not end the alert of a quiet topic: %s", r.said)
+	}
 
 	r.stop()
 	if strings.Count(r.said.String(), lossWarning) != 2 || !r.said.has("offsets=9 first_ranges=t-0:11-19") {

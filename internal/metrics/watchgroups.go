@@ -7,7 +7,6 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/metrics/series"
 	"sekali/internal/metrics/unread"
-	"sekali/internal/share"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -41,45 +40,33 @@ func (m *Metrics) WatchGroups(g *group.Manager, s *store.Store, u *unread.Watche
 	}, clk)
 }
 
-// survey lists the groups that this node coordinates, and those with their offsets; false while a single node loads
-// them.
-func (c *groupCollector) survey() (infos []group.Info, groups []group.Summary, ok bool) {
+// survey lists the groups that this node coordinates; false while a single node loads them.
+func (c *groupCollector) survey() (groups []group.Summary, ok bool) {
 	if !c.store.Clustered() {
+		// Only the code is wanted, so the filter is a state that no group has.
 		loading := make(chan bool, 1)
-		c.groups.List(nil, nil, func(all []group.Info, code *kerr.Error) {
-			infos = all
-			loading <- code != nil
-		})
+		c.groups.List([]string{"none"}, nil, func(_ []group.Info, code *kerr.Error) { loading <- code != nil })
 		if <-loading {
-			return nil, nil, false
+			return nil, false
 		}
 	}
 
 	listed := make(chan []group.Summary, 1)
 	c.groups.Summaries(func(all []group.Summary) { listed <- all })
-	groups = <-listed
-
-	if c.store.Clustered() {
-		for _, g := range groups {
-			infos = append(infos, g.Info)
-		}
-	}
-	return infos, groups, true
+	return <-listed, true
 }
 
 // Collect implements series.Collector. While the groups are being loaded it tells nothing.
 func (c *groupCollector) Collect(out series.Sink) {
-	infos, groups, ok := c.survey()
+	groups, ok := c.survey()
 	if !ok {
 		return
 	}
 	gauge := out.Gauge
 	states := map[[2]string]int{}
 	members := map[string]int{group.TypeClassic: 0, group.TypeConsumer: 0}
-	for _, in := range infos {
-		if in.Type == share.Type { // see queueCollector
-			continue
-		}
+	for i := range groups {
+		in := &groups[i].Info
 		states[[2]string{in.Type, in.State}]++
 		members[in.Type] += in.Size
 	}
@@ -101,7 +88,9 @@ func (c *groupCollector) showBacklogs(out series.Sink, groups []group.Summary) {
 		}
 	}
 	for _, at := range c.unread.MeasureAll(context.Background(), groups) {
-		backlogs[at.Group].Add(at.Backlog)
+		if b := backlogs[at.Group]; b != nil {
+			b.Add(at.Backlog)
+		}
 	}
 
 	var lags, ages, used, losses []figure

@@ -2,6 +2,7 @@ package coordapi
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -11,12 +12,23 @@ import (
 )
 
 // tagUnread adds to the partitions of a group's response what it has not read there. The topics of out are those of
-// wanted, since the newer versions leave their names out.
+// wanted, since the newer versions leave their names out. A partition of those topics without an offset is added
+// if the group has an age or a loss there.
 func (s *Handlers) tagUnread(ctx context.Context, out *kmsg.OffsetFetchResponseGroup, wanted []wantedTopic,
 	offsets map[group.TP]group.Fetched) {
 	byTP := map[store.TP]fronttag.Unread{}
 	for _, at := range s.unread.Measure(ctx, []group.Summary{{Info: group.Info{Group: out.Group}, Offsets: offsets}}) {
-		byTP[at.TP()] = fronttag.Unread{AgeMs: at.Age.Milliseconds(), Lost: at.Lost}
+		tp := at.TP()
+		byTP[tp] = fronttag.Unread{AgeMs: at.Age.Milliseconds(), Lost: at.Lost}
+		if !at.Implied || at.Age == 0 && at.Lost == 0 {
+			continue
+		}
+
+		i := slices.IndexFunc(wanted, func(t wantedTopic) bool { return t.name == tp.Topic })
+		if i >= 0 && !slices.Contains(wanted[i].partitions, tp.Partition) {
+			out.Topics[i].Partitions = append(out.Topics[i].Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{
+				Partition: tp.Partition, Offset: -1, LeaderEpoch: -1, Metadata: new("")})
+		}
 	}
 
 	for i, t := range out.Topics {

@@ -226,12 +226,13 @@ func (s *Reporter) reportGroups(r *console.Report, q *console.Query) {
 	groups := slices.DeleteFunc(<-listed, func(g group.Summary) bool { return q.Members && g.Group != q.Group })
 
 	var standings map[groupPartition]*unread.Standing
+	var implied map[string][]console.Committed
 	if q.Unread {
-		standings = s.standings(groups)
+		standings, implied = s.standings(groups)
 	}
 
 	for _, g := range groups {
-		out := console.Group{ID: g.Group, Type: g.Type, State: g.State, Size: g.Size}
+		out := console.Group{ID: g.Group, Type: g.Type, State: g.State, Size: g.Size, Offsets: implied[g.Group]}
 		for tp, at := range g.Offsets {
 			c := console.Committed{TP: consoleTP(tp), Offset: at.Offset.Offset}
 			if found := standings[groupPartition{g.Group, c.TP}]; found != nil {
@@ -256,15 +257,23 @@ type groupPartition struct {
 	tp    console.TP
 }
 
-func (s *Reporter) standings(groups []group.Summary) map[groupPartition]*unread.Standing {
+// standings measures groups. implied has, by group, the partitions without an offset that have an age or a loss.
+func (s *Reporter) standings(groups []group.Summary) (byKey map[groupPartition]*unread.Standing,
+	implied map[string][]console.Committed) {
 	all := s.unread.Measure(context.Background(), groups)
 
-	byKey := make(map[groupPartition]*unread.Standing, len(all))
+	byKey, implied = make(map[groupPartition]*unread.Standing, len(all)), map[string][]console.Committed{}
 	for i := range all {
-		tp := all[i].TP()
-		byKey[groupPartition{all[i].Group, console.TP{Topic: tp.Topic, Partition: tp.Partition}}] = &all[i]
+		at := &all[i]
+		tp := console.TP{Topic: at.TP().Topic, Partition: at.TP().Partition}
+		byKey[groupPartition{at.Group, tp}] = at
+
+		if at.Implied && (at.Age > 0 || at.Lost > 0) {
+			row := console.Committed{TP: tp, Offset: -1, Measured: true, Oldest: at.Age, Lost: at.Lost}
+			implied[at.Group] = append(implied[at.Group], row)
+		}
 	}
-	return byKey
+	return byKey, implied
 }
 
 func consoleTP(tp group.TP) console.TP { return console.TP{Topic: tp.Topic, Partition: tp.Partition} }

@@ -24,8 +24,11 @@ const (
 
 var warnings = [causes]struct{ message, help string }{
 	deleted: {"records were deleted before a group had read them",
-		"start its consumers, and recover the records from a backup; sekali.consumer.hold.enable=true on the group " +
-			"makes retention by time wait for it; if the group is not needed, use sekali group delete"},
+		"recover the records from a backup, and start its consumers; they commit only once a new record comes, so " +
+			"in each of these partitions that the group has not read since, and in no other, first use " +
+			"sekali group reset-offsets with --topic TOPIC:PARTITION --to-earliest; " +
+			"sekali.consumer.hold.enable=true on the group makes retention by time wait for it; if the group is not " +
+			"needed, use sekali group delete"},
 	expired: {"a group's offsets have expired before it had read all records",
 		"if the group is still needed, set these first offsets again with sekali group reset-offsets before its " +
 			"consumers start; sekali.consumer.hold.enable=true on the group keeps its offsets"},

@@ -79,7 +79,9 @@ func (w *Watcher) findLosses(ctx context.Context, v *view, all []Standing) {
 
 	for _, s := range suspects {
 		tp := group.TP{Topic: s.in.topic.Name, ID: s.in.topic.ID, Partition: s.in.number}
-		if now, ok := offsets[s.Group][tp]; ok && now.Offset.Offset == s.Offset {
+		now := committedIn(offsets[s.Group], tp)
+		stillImplied := s.Implied && now < 0 && len(offsets[s.Group]) > 0
+		if stillImplied || !s.Implied && now == s.Offset {
 			start, _ := v.leaderStart(s.in)
 			w.losses.book(w.deletedGap(s.Group, s.in, s.Offset, min(start, s.in.Start)))
 		}
@@ -121,6 +123,21 @@ func (e *exits) take() (all []exit) {
 // Left takes note that a group has moved on from an offset, or that the offset has expired (group.Events.Left). It is
 // called for every commit, and does not block.
 func (w *Watcher) Left(id string, tp group.TP, from, to int64) {
+	if from >= 0 {
+		w.noteExit(id, tp, from, to)
+	}
+	if from >= 0 && to >= 0 {
+		return
+	}
+
+	// The first commit in a partition ends the implied offset there. An expiry ends those of the whole topic.
+	ends := func(o group.TP) bool { return o.Topic == tp.Topic && (to < 0 || o.Partition == tp.Partition) }
+	for in, offset := range w.implied.take(id, ends) {
+		w.noteExit(id, in, offset, to)
+	}
+}
+
+func (w *Watcher) noteExit(id string, tp group.TP, from, to int64) {
 	if to >= 0 {
 		to = min(to, w.knownStart(tp))
 		if to <= from {

@@ -13,6 +13,7 @@ import (
 
 	"sekali/group"
 	"sekali/internal/clock"
+	"sekali/internal/front"
 	"sekali/internal/front/dates"
 	"sekali/store"
 )
@@ -36,7 +37,7 @@ type Node struct {
 	Groups  func(done func([]group.Summary)) // lists the groups that the node coordinates
 	Store   *store.Store
 	Leaders func() Leaders // returns new ones for each measurement
-	Client  dates.Source   // with the node's own rights
+	Client  front.Caller   // with the node's own rights
 }
 
 // attached is a Node with the readers that need it.
@@ -47,11 +48,12 @@ type attached struct {
 
 // Watcher serves the groups and queues of one node. Any goroutine may call it.
 type Watcher struct {
-	clk    clock.Clock
-	node   atomic.Pointer[attached] // nil before Attach
-	memos  memos
-	exits  exits
-	losses ledger
+	clk     clock.Clock
+	node    atomic.Pointer[attached] // nil before Attach
+	memos   memos
+	exits   exits
+	implied implied
+	losses  ledger
 
 	spared atomic.Int64 // the monotonic time until which a look measures nothing
 }
@@ -85,12 +87,13 @@ func (b *Backlog) Add(o Backlog) {
 	b.Used = max(b.Used, o.Used)
 }
 
-// Standing is a group's committed offset in a partition, and what follows it.
+// Standing is a group's offset in a partition, and what follows it.
 type Standing struct {
 	Backlog
-	Group  string
-	Offset int64
-	Lost   int64 // its part of Watcher.Lost
+	Group   string
+	Offset  int64
+	Lost    int64 // its part of Watcher.Lost
+	Implied bool  // the group has committed nothing here, so Lag is 0
 
 	in *partition
 }
@@ -100,34 +103,46 @@ func (s *Standing) TP() store.TP {
 	return store.TP{Topic: s.in.topic.Name, Partition: s.in.number}
 }
 
-// Measure returns a Standing for each offset of the groups, except in partitions whose ends are not known. It waits
-// for the leaders on other nodes, and then at most dates.Wait for reads. The age of a record that it could not read
-// counts from when this node first found it unread.
+// Measure returns a Standing for each committed or implied offset of the groups, except in partitions whose ends are
+// not known. It waits for the leaders on other nodes, and then at most dates.Wait for reads. The age of a record that
+// it could not read counts from when this node first found it unread.
 func (w *Watcher) Measure(ctx context.Context, groups []group.Summary) []Standing {
 	if w.node.Load() == nil {
 		return nil
 	}
-	return w.measure(ctx, groups, newReadsMax)
+	return w.measure(ctx, w.newView(), groups, newReadsMax)
 }
 
-// MeasureAll is Measure for all groups that the node coordinates.
+// MeasureAll is Measure for all groups that the node coordinates. It first finds their implied offsets.
 func (w *Watcher) MeasureAll(ctx context.Context, groups []group.Summary) []Standing {
-	w.spared.Store(int64(w.clk.Mono() + scrapeCounts))
-	return w.Measure(ctx, groups)
+	if w.node.Load() == nil {
+		return nil
+	}
+
+	v := w.newView()
+	if w.imply(ctx, v, groups, scrapeSearches) {
+		w.spared.Store(int64(w.clk.Mono() + scrapeCounts))
+	}
+	return w.measure(ctx, v, groups, newReadsMax)
 }
 
-func (w *Watcher) measure(ctx context.Context, groups []group.Summary, newReads int) []Standing {
+func (w *Watcher) measure(ctx context.Context, v *view, groups []group.Summary, newReads int) []Standing {
 	offsets := 0
 	for i := range groups {
 		offsets += len(groups[i].Offsets)
 	}
 
-	v := w.newView()
 	all := make([]Standing, 0, offsets)
 	for i := range groups {
 		for tp, at := range groups[i].Offsets {
 			if p := v.partition(tp); p != nil && at.Offset.Offset >= 0 {
 				all = append(all, Standing{Group: groups[i].Group, Offset: at.Offset.Offset, in: p})
+			}
+		}
+
+		for tp, offset := range w.implied.of(groups[i].Group) {
+			if p := v.partition(tp); p != nil && committedIn(groups[i].Offsets, tp) < 0 {
+				all = append(all, Standing{Group: groups[i].Group, Offset: offset, Implied: true, in: p})
 			}
 		}
 	}
@@ -149,7 +164,7 @@ func (w *Watcher) date(ctx context.Context, all []Standing, newReads int) {
 	wall := w.clk.Wall()
 	for i := range all {
 		s, a := &all[i], &asks[i]
-		if !s.in.stale {
+		if !s.in.stale && !s.Implied {
 			s.Lag = max(s.in.Stable-s.in.Dropped-a.Offset, 0)
 		}
 
@@ -201,7 +216,9 @@ func (w *Watcher) Run(stop <-chan struct{}) {
 func (w *Watcher) look(ctx context.Context) {
 	node := w.node.Load()
 	if w.clk.Mono() >= time.Duration(w.spared.Load()) {
-		w.measure(ctx, w.list(ctx), 0)
+		groups, v := w.list(ctx), w.newView()
+		w.imply(ctx, v, groups, lookSearches)
+		w.measure(ctx, v, groups, 0)
 	}
 	w.settle(ctx)
 

@@ -58,6 +58,9 @@ func (c *Committed) lag(l *Log) int64 {
 	if c.Queue != nil {
 		return max(l.High-c.Offset-c.Queue.Done, 0)
 	}
+	if c.Offset < 0 {
+		return 0
+	}
 	return lagOf(c.Offset, l)
 }
 

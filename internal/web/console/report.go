@@ -146,7 +146,7 @@ type Group struct {
 // Committed is a group's offset in a partition.
 type Committed struct {
 	TP     TP
-	Offset int64
+	Offset int64    // -1: it has none, but an age or a loss; only with Query.Unread
 	Queue  *Backlog // of a share group, whose Offset is the lowest that is not done
 
 	// These need Query.Unread.

@@ -1,0 +1,142 @@
+package broker
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/front"
+	"sekali/internal/front/fronttag"
+)
+
+// startPay returns a node with the topic pay. Its partitions 0 and 1 each have three records that are an hour old, and
+// partition 2 has none.
+func startPay(t *testing.T) behindNode {
+	r := startBehind(t, func(c *Config) { c.Groups.RetainCheckMs = 10 })
+	r.topic("pay", 3, nil)
+	r.coordinate()
+
+	r.pay(0, 3, time.Hour)
+	r.pay(1, 3, time.Hour)
+	return r
+}
+
+func (r behindNode) pay(partition int32, count int, age time.Duration) {
+	r.t.Helper()
+	records := make([]front.Record, count)
+	for i := range records {
+		records[i] = front.Record{Time: time.UnixMilli(r.clk.Wall()).Add(-age), Partition: &partition}
+	}
+	frontWant(r.t, "append", frontAppend(r.ctx, r.c, "pay", records), nil)
+}
+
+func (r behindNode) trimPay(partition int32, offset int64) {
+	r.t.Helper()
+	frontWant(r.t, "trim", r.c.Trim(r.ctx, front.Position{Topic: "pay", Partition: partition, Offset: offset}), nil)
+}
+
+// subscribeAndLeave makes a group that has had a member.
+func (r behindNode) subscribeAndLeave(group string) {
+	r.t.Helper()
+	req := consumerJoin(group, "m", "pay")
+	for _, epoch := range []int32{0, -1} {
+		req.MemberEpoch = epoch
+		eventually(r.t, "the heartbeat", func() bool {
+			return call[*kmsg.ConsumerGroupHeartbeatResponse](r.t, r.dial(), req).ErrorCode == 0
+		})
+	}
+}
+
+// commitPay commits an offset that expires after keepMs; -1 is the node's default.
+func (r behindNode) commitPay(group string, partition int32, offset, keepMs int64) {
+	r.t.Helper()
+	req := commitRequest(4, group, [16]byte{}, offset)
+	req.Topics[0].Topic, req.Topics[0].Partitions[0].Partition, req.RetentionTimeMillis = "pay", partition, keepMs
+	eventually(r.t, "the commit", func() bool { return commitCode(r.t, r.dial(), req) == 0 })
+}
+
+// stopInPay leaves a group that began at the end of partition 1, and has committed only in partition 0. It returns once
+// the group has an age from four further records in partition 1.
+func (r behindNode) stopInPay(group string) {
+	r.t.Helper()
+	r.subscribeAndLeave(group)
+	r.commitPay(group, 0, 3, -1)
+
+	r.pay(1, 4, 0)
+	wantGauge(r.node, ageMetric, group, 0.001, 300)
+}
+
+func TestAgeAndLossInAPartitionWithoutAnOffset(t *testing.T) {
+	t.Parallel()
+	r := startPay(t)
+	r.commitPay("assigns", 0, 3, -1)
+	r.stopInPay("g")
+	wantGauge(r.node, "sekali_group_lag", "g", 0, 0)
+	wantGauge(r.node, ageMetric, "assigns", 0, 0)
+
+	r.pay(0, 10, 0)
+	r.trimPay(0, 13)
+	r.trimPay(1, 7)
+	wantGauge(r.node, lostMetric, "g", 14, 14)
+	wantGauge(r.node, lostMetric, "assigns", 10, 10)
+	r.page("group?id=g").has("Lost 14 offsets were deleted unread", "Lag 0 in 1 topic")
+
+	asked := kmsg.OffsetFetchRequestGroup{Group: "g"}
+	fronttag.Mark(&asked.UnknownTags)
+	req := &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{asked}}
+	told := call[*kmsg.OffsetFetchResponse](t, r.dial(), req).Groups[0].Topics[0].Partitions
+	if len(told) != 2 {
+		t.Fatalf("describe is told %+v", told)
+	}
+	if u, _ := fronttag.UnreadOf(&told[1].UnknownTags); told[1].Partition != 1 || told[1].Offset != -1 || u.Lost != 4 {
+		t.Errorf("describe is told %+v with %+v", told[1], u)
+	}
+}
+
+func TestRecordsBeforeTheCommitsOfAGroupAreNoLoss(t *testing.T) {
+	t.Parallel()
+	r := startPay(t)
+	r.subscribeAndLeave("latest")
+	r.commitPay("latest", 0, 3, -1)
+	wantGauge(r.node, ageMetric, "latest", 0, 0)
+
+	r.trimPay(1, 3)
+	wantGauge(r.node, lostMetric, "latest", 0, 0)
+
+	// It reads on, and deletes what it has committed.
+	r.pay(1, 4, 0)
+	wantGauge(r.node, ageMetric, "latest", 0.001, 300)
+	r.commitPay("latest", 1, 7, -1)
+	r.trimPay(1, 7)
+	wantGauge(r.node, ageMetric, "latest", 0, 0)
+
+	r.stop()
+	if r.said.has(lossWarning) {
+		t.Errorf("the log has %s", r.said)
+	}
+}
+
+func TestFirstCommitInAPartitionHidesNoLoss(t *testing.T) {
+	t.Parallel()
+	r := startPay(t)
+	r.stopInPay("g")
+
+	r.commitPay("g", 0, 3, -1) // a later commit elsewhere changes nothing
+	wantGauge(r.node, ageMetric, "g", 0.001, 300)
+
+	r.trimPay(1, 6)
+	r.commitPay("g", 1, 7, -1)
+	wantGauge(r.node, lostMetric, "g", 3, 3)
+}
+
+func TestExpiryIsALossInAPartitionWithoutAnOffset(t *testing.T) {
+	t.Parallel()
+	r := startPay(t)
+	r.stopInPay("g")
+
+	r.commitPay("g", 0, 3, 1)
+	eventually(t, "the warning", func() bool {
+		return r.said.has(`before it had read all records" group=g offsets=4 first_ranges=pay-1:3-6`)
+	})
+}
