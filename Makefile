@@ -27,7 +27,8 @@ export GOFLAGS     := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS 2>/dev/nu
 PACKAGES_AT_ONCE ?= $(shell echo $$(( $$(getconf _NPROCESSORS_ONLN) + 2 )))
 
 # The time limit only ends a test that hangs, so it leaves room for a slow and busy machine. `make lint` has go vet.
-TEST = $(GO) test -vet=off -timeout 60m -p $(PACKAGES_AT_ONCE) -parallel $(PACKAGES_AT_ONCE)
+TEST    = $(GO) test -vet=off -timeout 60m -p $(PACKAGES_AT_ONCE)
+WAITING = -parallel $(PACKAGES_AT_ONCE)
 
 # Packages start in the order given, so the longest come first. Those below fuzz/ belong to `make sweeps`.
 PKG = ./cmd/sekali ./internal/broker . $$($(GO) list ./... | grep -v '^sekali/fuzz/')
@@ -71,12 +72,12 @@ cluster: build ## build and run three nodes on 127.0.0.1:9092 to 9094 until Ctrl
 	@./packaging/cluster.sh ./sekali $(DATA)-cluster
 
 test: ## the ordinary tests; or PKG=./store, and RUN=Trim for the tests of that name, sweeps too
-	@$(if $(RUN),$(TEST) -run '$(value RUN)',TEST_SWEEPS=skip $(TEST)) $(PKG)
+	@$(if $(RUN),$(TEST) -run '$(value RUN)',TEST_SWEEPS=skip $(TEST)) $(WAITING) $(PKG)
 
 .PHONY: sweeps
 sweeps: ## the fault simulations below fuzz/, and the tests that try every crash point, damaged place or state
-	@TEST_SWEEPS=skip $(TEST) $$($(GO) list ./fuzz/... | grep -vx sekali/fuzz)
-	@sweeps=$$(./fuzz/sweeps.sh) && $(TEST) -parallel $$(getconf _NPROCESSORS_ONLN) -run $$sweeps
+	@TEST_SWEEPS=skip $(TEST) $(WAITING) $$($(GO) list ./fuzz/... | grep -vx sekali/fuzz)
+	@sweeps=$$(./fuzz/sweeps.sh) && $(TEST) -run $$sweeps
 
 test-portable: ## the tests of vfs, store and broker on the portable file layer, the one that macOS uses
 	$(GO) vet -tags sekali_portable ./internal/vfs

@@ -82,7 +82,7 @@ var All = []Feature{
 		When: "a share group has existed"},
 
 	{Name: QueueDelays, Kind: Listed, Level: 5, Adds: "delays, reasons and redrives in [queues](queues.md)",
-		When: "a queue has stored a delay or a reason, or has given a record up"},
+		When: "a queue has stored a delay, a reason or the end of a lock, or has given a record up"},
 
 	{Name: QueueRules, Kind: OfSettings, Level: 6,
 		Adds: "in [queues](queues.md), order by key, the hold on retention, the redrive of a letter's copy, a pause, " +
