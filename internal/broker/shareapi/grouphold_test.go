@@ -124,6 +124,26 @@ func TestOnlyCommittedOffsetsReleaseRecords(t *testing.T) {
 	s.awaitStart("t", 4, "")
 }
 
+// Offset 1 is aborted and 2 is its marker, so the group's next record is 3.
+func TestAGroupHoldsNoAbortedRecordButTheNextOne(t *testing.T) {
+	s, ctx := start(t), t.Context()
+	s.putAlone(1)
+	s.commit("t", 0, 1)
+	s.configure(grouphold.EnableSetting, "true")
+
+	producer := s.client(kgo.TransactionalID("x"))
+	s.must(producer.BeginTransaction())
+	s.must(producer.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: make([]byte, 900)}).FirstErr())
+	s.must(producer.EndTransaction(ctx, kgo.TryAbort))
+	s.putAlone(2)
+
+	s.alterTopic("t", "retention.ms", "1")
+	s.awaitStart("t", 3, `group "g" has not committed offset`)
+	if kept := s.Records("t"); len(kept) != 2 {
+		t.Errorf("the topic has %v", kept)
+	}
+}
+
 // stageOffset puts an offset of g in t into a transaction, which the result commits.
 func (s *site) stageOffset(offset int64) (commit func()) {
 	c, ctx := s.client(), s.t.Context()
