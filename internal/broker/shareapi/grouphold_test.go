@@ -252,6 +252,21 @@ func TestAListRightAfterAnUnsetKeepsWhatTheGroupReads(t *testing.T) {
 	}
 }
 
+func TestAMirrorNarrowsAHoldOfAllTopics(t *testing.T) {
+	s, ctx := start(t), t.Context()
+	s.configure(grouphold.EnableSetting, "true")
+	s.configure(grouphold.TopicsSetting, grouphold.All)
+
+	client := s.client()
+	has, err := policy.ReadGroupHold(ctx, client, "g")
+	s.must(err)
+
+	source := policy.GroupHold{Hold: grouphold.Hold{On: true, Listed: true, Topics: []string{"u"}}}
+	everything := policy.Scope{Topic: func(string) bool { return true }}
+	s.must(policy.SyncGroupHold(ctx, client, "g", source, policy.GroupHold{Hold: has}, everything))
+	s.awaitHeld("u")
+}
+
 func TestAGroupsHoldNeedsItsFeatureLevel(t *testing.T) {
 	s := start(t, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "6"))
 	err := s.DB().ConfigureQueue(t.Context(), "g", map[string]string{grouphold.EnableSetting: "true"})

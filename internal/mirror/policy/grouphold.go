@@ -116,6 +116,13 @@ func SyncGroupHold(ctx context.Context, tgt kmsg.Requestor, group string, source
 	case !on:
 		return alterQueue(ctx, tgt, group, map[string]*string{grouphold.EnableSetting: nil})
 	}
+
+	// A new list only adds to one of all topics. To unset it is safe, since retention then waits in all topics too.
+	if has.HasAll() && list != grouphold.All {
+		if err := alterQueue(ctx, tgt, group, map[string]*string{grouphold.TopicsSetting: nil}); err != nil {
+			return err
+		}
+	}
 	return alterQueue(ctx, tgt, group,
 		map[string]*string{grouphold.EnableSetting: new("true"), grouphold.TopicsSetting: &list})
 }
