@@ -84,8 +84,10 @@ func (c *groupDescribeCmd) Run(io streams) error {
 		for _, g := range all {
 			g.discountDuplicates(ctx, cl)
 			g.addUnread(ctx, cl)
-			if g.Type != share.Type && !c.JSON {
-				g.hold, _ = policy.ReadGroupHold(ctx, cl, g.Group) // that takes another right
+
+			// The hold takes another right, and a list of all groups would leave a denial for each in the audit log.
+			if len(c.Groups) > 0 && g.Type != share.Type && !c.JSON {
+				g.hold, _ = policy.ReadGroupHold(ctx, cl, g.Group)
 			}
 		}
 		return unwrapShards(

@@ -22,16 +22,23 @@ const (
 	listPoll = 100 * time.Millisecond
 )
 
-// tellGroup says if the group does not exist, as after a typo, and if it was given the hold of another kind of group.
+// tellGroup says if a hold was given to a group that does not exist, as after a typo, or to another kind of group.
+// Other settings get no such check, since it asks every node and so waits for one that is silent.
 func (c *groupAlterCmd) tellGroup(ctx context.Context, cl *kgo.Client, io streams, set map[string]string) {
-	listed, err := groupQuery{names: []string{c.Group}}.list(ctx, cl)
-	g, exists := listed[c.Group]
-	if err == nil && !exists && !c.JSON {
-		fmt.Fprintf(io.out, "%s does not exist yet, or you may not describe it\n", cell(c.Group))
+	queueHold := strings.EqualFold(strings.TrimSpace(set[share.HoldSetting]), "true")
+	if !queueHold && !grouphold.On(set) {
+		return
 	}
 
-	queueHold := strings.EqualFold(strings.TrimSpace(set[share.HoldSetting]), "true")
-	if queueHold && g.GroupType != share.Type && !grouphold.On(set) {
+	listed, err := groupQuery{names: []string{c.Group}}.list(ctx, cl)
+	g, exists := listed[c.Group]
+
+	switch {
+	case grouphold.On(set):
+		if err == nil && !exists && !c.JSON {
+			fmt.Fprintf(io.out, "%s does not exist yet, or you may not describe it\n", cell(c.Group))
+		}
+	case exists && g.GroupType != share.Type:
 		printWarnings(io.err, []string{grouphold.WrongSetting})
 	}
 }
