@@ -44,14 +44,34 @@ func (m *implied) replace(all map[string]map[group.TP]int64) {
 	m.offsets = all
 }
 
-// take removes and returns the implied offsets of a group in the partitions that match.
-func (m *implied) take(id string, matches func(group.TP) bool) map[group.TP]int64 {
+func (m *implied) count() (n int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	for _, offsets := range m.offsets {
+		n += len(offsets)
+	}
+	return n
+}
+
+// take removes and returns the implied offset of a group in a partition.
+func (m *implied) take(id string, tp group.TP) (offset int64, ok bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	offset, ok = m.offsets[id][tp]
+	delete(m.offsets[id], tp)
+	return offset, ok
+}
+
+// takeTopic removes and returns the implied offsets of a group in a topic.
+func (m *implied) takeTopic(id, topic string) map[group.TP]int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
 	taken := map[group.TP]int64{}
 	for tp, offset := range m.offsets[id] {
-		if matches(tp) {
+		if tp.Topic == topic {
 			taken[tp] = offset
 			delete(m.offsets[id], tp)
 		}
@@ -65,19 +85,27 @@ func (w *Watcher) imply(ctx context.Context, v *view, groups []group.Summary, li
 	ctx, cancel := clock.WithTimeout(ctx, w.clk, limit)
 	defer cancel()
 
-	all, room := map[string]map[group.TP]int64{}, impliedMax
+	// New offsets get only the room that is left, because a known one cannot be found again once its record is deleted.
+	room := impliedMax - w.implied.count()
+
+	all := map[string]map[group.TP]int64{}
 	complete = true
 	for i := range groups {
 		g := &groups[i]
 		known, kept := w.implied.of(g.Group), map[group.TP]int64{}
 
 		for _, tp := range v.withoutOffset(g) {
-			offset, ok := known[tp]
-			if !ok && room > 0 {
-				offset, ok = w.firstSince(ctx, v.partition(tp), g.CommitMs)
-				complete = complete && ok
+			if offset, ok := known[tp]; ok {
+				kept[tp] = offset
+				continue
 			}
-			if ok && room > 0 {
+			if room <= 0 {
+				continue
+			}
+
+			offset, found := w.firstSince(ctx, v.partition(tp), g.CommitMs)
+			complete = complete && found
+			if found {
 				kept[tp] = offset
 				room--
 			}

@@ -126,14 +126,17 @@ func (w *Watcher) Left(id string, tp group.TP, from, to int64) {
 	if from >= 0 {
 		w.noteExit(id, tp, from, to)
 	}
-	if from >= 0 && to >= 0 {
-		return
-	}
 
-	// The first commit in a partition ends the implied offset there. An expiry ends those of the whole topic.
-	ends := func(o group.TP) bool { return o.Topic == tp.Topic && (to < 0 || o.Partition == tp.Partition) }
-	for in, offset := range w.implied.take(id, ends) {
-		w.noteExit(id, in, offset, to)
+	// An expiry ends the implied offsets of the whole topic. The first commit in a partition ends the one there.
+	switch {
+	case to < 0:
+		for in, offset := range w.implied.takeTopic(id, tp.Topic) {
+			w.noteExit(id, in, offset, to)
+		}
+	case from < 0:
+		if offset, ok := w.implied.take(id, tp); ok {
+			w.noteExit(id, tp, offset, to)
+		}
 	}
 }
 
