@@ -230,6 +230,7 @@ func (w *world) start(id int32, before ...func(*node)) *node {
 		ID: id, Nodes: 3, Directory: n.store.DirectoryID(), Incarnation: fmt.Sprint(w.starts), Meta: c.Meta, Net: net,
 		Clock: c.Clock, Log: log, View: n.view.Load, Fatal: func(err error) { w.t.Error(err) },
 		Boot: w.receipts[id].ID(), ResumeAfter: w.resumeAfter[id], Missing: w.missing,
+		Flush: func() {}, // a node takes over from a hanging disk only once it has timed its own
 	})
 	cfg := Config{ID: id, Store: n.store, Agent: n, Net: net, Clock: c.Clock, Log: log, View: n.view.Load}
 	cfg.Receipts = w.receipts[id]
