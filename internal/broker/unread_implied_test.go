@@ -36,9 +36,12 @@ func (r behindNode) trimPay(partition int32, offset int64) {
 	frontWant(r.t, "trim", r.c.Trim(r.ctx, front.Position{Topic: "pay", Partition: partition, Offset: offset}), nil)
 }
 
-// subscribeAndLeave makes a group that has had a member.
-func (r behindNode) subscribeAndLeave(group string) {
+// commitAndLeave makes a group that has had a member, and is at the end of partition 0. The commit comes first, because
+// a group with neither members nor offsets is soon forgotten.
+func (r behindNode) commitAndLeave(group string) {
 	r.t.Helper()
+	r.commitPay(group, 0, 3, -1)
+
 	req := consumerJoin(group, "m", "pay")
 	for _, epoch := range []int32{0, -1} {
 		req.MemberEpoch = epoch
@@ -60,8 +63,7 @@ func (r behindNode) commitPay(group string, partition int32, offset, keepMs int6
 // the group has an age from four further records in partition 1.
 func (r behindNode) stopInPay(group string) {
 	r.t.Helper()
-	r.subscribeAndLeave(group)
-	r.commitPay(group, 0, 3, -1)
+	r.commitAndLeave(group)
 
 	r.pay(1, 4, 0)
 	wantGauge(r.node, ageMetric, group, 0.001, 300)
@@ -97,8 +99,7 @@ func TestAgeAndLossInAPartitionWithoutAnOffset(t *testing.T) {
 func TestRecordsBeforeTheCommitsOfAGroupAreNoLoss(t *testing.T) {
 	t.Parallel()
 	r := startPay(t)
-	r.subscribeAndLeave("latest")
-	r.commitPay("latest", 0, 3, -1)
+	r.commitAndLeave("latest")
 	wantGauge(r.node, ageMetric, "latest", 0, 0)
 
 	r.trimPay(1, 3)

@@ -28,6 +28,8 @@ const (
 
 // implied has the implied offsets by group.
 type implied struct {
+	renewing sync.Mutex // held by imply: of two at once, the later one would drop what the other has found
+
 	mu      sync.Mutex
 	offsets map[string]map[group.TP]int64
 }
@@ -82,6 +84,11 @@ func (m *implied) takeTopic(id, topic string) map[group.TP]int64 {
 // imply renews the implied offsets from a list of all groups. Its searches take at most limit. It reports false if
 // one has failed or was left for a later call.
 func (w *Watcher) imply(ctx context.Context, v *view, groups []group.Summary, limit time.Duration) (complete bool) {
+	if !w.implied.renewing.TryLock() {
+		return false
+	}
+	defer w.implied.renewing.Unlock()
+
 	ctx, cancel := clock.WithTimeout(ctx, w.clk, limit)
 	defer cancel()
 
