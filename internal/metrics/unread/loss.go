@@ -134,10 +134,26 @@ func (w *Watcher) Left(id string, tp group.TP, from, to int64) {
 			w.noteExit(id, in, offset, to)
 		}
 	case from < 0:
-		if offset, ok := w.implied.take(id, tp); ok {
-			w.noteExit(id, tp, offset, to)
+		// An implied offset has the topic's id, unless the group's other offsets were stored without one.
+		for _, in := range []group.TP{w.withID(tp), tp} {
+			if offset, ok := w.implied.take(id, in); ok {
+				w.noteExit(id, in, offset, to)
+			}
 		}
 	}
+}
+
+// withID returns a partition with the id of its topic, if that exists.
+func (w *Watcher) withID(tp group.TP) group.TP {
+	node := w.node.Load()
+	if node == nil {
+		return tp
+	}
+
+	if t := topicOf(node.Store.Catalog(), tp); t != nil {
+		tp.ID = t.ID
+	}
+	return tp
 }
 
 func (w *Watcher) noteExit(id string, tp group.TP, from, to int64) {
