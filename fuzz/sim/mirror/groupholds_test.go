@@ -34,17 +34,19 @@ func TestAGroupWithTheHoldLosesNothingInATakeover(t *testing.T) {
 	for _, how := range []string{"switch", "promotion"} {
 		t.Run(how, func(t *testing.T) {
 			p, ctx := newPair(t, "jobs", "outside"), t.Context()
-			p.from.commit("billing", "outside", 0)
-			p.run(mirror.Options{Topics: "jobs"})
-			p.catchUp()
-
-			// On the target each record has a segment.
 			set := func(s *site, name, value string) {
 				altered, err := s.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: name, Value: &value}}, "jobs")
 				must(t, err)
 				must(t, altered[0].Err)
 			}
+
+			// On the target each record has a segment. The size is set before the mirror creates the topic there,
+			// since a later change could arrive after the records.
 			set(p.from, "segment.bytes", "1048576")
+			p.from.commit("billing", "outside", 0)
+			p.run(mirror.Options{Topics: "jobs"})
+			p.catchUp()
+
 			for range 3 {
 				_, err := p.from.DB().Append(ctx, "jobs", sekali.Record{Value: make([]byte, 600<<10)})
 				must(t, err)
