@@ -15,13 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-)
 
-// The call of ext4 and xfs that ends a file system on the spot: EXT4_IOC_SHUTDOWN, XFS_IOC_GOINGDOWN. Without a flush
-// of the log whatever was not made durable stays in memory and is gone with the unmount.
-const (
-	ioctlShutdown = 0x8004587d
-	noLogFlush    = 2
+	"sekali/internal/localcluster"
 )
 
 // volume is a file system in an image file. It belongs to one goroutine.
@@ -85,17 +80,7 @@ func (v *volume) unmount() error {
 }
 
 // cut takes the power from the disk. Whoever had files on it must stand still before and be dead behind it.
-func (v *volume) cut() error {
-	f, err := os.Open(v.at)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := unix.IoctlSetPointerInt(int(f.Fd()), ioctlShutdown, noLogFlush); err != nil {
-		return fmt.Errorf("shutdown of %s: %w", v.kind, err)
-	}
-	return nil
-}
+func (v *volume) cut() error { return localcluster.CutPower(v.at) }
 
 // restore is the boot after the cut: the file system replays its log.
 func (v *volume) restore() error {

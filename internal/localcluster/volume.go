@@ -13,12 +13,18 @@ const VolumeSize = 300 << 20
 // Volume is a small file system on a loop device. It needs root.
 type Volume struct {
 	Dir    string // where it is mounted
+	image  string
 	frozen bool
 }
 
 // MountVolume makes a file system of a kind, such as ext4, in the new file image, and mounts it on dir.
 func MountVolume(kind, image, dir string) (*Volume, error) {
-	err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(image, nil, 0o600), os.Truncate(image, VolumeSize))
+	return MountVolumeOf(VolumeSize, kind, image, dir)
+}
+
+// MountVolumeOf is MountVolume with another size. The image takes only the space that has been written.
+func MountVolumeOf(size int64, kind, image, dir string) (*Volume, error) {
+	err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(image, nil, 0o600), os.Truncate(image, size))
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +39,15 @@ func MountVolume(kind, image, dir string) (*Volume, error) {
 	if err := runTool("mount", "-o", "loop", image, dir); err != nil {
 		return nil, err
 	}
-	return &Volume{Dir: dir}, nil
+	return &Volume{Dir: dir, image: image}, nil
+}
+
+// Remount is the boot after CutPower: the file system replays its log. It needs a volume that no process uses.
+func (v *Volume) Remount() error {
+	if err := v.Unmount(); err != nil {
+		return err
+	}
+	return runTool("mount", "-o", "loop", v.image, v.Dir)
 }
 
 // Freeze makes every write hang until Thaw. A process that waits in such a write cannot be killed.
