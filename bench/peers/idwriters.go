@@ -86,7 +86,7 @@ func connectKafka(_ context.Context, s *server, ids bool) (idWriter, error) {
 	}
 	var set map[string]string
 	if ids {
-		set = map[string]string{"sekali.dedup.window.ms": "1h", "sekali.dedup.max.ids": "20000000"}
+		set = map[string]string{"sekali.dedup.window.ms": "1h"}
 	}
 	_, err = c.CreateTopic(idTopic, 1, set)
 	if err = errors.Join(err, c.Close()); err != nil {

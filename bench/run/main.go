@@ -11,6 +11,7 @@ import (
 	"sekali/bench/internal/commits"
 	"sekali/bench/internal/compare"
 	"sekali/bench/internal/floors"
+	"sekali/bench/internal/ids"
 	"sekali/bench/internal/load"
 	"sekali/bench/internal/mirror"
 	"sekali/bench/internal/oauth"
@@ -29,6 +30,7 @@ var suites = map[string]suite.Run{
 	"commits":    commits.Run,
 	"compare":    compare.Run,
 	"floors":     floors.Run,
+	"ids":        ids.Run,
 	"load":       load.Run,
 	"mirror":     mirror.Run,
 	"oauth":      oauth.Run,

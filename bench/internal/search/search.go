@@ -68,8 +68,7 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 func payment(n int) string { return fmt.Sprintf("pay-%09d", n) }
 
 func (b *bench) fill(ctx context.Context, topic string) error {
-	err := b.brokers.CreateTopic(ctx, topic, partitions, map[string]string{
-		"sekali.dedup.window.ms": "3600000", "sekali.dedup.max.ids": strconv.Itoa(b.records["large"] / 2)})
+	err := b.brokers.CreateTopic(ctx, topic, partitions, map[string]string{"sekali.dedup.window.ms": "3600000"})
 	if err != nil {
 		return err
 	}

@@ -105,11 +105,15 @@ func InTurn[S any](round int, sides ...S) []S {
 	return sides
 }
 
-// Publish prints what write gives it, and saves that under a title. A run of only some rows or sides leaves the page of
-// a whole run alone.
+// Publish prints what write gives it, and saves that.
 func (o *Options) Publish(title string, write func(io.Writer)) error {
+	return o.Save(title, func(page io.Writer) { write(io.MultiWriter(page, os.Stdout)) })
+}
+
+// Save writes the page under a title. A run of only some rows or sides leaves the page of a whole run alone.
+func (o *Options) Save(title string, write func(io.Writer)) error {
 	text, page := bytes.NewBufferString("# "+title+"\n\n"), o.Page
-	write(io.MultiWriter(text, os.Stdout))
+	write(text)
 	o.Flags.Visit(func(given *flag.Flag) {
 		if given.Name == "rows" || given.Name == "sides" || given.Name == "page" {
 			page = o.Flags.Lookup("page").Value.String()

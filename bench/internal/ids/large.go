@@ -1,0 +1,268 @@
+package ids
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"sekali/bench/goal"
+	"sekali/bench/internal/suite"
+	"sekali/internal/localcluster/idload"
+)
+
+const (
+	maxIDs = "sekali.dedup.max.ids"
+
+	// rebuiltMax is the highest value of maxIDs.
+	rebuiltMax = 100_000_000
+
+	// releaseIDs is about as many as the release's default memory lets a topic have.
+	releaseIDs = 22_000_000
+)
+
+// large is a row's topic at one of its stages.
+type large struct {
+	*bench
+	*row
+	stage
+	topic *topic
+	area  string
+
+	filled   float64 // ids a second on the way to this stage; 0 if they were rebuilt
+	baseline float64 // p99 without ids, in milliseconds
+}
+
+func (b *bench) measureLarge(ctx context.Context, r *row, stages []stage) (err error) {
+	d, err := b.startDaemon(ctx, b.Sekali)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, d.close()) }()
+
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go d.watchMemory(ctx)
+
+	t, err := d.create(ctx, r.partitions, idload.ForADay())
+	if err != nil {
+		return err
+	}
+
+	for _, s := range stages {
+		l := &large{bench: b, row: r, stage: s, topic: t, area: fmt.Sprintf("%s, %g million", r.name, float64(s.ids)/1e6)}
+		for _, step := range []func(context.Context) error{
+			l.grow, l.fullSpeed, l.startAfterKill, l.duplicates, l.latency, l.disk, l.transactions, l.latencyInMerge,
+			l.peakMemory,
+		} {
+			if err := step(ctx); err != nil {
+				return fmt.Errorf("%s: %w\n%s", l.area, err, d.node.Tail())
+			}
+		}
+	}
+	return nil
+}
+
+// grow brings the topic to the size of the stage.
+func (l *large) grow(ctx context.Context) (err error) {
+	if l.rebuilt {
+		return l.rebuild(ctx)
+	}
+	l.filled, err = l.fill(ctx)
+	return err
+}
+
+// fill writes at full speed and reports its progress. It returns the records a second.
+func (l *large) fill(ctx context.Context) (float64, error) {
+	t := l.topic
+	first, began := t.next.Load(), time.Now()
+	for t.next.Load() < l.ids {
+		goesOn := during(15 * time.Second)
+		rate, err := t.floodWhile(ctx, func() bool { return goesOn() && t.next.Load() < l.ids })
+		if err != nil {
+			return 0, err
+		}
+		fmt.Fprintf(os.Stderr, "%s: %s written, lately %s a second; peak memory %d MiB\n",
+			l.area, goal.Short(float64(t.next.Load())), goal.Short(rate), t.daemon.peak.Load()>>20)
+	}
+	return float64(t.next.Load()-first) / time.Since(began).Seconds(), nil
+}
+
+// rebuild fills the topic without a window, which is many times faster, and has the daemon take the ids from the log. A
+// new window takes more than 500,000 older ids only while max.ids is set.
+func (l *large) rebuild(ctx context.Context) error {
+	t := l.topic
+	if err := t.set(ctx, map[string]string{idload.Window: "0"}); err != nil {
+		return err
+	}
+	if _, err := l.fill(ctx); err != nil {
+		return err
+	}
+
+	settings, began := idload.ForADay(), time.Now()
+	settings[maxIDs] = fmt.Sprint(min(rebuiltMax, 2*l.ids))
+	if err := t.set(ctx, settings); err != nil {
+		return err
+	}
+
+	fmt.Fprintf(os.Stderr, "%s: the daemon rebuilds its ids\n", l.area)
+	const slowest = 50 * time.Microsecond // for an id
+	if err := l.writeOne(ctx, patience+time.Duration(l.ids)*slowest); err != nil {
+		return err
+	}
+	rate := float64(t.next.Load()) / time.Since(began).Seconds()
+
+	if err := t.set(ctx, map[string]string{maxIDs: ""}); err != nil {
+		return err
+	}
+	return l.note(l.area, "rebuild from the log, ids a second", rate)
+}
+
+// writeOne returns when the topic has acknowledged a new id. It gives up if the daemon exits.
+func (l *large) writeOne(ctx context.Context, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+
+	c, span := &idload.Client{Topic: l.topic.Topic}, l.topic.take(1)
+	return l.topic.daemon.Await(ctx, func() error {
+		defer c.Close()
+		return c.Try(0, span)
+	})
+}
+
+func (l *large) disk(context.Context) error {
+	var bytes int64
+	for _, file := range l.topic.files("sekali.ids.*") {
+		bytes += file.Size()
+	}
+	return l.note(l.area, "disk for an id, bytes", float64(bytes)/float64(l.topic.next.Load()))
+}
+
+// againstRelease takes turns of a load on the large topic and on a new one of the release, and returns the ratios.
+func (l *large) againstRelease(ctx context.Context, what string, load measure) ([]float64, error) {
+	what = l.area + ", " + what
+	settings := idload.ForADay()
+	settings[maxIDs] = fmt.Sprint(releaseIDs / l.partitions)
+
+	for round := range l.Rounds {
+		for _, side := range suite.InTurn(round, theRelease, thisTree) {
+			var rate float64
+			var err error
+			if side == thisTree {
+				rate, err = load(l.topic)
+			} else {
+				err = l.topic.daemon.paused(func() (err error) {
+					rate, err = l.release.onNewTopic(ctx, l.partitions, settings, load)
+					return err
+				})
+			}
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", side, err)
+			}
+			l.figures.Add(what, perSecond, side, rate)
+		}
+	}
+	return l.ratios(what), nil
+}
+
+// fullSpeed also judges the fill, since a turn can miss the large merges.
+func (l *large) fullSpeed(ctx context.Context) error {
+	const what = "full speed"
+	ratios, err := l.againstRelease(ctx, what, func(t *topic) (float64, error) {
+		goesOn, end := during(l.Turn), t.next.Load()+releaseIDs/2
+		return t.floodWhile(ctx, func() bool { return goesOn() && t.next.Load() < end })
+	})
+	if err != nil {
+		return err
+	}
+	if err := l.judge(l.speed, l.area, "full speed against the release", ratios...); err != nil || l.filled == 0 {
+		return err
+	}
+
+	l.figures.Add(l.area+", the fill", perSecond, thisTree, l.filled)
+	release, _, _ := goal.Spread(l.figures.Of(l.area+", "+what, perSecond, theRelease))
+	return l.judge(l.speed, l.area, "the whole fill with its merges, against the release", l.filled/release)
+}
+
+// startAfterKill kills the daemon right after a turn at full speed, and judges the slowest start.
+func (l *large) startAfterKill(ctx context.Context) error {
+	d := l.topic.daemon
+	var slowest float64
+	for range l.Rounds {
+		if _, err := l.topic.floodWhile(ctx, during(l.Turn/2)); err != nil {
+			return err
+		}
+		if err := d.node.Kill(); err != nil {
+			return err
+		}
+
+		began := time.Now()
+		if err := errors.Join(d.start(), l.writeOne(ctx, patience)); err != nil {
+			return err
+		}
+		took := time.Since(began).Seconds()
+
+		l.figures.Add(l.area+", first write after kill -9", "s", thisTree, took)
+		slowest = max(slowest, took)
+	}
+	return l.judge(l.start, l.area, "first write with an id after kill -9, the slowest, s", slowest)
+}
+
+// duplicates also shows that the figures are those of a daemon which remembers every id.
+func (l *large) duplicates(ctx context.Context) error {
+	rate, err := l.topic.repeatOld(ctx, l.Turn)
+	if err != nil {
+		return err
+	}
+
+	held, err := l.topic.metric("sekali_dedup_ids")
+	if err != nil {
+		return err
+	}
+	if sent := l.topic.next.Load(); int64(held) != sent {
+		return fmt.Errorf("the daemon remembers %.0f of %d ids", held, sent)
+	}
+	return l.note(l.area, "only duplicates of old ids, a second", rate)
+}
+
+func (l *large) transactions(ctx context.Context) error {
+	ratios, err := l.againstRelease(ctx, "transactions", func(t *topic) (float64, error) {
+		return t.transact(ctx, l.Turn/2)
+	})
+	if err != nil {
+		return err
+	}
+	return l.note(l.area, "transactions of 1,000 ids against the release", ratios...)
+}
+
+func (l *large) latency(ctx context.Context) error {
+	steady := func(t *topic) (float64, error) {
+		goesOn := during(l.latencyFor)
+		return t.steady(ctx, func() (bool, bool) { return goesOn(), true })
+	}
+
+	err := l.topic.daemon.paused(func() (err error) {
+		l.baseline, err = l.fresh.onNewTopic(ctx, l.partitions, nil, steady)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	p99, err := steady(l.topic)
+	if err != nil {
+		return err
+	}
+	return l.judgeLatency("p99 at 10,000 ids a second", p99)
+}
+
+func (l *large) judgeLatency(what string, p99 float64) error {
+	l.figures.Add(l.area+", "+what, "ms", thisTree, p99)
+	l.figures.Add(l.area+", "+what, "ms", withoutIDs, l.baseline)
+	return l.judge(l.p99, l.area, what+", ms above that without ids", p99-l.baseline)
+}
+
+func (l *large) peakMemory(context.Context) error {
+	return l.judge(l.memory, l.area, "peak of anonymous memory so far, MiB", float64(l.topic.daemon.peak.Load())/(1<<20))
+}

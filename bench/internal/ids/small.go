@@ -1,0 +1,53 @@
+package ids
+
+import (
+	"context"
+	"fmt"
+
+	"sekali/bench/goal"
+	"sekali/bench/internal/suite"
+	"sekali/internal/localcluster/idload"
+)
+
+// measureSmall pairs this tree with the release on topics that the release can hold with its defaults.
+func (b *bench) measureSmall(ctx context.Context) error {
+	// No loss is the target. The 5 % are what bench-compare allows for noise.
+	noLoss := goal.AtLeast(0.95)
+
+	for _, c := range []struct {
+		what       string
+		partitions int32
+		records    int64
+		settings   map[string]string
+	}{
+		{"480,000 ids in one partition", 1, 480_000, idload.ForADay()},
+		{"2,880,000 ids in six partitions", 6, 2_880_000, idload.ForADay()},
+		{"5 million records without ids in one partition", 1, 5e6, nil},
+		{"5 million records without ids in six partitions", 6, 5e6, nil},
+	} {
+		daemons := map[string]*daemon{thisTree: b.fresh, theRelease: b.release}
+		for round := range b.pairs {
+			for _, side := range suite.InTurn(round, thisTree, theRelease) {
+				rate, err := daemons[side].onNewTopic(ctx, c.partitions, c.settings, func(t *topic) (float64, error) {
+					return t.floodTo(ctx, c.records)
+				})
+				if err != nil {
+					return fmt.Errorf("%s, %s: %w", c.what, side, err)
+				}
+				b.figures.Add(c.what, perSecond, side, rate)
+			}
+		}
+
+		if err := b.judge(noLoss, "small", c.what+", rate against the release", b.ratios(c.what)...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+const perSecond = "records/s"
+
+// ratios are this tree's rates over the release's, round by round.
+func (b *bench) ratios(what string) []float64 {
+	return suite.Ratios(b.figures.Of(what, perSecond, thisTree), b.figures.Of(what, perSecond, theRelease))
+}
