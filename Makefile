@@ -178,6 +178,10 @@ cluster-damage: ROUNDS = $(if $(SEED),1,300)
 cluster-damage: build ## ROUNDS clusters killed in mid-write, each with one node's files harmed, with the table; or SEED=7
 	$(GO) run ./fuzz/cluster/clusterdamage -sekali ./sekali -rounds $(ROUNDS) -seed $(or $(SEED),1) $(ARGS)
 
+.PHONY: cluster-ids
+cluster-ids: build ## 50 million message ids through kills, power cuts and a replaced node (as root); or ARGS='-millions 5'
+	$(GO) run -exec 'unshare --mount' ./fuzz/cluster/manyids -sekali ./sekali $(if $(SEED),-seed $(SEED)) $(ARGS)
+
 .PHONY: single-faults
 single-faults: build ## each single fault on each node and link, without a command (as root); or ONLY='^slow disk', SEED=7
 	$(GO) run ./fuzz/cluster/singlefaults -sekali ./sekali -only '$(ONLY)' $(if $(SEED),-rounds 1 -seed $(SEED)) $(ARGS)
@@ -281,6 +285,10 @@ bench-worker: build ## the Go API's worker beside franz-go's GroupTransactSessio
 
 bench-ids: ## message ids beside NATS JetStream and beside no ids: rates, and memory for each id
 	./bench/peers/ids.sh
+
+.PHONY: bench-many-ids
+bench-many-ids: build ## up to 200 million message ids: memory, start, rates and latency; or ARGS='-rows six -six 20'
+	released=$$(./packaging/released.sh) && $(GO) run ./bench/run ids -released "$$released" $(ARGS)
 
 bench-sekalitest: ## from sekalitest.Start to the first acknowledged record, beside franz-go's kfake
 	$(GO) test -C bench/peers -run '^$$' -bench . -benchtime 100x ./start
