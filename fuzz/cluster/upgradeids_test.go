@@ -22,7 +22,7 @@ const (
 	releasedIDs = 500_000
 
 	// lastLevelWithLimit is the highest feature level at which that limit applies.
-	lastLevelWithLimit = 7
+	lastLevelWithLimit = 6
 )
 
 // fullTables is an upgrade with a further topic, whose tables of ids the release has filled.
