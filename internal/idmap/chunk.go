@@ -19,7 +19,7 @@ type chunk struct {
 	gaps     []int16
 	wideGaps []int64
 
-	marks  []mark // of settled entries
+	dates  []date // of settled entries
 	first  int64  // the position of entry 0 among all settled ones
 	low    int64  // no remembered entry has a lower offset
 	number uint32
@@ -33,14 +33,14 @@ type item struct {
 	content uint64
 }
 
-// mark dates the entries of a chunk from the mark before it up to end.
-type mark struct {
+// date is that of the entries of a chunk from the date before it up to end.
+type date struct {
 	second  uint32
 	end     uint16
 	guessed bool
 }
 
-func (m mark) stamp() Stamp { return Stamp{m.second, m.guessed} }
+func (d date) stamp() Stamp { return Stamp{d.second, d.guessed} }
 
 func (c *chunk) ref(i int) ref { return ref(c.number<<chunkBits) | ref(i) }
 

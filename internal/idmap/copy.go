@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Run is settled ids of one date, in the order of settling.
+// Run is settled ids of one date, in the order of settling. For a run on disk, see RunInfo.
 type Run struct {
 	Stamp
 	Entries []Entry
@@ -71,7 +71,7 @@ func (t *Table) Restore(runs []Run, txns []Txn) {
 	}
 }
 
-// Without returns a copy of a restored table that lacks some entries, and does not count them in Held.
+// Without returns a copy of a restored table that lacks some of the entries in memory, and does not count them in Held.
 func (t *Table) Without(lost func(Entry) bool) *Table {
 	runs, txns := t.Runs(t.Positions()), t.Txns()
 	for i := range runs {
@@ -82,11 +82,12 @@ func (t *Table) Without(lost func(Entry) bool) *Table {
 	}
 
 	rest := new(Table)
+	rest.RestoreMarks(t.filed.marks)
 	rest.Restore(runs, txns)
 	return rest
 }
 
-// OldestOffset returns the offset of the oldest settled id, or -1 if there is none.
+// OldestOffset returns the offset of the oldest settled id in memory, or -1 if there is none.
 func (t *Table) OldestOffset() int64 {
 	if t.head == t.tail {
 		return -1

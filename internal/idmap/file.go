@@ -19,17 +19,19 @@ const (
 	FileIDs = 1 << 16
 
 	fileMagic  = "SEKIDS\x00\x01" // the last two bytes are the version
+	runsMagic  = "SEKIDS\x00\x02" // of a newest file that lists runs
+	runPrefix  = FilePrefix + "run."
 	entryBytes = 32
 	sumBytes   = 4
 )
 
-// ErrFile means that bytes are no id file of this version.
+// ErrFile means that bytes are no id file of a known version.
 var ErrFile = errors.New("idmap: the id file is damaged")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// File is one id file (docs/format/message-ids.md). The newest file of a partition lists the full ones before it;
-// together they hold the table as of the newest one's End.
+// File is one id file (docs/format/message-ids.md). The newest file of a partition lists the full ones before it,
+// or runs; together they hold the ids as of the newest one's End.
 type File struct {
 	Newest  bool
 	TopicID [16]byte
@@ -40,6 +42,9 @@ type File struct {
 	Full    []FileRef
 	Runs    []Run
 	Txns    []Txn
+
+	Listed []RunInfo // the runs on disk, oldest first; with any, the file has version 2 and lists no full file
+	Marks  []Mark
 }
 
 // FileRef names a full file and its checksum.
@@ -58,6 +63,16 @@ func ParseName(name string) (offset int64, ok bool) {
 	return offset, ok && err == nil && offset >= 0 && name == Name(offset)
 }
 
+// RunName is the name of the file of a run.
+func RunName(number int64) string { return fmt.Sprintf("%s%020d", runPrefix, number) }
+
+// ParseRunName is the inverse of RunName.
+func ParseRunName(name string) (number int64, ok bool) {
+	digits, ok := strings.CutPrefix(name, runPrefix)
+	number, err := strconv.ParseInt(digits, 10, 64)
+	return number, ok && err == nil && number >= 0 && name == RunName(number)
+}
+
 // Sum returns the checksum of a file that Encode has made or Decode has accepted.
 func Sum(file []byte) uint32 { return binary.BigEndian.Uint32(file[len(file)-sumBytes:]) }
 
@@ -68,8 +83,13 @@ func (f *File) Encode() []byte {
 		size += 9 + entryBytes*len(r.Entries)
 	}
 
+	magic := fileMagic
+	if len(f.Listed) > 0 {
+		magic = runsMagic
+	}
+
 	be := binary.BigEndian
-	b := append(make([]byte, 0, size), fileMagic...)
+	b := append(make([]byte, 0, size), magic...)
 	b = append(appendFlag(b, f.Newest), f.TopicID[:]...)
 	b = append(be.AppendUint16(b, uint16(len(f.Header))), f.Header...)
 	b = be.AppendUint32(be.AppendUint64(b, uint64(f.End)), uint32(f.Epoch))
@@ -88,6 +108,9 @@ func (f *File) Encode() []byte {
 		b = appendEntries(be.AppendUint16(be.AppendUint64(b, uint64(x.PID)), uint16(x.Epoch)), x.Entries)
 	}
 
+	if magic == runsMagic {
+		b = f.appendListing(b)
+	}
 	return be.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
@@ -111,7 +134,9 @@ func appendEntries(b []byte, entries []Entry) []byte {
 
 // Decode reads an id file. Its errors wrap ErrFile, and it takes no more memory than a small multiple of len(b).
 func Decode(b []byte) (*File, error) {
-	if len(b) < len(fileMagic)+sumBytes || !bytes.HasPrefix(b, []byte(fileMagic)) {
+	listsRuns := bytes.HasPrefix(b, []byte(runsMagic))
+	known := listsRuns || bytes.HasPrefix(b, []byte(fileMagic))
+	if len(b) < len(fileMagic)+sumBytes || !known {
 		return nil, fmt.Errorf("%w: it does not begin as one", ErrFile)
 	}
 	if Sum(b) != crc32.Checksum(b[:len(b)-sumBytes], castagnoli) {
@@ -134,6 +159,9 @@ func Decode(b []byte) (*File, error) {
 	}
 	for n := r.count(14); n > 0; n-- {
 		f.Txns = append(f.Txns, Txn{Producer{int64(r.number(8)), int16(r.number(2))}, r.entries(f.End)})
+	}
+	if listsRuns {
+		r.listing(f)
 	}
 
 	if r.bad || len(r.rest) > 0 || f.End < 0 {

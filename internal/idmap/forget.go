@@ -6,8 +6,13 @@ import "sort"
 // lower time need not be an earlier one.
 type Due func(ms int64) bool
 
-// Expire forgets the oldest ids as long as they are due, at most budget of them. It reports whether more are due.
+// Expire forgets the oldest ids as long as they are due, at most budget of those in memory. It reports whether more
+// are due.
 func (t *Table) Expire(due Due, budget int) (more bool) {
+	if !t.dropMarks(func(m *Mark) bool { return due(m.Ms()) }) {
+		return false
+	}
+
 	for limit := t.head + int64(budget); t.head < t.tail; {
 		when, end := t.stampAt(t.head)
 		if !due(when.Ms()) {
@@ -23,7 +28,16 @@ func (t *Table) Expire(due Due, budget int) (more bool) {
 
 // CanSpare reports whether the oldest n entries may go when room is needed: each is due, or was never promised.
 func (t *Table) CanSpare(n int, due Due) bool {
-	for at := t.head; at < t.head+int64(n); {
+	for i := 0; i < len(t.filed.marks) && n > 0; i++ {
+		m := &t.filed.marks[i]
+		if !due(m.Ms()) && !m.Guessed {
+			return false
+		}
+		n -= int(m.Count)
+	}
+
+	from := t.Unfiled()
+	for at := from; at < from+int64(n); {
 		if at >= t.tail {
 			return false
 		}
@@ -36,9 +50,20 @@ func (t *Table) CanSpare(n int, due Due) bool {
 	return true
 }
 
-// Shrink forgets the oldest settled ids until Held is at most limit or none is left. It returns how many of them were
-// not due; 0 if due is nil.
+// Shrink forgets the oldest settled ids until Count is at most limit or none is left. A mark goes only whole, and only
+// if limit ids remain without it. It returns how many of the forgotten ids were not due; 0 if due is nil.
 func (t *Table) Shrink(limit int, due Due) (early int) {
+	unmarked := t.dropMarks(func(m *Mark) bool {
+		goes := t.Count()-int(m.Count) >= limit
+		if goes && due != nil && !due(m.Ms()) {
+			early += int(m.Count)
+		}
+		return goes
+	})
+	if !unmarked {
+		return early
+	}
+
 	for t.Held() > limit && t.head < t.tail {
 		when, end := t.stampAt(t.head)
 		before := t.n
@@ -48,20 +73,6 @@ func (t *Table) Shrink(limit int, due Due) (early int) {
 		}
 	}
 	return early
-}
-
-// Spare is Shrink that stops at an id which CanSpare would keep, if its offset is in [from, to).
-func (t *Table) Spare(limit int, from, to int64, due Due) {
-	for t.Held() > limit && t.head < t.tail {
-		when, end := t.stampAt(t.head)
-		if !due(when.Ms()) && !when.Guessed {
-			if offset := t.OldestOffset(); from <= offset && offset < to {
-				return
-			}
-			end = t.head + 1
-		}
-		t.forgetUpTo(min(end, t.head+int64(t.Held()-limit)))
-	}
 }
 
 // forgetUpTo forgets the ids from the head up to a position in the head's chunk.
@@ -84,9 +95,12 @@ func (t *Table) forgetUpTo(position int64) {
 }
 
 // ForgetBelow forgets the ids of the records below an offset, pending ones too.
-func (t *Table) ForgetBelow(offset int64) { t.ForgetRange(0, offset) }
+func (t *Table) ForgetBelow(offset int64) {
+	t.filed.forgetBelow(offset)
+	t.ForgetRange(0, offset)
+}
 
-// ForgetRange is ForgetBelow for the offsets [from, to).
+// ForgetRange forgets the ids in memory that have the offsets [from, to).
 func (t *Table) ForgetRange(from, to int64) {
 	for _, c := range t.chunks {
 		if c == nil || c.low >= to {
@@ -104,7 +118,10 @@ func (t *Table) ForgetRange(from, to int64) {
 
 // Floor returns an offset below which no id is remembered or pending: as a rule the lowest one, and end if the table
 // is empty.
-func (t *Table) Floor(end int64) int64 {
+func (t *Table) Floor(end int64) int64 { return min(t.MemoryFloor(end), t.RunFloor()) }
+
+// MemoryFloor is Floor without the ids in runs.
+func (t *Table) MemoryFloor(end int64) int64 {
 	if len(t.queue) > 0 {
 		t.queue[0].findLow()
 	}
@@ -118,6 +135,9 @@ func (t *Table) Floor(end int64) int64 {
 
 // Oldest returns the date of the oldest settled id, or false if there is none.
 func (t *Table) Oldest() (Stamp, bool) {
+	if marks := t.filed.marks; len(marks) > 0 {
+		return Stamp{marks[0].Since, marks[0].Guessed}, true
+	}
 	if t.head == t.tail {
 		return Stamp{}, false
 	}
@@ -128,14 +148,18 @@ func (t *Table) Oldest() (Stamp, bool) {
 // SettledBy returns a date by which every id was settled whose batch or commit marker lies below an offset, or false
 // if the table is empty. An entry at or above the offset was settled after all of those, wherever the search meets it.
 func (t *Table) SettledBy(offset int64) (Stamp, bool) {
-	if t.head == t.tail {
-		return Stamp{}, false
-	}
-
 	n := sort.Search(int(t.tail-t.head), func(i int) bool {
 		c, at := t.settledAt(t.head + int64(i))
 		return c.offset(at) >= offset
 	})
+	if marks := t.filed.marks; n == 0 && len(marks) > 0 {
+		i := sort.Search(len(marks)-1, func(i int) bool { return marks[i].High >= offset })
+		return marks[i].Stamp, true
+	}
+	if t.head == t.tail {
+		return Stamp{}, false
+	}
+
 	when, _ := t.stampAt(t.head + int64(max(n-1, 0)))
 	return when, true
 }

@@ -1,5 +1,6 @@
 // Package idmap is the table of one partition's message ids: which were stored, with what content, where and when. It
-// is the counterpart of pidmap, and like it a function of the log, without a lock or a clock of its own.
+// is the counterpart of pidmap, and like it a function of the log, without a lock or a clock of its own. Ids that move
+// from the table into runs on disk (package idrun) leave marks, by which they age.
 package idmap
 
 import (
@@ -12,9 +13,10 @@ import (
 )
 
 const (
-	// BytesPerID is the memory that is reserved for one id: the most that its entry and its share of the index take.
+	// BytesPerID is the memory that is counted for an id in a table: the most that its entry and its share of the index take.
 	BytesPerID = 48
-	// MaxIDsDefault is the default of Config.MaxIDs.
+	// MaxIDsDefault stands in for Config.MaxIDs where a limit is needed and none is set. It is also what a release
+	// without runs holds and rebuilds by default.
 	MaxIDsDefault = 500_000
 	// IDBytesMax is the length of the longest id.
 	IDBytesMax = 256
@@ -26,7 +28,7 @@ const (
 type Config struct {
 	WindowMs      int64 // 0: the topic has no ids
 	Header        string
-	MaxIDs        int  // for each partition
+	MaxIDs        int  // for each partition; 0: not set
 	PerPartition  bool // scope=partition
 	Forget        bool // when.full=forget
 	DropConflicts bool // on.conflict=drop
@@ -38,6 +40,14 @@ func (c Config) On() bool { return c.WindowMs > 0 }
 
 // TopicWide reports whether an id counts across all partitions of the topic.
 func (c Config) TopicWide() bool { return c.On() && !c.PerPartition }
+
+// Limit is how many ids the leader of a partition remembers, or 0 if only the window limits them.
+func (c Config) Limit() int {
+	if c.MaxIDs == 0 && c.Forget {
+		return MaxIDsDefault
+	}
+	return c.MaxIDs
+}
 
 // Reserved is the memory that the tables of n partitions may take, in bytes.
 func (c Config) Reserved(n int) int64 {

@@ -11,7 +11,8 @@ import (
 const touchAhead = 32
 
 // Table is the ids of one partition. Settled ones stand in a queue in the order of settling and leave from its head; a
-// position counts them from the table's creation. The zero value is empty.
+// position counts them from the table's creation. Marks stand for those before the head that are in runs. The zero
+// value is empty.
 type Table struct {
 	shards [shardCount]shard
 	chunks []*chunk // by number
@@ -22,16 +23,21 @@ type Table struct {
 	txns       map[int64]*txn
 	commits    []commit
 	pending    int // entries in txns
-	n          int // remembered ids
+	n          int // remembered ids in chunks
+
+	filed filed
 
 	found   []ref // for copies
 	touched byte  // keeps the loads of touch from being optimised away
 }
 
-// Len is the number of ids that are remembered or pending.
-func (t *Table) Len() int { return t.n }
+// Len is the number of ids that are remembered or pending, in runs too.
+func (t *Table) Len() int { return max(t.n-t.undrained(), 0) + t.filed.count }
 
-// Held is the number of entries that take memory: Len, and forgotten ones that have not reached the head.
+// Count is what a limit applies to: Len, and forgotten entries that have not reached the head.
+func (t *Table) Count() int { return t.Held() - t.undrained() + t.filed.count }
+
+// Held is the number of entries that take memory.
 func (t *Table) Held() int { return int(t.tail-t.head) + t.pending }
 
 // Positions returns the position of the oldest settled id and the one after the newest.
@@ -138,10 +144,10 @@ func (t *Table) settle(e Entry, hash uint64, when Stamp) {
 	c := t.queue[len(t.queue)-1]
 	r := c.add(e)
 	t.tail++
-	if n := len(c.marks); n == 0 || c.marks[n-1].stamp() != when {
-		c.marks = append(c.marks, mark{second: when.Second, guessed: when.Guessed})
+	if n := len(c.dates); n == 0 || c.dates[n-1].stamp() != when {
+		c.dates = append(c.dates, date{second: when.Second, guessed: when.Guessed})
 	}
-	c.marks[len(c.marks)-1].end = uint16(len(c.items))
+	c.dates[len(c.dates)-1].end = uint16(len(c.items))
 
 	for _, old := range t.copies(e.Digest, hash) {
 		if in, at := t.at(old); in.txn == nil {
@@ -180,6 +186,6 @@ func (t *Table) skipForgotten() {
 // stampAt returns the date of a settled position, and the position up to which its chunk has that date.
 func (t *Table) stampAt(position int64) (when Stamp, end int64) {
 	c, i := t.settledAt(position)
-	m := c.marks[sort.Search(len(c.marks), func(j int) bool { return int(c.marks[j].end) > i })]
-	return m.stamp(), c.first + int64(m.end)
+	d := c.dates[sort.Search(len(c.dates), func(j int) bool { return int(c.dates[j].end) > i })]
+	return d.stamp(), c.first + int64(d.end)
 }

@@ -24,8 +24,11 @@ func (f *osFile) Map(size int64) (*Mapping, error) {
 	if err != nil {
 		return nil, pathErr("map", f.name, err)
 	}
-	return &Mapping{b: b, unmap: unmapOS, resid: residentOS, load: loadOS}, nil
+	return &Mapping{b: b, unmap: unmapOS, resid: residentOS, load: loadOS, scatter: scatterOS}, nil
 }
+
+// scatterOS is only advice: if it fails, reads cost more.
+func scatterOS(b []byte) { _ = unix.Madvise(b, unix.MADV_RANDOM) }
 
 // poisoned holds the last regions unmapped under check.Costly: their addresses stay taken and unreadable for a
 // while, so that a reader who came too late meets a fault and not the bytes of another file.

@@ -92,6 +92,8 @@ type Mapping struct {
 	unmap func(b []byte) error
 	resid func(b []byte) bool // nil: always resident
 	load  func(b []byte)
+
+	scatter func(b []byte)
 }
 
 // Bytes is the whole mapping, Map's size long. Writers of the file show through; who reads below a published end,
@@ -110,6 +112,13 @@ func (m *Mapping) Resident(off, n int64) bool {
 func (m *Mapping) Load(off, n int64) {
 	if m.load != nil && !m.Resident(off+n-1, 1) {
 		m.load(m.pages(off, n))
+	}
+}
+
+// Scatter says that the mapping is read at random, so that a page fault reads no pages ahead.
+func (m *Mapping) Scatter() {
+	if m.scatter != nil {
+		m.scatter(m.b)
 	}
 }
 

@@ -8,7 +8,7 @@ var layers = []struct{ name, packages string }{
 	{"ground", "base vfs clock buf chunks check space checkpoint blob"},
 	{"formats", "batch index pidmap wire idmap kraft twophase protect feature share front/fronttag mirror/owner " +
 		"tier/tierformat"},
-	{"storage", "store plog segment clean meta wal patch kept recycle offsetlist"},
+	{"storage", "store plog segment clean meta wal patch kept recycle offsetlist idrun"},
 	{"coordination", "engine coord group share/queues share/spare auth access"},
 	{"node", "node cluster tier backup export"},
 	{"clients", "front share/deadletter share/serve share/reset share/watch share/hold share/originals share/kafkastate"},
@@ -20,7 +20,7 @@ var layers = []struct{ name, packages string }{
 // bans are the imports that the layers allow and the design does not.
 var bans = []struct{ packages, imports, why string }{
 	{"index pidmap wire", "batch", "these formats know offsets and bytes, not batches"},
-	{"segment clean meta wal kept recycle offsetlist", "plog store patch", "they are the parts of a log or a store"},
+	{"segment clean meta wal kept recycle offsetlist idrun", "plog store patch", "they are the parts of a log or a store"},
 	{"store feature", "share", "a change to the queues would rebuild all that stores a record"},
 	{"plog", "store meta wal patch", "a log knows neither its directory nor other logs"},
 	{"coord group share/queues", "store plog segment meta wal vfs", "they see only a journal, so that models run them"},

@@ -1,0 +1,38 @@
+package idmap
+
+import "time"
+
+// State is what an operator is shown of one partition's ids.
+type State struct {
+	Runs, RunBytes, FilterBytes int64 // RunBytes includes FilterBytes
+	PageReads                   int64 // since the log was opened
+	MemoryBytes                 int64 // of the table
+
+	Loading    bool    // ids are rejected until the table is ready
+	Rebuilding bool    // the window is being read from the log; unless Loading, the old runs answer meanwhile
+	Progress   float64 // of the rebuild, from 0 to 1
+	Damaged    bool    // a page of a run is damaged
+
+	Rejects     Reject        // why the latest batch was rejected, until a new id is stored again
+	RejectsFor  time.Duration // since the first of those rejections
+	RejectedAgo time.Duration // since the latest
+}
+
+// Reject is a reason for which a partition takes no new ids, whatever the batch.
+type Reject int
+
+// The reasons.
+const (
+	RejectNone        Reject = iota
+	RejectLimit              // sekali.dedup.max.ids
+	RejectLevel              // the cluster's feature level keeps the limit of a release without runs
+	RejectMemory             // sekali.dedup.memory.bytes
+	RejectUnlisted           // the directory's feature could not be listed
+	RejectUnavailable        // a table of the topic is loading, offline or led elsewhere
+	RejectDamage             // of a page of a run
+)
+
+// String returns the reason as a label.
+func (r Reject) String() string {
+	return [...]string{"", "max-ids", "feature-level", "memory", "feature-list", "unavailable", "damage"}[r]
+}
