@@ -7,17 +7,19 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/idmap"
+	"sekali/internal/idrun"
 )
 
 // Message ids (docs/message-ids.md). A log with a window has a dedup, whose table follows from the batches and markers
 // of the log. Whoever writes either takes the id lock first, then Log.mu, and changes the table after the bytes are
-// written (I5).
+// written (I5). The table's older ids move into runs on disk (ids_runs.go), which are searched before that lock is
+// taken (ids_search.go).
 
 const (
 	// idGraceMax bounds the time after a start or an election in which no id expires: senders could not retry. The
 	// time that earlier processes ran after the end of an id's window counts towards it.
 	idGraceMax = 5 * time.Minute
-	// idExpireBudget is how many ids expire under one hold of the id lock.
+	// idExpireBudget is how many ids expire, or move into a run, under one hold of the id lock.
 	idExpireBudget = 4096
 )
 
@@ -48,6 +50,7 @@ type IDGroup struct {
 
 	mu   sync.Mutex // the id lock of a topic whose ids count across partitions
 	logs atomic.Pointer[[]*Log]
+	runs atomic.Bool // one of the logs has had a run
 }
 
 // SetLogs names the log of every partition of the topic, nil where there is none. logs must not change afterwards.
@@ -61,9 +64,26 @@ type idSlot struct {
 	litter atomic.Bool           // there may be id files although there is no window
 	halt   atomic.Int32          // how many want no table to load
 	loader sync.Mutex            // held while a table loads; after Log.chore, before the id lock
+
+	node *idmap.Node
+	dir  *idrun.Dir
+	pins idPins
+
+	ended      []*dedup // that were replaced, and wait for releaseIDs; under Log.mu
+	rebuild    atomic.Pointer[idRebuild]
+	rejections atomic.Pointer[idRejections]
 }
 
-// dedup is one life of a log's id table. It is replaced when the header or the scope changes, and by a truncation.
+func (s *idSlot) init(o *Options) {
+	s.node = o.IDNode
+	if s.node == nil {
+		s.node = new(idmap.Node)
+	}
+	s.dir = idrun.NewDir(o.FS, o.Dir, s.node)
+}
+
+// dedup is one life of a log's id table. It is replaced when the header or the scope changes, by a truncation, and
+// after damage to a run.
 type dedup struct {
 	l         *Log
 	group     *IDGroup
@@ -72,20 +92,25 @@ type dedup struct {
 	wide      bool // the ids of the group's other logs count too
 	fromFiles bool // the window was on before this life
 
+	replaces *dedup // the damaged one that answers until this one is ready; of the loader
+
 	// promised is the offset at which the window was set, or 0 if that is not known. The ids below it give way to new
 	// ones, or setting a window on a long log would block it for a whole window.
 	promised int64
 	restored int64 // the ids below this offset came from files; set before ready
 
 	cfg    atomic.Pointer[idmap.Config]
-	ready  atomic.Bool // the table is loaded
+	ready  atomic.Bool // the table is loaded, and not released; stored under mu
 	unfile atomic.Bool // a checkpoint is wanted
 
 	floor, filed  atomic.Int64 // offsets: see Table.Floor; the End of the newest file. 0 until ready
 	count, oldest atomic.Int64 // Table.Len; wall milliseconds, 0: no id is settled
-	held          atomic.Int64
+	held          atomic.Int64 // Table.Held, as the node has counted it
 
-	// Under mu.
+	runs   idRuns
+	merger idMerger
+
+	// Under mu; the table belongs to the loader until ready.
 	table       *idmap.Table
 	leader      IDProgress
 	leaderEpoch int32
@@ -99,6 +124,7 @@ type dedup struct {
 func (l *Log) newDedup(c idmap.Config, fromFiles bool) *dedup {
 	d := &dedup{l: l, mu: new(sync.Mutex), header: c.Header, fromFiles: fromFiles, leaderEpoch: noEpoch, led: noEpoch}
 	d.cfg.Store(&c)
+	d.merger.d = d
 	if l.o.IDGroup == nil {
 		d.group = new(IDGroup)
 		return d
@@ -116,7 +142,7 @@ func (l *Log) configureIDs(c idmap.Config) (load bool) {
 	switch d := l.ids.state.Load(); {
 	case !c.On():
 		if d != nil {
-			l.ids.state.Store(nil)
+			l.replaceIDs(nil)
 			l.ids.litter.Store(true)
 		}
 	case d == nil || d.header != c.Header || d.cfg.Load().PerPartition != c.PerPartition:
@@ -125,7 +151,7 @@ func (l *Log) configureIDs(c idmap.Config) (load bool) {
 		if !l.leading() { // its leader may have learnt of the window earlier
 			d.promised = min(d.promised, l.ids.bare.Load())
 		}
-		l.ids.state.Store(d)
+		l.replaceIDs(d)
 		return true
 	case *d.cfg.Load() != c:
 		changed := c
@@ -133,6 +159,43 @@ func (l *Log) configureIDs(c idmap.Config) (load bool) {
 		d.unfile.Store(true)
 	}
 	return false
+}
+
+// replaceIDs begins another life of the table, or none; under mu.
+func (l *Log) replaceIDs(d *dedup) {
+	if old := l.ids.state.Swap(d); old != nil {
+		l.ids.ended = append(l.ids.ended, old)
+	}
+}
+
+// releaseIDs frees what the replaced tables hold; chore is held.
+func (l *Log) releaseIDs() {
+	l.mu.Lock()
+	ended := l.ids.ended
+	l.ids.ended = nil
+	l.mu.Unlock()
+
+	for _, d := range ended {
+		d.release()
+	}
+}
+
+// release ends the merges of a table, closes its runs and gives its memory back to the node; chore is held. One that is
+// not ready is left to its loader.
+func (d *dedup) release() {
+	d.mu.Lock()
+	ready := d.ready.Swap(false)
+	d.mu.Unlock()
+	if ready {
+		d.merger.stop()
+		d.letGo()
+	}
+}
+
+// letGo is for a table that nobody else uses, because it is not ready.
+func (d *dedup) letGo() {
+	d.runs.Replace(nil).Unpin()
+	d.l.ids.node.Resize(d.held.Swap(0), 0)
 }
 
 // due tells of a date whether the window had passed since when the settings were last confirmed.
@@ -209,8 +272,13 @@ func (l *Log) unlockWithIDs(d *dedup, update func()) {
 func (d *dedup) publish() {
 	when, _ := d.table.Oldest()
 	d.count.Store(int64(d.table.Len()))
-	d.held.Store(int64(d.table.Held()))
 	d.oldest.Store(when.Ms())
+	d.countMemory()
+}
+
+func (d *dedup) countMemory() {
+	held := int64(d.table.Held())
+	d.l.ids.node.Resize(d.held.Swap(held), held)
 }
 
 // endTxn settles or frees the ids of the transaction that the marker at an offset ends.
@@ -243,6 +311,8 @@ func (l *Log) IDStats() IDStats {
 
 // tickIDs is the housekeeping of ids; chore is held.
 func (l *Log) tickIDs(now int64) {
+	l.releaseIDs()
+
 	d := l.ids.state.Load()
 	switch {
 	case d == nil:
@@ -254,7 +324,12 @@ func (l *Log) tickIDs(now int64) {
 		l.loadIDs()
 	default:
 		d.expire(now)
-		d.checkpoint(false)
+		d.listForRuns()
+		d.checkpoint()
+		d.merger.tick()
+		if d.runs.damage() != nil {
+			l.loadIDs()
+		}
 	}
 }
 
@@ -264,6 +339,9 @@ func (d *dedup) expire(now int64) {
 	role, mono := l.Role(), l.o.Clock.Mono()
 	if role.Leader && role.Epoch != d.led {
 		d.led, d.graceFrom = role.Epoch, mono
+		for _, run := range d.runs.Peek().Runs() {
+			run.Cool() // a follower searches nothing, so its filters may have left the page cache
+		}
 	}
 	if l.config().Mirror != "" { // senders cannot retry before the takeover
 		d.graceFrom = mono
@@ -287,8 +365,10 @@ func (d *dedup) expire(now int64) {
 	floor := d.table.Floor(l.end.Load())
 	moved := d.floor.Swap(floor) != floor
 	d.publish()
+	dropped := d.dropSpentRuns()
 	d.mu.Unlock()
 
+	dropped.Unpin()
 	if moved && role.Leader {
 		l.rep.notify(Forgot)
 	}
@@ -296,15 +376,19 @@ func (d *dedup) expire(now int64) {
 
 // forgetIDsBelow forgets the ids below a new log start; mu is free.
 func (l *Log) forgetIDsBelow(start int64) {
-	d := l.ids.state.Load()
-	if d == nil {
-		return
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.ready.Load() {
-		d.table.ForgetBelow(start)
-		d.publish()
+	for done := (*dedup)(nil); ; { // a table that takes its place meanwhile may have seen the old start
+		d := l.ids.state.Load()
+		if d == nil || d == done {
+			return
+		}
+
+		d.mu.Lock()
+		if d.ready.Load() {
+			d.table.ForgetBelow(start)
+			d.publish()
+		}
+		d.mu.Unlock()
+		done = d
 	}
 }
 

@@ -21,6 +21,9 @@ type idAppend struct {
 	out AppendOut
 	ids *idmap.Batch
 
+	inRuns runHits
+	listed bool // the directory's feature was asked for
+
 	lost    []int32  // the records that without lacks
 	without AppendIn // the batch as it is to be stored
 	tries   int
@@ -61,11 +64,19 @@ func (l *Log) appendWithIDs(in AppendIn) (AppendOut, error) {
 // word: a retry is acknowledged whatever its ids say.
 func (a *idAppend) try(d *dedup) {
 	l, c := a.l, d.cfg.Load()
-	now, touch := l.wall(), l.touch()
 	a.out = l.nothing()
+	a.inRuns.search(d, a.ids.IDs)
+	now, touch := l.wall(), l.touch()
 
-	d.mu.Lock()
-	verdict := d.judge(a.in.Batch, a.ids, c, now)
+	a.inRuns.lock(d, a.ids.IDs)
+	verdict := d.judge(a.in.Batch, a.ids, &a.inRuns, c, now)
+	if errors.Is(verdict.err, errIDsUnlisted) && !a.listed {
+		d.mu.Unlock()
+		l.listIDFeature()
+		a.listed, a.out.Err = true, errAgain
+		return
+	}
+
 	a.out.Err = l.lockForWrite()
 	if a.out.Err != nil {
 		d.mu.Unlock()
@@ -78,7 +89,10 @@ func (a *idAppend) try(d *dedup) {
 			enterIDs(d.table, a.in.Batch, verdict.fresh, a.out.Base, idmap.StampAt(now))
 		}
 		if wrote && len(verdict.fresh) > 0 {
-			d.group.Forgotten.Add(int64(d.table.Shrink(c.MaxIDs, d.due(now))))
+			l.ids.accepted()
+		}
+		if wrote && verdict.shrinkTo > 0 {
+			d.group.Forgotten.Add(int64(d.table.Shrink(verdict.shrinkTo, d.due(now))))
 		}
 	})
 
@@ -124,6 +138,7 @@ func (a *idAppend) write(d *dedup, verdict *idVerdict, touch int64) bool {
 	switch {
 	case verdict.err != nil:
 		d.group.Rejected[verdict.why].Add(1)
+		l.rejectedIDs(verdict.err)
 		out.Err = verdict.err
 		if verdict.why == IDInvalid || verdict.why == IDConflict {
 			return false // for good: the producer goes on with its next batch
@@ -195,17 +210,17 @@ func (a *idAppend) rewrite(lose []int32) {
 func (a *idAppend) retried(d *dedup) {
 	if !a.whole && len(a.ids.IDs) > 0 {
 		var originals []original
-		d.mu.Lock()
-		peers := d.peers(nil)
-		if peers != nil {
-			originals, _ = d.lookUp(peers, a.in.Batch, a.ids.IDs, a.out.Last+1)
+		a.inRuns.lock(d, a.ids.IDs)
+		peers, err := d.witnesses(nil, &a.inRuns)
+		if err == nil {
+			originals, _ = d.lookUp(peers, a.in.Batch, a.ids.IDs, &a.inRuns, a.out.Last+1)
 		}
 		d.mu.Unlock()
 
-		if peers == nil {
+		if err != nil {
 			d.group.Rejected[IDUnavailable].Add(1)
 			a.out = a.l.nothing()
-			a.out.Err = ErrIDsUnavailable
+			a.out.Err = err
 			return
 		}
 		d.report(&a.out, a.ids.IDs, originals)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"sekali/internal/idmap"
+	"sekali/internal/idrun"
 	"sekali/internal/vfs"
 )
 
@@ -29,6 +30,12 @@ type idFiles struct {
 	head   int64         // the table's head when it was written
 	when   time.Duration // of the log's latest checkpoint that this one has followed
 	begun  *idSnapshot
+
+	runs     *idrun.Set // that the newest lists; not pinned
+	runFloor int64      // of its marks
+
+	// used is the files that count, while there are others that could not be removed yet.
+	used map[string]bool
 }
 
 type fullIDFile struct {
@@ -44,16 +51,25 @@ type idSnapshot struct {
 
 func (l *Log) idPath(offset int64) string { return path.Join(l.o.Dir, idmap.Name(offset)) }
 
-// listIDFiles returns the offsets of the id files, ascending.
+// listIDFiles returns the offsets of the id files other than runs, ascending.
 func (l *Log) listIDFiles() (offsets []int64, err error) {
 	names, err := l.o.FS.ReadDir(l.o.Dir)
+	return idOffsets(names), err
+}
+
+func idOffsets(names []string) (offsets []int64) {
 	for _, name := range names {
 		if at, ok := idmap.ParseName(name); ok {
 			offsets = append(offsets, at)
 		}
 	}
 	slices.Sort(offsets)
-	return offsets, err
+	return offsets
+}
+
+func isRunFile(name string) bool {
+	_, ok := idmap.ParseRunName(name)
+	return ok
 }
 
 func isIDFile(name string) bool { return strings.HasPrefix(name, idmap.FilePrefix) }
@@ -62,62 +78,116 @@ func (l *Log) idFilesStale() (bool, error) {
 	return vfs.Exists(l.o.FS, path.Join(l.o.Dir, idmap.StaleFile))
 }
 
-// removeIDFiles removes the id files, temporary ones too, that unused names; chore is held.
-func (l *Log) removeIDFiles(unused func(name string) bool) {
+// removeIDFiles removes the id files, temporary ones too, that unused names. It leaves those that an image has pinned
+// and runs that are in use, and reports whether any is left.
+func (l *Log) removeIDFiles(unused func(name string) bool) (left bool) {
 	names, err := l.o.FS.ReadDir(l.o.Dir)
 	for _, name := range names {
-		if isIDFile(name) && unused(name) {
+		switch {
+		case !isIDFile(name) || !unused(name):
+		case l.ids.pins.has(name) || l.ids.dir.InUse(name):
+			left = true
+		default:
 			err = errors.Join(err, gone(l.o.FS.Remove(path.Join(l.o.Dir, name))))
 		}
 	}
+
 	if err != nil {
 		l.fault(opIDs, err)
 	}
+	return left
 }
 
 // closeIDs writes the files of a log that is being closed and has been flushed; chore is held.
 func (l *Log) closeIDs() {
 	if d := l.ids.state.Load(); d != nil && d.ready.Load() {
-		d.checkpoint(true)
+		d.merger.stop()
+		d.takeSnapshot(true)
+		d.writeSnapshot(true)
 	}
 }
 
-// checkpoint takes a snapshot whenever the log has taken one of its producers, and writes it once the log is durable
-// and committed up to there; chore is held. A failure costs a longer replay at the next start.
-func (d *dedup) checkpoint(closing bool) {
+// checkpoint takes a snapshot when one is due, and writes it once the log is durable and committed up to there; chore
+// is held. A failure costs a longer replay at the next start.
+func (d *dedup) checkpoint() {
+	// A busy log is never committed up to its end. The snapshot of the last call is written first, so that every call can
+	// empty the table.
+	if d.writeSnapshot(false) {
+		d.takeSnapshot(false)
+		d.writeSnapshot(false)
+	}
+	d.removeUnused()
+}
+
+// takeSnapshot takes one if it is due and the files differ from the table.
+func (d *dedup) takeSnapshot(closing bool) {
 	l, f := d.l, &d.disk
 	l.mu.Lock()
 	when, limit := l.ck.when, l.markLimit()
 	l.mu.Unlock()
 
 	d.mu.Lock()
+	defer d.mu.Unlock()
 	end := l.end.Load()
 	head, tail := d.table.Positions()
 
-	// A snapshot is also due when the files hold ids that have left the table: all of them, or those of a full file.
+	// One is due whenever the log has taken one of its producers, and when runs are to be written or listed. It is also
+	// due when the files hold ids that have left the table: all of them, or those of a full file.
+	forRuns := d.wantsRun(tail-head) || d.runs.Peek() != f.runs
 	emptied := head == tail && head != f.head
 	spent := emptied || (len(f.full) > 0 && f.full[0].end <= head)
 	due := closing && end <= limit
 	if !due && f.begun == nil {
-		due = when != f.when || spent || d.unfile.Swap(false)
+		due = when != f.when || forRuns || spent || d.unfile.Swap(false)
 	}
-	if due && (end != f.newest || head != f.head) {
-		f.begun = &idSnapshot{end, tail, d.table.Txns()}
-	}
-	d.mu.Unlock()
-
-	if due {
-		f.when = when
-	}
-
-	if f.begun == nil || f.begun.end > limit || l.ck.held > 0 || !d.hasRoom(closing) {
+	if !due {
 		return
 	}
-	if err := d.writeFiles(f.begun); err != nil {
+
+	f.when = when
+	if end != f.newest || head != f.head || forRuns || d.table.RunFloor() != f.runFloor {
+		f.begun = &idSnapshot{end, tail, d.table.Txns()}
+	}
+}
+
+// writeSnapshot writes the snapshot that was taken, if any. It returns false if that has to wait, or has failed.
+func (d *dedup) writeSnapshot(closing bool) bool {
+	l, s := d.l, d.disk.begun
+	if s == nil {
+		return true
+	}
+
+	l.mu.Lock()
+	limit := l.markLimit()
+	l.mu.Unlock()
+	if s.end > limit || !d.hasRoom(closing) {
+		return false
+	}
+
+	d.disk.begun = nil
+	err := d.moveIfWanted(s.tail)
+	if err == nil && d.disturbsImage(s) {
+		d.unfile.Store(true)
+		return true
+	}
+	if err == nil {
+		err = d.writeFiles(s)
+	}
+
+	if err != nil {
 		l.fault(opIDs, err)
 		d.unfile.Store(true)
 	}
-	f.begun = nil
+	return err == nil
+}
+
+// disturbsImage reports whether the files of a snapshot could replace one that an image needs. With runs there is only
+// the newest file, which has a new name as soon as the log has grown.
+func (d *dedup) disturbsImage(s *idSnapshot) bool {
+	if d.runs.Peek() == nil {
+		return d.l.ck.held > 0
+	}
+	return d.l.ids.pins.has(idmap.Name(s.end))
 }
 
 // hasRoom reports whether the disk can spare room for id files. A store that stops says that its disk is full, because
@@ -133,13 +203,24 @@ func (d *dedup) hasRoom(closing bool) bool {
 // writeFiles adds full files, replaces the newest and only then removes those that it no longer lists.
 func (d *dedup) writeFiles(s *idSnapshot) error {
 	l, f := d.l, &d.disk
+	f.used = nil // after a failure either newest file may be the one that lasts
+
 	for {
 		file := idmap.File{TopicID: l.o.TopicID, Header: d.header, End: s.end, Epoch: l.EpochAt(s.end - 1), Oldest: -1}
 		d.mu.Lock()
 		head, _ := d.table.Positions()
-		from := max(f.sealed, head)
-		to := min(from+idmap.FileIDs, s.tail)
-		file.Runs, file.Newest = d.table.Runs(from, to), to-from < idmap.FileIDs
+		runs, runFloor := d.runs.Peek(), d.table.RunFloor()
+		if runs != nil {
+			f.full, f.sealed = nil, head
+			file.Listed, file.Marks = infosOf(runs.Runs()), d.table.Marks()
+		}
+
+		from, to := max(f.sealed, head), s.tail
+		file.Newest = runs != nil || to-from < idmap.FileIDs
+		if !file.Newest {
+			to = from + idmap.FileIDs
+		}
+		file.Runs = d.table.Runs(from, to)
 		if file.Newest && head < s.tail {
 			file.Oldest = d.table.OldestOffset()
 		}
@@ -147,7 +228,11 @@ func (d *dedup) writeFiles(s *idSnapshot) error {
 
 		if file.Newest {
 			file.Txns = s.txns
-			return d.writeNewest(&file, head)
+			if err := d.writeNewest(&file, head); err != nil {
+				return err
+			}
+			f.runs, f.runFloor = runs, runFloor
+			return nil
 		}
 		if err := d.writeFull(&file, to); err != nil {
 			return err
@@ -173,7 +258,7 @@ func (d *dedup) writeFull(file *idmap.File, end int64) error {
 	return nil
 }
 
-// writeNewest writes the file that lists the full ones still in use, and then removes all others.
+// writeNewest writes the file that lists the full ones or the runs still in use, and then removes all others.
 func (d *dedup) writeNewest(file *idmap.File, head int64) error {
 	l, f := d.l, &d.disk
 	f.full = slices.DeleteFunc(f.full, func(full fullIDFile) bool { return full.end <= head })
@@ -182,36 +267,62 @@ func (d *dedup) writeNewest(file *idmap.File, head int64) error {
 		file.Full = append(file.Full, full.FileRef)
 		used[idmap.Name(full.Offset)] = true
 	}
+	for _, run := range file.Listed {
+		used[idmap.RunName(run.Number)] = true
+	}
 
 	if err := vfs.WriteFileAtomic(l.o.FS, l.o.Dir, idmap.Name(file.End), file.Encode()); err != nil {
 		return err
 	}
-	f.newest, f.head = file.End, head
+	f.newest, f.head, f.used = file.End, head, used
 	d.filed.Store(file.End)
-	l.removeIDFiles(func(name string) bool { return !used[name] })
+	d.removeUnused()
 	return nil
+}
+
+// removeUnused removes what the newest file does not list. A run that a merge has finished since is open, and stays.
+func (d *dedup) removeUnused() {
+	f := &d.disk
+	if f.used != nil && !d.l.removeIDFiles(func(name string) bool { return !f.used[name] }) {
+		f.used = nil
+	}
+}
+
+// findNewest returns the newest file among those of some offsets.
+func (d *dedup) findNewest(offsets []int64) (*idmap.File, error) {
+	for _, at := range slices.Backward(offsets) { // a crash may have left full ones after it
+		if file, _, err := d.readFile(at); err != nil || file.Newest {
+			return file, err
+		}
+	}
+	return nil, errIDFiles
 }
 
 // readFiles fills an empty table from the files. The offset from which the log goes on is files.newest, -1 if there are
 // none.
-func (d *dedup) readFiles(t *idmap.Table) (files idFiles, err error) {
-	l := d.l
-	offsets, err := l.listIDFiles()
+func (r *idLoad) readFiles() (files idFiles, err error) {
+	d, l := r.d, r.d.l
+	names, err := l.o.FS.ReadDir(l.o.Dir)
+	offsets := idOffsets(names)
 	if err != nil || len(offsets) == 0 {
 		return idFiles{newest: -1}, err
 	}
 
-	var newest *idmap.File
-	for i := len(offsets) - 1; newest == nil || !newest.Newest; i-- { // a crash may have left full ones after it
-		if i < 0 {
-			return files, errIDFiles
-		}
-		if newest, _, err = d.readFile(offsets[i]); err != nil {
-			return files, err
-		}
+	newest, err := d.findNewest(offsets)
+	if err != nil {
+		return files, err
 	}
 	if end := newest.End; end > l.end.Load() || (end > l.lim.start.Load() && l.EpochAt(end-1) != newest.Epoch) {
 		return files, fmt.Errorf("%s: %w", l.idPath(end), errIDFiles)
+	}
+
+	if err := d.openRuns(newest); err != nil {
+		return files, err
+	}
+	files.runs, files.runFloor, r.listed = d.runs.Peek(), d.table.RunFloor(), d.runs.serial
+	runs := slices.DeleteFunc(names, func(name string) bool { return !isRunFile(name) })
+	if len(runs) > len(newest.Listed) {
+		files.head = -1 // so that a checkpoint comes, which removes the unlisted ones
 	}
 
 	for _, ref := range newest.Full {
@@ -222,12 +333,16 @@ func (d *dedup) readFiles(t *idmap.Table) (files idFiles, err error) {
 		if err != nil || d.halted() {
 			return files, errors.Join(err, d.interrupted())
 		}
-		restoreFrom(t, file, newest.Oldest)
-		_, files.sealed = t.Positions()
+
+		restoreFrom(d.table, file, newest.Oldest)
+		_, files.sealed = d.table.Positions()
 		files.full = append(files.full, fullIDFile{ref, files.sealed})
+		if err := r.makeRoom(0); err != nil {
+			return files, err
+		}
 	}
 
-	restoreFrom(t, newest, newest.Oldest)
+	restoreFrom(d.table, newest, newest.Oldest)
 	files.newest = newest.End
 	return files, nil
 }
@@ -261,36 +376,4 @@ func restoreFrom(t *idmap.Table, file *idmap.File, oldest int64) {
 		}
 	}
 	t.Restore(runs, file.Txns)
-}
-
-// idFiles puts the id files of an image. They were written before it was taken, and stay while it is held. One that is
-// damaged or stale is left out, so the copy rebuilds its table from the log.
-func (m *Image) idFiles(put func(name string, b []byte) error) error {
-	if m.l.ids.state.Load() == nil {
-		return nil
-	}
-	if stale, err := m.l.idFilesStale(); stale || err != nil {
-		return err
-	}
-
-	offsets, err := m.l.listIDFiles()
-	if err != nil {
-		return err
-	}
-	for _, at := range offsets {
-		b, err := vfs.ReadFile(m.l.o.FS, m.l.idPath(at))
-		if err == nil {
-			_, err = idmap.Decode(b)
-		}
-		if err == nil {
-			err = put(idmap.Name(at), b)
-		} else if !scarce(err) {
-			m.l.fault(opIDs, fmt.Errorf("%s is left out of a copy: %w", m.l.idPath(at), err))
-			continue
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }

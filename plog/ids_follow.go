@@ -28,7 +28,7 @@ func (l *Log) idGateOpen() bool {
 // IDProgress is what a leader tells its followers of its id table. It is zero for a log without a window.
 type IDProgress struct {
 	Floor int64 // it remembers no id below this offset
-	Held  int64 // how many it holds, which may be above a limit that was lowered
+	Held  int64 // how many it holds; followers of releases without runs keep as many
 	AgeMs int64 // of the last batch that is sent along, at least
 }
 
@@ -39,7 +39,7 @@ func (l *Log) IDProgress(from, next int64) IDProgress {
 		return IDProgress{}
 	}
 
-	p := IDProgress{Floor: d.floor.Load(), Held: d.held.Load()}
+	p := IDProgress{Floor: d.floor.Load(), Held: max(d.held.Load(), d.count.Load())}
 	if from < min(next, l.lim.high.Load()) { // what is uncommitted is taken for new
 		now := l.wall()
 		d.mu.Lock()
@@ -62,14 +62,12 @@ func (l *Log) FollowIDs(epoch int32, p IDProgress) {
 	}
 }
 
-// follow enters the ids of the leader's batches that lie below end; under the id lock. A follower judges nothing.
+// follow enters the ids of the leader's batches that lie below end; under the id lock. A follower judges nothing and
+// applies no limit: it keeps what lies above its leader's floor.
 func (d *dedup) follow(raw []byte, end, now int64) {
-	l, limit := d.l, d.cfg.Load().MaxIDs
-	arrived, kept := now, offsetRange{0, end}
+	l, arrived := d.l, now
 	if role := l.Role(); role.follows(d.leaderEpoch) {
-		kept.from = d.leader.Floor
 		arrived = l.ages(now).Ago(max(d.leader.AgeMs, 0))
-		limit = max(limit, int(d.leader.Held))
 	}
 
 	for len(raw) > 0 {
@@ -81,21 +79,6 @@ func (d *dedup) follow(raw []byte, end, now int64) {
 			l.late.put(opIDs, err)
 		}
 		raw = rest
-	}
-	d.shrink(d.table, limit, kept, now)
-}
-
-// shrink repeats the evictions of the table that has judged the batches, which held at most limit ids. A replica may
-// also hold up to as many ids of lost records that its leader has given up. Those must not push out others, so the ids
-// at the offsets kept leave only as they could have left the leader.
-func (d *dedup) shrink(t *idmap.Table, limit int, kept offsetRange, now int64) {
-	switch c := d.cfg.Load(); {
-	case t.Held() <= limit:
-	case c.Forget || d.l.rep == nil:
-		t.Shrink(limit, nil)
-	default:
-		t.Shrink(2*limit, nil)
-		t.Spare(limit, kept.from, kept.to, d.due(now))
 	}
 }
 
@@ -138,9 +121,10 @@ func (l *Log) suspendIDs(offset int64) (resume func(), err error) {
 	l.mu.Lock()
 	d := l.ids.state.Load()
 	if d != nil {
-		l.ids.state.Store(l.newDedup(*d.cfg.Load(), true))
+		l.replaceIDs(l.newDedup(*d.cfg.Load(), true))
 	}
 	l.mu.Unlock()
+	l.releaseIDs()
 	if d == nil && !l.ids.litter.Load() {
 		return resume, nil
 	}

@@ -23,7 +23,7 @@ var (
 		"sekali.dedup.window.ms, or send the batch again later")
 	// ErrIDsTooMany means that they never will.
 	ErrIDsTooMany = errors.New("the batch, or its transaction, has more new message ids than " +
-		"sekali.dedup.max.ids; raise that setting or send fewer at once")
+		"sekali.dedup.max.ids (500,000 where it is not set); raise that setting or send fewer at once")
 )
 
 // codeInvalidRecord is Kafka's INVALID_RECORD.
@@ -48,6 +48,7 @@ type original struct {
 	partition   int32
 	offset      int64
 	in          *dedup // nil: it is in the same batch
+	verified    bool   // the log was found to have it
 }
 
 // idVerdict is what the ids say about a batch.
@@ -57,6 +58,7 @@ type idVerdict struct {
 	originals []original // by place among the ids; nil: none is known
 	lose      []int32    // the records to drop
 	fresh     []idmap.ID // the ids of the others
+	shrinkTo  int        // the limit that they would exceed unless older ids give way; 0: none
 }
 
 func rejectIDs(why IDRejection, err error) idVerdict {
@@ -112,17 +114,32 @@ func (d *dedup) peers(dst []*dedup) []*dedup {
 	return dst
 }
 
+// witnesses returns the peers, if their tables and their runs can tell of every id whether it is new; under the id lock
+// as runHits.lock has taken it.
+func (d *dedup) witnesses(dst []*dedup, inRuns *runHits) ([]*dedup, error) {
+	peers := d.peers(dst)
+	if peers == nil || !inRuns.covers(peers) {
+		return nil, ErrIDsUnavailable
+	}
+	if inRuns.metDamage(peers) {
+		return nil, errIDsDamaged
+	}
+	return peers, nil
+}
+
 // lookUp finds the originals of a batch's ids; under the id lock. waits: one of them may still vanish while the batch
 // stays, and is left out. That cannot happen to one in this partition, which lies before the batch, unless its
 // transaction aborts. Copies in this partition from the offset end on are no originals: they came after the batch.
-func (d *dedup) lookUp(peers []*dedup, v batch.View, ids []idmap.ID, end int64) (originals []original, waits bool) {
+func (d *dedup) lookUp(
+	peers []*dedup, v batch.View, ids []idmap.ID, inRuns *runHits, end int64,
+) (originals []original, waits bool) {
 	var own idmap.Producer
 	own.PID, own.Epoch = v.Producer()
 	txn := v.Attrs().Transactional()
 
 	for _, peer := range peers {
 		high := peer.l.lim.high.Load()
-		peer.table.Find(ids, func(i int, h idmap.Hit) {
+		consider := func(i int, h idmap.Hit, verified bool) {
 			// A copy may still vanish if it is in an open transaction other than the batch's, or if it depends on
 			// offsets above the high watermark of another partition.
 			if h.Pending && (!txn || h.Producer != own) || peer != d && h.Needs >= high {
@@ -141,15 +158,18 @@ func (d *dedup) lookUp(peers []*dedup, v batch.View, ids []idmap.ID, end int64) 
 			o, same := &originals[i], h.Content == ids[i].Content
 			better := same && (!o.same || peer == d)
 			if !o.found || better {
-				*o = original{true, same, peer.l.o.Partition, h.Offset, peer}
+				*o = original{true, same, peer.l.o.Partition, h.Offset, peer, verified}
 			}
-		})
+		}
+
+		inRuns.each(peer, consider)
+		peer.table.Find(ids, func(i int, h idmap.Hit) { consider(i, h, false) })
 	}
 	return originals, waits
 }
 
 // judge decides about a batch by its ids, and changes nothing; under the id lock.
-func (d *dedup) judge(v batch.View, ids *idmap.Batch, c *idmap.Config, now int64) idVerdict {
+func (d *dedup) judge(v batch.View, ids *idmap.Batch, inRuns *runHits, c *idmap.Config, now int64) idVerdict {
 	if err := checkIDs(ids, c); err != nil {
 		return rejectIDs(IDInvalid, err)
 	}
@@ -158,18 +178,19 @@ func (d *dedup) judge(v batch.View, ids *idmap.Batch, c *idmap.Config, now int64
 	}
 
 	var room [8]*dedup
-	peers := d.peers(room[:0])
-	if peers == nil {
-		return rejectIDs(IDUnavailable, ErrIDsUnavailable)
+	peers, err := d.witnesses(room[:0], inRuns)
+	if err != nil {
+		return rejectIDs(IDUnavailable, err)
 	}
-	originals, waits := d.lookUp(peers, v, ids.IDs, math.MaxInt64)
+	originals, waits := d.lookUp(peers, v, ids.IDs, inRuns, math.MaxInt64)
 	if waits {
 		return rejectIDs(IDPending, ErrIDPending)
 	}
 
 	verdict := divide(ids.IDs, originals, c)
-	if verdict.err == nil {
-		if err := d.fits(v, len(verdict.fresh), c, now); err != nil {
+	if verdict.err == nil && len(verdict.fresh) > 0 {
+		verdict.shrinkTo, err = d.fits(v, len(verdict.fresh), c, now)
+		if err != nil {
 			return rejectIDs(IDFull, err)
 		}
 	}
@@ -202,34 +223,13 @@ func divide(ids []idmap.ID, originals []original, c *idmap.Config) idVerdict {
 	return v
 }
 
-// fits tests that the table has room for n new ids, or can make it. Pending ids never give way.
-func (d *dedup) fits(v batch.View, n int, c *idmap.Config, now int64) error {
-	excess := d.table.Held() + n - c.MaxIDs
-	if n == 0 || excess <= 0 {
-		return nil
-	}
-
-	pid, _ := v.Producer()
-	pending, own := d.table.Pending(pid)
-	txn := v.Attrs().Transactional()
-	switch {
-	case c.Forget && (!txn || pending+n <= c.MaxIDs):
-		return nil
-	case n > c.MaxIDs || (txn && own+n > c.MaxIDs):
-		return ErrIDsTooMany
-	case !c.Forget && d.table.CanSpare(excess, d.due(now)):
-		return nil
-	}
-	return ErrIDsFull
-}
-
 // report puts into out the records that the batch stored at out.Base has lost, and the offset to respond with: the
 // first original's, where the client can count on from it.
 func (d *dedup) report(out *AppendOut, ids []idmap.ID, originals []original) {
 	drops, here := Drops{Base: out.Base}, d.l.o.Partition
 	for i := range ids {
 		// The original is a stored record, or else the earlier record of this batch with the same id.
-		o := original{ids[i].Twin != idmap.None, true, here, 0, nil}
+		o := original{found: ids[i].Twin != idmap.None, partition: here}
 		if originals != nil && originals[i].found {
 			o = originals[i]
 		} else if o.found {

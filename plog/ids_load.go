@@ -1,6 +1,7 @@
 package plog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"sekali/batch"
 	"sekali/internal/clock"
 	"sekali/internal/idmap"
+	"sekali/internal/idrun"
 	"sekali/internal/vfs"
 	"sekali/pidmap"
 	"sekali/segment"
@@ -36,8 +38,8 @@ func (l *Log) openIDs(found []string) {
 	l.loadIDs()
 }
 
-// loadIDs loads a table that is not ready, as a rule in the background. If it cannot begin now, or fails, the next Tick
-// calls it again. Neither mu nor the id lock is held.
+// loadIDs loads a table that is not ready or has a damaged run, as a rule in the background. If it cannot begin now, or
+// fails, the next Tick calls it again. Neither mu nor the id lock is held.
 func (l *Log) loadIDs() {
 	if l.ids.state.Load() == nil || !l.ids.loader.TryLock() {
 		return
@@ -45,7 +47,7 @@ func (l *Log) loadIDs() {
 
 	work := func() {
 		defer l.ids.loader.Unlock()
-		for d := l.ids.state.Load(); d != nil && !d.ready.Load() && !d.halted(); d = l.ids.state.Load() {
+		for d := l.unloadedIDs(); d != nil; d = l.unloadedIDs() {
 			if err := d.load(); err != nil && !errors.Is(err, errLoadEnded) {
 				if !damaged(err) { // which was reported when it was found
 					l.fault(opIDs, err)
@@ -62,15 +64,44 @@ func (l *Log) loadIDs() {
 	}
 }
 
-// stopIDs ends the loading of tables for good; chore is held.
+// unloadedIDs returns the table to load, or nil. For one with a damaged run that is its replacement.
+func (l *Log) unloadedIDs() *dedup {
+	d := l.ids.state.Load()
+	if d == nil || d.halted() {
+		return nil
+	}
+	if !d.ready.Load() {
+		return d
+	}
+
+	damage := d.runs.damage()
+	if damage == nil {
+		return nil
+	}
+	l.fault(opIDs, fmt.Errorf("%w; the table is rebuilt from the log", damage))
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	next := l.newDedup(*d.cfg.Load(), false)
+	next.replaces, next.promised = d, d.promised
+	next.group, next.mu = d.group, d.mu
+	return next
+}
+
+// stopIDs ends the loading of tables for good, and releases them; chore is held.
 func (l *Log) stopIDs() {
 	l.ids.halt.Add(1)
 	l.ids.loader.Lock()
 	defer l.ids.loader.Unlock()
+
+	if d := l.ids.state.Load(); d != nil {
+		d.release()
+	}
+	l.releaseIDs()
 }
 
 func (d *dedup) halted() bool {
-	return d.l.ids.halt.Load() > 0 || d.l.ids.state.Load() != d || d.l.down.Load() != nil
+	return d.l.ids.halt.Load() > 0 || d.l.ids.state.Load() != cmp.Or(d.replaces, d) || d.l.down.Load() != nil
 }
 
 func (d *dedup) interrupted() error {
@@ -83,35 +114,29 @@ func (d *dedup) interrupted() error {
 // idLoad builds a table beside the writers of the log.
 type idLoad struct {
 	d       *dedup
-	t       *idmap.Table
 	now     int64
-	limit   int   // of Table.Held: the live table had no more
 	next    int64 // offset
 	guessTo int64 // batches below it are dated by their segment's file
 	bytes   int
+	found   int // ids in the files; a limit that the settings do not show yet may have allowed them
+
+	rebuild  *idRebuild // nil: the table began with the files
+	listed   int64      // the runs up to this serial are those of the files
+	inMemory bool       // it writes no more runs
 }
 
 // load reads the files and the log after them, or without files a window of the log, and makes the table ready.
 func (d *dedup) load() (err error) {
 	l := d.l
-	r, files := idLoad{d: d, t: new(idmap.Table), now: l.wall()}, idFiles{newest: -1}
-	if d.fromFiles {
-		if files, err = d.readFiles(r.t); errors.Is(err, errLoadEnded) {
-			return err
-		} else if err != nil {
-			l.fault(opIDs, fmt.Errorf("%w; the table is rebuilt from the log", err))
-			r.t, files = new(idmap.Table), idFiles{newest: -1}
+	r := idLoad{d: d, now: l.wall()}
+	defer func() {
+		l.ids.rebuild.Store(nil)
+		if err != nil {
+			r.discard()
 		}
-	}
+	}()
 
-	r.limit, r.next = max(d.cfg.Load().MaxIDs, r.t.Held()), files.newest
-	d.restored = files.newest
-	if r.next < 0 {
-		r.guessTo = l.end.Load()
-		r.next, err = r.windowStart()
-	} else {
-		err = r.forgetGivenUp(&files)
-	}
+	files, err := r.begin()
 	if err != nil {
 		return err
 	}
@@ -124,33 +149,83 @@ func (d *dedup) load() (err error) {
 		}
 	}
 
+	r.inMemory = true
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err := r.replay(); err != nil {
 		return err
 	}
-	r.install(files)
-	return nil
+	return r.install(files)
 }
 
+// begin makes the table from the files, or an empty one, and finds the offset from which the log is replayed.
+func (r *idLoad) begin() (files idFiles, err error) {
+	d, l := r.d, r.d.l
+	d.table, files = new(idmap.Table), idFiles{newest: -1}
+	if d.fromFiles {
+		files, err = r.readFiles()
+	}
+	if errors.Is(err, errLoadEnded) || scarce(err) {
+		return files, err
+	}
+	if err != nil {
+		l.fault(opIDs, fmt.Errorf("%w; the table is rebuilt from the log", err))
+		r.discard()
+		d.table, files = new(idmap.Table), idFiles{newest: -1}
+	}
+
+	r.next, d.restored = files.newest, files.newest
+	if r.next >= 0 {
+		r.found = d.table.Count()
+		return files, r.forgetGivenUp(&files)
+	}
+
+	r.guessTo = l.end.Load()
+	r.rebuild = new(idRebuild)
+	l.ids.rebuild.Store(r.rebuild)
+	if d.replaces != nil {
+		r.next, err = d.replaces.floor.Load(), nil
+	} else {
+		l.removeIDFiles(isRunFile) // the new runs may need their space
+		r.next, err = r.windowStart()
+	}
+
+	r.rebuild.from.Store(r.next)
+	r.rebuild.to.Store(r.guessTo)
+	return files, err
+}
+
+// discard gives up what a load has made.
+func (r *idLoad) discard() {
+	own := infosOf(slices.DeleteFunc(slices.Clone(r.d.runs.Peek().Runs()), r.isListed))
+	r.d.letGo()
+	r.d.l.removeRuns(own)
+	r.d.table, r.listed, r.inMemory = nil, 0, false
+}
+
+func (r *idLoad) isListed(run *idrun.Run) bool { return run.Info().Serial <= r.listed }
+
 // forgetGivenUp takes the ids of given-up records out of a table that was read from stale files. It goes by the log,
-// since a crash may have left the range as it was. The next checkpoint rewrites all files, and then removes the mark.
+// since a crash may have left the range as it was. The next checkpoint rewrites all files but the runs, whose hits are
+// checked against the log anyway, and then removes the mark.
 func (r *idLoad) forgetGivenUp(files *idFiles) error {
-	if stale, err := r.d.l.idFilesStale(); !stale || err != nil {
+	d := r.d
+	if stale, err := d.l.idFilesStale(); !stale || err != nil {
 		return err
 	}
 
 	var lost []offsetRange
-	err := r.read(r.t.Floor(r.next), r.next, func(_ *segment.Segment, v batch.View) {
+	err := r.read(d.table.MemoryFloor(r.next), r.next, func(_ *segment.Segment, v batch.View) error {
 		if v.GivenUp() {
 			lost = append(lost, offsetRange{v.BaseOffset(), v.LastOffset() + 1})
 		}
-	}, func(err error) { r.d.l.late.put(opIDs, err) })
+		return nil
+	}, func(err error) { d.l.late.put(opIDs, err) })
 	if err != nil {
 		return err
 	}
 
-	r.t = r.t.Without(func(e idmap.Entry) bool {
+	d.table = d.table.Without(func(e idmap.Entry) bool {
 		return slices.ContainsFunc(lost, func(g offsetRange) bool { return g.from <= e.Offset && e.Offset < g.to })
 	})
 	*files = idFiles{newest: files.newest, head: -1}
@@ -158,67 +233,136 @@ func (r *idLoad) forgetGivenUp(files *idFiles) error {
 }
 
 // install makes the table the log's; under the id lock.
-func (r *idLoad) install(files idFiles) {
-	d, l := r.d, r.d.l
+func (r *idLoad) install(files idFiles) error {
+	d, l, t := r.d, r.d.l, r.d.table
+	if old := d.replaces; old != nil {
+		t.ForgetBelow(old.floor.Load())
+		d.leader, d.leaderEpoch = old.leader, old.leaderEpoch
+	}
+
+	// A table that becomes ready after it was replaced would never be released, so both happen under Log.mu.
 	l.mu.Lock()
-	r.t.AbortUnless(func(pid int64) bool { // its marker was lost with damaged batches
+	defer l.mu.Unlock()
+	if d.halted() {
+		return errLoadEnded
+	}
+
+	t.AbortUnless(func(pid int64) bool { // its marker was lost with damaged batches
 		p, ok := l.pids.Get(pid)
 		return ok && p.TxnFirst >= 0
 	})
-	files.when = l.ck.when
-	l.mu.Unlock()
+	t.ForgetBelow(l.lim.start.Load())
 
-	r.t.ForgetBelow(l.lim.start.Load())
-	d.table, d.disk = r.t, files
+	files.when = l.ck.when
+	d.disk = files
 	d.graceFrom = l.o.Clock.Mono()
-	d.floor.Store(r.t.Floor(r.next))
+	d.floor.Store(t.Floor(r.next))
 	d.filed.Store(max(files.newest, 0))
 	d.unfile.Store(true)
 	d.publish()
 	d.ready.Store(true)
+
+	if old := d.replaces; old != nil {
+		d.cfg.Store(old.cfg.Load())
+		d.replaces = nil
+		l.replaceIDs(d)
+	}
+	return nil
 }
 
 // replay enters the batches from next to the present end of the log.
 func (r *idLoad) replay() error {
-	l, end := r.d.l, r.d.l.end.Load()
+	d, l, end := r.d, r.d.l, r.d.l.end.Load()
 	var dated *segment.Segment
 	var written idmap.Stamp
 	mirrored := l.config().Mirror != "" // its source may have promised every id
 	r.bytes = 0
 
-	err := r.read(r.next, end, func(s *segment.Segment, v batch.View) {
+	err := r.read(r.next, end, func(s *segment.Segment, v batch.View) error {
 		when := idmap.StampAt(r.now)
 		if v.BaseOffset() < r.guessTo {
 			if s != dated {
 				dated, written = s, idmap.StampAt(r.fileTime(s))
 			}
-			when = idmap.Stamp{Second: written.Second, Guessed: !mirrored && v.BaseOffset() < r.d.promised}
+			when = idmap.Stamp{Second: written.Second, Guessed: !mirrored && v.BaseOffset() < d.promised}
+			r.rebuild.at.Store(v.LastOffset() + 1)
 		}
-		if err := takeIDs(r.t, r.d.header, v, when); err != nil {
+
+		if err := takeIDs(d.table, d.header, v, when); err != nil {
 			l.late.put(opIDs, err)
 		}
-		r.d.shrink(r.t, r.limit, offsetRange{0, r.d.restored}, r.now)
-		r.t.Passed(l.lim.high.Load())
+		r.shrink(when)
+		d.table.Passed(l.lim.high.Load())
 		r.bytes += len(v)
+		return r.makeRoom(v.LastOffset() + 1)
 	}, func(err error) {
 		// An abort marker may be among what was lost, and its ids must not be settled by the producer's next commit.
-		r.t.AbortUnless(func(int64) bool { return false })
+		d.table.AbortUnless(func(int64) bool { return false })
 		l.late.put(opIDs, fmt.Errorf("duplicates of damaged records are not recognised: %w", err))
 	})
 	r.next = end
 	return err
 }
 
+// shrink applies a limit after a batch with some date, but forgets no id that a leader would have had to keep.
+func (r *idLoad) shrink(when idmap.Stamp) {
+	d, c := r.d, r.d.cfg.Load()
+	limit := max(d.limitOrDefault(c), r.found)
+	excess := d.table.Count() - limit
+	if excess <= 0 {
+		return
+	}
+
+	if when.Guessed || c.Forget || (c.MaxIDs > 0 && d.table.CanSpare(excess, d.due(r.now))) {
+		d.table.Shrink(limit, nil)
+	}
+}
+
+// makeRoom moves the settled ids into a run if they are many, so that a load needs no more memory than a running
+// partition. They reflect the log below an offset, which may not be committed: no file lists the run until it is.
+func (r *idLoad) makeRoom(end int64) error {
+	d := r.d
+	d.countMemory()
+	head, tail := d.table.Positions()
+	if r.inMemory || !d.outgrown(tail-head) {
+		return nil
+	}
+
+	d.runs.loadedTo = max(d.runs.loadedTo, end)
+	err := d.move(tail)
+	if err == nil {
+		err = d.merger.finish(r.isListed)
+	}
+
+	// What follows the files was in memory before, so it fits again. A whole window may not.
+	if err != nil && r.rebuild == nil && !errors.Is(err, errLoadEnded) {
+		d.l.late.put(opIDs, err)
+		r.inMemory = true
+		return nil
+	}
+	return err
+}
+
+// batchFunc is given the batches of a load. An error ends the reading.
+type batchFunc func(*segment.Segment, batch.View) error
+
 // read calls fn with each batch of the offsets [from, to) that the log still has, and lost for what it has to skip.
-func (r *idLoad) read(from, to int64, fn func(*segment.Segment, batch.View), lost func(error)) error {
+func (r *idLoad) read(from, to int64, fn batchFunc, lost func(error)) error {
 	l := r.d.l
 	for from = max(from, l.lim.start.Load()); from < to; {
 		v, i, s := l.pin(from)
 		if s == nil {
 			return errLoadEnded
 		}
-		err := r.readSegment(s, from, to, fn)
+		var ended error
+		err := r.readSegment(s, from, to, func(v batch.View) bool {
+			ended = fn(s, v)
+			return ended == nil
+		})
 		s.Unpin()
+		if ended != nil {
+			return ended
+		}
 
 		// Unreadable batches are skipped: a stretch of known damage, or else the rest of the segment. An error of the
 		// file system, or damage in a replica, ends the load instead, and the next Tick tries again.
@@ -239,7 +383,7 @@ func (r *idLoad) read(from, to int64, fn func(*segment.Segment, batch.View), los
 	return nil
 }
 
-func (r *idLoad) readSegment(s *segment.Segment, from, to int64, fn func(*segment.Segment, batch.View)) (err error) {
+func (r *idLoad) readSegment(s *segment.Segment, from, to int64, more func(batch.View) bool) (err error) {
 	reader := segment.NewReader(s, s.ID().Base, s.Size())
 	reader.Holes, reader.Epoch = math.MaxInt64, math.MinInt32
 	reader.Pos, err = s.Find(from)
@@ -252,10 +396,9 @@ func (r *idLoad) readSegment(s *segment.Segment, from, to int64, fn func(*segmen
 		if errors.Is(err, io.EOF) || (err == nil && v.BaseOffset() >= to) {
 			return nil
 		}
-		if err != nil {
+		if err != nil || !more(v) {
 			return err
 		}
-		fn(s, v)
 	}
 	return errLoadEnded
 }
@@ -269,8 +412,8 @@ func (r *idLoad) fileTime(s *segment.Segment) int64 {
 	return min(r.d.l.ages(r.now).Written(st.Changed), r.now)
 }
 
-// windowStart returns the offset from which the log holds one window of ids, or as many as the table takes. After a
-// start the window ends with the last write: since then nobody could retry.
+// windowStart returns the offset from which the log holds one window of ids. Ids that may be forgotten early count
+// only up to the limit. After a start the window ends with the last write: since then nobody could retry.
 func (r *idLoad) windowStart() (int64, error) {
 	l, c := r.d.l, r.d.cfg.Load()
 	segs := slices.DeleteFunc(slices.Clone(l.view.Load().segs), func(s *segment.Segment) bool { return s.Size() == 0 })
@@ -280,10 +423,17 @@ func (r *idLoad) windowStart() (int64, error) {
 		idle = ages.Of(r.fileTime(segs[i-1]))
 	}
 
-	// Go back a segment at a time, until the window is covered or the later segments have enough ids. They need not be
-	// counted if the whole log has no more offsets than the table takes.
+	limit, promised := r.d.limitOrDefault(c), r.d.promised
+	if c.Forget {
+		promised = math.MaxInt64
+	} else if l.config().Mirror != "" {
+		promised = 0
+	}
+
+	// Go back a segment at a time, until the window is covered or the later segments have enough ids and all that were
+	// promised. They need not be counted if the whole log has no more offsets than the limit.
 	for ; i > 0 && ages.Of(r.fileTime(segs[i-1]))-idle <= c.WindowMs; i-- {
-		if i == len(segs) || r.guessTo-segs[0].ID().Base <= int64(c.MaxIDs) {
+		if i == len(segs) || segs[i].ID().Base > promised || r.guessTo-segs[0].ID().Base <= int64(limit) {
 			continue
 		}
 		n, err := r.count(segs[i])
@@ -291,7 +441,7 @@ func (r *idLoad) windowStart() (int64, error) {
 			return 0, err
 		}
 		ids += n
-		if ids >= c.MaxIDs {
+		if ids >= limit {
 			break
 		}
 	}
@@ -310,7 +460,7 @@ func (r *idLoad) windowStart() (int64, error) {
 // count returns how many ids a segment surely settles.
 func (r *idLoad) count(s *segment.Segment) (n int, err error) {
 	pending := map[int64]int{}
-	err = r.read(s.ID().Base, s.NextOffset(), func(_ *segment.Segment, v batch.View) {
+	err = r.read(s.ID().Base, s.NextOffset(), func(_ *segment.Segment, v batch.View) error {
 		pid, _ := v.Producer()
 		if v.Attrs().Control() {
 			if m, err := batch.ParseMarker(v); err == nil && m.Commit {
@@ -325,6 +475,7 @@ func (r *idLoad) count(s *segment.Segment) (n int, err error) {
 			}
 			ids.Release()
 		}
+		return nil
 	}, func(error) {}) // the replay reports it
 	return n, err
 }

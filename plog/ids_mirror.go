@@ -1,66 +1,51 @@
 package plog
 
-import (
-	"sekali/batch"
-	"sekali/internal/idmap"
-)
+import "sekali/internal/idmap"
 
-// A mirrored log does not know when its ids arrived on the source, only that it was before they arrived here. So an id
-// leaves the table when the source has forgotten it, or when space is needed and it has been here for a whole window.
-// The table stays within its limit, so followers and replays, which keep the newest ids, keep all of these.
+// A mirrored log does not know when its ids arrived on the source, only that it was before they arrived here. So it
+// keeps an id until the source has forgotten it. Since a source may report no floor, an id also goes when there are more
+// than the limit and it has been here for a whole window.
 
-// admitMirrored returns the first batches of raw whose ids fit, at least one; under the id lock.
-func (d *dedup) admitMirrored(raw []byte, floor, now int64) ([]byte, error) {
-	c := d.cfg.Load()
-	if !d.ready.Load() {
-		return nil, ErrIDsUnavailable
+// listForMirrored lists the directory's feature if some batches may bring more ids than a release without runs would
+// rebuild; no lock is held. Records are counted in place of their ids, which is cheap and never too few.
+func (l *Log) listForMirrored(raw []byte) {
+	d, node := l.ids.state.Load(), l.ids.node
+	if d == nil || node.Listed() || !node.Permitted() {
+		return
 	}
 
-	d.table.ForgetBelow(floor)
-	if c.Forget {
-		return raw, nil
-	}
-
-	// Records are counted in place of their ids, which is cheap and never too few. Only if the first batch seems not
-	// to fit are its ids counted.
-	size, free := 0, max(c.MaxIDs-d.table.Held(), 0)
+	c, n := d.cfg.Load(), int(max(d.count.Load(), d.held.Load()))
 	for v := range batchesOf(raw) {
-		if !v.Attrs().Control() && v.LastOffset() >= floor {
-			free -= int(v.Count())
-		}
-		switch {
-		case free >= 0:
-			size += len(v)
-		case size > 0:
-			return raw[:size], nil
-		default:
-			return v, d.makeRoom(v, floor, now)
-		}
+		n += int(v.Count())
 	}
-	return raw, nil
+	if !c.Forget && n > d.limitOrDefault(c) {
+		l.listIDFeature()
+	}
 }
 
-// makeRoom expires as many ids as one batch needs, or returns ErrIDsFull.
-func (d *dedup) makeRoom(v batch.View, floor, now int64) error {
-	c, n := d.cfg.Load(), 0
-	if ids, err := idmap.Stored(v, d.header); err == nil { // takeMirrored reports the error
-		for i := range ids.IDs {
-			if v.BaseOffset()+int64(ids.IDs[i].Delta) >= floor {
-				n++
-			}
-		}
-		ids.Release()
-	}
-	if n == 0 {
-		return nil
+// admitMirrored tests that the log may take more batches; under the id lock. Markers bring no ids.
+func (d *dedup) admitMirrored(markers bool, floor, now int64) (err error) {
+	if !d.ready.Load() {
+		return ErrIDsUnavailable
 	}
 
-	d.table.Expire(d.due(now), d.table.Held()+n-c.MaxIDs)
-	if d.table.Held()+n > c.MaxIDs {
-		d.group.Rejected[IDFull].Add(1)
-		return ErrIDsFull
+	excess := d.forgetMirrored(floor, now)
+	d.publish()
+	switch {
+	case markers:
+	case d.l.ids.node.Exhausted():
+		err = errIDsMemory
+	case excess > 0 && !d.cfg.Load().Forget && !d.outgrowsRelease():
+		err = d.whyNotMore()
+	default:
+		d.l.ids.accepted()
 	}
-	return nil
+
+	if err != nil {
+		d.group.Rejected[IDFull].Add(1)
+		d.l.rejectedIDs(err)
+	}
+	return err
 }
 
 // takeMirrored enters the ids of the batches that lie below end; under the id lock.
@@ -75,9 +60,19 @@ func (d *dedup) takeMirrored(raw []byte, end, floor, now int64) {
 			d.l.late.put(opIDs, err)
 		}
 	}
+	d.forgetMirrored(floor, now)
+}
 
+// forgetMirrored forgets what may go, and returns by how many ids the limit is then exceeded.
+func (d *dedup) forgetMirrored(floor, now int64) (excess int) {
+	c := d.cfg.Load()
+	limit := d.limitOrDefault(c)
 	d.table.ForgetBelow(floor)
-	if c := d.cfg.Load(); c.Forget {
-		d.group.Forgotten.Add(int64(d.table.Shrink(c.MaxIDs, d.due(now))))
+
+	if c.Forget {
+		d.group.Forgotten.Add(int64(d.table.Shrink(limit, d.due(now))))
+	} else if d.table.Count() > limit {
+		d.table.Expire(d.due(now), d.table.Count()-limit)
 	}
+	return d.table.Count() - limit
 }

@@ -8,7 +8,7 @@ func verifyOriginals(originals []original) (forgot bool, err error) {
 	var checked offsetRange
 	for _, o := range originals {
 		covered := o.in == in && checked.from <= o.offset && o.offset < checked.to
-		if !o.found || covered {
+		if !o.found || o.verified || covered {
 			continue
 		}
 
@@ -19,13 +19,19 @@ func verifyOriginals(originals []original) (forgot bool, err error) {
 		}
 		if givenUp {
 			forgot = true
-			in.mu.Lock()
-			in.table.ForgetRange(checked.from, checked.to)
-			in.publish()
-			in.mu.Unlock()
+			in.forgetRange(checked)
 		}
 	}
 	return forgot, nil
+}
+
+func (d *dedup) forgetRange(offsets offsetRange) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.ready.Load() {
+		d.table.ForgetRange(offsets.from, offsets.to)
+		d.publish()
+	}
 }
 
 // verifyAt checks the batch at an offset as a read would, also above the high watermark, and returns the offsets for

@@ -30,6 +30,7 @@ type Image struct {
 	epochs []epochStart
 	held   bool
 	tiered int64 // Tier.dispensable at that moment
+	ids    idImage
 }
 
 // Images takes the images of several logs at one and the same moment: no append to any of them lies between two images.
@@ -39,7 +40,7 @@ func Images(logs []*Log) ([]*Image, error) {
 	all := make([]*Image, len(logs))
 	for i, l := range logs {
 		l.hold()
-		all[i] = &Image{l: l, held: true}
+		all[i] = &Image{l: l, held: true, ids: l.pinIDFiles()}
 	}
 	for _, l := range logs {
 		l.mu.Lock()
@@ -116,6 +117,7 @@ func (m *Image) Release() {
 	}
 	m.held = false
 	m.done(len(m.segs))
+	m.ids.release()
 	m.l.letGo()
 }
 
@@ -163,7 +165,7 @@ func (m *Image) files(put PutFile) (recovery int64, err error) {
 			return 0, err
 		}
 	}
-	if err := m.idFiles(small); err != nil {
+	if err := m.ids.files(put); err != nil {
 		return 0, err
 	}
 	snapshots := m.snapshots()

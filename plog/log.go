@@ -148,6 +148,7 @@ type Options struct {
 	// For message ids. IDGroup is called, under Log.mu, when the log gets a window; nil: its ids count for itself alone.
 	Partition int32
 	IDGroup   func() *IDGroup
+	IDNode    *idmap.Node // shared by the logs of a directory; nil: one of its own
 	Calm      *clock.Calm // by which records and ids age; nil: the wall clock is believed
 
 	// Freshness, on a cluster node, says up to which moment Config and ProducerExpire are the cluster's. Nothing is

@@ -50,10 +50,8 @@ func (l *Log) AppendMirrored(in MirroredIn) (AppendOut, error) {
 		return out, err
 	}
 
-	err := a.step()
-	for err == nil && len(a.Batches) > 0 {
-		err = a.step()
-	}
+	l.listForMirrored(a.Batches)
+	err := a.write()
 
 	if l.o.Written {
 		if failed := l.Flush(l.end.Load()); failed != nil {
@@ -67,7 +65,7 @@ func (l *Log) AppendMirrored(in MirroredIn) (AppendOut, error) {
 	return out, err
 }
 
-// mirroredAppend is one call of AppendMirrored. End and Batches move on with what is written.
+// mirroredAppend is one call of AppendMirrored. End moves on with what is written.
 type mirroredAppend struct {
 	MirroredIn
 	l       *Log
@@ -85,8 +83,8 @@ func (a *mirroredAppend) prepare() (err error) {
 	return err
 }
 
-// step writes all batches, or as many as the table of message ids has room for.
-func (a *mirroredAppend) step() error {
+// write stores the batches and enters their message ids.
+func (a *mirroredAppend) write() error {
 	l, touch := a.l, a.l.touch()
 	d, now, err := l.lockWithIDs(l.lockForWrite)
 	if err != nil {
@@ -95,7 +93,7 @@ func (a *mirroredAppend) step() error {
 
 	run, before := a.Batches, l.end.Load()
 	if err = a.admit(); err == nil && d != nil {
-		run, err = d.admitMirrored(run, a.IDFloor, now)
+		err = d.admitMirrored(a.markers, a.IDFloor, now)
 	}
 	if err == nil {
 		err = l.replicateRun(run, true, touch)
@@ -117,7 +115,7 @@ func (a *mirroredAppend) step() error {
 	if end != before {
 		l.o.Dirty()
 	}
-	a.End, a.Batches = end, a.Batches[len(run):]
+	a.End = end
 	return err
 }
 

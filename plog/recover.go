@@ -83,6 +83,7 @@ func newLog(o Options) *Log {
 	}
 	l := &Log{o: o, cfg: o.Config, epoch: o.Epoch, drained: make(chan struct{}, 1)}
 	l.lists.l, l.spares = l, o.Load.Spares.For(o.Dir)
+	l.ids.init(&l.o)
 	return l
 }
 

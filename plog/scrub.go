@@ -15,6 +15,7 @@ func (l *Log) VerifyAnew() {
 	for _, s := range l.view.Load().segs {
 		l.doubt(s)
 	}
+	l.doubtRuns()
 }
 
 // doubt has all of a segment verified anew; mu is free, and truncations are kept away.
@@ -106,6 +107,8 @@ func (l *Log) ScrubFrom(offset int64, pace func(base, bytes int64) bool) (errs e
 			return errs
 		}
 	}
+
+	l.scrubRuns(func(n int64) bool { return pace(segs[len(segs)-1].ID().Base, n) })
 	return errs
 }
 
