@@ -49,7 +49,7 @@ var (
 	// ErrOutOfRange means that an offset lies beyond the end of its partition, or that its records were deleted.
 	ErrOutOfRange = front.ErrOutOfRange
 
-	// ErrFull means that there is no room, on the disk, in the partition's table of ids or in an [Appender].
+	// ErrFull means that there is no room, on the disk, for another message id or in an [Appender].
 	ErrFull = front.ErrFull
 
 	// ErrStorage means that stored records cannot be read, because a file is damaged, missing or offline. The broker's

@@ -65,7 +65,7 @@ func (s *Store) makeTopic(name string, r record, parts []*part) *Topic {
 // configOf resolves the settings of a topic; under mu. What this version does not take is left out, with a notice
 // given by vetSet when the settings came in.
 func (s *Store) configOf(name string) TopicConfig {
-	c := s.past.resolve(s.sets[name], s.defaults)
+	c := s.past.resolve(s.sets[name], s.topicDefaults())
 	if s.records[name].Mirrored {
 		s.mirrorSeen.Store(true)
 	}
@@ -340,7 +340,7 @@ func (s *Store) await(rev meta.Rev) error { return s.Await(context.Background(),
 func (s *Store) Defaults() TopicConfig {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.defaults
+	return s.topicDefaults()
 }
 
 // SetDefaults replaces them, in the catalog and in the running logs. d comes from ParseServer.

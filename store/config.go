@@ -29,6 +29,7 @@ type TopicConfig struct {
 	jitterMs        int64
 	compactionHeld  bool // see holdImported
 	serverMinISR    bool // the defaults set min.insync.replicas
+	idsInMemory     bool // the cluster is below the level of feature.IDRuns
 
 	floors     map[string]string // of a protected topic; see floors.go
 	floorsRose bool              // the metadata does not have them yet
@@ -155,6 +156,9 @@ func (c TopicConfig) Value(name string) string {
 		if v, ok := c.Set[name]; ok {
 			return v
 		}
+	}
+	if most := c.idMaxDefault(); name == idMaxSetting && most > 0 {
+		return strconv.Itoa(most)
 	}
 	if c.base == nil {
 		return builtin.base[name]

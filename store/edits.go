@@ -24,7 +24,6 @@ type planned struct {
 	txn
 	growth    *growth
 	newGroup  bool   // the group had no settings
-	reserves  bool   // it takes memory for message ids, which is checked against committed topics only
 	committed func() // may be nil
 }
 
@@ -38,7 +37,6 @@ type draft struct {
 	keys      map[string]bool // of the conditions and operations
 	growths   []*growth
 	newGroups int
-	reserves  bool
 	committed []func()
 }
 
@@ -121,8 +119,7 @@ func (d *draft) add(p planned) bool {
 	for _, op := range p.ops {
 		keys = append(keys, op.Key)
 	}
-	bothReserve := p.reserves && d.reserves
-	if bothReserve || slices.ContainsFunc(keys, func(key string) bool { return d.keys[key] }) {
+	if slices.ContainsFunc(keys, func(key string) bool { return d.keys[key] }) {
 		return false
 	}
 
@@ -131,7 +128,6 @@ func (d *draft) add(p planned) bool {
 	}
 	d.conds = append(d.conds, p.conds...)
 	d.ops = append(d.ops, p.ops...)
-	d.reserves = d.reserves || p.reserves
 	if p.growth != nil {
 		d.growths = append(d.growths, p.growth)
 	}
@@ -187,9 +183,6 @@ func (s *Store) commitShared(ctx context.Context, plan func(*meta.State) (*draft
 		grown = nil
 		if err != nil || (d.dry && len(d.growths) == 0) {
 			return txn{}, err
-		}
-		if d.reserves {
-			d.txn = d.reserving(state)
 		}
 		if len(d.growths) == 0 {
 			return d.txn, nil

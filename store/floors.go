@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,21 +19,10 @@ import (
 // an own value without one counts as a copy if it equals a default that the node has had. A copy rises with the default
 // where it is, which 0.5.0 understands too: an upgrade alone does not rule out a downgrade.
 
-// levelKey is the key of a cluster's feature level.
-const levelKey = "level"
-
 // hasFloors reports whether floors may be stored apart from a topic's own settings.
 func (s *Store) hasFloors() bool {
-	if s.cl == nil {
-		return true
-	}
-
-	var record struct {
-		Level int `json:"level"`
-	}
 	state, _ := s.State()
-	it, _ := state.Get(levelKey)
-	return json.Unmarshal(it.Value, &record) == nil && record.Level >= feature.Named(feature.Floors).Level
+	return s.cl == nil || allows(state, feature.Floors)
 }
 
 // stored returns what the metadata holds for a topic with this configuration.

@@ -3,12 +3,14 @@ package store
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 
+	"sekali/internal/feature"
 	"sekali/internal/idmap"
 	"sekali/meta"
 	"sekali/plog"
@@ -35,9 +37,9 @@ const (
 // withIDRules adds the settings of message ids to Kafka's, in the order of their names.
 func withIDRules(table []rule) []rule {
 	table = append(table, []rule{
-		{name: idWindowSetting, typ: TypeLong, def: "0", max: 30 * dayMs, valid: validIDWindow,
+		{name: idWindowSetting, typ: TypeLong, def: "0", max: feature.IDWindowMax.Milliseconds(), valid: validIDWindow,
 			doc: "For how long, at least, a record is dropped if one with the same message id is stored, in " +
-				"milliseconds: from 1 second to 30 days; 0: message ids are off.",
+				"milliseconds: from 1 second to 3650 days; 0: message ids are off.",
 			apply: func(c *TopicConfig, v value) { c.IDs.WindowMs = v.n }},
 		{name: idHeaderSetting, typ: TypeString, def: "message-id", valid: validIDHeader,
 			doc:   "The exact name of the header that holds a record's message id.",
@@ -46,8 +48,9 @@ func withIDRules(table []rule) []rule {
 			doc: "Where a message id counts: 'topic' in all partitions, at most 64, which one node leads; 'partition' " +
 				"only in its own.",
 			apply: func(c *TopicConfig, v value) { c.IDs.PerPartition = v.text == "partition" }},
-		{name: idMaxSetting, typ: TypeInt, def: strconv.Itoa(idmap.MaxIDsDefault), min: 1, max: 100_000_000,
-			doc:   "How many message ids each partition remembers. Each reserves 48 bytes of sekali.dedup.memory.bytes.",
+		{name: idMaxSetting, typ: TypeInt, min: 1, max: 100_000_000,
+			doc: "The most message ids that a partition remembers. Unset: no limit, but 500000 with " +
+				"sekali.dedup.when.full=forget, or in a cluster below feature level 7.",
 			apply: func(c *TopicConfig, v value) { c.IDs.MaxIDs = int(v.n) }},
 		{name: IDSettingPrefix + "when.full", typ: TypeString, def: "refuse", valid: oneOf("refuse", "forget"),
 			doc: "What happens at sekali.dedup.max.ids: 'refuse' rejects new message ids until old ones expire, " +
@@ -82,14 +85,64 @@ func validIDHeader(v string) string {
 	return ""
 }
 
-// IDBytes is the memory that the node's tables of message ids may reserve.
+// IDBytes is the memory that the node's tables of message ids may take.
 func (c *Config) IDBytes() int64 { return cmp.Or(c.IDBytesMax, IDBytesDefault) }
+
+// idMaxDefault is the limit of a topic that does not set idMaxSetting; 0: none. A topic that forgets needs one, and a
+// node of 0.5.0 applies one in any case.
+func (c *TopicConfig) idMaxDefault() int {
+	if c.IDs.Forget || c.idsInMemory {
+		return idmap.MaxIDsDefault
+	}
+	return 0
+}
+
+// idMax is the limit of ids in force for each partition; 0: none.
+func (c *TopicConfig) idMax() int { return cmp.Or(c.IDs.MaxIDs, c.idMaxDefault()) }
 
 // idTopics is what the store keeps for the topics that have message ids.
 type idTopics struct {
 	mu     sync.Mutex // taken under any other lock
 	groups map[TopicID]*plog.IDGroup
 	listed atomic.Bool // FeatureMessageIDs is in the directory's features
+
+	inMemory atomic.Bool // the cluster is below the level of feature.IDRuns; stored under Store.mu
+	node     idmap.Node  // what the logs of all topics share
+}
+
+// init tells the logs what they may take, before the first opens.
+func (t *idTopics) init(s *Store) {
+	t.node.MemoryBytes, t.node.Sizes = s.c.IDBytes(), s.c.IDSizes
+	t.node.Permits = func() bool { return !t.inMemory.Load() }
+	t.node.List = func() error { return s.UseFeature(feature.IDRuns) }
+}
+
+// IDFill tells how near a partition of a topic is to rejecting new message ids, from 0 to 1: the share that it has of
+// its limit, or the share of their memory that the node's ids take, whichever is more. It takes no lock.
+func (s *Store) IDFill(t *Topic, l *plog.Log) float64 {
+	fill := float64(s.ids.node.Usage().MemoryBytes) / float64(s.c.IDBytes())
+	if most := t.Config.idMax(); most > 0 {
+		return max(fill, float64(l.IDStats().IDs)/float64(most))
+	}
+	return fill
+}
+
+// topicDefaults returns the defaults of topic settings at the cluster's feature level; under mu.
+func (s *Store) topicDefaults() TopicConfig {
+	d := s.defaults
+	if d.base == nil {
+		d = builtin
+	}
+	d.idsInMemory = s.ids.inMemory.Load()
+	return d
+}
+
+// followLevel lifts the default limit of ids from all topics once the cluster's level allows runs; under mu.
+func (s *Store) followLevel(state *meta.State) {
+	inMemory := !allows(state, feature.IDRuns)
+	if s.ids.inMemory.Swap(inMemory) != inMemory {
+		s.reconfigure(maps.Keys(s.cat.Load().ByName))
+	}
 }
 
 // IDGroup returns what the logs of a topic share, or nil if none of them has had a window since the start.
@@ -165,20 +218,8 @@ func checkIDs(old, c idmap.Config, n int32, internal bool) error {
 	return nil
 }
 
-// admitIDs is checkIDs for a topic that is created or changed, and tests its reservation on top of others that are
-// being made in the same call.
-func (s *Store) admitIDs(old, c idmap.Config, n int32, internal bool, others int64) error {
-	if err := checkIDs(old, c, n, internal); err != nil {
-		return err
-	}
-	if more := c.Reserved(int(n)) - old.Reserved(int(n)); more > 0 {
-		return s.reserveIDs(c, n, others+more)
-	}
-	return nil
-}
-
-// admitIDPartitions tests that a topic may grow to total partitions.
-func (s *Store) admitIDPartitions(t *Topic, total int32) error {
+// checkIDPartitions tests that a topic may grow to total partitions.
+func checkIDPartitions(t *Topic, total int32) error {
 	switch c := t.Config.IDs; {
 	case !c.On():
 		return nil
@@ -188,30 +229,7 @@ func (s *Store) admitIDPartitions(t *Topic, total int32) error {
 	case c.TopicWide() && total > idPartitionsMax:
 		return fmt.Errorf("%w: with %s=topic a topic has at most %d", ErrPartitions, idScopeSetting, idPartitionsMax)
 	}
-	return s.reserveIDs(t.Config.IDs, total, t.Config.IDs.Reserved(int(total)-len(t.parts)))
-}
-
-// reserveIDs tests that a single node has room for so many more bytes of ids. In a cluster, Cluster.Place tests that.
-func (s *Store) reserveIDs(c idmap.Config, partitions int32, more int64) error {
-	if s.cl != nil {
-		return nil
-	}
-
-	limit := s.c.IDBytes()
-	for _, t := range s.cat.Load().ByID {
-		more += t.Config.IDs.Reserved(len(t.parts))
-	}
-	if more > limit {
-		return &InvalidConfigError{idMaxSetting, fmt.Sprintf("the node's topics would reserve %d bytes for message ids "+
-			"(%d for each id of each partition), and sekali.dedup.memory.bytes is %d: %s",
-			more, idmap.BytesPerID, limit, c.Remedy(int64(partitions), more, limit))}
-	}
 	return nil
-}
-
-// reserving makes a transaction of a cluster one of those that reserve memory for ids, which exclude each other.
-func (t txn) reserving(state *meta.State) txn {
-	return txn{append(t.conds, asRead(state, createdKey)), append(t.ops, meta.Op{Key: createdKey, Value: []byte("{}")})}
 }
 
 // shareIDs tests new settings of a topic against the cluster, and adds to their transaction what a window or a

@@ -3,10 +3,15 @@ package store
 import (
 	"context"
 	"errors"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"sekali/batch"
+	"sekali/internal/feature"
+	"sekali/internal/idmap"
 	"sekali/internal/vfs"
 	"sekali/plog"
 )
@@ -43,13 +48,13 @@ func rejectsSetting(t *testing.T, err error, texts ...string) {
 }
 
 func TestSettingsOfMessageIDs(t *testing.T) {
-	n := mustStart(t, vfs.NewMem(), func(c *Config) { c.IDBytesMax = 48 * 1000 })
+	n := mustStart(t, vfs.NewMem(), func(c *Config) { c.IDBytesMax = 48 * 1000 }) // no topic reserves any of it
 	defer mustClose(t, n)
 	create := func(partitions int32, pairs ...string) error {
 		return n.s.Validate(NewTopic{Name: "new", Partitions: partitions, Config: TopicConfig{Set: idSet(pairs...)}})
 	}
 	rejectsSetting(t, create(1, "window.ms", "999"), "at least 1000")
-	rejectsSetting(t, create(1, "window.ms", "31d"), "2592000000")
+	rejectsSetting(t, create(1, "window.ms", "3651d"), "315360000000")
 	rejectsSetting(t, create(1, "header", ""), "1 to 256")
 	rejectsSetting(t, create(1, "header", "sekali-request"), "reserved")
 	rejectsSetting(t, create(65, "window.ms", "1h", "max.ids", "1"), "at most 64")
@@ -57,12 +62,8 @@ func TestSettingsOfMessageIDs(t *testing.T) {
 
 	wide := n.create(t, "wide", 2, idSet("window.ms", "1h", "max.ids", "300"))
 	n.create(t, "narrow", 1, idSet("window.ms", "1h", "max.ids", "100", "scope", "partition"))
-	rejectsSetting(t, create(2, "window.ms", "1h", "max.ids", "151"), "48096", "48000")
-	rejectsSetting(t, n.s.Alter(wide.ID, idSet("window.ms", "1h", "max.ids", "451")), "48096")
-	rejectsSetting(t, n.s.AddPartitions("wide", 4), "62400")
-	half := TopicConfig{Set: idSet("window.ms", "1h", "max.ids", "200")}
-	rejectsSetting(t, n.s.Validate(NewTopic{Name: "a", Partitions: 1, Config: half},
-		NewTopic{Name: "b", Partitions: 1, Config: half}), "52800")
+	ok(t, create(64, "window.ms", "3650d", "max.ids", "100000000"))
+	ok(t, n.s.AddPartitions("wide", 4))
 	for name, total := range map[string]int32{"wide": 65, "narrow": 2} {
 		if err := n.s.AddPartitions(name, total); !errors.Is(err, ErrPartitions) {
 			t.Errorf("%s with %d partitions: %v", name, total, err)
@@ -112,4 +113,65 @@ func TestIDsCountInAllPartitionsThatATopicHas(t *testing.T) {
 	if topics, _, err := ReadCatalog(state); err != nil || !topics[0].HadIDs || topics[0].Partitions != 3 {
 		t.Errorf("%+v, %v", topics, err)
 	}
+}
+
+func TestOnlyWhatAnEarlierReleaseWouldForgetListsIDRuns(t *testing.T) {
+	listed := func(fs vfs.FS) bool {
+		names, err := Features(fs, dataDir)
+		ok(t, err)
+		return slices.Contains(names, feature.IDRuns)
+	}
+
+	fs := vfs.NewMem()
+	n := mustStart(t, fs, nil)
+	id := n.create(t, "t", 1, idSet("window.ms", "30d")).ID
+	same(t, "with 30 days", []bool{listed(fs)}, false)
+	ok(t, n.s.Alter(id, idSet("window.ms", "31d")))
+	same(t, "with 31 days", []bool{listed(fs)}, true)
+	mustClose(t, n)
+
+	fs = vfs.NewMem()
+	n = mustStart(t, fs, func(c *Config) { c.IDSizes = idmap.Sizes{DefaultMax: 3} })
+	defer mustClose(t, n)
+	l := n.create(t, "t", 1, idSet("window.ms", "1h")).Partitions[0]
+	for i := range 4 {
+		_, err := appendID(l, strconv.Itoa(i))
+		ok(t, err)
+		same(t, "beyond the earlier limit", []bool{listed(fs)}, i == 3)
+	}
+}
+
+func TestAProtectedTopicKeepsItsLimitOfIDs(t *testing.T) {
+	n := mustStart(t, vfs.NewMem(), nil)
+	defer mustClose(t, n)
+	const limit, common = "sekali.dedup.max.ids", "sekali.protected=true sekali.dedup.window.ms=1h "
+
+	for i, c := range []struct {
+		has, gets string
+		allowed   bool
+	}{
+		{"", limit + "=100000000", false},
+		{limit + "=9", "", true},
+		{"sekali.dedup.when.full=forget", "sekali.dedup.when.full=forget " + limit + "=500001", true},
+		{"sekali.dedup.when.full=forget " + limit + "=500001", "sekali.dedup.when.full=forget", false},
+	} {
+		topic := n.create(t, "t"+strconv.Itoa(i), 1, pairsOf(common+c.has))
+		if err := n.s.Alter(topic.ID, pairsOf(common+c.gets)); (err == nil) != c.allowed {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+func TestRunsCountAsOpenFiles(t *testing.T) {
+	n := mustStart(t, vfs.NewMem(), func(c *Config) { c.FilesMax, c.IDSizes = 2000, idmap.Sizes{FirstRun: 2} })
+	defer mustClose(t, n)
+	l := n.create(t, "t", 1, idSet("window.ms", "1h")).Partitions[0]
+	before := n.s.ConnsMax()
+	for i := range 3 {
+		_, err := appendID(l, strconv.Itoa(i))
+		ok(t, err)
+	}
+
+	n.run(time.Minute)
+	same(t, "runs, and connections that they cost", []int{int(l.IDState().Runs), before - n.s.ConnsMax()}, 1, 1)
 }

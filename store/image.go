@@ -79,7 +79,7 @@ func (m *Image) take() (err error) {
 	for i, p := range m.parts {
 		p.imaged.Store(true)
 		plog.Tiered(logs[i]).Shorten(m.logs[i])
-		m.size += m.logs[i].Size()
+		m.size += m.logs[i].Size() + logs[i].IDState().RunBytes
 	}
 	m.state, m.rev, err = m.s.c.Meta.Snapshot(context.Background())
 	if err != nil {
@@ -107,7 +107,7 @@ func (m *Image) release(i int) {
 	}
 }
 
-// Size is about how many bytes Files puts: those of the segments.
+// Size is about how many bytes Files puts: those of the segments, and of the runs of message ids.
 func (m *Image) Size() int64 { return m.size }
 
 // Metadata returns the metadata of the copy.

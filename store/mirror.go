@@ -46,7 +46,10 @@ func mirroredIDs(old, c *TopicConfig) (idmap.Config, error) {
 	if old.Mirror == "" {
 		return ids, nil
 	}
-	if ids.On() && c.IDs.On() && c.IDs.MaxIDs < ids.MaxIDs {
+
+	// A copy keeps what its source keeps, unless it forgets at the limit or has only the table to keep ids in.
+	bounded := old.idMaxDefault() > 0 && c.idMaxDefault() > 0
+	if bounded && ids.On() && c.IDs.On() && c.idMax() < old.idMax() {
 		return ids, &InvalidConfigError{idMaxSetting, "it cannot be lowered while the topic belongs to a mirror, " +
 			"whose source may still remember that many ids"}
 	}

@@ -41,6 +41,7 @@ func Open(c Config) (*Store, error) {
 	s.cat.Store(&Catalog{ByName: map[string]*Topic{}, ByID: map[TopicID]*Topic{}})
 	s.openTimekeeper()
 	s.watchSpace()
+	s.ids.init(s)
 	s.load.Spares = newSpares(s)
 	s.wal.init(s)
 	s.sync = newSyncer(s)
@@ -361,7 +362,7 @@ func (s *Store) openWith(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Re
 		o.Replicated, o.LeadFrom, o.KeepTail = true, p.leadFrom, p.keepsTail()
 		o.Replaceable = !p.best.Load()
 	}
-	o.NextProducerID = s.nextPID
+	o.NextProducerID, o.IDNode = s.nextPID, &s.ids.node
 	o.Freshness = s.time.Freshness()
 	o.ProducerExpire = func() time.Duration { return s.tuning.Load().producerExpire }
 	if s.c.Hold != nil {

@@ -37,6 +37,22 @@ func mappedBy(partitions int32, c *TopicConfig) int64 {
 	return int64(partitions) * cmp.Or(c.segmentOverride, c.SegmentBytes)
 }
 
+// mappedFilters is the address space that the runs of a topic's message ids take.
+func mappedFilters(t *Topic) (bytes int64) {
+	if !t.Config.IDs.On() {
+		return 0
+	}
+	for _, l := range t.Partitions {
+		if l != nil {
+			bytes += l.IDState().FilterBytes
+		}
+	}
+	return bytes
+}
+
+// idRuns is how many runs of message ids are open. Each takes one file and one mapping.
+func (s *Store) idRuns() int { return int(s.ids.node.Usage().Runs) }
+
 // fitAddresses tests whether the address space holds so many more bytes beside the partitions there are. A part is
 // left for the heap and for sealed segments that are being read.
 func (s *Store) fitAddresses(more int64) error {
@@ -45,7 +61,7 @@ func (s *Store) fitAddresses(more int64) error {
 	}
 	need, have := more, s.c.AddressMax-min(s.c.AddressMax/addressOwnShare, addressOwnMax)
 	for _, t := range s.cat.Load().ByID {
-		need += mappedBy(int32(len(t.Partitions)), &t.Config)
+		need += mappedBy(int32(len(t.Partitions)), &t.Config) + mappedFilters(t)
 	}
 	if need <= have {
 		return nil
@@ -65,13 +81,13 @@ func (s *Store) mayOpen() error {
 }
 
 func (s *Store) fit(partitions, conns int) error {
-	sealed := SealedMax(s.c.FilesMax)
+	sealed, runs := SealedMax(s.c.FilesMax), s.idRuns()
 	for _, l := range []struct {
 		what      string
 		need, max int
 	}{
-		{"open files", partitions*filesPerPartition + conns + sealed + filesOwn, s.c.FilesMax},
-		{"memory mappings", partitions*mapsPerPartition + sealed + mapsOwn, s.c.MapsMax},
+		{"open files", partitions*filesPerPartition + conns + sealed + runs + filesOwn, s.c.FilesMax},
+		{"memory mappings", partitions*mapsPerPartition + sealed + runs + mapsOwn, s.c.MapsMax},
 	} {
 		if l.max > 0 && l.need > l.max {
 			return fmt.Errorf("%w: %d partitions need %d %s, the limit is %d", ErrTooMany, partitions, l.need, l.what, l.max)
@@ -86,7 +102,8 @@ func (s *Store) ConnsMax() int {
 		return 0
 	}
 	partitions := int(s.rooms.have.Load() + s.rooms.coming.Load())
-	return max(1, s.c.FilesMax-partitions*filesPerPartition-SealedMax(s.c.FilesMax)-filesOwn-s.clusterFiles())
+	taken := partitions*filesPerPartition + SealedMax(s.c.FilesMax) + s.idRuns() + filesOwn + s.clusterFiles()
+	return max(1, s.c.FilesMax-taken)
 }
 
 // SealedMax is how many sealed segments may be open at a time where so many files may be; 0: not known.

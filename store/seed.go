@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"sekali/internal/checkpoint"
+	"sekali/internal/feature"
+	"sekali/internal/idmap"
 	"sekali/internal/vfs"
 	"sekali/plog"
 )
@@ -65,6 +67,11 @@ func (s *Store) build(p *part, dir string, fill func(plog.PutFile) (Marks, error
 		}
 		if content == nil {
 			return vfs.IgnoreMissing(s.c.FS.Remove(path.Join(dir, name)))
+		}
+		if _, isRun := idmap.ParseRunName(name); isRun {
+			if err := s.UseFeature(feature.IDRuns); err != nil {
+				return err
+			}
 		}
 		return s.receive(path.Join(dir, name), size, content, buffer)
 	})

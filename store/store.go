@@ -21,6 +21,7 @@ import (
 
 	"sekali/internal/base/retention"
 	"sekali/internal/clock"
+	"sekali/internal/idmap"
 	"sekali/internal/kraft"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
@@ -62,6 +63,7 @@ type Config struct {
 	Conns           func() int    // connections there are, which take files too; nil: none. It must not call the store
 	Rand            io.Reader     // source of ids; nil: crypto/rand
 	IDBytesMax      int64         // sekali.dedup.memory.bytes; 0: IDBytesDefault
+	IDSizes         idmap.Sizes   // for tests: when message ids move into runs
 	Clean           CleanConfig
 	Scrub           ScrubConfig
 

@@ -16,10 +16,9 @@ func EditSettings(id TopicID, fn func(old map[string]string) (map[string]string,
 			return p, err
 		}
 
-		key, set, ids := configPrefix+t.Name, c.Set, c.IDs
+		key, set := configPrefix+t.Name, c.Set
 		p.conds = []meta.Cond{asRead(d.state, topicPrefix+t.Name), asRead(d.state, key)}
 		p.ops = []meta.Op{setOp(key, c.stored())}
-		p.reserves = ids.On() && ids != t.Config.IDs
 		p.committed = func() { s.warnNoEffect(t.Name, t.Config.Set, set) }
 
 		if s.cl != nil {
@@ -70,7 +69,7 @@ func EditPartitions(name string, total int32, assignment [][]int32) Edit {
 		if total <= have || total > PartitionsMax {
 			return p, fmt.Errorf("%w: the topic has %d, %d were asked for", ErrPartitions, have, total)
 		}
-		if err := d.s.admitIDPartitions(t, total); err != nil {
+		if err := checkIDPartitions(t, total); err != nil {
 			return p, err
 		}
 
@@ -83,7 +82,6 @@ func EditPartitions(name string, total int32, assignment [][]int32) Edit {
 			return p, err
 		}
 
-		p.reserves = t.Config.IDs.On() // a change that sets a window rewrites the record, so this one has seen it
 		p.growth = &growth{Placement{Topic: name, ID: t.ID, Internal: t.Internal, First: have, Count: total - have,
 			Assignment: assignment, Settings: t.Config.Set, MinISR: t.Config.StatedMinISR()}, t.Config}
 		p.txn, err = rewrite(d.state, t, "partitions", total)

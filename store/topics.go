@@ -224,7 +224,7 @@ func (s *Store) validate(in []NewTopic) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	seen := map[string]bool{}
-	total, mapped, reserved := 0, int64(0), int64(0)
+	total, mapped := 0, int64(0)
 	for _, n := range in {
 		err := CheckName(n.Name)
 		if err == nil && seen[n.Name] {
@@ -248,8 +248,7 @@ func (s *Store) validate(in []NewTopic) error {
 			err = s.room(total, mapped)
 		}
 		if err == nil {
-			err = s.admitIDs(builtin.IDs, config.IDs, n.Partitions, n.Internal, reserved)
-			reserved += config.IDs.Reserved(int(n.Partitions))
+			err = checkIDs(builtin.IDs, config.IDs, n.Partitions, n.Internal)
 		}
 		if err != nil {
 			return &TopicError{n.Name, err}
@@ -336,7 +335,7 @@ func (s *Store) resolveUpdate(id TopicID, fn func(map[string]string) (map[string
 		ids, err = mirroredIDs(&t.Config, &c)
 	}
 	if err == nil {
-		err = s.admitIDs(ids, c.IDs, int32(len(t.parts)), t.Internal, 0)
+		err = checkIDs(ids, c.IDs, int32(len(t.parts)), t.Internal)
 	}
 	return t, c, err
 }

@@ -151,6 +151,7 @@ func (s *Store) absorb(state *meta.State, c meta.Change) []string {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.followLevel(state)
 	maps.Copy(s.sets, sets)
 	for _, name := range names {
 		s.absorbTopic(name, topics[name])

@@ -51,7 +51,7 @@ var helpTexts = kong.Vars{
 	"cluster_status":      "Show nodes, etcd and partitions; exit 0 healthy, 1 not, 2 no status.",
 	"topic_set":           "A topic setting; may be repeated. Also --config.",
 	"topic_partitions":    "Number of partitions; -1: the daemon's num.partitions.",
-	"topic_dedup":         "Drop a record whose message id was stored within this time, from 1s to 30d.",
+	"topic_dedup":         "Drop a record whose message id was stored within this time, from 1s to 3650d.",
 	"topic_unset":         "Take a setting back to the daemon's default; may be repeated.",
 
 	"client_b": "Where the daemon listens; by default $$SEKALI_BOOTSTRAP, then bootstrap.servers of " +

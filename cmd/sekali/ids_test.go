@@ -50,7 +50,7 @@ func TestIDFromKey(t *testing.T) {
 	x.feeds("", exitUsage, "produce plain --id-from-key", "--key-separator")
 	x.feeds("", exitUsage, "topic create pay --dedup 3600", "--dedup")
 	x.feeds("", exitUsage, "topic create pay --dedup 0s", "--dedup")
-	x.feeds("", exitUsage, "topic create pay --dedup 31d", "--dedup")
+	x.feeds("", exitUsage, "topic create pay --dedup 3651d", "--dedup")
 	x.feeds("", exitFailed, "topic create pay --dedup 1h --set sekali.dedup.window.ms=5000", "leave out one")
 	x.must("topic", "create", "pay", "--dedup", "1h", "--set", "sekali.dedup.header=ce_id")
 	if got := x.must("topic", "describe", "pay"); !strings.Contains(got, "3600000") {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -12,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
-var jobSettings = []string{"transaction.two.phase.commit.enable=true", "sekali.dedup.memory.bytes=50000000"}
+var jobSettings = []string{"transaction.two.phase.commit.enable=true"}
 
 // shows runs a command whose output has want in it, with any spacing.
 func (x *tools) shows(want string, words ...string) {
@@ -187,11 +186,5 @@ func idJobs(x *tools) {
 	if strings.Contains(first, "duplicate") || !strings.Contains(second, "2 records were duplicates") {
 		x.t.Errorf("first %q, then %q", first, second)
 	}
-	create := []string{"topic", "create", "big", "-p", "3", "--dedup", "1h"}
-	_, _, errs := x.run(create...)
-	if fits := regexp.MustCompile(`max\.ids=\d+`).FindString(errs); fits != "max.ids=180555" {
-		x.t.Fatal(errs)
-	}
-	x.refused("memory.bytes=50000064", append(create, "-c", "sekali.dedup.max.ids=180556")...)
-	x.must(append(create, "-c", "sekali.dedup.max.ids=180555")...)
+	x.must("topic", "create", "big", "-p", "64", "--dedup", "3650d")
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sekali/internal/cli/confirm"
+	"sekali/internal/feature"
 	"sekali/internal/protect"
 	"sekali/internal/tier/tierstatus"
 	"sekali/store"
@@ -147,8 +148,8 @@ const idWindowSetting = store.IDSettingPrefix + "window.ms"
 
 // Validate is called by the parser, so what it rejects is a usage error.
 func (c *topicCreateCmd) Validate() error {
-	if c.Dedup != nil && (*c.Dedup < time.Second || *c.Dedup > 30*24*time.Hour) {
-		return errors.New("--dedup is a time from 1s to 30d")
+	if c.Dedup != nil && (*c.Dedup < time.Second || *c.Dedup > feature.IDWindowMax) {
+		return errors.New("--dedup is a time from 1s to 3650d")
 	}
 	if c.Replicas != nil && *c.Replicas < 1 {
 		return errors.New("--replicas must be at least 1")
@@ -213,8 +214,8 @@ type topicAlterCmd struct {
 
 // Validate is called by the parser, so what it rejects is a usage error.
 func (c *topicAlterCmd) Validate() error {
-	if c.Dedup != nil && *c.Dedup != 0 && (*c.Dedup < time.Second || *c.Dedup > 30*24*time.Hour) {
-		return errors.New("--dedup is 0, or a time from 1s to 30d")
+	if c.Dedup != nil && *c.Dedup != 0 && (*c.Dedup < time.Second || *c.Dedup > feature.IDWindowMax) {
+		return errors.New("--dedup is 0, or a time from 1s to 3650d")
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ async function busy(node) {
   const at = node.console;
   await visit('transactions', `${at}/transactions`, 'transfers-1', 'Groups that wait settlement');
   await visit('topics', `${at}/topics`, 'payments');
-  await visit('topic', await linkTo('payments'), 'Fullest id table', 'settlement');
+  await visit('topic', await linkTo('payments'), 'Message ids', 'settlement');
   await visit('records', `${at}/records?topic=transfers`, 'committed', 'abort marker', 'open transaction', '"pay-2"');
   await visit('admin-records', `${node.admin}/records?topic=transfers`, 'no keys, values or headers', /^(?!.*pay-2)/);
   await visit('groups', `${at}/groups`, 'settlement Stable');

@@ -82,31 +82,6 @@ func TestListsShareTheirCommits(t *testing.T) {
 	}
 }
 
-// Each entry fits by itself, but not both.
-func TestListKeepsTheLimitOfMessageIDs(t *testing.T) {
-	t.Parallel()
-	limit := func(c *Config) {
-		if err := c.Set("sekali.dedup.memory.bytes", "6000000"); err != nil {
-			t.Fatal(err)
-		}
-	}
-	cluster, single := startTrio(t, limit), startNode(t, limit)
-	req := &kmsg.IncrementalAlterConfigsRequest{}
-	for _, name := range numberedNames(2) {
-		cluster.create(name, 1, 1, 2, 3)
-		single.topic(name, 1, nil)
-		req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{
-			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-				{Name: "sekali.dedup.window.ms", Value: new("60000")}, {Name: "sekali.dedup.max.ids", Value: new("100000")}}})
-	}
-	for _, n := range []*node{single.node, cluster.node(1)} {
-		if codes := entryCodes(call[kmsg.Response](t, n.dial(), req)); codes[0] != 0 || codes[1] == 0 {
-			t.Errorf("the codes are %v", codes)
-		}
-	}
-}
-
 func TestWrongAssignmentHoldsUpNoOtherTopic(t *testing.T) {
 	t.Parallel()
 	c, req := startTrio(t, nil), &kmsg.CreatePartitionsRequest{}

@@ -2,14 +2,12 @@ package broker
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/broker/api"
 	"sekali/internal/cluster"
 	"sekali/internal/testkit/rawclient"
 	"sekali/store"
@@ -162,26 +160,5 @@ func TestFollowersForgetWhatTheirLeaderHas(t *testing.T) {
 	})
 	if names, err := store.Features(c.disks[2], "/data"); !slices.Contains(names, store.FeatureMessageIDs) {
 		t.Errorf("a follower's features: %q, %v", names, err)
-	}
-}
-
-func TestEveryReplicaNeedsRoomForItsIDs(t *testing.T) {
-	c := startIDTrio(t, func(c *Config) {
-		if c.Cluster.NodeID == 3 {
-			c.Store.IDBytesMax = 48_000
-		}
-	})
-	c.createWith("t", 1, dedupFor(1001), 1, 2)
-	c.createWith("small", 1, dedupFor(10), 1, 3)
-	moved := c.askMove(moveRequest("t", 1, 3))
-	created := createOn(c.node(1), kmsg.CreateTopicsRequestTopic{Topic: "u", NumPartitions: 1, ReplicationFactor: 3,
-		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "sekali.dedup.window.ms", Value: new("1h")}}})
-	changed := api.RefuseErr(c.node(1).store.Alter(c.node(1).store.Catalog().ByName["small"].ID, dedupFor(1001)))
-	for _, no := range []api.Refused{
-		{Code: moved.ErrorCode, Why: *moved.ErrorMessage}, {Code: created.ErrorCode, Why: *created.ErrorMessage}, *changed,
-	} {
-		if no.Code != kerr.InvalidConfig.Code || !strings.Contains(no.Why, "on node 3") {
-			t.Errorf("%+v", no)
-		}
 	}
 }

@@ -133,7 +133,7 @@ func TestProducersAreCounted(t *testing.T) {
 		t.Errorf("counted %+v, want %+v", s.Total, want)
 	}
 	n.page("producer?key="+string(s.Key)).has("status 200", "UNKNOWN_TOPIC_OR_PARTITION", "by message id 1")
-	n.page("topic?name=t").has("Fullest id table 4 % of 100", "sekali.dedup.max.ids 100")
+	n.page("topic?name=t").has("Message ids 4 the fullest partition has 4 % of 100", "sekali.dedup.max.ids 100")
 	awaitPage(n, "/metrics", `sekali_client_record_retry_rate{client_id="`+s.Client.ID+`"} 2.5`)
 	if strings.Contains(adminPage(n, "/metrics"), "sekali_client_record_error_rate") {
 		t.Error("a rate that was not reported is exported")

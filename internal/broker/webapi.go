@@ -6,6 +6,8 @@ import (
 	"sekali/auth"
 	"sekali/internal/access/audit"
 	"sekali/internal/broker/api"
+	"sekali/internal/cluster"
+	"sekali/internal/feature"
 	"sekali/internal/idmap"
 	webapi "sekali/internal/web/api"
 	"sekali/internal/web/console"
@@ -22,8 +24,9 @@ func (s *Server) newAPI() *webapi.API {
 		},
 		Front: s.front, Clock: s.clk, Pool: s.pool, Console: console.Path,
 		Upgraded: s.upgraded, Warn: s.complaints.Warn, MaySomewhere: s.authorizer.MaySomewhere,
-		CatchUp: func() bool { return !s.clustered || s.core.CatchUp(c.Timeout) },
-		Release: func(n int64) { s.budget.release(&charge{n: n}) },
+		HasIDRuns: func() bool { return cluster.LevelOf(s.core.View()) >= feature.Named(feature.IDRuns).Level },
+		CatchUp:   func() bool { return !s.clustered || s.core.CatchUp(c.Timeout) },
+		Release:   func(n int64) { s.budget.release(&charge{n: n}) },
 		May: func(by audit.Actor, op auth.Operation, kind auth.ResourceType, name string) bool {
 			if s.authorizer.May(auth.Principal{Name: by.Principal, Host: by.Host}, op, kind, name) {
 				return true

@@ -134,26 +134,3 @@ func TestHTTPWarnsOfAnExpiredTimestamp(t *testing.T) {
 		}
 	}
 }
-
-func TestHTTPWritesBesideManyIDs(t *testing.T) {
-	body := writesTo("t", sizedRecords(1, 1))
-	n, w := startWeb(t)
-	n.topic("t", 44, hourWindow)
-	w.want(200, "", postWrites, body, keyed("k"))
-
-	c := startIDTrio(t, func(c *Config) {
-		withHTTP(c)
-		securitySet(t, "sekali.dedup.memory.bytes=60000000")(c)
-	})
-	c.createWith("t", 2, hourWindow)
-	if got := c.node(1).webClient().insist(postWrites, body, keyed("k")); got.status != 200 {
-		t.Errorf("on a cluster: %v", got)
-	}
-
-	n, w = startWeb(t, "sekali.dedup.memory.bytes=24000000")
-	n.topic("t", 1, hourWindow)
-	got := w.want(507, "raise sekali.dedup.memory.bytes", postWrites, body, keyed("k"))
-	if got.header.Get("Retry-After") != "" {
-		t.Error("a retry is advised")
-	}
-}

@@ -102,7 +102,6 @@ type Config struct {
 	// cluster's stored settings have them. A MinISR of 0 is not set.
 	MinISR  int
 	Unclean bool
-	IDBytes int64 // sekali.dedup.memory.bytes; 0: no limit
 	Timers  Timers
 	// Fatal is called once if the node must stop, with ErrSuperseded or ErrLevel wrapped. It must not block.
 	Fatal func(error)

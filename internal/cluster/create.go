@@ -30,19 +30,12 @@ type newKey struct {
 
 // newKeys places several topics so that their leaders are even together.
 func (y policy) newKeys(v *View, placements []Placement) (keys []newKey, factor int, err error) {
-	taken, reserved := takenSeats(v), reservation{}
+	taken := takenSeats(v)
 	for i := range placements {
 		p := &placements[i]
 		records, err := y.place(v, p, taken)
-
-		// reserved adds up the memory for message ids over all the placements, since they need room together.
-		if ids := p.ids(v.Topic(p.Name)); err == nil && ids.On() {
-			own := reservation{}
-			for _, r := range records {
-				reserved.add(r.Replicas, ids.Reserved(1))
-				own.add(r.Replicas, 1)
-			}
-			err = reserved.check(v, ids, own)
+		if err == nil && p.ids(v.Topic(p.Name)).On() {
+			err = v.CheckIDs()
 		}
 		if err != nil {
 			return nil, 0, &PlacementError{Topic: p.Name, Err: err}

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -19,14 +18,9 @@ import (
 // ErrIDs rejects a change that the cluster cannot make for a topic with message ids.
 var ErrIDs = errors.New("message ids")
 
-const (
-	// reservedKey is written by everything that reserves memory for ids, so that no two count on the same room. The
-	// store writes it too, with every creation of topics.
-	reservedKey = "created"
-	// gatherPause is the least time between two gatherings of a topic: a leader that has resigned from one partition may
-	// be the only one that could lead all.
-	gatherPause = 2 * time.Second
-)
+// gatherPause is the least time between two gatherings of a topic: a leader that has resigned from one partition may be
+// the only one that could lead all.
+const gatherPause = 2 * time.Second
 
 // parseIDs reads what placement needs of a topic's settings, which the store has checked.
 func parseIDs(set map[string]string) (c idmap.Config) {
@@ -36,8 +30,6 @@ func parseIDs(set map[string]string) (c idmap.Config) {
 		return idmap.Config{}
 	}
 
-	most, _ := strconv.Atoi(value("max.ids"))
-	c.MaxIDs = cmp.Or(most, idmap.MaxIDsDefault)
 	c.PerPartition = value("scope") == "partition"
 	return c
 }
@@ -188,43 +180,6 @@ func checkWhole(v *View, r *Reassignment, all []Reassignment) error {
 	return nil
 }
 
-// reservation is bytes for message ids, by node.
-type reservation map[int32]int64
-
-func (r reservation) add(replicas []int32, bytes int64) {
-	for _, id := range replicas {
-		r[id] += bytes
-	}
-}
-
-// check tests that each node which is to reserve more has room for it, beside what its replicas have reserved.
-// own counts the replicas of the topic with the settings ids, so that the error can name a size that fits.
-func (r reservation) check(v *View, ids idmap.Config, own reservation) error {
-	if len(r) > 0 && v.Level() < LevelBeyondKafka {
-		return fmt.Errorf("%w need the feature level %d, and the cluster has %d: every node must have started with "+
-			"this release", ErrIDs, LevelBeyondKafka, v.Level())
-	}
-
-	for _, id := range slices.Sorted(maps.Keys(r)) {
-		n, total := v.Node(id), r[id]
-		if n == nil || n.record.IDBytes == 0 || total <= 0 {
-			continue
-		}
-
-		for t := range v.Topics() {
-			for i := 0; t.ids.On() && i < len(t.Partitions); i++ {
-				total += t.ids.Reserved(one(t.Partitions[i] != nil && t.Partitions[i].HasReplica(id)))
-			}
-		}
-		if total > n.record.IDBytes {
-			return fmt.Errorf("%w would reserve %d bytes on node %d (%d for each of sekali.dedup.max.ids, in each "+
-				"replica), and its sekali.dedup.memory.bytes is %d: %s",
-				ErrIDs, total, id, idmap.BytesPerID, n.record.IDBytes, ids.Remedy(own[id], total, n.record.IDBytes))
-		}
-	}
-	return nil
-}
-
 // ids returns the settings of message ids that new partitions get.
 func (p *Placement) ids(t *Topic) idmap.Config {
 	if t != nil {
@@ -233,42 +188,11 @@ func (p *Placement) ids(t *Topic) idmap.Config {
 	return parseIDs(p.Settings)
 }
 
-// reserveMove makes a reassignment of a partition's unit, decided as c, conditional on the room for its new replicas.
-func reserveMove(v *View, r *Reassignment, c *change) (*change, error) {
-	t := v.TopicByID(r.TP.Topic)
-	if c == nil || !t.ids.On() {
-		return c, nil
+// CheckIDs tests that a topic can have message ids: every node must know them. The error wraps ErrIDs.
+func (v *View) CheckIDs() error {
+	if v.Level() < LevelBeyondKafka {
+		return fmt.Errorf("%w need the feature level %d, and the cluster has %d: every node must have started with "+
+			"this release", ErrIDs, LevelBeyondKafka, v.Level())
 	}
-
-	more, own := reservation{}, reservation{}
-	for _, p := range t.unit(r.TP.Partition) {
-		more.add(without(r.Replicas, p.Replicas), t.ids.Reserved(1))
-		own.add(without(r.Replicas, p.Replicas), 1)
-	}
-	if err := more.check(v, t.ids, own); err != nil {
-		return nil, err
-	}
-
-	return c.join(v.put(reservedKey, []byte("{}"))), nil
-}
-
-// CheckIDs tests that a topic can get these settings: the feature level, and the memory on each node that has, or is to
-// get, a replica. The error wraps ErrIDs.
-func (v *View) CheckIDs(id [16]byte, set map[string]string) error {
-	t, ids := v.TopicByID(id), parseIDs(set)
-	if t == nil || !ids.On() {
-		return nil
-	}
-
-	more, own := reservation{}, reservation{}
-	u := t.placed()
-	for _, p := range u {
-		more.add(p.Replicas, ids.Reserved(1)-t.ids.Reserved(1))
-		own.add(p.Replicas, 1)
-		if ids.TopicWide() { // the partition will move to the replicas of the first
-			more.add(without(u[0].Target(), p.Replicas), ids.Reserved(1))
-		}
-	}
-
-	return more.check(v, ids, own)
+	return nil
 }

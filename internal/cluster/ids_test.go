@@ -9,24 +9,21 @@ import (
 	"time"
 )
 
-func idSettings(maxIDs int, scope string) map[string]string {
-	return map[string]string{"sekali.dedup.window.ms": "60000", "sekali.dedup.max.ids": fmt.Sprint(maxIDs),
-		"sekali.dedup.scope": scope}
+func idSettings(scope string) map[string]string {
+	return map[string]string{"sekali.dedup.window.ms": "60000", "sekali.dedup.scope": scope}
 }
 
-// idFixture has four nodes with room for 1000 ids each, and the topic "t" of three partitions with 100 each.
+// idFixture has four nodes, and the topic "t" of three partitions with message ids.
 func idFixture(t *testing.T, factor int) *fixture {
 	f := newFixture(t)
 	f.policy.nodes = 4
 	for id := int32(1); id <= 4; id++ {
-		r := f.record("old")
-		r.IDBytes = 48_000
-		f.must(register(f.v, id, r, false))
+		f.must(register(f.v, id, f.record("old"), false))
 		f.up(id)
 	}
 	f.converge()
-	f.place(Placement{Name: "t", ID: idOf("t"), Count: 3, Factor: factor, Settings: idSettings(100, "topic")})
-	f.set(configPrefix+"t", string(encode(idSettings(100, "topic"))))
+	f.place(Placement{Name: "t", ID: idOf("t"), Count: 3, Factor: factor, Settings: idSettings("topic")})
+	f.set(configPrefix+"t", string(encode(idSettings("topic"))))
 	f.write(topicOp("t", idOf("t"), 3, "active"))
 	return f
 }
@@ -64,13 +61,13 @@ func TestATopicWithIDsIsPlacedOnOneList(t *testing.T) {
 	equal(t, "replicas", f.idReplicas(), "[1 2 3] [1 2 3] [1 2 3] [1 2 3]")
 	for _, p := range []Placement{
 		{Name: "t", ID: idOf("t"), First: 4, Count: 1, Assignment: [][]int32{{2, 1, 3}}},
-		{Name: "u", Count: 2, Assignment: [][]int32{{1, 2}, {1, 3}}, Settings: idSettings(1, "topic")},
+		{Name: "u", Count: 2, Assignment: [][]int32{{1, 2}, {1, 3}}, Settings: idSettings("topic")},
 	} {
 		if _, _, err := f.policy.newKeys(f.v, []Placement{p}); !errors.Is(err, ErrAssignment) {
 			t.Errorf("%v: %v", p.Assignment, err)
 		}
 	}
-	keys, _, err := f.policy.newKeys(f.v, []Placement{{Name: "u", Count: 2, Settings: idSettings(1, "partition")}})
+	keys, _, err := f.policy.newKeys(f.v, []Placement{{Name: "u", Count: 2, Settings: idSettings("partition")}})
 	if err != nil || keys[0].record.Leader == keys[1].record.Leader {
 		t.Errorf("scope partition: %+v, %v", keys, err)
 	}
@@ -156,38 +153,22 @@ func TestATopicThatGetsAWindowIsMovedTogether(t *testing.T) {
 	f := newFixture(t)
 	f.converge()
 	f.create("t", 3, 3)
-	f.set(configPrefix+"t", string(encode(idSettings(100, "topic"))))
+	f.set(configPrefix+"t", string(encode(idSettings("topic"))))
 	f.converge()
 	f.gatherer()(0)
 	equal(t, "replicas", f.idReplicas(), "[1 2 3] [1 2 3] [1 2 3]")
 	equal(t, "leaders", f.idLeaders(), "1 1 1")
 }
 
-func TestEachReplicaReservesMemoryForIDs(t *testing.T) {
+func TestIDsNeedTheirLevel(t *testing.T) {
 	f := idFixture(t, 3)
-	rejected := func(err error, text string) {
-		t.Helper()
-		if !errors.Is(err, ErrIDs) || !strings.Contains(err.Error(), text) {
-			t.Errorf("%v, want %q", err, text)
-		}
-	}
-	on := func(name string, node int32, ids int) Placement {
-		return Placement{Name: name, ID: idOf(name), Count: 1, Assignment: [][]int32{{node}},
-			Settings: idSettings(ids, "partition")}
-	}
-	_, _, err := f.policy.newKeys(f.v, []Placement{on("a", 2, 400), on("b", 2, 301)})
-	rejected(err, "48048 bytes on node 2")
-	equal(t, "change", f.v.CheckIDs(idOf("t"), idSettings(333, "topic")), nil)
-	rejected(f.v.CheckIDs(idOf("t"), idSettings(334, "topic")), "is 48000")
-
-	f.place(on("u", 4, 701))
-	f.set(configPrefix+"u", string(encode(idSettings(701, "partition"))))
-	f.write(topicOp("u", idOf("u"), 1, "active"))
-	to := []int32{4, 2, 3}
-	rejected(f.reassignAll(to, to, to), "48048 bytes on node 4")
+	equal(t, "at the highest level", f.v.CheckIDs(), nil)
 
 	f.set(levelKey, `{"level":1}`)
-	_, _, err = f.policy.newKeys(f.v, []Placement{on("a", 2, 1)})
-	rejected(err, "feature level 2")
-	rejected(f.v.CheckIDs(idOf("t"), idSettings(1, "topic")), "feature level 2")
+	_, _, err := f.policy.newKeys(f.v, []Placement{{Name: "a", ID: idOf("a"), Count: 1, Settings: idSettings("topic")}})
+	for _, err := range []error{err, f.v.CheckIDs()} {
+		if !errors.Is(err, ErrIDs) || !strings.Contains(err.Error(), "feature level 2") {
+			t.Errorf("at level 1: %v", err)
+		}
+	}
 }

@@ -76,8 +76,6 @@ type nodeRecord struct {
 	Rack        string     `json:"rack,omitempty"`
 	LevelMin    int        `json:"level_min"`
 	LevelMax    int        `json:"level_max"`
-	// IDBytes is sekali.dedup.memory.bytes; 0: no limit is known.
-	IDBytes int64 `json:"id_bytes,omitzero"`
 	// Emptied is set from the first start on another directory until the node has left every ISR.
 	Emptied bool `json:"emptied,omitzero"`
 	// Lineage is the node epoch whose proofs this start has kept over orderly stops; 0: none.

@@ -209,16 +209,12 @@ func (y policy) alterUnit(v *View, r *Reassignment, all []Reassignment) (*change
 	if err := checkWhole(v, r, all); err != nil {
 		return nil, err
 	}
-	c, err := v.decide(r.TP, func(v *View, p *Partition) (*change, error) { return y.alter(v, p, r) })
-	if err != nil {
-		return nil, err
-	}
-	return reserveMove(v, r, c)
+	return v.decide(r.TP, func(v *View, p *Partition) (*change, error) { return y.alter(v, p, r) })
 }
 
 // Reassign begins or cancels reassignments; the controller finishes them. Each result is nil once the view shows the
-// change, or wraps ErrUnknownPartition, ErrAssignment, ErrFactor, ErrNoReassignment, ErrLastCopy, ErrIDs, ErrClosed or
-// the context's error.
+// change, or wraps ErrUnknownPartition, ErrAssignment, ErrFactor, ErrNoReassignment, ErrLastCopy, ErrClosed or the
+// context's error.
 func (a *Agent) Reassign(ctx context.Context, requests []Reassignment) []error {
 	steps, requests := make([]step, len(requests)), slices.Clone(requests)
 	for i, r := range requests {

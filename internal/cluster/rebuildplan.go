@@ -14,7 +14,7 @@ const (
 	blockedUnclean = "an election went without the missing copy, which may have records that the others lack"
 	blockedDamage  = "it is damaged, and the missing copy may be intact"
 	blockedNodes   = "every running node has a replica already"
-	blockedSpace   = "the other nodes are cordoned or leaving, or lack disk space or memory for message ids"
+	blockedSpace   = "the other nodes are cordoned or leaving, or lack disk space"
 	blockedFull    = "the disk of its new replica is full, and no other node can take it"
 )
 
@@ -127,7 +127,7 @@ func (l *layout) unplaced(u *balance.Unit, gone int32) string {
 // beginRebuild begins the next moves of a plan. They are ordinary reassignments, which drop the old replica only when
 // the new one is in sync. None is written if any node has come or gone since the view.
 func (y policy) beginRebuild(v *View, steps []RebuildStep) (changes []*change) {
-	free, reserves := vacateMoves, false
+	free := vacateMoves
 	for _, s := range steps {
 		free -= one(s.Begun)
 	}
@@ -139,14 +139,12 @@ func (y policy) beginRebuild(v *View, steps []RebuildStep) (changes []*change) {
 
 	for _, s := range steps {
 		t := v.TopicByID(s.TP.Topic)
-		secondReservation := reserves && t.ids.On() // a transaction has only one
-		if free <= 0 || s.Begun || s.Blocked != "" || secondReservation {
+		if free <= 0 || s.Begun || s.Blocked != "" {
 			continue
 		}
 
 		set := y.settingsOf(v, t.settings)
 		c, _ := v.decide(s.TP, func(v *View, p *Partition) (*change, error) { return retarget(v, p, s.To, set, true) })
-		c, _ = reserveMove(v, &Reassignment{TP: s.TP, Replicas: s.To}, c)
 		if c == nil { // a later view may allow it
 			continue
 		}
@@ -154,7 +152,6 @@ func (y policy) beginRebuild(v *View, steps []RebuildStep) (changes []*change) {
 		c.conds = append(c.conds, sameNodes...)
 		c.events |= rebuilding
 		changes = append(changes, c)
-		reserves = reserves || t.ids.On()
 		free -= len(t.unit(s.TP.Partition))
 	}
 	return changes

@@ -152,17 +152,15 @@ func (d disks) unit(r *row) *balance.Unit {
 	u := &balance.Unit{Replicas: r.replicas, Holders: r.unit[0].Replicas}
 	for _, p := range r.unit {
 		u.Disk += d.size(p)
-		u.Memory += r.topic.ids.Reserved(1)
 	}
 	return u
 }
 
 // nodes describes a layout's nodes to the planner. What a replica has yet to copy is not free.
 func (d disks) nodes(l *layout) []balance.Node {
-	owed, reserved := map[int32]int64{}, reservation{}
+	owed := map[int32]int64{}
 	for _, r := range l.rows {
 		for _, p := range r.unit {
-			reserved.add(p.Replicas, r.topic.ids.Reserved(1))
 			for _, id := range p.Replicas {
 				owed[id] += d.size(p) - d[id].sizes[p.TP]
 			}
@@ -174,7 +172,7 @@ func (d disks) nodes(l *layout) []balance.Node {
 		n := l.v.Node(id)
 		nodes[i] = balance.Node{
 			ID: id, Rack: n.Rack, Closed: d[id].full || n.Draining || l.v.Vacating(id) || slices.Contains(l.cordoned, id),
-			Free: balance.Cost{Disk: d[id].free - owed[id], Memory: cmp.Or(n.record.IDBytes, unlimited) - reserved[id]},
+			Free: d[id].free - owed[id],
 		}
 	}
 	return nodes

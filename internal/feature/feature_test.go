@@ -102,6 +102,13 @@ func TestSettingsAreRefusedBelowTheirLevel(t *testing.T) {
 	if err := errors.Join(CheckTopic(6, nil, protected), CheckTopic(5, protected, protected)); err != nil {
 		t.Error(err)
 	}
+
+	for _, window := range []string{"2592000001", " 31d"} {
+		refused(CheckTopic(6, nil, map[string]string{idWindow: window}), idWindow+" above 30 days", 7)
+	}
+	if err := CheckTopic(6, nil, map[string]string{idWindow: "30d"}); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestTheManualHasTheLevels(t *testing.T) {

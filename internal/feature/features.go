@@ -14,6 +14,7 @@ const (
 	ClusterLevel6 = "cluster-level-6"
 	ClusterLevel7 = "cluster-level-7"
 	MessageIDs    = "message-ids"
+	IDRuns        = "id-runs"
 	Prepared      = "prepared-transactions"
 	OwnSettings   = "group-settings"
 	MixedGroups   = "mixed-groups"
@@ -70,6 +71,11 @@ var All = []Feature{
 
 	{Name: MessageIDs, Kind: Listed, Level: 2, Adds: "message ids",
 		When: "a topic has had `sekali.dedup.window.ms`"},
+
+	{Name: IDRuns, Kind: OfSettings, Level: 7,
+		Adds:  "[message ids](message-ids.md) without a limit, and a window of over 30 days",
+		When:  "a partition has kept [message ids in runs](message-ids.md), or a topic has had a window of over 30 days",
+		Topic: hasLongWindow, Setting: idWindow + " above 30 days"},
 
 	{Name: Prepared, Kind: Listed, Level: 2, Adds: "prepared transactions",
 		When: "the first `sekali txn recover`; on a cluster node, the first start with " +

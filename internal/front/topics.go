@@ -279,17 +279,28 @@ func (c Caller) configure(ctx context.Context, of resource, settings map[string]
 		return err
 	}
 
-	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: of.kind, ResourceName: of.name}
+	var changes []kmsg.IncrementalAlterConfigsRequestResourceConfig
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if value, known := now[name]; !known || value != settings[name] {
-			r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{
 				Name: name, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(settings[name])})
 		}
 	}
-	if r.Configs == nil {
+	if changes == nil {
 		return nil
 	}
+	return c.alter(ctx, of, changes, dry)
+}
 
+// UnsetTopicSetting returns one setting of a topic to its default.
+func (c Caller) UnsetTopicSetting(ctx context.Context, topic, name string) error {
+	unset := []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete}}
+	return c.alter(ctx, resource{kmsg.ConfigResourceTypeTopic, "topic", topic}, unset, false)
+}
+
+func (c Caller) alter(ctx context.Context, of resource, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig,
+	dry bool) error {
+	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: of.kind, ResourceName: of.name, Configs: changes}
 	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{r}}
 	req.ValidateOnly = dry
 	return admin(ctx, c, req, 0, func(resp *kmsg.IncrementalAlterConfigsResponse) *Error {

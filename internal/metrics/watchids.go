@@ -1,6 +1,9 @@
 package metrics
 
 import (
+	"time"
+
+	"sekali/internal/idmap"
 	"sekali/internal/metrics/series"
 	"sekali/plog"
 	"sekali/store"
@@ -11,6 +14,8 @@ type idCollector struct {
 	store                          *store.Store
 	duplicates, refused, forgotten *series.Desc
 	ids, fill, oldest              *series.Desc
+	runs, runBytes, filterBytes    *series.Desc
+	pageReads                      *series.Desc
 }
 
 func newIDCollector(s *store.Store) *idCollector {
@@ -24,8 +29,13 @@ func newIDCollector(s *store.Store) *idCollector {
 		refused:   desc("sekali_dedup_refused_total", "Batches rejected because of their message ids.", "reason"),
 		forgotten: desc("sekali_dedup_forgotten_early_total", "Message ids forgotten within their window, to make room."),
 		ids:       desc("sekali_dedup_ids", "Message ids that are remembered or pending on this node."),
-		fill:      desc("sekali_dedup_fill_ratio", "Message ids of the fullest partition, over sekali.dedup.max.ids."),
+		fill:      desc("sekali_dedup_fill_ratio", "Share in use of sekali.dedup.max.ids, or of the memory for ids."),
 		oldest:    desc("sekali_dedup_oldest_seconds", "Age of the oldest remembered message id."),
+
+		runs:        desc("sekali_dedup_runs", "Sorted files that hold the older message ids on this node."),
+		runBytes:    desc("sekali_dedup_run_bytes", "Disk space that those runs take."),
+		filterBytes: desc("sekali_dedup_filter_bytes", "The part of the runs that should fit into the page cache."),
+		pageReads:   desc("sekali_dedup_page_reads_total", "Pages of runs that lookups have read."),
 	}
 }
 
@@ -51,17 +61,29 @@ func (c *idCollector) collect(out series.Sink, t *store.Topic) {
 		out.Counter(c.refused, float64(g.Rejected[why].Load()), t.Name, why.String())
 	}
 
-	var sum int64
-	var most plog.IDStats
+	var ids int64
+	var fill float64
+	var age time.Duration
+	var sum idmap.State
 	for _, l := range t.Partitions {
-		if l != nil && l.Err() == nil {
-			s := l.IDStats()
-			sum += s.IDs
-			most.IDs = max(most.IDs, s.IDs)
-			most.Age = max(most.Age, s.Age)
+		if l == nil || l.Err() != nil {
+			continue
 		}
+
+		stats, state := l.IDStats(), l.IDState()
+		ids += stats.IDs
+		fill, age = max(fill, c.store.IDFill(t, l)), max(age, stats.Age)
+		sum.Runs += state.Runs
+		sum.RunBytes += state.RunBytes
+		sum.FilterBytes += state.FilterBytes
+		sum.PageReads += state.PageReads
 	}
-	out.Gauge(c.ids, float64(sum), t.Name)
-	out.Gauge(c.fill, float64(most.IDs)/float64(t.Config.IDs.MaxIDs), t.Name)
-	out.Gauge(c.oldest, most.Age.Seconds(), t.Name)
+
+	out.Gauge(c.ids, float64(ids), t.Name)
+	out.Gauge(c.fill, fill, t.Name)
+	out.Gauge(c.oldest, age.Seconds(), t.Name)
+	out.Gauge(c.runs, float64(sum.Runs), t.Name)
+	out.Gauge(c.runBytes, float64(sum.RunBytes), t.Name)
+	out.Gauge(c.filterBytes, float64(sum.FilterBytes), t.Name)
+	out.Counter(c.pageReads, float64(sum.PageReads), t.Name)
 }

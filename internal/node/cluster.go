@@ -247,7 +247,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		Net:  tellingTime{m.Net, n.store.Timekeeper().Calm()},
 		Meta: m.Meta, Clock: n.clk, Log: n.log, View: m.view.Load, MetaLeader: m.MetaLeader,
 		MinISR: int(c.Topic.StatedMinISR()), Unclean: strings.EqualFold(c.Topic.Value(uncleanSetting), "true"),
-		IDBytes: c.IDBytes(), Timers: timers, Fatal: n.fail, Usage: n.usage, HealAfter: m.HealAfter,
+		Timers: timers, Fatal: n.fail, Usage: n.usage, HealAfter: m.HealAfter,
 		ResumeAfter: m.ResumeAfter, MoveMetaLeader: m.MoveLeadershipTo, Flush: func() { probeFlush(c, n.clk) },
 		OutdatedChanged: n.outdatedChanged, MetaDiffering: m.Differing, Missing: m.Missing,
 		Probing: n.probing, Full: n.store.Disks().Data.Full, NearlyFull: n.store.Disks().Data.NearlyFull,

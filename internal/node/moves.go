@@ -44,7 +44,7 @@ func (n *Node) usage() (u peer.Usage) {
 			if l == nil {
 				continue
 			}
-			if bytes := l.Size(); bytes > 0 {
+			if bytes := l.Size() + l.IDState().RunBytes; bytes > 0 {
 				u.Sizes = append(u.Sizes, peer.Size{TP: cluster.TP{Topic: t.ID, Partition: int32(i)}, Bytes: bytes})
 			}
 		}

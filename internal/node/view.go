@@ -70,9 +70,7 @@ func (m *member) place(ctx context.Context, in []store.Placement, _ []meta.Cond,
 	return nil, ops, err
 }
 
-func (m *member) checkIDs(id store.TopicID, set map[string]string) error {
-	return m.view.Load().CheckIDs(id, set)
-}
+func (m *member) checkIDs(store.TopicID, map[string]string) error { return m.view.Load().CheckIDs() }
 
 // CatchUp waits at most so long until the view has every change that was acknowledged before the call, and reports
 // whether it has. It is for cluster nodes, as is the rest of this file.

@@ -90,8 +90,6 @@ func moveResult(err error) *api.Refused {
 		code = kerr.NoReassignmentInProgress
 	case errors.Is(err, cluster.ErrFactor):
 		code = kerr.InvalidReplicationFactor
-	case errors.Is(err, cluster.ErrIDs):
-		code = kerr.InvalidConfig
 	case errors.Is(err, cluster.ErrClosed):
 		code = kerr.NotController
 	case !errors.Is(err, cluster.ErrAssignment) && !errors.Is(err, cluster.ErrLastCopy) &&

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -109,10 +110,11 @@ func (s *Reporter) servedLog(t *store.Topic, partition int32) *plog.Log {
 
 func (s *Reporter) layoutOf(t *store.Topic, withSettings bool) console.Topic {
 	ids := &t.Config.IDs
+	idsMax, _ := strconv.ParseInt(strings.TrimSpace(t.Config.Value(store.IDSettingPrefix+"max.ids")), 10, 64)
 	out := console.Topic{
 		Name: t.Name, Internal: t.Internal || t.Name == api.WritesTopic,
 		Partitions: make([]console.Placement, len(t.Partitions)),
-		IDWindow:   time.Duration(ids.WindowMs) * time.Millisecond, IDsMax: int64(ids.MaxIDs),
+		IDWindow:   time.Duration(ids.WindowMs) * time.Millisecond, IDsMax: idsMax,
 	}
 
 	var placed *cluster.Topic

@@ -151,6 +151,9 @@ func Asked(names []string, name string) bool { return len(names) == 0 || slices.
 
 // DescribeTopic reports the settings of a topic. Among the sources of each, the topic's own value precedes the node's.
 func (st *Live) DescribeTopic(c store.TopicConfig, names []string, synonyms, docs bool) []Described {
+	unset := c // a default can depend on the topic's other settings, and on the feature level
+	unset.Set = nil
+
 	var all []Described
 	for _, t := range store.Settings() {
 		if t.Hidden || !Asked(names, t.Name) {
@@ -171,16 +174,34 @@ func (st *Live) DescribeTopic(c store.TopicConfig, names []string, synonyms, doc
 		if t.Server != "" {
 			chain = append(chain, st.chain(t.Server, t.Synonyms, t.Default)...)
 		} else {
-			chain = append(chain, sourced{t.Name, t.Default, kmsg.ConfigSourceDefaultConfig})
+			chain = append(chain, sourced{t.Name, unset.Value(t.Name), kmsg.ConfigSourceDefaultConfig})
 		}
 
 		// A floor has the source of the default that it overrides, so that no tool takes it for a setting of the topic.
 		if value := c.Value(t.Name); !set && protect.On(c.Set) && value != st.store.Defaults().Value(t.Name) {
 			chain = slices.Insert(chain, 0, sourced{protect.FloorPrefix + t.Name, value, chain[0].source})
 		}
-		all = append(all, described(t.Name, c.Value(t.Name), kmsg.ConfigType(t.Type), t.Doc, chain, synonyms, docs))
+		d := described(t.Name, c.Value(t.Name), kmsg.ConfigType(t.Type), t.Doc, chain, synonyms, docs)
+		if t.Type == store.TypeInt {
+			d = withNulls(d)
+		}
+		all = append(all, d)
 	}
 	return all
+}
+
+// withNulls reports a number that has no value as null, as Kafka does. A mirror of any release leaves such a setting
+// alone, whereas it would copy a value that stood for "no limit" to a target that rejects it.
+func withNulls(d Described) Described {
+	if *d.Value == "" {
+		d.Value = nil
+	}
+	for i, s := range d.ConfigSynonyms {
+		if *s.Value == "" {
+			d.ConfigSynonyms[i].Value = nil
+		}
+	}
+	return d
 }
 
 // described builds one setting of a response from the chain of its sources, of which the first is in force.

@@ -65,6 +65,9 @@ func WithEffect(c Described, replicas int, clustered bool) string {
 	if n, _ := strconv.Atoi(value); c.Name == minISRSetting && n > replicas {
 		return strconv.Itoa(replicas) + " (all replicas; set to " + value + ")"
 	}
+	if c.Name == store.IDSettingPrefix+"max.ids" && c.Value == nil {
+		return "no limit"
+	}
 	idle := func(t store.Setting) bool { return t.Name == c.Name && !t.Acts(clustered) }
 	if slices.ContainsFunc(store.Settings(), idle) {
 		return strings.TrimSpace(value + " (no effect)")

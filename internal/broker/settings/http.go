@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/feature"
 )
 
 // HTTP configures the HTTP listeners (docs/http.md). Without a listener nothing of it is used; a zero limit stands for
@@ -33,7 +35,7 @@ func httpSettings() []Setting {
 			get: func(c *Config) string { return strings.Join(c.HTTP.Hosts, ",") }, set: setHTTPHosts},
 		withDefault(integer("sekali.http.idempotency.ms",
 			"How long an Idempotency-Key of /v1/writes is remembered, at least.",
-			1000, (30*24*time.Hour).Milliseconds(), func(c *Config) *int64 { return &c.HTTP.IdempotencyMs }),
+			1000, feature.IDWindowMax.Milliseconds(), func(c *Config) *int64 { return &c.HTTP.IdempotencyMs }),
 			(24 * time.Hour).Milliseconds()),
 		withDefault(integer("sekali.http.partitions.max", "Partitions that one HTTP request may name or follow.",
 			1, 1000, func(c *Config) *int { return &c.HTTP.PartitionsMax }), 64),

@@ -174,7 +174,7 @@ var serverSettings = sorted(slices.Concat(engineSettings(), securitySettings(), 
 			}
 			return nil
 		}},
-	withDefault(integer("sekali.dedup.memory.bytes", "Memory that the tables of message ids may reserve on this node.",
+	withDefault(integer("sekali.dedup.memory.bytes", "Memory that the newest and the pending message ids may take.",
 		1, math.MaxInt64, func(c *Config) *int64 { return &c.Store.IDBytesMax }), store.IDBytesDefault),
 	{Name: "sekali.durability", Type: kmsg.ConfigTypeString,
 		Doc: "fsync: a write is acknowledged and visible once it is on the device; written: once it is in the page cache.",

@@ -4,23 +4,17 @@ package balance
 
 import "slices"
 
-// Cost is what a copy takes on a node, or what a node has left for copies, in bytes.
-type Cost struct {
-	Disk   int64
-	Memory int64 // for message ids
-}
-
 // Node is one that runs.
 type Node struct {
 	ID     int32
 	Rack   string // empty: a rack of its own
-	Free   Cost
-	Closed bool // it takes no new copy
+	Free   int64  // bytes that are left for copies
+	Closed bool   // it takes no new copy
 }
 
 // Unit is partitions that move together.
 type Unit struct {
-	Cost
+	Disk     int64   // bytes of one copy
 	Replicas []int32 // a plan replaces the list, and never writes to it
 	Holders  []int32 // the nodes whose Free already allows for a copy
 	Leaving  []int32 // the replicas that Replace is to move
@@ -63,7 +57,7 @@ func (p *Plan) Bytes(id int32) int64 { return p.byID[id].bytes }
 // that.
 func (p *Plan) Overfull() (ids []int32) {
 	for _, h := range p.hosts {
-		if h.added > 0 && h.Free.Disk < 0 {
+		if h.added > 0 && h.Free < 0 {
 			ids = append(ids, h.ID)
 		}
 	}
@@ -80,7 +74,7 @@ func (p *Plan) count(u *Unit, id int32, n int64) {
 	h.bytes += n * u.Disk
 	h.copies += n
 	if !slices.Contains(u.Holders, id) {
-		h.Free = Cost{h.Free.Disk - n*u.Disk, h.Free.Memory - n*u.Memory}
+		h.Free -= n * u.Disk
 		h.added += n
 	}
 }
@@ -97,8 +91,7 @@ func (h *host) takes(u *Unit) bool {
 	if h.Closed || slices.Contains(u.Replicas, h.ID) || slices.Contains(u.Leaving, h.ID) {
 		return false
 	}
-	fits := u.Disk <= h.Free.Disk && u.Memory <= max(h.Free.Memory, 0)
-	return slices.Contains(u.Holders, h.ID) || fits
+	return slices.Contains(u.Holders, h.ID) || u.Disk <= h.Free
 }
 
 // rackmates counts the replicas, other than skip, in a node's rack.

@@ -15,10 +15,10 @@ func draw(seed uint64, gone bool) (nodes []Node, units []*Unit) {
 	racks := []string{"", "a", "b", "c"}[:1+r.IntN(4)]
 	for id := range 3 + r.Int32N(6) {
 		nodes = append(nodes, Node{ID: id, Rack: racks[r.IntN(len(racks))], Closed: r.IntN(8) == 0,
-			Free: Cost{r.Int64N(1000<<r.IntN(12)) - 100, r.Int64N(10)}})
+			Free: r.Int64N(1000<<r.IntN(12)) - 100})
 	}
 	for range r.IntN(60) {
-		u := &Unit{Cost: Cost{r.Int64N(1 << r.IntN(14)), r.Int64N(6) / 5}}
+		u := &Unit{Disk: r.Int64N(1 << r.IntN(14))}
 		for _, id := range r.Perm(3 + r.IntN(len(nodes)-2))[:1+r.IntN(3)] {
 			u.Replicas = append(u.Replicas, int32(id))
 		}
@@ -51,7 +51,7 @@ func planned(t *testing.T, seed uint64, gone bool, plan func(*Plan)) ([]Node, []
 				if !fits(*n, u) {
 					t.Fatalf("seed %d: %+v gets %+v", seed, n, u)
 				}
-				n.Free = Cost{n.Free.Disk - u.Disk, n.Free.Memory - u.Memory}
+				n.Free -= u.Disk
 			}
 		}
 	}
@@ -59,7 +59,7 @@ func planned(t *testing.T, seed uint64, gone bool, plan func(*Plan)) ([]Node, []
 }
 
 func fits(n Node, u *Unit) bool {
-	return !n.Closed && n.Free.Disk >= u.Disk && n.Free.Memory >= u.Memory
+	return !n.Closed && n.Free >= u.Disk
 }
 
 func racksOf(nodes []Node, ids []int32) (racks int) {
@@ -114,7 +114,7 @@ func TestEvenLeavesNodesOnePartitionApart(t *testing.T) {
 	for seed := range uint64(seeds) {
 		nodes, units := draw(seed, false)
 		for i := range nodes {
-			nodes[i] = Node{ID: nodes[i].ID, Free: Cost{1 << 40, 1 << 40}}
+			nodes[i] = Node{ID: nodes[i].ID, Free: 1 << 40}
 		}
 		p := New(nodes, units)
 		p.Even()
@@ -135,7 +135,7 @@ func TestReplaceDealsEmptyPartitionsByFreeSpace(t *testing.T) {
 	for i := range units {
 		units[i] = &Unit{Replicas: []int32{0}, Leaving: []int32{0}}
 	}
-	p := New([]Node{{ID: 1, Free: Cost{Disk: 1 << 30}}, {ID: 2, Free: Cost{Disk: 3 << 30}}}, units)
+	p := New([]Node{{ID: 1, Free: 1 << 30}, {ID: 2, Free: 3 << 30}}, units)
 	if p.Replace(); p.byID[1].copies != 10 || p.byID[2].copies != 30 {
 		t.Errorf("%+v, %+v", p.byID[1], p.byID[2])
 	}

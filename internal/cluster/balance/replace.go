@@ -28,5 +28,5 @@ func (h *host) share(u *Unit) int64 {
 	if slices.Contains(u.Holders, h.ID) {
 		return math.MaxInt64
 	}
-	return (h.Free.Disk - u.Disk) / (h.copies + 1)
+	return (h.Free - u.Disk) / (h.copies + 1)
 }

@@ -141,7 +141,7 @@ func (m *Manager) lags() (out []Lag) {
 			lag.Offsets = at.End - p.heldBy(f, at)
 			lag.Behind = m.now - min(f.behindSince, m.now)
 			if p.key.Adds(lag.Node) {
-				lag.Size = p.log.Size()
+				lag.Size = p.log.Size() + p.log.IDState().RunBytes
 				lag.Left = int64(float64(lag.Size) * float64(lag.Offsets) / float64(max(at.End-at.Start, 1)))
 				if s := m.link(lag.Node).images[p.tp]; s != nil {
 					lag.Left = max(lag.Size-s.received.Load()-s.kept.Load(), 0)

@@ -132,13 +132,13 @@ func describeQueue(ctx context.Context, r kmsg.Requestor, s side, group string) 
 		err = errIncomplete
 	}
 	if err != nil {
-		return description{Settings{}, Settings{}}, err
+		return description{effective: Settings{}, own: Settings{}}, err
 	}
 	return queueDescription(resp.Resources[0], s)
 }
 
 func queueDescription(res kmsg.DescribeConfigsResponseResource, s side) (description, error) {
-	d := description{Settings{}, Settings{}}
+	d := description{effective: Settings{}, own: Settings{}}
 	for _, c := range res.Configs {
 		if !strings.HasPrefix(strings.TrimPrefix(c.Name, "sekali."), "share.") &&
 			!strings.HasPrefix(c.Name, "errors.deadletterqueue.") {

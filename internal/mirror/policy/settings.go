@@ -144,15 +144,12 @@ func canonical(s store.Setting, value string) string {
 }
 
 // changes returns what makes a topic's own settings equal to want. A nil value deletes a setting.
-func changes(own, want Settings) map[string]*string {
+func changes(d description, want Settings) map[string]*string {
 	all := map[string]*string{}
 	for name, known := range copiedSettings() {
-		have, has := own[name]
+		have, has := d.own[name]
 		switch value, wanted := want[name]; {
-		case name == idMax && has && own.number(name) >= want.number(name):
-			// A smaller table could drop ids that the source still knows.
-		case name == idMax && !has && own.Deduplicated() && own.number(name) > want.number(name):
-			// The same holds for a table of the default size.
+		case name == idMax && d.keepsIDLimit(want):
 		case wanted && (!has || !equal(known, have, value)):
 			all[name] = &value
 		case has && !wanted:
@@ -160,6 +157,21 @@ func changes(own, want Settings) map[string]*string {
 		}
 	}
 	return all
+}
+
+// keepsIDLimit reports whether a copy's limit of message ids has to stay, although the source's is lower or absent.
+// That is so on a target with a default limit: its tables hold no more than the limit, so a smaller one could drop ids
+// that the source still knows. Any other target keeps what its source keeps, and takes the source's limit as it is.
+func (d description) keepsIDLimit(want Settings) bool {
+	if d.idDefault == 0 {
+		return false
+	}
+
+	have, wanted := d.own.number(idMax), cmp.Or(want.number(idMax), d.idDefault)
+	if have == 0 && d.own.Deduplicated() {
+		return d.idDefault > wanted
+	}
+	return have >= wanted
 }
 
 func equal(s store.Setting, a, b string) bool {

@@ -77,9 +77,49 @@ func TestSettingsOfMessageIDsAreCopied(t *testing.T) {
 	set(header, new("other"))
 	set(idMax, new("10"))
 	set(idWindow, new("60000"))
-	wantCopied(t, src, tgt, Settings{idWindow: "60000", header: "other", idMax: "200"})
+	wantCopied(t, src, tgt, Settings{idWindow: "60000", header: "other", idMax: "10"})
+	set(idMax, nil)
+	wantCopied(t, src, tgt, Settings{idMax: ""})
 	set(idWindow, nil)
 	wantCopied(t, src, tgt, Settings{idWindow: "0"})
+}
+
+// A cluster at level 6 describes and bounds message ids as 0.5.0 does.
+func TestTheLimitOfIDsBetweenReleases(t *testing.T) {
+	t.Parallel()
+	const window = idWindow + "=60000"
+	old := start(t, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "6"), sekalitest.Topic("t", 1, window))
+	sync := func(from, to *kgo.Client) error {
+		read, failed := ReadSettings(t.Context(), from, []string{"t"})
+		return errors.Join(failed["t"], SyncSettings(t.Context(), to, read)["t"])
+	}
+	limitOn := func(c *kgo.Client) string {
+		got, _ := describe(t.Context(), c, onTarget, []string{"t"})
+		return got["t"].own[idMax]
+	}
+
+	// The old source's default is not copied, and the value that an earlier mirror has copied is removed.
+	tgt := start(t, sekalitest.Topic("t", 1, window, idMax+"=500000"))
+	must(t, sync(old, tgt))
+	if got := limitOn(tgt); got != "" {
+		t.Errorf("the new target has the limit %s", got)
+	}
+
+	// An old target keeps a limit that its operator has raised, and takes no window that it would forget.
+	src := start(t, sekalitest.Topic("t", 1, window))
+	must(t, alter(t.Context(), old, "t", map[string]*string{idMax: new("900000")}))
+	for limitOn(old) == "" { // the node that describes it may be behind
+		time.Sleep(5 * time.Millisecond)
+	}
+	must(t, sync(src, old))
+	if got := limitOn(old); got != "900000" {
+		t.Errorf("the old target has the limit %q", got)
+	}
+
+	must(t, alter(t.Context(), src, "t", map[string]*string{idWindow: new("31d")}))
+	if err := sync(src, old); err == nil || !strings.Contains(err.Error(), "feature level") {
+		t.Errorf("a window of 31 days on the old target: %v", err)
+	}
 }
 
 func TestSettingsOfOtherBrokers(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -66,7 +67,7 @@ func CheckSettings(
 func SyncSettings(ctx context.Context, tgt kmsg.Requestor, want map[string]Settings) map[string]error {
 	described, failed := describe(ctx, tgt, onTarget, slices.Sorted(maps.Keys(want)))
 	for _, topic := range slices.Sorted(maps.Keys(described)) {
-		if err := syncTopic(ctx, tgt, topic, described[topic].own, want[topic]); err != nil {
+		if err := syncTopic(ctx, tgt, topic, described[topic], want[topic]); err != nil {
 			failed[topic] = fmt.Errorf("change the settings of %s: %w", topic, err)
 		}
 	}
@@ -83,16 +84,16 @@ func SettingsDiffer(ctx context.Context, tgt kmsg.Requestor, want map[string]Set
 		if err := failed[topic]; err != nil {
 			return nil, err
 		}
-		if names := slices.Sorted(maps.Keys(changes(described[topic].own, want[topic]))); len(names) > 0 {
+		if names := slices.Sorted(maps.Keys(changes(described[topic], want[topic]))); len(names) > 0 {
 			all = append(all, fmt.Sprintf("settings of %s are not copied yet: %s", topic, strings.Join(names, ", ")))
 		}
 	}
 	return all, nil
 }
 
-func syncTopic(ctx context.Context, tgt kmsg.Requestor, topic string, own, want Settings) error {
-	todo := changes(own, want)
-	if redefinesIDs(own, want) { // the source turned them off and on between two reads
+func syncTopic(ctx context.Context, tgt kmsg.Requestor, topic string, d description, want Settings) error {
+	todo := changes(d, want)
+	if redefinesIDs(d.own, want) { // the source turned them off and on between two reads
 		if err := alter(ctx, tgt, topic, map[string]*string{idWindow: new("0")}); err != nil {
 			return err
 		}
@@ -133,7 +134,13 @@ func alterResource(ctx context.Context, tgt kmsg.Requestor, kind kmsg.ConfigReso
 }
 
 // description has the settings in force for a topic, and those of them that are set on the topic itself.
-type description struct{ effective, own Settings }
+type description struct {
+	effective, own Settings
+
+	// idDefault is the default of idMax, or 0 if there is none. effective lacks that default: it is a bound of the broker
+	// that has it, and must not become a limit of the copy.
+	idDefault int64
+}
 
 // describe puts each topic into exactly one of its results. Without names it asks for all settings.
 func describe(ctx context.Context, r kmsg.Requestor, s side, topics []string,
@@ -141,6 +148,7 @@ func describe(ctx context.Context, r kmsg.Requestor, s side, topics []string,
 	all, failed := map[string]description{}, map[string]error{}
 	for part := range slices.Chunk(topics, perRequest) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
+		req.IncludeSynonyms = s == onTarget
 		for _, topic := range part {
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
 				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: names})
@@ -166,11 +174,18 @@ func descriptionOf(resp *kmsg.DescribeConfigsResponse, s side, topic string) (de
 			continue
 		}
 
-		d := description{Settings{}, Settings{}}
+		d := description{effective: Settings{}, own: Settings{}}
 		for _, c := range res.Configs {
 			if c.Value == nil {
 				continue
 			}
+			if c.Name == idMax {
+				d.idDefault = defaultOf(c.ConfigSynonyms)
+			}
+			if c.Name == idMax && c.Source != kmsg.ConfigSourceDynamicTopicConfig {
+				continue
+			}
+
 			d.effective[c.Name] = *c.Value
 			if c.Name == "delete.retention.ms" && *c.Value == "-1" {
 				d.effective[c.Name] = foreverMs
@@ -182,4 +197,14 @@ func descriptionOf(resp *kmsg.DescribeConfigsResponse, s side, topic string) (de
 		return d, s.failure(res.ErrorCode, res.ErrorMessage, "DescribeConfigs on topic "+topic)
 	}
 	return description{}, errIncomplete
+}
+
+// defaultOf returns the built-in default among the sources of a number, or 0 if it has none.
+func defaultOf(sources []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym) (n int64) {
+	for _, s := range sources {
+		if s.Source == kmsg.ConfigSourceDefaultConfig && s.Value != nil {
+			n, _ = strconv.ParseInt(*s.Value, 10, 64)
+		}
+	}
+	return n
 }

@@ -17,8 +17,7 @@ var (
 	ErrRejected    = errors.New("the target rejected the batches")
 	ErrGroupBusy   = errors.New("the group has members on the target")
 	ErrDiskFull    = errors.New("a disk of the target is full")
-	ErrIDsFull     = errors.New("the target's table of message ids is full of ids that the source may still " +
-		"remember; raise sekali.dedup.max.ids of the topic on the target")
+	ErrIDsFull     = errors.New("the target has no room for more message ids, and the source may remember all of them")
 
 	errIncomplete = errors.New("the target's response is incomplete")
 )

@@ -12,6 +12,7 @@ import (
 	"sekali/backup"
 	"sekali/batch"
 	"sekali/internal/fsck"
+	"sekali/internal/idmap"
 	"sekali/internal/mirror/target"
 	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
@@ -27,10 +28,10 @@ type disk struct {
 	log *plog.Log
 }
 
-func newDisk(t *testing.T, settings map[string]string) *disk {
+func newDisk(t *testing.T, settings map[string]string, changes ...func(*store.Config)) *disk {
 	t.Parallel()
 	d := &disk{t: t, fs: vfs.NewMem()}
-	d.Home = storetest.MustOpenHome(t, d.fs)
+	d.Home = storetest.MustOpenHome(t, d.fs, changes...)
 	t.Cleanup(func() { d.Abandon() })
 	settings["sekali.mirror"] = first.String()
 	want(t, d.Create("t", 1, settings), nil)
@@ -196,27 +197,32 @@ func TestCompactionKeepsTheSeal(t *testing.T) {
 	equal(t, bytes.Contains(stored, seal(11)[16:]), true)
 }
 
-func TestIDsAgeOnlyWhenSpaceIsNeeded(t *testing.T) {
-	d := newDisk(t, map[string]string{"sekali.dedup.window.ms": "10000", "sekali.dedup.max.ids": "3"})
-	var backlog [][]byte
+func TestACopyKeepsTheIDsThatItsSourceKeeps(t *testing.T) {
+	d := newDisk(t, map[string]string{"sekali.dedup.window.ms": "10000", "sekali.dedup.max.ids": "3"},
+		func(c *store.Config) { c.IDSizes = idmap.Sizes{FirstRun: 4, NextRun: 2} })
 	for offset := range int64(20) {
-		backlog = append(backlog, plain(offset, fmt.Sprint(offset)))
-	}
-	want(t, d.try(15, backlog...), plog.ErrIDsFull)
-	equal(t, d.log.Offsets().End, 18)
-	d.Tick(60)
-	equal(t, d.log.IDStats().IDs, 3)
-	want(t, d.try(0, backlog[18:]...), nil)
-	for id, offsets := range map[string]string{"16": "[]", "17": "[17]", "19": "[19]"} {
-		found, _ := d.log.FindID([]byte(id))
-		equal(t, found, offsets)
+		want(t, d.try(min(offset, 5), plain(offset, fmt.Sprint(offset))), nil)
+		d.Tick(2)
 	}
 	d.Tick(60)
+	equal(t, d.log.IDState().Runs > 0, true)
+
+	remembers := func(all map[string]string) {
+		t.Helper()
+		for id, offsets := range all {
+			found, _ := d.log.FindID([]byte(id))
+			equal(t, found, offsets)
+		}
+	}
+	remembers(map[string]string{"4": "[]", "5": "[5]", "19": "[19]"})
+
 	d.release()
 	d.Tick(5) // senders get time to retry
-	equal(t, d.log.IDStats().IDs, 3)
+	remembers(map[string]string{"5": "[5]", "19": "[19]"})
+
 	d.Tick(60)
 	equal(t, d.log.IDStats().IDs, 0)
+	equal(t, d.log.IDState().Runs, 0)
 }
 
 func TestFullDiskPasses(t *testing.T) {

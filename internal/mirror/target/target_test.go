@@ -406,11 +406,10 @@ func TestNoIDIsDroppedInItsWindow(t *testing.T) {
 	onBoth(t, settings, func(t *testing.T, s *site) {
 		ctx := t.Context()
 		s.put(plain(0, "a", "b"), plain(2, "c"))
-		more := appendOf(plain(3, "d"))
-		want(t, s.try(more).Err, target.ErrIDsFull)
+		more := appendOf(plain(3, "d", "e")) // beyond the limit, which binds only the copy's own writers
 		more.IDFloor = 1
-		equal(t, s.try(more).End, 4)
-		want(t, s.w.Configure(ctx, "t", map[string]*string{"sekali.dedup.max.ids": new("2")}), kerr.InvalidConfig)
+		equal(t, s.try(more).End, 5)
+		want(t, s.w.Configure(ctx, "t", map[string]*string{"sekali.dedup.max.ids": new("2")}), nil)
 
 		// As a source, it tells the floor in turn.
 		want(t, settled(func() error {
@@ -421,15 +420,30 @@ func TestNoIDIsDroppedInItsWindow(t *testing.T) {
 			return err
 		}), nil)
 
-		s.put(seal(4))
+		s.put(seal(5))
 		s.crash()
 		s.release("t")
-		for _, id := range []string{"b", "c", "d"} {
+		for _, id := range []string{"b", "c", "d", "e"} {
 			results, err := s.DB().Append(ctx, "t", sekali.Record{ID: id, Key: []byte(id), Value: []byte(id)})
 			want(t, err, nil)
 			equal(t, results[0].Duplicate, true)
 		}
 	})
+}
+
+func TestACopyBelowLevel7WaitsAtItsLimit(t *testing.T) {
+	t.Parallel()
+	const limit = "sekali.dedup.max.ids"
+	s := startSite(t, map[string]string{"sekali.dedup.window.ms": "3600000", limit: "3"},
+		sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "6"))
+	s.put(plain(0, "a", "b"), plain(2, "c", "d"))
+
+	more := appendOf(plain(4, "e"))
+	want(t, s.try(more).Err, target.ErrIDsFull)
+	want(t, s.w.Configure(t.Context(), "t", map[string]*string{limit: new("2")}), kerr.InvalidConfig)
+
+	more.IDFloor = 2
+	equal(t, s.try(more).End, 5)
 }
 
 // list sends a tagged ListOffsets for the end of a partition to its leader.

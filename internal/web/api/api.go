@@ -54,6 +54,8 @@ type Config struct {
 	Upgraded func() bool
 	// CatchUp reports whether Upgraded knows of every change before the call. It may wait for that.
 	CatchUp func() bool
+	// HasIDRuns reports whether every node can keep any number of message ids.
+	HasIDRuns func() bool
 	// Warn logs what clients can provoke, so it must limit its rate.
 	Warn    func(msg string, args ...any)
 	Console string // its path

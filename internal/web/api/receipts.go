@@ -2,14 +2,11 @@ package api
 
 import (
 	"errors"
-	"net/http"
+	"slices"
 	"strconv"
-	"strings"
 	"sync/atomic"
 
 	"sekali/internal/front"
-	"sekali/internal/idmap"
-	"sekali/internal/web/problem"
 )
 
 // WritesTopic holds two records for each request to /v1/writes, both with the hash of the Idempotency-Key as their key.
@@ -19,8 +16,7 @@ const WritesTopic = "__sekali_writes"
 
 const (
 	writesPartitions = 8
-	writesIDsMin     = 10_000 // of each partition
-	idMemorySetting  = "sekali.dedup.memory.bytes"
+	idMaxSetting     = "sekali.dedup.max.ids"
 	receiptHeader    = "receipt"
 )
 
@@ -60,7 +56,7 @@ func (c *call) ensureReceipts() error {
 	switch {
 	case errors.Is(err, front.ErrNotFound):
 		settings["segment.bytes"], settings["segment.ms"] = "134217728", "3600000"
-		err = c.createReceipts(settings)
+		err = owner.EnsureTopic(c.ctx, WritesTopic, writesPartitions, settings)
 	case err != nil:
 	case t.Dedup.WindowMs == 0 || !t.Dedup.PerPartition: // somebody else's records, which retention must not take
 		p := newProblem(front.ErrUnavailable, "%s cannot be set up: a topic of that name without message ids of scope "+
@@ -68,14 +64,11 @@ func (c *call) ensureReceipts() error {
 		p.Retry = false
 		return p
 	default:
+		c.liftFittedLimit()
 		err = owner.EnsureTopic(c.ctx, WritesTopic, 1, settings)
 	}
 
-	if lacksIDMemory(err) {
-		return problem.New(http.StatusInsufficientStorage, "no-room", "%s, which holds the keys, cannot be created; "+
-			"raise %s by %d, or lower sekali.dedup.max.ids of another topic", WritesTopic, idMemorySetting,
-			writesPartitions*idmap.MaxIDsDefault*idmap.BytesPerID)
-	} else if err != nil {
+	if err != nil {
 		return newProblem(front.ErrUnavailable, "%s cannot be set up: %v", WritesTopic, err)
 	}
 
@@ -83,26 +76,25 @@ func (c *call) ensureReceipts() error {
 	return nil
 }
 
-// createReceipts creates the topic with room for as many keys as other topics have left memory for.
-func (c *call) createReceipts(settings map[string]string) error {
-	for ids := idmap.MaxIDsDefault; ; {
-		err := c.Front.As(front.Owner).EnsureTopic(c.ctx, WritesTopic, writesPartitions, settings)
-		if err == nil && ids < idmap.MaxIDsDefault {
-			c.Warn("/v1/writes has room for fewer keys than usual", "keys", ids*writesPartitions,
-				"help", "raise "+idMemorySetting+", and then sekali.dedup.max.ids of topic "+WritesTopic)
-		}
+// fittedLimits are the values of idMaxSetting that releases up to 0.5.0 gave the topic when memory was short. Nothing
+// marks them as theirs, so any other value is taken for an operator's.
+var fittedLimits = []string{"250000", "125000", "62500", "31250", "15625"}
 
-		ids /= 2
-		if !lacksIDMemory(err) || ids < writesIDsMin {
-			return err
-		}
-		settings["sekali.dedup.max.ids"] = strconv.Itoa(ids)
+// liftFittedLimit removes a limit that an earlier release has set, once no node needs it. After a failure, the first
+// key that meets the limit brings it here again.
+func (c *call) liftFittedLimit() {
+	if !c.HasIDRuns() {
+		return
 	}
-}
 
-// lacksIDMemory goes by the broker's message: the protocol has one code for every setting that is rejected.
-func lacksIDMemory(err error) bool {
-	return errors.Is(err, front.ErrInvalid) && strings.Contains(err.Error(), idMemorySetting)
+	owner := c.Front.As(front.Owner)
+	settings, err := owner.Settings(c.ctx, WritesTopic)
+	if err == nil && slices.Contains(fittedLimits, settings[idMaxSetting]) {
+		err = owner.UnsetTopicSetting(c.ctx, WritesTopic, idMaxSetting)
+	}
+	if err != nil {
+		c.Warn("the limit of keys for /v1/writes could not be lifted", "topic", WritesTopic, "err", err)
+	}
 }
 
 // writeReceipt is the first step of the transaction. From then on the key is pending for all others.
@@ -119,7 +111,8 @@ func (c *call) writeReceipt(tx *front.Tx, key *requestKey) (front.Position, erro
 	case errors.Is(err, front.ErrPending):
 		err = newProblem(front.ErrPending, "a request with this %s is under way; try again", keyHeader)
 	case errors.Is(err, front.ErrFull) && !errors.Is(err, front.ErrStorage):
-		err = newProblem(front.ErrFull, "no room for another key; raise sekali.dedup.max.ids of topic %s", WritesTopic)
+		c.receipts.ready.Store(false) // the feature level may have risen, so that the limit can be lifted
+		err = newProblem(front.ErrFull, "%s has no room for another key: %v", WritesTopic, err)
 	case err != nil:
 	case results[0].Duplicate:
 		err = knownReceipt{results[0].Position}

@@ -69,7 +69,7 @@ type Topic struct {
 	Internal   bool
 	Partitions []Placement
 	IDWindow   time.Duration // 0: it has no message ids
-	IDsMax     int64         // of a partition
+	IDsMax     int64         // of a partition; 0: no limit
 	Settings   []Setting
 }
 

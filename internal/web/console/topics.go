@@ -19,7 +19,7 @@ type topicRow struct {
 	Offsets, Bytes           int64
 	Remote                   int64 // bytes in the bucket
 	Partial                  bool  // some leader has not reported
-	IDFill                   int64
+	IDs, IDFill              int64 // of all partitions; of the fullest, in percent
 	IDAge                    time.Duration
 }
 
@@ -51,6 +51,7 @@ func newTopicRow(t Topic, logs map[TP]*Log) topicRow {
 		}
 		r.Offsets += l.High - l.Start
 		r.Bytes += l.Bytes
+		r.IDs += l.IDs
 		r.IDFill = max(r.IDFill, percent(l.IDs, t.IDsMax))
 		r.IDAge = max(r.IDAge, l.IDAge)
 	}
