@@ -127,8 +127,16 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "A partition of {{ $labels.topic }} holds over 80 % of sekali.dedup.max.ids"
-          action: When it is full, new message ids are rejected or old ones forgotten early. Raise the setting, or shorten the window.
+          summary: "{{ $labels.topic }} is at over 80 % of sekali.dedup.max.ids, or its node of sekali.dedup.memory.bytes"
+          action: At the limit, new message ids are rejected or old ones forgotten early. Unset or raise sekali.dedup.max.ids. If the topic has no limit, look for large open transactions or an unfinished upgrade.
+      # A partition at its limit takes a batch whenever some ids expire, which ends the finding for a moment.
+      - alert: SekaliMessageIDsRejected
+        expr: max_over_time(sekali_findings{kind="ids_rejected",state="open"}[90s]) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.instance }} reject records with new message ids"
+          action: "Producers retry until their timeout. `sekali cluster status` names the partitions, the cause and the remedy."
   - name: sekali-transactions
     rules:
       - alert: SekaliTransactionHangs

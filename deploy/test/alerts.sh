@@ -72,6 +72,12 @@ event SequenceNumbersReused sekali_duplicates_mismatched_total
 lasting OutOfOrderSequences 6 'sekali_batches_refused_total{reason="out_of_order"}' 7 0+1
 event ProducersForgottenEarly 'sekali_producers_evicted_total{early="true"}'
 lasting MessageIDsFillUp 1 sekali_dedup_fill_ratio 0.8 0.81
+rejected='sekali_findings{kind="ids_rejected",state="open"}'
+severity=critical fires MessageIDsRejected 2 "$rejected" 1x2
+fires MessageIDsRejected 4 "$rejected" '1 stale 1 stale 1' # at its limit, while ids expire
+quiet MessageIDsRejected 1 "$rejected" 1x1
+quiet MessageIDsRejected 2 "$rejected" '1 stale'
+quiet MessageIDsRejected 5 'sekali_findings{kind="ids_rebuilding",state="open"}' 1x5
 
 lasting TransactionHangs 0 sekali_transaction_oldest_open_seconds 900 1801
 lasting TransactionStaysPrepared 0 sekali_transaction_oldest_prepared_seconds 60 61

@@ -33,10 +33,6 @@ func (q *part) explainIDs(err error) {
 		q.answer.ErrorRecords = []kmsg.ProduceResponseTopicPartitionErrorRecord{
 			{RelativeOffset: r.Index, ErrorMessage: &why}}
 	}
-
-	if c := q.p.c; errors.Is(err, plog.ErrIDsFull) {
-		c.s.complaints.Warn("a table of message ids is full, and new ids are rejected", "remote", c.remote, "err", err)
-	}
 }
 
 // keptRecords is how many records of a batch were stored.

@@ -29,6 +29,7 @@ const (
 func (n *Node) housekeep() {
 	told := map[store.TopicID]bool{}
 	led := map[store.TP]steadyLeader{}
+	idsTold := map[idTrouble]time.Duration{}
 	lock := n.lock
 	if lock == nil {
 		lock = n.member.Lock
@@ -44,6 +45,7 @@ func (n *Node) housekeep() {
 			n.endDeletions(told)
 			n.store.Tick()
 		})
+		n.tellIDs(idsTold)
 		n.engine.Groups().Queues().Tend(n.ledLogStart)
 		if n.member != nil {
 			n.forgetShortened(led)

@@ -14,6 +14,8 @@ const (
 	KindGivenUp          = "given_up"
 	KindHealed           = "healed"
 	KindHungDisk         = "hung_disk"
+	KindIDsRebuilding    = "ids_rebuilding"
+	KindIDsRejected      = "ids_rejected"
 	KindLost             = "lost"
 	KindMetadataDiffers  = "metadata_differs"
 	KindMetadataRebuilt  = "metadata_rebuilt"
@@ -64,6 +66,7 @@ var Subjects = []Subject{
 	{"Crashes, elections and restored disks", historyKinds},
 	{"Moves and metadata", clusterKinds},
 	{"Retention", retentionKinds},
+	{"Message ids", idKinds},
 	{"Queues", queueKinds},
 	{"Tiering", tierKinds},
 	{"Mirrors", mirrorKinds},
@@ -232,6 +235,21 @@ var retentionKinds = []Kind{{
 		"minute, so its retention, compaction and expiry wait.",
 	Risk: "No. Its disk may fill.",
 	Next: "Check that it reaches a majority of the nodes, and look for \"changed settings were not applied\" in its log.",
+}}
+
+var idKinds = []Kind{{
+	Name: KindIDsRejected,
+	Meaning: "A partition [rejects records with new message ids](message-ids.md#when-ids-are-rejected): it has " +
+		"reached a limit, or not all ids of its topic can be looked up.",
+	Risk: "No stored record is. Producers retry, and fail once their timeout is over.",
+	Next: "Remove the cause that the text names. The finding ends when the partition stores a new id, or soon after " +
+		"the cause has gone.",
+}, {
+	Name: KindIDsRebuilding,
+	Meaning: "The node [reads a partition's message ids from its log](message-ids.md#rebuilds), because their files " +
+		"are damaged or missing, or the window is new. The text says how far it is.",
+	Risk: "No. A leader rejects the ids that it cannot look up meanwhile.",
+	Next: "Wait. If the text names damage, check the disk.",
 }}
 
 var queueKinds = []Kind{{
