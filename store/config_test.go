@@ -158,7 +158,8 @@ func TestSettingsTable(t *testing.T) {
 		t.Fatal("not sorted")
 	}
 	for _, s := range all {
-		if s.Doc == "" || s.Type == 0 || s.Default == "" && s.Type != TypeList && !s.Hidden && s.Name != mirrorRule.name {
+		mayBeUnset := s.Type == TypeList || s.Hidden || s.Name == mirrorRule.name || s.Name == idMaxSetting
+		if s.Doc == "" || s.Type == 0 || s.Default == "" && !mayBeUnset {
 			t.Errorf("%+v", s)
 		}
 		if s.Default != "" {

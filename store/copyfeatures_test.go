@@ -31,7 +31,7 @@ func TestABackupHasTheFeaturesOfItsSettings(t *testing.T) {
 	n := mustStart(t, vfs.NewMem(), nil)
 	defer mustClose(t, n)
 
-	n.create(t, "t", 1, map[string]string{"sekali.protected": "true"})
+	n.create(t, "t", 1, map[string]string{"sekali.protected": "true", idWindowSetting: "31d"})
 	for _, s := range feature.GroupSettings {
 		ok(t, n.s.UpdateGroup(s.Name, false, func(set map[string]string) error {
 			set[s.Name] = "true"

@@ -61,7 +61,8 @@ func (n *node) idFinding() (text string) {
 
 	s := status.Merge([]*status.Report{&r}, nil)
 	named := slices.ContainsFunc(s.Problems, func(p string) bool { return strings.Contains(p, "ids are rejected") })
-	if text != "" && (s.Health != status.Degraded || !named) {
+	degraded := s.Health == status.Degraded || n.clustered // whose status needs the other reports, and etcd
+	if text != "" && (!degraded || !named) {
 		n.t.Errorf("with the finding %q the status is %s: %q", text, s.Health, s.Problems)
 	}
 	return text

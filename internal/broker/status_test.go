@@ -115,7 +115,8 @@ func TestNodeWithoutAQuorumStillReports(t *testing.T) {
 }
 
 func someFindings() []status.Finding {
-	return []status.Finding{{Kind: "damaged"}, {Kind: "damaged"}, {Kind: "damaged", Resolved: true}}
+	return []status.Finding{{Kind: "damaged"}, {Kind: "damaged"}, {Kind: "damaged", Resolved: true},
+		{Kind: status.KindIDsRejected}}
 }
 
 func TestFindingsAreCountedByKind(t *testing.T) {
