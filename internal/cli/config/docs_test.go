@@ -89,6 +89,9 @@ func topicTable() string {
 		if s.Name == minISRSetting {
 			s.Default = "a majority: 2 of 3"
 		}
+		if s.Name == store.IDSettingPrefix+"max.ids" {
+			s.Default = "no limit"
+		}
 		switch {
 		case s.Hidden:
 		case !s.Acts(true):

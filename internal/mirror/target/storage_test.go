@@ -198,7 +198,7 @@ func TestCompactionKeepsTheSeal(t *testing.T) {
 }
 
 func TestACopyKeepsTheIDsThatItsSourceKeeps(t *testing.T) {
-	d := newDisk(t, map[string]string{"sekali.dedup.window.ms": "10000", "sekali.dedup.max.ids": "3"},
+	d := newDisk(t, map[string]string{"sekali.dedup.window.ms": "10000"},
 		func(c *store.Config) { c.IDSizes = idmap.Sizes{FirstRun: 4, NextRun: 2} })
 	for offset := range int64(20) {
 		want(t, d.try(min(offset, 5), plain(offset, fmt.Sprint(offset))), nil)
