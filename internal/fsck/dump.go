@@ -113,6 +113,9 @@ func (d *dumper) dump() error {
 	if base == wal.RingFile {
 		return d.ring()
 	}
+	if _, ok := idmap.ParseRunName(base); ok {
+		return d.idRun()
+	}
 	if prefix, shard, ok := snapshotOf(strings.TrimSuffix(base, ".tmp")); ok {
 		return d.coordSnapshot(prefix, shard)
 	}

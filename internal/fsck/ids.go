@@ -19,6 +19,11 @@ func (k *checker) mayDrop(t store.TopicInfo) bool { return t.HadIDs || k.gaps ||
 
 // listIDFile reports whether a name is that of an id file, and notes it.
 func (p *partCheck) listIDFile(name string) bool {
+	if number, isRun := idmap.ParseRunName(name); isRun {
+		p.idRuns = append(p.idRuns, number)
+		return true
+	}
+
 	at, ok := idmap.ParseName(strings.TrimSuffix(name, ".tmp"))
 	switch {
 	case !ok:
@@ -32,11 +37,7 @@ func (p *partCheck) listIDFile(name string) bool {
 
 // checkIDFiles holds the id files against each other and the log, once that was read.
 func (p *partCheck) checkIDFiles() {
-	flawed := func(at int64, what string) {
-		p.damage(idmap.Name(at), 0, -1, ruleFormat, what,
-			"no record is lost: the next start rebuilds the table of message ids from the log")
-		p.plan().badIDs = true
-	}
+	flawed := func(at int64, what string) { p.flawedIDs(idmap.Name(at), what) }
 
 	var newest idmap.File
 	sums := map[int64]uint32{} // of the sound ones
@@ -72,22 +73,36 @@ func (p *partCheck) checkIDFiles() {
 			flawed(ref.Offset, "it is missing, or not the file that "+idmap.Name(newest.End)+" lists")
 		}
 	}
+	p.checkIDRuns(&newest)
+}
+
+// flawedIDs reports damage in an id file or a run, and plans to remove them all.
+func (p *partCheck) flawedIDs(name, what string) {
+	p.damage(name, 0, -1, ruleFormat, what, "no record is lost: the daemon rebuilds the message ids from the log")
+	p.plan().badIDs = true
 }
 
 func idFileFlaw(err error) string { return strings.TrimPrefix(err.Error(), "idmap: ") }
 
 // staleIDFiles are the id files that a repair removes: all, or none. With the id of a record that was given up, the
-// record would be dropped when it is sent again.
-func (r *repair) staleIDFiles() []int64 {
-	if r.badIDs || r.changesRecords() {
-		return r.idFiles
+// record would be dropped when it is sent again. The runs come last: without the file that lists them they are unused.
+func (r *repair) staleIDFiles() (names []string) {
+	if !r.badIDs && !r.changesRecords() {
+		return nil
 	}
-	return nil
+
+	for _, at := range r.idFiles {
+		names = append(names, idmap.Name(at))
+	}
+	for _, number := range r.idRuns {
+		names = append(names, idmap.RunName(number))
+	}
+	return names
 }
 
 func (r *repair) describeIDFiles(w io.Writer) {
-	for _, at := range r.staleIDFiles() {
-		fmt.Fprintf(w, "  remove %s, to be rebuilt from the log\n", r.path(idmap.Name(at)))
+	for _, name := range r.staleIDFiles() {
+		fmt.Fprintf(w, "  remove %s, to be rebuilt from the log\n", r.path(name))
 	}
 }
 
@@ -97,13 +112,13 @@ func (r *repair) removeIDFiles(fs vfs.FS) (err error) {
 		return nil
 	}
 
-	for _, at := range r.staleIDFiles() {
-		err = errors.Join(err, vfs.IgnoreMissing(fs.Remove(r.path(idmap.Name(at)))))
+	for _, name := range r.staleIDFiles() {
+		err = errors.Join(err, vfs.IgnoreMissing(fs.Remove(r.path(name))))
 	}
 	return errors.Join(err, fs.SyncDir(r.dir))
 }
 
-// idFile shows an id file: its header, the full files that it lists, and its groups of ids.
+// idFile shows an id file: its header, the full files or runs that it lists, its marks, and its groups of ids.
 func (d *dumper) idFile(b []byte) error {
 	f, err := idmap.Decode(b)
 	if err != nil {
@@ -115,6 +130,12 @@ func (d *dumper) idFile(b []byte) error {
 		field{"oldest_offset", f.Oldest})
 	for i := 0; err == nil && i < len(f.Full); i++ {
 		err = d.line(field{"file", idmap.Name(f.Full[i].Offset)}, field{"checksum", fmt.Sprintf("%08x", f.Full[i].Sum)})
+	}
+	for i := 0; err == nil && i < len(f.Listed); i++ {
+		err = d.listedRun(f.Listed[i])
+	}
+	for i := 0; err == nil && i < len(f.Marks); i++ {
+		err = d.idMark(f.Marks[i])
 	}
 	for i := 0; err == nil && i < len(f.Runs); i++ {
 		r := f.Runs[i]
@@ -131,9 +152,12 @@ func (d *dumper) idFile(b []byte) error {
 func (d *dumper) ids(entries []idmap.Entry, group ...field) error {
 	err := d.line(append(group, field{"ids", len(entries)})...)
 	for i := 0; err == nil && d.records && i < len(entries); i++ {
-		e := entries[i]
-		err = d.line(field{"offset", e.Offset}, field{"digest", fmt.Sprintf("%016x%016x", e.Digest[0], e.Digest[1])},
-			field{"content", fmt.Sprintf("%016x", e.Content)})
+		err = d.id(entries[i])
 	}
 	return err
+}
+
+func (d *dumper) id(e idmap.Entry) error {
+	return d.line(field{"offset", e.Offset}, field{"digest", fmt.Sprintf("%016x%016x", e.Digest[0], e.Digest[1])},
+		field{"content", fmt.Sprintf("%016x", e.Content)})
 }

@@ -48,6 +48,7 @@ type partCheck struct {
 
 	dropped bool    // its batches may lack records that had a known message id
 	idFiles []int64 // the offsets in their names
+	idRuns  []int64 // the numbers in theirs
 
 	mirrored bool      // a mirror has, or may have, written its batches
 	suspects []suspect // since the last seal

@@ -60,6 +60,7 @@ type repair struct {
 	list    []checkpoint.Epoch
 	told    *epochCheck
 	idFiles []int64
+	idRuns  []int64
 	badIDs  bool // one of them is wrong
 
 	kept []coord.Logged // appended to __transaction_state, for the transactions that are in doubt
@@ -73,7 +74,7 @@ type repair struct {
 func newRepair(p *partCheck) *repair {
 	return &repair{part: p.out, dir: p.dir, segs: p.segs, snaps: slices.Clone(p.snaps), start: p.start, first: p.segs0(),
 		every: p.cfg.IndexInterval, at: -1, to: -1, newStart: -1, oldEnd: p.mark, recovery: p.k.recovery, mark: p.k.marks,
-		starts: p.k.starts, told: &p.epochs, idFiles: p.idFiles, queues: p.mayHoldQueues()}
+		starts: p.k.starts, told: &p.epochs, idFiles: p.idFiles, idRuns: p.idRuns, queues: p.mayHoldQueues()}
 }
 
 // cuts tells whether the log itself gets shorter.
