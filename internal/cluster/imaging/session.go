@@ -192,7 +192,7 @@ func (n *session) release(tiered []peer.Target, resp *peer.BackupResponse) error
 
 	n.shorten(tiered)
 	for _, l := range n.logs {
-		resp.Size += l.image.Size()
+		resp.Size += l.image.Size() + l.Log.IDState().RunBytes
 	}
 	features, err := n.s.c.Store.Features()
 	resp.Features = strings.Join(features, " ")
