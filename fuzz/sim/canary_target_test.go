@@ -33,7 +33,8 @@ func TestCanaryMirrorTarget(t *testing.T) {
 		{"M7 an open transaction", by + "CopiedTransactionStaysOpen", never(appends, "a.sealed && a.sealsOpenTxn()")},
 		{"M7 compaction", by + "CompactionKeepsTheSeal", never("plog/clean.go", "IsSeal(v)")},
 		{"M9 retention", by + "RetentionWaitsForTheRelease", never("plog/retain.go", mirrored)},
-		{"ids beyond the limit", by + "NoIDIsDroppedInItsWindow", never("plog/ids_mirror.go", "d.table.Held()+n > c.MaxIDs")},
-		{"ids that expire", by + "IDsAgeOnlyWhenSpaceIsNeeded", never("plog/ids.go", `l.config().Mirror != ""`)},
+		{"ids beyond the limit", by + "ACopyKeepsTheIDsThatItsSourceKeeps",
+			edit{"plog/ids_mirror.go", "if c.Forget {", "if ON || c.Forget {"}},
+		{"ids that expire", by + "ACopyKeepsTheIDsThatItsSourceKeeps", never("plog/ids.go", `l.config().Mirror != ""`)},
 	})
 }

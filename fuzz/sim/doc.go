@@ -15,7 +15,11 @@
 // for and were answered (I8 to I12, I14 at a clean restart), and in the end nothing may hang. TestEveryCrash ends one
 // transaction at every change of a file. In TestRecipe the clients are three instances of a program with a database,
 // paused and killed at any step: a prepared transaction must commit exactly if the database did. Beside every
-// fourth script two applications send messages with ids, and send them again; package ledger is their oracle.
+// fourth script two applications send messages with ids, and send them again; package ledger is their oracle. Most of
+// those have tables of a few ids, so that runs are written, merged and expire, while id files fail or are damaged and
+// the process dies amid them. To play only these:
+//
+//	go test ./fuzz/sim -run 'TestTransactions$' -v -args -ids -txnseeds=2000
 //
 // Every fourth script of either kind has compacted topics, whose records have keys. model.Keyed knows all that was ever
 // shown, and judges what is left of it. With transactions compaction runs beside the script: it stops before each write

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,8 +31,9 @@ const (
 type messages struct {
 	w      *txnWorld
 	ledger *ledger.Ledger
-	policy ledger.Policy
+	plan   ledger.Plan
 	seen   map[*plog.Log]plog.Offsets
+	wrong  atomic.Pointer[error] // what a process has reported and must not
 
 	plain, txn *instance
 	unmarked   []ledger.ID // what the next plain instance sends again
@@ -51,8 +53,9 @@ type instance struct {
 
 func newMessages(w *txnWorld) *messages {
 	m := &messages{w: w, seen: map[*plog.Log]plog.Offsets{}}
-	m.policy = pick(rand.New(rand.NewPCG(w.seed, 17)), ledger.KeepAll, ledger.Retention, ledger.Compaction)
-	m.ledger = ledger.New(m.policy, idWindow, 0, func() int64 { return w.node.clk.Wall() })
+	r := rand.New(rand.NewPCG(w.seed, 17))
+	m.plan = ledger.DrawPlan(r, pick(r, ledger.KeepAll, ledger.Retention, ledger.Compaction))
+	m.ledger = ledger.New(m.plan, idWindow, 0, func() int64 { return w.node.clk.Wall() })
 	return m
 }
 
@@ -63,7 +66,7 @@ func (m *messages) loseFiles() error {
 	}
 	var errs error
 	for n := range ledger.Partitions {
-		dir := path.Join(dataDir, fmt.Sprint(idTopic, "-", n))
+		dir := idDir(n)
 		names, err := m.w.node.mem.ReadDir(dir)
 		errs = errors.Join(errs, vfs.IgnoreMissing(err))
 		for _, name := range names {
@@ -72,6 +75,7 @@ func (m *messages) loseFiles() error {
 				errs = errors.Join(errs, m.w.node.mem.Remove(path.Join(dir, name)))
 			}
 		}
+		errs = errors.Join(errs, vfs.IgnoreMissing(m.w.node.mem.SyncDir(dir)))
 	}
 	return errs
 }
@@ -96,10 +100,14 @@ func (m *messages) look() {
 	if m == nil || m.w.node.dead() {
 		return
 	}
+	if wrong := m.wrong.Load(); wrong != nil {
+		m.w.fail("%v", *wrong)
+	}
 	for n, l := range m.topic().Partitions {
 		if l == nil {
 			m.w.fail("partition %d of %s is offline", n, idTopic)
 		}
+		m.ledger.Observe(int32(n), l, m.w.node.mem, idDir(n))
 		if was, ok := m.seen[l]; ok && was == l.Offsets() {
 			continue
 		} else if ok && was.Start < l.Offsets().Start {
@@ -119,11 +127,13 @@ func (m *messages) before(o *TxnOp) {
 		return
 	}
 	switch r := rand.New(rand.NewPCG(o.Dice, 19)); {
-	case o.Kind == TxnTick && m.policy != ledger.KeepAll:
+	case o.Kind == TxnTick && m.plan.Policy != ledger.KeepAll:
 		m.w.idle()
 		m.look()
 		m.compact(r)
-	case r.IntN(2) == 0:
+	case r.IntN(8) == 0:
+		m.keepHouse(r)
+	case r.IntN(3) == 0:
 		return
 	case r.IntN(2) == 0:
 		m.send(r)
@@ -135,7 +145,7 @@ func (m *messages) before(o *TxnOp) {
 
 func (m *messages) compact(r *rand.Rand) {
 	w, l := m.w, m.topic().Partitions[r.IntN(ledger.Partitions)]
-	if m.policy != ledger.Compaction || w.node.dead() {
+	if m.plan.Policy != ledger.Compaction || w.node.dead() {
 		return
 	}
 	w.node.through(func() {
@@ -150,7 +160,7 @@ func (m *messages) compact(r *rand.Rand) {
 
 func (m *messages) batchOf(in *instance, attrs batch.Attrs) plog.AppendIn {
 	b := batch.Builder{BaseTime: m.w.node.clk.Wall()}
-	ledger.Fill(&b, in.ids)
+	m.ledger.Fill(&b, in.ids)
 	v := b.Done(attrs, in.pair.PID, in.pair.Epoch, in.sequences[in.partition])
 	checked, err := v.Validate(batch.Limits{Deep: true})
 	if err != nil {
@@ -217,13 +227,17 @@ func (m *messages) send(r *rand.Rand) {
 		n := len(m.due) - r.IntN(len(m.due))/2
 		in.ids, m.due, in.partition = m.due[:n], m.due[n:], r.Int32N(ledger.Partitions)
 	}
-	l := m.topic().Partitions[in.partition]
+	m.deliver(in, lose)
+}
+
+// deliver sends the batch of a plain instance once. With lose the response does not reach it.
+func (m *messages) deliver(in *instance, lose bool) {
+	w, l := m.w, m.topic().Partitions[in.partition]
 	out, err := l.Append(m.batchOf(in, 0))
 	if err != nil {
-		if !errors.Is(err, plog.ErrIDPending) && !w.node.dead() {
+		if !m.mayReject(err) && !w.node.dead() {
 			w.fail("the messages %v are rejected: %v", in.ids, err)
 		}
-		w.stats.IDsPending++
 		return
 	}
 	m.await(in, l, out, func() {
@@ -316,8 +330,7 @@ func (m *messages) write(in *instance, r *rand.Rand) {
 		})
 	})
 	switch {
-	case errors.Is(b.Err, plog.ErrIDPending):
-		w.stats.IDsPending++
+	case m.mayReject(b.Err):
 	case b.Code != nil || b.Err != nil:
 		m.quit(in)
 	default:
@@ -341,6 +354,8 @@ func (m *messages) finish() {
 		m.initTxn()
 		m.w.pause()
 	}
+	m.look()
+	m.sendAllAgain()
 	m.look()
 	if err := m.ledger.Conclude(); err != nil {
 		m.w.fail("%v", err)

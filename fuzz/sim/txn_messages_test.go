@@ -15,5 +15,9 @@ func init() {
 		name:  "ids do not hold back retention",
 		edits: []edit{{"plog/ids.go", "return min(offset, max(d.floor.Load(), l.lim.start.Load()))", "return offset"}},
 		finds: notOnce + `|differs from its log`, seeds: 400, txns: true,
+	}, plant{
+		name:  "a run of ids is listed before it is durable",
+		edits: []edit{{"internal/idrun/write.go", "w.file.Datasync(), w.dir.fs.SyncDir(w.dir.path)", "nil, nil"}},
+		finds: `a listed run is missing or damaged`, seeds: 20, txns: true,
 	})
 }

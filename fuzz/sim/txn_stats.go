@@ -1,10 +1,15 @@
 package sim
 
+import "sekali/fuzz/internal/ledger"
+
 // TxnStats counts what runs have met.
 type TxnStats struct {
 	Steps, Begun, Committed, Aborted, Fenced, Refused, Kills, Cuts, Mines, Timeouts, Zombies, Late, Deleted,
 	Fetched, Unstable, Restarts, Sick, Compacted, Interrupted, Retried, Copies, SwapCuts int
 	IDsDropped, IDsPending, IDCommits, IDFilesLost, IDRemovals int
+	IDsFull, IDWritesFailed                                    int
+
+	Runs map[string]int // by ledger.Events
 
 	Recipe RecipeStats
 }
@@ -19,7 +24,8 @@ func (s *TxnStats) all() map[string]*int {
 		"deaths of a compaction": &s.Interrupted, "old batches sent again": &s.Retried,
 		"starts from a copy": &s.Copies, "records dropped by their id": &s.IDsDropped, "pending ids": &s.IDsPending,
 		"commits with ids": &s.IDCommits, "lost id files": &s.IDFilesLost, "removals beside ids": &s.IDRemovals,
-		"power cuts in a swap": &s.SwapCuts,
+		"power cuts in a swap": &s.SwapCuts, "full tables of ids": &s.IDsFull,
+		"failed changes of id files": &s.IDWritesFailed,
 	}
 }
 
@@ -28,12 +34,25 @@ func (s *TxnStats) add(o *TxnStats) {
 	for name, n := range s.all() {
 		*n += *from[name]
 	}
+
+	if s.Runs == nil {
+		s.Runs = map[string]int{}
+	}
+	for name, n := range o.Runs {
+		s.Runs[name] += n
+	}
 }
 
 // missing names what none of the runs has met: a campaign of some hundred seeds that lacks one tests less than it says.
 func (s *TxnStats) missing() (names []string) {
 	for name, n := range s.all() {
 		if *n == 0 {
+			names = append(names, name)
+		}
+	}
+
+	for _, name := range ledger.Events {
+		if s.Runs[name] == 0 {
 			names = append(names, name)
 		}
 	}

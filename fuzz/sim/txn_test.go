@@ -3,12 +3,24 @@ package sim
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"testing"
 
 	"sekali/internal/testkit/slow"
 )
 
-var txnSeedsFlag = flag.Int("txnseeds", 150, "how many seeds TestTransactions plays")
+var (
+	txnSeedsFlag = flag.Int("txnseeds", 150, "how many seeds TestTransactions plays")
+	idsFlag      = flag.Bool("ids", false, "TestTransactions plays only seeds with message ids, -txnseeds of them")
+)
+
+// ofCompactedTopics are the events that only seeds without message ids can meet.
+var ofCompactedTopics = []string{
+	"records compacted", "deaths of a compaction", "old batches sent again", "power cuts in a swap",
+}
+
+// nthWithMessages returns the nth seed that TxnScript gives message ids, counted from 1.
+func nthWithMessages(n uint64) uint64 { return 4*n - 3 }
 
 // playTxns runs operations in a bubble of its own.
 func playTxns(t *testing.T, seed uint64, s TxnSetup, ops []TxnOp) (stats TxnStats, v *Violation) {
@@ -29,6 +41,9 @@ func TestTransactions(t *testing.T) {
 	}
 	var total TxnStats
 	n, took, failed := campaign(t, *txnSeedsFlag, func(t *testing.T, seed uint64) (*Violation, func(), func(*testing.T)) {
+		if *idsFlag {
+			seed = nthWithMessages(seed)
+		}
 		s, ops := TxnScript(seed)
 		stats, v := playTxns(t, seed, s, ops)
 		return v, func() { total.add(&stats) }, func(t *testing.T) { reportTxns(t, seed, s, ops, v) }
@@ -36,7 +51,9 @@ func TestTransactions(t *testing.T) {
 	fmt.Printf("sim: transactions: %d seeds in %.1f s: %+v\n", n, took, total)
 	if !failed && *txnSeedsFlag >= 100 {
 		for _, name := range total.missing() {
-			t.Errorf("%d seeds, and none met: %s", *txnSeedsFlag, name)
+			if !*idsFlag || !slices.Contains(ofCompactedTopics, name) {
+				t.Errorf("%d seeds, and none met: %s", *txnSeedsFlag, name)
+			}
 		}
 	}
 }

@@ -139,6 +139,9 @@ func RunTxns(seed uint64, s TxnSetup, ops []TxnOp) (stats TxnStats, v *Violation
 		}
 		stats = w.stats
 		stats.Timeouts = int(w.timeouts.Load())
+		if w.messages != nil {
+			stats.Runs = w.messages.ledger.Met()
+		}
 	}()
 	w.boot(nil)
 	for i := range ops {
@@ -210,10 +213,14 @@ func (w *txnWorld) boot(r *rand.Rand) {
 // start opens store and engine, as a broker does.
 func (w *txnWorld) start() error {
 	s := &Setup{Expire: 24 * time.Hour, WALBytes: ringBytes(w.seed)}
+	w.messages.checkFiles()
 	if err := w.messages.loseFiles(); err != nil {
 		return err
 	}
-	if err := w.node.start(w.node.config(s, rand.New(rand.NewPCG(w.seed, 100+w.starts)))); err != nil {
+
+	c := w.node.config(s, rand.New(rand.NewPCG(w.seed, 100+w.starts)))
+	w.messages.configure(&c)
+	if err := w.node.start(c); err != nil {
 		return err
 	}
 	w.node.setOpen(true)

@@ -2,8 +2,10 @@
 // send, and send again, and requires three things: an id is committed in one place only, an acknowledged one is read,
 // and a log's id table is what its batches say.
 //
-// An id is young from its first use for the length of the window. Nothing is required of an old one, except that it is
-// read if it was acknowledged while young.
+// An id is young from its first use for the length of the window, or under when.full=forget until nearly max.ids more
+// were sent. Nothing is required of an old one, except that it is read if it was acknowledged while young.
+//
+// The ledger also looks at the id files: it checks them after a crash, damages them, and counts runs and merges.
 package ledger
 
 import (
@@ -26,16 +28,6 @@ const (
 	header = "message-id"
 )
 
-// Policy is what removes records from the topic.
-type Policy int
-
-// The policies. Under all but the first the window is short.
-const (
-	KeepAll Policy = iota
-	Retention
-	Compaction
-)
-
 // ID names a message: its key, value and id header follow from it.
 type ID int
 
@@ -50,6 +42,7 @@ func (p place) String() string {
 
 type message struct {
 	born       int64  // wall milliseconds
+	after      int    // so many records were sent before it
 	place      *place // as its first witness has it
 	witness    string
 	owed, read bool
@@ -57,36 +50,26 @@ type message struct {
 
 // Ledger is safe for concurrent use.
 type Ledger struct {
-	policy           Policy
+	plan             Plan
 	windowMs, skewMs int64
 	now              func() int64
 
 	mu       sync.Mutex
 	messages []message // by ID
 	digests  map[idmap.Digest]ID
+	sent     int // records
+	harmed   map[runKey]bool
+	census
 }
 
 // New returns the ledger of an empty topic. now is wall milliseconds, and differs by at most skew from a node's.
-func New(policy Policy, short, skew time.Duration, now func() int64) *Ledger {
-	if policy == KeepAll {
+func New(plan Plan, short, skew time.Duration, now func() int64) *Ledger {
+	if plan.Policy == KeepAll {
 		short = 30 * 24 * time.Hour
 	}
-	return &Ledger{policy: policy, windowMs: short.Milliseconds(), skewMs: skew.Milliseconds(), now: now,
-		digests: map[idmap.Digest]ID{}}
-}
-
-// Settings returns those of the topic. Retention and compaction would remove records at once but for the window.
-func (l *Ledger) Settings() map[string]string {
-	set := map[string]string{"sekali.dedup.window.ms": strconv.FormatInt(l.windowMs, 10)}
-	switch l.policy {
-	case KeepAll:
-		set["retention.ms"] = "-1"
-	case Retention:
-		set["retention.ms"] = "100"
-	case Compaction:
-		set["cleanup.policy"], set["min.cleanable.dirty.ratio"], set["delete.retention.ms"] = "compact", "0.01", "500"
-	}
-	return set
+	return &Ledger{plan: plan, windowMs: short.Milliseconds(), skewMs: skew.Milliseconds(), now: now,
+		digests: map[idmap.Digest]ID{}, harmed: map[runKey]bool{},
+		census: census{met: map[string]int{}, latest: map[*plog.Log]*idmap.File{}, known: map[runKey]bool{}}}
 }
 
 func (id ID) text() []byte { return strconv.AppendInt(nil, int64(id), 10) }
@@ -96,7 +79,7 @@ func (l *Ledger) Fresh() ID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	id := ID(len(l.messages))
-	l.messages, l.digests[idmap.DigestOf(id.text())] = append(l.messages, message{born: l.now()}), id
+	l.messages, l.digests[idmap.DigestOf(id.text())] = append(l.messages, message{born: l.now(), after: l.sent}), id
 	return id
 }
 
@@ -120,14 +103,34 @@ func (l *Ledger) Draw(r *rand.Rand) []ID {
 }
 
 // Fill adds the records of messages to a batch. They share a few keys, so that compaction finds work.
-func Fill(b *batch.Builder, ids []ID) {
+func (l *Ledger) Fill(b *batch.Builder, ids []ID) {
+	l.mu.Lock()
+	l.sent += len(ids)
+	l.mu.Unlock()
+
 	for i, id := range ids {
 		b.Add(batch.Record{OffsetDelta: int32(i), Key: []byte{'a' + byte(id%5)}, Value: id.text(),
 			Headers: []batch.Header{{Key: header, Value: id.text()}}})
 	}
 }
 
-func (l *Ledger) young(id ID) bool { return l.now()-l.messages[id].born < l.windowMs-2*l.skewMs }
+func (l *Ledger) young(id ID) bool {
+	m := &l.messages[id]
+	pushedOut := l.plan.Forget && l.sent-m.after+settledLate >= l.plan.MaxIDs
+	return !pushedOut && l.now()-m.born < l.windowMs-2*l.skewMs
+}
+
+// Stored returns the young messages that were read.
+func (l *Ledger) Stored() (ids []ID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for id, m := range l.messages {
+		if m.read && l.young(ID(id)) {
+			ids = append(ids, ID(id))
+		}
+	}
+	return ids
+}
 
 // locate enters where a witness has a committed message.
 func (l *Ledger) locate(id ID, at place, witness string) error {
@@ -153,6 +156,9 @@ func (l *Ledger) Acknowledge(ids []ID, partition int32, out plog.AppendOut) erro
 		at := place{partition, drops.Base + int64(i)}
 		if j := slices.IndexFunc(drops.List, func(d plog.Drop) bool { return int(d.Index) == i }); j >= 0 {
 			at = place{drops.List[j].Partition, drops.List[j].Offset}
+			if at.offset < l.inRuns[at.partition] {
+				l.met[DropsInRuns]++
+			}
 		}
 		if err := l.locate(id, at, "an acknowledgement"); err != nil {
 			return err

@@ -25,14 +25,15 @@
 //   - transactions of both protocols, which commit, abort, time out or are fenced: EndTxn, the markers of all
 //     partitions and read_committed readers agree on each outcome; no fatal error without a cause
 //   - a read-process-write loop: an offset is visible if and only if its output is; no input is processed twice
-//   - in a fifth of the seeds, applications that send messages with ids again, while leaders are elected one partition
+//   - in a quarter of the seeds, applications that send messages with ids again, while leaders are elected one partition
 //     at a time: an id is committed once; an acknowledged one is read, at the offset that its response gave; each
 //     replica's id table agrees with its log, under retention and compaction too. fuzz/sim has the same oracle for one
-//     node
+//     node. Most of these seeds have tables of a few ids, so that runs are written, merged, copied and expire, while
+//     id files fail or are damaged; no crash may leave a listed run broken
 //
 // To run more seeds, one seed, or the planted faults:
 //
-//	go test ./fuzz/internal/trio -run TestCluster -args -seeds=1000    # also: -first=N, -fault='late markers'
+//	go test ./fuzz/internal/trio -run TestCluster -args -seeds=1000    # also: -first=N, -fault='late markers', -ids
 //	go test ./fuzz/internal/trio -run TestCluster -args -seed=8 -show  # one script, many times, with its traces
 //	go test ./fuzz/internal/trio -run TestCanary -args -plants         # each broken rule must be caught
 package trio

@@ -32,7 +32,7 @@ type scene struct {
 }
 
 var faults = slices.Concat(replicationFaults, txnFaults, moveFaults, evidenceFaults, idFaults, rejectionFaults,
-	damageFaults, rollbackFaults, rebuildFaults)
+	damageFaults, rollbackFaults, rebuildFaults, runFaults)
 
 var replicationFaults = []fault{
 	{"kills", func(s *scene) { s.crash(s.victim, nil, s.lasts) }},

@@ -95,7 +95,7 @@ func newHistory(w *world, at place) *history {
 }
 
 func (h *history) compacted() bool {
-	return h.place.topic == compactedTopic || h.place.topic == idTopic && h.w.script.idPolicy == ledger.Compaction
+	return h.place.topic == compactedTopic || h.place.topic == idTopic && h.w.script.idPlan.Policy == ledger.Compaction
 }
 
 // end is the offset below which everything is committed.

@@ -22,4 +22,8 @@ var idPlants = []plantedBug{
 	{"ids outlast a truncation", "returning tails", `differs from its log`, []edit{
 		{"plog/ids_follow.go", "if d != nil {\n\t\tl.ids.state.Store(", "if d != nil && !ON {\n\t\tl.ids.state.Store("},
 	}},
+	{"a run of ids is listed before it is durable", cutsAfterRuns, `a listed run is missing or damaged`, []edit{
+		{"internal/idrun/write.go", "w.file.Datasync(), w.dir.fs.SyncDir(w.dir.path)",
+			"func() error { if ON { return nil }; return w.file.Datasync() }(), w.dir.fs.SyncDir(w.dir.path)"},
+	}},
 }

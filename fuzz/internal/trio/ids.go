@@ -35,11 +35,22 @@ var (
 // drawIDs gives a share of the scripts the topic with message ids, and aims half of their steps at it.
 func (s *script) drawIDs() {
 	r := rand.New(rand.NewPCG(s.seed, 4))
-	s.places, s.idPolicy = places, pick(r, ledger.KeepAll, ledger.KeepAll, ledger.Retention, ledger.Compaction)
+	policy := pick(r, ledger.KeepAll, ledger.KeepAll, ledger.Retention, ledger.Compaction)
 	first := s.steps[0].fault.name
-	if s.ids = r.IntN(6) == 0 || slices.ContainsFunc(idFaults, func(f fault) bool { return f.name == first }); !s.ids {
+	s.places, s.ids = places, r.IntN(6) == 0 || among(idFaults, first) || among(runFaults, first)
+	if !s.ids {
 		return
 	}
+
+	switch {
+	case first == wipesWithRuns:
+		s.idPlan = ledger.RunsPlan(r, ledger.Retention)
+	case among(runFaults, first):
+		s.idPlan = ledger.RunsPlan(r, policy)
+	default:
+		s.idPlan = ledger.DrawPlan(r, policy)
+	}
+
 	s.places = slices.Concat(places, idPlaces)
 	for i := range s.steps {
 		if r.IntN(2) == 0 {
@@ -53,11 +64,12 @@ type idOracle struct {
 	*ledger.Ledger
 	read     [ledger.Partitions]int64
 	compared map[*plog.Log]int32 // in this leader epoch
+	hadRuns  map[idCopy]bool
 }
 
 func newIDOracle(s *script) *idOracle {
-	return &idOracle{compared: map[*plog.Log]int32{},
-		Ledger: ledger.New(s.idPolicy, idWindow, skewMax, func() int64 { return time.Now().UnixMilli() })}
+	return &idOracle{compared: map[*plog.Log]int32{}, hadRuns: map[idCopy]bool{},
+		Ledger: ledger.New(s.idPlan, idWindow, skewMax, func() int64 { return time.Now().UnixMilli() })}
 }
 
 // startMessages starts two applications that send messages again after each restart, one of them in transactions.
@@ -70,7 +82,7 @@ func startMessages(w *world) func() {
 		if key == nil { // the cluster has not started
 			return nil
 		}
-		if w.script.idPolicy == ledger.Retention {
+		if w.script.idPlan.Policy == ledger.Retention {
 			w.mu.Lock()
 			w.histories[key.TP].deletable = math.MaxInt64
 			w.mu.Unlock()
@@ -81,6 +93,7 @@ func startMessages(w *world) func() {
 	return func() {
 		clear(w.ids.compared)
 		w.auditIDs(w.views[len(w.views)-1])
+		w.countRuns()
 		if err := w.ids.Conclude(); err != nil {
 			w.failf("%v", err)
 		}
@@ -99,6 +112,7 @@ func (w *world) auditIDs(truth *cluster.View) {
 			if err != nil {
 				continue
 			}
+			w.observeRuns(m, at.partition, l)
 			pos, epoch := l.Offsets(), l.Role().Epoch
 			if was, ok := w.ids.compared[l]; pos.High <= w.ids.read[at.partition] && (ok && was == epoch || pos.High < pos.End) {
 				continue
@@ -149,7 +163,7 @@ func (w *world) sendMessages() {
 func (s *sender) deliver(partition int32, ids []ledger.ID, tries int) bool {
 	w, tp := s.w, idPlaces[partition].in(s.w.truth()).TP
 	b := batch.Builder{BaseTime: time.Now().UnixMilli()}
-	ledger.Fill(&b, ids)
+	w.ids.Fill(&b, ids)
 	v := b.Done(0, s.id, 0, s.sequences[partition])
 	for try := 0; try < tries && w.sleep(time.Duration(try)*20*ms); try++ {
 		conn, done := &connection{p: w.route(tp), tp: tp}, make(chan response, 1)
@@ -162,6 +176,8 @@ func (s *sender) deliver(partition int32, ids []ledger.ID, tries int) bool {
 		switch {
 		case errors.Is(r.err, plog.ErrIDPending):
 			w.count(pendingIDs)
+		case errors.Is(r.err, plog.ErrIDsFull):
+			w.count(fullTables)
 		case errors.As(r.err, new(*batch.RecordError)), errors.As(r.err, new(*plog.RejectError)):
 			w.failf("%v: node %d rejects the messages %v: %v", idPlaces[partition], conn.p.id, ids, r.err)
 		case ok && r.err == nil && w.rand.IntN(12) > 0:
@@ -208,7 +224,7 @@ func (w *world) transactMessages() {
 // addMessages fills a batch of the session's transaction.
 func (s *session) addMessages(b *batch.Builder) {
 	w, ids := s.w, s.w.ids.Draw(s.w.rand)
-	ledger.Fill(b, ids)
+	w.ids.Fill(b, ids)
 	w.trace.printf("transaction %s has the messages %v", s.txn.name, ids)
 	w.mu.Lock()
 	defer w.mu.Unlock()

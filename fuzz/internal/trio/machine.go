@@ -19,6 +19,7 @@ import (
 	"sekali/internal/cluster/receipts"
 	"sekali/internal/node"
 	"sekali/internal/vfs"
+	"sekali/plog"
 	"sekali/store"
 )
 
@@ -86,6 +87,7 @@ func (m *machine) start() {
 	if m.proc != nil && !m.proc.dead() {
 		return
 	}
+	m.checkIDFiles()
 	m.starts++
 	m.receipts = m.receipts.Clone()
 	p := &process{machine: m, incarnation: fmt.Sprint("start-", m.starts), files: vfs.Inject(m.disk),
@@ -113,6 +115,8 @@ func (p *process) config(net peer.Net) node.Config {
 			// Pacing would sleep under a mutex.
 			Clean: store.CleanConfig{Every: 700 * ms, Bytes: 4 << 10, Rate: math.MaxInt64},
 			Scrub: store.ScrubConfig{Rate: math.MaxInt64},
+
+			IDSizes: w.script.idPlan.Sizes, Events: func(tp store.TP) plog.Events { return logEvents{p, tp} },
 		},
 		Engine: engine.Config{Groups: groups,
 			Txns: coord.Config{TimeoutMaxMs: longTimeout.Milliseconds(), IDExpireMs: time.Hour.Milliseconds(),

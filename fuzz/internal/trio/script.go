@@ -24,7 +24,7 @@ type script struct {
 	steps        []step
 	places       []place
 	ids          bool // there is a topic with message ids
-	idPolicy     ledger.Policy
+	idPlan       ledger.Plan
 }
 
 // step is one fault. Its node is chosen when it happens, by the role that it then has for a partition.

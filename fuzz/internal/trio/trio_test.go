@@ -24,6 +24,7 @@ var (
 	firstFlag = flag.Uint64("first", 1, "the first of the seeds")
 	seedFlag  = flag.Uint64("seed", 0, "the one seed to play, -seeds times: its interleavings differ")
 	faultFlag = flag.String("fault", "", "the one kind of fault that scripts are made of")
+	idsFlag   = flag.Bool("ids", false, "play only seeds with message ids, -seeds of them")
 	findFlag  = flag.Int64("find", 1, "after how many violations to stop")
 	matchFlag = flag.String("match", "", "only violations that match this regular expression count for -find")
 	forFlag   = flag.Duration("for", 24*time.Hour, "after how long to begin no further seed")
@@ -74,7 +75,7 @@ func TestOneFaultNeedsNoCommand(t *testing.T) {
 func playSeeds(t *testing.T, faults []fault, seeds uint64, unmet func(stats) []string) {
 	name := t.Name()
 	var mu sync.Mutex
-	var begun atomic.Uint64
+	var begun, drawn atomic.Uint64
 	var found atomic.Int64
 	sought := regexp.MustCompile(*matchFlag)
 	total, played, began := stats{}, 0, time.Now()
@@ -101,7 +102,10 @@ func playSeeds(t *testing.T, faults []fault, seeds uint64, unmet func(stats) []s
 					if n > seeds && (n > seeds+extraSeedsMax || len(missing()) == 0) {
 						return
 					}
-					seed := *firstFlag + n - 1
+					seed := *firstFlag + drawn.Add(1) - 1
+					for *idsFlag && !newScript(seed, kinds).ids {
+						seed = *firstFlag + drawn.Add(1) - 1
+					}
 					if *seedFlag > 0 {
 						seed = *seedFlag
 					}
