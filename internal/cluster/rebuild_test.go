@@ -184,10 +184,12 @@ func TestRebuildMovesTopicsWithIDsWhole(t *testing.T) {
 	}
 	f.down(3)
 	equal(t, "with space for one partition", f.rebuild(3, f.disks(199))[0].Blocked, blockedSpace)
-	for _, moving := range []int{2, 4} {
-		f.rebuild(3, f.disks(400))
-		equal(t, "moving", f.v.Census().Reassigning, moving)
-	}
+
+	changes := f.policy.beginRebuild(f.v, f.policy.planRebuild(f.v, 3, f.disks(400)))
+	equal(t, "changes, one for each topic", len(changes), 2)
+	f.must(changes...)
+	equal(t, "moving", f.v.Census().Reassigning, 4)
+
 	f.catchUp()
 	equal(t, "left", f.v.Hosted(3), 0)
 }

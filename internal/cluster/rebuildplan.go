@@ -137,9 +137,12 @@ func (y policy) beginRebuild(v *View, steps []RebuildStep) (changes []*change) {
 		sameNodes = append(sameNodes, v.unchanged(nodeKey(livePrefix, id)))
 	}
 
+	// The first step of a unit moves all its partitions, and a transaction that writes a key twice is invalid.
+	moved := map[TP]bool{}
 	for _, s := range steps {
 		t := v.TopicByID(s.TP.Topic)
-		if free <= 0 || s.Begun || s.Blocked != "" {
+		u := t.unit(s.TP.Partition)
+		if free <= 0 || s.Begun || s.Blocked != "" || moved[u[0].TP] {
 			continue
 		}
 
@@ -152,7 +155,8 @@ func (y policy) beginRebuild(v *View, steps []RebuildStep) (changes []*change) {
 		c.conds = append(c.conds, sameNodes...)
 		c.events |= rebuilding
 		changes = append(changes, c)
-		free -= len(t.unit(s.TP.Partition))
+		moved[u[0].TP] = true
+		free -= len(u)
 	}
 	return changes
 }
