@@ -318,7 +318,9 @@ func (l *Log) tickIDs(now int64) {
 	case d == nil:
 		if l.ids.litter.Load() && l.ck.held == 0 {
 			l.ids.litter.Store(false)
-			l.removeIDFiles(func(string) bool { return true })
+			if l.removeIDFiles(func(string) bool { return true }) {
+				l.ids.litter.Store(true)
+			}
 		}
 	case !d.ready.Load():
 		l.loadIDs()

@@ -19,6 +19,9 @@ const (
 	runsHurried = 24
 	// mergeRetry is how long no merge begins after one has failed.
 	mergeRetry = 10 * time.Second
+	// mergeSpareBytes is what a merge must leave free above the disk's reserve, or a sixteenth of a small disk. With less
+	// it would soon be given up.
+	mergeSpareBytes = 16 << 20
 )
 
 // idMerger merges the runs of a dedup, beside its checkpoints. It changes only the set in memory; the next checkpoint
@@ -118,9 +121,7 @@ func (m *idMerger) abort(which func(*idrun.Merge) bool) {
 		if !which(merge) {
 			return false
 		}
-		if err := merge.Abort(); err != nil {
-			m.d.l.fault(opIDs, err)
-		}
+		_ = merge.Abort() // a file that stays is not listed, and goes with a later checkpoint
 		return true
 	})
 }
@@ -227,7 +228,7 @@ func (m *idMerger) begin(set *idrun.Set, leave func(*idrun.Run) bool) error {
 		},
 		Fits: func(bytes int64) bool {
 			total, usable, err := l.o.Load.Space.ForRecords(l.o.FS).Free(l.o.Dir)
-			return err != nil || total <= 0 || usable-bytes > min(lowSpaceBytes, total/16)
+			return err != nil || total <= 0 || usable-bytes > min(mergeSpareBytes, total/16)
 		},
 	}
 	in := policy.Choose(set.Runs())
@@ -241,9 +242,6 @@ func (m *idMerger) begin(set *idrun.Set, leave func(*idrun.Run) bool) error {
 	}
 	return err
 }
-
-// lowSpaceBytes is what a merge leaves free above the disk's reserve: more than makes crampsDisk give it up.
-const lowSpaceBytes = 16 << 20
 
 // install puts the result of a merge in the place of its runs.
 func (m *idMerger) install(merge *idrun.Merge, run *idrun.Run) {

@@ -3,8 +3,8 @@ package plog
 import "sekali/internal/idmap"
 
 // A mirrored log does not know when its ids arrived on the source, only that it was before they arrived here. So it
-// keeps an id until the source has forgotten it. Since a source may report no floor, an id also goes when there are more
-// than the limit and it has been here for a whole window.
+// keeps an id until the source has forgotten it. Since a source may report no floor, an id also goes when there are
+// more than the limit and it has been here for a whole window.
 
 // listForMirrored lists the directory's feature if some batches may bring more ids than a release without runs would
 // rebuild; no lock is held. Records are counted in place of their ids, which is cheap and never too few.

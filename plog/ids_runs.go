@@ -15,7 +15,7 @@ import (
 // is durable.
 
 // idMoveMax is the most ids that are sorted in memory for one run.
-const idMoveMax = 1 << 20
+const idMoveMax = 1 << 18
 
 // idRuns is the runs of a dedup. The set is replaced under the id lock, together with the table's marks.
 type idRuns struct {

@@ -8,8 +8,8 @@ import (
 )
 
 // runHits is what the runs of a topic hold of one batch's ids. A search may wait for the disk, so it holds no lock. Ids
-// that move out of a table meanwhile are in a run with a higher serial than the search has seen. So a writer looks at the
-// serials once it has the id lock, and gives that back to search the rest. A merge changes no answer.
+// that move out of a table meanwhile are in a run with a higher serial than the search has seen. So a writer looks at
+// the serials once it has the id lock, and gives that back to search the rest. A merge changes no answer.
 type runHits struct{ logs []logHits }
 
 // logHits is the part of runHits that is from one dedup.

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// BytesPerID is the memory that is counted for an id in a table: the most that its entry and its share of the index take.
+	// BytesPerID is the memory that is counted for an id in a table: the most that its entry and its index take.
 	BytesPerID = 48
 	// MaxIDsDefault stands in for Config.MaxIDs where a limit is needed and none is set. It is also what a release
 	// without runs holds and rebuilds by default.
@@ -47,14 +47,6 @@ func (c Config) Limit() int {
 		return MaxIDsDefault
 	}
 	return c.MaxIDs
-}
-
-// Reserved is the memory that the tables of n partitions may take, in bytes.
-func (c Config) Reserved(n int) int64 {
-	if !c.On() {
-		return 0
-	}
-	return int64(n) * int64(c.MaxIDs) * BytesPerID
 }
 
 // Digest is the first 128 bits of an id's SHA-256: no writer can find two ids that share one.

@@ -161,24 +161,31 @@ func (m *Move) Size() int { return int(m.to - m.next) }
 
 // Copy adds at most budget entries to a Move, and reports whether more are left.
 func (t *Table) Copy(m *Move, budget int) (more bool) {
-	to := min(m.next+int64(budget), m.to)
-	for _, dated := range t.Runs(m.next, to) {
-		for part := range slices.Chunk(dated.Entries, int(min(m.grain.IDs, int64(budget)))) {
-			m.add(part, dated.Stamp)
-		}
-	}
+	m.next = min(max(m.next, t.head), m.to)
+	for to := min(m.next+int64(budget), m.to); m.next < to; {
+		when, end := t.stampAt(m.next)
+		n := min(end-m.next, to-m.next, m.grain.IDs)
+		c, i := t.settledAt(m.next)
 
-	m.next = to
-	return to < m.to
+		before := len(m.Entries)
+		m.Entries = c.appendRemembered(m.Entries, i, i+int(n))
+		m.note(m.Entries[before:], when)
+		m.next += n
+	}
+	return m.next < m.to
 }
 
-func (m *Move) add(entries []Entry, when Stamp) {
+// note enters the latest entries, which have one date, in the marks and in Info.
+func (m *Move) note(entries []Entry, when Stamp) {
+	if len(entries) == 0 {
+		return
+	}
+
 	mark := Mark{Stamp: when, Since: when.Second, Count: int64(len(entries)), Low: math.MaxInt64, Serial: m.Info.Serial}
 	for i := range entries {
 		mark.Low, mark.High = min(mark.Low, entries[i].Offset), max(mark.High, entries[i].Offset)
 	}
 	m.marks = m.grain.join(m.marks, mark)
-	m.Entries = append(m.Entries, entries...)
 
 	info := &m.Info
 	info.IDs += mark.Count

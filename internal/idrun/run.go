@@ -35,7 +35,7 @@ type Run struct {
 
 func damage(name, what string) error { return fmt.Errorf("%s: %w: %s", name, ErrDamaged, what) }
 
-// Open opens a listed run. The error wraps ErrDamaged if the file is missing, or its size or header is not that of info.
+// Open opens a listed run. The error wraps ErrDamaged if the file is missing, or has another size or header.
 func Open(fsys vfs.FS, dir string, info idmap.RunInfo) (*Run, error) {
 	return open(fsys, path.Join(dir, idmap.RunName(info.Number)), &info)
 }

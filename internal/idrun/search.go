@@ -71,16 +71,10 @@ func (s *Search) In(r *Run, hit func(i int, e idmap.Entry)) error {
 func (s *Search) filter(r *Run) (read bool) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
-		if read {
-			return
+		if recover() != nil {
+			r.blind.Store(true)
+			r.flawed.Store(true)
 		}
-
-		cause := recover()
-		if _, fault := cause.(interface{ Addr() uintptr }); !fault {
-			panic(cause)
-		}
-		r.blind.Store(true)
-		r.flawed.Store(true)
 	}()
 
 	s.maybe = s.maybe[:0]

@@ -48,8 +48,8 @@ func (c *Current) Pin() *Set {
 	}
 }
 
-// Replace makes open runs of a Dir the latest set, which uses them beside the caller. It returns the set before, pinned.
-// One call at a time.
+// Replace makes open runs of a Dir the latest set, which uses them beside the caller. It returns the set before,
+// pinned. One call at a time.
 func (c *Current) Replace(runs []*Run) (old *Set) {
 	if len(runs) == 0 {
 		return c.set.Swap(nil)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"sekali/internal/idmap"
 	"sekali/internal/vfs"
@@ -51,7 +52,7 @@ func (d *Dir) create(info idmap.RunInfo) (*writer, error) {
 	w.lineBuffer = make([]byte, 0, min(bufferLines, w.lines)*lineBytes)
 	w.pageBuffer = make([]byte, min(bufferPages, w.homes)*pageBytes)
 
-	w.file, err = d.fs.OpenFile(d.name(number), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	w.file, err = d.fs.OpenFile(d.name(number), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
 	if err == nil {
 		err = w.file.Allocate(Bytes(info))
 	}
@@ -187,9 +188,15 @@ func (d *Dir) Write(info idmap.RunInfo, entries []idmap.Entry) (*Run, error) {
 		return nil, err
 	}
 
-	for _, k := range w.sort(entries) {
-		e := &entries[k.place]
-		w.add(e.Digest).set(e)
+	// Entries are fetched some at a time, so that they wait for memory side by side.
+	var fetched [touchAhead]idmap.Entry
+	for keys := range slices.Chunk(w.sort(entries), touchAhead) {
+		for i, k := range keys {
+			fetched[i] = entries[k.place]
+		}
+		for i := range keys {
+			w.add(fetched[i].Digest).set(&fetched[i])
+		}
 	}
 	return w.finish()
 }
