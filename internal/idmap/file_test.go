@@ -21,6 +21,46 @@ func sampleFile() *File {
 	}
 }
 
+func sampleWithRuns() *File {
+	f := sampleFile()
+	f.Full = nil
+	f.Listed = []RunInfo{{Number: 7, Secret: 9, IDs: 500, Pages: 5, Low: 2, High: 600, First: 10, Last: 20, Serial: 4}}
+	f.Marks = []Mark{{Stamp: Stamp{20, true}, Since: 19, Count: 400, Low: 100, High: 600, Serial: 3}}
+	return f
+}
+
+func TestAFileWithRunsHasVersion2(t *testing.T) {
+	b := sampleWithRuns().Encode()
+	if f, err := Decode(b); err != nil || !reflect.DeepEqual(f, sampleWithRuns()) || b[7] != 2 {
+		t.Fatalf("version %d: %+v, %v", b[7], f, err)
+	}
+
+	for name, spoil := range map[string]func(*File){
+		"a full file":      func(f *File) { f.Full = sampleFile().Full },
+		"not the newest":   func(f *File) { f.Newest = false },
+		"an even secret":   func(f *File) { f.Listed[0].Secret++ },
+		"two secrets":      func(f *File) { f.Listed = append(f.Listed, RunInfo{Secret: 1, IDs: 1, Pages: 1}) },
+		"a run of nothing": func(f *File) { f.Listed[0].IDs = 0 },
+		"a run too late":   func(f *File) { f.Listed[0].High = f.End },
+		"an empty mark":    func(f *File) { f.Marks[0].Count = 0 },
+	} {
+		f := sampleWithRuns()
+		spoil(f)
+		if _, err := Decode(f.Encode()); !errors.Is(err, ErrFile) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestRunNames(t *testing.T) {
+	number, ok := ParseRunName("sekali.ids.run.00000000000000000042")
+	_, plain := ParseName(RunName(42))
+	_, run := ParseRunName(Name(42))
+	if number != 42 || !ok || plain || run {
+		t.Errorf("%d, %t, %t, %t", number, ok, plain, run)
+	}
+}
+
 func TestAFileIsReadWholeOrNotAtAll(t *testing.T) {
 	b := sampleFile().Encode()
 	if f, err := Decode(b); err != nil || !reflect.DeepEqual(f, sampleFile()) || Sum(b) != 0x8c55481c {
@@ -50,7 +90,7 @@ func TestFileNames(t *testing.T) {
 
 // FuzzIDFile gives its input the right checksum, so that it reaches the parser.
 func FuzzIDFile(f *testing.F) {
-	for _, file := range []*File{sampleFile(), {}} {
+	for _, file := range []*File{sampleFile(), sampleWithRuns(), {}} {
 		b := file.Encode()
 		f.Add(b[:len(b)-sumBytes])
 	}
@@ -64,6 +104,7 @@ func FuzzIDFile(f *testing.F) {
 			t.Fatalf("%+v is encoded differently", file)
 		}
 		table := new(Table)
+		table.RestoreMarks(file.Marks)
 		table.Restore(file.Runs, file.Txns)
 		for _, x := range file.Txns {
 			table.Commit(x.PID, file.End, Stamp{})
