@@ -328,6 +328,10 @@ func (r *idLoad) makeRoom(end int64) error {
 		return nil
 	}
 
+	if d.replaces != nil && d.merger.crampsDisk() { // the old runs keep their space until the new ones are complete
+		return errKeptFree
+	}
+
 	d.runs.loadedTo = max(d.runs.loadedTo, end)
 	err := d.move(tail)
 	if err == nil {

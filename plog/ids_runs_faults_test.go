@@ -172,6 +172,25 @@ func TestADamagedPageRejectsOnlyWhatNeedsItUntilTheRebuild(t *testing.T) {
 	}
 }
 
+func TestARebuildBesideDamagedRunsWaitsForSpace(t *testing.T) {
+	x := newRunTopic(t, 1, func(o *Options) { o.Load = new(Load) })
+	r := x.parts[0]
+	x.spill(0, 0, 7)
+	r.spoilFirstPage()
+	x.rejects(ErrIDsUnavailable, 0, -1, 0, "0")
+
+	r.o.Load.Full.Store(true)
+	x.pass(0)
+	r.hasRuns(1)
+	if s := r.log.IDState(); !s.Damaged || s.Rebuilding || r.o.IDNode.Usage().MemoryBytes > 0 {
+		t.Fatalf("%+v, %+v", s, r.o.IDNode.Usage())
+	}
+
+	r.o.Load.Full.Store(false)
+	x.pass(0)
+	x.knows(0, 0, 7)
+}
+
 func TestADamagedFilterRejectsNothingAndIsRewritten(t *testing.T) {
 	x := newRunTopic(t, 1)
 	r := x.parts[0]
