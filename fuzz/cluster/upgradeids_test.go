@@ -153,8 +153,7 @@ func TestUpgradeOfADirectoryWithFullTables(t *testing.T) {
 	n := f.Nodes[0]
 
 	f.step("no id is forgotten", func() {
-		ok(f.T, n.Stop(f.ctx))
-		ok(f.T, f.StartAs(n, f.newer))
+		f.roll(f.newer, n)
 		f.remembers()
 	})
 
@@ -213,7 +212,7 @@ func TestUpgradeOfAClusterWithFullTables(t *testing.T) {
 	})
 
 	for _, n := range f.Nodes {
-		f.step("no node has forgotten an id", func() {
+		f.step(fmt.Sprintf("node %d has forgotten no id", n.ID), func() {
 			ok(f.T, f.Prefer(f.ctx, n))
 			f.remembers()
 		})
