@@ -62,14 +62,16 @@ type idSlot struct {
 	gate   atomic.Pointer[int32] // the leader epoch in which the gate is open
 	bare   atomic.Int64          // a follower's end when its leader last reported no ids
 	litter atomic.Bool           // there may be id files although there is no window
-	halt   atomic.Int32          // how many want no table to load
-	loader sync.Mutex            // held while a table loads; after Log.chore, before the id lock
+	heard  atomic.Pointer[idHeard]
+	halt   atomic.Int32 // how many want no table to load
+	loader sync.Mutex   // held while a table loads; after Log.chore, before the id lock
 
 	node *idmap.Node
 	dir  *idrun.Dir
 	pins idPins
 
-	ended      []*dedup // that were replaced, and wait for releaseIDs; under Log.mu
+	ended      []*dedup      // that were replaced, and wait for releaseIDs; under Log.mu
+	retryAt    time.Duration // monotonic: no load begins before; of the loader
 	rebuild    atomic.Pointer[idRebuild]
 	rejections atomic.Pointer[idRejections]
 }
@@ -93,6 +95,7 @@ type dedup struct {
 	fromFiles bool // the window was on before this life
 
 	replaces *dedup // the damaged one that answers until this one is ready; of the loader
+	told     bool   // its damage was reported; of the loader
 
 	// promised is the offset at which the window was set, or 0 if that is not known. The ids below it give way to new
 	// ones, or setting a window on a long log would block it for a whole window.
@@ -347,6 +350,7 @@ func (d *dedup) expire(now int64) {
 	}
 	if l.config().Mirror != "" { // senders cannot retry before the takeover
 		d.graceFrom = mono
+		l.ids.heard.Store(nil)
 	}
 
 	graceLeft := min(clock.Millis(window), idGraceMax) - (mono - d.graceFrom)
@@ -357,6 +361,8 @@ func (d *dedup) expire(now int64) {
 		more = d.table.Expire(d.dueAfterGrace(now, graceLeft), idExpireBudget)
 		d.mu.Unlock()
 	}
+
+	d.expireBehindFloor(role, now)
 
 	d.mu.Lock()
 	high := l.lim.high.Load()

@@ -160,12 +160,22 @@ func (d *dedup) writeSnapshot(closing bool) bool {
 	l.mu.Lock()
 	limit := l.markLimit()
 	l.mu.Unlock()
-	if s.end > limit || !d.hasRoom(closing) {
+	room := d.hasRoom(closing)
+	frees := !closing && d.disk.runs != nil && d.runs.Peek() != d.disk.runs // runs go only once they are unlisted
+	if s.end > limit || (!room && !frees) {
 		return false
 	}
 
 	d.disk.begun = nil
-	err := d.moveIfWanted(s.tail)
+	var err error
+	if room {
+		err = d.moveIfWanted(s.tail)
+	}
+	if err != nil && frees {
+		l.fault(opIDs, err)
+		err = nil
+	}
+
 	if err == nil && d.disturbsImage(s) {
 		d.unfile.Store(true)
 		return true

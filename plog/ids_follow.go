@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"sekali/batch"
+	"sekali/internal/clock"
 	"sekali/internal/idmap"
 )
 
@@ -57,9 +59,56 @@ func (l *Log) FollowIDs(epoch int32, p IDProgress) {
 		d.mu.Lock()
 		d.leader, d.leaderEpoch = p, epoch
 		d.mu.Unlock()
+		l.hear(epoch, p)
 	} else if p == (IDProgress{}) {
 		l.ids.bare.Store(l.end.Load())
 	}
+}
+
+// idHeard is when a follower has first and last heard of the ids of the leader of an epoch, and how many that held.
+type idHeard struct {
+	epoch         int32
+	first, latest time.Duration
+	held          int
+}
+
+func (l *Log) hear(epoch int32, p IDProgress) {
+	now := l.o.Clock.Mono()
+	heard := idHeard{epoch, now, now, int(p.Held)}
+	if before := l.ids.heard.Load(); before != nil && before.epoch == epoch {
+		heard.first = before.first
+	}
+	l.ids.heard.Store(&heard)
+}
+
+// followerLimit is twice what the leader may hold: a replica may also have as many ids of lost records that its leader
+// has given up, which must not push out others.
+func (d *dedup) followerLimit(heard *idHeard) int {
+	return 2 * max(d.limitOrDefault(d.cfg.Load()), heard.held)
+}
+
+// expireBehindFloor bounds a follower while an open transaction holds its leader's floor, which may be for days. It
+// forgets only what the leader has surely been free to: ids that were well past their window when it was last heard,
+// once it has led for longer than senders are given to retry.
+func (d *dedup) expireBehindFloor(role Role, now int64) {
+	l, c, heard := d.l, d.cfg.Load(), d.l.ids.heard.Load()
+	if heard == nil || !role.follows(heard.epoch) {
+		return
+	}
+
+	if c.Forget {
+		d.mu.Lock()
+		d.table.Shrink(d.followerLimit(heard), nil)
+		d.mu.Unlock()
+	}
+	if heard.latest-heard.first <= idGraceMax {
+		return
+	}
+
+	due, ages := d.due(now), l.ages(now)
+	margin := min(clock.Millis(c.WindowMs), idGraceMax) + l.o.Clock.Mono() - heard.latest
+	longDue := func(date int64) bool { return due(date) && ages.Passed(date, c.WindowMs+margin.Milliseconds()) }
+	d.inSteps(func() bool { return d.table.Expire(longDue, idExpireBudget) })
 }
 
 // follow enters the ids of the leader's batches that lie below end; under the id lock. A follower judges nothing and

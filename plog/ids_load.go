@@ -48,8 +48,11 @@ func (l *Log) loadIDs() {
 	work := func() {
 		defer l.ids.loader.Unlock()
 		for d := l.unloadedIDs(); d != nil; d = l.unloadedIDs() {
+			began := l.o.Clock.Mono()
 			if err := d.load(); err != nil && !errors.Is(err, errLoadEnded) {
-				if !damaged(err) { // which was reported when it was found
+				now := l.o.Clock.Mono()
+				l.ids.retryAt = now + (now - began) // a load that keeps failing takes half of a processor at most
+				if !damaged(err) {                  // which was reported when it was found
 					l.fault(opIDs, err)
 				}
 				return
@@ -67,7 +70,7 @@ func (l *Log) loadIDs() {
 // unloadedIDs returns the table to load, or nil. For one with a damaged run that is its replacement.
 func (l *Log) unloadedIDs() *dedup {
 	d := l.ids.state.Load()
-	if d == nil || d.halted() {
+	if d == nil || d.halted() || l.o.Clock.Mono() < l.ids.retryAt {
 		return nil
 	}
 	if !d.ready.Load() {
@@ -78,7 +81,13 @@ func (l *Log) unloadedIDs() *dedup {
 	if damage == nil {
 		return nil
 	}
-	l.fault(opIDs, fmt.Errorf("%w; the table is rebuilt from the log", damage))
+	if !d.told {
+		d.told = true
+		l.fault(opIDs, fmt.Errorf("%w; the table is rebuilt from the log, as soon as the disk has space for it", damage))
+	}
+	if !l.hasSpaceForRuns(l.IDState().RunBytes) { // the old runs keep theirs until the new ones are complete
+		return nil
+	}
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -189,10 +198,14 @@ func (r *idLoad) begin() (files idFiles, err error) {
 		l.removeIDFiles(isRunFile) // the new runs may need their space
 		r.next, err = r.windowStart()
 	}
+	if err != nil {
+		return files, err
+	}
 
+	d.floor.Store(r.next) // retention goes on below it, and may have to free the space for the runs
 	r.rebuild.from.Store(r.next)
 	r.rebuild.to.Store(r.guessTo)
-	return files, err
+	return files, nil
 }
 
 // discard gives up what a load has made.
@@ -292,6 +305,9 @@ func (r *idLoad) replay() error {
 			l.late.put(opIDs, err)
 		}
 		r.shrink(when)
+		if err := r.boundWithoutRuns(); err != nil {
+			return err
+		}
 		d.table.Passed(l.lim.high.Load())
 		r.bytes += len(v)
 		return r.makeRoom(v.LastOffset() + 1)
@@ -318,6 +334,26 @@ func (r *idLoad) shrink(when idmap.Stamp) {
 	}
 }
 
+// boundWithoutRuns limits a rebuild in a cluster whose level allows no runs, where the log may have far more ids from
+// before the window was set. No leader has promised more than its limit there. Until the replica has a role, the level
+// that it knows may be outdated, so it forgets nothing and rather gives up.
+func (r *idLoad) boundWithoutRuns() error {
+	d, l := r.d, r.d.l
+	if r.rebuild == nil || l.ids.node.Permitted() || d.runs.Peek() != nil || d.replaces != nil {
+		return nil
+	}
+
+	switch heard, role := l.ids.heard.Load(), l.Role(); {
+	case l.leading() && l.config().Mirror == "": // a mirror may hold one append more than the limit
+		d.table.Shrink(d.limitOrDefault(d.cfg.Load()), nil)
+	case heard != nil && role.follows(heard.epoch):
+		d.table.Shrink(d.followerLimit(heard), nil)
+	case l.ids.node.Exhausted():
+		return errIDsMemory
+	}
+	return nil
+}
+
 // makeRoom moves the settled ids into a run if they are many, so that a load needs no more memory than a running
 // partition. They reflect the log below an offset, which may not be committed: no file lists the run until it is.
 func (r *idLoad) makeRoom(end int64) error {
@@ -328,7 +364,7 @@ func (r *idLoad) makeRoom(end int64) error {
 		return nil
 	}
 
-	if d.replaces != nil && d.merger.crampsDisk() { // the old runs keep their space until the new ones are complete
+	if load := d.l.o.Load; r.rebuild != nil && (load.Full.Load() || load.Space.Full()) {
 		return errKeptFree
 	}
 

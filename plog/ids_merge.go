@@ -226,10 +226,7 @@ func (m *idMerger) begin(set *idrun.Set, leave func(*idrun.Run) bool) error {
 			merging := func(merge *idrun.Merge) bool { return slices.Contains(merge.In, run) }
 			return leave(run) || slices.ContainsFunc(m.merges, merging)
 		},
-		Fits: func(bytes int64) bool {
-			total, usable, err := l.o.Load.Space.ForRecords(l.o.FS).Free(l.o.Dir)
-			return err != nil || total <= 0 || usable-bytes > min(mergeSpareBytes, total/16)
-		},
+		Fits: l.hasSpaceForRuns,
 	}
 	in := policy.Choose(set.Runs())
 	if in == nil {
@@ -241,6 +238,12 @@ func (m *idMerger) begin(set *idrun.Set, leave func(*idrun.Run) bool) error {
 		m.merges = append(m.merges, merge)
 	}
 	return err
+}
+
+// hasSpaceForRuns reports whether the disk can take so many bytes above its reserve, or does not tell.
+func (l *Log) hasSpaceForRuns(bytes int64) bool {
+	total, usable, err := l.o.Load.Space.ForRecords(l.o.FS).Free(l.o.Dir)
+	return err != nil || total <= 0 || usable-bytes > min(mergeSpareBytes, total/16)
 }
 
 // install puts the result of a merge in the place of its runs.

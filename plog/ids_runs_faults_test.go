@@ -462,3 +462,53 @@ func TestAHitInARunWhoseBatchWasGivenUpCountsForNothing(t *testing.T) {
 		t.Errorf("the files are still stale: %v", err)
 	}
 }
+
+func TestExpiredRunsGoOnAFullDisk(t *testing.T) {
+	x := newRunTopic(t, 1, func(o *Options) { o.Load = new(Load) })
+	r := x.parts[0]
+	x.spill(0, 0, 7)
+
+	r.o.Load.Full.Store(true)
+	x.pass(testWindow)
+	r.hasRuns(0)
+}
+
+func TestRetentionGoesOnBelowARebuildThatLacksSpace(t *testing.T) {
+	x := newRunTopic(t, 1, smallSegments, func(o *Options) { o.Load = new(Load) })
+	r := x.parts[0]
+	for i := range 3 {
+		x.spill(0, 7*i, 7)
+	}
+	r.close()
+	r.loseIDFiles()
+	for i, age := range []time.Duration{3 * testWindow, 2 * testWindow, 0} {
+		succeeds(t, r.mem.SetChanged(testDir+"/"+logName(int64(7*i)), testWall-age.Milliseconds()))
+	}
+
+	r.o.Load.Full.Store(true)
+	r.o.Config.RetainBytes = 0
+	r.open(true)
+	x.show()
+	x.pass(0)
+	if s, start := r.log.IDState(), r.log.Offsets().Start; !s.Loading || s.Runs > 0 || start != 14 {
+		t.Fatalf("%+v, in a log from %d on", s, start)
+	}
+
+	r.o.Load.Full.Store(false)
+	x.pass(0)
+	x.knows(0, 14, 7)
+}
+
+func TestARebuildBelowTheLevelKeepsToTheLimit(t *testing.T) {
+	node := &idmap.Node{Sizes: idmap.Sizes{DefaultMax: 10}, Permits: func() bool { return false }}
+	x := newIDTopic(t, 1, onNode(node), idsWith(func(c *idmap.Config) { c.WindowMs = 0 }))
+	r := x.parts[0]
+	x.spill(0, 0, 50)
+
+	r.o.Config.IDs.WindowMs = testWindow.Milliseconds() // while the node was down
+	x.killAll()
+	x.knows(0, 40, 10)
+	if n := r.log.IDStats().IDs; n != 10 {
+		t.Errorf("%d ids", n)
+	}
+}

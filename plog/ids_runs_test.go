@@ -356,6 +356,28 @@ func TestAFollowerKeepsWhatItsLeaderKeepsWhateverItsLevel(t *testing.T) {
 	y.takes(0, "9")
 }
 
+func TestAFollowerStaysBoundedWhileATransactionHoldsTheFloor(t *testing.T) {
+	x, y := newRunTopic(t, 1, replicated), newRunTopic(t, 1, replicated)
+	leader, follower := x.parts[0], y.parts[0]
+	x.leadAll(1)
+	x.send(0, 1, inTxn, "open")
+	for i := range 40 {
+		x.pass(testWindow / 4)
+		y.pass(testWindow / 4)
+		x.spill(0, 7*i, 7)
+		follower.copyFrom(leader, true)
+		y.pass(0)
+	}
+
+	y.pass(2 * testWindow) // without a leader nobody could retry, so nothing more expires
+	if s := follower.log.IDState(); s.Runs > 5 {
+		t.Fatalf("%+v", s)
+	}
+	y.leadAll(2)
+	y.knows(0, 7*35, 7*5)
+	y.rejects(ErrIDPending, 0, -1, 0, "open")
+}
+
 func TestTheNodesMemoryMakesSmallRunsAndThenRejects(t *testing.T) {
 	node := &idmap.Node{MemoryBytes: 100 * idmap.BytesPerID}
 	x := newIDTopic(t, 2, onNode(node))
