@@ -1,10 +1,8 @@
 package target
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -123,7 +121,7 @@ func (a *Append) outcome(p *kmsg.ProduceResponseTopicPartition) (end int64, err 
 	case o.Verdict == fronttag.Moved:
 		return o.Offset, ErrMoved
 	case o.Verdict == fronttag.IDsFull:
-		return a.End, fmt.Errorf("%w; the target says: %s", ErrIDsFull, *cmp.Or(p.ErrorMessage, new("nothing more")))
+		return a.End, ErrIDsFull
 	case o.Verdict == fronttag.DiskFull:
 		return a.End, ErrDiskFull
 	case p.ErrorCode != 0:

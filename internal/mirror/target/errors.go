@@ -17,7 +17,8 @@ var (
 	ErrRejected    = errors.New("the target rejected the batches")
 	ErrGroupBusy   = errors.New("the group has members on the target")
 	ErrDiskFull    = errors.New("a disk of the target is full")
-	ErrIDsFull     = errors.New("the target has no room for more message ids, and the source may remember all of them")
+	ErrIDsFull     = errors.New("the target has no room for more message ids; upgrade it, raise sekali.dedup.max.ids " +
+		"of the topic there, or see its sekali cluster status")
 
 	errIncomplete = errors.New("the target's response is incomplete")
 )
