@@ -36,13 +36,13 @@ type idTrouble struct {
 // idFindings names the partitions that reject message ids, or rebuild them.
 func (n *Node) idFindings() (all []status.Finding) {
 	for at, f := range n.idTroubles() {
-		f.Kind, f.Partition = at.kind, fmt.Sprintf("%s-%d", at.topic, at.partition)
+		f.Partition = fmt.Sprintf("%s-%d", at.topic, at.partition)
 		all = append(all, f)
 	}
 	return all
 }
 
-// idTroubles yields the text and the help of each such finding. It takes no lock of a log.
+// idTroubles yields each such finding, without its Partition. It takes no lock of a log.
 func (n *Node) idTroubles() iter.Seq2[idTrouble, status.Finding] {
 	return func(yield func(idTrouble, status.Finding) bool) {
 		for _, t := range n.store.Catalog().ByName {
@@ -85,7 +85,8 @@ func lasts(s idmap.State, fill float64) bool {
 }
 
 func rebuildingIDs(s idmap.State) status.Finding {
-	f := status.Finding{Text: fmt.Sprintf("message ids are being read from the log: %d %% done", int(100*s.Progress))}
+	f := status.Finding{Kind: status.KindIDsRebuilding,
+		Text: fmt.Sprintf("message ids are being read from the log: %d %% done", int(100*s.Progress))}
 	if s.Damaged {
 		f.Text = "a run is damaged, so " + f.Text
 		f.Help = "check the disk"
@@ -120,7 +121,9 @@ func rejectingIDs(s idmap.State, t *store.Topic) status.Finding {
 		why = "the topic's ids are still loading, or this node does not lead all its partitions"
 		help = "wait for a rebuild or a move; start the nodes that are down"
 	}
-	return status.Finding{Text: "records with new message ids are rejected, because " + why, Help: help}
+
+	return status.Finding{Kind: status.KindIDsRejected, Help: help,
+		Text: "records with new message ids are rejected, because " + why}
 }
 
 // defaultOf returns the value that a topic's setting has without its own.
