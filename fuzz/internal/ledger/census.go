@@ -24,7 +24,9 @@ const (
 )
 
 // Events lists them.
-var Events = []string{Runs, Merges, Marks, ExpiredMarks, ExpiredRuns, LimitedRuns, DropsInRuns, Starts, Leftovers, Harms}
+var Events = []string{
+	Runs, Merges, Marks, ExpiredMarks, ExpiredRuns, LimitedRuns, DropsInRuns, Starts, Leftovers, Harms,
+}
 
 // census follows the id files of all replicas, to count what happens to them.
 type census struct {
@@ -41,11 +43,11 @@ func (l *Ledger) Met() map[string]int {
 	return maps.Clone(l.met)
 }
 
-// Observe counts what has changed in a log's id files since the last call, and returns how many runs they list.
-func (l *Ledger) Observe(partition int32, log *plog.Log, fs vfs.FS, dir string) int {
+// Observe counts what has changed in a log's id files since the last call, and returns the runs that they list.
+func (l *Ledger) Observe(partition int32, log *plog.Log, fs vfs.FS, dir string) []idmap.RunInfo {
 	now, _, err := newestFile(fs, dir)
 	if err != nil { // CheckFiles judges the files
-		return 0
+		return nil
 	}
 
 	l.mu.Lock()
@@ -74,7 +76,7 @@ func (l *Ledger) Observe(partition int32, log *plog.Log, fs vfs.FS, dir string) 
 			return !slices.ContainsFunc(now.Listed, func(run idmap.RunInfo) bool { return run.Low <= old.High })
 		})
 	}
-	return len(now.Listed)
+	return now.Listed
 }
 
 // countRun counts a new run, which is a merge if it has taken in an earlier one; under mu.

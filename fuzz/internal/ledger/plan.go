@@ -18,8 +18,8 @@ const (
 )
 
 const (
-	// fewIDs takes the place of 500,000: it is the least that leaves room for any batch and nearly any transaction.
-	fewIDs = 12
+	// FewIDs takes the place of 500,000. It leaves room for any batch and nearly any transaction.
+	FewIDs = 12
 	// forgetAbove is max.ids where the oldest ids give way to new ones.
 	forgetAbove = 24
 	// settledLate bounds the ids that were sent before a message and are settled after it, in one partition.
@@ -45,14 +45,14 @@ func DrawPlan(r *rand.Rand, policy Policy) Plan {
 	case dice == 0:
 		p.MaxIDs, p.Forget = forgetAbove, true
 	case dice <= 2 && policy != KeepAll: // a full table must have room again before the history ends
-		p.MaxIDs = fewIDs
+		p.MaxIDs = FewIDs
 	}
 	return p
 }
 
 // RunsPlan returns a plan without a limit, whose tables are so small that a few batches make a run.
 func RunsPlan(r *rand.Rand, policy Policy) Plan {
-	sizes := idmap.Sizes{FirstRun: 1 + r.IntN(5), NextRun: 1 + r.IntN(3), MergeStep: 1 + r.IntN(4), DefaultMax: fewIDs}
+	sizes := idmap.Sizes{FirstRun: 1 + r.IntN(5), NextRun: 1 + r.IntN(3), MergeStep: 1 + r.IntN(4), DefaultMax: FewIDs}
 	return Plan{Policy: policy, Sizes: sizes}
 }
 

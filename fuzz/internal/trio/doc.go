@@ -25,11 +25,11 @@
 //   - transactions of both protocols, which commit, abort, time out or are fenced: EndTxn, the markers of all
 //     partitions and read_committed readers agree on each outcome; no fatal error without a cause
 //   - a read-process-write loop: an offset is visible if and only if its output is; no input is processed twice
-//   - in a quarter of the seeds, applications that send messages with ids again, while leaders are elected one partition
-//     at a time: an id is committed once; an acknowledged one is read, at the offset that its response gave; each
-//     replica's id table agrees with its log, under retention and compaction too. fuzz/sim has the same oracle for one
-//     node. Most of these seeds have tables of a few ids, so that runs are written, merged, copied and expire, while
-//     id files fail or are damaged; no crash may leave a listed run broken
+//   - in a quarter of the seeds, applications that send messages with ids again, while leaders are elected one
+//     partition at a time: an id is committed once; an acknowledged one is read, at the offset that its response gave;
+//     each replica's id table agrees with its log, under retention and compaction too. Most of these seeds have tables
+//     of a few ids, so that runs are written, merged, copied and expire, while id files fail or are damaged; no crash
+//     may leave a listed run broken. fuzz/sim has the same oracle for one node
 //
 // To run more seeds, one seed, or the planted faults:
 //

@@ -17,6 +17,7 @@ import (
 const (
 	cutsAfterRuns = "power cuts after a run of ids"
 	wipesWithRuns = "wipes beside runs of ids"
+	idBursts      = "bursts of ids"
 )
 
 // runFaults aim at the runs into which message ids move.
@@ -26,11 +27,12 @@ var runFaults = []fault{
 	{"failing id files", withRuns((*scene).failIDFiles)},
 	{"harmed runs of ids", withRuns((*scene).harmRun)},
 	{wipesWithRuns, withRuns((*scene).wipeForImage)},
+	{idBursts, withRuns((*scene).burst)},
 }
 
 var (
 	runEvents      = eventsOf(ledger.Events)
-	imagesWithRuns = event("wiped replicas that start from copied runs of ids")
+	imagesWithRuns = event("replicas that start from copied runs of ids")
 	fullTables     = event("batches rejected for a full table of ids")
 )
 
@@ -120,6 +122,14 @@ func (s *scene) wipeForImage() {
 		!s.wipe(follower, 0)
 }
 
+// burst sends more new messages at once than a limit allows.
+func (s *scene) burst() {
+	partition := s.r.Int32N(ledger.Partitions)
+	for range ledger.FewIDs + 1 {
+		s.send(partition, s.ids.Fresh(), 3)
+	}
+}
+
 // checkIDFiles looks at a machine's disk before a process starts on it; under world.mu.
 func (m *machine) checkIDFiles() {
 	for _, at := range idPlaces {
@@ -131,21 +141,21 @@ func (m *machine) checkIDFiles() {
 
 // observeRuns counts what happens to the id files of a replica; under world.mu.
 func (w *world) observeRuns(m *machine, partition int32, l *plog.Log) {
-	written := w.ids.Met()[ledger.Runs]
 	listed := w.ids.Observe(partition, l, m.disk, idDir(partition))
+	if len(listed) == 0 {
+		return
+	}
 
-	// Runs that a disk lists at first sight, although they were counted before, are another replica's.
-	key := idCopy{m, partition}
-	if listed > 0 && !w.ids.hadRuns[key] && w.ids.Met()[ledger.Runs] == written {
+	// Each replica draws a secret for its runs, so one that has another's has got them in an image.
+	secret := listed[0].Secret
+	holders := w.ids.holders[secret]
+	if slices.Contains(holders, m) {
+		return
+	}
+	w.ids.holders[secret] = append(holders, m)
+	if len(holders) > 0 {
 		w.count(imagesWithRuns)
 	}
-	w.ids.hadRuns[key] = listed > 0
-}
-
-// idCopy is one replica of the topic with message ids.
-type idCopy struct {
-	on        *machine
-	partition int32
 }
 
 // countRuns adds what the ledger has counted to the events of the run.

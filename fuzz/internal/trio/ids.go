@@ -45,6 +45,9 @@ func (s *script) drawIDs() {
 	switch {
 	case first == wipesWithRuns:
 		s.idPlan = ledger.RunsPlan(r, ledger.Retention)
+	case first == idBursts:
+		s.idPlan = ledger.RunsPlan(r, pick(r, ledger.Retention, ledger.Compaction))
+		s.idPlan.MaxIDs = ledger.FewIDs
 	case among(runFaults, first):
 		s.idPlan = ledger.RunsPlan(r, policy)
 	default:
@@ -63,12 +66,12 @@ func (s *script) drawIDs() {
 type idOracle struct {
 	*ledger.Ledger
 	read     [ledger.Partitions]int64
-	compared map[*plog.Log]int32 // in this leader epoch
-	hadRuns  map[idCopy]bool
+	compared map[*plog.Log]int32   // in this leader epoch
+	holders  map[uint64][]*machine // of runs, by their secret
 }
 
 func newIDOracle(s *script) *idOracle {
-	return &idOracle{compared: map[*plog.Log]int32{}, hadRuns: map[idCopy]bool{},
+	return &idOracle{compared: map[*plog.Log]int32{}, holders: map[uint64][]*machine{},
 		Ledger: ledger.New(s.idPlan, idWindow, skewMax, func() int64 { return time.Now().UnixMilli() })}
 }
 
