@@ -20,7 +20,7 @@ var idPlants = []plantedBug{
 		{judgeFile, "if h.Pending && (!txn", "if h.Pending && !ON && (!txn"},
 	}},
 	{"ids outlast a truncation", "returning tails", `differs from its log`, []edit{
-		{"plog/ids_follow.go", "if d != nil {\n\t\tl.ids.state.Store(", "if d != nil && !ON {\n\t\tl.ids.state.Store("},
+		{"plog/ids_follow.go", "if d != nil {\n\t\tl.replaceIDs(", "if d != nil && !ON {\n\t\tl.replaceIDs("},
 	}},
 	{"a run of ids is listed before it is durable", cutsAfterRuns, `a listed run is missing or damaged`, []edit{
 		{"internal/idrun/write.go", "w.file.Datasync(), w.dir.fs.SyncDir(w.dir.path)",
