@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -67,6 +68,16 @@ func (d *daemon) watchMemory(ctx context.Context) {
 		status, _ := suite.Status(int(d.pid.Load())) // fails between two lives
 		d.peak.Store(max(d.peak.Load(), int64(status.RssAnon)))
 	}
+}
+
+// cpuSeconds is the CPU time of the present life.
+func (d *daemon) cpuSeconds() (float64, error) {
+	p, err := procfs.NewProc(d.node.PID())
+	if err != nil {
+		return 0, err
+	}
+	stat, err := p.Stat()
+	return stat.CPUTime(), err
 }
 
 // paused stops the daemon while do runs.

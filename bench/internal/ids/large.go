@@ -53,7 +53,7 @@ func (b *bench) measureLarge(ctx context.Context, r *row, stages []stage) (err e
 	for _, s := range stages {
 		l := &large{bench: b, row: r, stage: s, topic: t, area: fmt.Sprintf("%s, %g million", r.name, float64(s.ids)/1e6)}
 		for _, step := range []func(context.Context) error{
-			l.grow, l.fullSpeed, l.startAfterKill, l.duplicates, l.latency, l.disk, l.transactions, l.latencyInMerge,
+			l.grow, l.fullSpeed, l.latency, l.disk, l.startAfterKill, l.duplicates, l.transactions, l.latencyInMerge,
 			l.peakMemory,
 		} {
 			if err := step(ctx); err != nil {
@@ -205,6 +205,12 @@ func (l *large) startAfterKill(ctx context.Context) error {
 
 		l.figures.Add(l.area+", first write after kill -9", "s", thisTree, took)
 		slowest = max(slowest, took)
+
+		cpu, err := d.cpuSeconds()
+		if err != nil {
+			return err
+		}
+		l.figures.Add(l.area+", the daemon's CPU time until then", "s", thisTree, cpu)
 	}
 	return l.judge(l.start, l.area, "first write with an id after kill -9, the slowest, s", slowest)
 }
@@ -238,8 +244,9 @@ func (l *large) transactions(ctx context.Context) error {
 
 func (l *large) latency(ctx context.Context) error {
 	steady := func(t *topic) (float64, error) {
-		goesOn := during(l.latencyFor)
-		return t.steady(ctx, func() (bool, bool) { return goesOn(), true })
+		const leadIn = 2 * time.Second // for the checkpoint that the load at full speed has left due
+		early, goesOn := during(leadIn), during(leadIn+l.latencyFor)
+		return t.steady(ctx, func() (bool, bool) { return goesOn(), !early() })
 	}
 
 	err := l.topic.daemon.paused(func() (err error) {

@@ -9,10 +9,14 @@ import (
 	"sekali/internal/localcluster/idload"
 )
 
-// measureSmall pairs this tree with the release on topics that the release can hold with its defaults.
+// measureSmall pairs this tree with the release on topics that the release can hold in its default memory.
 func (b *bench) measureSmall(ctx context.Context) error {
 	// No loss is the target. The 5 % are what bench-compare allows for noise.
 	noLoss := goal.AtLeast(0.95)
+
+	// The release's default memory holds 64 tables only with a lower limit.
+	lowLimit := idload.ForADay()
+	lowLimit[maxIDs] = "100000"
 
 	for _, c := range []struct {
 		what       string
@@ -22,6 +26,7 @@ func (b *bench) measureSmall(ctx context.Context) error {
 	}{
 		{"480,000 ids in one partition", 1, 480_000, idload.ForADay()},
 		{"2,880,000 ids in six partitions", 6, 2_880_000, idload.ForADay()},
+		{"640,000 ids in 64 partitions", 64, 640_000, lowLimit},
 		{"5 million records without ids in one partition", 1, 5e6, nil},
 		{"5 million records without ids in six partitions", 6, 5e6, nil},
 	} {
