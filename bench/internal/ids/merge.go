@@ -77,8 +77,13 @@ func (m *mergeWatch) look() (goesOn, merging bool) {
 
 func (m *mergeWatch) scan(now time.Time) {
 	const lately = 200 * time.Millisecond
+
+	// A large merge has soon written a tenth of a partition's ids, which the frequent small ones never reach.
+	const bytesPerID = 37
+	least := max(mergeBytesMin, m.topic.next.Load()/int64(m.topic.Partitions)*bytesPerID/10)
+
 	for _, file := range m.topic.files(idload.RunFiles) {
-		if file.Size() < mergeBytesMin || now.Sub(file.ModTime()) > lately {
+		if file.Size() < least || now.Sub(file.ModTime()) > lately {
 			continue
 		}
 
