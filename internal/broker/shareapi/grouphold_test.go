@@ -120,12 +120,15 @@ func TestOnlyCommittedOffsetsReleaseRecords(t *testing.T) {
 	s.alterTopic("t", "retention.ms", "1")
 	s.awaitStart("t", 1, `group "g" has not committed offset 1`)
 
+	// The segment of the last record stays for its marker, but is no finding: the group has read all that it can.
 	end()
-	s.awaitStart("t", 4, "")
+	s.awaitStart("t", 2, "")
+	s.await("", func() string { return s.holdFinding("t") })
 }
 
-// Offset 1 is aborted and 2 is its marker, so the group's next record is 3.
-func TestAGroupHoldsNoAbortedRecordButTheNextOne(t *testing.T) {
+// Offset 1 is aborted and 2 is its marker, so the group's next record is 3. If those two went, its consumer would be
+// out of range, and with auto.offset.reset=latest would skip the held records.
+func TestAGroupHoldsItsCommittedOffsetAlthoughThatHasNoRecord(t *testing.T) {
 	s, ctx := start(t), t.Context()
 	s.putAlone(1)
 	s.commit("t", 0, 1)
@@ -138,7 +141,7 @@ func TestAGroupHoldsNoAbortedRecordButTheNextOne(t *testing.T) {
 	s.putAlone(2)
 
 	s.alterTopic("t", "retention.ms", "1")
-	s.awaitStart("t", 3, `group "g" has not committed offset`)
+	s.awaitStart("t", 1, `group "g" has not committed offset 3`)
 	if kept := s.Records("t"); len(kept) != 2 {
 		t.Errorf("the topic has %v", kept)
 	}

@@ -55,7 +55,7 @@ func (k *Keeper) look(node Leader, h held) (found []status.Finding) {
 	for _, reader := range h.readers {
 		f := status.Finding{Kind: status.KindQueueHolds, Partition: fmt.Sprintf("%s-%d", h.Led.Topic, h.Partition)}
 		s := p.readers[reader]
-		holds := s.current(now) && s.start < p.expired[0]
+		holds := s.current(now) && s.start < p.expired[0] && s.next() < p.lastExpired()
 
 		kind := "queue"
 		if causes[reader] == OfGroup {
@@ -101,7 +101,7 @@ func (k *Keeper) look(node Leader, h held) (found []status.Finding) {
 
 // ofGroup words the finding for a consumer group that holds an expired segment.
 func (s *standing) ofGroup(group string) (text, help string) {
-	if s.unbegun {
+	if s.start < 0 {
 		text = fmt.Sprintf("group %.300q has no offset here, but its %s has the topic, so retention keeps expired "+
 			"records from offset %d on and the partition grows", group, grouphold.TopicsSetting, s.logStart)
 		help = "run a worker on this partition, or give the group an offset with sekali group reset-offsets; if the " +
@@ -112,7 +112,7 @@ func (s *standing) ofGroup(group string) (text, help string) {
 	}
 
 	text = fmt.Sprintf("group %.300q has not committed offset %d, so retention keeps expired records and the partition "+
-		"grows", group, max(s.start, s.logStart))
+		"grows", group, max(s.next(), s.logStart))
 	help = "sekali group describe shows its members and its lag: run its workers; if nobody needs the group, delete " +
 		"it or set " + grouphold.EnableSetting + "=false on it; either lets retention delete its expired, unread " +
 		"records at once, in all its topics"

@@ -10,8 +10,10 @@ import (
 // gap is the offsets from a consumer group's committed one up to, but without, to, none of which has a record to read.
 //
 // Most consumers commit the offset after their last record. If a transaction's marker or a dropped duplicate follows
-// it, a group that has read everything would hold that segment until the partition gets another record. A queue has no
-// such offsets, since its workers finish them.
+// it, a group that has read everything holds that segment until the partition gets another record, which is no finding.
+// The segment must stay all the same: a consumer that resumed at a deleted offset would be out of range, and with
+// auto.offset.reset=latest would skip the held records that have come since. A queue has no such offsets, since its
+// workers finish them.
 type gap struct {
 	from, to int64
 	closed   bool // a record is at to
@@ -25,8 +27,11 @@ func (g gap) pass(offset int64) int64 {
 	return offset
 }
 
-// passGaps moves the start of each consumer group that holds an expired segment to its next record. It reads a log
-// once for each committed offset. A read that fails moves nothing, and comes again.
+// next returns the lowest offset at which a reader may have a record to finish.
+func (s *standing) next() int64 { return s.gap.pass(s.start) }
+
+// passGaps finds the next record of each consumer group that holds an expired segment. It reads a log once for each
+// committed offset. A read that fails comes again.
 func (k *Keeper) passGaps(ctx context.Context, all []held) {
 	ctx, cancel := clock.WithTimeout(ctx, k.clk, stepWait)
 	defer cancel()
@@ -45,9 +50,9 @@ func (k *Keeper) passGap(ctx context.Context, h held, group string) {
 	k.mu.Lock()
 	p := k.partitions[h.Key]
 	s, limit := p.readers[group], p.lastExpired()
-	atRecord := s.gap.closed && s.gap.to == s.start
-	mayMove := s.current(k.clk.Mono()) && limit > 0 && s.start < limit && !atRecord
-	from := s.start
+	from := s.next()
+	atRecord := s.gap.closed && s.gap.to == from
+	mayMove := s.current(k.clk.Mono()) && limit > 0 && from < limit && !atRecord
 	k.mu.Unlock()
 	if !mayMove {
 		return
@@ -63,5 +68,5 @@ func (k *Keeper) passGap(ctx context.Context, h held, group string) {
 	if s.gap.to == from {
 		from = s.gap.from
 	}
-	s.gap, s.start = gap{from, next, found}, next
+	s.gap = gap{from, next, found}
 }

@@ -67,14 +67,11 @@ type partition struct {
 type standing struct {
 	answered bool
 	at       time.Duration // when the answered call was sent; before that, when the first one was
-	start    int64         // the reader's lowest unfinished offset
+	start    int64         // the reader's lowest unfinished offset; -1: a consumer group has none
 	yielded  int64         // the offsets below it may go
 	logStart int64         // as the reader has been told
 	question share.Question
-
-	// These are of a consumer group.
-	unbegun bool // it has no offset in the partition
-	gap     gap
+	gap      gap // of a consumer group
 }
 
 // New returns a Keeper that permits nothing in a held topic before Run.

@@ -238,10 +238,9 @@ func (k *Keeper) hear(call *share.Call, reply share.Reply, sent time.Duration) {
 		s := k.partitions[serve.Key{Topic: in.ID, Partition: in.Partition}].readers[call.Group]
 		s.question = out.Ask
 		if out.Code == 0 && out.Ask.Kind == share.NoQuestion {
-			start := s.gap.pass(out.Start)
 			*s = standing{
-				answered: true, at: sent, start: start, yielded: min(in.Expired, start), logStart: in.LogStart,
-				unbegun: out.Start < 0, gap: s.gap,
+				answered: true, at: sent, start: out.Start, yielded: min(in.Expired, out.Start), logStart: in.LogStart,
+				gap: s.gap,
 			}
 		}
 	}
