@@ -47,7 +47,7 @@ func (s *Handlers) ConsumerGroupHeartbeat(r *api.Request) kmsg.Response {
 		}
 	}
 	answer := r.Later()
-	s.engine.Groups().ConsumerHeartbeat(in, func(out group.ConsumerOut, code *kerr.Error) {
+	respond := func(out group.ConsumerOut, code *kerr.Error) {
 		if code != nil {
 			if out.Reason != "" { // librdkafka shows only the text of the error code
 				s.complaints.Warn("group member rejected", "group", api.Clip(in.Group), "client_id", api.Clip(in.ClientID),
@@ -62,6 +62,14 @@ func (s *Handlers) ConsumerGroupHeartbeat(r *api.Request) kmsg.Response {
 			resp.Assignment = assignmentOf(out.Assigned)
 		}
 		answer(resp)
+	}
+
+	s.engine.Groups().ConsumerHeartbeat(in, func(out group.ConsumerOut, code *kerr.Error) {
+		if code != nil || !out.Changed {
+			respond(out, code)
+			return
+		}
+		s.onceHeld(in.Group, nil, func(code *kerr.Error) { respond(out, code) })
 	})
 	return nil
 }

@@ -60,11 +60,20 @@ func (s *Handlers) SyncGroup(r *api.Request) kmsg.Response {
 	}
 	answer := r.Later()
 	s.engine.Groups().Sync(in, func(out group.SyncOut, code *kerr.Error) {
-		resp.ErrorCode, resp.MemberAssignment = api.CodeNumber(code), out.Assignment
-		if code == nil {
-			resp.ProtocolType, resp.Protocol = new(out.ProtocolType), new(out.Protocol)
+		respond := func(code *kerr.Error) {
+			resp.ErrorCode = api.CodeNumber(code)
+			if code == nil {
+				resp.ProtocolType, resp.Protocol = new(out.ProtocolType), new(out.Protocol)
+				resp.MemberAssignment = out.Assignment
+			}
+			answer(resp)
 		}
-		answer(resp)
+
+		if code != nil {
+			respond(code)
+			return
+		}
+		s.onceHeld(in.Group, nil, respond)
 	})
 	return nil
 }

@@ -79,10 +79,12 @@ func (s *Handlers) OffsetCommit(r *api.Request) kmsg.Response {
 		return commitAnswer(req, c.codes)
 	}
 	answer := r.Later()
-	s.engine.Groups().Commit(c.in, func(codes []*kerr.Error, _ uint64) {
+	respond := func(codes []*kerr.Error) {
 		c.settle(codes, func(code *kerr.Error) int16 { return api.ByID(api.CodeNumber(code), ids) })
 		answer(commitAnswer(req, c.codes))
-	})
+	}
+
+	s.engine.Groups().Commit(c.in, func(codes []*kerr.Error, _ uint64) { s.commitHeld(&c.in, codes, respond) })
 	return nil
 }
 
@@ -173,5 +175,9 @@ func (s *Handlers) commitTxn(c api.Caller, in *group.CommitIn, txnID string) []*
 	if code := c.Owns(txnID, in.PID); code != nil {
 		return slices.Repeat([]*kerr.Error{code}, len(in.TPs))
 	}
-	return s.engine.CommitTxn(*in, txnID, in.Version >= api.TxnCommitAdds)
+
+	staged := s.engine.CommitTxn(*in, txnID, in.Version >= api.TxnCommitAdds)
+	held := make(chan []*kerr.Error, 1)
+	s.commitHeld(in, staged, func(codes []*kerr.Error) { held <- codes })
+	return <-held
 }

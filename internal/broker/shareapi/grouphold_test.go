@@ -1,6 +1,7 @@
 package shareapi_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"sekali"
 	"sekali/internal/mirror/policy"
 	"sekali/internal/share/grouphold"
+	"sekali/internal/testkit"
 	"sekali/sekalitest"
 )
 
@@ -100,6 +102,41 @@ func TestASubscriptionHoldsATopic(t *testing.T) {
 
 			s.alterTopic("t", "retention.ms", "1")
 			s.awaitStart("t", 0, `group "g" has no offset here`)
+		})
+	}
+}
+
+// The list is read at once after each response, because the coordinator would mend it within a second.
+func TestATopicIsHeldBeforeTheGroupIsTold(t *testing.T) {
+	assigned := func(options ...kgo.Opt) func(*site) {
+		return func(s *site) {
+			told := make(chan struct{}, 1)
+			s.client(append(options, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(),
+				kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
+					if len(partitions) > 0 && len(told) == 0 {
+						told <- struct{}{}
+					}
+				}))...)
+			testkit.Eventually(s.t, "an assignment", func() bool { return len(told) > 0 })
+		}
+	}
+
+	for name, use := range map[string]func(*site){
+		"commit":      func(s *site) { s.commit("t", 0, 0) },
+		"transaction": func(s *site) { s.stageOffset(0) },
+		"classic":     assigned(),
+		"consumer":    assigned(kgo.ServerSideBalancer(), kgo.Balancers(kgo.StickyBalancer())),
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := start(t)
+			s.configure(grouphold.EnableSetting, "true")
+			s.awaitHeld("")
+
+			client := s.client()
+			use(s)
+			if h, err := policy.ReadGroupHold(t.Context(), client, "g"); err != nil || !h.Has("t") {
+				t.Errorf("the group holds %v, %v", h.Topics, err)
+			}
 		})
 	}
 }

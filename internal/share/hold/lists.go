@@ -17,6 +17,9 @@ import (
 	"sekali/internal/share/grouphold"
 )
 
+// completeWait leaves time for an update that has the turn and hangs, and for the caller's own.
+const completeWait = 2 * stepWait
+
 // ListConfig is what Lists need of their node. Only Groups is called before the node serves.
 type ListConfig struct {
 	Clock clock.Clock
@@ -52,8 +55,8 @@ func NewLists(c ListConfig) *Lists {
 	return &Lists{c: c, turn: newTurn(), waitsSince: c.Clock.Mono()}
 }
 
-// current reports whether the lists can be relied on. An earlier run may have died just after a group's first commit,
-// so its lists cannot.
+// current reports whether the lists can be relied on. An earlier run may have died between a group's first commit and
+// the change of its list, so its lists cannot.
 func (l *Lists) current() bool { return l.checked.Load() || len(l.c.Groups()) == 0 }
 
 // Run updates the lists until stop is closed.
@@ -77,9 +80,18 @@ func (l *Lists) update(ctx context.Context) {
 	}
 	defer l.turn.end()
 
+	_, behind := l.extend(ctx, slices.Sorted(maps.Keys(l.c.Groups())))
+	if len(behind) == 0 {
+		l.checked.Store(true)
+	}
+	l.watch(behind)
+}
+
+// extend adds to the lists of some groups the topics that they read; under turn. It returns those topics for the groups
+// that have told them, and the groups of this node whose lists may still lack one.
+func (l *Lists) extend(ctx context.Context, ids []string) (reads map[string][]string, behind []string) {
 	groups := l.c.Groups()
-	ids := slices.Sorted(maps.Keys(groups))
-	reads, behind := l.ask(ctx, ids)
+	reads, behind = l.ask(ctx, ids)
 
 	stale := slices.DeleteFunc(ids, func(id string) bool {
 		topics, told := reads[id]
@@ -89,15 +101,29 @@ func (l *Lists) update(ctx context.Context) {
 	if l.store(ctx, stale, reads, func(string) bool { return false }) != nil {
 		behind = append(behind, stale...)
 	}
+	return reads, behind
+}
 
-	if len(behind) == 0 {
-		l.checked.Store(true)
+// Of returns the hold of a group. It does not block.
+func (l *Lists) Of(group string) grouphold.Hold { return l.c.Groups()[group] }
+
+// Complete returns once the metadata lists all topics that a group of this node reads. It reports false if that has
+// failed, or has not happened within completeWait.
+func (l *Lists) Complete(group string) bool {
+	ctx, cancel := clock.WithTimeout(context.Background(), l.c.Clock, completeWait)
+	defer cancel()
+
+	if !l.turn.take(ctx) {
+		return false
 	}
-	l.watch(behind)
+	defer l.turn.end()
+
+	reads, behind := l.extend(ctx, []string{group})
+	return len(reads) > 0 && len(behind) == 0
 }
 
 // Holds reports whether a group holds any topic, which it can without existing.
-func (l *Lists) Holds(group string) bool { return l.c.Groups()[group].HasAny() }
+func (l *Lists) Holds(group string) bool { return l.Of(group).HasAny() }
 
 // Leave takes the topics that leaves accepts out of a group's list, except those that the group still reads. It is
 // called on the coordinator's node, after a request has deleted the group or some of its offsets. A failure is logged.
