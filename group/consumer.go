@@ -40,6 +40,8 @@ type consumerGroup struct {
 	alone    int                         // so many operations of the queue are computed one by one
 	topics   map[string]bool             // subscribed in state; nil: not computed yet
 
+	changedMs int64 // wall time at which state was installed or loaded
+
 	was *classic // the empty classic group that the first durable batch replaces; nil: none
 }
 
@@ -193,7 +195,7 @@ func answerAll(answers []codeDone, code *kerr.Error) {
 // install makes a durable draft the state and sets timers and metrics after it.
 func (c *consumerGroup) install(d *draft) {
 	before, st := c.state, d.state
-	c.state, c.topics = st, nil
+	c.state, c.topics, c.changedMs = st, nil, c.g.s.wall()
 	c.g.weigh()
 	if c.closed {
 		return

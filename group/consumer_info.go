@@ -126,7 +126,7 @@ func (s *shard) consumersLoaded() {
 		if len(c.state.members) == 0 {
 			c.emptyMs = s.wall() // no record tells since when; offsets must not go early
 		}
-		c.began = s.now()
+		c.began, c.changedMs = s.now(), s.wall()
 		s.m.event(c.g, consumerEmpty, c.state.name())
 	}
 }

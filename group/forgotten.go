@@ -43,7 +43,8 @@ func (s *shard) forgetting(g *group, keys []tpKey, why string) (log func()) {
 // left calls Events.Left, unless neither from nor to is an offset.
 func (s *shard) left(id string, k tpKey, from, to int64) {
 	if tell := s.m.cfg.Events.Left; tell != nil && max(from, to) >= 0 {
-		tell(id, TP{Topic: k.topic, Partition: k.partition}, from, to)
+		topicID, _, _ := s.m.topics.Lookup(k.topic)
+		tell(id, TP{k.topic, topicID, k.partition}, from, to)
 	}
 }
 

@@ -122,6 +122,14 @@ type Summary struct {
 	Info
 	Offsets  map[TP]Fetched
 	CommitMs int64 // the wall time of the latest commit among them
+
+	// Subscribed has the topics of its members, who have read them at least since the wall time SubscribedMs. It is nil
+	// while the group has no members, or their topics are not known.
+	Subscribed   []string
+	SubscribedMs int64
+
+	// Assigns says that its consumers choose their partitions themselves.
+	Assigns bool
 }
 
 // Summaries lists the groups of the partitions that are loaded, in no order. It is for metrics: it waits for no other
@@ -137,9 +145,8 @@ func (m *Manager) Summaries(done func([]Summary)) {
 			if s.closing {
 				return
 			}
-			for id, g := range s.groups {
-				offsets, _ := s.read(&FetchIn{Member: Member{Group: id, Generation: -1}})
-				found[i] = append(found[i], Summary{g.info(false), offsets, g.offsets.latestCommitMs()})
+			for _, g := range s.groups {
+				found[i] = append(found[i], g.summary())
 			}
 		})
 		if !posted {
@@ -149,11 +156,4 @@ func (m *Manager) Summaries(done func([]Summary)) {
 
 	// The gather counts one more than there are shards, and that one is this call's own.
 	all.one(nil)
-}
-
-func (t *offsetTable) latestCommitMs() (ms int64) {
-	for _, c := range t.live {
-		ms = max(ms, c.timeMs)
-	}
-	return ms
 }

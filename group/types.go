@@ -186,7 +186,7 @@ type Events struct {
 	// Limited reports that a request for a group was rejected because of the setting with that name.
 	Limited func(group, setting string)
 	// Left reports that a group's committed offset from was replaced by the higher one to, or has expired if to is -1.
-	// from is negative for its first offset in the partition. tp has no ID.
+	// from is negative for its first offset in the partition.
 	Left func(group string, tp TP, from, to int64)
 }
 

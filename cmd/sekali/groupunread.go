@@ -35,7 +35,7 @@ func (f *unreadFigures) add(in consume.Partition, u fronttag.Unread) {
 
 // addUnread asks the coordinator for the ages and the losses. Without a response the group is shown without them.
 func (g *describedGroup) addUnread(ctx context.Context, cl *kgo.Client) {
-	if g.Type == share.Type || len(g.Offsets) == 0 {
+	if g.Type == share.Type || g.State == absentState {
 		return
 	}
 

@@ -35,6 +35,7 @@ func (f *fetch) confirmRanges() {
 	for _, i := range doubted {
 		p := &f.parts[i]
 		p.code = kerr.NotLeaderForPartition.Code
+		s.unread.Refused(p.topic, f.wants[i].Partition)
 		tp := cluster.TP{Topic: p.topic.ID, Partition: f.wants[i].Partition}
 		if l := s.core.Replicas().Leader(tp); l == nil || (!l.Writable() && s.core.View().LacksMember(tp)) {
 			results <- result{p, kerr.NotLeaderForPartition} // no round ends without that member

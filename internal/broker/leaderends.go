@@ -72,11 +72,14 @@ func (e *leaderEnds) ask(node int32) map[store.TP]unread.Ends {
 		return nil
 	}
 
-	all := map[store.TP]unread.Ends{}
+	all, now := map[store.TP]unread.Ends{}, e.s.clk.Mono()
 	for _, t := range report.Logs {
 		for _, l := range t.Logs {
 			tp := store.TP{Topic: t.Topic, Partition: l.Partition}
-			all[tp] = unread.Ends{Start: l.Start, Stable: l.Stable, High: l.High, Dropped: l.Dropped, Bytes: l.Bytes}
+			all[tp] = unread.Ends{
+				Start: l.Start, Stable: l.Stable, High: l.High, Dropped: l.Dropped, Bytes: l.Bytes,
+				Refusal: unread.Refusal{Start: l.RefusedStart, At: now - l.RefusedAge},
+			}
 		}
 	}
 	return all
@@ -85,7 +88,7 @@ func (e *leaderEnds) ask(node int32) map[store.TP]unread.Ends {
 // attachUnread lets the node measure its groups and queues. It needs the node's own client.
 func attachUnread(s *Server) {
 	s.unread.Attach(unread.Node{
-		Groups: s.engine.Groups().Summaries, Store: s.store, Client: s.front.As(front.Owner),
+		Groups: s.engine.Groups().Summaries, Store: s.store, Meta: s.meta, Client: s.front.As(front.Owner),
 		Leaders: func() unread.Leaders { return &leaderEnds{s: s} },
 	})
 }

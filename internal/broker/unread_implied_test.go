@@ -1,11 +1,13 @@
 package broker
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/group"
 	"sekali/internal/front"
 	"sekali/internal/front/fronttag"
 )
@@ -42,13 +44,26 @@ func (r behindNode) commitAndLeave(group string) {
 	r.t.Helper()
 	r.commitPay(group, 0, 3, -1)
 
-	req := consumerJoin(group, "m", "pay")
-	for _, epoch := range []int32{0, -1} {
-		req.MemberEpoch = epoch
-		eventually(r.t, "the heartbeat", func() bool {
-			return call[*kmsg.ConsumerGroupHeartbeatResponse](r.t, r.dial(), req).ErrorCode == 0
-		})
-	}
+	r.subscribe(group, 0, "pay")
+	r.subscribe(group, -1, "pay")
+}
+
+// subscribe sends a heartbeat of the group's only member. With the epoch 0 it joins, and with -1 it leaves.
+func (r behindNode) subscribe(group string, epoch int32, topics ...string) {
+	r.t.Helper()
+	req := consumerJoin(group, "m", topics...)
+	req.MemberEpoch = epoch
+	eventually(r.t, "the heartbeat", func() bool {
+		return call[*kmsg.ConsumerGroupHeartbeatResponse](r.t, r.dial(), req).ErrorCode == 0
+	})
+}
+
+// described returns the topics of which group describe is told.
+func (r behindNode) described(group string) []kmsg.OffsetFetchResponseGroupTopic {
+	asked := kmsg.OffsetFetchRequestGroup{Group: group}
+	fronttag.Mark(&asked.UnknownTags)
+	req := &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{asked}}
+	return call[*kmsg.OffsetFetchResponse](r.t, r.dial(), req).Groups[0].Topics
 }
 
 // commitPay commits an offset that expires after keepMs; -1 is the node's default.
@@ -84,10 +99,7 @@ func TestAgeAndLossInAPartitionWithoutAnOffset(t *testing.T) {
 	wantGauge(r.node, lostMetric, "assigns", 10, 10)
 	r.page("group?id=g").has("Lost 14 offsets were deleted unread", "Lag 0 in 1 topic")
 
-	asked := kmsg.OffsetFetchRequestGroup{Group: "g"}
-	fronttag.Mark(&asked.UnknownTags)
-	req := &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{asked}}
-	told := call[*kmsg.OffsetFetchResponse](t, r.dial(), req).Groups[0].Topics[0].Partitions
+	told := r.described("g")[0].Partitions
 	if len(told) != 2 {
 		t.Fatalf("describe is told %+v", told)
 	}
@@ -140,4 +152,94 @@ func TestExpiryIsALossInAPartitionWithoutAnOffset(t *testing.T) {
 	eventually(t, "the warning", func() bool {
 		return r.said.has(`before it had read all records" group=g offsets=4 first_ranges=pay-1:3-6`)
 	})
+}
+
+// The member never commits, as one does that fails at its first record.
+func TestAgeAndLossInATopicWithoutAnOffset(t *testing.T) {
+	t.Parallel()
+	r := startBehind(t, func(c *Config) { c.Groups.InitialDelayMs = 0 })
+	r.topic("t1", 1, nil)
+	r.coordinate()
+	add := func(count int, at time.Time) {
+		frontWant(t, "append", frontAppend(r.ctx, r.c, "t1", slices.Repeat([]front.Record{{Time: at}}, count)), nil)
+	}
+
+	add(3, time.Now().Add(-time.Hour)) // the groups may have begun behind these
+	r.subscribe("consumer", 0, "t1")
+	stable(t, r.dial(), "classic")
+	add(4, time.Now())
+
+	groups := []string{"consumer", "classic"}
+	for _, group := range groups {
+		wantGauge(r.node, ageMetric, group, 0.001, 300)
+	}
+
+	r.subscribe("consumer", -1, "t1")
+	frontWant(t, "trim", r.c.Trim(r.ctx, offsetIn("t1", 7)), nil)
+	for _, group := range groups {
+		wantGauge(r.node, lostMetric, group, 4, 4)
+	}
+
+	told := r.described("consumer")
+	if len(told) != 1 || told[0].Topic != "t1" {
+		t.Fatalf("describe is told %+v", told)
+	}
+	if u, _ := fronttag.UnreadOf(&told[0].Partitions[0].UnknownTags); u.Lost != 4 {
+		t.Errorf("describe is told %+v", u)
+	}
+}
+
+func TestTopicWithoutAnOffsetEndsWithItsSubscriptionOrTheOffsets(t *testing.T) {
+	t.Parallel()
+	r := startPay(t)
+	for _, group := range []string{"moves", "stops"} {
+		r.commitPay(group, 0, 3, -1)
+		r.subscribe(group, 0, "pay", "t")
+	}
+
+	r.add(0, 0)
+	wantGauge(r.node, ageMetric, "moves", 0.001, 300)
+	wantGauge(r.node, ageMetric, "stops", 0.001, 300)
+
+	r.subscribe("stops", -1, "pay", "t")
+	r.subscribe("moves", 0, "pay")
+	wantGauge(r.node, ageMetric, "moves", 0, 0)
+	wantGauge(r.node, ageMetric, "stops", 0.001, 300)
+
+	r.commitPay("stops", 0, 3, 1)
+	eventually(t, "the warning", func() bool {
+		return r.said.has(`before it had read all records" group=stops offsets=2 first_ranges=t-0:0-1`)
+	})
+}
+
+func TestFormerSubscriberThatAssignsOwesNoOtherPartition(t *testing.T) {
+	t.Parallel()
+	r := startPay(t)
+	r.stopInPay("g")
+
+	time.Sleep(2 * time.Millisecond) // the commit is to be later than the member's leaving, by the wall clock
+	req := commitRequest(9, "g", [16]byte{}, 3)
+	req.Topics[0].Topic = "pay"
+	eventually(t, "the commit", func() bool { return commitCode(t, r.dial(), req) == 0 })
+	wantGauge(r.node, ageMetric, "g", 0, 0)
+
+	r.trimPay(1, 7)
+	wantGauge(r.node, lostMetric, "g", 0, 0)
+}
+
+func TestRecordsFromTheFutureProveNoBacklog(t *testing.T) {
+	t.Parallel()
+	r := startPay(t)
+	r.pay(1, 2, -30*time.Minute)
+	r.commitAndLeave("latest")
+	eventually(t, "both implied offsets", func() bool {
+		scrape(t, r.metrics)
+		return len(r.unread.Measure(r.ctx, []group.Summary{{Info: group.Info{Group: "latest"}}})) == 2
+	})
+	wantGauge(r.node, ageMetric, "latest", 0, 0)
+
+	r.pay(1, 4, 0)
+	wantGauge(r.node, ageMetric, "latest", 0.001, 300)
+	r.trimPay(1, 9)
+	wantGauge(r.node, lostMetric, "latest", 4, 4)
 }

@@ -259,12 +259,9 @@ func TestDeletedMarkersAreNoLoss(t *testing.T) {
 	r.commit("done", 1)
 	wantGauge(r.node, ageMetric, "done", 0, 0)
 
-	// The node sees neither of these before the deletion, as after a restart.
 	r.trim(4)
-	r.commit("before-marker", 3)
-	wantGauge(r.node, lostMetric, "before-marker", 0, 0)
 	wantGauge(r.node, lostMetric, "done", 0, 0)
-	if r.said.has(lossWarning) || strings.Count(r.said.String(), "it was a transaction marker or a record") != 1 {
+	if r.said.has(lossWarning) {
 		t.Errorf("the log has %s", r.said)
 	}
 
@@ -273,6 +270,15 @@ func TestDeletedMarkersAreNoLoss(t *testing.T) {
 	wantAge(r.node, ageMetric, "done", time.Hour)
 	r.trim(5)
 	wantGauge(r.node, lostMetric, "done", 1, 1)
+
+	// The node does not see this marker before the deletion, as during a downtime.
+	r.transact(nil, 7)
+	r.trim(7)
+	r.commit("before-marker", 6)
+	wantGauge(r.node, lostMetric, "before-marker", 0, 0)
+	if strings.Count(r.said.String(), "it was a transaction marker or a record") != 1 {
+		t.Errorf("the log has %s", r.said)
+	}
 }
 
 func TestExpiryOfOffsetsWithUnreadRecordsIsALoss(t *testing.T) {

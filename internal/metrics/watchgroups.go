@@ -79,7 +79,7 @@ func (c *groupCollector) Collect(out series.Sink) {
 	c.showBacklogs(out, groups)
 }
 
-// showBacklogs covers the groups that have committed something, and those whose offsets have gone with a loss.
+// showBacklogs covers the groups that have a committed or an implied offset, and those that have gone with a loss.
 func (c *groupCollector) showBacklogs(out series.Sink, groups []group.Summary) {
 	backlogs := map[string]*unread.Backlog{}
 	for _, g := range groups {
@@ -88,9 +88,10 @@ func (c *groupCollector) showBacklogs(out series.Sink, groups []group.Summary) {
 		}
 	}
 	for _, at := range c.unread.MeasureAll(context.Background(), groups) {
-		if b := backlogs[at.Group]; b != nil {
-			b.Add(at.Backlog)
+		if backlogs[at.Group] == nil {
+			backlogs[at.Group] = new(unread.Backlog)
 		}
+		backlogs[at.Group].Add(at.Backlog)
 	}
 
 	var lags, ages, used, losses []figure

@@ -49,7 +49,7 @@ func (s *Handlers) OffsetFetch(r *api.Request) kmsg.Response {
 
 			// A measurement may wait, so a request gets only one.
 			if len(req.Groups) == 1 && fronttag.Marked(&g.UnknownTags) {
-				s.tagUnread(r.Caller.Context(), &out, wanted, found)
+				s.tagUnread(r.Caller.Context(), &out, wanted, found, in.TPs == nil)
 			}
 		}
 		resp.Groups = append(resp.Groups, out)

@@ -17,6 +17,7 @@ type Ends struct {
 	Start, Stable, High int64
 	Dropped             int64 // offsets of dropped duplicates just below Stable; most consumers never commit past them
 	Bytes               int64 // on the disk
+	Refusal             Refusal
 }
 
 // Leaders knows the partitions of a cluster, or of a single node. One goroutine calls it.
@@ -36,6 +37,8 @@ type partitionKey struct {
 type memo struct {
 	ends     Ends // as its leader has last reported them
 	reported bool
+
+	refusal Refusal // of this node: the first with the highest start
 
 	stable, recordsEnd int64 // in the local log, the last record below stable ends at recordsEnd
 }
@@ -70,14 +73,15 @@ func (m *memos) prune(c *store.Catalog) {
 // LocalEnds returns the ends of a log of this node. It reads the log only in a topic with message ids, and only once
 // for each last stable offset.
 func (w *Watcher) LocalEnds(t *store.Topic, partition int32, l *plog.Log) Ends {
+	key := partitionKey{t.ID, partition}
+	known := w.memos.get(key)
+
 	at := plog.Tiered(l).Offsets()
-	ends := Ends{Start: at.Start, Stable: at.Stable, High: at.High, Bytes: l.Size()}
+	ends := Ends{Start: at.Start, Stable: at.Stable, High: at.High, Bytes: l.Size(), Refusal: known.refusal}
 	if t.Config.IDs.WindowMs <= 0 {
 		return ends
 	}
 
-	key := partitionKey{t.ID, partition}
-	known := w.memos.get(key)
 	if known.stable != at.Stable {
 		known.recordsEnd = holes.End(l, at.Start, at.Stable)
 		w.memos.update(key, func(m *memo) { m.stable, m.recordsEnd = at.Stable, known.recordsEnd })

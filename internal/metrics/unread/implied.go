@@ -12,7 +12,8 @@ import (
 
 // Many clients commit only in partitions where they have read something. But a group that subscribes to a topic is to
 // read all its partitions. So in one without an offset it has an implied offset: that of the first record since its
-// latest commit. Earlier records prove nothing, since the group may have begun at the end of the log.
+// latest commit or, in a topic without any offset, since it has subscribed. Earlier records prove nothing, since the
+// group may have begun at the end of the log.
 //
 // An implied offset stays until the group commits in that partition, so it outlasts the record and later commits
 // elsewhere.
@@ -26,21 +27,35 @@ const (
 	lookSearches   = 5 * time.Second
 )
 
+// basis is why a group is taken to read a topic.
+type basis int
+
+const (
+	byOffsets          basis = iota // it has one in another partition
+	bySubscription                  // it has none, but members that subscribe to the topic
+	byPastSubscription              // it had such members, and has had no others since
+)
+
+type impliedOffset struct {
+	offset int64
+	basis  basis
+}
+
 // implied has the implied offsets by group.
 type implied struct {
 	renewing sync.Mutex // held by imply: of two at once, the later one would drop what the other has found
 
 	mu      sync.Mutex
-	offsets map[string]map[group.TP]int64
+	offsets map[string]map[group.TP]impliedOffset
 }
 
-func (m *implied) of(id string) map[group.TP]int64 {
+func (m *implied) of(id string) map[group.TP]impliedOffset {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return maps.Clone(m.offsets[id])
 }
 
-func (m *implied) replace(all map[string]map[group.TP]int64) {
+func (m *implied) replace(all map[string]map[group.TP]impliedOffset) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.offsets = all
@@ -61,20 +76,21 @@ func (m *implied) take(id string, tp group.TP) (offset int64, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	offset, ok = m.offsets[id][tp]
+	at, ok := m.offsets[id][tp]
 	delete(m.offsets[id], tp)
-	return offset, ok
+	return at.offset, ok
 }
 
-// takeTopic removes and returns the implied offsets of a group in a topic.
-func (m *implied) takeTopic(id, topic string) map[group.TP]int64 {
+// takeExpired removes and returns the implied offsets that end when a group's offsets in a topic expire: those in that
+// topic, and those of past subscriptions, which have no offset of their own to expire with.
+func (m *implied) takeExpired(id, topic string) map[group.TP]int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
 	taken := map[group.TP]int64{}
-	for tp, offset := range m.offsets[id] {
-		if tp.Topic == topic {
-			taken[tp] = offset
+	for tp, at := range m.offsets[id] {
+		if tp.Topic == topic || at.basis == byPastSubscription {
+			taken[tp] = at.offset
 			delete(m.offsets[id], tp)
 		}
 	}
@@ -95,25 +111,27 @@ func (w *Watcher) imply(ctx context.Context, v *view, groups []group.Summary, li
 	// New offsets get only the room that is left, because a known one cannot be found again once its record is deleted.
 	room := impliedMax - w.implied.count()
 
-	all := map[string]map[group.TP]int64{}
+	all := map[string]map[group.TP]impliedOffset{}
 	complete = true
 	for i := range groups {
 		g := &groups[i]
-		known, kept := w.implied.of(g.Group), map[group.TP]int64{}
+		known, kept := w.implied.of(g.Group), map[group.TP]impliedOffset{}
 
-		for _, tp := range v.withoutOffset(g) {
-			if offset, ok := known[tp]; ok {
-				kept[tp] = offset
-				continue
-			}
-			if room <= 0 {
+		for tp, why := range v.withoutOffset(g, known) {
+			if at, ok := known[tp]; ok {
+				kept[tp] = impliedOffset{at.offset, why}
 				continue
 			}
 
-			offset, found := w.firstSince(ctx, v.partition(tp), g.CommitMs)
+			since, isKnown := readsSince(g, why)
+			if room <= 0 || !isKnown {
+				continue
+			}
+
+			offset, found := w.firstSince(ctx, v.partition(tp), since)
 			complete = complete && found
 			if found {
-				kept[tp] = offset
+				kept[tp] = impliedOffset{offset, why}
 				room--
 			}
 		}
@@ -127,29 +145,54 @@ func (w *Watcher) imply(ctx context.Context, v *view, groups []group.Summary, li
 	return complete
 }
 
-// withoutOffset returns the partitions in which a group has no offset, of the topics in which it has one. It returns
-// none for a group that never had members, since its consumers choose their partitions themselves.
-func (v *view) withoutOffset(g *group.Summary) (missing []group.TP) {
-	if g.ProtocolType != "consumer" {
+// readsSince returns the wall time from which a group owes the records of a partition without an offset.
+func readsSince(g *group.Summary, why basis) (ms int64, known bool) {
+	if why == byOffsets {
+		return g.CommitMs, true
+	}
+	return g.SubscribedMs, g.Subscribed != nil
+}
+
+// withoutOffset returns the partitions that a group is to read and in which it has no offset, given its implied offsets
+// so far. It returns none if its consumers choose their partitions themselves.
+func (v *view) withoutOffset(g *group.Summary, known map[group.TP]impliedOffset) map[group.TP]basis {
+	if g.Assigns {
 		return nil
 	}
 
-	counts := map[group.TP]int{} // by the first partition of each topic
+	// A subscription lasts through a rebalance and after its members have gone, until other members replace it.
+	topics := map[string]basis{}
+	for tp, at := range known {
+		switch {
+		case at.basis == byOffsets || g.Subscribed != nil:
+		case g.Size > 0:
+			topics[tp.Topic] = bySubscription
+		default:
+			topics[tp.Topic] = byPastSubscription
+		}
+	}
+	for _, name := range g.Subscribed {
+		topics[name] = bySubscription
+	}
+
+	counts := map[string]int{}
 	for tp, at := range g.Offsets {
 		if at.Offset.Offset >= 0 {
-			counts[group.TP{Topic: tp.Topic, ID: tp.ID}]++
+			topics[tp.Topic] = byOffsets
+			counts[tp.Topic]++
 		}
 	}
 
-	for tp, count := range counts {
-		t := topicOf(v.catalog, tp)
-		if t == nil || count == len(t.Partitions) {
+	missing := map[group.TP]basis{}
+	for name, why := range topics {
+		t := v.catalog.ByName[name]
+		if t == nil || counts[name] == len(t.Partitions) {
 			continue
 		}
 
-		for ; int(tp.Partition) < len(t.Partitions); tp.Partition++ {
-			if committedIn(g.Offsets, tp) < 0 {
-				missing = append(missing, tp)
+		for number := range int32(len(t.Partitions)) {
+			if tp := (group.TP{Topic: name, ID: t.ID, Partition: number}); committedIn(g.Offsets, tp) < 0 {
+				missing[tp] = why
 			}
 		}
 	}
@@ -164,12 +207,23 @@ func committedIn(offsets map[group.TP]group.Fetched, tp group.TP) int64 {
 	return -1
 }
 
-// firstSince returns the offset of the first record with a timestamp of ms or later, or else the end. p may be nil.
+// firstSince returns the offset of the first record that was written at the wall time ms or later, or else the end. p
+// may be nil.
 func (w *Watcher) firstSince(ctx context.Context, p *partition, ms int64) (offset int64, ok bool) {
 	if p == nil || p.stale || ctx.Err() != nil {
 		return 0, false
 	}
 
-	offset, err := w.node.Load().Client.FirstSince(ctx, p.topic.Name, p.number, ms, true)
+	client := w.node.Load().Client
+	offset, err := client.FirstSince(ctx, p.topic.Name, p.number, ms, true)
+	if err != nil || offset >= p.High {
+		return offset, err == nil
+	}
+
+	// A timestamp in the future does not tell when its record was written, so only the end is then certain.
+	future, err := client.FirstSince(ctx, p.topic.Name, p.number, w.clk.Wall()+1, true)
+	if future == offset {
+		offset = p.High
+	}
 	return offset, err == nil
 }

@@ -1,10 +1,13 @@
 package unread
 
 import (
+	"cmp"
 	"context"
 	"sync"
+	"time"
 
 	"sekali/group"
+	"sekali/internal/front/dates"
 	"sekali/plog"
 )
 
@@ -39,7 +42,12 @@ const (
 // deletedGap returns what a group at offset has lost if the log starts at start. It is empty if only offsets without
 // records are known to lie between.
 func (w *Watcher) deletedGap(id string, p *partition, offset, start int64) gap {
-	first, isRecord := w.node.Load().timestamps.Recall(p.place(offset))
+	node := w.node.Load()
+	first, isRecord := node.timestamps.Recall(p.place(offset))
+	if past := node.noRecords.pass(p.key(), first); past > first {
+		first, isRecord = node.timestamps.Recall(p.place(past))
+	}
+
 	g := gap{group: id, in: p, from: first, to: start}
 	if !isRecord && g.to-g.from == 1 {
 		g.cause = maybeMarker
@@ -59,7 +67,12 @@ func (w *Watcher) findLosses(ctx context.Context, v *view, all []Standing) {
 		if s.Offset >= s.in.Start || s.in.mirrored() {
 			continue
 		}
-		if !w.losses.lacks(w.deletedGap(s.Group, s.in, s.Offset, s.in.Start)) {
+
+		g := w.deletedGap(s.Group, s.in, s.Offset, s.in.Start)
+		if g.from >= g.to && w.node.Load().noRecords.note(s.in.key(), span{s.Offset, s.in.Start}) {
+			w.wakeUp()
+		}
+		if !w.losses.lacks(g) {
 			continue
 		}
 		if start, ok := v.leaderStart(s.in); ok && start > s.Offset {
@@ -79,8 +92,9 @@ func (w *Watcher) findLosses(ctx context.Context, v *view, all []Standing) {
 
 	for _, s := range suspects {
 		tp := group.TP{Topic: s.in.topic.Name, ID: s.in.topic.ID, Partition: s.in.number}
-		now := committedIn(offsets[s.Group], tp)
-		stillImplied := s.Implied && now < 0 && len(offsets[s.Group]) > 0
+		all, exists := offsets[s.Group]
+		now := committedIn(all, tp)
+		stillImplied := s.Implied && now < 0 && exists
 		if stillImplied || !s.Implied && now == s.Offset {
 			start, _ := v.leaderStart(s.in)
 			w.losses.book(w.deletedGap(s.Group, s.in, s.Offset, min(start, s.in.Start)))
@@ -95,12 +109,13 @@ type exit struct {
 	tp     group.TP
 	offset int64
 	skipTo int64 // the offsets below it were deleted when the group passed them; -1: its offset has expired
+
+	at  time.Duration // monotonic; of a commit in Watcher.commits, whose skipTo is its new offset
+	end int64         // after an expiry, where the records of the log ended; 0: not known yet
 }
 
-// exits wait for Run.
+// exits wait to be settled.
 type exits struct {
-	wake chan struct{}
-
 	mu      sync.Mutex
 	waiting []exit
 }
@@ -130,69 +145,64 @@ func (w *Watcher) Left(id string, tp group.TP, from, to int64) {
 	// An expiry ends the implied offsets of the whole topic. The first commit in a partition ends the one there.
 	switch {
 	case to < 0:
-		for in, offset := range w.implied.takeTopic(id, tp.Topic) {
+		for in, offset := range w.implied.takeExpired(id, tp.Topic) {
 			w.noteExit(id, in, offset, to)
 		}
 	case from < 0:
-		// An implied offset has the topic's id, unless the group's other offsets were stored without one.
-		for _, in := range []group.TP{w.withID(tp), tp} {
-			if offset, ok := w.implied.take(id, in); ok {
-				w.noteExit(id, in, offset, to)
-			}
+		if offset, ok := w.implied.take(id, tp); ok {
+			w.noteExit(id, tp, offset, to)
 		}
 	}
 }
 
-// withID returns a partition with the id of its topic, if that exists.
-func (w *Watcher) withID(tp group.TP) group.TP {
-	node := w.node.Load()
-	if node == nil {
-		return tp
-	}
-
-	if t := topicOf(node.Store.Catalog(), tp); t != nil {
-		tp.ID = t.ID
-	}
-	return tp
-}
-
 func (w *Watcher) noteExit(id string, tp group.TP, from, to int64) {
+	x := exit{group: id, tp: tp, offset: from, skipTo: to, at: w.clk.Mono()}
 	if to >= 0 {
-		to = min(to, w.knownStart(tp))
-		if to <= from {
+		start, current := w.knownStart(tp)
+		if !current && from < to {
+			w.commits.add(x)
+		}
+
+		x.skipTo = min(to, start)
+		if x.skipTo <= from {
 			return
 		}
 	}
 
-	w.exits.add(exit{id, tp, from, to})
+	w.exits.add(x)
+	w.wakeUp()
+}
+
+// wakeUp has Run settle what waits for it.
+func (w *Watcher) wakeUp() {
 	select {
-	case w.exits.wake <- struct{}{}:
+	case w.wake <- struct{}{}:
 	default:
 	}
 }
 
 // knownStart returns the start of a log as this node knows it without asking: from its own replica, or else from the
-// leader's last report.
-func (w *Watcher) knownStart(tp group.TP) int64 {
+// leader's last report, which may not be current.
+func (w *Watcher) knownStart(tp group.TP) (start int64, current bool) {
 	node := w.node.Load()
 	if node == nil {
-		return 0
+		return 0, true
 	}
 	t := topicOf(node.Store.Catalog(), tp)
 	if t == nil {
-		return 0
+		return 0, true
 	}
 
 	if l := t.Partitions[tp.Partition]; l != nil {
-		return plog.Tiered(l).LogStart()
+		return plog.Tiered(l).LogStart(), true
 	}
-	return w.memos.get(partitionKey{t.ID, tp.Partition}).ends.Start
+	return w.memos.get(partitionKey{t.ID, tp.Partition}).ends.Start, false
 }
 
 // settle books the losses of the exits. One whose leader does not respond waits for the next call.
 func (w *Watcher) settle(ctx context.Context) {
 	v := w.newView()
-	var gone []Standing
+	var expiries []exit
 
 	for _, x := range w.exits.take() {
 		if topicOf(v.catalog, x.tp) == nil {
@@ -212,22 +222,41 @@ func (w *Watcher) settle(ctx context.Context) {
 		case x.skipTo >= 0:
 			w.losses.book(w.deletedGap(x.group, p, x.offset, min(start, x.skipTo)))
 		default:
-			w.losses.book(w.deletedGap(x.group, p, x.offset, start))
-			gone = append(gone, Standing{Group: x.group, Offset: x.offset, in: p})
+			x.end = cmp.Or(x.end, p.Stable-p.Dropped)
+			w.losses.book(w.deletedGap(x.group, p, x.offset, min(start, x.end)))
+			expiries = append(expiries, x)
 		}
 	}
 
-	// By default a stopped group's offsets expire just before its first unread record does. Its age and its lag end
-	// with them, and a consumer that returns may begin at the end of the log. So what it had not read is lost now.
-	w.date(ctx, gone, len(gone))
-	for _, s := range gone {
-		if s.Age > 0 {
-			first, _ := w.node.Load().timestamps.Recall(s.in.place(max(s.Offset, s.in.Start)))
-			w.losses.book(gap{s.Group, s.in, first, s.in.Stable - s.in.Dropped, expired})
-		}
-	}
-
+	w.settleExpiries(ctx, v, expiries)
 	w.losses.warn(warnEvery)
+	w.node.Load().noRecords.store()
+}
+
+// settleExpiries books the records that groups had not read when their offsets expired. By default that comes just
+// before the first of them is deleted. The age and the lag end with the offsets, and a consumer that returns may begin
+// at the end of the log, so they are lost now.
+//
+// Only a record that was read proves a loss, since a marker may lie there instead. Until then an expiry waits.
+func (w *Watcher) settleExpiries(ctx context.Context, v *view, expiries []exit) {
+	asks := make([]dates.Ask, len(expiries))
+	for i, x := range expiries {
+		asks[i] = v.partition(x.tp).ask(x.offset)
+	}
+
+	timestamps := w.node.Load().timestamps
+	timestamps.Date(ctx, asks, len(asks))
+
+	for i, x := range expiries {
+		first, isRecord := timestamps.Recall(asks[i].Place)
+		switch {
+		case first >= x.end:
+		case isRecord:
+			w.losses.book(gap{x.group, v.partition(x.tp), first, x.end, expired})
+		default:
+			w.exits.add(x)
+		}
+	}
 }
 
 // Lost returns how many offsets each group has lost, for the groups that have lost any. A loss stays in it for an hour

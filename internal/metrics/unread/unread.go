@@ -15,6 +15,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/front"
 	"sekali/internal/front/dates"
+	"sekali/meta"
 	"sekali/store"
 )
 
@@ -36,6 +37,7 @@ const (
 type Node struct {
 	Groups  func(done func([]group.Summary)) // lists the groups that the node coordinates
 	Store   *store.Store
+	Meta    meta.MetadataStore
 	Leaders func() Leaders // returns new ones for each measurement
 	Client  front.Caller   // with the node's own rights
 }
@@ -44,6 +46,7 @@ type Node struct {
 type attached struct {
 	Node
 	timestamps, dueTimes *dates.Reader
+	noRecords            *noRecords
 }
 
 // Watcher serves the groups and queues of one node. Any goroutine may call it.
@@ -52,6 +55,8 @@ type Watcher struct {
 	node    atomic.Pointer[attached] // nil before Attach
 	memos   memos
 	exits   exits
+	commits exits // since the last look, in partitions of which this node has no replica
+	wake    chan struct{}
 	implied implied
 	losses  ledger
 
@@ -63,14 +68,21 @@ func New(clk clock.Clock, log *slog.Logger) *Watcher {
 	return &Watcher{
 		clk:    clk,
 		memos:  memos{of: map[partitionKey]memo{}},
-		exits:  exits{wake: make(chan struct{}, 1)},
+		wake:   make(chan struct{}, 1),
 		losses: ledger{clk: clk, log: log, groups: map[string]*account{}},
 	}
 }
 
 // Attach is called once, before Run.
 func (w *Watcher) Attach(n Node) {
-	w.node.Store(&attached{n, dates.New(n.Client, w.clk), dates.NewDue(n.Client, w.clk, w.dueOf)})
+	w.node.Store(&attached{
+		Node:       n,
+		timestamps: dates.New(n.Client, w.clk),
+		dueTimes:   dates.NewDue(n.Client, w.clk, w.dueOf),
+		noRecords: &noRecords{
+			meta: store.TierMeta{MetadataStore: n.Meta, Store: n.Store}, clk: w.clk, unstored: map[partitionKey]span{},
+		},
+	})
 }
 
 // Backlog is what a reader has yet to read in a partition, or in several.
@@ -103,6 +115,9 @@ func (s *Standing) TP() store.TP {
 	return store.TP{Topic: s.in.topic.Name, Partition: s.in.number}
 }
 
+// TopicID identifies the partition's topic.
+func (s *Standing) TopicID() [16]byte { return s.in.topic.ID }
+
 // Measure returns a Standing for each committed or implied offset of the groups, except in partitions whose ends are
 // not known. It waits for the leaders on other nodes, and then at most dates.Wait for reads. The age of a record that
 // it could not read counts from when this node first found it unread.
@@ -120,6 +135,7 @@ func (w *Watcher) MeasureAll(ctx context.Context, groups []group.Summary) []Stan
 	}
 
 	v := w.newView()
+	w.settleCommits(v)
 	if w.imply(ctx, v, groups, scrapeSearches) {
 		w.spared.Store(int64(w.clk.Mono() + scrapeCounts))
 	}
@@ -140,9 +156,9 @@ func (w *Watcher) measure(ctx context.Context, v *view, groups []group.Summary, 
 			}
 		}
 
-		for tp, offset := range w.implied.of(groups[i].Group) {
+		for tp, at := range w.implied.of(groups[i].Group) {
 			if p := v.partition(tp); p != nil && committedIn(groups[i].Offsets, tp) < 0 {
-				all = append(all, Standing{Group: groups[i].Group, Offset: offset, Implied: true, in: p})
+				all = append(all, Standing{Group: groups[i].Group, Offset: at.offset, Implied: true, in: p})
 			}
 		}
 	}
@@ -200,7 +216,7 @@ func (w *Watcher) Run(stop <-chan struct{}) {
 		case <-due:
 			w.look(ctx)
 			timer.Reset(lookEvery)
-		case <-w.exits.wake:
+		case <-w.wake:
 			w.settle(ctx)
 			clock.SleepUnless(w.clk, time.Second, stop) // commits set the pace otherwise
 		case <-stop:
@@ -217,6 +233,7 @@ func (w *Watcher) look(ctx context.Context) {
 	node := w.node.Load()
 	if w.clk.Mono() >= time.Duration(w.spared.Load()) {
 		groups, v := w.list(ctx), w.newView()
+		w.settleCommits(v)
 		w.imply(ctx, v, groups, lookSearches)
 		w.measure(ctx, v, groups, 0)
 	}

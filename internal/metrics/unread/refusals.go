@@ -1,0 +1,56 @@
+package unread
+
+import (
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/plog"
+	"sekali/store"
+)
+
+// A coordinator without a replica learns the start of a log only at its looks. If both a deletion and a commit fall
+// between two of them, their order decides: a program may delete what it has committed, as Kafka Streams does.
+//
+// The leader knows the order, because a consumer that loses records is first refused a fetch. So the leader remembers
+// when it refused one, and the coordinator remembers its commits until the next look.
+
+// Refusal is the start that a log had when its leader refused a fetch as out of range.
+type Refusal struct {
+	Start int64
+	At    time.Duration // by this node's monotonic clock; never before the refusal
+}
+
+// Age returns how long ago the refusal was, or 0 if there was none.
+func (r Refusal) Age(clk clock.Clock) time.Duration {
+	if r.Start == 0 {
+		return 0
+	}
+	return clk.Mono() - r.At
+}
+
+// Refused takes note that this node has found a fetch out of range. It does not block.
+func (w *Watcher) Refused(t *store.Topic, partition int32) {
+	l := t.Partitions[partition]
+	if l == nil {
+		return
+	}
+
+	start := plog.Tiered(l).LogStart()
+	w.memos.update(partitionKey{t.ID, partition}, func(m *memo) {
+		if start > m.refusal.Start {
+			m.refusal = Refusal{start, w.clk.Mono()}
+		}
+	})
+}
+
+// settleCommits books the losses of the commits that have passed offsets which were already deleted. It comes first in
+// a view, so that the leaders' reports are later than the commits.
+func (w *Watcher) settleCommits(v *view) {
+	for _, x := range w.commits.take() {
+		p := v.partition(x.tp)
+		if p != nil && !p.mirrored() && x.offset < p.Refusal.Start && p.Refusal.At <= x.at {
+			w.losses.book(w.deletedGap(x.group, p, x.offset, min(p.Refusal.Start, x.skipTo)))
+		}
+	}
+	w.losses.warn(warnEvery)
+}
