@@ -7,6 +7,8 @@ so a new page needs no entry here.
 import logging
 import posixpath
 import re
+import shlex
+from html import escape, unescape
 from pathlib import Path
 
 from mkdocs.structure.files import File
@@ -15,6 +17,8 @@ ROOT = Path(__file__).resolve().parents[2]
 CONTENTS = "docs/README.md"
 LINK = re.compile(r"\[([^\[\]]*)\]\(([^)\s#:]+)(#[^)\s]*)?\)")
 MARKER = re.compile(r"(-|\d\d?\.) ")
+CODE = re.compile(r"<code>(\$ .*?)</code></pre>", re.DOTALL)
+DIAGRAM = re.compile(r"^```text$(?=[^`]*(?:-->|--\+))", re.MULTILINE)
 IMAGES = (".png", ".svg")
 
 # Pages that docs/README.md does not list go to the first section whose folder they are in.
@@ -120,7 +124,7 @@ def on_files(files, config):
 
 
 def on_page_markdown(markdown, page, **_):
-    """Leads a link to a source file to its listing. A link to a folder becomes its text."""
+    """Leads a link to a source file to its listing. A link to a folder becomes its text. Diagrams get a class."""
 
     def adapt(link):
         path = resolve(page.file.src_uri, link[2])
@@ -130,7 +134,41 @@ def on_page_markdown(markdown, page, **_):
             return f"[{link[1]}]({link[2]}.md)"
         return link[0]
 
-    return markdown if page.file.generated_by else LINK.sub(adapt, indent_lists(markdown))
+    if page.file.generated_by:
+        return markdown
+
+    markdown = DIAGRAM.sub("```{.text .diagram}", indent_lists(markdown))
+    return LINK.sub(adapt, markdown)
+
+
+def goes_on(command: str) -> bool:
+    """Reports whether a shell would wait for a further line of a command."""
+    try:
+        shlex.split(command, comments=True)
+    except ValueError:  # an open quote, or a backslash at the end
+        return True
+    return command.rstrip().endswith(("|", "&&"))
+
+
+def commands(transcript: str) -> list[str]:
+    """Returns the commands of a terminal's transcript, without their prompts and their output."""
+    found: list[str] = []
+    for line in transcript.splitlines():
+        if found and goes_on(found[-1]):
+            found[-1] += "\n" + line
+        elif line.startswith("$ "):
+            found.append(line.removeprefix("$ "))
+    return found
+
+
+def on_page_content(html: str, **_: object) -> str:
+    """Gives the copy button of a transcript only its commands, in the attribute that the theme reads."""
+
+    def mark(block: re.Match[str]) -> str:
+        copied = "\n".join(commands(unescape(block[1])))
+        return f'<code data-copy="{escape(copied)}">{block[1]}</code></pre>'
+
+    return CODE.sub(mark, html)
 
 
 def on_post_page(html, page, **_):
