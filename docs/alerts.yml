@@ -264,6 +264,7 @@ groups:
         annotations:
           summary: "a request broke {{ $labels.instance }}'s handling of it"
           action: Its connection was closed. The log has the stack; please report it.
+  # One stopped node is one alert, SekaliDown. The rules on replicas and links leave out what a fenced node explains.
   - name: sekali-cluster
     rules:
       - alert: SekaliClusterPartitionsOffline
@@ -281,7 +282,7 @@ groups:
           summary: "{{ $value }} partitions reject acks=all, as {{ $labels.instance }} sees it"
           action: Fewer replicas than min.insync.replicas are live and in sync. Start the missing nodes; nothing acknowledged is lost.
       - alert: SekaliClusterUnderReplicated
-        expr: sekali_cluster_partitions_under_replicated > 0
+        expr: sekali_cluster_partitions_under_replicated > 0 unless on (job, instance) sekali_cluster_nodes > sekali_cluster_nodes_live
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -295,12 +296,12 @@ groups:
           summary: "{{ $value }} replicas of missing nodes cannot be rebuilt, as {{ $labels.instance }} sees it"
           action: Start the missing nodes if you can. `sekali cluster status` gives the reason.
       - alert: SekaliClusterNodeDown
-        expr: sekali_cluster_nodes - sekali_cluster_nodes_live > 0
+        expr: max without (instance, pod) (sekali_cluster_nodes - sekali_cluster_nodes_live) > 0 unless max without (instance, pod) (sekali_cluster_nodes - sekali_cluster_nodes_live) <= count without (instance, pod) (up == 0)
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} nodes are fenced, as {{ $labels.instance }} sees it"
-          action: Start the node, or repair its network. Of three nodes, the loss of a second stops writes.
+          summary: "{{ $value }} nodes are fenced, and not all of them fail their scrapes"
+          action: "`sekali cluster status` names them. Start each, or repair its network. Of three nodes, the loss of a second stops writes."
       - alert: SekaliClusterNodeNotReady
         expr: sekali_cluster_node_ready == 0
         for: 2m
@@ -340,7 +341,7 @@ groups:
           summary: "{{ $labels.instance }} lost or discarded {{ $value }} replicas"
           action: They are copied again from their leaders. Unless the node was emptied or away for long, look at its disk.
       - alert: SekaliReplicationLags
-        expr: sekali_replication_lag_seconds > 30
+        expr: sekali_replication_lag_seconds > 30 unless on (job, instance) count by (job, instance) (sekali_replication_lag_seconds > 30) <= on (job, instance) (sekali_cluster_nodes - sekali_cluster_nodes_live)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -354,7 +355,7 @@ groups:
           summary: "followers of {{ $labels.instance }} stall again and again"
           action: Compare sekali_fsync_seconds of the followers with sekali.replica.stall.ms. Use a faster disk, or raise that limit.
       - alert: SekaliPeerLinkDown
-        expr: sekali_peer_link_up == 0
+        expr: sekali_peer_link_up == 0 unless on (job, instance) count by (job, instance) (sekali_peer_link_up == 0) <= on (job, instance) (sekali_cluster_nodes - sekali_cluster_nodes_live)
         for: 2m
         labels: {severity: warning}
         annotations:

@@ -142,6 +142,20 @@ event ReplicaRebuilt sekali_cluster_copies_given_up_total
 lasting ReplicationLags 5 sekali_replication_lag_seconds 30 31
 lasting ISRFlaps 31 'sekali_replication_removals_total{cause="stall"}' '0 1' 0+1
 lasting PeerLinkDown 2 sekali_peer_link_up 1 0
+
+# One stopped node of five fires only SekaliDown. A second fault beside it is still told.
+stopped=('up{job="sekali",instance="c"}' 0x9 'up{job="sekali",instance="a"}' 1x9)
+a='job="sekali",instance="a"'
+stopped+=("sekali_cluster_nodes{$a}" 5x9 "sekali_cluster_nodes_live{$a}" 4x9)
+stopped+=("sekali_cluster_partitions_under_replicated{$a}" 6x9)
+stopped+=("sekali_replication_lag_seconds{$a,follower=\"3\"}" 60+60x9 "sekali_peer_link_up{$a,peer=\"3\"}" 0x9)
+fires Down 9 "${stopped[@]}"
+for alert in ClusterNodeDown ClusterUnderReplicated ReplicationLags PeerLinkDown; do quiet $alert 9 "${stopped[@]}"; done
+expect 2 ReplicationLags 9 "${stopped[@]}" "sekali_replication_lag_seconds{$a,follower=\"2\"}" 60x9
+expect 2 PeerLinkDown 9 "${stopped[@]}" "sekali_peer_link_up{$a,peer=\"2\"}" 0x9
+b='job="sekali",instance="b"'
+fires ClusterNodeDown 9 "${stopped[@]}" "sekali_cluster_nodes{$b}" 5x9 "sekali_cluster_nodes_live{$b}" 3x9
+
 event DiskDamagedRecords sekali_heal_ranges_found_total
 lasting ReplicaStaysDamaged 5 sekali_heal_damaged_replicas 0 1
 lasting EtcdNoLeader 1 sekali_etcd_has_leader 1 0
