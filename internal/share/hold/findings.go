@@ -55,7 +55,10 @@ func (k *Keeper) look(node Leader, h held) (found []status.Finding) {
 	for _, reader := range h.readers {
 		f := status.Finding{Kind: status.KindQueueHolds, Partition: fmt.Sprintf("%s-%d", h.Led.Topic, h.Partition)}
 		s := p.readers[reader]
-		holds := s.current(now) && s.start < p.expired[0] && s.next() < p.lastExpired()
+
+		// A reader that has only offsets without records before it keeps one segment as a rule, which is no finding.
+		keepsMuch := s.next() < p.lastExpired() || len(p.expired) > 1
+		holds := s.current(now) && s.start < p.expired[0] && keepsMuch
 
 		kind := "queue"
 		if causes[reader] == OfGroup {

@@ -44,6 +44,7 @@ type Lists struct {
 	c ListConfig
 
 	turn    turn        // or an update could put back the topics that a group has just left
+	leaving atomic.Bool // Leave has the turn, and may remove a topic that the list still shows
 	checked atomic.Bool // every list has been compared with its group since the node started
 	finding atomic.Pointer[status.Finding]
 
@@ -113,6 +114,11 @@ func (l *Lists) Complete(group string) bool {
 	ctx, cancel := clock.WithTimeout(context.Background(), l.c.Clock, completeWait)
 	defer cancel()
 
+	// Most lists are complete, and must not wait behind that of another group which cannot be stored.
+	if l.listed(ctx, group) {
+		return true
+	}
+
 	if !l.turn.take(ctx) {
 		return false
 	}
@@ -120,6 +126,19 @@ func (l *Lists) Complete(group string) bool {
 
 	reads, behind := l.extend(ctx, []string{group})
 	return len(reads) > 0 && len(behind) == 0
+}
+
+// listed reports whether a group's list has all topics that it reads, and will keep them. A Leave that begins later
+// finds that the group reads them.
+func (l *Lists) listed(ctx context.Context, group string) bool {
+	reads, _ := l.ask(ctx, []string{group})
+	topics, told := reads[group]
+	if !told || l.leaving.Load() {
+		return false
+	}
+
+	h := l.Of(group)
+	return h.Listed && !slices.ContainsFunc(topics, func(topic string) bool { return !h.Has(topic) })
 }
 
 // Holds reports whether a group holds any topic, which it can without existing.
@@ -132,6 +151,9 @@ func (l *Lists) Leave(ctx context.Context, group string, leaves func(topic strin
 		return
 	}
 	defer l.turn.end()
+
+	l.leaving.Store(true)
+	defer l.leaving.Store(false)
 
 	ids := []string{group}
 	reads, _ := l.ask(ctx, ids)

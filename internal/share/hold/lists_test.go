@@ -48,3 +48,45 @@ func TestNothingGoesBeforeTheListsAreChecked(t *testing.T) {
 		}
 	})
 }
+
+func TestACompleteListWaitsForNoOtherGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hold := grouphold.Of(map[string]string{grouphold.EnableSetting: "true", grouphold.TopicsSetting: "jobs"})
+		reads := map[string][]string{"complete": {"jobs"}, "stuck": {"jobs", "new"}}
+		lists := NewLists(ListConfig{
+			Clock: clock.Real(), Log: slog.New(slog.DiscardHandler),
+			Groups: func() map[string]grouphold.Hold { return map[string]grouphold.Hold{"complete": hold, "stuck": hold} },
+			Reads:  func(group string, done func([]string, *kerr.Error)) { done(reads[group], nil) },
+			Edit: func(ctx context.Context, _ []string, _ func(string, map[string]string)) error {
+				<-ctx.Done()
+				return ctx.Err()
+			},
+		})
+
+		stuck := make(chan bool)
+		go func() { stuck <- lists.Complete("stuck") }()
+		synctest.Wait()
+
+		began := time.Now()
+		if !lists.Complete("complete") || time.Since(began) > 0 {
+			t.Errorf("the complete list failed, or took %v", time.Since(began))
+		}
+		if <-stuck {
+			t.Error("a list that was not stored counts as complete")
+		}
+	})
+}
+
+func TestManySegmentsWithoutRecordsAreAFinding(t *testing.T) {
+	for want, expired := range [][]int64{{10}, {10, 20}} {
+		k := New(clock.Real(), nil, nil)
+		h := held{readers: []string{"g"}}
+		s := &standing{answered: true, at: k.clk.Mono(), start: 9, gap: gap{from: 9, to: 20}}
+		k.partitions[h.Key] = &partition{expired: expired, readers: map[string]*standing{"g": s}}
+
+		found := k.look(Leader{Cause: func(string, string, [16]byte) Cause { return OfGroup }}, h)
+		if len(found) != want {
+			t.Errorf("segments up to %v have the findings %v", expired, found)
+		}
+	}
+}
