@@ -344,7 +344,7 @@ func (r *idLoad) boundWithoutRuns() error {
 	}
 
 	switch heard, role := l.ids.heard.Load(), l.Role(); {
-	case l.leading() && l.config().Mirror == "": // a mirror may hold one append more than the limit
+	case l.leading():
 		d.table.Shrink(d.limitOrDefault(d.cfg.Load()), nil)
 	case heard != nil && role.follows(heard.epoch):
 		d.table.Shrink(d.followerLimit(heard), nil)

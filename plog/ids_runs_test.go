@@ -433,18 +433,21 @@ func TestAMirrorKeepsEveryIDThatItsSourceMayRemember(t *testing.T) {
 		}
 	}
 
-	succeeds(t, errors.Join(mirror(0), mirror(0)))
+	succeeds(t, mirror(0))
 	if err := mirror(0); !errors.Is(err, ErrIDsFull) {
 		t.Fatalf("above the limit of the old level: %v", err)
 	}
+	remembers(7)
 
 	permitted = true
-	succeeds(t, mirror(0))
-	succeeds(t, mirror(3))
+	succeeds(t, errors.Join(mirror(0), mirror(0), mirror(3)))
 	remembers(25)
 
+	x.pass(2 * testWindow) // the source's window may have grown
+	succeeds(t, mirror(3))
+	remembers(32)
+
 	x.pass(2 * testWindow) // a source that reports no floor
-	remembers(25)
 	succeeds(t, mirror(0))
 	remembers(7)
 	r.hasRuns(1)

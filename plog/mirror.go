@@ -51,7 +51,10 @@ func (l *Log) AppendMirrored(in MirroredIn) (AppendOut, error) {
 	}
 
 	l.listForMirrored(a.Batches)
-	err := a.write()
+	err := a.step()
+	for err == nil && len(a.Batches) > 0 {
+		err = a.step()
+	}
 
 	if l.o.Written {
 		if failed := l.Flush(l.end.Load()); failed != nil {
@@ -65,7 +68,7 @@ func (l *Log) AppendMirrored(in MirroredIn) (AppendOut, error) {
 	return out, err
 }
 
-// mirroredAppend is one call of AppendMirrored. End moves on with what is written.
+// mirroredAppend is one call of AppendMirrored. End and Batches move on with what is written.
 type mirroredAppend struct {
 	MirroredIn
 	l       *Log
@@ -83,8 +86,8 @@ func (a *mirroredAppend) prepare() (err error) {
 	return err
 }
 
-// write stores the batches and enters their message ids.
-func (a *mirroredAppend) write() error {
+// step writes all batches, or as many as the table of message ids has room for.
+func (a *mirroredAppend) step() error {
 	l, touch := a.l, a.l.touch()
 	d, now, err := l.lockWithIDs(l.lockForWrite)
 	if err != nil {
@@ -93,7 +96,7 @@ func (a *mirroredAppend) write() error {
 
 	run, before := a.Batches, l.end.Load()
 	if err = a.admit(); err == nil && d != nil {
-		err = d.admitMirrored(a.markers, a.IDFloor, now)
+		run, err = d.admitMirrored(run, a.markers, a.IDFloor, now)
 	}
 	if err == nil {
 		err = l.replicateRun(run, true, touch)
@@ -115,7 +118,7 @@ func (a *mirroredAppend) write() error {
 	if end != before {
 		l.o.Dirty()
 	}
-	a.End = end
+	a.End, a.Batches = end, a.Batches[len(run):]
 	return err
 }
 

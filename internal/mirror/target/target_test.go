@@ -436,14 +436,14 @@ func TestACopyBelowLevel7WaitsAtItsLimit(t *testing.T) {
 	const limit = "sekali.dedup.max.ids"
 	s := startSite(t, map[string]string{"sekali.dedup.window.ms": "3600000", limit: "3"},
 		sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "6"))
-	s.put(plain(0, "a", "b"), plain(2, "c", "d"))
+	s.put(plain(0, "a", "b"))
 
-	more := appendOf(plain(4, "e"))
+	more := appendOf(plain(2, "c", "d"))
 	want(t, s.try(more).Err, target.ErrIDsFull)
 	want(t, s.w.Configure(t.Context(), "t", map[string]*string{limit: new("2")}), kerr.InvalidConfig)
 
-	more.IDFloor = 2
-	equal(t, s.try(more).End, 5)
+	more.IDFloor = 1
+	equal(t, s.try(more).End, 4)
 }
 
 // list sends a tagged ListOffsets for the end of a partition to its leader.
