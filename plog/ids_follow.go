@@ -75,7 +75,10 @@ type idHeard struct {
 func (l *Log) hear(epoch int32, p IDProgress) {
 	now := l.o.Clock.Mono()
 	heard := idHeard{epoch, now, now, int(p.Held)}
-	if before := l.ids.heard.Load(); before != nil && before.epoch == epoch {
+
+	// A leader that is still loading its ids reports nothing. It rejects retries, so that time is no part of the grace.
+	loading := p == IDProgress{}
+	if before := l.ids.heard.Load(); before != nil && before.epoch == epoch && !loading {
 		heard.first = before.first
 	}
 	l.ids.heard.Store(&heard)

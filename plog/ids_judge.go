@@ -19,8 +19,8 @@ var (
 	ErrIDsUnavailable = errors.New("the topic's message ids are still loading, or not all of its partitions are " +
 		"online and led by this node; send the batch again")
 	// ErrIDsFull means that the batch's new ids do not fit until older ones expire.
-	ErrIDsFull = errors.New("the partition's table of message ids is full; raise sekali.dedup.max.ids, shorten " +
-		"sekali.dedup.window.ms, or send the batch again later")
+	ErrIDsFull = errors.New("the partition's table of message ids is full; raise or unset " +
+		"sekali.dedup.max.ids, or send the batch again later")
 	// ErrIDsTooMany means that they never will.
 	ErrIDsTooMany = errors.New("the batch, or its transaction, has more new message ids than " +
 		"sekali.dedup.max.ids (500,000 where it is not set); raise that setting or send fewer at once")

@@ -72,9 +72,12 @@ func (d *dedup) setRuns(runs []*idrun.Run) *idrun.Set {
 	return d.runs.Replace(runs)
 }
 
-// listForRuns lists the directory's feature for runs that this process has not written.
+// listForRuns lists the directory's feature for runs that this process has not written, and for a follower that holds
+// more ids than a release without runs would rebuild.
 func (d *dedup) listForRuns() {
-	if d.runs.Peek() != nil {
+	c := d.cfg.Load()
+	many := !c.Forget && d.count.Load() > int64(d.limitOrDefault(c))
+	if d.runs.Peek() != nil || (many && d.l.ids.node.Permitted()) {
 		d.l.listIDFeature()
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"sekali/internal/cluster/status"
 	"sekali/internal/feature"
 	"sekali/internal/idmap"
+	"sekali/internal/testkit"
 	"sekali/internal/vfs"
 	"sekali/plog"
 )
@@ -145,9 +146,7 @@ func TestIDsInRunsOutlastAFailoverAndReachANewReplica(t *testing.T) {
 	c.beginMove(1, 2, 3)
 	c.awaitReplicas(1, 2, 3)
 	c.awaitISR("t", 3)
-	if !c.node(3).listsRuns() {
-		t.Error("the new replica is in sync without listing its runs")
-	}
+	testkit.Eventually(t, "the feature in the new replica's directory", c.node(3).listsRuns)
 
 	c.kill(1)
 	storedAt(t, retryIDs(t, c.node(c.leader("t", 0)), 0, 7, 0, "5"), 5)
