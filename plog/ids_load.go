@@ -83,7 +83,7 @@ func (l *Log) unloadedIDs() *dedup {
 	}
 	if !d.told {
 		d.told = true
-		l.fault(opIDs, fmt.Errorf("%w; the table is rebuilt from the log, as soon as the disk has space for it", damage))
+		l.fault(opIDs, fmt.Errorf("%w; the table is rebuilt from the log, which takes as much space again", damage))
 	}
 	if !l.hasSpaceForRuns(l.IDState().RunBytes) { // the old runs keep theirs until the new ones are complete
 		return nil
