@@ -10,7 +10,8 @@ import (
 // TestClusterGuides follows the pages that need three machines as TestGuides follows the others, with three nodes on
 // loopback in place of the machines.
 func TestClusterGuides(t *testing.T) {
-	const secured = "--config server.properties --set listeners=SASL_SSL://CLIENTS --admin none"
+	const secured = "--config server.properties --set listeners=SASL_SSL://CLIENTS --admin none " +
+		"--set sekali.http.listeners=SASL_SSL://CONSOLE"
 	const open = "--cluster-secret-file secret --listen CLIENTS --admin none"
 
 	// A key names pages that share a cluster. Each pair is a text of theirs, and what stands in for it.
@@ -60,13 +61,15 @@ func TestClusterGuides(t *testing.T) {
 	}
 }
 
-// startThreeNodes returns the lines of a page that start a cluster. CLIENTS in the flags is each node's own address.
+// startThreeNodes returns the lines of a page that start a cluster. CLIENTS and CONSOLE in the flags are each node's
+// own addresses.
 func startThreeNodes(flags string) string {
 	const peers = "127.0.0.1:9192,127.0.0.1:9292,127.0.0.1:9392"
 
 	var lines strings.Builder
 	for id := 1; id <= 3; id++ {
 		own := strings.ReplaceAll(flags, "CLIENTS", fmt.Sprint("127.0.0.1:", 9091+id))
+		own = strings.ReplaceAll(own, "CONSOLE", fmt.Sprint("127.0.0.1:", 8442+id))
 		fmt.Fprintf(&lines, "    $ sekali serve --data data%d --node %[1]d --cluster %s %s &\n", id, peers, own)
 	}
 	return lines.String()

@@ -89,7 +89,7 @@ func busyMetrics(t *testing.T) exposed {
 }
 
 // check reports what an expression asks for that no sample has: a metric, a label of a selector with its value, a label
-// to group by. instance is added by Prometheus.
+// to group by. instance and job are added by Prometheus.
 func (e exposed) check(expr string) (missing []string) {
 	names := metricName.FindAllString(expr, -1)
 	for _, name := range names {
@@ -109,7 +109,7 @@ func (e exposed) check(expr string) (missing []string) {
 			has := func(name string) bool {
 				return slices.ContainsFunc(e[name], func(l map[string]string) bool { _, ok := l[label]; return ok })
 			}
-			if label != "instance" && !slices.ContainsFunc(names, has) {
+			if label != "instance" && label != "job" && !slices.ContainsFunc(names, has) {
 				missing = append(missing, "label "+label)
 			}
 		}
