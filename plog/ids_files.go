@@ -129,6 +129,9 @@ func (d *dedup) takeSnapshot(closing bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	end := l.end.Load()
+	if l.ids.state.Load() != d { // a table that was replaced lacks the ids that have come since
+		return
+	}
 	head, tail := d.table.Positions()
 
 	// One is due whenever the log has taken one of its producers, and when runs are to be written or listed. It is also

@@ -70,15 +70,17 @@ type idHeard struct {
 	epoch         int32
 	first, latest time.Duration
 	held          int
+	loading       bool
 }
 
 func (l *Log) hear(epoch int32, p IDProgress) {
 	now := l.o.Clock.Mono()
-	heard := idHeard{epoch, now, now, int(p.Held)}
+	heard := idHeard{epoch: epoch, first: now, latest: now, held: int(p.Held), loading: p == IDProgress{}}
 
-	// A leader that is still loading its ids reports nothing. It rejects retries, so that time is no part of the grace.
-	loading := p == IDProgress{}
-	if before := l.ids.heard.Load(); before != nil && before.epoch == epoch && !loading {
+	// A leader that is still loading its ids reports nothing. It rejects retries, so the grace begins only with the
+	// first report after that.
+	before := l.ids.heard.Load()
+	if before != nil && before.epoch == epoch && !before.loading && !heard.loading {
 		heard.first = before.first
 	}
 	l.ids.heard.Store(&heard)

@@ -158,6 +158,7 @@ func (d *dedup) load() (err error) {
 		}
 	}
 
+	r.now = l.wall() // a pass with a merge is long, and no id may be dated before its arrival
 	r.inMemory = true
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -124,7 +124,7 @@ func (d *dedup) forgetMirrored(floor, now int64) {
 
 	if c.Forget {
 		d.group.Forgotten.Add(int64(d.table.Shrink(limit, d.due(now))))
-	} else if floor <= 0 && d.table.Count() > limit {
+	} else if floor == 0 && d.table.Count() > limit {
 		d.table.Expire(d.due(now), d.table.Count()-limit)
 	}
 }

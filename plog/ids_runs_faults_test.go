@@ -512,3 +512,22 @@ func TestARebuildBelowTheLevelKeepsToTheLimit(t *testing.T) {
 		t.Errorf("%d ids", n)
 	}
 }
+
+func TestAnIDThatArrivesDuringARebuildGetsItsWholeWindow(t *testing.T) {
+	x := newRunTopic(t, 1)
+	r := x.parts[0]
+	disk := x.withFaults(0)
+	x.spill(0, 0, 7)
+	r.spoilFirstPage()
+	x.rejects(ErrIDsUnavailable, 0, -1, 0, "0")
+
+	disk.Add(vfs.Rule{Op: "datasync", Match: runPattern, Nth: 1, Do: func() {
+		r.clk.Advance(testWindow / 2)
+		x.takes(0, "7")
+	}})
+	x.pass(0)
+	x.commit(0)
+
+	x.pass(testWindow * 3 / 4)
+	x.knows(0, 7, 1)
+}

@@ -447,8 +447,28 @@ func TestAMirrorKeepsEveryIDThatItsSourceMayRemember(t *testing.T) {
 	succeeds(t, mirror(3))
 	remembers(32)
 
+	x.pass(2 * testWindow) // the source is loading its ids
+	succeeds(t, mirror(-1))
+	remembers(39)
+
 	x.pass(2 * testWindow) // a source that reports no floor
 	succeeds(t, mirror(0))
 	remembers(7)
 	r.hasRuns(1)
+}
+
+func TestAFollowerCountsNoGraceWhileItsLeaderLoads(t *testing.T) {
+	x, y := newRunTopic(t, 1, replicated), newRunTopic(t, 1, replicated)
+	leader, follower := x.parts[0], y.parts[0]
+	x.leadAll(1)
+	x.spill(0, 0, 7)
+	follower.copyFrom(leader, true)
+
+	follower.log.FollowIDs(1, IDProgress{})
+	y.pass(2*testWindow + 2*idGraceMax)
+	follower.log.FollowIDs(1, IDProgress{Held: 7})
+	y.pass(0)
+
+	y.leadAll(2)
+	y.knows(0, 0, 7)
 }

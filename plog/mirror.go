@@ -24,7 +24,7 @@ type MirroredIn struct {
 	Epoch   int32  // of a replicated log: the leader epoch under which the caller appends
 	End     int64  // where the log must end
 	Batches []byte // stamped in place; not kept after return
-	IDFloor int64  // the other cluster remembers no message id below this offset
+	IDFloor int64  // the other cluster remembers no message id below this offset; 0: not known; -1: it may have all
 
 	// Takeover lets the batches fill a disk as far as a follower would, and so further than any other append.
 	Takeover bool

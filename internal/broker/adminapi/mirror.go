@@ -115,10 +115,19 @@ func (s *Handlers) attachIDFloor(out *kmsg.ListOffsetsResponseTopicPartition, to
 	if out.ErrorCode != 0 || !fronttag.AsksIDFloor(request) {
 		return
 	}
-	if l, code := s.topology.Log(topic, out.Partition, -1); code == 0 {
-		// Above the high watermark another leader may put other records.
-		if floor := min(l.IDProgress(0, 0).Floor, l.Offsets().High); floor > 0 {
-			fronttag.AttachIDFloor(&out.UnknownTags, floor)
-		}
+	l, code := s.topology.Log(topic, out.Partition, -1)
+	if code != 0 {
+		return
+	}
+
+	loading := l.IDState().Loading // asked first, since the load may end before the next line
+	progress := l.IDProgress(0, 0)
+
+	// Above the high watermark another leader may put other records.
+	switch floor := min(progress.Floor, l.Offsets().High); {
+	case floor > 0:
+		fronttag.AttachIDFloor(&out.UnknownTags, floor)
+	case loading || progress.Held > 0:
+		fronttag.AttachIDFloor(&out.UnknownTags, fronttag.AllIDs)
 	}
 }

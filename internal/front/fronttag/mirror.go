@@ -154,6 +154,10 @@ func AsksIDFloor(tags *kmsg.Tags) bool {
 	return ok
 }
 
+// AllIDs is the floor of a partition that may remember every id. It is not 0, since that stands for a source which
+// reports no floor, and whose copy has to expire ids by itself.
+const AllIDs = -1
+
 // AttachIDFloor gives that offset in a partition of the response.
 func AttachIDFloor(tags *kmsg.Tags, offset int64) {
 	tags.Set(idFloorTag, be.AppendUint64(nil, uint64(offset)))

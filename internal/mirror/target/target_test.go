@@ -405,20 +405,27 @@ func TestNoIDIsDroppedInItsWindow(t *testing.T) {
 	settings := map[string]string{"sekali.dedup.window.ms": "3600000", "sekali.dedup.max.ids": "3"}
 	onBoth(t, settings, func(t *testing.T, s *site) {
 		ctx := t.Context()
+
+		// As a source, it tells the floor in turn.
+		reports := func(floor int64) {
+			t.Helper()
+			want(t, settled(func() error {
+				_, p, err := s.list("t", 0, fronttag.AskIDFloor)
+				if err == nil && fronttag.IDFloorOf(&p.UnknownTags) != floor {
+					return errors.New("another floor")
+				}
+				return err
+			}), nil)
+		}
+
 		s.put(plain(0, "a", "b"), plain(2, "c"))
+		reports(fronttag.AllIDs)
+
 		more := appendOf(plain(3, "d", "e")) // beyond the limit, which binds only the copy's own writers
 		more.IDFloor = 1
 		equal(t, s.try(more).End, 5)
 		want(t, s.w.Configure(ctx, "t", map[string]*string{"sekali.dedup.max.ids": new("2")}), nil)
-
-		// As a source, it tells the floor in turn.
-		want(t, settled(func() error {
-			_, p, err := s.list("t", 0, fronttag.AskIDFloor)
-			if err == nil && fronttag.IDFloorOf(&p.UnknownTags) != 1 {
-				return errors.New("no floor")
-			}
-			return err
-		}), nil)
+		reports(1)
 
 		s.put(seal(5))
 		s.crash()
