@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -135,14 +136,7 @@ func TestIDsInRunsOutlastAFailoverAndReachANewReplica(t *testing.T) {
 	c.node(1).awaitRuns("t", 0)
 	c.node(2).awaitRuns("t", 0)
 
-	// A large log is copied as an image, which has the runs.
-	cl := c.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
-	for range 10 {
-		large := &kgo.Record{Topic: "t", Value: make([]byte, 500_000)}
-		if err := cl.ProduceSync(t.Context(), large).FirstErr(); err != nil {
-			t.Fatal(err)
-		}
-	}
+	c.enlarge() // a large log is copied as an image, which has the runs
 	c.beginMove(1, 2, 3)
 	c.awaitReplicas(1, 2, 3)
 	c.awaitISR("t", 3)
@@ -275,4 +269,55 @@ func TestOnlyAnEarlierReleasesLimitOfKeysIsLifted(t *testing.T) {
 			t.Errorf("a limit of %s became %q", limit, got)
 		}
 	}
+}
+
+// enlarge adds 5 MB without ids to the topic.
+func (c *trio) enlarge() {
+	c.t.Helper()
+	cl := c.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for range 10 {
+		large := &kgo.Record{Topic: "t", Value: make([]byte, 500_000)}
+		if err := cl.ProduceSync(c.t.Context(), large).FirstErr(); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+}
+
+func TestALeaderThatRebuildsItsIDsHandsOver(t *testing.T) {
+	t.Parallel()
+	c := startIDTrio(t, tinyRuns)
+	c.createWith("t", 1, hourWindow, 1, 2, 3)
+	sendAll(t, c.client(), 60, 17)
+	c.enlarge() // a large log is read in the background
+	c.kill(1)
+
+	names, err := c.disks[1].ReadDir("/data/t-0")
+	for _, name := range names {
+		if strings.HasPrefix(name, idmap.FilePrefix) {
+			err = errors.Join(err, c.disks[1].Remove("/data/t-0/"+name))
+		}
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	// The rebuild stays at its first run until the test ends.
+	stall := func() { <-t.Context().Done() }
+	c.disks[1] = vfs.Inject(c.disks[1], vfs.Rule{Op: "datasync", Match: idmap.FilePrefix + "run.*", Do: stall})
+	c.start(1)
+	c.awaitISR("t", 3)
+
+	elect := &kmsg.ElectLeadersRequest{Version: 2, TimeoutMillis: 10_000,
+		Topics: []kmsg.ElectLeadersRequestTopic{{Topic: "t", Partitions: []int32{0}}}}
+	conn := c.node(2).dial()
+	eventually(t, "the preferred leader's resignation", func() bool {
+		call[*kmsg.ElectLeadersResponse](t, conn, elect)
+		return strings.Contains(c.log.String(), "it is rebuilding its message ids")
+	})
+
+	sendAll(t, c.client(), 70, 17)
+	if s := c.node(1).idLog("t", 0).IDState(); !s.Loading {
+		t.Fatalf("the rebuild has ended: %+v", s)
+	}
+	eventually(t, "each id once", func() bool { return c.node(2).idLog("t", 0).IDStats().IDs == 70 })
 }

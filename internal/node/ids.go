@@ -56,7 +56,7 @@ func (n *Node) idTroubles() iter.Seq2[idTrouble, status.Finding] {
 				}
 
 				s := l.IDState()
-				if s.Rebuilding && !yield(idTrouble{status.KindIDsRebuilding, t.Name, i}, rebuildingIDs(s)) {
+				if (s.Rebuilding || s.Damaged) && !yield(idTrouble{status.KindIDsRebuilding, t.Name, i}, rebuildingIDs(s)) {
 					return
 				}
 
@@ -85,6 +85,12 @@ func lasts(s idmap.State, fill float64) bool {
 }
 
 func rebuildingIDs(s idmap.State) status.Finding {
+	if !s.Rebuilding {
+		return status.Finding{Kind: status.KindIDsRebuilding,
+			Text: "a run is damaged, and the message ids are yet to be read from the log",
+			Help: fmt.Sprintf("check the disk; the rebuild needs %d MiB above the disk's reserve", s.RunBytes>>20+1)}
+	}
+
 	f := status.Finding{Kind: status.KindIDsRebuilding,
 		Text: fmt.Sprintf("message ids are being read from the log: %d %% done", int(100*s.Progress))}
 	if s.Damaged {

@@ -29,6 +29,9 @@ func TestOnlyALastingRejectionOfIDsIsAFinding(t *testing.T) {
 		}
 	}
 
+	if f := rebuildingIDs(idmap.State{Damaged: true, RunBytes: 5_000_000}); !strings.Contains(f.Help, "needs 5 MiB") {
+		t.Errorf("a rebuild that has not begun: %+v", f)
+	}
 	if f := rebuildingIDs(idmap.State{Rebuilding: true, Progress: 0.425}); !strings.Contains(f.Text, "42 % done") {
 		t.Errorf("a rebuild: %+v", f)
 	}

@@ -2,7 +2,9 @@ package replica
 
 import (
 	"slices"
+	"time"
 
+	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	"sekali/plog"
 )
@@ -28,6 +30,34 @@ func (t *term) gateIDs() {
 		t.gateOpen = false
 		t.shown.Log.CloseIDGate()
 	}
+}
+
+// The pauses of yieldIfRebuildingIDs. A small rebuild ends within the first. They grow because all replicas may be
+// rebuilding, and would pass the partition round without gain.
+const (
+	loadingMin = 2 * time.Second
+	loadingMax = time.Minute
+)
+
+// yieldIfRebuildingIDs hands a partition to another replica while its leader reads a whole window of ids from the log.
+// That leader rejects every id, for as much as half an hour, although the others have theirs.
+func (m *Manager) yieldIfRebuildingIDs(p *partition) {
+	ids := p.log.IDState()
+	if !ids.Loading {
+		p.loading = backoff{}
+		return
+	}
+
+	if m.now >= p.loading.until {
+		waited := p.loading.pause > 0
+		if waited && ids.Rebuilding && len(p.key.ISR) > 1 {
+			m.resignFrom(p, cluster.Renew, "it is rebuilding its message ids")
+		}
+		p.loading.fail(m.now, loadingMin, loadingMax)
+	}
+
+	p.troubled = true
+	m.wakeAt(p, p.loading.until)
 }
 
 // addIDs puts the leader's progress into an entry.

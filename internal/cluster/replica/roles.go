@@ -44,6 +44,7 @@ type partition struct {
 	troubled  bool // something is to be tried again at the deadline
 	resign    backoff
 	unable    backoff        // between resignations in different epochs
+	loading   backoff        // between looks at a leader's message ids, until they are loaded
 	lastWhy   cluster.Reason // of the latest attempt
 	copy      copyState
 
@@ -187,6 +188,7 @@ func (m *Manager) lead(p *partition) {
 	for _, f := range p.lead.update(p.key, m.now, func(id int32) *peerState { return &m.link(id).peerState }) {
 		m.closeSession(f)
 	}
+	m.yieldIfRebuildingIDs(p)
 }
 
 func (m *Manager) follow(p *partition) {
