@@ -20,6 +20,9 @@ import (
 	"sekali/internal/localcluster/idload"
 )
 
+// startMax is the target for the first write after a kill, in seconds.
+const startMax = 3
+
 // row is a large topic.
 type row struct {
 	name       string
@@ -45,7 +48,7 @@ type bench struct {
 
 // Run measures the suite.
 func Run(ctx context.Context, args []string) (met bool, err error) {
-	memory, start, p99 := goal.AtMost(256), goal.AtMost(3), goal.AtMost(10)
+	memory, start, p99 := goal.AtMost(256), goal.AtMost(startMax), goal.AtMost(10)
 	rows := []*row{
 		{"one", 1, "20,200", goal.AtLeast(0.5), memory, start, p99},
 		{"six", 6, "20,200r", goal.AtLeast(0.25), memory, start, p99},

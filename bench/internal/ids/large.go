@@ -186,11 +186,14 @@ func (l *large) fullSpeed(ctx context.Context) error {
 }
 
 // startAfterKill kills the daemon right after a turn at full speed, and judges the slowest start.
-func (l *large) startAfterKill(ctx context.Context) error {
+func (l *large) startAfterKill(ctx context.Context) error { return l.timeStarts(ctx, l.Turn/2) }
+
+// timeStarts writes for so long before each kill.
+func (l *large) timeStarts(ctx context.Context, turn time.Duration) error {
 	d := l.topic.daemon
 	var slowest float64
 	for range l.Rounds {
-		if _, err := l.topic.floodWhile(ctx, during(l.Turn/2)); err != nil {
+		if _, err := l.topic.floodWhile(ctx, during(turn)); err != nil {
 			return err
 		}
 		if err := d.node.Kill(); err != nil {

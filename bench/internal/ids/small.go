@@ -47,7 +47,21 @@ func (b *bench) measureSmall(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return b.startWithFullTables(ctx)
+}
+
+// startWithFullTables times the slowest start that six partitions can have: just before their first runs, when all ids
+// must be read into memory.
+func (b *bench) startWithFullTables(ctx context.Context) error {
+	_, err := b.fresh.onNewTopic(ctx, 6, idload.ForADay(), func(t *topic) (float64, error) {
+		if _, err := t.floodTo(ctx, 2_880_000); err != nil {
+			return 0, err
+		}
+
+		l := &large{bench: b, row: &row{start: goal.AtMost(startMax)}, topic: t, area: "six, 2.88 million"}
+		return 0, l.timeStarts(ctx, 0)
+	})
+	return err
 }
 
 const perSecond = "records/s"
