@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"sekali/internal/testkit"
 )
 
 func TestGroupDescribeShowsAgeAndLoss(t *testing.T) {
@@ -24,8 +26,13 @@ func TestGroupDescribeShowsAgeAndLoss(t *testing.T) {
 	ok(t, err)
 	least := time.Since(time.Date(2026, 1, 1, 0, 0, 6, 0, time.UTC)).Milliseconds()
 
-	g := read[[]describedGroup](x, "group", "describe", "g")[0]
-	if g.Lost == nil || *g.Lost != 4 || *g.OldestMs < least || *g.Offsets[0].OldestMs != 0 || *g.Offsets[1].Lost != 4 {
+	// A describe waits only briefly for the record that gives the age.
+	var g describedGroup
+	testkit.Eventually(t, "the age of the record", func() bool {
+		g = read[[]describedGroup](x, "group", "describe", "g")[0]
+		return g.OldestMs != nil && *g.OldestMs >= least
+	})
+	if g.Lost == nil || *g.Lost != 4 || *g.Offsets[0].OldestMs != 0 || *g.Offsets[1].Lost != 4 {
 		t.Errorf("described %+v", g)
 	}
 

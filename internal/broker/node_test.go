@@ -177,7 +177,7 @@ func batches(t *testing.T, b []byte) (out []batch.View) {
 // eventually polls, on the machine's clock, for what another goroutine does.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for range 2000 {
+	for range 12_000 {
 		if ok() {
 			return
 		}

@@ -48,18 +48,14 @@ func TestLossBetweenTwoLooksWithoutAReplica(t *testing.T) {
 // awaitNoRecords waits until the metadata says of some deleted offsets that they had no records.
 func awaitNoRecords(n *node) {
 	n.t.Helper()
-	for range 2000 {
+	eventually(n.t, "the stored gap", func() bool {
 		state, _, err := n.meta.Snapshot(n.t.Context())
 		frontWant(n.t, "snapshot", err, nil)
 
 		stored := false
 		state.Range("norecords/", func(meta.Item) bool { stored = true; return false })
-		if stored {
-			return
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
-	n.t.Error("the gap is not stored")
+		return stored
+	})
 }
 
 func TestDeletedTailWithoutRecordsIsNoLossAfterARestart(t *testing.T) {

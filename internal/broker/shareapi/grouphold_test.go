@@ -59,22 +59,41 @@ func TestRetentionWaitsForAGroup(t *testing.T) {
 	}
 }
 
+// awaitHeldAt waits until a node other than down says that g holds t at an offset. It takes that node for the leader.
+func (s *site) awaitHeldAt(offset int64, down int32) {
+	s.t.Helper()
+	words := fmt.Sprintf(`group "g" has not committed offset %d`, offset)
+	testkit.Eventually(s.t, words, func() bool {
+		s.leader = s.leader%3 + 1
+		return s.leader != down && strings.Contains(s.holdFinding("t"), words)
+	})
+
+	s.await(fmt.Sprint(offset, " <nil>"), func() string { return s.logStart("t") })
+}
+
+// The commit while a node is down shows that retention works then, and still stops at the group's offset.
 func TestAGroupHoldsAcrossFailovers(t *testing.T) {
 	s := start(t, sekalitest.Nodes(3))
-	s.putAlone(4)
+	s.putAlone(5)
 	s.commit("t", 0, 1)
 	s.configure(grouphold.EnableSetting, "true")
 	s.alterTopic("t", "retention.ms", "1")
 	s.awaitStart("t", 1, "")
 
+	offset := int64(1)
 	for _, node := range []int32{s.coordinator(), s.leader} {
 		s.Kill(int(node))
+		s.awaitHeldAt(offset, node)
+
+		offset++
+		s.commit("t", 0, offset)
+		s.awaitHeldAt(offset, node)
 		s.Restart(int(node))
 	}
-	s.awaitStart("t", 1, `group "g" has not committed offset 1`)
+	s.awaitHeldAt(3, 0)
 
-	s.commit("t", 0, 3)
-	s.awaitStart("t", 3, "")
+	s.commit("t", 0, 4)
+	s.awaitStart("t", 4, "")
 	if kept := s.Records("t"); len(kept) != 1 {
 		t.Errorf("the topic has %v", kept)
 	}
@@ -175,6 +194,12 @@ func TestAGroupHoldsItsCommittedOffsetAlthoughThatHasNoRecord(t *testing.T) {
 	s.must(producer.BeginTransaction())
 	s.must(producer.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: make([]byte, 900)}).FirstErr())
 	s.must(producer.EndTransaction(ctx, kgo.TryAbort))
+
+	admin := s.admin()
+	s.await("3 <nil>", func() string {
+		ends, err := admin.ListEndOffsets(ctx, "t")
+		return fmt.Sprint(ends["t"][0].Offset, err)
+	})
 	s.putAlone(2)
 
 	s.alterTopic("t", "retention.ms", "1")
