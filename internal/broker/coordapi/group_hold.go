@@ -16,9 +16,9 @@ import (
 // onceHeld calls done, without blocking, when a group holds the topics of tps, or all that it reads if tps is empty.
 // done gets a code if they cannot be listed. The client then repeats its request.
 func (s *Handlers) onceHeld(id string, tps []group.TP, done func(*kerr.Error)) {
-	h := s.heldLists.Of(id)
+	h, lasts := s.heldLists.Lasting(id)
 	unlisted := func(tp group.TP) bool { return !h.Has(tp.Topic) }
-	if !h.On || (len(tps) > 0 && !slices.ContainsFunc(tps, unlisted)) {
+	if !h.On || (lasts && len(tps) > 0 && !slices.ContainsFunc(tps, unlisted)) {
 		done(nil)
 		return
 	}

@@ -44,9 +44,9 @@ type Lists struct {
 	c ListConfig
 
 	turn    turn        // or an update could put back the topics that a group has just left
-	leaving atomic.Bool // Leave has the turn, and may remove a topic that the list still shows
 	checked atomic.Bool // every list has been compared with its group since the node started
 	finding atomic.Pointer[status.Finding]
+	leaving atomic.Pointer[string] // the group for which Leave has the turn
 
 	waitsSince time.Duration // when retention last waited for no list; under turn
 }
@@ -108,6 +108,13 @@ func (l *Lists) extend(ctx context.Context, ids []string) (reads map[string][]st
 // Of returns the hold of a group. It does not block.
 func (l *Lists) Of(group string) grouphold.Hold { return l.c.Groups()[group] }
 
+// Lasting is Of, and reports whether the list will keep the topics that the group already reads. A Leave under way may
+// remove one that the list still shows, whereas a later one finds that the group reads it.
+func (l *Lists) Lasting(group string) (h grouphold.Hold, lasts bool) {
+	leaving := l.leaving.Load() // before the list, or a Leave could end between the two
+	return l.Of(group), leaving == nil || *leaving != group
+}
+
 // Complete returns once the metadata lists all topics that a group of this node reads. It reports false if that has
 // failed, or has not happened within completeWait.
 func (l *Lists) Complete(group string) bool {
@@ -128,16 +135,15 @@ func (l *Lists) Complete(group string) bool {
 	return len(reads) > 0 && len(behind) == 0
 }
 
-// listed reports whether a group's list has all topics that it reads, and will keep them. A Leave that begins later
-// finds that the group reads them.
+// listed reports whether a group's list has all topics that it reads, and will keep them.
 func (l *Lists) listed(ctx context.Context, group string) bool {
 	reads, _ := l.ask(ctx, []string{group})
 	topics, told := reads[group]
-	if !told || l.leaving.Load() {
+	h, lasts := l.Lasting(group)
+	if !told || !lasts {
 		return false
 	}
 
-	h := l.Of(group)
 	return h.Listed && !slices.ContainsFunc(topics, func(topic string) bool { return !h.Has(topic) })
 }
 
@@ -152,8 +158,8 @@ func (l *Lists) Leave(ctx context.Context, group string, leaves func(topic strin
 	}
 	defer l.turn.end()
 
-	l.leaving.Store(true)
-	defer l.leaving.Store(false)
+	l.leaving.Store(&group)
+	defer l.leaving.Store(nil)
 
 	ids := []string{group}
 	reads, _ := l.ask(ctx, ids)

@@ -90,3 +90,40 @@ func TestManySegmentsWithoutRecordsAreAFinding(t *testing.T) {
 		}
 	}
 }
+
+func TestACommitDuringALeaveWaitsForItsTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		settings := map[string]string{grouphold.EnableSetting: "true", grouphold.TopicsSetting: "jobs"}
+		var reads []string
+		release := make(chan struct{})
+		lists := NewLists(ListConfig{
+			Clock: clock.Real(), Log: slog.New(slog.DiscardHandler),
+			Groups: func() map[string]grouphold.Hold { return map[string]grouphold.Hold{"g": grouphold.Of(settings)} },
+			Reads:  func(_ string, done func([]string, *kerr.Error)) { done(reads, nil) },
+			Edit: func(_ context.Context, _ []string, edit func(string, map[string]string)) error {
+				<-release
+				edit("g", settings)
+				return nil
+			},
+		})
+
+		go lists.Leave(t.Context(), "g", func(string) bool { return true })
+		synctest.Wait()
+
+		reads = []string{"jobs"}
+		if _, lasts := lists.Lasting("g"); lasts {
+			t.Error("the list counts although it is about to lose the topic")
+		}
+		if _, lasts := lists.Lasting("other"); !lasts {
+			t.Error("another group waits")
+		}
+
+		completed := make(chan bool)
+		go func() { completed <- lists.Complete("g") }()
+		synctest.Wait()
+		close(release)
+		if !<-completed || !lists.Of("g").Has("jobs") {
+			t.Errorf("the settings are %v", settings)
+		}
+	})
+}
