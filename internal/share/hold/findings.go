@@ -67,7 +67,7 @@ func (k *Keeper) look(node Leader, h held) (found []status.Finding) {
 
 		switch {
 		case holds && causes[reader] == OfGroup:
-			f.Text, f.Help = s.ofGroup(reader)
+			f.Text, f.Help = s.ofGroup(reader, h, p.lastExpired())
 		case holds && causes[reader] == ForLetters:
 			f.Text = fmt.Sprintf("queue %.300q has open letters, so retention keeps the expired records of its "+
 				"present or former dead-letter topic and the partition grows", reader)
@@ -103,7 +103,9 @@ func (k *Keeper) look(node Leader, h held) (found []status.Finding) {
 }
 
 // ofGroup words the finding for a consumer group that holds an expired segment.
-func (s *standing) ofGroup(group string) (text, help string) {
+func (s *standing) ofGroup(group string, h held, lastExpired int64) (text, help string) {
+	reset := fmt.Sprintf("sekali group reset-offsets with --topic %s:%d", h.Led.Topic, h.Partition)
+
 	if s.start < 0 {
 		text = fmt.Sprintf("group %.300q has no offset here, but its %s has the topic, so retention keeps expired "+
 			"records from offset %d on and the partition grows", group, grouphold.TopicsSetting, s.logStart)
@@ -111,6 +113,14 @@ func (s *standing) ofGroup(group string) (text, help string) {
 			"group is not meant to read the topic, stop its workers, and use sekali group reset-offsets and then " +
 			"delete-offsets for this topic, which releases no other; a list of " + grouphold.All + " must be unset " +
 			"instead, which releases every topic where the group has no offset or subscription"
+		return text, help
+	}
+
+	if s.next() >= lastExpired {
+		text = fmt.Sprintf("group %.300q stands at offset %d, before transaction markers, aborted records or dropped "+
+			"duplicates, so retention keeps their expired segments and the partition grows", group, s.start)
+		help = fmt.Sprintf("this ends when its workers commit a later record; if none comes, stop them and, if the "+
+			"group still stands there, use %s --to-offset %d, which skips no record", reset, s.next())
 		return text, help
 	}
 

@@ -88,6 +88,9 @@ func TestManySegmentsWithoutRecordsAreAFinding(t *testing.T) {
 		if len(found) != want {
 			t.Errorf("segments up to %v have the findings %v", expired, found)
 		}
+		if len(found) > 0 && !strings.Contains(found[0].Help, "--to-offset 20") {
+			t.Errorf("the advice does not move the group: %s", found[0].Help)
+		}
 	}
 }
 
