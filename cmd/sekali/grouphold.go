@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sekali/internal/mirror/policy"
@@ -20,6 +22,8 @@ const (
 	// listWait is how long a command waits for a group's coordinator to list the topics of a new hold.
 	listWait = 10 * time.Second
 	listPoll = 100 * time.Millisecond
+
+	skipsHeld = "a worker skips the held records unless it has auto.offset.reset=earliest"
 )
 
 // tellGroup says if a hold was given to a group that does not exist, as after a typo, or to another kind of group.
@@ -117,15 +121,42 @@ func holdWarnings(ctx context.Context, cl *kgo.Client, group string, h grouphold
 		return []string{fmt.Sprintf("%s has no offsets yet, so it holds no topic until it subscribes to one or commits "+
 			"there; to hold one from now on, add --set %s=TOPIC", cell(group), grouphold.TopicsSetting)}
 	case h.HasAll():
+		return []string{fmt.Sprintf("wherever %s has no offset, %s", cell(group), skipsHeld)}
+	}
+
+	adm := kadm.NewClient(cl)
+	existing, err := adm.ListTopics(ctx)
+	if err != nil {
 		return nil
 	}
 
-	existing, err := kadm.NewClient(cl).ListTopics(ctx)
+	committed, err := adm.FetchOffsets(ctx, group)
+	offsetsKnown := err == nil || errors.Is(err, kerr.GroupIDNotFound)
+
 	for _, topic := range h.Topics {
-		if err == nil && !existing.Has(topic) {
+		if !existing.Has(topic) {
 			lines = append(lines, fmt.Sprintf("there is no topic %s that you may describe; %s holds it once it exists",
 				cell(topic), cell(group)))
+		} else if where := withoutOffset(existing[topic], committed); offsetsKnown && where != "" {
+			lines = append(lines, fmt.Sprintf("%[1]s has no offset in %[2]s, so %[3]s; before one starts, run: "+
+				"sekali group reset-offsets %[1]s --topic %[2]s --to-earliest --execute", cell(group), where, skipsHeld))
 		}
 	}
 	return lines
+}
+
+// withoutOffset names the partitions of a topic that have no offset, as --topic takes them, or returns "". A reset of
+// any other partition would repeat records.
+func withoutOffset(t kadm.TopicDetail, committed kadm.OffsetResponses) string {
+	var numbers []string
+	for _, p := range t.Partitions.Sorted() {
+		if o, ok := committed.Lookup(t.Topic, p.Partition); !ok || (o.Err == nil && o.At < 0) {
+			numbers = append(numbers, fmt.Sprint(p.Partition))
+		}
+	}
+
+	if len(numbers) == 0 {
+		return ""
+	}
+	return cell(t.Topic) + ":" + strings.Join(numbers, ",")
 }

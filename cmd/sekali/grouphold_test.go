@@ -29,6 +29,22 @@ func TestAHoldSaysWhatItHolds(t *testing.T) {
 	x.feeds("", exitFailed, "group alter q --set "+grouphold.EnableSetting+"=true", "sekali.share.hold.enable=true")
 }
 
+func TestAHoldNamesThePartitionsThatAWorkerWouldSkip(t *testing.T) {
+	t.Parallel()
+	x := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("pay", 3)))
+	const hold = holdBilling + " --set " + grouphold.TopicsSetting + "=pay"
+	x.feeds("", exitOK, hold, "no offset in pay:0,1,2", "auto.offset.reset=earliest")
+
+	const advice = "group reset-offsets billing --topic pay:0,2 --to-earliest --execute"
+	x.must(strings.Fields("group reset-offsets billing --topic pay:1 --to-latest --execute")...)
+	x.feeds("", exitOK, hold, advice)
+
+	x.must(strings.Fields(advice)...)
+	if _, _, said := x.run(strings.Fields(hold)...); said != "" {
+		t.Errorf("a group with all offsets is told %q", said)
+	}
+}
+
 func TestAQueuesHoldOnAConsumerGroupIsWarnedOf(t *testing.T) {
 	x := withDaemon(t)
 	x.must("topic", "create", "pay")
@@ -51,6 +67,7 @@ func TestAHoldWithoutAGroupIsDescribedAndDeleted(t *testing.T) {
 		x.shows("billing does not exist yet", strings.Fields(holdBilling+" --set "+grouphold.TopicsSetting+"=pay")...)
 		x.must(strings.Fields("topic alter pay --set retention.ms=1")...)
 		x.comesToShow("delete-offsets for this topic, which releases no other", "cluster", "status")
+		x.comesToShow("--topic pay:0 --to-earliest", "cluster", "status")
 
 		x.shows("retention by time waits for billing in pay", "group", "describe", "billing")
 		x.feeds("", exitOK, "group delete billing --dry-run", "ends the hold of billing in pay")

@@ -109,7 +109,8 @@ func (s *standing) ofGroup(group string, h held, lastExpired int64) (text, help 
 	if s.start < 0 {
 		text = fmt.Sprintf("group %.300q has no offset here, but its %s has the topic, so retention keeps expired "+
 			"records from offset %d on and the partition grows", group, grouphold.TopicsSetting, s.logStart)
-		help = "run a worker on this partition, or give the group an offset with sekali group reset-offsets; if the " +
+		help = "a worker skips these records unless it has auto.offset.reset=earliest, so before one starts, give the " +
+			"group an offset: use " + reset + " --to-earliest; if the " +
 			"group is not meant to read the topic, stop its workers, and use sekali group reset-offsets and then " +
 			"delete-offsets for this topic, which releases no other; a list of " + grouphold.All + " must be unset " +
 			"instead, which releases every topic where the group has no offset or subscription"
