@@ -78,9 +78,10 @@ func (s *shard) expireStep() {
 	}
 }
 
-// expire removes the offsets of a group that are too old, and the group with its last one.
+// expire removes the offsets of a group that are too old, and the group with its last one. A group with the hold stays
+// even without offsets, because its age would end with it.
 func (s *shard) expire(g *group, flying map[string]bool) {
-	if len(g.offsets.live) > 0 && g.holdsRetention() {
+	if g.holdsRetention() {
 		return
 	}
 

@@ -24,3 +24,18 @@ func TestTheOffsetsOfAGroupWithTheHoldDoNotExpire(t *testing.T) {
 		t.Error("the group outlives its hold")
 	}
 }
+
+func TestAGroupWithTheHoldStaysWithoutOffsets(t *testing.T) {
+	cfg := testConfig()
+	cfg.Holds = func(string) bool { return true }
+	w := newWorld(t, cfg)
+	w.topics.set("orders", 1, 4)
+
+	w.stableGroup("orders")
+	w.leaveAll()
+	w.pass(day)
+	w.restart()
+	if g := w.group("g"); g == nil || g.summary().Assigns {
+		t.Errorf("the subscriber is forgotten: %+v", g)
+	}
+}

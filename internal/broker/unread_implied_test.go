@@ -10,6 +10,8 @@ import (
 	"sekali/group"
 	"sekali/internal/front"
 	"sekali/internal/front/fronttag"
+	"sekali/internal/share/grouphold"
+	"sekali/store"
 )
 
 // startPay returns a node with the topic pay. Its partitions 0 and 1 each have three records that are an hour old, and
@@ -242,4 +244,33 @@ func TestRecordsFromTheFutureProveNoBacklog(t *testing.T) {
 	wantGauge(r.node, ageMetric, "latest", 0.001, 300)
 	r.trimPay(1, 9)
 	wantGauge(r.node, lostMetric, "latest", 4, 4)
+}
+
+func TestAHeldSubscriberWithoutOffsetsKeepsItsAge(t *testing.T) {
+	t.Parallel()
+	r := startPay(t)
+	for _, id := range []string{"dead", "stuck"} {
+		hold := store.EditGroup(id, func(settings map[string]string) error {
+			settings[grouphold.EnableSetting], settings[grouphold.TopicsSetting] = "true", "pay"
+			return nil
+		})
+		frontWant(t, "hold", r.store.Apply(r.ctx, false, hold)[0], nil)
+		r.subscribe(id, 0, "pay")
+	}
+	r.subscribe("dead", -1, "pay")
+
+	r.subscribe("throwaway", 0, "pay")
+	r.subscribe("throwaway", -1, "pay")
+	eventually(t, "the end of the group without the hold", func() bool {
+		return len(call[*kmsg.ListGroupsResponse](t, r.dial(), &kmsg.ListGroupsRequest{}).Groups) == 2
+	})
+	wantAge(r.node, ageMetric, "dead", time.Hour)
+
+	r.stop()
+	n := start(t, func(c *Config) {
+		frontConfig(c)
+		c.Store.FS = r.cfg.Store.FS
+	})
+	wantAge(n, ageMetric, "dead", time.Hour)
+	wantAge(n, ageMetric, "stuck", time.Hour)
 }

@@ -15,6 +15,9 @@ import (
 // latest commit or, in a topic without any offset, since it has subscribed. Earlier records prove nothing, since the
 // group may have begun at the end of the log.
 //
+// In a topic that it holds without any offset, a group stands at the start, since all records are kept for it. That
+// needs neither members nor a date, which a restart forgets.
+//
 // An implied offset stays until the group commits in that partition, so it outlasts the record and later commits
 // elsewhere.
 
@@ -34,6 +37,7 @@ const (
 	byOffsets          basis = iota // it has one in another partition
 	bySubscription                  // it has none, but members that subscribe to the topic
 	byPastSubscription              // it had such members, and has had no others since
+	byHold                          // it has no offset, but retention waits for it there
 )
 
 type impliedOffset struct {
@@ -128,7 +132,7 @@ func (w *Watcher) imply(ctx context.Context, v *view, groups []group.Summary, li
 				continue
 			}
 
-			offset, found := w.firstSince(ctx, v.partition(tp), since)
+			offset, found := w.firstOwed(ctx, v.partition(tp), why, since)
 			complete = complete && found
 			if found {
 				kept[tp] = impliedOffset{offset, why}
@@ -150,7 +154,7 @@ func readsSince(g *group.Summary, why basis) (ms int64, known bool) {
 	if why == byOffsets {
 		return g.CommitMs, true
 	}
-	return g.SubscribedMs, g.Subscribed != nil
+	return g.SubscribedMs, g.Subscribed != nil || why == byHold
 }
 
 // withoutOffset returns the partitions that a group is to read and in which it has no offset, given its implied offsets
@@ -164,7 +168,7 @@ func (v *view) withoutOffset(g *group.Summary, known map[group.TP]impliedOffset)
 	topics := map[string]basis{}
 	for tp, at := range known {
 		switch {
-		case at.basis == byOffsets || g.Subscribed != nil:
+		case at.basis == byOffsets || at.basis == byHold || g.Subscribed != nil:
 		case g.Size > 0:
 			topics[tp.Topic] = bySubscription
 		default:
@@ -173,6 +177,9 @@ func (v *view) withoutOffset(g *group.Summary, known map[group.TP]impliedOffset)
 	}
 	for _, name := range g.Subscribed {
 		topics[name] = bySubscription
+	}
+	for _, name := range v.w.node.Load().Held(g.Group) {
+		topics[name] = byHold
 	}
 
 	counts := map[string]int{}
@@ -207,11 +214,14 @@ func committedIn(offsets map[group.TP]group.Fetched, tp group.TP) int64 {
 	return -1
 }
 
-// firstSince returns the offset of the first record that was written at the wall time ms or later, or else the end. p
-// may be nil.
-func (w *Watcher) firstSince(ctx context.Context, p *partition, ms int64) (offset int64, ok bool) {
+// firstOwed returns the offset of the first record that is held, or was written at the wall time ms or later, or else
+// the end. p may be nil.
+func (w *Watcher) firstOwed(ctx context.Context, p *partition, why basis, ms int64) (offset int64, ok bool) {
 	if p == nil || p.stale || ctx.Err() != nil {
 		return 0, false
+	}
+	if why == byHold {
+		return p.Start, true
 	}
 
 	client := w.node.Load().Client

@@ -36,6 +36,7 @@ const (
 // Node is what a Watcher needs of its open node.
 type Node struct {
 	Groups  func(done func([]group.Summary)) // lists the groups that the node coordinates
+	Held    func(group string) []string      // the topics in which retention waits for a group
 	Store   *store.Store
 	Meta    meta.MetadataStore
 	Leaders func() Leaders // returns new ones for each measurement
