@@ -66,6 +66,8 @@ func (e *leaderEnds) askAll() {
 func (e *leaderEnds) ask(node int32) map[store.TP]unread.Ends {
 	ctx, cancel := clock.WithTimeout(context.Background(), e.s.clk, leadersWait)
 	defer cancel()
+
+	asked := e.s.clk.Mono()
 	report, err := consoleSource{e.s}.Ask(ctx, node, &console.Query{Logs: true})
 	if err != nil {
 		e.s.complaints.Warn("lag metrics lack the offsets of another node", "peer", node, "err", err)
@@ -78,7 +80,7 @@ func (e *leaderEnds) ask(node int32) map[store.TP]unread.Ends {
 			tp := store.TP{Topic: t.Topic, Partition: l.Partition}
 			all[tp] = unread.Ends{
 				Start: l.Start, Stable: l.Stable, High: l.High, Dropped: l.Dropped, Bytes: l.Bytes,
-				Refusal: unread.Refusal{Start: l.RefusedStart, At: now - l.RefusedAge},
+				Refusal: unread.Refusal{Start: l.RefusedStart, At: now - l.RefusedAge, Slack: now - asked},
 			}
 		}
 	}

@@ -39,7 +39,6 @@ func TestLossBetweenTwoLooksWithoutAReplica(t *testing.T) {
 		return fetched.Topics[0].Partitions[0].ErrorCode == kerr.OffsetOutOfRange.Code
 	})
 
-	time.Sleep(2 * leadersWait) // a report tells a time no more exactly than it takes to arrive
 	mustCommitOn(n, slow, 10)
 	wantGauge(n, lostMetric, slow, 4, 4)
 	wantGauge(n, lostMetric, streams, 0, 0)

@@ -18,6 +18,13 @@ import (
 type Refusal struct {
 	Start int64
 	At    time.Duration // by this node's monotonic clock; never before the refusal
+	Slack time.Duration // the refusal may be this much before At, since a report takes time
+}
+
+// precedes reports whether the refusal came before a commit. If the times leave that open, the new offset decides: a
+// consumer that was refused has read on past the start, whereas a program deletes up to what it has committed.
+func (r Refusal) precedes(commit exit) bool {
+	return r.At <= commit.at || (r.At-r.Slack <= commit.at && commit.skipTo > r.Start)
 }
 
 // Age returns how long ago the refusal was, or 0 if there was none.
@@ -38,18 +45,26 @@ func (w *Watcher) Refused(t *store.Topic, partition int32) {
 	start := plog.Tiered(l).LogStart()
 	w.memos.update(partitionKey{t.ID, partition}, func(m *memo) {
 		if start > m.refusal.Start {
-			m.refusal = Refusal{start, w.clk.Mono()}
+			m.refusal = Refusal{Start: start, At: w.clk.Mono()}
 		}
 	})
 }
 
 // settleCommits books the losses of the commits that have passed offsets which were already deleted. It comes first in
-// a view, so that the leaders' reports are later than the commits.
+// a view, so that the leaders' reports are later than the commits. One whose leader does not respond waits for the next
+// call.
 func (w *Watcher) settleCommits(v *view) {
+	room := exitsMax / 2 // a silent leader must not crowd out the commits in other partitions
+
 	for _, x := range w.commits.take() {
 		p := v.partition(x.tp)
-		if p != nil && !p.mirrored() && x.offset < p.Refusal.Start && p.Refusal.At <= x.at {
+		if p != nil && !p.mirrored() && x.offset < p.Refusal.Start && p.Refusal.precedes(x) {
 			w.losses.book(w.deletedGap(x.group, p, x.offset, min(p.Refusal.Start, x.skipTo)))
+		}
+
+		if (p == nil || p.stale) && room > 0 && topicOf(v.catalog, x.tp) != nil {
+			w.commits.add(x)
+			room--
 		}
 	}
 	w.losses.warn(warnEvery)

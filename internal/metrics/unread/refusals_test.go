@@ -1,0 +1,54 @@
+package unread
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"sekali/group"
+	"sekali/internal/clock"
+	"sekali/plog"
+	"sekali/store"
+)
+
+func TestOrderOfARefusalAndACommit(t *testing.T) {
+	refusal := Refusal{Start: 6, At: 5 * time.Second, Slack: 2 * time.Second}
+
+	for name, c := range map[string]struct {
+		commit exit
+		lost   bool
+	}{
+		"earlier":                 {exit{at: 2 * time.Second, skipTo: 10}, false},
+		"in doubt, to the start":  {exit{at: 4 * time.Second, skipTo: 6}, false},
+		"in doubt, and beyond it": {exit{at: 4 * time.Second, skipTo: 10}, true},
+		"later":                   {exit{at: 6 * time.Second, skipTo: 6}, true},
+	} {
+		if got := refusal.precedes(c.commit); got != c.lost {
+			t.Errorf("%s: lost is %v", name, got)
+		}
+	}
+}
+
+func TestACommitWaitsForItsLeadersReport(t *testing.T) {
+	topic := &store.Topic{Name: "t", Partitions: make([]*plog.Log, 1)}
+	catalog := &store.Catalog{ByName: map[string]*store.Topic{"t": topic}}
+
+	for name, c := range map[string]struct {
+		topic   string
+		in      *partition
+		waiting int
+	}{
+		"no report":     {"t", nil, 1},
+		"old report":    {"t", &partition{topic: topic, stale: true}, 1},
+		"new report":    {"t", &partition{topic: topic}, 0},
+		"deleted topic": {"gone", nil, 0},
+	} {
+		w, tp := New(clock.Real(), slog.New(slog.DiscardHandler)), group.TP{Topic: c.topic}
+		w.commits.add(exit{group: "g", tp: tp, offset: 2, skipTo: 10})
+
+		w.settleCommits(&view{w: w, catalog: catalog, partitions: map[group.TP]*partition{tp: c.in}})
+		if got := len(w.commits.take()); got != c.waiting {
+			t.Errorf("%s: %d commits wait", name, got)
+		}
+	}
+}
