@@ -118,9 +118,9 @@ func TestDeletedTailWithoutRecordsIsNoLossAfterAFailover(t *testing.T) {
 	wantGauge(n, lostMetric, done, 0, 0)
 }
 
-// The bucket has what follows the offsets of both groups, and is slow when those expire.
-func TestExpiryIsJudgedOnlyByWhatWasRead(t *testing.T) {
-	t.Parallel()
+// startBeforeSlowBucket returns a node whose topic has a record and a marker, in a bucket that responds only once the
+// channel is closed.
+func startBeforeSlowBucket(t *testing.T) (behindNode, chan struct{}) {
 	b, release := newBucket(), make(chan struct{})
 	r := startBehind(t, tiersTo(t, b), func(c *Config) { c.Groups.RetainCheckMs = 10 })
 	frontWant(t, "alter", r.c.EnsureTopic(r.ctx, "t", 1, tieredTopic()), nil)
@@ -135,19 +135,42 @@ func TestExpiryIsJudgedOnlyByWhatWasRead(t *testing.T) {
 		tiersTo(t, b)(c)
 		c.Store.FS, c.Log, c.Groups.RetainCheckMs = fs, r.cfg.Log, 10
 	})
+	return r, release
+}
 
-	expire := func(group string, offset int64) {
-		req := commitRequest(4, group, [16]byte{}, offset)
-		req.Topics[0].Topic, req.RetentionTimeMillis = "t", 1
-		eventually(t, "the commit", func() bool { return commitCode(t, r.dial(), req) == 0 })
+// expire commits an offset that expires at once.
+func (r behindNode) expire(group string, offset int64) {
+	req := commitRequest(4, group, [16]byte{}, offset)
+	req.Topics[0].Topic, req.RetentionTimeMillis = "t", 1
+	eventually(r.t, "the commit", func() bool { return commitCode(r.t, r.dial(), req) == 0 })
+}
+
+func TestExpiryJustBeforeAStopIsTold(t *testing.T) {
+	t.Parallel()
+	r, release := startBeforeSlowBucket(t)
+	defer close(release)
+
+	r.expire("done", 2)
+	r.expire("stopped", 0)
+	eventually(t, "the expiry", func() bool { return scrape(t, r.metrics)["sekali_group_offsets_expired_total"] == 2 })
+
+	r.stop()
+	if !r.said.has(`could check" group=stopped offsets=2 first_ranges=t-0:0-1`) || r.said.has(`could check" group=done`) {
+		t.Errorf("the log has %s", r.said)
 	}
-	expire("done", 1)
-	expire("stopped", 0)
+}
+
+func TestExpiryIsJudgedOnlyByWhatWasRead(t *testing.T) {
+	t.Parallel()
+	r, release := startBeforeSlowBucket(t)
+
+	r.expire("done", 1)
+	r.expire("stopped", 0)
 	time.Sleep(2 * dates.Wait)
 	close(release)
 
 	eventually(t, "the warning", func() bool {
-		expire("other", 2) // each expiry has the waiting ones judged
+		r.expire("other", 2) // each expiry has the waiting ones judged
 		return r.said.has(`all records" group=stopped offsets=2`)
 	})
 	r.stop()

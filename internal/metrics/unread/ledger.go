@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -34,6 +35,9 @@ var warnings = [causes]struct{ message, help string }{
 			"consumers start; sekali.consumer.hold.enable=true on the group keeps its offsets"},
 	maybeMarker: {"the last offset that a group had not read is deleted; it was a transaction marker or a record",
 		"if the topic is not written in transactions, recover the record from a backup"},
+	unchecked: {"a group may have lost records to an expiry or a deletion; the node stops before it could check",
+		"if the group is still needed and sekali group describe shows no offset there, set these first offsets again " +
+			"with sekali group reset-offsets before its consumers start; recover deleted records from a backup"},
 }
 
 // ledger counts each lost offset once, and warns of it once.
@@ -58,7 +62,7 @@ type account struct {
 type loss struct {
 	offsets int64
 	counted int64         // the offsets below it are not counted again
-	doubted int64         // nor are those below it told again as maybeMarker
+	doubted int64         // nor are those below it told again as a doubt
 	at      time.Duration // monotonic; when the group last stood below the start
 }
 
@@ -70,7 +74,7 @@ type news struct {
 
 // beyond returns the first offset of a gap that is not booked yet.
 func (l *loss) beyond(g gap) int64 {
-	if g.cause == maybeMarker {
+	if g.cause.isDoubt() {
 		return max(g.from, l.counted, l.doubted)
 	}
 	return max(g.from, l.counted)
@@ -122,7 +126,7 @@ func (b *ledger) book(g gap) {
 		return
 	}
 
-	if g.cause == maybeMarker {
+	if g.cause.isDoubt() {
 		l.doubted = g.to
 	} else {
 		l.counted = g.to
@@ -171,7 +175,7 @@ func (b *ledger) takeNews(pause time.Duration) map[string][causes]news {
 }
 
 func (a *account) hasNews() bool {
-	return a.untold[deleted].offsets+a.untold[expired].offsets+a.untold[maybeMarker].offsets > 0
+	return slices.ContainsFunc(a.untold[:], func(n news) bool { return n.offsets > 0 })
 }
 
 // expire forgets the losses that have been shown for long enough.

@@ -36,8 +36,13 @@ const (
 	// before the marker of the last transaction, so to count it would raise an alarm for every quiet topic.
 	maybeMarker
 
+	unchecked // the node stops before it has read the offsets, or has heard from their leader
+
 	causes
 )
+
+// isDoubt reports whether a gap is only warned of, and not counted.
+func (c cause) isDoubt() bool { return c == maybeMarker || c == unchecked }
 
 // deletedGap returns what a group at offset has lost if the log starts at start. It is empty if only offsets without
 // records are known to lie between.
@@ -255,6 +260,19 @@ func (w *Watcher) settleExpiries(ctx context.Context, v *view, expiries []exit) 
 			w.losses.book(gap{x.group, v.partition(x.tp), first, x.end, expired})
 		default:
 			w.exits.add(x)
+		}
+	}
+}
+
+// doubtExits books the exits that still wait at a stop, since no later run knows of them. If the end of a log is not
+// known, the gap is only the offset that the group has left.
+func (w *Watcher) doubtExits() {
+	catalog := w.node.Load().Store.Catalog()
+
+	for _, x := range w.exits.take() {
+		p := &partition{topic: topicOf(catalog, x.tp), number: x.tp.Partition}
+		if p.topic != nil && !p.mirrored() {
+			w.losses.book(gap{x.group, p, x.offset, max(x.end, x.skipTo, x.offset+1), unchecked})
 		}
 	}
 }

@@ -225,6 +225,7 @@ func (w *Watcher) Run(stop <-chan struct{}) {
 	}
 
 	w.settle(ctx)
+	w.doubtExits()
 	w.losses.warn(0)
 }
 
