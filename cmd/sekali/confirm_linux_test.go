@@ -131,7 +131,12 @@ func TestATerminalIsAskedBeforeAHoldEnds(t *testing.T) {
 		}
 	}
 
+	const forget = "group delete-offsets billing --topic pay"
+	_, screen := x.atTerminal(forget+" --execute", no)
+	wantParts(t, screen, pay, "nothing was changed")
+
 	// A script is not asked, but told.
+	x.feeds("", exitOK, forget, "ends the hold of billing in pay;")
 	x.feeds("", exitOK, alter+"--unset "+topics, "ends the hold of billing in idle;")
 	x.feeds("", exitOK, alter+"--unset "+enable, "ends the hold of billing in pay;")
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,6 +67,10 @@ func (c *groupDeleteOffsetsCmd) Run(io streams) error {
 		}
 
 		printWarnings(io.err, []string{"without these offsets, " + follows})
+		if !queue {
+			printWarnings(io.err, releaseWarning(c.Group, c.released(ctx, cl, named)))
+		}
+
 		if !c.Execute {
 			warnIfInUse(ctx, io, cl, c.Group)
 		} else if err = remove(ctx, adm, plan); deniedWhole(err) {
@@ -86,7 +91,9 @@ func (c *groupDeleteOffsetsCmd) survey(ctx context.Context, adm *kadm.Client, cl
 		return nil, err
 	}
 	named := func(_ *describedGroup, p confirm.Position) bool { return set.Lookup(p.Topic, p.Number) }
-	return unfinishedOf([]string{c.Group}, named)(ctx, adm, cl)
+	losses, err := unfinishedOf([]string{c.Group}, named)(ctx, adm, cl)
+	unread, unknown := unreadIn(ctx, adm, c.Group, c.released(ctx, cl, set))
+	return append(losses, unread...), cmp.Or(err, unknown)
 }
 
 func (c *groupDeleteOffsetsCmd) delete(ctx context.Context, adm *kadm.Client, plan []offsetStep) error {

@@ -124,3 +124,23 @@ func (c *groupDeleteCmd) survey(ctx context.Context, adm *kadm.Client, cl *kgo.C
 	}
 	return losses, cmp.Or(err, unlisted)
 }
+
+// released returns the held topics whose last offsets are among the named partitions. It returns none if the user may
+// not read the group's settings: to delete offsets does not need that right.
+func (c *groupDeleteOffsetsCmd) released(ctx context.Context, cl *kgo.Client, named kadm.TopicsSet) []string {
+	held, _ := topicsHeldBy(ctx, cl, c.Group)
+	if len(held) == 0 {
+		return nil
+	}
+
+	committed, _ := groupOffsets(ctx, kadm.NewClient(cl), c.Group, false) // the plan reports a failure
+	goes, stays := map[string]bool{}, map[string]bool{}
+	for _, o := range committed.Sorted() {
+		if named.Lookup(o.Topic, o.Partition) {
+			goes[o.Topic] = true
+		} else {
+			stays[o.Topic] = true
+		}
+	}
+	return slices.DeleteFunc(held, func(topic string) bool { return !goes[topic] || stays[topic] })
+}
