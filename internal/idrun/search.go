@@ -87,10 +87,14 @@ func (s *Search) filter(r *Run) (read bool) {
 // probe asks the filter for the ids [from, to), at most touchAhead.
 func (s *Search) probe(r *Run, from, to int) {
 	var numbers [touchAhead]uint64
-	file, touched := r.mapping.Bytes(), byte(0)
 	for i, d := range s.digests[from:to] {
 		numbers[i] = scale(r.key(d), r.lines)
-		touched += lineAt(file, numbers[i])[0]
+	}
+
+	// This loop does nothing else, so that the processor has many of its loads under way at once.
+	file, touched := r.mapping.Bytes(), byte(0)
+	for _, number := range numbers[:to-from] {
+		touched += file[headerBytes+number*lineBytes]
 	}
 	s.touched = touched
 
