@@ -16,33 +16,55 @@ const (
 	mergeBegins = 15 * time.Second
 
 	// mergeBytesMin is well above a run that a checkpoint writes.
-	mergeBytesMin = 8 << 20
+	mergeBytesMin = 16 << 20
+
+	// lately is how long after its last write a run counts as being written.
+	lately = 200 * time.Millisecond
 )
 
-// latencyInMerge brings about the largest merge that the topic can have. Open runs that span a quarter of the window
-// are merged into one, so it shortens the window to a little more than the age of the oldest id.
+// latencyInMerge has the largest run of each partition written again. A damaged filter brings that merge about at any
+// size of the topic, whereas the next ordinary one of that size may be hundreds of millions of ids away.
 func (l *large) latencyInMerge(ctx context.Context) error {
 	t := l.topic
-	oldest, err := t.metric("sekali_dedup_oldest_seconds")
-	if err != nil {
-		return err
+	for partition := range t.Partitions {
+		if err := t.flawLargestRun(partition); err != nil {
+			return err
+		}
 	}
-
-	const margin = 10 * time.Second
-	window := time.Duration(oldest)*time.Second + mergeBegins + l.latencyFor + margin
-	if err := t.set(ctx, map[string]string{idload.Window: fmt.Sprint(window.Milliseconds())}); err != nil {
-		return err
-	}
+	time.Sleep(2 * lately) // or those writes would pass for a merge
 
 	watch := &mergeWatch{topic: t, limit: l.latencyFor, began: time.Now()}
 	p99, err := t.steady(ctx, watch.look)
-	if err := errors.Join(err, t.set(ctx, idload.ForADay())); err != nil {
+	if err != nil {
 		return err
 	}
 
 	l.figures.Add(l.area+", the merge was watched for", "s", thisTree, watch.last.Sub(watch.first).Seconds())
 	l.figures.Add(l.area+", the merge's largest output by then", "MB", thisTree, float64(watch.largest)/1e6)
 	return l.judgeLatency("p99 at 10,000 ids a second during a large merge", p99)
+}
+
+// flawLargestRun zeroes about one line in 300 of its filter, which a lookup soon meets.
+func (t *topic) flawLargestRun(partition int32) error {
+	var largest string
+	var size int64
+	for _, name := range t.daemon.Files(fmt.Sprintf("%s-%d/%s", t.Name, partition, idload.RunFiles)) {
+		if file, err := os.Stat(name); err == nil && file.Size() > size {
+			largest, size = name, file.Size()
+		}
+	}
+
+	file, err := os.OpenFile(largest, os.O_WRONLY, 0)
+	if errors.Is(err, os.ErrNotExist) { // there is no run, or a merge has removed it
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	const pastHeader = 4096
+	_, err = file.WriteAt(make([]byte, size/4000), pastHeader)
+	return errors.Join(err, file.Close())
 }
 
 // mergeWatch recognises a merge by a large run whose file is being written.
@@ -76,14 +98,8 @@ func (m *mergeWatch) look() (goesOn, merging bool) {
 }
 
 func (m *mergeWatch) scan(now time.Time) {
-	const lately = 200 * time.Millisecond
-
-	// A large merge has soon written a tenth of a partition's ids, which the frequent small ones never reach.
-	const bytesPerID = 37
-	least := max(mergeBytesMin, m.topic.next.Load()/int64(m.topic.Partitions)*bytesPerID/10)
-
 	for _, file := range m.topic.files(idload.RunFiles) {
-		if file.Size() < least || now.Sub(file.ModTime()) > lately {
+		if file.Size() < mergeBytesMin || now.Sub(file.ModTime()) > lately {
 			continue
 		}
 
