@@ -92,7 +92,8 @@ func (m *idMerger) quitting() bool {
 	}
 }
 
-// warm reads a leader's filters after a start or an election. Until then a lookup may wait for the disk in each run.
+// warm reads a leader's filters after a start or an election, and those of new runs, which a long merge or rebuild may
+// have pushed out of the page cache. Until then a lookup may wait for the disk in each run.
 func (m *idMerger) warm() {
 	if !m.d.l.leading() {
 		return

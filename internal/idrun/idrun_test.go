@@ -403,3 +403,12 @@ func FuzzRun(f *testing.F) {
 		}
 	})
 }
+
+func TestANewRunIsWarmedOnce(t *testing.T) {
+	r := write(t, NewDir(vfs.OS(), t.TempDir(), new(idmap.Node)), entries(0, 100))
+	defer r.Close()
+
+	if first, second := r.Warm(), r.Warm(); !first || second {
+		t.Errorf("the first call read a piece: %t; the second: %t", first, second)
+	}
+}

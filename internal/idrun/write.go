@@ -158,7 +158,6 @@ func (w *writer) finish() (*Run, error) {
 
 	_ = w.file.Close() // all is durable
 	r.scrubbed.Store(Bytes(w.info))
-	r.warmed.Store(w.pageAt)
 
 	w.dir.mu.Lock()
 	defer w.dir.mu.Unlock()
