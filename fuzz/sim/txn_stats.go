@@ -9,7 +9,7 @@ type TxnStats struct {
 	IDsDropped, IDsPending, IDCommits, IDFilesLost, IDRemovals int
 	IDsFull, IDWritesFailed                                    int
 
-	Runs map[string]int // by ledger.Events
+	runs [len(ledger.Events)]int // no map, since programs may compare this type
 
 	Recipe RecipeStats
 }
@@ -35,11 +35,14 @@ func (s *TxnStats) add(o *TxnStats) {
 		*n += *from[name]
 	}
 
-	if s.Runs == nil {
-		s.Runs = map[string]int{}
+	for i, n := range o.runs {
+		s.runs[i] += n
 	}
-	for name, n := range o.Runs {
-		s.Runs[name] += n
+}
+
+func (s *TxnStats) setRuns(met map[string]int) {
+	for i, name := range ledger.Events {
+		s.runs[i] = met[name]
 	}
 }
 
@@ -51,8 +54,8 @@ func (s *TxnStats) missing() (names []string) {
 		}
 	}
 
-	for _, name := range ledger.Events {
-		if s.Runs[name] == 0 {
+	for i, name := range ledger.Events {
+		if s.runs[i] == 0 {
 			names = append(names, name)
 		}
 	}

@@ -140,7 +140,7 @@ func RunTxns(seed uint64, s TxnSetup, ops []TxnOp) (stats TxnStats, v *Violation
 		stats = w.stats
 		stats.Timeouts = int(w.timeouts.Load())
 		if w.messages != nil {
-			stats.Runs = w.messages.ledger.Met()
+			stats.setRuns(w.messages.ledger.Met())
 		}
 	}()
 	w.boot(nil)

@@ -24,7 +24,7 @@ const (
 )
 
 // Events lists them.
-var Events = []string{
+var Events = [...]string{
 	Runs, Merges, Marks, ExpiredMarks, ExpiredRuns, LimitedRuns, DropsInRuns, Starts, Leftovers, Harms,
 }
 

@@ -31,7 +31,7 @@ var runFaults = []fault{
 }
 
 var (
-	runEvents      = eventsOf(ledger.Events)
+	runEvents      = eventsOf(ledger.Events[:])
 	imagesWithRuns = event("replicas that start from copied runs of ids")
 	fullTables     = event("batches rejected for a full table of ids")
 )
