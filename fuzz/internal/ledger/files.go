@@ -74,8 +74,13 @@ func (l *Ledger) CheckFiles(fs vfs.FS, dir string) error {
 		return nil
 	}
 	l.met[Starts]++
-	if features, err := store.Features(fs, path.Dir(dir)); !slices.Contains(features, feature.IDRuns) {
-		return fmt.Errorf("%s has runs, but its data directory lists only the features %q: %v", dir, features, err)
+
+	features, err := store.Features(fs, path.Dir(dir))
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(features, feature.IDRuns) {
+		return fmt.Errorf("%s has runs, but its data directory lists only the features %q", dir, features)
 	}
 	return nil
 }
