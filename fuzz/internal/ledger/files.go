@@ -124,12 +124,21 @@ func (l *Ledger) Harm(fs vfs.FS, dir string, r *rand.Rand) (string, error) {
 	}
 
 	info := file.Listed[r.IntN(len(file.Listed))]
+	name := path.Join(dir, idmap.RunName(info.Number))
+
+	// During a rebuild the list is outdated, and the file of that name may hold a new run.
+	actual := info
+	if run, err := idrun.OpenFile(fs, name); err == nil {
+		actual = run.Info()
+		run.Close()
+	}
+
 	l.mu.Lock()
 	l.harmed[keyOf(info)] = true
+	l.harmed[keyOf(actual)] = true
 	l.met[Harms]++
 	l.mu.Unlock()
 
-	name := path.Join(dir, idmap.RunName(info.Number))
 	if r.IntN(8) == 0 {
 		return name + " is removed", errors.Join(vfs.IgnoreMissing(fs.Remove(name)), fs.SyncDir(dir))
 	}
