@@ -20,11 +20,12 @@ import (
 const (
 	agesTopics, agesPartitions = 100, 30 // the partitions of each topic
 	agesGroups                 = 2000    // each reads one topic, from an offset of its own
+	agesCommitted              = 27      // in the other partitions a group has no offset
 	agesScrapeEvery            = 15 * time.Second
 )
 
 // BenchmarkGroupAges measures the CPU time of an idle daemon with 3,000 partitions, which is scraped every 15 s: first
-// without groups, and then with 2,000 that are behind at 60,000 different places. "added-%core" is the difference,
+// without groups, and then with 2,000 that are behind at 54,000 different places. "added-%core" is the difference,
 // which has the lags too, and must not exceed 2. The scrapes that it covers must read no record. Three further
 // loads have no target: no scraper, offsets that have all moved since the last scrape, and groups that are caught up.
 func BenchmarkGroupAges(b *testing.B) {
@@ -41,7 +42,8 @@ func BenchmarkGroupAges(b *testing.B) {
 	without, _ := idleShare(d, admin, 4)
 
 	commitGroups(c, func(place int64) int64 { return place })
-	for fetchCount(b, admin) < agesGroups*agesPartitions { // each place is read once
+	joinAndLeave(c)
+	for fetchCount(b, admin) < agesGroups*agesCommitted { // each place is read once
 		time.Sleep(100 * time.Millisecond)
 	}
 
@@ -92,6 +94,21 @@ func commitGroups(c *client, offsetOf func(place int64) int64) {
 	}
 }
 
+// joinAndLeave gives every group a member for a moment. Only such a group owes the partitions without an offset.
+func joinAndLeave(c *client) {
+	for i := range agesGroups {
+		req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+		req.Version, req.Group, req.MemberID = 1, fmt.Sprint("g", i), "m"
+		req.RebalanceTimeoutMillis = 60_000
+		req.SubscribedTopicNames = []string{fmt.Sprint("t", i%agesTopics)}
+		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+
+		for _, req.MemberEpoch = range []int32{0, -1} {
+			must(c.b, kerr.ErrorForCode(call[*kmsg.ConsumerGroupHeartbeatResponse](c, req).ErrorCode))
+		}
+	}
+}
+
 func freeAddress(b *testing.B) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(b, err)
@@ -117,11 +134,12 @@ func produceToAll(d *daemon, c *client, topic string, records []byte) {
 	}
 }
 
-// commitAll commits one offset for all partitions of a topic.
+// commitAll commits one offset for the first partitions of a topic.
 func commitAll(c *client, group, topic string, offset int64) {
 	t := kmsg.OffsetCommitRequestTopic{Topic: topic}
-	for p := range int32(agesPartitions) {
-		t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p, Offset: offset})
+	for p := range int32(agesCommitted) {
+		at := kmsg.OffsetCommitRequestTopicPartition{Partition: p, Offset: offset, LeaderEpoch: -1}
+		t.Partitions = append(t.Partitions, at)
 	}
 
 	req := &kmsg.OffsetCommitRequest{Version: 8, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{t}}

@@ -47,14 +47,16 @@ func TestLossBetweenTwoLooksWithoutAReplica(t *testing.T) {
 // awaitNoRecords waits until the metadata says of some deleted offsets that they had no records.
 func awaitNoRecords(n *node) {
 	n.t.Helper()
-	eventually(n.t, "the stored gap", func() bool {
-		state, _, err := n.meta.Snapshot(n.t.Context())
-		frontWant(n.t, "snapshot", err, nil)
+	eventually(n.t, "the stored gap", func() bool { return countKeys(n, "norecords/") > 0 })
+}
 
-		stored := false
-		state.Range("norecords/", func(meta.Item) bool { stored = true; return false })
-		return stored
-	})
+func countKeys(n *node, prefix string) (count int) {
+	n.t.Helper()
+	state, _, err := n.meta.Snapshot(n.t.Context())
+	frontWant(n.t, "snapshot", err, nil)
+
+	state.Range(prefix, func(meta.Item) bool { count++; return true })
+	return count
 }
 
 func TestDeletedTailWithoutRecordsIsNoLossAfterARestart(t *testing.T) {

@@ -274,3 +274,64 @@ func TestAHeldSubscriberWithoutOffsetsKeepsItsAge(t *testing.T) {
 	wantAge(n, ageMetric, "dead", time.Hour)
 	wantAge(n, ageMetric, "stuck", time.Hour)
 }
+
+func (r behindNode) restarted(t *testing.T) behindNode {
+	r.stop()
+	return startBehind(t, func(c *Config) { c.Store.FS = r.cfg.Store.FS })
+}
+
+func TestLossWithoutAnOffsetOutlastsARestart(t *testing.T) {
+	t.Parallel()
+	r := startPay(t)
+	r.stopInPay("g")
+	r.trimPay(1, 7)
+	wantGauge(r.node, lostMetric, "g", 4, 4)
+
+	r = r.restarted(t)
+	wantGauge(r.node, lostMetric, "g", 4, 4)
+
+	// A new group of that name inherits nothing.
+	call[*kmsg.DeleteGroupsResponse](t, r.dial(), &kmsg.DeleteGroupsRequest{Groups: []string{"g"}})
+	r = r.restarted(t)
+	r.commitAndLeave("g")
+	wantGauge(r.node, lostMetric, "g", 0, 0)
+}
+
+// No run lasts until its first look, and none is scraped before the records are gone.
+func TestLossWithoutAnOffsetInBriefRuns(t *testing.T) {
+	t.Parallel()
+	r := startPay(t)
+	r.commitAndLeave("stays")
+	r.commitAndLeave("returns")
+	r.pay(1, 4, 0)
+
+	r = r.restarted(t)
+	r.trimPay(1, 6)
+	r.commitPay("returns", 1, 7, -1)
+	r.stop()
+
+	for _, group := range []string{"stays", "returns"} {
+		if !r.said.has("group=" + group + " offsets=3 first_ranges=pay-1:3-5") {
+			t.Errorf("the loss of %s is not in the log: %s", group, r.said)
+		}
+	}
+}
+
+func TestLossWithoutAnOffsetOutlastsAFailover(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t, frontConfig)
+	id := groupIn(0, "g")
+	n := c.coordinator(id)
+	leader := c.node(n.nodeID%3 + 1)
+	c.create("t", 1, leader.nodeID)
+
+	behindNode{node: n}.subscribe(id, 0, "t")
+	r := behindNode{node: leader, ctx: frontContext(t), c: leader.Front().As(front.Owner)}
+	r.add(0, 0, 0)
+	wantGauge(n, ageMetric, id, 0.001, 300)
+	eventually(t, "the stored offset", func() bool { return countKeys(n, "implied/") == 1 })
+
+	r.trim(3)
+	c.stop(n.nodeID)
+	wantGauge(c.coordinator(id), lostMetric, id, 3, 3)
+}

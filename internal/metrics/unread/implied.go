@@ -2,8 +2,6 @@ package unread
 
 import (
 	"context"
-	"maps"
-	"sync"
 	"time"
 
 	"sekali/group"
@@ -16,7 +14,7 @@ import (
 // group may have begun at the end of the log.
 //
 // In a topic that it holds without any offset, a group stands at the start, since all records are kept for it. That
-// needs neither members nor a date, which a restart forgets.
+// needs neither members nor a date.
 //
 // An implied offset stays until the group commits in that partition, so it outlasts the record and later commits
 // elsewhere.
@@ -30,7 +28,7 @@ const (
 	lookSearches   = 5 * time.Second
 )
 
-// basis is why a group is taken to read a topic.
+// basis is why a group is taken to read a topic. Its numbers are stored.
 type basis int
 
 const (
@@ -43,62 +41,6 @@ const (
 type impliedOffset struct {
 	offset int64
 	basis  basis
-}
-
-// implied has the implied offsets by group.
-type implied struct {
-	renewing sync.Mutex // held by imply: of two at once, the later one would drop what the other has found
-
-	mu      sync.Mutex
-	offsets map[string]map[group.TP]impliedOffset
-}
-
-func (m *implied) of(id string) map[group.TP]impliedOffset {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return maps.Clone(m.offsets[id])
-}
-
-func (m *implied) replace(all map[string]map[group.TP]impliedOffset) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.offsets = all
-}
-
-func (m *implied) count() (n int) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-
-	for _, offsets := range m.offsets {
-		n += len(offsets)
-	}
-	return n
-}
-
-// take removes and returns the implied offset of a group in a partition.
-func (m *implied) take(id string, tp group.TP) (offset int64, ok bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-
-	at, ok := m.offsets[id][tp]
-	delete(m.offsets[id], tp)
-	return at.offset, ok
-}
-
-// takeExpired removes and returns the implied offsets that end when a group's offsets in a topic expire: those in that
-// topic, and those of past subscriptions, which have no offset of their own to expire with.
-func (m *implied) takeExpired(id, topic string) map[group.TP]int64 {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-
-	taken := map[group.TP]int64{}
-	for tp, at := range m.offsets[id] {
-		if tp.Topic == topic || at.basis == byPastSubscription {
-			taken[tp] = at.offset
-			delete(m.offsets[id], tp)
-		}
-	}
-	return taken
 }
 
 // imply renews the implied offsets from a list of all groups. Its searches take at most limit. It reports false if
@@ -115,11 +57,12 @@ func (w *Watcher) imply(ctx context.Context, v *view, groups []group.Summary, li
 	// New offsets get only the room that is left, because a known one cannot be found again once its record is deleted.
 	room := impliedMax - w.implied.count()
 
-	all := map[string]map[group.TP]impliedOffset{}
+	w.implied.see(w.node.Load().notes.state())
+	all := make(map[string]impliedOffsets, len(groups))
 	complete = true
 	for i := range groups {
 		g := &groups[i]
-		known, kept := w.implied.of(g.Group), map[group.TP]impliedOffset{}
+		known, kept := w.implied.of(g.Group), impliedOffsets{}
 
 		for tp, why := range v.withoutOffset(g, known) {
 			if at, ok := known[tp]; ok {
@@ -140,12 +83,12 @@ func (w *Watcher) imply(ctx context.Context, v *view, groups []group.Summary, li
 			}
 		}
 
-		if len(kept) > 0 {
-			all[g.Group] = kept
-		}
+		all[g.Group] = kept
 	}
 
-	w.implied.replace(all)
+	if w.implied.replace(all) {
+		w.wakeUp()
+	}
 	return complete
 }
 
@@ -159,7 +102,7 @@ func readsSince(g *group.Summary, why basis) (ms int64, known bool) {
 
 // withoutOffset returns the partitions that a group is to read and in which it has no offset, given its implied offsets
 // so far. It returns none if its consumers choose their partitions themselves.
-func (v *view) withoutOffset(g *group.Summary, known map[group.TP]impliedOffset) map[group.TP]basis {
+func (v *view) withoutOffset(g *group.Summary, known impliedOffsets) map[group.TP]basis {
 	if g.Assigns {
 		return nil
 	}

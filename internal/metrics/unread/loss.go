@@ -236,6 +236,7 @@ func (w *Watcher) settle(ctx context.Context) {
 	w.settleExpiries(ctx, v, expiries)
 	w.losses.warn(warnEvery)
 	w.node.Load().noRecords.store()
+	w.storeImplied(ctx)
 }
 
 // settleExpiries books the records that groups had not read when their offsets expired. By default that comes just

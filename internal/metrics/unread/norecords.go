@@ -5,26 +5,17 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
-	"time"
 
-	"sekali/internal/clock"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // A group that has read everything may stand before markers, aborted records or dropped duplicates for as long as its
 // topic is quiet. Once those are deleted, nothing in the log tells them from lost records. So the coordinator that has
 // seen them stores that in the metadata, for the coordinators after a restart or a failover.
 
-const (
-	noRecordsPrefix = "norecords/"
-
-	noRecordsWait = 2 * time.Second // for the metadata
-	noRecordsMax  = 100             // keys in one transaction
-)
+const noRecordsPrefix = "norecords/"
 
 // span is the offsets [From, To).
 type span struct {
@@ -45,8 +36,7 @@ func (s span) with(o span) span {
 
 // noRecords has, for each partition, the latest span of deleted offsets in which a group stood and no record lay.
 type noRecords struct {
-	meta store.TierMeta // for its Txn, which works on a full disk
-	clk  clock.Clock
+	notes
 
 	mu       sync.Mutex
 	unstored map[partitionKey]span
@@ -54,16 +44,6 @@ type noRecords struct {
 
 func noRecordsKey(k partitionKey) string {
 	return fmt.Sprintf("%s%x/%d", noRecordsPrefix, k.topic, k.number)
-}
-
-// state returns the metadata as this node has it, or nil.
-func (n *noRecords) state() *meta.State {
-	if shared, _ := n.meta.Store.State(); shared != nil {
-		return shared
-	}
-
-	own, _, _ := n.meta.MetadataStore.Snapshot(context.Background())
-	return own
 }
 
 // stored returns the span of a partition. It is empty if there is none, or none that can be read.
@@ -119,13 +99,7 @@ func (n *noRecords) store() {
 		}
 	}
 
-	ctx, cancel := clock.WithTimeout(context.Background(), n.clk, noRecordsWait)
-	defer cancel()
-	for some := range slices.Chunk(ops, noRecordsMax) {
-		if _, err := n.meta.Txn(ctx, nil, some); err != nil {
-			return
-		}
-	}
+	n.write(context.Background(), ops)
 }
 
 // ofDeletedTopics returns the deletions of the keys whose topics are gone.

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"sekali/group"
 	"sekali/internal/clock"
 	"sekali/internal/front"
@@ -26,6 +28,9 @@ const (
 	// scrapeCounts is how long a scrape's measurement spares the node its own. Scrapes usually come more often.
 	scrapeCounts = 2 * lookEvery
 
+	// lastLookMax is how long the look before a stop may take.
+	lastLookMax = time.Second
+
 	// newReadsMax bounds the reads of one measurement at offsets that have moved since the one before.
 	newReadsMax = 1000
 
@@ -35,18 +40,20 @@ const (
 
 // Node is what a Watcher needs of its open node.
 type Node struct {
-	Groups  func(done func([]group.Summary)) // lists the groups that the node coordinates
-	Held    func(group string) []string      // the topics in which retention waits for a group
-	Store   *store.Store
-	Meta    meta.MetadataStore
-	Leaders func() Leaders // returns new ones for each measurement
-	Client  front.Caller   // with the node's own rights
+	Groups   func(done func([]group.Summary)) // lists the groups that the node coordinates
+	Describe func(id string, done func(group.Info, *kerr.Error))
+	Held     func(group string) []string // the topics in which retention waits for a group
+	Store    *store.Store
+	Meta     meta.MetadataStore
+	Leaders  func() Leaders // returns new ones for each measurement
+	Client   front.Caller   // with the node's own rights
 }
 
 // attached is a Node with the readers that need it.
 type attached struct {
 	Node
 	timestamps, dueTimes *dates.Reader
+	notes                notes
 	noRecords            *noRecords
 }
 
@@ -67,22 +74,25 @@ type Watcher struct {
 // New returns a Watcher that only takes note of Left until Attach.
 func New(clk clock.Clock, log *slog.Logger) *Watcher {
 	return &Watcher{
-		clk:    clk,
-		memos:  memos{of: map[partitionKey]memo{}},
-		wake:   make(chan struct{}, 1),
-		losses: ledger{clk: clk, log: log, groups: map[string]*account{}},
+		clk:     clk,
+		memos:   memos{of: map[partitionKey]memo{}},
+		wake:    make(chan struct{}, 1),
+		implied: implied{offsets: map[string]impliedOffsets{}, unstored: map[string]bool{}},
+		losses:  ledger{clk: clk, log: log, groups: map[string]*account{}},
 	}
 }
 
 // Attach is called once, before Run.
 func (w *Watcher) Attach(n Node) {
+	stored := notes{meta: store.TierMeta{MetadataStore: n.Meta, Store: n.Store}, clk: w.clk}
+	w.implied.see(stored.state())
+
 	w.node.Store(&attached{
 		Node:       n,
 		timestamps: dates.New(n.Client, w.clk),
 		dueTimes:   dates.NewDue(n.Client, w.clk, w.dueOf),
-		noRecords: &noRecords{
-			meta: store.TierMeta{MetadataStore: n.Meta, Store: n.Store}, clk: w.clk, unstored: map[partitionKey]span{},
-		},
+		notes:      stored,
+		noRecords:  &noRecords{notes: stored, unstored: map[partitionKey]span{}},
 	})
 }
 
@@ -229,12 +239,33 @@ func (w *Watcher) Run(stop <-chan struct{}) {
 	w.losses.warn(0)
 }
 
+// Finish takes a last look, while the node still coordinates its groups. Records may expire before the next start, and
+// a brief run has no other look. Under a simulated clock it does nothing, since nobody would advance it to the limit.
+func (w *Watcher) Finish(ctx context.Context) {
+	if w.node.Load() == nil || clock.Simulated(w.clk) {
+		return
+	}
+
+	looking, cancel := clock.WithTimeout(ctx, w.clk, lastLookMax)
+	defer cancel()
+	w.spared.Store(0)
+	w.look(looking)
+
+	if looking.Err() != nil {
+		w.storeImplied(ctx)
+	}
+}
+
 // look measures all groups, but reads only at offsets that stand still. That is what tells, once the offsets behind
 // one are deleted, whether they had records.
 func (w *Watcher) look(ctx context.Context) {
 	node := w.node.Load()
 	if w.clk.Mono() >= time.Duration(w.spared.Load()) {
 		groups, v := w.list(ctx), w.newView()
+		if ctx.Err() != nil { // the list may be empty for that reason
+			return
+		}
+
 		w.settleCommits(v)
 		w.imply(ctx, v, groups, lookSearches)
 		w.measure(ctx, v, groups, 0)
