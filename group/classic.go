@@ -60,6 +60,7 @@ func (s *shard) newClassic(id string) *group {
 	g := &group{id: id, s: s}
 	g.classic = &classic{g: g, stateMs: s.wall()}
 	g.classic.reset()
+	s.created(id)
 	s.groups[id] = g
 	g.weigh()
 	s.m.event(g, "", stateEmpty.String())

@@ -84,6 +84,7 @@ func (s *shard) consumerHeartbeat(in ConsumerIn, done func(ConsumerOut, *kerr.Er
 func (s *shard) newConsumer(id string) *group {
 	g := &group{id: id, s: s}
 	g.consumer = newConsumerGroup(g)
+	s.created(id)
 	s.groups[id] = g
 	g.weigh()
 	s.m.event(g, "", consumerEmpty)

@@ -48,6 +48,13 @@ func (s *shard) left(id string, k tpKey, from, to int64) {
 	}
 }
 
+// created calls Events.Created for a group that is about to enter the shard, unless that is being loaded.
+func (s *shard) created(id string) {
+	if tell := s.m.cfg.Events.Created; tell != nil && s.ready.Load() && s.groups[id] == nil {
+		tell(id)
+	}
+}
+
 // resetting notes the committed offsets that a reset is about to replace. The result logs those that it did replace,
 // given the commit's codes.
 func (s *shard) resetting(in *CommitIn, codes []*kerr.Error) (log func([]*kerr.Error)) {

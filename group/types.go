@@ -188,6 +188,8 @@ type Events struct {
 	// Left reports that a group's committed offset from was replaced by the higher one to, or has expired if to is -1.
 	// from is negative for its first offset in the partition.
 	Left func(group string, tp TP, from, to int64)
+	// Created reports that a request has made a consumer group that did not exist.
+	Created func(group string)
 }
 
 // Offset is a committed position. LeaderEpoch is -1 where the client gave none.

@@ -96,3 +96,14 @@ func attachUnread(s *Server) {
 		Leaders:  func() unread.Leaders { return &leaderEnds{s: s} },
 	})
 }
+
+// finishUnread takes the last look at the groups of a node that serves.
+func finishUnread(ctx context.Context, s *Server) {
+	s.mu.Lock()
+	serves := s.sweeper != nil && !s.stopping
+	s.mu.Unlock()
+
+	if serves {
+		s.unread.Finish(ctx)
+	}
+}

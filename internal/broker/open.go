@@ -108,6 +108,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.cfg.Groups.Events = s.metrics.GroupEvents(s.complaints.Warn)
 	s.unread = unread.New(s.clk, s.log)
 	s.cfg.Groups.Events.Left = s.unread.Left
+	s.cfg.Groups.Events.Created = s.unread.Created
 	s.cfg.Txns.IDExpiry = func() int64 { return s.settings.Current().Txns.IDExpireMs }
 	s.cfg.Groups.Retention = func() int64 { return s.settings.Current().Groups.RetainMs }
 	s.cfg.Groups.Settings, s.cfg.Groups.Holds = s.settings.OfGroup, s.settings.GroupHolds

@@ -295,7 +295,7 @@ var ErrDirectoryLost = errors.New("broker: the data directory or the lock in it 
 // called once.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.adminStopping()
-	s.unread.Finish(ctx)
+	finishUnread(ctx, s)
 	if s.clustered {
 		s.handOver(ctx)
 	}

@@ -290,9 +290,29 @@ func TestLossWithoutAnOffsetOutlastsARestart(t *testing.T) {
 	r = r.restarted(t)
 	wantGauge(r.node, lostMetric, "g", 4, 4)
 
-	// A new group of that name inherits nothing.
-	call[*kmsg.DeleteGroupsResponse](t, r.dial(), &kmsg.DeleteGroupsRequest{Groups: []string{"g"}})
+	r.deleteGroup("g")
 	r = r.restarted(t)
+	if n := countKeys(r.node, "implied/"); n != 0 {
+		t.Errorf("%d keys outlast their group", n)
+	}
+}
+
+func (r behindNode) deleteGroup(id string) {
+	r.t.Helper()
+	resp := call[*kmsg.DeleteGroupsResponse](r.t, r.dial(), &kmsg.DeleteGroupsRequest{Groups: []string{id}})
+	if code := resp.Groups[0].ErrorCode; code != 0 {
+		r.t.Fatalf("the deletion has the code %d", code)
+	}
+}
+
+func TestANewGroupInheritsNoImpliedOffset(t *testing.T) {
+	t.Parallel()
+	r := startPay(t)
+	r.stopInPay("g")
+
+	r = r.restarted(t)
+	r.deleteGroup("g")
+	r.trimPay(1, 7)
 	r.commitAndLeave("g")
 	wantGauge(r.node, lostMetric, "g", 0, 0)
 }

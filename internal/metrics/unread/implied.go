@@ -55,14 +55,19 @@ func (w *Watcher) imply(ctx context.Context, v *view, groups []group.Summary, li
 	defer cancel()
 
 	// New offsets get only the room that is left, because a known one cannot be found again once its record is deleted.
-	room := impliedMax - w.implied.count()
-
+	room := impliedMax
 	w.implied.see(w.node.Load().notes.state())
 	all := make(map[string]impliedOffsets, len(groups))
+	for i := range groups {
+		known := w.implied.of(groups[i].Group)
+		all[groups[i].Group] = known
+		room -= len(known)
+	}
+
 	complete = true
 	for i := range groups {
 		g := &groups[i]
-		known, kept := w.implied.of(g.Group), impliedOffsets{}
+		known, kept := all[g.Group], impliedOffsets{}
 
 		for tp, why := range v.withoutOffset(g, known) {
 			if at, ok := known[tp]; ok {

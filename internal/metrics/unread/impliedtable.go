@@ -71,14 +71,17 @@ func (m *implied) replace(all map[string]impliedOffsets) (changed bool) {
 	return changed
 }
 
-func (m *implied) count() (n int) {
+// Created takes note of a new group (group.Events.Created), which must not inherit the implied offsets of an earlier
+// one with its name. It does not block.
+func (w *Watcher) Created(id string) {
+	m := &w.implied
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	for _, offsets := range m.offsets {
-		n += len(offsets)
+	if len(m.current(id)) > 0 {
+		m.keep(id, impliedOffsets{}, true)
+		w.wakeUp()
 	}
-	return n
 }
 
 // take removes and returns the implied offset of a group in a partition.
@@ -179,9 +182,17 @@ func (w *Watcher) storeImplied(ctx context.Context) {
 		changed[id] = nil
 	}
 
+	// Offsets can be many, so they leave the reserve of a full disk to markers and deletions.
+	full := len(changed) > 0 && w.node.Load().Store.MayGrow() != nil
+
 	var ids []string
 	var ops []meta.Op
 	for id, offsets := range changed {
+		if full && len(offsets) > 0 {
+			w.implied.retry([]string{id})
+			continue
+		}
+
 		ids = append(ids, id)
 		ops = append(ops, meta.Op{Key: impliedKey(id), Value: encodeImplied(id, offsets)})
 	}

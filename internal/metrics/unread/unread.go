@@ -28,8 +28,8 @@ const (
 	// scrapeCounts is how long a scrape's measurement spares the node its own. Scrapes usually come more often.
 	scrapeCounts = 2 * lookEvery
 
-	// lastLookMax is how long the look before a stop may take.
-	lastLookMax = time.Second
+	// lastLookMax is how long a stop waits for its look.
+	lastLookMax = 2 * time.Second
 
 	// newReadsMax bounds the reads of one measurement at offsets that have moved since the one before.
 	newReadsMax = 1000
@@ -65,6 +65,7 @@ type Watcher struct {
 	exits   exits
 	commits exits // since the last look, in partitions of which this node has no replica
 	wake    chan struct{}
+	last    chan chan struct{} // asks Run for a look, and is closed after it
 	implied implied
 	losses  ledger
 
@@ -76,6 +77,7 @@ func New(clk clock.Clock, log *slog.Logger) *Watcher {
 	return &Watcher{
 		clk:     clk,
 		memos:   memos{of: map[partitionKey]memo{}},
+		last:    make(chan chan struct{}),
 		wake:    make(chan struct{}, 1),
 		implied: implied{offsets: map[string]impliedOffsets{}, unstored: map[string]bool{}},
 		losses:  ledger{clk: clk, log: log, groups: map[string]*account{}},
@@ -222,14 +224,23 @@ func (w *Watcher) Run(stop <-chan struct{}) {
 	timer := w.clk.AfterFunc(lookEvery, func() { due <- struct{}{} })
 	defer timer.Stop()
 
+	// After each settlement it rests for a second, since commits would set the pace otherwise.
+	wake, rested := w.wake, make(chan struct{}, 1)
 	for ctx.Err() == nil {
 		select {
 		case <-due:
 			w.look(ctx)
 			timer.Reset(lookEvery)
-		case <-w.wake:
+		case <-wake:
 			w.settle(ctx)
-			clock.SleepUnless(w.clk, time.Second, stop) // commits set the pace otherwise
+			wake = nil
+			w.clk.AfterFunc(time.Second, func() { rested <- struct{}{} })
+		case <-rested:
+			wake = w.wake
+		case done := <-w.last:
+			w.spared.Store(0)
+			w.look(ctx)
+			close(done)
 		case <-stop:
 		}
 	}
@@ -239,20 +250,26 @@ func (w *Watcher) Run(stop <-chan struct{}) {
 	w.losses.warn(0)
 }
 
-// Finish takes a last look, while the node still coordinates its groups. Records may expire before the next start, and
-// a brief run has no other look. Under a simulated clock it does nothing, since nobody would advance it to the limit.
+// Finish has Run take a last look, while the node still coordinates its groups. Records may expire before the next
+// start, and a brief run has no other look. Under a simulated clock it does nothing, since nobody would advance that to
+// the limit.
 func (w *Watcher) Finish(ctx context.Context) {
-	if w.node.Load() == nil || clock.Simulated(w.clk) {
+	if clock.Simulated(w.clk) {
 		return
 	}
 
-	looking, cancel := clock.WithTimeout(ctx, w.clk, lastLookMax)
+	ctx, cancel := clock.WithTimeout(ctx, w.clk, lastLookMax)
 	defer cancel()
-	w.spared.Store(0)
-	w.look(looking)
 
-	if looking.Err() != nil {
-		w.storeImplied(ctx)
+	done := make(chan struct{})
+	select {
+	case w.last <- done:
+	case <-ctx.Done():
+	}
+
+	select {
+	case <-done:
+	case <-ctx.Done():
 	}
 }
 
@@ -268,6 +285,7 @@ func (w *Watcher) look(ctx context.Context) {
 
 		w.settleCommits(v)
 		w.imply(ctx, v, groups, lookSearches)
+		w.storeImplied(ctx) // before the reads, for which a stop may not wait
 		w.measure(ctx, v, groups, 0)
 	}
 	w.settle(ctx)
