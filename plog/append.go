@@ -277,7 +277,7 @@ func (l *Log) commit(p *pending, pos int64) {
 func (l *Log) wrote(v batch.View, last, time int64) {
 	n := int64(len(v))
 	if l.o.Void != nil {
-		l.keep(v)
+		l.staging.bytes += n
 	}
 	if time > l.tail.time && v.Count() > 0 {
 		l.tail.time, l.tail.last = time, last

@@ -446,6 +446,10 @@ func (r *idLoad) readSegment(s *segment.Segment, from, to int64, more func(batch
 
 // fileTime is when a segment was last written: no id in it arrived later.
 func (r *idLoad) fileTime(s *segment.Segment) int64 {
+	if s.Buffered() < s.Size() { // the file may not have had the last appends yet
+		return r.now
+	}
+
 	st, err := r.d.l.o.FS.Stat(path.Join(r.d.l.o.Dir, segment.Name(s.ID().Base, segment.LogSuffix)))
 	if err != nil || st.Changed <= 0 {
 		return r.now

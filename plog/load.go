@@ -1,7 +1,6 @@
 package plog
 
 import (
-	"cmp"
 	"iter"
 	"sync"
 	"sync/atomic"
@@ -29,8 +28,7 @@ type Load struct {
 	// Spares, if set before the first log is opened, keeps the files that retention deletes for the next segments. The
 	// caller settles each log's directory before it opens it, and flushes logs only by Round.Datasync.
 	Spares *recycle.Pool
-	// CopiesMax, if set before the first log is opened, lowers the number of Bytes up to which appends are copied for a
-	// write-ahead log.
+	// CopiesMax has no effect, since no append is copied for a write-ahead log.
 	CopiesMax int64
 
 	// Logs, if set before the first log is opened, lists the open logs for ReleaseAhead. It must take no lock.
@@ -45,8 +43,6 @@ type Load struct {
 
 // Refuses reports whether a write that is not needed has to leave the room to others. Any goroutine may ask.
 func (d *Load) Refuses() bool { return d.Full.Load() && (d.Roomy == nil || !d.Roomy()) }
-
-func (d *Load) copiesMax() int64 { return min(cmp.Or(d.CopiesMax, stagedLoadMax), stagedLoadMax) }
 
 // turn gives out the monotonic time from which on the caller may make a checkpoint that is in no hurry, in the order of
 // asking: checkpointBurst of them at once, and then one every checkpointPace.

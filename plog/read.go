@@ -33,6 +33,10 @@ type ReadIn struct {
 	SkipSeals bool
 	// Pieces lets a part end within a batch. The newest batches are then lent from the log's memory, and not copied.
 	Pieces bool
+
+	// forFollower, with Copy, keeps the read from counting as a consumer's. A follower always reads closely, so every
+	// leader would write past the page cache, and a consumer that comes later would find nothing there.
+	forFollower bool
 }
 
 // Fetch is what Read found. Its owner is the caller, who gives it to one Read after the other, and calls Release
@@ -339,12 +343,12 @@ func (l *Log) add(at *stretch, in *ReadIn, out *Fetch) error {
 	out.Size += int(at.to - at.pos)
 	switch {
 	case in.Copy:
-		return l.copyOut(at, out)
+		return l.copyOut(at, in, out)
 	case in.Later:
 		out.later = append(out.later, *at)
 		return nil
 	case !in.Pieces && at.s.Buffered() < at.to:
-		return l.copyOut(at, out)
+		return l.copyOut(at, in, out)
 	}
 	return lend(at, out)
 }
@@ -372,13 +376,21 @@ func lend(at *stretch, out *Fetch) error {
 }
 
 // copyOut adds bytes read into a pooled buffer.
-func (l *Log) copyOut(at *stretch, out *Fetch) error {
+func (l *Log) copyOut(at *stretch, in *ReadIn, out *Fetch) error {
 	out.pool = l.o.Shared.pool
 	b := out.pool.Get(int(at.to - at.pos))
 	out.bufs = append(out.bufs, b)
-	if _, err := at.s.ReadAt(b, at.pos); err != nil {
+
+	var err error
+	if in.forFollower {
+		err = at.s.Peek(b, at.pos)
+	} else {
+		_, err = at.s.ReadAt(b, at.pos)
+	}
+	if err != nil {
 		return err
 	}
+
 	out.Parts = append(out.Parts, b)
 	return chained(at.feed(b) && at.endsAt(at.follows))
 }
@@ -397,7 +409,7 @@ func (at *stretch) cut(want int64, first bool, head []byte) (err error) {
 			at.to = at.pos
 			return nil
 		}
-		if _, err := s.ReadAt(head, at.pos); err != nil {
+		if err := peek(s, head, at.pos); err != nil {
 			return err
 		}
 		border = at.pos + batchLen(head)
@@ -411,11 +423,19 @@ func (at *stretch) cut(want int64, first bool, head []byte) (err error) {
 	} else if err != nil {
 		return err
 	}
-	if _, err := s.ReadAt(head[:8], border); err != nil {
+	if err := peek(s, head[:8], border); err != nil {
 		return err
 	}
 	at.follows = int64(binary.BigEndian.Uint64(head) & math.MaxInt64)
 	return nil
+}
+
+// peek is Segment.Peek at a position that damage may have put too near the end.
+func peek(s *segment.Segment, p []byte, pos int64) error {
+	if pos < 0 || pos+int64(len(p)) > s.Size() {
+		return io.EOF
+	}
+	return s.Peek(p, pos)
 }
 
 // aborted lists the aborted transactions that may touch [from, upto): the entries stand with the marker, so later

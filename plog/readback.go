@@ -10,9 +10,9 @@ func (r *Round) Offered() int64 {
 	return r.size - r.from
 }
 
-// Stage makes Staged return the offered bytes. Those that were not copied at their append are read back from the
-// segment. The system may have dropped pages whose write-back failed, and only a flush reports that (I15), so batches
-// that came from the file are verified. If Staged still has no data, the round needs Datasync.
+// Stage reads the offered bytes for Staged, from the segment's memory or its file, so that a caller can do that for
+// many rounds at once. The system may have dropped pages whose write-back failed, and only a flush reports that (I15),
+// so batches that came from the file are verified. If that fails, the round offers nothing more.
 func (r *Round) Stage() {
 	n := int(r.Offered())
 	if n == 0 || r.staged != nil {
@@ -25,6 +25,7 @@ func (r *Round) Stage() {
 	fromFile := r.seg.Buffered() > r.from // asked afterwards, since memory may be freed at any time
 	if err != nil || (fromFile && !holdsOffsets(s.b, r.first, r.End)) {
 		s.free()
+		r.offered = false
 		return
 	}
 	r.staged = s

@@ -40,7 +40,7 @@ func (l *Log) Restore(e *segment.DamageError, write func() error) error {
 	case i < 0:
 		return ErrNotDamaged
 	case write != nil:
-		return write()
+		return segs[i].Patch(write)
 	}
 
 	pinned(segs[i])

@@ -9,15 +9,13 @@ import (
 	"sekali/segment"
 )
 
-// A log with Options.Void copies what it appends, so that a round can put the copy into a write-ahead log instead of
+// A log with Options.Void offers what it appends, so that a round can put a copy into a write-ahead log instead of
 // flushing the segment file. Only bytes of the active segment go that way, and only once its name and all segments
 // before it are flushed: at most one file of a log is ever behind.
 
 const (
-	// StagedBytesMax is the most that one log copies for a round. Round.Stage reads more than that back from the file.
+	// StagedBytesMax is the most that a log has in a small round. To write so much twice is cheaper than a flush.
 	StagedBytesMax = 128 << 10
-	// stagedLoadMax bounds the memory of the copies: none are made while more bytes wait for a flush on the device.
-	stagedLoadMax = 3 << 20
 	// offeredBytesMax is the most that a round offers of one log.
 	offeredBytesMax = 1 << 20
 	// lightLoadMax: while more bytes wait for a flush, no zeros are written ahead, and appends may be buffered.
@@ -47,27 +45,6 @@ func newStage(n int) *stage {
 	return &stage{make([]byte, 0, 1<<(stageShift+class))}
 }
 
-// with returns a stage that holds the bytes of s, which may be nil, and then b.
-func (s *stage) with(b []byte) *stage {
-	if n := s.len() + len(b); s == nil || n > cap(s.b) {
-		next := newStage(n)
-		if s != nil {
-			next.b = append(next.b, s.b...)
-			s.free()
-		}
-		s = next
-	}
-	s.b = append(s.b, b...)
-	return s
-}
-
-func (s *stage) len() int {
-	if s == nil {
-		return 0
-	}
-	return len(s.b)
-}
-
 func (s *stage) free() {
 	if s != nil {
 		s.b = s.b[:0]
@@ -77,11 +54,9 @@ func (s *stage) free() {
 
 // staging is a log's state towards the write-ahead log; under Log.mu.
 type staging struct {
-	bytes   int64  // appended since the last round began
-	copy    *stage // of those appends
-	skipped bool   // one of them was not copied
-	voided  bool   // the log's entries were voided since then: the next round flushes the file itself
-	zeros   bool   // the last round flushed a few bytes in the file itself: zeros ahead pay
+	bytes  int64 // appended since the last round began
+	voided bool  // the log's entries were voided since then: the next round flushes the file itself
+	zeros  bool  // the last round flushed a few bytes in the file itself: zeros ahead pay
 
 	seg  *segment.Segment // the last one that a round offered
 	size int64            // its size then
@@ -90,24 +65,6 @@ type staging struct {
 
 // behind reports whether the write-ahead log may hold the only durable copy of some bytes.
 func (g *staging) behind() bool { return g.seg != nil && g.seg.Synced() < g.size }
-
-func (g *staging) skip() {
-	g.copy.free()
-	g.copy, g.skipped = nil, true
-}
-
-// keep copies a batch that was written; under mu.
-func (l *Log) keep(b []byte) {
-	g := &l.staging
-	g.bytes += int64(len(b))
-	switch {
-	case g.skipped:
-	case g.copy.len()+len(b) > StagedBytesMax || l.o.Load.Bytes.Load() > l.o.Load.copiesMax():
-		g.skip()
-	default:
-		g.copy = g.copy.with(b)
-	}
-}
 
 // offer lets a round use the write-ahead log if the last appends are all that it has to make durable; under mu.
 func (l *Log) offer(r *Round) {
@@ -118,19 +75,17 @@ func (l *Log) offer(r *Round) {
 			g.from = l.durable
 		}
 		r.offered, r.first = true, l.durable
-		r.light = g.copy != nil && l.o.Load.Bytes.Load() <= lightLoadMax
-		r.staged, g.copy = g.copy, nil
+		r.light = g.bytes <= StagedBytesMax && l.o.Load.Bytes.Load() <= lightLoadMax
 		g.seg, g.size = r.seg, r.size
 	}
 
-	g.copy.free()
-	g.bytes, g.copy = 0, nil
-	g.skipped, g.voided = false, false
+	g.bytes, g.voided = 0, false
 }
 
 // Staged returns the bytes that the round has to make durable, with the base offset of their segment and their position
-// in it. They are valid until EndSync. Without data the round needs Stage or Datasync.
+// in it. They are valid until EndSync. Without data the round needs Datasync.
 func (r *Round) Staged() (base, pos int64, data []byte) {
+	r.Stage()
 	if r.staged == nil {
 		return 0, 0, nil
 	}
@@ -141,12 +96,11 @@ func (r *Round) Staged() (base, pos int64, data []byte) {
 func (r *Round) Logged(took time.Duration) { r.logged, r.took = true, took }
 
 // chooseWrites expects the next round to go the way of this one; under mu. Zeros ahead pay where rounds flush a few
-// bytes in the log's own file. A replica buffers nothing, because healing reads its files by name while it serves or is
-// offline.
+// bytes in the log's own file.
 func (l *Log) chooseWrites(r *Round) {
 	if r.from < r.size {
 		l.staging.zeros = r.light && !r.logged
-		l.active.Buffer(l.rep == nil && l.bufferingPays(r))
+		l.active.Buffer(l.bufferingPays(r))
 	}
 
 	l.active.ExpectFlush(l.staging.zeros)
@@ -296,7 +250,6 @@ func (l *Log) voidEntries() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.staging.voided = true
-	l.staging.skip()
 	if !l.staging.behind() {
 		l.staging.seg = nil
 	}

@@ -13,7 +13,7 @@ import (
 // is empty then.
 func (l *Log) ReadTail(epoch int32, from int64, bytesMax int, out *Fetch) (next int64, err error) {
 	defer l.rep.enterRead().leaveRead()
-	in := ReadIn{From: from, BytesMax: bytesMax, AtLeast1: true, Copy: true}
+	in := ReadIn{From: from, BytesMax: bytesMax, AtLeast1: true, Copy: true, forFollower: true}
 	if err = l.readTail(epoch, &in, out); err != nil && l.distrust(err) {
 		err = l.readTail(epoch, &in, out)
 	}

@@ -205,6 +205,14 @@ func plain(f vfs.File) vfs.File {
 	return f
 }
 
+// Patch runs write, which changes the file through a descriptor of its own, between two writes from the memory. A page
+// that it dirtied during a direct write would stay in the cache, and later overwrite the newer bytes. Any goroutine.
+func (s *Segment) Patch(write func() error) error {
+	s.tail.writing.Lock()
+	defer s.tail.writing.Unlock()
+	return write()
+}
+
 // fence waits for a write that is under way, and prevents all later ones: another log may take the file over.
 func (t *buffered) fence() {
 	t.writing.Lock()

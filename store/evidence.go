@@ -1,6 +1,10 @@
 package store
 
-import "sekali/internal/vfs"
+import (
+	"errors"
+
+	"sekali/internal/vfs"
+)
 
 // dropped reports whether there is evidence that this node's copy is to be deleted (R18). Only the start and the
 // watch's goroutine call it.
@@ -28,6 +32,11 @@ func (s *Store) keepUnexplained(p *part) error {
 		l.Resign()
 		s.report("closing a partition", l.Close())
 		p.noteRole(l)
+	}
+
+	// A log that has failed writes nothing when it is closed.
+	if err := s.wal.complete(p); err != nil && !errors.Is(err, errNoDirectory) {
+		return err
 	}
 
 	empty, err := removeLaid(s.c.FS, p.dir)

@@ -110,12 +110,16 @@ func (c *Copy) Close(cause error) error {
 	})
 }
 
-// Settle writes what the write-ahead log holds for a closed copy into its files. It comes before any look at them.
+// Settle writes into the files of a copy what only the memory or the write-ahead log holds of it, whether it serves,
+// has failed or is closed. It comes before any look at them.
 func (c *Copy) Settle() error {
-	return c.Change(func() error {
-		w := &c.p.s.wal
-		w.files.Lock()
-		defer w.files.Unlock()
-		return w.restore(c.p)
-	})
+	switch {
+	case c.p.s.closing.Load():
+		return ErrClosed
+	case c.p.away.Load() || !c.Current():
+		return ErrReplaced
+	case errors.Is(c.Fault, ErrMissing):
+		return nil
+	}
+	return c.p.s.wal.complete(c.p)
 }

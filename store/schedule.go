@@ -348,6 +348,7 @@ func (s *Store) reopen(p *part) error {
 func (s *Store) closeOffline(p *part, l *plog.Log, fault error) {
 	s.show(p, nil, fault)
 	s.sync.keepOut(p)
+	_ = l.SyncFiles() // it only waits for a write from memory: without a log, a replay may begin at any moment
 	p.log.Store(nil)
 	if err := l.Close(); err != nil {
 		s.c.notice(Notice{Kind: NoticeFault, TP: p.tp, Path: p.dir, Text: "closing an offline partition", Err: err})

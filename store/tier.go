@@ -72,6 +72,13 @@ func KeepUnverified(s *Store, tp TP, below int64) (kept.Records, error) {
 	if err != nil {
 		return kept.Records{}, err
 	}
+
+	if p.tierMark().End > 0 {
+		err = s.wal.complete(p)
+	}
+	if err != nil && !errors.Is(err, errNoDirectory) {
+		return kept.Records{}, err
+	}
 	return s.tiers.keep(p, p.log.Load(), below)
 }
 

@@ -20,8 +20,6 @@ const (
 	walRetry = 5 * time.Second  // after a checkpoint that failed
 	walRenew = 30 * time.Second // between attempts to create a ring, where one has failed or could not be made
 
-	// Copies of appends take no more memory than this part of the ring's size.
-	walCopiesShare = 32
 	// An entry above plog.StagedBytesMax takes no more than this part of the ring.
 	walEntryShare = 16
 
@@ -79,7 +77,6 @@ func (w *writeAhead) init(s *Store) {
 	w.owners = map[wal.Key]*part{}
 	w.wiper = wiper{w: w}
 	w.behind = newWriteBehind(s.c.Clock)
-	s.load.CopiesMax = max(s.c.WALBytes, 0) / walCopiesShare
 	w.wake, w.resume = make(chan struct{}, 1), make(chan struct{}, 1)
 }
 
@@ -254,6 +251,21 @@ func (w *writeAhead) checkpoint(r *wal.Ring) error {
 	}
 	w.checkpoints.Add(1)
 	return nil
+}
+
+// complete makes the segment files of a partition hold all its durable batches, for whoever reads or keeps them.
+func (w *writeAhead) complete(p *part) error {
+	l := p.log.Load()
+	if l != nil && l.Err() == nil {
+		return plog.WriteBuffered(l)
+	}
+	if l != nil {
+		_ = l.SyncFiles() // it only waits for a direct write, whose zeros must not land on replayed bytes
+	}
+
+	w.files.Lock()
+	defer w.files.Unlock()
+	return w.restore(p)
 }
 
 // restore replays the entries of those partitions that have no log in service, and voids them; under files.

@@ -106,7 +106,7 @@ func (w *writeAhead) recover() error {
 	if err == nil && r != nil {
 		err = w.inherit(r)
 	} else if err == nil && wal.HasEntries(c.FS, c.Dir) {
-		w.unreadable = true
+		w.doubtful, w.unreadable = true, true
 		w.discard(WALStale, path.Join(c.Dir, wal.RingFile)+" holds records, but "+FormatFile+" says that there is no "+
 			"write-ahead log", "one of them is an old copy; the ring is not replayed, and kept under a name that ends in .cut")
 	}

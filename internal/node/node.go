@@ -46,6 +46,7 @@ type Config struct {
 	Log     *slog.Logger // nil: slog.Default
 
 	IndexCacheBytes int64 // sealed indexes in memory, of all logs; 0: 64 MiB
+	BufferBytes     int   // for the buffered appends of all logs; 0: the default
 
 	// Tier returns the present settings of tiered storage; nil: it is off.
 	Tier func() tiering.Settings
@@ -236,6 +237,10 @@ func (n *Node) prepareStore(ctx context.Context, c *store.Config) error {
 // share creates what all logs have in common.
 func (n *Node) share(c *store.Config) (err error) {
 	n.shared, err = plog.NewShared(cmp.Or(n.cfg.IndexCacheBytes, indexCacheBytes), store.SealedMax(c.FilesMax), n.cfg.Pool)
+	if err == nil && n.cfg.BufferBytes > 0 {
+		n.shared.LimitBuffers(n.cfg.BufferBytes)
+	}
+
 	c.Shared = n.shared
 	return err
 }

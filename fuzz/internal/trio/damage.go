@@ -18,10 +18,11 @@ import (
 
 const (
 	damagedBatches = "damaged batches"
+	loneCopies     = "lone buffered copies"
 	damagesMax     = 2 // in one run: each takes seconds of the script's time
 )
 
-var damageFaults = []fault{{damagedBatches, (*scene).damage}}
+var damageFaults = []fault{{damagedBatches, (*scene).damage}, {loneCopies, (*scene).damageAllButBuffered}}
 
 // errEndsEarly is a read that has stopped before its limit, as it does in front of a damaged batch.
 var errEndsEarly = errors.New("the read ends early")
@@ -41,48 +42,149 @@ type stored struct {
 // damage flips a bit on every replica of a partition, each in another batch, and kills some of them. No copy is whole
 // then, so only healing by range helps. The script goes on when all are healed.
 func (s *scene) damage() {
-	at := place{denseTopic, s.r.Int32N(2)}
-	s.tally.Lock()
-	spent := s.stats[damagedBatches] >= damagesMax
-	s.tally.Unlock()
-	var h *history
-	for tries := 0; !spent && h == nil && tries < 30 && !s.failed(); tries++ {
-		s.pass(500 * ms)
-		h = s.flipBits(at)
-	}
-	if s.omitted = h == nil; s.omitted {
+	h := s.tryDamage(damagedBatches, s.flipBits)
+	if h == nil {
 		return
 	}
+
 	for _, m := range s.hosts(s.key) {
 		if s.r.IntN(2) == 0 {
 			s.crash(m, pick(s.r, nil, s.powerCut()), upTo(s.r, s.lasts))
 		}
 	}
-	for began := time.Now(); !s.failed() && !s.whole(h); s.pass(200 * ms) {
-		if time.Since(began) > healWithin {
-			s.failf("%v is not healed within %v", at, healWithin)
+	s.awaitWhole(h, func() {})
+}
+
+// damageAllButBuffered damages one batch on all replicas but one, whose file does not have it yet. That one must give
+// it to the others, and nobody may call it lost.
+func (s *scene) damageAllButBuffered() {
+	h := s.tryDamage(loneCopies, s.flipBuffered)
+	if h == nil {
+		return
+	}
+
+	s.awaitWhole(h, func() {
+		if key := s.truth().Partition(s.key.TP); key != nil && len(key.Losses()) > 0 {
+			s.failf("%+v is listed as lost, although a replica has it", key.Losses())
+		}
+	})
+}
+
+// tryDamage calls flip until it returns the history of what it has damaged. It returns nil if the fault is omitted.
+func (s *scene) tryDamage(name string, flip func(place) *history) (h *history) {
+	at := place{denseTopic, s.r.Int32N(2)}
+	s.tally.Lock()
+	spent := s.stats[name] >= damagesMax
+	s.tally.Unlock()
+
+	for tries := 0; !spent && h == nil && tries < 30 && !s.failed(); tries++ {
+		s.pass(500 * ms)
+		s.key = at.in(s.truth())
+		if s.key != nil && !s.key.Reassigning() && s.truth().Level() >= cluster.LevelVerified {
+			h = flip(at)
 		}
 	}
+
+	s.omitted = h == nil
+	return h
+}
+
+// awaitWhole waits until all replicas are healed, and calls check meanwhile.
+func (s *scene) awaitWhole(h *history, check func()) {
+	for began := time.Now(); !s.failed() && !s.whole(h); {
+		if time.Since(began) > healWithin {
+			s.failf("%v is not healed within %v", s.key.TP, healWithin)
+		}
+
+		s.pass(200 * ms)
+		check()
+	}
+}
+
+// servingLogs returns the logs of all replicas and their lowest high watermark, or nil unless all are in sync; under
+// world.mu.
+func (s *scene) servingLogs() (logs []*plog.Log, high int64) {
+	high = math.MaxInt64
+	for _, m := range s.hosts(s.key) {
+		l, err := m.log(s.key.TP)
+		if err != nil || !s.key.InISR(m.id) || m.blank || m.restored {
+			return nil, 0
+		}
+		logs, high = append(logs, l), min(high, l.Offsets().High)
+	}
+	return logs, high
+}
+
+func (s *scene) dirOf(at place) string {
+	return path.Join("/data", store.TP{Topic: at.topic, Partition: s.key.TP.Partition}.String())
+}
+
+// flipBuffered returns nil unless one replica's file lacks a committed batch that is not the last one.
+func (s *scene) flipBuffered(at place) *history {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	logs, below := s.servingLogs()
+	if len(logs) < 2 {
+		return nil
+	}
+
+	h, hosts, spared := s.histories[s.key.TP], s.hosts(s.key), s.r.IntN(len(logs))
+	filed := storedBatches(hosts[spared].disk, s.dirOf(at))
+	if len(filed) == 0 {
+		return nil
+	}
+	from := max(filed[len(filed)-1].offset+1, h.deletable)
+	if from+1 >= below {
+		return nil
+	}
+
+	chosen := map[int]stored{}
+	for i, m := range hosts {
+		if i == spared {
+			continue
+		}
+		if plog.WriteBuffered(logs[i]) != nil {
+			return nil
+		}
+
+		later := slices.DeleteFunc(storedBatches(m.disk, s.dirOf(at)), func(b stored) bool {
+			return b.offset < from || b.offset >= below
+		})
+		if len(later) < 2 {
+			return nil
+		}
+		chosen[i] = later[0]
+	}
+
+	for i, m := range hosts {
+		if b, ok := chosen[i]; ok {
+			s.flip(m, logs[i], b, b.size-1)
+		}
+	}
+	h.harmed = true
+	return h
+}
+
+// flip damages one byte of a batch.
+func (s *scene) flip(m *machine, l *plog.Log, b stored, pos int) {
+	s.trace.printf("node %d: byte %d of the batch at offset %d in %s is damaged", m.id, pos, b.offset, b.file)
+	if err := flipBit(m.disk, b.file, int64(b.pos+pos), 1<<s.r.IntN(8)); err != nil {
+		s.failf("cannot damage %s: %v", b.file, err)
+	}
+	l.VerifyAnew() // the simulated clients check no checksums
 }
 
 // flipBits returns nil unless every replica serves and has enough committed batches. Half of the time it takes the
 // latest, which the filed marks do not cover; but not the very last, whose damage may pass for a torn write.
 func (s *scene) flipBits(at place) *history {
-	if s.key = at.in(s.truth()); s.key == nil || s.key.Reassigning() || s.truth().Level() < cluster.LevelVerified {
-		return nil
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	h, hosts, below := s.histories[s.key.TP], s.hosts(s.key), int64(math.MaxInt64)
-	var logs []*plog.Log
-	for _, m := range hosts {
-		l, err := m.log(s.key.TP)
-		if err != nil || !s.key.InISR(m.id) || m.blank || m.restored {
-			return nil
-		}
-		logs, below = append(logs, l), min(below, l.Offsets().High)
+	logs, below := s.servingLogs()
+	if logs == nil || slices.ContainsFunc(logs, func(l *plog.Log) bool { return plog.WriteBuffered(l) != nil }) {
+		return nil
 	}
-	dir := path.Join("/data", store.TP{Topic: at.topic, Partition: s.key.TP.Partition}.String())
+
+	h, hosts, dir := s.histories[s.key.TP], s.hosts(s.key), s.dirOf(at)
 	var chosen []stored
 	recent := s.r.IntN(2) == 0
 	for _, m := range hosts {
@@ -105,11 +207,7 @@ func (s *scene) flipBits(at place) *history {
 		if pos >= epochAt {
 			pos += 4
 		}
-		s.trace.printf("node %d: byte %d of the batch at offset %d of %v is damaged", hosts[i].id, pos, b.offset, at)
-		if err := flipBit(hosts[i].disk, b.file, int64(b.pos+pos), 1<<s.r.IntN(8)); err != nil {
-			s.failf("cannot damage %s: %v", b.file, err)
-		}
-		logs[i].VerifyAnew() // the simulated clients check no checksums
+		s.flip(hosts[i], logs[i], b, pos)
 	}
 	h.harmed = true
 	return h

@@ -11,6 +11,9 @@ var damagePlants = []plantedBug{
 	{"R19 cuts recent damage without asking", "damaged batches", `ISR member|committed|no replica`, []edit{
 		{healDir + "recent.go", "if len(gaps) == 0 ||", "if ON || len(gaps) == 0 ||"},
 	}},
+	{"R19 reads a file that lacks the buffered bytes", loneCopies, `is listed as lost`, []edit{
+		{healDir + "exchange.go", "unsettled := c.Settle()", "var unsettled error\nif !ON { unsettled = c.Settle() }"},
+	}},
 	{"R19 takes ranges only from whole copies", "damaged batches", `is not healed`, []edit{
 		{healDir + "exchange.go", "if !c.Current() {", "if !c.Current() || ON && (c.Log == nil || c.Log.Damaged()) {"},
 	}},

@@ -149,12 +149,14 @@ func (s *scene) stop() {
 	}
 }
 
-// failFlush fails one of the next flushes. The store would reopen the log after some seconds; mostly that is hastened.
+// failFlush fails one of the next flushes, or writes from memory. The store would reopen the log after some seconds;
+// mostly that is hastened.
 func (s *scene) failFlush(m *machine) {
 	p := m.current()
 	s.omitted = !p.call(func(*node.Node) {
 		rule := p.files.Add(vfs.Rule{
-			Op: "datasync", Match: pick(s.r, "*.log", "*.log", ""), Nth: 1 + s.r.IntN(3), Err: syscall.EIO,
+			Op:    pick(s.r, "datasync", "datasync", "writevat"),
+			Match: pick(s.r, "*.log", "*.log", ""), Nth: 1 + s.r.IntN(3), Err: syscall.EIO,
 		})
 		s.after(time.Second, rule.Remove)
 	})

@@ -131,6 +131,9 @@ func (p *process) config(net peer.Net) node.Config {
 			ResumeAfter: w.script.resumeAfter, Roster: w.script.roster,
 		},
 		Pool: w.pool, IndexCacheBytes: 64 << 10, Log: slog.New(nodeLog{p}),
+
+		// So little that it runs out, and that a few batches are worth a write in the background or past the cache.
+		BufferBytes: 64 << 10 << (w.script.seed / 3 % 3 * 2),
 	}
 }
 

@@ -11,8 +11,8 @@ import (
 )
 
 // CompareReplicas is nil if all nodes' segments hold the same batches, in the workload's topics and the internal ones.
-// Every node must have every partition, and nothing may have been compacted. While the nodes run their files lag a
-// little, so a difference is then a reason to ask again. Replicas of a tiered topic may begin at different offsets.
+// Every node must have every partition, and nothing may have been compacted. While the nodes run their files lag by
+// seconds, so a difference is then a reason to ask again. Replicas of a tiered topic may begin at different offsets.
 func (w *Workload) CompareReplicas() error {
 	names := map[string]bool{}
 	for topic, count := range w.topics {

@@ -147,13 +147,16 @@ func (s *Service) read(r peer.RangeRequest) (p patch.Piece, err error) {
 		return p, err
 	}
 
+	// A copy that cannot be written still gives what its files have. But it must not say that it lacks a range, which
+	// may be in its write-ahead log: the asker would cut that range, or list it as lost.
+	unsettled := c.Settle()
 	p, err = c.Files.Read(r.First, r.Next, pieceBytes)
+	if len(p.Data) == 0 {
+		err = errors.Join(err, unsettled)
+	}
 	if len(p.Data) == 0 && c.Log != nil {
 		readable(c.Log, r.First) // this copy may not know of its own damage
-		err = c.Log.SyncFiles()  // the latest batches may be in memory only
-		if err == nil {
-			p, err = c.Files.Read(r.First, r.Next, pieceBytes)
-		}
+		err = errors.Join(err, c.Log.Err())
 	}
 
 	if c.Log == nil && !c.Files.Undecided && len(p.Data) == 0 && p.Resumes == 0 {

@@ -1,11 +1,9 @@
 package replica
 
 import (
-	"errors"
 	"math"
 
 	"sekali/internal/kept"
-	"sekali/plog"
 	"sekali/store"
 )
 
@@ -34,9 +32,7 @@ func (m *Manager) keepOverridden(tp TP, place store.TP, from int64) error {
 	// kept.Save reads the files, so they must have all that the copy holds.
 	var r kept.Records
 	c, err := m.cfg.Store.Copy(place)
-	if err == nil && c.Log != nil && c.Log.Err() == nil {
-		err = plog.WriteBuffered(c.Log)
-	} else if err == nil && c.Log == nil && !errors.Is(c.Fault, store.ErrMissing) {
+	if err == nil {
 		err = c.Settle()
 	}
 
