@@ -91,7 +91,8 @@ func (k KafkaBroker) format(ctx context.Context, n *Node, all []*Node) error {
 func (k KafkaBroker) Command(dir string) *exec.Cmd {
 	if k.JVM == nil {
 		k.JVM = []string{"-server", "-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
-			"-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent"}
+			"-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent",
+			"-XX:-UseDynamicNumberOfCompilerThreads"} // the CPU time of a compiler that has ended could not be told apart
 	}
 	broker := []string{"-cp", filepath.Join(k.Lib, "*"), "kafka.Kafka", dir + ".properties"}
 	return exec.Command("java", slices.Concat(k.JVM, broker)...)

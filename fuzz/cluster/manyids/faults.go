@@ -12,32 +12,25 @@ import (
 // fault takes nodes down, in a way that lets them start again.
 type fault struct {
 	name    string
-	victims func(nodes []*localcluster.Node) []*localcluster.Node // of the nodes with the leader first
-	harm    func(d disks, victims []*localcluster.Node) error     // of paused nodes
+	victims func(nodes []*localcluster.Node) []*localcluster.Node          // of the nodes with the leader first
+	harm    func(d localcluster.Disks, victims []*localcluster.Node) error // of paused nodes
 }
 
 var faults = []fault{
 	{"kill the leader", leader, kill},
 	{"kill all", all, kill},
-	{"cut the leader's power", leader, disks.cutPower},
-	{"cut a follower's power", follower, disks.cutPower},
-	{"cut the power of all", all, disks.cutPower},
-	{"replace the leader with an empty node", leader, disks.replace},
+	{"cut the leader's power", leader, localcluster.Disks.CutPower},
+	{"cut a follower's power", follower, localcluster.Disks.CutPower},
+	{"cut the power of all", all, localcluster.Disks.CutPower},
+	{"replace the leader with an empty node", leader, localcluster.Disks.Replace},
 }
 
 func leader(nodes []*localcluster.Node) []*localcluster.Node   { return nodes[:1] }
 func follower(nodes []*localcluster.Node) []*localcluster.Node { return nodes[1:2] }
 func all(nodes []*localcluster.Node) []*localcluster.Node      { return nodes }
 
-func kill(_ disks, victims []*localcluster.Node) error {
-	return each(victims, (*localcluster.Node).Kill)
-}
-
-func each(nodes []*localcluster.Node, do func(*localcluster.Node) error) (err error) {
-	for _, n := range nodes {
-		err = errors.Join(err, do(n))
-	}
-	return err
+func kill(_ localcluster.Disks, victims []*localcluster.Node) error {
+	return localcluster.Each(victims, (*localcluster.Node).Kill)
 }
 
 // survive injects a fault under load, and returns when the first of its victims leads and has had the ids from around
@@ -52,7 +45,7 @@ func (c *campaign) survive(ctx context.Context, f fault) error {
 	}
 
 	victims := f.victims(slices.Concat(c.Nodes[head.ID-1:], c.Nodes[:head.ID-1]))
-	if err := errors.Join(each(victims, (*localcluster.Node).Pause), f.harm(c.disks, victims)); err != nil {
+	if err := errors.Join(localcluster.Each(victims, (*localcluster.Node).Pause), f.harm(c.disks, victims)); err != nil {
 		return err
 	}
 	struckAt, struck := c.load.next.Load(), time.Now()
@@ -64,7 +57,7 @@ func (c *campaign) survive(ctx context.Context, f fault) error {
 		say("the others take ids after %.1f s without node %d", time.Since(struck).Seconds(), victims[0].ID)
 	}
 
-	if err := each(victims, (*localcluster.Node).Start); err != nil {
+	if err := localcluster.Each(victims, (*localcluster.Node).Start); err != nil {
 		return err
 	}
 

@@ -61,8 +61,8 @@ func run(ctx context.Context, ids int64) error {
 	say("seed %d, logs in %s", *seed, home)
 
 	// An id takes about 30 bytes in the log and 37 in a run, and a merge may double the latter for a while.
-	c := &campaign{disks: disks{size: 2<<30 + 130*ids, volumes: map[int32]*localcluster.Volume{}}}
-	if err := errors.Join(c.play(ctx, home, ids), c.disks.unmount()); err != nil {
+	c := &campaign{disks: localcluster.NewDisks(2<<30 + 130*ids)}
+	if err := errors.Join(c.play(ctx, home, ids), c.disks.Unmount()); err != nil {
 		return fmt.Errorf("%w\nThe files are kept in %s", err, home)
 	}
 	return os.RemoveAll(home)
@@ -71,13 +71,13 @@ func run(ctx context.Context, ids int64) error {
 // campaign is the cluster and its load.
 type campaign struct {
 	*localcluster.Cluster
-	disks disks
+	disks localcluster.Disks
 	load  *load
 }
 
 func (c *campaign) play(ctx context.Context, home string, ids int64) (err error) {
 	err = step(ctx, "start", func(ctx context.Context) (err error) {
-		c.Cluster, err = localcluster.Start(ctx, home, c.disks.under(localcluster.Sekali(*binary)))
+		c.Cluster, err = localcluster.Start(ctx, home, c.disks.Under(localcluster.Sekali(*binary)))
 		return err
 	})
 	if err != nil {
