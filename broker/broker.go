@@ -84,6 +84,9 @@ func (s *Server) Epoch() int32 { return s.node.Epoch() }
 // Recovery reports what opening the store found. It may be called at any time.
 func (s *Server) Recovery() store.Recovery { return s.node.Recovery() }
 
+// Partitions returns how many logs the node has open. The time that Shutdown needs grows with them.
+func (s *Server) Partitions() int { return s.node.Partitions() }
+
 // CreateInitialUser creates a user if none exists; only then is password called. Call it between Open and Serve. On a
 // cluster it waits for a quorum until ctx ends, and one of the nodes that call it creates its user.
 func (s *Server) CreateInitialUser(ctx context.Context, name string, password func() (string, error)) error {

@@ -77,7 +77,7 @@ var (
 	ErrLost = errors.New("store: this node's copy of the partition is lost")
 	// ErrNoQuorum says that the metadata store did not respond in time (REQUEST_TIMED_OUT). A change may still happen.
 	ErrNoQuorum = errors.New("store: the cluster's metadata store did not respond in time; a majority of the nodes " +
-		"must be running and able to reach each other")
+		"must be running and able to reach each other; if they are, their disks or processors are overloaded")
 	// ErrClusterNode rejects the use of a cluster node's directory on its own.
 	ErrClusterNode = errors.New("store: the data directory belongs to a node of a cluster")
 

@@ -27,19 +27,19 @@ import (
 
 // serveCmd is the daemon.
 type serveCmd struct {
-	Data        string        `name:"data" placeholder:"DIR" help:"Data directory (log.dir); ./data by default."`
-	Listen      string        `name:"listen" placeholder:"HOST:PORT" help:"${serve_listen}"`
-	Advertise   string        `name:"advertise" placeholder:"HOST:PORT" help:"${serve_advertise}"`
-	Admin       string        `name:"admin" placeholder:"HOST:PORT" help:"${serve_admin}"`
-	HTTP        string        `name:"http" placeholder:"HOST:PORT" help:"Address of the HTTP API; none by default."`
-	Durability  string        `name:"durability" placeholder:"fsync|written" help:"${serve_durability}"`
-	Config      string        `name:"config" placeholder:"FILE" help:"${serve_config}"`
-	KafkaEnv    bool          `name:"kafka-env" help:"Also read KAFKA_* variables, as Kafka's container images do."`
-	Set         []string      `name:"set" sep:"none" placeholder:"NAME=VALUE" help:"One setting; may be repeated."`
-	StopTimeout time.Duration `name:"stop-timeout" default:"30s" help:"The longest an orderly stop may take."`
-	LogFormat   string        `name:"log-format" enum:"text,json" default:"text" help:"${serve_log_format}"`
-	PrintConfig bool          `name:"print-config" help:"Print every setting with its source, and exit."`
-	JSON        bool          `name:"json" help:"With --print-config: JSON."`
+	Data        string         `name:"data" placeholder:"DIR" help:"Data directory (log.dir); ./data by default."`
+	Listen      string         `name:"listen" placeholder:"HOST:PORT" help:"${serve_listen}"`
+	Advertise   string         `name:"advertise" placeholder:"HOST:PORT" help:"${serve_advertise}"`
+	Admin       string         `name:"admin" placeholder:"HOST:PORT" help:"${serve_admin}"`
+	HTTP        string         `name:"http" placeholder:"HOST:PORT" help:"Address of the HTTP API; none by default."`
+	Durability  string         `name:"durability" placeholder:"fsync|written" help:"${serve_durability}"`
+	Config      string         `name:"config" placeholder:"FILE" help:"${serve_config}"`
+	KafkaEnv    bool           `name:"kafka-env" help:"Also read KAFKA_* variables, as Kafka's container images do."`
+	Set         []string       `name:"set" sep:"none" placeholder:"NAME=VALUE" help:"One setting; may be repeated."`
+	StopTimeout *time.Duration `name:"stop-timeout" placeholder:"DURATION" help:"${serve_stop_timeout}"`
+	LogFormat   string         `name:"log-format" enum:"text,json" default:"text" help:"${serve_log_format}"`
+	PrintConfig bool           `name:"print-config" help:"Print every setting with its source, and exit."`
+	JSON        bool           `name:"json" help:"With --print-config: JSON."`
 
 	InitialUser         string `name:"initial-user" placeholder:"NAME" help:"Create this user if no user exists."`
 	InitialPasswordFile string `name:"initial-password-file" placeholder:"FILE" help:"${serve_password}"`
@@ -252,7 +252,7 @@ func (c *serveCmd) open(ctx context.Context, conf *config.Resolved) (*broker.Ser
 		return nil, err
 	}
 	if err := createInitialUser(ctx, conf, server); err != nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.StopTimeout)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.stopTimeout(server.Partitions()))
 		defer cancel()
 		return nil, errors.Join(err, server.Shutdown(ctx))
 	}
@@ -294,7 +294,7 @@ func (c *serveCmd) serve(
 	var err error
 	select {
 	case s := <-stop:
-		log.Info("stopping", "signal", s.String(), "timeout", c.StopTimeout)
+		log.Info("stopping", "signal", s.String(), "timeout", c.stopTimeout(server.Partitions()))
 	case err = <-failed:
 		log.Error("serving failed", "err", err)
 	case err = <-fatal:
@@ -305,11 +305,11 @@ func (c *serveCmd) serve(
 		return err
 	}
 	notifySystemd(log, "STOPPING=1")
-	ctx, cancel := context.WithTimeout(context.Background(), c.StopTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), c.stopTimeout(server.Partitions()))
 	defer cancel()
 	if stopErr := server.Shutdown(ctx); stopErr != nil {
 		// What is durable stays durable: the next start recovers by scan where a log was not closed.
-		log.Warn("stopped before all was closed", "err", stopErr)
+		log.Warn("stopped before all was closed", "err", stopErr, "help", stopAdvice(stopErr))
 	} else {
 		log.Info("stopped")
 	}

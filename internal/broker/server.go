@@ -146,6 +146,18 @@ func (s *Server) Image(ctx context.Context) (corenode.Image, error) { return s.c
 // Recovery tells what opening the store found. It may be called at any time.
 func (s *Server) Recovery() store.Recovery { return s.store.Recovery() }
 
+// Partitions returns how many logs the node has open.
+func (s *Server) Partitions() (n int) {
+	for _, t := range s.store.Catalog().ByID {
+		for _, l := range t.Partitions {
+			if l != nil {
+				n++
+			}
+		}
+	}
+	return n
+}
+
 // Serve accepts connections until Shutdown is called; then it returns nil when the last connection has ended. It is
 // called once. A listener that cannot accept for a while (no descriptors left) is told in the log and tried again.
 // ErrDirectoryLost: the process must end without Shutdown, which would write to that directory.
