@@ -182,6 +182,10 @@ cluster-damage: build ## ROUNDS clusters killed in mid-write, each with one node
 cluster-ids: build ## 50 million message ids through kills, power cuts and a replaced node (as root); or ARGS='-millions 5'
 	$(GO) run -exec 'unshare --mount' ./fuzz/cluster/manyids -sekali ./sekali $(if $(SEED),-seed $(SEED)) $(ARGS)
 
+.PHONY: cluster-power
+cluster-power: build ## 50 power cuts of one node and of all three under a heavy load (as root); or ARGS='-cuts 4'
+	$(GO) run -exec 'unshare --mount' ./fuzz/cluster/powercuts -sekali ./sekali $(if $(SEED),-seed $(SEED)) $(ARGS)
+
 .PHONY: single-faults
 single-faults: build ## each single fault on each node and link, without a command (as root); or ONLY='^slow disk', SEED=7
 	$(GO) run ./fuzz/cluster/singlefaults -sekali ./sekali -only '$(ONLY)' $(if $(SEED),-rounds 1 -seed $(SEED)) $(ARGS)
@@ -335,6 +339,10 @@ bench-load: build ## heavy load, consumers and stalls beside Apache Kafka 4.4.0,
 
 bench-cluster: build ## failover, throughput and memory of three nodes beside Apache Kafka 4.4.0; or ARGS='-sides sekali'
 	$(GO) run ./bench/run cluster $(ARGS)
+
+.PHONY: bench-size
+bench-size: build ## failover, stop and start of three nodes with up to 12,000 partitions; or ARGS='-rows 1000'
+	$(GO) run ./bench/run size $(ARGS)
 
 bench-cluster-release: build ## failover, throughput, restart and healing beside the latest release: a table in bench/results
 	released=$$(./packaging/released.sh) && \

@@ -19,6 +19,7 @@ import (
 	"sekali/bench/internal/queue"
 	"sekali/bench/internal/racks"
 	"sekali/bench/internal/search"
+	"sekali/bench/internal/size"
 	"sekali/bench/internal/suite"
 	"sekali/bench/internal/tier"
 	"sekali/bench/internal/worker"
@@ -38,6 +39,7 @@ var suites = map[string]suite.Run{
 	"queue":      queue.Run,
 	"racks":      racks.Run,
 	"search":     search.Run,
+	"size":       size.Run,
 	"tier":       tier.Run,
 	"worker":     worker.Run,
 }

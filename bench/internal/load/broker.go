@@ -63,8 +63,10 @@ func start(ctx context.Context, r row, side string) (b *broker, err error) {
 		}
 		switch side {
 		case apache:
+			if r.expires { // as sekali; by default a turn would end before the first check
+				settings = append(settings, "log.retention.check.interval.ms=1000")
+			}
 			kafka, err := localcluster.Kafka(ctx, opt.Kafka, slices.Concat(settings, suite.PromptDeletion, []string{
-				"log.retention.check.interval.ms=1000", // as sekali; by default a turn would end before the first check
 				"listeners=" + listeners + ",CONTROLLER://" + n.Peer, "advertised.listeners=" + listeners,
 				"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT"})...)
 			if err != nil {
@@ -160,8 +162,8 @@ func (b *broker) deleteTopics(ctx context.Context) error {
 // usage is what all nodes have used until a time.
 type usage struct {
 	at            time.Time
-	cpu, compiler float64 // seconds
-	own           uint64  // resident bytes that belong to no file on a disk
+	cpu, compiler float64 // seconds; the first is without the second
+	own           uint64  // resident bytes that belong to no file on a disk, of the node that has most
 	read          uint64  // bytes from the device
 	written       int64   // bytes to the device, by all programs
 	err           error
@@ -179,9 +181,11 @@ func (b *broker) usage() usage {
 		io, ioErr := p.IO()
 		status, statusErr := p.NewStatus()
 		u.cpu += stat.CPUTime()
-		u.own += status.RssAnon + status.RssShmem
+		u.own = max(u.own, status.RssAnon+status.RssShmem)
 		u.read += io.ReadBytes
 		u.err = errors.Join(u.err, statErr, ioErr, statusErr)
 	}
+
+	u.cpu -= u.compiler
 	return u
 }

@@ -1,5 +1,5 @@
 // Package load measures sekali beside Apache Kafka under a heavy load, with consumers, and where writes may stall.
-// Kafka is warmed up once for each number of nodes and keeps running. Every run of sekali gets new nodes. A row is
+// Kafka keeps running from row to row, and is warmed up for each. Every run of sekali gets new nodes. A row is
 // saved as soon as it is complete, so the page can be measured in parts.
 package load
 
@@ -20,7 +20,7 @@ import (
 // Only a run of at least these lengths changes the page in bench/results.
 const (
 	fullTurn   = 30 * time.Second
-	fullWarm   = 100 * time.Second
+	fullWarm   = 10 * time.Minute
 	fullRounds = 3
 )
 
@@ -89,7 +89,7 @@ func measureAll(
 			return found, errors.Join(failures, ctx.Err())
 		}
 		if err == nil {
-			if found[r.name] = newResult(figures); page != "" {
+			if found[r.name] = newResult(r, figures); page != "" {
 				err = save(page, r, found[r.name])
 			}
 		}
@@ -103,7 +103,10 @@ func measureAll(
 }
 
 // bench keeps Kafka warm from row to row.
-type bench struct{ kafka *broker }
+type bench struct {
+	kafka   *broker
+	started row // the nodes and settings that it has
+}
 
 func (b *bench) closeKafka() (err error) {
 	if b.kafka != nil {
@@ -114,25 +117,51 @@ func (b *bench) closeKafka() (err error) {
 }
 
 func (b *bench) measure(ctx context.Context, r row) (found suite.Figures, err error) {
-	if b.kafka != nil && len(b.kafka.Nodes) != r.nodes {
+	if b.kafka != nil && (b.started.nodes != r.nodes || b.started.expires != r.expires) {
 		if err := b.closeKafka(); err != nil {
 			return nil, err
 		}
 	}
-	if b.kafka == nil && slices.ContainsFunc(r.sides, isKafka) {
-		if b.kafka, err = warmKafka(ctx, r.nodes); err != nil {
+	if slices.ContainsFunc(r.sides, isKafka) {
+		if err := b.prepareKafka(ctx, r); err != nil {
 			return nil, fmt.Errorf("warm up Kafka: %w", err)
 		}
 	}
+
 	for round := range opt.Rounds {
 		for _, side := range suite.InTurn(round, r.sides...) {
 			note := func(unit string, value float64) { found.Add(r.name, unit, side, value) }
-			if err := b.turn(ctx, run{row: r, side: side, length: opt.Turn, note: note}); err != nil {
+			if err := b.turn(ctx, run{row: r, side: side, length: r.turn(), note: note}); err != nil {
 				return nil, fmt.Errorf("%s: %w", side, err)
 			}
 		}
 	}
 	return found, nil
+}
+
+// prepareKafka starts Kafka unless it runs, and warms it for a row.
+func (b *bench) prepareKafka(ctx context.Context, r row) error {
+	if b.kafka == nil {
+		starting, cancel := context.WithTimeout(ctx, 10*time.Minute)
+		defer cancel()
+
+		b.started = row{nodes: r.nodes, secure: r.nodes == 1, expires: r.expires}
+		kafka, err := start(starting, b.started, apache)
+		if err != nil {
+			return err
+		}
+		b.kafka = kafka
+	}
+
+	for _, side := range r.sides {
+		if !isKafka(side) {
+			continue
+		}
+		if err := b.warm(ctx, r, side); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // turn gives a run its brokers, and deletes its data afterwards.
@@ -158,34 +187,4 @@ func (b *bench) turn(ctx context.Context, r run) (err error) {
 		return errors.Join(err, b.closeKafka()) // its state is unknown, so the next row starts another
 	}
 	return nil
-}
-
-// warmKafka runs each kind of load for a share of -warm. Three JVMs share the cores, and get twice the time.
-func warmKafka(ctx context.Context, nodes int) (_ *broker, err error) {
-	total := opt.Warm * time.Duration(min(nodes, 2))
-	starting, cancel := context.WithTimeout(ctx, 10*time.Minute)
-	defer cancel()
-	var b bench
-	if b.kafka, err = start(starting, row{nodes: nodes, secure: nodes == 1}, apache); err != nil {
-		return nil, err
-	}
-	fmt.Fprintln(os.Stderr, "warming up Kafka for", total)
-	loads := []row{
-		{partitions: 16, secure: nodes == 1, measure: run.heavy},
-		{partitions: 16, rate: 2500, measure: run.stream},
-		{partitions: 100, rate: 10_000, measure: run.stream},
-		{partitions: 128, measure: run.small},
-		{partitions: 64, measure: run.transactions},
-		{partitions: 128, measure: run.withConsumer},
-	}
-	if nodes == 1 {
-		loads = append(loads, row{partitions: pipePartitions, measure: run.everyPipe})
-	}
-	for _, l := range loads {
-		r := run{row: l, side: apache, length: total / time.Duration(len(loads)), note: func(string, float64) {}}
-		if err := b.turn(ctx, r); err != nil {
-			return nil, err
-		}
-	}
-	return b.kafka, nil
 }

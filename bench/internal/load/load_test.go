@@ -37,14 +37,14 @@ func TestPageIsMeasuredInParts(t *testing.T) {
 	if found, err := part("heavy-16|tls|three-heavy", "", 130); err != nil || !found.met() {
 		t.Fatalf("first part: met is %v: %v", found.met(), err)
 	}
-	if found, err := part("heavy-16|three-heavy", "heavy-16", 110); !errors.Is(err, broken) || found.met() {
+	if found, err := part("heavy-16|three-heavy", "heavy-16", 80); !errors.Is(err, broken) || found.met() {
 		t.Fatalf("second part: met is %v: %v", found.met(), err)
 	}
 	text, err := os.ReadFile(page)
 	for _, want := range []string{
 		"16 partitions | writes against Kafka | ≥ 1.05 | 1.30 (1.30–1.30) | met |",
 		"lz4 | writes against Kafka |  | 1.30, too few rounds |",
-		"| ≥ 1.2 | 1.10 (1.10–1.10) | **missed** |", "| ≥ 0.8 | – | **not measured** |", "partitions | 3 of 30s | 1m40s |",
+		"| ≥ 0.9 | 0.80 (0.80–0.80) | **missed** |", "| ≥ 0.8 | – | **not measured** |", "partitions | 3 of 30s | 10m0s |",
 	} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("no %q in the page (%v):\n%s", want, err, text)

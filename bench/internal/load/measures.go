@@ -19,20 +19,21 @@ import (
 
 // The units that ratios and the plot refer to.
 const (
-	perSecond   = "records/s"
-	consumed    = "records/s consumed"
-	p50         = "ms at p50"
-	p99         = "ms at p99"
-	earlyP99    = "ms at p99 in the lead-in"
-	cores       = "cores"
-	cpuPerGB    = "CPU s a GB"
-	ownMemory   = "MiB without files"
-	bareFlush   = "ms at most of a bare flush"
-	warmRead    = "records/s consumed from the page cache"
-	idleOwn     = "MiB idle, without files"
-	peak        = "MiB at the peak"
-	startLoaded = "s to start, killed after the load"
-	startEmpty  = "s to start, killed with an empty ring"
+	perSecond     = "records/s"
+	consumed      = "records/s consumed"
+	p50           = "ms at p50"
+	p99           = "ms at p99"
+	earlyP99      = "ms at p99 in the lead-in"
+	cores         = "cores"
+	compilerCores = "cores in the JIT compiler"
+	cpuPerGB      = "CPU s a GB"
+	ownMemory     = "MiB without files"
+	bareFlush     = "ms at most of a bare flush"
+	warmRead      = "records/s consumed from the page cache"
+	idleOwn       = "MiB idle, without files"
+	peak          = "MiB at the peak"
+	startLoaded   = "s to start, killed after the load"
+	startEmpty    = "s to start, killed with an empty ring"
 )
 
 const (
@@ -48,8 +49,7 @@ type run struct {
 	topic  string // of the load; "": a new one
 	length time.Duration
 	note   func(unit string, value float64)
-	leadIn float64 // the least bytes that precede a heavy load
-	begin  func()  // if not nil, it is called at the end of the lead-in
+	begin  func() // if not nil, it is called at the end of the lead-in
 
 	delivered func() int64 // if not nil, it counts what a consumer beside the load has read since begin
 }
@@ -103,11 +103,16 @@ func (r run) apply(ctx context.Context, load loadgen.Load, o loadgen.Options) (g
 	r.note(perSecond, got.RecordsPS)
 	r.noteLatency(got.Latency)
 	r.note(cpuPerGB, (after.cpu-before.cpu)/(records*shape.ValueBytes/1e9))
+	r.noteDevice(before, after, float64(got.Records)*shape.ValueBytes)
 	r.noteUsage(before, after)
 	if o.Records > 0 && got.Records >= o.Records {
-		r.note("s until the limit of disk space", seconds)
+		r.note("s until its bytes were written", seconds)
 	}
 	return got, nil
+}
+
+func (r run) noteDevice(before, after usage, valueBytes float64) {
+	r.note("device's bytes for one byte", float64(after.written-before.written)/valueBytes)
 }
 
 func (r run) noteUsage(before, after usage) {
@@ -116,7 +121,7 @@ func (r run) noteUsage(before, after usage) {
 	r.note(ownMemory, float64(after.own)/(1<<20))
 	r.note("MB/s to the device", float64(after.written-before.written)/1e6/seconds)
 	if isKafka(r.side) {
-		r.note("cores in the JIT compiler", max(0, after.compiler-before.compiler)/seconds)
+		r.note(compilerCores, max(0, after.compiler-before.compiler)/seconds)
 	}
 }
 
@@ -126,24 +131,37 @@ func (r run) noteLatency(l loadgen.Latency) {
 	r.note("ms at most", l.Max)
 }
 
-// heavy keeps 8 MB in flight. It begins when a broker that does not flush would be writing to the disk, too.
+// heavy keeps 8 MB in flight. A burst ends before Linux begins to write for a broker that does not flush.
+//
+// The lead-in is short, since Linux writes its pages during the turn. That charges Kafka for bytes that do not count.
 func (r run) heavy(ctx context.Context) error {
-	unwritten, err := unwrittenBytes()
-	if r.side == apache || r.side == written {
-		unwritten /= r.scale() // a short turn would otherwise measure memory against a disk
+	bytesMax := float64(diskBytesMax)
+	if r.burst {
+		unwritten, err := unwrittenBytes()
+		if err != nil {
+			return err
+		}
+		bytesMax = unwritten / 2
 	}
-	if err == nil && r.topic == "" {
-		r.topic, err = r.newTopic(ctx, r.partitions)
-	}
-	if err == nil {
-		err = r.fill(ctx, r.topic, r.partitions, max(r.leadIn, unwritten/float64(len(r.Nodes))))
-	}
-	if err != nil {
+
+	_, err := r.apply(ctx, loadgen.Produce{Each: 2000, Producer: []kgo.Opt{kgo.ProducerLinger(0)}}, loadgen.Options{
+		Clients: 4, WarmUp: time.Second, Records: int64(bytesMax) / int64(shape.ValueBytes*len(r.Nodes))})
+	return err
+}
+
+// idle measures nodes that have a topic and no client.
+func (r run) idle(ctx context.Context) error {
+	if _, err := r.newTopic(ctx, r.partitions); err != nil {
 		return err
 	}
-	_, err = r.apply(ctx, loadgen.Produce{Each: 2000, Producer: []kgo.Opt{kgo.ProducerLinger(0)}}, loadgen.Options{
-		Clients: 4, WarmUp: r.scaled(time.Second), Records: diskBytesMax / int64(shape.ValueBytes*len(r.Nodes))})
-	return err
+	time.Sleep(r.length / 2) // for the work that a start and a new topic leave
+
+	before := r.usage()
+	time.Sleep(r.length)
+	after := r.usage()
+
+	r.noteUsage(before, after)
+	return errors.Join(before.err, after.err)
 }
 
 // small is 16 clients that each send 8 records and wait for them.
@@ -238,6 +256,10 @@ func (r run) javaTools(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	before := r.usage()
+	defer func() { r.noteUsage(before, r.usage()) }()
+
 	records := int(min(expectedRate*r.length.Seconds(), diskBytesMax/shape.ValueBytes))
 	tool := func(name, unit string, summary *regexp.Regexp, args ...string) error {
 		out, err := exec.CommandContext(ctx, "java", append([]string{"-Xmx512m", "-Duser.language=en", "-Duser.country=US",

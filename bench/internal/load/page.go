@@ -1,7 +1,6 @@
 package load
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -29,7 +28,7 @@ type result struct {
 // results are by the name of the row. A JSON file beside the page keeps them from run to run.
 type results map[string]result
 
-func newResult(figures suite.Figures) result {
+func newResult(r row, figures suite.Figures) result {
 	now := goal.NewRun("", opt.Sekali, nil)
 	build, machine, _ := strings.Cut(now.Machine, "; ")
 	if strings.Contains(build, "devel") { // only make build puts the commit into the daemon
@@ -37,7 +36,18 @@ func newResult(figures suite.Figures) result {
 			build += " in a checkout of " + strings.TrimSpace(string(commit))
 		}
 	}
-	return result{build, machine, now.Time, opt.Rounds, opt.Turn, opt.Warm, figures}
+	return result{build, machine, now.Time, opt.Rounds, r.turn(), opt.Warm, figures}
+}
+
+// cold reports whether Kafka's compilers were still at work in the median round.
+func (got result) cold(r row) bool {
+	busy := got.Figures.Of(r.name, compilerCores, apache)
+	if len(busy) == 0 {
+		return false
+	}
+
+	median, _, _ := goal.Spread(busy)
+	return median >= warmCores
 }
 
 func (all results) met() bool {
@@ -85,7 +95,7 @@ func save(page string, r row, got result) error {
 // tables is Markdown with the targets, the figures and the origin of these rows.
 func (all results) tables(rows []row) string {
 	verdicts := "## Targets\n\n| row | load | what | target | median (least–most) | |\n|---|---|---|---|---:|---|\n"
-	runs := "\n## Runs\n\n| row | load | rounds | Kafka's warm-up | build | UTC | machine |\n" +
+	runs := "\n## Runs\n\n| row | load | rounds | Kafka's warm-up, at most | build | UTC | machine |\n" +
 		"|---|---|---|---|---|---|---|\n"
 	var figures suite.Figures
 	for _, r := range rows {
@@ -95,12 +105,15 @@ func (all results) tables(rows []row) string {
 			if n := len(x.Values); n > 0 && n < fullRounds {
 				ratio += ", too few rounds"
 			}
+			if strings.Contains(x.What, "Kafka") && got.cold(r) {
+				ratio += ", Kafka not warm"
+			}
 			verdicts += fmt.Sprintf("| %s | %s | %s | %s | %s | %s |\n", r.name, r.title, x.What, x.Goal, ratio, x.Verdict)
 		}
 		if measured {
 			figures = append(figures, got.Figures...)
 			runs += fmt.Sprintf("| %s | %s | %d of %v | %v | %s | %s | %s |\n", r.name, r.title,
-				got.Rounds, got.Turn, cmp.Or(got.Warm, fullWarm), got.Build, got.Time.Format("2006-01-02 15:04"), got.Machine)
+				got.Rounds, got.Turn, got.Warm, got.Build, got.Time.Format("2006-01-02 15:04"), got.Machine)
 		}
 	}
 	return verdicts + "\n## Figures\n\n" + figures.Table([]string{ours, apache, release, apacheFlushed, written}) + runs

@@ -56,6 +56,7 @@ func (p pipe) measure(r run, ctx context.Context) error {
 	r.note(perSecond, float64(records)/acknowledged.at.Sub(before.at).Seconds())
 	r.note(cpuPerGB, (after.cpu-before.cpu)/(delivered*float64(p.valueBytes)/1e9))
 	after.own = max(after.own, acknowledged.own)
+	r.noteDevice(before, after, float64(records*p.valueBytes))
 	r.noteUsage(before, after)
 	return nil
 }
@@ -104,15 +105,4 @@ func lines(count, valueBytes int) io.Reader {
 		parts = append(parts, bytes.NewReader(text[:min(left, len(text))]))
 	}
 	return io.MultiReader(parts...)
-}
-
-// everyPipe shares the run's length out between the pipes of all rows.
-func (r run) everyPipe(ctx context.Context) error {
-	r.length /= time.Duration(len(pipes))
-	for _, r.row = range pipes {
-		if err := r.measure(r, ctx); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"sekali/bench/goal"
 )
@@ -38,7 +39,18 @@ type row struct {
 	plotted     bool // it is a point of the plot
 	secure      bool // clients use TLS, and franz-go also lz4
 	slow        bool // sekali's flush calls return 1 ms late
+	burst       bool // a heavy load ends while it fits into the page cache
+	brief       bool // it gets a fifth of -turn
+	expires     bool // retention deletes during a turn
 	measure     func(run, context.Context) error
+}
+
+// turn is how long each side gets in a round.
+func (r row) turn() time.Duration {
+	if r.brief {
+		return opt.Turn / 5
+	}
+	return opt.Turn
 }
 
 const pipePartitions = 16
@@ -65,7 +77,7 @@ func (r row) secured() row {
 	return r
 }
 
-// rows are sorted by the number of nodes, so that Kafka starts only twice.
+// rows are sorted by the number of nodes, so that Kafka seldom starts anew.
 var rows = slices.Concat(pipes, []row{
 	{name: "small-1", title: "small writes, 1 partition", nodes: 1, sides: withFlushed, partitions: 1, measure: run.small},
 	{name: "small-128", title: "small writes, 128 partitions", nodes: 1, sides: withFlushed, partitions: 128,
@@ -73,12 +85,16 @@ var rows = slices.Concat(pipes, []row{
 	{name: "txn", title: "transactions, 64 partitions", nodes: 1, sides: withFlushed, partitions: 64,
 		measure: run.transactions},
 	{name: "retention", title: "heavy load at the retention limit, 16 partitions", nodes: 1, sides: usual,
-		partitions: 16, measure: run.atRetention},
+		partitions: 16, expires: true, measure: run.atRetention},
 	{name: "heavy-16", title: "heavy load, 16 partitions", nodes: 1, sides: usual, partitions: 16, measure: run.heavy},
+	{name: "burst-128", title: "a heavy burst, 128 partitions", nodes: 1, sides: usual, partitions: 128, burst: true,
+		measure: run.heavy},
 	{name: "heavy-128", title: "heavy load, 128 partitions", nodes: 1, sides: withWritten, partitions: 128,
 		measure: run.heavyWithLimits},
 	{name: "consumer", title: "heavy load with a consumer, 64 partitions", nodes: 1, sides: usual, partitions: 64,
 		measure: run.withConsumer},
+	{name: "burst-consumer", title: "a heavy burst with a consumer, 64 partitions", nodes: 1, sides: usual, partitions: 64,
+		burst: true, measure: run.withConsumer},
 	{name: "backlog", title: "a backlog of 4 GB that drains beside 50,000 records/s", nodes: 1, sides: usual,
 		partitions: 16, rate: 50_000, measure: run.drainBacklog},
 	streamAt(10_000),
@@ -96,12 +112,24 @@ var rows = slices.Concat(pipes, []row{
 		measure: run.javaTools},
 	{name: "quiet-kafka", title: "200 records/s with a consumer, on Kafka", nodes: 1, sides: []string{apache},
 		measure: run.quiet},
+	{name: "three-idle", title: "three nodes, idle, 64 partitions", nodes: 3, sides: usual, partitions: 64,
+		brief: true, measure: run.idle},
 	{name: "three-quiet", title: "three nodes, 200 records/s with a consumer", nodes: 3, sides: []string{ours},
 		measure: run.quiet},
-	{name: "three-heavy", title: "three nodes, heavy load, 100 partitions", nodes: 3, sides: usual, partitions: 100,
+	{name: "three-heavy", title: "three nodes, heavy load, 64 partitions", nodes: 3, sides: usual, partitions: 64,
 		measure: run.heavy},
 	{name: "three-consumer", title: "three nodes, heavy load with a consumer, 64 partitions", nodes: 3, sides: usual,
 		partitions: 64, measure: run.withConsumer},
+	{name: "three-burst", title: "three nodes, a heavy burst, 64 partitions", nodes: 3, sides: usual, partitions: 64,
+		burst: true, measure: run.heavy},
+	{name: "three-pipe", title: "three nodes, kcat in and out", nodes: 3, sides: usual, partitions: pipePartitions,
+		brief: true, measure: pipe{"none", 1024, 1, 60}.measure},
+	{name: "three-small-1", title: "three nodes, small writes, 1 partition", nodes: 3, sides: usual, partitions: 1,
+		brief: true, measure: run.small},
+	{name: "three-small-128", title: "three nodes, small writes, 128 partitions", nodes: 3, sides: usual, partitions: 128,
+		brief: true, measure: run.small},
+	{name: "three-txn", title: "three nodes, transactions, 64 partitions", nodes: 3, sides: usual, partitions: 64,
+		brief: true, measure: run.transactions},
 	{name: "three-stream", title: "three nodes, 10,000 records/s, 100 partitions", nodes: 3, sides: usual,
 		partitions: 100, rate: 10_000, measure: run.stream},
 })

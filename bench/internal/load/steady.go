@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -54,7 +55,12 @@ func (r run) atRetention(ctx context.Context) (err error) {
 		return err
 	}
 	// Each partition passes its limit by two segments, so that deletions are under way. A short run needs as much.
-	r.leadIn = float64(r.partitions) * (retainedBytes + 2*retainedSegmentBytes) / r.scale()
+	leadIn := float64(r.partitions) * (retainedBytes + 2*retainedSegmentBytes) / r.scale()
+	if err := r.fill(ctx, r.topic, r.partitions, leadIn); err != nil {
+		return err
+	}
+
+	syscall.Sync()
 	return r.heavy(ctx)
 }
 

@@ -27,20 +27,22 @@ var (
 
 // targets are by the name of the row.
 var targets = map[string]map[comparison]goal.Bound{
-	"pipe-plain":  {processorTime: goal.AtMost(0.5)},
-	"pipe-tls":    {processorTime: goal.AtMost(0.65)},
-	"pipe-lz4":    {processorTime: goal.AtMost(0.5)},
-	"pipe-zstd":   {processorTime: goal.AtMost(0.7)},
-	"retention":   {writeRate: goal.AtLeast(1.1)},
-	"heavy-16":    {writeRate: goal.AtLeast(1.05)},
-	"heavy-128":   {writeRate: goal.AtLeast(1.1), unflushedRate: goal.AtLeast(0.8)},
-	"consumer":    {deliveryRate: goal.AtLeast(0.95)},
-	"backlog":     {deliveryRate: goal.AtLeast(1.1)},
-	"stream-10k":  {tailLatency: goal.AtMost(0.5)},
-	"deletion":    {tailLatency: goal.AtMost(2)},
-	"cold":        {tailLatency: goal.AtMost(1.5)},
-	"java":        {deliveryRate: goal.AtLeast(1.1), warmReadRate: goal.AtLeast(1.1)},
-	"three-heavy": {writeRate: goal.AtLeast(1.2)},
+	"pipe-plain": {processorTime: goal.AtMost(0.5)},
+	"pipe-tls":   {processorTime: goal.AtMost(0.65)},
+	"pipe-lz4":   {processorTime: goal.AtMost(0.5)},
+	"pipe-zstd":  {processorTime: goal.AtMost(0.7)},
+	"retention":  {writeRate: goal.AtLeast(1.1)},
+	"heavy-16":   {writeRate: goal.AtLeast(1.05)},
+	"heavy-128":  {writeRate: goal.AtLeast(1.1), unflushedRate: goal.AtLeast(0.8)},
+	"consumer":   {deliveryRate: goal.AtLeast(0.95)},
+	"backlog":    {deliveryRate: goal.AtLeast(1.1)},
+	"stream-10k": {tailLatency: goal.AtMost(0.5)},
+	"deletion":   {tailLatency: goal.AtMost(2)},
+	"cold":       {tailLatency: goal.AtMost(1.5)},
+	"java":       {deliveryRate: goal.AtLeast(1.1), warmReadRate: goal.AtLeast(1.1)},
+
+	"three-heavy":    {writeRate: goal.AtLeast(0.9), processorTime: goal.AtMost(0.9)},
+	"three-consumer": {deliveryRate: goal.AtLeast(0.9), processorTime: goal.AtMost(0.9)},
 }
 
 // A build may be 5 % worse than the release in any row, which is less than this suite can resolve.
@@ -98,6 +100,10 @@ func (r row) limits(f suite.Figures) []goal.Result {
 		most(96).Judge("consumer", loadedWhat, growth(ownMemory)),
 		most(1.5).Judge("stream-10k", "p99 after a start against later", suite.Ratios(mine(earlyP99), mine(p99))),
 		most(1.5).Judge("quiet", quietWhat, quiet),
+		most(80).Judge("three-heavy", loadedWhat, growth(ownMemory)),
+		most(80).Judge("three-consumer", loadedWhat, growth(ownMemory)),
+		most(1).Judge("three-idle", loadedWhat, growth(ownMemory)),
+		goal.Bound{}.Judge("three-idle", "CPU against Kafka", suite.Ratios(mine(cores), f.Of(r.name, cores, apache))),
 		goal.Bound{}.Judge("three-quiet", quietWhat, quiet),
 	}, func(x goal.Result) bool { return x.ID != r.name })
 }

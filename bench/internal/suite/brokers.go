@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/prometheus/procfs"
@@ -52,17 +53,38 @@ func Traced(program localcluster.Program, slow bool) localcluster.Program {
 	})
 }
 
-// CompilerSeconds is the CPU time of the nodes' JIT compiler threads so far. While it grows, a JVM is not warm.
-func (b *Brokers) CompilerSeconds() (seconds float64) {
+// compilers returns the nodes' JIT compiler threads.
+func (b *Brokers) compilers() (all []procfs.ProcStat) {
 	for _, n := range b.Nodes {
 		threads, _ := procfs.AllThreads(n.PID()) // none where there is no /proc
 		for _, thread := range threads {
 			if stat, err := thread.Stat(); err == nil && strings.Contains(stat.Comm, "CompilerThre") {
-				seconds += stat.CPUTime()
+				all = append(all, stat)
 			}
 		}
 	}
+	return all
+}
+
+// CompilerSeconds is the CPU time of the nodes' JIT compiler threads so far. While it grows, a JVM is not warm.
+func (b *Brokers) CompilerSeconds() (seconds float64) {
+	for _, thread := range b.compilers() {
+		seconds += thread.CPUTime()
+	}
 	return seconds
+}
+
+// FavourCompilers lets the nodes' JIT compilers run before their other threads, or ends that. Without root it does
+// nothing.
+func (b *Brokers) FavourCompilers(on bool) {
+	nice := 0
+	if on {
+		nice = -15
+	}
+
+	for _, thread := range b.compilers() {
+		_ = syscall.Setpriority(syscall.PRIO_PROCESS, thread.PID, nice) // a warm-up only takes longer without it
+	}
 }
 
 // StartAfterKill kills the first node, and returns the time from its start until it acknowledges a record.
