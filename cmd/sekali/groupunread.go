@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -20,6 +21,7 @@ type unreadFigures struct {
 	Lost     *int64 `json:"lost,omitempty"`
 
 	oldestIn consume.Partition
+	lostIn   []string // as --topic takes them
 }
 
 func (f *unreadFigures) add(in consume.Partition, u fronttag.Unread) {
@@ -30,7 +32,11 @@ func (f *unreadFigures) add(in consume.Partition, u fronttag.Unread) {
 	if u.AgeMs > *f.OldestMs {
 		*f.OldestMs, f.oldestIn = u.AgeMs, in
 	}
-	*f.Lost += u.Lost
+
+	if u.Lost > 0 {
+		*f.Lost += u.Lost
+		f.lostIn = append(f.lostIn, fmt.Sprintf("%s:%d", cell(in.Topic), in.Number))
+	}
 }
 
 // addUnread asks the coordinator for the ages and the losses. Without a response the group is shown without them.
@@ -70,7 +76,7 @@ func (g *describedGroup) addUnread(ctx context.Context, cl *kgo.Client) {
 	}
 }
 
-// printUnread prints a line for the age and one for a loss, where there is any. They are not columns, because scripts
+// printUnread prints a line for the age and two for a loss, where there is any. They are not columns, because scripts
 // read the table.
 func (g *describedGroup) printUnread(io streams) {
 	if g.Lost == nil {
@@ -84,5 +90,6 @@ func (g *describedGroup) printUnread(io streams) {
 
 	if *g.Lost > 0 {
 		fmt.Fprintf(io.out, "lost: %d offsets were deleted before the group had read them\n", *g.Lost)
+		fmt.Fprintf(io.out, "lost in: %s\n", strings.Join(g.lostIn, " "))
 	}
 }

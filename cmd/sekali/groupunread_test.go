@@ -40,4 +40,7 @@ func TestGroupDescribeShowsAgeAndLoss(t *testing.T) {
 	if !strings.Contains(out, "s old, in orders-1\nlost: 4 offsets were deleted before the group had read them\n") {
 		t.Errorf("described as %q", out)
 	}
+	if !strings.Contains(out, "\nlost in: orders:1\n") {
+		t.Errorf("the partition with the loss is not named: %q", out)
+	}
 }

@@ -25,9 +25,9 @@ const (
 
 var warnings = [causes]struct{ message, help string }{
 	deleted: {"records were deleted before a group had read them",
-		"recover the records from a backup, and start its consumers; they commit only once a new record comes, so " +
-			"in each of these partitions that the group has not read since, and in no other, first use " +
-			"sekali group reset-offsets with --topic TOPIC:PARTITION --to-earliest; " +
+		"recover the records from a backup; consumers commit only once a new record comes, so " +
+			"in each of these partitions that the group has not read since, and in no other, use " +
+			"sekali group reset-offsets with --topic TOPIC:PARTITION --to-earliest; then start its consumers; " +
 			"sekali.consumer.hold.enable=true on the group makes retention by time wait for it; if the group is not " +
 			"needed, use sekali group delete"},
 	expired: {"a group's offsets have expired before it had read all records",
