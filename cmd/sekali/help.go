@@ -47,7 +47,7 @@ var helpTexts = kong.Vars{
 	"serve_secret_file":   "File with the secret that the nodes share; by default $$SEKALI_CLUSTER_SECRET.",
 	"serve_password":      "Its first line is the password of --initial-user.",
 	"serve_config":        "Settings in the form of Kafka's server.properties.",
-	"serve_stop_timeout":  "The longest an orderly stop may take; by default 30 s, and 1 s more for 1,000 partitions.",
+	"serve_stop_timeout":  "The longest an orderly stop may take; by default 30 s, plus 1 ms for each partition.",
 	"serve_log_format":    "Form of the log on standard error: text or json.",
 	"cluster_status":      "Show nodes, etcd and partitions; exit 0 healthy, 1 not, 2 no status.",
 	"topic_set":           "A topic setting; may be repeated. Also --config.",
