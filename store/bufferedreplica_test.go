@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
@@ -118,4 +119,11 @@ func TestAnUnwritableReplicaKeepsItsBufferedRecords(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestANodeAtRestHasCompleteFiles(t *testing.T) {
+	withBufferedRecord(t, func(t *testing.T, n *peerNode, _ *vfs.Injector) {
+		time.Sleep(time.Second / 2)
+		equal(t, "in the file", n.filed(), true)
+	})
 }

@@ -66,7 +66,7 @@ func Open(c Config) (*Store, error) {
 	if !clock.Simulated(c.Clock) {
 		s.loops.Go(func() { s.wal.run(s.stop) })
 	}
-	s.wal.behind.start(&s.loops, s.stop)
+	s.wal.behind.start(s)
 	s.beginSchedule()
 	return s, nil
 }

@@ -1,7 +1,7 @@
 package store
 
 import (
-	"sync"
+	"time"
 
 	"sekali/internal/clock"
 	"sekali/plog"
@@ -10,6 +10,10 @@ import (
 const (
 	behindWriters = 2
 	behindQueue   = 1024 // more logs than can be due at once in plog's memory
+
+	// behindRest is how long the ring must stay quiet before all buffered appends are written. It exceeds the pauses of
+	// a load, whose writes would otherwise shrink.
+	behindRest = 200 * time.Millisecond
 )
 
 // writeBehind writes buffered appends to their segment files while the rounds go on through the ring. No round waits
@@ -17,28 +21,62 @@ const (
 type writeBehind struct {
 	inline bool // under a simulated clock, so that a run can be repeated
 	due    chan *part
+	quiet  chan struct{} // of one place: the rounds have paused
 }
 
 func newWriteBehind(c clock.Clock) *writeBehind {
-	return &writeBehind{inline: clock.Simulated(c), due: make(chan *part, behindQueue)}
+	return &writeBehind{inline: clock.Simulated(c), due: make(chan *part, behindQueue), quiet: make(chan struct{}, 1)}
 }
 
-// start runs the writers until stop is closed.
-func (b *writeBehind) start(loops *sync.WaitGroup, stop <-chan struct{}) {
+// start runs the writers until the store stops.
+func (b *writeBehind) start(s *Store) {
 	if b.inline {
 		return
 	}
+
+	s.loops.Go(func() { b.completeAtRest(s) })
 	for range behindWriters {
-		loops.Go(func() {
+		s.loops.Go(func() {
 			for {
 				select {
 				case p := <-b.due:
 					b.write(p)
-				case <-stop:
+				case <-s.stop:
 					return
 				}
 			}
 		})
+	}
+}
+
+// completeAtRest writes what is buffered whenever the node comes to rest. Tools that know nothing of the ring then find
+// every record in the segment files.
+func (b *writeBehind) completeAtRest(s *Store) {
+	for {
+		select {
+		case <-b.quiet:
+		case <-s.stop:
+			return
+		}
+
+		rounds := s.wal.rounds.Load()
+		if !clock.SleepUnless(s.c.Clock, behindRest, s.stop) || s.wal.rounds.Load() != rounds {
+			continue
+		}
+
+		s.parts(func(p *part) {
+			if l := p.log.Load(); l != nil && p.logged.Load() {
+				plog.WriteBehind(l)
+			}
+		})
+	}
+}
+
+// paused says that the rounds have paused. It does not wait.
+func (b *writeBehind) paused() {
+	select {
+	case b.quiet <- struct{}{}:
+	default:
 	}
 }
 

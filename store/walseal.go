@@ -40,6 +40,7 @@ func (q *sealer) fired() {
 		q.y.turn.Lock()
 		q.y.seal()
 		q.y.turn.Unlock()
+		q.y.s.wal.behind.paused()
 	}
 	q.watch()
 }
