@@ -12,7 +12,9 @@ const (
 	// warmCores is the most that the JIT compilers of all nodes together take under a load for which Kafka is warm.
 	warmCores = 0.1
 
-	warmTurn = 12 * time.Second
+	// The compilers work in waves, so one quiet turn can be a pause between two.
+	quietTurns = 2
+	warmTurn   = 12 * time.Second
 )
 
 // warm repeats a row's load on Kafka until it is warm for it, or -warm has passed. In either case the page marks a row
@@ -23,7 +25,8 @@ func (b *bench) warm(ctx context.Context, r row, side string) error {
 	kafka.FavourCompilers(true)
 	defer kafka.FavourCompilers(false)
 
-	for began := time.Now(); time.Since(began) < opt.Warm; {
+	quiet := 0
+	for began := time.Now(); quiet < quietTurns && time.Since(began) < opt.Warm; {
 		busy := 0.0
 		note := func(unit string, value float64) {
 			if strings.HasPrefix(unit, compilerCores) {
@@ -36,8 +39,9 @@ func (b *bench) warm(ctx context.Context, r row, side string) error {
 
 		fmt.Fprintf(os.Stderr, "%s: Kafka's compilers take %.2f cores after %.0f s\n",
 			r.name, busy, time.Since(began).Seconds())
-		if busy < warmCores {
-			break
+		quiet++
+		if busy >= warmCores {
+			quiet = 0
 		}
 	}
 	return nil
