@@ -92,7 +92,8 @@ func (c *clusterInitCmd) Run(io streams) error {
 
 	ctx, stop := interruptible()
 	defer stop()
-	id, already, err := convert.Init(ctx, conf.Store, addr, file)
+	listed := listedID(conf, addr)
+	id, already, err := convert.Init(ctx, conf.Store, listed, addr, file)
 	if err != nil {
 		return conf.References.Hide(inUse(conf.Store.Dir, err))
 	}
@@ -105,9 +106,20 @@ func (c *clusterInitCmd) Run(io streams) error {
 	if warning := secretExposure(file); warning != "" {
 		_, _ = fmt.Fprintln(io.err, "sekali: warning:", warning)
 	}
-	fmt.Fprintf(io.out, "%s %s node %d of a cluster, at %s.\n%s", printable(conf.Store.Dir), verb, id, addr,
-		c.nextSteps(conf, addr, file, len(secret) > 0))
+
+	steps := c.nextSteps(conf, addr, file, len(secret) > 0)
+	if listed == id {
+		steps = "Start it, and the other nodes of sekali.cluster.nodes with empty directories. Its records have one copy " +
+			"until you then run:\n  sekali cluster spread --replicas 3\n"
+	}
+	fmt.Fprintf(io.out, "%s %s node %d of a cluster, at %s.\n%s", printable(conf.Store.Dir), verb, id, addr, steps)
 	return nil
+}
+
+// listedID is the position of an address in sekali.cluster.nodes, from 1 on, or 0 if that does not have it.
+func listedID(conf *config.Resolved, addr string) int32 {
+	nodes, _ := bootstrap.ParseNodes(conf.Get("sekali.cluster.nodes")) // the start reports a malformed list
+	return int32(slices.Index(nodes, addr) + 1)
 }
 
 // nextSteps has the commands that start the first node and add another.

@@ -235,7 +235,7 @@ func TestInitSurvivesACrashAtEveryFileChange(t *testing.T) {
 	slow.Sweep(t)
 	t.Parallel()
 	initialize := func(c store.Config) error {
-		_, _, err := convert.Init(t.Context(), c, initPeer, "")
+		_, _, err := convert.Init(t.Context(), c, 0, initPeer, "")
 		return err
 	}
 	outcomes := map[bool]int{}
@@ -263,7 +263,7 @@ func TestDetachSurvivesACrashAtEveryFileChange(t *testing.T) {
 		return err
 	}
 	sample := sampleInMemory(t)
-	_, _, err := convert.Init(t.Context(), sample.config(sample.fs).Store, initPeer, "")
+	_, _, err := convert.Init(t.Context(), sample.config(sample.fs).Store, 0, initPeer, "")
 	ok(t, err)
 	sample.serveFirst(func(x *tools) { x.must("topic", "create", "later") })
 	outcomes := map[bool]int{}

@@ -140,7 +140,14 @@ func Start(ctx context.Context, cfg Config) (*Member, error) {
 			return m, nil
 		}
 
-		if closeErr := m.Close(); closeErr != nil || dismissed || !errors.Is(err, etcdmeta.ErrReplaced) || m.Meta() == nil {
+		closeErr := m.Close()
+		if closeErr == nil && errors.Is(err, errAwaited) {
+			cfg.Join, cfg.Peer = cfg.Nodes, m.Peer()
+			cfg.Nodes, cfg.FromZero, cfg.NodeID = nil, false, m.NodeID
+			return Start(ctx, cfg)
+		}
+
+		if closeErr != nil || dismissed || !errors.Is(err, etcdmeta.ErrReplaced) || m.Meta() == nil {
 			return nil, errors.Join(err, closeErr)
 		}
 		select {

@@ -13,6 +13,10 @@ import (
 var errOtherCluster = errors.New("its data directory and this node's belong to different clusters; start the node " +
 	"that differs from the others with its own directory, or with a new one")
 
+// errAwaited ends the start of a new node that has found a listed node in a cluster which grows from one. The node then
+// asks for its place there, so that a restored cluster needs no other settings than the one that was lost.
+var errAwaited = errors.New("a listed node has begun a cluster, in which this node has no place yet")
+
 // reply is what asking one other node gave.
 type reply struct {
 	node int32
@@ -80,6 +84,8 @@ func decide(own record, instance string, replies []reply) (step, error) {
 			conflicts = append(conflicts, fmt.Sprintf("%s: %v", who, err))
 		case r.err != nil:
 			missing = append(missing, who+" "+absence(r.err))
+		case own.unused() && r.awaits(own.Node):
+			return step{}, errAwaited
 		case r.Seen != "" && r.Seen != instance:
 			return step{}, fmt.Errorf("node id %d is used twice: %s finds another process at %s; give each node its "+
 				"own position in the list with --node", own.Node, who, addr)

@@ -98,6 +98,13 @@ func (m *Member) survey(ctx context.Context, timeout time.Duration) []reply {
 		if errors.Is(r.err, peer.ErrNodeID) { // its list of nodes may explain that, and a guest is shown it
 			replies[i].record = exchange(ctx, m.Net.CallAt, asked.Member(r.node).Peer, request{}, callTimeout).record
 		}
+		if errors.Is(r.err, peer.ErrNotReady) && m.record.Load().unused() { // a node that it does not list gets that too
+			guest := exchange(ctx, m.Net.CallAt, asked.Member(r.node).Peer, request{}, callTimeout)
+			if guest.err == nil && guest.awaits(m.NodeID) {
+				replies[i] = reply{node: r.node, status: guest.status}
+				continue
+			}
+		}
 		m.learn(replies[i].record, false)
 	}
 	return replies

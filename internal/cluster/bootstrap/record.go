@@ -177,15 +177,22 @@ func (r record) writeAddresses(files vfs.FS, dir string) error {
 	return r.write(files, dir)
 }
 
-// agrees reports whether a list is that of the founders, or gives every node that it names its present address.
+// agrees reports whether a list is that of the founders, or gives every node that it names its present address. A
+// cluster that grows from one node may lack some of them yet.
 func (r record) agrees(nodes []string) bool {
 	roster := r.roster()
 	for i, addr := range nodes {
-		if id := roster.FirstID() + int32(i); roster.Member(id).Peer != addr && !roster.Gone(id) {
+		if id := roster.FirstID() + int32(i); roster.Member(id).Peer != addr && !roster.Gone(id) && !r.awaits(id) {
 			return slices.Equal(r.Nodes, nodes)
 		}
 	}
 	return true
+}
+
+// awaits reports whether a cluster that has no founders, because `cluster init` began it, has never had a node.
+func (r record) awaits(id int32) bool {
+	roster := r.roster()
+	return r.Cluster != "" && len(r.Nodes) == 0 && !roster.Has(id) && !roster.Gone(id)
 }
 
 // updated corrects a list for the moves of other nodes, so that a node which stays restarts with the list it had.

@@ -4,6 +4,7 @@
 package convert
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,9 +25,11 @@ import (
 // forever keeps producers that the daemon's own settings would keep, if the command was not given those.
 const forever = 100 * 365 * 24 * time.Hour
 
-// Init makes a single node the only node of a cluster, at the peer address. It keeps its id, unless that is 0. The
-// first start copies the metadata into etcd. already says that the directory was a cluster node's before.
-func Init(ctx context.Context, c store.Config, peer, secretFile string) (id int32, already bool, err error) {
+// Init makes a single node the only node of a cluster, at the peer address. Its id is the listed one if that is
+// above 0, and otherwise its own, or 1 for 0. The first start copies the metadata into etcd. already says that the
+// directory was a cluster node's before.
+func Init(ctx context.Context, c store.Config, listed int32, peer, secretFile string) (id int32, already bool,
+	err error) {
 	already, err = isClusterNode(c)
 	if err != nil {
 		return 0, false, err
@@ -56,7 +59,7 @@ func Init(ctx context.Context, c store.Config, peer, secretFile string) (id int3
 	}
 
 	single := ledger.NodeID
-	ledger.NodeID = max(single, 1)
+	ledger.NodeID = cmp.Or(listed, max(single, 1))
 	if err := store.RemoveClusterFiles(c.FS, c.Dir); err != nil {
 		return 0, false, err
 	}
