@@ -62,7 +62,7 @@ func TestQuotasSurviveInitAndDetach(t *testing.T) {
 	const first = "a - - producer_byte_rate 1"
 	n := sampleInMemory(t)
 	n.serve(nil, func(x *tools) { x.must("quota", "set", "--user", "a", "producer_byte_rate=1") })
-	_, _, err := convert.Init(t.Context(), n.config(n.fs).Store, initPeer, "")
+	_, _, err := convert.Init(t.Context(), n.config(n.fs).Store, 0, initPeer, "")
 	ok(t, err)
 	n.serveFirst(func(x *tools) {
 		x.wantQuotas(first)

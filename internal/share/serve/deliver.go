@@ -9,6 +9,7 @@ import (
 	"sekali/batch"
 	"sekali/internal/clock"
 	"sekali/internal/share"
+	"sekali/internal/share/excerpt"
 	"sekali/plog"
 )
 
@@ -94,7 +95,7 @@ func (x *exchange) rest(ctx context.Context, p *part, began time.Duration, err e
 	}
 }
 
-// read fills Records with the batches of the offsets in Acquired. It takes out of Acquired, and returns, the offsets
+// read fills Records with the records at the offsets in Acquired. It takes out of Acquired, and returns, the offsets
 // that are proven to hold nothing to deliver and those that it could not read.
 func (p *part) read(ctx context.Context) (gaps, unread []share.Span, err error) {
 	unread, p.Acquired = p.Acquired, nil
@@ -117,10 +118,20 @@ func (p *part) read(ctx context.Context) (gaps, unread []share.Span, err error) 
 		return took
 	}
 
+	// cut sends only the granted records of a batch, and reports whether it could.
+	cut := func(from *excerpt.Source) (ok bool) {
+		if from != nil {
+			p.Records, ok = from.Append(p.Records, unread)
+		}
+		return ok && take(from.Last+1, &p.Acquired)
+	}
+
 	// Granted offsets before a batch hold nothing. The batch is sent if any of its own are granted.
 	add := func(v batch.View) bool {
 		take(v.BaseOffset(), &gaps)
-		if take(v.LastOffset()+1, &p.Acquired) {
+
+		wasCut := excerpt.Pays(v, unread) && cut(p.decoded(v))
+		if !wasCut && take(v.LastOffset()+1, &p.Acquired) {
 			p.Records = append(p.Records, v...)
 		}
 		return len(unread) > 0
@@ -128,6 +139,10 @@ func (p *part) read(ctx context.Context) (gaps, unread []share.Span, err error) 
 
 	// The first read is one batch. It tells about how many bytes an offset takes.
 	for perOffset := int64(0); len(unread) > 0; {
+		if p.led.Log.Leads() && cut(p.of.excerpts.Find(p.reading(), unread[0].First)) {
+			continue
+		}
+
 		in := plog.ReadIn{From: unread[0].First, BytesMax: int(min(perOffset*unread[0].Len(), outlineBytes)),
 			Committed: p.hint.committed, Verify: true} // a client would reject the records of a bad batch for good
 		p.Records = slices.Grow(p.Records, in.BytesMax)
@@ -140,4 +155,20 @@ func (p *part) read(ctx context.Context) (gaps, unread []share.Span, err error) 
 		perOffset = int64(size)/(next-in.From) + 1
 	}
 	return gaps, nil, nil
+}
+
+func (p *part) reading() excerpt.Reading {
+	return excerpt.Reading{Topic: p.Topic, Partition: p.Partition, Epoch: p.led.Epoch, Committed: p.hint.committed}
+}
+
+// decoded returns a batch as the source of excerpts, and keeps that for the next takes.
+func (p *part) decoded(v batch.View) *excerpt.Source {
+	known := p.of.excerpts.Find(p.reading(), v.BaseOffset())
+	if known != nil && known.Last == v.LastOffset() {
+		return known
+	}
+
+	source := excerpt.Decode(v)
+	p.of.excerpts.Keep(p.reading(), source)
+	return source
 }

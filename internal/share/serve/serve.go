@@ -14,6 +14,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/share"
+	"sekali/internal/share/excerpt"
 	"sekali/plog"
 )
 
@@ -128,7 +129,7 @@ type Response struct {
 type Result struct {
 	Key
 	Code, AckCode int16
-	Records       []byte // whole batches
+	Records       []byte // batches, or excerpts of them
 	Acquired      []share.Span
 	Incarnation   int64
 	Last          share.Last
@@ -139,6 +140,8 @@ type Leader struct {
 	c      Config
 	closed chan struct{}  // nobody waits for a coordinator any longer
 	ending sync.WaitGroup // sessions that have yet to give their records back
+
+	excerpts *excerpt.Cache
 
 	mu           sync.Mutex // also for sessions and cursors
 	closing      bool
@@ -152,7 +155,7 @@ type Leader struct {
 // New returns a leader without sessions.
 func New(c Config) *Leader {
 	return &Leader{c: c, closed: make(chan struct{}), sessions: map[sessionKey]*session{},
-		cursors: map[cursorKey]*cursor{}}
+		cursors: map[cursorKey]*cursor{}, excerpts: excerpt.NewCache(c.Clock)}
 }
 
 // Serve returns when the request's acknowledgements and grants are committed, or its wait is over. conn ends with the

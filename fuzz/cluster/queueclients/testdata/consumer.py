@@ -1,4 +1,4 @@
-"""consumer.py BOOTSTRAP DELIVERIES: acknowledges a record as its value says, and accepts it if it comes again."""
+"""consumer.py BOOTSTRAP DELIVERIES: acknowledges a record as a value in lower case says, and otherwise or later accepts it."""
 import sys
 
 from confluent_kafka import AcknowledgeType, ShareConsumer
@@ -11,7 +11,7 @@ with ShareConsumer(settings) as consumer:
         for record in consumer.poll(1):
             value, count = record.value().decode(), record.delivery_count()
             print(f"{value}:{count}")
-            consumer.acknowledge(record, AcknowledgeType[value.upper() if count == 1 else "ACCEPT"])
+            consumer.acknowledge(record, AcknowledgeType[value.upper() if count == 1 and value.islower() else "ACCEPT"])
             left -= 1
         for error in consumer.commit_sync().values():
             if error is not None:
