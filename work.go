@@ -95,7 +95,8 @@ func Postpone(delay time.Duration) error {
 }
 
 // Work runs fn for the records of a topic as a worker of a queue, several at once, and renews their locks meanwhile.
-// Any number of processes may do so. Like [DB.Take], it creates a missing queue. The result of fn decides:
+// Any number of processes may do so. Like [DB.Take], it creates a missing queue if the broker allows that.
+// Jobs that finish together share their requests, but none fails because of another. The result of fn decides:
 //
 //   - After nil, the record is accepted in one transaction with what fn gave to [Job.Append]. So the output of each
 //     record is stored exactly once, wherever workers or brokers die.

@@ -195,7 +195,7 @@ func TestRedriveOfFailedJobs(t *testing.T) {
 	})
 	var earlier []sekali.Letter
 	for _, count := range []int{2, 4} {
-		want := []sekali.Letter{{At: sekali.Position{Topic: "in", Offset: 1}, Count: count,
+		want := []sekali.Letter{{At: sekali.Position{Topic: "in", Offset: 1}, Count: count, Key: "k",
 			Reason: fmt.Sprint("failure ", count)}}
 		d.await("a letter", func() bool { return len(d.Records("dlq.q")) == count/2 })
 		d.awaitQueue("its commit", func(q sekali.QueueInfo) bool { return q.Letters == 1 })

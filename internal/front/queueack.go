@@ -95,16 +95,20 @@ func (c Caller) acknowledge(ctx context.Context, v Verdict, h *held) *Error {
 	return err
 }
 
-func (h *held) request(v Verdict, worker *string) *kmsg.ShareAcknowledgeRequest {
-	p := kmsg.ShareAcknowledgeRequestTopicPartition{Partition: h.Partition}
+// batches are the receipts as a request has them.
+func (h *held) batches(v Verdict) (all []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch) {
 	for _, s := range h.spans {
 		b := kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{
 			FirstOffset: s.First, LastOffset: s.Last, AcknowledgeTypes: []int8{int8(v.Ack)}}
 		fronttag.Lease{Incarnation: h.Incarnation, Count: s.Count}.Attach(&b.UnknownTags)
 		v.remark().Attach(&b.UnknownTags)
-		p.AcknowledgementBatches = append(p.AcknowledgementBatches, b)
+		all = append(all, b)
 	}
+	return all
+}
 
+func (h *held) request(v Verdict, worker *string) *kmsg.ShareAcknowledgeRequest {
+	p := kmsg.ShareAcknowledgeRequestTopicPartition{Partition: h.Partition, AcknowledgementBatches: h.batches(v)}
 	req := &kmsg.ShareAcknowledgeRequest{Version: 2, GroupID: &h.Group, MemberID: worker, IsRenewAck: v.Ack == Renew,
 		Topics: []kmsg.ShareAcknowledgeRequestTopic{
 			{TopicID: h.ID, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p}}}}

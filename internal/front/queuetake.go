@@ -47,6 +47,8 @@ type taking struct {
 	o     TakeOptions
 	to    *route // of the last attempt
 	got   Taken
+
+	accepts *held // go with the fetch; nil once the queue has confirmed them
 }
 
 // Take locks records of a topic for a worker of a queue: at least one, unless none is available within o.Wait. It
@@ -157,6 +159,7 @@ func (t *taking) fetch(ctx context.Context, l led) *Error {
 	req.BatchSize = req.MaxRecords
 	req.MaxBytes = int32(min(cmp.Or(t.o.MaxBytes, pageBytesDefault), math.MaxInt32))
 	fronttag.AttachLoad(&req.UnknownTags, int8(t.o.load()))
+	t.addAccepts(req)
 
 	got, err := t.send(ctx, l.addr, req, 0)
 	if err != nil {
@@ -187,6 +190,7 @@ func (t *taking) fetch(ctx context.Context, l led) *Error {
 					lease.Incarnation}, p)
 			}
 			t.got.noteLast(p)
+			t.noteAccepts(p)
 			err = cmp.Or(err, failed)
 		}
 	}

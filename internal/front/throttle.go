@@ -28,6 +28,16 @@ type throttles struct {
 	mu      sync.Mutex
 	version uint64 // of the quotas under which they were given
 	until   map[string][Reads + 1]time.Duration
+
+	muted time.Duration // of a remote client: when the last of its connections is read again
+}
+
+// MutedFor returns how long a request of a remote client may have to wait for a connection that a quota has muted.
+func (c Caller) MutedFor() time.Duration {
+	t := &c.c.throttles
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return max(t.muted-c.c.clk.Mono(), 0)
 }
 
 // Throttled returns how long the caller of a local client has to wait before a call of that class.
@@ -67,8 +77,12 @@ func (c Caller) noteThrottle(k *conn, resp kmsg.Response, version uint64) {
 
 	now, class := c.c.clk.Mono(), Other
 	ends := now + time.Duration(ms)*time.Millisecond
+
+	t := &c.c.throttles
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	if c.c.local == nil {
-		k.muted = ends
+		k.muted, t.muted = ends, max(t.muted, ends)
 		return
 	}
 
@@ -79,9 +93,6 @@ func (c Caller) noteThrottle(k *conn, resp kmsg.Response, version uint64) {
 		class = Reads
 	}
 
-	t := &c.c.throttles
-	t.mu.Lock()
-	defer t.mu.Unlock()
 	// Throttles of earlier quotas are void: a late one is ignored, and a newer version drops all.
 	switch {
 	case version < t.version:

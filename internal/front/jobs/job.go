@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"time"
 
 	"sekali/internal/clock"
 	"sekali/internal/front"
@@ -19,6 +20,9 @@ type job struct {
 	returned chan struct{}
 	outputs  []Output
 	failed   *failure
+
+	passesUntil time.Duration // if it finishes before then, its slot may pass to a successor
+	successor   *job
 }
 
 // run calls the user's function while it renews the record's lock, and reports the outcome. The function's context ends
@@ -26,7 +30,7 @@ type job struct {
 func (j *job) run() {
 	locked, unlock := context.WithCancelCause(j.reporting)
 	defer unlock(nil)
-	j.running.Go(func() { unlock(j.renew(locked)) })
+	defer j.keepLock(locked, unlock)()
 
 	working, interrupt := context.WithCancelCause(j.working)
 	defer interrupt(nil)
@@ -104,10 +108,27 @@ func (j *job) awaitReturn() {
 	}
 }
 
+// keepLock runs renew from the first renewal on, so that a short job needs no goroutine for it. The job calls the
+// result as it ends.
+func (j *job) keepLock(locked context.Context, unlock context.CancelCauseFunc) (end func()) {
+	granted := j.Clock.Mono()
+	j.running.Add(1)
+	first := j.Clock.AfterFunc(j.Lock/3, func() {
+		defer j.running.Done()
+		unlock(j.renew(locked, granted))
+	})
+
+	return func() {
+		if first.Stop() {
+			j.running.Done()
+		}
+	}
+}
+
 // renew keeps the lock until ctx ends, or returns why it is lost. Only the broker's word counts, since a lock may
 // outlast an outage. A queue that allows no renewals rejects them alike, so the job keeps the time that it was granted.
-func (j *job) renew(ctx context.Context) error {
-	for renewed := j.Clock.Mono(); clock.SleepUnless(j.Clock, j.Lock/3, ctx.Done()); {
+func (j *job) renew(ctx context.Context, renewed time.Duration) error {
+	for due := ctx.Err() == nil; due; due = clock.SleepUnless(j.Clock, j.Lock/3, ctx.Done()) {
 		switch err := j.Caller.Acknowledge(ctx, front.Renew, j.Receipt); {
 		case err == nil:
 			renewed = j.Clock.Mono()
@@ -122,6 +143,10 @@ func (j *job) renew(ctx context.Context) error {
 
 // finish commits the outcome of a job that has succeeded.
 func (j *job) finish(ctx context.Context, outputs []Output) {
+	if j.finishTogether() {
+		return
+	}
+
 	err := j.commit(ctx, outputs)
 	is := func(kind error) bool { return errors.Is(err, kind) }
 	switch {

@@ -3,6 +3,7 @@
 // One goroutine takes as many records as there are free slots. Each record gets a goroutine that runs the user's
 // function, and another that renews its lock. No transaction is open during the work, so a long job holds back no
 // reader. Afterwards one short transaction stores the output and claims the record; exactly-once rests on that claim.
+// Jobs that finish together share that transaction, or the request that accepts them (rounds.go).
 package jobs
 
 import (
@@ -77,6 +78,7 @@ type worker struct {
 	lastIn  *int32         // the partition in which a last delivery waits for this worker
 
 	queueBacksOff atomic.Bool
+	rounds        rounds
 
 	mu     sync.Mutex
 	idle   []*writer // the most recently used last, so that a quiet worker needs one transactional id
@@ -86,6 +88,7 @@ type worker struct {
 // Run works until ctx ends, or until an error that no retry can mend. It returns once all its jobs have.
 func Run(ctx context.Context, c Config) error {
 	w := &worker{Config: c, slots: make(chan struct{}, c.Jobs), warned: map[string]time.Duration{}}
+	w.rounds.latest = map[lane]*round{}
 	end := w.begin(ctx)
 	defer end()
 
@@ -182,28 +185,43 @@ func (w *worker) take() error {
 
 func (w *worker) busy() bool { return len(w.slots) > 0 }
 
-// start runs a job for each record.
+// start runs a job for each record, and then its successors in the same slot.
 func (w *worker) start(taken *front.Taken) error {
+	jobs, err := w.jobsOf(taken)
+	for _, j := range jobs {
+		if !taken.Last && taken.LastWaitsIn == nil { // otherwise the worker waits for its jobs to end
+			j.passesUntil = w.Clock.Mono() + inheritFor
+		}
+
+		w.slots <- struct{}{}
+		w.running.Go(func() {
+			defer func() { <-w.slots }()
+			for ; j != nil; j = j.successor {
+				j.run()
+			}
+		})
+	}
+	return err
+}
+
+// jobsOf returns a job for each record. With an error it has told the queue that they will not run.
+func (w *worker) jobsOf(taken *front.Taken) ([]*job, error) {
 	if err := w.taking.Err(); err != nil {
 		w.Caller.Unsend(taken.Receipts...)
-		return err
+		return nil, err
 	}
 
 	page, err := taken.Page(0, 0)
 	if err != nil {
 		w.Caller.Excuse(taken.Receipts...) // other records go on while these stay locked
-		return err
+		return nil, err
 	}
 
+	jobs := make([]*job, len(taken.Receipts))
 	for i, receipt := range taken.Receipts {
-		j := &job{worker: w, Delivery: Delivery{page.Records[i], receipt, taken.Lock}}
-		w.slots <- struct{}{}
-		w.running.Go(func() {
-			defer func() { <-w.slots }()
-			j.run()
-		})
+		jobs[i] = &job{worker: w, Delivery: Delivery{page.Records[i], receipt, taken.Lock}}
 	}
-	return nil
+	return jobs, nil
 }
 
 // retry repeats a call for as long as it fails through an outage, and ctx lasts.
@@ -229,7 +247,7 @@ func (w *worker) warn(msg string, args ...any) {
 	}
 }
 
-// writer is a transactional id, which one job at a time commits with.
+// writer is a transactional id, which one job or round at a time commits with.
 type writer struct {
 	*front.Writer // nil at first, and after a failure
 	id            string
