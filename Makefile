@@ -310,8 +310,14 @@ bench-oauth: build ## throughput with OAuth and the audit log against SCRAM with
 	$(GO) run ./bench/run oauth $(ARGS)
 
 .PHONY: bench-queue
-bench-queue: build ## share consumers beside Apache Kafka 4.4.0, claims, and memory; or ARGS='-rows claims'
+bench-queue: build ## jobs beside PostgreSQL and Redis, share consumers beside Kafka; or ARGS='-rows claims', JOBS='-rows plain-1'
+ifeq ($(ARGS),)
+	$(GO) build -C bench/peers -o ../../dist/bench-jobs ./jobs
+	dist/bench-jobs $(JOBS) || [ $$? = 1 ] # 1 is a missed target, which the page shows
+endif
+ifeq ($(JOBS),)
 	$(GO) run ./bench/run queue $(ARGS)
+endif
 
 .PHONY: bench-racks
 bench-racks: build ## reads from followers: the share of bytes from the own rack, and the delay beside the leader's

@@ -54,3 +54,39 @@ func memoryAtWork(ctx context.Context, node *suite.Brokers, topic string) (mib f
 	status, err := suite.Status(n.PID())
 	return float64(status.VmRSS) / (1 << 20), err
 }
+
+// idleOrdered is the memory of ordered queues without workers, on 64 partitions with a backlog. Each round creates
+// several, since the memory of a process grows in steps.
+func (b *bench) idleOrdered(ctx context.Context, node *suite.Brokers) (err error) {
+	const queues, records = 8, 1_200_000
+	s, err := connect(ctx, node)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+
+	err = s.EnsureTopic(ctx, input, 64, nil)
+	some := make([]sekali.Record, records/20)
+	for i := range some {
+		some[i].Key = fmt.Append(nil, i%640)
+	}
+	for n := 0; n < records && err == nil; n += len(some) {
+		_, err = s.Append(ctx, input, some...)
+	}
+
+	var mib []float64
+	for round := 0; round < b.Rounds && err == nil; round++ {
+		before, errBefore := suite.Status(node.Nodes[0].PID())
+		for i := 0; i < queues && err == nil; i++ {
+			_, err = s.newQueue(ctx, true)
+		}
+
+		after, errAfter := suite.Status(node.Nodes[0].PID())
+		err = errors.Join(err, errBefore, errAfter)
+		mib = append(mib, (float64(after.RssAnon)-float64(before.RssAnon))/queues/(1<<20))
+	}
+
+	result := goal.AtMost(10).Judge("an idle ordered queue on 64 partitions", "more resident, MiB", mib)
+	b.results = append(b.results, result)
+	return err
+}

@@ -37,7 +37,7 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 	b := bench{Options: suite.Options{Rounds: 5, Turn: 2 * time.Second, Warm: time.Minute, Page: "bench/results/queue.md"}}
 	b.Flags.IntVar(&b.backlog, "backlog", 4_000_000, "records that wait for the consumers")
 	b.Flags.IntVar(&b.delayed, "delayed", 1_000_000, "records that wait for their time")
-	names := []string{"consumers", "claims", "memory", "delays", "order", "blocked", "release"}
+	names := []string{"consumers", "claims", "memory", "delays", "order", "blocked", "idle", "release"}
 	if err := b.Parse("queue", args, names...); err != nil {
 		return false, err
 	}
@@ -46,7 +46,7 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 		return false, err
 	}
 	rows := []func(context.Context, *suite.Brokers) error{
-		b.consumers, b.claims, b.memory, b.delays, b.order, b.blockedKey, b.release,
+		b.consumers, b.claims, b.memory, b.delays, b.order, b.blockedKey, b.idleOrdered, b.release,
 	}
 	for i, measure := range rows {
 		if !chosen.MatchString(names[i]) {
@@ -74,7 +74,7 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 			"second, with one worker.\n", timedPerSec)
 		fmt.Fprintf(w, "Ordered queues have one partition, whose records have random keys, and one worker that takes %d at "+
 			"a time.\nThe records behind a blocked key alternate with finished ones. A job with an output commits one "+
-			"record in a transaction of its own.\n", perTransaction)
+			"record.\n", perTransaction)
 	})
 }
 

@@ -133,27 +133,23 @@ func (l *log) reread(want tally, over *atomic.Bool, read *atomic.Int64) error {
 
 // BenchmarkRead reads back what the loads of BenchmarkWrite store, from memory. A lent value is valid until the next
 // one, and an owned one is the reader's.
-func BenchmarkRead(b *testing.B) {
+func BenchmarkRead(b *testing.B) { readRows(b, 1) }
+
+// BenchmarkTenfold is BenchmarkRead with ten times the records, which no longer fit the cache that tidwall/wal keeps on
+// its heap.
+func BenchmarkTenfold(b *testing.B) { readRows(b, 10) }
+
+func readRows(b *testing.B, times int64) {
 	for _, row := range rows {
 		b.Run(row.String(), func(b *testing.B) {
 			logs := openLogs(b, chosen(b), forReading, row.size)
-			fill(b, logs, row.load, row.readBack)
+			fill(b, logs, row.load, times*row.readBack)
 			if lending := slices.DeleteFunc(slices.Clone(logs), (*log).onlyOwns); len(lending) > 0 {
 				b.Run("lent", func(b *testing.B) { readBack(b, lending, false) })
 			}
 			b.Run("owned", func(b *testing.B) { readBack(b, logs, true) })
 		})
 	}
-}
-
-// BenchmarkTenfold scans ten times the records of BenchmarkRead's row of the same name, so that their B/scan can be
-// compared.
-func BenchmarkTenfold(b *testing.B) {
-	b.Run(fmt.Sprint(bulk, "/lent"), func(b *testing.B) {
-		logs := openLogs(b, slices.DeleteFunc(chosen(b), side.onlyOwns), forReading, bulk.size)
-		fill(b, logs, bulk, 10*bulkRecords)
-		readBack(b, logs, false)
-	})
 }
 
 // onlyOwns reports whether the side has no read that lends.
