@@ -12,12 +12,20 @@ import (
 
 // EnsureQueue creates a queue for a topic, with the dead-letter topic dlq.QUEUE. Unless settings say otherwise, it
 // begins at the oldest record, and delivers each committed one up to 10 times, with a backoff that doubles from 5
-// seconds to 15 minutes. A queue that exists gets the given settings, and keeps its others and its progress.
-// Retention by time waits for the records that a new queue has not finished. Another topic than the queue's is
-// [ErrInvalid].
+// seconds to 15 minutes. Retention by time waits for the records that a new queue has not finished.
+//
+// A queue that exists gets the given settings, and keeps its others and its progress. If a worker has made it by naming
+// it, it also gets those of the defaults that it lacks. Another topic than the queue's is [ErrInvalid], and so is
+// another start than that worker has given it.
 func (db *DB) EnsureQueue(ctx context.Context, queue, topic string, settings map[string]string) error {
-	_, err := queueadmin.Ensure(ctx, db.caller, queue, topic, settings)
-	return err
+	if _, err := queueadmin.Ensure(ctx, db.caller, queue, topic, settings); err != nil {
+		return err
+	}
+
+	for _, warning := range queueadmin.OrderWarnings(ctx, db.caller, topic, settings) {
+		db.log.Warn("sekali: the topic can break the order of its queue", "queue", queue, "reason", warning)
+	}
+	return nil
 }
 
 // ConfigureQueue gives a queue these settings, such as errors.deadletterqueue.topic.name, and keeps its others. The
@@ -98,6 +106,12 @@ type Letter struct {
 	// AssumeSameTopic is for the caller to set, who thereby vouches that they are not. Without it, [DB.RedriveCopies]
 	// appends no such copy, and [DB.Dismiss] rejects a letter that is Unproven.
 	AssumeSameTopic bool
+
+	// Key has the first 512 bytes of the record's key. It is empty if the record has none, or cannot be read.
+	Key string
+
+	// Due is set if the record has not been given up, but backs off until then; see [LetterOptions.WithDelayed].
+	Due time.Time
 }
 
 // LetterOptions are the options of [DB.Letters]. The zero value chooses all that [DB.Redrive] can close.
@@ -111,11 +125,19 @@ type LetterOptions struct {
 	// WithGone also chooses the letters whose originals are gone, for [DB.RedriveCopies] or [DB.Dismiss], and the records
 	// that are parked for a malformed due time.
 	WithGone bool
+
+	// Key, unless it is empty, chooses the letters with exactly this key.
+	Key string
+
+	// WithDelayed also chooses the records that back off after a failure or a postponement, unless Reason is set.
+	// [DB.Redrive] ends their delay. [DB.Dismiss] finishes them, and is [ErrRejected] if one has ceased to back off.
+	WithDelayed bool
 }
 
-// Letters lists the records that are parked or have an open dead letter. It reads the whole dead-letter topic.
+// Letters lists the records that are parked or have an open dead letter.
 func (db *DB) Letters(ctx context.Context, queue string, o LetterOptions) ([]Letter, error) {
-	filter := queueadmin.Filter{Reason: o.Reason, Limit: o.Limit, Redrivable: !o.WithGone}
+	filter := queueadmin.Filter{Reason: o.Reason, Limit: o.Limit, Redrivable: !o.WithGone, Key: o.Key,
+		Delayed: o.WithDelayed}
 	plan, err := queueadmin.List(ctx, db.caller, queue, filter)
 	if err != nil {
 		return nil, err
@@ -124,7 +146,7 @@ func (db *DB) Letters(ctx context.Context, queue string, o LetterOptions) ([]Let
 	out := make([]Letter, len(plan.Letters))
 	for i, l := range plan.Letters {
 		out[i] = Letter{At: Position{l.Topic, l.Partition, l.Offset}, Count: l.Count, Reason: l.Reason, Gone: l.Gone,
-			Unproven: l.Unproven}
+			Unproven: l.Unproven, Key: string(l.Key), Due: dueTime(l.DueMs)}
 	}
 	return out, nil
 }

@@ -2,13 +2,14 @@ package sekali
 
 import (
 	"context"
+	"time"
 
 	"sekali/internal/front/queueadmin"
 )
 
 // Dismiss closes these letters for good, without a delivery, as when their work was done by hand. The dead-letter topic
 // keeps its records. The call is safe to repeat after any error, and after nil none of the letters is open. It
-// reads the dead-letter topics to see whether a letter needs [Letter.AssumeSameTopic], and closes none if one lacks it.
+// closes none if a letter needs [Letter.AssumeSameTopic] and lacks it.
 func (db *DB) Dismiss(ctx context.Context, queue string, letters ...Letter) error {
 	_, err := queueadmin.Dismiss(ctx, db.caller, queue, chosenLetters(letters))
 	return err
@@ -38,6 +39,17 @@ func chosenLetters(letters []Letter) []queueadmin.Letter {
 	for i, l := range letters {
 		chosen[i] = queueadmin.Letter{Topic: l.At.Topic, Partition: l.At.Partition, Offset: l.At.Offset, Count: l.Count,
 			Unproven: l.Unproven, AssumeSameTopic: l.AssumeSameTopic}
+		if !l.Due.IsZero() {
+			chosen[i].DueMs = l.Due.UnixMilli()
+		}
 	}
 	return chosen
+}
+
+// dueTime returns the zero time for 0.
+func dueTime(ms int64) time.Time {
+	if ms == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(ms)
 }

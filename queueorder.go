@@ -2,6 +2,7 @@ package sekali
 
 import (
 	"context"
+	"time"
 
 	"sekali/internal/front/queueadmin"
 )
@@ -11,6 +12,9 @@ type QueueOptions struct {
 	// Ordered delivers a record only when every earlier one of its partition with the same key is finished. A record that
 	// is with a worker, backs off or has an open dead letter holds up its own key and no other. Records with a nil key
 	// have no order. On a cluster it needs feature level 6.
+	//
+	// If the topic has several partitions, all its producers must hash keys as [DB.Append] does. The call logs a warning
+	// of that, and of a compacted topic.
 	Ordered bool
 
 	// PassLetters lets a key of an ordered queue go on behind its dead letter, without waiting for a redrive.
@@ -45,12 +49,19 @@ type WaitingKey struct {
 	// Stalls says that the queue reads no further in this partition because so many records wait, most of them for this
 	// key.
 	Stalls bool
+
+	// Count is that of the record's latest delivery, and Due when it returns if it is delayed. Reason is why that delivery
+	// has failed. It is empty if the caller may not read the topic, or the coordinator has restarted or moved since.
+	Count  int
+	Due    time.Time
+	Reason string
 }
 
 func waitingKeysOf(q *queueadmin.Queue) (all []WaitingKey) {
 	for _, k := range q.WaitingKeys {
 		at := Position{k.Topic, k.Partition, k.Offset}
-		all = append(all, WaitingKey{Key: k.Key, At: at, State: k.State, Behind: k.Behind, Stalls: k.Stalls})
+		all = append(all, WaitingKey{Key: k.Key, At: at, State: k.State, Behind: k.Behind, Stalls: k.Stalls,
+			Count: k.Count, Due: dueTime(k.DueMs), Reason: k.Reason})
 	}
 	return all
 }

@@ -52,6 +52,7 @@ func (s queueShard) Timers() *actor.Timers { return &s.timers }
 func (s queueShard) Taken(id string) bool  { return s.groups[id] != nil || s.flyingOf(id) }
 func (s queueShard) Admit(bytes int) bool  { return s.admit(bytes, false) }
 func (s queueShard) Hold(bytes int)        { s.heldBytes += bytes }
+func (s queueShard) BytesMax() int64       { return s.m.cfg.StateBytesMax }
 
 // Tight is false without a limit, since room is then the largest number.
 func (s queueShard) Tight() bool { return s.room(false) < s.m.cfg.StateBytesMax/4 }

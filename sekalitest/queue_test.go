@@ -299,7 +299,7 @@ func (d *desk) letters(n int) (all []string) {
 	for _, r := range d.Records("dlq.q") {
 		text := fmt.Sprintf("%d %s=%s", r.At.Partition, r.Key, r.Value)
 		for _, h := range r.Headers {
-			if h.Name != "__dlq.errors.topic.id" { // it is random
+			if h.Name != "__dlq.errors.topic.id" && h.Name != "__dlq.errors.incarnation" { // these are random
 				text += fmt.Sprintf(" %s=%s", strings.TrimPrefix(h.Name, "__dlq.errors"), h.Value)
 			}
 		}

@@ -40,7 +40,7 @@ type queueCreateCmd struct {
 	Letters   *string  `name:"dead-letter-topic" placeholder:"TOPIC" help:"dlq.QUEUE by default; empty for none."`
 	FromEnd   bool     `name:"from-end" help:"Leave out the records that the topic has now."`
 	Set       []string `name:"set" short:"c" sep:"none" placeholder:"NAME=VALUE" help:"Any setting; may be repeated."`
-	IfMissing bool     `name:"if-not-exists" help:"A queue that exists already is no error, and is left as it is."`
+	IfMissing bool     `name:"if-not-exists" help:"Accept a queue that is no weaker; complete one that a worker made."`
 }
 
 func (c *queueCreateCmd) settings() (map[string]string, error) {
@@ -83,29 +83,61 @@ func (c *queueCreateCmd) Run(io streams) (err error) {
 		switch exists, err := queueadmin.Exists(ctx, as, c.Name); {
 		case err != nil:
 			return err
-		case exists && c.IfMissing:
-			c.report(io, c.Name, "exists", "%s exists already\n", cell(c.Name))
-			return nil
 		case exists:
-			return fmt.Errorf("queue %s exists already; sekali group alter changes its settings", cell(c.Name))
+			return c.meetExisting(ctx, io, as, settings)
 		}
 
 		if _, err := queueadmin.Ensure(ctx, as, c.Name, c.Topic, settings); err != nil {
 			return err
 		}
 		c.report(io, c.Name, "created", "created queue %s for topic %s\n", cell(c.Name), cell(c.Topic))
-
-		settings, err = as.GroupSettings(ctx, c.Name)
-		if err != nil {
-			return err
-		}
-		warnOfMissingHold(io, c.Name, settings)
-
-		if c.JSON {
-			return nil
-		}
-		return printQueueSettings(io, settings)
+		return c.show(ctx, io, as)
 	})
+}
+
+// meetExisting is Run for a queue that exists. It succeeds only if that promises all that was asked for.
+func (c *queueCreateCmd) meetExisting(ctx context.Context, io streams, as front.Caller, asked map[string]string) error {
+	if !c.IfMissing {
+		return fmt.Errorf("queue %s exists already; sekali group alter changes its settings, and --if-not-exists "+
+			"completes a queue that a worker has made", cell(c.Name))
+	}
+
+	own, err := as.GroupSettings(ctx, c.Name)
+	if err != nil {
+		return err
+	}
+
+	if !queueadmin.MadeByWorker(own) {
+		differences, err := queueadmin.Compare(ctx, as, c.Name, c.Topic, own, asked)
+		if err == nil {
+			c.report(io, c.Name, "exists", "%s exists already\n", cell(c.Name))
+			printWarnings(io.err, append(differences, queueadmin.OrderWarnings(ctx, as, c.Topic, own)...))
+		}
+		return err
+	}
+
+	if _, err := queueadmin.Ensure(ctx, as, c.Name, c.Topic, asked); err != nil {
+		return err
+	}
+	c.report(io, c.Name, "exists", "%s exists already\n", cell(c.Name))
+	printWarnings(io.err, []string{"a worker had made the queue; it has all its settings now, but they did not apply to " +
+		"the records that it has delivered so far, and a stock consumer skips those from before its start"})
+	return c.show(ctx, io, as)
+}
+
+// show prints the settings that the queue has got, and what could weaken it.
+func (c *queueCreateCmd) show(ctx context.Context, io streams, as front.Caller) error {
+	settings, err := as.GroupSettings(ctx, c.Name)
+	if err != nil {
+		return err
+	}
+
+	warnOfMissingHold(io, c.Name, settings)
+	printWarnings(io.err, queueadmin.OrderWarnings(ctx, as, c.Topic, settings))
+	if c.JSON {
+		return nil
+	}
+	return printQueueSettings(io, settings)
 }
 
 // warnOfMissingHold is for a new queue, which lacks the setting only if its cluster cannot store that.

@@ -33,7 +33,7 @@ func TestQueueFromCreateToDelete(t *testing.T) {
 			}
 			ok(t, db.Close())
 			x.prints("consume t --queue q -e", "")
-			x.comesToShow(`REASON t 0 0 1 closed t 0 1 1 "\x1b[2Jfrozen"`, "queue", "redrive", "q")
+			x.comesToShow(`REASON KEY t 0 0 1 closed 1 t 0 1 1 "\x1b[2Jfrozen" 2`, "queue", "redrive", "q")
 			q := read[[]queueadmin.Queue](x, "queue", "describe", "q")[0]
 			if q.OldestMs <= 0 || q.Figures != (queueadmin.Figures{Depth: 1, Delayed: 1, Letters: 2, OldestMs: q.OldestMs}) {
 				t.Errorf("described %+v", q)
@@ -42,7 +42,7 @@ func TestQueueFromCreateToDelete(t *testing.T) {
 			webShows(t, b, `1 delayed Oldest record .*Dead letters 2 in dlq.q .* redrive`, "GET /console/group?id=q", "")
 
 			x.feeds("", exitOK, "queue redrive q --reason frozen --execute", "delivers 1 record again")
-			x.feeds("", exitOK, "queue redrive q -p 0 --offset 1 --execute", "nothing to redrive")
+			x.feeds("", exitFailed, "queue redrive q -p 0 --offset 1 --execute", "waits for its delivery")
 			x.prints("consume t --queue q -e", "b")
 			x.prints("consume t --queue other -e", "")
 			x.refused("--force", "queue", "delete", "q")
@@ -125,7 +125,6 @@ func TestQueueShowsItsLosses(t *testing.T) {
 	}
 	x.shows("none, so a rejected record is dropped problem records dropped without a dead letter: 1",
 		"queue", "describe", "q")
-	ok(t, db.EnsureQueue(ctx, "q", "t", nil))
 	x.shows("retention does not wait for unfinished records, since the queue lacks sekali.share.hold.enable=true",
 		"queue", "describe", "q")
 	x.shows("dropped 1, parked 1", "group", "describe", "q")

@@ -97,6 +97,9 @@ func printQueue(io streams, q *queueadmin.Queue) error {
 	if q.Ordered {
 		fmt.Fprintf(io.out, "order         by key, %d held behind their keys\n", q.Held)
 	}
+	if q.Claimed > 0 {
+		fmt.Fprintf(io.out, "claimed       %d accepted in transactions that have not committed yet\n", q.Claimed)
+	}
 	for _, text := range q.Problems {
 		fmt.Fprintln(io.out, "problem      ", printable(text))
 	}

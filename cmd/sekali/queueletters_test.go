@@ -81,7 +81,9 @@ func TestLetterWithoutATopicIDNeedsConsent(t *testing.T) {
 	letters := b.Records("dlq.q")
 	x.must(words("topic trim dlq.q --before end --execute")...)
 	for _, l := range letters {
-		l.Headers = slices.DeleteFunc(l.Headers, func(h sekali.Header) bool { return h.Name == "__dlq.errors.topic.id" })
+		l.Headers = slices.DeleteFunc(l.Headers, func(h sekali.Header) bool {
+			return h.Name == "__dlq.errors.topic.id" || h.Name == "__dlq.errors.incarnation"
+		})
 		_, err := db.Append(t.Context(), "dlq.q", l.Record)
 		ok(t, err)
 	}

@@ -31,11 +31,12 @@ func printWaitingKeys(io streams, keys []queueadmin.WaitingKey) error {
 			key = fmt.Sprintf("%.100q", string(k.Key))
 		}
 		rows = append(rows, []string{key, k.Topic, fmt.Sprint(k.Partition), strconv.FormatInt(k.Offset, 10), k.State,
-			strconv.FormatInt(k.Behind, 10)})
+			strconv.FormatInt(k.Behind, 10), strconv.Itoa(k.Count), orDash(k.Until()), orDash(k.Reason)})
 	}
 
 	fmt.Fprintln(io.out)
-	return printTable(io.out, []string{"WAITING KEY", "TOPIC", "PARTITION", "OFFSET", "STATE", "BEHIND"}, rows)
+	heads := []string{"WAITING KEY", "TOPIC", "PARTITION", "OFFSET", "STATE", "BEHIND", "DELIVERIES", "UNTIL", "REASON"}
+	return printTable(io.out, heads, rows)
 }
 
 // warnOfMovedKeys comes before a topic gets more partitions. On a terminal it asks.

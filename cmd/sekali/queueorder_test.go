@@ -26,7 +26,7 @@ func TestOrderedQueueWaitsForALetter(t *testing.T) {
 			db := x.connect()
 			ok(t, db.Reject(t.Context(), takeOne(t, db).Receipt))
 			x.prints("consume t --queue q -e", "other")
-			x.comesToShow(`BEHIND "ann" t 0 0 letter 2`, "queue", "describe", "q")
+			x.comesToShow(`REASON "ann" t 0 0 letter 2 1 - -`, "queue", "describe", "q")
 			webShows(t, b, `"ordered":true.*"key":"ann","behind":2,"state":"letter"`, "GET /v1/queues/q", "")
 
 			q, err := db.DescribeQueue(t.Context(), "q")

@@ -6,106 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"sekali/internal/front"
 	"sekali/internal/front/queueadmin"
 )
-
-// lettersShown bounds the table of a plan.
-const lettersShown = 50
-
-// letterChoice is how redrive and dismiss choose among the open letters of a queue.
-type letterChoice struct {
-	Name       string  `arg:"" name:"queue"`
-	Reason     *string `name:"reason" placeholder:"TEXT" help:"Only letters whose reason contains this."`
-	Topic      *string `name:"topic" short:"t" help:"Only originals in this topic."`
-	Partitions []int32 `name:"partition" short:"p" help:"Only originals in this partition; may be repeated."`
-	Offsets    []int64 `name:"offset" help:"Only the original at this offset of --partition; may be repeated."`
-	Count      *int    `name:"count" short:"n" help:"Only so many."`
-	Same       bool    `name:"assume-same-topic" help:"Vouch that no unproven letter is of a deleted topic of that name."`
-	JSON       bool    `name:"json" help:"JSON with every letter, instead of a table."`
-}
-
-// check rejects an empty filter, as from a variable that is not set, which would choose every letter.
-func (c *letterChoice) check() error {
-	emptyReason := c.Reason != nil && *c.Reason == ""
-	emptyTopic := c.Topic != nil && *c.Topic == ""
-	emptyPartitions := c.Partitions != nil && len(c.Partitions) == 0
-	emptyOffsets := c.Offsets != nil && len(c.Offsets) == 0
-
-	switch {
-	case emptyReason, emptyTopic, emptyPartitions, emptyOffsets:
-		return errors.New("a filter is empty; leave it out to choose all letters")
-	case len(c.Offsets) > 0 && len(c.Partitions) != 1:
-		return errors.New("--offset needs one --partition")
-	case c.Count != nil && *c.Count < 1:
-		return errors.New("--count must be at least 1")
-	}
-	return nil
-}
-
-func (c *letterChoice) leavesOut(l queueadmin.Letter) bool {
-	otherTopic := c.Topic != nil && l.Topic != *c.Topic
-	otherPartition := c.Partitions != nil && !slices.Contains(c.Partitions, l.Partition)
-	otherOffset := c.Offsets != nil && !slices.Contains(c.Offsets, l.Offset)
-	return otherTopic || otherPartition || otherOffset
-}
-
-// plan lists the letters that the filters choose, but for --count.
-func (c *letterChoice) plan(ctx context.Context, as front.Caller) (*queueadmin.Plan, error) {
-	plan, err := queueadmin.List(ctx, as, c.Name, queueadmin.Filter{Reason: textOf(c.Reason)})
-	if err == nil {
-		plan.Letters = slices.DeleteFunc(plan.Letters, c.leavesOut)
-	}
-	return plan, err
-}
-
-// limit applies --count.
-func (c *letterChoice) limit(plan *queueadmin.Plan) {
-	if c.Count != nil && len(plan.Letters) > *c.Count {
-		plan.Letters = plan.Letters[:*c.Count]
-		plan.More = true
-	}
-}
-
-func (c *letterChoice) print(io streams, plan *queueadmin.Plan) error {
-	if c.JSON {
-		return printJSON(io.out, plan)
-	}
-
-	var rows [][]string
-	for _, l := range plan.Letters[:min(len(plan.Letters), lettersShown)] {
-		if l.Parked {
-			l.Reason = strings.TrimSpace("(parked) " + l.Reason)
-		}
-		if l.Gone {
-			l.Reason = strings.TrimSpace("(original gone) " + l.Reason)
-		}
-		rows = append(rows, []string{l.Topic, fmt.Sprint(l.Partition), known(l.Offset), fmt.Sprint(l.Count), l.Reason})
-	}
-	err := printTable(io.out, []string{"TOPIC", "PARTITION", "OFFSET", "DELIVERIES", "REASON"}, rows)
-
-	unproven := 0
-	for _, l := range plan.Letters {
-		if l.Unproven {
-			unproven++
-		}
-	}
-
-	note := func(n int, text string) {
-		if n > 0 {
-			fmt.Fprintf(io.err, "%s: %d\n", text, n)
-		}
-	}
-	note(len(plan.Letters)-len(rows), "Further records, which --json lists")
-	note(unproven, "Letters from below feature level 6, whose reasons may be those of a deleted topic with the same "+
-		"name, and which --json marks as unproven")
-	note(plan.Closed+plan.Expired,
-		"Letters left out because they were redriven or dismissed, are older than a reset, their topic or feature level 5, "+
-			"or lost their originals under 0.4.0")
-	return err
-}
 
 type queueRedriveCmd struct {
 	clientFlags
@@ -126,31 +30,30 @@ func (c *queueRedriveCmd) Validate() error {
 // Run shows the chosen letters, and with --execute redrives them.
 func (c *queueRedriveCmd) Run(io streams) error {
 	return c.withCaller(func(ctx context.Context, as front.Caller) error {
-		plan, err := c.plan(ctx, as)
-		if err != nil {
-			return err
-		}
-
-		for i := range plan.Letters {
-			plan.Letters[i].IgnoreTime = c.Early || len(c.Offsets) > 0
-			plan.Letters[i].AssumeSameTopic = c.Same
-		}
-
-		// Letters that stay open come last, so that --count does not choose the same ones again and again.
-		slices.SortStableFunc(plan.Letters, func(a, b queueadmin.Letter) int {
-			return cmp.Compare(c.obstacleTo(a), c.obstacleTo(b))
-		})
-		c.limit(plan)
-
-		if err := c.print(io, plan); err != nil {
-			return err
-		}
-		if len(plan.Letters) == 0 {
-			fmt.Fprintln(io.err, "There is nothing to redrive.")
-			return nil
-		}
-		return c.redrive(ctx, io, as, plan)
+		return c.apply(ctx, as, func(plan *queueadmin.Plan) error { return c.carryOut(ctx, io, as, plan) })
 	})
+}
+
+func (c *queueRedriveCmd) carryOut(ctx context.Context, io streams, as front.Caller, plan *queueadmin.Plan) error {
+	for i := range plan.Letters {
+		plan.Letters[i].IgnoreTime = c.Early || len(c.Offsets) > 0
+		plan.Letters[i].AssumeSameTopic = c.Same
+	}
+
+	// Letters that stay open come last, so that --count does not choose the same ones again and again.
+	slices.SortStableFunc(plan.Letters, func(a, b queueadmin.Letter) int {
+		return cmp.Compare(c.obstacleTo(a), c.obstacleTo(b))
+	})
+	c.limit(plan)
+
+	if err := c.print(io, plan); err != nil {
+		return err
+	}
+	if len(plan.Letters) == 0 {
+		fmt.Fprintln(io.err, "There is nothing to redrive.")
+		return nil
+	}
+	return c.redrive(ctx, io, as, plan)
 }
 
 // obstacle is why a redrive leaves a chosen letter open.
@@ -283,41 +186,61 @@ func (c *queueDismissCmd) Validate() error { return c.check() }
 // Run shows the chosen letters, and with --execute dismisses them.
 func (c *queueDismissCmd) Run(io streams) error {
 	return c.withCaller(func(ctx context.Context, as front.Caller) error {
-		plan, err := c.plan(ctx, as)
-		if err != nil {
-			return err
-		}
-
-		c.limit(plan)
-		if err := c.print(io, plan); err != nil {
-			return err
-		}
-
-		// Only a choice by reason depends on what the dead-letter topic has.
-		assumed := c.Same || c.Reason == nil
-		var doubtful []queueadmin.Letter
-		for i, l := range plan.Letters {
-			plan.Letters[i].AssumeSameTopic = assumed
-			if l.Unproven && !assumed {
-				doubtful = append(doubtful, l)
-			}
-		}
-
-		records := counted(len(plan.Letters), "record", "records")
-		switch {
-		case len(plan.Letters) == 0:
-			fmt.Fprintln(io.err, "There is nothing to dismiss.")
-		case len(doubtful) > 0:
-			return fmt.Errorf("--reason has chosen %s; %s", counted(len(doubtful), "unproven letter", "unproven letters"),
-				queueadmin.UnprovenAdvice(doubtful, "--assume-same-topic"))
-		case !c.Execute:
-			fmt.Fprintf(io.err, "Nothing was changed; to give up %s for good, add --execute.\n", records)
-		default:
-			if n, err := queueadmin.Dismiss(ctx, as, c.Name, plan.Letters); err != nil {
-				return fmt.Errorf("%w; at least %d of %s were dismissed, and a new plan shows the rest", err, n, records)
-			}
-			fmt.Fprintf(io.err, "Queue %s has dismissed %s.\n", cell(c.Name), records)
-		}
-		return nil
+		return c.apply(ctx, as, func(plan *queueadmin.Plan) error {
+			spared := c.spare(plan)
+			return errors.Join(c.carryOut(ctx, io, as, plan), spared)
+		})
 	})
+}
+
+// spare takes the records that back off out of a plan that has only their key to go by, and returns why. A key goes on
+// once its letter is closed, so a repeated command would otherwise dismiss the next payment after its first failure.
+func (c *queueDismissCmd) spare(plan *queueadmin.Plan) error {
+	backsOff := func(l queueadmin.Letter) bool { return l.DueMs != 0 }
+	i := slices.IndexFunc(plan.Letters, backsOff)
+	if i < 0 || c.Delayed || c.Offsets != nil {
+		return nil
+	}
+
+	l := plan.Letters[i]
+	plan.Letters = slices.DeleteFunc(plan.Letters, backsOff)
+	return fmt.Errorf("a record of the key has no letter, and comes again at %s; if it must never be done, name it with "+
+		"--partition %d --offset %d", queueadmin.TimeText(l.DueMs), l.Partition, l.Offset)
+}
+
+func (c *queueDismissCmd) carryOut(ctx context.Context, io streams, as front.Caller, plan *queueadmin.Plan) error {
+	c.limit(plan)
+	if err := c.print(io, plan); err != nil {
+		return err
+	}
+
+	var doubtful []queueadmin.Letter
+	for i, l := range plan.Letters {
+		// Only a choice by reason, or by the key of an original that is gone, depends on the dead-letter topic.
+		byCopy := c.Reason != nil || (c.Key != nil && l.Gone)
+		assumed := c.Same || !byCopy
+
+		plan.Letters[i].AssumeSameTopic = assumed
+		if l.Unproven && !assumed {
+			doubtful = append(doubtful, l)
+		}
+	}
+
+	records := counted(len(plan.Letters), "record", "records")
+	switch {
+	case len(plan.Letters) == 0:
+		fmt.Fprintln(io.err, "There is nothing to dismiss.")
+	case len(doubtful) > 0:
+		return fmt.Errorf("--key or --reason has chosen %s; %s",
+			counted(len(doubtful), "unproven letter", "unproven letters"),
+			queueadmin.UnprovenAdvice(doubtful, "--assume-same-topic"))
+	case !c.Execute:
+		fmt.Fprintf(io.err, "Nothing was changed; to give up %s for good, add --execute.\n", records)
+	default:
+		if n, err := queueadmin.Dismiss(ctx, as, c.Name, plan.Letters); err != nil {
+			return fmt.Errorf("%w; at least %d of %s were dismissed, and a new plan shows the rest", err, n, records)
+		}
+		fmt.Fprintf(io.err, "Queue %s has dismissed %s.\n", cell(c.Name), records)
+	}
+	return nil
 }

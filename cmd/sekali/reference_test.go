@@ -50,6 +50,13 @@ func connectionFlags(t *testing.T) []string {
 type commandsPage struct {
 	strings.Builder
 	connection []string
+	earlier    []commandFlags
+}
+
+// commandFlags are the rows in the table of one command.
+type commandFlags struct {
+	name string
+	rows []string
 }
 
 func (p *commandsPage) write(root *kong.Node) {
@@ -94,19 +101,42 @@ func (p *commandsPage) usage(name string, n *kong.Node) {
 			rows = append(rows, valueRow(arg.Summary(), arg))
 		}
 	}
-	fmt.Fprintf(p, "\n    %s\n", strings.Join(words, " "))
 
 	flags := flagRows(n)
 	own := slices.DeleteFunc(slices.Clone(flags), func(row string) bool { return slices.Contains(p.connection, row) })
-	connects := len(flags)-len(own) == len(p.connection)
-	if connects {
+	if len(flags)-len(own) == len(p.connection) {
 		flags = own
+		words = append(words, "[connection flags]")
 	}
+	fmt.Fprintf(p, "\n    %s\n", strings.Join(words, " "))
 
-	p.table("argument or flag", append(rows, flags...))
-	if connects {
-		p.WriteString("\nIt takes the [connection flags](#connection-flags).\n")
+	shared := p.sharedWithEarlier(flags)
+	flags = slices.DeleteFunc(flags, func(row string) bool { return slices.Contains(shared.rows, row) })
+	p.earlier = append(p.earlier, commandFlags{name, flags})
+
+	if len(shared.rows) > 0 {
+		var names []string
+		for _, row := range shared.rows {
+			names = append(names, "`"+flagInRow.FindString(row)+"`")
+		}
+		fmt.Fprintf(p, "\nAs for [%s](#%s): %s.\n", shared.name, strings.ReplaceAll(shared.name, " ", "-"),
+			strings.Join(names, ", "))
 	}
+	p.table("argument or flag", append(rows, flags...))
+}
+
+var flagInRow = regexp.MustCompile("--[^ `]+")
+
+// sharedWithEarlier finds the earlier command that explains most of some flags, and returns those. A single flag is
+// not worth a link.
+func (p *commandsPage) sharedWithEarlier(flags []string) (most commandFlags) {
+	for _, other := range p.earlier {
+		both := slices.DeleteFunc(slices.Clone(flags), func(row string) bool { return !slices.Contains(other.rows, row) })
+		if len(both) > max(len(most.rows), 1) {
+			most = commandFlags{other.name, both}
+		}
+	}
+	return most
 }
 
 func (p *commandsPage) table(first string, rows []string) {

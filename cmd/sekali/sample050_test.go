@@ -41,7 +41,7 @@ func (s sample050) fillOrdered() {
 func (s sample050) hasOrdered() {
 	t, x, db := s.t, s.tools(), s.tools().connect()
 	x.comesToShow("accounts 0 0 1 frozen", "queue", "redrive", "booking")
-	x.prints("queue redrive booking", "TOPIC PARTITION OFFSET DELIVERIES REASON accounts 0 0 1 frozen")
+	x.prints("queue redrive booking", "TOPIC PARTITION OFFSET DELIVERIES REASON KEY accounts 0 0 1 frozen ann")
 	x.prints("consume dlq.booking -e", "deposit dismissed")
 	x.shows("sekali.share.hold.enable true", "queue", "describe", "booking")
 

@@ -114,6 +114,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.cfg.Groups.Settings, s.cfg.Groups.Holds = s.settings.OfGroup, s.settings.GroupHolds
 	s.cfg.Groups.Queues.Settings, s.cfg.Groups.Queues.Logger = s.settings.OfQueue, s.log
 	s.cfg.Groups.Queues.Spares, s.cfg.Groups.Queues.Doubts = s.settings.Spares(), s.settings.DoubtsReceipts
+	s.cfg.Groups.Queues.ForbidsCreation = s.settings.ForbidsNewQueues
 	core := corenode.Config{
 		Store: *c, Engine: s.engineConfig(), Pool: s.pool, Log: s.log, TuneStore: s.settings.Preload,
 		MetaOpened: s.metaOpened, StoreOpened: s.storeOpened, AfterTick: s.afterTick,

@@ -363,12 +363,16 @@ func TestQueueAgeCountsOnlyDueWork(t *testing.T) {
 	schedule(-2 * time.Hour)
 	wantAge(r.node, dueMetric, "q", 2*time.Hour)
 	wantGauge(r.node, usedMetric, "q", 0.2, 0.21)
+	schedule(time.Hour)
+	wantGauge(r.node, "sekali_queue_lag", "q", 3, 3)
+	wantGauge(r.node, "sekali_queue_due_records", "q", 1, 1)
 
 	receipt := take()
 	wantAge(r.node, dueMetric, "q", 2*time.Hour)
 	later := front.Verdict{Ack: front.Release, Delay: new(time.Hour)}
 	frontWant(t, "release", r.c.Settle(r.ctx, later, receipt), nil)
 	wantGauge(r.node, dueMetric, "q", 0, 0)
+	wantGauge(r.node, "sekali_queue_due_records", "q", 0, 0)
 
 	// A retry is due from the end of its delay, whatever its timestamp.
 	r.add(3 * time.Hour)

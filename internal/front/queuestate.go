@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/front/fronttag"
+	"sekali/internal/share"
 )
 
 // QueueMembers describes a queue and its members. If the name is not a queue's, the error is ErrNotFound.
@@ -78,7 +79,7 @@ func (c Caller) beginAt(ctx context.Context, l led, queue string, to *route) *Er
 	}
 
 	req := c.shareFetch(l, queue, to)
-	req.MemberID, req.ShareSessionEpoch = new("begin"), 0
+	req.MemberID, req.ShareSessionEpoch = new(share.CreatorID), 0
 	defer c.leave(ctx, l.addr, queue, req.MemberID)
 	got, err := c.sendWhileListed(ctx, l.addr, req, 0)
 	if err != nil {

@@ -170,6 +170,10 @@ func (t *taking) fetch(ctx context.Context, l led) *Error {
 	t.got.Lock = time.Duration(resp.AcquisitionLockTimeoutMillis) * time.Millisecond
 	switch resp.ErrorCode {
 	case kerr.UnknownMemberID.Code:
+		if req.ShareSessionEpoch != share.WorkerResumes {
+			return errorf(ErrNotFound, "there is no queue %.300q, and %s is false; check the name, or run sekali queue "+
+				"create", t.group, share.AutoCreateSetting)
+		}
 		return queueForgotten(t.group, t.to.Name)
 	case kerr.InvalidTopicException.Code:
 		return errorf(ErrInvalid, "queue %.300q was created for another topic than %q; if it is to read both, "+

@@ -20,8 +20,8 @@ type queueCollector struct {
 
 	clk clock.Clock
 
-	count, lag, dueAge, records *series.Desc
-	figures                     []*series.Desc // as queueFigures
+	count, lag, due, dueAge, records *series.Desc
+	figures                          []*series.Desc // as queueFigures
 }
 
 // queueFigures are shown for the same queues as the lag.
@@ -66,6 +66,8 @@ func (m *Metrics) WatchQueues(q *queues.Service, u *unread.Watcher, clk clock.Cl
 		count: series.NewDesc("sekali_queues", "Queues, which are share groups."),
 		lag: series.NewDesc("sekali_queue_lag",
 			"Offsets below the high watermark that are not done, for the 500 queues with the most.", "group"),
+		due: series.NewDesc("sekali_queue_due_records", "Records that workers have or could get now. "+
+			"Delayed and parked records do not count; for the 500 queues with the most.", "group"),
 		dueAge: series.NewDesc("sekali_queue_due_age_seconds", "For how long a queue's oldest due record has been due. "+
 			"Delayed and parked records do not count; for the 500 queues with the oldest.", "group"),
 		records: series.NewDesc("sekali_queue_records", "Records that queues have delivered and that are not done.", "state"),
@@ -131,9 +133,10 @@ func (c *queueCollector) Collect(out series.Sink) {
 		shown = append(shown, byID[f.id])
 	}
 
-	// Both may wait for a second, and a scrape has no time for one after the other.
+	// Each may wait for a second, and a scrape has no time for one after the other.
 	var dating sync.WaitGroup
 	dating.Go(func() { measured.Date(context.Background()) })
+	dating.Go(func() { measured.CountDue(context.Background()) })
 	c.queues.Date(context.Background(), shown...)
 	dating.Wait()
 
@@ -141,11 +144,13 @@ func (c *queueCollector) Collect(out series.Sink) {
 		c.showFigures(out, q)
 	}
 
-	var ages, used []figure
+	var due, ages, used []figure
 	for i, b := range measured.Backlogs {
+		due = append(due, figure{all[i].Group, float64(measured.Due[i])})
 		ages = append(ages, figure{all[i].Group, b.Age.Seconds()})
 		used = append(used, figure{all[i].Group, b.Used})
 	}
+	showLargest(out, c.due, due)
 	showLargest(out, c.dueAge, ages)
 	showLargest(out, retentionUsed, used)
 }

@@ -81,6 +81,8 @@ func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) er
 // remark notes what a worker says of a delivery that it gives back. For a claimed record that takes effect only if the
 // transaction aborts (Q4).
 func (p *Partition) remark(r *run, a *Ack, set *Settings) {
+	p.reasons.note(r.Span, a.Reason)
+
 	was := r.status
 	switch a.Type {
 	case Reject:

@@ -25,6 +25,9 @@ type Worker struct {
 	Leaves             bool // it closes
 }
 
+// CreatorID is the Worker.ID of the fetch with which sekali queue create makes a queue.
+const CreatorID = "begin"
+
 // A request without a session has these in place of a session's epoch, or else 0.
 const (
 	WorkerResumes = 1
@@ -124,8 +127,8 @@ const (
 // Reply is the response to a Call. All that it reports is committed (Q1).
 type Reply struct {
 	// Code is a coordinator's error, GROUP_ID_NOT_FOUND for a group of another type, UNKNOWN_MEMBER_ID if a worker
-	// resumes what was deleted, or INVALID_TOPIC_EXCEPTION if it asks for another topic than the queue's. Then Parts do
-	// not count, nothing was acquired, and the acknowledgements may or may not apply.
+	// resumes what was deleted or may not create it, or INVALID_TOPIC_EXCEPTION if it asks for another topic than the
+	// queue's. Then Parts do not count, nothing was acquired, and the acknowledgements may or may not apply.
 	Code      int16
 	LockMs    int32
 	Committed bool        // the group's isolation level

@@ -101,7 +101,7 @@ func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants
 			}
 		}
 
-		// A batch is sent whole. Unless the budget is Exact, the rest of one that is begun may exceed budget and window.
+		// A batch counts whole. Unless the budget is Exact, the rest of one that is begun may exceed budget and window.
 		begun := s.First <= paid
 		rounding := begun && !b.Exact
 		last := set.isLast(&s, b.Load)
@@ -172,6 +172,7 @@ func (p *Partition) crowded(set *Settings) bool {
 // acquire locks a span for its next delivery, and returns the receipts. The lock has no end until Deliver.
 func (p *Partition) acquire(s Span, session bool) Span {
 	s.Count++
+	p.reasons.forget(s)
 	p.extend(s.Last + 1)
 	p.runs.edit(s, func(r *run) {
 		p.set(r, acquired)

@@ -39,27 +39,48 @@ func (p *Partition) Redrive(chosen []Span, dry bool, set *Settings) (found []Wai
 	}
 
 	found = p.givenUp(chosen, set, func(r *run) bool { return r.claims == 0 && !r.waiting().Gone() })
+	p.order.redriven(p.deliverAgain(found, set))
+	return found
+}
 
+// deliverAgain makes records available with a new allowance of deliveries, and returns their runs.
+func (p *Partition) deliverAgain(found []Waiting, set *Settings) runs {
 	// The time must lie after that of every record that has left the shelf, or the shelf could not take these.
 	due := max(set.Wall, p.shelf.takenDue+1)
-	again := p.replace(found, func(w Waiting) Waiting { return Waiting{w.Span, due, w.Count} })
-	p.order.redriven(again)
-	return found
+	return p.replace(found, func(w Waiting) Waiting { return Waiting{w.Span, due, w.Count} })
 }
 
 // Dismiss is Redrive, but makes the records done. They do not count as dropped, since someone has seen to them.
 func (p *Partition) Dismiss(chosen []Span, set *Settings) (found []Waiting) {
 	found = p.givenUp(chosen, set, func(r *run) bool { return r.claims == 0 })
+	p.dismiss(found)
+	return found
+}
+
+func (p *Partition) dismiss(found []Waiting) {
 	p.replace(found, func(w Waiting) Waiting { return w }) // gives each span a run in one pass
 	for _, w := range found {
 		p.runs.edit(w.Span, func(r *run) { p.set(r, done) })
+		p.reasons.forget(w.Span)
 	}
-	return found
 }
 
 // givenUp returns the chosen records that are lettered, parked or kept, and that fit. One that rests only because the
 // disk is full has deliveries left, and must not be offered for a dismissal.
-func (p *Partition) givenUp(chosen []Span, set *Settings, fits func(*run) bool) (found []Waiting) {
+func (p *Partition) givenUp(chosen []Span, set *Settings, fits func(*run) bool) []Waiting {
+	found := p.choose(chosen, func(r *run) bool {
+		isKept := r.rests() && set.keeps() && r.tries() >= set.DeliveryLimit
+		return (r.due >= Parked || isKept) && fits(r)
+	})
+
+	for i := range found {
+		found[i].Due = max(found[i].Due, Parked)
+	}
+	return found
+}
+
+// choose returns the chosen records that fit, in at most RedriveMax spans.
+func (p *Partition) choose(chosen []Span, fits func(*run) bool) (found []Waiting) {
 	if len(chosen) == 0 {
 		return nil
 	}
@@ -68,12 +89,10 @@ func (p *Partition) givenUp(chosen []Span, set *Settings, fits func(*run) bool) 
 	for _, s := range chosen {
 		some, _ := all.overlapping(s)
 		for _, r := range some {
-			isKept := r.rests() && set.keeps() && r.tries() >= set.DeliveryLimit
-			isGivenUp := r.due >= Parked || isKept
 			isChosen := s.Count == 0 || s.Count == r.Count
-			if isGivenUp && isChosen && fits(&r) && len(found) < RedriveMax {
+			if isChosen && fits(&r) && len(found) < RedriveMax {
 				part := Span{max(r.First, s.First), min(r.Last, s.Last), r.Count}
-				found = append(found, Waiting{part, max(r.due, Parked), r.base})
+				found = append(found, Waiting{part, r.due, r.base})
 			}
 		}
 	}
@@ -85,7 +104,7 @@ func (p *Partition) withShelf(spans []Span) runs {
 	return p.runs.overlaid(p.shelf.runs(Span{First: spans[0].First, Last: spans[len(spans)-1].Last}))
 }
 
-// replace gives the records that givenUp has found a new state, and returns their runs.
+// replace gives the records that choose has found a new state, and returns their runs.
 func (p *Partition) replace(found []Waiting, with func(Waiting) Waiting) runs {
 	top := make(runs, len(found))
 	for i, w := range found {

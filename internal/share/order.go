@@ -21,8 +21,8 @@ import (
 // LookAhead is how many records of a partition may wait behind their keys before the queue reads no further.
 const LookAhead = 1 << 17
 
-// tightLookAhead takes its place while the node is short of memory for groups. Otherwise a backlog with few keys, in
-// some dozens of partitions, would leave no room for any other group.
+// tightLookAhead takes its place while the node is short of memory for keys or for groups. Otherwise a backlog with few
+// keys, in some dozens of partitions, would take gigabytes.
 const tightLookAhead = 1 << 10
 
 // KeyHash stands for a record's key. Two keys with the same hash share a line, which only makes them wait longer.
@@ -43,6 +43,17 @@ type RecordKey struct {
 	Offset int64
 	Key    KeyHash
 }
+
+// SplitKey is a record whose key an ordered queue has also met in another partition.
+type SplitKey struct {
+	Offset         int64
+	OtherPartition int32
+	OtherOffset    int64
+}
+
+// PartitionerAdvice is the remedy for a SplitKey.
+const PartitionerAdvice = "all producers must hash keys with murmur2, as Java, franz-go and sekali do; librdkafka " +
+	"(Python, .NET, kcat) needs partitioner=murmur2_random, and docs/queue-reference.md names what other clients need"
 
 // LettersHold reports whether a record that was given up holds its key until it is redriven or dismissed.
 func (s *Settings) LettersHold() bool { return s.Ordered && !s.PassLetters }

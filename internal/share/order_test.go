@@ -212,6 +212,8 @@ func (m *keyedModel) advance(at int64) {
 	case r.due == Lettered && r.state == available && choice < 2:
 		m.p.Redrive(m.receipt(at), false, &m.set)
 		r.due = max(m.set.Wall, m.p.runs.at(at).due)
+	case r.state == available && m.set.Wall < r.due && r.due < Parked && choice < 2:
+		m.endBackoff(at, choice == 0)
 	case r.state != acquired:
 	case choice < 3:
 		m.accept(at)
@@ -225,6 +227,23 @@ func (m *keyedModel) advance(at int64) {
 	default:
 		m.acknowledge(at, Reject, Remark{})
 		r.state = rejected
+	}
+}
+
+// endBackoff dismisses a record that backs off, or makes it due.
+func (m *keyedModel) endBackoff(at int64, dismiss bool) {
+	end := m.p.EndBackoff
+	if dismiss {
+		end = m.p.DismissBackingOff
+	}
+	if found := end(m.receipt(at), &m.set); len(found) != 1 {
+		m.Fatalf("offset %d does not back off: %+v", at, m.log[at])
+	}
+
+	if r := &m.log[at]; dismiss {
+		r.state = done
+	} else {
+		r.due = m.p.runs.at(at).due
 	}
 }
 
@@ -248,8 +267,10 @@ func (m *keyedModel) step() {
 				m.advance(int64(at))
 			}
 		}
-	case n < 90:
+	case n < 88:
 		m.set.Wall += m.Int64N(100)
+	case n < 90:
+		m.p.DropCache()
 	case n < 94:
 		m.load()
 	case n < 96:
@@ -342,10 +363,10 @@ func TestOrderLooksPastWaitingKeysUpToItsLimit(t *testing.T) {
 	if others < LookAhead || others > LookAhead+10_000 || !at.Stalled || at.Start != 0 {
 		t.Fatalf("%d other records were delivered, with the progress %+v", others, at)
 	}
-	if want := []WaitingKey{{0, at.Held, HolderLocked}}; !slices.Equal(at.WaitingKeys, want) {
+	if want := []WaitingKey{{RecordState{State: HolderLocked, Count: 1}, at.Held}}; !slices.Equal(at.WaitingKeys, want) {
 		t.Errorf("the waiting keys are %v, want %v", at.WaitingKeys, want)
 	}
-	if size := len((&State{Partition: m.p}).Encode()); size > 4096 || m.p.Weight() > 32<<20 {
+	if size := len((&State{Partition: m.p}).Encode()); size > 4096 || m.p.Weight()+m.p.CacheWeight() > 32<<20 {
 		t.Errorf("the state has %d bytes, and takes %d", size, m.p.Weight())
 	}
 

@@ -38,6 +38,7 @@ type Partition struct {
 	held          held
 	order         *order // nil: the queue is not ordered, or has had no fetch from this log
 	strayReceipts Span   // covers the receipts of sessions whose lock has ended in a release
+	reasons       reasons
 	outline       []Batch
 	times         []Waiting // the Times of the outlines
 	dropped       int64     // Progress.Dropped
@@ -124,7 +125,7 @@ func (p *Partition) Epoch() int32 { return p.epoch }
 
 // Weight is about how many bytes the state takes.
 func (p *Partition) Weight() int {
-	return 512 + 72*cap(p.runs) + 24*cap(p.outline) + 40*cap(p.times) + p.shelf.bytes + p.held.weight() + p.order.weight()
+	return 512 + 72*cap(p.runs) + 24*cap(p.outline) + 40*cap(p.times) + p.shelf.bytes + p.held.weight()
 }
 
 // extend gives a run to the undelivered offsets below end.
@@ -270,7 +271,7 @@ func (p *Partition) Beyond(end int64) bool { return p.end > end }
 // voids all receipts. Nothing may be staged.
 func (p *Partition) Forget(end, incarnation int64) {
 	p.unshelve()
-	p.unlearn()
+	p.DropCache()
 	p.held.remove(Span{First: end, Last: OffsetMax - 1})
 
 	keep := p.runs.split(end)

@@ -15,3 +15,6 @@ const (
 	PausedSetting      = feature.PausedSetting
 	TopicSetting       = feature.TopicSetting
 )
+
+// AutoCreateSetting is the setting of a node that lets workers create the queues that they name.
+const AutoCreateSetting = "sekali.share.auto.create.enable"

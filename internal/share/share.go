@@ -100,7 +100,7 @@ type Settings struct {
 	Wall    int64 // the time, in milliseconds since 1970
 	Delays  bool  // every node can read what 0.3.0 cannot: times, reasons and pages
 	Crowded bool  // the node has no memory for more pages, so a partition that has some takes in no new record
-	Tight   bool  // little of that memory is left, so an ordered queue looks less far ahead
+	Tight   bool  // little memory is left for keys or groups, so an ordered queue looks less far ahead
 
 	// DiskFull says that workers may be unable to write their output. A delivery that fails meanwhile does not count
 	// towards the limit. Its record still returns after a pause, since finishing it may be what frees the disk.
@@ -180,6 +180,7 @@ type Progress struct {
 	Held        int64        // records that have been passed over, and wait for an earlier one with their key
 	WaitingKeys []WaitingKey // the longest lines first
 	Stalled     bool         // the look-ahead is used up, so later ones are not delivered
+	Split       *SplitKey    // of the last hour; only a coordinator tells
 
 	// For a move of the queue.
 	Waiting   []Waiting // ascending; the lettered ones are also below Start or in Done

@@ -10,12 +10,20 @@ const WaitingKeysMax = 10
 
 // WaitingKey is a key of an ordered queue behind whose first record others wait.
 type WaitingKey struct {
-	Offset int64 // of that record
-	Behind int64 // the records that wait for it, as far as the queue has read
-	State  HolderState
+	RecordState       // of that record
+	Behind      int64 // the records that wait for it, as far as the queue has read
 }
 
-// HolderState is what the first record of a key is doing. The values are sent to clients.
+// RecordState tells an operator of one record.
+type RecordState struct {
+	Offset int64
+	State  HolderState
+	Count  int16  // of its latest delivery
+	DueMs  int64  // if it waits for a time
+	Reason string // that its worker gave, if the coordinator still knows it
+}
+
+// HolderState is what a record, such as the first of a key, is doing. The values are sent to clients.
 type HolderState uint8
 
 // The states.
@@ -27,11 +35,12 @@ const (
 	HolderParked
 	HolderLettered
 	HolderDead
+	HolderFinished // never that of a WaitingKey
 )
 
 // String is the state as a queue's description has it.
 func (s HolderState) String() string {
-	names := []string{"available", "locked", "claimed", "delayed", "parked", "letter", "dead"}
+	names := []string{"available", "locked", "claimed", "delayed", "parked", "letter", "dead", "finished"}
 	if int(s) >= len(names) {
 		return "unknown"
 	}
@@ -56,7 +65,7 @@ func (p *Partition) describeOrder(out *Progress, wall int64) {
 			continue
 		}
 
-		k := WaitingKey{Offset: l.offsets[0], Behind: int64(len(l.offsets) - 1)}
+		k := WaitingKey{RecordState: RecordState{Offset: l.offsets[0]}, Behind: int64(len(l.offsets) - 1)}
 		if index, _ := slices.BinarySearchFunc(out.WaitingKeys, k, longestFirst); index < WaitingKeysMax {
 			all := slices.Insert(out.WaitingKeys, index, k)
 			out.WaitingKeys = all[:min(len(all), WaitingKeysMax)]
@@ -64,19 +73,40 @@ func (p *Partition) describeOrder(out *Progress, wall int64) {
 	}
 
 	for i, k := range out.WaitingKeys {
-		out.WaitingKeys[i].State = p.holderState(k.Offset, wall)
+		out.WaitingKeys[i].RecordState = p.Explain([]Span{{First: k.Offset, Last: k.Offset}}, wall)[0]
 	}
 }
 
-func (p *Partition) holderState(offset, wall int64) HolderState {
-	r := p.runs.at(offset)
-	if r == nil {
-		r = p.shelf.runs(Span{First: offset, Last: offset}).at(offset)
+// Explain describes the first record of each of some ascending spans.
+func (p *Partition) Explain(spans []Span, wall int64) (states []RecordState) {
+	if len(spans) == 0 {
+		return nil
 	}
 
+	shelved := p.shelf.runs(Span{First: spans[0].First, Last: spans[len(spans)-1].First})
+	for _, s := range spans {
+		at := RecordState{Offset: s.First}
+		r := cmp.Or(p.runs.at(s.First), shelved.at(s.First), p.held.runs(Span{First: s.First, Last: s.First}).at(s.First))
+
+		if r != nil {
+			at.State, at.Count = r.holderState(wall), r.Count
+		} else if s.First < p.end {
+			at.State = HolderFinished
+		}
+		if at.State == HolderDelayed {
+			at.DueMs = r.due
+		}
+		// A letter's reason is only for those who may read the dead-letter topic.
+		if at.State == HolderDelayed || at.State == HolderParked {
+			at.Reason = p.reasons.of(s.First, r.Count)
+		}
+		states = append(states, at)
+	}
+	return states
+}
+
+func (r *run) holderState(wall int64) HolderState {
 	switch {
-	case r == nil:
-		return HolderAvailable
 	case r.dead():
 		return HolderDead
 	case r.claims > 0:

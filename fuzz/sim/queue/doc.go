@@ -20,6 +20,9 @@
 // must deliver nothing meanwhile, and finish everything afterwards. A delivery whose failure led to a letter must have
 // come alone, and not to a worker that said it was busy.
 //
+// The worker of DB.Work runs beside them, so that jobs share rounds and pass their slots on. Some of its jobs make
+// their own receipts stale.
+//
 // The runtime schedules the goroutines, so a seed fixes the faults but not every interleaving. A violation therefore
 // comes with the trace of its own run.
 //

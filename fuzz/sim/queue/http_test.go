@@ -88,6 +88,9 @@ func (k httpWorker) commit(ctx context.Context, jobs []job, by string) error {
 	body := object{"writes": []object{{"topic": output, "records": records}}, "accept": receipts}
 	key := fmt.Sprint("key-", k.w.intN(1<<30))
 	k.w.ledger.ending(jobs...)
+	if k.w.oneIn(2) { // without a key, the 409 of a repeat would not tell the ledger whether the output is stored
+		return k.post(ctx, "/v1/writes", "", body, new(object))
+	}
 	if k.w.mishap(4) { // the first attempt's connection breaks, or its response is lost
 		early, cancel := context.WithTimeout(ctx, k.w.upTo(100*ms))
 		defer cancel()

@@ -170,6 +170,7 @@ func (l *ledger) balance(in, out, dead []front.Stored) {
 	if l.run.failed() {
 		return
 	}
+	l.run.countShared(out)
 	if l.ordered {
 		l.checkOrder(in, out, dead)
 	}

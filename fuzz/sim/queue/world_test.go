@@ -153,6 +153,7 @@ func play(seed uint64, nodes int) *run {
 			return c.AwaitQueueSettings(ctx, queueName)
 		})
 		w.startWorkers()
+		w.running.Go(w.workInRounds)
 		w.faults.Go(func() { w.produce("a", 24) })
 		w.faults.Go(func() { w.redrive(4) })
 		w.faults.Go(w.pauseOnce)
@@ -262,11 +263,17 @@ func (w *world) produce(prefix string, batches int) {
 			continue
 		}
 		way, records := w.intN(8), make([]front.Record, 1+w.intN(3))
+		if i%6 == 5 {
+			records = make([]front.Record, 6)
+		}
 		if i == 7 && w.oneIn(3) {
 			records = make([]front.Record, burst)
 		}
 		for j := range records {
 			kind := []string{poison, invalid, outage, noOutput, payment}[min(w.intN(16), 4)]
+			if i%6 == 5 && w.oneIn(2) { // so that such jobs share rounds too
+				kind = noOutput
+			}
 			if way == 0 {
 				kind = aborted
 			}

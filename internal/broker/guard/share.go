@@ -106,9 +106,22 @@ func DescribeShareGroupOffsets(g *Request) kmsg.Response {
 			fronttag.FilterHeldNames(&groups[i].UnknownTags, func(topic string) bool {
 				return g.quietly(auth.Describe, auth.Topic, topic)
 			})
+			g.hideReasons(groups[i].Topics)
 		}
 	})
 	return nil
+}
+
+// hideReasons leaves the reasons of failed deliveries to callers who may read the records.
+func (g *Request) hideReasons(topics []kmsg.DescribeShareGroupOffsetsResponseGroupTopic) {
+	for _, t := range topics {
+		if g.quietly(auth.Read, auth.Topic, t.Topic) {
+			continue
+		}
+		for i := range t.Partitions {
+			fronttag.HideReasons(&t.Partitions[i].UnknownTags)
+		}
+	}
 }
 
 // AlterShareGroupOffsets needs Read on the group and on each topic.

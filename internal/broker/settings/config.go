@@ -128,16 +128,18 @@ type Config struct {
 	restoredOpen   bool
 	shareSessions  int
 	trustsReceipts bool
-	acceptRate     int
-	silence, stall time.Duration
-	levelMax       int
-	trustFlushes   string
-	healAfterMs    int64
-	resumeAfterMs  *int64 // nil: the default
-	moveRate       int64
-	clientMetrics  ClientMetrics
-	quotas         Quotas
-	workDir        vfs.WorkDir // from Anchor on
+	// forbidsNewQueues is the opposite of share.AutoCreateSetting.
+	forbidsNewQueues bool
+	acceptRate       int
+	silence, stall   time.Duration
+	levelMax         int
+	trustFlushes     string
+	healAfterMs      int64
+	resumeAfterMs    *int64 // nil: the default
+	moveRate         int64
+	clientMetrics    ClientMetrics
+	quotas           Quotas
+	workDir          vfs.WorkDir // from Anchor on
 }
 
 // AllListeners are the Kafka listeners and then the HTTP ones: the order of Server.securities.

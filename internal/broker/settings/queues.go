@@ -22,7 +22,9 @@ func queueRows() []Setting {
 	all := []Setting{kafkaRow(queueSizeMax, "The most members of a share group."),
 		shared(dynamic(unless("sekali.share.verify.producers",
 			"Reject a Java worker's queue claims that may predate a restore, a takeover or the queue's deletion.",
-			func(c *Config) *bool { return &c.trustsReceipts })))}
+			func(c *Config) *bool { return &c.trustsReceipts }))),
+		shared(dynamic(unless(share.AutoCreateSetting, "Let a worker create a missing queue by naming it.",
+			func(c *Config) *bool { return &c.forbidsNewQueues })))}
 	for _, row := range feature.GroupSettings {
 		if s, _ := kafkaconf.LookupGroup(row.Name); row.OfQueues() && s.Broker != "" {
 			all = append(append(all, kafkaRow(s.Broker, row.Doc)), limitRows(row.Name)...)
@@ -107,6 +109,9 @@ func (st *Live) LongestLock() (longest time.Duration) {
 
 // TrustsReceipts reports whether the operator has turned off the checks for receipts of workers from before.
 func (st *Live) TrustsReceipts() bool { return st.Current().trustsReceipts }
+
+// ForbidsNewQueues is queues.Config.ForbidsCreation.
+func (st *Live) ForbidsNewQueues() bool { return st.Current().forbidsNewQueues }
 
 // DoubtsReceipts is queues.Config.Doubts. A restore counts for every topic, since one may have been created again.
 func (st *Live) DoubtsReceipts(topic string) bool {

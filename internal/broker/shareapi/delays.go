@@ -101,7 +101,7 @@ func (s *Handlers) redrive(in *reset.Redrive, sound bool, resp *kmsg.AlterShareG
 	}
 
 	order := queues.LetterOrder{TP: share.TP{Topic: in.Topic, Partition: in.Partition}, Chosen: in.Spans, Dry: in.Dry,
-		Dismiss: in.Dismiss}
+		Dismiss: in.Dismiss, BackingOff: in.BackingOff, Explain: in.Explain}
 	letters, err := ask(s, in.Group, func(id string, done func(queues.Letters, *kerr.Error)) {
 		s.queues.OrderLetters(id, order, done)
 	})
@@ -113,6 +113,7 @@ func (s *Handlers) redrive(in *reset.Redrive, sound bool, resp *kmsg.AlterShareG
 	part := kmsg.AlterShareGroupOffsetsResponseTopicPartition{Partition: in.Partition}
 	fronttag.Records{Purpose: fronttag.Redrive, List: share.EncodeWaiting(letters.Found)}.Attach(&part.UnknownTags)
 	fronttag.Lease{Incarnation: letters.Incarnation}.Attach(&part.UnknownTags)
+	detailsOf(letters.States...).Attach(&part.UnknownTags)
 	resp.Topics = []kmsg.AlterShareGroupOffsetsResponseTopic{{Topic: in.Topic, TopicID: s.idOf(in.Topic),
 		Partitions: []kmsg.AlterShareGroupOffsetsResponseTopicPartition{part}}}
 }

@@ -124,5 +124,5 @@ func TestCompactionDropsWhatAQueueHolds(t *testing.T) {
 	s.contains(s.figures(), "lag 5 delayed 0 parked 0 lettered 1 dropped 2")
 
 	s.isRejected(s.DB().Redrive(ctx, "g", letters...), "originals are gone")
-	s.expect(fmt.Sprint(s.letters()), "[{{t 0 0} 1 closed true false false}]")
+	s.expect(fmt.Sprint(s.letters()), "[{{t 0 0} 1 closed true false false a "+noDue+"}]")
 }

@@ -15,6 +15,9 @@ import (
 	"sekali/sekalitest"
 )
 
+// noDue is how the Due of a letter prints.
+const noDue = "0001-01-01 00:00:00 +0000 UTC"
+
 func (s *site) letters() []sekali.Letter {
 	all, err := s.DB().Letters(s.t.Context(), "g", sekali.LetterOptions{WithGone: true})
 	s.must(err)
@@ -60,7 +63,7 @@ func TestCopyOfALetterIsTheOriginalAgain(t *testing.T) {
 	s.must(s.DB().Trim(ctx, sekali.Position{Topic: "t", Offset: 1}))
 
 	s.isRejected(s.DB().Redrive(ctx, "g", letters...), "originals are gone")
-	s.expect(fmt.Sprint(s.letters()), "[{{t 0 0} 1 closed true false false}]")
+	s.expect(fmt.Sprint(s.letters()), "[{{t 0 0} 1 closed true false false k "+noDue+"}]")
 
 	for range 2 {
 		s.must(s.DB().RedriveCopies(ctx, "g", letters...))
@@ -88,7 +91,7 @@ func TestLetterStaysOpenUnlessItsCopyIsStored(t *testing.T) {
 	s.isRejected(s.DB().RedriveCopies(ctx, "g", letters[1]), "knows the message id")
 
 	s.expect(fmt.Sprint(s.letters(), len(s.Records("t"))),
-		"[{{t 0 0} 1  true false false} {{t 0 1} 1 closed true false false}] 1")
+		"[{{t 0 0} 1  true false false  "+noDue+"} {{t 0 1} 1 closed true false false  "+noDue+"}] 1")
 	s.await("<nil>", func() string { return fmt.Sprint(s.DB().Dismiss(ctx, "g", letters...)) })
 	s.expect(fmt.Sprint(s.letters()), "[]")
 }

@@ -97,6 +97,7 @@ func (s *Handlers) describeOffsets(ctx context.Context, r *api.Request, topics [
 					fronttag.Figures{Delayed: p.Delayed, Parked: p.Parked, Lettered: p.Lettered, Dropped: p.Dropped,
 						OldestMs: p.OldestMs}.Attach(&part.UnknownTags)
 					orderOf(p).Attach(&part.UnknownTags)
+					orderDetailsOf(p).Attach(&part.UnknownTags)
 				}
 			}
 			out.Partitions = append(out.Partitions, part)

@@ -19,7 +19,9 @@ import (
 func (s *site) dropTopicID() {
 	all := s.Records("dlq.g")
 	last := &all[len(all)-1]
-	last.Headers = slices.DeleteFunc(last.Headers, func(h sekali.Header) bool { return h.Name == "__dlq.errors.topic.id" })
+	last.Headers = slices.DeleteFunc(last.Headers, func(h sekali.Header) bool {
+		return h.Name == "__dlq.errors.topic.id" || h.Name == "__dlq.errors.incarnation"
+	})
 
 	s.must(s.DB().Trim(s.t.Context(), sekali.Position{Topic: "dlq.g", Offset: last.At.Offset + 1}))
 	for _, letter := range all {

@@ -27,6 +27,7 @@ const (
 	KindQueueDead        = "queue_dead"
 	KindQueueHolds       = "queue_holds"
 	KindQueueKept        = "queue_kept"
+	KindQueueKeySplit    = "queue_key_split"
 	KindQueueParked      = "queue_parked"
 	KindQueueRetention   = "queue_retention"
 	KindQueueStalled     = "queue_stalled"
@@ -291,6 +292,12 @@ var queueKinds = []Kind{{
 		"[look-ahead](../queue-reference.md#the-look-ahead) is used up. Later records of the partition are not delivered.",
 	Risk: "No. They are delivered, in order, once fewer records wait.",
 	Next: "`sekali queue describe` names the key. Let its records be finished, and redrive or dismiss its letter.",
+}, {
+	Name:    KindQueueKeySplit,
+	Meaning: "Within the last hour, an ordered queue has met one key in two partitions of its topic.",
+	Risk:    "None is lost, but the records of such a key can be delivered out of order.",
+	Next: "Give all producers [the same partitioner](../queue-reference.md#producers-of-an-ordered-queue), and check " +
+		"the results of the affected keys.",
 }, {
 	Name:    KindQueueDead,
 	Meaning: "The queue cannot write to its [dead-letter topic](../queues.md#dead-letters), so failed records wait.",

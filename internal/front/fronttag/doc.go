@@ -49,6 +49,8 @@
 //     (1 byte), and for each of up to 10 keys the offset of its first record and the records behind it (two int64),
 //     and a share.HolderState (1 byte).
 //
+// Tag 1061 has the Details of single records, as JSON.
+//
 // # Mirrors
 //
 // An owner is the text NAME/GENERATION.

@@ -67,15 +67,15 @@ type copier struct {
 	assumed map[Letter]bool // by identity
 
 	appended int
-	uncopied []openLetter
-	unproven []openLetter // these have their Copy set
+	uncopied []Letter
+	unproven []Letter // these have their Copy set
 }
 
 // leftOpenError explains the unproven letters first, because the advice for the others ends in a dismissal.
 func (cp *copier) leftOpenError() error {
 	switch {
 	case len(cp.unproven) > 0:
-		return stillOpen(cp.unproven, UnprovenAdvice(lettersOf(cp.unproven), consentInAPIs))
+		return stillOpen(cp.unproven, UnprovenAdvice(cp.unproven, consentInAPIs))
 	case len(cp.uncopied) > 0:
 		return stillOpen(cp.uncopied, "their originals are gone, and the queue's dead-letter topics have no whole copies; "+
 			MissingCopyAdvice)
@@ -84,26 +84,18 @@ func (cp *copier) leftOpenError() error {
 }
 
 // locate finds the letters in the queue's present and former dead-letter topics.
-func (cp *copier) locate(ctx context.Context, open []openLetter) error {
+func (cp *copier) locate(ctx context.Context, open []Letter) error {
 	settings, err := cp.c.GroupSettings(ctx, cp.queue)
 	if err != nil {
 		return err
 	}
 
-	cp.found, err = findCopies(ctx, cp.c, cp.queue, settings, lettersOf(open))
+	cp.found, err = findCopies(ctx, cp.c, cp.queue, settings, open)
 	return err
 }
 
-func lettersOf(open []openLetter) []Letter {
-	letters := make([]Letter, len(open))
-	for i, l := range open {
-		letters[i] = l.Letter
-	}
-	return letters
-}
-
 // appendSome commits the copies of the first letters, which are of one partition, and returns those that are left.
-func (cp *copier) appendSome(ctx context.Context, letters []openLetter) (left []openLetter, _ error) {
+func (cp *copier) appendSome(ctx context.Context, letters []Letter) (left []Letter, _ error) {
 	first := letters[0]
 	topic, err := cp.c.Topic(ctx, first.Topic)
 	if err != nil {
@@ -113,7 +105,7 @@ func (cp *copier) appendSome(ctx context.Context, letters []openLetter) (left []
 		return nil, explainLevel6(errors.ErrUnsupported, &topic)
 	}
 
-	var taken []openLetter
+	var taken []Letter
 	var copies []front.Record
 	for bytes := 0; len(letters) > 0 && len(copies) < copiesMax && bytes < copiesBytes; letters = letters[1:] {
 		l := letters[0]
@@ -122,14 +114,14 @@ func (cp *copier) appendSome(ctx context.Context, letters []openLetter) (left []
 		}
 
 		if !l.Parked { // what looks like the copy of a parked record is from before a reset
-			l.Copy = cp.found[identity(l.Letter)]
+			l.Copy = cp.found[identity(l)]
 		}
-		if l.Copy.Whole && l.Copy.Unproven && !cp.assumed[identity(l.Letter)] {
+		if l.Copy.Whole && l.Copy.Unproven && !cp.assumed[identity(l)] {
 			cp.unproven = append(cp.unproven, l)
 			continue
 		}
 
-		record, size, err := cp.copyOf(ctx, l.Letter, &topic)
+		record, size, err := cp.copyOf(ctx, l, &topic)
 		if err != nil {
 			return nil, err
 		}
@@ -186,12 +178,12 @@ func (cp *copier) copyOf(ctx context.Context, l Letter, to *front.Topic) (_ *fro
 	return &record, stored.Bytes, nil
 }
 
-func (cp *copier) commit(ctx context.Context, to *front.Topic, letters []openLetter, copies []front.Record) error {
+func (cp *copier) commit(ctx context.Context, to *front.Topic, letters []Letter, copies []front.Record) error {
 	receipts := make([]front.Receipt, len(letters))
 	for i, l := range letters {
 		receipts[i] = front.Receipt{Offset: l.Offset, Count: int16(l.Count)}
 		receipts[i].Group = cp.queue
-		receipts[i].Incarnation = l.incarnation
+		receipts[i].Incarnation = l.Incarnation
 		receipts[i].TP = share.TP{Topic: to.Name, ID: to.ID, Partition: l.Partition}
 	}
 
@@ -216,8 +208,8 @@ func (cp *copier) commit(ctx context.Context, to *front.Topic, letters []openLet
 }
 
 // reconsider returns those letters of a rejected claim that are still open. Someone else has closed the others.
-func (cp *copier) reconsider(ctx context.Context, claimed []openLetter) (open []openLetter, _ error) {
-	orders, err := ordersFor(ctx, cp.c, cp.queue, lettersOf(claimed))
+func (cp *copier) reconsider(ctx context.Context, claimed []Letter) (open []Letter, _ error) {
+	orders, err := ordersFor(ctx, cp.c, cp.queue, claimed)
 	if err != nil {
 		return nil, err
 	}

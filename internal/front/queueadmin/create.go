@@ -20,8 +20,8 @@ const (
 )
 
 // Ensure creates a queue with safe defaults and its dead-letter topic, and reports whether it was missing. One that
-// exists only gets the given settings, and keeps its progress. The queue itself is created last, so that it never
-// exists without its settings, and a call that has failed can be repeated.
+// exists keeps its progress, and gets the given settings, and if it is MadeByWorker also the defaults that it lacks.
+// The queue itself is created last, so that it never exists without its settings, and a failed call can be repeated.
 func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[string]string) (created bool, _ error) {
 	source, err := c.Topic(ctx, topic)
 	if err != nil {
@@ -40,27 +40,16 @@ func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[
 	node, _ := c.NodeSettings(ctx) // without the right to read it, the prefix is not checked
 	prefix := node[prefixSetting]
 
-	settings := map[string]string{}
-	maps.Copy(settings, own)
-	if !exists { // settings outlive a deleted queue, whose start would make this one skip records
-		maps.Copy(settings, defaults(cmp.Or(prefix, "dlq.")+queue))
-		if source.QueueRules {
-			settings[share.HoldSetting] = "true"
-		}
-	} else if err := checkTopic(ctx, c, queue, topic); err != nil {
+	settings := settingsFor(&source, cmp.Or(prefix, "dlq.")+queue, exists, own, given)
+	if exists {
+		err = checkTopic(ctx, c, queue, topic)
+	}
+	if err == nil && exists && MadeByWorker(own) {
+		err = checkStart(ctx, c, queue, own, given)
+	}
+	if err != nil {
 		return false, err
 	}
-
-	if source.QueueRules && (!exists || own[share.TopicSetting] != "") {
-		settings[share.TopicSetting] = topic
-	}
-
-	// Written back, these could undo a change of this moment.
-	delete(settings, share.PausedSetting)
-	for _, list := range share.FormerSettings {
-		delete(settings, list)
-	}
-	maps.Copy(settings, given)
 
 	if err := c.CheckGroupSettings(ctx, queue, settings); err != nil {
 		hasDelays := settings[share.BackoffSetting]+settings[share.BackoffMaxSetting]+settings[share.ParkSetting] != ""
@@ -83,6 +72,38 @@ func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[
 		return false, err
 	}
 	return !exists, c.BeginQueue(ctx, queue, topic)
+}
+
+// settingsFor returns all settings that Ensure writes.
+func settingsFor(source *front.Topic, letterTopic string, exists bool, own, given map[string]string) map[string]string {
+	isNew := !exists || MadeByWorker(own)
+
+	usual := map[string]string{}
+	if isNew {
+		usual = defaults(letterTopic)
+	}
+	// Without the hold, retention could take a key's first record and leave the later ones.
+	if source.QueueRules && (isNew || isTrue(given[share.OrderedSetting])) {
+		usual[share.HoldSetting] = "true"
+	}
+
+	settings := maps.Clone(usual)
+	maps.Copy(settings, own)
+	if !exists { // settings outlive a deleted queue, whose start would make this one skip records
+		maps.Copy(settings, usual)
+	}
+	if source.QueueRules && (isNew || own[share.TopicSetting] != "") {
+		settings[share.TopicSetting] = source.Name
+	}
+
+	// Written back, these could undo a change of this moment.
+	delete(settings, share.PausedSetting)
+	for _, list := range share.FormerSettings {
+		delete(settings, list)
+	}
+
+	maps.Copy(settings, given)
+	return settings
 }
 
 // defaults retry a record for about 36 minutes.

@@ -108,7 +108,11 @@ func Describe(ctx context.Context, c front.Caller, queue string, nowMs int64) (*
 
 			order := fronttag.OrderOf(&p.UnknownTags)
 			f.Held = order.Held
-			q.addWaitingKeys(t.Topic, p.Partition, order)
+			details := fronttag.DetailsOf(&p.UnknownTags)
+			q.addWaitingKeys(t.Topic, p.Partition, order, details.Records)
+			if details.Split != nil && len(q.Problems) == 0 { // one example is enough
+				q.Problems = append(q.Problems, splitProblem(ctx, c, t.Topic, p.Partition, details.Split))
+			}
 
 			q.add(f)
 			q.Partitions = append(q.Partitions, Partition{t.Topic, p.Partition, p.StartOffset, f})
@@ -150,7 +154,8 @@ func (q *Queue) findProblems(ctx context.Context, c front.Caller) {
 		problem("records dropped without a dead letter: %d; the node's log has their offsets and the cause", q.Dropped)
 	}
 	if q.Parked > 0 {
-		problem("records parked until a redrive: %d", q.Parked)
+		problem("records parked until a redrive: %d; they were given up without a dead letter, and stay in the queue",
+			q.Parked)
 	}
 	if topic := q.heldUnbegun(ctx, c); topic != "" {
 		problem("it has not begun topic %.300q, but holds its retention back because %s names it; if the queue is not "+

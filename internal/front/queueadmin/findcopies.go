@@ -23,11 +23,13 @@ type Copy struct {
 	Unproven bool
 }
 
-// replaces reports whether c, which was read after another record for the same letter, is the later one. That is the
-// letter's own record, and the other is from before a reset.
+// replaces reports whether c is later than another record for the same letter. The latest is the letter's own record,
+// and any other is from before a reset.
 func (c Copy) replaces(other Copy) bool {
-	samePartition := c.At.Topic == other.At.Topic && c.At.Partition == other.At.Partition
-	return samePartition || !c.Written.Before(other.Written)
+	if c.At.Topic == other.At.Topic && c.At.Partition == other.At.Partition {
+		return c.At.Offset > other.At.Offset
+	}
+	return !c.Written.Before(other.Written)
 }
 
 // identity leaves out what only describes a letter.
@@ -108,32 +110,36 @@ func (s sources) copyIn(stored *front.Stored, l Letter) (_ Copy, mayBeOwn bool) 
 // them by identity. With ErrDenied it returns what the other topics have.
 func findCopies(ctx context.Context, c front.Caller, queue string, settings map[string]string,
 	letters []Letter) (map[Letter]Copy, error) {
-	copies := map[Letter]Copy{}
-	topics := sources{}
+	wanted := map[Letter]int64{}
+	s := &search{c: c, queue: queue, sources: sources{}}
+	s.wants = func(l Letter) (incarnation int64, ok bool) {
+		incarnation, ok = wanted[l]
+		return incarnation, ok
+	}
+
 	for _, l := range letters {
-		copies[identity(l)] = Copy{}
-		if err := topics.add(ctx, c, l.Topic, settings); err != nil {
+		wanted[identity(l)] = l.Incarnation
+		if err := s.sources.add(ctx, c, l.Topic, settings); err != nil {
 			return nil, err
 		}
 	}
+	if err := s.open(ctx, settings); err != nil {
+		return nil, err
+	}
 
-	note := func(l Letter, stored *front.Stored) {
-		l = identity(l)
-		latest, wanted := copies[l]
-		found, mayBeOwn := topics.copyIn(stored, l)
-
-		if wanted && mayBeOwn && found.replaces(latest) {
-			copies[l] = found
+	copies := map[Letter]Copy{}
+	for _, l := range letters {
+		found, err := s.find(ctx, l)
+		if err != nil {
+			return nil, err
 		}
+		copies[identity(l)] = found.Copy
 	}
 
 	var denied error
-	for _, topic := range letterTopics(settings) {
-		switch err := readLetters(ctx, c, topic, queue, note); {
-		case errors.Is(err, front.ErrDenied):
+	for _, err := range s.unreadable {
+		if errors.Is(err, front.ErrDenied) {
 			denied = err
-		case err != nil && !errors.Is(err, front.ErrNotFound):
-			return nil, err
 		}
 	}
 

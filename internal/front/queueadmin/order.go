@@ -32,6 +32,11 @@ type WaitingKey struct {
 	Behind    int64  `json:"behind"` // the records that wait for it, as far as the queue has read
 	State     string `json:"state"`  // of that record, as share.HolderState has it
 	Stalls    bool   `json:"stalls"` // the look-ahead of its partition is used up, by this key more than by any other
+
+	// These are of that record too. A coordinator of 0.5.0 tells none.
+	Count  int    `json:"count,omitzero"`
+	DueMs  int64  `json:"due_ms,omitzero"`
+	Reason string `json:"reason,omitzero"`
 }
 
 // Key is the key of a record. In JSON it is null, a string, or {"base64": ...} if it is not UTF-8.
@@ -99,12 +104,34 @@ func awaitOrder(ctx context.Context, c front.Caller, queue string, settings map[
 	return c.AwaitQueueSettings(ctx, queue)
 }
 
-// addWaitingKeys adds the keys that wait in one partition, so far without their bytes.
-func (q *Queue) addWaitingKeys(topic string, partition int32, o fronttag.Order) {
-	for i, k := range o.Keys {
-		q.WaitingKeys = append(q.WaitingKeys, WaitingKey{Topic: topic, Partition: partition, Offset: k.Offset,
-			Behind: k.Behind, State: share.HolderState(k.State).String(), Stalls: o.Stalled && i == 0})
+// Until is the time for which the key's first record waits, or empty.
+func (k WaitingKey) Until() string {
+	if k.DueMs == 0 {
+		return ""
 	}
+	return TimeText(k.DueMs)
+}
+
+// addWaitingKeys adds the keys that wait in one partition, so far without their bytes.
+func (q *Queue) addWaitingKeys(topic string, partition int32, o fronttag.Order, first []fronttag.RecordState) {
+	for i, k := range o.Keys {
+		key := WaitingKey{Topic: topic, Partition: partition, Offset: k.Offset, Behind: k.Behind,
+			State: share.HolderState(k.State).String(), Stalls: o.Stalled && i == 0}
+		if i < len(first) {
+			key.Count, key.DueMs, key.Reason = int(first[i].Count), first[i].DueMs, first[i].Reason
+		}
+		q.WaitingKeys = append(q.WaitingKeys, key)
+	}
+}
+
+// splitProblem describes a key that is in two partitions.
+func splitProblem(ctx context.Context, c front.Caller, topic string, partition int32, s *fronttag.SplitKey) string {
+	ctx, cancel := context.WithTimeout(ctx, keysWait)
+	defer cancel()
+
+	key := readKey(ctx, c, front.Position{Topic: topic, Partition: partition, Offset: s.Offset})
+	return fmt.Sprintf("%s of offset %d in %s-%d is also at offset %d of partition %d, and has no order between them; %s",
+		key.inWords(), s.Offset, topic, partition, s.OtherOffset, s.OtherPartition, share.PartitionerAdvice)
 }
 
 // readWaitingKeys keeps the keys that hold up most, reads them from the topic, and reports the stalled partitions.
@@ -138,12 +165,14 @@ func readKey(ctx context.Context, c front.Caller, at front.Position) Key {
 	return slices.Clone(page.Records[0].Key)
 }
 
-func (k *WaitingKey) stall() string {
-	key := "the key"
-	if k.Key != nil {
-		key = fmt.Sprintf("the key %.100q", string(k.Key))
+func (k Key) inWords() string {
+	if k == nil {
+		return "the key"
 	}
+	return fmt.Sprintf("the key %.100q", string(k))
+}
 
+func (k WaitingKey) stall() string {
 	return fmt.Sprintf("%s-%d delivers no later records because its look-ahead is used up; %d wait for %s of "+
-		"offset %d (%s)", k.Topic, k.Partition, k.Behind, key, k.Offset, k.State)
+		"offset %d (%s)", k.Topic, k.Partition, k.Behind, k.Key.inWords(), k.Offset, k.State)
 }

@@ -3,7 +3,6 @@ package queueadmin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"math"
 	"slices"
 	"strconv"
@@ -11,6 +10,7 @@ import (
 
 	"sekali/internal/front"
 	"sekali/internal/share"
+	"sekali/internal/share/deadletter"
 	"sekali/internal/share/reset"
 )
 
@@ -20,7 +20,14 @@ const PageMemory = 1 << 20
 // Filter chooses letters. The zero value chooses all.
 type Filter struct {
 	Reason string // text that a letter's reason contains
+	Key    string // all of a letter's key
 	Limit  int
+
+	// Delayed also chooses the records that back off. No Reason matches them, since the queue does not store theirs.
+	Delayed bool
+
+	// Place, if set, chooses by topic, partition and offset.
+	Place func(Letter) bool
 
 	// Redrivable leaves out the letters that are Gone or have a BadTime, which Redrive would leave open.
 	Redrivable bool
@@ -35,9 +42,12 @@ type Plan struct {
 	Readers []string `json:"readers,omitempty"`
 
 	// The queue's records in its dead-letter topic that are not open: redriven, dismissed, or from before a reset or
-	// feature level 5.
+	// feature level 5. Only those count that the search has come by, which are at least the newest blockOffsets.
 	Expired int `json:"expired"` // their originals are deleted; with Filter.Redrivable also the open ones
 	Closed  int `json:"closed"`  // the others
+
+	// OldClosed says that some of them were written below feature level 6.
+	OldClosed bool `json:"-"`
 }
 
 type topicPartition struct {
@@ -47,15 +57,9 @@ type topicPartition struct {
 
 // pending is what is open in one partition.
 type pending struct {
-	logStart int64
-	spans    []share.Waiting
-	matches  map[int64]match // by offset, if the filter has a reason
-}
-
-// match says whether the reason in the latest record of a letter passes the filter.
-type match struct {
-	latest Copy
-	passes bool
+	logStart, incarnation int64
+	spans                 []share.Waiting // that were given up, ascending
+	backingOff            []share.Waiting
 }
 
 // planner joins two sources: only the queue knows which records wait, and only its dead-letter topic has the reasons.
@@ -65,11 +69,10 @@ type planner struct {
 	c       front.Caller
 	queue   string
 	pending map[topicPartition]pending
-	sources sources
+	search  search
 
 	opened map[topicPartition]*originals
 	lookup lookup // shared by the opened originals, so that only one page is held
-	failed error  // of a look for an original
 }
 
 // List returns a queue's letters in the order of their originals. Without the right to read the dead-letter topic,
@@ -91,37 +94,23 @@ func List(ctx context.Context, c front.Caller, queue string, f Filter) (*Plan, e
 
 	f.Limit = cmp.Or(f.Limit, math.MaxInt)
 	p := &planner{Plan: Plan{Letters: []Letter{}}, Filter: f, c: c, queue: queue, lookup: lookup{c: c},
-		pending: map[topicPartition]pending{}, sources: sources{}, opened: map[topicPartition]*originals{}}
-	for _, part := range q.Partitions {
-		if err := p.ask(ctx, topicPartition{part.Topic, part.Partition}); err != nil {
-			return nil, err
-		}
-		if err := p.sources.add(ctx, c, part.Topic, q.Settings); err != nil {
-			return nil, err
-		}
-	}
-
-	// A letter may have several records, and its reason is known only when all have been read.
-	if f.Reason != "" {
-		if err := p.read(ctx, q, p.matchReason); err != nil {
-			return nil, err
-		}
+		pending: map[topicPartition]pending{}, opened: map[topicPartition]*originals{}}
+	if err := p.open(ctx, q); err != nil {
+		return nil, err
 	}
 
 	// Letters that only a copy can redrive come last, so that they do not use up the limit of a program that never does.
 	for _, gone := range []bool{false, true} {
 		for _, part := range q.Partitions {
-			p.chooseIn(ctx, topicPartition{part.Topic, part.Partition}, gone)
+			if err := p.chooseIn(ctx, topicPartition{part.Topic, part.Partition}, gone); err != nil {
+				return nil, err
+			}
 		}
 	}
 
 	slices.SortFunc(p.Letters, compareLetters)
-	if err := p.read(ctx, q, p.note); err != nil {
+	if err := p.addDetails(ctx); err != nil {
 		return nil, err
-	}
-
-	if p.failed != nil {
-		return nil, p.failed
 	}
 	if err := p.findReaders(ctx); err != nil {
 		return nil, err
@@ -129,36 +118,38 @@ func List(ctx context.Context, c front.Caller, queue string, f Filter) (*Plan, e
 	return &p.Plan, nil
 }
 
-// read visits the queue's records in all its dead-letter topics.
-func (p *planner) read(ctx context.Context, q *Queue, visit func(Letter, *front.Stored)) error {
-	for _, topic := range q.LetterTopics() {
-		err := readLetters(ctx, p.c, topic, p.queue, visit)
-
-		// A plan can do without reasons, unless they choose its letters. Its caller may not know of a former topic.
-		unreadable := errors.Is(err, front.ErrDenied) || errors.Is(err, front.ErrNotFound)
-		isFormer := topic != q.LetterTopic()
-		tolerated := unreadable && (isFormer || p.Reason == "")
-		if err != nil && !tolerated {
+// open learns which records wait, and begins the search for their letters.
+func (p *planner) open(ctx context.Context, q *Queue) error {
+	p.search = search{c: p.c, queue: p.queue, sources: sources{}, wants: p.isOpen, passes: p.judge, other: p.countClosed}
+	for _, part := range q.Partitions {
+		if err := p.ask(ctx, topicPartition{part.Topic, part.Partition}); err != nil {
+			return err
+		}
+		if err := p.search.sources.add(ctx, p.c, part.Topic, q.Settings); err != nil {
 			return err
 		}
 	}
-	return nil
+
+	// A plan can do without reasons, unless they choose its letters. Its caller may not know of a former topic.
+	if err := p.search.open(ctx, q.Settings); err != nil || p.Reason == "" {
+		return err
+	}
+	return p.search.unreadable[q.LetterTopic()]
 }
 
 // isGone also knows of an original that is deleted although the queue has not heard of it.
-func (p *planner) isGone(ctx context.Context, l Letter) (gone bool) {
-	if l.Gone || p.failed != nil {
-		return l.Gone
+func (p *planner) isGone(ctx context.Context, l Letter) (gone bool, err error) {
+	if l.Gone {
+		return true, nil
 	}
 
 	tp := topicPartition{l.Topic, l.Partition}
 	if p.opened[tp] == nil {
-		p.opened[tp], p.failed = openOriginals(ctx, &p.lookup, tp)
+		if p.opened[tp], err = openOriginals(ctx, &p.lookup, tp); err != nil {
+			return false, err
+		}
 	}
-	if p.failed == nil {
-		gone, p.failed = p.opened[tp].gone(ctx, l.Offset)
-	}
-	return gone
+	return p.opened[tp].gone(ctx, l.Offset)
 }
 
 // findReaders names those who would see the copies of the letters whose originals are gone.
@@ -183,21 +174,6 @@ func (p *planner) findReaders(ctx context.Context) error {
 	return nil
 }
 
-func (p *planner) choose(ctx context.Context, l Letter) {
-	if p.More {
-		return
-	}
-
-	l.Gone = p.isGone(ctx, l)
-	switch {
-	case p.Redrivable && (l.Gone || l.BadTime):
-	case len(p.Letters) == p.Limit:
-		p.More = true
-	default:
-		p.Letters = append(p.Letters, l)
-	}
-}
-
 // ask learns which records of a partition wait.
 func (p *planner) ask(ctx context.Context, tp topicPartition) error {
 	bounds, err := p.c.BoundsOf(ctx, tp.topic, tp.partition)
@@ -205,110 +181,127 @@ func (p *planner) ask(ctx context.Context, tp topicPartition) error {
 		return err
 	}
 
-	var spans []share.Waiting
-	for from := int64(0); ; from = spans[len(spans)-1].Last + 1 {
-		found, err := send(ctx, p.c, reset.Redrive{Group: p.queue, Topic: tp.topic, Partition: tp.partition, Dry: true,
-			Spans: []share.Span{{First: from, Last: share.OffsetMax - 1}}})
-		if err != nil {
+	// Letters come last, so that a record which becomes one meanwhile is not missed.
+	var delayed reset.Found
+	if p.Delayed {
+		if delayed, err = p.lookUp(ctx, tp, true); err != nil {
 			return err
 		}
-
-		spans = append(spans, found.Waiting...)
-		if len(found.Waiting) < share.RedriveMax {
-			break
-		}
 	}
+	letters, err := p.lookUp(ctx, tp, false)
 
-	p.pending[tp] = pending{bounds.Start, spans, map[int64]match{}}
-	return nil
-}
-
-// chooseIn chooses the letters of a partition whose originals are gone, or the others.
-func (p *planner) chooseIn(ctx context.Context, tp topicPartition, gone bool) {
-	in := originals{topicPartition: tp, lookup: &p.lookup}
-	for _, w := range p.pending[tp].spans {
-		for offset := w.First; offset <= w.Last && w.Gone() == gone && !p.More; offset++ {
-			l := letterOf(tp, w, offset)
-			in.checkTime(ctx, &l)
-			ownPasses := strings.Contains(l.Reason, p.Reason) && (p.Reason == "" || l.Reason != unknownDueTime)
-			if ownPasses || p.pending[tp].matches[offset].passes {
-				p.choose(ctx, l)
-			}
-		}
-	}
-}
-
-// readLetters passes through a dead-letter topic, up to the end that it has now, and visits the letters of a queue.
-func readLetters(ctx context.Context, c front.Caller, topic, queue string, visit func(Letter, *front.Stored)) error {
-	all, err := c.Bounds(ctx, topic)
-	for n, bounds := range all {
-		for at := (front.Position{Topic: topic, Partition: int32(n), Offset: front.Earliest}); at.Offset < bounds.Stable; {
-			page, err := c.Read(ctx, at, front.ReadOptions{MemoryMax: PageMemory})
-			if err != nil {
-				return err
-			}
-
-			for i := range page.Records {
-				if l, ok := parseLetter(page.Records[i].Headers, queue); ok {
-					visit(l, &page.Records[i])
-				}
-			}
-
-			at = page.Next
-			if at.Offset >= page.End {
-				break
-			}
-		}
-	}
+	// A coordinator of 0.5.0 has responded with the letters both times.
+	delayed.Waiting = slices.DeleteFunc(delayed.Waiting, func(w share.Waiting) bool { return w.Due >= share.Parked })
+	p.pending[tp] = pending{bounds.Start, letters.Incarnation, letters.Waiting, delayed.Waiting}
 	return err
 }
 
-// copyIn describes the record of a dead-letter topic that names l, and reports whether l is open.
-func (p *planner) copyIn(stored *front.Stored, l Letter) (_ Copy, open bool) {
-	spans := p.pending[topicPartition{l.Topic, l.Partition}].spans
-	i, _ := slices.BinarySearchFunc(spans, l.Offset, func(w share.Waiting, offset int64) int {
-		return cmp.Compare(w.Last, offset)
-	})
-	waits := i < len(spans) && spans[i].First <= l.Offset && int(spans[i].Count) == l.Count
-	if !waits || spans[i].Due == share.Parked {
-		return Copy{}, false
-	}
-	return p.sources.copyIn(stored, l)
-}
+// lookUp returns all records of a partition that were given up, or all that back off.
+func (p *planner) lookUp(ctx context.Context, tp topicPartition, backingOff bool) (all reset.Found, _ error) {
+	order := reset.Redrive{Group: p.queue, Topic: tp.topic, Partition: tp.partition, Dry: true, BackingOff: backingOff}
+	for from := int64(0); ; from = all.Waiting[len(all.Waiting)-1].Last + 1 {
+		order.Spans = []share.Span{{First: from, Last: share.OffsetMax - 1}}
+		found, err := send(ctx, p.c, order)
 
-// matchReason takes in a record of a dead-letter topic before the letters are chosen.
-func (p *planner) matchReason(l Letter, stored *front.Stored) {
-	found, open := p.copyIn(stored, l)
-	matches := p.pending[topicPartition{l.Topic, l.Partition}].matches
-
-	if open && found.replaces(matches[l.Offset].latest) {
-		matches[l.Offset] = match{found, strings.Contains(l.Reason, p.Reason)}
+		all.Waiting, all.Incarnation = append(all.Waiting, found.Waiting...), found.Incarnation
+		if len(found.Waiting) < share.RedriveMax {
+			return all, err
+		}
 	}
 }
 
-// note takes in a record of a dead-letter topic. A chosen letter gets its reason from it, and a closed one is counted.
-func (p *planner) note(l Letter, stored *front.Stored) {
-	found, open := p.copyIn(stored, l)
+// chooseIn chooses the letters of a partition whose originals are gone, or the others.
+func (p *planner) chooseIn(ctx context.Context, tp topicPartition, gone bool) error {
+	for _, w := range slices.Concat(p.pending[tp].spans, p.pending[tp].backingOff) {
+		for offset := w.First; offset <= w.Last && w.Gone() == gone && !p.More; offset++ {
+			if err := p.choose(ctx, letterOf(tp, w, offset)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
 
-	i, chosen := slices.BinarySearchFunc(p.Letters, l, compareLetters)
-	if open && chosen && found.replaces(p.Letters[i].Copy) {
-		p.Letters[i].Reason = l.Reason
-		p.Letters[i].Copy = found
-
-		// Below level 6 no consent is asked for, and a node of 0.4.0 would reject a letter with that field.
-		p.Letters[i].Unproven = found.Unproven && p.sources[l.Topic].level6
+// choose adds a letter to the plan if it passes the filter.
+func (p *planner) choose(ctx context.Context, l Letter) (err error) {
+	if p.Place != nil && !p.Place(l) {
+		return nil
 	}
 
-	expired := l.Offset < p.pending[topicPartition{l.Topic, l.Partition}].logStart
-	unlisted := !open || p.Redrivable // Redrivable leaves an expired letter out although it is open
+	var found finding
+	if !l.Parked && l.DueMs == 0 {
+		if found, err = p.search.find(ctx, l); err != nil {
+			return err
+		}
+	}
+	l.Copy = found.Copy
+	// Below level 6 no consent is asked for, and a node of 0.4.0 would reject a letter with that field.
+	l.Unproven = found.Unproven && p.search.sources[l.Topic].level6
+
+	in := originals{topicPartition: topicPartition{l.Topic, l.Partition}, lookup: &p.lookup}
+	in.checkTime(ctx, &l)
+	ownPasses := strings.Contains(l.Reason, p.Reason) && (p.Reason == "" || l.Reason != unknownDueTime)
+	if !ownPasses && !found.reason {
+		return nil
+	}
+
+	if l.Gone, err = p.isGone(ctx, l); err != nil {
+		return err
+	}
+	if p.Key != "" {
+		if has, err := p.hasKey(ctx, l, found.key); !has {
+			return err
+		}
+		l.Key = letterKey([]byte(p.Key))
+	}
 
 	switch {
-	case !strings.Contains(l.Reason, p.Reason):
-	case expired && unlisted:
+	case l.Gone && l.DueMs != 0: // the queue drops it as soon as it notices
+	case p.Redrivable && (l.Gone || l.BadTime):
+	case len(p.Letters) == p.Limit:
+		p.More = true
+	default:
+		p.Letters = append(p.Letters, l)
+	}
+	return nil
+}
+
+// isOpen is search.wants.
+func (p *planner) isOpen(l Letter) (incarnation int64, _ bool) {
+	in := p.pending[topicPartition{l.Topic, l.Partition}]
+	i, _ := slices.BinarySearchFunc(in.spans, l.Offset, func(w share.Waiting, offset int64) int {
+		return cmp.Compare(w.Last, offset)
+	})
+
+	waits := i < len(in.spans) && in.spans[i].First <= l.Offset && int(in.spans[i].Count) == l.Count
+	return in.incarnation, waits && in.spans[i].Due == share.Lettered
+}
+
+// judge is search.passes. It also counts an expired letter that Redrivable leaves out although it is open.
+func (p *planner) judge(l Letter, stored *front.Stored) verdict {
+	passes := verdict{reason: strings.Contains(l.Reason, p.Reason), key: string(stored.Key) == p.Key}
+	if passes.reason && p.Redrivable && p.hasExpired(l) {
 		p.Expired++
-	case !open:
+	}
+	return passes
+}
+
+// countClosed is search.other.
+func (p *planner) countClosed(l Letter, stored *front.Stored) {
+	otherKey := p.Key != "" && string(stored.Key) != p.Key
+	switch {
+	case otherKey || !strings.Contains(l.Reason, p.Reason):
+		return
+	case p.hasExpired(l):
+		p.Expired++
+	default:
 		p.Closed++
 	}
+	p.OldClosed = p.OldClosed || deadletter.TopicID(&stored.Record) == ""
+}
+
+func (p *planner) hasExpired(l Letter) bool {
+	return l.Offset < p.pending[topicPartition{l.Topic, l.Partition}].logStart
 }
 
 // parseLetter reports false for a record that is no dead letter of the queue.

@@ -11,7 +11,8 @@ import (
 	"sekali/internal/share/reset"
 )
 
-// Letter is a record that a queue has given up, and that nobody has redriven or dismissed.
+// Letter is a record that a queue has given up, and that nobody has redriven or dismissed. With DueMs it
+// is a record that backs off, which takes the same orders.
 type Letter struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -20,11 +21,16 @@ type Letter struct {
 	Parked    bool   `json:"parked"` // it has no record in a dead-letter topic
 	Reason    string `json:"reason"`
 	Gone      bool   `json:"gone,omitzero"` // its original is deleted, so only its copy can be redriven
+	DueMs     int64  `json:"due_ms,omitzero"`
+
+	// Incarnation is that of the queue's state, in a letter that the queue has just listed.
+	Incarnation int64 `json:"-"`
 
 	// Only List sets these.
-	BadTime  bool `json:"-"`                 // it is, or may be, parked for its due time, so a redrive could be early
-	Copy     Copy `json:"-"`                 // as far as the caller may read the dead-letter topics
-	Unproven bool `json:"unproven,omitzero"` // its reason comes from a Copy that is Unproven
+	Key      LetterKey `json:"key,omitzero"`
+	BadTime  bool      `json:"-"`                 // it is, or may be, parked for its due time, so a redrive could be early
+	Copy     Copy      `json:"-"`                 // as far as the caller may read the dead-letter topics
+	Unproven bool      `json:"unproven,omitzero"` // its reason comes from a Copy that is Unproven
 
 	// IgnoreTime is the caller's consent to a delivery at once in spite of BadTime.
 	IgnoreTime bool `json:"-"`
@@ -56,7 +62,7 @@ func Redrive(ctx context.Context, c front.Caller, queue string, letters []Letter
 // redriven is the outcome of redriveOriginals.
 type redriven struct {
 	confirmed   int
-	gone, early []openLetter // these stay open
+	gone, early []Letter // these stay open
 }
 
 func (r *redriven) earlyError() error {
@@ -69,6 +75,12 @@ func (r *redriven) earlyError() error {
 // redriveOriginals is the only sender of orders that deliver, so its checks hold for every API.
 func redriveOriginals(ctx context.Context, c front.Caller, queue string, letters []Letter) (r redriven, _ error) {
 	orders, err := ordersFor(ctx, c, queue, letters)
+	if err != nil {
+		return r, err
+	}
+
+	_, backingOff := divideByKind(letters)
+	r.confirmed, err = endBackoffs(ctx, c, queue, backingOff)
 	if err != nil {
 		return r, err
 	}
@@ -97,7 +109,7 @@ func redriveOriginals(ctx context.Context, c front.Caller, queue string, letters
 		r.gone = append(r.gone, open...)
 	}
 
-	slices.SortFunc(r.gone, func(a, b openLetter) int { return compareLetters(a.Letter, b.Letter) })
+	slices.SortFunc(r.gone, compareLetters)
 	return r, nil
 }
 
@@ -117,7 +129,7 @@ func (r *redriven) deliverable(ctx context.Context, c front.Caller, order reset.
 		return nil, err
 	}
 
-	byOffset := map[int64]openLetter{}
+	byOffset := map[int64]Letter{}
 	for _, l := range open {
 		byOffset[l.Offset] = l
 	}
@@ -136,8 +148,8 @@ func (r *redriven) deliverable(ctx context.Context, c front.Caller, order reset.
 			continue
 		}
 
-		originals.checkTime(ctx, &l.Letter)
-		l.IgnoreTime = ignoresTime[identity(l.Letter)]
+		originals.checkTime(ctx, &l)
+		l.IgnoreTime = ignoresTime[identity(l)]
 
 		switch {
 		case gone:
@@ -163,7 +175,8 @@ func Dismiss(ctx context.Context, c front.Caller, queue string, letters []Letter
 		return 0, err
 	}
 
-	var left []openLetter
+	var left []Letter
+	var unreached error
 	for _, order := range orders {
 		order.Dismiss = true
 		found, err := send(ctx, c, order)
@@ -177,49 +190,54 @@ func Dismiss(ctx context.Context, c front.Caller, queue string, letters []Letter
 			return n, err
 		}
 		left = append(left, open...)
+
+		if unreached == nil && found.Records() < len(order.Spans) {
+			unreached = checkNoneBacksOff(ctx, c, order)
+		}
 	}
 
-	if len(left) > 0 {
-		return n, stillOpen(left, claimedElsewhere)
+	_, backingOff := divideByKind(letters)
+	more, err := dismissBackingOff(ctx, c, queue, backingOff)
+	if err == nil && len(left) > 0 {
+		err = stillOpen(left, claimedElsewhere)
 	}
-	return n, nil
+	return n + more, cmp.Or(err, unreached)
 }
 
 // claimedElsewhere is why a letter can be neither redriven nor dismissed for a while.
 const claimedElsewhere = "another redrive is appending their copies; list the letters again when it has ended"
 
-func stillOpen(left []openLetter, why string) error {
+func stillOpen(left []Letter, why string) error {
 	return &front.Error{Kind: front.ErrRejected, Message: fmt.Sprintf("%d of the letters stay open, the first at "+
 		"offset %d of %s-%d: %s", len(left), left[0].Offset, left[0].Topic, left[0].Partition, why)}
 }
 
-// openLetter is a letter that its queue has just listed, with what a claim needs.
-type openLetter struct {
-	Letter
-	incarnation int64
-}
-
 // stillOpenOf asks which of the letters of an order are open.
-func stillOpenOf(ctx context.Context, c front.Caller, order reset.Redrive) (open []openLetter, _ error) {
+func stillOpenOf(ctx context.Context, c front.Caller, order reset.Redrive) (open []Letter, _ error) {
 	order.Dry, order.Dismiss = true, false
 	found, err := send(ctx, c, order)
 
 	for _, w := range found.Waiting {
 		for offset := w.First; offset <= w.Last; offset++ {
 			l := letterOf(topicPartition{order.Topic, order.Partition}, w, offset)
-			open = append(open, openLetter{l, found.Incarnation})
+			l.Incarnation = found.Incarnation
+			open = append(open, l)
 		}
 	}
 	return open, err
 }
 
 func letterOf(tp topicPartition, w share.Waiting, offset int64) Letter {
-	return Letter{Topic: tp.topic, Partition: tp.partition, Offset: offset, Count: int(w.Count),
+	l := Letter{Topic: tp.topic, Partition: tp.partition, Offset: offset, Count: int(w.Count),
 		Parked: w.Due == share.Parked, Gone: w.Gone()}
+	if w.Due < share.Parked {
+		l.DueMs = w.Due
+	}
+	return l
 }
 
-// ordersFor checks letters, and divides them into requests, with a span for each letter.
-func ordersFor(ctx context.Context, c front.Caller, queue string, letters []Letter) (all []reset.Redrive, _ error) {
+// ordersFor checks letters, and returns the ordersOf those that were given up.
+func ordersFor(ctx context.Context, c front.Caller, queue string, letters []Letter) ([]reset.Redrive, error) {
 	for i, l := range letters {
 		if !l.wellFormed() {
 			return nil, invalid("letter %d is malformed; pass it on unchanged from the queue's list", i)
@@ -230,6 +248,12 @@ func ordersFor(ctx context.Context, c front.Caller, queue string, letters []Lett
 		return nil, err
 	}
 
+	givenUp, _ := divideByKind(letters)
+	return ordersOf(queue, givenUp), nil
+}
+
+// ordersOf divides letters into requests, with a span for each letter.
+func ordersOf(queue string, letters []Letter) (all []reset.Redrive) {
 	sorted := slices.SortedFunc(slices.Values(letters), compareLetters)
 	for rest := slices.CompactFunc(sorted, sameLetter); len(rest) > 0; {
 		r := reset.Redrive{Group: queue, Topic: rest[0].Topic, Partition: rest[0].Partition}
@@ -245,7 +269,7 @@ func ordersFor(ctx context.Context, c front.Caller, queue string, letters []Lett
 		}
 		all = append(all, r)
 	}
-	return all, nil
+	return all
 }
 
 func (l Letter) wellFormed() bool {

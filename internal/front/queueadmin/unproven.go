@@ -64,7 +64,7 @@ func openAmong(ctx context.Context, c front.Caller, orders []reset.Redrive) (let
 		if err != nil && !errors.Is(err, front.ErrDenied) {
 			return nil, err
 		}
-		letters = append(letters, lettersOf(open)...)
+		letters = append(letters, open...)
 	}
 	return letters, nil
 }

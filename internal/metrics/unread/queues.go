@@ -2,8 +2,10 @@ package unread
 
 import (
 	"context"
+	"slices"
 
 	"sekali/group"
+	"sekali/internal/clock"
 	"sekali/internal/front"
 	"sekali/internal/front/dates"
 	"sekali/internal/share"
@@ -13,9 +15,13 @@ import (
 type Queues struct {
 	w        *Watcher
 	Backlogs []Backlog // in the order of the queues; the ages follow with Date
+	Due      []int64   // likewise: the records that workers have or could get; CountDue completes them
 
 	asks   []dates.Ask
 	askers []asker // one for each ask
+
+	tails      []dates.Ask // of the queues that no worker is passing through
+	tailQueues []int       // one for each tail
 }
 
 // asker is the queue and the partition that an ask belongs to.
@@ -26,17 +32,19 @@ type asker struct {
 
 // MeasureQueues finds the lags of queues, for which it may wait for the leaders on other nodes.
 func (w *Watcher) MeasureQueues(all []share.Queue) *Queues {
-	m := &Queues{w: w, Backlogs: make([]Backlog, len(all))}
+	m := &Queues{w: w, Backlogs: make([]Backlog, len(all)), Due: make([]int64, len(all))}
 	if w.node.Load() == nil {
 		return m
 	}
 
 	v := w.newView()
 	for i, q := range all {
+		working := slices.ContainsFunc(q.Partitions, func(p share.Progress) bool { return p.Acquired+p.Staged > 0 })
 		for j := range q.Partitions {
 			progress := &q.Partitions[j]
 			if p := v.partition(group.TP{Topic: progress.Topic, ID: progress.ID, Partition: progress.Partition}); p != nil {
 				m.add(asker{i, p}, progress)
+				m.addDue(asker{i, p}, progress, working)
 			}
 		}
 	}
@@ -54,6 +62,38 @@ func (m *Queues) add(by asker, progress *share.Progress) {
 			m.asks = append(m.asks, by.in.ask(offset))
 			m.askers = append(m.askers, by)
 		}
+	}
+}
+
+// addDue counts the due records of a partition. Its tail is not read while workers move it, and then counts whole.
+func (m *Queues) addDue(by asker, p *share.Progress, working bool) {
+	waiting := p.Delayed + p.Parked + p.Dead
+	if len(p.WaitingKeys) > 0 { // otherwise the keys are not known, and only a worker's fetch finds whose turn has come
+		waiting += p.Held
+	}
+	m.Due[by.queue] += max(p.Lag(p.Due.Undelivered)-waiting, 0)
+
+	switch tail := by.in.ask(p.Due.Undelivered); {
+	case by.in.stale || tail.Offset >= tail.End:
+	case working:
+		m.Due[by.queue] += tail.End - tail.Offset
+	default:
+		m.tails = append(m.tails, tail)
+		m.tailQueues = append(m.tailQueues, by.queue)
+	}
+}
+
+// CountDue adds to Due the records that no fetch has seen. It waits at most dates.Wait.
+func (m *Queues) CountDue(ctx context.Context) {
+	node := m.w.node.Load()
+	if node == nil {
+		return
+	}
+
+	ctx, cancel := clock.WithTimeout(ctx, m.w.clk, dates.Wait)
+	defer cancel()
+	for i, due := range node.tails.count(ctx, m.w, m.tails) {
+		m.Due[m.tailQueues[i]] += due
 	}
 }
 

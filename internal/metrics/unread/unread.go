@@ -53,6 +53,7 @@ type Node struct {
 type attached struct {
 	Node
 	timestamps, dueTimes *dates.Reader
+	tails                tails
 	notes                notes
 	noRecords            *noRecords
 }

@@ -25,8 +25,9 @@ const (
 	readMax    = 4 << 20
 	pageBytes  = 64 << 10
 
-	headerPrefix  = "__dlq.errors."
-	topicIDHeader = headerPrefix + "topic.id"
+	headerPrefix      = "__dlq.errors."
+	topicIDHeader     = headerPrefix + "topic.id"
+	incarnationHeader = headerPrefix + "incarnation"
 
 	limitMessage    = "The record reached the delivery limit."
 	rejectedMessage = "A worker rejected the record."
@@ -180,7 +181,8 @@ func (m *mail) headers(r front.Receipt, message, reason string) []front.Header {
 
 	// Only from feature level 6 on does a mirror's takeover record what this id has become.
 	if m.to.QueueRules {
-		all = slices.Insert(all, 1, front.Header{Name: topicIDHeader, Value: hex.AppendEncode(nil, r.ID[:])})
+		all = slices.Insert(all, 1, front.Header{Name: topicIDHeader, Value: hex.AppendEncode(nil, r.ID[:])},
+			front.Header{Name: incarnationHeader, Value: strconv.AppendInt(nil, r.Incarnation, 16)})
 	}
 	if reason != "" {
 		all = append(all, front.Header{Name: headerPrefix + "reason", Value: []byte(reason)})

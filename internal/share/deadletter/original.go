@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"strconv"
 	"strings"
 
 	"sekali/internal/front"
@@ -32,9 +33,17 @@ func Original(letter *front.Record) (original front.Record, whole bool) {
 
 // TopicID returns, in hexadecimal, the id of the topic that a letter is for. It is empty in a letter that was written
 // below feature level 6, which may therefore be for a deleted topic with the same name.
-func TopicID(letter *front.Record) string {
+func TopicID(letter *front.Record) string { return header(letter, topicIDHeader) }
+
+// Incarnation returns that of the queue's state for which a letter was written, or 0 for a letter of 0.5.0 or earlier.
+func Incarnation(letter *front.Record) int64 {
+	n, _ := strconv.ParseInt(header(letter, incarnationHeader), 16, 64)
+	return n
+}
+
+func header(letter *front.Record, name string) string {
 	for _, h := range letter.Headers {
-		if h.Name == topicIDHeader {
+		if h.Name == name {
 			return string(h.Value)
 		}
 	}

@@ -169,6 +169,7 @@ func firstLetters(p queues.ExpiringLetters, most int) (letters []queueadmin.Lett
 	for _, s := range p.Letters {
 		for offset := s.First; offset <= s.Last && len(letters) < most; offset++ {
 			l := queueadmin.Letter{Topic: p.Topic, Partition: p.Partition, Offset: offset, Count: int(s.Count)}
+			l.Incarnation = p.Incarnation
 			letters = append(letters, l)
 		}
 	}

@@ -32,7 +32,10 @@ func (s *Service) Call(in share.Call, done func(share.Reply)) {
 		}
 
 		if g == nil {
-			g = r.create(in.Group, !in.Session)
+			g = r.createOnFetch(&in)
+		}
+		if g == nil {
+			return
 		}
 		if !in.Session {
 			g.serveTake(&in, fetches)
@@ -56,6 +59,23 @@ func (s *Service) Call(in share.Call, done func(share.Reply)) {
 			done(c.reply)
 		})
 	})
+}
+
+// createOnFetch returns the new group of a fetch, or fails the request and returns nil.
+func (r *request) createOnFetch(in *share.Call) *group {
+	if in.Dry && in.Worker.ID == share.CreatorID {
+		return r.create(in.Group, true)
+	}
+
+	g := r.createFor(in.Group, in.Worker, !in.Session)
+	switch {
+	case g != nil:
+	case in.Session:
+		r.fail(kerr.GroupIDNotFound)
+	default: // to the Go API and HTTP, GROUP_ID_NOT_FOUND means that the name is a consumer group's
+		r.fail(kerr.UnknownMemberID)
+	}
+	return g
 }
 
 // withoutGroup is the reply to acknowledgements for a group that does not exist.
@@ -171,12 +191,13 @@ func (c *call) fetch(in *share.Part, out *share.PartReply) {
 
 	if in.Keyed {
 		p.LearnKeyed(in.Outline, in.Keys)
+		c.g.compareKeys(p, in.Keys)
 	} else {
 		p.Learn(in.Outline)
 	}
 
 	c.set.Crowded = p.Paged() && !c.g.shard.Admit(groupCost)
-	c.set.Tight = c.set.Ordered && c.g.shard.Tight()
+	c.set.Tight = c.set.Ordered && (c.g.cacheIsFull() || c.g.shard.Tight())
 	grants, outcome := p.Grant(&c.budget, readable, c.set)
 	out.Grants = grants
 	out.Starved = outcome == share.Starved
@@ -185,7 +206,7 @@ func (c *call) fetch(in *share.Part, out *share.PartReply) {
 	out.Next, out.Ahead = p.Wanted()
 
 	c.g.settle(p, c.set) // before the leader is parked: it needs no notice of what this call has freed
-	p.leader = c.Node
+	p.leader, p.fetched = c.Node, c.g.shard.Now()
 	p.parked = p.parked || outcome != share.More
 }
 

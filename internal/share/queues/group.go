@@ -17,6 +17,8 @@ type group struct {
 	parts  map[share.TP]*partition
 	open   int // claims
 
+	keyPlaces map[string]*keyPlaces // by topic
+
 	members  map[string]*member
 	workers  map[string]*worker
 	epoch    int32
@@ -34,6 +36,10 @@ type partition struct {
 	leader int32
 	parked bool // the leader waits for a notice
 	weight int
+
+	cached  int           // its CacheWeight
+	fetched time.Duration // when a leader last asked for records
+	split   splitSighting
 }
 
 // create makes a group of which the journal has no record.
@@ -47,9 +53,25 @@ func (t *Table) create(id string, byTake bool) *group {
 	return g
 }
 
+// createFor is create for a worker that names a missing group. It returns nil if workers may not create groups.
+func (t *Table) createFor(id string, who share.Worker, byTake bool) *group {
+	if forbids := t.service.cfg.ForbidsCreation; forbids != nil && forbids() {
+		t.warn("a worker names a queue that does not exist, and "+share.AutoCreateSetting+" is false", "group", id,
+			"client", who.ClientID, "host", who.Host)
+		return nil
+	}
+
+	t.service.cfg.Logger.Warn("a worker has created a queue by naming it", "group", id, "client", who.ClientID,
+		"host", who.Host, "help", "if the name is mistyped, stop the worker, since it may repeat finished records; "+
+			"otherwise sekali queue create --if-not-exists adds dead letters and the hold on retention; "+
+			share.AutoCreateSetting+"=false prevents this")
+	return t.create(id, byTake)
+}
+
 func (t *Table) add(id string, record share.Group) *group {
 	g := &group{Table: t, id: id, record: record, parts: map[share.TP]*partition{}, members: map[string]*member{}}
 	g.workers = map[string]*worker{}
+	g.keyPlaces = map[string]*keyPlaces{}
 	g.recall()
 
 	t.groups[id] = g
@@ -104,6 +126,7 @@ func (g *group) remove(tp share.TP) {
 		g.shard.Hold(-p.weight)
 		p.weight = 0
 		delete(g.parts, tp)
+		delete(g.keyPlaces, tp.Topic)
 		g.touchPages(tp, p.Pages())
 		g.pending.touch(tp)
 	}
@@ -122,6 +145,7 @@ func (g *group) settle(p *partition, set *share.Settings) bool {
 	e, hooks := p.Settle(g.shard.Now(), set), g.hooks()
 	g.shard.Hold(p.Weight() - p.weight)
 	p.weight = p.Weight()
+	g.weighCache(p)
 
 	for _, records := range e.Dropped {
 		g.pending.drops = append(g.pending.drops, drop{p.TP, records})
@@ -156,7 +180,11 @@ func (g *group) progress() share.Queue {
 	set := g.settings()
 	q := share.Queue{Group: g.id, ByTake: g.record.ByTake, Idle: g.idle(), Ordered: set.Ordered, Paused: set.Paused}
 	for _, p := range g.sorted() {
-		q.Partitions = append(q.Partitions, p.ProgressAt(g.shard.Wall()))
+		at := p.ProgressAt(g.shard.Wall())
+		if set.Ordered {
+			at.Split = p.split.shown(g.shard.Now())
+		}
+		q.Partitions = append(q.Partitions, at)
 	}
 
 	for _, name := range sortedKeys(g.record.Fresh) {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/base/actor"
+	"sekali/internal/share"
 )
 
 // The epochs with which a member joins and leaves.
@@ -63,7 +64,12 @@ func (s *Service) Heartbeat(in HeartbeatIn, done func(HeartbeatOut, *kerr.Error)
 	joins := in.Epoch == epochJoin
 	s.on(in.Group, joins, func(code *kerr.Error) { done(HeartbeatOut{}, code) }, func(r *request, g *group) {
 		if g == nil {
-			g = r.create(in.Group, false)
+			g = r.createFor(in.Group, share.Worker{ClientID: in.ClientID, Host: in.Host}, false)
+			if g == nil {
+				reason := "There is no such share group, and " + share.AutoCreateSetting + " is false; run sekali queue create."
+				r.respond(true, func() { done(HeartbeatOut{Reason: reason}, kerr.GroupIDNotFound) })
+				return
+			}
 			g.writeSoon()
 		}
 

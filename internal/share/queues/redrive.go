@@ -12,12 +12,16 @@ type LetterOrder struct {
 	Chosen  []share.Span
 	Dry     bool // only list them
 	Dismiss bool // in place of a redrive
+
+	BackingOff bool // it is for the records that back off, and not for letters
+	Explain    bool // it asks for Letters.States
 }
 
 // Letters is the result of a LetterOrder.
 type Letters struct {
-	Found       []share.Waiting // as they were before it
-	Incarnation int64           // for a claim; 0: the partition has no state
+	Found       []share.Waiting     // as they were before it
+	Incarnation int64               // for a claim; 0: the partition has no state
+	States      []share.RecordState // of the first record of each chosen span
 }
 
 // OrderLetters carries an order out. It voids no receipt, so the group may be in use.
@@ -46,9 +50,20 @@ func (g *group) orderLetters(o LetterOrder) (out Letters) {
 		return out
 	}
 
-	if o.Dismiss && !o.Dry {
+	if o.Explain {
+		out.States = p.Explain(o.Chosen, set.Wall)
+	}
+
+	switch {
+	case o.BackingOff && o.Dry:
+		out.Found = p.BackingOff(o.Chosen, set)
+	case o.BackingOff && o.Dismiss:
+		out.Found = p.DismissBackingOff(o.Chosen, set)
+	case o.BackingOff:
+		out.Found = p.EndBackoff(o.Chosen, set)
+	case o.Dismiss && !o.Dry:
 		out.Found = p.Dismiss(o.Chosen, set)
-	} else {
+	default:
 		out.Found = p.Redrive(o.Chosen, o.Dry, set)
 	}
 	g.settle(p, set)

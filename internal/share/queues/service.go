@@ -28,7 +28,8 @@ type Service struct {
 	listed atomic.Bool // Config.UseFeature has succeeded
 	delays atomic.Bool // and Config.UseDelays
 
-	kept atomic.Pointer[[]KeptRecords] // as of the last Tend
+	kept   atomic.Pointer[[]KeptRecords] // as of the last Tend
+	cached atomic.Int64                  // the CacheWeight of all partitions; Tend takes out that of those which have gone
 
 	mu    sync.Mutex // of Hook
 	hooks atomic.Pointer[Hooks]

@@ -36,6 +36,8 @@ type Shard interface {
 	Hold(bytes int)
 	// Tight reports whether they take more than three quarters of what they may.
 	Tight() bool
+	// BytesMax is what they may take; 0: any amount.
+	BytesMax() int64
 	// Accept opens a request. The shard calls reject if it gives up on the request before the response.
 	Accept(reject func(*kerr.Error)) Respond
 	// Write appends records in their order. done runs later; after an error any prefix of them may be committed.

@@ -1,6 +1,10 @@
 package queues
 
-import "sekali/internal/share"
+import (
+	"sync/atomic"
+
+	"sekali/internal/share"
+)
 
 // Tend lets groups that get no requests notice a full disk, and records that retention has deleted. logStart runs on
 // the shards, and returns 0 for a partition that it cannot vouch for.
@@ -8,7 +12,18 @@ func (s *Service) Tend(logStart func(share.TP) int64) {
 	if !s.listed.Load() {
 		return
 	}
-	collect(s, func(g *group) []KeptRecords { return g.tend(logStart) }, func(all []KeptRecords) { s.kept.Store(&all) })
+
+	var cached atomic.Int64
+	collect(s, func(g *group) []KeptRecords {
+		kept := g.tend(logStart)
+		for _, p := range g.parts {
+			cached.Add(int64(p.cached))
+		}
+		return kept
+	}, func(all []KeptRecords) {
+		s.kept.Store(&all)
+		s.cached.Store(cached.Load())
+	})
 }
 
 // KeptRecords are the share.Kept of a group in one partition.
@@ -30,6 +45,7 @@ func (g *group) tend(logStart func(share.TP) int64) (kept []KeptRecords) {
 	for _, p := range g.sorted() {
 		p.Trim(logStart(p.TP))
 		g.settle(p, set)
+		g.trimCache(p)
 
 		if k := p.Kept(set); k.Records > 0 {
 			kept = append(kept, KeptRecords{g.id, p.TP, k})

@@ -20,6 +20,9 @@ type Config struct {
 	UseDelays func() error
 	// Doubts reports, without blocking, whether workers may hold receipts from another history of a topic.
 	Doubts func(topic string) bool
+	// ForbidsCreation reports, without blocking, whether share.AutoCreateSetting is false.
+	ForbidsCreation func() bool
+
 	Spares Spares
 	Logger *slog.Logger
 }

@@ -16,6 +16,9 @@ type Redrive struct {
 	Dry          bool         // only list them
 	Spans        []share.Span // disjoint and ascending; a count other than 0 must be that of the last delivery
 	Dismiss      bool         // finish them without a delivery
+
+	// These are the fronttag.Details, which 0.5.0 ignores.
+	BackingOff, Explain bool
 }
 
 // Request returns the request for the redrive. It has the start offset -1, so that a broker which does not know the
@@ -34,6 +37,7 @@ func (r Redrive) Request() *kmsg.AlterShareGroupOffsetsRequest {
 		list.Purpose = fronttag.Dismiss
 	}
 	list.Attach(&part.UnknownTags)
+	fronttag.Details{BackingOff: r.BackingOff, Explain: r.Explain}.Attach(&part.UnknownTags)
 
 	return &kmsg.AlterShareGroupOffsetsRequest{GroupID: r.Group, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
 		{Topic: r.Topic, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{part}}}}
@@ -57,13 +61,17 @@ func RedriveOf(req *kmsg.AlterShareGroupOffsetsRequest) (_ *Redrive, ok bool) {
 	for _, w := range chosen {
 		r.Spans = append(r.Spans, w.Span)
 	}
-	return r, ok && len(chosen) <= share.RedriveMax
+
+	asked, sound := fronttag.AskedDetails(&part.UnknownTags)
+	r.BackingOff, r.Explain = asked.BackingOff, asked.Explain
+	return r, ok && sound && len(chosen) <= share.RedriveMax
 }
 
 // Found is the response to a Redrive.
 type Found struct {
-	Waiting     []share.Waiting // as they were before it; the first share.RedriveMax spans
-	Incarnation int64           // of the queue's state; 0.4.0 does not tell
+	Waiting     []share.Waiting        // as they were before it; the first share.RedriveMax spans
+	Incarnation int64                  // of the queue's state; 0.4.0 does not tell
+	States      []fronttag.RecordState // with Explain
 }
 
 // Records counts them.
@@ -84,7 +92,7 @@ func FoundIn(resp *kmsg.AlterShareGroupOffsetsResponse) (Found, error) {
 		list, tagged := fronttag.RecordsOf(&p.UnknownTags)
 		lease, _ := fronttag.LeaseOf(&p.UnknownTags)
 		if waiting, ok := share.DecodeWaiting(list.List); tagged && ok {
-			return Found{waiting, lease.Incarnation}, nil
+			return Found{waiting, lease.Incarnation, fronttag.DetailsOf(&p.UnknownTags).Records}, nil
 		}
 	}
 	return Found{}, errors.New("the response lacks the records of the redrive")

@@ -376,7 +376,12 @@ func (x *exchange) note(p *part, asked *share.Part, r *share.PartReply, whole *s
 		return pause
 	}
 
-	p.hint = hint{next: r.Next, ahead: r.Ahead, starved: r.Starved, ask: r.Ask,
+	inVain := 0
+	if asked.Keyed && r.Starved {
+		inVain = p.hint.inVain + 1
+	}
+
+	p.hint = hint{inVain: inVain, next: r.Next, ahead: r.Ahead, starved: r.Starved, ask: r.Ask,
 		committed: whole.Committed, ordered: whole.Ordered}
 	p.cursor.hint = p.hint
 	p.Acquired, p.Incarnation = r.Grants, r.Incarnation

@@ -9,12 +9,20 @@ import (
 	"sekali/internal/share"
 )
 
-// keysMax bounds the Keys of an outline, which ends before the record that would exceed it.
-const keysMax = 16384
+// The Keys of an outline have a limit between these two. It ends before the record that would exceed that.
+const keysMin, keysMax = 512, 16384
+
+// keysFor is that limit for fetches that want so many records. The coordinator keeps the keys in memory, so it gets few
+// more than the fetches need, and twice as many after each outline in which too few records had their turn.
+func keysFor(records int64, inVain int) int {
+	const doublingsMax = 5
+	return int(min(max(2*records, keysMin)<<min(inVain, doublingsMax), keysMax))
+}
 
 // keys collects the keys of the records of an outline, for an ordered queue.
 type keys struct {
 	from int64 // the outline's first offset
+	most int
 	list []share.RecordKey
 	end  int64 // the first offset that has no room in the list, or share.OffsetMax
 
@@ -37,7 +45,7 @@ func (k *keys) add(v batch.View) error {
 func (k *keys) Observe(delta int32, key, _ []byte, _ batch.Headers) {
 	switch offset := k.base + int64(delta); {
 	case offset < k.from:
-	case len(k.list) == keysMax:
+	case len(k.list) == k.most:
 		k.end = min(k.end, offset)
 	case key == nil:
 		k.list = append(k.list, share.RecordKey{Offset: offset, Key: share.NoKey})

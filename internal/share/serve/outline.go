@@ -104,7 +104,7 @@ func (p *part) outline(ctx context.Context, call *share.Call, out *share.Part, b
 	from, bytes := max(p.hint.next, p.offsets.Start), int64(max(call.MaxBytes, 1))
 	o := share.Outline{From: from, To: from, Committed: p.hint.committed}
 	t := times{from: from, now: p.of.c.Clock.Wall(), end: share.OffsetMax}
-	k := keys{from: from, end: share.OffsetMax}
+	k := keys{from: from, most: keysFor(records, p.hint.inVain), end: share.OffsetMax}
 	var empty holes
 	var damage error
 

@@ -42,6 +42,7 @@ type hint struct {
 	next, ahead        int64
 	starved, committed bool
 	ordered            bool
+	inVain             int // outlines with keys in a row after which it was still starved
 	ask                share.Question
 }
 

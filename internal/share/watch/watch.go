@@ -116,6 +116,7 @@ func (w *Watcher) Run(stop <-chan struct{}) {
 
 func (w *Watcher) look(all []share.Queue, stop <-chan struct{}) (found []status.Finding) {
 	for _, q := range all {
+		splitShown := false // one is enough, since such producers split the keys of every partition
 		for _, p := range q.Partitions {
 			select {
 			case <-stop:
@@ -131,6 +132,12 @@ func (w *Watcher) look(all []share.Queue, stop <-chan struct{}) (found []status.
 
 			if p.Stalled && len(p.WaitingKeys) > 0 {
 				add(stalled(p.WaitingKeys[0]))
+			}
+			if p.Split != nil && !splitShown {
+				splitShown = true
+				add(status.Finding{Kind: status.KindQueueKeySplit, Help: share.PartitionerAdvice,
+					Text: fmt.Sprintf("keeps no order between offset %d and offset %d of partition %d, which have the same key",
+						p.Split.Offset, p.Split.OtherOffset, p.Split.OtherPartition)})
 			}
 			if p.Parked > 0 {
 				add(status.Finding{Kind: status.KindQueueParked,

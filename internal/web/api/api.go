@@ -125,7 +125,8 @@ func routes() map[string]map[string]operation {
 			"GET": {run: ofQueue((*call).describeQueue)}, "PUT": {run: ofQueue((*call).ensureQueue), guard: mayCommit},
 		},
 		"/v1/queues/{group}/letters": {
-			"GET": {run: ofQueue((*call).listLetters), class: front.Reads, query: []string{"reason", "limit", "with_gone"}},
+			"GET": {run: ofQueue((*call).listLetters), class: front.Reads,
+				query: []string{"reason", "limit", "key", "with_delayed", "with_gone"}},
 		},
 		"/v1/queues/{group}/dismiss": {"POST": {run: ofQueue((*call).dismiss), guard: mayCommit}},
 		"/v1/queues/{group}/redrive": {"POST": {run: ofQueue((*call).redrive), guard: mayCommit}},

@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 
 	"sekali/internal/front"
@@ -66,32 +67,58 @@ func (c *call) ensureQueue(queue string) (any, error) {
 	if errors.Is(err, front.ErrUnavailable) || errors.Is(err, front.ErrClosed) {
 		err = mayBeDone(err)
 	}
-	return map[string]bool{"created": created}, err
+	if err != nil {
+		return nil, err
+	}
+
+	return struct {
+		Created  bool     `json:"created"`
+		Warnings []string `json:"warnings,omitempty"`
+	}{created, queueadmin.OrderWarnings(c.ctx, c.as, topic, settings)}, nil
 }
 
-func (c *call) listLetters(queue string) (_ any, err error) {
-	f := queueadmin.Filter{Reason: c.query.Get("reason"), Limit: min(100, c.Records)}
+func (c *call) letterFilter() (f queueadmin.Filter, err error) {
+	f = queueadmin.Filter{Reason: c.query.Get("reason"), Key: c.query.Get("key"), Limit: min(100, c.Records)}
+	if c.query.Has("key") && f.Key == "" {
+		return f, invalid("key is empty; leave it out to choose all letters")
+	}
+
 	if c.query.Has("limit") {
 		f.Limit, err = strconv.Atoi(c.query.Get("limit"))
 		if err != nil || f.Limit < 1 || f.Limit > c.Records {
-			return nil, invalid("limit must be from 1 to sekali.http.records.max, %d", c.Records)
+			return f, invalid("limit must be from 1 to sekali.http.records.max, %d", c.Records)
 		}
 	}
 
-	switch c.query.Get("with_gone") {
-	case "", "false":
-		f.Redrivable = true
-	case "true":
-	default:
-		return nil, invalid("with_gone must be true or false")
+	for _, name := range []string{"with_gone", "with_delayed"} {
+		if !slices.Contains([]string{"", "true", "false"}, c.query.Get(name)) {
+			return f, invalid("%s must be true or false", name)
+		}
 	}
+	f.Redrivable, f.Delayed = c.query.Get("with_gone") != "true", c.query.Get("with_delayed") == "true"
+	return f, nil
+}
 
-	memory := lease{pool: c.pages}
-	defer memory.release()
-	if err := memory.acquire(c.ctx, 2*(readBytesDefault+f.Limit*share.ReasonMax), readPatience); err != nil {
+func (c *call) listLetters(queue string) (any, error) {
+	f, err := c.letterFilter()
+	if err != nil {
 		return nil, err
 	}
-	return queueadmin.List(c.ctx, c.as, queue, f)
+
+	const letterBytes = share.ReasonMax + queueadmin.KeyShownMax
+	memory := lease{pool: c.pages}
+	defer memory.release()
+	if err := memory.acquire(c.ctx, 2*(readBytesDefault+f.Limit*letterBytes), readPatience); err != nil {
+		return nil, err
+	}
+
+	plan, err := queueadmin.List(c.ctx, c.as, queue, f)
+	if err == nil && !c.HasIDRuns() { // below feature level 7, the list may go back to a node that rejects the field
+		for i := range plan.Letters {
+			plan.Letters[i].Key = ""
+		}
+	}
+	return plan, err
 }
 
 // parseLetters takes the field "copy" only if copies is not nil.
@@ -155,6 +182,10 @@ func (d *decoder) letter() (l queueadmin.Letter) {
 			l.Unproven = d.boolean()
 		case "parked", "gone":
 			d.boolean()
+		case "due_ms":
+			l.DueMs = d.offset()
+		case "key":
+			d.bytes()
 		case "reason":
 			d.text()
 		default:

@@ -103,14 +103,15 @@ func (c *call) writes() error {
 	if err != nil {
 		return err
 	}
-	if key == nil {
-		return invalid("this route needs the header %s, such as a UUID, so that it can be repeated", keyHeader)
-	}
 
 	set, err := parseWrites(c.body, &c.Limits)
 	if err != nil {
 		return err
 	}
+	if key == nil && len(set.accepts) == 0 {
+		return invalid(`this route needs the header %s, such as a UUID, or "accept", so that it can be repeated`, keyHeader)
+	}
+
 	c.decoded(set.writes...)
 	if err := c.authorize(set.needs()); err != nil {
 		return err
@@ -147,6 +148,9 @@ func (s *writeSet) needs() (all []need) {
 // transact makes one attempt at the transaction of a request. The error is a knownReceipt if the key has been used, and
 // errNoReceipts if WritesTopic has to be set up again.
 func (c *call) transact(key *requestKey, set *writeSet) (response []byte, _ error) {
+	if key == nil {
+		return c.transactAccepting(set)
+	}
 	if err := c.ensureReceipts(); err != nil {
 		return nil, err
 	}
@@ -157,16 +161,7 @@ func (c *call) transact(key *requestKey, set *writeSet) (response []byte, _ erro
 			return err
 		}
 
-		if err := tx.Accept(c.ctx, set.accepts...); err != nil {
-			return err
-		}
-		for _, a := range set.advances {
-			if err := tx.Advance(c.ctx, a.group, a.from, a.to); err != nil {
-				return problemOf(err).With("group", a.group).With("topic", a.to.Topic).With("partition", a.to.Partition)
-			}
-		}
-
-		if response, err = c.appendAll(tx, set.writes); err != nil {
+		if response, err = c.stage(tx, set); err != nil {
 			return err
 		}
 		return c.writeResponse(tx, key, receipt, response)
@@ -175,6 +170,37 @@ func (c *call) transact(key *requestKey, set *writeSet) (response []byte, _ erro
 		err = newProblem(front.ErrUnknownOutcome, "repeat the request with the same %s: %v", keyHeader, err)
 	}
 	return response, err
+}
+
+// transactAccepting is transact without a key. Of all transactions that accept a delivery only one commits, so the
+// request can be repeated although nothing is kept of it.
+func (c *call) transactAccepting(set *writeSet) (response []byte, _ error) {
+	err := c.as.Transact(c.ctx, func(tx *front.Tx) (err error) {
+		response, err = c.stage(tx, set)
+		return err
+	})
+
+	switch {
+	case errors.Is(err, front.ErrUnknownOutcome):
+		err = newProblem(front.ErrUnknownOutcome, "the records return unless the request has committed: %v", err)
+	case errors.Is(err, front.ErrLockLost):
+		err = newProblem(front.ErrLockLost, "this attempt has stored nothing, but an earlier one may have: %v", err)
+	}
+	return response, err
+}
+
+// stage takes the steps of a request in tx, and returns the text of the response.
+func (c *call) stage(tx *front.Tx, set *writeSet) ([]byte, error) {
+	if err := tx.Accept(c.ctx, set.accepts...); err != nil {
+		return nil, err
+	}
+
+	for _, a := range set.advances {
+		if err := tx.Advance(c.ctx, a.group, a.from, a.to); err != nil {
+			return nil, problemOf(err).With("group", a.group).With("topic", a.to.Topic).With("partition", a.to.Partition)
+		}
+	}
+	return c.appendAll(tx, set.writes)
 }
 
 // appendAll appends the records of all writes in tx, and returns the text of the response.

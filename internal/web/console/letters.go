@@ -16,7 +16,7 @@ const (
 	lettersWait = 5 * time.Second
 
 	// lettersReuse is for how many times its reading took a list of letters is shown again. A page refreshes itself, and
-	// each reading passes through the whole dead-letter topic.
+	// a reading may pass through the whole dead-letter topic.
 	lettersReuse = 20
 )
 
@@ -94,7 +94,7 @@ func (v *visit) letters(row *groupRow) lettersPanel {
 	switch {
 	case !v.private:
 		seesReasons = false
-		panel.Note = "The admin port shows no reasons, since they may quote a record."
+		panel.Note = "The admin port shows no reasons, since they may quote a record, and no keys."
 	case !seesReasons:
 		panel.Note = "Reasons need DescribeConfigs on the group, and Read on the dead-letter topic."
 	case plan.More:
@@ -106,6 +106,9 @@ func (v *visit) letters(row *groupRow) lettersPanel {
 		if !seesReasons {
 			l.Reason = ""
 		}
+		if !v.private {
+			l.Key = ""
+		}
 		if v.may(auth.Read, auth.Topic, l.Topic) {
 			rows = append(rows, l)
 		}
@@ -114,6 +117,6 @@ func (v *visit) letters(row *groupRow) lettersPanel {
 		return lettersPanel{Note: "The list needs Read on the queue's topic."}
 	}
 
-	panel.List = searched(v, rows, func(l *queueadmin.Letter) []string { return []string{l.Reason} })
+	panel.List = searched(v, rows, func(l *queueadmin.Letter) []string { return []string{string(l.Key), l.Reason} })
 	return panel
 }

@@ -14,7 +14,7 @@ import (
 // QueueSource reads what no single node knows of a queue. It applies no ACL.
 type QueueSource interface {
 	Describe(ctx context.Context, queue string) (*queueadmin.Queue, error)
-	// Letters reads the whole dead-letter topic.
+	// Letters may read the whole dead-letter topic.
 	Letters(ctx context.Context, queue string, limit int) (*queueadmin.Plan, error)
 }
 
@@ -98,6 +98,9 @@ func (p *queuePage) addKeys(v *visit) {
 		row := keyRow{WaitingKey: k, Reads: v.may(auth.Read, auth.Topic, k.Topic)}
 		if row.Reads && v.private && k.Key != nil {
 			row.Shown = &Field{k.Key[:min(len(k.Key), shownMax)], len(k.Key)}
+		}
+		if !row.Reads || !v.private {
+			row.Reason = ""
 		}
 		rows = append(rows, row)
 	}
