@@ -21,7 +21,7 @@ type httpWorker struct {
 }
 
 func newHTTPWorker(_ context.Context, c client) (worker, error) {
-	return httpWorker{c.p.w, &http.Transport{DialContext: c.p.web.dial}}, nil
+	return httpWorker{c.p.w, &http.Transport{DialContext: c.p.web.Dial}}, nil
 }
 
 func (k httpWorker) close() { k.CloseIdleConnections() }

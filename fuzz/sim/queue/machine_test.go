@@ -11,11 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sekali/internal/base/memconn"
 	"sekali/internal/broker"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/front"
+	"sekali/internal/testkit/memnet"
 	"sekali/internal/testkit/metahook"
 	"sekali/internal/vfs"
 	"sekali/meta"
@@ -42,7 +42,7 @@ type process struct {
 	ctx         context.Context // ends with its death
 	cancel      func()
 	stop        chan struct{} // asks for a clean shutdown
-	kafka, web  *port
+	kafka, web  *memnet.Listener
 	server      atomic.Pointer[broker.Server] // nil unless it serves
 	changesLeft atomic.Int32                  // of files, until it dies; below 1 it does not
 	harmed      atomic.Bool                   // its disk has failed, so it need not start
@@ -59,7 +59,7 @@ func (m *machine) current() *process {
 // supervise restarts the node until the run ends.
 func (m *machine) supervise() {
 	for pause := time.Duration(0); sleep(m.w.ctx, pause); pause = m.w.upTo(m.w.downtime) {
-		p := &process{machine: m, stop: make(chan struct{}, 1), kafka: newPort(), web: newPort()}
+		p := &process{machine: m, stop: make(chan struct{}, 1), kafka: memnet.Listen(), web: memnet.Listen()}
 		p.ctx, p.cancel = context.WithCancel(context.Background())
 		m.mu.Lock()
 		m.proc = p
@@ -207,43 +207,6 @@ func (p *process) metadata() meta.MetadataStore {
 			p.outlast(ctx, &p.cutOff)
 			return nil
 		}}
-}
-
-// port is a listener in memory.
-type port struct {
-	conns  chan net.Conn
-	closed chan struct{}
-	once   sync.Once
-}
-
-func newPort() *port { return &port{conns: make(chan net.Conn), closed: make(chan struct{})} }
-
-func (l *port) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1} }
-
-func (l *port) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.conns:
-		return c, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (l *port) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return nil
-}
-
-func (l *port) dial(ctx context.Context, _, _ string) (net.Conn, error) {
-	ours, theirs := memconn.Pipe("127.0.0.1:2", "127.0.0.1:1")
-	select {
-	case l.conns <- theirs:
-		return ours, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
 }
 
 // client is the own client of a process.

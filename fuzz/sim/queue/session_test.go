@@ -88,7 +88,7 @@ func (k *sessionWorker) exchange(ctx context.Context, node int32, req kmsg.Reque
 	c, ok := k.conns[node]
 	if !ok {
 		c.p = k.w.machines[min(max(int(node), 1), len(k.w.machines))-1].current()
-		if c.Conn, err = c.p.kafka.dial(ctx, "", ""); err != nil {
+		if c.Conn, err = c.p.kafka.Dial(ctx, "", ""); err != nil {
 			return err
 		}
 		k.conns[node] = c
