@@ -62,7 +62,10 @@ func entryCodes(resp kmsg.Response) (codes []int64) {
 }
 
 func TestListsShareTheirCommits(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testListsShareTheirCommits)
+}
+
+func testListsShareTheirCommits(t *testing.T) {
 	names := numberedNames(40)
 	for kind, n := range map[string]*node{"one node": startNode(t).node, "cluster": startTrio(t, nil).node(1)} {
 		create, c := &kmsg.CreateTopicsRequest{Version: 7}, n.dial()
@@ -83,7 +86,10 @@ func TestListsShareTheirCommits(t *testing.T) {
 }
 
 func TestWrongAssignmentHoldsUpNoOtherTopic(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testWrongAssignmentHoldsUpNoOtherTopic)
+}
+
+func testWrongAssignmentHoldsUpNoOtherTopic(t *testing.T) {
 	c, req := startTrio(t, nil), &kmsg.CreatePartitionsRequest{}
 	for i, name := range numberedNames(3) {
 		c.create(name, 1, 1)
@@ -134,7 +140,10 @@ func TestAlteredQuotaNamesTheClientFirst(t *testing.T) {
 
 // TestACutOffNodeKeepsToTheRequestsTimeout: the node's own timeout is longer than the client waits.
 func TestACutOffNodeKeepsToTheRequestsTimeout(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testACutOffNodeKeepsToTheRequestsTimeout)
+}
+
+func testACutOffNodeKeepsToTheRequestsTimeout(t *testing.T) {
 	c := startTrio(t, func(c *Config) { c.Cluster.Timeout = time.Hour })
 	c.create("t", 1, 1, 2)
 	c.gate(3).shut()
@@ -164,7 +173,10 @@ func moveOfT(timeoutMs int32) kmsg.Request {
 }
 
 func TestASlowMoveOrElectionEndsAtTheRequestsTimeout(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testASlowMoveOrElectionEndsAtTheRequestsTimeout)
+}
+
+func testASlowMoveOrElectionEndsAtTheRequestsTimeout(t *testing.T) {
 	writes := newMetaGate(nil)
 	defer writes.open()
 	c := startTrio(t, func(c *Config) {

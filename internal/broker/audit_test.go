@@ -223,7 +223,15 @@ func TestAuditGivesEachItemItsOutcome(t *testing.T) {
 }
 
 func TestAuditInACluster(t *testing.T) {
-	c := startIDTrio(t, func(c *Config) { withHTTP(c); withAudit(t)(c) })
+	inBubble(t, testAuditInACluster)
+}
+
+func testAuditInACluster(t *testing.T) {
+	c := startIDTrio(t, func(c *Config) {
+		withHTTP(c)
+		withAudit(t)(c)
+		c.Admin = "" // it would be a socket
+	})
 	for id := 1; id <= 3; id++ {
 		c.create(fmt.Sprint("t", id), 1) // so that no commit repeats another
 	}

@@ -21,7 +21,10 @@ func openClockFindings(n *node) int {
 
 // Nodes that have had a wrong clock from their first start know of no step. Only their heartbeats can tell.
 func TestNoNodeTakesAnothersDatesForOld(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testNoNodeTakesAnothersDatesForOld)
+}
+
+func testNoNodeTakesAnothersDatesForOld(t *testing.T) {
 	var shifts [4]atomic.Int64
 	shifts[2].Store(aMonth.Milliseconds())
 	shifts[3].Store(-aMonth.Milliseconds())
@@ -66,7 +69,10 @@ func TestTheTierKeepsABackfillThroughAStepOfTheClock(t *testing.T) {
 }
 
 func TestHeartbeatsNameTheLineByWhichDowntimeIsConfirmed(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testHeartbeatsNameTheLineByWhichDowntimeIsConfirmed)
+}
+
+func testHeartbeatsNameTheLineByWhichDowntimeIsConfirmed(t *testing.T) {
 	c := startTrio(t, nil)
 	eventually(t, "node 2 to be a witness of node 1", func() bool {
 		h, _ := c.node(1).store.Timekeeper().Calm().History()

@@ -58,7 +58,10 @@ func deleteOn(n *node, topic string) int16 {
 }
 
 func TestEveryNodeDescribesTheCluster(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testEveryNodeDescribesTheCluster)
+}
+
+func testEveryNodeDescribesTheCluster(t *testing.T) {
 	c := startTrio(t, nil)
 	if first := metadataOn(c.node(2), "t").Topics[0]; first.ErrorCode != 0 || first.Partitions[0].Leader < 1 {
 		t.Fatalf("first use: %+v", first)
@@ -109,7 +112,10 @@ func TestEveryNodeDescribesTheCluster(t *testing.T) {
 }
 
 func TestReplicasOfNewPartitions(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testReplicasOfNewPartitions)
+}
+
+func testReplicasOfNewPartitions(t *testing.T) {
 	c := startTrio(t, nil)
 	type topic = kmsg.CreateTopicsRequestTopic
 	assigned := func(rows ...[]int32) topic {
@@ -150,7 +156,10 @@ func TestReplicasOfNewPartitions(t *testing.T) {
 }
 
 func TestSettingsHoldOnAllNodes(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testSettingsHoldOnAllNodes)
+}
+
+func testSettingsHoldOnAllNodes(t *testing.T) {
 	c := startTrio(t, func(c *Config) {
 		if c.Cluster.NodeID == 3 {
 			c.NumPartitions = 2
@@ -185,8 +194,7 @@ func TestNothingOldReturns(t *testing.T) {
 			return c.heal
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, name, func(t *testing.T) {
 			c := startTrio(t, quickSuspicion)
 			c.create("t", 1, 3, 1, 2)
 			acknowledged(t, c.node(3).dial(), idempotent(7, 0, 1000), 0)
@@ -226,7 +234,10 @@ func TestNothingOldReturns(t *testing.T) {
 }
 
 func TestDataFlowsWithoutTheMetadataStore(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testDataFlowsWithoutTheMetadataStore)
+}
+
+func testDataFlowsWithoutTheMetadataStore(t *testing.T) {
 	c := startTrio(t, func(c *Config) {
 		c.Cluster.Timers.MetaSilence, c.Cluster.Timeout, c.Cluster.Stall = 600*time.Millisecond, time.Second, time.Minute
 	})
@@ -298,7 +309,10 @@ func wantSentAway(n *node, others ...int32) {
 }
 
 func TestCutOffNodeSendsClientsAway(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testCutOffNodeSendsClientsAway)
+}
+
+func testCutOffNodeSendsClientsAway(t *testing.T) {
 	c := startTrio(t, quickSuspicion)
 	c.create("t", 1, 1, 2, 3)
 	c.isolate(3)
@@ -314,7 +328,10 @@ func TestCutOffNodeSendsClientsAway(t *testing.T) {
 
 // TestMetadataWaitsForAFailover: the request arrives while the metadata store still shows the dead leader.
 func TestMetadataWaitsForAFailover(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testMetadataWaitsForAFailover)
+}
+
+func testMetadataWaitsForAFailover(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("t", 1, 1, 2, 3)
 	acknowledged(t, c.node(1).dial(), idempotent(7, 0, 1), 0)
@@ -332,7 +349,10 @@ func TestMetadataWaitsForAFailover(t *testing.T) {
 }
 
 func TestStartingNodeGuessesNothing(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testStartingNodeGuessesNothing)
+}
+
+func testStartingNodeGuessesNothing(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("t", 1, 3, 1, 2)
 	c.kill(3)
@@ -344,7 +364,10 @@ func TestStartingNodeGuessesNothing(t *testing.T) {
 }
 
 func TestOpenWaitsForTheQuorum(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testOpenWaitsForTheQuorum)
+}
+
+func testOpenWaitsForTheQuorum(t *testing.T) {
 	c := newTrio(t, func(c *Config) { c.Cluster.Timeout = 200 * time.Millisecond })
 	gate := newMetaGate(c.meta)
 	gate.shut()
@@ -364,6 +387,10 @@ func TestOpenWaitsForTheQuorum(t *testing.T) {
 }
 
 func TestSettingsThatAClusterRejects(t *testing.T) {
+	inBubble(t, testSettingsThatAClusterRejects)
+}
+
+func testSettingsThatAClusterRejects(t *testing.T) {
 	c := newTrio(t, nil)
 	for name, value := range map[string]string{
 		"sekali.durability": "written", "node.id": "2", "broker.id": "0", "default.replication.factor": "4",

@@ -8,7 +8,10 @@ import (
 )
 
 func TestSharedAdvertisedAddressIsLogged(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testSharedAdvertisedAddressIsLogged)
+}
+
+func testSharedAdvertisedAddressIsLogged(t *testing.T) {
 	c := startTrio(t, func(c *Config) { c.Listeners[0].Advertise = advertised(min(c.Cluster.NodeID, 2)) })
 	for began := time.Now(); !c.log.has("advertises the same address"); time.Sleep(time.Millisecond) {
 		if time.Since(began) > time.Minute {

@@ -150,6 +150,10 @@ func (w *copier) check(n *node, acknowledged int64) {
 }
 
 func TestBackupOfAClusterUnderLoad(t *testing.T) {
+	inBubble(t, testBackupOfAClusterUnderLoad)
+}
+
+func testBackupOfAClusterUnderLoad(t *testing.T) {
 	c := startTxnTrio(t, nil)
 	c.create("in", 1, 3, 2) // node 1 has no replica
 	ctx, stop := context.WithCancel(t.Context())
@@ -214,6 +218,10 @@ func TestBackupOfAClusterUnderLoad(t *testing.T) {
 
 // A request that goes to a dead leader is lost, and its link breaks no second time.
 func TestBackupBeginsAgainWhenLeadersChange(t *testing.T) {
+	inBubble(t, testBackupBeginsAgainWhenLeadersChange)
+}
+
+func testBackupBeginsAgainWhenLeadersChange(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("t", 1, 3, 1, 2)
 	var once sync.Once
@@ -243,6 +251,10 @@ func TestBackupBeginsAgainWhenLeadersChange(t *testing.T) {
 }
 
 func TestRestoredClusterBeginsANewLife(t *testing.T) {
+	inBubble(t, testRestoredClusterBeginsANewLife)
+}
+
+func testRestoredClusterBeginsANewLife(t *testing.T) {
 	c := startTxnTrio(t, nil)
 	x := c.producer(txnProtocols[1], "pay")
 	x.write("kept", threeTopics...)
@@ -290,8 +302,7 @@ func TestCommitsGoOnAfterABackupHasDied(t *testing.T) {
 		"its node crashes": func(c *trio, _ func()) { c.crash(1) },
 		"it hangs":         func(*trio, func()) {},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, name, func(t *testing.T) {
 			c := startTxnTrio(t, nil)
 			x := c.producer(txnProtocols[1], c.idOn(engine.TxnTopic, 2, "pay"))
 			x.write("v", "t3")
@@ -328,6 +339,10 @@ func TestCommitsGoOnAfterABackupHasDied(t *testing.T) {
 
 // A coordinator that is elected during the hold decides freely, so the images are taken again.
 func TestBackupIsRetakenAfterAChangeOfCoordinator(t *testing.T) {
+	inBubble(t, testBackupIsRetakenAfterAChangeOfCoordinator)
+}
+
+func testBackupIsRetakenAfterAChangeOfCoordinator(t *testing.T) {
 	c := startTxnTrio(t, nil)
 	x := c.producer(txnProtocols[0], c.idOn(engine.TxnTopic, 2, "pay"))
 	x.write("v", "t1", "t3")
@@ -368,6 +383,10 @@ func TestBackupIsRetakenAfterAChangeOfCoordinator(t *testing.T) {
 }
 
 func TestBackupNamesAPartitionWithoutALeader(t *testing.T) {
+	inBubble(t, testBackupNamesAPartitionWithoutALeader)
+}
+
+func testBackupNamesAPartitionWithoutALeader(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("lonely", 1, 3)
 	c.kill(3)
@@ -380,7 +399,10 @@ func TestBackupNamesAPartitionWithoutALeader(t *testing.T) {
 }
 
 func TestBackupLeavesTheThrottlesOfMovesBehind(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testBackupLeavesTheThrottlesOfMovesBehind)
+}
+
+func testBackupLeavesTheThrottlesOfMovesBehind(t *testing.T) {
 	c := startTrio(t, nil)
 	c.createWith("t", 1, map[string]string{"retention.ms": "777000", "leader.replication.throttled.replicas": "0:1",
 		"follower.replication.throttled.replicas": "*"})

@@ -18,15 +18,14 @@ import (
 
 // The clients start at the moment of the cut, when node 3 still trusts its view.
 func TestClientsThatBeginAtACutOffNodeMakeProgress(t *testing.T) {
-	t.Parallel()
-	beginAtCutOffNode(t, 1)
+	inBubble(t, func(t *testing.T) { beginAtCutOffNode(t, 1) })
 }
 
 func TestCaseClientsBeginAtTheirCutOffCoordinator(t *testing.T) {
 	if os.Getenv("SEKALI_SIZE") != "full" {
 		t.Skip("waits for the coordinators' timeouts: run make cluster-cases")
 	}
-	beginAtCutOffNode(t, 3)
+	inBubble(t, func(t *testing.T) { beginAtCutOffNode(t, 3) })
 }
 
 func beginAtCutOffNode(t *testing.T, coordinator int32) {
@@ -68,7 +67,10 @@ func beginAtCutOffNode(t *testing.T, coordinator int32) {
 }
 
 func TestConsumerLeavesALeaderThatWasReplacedUnknowingly(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testConsumerLeavesALeaderThatWasReplacedUnknowingly)
+}
+
+func testConsumerLeavesALeaderThatWasReplacedUnknowingly(t *testing.T) {
 	c := startTrio(t, quickSuspicion)
 	c.create("t", 1, 1, 2, 3)
 	c.create("alone", 1, 1)
@@ -100,8 +102,7 @@ func TestConsumerLeavesALeaderThatWasReplacedUnknowingly(t *testing.T) {
 func TestCutOffNodeSendsEveryClientAway(t *testing.T) {
 	t.Parallel()
 	for name, ids := range map[string][]int32{"it is replaced": {1}, "all are cut off": {1, 2, 3}} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, name, func(t *testing.T) {
 			c := startTxnTrio(t, nil)
 			c.create("t", 1, 1, 2, 3)
 			group, conn := c.idOn(engine.OffsetsTopic, 1, "g"), c.node(1).dial()

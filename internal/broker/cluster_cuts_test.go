@@ -18,8 +18,7 @@ func TestClientWritesThroughEveryOneWayCut(t *testing.T) {
 	slow.Sweep(t)
 	t.Parallel()
 	for _, cut := range [][2]int32{{1, 2}, {2, 1}, {1, 3}, {3, 1}, {2, 3}, {3, 2}} {
-		t.Run(fmt.Sprint(cut), func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, fmt.Sprint(cut), func(t *testing.T) {
 			const partitions = 3
 			c := startTrio(t, nil)
 			c.create("t", partitions)
@@ -56,7 +55,10 @@ func TestClientWritesThroughEveryOneWayCut(t *testing.T) {
 }
 
 func TestGroupCommitsWithoutTheMetadataStore(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testGroupCommitsWithoutTheMetadataStore)
+}
+
+func testGroupCommitsWithoutTheMetadataStore(t *testing.T) {
 	c := startTrio(t, func(c *Config) {
 		c.Cluster.Timers.MetaSilence, c.Cluster.Stall = 600*time.Millisecond, time.Minute
 	})

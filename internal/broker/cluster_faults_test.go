@@ -103,7 +103,10 @@ func (c *trio) holdReplication(a, b int32) (release func()) {
 }
 
 func TestLatestOffsetOnlyRisesUnderLoad(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testLatestOffsetOnlyRisesUnderLoad)
+}
+
+func testLatestOffsetOnlyRisesUnderLoad(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("t", 1, 1, 2, 3)
 	w := c.writeSteadily()
@@ -146,7 +149,10 @@ func TestLatestOffsetOnlyRisesUnderLoad(t *testing.T) {
 }
 
 func TestLastWriteBeforeSilenceIsCommitted(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testLastWriteBeforeSilenceIsCommitted)
+}
+
+func testLastWriteBeforeSilenceIsCommitted(t *testing.T) {
 	c := startTrio(t, func(c *Config) { c.Cluster.Stall, c.Cluster.Lag = time.Hour, 500*time.Millisecond })
 	c.create("t", 1, 1, 2, 3)
 	writing, reading := c.node(1).dial(), c.node(1).dial()
@@ -172,7 +178,10 @@ func TestLastWriteBeforeSilenceIsCommitted(t *testing.T) {
 }
 
 func TestLogThatBeginsInsideABatchOnEveryLeader(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testLogThatBeginsInsideABatchOnEveryLeader)
+}
+
+func testLogThatBeginsInsideABatchOnEveryLeader(t *testing.T) {
 	c := startNodes(t, 4, nil)
 	c.create("t", 1, 1, 2, 3)
 	c.stop(3)
@@ -204,7 +213,10 @@ func TestLogThatBeginsInsideABatchOnEveryLeader(t *testing.T) {
 
 // No timer that could take a node out of an ISR runs out while the test lasts.
 func TestOrderlyStopCostsNoLagTime(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testOrderlyStopCostsNoLagTime)
+}
+
+func testOrderlyStopCostsNoLagTime(t *testing.T) {
 	c := startTrio(t, func(c *Config) {
 		c.Cluster.Stall, c.Cluster.Lag, c.Cluster.Timers = time.Hour, time.Hour, cluster.Timers{Silence: time.Hour}
 	})
@@ -222,7 +234,10 @@ func TestOrderlyStopCostsNoLagTime(t *testing.T) {
 }
 
 func TestFirstResponsesAfterEachStart(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testFirstResponsesAfterEachStart)
+}
+
+func testFirstResponsesAfterEachStart(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("t", 1, 3, 1, 2)
 	id := c.node(1).core.View().Topic("t").ID
@@ -276,7 +291,10 @@ func wantNoGuess(t *testing.T, resp *kmsg.MetadataResponse) (served bool) {
 }
 
 func TestConsumerInTheRackOfASlowFollowerReadsFromTheLeader(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testConsumerInTheRackOfASlowFollowerReadsFromTheLeader)
+}
+
+func testConsumerInTheRackOfASlowFollowerReadsFromTheLeader(t *testing.T) {
 	c := startTrio(t, func(c *Config) { givenSettings(t, "broker.rack", fmt.Sprint("rack", c.Cluster.NodeID))(c) })
 	c.create("t", 1, 1, 2, 3)
 	w, consumer := c.writeSteadily(), c.client(kgo.ConsumeTopics("t"), kgo.Rack("rack3"))
@@ -302,8 +320,7 @@ func TestLeaderThatIsCutOffInPartIsReplaced(t *testing.T) {
 		"from its followers":      func(c *trio) { c.net.Isolate(1) },
 		"from the metadata store": func(c *trio) { c.gate(1).shut() },
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, name, func(t *testing.T) {
 			c := startTrio(t, quickSuspicion)
 			c.create("t", 1, 1, 2, 3)
 			w := c.writeSteadily(kgo.ProduceRequestTimeout(200 * time.Millisecond))
@@ -320,7 +337,10 @@ func TestLeaderThatIsCutOffInPartIsReplaced(t *testing.T) {
 }
 
 func TestPartitionWhoseInSyncCopiesAreLostWaitsForTheOperator(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testPartitionWhoseInSyncCopiesAreLostWaitsForTheOperator)
+}
+
+func testPartitionWhoseInSyncCopiesAreLostWaitsForTheOperator(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("t", 1, 1, 2, 3)
 	acknowledged(t, c.node(1).dial(), idempotent(7, 0, 1), 0)
@@ -367,7 +387,10 @@ type jumpingClock struct {
 func (c jumpingClock) Wall() int64 { return c.Clock.Wall() + c.shift.Load() }
 
 func TestClockJumpsMoveNoLeader(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testClockJumpsMoveNoLeader)
+}
+
+func testClockJumpsMoveNoLeader(t *testing.T) {
 	var shifts [4]atomic.Int64
 	c := startTrio(t, func(c *Config) {
 		c.Clock, c.Cluster.Stall = jumpingClock{clock.Real(), &shifts[c.Cluster.NodeID]}, time.Minute

@@ -22,6 +22,10 @@ func (c *trio) connectFront() (front.Caller, *lossyLink) {
 
 // The leader dies with the response to a batch, and its successor in the middle of a transaction.
 func TestFrontFailover(t *testing.T) {
+	inBubble(t, testFrontFailover)
+}
+
+func testFrontFailover(t *testing.T) {
 	c := startTrio(t, frontConfig)
 	ctx := frontContext(t)
 	c.createWith("t", 1, frontWindow, 1, 2, 3)
@@ -51,6 +55,10 @@ func TestFrontFailover(t *testing.T) {
 }
 
 func TestFrontCarriesItsCallerToOtherNodes(t *testing.T) {
+	inBubble(t, testFrontCarriesItsCallerToOtherNodes)
+}
+
+func testFrontCarriesItsCallerToOtherNodes(t *testing.T) {
 	c := startTrio(t, func(cfg *Config) { cfg.Security.Authorizer, cfg.Security.Supers = "acl", auth.Anonymous })
 	ctx := frontContext(t)
 	c.createWith("t", 1, map[string]string{"max.message.bytes": "4000000"}, 2, 3, 1)

@@ -69,6 +69,10 @@ func wantOffsetOn(n *node, id string, want int64) {
 }
 
 func TestClusterNamesCoordinatorsOnTheAskersListener(t *testing.T) {
+	inBubble(t, testClusterNamesCoordinatorsOnTheAskersListener)
+}
+
+func testClusterNamesCoordinatorsOnTheAskersListener(t *testing.T) {
 	c := startTrio(t, func(cfg *Config) {
 		cfg.Listeners = append(cfg.Listeners, Listener{Name: "OUTSIDE", Addr: "127.0.0.1:0"})
 		if err := cfg.Set("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,OUTSIDE:PLAINTEXT"); err != nil {
@@ -94,10 +98,7 @@ func TestClusterNamesCoordinatorsOnTheAskersListener(t *testing.T) {
 		}
 	}
 	for _, n := range c.connected() {
-		outside, err := rawclient.Dial(n.Addrs()[1].String())
-		if err != nil {
-			t.Fatal(err)
-		}
+		outside := n.dialAt(n.Addrs()[1].String())
 		got := findGroup(t, outside, id)
 		_ = outside.Close()
 		if addr := net.JoinHostPort(got.Host, strconv.Itoa(int(got.Port))); addr != leader.Addrs()[1].String() {
@@ -111,6 +112,10 @@ func TestClusterNamesCoordinatorsOnTheAskersListener(t *testing.T) {
 }
 
 func TestClusterListsAndMeasuresTheGroupsLedHere(t *testing.T) {
+	inBubble(t, testClusterListsAndMeasuresTheGroupsLedHere)
+}
+
+func testClusterListsAndMeasuresTheGroupsLedHere(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("t1", 1)
 	put(t, c.node(c.leader("t1", 0)).dial(), "t1", 10, 1)
@@ -139,6 +144,10 @@ func TestClusterListsAndMeasuresTheGroupsLedHere(t *testing.T) {
 }
 
 func TestGroupOutlivesEachNodeOfAClusterThatBeganWithTwo(t *testing.T) {
+	inBubble(t, testGroupOutlivesEachNodeOfAClusterThatBeganWithTwo)
+}
+
+func testGroupOutlivesEachNodeOfAClusterThatBeganWithTwo(t *testing.T) {
 	c := newTrio(t, nil)
 	c.start(1)
 	c.start(2)
@@ -166,6 +175,10 @@ func TestGroupOutlivesEachNodeOfAClusterThatBeganWithTwo(t *testing.T) {
 }
 
 func TestDeposedCoordinatorNeitherAcknowledgesNorReturnsOldOffsets(t *testing.T) {
+	inBubble(t, testDeposedCoordinatorNeitherAcknowledgesNorReturnsOldOffsets)
+}
+
+func testDeposedCoordinatorNeitherAcknowledgesNorReturnsOldOffsets(t *testing.T) {
 	c := startTrio(t, quickSuspicion)
 	c.create("t1", 1)
 	id, other := groupIn(0, "g"), groupIn(0, "h")
@@ -206,6 +219,10 @@ func TestDeposedCoordinatorNeitherAcknowledgesNorReturnsOldOffsets(t *testing.T)
 }
 
 func TestTopicCreatedAgainInAClusterInheritsNoOffsets(t *testing.T) {
+	inBubble(t, testTopicCreatedAgainInAClusterInheritsNoOffsets)
+}
+
+func testTopicCreatedAgainInAClusterInheritsNoOffsets(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("t1", 1)
 	for p := range int32(3) {
@@ -227,6 +244,10 @@ func TestTopicCreatedAgainInAClusterInheritsNoOffsets(t *testing.T) {
 }
 
 func TestCommitForATopicThatAnotherNodeHasJustCreated(t *testing.T) {
+	inBubble(t, testCommitForATopicThatAnotherNodeHasJustCreated)
+}
+
+func testCommitForATopicThatAnotherNodeHasJustCreated(t *testing.T) {
 	c := startTrio(t, nil)
 	n := c.coordinator("g")
 	c.gate(n.nodeID).shut()
@@ -239,6 +260,10 @@ func TestCommitForATopicThatAnotherNodeHasJustCreated(t *testing.T) {
 }
 
 func TestFollowersTakeOverTheShortenedOffsetsLog(t *testing.T) {
+	inBubble(t, testFollowersTakeOverTheShortenedOffsetsLog)
+}
+
+func testFollowersTakeOverTheShortenedOffsetsLog(t *testing.T) {
 	c := startTrio(t, func(cfg *Config) { cfg.Groups.RewriteEvery, cfg.Groups.SnapshotEvery = 10, 4 })
 	c.create("t1", 1)
 	idle, busy := groupIn(0, "idle"), groupIn(0, "busy")
@@ -266,6 +291,10 @@ func TestFollowersTakeOverTheShortenedOffsetsLog(t *testing.T) {
 }
 
 func TestEveryNodeGivesIdempotentProducersAnID(t *testing.T) {
+	inBubble(t, testEveryNodeGivesIdempotentProducersAnID)
+}
+
+func testEveryNodeGivesIdempotentProducersAnID(t *testing.T) {
 	c := startTrio(t, nil)
 	seen := map[int64]bool{}
 	for _, n := range c.connected() {

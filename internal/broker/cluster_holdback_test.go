@@ -9,7 +9,10 @@ import (
 )
 
 func TestALeaderNamesTheNodeThatHoldsCompactionBack(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testALeaderNamesTheNodeThatHoldsCompactionBack)
+}
+
+func testALeaderNamesTheNodeThatHoldsCompactionBack(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("plain", 1, 1, 2, 3)
 	c.createWith("state", 1, map[string]string{"cleanup.policy": "compact"}, 1, 2, 3)

@@ -48,6 +48,7 @@ func (c *trio) sendWaiting(req kmsg.Request) *rawclient.Client {
 
 func TestNodeWhoseDiskHangsSendsEveryClientAway(t *testing.T) {
 	t.Parallel()
+	onRealClock(t, "the write that hangs holds its log's mutex")
 	c, freeze, thaw := startFreezableTrio(t, startTxnTrio)
 	c.create("t", 1, 1, 2, 3)
 	acknowledged(t, c.node(1).dial(), idempotent(7, 0, 1), 0)
@@ -91,6 +92,7 @@ func TestNodeWhoseDiskHangsSendsEveryClientAway(t *testing.T) {
 // The node's own client serves HTTP, and a remote one is the Go API.
 func TestFrontLeavesANodeWhoseDiskHangs(t *testing.T) {
 	t.Parallel()
+	onRealClock(t, "the write that hangs holds its log's mutex")
 	c, freeze, thaw := startFreezableTrio(t, startTrio)
 	ctx := frontContext(t)
 	for _, topic := range []string{"own", "other", "remote"} {
@@ -125,6 +127,7 @@ func TestFrontLeavesANodeWhoseDiskHangs(t *testing.T) {
 // No other node sees this write, and none can take the partition over.
 func TestOnlyReplicaWhoseDiskHangsServesAgainAfterTheThaw(t *testing.T) {
 	t.Parallel()
+	onRealClock(t, "the write that hangs holds its log's mutex")
 	c, freeze, thaw := startFreezableTrio(t, startTrio)
 	c.create("t", 1, 1)
 	acknowledged(t, c.node(1).dial(), idempotent(7, 0, 1), 0)

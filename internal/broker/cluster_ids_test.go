@@ -57,6 +57,7 @@ func retryIDs(t *testing.T, n *node, partition int32, pid int64, seq int32,
 }
 
 func TestEachIDIsStoredOnceAcrossFailovers(t *testing.T) {
+	onRealClock(t, "the shared zstd coders keep channels, which cannot leave a bubble")
 	c := startIDTrio(t, nil)
 	c.createWith("t", 3, dedupFor(1000))
 	sendAll(t, c.client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner())), 100, 30)
@@ -92,6 +93,10 @@ func (c *trio) cutBetween(a, b int32) {
 }
 
 func TestIDsWaitUntilOneNodeLeadsAllPartitions(t *testing.T) {
+	inBubble(t, testIDsWaitUntilOneNodeLeadsAllPartitions)
+}
+
+func testIDsWaitUntilOneNodeLeadsAllPartitions(t *testing.T) {
 	c := startIDTrio(t, nil)
 	got := createOn(c.node(1), kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: -1, ReplicationFactor: -1,
 		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{
@@ -109,6 +114,10 @@ func TestIDsWaitUntilOneNodeLeadsAllPartitions(t *testing.T) {
 }
 
 func TestIDsWaitUntilEveryElectableReplicaHasFetched(t *testing.T) {
+	inBubble(t, testIDsWaitUntilEveryElectableReplicaHasFetched)
+}
+
+func testIDsWaitUntilEveryElectableReplicaHasFetched(t *testing.T) {
 	c := startIDTrio(t, nil)
 	c.createWith("t", 2, allInSync(), 1, 2, 3)
 	storedAt(t, retryIDs(t, c.node(1), 0, 7, 0, "0"), 0)
@@ -131,6 +140,10 @@ func TestIDsWaitUntilEveryElectableReplicaHasFetched(t *testing.T) {
 }
 
 func TestAnUncommittedOriginalThatIsCutDropsNothing(t *testing.T) {
+	inBubble(t, testAnUncommittedOriginalThatIsCutDropsNothing)
+}
+
+func testAnUncommittedOriginalThatIsCutDropsNothing(t *testing.T) {
 	c := startIDTrio(t, quickSuspicion)
 	c.createWith("t", 2, dedupFor(1000), 1, 2, 3)
 	storedAt(t, retryIDs(t, c.node(1), 0, 7, 0, "0"), 0)
@@ -151,6 +164,10 @@ func TestAnUncommittedOriginalThatIsCutDropsNothing(t *testing.T) {
 }
 
 func TestFollowersForgetWhatTheirLeaderHas(t *testing.T) {
+	inBubble(t, testFollowersForgetWhatTheirLeaderHas)
+}
+
+func testFollowersForgetWhatTheirLeaderHas(t *testing.T) {
 	c := startIDTrio(t, nil)
 	c.createWith("t", 1, map[string]string{"sekali.dedup.window.ms": "1s"}, 1, 2, 3)
 	storedAt(t, retryIDs(t, c.node(1), 0, 7, 0, "0"), 0)

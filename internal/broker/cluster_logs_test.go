@@ -85,7 +85,10 @@ func (c *trio) restorePreferred() {
 }
 
 func TestNewLeaderRecognisesARetry(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testNewLeaderRecognisesARetry)
+}
+
+func testNewLeaderRecognisesARetry(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("t", 1, 1, 2, 3)
 	first := c.node(1).dial()
@@ -106,7 +109,10 @@ func TestNewLeaderRecognisesARetry(t *testing.T) {
 }
 
 func TestFollowerNamesTheLeader(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testFollowerNamesTheLeader)
+}
+
+func testFollowerNamesTheLeader(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("t", 1, 1, 2)
 	p, port := partitionIn(c.node(1).core.View(), "t", 0), c.node(1).listeners[0].port
@@ -141,7 +147,10 @@ func TestFollowerNamesTheLeader(t *testing.T) {
 }
 
 func TestRejectedFirstBatchHoldsBackTheNext(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testRejectedFirstBatchHoldsBackTheNext)
+}
+
+func testRejectedFirstBatchHoldsBackTheNext(t *testing.T) {
 	c := startTrio(t, nil)
 	conn := c.node(2).dial()
 	wantError(t, "no topic", produced(t, conn, idempotent(7, 0, 1)).ErrorCode, kerr.UnknownTopicOrPartition)
@@ -165,7 +174,10 @@ func TestRejectedFirstBatchHoldsBackTheNext(t *testing.T) {
 }
 
 func TestNoAcknowledgementWithoutFollowers(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testNoAcknowledgementWithoutFollowers)
+}
+
+func testNoAcknowledgementWithoutFollowers(t *testing.T) {
 	c := startTrio(t, func(c *Config) { c.Cluster.Timers.Silence = time.Minute })
 	c.create("t", 1, 1, 2, 3)
 	conn := c.node(1).dial()
@@ -186,7 +198,10 @@ func TestNoAcknowledgementWithoutFollowers(t *testing.T) {
 }
 
 func TestDeposedLeaderFailsItsWaitersAndLosesItsTail(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testDeposedLeaderFailsItsWaitersAndLosesItsTail)
+}
+
+func testDeposedLeaderFailsItsWaitersAndLosesItsTail(t *testing.T) {
 	c := startTrio(t, func(c *Config) {
 		quickSuspicion(c)
 		c.Cluster.Timers.MetaSilence = time.Minute // so that only its view tells node 1
@@ -244,7 +259,10 @@ func TestDeposedLeaderFailsItsWaitersAndLosesItsTail(t *testing.T) {
 }
 
 func TestLatestOffsetNeverGoesBack(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testLatestOffsetNeverGoesBack)
+}
+
+func testLatestOffsetNeverGoesBack(t *testing.T) {
 	c := startTrio(t, nil)
 	c.createWith("t", 1, map[string]string{"min.insync.replicas": "3"}, 1, 2, 3)
 	c.net.Filter(func(from, _ int32, m peer.Message) time.Duration {
@@ -280,7 +298,10 @@ func TestLatestOffsetNeverGoesBack(t *testing.T) {
 }
 
 func TestDeletedRecordsStayDeletedOnTheNextLeader(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testDeletedRecordsStayDeletedOnTheNextLeader)
+}
+
+func testDeletedRecordsStayDeletedOnTheNextLeader(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("t", 1, 1, 2, 3)
 	conn := c.node(1).dial()
@@ -300,7 +321,10 @@ func TestDeletedRecordsStayDeletedOnTheNextLeader(t *testing.T) {
 
 // TestClientWritesThroughRestarts kills one node after the other, then stops them in order, under a producer's load.
 func TestClientWritesThroughRestarts(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testClientWritesThroughRestarts)
+}
+
+func testClientWritesThroughRestarts(t *testing.T) {
 	const partitions, perRound = 6, 300
 	c := startTrio(t, nil)
 	c.create("t", partitions)
@@ -344,7 +368,10 @@ func TestClientWritesThroughRestarts(t *testing.T) {
 }
 
 func TestEveryReplicaDescribesItsProducers(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testEveryReplicaDescribesItsProducers)
+}
+
+func testEveryReplicaDescribesItsProducers(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("t", 1, 1, 2)
 	acknowledged(t, c.node(1).dial(), idempotent(7, 0, 3), 0)
@@ -361,7 +388,10 @@ func TestEveryReplicaDescribesItsProducers(t *testing.T) {
 }
 
 func TestDeletionThatNeedsAnAbsentNodeChangesNothing(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testDeletionThatNeedsAnAbsentNodeChangesNothing)
+}
+
+func testDeletionThatNeedsAnAbsentNodeChangesNothing(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("t", 1, 1, 3)
 	acknowledged(t, c.node(c.leader("t", 0)).dial(), idempotent(7, 0, 100), 0)

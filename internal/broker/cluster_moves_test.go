@@ -119,7 +119,10 @@ func (c *trio) wantISRAlways(size int) {
 }
 
 func TestReassignmentWithADeadReplica(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testReassignmentWithADeadReplica)
+}
+
+func testReassignmentWithADeadReplica(t *testing.T) {
 	c := startNodes(t, 5, nil)
 	c.create("t", 1, 1, 2, 3)
 	acknowledged(t, c.node(1).dial(), idempotent(7, 0, 3), 0)
@@ -137,7 +140,10 @@ func TestReassignmentWithADeadReplica(t *testing.T) {
 }
 
 func TestThrottledMoveShowsProgressAndIsCanceled(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testThrottledMoveShowsProgressAndIsCanceled)
+}
+
+func testThrottledMoveShowsProgressAndIsCanceled(t *testing.T) {
 	c := startNodes(t, 5, nil)
 	c.create("t", 1, 1, 2, 3)
 	conn := c.node(1).dial()
@@ -184,6 +190,7 @@ func TestThrottledMoveShowsProgressAndIsCanceled(t *testing.T) {
 
 func TestMoveRateChangesAtRunTime(t *testing.T) {
 	t.Parallel()
+	onRealClock(t, "the admin port is always a socket")
 	c := startTrio(t, func(c *Config) { watched(c); givenSettings(t, cluster.MoveRateSetting, fmt.Sprint(1))(c) })
 	c.create("t", 1, 1)
 	conn := c.node(1).dial()
@@ -202,7 +209,10 @@ func TestMoveRateChangesAtRunTime(t *testing.T) {
 }
 
 func TestRejectedReassignments(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testRejectedReassignments)
+}
+
+func testRejectedReassignments(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("t", 1, 1, 2)
 	c.kill(3)

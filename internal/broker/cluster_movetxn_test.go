@@ -13,8 +13,7 @@ import (
 
 func TestRetryAndOpenTransactionFollowTheirPartition(t *testing.T) {
 	for i, end := range []string{"commit", "abort", "timeout"} {
-		t.Run(end, func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, end, func(t *testing.T) {
 			c := startNodes(t, 4, fewTxnShards)
 			c.create("t", 1, 1, 2, 3)
 			unheard := idempotent(1<<40, 0, 3)

@@ -30,8 +30,7 @@ func (c *trio) idElsewhere() (id string, node int32) {
 
 func TestPreparedTransactionThroughFailovers(t *testing.T) {
 	for _, commit := range []bool{true, false} {
-		t.Run(fmt.Sprint("commit ", commit), func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, fmt.Sprint("commit ", commit), func(t *testing.T) {
 			preparedThroughFailovers(t, commit)
 		})
 	}

@@ -18,8 +18,7 @@ import (
 func TestRetryAfterLostProducerSnapshots(t *testing.T) {
 	t.Parallel()
 	for _, losers := range [][]int32{{2}, {1, 2, 3}} {
-		t.Run(fmt.Sprint(losers), func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, fmt.Sprint(losers), func(t *testing.T) {
 			c := startTrio(t, nil)
 			c.create("t", 1, 1, 2, 3)
 			send := func(pid int64, seq int32) *kmsg.ProduceRequest {
@@ -56,7 +55,10 @@ func TestRetryAfterLostProducerSnapshots(t *testing.T) {
 
 // A node that kept running has a block of ids from before the loss, which the partition would reject.
 func TestAllNodesDropTheirProducerIDsAfterALoss(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAllNodesDropTheirProducerIDsAfterALoss)
+}
+
+func testAllNodesDropTheirProducerIDsAfterALoss(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("t", 1, 1)
 	first := func(pid int64) *kmsg.ProduceRequest {

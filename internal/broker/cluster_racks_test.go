@@ -52,7 +52,10 @@ func startRacks(t *testing.T, selecting ...int32) (c *trio, leader, follower *ra
 }
 
 func TestWhichReplicaServesARack(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testWhichReplicaServesARack)
+}
+
+func testWhichReplicaServesARack(t *testing.T) {
 	c, leader, follower := startRacks(t, 1, 3)
 	epoch, notLeader := partitionIn(c.node(1).core.View(), "t", 0).LeaderEpoch, kerr.NotLeaderForPartition.Code
 	for _, x := range []struct {
@@ -116,7 +119,10 @@ func idleSession(t *testing.T, conn *rawclient.Client, req *kmsg.FetchRequest) *
 }
 
 func TestRackSessionsAreRedirectedAndWoken(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testRackSessionsAreRedirectedAndWoken)
+}
+
+func testRackSessionsAreRedirectedAndWoken(t *testing.T) {
 	c, leader, follower := startRacks(t, 1, 2, 3)
 	req := idleSession(t, leader, rackFetch("rack1", 3))
 	for req.Rack = "rack3"; req.SessionEpoch < 4; req.SessionEpoch++ {
@@ -146,7 +152,10 @@ func TestRackSessionsAreRedirectedAndWoken(t *testing.T) {
 }
 
 func TestFollowerIsolatesAsItsLeaderDoes(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testFollowerIsolatesAsItsLeaderDoes)
+}
+
+func testFollowerIsolatesAsItsLeaderDoes(t *testing.T) {
 	c := startTxnTrio(t, inRacks(t, 1, 2, 3))
 	c.create("t", 1, 1, 2, 3)
 	read := func(id int32) kmsg.FetchResponseTopicPartition {
@@ -195,7 +204,10 @@ func TestFollowerIsolatesAsItsLeaderDoes(t *testing.T) {
 }
 
 func TestDamagedFollowerSendsItsRackToTheLeader(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testDamagedFollowerSendsItsRackToTheLeader)
+}
+
+func testDamagedFollowerSendsItsRackToTheLeader(t *testing.T) {
 	c, leader, follower := startRacks(t, 1, 2, 3)
 	want := slices.Clone(fetched(t, leader, rackFetch("", 0)).RecordBatches)
 	c.edit(func(_, _ int32, m *peer.Replication) { m.RangeResponses = nil }) // so that it stays damaged
@@ -217,7 +229,10 @@ func TestDamagedFollowerSendsItsRackToTheLeader(t *testing.T) {
 }
 
 func TestFullFollowerSendsItsRackToTheLeader(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testFullFollowerSendsItsRackToTheLeader)
+}
+
+func testFullFollowerSendsItsRackToTheLeader(t *testing.T) {
 	c, leader, follower := startRacks(t, 1, 2, 3)
 	disk, producer := c.disks[3].(*vfs.Mem), c.node(1).dial()
 	disk.SetCapacity(disk.Used())
@@ -246,8 +261,7 @@ func TestConsumerLeavesAFollowerThatFails(t *testing.T) {
 		"stopped": func(c *trio) { c.stop(3) },
 		"cut off": func(c *trio) { c.isolate(3); c.net.Reset(1, 3) },
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, name, func(t *testing.T) {
 			c := startTrio(t, inRacks(t, 1, 2, 3))
 			c.create("t", 1, 1, 2, 3)
 			var source lastSource
@@ -277,7 +291,10 @@ func TestConsumerLeavesAFollowerThatFails(t *testing.T) {
 }
 
 func TestFollowerServesADebuggingConsumer(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testFollowerServesADebuggingConsumer)
+}
+
+func testFollowerServesADebuggingConsumer(t *testing.T) {
 	c := startTrio(t, inRacks(t))
 	c.create("t", 1, 1, 2)
 	acknowledged(t, c.node(1).dial(), idempotent(7, 0, 3), 0)
@@ -293,7 +310,10 @@ func TestFollowerServesADebuggingConsumer(t *testing.T) {
 }
 
 func TestOldLibrdkafkaReadsAtAFollowerOnlyBesideAThirdReplica(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testOldLibrdkafkaReadsAtAFollowerOnlyBesideAThirdReplica)
+}
+
+func testOldLibrdkafkaReadsAtAFollowerOnlyBesideAThirdReplica(t *testing.T) {
 	c, _, _ := startRacks(t, 1, 3)
 	c.create("two", 1, 1, 3)
 	leader, follower := c.node(1).dialSoftware("librdkafka"), c.node(3).dialSoftware("librdkafka")

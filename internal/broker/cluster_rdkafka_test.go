@@ -11,6 +11,10 @@ import (
 )
 
 func TestLibrdkafkaKeepsANodeThatIsDown(t *testing.T) {
+	inBubble(t, testLibrdkafkaKeepsANodeThatIsDown)
+}
+
+func testLibrdkafkaKeepsANodeThatIsDown(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("alone", 1, 3)
 	c.kill(3)

@@ -87,8 +87,7 @@ func TestNodeDestroysOnlyByConfirmedSettings(t *testing.T) {
 		"compaction": {"min.compaction.lag.ms", hour, week,
 			map[string]string{"cleanup.policy": "compact", "min.compaction.lag.ms": week, "segment.ms": hour}},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, name, func(t *testing.T) {
 			c := startStaleTrio(t, x.topic)
 			c.housekeep()
 			before := c.has()

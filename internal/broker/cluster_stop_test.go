@@ -7,7 +7,10 @@ import (
 )
 
 func TestHandoverLeavesHalfOfAStopForTheLogs(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testHandoverLeavesHalfOfAStopForTheLogs)
+}
+
+func testHandoverLeavesHalfOfAStopForTheLogs(t *testing.T) {
 	var limit time.Time
 	c := newTrio(t, nil)
 	cfg := c.config(1, newMetaGate(c.meta))

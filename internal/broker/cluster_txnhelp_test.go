@@ -30,8 +30,7 @@ var txnProtocols = []txnProtocol{{"TV1", 11, 4, 4}, {"TV2", 12, 5, 5}}
 
 func inBothProtocols(t *testing.T, test func(*testing.T, txnProtocol)) {
 	for _, p := range txnProtocols {
-		t.Run(p.name, func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, p.name, func(t *testing.T) {
 			test(t, p)
 		})
 	}

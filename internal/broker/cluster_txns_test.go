@@ -56,6 +56,10 @@ func TestClusterCommitsAndAbortsAcrossNodes(t *testing.T) {
 
 // The leaders of one transaction's partitions register them at the same time, and nobody is told to try again.
 func TestClusterRegistersPartitionsSideBySide(t *testing.T) {
+	inBubble(t, testClusterRegistersPartitionsSideBySide)
+}
+
+func testClusterRegistersPartitionsSideBySide(t *testing.T) {
 	c := startTxnTrio(t, nil)
 	x := c.producer(txnProtocols[1], "pay")
 	x.write("first", threeTopics...)
@@ -75,6 +79,10 @@ func TestClusterRegistersPartitionsSideBySide(t *testing.T) {
 }
 
 func TestBatchWaitsUntilItsRegistrationIsCommitted(t *testing.T) {
+	inBubble(t, testBatchWaitsUntilItsRegistrationIsCommitted)
+}
+
+func testBatchWaitsUntilItsRegistrationIsCommitted(t *testing.T) {
 	c := startTxnTrio(t, patientLeaders)
 	x, shard := c.producer(txnProtocols[1], c.idOn(engine.TxnTopic, 1, "pay")), c.shardLedBy(engine.TxnTopic, 1)
 	var held atomic.Bool
@@ -210,6 +218,10 @@ func TestLateMarkerLeavesTheNextTransactionOpen(t *testing.T) {
 
 // A deposed coordinator would still vouch for the transaction. Its response is imitated.
 func TestVerificationFromBeforeTheDecisionIsVoid(t *testing.T) {
+	inBubble(t, testVerificationFromBeforeTheDecisionIsVoid)
+}
+
+func testVerificationFromBeforeTheDecisionIsVoid(t *testing.T) {
 	c := startTxnTrio(t, nil)
 	x := c.producer(txnProtocols[0], c.idOn(engine.TxnTopic, 1, "pay"))
 	var old *peer.Verified
@@ -375,6 +387,10 @@ func idempotentTo(topic string) *kmsg.ProduceRequest {
 }
 
 func TestEachNodeListsItsOwnTransactions(t *testing.T) {
+	inBubble(t, testEachNodeListsItsOwnTransactions)
+}
+
+func testEachNodeListsItsOwnTransactions(t *testing.T) {
 	c := startTxnTrio(t, nil)
 	var want []string
 	for id := int32(1); id <= 3; id++ {
@@ -410,7 +426,10 @@ func commitWith(ctx context.Context, cl *kgo.Client, value string, topics ...str
 }
 
 func TestTransactionsThatBeganOnTwoNodesSurviveEachOfThree(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTransactionsThatBeganOnTwoNodesSurviveEachOfThree)
+}
+
+func testTransactionsThatBeganOnTwoNodesSurviveEachOfThree(t *testing.T) {
 	c := newTrio(t, fewTxnShards)
 	c.start(1)
 	c.start(2)
@@ -433,7 +452,10 @@ func TestTransactionsThatBeganOnTwoNodesSurviveEachOfThree(t *testing.T) {
 }
 
 func TestCutOffNodeLetsATransactionalProducerGo(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testCutOffNodeLetsATransactionalProducerGo)
+}
+
+func testCutOffNodeLetsATransactionalProducerGo(t *testing.T) {
 	c := startTxnTrio(t, quickSuspicion)
 	id := c.idOn(engine.TxnTopic, 3, "pay")
 	c.isolate(3)
@@ -446,7 +468,10 @@ func TestCutOffNodeLetsATransactionalProducerGo(t *testing.T) {
 }
 
 func TestStockClientsCommitThroughAKill(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testStockClientsCommitThroughAKill)
+}
+
+func testStockClientsCommitThroughAKill(t *testing.T) {
 	c := startTxnTrio(t, nil)
 	var clients sync.WaitGroup
 	var commits atomic.Int32

@@ -287,6 +287,10 @@ func TestClientsGetNoConsoleReport(t *testing.T) {
 }
 
 func TestConsoleCoversTheCluster(t *testing.T) {
+	inBubble(t, testConsoleCoversTheCluster)
+}
+
+func testConsoleCoversTheCluster(t *testing.T) {
 	c := startTxnTrio(t, nil)
 	c.create("t", 1, 2, 3, 1)
 	c.create("u", 1, 3, 1, 2)

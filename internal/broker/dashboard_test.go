@@ -128,6 +128,7 @@ func read(t *testing.T, path string) string {
 
 // Every metric and label that the alert rules, the dashboard and the manual name is there in a running node.
 func TestDashboardAndAlertsNameWhatThereIs(t *testing.T) {
+	onRealClock(t, "the admin port is always a socket")
 	e := busyMetrics(t)
 	rules := ruleExpr.FindAllStringSubmatch(read(t, "../../docs/alerts.yml"), -1)
 	if len(rules) < 15 {

@@ -65,7 +65,8 @@
 //
 // # Tests
 //
-// The handlers are tested here too, over sockets: startNode starts one node, and startTrio three.
+// The handlers are tested here too, through connections: startNode starts one node, and startTrio three. A test of a
+// cluster runs under inBubble, on a simulated clock and without sockets, unless it gives onRealClock a reason.
 //
 //	go test ./internal/broker/...
 package broker

@@ -22,7 +22,7 @@ func onBoth(t *testing.T, change func(*Config), test func(*testing.T, *node)) {
 		n.topic("t1", 1, nil)
 		test(t, n)
 	})
-	t.Run("cluster", func(t *testing.T) {
+	runInBubble(t, "cluster", func(t *testing.T) {
 		c := startTrio(t, change)
 		n := c.coordinator("g")
 		c.create("t1", 1, n.nodeID)

@@ -36,8 +36,7 @@ func TestSessionsAddUp(t *testing.T) {
 			w.play(500, w.closeLog, w.restartDamaged)
 			w.wantSeen(kerr.KafkaStorageError)
 		})
-		t.Run(fmt.Sprint("cluster/", seed), func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, fmt.Sprint("cluster/", seed), func(t *testing.T) {
 			w := newSessionWorld(t, seed, startTrio(t, func(c *Config) { openToAll(c); quickSuspicion(c) }))
 			w.play(150, w.moveLeader, w.failOver)
 			w.cutOff()

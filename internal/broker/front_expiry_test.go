@@ -43,6 +43,7 @@ func TestPositionsOutliveTheRetentionOfOffsets(t *testing.T) {
 	}
 	t.Run("node", func(t *testing.T) { run(t, start(t, brief).Front().As(front.Owner), func() {}) })
 	t.Run("failover", func(t *testing.T) {
+		onRealClock(t, "leaderEnds waits for other nodes under the mutex of a sync.Once")
 		c := startTrio(t, brief)
 		c.create("t", 1)
 		_, err := c.node(1).Front().As(front.Owner).Committed(frontContext(t), "set", "")

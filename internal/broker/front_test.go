@@ -138,7 +138,7 @@ func (c *lossyConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// connectLossy connects over TCP. resolve gives the socket of an advertised address.
+// connectLossy connects as a remote client. resolve gives the listener of an advertised address.
 func connectLossy(t *testing.T, resolve func(string) string, addrs ...string) (front.Caller, *lossyLink) {
 	t.Helper()
 	link := new(lossyLink)
@@ -147,7 +147,7 @@ func connectLossy(t *testing.T, resolve func(string) string, addrs ...string) (f
 			if addr = resolve(addr); addr == "" {
 				return nil, errors.New("the node is down")
 			}
-			nc, err := new(net.Dialer).DialContext(ctx, network, addr)
+			nc, err := dialListener(ctx, network, addr)
 			if err != nil {
 				return nil, err
 			}
@@ -173,7 +173,7 @@ func onNodeAndTrio(t *testing.T, test func(*testing.T, context.Context, front.Ca
 		c, link := connectLossy(t, func(addr string) string { return addr }, start(t, frontConfig).addr)
 		run(t, c, link)
 	})
-	t.Run("trio", func(t *testing.T) {
+	runInBubble(t, "trio", func(t *testing.T) {
 		c, link := startTrio(t, frontConfig).connectFront()
 		run(t, c, link)
 	})

@@ -95,7 +95,10 @@ func TestHTTPWorkerDrainsAFullDisk(t *testing.T) {
 }
 
 func TestWorkerDrainsTheFullDisksOfACluster(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testWorkerDrainsTheFullDisksOfACluster)
+}
+
+func testWorkerDrainsTheFullDisksOfACluster(t *testing.T) {
 	c := startTrio(t, func(c *Config) { keepingFree(c, 64<<20) })
 	c.create("t", 1, 1, 2, 3)
 	c.awaitISR("t", 3)

@@ -9,7 +9,10 @@ import (
 )
 
 func TestFirstCommitWaitsUntilTheMetadataHasItsTopicHeld(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testFirstCommitWaitsUntilTheMetadataHasItsTopicHeld)
+}
+
+func testFirstCommitWaitsUntilTheMetadataHasItsTopicHeld(t *testing.T) {
 	c := startTrio(t, nil)
 	id := groupIn(0, "g")
 	n := c.coordinator(id)

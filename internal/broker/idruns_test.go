@@ -129,7 +129,10 @@ func TestIDsInRunsOutlastARestartAndGoWithATrim(t *testing.T) {
 }
 
 func TestIDsInRunsOutlastAFailoverAndReachANewReplica(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testIDsInRunsOutlastAFailoverAndReachANewReplica)
+}
+
+func testIDsInRunsOutlastAFailoverAndReachANewReplica(t *testing.T) {
 	c := startIDTrio(t, tinyRuns)
 	c.createWith("t", 1, hourWindow, 1, 2)
 	sendAll(t, c.client(), 60, 17)
@@ -155,7 +158,10 @@ func TestIDsInRunsOutlastAFailoverAndReachANewReplica(t *testing.T) {
 }
 
 func TestAClusterKeepsTheEarlierLimitsUntilItsLevelRises(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAClusterKeepsTheEarlierLimitsUntilItsLevelRises)
+}
+
+func testAClusterKeepsTheEarlierLimitsUntilItsLevelRises(t *testing.T) {
 	hold := "6"
 	c := startIDTrio(t, func(c *Config) {
 		tinyRuns(c)
@@ -284,7 +290,10 @@ func (c *trio) enlarge() {
 }
 
 func TestALeaderThatRebuildsItsIDsHandsOver(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testALeaderThatRebuildsItsIDsHandsOver)
+}
+
+func testALeaderThatRebuildsItsIDsHandsOver(t *testing.T) {
 	c := startIDTrio(t, tinyRuns)
 	c.createWith("t", 1, hourWindow, 1, 2, 3)
 	sendAll(t, c.client(), 60, 17)

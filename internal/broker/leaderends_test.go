@@ -11,6 +11,7 @@ import (
 
 func TestLagCoversPartitionsOnOtherNodes(t *testing.T) {
 	t.Parallel()
+	onRealClock(t, "leaderEnds waits for other nodes under the mutex of a sync.Once")
 	c := startTrio(t, nil)
 	g, q := groupIn(0, "g"), groupIn(0, "q")
 	n := c.coordinator(g)

@@ -12,6 +12,7 @@ import (
 )
 
 func TestOneNodeHoldsTheFeatureLevel(t *testing.T) {
+	onRealClock(t, "the admin port is always a socket")
 	hold := "2"
 	c := startTrio(t, func(c *Config) {
 		watched(c)
@@ -40,6 +41,10 @@ func TestOneNodeHoldsTheFeatureLevel(t *testing.T) {
 }
 
 func TestProgramBelowTheLevelOpensNoLog(t *testing.T) {
+	inBubble(t, testProgramBelowTheLevelOpensNoLog)
+}
+
+func testProgramBelowTheLevelOpensNoLog(t *testing.T) {
 	c := newTrio(t, nil)
 	raise := meta.Op{Key: "level", Value: fmt.Appendf(nil, `{"level":%d}`, cluster.Level+1)}
 	if _, err := c.meta.Txn(t.Context(), nil, []meta.Op{raise}); err != nil {

@@ -62,6 +62,7 @@ func commitToThree(ctx context.Context, w *kgo.Client, committed *atomic.Int64) 
 }
 
 func TestBackupOfARunningMirrorIsPromoted(t *testing.T) {
+	onRealClock(t, "the mirror holds its journal's mutex while the backup makes it wait")
 	from := startTxnTrio(t, nil)
 	to := startTrio(t, withSettings(t, "default.replication.factor", "1")) // so that a slow link stops no append
 	src, err := mirrorsource.New(from.client().Opts()...)
@@ -96,7 +97,7 @@ func TestBackupOfARunningMirrorIsPromoted(t *testing.T) {
 	}
 	stop()
 
-	standby := asMirrorTarget(t, kgo.SeedBrokers(n.Addrs()[0].String()))
+	standby := asMirrorTarget(t, kgo.SeedBrokers(n.Addrs()[0].String()), kgo.Dialer(dialListener))
 	if _, err := takeover.Promote(t.Context(), standby, "dr", false); err != nil {
 		t.Fatal("M3:", err)
 	}
@@ -112,6 +113,10 @@ func TestBackupOfARunningMirrorIsPromoted(t *testing.T) {
 }
 
 func TestBackupIsRetakenAfterAMirrorReleasesATopic(t *testing.T) {
+	inBubble(t, testBackupIsRetakenAfterAMirrorReleasesATopic)
+}
+
+func testBackupIsRetakenAfterAMirrorReleasesATopic(t *testing.T) {
 	c := startTrio(t, withSettings(t, "default.replication.factor", "1"))
 	if code := createMirrored(t, c.node(1).dial(), "t"); code != 0 {
 		t.Fatalf("code %d", code)

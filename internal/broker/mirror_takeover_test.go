@@ -47,7 +47,10 @@ func TestTakeoverHasSpaceOnAFullDisk(t *testing.T) {
 }
 
 func TestUnwritableCopyObstructsATakeover(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testUnwritableCopyObstructsATakeover)
+}
+
+func testUnwritableCopyObstructsATakeover(t *testing.T) {
 	c := startTrio(t, withSettings(t, "min.insync.replicas", "3"))
 	conn := c.node(1).dial()
 	createMirrored(t, conn, "t")

@@ -75,7 +75,10 @@ func TestMirrorRights(t *testing.T) {
 }
 
 func TestMirrorNeedsItsFeatureLevel(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testMirrorNeedsItsFeatureLevel)
+}
+
+func testMirrorNeedsItsFeatureLevel(t *testing.T) {
 	c := startTrio(t, withSettings(t, "sekali.cluster.level.max", "3"))
 	if code := createMirrored(t, c.node(1).dial(), "t"); code != kerr.UnsupportedVersion.Code {
 		t.Errorf("code %d", code)
@@ -83,7 +86,10 @@ func TestMirrorNeedsItsFeatureLevel(t *testing.T) {
 }
 
 func TestMirrorLearnsOnlyCommittedEnds(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testMirrorLearnsOnlyCommittedEnds)
+}
+
+func testMirrorLearnsOnlyCommittedEnds(t *testing.T) {
 	c := startTrio(t, nil)
 	if code := createMirrored(t, c.node(1).dial(), "t"); code != 0 {
 		t.Fatalf("code %d", code)

@@ -48,6 +48,7 @@ func open(t *testing.T, change func(*Config)) *node {
 	if change != nil {
 		change(&c)
 	}
+	listenInBubble(t, &c)
 	s, err := Open(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
@@ -80,10 +81,21 @@ func (n *node) stop() {
 // dial connects a raw client that is closed when the test ends.
 func (n *node) dial() *rawclient.Client {
 	n.t.Helper()
-	c, err := rawclient.Dial(n.addr)
+	return n.dialAt(n.addr)
+}
+
+// dialAt is dial for any of the node's listeners.
+func (n *node) dialAt(addr string) *rawclient.Client {
+	n.t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), rawclient.Wait)
+	defer cancel()
+
+	nc, err := dialListener(ctx, "tcp", addr)
 	if err != nil {
 		n.t.Fatal(err)
 	}
+
+	c := rawclient.New(nc)
 	n.t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -174,7 +186,7 @@ func batches(t *testing.T, b []byte) (out []batch.View) {
 	return out
 }
 
-// eventually polls, on the machine's clock, for what another goroutine does.
+// eventually polls, on the machine's clock or the bubble's, for what another goroutine does.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for range 12_000 {

@@ -138,7 +138,10 @@ func TestEverySettingOfThePolicyOutlivesItsFile(t *testing.T) {
 }
 
 func TestOneNodesFileDeletesNothing(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testOneNodesFileDeletesNothing)
+}
+
+func testOneNodesFileDeletesNothing(t *testing.T) {
 	files := map[int32][]string{1: {"log.retention.ms=-1"}, 2: {"log.retention.ms=-1"}, 3: {"log.retention.ms=-1"}}
 	c := startTrio(t, func(cfg *Config) { fileWith(t, cfg, files[cfg.Cluster.NodeID]...) })
 	restart := func(id int32, lines ...string) {

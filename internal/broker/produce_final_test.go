@@ -83,7 +83,10 @@ func TestRejectionWaitsForTheFlush(t *testing.T) {
 }
 
 func TestCutOffLeaderRejectsNothingForGood(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testCutOffLeaderRejectsNothingForGood)
+}
+
+func testCutOffLeaderRejectsNothingForGood(t *testing.T) {
 	c := startTrio(t, quickSuspicion)
 	ctx := frontContext(t)
 	c.createWith("t", 1, frontWindow, 1, 2, 3)

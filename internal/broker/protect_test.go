@@ -23,7 +23,10 @@ func setProtection(n *node, topic, value string) {
 }
 
 func TestALeaderThatHasNotSeenTheProtectionDoesNotTrim(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testALeaderThatHasNotSeenTheProtectionDoesNotTrim)
+}
+
+func testALeaderThatHasNotSeenTheProtectionDoesNotTrim(t *testing.T) {
 	c := startTrio(t, func(cfg *Config) { cfg.Cluster.Timeout = time.Second })
 	c.create("t", 1, 1)
 	conn := c.node(1).dial()
@@ -42,7 +45,10 @@ func TestALeaderThatHasNotSeenTheProtectionDoesNotTrim(t *testing.T) {
 }
 
 func TestAProtectedTopicHasNoUncleanElection(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAProtectedTopicHasNoUncleanElection)
+}
+
+func testAProtectedTopicHasNoUncleanElection(t *testing.T) {
 	c := startTrio(t, nil)
 	c.createWith("t", 1, map[string]string{"min.insync.replicas": "1"}, 1, 2)
 	setProtection(c.node(3), "t", "true")

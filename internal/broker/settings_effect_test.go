@@ -13,7 +13,10 @@ import (
 )
 
 func TestTopicsThatNeedEveryReplica(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTopicsThatNeedEveryReplica)
+}
+
+func testTopicsThatNeedEveryReplica(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("usual", 1, 1, 2, 3)
 	if c.log.has("can harm") {
@@ -58,7 +61,10 @@ func TestTopicsThatNeedEveryReplica(t *testing.T) {
 }
 
 func TestClusterSettingsInForce(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testClusterSettingsInForce)
+}
+
+func testClusterSettingsInForce(t *testing.T) {
 	const factor, floor = "transaction.state.log.replication.factor", "transaction.state.log.min.isr"
 	c := startTrio(t, func(conf *Config) {
 		givenSettings(t, factor, "1", floor, "1")(conf)

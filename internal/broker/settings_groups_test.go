@@ -168,6 +168,10 @@ func TestImportKeepsMixedGroupAndSettings(t *testing.T) {
 }
 
 func TestMixedGroupAndItsSettingsOutliveTheCoordinator(t *testing.T) {
+	inBubble(t, testMixedGroupAndItsSettingsOutliveTheCoordinator)
+}
+
+func testMixedGroupAndItsSettingsOutliveTheCoordinator(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("t1", 2, 1, 2, 3)
 	first := c.coordinator("g")

@@ -35,7 +35,7 @@ func awaitFinding(n *node, kind string) status.Finding {
 func TestARolledBackSoleCopyIsReported(t *testing.T) {
 	t.Parallel()
 	for _, witness := range []string{"metadata", "receipts"} {
-		t.Run(witness, func(t *testing.T) {
+		runInBubble(t, witness, func(t *testing.T) {
 			book := (*receipts.Book)(nil).Clone()
 			c := startTrio(t, func(cfg *Config) {
 				if cfg.Cluster.NodeID == 3 && witness == "receipts" {
@@ -92,7 +92,10 @@ func TestARolledBackSoleCopyIsReported(t *testing.T) {
 }
 
 func TestASoleCopyThatOpensLateIsComparedBeforeItGrows(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testASoleCopyThatOpensLateIsComparedBeforeItGrows)
+}
+
+func testASoleCopyThatOpensLateIsComparedBeforeItGrows(t *testing.T) {
 	c := startTrio(t, nil)
 	write := func(from, to int64) {
 		conn := c.node(c.leader("t", 0)).dial()
@@ -136,7 +139,10 @@ func TestASoleCopyThatOpensLateIsComparedBeforeItGrows(t *testing.T) {
 
 // Node 1 is stale. Node 2 last ran release 0.3.0, as its registration tells.
 func TestNoStaleElectionOverAnOldReleaseUnasked(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testNoStaleElectionOverAnOldReleaseUnasked)
+}
+
+func testNoStaleElectionOverAnOldReleaseUnasked(t *testing.T) {
 	c := startTrio(t, nil)
 	c.createWith("t", 1, map[string]string{"min.insync.replicas": "1"}, 2, 1)
 	c.awaitISR("t", 2)
@@ -176,7 +182,10 @@ func TestNoStaleElectionOverAnOldReleaseUnasked(t *testing.T) {
 }
 
 func TestOneFileDoesNotAllowUncleanElections(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testOneFileDoesNotAllowUncleanElections)
+}
+
+func testOneFileDoesNotAllowUncleanElections(t *testing.T) {
 	const setting = "unclean.leader.election.enable"
 	c := startTrio(t, func(cfg *Config) {
 		if cfg.Cluster.NodeID == 1 {
@@ -188,7 +197,10 @@ func TestOneFileDoesNotAllowUncleanElections(t *testing.T) {
 }
 
 func TestAnOldCopyCatchesUpFromTheOthers(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAnOldCopyCatchesUpFromTheOthers)
+}
+
+func testAnOldCopyCatchesUpFromTheOthers(t *testing.T) {
 	c := startTrio(t, nil)
 	write := func(offset int64) {
 		conn := c.node(c.leader("t", 0)).dial()

@@ -67,6 +67,7 @@ func TestSingleNodeReportsOfflinePartitions(t *testing.T) {
 }
 
 func TestStatusAndMetricsFollowAFailure(t *testing.T) {
+	onRealClock(t, "the admin port is always a socket")
 	c := startTrio(t, watched)
 	c.create("t", 1, 1, 2, 3)
 	c.create("elsewhere", 1, 3)
@@ -102,6 +103,7 @@ func TestStatusAndMetricsFollowAFailure(t *testing.T) {
 }
 
 func TestNodeWithoutAQuorumStillReports(t *testing.T) {
+	onRealClock(t, "the admin port is always a socket")
 	c := startTrio(t, func(c *Config) { watched(c); quickSuspicion(c) })
 	n := c.node(1)
 	awaitPage(n, "/readyz", "ready")

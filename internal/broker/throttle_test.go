@@ -315,6 +315,7 @@ func TestConnectionQuota(t *testing.T) {
 
 func TestQuotasOnACluster(t *testing.T) {
 	t.Parallel()
+	onRealClock(t, "the admin port is always a socket")
 	c := startTrio(t, watched)
 	c.create("t", 1, 1, 2, 3)
 	c.stop(3)

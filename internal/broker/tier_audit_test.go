@@ -81,7 +81,10 @@ func TestTieredBadCopyIsReplacedBeforeTheDisksGoes(t *testing.T) {
 }
 
 func TestTieredMissingCopyIsReplacedUnasked(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTieredMissingCopyIsReplacedUnasked)
+}
+
+func testTieredMissingCopyIsReplacedUnasked(t *testing.T) {
 	b := newBucket()
 	c := startTrio(t, func(c *Config) {
 		tiersTo(t, b)(c)

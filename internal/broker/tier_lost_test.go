@@ -119,7 +119,10 @@ func TestTieredMetadataFromBeforeTheTierSkipsNothing(t *testing.T) {
 }
 
 func TestTieredReplicaSeededWithoutAKeySkipsNothing(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTieredReplicaSeededWithoutAKeySkipsNothing)
+}
+
+func testTieredReplicaSeededWithoutAKeySkipsNothing(t *testing.T) {
 	c := startTrio(t, tiersTo(t, newBucket()))
 	c.createWith("t", 1, tieredTopic("min.insync.replicas", "1"), 1)
 	p := c.tieredLeader(1)
@@ -194,7 +197,10 @@ func TestTieredLogOfAnotherEpochIsNotServed(t *testing.T) {
 }
 
 func TestTieredRangeIsNotGivenUp(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTieredRangeIsNotGivenUp)
+}
+
+func testTieredRangeIsNotGivenUp(t *testing.T) {
 	c := startTrio(t, tiersTo(t, newBucket()))
 	c.createWith("t", 1, tieredTopic("local.retention.bytes", "-2"), 1, 2)
 	p := tieredAt(c.node(1))

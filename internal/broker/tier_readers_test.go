@@ -17,7 +17,10 @@ import (
 )
 
 func TestTieredFetchFindsDivergenceInTheBucket(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTieredFetchFindsDivergenceInTheBucket)
+}
+
+func testTieredFetchFindsDivergenceInTheBucket(t *testing.T) {
 	c := startTrio(t, tiersTo(t, newBucket()))
 	c.createWith("t", 1, tieredTopic(), 1, 2)
 	p := c.tieredLeader(1)
@@ -107,7 +110,10 @@ func TestTieredReadersTellAnOutageFromDamage(t *testing.T) {
 }
 
 func TestTieredRackConsumerReadsFromTheBeginning(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTieredRackConsumerReadsFromTheBeginning)
+}
+
+func testTieredRackConsumerReadsFromTheBeginning(t *testing.T) {
 	tiers := tiersTo(t, newBucket())
 	c := startTrio(t, func(c *Config) { tiers(c); inRacks(t, 1, 2, 3)(c) })
 	c.createWith("t", 1, tieredTopic(), 1, 2, 3)

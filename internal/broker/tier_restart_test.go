@@ -117,7 +117,10 @@ func (w lossWatch) Write(line []byte) (int, error) {
 }
 
 func TestTieredUncleanLeaderWithOtherRecordsRestarts(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTieredUncleanLeaderWithOtherRecordsRestarts)
+}
+
+func testTieredUncleanLeaderWithOtherRecordsRestarts(t *testing.T) {
 	c := startTrio(t, tiersTo(t, newBucket()))
 	unclean := []string{"min.insync.replicas", "1", "unclean.leader.election.enable", "true"}
 	c.createWith("t", 1, tieredTopic(append(unclean, "remote.storage.enable", "false")...), 1, 2)
@@ -151,7 +154,10 @@ func TestARestartKeepsTheRecordsBelowTheTierEnd(t *testing.T) {
 
 // Node 1 is stale and restarts at the tier end. Node 2 then has the only copy on a disk of the later tiered records.
 func TestReplicasKeepWhatARestartLeavesToTheBucket(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testReplicasKeepWhatARestartLeavesToTheBucket)
+}
+
+func testReplicasKeepWhatARestartLeavesToTheBucket(t *testing.T) {
 	for _, untiered := range []int64{0, 1} { // which decides whether node 2 can follow as it is
 		b := newBucket()
 		c := startTrio(t, tiersTo(t, b))
@@ -204,7 +210,10 @@ func withWrongTierEpoch(t *testing.T, b *testBucket, replicas ...int32) *trio {
 }
 
 func TestTieredWrongEpochCostsNoRecordsWhenTwoResume(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTieredWrongEpochCostsNoRecordsWhenTwoResume)
+}
+
+func testTieredWrongEpochCostsNoRecordsWhenTwoResume(t *testing.T) {
 	c := withWrongTierEpoch(t, newBucket(), 1, 2, 3)
 	for id := int32(1); id <= 3; id++ {
 		log := c.node(id).store.Catalog().ByName["t"].Partitions[0]
@@ -226,7 +235,10 @@ func TestTieredWrongEpochCostsNoRecordsWhenTwoResume(t *testing.T) {
 }
 
 func TestTieredWrongEpochCostsNoRecordsAboveAStaleHighWatermark(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTieredWrongEpochCostsNoRecordsAboveAStaleHighWatermark)
+}
+
+func testTieredWrongEpochCostsNoRecordsAboveAStaleHighWatermark(t *testing.T) {
 	for _, replicas := range [][]int32{{1}, {1, 2, 3}} {
 		c := withWrongTierEpoch(t, newBucket(), replicas...)
 		for id := int32(1); id <= 3; id++ {
@@ -260,7 +272,10 @@ func TestTieredWrongEpochCostsNoRecordsAboveAStaleHighWatermark(t *testing.T) {
 }
 
 func TestTieredWrongEpochCostsNoRecords(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTieredWrongEpochCostsNoRecords)
+}
+
+func testTieredWrongEpochCostsNoRecords(t *testing.T) {
 	c := withWrongTierEpoch(t, newBucket(), 1, 2)
 	for _, id := range []int32{2, 1} {
 		c.leadWith(id)
@@ -272,7 +287,10 @@ func TestTieredWrongEpochCostsNoRecords(t *testing.T) {
 }
 
 func TestTieredWrongEpochIsCorrectedAndUploadsGoOn(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTieredWrongEpochIsCorrectedAndUploadsGoOn)
+}
+
+func testTieredWrongEpochIsCorrectedAndUploadsGoOn(t *testing.T) {
 	b := newBucket()
 	p := withWrongTierEpoch(t, b, 1, 2).tieredLeader(1)
 	eventually(t, "the wrong epoch", func() bool { return plog.Tiered(p.local()).Diverged() })

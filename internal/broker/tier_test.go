@@ -411,7 +411,10 @@ func TestTieredLogRestartsAtTierEnd(t *testing.T) {
 }
 
 func TestTieredFailoverAndSeed(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTieredFailoverAndSeed)
+}
+
+func testTieredFailoverAndSeed(t *testing.T) {
 	c := startTrio(t, tiersTo(t, newBucket()))
 	c.createWith("t", 1, tieredTopic(), 1, 2)
 	p := tieredAt(c.node(1))
@@ -437,7 +440,10 @@ func TestTieredFailoverAndSeed(t *testing.T) {
 }
 
 func TestTieredUncleanLeaderRestartsAtTierEnd(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTieredUncleanLeaderRestartsAtTierEnd)
+}
+
+func testTieredUncleanLeaderRestartsAtTierEnd(t *testing.T) {
 	c := startTrio(t, tiersTo(t, newBucket()))
 	set := tieredTopic("min.insync.replicas", "1", "unclean.leader.election.enable", "true")
 	c.createWith("t", 1, set, 1, 2)
@@ -460,7 +466,10 @@ func TestTieredUncleanLeaderRestartsAtTierEnd(t *testing.T) {
 
 // Kafka's switch was accepted without effect, so a cluster may have it and no bucket.
 func TestTieringWithoutBucketStaysIdle(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTieringWithoutBucketStaysIdle)
+}
+
+func testTieringWithoutBucketStaysIdle(t *testing.T) {
 	c := startTrio(t, tiersTo(t, nil))
 	got := createOn(c.node(1), kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: 1, ReplicationFactor: -1,
 		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "remote.storage.enable", Value: new("true")}}})

@@ -114,7 +114,10 @@ func TestTieredTopicThatWasCompacted(t *testing.T) {
 }
 
 func TestTieringWaitsForTheFeatureLevel(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTieringWaitsForTheFeatureLevel)
+}
+
+func testTieringWaitsForTheFeatureLevel(t *testing.T) {
 	tiers, hold := tiersTo(t, newBucket()), cluster.LevelTiering-1
 	c := startTrio(t, func(c *Config) {
 		if tiers(c); c.Cluster.NodeID == 3 {

@@ -23,15 +23,15 @@ import (
 	"sekali/internal/testkit/metahook"
 )
 
-// trio is a cluster of three servers, or up to five, with real client sockets. They share a network in memory and one
-// metadata store, which each reaches through a gate.
+// trio is a cluster of three servers, or up to five. They share a network in memory and one metadata store, which each
+// reaches through a gate. Its test runs under inBubble, unless it calls onRealClock.
 type trio struct {
 	t      *testing.T
 	net    *peertest.Network
 	meta   meta.MetadataStore
 	change func(*Config)
 	log    transcript
-	addrs  sync.Map // from the advertised address of a running node to its socket, which changes at a restart
+	addrs  sync.Map // from the advertised address of a running node to its listener, which changes at a restart
 
 	// By node id.
 	disks [6]vfs.FS
@@ -62,6 +62,8 @@ func (l *transcript) has(text string) bool { return strings.Contains(l.String(),
 // newTrio starts no server. change may be nil.
 func newTrio(t *testing.T, change func(*Config)) *trio {
 	t.Helper()
+	requireBubble(t)
+
 	m, closer, err := meta.Open("/", vfs.NewMem(), clock.Real())
 	if err != nil {
 		t.Fatal(err)
@@ -70,6 +72,10 @@ func newTrio(t *testing.T, change func(*Config)) *trio {
 	for id := range c.disks {
 		c.disks[id] = vfs.NewMem()
 	}
+	if clock.InBubble() {
+		c.delayLinks()
+	}
+
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log("\n" + c.log.String())
@@ -86,6 +92,16 @@ func newTrio(t *testing.T, change func(*Config)) *trio {
 		}
 	})
 	return c
+}
+
+// delayLinks makes replication take time, which no work does in a bubble. Otherwise a client that writes without a
+// pause would keep the clock still, and a fault would never meet a write that is under way.
+func (c *trio) delayLinks() {
+	for from := range int32(len(c.nodes)) {
+		for to := range int32(len(c.nodes)) {
+			c.net.Delay(from, to, 100*time.Microsecond)
+		}
+	}
 }
 
 // startTrio returns when all three nodes see each other live.
@@ -122,11 +138,15 @@ func (c *trio) config(id int32, gate *metaGate) Config {
 	if c.change != nil {
 		c.change(&cfg)
 	}
+	listenInBubble(c.t, &cfg)
 	return cfg
 }
 
 func (c *trio) start(id int32) {
 	c.t.Helper()
+	// A start takes no time in a bubble, but its date must tell this process's clock from the others.
+	time.Sleep(time.Millisecond)
+
 	c.gates[id] = newMetaGate(c.meta)
 	s, err := Open(c.t.Context(), c.config(id, c.gates[id]))
 	if err != nil {
@@ -291,7 +311,7 @@ func (c *trio) newClient(opts ...kgo.Opt) *kgo.Client {
 		if !ok {
 			return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
 		}
-		return new(net.Dialer).DialContext(ctx, network, addr.(string))
+		return dialListener(ctx, network, addr.(string))
 	}
 	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.Dialer(dial),
 		kgo.AlwaysRetryEOF(), // a node may be killed before its first response on a connection

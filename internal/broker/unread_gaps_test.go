@@ -18,6 +18,7 @@ import (
 // before they are deleted.
 func TestLossBetweenTwoLooksWithoutAReplica(t *testing.T) {
 	t.Parallel()
+	onRealClock(t, "leaderEnds waits for other nodes under the mutex of a sync.Once")
 	c := startTrio(t, nil)
 	slow, streams := groupIn(0, "slow"), groupIn(0, "streams")
 	n := c.coordinator(slow)
@@ -96,6 +97,7 @@ func TestDeletedTailWithoutRecordsIsNoLossAfterARestart(t *testing.T) {
 
 func TestDeletedTailWithoutRecordsIsNoLossAfterAFailover(t *testing.T) {
 	t.Parallel()
+	onRealClock(t, "leaderEnds waits for other nodes under the mutex of a sync.Once")
 	c := startTrio(t, frontConfig)
 	ctx, done, stopped := frontContext(t), groupIn(0, "done"), groupIn(0, "stopped")
 	n := c.coordinator(done)

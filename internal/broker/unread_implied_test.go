@@ -339,6 +339,7 @@ func TestLossWithoutAnOffsetInBriefRuns(t *testing.T) {
 
 func TestLossWithoutAnOffsetOutlastsAFailover(t *testing.T) {
 	t.Parallel()
+	onRealClock(t, "leaderEnds waits for other nodes under the mutex of a sync.Once")
 	c := startTrio(t, frontConfig)
 	id := groupIn(0, "g")
 	n := c.coordinator(id)

@@ -263,6 +263,10 @@ func TestHTTPEvents(t *testing.T) {
 }
 
 func TestHTTPEventsFollowLeaders(t *testing.T) {
+	inBubble(t, testHTTPEventsFollowLeaders)
+}
+
+func testHTTPEventsFollowLeaders(t *testing.T) {
 	c := startTrio(t, withHTTP)
 	c.create("t", 3)
 	c.awaitISR("t", 3)

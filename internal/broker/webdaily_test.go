@@ -13,7 +13,10 @@ import (
 )
 
 func TestHTTPCreatesTopicsAndListsGroups(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testHTTPCreatesTopicsAndListsGroups)
+}
+
+func testHTTPCreatesTopicsAndListsGroups(t *testing.T) {
 	_, nodes := startWebTrio(t)
 	w := nodes[0]
 	w.want(200, `{"name":"n"}`, "PUT /v1/topics/n",

@@ -49,7 +49,9 @@ func (n *node) webAt(listener int, user string, transport *http.Transport) *webC
 	return w
 }
 
-func (n *node) webClient() *webClient { return n.webAt(0, "", &http.Transport{}) }
+func (n *node) webClient() *webClient {
+	return n.webAt(0, "", &http.Transport{DialContext: dialListener})
+}
 
 func (w *webClient) must(err error) {
 	w.t.Helper()

@@ -126,6 +126,10 @@ func atBoth(nodes [2]*webClient, line string, request func(i int) (body, key str
 }
 
 func TestHTTPSameKeyAtTwoNodes(t *testing.T) {
+	inBubble(t, testHTTPSameKeyAtTwoNodes)
+}
+
+func testHTTPSameKeyAtTwoNodes(t *testing.T) {
 	c, nodes := startWebTrio(t)
 	var want []string
 	for n := range 10 {
@@ -145,6 +149,10 @@ func TestHTTPSameKeyAtTwoNodes(t *testing.T) {
 }
 
 func TestHTTPTwoWorkersWithOneFrom(t *testing.T) {
+	inBubble(t, testHTTPTwoWorkersWithOneFrom)
+}
+
+func testHTTPTwoWorkersWithOneFrom(t *testing.T) {
 	c, nodes := startWebTrio(t)
 	var want []string
 	for n := range 10 {
@@ -254,6 +262,10 @@ func TestHTTPKeyAfterAKillAtEachStep(t *testing.T) {
 
 // Here only the request's side of node 1 dies, so that what it has begun stays open on all nodes.
 func TestHTTPKeyAtAnotherNodeAfterEachStep(t *testing.T) {
+	inBubble(t, testHTTPKeyAtAnotherNodeAfterEachStep)
+}
+
+func testHTTPKeyAtAnotherNodeAfterEachStep(t *testing.T) {
 	cluster, nodes := startWebTrio(t)
 	for _, c := range onceCases {
 		if got := nodes[0].insist(c.line, c.body(0), keyed(0)); got.status != 200 {

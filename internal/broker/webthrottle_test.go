@@ -101,7 +101,10 @@ func TestHTTPConnectionQuota(t *testing.T) {
 }
 
 func TestConsoleShowsWhoIsThrottledOnAnyNode(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testConsoleShowsWhoIsThrottledOnAnyNode)
+}
+
+func testConsoleShowsWhoIsThrottledOnAnyNode(t *testing.T) {
 	c := startTrio(t, nil)
 	c.create("t", 1, 2)
 	c.node(2).setQuota("client-id", quota.Produce, 1000)

@@ -42,6 +42,7 @@ type year struct {
 // with age. The highest figure of the last month is compared with that of the first.
 func TestYear(t *testing.T) {
 	slow.Sweep(t)
+	onRealClock(t, "it measures how long a start takes")
 	days, month, life := *yearDays, 30, 7*simulatedDay
 	if days == 0 {
 		// With a life of a whole day, yesterday's group would expire just as today's figures are taken, before or after.

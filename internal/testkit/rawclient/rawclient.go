@@ -35,7 +35,12 @@ func Dial(addr string) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("rawclient: %w", err)
 	}
-	return &Client{Conn: nc, ID: "raw", br: bufio.NewReaderSize(nc, 64<<10)}, nil
+	return New(nc), nil
+}
+
+// New takes over a connection to a broker.
+func New(nc net.Conn) *Client {
+	return &Client{Conn: nc, ID: "raw", br: bufio.NewReaderSize(nc, 64<<10)}
 }
 
 // Close ends the connection; answers not read are lost.
