@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -66,6 +67,8 @@ func testFrontCarriesItsCallerToOtherNodes(t *testing.T) {
 		frontWant(t, "ACL", c.node(2).auth.Add(ctx, []auth.Binding{{Type: auth.Topic, Name: "t", Pattern: auth.Literal,
 			Principal: "User:alice", Host: "192.0.2.7", Operation: op, Permission: auth.Allow}}), nil)
 	}
+	synctest.Wait() // for both ACLs to reach every node, since the first alone lets alice see the topic
+
 	client := c.node(1).Front()
 	alice := client.As(front.Identity{Principal: "User:alice", Host: "192.0.2.7"})
 	eventually(t, "the ACL on node 1", func() bool {
