@@ -98,8 +98,14 @@ func TestJobsThatFinishTogetherShareATransaction(t *testing.T) {
 		d.inOneRound(func(*sekali.Job) {})
 		d.hasOutputs("a:1 b:1 first:1 odd:1")
 
-		if last := d.Records("out")[3].At.Offset; last != 4 {
-			d.t.Errorf("the last output is at offset %d, want only the first job's marker before it", last)
+		var round []sekali.Position
+		for _, r := range d.Records("out") {
+			if string(r.Value) != "first:1" {
+				round = append(round, r.At)
+			}
+		}
+		if round[2].Partition != round[0].Partition || round[2].Offset != round[0].Offset+2 {
+			d.t.Errorf("the outputs are at %v, want no marker between them", round)
 		}
 	})
 }

@@ -30,13 +30,16 @@ type job struct {
 func (j *job) run() {
 	locked, unlock := context.WithCancelCause(j.reporting)
 	defer unlock(nil)
-	defer j.keepLock(locked, unlock)()
 
 	working, interrupt := context.WithCancelCause(j.working)
 	defer interrupt(nil)
-	defer context.AfterFunc(locked, func() { interrupt(context.Cause(locked)) })()
 	working, cancel := context.WithTimeout(working, j.Timeout)
 	defer cancel()
+
+	defer j.keepLock(locked, func(why error) {
+		unlock(why)
+		interrupt(why)
+	})()
 
 	j.returned = make(chan struct{})
 	j.calls.Go(func() { j.call(working) })

@@ -73,6 +73,7 @@ type worker struct {
 	stopTaking, interrupt context.CancelCauseFunc
 
 	slots   chan struct{}  // an element for each job that runs
+	handed  chan *job      // to a goroutine that has none
 	running sync.WaitGroup // the jobs
 	calls   sync.WaitGroup // their functions, which may outlive them
 	lastIn  *int32         // the partition in which a last delivery waits for this worker
@@ -88,6 +89,7 @@ type worker struct {
 // Run works until ctx ends, or until an error that no retry can mend. It returns once all its jobs have.
 func Run(ctx context.Context, c Config) error {
 	w := &worker{Config: c, slots: make(chan struct{}, c.Jobs), warned: map[string]time.Duration{}}
+	w.handed = make(chan *job)
 	w.rounds.latest = map[lane]*round{}
 	end := w.begin(ctx)
 	defer end()
@@ -104,6 +106,7 @@ func Run(ctx context.Context, c Config) error {
 		w.halt(err)
 	}
 
+	close(w.handed)
 	w.running.Wait()
 	if c.Grace == 0 {
 		w.calls.Wait()
@@ -194,14 +197,26 @@ func (w *worker) start(taken *front.Taken) error {
 		}
 
 		w.slots <- struct{}{}
-		w.running.Go(func() {
-			defer func() { <-w.slots }()
-			for ; j != nil; j = j.successor {
-				j.run()
-			}
-		})
+		w.running.Add(1)
+		select {
+		case w.handed <- j:
+		default:
+			go w.runFrom(j)
+		}
 	}
 	return err
+}
+
+// runFrom runs jobs until the worker takes no more. A new goroutine for each would have to grow its stack again.
+func (w *worker) runFrom(j *job) {
+	for ; j != nil; j = <-w.handed {
+		for ; j != nil; j = j.successor {
+			j.run()
+		}
+
+		<-w.slots
+		w.running.Done()
+	}
 }
 
 // jobsOf returns a job for each record. With an error it has told the queue that they will not run.
