@@ -42,8 +42,7 @@ func TestPositionsOutliveTheRetentionOfOffsets(t *testing.T) {
 		}
 	}
 	t.Run("node", func(t *testing.T) { run(t, start(t, brief).Front().As(front.Owner), func() {}) })
-	t.Run("failover", func(t *testing.T) {
-		onRealClock(t, "leaderEnds waits for other nodes under the mutex of a sync.Once")
+	runInBubble(t, "failover", func(t *testing.T) {
 		c := startTrio(t, brief)
 		c.create("t", 1)
 		_, err := c.node(1).Front().As(front.Owner).Committed(frontContext(t), "set", "")

@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"sekali/internal/clock"
@@ -57,9 +56,23 @@ func (e *leaderEnds) askAll() {
 	live, _ := consoleSource{e.s}.Nodes()
 	for _, node := range live {
 		if node != e.s.nodeID {
-			e.byNode[node] = sync.OnceValue(func() map[store.TP]unread.Ends { return e.ask(node) })
-			go e.byNode[node]()
+			e.byNode[node] = e.begin(node)
 		}
+	}
+}
+
+// begin asks a node in the background. The result waits on a channel, since a lock would stop a simulated clock.
+func (e *leaderEnds) begin(node int32) (await func() map[store.TP]unread.Ends) {
+	var all map[store.TP]unread.Ends
+	done := make(chan struct{})
+	go func() {
+		all = e.ask(node)
+		close(done)
+	}()
+
+	return func() map[store.TP]unread.Ends {
+		<-done
+		return all
 	}
 }
 

@@ -10,8 +10,10 @@ import (
 )
 
 func TestLagCoversPartitionsOnOtherNodes(t *testing.T) {
-	t.Parallel()
-	onRealClock(t, "leaderEnds waits for other nodes under the mutex of a sync.Once")
+	inBubble(t, testLagCoversPartitionsOnOtherNodes)
+}
+
+func testLagCoversPartitionsOnOtherNodes(t *testing.T) {
 	c := startTrio(t, nil)
 	g, q := groupIn(0, "g"), groupIn(0, "q")
 	n := c.coordinator(g)

@@ -17,8 +17,10 @@ import (
 // No scrape comes between the first one and the last commit. Both groups pass the same offsets, but streams does so
 // before they are deleted.
 func TestLossBetweenTwoLooksWithoutAReplica(t *testing.T) {
-	t.Parallel()
-	onRealClock(t, "leaderEnds waits for other nodes under the mutex of a sync.Once")
+	inBubble(t, testLossBetweenTwoLooksWithoutAReplica)
+}
+
+func testLossBetweenTwoLooksWithoutAReplica(t *testing.T) {
 	c := startTrio(t, nil)
 	slow, streams := groupIn(0, "slow"), groupIn(0, "streams")
 	n := c.coordinator(slow)
@@ -96,8 +98,10 @@ func TestDeletedTailWithoutRecordsIsNoLossAfterARestart(t *testing.T) {
 }
 
 func TestDeletedTailWithoutRecordsIsNoLossAfterAFailover(t *testing.T) {
-	t.Parallel()
-	onRealClock(t, "leaderEnds waits for other nodes under the mutex of a sync.Once")
+	inBubble(t, testDeletedTailWithoutRecordsIsNoLossAfterAFailover)
+}
+
+func testDeletedTailWithoutRecordsIsNoLossAfterAFailover(t *testing.T) {
 	c := startTrio(t, frontConfig)
 	ctx, done, stopped := frontContext(t), groupIn(0, "done"), groupIn(0, "stopped")
 	n := c.coordinator(done)

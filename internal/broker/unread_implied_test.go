@@ -338,8 +338,10 @@ func TestLossWithoutAnOffsetInBriefRuns(t *testing.T) {
 }
 
 func TestLossWithoutAnOffsetOutlastsAFailover(t *testing.T) {
-	t.Parallel()
-	onRealClock(t, "leaderEnds waits for other nodes under the mutex of a sync.Once")
+	inBubble(t, testLossWithoutAnOffsetOutlastsAFailover)
+}
+
+func testLossWithoutAnOffsetOutlastsAFailover(t *testing.T) {
 	c := startTrio(t, frontConfig)
 	id := groupIn(0, "g")
 	n := c.coordinator(id)

@@ -309,8 +309,10 @@ func TestExpiryOfOffsetsWithUnreadRecordsIsALoss(t *testing.T) {
 }
 
 func TestAgeAndLossWithoutAReplicaOnTheCoordinator(t *testing.T) {
-	t.Parallel()
-	onRealClock(t, "leaderEnds waits for other nodes under the mutex of a sync.Once")
+	inBubble(t, testAgeAndLossWithoutAReplicaOnTheCoordinator)
+}
+
+func testAgeAndLossWithoutAReplicaOnTheCoordinator(t *testing.T) {
 	c := startTrio(t, nil)
 	stopped, returns := groupIn(0, "stopped"), groupIn(0, "returns")
 	n := c.coordinator(stopped)
