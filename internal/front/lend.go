@@ -108,8 +108,8 @@ type decoder struct {
 
 	withoutID []batch.Header // reused for lent.Headers
 
-	base, baseTime int64 // of the batch
-	appendTime     bool
+	// goesOn, if set, follows each record. It may move page.Next ahead, and ends the batch with false.
+	goesOn func() bool
 }
 
 // take moves the page over the batches of a response.
@@ -165,84 +165,78 @@ func countRecords(batches []byte) (n int) {
 	return n
 }
 
+// takeBatch passes on the records of a batch that belong to the page, until that is full. It is one loop, since a call
+// for each record would cost a scan about a tenth of its rate.
 func (d *decoder) takeBatch(v batch.View, dedup *Dedup) error {
-	d.enter(v)
 	if err := d.cursor.Open(v); err != nil {
 		return err
 	}
+
+	l, rec := &d.lent, &d.cursor.Record
+	l.Record = rec
+	base, baseTime, appendTime := v.BaseOffset(), v.Time(batch.Record{}), v.Attrs().AppendTime()
 
 	for {
 		if found, err := d.cursor.Next(); !found {
 			return err
 		}
-		if err := d.offer(&d.cursor.Record, dedup); err != nil {
-			return err
+
+		l.Offset = base + int64(rec.OffsetDelta)
+		if l.Offset < d.page.Next.Offset {
+			d.left--
+			continue
 		}
-	}
-}
 
-// enter notes what the records of a batch count from.
-func (d *decoder) enter(v batch.View) {
-	d.base = v.BaseOffset()
-	d.baseTime = v.Time(batch.Record{})
-	d.appendTime = v.Attrs().AppendTime()
-}
-
-func (d *decoder) timeOf(rec *batch.Record) int64 {
-	if d.appendTime {
-		return d.baseTime
-	}
-	return d.baseTime + rec.TimeDelta
-}
-
-// offer passes a record of the batch on, unless it lies before the page or the page is full.
-func (d *decoder) offer(rec *batch.Record, dedup *Dedup) error {
-	l := &d.lent
-	l.Offset = d.base + int64(rec.OffsetDelta)
-	if l.Offset < d.page.Next.Offset {
-		d.left--
-		return nil
-	}
-
-	size := 0
-	if !d.o.Whole {
-		if size = d.admit(rec); size == 0 {
-			return errPageFull
-		}
-	}
-
-	l.Record = rec
-	l.ID = nil
-	l.Headers = rec.Headers
-	// In a topic that deduplicates, the first header that has the id's name and a value is the record's ID.
-	if dedup.WindowMs > 0 {
-		l.Headers = slices.Grow(d.withoutID[:0], len(rec.Headers))
-		for _, h := range rec.Headers {
-			if h.Key == dedup.Header && l.ID == nil && len(h.Value) > 0 {
-				l.ID = h.Value
-			} else {
-				l.Headers = append(l.Headers, h)
+		size := 0
+		if !d.o.Whole {
+			if size = d.admit(rec); size == 0 {
+				return errPageFull
 			}
 		}
-		d.withoutID = l.Headers
-	}
 
-	// A negative timestamp means none. Neighbours often have the same one, so the last conversion is reused.
-	if ms := d.timeOf(rec); ms < 0 {
-		l.Time, d.ms = time.Time{}, 0
-	} else if ms != d.ms || ms == 0 {
-		l.Time, d.ms = time.UnixMilli(ms), ms
-	}
+		l.ID, l.Headers = nil, rec.Headers
+		if dedup.WindowMs > 0 {
+			d.separateID(dedup.Header)
+		}
 
-	d.offered++
-	if d.to.Take == nil {
-		d.keep(l, size)
-	} else if l.Offset >= d.to.Until || !d.to.Take(l) {
-		d.page.Stopped = true
-		return errPageFull
+		ms := baseTime
+		if !appendTime {
+			ms += rec.TimeDelta
+		}
+		// A negative timestamp means none. Neighbours often have the same one, so the last conversion is reused.
+		if ms < 0 {
+			l.Time, d.ms = time.Time{}, 0
+		} else if ms != d.ms || ms == 0 {
+			l.Time, d.ms = time.UnixMilli(ms), ms
+		}
+
+		d.offered++
+		if d.to.Take == nil {
+			d.keep(l, size)
+		} else if l.Offset >= d.to.Until || !d.to.Take(l) {
+			d.page.Stopped = true
+			return errPageFull
+		}
+
+		d.page.Next.Offset = l.Offset + 1
+		if d.goesOn != nil && !d.goesOn() {
+			return nil
+		}
 	}
-	d.page.Next.Offset = l.Offset + 1
-	return nil
+}
+
+// separateID makes the first header that has the name and a value the ID of the lent record.
+func (d *decoder) separateID(name string) {
+	l := &d.lent
+	l.Headers = slices.Grow(d.withoutID[:0], len(l.Record.Headers))
+	for _, h := range l.Record.Headers {
+		if h.Key == name && l.ID == nil && len(h.Value) > 0 {
+			l.ID = h.Value
+		} else {
+			l.Headers = append(l.Headers, h)
+		}
+	}
+	d.withoutID = l.Headers
 }
 
 // admit charges a record to the page and returns its size, or 0 if it does not fit.

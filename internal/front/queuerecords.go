@@ -124,34 +124,35 @@ func (t *Taken) Page(from, memoryMax int) (Page, error) {
 		defer func() { <-t.c.decoding }()
 	}
 
-	r := decoder{o: ReadOptions{MemoryMax: memoryMax}, room: math.MaxInt, left: len(t.Receipts) - from}
-	for i := from; i < len(t.Receipts); {
-		v, first := t.batches[i], &t.Receipts[i]
-		before := i
-		r.page.Next = Position{first.Topic, first.Partition, first.Offset}
-		r.enter(v)
+	d := decoder{o: ReadOptions{MemoryMax: memoryMax}, room: math.MaxInt}
+	defer d.cursor.Close()
 
-		// Of the batch's records, only those with a receipt are offered. Each moves i on to the next receipt.
-		err := v.Records(func(rec batch.Record) error {
-			if i == len(t.Receipts) {
-				return errPageFull
-			}
-			if want := &t.Receipts[i]; want.Partition != first.Partition ||
-				want.Offset != v.BaseOffset()+int64(rec.OffsetDelta) {
-				return nil
-			}
-			i++
-			return r.offer(&rec, &t.dedup)
-		})
+	// Of a batch's records only those with a receipt are kept, so each moves the page on to the next receipt.
+	next, missing := from, false
+	d.goesOn = func() bool {
+		missing = d.lent.Offset != t.Receipts[next].Offset
+		next++
+		if missing || next == len(t.Receipts) || &t.batches[next][0] != &t.batches[next-1][0] {
+			return false
+		}
 
-		switch {
+		d.page.Next.Offset = t.Receipts[next].Offset
+		return true
+	}
+
+	for next < len(t.Receipts) {
+		first, before := &t.Receipts[next], next
+		d.page.Next = Position{first.Topic, first.Partition, first.Offset}
+		d.left = len(t.Receipts) - next
+
+		switch err := d.takeBatch(t.batches[next], &t.dedup); {
 		case errors.Is(err, errPageFull):
-			return r.page, nil
-		case err != nil || i == before:
+			return d.page, nil
+		case err != nil || missing || next == before:
 			return Page{}, unreadable(first.Topic, err)
 		}
 	}
-	return r.page, nil
+	return d.page, nil
 }
 
 // IDHeader is the header that the records' ids were in.
