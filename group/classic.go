@@ -293,9 +293,7 @@ func (c *classic) expired(m *member) {
 	if !m.fresh && (m.join != nil || m.sync != nil) {
 		return
 	}
-	if f := s.m.cfg.Events.SessionExpired; f != nil {
-		f(TypeClassic)
-	}
+	c.g.sessionExpired(TypeClassic, m.clientID, m.host)
 	c.removeMember(m)
 }
 

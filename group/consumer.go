@@ -371,10 +371,11 @@ func (c *consumerGroup) sessionDue(id string, session *consumerSession) {
 			}
 			return nil
 		}
+		m := d.state.members[id]
 		d.remove(id)
 		return func(code *kerr.Error) {
-			if f := s.m.cfg.Events.SessionExpired; f != nil && code == nil {
-				f(TypeConsumer)
+			if code == nil {
+				c.g.sessionExpired(TypeConsumer, m.clientID, m.host)
 			}
 			if code != nil && c.sessions[id] == session && session.timer == nil {
 				session.timer = s.after(consumerRetry, func() { c.sessionDue(id, session) })

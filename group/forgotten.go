@@ -40,6 +40,19 @@ func (s *shard) forgetting(g *group, keys []tpKey, why string) (log func()) {
 	}
 }
 
+// sessionExpired reports a member that has fallen silent. By the time of an alert, only the log can tell who that was.
+func (g *group) sessionExpired(kind, client, host string) {
+	cfg := &g.s.m.cfg
+	if cfg.Events.SessionExpired != nil {
+		cfg.Events.SessionExpired(kind)
+	}
+
+	if cfg.Queues.Logger != nil {
+		cfg.Queues.Logger.Info("a member's session has expired", "group", fmt.Sprintf("%.300s", g.id),
+			"client", fmt.Sprintf("%.300s", client), "host", host)
+	}
+}
+
 // left calls Events.Left, unless neither from nor to is an offset.
 func (s *shard) left(id string, k tpKey, from, to int64) {
 	if tell := s.m.cfg.Events.Left; tell != nil && max(from, to) >= 0 {
