@@ -112,6 +112,10 @@ func (c *clusterInitCmd) Run(io streams) error {
 		steps = "Start it, and the other nodes of sekali.cluster.nodes with empty directories. Its records have one copy " +
 			"until you then run:\n  sekali cluster spread --replicas 3\n"
 	}
+	if listed == id && already {
+		steps += "But if a restore has failed because new nodes were started first, they have founded an empty " +
+			"cluster: stop all of them and move all their directories away, and then restore.\n"
+	}
 	fmt.Fprintf(io.out, "%s %s node %d of a cluster, at %s.\n%s", printable(conf.Store.Dir), verb, id, addr, steps)
 	return nil
 }

@@ -122,7 +122,7 @@ type groupDeleteCmd struct {
 const (
 	afterGroupDeletion = "Process begins again with the first record at its next start, and a Kafka consumer can " +
 		"repeat or skip records, unless reset-offsets sets new offsets before they start"
-	afterQueueDeletion = "a worker that starts afterwards creates the queue again and can repeat or skip records, " +
+	afterQueueDeletion = "a worker that starts afterwards can create the queue again and repeat or skip records, " +
 		"unless reset-offsets --queue sets new starts before that"
 )
 

@@ -132,7 +132,7 @@ func (c *letterChoice) print(io streams, plan *queueadmin.Plan) error {
 	if plan.OldClosed {
 		fmt.Fprintln(io.err, "Closed letters are left out. Among them may be some that are older than feature level 5, or "+
 			"that lost their originals under 0.4.0.")
-	} else if plan.Closed+plan.Expired > 0 {
+	} else if plan.Closed+plan.Expired > 0 && !c.Delayed {
 		fmt.Fprintln(io.err, "Closed letters are left out, although the dead-letter topic keeps their records.")
 	}
 	return err

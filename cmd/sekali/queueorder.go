@@ -30,8 +30,13 @@ func printWaitingKeys(io streams, keys []queueadmin.WaitingKey) error {
 		if k.Key != nil {
 			key = fmt.Sprintf("%.100q", string(k.Key))
 		}
+
+		count := "-" // none yet, or the coordinator is too old to tell
+		if k.Count > 0 {
+			count = strconv.Itoa(k.Count)
+		}
 		rows = append(rows, []string{key, k.Topic, fmt.Sprint(k.Partition), strconv.FormatInt(k.Offset, 10), k.State,
-			strconv.FormatInt(k.Behind, 10), strconv.Itoa(k.Count), orDash(k.Until()), orDash(k.Reason)})
+			strconv.FormatInt(k.Behind, 10), count, orDash(k.Until()), orDash(k.Reason)})
 	}
 
 	fmt.Fprintln(io.out)

@@ -89,6 +89,7 @@ func (c *restoreCmd) printStart(s streams, done tierbackup.Result) error {
 			"remove it after a trial, and restore again for real use.\n"+
 			"To keep logins and ACLs, replace that last --set with --config and a file that has the node's "+
 			"listeners and security settings, but no sekali.cluster setting.\n", serve, settings.RestoredOpenSetting)
+		fmt.Fprintln(s.out, `That gives a single node. For a cluster, see "Restoring a whole cluster" in docs/recovery.md.`)
 	}
 
 	if done.Tiered {

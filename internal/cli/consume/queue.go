@@ -54,7 +54,7 @@ func (c *Config) runQueue(ctx context.Context, cl *kgo.Client, out Sink) error {
 	w := queueWorker{Config: c, node: client.As(front.Identity{}), out: out}
 	defer w.node.Leave()
 	if _, err := w.node.QueueMembers(connecting, c.Group); errors.Is(err, front.ErrNotFound) { // as after a typo
-		c.Notice(fmt.Sprintf("there is no queue %.300q yet; creating it", c.Group))
+		c.Notice(fmt.Sprintf("there is no queue %.300q yet; creating it if the broker allows that", c.Group))
 	}
 
 	for left := c.Count; ctx.Err() == nil && (c.Count <= 0 || left > 0); {
