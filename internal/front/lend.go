@@ -166,7 +166,7 @@ func countRecords(batches []byte) (n int) {
 }
 
 // takeBatch passes on the records of a batch that belong to the page, until that is full. It is one loop, since a call
-// for each record would cost a scan about a tenth of its rate.
+// for each record would cost a scan a few percent of its rate.
 func (d *decoder) takeBatch(v batch.View, dedup *Dedup) error {
 	if err := d.cursor.Open(v); err != nil {
 		return err

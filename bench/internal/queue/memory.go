@@ -59,10 +59,11 @@ func memoryAtWork(ctx context.Context, node *suite.Brokers, topic string) (mib f
 // several, since the memory of a process grows in steps.
 func (b *bench) idleOrdered(ctx context.Context, node *suite.Brokers) (err error) {
 	const queues, records = 8, 1_200_000
-	s, err := connect(ctx, node)
+	db, err := sekali.Connect(ctx, node.Addrs(), sekali.ConnectOptions{})
 	if err != nil {
 		return err
 	}
+	s := site{db, node}
 	defer func() { err = errors.Join(err, s.Close()) }()
 
 	err = s.EnsureTopic(ctx, input, 64, nil)
