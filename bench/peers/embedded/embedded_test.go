@@ -12,7 +12,6 @@ package embedded_test
 
 import (
 	"errors"
-	"fmt"
 	"runtime"
 	"slices"
 	"sync/atomic"
