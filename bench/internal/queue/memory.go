@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
 
 	"sekali"
 	"sekali/bench/goal"
@@ -59,7 +60,7 @@ func memoryAtWork(ctx context.Context, node *suite.Brokers, topic string) (mib f
 // several, since the memory of a process grows in steps.
 func (b *bench) idleOrdered(ctx context.Context, node *suite.Brokers) (err error) {
 	const queues, records = 8, 1_200_000
-	db, err := sekali.Connect(ctx, node.Addrs(), sekali.ConnectOptions{})
+	db, err := sekali.Connect(ctx, node.Addrs(), sekali.ConnectOptions{Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return err
 	}
