@@ -119,6 +119,14 @@ func (c *queueCreateCmd) meetExisting(ctx context.Context, io streams, as front.
 	if _, err := queueadmin.Ensure(ctx, as, c.Name, c.Topic, asked); err != nil {
 		return err
 	}
+	if own, err = as.GroupSettings(ctx, c.Name); err != nil {
+		return err
+	}
+	if queueadmin.MadeByWorker(own) {
+		return fmt.Errorf("a worker has made queue %s, which has no dead letters; to add them you need Create and "+
+			"DescribeConfigs on the dead-letter topic", cell(c.Name))
+	}
+
 	c.report(io, c.Name, "exists", "%s exists already\n", cell(c.Name))
 	printWarnings(io.err, []string{"a worker had made the queue; it has all its settings now, but they did not apply to " +
 		"the records that it has delivered so far, and a stock consumer skips those from before its start"})

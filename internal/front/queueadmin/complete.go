@@ -20,6 +20,13 @@ func MadeByWorker(own map[string]string) bool {
 	return own[share.ParkSetting] == "" && own[feature.DeadCopySetting] == "" && own[share.DeadTopicSetting] == ""
 }
 
+// doesWithoutLetters reports whether a caller who may not make the dead-letter topic can still have what it has asked
+// for, as released programs expect. An order cannot do without: a rejected record would be dropped, and its key go on.
+func doesWithoutLetters(own, given map[string]string) bool {
+	addsOrder := isTrue(given[share.OrderedSetting]) && !isTrue(own[share.OrderedSetting])
+	return MadeByWorker(own) && MadeByWorker(given) && !addsOrder
+}
+
 // checkStart rejects a queue that a worker may have begun elsewhere than it is wanted to, since no setting can mend
 // that. A call that asks for nothing new passes: it is that of a program which has been working with the queue.
 func checkStart(ctx context.Context, c front.Caller, queue string, own, given map[string]string) error {

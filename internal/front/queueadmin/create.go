@@ -40,7 +40,8 @@ func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[
 	node, _ := c.NodeSettings(ctx) // without the right to read it, the prefix is not checked
 	prefix := node[prefixSetting]
 
-	settings := settingsFor(&source, cmp.Or(prefix, "dlq.")+queue, exists, own, given)
+	letterTopic := cmp.Or(prefix, "dlq.") + queue
+	settings := settingsFor(&source, letterTopic, exists, !exists || MadeByWorker(own), own, given)
 	if exists {
 		err = checkTopic(ctx, c, queue, topic)
 	}
@@ -60,7 +61,10 @@ func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[
 	}
 
 	if name := strings.TrimSpace(settings[share.DeadTopicSetting]); name != "" {
-		if err := ensureLetterTopic(ctx, c, prefix, name, &source); err != nil {
+		err := ensureLetterTopic(ctx, c, prefix, name, &source)
+		if errors.Is(err, front.ErrDenied) && exists && doesWithoutLetters(own, given) {
+			settings = settingsFor(&source, letterTopic, true, false, own, given)
+		} else if err != nil {
 			return false, explainDenial(err, letterTopicRights)
 		}
 	}
@@ -74,10 +78,9 @@ func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[
 	return !exists, c.BeginQueue(ctx, queue, topic)
 }
 
-// settingsFor returns all settings that Ensure writes.
-func settingsFor(source *front.Topic, letterTopic string, exists bool, own, given map[string]string) map[string]string {
-	isNew := !exists || MadeByWorker(own)
-
+// settingsFor returns all settings that Ensure writes. A queue that isNew gets the defaults.
+func settingsFor(source *front.Topic, letterTopic string, exists, isNew bool,
+	own, given map[string]string) map[string]string {
 	usual := map[string]string{}
 	if isNew {
 		usual = defaults(letterTopic)
