@@ -44,7 +44,16 @@ func TestALostClusterComesBackWithItsSettings(t *testing.T) {
 	destroy(nodes...)
 
 	says(t, exitOK, "", "restore", backup, nodes[1].dir)
-	says(t, exitOK, "is now node 2", "cluster", "init", "--data", nodes[1].dir, "--set", list, "--peer", peers[1])
+
+	// The operator first gives another machine's address, and follows the advice.
+	initAt := func(peer string) []string {
+		return []string{"cluster", "init", "--data", nodes[1].dir, "--set", list, "--peer", peer}
+	}
+	says(t, exitOK, "is now node 1", initAt(peers[0])...)
+	says(t, exitFailed, "sekali cluster detach", initAt(peers[1])...)
+	says(t, exitOK, "", "cluster", "detach", "--data", nodes[1].dir)
+	says(t, exitOK, "is now node 2", initAt(peers[1])...)
+
 	start(nodes...)
 	nodes[0].run("", "cluster", "spread", "--replicas", "3")
 	says(t, exitOK, "voters 1,2,3", "cluster", "status", "--wait", "2m", "-b", nodes[0].addr)

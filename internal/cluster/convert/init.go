@@ -35,7 +35,7 @@ func Init(ctx context.Context, c store.Config, listed int32, peer, secretFile st
 		return 0, false, err
 	}
 	if already {
-		id, err = reinit(c, peer, secretFile)
+		id, err = reinit(c, listed, peer, secretFile)
 		return id, true, err
 	}
 
@@ -89,7 +89,7 @@ func isClusterNode(c store.Config) (bool, error) {
 func release(lock io.Closer, err *error) { *err = errors.Join(*err, lock.Close()) }
 
 // reinit can correct the address until the node has first started.
-func reinit(c store.Config, peer, secretFile string) (id int32, err error) {
+func reinit(c store.Config, listed int32, peer, secretFile string) (id int32, err error) {
 	c.Cluster, c.Written = &store.Cluster{}, false
 	lock, err := store.Lock(c)
 	if err != nil {
@@ -101,6 +101,9 @@ func reinit(c store.Config, peer, secretFile string) (id int32, err error) {
 	switch {
 	case err != nil:
 		return 0, err
+	case place.Importing && listed > 0 && listed != place.Node:
+		return 0, fmt.Errorf("%s is node %d already, but the settings list %q as node %d; run `sekali cluster detach "+
+			"--data %s`, and then this command again", c.Dir, place.Node, peer, listed, c.Dir)
 	case place.Importing:
 		return place.Node, bootstrap.WritePlace(c.FS, c.Dir, place.Single, cluster.Member{ID: place.Node, Peer: peer},
 			secretFile)
