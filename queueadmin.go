@@ -16,12 +16,17 @@ import (
 //
 // A queue that exists gets the given settings, and keeps its others and its progress. If a worker has made it by naming
 // it, it also gets those of the defaults that it lacks. Another topic than the queue's is [ErrInvalid], and so is
-// another start than that worker has given it.
+// another start than that worker has given it. Where the queue stays weaker than a new one in something that the
+// call does not name, it logs a warning.
 func (db *DB) EnsureQueue(ctx context.Context, queue, topic string, settings map[string]string) error {
-	if _, err := queueadmin.Ensure(ctx, db.caller, queue, topic, settings); err != nil {
+	ensured, err := queueadmin.Ensure(ctx, db.caller, queue, topic, settings)
+	if err != nil {
 		return err
 	}
 
+	for _, warning := range ensured.Warnings() {
+		db.log.Warn("sekali: the queue promises less than a new one", "queue", queue, "reason", warning)
+	}
 	for _, warning := range queueadmin.OrderWarnings(ctx, db.caller, topic, settings) {
 		db.log.Warn("sekali: the topic can break the order of its queue", "queue", queue, "reason", warning)
 	}

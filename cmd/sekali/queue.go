@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -87,9 +88,12 @@ func (c *queueCreateCmd) Run(io streams) (err error) {
 			return c.meetExisting(ctx, io, as, settings)
 		}
 
-		if _, err := queueadmin.Ensure(ctx, as, c.Name, c.Topic, settings); err != nil {
+		ensured, err := queueadmin.Ensure(ctx, as, c.Name, c.Topic, settings)
+		if err != nil {
 			return err
 		}
+
+		printWarnings(io.err, ensured.Warnings())
 		c.report(io, c.Name, "created", "created queue %s for topic %s\n", cell(c.Name), cell(c.Topic))
 		return c.show(ctx, io, as)
 	})
@@ -116,20 +120,22 @@ func (c *queueCreateCmd) meetExisting(ctx context.Context, io streams, as front.
 		return err
 	}
 
-	if _, err := queueadmin.Ensure(ctx, as, c.Name, c.Topic, asked); err != nil {
+	// Once the queue is complete its start cannot be told, and a repeat of the command would succeed.
+	if err := queueadmin.CheckStart(ctx, as, c.Name, own, asked); err != nil {
 		return err
 	}
-	if own, err = as.GroupSettings(ctx, c.Name); err != nil {
+
+	ensured, err := queueadmin.Ensure(ctx, as, c.Name, c.Topic, asked)
+	if err != nil {
 		return err
 	}
-	if queueadmin.MadeByWorker(own) {
-		return fmt.Errorf("a worker has made queue %s, which has no dead letters; to add them you need Create and "+
-			"DescribeConfigs on the dead-letter topic", cell(c.Name))
+	if len(ensured.Shortfalls) > 0 {
+		return fmt.Errorf("queue %s exists and has the settings that you named, but %s", cell(c.Name),
+			strings.Join(ensured.Shortfalls, "; and "))
 	}
 
 	c.report(io, c.Name, "exists", "%s exists already\n", cell(c.Name))
-	printWarnings(io.err, []string{"a worker had made the queue; it has all its settings now, but they did not apply to " +
-		"the records that it has delivered so far, and a stock consumer skips those from before its start"})
+	printWarnings(io.err, ensured.Warnings())
 	return c.show(ctx, io, as)
 }
 

@@ -1,11 +1,14 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sekali"
 	"sekali/internal/share"
@@ -119,6 +122,37 @@ func TestCreateAcceptsNoWeakerQueue(t *testing.T) {
 	if q, err := db.DescribeQueue(t.Context(), "q"); err != nil || q.Settings[copies] == "true" {
 		t.Errorf("an operator's choice is undone: %+v, %v", q, err)
 	}
+}
+
+func TestCreateNamesWhatAQueueStillLacks(t *testing.T) {
+	t.Parallel()
+	b := sekalitest.Start(t, sekalitest.Topic("t", 1))
+	x, words := toolsOf(t, b), strings.Fields
+	x.feeds("skipped\n", exitOK, "produce t")
+
+	x.must(words("queue create q -t t --ordered --pass-letters")...)
+	webShows(t, b, "goes on behind its dead letter", "PUT /v1/queues/q", `{"topic": "t", "ordered": true}`)
+	webShows(t, b, `{"created":false}`, "PUT /v1/queues/q", `{"topic": "t", "ordered": true, "pass_letters": true}`)
+
+	// No topic can be named after this queue.
+	x.prints("consume t -e --queue a:b", "skipped")
+	webShows(t, b, "it has no dead letters", "PUT /v1/queues/a:b", `{"topic": "t"}`)
+	x.refused("it has no dead letters", words("queue create a:b -t t --if-not-exists")...)
+
+	for _, name := range []string{"cli", "http"} {
+		stock := x.client(kgo.ShareGroup(name), kgo.ConsumeTopics("t"), kgo.FetchMaxWait(10*time.Millisecond))
+		for taken := 0; taken == 0; {
+			x.feeds("a\n", exitOK, "produce t")
+			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+			taken = stock.PollFetches(ctx).NumRecords()
+			cancel()
+		}
+	}
+
+	for range 2 {
+		x.refused("at latest and not at earliest", words("queue create cli -t t --if-not-exists")...)
+	}
+	webShows(t, b, "at latest and not at earliest", "PUT /v1/queues/http", `{"topic": "t"}`)
 }
 
 func TestWorkersMayBeKeptFromCreatingQueues(t *testing.T) {

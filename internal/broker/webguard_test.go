@@ -150,6 +150,16 @@ func TestHTTPRoutesAgainstRights(t *testing.T) {
 	bob.want(200, `{"groups":[]}`, "GET /v1/groups", "")
 }
 
+func TestACallerWithFewRightsHearsOfMissingLetters(t *testing.T) {
+	s := startSecureWeb(t)
+	s.grant("*", append([]need{{auth.AlterConfigs, auth.Group, "q"}}, queueNeeds...)...)
+	alice := s.webAs("alice")
+
+	alice.want(200, "", postQueue+"take", `{"topic": "t"}`)
+	alice.want(200, "it has no dead letters", "PUT /v1/queues/q", `{"topic": "t"}`)
+	alice.want(403, "dead-letter topic", "PUT /v1/queues/q", `{"topic": "t", "ordered": true}`)
+}
+
 func TestHTTPRoutesAgainstForeignPages(t *testing.T) {
 	s := startSecureWeb(t)
 	w := s.webClient()

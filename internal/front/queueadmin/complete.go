@@ -14,56 +14,112 @@ import (
 	"sekali/internal/share"
 )
 
+// Ensured is the result of Ensure.
+type Ensured struct {
+	Created bool
+
+	// Shortfalls say how the queue promises less than a new one would, in what the call has not named. They are no
+	// errors, because released programs make that call at each start.
+	Shortfalls []string
+
+	completed bool // a worker had made the queue, and it has the defaults now
+}
+
+const (
+	lacksDefaults = "a worker has made the queue, so it has no dead letters and drops what a worker rejects, and it " +
+		"cannot be completed: "
+	passesLetters = "a key goes on behind its dead letter, because the queue has " + share.PassLettersSetting +
+		"=true; sekali group alter changes that"
+	completedLate = "a worker had made the queue; it has all its settings now, but they did not apply to the records " +
+		"that it has delivered so far, and a stock consumer skips those from before its start"
+)
+
+// Warnings returns all that the caller must pass on to its user.
+func (e Ensured) Warnings() []string {
+	all := slices.Clone(e.Shortfalls)
+	if e.completed {
+		all = append(all, completedLate)
+	}
+	return all
+}
+
 // MadeByWorker reports whether a queue with these settings of its own has never had the defaults of Ensure. A worker
 // that starts before the job which creates its queue makes such a one.
 func MadeByWorker(own map[string]string) bool {
 	return own[share.ParkSetting] == "" && own[feature.DeadCopySetting] == "" && own[share.DeadTopicSetting] == ""
 }
 
-// doesWithoutLetters reports whether a caller who may not make the dead-letter topic can still have what it has asked
-// for, as released programs expect. An order cannot do without: a rejected record would be dropped, and its key go on.
-func doesWithoutLetters(own, given map[string]string) bool {
+// doesWithoutDefaults reports whether a caller can have what it has asked for although the defaults are refused, as
+// released programs expect. An order cannot do without letters: a rejected record would be dropped, and its key go on.
+func doesWithoutDefaults(own, given map[string]string) bool {
 	addsOrder := isTrue(given[share.OrderedSetting]) && !isTrue(own[share.OrderedSetting])
-	return MadeByWorker(own) && MadeByWorker(given) && !addsOrder
+	return MadeByWorker(given) && !addsOrder
 }
 
-// checkStart rejects a queue that a worker may have begun elsewhere than it is wanted to, since no setting can mend
-// that. A call that asks for nothing new passes: it is that of a program which has been working with the queue.
-func checkStart(ctx context.Context, c front.Caller, queue string, own, given map[string]string) error {
-	merged := map[string]string{}
-	maps.Copy(merged, own)
-	maps.Copy(merged, given)
-	if maps.Equal(merged, own) {
-		return nil
+// passesLettersUnasked reports whether a queue's own settings weaken the order that a call asks for.
+func passesLettersUnasked(own, given map[string]string) bool {
+	_, named := given[share.PassLettersSetting]
+	return isTrue(given[share.OrderedSetting]) && isTrue(own[share.PassLettersSetting]) && !named
+}
+
+// startShortfalls is CheckStart for Ensure. A call that asks for nothing new is that of a program which has been
+// working with the queue, so it gets a shortfall and no error.
+func startShortfalls(ctx context.Context, c front.Caller, queue string,
+	own, given map[string]string) ([]string, error) {
+	for name, value := range given {
+		if own[name] != value {
+			return nil, CheckStart(ctx, c, queue, own, given)
+		}
 	}
 
-	progress, err := c.QueueProgress(ctx, queue)
-	if err != nil {
+	difference, err := otherStart(ctx, c, queue, own, given)
+	if difference == "" {
+		return nil, err
+	}
+	return []string{difference}, nil
+}
+
+// CheckStart rejects a queue that a worker has begun elsewhere than it is wanted to, since no setting can mend that.
+func CheckStart(ctx context.Context, c front.Caller, queue string, own, given map[string]string) error {
+	difference, err := otherStart(ctx, c, queue, own, given)
+	if difference == "" {
 		return err
 	}
+	return invalid("%s; to go on from where it is, set its %s to the latter with sekali group alter, and try again",
+		difference, StartSetting)
+}
 
+// otherStart describes how the start of a worker's queue differs from the wanted one, if that can matter.
+func otherStart(ctx context.Context, c front.Caller, queue string, own, given map[string]string) (string, error) {
+	progress, err := c.QueueProgress(ctx, queue)
+	if err != nil {
+		return "", err
+	}
+
+	// Any take of Go or HTTP leaves this mark, also after a stock consumer has begun the queue. So it is no proof, and
+	// every queue that is completed gets a warning.
 	began := "latest"
 	if fronttag.Marked(&progress.UnknownTags) {
 		began = "earliest"
 	}
-	began = cmp.Or(strings.TrimSpace(own[StartSetting]), began)
 
-	wanted := cmp.Or(strings.TrimSpace(merged[StartSetting]), "earliest")
+	stored := strings.TrimSpace(own[StartSetting])
+	began = cmp.Or(stored, began)
+	wanted := cmp.Or(strings.TrimSpace(given[StartSetting]), stored, "earliest")
 	if strings.EqualFold(began, wanted) {
-		return nil
+		return "", nil
 	}
 
 	for _, t := range progress.Topics {
 		for _, p := range t.Partitions {
 			mayHaveSkipped := p.StartOffset > 0
 			if mayHaveSkipped || (began == "earliest" && p.Lag != 0) {
-				return invalid("a worker has made queue %.300q, which began at %.100s and not at %.100s, so it may have other "+
-					"records than you expect; to go on from where it is, set its %s to the latter with sekali group alter, "+
-					"and try again", queue, began, wanted, StartSetting)
+				return fmt.Sprintf("a worker has made queue %.300q, which seems to have begun at %.100s and not at %.100s, "+
+					"so it may have other records than you expect", queue, began, wanted), nil
 			}
 		}
 	}
-	return nil
+	return "", nil
 }
 
 // Compare holds a queue that is to be left as it is against the settings that were asked for. It returns the
@@ -74,8 +130,8 @@ func Compare(ctx context.Context, c front.Caller, queue, topic string, own, aske
 	}
 
 	asked = maps.Clone(asked)
-	if isTrue(asked[share.OrderedSetting]) && isTrue(own[share.PassLettersSetting]) {
-		asked[share.PassLettersSetting] = cmp.Or(asked[share.PassLettersSetting], "false")
+	if passesLettersUnasked(own, asked) {
+		asked[share.PassLettersSetting] = "false"
 	}
 
 	var differences []string

@@ -19,63 +19,86 @@ const (
 	letterTopicRights = "DescribeConfigs on the dead-letter topic, and Create if that is missing"
 )
 
-// Ensure creates a queue with safe defaults and its dead-letter topic, and reports whether it was missing. One that
-// exists keeps its progress, and gets the given settings, and if it is MadeByWorker also the defaults that it lacks.
-// The queue itself is created last, so that it never exists without its settings, and a failed call can be repeated.
-func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[string]string) (created bool, _ error) {
+// Ensure creates a queue with safe defaults and its dead-letter topic. One that exists keeps its progress, and gets the
+// given settings, and if it is MadeByWorker also the defaults that it lacks. The queue itself is created last, so that
+// it never exists without its settings, and a failed call can be repeated.
+func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[string]string) (Ensured, error) {
 	source, err := c.Topic(ctx, topic)
 	if err != nil {
-		return false, err
+		return Ensured{}, err
 	}
 	exists, err := Exists(ctx, c, queue)
 	if err != nil {
-		return false, err
+		return Ensured{}, err
 	}
 
 	own, err := c.GroupSettings(ctx, queue)
 	if err != nil {
-		return false, explainDenial(err, groupRights)
+		return Ensured{}, explainDenial(err, groupRights)
+	}
+
+	result := Ensured{Created: !exists, completed: exists && MadeByWorker(own)}
+	if exists {
+		err = checkTopic(ctx, c, queue, topic)
+	}
+	if err == nil && result.completed {
+		result.Shortfalls, err = startShortfalls(ctx, c, queue, own, given)
+	}
+	if err != nil {
+		return Ensured{}, err
 	}
 
 	node, _ := c.NodeSettings(ctx) // without the right to read it, the prefix is not checked
 	prefix := node[prefixSetting]
-
 	letterTopic := cmp.Or(prefix, "dlq.") + queue
+
 	settings := settingsFor(&source, letterTopic, exists, !exists || MadeByWorker(own), own, given)
-	if exists {
-		err = checkTopic(ctx, c, queue, topic)
-	}
-	if err == nil && exists && MadeByWorker(own) {
-		err = checkStart(ctx, c, queue, own, given)
+	err = prepare(ctx, c, queue, prefix, &source, settings)
+	if result.completed && isRefusal(err) && doesWithoutDefaults(own, given) {
+		result.completed = false
+		result.Shortfalls = append(result.Shortfalls, lacksDefaults+err.Error())
+
+		settings = settingsFor(&source, letterTopic, true, false, own, given)
+		err = prepare(ctx, c, queue, prefix, &source, settings)
 	}
 	if err != nil {
-		return false, err
-	}
-
-	if err := c.CheckGroupSettings(ctx, queue, settings); err != nil {
-		hasDelays := settings[share.BackoffSetting]+settings[share.BackoffMaxSetting]+settings[share.ParkSetting] != ""
-		if hasDelays {
-			err = explainLevel(err, &source)
-		}
-		return false, explainDenial(err, groupRights)
-	}
-
-	if name := strings.TrimSpace(settings[share.DeadTopicSetting]); name != "" {
-		err := ensureLetterTopic(ctx, c, prefix, name, &source)
-		if errors.Is(err, front.ErrDenied) && exists && doesWithoutLetters(own, given) {
-			settings = settingsFor(&source, letterTopic, true, false, own, given)
-		} else if err != nil {
-			return false, explainDenial(err, letterTopicRights)
-		}
+		return Ensured{}, err
 	}
 
 	if err := c.ConfigureGroup(ctx, queue, settings); err != nil {
-		return false, err
+		return Ensured{}, err
 	}
 	if err := awaitOrder(ctx, c, queue, settings); err != nil {
-		return false, err
+		return Ensured{}, err
 	}
-	return !exists, c.BeginQueue(ctx, queue, topic)
+
+	if passesLettersUnasked(own, given) {
+		result.Shortfalls = append(result.Shortfalls, passesLetters)
+	}
+	return result, c.BeginQueue(ctx, queue, topic)
+}
+
+// prepare has the settings checked, and makes the dead-letter topic that they name.
+func prepare(ctx context.Context, c front.Caller, queue, prefix string, source *front.Topic,
+	settings map[string]string) error {
+	if err := c.CheckGroupSettings(ctx, queue, settings); err != nil {
+		hasDelays := settings[share.BackoffSetting]+settings[share.BackoffMaxSetting]+settings[share.ParkSetting] != ""
+		if hasDelays {
+			err = explainLevel(err, source)
+		}
+		return explainDenial(err, groupRights)
+	}
+
+	name := strings.TrimSpace(settings[share.DeadTopicSetting])
+	if name == "" {
+		return nil
+	}
+	return explainDenial(ensureLetterTopic(ctx, c, prefix, name, source), letterTopicRights)
+}
+
+// isRefusal reports whether a repeat of the call would get the same error.
+func isRefusal(err error) bool {
+	return errors.Is(err, front.ErrDenied) || errors.Is(err, front.ErrInvalid) || errors.Is(err, front.ErrRejected)
 }
 
 // settingsFor returns all settings that Ensure writes. A queue that isNew gets the defaults.

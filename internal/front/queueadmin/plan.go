@@ -245,9 +245,11 @@ func (p *planner) choose(ctx context.Context, l Letter) (err error) {
 		return nil
 	}
 
-	if l.Gone, err = p.isGone(ctx, l); err != nil {
+	l.Gone, err = p.isGone(ctx, l)
+	if err != nil {
 		return err
 	}
+
 	if p.Key != "" {
 		if has, err := p.hasKey(ctx, l, found.key); !has {
 			return err

@@ -63,7 +63,7 @@ func (c *call) ensureQueue(queue string) (any, error) {
 		return nil, err
 	}
 
-	created, err := queueadmin.Ensure(c.ctx, c.as, queue, topic, settings)
+	ensured, err := queueadmin.Ensure(c.ctx, c.as, queue, topic, settings)
 	if errors.Is(err, front.ErrUnavailable) || errors.Is(err, front.ErrClosed) {
 		err = mayBeDone(err)
 	}
@@ -71,10 +71,11 @@ func (c *call) ensureQueue(queue string) (any, error) {
 		return nil, err
 	}
 
+	ofTopic := queueadmin.OrderWarnings(c.ctx, c.as, topic, settings)
 	return struct {
 		Created  bool     `json:"created"`
 		Warnings []string `json:"warnings,omitempty"`
-	}{created, queueadmin.OrderWarnings(c.ctx, c.as, topic, settings)}, nil
+	}{ensured.Created, append(ensured.Warnings(), ofTopic...)}, nil
 }
 
 func (c *call) letterFilter() (f queueadmin.Filter, err error) {
