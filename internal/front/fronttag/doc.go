@@ -1,6 +1,6 @@
 // Package fronttag encodes the private tags with which package front asks a broker for what the Kafka protocol lacks.
 // A broker that does not know them would ignore them, so a client first has ApiVersions confirm them.
-// docs/protocol.md lists all tags with their rights and releases. Numbers are big-endian.
+// README.md lists all tags with their rights and releases. Numbers are big-endian.
 //
 // # Queues
 //

@@ -9,10 +9,13 @@ import (
 	"testing"
 )
 
+// coverage is the page that names the tests of each failure.
+const coverage = "fuzz/cluster/README.md"
+
 // citedTest is a test's name in backquotes, after the name of its package or alone.
 var citedTest = regexp.MustCompile("(?:(?:\\| |, |; |^)([a-z]+) )?`(Test\\w+)`")
 
-// TestCitedTestsExist: every test that docs/cases.md names exists.
+// TestCitedTestsExist: every test that coverage names exists.
 func TestCitedTestsExist(t *testing.T) {
 	exists := map[string]bool{}
 	for _, s := range sources(t) {
@@ -22,22 +25,22 @@ func TestCitedTestsExist(t *testing.T) {
 			}
 		}
 	}
-	for _, l := range lines(t, "docs/cases.md") {
+	for _, l := range lines(t, coverage) {
 		for _, m := range citedTest.FindAllStringSubmatch(l, -1) {
 			if !strings.HasPrefix(l, "|") {
 				m[1] = "" // in prose any word may come before it
 			}
 			if !exists[m[1]+" "+m[2]] {
-				t.Errorf("docs/cases.md: there is no test %s %s", m[1], m[2])
+				t.Errorf("%s: there is no test %s %s", coverage, m[1], m[2])
 			}
 		}
 	}
 }
 
-// TestEveryFailureHasATest: each failure in the table of docs/reference/failures.md has a row in docs/cases.md that
+// TestEveryFailureHasATest: each failure in the table of docs/reference/failures.md has a row in coverage that
 // names a test.
 func TestEveryFailureHasATest(t *testing.T) {
-	cases := lines(t, "docs/cases.md")
+	cases := lines(t, coverage)
 	rows, inTable := 0, false
 	for _, l := range lines(t, "docs/reference/failures.md") {
 		if inTable && strings.HasPrefix(l, "| ") {
@@ -45,7 +48,7 @@ func TestEveryFailureHasATest(t *testing.T) {
 			failure, _, _ := strings.Cut(l, " | ")
 			covers := func(c string) bool { return strings.HasPrefix(c, failure+" | ") && citedTest.MatchString(c) }
 			if !slices.ContainsFunc(cases, covers) {
-				t.Errorf("docs/cases.md has no row that begins with %q and names a test", failure)
+				t.Errorf("%s has no row that begins with %q and names a test", coverage, failure)
 			}
 		}
 		inTable = strings.HasPrefix(l, "| failure |") || inTable && strings.HasPrefix(l, "|")

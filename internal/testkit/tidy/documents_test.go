@@ -52,7 +52,7 @@ func TestManualPrograms(t *testing.T) {
 // TestLinks: what the documents link to is there, headings included.
 func TestLinks(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)\s]+)\)`)
-	names := []string{"README.md", "CHANGELOG.md"}
+	names := []string{"README.md", "CHANGELOG.md", coverage, "internal/front/fronttag/README.md"}
 	for _, pattern := range []string{"docs/*.md", "docs/*/*.md", "compat/*.md"} {
 		found, err := filepath.Glob(filepath.Join(home, pattern))
 		if err != nil {
