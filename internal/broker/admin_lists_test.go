@@ -52,7 +52,7 @@ func listRequests(names []string) []kmsg.Request {
 
 // entryCodes returns the error codes in the list of a response.
 func entryCodes(resp kmsg.Response) (codes []int64) {
-	for _, name := range []string{"Resources", "Topics", "Results"} {
+	for _, name := range []string{"Resources", "Topics", "Results", "Groups"} {
 		list := reflect.ValueOf(resp).Elem().FieldByName(name)
 		for i := 0; list.IsValid() && i < list.Len(); i++ {
 			codes = append(codes, list.Index(i).FieldByName("ErrorCode").Int())
@@ -196,4 +196,44 @@ func testASlowMoveOrElectionEndsAtTheRequestsTimeout(t *testing.T) {
 	want(0, moveOfT(60_000))
 	writes.shut()
 	want(7, &kmsg.ElectLeadersRequest{TimeoutMillis: 1})
+}
+
+func TestGroupsOfARequestShareTheirRoundTrips(t *testing.T) {
+	inBubble(t, testGroupsOfARequestShareTheirRoundTrips)
+}
+
+// Only the links take time in a bubble, so the time of a request counts its round trips.
+func testGroupsOfARequestShareTheirRoundTrips(t *testing.T) {
+	const groups, roundTrip = 100, 200 * time.Microsecond
+	c := startTrio(t, nil)
+	c.create("t1", 1)
+	n := c.coordinator(groupIn(0, "g"))
+
+	var ids []string
+	fetch, progress := &kmsg.OffsetFetchRequest{Version: 8}, &kmsg.DescribeShareGroupOffsetsRequest{}
+	for i, name := range numberedNames(groups) {
+		id := groupIn(0, name+"-")
+		mustCommitOn(n, id, int64(i))
+
+		ids = append(ids, id)
+		fetch.Groups = append(fetch.Groups, offsetFetchRequest(id).Groups...)
+		progress.Groups = append(progress.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: id})
+	}
+
+	c.delayLinks()
+	client := n.dial()
+	for _, req := range []kmsg.Request{fetch, progress, &kmsg.DescribeGroupsRequest{Groups: ids},
+		&kmsg.ConsumerGroupDescribeRequest{Groups: ids}, &kmsg.ShareGroupDescribeRequest{Version: 1, GroupIDs: ids}} {
+		began := time.Now()
+		answered := len(entryCodes(call[kmsg.Response](t, client, req)))
+		if trips := int(time.Since(began) / roundTrip); answered != groups || trips > groups/5 {
+			t.Errorf("%T: %d groups in %d round trips", req, answered, trips)
+		}
+	}
+
+	for i, g := range call[*kmsg.OffsetFetchResponse](t, client, fetch).Groups {
+		if g.Group != ids[i] || g.Topics[0].Partitions[0].Offset != int64(i) {
+			t.Fatalf("entry %d: %+v", i, g)
+		}
+	}
 }

@@ -93,17 +93,15 @@ func assignmentOf(tps []group.TP) *kmsg.ConsumerGroupHeartbeatResponseAssignment
 func (s *Handlers) ConsumerGroupDescribe(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.ConsumerGroupDescribeRequest)
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
-	seen := map[string]bool{}
-	for _, id := range req.Groups {
+	for id, answer := range api.AskEachID(req.Groups, s.Group) {
 		out := kmsg.NewConsumerGroupDescribeResponseGroup()
 		out.Group = id
-		if no := api.Again(seen[id]); no != nil {
+		if no := answer.Again; no != nil {
 			out.ErrorCode, out.ErrorMessage = no.Code, new(no.Why)
 			resp.Groups = append(resp.Groups, out)
 			continue
 		}
-		seen[id] = true
-		info, code := s.Group(id)
+		info, code := answer.Value, answer.Code
 		why := fmt.Sprintf("Group %s not found.", id)
 		switch {
 		case id == "":

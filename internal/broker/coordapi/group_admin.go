@@ -29,16 +29,14 @@ func (s *Handlers) Group(id string) (group.Info, *kerr.Error) {
 func (s *Handlers) DescribeGroups(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DescribeGroupsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
-	seen := map[string]bool{}
-	for _, id := range req.Groups {
+	for id, answer := range api.AskEachID(req.Groups, s.Group) {
 		out := kmsg.DescribeGroupsResponseGroup{Group: id, AuthorizedOperations: api.NoOperations}
-		if no := api.Again(seen[id]); no != nil {
+		if no := answer.Again; no != nil {
 			out.ErrorCode = no.Code
 			resp.Groups = append(resp.Groups, out)
 			continue
 		}
-		seen[id] = true
-		info, code := s.Group(id)
+		info, code := answer.Value, answer.Code
 		why := fmt.Sprintf("Group %s not found.", id)
 		if code == nil && info.Type != group.TypeClassic {
 			code, why = kerr.GroupIDNotFound, fmt.Sprintf("Group %s is not a classic group.", id)

@@ -22,39 +22,55 @@ func (s *Handlers) OffsetFetch(r *api.Request) kmsg.Response {
 		s.fetchOneGroup(req, resp)
 		return resp
 	}
+
 	cat := s.store.Catalog()
-	seen := map[string]bool{}
-	for i := range req.Groups {
-		g := &req.Groups[i]
-		if no := api.Again(seen[g.Group]); no != nil {
+	idOf := func(g kmsg.OffsetFetchRequestGroup) string { return g.Group }
+	fetch := func(g kmsg.OffsetFetchRequestGroup) (fetchedGroup, *kerr.Error) { return s.fetchGroup(req, &g, cat) }
+
+	for g, answer := range api.AskEach(req.Groups, idOf, fetch) {
+		if no := answer.Again; no != nil {
 			resp.Groups = append(resp.Groups, kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: no.Code})
 			continue
 		}
-		seen[g.Group] = true
-		in := group.FetchIn{Member: group.Member{Group: g.Group, Generation: -1}, StableOnly: req.RequireStable}
-		if req.Version >= 9 {
-			in.Member.Member, in.Generation = api.OrEmpty(g.MemberID), g.MemberEpoch
-		}
-		out := kmsg.OffsetFetchResponseGroup{Group: g.Group}
-		wanted := resolveTopics(g, req.Version >= api.CommitByID, cat)
-		in.TPs = partitionsOf(wanted)
-		found, code := s.fetchOffsets(in)
-		if out.ErrorCode = api.CodeNumber(code); code == nil {
-			if in.TPs == nil {
-				wanted = allTopics(found)
-			}
+
+		out := kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: api.CodeNumber(answer.Code)}
+		if answer.Code == nil {
+			wanted, found := answer.Value.wanted, answer.Value.found
 			for _, t := range wanted {
 				out.Topics = append(out.Topics, t.answer(found, req.Version >= api.CommitByID))
 			}
 
 			// A measurement may wait, so a request gets only one.
 			if len(req.Groups) == 1 && fronttag.Marked(&g.UnknownTags) {
-				s.tagUnread(r.Caller.Context(), &out, wanted, found, in.TPs == nil)
+				s.tagUnread(r.Caller.Context(), &out, wanted, found, g.Topics == nil)
 			}
 		}
 		resp.Groups = append(resp.Groups, out)
 	}
 	return resp
+}
+
+// fetchedGroup has the topics that a response lists for a group, and their offsets.
+type fetchedGroup struct {
+	wanted []wantedTopic
+	found  map[group.TP]group.Fetched
+}
+
+func (s *Handlers) fetchGroup(req *kmsg.OffsetFetchRequest, g *kmsg.OffsetFetchRequestGroup,
+	cat *store.Catalog) (fetchedGroup, *kerr.Error) {
+	in := group.FetchIn{Member: group.Member{Group: g.Group, Generation: -1}, StableOnly: req.RequireStable}
+	if req.Version >= 9 {
+		in.Member.Member, in.Generation = api.OrEmpty(g.MemberID), g.MemberEpoch
+	}
+
+	wanted := resolveTopics(g, req.Version >= api.CommitByID, cat)
+	in.TPs = partitionsOf(wanted)
+
+	found, code := s.fetchOffsets(in)
+	if g.Topics == nil {
+		wanted = allTopics(found)
+	}
+	return fetchedGroup{wanted, found}, code
 }
 
 // fetchOffsets asks the group; before there are internal topics none has committed anything, which is for

@@ -91,23 +91,14 @@ func (s *Handlers) DescribeTransactions(r *api.Request) kmsg.Response {
 	if fronttag.Marked(&req.UnknownTags) { // the client asks whether fronttag.AttachStart is known
 		fronttag.Mark(&resp.UnknownTags)
 	}
-	seen := map[string]bool{}
-	for _, id := range req.TransactionalIDs {
+	for id, answer := range api.AskEachID(req.TransactionalIDs, s.describeTxn) {
 		out := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id}
-		if no := api.Again(seen[id]); no != nil {
+		if no := answer.Again; no != nil {
 			out.ErrorCode = no.Code
 			resp.TransactionStates = append(resp.TransactionStates, out)
 			continue
 		}
-		seen[id] = true
-		var info coord.Info
-		code := kerr.TransactionalIDNotFound
-		switch {
-		case id == "":
-			code = kerr.InvalidRequest
-		case !s.engine.Idle():
-			info, code = api.Await(func(done func(coord.Info, *kerr.Error)) { s.engine.Txns().Describe(id, done) })
-		}
+		info, code := answer.Value, answer.Code
 		if code != nil {
 			out.ErrorCode = code.Code
 			resp.TransactionStates = append(resp.TransactionStates, out)
@@ -130,6 +121,16 @@ func (s *Handlers) DescribeTransactions(r *api.Request) kmsg.Response {
 		resp.TransactionStates = append(resp.TransactionStates, out)
 	}
 	return resp
+}
+
+func (s *Handlers) describeTxn(id string) (coord.Info, *kerr.Error) {
+	switch {
+	case id == "":
+		return coord.Info{}, kerr.InvalidRequest
+	case s.engine.Idle():
+		return coord.Info{}, kerr.TransactionalIDNotFound
+	}
+	return api.Await(func(done func(coord.Info, *kerr.Error)) { s.engine.Txns().Describe(id, done) })
 }
 
 // ListTransactions lists transactional ids (KIP-664, filters of KIP-994 and KIP-1152). Names of states nobody

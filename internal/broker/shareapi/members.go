@@ -78,20 +78,20 @@ func groupError(err *kerr.Error, group string) (int16, *string) {
 func (s *Handlers) ShareGroupDescribe(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.ShareGroupDescribeRequest)
 	resp := &kmsg.ShareGroupDescribeResponse{Version: req.Version}
-	seen := map[string]bool{}
-	for _, id := range req.GroupIDs {
+	infoOf := func(id string) (queues.Info, *kerr.Error) { return ask(s, id, s.queues.Describe) }
+
+	for id, answer := range api.AskEachID(req.GroupIDs, infoOf) {
 		out := kmsg.ShareGroupDescribeResponseGroup{GroupID: id, AuthorizedOperations: api.NoOperations}
-		if no := api.Again(seen[id]); no != nil {
+		if no := answer.Again; no != nil {
 			out.ErrorCode, out.ErrorMessage = no.Code, &no.Why
-		} else if info, err := ask(s, id, s.queues.Describe); err != nil {
-			out.ErrorCode, out.ErrorMessage = groupError(err, id)
+		} else if answer.Code != nil {
+			out.ErrorCode, out.ErrorMessage = groupError(answer.Code, id)
 		} else {
-			describe(&out, &info)
+			describe(&out, &answer.Value)
 			if req.IncludeAuthorizedOperations {
 				out.AuthorizedOperations = api.GroupOperations
 			}
 		}
-		seen[id] = true
 		resp.Groups = append(resp.Groups, out)
 	}
 	return resp

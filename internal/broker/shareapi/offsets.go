@@ -30,12 +30,15 @@ func (s *Handlers) DescribeShareGroupOffsets(r *api.Request) kmsg.Response {
 	ctx, cancel := clock.WithTimeout(r.Caller.Context(), s.node.Config.Clock, endsWait)
 	defer cancel()
 
-	seen := map[string]bool{}
-	for _, g := range req.Groups {
+	type askedGroup = kmsg.DescribeShareGroupOffsetsRequestGroup
+	idOf := func(g askedGroup) string { return g.GroupID }
+	progressOf := func(g askedGroup) (share.Queue, *kerr.Error) { return ask(s, g.GroupID, s.queues.Progress) }
+
+	for g, answer := range api.AskEach(req.Groups, idOf, progressOf) {
 		out := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID}
-		if no := api.Again(seen[g.GroupID]); no != nil {
+		if no := answer.Again; no != nil {
 			out.ErrorCode, out.ErrorMessage = no.Code, &no.Why
-		} else if q, err := ask(s, g.GroupID, s.queues.Progress); err != nil && err != kerr.GroupIDNotFound {
+		} else if q, err := answer.Value, answer.Code; err != nil && err != kerr.GroupIDNotFound {
 			out.ErrorCode, out.ErrorMessage = groupError(err, g.GroupID)
 		} else {
 			if fronttag.Marked(&req.UnknownTags) {
@@ -51,7 +54,6 @@ func (s *Handlers) DescribeShareGroupOffsets(r *api.Request) kmsg.Response {
 				fronttag.Mark(&out.UnknownTags)
 			}
 		}
-		seen[g.GroupID] = true
 		resp.Groups = append(resp.Groups, out)
 	}
 	return resp
