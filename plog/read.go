@@ -145,7 +145,18 @@ func (l *Log) Read(in ReadIn, out *Fetch) error {
 	return nil
 }
 
+// errReplaced ends a read whose segments have left the log meanwhile.
+var errReplaced = errors.New("plog: the segments of a read were replaced")
+
 func (l *Log) read(in *ReadIn, out *Fetch) error {
+	for {
+		if err := l.readOnce(in, out); !errors.Is(err, errReplaced) {
+			return err
+		}
+	}
+}
+
+func (l *Log) readOnce(in *ReadIn, out *Fetch) error {
 	out.Release()
 	l.readers.Add(1)
 	out.log = l
@@ -165,6 +176,8 @@ func (l *Log) read(in *ReadIn, out *Fetch) error {
 	if in.From >= limit.offset {
 		return nil
 	}
+
+	before := l.view.Load() // after the limit, so it has all that is read, and the markers that decide it
 	var upto int64
 	var err error
 	if in.SkipEmpty {
@@ -174,6 +187,12 @@ func (l *Log) read(in *ReadIn, out *Fetch) error {
 	}
 	if err == nil && in.Committed && out.Size > 0 {
 		err = l.aborted(in.From, upto, out)
+
+		// A segment that leaves the log takes its aborted transactions along. The batches that were read from it would
+		// then pass for committed.
+		if err == nil && !l.view.Load().continues(before, in.From) {
+			err = errReplaced
+		}
 	}
 	if err != nil {
 		out.Release()

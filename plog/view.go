@@ -25,6 +25,17 @@ func (v *view) next(i int, end int64) int64 {
 	return end
 }
 
+// continues reports whether v still has all the segments of an earlier view, from the one that holds an offset on.
+func (v *view) continues(earlier *view, offset int64) bool {
+	if v == earlier {
+		return true
+	}
+
+	had := earlier.segs[max(earlier.floor(offset), 0):]
+	has := v.segs[max(v.floor(offset), 0):]
+	return len(has) >= len(had) && slices.Equal(has[:len(had)], had)
+}
+
 // setSegs publishes a new list of segments, which must not be changed afterwards; under mu.
 func (l *Log) setSegs(segs []*segment.Segment) {
 	l.segs = segs
