@@ -55,6 +55,9 @@ func (r *recovery) settleFile(base, flushed int64, overlay bool) error {
 	if err == nil && size > 0 && r.o.Replayed.Base == base && r.o.Replayed.Size == size {
 		return f.Close()
 	}
+	if err == nil && size > 0 && r.o.Written {
+		err = dirtyLastBlock(f, size)
+	}
 	if err == nil {
 		err = f.Datasync()
 	}
@@ -72,6 +75,22 @@ func (r *recovery) settleFile(base, flushed int64, overlay bool) error {
 		err = r.replace(f, name, size)
 	}
 	return errors.Join(err, f.Close())
+}
+
+// dirtyLastBlock makes the next flush write zeros behind the end of a file. A power cut can keep a block and lose the
+// length that covers its batches. After a second one they could stand in the place of later batches, and hide their
+// loss. That concerns only durability=written: otherwise those later ones are flushed before they count.
+func dirtyLastBlock(f vfs.File, size int64) error {
+	last := make([]byte, 1)
+	if _, err := f.ReadAt(last, size-1); err != nil {
+		return err
+	}
+
+	_, err := f.WriteAt(last, size-1)
+	if vfs.IsNoSpace(err) {
+		return nil // a full disk must not keep the log offline
+	}
+	return err
 }
 
 // inMemory reports whether the page cache is all there is. An overlay hides that it is on tmpfs, but it shows: not even
