@@ -93,10 +93,19 @@ func (c *queueCreateCmd) Run(io streams) (err error) {
 			return err
 		}
 
+		if !ensured.Created && len(ensured.Shortfalls) > 0 { // a worker has made it this moment
+			return c.weaker(ensured)
+		}
+
 		printWarnings(io.err, ensured.Warnings())
 		c.report(io, c.Name, "created", "created queue %s for topic %s\n", cell(c.Name), cell(c.Topic))
 		return c.show(ctx, io, as)
 	})
+}
+
+func (c *queueCreateCmd) weaker(ensured queueadmin.Ensured) error {
+	return fmt.Errorf("queue %s exists and has the settings that you named, but %s", cell(c.Name),
+		strings.Join(ensured.Shortfalls, "; and "))
 }
 
 // meetExisting is Run for a queue that exists. It succeeds only if that promises all that was asked for.
@@ -130,8 +139,7 @@ func (c *queueCreateCmd) meetExisting(ctx context.Context, io streams, as front.
 		return err
 	}
 	if len(ensured.Shortfalls) > 0 {
-		return fmt.Errorf("queue %s exists and has the settings that you named, but %s", cell(c.Name),
-			strings.Join(ensured.Shortfalls, "; and "))
+		return c.weaker(ensured)
 	}
 
 	c.report(io, c.Name, "exists", "%s exists already\n", cell(c.Name))
