@@ -206,6 +206,22 @@ func TestADamagedAbortMarkerSettlesNoID(t *testing.T) {
 	}
 }
 
+func TestATrimmedAbortMarkerHidesNoRetriedID(t *testing.T) {
+	x := newIDTopic(t, 1)
+	r := x.parts[0]
+	x.send(0, 1, inTxn, "a")
+	x.pass(checkpointAge) // the file has the id as pending
+	x.end(0, 1, false)
+
+	x.send(0, 1, inTxn, "a")
+	x.end(0, 1, true)
+	succeeds(t, r.sync())
+	succeeds(t, r.log.DeleteBefore(2))
+
+	x.killAll()
+	responded(t, x.send(0, 2, 0, "b", "a"), 4, "1:0@2")
+}
+
 func (r *rig) idFaults() []string {
 	return slices.DeleteFunc(r.ev.faulted(), func(f string) bool { return !strings.HasPrefix(f, opIDs) })
 }

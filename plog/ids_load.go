@@ -132,6 +132,8 @@ type idLoad struct {
 	rebuild  *idRebuild // nil: the table began with the files
 	listed   int64      // the runs up to this serial are those of the files
 	inMemory bool       // it writes no more runs
+
+	entered int64 // the offset behind the last batch that was replayed
 }
 
 // load reads the files and the log after them, or without files a window of the log, and makes the table ready.
@@ -215,6 +217,7 @@ func (r *idLoad) discard() {
 	r.d.letGo()
 	r.d.l.removeRuns(own)
 	r.d.table, r.listed, r.inMemory = nil, 0, false
+	r.entered = 0
 }
 
 func (r *idLoad) isListed(run *idrun.Run) bool { return run.Info().Serial <= r.listed }
@@ -302,6 +305,7 @@ func (r *idLoad) replay() error {
 			r.rebuild.at.Store(v.LastOffset() + 1)
 		}
 
+		r.passGap(v)
 		if err := takeIDs(d.table, d.header, v, when); err != nil {
 			l.late.put(opIDs, err)
 		}
@@ -319,6 +323,15 @@ func (r *idLoad) replay() error {
 	})
 	r.next = end
 	return err
+}
+
+// passGap forgets the ids below the log start if a trim has taken batches that come before v and were not replayed. An
+// abort marker may be among them, and an id that it would have freed would keep its producer's retry out of the table.
+func (r *idLoad) passGap(v batch.View) {
+	if start := r.d.l.lim.start.Load(); r.entered < min(start, v.BaseOffset()) {
+		r.d.table.ForgetBelow(start)
+	}
+	r.entered = v.LastOffset() + 1
 }
 
 // shrink applies a limit after a batch with some date, but forgets no id that a leader would have had to keep.
