@@ -10,7 +10,7 @@ import (
 // spot is an offset and where it lies: base offset of the segment and position in it.
 type spot struct{ offset, base, pos int64 }
 
-// limits is what readers may see. The owner (holder of Log.mu) stores, anyone loads. The words of the two spots stand
+// limits is what readers may see. The owner (holder of Log.mu) stores, anyone loads. All of its words stand
 // under a sequence lock: seq is odd while they change, and a reader that saw an odd or a changed number reads again.
 // One mechanism serves both durability modes and allocates nothing, also where the limits move with every batch.
 // Larger offsets are stored before smaller ones and loaded after them, so that I1 holds for single loads too.
@@ -20,8 +20,8 @@ type limits struct {
 	stable, stableBase, stablePos, start atomic.Int64
 }
 
-// set stores both spots; the owner only.
-func (m *limits) set(high, stable spot) {
+// set stores both spots and the log start; the owner only.
+func (m *limits) set(high, stable spot, start int64) {
 	m.seq.Add(1)
 	m.high.Store(high.offset)
 	m.highBase.Store(high.base)
@@ -29,15 +29,17 @@ func (m *limits) set(high, stable spot) {
 	m.stable.Store(stable.offset)
 	m.stableBase.Store(stable.base)
 	m.stablePos.Store(stable.pos)
+	m.start.Store(start)
 	m.seq.Add(1)
 }
 
-// get is one consistent pair of spots, and the log start from before it.
+// get returns the limits of one moment. A trim can raise stable past undecided records, which an older start would
+// leave readable.
 func (m *limits) get() (high, stable spot, start int64) {
-	start = m.start.Load()
 	for {
 		n := m.seq.Load()
 		if n&1 == 0 {
+			start = m.start.Load()
 			stable = spot{m.stable.Load(), m.stableBase.Load(), m.stablePos.Load()}
 			high = spot{m.high.Load(), m.highBase.Load(), m.highPos.Load()}
 			if m.seq.Load() == n {
@@ -65,12 +67,13 @@ func (l *Log) Offsets() Offsets {
 func (l *Log) raise(high spot) {
 	check.AtMost(l.lim.high.Load(), high.offset, "I1: high watermark goes back")
 	check.AtMost(high.offset, l.end.Load(), "I1: high watermark above the end")
-	stable := l.stableBelow(high, l.lim.start.Load())
+	start := l.lim.start.Load()
+	stable := l.stableBelow(high, start)
 	check.AtMost(l.lim.stable.Load(), stable.offset, "I1: stable offset goes back")
 	if high.offset > l.lim.high.Load() || stable.offset > l.lim.stable.Load() {
 		l.subscribers.deliver()
 	}
-	l.lim.set(high, stable)
+	l.lim.set(high, stable, start)
 	if moved := &l.o.Load.Moved; !moved.Load() { // a store would take the line from all others
 		moved.Store(true)
 	}
@@ -103,7 +106,7 @@ func (l *Log) raiseStart(start int64) {
 	check.AtMost(start, high.offset, "I1: log start above the high watermark")
 	l.subscribers.deliver()
 	if stable := l.stableBelow(high, start); stable.offset > old.offset {
-		l.lim.set(high, stable)
+		l.lim.set(high, stable, start)
 		l.wake(&l.stableWait, stable.offset-1)
 	}
 	l.lim.start.Store(start)

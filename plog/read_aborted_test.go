@@ -3,6 +3,8 @@ package plog
 import (
 	"bytes"
 	"errors"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"sekali/internal/vfs"
@@ -51,5 +53,38 @@ func TestAbortedRecordsStayHiddenWhileTheirSegmentGoes(t *testing.T) {
 				t.Errorf("%d aborted records, %d listed; error %v, want %v", records, len(f.Aborted), err, c.want)
 			}
 		})
+	}
+}
+
+// A trim into an open transaction raises the start and the stable offset. A read that saw only the latter would take
+// the records between them for decided.
+func TestATrimShowsNoOpenTransaction(t *testing.T) {
+	const records = 20_000
+	r := newRig(t)
+	for range records {
+		r.openTransaction(50, "open")
+	}
+	succeeds(t, r.sync())
+
+	var over atomic.Bool
+	var reader sync.WaitGroup
+	defer reader.Wait()
+	defer over.Store(true)
+
+	reader.Go(func() {
+		var f Fetch
+		defer f.Release()
+
+		for !over.Load() {
+			err := r.log.Read(ReadIn{From: r.log.Offsets().Start, BytesMax: 500, Committed: true}, &f)
+			if f.Size > 0 || f.Stable != f.Start || (err != nil && !errors.Is(err, ErrRange)) {
+				t.Errorf("%d bytes between the start %d and the stable offset %d: %v", f.Size, f.Start, f.Stable, err)
+				return
+			}
+		}
+	})
+
+	for offset := range int64(records) {
+		succeeds(t, r.log.DeleteBefore(offset))
 	}
 }

@@ -416,8 +416,7 @@ func (l *Log) begin(r *recovery) error {
 	if r.o.FirstDirty > 0 {
 		l.firstDirty.Store(max(min(r.o.FirstDirty, end), 1))
 	}
-	l.lim.set(high, l.stableBelow(high, start))
-	l.lim.start.Store(start)
+	l.lim.set(high, l.stableBelow(high, start), start)
 	check.Ordered(start, l.lim.stable.Load(), high.offset, end, "I1: watermarks at open")
 	l.beginTail(r, high)
 	l.beginMarks(r, start)

@@ -95,7 +95,7 @@ func (l *Log) truncate(offset int64) (gone []*segment.Segment, err error) {
 		high = spot{offset: offset, base: s.ID().Base, pos: s.Size()}
 		l.top = l.tail
 	}
-	l.lim.set(high, l.stableBelow(high, start))
+	l.lim.set(high, l.stableBelow(high, start), start)
 	l.end.Store(offset)
 	l.emptyRun.Store(nil)
 	l.sealedRun.Store(nil)
