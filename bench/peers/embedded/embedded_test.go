@@ -134,8 +134,8 @@ func (l *log) reread(want tally, over *atomic.Bool, read *atomic.Int64) error {
 // one, and an owned one is the reader's.
 func BenchmarkRead(b *testing.B) { readRows(b, 1) }
 
-// BenchmarkTenfold is BenchmarkRead with ten times the records, which no longer fit the cache that tidwall/wal keeps on
-// its heap.
+// BenchmarkTenfold is BenchmarkRead with ten times the records. Those of the last two rows exceed the cache that
+// tidwall/wal keeps on its heap.
 func BenchmarkTenfold(b *testing.B) { readRows(b, 10) }
 
 func readRows(b *testing.B, times int64) {
