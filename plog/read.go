@@ -164,7 +164,13 @@ func (l *Log) readOnce(in *ReadIn, out *Fetch) error {
 		out.Release()
 		return d.err
 	}
+
+	before := l.view.Load()
 	high, stable, start := l.lim.get()
+	if l.view.Load() != before {
+		return errReplaced // the limits may be positions in other segments
+	}
+
 	out.Start, out.Stable, out.High = start, stable.offset, high.offset
 	if in.From < start || in.From > l.end.Load() {
 		return ErrRange
@@ -177,7 +183,6 @@ func (l *Log) readOnce(in *ReadIn, out *Fetch) error {
 		return nil
 	}
 
-	before := l.view.Load() // after the limit, so it has all that is read, and the markers that decide it
 	var upto int64
 	var err error
 	if in.SkipEmpty {
@@ -187,12 +192,12 @@ func (l *Log) readOnce(in *ReadIn, out *Fetch) error {
 	}
 	if err == nil && in.Committed && out.Size > 0 {
 		err = l.aborted(in.From, upto, out)
+	}
 
-		// A segment that leaves the log takes its aborted transactions along. The batches that were read from it would
-		// then pass for committed.
-		if err == nil && !l.view.Load().continues(before, in.From) {
-			err = errReplaced
-		}
+	// A segment that leaves the log takes its aborted transactions along, so its batches would pass for committed. If
+	// the limit lay in it, the read may also have gone past that.
+	if !l.view.Load().continues(before, in.From) {
+		err = errReplaced
 	}
 	if err != nil {
 		out.Release()

@@ -20,6 +20,7 @@ func TestAbortedRecordsStayHiddenWhileTheirSegmentGoes(t *testing.T) {
 			succeeds(r.t, r.log.DeleteBefore(r.log.Offsets().High))
 			r.ticks(3)
 		}, ErrRange},
+		// Compaction keeps the list along with the markers, so the read only has to succeed.
 		"compaction": {func(r *rig) {
 			_, err := r.log.Clean(CleanIn{Now: r.clk.Wall(), Keys: 100})
 			succeeds(r.t, err)
