@@ -79,7 +79,7 @@ func (r *recovery) settleFile(base, flushed int64, overlay bool) error {
 
 // dirtyLastBlock makes the next flush write zeros behind the end of a file. A power cut can keep a block and lose the
 // length that covers its batches. After a second one they could stand in the place of later batches, and hide their
-// loss. That concerns only durability=written: otherwise those later ones are flushed before they count.
+// loss. It is done for durability=written, where no ring writes those later ones again (docs/CRASH.md, 2).
 func dirtyLastBlock(f vfs.File, size int64) error {
 	last := make([]byte, 1)
 	if _, err := f.ReadAt(last, size-1); err != nil {
