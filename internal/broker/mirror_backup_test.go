@@ -130,9 +130,13 @@ func testBackupIsRetakenAfterAMirrorReleasesATopic(t *testing.T) {
 			t.Errorf("code %d, %v", code, err)
 		}
 	})
-	c.net.Filter(func(_, _ int32, m peer.Message) time.Duration {
-		if hasBackupStep(m, peer.BackupRelease) {
-			takeOver()
+	var asked atomic.Bool
+	c.net.Filter(func(from, to int32, m peer.Message) time.Duration {
+		if to == leader.nodeID && hasBackupStep(m, peer.BackupRecords) {
+			asked.Store(true)
+		}
+		if r, ok := m.(*peer.Replication); ok && from == leader.nodeID && len(r.BackupResponses) > 0 && asked.Load() {
+			takeOver() // between the topic's image and the reading of the metadata
 		}
 		return 0
 	})

@@ -295,7 +295,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	m.agent.Start(cut)
 	m.images = imaging.New(imaging.Config{
 		ID: m.NodeID, Incarnation: incarnation, Net: m.Net, Clock: n.clk, View: m.view.Load,
-		Store: n.store, Replicas: m.replicas, Txns: n.engine.Txns(),
+		Store: n.store, Replicas: m.replicas, Txns: n.engine.Txns(), Trims: &n.Trims,
 	})
 	m.tunnels = tunnel.New(m.Net, m.tunneled)
 

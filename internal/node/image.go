@@ -21,6 +21,8 @@ func (n *Node) Image(ctx context.Context) (Image, error) {
 // localImage is what the disks have of an Image.
 func (n *Node) localImage(ctx context.Context) (image Image, err error) {
 	if n.member == nil {
+		release := n.Trims.Hold() // the store reads the log starts of tiered partitions after its images
+		defer release()
 		image, err = n.store.Image()
 	} else {
 		image, err = n.member.images.Take(ctx)

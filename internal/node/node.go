@@ -15,6 +15,7 @@ import (
 	"sekali/internal/buf"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
+	"sekali/internal/cluster/imaging"
 	"sekali/internal/cluster/shareroute"
 	"sekali/internal/share/queues"
 	"sekali/internal/tier/tiering"
@@ -82,7 +83,8 @@ type Node struct {
 	tier      *tiering.Service // nil: off
 	member    *member          // nil on a single node
 
-	Watchers Watchers // the parts above the node that have findings
+	Watchers Watchers         // the parts above the node that have findings
+	Trims    imaging.TrimGate // which every request for a trim passes first
 
 	reopened    reopened
 	tickers     sync.WaitGroup

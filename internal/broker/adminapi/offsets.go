@@ -177,6 +177,7 @@ const deleteToHigh = -1
 func (s *Handlers) DeleteRecords(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DeleteRecordsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
+	s.core.Trims.Pass()
 
 	// A node that lags would not know of a protection that was acknowledged before this request. A mirror trims only
 	// its own topics, which are not protected.

@@ -79,31 +79,44 @@ func (m *Image) attempt() error {
 	go m.s.watchLeaders(ctx, before, cancel)
 
 	m.size, m.features = 0, nil
-	// No leader begins a step before all have ended the one before: see the package comment.
-	for step := peer.BackupBegin; step <= peer.BackupRelease; step++ {
-		for _, src := range m.sources {
-			src.ask(step)
-		}
-		for _, src := range m.sources {
-			resp, err := src.await(ctx, stepWait)
-			if err != nil {
-				return err
-			}
-			m.size += resp.Size
-			m.features = append(m.features, strings.Fields(resp.Features)...)
+	for step := peer.BackupBegin; step <= peer.BackupRecords; step++ {
+		if err := m.step(ctx, step); err != nil {
+			return err
 		}
 	}
 
 	// A view from now on has a counter of producer ids above all that the images have. It also shows that no other node
-	// has been elected, which could have committed records or decisions that they lack.
+	// has been elected, which could have committed records or decisions that they lack. It is read within the hold, so
+	// that it has no later trim.
 	m.view, err = m.currentView()
 	if err != nil {
 		return err
 	}
+	if err := m.step(ctx, peer.BackupRelease); err != nil {
+		return err
+	}
+
 	if !maps.Equal(leaderEpochs(before), leaderEpochs(m.view)) {
 		return errChanged
 	}
 	return cmp.Or(m.checkOwners(before), m.checkTiered(before))
+}
+
+// step returns when every leader has taken a step, so that none begins the next before: see the package comment.
+func (m *Image) step(ctx context.Context, step peer.BackupStep) error {
+	for _, src := range m.sources {
+		src.ask(step)
+	}
+
+	for _, src := range m.sources {
+		resp, err := src.await(ctx, stepWait)
+		if err != nil {
+			return err
+		}
+		m.size += resp.Size
+		m.features = append(m.features, strings.Fields(resp.Features)...)
+	}
+	return nil
 }
 
 // watchLeaders cancels an attempt that can no longer succeed. A leader whose link was down before the first request

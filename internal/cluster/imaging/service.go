@@ -3,8 +3,8 @@
 // The logs of several nodes cannot stand still at one moment. Instead all coordinators hold new decisions back and
 // complete the earlier ones. Every image taken then has all records and the marker of each decided transaction, and no
 // marker of any other; a restore aborts those. The internal topics come first, so that no committed offset lies beyond
-// the image of its partition. If a leadership has changed or a hold has run out meanwhile, all is taken again. The
-// copying comes after the hold.
+// the image of its partition. Trims wait too. If a leadership has changed or a hold has run out meanwhile, all is taken
+// again. The copying comes after the hold.
 package imaging
 
 import (
@@ -48,6 +48,7 @@ type Config struct {
 	Store       *store.Store
 	Replicas    *replica.Manager
 	Txns        *coord.Coordinator
+	Trims       *TrimGate
 }
 
 // Service is one node's part in backups, its own and those of other nodes. Any goroutine may use it.

@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -37,6 +38,7 @@ type session struct {
 	holds []*coord.Hold
 
 	journals journalHold
+	trims    trimHold
 }
 
 // led is a partition that the node leads.
@@ -88,6 +90,7 @@ func (n *session) step(req peer.BackupRequest, resp *peer.BackupResponse) error 
 
 func (n *session) giveUp() {
 	n.journals.end()
+	n.trims.end()
 	for _, h := range n.holds {
 		h.Release(func(error) {})
 	}
@@ -141,6 +144,7 @@ func (n *session) shards() []*led {
 // hold ends when no shard has a decision whose completion is not committed: a restore would repeat its markers, and
 // they would end the producer's next transaction.
 func (n *session) hold() error {
+	n.holdTrims()
 	if err := n.holdJournals(); err != nil {
 		return err
 	}
@@ -175,7 +179,7 @@ func (n *session) takeImages(of func(*led) bool) error {
 
 // release ends the holds, and fails unless all have lasted until now. It then settles the size of the images.
 func (n *session) release(tiered []peer.Target, resp *peer.BackupResponse) error {
-	if err := n.journals.release(); err != nil {
+	if err := cmp.Or(n.journals.release(), n.trims.release()); err != nil {
 		return err
 	}
 	if len(n.holds) != len(n.shards()) {
