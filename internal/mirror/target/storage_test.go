@@ -199,7 +199,7 @@ func TestCompactionKeepsTheSeal(t *testing.T) {
 
 func TestACopyKeepsTheIDsThatItsSourceKeeps(t *testing.T) {
 	d := newDisk(t, map[string]string{"sekali.dedup.window.ms": "10000"},
-		func(c *store.Config) { c.IDSizes = idmap.Sizes{FirstRun: 4, NextRun: 2} })
+		func(c *store.Config) { c.IDSizes = idmap.Sizes{FirstRun: 4, NextRun: 2, DefaultMax: 4} })
 	for offset := range int64(20) {
 		want(t, d.try(min(offset, 5), plain(offset, fmt.Sprint(offset))), nil)
 		d.Tick(2)
