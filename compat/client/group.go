@@ -3,7 +3,9 @@ package client
 import (
 	"context"
 	"errors"
+	"maps"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -68,14 +70,32 @@ func franzMember(ctx context.Context, j job, r *reading) error {
 		return err
 	}
 	defer cl.Close()
+
+	next := map[int32]int64{}
+	var readBefore map[int32]int64 // in lost sessions: only these records may come again
 	for !r.done() {
 		fetches := cl.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
-			return err
+		for _, failed := range fetches.Errors() {
+			if !lostSessionToDeadNode(failed.Err) {
+				return failed.Err
+			}
+			readBefore = maps.Clone(next)
 		}
-		fetches.EachRecord(func(k *kgo.Record) { r.put(FromFranz(k)) })
+
+		for _, k := range fetches.Records() {
+			if k.Offset >= readBefore[k.Partition] {
+				r.put(FromFranz(k))
+				next[k.Partition] = k.Offset + 1
+			}
+		}
 	}
 	return cl.CommitUncommittedOffsets(ctx)
+}
+
+// lostSessionToDeadNode reports whether franz-go has ended a group's session over a refused dial. It does not retry a
+// request for any broker if it picks the same dead one again. It then rejoins by itself, at its last commit.
+func lostSessionToDeadNode(err error) bool {
+	return errors.As(err, new(*kgo.ErrGroupSession)) && errors.Is(err, syscall.ECONNREFUSED)
 }
 
 func confluentMember(ctx context.Context, j job, r *reading) error {
