@@ -88,9 +88,8 @@ RACE = CGO_ENABLED=1 $(GO) test -race -tags sekali_check -vet=off
 race: ## all ordinary tests under the race detector, costly invariant checks on
 	$(RACE) -timeout 25m ./...
 
-# With -short the property tests try a fifth of their cases. `make test` and `make race` try all.
 race-part: ## the race detector on the packages whose goroutines share the daemon's state, without the sweeps
-	TEST_SWEEPS=skip $(RACE) -short -p 3 -timeout 15m \
+	TEST_SWEEPS=skip $(RACE) -p 3 -timeout 15m \
 		./internal/broker ./coord ./engine ./group ./meta ./plog ./segment ./store \
 		$(addprefix ./internal/,base/actor access/audit access/oauth buf cluster cluster/peer/... cluster/replica cli/consume cli/produce metrics node) \
 		$(addprefix ./internal/,blob/s3 tier tier/tierread share/serve broker/shareapi)
