@@ -332,6 +332,12 @@ func testClientWritesThroughRestarts(t *testing.T) {
 		kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(512))
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
+
+	// franz-go holds a mutex while it backs off for its producer id. Its other senders would wait there and stop time.
+	if _, _, err := producer.ProducerID(ctx); err != nil {
+		t.Fatal(err)
+	}
+
 	total := 0
 	for _, end := range []func(int32){c.kill, c.stop} {
 		for id := int32(1); id <= 3; id++ {
