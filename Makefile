@@ -26,8 +26,12 @@ export GOFLAGS     := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS 2>/dev/nu
 # Tests with daemons spend much of their time waiting, so more packages and tests run at once than there are cores.
 PACKAGES_AT_ONCE ?= $(shell echo $$(( $$(getconf _NPROCESSORS_ONLN) + 2 )))
 
+# franz-go backs off under a mutex, and a simulated clock stands still while anyone waits for one. With this tag its
+# mutexes are channels.
+TEST_TAGS = synctests
+
 # The time limit only ends a test that hangs, so it leaves room for a slow and busy machine. `make lint` has go vet.
-TEST    = $(GO) test -vet=off -timeout 60m -p $(PACKAGES_AT_ONCE)
+TEST    = $(GO) test -tags $(TEST_TAGS) -vet=off -timeout 60m -p $(PACKAGES_AT_ONCE)
 WAITING = -parallel $(PACKAGES_AT_ONCE)
 
 # Packages start in the order given, so the longest come first. Those below fuzz/ belong to `make sweeps`.
@@ -81,9 +85,9 @@ sweeps: ## the fault simulations below fuzz/, and the tests that try every crash
 
 test-portable: ## the tests of vfs, store and broker on the portable file layer, the one that macOS uses
 	$(GO) vet -tags sekali_portable ./internal/vfs
-	$(GO) test -tags sekali_portable -vet=off ./internal/broker ./internal/vfs ./store
+	$(GO) test -tags sekali_portable,$(TEST_TAGS) -vet=off ./internal/broker ./internal/vfs ./store
 
-RACE = CGO_ENABLED=1 $(GO) test -race -tags sekali_check -vet=off
+RACE = CGO_ENABLED=1 $(GO) test -race -tags sekali_check,$(TEST_TAGS) -vet=off
 
 race: ## all ordinary tests under the race detector, costly invariant checks on
 	$(RACE) -timeout 25m ./...
