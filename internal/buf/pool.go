@@ -208,8 +208,8 @@ func (p *Pool) Put(b []byte) {
 	}
 	b = b[:cap(b)]
 	if check.Costly {
-		for i := range b {
-			b[i] = poison
+		for n := copy(b, []byte{poison}); n < len(b); { // the race detector checks copies much faster than single bytes
+			n += copy(b[n:], b[:n])
 		}
 	}
 	size := int64(len(b))

@@ -1,6 +1,7 @@
 package buf
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"sync"
@@ -63,8 +64,8 @@ func TestReuseGrow(t *testing.T) {
 	if &b[0] != first {
 		t.Fatal("an idle buffer of the class was not reused")
 	}
-	if check.Costly && b[0] != poison {
-		t.Fatalf("byte %#x after Put, want the poison", b[0])
+	if check.Costly && bytes.Count(b[:cap(b)], []byte{poison}) != cap(b) {
+		t.Fatal("not every byte has the poison after Put")
 	}
 	for i := range b {
 		b[i] = byte(i)

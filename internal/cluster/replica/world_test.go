@@ -64,6 +64,8 @@ type world struct {
 
 	missing map[int32]time.Duration // likewise, for all
 
+	lastView atomic.Pointer[cluster.View] // tests poll far more often than the metadata changes
+
 	starts    int
 	receipts  [4]*receipts.Book
 	proposals gate
@@ -349,7 +351,13 @@ func (w *world) until(what string, limit time.Duration, reached func() bool) tim
 func (w *world) view() *cluster.View {
 	state, rev, err := w.meta.Snapshot(context.Background())
 	ok(w.t, err)
-	return cluster.NewView(state, rev)
+
+	view := w.lastView.Load()
+	if view == nil || view.Rev() != rev {
+		view = cluster.NewView(state, rev)
+		w.lastView.Store(view)
+	}
+	return view
 }
 
 func (w *world) key() *cluster.Partition { return w.view().Partition(w.tp) }
