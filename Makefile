@@ -92,12 +92,18 @@ RACE = CGO_ENABLED=1 $(GO) test -race -tags sekali_check,$(TEST_TAGS) -vet=off
 race: ## all ordinary tests under the race detector, costly invariant checks on
 	$(RACE) -timeout 25m ./...
 
-race-part: ## the race detector on the packages whose goroutines share the daemon's state, without the sweeps
-	TEST_SWEEPS=skip $(RACE) -p 3 -timeout 15m \
-		./internal/broker ./coord ./engine ./group ./meta ./plog ./segment ./store \
-		$(addprefix ./internal/,base/actor access/audit access/oauth buf cluster cluster/peer/... cluster/replica cli/consume cli/produce metrics node) \
-		$(addprefix ./internal/,blob/s3 tier tier/tierread share/serve broker/shareapi)
+race-part: race-broker race-logs ## the race detector on the packages that share the daemon's state, without the sweeps
+
+# CI runs the two halves apart: the tests of the second only compute, so they fit beside steps that mostly wait.
+.PHONY: race-broker race-logs
+race-broker:
+	TEST_SWEEPS=skip $(RACE) -p 3 -timeout 15m ./internal/broker ./engine ./group ./meta ./store \
+		$(addprefix ./internal/,base/actor access/audit access/oauth buf cluster/peer/... cli/consume cli/produce) \
+		$(addprefix ./internal/,metrics node blob/s3 tier tier/tierread share/serve broker/shareapi)
 	$(RACE) -run 'Append|Call|Scan|Lent' .
+
+race-logs:
+	TEST_SWEEPS=skip $(RACE) -p 2 -timeout 25m ./internal/cluster/replica ./plog ./segment ./coord ./internal/cluster
 
 check: ## the rules of the house, the released Go API and the module file
 	$(GO) test ./internal/testkit/tidy
