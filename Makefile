@@ -103,7 +103,7 @@ race-broker:
 	$(RACE) -run 'Append|Call|Scan|Lent' .
 
 race-logs:
-	TEST_SWEEPS=skip $(RACE) -p 2 -timeout 25m ./internal/cluster/replica ./plog ./segment ./coord ./internal/cluster
+	TEST_SWEEPS=skip $(RACE) -p 2 -timeout 15m ./internal/cluster/replica ./plog ./segment ./coord ./internal/cluster
 
 check: ## the rules of the house, the released Go API and the module file
 	$(GO) test ./internal/testkit/tidy
