@@ -22,7 +22,7 @@ var Levels = []Level{
 	{5, "0.4.0", "a learner takes the vote of a [healed node](cluster-healing.md#afterwards); faster deletion of " +
 		"many topics"},
 	{6, "0.5.0", ""},
-	{7, "the next release", ""},
+	{7, "0.6.0", ""},
 }
 
 // levelMark is the row of the feature that a node lists once its cluster has a level. A program without that level thus
