@@ -38,22 +38,14 @@ type Batch struct {
 // registration (R10).
 //
 // durable is called once, at any time and on any goroutine, if and only if add registered something: when that is
-// durable, or with why it never will be. Batches with Registering set may be acknowledged after it only. Between the
-// coordinator's answer and the append a marker may end the transaction; the guard of the log notices, and the batch
-// comes back with the log's verdict.
+// durable, or with why it never will be. Batches with Registering set may be acknowledged after it only.
+//
+// While a batch waits for the coordinator, a marker or another batch of its producer may be written. The guard of the
+// log notices, and the batch gets CONCURRENT_TRANSACTIONS. It is not verified again here, because the coordinator could
+// agree for the next transaction of the same epoch. Only a client that still waits for it will retry.
 func (e *Engine) AppendTxn(in coord.Part, add bool, bs []*Batch, durable func(*kerr.Error)) {
-	left := e.appendTogether(bs)
-	for try := 0; len(left) > 0 && try < admitTries; try++ {
-		if try > 0 && add {
-			// Registered, and a marker since the guard was given: it ended the transaction before this one, which the
-			// registration had waited for, or this one. The client's next try tells them apart: its epoch is fenced by
-			// the second (KIP-890), and it is registered after the first.
-			for _, b := range left {
-				b.Code = kerr.ConcurrentTransactions
-			}
-			return
-		}
-		left = e.admit(in, add, left, durable)
+	if left := e.appendTogether(bs); len(left) > 0 {
+		e.admit(in, add, left, durable)
 	}
 }
 
@@ -69,8 +61,8 @@ func (e *Engine) appendTogether(bs []*Batch) (left []*Batch) {
 	return left
 }
 
-// admit asks once for all batches and appends those that may go on; it returns those that must be asked for again.
-func (e *Engine) admit(in coord.Part, add bool, bs []*Batch, durable func(*kerr.Error)) (again []*Batch) {
+// admit asks once for all batches and appends those that may go on.
+func (e *Engine) admit(in coord.Part, add bool, bs []*Batch, durable func(*kerr.Error)) {
 	in.TPs = make([]coord.TP, len(bs))
 	for i, b := range bs {
 		in.TPs[i], b.Registering = b.TP, add
@@ -107,10 +99,9 @@ func (e *Engine) admit(in coord.Part, add bool, bs []*Batch, durable func(*kerr.
 			continue
 		}
 		if b.append() {
-			again = append(again, b)
+			b.Code = kerr.ConcurrentTransactions
 		}
 	}
-	return again
 }
 
 // append tries one batch; true: the log wants the coordinator asked, and has given a guard.

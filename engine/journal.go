@@ -266,7 +266,7 @@ const (
 	closed                  // the log was closed
 	storage                 // the log is offline, or led elsewhere
 	fenced                  // a newer epoch of the producer is known
-	unproven                // the transaction is not open here and the guard, if any, is void
+	unproven                // the transaction is not open here, or the guard is void
 )
 
 func troubleOf(err error) trouble {

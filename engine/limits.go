@@ -17,9 +17,6 @@ const (
 const (
 	// replayBytes is read at a time when a journal is replayed.
 	replayBytes = 1 << 20
-
-	// admitTries bounds how often one batch is verified: its guard may be void each time it comes back.
-	admitTries = 2
 )
 
 // fill sets what is zero and may not be.

@@ -29,15 +29,16 @@ func (e *Engine) CommitTxn(in group.CommitIn, txnID string, add bool) []*kerr.Er
 		return all(code)
 	}
 
-	// The coordinator has agreed, so the commit is repeated with the guard, which shows that no marker came in between.
+	// The coordinator has agreed, so the commit is repeated with the guard, which shows that nothing of the producer came
+	// in between. Otherwise its client may have gone on; one that still waits retries, and is verified again.
 	if guard != 0 {
 		in.Guard = guard
 		codes, _ = e.commitOnce(in)
 		switch {
 		case !slices.Contains(codes, kerr.InvalidTxnState): // which stands for a void guard here
-		case add: // registered, but the marker of the transaction before came between
+		case add:
 			codes = all(kerr.ConcurrentTransactions)
-		case e.cluster != nil: // a re-election or a late marker voids a guard too; the retry is verified again
+		default:
 			codes = all(kerr.CoordinatorNotAvailable)
 		}
 	}

@@ -90,6 +90,13 @@ func (m *Map) verified(b *Batch) (uint64, bool) {
 	return g.id, false
 }
 
+// Guard returns the guard of a PID, as Decision.Guard does. If two calls return the same, no marker and no
+// transactional batch of the PID was written between them.
+func (m *Map) Guard(pid int64) uint64 {
+	id, _ := m.verified(&Batch{PID: pid, Epoch: -1, FirstSeq: noSequence})
+	return id
+}
+
 // Void makes the guard of a PID void, as a marker does: for one that need not be written a second time. A batch
 // verified before it must not open a transaction behind it.
 func (m *Map) Void(pid int64) { m.guards.remove(pid) }

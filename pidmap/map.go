@@ -121,7 +121,11 @@ func (m *Map) Check(b *Batch) Decision {
 			next = b.FirstSeq == 0
 		}
 	}
-	if b.Txn && !(same && e.txn != 0 && !m.doubted(b.PID)) {
+
+	// A batch with a guard has waited for the coordinator, and its client may have gone on without it. What is open here
+	// may be the next transaction of the same epoch, or hold a later offset, so only the guard admits it (I8).
+	continues := b.Guard == 0 && same && e.txn != 0 && !m.doubted(b.PID)
+	if b.Txn && !continues {
 		if g, ok := m.verified(b); !ok {
 			return Decision{Verdict: TxnUnverified, Guard: g}
 		}
@@ -195,11 +199,10 @@ func (m *Map) Commit(b *Batch, at At) {
 			check.Equal(int64(m.Check(b).Verdict), int64(Accept), "I6: verdict of a committed batch")
 		}
 	}
-	raised := e.epoch != b.Epoch
-	if raised {
+	if e.epoch != b.Epoch {
 		e.restart(b.Epoch)
 	}
-	m.append(e, b, at, raised)
+	m.append(e, b, at)
 	if created {
 		m.lower(no, e)
 	}
@@ -219,22 +222,22 @@ func (m *Map) Replay(b *Batch, at At) (stale bool) {
 	} else if raised {
 		e.restart(b.Epoch)
 	}
-	m.append(e, b, at, raised)
+	m.append(e, b, at)
 	if created {
 		m.lower(no, e)
 	}
 	return stale
 }
 
-// append is the effect of a written batch on an entry of its epoch; raised: which is new to the entry.
-func (m *Map) append(e *entry, b *Batch, at At, raised bool) {
+// append is the effect of a written batch on an entry of its epoch.
+func (m *Map) append(e *entry, b *Batch, at At) {
 	e.touch, e.lastTime = m.now, at.Time
 	if b.FirstSeq != noSequence {
 		e.push(m.seq, b, at)
 	} else if e.n == 0 {
 		e.last[0] = at.Last
 	}
-	if b.Txn && (raised || e.txn == 0) {
+	if b.Txn {
 		m.guards.remove(b.PID)
 	}
 	if b.Txn && e.txn == 0 {

@@ -80,9 +80,9 @@ type Decision struct {
 	Unproven bool
 	Stamp    Stamp
 	Seek     Seek
-	// Guard names the pending verification of the PID. There is one per PID; it is void as soon as any marker for the
-	// PID is written or its transaction has begun here, so an answer of the coordinator from before cannot open a
-	// transaction nobody will close (I8).
+	// Guard names the pending verification of the PID. There is one per PID; it is void as soon as any marker or
+	// transactional batch of the PID is written. So a late answer of the coordinator can neither open a transaction that
+	// nobody will close, nor admit a batch to the next one (I8).
 	Guard uint64
 }
 

@@ -86,6 +86,14 @@ func (l *Log) appendMarker(m batch.Marker, redo bool, out *AppendOut) error {
 	return nil
 }
 
+// Guard returns a number that changes with each marker and each transactional batch of a producer, and with the log's
+// role. A write that has to wait compares it before and after, to find out whether it was overtaken (I8).
+func (l *Log) Guard(pid int64) uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.pids.Guard(pid)
+}
+
 // VoidGuards makes every verification under way void: the coordinator that agreed has been replaced, by one that may
 // not know of it.
 func (l *Log) VoidGuards() {

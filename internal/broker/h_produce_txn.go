@@ -92,7 +92,7 @@ func (s *Server) produceTxn(p *produce, req *kmsg.ProduceRequest) {
 	x := p.txn
 	pid, epoch := x.parts[0].b.In.Batch.Producer()
 	in := coord.Part{TxnID: *req.TransactionID, PID: pid, Epoch: epoch}
-	if code := p.c.Owns(in.TxnID, pid); code != nil {
+	if code := p.c.Owns(in.TxnID, pid, x.logs); code != nil {
 		for i := range x.parts {
 			t := &x.parts[i]
 			t.q.unconfirmed(t, produceTxnCode(req.Version, code))

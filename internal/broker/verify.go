@@ -4,6 +4,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/plog"
 )
 
 // ownership is a transactional id and a producer id that the coordinator has given to it. A producer id never passes to
@@ -16,14 +18,38 @@ type ownership struct {
 // Owns refuses a producer id that is not of the transactional id for which the right was checked: a partition in which
 // the transaction is open takes a batch without asking whose it is. Without an authorizer there is nothing to protect.
 // Under the execution turn; it waits for the coordinator when the pair is another than the connection's last.
-func (c *conn) Owns(txnID string, pid int64) *kerr.Error {
+//
+// targets returns the logs that the request writes to. If its producer goes on in one of them during that wait, the
+// request could join the next transaction or replace a later offset, so it gets a retriable error (I8).
+func (c *conn) Owns(txnID string, pid int64, targets func() []*plog.Log) *kerr.Error {
 	claim := ownership{txnID, pid}
 	if c.s.authorizer == nil || txnID != "" && c.owned == claim {
 		return nil
 	}
-	code := c.s.engine.Owns(txnID, pid)
-	if code == nil {
-		c.owned = ownership{strings.Clone(txnID), pid} // it may lie in a frame
+
+	guards := map[*plog.Log]uint64{}
+	for _, log := range targets() {
+		guards[log] = log.Guard(pid)
 	}
-	return code
+
+	if code := c.s.engine.Owns(txnID, pid); code != nil {
+		return code
+	}
+	c.owned = ownership{strings.Clone(txnID), pid} // it may lie in a frame
+
+	for log, guard := range guards {
+		if log.Guard(pid) != guard {
+			return kerr.CoordinatorNotAvailable
+		}
+	}
+	return nil
+}
+
+// logs returns the log of each batch.
+func (x *txnBatches) logs() []*plog.Log {
+	logs := make([]*plog.Log, len(x.parts))
+	for i := range x.parts {
+		logs[i] = x.parts[i].b.Log
+	}
+	return logs
 }

@@ -10,6 +10,7 @@ import (
 	"sekali/auth"
 	"sekali/internal/access/audit"
 	"sekali/internal/access/quota"
+	"sekali/plog"
 	"sekali/wire"
 )
 
@@ -72,8 +73,9 @@ type Caller interface {
 	Reserved() bool
 	// Librdkafka reports that the client has named itself so in ApiVersions.
 	Librdkafka() bool
-	// Owns rejects a producer id that was not given to the transactional id. It may wait for the coordinator.
-	Owns(txnID string, pid int64) *kerr.Error
+	// Owns rejects a producer id that was not given to the transactional id. It may wait for the coordinator, and
+	// then also rejects a request whose producer has meanwhile written to one of its target logs.
+	Owns(txnID string, pid int64, targets func() []*plog.Log) *kerr.Error
 }
 
 // Amend has fn complete the answer of the handler, whenever it comes.

@@ -11,6 +11,7 @@ import (
 	"sekali/group"
 	"sekali/internal/broker/api"
 	"sekali/internal/front/fronttag"
+	"sekali/plog"
 	"sekali/store"
 )
 
@@ -172,7 +173,7 @@ func (s *Handlers) commitTxn(c api.Caller, in *group.CommitIn, txnID string) []*
 	case in.PID < 0:
 		return slices.Repeat([]*kerr.Error{kerr.InvalidProducerIDMapping}, len(in.TPs))
 	}
-	if code := c.Owns(txnID, in.PID); code != nil {
+	if code := c.Owns(txnID, in.PID, func() []*plog.Log { return s.journalOf(in.Group) }); code != nil {
 		return slices.Repeat([]*kerr.Error{code}, len(in.TPs))
 	}
 
@@ -180,4 +181,14 @@ func (s *Handlers) commitTxn(c api.Caller, in *group.CommitIn, txnID string) []*
 	held := make(chan []*kerr.Error, 1)
 	s.commitHeld(in, staged, func(codes []*kerr.Error) { held <- codes })
 	return <-held
+}
+
+// journalOf returns the log that stores a group's offsets, if this node has it.
+func (s *Handlers) journalOf(groupID string) []*plog.Log {
+	tp, _ := s.engine.OffsetsTP(groupID)
+	log, err := s.store.Partition(store.TP{Topic: tp.Topic, ID: tp.ID, Partition: tp.Partition})
+	if err != nil {
+		return nil
+	}
+	return []*plog.Log{log}
 }
