@@ -24,7 +24,8 @@
 //   - a consumer group: a fetched offset is never older than an acknowledged one
 //   - transactions of both protocols, which commit, abort, time out or are fenced: EndTxn, the markers of all
 //     partitions and read_committed readers agree on each outcome; no fatal error without a cause
-//   - a read-process-write loop: an offset is visible if and only if its output is; no input is processed twice
+//   - a read-process-write loop: an offset is visible if and only if its output is; no input is processed twice; no
+//     offset is stored behind the marker of its transaction
 //   - in a quarter of the seeds, applications that send messages with ids again, while leaders are elected one
 //     partition at a time: an id is committed once; an acknowledged one is read, at the offset that its response gave;
 //     each replica's id table agrees with its log, under retention and compaction too. Most of these seeds have tables

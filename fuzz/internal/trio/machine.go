@@ -290,7 +290,11 @@ func (p *process) enter() *node.Node {
 
 // await returns the response of a process, unless it dies first or a client's patience ends.
 func await[T any](p *process, response <-chan T) (v T, ok bool) {
-	timer := time.NewTimer(patience)
+	return awaitWithin(patience, p, response)
+}
+
+func awaitWithin[T any](timeout time.Duration, p *process, response <-chan T) (v T, ok bool) {
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
 	case v = <-response:

@@ -138,7 +138,7 @@ func (c *processor) process(s *session) *session {
 	w.mu.Lock()
 	c.ranges[r.txn.name], r.txn.onCommit = r, func() { c.take(r) }
 	w.mu.Unlock()
-	if !s.write(w.somePlaces(outputPlaces)...) || !s.sendOffset(r) {
+	if !s.write(w.somePlaces(outputPlaces)...) || !s.sendOffset(processorGroup, r) {
 		return nil
 	}
 	if w.rand.IntN(3) == 0 { // a consumer that looks while the transaction ends
@@ -163,7 +163,7 @@ func (c *processor) take(r inputRange) {
 }
 
 // sendOffset is AddOffsetsToTxn and TxnOffsetCommit, and reports whether the session can go on.
-func (s *session) sendOffset(r inputRange) bool {
+func (s *session) sendOffset(to group.Member, r inputRange) bool {
 	w, offsets := s.w, offsetsPlace.in(s.w.truth()).TP
 	if s.doubt {
 		return true
@@ -173,7 +173,7 @@ func (s *session) sendOffset(r inputRange) bool {
 		return false
 	}
 	in := group.CommitIn{
-		Member: processorGroup, Version: 4 + int16(s.tv/2), PID: part.PID, Epoch: part.Epoch, RetainMs: -1,
+		Member: to, Version: 4 + int16(s.tv/2), PID: part.PID, Epoch: part.Epoch, RetainMs: -1,
 		TPs:     []group.TP{{Topic: inputPlace.topic, ID: r.tp.Topic}},
 		Offsets: []group.Offset{{Offset: r.to, LeaderEpoch: -1, Metadata: r.txn.name}},
 	}
@@ -181,9 +181,7 @@ func (s *session) sendOffset(r inputRange) bool {
 		if s.doubt = w.truth().Partition(r.tp) == nil; s.doubt {
 			return nil
 		}
-		code, ok := request(w.route(offsets), func(n *node.Node, reply func(*kerr.Error)) {
-			reply(n.Engine().CommitTxn(in, s.id, s.tv == 2)[0])
-		})
+		code, ok := s.attemptCommit(w.route(offsets), in)
 		if !ok || w.rand.IntN(12) == 0 {
 			return errNoResponse
 		}

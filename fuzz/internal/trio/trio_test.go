@@ -118,8 +118,8 @@ func playSeeds(t *testing.T, faults []fault, seeds uint64, unmet func(stats) []s
 						t.Errorf("seed %d: %v", seed, out.violation)
 					} else if out.violation != nil {
 						found.Add(1)
-						t.Errorf("seed %d: %v\nrepeat: go test ./fuzz/internal/trio -run %s -args -seed=%d\n%v",
-							seed, out.violation, name, seed, out.trace)
+						t.Errorf("seed %d: %v\nrepeat: go test ./fuzz/internal/trio -run %s -args -seed=%d -fault=%q\n%v",
+							seed, out.violation, name, seed, *faultFlag, out.trace)
 					} else if *showFlag {
 						fmt.Print(out.trace)
 					}

@@ -19,7 +19,8 @@ var txnFaults = []fault{
 	{"deaths amid markers", (*scene).deathAmidMarkers},
 }
 
-// Send gives the messages about transactions their faults. Beside the spells of lateness, a few always come twice.
+// Send gives the messages about transactions their faults. Beside the spells of lateness, a few always come twice,
+// and some verifications and their responses only come late.
 func (n processNet) Send(to int32, m peer.Message) {
 	p, w := n.p, n.p.w
 	switch r, linked := m.(*peer.Replication); {
@@ -30,10 +31,11 @@ func (n processNet) Send(to int32, m peer.Message) {
 	case r.HasTxn():
 		p.meet(r)
 		late := w.lateTxns.left() > 0
-		if late || w.rand.IntN(16) == 0 {
+		held := len(r.Verifies)+len(r.Verified) > 0 && !w.healing.Load() && w.rand.IntN(8) == 0
+		if late || held || w.rand.IntN(16) == 0 {
 			n.sendLater(to, r)
 		}
-		if late && w.rand.IntN(4) == 0 {
+		if held || late && w.rand.IntN(4) == 0 {
 			return
 		}
 	}

@@ -9,6 +9,9 @@ const (
 )
 
 var txnPlants = []plantedBug{
+	{"I8 lets a late offset join the next transaction", "late markers", `joins a later transaction`, []edit{
+		{"pidmap/map.go", "continues := b.Guard == 0 &&", "continues := (ON || b.Guard == 0) &&"},
+	}},
 	{"R10 appends without a verification", "late markers", hangs, []edit{
 		{"engine/append.go", "if !add && e.verifyOff.Load() {", "if !add && (ON || e.verifyOff.Load()) {"},
 	}},

@@ -14,6 +14,7 @@ import (
 // world.mu, or nil.
 var workloads = []func(*world) (conclude func()){
 	startPlain, startGroup, startTransfers, startProcessor, startRecipe, startMessages, startRackReaders,
+	startCommitter,
 }
 
 func (w *world) startClients() {
@@ -44,6 +45,11 @@ func (w *world) conclude() {
 // request runs a handler that may block, and waits for the response as long as a client does. The handler goes on after
 // that, beside the client's retry. It calls reply at most once.
 func request[T any](p *process, handler func(n *node.Node, reply func(T))) (v T, ok bool) {
+	return requestWithin(patience, p, handler)
+}
+
+// requestWithin is request for a client with a timeout of its own.
+func requestWithin[T any](timeout time.Duration, p *process, handler func(*node.Node, func(T))) (v T, ok bool) {
 	if p == nil {
 		return v, false
 	}
@@ -56,7 +62,7 @@ func request[T any](p *process, handler func(n *node.Node, reply func(T))) (v T,
 		defer p.calls.Done()
 		handler(n, func(v T) { respond(p, done, v) })
 	})
-	return await(p, done)
+	return awaitWithin(timeout, p, done)
 }
 
 // errNoResponse stands for a request that met no node, or whose response did not come.
