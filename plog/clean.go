@@ -67,7 +67,7 @@ var errStopped = errors.New("plog: compaction stopped")
 
 // Dirt tells what Clean would find now, at wall milliseconds; nothing in a log that is not compacted.
 func (l *Log) Dirt(now int64) (d Dirt) {
-	segs, cfg := l.cleanable(now)
+	_, segs, cfg := l.cleanable(now)
 	dirty := l.firstDirty.Load()
 	for _, s := range segs {
 		if s.NextOffset() <= dirty {
@@ -87,24 +87,24 @@ func (l *Log) Dirt(now int64) (d Dirt) {
 // cleanable lists the segments compaction may touch, from the first one on. They are full, sealed and durable, every
 // transaction in them is decided, and the producer state of all that lies in them is in a snapshot a start can go on
 // from: a scan must not depend on headers that are gone (spec: producer state, 8).
-func (l *Log) cleanable(now int64) (segs []*segment.Segment, cfg Config) {
+func (l *Log) cleanable(now int64) (v *view, segs []*segment.Segment, cfg Config) {
 	l.chore.Lock()
 	bound := l.ck.recovery
 	l.chore.Unlock()
-	segs, cfg = l.settledBelow(bound)
+	v, segs, cfg = l.settledBelow(bound)
 	if n := slices.IndexFunc(segs, func(s *segment.Segment) bool { return l.tooYoung(s, &cfg, now) }); n >= 0 {
 		segs = segs[:n:n]
 	}
-	return segs, cfg
+	return v, segs, cfg
 }
 
 // settledBelow is cleanable whatever the records' age, for a recovery point.
-func (l *Log) settledBelow(bound int64) (segs []*segment.Segment, cfg Config) {
+func (l *Log) settledBelow(bound int64) (v *view, segs []*segment.Segment, cfg Config) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	cfg = l.cfg
+	v, cfg = l.view.Load(), l.cfg
 	if l.down.Load() != nil || l.stopped || !cfg.Compact || l.quit.Load() > 0 {
-		return nil, cfg
+		return v, nil, cfg
 	}
 	bound = l.belowIDFiles(min(bound, l.durable, l.lim.stable.Load()))
 	if l.rep != nil {
@@ -120,7 +120,7 @@ func (l *Log) settledBelow(bound int64) (segs []*segment.Segment, cfg Config) {
 		}
 		n++
 	}
-	return l.segs[:n:n], cfg
+	return v, l.segs[:n:n], cfg
 }
 
 // tooYoung: min.compaction.lag.ms keeps the records of a segment from being looked at; mu is free.
@@ -142,7 +142,7 @@ func (l *Log) Clean(in CleanIn) (Cleaned, error) {
 	defer l.cleaner.Unlock()
 	c := cleaning{l: l, in: in, horizon: noHorizon}
 	c.out.FirstDirty = l.firstDirty.Load()
-	c.segs, c.cfg = l.cleanable(in.Now)
+	c.view, c.segs, c.cfg = l.cleanable(in.Now)
 	dirty := len(c.segs) > 0 && c.segs[len(c.segs)-1].NextOffset() > c.out.FirstDirty
 	if !dirty && !l.horizonPassed(c.segs, &c.cfg, in.Now, 0) || l.quit.Load() > 0 || !c.pin() {
 		return c.out, l.Err()
@@ -164,7 +164,8 @@ type cleaning struct {
 	l       *Log
 	in      CleanIn
 	cfg     Config
-	segs    []*segment.Segment // pinned
+	view    *view
+	segs    []*segment.Segment // the first ones of view; pinned
 	aborted []index.AbortedTxn
 	filter  *clean.Filter
 	buf     []byte
@@ -175,8 +176,8 @@ type cleaning struct {
 }
 
 func (c *cleaning) pin() bool {
-	for i, s := range c.segs {
-		if !s.TryPin() {
+	for i := range c.segs {
+		if _, err := c.view.pin(i); err != nil {
 			c.segs = c.segs[:i]
 			c.unpin()
 			return false
@@ -194,7 +195,11 @@ func (c *cleaning) unpin() {
 func (c *cleaning) run() error {
 	var f Fetch
 	last := c.segs[len(c.segs)-1]
-	if err := c.l.aborted(c.segs[0].ID().Base, last.NextOffset(), &f); err != nil {
+	err := c.view.aborted(c.segs[0].ID().Base, last.NextOffset(), &f)
+	if errors.Is(err, errReplaced) {
+		return errStopped
+	}
+	if err != nil {
 		return c.l.readFailed(err)
 	}
 	c.aborted = f.Aborted

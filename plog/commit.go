@@ -110,7 +110,6 @@ func (l *Log) advance(offset int64) {
 		for i := len(passed) - 1; i >= 0 && passed[i].next > base; i-- {
 			high.pos += passed[i].bytes
 		}
-		top.base = base
 		if high.pos == 0 {
 			top.time = -1
 		}

@@ -3,7 +3,9 @@ package plog
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -16,7 +18,8 @@ import (
 // TestEverythingAtOnce runs appenders, gatherers, transactions, readers of both isolation levels, a syncer,
 // housekeeping with retention, DeleteBefore, describe calls and changes of settings together, for the race detector
 // and the invariants: every acknowledged batch lies at its offset, what a reader sees is dense, frozen and below its
-// limit.
+// limit, and no aborted record passes for committed. Transactions go on until retention and trims have both taken
+// segments from under a read.
 func TestEverythingAtOnce(t *testing.T) {
 	for _, written := range []bool{false, true} {
 		t.Run(fmt.Sprintf("written=%v", written), func(t *testing.T) { everythingAtOnce(t, written) })
@@ -26,6 +29,7 @@ func TestEverythingAtOnce(t *testing.T) {
 func everythingAtOnce(t *testing.T, written bool) {
 	var dirty atomic.Int64
 	r := newRig(t, func(o *Options) {
+		o.interrupt = runtime.Gosched
 		o.Written, o.Config.SegmentBytes, o.Config.RetainBytes = written, 4<<10, 20<<10
 		o.Dirty = func() { dirty.Add(1) }
 		o.Pids.ExpireAfter = 0 // the clock runs as fast as the housekeeper
@@ -47,6 +51,7 @@ func everythingAtOnce(t *testing.T, written bool) {
 					return
 				default:
 					fn(i)
+					runtime.Gosched()
 				}
 			}
 		})
@@ -67,7 +72,7 @@ func everythingAtOnce(t *testing.T, written bool) {
 			r.log.Configure(cfg)
 		}
 	})
-	loop(func(i int) {
+	loop(func(int) {
 		o := r.log.Offsets()
 		if o.Start > o.Stable || o.Stable > o.High || o.High > o.End {
 			t.Errorf("I1: %+v", o)
@@ -77,8 +82,11 @@ func everythingAtOnce(t *testing.T, written bool) {
 			t.Error(err)
 		}
 		r.log.EpochEnd(1)
-		if i%200 == 0 {
-			if err := r.log.DeleteBefore(o.Start); err != nil {
+
+		// Trims begin once retention is known to have moved the start.
+		if c.overtaken.Load() >= overtakenMin && o.Stable-o.Start > 150 {
+			c.trims.Add(1)
+			if err := r.log.DeleteBefore(o.Start + 75); err != nil {
 				t.Error(err)
 			}
 		}
@@ -101,6 +109,17 @@ type crowd struct {
 	r     *rig
 	mu    sync.Mutex
 	acked map[int64]string // offset: value
+
+	trims     atomic.Int64
+	overtaken atomic.Int64 // committed reads during which their first segment left the log
+}
+
+// overtakenMin is how many reads retention must overtake before the trims begin, and how many more after that.
+const overtakenMin = 5
+
+// raced reports whether the removers have done what the test is about.
+func (c *crowd) raced() bool {
+	return c.overtaken.Load() >= 2*overtakenMin && c.trims.Load() >= overtakenMin
 }
 
 // durable waits for an answer at acks=all.
@@ -168,8 +187,13 @@ func (c *crowd) gather(pid int64, n int) {
 }
 
 func (c *crowd) transact(pid int64, n int) {
-	for i := range n {
-		val := fmt.Sprintf("t%d", i)
+	for i := 0; i < n || !c.raced(); i++ {
+		if i > 200_000 {
+			c.t.Errorf("no race: %d trims, and %d reads were overtaken", c.trims.Load(), c.overtaken.Load())
+			return
+		}
+
+		val := fmt.Sprint([]string{committedFate, abortedFate}[i%2], i)
 		ask := in(values(pid, 0, int32(i), batch.AttrTransactional, val))
 		_, err := c.r.log.Append(ask)
 		var rej *RejectError
@@ -202,6 +226,9 @@ func (c *crowd) read(committed, copied bool) {
 	from := c.r.log.Offsets().Start
 	for {
 		err := c.r.log.Read(ReadIn{From: from, BytesMax: 2000, Committed: committed, AtLeast1: true, Copy: copied}, &f)
+		if committed && from < c.r.log.view.Load().segs[0].ID().Base {
+			c.overtaken.Add(1)
+		}
 		if errors.Is(err, ErrRange) {
 			from = c.r.log.Offsets().Start
 			continue
@@ -213,6 +240,7 @@ func (c *crowd) read(committed, copied bool) {
 		limit := f.High
 		if committed {
 			limit = f.Stable
+			c.judge(&f)
 		}
 		next, err := c.walk(&f, from, limit)
 		if err != nil {
@@ -225,6 +253,18 @@ func (c *crowd) read(committed, copied bool) {
 		from = next
 	}
 	c.r.log.AfterReadable(from-1, committed, &Waiter{Fn: func(error) {}})
+}
+
+// judge requires that a consumer drops the aborted records of a fetch, and no others.
+func (c *crowd) judge(f *Fetch) {
+	_, err := eachRecord(slices.Concat(f.Parts...), f.Aborted, func(offset int64, value string, dropped bool) {
+		if dropped != strings.HasPrefix(value, abortedFate) {
+			c.t.Errorf("offset %d holds %q, and is dropped: %t", offset, value, dropped)
+		}
+	})
+	if err != nil {
+		c.t.Error(err)
+	}
 }
 
 func (c *crowd) walk(f *Fetch, from, limit int64) (int64, error) {

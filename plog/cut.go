@@ -118,7 +118,6 @@ func (l *Log) cutTail(offset int64) error {
 	l.pids = pids
 	l.from = l.active.Size()
 	l.active.Limit(l.cfg.SegmentBytes, l.cfg.SegmentMs)
-	l.tail.base = l.active.ID().Base
 	l.tail.time, l.tail.last = l.active.MaxTime()
 	l.unlock()
 

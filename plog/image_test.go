@@ -16,7 +16,7 @@ import (
 )
 
 // copyImage writes an image into a directory of its own and opens it as a start would after a crash.
-func copyImage(t *rapid.T, r *rig, image *Image) *rig {
+func copyImage(t rapid.TB, r *rig, image *Image) *rig {
 	to := &rig{t: r.t, mem: vfs.NewMem(), clk: r.clk, sh: r.sh, o: r.o, marks: marks{at: map[MarkKind]int64{}}}
 	to.fs, to.o.FS = to.mem, to.mem
 	to.o.Events, to.o.Persist = &to.ev, to.marks.persist

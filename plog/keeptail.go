@@ -14,16 +14,10 @@ import (
 // its path once it is durable.
 func KeepTail(l *Log, from int64) (string, error) {
 	defer l.rep.enterRead().leaveRead()
-	if err := l.lockReplica(ErrNotFollower); err != nil {
-		return "", err
-	}
-	end := spot{offset: l.end.Load(), base: l.active.ID().Base, pos: l.active.Size()}
-	l.mu.Unlock()
 
 	var tail Fetch
 	defer tail.Release()
-	in := ReadIn{From: from, BytesMax: math.MaxInt32, AtLeast1: true, Copy: true}
-	if _, err := l.collect(&in, from, end, &tail); err != nil {
+	if err := l.retryReplaced(func() error { return l.copyTail(from, &tail) }); err != nil {
 		return "", err
 	}
 	if tail.More {
@@ -35,6 +29,20 @@ func KeepTail(l *Log, from int64) (string, error) {
 		return "", err
 	}
 	return name, vfs.WriteFileAtomic(l.o.FS, l.o.Dir, path.Base(name), bytes.Join(tail.Parts, nil))
+}
+
+// copyTail reads the batches from an offset to the end of a replica's log.
+func (l *Log) copyTail(from int64, out *Fetch) error {
+	out.Release()
+	if err := l.lockReplica(ErrNotFollower); err != nil {
+		return err
+	}
+	v, end := l.written()
+	l.mu.Unlock()
+
+	in := ReadIn{From: from, BytesMax: math.MaxInt32, AtLeast1: true, Copy: true}
+	_, err := l.collect(v, &in, from, end, out)
+	return err
 }
 
 // WriteBuffered makes the files of a log hold all that it does, for a caller that reads them directly.

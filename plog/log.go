@@ -184,6 +184,7 @@ type Options struct {
 	Persist func(kind MarkKind, offset int64) error
 
 	retention retentionEvents // Events before it is wrapped, if it is one
+	interrupt hook            // runs wherever a read takes shared state
 }
 
 // Log is one open partition. Its methods may be called from any goroutine; those of the commit round (BeginSync to
@@ -218,9 +219,7 @@ type Log struct {
 	lists      offsetLists
 	quit       quitters // how many want no compaction: it ends, and none begins
 
-	foreignEnd atomic.Int64                // batches below it were found at open or copied from a leader: any may be empty
-	emptyRun   atomic.Pointer[offsetRange] // the highest run of offsets without records that a read has skipped
-	sealedRun  atomic.Pointer[offsetRange] // the same for reads that skip seals too
+	foreignEnd atomic.Int64 // batches below it were found at open or copied from a leader: any may be empty
 
 	intact atomic.Pointer[[]offsetRange] // what IntactUntil has found; only TruncateTo can outdate it
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"math"
-	"runtime"
 	"slices"
 	"syscall"
 
@@ -145,15 +144,8 @@ func (l *Log) Read(in ReadIn, out *Fetch) error {
 	return nil
 }
 
-// errReplaced ends a read whose segments have left the log meanwhile.
-var errReplaced = errors.New("plog: the segments of a read were replaced")
-
 func (l *Log) read(in *ReadIn, out *Fetch) error {
-	for {
-		if err := l.readOnce(in, out); !errors.Is(err, errReplaced) {
-			return err
-		}
-	}
+	return l.retryReplaced(func() error { return l.readOnce(in, out) })
 }
 
 func (l *Log) readOnce(in *ReadIn, out *Fetch) error {
@@ -165,12 +157,7 @@ func (l *Log) readOnce(in *ReadIn, out *Fetch) error {
 		return d.err
 	}
 
-	before := l.view.Load()
-	high, stable, start := l.lim.get()
-	if l.view.Load() != before {
-		return errReplaced // the limits may be positions in other segments
-	}
-
+	v, high, stable, start := l.visible()
 	out.Start, out.Stable, out.High = start, stable.offset, high.offset
 	if in.From < start || in.From > l.end.Load() {
 		return ErrRange
@@ -182,23 +169,19 @@ func (l *Log) readOnce(in *ReadIn, out *Fetch) error {
 	if in.From >= limit.offset {
 		return nil
 	}
+	limit = v.locate(limit)
 
 	var upto int64
 	var err error
 	if in.SkipEmpty {
-		upto, err = l.collectRecords(in, limit, out)
+		upto, err = l.collectRecords(v, in, limit, out)
 	} else {
-		upto, err = l.collect(in, in.From, limit, out)
+		upto, err = l.collect(v, in, in.From, limit, out)
 	}
 	if err == nil && in.Committed && out.Size > 0 {
-		err = l.aborted(in.From, upto, out)
+		err = v.aborted(in.From, upto, out)
 	}
 
-	// A segment that leaves the log takes its aborted transactions along, so its batches would pass for committed. If
-	// the limit lay in it, the read may also have gone past that.
-	if !l.view.Load().continues(before, in.From) {
-		err = errReplaced
-	}
 	if err != nil {
 		out.Release()
 	}
@@ -229,25 +212,26 @@ func scarce(err error) bool {
 
 // collect gathers parts into an empty out until the budget is used up or the limit reached, and returns an exclusive
 // end of what was gathered: exact, or somewhat above it. It starts over after each segment whose chain breaks.
-func (l *Log) collect(in *ReadIn, from int64, limit spot, out *Fetch) (upto int64, err error) {
+func (l *Log) collect(v *view, in *ReadIn, from int64, limit spot, out *Fetch) (upto int64, err error) {
 	for {
 		judged := out.judged
-		if upto, err = l.collectOnce(in, from, limit, out); out.judged == judged {
+		if upto, err = l.collectOnce(v, in, from, limit, out); out.judged == judged {
 			return upto, err
 		}
 		out.drop()
 	}
 }
 
-func (l *Log) collectOnce(in *ReadIn, from int64, limit spot, out *Fetch) (upto int64, err error) {
-	v, i, s := l.pin(from)
-	if s == nil {
-		return 0, l.down.Load().err
+func (l *Log) collectOnce(v *view, in *ReadIn, from int64, limit spot, out *Fetch) (upto int64, err error) {
+	i := v.floor(from)
+	if i < 0 {
+		return 0, ErrRange
 	}
-	if s.ID().Base > from {
-		s.Unpin()
-		return 0, ErrRange // its segment has gone since the log start was looked at
+	s, err := v.pin(i)
+	if err != nil {
+		return 0, err
 	}
+
 	left := int64(in.BytesMax)
 	for {
 		var n int64
@@ -267,18 +251,18 @@ func (l *Log) collectOnce(in *ReadIn, from int64, limit spot, out *Fetch) (upto 
 			out.More = true // the next read is told
 			return from, nil
 		}
-		if err != nil || out.More || i+1 >= len(v.segs) || s.ID().Base >= limit.base {
+		if err != nil || out.More || v.next(i, limit.offset) >= limit.offset {
 			return upto, err
 		}
 		if left <= 0 && !(in.AtLeast1 && out.Size == 0) {
 			out.More = upto < limit.offset
 			return upto, nil
 		}
-		if i++; !v.segs[i].TryPin() {
-			out.More = true // retired meanwhile: what was gathered is good, the rest comes with the next read
-			return upto, nil
+
+		i++
+		if s, err = v.pin(i); err != nil {
+			return 0, err
 		}
-		s = v.segs[i]
 		from = max(from, s.ID().Base)
 	}
 }
@@ -311,12 +295,14 @@ func (l *Log) take(
 	if err != nil {
 		return 0, upto, err
 	}
+	l.o.interrupt.run()
 	at := stretch{span: span{s, pos, to}, start: pos, follows: upto}
 	if s.ID().Base >= out.judged {
 		if at.chain, err = l.chainFrom(s, from); err != nil {
 			return 0, upto, err
 		}
 	}
+	l.o.interrupt.run()
 	if pos >= to {
 		return 0, upto, chained(from >= upto || at.endsAt(upto))
 	}
@@ -364,6 +350,7 @@ func chained(ok bool) error {
 
 // add puts verified batches into out, in the form that in asks for. Unless they are copied, out must pin their segment.
 func (l *Log) add(at *stretch, in *ReadIn, out *Fetch) error {
+	l.o.interrupt.run()
 	out.Size += int(at.to - at.pos)
 	switch {
 	case in.Copy:
@@ -463,40 +450,27 @@ func peek(s *segment.Segment, p []byte, pos int64) error {
 }
 
 // aborted lists the aborted transactions that may touch [from, upto): the entries stand with the marker, so later
-// segments are asked too, until one says that no more can come (spec: on disk, 8). A segment that is retired meanwhile
-// means a new view, and a new start: a lost entry would leak aborted data.
-func (l *Log) aborted(from, upto int64, out *Fetch) error {
-	for {
-		complete, err := l.abortedIn(l.view.Load(), from, upto, out)
-		if err != nil || complete {
-			sortAborted(out.Aborted)
-			return err
-		}
-		if d := l.down.Load(); d != nil {
-			return d.err
-		}
-		out.Aborted = out.Aborted[:0]
-		runtime.Gosched()
-	}
-}
-
-func (l *Log) abortedIn(v *view, from, upto int64, out *Fetch) (complete bool, err error) {
+// segments are asked too, until one says that no more can come (spec: on disk, 8).
+func (v *view) aborted(from, upto int64, out *Fetch) error {
 	done := false
 	for i := max(v.floor(from), 0); i < len(v.segs) && !done; i++ {
-		s := v.segs[i]
-		if !s.HasAborted() {
+		if !v.segs[i].HasAborted() {
 			continue
 		}
-		if !s.TryPin() {
-			return false, nil
+
+		s, err := v.pin(i)
+		if err != nil {
+			return err
 		}
 		out.Aborted, done, err = s.Aborted(out.Aborted, from, upto)
 		s.Unpin()
 		if err != nil {
-			return false, err
+			return err
 		}
 	}
-	return true, nil
+
+	sortAborted(out.Aborted)
+	return nil
 }
 
 func sortAborted(a []index.AbortedTxn) {

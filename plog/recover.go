@@ -444,9 +444,8 @@ func (l *Log) beginTail(r *recovery, high spot) {
 		}
 	}
 	l.owed = len(l.unsynced)
-	l.tail.base = l.active.ID().Base
 	l.tail.time, l.tail.last = l.active.MaxTime()
-	l.top = peak{base: high.base, time: -1, last: -1}
+	l.top = peak{time: -1, last: -1}
 	if high.offset == l.end.Load() {
 		l.top = l.tail
 	} else if l.rep != nil {

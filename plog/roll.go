@@ -49,7 +49,7 @@ func (l *Log) roll(next batch.View) error {
 	}
 	l.setSegs(append(slices.Clone(keep), s))
 	l.from, l.dirDirty, l.born = 0, true, l.o.Clock.Mono()
-	l.tail = peak{base: base, time: -1, last: -1}
+	l.tail = peak{time: -1, last: -1}
 	if l.rep != nil {
 		l.advance(0) // a high watermark at the end moves over to the new segment
 	}

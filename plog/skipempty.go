@@ -16,11 +16,11 @@ func (l *Log) mayBeEmpty(offset int64) bool {
 }
 
 // collectRecords is collect for ReadIn.SkipEmpty. It remembers the run of empty batches nearest to the end of the log,
-// where idle consumers wait, so that their polls do not walk it again. Only TruncateTo can put records into such a run.
-func (l *Log) collectRecords(in *ReadIn, limit spot, out *Fetch) (upto int64, err error) {
-	known := &l.emptyRun
+// where idle consumers wait, so that their polls do not walk it again.
+func (l *Log) collectRecords(v *view, in *ReadIn, limit spot, out *Fetch) (upto int64, err error) {
+	known := &v.emptyRun
 	if in.SkipSeals {
-		known = &l.sealedRun
+		known = &v.sealedRun
 	}
 	run, from := known.Load(), in.From
 	if run != nil && run.from <= from && from < run.to {
@@ -28,7 +28,7 @@ func (l *Log) collectRecords(in *ReadIn, limit spot, out *Fetch) (upto int64, er
 	}
 
 	if from < limit.offset {
-		if upto, err = l.collect(in, from, limit, out); err != nil {
+		if upto, err = l.collect(v, in, from, limit, out); err != nil {
 			return 0, err
 		}
 	}

@@ -29,7 +29,7 @@ type Round struct {
 }
 
 // peak is the largest timestamp of a segment, and the last offset of the first batch that holds it.
-type peak struct{ base, time, last int64 }
+type peak struct{ time, last int64 }
 
 // Empty reports that there is nothing to flush: the caller may go from BeginSync straight to EndSync.
 func (r *Round) Empty() bool { return r.from >= r.size && len(r.sealed) == 0 && !r.dir }

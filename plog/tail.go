@@ -35,11 +35,20 @@ func (l *Log) ReadTail(epoch int32, from int64, bytesMax int, out *Fetch) (next 
 }
 
 func (l *Log) readTail(epoch int32, in *ReadIn, out *Fetch) error {
+	return l.retryReplaced(func() error { return l.readTailOnce(epoch, in, out) })
+}
+
+// written returns the view, and the end of the log in it; under mu.
+func (l *Log) written() (*view, spot) {
+	return l.view.Load(), spot{offset: l.end.Load(), base: l.active.ID().Base, pos: l.active.Size()}
+}
+
+func (l *Log) readTailOnce(epoch int32, in *ReadIn, out *Fetch) error {
 	out.Release()
 	if err := l.lockLeader(epoch); err != nil {
 		return err
 	}
-	end := spot{offset: l.end.Load(), base: l.active.ID().Base, pos: l.active.Size()}
+	v, end := l.written()
 	out.Start = l.lim.start.Load()
 	out.Stable, out.High = l.lim.stable.Load(), l.lim.high.Load()
 	l.mu.Unlock()
@@ -50,7 +59,7 @@ func (l *Log) readTail(epoch int32, in *ReadIn, out *Fetch) error {
 	if in.From == end.offset {
 		return nil
 	}
-	_, err := l.collect(in, in.From, end, out)
+	_, err := l.collect(v, in, in.From, end, out)
 	return err
 }
 

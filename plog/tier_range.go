@@ -95,9 +95,17 @@ type Range struct {
 
 // Pin returns the range from an offset to the end of its segment. The error is ErrRange unless the offset is local,
 // and the segment is sealed and ends at or below Survey.Ready.
-func (t Tier) Pin(from int64) (*Range, error) {
-	l, ready := t.l, t.ready()
-	defer l.rep.enterRead().leaveRead()
+func (t Tier) Pin(from int64) (r *Range, err error) {
+	defer t.l.rep.enterRead().leaveRead()
+	err = t.l.retryReplaced(func() error {
+		r, err = t.pinOnce(from)
+		return err
+	})
+	return r, err
+}
+
+func (t Tier) pinOnce(from int64) (*Range, error) {
+	l, ready := t.l, t.ready() // before the view, which then has every marker that decides what is ready
 	v, i, s := l.pin(from)
 	if s == nil {
 		return nil, l.Err()
@@ -106,9 +114,9 @@ func (t Tier) Pin(from int64) (*Range, error) {
 	r := &Range{From: from, Next: v.next(i, math.MaxInt64), l: l, s: s}
 	err := ErrRange
 	if r.Next <= ready {
-		err = r.describe()
+		err = r.describe(v)
 	}
-	if from < l.lim.start.Load() { // last, since epochs and aborted transactions go with the start
+	if from < l.lim.start.Load() { // last, since the epochs go with the start
 		err = ErrRange
 	}
 	if err != nil {
@@ -118,7 +126,7 @@ func (t Tier) Pin(from int64) (*Range, error) {
 	return r, nil
 }
 
-func (r *Range) describe() (err error) {
+func (r *Range) describe(v *view) (err error) {
 	l := r.l
 	if _, damaged := r.s.Unverified(); damaged == 0 {
 		l.doubt(r.s) // the copy will be all that is left
@@ -133,7 +141,7 @@ func (r *Range) describe() (err error) {
 	}
 
 	var found Fetch
-	err = l.aborted(r.From, r.Next, &found)
+	err = v.aborted(r.From, r.Next, &found)
 	r.Size, r.Aborted = r.s.Size()-r.pos, found.Aborted
 	return errors.Join(err, l.Err())
 }

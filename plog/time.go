@@ -9,45 +9,61 @@ import (
 // that timestamp; -1 and -1 if there is none. The caller compares the offset with the limit of its isolation level.
 // Batches that may hold it are read and, where compressed, decompressed.
 func (l *Log) OffsetForTime(ms int64) (offset, time int64, err error) {
+	return l.lookUp(func() (int64, int64, error) { return l.offsetForTime(ms) })
+}
+
+// lookUp runs a search by time, which takes one view, as a read.
+func (l *Log) lookUp(search func() (offset, time int64, err error)) (offset, time int64, err error) {
 	defer l.rep.enterRead().leaveRead()
-	for at := int64(0); ; {
-		high, _, start := l.lim.get()
-		at = max(at, start)
-		if at >= high.offset {
-			return -1, -1, l.Err()
-		}
-		v, i, s := l.pin(at)
-		if s == nil {
-			return -1, -1, l.Err()
+	err = l.retryReplaced(func() error {
+		offset, time, err = search()
+		return err
+	})
+	if err != nil {
+		return -1, -1, l.readFailed(err)
+	}
+	return offset, time, nil
+}
+
+func (l *Log) offsetForTime(ms int64) (offset, time int64, err error) {
+	v, high, _, start := l.visible()
+	for at := start; at < high.offset; {
+		i := max(v.floor(at), 0)
+		s, err := v.pin(i)
+		if err != nil {
+			return -1, -1, err
 		}
 		offset, time, err = l.findTime(s, ms, at)
-		next := v.next(i, high.offset)
 		s.Unpin()
+
 		switch {
-		case err != nil:
-			return -1, -1, l.readFailed(err)
-		case offset >= high.offset:
-			return -1, -1, nil
+		case err != nil, offset >= high.offset:
+			return -1, -1, err
 		case offset >= 0:
 			return offset, time, nil
 		}
-		at = next
+		at = v.next(i, high.offset)
 	}
+	return -1, -1, l.Err()
 }
 
 // OffsetOfMaxTime returns the first visible record, at or above the log start, with the largest timestamp, and that
 // timestamp; -1 and -1 if no record has one.
 func (l *Log) OffsetOfMaxTime() (offset, time int64, err error) {
-	defer l.rep.enterRead().leaveRead()
-	high, top, start := l.visiblePeak()
+	return l.lookUp(l.offsetOfMaxTime)
+}
+
+func (l *Log) offsetOfMaxTime() (offset, time int64, err error) {
+	v, high, top, start := l.visiblePeak()
 	best, from := int64(-1), start
 	for at := start; at < high; {
-		v, i, s := l.pin(at)
-		if s == nil {
-			return -1, -1, l.Err()
+		i := max(v.floor(at), 0)
+		s, err := v.pin(i)
+		if err != nil {
+			return -1, -1, err
 		}
 		ms := top.time
-		if s.ID().Base != top.base {
+		if v.next(i, high+1) <= high { // all of it is visible, and compaction may have changed it since top was noted
 			ms, _ = s.MaxTime()
 		}
 		if ms == unknownTime || s.ID().Base < start && ms > best {
@@ -59,29 +75,27 @@ func (l *Log) OffsetOfMaxTime() (offset, time int64, err error) {
 		at = v.next(i, high)
 		s.Unpin()
 		if err != nil {
-			return -1, -1, l.readFailed(err)
+			return -1, -1, err
 		}
 	}
 	if best < 0 {
 		return -1, -1, l.Err()
 	}
-	_, _, s := l.pin(from)
-	if s == nil {
-		return -1, -1, l.Err()
+
+	s, err := v.pin(max(v.floor(from), 0))
+	if err != nil {
+		return -1, -1, err
 	}
 	defer s.Unpin()
-	offset, time, err = l.findTime(s, best, from)
-	if err != nil {
-		return -1, -1, l.readFailed(err)
-	}
-	return offset, time, nil
+	return l.findTime(s, best, from)
 }
 
-// visiblePeak is the high watermark, the largest timestamp of its segment below it, and the log start, of one moment.
-func (l *Log) visiblePeak() (high int64, top peak, start int64) {
+// visiblePeak is the view, the high watermark, the largest timestamp of its segment below it, and the log start, of one
+// moment.
+func (l *Log) visiblePeak() (v *view, high int64, top peak, start int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.lim.high.Load(), l.top, l.lim.start.Load()
+	return l.view.Load(), l.lim.high.Load(), l.top, l.lim.start.Load()
 }
 
 // maxTimeFrom is the largest timestamp of the records in [start, high) of a pinned segment that begins below start, -1

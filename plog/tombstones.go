@@ -71,7 +71,7 @@ func FindTombstones(l *Log, in CleanIn) error {
 	l.cleaner.Lock()
 	defer l.cleaner.Unlock()
 	c := cleaning{l: l, in: in, horizon: noHorizon}
-	c.segs, c.cfg = l.cleanable(in.Now)
+	c.view, c.segs, c.cfg = l.cleanable(in.Now)
 	if !l.coverClean(c.segs) || !c.pin() {
 		return nil
 	}

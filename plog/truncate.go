@@ -88,7 +88,6 @@ func (l *Log) truncate(offset int64) (gone []*segment.Segment, err error) {
 	}
 	l.durable = min(l.durable, offset)
 	l.from = 0
-	l.tail.base = s.ID().Base
 	l.tail.time, l.tail.last = s.MaxTime()
 	high, _, start := l.lim.get()
 	if high.offset >= offset {
@@ -97,8 +96,6 @@ func (l *Log) truncate(offset int64) (gone []*segment.Segment, err error) {
 	}
 	l.lim.set(high, l.stableBelow(high, start), start)
 	l.end.Store(offset)
-	l.emptyRun.Store(nil)
-	l.sealedRun.Store(nil)
 	l.intact.Store(nil)
 	return gone, nil
 }
