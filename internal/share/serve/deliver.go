@@ -76,9 +76,12 @@ func (x *exchange) deliver(ctx context.Context) (next step) {
 	return next
 }
 
-// failed gives a part the error of a read, if any. A log start that has moved is none: the next call reports it.
+// isFailure reports whether a read went wrong. A log start that has moved is no failure: the next call reports it.
+func isFailure(err error) bool { return err != nil && !errors.Is(err, plog.ErrRange) }
+
+// failed gives a part the error of a read, if any.
 func (x *exchange) failed(p *part, err error) step {
-	if err == nil || errors.Is(err, plog.ErrRange) {
+	if !isFailure(err) {
 		return again
 	}
 	p.fail(x.c.CodeOf(err))
@@ -88,7 +91,11 @@ func (x *exchange) failed(p *part, err error) step {
 // rest leaves a partition alone for a while after a read that has failed slowly, as when the bucket does not respond.
 // Otherwise that would hold up the other partitions, and the acknowledgements, of every fetch.
 func (x *exchange) rest(ctx context.Context, p *part, began time.Duration, err error) {
-	if now := x.c.Clock.Mono(); err != nil && !errors.Is(context.Cause(ctx), context.Canceled) && now-began >= slowRead {
+	if !isFailure(err) || errors.Is(context.Cause(ctx), context.Canceled) {
+		return
+	}
+
+	if now := x.c.Clock.Mono(); now-began >= slowRead {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		p.cursor.rests = now + restFor

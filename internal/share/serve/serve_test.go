@@ -29,13 +29,13 @@ type world struct {
 	leader     *Leader
 	downloaded time.Time // until then, reads wait for the bucket
 
-	mu       sync.Mutex
-	batches  []batch.View
-	high     int64
-	damaged  int64 // a read from this offset fails
-	deposed  bool
-	onRead   func()
-	watchers []*plog.Waiter
+	mu          sync.Mutex
+	batches     []batch.View
+	start, high int64
+	damaged     int64 // a read from this offset fails
+	deposed     bool
+	onRead      func()
+	watchers    []*plog.Waiter
 
 	grants   []share.Span // one for each call that fetches
 	starved  bool         // it wants an outline from next on
@@ -75,7 +75,7 @@ func (w *world) Leads() bool {
 
 func (w *world) Offsets() plog.Offsets {
 	defer w.locked()()
-	return plog.Offsets{Stable: w.high, High: w.high}
+	return plog.Offsets{Start: w.start, Stable: w.high, High: w.high}
 }
 
 func (w *world) Read(ctx context.Context, in plog.ReadIn, out *plog.Fetch) error {
@@ -86,6 +86,9 @@ func (w *world) Read(ctx context.Context, in plog.ReadIn, out *plog.Fetch) error
 	defer w.locked()()
 	if w.onRead(); in.From == w.damaged {
 		return errors.New("damaged")
+	}
+	if in.From < w.start {
+		return plog.ErrRange
 	}
 	out.High = w.high
 	if i := slices.IndexFunc(w.batches, func(v batch.View) bool { return v.LastOffset() >= in.From }); i >= 0 {
@@ -227,6 +230,21 @@ func TestAPartitionRestsAfterASlowFailure(t *testing.T) {
 		w.damaged = -1
 		w.grant(0, 1)
 		w.expect(w.serve(fetch("a", 0)), "0 0 [{0 1 1}]")
+	})
+}
+
+func TestATrimDuringASlowReadIsNoFailure(t *testing.T) {
+	scripted(t, func(w *world) {
+		w.put(0, 2)
+		w.grant(0, 1)
+		w.onRead = func() {
+			time.Sleep(slowRead)
+			w.start = 2
+		}
+		w.expect(w.serve(fetch("a", 0)), "0 0 []")
+
+		w.grant(2, 3)
+		w.expect(w.serve(fetch("a", 0)), "0 0 [{2 3 1}]")
 	})
 }
 
