@@ -170,6 +170,7 @@ func (k *Keyed) Same(got []*Entry) error {
 	newest := k.newest(k.reach)
 	for _, e := range k.Entries {
 		if e.Last < k.Start {
+			e.deleted()
 			continue
 		}
 		var g *Entry
@@ -192,6 +193,14 @@ func (k *Keyed) Same(got []*Entry) error {
 		return fmt.Errorf("%w: a batch at %d, the log ended at %d", ErrCompacted, got[0].Base, k.End())
 	}
 	return nil
+}
+
+// deleted notes that the entry lies below the log start.
+func (e *Entry) deleted() {
+	e.there = false
+	for i := range e.Records {
+		e.Records[i].there = false
+	}
 }
 
 // heads compares what compaction never changes.

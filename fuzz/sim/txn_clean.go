@@ -17,6 +17,9 @@ func (w *txnWorld) topicSet() map[string]string {
 	if w.setup.Compact {
 		set["cleanup.policy"], set["delete.retention.ms"] = "compact", fmt.Sprint(keyHorizon)
 	}
+	if w.setup.deletes {
+		w.setRetention(set)
+	}
 	return set
 }
 
@@ -62,7 +65,7 @@ func (w *txnWorld) clean(r *rand.Rand) {
 
 	if w.cleaner == nil {
 		w.node.clk.Advance(time.Second)
-		w.node.through(w.node.store.Tick) // compaction stays below the recovery point
+		w.keepHouse() // compaction stays below the recovery point
 		if p, l := w.dirty(r); l != nil {
 			w.beginCleaning(p, l, pick(r, 1, 3, 100, 100))
 		}

@@ -108,6 +108,7 @@ func (w *txnWorld) lookKeyed(p *txnPart, l *plog.Log, o plog.Offsets) {
 		})
 		k.stale = true
 	}
+	w.lookAtStart(p, o.Start)
 	if k.stale || l != k.log {
 		w.compare(p, l)
 		k.log, k.stale = l, false

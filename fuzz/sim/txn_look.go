@@ -59,7 +59,7 @@ func (w *txnWorld) lookAt(p *txnPart, l *plog.Log) {
 	}
 	v := w.walk(p, l, o.Stable)
 	for pid, at := range v.first {
-		if o.Stable > at {
+		if o.Stable > max(at, min(o.Start, p.trimmed)) { // only a trim may pass an open transaction
 			w.fail("%s: stable offset %d, the transaction of producer %d is open at %d (I11)", p.key(), o.Stable, pid, at)
 		}
 	}
@@ -71,7 +71,7 @@ func (w *txnWorld) lookAt(p *txnPart, l *plog.Log) {
 	if w.node.atGate() == 0 && o.High == o.End {
 		want := o.High
 		for _, at := range v.first {
-			want = min(want, at)
+			want = min(want, max(at, o.Start))
 		}
 		if o.Stable != want {
 			w.fail("%s: stable offset %d at rest, must be %d", p.key(), o.Stable, want)

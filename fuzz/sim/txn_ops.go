@@ -62,7 +62,7 @@ func TxnScript(seed uint64) (TxnSetup, []TxnOp) {
 		Partitions: 1 + r.IntN(3), IDs: 1 + r.IntN(3), Groups: 1 + r.IntN(2), Steps: pick(r, 80, 160, 300),
 		SegmentBytes: pick[int64](r, 400, 1500, 1<<20), Timeout: pick(r, 5*time.Second, 20*time.Second, 10*time.Minute),
 		Deaths: pick(r, 0, 1, 3), Rewrite: pick[int64](r, 10, 30, 1000), Compact: seed%4 == 0,
-		Messages: seed%4 == 1,
+		Messages: seed%4 == 1, deletes: seed%8 == 2 || seed%8 == 4,
 	}
 	weights := [txnKinds]int{
 		TxnAct: 60, TxnTakeOver: 3, TxnZombie: 4, TxnDelay: 2, TxnHalf: 2, TxnArrive: 5, TxnPlain: 4, TxnPlainBad: 1,
@@ -317,7 +317,7 @@ func (w *txnWorld) tick(r *rand.Rand) {
 	d := pick(r, 100*time.Millisecond, time.Second, 3*time.Second, w.setup.Timeout/2, w.setup.Timeout+time.Second)
 	for range 3 {
 		w.node.clk.Advance(d / 3)
-		w.node.through(w.node.store.Tick)
+		w.keepHouse()
 		if w.node.dead() {
 			return
 		}

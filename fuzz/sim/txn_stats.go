@@ -9,6 +9,8 @@ type TxnStats struct {
 	IDsDropped, IDsPending, IDCommits, IDFilesLost, IDRemovals int
 	IDsFull, IDWritesFailed                                    int
 
+	trims, trimsOfOpen, retentions int
+
 	runs [len(ledger.Events)]int // no map, since programs may compare this type
 
 	Recipe RecipeStats
@@ -26,6 +28,8 @@ func (s *TxnStats) all() map[string]*int {
 		"commits with ids": &s.IDCommits, "lost id files": &s.IDFilesLost, "removals beside ids": &s.IDRemovals,
 		"power cuts in a swap": &s.SwapCuts, "full tables of ids": &s.IDsFull,
 		"failed changes of id files": &s.IDWritesFailed,
+
+		"trims": &s.trims, "trims into a transaction": &s.trimsOfOpen, "deletions by retention": &s.retentions,
 	}
 }
 

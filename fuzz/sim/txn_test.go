@@ -17,6 +17,7 @@ var (
 // ofCompactedTopics are the events that only seeds without message ids can meet.
 var ofCompactedTopics = []string{
 	"records compacted", "deaths of a compaction", "old batches sent again", "power cuts in a swap",
+	"trims", "trims into a transaction", "deletions by retention",
 }
 
 // nthWithMessages returns the nth seed that TxnScript gives message ids, counted from 1.

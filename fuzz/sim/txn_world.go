@@ -30,13 +30,15 @@ type TxnSetup struct {
 	Compact      bool          // the topics are compacted, and every record has a key
 	Recipe       bool          // the clients are programs with a database, which prepare their transactions
 	Messages     bool          // a topic with message ids is written too
+
+	deletes bool // the topics have a retention, and are trimmed
 }
 
 // String is the setup as a report shows it.
 func (s TxnSetup) String() string {
 	return fmt.Sprintf("%d partitions, %d transactional ids, %d groups, segments of %d bytes, timeout %v, deaths %d, "+
-		"rewriting every %d, compacted %v", s.Partitions, s.IDs, s.Groups, s.SegmentBytes, s.Timeout, s.Deaths, s.Rewrite,
-		s.Compact)
+		"rewriting every %d, compacted %v, deleting %v", s.Partitions, s.IDs, s.Groups, s.SegmentBytes, s.Timeout,
+		s.Deaths, s.Rewrite, s.Compact, s.deletes)
 }
 
 // The topics of the transaction simulator: one stays, one is deleted and made anew.
@@ -89,7 +91,8 @@ type txnPart struct {
 	stable      int64 // as last seen
 	high        int64
 	asked       map[int64]bool // producer ids that asked to register it
-	keyed       *keyedLog      // of a compacted topic
+	keyed       *keyedLog      // of a topic from which anything is removed
+	trimmed     int64          // the highest log start that a trim has asked for
 }
 
 func (p *txnPart) key() string { return fmt.Sprintf("%s.%d-%d", p.topic.name, p.incarnation, p.n) }
@@ -149,6 +152,7 @@ func RunTxns(seed uint64, s TxnSetup, ops []TxnOp) (stats TxnStats, v *Violation
 		w.tell("%s", ops[i])
 		w.messages.before(&ops[i])
 		w.do(&ops[i])
+		w.trim(&ops[i])
 		w.settle()
 		w.stats.Steps++
 	}
@@ -173,6 +177,7 @@ func newTxnWorld(seed uint64, s TxnSetup) *txnWorld {
 	}
 	if s.Recipe {
 		w.recipe = newRecipe(w.ids[0])
+		w.setup.deletes = false // its database is compared with whole logs
 	}
 	if s.Messages {
 		w.messages = newMessages(w)
@@ -311,7 +316,7 @@ func (w *txnWorld) taken(t *txnTopic, id store.TopicID) {
 	}
 	for i := range n {
 		p := &txnPart{topic: t, incarnation: t.incarnation, n: int32(i), asked: map[int64]bool{}}
-		if w.setup.Compact {
+		if w.setup.Compact || w.setup.deletes {
 			p.keyed = newKeyedLog()
 		}
 		w.parts = append(w.parts, p)
