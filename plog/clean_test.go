@@ -3,6 +3,7 @@ package plog
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -123,8 +124,9 @@ func (m *compacted) txnAppend(t *rapid.T) {
 	m.produce(t, rapid.Int64Range(50, 52).Draw(t, "pid"), batch.AttrTransactional)
 }
 
-func (m *compacted) marker(t *rapid.T) {
-	pid := rapid.Int64Range(50, 52).Draw(t, "pid")
+func (m *compacted) marker(t *rapid.T) { m.decide(t, rapid.Int64Range(50, 52).Draw(t, "pid")) }
+
+func (m *compacted) decide(t *rapid.T, pid int64) {
 	commit := rapid.Bool().Draw(t, "commit")
 	mk := batch.Marker{PID: pid, CoordEpoch: 1, Commit: commit, Time: m.rig.clk.Wall()}
 	out, err := m.rig.log.AppendMarker(mk, false)
@@ -439,9 +441,9 @@ func (m *compacted) check(t *rapid.T) {
 // TestCompaction: compaction at any time, beside everything that can happen to a log, with an end at any change of a
 // file. Values, offsets, times, transactions and the answers to retries stay what they were (I4, I6, I11, I14).
 func TestCompaction(t *testing.T) {
-	cleaned := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		m := newCompacted(rt, newRig(t, compactedOptions))
+		m.fill(rt, 2)
 		rt.Repeat(map[string]func(*rapid.T){
 			"": m.check, "append": m.append, "append2": m.append, "append3": m.append, "txn": m.txnAppend,
 			"txn2": m.txnAppend, "marker": m.marker, "sync": m.sync, "tick": m.tick, "tick2": m.tick,
@@ -449,12 +451,34 @@ func TestCompaction(t *testing.T) {
 			"restart": m.restart, "kill": m.kill, "crash": m.crash, "die": m.die, "forget": m.forget,
 			"scrub": m.rig.scrub,
 		})
-		if m.rig.log.firstDirty.Load() > 1 {
-			cleaned++
-		}
+		m.mustClean(rt)
 		m.rig.close()
 	})
-	if cleaned == 0 {
-		t.Error("nothing was ever cleaned")
+}
+
+// fill writes until the log has rolled so many times, and lets the recovery point follow.
+func (m *compacted) fill(t *rapid.T, rolls int) {
+	for want := len(m.rig.log.segs) + rolls; len(m.rig.log.segs) < want; {
+		steps := []func(*rapid.T){m.append, m.txnAppend, m.marker}
+		steps[rapid.IntRange(0, len(steps)-1).Draw(t, "step")](t)
 	}
+	for _, pid := range slices.Sorted(maps.Keys(m.open)) {
+		m.decide(t, pid)
+	}
+
+	for range 3 {
+		m.tick(t)
+	}
+}
+
+// mustClean ends a case with a compaction that has work to do. Random steps alone bring that about only now and then.
+func (m *compacted) mustClean(t *rapid.T) {
+	m.fill(t, 2)
+	before := m.rig.log.firstDirty.Load()
+
+	m.clean(t)
+	if m.rig.log.firstDirty.Load() == before {
+		t.Fatalf("nothing was cleaned above offset %d", before)
+	}
+	m.check(t)
 }

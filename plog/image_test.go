@@ -116,40 +116,37 @@ func TestImage(t *testing.T) {
 
 // TestImageCompacted: the same for a compacted log. While the image is held nothing is compacted, and afterwards it is.
 func TestImageCompacted(t *testing.T) {
-	holes := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		m := newCompacted(rt, newRig(t, compactedOptions))
 		rt.Repeat(map[string]func(*rapid.T){
 			"": m.check, "append": m.append, "append2": m.append, "append3": m.append, "txn": m.txnAppend,
 			"marker": m.marker, "sync": m.sync, "tick": m.tick, "tick2": m.tick, "clean": m.clean, "clean2": m.clean,
-			"copy": func(t *rapid.T) {
-				m.sync(t)
-				all, err := Images([]*Log{m.rig.log})
-				if err != nil {
-					t.Fatal(err)
-				}
-				was := *m
-				if d := m.rig.log.Dirt(m.rig.clk.Wall()); d != (Dirt{}) {
-					t.Fatalf("%+v is offered to compaction", d)
-				}
-				if out, err := m.rig.log.Clean(CleanIn{Now: m.rig.clk.Wall(), Keys: 100}); err != nil || out.Read > 0 {
-					t.Fatalf("compacted under the image: %+v, %v", out, err)
-				}
-				was.rig = copyImage(t, m.rig, all[0])
-				all[0].Release()
-				if all[0].FirstDirty > 1 {
-					holes++
-				}
-				was.rig.sync()
-				was.check(t)
-				was.rig.close()
-			},
+			"copy": m.copy,
 		})
+		m.mustClean(rt)
+		m.copy(rt)
 		m.rig.close()
 	})
-	if holes == 0 {
-		t.Error("no compacted log was ever copied")
+}
+
+func (m *compacted) copy(t *rapid.T) {
+	m.sync(t)
+	all, err := Images([]*Log{m.rig.log})
+	if err != nil {
+		t.Fatal(err)
 	}
+	was := *m
+	if d := m.rig.log.Dirt(m.rig.clk.Wall()); d != (Dirt{}) {
+		t.Fatalf("%+v is offered to compaction", d)
+	}
+	if out, err := m.rig.log.Clean(CleanIn{Now: m.rig.clk.Wall(), Keys: 100}); err != nil || out.Read > 0 {
+		t.Fatalf("compacted under the image: %+v, %v", out, err)
+	}
+	was.rig = copyImage(t, m.rig, all[0])
+	all[0].Release()
+	was.rig.sync()
+	was.check(t)
+	was.rig.close()
 }
 
 // TestImageDamage: a damaged batch is not copied as if it were whole, and a log that went down fails the copy.
