@@ -35,7 +35,7 @@ func startHealing(t *testing.T, racks string, settings ...string) *fullTrial {
 	f := &fullTrial{trial: &trial{T: t, Cluster: c, ctx: ctx}}
 	ok(t, c.CreateTopic(ctx, bulk, partitions, nil))
 	f.writeBulk(partitions * 5 << 20)
-	f.load, err = workload.Start(ctx, c, workload.Config{})
+	f.load, err = workload.Start(ctx, c, workload.Config{Removers: true})
 	ok(t, err)
 	t.Cleanup(f.load.Close)
 	f.resumes()

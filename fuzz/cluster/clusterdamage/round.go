@@ -61,7 +61,7 @@ func (r *round) found(ctx context.Context) (err error) {
 	if r.Cluster, err = localcluster.Start(ctx, r.Dir, program); err != nil {
 		return err
 	}
-	load := workload.Config{Large: r.large, Pace: pace, Tiered: *tiered}
+	load := workload.Config{Large: r.large, Pace: pace, Tiered: *tiered, Removers: true}
 	if r.Load, err = workload.Start(ctx, r.Cluster, load); err != nil {
 		return err
 	}

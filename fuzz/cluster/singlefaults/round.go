@@ -59,7 +59,7 @@ func (r *round) found(ctx context.Context) (err error) {
 	if r.Cluster, err = localcluster.Start(ctx, r.Dir, program); err != nil {
 		return err
 	}
-	load := workload.Config{Pace: pace, Patient: r.layout != oneDisk}
+	load := workload.Config{Pace: pace, Patient: r.layout != oneDisk, Removers: true}
 	if r.Load, err = workload.Start(ctx, r.Cluster, load); err != nil {
 		return err
 	}

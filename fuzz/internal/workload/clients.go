@@ -51,6 +51,11 @@ func (w *Workload) startClients(ctx context.Context) error {
 	w.loop("the committer of offsets", w.bookmark)
 	w.loop("the transactional producer", (&payer{Workload: w, markedID: listed[marked.topic].ID}).transfer)
 	w.loop("the group's member", (&member{Workload: w, client: consumer, last: map[partition]*kgo.Record{}}).poll)
+	if w.churn != nil {
+		if err := w.churn.start(1); err != nil {
+			return err
+		}
+	}
 	if !w.config.Full {
 		return nil
 	}

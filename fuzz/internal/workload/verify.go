@@ -87,40 +87,57 @@ func readLog(ctx context.Context, leader *kgo.Broker, p partition, id [16]byte) 
 	if err != nil {
 		return nil, err
 	}
-	from := kmsg.NewFetchRequestTopicPartition()
-	from.Partition, from.FetchOffset, from.PartitionMaxBytes = p.index, start, 8<<20
-	for {
-		req := kmsg.NewPtrFetchRequest()
-		req.IsolationLevel = 1
-		req.Topics = []kmsg.FetchRequestTopic{
-			{Topic: p.topic, TopicID: id, Partitions: []kmsg.FetchRequestTopicPartition{from}},
-		}
-		resp, err := req.RequestWith(ctx, leader)
+
+	for from := start; ; {
+		fetched, err := fetchCommitted(ctx, leader, p, id, from)
 		if err != nil {
 			return nil, err
 		}
-		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-			return nil, err
-		}
 		got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
-			Offset: from.FetchOffset, IsolationLevel: kgo.ReadCommitted(), Topic: p.topic, Partition: p.index,
-		}, &resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+			Offset: from, IsolationLevel: kgo.ReadCommitted(), Topic: p.topic, Partition: p.index,
+		}, fetched, kgo.DefaultDecompressor(), nil)
 		log = append(log, got.Records...)
 		switch {
 		case got.Err != nil || next >= got.HighWatermark:
 			return log, got.Err
-		case next == from.FetchOffset:
+		case next == from:
 			return nil, fmt.Errorf("nothing comes at offset %d; the stable offset is %d, and the high watermark %d",
 				next, got.LastStableOffset, got.HighWatermark)
 		}
-		from.FetchOffset = next
+		from = next
 	}
+}
+
+// fetchCommitted sends one Fetch with read_committed.
+func fetchCommitted(
+	ctx context.Context, leader *kgo.Broker, p partition, id [16]byte, offset int64,
+) (*kmsg.FetchResponseTopicPartition, error) {
+	from := kmsg.NewFetchRequestTopicPartition()
+	from.Partition, from.FetchOffset, from.PartitionMaxBytes = p.index, offset, 8<<20
+
+	req := kmsg.NewPtrFetchRequest()
+	req.IsolationLevel = 1
+	req.Topics = []kmsg.FetchRequestTopic{
+		{Topic: p.topic, TopicID: id, Partitions: []kmsg.FetchRequestTopicPartition{from}},
+	}
+
+	resp, err := req.RequestWith(ctx, leader)
+	if err != nil {
+		return nil, err
+	}
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return nil, err
+	}
+
+	got := &resp.Topics[0].Partitions[0]
+	return got, kerr.ErrorForCode(got.ErrorCode)
 }
 
 // The timestamps of ListOffsets that stand for the ends of a log.
 const (
-	latest   = -1
-	earliest = -2
+	latest        = -1
+	earliest      = -2
+	earliestLocal = -4
 )
 
 func listOffset(ctx context.Context, leader *kgo.Broker, p partition, at int64) (int64, error) {

@@ -39,9 +39,9 @@ const (
 	backoff          = 100 * time.Millisecond
 )
 
-// Settings of the nodes under which a workload starts quickly.
+// Settings of the nodes under which a workload starts quickly, and is soon compacted.
 var Settings = []string{
-	"group.initial.rebalance.delay.ms=0",
+	"group.initial.rebalance.delay.ms=0", "log.cleaner.backoff.ms=500",
 	"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2",
 }
 
@@ -55,6 +55,9 @@ type Config struct {
 
 	Tiered bool // records leave the disks after two seconds; the nodes need tiering
 	Full   bool // with a compacted topic and a queue
+
+	// Removers adds a topic of transactions that is read at its log start, beside retention, trims and compaction.
+	Removers bool
 
 	// Tune may change the settings with which a topic is created.
 	Tune func(topic string, settings map[string]string)
@@ -70,6 +73,7 @@ type Workload struct {
 	history *history
 	member  *kgo.Client
 	worker  *worker // nil without Config.Full
+	churn   *Churn  // nil without Config.Removers
 
 	alive, stepping context.Context // of the clients; of their loops, which finish the step that they are in
 	abort, stop     context.CancelFunc
@@ -103,6 +107,9 @@ func Start(ctx context.Context, c *localcluster.Cluster, config Config) (*Worklo
 	if err == nil && config.Full {
 		err = errors.Join(w.create(ctx, Invoices, 1, nil), w.create(ctx, Balances, 1,
 			map[string]string{"cleanup.policy": "compact", "segment.ms": "1000", "min.cleanable.dirty.ratio": "0.01"}))
+	}
+	if err == nil && config.Removers {
+		w.churn, err = newChurn(ctx, w, allAtOnce)
 	}
 	if err == nil {
 		err = w.Resume(ctx)
