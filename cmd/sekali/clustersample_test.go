@@ -41,6 +41,12 @@ func startSampleCluster(t *testing.T, home string) *sampleCluster {
 func (p samplePorts) start(t *testing.T, home string, nodes int, program string, settings ...string) *sampleCluster {
 	clients, peers := p.reserve(t, nodes)
 
+	byName := map[string]string{} // the caller's settings override the common ones
+	for _, s := range slices.Concat(sampleSettings, settings) {
+		name, _, _ := strings.Cut(s, "=")
+		byName[name] = s
+	}
+
 	c := &sampleCluster{t: t}
 	for id := 1; id <= nodes; id++ {
 		n := &clusterNode{t: t, dir: filepath.Join(home, fmt.Sprint("node", id)), addr: clients[id-1]}
@@ -49,7 +55,7 @@ func (p samplePorts) start(t *testing.T, home string, nodes int, program string,
 			n.words = append(n.words, "--cluster", strings.Join(peers, ","), "--node", fmt.Sprint(id))
 			n.env = []string{"SEKALI_CLUSTER_SECRET=the secret of the sample"}
 		}
-		for _, s := range slices.Concat(sampleSettings, settings) {
+		for _, s := range byName {
 			n.words = append(n.words, "--set", s)
 		}
 		n.start()

@@ -30,8 +30,9 @@ type sample030 struct {
 
 func tierURL(home string) string { return "sekali.tier.url=file://" + filepath.Join(home, "bucket") }
 
-func startSample030(t *testing.T, ports samplePorts, home string, nodes int, program string) *sample030 {
-	c := ports.start(t, home, nodes, program, slices.Concat(releaseSettings, []string{tierURL(home),
+func startSample030(t *testing.T, ports samplePorts, home string, nodes int, program string,
+	settings ...string) *sample030 {
+	c := ports.start(t, home, nodes, program, slices.Concat(releaseSettings, settings, []string{tierURL(home),
 		"remote.log.storage.system.enable=true", "remote.log.manager.task.interval.ms=20",
 		"sekali.tier.backup.interval.ms=-1", "log.retention.check.interval.ms=100", "log.initial.task.delay.ms=0"})...)
 	return &sample030{c, home}

@@ -96,9 +96,10 @@ func (s sample050) fillProtected() {
 	s.tools().feeds("debit\ncredit\n", exitOK, "produce ledger")
 }
 
-func (s sample050) hasProtected() {
+// hasProtected also wants these defaults to be copied into the topic's own settings.
+func (s sample050) hasProtected(copies ...string) {
 	x := s.tools()
-	wantParts(s.t, x.must("topic", "describe", "ledger"), "sekali.protected=true", "retention.ms=-1")
+	wantParts(s.t, x.must("topic", "describe", "ledger"), append(copies, "sekali.protected=true")...)
 
 	for _, words := range []string{
 		"topic delete ledger", "topic trim ledger --before end --execute", "topic alter ledger --set retention.ms=1d",
@@ -224,7 +225,7 @@ func openSample050(t *testing.T, sample string, nodes int) {
 	s.hasIDs()
 	s.hasOrdered()
 	s.hasCopies()
-	s.hasProtected()
+	s.hasProtected("retention.ms=-1")
 	s.wentOn()
 }
 
@@ -241,7 +242,7 @@ func TestSamplesOf050(t *testing.T) {
 			s := sample050{restoreSample040(t, sample)}
 			s.hasOrdered()
 			s.hasCopies()
-			s.hasProtected()
+			s.hasProtected("retention.ms=-1")
 		})
 	}
 }

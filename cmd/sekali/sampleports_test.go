@@ -19,6 +19,7 @@ type samplePorts int
 const (
 	portsUpTo040 samplePorts = 29_000
 	portsOf050   samplePorts = 29_200
+	portsOf060   samplePorts = 29_400
 )
 
 func (p samplePorts) address(offset int) string { return fmt.Sprint("127.0.0.1:", int(p)+offset) }
