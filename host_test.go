@@ -118,6 +118,20 @@ func TestOpenMakesNoSocket(t *testing.T) {
 	}
 }
 
+// goInWorkspace stands in for a go command with -mod=mod. That would compile the product again, because under
+// -trimpath a required module's version is part of every path. So the module only has to resolve its imports by itself,
+// and is built in a workspace with the checkout, which has no version there.
+func goInWorkspace(t *testing.T, dir, checkout string, args []string) string {
+	t.Helper()
+	goCommand(t, dir, "list", "-mod=mod", "-deps", "-test", ".")
+
+	t.Setenv("GOWORK", filepath.Join(t.TempDir(), "go.work"))
+	defer t.Setenv("GOWORK", "off")
+	goCommand(t, dir, "work", "init", dir, checkout)
+
+	return goCommand(t, dir, args...)
+}
+
 // The page's commands make a module outside the checkout, its code is built there, and the output is the page's.
 func TestThePage(t *testing.T) {
 	page, err := os.ReadFile("docs/go.md")
@@ -146,6 +160,7 @@ func TestThePage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Setenv("GOWORK", "off")
 	var got string
 	for line := range strings.Lines(strings.Join(blocks["sh"], "")) {
@@ -156,7 +171,11 @@ func TestThePage(t *testing.T) {
 		if args[0] == "test" {
 			args = slices.Insert(args, 1, "-vet=off") // it would analyze all dependencies again
 		}
-		got += goCommand(t, dir, args...)
+		if i := slices.Index(args, "-mod=mod"); i >= 0 {
+			got += goInWorkspace(t, dir, checkout, slices.Delete(args, i, i+1))
+		} else {
+			got += goCommand(t, dir, args...)
+		}
 	}
 	testTime := regexp.MustCompile(`(?m)^ok\s+(\S+)\s.*$`)
 	got = testTime.ReplaceAllString(got, "ok $1")
