@@ -5,7 +5,6 @@ LISTEN    ?= 127.0.0.1:9092
 HTTP      ?= 127.0.0.1:9292
 SEEDS     ?= 20000
 SEED      ?=
-PLANTS    ?= 99
 FUZZTIME  ?= 10s
 CUTS      ?= 500
 TIME      ?= 60m
@@ -24,13 +23,15 @@ export CGO_ENABLED := 0
 export GOFLAGS     := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS 2>/dev/null)) -trimpath
 
 # Tests with daemons spend much of their time waiting, so more packages and tests run at once than there are cores.
-PACKAGES_AT_ONCE ?= $(shell echo $$(( $$(getconf _NPROCESSORS_ONLN) + 2 )))
+CORES            := $(shell getconf _NPROCESSORS_ONLN)
+PACKAGES_AT_ONCE ?= $(shell echo $$(( $(CORES) + 2 )))
 
 # franz-go backs off under a mutex, and a simulated clock stands still while anyone waits for one. With this tag its
-# mutexes are channels.
+# mutexes are channels, which are slower, so the daemon and the benchmarks go without it.
 TEST_TAGS = synctests
 
 # The time limit only ends a test that hangs, so it leaves room for a slow and busy machine. `make lint` has go vet.
+# A target that repeats one of these flags overrides it.
 TEST    = $(GO) test -tags $(TEST_TAGS) -vet=off -timeout 60m -p $(PACKAGES_AT_ONCE)
 WAITING = -parallel $(PACKAGES_AT_ONCE)
 
@@ -83,14 +84,19 @@ sweeps: ## the fault simulations below fuzz/, and the tests that try every crash
 	@TEST_SWEEPS=skip $(TEST) $(WAITING) $$($(GO) list ./fuzz/... | grep -vx sekali/fuzz)
 	@sweeps=$$(./fuzz/sweeps.sh) && $(TEST) -run $$sweeps
 
-test-portable: ## the tests of vfs, store and broker on the portable file layer, the one that macOS uses
-	$(GO) vet -tags sekali_portable ./internal/vfs
-	$(GO) test -tags sekali_portable,$(TEST_TAGS) -vet=off ./internal/broker ./internal/vfs ./store
+# The broker's other tests, and all of the store's, keep their files in memory.
+BROKER_ON_DISK = ^Test(Franz(Idempotent|Group|ExactlyOnce|Transactions)|RelativeFilesDoNotFollowChdir)$$
+PORTABLE       = $(TEST) -tags sekali_portable,$(TEST_TAGS) -timeout 10m
 
-RACE = CGO_ENABLED=1 $(GO) test -race -tags sekali_check,$(TEST_TAGS) -vet=off
+test-portable: ## the storage and broker tests that use real files, on the portable file layer, the one that macOS uses
+	$(GO) vet -tags sekali_portable ./internal/vfs
+	$(PORTABLE) ./internal/vfs ./segment ./internal/wal ./internal/idrun
+	$(PORTABLE) -run '$(BROKER_ON_DISK)' ./internal/broker
+
+RACE = CGO_ENABLED=1 $(TEST) -race -tags sekali_check,$(TEST_TAGS)
 
 race: ## all ordinary tests under the race detector, costly invariant checks on
-	$(RACE) -timeout 25m ./...
+	$(RACE) -p $(CORES) -timeout 25m ./...
 
 race-part: race-broker race-logs ## the race detector on the packages that share the daemon's state, without the sweeps
 
@@ -100,14 +106,14 @@ race-broker:
 	TEST_SWEEPS=skip $(RACE) -p 3 -timeout 15m ./internal/broker ./engine ./group ./meta ./store \
 		$(addprefix ./internal/,base/actor access/audit access/oauth buf cluster/peer/... cli/consume cli/produce) \
 		$(addprefix ./internal/,metrics node blob/s3 tier tier/tierread share/serve broker/shareapi)
-	$(RACE) -run 'Append|Call|Scan|Lent' .
+	$(RACE) -timeout 10m -run 'Append|Call|Scan|Lent' .
 
 race-logs:
 	TEST_SWEEPS=skip $(RACE) -p 2 -timeout 15m ./internal/cluster/replica ./plog ./segment ./coord ./internal/cluster
 
 check: ## the rules of the house, the released Go API and the module file
-	$(GO) test ./internal/testkit/tidy
-	$(GO) test -C internal/testkit/released -count=1 .
+	$(TEST) ./internal/testkit/tidy
+	cd internal/testkit/released && $(TEST) -count=1 .
 	$(GO) mod tidy -diff
 
 lint: check ## the rules of the house, go vet, and golangci-lint on the files added after the release
@@ -122,66 +128,71 @@ fuzz: ## every fuzz target for ten minutes
 
 sim: ## SEEDS seeds of one node, a tenth with small sequences, half as many of a cluster, planted faults; or SEED=4711
 ifeq ($(SEED),)
-	sweeps=$$(./fuzz/sweeps.sh ./fuzz/sim) && $(GO) test -v -count=1 -timeout 120m -run '^TestCanary|'$$sweeps \
-		-skip TestCanaryMirrorTarget -args -seeds=$(SEEDS) -txnseeds=$(SEEDS) -recipeseeds=$(SEEDS) -ways=5 -plants=$(PLANTS)
-	$(GO) test -v -tags sekali_smallseq ./fuzz/sim -count=1 -timeout 120m -run '^TestSimulation$$' \
+	sweeps=$$(./fuzz/sweeps.sh ./fuzz/sim) && $(TEST) -v -count=1 -timeout 120m -run '^TestCanary|'$$sweeps \
+		-skip TestCanaryMirrorTarget -args -seeds=$(SEEDS) -txnseeds=$(SEEDS) -recipeseeds=$(SEEDS) -ways=5 -plants
+	$(TEST) -v -tags sekali_smallseq,$(TEST_TAGS) ./fuzz/sim -count=1 -timeout 120m -run '^TestSimulation$$' \
 		-args -seeds=$$(( ($(SEEDS) + 9) / 10 ))
-	$(GO) test -v ./fuzz/internal/trio -count=1 -timeout 120m -args -seeds=$$(( ($(SEEDS) + 1) / 2 )) \
+	$(TEST) -v ./fuzz/internal/trio -count=1 -timeout 120m -args -seeds=$$(( ($(SEEDS) + 1) / 2 )) \
 		-lasting=$$(( ($(SEEDS) + 1) / 2 )) -plants
 else
-	$(GO) test -v ./fuzz/sim -count=1 -run '^TestSimulation$$' -args -seed=$(SEED)
-	$(GO) test -v ./fuzz/internal/trio -count=1 -run '^TestCluster$$' -args -seed=$(SEED)
+	$(TEST) -v ./fuzz/sim -count=1 -run '^TestSimulation$$' -args -seed=$(SEED)
+	$(TEST) -v ./fuzz/internal/trio -count=1 -run '^TestCluster$$' -args -seed=$(SEED)
 endif
 
 model: ## the explicit-state models of replication and transactions: their deep searches, and SEEDS random walks
-	$(GO) test -v ./fuzz/internal/replication ./fuzz/internal/transactions -args -deep -walks=$(SEEDS)
+	$(TEST) -v ./fuzz/internal/replication ./fuzz/internal/transactions -args -deep -walks=$(SEEDS)
 
 .PHONY: tier-model
 tier-model: ## tiering: 10,000 seeds with a failing bucket, and planted violations of the B invariants
-	$(GO) test ./fuzz/sim/tiersim -count=1 -v -timeout 30m -args -seeds=10000 -plants
+	$(TEST) ./fuzz/sim/tiersim -count=1 -v -timeout 30m -args -seeds=10000 -plants
 
 .PHONY: mirror-model
 mirror-model: ## the mirror: its models, a promotion after each of its writes, and planted violations of the M invariants
-	$(GO) test ./internal/mirror/cut -count=1 -run Model -args -seeds=300
-	$(GO) test ./fuzz/sim/mirror -count=1 -run 'Model|EveryWrite|Canary' -args -stride=1 -plants
-	$(GO) test ./internal/mirror/policy -count=1 -run TestCanary -args -plants
-	$(GO) test ./fuzz/sim -count=1 -run TestCanaryMirrorTarget -args -plants=$(PLANTS)
+	$(TEST) ./internal/mirror/cut -count=1 -run Model -args -seeds=300
+	$(TEST) ./fuzz/sim/mirror -count=1 -run 'Model|EveryWrite|Canary' -args -stride=1 -plants
+	$(TEST) ./internal/mirror/policy -count=1 -run TestCanary -args -plants
+	$(TEST) ./fuzz/sim -count=1 -run TestCanaryMirrorTarget -args -plants
 
 .PHONY: queue-model
 queue-model: SEEDS = 10000
 queue-model: ## queues: planted violations of Q1 to Q10, and SEEDS seeds of the models, of one node and of three
-	$(GO) test ./internal/share -count=1 -run TestModel -args -seeds=$(SEEDS)
-	$(GO) test ./group -count=1 -timeout 60m -run TestQueueModel -args -queue-seeds=$(SEEDS)
-	$(GO) test -v ./fuzz/sim/queue -count=1 -timeout 120m -args -seeds=$(SEEDS) -plants
+	$(TEST) ./internal/share -count=1 -run TestModel -args -seeds=$(SEEDS)
+	$(TEST) ./group -count=1 -run TestQueueModel -args -queue-seeds=$(SEEDS)
+	$(TEST) -v ./fuzz/sim/queue -count=1 -timeout 120m -args -seeds=$(SEEDS) -plants
 
 properties: ## every property test with fresh seeds and a hundred times its cases
 	./fuzz/properties.sh 100
 
 cases: build ## the cases of docs/cases.md at full size on a real disk, and a few power cuts (as root)
-	SEKALI_SIZE=full $(GO) test -count=1 -timeout 40m -v ./fuzz/cases
+	SEKALI_SIZE=full $(TEST) -count=1 -timeout 40m -v ./fuzz/cases
 	./fuzz/power/run.sh -cuts=4
 
 cases-part: build ## a part of that: the quicker cases of every kind at full size (as root)
-	SEKALI_SIZE=full $(GO) test -count=1 -timeout 10m -v ./fuzz/cases -run '$(CASES_PART)'
+	SEKALI_SIZE=full $(TEST) -count=1 -timeout 10m -v ./fuzz/cases -run '$(CASES_PART)'
 	./fuzz/power/run.sh -cuts=2
 
 cluster-test: build ## three daemons under producers and a group, through kills, pauses, restarts and an emptied node
-	$(GO) test -count=1 -v ./fuzz/cluster -args -sekali '$(CURDIR)/sekali'
+	$(TEST) -count=1 -timeout 10m -v ./fuzz/cluster -args -sekali '$(CURDIR)/sekali'
 
 .PHONY: cluster-heal
 cluster-heal: build ## five daemons under load; two are destroyed in turn, and their replicas are rebuilt without a command
-	$(GO) test -count=1 -v ./fuzz/cluster -run '^TestHeal' -args -sekali '$(CURDIR)/sekali' -heal
+	$(TEST) -count=1 -v ./fuzz/cluster -run '^TestHeal' -args -sekali '$(CURDIR)/sekali' -heal
+
+# 0.5.0 is the last release that keeps all message ids in memory, and an upgrade from it raises the feature level.
+RELEASE_050 := 1b3c7a80
 
 .PHONY: cluster-upgrade
-cluster-upgrade: build ## from the latest release and back under load, with kills; or SEKALI_RELEASED=FILE for its daemon
-	released=$$(./packaging/released.sh) && $(GO) test -count=1 -timeout 20m -v ./fuzz/cluster -run '^TestUpgrade' \
-		-args -sekali '$(CURDIR)/sekali' -released "$$released"
-	released=$$(./packaging/released.sh a2ef75b) && $(GO) test -count=1 -v ./cmd/sekali -run '^TestHTTPRepeats' \
+cluster-upgrade: build ## from the latest release and 0.5.0, and back, under load, with kills; or SEKALI_RELEASED=FILE for its daemon
+	released=$$(./packaging/released.sh) && $(TEST) -count=1 -timeout 20m -v ./fuzz/cluster -run '^TestUpgrade' \
+		-skip 'FullTables$$' -args -sekali '$(CURDIR)/sekali' -released "$$released"
+	released=$$(SEKALI_RELEASED= ./packaging/released.sh $(RELEASE_050)) && $(TEST) -count=1 -timeout 20m -v ./fuzz/cluster \
+		-run '^TestUpgrade(OfACluster|WhileANodeIsDown|.*FullTables)$$' -args -sekali '$(CURDIR)/sekali' -released "$$released"
+	released=$$(./packaging/released.sh a2ef75b) && $(TEST) -count=1 -v ./cmd/sekali -run '^TestHTTPRepeats' \
 		-args -http-released "$$released"
 
 cluster-cases: build ## the longer cases of a cluster: a stalled, full or old etcd, a new disk, a lost marker; needs strace
-	SEKALI_SIZE=full $(GO) test -count=1 -timeout 30m -v ./fuzz/cluster -run '^TestCase' -args -sekali '$(CURDIR)/sekali' $(ARGS)
-	SEKALI_SIZE=full $(GO) test -count=1 -v ./internal/broker -run 'CutOffCoordinator$$'
+	SEKALI_SIZE=full $(TEST) -count=1 -timeout 30m -v ./fuzz/cluster -run '^TestCase' -args -sekali '$(CURDIR)/sekali' $(ARGS)
+	SEKALI_SIZE=full $(TEST) -count=1 -v ./internal/broker -run 'CutOffCoordinator$$'
 
 .PHONY: cluster-damage bench-cluster-release
 cluster-damage: ROUNDS = $(if $(SEED),1,300)
@@ -202,7 +213,7 @@ single-faults: build ## each single fault on each node and link, without a comma
 
 .PHONY: year
 year: ## a year on three nodes under a fast clock, with daily restarts: nothing may grow with age
-	$(GO) test ./internal/broker -count=1 -v -timeout 30m -run '^TestYear$$' -args -days=365
+	$(TEST) ./internal/broker -count=1 -v -timeout 30m -run '^TestYear$$' -args -days=365
 
 .PHONY: mistakes
 mistakes: ROUNDS = $(if $(SEED),1,300)
@@ -211,15 +222,15 @@ mistakes: ## ROUNDS mistakes of an operator who then runs all advice, with the t
 	$(GO) run ./fuzz/cluster/mistakes -rounds $(ROUNDS) -seed $(or $(SEED),1) -ref '$(REF)' $(ARGS)
 
 cluster-full: build ## three daemons whose disks fill, on ext4 and xfs, with restarts (as root)
-	released=$$(./packaging/released.sh a2ef75b) && $(GO) test -count=1 -timeout 30m -v ./fuzz/cluster -run '^TestFull$$' \
+	released=$$(./packaging/released.sh a2ef75b) && $(TEST) -count=1 -timeout 30m -v ./fuzz/cluster -run '^TestFull$$' \
 		-args -sekali '$(CURDIR)/sekali' -filled-by "$$released"
 
 power: build ## CUTS power cuts under a busy daemon on ext4 and xfs, each followed by a check of every record (as root)
 	./fuzz/power/run.sh -cuts=$(CUTS)
 
 damage: ## a data directory damaged in each region of every file in five ways, with the table; or make damage SEED=2
-	SEKALI_SIZE=full SEED=$(SEED) $(GO) test -count=1 -timeout 30m -v -run '^TestDamage$$' ./internal/fsck
-	SEKALI_SIZE=full $(GO) test -count=1 -timeout 30m -run '^TestRepairOfInterleavedTransactions$$' ./internal/fsck
+	SEKALI_SIZE=full SEED=$(SEED) $(TEST) -count=1 -timeout 30m -v -run '^TestDamage$$' ./internal/fsck
+	SEKALI_SIZE=full $(TEST) -count=1 -timeout 30m -run '^TestRepairOfInterleavedTransactions$$' ./internal/fsck
 
 soak: build ## properties, cases H1 to H5 in full, simulator, fuzzers, kills and power cuts for TIME; one table (as root)
 	./fuzz/soak.sh $(TIME)
@@ -244,7 +255,7 @@ compat-mirror-part: build ## a part of that: one promotion from three sekali nod
 
 .PHONY: compat-tier compat-tier-part
 TIER_TEST = s3=$$(./compat/tier/server.sh $(S3)) && \
-	$(GO) test -count=1 -v ./fuzz/cluster/tiering $(1) -args -sekali '$(CURDIR)/sekali' -s3 "$$s3"
+	$(TEST) -count=1 -timeout 10m -v ./fuzz/cluster/tiering $(1) -args -sekali '$(CURDIR)/sekali' -s3 "$$s3"
 compat-tier: build ## tiering to rclone's S3 server through kills, an outage and the loss of all disks; or S3=minio
 	./compat/tier/libraries.sh
 	$(call TIER_TEST,$(ARGS))
@@ -302,7 +313,7 @@ bench-ids: ## message ids beside NATS JetStream and beside no ids: rates, and me
 
 .PHONY: bench-many-ids
 bench-many-ids: build ## up to 200 million message ids: memory, start, rates and latency; or ARGS='-rows six -six 20'
-	released=$$(./packaging/released.sh) && $(GO) run ./bench/run ids -released "$$released" $(ARGS)
+	released=$$(./packaging/released.sh $(RELEASE_050)) && $(GO) run ./bench/run ids -released "$$released" $(ARGS)
 
 bench-sekalitest: ## from sekalitest.Start to the first acknowledged record, beside franz-go's kfake
 	$(GO) test -C bench/peers -run '^$$' -bench . -benchtime 100x ./start
@@ -365,7 +376,7 @@ bench-cluster-release: build ## failover, throughput, restart and healing beside
 		$(GO) run ./bench/run cluster -released "$$released" -turn 2s $(ARGS)
 
 cover: ## the ordinary tests, and the share of statements that they run
-	$(GO) test -coverprofile=cover.out ./... && $(GO) tool cover -func=cover.out | tail -1
+	$(TEST) -coverprofile=cover.out ./... && $(GO) tool cover -func=cover.out | tail -1
 
 .PHONY: docs-site
 docs-site: ## the manual as a site with search, in site/; needs Python

@@ -8,4 +8,4 @@ packages=("${@:2}")
 [ ${#packages[@]} -gt 0 ] || mapfile -t packages < <(
   go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/pgregory.net\/rapid/ { print $1 }')
 # Whole packages, so that no property is missed for being called through a helper.
-RAPID_SEED=0 RAPID_CHECKS=$((100 * factor)) go test -count=1 -timeout 3h -v "${packages[@]}"
+RAPID_SEED=0 RAPID_CHECKS=$((100 * factor)) go test -tags synctests -vet=off -count=1 -timeout 3h -v "${packages[@]}"

@@ -10,7 +10,8 @@ trap 'rm -rf "$work"' EXIT
 
 # Linking takes longer than a short run, so the targets of a package share one binary.
 fuzz() {
-  [ "$built" = "$1" ] || { go test -c -vet=off -ldflags=-w -fuzz . -o "$work/test" "$1" && built=$1; } || exit
+  [ "$built" = "$1" ] ||
+    { go test -c -tags synctests -vet=off -ldflags=-w -fuzz . -o "$work/test" "$1" && built=$1; } || exit
   (cd "$1" && "$work/test" -test.run '^$' -test.fuzz "^$2\$" -test.fuzztime "$time" -test.fuzzminimizetime 5s \
     -test.fuzzcachedir "$(go env GOCACHE)/fuzz/sekali/$1") </dev/null 2>&1 | tee "$said"
 }

@@ -37,11 +37,11 @@ part() {
   rows+=("$(printf '%-10s %6d s %12d %-22s %8d' "$name" $((SECONDS - began)) "$done" "$unit" "$bad")")
 }
 
-cases() { SEKALI_SIZE=$1 go test -count=1 -timeout 3h -v ./fuzz/cases -run "$2"; }
+cases() { SEKALI_SIZE=$1 go test -tags synctests -vet=off -count=1 -timeout 3h -v ./fuzz/cases -run "$2"; }
 
 # Every round plays other seeds than the ordinary tests and the rounds before.
 simulator() {
-  go test -count=1 -timeout 60m -v ./fuzz/sim -run '^(TestSimulation|TestTransactions)$' \
+  go test -tags synctests -vet=off -count=1 -timeout 60m -v ./fuzz/sim -run '^(TestSimulation|TestTransactions)$' \
     -args -seeds=500 -txnseeds=500 -first=$((1000000 + 500 * ROUND))
 }
 

@@ -100,14 +100,14 @@ var walPlants = []walPlant{
 
 func TestCanaryWAL(t *testing.T) { trySwitchedPlants(t, slices.Concat(walPlants, recyclePlants)) }
 
-// trySwitchedPlants checks that every plant still fits the source. With -plants above 1 it builds the tests over a copy
+// trySwitchedPlants checks that every plant still fits the source. With -plants it builds the tests over a copy
 // of the product that holds them all, and requires each test to pass without its plant and to fail with it.
 func trySwitchedPlants(t *testing.T, all []walPlant) {
 	overlay := planting.Overlay{}
 	for _, p := range all {
-		overlay.Add(t, p.name, "../../"+p.edit.file, p.edit.old, strings.ReplaceAll(p.edit.new, "ON", "PLANT"))
+		p.edit.addTo(t, overlay, p.name)
 	}
-	if *plantsFlag <= 1 {
+	if !*plantsFlag {
 		return
 	}
 	parent, binaries := t, map[string]planting.Binary{}
@@ -119,7 +119,7 @@ func trySwitchedPlants(t *testing.T, all []walPlant) {
 				binaries[pkg] = overlay.BuildIn(parent, "../../"+pkg) // for later subtests too
 			}
 			run := func(plant, want string) string {
-				out, err := binaries[pkg].Run(t, plant, "-test.v", "-test.failfast", "-test.timeout=1m", "-test.run=^"+test+"$")
+				out, err := binaries[pkg].Run(t, plant, "-test.v", "-test.failfast", "-test.timeout=5m", "-test.run=^"+test+"$")
 				if !strings.Contains(out, "--- "+want+": "+test+" ") {
 					t.Fatalf("with the plant %q, want %s: %v\n%.2000s", plant, want, err, out)
 				}

@@ -93,7 +93,7 @@ func (b *bench) parse(args []string, rows []*row) error {
 		b.Flags.StringVar(&r.stages, r.name, r.stages, fmt.Sprintf(
 			"millions of ids at which %d partitions are measured; with r, the ids are rebuilt from the log", r.partitions))
 	}
-	b.Flags.StringVar(&b.released, "released", "", "the daemon of the latest release, as packaging/released.sh prints it")
+	b.Flags.StringVar(&b.released, "released", "", "the daemon of 0.5.0, which keeps all ids in memory")
 	b.Flags.IntVar(&b.pairs, "pairs", 7, "rounds of the row small")
 	b.Flags.DurationVar(&b.latencyFor, "latency", 10*time.Second, "of each load at 10,000 ids a second")
 

@@ -17,17 +17,38 @@ import (
 type Overlay map[string]string
 
 // Add replaces a text that the file has once. In wrong, @ stands for that text, and PLANT is true in the plant's run.
+// A plant that does not fit fails the test, which goes on so that it names all such plants.
 func (o Overlay) Add(t *testing.T, name, path, right, wrong string) {
 	t.Helper()
-	text, err := os.ReadFile(path)
-	if err != nil || strings.Count(string(text), right) != 1 || !strings.Contains(cmp.Or(o[path], right), right) {
-		t.Fatalf("%s: %s must have %q once, and no other plant may remove it: %v", name, path, right, err)
+	text, err := o.textWith(path, right)
+	if err != nil {
+		t.Errorf("the plant %q no longer fits the source, so adapt it: %v", name, err)
+		return
 	}
+
 	wrong = strings.NewReplacer("@", right, "PLANT", fmt.Sprintf("(planted == %q)", name)).Replace(wrong)
-	o[path] = strings.Replace(cmp.Or(o[path], string(text)), right, wrong, 1)
+	o[path] = strings.Replace(text, right, wrong, 1)
+
 	dir := filepath.Dir(path)
 	o[filepath.Join(dir, "planted.go")] = "package " + filepath.Base(dir) +
 		`; import "os"; var planted = os.Getenv("PLANTED")`
+}
+
+// textWith returns a file's text with the plants so far, if it has one place for a further one.
+func (o Overlay) textWith(path, right string) (string, error) {
+	source, err := os.ReadFile(path)
+	if err != nil {
+		return "", err
+	}
+	if n := strings.Count(string(source), right); n != 1 {
+		return "", fmt.Errorf("%s has %q %d times, and must have it once", path, right, n)
+	}
+
+	text := cmp.Or(o[path], string(source))
+	if !strings.Contains(text, right) {
+		return "", fmt.Errorf("another plant has replaced %q in %s", right, path)
+	}
+	return text, nil
 }
 
 // Binary is the tests of one package, compiled with plants.
@@ -54,8 +75,10 @@ func (o Overlay) BuildIn(t *testing.T, pkg string) Binary {
 	if err = cmp.Or(err, os.WriteFile(overlay, list, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	build := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-ldflags=-w", "-c", "-overlay", overlay,
-		"-o", binary, pkg)
+
+	// The tag is that of `make test`: without it, a mutex of franz-go can stop a simulated clock.
+	build := exec.CommandContext(t.Context(), "go", "test", "-tags=synctests", "-vet=off", "-ldflags=-w", "-c",
+		"-overlay", overlay, "-o", binary, pkg)
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
