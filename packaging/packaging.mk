@@ -41,8 +41,7 @@ image-check: ## the last commit's image, built by buildah; it serves alone and a
 unit-check: build ## the unit under systemd in a container, alone and as a cluster's node (as root)
 	./deploy/test/unit.sh
 
-# The macOS build also covers the arm64 processor, except for the two packages with code for Linux alone.
-cross: ## compile for the systems that are not tested: the binary for macOS on arm64, the libraries for Windows
+cross: ## compile for the systems that are not tested: the binary for arm64 and macOS, the libraries for Windows
 	GOOS=darwin GOARCH=arm64 $(GO) build -o /dev/null ./cmd/sekali
-	GOOS=linux GOARCH=arm64 $(GO) build ./internal/vfs ./internal/base/proc
+	GOOS=linux GOARCH=arm64 $(GO) build -o /dev/null ./cmd/sekali
 	GOOS=windows GOARCH=amd64 $(GO) build $$($(GO) list ./... | grep -vE '^sekali/(bench|cmd|fuzz|internal)(/|$$)')
