@@ -64,7 +64,7 @@ func (s *tlsSource) reportDates() {
 		s.reported.Store(nil)
 	} else if s.reported.Swap(d) != d {
 		s.log.Error("a TLS certificate in force is not valid, so handshakes that verify it fail", "err", err,
-			"help", "renew it or check the clock; the file is read again without a restart")
+			"help", "renew it, remove it if it is an old root, or check the clock; the file is read again without a restart")
 	}
 }
 
