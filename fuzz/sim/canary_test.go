@@ -26,6 +26,10 @@ type edit struct{ file, old, new string }
 
 func (e edit) addTo(t *testing.T, overlay planting.Overlay, name string) {
 	t.Helper()
+	if !strings.Contains(e.new, "ON") {
+		t.Errorf("the plant %q would be on in every run: its new text for %s lacks ON", name, e.file)
+	}
+
 	overlay.Add(t, name, "../../"+e.file, e.old, strings.ReplaceAll(e.new, "ON", "PLANT"))
 }
 
