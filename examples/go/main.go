@@ -1,0 +1,56 @@
+// Command payments is a small payment service. Its argument says what it does: topics, send, worker or queue.
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"sekali"
+)
+
+var errUsage = errors.New("usage: payments topics | send | worker | queue")
+
+func main() {
+	if len(os.Args) != 2 {
+		log.Fatal(errUsage)
+	}
+
+	err := run(context.Background(), os.Args[1])
+	if err != nil && !errors.Is(err, context.Canceled) {
+		log.Fatal(err)
+	}
+}
+
+func run(ctx context.Context, command string) error {
+	brokers := cmp.Or(os.Getenv("BROKERS"), "127.0.0.1:9092")
+	db, err := sekali.Connect(ctx, strings.Split(brokers, ","), sekali.ConnectOptions{})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = db.Close() }() // each write has reported its own outcome
+
+	s := service{db: db, bank: bank{url: os.Getenv("BANK_URL")}, prefix: os.Getenv("PREFIX")}
+	switch command {
+	case "topics":
+		return s.createTopics(ctx)
+	case "send":
+		return s.sendLines(ctx, os.Stdin, os.Stdout)
+	case "worker":
+		return untilSignal(ctx, s.runWorker)
+	case "queue":
+		return untilSignal(ctx, s.runQueue)
+	}
+	return errUsage
+}
+
+func untilSignal(ctx context.Context, work func(context.Context) error) error {
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	return work(ctx)
+}

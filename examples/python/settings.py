@@ -1,0 +1,39 @@
+"""What the programs take from their environment."""
+
+import os
+import signal
+from threading import Event
+
+BROKERS = os.getenv("BROKERS", "127.0.0.1:9092")
+HTTP_URLS = os.getenv("HTTP_URLS", "http://127.0.0.1:9292").split(",")
+BANK_URL = os.getenv("BANK_URL")
+INSTANCE = os.getenv("INSTANCE", "0")  # the same after a restart, and another for each worker
+PREFIX = os.getenv("PREFIX", "")
+
+PAYMENTS = PREFIX + "payments"
+LEDGER = PREFIX + "ledger"
+FAILED = PREFIX + "failed"
+PAID = PREFIX + "paid"
+GROUP = PREFIX + "billing"
+QUEUE = PREFIX + "payouts"
+
+# With the default timeouts, a node that freezes stops its clients for a minute.
+CLIENT = {
+    "bootstrap.servers": BROKERS,
+    "socket.timeout.ms": 3000,
+    "socket.connection.setup.timeout.ms": 1000,
+}
+
+PRODUCER = CLIENT | {
+    "request.timeout.ms": 2000,
+    "enable.idempotence": True,
+    "partitioner": "murmur2_random",  # a key goes to the same partition as with other clients
+}
+
+
+def stop_signal() -> Event:
+    """Returns an event that Ctrl-C or SIGTERM sets."""
+    stop = Event()
+    for number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, lambda *_: stop.set())
+    return stop

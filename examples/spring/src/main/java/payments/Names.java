@@ -1,0 +1,7 @@
+package payments;
+
+import org.springframework.boot.context.properties.ConfigurationProperties;
+
+/** The topics and the queue, from application.yaml. */
+@ConfigurationProperties("names")
+record Names(String payments, String ledger, String failed, String paid, String queue) {}

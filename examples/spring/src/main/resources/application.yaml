@@ -1,0 +1,37 @@
+names:
+  payments: ${PREFIX:}payments
+  ledger: ${PREFIX:}ledger
+  failed: ${PREFIX:}failed
+  paid: ${PREFIX:}paid
+  group: ${PREFIX:}billing
+  queue: ${PREFIX:}payouts
+
+spring:
+  main.banner-mode: "off"
+  profiles.default: worker
+  kafka:
+    bootstrap-servers: ${BROKERS:127.0.0.1:9092}
+    properties:
+      # With the default timeouts, a node that freezes stops its clients for 30 s.
+      request.timeout.ms: 3000
+      socket.connection.setup.timeout.ms: 1000
+    producer:
+      # This turns transactions on. INSTANCE is the same after a restart, and another for each worker.
+      transaction-id-prefix: ${names.group}-${INSTANCE:0}-
+      properties:
+        transaction.timeout.ms: 10000 # a dead worker blocks the ledger's readers for this long
+    consumer:
+      group-id: ${names.group}
+      isolation-level: read_committed
+      auto-offset-reset: earliest
+      max-poll-records: 10 # the work for so many payments must fit into the transaction's timeout
+      properties:
+        session.timeout.ms: 10000 # a dead worker keeps its partitions for this long
+
+logging.level.root: warn
+
+---
+# The two kinds of workers must not fence each other.
+spring:
+  config.activate.on-profile: queue
+  kafka.producer.transaction-id-prefix: ${names.queue}-${INSTANCE:0}-
