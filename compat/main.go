@@ -107,21 +107,21 @@ func matrix(ctx context.Context) (failed int, err error) {
 		b.beginStays(ctx, all, chosen.MatchString)
 	}
 	if !*part {
-		return b.all(ctx, all, *home, chosen.MatchString)
+		return b.all(ctx, all, chosen.MatchString)
 	}
 	rows := make([]row, len(all))
 	for i := range all {
 		rows[i].client = all[i].name
-		names, _ := b.scenariosOf(ctx, &all[i], *home)
+		names, _ := b.scenariosOf(ctx, &all[i])
 		rows[i].scenarios = slices.DeleteFunc(names, needsCluster)
 	}
 	cells := cover(rows)
 	cells[clusterPart] = true
-	return b.all(ctx, all, *home, func(name string) bool { return cells[name] && chosen.MatchString(name) })
+	return b.all(ctx, all, func(name string) bool { return cells[name] && chosen.MatchString(name) })
 }
 
 // scenariosOf gives the scenarios that a client can run against this broker, and their names in order.
-func (b *bench) scenariosOf(ctx context.Context, c *client, home string) ([]string, map[string]func() (string, error)) {
+func (b *bench) scenariosOf(ctx context.Context, c *client) ([]string, map[string]func() (string, error)) {
 	scenarios := map[string]func() (string, error){}
 	names := append([]string(nil), codecs...)
 	if c.onlyLoops {
@@ -166,10 +166,6 @@ func (b *bench) scenariosOf(ctx context.Context, c *client, home string) ([]stri
 			scenarios[l.name] = func() (string, error) { return l.run(b, ctx, c) }
 		}
 	}
-	if c.readme && b.transactions {
-		names = append(names, "loop")
-		scenarios["loop"] = func() (string, error) { return b.readme(ctx, home) }
-	}
 	if c.streams && b.transactions {
 		names = append(names, "words", "changelog")
 		scenarios["words"] = func() (string, error) { return b.words(ctx, c) }
@@ -191,11 +187,11 @@ func (b *bench) scenariosOf(ctx context.Context, c *client, home string) ([]stri
 }
 
 // all prints a line for each scenario and the closing line.
-func (b *bench) all(ctx context.Context, clients []client, home string, chosen func(string) bool) (int, error) {
+func (b *bench) all(ctx context.Context, clients []client, chosen func(string) bool) (int, error) {
 	passed, failed := 0, 0
 	for i := range clients {
 		c := &clients[i]
-		names, scenarios := b.scenariosOf(ctx, c, home)
+		names, scenarios := b.scenariosOf(ctx, c)
 		for _, name := range names {
 			full, began := c.name+"/"+name, time.Now()
 			if !chosen(full) {

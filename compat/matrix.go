@@ -31,7 +31,6 @@ type client struct {
 	onlyLoops  bool   // its other scenarios are those of another line
 	streams    bool   // it is an application of Kafka Streams
 	connect    bool   // it is Kafka Connect
-	readme     bool   // it is all three programs of the README
 	second     bool   // it uses the second generation of the transaction protocol
 	shares     bool   // two of it share the work
 	endsAtOnce bool   // it commits offsets together with the transaction's end
@@ -75,7 +74,6 @@ func clients(self, home string) []client {
 		{name: "java-3.9", command: before4, onlyLoops: true, loops: true},
 		{name: "java-consumer", command: java, onlyLoops: true, loops: true, second: true, dynamic: true,
 			protocol: "consumer", shares: true},
-		{name: "readme", onlyLoops: true, readme: true},
 		{name: "kafka-streams", command: java, onlyLoops: true, streams: true},
 		{name: "kafka-connect", command: java, onlyLoops: true, connect: true},
 		{name: "kafka-topics", command: topicsCommand(home), onlyLoops: true, topics: true},

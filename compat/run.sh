@@ -56,41 +56,15 @@ if [ -n "$packages" ]; then
   apt-get install -y -qq --no-install-recommends $packages >"$work/apt.log" 2>&1 || { cat "$work/apt.log" >&2; exit 2; }
 fi
 
-# The Node packages, once for each lock file: librdkafka is compiled against the system's libraries, which takes
-# minutes. Its headers of Node lie where Debian's packages put them; nothing is fetched but the packages.
-# All checkouts share them in the user's cache. Nothing here measures a client's speed, so it is built unoptimised, in
-# a third of the time.
-node_packages() (
-  key=$({ node --version; cat node/package-lock.json; } | sha256sum | cut -c1-16)
-  cache=${XDG_CACHE_HOME:-$HOME/.cache}/sekali/node-$key
-  mkdir -p "$cache"
-  exec 9>"$cache/lock"
-  flock 9
-  if [ ! -e "$cache/installed" ]; then
-    prefix=$(dirname "$(dirname "$(readlink -f "$(command -v node)")")")
-    [ -e "$prefix/include/node/node.h" ] || apt-get install -y -qq --no-install-recommends libnode-dev
-    cp node/package.json node/package-lock.json "$cache"
-    for compiler in gcc g++; do
-      printf '#!/bin/sh\nexec %s "$@" -O0 -g0\n' $compiler >"$cache/$compiler-O0"
-      chmod +x "$cache/$compiler-O0"
-    done
-    (cd "$cache" && CC=$cache/gcc-O0 CXX=$cache/g++-O0 CKJS_LINKING=dynamic npm_config_nodedir=$prefix \
-      npm ci --no-audit --no-fund)
-    touch "$cache/installed"
-  fi
-  rm -rf node/node_modules
-  ln -s "$cache/node_modules" node/node_modules
-)
 java_program() { mvn -o -q -B -f java/pom.xml compile || mvn -q -B -f java/pom.xml compile; }
 
 began=$SECONDS
-node_packages >"$work/npm.log" 2>&1 &
+./node/packages.sh >"$work/npm.log" 2>&1 &
 node=$!
 pids+=($node)
-go vet . ./client ./corpus ./loop ./record
-go test .
+go vet . ./client ./corpus ./gauntlet/... ./record
+go test . ./gauntlet
 go build -o "$work/compat" .
-go build -o loop/target/loop ./loop
 java_program >"$work/mvn.log" 2>&1 || { cat "$work/mvn.log" >&2; exit 2; }
 ./kafka/libraries.sh # for kafka-topics
 wait $node || { cat "$work/npm.log" >&2; exit 2; }
@@ -128,4 +102,10 @@ wait $scenarios
 if [ -n "$page" ]; then
   wait $page || { cat "$work/python.log" >&2; exit 1; }
   echo "compat: the Python program of docs/transactions.md passed"
+fi
+
+if [ -z "${BOOTSTRAP:-}" ] && [ $# = 0 ]; then
+  ./gauntlet/run.sh &
+  pids=($!)
+  wait $!
 fi

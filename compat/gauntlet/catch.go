@@ -1,0 +1,82 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+)
+
+// caught is a worker that waits for the bank.
+type caught struct {
+	instance int
+	payment  payment   // for which it has called
+	batch    []payment // that were stored with it
+	release  func()    // lets the bank respond
+
+	// aborted is nil once the output has an abort marker for the worker's transaction. Only catchAtWork sets it.
+	aborted func() error
+}
+
+// catch stores a batch of four payments, and waits until a worker calls the bank for the one with this index.
+func (t *trial) catch(ctx context.Context, index int) (caught, error) {
+	var c caught
+	for range 4 {
+		c.batch = append(c.batch, t.newPayment())
+	}
+	c.payment = c.batch[index]
+	c.release = t.bank.trap(c.payment)
+
+	if err := t.pay(ctx, rand.Int32N(partitions), c.batch...); err != nil {
+		return c, err
+	}
+
+	err := await(ctx, func() error {
+		callers := t.bank.callers(c.payment)
+		if len(callers) == 0 {
+			return fmt.Errorf("no worker has called the bank for %s", c.payment.ID)
+		}
+		c.instance = callers[0]
+		return nil
+	})
+	return c, err
+}
+
+// catchAtWork catches a worker whose transaction is open at the node, with results in it. A queue's worker opens its
+// transaction only after the job, and is caught with a locked record. The service must have no other work.
+func (t *trial) catchAtWork(ctx context.Context) (caught, error) {
+	for {
+		c, err := t.catch(ctx, 2)
+		if err != nil || t.queue {
+			return c, err
+		}
+
+		var producer int64
+		err = awaitFor(ctx, 3*time.Second, func() (err error) {
+			producer, err = t.openProducer(ctx)
+			return err
+		})
+		if err == nil {
+			c.aborted = t.nextAbort(producer)
+			return c, nil
+		}
+
+		// The client has divided the batch, and this payment is the first of its transaction.
+		c.release()
+		if err := t.judge(ctx); err != nil {
+			return c, fmt.Errorf("no worker was caught in a transaction: %w", err)
+		}
+	}
+}
+
+// nextAbort returns a check that passes once the output has one more abort marker of the producer.
+func (t *trial) nextAbort(producer int64) func() error {
+	before := t.ledger.abortsOf(producer)
+	return func() error {
+		if t.ledger.abortsOf(producer) == before {
+			return errors.New("the transaction is not aborted")
+		}
+		return nil
+	}
+}

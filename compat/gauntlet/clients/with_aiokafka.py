@@ -1,0 +1,63 @@
+"""The service of examples/python with aiokafka. Its argument is send or worker."""
+
+import asyncio
+import sys
+
+from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
+from aiokafka.errors import KafkaError
+
+from payment import book, parse
+from settings import BROKERS, GROUP, INSTANCE, LEDGER, PAYMENTS
+
+
+async def send() -> None:
+    async with AIOKafkaProducer(bootstrap_servers=BROKERS, enable_idempotence=True) as producer:
+        while line := await asyncio.to_thread(sys.stdin.readline):
+            payment = parse(line)
+            try:
+                await producer.send_and_wait(
+                    PAYMENTS,
+                    key=payment.account.encode(),
+                    value=payment.to_json().encode(),
+                    headers=[("message-id", payment.message_id.encode())],
+                )
+                print("stored", payment.id, flush=True)
+            except KafkaError as error:
+                print("failed", payment.id, repr(error), flush=True)
+
+
+async def worker() -> None:
+    """Any error ends it, and a restart resumes at the committed offsets."""
+    producer = AIOKafkaProducer(
+        bootstrap_servers=BROKERS,
+        transactional_id=f"{GROUP}-{INSTANCE}",
+        transaction_timeout_ms=10_000,
+    )
+    consumer = AIOKafkaConsumer(
+        PAYMENTS,
+        bootstrap_servers=BROKERS,
+        group_id=GROUP,
+        isolation_level="read_committed",
+        enable_auto_commit=False,
+        auto_offset_reset="earliest",
+    )
+
+    async with producer, consumer:  # in this order: the producer's start fences the last run
+        while True:
+            batches = await consumer.getmany(timeout_ms=1000, max_records=10)
+            for partition, records in batches.items():
+                async with producer.transaction():
+                    for record in records:
+                        topic, value = await asyncio.to_thread(book, record.value)
+
+                        # A worker that has lost its partitions can still commit, hence the id.
+                        ids = [("message-id", parse(value).id.encode())] if topic == LEDGER else []
+
+                        # The commit would not notice a send that has failed.
+                        await producer.send_and_wait(topic, value, record.key, headers=ids)
+
+                    offsets = {partition: records[-1].offset + 1}
+                    await producer.send_offsets_to_transaction(offsets, GROUP)
+
+
+asyncio.run(send() if sys.argv[1] == "send" else worker())

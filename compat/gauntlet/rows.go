@@ -1,0 +1,107 @@
+package main
+
+// row is one payment service. Its commands are those of a shell in the root of the checkout, with the environment
+// of examples/README.md and the variables of run.sh.
+type row struct {
+	name   string
+	topics string // creates them
+	sender string
+	worker string
+
+	queue  bool // the worker takes jobs of a queue
+	group  bool // the worker is a member of a consumer group
+	fences bool // its transactional id is GROUP-INSTANCE, and it fences its last run before it reads
+
+	ledgerIDs      bool // give the ledger a window, which topics has not done
+	dropsConflicts bool // give the payments sekali.dedup.on.conflict=drop
+	keepsID        bool // send a declined payment back unchanged
+
+	only  string // the one fault that it meets, if not all
+	lacks *lack  // nil if the service must be exact
+}
+
+// lack is a line of the table in docs/clients.md: without what it needs, a service comes to harm.
+type lack struct {
+	need string // the programs of clients/ leave out what WITHOUT names
+	harm error
+}
+
+const (
+	clients = "compat/gauntlet/clients/"
+	topics  = "sh examples/python/topics.sh"
+	jvm     = "java -Xmx128m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData "
+	boot    = jvm + "payments.Application --spring.profiles.active="
+)
+
+// member is a service whose one program takes the argument send or worker.
+func member(name, program string) row {
+	return row{name: name, topics: topics, sender: program + " send", worker: program + " worker",
+		group: true, fences: true}
+}
+
+func (r row) asQueue(worker string) row {
+	return row{name: r.name + "-queue", topics: r.topics, sender: r.sender, worker: worker, queue: true}
+}
+
+func (r row) without(suffix, need, fault string, harm error) row {
+	r.name += "-" + suffix
+	r.only = fault
+	r.lacks = &lack{need, harm}
+	return r
+}
+
+func (r row) withWorker(worker string) row {
+	r.worker = worker
+	return r
+}
+
+func rows() []row {
+	python := row{name: "python", topics: topics, group: true, fences: true,
+		sender: "python3 examples/python/send.py", worker: "python3 examples/python/worker.py"}
+	spring := row{name: "spring", topics: "sh examples/spring/topics.sh", group: true,
+		sender: boot + "send", worker: boot + "worker"}
+	kafkajs := row{name: "kafkajs", topics: "sh examples/javascript/topics.sh", group: true, fences: true,
+		sender: `node "$JAVASCRIPT/send.js"`, worker: `node "$JAVASCRIPT/worker.js"`}
+	golang := row{name: "go", topics: "payments topics", sender: "payments send", worker: "payments worker"}
+
+	listener := spring.withWorker(jvm + "payments.RecordListener")
+	springDefaults := listener.without("defaults", "stopContainerWhenFenced", "timeout", errLost)
+	listener.name = "spring-records"
+	listener.only = "timeout"
+
+	java := member("java", jvm+"payments.Plain")
+	confluentJS := member("confluent-js", `node "$JAVASCRIPT/confluent.js"`)
+	sarama := member("sarama", "clients sarama")
+	franz := member("franz-go", "clients franz-go")
+
+	kafkaPython := member("kafka-python", "python3 "+clients+"with_kafka_python.py")
+	kafkaPythonConflict := kafkaPython.without("conflict", "sekali.dedup.on.conflict=drop", "repeat", errStuck)
+	kafkaPython.dropsConflicts = true
+
+	aiokafka := member("aiokafka", "python3 "+clients+"with_aiokafka.py")
+	aiokafkaConflict := aiokafka.without("conflict", "sekali.dedup.on.conflict=drop", "repeat", errStuck)
+	aiokafkaNoIDs := aiokafka.without("no-ids", "message-id", "pause", errDoubled)
+	aiokafka.dropsConflicts = true
+	aiokafka.ledgerIDs = true
+
+	pythonWithout := python.withWorker("python3 " + clients + "confluent_without.py")
+	sameID := python.without("same-id", "message-id", "send back", errLost)
+	sameID.keepsID = true
+
+	return []row{
+		python, python.asQueue("python3 examples/python/queue_worker.py"),
+		spring, spring.asQueue(boot + "queue"), listener,
+		golang, golang.asQueue("payments queue"),
+		kafkajs, aiokafka, kafkaPython, java, sarama, franz, confluentJS,
+
+		pythonWithout.without("latest", "auto.offset.reset=earliest", "start", errLost),
+		pythonWithout.without("auto-commit", "enable.auto.commit=false", "timeout", errLost),
+		java.without("uncommitted", "isolation.level=read_committed", "start", errUnowed),
+		kafkajs.withWorker(`node "$JAVASCRIPT/loop.js"`).without("no-ids", "message-id", "pause", errDoubled),
+		confluentJS.without("latest", "fromBeginning: true", "start", errLost),
+		kafkaPython.without("group-id", "group_metadata()", "pause", errDoubled),
+		sarama.without("group-id", "AddOffsetsToTxnWithGroupMetadata", "pause", errDoubled),
+		franz.without("late-fence", "ProducerID", "takeover", errUnfenced),
+		springDefaults, aiokafkaNoIDs, aiokafkaConflict, kafkaPythonConflict, sameID,
+	}
+}
