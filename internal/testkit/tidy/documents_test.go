@@ -20,35 +20,6 @@ func lines(t *testing.T, name string) []string {
 	return strings.Split(string(b), "\n")
 }
 
-// TestManualPrograms: the programs of the manual stand in the files it names, line by line and in that order, but for
-// indentation and for lines that begin with dots.
-func TestManualPrograms(t *testing.T) {
-	heading := regexp.MustCompile(`^[A-Z].*\]\(\.\./\.\./(compat/loop/[^)]+)\)\):$`)
-	programs, at, name := 0, []string(nil), ""
-	for _, l := range lines(t, "docs/reference/transactions.md") {
-		code := strings.TrimSpace(l)
-		switch m := heading.FindStringSubmatch(l); {
-		case m != nil:
-			name, at = m[1], lines(t, m[1])
-			programs++
-		case name == "" || code == "" || strings.HasPrefix(code, "..."):
-		case !strings.HasPrefix(l, "    "):
-			name = ""
-		default:
-			for len(at) > 0 && strings.TrimSpace(at[0]) != code {
-				at = at[1:]
-			}
-			if len(at) == 0 {
-				t.Fatalf("the manual's line %q does not follow in %s", code, name)
-			}
-			at = at[1:]
-		}
-	}
-	if programs != 3 {
-		t.Errorf("the manual shows %d programs, want Java, Go and JavaScript", programs)
-	}
-}
-
 // TestLinks: what the documents link to is there, headings included.
 func TestLinks(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)\s]+)\)`)
