@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -11,6 +12,8 @@ import (
 	"sekali/engine"
 	"sekali/internal/broker/api"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/front"
+	"sekali/internal/share"
 )
 
 // lateWrite is a cluster in which node 2 leads t2 and coordinates a group, and node 1 coordinates a producer.
@@ -120,5 +123,41 @@ func TestLateBatchStaysOutOfTheNextTransaction(t *testing.T) {
 		w.write("kept", "t2")
 		w.finish(true)
 		w.c.wantValues([]string{"kept"}, "t2")
+	})
+}
+
+func TestLateClaimFinishesNoRecordWithTheNextTransaction(t *testing.T) {
+	atEveryWait(t, func(t *testing.T, w lateWrite) {
+		ctx, owner := frontContext(t), w.c.node(2).Front().As(front.Owner)
+		take := func() {
+			_, err := owner.Take(ctx, w.group, "t1", front.TakeOptions{MaxRecords: 2, Wait: time.Second})
+			frontWant(t, "take", err, nil)
+		}
+		take() // the queue begins before its records
+		frontWant(t, "append", frontAppend(ctx, owner, "t1", make([]front.Record, 2)), nil)
+		take()
+
+		claim := func(receipt string) *kmsg.TxnOffsetCommitRequest {
+			raw := txnClient{id: w.id, pid: w.pid, epoch: w.epoch}
+			req := raw.stage(api.TxnCommitAdds, w.group, [16]byte{}, 0)
+			req.MemberID, req.Generation = share.ClaimMember, 1
+			req.Topics[0].Partitions[0].Metadata = &receipt
+			return req
+		}
+		mustClaim := func(receipt string) {
+			raw := txnClient{t: t, c: w.c.node(2).dial()}
+			w.insist("the claim of "+receipt, func() int16 { return raw.code(claim(receipt)) })
+		}
+
+		// The claim is of version 2 in any case. An EndTxn of version 1 keeps the epoch, so only the guard is left.
+		raw := txnClient{t: t, c: w.coordinator().dial(), id: w.id, pid: w.pid, epoch: w.epoch}
+		raw.register(w.group)
+		resume := w.send(claim("0:1"))
+		w.finish(false)
+
+		mustClaim("1:1")
+		resume()
+		w.finish(true)
+		mustClaim("0:1") // fails for a record that is finished
 	})
 }
