@@ -133,6 +133,12 @@ type retentionEvents interface {
 	Retired(from, to, newest int64, by *Config)
 }
 
+// deletionEvents is what retentionEvents may offer in addition.
+type deletionEvents interface {
+	// Deleting runs before a leader that is not tiered raises its start. It may read the log, and wait.
+	Deleting(l *Log, below int64)
+}
+
 func retentionOf(e Events) retentionEvents {
 	r, _ := e.(retentionEvents)
 	return r
@@ -181,6 +187,10 @@ func (l *Log) drop(gone []*segment.Segment, base int64) {
 // ErrOffline, ErrClosed, ErrDeleted, or that of Persist, after which the new start may still come true at a restart.
 // A replicated log must lead (ErrNotLeader). A tiered one stops at the tier end (ErrNotTiered).
 func (l *Log) DeleteBefore(offset int64) error {
+	if e, ok := l.o.retention.(deletionEvents); ok && l.leading() && !l.config().Tier.On {
+		e.Deleting(l, offset)
+	}
+
 	if !l.leading() && l.down.Load() == nil && offset > l.lim.start.Load() {
 		return ErrNotLeader
 	}

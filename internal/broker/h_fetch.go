@@ -256,6 +256,7 @@ func (p *fetchPart) read1(w *fetchsession.Want, f *fetch, total int) {
 		}
 		return
 	}
+	p.reachStart(&in, w)
 	p.closeHole(&in, f)
 	p.bytes = p.read.Size + len(p.tail)
 	if f.committed {

@@ -15,16 +15,42 @@ import (
 
 // How consumers get past offsets without records where Kafka's logs have none.
 
-// from is the offset at which a read begins. Clients know the coordinators' topics as compacted, so they never expect
-// to fall behind their start. The coordinators raise that start once they have appended every live key again, which
-// lets a reader skip to it as it would skip compacted records.
-//
-// This program's own clients get OFFSET_OUT_OF_RANGE, since a mirror must know that it has missed records.
+// from is the offset at which a read begins. A client below the log start skips to it, as it would skip compacted
+// records, if it misses nothing by that.
 func (p *fetchPart) from(w *fetchsession.Want, f *fetch) int64 {
-	if !p.topic.Internal || w.Offset < 0 || f.ownClient || f.c.software == "sekali" {
-		return w.Offset
+	start := plog.Tiered(p.log).LogStart()
+	if 0 <= w.Offset && w.Offset < start && p.missesNothing(w, f, start) {
+		return start
 	}
-	return max(w.Offset, p.log.Offsets().Start)
+	return w.Offset
+}
+
+// missesNothing reports whether a client has no use for the deleted offsets from its own up to the log start. A mirror
+// must know of every batch that it has missed, markers too. It is among this program's own clients that read
+// uncommitted records.
+func (p *fetchPart) missesNothing(w *fetchsession.Want, f *fetch, start int64) bool {
+	own := f.ownClient || f.c.software == "sekali"
+	switch {
+	case p.topic.Internal:
+		// Clients know the coordinators' topics as compacted, so they never expect to fall behind their start. The
+		// coordinators raise that start once they have appended every live key again.
+		return !own
+	case own && !f.committed:
+		return false
+	}
+	return f.c.s.core.NoRecords().Pass(p.topic.ID, w.Partition, w.Offset) >= start
+}
+
+// reachStart takes a client that has skipped to the log start there, if no batch follows that would. One that reads up
+// to the end of the partition would wait for ever otherwise.
+func (p *fetchPart) reachStart(in *plog.ReadIn, w *fetchsession.Want) {
+	switch {
+	case in.From == w.Offset || in.From != p.limit(in.Committed):
+	case in.SkipEmpty:
+		p.read.OnlyEmpty = true // closeHole knows what such a client understands
+	default:
+		p.tail = batch.AppendEmpty(nil, in.From-1, in.From-1, -1)
+	}
 }
 
 // sealVersion is the first version of Fetch whose clients all skip markers. Below it, the Reader of kafka-go and

@@ -104,9 +104,9 @@ func (e *leaderEnds) ask(node int32) map[store.TP]unread.Ends {
 func attachUnread(s *Server) {
 	s.unread.Attach(unread.Node{
 		Groups: s.engine.Groups().Summaries, Store: s.store, Meta: s.meta, Client: s.front.As(front.Owner),
-		Describe: s.engine.Groups().Describe,
-		Held:     func(group string) []string { return s.heldLists.Of(group).Topics },
-		Leaders:  func() unread.Leaders { return &leaderEnds{s: s} },
+		Describe: s.engine.Groups().Describe, NoRecords: s.core.NoRecords(),
+		Held:    func(group string) []string { return s.heldLists.Of(group).Topics },
+		Leaders: func() unread.Leaders { return &leaderEnds{s: s} },
 	})
 }
 

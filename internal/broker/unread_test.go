@@ -271,11 +271,19 @@ func TestDeletedMarkersAreNoLoss(t *testing.T) {
 	r.trim(5)
 	wantGauge(r.node, lostMetric, "done", 1, 1)
 
-	// The node does not see this marker before the deletion, as during a downtime.
+	// The coordinator sees neither offset before its deletion, as during a downtime. The leader notes the marker.
 	r.transact(nil, 7)
 	r.trim(7)
 	r.commit("before-marker", 6)
 	wantGauge(r.node, lostMetric, "before-marker", 0, 0)
+	if r.said.has("it was a transaction marker or a record") {
+		t.Errorf("the log has %s", r.said)
+	}
+
+	r.add(0, 0)
+	r.trim(9)
+	r.commit("before-record", 8)
+	wantGauge(r.node, lostMetric, "before-record", 0, 0)
 	if strings.Count(r.said.String(), "it was a transaction marker or a record") != 1 {
 		t.Errorf("the log has %s", r.said)
 	}

@@ -17,6 +17,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/imaging"
 	"sekali/internal/cluster/shareroute"
+	"sekali/internal/node/norecords"
 	"sekali/internal/share/queues"
 	"sekali/internal/tier/tiering"
 	"sekali/internal/vfs"
@@ -82,6 +83,7 @@ type Node struct {
 	shares    *shareroute.Router
 	tier      *tiering.Service // nil: off
 	member    *member          // nil on a single node
+	noRecords func() *norecords.Table
 
 	Watchers Watchers         // the parts above the node that have findings
 	Trims    imaging.TrimGate // which every request for a trim passes first
@@ -169,7 +171,8 @@ func newNode(c Config) *Node {
 func (n *Node) assemble(ctx context.Context) (err error) {
 	c := n.cfg.Store
 	c.HoldTxns = n.cfg.Cluster == nil // a cluster node reconciles nothing, so nothing would end the hold
-	c.Notice = n.notice
+	c.Notice, c.Events = n.notice, n.logEvents
+	n.noRecords = sync.OnceValue(n.newNoRecords)
 	c.MetaElsewhere = n.cfg.Meta != nil
 	c.AdmitTiered = n.admitTiered
 	if n.cfg.Cluster != nil {

@@ -38,7 +38,7 @@ func (n *Node) openTier() (err error) {
 	off := set.Off(n.Clustered())
 	if off == nil {
 		n.tier, err = tiering.Open(tiering.Config{Settings: n.cfg.Tier, Store: n.store, Meta: n.cfg.Meta, View: n.View,
-			FS: n.cfg.Store.FS, Clock: n.clk, Log: n.log, Image: n.localImage,
+			FS: n.cfg.Store.FS, Clock: n.clk, Log: n.log, Image: n.localImage, Deleting: n.NoRecords().Deleting,
 			ScrubEvery: n.cfg.Store.Scrub.WithDefaults().Every})
 		if err == nil {
 			n.Watchers.Add(n.tier.Findings)

@@ -73,6 +73,9 @@ func (t *Tier) expire(ctx context.Context, p Partition, next func(*view) (tierfo
 		seen = v
 		after, err = next(v)
 		if err == nil && after.Start > v.key.Start {
+			if t.c.Deleting != nil {
+				t.c.Deleting(p.Log, after.Start)
+			}
 			err = t.confirmPolicy(ctx, p, v)
 		}
 		return after, err

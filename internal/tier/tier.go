@@ -14,6 +14,7 @@ import (
 	"sekali/internal/blob"
 	"sekali/internal/tier/tierformat"
 	"sekali/meta"
+	"sekali/plog"
 )
 
 const (
@@ -47,6 +48,8 @@ type Config struct {
 
 	Delay   func() time.Duration // optional: the delete delay, which each claim states
 	Deleted func(blob.Object)    // optional: is told of each dead object or key that the sweep has deleted
+	// Deleting, if set, runs before retention raises the start of a log, and may read what is to go.
+	Deleting func(l *plog.Log, below int64)
 	// Retained, if set, is told of the offsets [from, to) that retention has deleted.
 	Retained func(id tierformat.ID, from, to int64)
 	// ReleaseFrom, if set, is the bucket with a rate limit that Release shares with nothing else.

@@ -56,7 +56,7 @@ func (w *Watcher) imply(ctx context.Context, v *view, groups []group.Summary, li
 
 	// New offsets get only the room that is left, because a known one cannot be found again once its record is deleted.
 	room := impliedMax
-	w.implied.see(w.node.Load().notes.state())
+	w.implied.see(w.node.Load().notes.State())
 	all := make(map[string]impliedOffsets, len(groups))
 	for i := range groups {
 		known := w.implied.of(groups[i].Group)

@@ -9,6 +9,7 @@ import (
 
 	"sekali/group"
 	"sekali/internal/clock"
+	"sekali/internal/node/notes"
 	"sekali/meta"
 )
 
@@ -197,9 +198,9 @@ func (w *Watcher) storeImplied(ctx context.Context) {
 		ops = append(ops, meta.Op{Key: impliedKey(id), Value: encodeImplied(id, offsets)})
 	}
 
-	notes := w.node.Load().notes
-	w.implied.retry(ids[notes.write(ctx, ops):])
-	w.implied.see(notes.state())
+	stored := w.node.Load().notes
+	w.implied.retry(ids[stored.Write(ctx, ops):])
+	w.implied.see(stored.State())
 }
 
 // gone returns those of the groups that this node would coordinate, but that do not exist. That a group is missing from
@@ -208,7 +209,7 @@ func (w *Watcher) gone(ctx context.Context, ids []string) (gone []string) {
 	if len(ids) == 0 {
 		return nil
 	}
-	ctx, cancel := clock.WithTimeout(ctx, w.clk, notesWait)
+	ctx, cancel := clock.WithTimeout(ctx, w.clk, notes.Wait)
 	defer cancel()
 
 	missing := make([]chan bool, len(ids))

@@ -53,6 +53,7 @@ type ledger struct {
 type account struct {
 	partitions map[partitionKey]*loss
 	untold     [causes]news
+	resumed    resumptions
 
 	warned   bool
 	warnedAt time.Duration // monotonic
@@ -63,6 +64,7 @@ type loss struct {
 	offsets int64
 	counted int64         // the offsets below it are not counted again
 	doubted int64         // nor are those below it told again as a doubt
+	resumed int64         // the commit with which the group last left a gap
 	at      time.Duration // monotonic; when the group last stood below the start
 }
 
@@ -151,6 +153,8 @@ func (b *ledger) warn(pause time.Duration) {
 			}
 		}
 	}
+
+	b.warnOfResumptions(pause == 0)
 }
 
 func (b *ledger) takeNews(pause time.Duration) map[string][causes]news {

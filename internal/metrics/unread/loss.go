@@ -8,6 +8,7 @@ import (
 
 	"sekali/group"
 	"sekali/internal/front/dates"
+	"sekali/internal/node/norecords"
 	"sekali/plog"
 )
 
@@ -49,7 +50,7 @@ func (c cause) isDoubt() bool { return c == maybeMarker || c == unchecked }
 func (w *Watcher) deletedGap(id string, p *partition, offset, start int64) gap {
 	node := w.node.Load()
 	first, isRecord := node.timestamps.Recall(p.place(offset))
-	if past := node.noRecords.pass(p.key(), first); past > first {
+	if past := node.NoRecords.Pass(p.topic.ID, p.number, first); past > first {
 		first, isRecord = node.timestamps.Recall(p.place(past))
 	}
 
@@ -73,8 +74,10 @@ func (w *Watcher) findLosses(ctx context.Context, v *view, all []Standing) {
 			continue
 		}
 
+		// The leader has stored that span already, unless it could not read it or runs an older release.
 		g := w.deletedGap(s.Group, s.in, s.Offset, s.in.Start)
-		if g.from >= g.to && w.node.Load().noRecords.note(s.in.key(), span{s.Offset, s.in.Start}) {
+		span := norecords.Span{From: s.Offset, To: s.in.Start}
+		if g.from >= g.to && w.node.Load().NoRecords.Note(s.in.topic.ID, s.in.number, span) {
 			w.wakeUp()
 		}
 		if !w.losses.lacks(g) {
@@ -114,6 +117,7 @@ type exit struct {
 	tp     group.TP
 	offset int64
 	skipTo int64 // the offsets below it were deleted when the group passed them; -1: its offset has expired
+	next   int64 // the offset that it has committed
 
 	at  time.Duration // monotonic; of a commit in Watcher.commits, whose skipTo is its new offset
 	end int64         // after an expiry, where the records of the log ended; 0: not known yet
@@ -161,7 +165,7 @@ func (w *Watcher) Left(id string, tp group.TP, from, to int64) {
 }
 
 func (w *Watcher) noteExit(id string, tp group.TP, from, to int64) {
-	x := exit{group: id, tp: tp, offset: from, skipTo: to, at: w.clk.Mono()}
+	x := exit{group: id, tp: tp, offset: from, skipTo: to, next: to, at: w.clk.Mono()}
 	if to >= 0 {
 		start, current := w.knownStart(tp)
 		if !current && from < to {
@@ -225,7 +229,7 @@ func (w *Watcher) settle(ctx context.Context) {
 			w.exits.add(x)
 		case p.mirrored():
 		case x.skipTo >= 0:
-			w.losses.book(w.deletedGap(x.group, p, x.offset, min(start, x.skipTo)))
+			w.losses.bookCommit(w.deletedGap(x.group, p, x.offset, min(start, x.skipTo)), x.next)
 		default:
 			x.end = cmp.Or(x.end, p.Stable-p.Dropped)
 			w.losses.book(w.deletedGap(x.group, p, x.offset, min(start, x.end)))
@@ -235,7 +239,7 @@ func (w *Watcher) settle(ctx context.Context) {
 
 	w.settleExpiries(ctx, v, expiries)
 	w.losses.warn(warnEvery)
-	w.node.Load().noRecords.store()
+	w.node.Load().NoRecords.Store()
 	w.storeImplied(ctx)
 }
 

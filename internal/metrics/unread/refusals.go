@@ -59,7 +59,7 @@ func (w *Watcher) settleCommits(v *view) {
 	for _, x := range w.commits.take() {
 		p := v.partition(x.tp)
 		if p != nil && !p.mirrored() && x.offset < p.Refusal.Start && p.Refusal.precedes(x) {
-			w.losses.book(w.deletedGap(x.group, p, x.offset, min(p.Refusal.Start, x.skipTo)))
+			w.losses.bookCommit(w.deletedGap(x.group, p, x.offset, min(p.Refusal.Start, x.skipTo)), x.next)
 		}
 
 		if (p == nil || p.stale) && room > 0 && topicOf(v.catalog, x.tp) != nil {

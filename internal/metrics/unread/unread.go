@@ -17,6 +17,8 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/front"
 	"sekali/internal/front/dates"
+	"sekali/internal/node/norecords"
+	"sekali/internal/node/notes"
 	"sekali/meta"
 	"sekali/store"
 )
@@ -47,6 +49,8 @@ type Node struct {
 	Meta     meta.MetadataStore
 	Leaders  func() Leaders // returns new ones for each measurement
 	Client   front.Caller   // with the node's own rights
+
+	NoRecords *norecords.Table
 }
 
 // attached is a Node with the readers that need it.
@@ -54,8 +58,7 @@ type attached struct {
 	Node
 	timestamps, dueTimes *dates.Reader
 	tails                tails
-	notes                notes
-	noRecords            *noRecords
+	notes                notes.Store
 }
 
 // Watcher serves the groups and queues of one node. Any goroutine may call it.
@@ -87,15 +90,14 @@ func New(clk clock.Clock, log *slog.Logger) *Watcher {
 
 // Attach is called once, before Run.
 func (w *Watcher) Attach(n Node) {
-	stored := notes{meta: store.TierMeta{MetadataStore: n.Meta, Store: n.Store}, clk: w.clk}
-	w.implied.see(stored.state())
+	stored := notes.Store{Meta: store.TierMeta{MetadataStore: n.Meta, Store: n.Store}, Clock: w.clk}
+	w.implied.see(stored.State())
 
 	w.node.Store(&attached{
 		Node:       n,
 		timestamps: dates.New(n.Client, w.clk),
 		dueTimes:   dates.NewDue(n.Client, w.clk, w.dueOf),
 		notes:      stored,
-		noRecords:  &noRecords{notes: stored, unstored: map[partitionKey]span{}},
 	})
 }
 
@@ -292,6 +294,7 @@ func (w *Watcher) look(ctx context.Context) {
 	w.settle(ctx)
 
 	w.losses.expire()
+	node.NoRecords.Prune(ctx)
 	w.memos.prune(node.Store.Catalog())
 	node.timestamps.Forget(scrapeCounts + lookEvery)
 	node.dueTimes.Forget(queuesRemembered)

@@ -11,7 +11,8 @@ import (
 //
 // Most consumers commit the offset after their last record. If a transaction's marker or a dropped duplicate follows
 // it, a group that has read everything holds that segment until the partition gets another record, which is no finding.
-// The segment must stay all the same: a consumer that resumed at a deleted offset would be out of range, and with
+// The segment stays all the same. A consumer can resume at such a deleted offset (package norecords), but not at a
+// leader of release 0.6.0, nor if the note of the deletion has failed. It would be out of range, and with
 // auto.offset.reset=latest would skip the held records that have come since. A queue has no such offsets, since its
 // workers finish them.
 type gap struct {

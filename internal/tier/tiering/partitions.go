@@ -41,6 +41,13 @@ func (s *Service) Of(l *plog.Log) whole.Remote {
 	return nil
 }
 
+// deleting is tier.Config.Deleting.
+func (s *Service) deleting(l *plog.Log, below int64) {
+	if s.c.Deleting != nil {
+		s.c.Deleting(whole.Log{Local: l, Tiers: s}, below)
+	}
+}
+
 func tiered(t *store.Topic, l *plog.Log) bool {
 	m := plog.Tiered(l).Mark()
 	return t.Config.Tier.On || m.Holds() || m.Uploading
@@ -54,6 +61,8 @@ func (s *Service) DeleteBefore(t *store.Topic, l *plog.Log, offset int64) error 
 	case s == nil:
 		return whole.ErrUnreachable
 	default:
+		s.deleting(l, offset)
+
 		ctx, cancel := clock.WithTimeout(s.ctx, s.c.Clock, deleteWait)
 		defer cancel()
 		if err := s.core.DeleteBefore(ctx, s.partition(l), offset); err != nil {

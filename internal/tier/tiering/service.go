@@ -24,6 +24,7 @@ import (
 	"sekali/internal/tier/tierbackup"
 	"sekali/internal/tier/tierread"
 	"sekali/internal/tier/tierstatus"
+	"sekali/internal/tier/whole"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -42,6 +43,8 @@ type Config struct {
 	Image    func(context.Context) (tierbackup.Image, error) // of what the disks hold
 
 	ScrubEvery time.Duration // between two passes over a partition's objects
+
+	Deleting func(log whole.Log, below int64) // as in tier.Config
 }
 
 // Service is the tiered storage of one node. Any goroutine may use it.
@@ -122,7 +125,7 @@ func Open(c Config) (_ *Service, err error) {
 	s.core = tier.New(tier.Config{Bucket: pace(copyRate), ReleaseFrom: pace(copyRate),
 		Meta: s.meta, Topics: topicsIn, Now: s.meta.Now,
 		Passed: c.Store.Timekeeper().Calm().Passed, Retained: s.noteRetained, AllowPages: s.allowPages,
-		Confirm:   c.Store.Timekeeper().Freshness().Await,
+		Confirm: c.Store.Timekeeper().Freshness().Await, Deleting: s.deleting,
 		ClusterID: c.Store.ClusterID(), Node: c.Store.NodeID(), Home: home, Mono: c.Clock.Mono, Rest: s.rest,
 		Delay: func() time.Duration { return c.Settings().DeleteDelay }, Deleted: s.noteDeleted, ReadBackup: s.readBackup})
 
