@@ -50,8 +50,9 @@ fi
 work=$(mktemp -d "${TMPDIR:-/tmp}/examples.XXXXXX")
 set -m # each check is a process group, so what it started ends with it
 trap 'for job in $(jobs -pr); do kill -- "-$job"; done; wait; rm -rf "$work"' EXIT
-ln -s "$daemon" "$work/sekali"
-export PATH=$work:$PATH
+mkdir "$work/bin"
+ln -s "$daemon" "$work/bin/sekali"
+export PATH=$work/bin:$PATH
 
 declare -A checks
 for example; do

@@ -8,6 +8,8 @@ import { createPartitioner, GROUP, INSTANCE, kafka, PAYMENTS } from './settings.
 
 const BATCH = 10 // the work for so many payments must fit into the transaction's timeout
 
+// kafkajs warns that limited retries may break its guarantees. They do not here: a failure ends the
+// program, and the next start aborts the transaction.
 const producer = kafka.producer({
   transactionalId: `${GROUP}-${INSTANCE}`,
   transactionTimeout: 10_000, // a dead worker blocks the ledger's readers for this long
