@@ -114,3 +114,30 @@ func TestRestoreCutShort(t *testing.T) {
 		}
 	}
 }
+
+// The id names a node's receipts, which outlast its directory. With the same id, a second restore to one path would
+// look like a disk that went back.
+func TestEachRestoreHasItsOwnDirectoryID(t *testing.T) {
+	const properties = "version=1\ncluster.id=c\nnode.id=3\ndirectory.id=CypIgX8U1fjx1-eR6fiSHQ\n"
+	m := vfs.NewMem()
+	image := append(files{{store.PropertiesFile, properties}}, sample...)
+	if _, err := Receive(bytes.NewReader(stream(t, image)), m, "/b", 0, nobody); err != nil {
+		t.Fatal(err)
+	}
+
+	seen := map[string]bool{"CypIgX8U1fjx1-eR6fiSHQ": true}
+	for _, dir := range []string{"/first", "/second"} {
+		if _, err := Restore(t.Context(), m, "/b", dir, 0, nobody); err != nil {
+			t.Fatal(err)
+		}
+
+		id, err := store.ReadIdentity(m, dir)
+		if err != nil || id.ClusterID != "c" || id.NodeID != 3 {
+			t.Fatalf("%s has the identity %+v: %v", dir, id, err)
+		}
+		if seen[id.DirectoryID] {
+			t.Errorf("%s has the directory id %s again", dir, id.DirectoryID)
+		}
+		seen[id.DirectoryID] = true
+	}
+}

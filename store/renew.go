@@ -32,6 +32,10 @@ const (
 // notice that what it had read is gone. Producer ids go on as always (ReservePIDs); those below the first of now, wall
 // milliseconds since 1970, are known to be of an earlier life.
 func Renew(ctx context.Context, fs vfs.FS, dir string, now int64, age time.Duration) error {
+	if err := renewDirectoryID(fs, dir); err != nil {
+		return err
+	}
+
 	epochs := renewEpochs + min(max(int64(age/time.Second), 0), renewAgeMax)
 	m, closer, err := meta.Open(dir, fs, nil)
 	if err != nil {
@@ -81,4 +85,24 @@ func checkNoBackup(c Config) error {
 			ErrBackup, c.Dir, ManifestFile, c.Dir)
 	}
 	return nil
+}
+
+// renewDirectoryID gives a directory that is being restored an id of its own. With its path the id names the receipts
+// of a cluster's node, which outlast the directory, so a second restore would pass for a disk that went back.
+func renewDirectoryID(fs vfs.FS, dir string) error {
+	if restoring, err := vfs.Exists(fs, path.Join(dir, ManifestFile)); !restoring || err != nil {
+		return err
+	}
+
+	id, err := ReadIdentity(fs, dir)
+	if err != nil {
+		return vfs.IgnoreMissing(err) // the first start draws one
+	}
+	drawn, err := newID(nil)
+	if err != nil {
+		return err
+	}
+
+	id.DirectoryID = drawn.String()
+	return vfs.WriteFileAtomic(fs, dir, PropertiesFile, encodeProperties(id))
 }
