@@ -105,6 +105,8 @@ type Member struct {
 	recordDamaged bool             // that file is to be set aside before it is written
 	rewritten     []report.Finding // about the files that were
 
+	foreign foreignAddrs
+
 	stop  context.CancelFunc // ends loops
 	loops sync.WaitGroup
 
@@ -179,6 +181,9 @@ func (m *Member) start(ctx context.Context, keys *peer.Keys) (err error) {
 	}
 	if err == nil {
 		err = (&mover{Member: m}).run(ctx)
+	}
+	if err == nil {
+		err = m.checkRivals(ctx)
 	}
 	if err == nil {
 		err = m.join(ctx)

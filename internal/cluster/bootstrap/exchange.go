@@ -36,6 +36,8 @@ type request struct {
 	Node   *int32 `json:"node,omitempty"`
 	// Claim, if set, is the new address of a node of Cluster.
 	Claim *claim `json:"claim,omitempty"`
+	// Greeting, if set, is from a node that looks for another cluster at this address.
+	Greeting *greeting `json:"greeting,omitempty"`
 }
 
 // status is the response to every request.
@@ -131,6 +133,8 @@ func (m *Member) respond(ctx context.Context, from int32, text []byte) []byte {
 
 	out := status{Instance: m.instance, ClusterID: m.clusterID()}
 	switch {
+	case r.Greeting != nil:
+		m.greeted(r.Greeting)
 	case r.Claim != nil:
 		m.claimFor(ctx, r, &out)
 	case r.Enroll != "":

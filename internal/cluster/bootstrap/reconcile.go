@@ -30,6 +30,9 @@ func (m *Member) followRoster(ctx context.Context) error {
 	m.refresh()
 
 	ctx, m.stop = context.WithCancel(context.Background())
+	m.loops.Go(func() { m.watchRivals(ctx) })
+	m.loops.Go(func() { m.greetAbsent(ctx) })
+
 	for _, round := range []func(context.Context){
 		func(context.Context) { m.refresh() }, m.reconcileMembers, m.tendAddresses, m.retryNames,
 	} {

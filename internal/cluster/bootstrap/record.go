@@ -50,6 +50,7 @@ type record struct {
 	SecretFile string          `json:"secret_file,omitempty"`
 	Single     int32           `json:"single,omitempty"` // importing: the id that it had as a single node
 	Move       Plan            `json:"move,omitempty"`   // to be carried out before the etcd member starts
+	Rival      []string        `json:"rival,omitempty"`  // the addresses of a larger cluster that lists this node
 
 	clusterID string // of the directory's data at this start; not stored here
 }
@@ -192,7 +193,7 @@ func (r record) agrees(nodes []string) bool {
 // awaits reports whether a cluster that has no founders, because `cluster init` began it, has never had a node.
 func (r record) awaits(id int32) bool {
 	roster := r.roster()
-	return r.Cluster != "" && len(r.Nodes) == 0 && !roster.Has(id) && !roster.Gone(id)
+	return r.grown() && !roster.Has(id) && !roster.Gone(id)
 }
 
 // updated corrects a list for the moves of other nodes, so that a node which stays restarts with the list it had.

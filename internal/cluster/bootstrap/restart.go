@@ -119,7 +119,7 @@ func (m *Member) clearMember(own record) error {
 
 // Findings is what the operator should know about the node's metadata.
 func (m *Member) Findings() (all []report.Finding) {
-	all = slices.Clone(m.rewritten)
+	all = slices.Concat(m.rewritten, m.foreign.findings(m.Roster()))
 	if m.aside != "" {
 		cause := "raft's log or " + store.ClusterFile + " was missing or damaged, or a join was interrupted"
 		help := "check the disk"

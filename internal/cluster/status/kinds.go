@@ -22,6 +22,7 @@ const (
 	KindMirrorKept       = "mirror_kept"
 	KindMirrorOrphan     = "mirror_orphan"
 	KindOldCopy          = "old_copy"
+	KindOtherCluster     = "other_cluster"
 	KindOverridden       = "overridden"
 	KindOverriddenUnkept = "overridden_unkept"
 	KindQueueDead        = "queue_dead"
@@ -209,6 +210,12 @@ var clusterKinds = []Kind{{
 	Meaning: "The [metadata](../metadata.md) of another node differs from this node's.",
 	Risk:    "Yes. That node may hold records that no other has.",
 	Next:    "Keep that node's directory, and read its log.",
+}, {
+	Name: KindOtherCluster,
+	Meaning: "A node of another cluster was started at a member's address, as after a " +
+		"[restore](../recovery.md#restoring-a-whole-cluster) that left these nodes their directories.",
+	Risk: "Yes. Clients may be writing to the cluster that was to be replaced.",
+	Next: "Keep clients out, and keep every directory. That node's log says how to go on with either cluster.",
 }}
 
 var retentionKinds = []Kind{{
@@ -248,9 +255,9 @@ var idKinds = []Kind{{
 }, {
 	Name: KindIDsRebuilding,
 	Meaning: "The node [reads a partition's message ids from its log](message-ids.md#rebuilds), because their files " +
-		"are damaged or missing, or the window is new. The text says how far it is.",
+		"are damaged or missing, or the window is new or longer. The text says how far it is.",
 	Risk: "No. A leader rejects the ids that it cannot look up meanwhile.",
-	Next: "Wait. If the text names damage, check the disk.",
+	Next: "Wait. If the text names damage or space, check the disk.",
 }}
 
 var queueKinds = []Kind{{

@@ -1,0 +1,93 @@
+package bootstrap
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/internal/cluster"
+	report "sekali/internal/cluster/status"
+	"sekali/meta"
+	"sekali/store"
+)
+
+const besideAnother = "would serve beside another cluster"
+
+// restored gives a node a new directory, as a restore and `cluster init` leave it.
+func restored(t *testing.T, c Config) Config {
+	c.Store.Dir = t.TempDir()
+	files, dir := c.Store.FS, c.Store.Dir
+	single, closer, err := meta.Open(dir, files, clock.Real())
+	must(t, err)
+
+	_, err = single.Txn(t.Context(), nil, []meta.Op{{Key: "k", Value: []byte("restored")}})
+	must(t, errors.Join(err, closer.Close()))
+	must(t, WritePlace(files, dir, 1, cluster.Member{ID: c.NodeID, Peer: c.Nodes[c.NodeID-1]}, ""))
+	must(t, store.WriteClusterFormat(files, dir))
+	return c
+}
+
+// yields returns when the process has ended for another cluster, during its start or after it.
+func (p *process) yields() {
+	p.t.Helper()
+	if <-p.done; p.err == nil {
+		select {
+		case <-p.member.Meta().Failed():
+			p.err = p.member.Err()
+		case <-time.After(time.Minute):
+		}
+	}
+
+	p.fails(besideAnother)
+	p.stop()
+}
+
+func TestRestoredNodeDoesNotStartBesideTheOldCluster(t *testing.T) {
+	t.Parallel()
+	all := configs(t)
+	old := launchAll(t, all)
+	old[0].stop()
+
+	all[0] = restored(t, all[0])
+	launch(t, all[0]).fails(besideAnother)
+
+	findings := old[1].member.Findings()
+	namesIt := func(f report.Finding) bool { return strings.Contains(f.Text, "belongs to another cluster") }
+	if !slices.ContainsFunc(findings, namesIt) {
+		t.Errorf("the old cluster reports %v", findings)
+	}
+
+	// The error's advice.
+	for i := 1; i < len(all); i++ {
+		old[i].stop()
+		all[i].Store.Dir = t.TempDir()
+	}
+	launchAll(t, all)[2].has("restored")
+}
+
+func TestRestoredNodeEndsWhenTheOldClusterReturns(t *testing.T) {
+	t.Parallel()
+	all := configs(t)
+	for _, p := range launchAll(t, all) {
+		p.stop()
+	}
+
+	launch(t, all[1]).waits("a majority of the nodes must be up")
+	p := launch(t, restored(t, all[0])).joins() // one old node cannot serve
+	launch(t, all[2])
+	p.yields()
+}
+
+func TestRestoredNodeWithoutAListLearnsOfTheOldCluster(t *testing.T) {
+	t.Parallel()
+	all := configs(t)
+	launchAll(t, all)[0].stop()
+
+	alone := restored(t, all[0])
+	alone.Nodes = nil
+	launch(t, alone).yields()
+	launch(t, alone).fails(besideAnother)
+}
