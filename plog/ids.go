@@ -73,6 +73,8 @@ type idSlot struct {
 	ended      []*dedup      // that were replaced, and wait for releaseIDs; under Log.mu
 	retryAt    time.Duration // monotonic: no load begins before; of the loader
 	rebuild    atomic.Pointer[idRebuild]
+	stalled    atomic.Bool          // the latest load has failed, or lacked the space to begin
+	widenedAs  atomic.Pointer[Role] // in which the window was last set or lengthened
 	rejections atomic.Pointer[idRejections]
 }
 
@@ -84,8 +86,8 @@ func (s *idSlot) init(o *Options) {
 	s.dir = idrun.NewDir(o.FS, o.Dir, s.node)
 }
 
-// dedup is one life of a log's id table. It is replaced when the header or the scope changes, by a truncation, and
-// after damage to a run.
+// dedup is one life of a log's id table. It is replaced when the header or the scope changes, by a truncation,
+// after damage to a run, and when the settings ask for more than its coverage (ids_cover.go).
 type dedup struct {
 	l         *Log
 	group     *IDGroup
@@ -94,13 +96,16 @@ type dedup struct {
 	wide      bool // the ids of the group's other logs count too
 	fromFiles bool // the window was on before this life
 
-	replaces *dedup // the damaged one that answers until this one is ready; of the loader
+	replaces *dedup // the damaged or incomplete one that stays until this one is ready; of the loader
 	told     bool   // its damage was reported; of the loader
 
-	// promised is the offset at which the window was set, or 0 if that is not known. The ids below it give way to new
-	// ones, or setting a window on a long log would block it for a whole window.
-	promised int64
-	restored int64 // the ids below this offset came from files; set before ready
+	// promised is the offset at which the window was set, or 0 if that is not known. Under a limit the ids below it
+	// give way to new ones, or setting a window on a long log would block it for a whole window.
+	promised   int64
+	restored   int64 // the ids below this offset came from files; set before ready
+	lengthened bool  // it has replaced a table with a shorter window; set before ready
+
+	coverage atomic.Pointer[idmap.Coverage] // stored under Log.mu
 
 	cfg    atomic.Pointer[idmap.Config]
 	ready  atomic.Bool // the table is loaded, and not released; stored under mu
@@ -126,7 +131,7 @@ type dedup struct {
 
 func (l *Log) newDedup(c idmap.Config, fromFiles bool) *dedup {
 	d := &dedup{l: l, mu: new(sync.Mutex), header: c.Header, fromFiles: fromFiles, leaderEpoch: noEpoch, led: noEpoch}
-	d.cfg.Store(&c)
+	d.configure(c)
 	d.merger.d = d
 	if l.o.IDGroup == nil {
 		d.group = new(IDGroup)
@@ -142,26 +147,44 @@ func (l *Log) newDedup(c idmap.Config, fromFiles bool) *dedup {
 
 // configureIDs takes the settings of ids; under mu. It reports whether there is a table to load.
 func (l *Log) configureIDs(c idmap.Config) (load bool) {
-	switch d := l.ids.state.Load(); {
-	case !c.On():
+	d := l.ids.state.Load()
+	if !c.On() {
 		if d != nil {
 			l.replaceIDs(nil)
 			l.ids.litter.Store(true)
 		}
-	case d == nil || d.header != c.Header || d.cfg.Load().PerPartition != c.PerPartition:
+		return false
+	}
+
+	if d == nil || d.header != c.Header {
 		d = l.newDedup(c, false)
 		d.promised = l.end.Load()
 		if !l.leading() { // its leader may have learnt of the window earlier
 			d.promised = min(d.promised, l.ids.bare.Load())
 		}
 		l.replaceIDs(d)
+		l.ids.widenedAs.Store(new(l.Role()))
 		return true
-	case *d.cfg.Load() != c:
-		changed := c
-		d.cfg.Store(&changed)
+	}
+
+	was, ready := *d.cfg.Load(), d.ready.Load()
+	if c.WindowMs > was.WindowMs {
+		l.ids.widenedAs.Store(new(l.Role()))
+	}
+
+	// Another scope has another lock, but the same files. A load under way begins anew for another window.
+	if c.PerPartition != was.PerPartition || (!ready && c.WindowMs != was.WindowMs) {
+		next := l.newDedup(c, d.fromFiles || d.filed.Load() > 0)
+		next.promised = d.promised
+		l.replaceIDs(next)
+		return true
+	}
+
+	d.configure(c)
+	if c != was {
 		d.unfile.Store(true)
 	}
-	return false
+	return d.incomplete()
 }
 
 // replaceIDs begins another life of the table, or none; under mu.
@@ -332,7 +355,7 @@ func (l *Log) tickIDs(now int64) {
 		d.listForRuns()
 		d.checkpoint()
 		d.merger.tick()
-		if d.runs.damage() != nil {
+		if d.runs.damage() != nil || d.incomplete() {
 			l.loadIDs()
 		}
 	}
@@ -367,7 +390,7 @@ func (d *dedup) expire(now int64) {
 	d.mu.Lock()
 	high := l.lim.high.Load()
 	if role.follows(d.leaderEpoch) {
-		d.table.ForgetBelow(min(d.leader.Floor, high))
+		d.table.ForgetBelow(d.safeFloor(min(d.leader.Floor, high), now))
 	}
 	d.table.Passed(high)
 	floor := d.table.Floor(l.end.Load())
@@ -402,6 +425,7 @@ func (l *Log) forgetIDsBelow(start int64) {
 
 // belowIDs lowers an offset up to which retention would delete, so that the log can always rebuild the table.
 func (l *Log) belowIDs(offset int64) int64 {
+	offset = l.belowRebuild(offset)
 	if d := l.ids.state.Load(); d != nil {
 		return min(offset, max(d.floor.Load(), l.lim.start.Load()))
 	}
@@ -410,8 +434,17 @@ func (l *Log) belowIDs(offset int64) int64 {
 
 // belowIDFiles is belowIDs for compaction, which must also leave the markers that a start replays after the files.
 func (l *Log) belowIDFiles(offset int64) int64 {
+	offset = l.belowRebuild(offset)
 	if d := l.ids.state.Load(); d != nil {
 		return min(offset, d.floor.Load(), d.filed.Load())
+	}
+	return offset
+}
+
+// belowRebuild lowers an offset to where a rebuild under way has begun, which may be below the present table's floor.
+func (l *Log) belowRebuild(offset int64) int64 {
+	if r := l.ids.rebuild.Load(); r != nil {
+		return min(offset, max(r.from.Load(), l.lim.start.Load()))
 	}
 	return offset
 }

@@ -31,8 +31,9 @@ type idFiles struct {
 	when   time.Duration // of the log's latest checkpoint that this one has followed
 	begun  *idSnapshot
 
-	runs     *idrun.Set // that the newest lists; not pinned
-	runFloor int64      // of its marks
+	runs     *idrun.Set     // that the newest lists; not pinned
+	runFloor int64          // of its marks
+	coverage idmap.Coverage // that it names
 
 	// used is the files that count, while there are others that could not be removed yet.
 	used map[string]bool
@@ -148,7 +149,8 @@ func (d *dedup) takeSnapshot(closing bool) {
 	}
 
 	f.when = when
-	if end != f.newest || head != f.head || forRuns || d.table.RunFloor() != f.runFloor {
+	moved := end != f.newest || head != f.head || d.table.RunFloor() != f.runFloor
+	if moved || forRuns || *d.coverage.Load() != f.coverage {
 		f.begun = &idSnapshot{end, tail, d.table.Txns()}
 	}
 }
@@ -241,10 +243,11 @@ func (d *dedup) writeFiles(s *idSnapshot) error {
 
 		if file.Newest {
 			file.Txns = s.txns
+			file.Coverage = *d.coverage.Load() // read after the ids, since it only shrinks
 			if err := d.writeNewest(&file, head); err != nil {
 				return err
 			}
-			f.runs, f.runFloor = runs, runFloor
+			f.runs, f.runFloor, f.coverage = runs, runFloor, file.Coverage
 			return nil
 		}
 		if err := d.writeFull(&file, to); err != nil {
@@ -356,7 +359,7 @@ func (r *idLoad) readFiles() (files idFiles, err error) {
 	}
 
 	restoreFrom(d.table, newest, newest.Oldest)
-	files.newest = newest.End
+	files.newest, files.coverage = newest.End, newest.Coverage
 	return files, nil
 }
 

@@ -11,7 +11,7 @@ import (
 // the table is not loaded, or the id's page of a run is damaged. They may lie above the high watermark.
 func (l *Log) FindID(id []byte) (offsets []int64, ok bool) {
 	d := l.ids.state.Load()
-	if d == nil || !d.ready.Load() || len(id) > idmap.IDBytesMax {
+	if d == nil || !d.serves() || len(id) > idmap.IDBytesMax {
 		return nil, false
 	}
 

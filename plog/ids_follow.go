@@ -37,7 +37,7 @@ type IDProgress struct {
 // IDProgress returns what goes to a follower with the batches from offset from to before next.
 func (l *Log) IDProgress(from, next int64) IDProgress {
 	d := l.ids.state.Load()
-	if d == nil || !d.ready.Load() {
+	if d == nil || !d.serves() {
 		return IDProgress{}
 	}
 

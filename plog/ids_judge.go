@@ -90,7 +90,7 @@ func checkIDs(ids *idmap.Batch, c *idmap.Config) error {
 // peers appends the dedups whose tables count for d, itself among them, or returns nil unless all of them can be
 // trusted; under the id lock. On a replicated log that takes a leader whose gate is open.
 func (d *dedup) peers(dst []*dedup) []*dedup {
-	if !d.ready.Load() {
+	if !d.serves() {
 		return nil
 	}
 	if !d.wide {
@@ -106,7 +106,7 @@ func (d *dedup) peers(dst []*dedup) []*dedup {
 			return nil
 		}
 		peer := l.ids.state.Load()
-		if peer == nil || peer.mu != d.mu || peer.header != d.header || !peer.ready.Load() {
+		if peer == nil || peer.mu != d.mu || peer.header != d.header || !peer.serves() {
 			return nil
 		}
 		dst = append(dst, peer)

@@ -38,8 +38,8 @@ func (l *Log) openIDs(found []string) {
 	l.loadIDs()
 }
 
-// loadIDs loads a table that is not ready or has a damaged run, as a rule in the background. If it cannot begin now, or
-// fails, the next Tick calls it again. Neither mu nor the id lock is held.
+// loadIDs loads a table that is not ready, damaged or incomplete, as a rule in the background. If it cannot begin now,
+// or fails, the next Tick calls it again. Neither mu nor the id lock is held.
 func (l *Log) loadIDs() {
 	if l.ids.state.Load() == nil || !l.ids.loader.TryLock() {
 		return
@@ -49,7 +49,9 @@ func (l *Log) loadIDs() {
 		defer l.ids.loader.Unlock()
 		for d := l.unloadedIDs(); d != nil; d = l.unloadedIDs() {
 			began := l.o.Clock.Mono()
+			l.ids.stalled.Store(false)
 			if err := d.load(); err != nil && !errors.Is(err, errLoadEnded) {
+				l.ids.stalled.Store(true)
 				now := l.o.Clock.Mono()
 				l.ids.retryAt = now + (now - began) // a load that keeps failing takes half of a processor at most
 				if !damaged(err) {                  // which was reported when it was found
@@ -67,25 +69,29 @@ func (l *Log) loadIDs() {
 	}
 }
 
-// unloadedIDs returns the table to load, or nil. For one with a damaged run that is its replacement.
+// unloadedIDs returns the table to load, or nil. For a damaged or incomplete one that is its replacement.
 func (l *Log) unloadedIDs() *dedup {
 	d := l.ids.state.Load()
 	if d == nil || d.halted() || l.o.Clock.Mono() < l.ids.retryAt {
 		return nil
 	}
 	if !d.ready.Load() {
+		if d.fromFiles && l.idFilesInUse() {
+			return nil
+		}
 		return d
 	}
 
 	damage := d.runs.damage()
-	if damage == nil {
+	if damage == nil && !d.incomplete() {
 		return nil
 	}
-	if !d.told {
+	if damage != nil && !d.told {
 		d.told = true
 		l.fault(opIDs, fmt.Errorf("%w; the table is rebuilt from the log, which takes as much space again", damage))
 	}
 	if !l.hasSpaceForRuns(l.IDState().RunBytes) { // the old runs keep theirs until the new ones are complete
+		l.ids.stalled.Store(true)
 		return nil
 	}
 
@@ -94,7 +100,15 @@ func (l *Log) unloadedIDs() *dedup {
 	next := l.newDedup(*d.cfg.Load(), false)
 	next.replaces, next.promised = d, d.promised
 	next.group, next.mu = d.group, d.mu
+	next.lengthened = d.lengthened || d.short()
 	return next
+}
+
+// idFilesInUse reports whether a table that was replaced may still write id files. The next Tick releases it.
+func (l *Log) idFilesInUse() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.ids.ended, func(d *dedup) bool { return d.ready.Load() })
 }
 
 // stopIDs ends the loading of tables for good, and releases them; chore is held.
@@ -110,6 +124,9 @@ func (l *Log) stopIDs() {
 }
 
 func (d *dedup) halted() bool {
+	if old := d.replaces; old != nil && old.cfg.Load().WindowMs != d.cfg.Load().WindowMs {
+		return true
+	}
 	return d.l.ids.halt.Load() > 0 || d.l.ids.state.Load() != cmp.Or(d.replaces, d) || d.l.down.Load() != nil
 }
 
@@ -124,13 +141,15 @@ func (d *dedup) interrupted() error {
 type idLoad struct {
 	d       *dedup
 	now     int64
-	next    int64 // offset
-	guessTo int64 // batches below it are dated by their segment's file
+	next    int64   // offset
+	guessTo int64   // batches below it were there before the rebuild
+	dates   idDates // of those
 	bytes   int
-	found   int // ids in the files; a limit that the settings do not show yet may have allowed them
+	found   int // ids in the files or the replaced table; a limit that the settings do not show yet may have allowed them
 
 	rebuild  *idRebuild // nil: the table began with the files
 	listed   int64      // the runs up to this serial are those of the files
+	fills    bool       // it reads ids that the replaced table lacks
 	inMemory bool       // it writes no more runs
 
 	entered int64 // the offset behind the last batch that was replayed
@@ -189,14 +208,16 @@ func (r *idLoad) begin() (files idFiles, err error) {
 	r.next, d.restored = files.newest, files.newest
 	if r.next >= 0 {
 		r.found = d.table.Count()
+		d.inheritCoverage(files.coverage)
 		return files, r.forgetGivenUp(&files)
 	}
 
 	r.guessTo = l.end.Load()
 	r.rebuild = new(idRebuild)
 	l.ids.rebuild.Store(r.rebuild)
+	r.dates = idDates{r: r, mayGuess: d.limited() && l.config().Mirror == ""} // a source may have promised every id
 	if d.replaces != nil {
-		r.next, err = d.replaces.floor.Load(), nil
+		r.next, err = r.replacementStart()
 	} else {
 		l.removeIDFiles(isRunFile) // the new runs may need their space
 		r.next, err = r.windowStart()
@@ -209,6 +230,23 @@ func (r *idLoad) begin() (files idFiles, err error) {
 	r.rebuild.from.Store(r.next)
 	r.rebuild.to.Store(r.guessTo)
 	return files, nil
+}
+
+// replacementStart returns the offset from which the log has the ids of the replaced table, and those that it lacks.
+func (r *idLoad) replacementStart() (int64, error) {
+	d, old := r.d, r.d.replaces
+	floor := old.floor.Load()
+	r.dates.oldFloor = floor
+	r.found = int(old.count.Load())
+
+	r.fills = old.incomplete()
+	if !r.fills {
+		return floor, nil
+	}
+
+	d.promised = max(d.promised, floor)
+	from, err := r.windowStart()
+	return min(from, floor), err
 }
 
 // discard gives up what a load has made.
@@ -253,7 +291,9 @@ func (r *idLoad) forgetGivenUp(files *idFiles) error {
 func (r *idLoad) install(files idFiles) error {
 	d, l, t := r.d, r.d.l, r.d.table
 	if old := d.replaces; old != nil {
-		t.ForgetBelow(old.floor.Load())
+		if !r.fills {
+			t.ForgetBelow(old.floor.Load())
+		}
 		d.leader, d.leaderEpoch = old.leader, old.leaderEpoch
 	}
 
@@ -280,7 +320,10 @@ func (r *idLoad) install(files idFiles) error {
 	d.ready.Store(true)
 
 	if old := d.replaces; old != nil {
-		d.cfg.Store(old.cfg.Load())
+		if !r.fills {
+			d.narrow(*old.coverage.Load())
+		}
+		d.configure(*old.cfg.Load())
 		d.replaces = nil
 		l.replaceIDs(d)
 	}
@@ -290,18 +333,12 @@ func (r *idLoad) install(files idFiles) error {
 // replay enters the batches from next to the present end of the log.
 func (r *idLoad) replay() error {
 	d, l, end := r.d, r.d.l, r.d.l.end.Load()
-	var dated *segment.Segment
-	var written idmap.Stamp
-	mirrored := l.config().Mirror != "" // its source may have promised every id
 	r.bytes = 0
 
 	err := r.read(r.next, end, func(s *segment.Segment, v batch.View) error {
 		when := idmap.StampAt(r.now)
 		if v.BaseOffset() < r.guessTo {
-			if s != dated {
-				dated, written = s, idmap.StampAt(r.fileTime(s))
-			}
-			when = idmap.Stamp{Second: written.Second, Guessed: !mirrored && v.BaseOffset() < d.promised}
+			when = r.dates.of(s, v.LastOffset()+1)
 			r.rebuild.at.Store(v.LastOffset() + 1)
 		}
 
@@ -353,13 +390,16 @@ func (r *idLoad) shrink(when idmap.Stamp) {
 // that it knows may be outdated, so it forgets nothing and rather gives up.
 func (r *idLoad) boundWithoutRuns() error {
 	d, l := r.d, r.d.l
-	if r.rebuild == nil || l.ids.node.Permitted() || d.runs.Peek() != nil || d.replaces != nil {
+	if r.rebuild == nil || l.ids.node.Permitted() || d.runs.Peek() != nil {
+		return nil
+	}
+	if old := d.replaces; old != nil && old.runs.Peek() != nil {
 		return nil
 	}
 
 	switch heard, role := l.ids.heard.Load(), l.Role(); {
 	case l.leading():
-		d.table.Shrink(d.limitOrDefault(d.cfg.Load()), nil)
+		d.table.Shrink(max(d.limitOrDefault(d.cfg.Load()), r.found), nil)
 	case heard != nil && role.follows(heard.epoch):
 		d.table.Shrink(d.followerLimit(heard), nil)
 	case l.ids.node.Exhausted():
@@ -484,7 +524,7 @@ func (r *idLoad) windowStart() (int64, error) {
 	limit, promised := r.d.limitOrDefault(c), r.d.promised
 	if c.Forget {
 		promised = math.MaxInt64
-	} else if l.config().Mirror != "" {
+	} else if !r.dates.mayGuess {
 		promised = 0
 	}
 

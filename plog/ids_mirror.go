@@ -29,7 +29,7 @@ func (l *Log) listForMirrored(raw []byte) {
 // admitMirrored returns the first batches of raw that the log may take, at least one; under the id lock. Markers bring
 // no ids.
 func (d *dedup) admitMirrored(raw []byte, markers bool, floor, now int64) (run []byte, err error) {
-	if !d.ready.Load() {
+	if !d.serves() {
 		return nil, ErrIDsUnavailable
 	}
 
@@ -105,7 +105,7 @@ func (d *dedup) expireFor(v batch.View, limit int, floor, now int64) error {
 func (d *dedup) takeMirrored(raw []byte, end, floor, now int64) {
 	for v := range batchesOf(raw) {
 		last := v.LastOffset()
-		forgotten := last < floor && !v.Attrs().Control()
+		forgotten := last < floor && !v.Attrs().Control() && !d.lengthened
 		if last >= end || forgotten {
 			continue
 		}
@@ -120,7 +120,11 @@ func (d *dedup) takeMirrored(raw []byte, end, floor, now int64) {
 func (d *dedup) forgetMirrored(floor, now int64) {
 	c := d.cfg.Load()
 	limit := d.limitOrDefault(c)
-	d.table.ForgetBelow(floor)
+	if d.lengthened { // the mirror may have read the floor before that
+		d.table.ForgetBelow(d.safeFloor(floor, now))
+	} else {
+		d.table.ForgetBelow(floor)
+	}
 
 	if c.Forget {
 		d.group.Forgotten.Add(int64(d.table.Shrink(limit, d.due(now))))

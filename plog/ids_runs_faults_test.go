@@ -262,7 +262,7 @@ func TestFullFilesBecomeRunsWhileTheyAreRead(t *testing.T) {
 	const ids = 2*idmap.FileIDs + 100
 	permitted := false
 	node := &idmap.Node{Sizes: idmap.Sizes{FirstRun: 1000}, Permits: func() bool { return permitted }}
-	x := newIDTopic(t, 1, onNode(node), func(o *Options) { o.Config.SegmentBytes = 16 << 20 })
+	x := newIDTopic(t, 1, onNode(node), atMostIDs(ids), func(o *Options) { o.Config.SegmentBytes = 16 << 20 })
 	r := x.parts[0]
 	x.spill(0, 0, ids)
 	r.close()

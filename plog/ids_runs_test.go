@@ -345,12 +345,13 @@ func TestAFollowerKeepsWhatItsLeaderKeepsWhateverItsLevel(t *testing.T) {
 	follower.hasRuns(0)
 	permitted = true
 	follower.copyFrom(leader, true)
+	y.pass(0) // reads the window anew, since the level has lifted the limit
 	y.pass(0)
-	follower.hasRuns(1)
+	follower.hasRuns(2)
 
 	x.pass(testWindow / 4)
 	follower.copyFrom(leader, true)
-	y.pass(0)
+	y.pass(testWindow) // its own dates are later than the leader's
 	y.leadAll(2)
 	y.knows(0, 10, 20)
 	y.takes(0, "9")
@@ -398,18 +399,6 @@ func TestTheNodesMemoryMakesSmallRunsAndThenRejects(t *testing.T) {
 	x.pass(0)
 	x.takes(1, "new")
 	x.knows(1, 0, 150)
-}
-
-func TestANewWindowTakesFewIDsFromOlderRecords(t *testing.T) {
-	node := &idmap.Node{Sizes: idmap.Sizes{FirstRun: 10, DefaultMax: 10}}
-	x := newIDTopic(t, 1, onNode(node), idsWith(func(c *idmap.Config) { c.WindowMs = 0 }))
-	for at := 0; at < 50; at += 5 {
-		x.spill(0, at, 5)
-	}
-
-	x.parts[0].configureIDs(func(c *idmap.Config) { c.WindowMs = testWindow.Milliseconds() })
-	x.knows(0, 40, 10)
-	x.takes(0, "39")
 }
 
 func TestAMirrorKeepsEveryIDThatItsSourceMayRemember(t *testing.T) {

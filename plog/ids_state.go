@@ -28,9 +28,15 @@ func (l *Log) IDState() idmap.State {
 	s := idmap.State{
 		PageReads:   l.ids.dir.PageReads(),
 		MemoryBytes: d.held.Load() * idmap.BytesPerID,
-		Loading:     !d.ready.Load() && l.down.Load() == nil,
+		Loading:     !d.serves() && l.down.Load() == nil,
 		Damaged:     d.runs.damage() != nil,
+		Incomplete:  d.incomplete(),
+		Stalled:     l.ids.stalled.Load(),
 	}
+	if role := l.ids.widenedAs.Load(); role != nil {
+		s.Everywhere = role.Leader && *role == l.Role()
+	}
+
 	for _, run := range d.runs.Peek().Runs() {
 		s.Runs++
 		s.RunBytes += idrun.Bytes(run.Info())

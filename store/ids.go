@@ -201,8 +201,8 @@ func (s *Store) noticeIDs() error {
 	return nil
 }
 
-// checkIDs tests the settings of message ids that a topic of n partitions is to have; old are those it has.
-func checkIDs(old, c idmap.Config, n int32, internal bool) error {
+// checkIDs tests the settings of message ids that a topic of n partitions is to have.
+func checkIDs(c idmap.Config, n int32, internal bool) error {
 	switch {
 	case !c.On():
 	case internal:
@@ -210,10 +210,6 @@ func checkIDs(old, c idmap.Config, n int32, internal bool) error {
 	case c.TopicWide() && n > idPartitionsMax:
 		return &InvalidConfigError{idScopeSetting, fmt.Sprintf("'topic' allows at most %d partitions, not %d: use "+
 			"fewer, or the scope 'partition'", idPartitionsMax, n)}
-	case old.On() && old.Header != c.Header:
-		return &InvalidConfigError{idHeaderSetting, "it changes only while " + idWindowSetting + " is 0"}
-	case old.On() && old.PerPartition != c.PerPartition:
-		return &InvalidConfigError{idScopeSetting, "it changes only while " + idWindowSetting + " is 0"}
 	}
 	return nil
 }
@@ -224,8 +220,9 @@ func checkIDPartitions(t *Topic, total int32) error {
 	case !c.On():
 		return nil
 	case c.PerPartition && t.Config.Mirror == "":
-		return fmt.Errorf("%w: with %s=partition, more partitions would send a repeated record to another one; set %s "+
-			"to 0 first", ErrPartitions, idScopeSetting, idWindowSetting)
+		return fmt.Errorf("%w: with %s=partition, more partitions would send a repeated record to another one; set the "+
+			"scope 'topic' first, which allows %d partitions, and keep it for a whole window", ErrPartitions,
+			idScopeSetting, idPartitionsMax)
 	case c.TopicWide() && total > idPartitionsMax:
 		return fmt.Errorf("%w: with %s=topic a topic has at most %d", ErrPartitions, idScopeSetting, idPartitionsMax)
 	}

@@ -70,7 +70,7 @@ func TestSettingsOfMessageIDs(t *testing.T) {
 		}
 	}
 	for name, value := range map[string]string{"header": "id", "scope": "partition"} {
-		rejectsSetting(t, n.s.Alter(wide.ID, idSet("window.ms", "1h", "max.ids", "300", name, value)), "only while")
+		ok(t, n.s.Alter(wide.ID, idSet("window.ms", "1h", "max.ids", "300", name, value)))
 	}
 	ok(t, n.s.Alter(wide.ID, nil))
 	ok(t, n.s.Alter(wide.ID, idSet("window.ms", "1h", "max.ids", "450", "header", "id")))

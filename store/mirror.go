@@ -2,7 +2,6 @@ package store
 
 import (
 	"sekali/internal/feature"
-	"sekali/internal/idmap"
 	"sekali/internal/mirror/owner"
 )
 
@@ -39,20 +38,17 @@ func (s *Store) noticeMirror() error {
 	return nil
 }
 
-// mirroredIDs returns the settings of message ids against which a topic's new ones are checked. A mirror may not have
-// seen the moment at which its source had no window and could change header and scope.
-func mirroredIDs(old, c *TopicConfig) (idmap.Config, error) {
-	ids := old.IDs
+// checkMirroredIDs tests new settings of message ids against the old ones, if the topic belongs to a mirror.
+func checkMirroredIDs(old, c *TopicConfig) error {
 	if old.Mirror == "" {
-		return ids, nil
+		return nil
 	}
 
 	// A copy keeps what its source keeps, unless it forgets at the limit or has only the table to keep ids in.
 	bounded := old.idMaxDefault() > 0 && c.idMaxDefault() > 0
-	if bounded && ids.On() && c.IDs.On() && c.idMax() < old.idMax() {
-		return ids, &InvalidConfigError{idMaxSetting, "it cannot be lowered while the topic belongs to a mirror, " +
+	if bounded && old.IDs.On() && c.IDs.On() && c.idMax() < old.idMax() {
+		return &InvalidConfigError{idMaxSetting, "it cannot be lowered while the topic belongs to a mirror, " +
 			"whose source may still remember that many ids"}
 	}
-	ids.Header, ids.PerPartition = c.IDs.Header, c.IDs.PerPartition
-	return ids, nil
+	return nil
 }

@@ -248,7 +248,7 @@ func (s *Store) validate(in []NewTopic) error {
 			err = s.room(total, mapped)
 		}
 		if err == nil {
-			err = checkIDs(builtin.IDs, config.IDs, n.Partitions, n.Internal)
+			err = checkIDs(config.IDs, n.Partitions, n.Internal)
 		}
 		if err != nil {
 			return &TopicError{n.Name, err}
@@ -330,12 +330,11 @@ func (s *Store) resolveUpdate(id TopicID, fn func(map[string]string) (map[string
 	if err == nil {
 		err = checkTier(t, &c, s.c.AdmitTiered)
 	}
-	ids := t.Config.IDs
 	if err == nil {
-		ids, err = mirroredIDs(&t.Config, &c)
+		err = checkMirroredIDs(&t.Config, &c)
 	}
 	if err == nil {
-		err = checkIDs(ids, c.IDs, int32(len(t.parts)), t.Internal)
+		err = checkIDs(c.IDs, int32(len(t.parts)), t.Internal)
 	}
 	return t, c, err
 }

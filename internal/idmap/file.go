@@ -43,6 +43,8 @@ type File struct {
 	Runs    []Run
 	Txns    []Txn
 
+	Coverage Coverage // of the newest
+
 	Listed []RunInfo // the runs on disk, oldest first; with any, the file has version 2 and lists no full file
 	Marks  []Mark
 }
@@ -98,8 +100,9 @@ func (f *File) Encode() []byte {
 		b = be.AppendUint32(be.AppendUint64(b, uint64(r.Offset)), r.Sum)
 	}
 
-	b = be.AppendUint32(b, uint32(len(f.Runs)))
-	for _, r := range f.Runs {
+	dates := append(f.Coverage.asDates(), f.Runs...)
+	b = be.AppendUint32(b, uint32(len(dates)))
+	for _, r := range dates {
 		b = appendEntries(appendFlag(be.AppendUint32(b, r.Second), r.Guessed), r.Entries)
 	}
 
@@ -157,6 +160,7 @@ func Decode(b []byte) (*File, error) {
 	for n := r.count(9); n > 0; n-- {
 		f.Runs = append(f.Runs, Run{Stamp{uint32(r.number(4)), r.flag()}, r.entries(f.End)})
 	}
+	f.Coverage, f.Runs = cutCoverage(f.Runs)
 	for n := r.count(14); n > 0; n-- {
 		f.Txns = append(f.Txns, Txn{Producer{int64(r.number(8)), int16(r.number(2))}, r.entries(f.End)})
 	}

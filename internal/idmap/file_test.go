@@ -24,6 +24,7 @@ func sampleFile() *File {
 func sampleWithRuns() *File {
 	f := sampleFile()
 	f.Full = nil
+	f.Coverage = Coverage{WindowMs: 315_360_000_000, Limited: true}
 	f.Listed = []RunInfo{{Number: 7, Secret: 9, IDs: 500, Pages: 5, Low: 2, High: 600, First: 10, Last: 20, Serial: 4}}
 	f.Marks = []Mark{{Stamp: Stamp{20, true}, Since: 19, Count: 400, Low: 100, High: 600, Serial: 3}}
 	return f

@@ -1,6 +1,9 @@
 package idmap
 
-import "sort"
+import (
+	"math"
+	"sort"
+)
 
 // Due reports whether the window has ended for the ids that were settled at a wall time. A clock may have stepped, so a
 // lower time need not be an earlier one.
@@ -24,6 +27,40 @@ func (t *Table) Expire(due Due, budget int) (more bool) {
 		t.forgetUpTo(min(end, limit))
 	}
 	return false
+}
+
+// DueBelow returns an offset below which every id is due: the Floor that the table would have after Expire.
+func (t *Table) DueBelow(due Due) int64 {
+	low := int64(math.MaxInt64)
+	reached := false // the oldest id that is not due
+
+	for i := range t.filed.marks {
+		m := &t.filed.marks[i]
+		if reached = reached || !due(m.Ms()); reached {
+			low = min(low, m.Low)
+		}
+	}
+
+	at := t.Unfiled()
+	for !reached && at < t.tail {
+		when, end := t.stampAt(at)
+		if reached = !due(when.Ms()); !reached {
+			at = end
+		}
+	}
+
+	// A transaction settles its ids after others with higher offsets, so all that follow count.
+	for ; at < t.tail && at%chunkLen != 0; at++ {
+		if c, i := t.settledAt(at); !c.forgotten(i) {
+			low = min(low, c.offset(i))
+		}
+	}
+	for _, c := range t.chunks {
+		if c != nil && (c.txn != nil || c.first >= at) {
+			low = min(low, c.low)
+		}
+	}
+	return low
 }
 
 // CanSpare reports whether the oldest n entries may go when room is needed: each is due, or was never promised.

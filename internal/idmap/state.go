@@ -12,6 +12,9 @@ type State struct {
 	Rebuilding bool    // the window is being read from the log; unless Loading, the old runs answer meanwhile
 	Progress   float64 // of the rebuild, from 0 to 1
 	Damaged    bool    // a page of a run is damaged
+	Incomplete bool    // the table may lack ids of the window, until a rebuild has replaced it
+	Stalled    bool    // the latest rebuild has failed, or lacks the space to begin
+	Everywhere bool    // the rebuild is for settings that changed under this leader, so its followers rebuild too
 
 	Rejects     Reject        // why the latest batch was rejected, until a new id is stored again
 	RejectsFor  time.Duration // since the first of those rejections

@@ -56,7 +56,8 @@ func (n *Node) idTroubles() iter.Seq2[idTrouble, status.Finding] {
 				}
 
 				s := l.IDState()
-				if (s.Rebuilding || s.Damaged) && !yield(idTrouble{status.KindIDsRebuilding, t.Name, i}, rebuildingIDs(s)) {
+				rebuilds := s.Rebuilding || s.Damaged || s.Incomplete || (s.Loading && s.Stalled)
+				if rebuilds && !yield(idTrouble{status.KindIDsRebuilding, t.Name, i}, rebuildingIDs(s)) {
 					return
 				}
 
@@ -85,7 +86,12 @@ func lasts(s idmap.State, fill float64) bool {
 }
 
 func rebuildingIDs(s idmap.State) status.Finding {
-	if !s.Rebuilding {
+	if !s.Rebuilding && !s.Damaged && s.Stalled {
+		return status.Finding{Kind: status.KindIDsRebuilding,
+			Text: "the window of message ids could not be read from the log yet",
+			Help: "free space on the disk, or read the node's log; a window that was lengthened can be set back"}
+	}
+	if !s.Rebuilding && s.Damaged {
 		return status.Finding{Kind: status.KindIDsRebuilding,
 			Text: "a run is damaged, and the message ids are yet to be read from the log",
 			Help: fmt.Sprintf("check the disk; the rebuild needs %d MiB above the disk's reserve", s.RunBytes>>20+1)}

@@ -151,7 +151,8 @@ func TestAProtectedTopicKeepsNoLess(t *testing.T) {
 			"cleanup.policy=delete,compact", "delete.retention.ms=1h", "min.compaction.lag.ms",
 			"unclean.leader.election.enable=TRUE", "sekali.dedup.window.ms=59m", "sekali.dedup.window.ms=0",
 			"sekali.dedup.window.ms", "sekali.dedup.max.ids=5", "sekali.dedup.when.full=forget",
-			"sekali.dedup.on.conflict=drop", "min.cleanable.dirty.ratio=0.5",
+			"sekali.dedup.on.conflict=drop", "min.cleanable.dirty.ratio=0.5", "sekali.dedup.header=id",
+			"sekali.dedup.scope=partition",
 		} {
 			for _, lift := range []string{"", " sekali.protected=false", " sekali.protected"} {
 				s.wantRejected(s.alter("t", change+lift), "with "+ops(change)[0].Name+" changed")

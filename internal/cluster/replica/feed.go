@@ -127,7 +127,7 @@ func (m *Manager) feed(p *partition, at plog.Position, last *tail) {
 
 		// A new high watermark rides with the next batches, unless none come soon or consumers may wait for it.
 		highDue := d.high < at.High && (p.expired || f.offers)
-		if d.start < at.Start || d.idFloor < idFloor || highDue {
+		if d.start < at.Start || d.idFloor != idFloor || highDue {
 			d.tell(p, f.session, peer.Batches{From: d.next, Next: d.next, High: at.High, Start: at.Start})
 		} else if d.high < at.High {
 			m.wakeAt(p, m.now+tick)

@@ -50,7 +50,7 @@ func (m *Manager) yieldIfRebuildingIDs(p *partition) {
 
 	if m.now >= p.loading.until {
 		waited := p.loading.pause > 0
-		if waited && ids.Rebuilding && len(p.key.ISR) > 1 {
+		if waited && ids.Rebuilding && !ids.Everywhere && len(p.key.ISR) > 1 {
 			m.resignFrom(p, cluster.Renew, "it is rebuilding its message ids")
 		}
 		p.loading.fail(m.now, loadingMin, loadingMax)

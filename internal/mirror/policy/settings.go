@@ -183,7 +183,7 @@ func equal(s store.Setting, a, b string) bool {
 	return errA == nil && errB == nil && x == y
 }
 
-// redefinesIDs reports whether want changes a setting that can change only while message ids are off.
+// redefinesIDs reports whether want changes a setting that targets up to 0.6.0 change only without a window.
 func redefinesIDs(own, want Settings) bool {
 	differs := func(name string) bool { return own.value(name) != want.value(name) }
 	return own.Deduplicated() && want.Deduplicated() &&

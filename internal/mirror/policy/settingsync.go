@@ -93,7 +93,7 @@ func SettingsDiffer(ctx context.Context, tgt kmsg.Requestor, want map[string]Set
 
 func syncTopic(ctx context.Context, tgt kmsg.Requestor, topic string, d description, want Settings) error {
 	todo := changes(d, want)
-	if redefinesIDs(d.own, want) { // the source turned them off and on between two reads
+	if redefinesIDs(d.own, want) {
 		if err := alter(ctx, tgt, topic, map[string]*string{idWindow: new("0")}); err != nil {
 			return err
 		}

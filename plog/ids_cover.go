@@ -1,0 +1,105 @@
+package plog
+
+import (
+	"sekali/internal/idmap"
+	"sekali/segment"
+)
+
+// A window covers every record in the log that arrived within it, however it came to be set. So each table knows its
+// idmap.Coverage, and saves that with its ids. When the settings ask for more, a replacement is built from the log.
+// Each replica decides this by itself, so neither a kill nor an absence during the change makes a difference.
+//
+// A table whose window is too short judges no batch, because any id that it takes for new may be a repeat. It is kept
+// up until its replacement is ready, so it serves again at once if the longer window is taken back.
+//
+// A table that has lived under a limit, or under a release that noted no coverage, serves meanwhile. It keeps the
+// promise under which it was built, and an upgrade must not stop the writers.
+
+// wanted returns the coverage that some settings ask for.
+func (d *dedup) wanted(c *idmap.Config) idmap.Coverage {
+	return idmap.Coverage{WindowMs: c.WindowMs, Limited: c.Limit() > 0 || !d.l.ids.node.Permitted()}
+}
+
+// limited reports whether anything but the window bounds the number of ids.
+func (d *dedup) limited() bool { return d.wanted(d.cfg.Load()).Limited }
+
+// configure gives the table settings; under Log.mu. The coverage goes first, so that no file claims ids which the new
+// settings have forgotten.
+func (d *dedup) configure(c idmap.Config) {
+	d.narrow(d.wanted(&c))
+	d.cfg.Store(&c)
+}
+
+// narrow lowers the coverage; under Log.mu.
+func (d *dedup) narrow(to idmap.Coverage) {
+	if had := d.coverage.Load(); had != nil {
+		to = to.Intersect(*had)
+	}
+	d.coverage.Store(&to)
+}
+
+// inheritCoverage lowers the coverage to that of the files from which the table was read. Those of releases up to 0.6.0
+// name none, and are taken for limited: such a release gave a new window at most 500,000 older ids.
+func (d *dedup) inheritCoverage(filed idmap.Coverage) {
+	if filed.WindowMs == 0 {
+		filed = idmap.Coverage{WindowMs: d.coverage.Load().WindowMs, Limited: true}
+	}
+
+	d.l.mu.Lock()
+	defer d.l.mu.Unlock()
+	d.narrow(filed)
+}
+
+// short reports whether the window is longer than the table's.
+func (d *dedup) short() bool { return d.coverage.Load().WindowMs < d.cfg.Load().WindowMs }
+
+// incomplete reports whether the settings ask for ids that the table may lack.
+func (d *dedup) incomplete() bool { return d.short() || (d.coverage.Load().Limited && !d.limited()) }
+
+// serves reports whether the table can tell a new id from a repeat.
+func (d *dedup) serves() bool { return d.ready.Load() && !d.short() }
+
+// safeFloor lowers the floor of a leader or a mirror's source to the ids that are due here too; under the id lock. The
+// floor may date from a shorter window, and would then take away what was read for the longer one. Only a table above
+// its limit takes it as it is.
+func (d *dedup) safeFloor(floor, now int64) int64 {
+	if d.limited() && d.table.Count() > d.limitOrDefault(d.cfg.Load()) {
+		return floor
+	}
+	return min(floor, d.table.DueBelow(d.due(now)))
+}
+
+// idDates dates the batches that were in the log when a rebuild began.
+type idDates struct {
+	r        *idLoad
+	oldFloor int64 // of the table that is replaced, if any
+	mayGuess bool  // ids from before the window give way to a limit
+
+	segment *segment.Segment
+	written idmap.Stamp // of that segment
+}
+
+// of returns a date by which the batch before the offset next had arrived: the one that the replaced table knows,
+// or else the last write to its segment.
+func (t *idDates) of(s *segment.Segment, next int64) idmap.Stamp {
+	d := t.r.d
+	if s != t.segment {
+		t.segment, t.written = s, idmap.StampAt(t.r.fileTime(s))
+	}
+	when := t.written
+
+	if old := d.replaces; old != nil {
+		old.mu.Lock()
+		settled, known := old.table.SettledBy(next)
+		old.mu.Unlock()
+
+		// Below its floor the table knows only that the batch came before its oldest id.
+		ages := d.l.ages(t.r.now)
+		if known && (next > t.oldFloor || ages.Of(settled.Ms()) > ages.Of(when.Ms())) {
+			when = settled
+		}
+	}
+
+	when.Guessed = t.mayGuess && next <= d.promised
+	return when
+}
