@@ -193,6 +193,7 @@ func (c *topicCreateCmd) Run(io streams) (err error) {
 			default:
 				c.report(io, a.Topic, "created", "created %s with %d partitions\n", a.Topic, a.NumPartitions)
 				printWarnings(io.err, newTopicRisks(a))
+				printWarnings(io.err, confirm.Change{Values: configs}.Window(nil).Delays())
 			}
 		}
 		return errors.Join(errs...)
@@ -255,17 +256,26 @@ func (c *topicAlterCmd) Run(io streams) (err error) {
 	if err := c.warnOfMovedKeys(io); err != nil {
 		return err
 	}
+	reloads, err := c.warnOfWindow(io, change)
+	if err != nil {
+		return err
+	}
+
+	if len(changes) > 0 {
+		err := c.admin(func(ctx context.Context, adm *kadm.Client) error { return alterTopic(ctx, adm, c.Name, changes) })
+		if err != nil {
+			return err
+		}
+		if reloads {
+			c.awaitWindow(io)
+		}
+		c.report(io, c.Name, "changed", "changed %d settings of %s\n", len(changes), c.Name)
+	}
+	if c.Partitions == 0 {
+		return nil
+	}
 
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
-		if len(changes) > 0 {
-			if err := alterTopic(ctx, adm, c.Name, changes); err != nil {
-				return err
-			}
-			c.report(io, c.Name, "changed", "changed %d settings of %s\n", len(changes), c.Name)
-		}
-		if c.Partitions == 0 {
-			return nil
-		}
 		answers, err := adm.UpdatePartitions(ctx, c.Partitions, c.Name)
 		if err != nil {
 			return err

@@ -1,0 +1,60 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"sekali/internal/clock"
+	"sekali/internal/cluster/status"
+)
+
+func TestAlterSaysWhatAWindowDelaysOrLeavesOut(t *testing.T) {
+	x := withDaemon(t)
+	x.feeds("", exitOK, "topic create pay -p 2 --dedup 1h --set retention.ms=1m", "retention.ms=60000 removes no record")
+	x.feeds("a:1\nb:2\n", exitOK, sendKeys)
+
+	for _, step := range []struct {
+		flags string
+		code  int
+		says  string
+	}{
+		{"--dedup 1d --set retention.ms=2d", exitOK, ""},
+		{"--set retention.bytes=1GiB", exitOK, "removes no record within the window"},
+		{"--set sekali.dedup.scope=partition", exitOK, "if it goes to another partition"},
+		{"-p 5", exitFailed, "set the scope 'topic' first"},
+		{"-p 5 --set sekali.dedup.scope=topic", exitOK, ""},
+		{"--dedup 2d --set sekali.dedup.max.ids=9", exitOK, "at most the newest 9"},
+		{"--unset sekali.dedup.max.ids", exitOK, ""},
+	} {
+		code, said := x.feed("", strings.Fields("topic alter pay "+step.flags)...)
+		if code != step.code || !strings.Contains(said, step.says) || (step.says == "" && said != "") {
+			t.Errorf("%s: status %d, said %q; want %d and %q", step.flags, code, said, step.code, step.says)
+		}
+		x.feeds("a:1\nb:2\n", exitOK, sendKeys, "2 records were duplicates")
+	}
+
+	x.feeds("", exitOK, "topic alter pay --set sekali.dedup.header=id", `have the header "id"`)
+}
+
+func TestTheWaitForAWindowEndsWithTheLastNode(t *testing.T) {
+	reading := func(partition, help string) []status.Finding {
+		return []status.Finding{{Kind: status.KindIDsRebuilding, Partition: partition, Help: help}}
+	}
+
+	for name, c := range map[string]struct {
+		second status.Report
+		over   bool
+	}{
+		"done":                 {status.Report{Revision: 7}, true},
+		"not told yet":         {status.Report{Revision: 6}, false},
+		"cut off":              {status.Report{Revision: 6, NotReady: "fenced"}, true},
+		"reading":              {status.Report{Revision: 7, Findings: reading("pay-1", "")}, false},
+		"reads another topic":  {status.Report{Revision: 7, Findings: reading("pay-1-0", "")}, true},
+		"waits for more space": {status.Report{Revision: 7, Findings: reading("pay-1", "free space")}, true},
+	} {
+		fill := windowFill{topic: "pay", io: streams{err: new(strings.Builder)}, clock: clock.Real()}
+		if over := fill.see([]*status.Report{{Revision: 7}, &c.second}, nil); over != c.over {
+			t.Errorf("%s: over is %t", name, over)
+		}
+	}
+}

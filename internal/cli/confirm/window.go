@@ -1,0 +1,127 @@
+package confirm
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"sekali/internal/idmap"
+	"sekali/store"
+)
+
+// quickFill is the size of a topic whose ids are read long before a producer gives up.
+const quickFill = 256 << 20
+
+// delayed are the topic settings that remove nothing within a window of message ids.
+var delayed = []string{
+	"retention.ms", "retention.bytes", "local.retention.ms", "local.retention.bytes", "cleanup.policy",
+	"max.compaction.lag.ms",
+}
+
+// MeetsWindow reports whether a change of a topic's own settings can affect a window of message ids, or be affected.
+func (c Change) MeetsWindow() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(c.Values)), func(name string) bool {
+		return strings.HasPrefix(name, store.IDSettingPrefix) || slices.Contains(delayed, name)
+	})
+}
+
+// Window is what a change of a topic's own settings means for its message ids. The zero value means nothing.
+type Window struct {
+	change  Change
+	was, is idmap.Config
+	after   store.TopicConfig
+}
+
+// Window applies the change to the described settings of a topic. One that the daemon will reject means nothing.
+func (c Change) Window(described []kadm.Config) Window {
+	set := map[string]string{}
+	for _, d := range described {
+		if d.Value != nil && (strings.HasPrefix(d.Key, store.IDSettingPrefix) || d.Key == "remote.storage.enable") {
+			set[d.Key] = *d.Value
+		}
+	}
+	before, errBefore := store.ParseTopic(set, store.TopicConfig{})
+
+	for name, value := range c.Values {
+		delete(set, name)
+		if value != nil {
+			set[name] = *value
+		}
+	}
+	after, err := store.ParseTopic(set, store.TopicConfig{})
+
+	if cmp.Or(errBefore, err) != nil || !after.IDs.On() {
+		return Window{}
+	}
+	return Window{c, before.IDs, after.IDs, after}
+}
+
+func (w Window) widens() bool { return w.is.WindowMs > w.was.WindowMs || w.is.Header != w.was.Header }
+
+// Reloads reports whether the nodes load the topic's ids anew after the change.
+func (w Window) Reloads() bool {
+	lifted := w.was.Limit() > 0 && w.is.Limit() == 0
+	return w.widens() || lifted || w.is.PerPartition != w.was.PerPartition
+}
+
+// Delays names the settings in the change whose effect the window puts off.
+func (w Window) Delays() (warnings []string) {
+	for _, name := range delayed {
+		if w.change.Values[name] == nil {
+			continue
+		}
+
+		value := w.after.Value(name)
+		n, err := strconv.ParseInt(value, 10, 64)
+		limits := err == nil && n >= 0
+		sooner := limits && (strings.HasSuffix(name, ".bytes") || n < w.is.WindowMs)
+		if sooner || strings.Contains(value, "compact") {
+			warnings = append(warnings, fmt.Sprintf("%s=%s removes no record within the window of message ids "+
+				"(sekali.dedup.window.ms=%d), so plan disk space for a whole window", name, value, w.is.WindowMs))
+		}
+	}
+	return warnings
+}
+
+// Risks says which repeats are stored again after the change, and whether producers have to wait. sizes has the bytes
+// of the topic's partitions; without any, they are not known.
+func (w Window) Risks(sizes map[int32]int64) (warnings []string) {
+	var bytes int64
+	for _, n := range sizes {
+		bytes += n
+	}
+	if !w.Reloads() || (len(sizes) > 0 && bytes == 0 && !w.after.Tier.On) {
+		return nil
+	}
+
+	if w.was.On() && w.is.Header != w.was.Header {
+		warnings = append(warnings, fmt.Sprintf("a repeat is stored again unless it and its original have the header %q",
+			w.is.Header))
+	}
+	if w.is.PerPartition && len(sizes) != 1 && (w.widens() || !w.was.PerPartition) {
+		warnings = append(warnings, "with the scope 'partition', a repeat is stored again if it goes to another "+
+			"partition than its original, as it may if partitions were added within the window")
+	}
+	if !w.widens() {
+		return warnings
+	}
+
+	if limit := w.is.Limit(); limit > 0 {
+		warnings = append(warnings, fmt.Sprintf("of the records that are already there, the window covers at most the "+
+			"newest %d in a partition, which is the limit of sekali.dedup.max.ids", limit))
+	}
+	if w.after.Tier.On {
+		warnings = append(warnings, "the window does not cover the records that only the bucket has by now")
+	}
+	if bytes > quickFill {
+		warnings = append(warnings, fmt.Sprintf("the topic takes no record with a message id until the nodes have read "+
+			"the window from its log, up to %s; producers retry meanwhile, and may time out", humanize.IBytes(uint64(bytes))))
+	}
+	return warnings
+}
