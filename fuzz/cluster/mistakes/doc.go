@@ -39,6 +39,8 @@
 //     cost a tombstone. The mirror must fail the topic, and never show the deleted key as current.
 //   - workers stop: A consumer group's workers stay away for longer than the retention. With the hold, a finding names
 //     the group, and they get every record. Without it, a metric and a warning name the group and what it has lost.
+//   - window changes: A topic with 600,000 message ids gets a window, which is lengthened after they have expired and
+//     while a node is down, removed and set again. Its scope changes, and it grows. No repeat may be stored.
 //
 // The operator confirms a plan that names no loss. Only after a restore or a snapshot does it confirm one that does,
 // and the offsets in that plan are then the only ones that may be missing. It confirms nothing on a test copy. An alert

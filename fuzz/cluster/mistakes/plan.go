@@ -55,6 +55,7 @@ var kinds = []*kind{
 		absences: []string{paused, cutOff, down}},
 	{name: "taken back from a mirror", nodes: both, make: (*round).takeBackFromMirror, absences: []string{paused, down}},
 	{name: "workers stop", nodes: both, make: (*round).stopWorkers, variants: []string{withHold, "without the hold"}},
+	{name: "window changes", nodes: both, make: (*round).changeWindow},
 }
 
 // The variants that their kinds tell apart by name.
