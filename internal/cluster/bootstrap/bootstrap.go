@@ -183,6 +183,7 @@ func (m *Member) start(ctx context.Context, keys *peer.Keys) (err error) {
 		err = (&mover{Member: m}).run(ctx)
 	}
 	if err == nil {
+		m.awaitGreeting(ctx)
 		err = m.checkRivals(ctx)
 	}
 	if err == nil {

@@ -15,9 +15,9 @@ import (
 	report "sekali/internal/cluster/status"
 )
 
-// A cluster that `cluster init` has begun, as after a restore, has a quorum with its first node alone. If the nodes that
-// should join it still form a cluster of their own, its rival, clients with all addresses write to both, and each stores
-// what the other would drop as a duplicate.
+// A cluster that `cluster init` has begun, as after a restore, has a quorum with its first node alone. If the nodes
+// that should join it still form a cluster of their own, its rival, clients with all addresses write to both, and each
+// stores what the other would drop as a duplicate.
 //
 // So such a node looks at the addresses that it expects and its roster lacks, before it starts and while it runs, and
 // ends if it finds a rival there. The rival goes on: a restore by mistake must not stop a sound cluster.
@@ -70,6 +70,13 @@ func (m *Member) greetAll(ctx context.Context, addrs []string) []reply {
 	}
 	calls.Wait()
 	return replies
+}
+
+// awaitGreeting gives a rival the time to make itself known, at a first start without addresses to look at.
+func (m *Member) awaitGreeting(ctx context.Context) {
+	if own := m.record.Load(); own.Phase == importing && len(own.expected(m.cfg.Nodes)) == 0 {
+		clock.SleepUnless(m.clock, absentEvery+absentEvery/2, ctx.Done())
+	}
 }
 
 // checkRivals returns an error if another cluster serves at an expected address, or has a majority of them and so is
