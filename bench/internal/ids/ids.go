@@ -119,7 +119,7 @@ func (b *bench) choose(rows []*row) (work []func(context.Context) error, _ error
 	}
 
 	for _, r := range rows {
-		stages, err := parseStages(r.stages, r.partitions)
+		stages, err := parseStages(r.stages)
 		if err != nil {
 			return nil, fmt.Errorf("-%s: %w", r.name, err)
 		}
@@ -141,18 +141,16 @@ type stage struct {
 }
 
 // parseStages reads a list such as "20,200r".
-func parseStages(list string, partitions int32) (stages []stage, _ error) {
+func parseStages(list string) (stages []stage, _ error) {
 	var before int64
 	for word := range strings.SplitSeq(list, ",") {
 		number, rebuilt := strings.CutSuffix(word, "r")
 		millions, err := strconv.ParseFloat(number, 64)
 		ids := int64(millions * 1e6)
 
-		switch inRange := millions > 0 && millions*1e6 <= idload.Limit/2; {
-		case err != nil || !inRange || ids <= before:
+		inRange := millions > 0 && millions*1e6 <= idload.Limit/2
+		if err != nil || !inRange || ids <= before {
 			return nil, fmt.Errorf("%q is not a rising list of millions up to 2000, such as 20,200r", list)
-		case rebuilt && ids >= rebuiltMax*int64(partitions):
-			return nil, fmt.Errorf("%s: a partition takes fewer than %d ids from before its window", word, rebuiltMax)
 		}
 		stages, before = append(stages, stage{ids, rebuilt}), ids
 	}

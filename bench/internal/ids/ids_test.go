@@ -10,7 +10,7 @@ func FuzzStages(f *testing.F) {
 		f.Add(list)
 	}
 	f.Fuzz(func(t *testing.T, list string) {
-		stages, _ := parseStages(list, 6)
+		stages, _ := parseStages(list)
 		var before int64
 		for _, s := range stages {
 			if s.ids <= before {
@@ -22,11 +22,8 @@ func FuzzStages(f *testing.F) {
 }
 
 func TestStages(t *testing.T) {
-	stages, err := parseStages("1.5,200r", 6)
+	stages, err := parseStages("1.5,200r")
 	if want := []stage{{1_500_000, false}, {200_000_000, true}}; err != nil || !slices.Equal(stages, want) {
 		t.Errorf("%v, %v; want %v", stages, err, want)
-	}
-	if _, err := parseStages("200r", 1); err == nil {
-		t.Error("one partition is to rebuild more ids than it can")
 	}
 }

@@ -15,9 +15,6 @@ import (
 const (
 	maxIDs = "sekali.dedup.max.ids"
 
-	// rebuiltMax is the highest value of maxIDs.
-	rebuiltMax = 100_000_000
-
 	// releaseIDs is about as many as the release's default memory lets a topic have.
 	releaseIDs = 22_000_000
 )
@@ -89,8 +86,7 @@ func (l *large) fill(ctx context.Context) (float64, error) {
 	return float64(t.next.Load()-first) / time.Since(began).Seconds(), nil
 }
 
-// rebuild fills the topic without a window, which is many times faster, and has the daemon take the ids from the log. A
-// new window takes more than 500,000 older ids only while max.ids is set.
+// rebuild fills the topic without a window, which is many times faster, and has the daemon take the ids from the log.
 func (l *large) rebuild(ctx context.Context) error {
 	t := l.topic
 	if err := t.set(ctx, map[string]string{idload.Window: "0"}); err != nil {
@@ -101,7 +97,6 @@ func (l *large) rebuild(ctx context.Context) error {
 	}
 
 	settings, began := idload.ForADay(), time.Now()
-	settings[maxIDs] = fmt.Sprint(min(rebuiltMax, 2*l.ids))
 	if err := t.set(ctx, settings); err != nil {
 		return err
 	}
@@ -113,9 +108,6 @@ func (l *large) rebuild(ctx context.Context) error {
 	}
 	rate := float64(t.next.Load()) / time.Since(began).Seconds()
 
-	if err := t.set(ctx, map[string]string{maxIDs: ""}); err != nil {
-		return err
-	}
 	return l.note(l.area, "rebuild from the log, ids a second", rate)
 }
 
