@@ -1,0 +1,72 @@
+package broker
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"sekali/internal/idmap"
+	"sekali/internal/vfs"
+	"sekali/plog"
+)
+
+func TestAFailoverWhileAWindowIsFilledStoresNoRepeat(t *testing.T) {
+	inBubble(t, testAFailoverWhileAWindowIsFilledStoresNoRepeat)
+}
+
+func testAFailoverWhileAWindowIsFilledStoresNoRepeat(t *testing.T) {
+	c := startIDTrio(t, tinyRuns)
+
+	// Once slow is set, the rebuilds of nodes 2 and 3 stay at their first run.
+	var slow atomic.Bool
+	resumed := make(chan struct{})
+	resume := sync.OnceFunc(func() { close(resumed) })
+	defer resume()
+	stall := func() {
+		if slow.Load() {
+			<-resumed
+		}
+	}
+	for _, id := range []int32{2, 3} {
+		c.kill(id)
+		c.disks[id] = vfs.Inject(c.disks[id], vfs.Rule{Op: "datasync", Match: idmap.FilePrefix + "run.*", Do: stall})
+		c.start(id)
+	}
+
+	c.createWith("t", 1, map[string]string{"sekali.dedup.window.ms": "1s"}, 1, 2, 3)
+	c.awaitISR("t", 3)
+	sendAll(t, c.client(), 60, 17)
+	c.enlarge() // a large log is read in the background
+	for _, id := range []int32{1, 2, 3} {
+		eventually(t, "the end of the window", func() bool { return c.node(id).idLog("t", 0).IDStats().IDs == 0 })
+	}
+
+	slow.Store(true)
+	first := c.node(1).store
+	if err := first.Alter(first.Catalog().ByName["t"].ID, hourWindow); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the leader's longer window", func() bool { return c.node(1).idLog("t", 0).IDStats().IDs == 60 })
+	c.kill(1)
+
+	sum := func(of func(g *plog.IDGroup) int64) (n int64) {
+		for _, id := range []int32{2, 3} {
+			s := c.node(id).store
+			n += of(s.IDGroup(s.Catalog().ByName["t"].ID))
+		}
+		return n
+	}
+
+	var sending sync.WaitGroup
+	cl := c.client()
+	sending.Go(func() { sendAll(t, cl, 60, 17) })
+	eventually(t, "a rejection by the next leader", func() bool {
+		return sum(func(g *plog.IDGroup) int64 { return g.Rejected[plog.IDUnavailable].Load() }) > 0
+	})
+	resume()
+	sending.Wait()
+
+	if n := sum(func(g *plog.IDGroup) int64 { return g.ByID.Load() }); n < 60 {
+		t.Errorf("%d of 60 repeats were dropped", n)
+	}
+}
