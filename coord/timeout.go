@@ -93,6 +93,7 @@ func (s *shard) timeout(e *entry) {
 		})
 		return
 	}
+	restored := e.t.past // then its time has not run out
 	s.took(st)
 	s.change(e, st, nothing, func(code *kerr.Error) {
 		if code != nil {
@@ -100,6 +101,9 @@ func (s *shard) timeout(e *entry) {
 			return
 		}
 		s.aborted(ByTimeout)
+		if f := s.c.cfg.Events.TimedOut; f != nil && !restored {
+			f(e.info())
+		}
 		s.complete(e, false, nil)
 	})
 }

@@ -174,6 +174,9 @@ type Events struct {
 	// TimeoutFailed reports that a transaction timed out and its abort could not be logged. The abort is retried; the
 	// event comes once per transaction.
 	TimeoutFailed func(txnID string, code *kerr.Error)
+
+	// TimedOut follows Aborted for a transaction that has outlasted its timeout.
+	TimedOut func(Info)
 }
 
 // Config holds the settings of a coordinator. Times are milliseconds.

@@ -154,7 +154,7 @@ func (c consoleSource) Ask(ctx context.Context, node int32, q *console.Query) (*
 	}
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.UnknownTags.Set(console.Tag, body)
-	got, err := c.s.front.As(front.Owner).RequestAt(ctx, node, req)
+	got, err := c.s.askNode(ctx, node, req)
 	if err != nil {
 		return nil, err
 	}

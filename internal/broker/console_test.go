@@ -16,6 +16,7 @@ import (
 	"sekali/auth"
 	"sekali/batch"
 	"sekali/internal/cluster"
+	"sekali/internal/metrics/notice"
 	"sekali/internal/metrics/telemetry"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/web/console"
@@ -237,6 +238,14 @@ func TestConsoleFollowsACLs(t *testing.T) {
 	s.transact("pay-txn").produce(12, "t", 0)
 	commitCode(t, c, commitRequest(10, "ledger", id, 0))
 	commitCode(t, c, commitRequest(10, "ledger", other, 0))
+	for kind, subject := range map[notice.Kind]notice.Subject{
+		notice.NoWindow:     {Topic: "t"},
+		notice.Conflict:     {Topic: "other-topic"},
+		notice.TimedOut:     {Topic: "t", TxnID: "pay-txn"},
+		notice.NoGeneration: {Topic: "t", Group: "ledger"},
+	} {
+		s.notices.Post(notice.Notice{Kind: kind, Subject: subject})
+	}
 	url := s.ConsoleURLs()[0] + "/"
 	browse(t, url, nil).has("status 401")
 	alice := func(target string) consolePage {
@@ -253,6 +262,7 @@ func TestConsoleFollowsACLs(t *testing.T) {
 	alice("transactions").has("No reader is held back")
 
 	s.allow("alice", auth.Describe, auth.Topic, "t")
+	alice("").has("!no window")
 	alice("topics").has("1 topic", "!other-topic", "!Size")
 	alice("topic?name=t").has("Settings need DescribeConfigs", "!987654321", "!ledger", "!Records")
 	alice("transactions").has("Transactional id hidden", "!pay-txn", "!Producer id", "!ledger")
@@ -264,12 +274,13 @@ func TestConsoleFollowsACLs(t *testing.T) {
 	alice("transactions").has("Producer id", "!pay-txn")
 	alice("transactions?q=pay").has("Nothing contains")
 	s.allow("alice", auth.Describe, auth.Cluster, auth.ClusterName)
-	alice("producers").has("1 producer")
+	alice("producers").has("1 producer", "no window", "!other-topic", "!pay-txn")
 	alice("nodes").has("The node is healthy")
-	alice("groups").has("ledger Empty classic needs Describe on the group")
+	alice("groups").has("ledger Empty classic needs Describe on the group", "!generation")
 	s.allow("alice", auth.Describe, auth.Group, "ledger")
 	s.allow("alice", auth.Describe, auth.TransactionalID, "pay-txn")
-	alice("group?id=ledger").has("in 1 topic", "!other-topic")
+	alice("group?id=ledger").has("in 1 topic", "!other-topic", "generation")
+	alice("producers").has("pay-txn")
 	alice("transactions").has("--execute -- pay-txn", "Groups that wait ledger")
 }
 

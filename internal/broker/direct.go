@@ -24,9 +24,12 @@ type direct struct {
 	meter func() *telemetry.Meter
 }
 
+// directClient is that process, as the console and the log name it.
+var directClient = telemetry.Client{Principal: api.OwnerPrincipal, ID: front.ClientID, Host: api.OwnerHost}
+
 func newDirect(s *Server) *direct {
 	return &direct{s, sync.OnceValue(func() *telemetry.Meter {
-		return s.clients.Open(telemetry.Client{Principal: api.OwnerPrincipal, ID: front.ClientID, Host: api.OwnerHost})
+		return s.clients.Open(directClient)
 	})}
 }
 
@@ -89,6 +92,10 @@ func (d *directTopic) append(w *front.DirectWrite, limits *batch.Limits) {
 	if err != nil {
 		return
 	}
+	if repeatsHeader(ids) {
+		ids.Release()
+		return
+	}
 	s.waiveKeys(ids)
 
 	// The log stamps the header, and the batch may yet be sent as a request.
@@ -105,6 +112,8 @@ func (d *directTopic) append(w *front.DirectWrite, limits *batch.Limits) {
 	countAppended(d.meter(), w.Batch, &out, true)
 	if !out.Duplicate {
 		s.metrics.Appended(len(w.Batch), keptRecords(w.Batch, &out))
+		a := arrival{directClient, d.t.Name, w.Batch, began}
+		a.stored(s, out.Drops)
 	}
 
 	w.Base = out.Base

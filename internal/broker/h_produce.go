@@ -245,6 +245,10 @@ func (q *part) append(s *Server, limits *batch.Limits, t *store.Topic, named *km
 		return
 	}
 	ids, checked, err := validate(v, limits, &t.Config.IDs)
+	if repeatsHeader(ids) {
+		ids.Release()
+		v, ids, checked, err = validateWithoutRepeats(v, limits, &t.Config.IDs)
+	}
 	if err != nil {
 		q.nameRecords(v, *limits, err)
 		q.invalid(err, log)
@@ -269,12 +273,14 @@ func (q *part) append(s *Server, limits *batch.Limits, t *store.Topic, named *km
 // appended goes on with a batch once its log has answered.
 func (q *part) appended(s *Server, log *plog.Log, v batch.View, tp store.TP, err error) {
 	if err != nil {
+		q.arrival(v, tp).rejected(s, err)
 		q.rejected(log, tp, err)
 		return
 	}
 	countAppended(q.p.meter, v, &q.out, q.protected)
 	if !q.out.Duplicate {
 		s.metrics.Appended(len(v), keptRecords(v, &q.out))
+		q.arrival(v, tp).stored(s, q.out.Drops)
 	} else if q.out.Mismatch {
 		s.metrics.Mismatched()
 		s.complaints.Warn("a producer used the sequence numbers of a stored batch for other bytes", "remote",

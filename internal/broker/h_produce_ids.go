@@ -20,6 +20,24 @@ func validate(v batch.View, l *batch.Limits, c *idmap.Config) (*idmap.Batch, bat
 	return nil, checked, err
 }
 
+// repeatsHeader reports whether a batch is acceptable but for records that give the same id twice. ids may be nil.
+func repeatsHeader(ids *idmap.Batch) bool {
+	return ids != nil && ids.Repeated && ids.Malformed == idmap.None
+}
+
+// validateWithoutRepeats is validate for such a batch. It returns the copy that is stored in its place.
+func validateWithoutRepeats(
+	v batch.View, l *batch.Limits, c *idmap.Config,
+) (batch.View, *idmap.Batch, batch.Checked, error) {
+	single, err := idmap.WithoutRepeats(v, c.Header)
+	if err != nil {
+		return v, nil, batch.Checked{}, err
+	}
+
+	ids, checked, err := validate(single, l, c)
+	return single, ids, checked, err
+}
+
 // explainIDs puts into the response why a batch was rejected by its message ids, if it was.
 func (q *part) explainIDs(err error) {
 	r, named := errors.AsType[*batch.RecordError](err)

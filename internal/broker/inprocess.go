@@ -2,10 +2,13 @@ package broker
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/auth"
 	"sekali/internal/base/memconn"
@@ -30,6 +33,11 @@ func (s *Server) openInProcess() {
 
 // Front is the node's own client, which Shutdown closes.
 func (s *Server) Front() *front.Client { return s.front }
+
+// askNode is api.AskNode.
+func (s *Server) askNode(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
+	return s.front.As(front.Owner).RequestAt(ctx, node, req)
+}
 
 // dialAs connects the node's own client to the node that addr names: to another one through the link between the nodes,
 // and to this one in memory.

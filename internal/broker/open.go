@@ -13,6 +13,7 @@ import (
 	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
 	"sekali/internal/metrics"
+	"sekali/internal/metrics/notice"
 	"sekali/internal/metrics/unread"
 	corenode "sekali/internal/node"
 	"sekali/internal/share/hold"
@@ -60,6 +61,7 @@ func OpenWith(ctx context.Context, c Config, mirrors MirrorReader) (*Server, err
 	s.sessions.Full = s.warnOfFullSessions()
 	s.settings = settings.NewLive(c, DaemonDefaults(), s.tlsChanges)
 	s.pool = s.budget.all
+	s.notices = notice.NewBoard(c.Clock, c.Log)
 	s.openTelemetry()
 	s.openLimiter()
 	s.metrics.WatchInFlight(func() int64 { return s.pool.Usage().InFlight })
@@ -115,6 +117,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.cfg.Groups.Queues.Settings, s.cfg.Groups.Queues.Logger = s.settings.OfQueue, s.log
 	s.cfg.Groups.Queues.Spares, s.cfg.Groups.Queues.Doubts = s.settings.Spares(), s.settings.DoubtsReceipts
 	s.cfg.Groups.Queues.ForbidsCreation = s.settings.ForbidsNewQueues
+	postCoordinatorEvents(&s.cfg, s.notices)
 	core := corenode.Config{
 		Store: *c, Engine: s.engineConfig(), Pool: s.pool, Log: s.log, TuneStore: s.settings.Preload,
 		MetaOpened: s.metaOpened, StoreOpened: s.storeOpened, AfterTick: s.afterTick,
@@ -198,6 +201,7 @@ func (s *Server) storeOpened(st *store.Store) error {
 
 func (s *Server) afterTick() {
 	s.openAges.Look()
+	s.notices.Tick()
 	s.storeSettings()
 }
 

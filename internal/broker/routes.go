@@ -156,7 +156,7 @@ func (s *Server) openRoutes() {
 		Config: &s.cfg, Settings: s.settings, Core: s.core, Store: s.store, Meta: s.meta, Engine: s.engine,
 		Auth: s.auth, Authorizer: s.authorizer, Quotas: s.quotas, Limiter: s.limiter, Audit: s.audit,
 		Metrics: s.metrics, OpenAges: s.openAges, Clients: s.clients, Complaints: &s.complaints, Stopped: s.stopped,
-		Unread: s.unread, HeldLists: s.heldLists,
+		Unread: s.unread, HeldLists: s.heldLists, Notices: s.notices, AskNode: s.askNode,
 	}
 
 	if s.clustered {

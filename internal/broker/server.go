@@ -28,6 +28,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/front"
 	"sekali/internal/metrics"
+	"sekali/internal/metrics/notice"
 	"sekali/internal/metrics/telemetry"
 	"sekali/internal/metrics/unread"
 	corenode "sekali/internal/node"
@@ -68,6 +69,7 @@ type Server struct {
 	epoch      int32 // of this start, told by Metadata for every partition
 	metrics    *metrics.Metrics
 	clients    *telemetry.Table
+	notices    *notice.Board
 	openAges   *metrics.OpenAges
 	unread     *unread.Watcher
 	settings   *settings.Live

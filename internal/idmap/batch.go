@@ -1,6 +1,7 @@
 package idmap
 
 import (
+	"bytes"
 	"slices"
 	"sync"
 
@@ -30,10 +31,12 @@ type Batch struct {
 	IDs    []ID // the well-formed ones, in order
 
 	// The first record of each kind, or None.
-	Malformed int32 // its id is empty, too long or given twice; Flaw says which
+	Malformed int32 // its id is null, empty, too long or ambiguous; Flaw says which
 	Missing   int32 // it has no id
 	Keyless   int32 // it has an id and no key
 	Flaw      string
+
+	Repeated bool // a record has the header more than once, with one value; see WithoutRepeats
 
 	twins []int32
 }
@@ -74,10 +77,11 @@ type observer Batch
 // Observe implements batch.Observer.
 func (o *observer) Observe(delta int32, key, value []byte, headers batch.Headers) {
 	var id, request []byte
-	times, strict := 0, false
+	times, strict, differ := 0, false, false
 	for name, v, ok := headers.Next(); ok; name, v, ok = headers.Next() {
 		switch { // a switch on string(name) would copy it
 		case string(name) == o.Header:
+			differ = differ || (times > 0 && !bytes.Equal(id, v))
 			id = v
 			times++
 		case string(name) == RequestHeader:
@@ -88,13 +92,16 @@ func (o *observer) Observe(delta int32, key, value []byte, headers batch.Headers
 	switch {
 	case times == 0:
 		noteFirst(&o.Missing, delta)
-	case times > 1:
-		o.malformed(delta, "is given more than once")
+	case differ:
+		o.malformed(delta, "is given more than once, with different values")
+	case id == nil:
+		o.malformed(delta, "is null")
 	case len(id) == 0:
 		o.malformed(delta, "is empty")
 	case len(id) > IDBytesMax:
 		o.malformed(delta, "is longer than 256 bytes")
 	default:
+		o.Repeated = o.Repeated || times > 1
 		if key == nil {
 			noteFirst(&o.Keyless, delta)
 		}

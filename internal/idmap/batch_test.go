@@ -66,9 +66,10 @@ func TestHashesAreFixed(t *testing.T) {
 func TestMalformedIDs(t *testing.T) {
 	longest := string(bytes.Repeat([]byte("x"), IDBytesMax))
 	for flaw, headers := range map[string][]batch.Header{
-		"is empty":                 {{Key: "id"}},
+		"is null":                  {{Key: "id"}},
+		"is empty":                 {header("id", "")},
 		"is longer than 256 bytes": {header("id", longest+"x")},
-		"is given more than once":  {header("id", "a"), header("id", "a")},
+		"is given more than once, with different values": {header("id", "b"), header("id", "a"), header("id", "a")},
 	} {
 		ids := validated(t, batch.None, batch.Record{Headers: []batch.Header{header("id", longest)}},
 			batch.Record{Headers: headers}, batch.Record{Headers: []batch.Header{header("id", "")}})

@@ -40,6 +40,7 @@ type status struct {
 	due    int64
 	base   int16  // Waiting.Base
 	dated  bool   // due is the end of the lock instead; see restart.go
+	taker  Taker  // of an acquired run
 	reason string // why the worker has rejected or released the present delivery
 }
 

@@ -3,12 +3,17 @@
 package api
 
 import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/auth"
 	"sekali/engine"
 	"sekali/internal/access/audit"
 	"sekali/internal/access/quota"
 	"sekali/internal/broker/settings"
 	"sekali/internal/metrics"
+	"sekali/internal/metrics/notice"
 	"sekali/internal/metrics/telemetry"
 	"sekali/internal/metrics/unread"
 	corenode "sekali/internal/node"
@@ -35,7 +40,12 @@ type Node struct {
 	OpenAges   *metrics.OpenAges
 	Unread     *unread.Watcher
 	Clients    *telemetry.Table
+	Notices    *notice.Board
 	Complaints *Complaints
 	HeldLists  *hold.Lists
 	Stopped    <-chan struct{} // closed when the server begins to stop
+	AskNode    AskNode
 }
+
+// AskNode sends a request that is safe to repeat to a node of the cluster, with the rights of this node.
+type AskNode func(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error)

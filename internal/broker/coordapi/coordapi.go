@@ -11,6 +11,7 @@ import (
 	"sekali/engine"
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
+	"sekali/internal/metrics/notice"
 	"sekali/internal/metrics/unread"
 	"sekali/internal/share/hold"
 	"sekali/store"
@@ -25,6 +26,8 @@ type Handlers struct {
 	log        *slog.Logger
 	clk        clock.Clock
 	complaints *api.Complaints
+	notices    *notice.Board
+	askNode    api.AskNode
 	unread     *unread.Watcher
 	heldLists  *hold.Lists
 	clustered  bool
@@ -35,6 +38,6 @@ func New(n *api.Node) *Handlers {
 	return &Handlers{
 		store: n.Store, engine: n.Engine, topology: n.Topology, authorizer: n.Authorizer, log: n.Config.Log,
 		clk: n.Config.Clock, complaints: n.Complaints, clustered: n.Config.Cluster != nil, unread: n.Unread,
-		heldLists: n.HeldLists,
+		heldLists: n.HeldLists, notices: n.Notices, askNode: n.AskNode,
 	}
 }

@@ -89,10 +89,13 @@ func (s *Handlers) OffsetCommit(r *api.Request) kmsg.Response {
 	return nil
 }
 
+// javaAdminPrefix begins the default client ids of Java's admin client.
+const javaAdminPrefix = "adminclient-"
+
 // isAdminTool reports whether a client id is that of sekali's commands, or a default of Java's admin client, which
 // Kafka's tools use.
 func isAdminTool(clientID string) bool {
-	return clientID == "sekali" || strings.HasPrefix(clientID, "adminclient-")
+	return clientID == "sekali" || strings.HasPrefix(clientID, javaAdminPrefix)
 }
 
 func commitAnswer(req *kmsg.OffsetCommitRequest, codes []int16) kmsg.Response {
@@ -147,6 +150,9 @@ func (s *Handlers) TxnOffsetCommit(r *api.Request) kmsg.Response {
 		c.settle(s.commitTxn(r.Caller, &c.in, req.TransactionalID), func(code *kerr.Error) int16 {
 			return api.ByID(txnCode(req.Key(), req.Version, code), ids)
 		})
+		if slices.Contains(c.codes, 0) {
+			s.noteUnfenced(r, &c.in, req.TransactionalID)
+		}
 	}
 	return txnCommitAnswer(req, c.codes)
 }

@@ -42,12 +42,10 @@ func (s *Handlers) InitProducerID(r *api.Request) kmsg.Response {
 	}
 	in.TxnID = *req.TransactionalID
 	if startMs, ok := fronttag.StartOf(&req.UnknownTags); ok {
-		done := make(chan *kerr.Error, 1)
-		s.engine.Txns().Terminate(in, startMs, func(code *kerr.Error) { done <- code })
-		resp.ErrorCode = txnCode(req.Key(), req.Version, <-done)
+		resp.ErrorCode = txnCode(req.Key(), req.Version, s.terminate(r, in, startMs))
 		return resp
 	}
-	out, code := api.Await(func(done func(coord.InitOut, *kerr.Error)) { s.engine.Txns().Init(in, done) })
+	out, code := s.initTxn(r, in)
 	if code != nil {
 		resp.ErrorCode = txnCode(req.Key(), req.Version, code)
 		return resp
@@ -190,6 +188,7 @@ func (s *Handlers) EndTxn(r *api.Request) kmsg.Response {
 	out, code := api.Await(func(done func(coord.InitOut, *kerr.Error)) { s.engine.Txns().End(in, done) })
 	if resp.ErrorCode = txnCode(req.Key(), req.Version, code); code == nil {
 		resp.ProducerID, resp.ProducerEpoch = out.PID, out.Epoch
+		s.notices.NoteOwner(in.TxnID, clientOf(r)) // it may have started under another coordinator
 	}
 	return resp
 }

@@ -48,6 +48,9 @@ func (s *Handlers) WriteTxnMarkers(r *api.Request) kmsg.Response {
 				wait.Add(1)
 				s.writeMarker(m, t.Topic, p, func(code int16) {
 					out.Partitions[j].ErrorCode = code
+					if code == 0 {
+						s.noteMarker(r, m, t.Topic, p)
+					}
 					wait.Done()
 				})
 			}

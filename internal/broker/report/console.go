@@ -60,6 +60,9 @@ func (s *Reporter) consoleReport(q *console.Query) *console.Report {
 	if q.Producers {
 		r.Producers = s.clients.Summaries()
 	}
+	if q.Notices {
+		r.Notices = s.notices.List()
+	}
 	if q.Quotas {
 		r.Quotas = s.quotas.Table().Entries()
 	}

@@ -15,6 +15,7 @@ import (
 	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
 	"sekali/internal/metrics"
+	"sekali/internal/metrics/notice"
 	"sekali/internal/metrics/telemetry"
 	"sekali/internal/metrics/unread"
 	corenode "sekali/internal/node"
@@ -33,6 +34,7 @@ type Reporter struct {
 	limiter   *quota.Limiter
 	metrics   *metrics.Metrics
 	clients   *telemetry.Table
+	notices   *notice.Board
 	openAges  *metrics.OpenAges
 	unread    *unread.Watcher
 	audit     *audit.Log
@@ -51,7 +53,7 @@ type Reporter struct {
 // New returns the reporter of a node. listener returns the name and the address that the console shows.
 func New(n *api.Node, a *adminapi.Handlers, c *coordapi.Handlers, listener func() (name, address string)) *Reporter {
 	return &Reporter{
-		audit: n.Audit, unread: n.Unread,
+		audit: n.Audit, unread: n.Unread, notices: n.Notices,
 		cfg: n.Config, settings: n.Settings, core: n.Core, store: n.Store, engine: n.Engine, topology: n.Topology,
 		quotas: n.Quotas, limiter: n.Limiter, metrics: n.Metrics, clients: n.Clients, openAges: n.OpenAges,
 		log: n.Config.Log, clk: n.Config.Clock, clusterID: n.Store.ClusterID(), nodeID: n.Store.NodeID(),

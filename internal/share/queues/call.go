@@ -287,6 +287,7 @@ func revoke(p *partition, grants []share.Span) {
 }
 
 func (c *call) deliver(p *partition, grants []share.Span) {
+	p.Attribute(grants, c.g.late.takerOf(c.g, c.Worker))
 	p.Deliver(grants, c.g.shard.Now()+c.set.Lock)
 	for _, s := range grants {
 		if redelivered := c.g.hooks().Redelivered; s.Count > 1 && redelivered != nil {

@@ -115,6 +115,7 @@ func (t *Table) check(g *group, in *ClaimIn) (claims []*claim, _ *kerr.Error) {
 			ok, staged = p.LettersClaimable(receipts)
 		}
 		if !ok || (staged && t.contested(in.PID, c)) {
+			t.late.noteRejected(g, part.TP, receipts)
 			return nil, kerr.IllegalGeneration
 		}
 		if g.ambiguous(&part, receipts) {

@@ -161,6 +161,7 @@ func (g *group) settle(p *partition, set *share.Settings) bool {
 		timers.Stop(p.expiry)
 		p.expiry = timers.At(e.Expiry, func() {
 			set := g.settings()
+			g.late.noteExpiries(g, p, set)
 			p.Expire(g.shard.Now(), set)
 			g.settle(p, set)
 		})

@@ -63,6 +63,7 @@ type Table struct {
 	unused  *group                   // the latest deleted one that had finished no record, with only its id and Fresh
 
 	verifier verifier
+	late     lateWorkers
 }
 
 // NewTable returns an empty Table. The shard replays its journal through Logged and Decide, and then calls Restore.

@@ -22,6 +22,8 @@ type Config struct {
 	Doubts func(topic string) bool
 	// ForbidsCreation reports, without blocking, whether share.AutoCreateSetting is false.
 	ForbidsCreation func() bool
+	// LocksExpire, if set, is told of workers whose locks keep expiring. It runs on a shard.
+	LocksExpire func(ExpiredLocks)
 
 	Spares Spares
 	Logger *slog.Logger

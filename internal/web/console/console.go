@@ -201,13 +201,14 @@ type page struct {
 	Live        bool // the script refreshes it
 	Missing     []missingNode
 	Loading     bool
+	Notices     []noticeCard
 	Data        any
 }
 
 func (v *visit) frame(title, menu string, data any) *page {
 	return &page{
 		Title: title, Menu: menu, ClusterID: v.cfg.ClusterID, Node: v.cfg.Node, User: v.who.Name, Private: v.private,
-		Missing: v.missingNodes(), Loading: v.loading, Data: data,
+		Missing: v.missingNodes(), Loading: v.loading, Notices: v.notices, Data: data,
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"sekali/internal/access/quota"
 	"sekali/internal/clock"
 	"sekali/internal/cluster/status"
+	"sekali/internal/metrics/notice"
 	"sekali/internal/metrics/telemetry"
 	"sekali/internal/web/gate"
 )
@@ -104,8 +105,13 @@ func wantText(t *testing.T, page string, parts ...string) {
 func hostileReport(*Query) *Report {
 	tp, field := TP{hostile, 0}, Field{[]byte(strings.TrimSuffix(hostile, "\xff")), 999}
 	name := quota.Name{Given: true, Text: hostile}
+	client := telemetry.Client{Principal: hostile, ID: hostile, Host: hostile}
 	entity := quota.Entity{User: name, Client: name, IP: name}
 	return &Report{
+		Notices: []notice.Notice{
+			{Kind: notice.TimedOut, Detail: hostile, Subject: notice.Subject{Client: client, Topic: hostile, TxnID: hostile}},
+			{Kind: notice.NoGeneration, Subject: notice.Subject{Client: client, Group: hostile}},
+			{Kind: hostile}},
 		Usages: []quota.Usage{{Shared: entity, Quota: 1}},
 		Quotas: []quota.Entry{{Entity: entity, Values: quota.Values{1}}},
 		Status: &status.Report{Node: 1,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sekali/auth"
+	"sekali/internal/metrics/notice"
 	"sekali/internal/share"
 )
 
@@ -105,7 +106,15 @@ func (v *visit) groups() (any, *failure) {
 
 // listGroups lists the queues, or the other groups.
 func (v *visit) listGroups(q Query, queues bool) *list[groupRow] {
+	q.Notices = true
 	reports := v.survey(q)
+
+	page := "groups"
+	if queues {
+		page = "queues"
+	}
+	v.notices = v.noticeCards(reports, listedOn(page))
+
 	logs := logsOf(reports)
 	sees, lists := v.topicFilter(), v.seesCluster()
 
@@ -150,7 +159,7 @@ func (v *visit) group() (any, *failure) {
 		return nil, v.denied(auth.Describe, auth.Group, id)
 	}
 
-	reports := v.survey(Query{Groups: true, Members: true, Unread: true, Group: id, Logs: true})
+	reports := v.survey(Query{Groups: true, Members: true, Unread: true, Group: id, Logs: true, Notices: true})
 	found := groupsIn(reports)
 	if len(found) == 0 && !v.complete() {
 		return nil, unavailable("The group's coordinator may be among the nodes that did not report.")
@@ -162,6 +171,7 @@ func (v *visit) group() (any, *failure) {
 	g := found[0]
 	logs, sees := logsOf(reports), v.topicFilter()
 	v.title = id
+	v.notices = v.noticeCards(reports, func(n *notice.Notice) bool { return id != "" && n.Group == notice.Clip(id) })
 
 	// A partition gets a row if a member is assigned to it, or if it has a committed offset.
 	byTP := map[TP]offsetRow{}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sekali/auth"
+	"sekali/internal/metrics/notice"
 	"sekali/internal/metrics/telemetry"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -151,7 +152,8 @@ func (v *visit) producers() (any, *failure) {
 	for _, r := range l.Rows {
 		keys = append(keys, r.Key)
 	}
-	reports := v.survey(Query{Histories: keys})
+	reports := v.survey(Query{Histories: keys, Notices: true})
+	v.notices = v.noticeCards(reports, listedOn("producers"))
 	for i := range l.Rows {
 		r := &l.Rows[i]
 		r.explain()
@@ -178,7 +180,7 @@ func (v *visit) producer() (any, *failure) {
 	}
 
 	key := telemetry.Key(v.query.Get("key"))
-	reports := v.survey(Query{Producers: true, Histories: []telemetry.Key{key}})
+	reports := v.survey(Query{Producers: true, Notices: true, Histories: []telemetry.Key{key}})
 	rows, _, _ := v.producerRows(reports)
 	i := slices.IndexFunc(rows, func(r producerRow) bool { return r.Key == key })
 	if i < 0 {
@@ -188,6 +190,7 @@ func (v *visit) producer() (any, *failure) {
 	r := rows[i]
 	r.explain()
 	v.title = r.Client.ID
+	v.notices = v.noticeCards(reports, func(n *notice.Notice) bool { return n.Client.Key() == key })
 	p := producerPage{Row: r, Pushed: r.Metrics()}
 	p.Traffic = newTraffic(r.Rates, historyOf(reports, key), chartSteps(r.Known))
 	for _, code := range slices.Sorted(maps.Keys(r.Codes)) {

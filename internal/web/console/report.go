@@ -9,6 +9,7 @@ import (
 	"sekali/internal/access/quota"
 	"sekali/internal/cluster/status"
 	"sekali/internal/front/fronttag"
+	"sekali/internal/metrics/notice"
 	"sekali/internal/metrics/telemetry"
 )
 
@@ -37,6 +38,7 @@ type Query struct {
 	Unread    bool // Groups has the ages and the losses of consumer groups
 	Group     string
 	Producers bool
+	Notices   bool
 	Usages    bool
 	Quotas    bool
 	Histories []telemetry.Key
@@ -57,6 +59,7 @@ type Report struct {
 	Groups    []Group     // that it coordinates
 	Loading   bool        // Txns or Groups is incomplete
 	Producers []telemetry.Summary
+	Notices   []notice.Notice
 	Usages    []quota.Usage
 	Quotas    []quota.Entry
 	Histories map[telemetry.Key]*telemetry.History

@@ -31,7 +31,8 @@ type visit struct {
 	private bool // it came through a listener: users and the content of records may be shown
 
 	title   string
-	menu    string          // if not that of the route
+	menu    string // if not that of the route
+	notices []noticeCard
 	missing map[int32]error // nodes that sent no report; they are not asked again
 	loading bool            // a coordinator could not list all that it has
 }

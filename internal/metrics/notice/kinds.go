@@ -1,0 +1,91 @@
+package notice
+
+import "log/slog"
+
+// Kind says what has happened. Its value travels between nodes, which may be of different releases.
+type Kind string
+
+// The kinds. Their wordings say what each means.
+const (
+	NoWindow     Kind = "no_window"
+	IDsPass      Kind = "ids_pass"
+	WrongHeader  Kind = "wrong_header"
+	InvalidID    Kind = "invalid_id"
+	Conflict     Kind = "conflict"
+	Duplicate    Kind = "duplicate"
+	NoGeneration Kind = "no_generation"
+	TimedOut     Kind = "timed_out"
+	Terminated   Kind = "terminated"
+	LocksExpire  Kind = "locks_expire"
+)
+
+// Wording is what the log and the console say of a kind. It has nothing that a client chose.
+type Wording struct {
+	Level slog.Level // Info for what a correct client may cause
+	Title string
+	Unit  string // what Count counts; empty for a lasting state that samples reveal, which is logged once
+	Help  string // with settings and commands in backticks
+}
+
+// Wording returns the zero value for a kind of a later release.
+func (k Kind) Wording() Wording { return wordings[k] }
+
+const afterAbort = "The program must do the transaction's work again: a worker goes back to its committed offsets, " +
+	"or restarts. Spring Kafka skips those records unless it has `stopContainerWhenFenced=true`, so check its output."
+
+var wordings = map[Kind]Wording{
+	NoWindow: {
+		Level: slog.LevelWarn, Title: "message ids are ignored, because the topic has no window",
+		Help: "A repeat is stored again. Change nothing if the client copies the header from records that it reads, as to " +
+			"a retry, dead-letter or output topic: a window there can drop records. Only if the client gives each message " +
+			"an id of its own, set `sekali.dedup.window.ms` of this one topic, such as to 24h.",
+	},
+	IDsPass: {
+		Level: slog.LevelInfo, Title: "message ids pass through a topic without a window",
+		Help: "That is right if the client copies the header from records that it reads, and a window could then drop " +
+			"records. If it gives each message an id of its own and expects repeats to be dropped, the topic lacks " +
+			"`sekali.dedup.window.ms`.",
+	},
+	WrongHeader: {
+		Level: slog.LevelWarn, Title: "message ids are ignored, because their header has another name",
+		Help: "A repeat is stored again. If that header is the message's own id, let the client send it under the name " +
+			"that the topic expects. Names are compared exactly.",
+	},
+	InvalidID: {
+		Level: slog.LevelWarn, Title: "a batch was rejected for a missing or unusable message id", Unit: "rejection",
+		Help: "None of its records was stored. Let the client give each record one id of 1 to 256 bytes, and a key if " +
+			"the topic compares ids by partition. Then send them again.",
+	},
+	Conflict: {
+		Level: slog.LevelWarn, Title: "a batch was rejected, because a message id came with other content", Unit: "rejection",
+		Help: "None of its records was stored, so send the others again. Compare the record with its original. Another " +
+			"message needs another id. A repeat needs the same key and value; only if that is impossible, and no two " +
+			"messages share an id, set `sekali.dedup.on.conflict=drop` on the topic.",
+	},
+	Duplicate: {
+		Level: slog.LevelInfo, Title: "duplicates were dropped by their message ids", Unit: "record",
+		Help: "That is right for a repeat. A record that is sent again on purpose, such as a dead letter, needs a new id, " +
+			"and a retry or dead-letter topic must have no window.",
+	},
+	NoGeneration: {
+		Level: slog.LevelWarn, Title: "a transaction commits offsets without a generation in a group of several members",
+		Help: "A member that has lost its partitions can still commit, which doubles its output. Pass the consumer's group " +
+			"metadata with the offsets. kafkajs and aiokafka cannot: there, first give each output a message id of its own, " +
+			"made from its input's topic, partition and offset, and then give the output topic a window.",
+	},
+	TimedOut: {
+		Level: slog.LevelWarn, Title: "a transaction timed out and was aborted", Unit: "abort",
+		Help: afterAbort + " Unless the producer had crashed, do less in one transaction, or raise its " +
+			"`transaction.timeout.ms`.",
+	},
+	Terminated: {
+		Level: slog.LevelWarn, Title: "a transaction was aborted by an operator", Unit: "abort",
+		Help: afterAbort,
+	},
+	LocksExpire: {
+		Level: slog.LevelWarn, Title: "a worker's locks keep expiring", Unit: "record",
+		Help: "The records are delivered again, so their work is repeated, and they use up their deliveries. Take fewer at " +
+			"once: in Java, set `share.acquire.mode=record_limit` and a small `max.poll.records`. For long jobs, renew the " +
+			"locks, or raise the queue's `share.record.lock.duration.ms`.",
+	},
+}
