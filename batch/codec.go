@@ -30,6 +30,10 @@ type stream struct {
 	win    []byte // windowLen bytes, no more capacity
 	blk    []byte // room for one block that does not fit where it should go; made when needed
 	over   *large
+
+	// A zstd decoder has channels, and those that were made in a bubble of testing/synctest end the process when they are
+	// used outside it. So a stream that has made a decoder there returns nothing to the pools.
+	inBubble bool
 }
 
 // large is memory for a batch too big for a window. At most largeMax are in use; who needs one waits.
@@ -71,7 +75,7 @@ func newStream(codec uint8) *stream {
 
 func (s *stream) close() {
 	s.done()
-	if !s.bad {
+	if !s.bad && !s.inBubble {
 		streams[s.codec].Put(s)
 	}
 }
@@ -87,7 +91,7 @@ func (s *stream) done() {
 		if cap(o.buf) > largeKeep {
 			o.buf = nil
 		}
-		if !s.bad {
+		if !s.bad && !s.inBubble {
 			larges.Put(o)
 		}
 		<-largeSlots

@@ -10,6 +10,8 @@ import (
 	"github.com/klauspost/compress/snappy"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
+
+	"sekali/internal/clock"
 )
 
 var (
@@ -42,7 +44,7 @@ func Compress(dst []byte, codec uint8, src []byte) []byte {
 	case LZ4:
 		return compressLZ4(dst, src)
 	case Zstd:
-		return zstdWriter().EncodeAll(src, dst)
+		return compressZstd(dst, src)
 	}
 	return append(dst, src...)
 }
@@ -60,6 +62,17 @@ func CompressXerial(dst, src []byte) []byte {
 		src = src[n:]
 	}
 	return dst
+}
+
+// compressZstd keeps the shared encoder out of bubbles of testing/synctest: its first use makes a channel, which would
+// belong to that bubble for ever.
+func compressZstd(dst, src []byte) []byte {
+	if !clock.InBubble() {
+		return zstdWriter().EncodeAll(src, dst)
+	}
+
+	z, _ := zstd.NewWriter(nil, zstd.WithZeroFrames(true), zstd.WithEncoderConcurrency(1)) // neither can be refused
+	return z.EncodeAll(src, dst)
 }
 
 func compressSnappy(dst, src []byte) []byte {

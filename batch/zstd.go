@@ -6,6 +6,8 @@ import (
 	"io"
 
 	"github.com/klauspost/compress/zstd"
+
+	"sekali/internal/clock"
 )
 
 // zstdSource reads one or several zstd frames. What is sure to fit the caller's buffer is decoded in one call, without
@@ -43,6 +45,7 @@ func (z *zstdSource) read(d []byte) (int, error) {
 
 func (z *zstdSource) decodeAll(d []byte) (n int, err error) {
 	if z.whole == nil {
+		z.s.inBubble = clock.InBubble()
 		z.whole, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true),
 			zstd.WithDecoderMaxWindow(zstdWindowMax))
 		if err != nil {
@@ -68,6 +71,7 @@ func (z *zstdSource) stream() error {
 	if l.zstd != nil {
 		return l.zstd.Reset(&z.in)
 	}
+	z.s.inBubble = clock.InBubble()
 	l.zstd, err = zstd.NewReader(&z.in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(zstdWindowMax))
 	return err
 }

@@ -14,7 +14,8 @@
 // goroutine; if the test failed, the end of the broker's log is printed.
 //
 // It also runs under testing/synctest, where minutes of backoffs and timeouts pass at once. Give Kafka and HTTP clients
-// [Broker.DialContext] there.
+// [Broker.DialContext] there. With franz-go, run go test -tags synctests: without that tag it can wait on a mutex,
+// which stops the simulated clock and hangs the test.
 //
 // The settings are the daemon's, except that groups have no initial rebalance delay, the topics of offsets and of
 // transactions have three partitions, and the write-ahead log is off. [Set] changes these too.

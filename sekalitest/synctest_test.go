@@ -72,3 +72,17 @@ func TestOutsideABubbleThePortsAreReal(t *testing.T) {
 		t.Errorf("the address is %s", addr)
 	}
 }
+
+func TestZstdInOneBubbleAfterAnother(t *testing.T) {
+	for range 2 {
+		synctest.Test(t, func(t *testing.T) {
+			b := sekalitest.Start(t, topic)
+			cl := client(t, b, kgo.Dialer(b.DialContext), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+
+			must(t, cl.ProduceSync(deadline(t), kgo.StringRecord(strings.Repeat("a", 1000))).FirstErr())
+			if got := b.Records("t"); len(got) != 1 {
+				t.Errorf("the topic has %d records", len(got))
+			}
+		})
+	}
+}
