@@ -17,14 +17,21 @@ import (
 )
 
 const (
-	// decodedMax is the most that the records of a Source may take once they are decompressed.
-	decodedMax = 16 << 20
+	// storedMax is the largest batch that gets excerpts.
+	storedMax = 16 << 20
+
+	// decodedMax is the most that a compressed one may expand to. A Cache holds so few larger ones that most takes would
+	// decode their batch again, which costs far more than to send it as it is.
+	decodedMax = 1536 << 10
 
 	// Where a batch has its checksum, and where the bytes begin that its length and its checksum cover.
 	checksumAt, lengthFrom, checksumFrom = 17, 12, 21
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// decoders bounds the batches that are decoded at once, and so the memory that no Cache has counted yet.
+var decoders = make(chan struct{}, 4)
 
 // Source is a batch in a form from which records can be copied without decoding. It never changes.
 type Source struct {
@@ -53,6 +60,9 @@ func Pays(v batch.View, spans []share.Span) bool {
 // Decode copies a batch whose checksum is verified. One that cannot be decoded, or is too large, yields a Source
 // without excerpts, which a Cache keeps too, so that not every take tries again.
 func Decode(v batch.View) *Source {
+	decoders <- struct{}{}
+	defer func() { <-decoders }()
+
 	s := &Source{First: v.BaseOffset(), Last: v.LastOffset(), storedBytes: len(v)}
 	if err := s.decode(v); err != nil {
 		return &Source{First: s.First, Last: s.Last}
@@ -62,7 +72,12 @@ func Decode(v batch.View) *Source {
 
 func (s *Source) decode(v batch.View) error {
 	// Unlike Records, Validate decompresses in bounded memory.
-	limits := batch.Limits{Deep: true, Stored: true, BytesMax: decodedMax, DecodedMax: decodedMax}
+	limits := batch.Limits{Deep: true, Stored: true, BytesMax: storedMax, DecodedMax: decodedMax}
+	size := plainSize(len(v))
+	if v.Attrs().Codec() != batch.None {
+		size = 0
+		limits = limits.Observed(&size)
+	}
 	if _, err := v.Validate(limits); err != nil {
 		return err
 	}
@@ -74,7 +89,7 @@ func (s *Source) decode(v batch.View) error {
 	s.header.Attributes &^= int16(batch.AttrCodec)
 
 	var b batch.Builder
-	b.Grow(len(v))
+	b.Grow(int(size))
 	s.starts = []int32{batch.HeaderLen}
 	err := v.Records(func(r batch.Record) error {
 		b.Add(r)
@@ -85,6 +100,19 @@ func (s *Source) decode(v batch.View) error {
 
 	s.plain = b.Done(0, -1, -1, -1)
 	return err
+}
+
+// plainSize estimates the bytes of a batch's records without compression, so that their copy need not grow in steps.
+type plainSize int
+
+// Observe implements batch.Observer.
+func (n *plainSize) Observe(_ int32, key, value []byte, headers batch.Headers) {
+	const recordOverhead, headerOverhead = 14, 3 // lengths and deltas, as they usually are at most
+
+	*n += plainSize(recordOverhead + len(key) + len(value))
+	for name, content, ok := headers.Next(); ok; name, content, ok = headers.Next() {
+		*n += plainSize(headerOverhead + len(name) + len(content))
+	}
 }
 
 // weight is about how many bytes a Source takes.

@@ -117,3 +117,16 @@ func TestCacheIsBounded(t *testing.T) {
 		}
 	})
 }
+
+func TestCacheHoldsACompressedBatchForEachOf16Partitions(t *testing.T) {
+	for _, records := range []int{900, 1500, 14_000} {
+		var b batch.Builder
+		for range records {
+			b.Add(batch.Record{Value: make([]byte, 1000)})
+		}
+
+		if got := Decode(b.Done(batch.Attrs(batch.Zstd), -1, -1, -1)).weight(); 16*got > bytesMax {
+			t.Errorf("a batch of %d records takes %d bytes", records, got)
+		}
+	}
+}
