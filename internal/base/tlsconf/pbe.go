@@ -22,6 +22,10 @@ import (
 // This file chooses the standard library's ciphers for the password-based encryption of private keys: PBES1 and PBES2
 // of RFC 8018, and the schemes of RFC 7292, appendix C. Go's libraries for PKCS#8 have PBES2 alone, and Kafka's users
 // have the older schemes. Nothing is ever encrypted here.
+//
+// go-pkcs12 knows some of these schemes, but can replace none of the functions. It lacks PBES1, RC4, two-key 3DES, and
+// PBES2 with 3DES, SHA-224 or SHA-384, and returns no Ed25519 key without a certificate. To hand it a key at all takes
+// a MAC, and so pkcs12KDF. Add no further scheme: one openssl command converts such a file.
 
 // iterationsMax is Java's limit too. A file says how long its password takes to check, and could otherwise stall a
 // start or a renewal for hours.
