@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/alecthomas/kong"
+
 	"sekali/internal/front"
 	"sekali/internal/front/queueadmin"
 )
@@ -28,8 +30,13 @@ type letterChoice struct {
 	JSON       bool    `name:"json" help:"JSON with every letter, instead of a table."`
 }
 
-// check rejects an empty filter, as from a variable that is not set, which would choose every letter.
-func (c *letterChoice) check() error {
+// check rejects an empty filter, as from a variable that is not set, which would choose every letter. It also
+// rejects a repeated one that takes a single value.
+func (c *letterChoice) check(parsed *kong.Context) error {
+	if err := rejectRepeated(parsed, "key", "reason", "topic"); err != nil {
+		return err
+	}
+
 	emptyReason := c.Reason != nil && *c.Reason == ""
 	emptyKey := c.Key != nil && *c.Key == ""
 	emptyTopic := c.Topic != nil && *c.Topic == ""
@@ -45,6 +52,21 @@ func (c *letterChoice) check() error {
 		return errors.New("--reason chooses only letters, since a queue does not store why a record backs off")
 	case c.Count != nil && *c.Count < 1:
 		return errors.New("--count must be at least 1")
+	}
+	return nil
+}
+
+// rejectRepeated fails if one of these flags is given twice. The parser would keep only its last value.
+func rejectRepeated(parsed *kong.Context, names ...string) error {
+	given := map[string]bool{}
+	for _, p := range parsed.Path {
+		if p.Flag == nil || !slices.Contains(names, p.Flag.Name) {
+			continue
+		}
+		if given[p.Flag.Name] {
+			return fmt.Errorf("--%s is given more than once; run the command once for each", p.Flag.Name)
+		}
+		given[p.Flag.Name] = true
 	}
 	return nil
 }

@@ -43,6 +43,9 @@ func TestAnOperatorHelpsOneAccount(t *testing.T) {
 				8: "does not exist"} {
 				x.feeds("", exitFailed, fmt.Sprint("queue dismiss q --execute -p 0 --offset ", offset), state)
 			}
+			x.feeds("", exitUsage, "queue dismiss q --key a --key b", "--key is given more than once")
+			x.feeds("", exitUsage, "queue redrive q --reason a --reason b", "--reason is given more than once")
+			x.feeds("", exitUsage, "queue redrive q -t a --topic b", "--topic is given more than once")
 			x.feeds("", exitOK, "queue redrive q --key eve --execute", "nothing to redrive")
 
 			bob, err := db.Letters(ctx, "q", sekali.LetterOptions{Key: "bob", WithDelayed: true})

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/alecthomas/kong"
+
 	"sekali/internal/front"
 	"sekali/internal/front/queueadmin"
 )
@@ -20,11 +22,11 @@ type queueRedriveCmd struct {
 }
 
 // Validate is called by the parser.
-func (c *queueRedriveCmd) Validate() error {
+func (c *queueRedriveCmd) Validate(parsed *kong.Context) error {
 	if c.Same && !c.Copy {
 		return errors.New("--assume-same-topic needs --copy")
 	}
-	return c.check()
+	return c.check(parsed)
 }
 
 // Run shows the chosen letters, and with --execute redrives them.
@@ -181,7 +183,7 @@ type queueDismissCmd struct {
 }
 
 // Validate is called by the parser.
-func (c *queueDismissCmd) Validate() error { return c.check() }
+func (c *queueDismissCmd) Validate(parsed *kong.Context) error { return c.check(parsed) }
 
 // Run shows the chosen letters, and with --execute dismisses them.
 func (c *queueDismissCmd) Run(io streams) error {
