@@ -253,9 +253,11 @@ func (f openAPIFile) checkValue(node, v any) error {
 	if list, ok := schema["enum"].([]any); ok && !slices.Contains(list, v) {
 		errs = append(errs, fmt.Errorf("%v is not listed", v))
 	}
-	if list, ok := schema["oneOf"].([]any); ok &&
-		!slices.ContainsFunc(list, func(one any) bool { return f.checkValue(one, v) == nil }) {
-		errs = append(errs, fmt.Errorf("%v has none of the forms", v))
+	for _, choice := range []string{"oneOf", "anyOf"} {
+		if list, ok := schema[choice].([]any); ok &&
+			!slices.ContainsFunc(list, func(one any) bool { return f.checkValue(one, v) == nil }) {
+			errs = append(errs, fmt.Errorf("%v has none of the forms", v))
+		}
 	}
 	return errors.Join(errs...)
 }
