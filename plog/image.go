@@ -29,7 +29,7 @@ type Image struct {
 	size   int64 // bytes of the last one; the others are full
 	epochs []epochStart
 	held   bool
-	tiered int64 // Tier.dispensable at that moment
+	tier   tierImage
 	ids    idImage
 }
 
@@ -97,7 +97,7 @@ func (m *Image) take() error {
 	}
 	m.Start, m.End, m.FirstDirty = l.lim.start.Load(), l.end.Load(), l.firstDirty.Load()
 	m.epochs, m.size = *l.epochs.Load(), l.active.Size()
-	m.tiered = Tiered(l).dispensable()
+	m.tier = Tiered(l).image()
 	m.segs = l.segs // never changed in place
 	if l.rep != nil {
 		high, _, _ := l.lim.get()
@@ -157,13 +157,16 @@ func (m *Image) Files(put PutFile) (recovery int64, err error) {
 
 func (m *Image) files(put PutFile) (recovery int64, err error) {
 	small := func(name string, b []byte) error { return put(name, int64(len(b)), bytes.NewReader(b)) }
-	if err := small(epochFile, encodeEpochs(cutEpochs(m.epochs, m.Start, math.MaxInt64))); err != nil {
+	if err := small(epochFile, encodeEpochs(cutEpochs(m.epochs, m.restoredStart(), math.MaxInt64))); err != nil {
 		return 0, err
 	}
 	if h := holesOf(m.segs[:len(m.segs)-1], m.l.holes.Load()); h.Below > 0 {
 		if err := small(HolesFile, h.Encode()); err != nil {
 			return 0, err
 		}
+	}
+	if err := m.tier.putWindow(put); err != nil {
+		return 0, err
 	}
 	if err := m.ids.files(put); err != nil {
 		return 0, err

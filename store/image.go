@@ -33,6 +33,7 @@ type Image struct {
 	s     *Store
 	parts []*part
 	logs  []*plog.Image // nil once copied
+	tiers []plog.Tier   // of those logs
 	size  int64
 	state *meta.State
 	rev   meta.Rev
@@ -78,7 +79,8 @@ func (m *Image) take() (err error) {
 	}
 	for i, p := range m.parts {
 		p.imaged.Store(true)
-		plog.Tiered(logs[i]).Shorten(m.logs[i])
+		m.tiers = append(m.tiers, plog.Tiered(logs[i]))
+		m.tiers[i].Shorten(m.logs[i])
 		m.size += m.logs[i].Size() + logs[i].IDState().RunBytes
 	}
 	m.state, m.rev, err = m.s.c.Meta.Snapshot(context.Background())
@@ -86,6 +88,15 @@ func (m *Image) take() (err error) {
 		return fmt.Errorf("store: metadata: %w", err)
 	}
 	return nil
+}
+
+// OmitWindows applies plog.Tier.OmitWindow to each log, for a backup into the tier's bucket. It is called before Files.
+func (m *Image) OmitWindows() {
+	for i, l := range m.logs {
+		m.size -= l.Size()
+		m.tiers[i].OmitWindow(l)
+		m.size += l.Size()
+	}
 }
 
 // Close lets the store go on as before. It may be called at any time, also twice.

@@ -15,20 +15,28 @@ func (n *Node) Image(ctx context.Context) (Image, error) {
 	if n.tier != nil {
 		return n.tier.Backups().Image(ctx)
 	}
-	return n.localImage(ctx)
+	return n.localImage(ctx, false)
 }
 
-// localImage is what the disks have of an Image.
-func (n *Node) localImage(ctx context.Context) (image Image, err error) {
-	if n.member == nil {
-		release := n.Trims.Hold() // the store reads the log starts of tiered partitions after its images
-		defer release()
-		image, err = n.store.Image()
-	} else {
-		image, err = n.member.images.Take(ctx)
+// localImage is what the disks have of an Image, as tierbackup.Config.Image describes it.
+func (n *Node) localImage(ctx context.Context, toTier bool) (Image, error) {
+	if n.member != nil {
+		image, err := n.member.images.Take(ctx, toTier)
+		if err != nil {
+			return nil, err
+		}
+		return image, nil
 	}
+
+	release := n.Trims.Hold() // the store reads the log starts of tiered partitions after its images
+	defer release()
+	image, err := n.store.Image()
 	if err != nil {
 		return nil, err
+	}
+
+	if toTier {
+		image.OmitWindows()
 	}
 	return image, nil
 }

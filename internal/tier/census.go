@@ -55,6 +55,9 @@ func (t *Tier) takeCensus(ctx context.Context) (*census, error) {
 		return nil, err
 	}
 	old := c.judgeBackups()
+	if err := c.judgeParts(ctx); err != nil {
+		return nil, err
+	}
 	if err := t.judgePartitions(ctx, c); err != nil {
 		return nil, err
 	}

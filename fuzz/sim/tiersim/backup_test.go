@@ -23,6 +23,7 @@ const imageKey = "image"
 type image struct {
 	*plog.Image
 	then cluster
+	ids  []int64 // the offsets of the ids that the leader remembered
 }
 
 func (m *image) Metadata() *meta.State { return m.then.state }
@@ -38,19 +39,33 @@ func (m *image) Files(put plog.PutFile) error {
 }
 
 // takeImage reads the metadata after the log, as a cluster does, so that an upload may come in between.
-func (c *cluster) takeImage(context.Context) (tierbackup.Image, error) {
+func (c *cluster) takeImage(context.Context, bool) (tierbackup.Image, error) {
 	w, n := c.w, c.leader()
 	n.learn()
 	m, err := n.log.Image()
 	w.must(err)
 	plog.Tiered(n.log).Shorten(m)
+	start, ids := m.Start, n.rememberedIDs(m.End)
+	plog.Tiered(n.log).OmitWindow(m)
+	if m.Start > start {
+		w.saw("windows omitted")
+	}
+
 	if pick(w, true, false) {
 		c.produce()
 		w.calmly(func() { w.must(n.upload()) })
 	}
 	c.set(meta.Op{Key: imageKey, Value: []byte(strconv.Itoa(len(w.images)))})
-	w.images = append(w.images, &image{m, *c})
+	w.images = append(w.images, &image{m, *c, ids})
 	return w.images[len(w.images)-1], nil
+}
+
+func (n *node) rememberedIDs(end int64) (offsets []int64) {
+	for offset := range end {
+		found, _ := n.log.FindID(idAt(offset))
+		offsets = append(offsets, found...)
+	}
+	return offsets
 }
 
 func (c *cluster) backUp() {
@@ -111,6 +126,13 @@ func (w *world) restore(name string) *cluster {
 		Start: offset(store.StartFile), End: offset(store.MarkFile), Recovery: offset(store.RecoveryFile),
 	}, m.End)
 	c.lead(0)
+
+	restored := c.leader().rememberedIDs(m.End)
+	for _, offset := range m.ids {
+		if offset >= c.key().Start && !slices.Contains(restored, offset) {
+			w.fail("ids", "backup %s has forgotten the id at offset %d", name, offset)
+		}
+	}
 	return c
 }
 

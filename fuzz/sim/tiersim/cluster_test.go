@@ -3,6 +3,7 @@ package tiersim
 import (
 	"errors"
 	"slices"
+	"strconv"
 
 	"sekali/batch"
 	"sekali/internal/tier"
@@ -17,6 +18,7 @@ const (
 	topicKey    = "topic/t"
 	settingsKey = "config/topic/t"
 	leaderKey   = "leader"
+	idHeader    = "id"
 	replicas    = 3
 )
 
@@ -113,7 +115,11 @@ func (c *cluster) appendBatch(pid int64) {
 	w := c.w
 	b := batch.Builder{BaseTime: w.clock.Wall() - 100 - w.rng.Int64N(5000)}
 	for i := range 1 + w.rng.Int32N(3) {
-		b.Add(batch.Record{OffsetDelta: i, TimeDelta: w.rng.Int64N(100), Value: make([]byte, w.rng.IntN(40))})
+		r := batch.Record{OffsetDelta: i, TimeDelta: w.rng.Int64N(100), Value: make([]byte, w.rng.IntN(40))}
+		if w.ids {
+			r.Headers = []batch.Header{{Key: idHeader, Value: idAt(c.leader().log.Offsets().End + int64(i))}}
+		}
+		b.Add(r)
 	}
 	attrs, epoch, seq := batch.Attrs(0), int16(-1), int32(-1)
 	if pid >= 0 {
@@ -136,6 +142,8 @@ func (c *cluster) appendBatch(pid int64) {
 	w.must(err)
 	c.tail = append(c.tail, v)
 }
+
+func idAt(offset int64) []byte { return strconv.AppendInt(nil, offset, 10) }
 
 func (c *cluster) endTxn(pid int64) {
 	m := batch.Marker{PID: pid, Commit: pick(c.w, true, false), Time: c.w.clock.Wall()}

@@ -43,6 +43,7 @@ type world struct {
 	owner  *cluster
 	images []*image
 	pids   int64
+	ids    bool // the topic has a window, and each record a message id
 
 	quiet bool     // no faults
 	depth int      // of steps
@@ -96,7 +97,7 @@ func pick[T any](w *world, among ...T) T { return among[w.rng.IntN(len(among))] 
 func run(seed uint64) (w *world, broken violation) {
 	w = &world{
 		rng: rand.New(rand.NewPCG(seed, 0)), clock: clock.NewSim(1_800_000_000_000),
-		lastUsed: map[string]time.Duration{}, seen: map[string]int{}, torn: map[string]bool{},
+		lastUsed: map[string]time.Duration{}, seen: map[string]int{}, torn: map[string]bool{}, ids: seed%4 == 0,
 	}
 	defer func() {
 		p := recover()
@@ -155,7 +156,7 @@ func TestTieredPartitionReadsLikeItsTwin(t *testing.T) {
 	for _, what := range []string{
 		"remote reads", "steps within a step", "late requests", "torn objects", "unclean elections", "lost keys",
 		"restores", "takeovers", "copies", "snapshots", "moves", "twins that win", "objects replaced", "objects split",
-		"objects lost",
+		"objects lost", "windows omitted",
 	} {
 		if *seeds >= 60 && seen[what] == 0 {
 			t.Errorf("no seed had %s", what)

@@ -113,6 +113,9 @@ func (c *cluster) configure() {
 	p.RetainMs = pick(w, -1, -1, -1, 30000, 2*deleteDelay.Milliseconds())
 	p.Tier = plog.TierConfig{On: w.rng.IntN(7) > 0, LocalMs: pick[int64](w, 5000, 20000),
 		LocalBytes: pick[int64](w, 0, 300, 1000)}
+	if w.ids {
+		p.IDs.WindowMs, p.IDs.Header = 60000, idHeader
+	}
 	w.logf("tier %+v, retention %d ms, %d bytes, copy disabled %t", p.Tier, p.RetainMs, p.RetainBytes, p.CopyDisabled)
 	c.policy, c.earlier = p, nil
 	c.touch(settingsKey)
@@ -233,6 +236,12 @@ func (w *world) finish() {
 	c.commit()
 	w.wait()
 	c.allowRetention()
+	if w.ids { // retention waits for the ids, which a new leader keeps for a while after its first tick
+		c.tick()
+		w.wait()
+		c.allowRetention()
+		c.tick()
+	}
 	w.must(errors.Join(n.maintain(), n.upload()))
 	c.tick() // the active segment rolls
 	w.must(n.maintain())

@@ -29,12 +29,13 @@ type Image struct {
 	size     int64
 	features []string
 	tiered   map[string]bool // topics
+	toTier   bool
 }
 
 // Take takes an image that holds everything acknowledged before the call. It needs the metadata store, and a leader
 // for every partition. ctx also ends the copying. While one image of this node exists the error
-// is store.ErrImaged.
-func (s *Service) Take(ctx context.Context) (*Image, error) {
+// is store.ErrImaged. toTier is for a backup into the tier's bucket, which omits the uploaded windows of message ids.
+func (s *Service) Take(ctx context.Context, toTier bool) (*Image, error) {
 	s.mu.Lock()
 	busy := s.taking
 	s.taking = true
@@ -43,7 +44,7 @@ func (s *Service) Take(ctx context.Context) (*Image, error) {
 		return nil, store.ErrImaged
 	}
 
-	m := &Image{s: s, ctx: ctx}
+	m := &Image{s: s, ctx: ctx, toTier: toTier}
 	var cause error
 	for ends := s.c.Clock.Mono() + retryFor; ; {
 		err := m.attempt()
@@ -156,7 +157,7 @@ func (m *Image) plan(v *cluster.View) error {
 
 			src := byNode[p.Leader]
 			if src == nil {
-				src = &source{s: m.s, node: p.Leader, responses: make(chan peer.BackupResponse, window+2)}
+				src = &source{s: m.s, node: p.Leader, toTier: m.toTier, responses: make(chan peer.BackupResponse, window+2)}
 				byNode[p.Leader] = src
 			}
 			src.targets = append(src.targets, peer.Target{TP: p.TP, Epoch: p.LeaderEpoch})

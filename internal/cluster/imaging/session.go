@@ -81,7 +81,7 @@ func (n *session) step(req peer.BackupRequest, resp *peer.BackupResponse) error 
 	case peer.BackupOffsets, peer.BackupRecords:
 		return n.takeImages(func(l *led) bool { return l.internal == (req.Step == peer.BackupOffsets) })
 	case peer.BackupRelease:
-		return n.release(req.Partitions, resp)
+		return n.release(req, resp)
 	case peer.BackupRead:
 		return n.stream()
 	}
@@ -178,7 +178,7 @@ func (n *session) takeImages(of func(*led) bool) error {
 }
 
 // release ends the holds, and fails unless all have lasted until now. It then settles the size of the images.
-func (n *session) release(tiered []peer.Target, resp *peer.BackupResponse) error {
+func (n *session) release(req peer.BackupRequest, resp *peer.BackupResponse) error {
 	if err := cmp.Or(n.journals.release(), n.trims.release()); err != nil {
 		return err
 	}
@@ -194,7 +194,7 @@ func (n *session) release(tiered []peer.Target, resp *peer.BackupResponse) error
 		return err
 	}
 
-	n.shorten(tiered)
+	n.shorten(req.Partitions, req.OmitWindows)
 	for _, l := range n.logs {
 		resp.Size += l.image.Size() + l.Log.IDState().RunBytes
 	}

@@ -21,6 +21,7 @@ type source struct {
 	session   int64
 	targets   []peer.Target
 	tiered    []peer.Target
+	toTier    bool
 	names     []store.TP
 	responses chan peer.BackupResponse
 }
@@ -39,7 +40,7 @@ func (src *source) ask(step peer.BackupStep) {
 	case peer.BackupBegin:
 		req.Partitions = src.targets
 	case peer.BackupRelease:
-		req.Partitions = src.tiered
+		req.Partitions, req.OmitWindows = src.tiered, src.toTier
 	}
 	src.s.send(src.node, &peer.Replication{BackupRequests: []peer.BackupRequest{req}})
 }

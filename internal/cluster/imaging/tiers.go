@@ -37,14 +37,18 @@ func (m *Image) checkTiered(before *cluster.View) error {
 func (m *Image) Metadata() *meta.State { return m.view.State() }
 
 // shorten leaves out of the images of these partitions what the bucket has.
-func (n *session) shorten(targets []peer.Target) {
+func (n *session) shorten(targets []peer.Target, omitWindows bool) {
 	tiered := map[cluster.TP]bool{}
 	for _, t := range targets {
 		tiered[t.TP] = true
 	}
 
 	for _, l := range n.logs {
-		if tiered[l.tp] {
+		switch {
+		case !tiered[l.tp]:
+		case omitWindows:
+			plog.Tiered(l.Log).OmitWindow(l.image)
+		default:
 			plog.Tiered(l.Log).Shorten(l.image)
 		}
 	}

@@ -22,12 +22,16 @@ type BackupRequest struct {
 	Session    int64
 	Step       BackupStep
 	Partitions []Target
+
+	// OmitWindows asks BackupRelease for plog.Tier.OmitWindow. An earlier release ignores it, and sends the windows.
+	OmitWindows bool
 }
 
 func (e *BackupRequest) fields(c *codec) {
 	integer(c, 1, &e.Session)
 	integer(c, 2, &e.Step)
 	list(c, 3, &e.Partitions)
+	c.flag(4, &e.OmitWindows)
 }
 
 // BackupResponse responds to the oldest open BackupRequest of its session.

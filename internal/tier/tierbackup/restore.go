@@ -56,8 +56,9 @@ type Result struct {
 	LaterErr error             // why those two are not known
 }
 
-// Restore makes a data directory of any backup. It has no claim, and its tiers end where its logs begin. Nothing is
-// written to a bucket, and no object of a tier is downloaded. ErrObjectsMissing comes with the result's URL.
+// Restore makes a data directory of any backup. It has no claim, and its tiers end where the backup's logs begin.
+// Nothing is written to a bucket, and of a tier only the window of message ids is downloaded. ErrObjectsMissing comes
+// with the result's URL.
 func Restore(ctx context.Context, o Options) (Result, error) {
 	if o.Count == nil {
 		o.Begin, o.Count = func(int64) {}, func(int64) {}
@@ -84,8 +85,9 @@ func Restore(ctx context.Context, o Options) (Result, error) {
 	if err := r.begin(ctx); err != nil {
 		return Result{}, err
 	}
-	if err := source.Restore(ctx, o.FS, o.Dir, o.Now, o.Count, r.amend); err != nil {
-		return Result{}, err
+	source.Size += r.referredBytes() // a disk that is too small is refused before the download
+	if err := source.Restore(ctx, o.FS, o.Dir, o.Now, o.Count, func() error { return r.amend(ctx) }); err != nil {
+		return Result{URL: r.URL}, err
 	}
 
 	r.LaterErr = r.compare(ctx)
@@ -127,15 +129,18 @@ type restore struct {
 	o        Options
 	source   *backup.Source
 	bucket   blob.Store // once it is needed
+
+	refs    tierformat.References
+	windows []*window
 }
 
 func (r *restore) begin(ctx context.Context) error {
 	if !r.o.VerifyFirst {
-		r.o.Begin(r.source.Size)
+		r.o.Begin(r.source.Size + r.referredBytes())
 		return nil
 	}
 
-	r.o.Begin(2 * r.source.Size)
+	r.o.Begin(2*r.source.Size + r.referredBytes())
 	return r.source.Files(ctx, func(string) bool { return true }, func(_ string, content io.Reader) error {
 		n, err := io.Copy(io.Discard, content)
 		r.o.Count(n)
@@ -149,7 +154,11 @@ func (r *restore) plan(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	r.Tiered = stored.InUse(r.state)
+	if err := r.readReferences(); err != nil {
+		return err
+	}
+
+	r.Tiered = stored.InUse(r.state) || !r.refs.Empty()
 	if !r.Tiered {
 		return nil
 	}
@@ -168,6 +177,9 @@ func (r *restore) plan(ctx context.Context) (err error) {
 	ops := []meta.Op{tier.Disown(r.state, true)}
 	for _, p := range tiers {
 		p, err = r.fit(ctx, p, r.logs[p.ID()].Start, r.logs[p.ID()].End)
+		if err == nil {
+			err = r.planWindow(ctx, p)
+		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", p.TP, err)
 		}
@@ -267,13 +279,18 @@ func (r *restore) present(ctx context.Context, tp store.TP, m tierformat.Manifes
 	return m.Within(start, m.End), nil
 }
 
-// list returns the sizes of objects in the tier's bucket.
-func (r *restore) list(ctx context.Context, prefix string) (_ map[string]int64, err error) {
+// openBucket finds the tier's bucket. It stays nil if none was named.
+func (r *restore) openBucket() (err error) {
 	if r.bucket == nil && r.o.OpenTier != nil {
 		r.bucket, err = r.o.OpenTier()
-		if err != nil {
-			return nil, err
-		}
+	}
+	return err
+}
+
+// list returns the sizes of objects in the tier's bucket.
+func (r *restore) list(ctx context.Context, prefix string) (map[string]int64, error) {
+	if err := r.openBucket(); err != nil {
+		return nil, err
 	}
 	if r.bucket == nil {
 		return nil, errors.New("its old records are in a bucket: give the daemon's sekali.tier.url by --config or --set")
@@ -288,11 +305,15 @@ func (r *restore) list(ctx context.Context, prefix string) (_ map[string]int64, 
 	return sizes, err
 }
 
-// amend replaces the restored metadata by what plan has made of it.
-func (r *restore) amend() error {
+// amend adds what the backup refers to, and replaces the restored metadata by what plan has made of it.
+func (r *restore) amend(ctx context.Context) error {
 	if !r.Tiered {
 		return nil
 	}
+	if err := r.resolve(ctx); err != nil {
+		return err
+	}
+
 	log, snapshot := meta.Image(r.state, r.rev)
 	return errors.Join(vfs.WriteFileAtomic(r.o.FS, r.o.Dir, meta.SnapshotName, snapshot),
 		vfs.WriteFileAtomic(r.o.FS, r.o.Dir, meta.LogName, log))

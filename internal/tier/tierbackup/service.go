@@ -29,8 +29,8 @@ type Config struct {
 	Clock    clock.Clock
 	Log      *slog.Logger
 
-	// Image takes an image of the node or the cluster.
-	Image func(context.Context) (Image, error)
+	// Image takes an image of the node or the cluster. With toTier it may omit the uploaded windows of message ids.
+	Image func(ctx context.Context, toTier bool) (Image, error)
 	// Generation returns that of the claim, or why this node must not write to the bucket.
 	Generation func(context.Context) (int64, error)
 	// Outdate, if set, is tier.Tier.Outdate.
@@ -184,7 +184,7 @@ func (s *Service) take(ctx context.Context, ifDue bool, progress func(done, tota
 	}
 
 	stamp := tierformat.Stamp{Generation: generation, TimeMs: nameMs}
-	err = s.upload(ctx, stamp.String(), progress)
+	err = s.upload(ctx, stamp, progress)
 	if err != nil && !errors.Is(err, ErrLacking) {
 		return "", err
 	}
@@ -192,8 +192,8 @@ func (s *Service) take(ctx context.Context, ifDue bool, progress func(done, tota
 	return stamp.String(), err
 }
 
-func (s *Service) upload(ctx context.Context, name string, progress func(done, total int64)) error {
-	image, err := s.image(ctx, false)
+func (s *Service) upload(ctx context.Context, stamp tierformat.Stamp, progress func(done, total int64)) error {
+	image, err := s.image(ctx, true)
 	if err != nil {
 		return err
 	}
@@ -206,20 +206,24 @@ func (s *Service) upload(ctx context.Context, name string, progress func(done, t
 		}
 	}
 
+	name := stamp.String()
 	to := backup.Location{Bucket: s.c.Bucket, Prefix: tierformat.BackupsPrefix + name + "/",
 		Serial: clock.Simulated(s.c.Clock)}
 	taken := time.UnixMilli(s.c.Clock.Wall()).UTC().Format(time.RFC3339)
 	began := s.c.Clock.Mono()
+
 	var done int64
-	_, err = to.Upload(ctx, image, taken, func(n int64) {
+	count := func(n int64) {
 		done += n
 		progress(done, image.Size())
-	})
-	if err != nil {
+	}
+	files := &referring{Image: image, ctx: ctx, bucket: s.c.Bucket, stamp: stamp, count: count}
+	if _, err := to.Upload(ctx, files, taken, count); err != nil {
 		return err
 	}
 
-	s.c.Log.Info("a backup was stored in the bucket", "name", name, "bytes", done, "took", s.c.Clock.Mono()-began)
+	s.c.Log.Info("a backup was stored in the bucket", "name", name, "bytes", done-files.reused,
+		"took", s.c.Clock.Mono()-began)
 	return Lacks(image)
 }
 
@@ -229,15 +233,15 @@ func (s *Service) Image(ctx context.Context) (Image, error) {
 		return nil, err
 	}
 	defer func() { <-s.turn }()
-	return s.image(ctx, s.c.Inside)
+	return s.image(ctx, false)
 }
 
-func (s *Service) image(ctx context.Context, withObjects bool) (Image, error) {
-	image, err := s.c.Image(ctx)
+func (s *Service) image(ctx context.Context, toTier bool) (Image, error) {
+	image, err := s.c.Image(ctx, toTier)
 	if err != nil {
 		return nil, err
 	}
-	return Wrap(ctx, image, s.c.Bucket, withObjects)
+	return Wrap(ctx, image, s.c.Bucket, s.c.Inside && !toTier)
 }
 
 // await takes the turn, which the caller gives back by receiving from it.

@@ -27,7 +27,7 @@ func TestSchedule(t *testing.T) {
 	clk, generation, yes := clock.NewSim(1800000005000), int64(9), func() bool { return true }
 	c := Config{Bucket: blob.NewDir(vfs.NewMem(), "/b"), Interval: time.Second, Clock: clk, InCharge: yes, Claimed: yes,
 		Log:        slog.New(slog.DiscardHandler),
-		Image:      func(context.Context) (Image, error) { return oneFile{}, nil },
+		Image:      func(context.Context, bool) (Image, error) { return oneFile{}, nil },
 		Takeover:   func() int64 { return takeover },
 		Generation: func(context.Context) (int64, error) { return generation, claimErr }}
 	s := New(c)

@@ -40,7 +40,7 @@ type Config struct {
 	FS       vfs.FS
 	Clock    clock.Clock
 	Log      *slog.Logger
-	Image    func(context.Context) (tierbackup.Image, error) // of what the disks hold
+	Image    func(ctx context.Context, toTier bool) (tierbackup.Image, error) // of what the disks hold
 
 	ScrubEvery time.Duration // between two passes over a partition's objects
 

@@ -69,8 +69,11 @@ func (s *Service) noteRetained(id tierformat.ID, from, to int64) {
 func (s *Service) noteDeleted(o blob.Object) {
 	n, ofPartition := tierformat.ParseName(o.Name)
 	stamp, _, ofBackup := tierformat.ParseBackup(o.Name)
+	_, shared := tierformat.ParsePart(o.Name)
 	name, about := o.Name, []any{"name", o.Name}
 	switch t := s.c.Store.Catalog().ByID[n.ID.Topic]; {
+	case shared:
+		name, about = tierformat.SharedPrefix, []any{"name", tierformat.SharedPrefix}
 	case ofBackup:
 		name, about = stamp.String(), []any{"backup", stamp.String()}
 	case ofPartition && t != nil:
