@@ -174,9 +174,10 @@ func (k *conn) greet(ctx context.Context) *Error {
 	return nil
 }
 
-// send makes one attempt at a request, whose version 0 stands for the highest that both sides know. wait is how long
-// the request lets the broker wait.
-func (c Caller) send(ctx context.Context, addr string, req kmsg.Request, wait time.Duration) (kmsg.Response, *Error) {
+// roundTrip makes one attempt at a request, whose version 0 stands for the highest that both sides know. wait is how
+// long the request lets the broker wait.
+func (c Caller) roundTrip(ctx context.Context, addr string, req kmsg.Request,
+	wait time.Duration) (kmsg.Response, *Error) {
 	k := c.c.conns.take(addr, c.as, c.c.clk.Mono())
 	if k == nil {
 		var failed *Error

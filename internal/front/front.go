@@ -86,6 +86,7 @@ type Client struct {
 	mu           sync.Mutex
 	seeds        []string // where to ask for metadata; the first is tried next
 	nodes        map[int32]string
+	listing      listing
 	topics       map[string]*route
 	coordinators map[coordinatorKey]string
 }

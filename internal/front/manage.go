@@ -60,7 +60,7 @@ func (c Caller) groups(ctx context.Context, partial bool) ([]Group, error) {
 			if !partial {
 				fronttag.Mark(&req.UnknownTags)
 			}
-			got, err := c.sendWhileListed(ctx, addr, req, 0)
+			got, err := c.send(ctx, addr, req, 0)
 			if err != nil {
 				return err
 			}

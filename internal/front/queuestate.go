@@ -81,7 +81,7 @@ func (c Caller) beginAt(ctx context.Context, l led, queue string, to *route) *Er
 	req := c.shareFetch(l, queue, to)
 	req.MemberID, req.ShareSessionEpoch = new(share.CreatorID), 0
 	defer c.leave(ctx, l.addr, queue, req.MemberID)
-	got, err := c.sendWhileListed(ctx, l.addr, req, 0)
+	got, err := c.send(ctx, l.addr, req, 0)
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func (c Caller) anyNode(ctx context.Context, req kmsg.Request, wait time.Duratio
 	c.c.mu.Lock()
 	addr := c.c.seeds[0]
 	c.c.mu.Unlock()
-	resp, err := c.send(ctx, addr, req, wait)
+	resp, err := c.roundTrip(ctx, addr, req, wait)
 	// A deadline counts, or a caller whose deadlines are below responseWait would never leave a silent node.
 	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		c.c.passOver(addr)
@@ -81,6 +81,7 @@ func address(host string, port int32) string { return net.JoinHostPort(host, str
 func (c Caller) metadata(ctx context.Context, topics []kmsg.MetadataRequestTopic) (*kmsg.MetadataResponse, *Error) {
 	req := &kmsg.MetadataRequest{Version: 12, Topics: topics}
 	fronttag.Mark(&req.UnknownTags)
+	asked := c.c.clk.Mono()
 	got, err := c.anyNode(ctx, req, 0)
 	if err != nil {
 		return nil, err
@@ -91,6 +92,7 @@ func (c Caller) metadata(ctx context.Context, topics []kmsg.MetadataRequestTopic
 	defer c.c.mu.Unlock()
 	before := maps.Clone(c.c.nodes)
 	clear(c.c.nodes)
+	c.c.listing.asked = asked
 	for _, b := range resp.Brokers {
 		addr := address(b.Host, b.Port)
 		c.c.nodes[b.NodeID] = addr
@@ -103,6 +105,7 @@ func (c Caller) metadata(ctx context.Context, topics []kmsg.MetadataRequestTopic
 	for id, gone := range before {
 		if c.c.nodes[id] != gone {
 			maps.DeleteFunc(c.c.coordinators, func(_ coordinatorKey, addr string) bool { return addr == gone })
+			maps.DeleteFunc(c.c.topics, func(_ string, r *route) bool { return slices.Contains(r.leaders, gone) })
 		}
 	}
 	return resp, nil
@@ -267,7 +270,7 @@ func coordinate[R kmsg.Response](ctx context.Context, c Caller, key coordinatorK
 		return err
 	}
 
-	resp, err := c.sendWhileListed(ctx, addr, req, 0)
+	resp, err := c.send(ctx, addr, req, 0)
 	if err == nil {
 		err = judge(resp.(R))
 	}
@@ -335,7 +338,7 @@ func (c Caller) RequestAt(ctx context.Context, node int32, req kmsg.Request) (km
 		if addr == "" {
 			return nil, errorf(ErrUnavailable, "node %d is not live", node)
 		}
-		return c.sendWhileListed(ctx, addr, req, 0)
+		return c.send(ctx, addr, req, 0)
 	})
 }
 

@@ -3,6 +3,7 @@ package front
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -13,6 +14,15 @@ import (
 // spend responseWait on it. A local one needs none of this: it asks its own node, and its tunnels break with the links.
 
 var errUnlisted = errors.New("the cluster no longer lists the node")
+
+// listPause is the time between two lookups of the nodes, however many requests wait.
+const listPause = 500 * time.Millisecond
+
+// listing says when a client has looked up the nodes; under Client.mu.
+type listing struct {
+	asked time.Duration // for the list that Client.nodes has
+	next  time.Duration // from when a waiting request may ask again
+}
 
 // hasChoice reports whether there are other nodes to turn to.
 func (c *Client) hasChoice() bool {
@@ -38,7 +48,7 @@ func (c Caller) firstToRespond(ctx context.Context, req kmsg.MetadataRequest) (k
 	ended, overdue := make(chan attempt, len(seeds)), make(chan struct{}, len(seeds))
 	try := func(seed int) {
 		defer c.c.clk.AfterFunc(seedHeadStart, func() { overdue <- struct{}{} }).Stop()
-		resp, err := c.send(racing, seeds[seed], new(req), 0)
+		resp, err := c.roundTrip(racing, seeds[seed], new(req), 0)
 		ended <- attempt{seed, resp, err}
 	}
 
@@ -74,12 +84,11 @@ func (c *Client) passOverAll(addrs []string) {
 	}
 }
 
-// sendWhileListed is send for a request to a leader or a coordinator. It gives the request up, as if its time were
+// send is roundTrip for a request to a leader or a coordinator. It gives the request up, as if its time were
 // over, once the cluster has fenced the node. The caller's next attempt then finds the successor.
-func (c Caller) sendWhileListed(ctx context.Context, addr string, req kmsg.Request,
-	wait time.Duration) (kmsg.Response, *Error) {
+func (c Caller) send(ctx context.Context, addr string, req kmsg.Request, wait time.Duration) (kmsg.Response, *Error) {
 	if !c.c.hasChoice() {
-		return c.send(ctx, addr, req, wait)
+		return c.roundTrip(ctx, addr, req, wait)
 	}
 
 	listed, end := context.WithCancelCause(ctx)
@@ -91,7 +100,7 @@ func (c Caller) sendWhileListed(ctx context.Context, addr string, req kmsg.Reque
 	})
 	defer watch.Stop()
 
-	resp, err := c.send(listed, addr, req, wait)
+	resp, err := c.roundTrip(listed, addr, req, wait)
 	if err == nil || !errors.Is(context.Cause(listed), errUnlisted) {
 		return resp, err
 	}
@@ -103,13 +112,35 @@ func (c Caller) sendWhileListed(ctx context.Context, addr string, req kmsg.Reque
 
 // awaitUnlisted reports false if ctx or the client ends first.
 func (c Caller) awaitUnlisted(ctx context.Context, addr string) bool {
-	isAddr := func(b kmsg.MetadataResponseBroker) bool { return address(b.Host, b.Port) == addr }
+	since := c.c.clk.Mono()
 	for c.c.ended(ctx) == nil {
-		resp, err := c.metadata(ctx, []kmsg.MetadataRequestTopic{})
-		if err == nil && !slices.ContainsFunc(resp.Brokers, isAddr) {
+		if c.c.claimLookup() {
+			_, _ = c.metadata(ctx, []kmsg.MetadataRequestTopic{}) // after a failure the node counts as listed
+		}
+		if c.c.unlistedSince(since, addr) {
 			return true
 		}
-		c.c.sleep(ctx, pauseLast)
+		c.c.sleep(ctx, listPause/2)
 	}
 	return false
+}
+
+// claimLookup reports whether the caller is to look up the nodes for all requests that wait.
+func (c *Client) claimLookup() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := c.clk.Mono()
+	if now < c.listing.next {
+		return false
+	}
+
+	c.listing.next = now + listPause
+	return true
+}
+
+// unlistedSince ignores a list that was asked for earlier, since it can lack a node that has just returned.
+func (c *Client) unlistedSince(since time.Duration, addr string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.listing.asked >= since && !slices.Contains(slices.Collect(maps.Values(c.nodes)), addr)
 }

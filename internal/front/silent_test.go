@@ -124,3 +124,29 @@ func TestRequestToAFrozenNodeEndsWhenItIsFenced(t *testing.T) {
 		}
 	})
 }
+
+func TestEveryRequestToALeaderWaitsUntilItIsFenced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const fencedAfter = 8 * time.Second
+		c, pair := connectToFrozenPair(t, fencedAfter)
+		began := time.Now()
+
+		var waiting sync.WaitGroup
+		for _, key := range slices.Repeat([]kmsg.Key{kmsg.Produce, kmsg.Fetch}, 10) {
+			waiting.Go(func() {
+				_, err := c.send(t.Context(), "frozen:1", key.Request(), time.Minute)
+				if took := time.Since(began); took < fencedAfter || took > fencedAfter+time.Second {
+					t.Errorf("%s ended after %v", key.Name(), took)
+				}
+				if err == nil || !err.sent {
+					t.Errorf("%s does not count as sent: %v", key.Name(), err)
+				}
+			})
+		}
+		waiting.Wait()
+
+		if n := pair.count("live:1", kmsg.Metadata); n > int(time.Since(began)/listPause) {
+			t.Errorf("the requests did not share their %d lookups", n)
+		}
+	})
+}

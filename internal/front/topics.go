@@ -397,7 +397,7 @@ func (c Caller) listOffsets(ctx context.Context, addr, topic string, partitions 
 			kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: which})
 	}
 
-	got, err := c.sendWhileListed(ctx, addr, &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1,
+	got, err := c.send(ctx, addr, &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1,
 		IsolationLevel: isolation(uncommitted), Topics: []kmsg.ListOffsetsRequestTopic{t}}, 0)
 	if err != nil {
 		return nil, err

@@ -88,7 +88,7 @@ func (c Caller) deleteRecords(ctx context.Context, addr string, id [16]byte, bef
 	t := kmsg.DeleteRecordsRequestTopic{Topic: before.Topic,
 		Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: before.Partition, Offset: before.Offset}}}
 	fronttag.AttachTopicID(&t.UnknownTags, id)
-	got, err := c.sendWhileListed(ctx, addr, &kmsg.DeleteRecordsRequest{Version: 2,
+	got, err := c.send(ctx, addr, &kmsg.DeleteRecordsRequest{Version: 2,
 		TimeoutMillis: int32(trimWait.Milliseconds()), Topics: []kmsg.DeleteRecordsRequestTopic{t}}, trimWait)
 	if err != nil {
 		return err
