@@ -103,7 +103,7 @@ func TestClientFollowsRenewedFiles(t *testing.T) {
 		"\nssl.key.location="+keyFile+"\nssl.certificate.location="+certFile+"\nssl.ca.location="+caFile)}
 	var warnings strings.Builder
 	ok(t, flags.AfterApply(streams{err: &warnings, out: io.Discard}))
-	ofMirror, err := flags.options()
+	ofMirror, err := flags.mirrorOptions()
 	ok(t, err)
 
 	// Each ping has a client, and so a connection, of its own.

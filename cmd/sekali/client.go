@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"sekali/broker"
+	"sekali/internal/cli/failfast"
 	"sekali/internal/cli/render"
 	"sekali/internal/clock"
 
@@ -32,6 +33,8 @@ type clientFlags struct {
 	fileOpts   func() ([]kgo.Opt, error) // of --command-config
 	throttles  *throttleWatch
 	responsive []string // the bootstrap addresses to use, if others were silent
+
+	frozen *failfast.Watch // nil: a request that was sent waits out its time
 }
 
 // defaultBootstrap is where a daemon listens unless it is told otherwise.

@@ -22,6 +22,7 @@ const dialTimeoutMax = 5 * time.Second
 type withTLS struct {
 	kgo.Opt
 	config func() *tls.Config
+	dial   failfast.DialFunc
 }
 
 // dialWithTLS asks config for each connection, so that a renewed certificate needs no restart.
@@ -30,7 +31,7 @@ func dialWithTLS(config func() *tls.Config) withTLS {
 		dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeoutMax}, Config: config()}
 		return dialer.DialContext(ctx, network, addr)
 	}
-	return withTLS{kgo.Dialer(dial), config}
+	return withTLS{kgo.Dialer(dial), config, dial}
 }
 
 // passOverFrozenNodes returns what makes a client with these options leave a silent node, and notice its successor.
@@ -43,12 +44,37 @@ func (f *clientFlags) passOverFrozenNodes(given []kgo.Opt) []kgo.Opt {
 	}
 
 	const libraryRetries = 20
-	return []kgo.Opt{
+	opts := []kgo.Opt{
 		kgo.Dialer(dialer.Dial),
 		kgo.MetadataMinAge(retryPause / 2), // a retry must not find the old leader in the cache
 		kgo.RetryBackoffFn(func(tries int) time.Duration { return min(time.Duration(tries)*retryPause, retryPauseMax) }),
 		kgo.RequestRetries(libraryRetries + int(f.Timeout/retryPauseMax)),
 	}
+	if f.frozen != nil {
+		opts = append(opts, f.frozen.Options(dialer.Dial)...)
+	}
+	return opts
+}
+
+// repeatAtSuccessor makes the command's clients give up the requests that wait at a node when the cluster fences it.
+// It is for commands whose requests are all safe to repeat.
+func (f *clientFlags) repeatAtSuccessor() { f.frozen = failfast.NewWatch(clock.Real()) }
+
+// mirrorOptions are the options with the effect of repeatAtSuccessor. They have no failfast.Dialer, which fails the
+// first attempts at a slow node: the nodes of a mirror can be far away, and some of its calls make only one attempt.
+func (f *clientFlags) mirrorOptions() ([]kgo.Opt, error) {
+	opts, err := f.options()
+	if err != nil {
+		return nil, err
+	}
+
+	dial := (&net.Dialer{Timeout: f.dialTimeout()}).DialContext
+	for _, opt := range opts {
+		if secure, is := opt.(withTLS); is {
+			dial = secure.dial
+		}
+	}
+	return append(opts, failfast.NewWatch(clock.Real()).Options(dial)...), nil
 }
 
 func (f *clientFlags) dialTimeout() time.Duration { return min(f.Timeout, dialTimeoutMax) }

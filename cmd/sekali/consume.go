@@ -102,6 +102,10 @@ func (c *consumeCmd) Run(io streams) error {
 	}
 	ctx, stop := interruptible()
 	defer stop()
+
+	if c.Queue == nil { // a queue is read by the client of the Go API, which watches its own connections
+		c.repeatAtSuccessor()
+	}
 	cl, err := c.client(c.transferTime())
 	if err != nil {
 		return err

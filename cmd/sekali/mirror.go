@@ -124,7 +124,7 @@ func (d mirrorDialer) logIn(ctx context.Context, f *clientFlags, word func(error
 	if d.down != nil { // it outlasts outages, and may later need an address that is silent now
 		f.responsive = nil
 	}
-	return f.options()
+	return f.mirrorOptions()
 }
 
 // loginRejected reports whether waiting is unlikely to cure a failed connection.

@@ -125,6 +125,10 @@ func (c *produceCmd) Run(io streams) error {
 	io.throttles.notify(n.say)
 	ctx, stop := interruptible()
 	defer stop()
+
+	if conf.Acks == -1 { // otherwise the next leader could not tell that it has a batch already
+		c.repeatAtSuccessor()
+	}
 	cl, err := c.client(append(conf.ClientOptions(), c.transferTime())...)
 	if err != nil {
 		return err

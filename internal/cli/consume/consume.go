@@ -17,6 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// fetchWait is how long a leader waits for records. A partition that it takes over joins only the next Fetch.
+const fetchWait = 500 * time.Millisecond
+
 // A poll returns after pollWait at the latest. When no record has come for quietMax, the broker is asked whether it is
 // still there, and has pingWait to respond.
 const (
@@ -116,7 +119,7 @@ func (s *session) dial(opts ...kgo.Opt) (err error) {
 	opts = append(opts, s.dialer...)
 	// Markers are kept because they show that the end is reached: a transaction's last offset is its marker.
 	s.cl, err = s.Dial(append(opts, kgo.FetchIsolationLevel(level), kgo.KeepRetryableFetchErrors(),
-		kgo.KeepControlRecords())...)
+		kgo.KeepControlRecords(), kgo.FetchMaxWait(fetchWait))...)
 	return err
 }
 

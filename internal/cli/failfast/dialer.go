@@ -3,7 +3,9 @@
 // A cluster lists such a node until it is fenced, and the node's system still accepts connections. A Kafka client would
 // choose it for any request, and wait. But every connection begins with a handshake, and sends its first request only
 // after the response. A connection that is given up before then has changed nothing, so the client can safely turn to
-// another node, even with a request that must not be repeated.
+// another node, even with a request that must not be repeated. That is the work of Dialer.
+//
+// A node can also freeze with a request under way. Watch ends that wait, for clients whose requests may be repeated.
 package failfast
 
 import (
