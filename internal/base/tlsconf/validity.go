@@ -11,9 +11,9 @@ import (
 
 // Validity is the time in which the certificates of a file can be used. The zero value has no limits.
 type Validity struct {
-	period        // of all certificates
-	needed period // of those without which no peer accepts the file
-	cutOff bool   // the file ends within a block
+	period
+	chain  []*x509.Certificate // of a key store
+	cutOff bool                // the file ends within a block
 }
 
 // period has the certificates that set the limits of a time.
@@ -22,14 +22,13 @@ type period struct{ begins, ends *x509.Certificate }
 // ChainValidity is that of a key store, of which a peer may need every certificate.
 func ChainValidity(file []byte) Validity {
 	all, cutOff := readCertificates(file)
-	return Validity{periodOf(all, time.Time.Before), periodOf(neededIn(all), time.Time.Before), cutOff}
+	return Validity{periodOf(all, time.Time.Before), all, cutOff}
 }
 
 // TrustValidity is that of a trust store, which needs any one of its certificates.
 func TrustValidity(file []byte) Validity {
 	all, cutOff := readCertificates(file)
-	anyOne := periodOf(all, time.Time.After)
-	return Validity{anyOne, anyOne, cutOff}
+	return Validity{periodOf(all, time.Time.After), nil, cutOff}
 }
 
 func readCertificates(file []byte) (all []*x509.Certificate, cutOff bool) {
@@ -38,22 +37,33 @@ func readCertificates(file []byte) (all []*x509.Certificate, cutOff bool) {
 	return certificatesIn(text), len(text) > 0 && !endMarker.Match(lastBlock)
 }
 
-// neededIn returns a key store's own certificate, and the one that has signed it. Any above those may be
-// a root, signed by itself or by an older root, in place of which a peer uses its own copy.
-func neededIn(all []*x509.Certificate) []*x509.Certificate {
-	if len(all) == 0 {
-		return nil
+// needed is the period without the expired certificates that a peer can probably do without. Above the issuer of a key
+// store's own certificate, any may be a root of which the peer has a valid copy. But one that is valid in the file in
+// force may be what makes that file work.
+func (v Validity) needed(inForce Validity, now time.Time) period {
+	if len(v.chain) == 0 {
+		return v.period
 	}
-	own := all[max(slices.IndexFunc(all, func(c *x509.Certificate) bool { return !c.IsCA }), 0)]
+	own := v.chain[max(slices.IndexFunc(v.chain, func(c *x509.Certificate) bool { return !c.IsCA }), 0)]
 
-	issuers := slices.DeleteFunc(slices.Clone(all), func(c *x509.Certificate) bool {
-		return !bytes.Equal(c.RawSubject, own.RawIssuer)
-	})
-	issuer := periodOf(issuers, time.Time.After).ends
-	if issuer == nil {
-		return []*x509.Certificate{own}
+	spare := func(c *x509.Certificate) bool {
+		switch {
+		case c == own, !now.After(c.NotAfter):
+			return false
+		case v.hasCurrent(c, now):
+			return true
+		}
+		return !bytes.Equal(c.RawSubject, own.RawIssuer) && !inForce.hasCurrent(c, now)
 	}
-	return []*x509.Certificate{own, issuer}
+	return periodOf(slices.DeleteFunc(slices.Clone(v.chain), spare), time.Time.Before)
+}
+
+// hasCurrent reports whether a certificate with the subject and the issuer of another is there, and has not expired.
+func (v Validity) hasCurrent(like *x509.Certificate, now time.Time) bool {
+	return slices.ContainsFunc(v.chain, func(c *x509.Certificate) bool {
+		same := bytes.Equal(c.RawSubject, like.RawSubject) && bytes.Equal(c.RawIssuer, like.RawIssuer)
+		return same && !now.After(c.NotAfter)
+	})
 }
 
 // periodOf prefers one end to another by decides, and one beginning to another by its opposite.
@@ -94,10 +104,10 @@ func (v period) Check(now time.Time) error {
 // being written can be usable, and yet lack the issuer or the CA that the other side needs.
 func (v Validity) MayReplace(old Validity, now time.Time) error {
 	switch {
-	case old.needed.Check(now) != nil:
+	case old.needed(old, now).Check(now) != nil:
 		return nil
 	case v.cutOff && !old.cutOff:
 		return errors.New("the file ends within a block, as if it were half written; write all of it")
 	}
-	return v.needed.Check(now)
+	return v.needed(old, now).Check(now)
 }

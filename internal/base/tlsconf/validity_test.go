@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// A renewed chain takes over exactly if a client that trusts the root accepts it.
+// A renewed chain takes over in these cases if a client that trusts the root accepts it.
 func TestRenewalAgreesWithAClient(t *testing.T) {
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
@@ -53,5 +53,11 @@ func TestRenewalAgreesWithAClient(t *testing.T) {
 				t.Errorf("with %s, the renewal says %v and a client %v", name, err, rejected)
 			}
 		}
+	}
+
+	lower := issue("ca", "upper", 9)
+	old := validityOf(node, lower, issue("upper", "root", 9))
+	if validityOf(node, lower, issue("upper", "root", -1)).MayReplace(old, now) == nil {
+		t.Error("an expired copy of an intermediate certificate replaces a valid one")
 	}
 }
