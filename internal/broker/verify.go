@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"sekali/internal/base/memconn"
+	"sekali/internal/vfs"
 	"sekali/plog"
 )
 
@@ -20,8 +22,13 @@ type ownership struct {
 // Under the execution turn; it waits for the coordinator when the pair is another than the connection's last.
 //
 // targets returns the logs that the request writes to. If its producer goes on in one of them during that wait, the
-// request could join the next transaction or replace a later offset, so it gets a retriable error (I8).
+// request could join the next transaction or replace a later offset, so it gets a retriable error (I8). So does one
+// that its client has abandoned.
 func (c *conn) Owns(txnID string, pid int64, targets func() []*plog.Log) *kerr.Error {
+	if c.abandoned() {
+		return kerr.CoordinatorNotAvailable
+	}
+
 	claim := ownership{txnID, pid}
 	if c.s.authorizer == nil || txnID != "" && c.owned == claim {
 		return nil
@@ -44,6 +51,11 @@ func (c *conn) Owns(txnID string, pid int64, targets func() []*plog.Log) *kerr.E
 	}
 	return nil
 }
+
+// abandoned reports that the client has closed the connection, which it does before it repeats its requests on another.
+// No guard covers the time for which a request has lain behind a slow one, or in the socket of a paused node. The
+// reader meets the end of the connection only after that request has run, so the socket is asked.
+func (c *conn) abandoned() bool { return vfs.HungUp(c.raw) || memconn.HungUp(c.raw) || c.closed.Load() }
 
 // logs returns the log of each batch.
 func (x *txnBatches) logs() []*plog.Log {

@@ -10,22 +10,35 @@ import (
 
 // Traffic returns the bytes that the peer of a TCP connection has sent or acknowledged. It does not block.
 func Traffic(nc net.Conn) (bytes int64, ok bool) {
+	onSocket(nc, func(fd uintptr) {
+		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			bytes, ok = int64(info.Bytes_acked+info.Bytes_received), true
+		}
+	})
+	return bytes, ok
+}
+
+// HungUp reports whether the peer has closed a TCP connection, even if its last bytes are unread. It does not block.
+func HungUp(nc net.Conn) (closed bool) {
+	onSocket(nc, func(fd uintptr) {
+		// The byte that is asked for is the first of tcp_info, the state.
+		state, err := unix.GetsockoptByte(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+		closed = err == nil && (state == unix.BPF_TCP_CLOSE_WAIT || state == unix.BPF_TCP_CLOSE)
+	})
+	return closed
+}
+
+// onSocket calls fn with the descriptor of a connection, if it has one that is open.
+func onSocket(nc net.Conn, fn func(fd uintptr)) {
 	if secure, is := nc.(*tls.Conn); is {
 		nc = secure.NetConn()
 	}
 	sc, is := nc.(syscall.Conn)
 	if !is {
-		return 0, false
-	}
-	raw, err := sc.SyscallConn()
-	if err != nil {
-		return 0, false
+		return
 	}
 
-	err = raw.Control(func(fd uintptr) {
-		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-			bytes, ok = int64(info.Bytes_acked+info.Bytes_received), true
-		}
-	})
-	return bytes, ok && err == nil
+	if raw, err := sc.SyscallConn(); err == nil {
+		_ = raw.Control(fn)
+	}
 }

@@ -200,6 +200,18 @@ func (c *conn) Close() error {
 	return nil
 }
 
+// HungUp reports whether nc is an end of a Pipe whose other end is closed, even if its last bytes are unread.
+func HungUp(nc net.Conn) bool {
+	c, is := nc.(*conn)
+	if !is {
+		return false
+	}
+
+	c.in.mu.Lock()
+	defer c.in.mu.Unlock()
+	return c.in.writer.closed
+}
+
 func (c *conn) LocalAddr() net.Addr  { return c.local }
 func (c *conn) RemoteAddr() net.Addr { return c.remote }
 

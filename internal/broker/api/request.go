@@ -74,7 +74,8 @@ type Caller interface {
 	// Librdkafka reports that the client has named itself so in ApiVersions.
 	Librdkafka() bool
 	// Owns rejects a producer id that was not given to the transactional id. It may wait for the coordinator, and
-	// then also rejects a request whose producer has meanwhile written to one of its target logs.
+	// then also rejects a request whose producer has meanwhile written to one of its target logs. It rejects
+	// any whose client has hung up.
 	Owns(txnID string, pid int64, targets func() []*plog.Log) *kerr.Error
 }
 
