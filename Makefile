@@ -174,6 +174,11 @@ cases-part: build ## a part of that: the quicker cases of every kind at full siz
 cluster-test: build ## three daemons under producers and a group, through kills, pauses, restarts and an emptied node
 	$(TEST) -count=1 -timeout 10m -v ./fuzz/cluster -args -sekali '$(CURDIR)/sekali'
 
+.PHONY: cluster-reads
+cluster-reads: TIME = 10m
+cluster-reads: build ## TIME of reads at the log start, beside aborts and every remover, on one daemon and on three
+	$(TEST) -count=1 -timeout 0 -v ./fuzz/cluster -run '^TestReads' -args -sekali '$(CURDIR)/sekali' -read-for $(TIME)
+
 .PHONY: cluster-heal
 cluster-heal: build ## five daemons under load; two are destroyed in turn, and their replicas are rebuilt without a command
 	$(TEST) -count=1 -v ./fuzz/cluster -run '^TestHeal' -args -sekali '$(CURDIR)/sekali' -heal

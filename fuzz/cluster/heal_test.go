@@ -38,6 +38,7 @@ func startHealing(t *testing.T, racks string, settings ...string) *fullTrial {
 	f.load, err = workload.Start(ctx, c, workload.Config{Removers: true})
 	ok(t, err)
 	t.Cleanup(f.load.Close)
+	ok(t, c.Await(ctx, f.load.Raced))
 	f.resumes()
 	return f
 }

@@ -125,13 +125,13 @@ func (r *Round) AwaitHealthy(ctx context.Context) error {
 	return r.Await(ctx, func() error { return r.Cluster.Healthy(ctx) })
 }
 
-// Settle waits until the cluster is healthy and serves every client.
+// Settle waits until the cluster is healthy and serves every client, and the workload's removers are at work.
 func (r *Round) Settle(ctx context.Context) error {
 	progress := r.Load.Progress()
 	if err := r.AwaitHealthy(ctx); err != nil {
 		return err
 	}
-	return r.Await(ctx, progress)
+	return r.Await(ctx, func() error { return errors.Join(progress(), r.Load.Raced()) })
 }
 
 // Snapshot copies the directory of a running node as a snapshot of its volume would.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -23,17 +24,20 @@ type remover struct {
 	trimmed, compacted, tiered bool
 }
 
-// oneByOne has a topic for each remover, so that what is gone from it can be put down to that one.
-var oneByOne = []remover{
-	{topic: "retention-by-size", settings: map[string]string{"retention.bytes": "16384"}},
-	{topic: "retention-by-time", settings: map[string]string{"retention.ms": "2000"}},
-	{topic: "trims", trimmed: true},
-	{topic: "compaction", compacted: true, settings: map[string]string{"cleanup.policy": "compact"}},
-	{topic: "uploads", tiered: true, settings: map[string]string{"retention.bytes": "262144"}},
-}
-
-var allAtOnce = remover{topic: "all-removers", trimmed: true, compacted: true,
-	settings: map[string]string{"retention.bytes": "16384"}}
+// All topics but the last have one remover, so that what is gone from them can be put down to it.
+var (
+	// quickRemovers need no bucket, and are at work within seconds under a slow load.
+	quickRemovers = []remover{
+		{topic: "retention-by-time", settings: map[string]string{"retention.ms": "1000"}},
+		{topic: "trims", trimmed: true},
+		{topic: "compaction", compacted: true, settings: map[string]string{"cleanup.policy": "compact"}},
+	}
+	allRemovers = slices.Concat(quickRemovers, []remover{
+		{topic: "retention-by-size", settings: map[string]string{"retention.bytes": "16384"}},
+		{topic: "uploads", tiered: true, settings: map[string]string{"retention.bytes": "262144"}},
+		{topic: "mixed", trimmed: true, compacted: true, settings: map[string]string{"retention.bytes": "16384"}},
+	})
+)
 
 // Churn is transactions on topics with tiny segments, which are removed as fast as they are written. A third of the
 // transactions abort. Readers keep fetching from the log start, where the removers work, and each response is judged.
@@ -46,7 +50,7 @@ type Churn struct {
 // bounds only the start.
 func StartChurn(ctx context.Context, cluster *localcluster.Cluster, clients int, pace time.Duration) (*Churn, error) {
 	w := newWorkload(cluster, Config{Pace: pace})
-	c, err := newChurn(ctx, w, append([]remover{allAtOnce}, oneByOne...)...)
+	c, err := newChurn(ctx, w, 4096, allRemovers)
 	if err != nil {
 		return nil, err
 	}
@@ -59,10 +63,10 @@ func StartChurn(ctx context.Context, cluster *localcluster.Cluster, clients int,
 	return c, nil
 }
 
-func newChurn(ctx context.Context, w *Workload, removers ...remover) (*Churn, error) {
+func newChurn(ctx context.Context, w *Workload, segmentBytes int, removers []remover) (*Churn, error) {
 	c := &Churn{w: w}
 	for _, r := range removers {
-		settings := map[string]string{"internal.segment.bytes": "4096", "retention.ms": "-1"}
+		settings := map[string]string{"internal.segment.bytes": fmt.Sprint(segmentBytes), "retention.ms": "-1"}
 		if r.compacted {
 			settings["cleanup.policy"] = "compact,delete"
 			settings["min.cleanable.dirty.ratio"] = "0.01"
@@ -177,15 +181,16 @@ func (p *churnWriter) write(ctx context.Context, n int) error {
 	return nil
 }
 
-// A trimmed topic is cut to trimTo stable offsets when it has trimAt.
-const trimAt, trimTo = 150, 100
+// trimEvery is how often a reader of a trimmed topic deletes half of it.
+const trimEvery = 3 * time.Second
 
 // churnReader fetches one topic from its log start. It also trims it, where that is the remover.
 type churnReader struct {
 	*churned
-	client *kgo.Client
-	leader *kgo.Broker // nil after an error
-	id     [16]byte
+	client   *kgo.Client
+	leader   *kgo.Broker // nil after an error
+	id       [16]byte
+	lastTrim time.Time
 }
 
 func (r *churnReader) step(ctx context.Context, n int) error {
@@ -226,11 +231,13 @@ func (r *churnReader) read(ctx context.Context, start int64) error {
 	}
 	r.judge(from, fetched)
 
-	if !r.trimmed || fetched.LastStableOffset-from < trimAt {
+	if !r.trimmed || time.Since(r.lastTrim) < trimEvery {
 		return nil
 	}
+	r.lastTrim = time.Now()
+
 	var to kadm.Offsets
-	to.AddOffset(r.topic, 0, fetched.LastStableOffset-trimTo, -1)
+	to.AddOffset(r.topic, 0, (from+fetched.LastStableOffset)/2, -1)
 	trimmed, err := kadm.NewClient(r.client).DeleteRecords(ctx, to)
 	return cmp.Or(err, trimmed.Error())
 }

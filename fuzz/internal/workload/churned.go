@@ -25,6 +25,7 @@ type churned struct {
 	shown, dropped int // records, in all reads
 	start          int64
 	holes          int64 // the most that one read has met
+	onlyInBucket   bool  // a read has begun at a local start above the log start
 }
 
 func newChurned(r remover, h *history) *churned {
@@ -77,6 +78,7 @@ func (t *churned) judge(from int64, fetched *kmsg.FetchResponseTopicPartition) {
 	t.reads++
 	t.shown += len(consumed.Records)
 	t.start = max(t.start, from)
+	t.onlyInBucket = t.onlyInBucket || from > fetched.LogStartOffset
 	t.holes = max(t.holes, next-from-int64(len(sent.Records)))
 
 	shown := map[int64]bool{}
@@ -115,6 +117,8 @@ func (t *churned) raced() error {
 		return fmt.Errorf("%s has shown %d committed records and %d aborted ones", t.topic, t.shown, t.dropped)
 	case t.compacted && t.holes == 0:
 		return fmt.Errorf("nothing of %s was compacted", t.topic)
+	case t.tiered && !t.onlyInBucket:
+		return fmt.Errorf("nothing of %s has moved to the bucket", t.topic)
 	case t.start == 0 && t.settings["cleanup.policy"] != "compact":
 		return fmt.Errorf("nothing of %s was deleted", t.topic)
 	}

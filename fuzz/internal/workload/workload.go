@@ -56,7 +56,7 @@ type Config struct {
 	Tiered bool // records leave the disks after two seconds; the nodes need tiering
 	Full   bool // with a compacted topic and a queue
 
-	// Removers adds a topic of transactions that is read at its log start, beside retention, trims and compaction.
+	// Removers adds topics of transactions that are read at their log start, beside retention, trims and compaction.
 	Removers bool
 
 	// Tune may change the settings with which a topic is created.
@@ -109,7 +109,7 @@ func Start(ctx context.Context, c *localcluster.Cluster, config Config) (*Worklo
 			map[string]string{"cleanup.policy": "compact", "segment.ms": "1000", "min.cleanable.dirty.ratio": "0.01"}))
 	}
 	if err == nil && config.Removers {
-		w.churn, err = newChurn(ctx, w, allAtOnce)
+		w.churn, err = newChurn(ctx, w, 1024, quickRemovers)
 	}
 	if err == nil {
 		err = w.Resume(ctx)
@@ -248,6 +248,14 @@ func (w *Workload) Progress() func() error {
 		}
 		return err
 	}
+}
+
+// Raced is a condition for Cluster.Await: with Config.Removers, each remover has been seen at work.
+func (w *Workload) Raced() error {
+	if w.churn == nil {
+		return nil
+	}
+	return w.churn.Raced()
 }
 
 // Err returns the violations that have been seen so far.
