@@ -246,6 +246,10 @@ compat: build ## seven clients against the daemon
 compat-part: build ## every real client and nearly every scenario once
 	./compat/run.sh -part
 
+.PHONY: examples
+examples: build ## each folder of examples/, outside the checkout: its linter, type checker and tests; or ARGS=python
+	./examples/check.sh $(ARGS)
+
 .PHONY: compat-cluster
 compat-cluster: build ## clients, Kafka Streams and Kafka Connect on three nodes whose leaders and coordinators are killed
 	./compat/run.sh -run '/(failover|describe|cluster-.*)$$'
