@@ -23,7 +23,7 @@ import (
 var timers = slices.Concat(workload.Settings, []string{
 	"sekali.wal.bytes=4194304", "sekali.zeros.ahead=false",
 	"sekali.replica.stall.ms=3000", "sekali.cluster.silence.ms=6000", "sekali.cluster.etcd.heartbeat.ms=100",
-	"log.cleaner.backoff.ms=1000", "log.cleaner.dedupe.buffer.size=1MiB", "offsets.retention.check.interval.ms=1000",
+	"log.cleaner.dedupe.buffer.size=1MiB", "offsets.retention.check.interval.ms=1000",
 	"group.share.min.record.lock.duration.ms=5000", "group.share.record.lock.duration.ms=5000",
 	"group.share.delivery.count.limit=10",
 	"remote.log.manager.task.interval.ms=500", "sekali.tier.delete.delay.ms=2000",
