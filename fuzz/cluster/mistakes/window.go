@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"time"
 
 	"sekali/fuzz/internal/campaign"
 	"sekali/fuzz/internal/workload"
@@ -35,7 +34,7 @@ func (r *round) changeWindow(ctx context.Context) error {
 
 	return inTurn(ctx, r.rest, r.fillWindowTopic,
 		r.alteringWindow("--dedup", "1h"), r.repeatWindow, r.awaitingRuns(true),
-		r.passing(2*time.Hour), r.awaitingRuns(false),
+		r.alteringWindow("--dedup", "1s"), r.awaitingRuns(false),
 		lengthen, r.repeatWindow,
 		r.alteringWindow("--dedup", "0"), r.alteringWindow("--dedup", "7d"), r.perhapsRestart, r.repeatWindow,
 		r.alteringWindow("--set", "sekali.dedup.scope=partition"),
