@@ -80,7 +80,8 @@ func (l *Log) rollIdle() {
 // later must not have lost its first records.
 func (l *Log) retain(now int64) {
 	asOf := l.o.Freshness.AsOf()
-	cfg := localRetention(l.config())
+	settings := l.config()
+	cfg := localRetention(settings)
 	cfg.Delete = cfg.Delete && l.leading() // a follower removes only what lies below its leader's log start
 	segs := l.view.Load().segs
 	start, stable := l.lim.start.Load(), min(l.belowIDs(l.lim.stable.Load()), Tiered(l).ceiling(&cfg))
@@ -93,7 +94,8 @@ func (l *Log) retain(now int64) {
 		total -= segs[n].Size()
 		n++
 	}
-	n = unheld(l, &cfg, start, segs[:n])
+	expired := segs[:n]
+	n = unheld(l, &cfg, start, expired)
 	n = Tiered(l).released(&cfg, segs[:n])
 	n = min(l.verdict.confirmed(l.o.Freshness, asOf, &cfg, start, segs[:n]), dropMax)
 	if n == 0 {
@@ -119,6 +121,12 @@ func (l *Log) retain(now int64) {
 	}
 	if n > 0 && n < len(segs) {
 		end := segs[n].ID().Base
+
+		// The announcement may wait for seconds, in which a longer retention or a hold can be acknowledged.
+		if l.announceDeletion(end) && (l.config() != settings || unheld(l, &cfg, start, expired) < n) {
+			return
+		}
+
 		newest, _ := segs[n-1].MaxTime()
 		l.drop(segs[:n], end)
 		if l.o.retention != nil && !cfg.Tier.On && start < end && end <= l.lim.start.Load() {
@@ -137,6 +145,17 @@ type retentionEvents interface {
 type deletionEvents interface {
 	// Deleting runs before a leader that is not tiered raises its start. It may read the log, and wait.
 	Deleting(l *Log, below int64)
+}
+
+// announceDeletion runs deletionEvents.Deleting if it applies, and reports whether it did.
+func (l *Log) announceDeletion(below int64) bool {
+	e, listens := l.o.retention.(deletionEvents)
+	if !listens || below <= l.lim.start.Load() || !l.leading() || l.config().Tier.On {
+		return false
+	}
+
+	e.Deleting(l, below)
+	return true
 }
 
 func retentionOf(e Events) retentionEvents {
@@ -161,7 +180,7 @@ func (l *Log) expired(cfg *Config, s *segment.Segment, next, start, total, now i
 
 // drop removes segments from the front, up to the base offset of the first that stays.
 func (l *Log) drop(gone []*segment.Segment, base int64) {
-	if l.DeleteBefore(base) != nil || l.persistPoint() != nil {
+	if l.deleteAsLeader(base) != nil || l.persistPoint() != nil {
 		return // told by persist; the next call tries again
 	}
 	l.mu.Lock()
@@ -187,10 +206,11 @@ func (l *Log) drop(gone []*segment.Segment, base int64) {
 // ErrOffline, ErrClosed, ErrDeleted, or that of Persist, after which the new start may still come true at a restart.
 // A replicated log must lead (ErrNotLeader). A tiered one stops at the tier end (ErrNotTiered).
 func (l *Log) DeleteBefore(offset int64) error {
-	if e, ok := l.o.retention.(deletionEvents); ok && l.leading() && !l.config().Tier.On {
-		e.Deleting(l, offset)
-	}
+	l.announceDeletion(offset)
+	return l.deleteAsLeader(offset)
+}
 
+func (l *Log) deleteAsLeader(offset int64) error {
 	if !l.leading() && l.down.Load() == nil && offset > l.lim.start.Load() {
 		return ErrNotLeader
 	}

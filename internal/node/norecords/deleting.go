@@ -23,8 +23,8 @@ func (t *Table) Deleting(log whole.Log, below int64) {
 	ctx, cancel := clock.WithTimeout(context.Background(), t.notes.Clock, readWait)
 	defer cancel()
 
-	from := below
-	for start := log.Offsets().Start; from > start && ctx.Err() == nil; {
+	from, start := below, log.Offsets().Start
+	for from > start && ctx.Err() == nil {
 		earlier := stepBack(ctx, log, from)
 		if earlier == from {
 			break
@@ -33,8 +33,8 @@ func (t *Table) Deleting(log whole.Log, below int64) {
 	}
 
 	if from < below {
-		topic, partition := plog.Tiered(log.Local).Partition()
-		t.Note(topic, partition, Span{from, below})
+		key := keyOf(plog.Tiered(log.Local).Partition())
+		t.update(key, func(e entry) entry { return e.announcing(Span{from, below}, start) })
 		t.Store()
 	}
 }

@@ -45,27 +45,55 @@ func (s Span) with(o Span) Span {
 	return Span{min(s.From, o.From), max(s.To, o.To)}
 }
 
-// Table has, for each partition, the latest span of deleted offsets in which no record lay. Any goroutine may use it.
+// entry is what is known of one partition. A deletion that has been announced may be called off, so the span at the
+// log start is kept beside the one that would follow it.
+type entry struct {
+	Deleted Span `json:"deleted"` // reaches a log start
+	Next    Span `json:"next"`    // ends where the latest deletion was to put the log start
+}
+
+func (e entry) with(o entry) entry { return entry{e.Deleted.with(o.Deleted), e.Next.with(o.Next)} }
+
+// announcing returns the entry with the span of a further deletion, in a log that has this start now.
+func (e entry) announcing(next Span, start int64) entry {
+	if e.Next.From < start {
+		e.Deleted = e.Deleted.with(e.Next)
+	}
+	e.Next = e.Next.with(next)
+	return e
+}
+
+// pass returns the first offset from this one on that lies in neither span.
+func (e entry) pass(offset int64) int64 {
+	for _, s := range []Span{e.Next, e.Deleted, e.Next} { // either may continue the other
+		if s.From <= offset && offset < s.To {
+			offset = s.To
+		}
+	}
+	return offset
+}
+
+// Table has, for each partition, the latest spans of deleted offsets in which no record lay. Any goroutine may use it.
 type Table struct {
 	notes   notes.Store
 	writing chan struct{} // holds an element during a write, so that no older span overwrites a newer one
 
 	mu       sync.Mutex
-	unstored map[string]Span // by key; they count on this node already
-	written  bool            // since the last Prune
+	unstored map[string]entry // by key; they count on this node already
+	written  bool             // since the last Prune
 }
 
 // New returns the table in the metadata.
 func New(in notes.Store) *Table {
-	return &Table{notes: in, writing: make(chan struct{}, 1), unstored: map[string]Span{}}
+	return &Table{notes: in, writing: make(chan struct{}, 1), unstored: map[string]entry{}}
 }
 
 func keyOf(topic [16]byte, partition int32) string {
 	return fmt.Sprintf("%s%x/%d", prefix, topic, partition)
 }
 
-// known returns the span of a key. It is empty if there is none, or none that can be read.
-func (t *Table) known(key string) Span {
+// known returns the entry of a key. It is empty if there is none, or none that can be read.
+func (t *Table) known(key string) entry {
 	// A span leaves unstored only when the metadata shows it, so this order misses none.
 	t.mu.Lock()
 	noted := t.unstored[key]
@@ -76,7 +104,7 @@ func (t *Table) known(key string) Span {
 		return noted
 	}
 
-	var stored Span
+	var stored entry
 	item, ok := state.Get(key)
 	if !ok || json.Unmarshal(item.Value, &stored) != nil {
 		return noted
@@ -86,23 +114,27 @@ func (t *Table) known(key string) Span {
 
 // Pass returns the end of a partition's span if an offset lies in it, and otherwise the offset.
 func (t *Table) Pass(topic [16]byte, partition int32, offset int64) int64 {
-	if s := t.known(keyOf(topic, partition)); s.From <= offset && offset < s.To {
-		return s.To
-	}
-	return offset
+	return t.known(keyOf(topic, partition)).pass(offset)
 }
 
-// Note reports whether a span is news, and leaves that for Store.
+// Note reports whether a span that reaches the log start is news, and leaves that for Store.
 func (t *Table) Note(topic [16]byte, partition int32, s Span) (news bool) {
-	key := keyOf(topic, partition)
+	if t.Pass(topic, partition, s.From) >= s.To {
+		return false
+	}
+	return t.update(keyOf(topic, partition), func(e entry) entry { return e.with(entry{Deleted: s}) })
+}
+
+func (t *Table) update(key string, change func(entry) entry) (news bool) {
 	known := t.known(key)
-	if known.with(s) == known {
+	changed := change(known)
+	if changed == known {
 		return false
 	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.unstored[key] = t.unstored[key].with(known.with(s))
+	t.unstored[key] = t.unstored[key].with(changed)
 	return true
 }
 
@@ -123,7 +155,7 @@ func (t *Table) Store() {
 
 	var ops []meta.Op
 	for key := range spans {
-		value, _ := json.Marshal(t.known(key)) // two numbers cannot fail
+		value, _ := json.Marshal(t.known(key)) // numbers cannot fail
 		ops = append(ops, meta.Op{Key: key, Value: value})
 	}
 	stored := t.notes.Write(ctx, ops)
