@@ -37,7 +37,7 @@ var forwardingHeaders = []string{
 
 // forwardingWords stand in the usual names of topics that get copies of records.
 var forwardingWords = strings.Fields(`retry retries dlt dlq dead deadletter deadletters poison poisoned
-	repartition changelog`)
+	failed failures errors repartition changelog`)
 
 // GetsCopies reports whether a topic is named like a retry or dead-letter topic, or one that Kafka Streams keeps for
 // itself. One id may rightly arrive there several times, so no notice must suggest a window for it.

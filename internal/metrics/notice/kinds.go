@@ -71,7 +71,8 @@ var wordings = map[Kind]Wording{
 		Level: slog.LevelWarn, Title: "a transaction commits offsets without a generation in a group of several members",
 		Help: "A member that has lost its partitions can still commit, which doubles its output. Pass the consumer's group " +
 			"metadata with the offsets. kafkajs and aiokafka cannot: there, first give each output a message id of its own, " +
-			"made from its input's topic, partition and offset, and then give the output topic a window.",
+			"made from its input's topic, partition and offset and its own number among that input's outputs. " +
+			"Then give the output topic a window.",
 	},
 	TimedOut: {
 		Level: slog.LevelWarn, Title: "a transaction timed out and was aborted", Unit: "abort",
