@@ -20,13 +20,16 @@ import (
 // stores what the other would drop as a duplicate.
 //
 // So such a node looks at the addresses that it expects and its roster lacks, before it starts and while it runs, and
-// ends if it finds a rival there. The rival goes on: a restore by mistake must not stop a sound cluster.
+// ends if it finds a rival there. The rival goes on: a restore by mistake must not stop a sound cluster. For the same
+// reason a cluster never yields to a smaller one, and to none once it has had three nodes.
 
 const (
 	// rivalsEvery is well below the time from a rival's first response to its first write, which takes an election.
 	rivalsEvery = 250 * time.Millisecond
 	// absentEvery is how often a node greets the addresses of the members to which it has no link.
 	absentEvery = time.Second
+	// establishedNodes is the size from which a cluster has a quorum of several nodes.
+	establishedNodes = 3
 )
 
 // greeting tells whoever is at an address of the sender's cluster.
@@ -46,11 +49,24 @@ func addrsOf(roster cluster.Roster) (addrs []string) {
 // grown reports whether `cluster init` began the node's cluster.
 func (r record) grown() bool { return r.Cluster != "" && len(r.Nodes) == 0 }
 
+// mayYield reports whether the node's cluster is still growing from `cluster init`, and so gives way to a rival.
+func (r record) mayYield() bool {
+	roster := r.roster()
+	return r.grown() && len(roster.Members)+len(roster.Removed) < establishedNodes
+}
+
+// awaitsAt reports whether --cluster lists an address for a node that has yet to join. The address of a node that was
+// removed or has moved is free for any use.
+func (r record) awaitsAt(listed []string, addr string) bool {
+	i := slices.Index(listed, addr)
+	return i >= 0 && r.awaits(r.roster().FirstID()+int32(i))
+}
+
 // expected returns the addresses that clients may take for one cluster with this node: those of a larger cluster that
 // has counted it as a member, or else those of --cluster.
 func (r record) expected(listed []string) []string {
 	switch {
-	case !r.grown():
+	case !r.mayYield():
 		return nil
 	case len(r.Rival) > max(len(listed), len(r.roster().Members)):
 		return r.Rival
@@ -90,12 +106,13 @@ func (m *Member) checkRivals(ctx context.Context) error {
 	serves := false
 	for i, r := range m.greetAll(ctx, asked) {
 		// A cluster that has removed this node's address is no rival, unless --cluster still joins the two.
-		related := slices.Contains(m.cfg.Nodes, asked[i]) || slices.Contains(addrsOf(r.roster()), m.Peer())
+		related := own.awaitsAt(m.cfg.Nodes, asked[i]) || slices.Contains(addrsOf(r.roster()), m.Peer())
+		smaller := len(r.roster().Members) < len(members)
 
 		switch {
 		case errors.Is(r.err, peer.ErrSecret) && m.Meta() == nil && related:
 			rivals = append(rivals, asked[i]+" (which has another secret)")
-		case r.err == nil && differ(own.Cluster, r.Cluster) && related:
+		case r.err == nil && differ(own.Cluster, r.Cluster) && related && !smaller:
 			rivals = append(rivals, asked[i])
 			serves = serves || r.Applied != nil
 		}
@@ -112,7 +129,7 @@ func (m *Member) checkRivals(ctx context.Context) error {
 
 // watchRivals ends the node when a rival comes up after its start.
 func (m *Member) watchRivals(ctx context.Context) {
-	for m.record.Load().grown() && clock.SleepUnless(m.clock, rivalsEvery, ctx.Done()) {
+	for m.record.Load().mayYield() && clock.SleepUnless(m.clock, rivalsEvery, ctx.Done()) {
 		if err := m.checkRivals(ctx); err != nil {
 			m.Meta().Fail(err)
 			return
@@ -158,7 +175,7 @@ func (m *Member) greeted(g *greeting) {
 	}
 
 	claimed := slices.Contains(g.Peers, m.Peer()) && len(g.Peers) > len(own.roster().Members)
-	if !own.grown() || !own.runs() || !claimed || slices.Equal(own.Rival, g.Peers) {
+	if !own.mayYield() || !own.runs() || !claimed || slices.Equal(own.Rival, g.Peers) {
 		return
 	}
 

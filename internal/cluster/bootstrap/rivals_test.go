@@ -9,6 +9,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
+	"sekali/internal/cluster/peer"
 	report "sekali/internal/cluster/status"
 	"sekali/meta"
 	"sekali/store"
@@ -90,4 +91,58 @@ func TestRestoredNodeWithoutAListLearnsOfTheOldCluster(t *testing.T) {
 	alone.Nodes = nil
 	launch(t, alone).yields()
 	launch(t, alone).fails(besideAnother)
+}
+
+// rehearse starts a restored node of its own at the address of c.
+func rehearse(t *testing.T, c Config) {
+	c.Nodes, c.NodeID = c.Nodes[c.NodeID-1:], 1
+	c = restored(t, c)
+	c.Nodes = nil
+	launch(t, c).joins()
+}
+
+func TestARehearsalStopsNoLargerCluster(t *testing.T) {
+	t.Parallel()
+	all := configs(t)
+	first := launch(t, restored(t, all[0])).joins()
+	launch(t, all[1]).joins()
+	first.sees([]int32{1}, []int32{2})
+
+	rehearse(t, all[2])
+	must(t, first.member.checkRivals(t.Context()))
+	must(t, first.member.Err())
+}
+
+func TestARehearsalMayUseTheAddressOfARemovedNode(t *testing.T) {
+	t.Parallel()
+	all := configs(t)
+	all[0] = restored(t, all[0])
+	first := launch(t, all[0]).joins()
+	second := launch(t, all[1]).joins()
+	first.sees([]int32{1}, []int32{2})
+
+	first.mark(2, func(m *cluster.Member) { m.Leaving = true })
+	first.sees([]int32{1}, nil)
+	second.stop()
+
+	rehearse(t, all[1])
+	must(t, first.member.checkRivals(t.Context()))
+
+	first.stop()
+	all[2].Secret = []byte(peer.NewSecret())
+	rehearse(t, all[2])
+	launch(t, all[0]).joins()
+}
+
+func TestAClusterThatHasHadThreeNodesLooksForNoRival(t *testing.T) {
+	listed := []string{"a:1", "b:1", "c:1", "d:1", "e:1"}
+	shrunk := cluster.Founders(listed[:1])
+	shrunk.Removed = []int32{2, 3}
+
+	for _, roster := range []cluster.Roster{cluster.Founders(listed[:3]), shrunk} {
+		own := record{Cluster: "grown", Members: &roster, Rival: listed}
+		if got := own.expected(listed); len(got) > 0 {
+			t.Errorf("%+v looks at %v", roster, got)
+		}
+	}
 }
