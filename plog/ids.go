@@ -73,7 +73,7 @@ type idSlot struct {
 	ended      []*dedup      // that were replaced, and wait for releaseIDs; under Log.mu
 	retryAt    time.Duration // monotonic: no load begins before; of the loader
 	rebuild    atomic.Pointer[idRebuild]
-	stalled    atomic.Bool          // the latest load has failed, or lacked the space to begin
+	stalled    atomic.Bool          // see idmap.State.Stalled; other settings clear it
 	widenedAs  atomic.Pointer[Role] // in which the window was last set or lengthened
 	rejections atomic.Pointer[idRejections]
 }
@@ -148,6 +148,10 @@ func (l *Log) newDedup(c idmap.Config, fromFiles bool) *dedup {
 // configureIDs takes the settings of ids; under mu. It reports whether there is a table to load.
 func (l *Log) configureIDs(c idmap.Config) (load bool) {
 	d := l.ids.state.Load()
+	if d == nil || *d.cfg.Load() != c {
+		l.ids.stalled.Store(false)
+	}
+
 	if !c.On() {
 		if d != nil {
 			l.replaceIDs(nil)

@@ -1,6 +1,8 @@
 package plog
 
 import (
+	"errors"
+
 	"sekali/internal/idmap"
 	"sekali/segment"
 )
@@ -12,16 +14,24 @@ import (
 // A table whose window is too short judges no batch, because any id that it takes for new may be a repeat. It is kept
 // up until its replacement is ready, so it serves again at once if the longer window is taken back.
 //
-// A table that has lived under a limit, or under a release that noted no coverage, serves meanwhile. It keeps the
-// promise under which it was built, and an upgrade must not stop the writers.
+// A table that has lived under a limit serves meanwhile. It keeps the promise under which it was built, and an upgrade
+// must not stop the writers.
 
-// wanted returns the coverage that some settings ask for.
+var (
+	errLoadWaits = errors.New("plog: another id table is being filled")
+
+	// errNoSpaceForIDs does not wrap ENOSPC, since the disk still takes records and must not count as full.
+	errNoSpaceForIDs = errors.New("the disk lacks the space to rebuild the table beside the old one")
+)
+
+// wanted returns the coverage that some settings ask for. The limit of a low feature level does not count: it rejects
+// new ids, and leaves out old ones only after a rebuild, which notes that. So a rising level rebuilds no other table.
 func (d *dedup) wanted(c *idmap.Config) idmap.Coverage {
-	return idmap.Coverage{WindowMs: c.WindowMs, Limited: c.Limit() > 0 || !d.l.ids.node.Permitted()}
+	return idmap.Coverage{WindowMs: c.WindowMs, Limited: c.Limit() > 0}
 }
 
 // limited reports whether anything but the window bounds the number of ids.
-func (d *dedup) limited() bool { return d.wanted(d.cfg.Load()).Limited }
+func (d *dedup) limited() bool { return d.wanted(d.cfg.Load()).Limited || !d.l.ids.node.Permitted() }
 
 // configure gives the table settings; under Log.mu. The coverage goes first, so that no file claims ids which the new
 // settings have forgotten.
@@ -38,16 +48,52 @@ func (d *dedup) narrow(to idmap.Coverage) {
 	d.coverage.Store(&to)
 }
 
+// noteLimited records that a limit may leave out ids of the window.
+func (d *dedup) noteLimited() {
+	d.l.mu.Lock()
+	defer d.l.mu.Unlock()
+	d.narrow(idmap.Coverage{WindowMs: d.coverage.Load().WindowMs, Limited: true})
+}
+
 // inheritCoverage lowers the coverage to that of the files from which the table was read. Those of releases up to 0.6.0
-// name none, and are taken for limited: such a release gave a new window at most 500,000 older ids.
-func (d *dedup) inheritCoverage(filed idmap.Coverage) {
-	if filed.WindowMs == 0 {
-		filed = idmap.Coverage{WindowMs: d.coverage.Load().WindowMs, Limited: true}
+// name none, and count as complete unless they look cut. A rebuild in doubt would cost every upgrade a window of
+// reading, and every restore the whole log, whose files are all new.
+func (d *dedup) inheritCoverage(files idFiles, now int64) {
+	if files.coverage.WindowMs == 0 {
+		if d.looksCut(files.newest, now) {
+			d.noteLimited()
+		}
+		return
 	}
 
 	d.l.mu.Lock()
 	defer d.l.mu.Unlock()
-	d.narrow(filed)
+	d.narrow(files.coverage)
+}
+
+// looksCut reports whether a table of a release up to 0.6.0, as of the offset end, shows that it lacks ids of its
+// window. Such a release gave a new window only the newest 500,000 of the older ids, and marked those as Guessed.
+func (d *dedup) looksCut(end, now int64) bool {
+	c := d.cfg.Load()
+	oldest, _ := d.table.Oldest()
+	if !oldest.Guessed || d.l.ages(now).Passed(oldest.Ms(), c.WindowMs) {
+		return false
+	}
+
+	nearLimit := d.table.Count() >= d.limitOrDefault(c)*9/10 // aborted transactions have freed some
+	return nearLimit && d.table.Floor(end) > d.l.lim.start.Load()
+}
+
+// loadInTurn is load, but returns errLoadWaits if no writer waits for this table and the node is filling another.
+func (d *dedup) loadInTurn() error {
+	if old := d.replaces; old != nil && old.serves() && old.runs.damage() == nil {
+		filling := &d.l.ids.node.Filling
+		if !filling.TryLock() {
+			return errLoadWaits
+		}
+		defer filling.Unlock()
+	}
+	return d.load()
 }
 
 // short reports whether the window is longer than the table's.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"sekali/internal/idmap"
+	"sekali/internal/space"
 	"sekali/internal/vfs"
 )
 
@@ -189,17 +190,103 @@ func TestAMirrorsOutdatedFloorEmptiesNoLongerWindow(t *testing.T) {
 	r.remembers(5)
 }
 
-func TestTheFilesOfAnEarlierReleaseAreCompletedFromTheLog(t *testing.T) {
-	x, r := newCoverTopic(t, testWindow)
-	x.storeFifty()
-	empty := idmap.File{Newest: true, TopicID: r.o.TopicID, Header: "id", End: 50, Epoch: r.log.EpochAt(49), Oldest: -1}
+// upgrade opens the only partition again, from files without a coverage, as releases up to 0.6.0 wrote them.
+func (x *idTopic) upgrade(down time.Duration) {
+	r := x.parts[0]
+	d, end := r.log.ids.state.Load(), r.log.Offsets().End
 	r.close()
 
-	r.loseIDFiles()
-	succeeds(t, vfs.WriteFileAtomic(r.fs, testDir, idmap.Name(50), empty.Encode()))
+	file, _, err := d.readFile(end)
+	succeeds(x.t, err)
+	file.Coverage = idmap.Coverage{}
+	succeeds(x.t, vfs.WriteFileAtomic(r.fs, testDir, idmap.Name(end), file.Encode()))
+
+	r.clk.Advance(down)
 	r.open(true)
 	x.show()
+}
 
+// newLevelTopic is newCoverTopic at a feature level without runs, until raise is called.
+func newLevelTopic(t *testing.T, window time.Duration) (x *idTopic, r *rig, raise func()) {
+	permitted := false
+	x, r = newCoverTopic(t, window, func(o *Options) { o.IDNode.Permits = func() bool { return permitted } })
+	return x, r, func() { permitted = true }
+}
+
+func TestAWindowThatTheOldLimitHasCutIsCompletedFromTheLog(t *testing.T) {
+	for _, earlierRelease := range []bool{false, true} {
+		x, r, raise := newLevelTopic(t, 0)
+		x.storeFifty()
+		r.configureIDs(windowOf(testWindow))
+		r.remembers(10)
+
+		raise()
+		if earlierRelease {
+			x.upgrade(0)
+		}
+		x.pass(0)
+		x.knowsFifty()
+		r.hasNoIDFault()
+	}
+}
+
+func TestAnOrdinaryUpgradeRebuildsNoIDs(t *testing.T) {
+	x, r, raise := newLevelTopic(t, testWindow)
+	x.spill(0, 0, 5)
+	x.pass(2 * testWindow)
+	x.spill(0, 5, 10)
+
+	x.upgrade(time.Minute)
+	raise()
+	if s := r.log.IDState(); s.Incomplete {
+		t.Fatalf("after the level rose: %+v", s)
+	}
+
+	x.pass(0)
+	run := r.firstRun()
+	x.upgrade(time.Minute)
+	if r.firstRun() != run {
+		t.Error("the first start has rebuilt the ids")
+	}
+	r.remembers(10)
+}
+
+func TestOnlyOneTableThatServesIsFilledAtATime(t *testing.T) {
+	x, r, raise := newLevelTopic(t, 0)
+	x.storeFifty()
+	r.configureIDs(windowOf(testWindow))
+
+	r.o.IDNode.Filling.Lock() // stands for another partition
+	defer r.o.IDNode.Filling.Unlock()
+	raise()
+	x.pass(0)
+	r.remembers(10)
+	x.takes(0, "new")
+
+	r.configureIDs(windowOf(2 * testWindow)) // for which writers wait
 	x.knowsFifty()
-	r.hasNoIDFault()
+}
+
+func TestAFillGivesUpBeforeWritersAreRejected(t *testing.T) {
+	x, r := newCoverTopic(t, briefWindow, func(o *Options) {
+		o.FS.(*vfs.Mem).SetCapacity(64 << 20)
+		o.Load = &Load{Space: space.New(o.FS, testDir, false)}
+	})
+	disk := x.withFaults(0)
+	x.storeFifty()
+
+	disk.Add(vfs.Rule{Op: "datasync", Match: runPattern, Nth: 1, Do: func() {
+		_, usable, err := r.o.Load.Space.ForRecords(r.mem).Free(testDir)
+		succeeds(t, err)
+		succeeds(t, vfs.WriteFileAtomic(r.mem, "/data", "ballast", make([]byte, usable-3<<20)))
+	}})
+	r.configureIDs(windowOf(testWindow))
+	if s := r.log.IDState(); !s.Stalled {
+		t.Fatalf("on a disk that is nearly full: %+v", s)
+	}
+	x.takes(0, "-")
+
+	succeeds(t, r.mem.Remove("/data/ballast"))
+	x.pass(0)
+	x.knowsFifty()
 }

@@ -49,9 +49,14 @@ func (l *Log) loadIDs() {
 		defer l.ids.loader.Unlock()
 		for d := l.unloadedIDs(); d != nil; d = l.unloadedIDs() {
 			began := l.o.Clock.Mono()
-			l.ids.stalled.Store(false)
-			if err := d.load(); err != nil && !errors.Is(err, errLoadEnded) {
-				l.ids.stalled.Store(true)
+			err := d.loadInTurn()
+			if errors.Is(err, errLoadWaits) {
+				return
+			}
+
+			failed := err != nil && !errors.Is(err, errLoadEnded)
+			l.setIDsStalled(failed)
+			if failed {
 				now := l.o.Clock.Mono()
 				l.ids.retryAt = now + (now - began) // a load that keeps failing takes half of a processor at most
 				if !damaged(err) {                  // which was reported when it was found
@@ -91,7 +96,7 @@ func (l *Log) unloadedIDs() *dedup {
 		l.fault(opIDs, fmt.Errorf("%w; the table is rebuilt from the log, which takes as much space again", damage))
 	}
 	if !l.hasSpaceForRuns(l.IDState().RunBytes) { // the old runs keep theirs until the new ones are complete
-		l.ids.stalled.Store(true)
+		l.setIDsStalled(true)
 		return nil
 	}
 
@@ -208,14 +213,19 @@ func (r *idLoad) begin() (files idFiles, err error) {
 	r.next, d.restored = files.newest, files.newest
 	if r.next >= 0 {
 		r.found = d.table.Count()
-		d.inheritCoverage(files.coverage)
+		d.inheritCoverage(files, r.now)
 		return files, r.forgetGivenUp(&files)
 	}
 
 	r.guessTo = l.end.Load()
+	limited := d.limited()
+	if limited && r.guessTo > l.lim.start.Load() {
+		d.noteLimited()
+	}
+
 	r.rebuild = new(idRebuild)
 	l.ids.rebuild.Store(r.rebuild)
-	r.dates = idDates{r: r, mayGuess: d.limited() && l.config().Mirror == ""} // a source may have promised every id
+	r.dates = idDates{r: r, mayGuess: limited && l.config().Mirror == ""} // a source may have promised every id
 	if d.replaces != nil {
 		r.next, err = r.replacementStart()
 	} else {
@@ -420,6 +430,10 @@ func (r *idLoad) makeRoom(end int64) error {
 
 	if load := d.l.o.Load; r.rebuild != nil && (load.Full.Load() || load.Space.Full()) {
 		return errKeptFree
+	}
+	// A second set of runs must not take the space of records, or the writers of every topic would be rejected.
+	if d.replaces != nil && !d.l.hasSpaceForRuns(idrun.Bytes(idmap.RunInfo{IDs: tail - head})) {
+		return errNoSpaceForIDs
 	}
 
 	d.runs.loadedTo = max(d.runs.loadedTo, end)

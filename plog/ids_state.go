@@ -52,3 +52,10 @@ func (l *Log) IDState() idmap.State {
 	}
 	return s
 }
+
+// setIDsStalled notes how a load has ended. The watcher hears of a first failure, so that a leader can hand over.
+func (l *Log) setIDsStalled(stalled bool) {
+	if was := l.ids.stalled.Swap(stalled); stalled && !was && l.rep != nil {
+		l.rep.notify(Damaged)
+	}
+}

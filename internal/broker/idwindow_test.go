@@ -1,8 +1,10 @@
 package broker
 
 import (
+	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"sekali/internal/idmap"
@@ -69,4 +71,34 @@ func testAFailoverWhileAWindowIsFilledStoresNoRepeat(t *testing.T) {
 	if n := sum(func(g *plog.IDGroup) int64 { return g.ByID.Load() }); n < 60 {
 		t.Errorf("%d of 60 repeats were dropped", n)
 	}
+}
+
+func TestALeaderThatCannotFillItsWindowHandsOver(t *testing.T) {
+	inBubble(t, testALeaderThatCannotFillItsWindowHandsOver)
+}
+
+func testALeaderThatCannotFillItsWindowHandsOver(t *testing.T) {
+	c := startIDTrio(t, tinyRuns)
+	c.kill(1)
+	disk := vfs.Inject(c.disks[1])
+	c.disks[1] = disk
+	c.start(1)
+
+	c.createWith("t", 1, hourWindow, 1, 2, 3)
+	c.awaitISR("t", 3)
+	sendAll(t, c.client(), 60, 17)
+	first := c.node(1)
+	eventually(t, "the first leader", func() bool { return first.idLog("t", 0).Role().Leader })
+
+	disk.Add(vfs.Rule{Op: "datasync", Match: idmap.FilePrefix + "run.*", Err: syscall.EIO})
+	longer := map[string]string{"sekali.dedup.window.ms": "2h"}
+	if err := first.store.Alter(first.store.Catalog().ByName["t"].ID, longer); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the resignation", func() bool {
+		return strings.Contains(c.log.String(), "it is rebuilding its message ids")
+	})
+
+	sendAll(t, c.client(), 70, 17)
+	holdsEachOnce(t, c.node(c.leader("t", 0)).dial(), 1, 70)
 }

@@ -13,7 +13,7 @@ type State struct {
 	Progress   float64 // of the rebuild, from 0 to 1
 	Damaged    bool    // a page of a run is damaged
 	Incomplete bool    // the table may lack ids of the window, until a rebuild has replaced it
-	Stalled    bool    // the latest rebuild has failed, or lacks the space to begin
+	Stalled    bool    // a rebuild has failed or lacked the space to begin, and none has succeeded since
 	Everywhere bool    // the rebuild is for settings that changed under this leader, so its followers rebuild too
 
 	Rejects     Reject        // why the latest batch was rejected, until a new id is stored again

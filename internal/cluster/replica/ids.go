@@ -40,7 +40,8 @@ const (
 )
 
 // yieldIfRebuildingIDs hands a partition to another replica while its leader reads a whole window of ids from the log.
-// That leader rejects every id, for as much as half an hour, although the others have theirs.
+// That leader rejects every id, for as much as half an hour, although the others have theirs. If all replicas
+// read a new window, it hands over only when its own reading has failed, as for lack of space.
 func (m *Manager) yieldIfRebuildingIDs(p *partition) {
 	ids := p.log.IDState()
 	if !ids.Loading {
@@ -50,7 +51,8 @@ func (m *Manager) yieldIfRebuildingIDs(p *partition) {
 
 	if m.now >= p.loading.until {
 		waited := p.loading.pause > 0
-		if waited && ids.Rebuilding && !ids.Everywhere && len(p.key.ISR) > 1 {
+		behindOthers := ids.Stalled || (ids.Rebuilding && !ids.Everywhere)
+		if waited && behindOthers && len(p.key.ISR) > 1 {
 			m.resignFrom(p, cluster.Renew, "it is rebuilding its message ids")
 		}
 		p.loading.fail(m.now, loadingMin, loadingMax)
