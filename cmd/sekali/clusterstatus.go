@@ -88,7 +88,7 @@ func (c *clusterStatusCmd) poll(done func([]*status.Report, map[int32]error) boo
 	for clk := clock.Real(); ; {
 		reports, failures, err := c.gather(ctx, seeds)
 		if ctx.Err() != nil {
-			return errors.New("interrupted")
+			return errInterrupted
 		}
 
 		_, rejected := errors.AsType[*kerr.Error](err)
@@ -138,6 +138,8 @@ func (c *clusterStatusCmd) gather(ctx context.Context, seeds []string) ([]*statu
 	wg.Wait()
 	return reports, failures, err
 }
+
+var errInterrupted = errors.New("interrupted")
 
 var errSeveralClusters = errors.New("the addresses belong to different clusters")
 

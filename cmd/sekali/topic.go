@@ -256,7 +256,7 @@ func (c *topicAlterCmd) Run(io streams) (err error) {
 	if err := c.warnOfMovedKeys(io); err != nil {
 		return err
 	}
-	reloads, err := c.warnOfWindow(io, change)
+	window, err := c.warnOfWindow(io, change)
 	if err != nil {
 		return err
 	}
@@ -266,8 +266,8 @@ func (c *topicAlterCmd) Run(io streams) (err error) {
 		if err != nil {
 			return err
 		}
-		if reloads {
-			c.awaitWindow(io)
+		if err := c.awaitWindow(io, window); err != nil {
+			return err
 		}
 		c.report(io, c.Name, "changed", "changed %d settings of %s\n", len(changes), c.Name)
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -17,14 +18,12 @@ import (
 // fillProgressEvery is how often a command says how far the nodes have read a window of message ids.
 const fillProgressEvery = 5 * time.Second
 
-// warnOfWindow says what a change means for the topic's message ids, and on a terminal asks if that is a risk. It
-// reports whether the nodes will load the ids anew.
-func (c *topicAlterCmd) warnOfWindow(io streams, change confirm.Change) (reloads bool, err error) {
+// warnOfWindow says what a change means for the topic's message ids, and on a terminal asks if that is a risk.
+func (c *topicAlterCmd) warnOfWindow(io streams, change confirm.Change) (window confirm.Window, err error) {
 	if !change.MeetsWindow() {
-		return false, nil
+		return window, nil
 	}
 
-	var window confirm.Window
 	var risks []string
 	err = c.admin(func(ctx context.Context, adm *kadm.Client) error {
 		ctx, cancel := context.WithTimeout(ctx, surveyWait)
@@ -40,7 +39,7 @@ func (c *topicAlterCmd) warnOfWindow(io streams, change confirm.Change) (reloads
 		return nil
 	})
 	if err != nil {
-		return false, err
+		return window, err
 	}
 	if window.Reloads() {
 		risks = append(risks, c.nodesThatFillNoWindow()...)
@@ -48,10 +47,10 @@ func (c *topicAlterCmd) warnOfWindow(io streams, change confirm.Change) (reloads
 
 	printWarnings(io.err, window.Delays())
 	if !c.Yes && attended(io.in, io.out, io.err) {
-		return window.Reloads(), confirm.Ask(io.in, io.err, risks)
+		return window, confirm.Ask(io.in, io.err, risks)
 	}
 	printWarnings(io.err, risks)
-	return window.Reloads(), nil
+	return window, nil
 }
 
 // nodesThatFillNoWindow has a warning for each node of an earlier release, as far as the status can be had.
@@ -72,19 +71,41 @@ func (c *topicAlterCmd) nodesThatFillNoWindow() (warnings []string) {
 }
 
 // awaitWindow returns when the nodes that respond know of the change, and have read the topic's window of message ids.
-// The change stands even if that cannot be seen, so a failure is only a warning.
-func (c *topicAlterCmd) awaitWindow(io streams) {
+// It fails if a node cannot do that, or at an interrupt.
+func (c *topicAlterCmd) awaitWindow(io streams, window confirm.Window) error {
+	if !window.Reloads() {
+		return nil
+	}
+
 	fill := windowFill{topic: c.Name, io: io, clock: clock.Real()}
 	survey := clusterStatusCmd{clientFlags: c.clientFlags}
-
-	for !fill.over {
-		if err := survey.poll(fill.see); err != nil {
-			printWarnings(io.err, []string{"the nodes may still be reading the window of message ids, and tell " +
-				"producers to retry until then: " + printable(err.Error())})
-			return
-		}
+	err := fill.await(func() error {
+		err := survey.poll(fill.see)
 		survey.Wait = c.Timeout // from now on a node may restart
+		return err
+	})
+	if err == nil {
+		return nil
 	}
+
+	c.report(io, c.Name, "changed", "") // --json lists what was done before an error
+	return c.unfilledError(window, err)
+}
+
+// unfilledError says in what state a wait that has failed leaves the topic, and how to go back.
+func (c *topicAlterCmd) unfilledError(window confirm.Window, cause error) error {
+	undo := window.Undo()
+	for i, arg := range undo {
+		undo[i] = shellQuoted(arg)
+	}
+
+	done := "The new settings apply"
+	if c.Partitions > 0 {
+		done = "No partition was added. " + done
+	}
+	return fmt.Errorf("%w. %s, and %s may reject records with message ids until the nodes have read its window, which "+
+		"`sekali cluster status` shows. To go back, run `sekali topic alter %[3]s %s`",
+		cause, done, cell(c.Name), strings.Join(undo, " "))
 }
 
 // windowFill follows the nodes while they read a topic's window of message ids.
@@ -96,6 +117,24 @@ type windowFill struct {
 	revision int64 // of the metadata, at or after the change
 	toldAt   time.Duration
 	over     bool
+	stalled  error // the finding of a node that waits for the operator
+}
+
+// await calls poll, which gives reports to see, until the wait is over. A status that cannot be had is only a warning,
+// since a user may have the right to alter a topic without that to describe the cluster.
+func (w *windowFill) await(poll func() error) error {
+	for !w.over {
+		err := poll()
+		if errors.Is(err, errInterrupted) {
+			return err
+		}
+		if err != nil {
+			printWarnings(w.io.err, []string{"the nodes may still be reading the window of message ids, and tell " +
+				"producers to retry until then: " + printable(err.Error())})
+			return nil
+		}
+	}
+	return w.stalled
 }
 
 // see takes one round of reports, and returns whether the wait is over.
@@ -119,7 +158,7 @@ func (w *windowFill) see(reports []*status.Report, _ map[int32]error) bool {
 
 			line := fmt.Sprintf("node %d: %s", r.Node, printable(f.String()))
 			if f.Help != "" { // it waits for the operator
-				printWarnings(w.io.err, []string{line})
+				w.stalled = errors.New(line)
 				w.over = true
 				return true
 			}

@@ -1,11 +1,16 @@
 package main
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
+	"sekali/internal/cli/confirm"
 	"sekali/internal/clock"
 	"sekali/internal/cluster/status"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func TestAlterSaysWhatAWindowDelaysOrLeavesOut(t *testing.T) {
@@ -55,6 +60,34 @@ func TestTheWaitForAWindowEndsWithTheLastNode(t *testing.T) {
 		fill := windowFill{topic: "pay", io: streams{err: new(strings.Builder)}, clock: clock.Real()}
 		if over := fill.see([]*status.Report{{Revision: 7}, &c.second}, nil); over != c.over {
 			t.Errorf("%s: over is %t", name, over)
+		}
+	}
+}
+
+func TestTheWaitForAWindowFailsIfStalledOrInterrupted(t *testing.T) {
+	fill := windowFill{topic: "pay", io: streams{err: new(strings.Builder)}, clock: clock.Real()}
+	ok(t, fill.await(func() error { return errNoStatus }))
+	if err := fill.await(func() error { return errInterrupted }); !errors.Is(err, errInterrupted) {
+		t.Errorf("after an interrupt: %v", err)
+	}
+
+	stalled := status.Finding{Kind: status.KindIDsRebuilding, Partition: "pay-0", Help: "free space"}
+	err := fill.await(func() error {
+		fill.see([]*status.Report{{Findings: []status.Finding{stalled}}}, nil)
+		return nil
+	})
+	if err == nil {
+		t.Fatal("a stalled fill is no error")
+	}
+
+	const own, scope = kmsg.ConfigSourceDynamicTopicConfig, "sekali.dedup.scope"
+	change := confirm.Change{Source: own, Values: map[string]*string{idWindowSetting: new("1d"), scope: new("partition")}}
+	window := change.Window([]kadm.Config{{Key: scope}, {Key: idWindowSetting, Value: new("5000"), Source: own}})
+
+	said := (&topicAlterCmd{Name: "pay", Partitions: 3}).unfilledError(window, err).Error()
+	for _, want := range []string{"free space", "No partition", "alter pay --unset " + scope, idWindowSetting + "=5000"} {
+		if !strings.Contains(said, want) {
+			t.Errorf("%q lacks %q", said, want)
 		}
 	}
 }

@@ -33,9 +33,10 @@ func (c Change) MeetsWindow() bool {
 
 // Window is what a change of a topic's own settings means for its message ids. The zero value means nothing.
 type Window struct {
-	change  Change
-	was, is idmap.Config
-	after   store.TopicConfig
+	change    Change
+	was, is   idmap.Config
+	after     store.TopicConfig
+	described []kadm.Config // before the change
 }
 
 // Window applies the change to the described settings of a topic. One that the daemon will reject means nothing.
@@ -59,7 +60,7 @@ func (c Change) Window(described []kadm.Config) Window {
 	if cmp.Or(errBefore, err) != nil || !after.IDs.On() {
 		return Window{}
 	}
-	return Window{c, before.IDs, after.IDs, after}
+	return Window{c, before.IDs, after.IDs, after, described}
 }
 
 func (w Window) widens() bool { return w.is.WindowMs > w.was.WindowMs || w.is.Header != w.was.Header }
@@ -68,6 +69,21 @@ func (w Window) widens() bool { return w.is.WindowMs > w.was.WindowMs || w.is.He
 func (w Window) Reloads() bool {
 	lifted := w.was.Limit() > 0 && w.is.Limit() == 0
 	return w.widens() || lifted || w.is.PerPartition != w.was.PerPartition
+}
+
+// Undo returns the arguments of `topic alter` that restore the settings of message ids.
+func (w Window) Undo() (args []string) {
+	for _, d := range w.described {
+		_, changed := w.change.Values[d.Key]
+		switch {
+		case !changed || !strings.HasPrefix(d.Key, store.IDSettingPrefix):
+		case d.Source == w.change.Source:
+			args = append(args, "--set", d.Key+"="+d.MaybeValue())
+		default:
+			args = append(args, "--unset", d.Key)
+		}
+	}
+	return args
 }
 
 // Delays names the settings in the change whose effect the window puts off.
