@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"math"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/sekalitest"
 )
@@ -160,6 +162,44 @@ func TestOnlySettingsThatKeepMoreAreUrgent(t *testing.T) {
 		_, failed = CheckSettings(t.Context(), src, copied)
 		if err := failed["t"]; !errors.Is(err, c.want) {
 			t.Errorf("%s was copied as %s: %v, want %v", c.name, c.copied, err, c.want)
+		}
+	}
+}
+
+// strictTarget responds with its rejection, if it has one, to every change until its window is set to 0.
+type strictTarget struct {
+	rejection string
+	windows   []string // that were set
+}
+
+func (s *strictTarget) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+	for _, c := range req.(*kmsg.IncrementalAlterConfigsRequest).Resources[0].Configs {
+		if c.Name == idWindow {
+			s.windows = append(s.windows, *c.Value)
+		}
+	}
+
+	var result kmsg.IncrementalAlterConfigsResponseResource
+	if s.rejection != "" && len(s.windows) == 0 {
+		result.ErrorCode, result.ErrorMessage = kerr.InvalidConfig.Code, &s.rejection
+	}
+	return &kmsg.IncrementalAlterConfigsResponse{Resources: []kmsg.IncrementalAlterConfigsResponseResource{result}}, nil
+}
+
+func TestOnlyAnOlderTargetLosesItsWindowForAnotherScope(t *testing.T) {
+	has, want := Settings{idWindow: "60000"}, Settings{idWindow: "60000", "sekali.dedup.scope": "partition"}
+	for _, c := range []struct {
+		rejection, windows string
+		fails              bool
+	}{
+		{"", "", false},
+		{"sekali.dedup.scope: it changes only while sekali.dedup.window.ms is 0", "0 60000", false},
+		{"another setting is invalid", "", true},
+	} {
+		tgt := &strictTarget{rejection: c.rejection}
+		err := syncTopic(t.Context(), tgt, "t", description{effective: has, own: has}, want)
+		if got := strings.Join(tgt.windows, " "); got != c.windows || (err != nil) != c.fails {
+			t.Errorf("after %q: the windows %q, and the error %v", c.rejection, got, err)
 		}
 	}
 }

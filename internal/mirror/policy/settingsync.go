@@ -91,18 +91,26 @@ func SettingsDiffer(ctx context.Context, tgt kmsg.Requestor, want map[string]Set
 	return all, nil
 }
 
+// onlyWithoutWindow is how a target up to 0.6.0 rejects another header or scope.
+const onlyWithoutWindow = "it changes only while " + idWindow + " is 0"
+
 func syncTopic(ctx context.Context, tgt kmsg.Requestor, topic string, d description, want Settings) error {
 	todo := changes(d, want)
-	if redefinesIDs(d.own, want) {
-		if err := alter(ctx, tgt, topic, map[string]*string{idWindow: new("0")}); err != nil {
-			return err
-		}
-		todo[idWindow] = new(want[idWindow])
-	}
-
 	if len(todo) == 0 {
 		return nil
 	}
+
+	// A window of 0 forgets all ids, so it is set only for a target that asks for it. The error code would not tell: it
+	// is that of any invalid setting.
+	err := alter(ctx, tgt, topic, todo)
+	if err == nil || !redefinesIDs(d.own, want) || !strings.Contains(err.Error(), onlyWithoutWindow) {
+		return err
+	}
+
+	if err := alter(ctx, tgt, topic, map[string]*string{idWindow: new("0")}); err != nil {
+		return err
+	}
+	todo[idWindow] = new(want[idWindow])
 	return alter(ctx, tgt, topic, todo)
 }
 
