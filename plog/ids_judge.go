@@ -206,11 +206,12 @@ func divide(ids []idmap.ID, originals []original, c *idmap.Config) idVerdict {
 		switch mayDiffer := c.DropConflicts && !id.Strict; {
 		case known && !originals[i].same && !mayDiffer:
 			return rejectIDs(IDConflict, invalidRecord(id.Delta, "the message id is already stored with other content, "+
-				"in partition %d at offset %d; give each message an id of its own",
+				"in partition %d at offset %d; a repeat needs the same key and value, and only another message a new id",
 				originals[i].partition, originals[i].offset))
 		case !known && id.Twin != idmap.None && ids[id.Twin].Content != id.Content && !mayDiffer:
 			return rejectIDs(IDConflict, invalidRecord(id.Delta, "an earlier record of the batch (index %d) has this "+
-				"message id with other content; give each message an id of its own", ids[id.Twin].Delta))
+				"message id with other content; a repeat needs the same key and value, and only another message a new id",
+				ids[id.Twin].Delta))
 		case known || id.Twin != idmap.None:
 			if v.lose == nil {
 				v.fresh = ids[:i:i] // appending copies

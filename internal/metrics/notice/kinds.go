@@ -38,7 +38,8 @@ var wordings = map[Kind]Wording{
 		Level: slog.LevelWarn, Title: "message ids are ignored, because the topic has no window",
 		Help: "A repeat is stored again. Change nothing if the client copies the header from records that it reads, as to " +
 			"a retry, dead-letter or output topic: a window there can drop records. Only if the client gives each message " +
-			"an id of its own, set `sekali.dedup.window.ms` of this one topic, such as to 24h.",
+			"an id of its own, set `sekali.dedup.window.ms` of this one topic, as with " +
+			"`sekali topic alter TOPIC --dedup 1d`.",
 	},
 	IDsPass: {
 		Level: slog.LevelInfo, Title: "message ids pass through a topic without a window",
@@ -48,8 +49,9 @@ var wordings = map[Kind]Wording{
 	},
 	WrongHeader: {
 		Level: slog.LevelWarn, Title: "message ids are ignored, because their header has another name",
-		Help: "A repeat is stored again. If that header is the message's own id, let the client send it under the name " +
-			"that the topic expects. Names are compared exactly.",
+		Help: "A repeat is stored again. If that header is the message's own id and all of the topic's producers use it, " +
+			"name it in the topic's `sekali.dedup.header`. Otherwise let the client send the name that the topic expects, " +
+			"exactly, and resend none of its earlier records: those have no id.",
 	},
 	InvalidID: {
 		Level: slog.LevelWarn, Title: "a batch was rejected for a missing or unusable message id", Unit: "rejection",

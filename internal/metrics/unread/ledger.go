@@ -25,7 +25,8 @@ const (
 
 var warnings = [causes]struct{ message, help string }{
 	deleted: {"records were deleted before a group had read them",
-		"recover the records from a backup; consumers commit only once a new record comes, so " +
+		"recover the records from a backup, unless a running consumer had them and had only not committed; " +
+			"consumers commit only once a new record comes, so " +
 			"in each of these partitions that the group has not read since, and in no other, use " +
 			"sekali group reset-offsets with --topic TOPIC:PARTITION --to-earliest; then start its consumers; " +
 			"sekali.consumer.hold.enable=true on the group makes retention by time wait for it; if the group is not " +
@@ -34,7 +35,9 @@ var warnings = [causes]struct{ message, help string }{
 		"if the group is still needed, set these first offsets again with sekali group reset-offsets before its " +
 			"consumers start; sekali.consumer.hold.enable=true on the group keeps its offsets"},
 	maybeMarker: {"the last offset that a group had not read is deleted; it was a transaction marker or a record",
-		"if the topic is not written in transactions, recover the record from a backup"},
+		"if the topic is not written in transactions, recover the record from a backup; either way its consumers may " +
+			"skip newer records, so in each of these partitions that the group has not read since, and in no other, use " +
+			"sekali group reset-offsets with --topic TOPIC:PARTITION --to-earliest before they start"},
 	unchecked: {"a group may have lost records to an expiry or a deletion; the node stops before it could check",
 		"if the group is still needed and sekali group describe shows no offset there, set these first offsets again " +
 			"with sekali group reset-offsets before its consumers start; recover deleted records from a backup"},
