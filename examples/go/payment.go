@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"time"
 )
 
@@ -17,12 +18,15 @@ type payment struct {
 	Attempt int    `json:"attempt"` // how often it has been declined
 }
 
+// validID admits what fits into an HTTP header and a message id.
+var validID = regexp.MustCompile(`^[!-~]{1,200}$`)
+
 func parse(value []byte) (p payment, err error) {
 	if err := json.Unmarshal(value, &p); err != nil {
 		return p, fmt.Errorf("this is no payment: %w", err)
 	}
-	if p.ID == "" || p.Account == "" || p.Cents == 0 {
-		return p, errors.New("a payment needs an id, an account and cents")
+	if !validID.MatchString(p.ID) || p.Account == "" || p.Cents == 0 {
+		return p, errors.New("a payment needs an ASCII id, an account and cents")
 	}
 	return p, nil
 }
@@ -58,7 +62,11 @@ func (b bank) charge(ctx context.Context, p payment) error {
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("Idempotency-Key", p.ID)
 
-	client := http.Client{Timeout: time.Minute}
+	client := http.Client{
+		Timeout: time.Minute,
+		// The 200 of a login or maintenance page would pass for a charge.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
 	resp, err := client.Do(req)
 	if err != nil {
 		return err

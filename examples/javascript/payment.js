@@ -1,6 +1,8 @@
 // A payment, and the bank that charges it. Put your own work here.
 import { BANK_URL, FAILED, LEDGER } from './settings.js'
 
+const VALID_ID = /^[!-~]{1,200}$/ // fits into an HTTP header and a message id
+
 /**
  * @typedef {object} Payment
  * @property {string} id
@@ -16,8 +18,8 @@ import { BANK_URL, FAILED, LEDGER } from './settings.js'
 export function parse(text) {
   const { id, account, cents, attempt = 0 } = JSON.parse(text)
   const named = [id, account].every((name) => typeof name === 'string' && name !== '')
-  if (!named || ![cents, attempt].every(Number.isSafeInteger)) {
-    throw new TypeError('a payment needs an id, an account and whole cents')
+  if (!named || !VALID_ID.test(id) || ![cents, attempt].every(Number.isSafeInteger)) {
+    throw new TypeError('a payment needs an ASCII id, an account and whole cents')
   }
   return { id, account, cents, attempt }
 }
@@ -43,6 +45,7 @@ async function charge(payment) {
     method: 'POST',
     headers: { 'Content-Type': 'application/json', 'Idempotency-Key': payment.id },
     body: JSON.stringify(payment),
+    redirect: 'error', // the 200 of a login or maintenance page would pass for a charge
     signal: AbortSignal.timeout(60_000),
   })
   const text = await response.text()

@@ -2,11 +2,14 @@
 
 import json
 import logging
+import re
 from dataclasses import asdict, dataclass, replace
 
 import httpx
 
 from settings import BANK_URL, FAILED, LEDGER
+
+VALID_ID = re.compile("[!-~]{1,200}")  # fits into an HTTP header and a message id
 
 log = logging.getLogger(__name__)
 bank = httpx.Client(timeout=60)
@@ -39,9 +42,10 @@ def parse(value: str | bytes | None) -> Payment:
         raise Rejected("a payment is a JSON object") from error
 
     match fields:
-        case {"id": str(id), "account": str(account), "cents": int(cents), "attempt": int(n)} if id:
-            return Payment(id, account, cents, n)
-    raise Rejected("a payment needs an id, an account and whole cents")
+        case {"id": str(id), "account": str(account), "cents": int(cents), "attempt": int(n)}:
+            if VALID_ID.fullmatch(id):
+                return Payment(id, account, cents, n)
+    raise Rejected("a payment needs an ASCII id, an account and whole cents")
 
 
 def charge(payment: Payment) -> None:

@@ -8,8 +8,9 @@ import tools.jackson.databind.json.JsonMapper;
 /** A payment. Its attempt says how often it has been declined. */
 record Payment(String id, String account, long cents, int attempt) {
   Payment {
-    if (id == null || id.isEmpty() || account == null) {
-      throw new RejectedException("a payment needs an id and an account");
+    // The id must fit into an HTTP header and a message id.
+    if (id == null || !id.matches("[!-~]{1,200}") || account == null) {
+      throw new RejectedException("a payment needs an ASCII id and an account");
     }
   }
 
