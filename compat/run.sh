@@ -76,7 +76,7 @@ echo "compat: ready after $((SECONDS - began)) s"
 python_page() {
   local client
   client=$(./python.sh)
-  PYTHONPATH=$client CGO_ENABLED=0 go test -C .. -vet=off -count=1 -v ./cmd/sekali -run '^TestGuides$/^transactions$' |
+  PYTHONPATH=$client CGO_ENABLED=0 go test -C .. -tags synctests -vet=off -count=1 -v ./cmd/sekali -run '^TestGuides$/^transactions$' |
     tee "$work/python.out"
   grep -q -e '--- PASS: TestGuides/transactions' "$work/python.out"
 }

@@ -4,5 +4,5 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 ./compat/kafka/libraries.sh
 python=$(./compat/python.sh)
-go test -count=1 -timeout 20m -v -parallel 3 ./fuzz/cluster/queueclients "$@" \
+go test -tags synctests -count=1 -timeout 20m -v -parallel 3 ./fuzz/cluster/queueclients "$@" \
   -args -sekali "$PWD/sekali" -jars "$PWD/compat/kafka/target/lib" -python "$python"

@@ -15,6 +15,7 @@ import (
 var removers = []string{
 	"Remove", "RemoveAll", "RemoveObject", "RemoveObjects", "Unlink", "Unlinkat", "Rmdir", "Truncate", "Ftruncate",
 	"Delete", "DeleteBefore", "DeleteTopic", "DeleteTopics", "DeleteUnflushed", "BeginDelete", "Retire",
+	"deleteAsLeader",
 }
 
 // notProduct are the folders whose code never runs on a user's data.
