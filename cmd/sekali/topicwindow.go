@@ -34,7 +34,8 @@ func (c *topicAlterCmd) warnOfWindow(io streams, change confirm.Change) (window 
 			window = change.Window(described[0].Configs)
 		}
 		if window.Reloads() {
-			risks = window.Risks(topicBytes(ctx, c.clientFlags, adm, c.Name))
+			starts, _ := adm.ListStartOffsets(ctx, c.Name) // of the partitions that respond
+			risks = append(window.Misses(starts), window.Risks(topicBytes(ctx, c.clientFlags, adm, c.Name))...)
 		}
 		return nil
 	})

@@ -39,6 +39,11 @@ func TestAlterSaysWhatAWindowDelaysOrLeavesOut(t *testing.T) {
 	}
 
 	x.feeds("", exitOK, "topic alter pay --set sekali.dedup.header=id", `have the header "id"`)
+
+	x.feeds("", exitOK, "topic create pay2 -p 1")
+	x.feeds("a\n", exitOK, "produce pay2")
+	x.feeds("", exitOK, "topic trim pay2 --before end --execute")
+	x.feeds("", exitOK, "topic alter pay2 --dedup 1d", "has already deleted")
 }
 
 func TestTheWaitForAWindowEndsWithTheLastNode(t *testing.T) {

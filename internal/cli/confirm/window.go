@@ -105,6 +105,18 @@ func (w Window) Delays() (warnings []string) {
 	return warnings
 }
 
+// Misses warns of a new or longer window on a topic with these log starts, if it has deleted any record.
+func (w Window) Misses(starts kadm.ListedOffsets) (warnings []string) {
+	deleted := false
+	starts.Each(func(o kadm.ListedOffset) { deleted = deleted || o.Offset > 0 })
+
+	if !deleted || !w.widens() {
+		return nil
+	}
+	return []string{"the window does not cover the records that retention or a trim has already deleted, " +
+		"so a repeat of one is stored again"}
+}
+
 // Risks says which repeats are stored again after the change, and whether producers have to wait. sizes has the bytes
 // of the topic's partitions; without any, they are not known.
 func (w Window) Risks(sizes map[int32]int64) (warnings []string) {
