@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -115,6 +116,11 @@ func TestNodeDestroysOnlyByConfirmedSettings(t *testing.T) {
 			if got := c.has(); got != before {
 				t.Fatalf("after its return, the node went from %q to %q", before, got)
 			}
+
+			// The longer window has rebuilt the ids. Senders had to wait for that, and get their time to retry anew.
+			synctest.Wait()
+			c.housekeep()
+			c.clock.skip(20 * time.Minute)
 
 			c.alter(1, x.setting, x.wrong)
 			eventually(t, "the effect of a setting that stays", func() bool {
