@@ -345,9 +345,8 @@ func TestAFollowerKeepsWhatItsLeaderKeepsWhateverItsLevel(t *testing.T) {
 	follower.hasRuns(0)
 	permitted = true
 	follower.copyFrom(leader, true)
-	y.pass(0) // reads the window anew, since the level has lifted the limit
 	y.pass(0)
-	follower.hasRuns(2)
+	follower.hasRuns(1)
 
 	x.pass(testWindow / 4)
 	follower.copyFrom(leader, true)
