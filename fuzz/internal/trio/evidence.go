@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"sekali/internal/cluster"
 	"sekali/internal/node"
 	"sekali/internal/vfs"
 	"sekali/store"
@@ -59,7 +60,21 @@ func (s *scene) forgottenTopic() {
 
 // noteStray fails the run for any other topic: the metadata forgets nothing here, so each deletion has its evidence.
 func (p *process) noteStray(n store.Notice) {
-	if !strings.HasPrefix(n.TP.Topic, forgottenPrefix) {
+	if !strings.HasPrefix(n.TP.Topic, forgottenPrefix) && !p.w.droppedWhileOverridden(p.id, n.TP) {
 		p.w.failf("node %d finds no evidence for the deletion of %v", p.id, n.TP)
 	}
+}
+
+// droppedWhileOverridden reports whether a replica was dropped before it could keep what an election had overridden. It
+// then gets no tombstone, so that its node sets the copy aside (R24).
+func (w *world) droppedWhileOverridden(id int32, tp store.TP) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	for _, v := range slices.Backward(w.views) {
+		if key := v.Partition(cluster.TP{Topic: tp.ID, Partition: tp.Partition}); key != nil && key.HasReplica(id) {
+			return key.MayHoldOverridden(id)
+		}
+	}
+	return false
 }
