@@ -100,7 +100,7 @@ race: ## all ordinary tests under the race detector, costly invariant checks on
 
 race-part: race-broker race-logs ## the race detector on the packages that share the daemon's state, without the sweeps
 
-# CI runs the two halves apart: the tests of the second only compute, so they fit beside steps that mostly wait.
+# Each half is a step of CI.
 .PHONY: race-broker race-logs
 race-broker:
 	TEST_SWEEPS=skip $(RACE) -p 3 -timeout 15m ./internal/broker ./engine ./group ./meta ./store \
