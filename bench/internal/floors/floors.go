@@ -37,8 +37,8 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 	}
 	var said bytes.Buffer
 	for range opt.Rounds {
-		cmd := exec.CommandContext(ctx, "go", "test", "./bench", "-run", "^$", "-timeout", "1h", "-benchtime", "1s",
-			"-bench", "^Benchmark("+strings.Join(names, "|")+")$")
+		cmd := exec.CommandContext(ctx, "go", "test", "-p", "1", "-run", "^$", "-timeout", "1h", "-benchtime", "1s",
+			"-bench", "^Benchmark("+strings.Join(names, "|")+")$", "./bench", "./pidmap")
 		cmd.Env = append(os.Environ(), "TMPDIR="+opt.Dir)
 		cmd.Stdout, cmd.Stderr = io.MultiWriter(&said, os.Stderr), os.Stderr
 		if err := cmd.Run(); err != nil {

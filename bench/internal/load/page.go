@@ -59,7 +59,7 @@ func (all results) met() bool {
 const introduction = "# Heavy load, consumers and stalls beside Apache Kafka\n\n" +
 	"Written by `make bench-load`. sekali flushes every write. Kafka 4.4.0 flushes none, except as `kafka-flush`.\n" +
 	"[The suite's page](../README.md#heavy-load-consumers-and-stalls) describes the rows.\n" +
-	"[Runs](#runs) tells how long each was measured, and [another page](features.md#missed-targets) why targets\n" +
+	"[Runs](#runs) tells how long each was measured, and [another page](../README.md#causes) why targets\n" +
 	"are missed.\n\n"
 
 // save replaces one row of the page, and of the files beside it.

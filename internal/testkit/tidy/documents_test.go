@@ -25,7 +25,7 @@ func TestLinks(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	names := []string{"README.md", "CHANGELOG.md", coverage, "internal/front/fronttag/README.md"}
 	for _, pattern := range []string{"docs/*.md", "docs/*/*.md", "compat/*.md", "compat/gauntlet/*.md",
-		"examples/*.md", "examples/*/*.md"} {
+		"examples/*.md", "examples/*/*.md", "bench/*.md"} {
 		found, err := filepath.Glob(filepath.Join(home, pattern))
 		if err != nil {
 			t.Fatal(err)

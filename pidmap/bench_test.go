@@ -1,6 +1,6 @@
 //go:build linux
 
-package bench
+package pidmap_test
 
 import (
 	"fmt"
@@ -150,7 +150,15 @@ type heap struct {
 }
 
 func collected() heap {
-	took := p50(9, runtime.GC)
+	times := make([]time.Duration, 9)
+	for i := range times {
+		begin := time.Now()
+		runtime.GC()
+		times[i] = time.Since(begin)
+	}
+	slices.Sort(times)
+	took := times[len(times)/2]
+
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return heap{float64(m.HeapAlloc), took}

@@ -1,6 +1,4 @@
-//go:build linux
-
-package bench
+package coord_test
 
 import (
 	"fmt"
