@@ -18,7 +18,7 @@ import (
 type Batch struct {
 	Log *plog.Log
 	TP  coord.TP
-	In  plog.AppendIn // In.Guard is set here
+	In  plog.AppendIn // In.Arrived and In.Guard are set here
 
 	Out  plog.AppendOut
 	Err  error       // of the log, as of plog.Append
@@ -40,10 +40,15 @@ type Batch struct {
 // durable is called once, at any time and on any goroutine, if and only if add registered something: when that is
 // durable, or with why it never will be. Batches with Registering set may be acknowledged after it only.
 //
-// While a batch waits for the coordinator, a marker or another batch of its producer may be written. The guard of the
-// log notices, and the batch gets CONCURRENT_TRANSACTIONS. It is not verified again here, because the coordinator could
-// agree for the next transaction of the same epoch. Only a client that still waits for it will retry.
+// A batch may wait for the coordinator, for a search of its ids, or for the batches before it. Meanwhile a marker or
+// another batch of its producer may be written. The guard that it took on arrival notices, and the batch gets
+// CONCURRENT_TRANSACTIONS. It is not verified again here, because the coordinator could agree for the next transaction
+// of the same epoch. Only a client that still waits for it will retry.
 func (e *Engine) AppendTxn(in coord.Part, add bool, bs []*Batch, durable func(*kerr.Error)) {
+	for _, b := range bs {
+		b.In.Arrived = b.Log.Guard(in.PID)
+	}
+
 	if left := e.appendTogether(bs); len(left) > 0 {
 		e.admit(in, add, left, durable)
 	}
@@ -54,7 +59,11 @@ func (e *Engine) appendTogether(bs []*Batch) (left []*Batch) {
 	e.st.Expect()
 	defer e.st.Arrived()
 	for i, b := range bs {
-		if b.append() {
+		switch {
+		case !b.append():
+		case b.In.Guard != b.In.Arrived:
+			b.Code = kerr.ConcurrentTransactions
+		default:
 			left = append(slices.Grow(left, len(bs)-i), b)
 		}
 	}

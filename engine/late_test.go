@@ -123,3 +123,41 @@ func TestLateBatchOnOneNode(t *testing.T) {
 		}
 	}
 }
+
+// A batch may wait before its log has seen it: for a search of its ids on disk, or for an earlier batch of its request.
+func TestBatchThatWaitsBeforeItsFirstCheck(t *testing.T) {
+	for _, tv := range []int8{0, 2} {
+		for _, before := range []int32{0, 1} {
+			t.Run(fmt.Sprintf("version %d, behind %d batches", tv, before), func(t *testing.T) {
+				hook := onUnverified{next: make(chan func(), 1)}
+				w := start(t, vfs.NewMem(), nil, func(c *store.Config) {
+					c.Events = func(store.TP) plog.Events { return hook }
+				})
+				w.ensure()
+				tps := w.topic("orders", 2)
+				slow, waiting := tps[0], tps[1]
+				p := lateProducer{w, w.init("x"), tv}
+				ignore := func(*kerr.Error) {}
+
+				p.register(slow)
+				p.register(waiting)
+				hook.next <- func() {
+					p.finish(false)
+					p.register(slow)
+					p.register(waiting)
+					for seq := range before {
+						w.append("x", p.pair, seq, tv == 2, ignore, waiting)
+					}
+				}
+
+				late := w.append("x", p.pair, before, tv == 2, ignore, slow, waiting)[1]
+				if late.Code == nil && late.Err == nil {
+					t.Errorf("the batch of the aborted transaction gets offset %d", late.Out.Base)
+				}
+				if got, want := w.log(waiting).Offsets().End, 1+int64(before); got != want {
+					t.Errorf("the log ends at %d, want %d", got, want)
+				}
+			})
+		}
+	}
+}

@@ -32,6 +32,10 @@ type AppendIn struct {
 	Lazy    bool   // nobody waits for its flush: it comes with the next one of the log, or after Options.Lazy
 	Needed  bool   // it is one of those for which room is kept on a full disk (Load.Full)
 
+	// Arrived is what Log.Guard returned when a transactional batch arrived, or 0. If the guard has changed by the time
+	// of the write, the batch continues no open transaction: it is a duplicate or TxnUnverified, with the new guard.
+	Arrived uint64
+
 	Epoch      int32 // of a replicated log: the leader epoch under which the caller appends
 	LeaderOnly bool  // the response goes out before the batch is committed (acks=0 or 1)
 
@@ -201,6 +205,10 @@ func (l *Log) describe(in *AppendIn, p *pending, next, touch int64) {
 	p.b = pidmap.Batch{
 		PID: pid, Epoch: epoch, FirstSeq: first, LastSeq: last, CRC: v.CRC(), Txn: txn,
 		FromZero: next == 0 || txn && in.Version >= implicitAddVersion, Guard: in.Guard, Touch: touch,
+	}
+
+	if in.Arrived != 0 && l.pids.Guard(pid) != in.Arrived {
+		p.b.Guard = in.Arrived // a void guard admits nothing
 	}
 }
 
