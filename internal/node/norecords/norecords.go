@@ -48,16 +48,17 @@ func (s Span) with(o Span) Span {
 // entry is what is known of one partition. A deletion that has been announced may be called off, so the span at the
 // log start is kept beside the one that would follow it.
 type entry struct {
-	Deleted Span `json:"deleted"` // reaches a log start
-	Next    Span `json:"next"`    // ends where the latest deletion was to put the log start
+	Span // reaches a log start; embedded, because release 0.6.0 reads and writes it as the whole value
+
+	Next Span `json:"next"` // ends where the latest deletion was to put the log start
 }
 
-func (e entry) with(o entry) entry { return entry{e.Deleted.with(o.Deleted), e.Next.with(o.Next)} }
+func (e entry) with(o entry) entry { return entry{e.Span.with(o.Span), e.Next.with(o.Next)} }
 
 // announcing returns the entry with the span of a further deletion, in a log that has this start now.
 func (e entry) announcing(next Span, start int64) entry {
 	if e.Next.From < start {
-		e.Deleted = e.Deleted.with(e.Next)
+		e.Span = e.Span.with(e.Next)
 	}
 	e.Next = e.Next.with(next)
 	return e
@@ -65,7 +66,7 @@ func (e entry) announcing(next Span, start int64) entry {
 
 // pass returns the first offset from this one on that lies in neither span.
 func (e entry) pass(offset int64) int64 {
-	for _, s := range []Span{e.Next, e.Deleted, e.Next} { // either may continue the other
+	for _, s := range []Span{e.Next, e.Span, e.Next} { // either may continue the other
 		if s.From <= offset && offset < s.To {
 			offset = s.To
 		}
@@ -122,7 +123,7 @@ func (t *Table) Note(topic [16]byte, partition int32, s Span) (news bool) {
 	if t.Pass(topic, partition, s.From) >= s.To {
 		return false
 	}
-	return t.update(keyOf(topic, partition), func(e entry) entry { return e.with(entry{Deleted: s}) })
+	return t.update(keyOf(topic, partition), func(e entry) entry { return e.with(entry{Span: s}) })
 }
 
 func (t *Table) update(key string, change func(entry) entry) (news bool) {
