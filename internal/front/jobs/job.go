@@ -51,7 +51,7 @@ func (j *job) run() {
 	// The end of its context fails a job even after nil: the function may have left its work undone.
 	switch {
 	case working.Err() == nil && j.failed == nil:
-		j.finish(locked, j.outputs)
+		j.finish(locked)
 	case working.Err() == nil:
 		j.fail(locked, j.failed)
 	case j.working.Err() != nil:
@@ -145,12 +145,8 @@ func (j *job) renew(ctx context.Context, renewed time.Duration) error {
 }
 
 // finish commits the outcome of a job that has succeeded.
-func (j *job) finish(ctx context.Context, outputs []Output) {
-	if j.finishTogether() {
-		return
-	}
-
-	err := j.commit(ctx, outputs)
+func (j *job) finish(ctx context.Context) {
+	err := j.report(ctx)
 	is := func(kind error) bool { return errors.Is(err, kind) }
 	switch {
 	case err == nil:

@@ -80,6 +80,7 @@ type worker struct {
 
 	queueBacksOff atomic.Bool
 	rounds        rounds
+	fallbacks     chan struct{} // an element for each job whose turn it is in fallBack
 
 	mu     sync.Mutex
 	idle   []*writer // the most recently used last, so that a quiet worker needs one transactional id
@@ -90,6 +91,7 @@ type worker struct {
 func Run(ctx context.Context, c Config) error {
 	w := &worker{Config: c, slots: make(chan struct{}, c.Jobs), warned: map[string]time.Duration{}}
 	w.handed = make(chan *job)
+	w.fallbacks = make(chan struct{}, fallbacksMax)
 	w.rounds.latest = map[lane]*round{}
 	end := w.begin(ctx)
 	defer end()

@@ -25,17 +25,20 @@ const (
 
 var errThrottled = errors.New("a quota throttles the worker")
 
-// finishTogether tries to commit a job that has succeeded in a round, and reports whether it has.
-func (j *job) finishTogether() bool {
-	if len(j.outputs) == 0 {
-		return j.rounds.join(j, 0, j.acceptAll)
+// report commits a job that has succeeded, in a round if it can.
+func (j *job) report(ctx context.Context) error {
+	send, bytes := j.acceptAll, sizeOf(j.outputs)
+	if len(j.outputs) > 0 {
+		if j.Jobs == 1 || bytes > sharedBytesMax || j.throttled() {
+			return j.commit(ctx, j.outputs)
+		}
+		send = j.commitAll
 	}
 
-	bytes := sizeOf(j.outputs)
-	if j.Jobs == 1 || bytes > sharedBytesMax || j.throttled() {
-		return false
+	if j.rounds.join(j, bytes, send) {
+		return nil
 	}
-	return j.rounds.join(j, bytes, j.commitAll)
+	return j.fallBack(ctx)
 }
 
 // throttled reports whether a quota could keep a commit waiting until its transaction times out.
