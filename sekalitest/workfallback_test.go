@@ -26,7 +26,7 @@ func (d *desk) transactionalIDs() int {
 	return len(list.TransactionStates)
 }
 
-// behindARound runs a job for each value. They finish in their order, while the round of the value "first" is under way.
+// behindARound runs a job for each value. They finish in order, while the round of the value "first" is under way.
 func (d *desk) behindARound(values []string, also func(*sekali.Job)) {
 	d.put(0, append([]string{"first"}, values...)...)
 	d.Inject(sekalitest.Rule{Request: kmsg.TxnOffsetCommit, Times: -1, Do: sekalitest.Delay(100 * time.Millisecond)})

@@ -86,7 +86,7 @@ type conn struct {
 	login    login
 	reserved bool             // it may use the transactional ids of nodes
 	meter    *telemetry.Meter // of the last Produce; of the execution turn
-	owned    ownership        // of the execution turn
+	owned    ownerships       // of the execution turn
 	software string           // the name in its ApiVersions request; of the execution turn
 	firsts   firstbatch.Set
 

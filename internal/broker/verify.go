@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,9 +18,18 @@ type ownership struct {
 	pid   int64
 }
 
+// ownerships are the last that were confirmed on a connection, the newest first. A queue's worker has several ids in
+// use at once, and sends their requests over the same connections.
+type ownerships [8]ownership
+
+func (o *ownerships) add(confirmed ownership) {
+	copy(o[1:], o[:])
+	o[0] = confirmed
+}
+
 // Owns refuses a producer id that is not of the transactional id for which the right was checked: a partition in which
 // the transaction is open takes a batch without asking whose it is. Without an authorizer there is nothing to protect.
-// Under the execution turn; it waits for the coordinator when the pair is another than the connection's last.
+// Under the execution turn; it waits for the coordinator when the pair is not among the connection's last.
 //
 // targets returns the logs that the request writes to. If its producer goes on in one of them during that wait, the
 // request could join the next transaction or replace a later offset, so it gets a retriable error (I8). So does one
@@ -30,7 +40,7 @@ func (c *conn) Owns(txnID string, pid int64, targets func() []*plog.Log) *kerr.E
 	}
 
 	claim := ownership{txnID, pid}
-	if c.s.authorizer == nil || txnID != "" && c.owned == claim {
+	if c.s.authorizer == nil || txnID != "" && slices.Contains(c.owned[:], claim) {
 		return nil
 	}
 
@@ -42,7 +52,7 @@ func (c *conn) Owns(txnID string, pid int64, targets func() []*plog.Log) *kerr.E
 	if code := c.s.engine.Owns(txnID, pid); code != nil {
 		return code
 	}
-	c.owned = ownership{strings.Clone(txnID), pid} // it may lie in a frame
+	c.owned.add(ownership{strings.Clone(txnID), pid}) // it may lie in a frame
 
 	for log, guard := range guards {
 		if log.Guard(pid) != guard {

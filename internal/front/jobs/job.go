@@ -15,6 +15,8 @@ import (
 type job struct {
 	*worker
 	Delivery
+	cohort *cohort
+	slot   slot
 
 	// The function's result, which counts once returned is closed.
 	returned chan struct{}

@@ -72,7 +72,7 @@ type worker struct {
 
 	stopTaking, interrupt context.CancelCauseFunc
 
-	slots   chan struct{}  // an element for each job that runs
+	slots   *slots
 	handed  chan *job      // to a goroutine that has none
 	running sync.WaitGroup // the jobs
 	calls   sync.WaitGroup // their functions, which may outlive them
@@ -89,7 +89,7 @@ type worker struct {
 
 // Run works until ctx ends, or until an error that no retry can mend. It returns once all its jobs have.
 func Run(ctx context.Context, c Config) error {
-	w := &worker{Config: c, slots: make(chan struct{}, c.Jobs), warned: map[string]time.Duration{}}
+	w := &worker{Config: c, slots: newSlots(c.Jobs), warned: map[string]time.Duration{}}
 	w.handed = make(chan *job)
 	w.fallbacks = make(chan struct{}, fallbacksMax)
 	w.rounds.latest = map[lane]*round{}
@@ -159,14 +159,12 @@ func (w *worker) halt(err error) {
 
 // take waits for a free slot, and starts jobs. It locks no record that would have to wait.
 func (w *worker) take() error {
-	select {
-	case w.slots <- struct{}{}:
-		<-w.slots // only this goroutine fills slots
-	case <-w.taking.Done():
-		return w.taking.Err()
+	free, err := w.slots.await(w.taking)
+	if err != nil {
+		return err
 	}
 
-	o := front.TakeOptions{MaxRecords: w.Jobs - len(w.slots), Wait: callWait, Busy: w.busy}
+	o := front.TakeOptions{MaxRecords: free, Wait: callWait, Busy: w.busy}
 	if w.lastIn != nil { // package share tells why a last delivery runs alone
 		w.running.Wait()
 		o = front.TakeOptions{MaxRecords: 1, Partition: w.lastIn, Busy: w.busy}
@@ -188,7 +186,7 @@ func (w *worker) take() error {
 	return err
 }
 
-func (w *worker) busy() bool { return len(w.slots) > 0 }
+func (w *worker) busy() bool { return w.slots.anyUnfinished() }
 
 // start runs a job for each record, and then its successors in the same slot.
 func (w *worker) start(taken *front.Taken) error {
@@ -198,7 +196,7 @@ func (w *worker) start(taken *front.Taken) error {
 			j.passesUntil = w.Clock.Mono() + inheritFor
 		}
 
-		w.slots <- struct{}{}
+		w.slots.occupy()
 		w.running.Add(1)
 		select {
 		case w.handed <- j:
@@ -212,11 +210,13 @@ func (w *worker) start(taken *front.Taken) error {
 // runFrom runs jobs until the worker takes no more. A new goroutine for each would have to grow its stack again.
 func (w *worker) runFrom(j *job) {
 	for ; j != nil; j = <-w.handed {
-		for ; j != nil; j = j.successor {
+		j.run()
+		for j.successor != nil {
+			j = j.successor
 			j.run()
 		}
 
-		<-w.slots
+		w.slots.leave(j)
 		w.running.Done()
 	}
 }
@@ -235,8 +235,9 @@ func (w *worker) jobsOf(taken *front.Taken) ([]*job, error) {
 	}
 
 	jobs := make([]*job, len(taken.Receipts))
+	together := newCohort(len(jobs), w.Clock.Mono())
 	for i, receipt := range taken.Receipts {
-		jobs[i] = &job{worker: w, Delivery: Delivery{page.Records[i], receipt, taken.Lock}}
+		jobs[i] = &job{worker: w, cohort: together, Delivery: Delivery{page.Records[i], receipt, taken.Lock}}
 	}
 	return jobs, nil
 }

@@ -3,12 +3,15 @@ package jobs
 import (
 	"runtime"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"sekali/internal/front"
 )
 
 // The jobs that finish together share their requests, in a round. One round of a lane is under way, and the jobs that
-// finish meanwhile make the next, as appends share a flush.
+// finish meanwhile make the next, as appends share a flush. A round that lacks only the decision of its transaction
+// lets the next begin.
 //
 // A round does only what succeeds. After anything else each of its jobs reports alone, so that none gets the error of
 // another, and retries exist once. That is safe after an unknown outcome too: an accept can be repeated, and of all
@@ -17,48 +20,83 @@ import (
 // roundBytesMax bounds the outputs of a round.
 const roundBytesMax = 1 << 20
 
-// lane says which jobs may share a round. They are of one partition, whose receipts the coordinator takes all or not at
-// all. If it took only some, the abort after one stale receipt would fail the deliveries of the others.
-type lane struct {
-	front.Queue
-	hasOutput bool
-}
+// lane says which jobs may share a round. All that have an output share the zero lane, since the coordinator takes the
+// receipts of one claim all or not at all, whatever their partitions. The others are accepted through their
+// partition's leader, and so have the lane of that partition.
+type lane front.Queue
 
 // rounds are those of one worker.
 type rounds struct {
+	commitTook atomic.Int64 // the nanoseconds of the last round with outputs
+
 	mu     sync.Mutex
 	latest map[lane]*round // of the lanes that have one waiting or under way
 }
 
 type round struct {
-	jobs    []*job
-	offsets map[int64]bool
-	bytes   int
-	closed  bool // to further jobs
+	lane       lane
+	jobs       []*job
+	partitions map[int32]roundPart
+	bytes      int
+	closed     bool // to further jobs
 
+	passed    chan struct{} // closed when the lane's next round may begin
 	done      chan struct{}
 	succeeded bool
 }
 
-// takes reports whether a job may join. The receipts must fit one request, which has each offset once. A worker has
-// one twice if it has lost a lock and got the record again.
+// roundPart is the records of a round in one partition.
+type roundPart struct {
+	queue   front.Queue
+	offsets map[int64]bool
+}
+
+// takes reports whether a job may join. The receipts must fit one request: if only the first of two passed, the abort
+// could fail its deliveries.
 func (r *round) takes(j *job, bytes int) bool {
-	hasRoom := len(r.jobs) < front.ReceiptsAtOnce && r.bytes+bytes <= roundBytesMax
-	return !r.closed && hasRoom && !r.offsets[j.Receipt.Offset]
+	if r.closed || r.bytes+bytes > roundBytesMax {
+		return false
+	}
+
+	switch part, found := r.partitions[j.Receipt.Partition]; {
+	case !found:
+		return true
+	case part.queue != j.Receipt.Queue: // the queue was reset, or the topic created again
+		return false
+	case part.offsets[j.Receipt.Offset]: // the worker has lost a lock, and got the record again
+		return false
+	default:
+		return len(part.offsets) < front.ReceiptsAtOnce
+	}
+}
+
+func (r *round) add(j *job, bytes int) {
+	part, found := r.partitions[j.Receipt.Partition]
+	if !found {
+		part = roundPart{j.Receipt.Queue, map[int64]bool{}}
+		r.partitions[j.Receipt.Partition] = part
+	}
+
+	part.offsets[j.Receipt.Offset] = true
+	r.jobs = append(r.jobs, j)
+	r.bytes += bytes
 }
 
 // join puts a job with so many bytes of output into a round, and reports whether that has succeeded. The first job of
 // a round sends it.
-func (rs *rounds) join(j *job, bytes int, send func([]*job) error) bool {
-	in := lane{j.Receipt.Queue, len(j.outputs) > 0}
-	r, before := rs.enter(in, j, bytes)
+func (rs *rounds) join(j *job, bytes int, send func(*round) error) bool {
+	r, before := rs.enter(j, bytes)
+	j.cohort.arrive()
 	if r == before {
 		<-r.done
 		return r.succeeded
 	}
 
 	if before != nil {
-		<-before.done
+		<-before.passed
+	}
+	if len(j.outputs) > 0 {
+		j.cohort.await(j.Clock, time.Duration(rs.commitTook.Load()))
 	}
 	runtime.Gosched() // jobs that are ready to finish get into this round
 
@@ -66,35 +104,44 @@ func (rs *rounds) join(j *job, bytes int, send func([]*job) error) bool {
 	r.closed = true
 	rs.mu.Unlock()
 
-	r.succeeded = send(r.jobs) == nil
-	rs.end(in, r)
+	r.succeeded = send(r) == nil
+	rs.pass(r)
+	close(r.done)
 	return r.succeeded
 }
 
 // enter returns the job's round, and the one that was the lane's latest before.
-func (rs *rounds) enter(in lane, j *job, bytes int) (r, before *round) {
+func (rs *rounds) enter(j *job, bytes int) (r, before *round) {
+	var in lane
+	if len(j.outputs) == 0 {
+		in = lane(j.Receipt.Queue)
+	}
+
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 
 	before = rs.latest[in]
 	r = before
 	if r == nil || !r.takes(j, bytes) {
-		r = &round{offsets: map[int64]bool{}, done: make(chan struct{})}
+		r = &round{lane: in, partitions: map[int32]roundPart{}, passed: make(chan struct{}), done: make(chan struct{})}
 		rs.latest[in] = r
 	}
 
-	r.jobs = append(r.jobs, j)
-	r.offsets[j.Receipt.Offset] = true
-	r.bytes += bytes
+	r.add(j, bytes)
 	return r, before
 }
 
-func (rs *rounds) end(in lane, r *round) {
+// pass lets the round after r begin. A second call does nothing.
+func (rs *rounds) pass(r *round) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 
-	if rs.latest[in] == r {
-		delete(rs.latest, in)
+	if rs.latest[r.lane] == r {
+		delete(rs.latest, r.lane)
 	}
-	close(r.done)
+	select {
+	case <-r.passed:
+	default:
+		close(r.passed)
+	}
 }

@@ -2,7 +2,6 @@ package jobs
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -22,8 +21,6 @@ const (
 	// finished jobs, and are never last deliveries. So the slots must return to the take, which serves those too.
 	inheritFor = 200 * time.Millisecond
 )
-
-var errThrottled = errors.New("a quota throttles the worker")
 
 // report commits a job that has succeeded, in a round if it can.
 func (j *job) report(ctx context.Context) error {
@@ -67,7 +64,8 @@ func receiptsOf(jobs []*job) []front.Receipt {
 
 // acceptAll accepts jobs without an output, and takes their successors with the same request. Each inherits the slot of
 // a finished job, so none is locked that would have to wait.
-func (w *worker) acceptAll(jobs []*job) error {
+func (w *worker) acceptAll(r *round) error {
+	jobs := r.jobs
 	ctx, cancel := context.WithTimeout(w.reporting, callWait)
 	defer cancel()
 
@@ -88,62 +86,4 @@ func (w *worker) acceptAll(jobs []*job) error {
 		passing[i].successor = next
 	}
 	return nil
-}
-
-// commitAll stores the outputs of jobs and claims their records, in one transaction.
-func (w *worker) commitAll(jobs []*job) error {
-	by := w.borrow()
-	if err := w.open(w.reporting, by, txnTimeout); err != nil {
-		w.giveBack(by)
-		return err
-	}
-
-	ctx, cancel := context.WithTimeout(w.reporting, txnTimeout)
-	defer cancel()
-	err := by.Transact(ctx, func(tx *front.Tx) error { return w.stageAll(ctx, tx, jobs) })
-	if err == nil {
-		w.giveBack(by)
-		return nil
-	}
-
-	// To take the id anew settles the transaction. That may wait for the partition of one job's output, so no job does.
-	by.Writer = nil
-	w.running.Go(func() {
-		defer w.giveBack(by)
-		_ = w.open(w.reporting, by, txnTimeout) // after a failure its next user tries again
-	})
-	return err
-}
-
-// stageAll is job.stage for a round. Whatever one job can make fail or wait comes before the claim, and so costs no
-// other job its delivery.
-func (w *worker) stageAll(ctx context.Context, tx *front.Tx, jobs []*job) error {
-	appending, cancel := context.WithTimeout(ctx, sharedWait)
-	defer cancel()
-
-	for _, o := range outputsByTopic(jobs) {
-		if _, err := tx.Append(appending, o.Topic, o.Records, front.AppendOptions{NoWait: true}); err != nil {
-			return err
-		}
-	}
-
-	if w.throttled() {
-		return errThrottled
-	}
-	return tx.Accept(ctx, receiptsOf(jobs)...)
-}
-
-// outputsByTopic joins the outputs of jobs. The records of each job keep their order within a topic.
-func outputsByTopic(jobs []*job) (all []Output) {
-	for _, j := range jobs {
-		for _, o := range j.outputs {
-			i := slices.IndexFunc(all, func(other Output) bool { return other.Topic == o.Topic })
-			if i < 0 {
-				i = len(all)
-				all = append(all, Output{Topic: o.Topic})
-			}
-			all[i].Records = append(all[i].Records, o.Records...)
-		}
-	}
-	return all
 }

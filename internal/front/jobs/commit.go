@@ -1,0 +1,87 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"sekali/internal/front"
+)
+
+var errThrottled = errors.New("a quota throttles the worker")
+
+// commitAll stores the outputs of a round and claims its records, in one transaction.
+//
+// Once both are durable, the worker goes on while the transaction is decided. The order of a key holds all the same,
+// since the queue grants its next record only after the marker. A worker with one job does not go on: a crash is to
+// repeat one record at most, and its outputs are to keep the order of its jobs even if a commit has to be repeated.
+func (w *worker) commitAll(r *round) error {
+	by := w.borrow()
+	if err := w.open(w.reporting, by, txnTimeout); err != nil {
+		w.giveBack(by)
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(w.reporting, txnTimeout)
+	defer cancel()
+
+	began := w.Clock.Mono()
+	err := by.Transact(ctx, func(tx *front.Tx) error {
+		if err := w.stageAll(ctx, tx, r.jobs); err != nil {
+			return err
+		}
+		if w.Jobs > 1 && w.slots.freeEarly(r.jobs) {
+			w.rounds.pass(r)
+		}
+		return nil
+	})
+	if err == nil {
+		w.rounds.commitTook.Store(int64(w.Clock.Mono() - began))
+		w.giveBack(by)
+		w.slots.freeAll(r.jobs)
+		return nil
+	}
+
+	// To take the id anew settles the transaction. That may wait for the partition of one job's output, so no job does.
+	by.Writer = nil
+	w.running.Go(func() {
+		defer w.giveBack(by)
+		_ = w.open(w.reporting, by, txnTimeout) // after a failure its next user tries again
+	})
+	return err
+}
+
+// stageAll is job.stage for a round. Whatever one job can make fail or wait comes before the claim, and so costs no
+// other job its delivery.
+func (w *worker) stageAll(ctx context.Context, tx *front.Tx, jobs []*job) error {
+	appending, cancel := context.WithTimeout(ctx, sharedWait)
+	defer cancel()
+
+	// A pending message id is worth waiting for only if it may be that of an earlier round, which is about to commit.
+	options := front.AppendOptions{NoWait: !w.slots.anyUndecided()}
+	for _, o := range outputsByTopic(jobs) {
+		if _, err := tx.Append(appending, o.Topic, o.Records, options); err != nil {
+			return err
+		}
+	}
+
+	if w.throttled() {
+		return errThrottled
+	}
+	return tx.Accept(ctx, receiptsOf(jobs)...)
+}
+
+// outputsByTopic joins the outputs of jobs. The records of each job keep their order within a topic.
+func outputsByTopic(jobs []*job) (all []Output) {
+	for _, j := range jobs {
+		for _, o := range j.outputs {
+			i := slices.IndexFunc(all, func(other Output) bool { return other.Topic == o.Topic })
+			if i < 0 {
+				i = len(all)
+				all = append(all, Output{Topic: o.Topic})
+			}
+			all[i].Records = append(all[i].Records, o.Records...)
+		}
+	}
+	return all
+}
