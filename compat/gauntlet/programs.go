@@ -70,7 +70,8 @@ func startSender(cmd *exec.Cmd, log string) (*sender, error) {
 	cmd.Stdout = written
 
 	s := &sender{input: input, answers: make(chan string, 1)}
-	if s.process, err = localcluster.Launch(cmd, log); err != nil {
+	s.process, err = localcluster.Launch(cmd, log)
+	if err != nil {
 		return nil, err
 	}
 
