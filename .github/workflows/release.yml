@@ -1,0 +1,55 @@
+name: release
+
+on:
+  push:
+    tags: ["v[0-9]*"]
+
+permissions:
+  contents: write # to create the release
+
+jobs:
+  release:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the version comes from the tags
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26"
+          check-latest: true
+          cache: false # a release takes nothing from earlier runs
+
+      - name: Check the tag
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          if [ "${version%%-*}" != "$(cat VERSION)" ]; then
+            echo "The tag is $GITHUB_REF_NAME, but the file VERSION says $(cat VERSION). See Release in CONTRIBUTING.md." >&2
+            exit 1
+          fi
+
+      - run: make dist-check
+
+      # A commit can have a candidate's tag too, so the version is not left to git.
+      - run: make dist VERSION="${GITHUB_REF_NAME#v}"
+
+      # A release that was made in the browser exists already. Files that it has are never replaced.
+      - name: Attach the files to the release
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: |
+          tag=$GITHUB_REF_NAME
+          files=(dist/sekali_* dist/SHA256SUMS)
+
+          if gh release view "$tag" >/dev/null 2>&1; then
+            gh release upload "$tag" "${files[@]}"
+            exit
+          fi
+
+          changelog=$GITHUB_SERVER_URL/$GH_REPO/blob/$tag/CHANGELOG.md
+          flags=(--verify-tag --title "sekali ${tag#v}" --notes "Read the [changelog]($changelog) before you upgrade.")
+          if [[ $tag == *-* ]]; then flags+=(--prerelease); fi
+          gh release create "$tag" "${flags[@]}" "${files[@]}"
