@@ -96,6 +96,7 @@ func newParser(grammar any, io streams, exit func(int)) (*kong.Kong, error) {
 		kong.Writers(io.out, io.err),
 		kong.Exit(exit),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
+		kong.Help(printHelp),
 		kong.TypeMapper(reflect.TypeFor[string](), kong.MapperFunc(decodeString)),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(decodeDuration)),
 		kong.NamedMapper("size", kong.MapperFunc(decodeSize)),
@@ -126,7 +127,7 @@ func run(args []string, io streams) int {
 		return code
 	}
 	if err != nil {
-		fmt.Fprintf(io.err, "sekali: %s\nTry: %s --help\n", printable(usageText(err, args)), commandOf(err))
+		fmt.Fprintf(io.err, "sekali: %s\n%s\n", printable(usageText(err, args)), usageAdvice(parser.Model, err, args))
 		return exitUsage
 	}
 	code = exitCode(ctx.Run(), io.err)

@@ -112,12 +112,13 @@ func (f *clientFlags) unreachable(addr string, err error) error {
 	case isType[*net.DNSError](err):
 		return fmt.Errorf("%s: %w\nCheck the host name; -b HOST:PORT names the daemon", addr, err)
 	case op != nil && op.Op == "dial":
-		return fmt.Errorf("no Kafka protocol at %s: %w\nA node opens no port for clients while it waits for its "+
-			"cluster; its log and /readyz on its admin port say why\nIs none running? "+
-			"Start one with: sekali serve, or name another with -b HOST:PORT", addr, err)
+		return fmt.Errorf("no Kafka protocol at %s: %w\nIs no node running? Start one with: sekali serve, or name "+
+			"another with -b HOST:PORT\nA node opens no port for clients while it waits for its cluster; its log and "+
+			"/readyz on its admin port say why", addr, err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("no response from %s within %v (--timeout)\nCheck the address, and that the daemon is not "+
-			"stalled; if there is none, start one with: sekali serve", addr, f.Timeout)
+		return fmt.Errorf("no response from %s within %v (--timeout)\nCheck that -b names the port for Kafka "+
+			"clients and not the one for HTTP, and that the daemon is not stalled; if there is none, start one with: "+
+			"sekali serve", addr, f.Timeout)
 	case f.Security == "":
 		return fmt.Errorf("%s accepts connections, but not this client: %w\nIf it requires TLS or SASL, give the "+
 			"settings with --command-config FILE; otherwise check that this is its port for Kafka clients\n%s",

@@ -23,7 +23,7 @@ func (c *serveCmd) Run(io streams) error {
 	if errors.Is(err, errStartOver) {
 		return errors.Join(err, proc.StartOver())
 	}
-	return err
+	return withStartAdvice(err)
 }
 
 // outlastShortage runs a cluster node, and returns errStartOver if a shortage has ended it and no signal has come. A

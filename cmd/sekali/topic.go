@@ -16,6 +16,7 @@ import (
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -189,7 +190,7 @@ func (c *topicCreateCmd) Run(io streams) (err error) {
 			case c.IfMissing && isExists(a.Err):
 				c.report(io, a.Topic, "exists", "%s exists\n", a.Topic)
 			case a.Err != nil:
-				errs = append(errs, fmt.Errorf("create %s: %w", cell(a.Topic), explain(a.Err, a.ErrMessage)))
+				errs = append(errs, c.rejected(a))
 			default:
 				c.report(io, a.Topic, "created", "created %s with %d partitions\n", a.Topic, a.NumPartitions)
 				printWarnings(io.err, newTopicRisks(a))
@@ -198,6 +199,21 @@ func (c *topicCreateCmd) Run(io streams) (err error) {
 		}
 		return errors.Join(errs...)
 	})
+}
+
+// rejected is the daemon's reason for not creating a topic, with the next step where there is a usual one.
+func (c *topicCreateCmd) rejected(a kadm.CreateTopicResponse) error {
+	err := fmt.Errorf("create %s: %w", cell(a.Topic), explain(a.Err, a.ErrMessage))
+
+	switch {
+	case isExists(a.Err):
+		return fmt.Errorf("%w\nIt is unchanged; see: sekali topic describe %s", err, cell(a.Topic))
+	case errors.Is(a.Err, kerr.InvalidReplicationFactor) && c.Replicas != nil:
+		return fmt.Errorf("%w\nLeave out --replicas for the default, or count the nodes with: sekali cluster status", err)
+	case errors.Is(a.Err, kerr.InvalidConfig):
+		return fmt.Errorf("%w\nAny existing topic shows the settings: sekali config list --topic NAME", err)
+	}
+	return err
 }
 
 // topicAlterCmd changes settings or adds partitions.

@@ -25,7 +25,7 @@ func (c Caller) QueueMembers(ctx context.Context, queue string) (g kmsg.ShareGro
 	})
 
 	if err.hasCode(kerr.GroupIDNotFound) {
-		return g, errorf(ErrNotFound, "there is no queue %.300q", queue)
+		return g, errorf(ErrNotFound, "there is no queue %.300q; see: sekali queue list", queue)
 	}
 	return g, err.orNil()
 }

@@ -143,7 +143,7 @@ func (c Caller) freshRoute(ctx context.Context, topic string) (*route, *Error) {
 		return nil, malformed("the topic")
 	case resp.Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code:
 		c.c.forgetRoute(topic)
-		return nil, errorf(ErrNotFound, "there is no topic %q; create it first", topic)
+		return nil, errorf(ErrNotFound, "there is no topic %q; create it first, as with sekali topic create", topic)
 	}
 
 	t := &resp.Topics[0]
