@@ -163,7 +163,7 @@ queue-model: ## queues: planted violations of Q1 to Q10, and SEEDS seeds of the 
 properties: ## every property test with fresh seeds and a hundred times its cases
 	./fuzz/properties.sh 100
 
-cases: build ## the cases of docs/cases.md at full size on a real disk, and a few power cuts (as root)
+cases: build ## the cases of fuzz/cases/README.md at full size on a real disk, and a few power cuts (as root)
 	SEKALI_SIZE=full $(TEST) -count=1 -timeout 40m -v ./fuzz/cases
 	./fuzz/power/run.sh -cuts=4
 

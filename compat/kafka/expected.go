@@ -51,7 +51,7 @@ const (
 	whySyn    = "A topic setting's synonyms include the broker settings that it can inherit. Kafka omits some."
 )
 
-// expectations is the list of every difference in codes and bytes. docs/kafka-differences.md has the same list.
+// expectations is the list of every difference in codes and bytes. differences.md has the same list.
 func expectations() []expectation {
 	var all []expectation
 	all = append(all, produceExpectations()...)

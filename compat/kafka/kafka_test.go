@@ -6,16 +6,16 @@ import (
 	"testing"
 )
 
-// TestDocumented: docs/kafka-differences.md has the list of differences as the code has it.
+// TestDocumented: differences.md has the list of differences as the code has it.
 func TestDocumented(t *testing.T) {
-	text, err := os.ReadFile("../../docs/kafka-differences.md")
+	text, err := os.ReadFile("differences.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, rest, ok := strings.Cut(string(text), tableBegin)
 	table, _, end := strings.Cut(rest, tableEnd)
 	if !ok || !end || tableBegin+table+tableEnd+"\n" != differencesTable() {
-		t.Error("the table of differences in docs/kafka-differences.md is not that of compat/kafka: write it by go run ./kafka -table")
+		t.Error("the table of differences in differences.md is not that of compat/kafka: write it by go run ./kafka -table")
 	}
 }
 

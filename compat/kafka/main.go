@@ -32,7 +32,7 @@ func main() {
 	phases := flag.String("phases", "", "regular expression: only these of differential, oauth, clients, compared, tools, dump, moved")
 	scripts := flag.String("run", "", "regular expression: only these scripts of the differential")
 	verbose := flag.Bool("v", false, "print what Apache Kafka shows at every step")
-	table := flag.Bool("table", false, "print the table of differences for docs/kafka-differences.md, and nothing else")
+	table := flag.Bool("table", false, "print the table of differences for differences.md, and nothing else")
 	flag.Parse()
 	if *table {
 		fmt.Print(differencesTable())

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Marks around the table in docs/kafka-differences.md.
+// Marks around the table in differences.md.
 const (
 	tableBegin = "<!-- differences: written by compat/kafka -table -->"
 	tableEnd   = "<!-- end of differences -->"

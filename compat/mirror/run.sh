@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Switches and promotions of a mirror under real clients and kills; see docs/testing.md. Needs a C compiler, and for
+# Switches and promotions of a mirror under real clients and kills; see fuzz/README.md. Needs a C compiler, and for
 # the rounds kafka/ and pool/ a JDK, Maven and openssl. Arguments go to the program; -h lists them.
 set -euo pipefail
 export CGO_ENABLED=1 # for librdkafka

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Real clients with the tokens of a real provider; see docs/testing.md. Needs a C compiler, a JDK, Maven and Node.js.
+# Real clients with the tokens of a real provider; see fuzz/README.md. Needs a C compiler, a JDK, Maven and Node.js.
 # With the argument keycloak, the provider is Keycloak (176 MB from Maven) and not npm's oidc-provider.
 set -euo pipefail
 export CGO_ENABLED=1 # for librdkafka

@@ -6,7 +6,7 @@ ok() { echo "ok  $*"; }
 
 needs() {
   local program
-  for program; do command -v "$program" >/dev/null || fail "this check needs $program; see docs/testing.md"; done
+  for program; do command -v "$program" >/dev/null || fail "this check needs $program; see fuzz/README.md"; done
 }
 
 # same WHAT GOT WANT

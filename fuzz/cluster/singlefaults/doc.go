@@ -1,5 +1,5 @@
 // Command singlefaults tests that a cluster with default settings rides out any one fault of a machine, a disk or a
-// link without a command. It applies each fault of the table in docs/reference/failures.md to each node or link of real
+// link without a command. It applies each fault of the table in README.md to each node or link of real
 // daemons, prints the longest pause of a write in each round, and exits with status 1 if a round failed.
 //
 // There are three nodes. Node A is the one that leads etcd. A fault that lasts is held for at least 15 s, and meanwhile

@@ -8,7 +8,7 @@ import (
 )
 
 func TestKindsAreThoseOfTheManual(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/failures.md")
+	page, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}

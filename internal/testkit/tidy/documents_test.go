@@ -25,7 +25,8 @@ func TestLinks(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	names := []string{"README.md", "CHANGELOG.md", coverage, "internal/front/fronttag/README.md"}
 	for _, pattern := range []string{"docs/*.md", "docs/*/*.md", "compat/*.md", "compat/gauntlet/*.md",
-		"examples/*.md", "examples/*/*.md", "bench/*.md"} {
+		"examples/*.md", "examples/*/*.md", "bench/*.md", "compat/kafka/*.md",
+		"fuzz/*.md", "fuzz/cases/*.md", "fuzz/cluster/*/*.md"} {
 		found, err := filepath.Glob(filepath.Join(home, pattern))
 		if err != nil {
 			t.Fatal(err)
