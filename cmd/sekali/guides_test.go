@@ -19,7 +19,7 @@ import (
 )
 
 // TestGuides runs the commands of each page of the manual that asks for it, in the page's order, and compares what they
-// print with the page. "Commands in the manual" in docs/testing.md has the rules for authors.
+// print with the page. "Commands in the manual" in fuzz/README.md has the rules for authors.
 func TestGuides(t *testing.T) {
 	checkout, err := filepath.Abs("../..")
 	ok(t, err)
@@ -28,8 +28,11 @@ func TestGuides(t *testing.T) {
 	references, err := filepath.Glob(checkout + "/docs/reference/*.md")
 	ok(t, err)
 
+	readme, err := os.ReadFile(checkout + "/README.md")
+	ok(t, err)
+
 	var tested []string
-	for _, path := range slices.Concat(pages, references, []string{checkout + "/README.md"}) {
+	for _, path := range slices.Concat(pages, references) {
 		text, err := os.ReadFile(path)
 		ok(t, err)
 		mark := testedMark.FindStringSubmatch(string(text))
@@ -40,6 +43,10 @@ func TestGuides(t *testing.T) {
 		name := strings.TrimSuffix(strings.TrimPrefix(path, checkout+"/"), ".md")
 		name = strings.TrimPrefix(name, "docs/")
 		tested = append(tested, name)
+		if name == "tutorial" { // its reader comes from the README, and still has that page's node and data
+			text = slices.Concat(readme, text)
+		}
+
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			followGuide(t, checkout, string(text), mark[1], mark[2])
@@ -155,8 +162,8 @@ func (sh *guideShell) save(name string, lines []string) {
 
 // adapt makes a command of the page fit to run beside other tests and outside the checkout.
 func (sh *guideShell) adapt(command string) string {
-	if command == "make run" { // the page has it in a terminal of its own
-		command = "wait; sekali serve &"
+	if command == "make run" { // the page has it in a terminal of its own, where Ctrl-C ends the previous one
+		command = "kill $(jobs -p) 2>/dev/null; wait; sekali serve &"
 	}
 
 	// Few partitions in the internal topics, and no symbols in a program, save most of the time.
