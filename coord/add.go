@@ -23,7 +23,28 @@ func (c *Coordinator) Add(in Part, written, done func(*kerr.Error)) {
 		done(code)
 	}
 	in.TPs = sortTPs(in.TPs)
-	c.to(in.TxnID, func(s *shard) { s.add(in, s.newAsk(fail), wrote, done) }, fail)
+	c.to(in.TxnID, func(s *shard) { s.addInTurn(in, s.newAsk(fail), wrote, done) }, fail)
+}
+
+// addInTurn lets a registration wait for the append of another. Under version 2 the requests of one transaction
+// register side by side, and the one that was refused would pause for longer than a commit takes.
+func (s *shard) addInTurn(in Part, a *ask, written, done func(*kerr.Error)) {
+	e := s.entries[in.TxnID]
+	registers := e != nil && s.busy(e) && e.t.pending == Ongoing
+	if !registers || in.TV < 2 || len(e.later) >= queuedMax {
+		s.add(in, a, written, done)
+		return
+	}
+
+	e.later = append(e.later, func() {
+		switch {
+		case a.next == nil: // it has expired
+		case s.offline:
+			a.refuse(kerr.NotCoordinator)
+		default:
+			s.addInTurn(in, a, written, done)
+		}
+	})
 }
 
 func (s *shard) add(in Part, a *ask, written, done func(*kerr.Error)) {

@@ -16,7 +16,7 @@ func (in *CommitIn) isClaim() bool {
 func (s *shard) claim(in *CommitIn, done func([]*kerr.Error, uint64)) {
 	claim := queues.ClaimIn{
 		Group: in.Group, Member: in.Member.Member, Generation: in.Generation, PID: in.PID, Epoch: in.Epoch,
-		Serial: s.journal.End(), Parts: make([]queues.ClaimPart, len(in.TPs)), Connection: in.Instance,
+		Serial: s.journal.End(), Parts: make([]queues.ClaimPart, len(in.TPs)), Connection: in.Instance, Trial: in.Trial,
 	}
 	for i, tp := range in.TPs {
 		claim.Parts[i] = queues.ClaimPart{TP: share.TP(tp), Receipts: in.Offsets[i].Metadata}

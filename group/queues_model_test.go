@@ -70,7 +70,7 @@ func (m *queueModel) step() {
 	case n < 10:
 		s := m.receipts[max(len(m.receipts)-1-m.IntN(5), 0)]
 		if text := share.FormatReceipts([]share.Span{s}); n < 9 {
-			m.open[pid][m.claim(pid, text)] = s.First
+			m.open[pid][m.claim(pid, text, func(in *CommitIn) { in.Trial = m.IntN(2) == 0 })] = s.First
 		} else {
 			m.ack(share.Release, text)
 		}

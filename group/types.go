@@ -300,6 +300,7 @@ type CommitIn struct {
 	FromTool bool
 
 	Incarnations []int64 // of the receipts in a share group's claim, by their place in TPs; nil or 0: not checked
+	Trial        bool    // an abort of that claim leaves its receipts current
 }
 
 // FetchIn is one OffsetFetch of one group. Member "" and Generation -1: no checks of a consumer group.

@@ -13,6 +13,7 @@ const (
 	ClusterLevel5 = "cluster-level-5"
 	ClusterLevel6 = "cluster-level-6"
 	ClusterLevel7 = "cluster-level-7"
+	ClusterLevel8 = "cluster-level-8"
 	MessageIDs    = "message-ids"
 	IDRuns        = "id-runs"
 	Prepared      = "prepared-transactions"
@@ -21,6 +22,7 @@ const (
 	ShareGroups   = "share-groups"
 	QueueDelays   = "queue-delays"
 	QueueRules    = "queue-rules"
+	QueueTrials   = "queue-trials"
 	GroupHolds    = "group-holds"
 	Tiering       = "tiering"
 	TierPages     = "tier-pages"
@@ -68,6 +70,7 @@ var All = []Feature{
 	levelMark(ClusterLevel5, 5),
 	levelMark(ClusterLevel6, 6),
 	levelMark(ClusterLevel7, 7),
+	levelMark(ClusterLevel8, 8),
 
 	{Name: MessageIDs, Kind: Listed, Level: 2, Adds: "message ids",
 		When: "a topic has had `sekali.dedup.window.ms`"},
@@ -95,6 +98,11 @@ var All = []Feature{
 			"and the queue's own topic",
 		When: "a queue has had a [setting that needs feature level 6](../queue-reference.md#settings), or a redrive " +
 			"has appended a letter's copy"},
+
+	{Name: QueueTrials, Kind: Listed, Level: 8,
+		Adds: "[trials](queue-reference.md#rounds), with which `DB.Work` commits in fewer flushes",
+		When: "`DB.Work` of a release after 0.6.0 has had an output, and so has made a " +
+			"[trial](../queue-reference.md#rounds)"},
 
 	{Name: GroupHolds, Kind: OfSettings, Level: 7,
 		Adds: "a consumer group's [hold on retention](reference/groups.md#the-hold)",

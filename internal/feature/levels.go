@@ -3,7 +3,7 @@ package feature
 import "fmt"
 
 // Highest is the highest feature level of this program.
-const Highest = 7
+const Highest = 8
 
 // Level is a feature level of a cluster.
 type Level struct {
@@ -23,6 +23,7 @@ var Levels = []Level{
 		"many topics"},
 	{6, "0.5.0", ""},
 	{7, "0.6.0", ""},
+	{8, "the next release", ""},
 }
 
 // levelMark is the row of the feature that a node lists once its cluster has a level. A program without that level thus

@@ -49,21 +49,21 @@ func (tx *Tx) accept(ctx context.Context, member string, receipts []Receipt) err
 			t.receipts = append(t.receipts, receipts...)
 			t.taker = tx.caller
 		}
-		err = tx.caller.claim(ctx, &t.w.producer, member, all, &t.filled)
+		err = tx.caller.claim(ctx, &t.w.producer, claimKind{member: member}, all, &t.filled)
 	}
 	return t.doom(err).orNil()
 }
 
 // claim stages receipts in a producer's transaction. A request has one group, and each partition once. It sets filled
 // if an attempt may have staged some.
-func (c Caller) claim(ctx context.Context, by *producer, member string, all []held, filled *bool) *Error {
+func (c Caller) claim(ctx context.Context, by *producer, kind claimKind, all []held, filled *bool) *Error {
 	for len(all) > 0 {
 		n := 1
 		for n < len(all) && all[n].Group == all[0].Group && all[n].TP != all[n-1].TP {
 			n++
 		}
 
-		if err := c.claimTogether(ctx, by, member, all[:n], filled); err != nil {
+		if err := c.claimTogether(ctx, by, kind, all[:n], filled); err != nil {
 			return err
 		}
 		all = all[n:]
@@ -73,10 +73,14 @@ func (c Caller) claim(ctx context.Context, by *producer, member string, all []he
 
 // claimTogether stages receipts of one group, each of another partition, with one request. Of the partitions' errors it
 // prefers ErrDenied.
-func (c Caller) claimTogether(ctx context.Context, by *producer, member string, all []held, filled *bool) *Error {
+func (c Caller) claimTogether(ctx context.Context, by *producer, kind claimKind, all []held, filled *bool) *Error {
 	key := groupKey(all[0].Group)
 	req := &kmsg.TxnOffsetCommitRequest{Version: 6, TransactionalID: *by.txnID, ProducerID: by.pid,
-		ProducerEpoch: by.epoch, Group: key.name, MemberID: member, Generation: 1}
+		ProducerEpoch: by.epoch, Group: key.name, MemberID: kind.member, Generation: 1}
+	if kind.trial {
+		fronttag.Mark(&req.UnknownTags)
+	}
+
 	for i, h := range all {
 		if i == 0 || h.ID != all[i-1].ID {
 			req.Topics = append(req.Topics, kmsg.TxnOffsetCommitRequestTopic{TopicID: h.ID})
@@ -139,7 +143,8 @@ func (c Caller) PrepareAccepting(ctx context.Context, id string, owner twophase.
 		return twophase.Token{}, err
 	}
 
-	failed = c.claim(ctx, &producer{pid: token.PID, epoch: token.Epoch, txnID: &id}, share.ClaimMember, all, new(bool))
+	by := &producer{pid: token.PID, epoch: token.Epoch, txnID: &id}
+	failed = c.claim(ctx, by, claimKind{member: share.ClaimMember}, all, new(bool))
 	if failed == nil {
 		return token, nil
 	}

@@ -31,6 +31,7 @@ type Topic struct {
 	Delays        bool  // queues obey share.NotBeforeHeader
 	Held          bool  // retention by time waits for a queue
 	QueueRules    bool  // queues take the settings of feature.QueueRules
+	Trials        bool  // queues take claims that are trials
 }
 
 // Partition says where a partition is. Leader is -1 if it has none.
@@ -59,6 +60,7 @@ func describe(t *kmsg.MetadataResponseTopic) (Topic, bool) {
 		Dedup: Dedup{set.WindowMs, set.IDHeader, set.PerPartition}, Partitions: make([]Partition, len(t.Partitions))}
 	out.RetentionMs, out.Delays = fronttag.RetentionOf(&t.UnknownTags), fronttag.Delays(&t.UnknownTags)
 	out.QueueRules = fronttag.QueueRules(&t.UnknownTags)
+	out.Trials = fronttag.Trials(&t.UnknownTags)
 	out.Held = fronttag.QueueHold(&t.UnknownTags)
 	for i, p := range t.Partitions { // a sekali broker lists them in order
 		out.Partitions[i] = Partition{p.Leader, p.Replicas, p.ISR}

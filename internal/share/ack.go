@@ -40,7 +40,9 @@ func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) er
 				p.remark(r, &a, set)
 			}
 
-			if !r.current(a.Count) {
+			// The lock of a claimed record counts again if the claim is a trial that aborts.
+			renewsClaimed := a.Type == Renew && r.claimed(a.Count)
+			if !r.current(a.Count) && !renewsClaimed {
 				return
 			}
 

@@ -104,8 +104,8 @@ func (p *Partition) Claimable(receipts []Span, dead bool) (ok, staged bool) {
 	return true, staged
 }
 
-// Stage reserves records for a claim. Only Unstage or Decide ends that (Q4). At a load, the state may be older than
-// the claim.
+// Stage reserves records for a claim. Only Unstage, AbortTrial or Decide ends that (Q4). At a load, the state may be
+// older than the claim.
 func (p *Partition) Stage(receipts []Span) {
 	for _, s := range receipts {
 		p.reach(s, s.Count)
@@ -120,6 +120,11 @@ func (p *Partition) Stage(receipts []Span) {
 
 // Unstage undoes Stage for a claim that was not written.
 func (p *Partition) Unstage(receipts []Span) { p.unstage(receipts, func(*run) {}) }
+
+// AbortTrial ends a trial and keeps its locks (Q13). A record that its worker has rejected meanwhile is dead now.
+func (p *Partition) AbortTrial(receipts []Span) {
+	p.unstage(receipts, func(r *run) { p.effects.Died = p.effects.Died || r.dead() })
+}
 
 // Decide applies the marker of a staged claim.
 func (p *Partition) Decide(receipts []Span, commit bool, set *Settings) {

@@ -149,6 +149,8 @@ func (m *model) acknowledge() {
 			e.excused = e.excused || e.state == acquired && e.count == a.Count && m.drops()
 		case !stale && a.Type == Reject && claimed(*e):
 			e.state = rejected
+		case !stale && a.Type == Renew && claimed(*e):
+			e.until = m.now + m.set.Lock
 		case stale || !e.current(a.Count):
 		case a.Type == Release, a.Type == Leave && !m.drops():
 			e.release(m.set.DeliveryLimit)
@@ -176,11 +178,14 @@ func (m *model) claim() {
 }
 
 func (m *model) decide() {
-	const commit, abort, unwritten = 0, 1, 2
-	how := m.IntN(3)
-	if how == unwritten {
+	const commit, abort, unwritten, abortTrial = 0, 1, 2, 3
+	how := m.IntN(4)
+	switch how {
+	case unwritten:
 		m.p.Unstage(m.claims[:1])
-	} else {
+	case abortTrial:
+		m.p.AbortTrial(m.claims[:1])
+	default:
 		m.p.Decide(m.claims[:1], how == commit, &m.set)
 	}
 	m.each(m.claims[0], func(e *entry) {

@@ -19,6 +19,10 @@ const (
 // LetterBit is set in the serial of a claim for dead letters, if its records are to be remembered for a redrive.
 const LetterBit = 1 << 62
 
+// TrialBit is set in the serial of a trial. That is a claim whose abort fails no delivery: its records stay locked,
+// under the same receipts. Several jobs can thus be claimed before it is known that all their outputs can be stored.
+const TrialBit = 1 << 61
+
 // ErrRecord is wrapped by the error for a record that cannot be read.
 var ErrRecord = errors.New("share: unreadable record")
 

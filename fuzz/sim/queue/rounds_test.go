@@ -18,8 +18,9 @@ const byRounds = "Work"
 
 // Events that a campaign must meet.
 const (
-	sharedCommits = "adjacent outputs of Work"
-	staleInRounds = "stale receipts of Work"
+	sharedCommits    = "adjacent outputs of Work"
+	staleInRounds    = "stale receipts of Work"
+	rejectedInRounds = "rejected outputs of Work"
 )
 
 // workInRounds runs the worker of DB.Work, in one short life after another.
@@ -71,6 +72,9 @@ func (k *roundsWorker) work(ctx context.Context, d jobs.Delivery) ([]jobs.Output
 	case w.mishap(10): // the job succeeds, but its round has a stale receipt
 		w.count(staleInRounds)
 		_ = k.Acknowledge(ctx, front.Release, d.Receipt)
+	case w.mishap(12): // its round aborts a trial
+		w.count(rejectedInRounds)
+		return []jobs.Output{{Topic: output, Records: []front.Record{{Time: time.Unix(-1, 0)}}}}, nil
 	}
 
 	w.ledger.ending(j)

@@ -40,7 +40,8 @@ func campaign(t *testing.T, nodes int) {
 	ballast := make([]byte, 64<<20) // or the collector would run all the time
 	defer runtime.KeepAlive(ballast)
 	missing := []string{redeliveries, refusedClaims, letters, restores, redrives, scheduled, keyWaits, letterWaits,
-		postponements, postponedLetters, postponedWaits, pausedTakes, lastDeliveries, sharedCommits, staleInRounds}
+		postponements, postponedLetters, postponedWaits, pausedTakes, lastDeliveries, sharedCommits, staleInRounds,
+		abortedTrials, contestedTrials, rejectedInRounds}
 	for _, name := range frontEnds {
 		missing = append(missing, commitsBy+name)
 	}

@@ -134,6 +134,8 @@ func (w *world) work(name string, p *process, k worker, jobs []job) error {
 	if c, ok := w.connect(); ok && payments[0].receipt != "" && w.mishap(6) {
 		// A receipt is only a string, so a second transaction may try to use it.
 		w.running.Go(func() { _ = w.commit("rival", c.p, &goWorker{c, c.Transact, nil}, payments) })
+	} else if ok && payments[0].receipt != "" && w.mishap(3) {
+		w.try(c, payments)
 	}
 	err := w.commit(name, p, k, payments)
 	if err != nil && !errors.Is(err, errAbort) && !errors.Is(err, front.ErrLockLost) {

@@ -9,6 +9,7 @@ import (
 
 	"sekali/internal/broker/api"
 	"sekali/internal/cluster"
+	"sekali/internal/feature"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
 	"sekali/store"
@@ -34,6 +35,11 @@ func (s *Handlers) claim(c *commit, caller api.Caller, req *kmsg.TxnOffsetCommit
 	}
 	if req.MemberID == share.LetterMember && code == 0 {
 		code = s.allowLetterClaims()
+	}
+
+	c.in.Trial = req.MemberID == share.ClaimMember && fronttag.Marked(&req.UnknownTags)
+	if c.in.Trial && code == 0 {
+		code = s.allowTrials()
 	}
 
 	for _, t := range req.Topics {
@@ -70,5 +76,23 @@ func (s *Handlers) allowLetterClaims() int16 {
 		s.complaints.Warn("cannot list the redrive of copies among the directory's features", "err", err)
 		return kerr.CoordinatorNotAvailable.Code
 	}
+	return 0
+}
+
+// allowTrials returns an error code while 0.6.0 could still load the journal. That release takes a trial for a plain
+// claim, whose abort fails its deliveries. A worker does not retry the code: its jobs make plain claims instead.
+func (s *Handlers) allowTrials() int16 {
+	if s.trialsListed.Load() {
+		return 0
+	}
+	if v := s.topology.View(); v != nil && v.Level() < feature.Named(feature.QueueTrials).Level {
+		return kerr.UnsupportedVersion.Code
+	}
+
+	if err := s.store.UseFeature(feature.QueueTrials); err != nil {
+		s.complaints.Warn("cannot list the trials of claims among the directory's features", "err", err)
+		return kerr.UnsupportedVersion.Code
+	}
+	s.trialsListed.Store(true)
 	return 0
 }

@@ -16,6 +16,7 @@ const (
 var (
 	delaysLevel     = feature.Named(feature.QueueDelays).Level
 	queueRulesLevel = feature.Named(feature.QueueRules).Level
+	trialsLevel     = feature.Named(feature.QueueTrials).Level
 )
 
 // AttachLevel tells, beside a Topic, the feature level in force.
@@ -49,3 +50,6 @@ func Delays(tags *kmsg.Tags) bool { return LevelOf(tags) >= delaysLevel }
 
 // QueueRules reports whether, by LevelOf, queues take the settings of feature.QueueRules.
 func QueueRules(tags *kmsg.Tags) bool { return LevelOf(tags) >= queueRulesLevel }
+
+// Trials reports whether, by LevelOf, a queue takes the claim of a marked TxnOffsetCommit for a trial.
+func Trials(tags *kmsg.Tags) bool { return LevelOf(tags) >= trialsLevel }

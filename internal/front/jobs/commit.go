@@ -51,9 +51,23 @@ func (w *worker) commitAll(r *round) error {
 	return err
 }
 
-// stageAll is job.stage for a round. Whatever one job can make fail or wait comes before the claim, and so costs no
-// other job its delivery.
+// stageAll is job.stage for a round, in which no job may cost another its delivery. So the claim is a trial, or with an
+// earlier broker comes after all that one job can make fail or wait.
 func (w *worker) stageAll(ctx context.Context, tx *front.Tx, jobs []*job) error {
+	if w.Caller.HasTrials(ctx, w.Topic) {
+		return tx.Try(ctx, receiptsOf(jobs), func() error { return w.appendAll(ctx, tx, jobs) })
+	}
+
+	if err := w.appendAll(ctx, tx, jobs); err != nil {
+		return err
+	}
+	if w.throttled() {
+		return errThrottled
+	}
+	return tx.Accept(ctx, receiptsOf(jobs)...)
+}
+
+func (w *worker) appendAll(ctx context.Context, tx *front.Tx, jobs []*job) error {
 	appending, cancel := context.WithTimeout(ctx, sharedWait)
 	defer cancel()
 
@@ -64,11 +78,7 @@ func (w *worker) stageAll(ctx context.Context, tx *front.Tx, jobs []*job) error 
 			return err
 		}
 	}
-
-	if w.throttled() {
-		return errThrottled
-	}
-	return tx.Accept(ctx, receiptsOf(jobs)...)
+	return nil
 }
 
 // outputsByTopic joins the outputs of jobs. The records of each job keep their order within a topic.

@@ -26,7 +26,7 @@ const (
 func (j *job) report(ctx context.Context) error {
 	send, bytes := j.acceptAll, sizeOf(j.outputs)
 	if len(j.outputs) > 0 {
-		if j.Jobs == 1 || bytes > sharedBytesMax || j.throttled() {
+		if bytes > sharedBytesMax || j.throttled() {
 			return j.commit(ctx, j.outputs)
 		}
 		send = j.commitAll

@@ -18,6 +18,7 @@ type ClaimIn struct {
 	Epoch         int16
 	Connection    string // tells apart the producers that share an id
 	Serial        int64  // that no claim in the journal has
+	Trial         bool   // see share.TrialBit
 	Parts         []ClaimPart
 }
 
@@ -42,6 +43,7 @@ type claim struct {
 }
 
 func (c *claim) record() Record { return Record{c.key.Encode(), c.Encode()} }
+func (c *claim) isTrial() bool  { return c.key.Serial&share.TrialBit != 0 }
 func (c *claim) weight() int    { return itemCost + len(c.key.Group) + 24*len(c.Receipts) }
 
 // Claim stages all receipts or none (Q3). The shard appends the records in the same step, and then calls Logged for
@@ -50,7 +52,8 @@ func (t *Table) Claim(in *ClaimIn) (recs []Record, undo func(), code *kerr.Error
 	g := t.groups[in.Group]
 	claims, code := t.check(g, in)
 	if code != nil {
-		if refused := t.hooks().ClaimRefused; refused != nil && !code.Retriable {
+		retried := code.Retriable || code == kerr.ConcurrentTransactions
+		if refused := t.hooks().ClaimRefused; refused != nil && !retried {
 			refused(in.Group, code)
 		}
 		return nil, nil, code
@@ -109,12 +112,23 @@ func (t *Table) check(g *group, in *ClaimIn) (claims []*claim, _ *kerr.Error) {
 		if dead && g.settings().Delays {
 			c.key.Serial |= share.LetterBit
 		}
+		if in.Trial {
+			c.key.Serial |= share.TrialBit
+		}
 
 		ok, staged := p.Claimable(receipts, dead)
 		if in.Member == share.LetterMember {
 			ok, staged = p.LettersClaimable(receipts)
 		}
-		if !ok || (staged && t.contested(in.PID, c)) {
+
+		var rival *claim
+		if ok && staged {
+			rival = t.rivalOf(in.PID, c)
+		}
+		if rival != nil && rival.isTrial() { // its abort would leave the receipt current, so the client is to retry
+			return nil, kerr.ConcurrentTransactions
+		}
+		if !ok || rival != nil {
 			t.late.noteRejected(g, part.TP, receipts)
 			return nil, kerr.IllegalGeneration
 		}
@@ -132,17 +146,17 @@ func (t *Table) check(g *group, in *ClaimIn) (claims []*claim, _ *kerr.Error) {
 	return claims, nil
 }
 
-// contested reports whether another transaction has claimed a record of c.
-func (t *Table) contested(pid int64, c *claim) bool {
+// rivalOf returns a claim of another transaction that has a record of c, or nil.
+func (t *Table) rivalOf(pid int64, c *claim) *claim {
 	for owner, claims := range t.claims {
 		for _, o := range claims {
 			same := owner == pid && o.epoch == c.epoch && !o.ended
 			if !same && o.key.Group == c.key.Group && o.key.TP == c.key.TP && share.Overlap(o.Receipts, c.Receipts) {
-				return true
+				return o
 			}
 		}
 	}
-	return false
+	return nil
 }
 
 func (g *group) stage(c *claim) {
@@ -220,9 +234,12 @@ func (t *Table) Decide(pid, offset int64, commit bool, keep func(at int64, r Rec
 
 	decided := t.end(pid, func(c *claim) bool { return c.at <= offset },
 		func(c *claim, p *partition, set *share.Settings) {
-			if commit && c.key.Serial&share.LetterBit != 0 {
+			switch {
+			case commit && c.key.Serial&share.LetterBit != 0:
 				p.Letter(c.Receipts)
-			} else {
+			case !commit && c.isTrial():
+				p.AbortTrial(c.Receipts)
+			default:
 				p.Decide(c.Receipts, commit, set)
 			}
 		})
