@@ -131,20 +131,10 @@ func (a *appending) shipAll(ctx context.Context, by *producer, to *route, parts 
 func (a *appending) ship(ctx context.Context, by *producer, s *produceCall) {
 	t := kmsg.ProduceRequestTopic{Topic: a.topic, Partitions: make([]kmsg.ProduceRequestTopicPartition, len(s.parts))}
 	for i, p := range s.parts {
-		var c fronttag.Conditions
-		if a.o.Expect != nil {
-			c.Expect, c.End = true, a.o.Expect.Offset
-		}
-		if p.ids {
-			c.IDHeader = a.idHeader
-		}
-		t.Partitions[i].Partition, t.Partitions[i].Records = p.partition, p.batch
-		c.Attach(&t.Partitions[i].UnknownTags)
+		t.Partitions[i] = a.requestFor(p)
 	}
 
-	got, err := a.send(ctx, s.addr, &kmsg.ProduceRequest{Version: 12, TransactionID: by.txnID, Acks: -1,
-		TimeoutMillis: int32(produceWait.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{t}}, produceWait)
-	resp, _ := got.(*kmsg.ProduceResponse)
+	resp, err := a.produce(ctx, s.addr, by, []kmsg.ProduceRequestTopic{t})
 	if err == nil && (len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != len(s.parts)) {
 		err = malformed("a partition")
 		err.sent = true
@@ -159,6 +149,30 @@ func (a *appending) ship(ctx context.Context, by *producer, s *produceCall) {
 		}
 		p.done = p.err == nil || !p.err.retriable
 	}
+}
+
+// requestFor returns a part as a request has it.
+func (a *appending) requestFor(p *part) kmsg.ProduceRequestTopicPartition {
+	var c fronttag.Conditions
+	if a.o.Expect != nil {
+		c.Expect, c.End = true, a.o.Expect.Offset
+	}
+	if p.ids {
+		c.IDHeader = a.idHeader
+	}
+
+	out := kmsg.ProduceRequestTopicPartition{Partition: p.partition, Records: p.batch}
+	c.Attach(&out.UnknownTags)
+	return out
+}
+
+// produce makes one attempt at a Produce request.
+func (c Caller) produce(ctx context.Context, addr string, by *producer,
+	topics []kmsg.ProduceRequestTopic) (*kmsg.ProduceResponse, *Error) {
+	got, err := c.send(ctx, addr, &kmsg.ProduceRequest{Version: 12, TransactionID: by.txnID, Acks: -1,
+		TimeoutMillis: int32(produceWait.Milliseconds()), Topics: topics}, produceWait)
+	resp, _ := got.(*kmsg.ProduceResponse)
+	return resp, err
 }
 
 // settle takes the response for a part.

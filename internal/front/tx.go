@@ -168,14 +168,8 @@ func (tx *Tx) Advance(ctx context.Context, group string, from, to Position) erro
 // offset that the transaction has staged there.
 func (tx *Tx) advance(ctx context.Context, group string, from, to Position) *Error {
 	t, c := tx.t, tx.caller
-	if from.Topic != to.Topic || from.Partition != to.Partition || from.Offset < -1 || to.Offset < 0 {
-		return errorf(ErrInvalid, "from and to must be offsets of one partition, 0 or above; from may be -1 for none")
-	}
-	if err := checkName("topic name", to.Topic); err != nil {
+	if err := t.checkAdvance(group, from, to); err != nil {
 		return err
-	}
-	if t.claimed == [2]string{group, to.Topic} {
-		return errorf(ErrInvalid, "Process moves group %q in topic %q by itself; leave out Advance", group, to.Topic)
 	}
 
 	key, step := groupPartition{group, topicPartition{to.Topic, to.Partition}}, advance{from.Offset, to.Offset}
@@ -200,11 +194,28 @@ func (tx *Tx) advance(ctx context.Context, group string, from, to Position) *Err
 		return err
 	}
 
+	t.noteStaged(key, step)
+	return nil
+}
+
+func (t *transaction) checkAdvance(group string, from, to Position) *Error {
+	if from.Topic != to.Topic || from.Partition != to.Partition || from.Offset < -1 || to.Offset < 0 {
+		return errorf(ErrInvalid, "from and to must be offsets of one partition, 0 or above; from may be -1 for none")
+	}
+	if err := checkName("topic name", to.Topic); err != nil {
+		return err
+	}
+	if t.claimed == [2]string{group, to.Topic} {
+		return errorf(ErrInvalid, "Process moves group %q in topic %q by itself; leave out Advance", group, to.Topic)
+	}
+	return nil
+}
+
+func (t *transaction) noteStaged(key groupPartition, step advance) {
 	if t.staged == nil {
 		t.staged = map[groupPartition]advance{}
 	}
 	t.staged[key] = step
-	return nil
 }
 
 func groupMoved(group string, from Position, actual int64) *Error {

@@ -3,7 +3,6 @@ package jobs
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"sekali/internal/front"
 )
@@ -72,23 +71,21 @@ func (w *worker) appendAll(ctx context.Context, tx *front.Tx, jobs []*job) error
 	defer cancel()
 
 	// A pending message id is worth waiting for only if it may be that of an earlier round, which is about to commit.
-	options := front.AppendOptions{NoWait: !w.slots.anyUndecided()}
-	for _, o := range outputsByTopic(jobs) {
-		if _, err := tx.Append(appending, o.Topic, o.Records, options); err != nil {
-			return err
-		}
-	}
-	return nil
+	noWait := !w.slots.anyUndecided()
+	_, _, err := tx.AppendAll(appending, outputsByTopic(jobs), noWait)
+	return err
 }
 
 // outputsByTopic joins the outputs of jobs. The records of each job keep their order within a topic.
-func outputsByTopic(jobs []*job) (all []Output) {
+func outputsByTopic(jobs []*job) (all []front.Write) {
+	places := map[string]int{}
 	for _, j := range jobs {
 		for _, o := range j.outputs {
-			i := slices.IndexFunc(all, func(other Output) bool { return other.Topic == o.Topic })
-			if i < 0 {
+			i, found := places[o.Topic]
+			if !found {
 				i = len(all)
-				all = append(all, Output{Topic: o.Topic})
+				places[o.Topic] = i
+				all = append(all, front.Write{Topic: o.Topic})
 			}
 			all[i].Records = append(all[i].Records, o.Records...)
 		}

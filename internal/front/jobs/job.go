@@ -202,6 +202,8 @@ func (j *job) commit(ctx context.Context, outputs []Output) error {
 
 // stage appends the outputs, and claims the record last. An abort after the claim releases the record, whereas after a
 // failed append the job still has its lock, and can try again without repeating its work.
+//
+// The topics go one after another. Side by side, two jobs with the same message ids could each wait for the other.
 func (j *job) stage(ctx context.Context, tx *front.Tx, outputs []Output) error {
 	for _, o := range outputs {
 		if _, err := tx.Append(ctx, o.Topic, o.Records, front.AppendOptions{}); err != nil {

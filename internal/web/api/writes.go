@@ -11,18 +11,13 @@ import (
 // writeSet is the body of /v1/writes.
 type writeSet struct {
 	writes   []write
-	advances []advance
+	advances []front.Advance
 	accepts  []front.Receipt
 }
 
 type write struct {
 	topic   string
 	records []front.Record
-}
-
-type advance struct {
-	group    string
-	from, to front.Position
 }
 
 func parseWrites(body []byte, l *Limits) (set writeSet, err error) {
@@ -75,25 +70,25 @@ func (d *decoder) write(records *int, most int) (w write) {
 	return w
 }
 
-func (d *decoder) advance() (a advance) {
+func (d *decoder) advance() (a front.Advance) {
 	d.object(func(name string) bool {
 		switch name {
 		case "group":
-			a.group = string(d.text())
+			a.Group = string(d.text())
 		case "topic":
-			a.to.Topic = string(d.text())
+			a.To.Topic = string(d.text())
 		case "partition":
-			a.to.Partition = d.partition()
+			a.To.Partition = d.partition()
 		case "from":
-			a.from.Offset = d.integer(-1, math.MaxInt64)
+			a.From.Offset = d.integer(-1, math.MaxInt64)
 		case "to":
-			a.to.Offset = d.offset()
+			a.To.Offset = d.offset()
 		default:
 			return false
 		}
 		return true
 	}, "group", "topic", "partition", "from", "to")
-	a.from.Topic, a.from.Partition = a.to.Topic, a.to.Partition
+	a.From.Topic, a.From.Partition = a.To.Topic, a.To.Partition
 	return a
 }
 
@@ -140,7 +135,7 @@ func (s *writeSet) needs() (all []need) {
 		all = append(all, need{auth.Write, auth.Topic, w.topic})
 	}
 	for _, a := range s.advances {
-		all = append(all, readNeeds(a.group, a.to)...)
+		all = append(all, readNeeds(a.Group, a.To)...)
 	}
 	return append(all, receiptNeeds(s.accepts)...)
 }
@@ -195,10 +190,9 @@ func (c *call) stage(tx *front.Tx, set *writeSet) ([]byte, error) {
 		return nil, err
 	}
 
-	for _, a := range set.advances {
-		if err := tx.Advance(c.ctx, a.group, a.from, a.to); err != nil {
-			return nil, problemOf(err).With("group", a.group).With("topic", a.to.Topic).With("partition", a.to.Partition)
-		}
+	if i, err := tx.AdvanceAll(c.ctx, set.advances); err != nil {
+		a := set.advances[i]
+		return nil, problemOf(err).With("group", a.Group).With("topic", a.To.Topic).With("partition", a.To.Partition)
 	}
 	return c.appendAll(tx, set.writes)
 }
@@ -208,12 +202,18 @@ func (c *call) appendAll(tx *front.Tx, writes []write) ([]byte, error) {
 	if err := c.checkNamedPartitions(writes...); err != nil {
 		return nil, err
 	}
-	response := []byte(`{"results":[`)
+
+	all := make([]front.Write, len(writes))
 	for i, w := range writes {
-		results, err := tx.Append(c.ctx, w.topic, w.records, front.AppendOptions{NoWait: true})
-		if err != nil {
-			return nil, problemOf(err).With("write", i)
-		}
+		all[i] = front.Write{Topic: w.topic, Records: w.records}
+	}
+	stored, failed, err := tx.AppendAll(c.ctx, all, true)
+	if err != nil {
+		return nil, problemOf(err).With("write", failed)
+	}
+
+	response := []byte(`{"results":[`)
+	for i, results := range stored {
 		response = appendResults(comma(response, i), results)
 	}
 	return append(response, "]}\n"...), nil
