@@ -155,7 +155,7 @@ mirror-model: ## the mirror: its models, a promotion after each of its writes, a
 
 .PHONY: queue-model
 queue-model: SEEDS = 10000
-queue-model: ## queues: planted violations of Q1 to Q10, and SEEDS seeds of the models, of one node and of three
+queue-model: ## queues: planted violations of Q1 to Q13, and SEEDS seeds of the models, of one node and of three
 	$(TEST) ./internal/share -count=1 -run TestModel -args -seeds=$(SEEDS)
 	$(TEST) ./group -count=1 -run TestQueueModel -args -queue-seeds=$(SEEDS)
 	$(TEST) -v ./fuzz/sim/queue -count=1 -timeout 120m -args -seeds=$(SEEDS) -plants

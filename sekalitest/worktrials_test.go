@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali"
+	"sekali/internal/front"
 	"sekali/sekalitest"
 )
 
@@ -104,4 +105,18 @@ func TestTheRecordOfAWorkerThatDiesInATrialReturnsWithItsLock(t *testing.T) {
 		}
 		d.wantOutputs()
 	})
+}
+
+func TestAClusterBelowLevel8RejectsATrial(t *testing.T) {
+	inBubble(t, func(d *desk) {
+		d.ensure()
+		d.put(0, "a")
+		receipt := d.take("a:1")[0]
+
+		err := d.transact(func(tx *front.Tx) error {
+			return tx.Try(d.ctx, []front.Receipt{front.ParseReceipt(string(receipt))}, func() error { return nil })
+		})
+		d.fails(err, front.ErrRejected)
+		d.must(d.db.Renew(d.ctx, receipt))
+	}, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "7"))
 }

@@ -1,6 +1,6 @@
 // Package share is the state of a share group, or queue, in one partition: which records are available, delayed,
 // locked, claimed by a transaction, dead or done. It also has the journal records that store this state, and the Call
-// with which a partition's leader reaches the group's coordinator. The rules Q1 to Q10 are in docs/INVARIANTS.md.
+// with which a partition's leader reaches the group's coordinator. The rules Q1 to Q13 are in docs/INVARIANTS.md.
 //
 // The leader has the records and the coordinator has their state, so a queue is made of these parts:
 //
