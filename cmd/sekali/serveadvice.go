@@ -11,11 +11,13 @@ import (
 	"sekali/internal/vfs"
 )
 
+const kafkaPort = "broker: listener "
+
 // portFlags tell how to change a port, by the words with which a failed start names it. --listen and --http replace
 // all of their listeners by a plain one, so a user who has set up TLS must change the setting instead.
 var portFlags = map[string]string{
 	"admin port: ":            "--admin HOST:PORT, or do without it with --admin none",
-	"broker: listener ":       "--listen HOST:PORT, or in the setting listeners if you use that",
+	kafkaPort:                 "--listen HOST:PORT, or in the setting listeners if you use that",
 	"sekali.http.listeners: ": "--http HOST:PORT, or in the setting sekali.http.listeners if you use that",
 }
 
@@ -47,6 +49,8 @@ func whyNoPort(err error) string {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return "Is a node running already? Each one needs ports of its own\n"
+	case errors.Is(err, syscall.EADDRNOTAVAIL) && !strings.Contains(err.Error(), kafkaPort):
+		return "This machine does not have that address\n"
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
 		return "This machine does not have that address; one that only clients see, as behind NAT, goes in --advertise\n"
 	case errors.Is(err, syscall.EACCES):

@@ -56,6 +56,11 @@ func TestSlipsOfAnAddress(t *testing.T) {
 			t.Errorf("said %q, want %q", err, want)
 		}
 	}
+
+	err := withStartAdvice(fmt.Errorf("admin port: %w", &net.OpError{Op: "listen", Err: syscall.EADDRNOTAVAIL}))
+	if strings.Contains(err.Error(), "--advertise") {
+		t.Errorf("the advice sends Kafka clients to the admin port: %v", err)
+	}
 }
 
 func TestUsageExamplesParse(t *testing.T) {
