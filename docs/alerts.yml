@@ -202,28 +202,32 @@ groups:
           action: The log has the cause. The records wait, and their partition stops when share.partition.max.record.locks of them do.
   - name: sekali-groups
     rules:
-      # One alert for groups and queues. It is a warning after 15 minutes, and critical at a quarter of the topic's
-      # retention, however short that is. For a group that runs only now and then, add {group!="NAME"} to the warning.
+      # One alert for groups and queues. It is a warning when a record has waited for 15 minutes, and critical when it has
+      # waited for a minute and used up a quarter of the topic's retention. The last "unless" spares a replay that catches
+      # up: its age is a minute below any that it had while it was behind.
+      #
+      # Kafka's console consumer never commits. Add other such groups to the pattern in all three rules, and a group that
+      # runs only now and then to that of the warning.
       - alert: SekaliGroupFallsBehind
-        expr: (sekali_group_oldest_age_seconds > 900 or (sekali_queue_due_age_seconds > 900 unless sekali_queue_paused == 1)) unless min_over_time(sekali_group_retention_used_ratio[90s]) > 0.25
+        expr: (sekali_group_oldest_age_seconds{group!~"console-consumer-[0-9]+"} > 900 or (sekali_queue_due_age_seconds > 900 unless sekali_queue_paused == 1)) unless min_over_time(sekali_group_retention_used_ratio[90s]) > 0.25 unless min_over_time(((sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) > 900)[30m:15s] offset 30s) - (sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) > 60
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "a record has waited {{ $value | humanizeDuration }} for the group or queue {{ $labels.group }}"
-          action: Its workers are stopped, stuck or too slow; see sekali group describe. If nobody needs it any more, remove it with sekali group delete.
+          action: Its workers are stopped, stuck or too slow; see sekali group describe. If the group is done with that topic, use sekali group delete-offsets --topic; if nobody needs the group, sekali group delete.
       - alert: SekaliGroupFallsBehind
-        expr: sekali_group_retention_used_ratio > 0.25
+        expr: sekali_group_retention_used_ratio{group!~"console-consumer-[0-9]+"} > 0.25 unless (sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) < 60 unless min_over_time(((sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) > 900)[30m:15s] offset 30s) - (sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) > 60
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "the records that {{ $labels.group }} has yet to read have used up {{ $value | humanizePercentage }} of their topic's retention"
-          action: Start or repair its workers; see sekali group describe. A hold (sekali.consumer.hold.enable=true, or that of a queue) keeps its records past retention.ms, though not past retention.bytes. Without one, raise the retention meanwhile. If nobody needs it any more, remove it with sekali group delete.
+          action: Start or repair its workers; see sekali group describe. Meanwhile raise its retention, or delete.retention.ms if it is compacted; a hold outlasts only retention.ms. If the group is done with that topic, use sekali group delete-offsets --topic.
       - alert: SekaliGroupLostRecords
-        expr: sekali_group_lost_records > 0
+        expr: sekali_group_lost_records{group!~"console-consumer-[0-9]+"} > 0
         labels: {severity: critical}
         annotations:
           summary: "group {{ $labels.group }} has lost {{ $value }} offsets that it had not read"
-          action: The records were deleted, or the group's offsets expired; the log has the offsets and the remedy. With sekali.consumer.hold.enable=true, retention waits for a group. The alert ends an hour after the group has moved on or is deleted. Its consumers move on only with a new record; without one, use sekali group reset-offsets as the log says.
+          action: The log has the offsets and the remedy; sekali.consumer.hold.enable=true makes retention wait next time. If the group is done with that topic, use sekali group delete-offsets --topic. The alert ends an hour after the group has moved on.
       - alert: SekaliGroupsRebalanceOften
         expr: sum by (instance, type) (rate(sekali_group_rebalance_seconds_count[15m])) > 0.2
         for: 15m

@@ -14,10 +14,12 @@ func (g *group) summary() Summary {
 	case g.consumer != nil:
 		out.Subscribed, out.SubscribedMs = g.consumer.state.subscribed(), g.consumer.changedMs
 		emptyMs = g.consumer.emptySince()
-	case g.classic.state == stateStable:
-		out.Subscribed, out.SubscribedMs = slices.Sorted(maps.Keys(g.classic.topics)), g.classic.stateMs
+		out.Divided = g.consumer.state.widest() < len(out.Subscribed)
 	case g.classic.state == stateEmpty:
 		emptyMs = g.classic.stateMs
+	case g.classic.state == stateStable, g.classic.state == statePreparing: // the generation lasts until the next one
+		out.Subscribed, out.SubscribedMs = slices.Sorted(maps.Keys(g.classic.topics)), g.classic.stateMs
+		out.Divided = g.classic.widest < len(out.Subscribed)
 	}
 
 	// A commit after the last member has left is a consumer's if it has a leader epoch. A reset of offsets has none, and
@@ -30,4 +32,12 @@ func (g *group) summary() Summary {
 		}
 	}
 	return out
+}
+
+// widest returns the most topics that one member subscribes to.
+func (st *consumerState) widest() (topics int) {
+	for _, m := range st.members {
+		topics = max(topics, len(st.topicsOf(m)))
+	}
+	return topics
 }

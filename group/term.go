@@ -128,6 +128,9 @@ type Summary struct {
 	Subscribed   []string
 	SubscribedMs int64
 
+	// Divided says that no member subscribes to all of those topics.
+	Divided bool
+
 	// Assigns says that its consumers choose their partitions themselves.
 	Assigns bool
 }

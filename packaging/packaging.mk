@@ -25,8 +25,9 @@ deploy-check: ## the Helm chart and the Compose file, by helm and Docker Compose
 	./deploy/check.sh
 
 .PHONY: alerts-check arm64-check chart-check image-check unit-check
-alerts-check: ## each alert rule fires when it should, and only then; needs promtool
+alerts-check: ## each alert rule fires when it should, and only then; needs promtool and amtool
 	./deploy/test/alerts.sh
+	$(TEST) -count=1 ./internal/broker -run AlertDrill -promtool promtool
 
 arm64-check: build ## the linux/arm64 binary under qemu, through a kill; then its data under this machine's binary
 	GO='$(GO)' ./deploy/test/arm64.sh

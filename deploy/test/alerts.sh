@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . deploy/test/lib.sh
-needs promtool
+needs promtool amtool
 . compat/workdir.sh sekali-alerts
 declare -A tested
 
@@ -111,6 +111,14 @@ severity=warning fires GroupFallsBehind 400 "$lag" 0+5x400 "$age" 0+60x400 "$use
 fires GroupFallsBehind 30 "$lag" 500000x30 "$age" 7200x30 "$used" 0.012x30
 quiet GroupFallsBehind 30 "$lag" 500000x30 "$age" 5x30 "$used" 0x30
 
+# A replay is spared only while it catches up. A worker that loses ground is not, although each commit lowers its age.
+quiet GroupFallsBehind 10 "$age" '0x4 90000-600x5' "$used" '0x4 0.9x5'
+fires GroupFallsBehind 8 "$age" '90000-600x5 87060+60x2' "$used" 0.9x8
+for minute in 3 4 5 6; do fires GroupFallsBehind $minute "$age" '1000 1060 1120 1010 1070 1130 1020'; done
+
+# The time between two commits is no trouble, however short the retention is.
+quiet GroupFallsBehind 5 "$age" 30x5 "$used" 10x5
+
 # A queue whose oldest record is 30 hours old: due, scheduled, and in a pause, which retention does not observe.
 old=('sekali_queue_oldest_age_seconds{group="g"}' 108000+60x5) paused='sekali_queue_paused{group="g"}'
 fires GroupFallsBehind 5 "${old[@]}" "$due" 108000+60x5 "$used" 0.18x5 "$paused" 0x5
@@ -207,3 +215,16 @@ while read -r alert; do
 done < <(sed -n 's/^ *- alert: //p' docs/alerts.yml)
 said=$(promtool test rules "$work"/*.yml 2>&1) || fail "$said"
 ok "every rule fires when it should"
+
+# The guide to production has one block of YAML, the routes of its Alertmanager.
+awk '/^```/ { on = /yaml/; next } on' docs/production.md >"$work/routes"
+routed() {
+  said=$(amtool config routes test --config.file "$work/routes" --verify.receivers "$1" \
+    "alertname=Sekali$2" "severity=$3" 2>&1) || fail "Sekali$2: $said"
+}
+routed pager GroupFallsBehind warning
+routed pager GroupFallsBehind critical
+routed pager GroupLostRecords critical
+routed pager QueueHasLetters warning
+routed tickets GroupsRebalanceOften warning
+ok "the guide routes a stopped worker to the pager"

@@ -178,8 +178,8 @@ func TestConsoleShowsTransactionsAndRecords(t *testing.T) {
 		"Groups that wait ledger", "sekali txn terminate x -b "+n.addr+" --token "+token.String()+" --abort")
 	n.page("records?topic=t").has(" 0 committed", " 1 commit marker", " 2 aborted", " 3 abort marker", " 5 hole",
 		" 7 open transaction", " 8 aborted", "Start 0 · stable 7 · end 10")
-	n.page("groups").has("ledger Empty classic 0 1 5")
-	n.page("group?id=ledger").has("Lost Read by t 0 2 7 5", "s 0 nobody")
+	n.page("groups").has("ledger Empty classic 0 1 8")
+	n.page("group?id=ledger").has("Lost Read by t 0 2 10 8", "s 0 nobody")
 	put(t, c, "t", 200, 1)
 	n.page("records?topic=t").has("Value and headers 160 ", " 209 ")
 	n.page("records?topic=t&offset=20").has("Value and headers 20 ", " 69 ", "! 70 ")

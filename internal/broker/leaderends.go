@@ -105,7 +105,7 @@ func attachUnread(s *Server) {
 	s.unread.Attach(unread.Node{
 		Groups: s.engine.Groups().Summaries, Store: s.store, Meta: s.meta, Client: s.front.As(front.Owner),
 		Describe: s.engine.Groups().Describe, NoRecords: s.core.NoRecords(),
-		Held:    func(group string) []string { return s.heldLists.Of(group).Topics },
+		Hold:    s.heldLists.Of,
 		Leaders: func() unread.Leaders { return &leaderEnds{s: s} },
 	})
 }

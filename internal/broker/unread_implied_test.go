@@ -99,7 +99,7 @@ func TestAgeAndLossInAPartitionWithoutAnOffset(t *testing.T) {
 	r.trimPay(1, 7)
 	wantGauge(r.node, lostMetric, "g", 14, 14)
 	wantGauge(r.node, lostMetric, "assigns", 10, 10)
-	r.page("group?id=g").has("Lost 14 offsets were deleted unread", "Lag 0 in 1 topic")
+	r.page("group?id=g").has("Lost 14 offsets were deleted unread", "Lag 10 in 1 topic")
 
 	told := r.described("g")[0].Partitions
 	if len(told) != 2 {
@@ -153,6 +153,25 @@ func TestExpiryIsALossInAPartitionWithoutAnOffset(t *testing.T) {
 	r.commitPay("g", 0, 3, 1)
 	eventually(t, "the warning", func() bool {
 		return r.said.has(`before it had read all records" group=g offsets=4 first_ranges=pay-1:3-6`)
+	})
+}
+
+func TestExpiryInATopicThatTheGroupHasLeftIsNoLoss(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startPay(t)
+		r.commitPay("moves", 0, 1, 20_000)
+		r.commitPay("stops", 0, 1, 20_000)
+		r.subscribe("moves", 0, "t")
+
+		time.Sleep(30 * time.Second)
+		got := scrape(t, r.metrics)
+		for name, want := range map[string]float64{
+			"sekali_group_offsets_expired_total": 2, lostMetric + `{group="moves"}`: 0, lostMetric + `{group="stops"}`: 2,
+		} {
+			if got[name] != want {
+				t.Errorf("%s is %v, want %v", name, got[name], want)
+			}
+		}
 	})
 }
 

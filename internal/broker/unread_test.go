@@ -112,6 +112,7 @@ func TestGroupAge(t *testing.T) {
 	wantGauge(r.node, "sekali_group_lag", "done", 3, 3)
 	r.page("groups").has("first Empty classic 0 1 6 5 h", "done Empty classic 0 1 3 none 0")
 	r.page("group?id=second").has("Oldest unread 2 h", "! Lost 0 offsets")
+	r.page("").has(`group "first" is behind: a record has waited 5 h`, `!"done"`)
 
 	const fetches = "sekali_fetch_seconds_count"
 	before := scrape(t, r.metrics)[fetches]
@@ -121,7 +122,7 @@ func TestGroupAge(t *testing.T) {
 	}
 
 	r.add(time.Hour)
-	wantAge(r.node, ageMetric, "done", time.Hour)
+	wantGauge(r.node, ageMetric, "done", 0.001, 300) // from its arrival
 	r.commit("first", 7)
 	wantGauge(r.node, ageMetric, "first", 0, 0)
 }
@@ -193,7 +194,8 @@ func TestLossIsToldOnce(t *testing.T) {
 	wantGauge(r.node, lostMetric, "billing", 18, 18)
 	wantGauge(r.node, "sekali_group_lag", "billing", 0, 0)
 	wantGauge(r.node, lostMetric, "audit", 0, 0)
-	r.page("group?id=billing").has("Lost 18 offsets were deleted unread")
+	r.page("group?id=billing").has("Lost 18 offsets were deleted unread", "Lag 18")
+	r.page("").has(`group "billing" has lost 18 offsets`, `!"audit"`)
 
 	r.commit("billing", 20)
 	wantGauge(r.node, lostMetric, "billing", 18, 18)
@@ -267,7 +269,7 @@ func TestDeletedMarkersAreNoLoss(t *testing.T) {
 
 	// One record that the node has seen is a loss.
 	r.add(time.Hour)
-	wantAge(r.node, ageMetric, "done", time.Hour)
+	wantGauge(r.node, ageMetric, "done", 0.001, 300) // from its arrival
 	r.trim(5)
 	wantGauge(r.node, lostMetric, "done", 1, 1)
 
@@ -309,6 +311,7 @@ func TestExpiryOfOffsetsWithUnreadRecordsIsALoss(t *testing.T) {
 	})
 	eventually(t, "the expiry", func() bool { return scrape(t, r.metrics)["sekali_group_offsets_expired_total"] == 2 })
 	wantGauge(r.node, lostMetric, "stopped", 4, 4)
+	r.page("").has(`group "stopped" has lost 4 offsets`)
 
 	r.stop()
 	if r.said.has(`all records" group=done`) {
@@ -372,8 +375,10 @@ func TestQueueAgeCountsOnlyDueWork(t *testing.T) {
 	wantAge(r.node, "sekali_queue_oldest_age_seconds", "q", 5*time.Hour)
 	wantGauge(r.node, dueMetric, "q", 0, 0)
 	schedule(-2 * time.Hour)
+	r = r.restarted(t) // a node that has not seen a record arrive goes by its times
 	wantAge(r.node, dueMetric, "q", 2*time.Hour)
 	wantGauge(r.node, usedMetric, "q", 0.2, 0.21)
+	r.page("").has(`queue "q" is behind: a record has waited 2 h`)
 	schedule(time.Hour)
 	wantGauge(r.node, "sekali_queue_lag", "q", 3, 3)
 	wantGauge(r.node, "sekali_queue_due_records", "q", 1, 1)
@@ -387,6 +392,8 @@ func TestQueueAgeCountsOnlyDueWork(t *testing.T) {
 
 	// A retry is due from the end of its delay, whatever its timestamp.
 	r.add(3 * time.Hour)
+	wantGauge(r.node, dueMetric, "q", 0.001, 300)
+	r = r.restarted(t)
 	wantAge(r.node, dueMetric, "q", 3*time.Hour)
 	later.Delay = new(50 * time.Millisecond)
 	frontWant(t, "release", r.c.Settle(r.ctx, later, take()), nil)

@@ -32,8 +32,8 @@ func (m *Metrics) WatchGroups(g *group.Manager, s *store.Store, u *unread.Watche
 		lag: desc("sekali_group_lag", "Offsets between what a group committed and the last stable offset, summed over "+
 			"the partitions it committed for; told for the 500 groups of the largest lag.", "group"),
 		behind: desc("sekali_groups_behind", "Groups whose committed offsets lie below the last stable offset."),
-		age: desc("sekali_group_oldest_age_seconds", "The age of the oldest record that a group has not committed, by "+
-			"its timestamp; for the 500 groups with the oldest.", "group"),
+		age: desc("sekali_group_oldest_age_seconds", "For how long the oldest record that a group has not committed "+
+			"has waited; for the 500 groups with the oldest.", "group"),
 		lost: desc("sekali_group_lost_records", "Offsets that were deleted before a group had read them, or that were "+
 			"unread when its offsets expired. They count until an hour after it has moved on; for the 500 groups with "+
 			"the most.", "group"),
@@ -94,8 +94,13 @@ func (c *groupCollector) showBacklogs(out series.Sink, groups []group.Summary) {
 		backlogs[at.Group].Add(at.Backlog)
 	}
 
+	lost := map[string]int64{}
+	for _, l := range c.unread.Lost() {
+		lost[l.Group] += l.Offsets
+	}
+
 	var lags, ages, used, losses []figure
-	lost, behind := c.unread.Lost(), 0
+	behind := 0
 	for id, b := range backlogs {
 		lags = append(lags, figure{id, float64(b.Lag)})
 		ages = append(ages, figure{id, b.Age.Seconds()})

@@ -56,6 +56,9 @@ func (s *Reporter) consoleReport(q *console.Query) *console.Report {
 		s.reportQueues(r, q)
 		r.Loading = r.Loading || s.topology.LacksGroups()
 	}
+	if q.Late && !s.engine.Idle() {
+		r.Late = s.late()
+	}
 
 	if q.Producers {
 		r.Producers = s.clients.Summaries()
@@ -230,17 +233,17 @@ func (s *Reporter) reportGroups(r *console.Report, q *console.Query) {
 	s.engine.Groups().Summaries(func(all []group.Summary) { listed <- all })
 	groups := slices.DeleteFunc(<-listed, func(g group.Summary) bool { return q.Members && g.Group != q.Group })
 
-	var standings map[groupPartition]*unread.Standing
+	var backlogs map[groupPartition]*unread.GroupBacklog
 	var implied map[string][]console.Committed
 	if q.Unread {
-		standings, implied = s.standings(groups)
+		backlogs, implied = s.backlogs(groups)
 	}
 
 	for _, g := range groups {
 		out := console.Group{ID: g.Group, Type: g.Type, State: g.State, Size: g.Size, Offsets: implied[g.Group]}
 		for tp, at := range g.Offsets {
 			c := console.Committed{TP: consoleTP(tp), Offset: at.Offset.Offset}
-			if found := standings[groupPartition{g.Group, c.TP}]; found != nil {
+			if found := backlogs[groupPartition{g.Group, c.TP}]; found != nil {
 				c.Measured, c.Oldest, c.Lost = true, found.Age, found.Lost
 			}
 			if c.Offset >= 0 {
@@ -262,12 +265,12 @@ type groupPartition struct {
 	tp    console.TP
 }
 
-// standings measures groups. implied has, by group, the partitions without an offset that have an age or a loss.
-func (s *Reporter) standings(groups []group.Summary) (byKey map[groupPartition]*unread.Standing,
+// backlogs measures groups. implied has, by group, the partitions without an offset that have an age or a loss.
+func (s *Reporter) backlogs(groups []group.Summary) (byKey map[groupPartition]*unread.GroupBacklog,
 	implied map[string][]console.Committed) {
 	all := s.unread.Measure(context.Background(), groups)
 
-	byKey, implied = make(map[groupPartition]*unread.Standing, len(all)), map[string][]console.Committed{}
+	byKey, implied = make(map[groupPartition]*unread.GroupBacklog, len(all)), map[string][]console.Committed{}
 	for i := range all {
 		at := &all[i]
 		tp := console.TP{Topic: at.TP().Topic, Partition: at.TP().Partition}

@@ -15,6 +15,7 @@ import (
 // Ends are the offsets of a partition.
 type Ends struct {
 	Start, Stable, High int64
+	Appended            int64 // the end of a local log, which after a start may lie far above High; 0: not known
 	Dropped             int64 // offsets of dropped duplicates just below Stable; most consumers never commit past them
 	Bytes               int64 // on the disk
 	Refusal             Refusal
@@ -33,28 +34,29 @@ type partitionKey struct {
 	number int32
 }
 
-// memo is what is remembered of a partition from one measurement to the next.
-type memo struct {
+// logHistory is what is remembered of a partition from one measurement to the next.
+type logHistory struct {
 	ends     Ends // as its leader has last reported them
 	reported bool
+	samples  endSamples
 
 	refusal Refusal // of this node: the first with the highest start
 
 	stable, recordsEnd int64 // in the local log, the last record below stable ends at recordsEnd
 }
 
-type memos struct {
+type logHistories struct {
 	mu sync.Mutex
-	of map[partitionKey]memo
+	of map[partitionKey]logHistory
 }
 
-func (m *memos) get(k partitionKey) memo {
+func (m *logHistories) get(k partitionKey) logHistory {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.of[k]
 }
 
-func (m *memos) update(k partitionKey, change func(*memo)) {
+func (m *logHistories) update(k partitionKey, change func(*logHistory)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
@@ -64,27 +66,28 @@ func (m *memos) update(k partitionKey, change func(*memo)) {
 }
 
 // prune forgets deleted topics.
-func (m *memos) prune(c *store.Catalog) {
+func (m *logHistories) prune(c *store.Catalog) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	maps.DeleteFunc(m.of, func(k partitionKey, _ memo) bool { return c.ByID[k.topic] == nil })
+	maps.DeleteFunc(m.of, func(k partitionKey, _ logHistory) bool { return c.ByID[k.topic] == nil })
 }
 
 // LocalEnds returns the ends of a log of this node. It reads the log only in a topic with message ids, and only once
 // for each last stable offset.
 func (w *Watcher) LocalEnds(t *store.Topic, partition int32, l *plog.Log) Ends {
 	key := partitionKey{t.ID, partition}
-	known := w.memos.get(key)
+	known := w.logs.get(key)
 
 	at := plog.Tiered(l).Offsets()
-	ends := Ends{Start: at.Start, Stable: at.Stable, High: at.High, Bytes: l.Size(), Refusal: known.refusal}
+	ends := Ends{Start: at.Start, Stable: at.Stable, High: at.High, Appended: at.End, Bytes: l.Size()}
+	ends.Refusal = known.refusal
 	if t.Config.IDs.WindowMs <= 0 {
 		return ends
 	}
 
 	if known.stable != at.Stable {
 		known.recordsEnd = holes.End(l, at.Start, at.Stable)
-		w.memos.update(key, func(m *memo) { m.stable, m.recordsEnd = at.Stable, known.recordsEnd })
+		w.logs.update(key, func(m *logHistory) { m.stable, m.recordsEnd = at.Stable, known.recordsEnd })
 	}
 
 	ends.Dropped = at.Stable - max(known.recordsEnd, at.Start)
@@ -94,8 +97,9 @@ func (w *Watcher) LocalEnds(t *store.Topic, partition int32, l *plog.Log) Ends {
 // partition is a partition as one measurement sees it.
 type partition struct {
 	Ends
-	topic  *store.Topic
-	number int32
+	topic   *store.Topic
+	number  int32
+	samples endSamples
 
 	// stale says that the leader has not responded, and the ends are those of its last report. They serve for an age,
 	// which must not fall because a node is down, and not for a lag.
@@ -113,26 +117,10 @@ func (p *partition) ask(offset int64) dates.Ask {
 	return dates.Ask{Place: p.place(max(offset, p.Start)), Topic: p.topic.Name, End: p.Stable}
 }
 
-// used is Backlog.Used for a record. The bytes that follow it are estimated from its offset.
-func (p *partition) used(offset int64, age time.Duration) (part float64) {
-	c := &p.topic.Config
-	if !c.Delete {
-		return 0
-	}
-
-	if c.RetainMs >= 0 {
-		part = float64(age.Milliseconds()) / float64(max(c.RetainMs, 1))
-	}
-	if c.RetainBytes >= 0 && offset < p.Stable {
-		bytes := float64(p.Bytes) * float64(p.Stable-offset) / float64(p.Stable-p.Start)
-		part = max(part, bytes/float64(max(c.RetainBytes, 1)))
-	}
-	return part
-}
-
 // view has the partitions of one measurement, each looked up once. One goroutine uses it.
 type view struct {
 	w          *Watcher
+	began      time.Duration // monotonic; before any of the ends was read
 	catalog    *store.Catalog
 	leaders    Leaders
 	partitions map[group.TP]*partition
@@ -140,7 +128,7 @@ type view struct {
 
 func (w *Watcher) newView() *view {
 	node := w.node.Load()
-	return &view{w, node.Store.Catalog(), node.Leaders(), map[group.TP]*partition{}}
+	return &view{w, w.clk.Mono(), node.Store.Catalog(), node.Leaders(), map[group.TP]*partition{}}
 }
 
 // partition returns nil if the partition does not exist or its ends are not known.
@@ -159,25 +147,38 @@ func (v *view) lookUp(tp group.TP) *partition {
 		return nil
 	}
 	p := &partition{topic: t, number: tp.Partition}
+	last := v.w.logs.get(p.key())
+	p.samples = last.samples
 
-	if _, inSync := v.leaders.Replica(t, p.number); !inSync {
+	_, inSync := v.leaders.Replica(t, p.number)
+	if !inSync {
 		if ends, ok := v.leaders.Ask(t, p.number); ok {
-			v.w.memos.update(p.key(), func(m *memo) { m.ends, m.reported = ends, true })
+			v.w.logs.update(p.key(), func(m *logHistory) { m.ends, m.reported = ends, true })
 			p.Ends = ends
+			v.sampleEnd(p)
 			return p
 		}
 	}
 
 	if l := t.Partitions[p.number]; l != nil && l.Err() == nil {
 		p.Ends = v.w.LocalEnds(t, p.number, l)
+		if inSync {
+			v.sampleEnd(p)
+		}
 		return p
 	}
 
-	if last := v.w.memos.get(p.key()); last.reported {
+	if last.reported {
 		p.Ends, p.stale = last.ends, true
 		return p
 	}
 	return nil
+}
+
+// sampleEnd remembers where a log ends. The ends must be current, or later records would look newer than they are.
+func (v *view) sampleEnd(p *partition) {
+	latest := endSample{end: max(p.High, p.Appended), at: v.began}
+	v.w.logs.update(p.key(), func(m *logHistory) { m.samples = m.samples.with(latest) })
 }
 
 // leaderStart returns the log start on the leader, which alone proves a loss: a follower may lack records that its

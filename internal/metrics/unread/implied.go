@@ -6,6 +6,7 @@ import (
 
 	"sekali/group"
 	"sekali/internal/clock"
+	"sekali/store"
 )
 
 // Many clients commit only in partitions where they have read something. But a group that subscribes to a topic is to
@@ -23,9 +24,9 @@ const (
 	// impliedMax bounds the implied offsets of a node.
 	impliedMax = 1 << 17
 
-	// How long a scrape and a look search for them. A scrape has a deadline, so it leaves slow searches to the look.
+	// How long a poll searches for them. A scrape has a deadline, so it leaves slow searches to the timed polls.
 	scrapeSearches = 200 * time.Millisecond
-	lookSearches   = 5 * time.Second
+	timedSearches  = 5 * time.Second
 )
 
 // basis is why a group is taken to read a topic. Its numbers are stored.
@@ -43,110 +44,83 @@ type impliedOffset struct {
 	basis  basis
 }
 
-// imply renews the implied offsets from a list of all groups. Its searches take at most limit. It reports false if
-// one has failed or was left for a later call.
-func (w *Watcher) imply(ctx context.Context, v *view, groups []group.Summary, limit time.Duration) (complete bool) {
-	if !w.implied.renewing.TryLock() {
-		return false
+// impliedOffsets are those of one group.
+type impliedOffsets map[group.TP]impliedOffset
+
+// take removes and returns the offsets that end with the group's first commit in a partition, or with an expiry there.
+// An expiry ends those of the whole topic, and those of past subscriptions, which have no offset to expire with.
+func (all impliedOffsets) take(tp group.TP, expiry bool) impliedOffsets {
+	taken := impliedOffsets{}
+	if expiry {
+		for in, at := range all {
+			if in.Topic == tp.Topic || at.basis == byPastSubscription {
+				taken[in] = at
+				delete(all, in)
+			}
+		}
+	} else if at, ok := all[tp]; ok {
+		taken[tp] = at
+		delete(all, tp)
 	}
-	defer w.implied.renewing.Unlock()
+	return taken
+}
+
+// renewStates takes in a list of all groups. It searches for implied offsets for at most limit, and leaves the rest to
+// the next call.
+func (w *Watcher) renewStates(ctx context.Context, v *view, groups []group.Summary, limit time.Duration) {
+	if !w.states.renewing.TryLock() {
+		return
+	}
+	defer w.states.renewing.Unlock()
 
 	ctx, cancel := clock.WithTimeout(ctx, w.clk, limit)
 	defer cancel()
+	w.states.see(w.node.Load().metadata.State())
 
 	// New offsets get only the room that is left, because a known one cannot be found again once its record is deleted.
 	room := impliedMax
-	w.implied.see(w.node.Load().notes.State())
-	all := make(map[string]impliedOffsets, len(groups))
 	for i := range groups {
-		known := w.implied.of(groups[i].Group)
-		all[groups[i].Group] = known
-		room -= len(known)
+		room -= len(w.states.of(groups[i].Group).implied)
 	}
 
-	complete = true
+	all := make(map[string]groupState, len(groups))
 	for i := range groups {
-		g := &groups[i]
-		known, kept := all[g.Group], impliedOffsets{}
+		r := w.readerOf(&groups[i])
+		next := groupState{implied: impliedOffsets{}, divided: r.dividedTopics(), subscribed: r.subscribed, seen: r.seen}
 
-		for tp, why := range v.withoutOffset(g, known) {
-			if at, ok := known[tp]; ok {
-				kept[tp] = impliedOffset{at.offset, why}
+		for tp, why := range r.withoutOffset(v.catalog) {
+			if at, known := r.implied[tp]; known {
+				next.implied[tp] = impliedOffset{at.offset, why}
+				continue
+			}
+			if room <= 0 {
 				continue
 			}
 
-			since, isKnown := readsSince(g, why)
-			if room <= 0 || !isKnown {
-				continue
-			}
-
-			offset, found := w.firstOwed(ctx, v.partition(tp), why, since)
-			complete = complete && found
-			if found {
-				kept[tp] = impliedOffset{offset, why}
+			if offset, found := w.findImplied(ctx, r, v.partition(tp), why); found {
+				next.implied[tp] = impliedOffset{offset, why}
 				room--
 			}
 		}
-
-		all[g.Group] = kept
+		all[r.Group] = next
 	}
-
-	if w.implied.replace(all) {
-		w.wakeUp()
-	}
-	return complete
+	w.states.replace(all)
 }
 
-// readsSince returns the wall time from which a group owes the records of a partition without an offset.
-func readsSince(g *group.Summary, why basis) (ms int64, known bool) {
-	if why == byOffsets {
-		return g.CommitMs, true
-	}
-	return g.SubscribedMs, g.Subscribed != nil || why == byHold
-}
-
-// withoutOffset returns the partitions that a group is to read and in which it has no offset, given its implied offsets
-// so far. It returns none if its consumers choose their partitions themselves.
-func (v *view) withoutOffset(g *group.Summary, known impliedOffsets) map[group.TP]basis {
-	if g.Assigns {
-		return nil
-	}
-
-	// A subscription lasts through a rebalance and after its members have gone, until other members replace it.
-	topics := map[string]basis{}
-	for tp, at := range known {
-		switch {
-		case at.basis == byOffsets || at.basis == byHold || g.Subscribed != nil:
-		case g.Size > 0:
-			topics[tp.Topic] = bySubscription
-		default:
-			topics[tp.Topic] = byPastSubscription
-		}
-	}
-	for _, name := range g.Subscribed {
-		topics[name] = bySubscription
-	}
-	for _, name := range v.w.node.Load().Held(g.Group) {
-		topics[name] = byHold
-	}
-
-	counts := map[string]int{}
-	for tp, at := range g.Offsets {
-		if at.Offset.Offset >= 0 {
-			topics[tp.Topic] = byOffsets
-			counts[tp.Topic]++
-		}
-	}
-
+// withoutOffset returns the partitions in which the group needs an implied offset.
+func (r *reader) withoutOffset(c *store.Catalog) map[group.TP]basis {
 	missing := map[group.TP]basis{}
-	for name, why := range topics {
-		t := v.catalog.ByName[name]
-		if t == nil || counts[name] == len(t.Partitions) {
+	for name, why := range r.wholeTopics(c) {
+		t := c.ByName[name]
+		if t == nil || r.committed[name] == len(t.Partitions) {
+			continue
+		}
+		if r.Size > 0 && r.keepsStateIn(t) {
 			continue
 		}
 
 		for number := range int32(len(t.Partitions)) {
-			if tp := (group.TP{Topic: name, ID: t.ID, Partition: number}); committedIn(g.Offsets, tp) < 0 {
+			if tp := (group.TP{Topic: name, ID: t.ID, Partition: number}); committedIn(r.Offsets, tp) < 0 {
 				missing[tp] = why
 			}
 		}
@@ -162,16 +136,26 @@ func committedIn(offsets map[group.TP]group.Fetched, tp group.TP) int64 {
 	return -1
 }
 
-// firstOwed returns the offset of the first record that is held, or was written at the wall time ms or later, or else
-// the end. p may be nil.
-func (w *Watcher) firstOwed(ctx context.Context, p *partition, why basis, ms int64) (offset int64, ok bool) {
-	if p == nil || p.stale || ctx.Err() != nil {
+// findImplied returns the offset of the first record that waits for a group in a partition, or else the end. p may be
+// nil.
+func (w *Watcher) findImplied(ctx context.Context, r *reader, p *partition, why basis) (offset int64, ok bool) {
+	switch {
+	case p == nil || p.stale || ctx.Err() != nil:
 		return 0, false
-	}
-	if why == byHold {
+	case why == byOffsets:
+		return w.firstSince(ctx, p, r.CommitMs)
+	case r.keepsStateIn(p.topic):
+		return w.firstSince(ctx, p, r.CommitMs+1) // it writes its changelog just before it commits
+	case why == byHold:
 		return p.Start, true
+	case r.Subscribed != nil:
+		return w.firstSince(ctx, p, r.SubscribedMs)
 	}
+	return 0, false
+}
 
+// firstSince returns the offset of the first record that was written at the wall time ms or later, or else the end.
+func (w *Watcher) firstSince(ctx context.Context, p *partition, ms int64) (offset int64, ok bool) {
 	client := w.node.Load().Client
 	offset, err := client.FirstSince(ctx, p.topic.Name, p.number, ms, true)
 	if err != nil || offset >= p.High {

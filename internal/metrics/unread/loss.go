@@ -16,8 +16,8 @@ import (
 // an offset before the next measurement, because its consumer has returned or the offset has expired, which the
 // coordinator reports through Left.
 
-// exitsMax bounds the exits that wait to be settled.
-const exitsMax = 1 << 17
+// movesMax bounds the moves that wait to be checked.
+const movesMax = 1 << 17
 
 // gap is the offsets [from, to) that a group has lost.
 type gap struct {
@@ -38,12 +38,10 @@ const (
 	maybeMarker
 
 	unchecked // the node stops before it has read the offsets, or has heard from their leader
-
-	causes
 )
 
-// isDoubt reports whether a gap is only warned of, and not counted.
-func (c cause) isDoubt() bool { return c == maybeMarker || c == unchecked }
+// isUnproven reports whether a gap is only warned of, and not counted.
+func (c cause) isUnproven() bool { return c == maybeMarker || c == unchecked }
 
 // deletedGap returns what a group at offset has lost if the log starts at start. It is empty if only offsets without
 // records are known to lie between.
@@ -65,9 +63,9 @@ func (w *Watcher) deletedGap(id string, p *partition, offset, start int64) gap {
 // prove nothing; the source tells the losses.
 func (p *partition) mirrored() bool { return p.topic.Config.Mirror != "" }
 
-// findLosses books the losses of groups that stand below the start of a log.
-func (w *Watcher) findLosses(ctx context.Context, v *view, all []Standing) {
-	var suspects []*Standing
+// findLosses counts the losses of groups that stand below the start of a log.
+func (w *Watcher) findLosses(ctx context.Context, v *view, all []GroupBacklog) {
+	var suspects []*GroupBacklog
 	for i := range all {
 		s := &all[i]
 		if s.Offset >= s.in.Start || s.in.mirrored() {
@@ -80,7 +78,7 @@ func (w *Watcher) findLosses(ctx context.Context, v *view, all []Standing) {
 		if g.from >= g.to && w.node.Load().NoRecords.Note(s.in.topic.ID, s.in.number, span) {
 			w.wakeUp()
 		}
-		if !w.losses.lacks(g) {
+		if !s.read || !w.losses.lacks(g) {
 			continue
 		}
 		if start, ok := v.leaderStart(s.in); ok && start > s.Offset {
@@ -93,26 +91,28 @@ func (w *Watcher) findLosses(ctx context.Context, v *view, all []Standing) {
 
 	// The offsets were listed before the starts were. A program that commits and then deletes what it has read, as
 	// Kafka Streams does, may have done both in between. So only an offset counts that is still there afterwards.
-	offsets := map[string]map[group.TP]group.Fetched{}
+	readers := map[string]*reader{}
 	for _, g := range w.list(ctx) {
-		offsets[g.Group] = g.Offsets
+		readers[g.Group] = w.readerOf(&g)
 	}
 
 	for _, s := range suspects {
-		tp := group.TP{Topic: s.in.topic.Name, ID: s.in.topic.ID, Partition: s.in.number}
-		all, exists := offsets[s.Group]
-		now := committedIn(all, tp)
-		stillImplied := s.Implied && now < 0 && exists
-		if stillImplied || !s.Implied && now == s.Offset {
+		r := readers[s.Group]
+		if r == nil || !r.reads(s.in.topic.Name) {
+			continue
+		}
+
+		now := committedIn(r.Offsets, group.TP{Topic: s.in.topic.Name, ID: s.in.topic.ID, Partition: s.in.number})
+		if s.Implied && now < 0 || !s.Implied && now == s.Offset {
 			start, _ := v.leaderStart(s.in)
-			w.losses.book(w.deletedGap(s.Group, s.in, s.Offset, min(start, s.in.Start)))
+			w.losses.add(w.deletedGap(s.Group, s.in, s.Offset, min(start, s.in.Start)))
 		}
 	}
-	w.losses.warn(warnEvery)
+	w.warnings.write(false)
 }
 
-// exit says that a group has left an offset from which it may have lost records.
-type exit struct {
+// offsetMove says that a group has left an offset from which it may have lost records.
+type offsetMove struct {
 	group  string
 	tp     group.TP
 	offset int64
@@ -123,49 +123,47 @@ type exit struct {
 	end int64         // after an expiry, where the records of the log ended; 0: not known yet
 }
 
-// exits wait to be settled.
-type exits struct {
+// pendingMoves wait to be checked.
+type pendingMoves struct {
 	mu      sync.Mutex
-	waiting []exit
+	waiting []offsetMove
 }
 
-func (e *exits) add(x exit) {
+func (e *pendingMoves) add(x offsetMove) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if len(e.waiting) < exitsMax {
+	if len(e.waiting) < movesMax {
 		e.waiting = append(e.waiting, x)
 	}
 }
 
-func (e *exits) take() (all []exit) {
+func (e *pendingMoves) take() (all []offsetMove) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	all, e.waiting = e.waiting, nil
 	return all
 }
 
-// Left takes note that a group has moved on from an offset, or that the offset has expired (group.Events.Left). It is
+// Left is told that a group has moved on from an offset, or that the offset has expired (group.Events.Left). It is
 // called for every commit, and does not block.
 func (w *Watcher) Left(id string, tp group.TP, from, to int64) {
 	if from >= 0 {
-		w.noteExit(id, tp, from, to)
+		w.addMove(id, tp, from, to)
 	}
 
-	// An expiry ends the implied offsets of the whole topic. The first commit in a partition ends the one there.
-	switch {
-	case to < 0:
-		for in, offset := range w.implied.takeExpired(id, tp.Topic) {
-			w.noteExit(id, in, offset, to)
-		}
-	case from < 0:
-		if offset, ok := w.implied.take(id, tp); ok {
-			w.noteExit(id, tp, offset, to)
-		}
+	if from >= 0 && to >= 0 {
+		return
+	}
+
+	var ended impliedOffsets
+	w.states.update(id, func(state *groupState) { ended = state.implied.take(tp, to < 0) })
+	for in, at := range ended {
+		w.addMove(id, in, at.offset, to)
 	}
 }
 
-func (w *Watcher) noteExit(id string, tp group.TP, from, to int64) {
-	x := exit{group: id, tp: tp, offset: from, skipTo: to, next: to, at: w.clk.Mono()}
+func (w *Watcher) addMove(id string, tp group.TP, from, to int64) {
+	x := offsetMove{group: id, tp: tp, offset: from, skipTo: to, next: to, at: w.clk.Mono()}
 	if to >= 0 {
 		start, current := w.knownStart(tp)
 		if !current && from < to {
@@ -178,11 +176,11 @@ func (w *Watcher) noteExit(id string, tp group.TP, from, to int64) {
 		}
 	}
 
-	w.exits.add(x)
+	w.moves.add(x)
 	w.wakeUp()
 }
 
-// wakeUp has Run settle what waits for it.
+// wakeUp has Run check the moves and store what has changed.
 func (w *Watcher) wakeUp() {
 	select {
 	case w.wake <- struct{}{}:
@@ -205,15 +203,15 @@ func (w *Watcher) knownStart(tp group.TP) (start int64, current bool) {
 	if l := t.Partitions[tp.Partition]; l != nil {
 		return plog.Tiered(l).LogStart(), true
 	}
-	return w.memos.get(partitionKey{t.ID, tp.Partition}).ends.Start, false
+	return w.logs.get(partitionKey{t.ID, tp.Partition}).ends.Start, false
 }
 
-// settle books the losses of the exits. One whose leader does not respond waits for the next call.
-func (w *Watcher) settle(ctx context.Context) {
+// checkMoves counts the losses of the moves. One whose leader does not respond waits for the next call.
+func (w *Watcher) checkMoves(ctx context.Context) {
 	v := w.newView()
-	var expiries []exit
+	var expiries []offsetMove
 
-	for _, x := range w.exits.take() {
+	for _, x := range w.moves.take() {
 		if topicOf(v.catalog, x.tp) == nil {
 			continue
 		}
@@ -226,29 +224,28 @@ func (w *Watcher) settle(ctx context.Context) {
 
 		switch {
 		case !ok:
-			w.exits.add(x)
+			w.moves.add(x)
 		case p.mirrored():
 		case x.skipTo >= 0:
-			w.losses.bookCommit(w.deletedGap(x.group, p, x.offset, min(start, x.skipTo)), x.next)
-		default:
+			w.losses.addCommit(w.deletedGap(x.group, p, x.offset, min(start, x.skipTo)), x.next)
+		case w.readerOf(&group.Summary{Info: group.Info{Group: x.group}}).reads(x.tp.Topic):
 			x.end = cmp.Or(x.end, p.Stable-p.Dropped)
-			w.losses.book(w.deletedGap(x.group, p, x.offset, min(start, x.end)))
+			w.losses.add(w.deletedGap(x.group, p, x.offset, min(start, x.end)))
 			expiries = append(expiries, x)
 		}
 	}
 
-	w.settleExpiries(ctx, v, expiries)
-	w.losses.warn(warnEvery)
+	w.checkExpiries(ctx, v, expiries)
+	w.warnings.write(false)
 	w.node.Load().NoRecords.Store()
-	w.storeImplied(ctx)
 }
 
-// settleExpiries books the records that groups had not read when their offsets expired. By default that comes just
+// checkExpiries counts the records that groups had not read when their offsets expired. By default that comes just
 // before the first of them is deleted. The age and the lag end with the offsets, and a consumer that returns may begin
 // at the end of the log, so they are lost now.
 //
 // Only a record that was read proves a loss, since a marker may lie there instead. Until then an expiry waits.
-func (w *Watcher) settleExpiries(ctx context.Context, v *view, expiries []exit) {
+func (w *Watcher) checkExpiries(ctx context.Context, v *view, expiries []offsetMove) {
 	asks := make([]dates.Ask, len(expiries))
 	for i, x := range expiries {
 		asks[i] = v.partition(x.tp).ask(x.offset)
@@ -262,26 +259,22 @@ func (w *Watcher) settleExpiries(ctx context.Context, v *view, expiries []exit) 
 		switch {
 		case first >= x.end:
 		case isRecord:
-			w.losses.book(gap{x.group, v.partition(x.tp), first, x.end, expired})
+			w.losses.add(gap{x.group, v.partition(x.tp), first, x.end, expired})
 		default:
-			w.exits.add(x)
+			w.moves.add(x)
 		}
 	}
 }
 
-// doubtExits books the exits that still wait at a stop, since no later run knows of them. If the end of a log is not
-// known, the gap is only the offset that the group has left.
-func (w *Watcher) doubtExits() {
+// warnOfUnchecked warns of the moves that still wait at a stop, since no later run knows of them. If the end of a log
+// is not known, the gap is only the offset that the group has left.
+func (w *Watcher) warnOfUnchecked() {
 	catalog := w.node.Load().Store.Catalog()
 
-	for _, x := range w.exits.take() {
+	for _, x := range w.moves.take() {
 		p := &partition{topic: topicOf(catalog, x.tp), number: x.tp.Partition}
 		if p.topic != nil && !p.mirrored() {
-			w.losses.book(gap{x.group, p, x.offset, max(x.end, x.skipTo, x.offset+1), unchecked})
+			w.losses.add(gap{x.group, p, x.offset, max(x.end, x.skipTo, x.offset+1), unchecked})
 		}
 	}
 }
-
-// Lost returns how many offsets each group has lost, for the groups that have lost any. A loss stays in it for an hour
-// after the group has left it behind.
-func (w *Watcher) Lost() map[string]int64 { return w.losses.totals() }

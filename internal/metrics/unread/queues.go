@@ -1,6 +1,7 @@
 package unread
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -55,7 +56,7 @@ func (m *Queues) add(by asker, progress *share.Progress) {
 	if !by.in.stale {
 		m.Backlogs[by.queue].Lag += progress.Lag(by.in.High)
 	}
-	m.dueSince(by, by.in.Stable, progress.Due.SinceMs)
+	m.dueSince(by, unknownOffset, progress.Due.SinceMs)
 
 	for _, offset := range []int64{progress.Due.Begun, progress.Due.Undelivered} {
 		if offset >= 0 {
@@ -99,9 +100,8 @@ func (m *Queues) CountDue(ctx context.Context) {
 
 // dueSince counts a record that is due from ms on; 0 stands for none.
 func (m *Queues) dueSince(by asker, offset, ms int64) {
-	if wall := m.w.clk.Wall(); 0 < ms && ms <= wall {
-		age := ageAt(wall, ms)
-		m.Backlogs[by.queue].Add(Backlog{Age: age, Used: by.in.used(offset, age)})
+	if 0 < ms && ms <= m.w.clk.Wall() {
+		m.Backlogs[by.queue].Add(by.in.waiting(m.w.clk, offset, ms))
 	}
 }
 
@@ -110,14 +110,12 @@ func (m *Queues) Date(ctx context.Context) {
 	if len(m.asks) == 0 {
 		return
 	}
-	m.w.node.Load().dueTimes.Date(ctx, m.asks, newReadsMax)
+	dueTimes := m.w.node.Load().dueTimes
+	dueTimes.Date(ctx, m.asks, newReadsMax)
 
 	for i, a := range m.asks {
-		if a.Ms > 0 {
-			m.dueSince(m.askers[i], a.Offset, a.Ms)
-		} else {
-			m.dueSince(m.askers[i], a.Offset, a.SeenMs)
-		}
+		first, _ := dueTimes.Recall(a.Place)
+		m.dueSince(m.askers[i], first, cmp.Or(a.Ms, a.SeenMs))
 	}
 }
 

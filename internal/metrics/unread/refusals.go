@@ -8,11 +8,11 @@ import (
 	"sekali/store"
 )
 
-// A coordinator without a replica learns the start of a log only at its looks. If both a deletion and a commit fall
+// A coordinator without a replica learns the start of a log only at its polls. If both a deletion and a commit fall
 // between two of them, their order decides: a program may delete what it has committed, as Kafka Streams does.
 //
 // The leader knows the order, because a consumer that loses records is first refused a fetch. So the leader remembers
-// when it refused one, and the coordinator remembers its commits until the next look.
+// when it refused one, and the coordinator remembers its commits until the next poll.
 
 // Refusal is the start that a log had when its leader refused a fetch as out of range.
 type Refusal struct {
@@ -23,7 +23,7 @@ type Refusal struct {
 
 // precedes reports whether the refusal came before a commit. If the times leave that open, the new offset decides: a
 // consumer that was refused has read on past the start, whereas a program deletes up to what it has committed.
-func (r Refusal) precedes(commit exit) bool {
+func (r Refusal) precedes(commit offsetMove) bool {
 	return r.At <= commit.at || (r.At-r.Slack <= commit.at && commit.skipTo > r.Start)
 }
 
@@ -35,7 +35,7 @@ func (r Refusal) Age(clk clock.Clock) time.Duration {
 	return clk.Mono() - r.At
 }
 
-// Refused takes note that this node has found a fetch out of range. It does not block.
+// Refused is told that this node has found a fetch out of range. It does not block.
 func (w *Watcher) Refused(t *store.Topic, partition int32) {
 	l := t.Partitions[partition]
 	if l == nil {
@@ -43,23 +43,23 @@ func (w *Watcher) Refused(t *store.Topic, partition int32) {
 	}
 
 	start := plog.Tiered(l).LogStart()
-	w.memos.update(partitionKey{t.ID, partition}, func(m *memo) {
+	w.logs.update(partitionKey{t.ID, partition}, func(m *logHistory) {
 		if start > m.refusal.Start {
 			m.refusal = Refusal{Start: start, At: w.clk.Mono()}
 		}
 	})
 }
 
-// settleCommits books the losses of the commits that have passed offsets which were already deleted. It comes first in
+// checkCommits counts the losses of the commits that have passed offsets which were already deleted. It comes first in
 // a view, so that the leaders' reports are later than the commits. One whose leader does not respond waits for the next
 // call.
-func (w *Watcher) settleCommits(v *view) {
-	room := exitsMax / 2 // a silent leader must not crowd out the commits in other partitions
+func (w *Watcher) checkCommits(v *view) {
+	room := movesMax / 2 // a silent leader must not crowd out the commits in other partitions
 
 	for _, x := range w.commits.take() {
 		p := v.partition(x.tp)
 		if p != nil && !p.mirrored() && x.offset < p.Refusal.Start && p.Refusal.precedes(x) {
-			w.losses.bookCommit(w.deletedGap(x.group, p, x.offset, min(p.Refusal.Start, x.skipTo)), x.next)
+			w.losses.addCommit(w.deletedGap(x.group, p, x.offset, min(p.Refusal.Start, x.skipTo)), x.next)
 		}
 
 		if (p == nil || p.stale) && room > 0 && topicOf(v.catalog, x.tp) != nil {
@@ -67,5 +67,5 @@ func (w *Watcher) settleCommits(v *view) {
 			room--
 		}
 	}
-	w.losses.warn(warnEvery)
+	w.warnings.write(false)
 }

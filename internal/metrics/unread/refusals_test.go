@@ -15,13 +15,13 @@ func TestOrderOfARefusalAndACommit(t *testing.T) {
 	refusal := Refusal{Start: 6, At: 5 * time.Second, Slack: 2 * time.Second}
 
 	for name, c := range map[string]struct {
-		commit exit
+		commit offsetMove
 		lost   bool
 	}{
-		"earlier":                 {exit{at: 2 * time.Second, skipTo: 10}, false},
-		"in doubt, to the start":  {exit{at: 4 * time.Second, skipTo: 6}, false},
-		"in doubt, and beyond it": {exit{at: 4 * time.Second, skipTo: 10}, true},
-		"later":                   {exit{at: 6 * time.Second, skipTo: 6}, true},
+		"earlier":                 {offsetMove{at: 2 * time.Second, skipTo: 10}, false},
+		"in doubt, to the start":  {offsetMove{at: 4 * time.Second, skipTo: 6}, false},
+		"in doubt, and beyond it": {offsetMove{at: 4 * time.Second, skipTo: 10}, true},
+		"later":                   {offsetMove{at: 6 * time.Second, skipTo: 6}, true},
 	} {
 		if got := refusal.precedes(c.commit); got != c.lost {
 			t.Errorf("%s: lost is %v", name, got)
@@ -44,9 +44,9 @@ func TestACommitWaitsForItsLeadersReport(t *testing.T) {
 		"deleted topic": {"gone", nil, 0},
 	} {
 		w, tp := New(clock.Real(), slog.New(slog.DiscardHandler)), group.TP{Topic: c.topic}
-		w.commits.add(exit{group: "g", tp: tp, offset: 2, skipTo: 10})
+		w.commits.add(offsetMove{group: "g", tp: tp, offset: 2, skipTo: 10})
 
-		w.settleCommits(&view{w: w, catalog: catalog, partitions: map[group.TP]*partition{tp: c.in}})
+		w.checkCommits(&view{w: w, catalog: catalog, partitions: map[group.TP]*partition{tp: c.in}})
 		if got := len(w.commits.take()); got != c.waiting {
 			t.Errorf("%s: %d commits wait", name, got)
 		}

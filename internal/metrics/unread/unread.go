@@ -1,11 +1,7 @@
-// Package unread measures what consumer groups and queues have yet to read: how much it is, how old, and how near to
-// its deletion. It also tells what a group has lost, by a count and by a warning.
-//
-// It runs on the coordinator's node, which may have no replica of the partitions. So it takes the ends of a log from
-// its leader where it must, and reads timestamps as a client (package dates).
 package unread
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync/atomic"
@@ -19,19 +15,17 @@ import (
 	"sekali/internal/front/dates"
 	"sekali/internal/node/norecords"
 	"sekali/internal/node/notes"
+	"sekali/internal/share/grouphold"
 	"sekali/meta"
 	"sekali/store"
 )
 
 const (
-	// lookEvery is how often the node looks for losses, whether or not anybody asks.
-	lookEvery = 10 * time.Second
+	// pollEvery is how often the node measures its groups, whether or not anybody asks.
+	pollEvery = 10 * time.Second
 
-	// scrapeCounts is how long a scrape's measurement spares the node its own. Scrapes usually come more often.
-	scrapeCounts = 2 * lookEvery
-
-	// lastLookMax is how long a stop waits for its look.
-	lastLookMax = 2 * time.Second
+	// lastPollMax is how long a stop waits for its poll.
+	lastPollMax = 2 * time.Second
 
 	// newReadsMax bounds the reads of one measurement at offsets that have moved since the one before.
 	newReadsMax = 1000
@@ -44,7 +38,7 @@ const (
 type Node struct {
 	Groups   func(done func([]group.Summary)) // lists the groups that the node coordinates
 	Describe func(id string, done func(group.Info, *kerr.Error))
-	Held     func(group string) []string // the topics in which retention waits for a group
+	Hold     func(group string) grouphold.Hold
 	Store    *store.Store
 	Meta     meta.MetadataStore
 	Leaders  func() Leaders // returns new ones for each measurement
@@ -58,54 +52,55 @@ type attached struct {
 	Node
 	timestamps, dueTimes *dates.Reader
 	tails                tails
-	notes                notes.Store
+	metadata             notes.Store
 }
 
 // Watcher serves the groups and queues of one node. Any goroutine may call it.
 type Watcher struct {
-	clk     clock.Clock
-	node    atomic.Pointer[attached] // nil before Attach
-	memos   memos
-	exits   exits
-	commits exits // since the last look, in partitions of which this node has no replica
-	wake    chan struct{}
-	last    chan chan struct{} // asks Run for a look, and is closed after it
-	implied implied
-	losses  ledger
-
-	spared atomic.Int64 // the monotonic time until which a look measures nothing
+	clk      clock.Clock
+	node     atomic.Pointer[attached] // nil before Attach
+	logs     logHistories
+	moves    pendingMoves
+	commits  pendingMoves // since the last poll, in partitions of which this node has no replica
+	wake     chan struct{}
+	last     chan chan struct{} // asks Run for a poll, and is closed after it
+	states   groupStates
+	losses   lossCounts
+	warnings *warnings
 }
 
-// New returns a Watcher that only takes note of Left until Attach.
+// New returns a Watcher that only collects the calls of Left until Attach.
 func New(clk clock.Clock, log *slog.Logger) *Watcher {
+	warned := &warnings{clk: clk, log: log, pending: map[warningKey]pendingWarning{}}
 	return &Watcher{
-		clk:     clk,
-		memos:   memos{of: map[partitionKey]memo{}},
-		last:    make(chan chan struct{}),
-		wake:    make(chan struct{}, 1),
-		implied: implied{offsets: map[string]impliedOffsets{}, unstored: map[string]bool{}},
-		losses:  ledger{clk: clk, log: log, groups: map[string]*account{}},
+		clk:      clk,
+		logs:     logHistories{of: map[partitionKey]logHistory{}},
+		last:     make(chan chan struct{}),
+		wake:     make(chan struct{}, 1),
+		states:   groupStates{byID: map[string]groupState{}},
+		losses:   lossCounts{clk: clk, warnings: warned, of: map[lossKey]lossCount{}},
+		warnings: warned,
 	}
 }
 
 // Attach is called once, before Run.
 func (w *Watcher) Attach(n Node) {
 	stored := notes.Store{Meta: store.TierMeta{MetadataStore: n.Meta, Store: n.Store}, Clock: w.clk}
-	w.implied.see(stored.State())
+	w.states.see(stored.State())
 
 	w.node.Store(&attached{
 		Node:       n,
 		timestamps: dates.New(n.Client, w.clk),
 		dueTimes:   dates.NewDue(n.Client, w.clk, w.dueOf),
-		notes:      stored,
+		metadata:   stored,
 	})
 }
 
 // Backlog is what a reader has yet to read in a partition, or in several.
 type Backlog struct {
 	Lag  int64
-	Age  time.Duration // of the oldest record; 0: there is none
-	Used float64       // the part of retention.ms or of retention.bytes that it has used up, whichever is larger
+	Age  time.Duration // for how long the first record has waited; 0: there is none
+	Used float64       // the part of its topic's retention that this record has used up
 }
 
 // Add takes in the backlog of another partition.
@@ -115,66 +110,63 @@ func (b *Backlog) Add(o Backlog) {
 	b.Used = max(b.Used, o.Used)
 }
 
-// Standing is a group's offset in a partition, and what follows it.
-type Standing struct {
+// GroupBacklog is a group's offset in a partition, and what follows it.
+type GroupBacklog struct {
 	Backlog
 	Group   string
 	Offset  int64
 	Lost    int64 // its part of Watcher.Lost
 	Implied bool  // the group has committed nothing here, so Lag is 0
 
-	in *partition
+	in   *partition
+	read bool // the group still reads the topic; otherwise it has only a lag there
 }
 
 // TP names the partition.
-func (s *Standing) TP() store.TP {
+func (s *GroupBacklog) TP() store.TP {
 	return store.TP{Topic: s.in.topic.Name, Partition: s.in.number}
 }
 
 // TopicID identifies the partition's topic.
-func (s *Standing) TopicID() [16]byte { return s.in.topic.ID }
+func (s *GroupBacklog) TopicID() [16]byte { return s.in.topic.ID }
 
-// Measure returns a Standing for each committed or implied offset of the groups, except in partitions whose ends are
-// not known. It waits for the leaders on other nodes, and then at most dates.Wait for reads. The age of a record that
-// it could not read counts from when this node first found it unread.
-func (w *Watcher) Measure(ctx context.Context, groups []group.Summary) []Standing {
+// Measure returns a GroupBacklog for each committed or implied offset of the groups, except in partitions whose ends
+// are not known. It waits for the leaders on other nodes, and then at most dates.Wait for reads. The age of a record
+// that it could not read counts from when this node first found it unread.
+func (w *Watcher) Measure(ctx context.Context, groups []group.Summary) []GroupBacklog {
 	if w.node.Load() == nil {
 		return nil
 	}
 	return w.measure(ctx, w.newView(), groups, newReadsMax)
 }
 
-// MeasureAll is Measure for all groups that the node coordinates. It first finds their implied offsets.
-func (w *Watcher) MeasureAll(ctx context.Context, groups []group.Summary) []Standing {
+// MeasureAll is Measure for all groups that the node coordinates, and counts as a poll.
+func (w *Watcher) MeasureAll(ctx context.Context, groups []group.Summary) []GroupBacklog {
 	if w.node.Load() == nil {
 		return nil
 	}
 
 	v := w.newView()
-	w.settleCommits(v)
-	if w.imply(ctx, v, groups, scrapeSearches) {
-		w.spared.Store(int64(w.clk.Mono() + scrapeCounts))
-	}
+	w.checkCommits(v)
+	w.renewStates(ctx, v, groups, scrapeSearches)
 	return w.measure(ctx, v, groups, newReadsMax)
 }
 
-func (w *Watcher) measure(ctx context.Context, v *view, groups []group.Summary, newReads int) []Standing {
-	offsets := 0
+func (w *Watcher) measure(ctx context.Context, v *view, groups []group.Summary, newReads int) (all []GroupBacklog) {
 	for i := range groups {
-		offsets += len(groups[i].Offsets)
-	}
-
-	all := make([]Standing, 0, offsets)
-	for i := range groups {
-		for tp, at := range groups[i].Offsets {
-			if p := v.partition(tp); p != nil && at.Offset.Offset >= 0 {
-				all = append(all, Standing{Group: groups[i].Group, Offset: at.Offset.Offset, in: p})
+		r := w.readerOf(&groups[i])
+		add := func(tp group.TP, offset int64, implied bool) {
+			if p := v.partition(tp); p != nil && offset >= 0 {
+				all = append(all, GroupBacklog{Group: r.Group, Offset: offset, Implied: implied, in: p, read: r.reads(tp.Topic)})
 			}
 		}
 
-		for tp, at := range w.implied.of(groups[i].Group) {
-			if p := v.partition(tp); p != nil && committedIn(groups[i].Offsets, tp) < 0 {
-				all = append(all, Standing{Group: groups[i].Group, Offset: at.offset, Implied: true, in: p})
+		for tp, at := range r.Offsets {
+			add(tp, at.Offset.Offset, false)
+		}
+		for tp, at := range r.implied {
+			if committedIn(r.Offsets, tp) < 0 {
+				add(tp, at.offset, true)
 			}
 		}
 	}
@@ -186,35 +178,27 @@ func (w *Watcher) measure(ctx context.Context, v *view, groups []group.Summary, 
 }
 
 // date fills in the backlogs.
-func (w *Watcher) date(ctx context.Context, all []Standing, newReads int) {
+func (w *Watcher) date(ctx context.Context, all []GroupBacklog, newReads int) {
 	asks := make([]dates.Ask, len(all))
 	for i := range all {
 		asks[i] = all[i].in.ask(all[i].Offset)
 	}
-	w.node.Load().timestamps.Date(ctx, asks, newReads)
+	timestamps := w.node.Load().timestamps
+	timestamps.Date(ctx, asks, newReads)
 
-	wall := w.clk.Wall()
 	for i := range all {
 		s, a := &all[i], &asks[i]
+		if s.read && a.SeenMs > 0 {
+			first, _ := timestamps.Recall(a.Place) // the offset itself may be a marker that came long before
+			s.Backlog = s.in.waiting(w.clk, first, min(cmp.Or(a.Ms, a.SeenMs), a.SeenMs))
+		}
 		if !s.in.stale && !s.Implied {
 			s.Lag = max(s.in.Stable-s.in.Dropped-a.Offset, 0)
-		}
-
-		since := a.SeenMs
-		if a.Ms > 0 {
-			since = min(a.Ms, since)
-		}
-		if since > 0 {
-			s.Age = ageAt(wall, since)
-			s.Used = s.in.used(a.Offset, s.Age)
 		}
 	}
 }
 
-// ageAt is never 0, which stands for no record.
-func ageAt(wall, since int64) time.Duration { return clock.Millis(max(wall-since, 1)) }
-
-// Run looks for losses until stop is closed.
+// Run polls until stop is closed.
 func (w *Watcher) Run(stop <-chan struct{}) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -224,44 +208,44 @@ func (w *Watcher) Run(stop <-chan struct{}) {
 	}()
 
 	due := make(chan struct{}, 1)
-	timer := w.clk.AfterFunc(lookEvery, func() { due <- struct{}{} })
+	timer := w.clk.AfterFunc(pollEvery, func() { due <- struct{}{} })
 	defer timer.Stop()
 
-	// After each settlement it rests for a second, since commits would set the pace otherwise.
+	// After each wake-up it rests for a second, since commits would set the pace otherwise.
 	wake, rested := w.wake, make(chan struct{}, 1)
 	for ctx.Err() == nil {
 		select {
 		case <-due:
-			w.look(ctx)
-			timer.Reset(lookEvery)
+			w.poll(ctx)
+			timer.Reset(pollEvery)
 		case <-wake:
-			w.settle(ctx)
+			w.checkMoves(ctx)
+			w.storeStates(ctx)
 			wake = nil
 			w.clk.AfterFunc(time.Second, func() { rested <- struct{}{} })
 		case <-rested:
 			wake = w.wake
 		case done := <-w.last:
-			w.spared.Store(0)
-			w.look(ctx)
+			w.poll(ctx)
 			close(done)
 		case <-stop:
 		}
 	}
 
-	w.settle(ctx)
-	w.doubtExits()
-	w.losses.warn(0)
+	w.checkMoves(ctx)
+	w.warnOfUnchecked()
+	w.warnings.write(true)
 }
 
-// Finish has Run take a last look, while the node still coordinates its groups. Records may expire before the next
-// start, and a brief run has no other look. Under a simulated clock it does nothing, since nobody would advance that to
+// Finish has Run take a last poll, while the node still coordinates its groups. Records may expire before the next
+// start, and a brief run has no other poll. Under a simulated clock it does nothing, since nobody would advance that to
 // the limit.
 func (w *Watcher) Finish(ctx context.Context) {
 	if clock.Simulated(w.clk) {
 		return
 	}
 
-	ctx, cancel := clock.WithTimeout(ctx, w.clk, lastLookMax)
+	ctx, cancel := clock.WithTimeout(ctx, w.clk, lastPollMax)
 	defer cancel()
 
 	done := make(chan struct{})
@@ -276,27 +260,25 @@ func (w *Watcher) Finish(ctx context.Context) {
 	}
 }
 
-// look measures all groups, but reads only at offsets that stand still. That is what tells, once the offsets behind
+// poll measures all groups, but reads only at offsets that stand still. That is what tells, once the offsets behind
 // one are deleted, whether they had records.
-func (w *Watcher) look(ctx context.Context) {
+func (w *Watcher) poll(ctx context.Context) {
 	node := w.node.Load()
-	if w.clk.Mono() >= time.Duration(w.spared.Load()) {
-		groups, v := w.list(ctx), w.newView()
-		if ctx.Err() != nil { // the list may be empty for that reason
-			return
-		}
-
-		w.settleCommits(v)
-		w.imply(ctx, v, groups, lookSearches)
-		w.storeImplied(ctx) // before the reads, for which a stop may not wait
-		w.measure(ctx, v, groups, 0)
+	groups, v := w.list(ctx), w.newView()
+	if ctx.Err() != nil { // the list may be empty for that reason
+		return
 	}
-	w.settle(ctx)
+
+	w.checkCommits(v)
+	w.renewStates(ctx, v, groups, timedSearches)
+	w.storeStates(ctx) // before the reads, for which a stop may not wait
+	w.measure(ctx, v, groups, 0)
+	w.checkMoves(ctx)
 
 	w.losses.expire()
 	node.NoRecords.Prune(ctx)
-	w.memos.prune(node.Store.Catalog())
-	node.timestamps.Forget(scrapeCounts + lookEvery)
+	w.logs.prune(node.Store.Catalog())
+	node.timestamps.Forget(3 * pollEvery)
 	node.dueTimes.Forget(queuesRemembered)
 }
 

@@ -112,6 +112,7 @@ func hostileReport(*Query) *Report {
 			{Kind: notice.TimedOut, Detail: hostile, Subject: notice.Subject{Client: client, Topic: hostile, TxnID: hostile}},
 			{Kind: notice.NoGeneration, Subject: notice.Subject{Client: client, Group: hostile}},
 			{Kind: hostile}},
+		Late:   []Late{{Group: hostile, Topic: hostile, Lost: 1}},
 		Usages: []quota.Usage{{Shared: entity, Quota: 1}},
 		Quotas: []quota.Entry{{Entity: entity, Values: quota.Values{1}}},
 		Status: &status.Report{Node: 1,

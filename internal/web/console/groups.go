@@ -50,9 +50,15 @@ func (r groupRow) Badge() badge {
 	return badge{"info", r.State}
 }
 
-// lagOf is how many offsets lie between a committed one and the last stable offset, as far as they still exist and
-// a record follows.
-func lagOf(offset int64, l *Log) int64 { return max(l.Stable-l.Dropped-max(offset, l.Start), 0) }
+// lagOf counts as sekali group describe does: from a committed offset to the end of the log, without the dropped
+// duplicates at that end.
+func lagOf(offset int64, l *Log) int64 {
+	end := l.High
+	if l.Stable == l.High {
+		end -= l.Dropped
+	}
+	return max(end-offset, 0)
+}
 
 // lag is lagOf, or for a queue the offsets below the high watermark that are not done.
 func (c *Committed) lag(l *Log) int64 {

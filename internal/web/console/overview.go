@@ -43,7 +43,7 @@ func (p *overviewPage) problem(tone, page, format string, args ...any) {
 
 func (v *visit) overview() (any, *failure) {
 	p := &overviewPage{Tone: "good", Cluster: v.seesCluster(), Bootstrap: shellWord(v.cfg.Bootstrap)}
-	q := Query{Layout: true, Held: true, Queues: true, Notices: true}
+	q := Query{Layout: true, Held: true, Queues: true, Late: true, Notices: true}
 	if p.Cluster {
 		q.Health, q.Producers = true, true
 		q.Histories = []telemetry.Key{telemetry.Everybody}
@@ -71,6 +71,7 @@ func (v *visit) overview() (any, *failure) {
 		p.problem("warn", "topics", "%d of %d partitions are under-replicated", c.UnderReplicated, c.Total)
 	}
 
+	p.addLate(v.lateIn(reports))
 	p.addQueues(v, groupsIn(reports))
 	p.addNotices(v, reports)
 	p.addHeld(v.heldRows(heldIn(reports)))

@@ -36,6 +36,7 @@ type Query struct {
 	Queues    bool // Groups, but only the queues
 	Members   bool // Groups covers only Group, and has its members
 	Unread    bool // Groups has the ages and the losses of consumer groups
+	Late      bool
 	Group     string
 	Producers bool
 	Notices   bool
@@ -57,6 +58,7 @@ type Report struct {
 	Held      []Held      // the same
 	Txns      []Txn       // open ones that it coordinates
 	Groups    []Group     // that it coordinates
+	Late      []Late      `json:",omitempty"` // among those groups
 	Loading   bool        // Txns or Groups is incomplete
 	Producers []telemetry.Summary
 	Notices   []notice.Notice

@@ -2,6 +2,7 @@ package unread
 
 import (
 	"maps"
+	"slices"
 	"testing"
 )
 
@@ -14,10 +15,10 @@ func TestStoredImpliedOffsets(t *testing.T) {
 		{Topic: "pay", ID: [16]byte{7}, Partition: 2}: {0, byPastSubscription},
 	}
 
-	if got := encodeImplied("g\xff", offsets); string(got) != impliedSample {
+	if got := encodeState("g\xff", groupState{implied: offsets}); string(got) != impliedSample {
 		t.Errorf("encoded as %q", got)
 	}
-	if got := decodeImplied([]byte(impliedSample)); !maps.Equal(got, offsets) {
+	if got := decodeState([]byte(impliedSample)).implied; !maps.Equal(got, offsets) {
 		t.Errorf("decoded as %v", got)
 	}
 }
@@ -25,11 +26,13 @@ func TestStoredImpliedOffsets(t *testing.T) {
 func FuzzImpliedOffsets(f *testing.F) {
 	f.Add([]byte(impliedSample))
 	f.Add([]byte(impliedSample[:5]))
+	f.Add(encodeState("g", groupState{divided: []string{"pay", "refunds"}}))
 
 	f.Fuzz(func(t *testing.T, value []byte) {
-		offsets := decodeImplied(value)
-		if again := decodeImplied(encodeImplied("g", offsets)); !maps.Equal(again, offsets) {
-			t.Errorf("%v became %v", offsets, again)
+		state := decodeState(value)
+		again := decodeState(encodeState("g", state))
+		if !maps.Equal(again.implied, state.implied) || !slices.Equal(again.divided, state.divided) {
+			t.Errorf("%v became %v", state, again)
 		}
 	})
 }

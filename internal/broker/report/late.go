@@ -1,0 +1,77 @@
+package report
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"sekali/group"
+	"sekali/internal/clock"
+	"sekali/internal/metrics/unread"
+	"sekali/internal/share"
+	"sekali/internal/web/console"
+)
+
+const (
+	// These are the thresholds of SekaliGroupFallsBehind in docs/alerts.yml.
+	lateAge     = 15 * time.Minute
+	lateUsed    = 0.25
+	lateUsedAge = time.Minute
+
+	// lateWait bounds the reads, so that a slow bucket does not take the node off the overview.
+	lateWait = time.Second
+)
+
+func isLate(b unread.Backlog) bool {
+	return b.Age > lateAge || b.Used > lateUsed && b.Age >= lateUsedAge
+}
+
+// late lists the partitions in which a group or a queue of this node is far behind, or a group has lost records.
+func (s *Reporter) late() []console.Late {
+	ctx, cancel := clock.WithTimeout(context.Background(), s.clk, lateWait)
+	defer cancel()
+
+	// Each may wait for a silent leader.
+	queues := make(chan []console.Late, 1)
+	go func() { queues <- s.lateQueues(ctx) }()
+	groups := s.lateGroups(ctx)
+
+	return slices.Concat(groups, <-queues)
+}
+
+func (s *Reporter) lateGroups(ctx context.Context) (all []console.Late) {
+	listed := make(chan []group.Summary, 1)
+	s.engine.Groups().Summaries(func(groups []group.Summary) { listed <- groups })
+
+	for _, at := range s.unread.Measure(ctx, <-listed) {
+		if isLate(at.Backlog) {
+			all = append(all, console.Late{Group: at.Group, Topic: at.TP().Topic, Age: at.Age})
+		}
+	}
+	for _, l := range s.unread.Lost() {
+		all = append(all, console.Late{Group: l.Group, Topic: l.Topic, Lost: l.Offsets})
+	}
+	return all
+}
+
+func (s *Reporter) lateQueues(ctx context.Context) (all []console.Late) {
+	listed := make(chan []share.Queue, 1)
+	s.engine.Groups().Queues().All(func(queues []share.Queue) { listed <- queues })
+
+	// Each partition is measured alone, because a viewer may see only some topics. A paused queue is named anyway.
+	var parts []share.Queue
+	for _, q := range slices.DeleteFunc(<-listed, func(q share.Queue) bool { return q.Paused }) {
+		for one := range slices.Chunk(q.Partitions, 1) {
+			parts = append(parts, share.Queue{Group: q.Group, Partitions: one})
+		}
+	}
+
+	measured := s.unread.MeasureQueues(parts)
+	measured.Date(ctx)
+	for i, b := range measured.Backlogs {
+		if isLate(b) {
+			all = append(all, console.Late{Group: parts[i].Group, Topic: parts[i].Partitions[0].Topic, Queue: true, Age: b.Age})
+		}
+	}
+	return all
+}

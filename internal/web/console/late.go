@@ -1,0 +1,63 @@
+package console
+
+import (
+	"cmp"
+	"maps"
+	"net/url"
+	"slices"
+	"time"
+)
+
+// lateNamed is how many late groups and queues the overview names.
+const lateNamed = 5
+
+// Late says that a group or a queue is far behind in one partition of a topic, or has lost offsets there.
+type Late struct {
+	Group, Topic string
+	Queue        bool
+	Age          time.Duration
+	Lost         int64
+}
+
+// lateIn sums up by group what the viewer may see. The worst comes first.
+func (v *visit) lateIn(reports []*Report) []Late {
+	sees, byGroup := v.topicFilter(), map[string]Late{}
+	for _, r := range reports {
+		lost := map[string]int64{}
+		for _, l := range r.Late {
+			if !sees(l.Topic) || !v.seesGroup(l.Group) {
+				continue
+			}
+
+			// A former coordinator still shows the losses that its successor has counted again.
+			lost[l.Group] += l.Lost
+			l.Lost = max(lost[l.Group], byGroup[l.Group].Lost)
+			l.Age = max(l.Age, byGroup[l.Group].Age)
+			byGroup[l.Group] = l
+		}
+	}
+
+	return slices.SortedFunc(maps.Values(byGroup), func(a, b Late) int {
+		return cmp.Or(cmp.Compare(b.Lost, a.Lost), cmp.Compare(b.Age, a.Age), cmp.Compare(a.Group, b.Group))
+	})
+}
+
+func (p *overviewPage) addLate(all []Late) {
+	for _, l := range all[:min(len(all), lateNamed)] {
+		page := "group"
+		if l.Queue {
+			page = "queue"
+		}
+
+		if l.Lost > 0 {
+			p.problem("bad", page, "group %.100q has lost %s that it had not read", l.Group, plural(l.Lost, "offset"))
+		} else {
+			p.problem("warn", page, "%s %.100q is behind: a record has waited %s", page, l.Group, span(l.Age))
+		}
+		p.Problems[len(p.Problems)-1].Link += "?id=" + url.QueryEscape(l.Group)
+	}
+
+	if len(all) > lateNamed {
+		p.problem("warn", "groups", "further groups or queues are behind or have lost records: %d", len(all)-lateNamed)
+	}
+}
