@@ -79,6 +79,7 @@ type Reader struct {
 	clk    clock.Clock
 	dueOf  func(*front.Lent) int64 // nil: the timestamp counts
 	turns  chan struct{}
+	tails  tails
 
 	mu    sync.Mutex
 	calls uint64

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"sekali/group"
-	"sekali/internal/clock"
 	"sekali/internal/front"
 	"sekali/internal/front/dates"
 	"sekali/internal/share"
@@ -91,9 +90,7 @@ func (m *Queues) CountDue(ctx context.Context) {
 		return
 	}
 
-	ctx, cancel := clock.WithTimeout(ctx, m.w.clk, dates.Wait)
-	defer cancel()
-	for i, due := range node.tails.count(ctx, m.w, m.tails) {
+	for i, due := range node.dueTimes.CountDue(ctx, m.tails) {
 		m.Due[m.tailQueues[i]] += due
 	}
 }

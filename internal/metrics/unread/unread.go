@@ -51,7 +51,6 @@ type Node struct {
 type attached struct {
 	Node
 	timestamps, dueTimes *dates.Reader
-	tails                tails
 	metadata             notes.Store
 }
 

@@ -1,16 +1,16 @@
-package unread
+package dates
 
 import (
 	"context"
 	"slices"
 	"sync"
 
+	"sekali/internal/clock"
 	"sekali/internal/front"
-	"sekali/internal/front/dates"
 )
 
 const (
-	// One measurement reads about tailBytesMax, in pages of tailPageBytes. The next one goes on from there.
+	// One count reads about tailBytesMax, in pages of tailPageBytes. The next one goes on from there.
 	tailBytesMax  = 32 << 20
 	tailPageBytes = 256 << 10
 
@@ -26,14 +26,19 @@ type tail struct {
 	later []int64 // the times of the others, ascending
 }
 
-// tails are those of the last measurement. A queue that stands still thus has each record read once.
+// tails are those of the last count. A queue that stands still thus has each record read once.
 type tails struct {
 	mu    sync.Mutex
-	known map[dates.Place]*tail
+	known map[Place]*tail
 }
 
-// count returns for each ask how many records are due from its place to its end.
-func (ts *tails) count(ctx context.Context, w *Watcher, asks []dates.Ask) []int64 {
+// CountDue returns for each ask how many records are due from its place to its end. It needs a Reader from NewDue, and
+// reads for at most Wait.
+func (r *Reader) CountDue(ctx context.Context, asks []Ask) []int64 {
+	ctx, cancel := clock.WithTimeout(ctx, r.clk, Wait)
+	defer cancel()
+
+	ts := &r.tails
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 
@@ -43,20 +48,20 @@ func (ts *tails) count(ctx context.Context, w *Watcher, asks []dates.Ask) []int6
 		t := ts.known[a.Place]
 		for more := true; more && t.next < a.End && bytes < tailBytesMax && scheduled < scheduledMax; {
 			before := *t
-			bytes += t.read(ctx, w, a)
+			bytes += t.read(ctx, r, a)
 			scheduled += len(t.later) - len(before.later)
 			more = t.next > before.next
 		}
 
-		t.ripen(w.clk.Wall())
+		t.ripen(r.clk.Wall())
 		counts[i] = t.due + max(a.End-t.next, 0)
 	}
 	return counts
 }
 
 // keepOnly gives each ask a tail, forgets the others, and returns how many times are kept.
-func (ts *tails) keepOnly(asks []dates.Ask) (scheduled int) {
-	kept := map[dates.Place]*tail{}
+func (ts *tails) keepOnly(asks []Ask) (scheduled int) {
+	kept := map[Place]*tail{}
 	for _, a := range asks {
 		t := ts.known[a.Place]
 		if t == nil || t.next > a.End { // the second is a log that has lost records
@@ -73,9 +78,9 @@ func (ts *tails) keepOnly(asks []dates.Ask) (scheduled int) {
 }
 
 // read takes in the next page, and returns its bytes. A failed read leaves next as it is.
-func (t *tail) read(ctx context.Context, w *Watcher, a dates.Ask) (bytes int) {
+func (t *tail) read(ctx context.Context, r *Reader, a Ask) (bytes int) {
 	take := func(record *front.Lent) bool {
-		if due := w.dueOf(record); due > w.clk.Wall() {
+		if due := r.dueOf(record); due > r.clk.Wall() {
 			t.later = append(t.later, due)
 		} else {
 			t.due++
@@ -85,7 +90,7 @@ func (t *tail) read(ctx context.Context, w *Watcher, a dates.Ask) (bytes int) {
 
 	from := front.Position{Topic: a.Topic, Partition: a.Partition, Offset: t.next}
 	options := front.ReadOptions{MaxBytes: tailPageBytes, TopicID: a.TopicID}
-	page, _ := w.node.Load().Client.Lend(ctx, from, options, front.Borrower{Take: take, Until: a.End})
+	page, _ := r.source.Lend(ctx, from, options, front.Borrower{Take: take, Until: a.End})
 
 	t.next = min(page.Next.Offset, a.End)
 	return page.Bytes
