@@ -252,7 +252,7 @@ func (d *discovery) measure(ctx context.Context) error {
 		}
 	})
 
-	bounds := d.Source.Bounds(ctx, d.metadata, ids)
+	bounds := d.readBounds(ctx, ids)
 	// ListOffsets names no topic id, and a limit or log start of another topic would destroy the copy.
 	after, err := d.Source.Metadata(ctx)
 	if err != nil {
