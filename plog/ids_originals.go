@@ -1,9 +1,14 @@
 package plog
 
+import "sekali/internal/idmap"
+
 // verifyOriginals checks that the logs still have the records for which duplicates are to be dropped, since a duplicate
 // may be the last good copy. It forgets the ids of batches that were given up, which the files of release 0.3.0 keep.
 // No lock is held.
 func verifyOriginals(originals []original) (forgot bool, err error) {
+	var reading idmap.Reading
+	defer reading.End()
+
 	var in *dedup
 	var checked offsetRange
 	for _, o := range originals {
@@ -14,6 +19,7 @@ func verifyOriginals(originals []original) (forgot bool, err error) {
 
 		var givenUp bool
 		in = o.in
+		reading.Begin(in.l.ids.node)
 		if checked, givenUp, err = in.verifyAt(o.offset); err != nil {
 			return forgot, err
 		}
@@ -50,6 +56,10 @@ func (d *dedup) verifyAt(offset int64) (checked offsetRange, givenUp bool, err e
 	}
 	if unverified, bad := s.Unverified(); unverified+bad == 0 && offset >= d.restored {
 		return offsetRange{offset, s.NextOffset()}, false, nil
+	}
+
+	if h := s.SoundHeader(offset); h != nil {
+		return offsetRange{h.BaseOffset(), h.LastOffset() + 1}, h.GivenUp(), nil
 	}
 
 	pos, err := s.Find(offset)

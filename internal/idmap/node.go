@@ -19,6 +19,10 @@ type Node struct {
 	// and must not wait for one. Nil: there is nothing to list.
 	List func() error
 
+	// Pause is called before an append reads from the disk, and Resume afterwards. In between, no commit round waits for
+	// that append. Both may be nil.
+	Pause, Resume func()
+
 	Sizes Sizes
 
 	// Filling is held during a rebuild for which no writer waits. Side by side, such rebuilds would all count on the
@@ -92,6 +96,25 @@ func (n *Node) Exhausted() bool { return n.MemoryBytes > 0 && n.Usage().MemoryBy
 func (n *Node) Crowded(settled int64) bool {
 	half := n.MemoryBytes / 2 / BytesPerID
 	return n.MemoryBytes > 0 && n.held.Load() > half && settled > half/2/max(n.tables.Load(), 1)
+}
+
+// Reading spans the disk reads of one append. Begin may be called before each; End is called once, after the last.
+type Reading struct{ paused *Node }
+
+// Begin calls the node's Pause, unless it has.
+func (r *Reading) Begin(n *Node) {
+	if r.paused == nil && n.Pause != nil {
+		r.paused = n
+		n.Pause()
+	}
+}
+
+// End calls Resume if Begin has called Pause.
+func (r *Reading) End() {
+	if r.paused != nil {
+		r.paused.Resume()
+		r.paused = nil
+	}
 }
 
 // Permitted is the answer of Permits.

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"sekali/internal/idmap"
+	"sekali/internal/vfs"
 )
 
 const (
@@ -24,6 +25,8 @@ type Search struct {
 	maybe   []int // the places of the ids that the current run's filter lets through
 	page    [pageBytes]byte
 	touched byte // keeps loads from being optimised away
+
+	reading idmap.Reading // from the first page until Release, so it covers what the caller reads for the hits
 }
 
 var searches = sync.Pool{New: func() any { return new(Search) }}
@@ -44,7 +47,12 @@ func NewSearch(ids []idmap.ID) *Search {
 
 // Release ends the use of s, which may be nil.
 func (s *Search) Release() {
-	if s != nil && cap(s.masks) <= probesKept {
+	if s == nil {
+		return
+	}
+
+	s.reading.End()
+	if cap(s.masks) <= probesKept {
 		searches.Put(s)
 	}
 }
@@ -59,12 +67,29 @@ func (s *Search) In(r *Run, hit func(i int, e idmap.Entry)) error {
 		}
 	}
 
+	s.announce(r)
 	for _, i := range s.maybe {
 		if err := s.read(r, i, hit); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// announce precedes the reading of the pages that maybe needs. One after the other, a disk that takes a millisecond
+// would allow only 1,000 duplicates a second.
+func (s *Search) announce(r *Run) {
+	if len(s.maybe) == 0 {
+		return
+	}
+	if r.dir != nil {
+		s.reading.Begin(r.dir.node)
+	}
+
+	for _, i := range s.maybe[1:] { // the first is read at once
+		home := int64(scale(r.key(s.digests[i]), r.homes))
+		vfs.Prefetch(r.file, r.pageAt+home*pageBytes, pageBytes)
+	}
 }
 
 // filter fills maybe, and returns false if the mapping cannot be read: the disk has failed, or the file was shortened.
