@@ -9,7 +9,9 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"sekali/internal/clock"
 	"sekali/internal/feature"
 	"sekali/internal/idmap"
 	"sekali/meta"
@@ -115,6 +117,10 @@ func (t *idTopics) init(s *Store) {
 	t.node.MemoryBytes, t.node.Sizes = s.c.IDBytes(), s.c.IDSizes
 	t.node.Permits = func() bool { return !t.inMemory.Load() }
 	t.node.List = func() error { return s.UseFeature(feature.IDRuns) }
+
+	// Expect and Arrived only count, so this pair is even also for an append that nobody has announced. At worst a round
+	// then begins without another's append.
+	t.node.Pause, t.node.Resume = s.Arrived, s.Expect
 }
 
 // IDFill tells how near a partition of a topic is to rejecting new message ids, from 0 to 1: the share that it has of
@@ -227,6 +233,40 @@ func checkIDPartitions(t *Topic, total int32) error {
 		return fmt.Errorf("%w: with %s=topic a topic has at most %d", ErrPartitions, idScopeSetting, idPartitionsMax)
 	}
 	return nil
+}
+
+// grownFields returns what changes in the record of a topic that grows to total partitions.
+func (d *draft) grownFields(t *Topic, total int32) map[string]any {
+	fields := map[string]any{"partitions": total}
+	if t.Config.IDs.On() && t.Config.Mirror == "" {
+		fields["grown_ms"] = d.s.c.Clock.Wall()
+	}
+	return fields
+}
+
+// checkIDScope rejects a change by which a window with the scope 'partition' would reach back to before partitions were
+// added. Keys have moved since, so a repeat would miss its original. A topic without a window has promised nothing, and
+// a mirror's copy must follow its source.
+func (d *draft) checkIDScope(t *Topic, c idmap.Config) error {
+	old := t.Config.IDs
+	if !old.On() || !c.On() || !c.PerPartition || t.Config.Mirror != "" {
+		return nil
+	}
+	if old.PerPartition && c.WindowMs <= old.WindowMs {
+		return nil
+	}
+
+	rec, err := d.activeRecord(t)
+	if err != nil || rec.GrownMs == 0 {
+		return err
+	}
+	left := clock.Millis(rec.GrownMs + c.WindowMs - d.s.c.Clock.Wall())
+	if left <= 0 {
+		return nil
+	}
+	return &InvalidConfigError{idScopeSetting, fmt.Sprintf("partitions were added within the window, so under "+
+		"'partition' a repeat could miss its original and be stored again; use the scope 'topic' for another %v",
+		max(left.Round(time.Second), time.Second))}
 }
 
 // shareIDs tests new settings of a topic against the cluster, and adds to their transaction what a window or a

@@ -69,6 +69,7 @@ func TestSettingsOfMessageIDs(t *testing.T) {
 			t.Errorf("%s with %d partitions: %v", name, total, err)
 		}
 	}
+	n.clk.Advance(time.Hour) // since partitions were added
 	for name, value := range map[string]string{"header": "id", "scope": "partition"} {
 		ok(t, n.s.Alter(wide.ID, idSet("window.ms", "1h", "max.ids", "300", name, value)))
 	}
@@ -174,4 +175,22 @@ func TestRunsCountAsOpenFiles(t *testing.T) {
 
 	n.run(time.Minute)
 	same(t, "runs, and connections that they cost", []int{int(l.IDState().Runs), before - n.s.ConnsMax()}, 1, 1)
+}
+
+func TestTheScopePartitionCannotReachBackBeforeAddedPartitions(t *testing.T) {
+	disk := vfs.NewMem()
+	n := mustStart(t, disk, nil)
+	id := n.create(t, "t", 1, idSet("window.ms", "1m")).ID
+	ok(t, n.s.AddPartitions("t", 2))
+	mustClose(t, n)
+
+	n = mustStart(t, disk, nil)
+	defer mustClose(t, n)
+	narrow := func(window string) error { return n.s.Alter(id, idSet("window.ms", window, "scope", "partition")) }
+	rejectsSetting(t, narrow("1m"), "partitions were added", "for another 1m")
+
+	n.clk.Advance(time.Minute)
+	ok(t, narrow("1m"))
+	rejectsSetting(t, narrow("1h"), "for another 59m")
+	ok(t, n.s.Alter(id, idSet("window.ms", "1h")))
 }

@@ -38,6 +38,9 @@ type record struct {
 	IDs        bool   `json:"ids,omitempty"`      // it has, or once had, message ids
 	Mirrored   bool   `json:"mirrored,omitempty"` // it belongs, or once belonged, to a mirror
 
+	// GrownMs is the wall time at which partitions were last added under a window of message ids; 0: never.
+	GrownMs int64 `json:"grown_ms,omitempty"`
+
 	id TopicID
 }
 

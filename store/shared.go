@@ -183,6 +183,11 @@ func setOp(key string, set map[string]string) meta.Op {
 // rewrite changes one field of a topic's record and keeps the others, those of a newer version too. It is errConflict
 // if state does not show t as the catalog does.
 func rewrite(state *meta.State, t *Topic, field string, value any) (txn, error) {
+	return rewriteAll(state, t, map[string]any{field: value})
+}
+
+// rewriteAll is rewrite for several fields.
+func rewriteAll(state *meta.State, t *Topic, values map[string]any) (txn, error) {
 	it, ok := state.Get(topicPrefix + t.Name)
 	if !ok {
 		return txn{}, errConflict
@@ -199,7 +204,9 @@ func rewrite(state *meta.State, t *Topic, field string, value any) (txn, error) 
 	if err := json.Unmarshal(it.Value, &fields); err != nil {
 		return txn{}, fmt.Errorf("store: metadata key %q: %w", it.Key, err)
 	}
-	fields[field] = must(json.Marshal(value))
+	for field, value := range values {
+		fields[field] = must(json.Marshal(value))
+	}
 	return txn{[]meta.Cond{asRead(state, it.Key)}, []meta.Op{{Key: it.Key, Value: must(json.Marshal(fields))}}}, nil
 }
 

@@ -12,6 +12,9 @@ func EditSettings(id TopicID, fn func(old map[string]string) (map[string]string,
 	return Edit{func(d *draft) (p planned, err error) {
 		s := d.s
 		t, c, err := s.resolveUpdate(id, fn)
+		if err == nil {
+			err = d.checkIDScope(t, c.IDs)
+		}
 		if err != nil {
 			return p, err
 		}
@@ -38,7 +41,7 @@ func EditSettings(id TopicID, fn func(old map[string]string) (map[string]string,
 	}}
 }
 
-// activeRecord returns the record of a single node's topic.
+// activeRecord returns the record of a topic that is not being deleted.
 func (d *draft) activeRecord(t *Topic) (record, error) {
 	it, ok := d.state.Get(topicPrefix + t.Name)
 	if !ok {
@@ -84,7 +87,7 @@ func EditPartitions(name string, total int32, assignment [][]int32) Edit {
 
 		p.growth = &growth{Placement{Topic: name, ID: t.ID, Internal: t.Internal, First: have, Count: total - have,
 			Assignment: assignment, Settings: t.Config.Set, MinISR: t.Config.StatedMinISR()}, t.Config}
-		p.txn, err = rewrite(d.state, t, "partitions", total)
+		p.txn, err = rewriteAll(d.state, t, d.grownFields(t, total))
 		return p, err
 	}}
 }

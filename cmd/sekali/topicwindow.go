@@ -19,6 +19,7 @@ import (
 const fillProgressEvery = 5 * time.Second
 
 // warnOfWindow says what a change means for the topic's message ids, and on a terminal asks if that is a risk.
+// Without --yes it rejects a window that would leave out records which the topic still has.
 func (c *topicAlterCmd) warnOfWindow(io streams, change confirm.Change) (window confirm.Window, err error) {
 	if !change.MeetsWindow() {
 		return window, nil
@@ -42,8 +43,13 @@ func (c *topicAlterCmd) warnOfWindow(io streams, change confirm.Change) (window 
 	if err != nil {
 		return window, err
 	}
+
 	if window.Reloads() {
-		risks = append(risks, c.nodesThatFillNoWindow()...)
+		oldNodes := c.nodesThatFillNoWindow()
+		if err := c.rejectGap(window, len(oldNodes) > 0); err != nil {
+			return window, err
+		}
+		risks = append(risks, oldNodes...)
 	}
 
 	printWarnings(io.err, window.Delays())
@@ -52,6 +58,15 @@ func (c *topicAlterCmd) warnOfWindow(io streams, change confirm.Change) (window 
 	}
 	printWarnings(io.err, risks)
 	return window, nil
+}
+
+func (c *topicAlterCmd) rejectGap(window confirm.Window, oldNode bool) error {
+	if c.Yes {
+		return nil
+	}
+	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
+		return window.Gap(ctx, adm, c.Name, time.Now(), oldNode)
+	})
 }
 
 // nodesThatFillNoWindow has a warning for each node of an earlier release, as far as the status can be had.

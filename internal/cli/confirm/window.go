@@ -134,7 +134,7 @@ func (w Window) Risks(sizes map[int32]int64) (warnings []string) {
 	}
 	if w.is.PerPartition && len(sizes) != 1 && (w.widens() || !w.was.PerPartition) {
 		warnings = append(warnings, "with the scope 'partition', a repeat is stored again if it goes to another "+
-			"partition than its original, as it may if partitions were added within the window")
+			"partition than its original, as it may with another partitioner or number of partitions")
 	}
 	if !w.widens() {
 		return warnings
@@ -147,9 +147,18 @@ func (w Window) Risks(sizes map[int32]int64) (warnings []string) {
 	if w.after.Tier.On {
 		warnings = append(warnings, "the window does not cover the records that only the bucket has by now")
 	}
-	if bytes > quickFill {
-		warnings = append(warnings, fmt.Sprintf("the topic takes no record with a message id until the nodes have read "+
-			"the window from its log, up to %s; producers retry meanwhile, and may time out", humanize.IBytes(uint64(bytes))))
+	if bytes > quickFill || len(sizes) == 0 {
+		warnings = append(warnings, "the topic takes no record with a message id until the nodes have read the window "+
+			"from its log"+upTo(bytes)+", which takes 20 minutes or more for a billion ids; producers retry meanwhile, "+
+			"and may time out")
 	}
 	return warnings
+}
+
+// upTo gives the size of a topic, if it is known.
+func upTo(bytes int64) string {
+	if bytes == 0 {
+		return ""
+	}
+	return " (up to " + humanize.IBytes(uint64(bytes)) + ")"
 }
