@@ -10,10 +10,7 @@ import (
 	"sekali/internal/idrun"
 )
 
-// Message ids (docs/message-ids.md). A log with a window has a dedup, whose table follows from the batches and markers
-// of the log. Whoever writes either takes the id lock first, then Log.mu, and changes the table after the bytes are
-// written (I5). The table's older ids move into runs on disk (ids_runs.go), which are searched before that lock is
-// taken (ids_search.go).
+// ids_doc.go follows one message id through these files.
 
 const (
 	// idGraceMax bounds the time after a start or an election in which no id expires: senders could not retry. The
@@ -73,8 +70,7 @@ type idSlot struct {
 	ended      []*dedup      // that were replaced, and wait for releaseIDs; under Log.mu
 	retryAt    time.Duration // monotonic: no load begins before; of the loader
 	rebuild    atomic.Pointer[idRebuild]
-	stalled    atomic.Bool          // see idmap.State.Stalled; other settings clear it
-	widenedAs  atomic.Pointer[Role] // in which the window was last set or lengthened
+	stalled    atomic.Bool // see idmap.State.Stalled; other settings clear it
 	rejections atomic.Pointer[idRejections]
 }
 
@@ -167,14 +163,10 @@ func (l *Log) configureIDs(c idmap.Config) (load bool) {
 			d.promised = min(d.promised, l.ids.bare.Load())
 		}
 		l.replaceIDs(d)
-		l.ids.widenedAs.Store(new(l.Role()))
 		return true
 	}
 
 	was, ready := *d.cfg.Load(), d.ready.Load()
-	if c.WindowMs > was.WindowMs {
-		l.ids.widenedAs.Store(new(l.Role()))
-	}
 
 	// Another scope has another lock, but the same files. A load under way begins anew for another window.
 	if c.PerPartition != was.PerPartition || (!ready && c.WindowMs != was.WindowMs) {
@@ -342,6 +334,7 @@ func (l *Log) IDStats() IDStats {
 // tickIDs is the housekeeping of ids; chore is held.
 func (l *Log) tickIDs(now int64) {
 	l.releaseIDs()
+	defer l.notifyOfRebuild()
 
 	d := l.ids.state.Load()
 	switch {

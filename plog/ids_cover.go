@@ -2,7 +2,9 @@ package plog
 
 import (
 	"errors"
+	"slices"
 
+	"sekali/batch"
 	"sekali/internal/idmap"
 	"sekali/segment"
 )
@@ -58,9 +60,10 @@ func (d *dedup) noteLimited() {
 // inheritCoverage lowers the coverage to that of the files from which the table was read. Those of releases up to 0.6.0
 // name none, and count as complete unless they look cut. A rebuild in doubt would cost every upgrade a window of
 // reading, and every restore the whole log, whose files are all new.
-func (d *dedup) inheritCoverage(files idFiles, now int64) {
+func (r *idLoad) inheritCoverage(files idFiles) {
+	d := r.d
 	if files.coverage.WindowMs == 0 {
-		if d.looksCut(files.newest, now) {
+		if d.looksCut(files.newest, r.now) || r.forgotEarly(d.table.Floor(files.newest)) {
 			d.noteLimited()
 		}
 		return
@@ -82,6 +85,33 @@ func (d *dedup) looksCut(end, now int64) bool {
 
 	nearLimit := d.table.Count() >= d.limitOrDefault(c)*9/10 // aborted transactions have freed some
 	return nearLimit && d.table.Floor(end) > d.l.lim.start.Load()
+}
+
+// forgotEarly reports whether the records just below a table's floor have an id that seems to be within the window, as
+// after a release up to 0.6.0 has lengthened it. Only timestamps can tell. One that is too late costs a rebuild.
+func (r *idLoad) forgotEarly(floor int64) (early bool) {
+	const sample = 256 // offsets; the writers wait for this
+	d := r.d
+	from := max(floor-sample, d.l.lim.start.Load())
+
+	// Batches that cannot be read show nothing, and a rebuild could not read them either.
+	_ = r.read(from, floor, func(s *segment.Segment, v batch.View) error {
+		if early || v.Attrs().Control() || r.now-min(v.MaxTime(), r.fileTime(s)) >= d.cfg.Load().WindowMs {
+			return nil
+		}
+		ids, err := idmap.Stored(v, d.header)
+		if err != nil {
+			return err
+		}
+		defer ids.Release()
+
+		early = slices.ContainsFunc(ids.IDs, func(id idmap.ID) bool {
+			offset := v.BaseOffset() + int64(id.Delta)
+			return from <= offset && offset < floor
+		})
+		return nil
+	}, func(error) {})
+	return early
 }
 
 // loadInTurn is load, but returns errLoadWaits if no writer waits for this table and the node is filling another.

@@ -230,6 +230,17 @@ func TestAWindowThatTheOldLimitHasCutIsCompletedFromTheLog(t *testing.T) {
 	}
 }
 
+func TestAWindowThatAnEarlierReleaseHasLengthenedIsCompleted(t *testing.T) {
+	x, r := newCoverTopic(t, briefWindow)
+	x.storeFifty()
+	x.takes(0, "new")
+
+	windowOf(testWindow)(&r.o.Config.IDs)
+	x.upgrade(0)
+	x.knowsFifty()
+	r.hasNoIDFault()
+}
+
 func TestAnOrdinaryUpgradeRebuildsNoIDs(t *testing.T) {
 	x, r, raise := newLevelTopic(t, testWindow)
 	x.spill(0, 0, 5)

@@ -55,7 +55,7 @@ func (l *Log) loadIDs() {
 			}
 
 			failed := err != nil && !errors.Is(err, errLoadEnded)
-			l.setIDsStalled(failed)
+			l.ids.stalled.Store(failed)
 			if failed {
 				now := l.o.Clock.Mono()
 				l.ids.retryAt = now + (now - began) // a load that keeps failing takes half of a processor at most
@@ -96,7 +96,7 @@ func (l *Log) unloadedIDs() *dedup {
 		l.fault(opIDs, fmt.Errorf("%w; the table is rebuilt from the log, which takes as much space again", damage))
 	}
 	if !l.hasSpaceForRuns(l.IDState().RunBytes) { // the old runs keep theirs until the new ones are complete
-		l.setIDsStalled(true)
+		l.ids.stalled.Store(true)
 		return nil
 	}
 
@@ -213,7 +213,7 @@ func (r *idLoad) begin() (files idFiles, err error) {
 	r.next, d.restored = files.newest, files.newest
 	if r.next >= 0 {
 		r.found = d.table.Count()
-		d.inheritCoverage(files, r.now)
+		r.inheritCoverage(files)
 		return files, r.forgetGivenUp(&files)
 	}
 

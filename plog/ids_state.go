@@ -33,9 +33,6 @@ func (l *Log) IDState() idmap.State {
 		Incomplete:  d.incomplete(),
 		Stalled:     l.ids.stalled.Load(),
 	}
-	if role := l.ids.widenedAs.Load(); role != nil {
-		s.Everywhere = role.Leader && *role == l.Role()
-	}
 
 	for _, run := range d.runs.Peek().Runs() {
 		s.Runs++
@@ -53,9 +50,9 @@ func (l *Log) IDState() idmap.State {
 	return s
 }
 
-// setIDsStalled notes how a load has ended. The watcher hears of a first failure, so that a leader can hand over.
-func (l *Log) setIDsStalled(stalled bool) {
-	if was := l.ids.stalled.Swap(stalled); stalled && !was && l.rep != nil {
+// notifyOfRebuild tells the watcher if the table needs a rebuild, so that another replica can lead meanwhile.
+func (l *Log) notifyOfRebuild() {
+	if l.rep != nil && l.IDState().NeedsRebuild() {
 		l.rep.notify(Damaged)
 	}
 }

@@ -8,7 +8,7 @@ const (
 	Appended Change = 1 << iota // a leader wrote a batch that somebody waits for; a lazy one shows as Flushed
 	Flushed                     // a commit round moved the durable end, and perhaps a follower's high watermark
 	Started                     // the log start rose
-	Damaged                     // see Log.Damaged, or Stalled of Log.IDState
+	Damaged                     // see Log.Damaged, or NeedsRebuild of Log.IDState
 	Down                        // see Log.Err
 	Full                        // an append was rejected with ErrFull
 	Forgot                      // a leader's floor of message ids moved (Log.IDProgress)

@@ -289,11 +289,11 @@ func (c *trio) enlarge() {
 	}
 }
 
-func TestALeaderThatRebuildsItsIDsHandsOver(t *testing.T) {
-	inBubble(t, testALeaderThatRebuildsItsIDsHandsOver)
+func TestAReplicaThatRebuildsItsIDsIsNotElected(t *testing.T) {
+	inBubble(t, testAReplicaThatRebuildsItsIDsIsNotElected)
 }
 
-func testALeaderThatRebuildsItsIDsHandsOver(t *testing.T) {
+func testAReplicaThatRebuildsItsIDsIsNotElected(t *testing.T) {
 	c := startIDTrio(t, tinyRuns)
 	c.createWith("t", 1, hourWindow, 1, 2, 3)
 	sendAll(t, c.client(), 60, 17)
@@ -318,11 +318,11 @@ func testALeaderThatRebuildsItsIDsHandsOver(t *testing.T) {
 
 	elect := &kmsg.ElectLeadersRequest{Version: 2, TimeoutMillis: 10_000,
 		Topics: []kmsg.ElectLeadersRequestTopic{{Topic: "t", Partitions: []int32{0}}}}
-	conn := c.node(2).dial()
-	eventually(t, "the preferred leader's resignation", func() bool {
-		call[*kmsg.ElectLeadersResponse](t, conn, elect)
-		return strings.Contains(c.log.String(), "it is rebuilding its message ids")
-	})
+	c.await("the report", func(v *cluster.View) bool { return v.Topic("t").Partitions[0].LacksIDs(1) })
+	got := call[*kmsg.ElectLeadersResponse](t, c.node(2).dial(), elect).Topics[0].Partitions[0]
+	if got.ErrorCode != kerr.PreferredLeaderNotAvailable.Code {
+		t.Fatalf("the election: %+v", got)
+	}
 
 	sendAll(t, c.client(), 70, 17)
 	if s := c.node(1).idLog("t", 0).IDState(); !s.Loading {

@@ -1,12 +1,15 @@
 package broker
 
 import (
+	"errors"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
 
+	"sekali/internal/cluster"
 	"sekali/internal/idmap"
 	"sekali/internal/vfs"
 	"sekali/plog"
@@ -101,4 +104,62 @@ func testALeaderThatCannotFillItsWindowHandsOver(t *testing.T) {
 
 	sendAll(t, c.client(), 70, 17)
 	holdsEachOnce(t, c.node(c.leader("t", 0)).dial(), 1, 70)
+}
+
+// spoilRuns damages the last page of each run of t-0.
+func spoilRuns(disk vfs.FS) error {
+	names, err := disk.ReadDir("/data/t-0")
+	for _, name := range names {
+		if _, isRun := idmap.ParseRunName(name); !isRun {
+			continue
+		}
+		f, openErr := disk.OpenFile("/data/t-0/"+name, os.O_RDWR, 0)
+		if openErr != nil {
+			continue // it was merged meanwhile
+		}
+
+		size, sizeErr := f.Size()
+		_, writeErr := f.WriteAt([]byte("spoilt"), size-100)
+		err = errors.Join(err, sizeErr, writeErr, f.Close())
+	}
+	return err
+}
+
+func TestALeaderWithADamagedRunHandsOverUntilItIsRebuilt(t *testing.T) {
+	inBubble(t, testALeaderWithADamagedRunHandsOverUntilItIsRebuilt)
+}
+
+func testALeaderWithADamagedRunHandsOverUntilItIsRebuilt(t *testing.T) {
+	c := startIDTrio(t, tinyRuns)
+	c.kill(1)
+	disk := vfs.Inject(c.disks[1])
+	c.disks[1] = disk
+	c.start(1)
+
+	c.createWith("t", 1, hourWindow, 1, 2, 3)
+	c.awaitISR("t", 3)
+	c.enlarge() // a large log is read in the background
+	sendAll(t, c.client(), 60, 17)
+	first := c.node(1).idLog("t", 0)
+	eventually(t, "a leader with all ids in runs", func() bool {
+		return first.Role().Leader && first.IDState().MemoryBytes == 0
+	})
+
+	resumed := make(chan struct{})
+	resume := sync.OnceFunc(func() { close(resumed) })
+	defer resume()
+	disk.Add(vfs.Rule{Op: "datasync", Match: idmap.FilePrefix + "run.*", Do: func() { <-resumed }})
+	if err := spoilRuns(disk); err != nil {
+		t.Fatal(err)
+	}
+
+	sendAll(t, c.client(), 60, 17)
+	if s := first.IDState(); !s.Damaged || first.Role().Leader {
+		t.Fatalf("after the replay node 1 has %+v as %+v", s, first.Role())
+	}
+
+	resume()
+	c.await("the end of the rebuild", func(v *cluster.View) bool { return !v.Topic("t").Partitions[0].LacksIDs(1) })
+	c.leadWith(1)
+	storedAt(t, retryIDs(t, c.node(1), 0, 7, 0, "5"), 15)
 }

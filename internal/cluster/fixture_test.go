@@ -105,7 +105,8 @@ func (f *fixture) set(key, value string) { f.write(meta.Op{Key: key, Value: []by
 func (f *fixture) record(directory string) nodeRecord {
 	f.starts++
 	name := fmt.Sprint(f.starts)
-	return nodeRecord{Directory: directory, Incarnation: name, GivesUp: name, LevelMin: 1, LevelMax: Level}
+	return nodeRecord{Directory: directory, Incarnation: name, GivesUp: name, ReportsIDs: name,
+		LevelMin: 1, LevelMax: Level}
 }
 
 func (f *fixture) restart(id int32, cut ...string) {

@@ -46,11 +46,12 @@ func (t *Topic) placed() unit {
 }
 
 // home returns the node of ids but skip that should lead the whole unit, or NoNode: it is in every ISR with a whole
-// copy, and not demoted. One whose start cut batches comes last; otherwise one that leads more of it comes first.
+// copy, and not demoted. One that lacks message ids comes last, and before it one whose start cut batches; otherwise
+// one that leads more of it comes first.
 func (u unit) home(v *View, ids []int32, skip int32) int32 {
 	best, bestRank := NoNode, 0
 	for _, id := range among(u[0].Replicas, ids) {
-		rank := 0
+		rank := 4 * len(u) * len(u) * one(u.lacksIDs(v, id)) // more than all that is added below
 		fit := id != skip && v.eligible(id) && !v.demoted(id)
 		for _, p := range u {
 			fit = fit && v.Proven(p, id) && !slices.Contains(p.Damaged, id)

@@ -86,6 +86,8 @@ type nodeRecord struct {
 	// GivesUp equals Incarnation if this start holds elections without the nodes that were given up. A flag would not
 	// do, since release 0.3.0 carries the members that it does not know over to its own start.
 	GivesUp string `json:"gives_up,omitempty"`
+	// ReportsIDs equals Incarnation if this start lists itself in partRecord.LackIDs.
+	ReportsIDs string `json:"reports_ids,omitempty"`
 	// ResumeMs is Config.ResumeAfter.
 	ResumeMs int64 `json:"resume_ms,omitzero"`
 	// continues is Config.Continues.
@@ -117,6 +119,7 @@ type partRecord struct {
 	LeaderLive int64   `json:"leader_live"`
 	Recovering bool    `json:"recovering,omitzero"`
 	Damaged    []int32 `json:"damaged,omitempty"`
+	LackIDs    []int32 `json:"lack_ids,omitempty"` // see Partition.LacksIDs
 	// Compared says that only comparisons of several ISR members have made the partition Recovering.
 	Compared bool `json:"compared,omitzero"`
 	// Proofs has the Lineage of each proven ISR member.

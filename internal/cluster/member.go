@@ -35,7 +35,7 @@ func newMember(a *Agent, cut []TP) *member {
 	c := &a.cfg
 	m := &member{Agent: a, record: nodeRecord{Directory: c.Directory, Incarnation: c.Incarnation,
 		Listeners: c.Listeners, Peer: c.Peer, Rack: c.Rack, LevelMin: levelMin, LevelMax: AllowedLevel(c.LevelMax),
-		Boot: c.Boot, GivesUp: c.Incarnation, ResumeMs: c.ResumeAfter.Milliseconds()}}
+		Boot: c.Boot, GivesUp: c.Incarnation, ReportsIDs: c.Incarnation, ResumeMs: c.ResumeAfter.Milliseconds()}}
 	m.record.continues = c.Continues
 	for _, tp := range cut[:min(len(cut), cutMax)] {
 		m.record.Cut = append(m.record.Cut, formatTP(tp))

@@ -80,11 +80,12 @@ func (e *edit) damaged(id int32) bool { return slices.Contains(e.Damaged, id) }
 // handicap is above 0 for a node that gives a partition up to any ISR member with a lower one.
 func (e *edit) handicap(id int32) int { return 2*one(e.damaged(id)) + one(e.v.demoted(id)) }
 
-// candidate returns the first eligible node of ids but skip, or NoNode; never an unproven ISR member. One whose start
-// has shortened it comes after the others, then a demoted one, and a damaged one last. Among equals, the one whose
-// demotion has ended the last term comes last, and the one that can lead the whole unit first.
+// candidate returns the first eligible node of ids but skip, or NoNode; never an unproven ISR member. One that lacks
+// message ids comes after the others, then one whose start has shortened it, then a demoted one, and a damaged one
+// last. Among equals, the one whose demotion has ended the last term comes last, and the one that can lead the whole
+// unit first.
 func (e *edit) candidate(ids []int32, skip int32) int32 {
-	home := e.home(ids, skip)
+	home, u := e.home(ids, skip), e.v.unitOf(e.p)
 	best, bestRank := NoNode, 0
 	for _, id := range ids {
 		if id == skip || !e.v.eligible(id) {
@@ -97,7 +98,8 @@ func (e *edit) candidate(ids []int32, skip int32) int32 {
 		ousted := id == e.Leader && e.v.demoted(id)
 
 		// The lowest rank wins, and each weight exceeds the sum of those after it.
-		rank := 8*e.handicap(id) + 4*one(e.v.Node(id).cut[e.p.TP]) + 2*one(ousted) + one(id != home)
+		rank := 16*e.handicap(id) + 8*one(e.v.Node(id).cut[e.p.TP]) + 4*one(u.lacksIDs(e.v, id)) +
+			2*one(ousted) + one(id != home)
 		if best == NoNode || rank < bestRank {
 			best, bestRank = id, rank
 		}
@@ -178,6 +180,8 @@ func prefer(v *View, p *Partition) (*change, error) {
 		return nil, ErrNotNeeded
 	case !v.Proven(p, id) || !v.eligible(id) || e.handicap(id) > 0:
 		return nil, ErrNoCandidate
+	case v.unitOf(p).lacksIDs(v, id):
+		return nil, ErrNoCandidate
 	}
 
 	e.events |= electedPreferred
@@ -251,10 +255,15 @@ const (
 	Renew
 	// Resume is for a leader that has given up its role while its view was outdated. It leads the next epoch.
 	Resume
+	// NoIDs is for a leader that lacks message ids. It stays in the ISR, and hands over to View.SuccessorWithIDs.
+	NoIDs
 )
 
 // resign returns the next step that ends a node's term (T8), or nil when there is none.
 func resign(v *View, p *Partition, self, leaderEpoch int32, why Reason) (*change, error) {
+	if why == NoIDs {
+		return handOverForIDs(v, p, self, leaderEpoch)
+	}
 	if why == Renew || why == Resume {
 		return renewEpoch(v, p, self, leaderEpoch, why == Renew), nil
 	}

@@ -60,6 +60,7 @@ func (e *edit) setReplicas(replicas []int32) {
 	dropped := without(e.Replicas, replicas)
 	e.Replicas = replicas
 	e.ISR, e.Damaged = among(replicas, e.ISR), among(replicas, e.Damaged)
+	e.LackIDs = among(replicas, e.LackIDs)
 	e.Recovering = e.Recovering && len(e.ISR) < len(replicas)
 	if len(dropped) == 0 {
 		return

@@ -14,11 +14,15 @@ type State struct {
 	Damaged    bool    // a page of a run is damaged
 	Incomplete bool    // the table may lack ids of the window, until a rebuild has replaced it
 	Stalled    bool    // a rebuild has failed or lacked the space to begin, and none has succeeded since
-	Everywhere bool    // the rebuild is for settings that changed under this leader, so its followers rebuild too
 
 	Rejects     Reject        // why the latest batch was rejected, until a new id is stored again
 	RejectsFor  time.Duration // since the first of those rejections
 	RejectedAgo time.Duration // since the latest
+}
+
+// NeedsRebuild reports whether the table lacks ids until they are read from the log, whether or not that has begun.
+func (s State) NeedsRebuild() bool {
+	return s.Rebuilding || s.Damaged || s.Incomplete || (s.Loading && s.Stalled)
 }
 
 // Reject is a reason for which a partition takes no new ids, whatever the batch.

@@ -56,8 +56,7 @@ func (n *Node) idTroubles() iter.Seq2[idTrouble, status.Finding] {
 				}
 
 				s := l.IDState()
-				rebuilds := s.Rebuilding || s.Damaged || s.Incomplete || (s.Loading && s.Stalled)
-				if rebuilds && !yield(idTrouble{status.KindIDsRebuilding, t.Name, i}, rebuildingIDs(s)) {
+				if s.NeedsRebuild() && !yield(idTrouble{status.KindIDsRebuilding, t.Name, i}, rebuildingIDs(s)) {
 					return
 				}
 

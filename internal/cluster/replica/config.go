@@ -73,6 +73,7 @@ type TP = peer.TP
 
 // Agent writes the changes of the metadata that replication asks for. *cluster.Agent has the contracts.
 type Agent interface {
+	ReportIDs(tp TP, lacks bool, done func(error))
 	Epoch() int64
 	ProposeISR(p cluster.Proposal)
 	Resign(tp TP, leaderEpoch int32, why cluster.Reason, done func(error))

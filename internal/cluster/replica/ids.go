@@ -32,34 +32,50 @@ func (t *term) gateIDs() {
 	}
 }
 
-// The pauses of yieldIfRebuildingIDs. A small rebuild ends within the first. They grow because all replicas may be
-// rebuilding, and would pass the partition round without gain.
 const (
-	loadingMin = 2 * time.Second
-	loadingMax = time.Minute
+	// idsPoll is how often a replica that lacks message ids looks whether it has them, or another replica has.
+	idsPoll = 500 * time.Millisecond
+
+	// The pauses before a leader that lacks message ids hands over. Within the first, a small rebuild ends, and the
+	// followers report a rebuild that a new setting has begun on all replicas. They grow in case the successor cannot
+	// lead, and gives the partition back.
+	idsYieldMin = 2 * time.Second
+	idsYieldMax = time.Minute
 )
 
-// yieldIfRebuildingIDs hands a partition to another replica while its leader reads a whole window of ids from the log.
-// That leader rejects every id, for as much as half an hour, although the others have theirs. If all replicas
-// read a new window, it hands over only when its own reading has failed, as for lack of space.
-func (m *Manager) yieldIfRebuildingIDs(p *partition) {
-	ids := p.log.IDState()
-	if !ids.Loading {
-		p.loading = backoff{}
-		return
+// idReport is what a replica does about its own message ids.
+type idReport struct {
+	writing  bool // a report is on its way into the partition's key
+	handOver backoff
+}
+
+// reportIDs keeps cluster.Partition.LacksIDs true of a replica, and has a leader that lacks ids hand over. A rebuild
+// can take half an hour, in which that leader would reject ids although the others have theirs.
+func (m *Manager) reportIDs(p *partition) {
+	state, listed := p.log.IDState(), p.key.LacksIDs(m.cfg.ID)
+
+	// The reading of id files, as at each start, is brief and not worth a report. But it does not end one.
+	lacks := state.NeedsRebuild() || (listed && state.Loading)
+	if lacks != listed && !p.ids.writing {
+		p.ids.writing = true
+		m.cfg.Agent.ReportIDs(p.tp, lacks, func(error) { // the next poll sees the outcome
+			m.call(func() { p.ids.writing = false })
+		})
+	}
+	if lacks || listed {
+		p.troubled = true
+		m.wakeAt(p, m.now+idsPoll)
 	}
 
-	if m.now >= p.loading.until {
-		waited := p.loading.pause > 0
-		behindOthers := ids.Stalled || (ids.Rebuilding && !ids.Everywhere)
-		if waited && behindOthers && len(p.key.ISR) > 1 {
-			m.resignFrom(p, cluster.Renew, "it is rebuilding its message ids")
-		}
-		p.loading.fail(m.now, loadingMin, loadingMax)
+	switch wait := &p.ids.handOver; {
+	case !lacks:
+		*wait = backoff{}
+	case wait.pause == 0:
+		wait.fail(m.now, idsYieldMin, idsYieldMax)
+	case p.lead != nil && m.now >= wait.until && m.view.SuccessorWithIDs(p.key) != cluster.NoNode:
+		wait.fail(m.now, idsYieldMin, idsYieldMax)
+		m.resignFrom(p, cluster.NoIDs, "it is rebuilding its message ids")
 	}
-
-	p.troubled = true
-	m.wakeAt(p, p.loading.until)
 }
 
 // addIDs puts the leader's progress into an entry.

@@ -44,9 +44,9 @@ type partition struct {
 	troubled  bool // something is to be tried again at the deadline
 	resign    backoff
 	unable    backoff        // between resignations in different epochs
-	loading   backoff        // between looks at a leader's message ids, until they are loaded
 	lastWhy   cluster.Reason // of the latest attempt
 	copy      copyState
+	ids       idReport
 
 	touched, expired, dropped bool
 	due                       time.Duration
@@ -145,6 +145,10 @@ func (m *Manager) assign(tp TP) {
 	default:
 		m.follow(p)
 	}
+
+	if p.lead != nil || p.follow != nil {
+		m.reportIDs(p)
+	}
 }
 
 // mayLead reports whether a log may begin to lead the epoch of the key (R4). A node that has restarted has another node
@@ -188,7 +192,6 @@ func (m *Manager) lead(p *partition) {
 	for _, f := range p.lead.update(p.key, m.now, func(id int32) *peerState { return &m.link(id).peerState }) {
 		m.closeSession(f)
 	}
-	m.yieldIfRebuildingIDs(p)
 }
 
 func (m *Manager) follow(p *partition) {
