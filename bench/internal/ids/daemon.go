@@ -36,8 +36,8 @@ type daemon struct {
 	peak atomic.Int64 // bytes of anonymous memory, while watchMemory runs
 }
 
-func (b *bench) startDaemon(ctx context.Context, binary string) (*daemon, error) {
-	brokers, err := b.Start(ctx, 1, localcluster.Sekali(binary).WithAdmin("127.0.0.1:0"))
+func (b *bench) startDaemon(ctx context.Context, binary string, settings ...string) (*daemon, error) {
+	brokers, err := b.Start(ctx, 1, localcluster.Sekali(binary, settings...).WithAdmin("127.0.0.1:0"))
 	if err != nil {
 		return nil, err
 	}

@@ -28,6 +28,7 @@ type row struct {
 	name       string
 	partitions int32
 	stages     string
+	replays    bool // it measures only duplicates after a cold start
 
 	// The targets; a row that the zero values leave unjudged only informs.
 	speed, memory, start, p99 goal.Bound
@@ -50,9 +51,10 @@ type bench struct {
 func Run(ctx context.Context, args []string) (met bool, err error) {
 	memory, start, p99 := goal.AtMost(256), goal.AtMost(startMax), goal.AtMost(10)
 	rows := []*row{
-		{"one", 1, "20,200", goal.AtLeast(0.5), memory, start, p99},
-		{"six", 6, "20,200r", goal.AtLeast(0.25), memory, start, p99},
+		{"one", 1, "20,200", false, goal.AtLeast(0.5), memory, start, p99},
+		{"six", 6, "20,200r", false, goal.AtLeast(0.25), memory, start, p99},
 		{name: "wide", partitions: 64, stages: "36r"},
+		{name: "replay", partitions: 6, stages: "20", replays: true},
 	}
 
 	b := &bench{Options: suite.Options{Rounds: 3, Turn: 2 * time.Second, Page: "bench/results/ids.md"}}

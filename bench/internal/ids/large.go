@@ -32,7 +32,12 @@ type large struct {
 }
 
 func (b *bench) measureLarge(ctx context.Context, r *row, stages []stage) (err error) {
-	d, err := b.startDaemon(ctx, b.Sekali)
+	var settings []string
+	if r.replays { // the scrub would verify and cache this log in a minute, where that of a day takes hours
+		settings = []string{"sekali.scrub.io.max.bytes.per.second=65536"}
+	}
+
+	d, err := b.startDaemon(ctx, b.Sekali, settings...)
 	if err != nil {
 		return err
 	}
@@ -49,16 +54,23 @@ func (b *bench) measureLarge(ctx context.Context, r *row, stages []stage) (err e
 
 	for _, s := range stages {
 		l := &large{bench: b, row: r, stage: s, topic: t, area: fmt.Sprintf("%s, %g million", r.name, float64(s.ids)/1e6)}
-		for _, step := range []func(context.Context) error{
-			l.grow, l.fullSpeed, l.latency, l.disk, l.startAfterKill, l.duplicates, l.transactions, l.latencyInMerge,
-			l.peakMemory,
-		} {
+		for _, step := range l.steps() {
 			if err := step(ctx); err != nil {
 				return fmt.Errorf("%s: %w\n%s", l.area, err, d.node.Tail())
 			}
 		}
 	}
 	return nil
+}
+
+func (l *large) steps() []func(context.Context) error {
+	if l.replays {
+		return []func(context.Context) error{l.grow, l.replayInOrder, l.replayScattered}
+	}
+	return []func(context.Context) error{
+		l.grow, l.fullSpeed, l.latency, l.disk, l.startAfterKill, l.duplicates, l.transactions, l.latencyInMerge,
+		l.peakMemory,
+	}
 }
 
 // grow brings the topic to the size of the stage.
