@@ -161,12 +161,11 @@ func (t *taking) fetch(ctx context.Context, l led) *Error {
 	fronttag.AttachLoad(&req.UnknownTags, int8(t.o.load()))
 	t.addAccepts(req)
 
-	got, err := t.send(ctx, l.addr, req, 0)
+	resp, err := t.sendWithTicket(ctx, l.addr, req)
 	if err != nil {
 		return err
 	}
 
-	resp := got.(*kmsg.ShareFetchResponse)
 	t.got.Lock = time.Duration(resp.AcquisitionLockTimeoutMillis) * time.Millisecond
 	switch resp.ErrorCode {
 	case kerr.UnknownMemberID.Code:

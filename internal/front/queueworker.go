@@ -28,6 +28,8 @@ type knownQueues struct {
 	mu     sync.Mutex
 	id     string                // of a remote client as a worker
 	leader map[queueTopic]string // the address of a node that has served it
+
+	lost lostTickets
 }
 
 type queueTopic struct {

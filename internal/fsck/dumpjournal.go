@@ -65,7 +65,7 @@ func txnFields(key, value []byte) ([]field, error) {
 var groupTypes = map[int16]string{0: "offset", 1: "offset", 2: "group", 3: "epoch", 4: "partition_metadata",
 	5: "member", 6: "target_epoch", 7: "target", 8: "assignment", 16: "regex",
 	share.KeyGroup: "share_group", share.KeyState: "share_state", share.KeyClaim: "share_claim",
-	share.KeyPage: "share_page"}
+	share.KeyPage: "share_page", share.KeyTickets: "share_tickets"}
 
 // groupFields is a record of __consumer_offsets as fields. One of a kind that is not interpreted stays as it is.
 func groupFields(key, value []byte) ([]field, error) {
@@ -83,7 +83,7 @@ func groupFields(key, value []byte) ([]field, error) {
 	}
 	fields = append(fields, field{"group", l.Group})
 	switch {
-	case l.Type <= 1, l.Type == share.KeyState, l.Type == share.KeyClaim, l.Type == share.KeyPage:
+	case l.Type <= 1, share.IsType(l.Type) && l.Type != share.KeyGroup:
 		fields = append(fields, field{"topic", l.Topic}, field{"partition", l.Partition})
 	case l.Type == 16:
 		fields = append(fields, field{"regex", l.Name})

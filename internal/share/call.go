@@ -4,13 +4,14 @@ package share
 // first. A call that asks for records creates the group and the state of its partitions.
 type Call struct {
 	Group      string
-	Node       int32 // the leader, for notices
-	Session    bool  // the records go to a session; otherwise to Take
-	MaxRecords int32 // of all partitions together
-	MaxBytes   int32 // likewise; the first batch may be larger
-	Exact      bool  // MaxRecords is not rounded up to the end of a batch
-	Dry        bool  // acquire nothing, whatever the limits say, and report Ready
-	Load       Load  // of the worker
+	Node       int32  // the leader, for notices
+	Session    bool   // the records go to a session; otherwise to Take
+	MaxRecords int32  // of all partitions together
+	MaxBytes   int32  // likewise; the first batch may be larger
+	Exact      bool   // MaxRecords is not rounded up to the end of a batch
+	Dry        bool   // acquire nothing, whatever the limits say, and report Ready
+	Load       Load   // of the worker
+	Ticket     Ticket // of a fetch without a session
 	Parts      []Part
 	Worker     Worker // with a session, only the ID of its member
 
@@ -45,6 +46,7 @@ type Part struct {
 	Outline                Outline
 	Keyed                  bool        // Keys has every record of the Outline
 	Keys                   []RecordKey // ascending
+	Lost                   []Ticket    // of earlier fetches whose records have not reached the worker
 	Answer                 Question    // the last reply's Ask, with its Offset
 
 	Compacted Compacted

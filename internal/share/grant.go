@@ -5,9 +5,10 @@ import "time"
 // Budget is what one fetch may still acquire, over all its partitions.
 type Budget struct {
 	Records, Bytes      int64
-	Exact, Session, Dry bool // as in Call
-	Load                Load // as in Call
-	Last                Last // what Grant has found
+	Exact, Session, Dry bool   // as in Call
+	Load                Load   // as in Call
+	Ticket              Ticket // as in Call
+	Last                Last   // what Grant has found
 	used                bool
 }
 
@@ -157,7 +158,7 @@ func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants
 			b.Last = LastGranted
 		}
 
-		grants = appendSpan(grants, p.acquire(s.Span, b.Session))
+		grants = appendSpan(grants, p.acquire(s.Span, b))
 	}
 	return grants, Drained
 }
@@ -170,14 +171,15 @@ func (p *Partition) crowded(set *Settings) bool {
 }
 
 // acquire locks a span for its next delivery, and returns the receipts. The lock has no end until Deliver.
-func (p *Partition) acquire(s Span, session bool) Span {
+func (p *Partition) acquire(s Span, b *Budget) Span {
 	s.Count++
 	p.reasons.forget(s)
 	p.extend(s.Last + 1)
 	p.runs.edit(s, func(r *run) {
 		p.set(r, acquired)
 		r.Count = s.Count
-		r.session = session
+		r.session = b.Session
+		r.ticket = b.Ticket
 		r.until = Never
 	})
 	return s

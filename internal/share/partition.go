@@ -125,7 +125,7 @@ func (p *Partition) Epoch() int32 { return p.epoch }
 
 // Weight is about how many bytes the state takes.
 func (p *Partition) Weight() int {
-	return 512 + 72*cap(p.runs) + 24*cap(p.outline) + 40*cap(p.times) + p.shelf.bytes + p.held.weight()
+	return 512 + 80*cap(p.runs) + 24*cap(p.outline) + 40*cap(p.times) + p.shelf.bytes + p.held.weight()
 }
 
 // extend gives a run to the undelivered offsets below end.

@@ -14,6 +14,8 @@ const (
 	KeyState int16 = 1001
 	KeyClaim int16 = 1002
 	KeyPage  int16 = 1003
+
+	KeyTickets int16 = 1004
 )
 
 // LetterBit is set in the serial of a claim for dead letters, if its records are to be remembered for a redrive.
@@ -35,7 +37,7 @@ type Key struct {
 }
 
 // IsType reports whether keys of this type belong to share groups.
-func IsType(keyType int16) bool { return KeyGroup <= keyType && keyType <= KeyPage }
+func IsType(keyType int16) bool { return KeyGroup <= keyType && keyType <= KeyTickets }
 
 // IsKey reports whether a key of __consumer_offsets belongs to a share group.
 func IsKey(key []byte) bool { return len(key) >= 2 && IsType(int16(be.Uint16(key))) }
@@ -52,7 +54,8 @@ func (k Key) Encode() []byte {
 	return b
 }
 
-// Decode reads a record for which IsKey holds. The value is a *Group, *State, *Claim or Page, or nil for a tombstone.
+// Decode reads a record for which IsKey holds. The value is a *Group, *State, *Claim, Page or *Tickets, or nil for a
+// tombstone.
 func Decode(key, value []byte) (k Key, v Value, err error) {
 	r := reader{b: key}
 	k.Type, k.Group = int16(r.fixed(2)), r.text()
@@ -90,6 +93,8 @@ func Decode(key, value []byte) (k Key, v Value, err error) {
 		} else {
 			v = readPage(&r)
 		}
+	case KeyTickets:
+		v = readTickets(&r)
 	default:
 		v = readClaim(&r)
 	}

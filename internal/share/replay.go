@@ -17,6 +17,7 @@ type Stored struct {
 	Spent      []Key // committed claims, which the partitions reflect
 	Incomplete bool  // its own record is missing
 	Pages      []Key // all that the journal has, whether in use or not
+	Ticketed   []TP  // those of which the journal has Tickets
 	Lost       []TP  // left out of Partitions for the lack of a page, whose records would pass for done (Q9)
 }
 
@@ -50,8 +51,15 @@ func (r *Replay) Groups() (all []*Stored) {
 		}
 	}
 
-	// The keys of a group are sorted by type: its own record, then states, claims and pages.
+	// The keys of a group are sorted by type: its own record, then states, claims, pages and tickets.
 	for _, k := range keys {
+		if tickets, ok := r.last[k].(*Tickets); ok {
+			if g != nil && g.ID == k.Group { // an earlier release leaves them behind when it deletes the group
+				g.addTickets(k.TP, tickets)
+			}
+			continue
+		}
+
 		if g == nil || g.ID != k.Group {
 			g = &Stored{ID: k.Group, Partitions: map[TP]*Partition{}, Incomplete: true}
 			g.Fresh, g.Joined = map[string]Bits{}, true
@@ -95,6 +103,13 @@ func (r *Replay) Groups() (all []*Stored) {
 		g.Fresh[k.Topic] = g.Fresh[k.Topic].Without(k.Partition)
 	}
 	return all
+}
+
+func (g *Stored) addTickets(tp TP, tickets *Tickets) {
+	g.Ticketed = append(g.Ticketed, tp)
+	if p := g.Partitions[tp]; p != nil {
+		p.restoreTickets(tickets)
+	}
 }
 
 // load returns a copy of a state with its pages, or nil if one is missing.

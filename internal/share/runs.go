@@ -41,6 +41,7 @@ type status struct {
 	base   int16  // Waiting.Base
 	dated  bool   // due is the end of the lock instead; see restart.go
 	taker  Taker  // of an acquired run
+	ticket Ticket // of the fetch that has acquired the run
 	reason string // why the worker has rejected or released the present delivery
 }
 

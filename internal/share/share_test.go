@@ -154,6 +154,7 @@ func FuzzParse(f *testing.F) {
 	p.runs = runs{{Span{3, 4, 2}, status{state: acquired, due: 5, base: 1, reason: "why"}}}
 	f.Add(Key{Type: KeyState}.Encode(), (&State{p, true}).Encode())
 	f.Add(Key{Type: KeyPage}.Encode(), encodePage([]shelved{{Waiting{Span{3, 4, 2}, 5, 1}, 9}}).Encode())
+	f.Add(Key{Type: KeyTickets}.Encode(), (&Tickets{1, []ticketed{{Span{3, 4, 2}, 7}, {Span{6, 6, 1}, 7}}}).Encode())
 	p.hold(run{Span: Span{First: p.end, Last: p.end + 3}})
 	f.Add(Key{Type: KeyPage}.Encode(), p.Page(p.held.seal(1)[0]).Encode())
 	f.Add(Key{Type: KeyState}.Encode(), (&State{p, true}).Encode())

@@ -44,6 +44,7 @@ func (s *Handlers) ShareFetch(r *api.Request) kmsg.Response {
 	}
 	if !in.Session {
 		in.Load = share.Load(fronttag.LoadOf(&req.UnknownTags))
+		in.Ticket = fronttag.TicketOf[share.Ticket](&req.UnknownTags)
 	}
 	if in.Session && req.MaxBytes == 0 { // as in Kafka; any other limit lets the first batch pass
 		in.MaxRecords = 0
@@ -51,7 +52,9 @@ func (s *Handlers) ShareFetch(r *api.Request) kmsg.Response {
 
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			in.Parts = append(in.Parts, asked(t.TopicID, p.Partition, p.AcknowledgementBatches))
+			part := asked(t.TopicID, p.Partition, p.AcknowledgementBatches)
+			part.Lost = fronttag.TicketsOf[share.Ticket](&p.UnknownTags, share.LostTicketsMax)
+			in.Parts = append(in.Parts, part)
 		}
 	}
 	for _, t := range req.ForgottenTopicsData {

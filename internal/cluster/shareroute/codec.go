@@ -113,6 +113,13 @@ func (c *codec) call(v *share.Call) {
 		c.flags(&v.Retention)
 		numbers(c, &v.Load)
 	}
+
+	if c.added() { // 0.6.0 ends here
+		numbers(c, &v.Ticket)
+		for i := range min(c.length(len(v.Parts)), len(v.Parts)) {
+			list(c, &v.Parts[i].Lost, func(c *codec, t *share.Ticket) { numbers(c, t) })
+		}
+	}
 }
 
 func (c *codec) deletions(v *share.Part) {

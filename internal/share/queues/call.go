@@ -108,7 +108,7 @@ type call struct {
 func (c *call) run() {
 	c.budget = share.Budget{
 		Records: int64(c.MaxRecords), Bytes: int64(c.MaxBytes), Exact: c.Exact, Session: c.Session, Dry: c.Dry,
-		Load: c.Load,
+		Load: c.Load, Ticket: c.Ticket,
 	}
 	c.reply = share.Reply{
 		LockMs: int32(c.set.Lock.Milliseconds()), Committed: c.set.Committed, Ordered: c.set.Ordered,
@@ -175,6 +175,11 @@ func (c *call) fetch(in *share.Part, out *share.PartReply) {
 	}
 
 	p := c.g.parts[in.TP]
+	if p != nil && len(in.Lost) > 0 {
+		p.ReturnLost(in.Lost, c.set)
+		c.binding = true // the worker forgets these tickets at the response
+	}
+
 	if p == nil {
 		p = c.start(in, out, readable)
 	}

@@ -71,6 +71,7 @@ func (t *Table) createFor(id string, who share.Worker, byTake bool) *group {
 func (t *Table) add(id string, record share.Group) *group {
 	g := &group{Table: t, id: id, record: record, parts: map[share.TP]*partition{}, members: map[string]*member{}}
 	g.workers = map[string]*worker{}
+	g.ticketed = ticketRecords{}
 	g.keyPlaces = map[string]*keyPlaces{}
 	g.recall()
 

@@ -91,6 +91,9 @@ func (t *Table) Restore(live *share.Replay) error {
 		for tp, p := range s.Partitions {
 			g.parts[tp] = &partition{Partition: p}
 		}
+		for _, tp := range s.Ticketed {
+			g.ticketed[tp] = true
+		}
 
 		if g.extended() {
 			if err := t.service.useDelays(); err != nil {

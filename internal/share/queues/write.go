@@ -16,9 +16,10 @@ const writeDelay = 200 * time.Millisecond
 
 // writer stores a group. One write is in flight; the changes meanwhile share the next.
 type writer struct {
-	pending changes
-	flying  *changes
-	delay   *actor.Timer
+	pending  changes
+	flying   *changes
+	delay    *actor.Timer
+	ticketed ticketRecords
 }
 
 // changes are what one write stores.
@@ -163,6 +164,7 @@ func (g *group) write() {
 		g.flying = nil
 		if code == nil {
 			g.report(c.drops)
+			g.ticketed.written(c.parts)
 		} else {
 			g.pending.retry(&c)
 		}
@@ -212,6 +214,8 @@ func (g *group) records(c *changes) (recs []Record) {
 	}
 
 	for _, tp := range slices.SortedFunc(maps.Keys(c.parts), share.TP.Compare) {
+		recs = g.appendTickets(recs, tp)
+
 		r := Record{Key: share.Key{Type: share.KeyState, Group: g.id, TP: tp}.Encode()}
 		if p := g.parts[tp]; p != nil {
 			r.Value = (&share.State{Partition: p.Partition, ByTake: g.record.ByTake}).Encode()

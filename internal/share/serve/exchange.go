@@ -46,9 +46,10 @@ type part struct {
 	Result
 	of           *exchange
 	named, fetch bool
-	acks         []Acks // nil once they have their outcome
-	unsure       bool   // a call with them has failed, and may have applied them
-	waits        int    // calls in which it lacked a download
+	acks         []Acks         // nil once they have their outcome
+	lost         []share.Ticket // nil once the coordinator has them
+	unsure       bool           // a call with them has failed, and may have applied them
+	waits        int            // calls in which it lacked a download
 
 	// As of the latest call.
 	led     Led
@@ -94,6 +95,7 @@ func (x *exchange) begin(conn context.Context, interrupt func()) (err *kerr.Erro
 		p.named = true
 		p.fetch = req.Fetch && !req.Session
 		p.acks = append(p.acks, a.Acks...)
+		p.lost = a.Lost
 	}
 
 	x.mu.Lock()
@@ -304,7 +306,7 @@ func (x *exchange) prepare(ctx context.Context) (call share.Call, called []*part
 	req := x.req
 	call = share.Call{Group: req.Group, Session: req.Session, MaxRecords: max(req.MaxRecords, 0),
 		MaxBytes: min(max(req.MaxBytes, 0), responseBytesMax), Exact: req.Exact, Dry: x.dry(), Worker: req.Worker,
-		Load: req.Load}
+		Load: req.Load, Ticket: req.Ticket}
 
 	ctx, cancel := clock.WithTimeout(ctx, x.c.Clock, answerWait)
 	defer cancel()
@@ -335,6 +337,7 @@ func (x *exchange) prepare(ctx context.Context) (call share.Call, called []*part
 			out.Stable = p.offsets.Stable
 			out.High = p.offsets.High
 			out.Compacted = p.led.Compacted
+			out.Lost = p.lost
 
 			// This check follows the reads: only an epoch that still lasts vouches for what they have found (Q6).
 			if !p.led.Log.Leads() {
@@ -386,6 +389,7 @@ func (x *exchange) note(p *part, asked *share.Part, r *share.PartReply, whole *s
 	p.cursor.hint = p.hint
 	p.Acquired, p.Incarnation = r.Grants, r.Incarnation
 	p.Last = r.Last
+	p.lost = nil
 
 	switch {
 	case len(r.Grants) > 0:

@@ -94,7 +94,8 @@ type Request struct {
 	Forget               []Key
 	MaxRecords, MaxBytes int32
 	Exact                bool
-	Load                 share.Load // without a session
+	Load                 share.Load   // without a session
+	Ticket               share.Ticket // likewise
 	Wait                 time.Duration
 	// Reserve waits for the memory of a response with records, which is held until that has left or cancel is called.
 	Reserve func(context.Context) (cancel func(), _ error)
@@ -106,6 +107,7 @@ type Request struct {
 type Asked struct {
 	Key
 	Acks []Acks
+	Lost []share.Ticket // of a fetch without a session
 }
 
 // Acks acknowledges adjacent offsets. In a session, Count and Incarnation do not count.
