@@ -335,6 +335,12 @@ bench-embedded: ## sekali.Open beside Pebble, tidwall/wal, Badger and NATS in on
 bench-partitions: build ## many partitions, a slow disk and three nodes beside Apache Kafka 4.4.0; or ARGS='-rows p128'
 	$(GO) run ./bench/run partitions $(ARGS)
 
+.PHONY: bench-pipeline
+bench-pipeline: build ## payments through three secured nodes and a worker, beside 0.6.0; or ARGS='-long 30m'
+	$(GO) build -o dist/bench-billing ./bench/internal/pipeline/billing
+	./bench/internal/pipeline/billing/build-against.sh 60ee3eae dist/bench-billing-released
+	released=$$(./packaging/released.sh 60ee3eae) && $(GO) run ./bench/run pipeline -released "$$released" $(ARGS)
+
 .PHONY: bench-oauth
 bench-oauth: build ## throughput with OAuth and the audit log against SCRAM without
 	$(GO) run ./bench/run oauth $(ARGS)

@@ -16,6 +16,7 @@ import (
 	"sekali/bench/internal/mirror"
 	"sekali/bench/internal/oauth"
 	"sekali/bench/internal/partitions"
+	"sekali/bench/internal/pipeline"
 	"sekali/bench/internal/queue"
 	"sekali/bench/internal/racks"
 	"sekali/bench/internal/search"
@@ -36,6 +37,7 @@ var suites = map[string]suite.Run{
 	"mirror":     mirror.Run,
 	"oauth":      oauth.Run,
 	"partitions": partitions.Run,
+	"pipeline":   pipeline.Run,
 	"queue":      queue.Run,
 	"racks":      racks.Run,
 	"search":     search.Run,
