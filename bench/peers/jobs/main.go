@@ -67,7 +67,7 @@ func run(ctx context.Context, args []string) (met bool, err error) {
 	b := &bench{Options: suite.Options{Rounds: 3, Turn: 800 * time.Millisecond, Page: "bench/results/jobs.md"}}
 	b.Flags.StringVar(&b.released, "released", "", "another daemon, for a further side")
 
-	var rows []string
+	rows := []string{partitionsRow}
 	for _, l := range loads {
 		rows = append(rows, l.String())
 	}
@@ -82,6 +82,24 @@ func run(ctx context.Context, args []string) (met bool, err error) {
 		return false, suite.ErrNoRow
 	}
 
+	if chosen.MatchString(partitionsRow) {
+		if err := b.measurePartitions(ctx); err != nil {
+			return false, err
+		}
+	}
+
+	compared := slices.DeleteFunc(slices.Clone(loads), func(l load) bool { return !chosen.MatchString(l.String()) })
+	if len(compared) > 0 {
+		if err := b.compareWithPeers(ctx, compared); err != nil {
+			return false, err
+		}
+	}
+
+	met = !slices.ContainsFunc(b.results, func(r goal.Result) bool { return r.Verdict == goal.Missed })
+	return met, b.Publish("Jobs beside PostgreSQL and Redis", b.write)
+}
+
+func (b *bench) compareWithPeers(ctx context.Context, compared []load) (err error) {
 	defer func() {
 		for _, end := range slices.Backward(b.closers) {
 			err = errors.Join(err, end())
@@ -89,22 +107,17 @@ func run(ctx context.Context, args []string) (met bool, err error) {
 	}()
 	for _, start := range []func(context.Context) error{b.startPostgres, b.startRedis, b.startSekali} {
 		if err := start(ctx); err != nil {
-			return false, err
+			return err
 		}
 	}
 
-	for _, l := range loads {
-		if !chosen.MatchString(l.String()) {
-			continue
-		}
+	for _, l := range compared {
 		if err := b.measure(ctx, l); err != nil {
-			return false, err
+			return err
 		}
 		b.judge(l)
 	}
-
-	met = !slices.ContainsFunc(b.results, func(r goal.Result) bool { return r.Verdict == goal.Missed })
-	return met, b.Publish("Jobs beside PostgreSQL and Redis", b.write)
+	return nil
 }
 
 // The units of the figures.
@@ -165,7 +178,8 @@ A job has %d bytes and does no work. Each side has %d turns of at most %v, and s
 Bytes are all of the loopback device, so those of three nodes include replication.
 
 sekali's backlog has a batch for each record (single) or batches of 1 MB (bulk), in one partition of one node. Ordered
-queues have %d keys. The sides with many partitions are bulk and ordered.
+queues have %d keys. The sides with many partitions are bulk and ordered. The rows "partitions" are plain-16 on one node,
+without order.
 
 PostgreSQL has its defaults, and takes with SKIP LOCKED. Redis has a stream, a consumer group and appendfsync always.
 Their worker takes as many jobs as it has free slots, and confirms each alone; one that batches its confirmations

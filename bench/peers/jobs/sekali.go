@@ -52,13 +52,13 @@ func (b *bench) addSides(ctx context.Context, daemon string, nodes int, backlogs
 	b.closers = append(b.closers, brokers.Close)
 
 	for _, from := range backlogs {
-		if err := from.fill(ctx, brokers); err != nil {
+		if err := from.fill(ctx, brokers, backlogJobs); err != nil {
 			return err
 		}
 
 		for _, ordered := range from.orders {
 			s := side{from.name, from.role, func(ctx context.Context, l load) (*queue, error) {
-				return from.newQueue(ctx, brokers, l, ordered)
+				return from.newQueue(ctx, brokers, l, ordered, backlogJobs)
 			}}
 			if ordered {
 				s.name += ", ordered"
@@ -69,19 +69,19 @@ func (b *bench) addSides(ctx context.Context, daemon string, nodes int, backlogs
 	return nil
 }
 
-func (from backlog) fill(ctx context.Context, brokers *suite.Brokers) error {
+func (from backlog) fill(ctx context.Context, brokers *suite.Brokers, size int) error {
 	if err := brokers.CreateTopic(ctx, from.name, from.partitions, nil); err != nil {
 		return err
 	}
 
 	underWay := 1
-	if from.batchBytes == single {
+	if from.batchBytes < bulk {
 		underWay = 100 // they share their flushes, and the turns would notice a wrong order
 	}
 
 	client, err := kgo.NewClient(kgo.SeedBrokers(brokers.Addrs()...), kgo.ManualFlushing(), kgo.DisableIdempotentWrite(),
 		kgo.MaxProduceRequestsInflightPerBroker(underWay),
-		kgo.MaxBufferedRecords(backlogJobs), kgo.ProducerBatchMaxBytes(from.batchBytes),
+		kgo.MaxBufferedRecords(size), kgo.ProducerBatchMaxBytes(from.batchBytes),
 		kgo.ProducerBatchCompression(from.codec))
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (from backlog) fill(ctx context.Context, brokers *suite.Brokers) error {
 	defer client.Close()
 
 	first := kgo.AbortingFirstErrPromise(client)
-	for n := range backlogJobs {
+	for n := range size {
 		key := strconv.AppendInt(nil, keyOf(int64(n)), 10)
 		client.Produce(ctx, &kgo.Record{Topic: from.name, Key: key, Value: payload(n)}, first.Promise())
 	}
@@ -97,7 +97,8 @@ func (from backlog) fill(ctx context.Context, brokers *suite.Brokers) error {
 }
 
 // newQueue makes a queue and a topic for its outputs, with the same name.
-func (from backlog) newQueue(ctx context.Context, brokers *suite.Brokers, l load, ordered bool) (*queue, error) {
+func (from backlog) newQueue(ctx context.Context, brokers *suite.Brokers, l load, ordered bool,
+	size int) (*queue, error) {
 	db, err := sekali.Connect(ctx, brokers.Addrs(), sekali.ConnectOptions{Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return nil, err
@@ -133,7 +134,7 @@ func (from backlog) newQueue(ctx context.Context, brokers *suite.Brokers, l load
 		})
 
 		q, err := db.DescribeQueue(ctx, name)
-		return errors.Join(errScan, err, l.checkCounts(jobs, backlogJobs-q.Depth+q.Claimed, outputs), db.Close())
+		return errors.Join(errScan, err, l.checkCounts(jobs, int64(size)-q.Depth+q.Claimed, outputs), db.Close())
 	}
-	return &queue{backlogJobs, ordered, work, finish}, nil
+	return &queue{size, ordered, work, finish}, nil
 }

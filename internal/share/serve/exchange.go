@@ -60,6 +60,9 @@ type part struct {
 	served  uint64
 	unread  error // why the coordinator did not get its outline or answer
 
+	inStreak bool
+	leftOut  bool // of the call, for another's streak
+
 	cursor *cursor
 	turn   bool // it was woken for this partition; under Leader.mu
 }
@@ -196,6 +199,9 @@ func (x *exchange) callOnce(ctx context.Context) step {
 	if slices.ContainsFunc(x.parts, func(p *part) bool { return p.Code != 0 }) {
 		next = respond
 	}
+	if slices.ContainsFunc(x.parts, func(p *part) bool { return p.leftOut }) {
+		next = max(next, again) // unless the streak has records
+	}
 	if len(called) == 0 {
 		return next
 	}
@@ -255,6 +261,7 @@ func (x *exchange) resolve() (next step) {
 		return respond
 	}
 
+	now := x.c.Clock.Mono()
 	x.mu.Lock()
 	for _, p := range x.parts {
 		if !p.fetch {
@@ -273,11 +280,14 @@ func (x *exchange) resolve() (next step) {
 		}
 		p.hint, p.notices = c.hint, c.notices
 		p.users, p.served = c.users, c.served
+		p.inStreak = x.req.Load != share.UnknownLoad && c.streak.lasts(now)
 	}
 	x.mu.Unlock()
 
-	// The call serves its parts in order, so the one that has gone longest without a grant comes first.
-	slices.SortFunc(x.parts, func(a, b *part) int { return cmp.Or(cmp.Compare(a.served, b.served), a.compare(b.Key)) })
+	// The call serves its parts in order.
+	slices.SortFunc(x.parts, func(a, b *part) int {
+		return cmp.Or(cmp.Compare(a.place(), b.place()), a.compare(b.Key))
+	})
 	return next
 }
 
@@ -316,8 +326,13 @@ func (x *exchange) prepare(ctx context.Context) (call share.Call, called []*part
 		stop()
 	}
 
-	budget := outlineBytesMax
+	budget, narrow := outlineBytesMax, x.streakSuffices()
 	for _, p := range x.parts {
+		p.leftOut = narrow && !p.inStreak && p.acks == nil && p.lost == nil
+		if p.leftOut {
+			continue
+		}
+
 		out := share.Part{TP: p.tp(), LeaderEpoch: p.led.Epoch, Fetch: p.fetch && p.led.grants()}
 		if p.acks != nil {
 			out.Acks, p.AckCode = x.receiptsFor(p)
@@ -395,6 +410,7 @@ func (x *exchange) note(p *part, asked *share.Part, r *share.PartReply, whole *s
 	case len(r.Grants) > 0:
 		x.lastSerial++
 		p.cursor.served = x.lastSerial
+		x.countGrant(p)
 		return again // unless deliver finds the records
 	case r.Ready:
 		x.resp.Ready = true
@@ -419,7 +435,7 @@ func (x *exchange) response() Response {
 		if p.acks != nil { // Java's client throws at a coordinator's error
 			p.AckCode = kerr.NotLeaderForPartition.Code
 		}
-		if p.named || p.Code != 0 || len(p.Acquired) > 0 {
+		if (p.named && !p.leftOut) || p.Code != 0 || len(p.Acquired) > 0 {
 			x.resp.Parts = append(x.resp.Parts, p.Result)
 		}
 	}

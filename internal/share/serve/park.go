@@ -30,7 +30,8 @@ type cursor struct {
 	hint    hint
 	users   int
 	used    time.Duration
-	served  uint64        // Leader.lastSerial at its last grant; the partition that has waited longest goes first
+	served  uint64 // Leader.lastSerial at its last grant; the partition that has waited longest goes first
+	streak  streak
 	notices uint64        // counts them, so that one between a fetch's call and its parking is not lost
 	rests   time.Duration // until then, fetches get a storage error without a read
 	parked  []*part       // oldest first
