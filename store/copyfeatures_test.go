@@ -59,6 +59,10 @@ func TestABackupHasTheFeaturesOfItsSettings(t *testing.T) {
 
 func TestABackupKeepsTheFeaturesOfItsData(t *testing.T) {
 	for _, f := range feature.All {
+		if f.Kind == feature.Unlisted { // no directory has it
+			continue
+		}
+
 		kept := slices.Contains(collected(t, &meta.State{}, f.Name), f.Name)
 		want := f.Kind == feature.Listed || f.Kind == feature.OfSettings
 		if kept != want {

@@ -41,7 +41,7 @@ func TestEveryNameHasARow(t *testing.T) {
 
 func TestRowsAreWhole(t *testing.T) {
 	for _, f := range All {
-		if f.Kind == 0 || f.When == "" || f.Level > Highest {
+		if f.Kind == 0 || (f.When == "") != (f.Kind == Unlisted) || f.Level > Highest {
 			t.Errorf("%s lacks its kind or its text, or is above the highest level", f.Name)
 		}
 		if f.Kind != OfNode && (f.Level > 0) != (f.Adds != "") {
@@ -135,7 +135,9 @@ func TestTheManualHasTheFeatures(t *testing.T) {
 
 	var rows []string
 	for _, f := range All {
-		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s |", f.Name, f.When, inCopy[f.Kind]))
+		if f.Kind != Unlisted {
+			rows = append(rows, fmt.Sprintf("| `%s` | %s | %s |", f.Name, f.When, inCopy[f.Kind]))
+		}
 	}
 
 	checkTable(t, "format/sekali-format.md", "| feature | from when | in a backup |\n|---|---|---|\n", rows)

@@ -47,6 +47,8 @@ const (
 	UntilStop
 	// OfNode marks the directory of a cluster's node, from a level on. A copy is a single node's, and drops it.
 	OfNode
+	// Unlisted needs its level in a cluster, but no directory lists it: an earlier release may open the data.
+	Unlisted
 )
 
 // Feature is something in a data directory that an earlier release would misread or ignore.
@@ -99,10 +101,9 @@ var All = []Feature{
 		When: "a queue has had a [setting that needs feature level 6](../queue-reference.md#settings), or a redrive " +
 			"has appended a letter's copy"},
 
-	{Name: QueueTrials, Kind: Listed, Level: 8,
-		Adds: "[trials](queue-reference.md#rounds), with which `DB.Work` commits in fewer flushes",
-		When: "`DB.Work` of a release after 0.6.0 has had an output, and so has made a " +
-			"[trial](../queue-reference.md#rounds)"},
+	// 0.6.0 takes a trial for a plain claim. After a downgrade that costs one delivery, and only if the trial was open.
+	{Name: QueueTrials, Kind: Unlisted, Level: 8,
+		Adds: "[trials](queue-reference.md#rounds), with which `DB.Work` commits in fewer flushes"},
 
 	{Name: GroupHolds, Kind: OfSettings, Level: 7,
 		Adds: "a consumer group's [hold on retention](reference/groups.md#the-hold)",

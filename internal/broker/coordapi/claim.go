@@ -79,20 +79,11 @@ func (s *Handlers) allowLetterClaims() int16 {
 	return 0
 }
 
-// allowTrials returns an error code while 0.6.0 could still load the journal. That release takes a trial for a plain
-// claim, whose abort fails its deliveries. A worker does not retry the code: its jobs make plain claims instead.
+// allowTrials returns an error code while a node of 0.6.0 could become the coordinator. It would take a trial for a
+// plain claim, whose abort fails its deliveries. A worker does not retry the code: its jobs make plain claims instead.
 func (s *Handlers) allowTrials() int16 {
-	if s.trialsListed.Load() {
-		return 0
-	}
 	if v := s.topology.View(); v != nil && v.Level() < feature.Named(feature.QueueTrials).Level {
 		return kerr.UnsupportedVersion.Code
 	}
-
-	if err := s.store.UseFeature(feature.QueueTrials); err != nil {
-		s.complaints.Warn("cannot list the trials of claims among the directory's features", "err", err)
-		return kerr.UnsupportedVersion.Code
-	}
-	s.trialsListed.Store(true)
 	return 0
 }

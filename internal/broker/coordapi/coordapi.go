@@ -6,7 +6,6 @@ package coordapi
 
 import (
 	"log/slog"
-	"sync/atomic"
 
 	"sekali/auth"
 	"sekali/engine"
@@ -32,8 +31,6 @@ type Handlers struct {
 	unread     *unread.Watcher
 	heldLists  *hold.Lists
 	clustered  bool
-
-	trialsListed atomic.Bool // in the data directory
 }
 
 // New returns the handlers of a node.
