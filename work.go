@@ -18,6 +18,9 @@ import (
 type WorkOptions struct {
 	// Jobs is how many records are worked on at once; 0 stands for 8. A function that has not returned 5 seconds after
 	// the end of its context hangs, and does not count any more. With 1 it does, so that calls never overlap.
+	//
+	// With more than 1, the next jobs begin while the commits of earlier ones are decided. A crash can then repeat up to
+	// three times Jobs calls.
 	Jobs int
 
 	// Timeout is how long a job may take; 0 stands for 15 minutes. One that takes longer has failed.

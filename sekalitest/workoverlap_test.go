@@ -107,7 +107,7 @@ func TestALastDeliveryWaitsForARoundWithoutSlots(t *testing.T) {
 }
 
 func TestOverlappingRoundsKeepTheOrderOfAKey(t *testing.T) {
-	inBubble(t, func(d *desk) {
+	withAndWithoutTrials(t, func(d *desk) {
 		const keys, each = "abcdefg", "0123456789"
 		d.must(d.db.EnsureQueueWith(d.ctx, "q", "in", sekali.QueueOptions{Ordered: true}))
 		for _, value := range []byte(each) {
@@ -138,7 +138,7 @@ func TestOverlappingRoundsKeepTheOrderOfAKey(t *testing.T) {
 				t.Errorf("key %s has the outputs %s", key, booked[key])
 			}
 		}
-	}, sekalitest.Nodes(3))
+	})
 }
 
 func TestARoundWaitsForAnIDOfTheRoundBefore(t *testing.T) {

@@ -53,8 +53,16 @@ func (d *desk) hasOutputs(want string) {
 	}
 }
 
+// withAndWithoutTrials is inBubble on one node, and on a cluster at the feature level of 0.6.0.
+func withAndWithoutTrials(t *testing.T, test func(*desk), o ...sekalitest.Option) {
+	t.Run("trials", func(t *testing.T) { inBubble(t, test, o...) })
+	t.Run("level 7", func(t *testing.T) {
+		inBubble(t, test, append(o, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "7"))...)
+	})
+}
+
 func TestARejectedOutputCostsItsRoundNoDelivery(t *testing.T) {
-	inBubble(t, func(d *desk) {
+	withAndWithoutTrials(t, func(d *desk) {
 		d.ensure()
 		d.inOneRound(func(job *sekali.Job) { job.Append("small", sekali.Record{Value: make([]byte, 5000)}) })
 		d.hasOutputs("a:1 b:1 first:1 odd:2")
@@ -62,7 +70,7 @@ func TestARejectedOutputCostsItsRoundNoDelivery(t *testing.T) {
 }
 
 func TestAStaleReceiptCostsItsRoundNoDelivery(t *testing.T) {
-	inBubble(t, func(d *desk) {
+	withAndWithoutTrials(t, func(d *desk) {
 		d.ensure()
 		d.put(0, "model")
 		model := d.take("model:1")[0]
@@ -78,7 +86,7 @@ func TestAStaleReceiptCostsItsRoundNoDelivery(t *testing.T) {
 }
 
 func TestASlowOutputHoldsUpItsRoundBriefly(t *testing.T) {
-	inBubble(t, func(d *desk) {
+	withAndWithoutTrials(t, func(d *desk) {
 		d.ensure()
 		d.Inject(sekalitest.Rule{Topic: "slow", Times: 2, Do: sekalitest.Delay(4 * time.Second)})
 

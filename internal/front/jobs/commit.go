@@ -27,6 +27,7 @@ func (w *worker) commitAll(r *round) error {
 	began := w.Clock.Mono()
 	err := by.Transact(ctx, func(tx *front.Tx) error {
 		if err := w.stageAll(ctx, tx, r.jobs); err != nil {
+			w.rounds.pass(r) // the abort may wait for a node that is down
 			return err
 		}
 		if w.Jobs > 1 && w.slots.freeEarly(r.jobs) {
@@ -67,12 +68,15 @@ func (w *worker) stageAll(ctx context.Context, tx *front.Tx, jobs []*job) error 
 }
 
 func (w *worker) appendAll(ctx context.Context, tx *front.Tx, jobs []*job) error {
-	appending, cancel := context.WithTimeout(ctx, sharedWait)
-	defer cancel()
+	if w.Jobs > 1 { // otherwise a slow output holds up nobody
+		limited, cancel := context.WithTimeout(ctx, sharedWait)
+		defer cancel()
+		ctx = limited
+	}
 
 	// A pending message id is worth waiting for only if it may be that of an earlier round, which is about to commit.
 	noWait := !w.slots.anyUndecided()
-	_, _, err := tx.AppendAll(appending, outputsByTopic(jobs), noWait)
+	_, _, err := tx.AppendAll(ctx, outputsByTopic(jobs), noWait)
 	return err
 }
 

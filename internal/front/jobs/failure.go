@@ -172,7 +172,9 @@ func (j *job) ownBackoff() time.Duration {
 
 // abandon gives the record back as the worker stops, so that another need not wait for the lock. That is no failure of
 // the record, and so uses none of its deliveries. If it does not get through, the lock expires.
-func (j *job) abandon(delay time.Duration) {
+func (j *job) abandon(delay time.Duration) { j.abandonAll(delay, j.Receipt) }
+
+func (w *worker) abandonAll(delay time.Duration, receipts ...front.Receipt) {
 	v := front.Verdict{}
 	if delay > 0 {
 		v.Delay = &delay
@@ -181,7 +183,7 @@ func (j *job) abandon(delay time.Duration) {
 	// A broker of 0.4.0 rejects Postpone, and then gets Return without the delay.
 	for _, ack := range []front.Ack{front.Postpone, front.Return} {
 		v.Ack = ack
-		if err := j.Caller.Settle(j.reporting, v, j.Receipt); err == nil || front.Temporary(err) {
+		if err := w.Caller.Settle(w.reporting, v, receipts...); err == nil || front.Temporary(err) {
 			return
 		}
 		v.Delay = nil

@@ -80,7 +80,7 @@ type worker struct {
 
 	queueBacksOff atomic.Bool
 	rounds        rounds
-	fallbacks     chan struct{} // an element for each job whose turn it is in fallBack
+	fallbacks     *fallbacks
 
 	mu     sync.Mutex
 	idle   []*writer // the most recently used last, so that a quiet worker needs one transactional id
@@ -91,7 +91,7 @@ type worker struct {
 func Run(ctx context.Context, c Config) error {
 	w := &worker{Config: c, slots: newSlots(c.Jobs), warned: map[string]time.Duration{}}
 	w.handed = make(chan *job)
-	w.fallbacks = make(chan struct{}, fallbacksMax)
+	w.fallbacks = newFallbacks()
 	w.rounds.latest = map[lane]*round{}
 	end := w.begin(ctx)
 	defer end()
@@ -140,7 +140,9 @@ func (w *worker) begin(ctx context.Context) (end func()) {
 			w.interrupt(context.Cause(ctx))
 		}
 
-		clock.SleepUnless(w.Clock, stopGrace, reporting.Done())
+		clock.SleepUnless(w.Clock, stopGrace/2, reporting.Done())
+		close(w.fallbacks.over)
+		clock.SleepUnless(w.Clock, stopGrace/2, reporting.Done())
 		endReports()
 	})
 
