@@ -203,20 +203,20 @@ groups:
   - name: sekali-groups
     rules:
       # One alert for groups and queues. It is a warning when a record has waited for 15 minutes, and critical when it has
-      # waited for a minute and used up a quarter of the topic's retention. The last "unless" spares a replay that catches
-      # up: its age is a minute below any that it had while it was behind.
+      # waited for a minute and used up a quarter of the topic's retention. The last bracket spares a replay while it gains
+      # ground, but only for 20 minutes, since its figures hide those of a stuck partition.
       #
       # Kafka's console consumer never commits. Add other such groups to the pattern in all three rules, and a group that
       # runs only now and then to that of the warning.
       - alert: SekaliGroupFallsBehind
-        expr: (sekali_group_oldest_age_seconds{group!~"console-consumer-[0-9]+"} > 900 or (sekali_queue_due_age_seconds > 900 unless sekali_queue_paused == 1)) unless min_over_time(sekali_group_retention_used_ratio[90s]) > 0.25 unless min_over_time(((sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) > 900)[30m:15s] offset 30s) - (sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) > 60
+        expr: (sekali_group_oldest_age_seconds{group!~"console-consumer-[0-9]+"} > 900 or (sekali_queue_due_age_seconds > 900 unless sekali_queue_paused == 1)) unless min_over_time(sekali_group_retention_used_ratio[90s]) > 0.25 unless ((sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) < (sekali_group_oldest_age_seconds offset 1m or sekali_queue_due_age_seconds offset 1m) unless on (job, group) (sekali_group_oldest_age_seconds offset 20m or sekali_queue_due_age_seconds offset 20m) > 900)
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "a record has waited {{ $value | humanizeDuration }} for the group or queue {{ $labels.group }}"
           action: Its workers are stopped, stuck or too slow; see sekali group describe. If the group is done with that topic, use sekali group delete-offsets --topic; if nobody needs the group, sekali group delete.
       - alert: SekaliGroupFallsBehind
-        expr: sekali_group_retention_used_ratio{group!~"console-consumer-[0-9]+"} > 0.25 unless (sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) < 60 unless min_over_time(((sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) > 900)[30m:15s] offset 30s) - (sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) > 60
+        expr: sekali_group_retention_used_ratio{group!~"console-consumer-[0-9]+"} > 0.25 unless (sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) < 60 unless (sekali_group_retention_used_ratio < sekali_group_retention_used_ratio offset 1m and (sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) > 900 unless on (job, group) (sekali_group_oldest_age_seconds offset 20m or sekali_queue_due_age_seconds offset 20m) > 900)
         for: 1m
         labels: {severity: critical}
         annotations:

@@ -38,7 +38,7 @@ type classic struct {
 	writing     bool            // the leader's assignment of this generation is on its way to the disk
 	topics      map[string]bool // subscribed; nil: not known
 
-	widest int // the most topics that one member of the generation subscribes to
+	topicCounts topicCounts // of the members of the generation
 
 	storing   int  // calls of write whose done has not run
 	inherited bool // the generation is that of a consumer group: no leader has computed its assignment
@@ -392,7 +392,7 @@ func (c *classic) subscribed(topic string) bool { return c.topics == nil || c.to
 // subscribe works out the subscribed topics of the generation.
 func (c *classic) subscribe() {
 	defer c.g.weigh()
-	c.topics, c.widest = map[string]bool{}, 0
+	c.topics, c.topicCounts = map[string]bool{}, topicCounts{}
 	if c.protocolType != typeConsumer {
 		return
 	}
@@ -405,6 +405,6 @@ func (c *classic) subscribe() {
 		for _, n := range names {
 			c.topics[n] = true
 		}
-		c.widest = max(c.widest, len(names))
+		c.topicCounts.add(len(names))
 	}
 }

@@ -5,22 +5,31 @@ import (
 	"slices"
 )
 
+// deploymentMs is how long the members of an old and a new version of a program are expected to run side by side.
+const deploymentMs = 5 * 60_000
+
 func (g *group) summary() Summary {
 	out := Summary{Info: g.info(false)}
 	out.Offsets, _ = g.s.read(&FetchIn{Member: Member{Group: g.id, Generation: -1}})
 
+	var counts topicCounts
 	var emptyMs int64 // since when it has had no member; 0: it has one
 	switch {
 	case g.consumer != nil:
 		out.Subscribed, out.SubscribedMs = g.consumer.state.subscribed(), g.consumer.changedMs
 		emptyMs = g.consumer.emptySince()
-		out.Divided = g.consumer.state.widest() < len(out.Subscribed)
+		for _, m := range g.consumer.state.members {
+			counts.add(len(g.consumer.state.topicsOf(m)))
+		}
 	case g.classic.state == stateEmpty:
 		emptyMs = g.classic.stateMs
 	case g.classic.state == stateStable, g.classic.state == statePreparing: // the generation lasts until the next one
 		out.Subscribed, out.SubscribedMs = slices.Sorted(maps.Keys(g.classic.topics)), g.classic.stateMs
-		out.Divided = g.classic.widest < len(out.Subscribed)
+		counts = g.classic.topicCounts
 	}
+
+	lasting := g.s.wall()-out.SubscribedMs > deploymentMs
+	out.Divided = counts.most < len(out.Subscribed) || counts.differ && lasting
 
 	// A commit after the last member has left is a consumer's if it has a leader epoch. A reset of offsets has none, and
 	// says nothing of how the group will read.
@@ -34,10 +43,13 @@ func (g *group) summary() Summary {
 	return out
 }
 
-// widest returns the most topics that one member subscribes to.
-func (st *consumerState) widest() (topics int) {
-	for _, m := range st.members {
-		topics = max(topics, len(st.topicsOf(m)))
-	}
-	return topics
+// topicCounts sums up to how many topics each member subscribes.
+type topicCounts struct {
+	most   int
+	differ bool
+}
+
+func (c *topicCounts) add(topics int) {
+	c.differ = c.differ || c.most > 0 && topics != c.most
+	c.most = max(c.most, topics)
 }

@@ -128,7 +128,8 @@ type Summary struct {
 	Subscribed   []string
 	SubscribedMs int64
 
-	// Divided says that no member subscribes to all of those topics.
+	// Divided says that the members share those topics out: none subscribes to all, or their subscriptions have
+	// differed for longer than a deployment takes.
 	Divided bool
 
 	// Assigns says that its consumers choose their partitions themselves.

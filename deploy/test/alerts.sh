@@ -111,10 +111,17 @@ severity=warning fires GroupFallsBehind 400 "$lag" 0+5x400 "$age" 0+60x400 "$use
 fires GroupFallsBehind 30 "$lag" 500000x30 "$age" 7200x30 "$used" 0.012x30
 quiet GroupFallsBehind 30 "$lag" 500000x30 "$age" 5x30 "$used" 0x30
 
-# A replay is spared only while it catches up. A worker that loses ground is not, although each commit lowers its age.
-quiet GroupFallsBehind 10 "$age" '0x4 90000-600x5' "$used" '0x4 0.9x5'
-fires GroupFallsBehind 8 "$age" '90000-600x5 87060+60x2' "$used" 0.9x8
-for minute in 3 4 5 6; do fires GroupFallsBehind $minute "$age" '1000 1060 1120 1010 1070 1130 1020'; done
+# A replay is spared while it gains ground, for 20 minutes, and not while its records come nearer to their deletion.
+replay=("$age" '0x4 90000-30x25' "$used" '0x4 0.9-0.001x25')
+quiet GroupFallsBehind 24 "${replay[@]}"
+fires GroupFallsBehind 26 "${replay[@]}"
+quiet GroupFallsBehind 19 "$age" 7200-30x21
+fires GroupFallsBehind 21 "$age" 7200-30x21
+fires GroupFallsBehind 7 "$age" '90000-600x5 87060+60x1'
+fires GroupFallsBehind 5 "$age" 90000-600x5 "$used" 0.3+0.01x5
+
+# A worker catches up and stops again.
+fires GroupFallsBehind 7 "$age" '1000+60x2 0+60x4' "$used" '0.1x2 0+0.1x4'
 
 # The time between two commits is no trouble, however short the retention is.
 quiet GroupFallsBehind 5 "$age" 30x5 "$used" 10x5

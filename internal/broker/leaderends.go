@@ -92,7 +92,7 @@ func (e *leaderEnds) ask(node int32) map[store.TP]unread.Ends {
 		for _, l := range t.Logs {
 			tp := store.TP{Topic: t.Topic, Partition: l.Partition}
 			all[tp] = unread.Ends{
-				Start: l.Start, Stable: l.Stable, High: l.High, Dropped: l.Dropped, Bytes: l.Bytes,
+				Start: l.Start, Stable: l.Stable, High: l.High, Appended: l.Appended, Dropped: l.Dropped, Bytes: l.Bytes,
 				Refusal: unread.Refusal{Start: l.RefusedStart, At: now - l.RefusedAge, Slack: now - asked},
 			}
 		}

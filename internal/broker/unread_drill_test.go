@@ -104,6 +104,8 @@ func (d *alertDrill) createTopics() {
 		"backfill": nil,
 		"brief":    {"retention.ms": "60000", "segment.ms": "1000"},
 		"table":    {"cleanup.policy": "compact", "delete.retention.ms": "3000"},
+
+		"changelog__counts": {"cleanup.policy": "compact"},
 	} {
 		frontWant(d.t, "create", d.client().EnsureTopic(d.t.Context(), name, 1, settings), nil)
 	}
@@ -117,6 +119,7 @@ func (d *alertDrill) produce() {
 	d.append("pay", 0)
 	d.append("brief", 0)
 	d.append("table", 0)
+	d.append("changelog__counts", 0)
 	d.append("backfill", 48*time.Hour)
 }
 

@@ -156,17 +156,22 @@ func TestExpiryIsALossInAPartitionWithoutAnOffset(t *testing.T) {
 	})
 }
 
-func TestExpiryInATopicThatTheGroupHasLeftIsNoLoss(t *testing.T) {
+func TestATopicThatTheGroupHasLeftHasNoLosses(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		r := startPay(t)
-		r.commitPay("moves", 0, 1, 20_000)
-		r.commitPay("stops", 0, 1, 20_000)
+		r.commitPay("moves", 0, 0, 20_000)
+		r.commitPay("stops", 0, 0, 20_000)
 		r.subscribe("moves", 0, "t")
+		r.trimPay(0, 2)
 
 		time.Sleep(30 * time.Second)
+		if !r.said.has(`no member of a group subscribes" group=moves offsets=2`) {
+			t.Errorf("the log has %s", r.said)
+		}
+
 		got := scrape(t, r.metrics)
 		for name, want := range map[string]float64{
-			"sekali_group_offsets_expired_total": 2, lostMetric + `{group="moves"}`: 0, lostMetric + `{group="stops"}`: 2,
+			"sekali_group_offsets_expired_total": 2, lostMetric + `{group="moves"}`: 0, lostMetric + `{group="stops"}`: 3,
 		} {
 			if got[name] != want {
 				t.Errorf("%s is %v, want %v", name, got[name], want)

@@ -7,7 +7,7 @@ import (
 )
 
 // The two lists behind the alerts for groups. Each program is called at every step of an alertDrill, with a group of
-// its own. Those that change, or fail, do so at turnAt.
+// its own. Most that change, or fail, do so at turnAt.
 
 // healthyPrograms must never page.
 var healthyPrograms = map[string]func(*drillGroup){
@@ -17,12 +17,12 @@ var healthyPrograms = map[string]func(*drillGroup){
 	"reads-a-backfill":    func(g *drillGroup) { g.member("a", "backfill").read("backfill") },
 	"reads-a-table":       func(g *drillGroup) { g.member("a", "table").read("table") },
 	"begins-at-the-end":   func(g *drillGroup) { g.member("a", "history") },
-	"has-a-changelog":     func(g *drillGroup) { g.member("a", "pay", "table").read("pay") },
+	"has-a-changelog":     func(g *drillGroup) { g.member("a", "pay", "changelog__counts").read("pay") },
 	"console-consumer-1":  func(g *drillGroup) { g.member("a", "pay") },
 
 	"has-a-changelog-and-the-hold": func(g *drillGroup) {
 		g.hold("pay")
-		g.member("a", "pay", "table").read("pay")
+		g.member("a", "pay", "changelog__counts").read("pay")
 	},
 	"runs-every-ten-minutes": func(g *drillGroup) {
 		if g.now%(10*time.Minute) == 0 {
@@ -67,6 +67,7 @@ var stuckGroups = map[string]func(*drillGroup){
 	"fails-at-a-table":          func(g *drillGroup) { g.member("a", "table") },
 	"fails-in-its-second-topic": func(g *drillGroup) { g.member("a", "history", "pay").read("history") },
 	"commits-the-same-offset":   func(g *drillGroup) { g.member("a", "pay").commit("pay", 1) },
+	"fails-in-a-second-table":   func(g *drillGroup) { g.member("a", "pay", "table").read("pay") },
 	"is-too-slow":               func(g *drillGroup) { g.member("a", "pay").commit("pay", g.ends["pay"]/10) },
 	"is-a-queue-without-worker": func(g *drillGroup) { g.beginQueue("pay") },
 
@@ -95,6 +96,18 @@ var stuckGroups = map[string]func(*drillGroup){
 	"loses-the-member-for-one-topic": func(g *drillGroup) {
 		g.member("b", "history").read("history")
 		stopsIn("pay")(g)
+	},
+	"loses-a-member-in-a-deployment": func(g *drillGroup) {
+		if g.now == 0 || g.now > 3*time.Minute {
+			g.member("b", "history").read("history")
+		}
+		stopsIn("pay")(g)
+	},
+	"loses-its-member-with-more-topics": func(g *drillGroup) {
+		g.member("b", "history").read("history")
+		if g.now < 8*time.Minute {
+			g.member("a", "history", "brief").read("brief")
+		}
 	},
 	"stops-and-lends-its-name": func(g *drillGroup) {
 		stopsIn("pay")(g)

@@ -164,7 +164,7 @@ func (s *Reporter) logsOf(t *store.Topic) console.TopicLogs {
 			at, ids := s.unread.LocalEnds(t, i, l), l.IDStats()
 			out.Logs = append(out.Logs, console.Log{
 				Partition: i, Start: at.Start, Stable: at.Stable, High: at.High, Bytes: at.Bytes, IDs: ids.IDs, IDAge: ids.Age,
-				Dropped: at.Dropped, RefusedStart: at.Refusal.Start, RefusedAge: at.Refusal.Age(s.clk),
+				Appended: at.Appended, Dropped: at.Dropped, RefusedStart: at.Refusal.Start, RefusedAge: at.Refusal.Age(s.clk),
 			})
 		}
 	}

@@ -2,6 +2,7 @@ package report
 
 import (
 	"context"
+	"regexp"
 	"slices"
 	"time"
 
@@ -21,6 +22,9 @@ const (
 	// lateWait bounds the reads, so that a slow bucket does not take the node off the overview.
 	lateWait = time.Second
 )
+
+// consoleConsumer matches the groups of Kafka's console consumer, which never commits.
+var consoleConsumer = regexp.MustCompile(`^console-consumer-[0-9]+$`)
 
 func isLate(b unread.Backlog) bool {
 	return b.Age > lateAge || b.Used > lateUsed && b.Age >= lateUsedAge
@@ -51,7 +55,7 @@ func (s *Reporter) lateGroups(ctx context.Context) (all []console.Late) {
 	for _, l := range s.unread.Lost() {
 		all = append(all, console.Late{Group: l.Group, Topic: l.Topic, Lost: l.Offsets})
 	}
-	return all
+	return slices.DeleteFunc(all, func(l console.Late) bool { return consoleConsumer.MatchString(l.Group) })
 }
 
 func (s *Reporter) lateQueues(ctx context.Context) (all []console.Late) {

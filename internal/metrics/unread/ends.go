@@ -15,7 +15,7 @@ import (
 // Ends are the offsets of a partition.
 type Ends struct {
 	Start, Stable, High int64
-	Appended            int64 // the end of a local log, which after a start may lie far above High; 0: not known
+	Appended            int64 // the end of the log, which after a start may lie far above High
 	Dropped             int64 // offsets of dropped duplicates just below Stable; most consumers never commit past them
 	Bytes               int64 // on the disk
 	Refusal             Refusal
@@ -177,7 +177,11 @@ func (v *view) lookUp(tp group.TP) *partition {
 
 // sampleEnd remembers where a log ends. The ends must be current, or later records would look newer than they are.
 func (v *view) sampleEnd(p *partition) {
-	latest := endSample{end: max(p.High, p.Appended), at: v.began}
+	if p.Appended < p.High { // its leader runs a release that does not report it
+		return
+	}
+
+	latest := endSample{end: p.Appended, at: v.began}
 	v.w.logs.update(p.key(), func(m *logHistory) { m.samples = m.samples.with(latest) })
 }
 

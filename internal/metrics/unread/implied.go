@@ -110,12 +110,9 @@ func (w *Watcher) renewStates(ctx context.Context, v *view, groups []group.Summa
 // withoutOffset returns the partitions in which the group needs an implied offset.
 func (r *reader) withoutOffset(c *store.Catalog) map[group.TP]basis {
 	missing := map[group.TP]basis{}
-	for name, why := range r.wholeTopics(c) {
+	for name, why := range r.wholeTopics() {
 		t := c.ByName[name]
-		if t == nil || r.committed[name] == len(t.Partitions) {
-			continue
-		}
-		if r.Size > 0 && r.keepsStateIn(t) {
+		if t == nil || r.committed[name] == len(t.Partitions) || r.isChangelog(t) {
 			continue
 		}
 
@@ -144,8 +141,6 @@ func (w *Watcher) findImplied(ctx context.Context, r *reader, p *partition, why 
 		return 0, false
 	case why == byOffsets:
 		return w.firstSince(ctx, p, r.CommitMs)
-	case r.keepsStateIn(p.topic):
-		return w.firstSince(ctx, p, r.CommitMs+1) // it writes its changelog just before it commits
 	case why == byHold:
 		return p.Start, true
 	case r.Subscribed != nil:

@@ -38,10 +38,19 @@ const (
 	maybeMarker
 
 	unchecked // the node stops before it has read the offsets, or has heard from their leader
+	leftTopic // the group seems to read the topic no more, which a dead worker can also look like
 )
 
 // isUnproven reports whether a gap is only warned of, and not counted.
-func (c cause) isUnproven() bool { return c == maybeMarker || c == unchecked }
+func (c cause) isUnproven() bool { return c != deleted && c != expired }
+
+// ifRead returns the gap as it counts, given whether the group still reads the topic.
+func (g gap) ifRead(reads bool) gap {
+	if !reads {
+		g.cause = leftTopic
+	}
+	return g
+}
 
 // deletedGap returns what a group at offset has lost if the log starts at start. It is empty if only offsets without
 // records are known to lie between.
@@ -78,7 +87,7 @@ func (w *Watcher) findLosses(ctx context.Context, v *view, all []GroupBacklog) {
 		if g.from >= g.to && w.node.Load().NoRecords.Note(s.in.topic.ID, s.in.number, span) {
 			w.wakeUp()
 		}
-		if !s.read || !w.losses.lacks(g) {
+		if !w.losses.lacks(g.ifRead(s.read)) {
 			continue
 		}
 		if start, ok := v.leaderStart(s.in); ok && start > s.Offset {
@@ -98,14 +107,15 @@ func (w *Watcher) findLosses(ctx context.Context, v *view, all []GroupBacklog) {
 
 	for _, s := range suspects {
 		r := readers[s.Group]
-		if r == nil || !r.reads(s.in.topic.Name) {
+		if r == nil {
 			continue
 		}
 
 		now := committedIn(r.Offsets, group.TP{Topic: s.in.topic.Name, ID: s.in.topic.ID, Partition: s.in.number})
 		if s.Implied && now < 0 || !s.Implied && now == s.Offset {
 			start, _ := v.leaderStart(s.in)
-			w.losses.add(w.deletedGap(s.Group, s.in, s.Offset, min(start, s.in.Start)))
+			g := w.deletedGap(s.Group, s.in, s.Offset, min(start, s.in.Start))
+			w.losses.add(g.ifRead(r.reads(s.in.topic.Name)))
 		}
 	}
 	w.warnings.write(false)

@@ -2,6 +2,7 @@ package unread
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"sekali/group"
@@ -17,7 +18,7 @@ const subscriptionLasts = 10 * time.Minute
 type groupState struct {
 	// These two are stored in the metadata.
 	implied impliedOffsets
-	divided []string // topics with offsets that were last subscribed to while the group was group.Summary.Divided
+	divided []string // topics with offsets that were ever subscribed to while the group was group.Summary.Divided
 
 	subscribed []string      // the topics of its latest members; nil: this node has seen none
 	seen       time.Duration // monotonic; when it last had those members
@@ -62,12 +63,7 @@ func (r *reader) reads(topic string) bool {
 // dividedTopics returns the next value of groupState.divided.
 func (r *reader) dividedTopics() (topics []string) {
 	for name := range r.committed {
-		divided := has(r.divided, name)
-		if has(r.Subscribed, name) {
-			divided = r.Divided
-		}
-
-		if divided {
+		if has(r.divided, name) || r.Divided && has(r.Subscribed, name) {
 			topics = append(topics, name)
 		}
 	}
@@ -76,14 +72,15 @@ func (r *reader) dividedTopics() (topics []string) {
 	return topics
 }
 
-// keepsStateIn reports whether a topic looks like the group's changelog or lookup table: it is compacted, and the group
-// commits only elsewhere. Members read such a topic from its start, so they need no offset there.
-func (r *reader) keepsStateIn(t *store.Topic) bool {
-	return t.Config.Compact && r.committed[t.Name] == 0 && len(r.committed) > 0
+// isChangelog reports whether the group keeps its state in a topic, which it reads only to recover and so without
+// offsets. Only the name, as stream libraries give it, tells that from an input at whose first record a worker fails.
+func (r *reader) isChangelog(t *store.Topic) bool {
+	commitsOnlyElsewhere := r.committed[t.Name] == 0 && len(r.committed) > 0
+	return commitsOnlyElsewhere && t.Config.Compact && strings.Contains(t.Name, "changelog")
 }
 
 // wholeTopics returns the topics of which the group is to read every partition, and why.
-func (r *reader) wholeTopics(c *store.Catalog) map[string]basis {
+func (r *reader) wholeTopics() map[string]basis {
 	if r.Assigns {
 		return nil
 	}
@@ -98,12 +95,8 @@ func (r *reader) wholeTopics(c *store.Catalog) map[string]basis {
 			topics[tp.Topic] = subscription
 		}
 	}
-
-	// A topic with the group's state has no implied offsets while there are members.
-	for _, name := range r.subscribed {
-		if t := c.ByName[name]; r.Subscribed != nil || t != nil && r.keepsStateIn(t) {
-			topics[name] = subscription
-		}
+	for _, name := range r.Subscribed {
+		topics[name] = subscription
 	}
 
 	for _, name := range r.hold.Topics {

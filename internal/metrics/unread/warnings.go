@@ -35,6 +35,8 @@ var lossWarnings = [...]*warningKind{
 	maybeMarker: lossWarning(0,
 		"the last offset that a group had not read is deleted; it was a transaction marker or a record",
 		"if it was a record, recover it from a backup; "+resetHelp),
+	leftTopic: lossWarning(time.Hour, "unread records were deleted in a topic to which no member of a group subscribes",
+		"if the group is done with the topic, use sekali group delete-offsets with --topic; otherwise start its worker"),
 	unchecked: lossWarning(0,
 		"a group may have lost records to an expiry or a deletion; the node stops before it could check",
 		"if the group is still needed and sekali group describe shows no offset there, set these first offsets again "+

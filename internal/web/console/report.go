@@ -104,6 +104,7 @@ type Log struct {
 	IDs                 int64
 	IDAge               time.Duration // of the oldest message id
 	Dropped             int64         // offsets of dropped duplicates just below Stable
+	Appended            int64         `json:",omitempty"` // the end, with what is not committed yet
 	RefusedStart        int64         `json:",omitempty"` // the start when a fetch was found out of range
 	RefusedAge          time.Duration `json:",omitempty"` // of that fetch
 }
