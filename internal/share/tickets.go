@@ -62,8 +62,8 @@ func (p *Partition) Tickets() *Tickets {
 	return &Tickets{p.incarnation, locks}
 }
 
-// restoreTickets gives a loaded state its tickets. They may be older or newer than it, so each counts only for the very
-// delivery that it names.
+// restoreTickets gives a loaded state its tickets. They may be older or newer than it, so each counts only for a lock
+// with the same receipt.
 func (p *Partition) restoreTickets(t *Tickets) {
 	if t.incarnation != p.incarnation {
 		return

@@ -93,6 +93,9 @@ func (t *Table) Restore(live *share.Replay) error {
 		}
 		for _, tp := range s.Ticketed {
 			g.ticketed[tp] = true
+			if g.parts[tp] == nil { // an earlier release has deleted only the state
+				g.pending.touch(tp)
+			}
 		}
 
 		if g.extended() {

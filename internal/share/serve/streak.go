@@ -28,11 +28,18 @@ type streak struct {
 func (s streak) lasts(now time.Duration) bool { return s.grantsLeft > 0 && now < s.ends }
 
 // countGrant continues the streak of a part, or begins one; under mu.
+//
+// Streaks must not overlap. A record that needs a response of its own is granted only if its partition comes first, so
+// between two streaks there has to be a call in the plain order of the rotation.
 func (x *exchange) countGrant(p *part) {
-	if p.inStreak {
+	now := x.c.Clock.Mono()
+	hasStreak := func(other *part) bool { return other.inStreak || (other.fetch && other.cursor.streak.lasts(now)) }
+
+	switch {
+	case p.inStreak:
 		p.cursor.streak.grantsLeft--
-	} else if x.req.Load != share.UnknownLoad {
-		p.cursor.streak = streak{x.c.Clock.Mono() + streakFor, streakGrants}
+	case x.req.Load != share.UnknownLoad && !slices.ContainsFunc(x.parts, hasStreak):
+		p.cursor.streak = streak{now + streakFor, streakGrants}
 	}
 }
 

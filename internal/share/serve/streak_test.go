@@ -84,3 +84,32 @@ func TestAStreakSparesTheOtherPartitionsUntilItRunsDry(t *testing.T) {
 		w.expect(r.next(), "1")
 	})
 }
+
+func TestARecordThatComesAloneGetsBetweenTwoStreaks(t *testing.T) {
+	scripted(t, func(w *world) {
+		r, began := newRotation(w), time.Now()
+
+		// Records keep coming for partitions 0 and 1, out of phase. Partition 2 grants only if it is the first to.
+		arrives := [3]time.Duration{0, streakFor / 2, 2 * streakFor}
+		w.leader.c.Call = func(c share.Call, done func(share.Reply)) {
+			reply, granted := share.Reply{Parts: make([]share.PartReply, len(c.Parts))}, false
+			for i, in := range c.Parts {
+				reply.Parts[i].Next = -1
+				if time.Since(began) >= arrives[in.Partition] && (in.Partition != 2 || !granted) {
+					reply.Parts[i].Grants, granted = []share.Span{{Count: 1}}, true
+					if in.Partition == 2 {
+						break
+					}
+				}
+			}
+			done(reply)
+		}
+
+		for r.next() != 2 {
+			if time.Since(began) > arrives[2]+streakFor {
+				w.t.Fatal("partition 2 has waited for more than one streak")
+			}
+			time.Sleep(time.Millisecond)
+		}
+	})
+}
