@@ -26,7 +26,7 @@ type payment struct {
 
 func (p payment) key() []byte { return strconv.AppendUint(nil, uint64(p.account), 10) }
 
-// value has the fields, text that compresses to about half, and a checksum.
+// value has the fields, random text, and a checksum.
 func (p payment) value() []byte {
 	b := be.AppendUint32(make([]byte, 0, valueBytes), p.account)
 	b = be.AppendUint32(b, p.number)

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"sekali/bench/goal"
 	"sekali/bench/internal/suite"
 	"sekali/internal/localcluster"
@@ -16,12 +18,21 @@ import (
 
 const (
 	longPage = "bench/results/pipeline-long.md"
+	// A shorter run than publishedLength is a trial, which leaves that page alone.
+	publishedLength = 30 * time.Minute
 
 	intervals = 30
-	// compared is how many intervals before the first kill, and at the end, show whether a figure grows.
-	compared = 5
+	// Growth compares the last intervals before the kills with as many early ones. Both lie in the first life of every
+	// process, since a restart would hide a leak. So would the tables of ids, which peak before the early ones.
+	compared, earlyFrom = 5, 10
 	// growthMax leaves room for the noise between two stretches of one run.
 	growthMax = 1.25
+
+	// failoverSecondsMax allows for one transaction that times out, but for no lock that does.
+	failoverSecondsMax = 15
+
+	// diskBytesEach is what a payment takes on all nodes, with its id and with room for the ledger.
+	diskBytesEach = 1300
 
 	// backlogSeconds of payments may be unbooked before the producers pause, which bounds their memory.
 	backlogSeconds = 30
@@ -34,12 +45,13 @@ type kill struct {
 	interval int
 	victim   string
 	do       func(*pipeline, context.Context) error
+	longest  goal.Bound // of the waits after it, in seconds
 }
 
 var kills = []kill{
-	{11, "the payments' leader", (*pipeline).killLeader},
-	{15, "the queue's coordinator", (*pipeline).killCoordinator},
-	{19, "the worker", (*pipeline).killWorker},
+	{23, "the payments' leader", (*pipeline).killLeader, goal.AtMost(failoverSecondsMax)},
+	{25, "the queue's coordinator", (*pipeline).killCoordinator, goal.AtMost(failoverSecondsMax)},
+	{27, "the worker", (*pipeline).killWorker, goal.Bound{}},
 }
 
 // longRun holds one rate through the kills, and shows whether latency or memory grow with time.
@@ -51,23 +63,27 @@ type longRun struct {
 
 // interval is a line of the page. Memory and runs are as of its end.
 type interval struct {
-	end, length         time.Duration
-	booked              int
-	p50, p99, longest   float64 // ms
-	nodesMiB, workerMiB float64
-	idRuns              int
-	killed              string
+	end, length        time.Duration
+	booked             int
+	p50, p99, longest  float64 // ms
+	nodeMiB, workerMiB float64
+	idRuns             int
+	killed             string
 }
 
-const intervalsHeader = "| until | payments/s | p50, ms | p99, ms | longest, ms | nodes, MiB | worker, MiB | " +
+const intervalsHeader = "| until | payments/s | p50, ms | p99, ms | longest, ms | node, MiB | worker, MiB | " +
 	"files of ids | killed |\n|---:|---:|---:|---:|---:|---:|---:|---:|---|"
 
 func (i interval) String() string {
 	return fmt.Sprintf("| %v | %.0f | %.0f | %.0f | %.0f | %.0f | %.0f | %d | %s |", i.end.Round(time.Second),
-		float64(i.booked)/i.length.Seconds(), i.p50, i.p99, i.longest, i.nodesMiB, i.workerMiB, i.idRuns, i.killed)
+		float64(i.booked)/i.length.Seconds(), i.p50, i.p99, i.longest, i.nodeMiB, i.workerMiB, i.idRuns, i.killed)
 }
 
 func (l *longRun) measure(ctx context.Context, b *bench) (met bool, err error) {
+	if err := l.checkSpace(b.Dir); err != nil {
+		return false, err
+	}
+
 	s, err := b.startSite(ctx, b.own)
 	if err != nil {
 		return false, err
@@ -81,24 +97,42 @@ func (l *longRun) measure(ctx context.Context, b *bench) (met bool, err error) {
 	}
 
 	results := l.judge(late)
-	command := fmt.Sprintf("make bench-pipeline ARGS='-long %v -rate %d -jobs %d'", l.length, l.rate, l.jobs)
-	b.Page = longPage
+	b.Page = ""
+	if l.length >= publishedLength {
+		b.Page = longPage
+	}
 	return allMet(results), b.Publish("The whole pipeline, for long and with kills", func(w io.Writer) {
-		goal.NewRun(command, b.Sekali, results).Table(w)
+		goal.NewRun(b.command(), b.Sekali, results).Table(w)
 		fmt.Fprintln(w, "\n"+intervalsHeader)
 		for _, i := range l.intervals {
 			fmt.Fprintln(w, i)
 		}
-		fmt.Fprintf(w, "\n%s"+longMethod, b.method(), downtime, compared)
+		fmt.Fprintf(w, "\n%s"+longMethod, b.method(), l.jobs, l.rate, downtime, compared, earlyFrom)
 	})
 }
 
 const longMethod = `
-The worker is DB.Work on an ordered queue. A killed node starts again after %v, and the worker at once. The payments
-that a killed worker had taken wait for their locks and the backoff, and so do their accounts.
-Memory is the anonymous resident size, of the nodes together. Growth is the median of the last %d intervals against
-that of as many before the first kill.
+The worker is DB.Work with %d jobs on an ordered queue, and is offered %d payments a second. A killed node starts
+again after %v, and the worker at once. A transaction that the killed worker left open holds back the whole ledger
+until it times out. The payments that it had taken wait for their locks and the backoff, and so do their accounts.
+
+Memory is the anonymous resident size, of the largest node and of the worker. Growth is the median of the last %d
+intervals before the kills, against that of as many after the first %d.
 `
+
+// checkSpace rejects a run that would fill the disk.
+func (l *longRun) checkSpace(dir string) error {
+	var disk unix.Statfs_t
+	if err := unix.Statfs(dir, &disk); err != nil {
+		return fmt.Errorf("-dir %s: %w", dir, err)
+	}
+
+	needed := min(l.length, 2*idsWindow).Seconds() * float64(l.rate) * diskBytesEach
+	if free := float64(disk.Bavail) * float64(disk.Bsize); free < needed {
+		return fmt.Errorf("the run needs %.0f GB, and %s has %.0f; choose another -dir", needed/1e9, dir, free/1e9)
+	}
+	return nil
+}
 
 // observe records the intervals, and prints each as progress.
 func (l *longRun) observe(ctx context.Context, p *pipeline) error {
@@ -142,7 +176,7 @@ func (i *interval) measure(p *pipeline) error {
 		if err != nil {
 			return fmt.Errorf("node %d: %w", n.ID, err)
 		}
-		i.nodesMiB += float64(status.RssAnon) / mib
+		i.nodeMiB = max(i.nodeMiB, float64(status.RssAnon)/mib)
 	}
 
 	status, err := suite.Status(p.billing.PID())
@@ -167,7 +201,7 @@ func (l *longRun) judge(late waits) (results []goal.Result) {
 	steady := goal.AtMost(growthMax)
 	add(steady, "growth", "p50", l.growth(func(i interval) float64 { return i.p50 }))
 	add(steady, "growth", "p99", l.growth(func(i interval) float64 { return i.p99 }))
-	add(steady, "growth", "memory of the nodes", l.growth(func(i interval) float64 { return i.nodesMiB }))
+	add(steady, "growth", "memory of the largest node", l.growth(func(i interval) float64 { return i.nodeMiB }))
 	add(steady, "growth", "memory of the worker", l.growth(func(i interval) float64 { return i.workerMiB }))
 
 	// A wait belongs to the latest kill before its end.
@@ -179,7 +213,7 @@ func (l *longRun) judge(late waits) (results []goal.Result) {
 		for _, i := range l.intervals[k.interval:until] {
 			longest = max(longest, i.longest)
 		}
-		add(goal.Bound{}, "kill", "longest wait after that of "+k.victim+", s", longest/1000)
+		add(k.longest, "kill", "longest wait after that of "+k.victim+", s", longest/1000)
 	}
 	return results
 }
@@ -194,7 +228,7 @@ func (l *longRun) growth(figure func(interval) float64) float64 {
 		median, _, _ := goal.Spread(values)
 		return median
 	}
-	return medianBefore(intervals) / medianBefore(kills[0].interval)
+	return medianBefore(kills[0].interval) / medianBefore(earlyFrom+compared)
 }
 
 // killLeader hits all partitions of the payments, since ids that count in a whole topic need one leader.

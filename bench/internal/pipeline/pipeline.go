@@ -23,6 +23,7 @@ import (
 
 const (
 	partitions = 6
+	idsWindow  = time.Hour
 
 	// patience is how long the ledger may stand still. It outlasts the locks of a killed worker, and their backoff.
 	patience = 2 * time.Minute
@@ -33,7 +34,8 @@ const (
 
 // Payments stay for their ids' window, and the ledger only until it is audited. This bounds a long run's disk space.
 var (
-	paymentsSettings = map[string]string{"sekali.dedup.window.ms": "3600000", "retention.ms": "3600000"}
+	windowMs         = fmt.Sprint(idsWindow.Milliseconds())
+	paymentsSettings = map[string]string{"sekali.dedup.window.ms": windowMs, "retention.ms": windowMs}
 	ledgerSettings   = map[string]string{"retention.ms": "180000", "segment.bytes": "67108864"}
 )
 

@@ -5,9 +5,11 @@ package pipeline
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"sekali/bench/goal"
@@ -53,8 +55,8 @@ func Run(ctx context.Context, args []string) (met bool, _ error) {
 	b.Flags.BoolVar(&b.slow, "slow", false, "add 1 ms to each flush, with strace")
 
 	var long longRun
-	b.Flags.DurationVar(&long.length, "long", 0, "in place of the rows, run so long with kills, and write "+longPage)
-	b.Flags.IntVar(&long.rate, "rate", 10_000, "payments a second, with -long")
+	b.Flags.DurationVar(&long.length, "long", 0, "in place of the rows, run so long with kills; 30m writes "+longPage)
+	b.Flags.IntVar(&long.rate, "rate", 10_000, "payments a second, with -long; ids go to disk after 3 million")
 	b.Flags.IntVar(&long.jobs, "jobs", 1024, "of the worker, with -long")
 
 	var names []string
@@ -92,21 +94,42 @@ func (b *bench) measureRows(ctx context.Context) (met bool, _ error) {
 			return false, fmt.Errorf("%s: %w", r.name, err)
 		}
 
+		ours := b.figures.Of(r.name, perSecond, thisBuild)
+		if r.rate > 0 { // the waits of a worker that falls behind grow with the length of the turn
+			results = append(results, goal.AtLeast(0.95*float64(r.rate)).Judge(r.name, perSecond, ours))
+		}
 		if theirs := b.figures.Of(r.name, perSecond, release); theirs != nil {
-			gains := suite.Ratios(b.figures.Of(r.name, perSecond, thisBuild), theirs)
+			gains := suite.Ratios(ours, theirs)
 			results = append(results, goal.AtLeast(r.gain).Judge(r.name, "rate against "+release, gains))
 		}
 	}
 
 	return allMet(results), b.Publish("The whole pipeline", func(w io.Writer) {
-		goal.NewRun("make bench-pipeline", b.Sekali, results).Table(w)
+		goal.NewRun(b.command(), b.Sekali, results).Table(w)
 		fmt.Fprintf(w, "\n%s\n%s", b.figures.Table([]string{thisBuild, release}), b.method())
 		fmt.Fprintf(w, rowsMethod, b.Rounds, b.Turn, release)
 	})
 }
 
 func allMet(results []goal.Result) bool {
-	return !slices.ContainsFunc(results, func(r goal.Result) bool { return r.Verdict == goal.Missed })
+	return !slices.ContainsFunc(results, func(r goal.Result) bool {
+		return r.Verdict == goal.Missed || r.Verdict == goal.NotMeasured
+	})
+}
+
+// command repeats the run. It leaves out the flags that only name files.
+func (b *bench) command() string {
+	var given []string
+	b.Flags.Visit(func(f *flag.Flag) {
+		if !slices.Contains([]string{"sekali", "worker", "released", "released-worker", "page"}, f.Name) {
+			given = append(given, fmt.Sprintf("-%s=%v", f.Name, f.Value))
+		}
+	})
+
+	if given == nil {
+		return "make bench-pipeline"
+	}
+	return "make bench-pipeline ARGS='" + strings.Join(given, " ") + "'"
 }
 
 // measureRow gives each build new nodes, on which they take turns.
@@ -182,4 +205,5 @@ const rowsMethod = `
 The rows "work" run DB.Work on an ordered queue with so many jobs, and "loop" is franz-go's GroupTransactSession.
 A row with "at" is offered that many payments a second, and the others have a backlog.
 Each side has %d turns of %v. That of %s has the daemon and the Go API of that release.
+The targets against it are set for -slow, which adds 1 ms to each flush.
 `
