@@ -32,15 +32,16 @@ import (
 // broker is the nodes of one side.
 type broker struct {
 	*suite.Brokers
-	topics  []string
-	flushes bool // new topics make Kafka flush every write
+	topics   []string
+	flushes  bool // new topics make Kafka flush every write
+	fetchers int  // Kafka's num.replica.fetchers
 
 	// How a client reaches the second listener of a single node.
 	overTLS              []kgo.Opt
 	tlsAddr, certificate string
 }
 
-func start(ctx context.Context, r row, side string) (b *broker, err error) {
+func start(ctx context.Context, r row, side, dir string) (b *broker, err error) {
 	if side == release && *released == "" {
 		build := exec.CommandContext(ctx, "packaging/released.sh")
 		build.Stderr = os.Stderr
@@ -50,7 +51,7 @@ func start(ctx context.Context, r row, side string) (b *broker, err error) {
 		}
 		*released = strings.TrimSpace(string(path))
 	}
-	b = &broker{}
+	b = &broker{fetchers: 1}
 	program := func(c *localcluster.Cluster, n *localcluster.Node) (command []string, err error) {
 		binary, listeners, settings := opt.Sekali, "PLAINTEXT://"+n.Addr, []string(nil)
 		if r.secure {
@@ -86,7 +87,7 @@ func start(ctx context.Context, r row, side string) (b *broker, err error) {
 	if r.slow {
 		program = suite.Traced(program, true)
 	}
-	b.Brokers, err = opt.Start(ctx, r.nodes, program)
+	b.Brokers, err = suite.StartIn(ctx, dir, r.nodes, program)
 	return b, err
 }
 

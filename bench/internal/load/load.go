@@ -28,11 +28,13 @@ var (
 	opt = suite.Options{Rounds: fullRounds, Turn: fullTurn, Warm: fullWarm, Sides: allSides, Page: "bench/results/load.md"}
 
 	released = opt.Flags.String("released", "", "the daemon of the side release; default: the latest release")
+	fetchers = opt.Flags.Int("fetchers", 0, "num.replica.fetchers of kafka-flush; default: the best for each row")
+	slowdown = opt.Flags.Int("slowdown", 1, "makes the volumes so many times slower, for a trial on busy cores")
 )
 
 // Run is the suite.
 func Run(ctx context.Context, args []string) (met bool, err error) {
-	if err := opt.Parse("load", args, rowNames()...); err != nil {
+	if err := opt.Parse("load", args, append(rowNames(), readme)...); err != nil {
 		return false, err
 	}
 	chosen, err := choose(opt.Rows, opt.Sides)
@@ -40,7 +42,7 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 		return false, err
 	}
 	page := opt.Flags.Lookup("page").Value.String()
-	if page == "" && fullLength(&opt) {
+	if page == "" && fullLength(&opt) && *slowdown == 1 {
 		page = opt.Page
 	}
 	var b bench
@@ -67,7 +69,8 @@ func choose(pattern string, sides []string) (chosen []row, _ error) {
 	}
 	for _, r := range rows {
 		r.sides = slices.DeleteFunc(slices.Clone(r.sides), func(side string) bool { return !slices.Contains(sides, side) })
-		if matcher.MatchString(r.name) && len(r.sides) > 0 {
+		named := matcher.MatchString(r.name) || (pattern == readme && slices.Contains(readmeRows, r.name))
+		if named && len(r.sides) > 0 {
 			chosen = append(chosen, r)
 		}
 	}
@@ -126,6 +129,9 @@ func (b *bench) measure(ctx context.Context, r row) (found suite.Figures, err er
 		if err := b.prepareKafka(ctx, r); err != nil {
 			return nil, fmt.Errorf("warm up Kafka: %w", err)
 		}
+		if r.flushingFetchers, err = b.bestFetchers(ctx, r); err != nil {
+			return nil, fmt.Errorf("choose Kafka's fetchers: %w", err)
+		}
 	}
 
 	for round := range opt.Rounds {
@@ -146,22 +152,14 @@ func (b *bench) prepareKafka(ctx context.Context, r row) error {
 		defer cancel()
 
 		b.started = row{nodes: r.nodes, secure: r.nodes == 1, expires: r.expires}
-		kafka, err := start(starting, b.started, apache)
+		kafka, err := start(starting, b.started, apache, opt.Dir)
 		if err != nil {
 			return err
 		}
 		b.kafka = kafka
 	}
 
-	for _, side := range r.sides {
-		if !isKafka(side) {
-			continue
-		}
-		if err := b.warm(ctx, r, side); err != nil {
-			return err
-		}
-	}
-	return nil
+	return b.warm(ctx, r)
 }
 
 // turn gives a run its brokers, and deletes its data afterwards.
@@ -173,18 +171,35 @@ func (b *bench) turn(ctx context.Context, r run) (err error) {
 		time.Sleep(r.scaled(afterEviction)) // nor does a latency, for what it has freed
 	}
 	if !isKafka(r.side) {
-		if r.broker, err = start(ctx, r.row, r.side); err != nil {
-			return err
-		}
-		return errors.Join(r.measure(r, ctx), ctx.Err(), r.Close())
+		return r.onNewNodes(ctx)
 	}
+
 	r.broker = b.kafka
-	r.flushes = r.side == apacheFlushed
-	if err = cmp.Or(r.measure(r, ctx), ctx.Err()); err == nil {
+	if err = r.actAs(ctx, r.side, r.flushingFetchers); err == nil {
+		err = cmp.Or(r.measure(r, ctx), ctx.Err())
+	}
+	if err == nil {
 		err = r.deleteTopics(ctx)
 	}
 	if err != nil {
 		return errors.Join(err, b.closeKafka()) // its state is unknown, so the next row starts another
 	}
 	return nil
+}
+
+// onNewNodes measures a side of sekali.
+func (r run) onNewNodes(ctx context.Context) (err error) {
+	dir := opt.Dir
+	if r.volume != nil {
+		var unmount func() error
+		if dir, unmount, err = r.volume.mount(); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, unmount()) }()
+	}
+
+	if r.broker, err = start(ctx, r.row, r.side, dir); err != nil {
+		return err
+	}
+	return errors.Join(r.measure(r, ctx), ctx.Err(), r.Close())
 }

@@ -101,6 +101,16 @@ func TestEveryTargetIsJudged(t *testing.T) {
 	}
 }
 
+func TestReadmeRowsHaveBothSidesOfKafka(t *testing.T) {
+	t.Parallel()
+	for _, side := range []string{apache, apacheFlushed} {
+		chosen, err := choose(readme, []string{side})
+		if err != nil || len(chosen) != len(readmeRows) {
+			t.Errorf("%s is in %d of %d rows: %v", side, len(chosen), len(readmeRows), err)
+		}
+	}
+}
+
 func TestLines(t *testing.T) {
 	t.Parallel()
 	text, err := io.ReadAll(lines(50, 100_000)) // more than differ from each other

@@ -101,6 +101,9 @@ func (r run) apply(ctx context.Context, load loadgen.Load, o loadgen.Options) (g
 		r.note(consumed, records/seconds)
 	}
 	r.note(perSecond, got.RecordsPS)
+	if r.volume != nil {
+		r.note(volumeShare, r.volume.share(got.RecordsPS*shape.ValueBytes))
+	}
 	r.noteLatency(got.Latency)
 	r.note(cpuPerGB, (after.cpu-before.cpu)/(records*shape.ValueBytes/1e9))
 	r.noteDevice(before, after, float64(got.Records)*shape.ValueBytes)
@@ -123,6 +126,9 @@ func (r run) noteUsage(before, after usage) {
 	if isKafka(r.side) {
 		r.note(compilerCores, max(0, after.compiler-before.compiler)/seconds)
 	}
+	if isKafka(r.side) && r.nodes > 1 {
+		r.note("replica fetchers", float64(r.fetchers))
+	}
 }
 
 func (r run) noteLatency(l loadgen.Latency) {
@@ -135,6 +141,10 @@ func (r run) noteLatency(l loadgen.Latency) {
 //
 // The lead-in is short, since Linux writes its pages during the turn. That charges Kafka for bytes that do not count.
 func (r run) heavy(ctx context.Context) error {
+	if r.flushes {
+		r.length = min(r.length, flushingTurn)
+	}
+
 	bytesMax := float64(diskBytesMax)
 	if r.burst {
 		unwritten, err := unwrittenBytes()
@@ -179,7 +189,7 @@ func (r run) transactions(ctx context.Context) error {
 
 // heavyWithLimits also takes sekali's memory before and during the load, and its start after a kill.
 func (r run) heavyWithLimits(ctx context.Context) error {
-	if r.side == apache || r.side == written {
+	if isKafka(r.side) || r.side == written {
 		return r.heavy(ctx)
 	}
 	time.Sleep(r.scaled(2 * time.Second))

@@ -39,9 +39,15 @@ func newResult(r row, figures suite.Figures) result {
 	return result{build, machine, now.Time, opt.Rounds, r.turn(), opt.Warm, figures}
 }
 
-// cold reports whether Kafka's compilers were still at work in the median round.
-func (got result) cold(r row) bool {
-	busy := got.Figures.Of(r.name, compilerCores, apache)
+// cold reports whether a ratio is against a side of Kafka whose compilers were still at work in the median round.
+func (got result) cold(r row, ratio string) bool {
+	var busy []float64
+	switch {
+	case strings.Contains(ratio, "Kafka that flushes"):
+		busy = got.Figures.Of(r.name, compilerCores, apacheFlushed)
+	case strings.Contains(ratio, "Kafka"):
+		busy = got.Figures.Of(r.name, compilerCores, apache)
+	}
 	if len(busy) == 0 {
 		return false
 	}
@@ -105,7 +111,7 @@ func (all results) tables(rows []row) string {
 			if n := len(x.Values); n > 0 && n < fullRounds {
 				ratio += ", too few rounds"
 			}
-			if strings.Contains(x.What, "Kafka") && got.cold(r) {
+			if got.cold(r, x.What) {
 				ratio += ", Kafka not warm"
 			}
 			verdicts += fmt.Sprintf("| %s | %s | %s | %s | %s | %s |\n", r.name, r.title, x.What, x.Goal, ratio, x.Verdict)

@@ -23,7 +23,6 @@ var (
 	allSides = []string{written, release, ours, apache, apacheFlushed}
 
 	usual       = []string{release, ours, apache}
-	withWritten = []string{written, release, ours, apache}
 	withFlushed = []string{release, ours, apache, apacheFlushed}
 )
 
@@ -35,14 +34,17 @@ type row struct {
 	nodes       int
 	sides       []string
 	partitions  int32
-	rate        int  // records a second of a stream
-	plotted     bool // it is a point of the plot
-	secure      bool // clients use TLS, and franz-go also lz4
-	slow        bool // sekali's flush calls return 1 ms late
-	burst       bool // a heavy load ends while it fits into the page cache
-	brief       bool // it gets a fifth of -turn
-	expires     bool // retention deletes during a turn
+	rate        int     // records a second of a stream
+	plotted     bool    // it is a point of the plot
+	secure      bool    // clients use TLS, and franz-go also lz4
+	slow        bool    // sekali's flush calls return 1 ms late
+	burst       bool    // a heavy load ends while it fits into the page cache
+	brief       bool    // it gets a fifth of -turn
+	expires     bool    // retention deletes during a turn
+	volume      *volume // that holds the data; nil: the disk of -dir
 	measure     func(run, context.Context) error
+
+	flushingFetchers int // of the side kafka-flush, once they are chosen
 }
 
 // turn is how long each side gets in a round.
@@ -87,12 +89,12 @@ var rows = slices.Concat(pipes, []row{
 	{name: "retention", title: "heavy load at the retention limit, 16 partitions", nodes: 1, sides: usual,
 		partitions: 16, expires: true, measure: run.atRetention},
 	{name: "heavy-16", title: "heavy load, 16 partitions", nodes: 1, sides: usual, partitions: 16, measure: run.heavy},
-	{name: "burst-128", title: "a heavy burst, 128 partitions", nodes: 1, sides: usual, partitions: 128, burst: true,
-		measure: run.heavy},
-	{name: "heavy-128", title: "heavy load, 128 partitions", nodes: 1, sides: withWritten, partitions: 128,
+	{name: "burst-128", title: "a heavy burst, 128 partitions", nodes: 1,
+		sides: withFlushed, partitions: 128, burst: true, measure: run.heavy},
+	{name: "heavy-128", title: "heavy load, 128 partitions", nodes: 1, sides: allSides, partitions: 128,
 		measure: run.heavyWithLimits},
-	{name: "consumer", title: "heavy load with a consumer, 64 partitions", nodes: 1, sides: usual, partitions: 64,
-		measure: run.withConsumer},
+	{name: "consumer", title: "heavy load with a consumer, 64 partitions", nodes: 1,
+		sides: withFlushed, partitions: 64, measure: run.withConsumer},
 	{name: "burst-consumer", title: "a heavy burst with a consumer, 64 partitions", nodes: 1, sides: usual, partitions: 64,
 		burst: true, measure: run.withConsumer},
 	{name: "backlog", title: "a backlog of 4 GB that drains beside 50,000 records/s", nodes: 1, sides: usual,
@@ -108,6 +110,9 @@ var rows = slices.Concat(pipes, []row{
 		slow: true, measure: run.heavy},
 	{name: "tls", title: "heavy load, 128 partitions, TLS and lz4", nodes: 1, sides: usual, partitions: 128,
 		secure: true, measure: run.heavy},
+	heavyOn("ext4", volume{"ext4", 125, 3000, 700 * time.Microsecond}),
+	heavyOn("xfs", volume{"xfs", 125, 3000, 700 * time.Microsecond}),
+	heavyOn("500", volume{"ext4", 125, 500, 3 * time.Millisecond}),
 	{name: "java", title: "Kafka's own tools, 100 partitions", nodes: 1, sides: usual, partitions: 100,
 		measure: run.javaTools},
 	{name: "quiet-kafka", title: "200 records/s with a consumer, on Kafka", nodes: 1, sides: []string{apache},
@@ -116,23 +121,31 @@ var rows = slices.Concat(pipes, []row{
 		brief: true, measure: run.idle},
 	{name: "three-quiet", title: "three nodes, 200 records/s with a consumer", nodes: 3, sides: []string{ours},
 		measure: run.quiet},
-	{name: "three-heavy", title: "three nodes, heavy load, 64 partitions", nodes: 3, sides: usual, partitions: 64,
-		measure: run.heavy},
-	{name: "three-consumer", title: "three nodes, heavy load with a consumer, 64 partitions", nodes: 3, sides: usual,
-		partitions: 64, measure: run.withConsumer},
+	{name: "three-heavy", title: "three nodes, heavy load, 64 partitions", nodes: 3,
+		sides: withFlushed, partitions: 64, measure: run.heavy},
+	{name: "three-consumer", title: "three nodes, heavy load with a consumer, 64 partitions", nodes: 3,
+		sides: withFlushed, partitions: 64, measure: run.withConsumer},
 	{name: "three-burst", title: "three nodes, a heavy burst, 64 partitions", nodes: 3, sides: usual, partitions: 64,
 		burst: true, measure: run.heavy},
 	{name: "three-pipe", title: "three nodes, kcat in and out", nodes: 3, sides: usual, partitions: pipePartitions,
 		brief: true, measure: pipe{"none", 1024, 1, 60}.measure},
-	{name: "three-small-1", title: "three nodes, small writes, 1 partition", nodes: 3, sides: usual, partitions: 1,
-		brief: true, measure: run.small},
-	{name: "three-small-128", title: "three nodes, small writes, 128 partitions", nodes: 3, sides: usual, partitions: 128,
-		brief: true, measure: run.small},
-	{name: "three-txn", title: "three nodes, transactions, 64 partitions", nodes: 3, sides: usual, partitions: 64,
-		brief: true, measure: run.transactions},
+	{name: "three-small-1", title: "three nodes, small writes, 1 partition", nodes: 3,
+		sides: withFlushed, partitions: 1, brief: true, measure: run.small},
+	{name: "three-small-128", title: "three nodes, small writes, 128 partitions", nodes: 3,
+		sides: withFlushed, partitions: 128, brief: true, measure: run.small},
+	{name: "three-txn", title: "three nodes, transactions, 64 partitions", nodes: 3,
+		sides: withFlushed, partitions: 64, brief: true, measure: run.transactions},
 	{name: "three-stream", title: "three nodes, 10,000 records/s, 100 partitions", nodes: 3, sides: usual,
 		partitions: 100, rate: 10_000, measure: run.stream},
 })
+
+// readme is the value of -rows that chooses the rows of the README's table.
+const readme = "readme"
+
+var readmeRows = []string{
+	"burst-128", "heavy-128", "consumer",
+	"three-heavy", "three-consumer", "three-small-1", "three-small-128", "three-txn",
+}
 
 func streamAt(rate int) row {
 	return row{name: fmt.Sprintf("stream-%dk", rate/1000), title: goal.Short(float64(rate)) + " records/s, 100 partitions",

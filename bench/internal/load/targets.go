@@ -17,6 +17,8 @@ var (
 	tailLatency   = comparison{"p99 against Kafka", p99, apache}
 	processorTime = comparison{"CPU a GB against Kafka", cpuPerGB, apache}
 	equalRate     = comparison{"writes against Kafka that flushes", perSecond, apacheFlushed}
+	equalDelivery = comparison{"delivered records against Kafka that flushes", consumed, apacheFlushed}
+	equalTime     = comparison{"CPU a GB against Kafka that flushes", cpuPerGB, apacheFlushed}
 	unflushedRate = comparison{"writes against `durability=written`", perSecond, written}
 
 	writesOfRelease   = comparison{"writes against the release", perSecond, release}
@@ -77,7 +79,7 @@ func (r row) comparisons(f suite.Figures) []comparison {
 		return append(all, tailLatency, processorTime, deliveryOfRelease, latencyOfRelease, timeOfRelease)
 	}
 
-	all = append(all, writeRate, processorTime, equalRate, unflushedRate)
+	all = append(all, writeRate, processorTime, equalDelivery, equalRate, equalTime, unflushedRate)
 	if len(f.Of(r.name, consumed, ours)) > 0 {
 		return append(all, deliveryOfRelease, timeOfRelease)
 	}
@@ -100,6 +102,9 @@ func (r row) limits(f suite.Figures) []goal.Result {
 		most(96).Judge("consumer", loadedWhat, growth(ownMemory)),
 		most(1.5).Judge("stream-10k", "p99 after a start against later", suite.Ratios(mine(earlyP99), mine(p99))),
 		most(1.5).Judge("quiet", quietWhat, quiet),
+		goal.AtLeast(0.65).Judge("volume-ext4", "share "+volumeShare, mine(volumeShare)),
+		goal.AtLeast(0.65).Judge("volume-xfs", "share "+volumeShare, mine(volumeShare)),
+		goal.AtLeast(0.32).Judge("volume-500", "share "+volumeShare, mine(volumeShare)),
 		most(80).Judge("three-heavy", loadedWhat, growth(ownMemory)),
 		most(80).Judge("three-consumer", loadedWhat, growth(ownMemory)),
 		most(1).Judge("three-idle", loadedWhat, growth(ownMemory)),

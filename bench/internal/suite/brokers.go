@@ -23,7 +23,12 @@ type Brokers struct {
 
 // Start returns when so many new nodes serve.
 func (o *Options) Start(ctx context.Context, nodes int, program localcluster.Program) (*Brokers, error) {
-	home, err := os.MkdirTemp(o.Dir, "sekali-bench-")
+	return StartIn(ctx, o.Dir, nodes, program)
+}
+
+// StartIn is Start with the nodes' files below dir.
+func StartIn(ctx context.Context, dir string, nodes int, program localcluster.Program) (*Brokers, error) {
+	home, err := os.MkdirTemp(dir, "sekali-bench-")
 	if err != nil {
 		return nil, err
 	}
