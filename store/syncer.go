@@ -47,6 +47,7 @@ type syncer struct {
 	entries []wal.Entry // theirs
 	lone    loneLog
 	cost    deviceCost
+	bypass  ringBypass
 	sealDue atomic.Bool // the sealer's timer runs, and it will look at the ring's rounds again
 
 	crowds [crowdRounds]int64 // of each of the last rounds: waiters it fired, and those there were when it ended
@@ -245,7 +246,8 @@ func (y *syncer) round(whole bool) (err error) {
 		p.since = y.bad
 		p.log.Load().BeginSync(&p.round)
 	}
-	ring := y.divide()
+	load, divided := loadOf(y.batch), y.s.c.Clock.Mono()
+	ring := y.divide(load)
 	y.startWrites()
 	began := y.s.c.Clock.Mono()
 	y.fired.Store(0)
@@ -259,6 +261,9 @@ func (y *syncer) round(whole bool) (err error) {
 		y.flushAll(nil)
 	}
 	y.timeFlush(y.s.c.Clock.Mono() - began)
+	if ring != nil {
+		y.bypass.note(load, y.s.c.Clock.Mono()-divided, ring.Usage().Size, &y.cost)
+	}
 	y.crowds[y.number%crowdRounds] = y.fired.Load() + y.s.load.Waiting.Load()
 	y.number++
 	return err

@@ -32,7 +32,7 @@ func (l *loneLog) flushesItself(parts []*part) bool {
 }
 
 // divide moves the parts that go through the write-ahead log from the batch to shared, and returns the ring.
-func (y *syncer) divide() *wal.Ring {
+func (y *syncer) divide(load roundLoad) *wal.Ring {
 	r := y.s.wal.ring.Load()
 	if r == nil {
 		y.s.wal.flushesWithout(len(y.batch))
@@ -48,6 +48,10 @@ func (y *syncer) divide() *wal.Ring {
 	}
 
 	most := min(y.cost.limit(len(y.batch), y.workers), max(u.Size/walEntryShare, plog.StagedBytesMax))
+	if y.bypass.on && load.busy > 0 {
+		most = busyLogBytes
+	}
+
 	own := y.batch[:0]
 	for _, p := range y.batch {
 		if n := p.round.Offered(); n == 0 || n > most {

@@ -10,7 +10,8 @@
 // bytes would take longer than that flush. The daemon measures both times on its own rounds, and the limit lies between
 // 64 KiB and 1 MiB. In a round of no more logs than sekali.syncers it is 128 KiB. A log also flushes its own file if it
 // has a new segment, if the ring is full, and if it has more than 32 KiB and has been the only log in eight rounds,
-// until another log is written.
+// until another log is written. Under a heavy load on a slow disk, the limit is 16 KiB for as long as that makes the
+// rounds faster (ringBypass in package store).
 //
 // Appends are copied for the ring while at most 3 MiB wait for a flush. Under a heavier load the round reads them back
 // from the segment, and writes and flushes the ring 4 MiB at a time, so that memory does not grow with the load.
