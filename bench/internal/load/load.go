@@ -69,7 +69,7 @@ func choose(pattern string, sides []string) (chosen []row, _ error) {
 	}
 	for _, r := range rows {
 		r.sides = slices.DeleteFunc(slices.Clone(r.sides), func(side string) bool { return !slices.Contains(sides, side) })
-		named := matcher.MatchString(r.name) || (pattern == readme && slices.Contains(readmeRows, r.name))
+		named := matcher.MatchString(r.name) || (matcher.MatchString(readme) && slices.Contains(readmeRows, r.name))
 		if named && len(r.sides) > 0 {
 			chosen = append(chosen, r)
 		}

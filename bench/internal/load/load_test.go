@@ -44,7 +44,8 @@ func TestPageIsMeasuredInParts(t *testing.T) {
 	for _, want := range []string{
 		"16 partitions | writes against Kafka | ≥ 1.05 | 1.30 (1.30–1.30) | met |",
 		"lz4 | writes against Kafka |  | 1.30, too few rounds |",
-		"| ≥ 0.9 | 0.80 (0.80–0.80) | **missed** |", "| ≥ 0.8 | – | **not measured** |", "partitions | 3 of 30s | 10m0s |",
+		"| ≥ 0.9 | 0.80 (0.80–0.80) | **missed** |", "| ≤ 0.9 | – | **not measured** |", "partitions | 3 of 30s | 10m0s |",
+		"Not measured: pipe-plain,", "| | | sekali | kafka |\n",
 	} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("no %q in the page (%v):\n%s", want, err, text)

@@ -104,8 +104,14 @@ func (all results) tables(rows []row) string {
 	runs := "\n## Runs\n\n| row | load | rounds | Kafka's warm-up, at most | build | UTC | machine |\n" +
 		"|---|---|---|---|---|---|---|\n"
 	var figures suite.Figures
+	var missing []string
 	for _, r := range rows {
 		got, measured := all[r.name]
+		if !measured {
+			missing = append(missing, r.name)
+			continue
+		}
+
 		for _, x := range r.judge(got.Figures) {
 			ratio := goal.Cell(x.Values)
 			if n := len(x.Values); n > 0 && n < fullRounds {
@@ -116,13 +122,18 @@ func (all results) tables(rows []row) string {
 			}
 			verdicts += fmt.Sprintf("| %s | %s | %s | %s | %s | %s |\n", r.name, r.title, x.What, x.Goal, ratio, x.Verdict)
 		}
-		if measured {
-			figures = append(figures, got.Figures...)
-			runs += fmt.Sprintf("| %s | %s | %d of %v | %v | %s | %s | %s |\n", r.name, r.title,
-				got.Rounds, got.Turn, got.Warm, got.Build, got.Time.Format("2006-01-02 15:04"), got.Machine)
-		}
+		figures = append(figures, got.Figures...)
+		runs += fmt.Sprintf("| %s | %s | %d of %v | %v | %s | %s | %s |\n", r.name, r.title,
+			got.Rounds, got.Turn, got.Warm, got.Build, got.Time.Format("2006-01-02 15:04"), got.Machine)
 	}
-	return verdicts + "\n## Figures\n\n" + figures.Table([]string{ours, apache, release, apacheFlushed, written}) + runs
+	if len(missing) > 0 {
+		runs += "\nNot measured: " + strings.Join(missing, ", ") + ".\n"
+	}
+
+	sides := slices.DeleteFunc([]string{ours, apache, apacheFlushed, release, written}, func(side string) bool {
+		return !slices.ContainsFunc(figures, func(f suite.Figure) bool { return len(f.Sides[side]) > 0 })
+	})
+	return verdicts + "\n## Figures\n\n" + figures.Table(sides) + runs
 }
 
 func (all results) plot() suite.Plot {
