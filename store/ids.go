@@ -235,7 +235,8 @@ func checkIDPartitions(t *Topic, total int32) error {
 	return nil
 }
 
-// grownFields returns what changes in the record of a topic that grows to total partitions.
+// grownFields returns what changes in the record of a topic that grows to total partitions. Growth without a window is
+// not noted: releases up to 0.6.0 advise it for the scope 'partition', and above 64 partitions there is no other way.
 func (d *draft) grownFields(t *Topic, total int32) map[string]any {
 	fields := map[string]any{"partitions": total}
 	if t.Config.IDs.On() && t.Config.Mirror == "" {
@@ -245,14 +246,13 @@ func (d *draft) grownFields(t *Topic, total int32) map[string]any {
 }
 
 // checkIDScope rejects a change by which a window with the scope 'partition' would reach back to before partitions were
-// added. Keys have moved since, so a repeat would miss its original. A topic without a window has promised nothing, and
-// a mirror's copy must follow its source.
+// added. Keys have moved since, so a repeat would miss its original. A mirror's copy must follow its source.
 func (d *draft) checkIDScope(t *Topic, c idmap.Config) error {
 	old := t.Config.IDs
-	if !old.On() || !c.On() || !c.PerPartition || t.Config.Mirror != "" {
+	if !c.On() || !c.PerPartition || t.Config.Mirror != "" {
 		return nil
 	}
-	if old.PerPartition && c.WindowMs <= old.WindowMs {
+	if old.PerPartition && c.WindowMs <= old.WindowMs && c.Header == old.Header {
 		return nil
 	}
 

@@ -188,6 +188,8 @@ func TestTheScopePartitionCannotReachBackBeforeAddedPartitions(t *testing.T) {
 	defer mustClose(t, n)
 	narrow := func(window string) error { return n.s.Alter(id, idSet("window.ms", window, "scope", "partition")) }
 	rejectsSetting(t, narrow("1m"), "partitions were added", "for another 1m")
+	ok(t, n.s.Alter(id, nil))
+	rejectsSetting(t, narrow("1m"), "partitions were added")
 
 	n.clk.Advance(time.Minute)
 	ok(t, narrow("1m"))

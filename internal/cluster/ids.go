@@ -47,7 +47,8 @@ func (t *Topic) placed() unit {
 
 // home returns the node of ids but skip that should lead the whole unit, or NoNode: it is in every ISR with a whole
 // copy, and not demoted. One that lacks message ids comes last, and before it one whose start cut batches; otherwise
-// one that leads more of it comes first.
+// one that leads more of it comes first. Unlike candidate it puts up with a cut, as prefer does: the node is proven in
+// every partition, and may be the only one that takes ids.
 func (u unit) home(v *View, ids []int32, skip int32) int32 {
 	best, bestRank := NoNode, 0
 	for _, id := range among(u[0].Replicas, ids) {

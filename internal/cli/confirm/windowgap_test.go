@@ -8,17 +8,17 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // steadyLog is a partition that has had a record in each millisecond since 1970.
 type steadyLog struct{ start, local time.Duration }
 
 func listed(offset int64) (kadm.ListedOffsets, error) {
+	if offset < 0 {
+		return kadm.ListedOffsets{"t": {0: {Offset: -1, Err: kerr.LeaderNotAvailable}}}, nil
+	}
 	return kadm.ListedOffsets{"t": {0: {Offset: offset}}}, nil
-}
-
-func (l steadyLog) ListStartOffsets(context.Context, ...string) (kadm.ListedOffsets, error) {
-	return listed(l.start.Milliseconds())
 }
 
 func (l steadyLog) ListLocalLogStartOffsets(context.Context, ...string) (kadm.ListedOffsets, error) {
@@ -40,6 +40,7 @@ func TestAWindowThatWouldLeaveOutRecordsIsRejected(t *testing.T) {
 		oldNode bool
 		want    string
 	}{
+		{steadyLog{local: -time.Hour}, "0", "3h", false, "cannot tell"},
 		{tiered, "0", "3h", false, "only in the bucket"},
 		{tiered, "1h", "3h", false, "only in the bucket"},
 		{tiered, "1h", "2h", false, "<nil>"},
