@@ -93,7 +93,11 @@ func (l *large) startCold(ctx context.Context) (counts procfs.ProcIO, err error)
 	if err := d.node.Stop(ctx); err != nil {
 		return counts, err
 	}
-	if err := filepath.WalkDir(d.node.Dir, evict); err != nil {
+
+	// The kernel may hold on to a page for a moment.
+	evicting, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	if err := d.Await(evicting, func() error { return filepath.WalkDir(d.node.Dir, evict) }); err != nil {
 		return counts, err
 	}
 
