@@ -182,8 +182,8 @@ func checkClusterDir(c Config) (marked bool, err error) {
 		return false, nil
 	}
 	return false, fmt.Errorf("%w: %s holds the data of a single node or of Apache Kafka: give this node an empty "+
-		"directory, or start it without --cluster and --join; `sekali cluster init` makes a single node the first of a "+
-		"cluster", ErrIdentity, c.Dir)
+		"directory, and it copies from its cluster without any backup. Only if there is no such cluster, `sekali cluster "+
+		"init` begins one with this data, or a start without --cluster and --join serves it alone", ErrIdentity, c.Dir)
 }
 
 // clusterName knows the files that only a cluster node has at the top of its directory.

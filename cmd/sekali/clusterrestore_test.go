@@ -2,12 +2,78 @@ package main
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 )
+
+func TestARestoredSingleNodeDoesNotServeBesideItsCluster(t *testing.T) {
+	t.Parallel()
+	nodes, _ := threeNodes(t)
+	for _, n := range nodes {
+		n.start()
+	}
+	for _, n := range nodes {
+		n.says("is ready")
+	}
+
+	lost, others := nodes[0], nodes[1:]
+	lost.run("", "cluster", "status", "--wait", "2m")
+	lost.run("one\n", "produce", "orders")
+	backup := filepath.Join(t.TempDir(), "backup")
+	says(t, exitOK, "", "backup", lost.dir, backup)
+	lost.signal(syscall.SIGKILL)
+	ok(t, os.RemoveAll(lost.dir))
+
+	says(t, exitOK, "One lost node needs no restore", "restore", backup, lost.dir)
+	lost.startFails("without any backup")
+
+	singleAt := func(addr string) *clusterNode {
+		return &clusterNode{t: t, addr: addr, words: []string{"serve", "--data", lost.dir, "--listen", addr, "--admin=none"}}
+	}
+	servesAt := func(addr string) {
+		n := singleAt(addr)
+		n.start()
+		n.says("is ready")
+		if got := n.run("", "consume", "orders", "-e"); got != "one\n" {
+			t.Errorf("consumed %q", got)
+		}
+		n.signal(syscall.SIGTERM)
+	}
+	isRefused := func() {
+		n := singleAt(lost.addr)
+		n.start()
+		n.says(lost.addr) // in the refusal, or in the line that says it is ready
+		if !strings.Contains(n.log.String(), "its cluster still runs") {
+			t.Fatalf("it serves beside its cluster:\n%s", n.log)
+		}
+		<-n.exited
+	}
+
+	// The check outlasts a refusal, a trial on another address, and a conversion that is undone.
+	isRefused()
+	spare, sparePeer := newNode(t)
+	servesAt(spare.addr)
+	says(t, exitOK, "", "cluster", "init", "--data", lost.dir, "--peer", sparePeer)
+	says(t, exitOK, "", "cluster", "detach", "--data", lost.dir)
+	isRefused()
+
+	for _, n := range others {
+		n.signal(syscall.SIGKILL)
+	}
+	servesAt(lost.addr)
+
+	// Other programs take the addresses of the cluster.
+	for _, n := range others {
+		ln, err := new(net.ListenConfig).Listen(t.Context(), "tcp", n.addr)
+		ok(t, err)
+		t.Cleanup(func() { _ = ln.Close() })
+	}
+	servesAt(lost.addr)
+}
 
 // The backup is taken on one node and restored on another, and no node's command line changes.
 func TestALostClusterComesBackWithItsSettings(t *testing.T) {
@@ -45,7 +111,12 @@ func TestALostClusterComesBackWithItsSettings(t *testing.T) {
 
 	says(t, exitOK, "", "restore", backup, nodes[1].dir)
 
-	// The operator first gives another machine's address, and follows the advice.
+	// Without the list the directory keeps the id of the node that took the backup.
+	says(t, exitOK, "is now node 3", "cluster", "init", "--data", nodes[1].dir, "--peer", peers[1])
+	nodes[1].startFails("--set " + list)
+	says(t, exitOK, "", "cluster", "detach", "--data", nodes[1].dir)
+
+	// The operator then gives another machine's address, and follows the advice.
 	initAt := func(peer string) []string {
 		return []string{"cluster", "init", "--data", nodes[1].dir, "--set", list, "--peer", peer}
 	}

@@ -13,6 +13,7 @@ import (
 	"sekali/internal/blob/bucket"
 	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
+	"sekali/internal/cluster/origin"
 	"sekali/internal/tier/tierbackup"
 	"sekali/internal/tier/tierstatus"
 	"sekali/internal/vfs"
@@ -69,9 +70,14 @@ func (c *restoreCmd) Run(s streams) error {
 
 // printStart says how to serve the new directory. One whose node kept strangers out does not start by a bare command.
 func (c *restoreCmd) printStart(s streams, done tierbackup.Result) error {
-	had, err := safeguardsOf(c.Dir)
+	had, nodes, err := readRestored(c.Dir)
 	if err != nil {
 		return fmt.Errorf("%s is restored, but its metadata cannot be read: %w", printable(c.Dir), err)
+	}
+
+	if len(nodes) > 1 {
+		fmt.Fprintf(s.out, "This data comes from a cluster of %d nodes. %s.\nThe command below gives a single node. "+
+			"While the cluster runs, use an address that its clients do not know.\n", len(nodes), origin.Advice)
 	}
 
 	serve := "sekali serve --data " + shellQuoted(c.Dir)
@@ -99,12 +105,13 @@ func (c *restoreCmd) printStart(s streams, done tierbackup.Result) error {
 	return nil
 }
 
-func safeguardsOf(dir string) ([]string, error) {
+func readRestored(dir string) (safeguards []string, nodes origin.Nodes, err error) {
 	state, rev, err := meta.Read(dir, vfs.OS())
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return safeguard.Had(state, rev)
+	safeguards, err = safeguard.Had(state, rev)
+	return safeguards, origin.Read(state), err
 }
 
 // printLater says what the bucket has beyond the backup.

@@ -11,7 +11,10 @@ import (
 // PIDFloorKey holds, as a decimal, the producer id below which no node gives one out any more.
 const PIDFloorKey = "pid-floor"
 
-// ownsKey reports whether a key has a meaning only in a cluster.
+// OriginKey holds, in the backup of a cluster, the client addresses of its nodes.
+const OriginKey = "origin"
+
+// ownsKey reports whether a key describes one cluster, and so does not outlast a conversion.
 func ownsKey(key string) bool {
 	for _, prefix := range []string{
 		nodePrefix, livePrefix, drainPrefix, vacatePrefix, partPrefix, gonePrefix, dropPrefix, SettingsPrefix,
@@ -21,7 +24,7 @@ func ownsKey(key string) bool {
 			return true
 		}
 	}
-	return key == levelKey || key == RosterKey || key == MovedKey || key == PIDFloorKey
+	return key == levelKey || key == RosterKey || key == MovedKey || key == PIDFloorKey || key == OriginKey
 }
 
 // DropKeys returns the deletions of the keys that a single node must not have.

@@ -227,6 +227,10 @@ func (r record) checkFlags(dir string, c Config) error {
 		return r.pendingMoveError(dir, "--cluster lists "+strings.Join(c.Nodes, ","))
 	case r.Move != nil && c.Peer != "" && c.Peer != own:
 		return r.pendingMoveError(dir, "--peer is "+c.Peer)
+	case r.Phase == importing && !r.agrees(c.Nodes):
+		return fmt.Errorf("`sekali cluster init` has made %s node %d at %s, but --cluster lists %s; to give it its "+
+			"place in that list, run `sekali cluster detach --data %[1]s`, and then the same `sekali cluster init` with "+
+			"--set sekali.cluster.nodes=%[4]s and this node's address as --peer", dir, r.Node, own, strings.Join(c.Nodes, ","))
 	case r.Cluster != "" && !r.agrees(r.updated(c.Nodes)):
 		return fmt.Errorf("%s belongs to a cluster of %s, but --cluster lists %s; if the nodes have new addresses, "+
 			"run `sekali cluster move --data %[1]s %[3]s` on each that has moved; otherwise leave --cluster out",

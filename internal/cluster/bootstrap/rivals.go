@@ -121,9 +121,11 @@ func (m *Member) checkRivals(ctx context.Context) error {
 	if !serves && len(rivals) <= len(expected)/2 {
 		return nil
 	}
-	return fmt.Errorf("this node would serve beside another cluster, at %s, and clients would write to both. To keep "+
-		"this node's data, as after a restore, stop those nodes and move their data directories aside. To keep theirs, "+
-		"move %s aside. Then start all nodes. Delete no directory, since each may hold the only copy of its records",
+	return fmt.Errorf("this node would serve beside another cluster, at %s, and clients would write to both. Those "+
+		"nodes may have newer records than this one, and one lost node needs no restore. To keep their data, move %s "+
+		"aside, and start this node with that cluster's settings. Only if they are empty, or to give up all that they "+
+		"have stored since the backup, stop them, move their data directories aside, and start all nodes. Delete no "+
+		"directory, since each may hold the only copy of its records",
 		strings.Join(rivals, " and "), m.cfg.Store.Dir)
 }
 

@@ -217,7 +217,10 @@ func tidy(ctx context.Context, c store.Config) error {
 	if err != nil {
 		return err
 	}
-	for some := range slices.Chunk(cluster.DropKeys(state), meta.OpsMax) {
+
+	// A restored directory that has never started as a cluster must still not serve beside the one that it came from.
+	drops := slices.DeleteFunc(cluster.DropKeys(state), func(op meta.Op) bool { return op.Key == cluster.OriginKey })
+	for some := range slices.Chunk(drops, meta.OpsMax) {
 		m, closer, err := meta.Open(c.Dir, c.FS, c.Clock)
 		if err != nil {
 			return err

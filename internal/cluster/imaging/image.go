@@ -11,6 +11,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
+	"sekali/internal/cluster/origin"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/tier/stored"
 	"sekali/meta"
@@ -195,6 +196,7 @@ func (m *Image) Files(put plog.PutFile) error {
 	// The backup's metadata is a single node's: without the cluster's keys, and with a leader epoch above the cluster's.
 	state, rev := m.view.State(), m.view.Rev()+1
 	ops := append(slices.Concat(cluster.DropKeys(state), cluster.DropThrottles(state)), m.view.RaiseEpoch(0))
+	ops = append(ops, origin.Record(m.view))
 	return into.Finish(state.With(meta.Change{Rev: rev, Ops: ops}), rev, m.features)
 }
 

@@ -1,0 +1,129 @@
+// Package origin keeps a restored backup of a cluster from serving as a single node beside that cluster. Clients that
+// know the addresses of all nodes would write to both, and could not tell, since both have one cluster id.
+package origin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"sekali/internal/cluster"
+	"sekali/meta"
+)
+
+// probeTimeout limits each lookup and connection attempt. It allows for one lost packet.
+const probeTimeout = 2 * time.Second
+
+// Advice is for an operator who has restored the backup of a cluster.
+const Advice = "One lost node needs no restore: start it with its usual cluster settings on an empty directory, and " +
+	`it copies from the others. If the cluster is lost, see "Restoring a whole cluster" in docs/recovery.md`
+
+// Nodes has the advertised client addresses of each node of the cluster that a backup was taken from.
+type Nodes [][]string
+
+// Record returns the write that adds the nodes of a view to a backup's metadata.
+func Record(v *cluster.View) meta.Op {
+	var nodes Nodes
+	for _, n := range v.Nodes() {
+		var addrs []string
+		for _, l := range n.Listeners {
+			addrs = append(addrs, net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))))
+		}
+		nodes = append(nodes, addrs)
+	}
+
+	value, _ := json.Marshal(nodes) // strings always encode
+	return meta.Op{Key: cluster.OriginKey, Value: value}
+}
+
+// Read returns the nodes on record, if any.
+func Read(state *meta.State) (nodes Nodes) {
+	it, _ := state.Get(cluster.OriginKey)
+	if json.Unmarshal(it.Value, &nodes) != nil {
+		return nil
+	}
+	return nodes
+}
+
+// Check reports whether a single node, which listens on or advertises the addresses own, replaces one of the nodes. It
+// returns an error if most of the others then accept connections. It cannot ask who they are, which may take a login.
+func (nodes Nodes) Check(ctx context.Context, own []string) (replaces bool, err error) {
+	taken := nodes.find(ctx, func(ctx context.Context, addr string) bool {
+		return slices.ContainsFunc(own, func(listener string) bool { return reaches(ctx, addr, listener) })
+	})
+	if len(taken) == 0 {
+		return false, ctx.Err()
+	}
+
+	// A forwarded port may accept connections for this node before it listens.
+	self := slices.IndexFunc(nodes, func(addrs []string) bool { return slices.Contains(addrs, taken[0]) })
+	others := slices.Concat(nodes[:self], nodes[self+1:])
+	running := others.find(ctx, accepts)
+	if len(running) <= len(others)/2 {
+		return true, ctx.Err()
+	}
+	return true, fmt.Errorf("its cluster still runs at %s, and with a single node at %s clients would write to both. "+
+		"%s. To look at the backup, serve it on another port", strings.Join(running, " and "), taken[0], Advice)
+}
+
+// find tests all nodes at once, and returns the first address of each that passes.
+func (nodes Nodes) find(ctx context.Context, test func(context.Context, string) bool) []string {
+	passes := func(addr string) bool {
+		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+		defer cancel()
+		return test(ctx, addr)
+	}
+
+	found := make([]string, len(nodes))
+	var probes sync.WaitGroup
+	for n, addrs := range nodes {
+		probes.Go(func() {
+			if i := slices.IndexFunc(addrs, passes); i >= 0 {
+				found[n] = addrs[i]
+			}
+		})
+	}
+	probes.Wait()
+	return slices.DeleteFunc(found, func(addr string) bool { return addr == "" })
+}
+
+func accepts(ctx context.Context, addr string) bool {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err == nil
+}
+
+// reaches reports whether a client that dials addr arrives at a listener of this machine.
+func reaches(ctx context.Context, addr, listener string) bool {
+	host, port, _ := net.SplitHostPort(addr)
+	ownHost, ownPort, err := net.SplitHostPort(listener)
+	if err != nil || port != ownPort {
+		return false
+	}
+	if strings.EqualFold(host, ownHost) {
+		return true
+	}
+
+	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // a name that is gone leads nowhere
+	if ownHost == "" || net.ParseIP(ownHost).IsUnspecified() {
+		return slices.ContainsFunc(ips, isLocal)
+	}
+	ownIPs, _ := net.DefaultResolver.LookupIP(ctx, "ip", ownHost) // likewise
+	return slices.ContainsFunc(ips, func(ip net.IP) bool { return slices.ContainsFunc(ownIPs, ip.Equal) })
+}
+
+func isLocal(ip net.IP) bool {
+	addrs, _ := net.InterfaceAddrs() // without them only loopback is known
+	return ip.IsLoopback() || slices.ContainsFunc(addrs, func(a net.Addr) bool {
+		network, ok := a.(*net.IPNet)
+		return ok && network.IP.Equal(ip)
+	})
+}
