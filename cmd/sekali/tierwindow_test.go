@@ -145,3 +145,16 @@ func TestATierBackupOfAClusterRefersToItsWindow(t *testing.T) {
 	s.offline(exitOK, "", "restore", s.url, s.in("new"))
 	s.paysOnce("new")
 }
+
+func TestALongerWindowOverTheTierNeedsYes(t *testing.T) {
+	s := newTieredSite(t)
+	dirWithRuns(t, s.in("data"))
+	x := s.serve("data", -1)
+	x.must("topic", "alter", "pay", "--set", "remote.storage.enable=true")
+	s.awaitSealedUploads(x, s.in("data"))
+
+	x.feeds("", exitFailed, "topic alter pay --dedup 3650d", "with --yes")
+	x.feeds("", exitFailed, "config set --topic pay sekali.dedup.window.ms=3650d", "with --yes")
+	x.feeds("", exitOK, "topic alter pay --dedup 3650d --yes", "only the bucket has")
+	wantPaidOnce(t, x.d.addr)
+}

@@ -11,12 +11,14 @@ import (
 
 	"sekali/internal/cli/confirm"
 	"sekali/internal/feature"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/protect"
 	"sekali/internal/tier/tierstatus"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -195,6 +197,7 @@ func (c *topicCreateCmd) Run(io streams) (err error) {
 				c.report(io, a.Topic, "created", "created %s with %d partitions\n", a.Topic, a.NumPartitions)
 				printWarnings(io.err, newTopicRisks(a))
 				printWarnings(io.err, confirm.Change{Values: configs}.Window(nil).Delays())
+				printWarnings(io.err, confirm.Change{Values: configs}.Window(nil).ScopeRisks(int(a.NumPartitions)))
 			}
 		}
 		return errors.Join(errs...)
@@ -278,7 +281,7 @@ func (c *topicAlterCmd) Run(io streams) (err error) {
 	}
 
 	if len(changes) > 0 {
-		err := c.admin(func(ctx context.Context, adm *kadm.Client) error { return alterTopic(ctx, adm, c.Name, changes) })
+		err := c.withClient(func(ctx context.Context, cl *kgo.Client) error { return c.alterSettings(ctx, cl, changes) })
 		if err != nil {
 			return err
 		}
@@ -306,14 +309,30 @@ func (c *topicAlterCmd) Run(io streams) (err error) {
 	})
 }
 
-func alterTopic(ctx context.Context, adm *kadm.Client, topic string, changes []kadm.AlterConfig) error {
-	answers, err := adm.AlterTopicConfigs(ctx, changes, topic)
+// alterSettings sends the changes. With --yes, a window of message ids may leave out what only the tier has.
+func (c *topicAlterCmd) alterSettings(ctx context.Context, cl *kgo.Client, changes []kadm.AlterConfig) error {
+	topic := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: c.Name}
+	for _, change := range changes {
+		op := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: change.Name, Value: change.Value}
+		if change.Op == kadm.DeleteConfig {
+			op.Op = kmsg.IncrementalAlterConfigOpDelete
+		}
+		topic.Configs = append(topic.Configs, op)
+	}
+	if c.Yes {
+		fronttag.Mark(&topic.UnknownTags)
+	}
+
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = append(req.Resources, topic)
+	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
 		return err
 	}
-	for _, a := range answers {
-		if a.Err != nil {
-			return fmt.Errorf("alter %s: %w", cell(a.Name), explain(a.Err, a.ErrMessage))
+
+	for _, r := range resp.Resources {
+		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+			return fmt.Errorf("alter %s: %w", cell(c.Name), explain(err, textOf(r.ErrorMessage)))
 		}
 	}
 	return nil

@@ -19,7 +19,7 @@ import (
 const fillProgressEvery = 5 * time.Second
 
 // warnOfWindow says what a change means for the topic's message ids, and on a terminal asks if that is a risk.
-// Without --yes it rejects a window that would leave out records which the topic still has.
+// Without --yes it rejects a window that a node of an earlier release would not fill.
 func (c *topicAlterCmd) warnOfWindow(io streams, change confirm.Change) (window confirm.Window, err error) {
 	if !change.MeetsWindow() {
 		return window, nil
@@ -61,11 +61,11 @@ func (c *topicAlterCmd) warnOfWindow(io streams, change confirm.Change) (window 
 }
 
 func (c *topicAlterCmd) rejectGap(window confirm.Window, oldNode bool) error {
-	if c.Yes {
+	if c.Yes || !oldNode {
 		return nil
 	}
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
-		return window.Gap(ctx, adm, c.Name, time.Now(), oldNode)
+		return window.Gap(ctx, adm, c.Name, time.Now())
 	})
 }
 

@@ -64,15 +64,17 @@ func checkDeletion(c *store.Catalog, t *store.Topic, sender string) *api.Refused
 type author struct {
 	mirror  string
 	expects string // the owner that the topic must have
+
+	acceptsGap bool // a window of message ids may leave out what only the tier has
 }
 
 // authorOf returns who changes a resource. A mirror expects to own the topic, unless the resource's tags name another
 // owner.
 func authorOf(r *api.Request, resource *kmsg.Tags) author {
 	if from, ok := fronttag.OwnerOf(resource); ok && r.Mirror != "" {
-		return author{r.Mirror, from}
+		return author{mirror: r.Mirror, expects: from}
 	}
-	return author{r.Mirror, r.Mirror}
+	return author{mirror: r.Mirror, expects: r.Mirror, acceptsGap: fronttag.Marked(resource)}
 }
 
 // check judges a change of a topic's own settings. It runs inside the change, so the owner cannot move meanwhile.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"sekali/internal/idmap"
+	"sekali/internal/share"
 	"sekali/store"
 )
 
@@ -132,10 +133,7 @@ func (w Window) Risks(sizes map[int32]int64) (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("a repeat is stored again unless it and its original have the header %q",
 			w.is.Header))
 	}
-	if w.is.PerPartition && len(sizes) != 1 && (w.widens() || !w.was.PerPartition) {
-		warnings = append(warnings, "with the scope 'partition', a repeat is stored again if it goes to another "+
-			"partition than its original, as it may with another partitioner or number of partitions")
-	}
+	warnings = append(warnings, w.ScopeRisks(len(sizes))...)
 	if !w.widens() {
 		return warnings
 	}
@@ -153,6 +151,16 @@ func (w Window) Risks(sizes map[int32]int64) (warnings []string) {
 			"and may time out")
 	}
 	return warnings
+}
+
+// ScopeRisks warns of a new or longer window with the scope 'partition', on a topic with so many partitions.
+func (w Window) ScopeRisks(partitions int) []string {
+	isNew := w.widens() || !w.was.PerPartition
+	if !w.is.PerPartition || !isNew || partitions == 1 {
+		return nil
+	}
+	return []string{"with the scope 'partition', a repeat is stored again if it goes to another partition than its " +
+		"original, as it may with another partitioner or number of partitions; " + share.PartitionerAdvice}
 }
 
 // upTo gives the size of a topic, if it is known.
