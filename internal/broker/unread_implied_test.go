@@ -161,6 +161,8 @@ func TestATopicThatTheGroupHasLeftHasNoLosses(t *testing.T) {
 		r := startPay(t)
 		r.commitPay("moves", 0, 0, 20_000)
 		r.commitPay("stops", 0, 0, 20_000)
+		r.subscribe("moves", 0, "pay", "t")
+		scrape(t, r.metrics)
 		r.subscribe("moves", 0, "t")
 		r.trimPay(0, 2)
 

@@ -109,6 +109,18 @@ var stuckGroups = map[string]func(*drillGroup){
 			g.member("a", "history", "brief").read("brief")
 		}
 	},
+	"loses-a-program-that-takes-turns": func(g *drillGroup) {
+		stopsIn("pay")(g)
+		if !g.early() && g.now%(5*time.Minute) == 0 {
+			g.member("b", "history").read("history")
+		}
+	},
+	"has-lost-a-member-that-no-poll-saw": func(g *drillGroup) {
+		if g.now == 0 {
+			g.commit("pay", g.ends["pay"])
+		}
+		g.member("b", "history").read("history")
+	},
 	"stops-and-lends-its-name": func(g *drillGroup) {
 		stopsIn("pay")(g)
 		if g.now == 5*time.Minute {

@@ -86,7 +86,8 @@ func (w *Watcher) renewStates(ctx context.Context, v *view, groups []group.Summa
 	all := make(map[string]groupState, len(groups))
 	for i := range groups {
 		r := w.readerOf(&groups[i])
-		next := groupState{implied: impliedOffsets{}, divided: r.dividedTopics(), subscribed: r.subscribed, seen: r.seen}
+		next := r.groupState
+		next.implied, next.divided = impliedOffsets{}, r.dividedTopics()
 
 		for tp, why := range r.withoutOffset(v.catalog) {
 			if at, known := r.implied[tp]; known {

@@ -131,6 +131,8 @@ type offsetMove struct {
 
 	at  time.Duration // monotonic; of a commit in Watcher.commits, whose skipTo is its new offset
 	end int64         // after an expiry, where the records of the log ended; 0: not known yet
+
+	topicLeft bool // groupState.hasLeft at an expiry, which ends that state too
 }
 
 // pendingMoves wait to be checked.
@@ -184,6 +186,8 @@ func (w *Watcher) addMove(id string, tp group.TP, from, to int64) {
 		if x.skipTo <= from {
 			return
 		}
+	} else {
+		w.states.update(id, func(state *groupState) { x.topicLeft = state.hasLeft(tp.Topic) })
 	}
 
 	w.moves.add(x)
@@ -238,7 +242,7 @@ func (w *Watcher) checkMoves(ctx context.Context) {
 		case p.mirrored():
 		case x.skipTo >= 0:
 			w.losses.addCommit(w.deletedGap(x.group, p, x.offset, min(start, x.skipTo)), x.next)
-		case w.readerOf(&group.Summary{Info: group.Info{Group: x.group}}).reads(x.tp.Topic):
+		case !x.topicLeft || w.readerOf(&group.Summary{Info: group.Info{Group: x.group}}).mayReturnTo(x.tp.Topic):
 			x.end = cmp.Or(x.end, p.Stable-p.Dropped)
 			w.losses.add(w.deletedGap(x.group, p, x.offset, min(start, x.end)))
 			expiries = append(expiries, x)

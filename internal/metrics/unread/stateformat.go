@@ -22,6 +22,7 @@ type storedTopic struct {
 	Basis   basis           `json:"basis"`
 	Offsets map[int32]int64 `json:"offsets"`
 	Divided bool            `json:"divided,omitempty"`
+	Dropped bool            `json:"dropped,omitempty"`
 }
 
 // stateKey has a hash of the id, which may be longer than a key.
@@ -32,7 +33,7 @@ func stateKey(id string) string {
 
 // encodeState returns nil, which deletes the key, if there is nothing to store or more than a value can hold.
 func encodeState(id string, state groupState) []byte {
-	if len(state.implied)+len(state.divided) == 0 {
+	if !state.isStored() {
 		return nil
 	}
 
@@ -46,6 +47,11 @@ func encodeState(id string, state groupState) []byte {
 	for _, name := range state.divided {
 		t := topics[name]
 		t.Divided = true
+		topics[name] = t
+	}
+	for _, name := range state.dropped {
+		t := topics[name]
+		t.Dropped = true
 		topics[name] = t
 	}
 
@@ -75,6 +81,9 @@ func decodeState(value []byte) (state groupState) {
 		if t.Divided {
 			state.divided = append(state.divided, name)
 		}
+		if t.Dropped {
+			state.dropped = append(state.dropped, name)
+		}
 
 		tp := group.TP{Topic: name}
 		copy(tp.ID[:], t.ID)
@@ -86,5 +95,6 @@ func decodeState(value []byte) (state groupState) {
 	}
 
 	slices.Sort(state.divided)
+	slices.Sort(state.dropped)
 	return state
 }

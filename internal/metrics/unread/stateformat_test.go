@@ -26,11 +26,14 @@ func TestStoredImpliedOffsets(t *testing.T) {
 func FuzzImpliedOffsets(f *testing.F) {
 	f.Add([]byte(impliedSample))
 	f.Add([]byte(impliedSample[:5]))
-	f.Add(encodeState("g", groupState{divided: []string{"pay", "refunds"}}))
+	f.Add(encodeState("g", groupState{divided: []string{"pay", "refunds"}, dropped: []string{"old"}}))
 
 	f.Fuzz(func(t *testing.T, value []byte) {
 		state := decodeState(value)
 		again := decodeState(encodeState("g", state))
+		if !slices.Equal(again.dropped, state.dropped) {
+			t.Errorf("the dropped topics %q come back as %q", state.dropped, again.dropped)
+		}
 		if !maps.Equal(again.implied, state.implied) || !slices.Equal(again.divided, state.divided) {
 			t.Errorf("%v became %v", state, again)
 		}

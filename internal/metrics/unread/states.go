@@ -84,7 +84,7 @@ func (m *groupStates) encoded() map[string][]byte {
 // name. It does not block.
 func (w *Watcher) Created(id string) {
 	w.states.update(id, func(state *groupState) {
-		if len(state.implied)+len(state.divided) > 0 {
+		if state.isStored() {
 			w.wakeUp()
 		}
 		*state = groupState{}

@@ -16,12 +16,22 @@ const subscriptionLasts = 10 * time.Minute
 
 // groupState is what polls have learnt of a group. Its lists are sorted.
 type groupState struct {
-	// These two are stored in the metadata.
+	// These three are stored in the metadata.
 	implied impliedOffsets
 	divided []string // topics with offsets that were ever subscribed to while the group was group.Summary.Divided
+	dropped []string // topics with offsets that the subscription was seen to lose, while it gained none
 
 	subscribed []string      // the topics of its latest members; nil: this node has seen none
 	seen       time.Duration // monotonic; when it last had those members
+}
+
+// isStored reports whether any part of the state belongs in the metadata.
+func (s groupState) isStored() bool { return len(s.implied)+len(s.divided)+len(s.dropped) > 0 }
+
+// hasLeft reports whether the group's program is done with a topic. That needs evidence, since a topic whose worker has
+// died has no subscriber either. Where members have divided the topics, even a drop may be a death.
+func (s groupState) hasLeft(topic string) bool {
+	return has(s.dropped, topic) && !has(s.divided, topic)
 }
 
 // reader is a group with all that decides which topics it reads.
@@ -45,6 +55,7 @@ func (w *Watcher) readerOf(g *group.Summary) *reader {
 
 	now := w.clk.Mono()
 	if g.Subscribed != nil {
+		r.dropped = r.droppedTopics()
 		r.subscribed, r.seen = g.Subscribed, now
 	}
 	r.running = r.subscribed != nil && now-r.seen < subscriptionLasts
@@ -52,12 +63,30 @@ func (w *Watcher) readerOf(g *group.Summary) *reader {
 }
 
 // reads reports whether the group reads a topic in which it has an offset. An offset outlasts the program that wanted
-// the topic, so a running group is taken at its subscription.
-//
-// That would hide a dead worker in a group that has one for each topic, since the others go on. There a topic stays
-// until its offsets are deleted.
-func (r *reader) reads(topic string) bool {
-	return !r.running || has(r.subscribed, topic) || has(r.divided, topic) || r.hold.Has(topic)
+// the topic, so a running group does not read one that it has left.
+func (r *reader) reads(topic string) bool { return !r.hasLeft(topic) || r.mayReturnTo(topic) }
+
+// mayReturnTo reports whether a topic counts even if the group has left it.
+func (r *reader) mayReturnTo(topic string) bool { return !r.running || r.hold.Has(topic) }
+
+// droppedTopics returns the next value of groupState.dropped. A subscription with a topic that the one before lacked
+// may be that of another program, which takes turns with the first.
+func (r *reader) droppedTopics() (topics []string) {
+	before, now := r.subscribed, r.Subscribed
+	gained := slices.ContainsFunc(now, func(name string) bool { return !has(before, name) })
+	sameProgram := len(now) > 0 && !gained
+
+	for name := range r.committed {
+		if has(now, name) {
+			continue
+		}
+		if has(r.dropped, name) || sameProgram && has(before, name) {
+			topics = append(topics, name)
+		}
+	}
+
+	slices.Sort(topics)
+	return topics
 }
 
 // dividedTopics returns the next value of groupState.divided.
