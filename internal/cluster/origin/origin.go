@@ -52,24 +52,27 @@ func Read(state *meta.State) (nodes Nodes) {
 }
 
 // Check reports whether a single node, which listens on or advertises the addresses own, replaces one of the nodes. It
-// returns an error if most of the others then accept connections. It cannot ask who they are, which may take a login.
+// returns an error if any other address then accepts connections. It cannot ask who that is, which may take a login.
 func (nodes Nodes) Check(ctx context.Context, own []string) (replaces bool, err error) {
-	taken := nodes.find(ctx, func(ctx context.Context, addr string) bool {
+	isOwn := func(ctx context.Context, addr string) bool {
 		return slices.ContainsFunc(own, func(listener string) bool { return reaches(ctx, addr, listener) })
-	})
+	}
+	taken := nodes.find(ctx, isOwn)
 	if len(taken) == 0 {
 		return false, ctx.Err()
 	}
 
-	// A forwarded port may accept connections for this node before it listens.
-	self := slices.IndexFunc(nodes, func(addrs []string) bool { return slices.Contains(addrs, taken[0]) })
-	others := slices.Concat(nodes[:self], nodes[self+1:])
-	running := others.find(ctx, accepts)
-	if len(running) <= len(others)/2 {
+	// A forwarded port may accept connections for this node before it listens. One other node is enough to refuse,
+	// since the rest of its majority may only be restarting.
+	running := nodes.find(ctx, func(ctx context.Context, addr string) bool {
+		return !isOwn(ctx, addr) && accepts(ctx, addr)
+	})
+	if len(running) == 0 {
 		return true, ctx.Err()
 	}
-	return true, fmt.Errorf("its cluster still runs at %s, and with a single node at %s clients would write to both. "+
-		"%s. To look at the backup, serve it on another port", strings.Join(running, " and "), taken[0], Advice)
+	return true, fmt.Errorf("it seems that its cluster still runs at %s, and with a single node at %s clients would "+
+		"write to both. %s. If only a proxy accepts those connections, stop it for this start. To look at the backup, "+
+		"serve it on another port", strings.Join(running, " and "), taken[0], Advice)
 }
 
 // find tests all nodes at once, and returns the first address of each that passes.

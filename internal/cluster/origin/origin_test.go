@@ -1,6 +1,29 @@
 package origin
 
-import "testing"
+import (
+	"net"
+	"testing"
+)
+
+// In containers, every node may have the same loopback address beside its own.
+func TestOneRunningNodeRefusesTheStart(t *testing.T) {
+	listen := func() string {
+		ln, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = ln.Close() })
+		return ln.Addr().String()
+	}
+	own, running := listen(), listen()
+
+	if _, err := (Nodes{{own, running}, {own}, {own}}).Check(t.Context(), []string{own}); err == nil {
+		t.Error("the node may start beside a running one")
+	}
+	if replaces, err := (Nodes{{own}, {own}, {own}}).Check(t.Context(), []string{own}); !replaces || err != nil {
+		t.Errorf("with only its own port open, it replaces a node: %v, %v", replaces, err)
+	}
+}
 
 func TestAnAddressIsKnownInAnySpelling(t *testing.T) {
 	for _, c := range []struct {
