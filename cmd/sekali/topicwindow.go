@@ -54,7 +54,9 @@ func (c *topicAlterCmd) warnOfWindow(io streams, change confirm.Change) (window 
 
 	printWarnings(io.err, window.Delays())
 	if !c.Yes && attended(io.in, io.out, io.err) {
-		return window, confirm.Ask(io.in, io.err, risks)
+		err := confirm.Ask(io.in, io.err, risks)
+		c.Yes = err == nil && len(risks) > 0 // the daemon needs that consent too
+		return window, err
 	}
 	printWarnings(io.err, risks)
 	return window, nil
@@ -120,7 +122,7 @@ func (c *topicAlterCmd) unfilledError(window confirm.Window, cause error) error 
 		done = "No partition was added. " + done
 	}
 	return fmt.Errorf("%w. %s, and %s may reject records with message ids until the nodes have read its window, which "+
-		"`sekali cluster status` shows. To go back, run `sekali topic alter %[3]s %s`",
+		"`sekali cluster status` shows. To go back, run `sekali topic alter %[3]s %s --yes`",
 		cause, done, cell(c.Name), strings.Join(undo, " "))
 }
 
