@@ -30,64 +30,81 @@ var batchings = []struct {
 	{"1 MB", bulk, 0.3},
 }
 
-// measurePartitions runs that row for this build, and without targets for the released daemon if there is one.
-func (b *bench) measurePartitions(ctx context.Context) error {
-	if err := b.comparePartitions(ctx, b.Sekali, partitionsRow, goal.AtLeast); err != nil || b.released == "" {
-		return err
-	}
-
-	noTarget := func(float64) goal.Bound { return goal.Bound{} }
-	return b.comparePartitions(ctx, b.released, partitionsRow+", released", noTarget)
+// spreadSide is one backlog of one daemon, with its rate in each round.
+type spreadSide struct {
+	node  *suite.Brokers
+	from  backlog
+	rates []float64
 }
 
-func (b *bench) comparePartitions(ctx context.Context, daemon, area string,
-	bound func(float64) goal.Bound) (err error) {
-	node, err := b.Start(ctx, 1, localcluster.Sekali(daemon))
-	if err != nil {
-		return err
+// measurePartitions runs that row. The released daemon, if there is one, takes its turns in the same rounds.
+func (b *bench) measurePartitions(ctx context.Context) (err error) {
+	var nodes []*suite.Brokers
+	defer func() {
+		for _, node := range nodes {
+			err = errors.Join(err, node.Close())
+		}
+	}()
+
+	for _, daemon := range []string{b.Sekali, b.released} {
+		if daemon == "" {
+			continue
+		}
+		node, err := b.Start(ctx, 1, localcluster.Sekali(daemon))
+		if err != nil {
+			return err
+		}
+		nodes = append(nodes, node)
 	}
-	defer func() { err = errors.Join(err, node.Close()) }()
 
 	for _, batches := range batchings {
-		many, one, err := b.pairPartitions(ctx, node, batches.bytes)
+		sides, err := b.spreadRounds(ctx, nodes, batches.bytes)
 		if err != nil {
 			return err
 		}
 
-		what := fmt.Sprintf("%d partitions with batches of %s", manyPartitions, batches.name)
-		b.results = append(b.results, goal.Bound{}.Judge(area, what+", "+rate, many),
-			bound(batches.target).Judge(area, what+" against one", suite.Ratios(many, one)))
+		judge := func(bound goal.Bound, side *spreadSide, what string, values []float64) {
+			what = fmt.Sprintf("%d with batches of %s, %s", side.from.partitions, batches.name, what)
+			b.results = append(b.results, bound.Judge(partitionsRow, what, values))
+		}
+		many, one := sides[0], sides[1]
+		judge(goal.Bound{}, many, rate, many.rates)
+		judge(goal.AtLeast(batches.target), many, "against one", suite.Ratios(many.rates, one.rates))
+
+		for i, released := range sides[2:] {
+			judge(goal.AtLeast(0.95), released, "against the release", suite.Ratios(sides[i].rates, released.rates))
+		}
 	}
 	return nil
 }
 
-// pairPartitions returns the rates of each round.
-func (b *bench) pairPartitions(ctx context.Context, node *suite.Brokers,
-	batchBytes int32) (many, one []float64, _ error) {
-	var pair []backlog
-	for _, partitions := range []int32{manyPartitions, 1} {
-		from := backlog{name: fmt.Sprint(partitions, "-", batchBytes), partitions: partitions, batchBytes: batchBytes,
-			codec: kgo.NoCompression()}
-		if err := from.fill(ctx, node, spreadJobs); err != nil {
-			return nil, nil, err
+// spreadRounds measures two sides for each node: that with many partitions, and then that with one.
+func (b *bench) spreadRounds(ctx context.Context, nodes []*suite.Brokers, batchBytes int32) ([]*spreadSide, error) {
+	var sides []*spreadSide
+	for _, node := range nodes {
+		for _, partitions := range []int32{manyPartitions, 1} {
+			from := backlog{name: fmt.Sprint(partitions, "-", batchBytes), partitions: partitions, batchBytes: batchBytes,
+				codec: kgo.NoCompression()}
+			if err := from.fill(ctx, node, spreadJobs); err != nil {
+				return nil, err
+			}
+			sides = append(sides, &spreadSide{node: node, from: from})
 		}
-		pair = append(pair, from)
 	}
 
-	rates := map[int32][]float64{}
 	for round := range b.Rounds {
-		for _, from := range suite.InTurn(round, pair...) {
-			q, err := from.newQueue(ctx, node, load{jobs: 16}, false, spreadJobs)
+		for _, side := range suite.InTurn(round, sides...) {
+			q, err := side.from.newQueue(ctx, side.node, load{jobs: 16}, false, spreadJobs)
 			if err != nil {
-				return nil, nil, err
+				return nil, err
 			}
 
 			got, err := q.turn(ctx, b.Turn)
 			if err != nil {
-				return nil, nil, err
+				return nil, err
 			}
-			rates[from.partitions] = append(rates[from.partitions], got.perSecond)
+			side.rates = append(side.rates, got.perSecond)
 		}
 	}
-	return rates[manyPartitions], rates[1], nil
+	return sides, nil
 }
