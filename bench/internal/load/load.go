@@ -129,7 +129,8 @@ func (b *bench) measure(ctx context.Context, r row) (found suite.Figures, err er
 		if err := b.prepareKafka(ctx, r); err != nil {
 			return nil, fmt.Errorf("warm up Kafka: %w", err)
 		}
-		if r.flushingFetchers, err = b.bestFetchers(ctx, r); err != nil {
+		r.flushingFetchers, err = b.bestFetchers(ctx, r)
+		if err != nil {
 			return nil, fmt.Errorf("choose Kafka's fetchers: %w", err)
 		}
 	}
@@ -198,7 +199,8 @@ func (r run) onNewNodes(ctx context.Context) (err error) {
 		defer func() { err = errors.Join(err, unmount()) }()
 	}
 
-	if r.broker, err = start(ctx, r.row, r.side, dir); err != nil {
+	r.broker, err = start(ctx, r.row, r.side, dir)
+	if err != nil {
 		return err
 	}
 	return errors.Join(r.measure(r, ctx), ctx.Err(), r.Close())

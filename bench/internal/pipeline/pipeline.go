@@ -99,7 +99,8 @@ func (p *pipeline) operate(ctx context.Context, db *sekali.DB, observe func(cont
 	reader.Go(func() { fail(p.readLedger(ctx)) })
 
 	var err error
-	if p.checkout, err = openCheckout(p.site, p.payments, fail); err != nil {
+	p.checkout, err = openCheckout(p.site, p.payments, fail)
+	if err != nil {
 		return err
 	}
 	defer p.checkout.close()

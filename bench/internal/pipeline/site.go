@@ -60,7 +60,8 @@ func (b *bench) startSite(ctx context.Context, of build) (*site, error) {
 	}
 
 	var err error
-	if s.Brokers, err = b.Start(ctx, localcluster.Size, program); err != nil {
+	s.Brokers, err = b.Start(ctx, localcluster.Size, program)
+	if err != nil {
 		return nil, err
 	}
 	if s.admin, err = kadm.NewOptClient(kgo.SeedBrokers(s.Addrs()...), kgo.DisableClientMetrics()); err != nil {
