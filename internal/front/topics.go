@@ -300,6 +300,16 @@ func (c Caller) UnsetTopicSetting(ctx context.Context, topic, name string) error
 	return c.alter(ctx, resource{kmsg.ConfigResourceTypeTopic, "topic", topic}, unset, false)
 }
 
+// StoreGroupSetting sets one setting of a group, or removes it if value is nil. Unlike ConfigureGroup it does not first
+// look whether that is needed, so it succeeds only with the metadata's quorum.
+func (c Caller) StoreGroupSetting(ctx context.Context, group, name string, value *string) error {
+	change := []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: value}}
+	if value == nil {
+		change[0].Op = kmsg.IncrementalAlterConfigOpDelete
+	}
+	return c.alter(ctx, resource{kmsg.ConfigResourceTypeGroupConfig, "group", group}, change, false)
+}
+
 func (c Caller) alter(ctx context.Context, of resource, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig,
 	dry bool) error {
 	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: of.kind, ResourceName: of.name, Configs: changes}

@@ -15,12 +15,19 @@ func SetPaused(ctx context.Context, c front.Caller, queue string, paused bool) (
 	}
 
 	own, err := c.GroupSettings(ctx, queue)
-	if err != nil || isPaused(own) == paused {
+	if err != nil {
 		return false, err
 	}
 
-	err = c.ConfigureGroup(ctx, queue, map[string]string{share.PausedSetting: strconv.FormatBool(paused)})
-	return err == nil, err
+	// A node that is cut off describes old settings, so the change is sent even if it seems needless. A queue that was
+	// never paused gets no setting, which would need a feature level.
+	var value *string
+	if _, has := own[share.PausedSetting]; has || paused {
+		value = new(strconv.FormatBool(paused))
+	}
+
+	err = c.StoreGroupSetting(ctx, queue, share.PausedSetting, value)
+	return err == nil && isPaused(own) != paused, err
 }
 
 func isPaused(settings map[string]string) bool { return settings[share.PausedSetting] == "true" }
