@@ -23,6 +23,33 @@ func TestResumeOnANodeThatIsCutOff(t *testing.T) {
 	}
 }
 
+func TestTheWaitForSettingsOutlastsACutOff(t *testing.T) {
+	const cut = 3 * time.Second
+
+	inBubble(t, 0, func() *run {
+		w := newWorld(0, 3)
+		w.calm.Store(true)
+		w.host([]*vfs.Mem{vfs.NewMem(), vfs.NewMem(), vfs.NewMem()}, func() {
+			w.insist("set up the queue", w.setUp)
+			c, _ := w.connect()
+			w.must(c.AwaitQueueSettings(w.ctx, queueName)) // the queue then has a coordinator
+
+			began := time.Now()
+			for _, m := range w.machines {
+				w.faults.Go(func() { hold(&m.current().cutOff, cut) })
+			}
+			time.Sleep(ms)
+
+			w.must(c.AwaitQueueSettings(w.ctx, queueName))
+			if took := time.Since(began); took < cut {
+				w.failf("after %v, a coordinator without the metadata has vouched for its settings", took)
+			}
+			w.faults.Wait()
+		})
+		return w.run
+	})
+}
+
 func (w *world) resumeOn(cutOff int) {
 	w.insist("set up the queue", w.setUp)
 	w.insist("begin the queue", func(ctx context.Context, c client) error {

@@ -10,6 +10,7 @@ import (
 
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
+	"sekali/internal/front/fronttag"
 	"sekali/store"
 )
 
@@ -27,6 +28,9 @@ func (s *Handlers) DescribeConfigs(r *api.Request) kmsg.Response {
 		out := kmsg.DescribeConfigsResponseResource{ResourceType: res.ResourceType, ResourceName: res.ResourceName}
 		at := resource{res.ResourceType, res.ResourceName}
 		no := api.Again(seen[at])
+		if r.Stale && fronttag.Marked(&res.UnknownTags) {
+			no = api.Refuse(kerr.CoordinatorNotAvailable, "This node may lack the latest settings.")
+		}
 		if seen[at] = true; no == nil {
 			out.Configs, no = s.describeResource(&res, req.IncludeSynonyms, req.IncludeDocumentation)
 		}
