@@ -172,7 +172,8 @@ func (c Caller) shipToLeaders(ctx context.Context, by *producer, parts []callPar
 		}
 
 		addr := ""
-		if p.err = noRoute; noRoute == nil {
+		p.err = noRoute
+		if noRoute == nil {
 			addr, p.err = to.leader(p.partition)
 		}
 		if p.err != nil {

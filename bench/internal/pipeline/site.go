@@ -64,7 +64,8 @@ func (b *bench) startSite(ctx context.Context, of build) (*site, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.admin, err = kadm.NewOptClient(kgo.SeedBrokers(s.Addrs()...), kgo.DisableClientMetrics()); err != nil {
+	s.admin, err = kadm.NewOptClient(kgo.SeedBrokers(s.Addrs()...), kgo.DisableClientMetrics())
+	if err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	if err := s.createUsers(ctx); err != nil {
