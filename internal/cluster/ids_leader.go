@@ -14,11 +14,18 @@ func (p *Partition) LacksIDs(id int32) bool { return slices.Contains(p.record.La
 // nothing, and does not fill a longer window. So it counts as no better than an ISR member that is listed.
 func (u unit) lacksIDs(v *View, id int32) bool {
 	n := v.Node(id)
-	silent := n == nil || n.record.ReportsIDs != n.Incarnation
+	silent := n == nil || !n.fillsWindows()
 
 	return slices.ContainsFunc(u, func(p *Partition) bool {
 		return p.LacksIDs(id) || (silent && slices.ContainsFunc(p.ISR, p.LacksIDs))
 	})
+}
+
+func (n *Node) fillsWindows() bool { return n.record.ReportsIDs == n.Incarnation }
+
+// FillsWindows reports whether every node would read a new or longer window of message ids from its logs.
+func (v *View) FillsWindows() bool {
+	return !slices.ContainsFunc(v.Nodes(), func(n *Node) bool { return !n.fillsWindows() })
 }
 
 func (v *View) unitOf(p *Partition) unit {

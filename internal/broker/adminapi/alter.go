@@ -215,7 +215,7 @@ func (s *Handlers) alterResource(at resource, by author, b *batch, fn alterFunc)
 func (s *Handlers) alterTopic(t *store.Topic, by author, b *batch, fn alterFunc) {
 	defaults := s.store.Defaults()
 	list := func(name string) (string, bool) { return defaults.Value(name), topicList(name) }
-	tier := tierReach{t.Name, defaults, s.ageInTier(t)}
+	window := s.windowReach(t, defaults)
 	var old, set map[string]string
 	change := func(own map[string]string) (map[string]string, error) {
 		old, set = maps.Clone(own), own
@@ -228,7 +228,7 @@ func (s *Handlers) alterTopic(t *store.Topic, by author, b *batch, fn alterFunc)
 		if no := s.checkTopicLevel(old, own); no != nil {
 			return nil, no
 		}
-		if no := tier.checkWindow(by, old, own); no != nil {
+		if no := window.check(by, old, own); no != nil {
 			return nil, no
 		}
 		return own, nil

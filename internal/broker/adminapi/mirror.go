@@ -65,7 +65,7 @@ type author struct {
 	mirror  string
 	expects string // the owner that the topic must have
 
-	acceptsGap bool // a window of message ids may leave out what only the tier has
+	acceptsGap bool // a window of message ids may leave out stored records
 }
 
 // authorOf returns who changes a resource. A mirror expects to own the topic, unless the resource's tags name another

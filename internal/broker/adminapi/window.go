@@ -1,30 +1,52 @@
 package adminapi
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/broker/api"
+	"sekali/internal/idmap"
 	"sekali/internal/node/notes"
 	"sekali/internal/tier/tierformat"
 	"sekali/store"
 )
 
-// tierReach is what the check of a window needs to know. It is gathered first, because a change of settings runs under
-// the store's lock.
-type tierReach struct {
-	topic    string
-	defaults store.TopicConfig
-	ageMs    int64 // of the topic's newest record in the tier
+// windowReach is what the check of a window needs to know. It is gathered first, because a change of settings runs
+// under the store's lock.
+type windowReach struct {
+	topic     string
+	defaults  store.TopicConfig
+	tierAgeMs int64 // of the topic's newest record in the tier
+	oldNode   bool  // one runs a release up to 0.6.0
+	offsets   int64 // of the largest partition
 }
 
-// checkWindow rejects a new or longer window of message ids, or another header, if the tier has records from within
+func (s *Handlers) windowReach(t *store.Topic, defaults store.TopicConfig) windowReach {
+	view := s.core.View()
+	return windowReach{t.Name, defaults, s.ageInTier(t), view != nil && !view.FillsWindows(), mostOffsets(t)}
+}
+
+// mostOffsets returns math.MaxInt64 if this node has no replica of a partition.
+func mostOffsets(t *store.Topic) (most int64) {
+	for _, l := range t.Partitions {
+		if l == nil {
+			return math.MaxInt64
+		}
+
+		offsets := l.Offsets()
+		most = max(most, offsets.End-offsets.Start)
+	}
+	return most
+}
+
+// check rejects a new or longer window of message ids, or another header, if a replica might not read all records of
 // that window. Replicas read ids only from their disks, and each may have deleted what the tier has.
 //
 // A mirror's copy must follow its source, so it is not checked.
-func (r tierReach) checkWindow(by author, old, set map[string]string) *api.Refused {
+func (r windowReach) check(by author, old, set map[string]string) *api.Refused {
 	if by.acceptsGap || by.mirror != "" {
 		return nil
 	}
@@ -34,7 +56,18 @@ func (r tierReach) checkWindow(by author, old, set map[string]string) *api.Refus
 	was, is := before.IDs, after.IDs
 
 	widens := is.WindowMs > was.WindowMs || is.Header != was.Header
-	if !is.On() || !widens || r.ageMs > is.WindowMs {
+	if !is.On() || !widens {
+		return nil
+	}
+
+	// Such a release takes a limited number of ids into a first window, and none into a longer one.
+	if r.oldNode && (was.On() || r.offsets > int64(cmp.Or(is.MaxIDs, idmap.MaxIDsDefault))) {
+		return api.Refuse(kerr.InvalidConfig, fmt.Sprintf("nothing was changed: a node of 0.6.0 or earlier may not read "+
+			"all records of that window, so their repeats would be stored again. First upgrade or remove it, even if it "+
+			"is down. If no stored record will be sent again, use `sekali topic alter %s` with --yes", r.topic))
+	}
+
+	if r.tierAgeMs > is.WindowMs {
 		return nil
 	}
 	return api.Refuse(kerr.InvalidConfig, fmt.Sprintf("nothing was changed: some records of that window may be only in "+
