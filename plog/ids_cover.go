@@ -2,7 +2,6 @@ package plog
 
 import (
 	"errors"
-	"slices"
 
 	"sekali/batch"
 	"sekali/internal/idmap"
@@ -13,18 +12,11 @@ import (
 // idmap.Coverage, and saves that with its ids. When the settings ask for more, a replacement is built from the log.
 // Each replica decides this by itself, so neither a kill nor an absence during the change makes a difference.
 //
-// A table whose window is too short judges no batch, because any id that it takes for new may be a repeat. It is kept
-// up until its replacement is ready, so it serves again at once if the longer window is taken back.
-//
-// A table that has lived under a limit serves meanwhile. It keeps the promise under which it was built, and an upgrade
-// must not stop the writers.
+// A table that may lack ids of its window judges no batch, because any id that it takes for new may be a repeat. It is
+// kept up until its replacement is ready, so it serves again at once if the settings ask for no more than it has.
 
-var (
-	errLoadWaits = errors.New("plog: another id table is being filled")
-
-	// errNoSpaceForIDs does not wrap ENOSPC, since the disk still takes records and must not count as full.
-	errNoSpaceForIDs = errors.New("the disk lacks the space to rebuild the table beside the old one")
-)
+// errNoSpaceForIDs does not wrap ENOSPC, since the disk still takes records and must not count as full.
+var errNoSpaceForIDs = errors.New("the disk lacks the space to rebuild the table beside the old one")
 
 // wanted returns the coverage that some settings ask for. The limit of a low feature level does not count: it rejects
 // new ids, and leaves out old ones only after a rebuild, which notes that. So a rising level rebuilds no other table.
@@ -88,42 +80,24 @@ func (d *dedup) looksCut(end, now int64) bool {
 }
 
 // forgotEarly reports whether the records just below a table's floor have an id that seems to be within the window, as
-// after a release up to 0.6.0 has lengthened it. Only timestamps can tell. One that is too late costs a rebuild.
-func (r *idLoad) forgotEarly(floor int64) (early bool) {
+// after a release up to 0.6.0 has lengthened it. Only timestamps can tell. In doubt the writers wait for a rebuild.
+func (r *idLoad) forgotEarly(floor int64) bool {
 	const sample = 256 // offsets; the writers wait for this
 	d := r.d
 	from := max(floor-sample, d.l.lim.start.Load())
 
+	// A table of their own leaves out the ids of aborted transactions, which were rightly forgotten.
+	var recent idmap.Table
+
 	// Batches that cannot be read show nothing, and a rebuild could not read them either.
 	_ = r.read(from, floor, func(s *segment.Segment, v batch.View) error {
-		if early || v.Attrs().Control() || r.now-min(v.MaxTime(), r.fileTime(s)) >= d.cfg.Load().WindowMs {
+		expired := r.now-min(v.MaxTime(), r.fileTime(s)) >= d.cfg.Load().WindowMs
+		if expired && !v.Attrs().Control() {
 			return nil
 		}
-		ids, err := idmap.Stored(v, d.header)
-		if err != nil {
-			return err
-		}
-		defer ids.Release()
-
-		early = slices.ContainsFunc(ids.IDs, func(id idmap.ID) bool {
-			offset := v.BaseOffset() + int64(id.Delta)
-			return from <= offset && offset < floor
-		})
-		return nil
+		return takeIDs(&recent, d.header, v, idmap.StampAt(r.now))
 	}, func(error) {})
-	return early
-}
-
-// loadInTurn is load, but returns errLoadWaits if no writer waits for this table and the node is filling another.
-func (d *dedup) loadInTurn() error {
-	if old := d.replaces; old != nil && old.serves() && old.runs.damage() == nil {
-		filling := &d.l.ids.node.Filling
-		if !filling.TryLock() {
-			return errLoadWaits
-		}
-		defer filling.Unlock()
-	}
-	return d.load()
+	return recent.Floor(floor) < floor
 }
 
 // short reports whether the window is longer than the table's.
@@ -133,7 +107,7 @@ func (d *dedup) short() bool { return d.coverage.Load().WindowMs < d.cfg.Load().
 func (d *dedup) incomplete() bool { return d.short() || (d.coverage.Load().Limited && !d.limited()) }
 
 // serves reports whether the table can tell a new id from a repeat.
-func (d *dedup) serves() bool { return d.ready.Load() && !d.short() }
+func (d *dedup) serves() bool { return d.ready.Load() && !d.incomplete() }
 
 // safeFloor lowers the floor of a leader or a mirror's source to the ids that are due here too; under the id lock. The
 // floor may date from a shorter window, and would then take away what was read for the longer one. Only a table above

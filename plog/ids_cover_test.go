@@ -1,6 +1,7 @@
 package plog
 
 import (
+	"syscall"
 	"testing"
 	"time"
 
@@ -262,20 +263,48 @@ func TestAnOrdinaryUpgradeRebuildsNoIDs(t *testing.T) {
 	r.remembers(10)
 }
 
-func TestOnlyOneTableThatServesIsFilledAtATime(t *testing.T) {
+func TestAnUpgradeTakesNoAbortedIDForAForgottenOne(t *testing.T) {
+	x, r := newCoverTopic(t, testWindow)
+	x.send(0, 1, inTxn, "aborted")
+	x.end(0, 1, false)
+	x.storeFifty()
+
+	run := r.firstRun()
+	x.upgrade(0)
+	if r.firstRun() != run {
+		t.Error("the first start has rebuilt the ids")
+	}
+}
+
+func TestATableThatALimitHasCutRejectsIDsUntilItIsFilled(t *testing.T) {
 	x, r, raise := newLevelTopic(t, 0)
 	x.storeFifty()
 	r.configureIDs(windowOf(testWindow))
 
-	r.o.IDNode.Filling.Lock() // stands for another partition
-	defer r.o.IDNode.Filling.Unlock()
+	r.log.ids.halt.Add(1) // stands for a long rebuild
 	raise()
+	x.rejects(ErrIDsUnavailable, 0, -1, 0, "0")
+	x.takes(0, "-")
+
+	r.log.ids.halt.Add(-1)
 	x.pass(0)
-	r.remembers(10)
+	x.knowsFifty()
+}
+
+func TestAnUpgradeThatCannotFillAWindowStoresNoRepeat(t *testing.T) {
+	x, r := newCoverTopic(t, briefWindow)
+	disk := x.withFaults(0)
+	x.storeFifty()
 	x.takes(0, "new")
 
-	r.configureIDs(windowOf(2 * testWindow)) // for which writers wait
-	x.knowsFifty()
+	disk.Add(vfs.Rule{Op: "datasync", Match: runPattern, Err: syscall.ENOSPC})
+	windowOf(testWindow)(&r.o.Config.IDs)
+	x.upgrade(0)
+	x.rejects(ErrIDsUnavailable, 0, -1, 0, "0")
+
+	// A limit is the operator's way to go on with the ids that the table has.
+	r.configureIDs(func(c *idmap.Config) { c.MaxIDs = 1000 })
+	x.takes(0, "newer")
 }
 
 func TestAFillGivesUpBeforeWritersAreRejected(t *testing.T) {

@@ -50,7 +50,7 @@ package plog
 //     mark, and its file after the next checkpoint.
 //     A crash: the files may bring the mark back, and it expires again once senders have had time to retry.
 //
-// If a run is damaged or the window grows, the loader builds a second dedup from the log, beside the writers
+// If a run is damaged or ids may be missing, the loader builds a second dedup from the log, beside the writers
 // (ids_cover.go). It reads the last batches under the id lock, and replaces the first under Log.mu. Until then a batch
 // that the first cannot judge is told to retry. A crash leaves the former files, and the rebuild begins again when the
 // damage or the shorter window is found in them.

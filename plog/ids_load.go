@@ -49,10 +49,7 @@ func (l *Log) loadIDs() {
 		defer l.ids.loader.Unlock()
 		for d := l.unloadedIDs(); d != nil; d = l.unloadedIDs() {
 			began := l.o.Clock.Mono()
-			err := d.loadInTurn()
-			if errors.Is(err, errLoadWaits) {
-				return
-			}
+			err := d.load()
 
 			failed := err != nil && !errors.Is(err, errLoadEnded)
 			l.ids.stalled.Store(failed)

@@ -25,10 +25,6 @@ type Node struct {
 
 	Sizes Sizes
 
-	// Filling is held during a rebuild for which no writer waits. Side by side, such rebuilds would all count on the
-	// same free space.
-	Filling sync.Mutex
-
 	held, tables, runs atomic.Int64
 
 	listing sync.Mutex

@@ -88,7 +88,7 @@ func rebuildingIDs(s idmap.State) status.Finding {
 	if !s.Rebuilding && !s.Damaged && s.Stalled {
 		return status.Finding{Kind: status.KindIDsRebuilding,
 			Text: "the window of message ids could not be read from the log yet",
-			Help: "free space on the disk, or read the node's log; a window that was lengthened can be set back"}
+			Help: "free space on the disk, or read the node's log; a longer window or a lifted limit can be set back"}
 	}
 	if !s.Rebuilding && s.Damaged {
 		return status.Finding{Kind: status.KindIDsRebuilding,

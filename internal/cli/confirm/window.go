@@ -68,8 +68,13 @@ func (w Window) widens() bool { return w.is.WindowMs > w.was.WindowMs || w.is.He
 
 // Reloads reports whether the nodes load the topic's ids anew after the change.
 func (w Window) Reloads() bool {
+	return w.rebuilds() || w.is.PerPartition != w.was.PerPartition
+}
+
+// rebuilds reports whether they read them from the log.
+func (w Window) rebuilds() bool {
 	lifted := w.was.Limit() > 0 && w.is.Limit() == 0
-	return w.widens() || lifted || w.is.PerPartition != w.was.PerPartition
+	return w.widens() || lifted
 }
 
 // Undo returns the arguments of `topic alter` that restore the settings of message ids.
@@ -134,7 +139,7 @@ func (w Window) Risks(sizes map[int32]int64) (warnings []string) {
 			w.is.Header))
 	}
 	warnings = append(warnings, w.ScopeRisks(len(sizes))...)
-	if !w.widens() {
+	if !w.rebuilds() {
 		return warnings
 	}
 

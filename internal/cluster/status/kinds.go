@@ -255,7 +255,7 @@ var idKinds = []Kind{{
 }, {
 	Name: KindIDsRebuilding,
 	Meaning: "The node [reads a partition's message ids from its log](message-ids.md#rebuilds), because their files " +
-		"are damaged or missing, or the window is new or longer. The text says how far it is.",
+		"are damaged or missing, or the window covers more than they have. The text says how far it is.",
 	Risk: "No. A leader rejects the ids that it cannot look up meanwhile.",
 	Next: "Wait. If the text names damage or space, check the disk.",
 }}
