@@ -51,7 +51,7 @@ type Reader struct {
 	afterCR bool // the last line ended at a carriage return, so a line feed that follows belongs to it
 	number  int64
 
-	sawCRLF, sawCR, sawBinary bool
+	sawBOM, sawCRLF, sawCR, sawBinary bool
 
 	converted atomic.Pointer[encoding]
 	loneCR    atomic.Bool // a carriage return alone has ended a line
@@ -169,6 +169,12 @@ func (r *Reader) plain(line []byte) []byte {
 	}
 	if crlf {
 		r.once(&r.sawCRLF, "ends in CRLF or CR; a carriage return at the end of a line is left out (--raw keeps it)")
+	}
+
+	// Files that were concatenated have one each. In a key it would make a repeat's message id differ.
+	line, marked := bytes.CutPrefix(line, utf8BOM)
+	if marked {
+		r.once(&r.sawBOM, "begins with a byte order mark; such marks are left out (--raw keeps them)")
 	}
 	return line
 }

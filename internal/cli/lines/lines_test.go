@@ -33,6 +33,7 @@ func TestEncodings(t *testing.T) {
 		{Plain, "a\n\né", []string{"a", "", "é"}, ""},
 		{Plain, "", nil, ""},
 		{Plain, "\xef\xbb\xbfk:v\nk:w\n", []string{"k:v", "k:w"}, "byte order mark"},
+		{Plain, "k:v\n\ufeffk:v\n\ufeffk:v", []string{"k:v", "k:v", "k:v"}, "line 2 begins with a byte order mark"},
 		{Plain, "a\r\nb\r\n", []string{"a", "b"}, "line 1 ends in CRLF"},
 		{Plain, "a\rb\n", []string{"a\rb"}, "line 1 holds a carriage return"},
 		{Plain, "a\ncaf\xe9\n", []string{"a", "caf\xe9"}, "line 2 is not UTF-8"},
