@@ -49,6 +49,27 @@ func TestSlipsSayWhatToType(t *testing.T) {
 	}
 }
 
+func TestSlipsThatSucceedGetAWarning(t *testing.T) {
+	d := startDaemon(t, "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--admin", "none")
+	defer d.stop(t)
+	t.Setenv("SEKALI_BOOTSTRAP", d.addr)
+
+	const advice = "topic alter orders --set sekali.dedup.window.ms=3600000"
+	for _, slip := range []struct{ words, want string }{
+		{"topic create orders", ""},
+		{"topic create orders --if-not-exists --dedup 1h", advice},
+		{advice, ""},
+		{"topic create orders --if-not-exists --dedup 1h", ""},
+		{"topic list --command-config " + savedFile(t, "bootstrap.server="+d.addr), "did you mean bootstrap.servers?"},
+		{"serve --print-config --config " + savedFile(t, "log.dir=data # ssd"), "has a comment in its name"},
+	} {
+		code, _, errs := command("", strings.Fields(slip.words)...)
+		if code != exitOK || !strings.Contains(errs, slip.want) || strings.Contains(errs, "warning") != (slip.want != "") {
+			t.Errorf("%s: status %d, said %q, want %q", slip.words, code, errs, slip.want)
+		}
+	}
+}
+
 func TestSlipsOfAnAddress(t *testing.T) {
 	for cause, want := range map[error]string{syscall.EADDRNOTAVAIL: "--advertise", syscall.EACCES: "below 1024"} {
 		err := withStartAdvice(fmt.Errorf("broker: listener A: %w", &net.OpError{Op: "listen", Err: cause}))

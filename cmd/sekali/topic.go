@@ -191,6 +191,7 @@ func (c *topicCreateCmd) Run(io streams) (err error) {
 			switch {
 			case c.IfMissing && isExists(a.Err):
 				c.report(io, a.Topic, "exists", "%s exists\n", a.Topic)
+				printWarnings(io.err, missingWindow(ctx, adm, a.Topic, confirm.Change{Values: configs}))
 			case a.Err != nil:
 				errs = append(errs, c.rejected(a))
 			default:

@@ -71,6 +71,21 @@ func (c *topicAlterCmd) rejectGap(window confirm.Window, oldNode bool) error {
 	})
 }
 
+// missingWindow warns if a topic that exists already has less of a window than a command would have given it.
+func missingWindow(ctx context.Context, adm *kadm.Client, topic string, asked confirm.Change) []string {
+	window := asked.Values[idWindowSetting]
+	if window == nil {
+		return nil
+	}
+
+	described, _ := adm.DescribeTopicConfigs(ctx, topic) // the right to create a topic does not include this
+	if len(described) != 1 || described[0].Err != nil || !asked.Window(described[0].Configs).Lengthens() {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s has a shorter window of message ids or none, so it may store repeats; run: "+
+		"sekali topic alter %[1]s --set %s", cell(topic), shellQuoted(idWindowSetting+"="+*window))}
+}
+
 // nodesThatFillNoWindow has a warning for each node of an earlier release, as far as the status can be had.
 func (c *topicAlterCmd) nodesThatFillNoWindow() (warnings []string) {
 	s, err := (&clusterStatusCmd{clientFlags: c.clientFlags}).await()

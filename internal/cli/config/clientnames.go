@@ -48,6 +48,7 @@ var (
 	// protocolInside finds the setting where a stray backslash or a missing line end has made it part of a value.
 	protocolInside = regexp.MustCompile(`(?i)security[\W_]*protocol["']?\s*[=: ]\s*["']?(ssl|sasl)`)
 	protocolName   = regexp.MustCompile(`(?i)secur|proto`)
+	addressName    = regexp.MustCompile(`(?i)^(boot?strap([._-]?servers?)?|brokers?([._-]list)?)$`)
 	protectedValue = regexp.MustCompile(`(?i)^\W*(ssl|tls|sasl_\w+)\W*$`)
 	layerInName    = regexp.MustCompile(`(?i)ssl|tls|sasl|[^ -~]`)
 	declines       = regexp.MustCompile(`(?i)^(|false|no|off|0|plaintext)$`)
@@ -83,6 +84,8 @@ func checkClientNames(l *Layer) error {
 			l.warnf("%s is ignored, did you mean %s?", shown, meant)
 		case meant != "":
 			return fmt.Errorf("%s is not understood here, did you mean %s?", shown, meant)
+		case addressName.MatchString(name) && l.Values["bootstrap.servers"] == "":
+			l.warnf("%s is ignored, did you mean bootstrap.servers?", shown)
 		case strings.HasPrefix(name, "sasl.login.refresh."):
 			l.warnf("%s is ignored: a token is renewed after half of its lifetime", shown)
 		case ofLayer:

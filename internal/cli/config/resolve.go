@@ -57,6 +57,10 @@ func Resolve(layers ...Layer) (*Resolved, error) {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("log.dir=%q has quotes in its name; write it without them",
 			c.Store.Dir))
 	}
+	if strings.Contains(c.Store.Dir, " #") || strings.Contains(c.Store.Dir, "\t#") {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("log.dir=%q has a comment in its name; give that a line of its own",
+			c.Store.Dir))
+	}
 
 	// log.dirs is reported as log.dir, so its reference must be found under that name too.
 	if refs["log.dirs"].written != "" && refs["log.dirs"].value == c.Store.Dir {

@@ -64,7 +64,10 @@ func (c Change) Window(described []kadm.Config) Window {
 	return Window{c, before.IDs, after.IDs, after, described}
 }
 
-func (w Window) widens() bool { return w.is.WindowMs > w.was.WindowMs || w.is.Header != w.was.Header }
+// Lengthens reports whether the window is new or longer.
+func (w Window) Lengthens() bool { return w.is.WindowMs > w.was.WindowMs }
+
+func (w Window) widens() bool { return w.Lengthens() || w.is.Header != w.was.Header }
 
 // Reloads reports whether the nodes load the topic's ids anew after the change.
 func (w Window) Reloads() bool {

@@ -43,9 +43,9 @@ var wordings = map[Kind]Wording{
 	},
 	IDsPass: {
 		Level: slog.LevelInfo, Title: "message ids pass through a topic without a window",
-		Help: "That is right if the client copies the header from records that it reads, and a window could then drop " +
-			"records. If it gives each message an id of its own and expects repeats to be dropped, the topic lacks " +
-			"`sekali.dedup.window.ms`.",
+		Help: "Change nothing if the client copies the header from records that it reads, since a window could then drop " +
+			"records. If it gives each message an id of its own and expects repeats to be dropped, set " +
+			"`sekali.dedup.window.ms`, as with `sekali topic alter TOPIC --dedup 1d`.",
 	},
 	WrongHeader: {
 		Level: slog.LevelWarn, Title: "message ids are ignored, because their header has another name",
