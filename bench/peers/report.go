@@ -53,7 +53,7 @@ func (b *bench) write(dir, scale, sekali string, all []*server) error {
 	run.Table(&t)
 	fmt.Fprintf(&t, "\nLoad average %.1f before, up to %.1f between the rounds.\n", b.loads[0], slices.Max(b.loads))
 	fmt.Fprint(&t, "Medians of the rounds, with the least and the most; a figure without them was taken once. "+
-		"What is compared, and how: [docs/performance.md](../../docs/performance.md#beside-apache-kafka-and-nats).\n\n")
+		"What is compared, and how: [bench/README.md](../README.md#beside-apache-kafka-and-nats).\n\n")
 	var names []string
 	for _, s := range all {
 		names = append(names, s.name)

@@ -87,6 +87,6 @@ func (b *bench) judge(row string, bound goal.Bound, what, unit, against string) 
 
 const method = `
 The S3 server is %s. Topics have %d MiB, or half of that for cold reads, and a producer's turn lasts %v.
-[The method](../../docs/performance.md#tiering) names each baseline, and what limits the figures.
+[The method](../README.md#tiering) names each baseline, and what limits the figures.
 
 `
