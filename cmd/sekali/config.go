@@ -202,7 +202,12 @@ func (c *configSetCmd) Run(io streams) error {
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		ops = append(ops, settingOp{Name: name, Value: new(given[name])})
 	}
-	return c.apply(io, "set", ops)
+
+	err = c.apply(io, "set", ops)
+	if c.Topic != nil {
+		return withSettingsMeant(err, c.Settings)
+	}
+	return err
 }
 
 type configUnsetCmd struct {

@@ -192,6 +192,9 @@ func (c *serveCmd) run(io streams) error {
 		printWarnings(io.err, conf.Warnings)
 		return printConfig(io.out, conf, c.JSON)
 	}
+	if conf.Store.Dir == "" {
+		return fmt.Errorf("%s: log.dir is empty; name the data directory there, or with --data DIR", conf.From["log.dir"])
+	}
 	if conf.LogLevel == nil {
 		conf.LogLevel = new(slog.LevelVar)
 	}

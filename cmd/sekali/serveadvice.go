@@ -48,7 +48,7 @@ func withStartAdvice(err error) error {
 func whyNoPort(err error) string {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return "Is a node running already? Each one needs ports of its own\n"
+		return "Is a node running already? Then use it. A second one needs ports of its own\n"
 	case errors.Is(err, syscall.EADDRNOTAVAIL) && !strings.Contains(err.Error(), kafkaPort):
 		return "This machine does not have that address\n"
 	case errors.Is(err, syscall.EADDRNOTAVAIL):

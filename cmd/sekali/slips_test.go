@@ -6,6 +6,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"sekali/internal/cli/config"
 )
 
 // TestSlipsSayWhatToType makes the mistakes of a first hour beside a running node.
@@ -20,7 +22,8 @@ func TestSlipsSayWhatToType(t *testing.T) {
 	}
 
 	const serve = "serve --listen 127.0.0.1:0 --admin none --data "
-	const busy = "Is a node running already? Each one needs ports of its own\nChoose another address with "
+	const busy = "Is a node running already? Then use it. A second one needs ports of its own\n" +
+		"Choose another address with "
 	second := serve + t.TempDir()
 
 	for _, slip := range []struct{ words, want string }{
@@ -39,6 +42,13 @@ func TestSlipsSayWhatToType(t *testing.T) {
 		{"topic create orders", "sekali topic describe orders"},
 		{"topic create more --replicas 3", "Leave out --replicas"},
 		{"topic create more --set retention=1d", "sekali config list --topic"},
+		{"topic create more --set retension.ms=1d", "Did you mean: retention.ms\n"},
+		{"topic alter orders --set mn.compaction.lag.ms=1", "Did you mean: min.compaction.lag.ms\n"},
+		{"topic alter orders --set log.cleanup.policy=delete", "Did you mean: cleanup.policy\n"},
+		{"config set --topic orders dedup.window.ms=1h", "Did you mean: sekali.dedup.window.ms\n"},
+		{second + " --set cleanup.policy=delete", "TOPIC --set cleanup.policy=VALUE (the default for all topics is log."},
+		{"serve --set log.dir=", "--set: log.dir is empty"},
+		{"produce orders file.txt", "cat lines.txt | sekali produce"},
 		{"queue create jobs --topic missing", "sekali topic create"},
 		{"queue describe missing", "sekali queue list"},
 	} {
@@ -66,6 +76,60 @@ func TestSlipsThatSucceedGetAWarning(t *testing.T) {
 		code, _, errs := command("", strings.Fields(slip.words)...)
 		if code != exitOK || !strings.Contains(errs, slip.want) || strings.Contains(errs, "warning") != (slip.want != "") {
 			t.Errorf("%s: status %d, said %q, want %q", slip.words, code, errs, slip.want)
+		}
+	}
+}
+
+func TestSlipOfAUnitGetsNoSuggestion(t *testing.T) {
+	for _, name := range []string{
+		"retention.hrs", "retention.gb", "retention.mbytes", "log.retention.hours", "sekali.dedup.window.s",
+	} {
+		if meant := config.TopicSettingMeant(name); meant != "" {
+			t.Errorf("%q: suggested %s", name, meant)
+		}
+	}
+
+	code, _, errs := command("", "serve", "--print-config", "--set", "log.retention.days=7")
+	if code == exitOK || strings.Contains(errs, "log.retention.ms") {
+		t.Errorf("status %d, said %q", code, errs)
+	}
+}
+
+func TestSlipsOfAProtocolAreNamedInTheLog(t *testing.T) {
+	d := startDaemon(t, "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--admin", "none")
+	defer d.stop(t)
+
+	for first, want := range map[string]string{
+		"GET /console HTTP/1.1\r\n\r\n": "at the address of --http",
+		"\x16\x03\x01\x02\x00\x01":      "this listener has no TLS",
+	} {
+		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", d.addr)
+		ok(t, err)
+		_, err = conn.Write([]byte(first))
+		ok(t, err)
+
+		d.says(t, want)
+		ok(t, conn.Close())
+	}
+
+	if log := d.log.String(); strings.Contains(log, "socket.request.max.bytes") {
+		t.Errorf("the log blames a limit:\n%s", log)
+	}
+}
+
+func TestSlipOfAPaddedIDGetsOneNotice(t *testing.T) {
+	d := startDaemon(t, "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--admin", "none")
+	defer d.stop(t)
+
+	t.Setenv("SEKALI_BOOTSTRAP", d.addr)
+	if code, _, errs := command("", "topic", "create", "orders", "--dedup", "1h"); code != exitOK {
+		t.Fatal(errs)
+	}
+
+	for input, want := range map[string]int{"p 1: a\n": 0, "p2 :a\np3 :a\n": 1, "p4:a\n\"p5\":a\n": 1} {
+		code, _, errs := command(input, "produce", "orders", "-K", ":", "--id-from-key")
+		if code != exitOK || strings.Count(errs, "spaces or quotes") != want {
+			t.Errorf("%q: status %d, said %q, want %d notices", input, code, errs, want)
 		}
 	}
 }

@@ -215,6 +215,7 @@ func (c *topicCreateCmd) rejected(a kadm.CreateTopicResponse) error {
 	case errors.Is(a.Err, kerr.InvalidReplicationFactor) && c.Replicas != nil:
 		return fmt.Errorf("%w\nLeave out --replicas for the default, or count the nodes with: sekali cluster status", err)
 	case errors.Is(a.Err, kerr.InvalidConfig):
+		err = withSettingsMeant(err, c.Set)
 		return fmt.Errorf("%w\nAny existing topic shows the settings: sekali config list --topic NAME", err)
 	}
 	return err
@@ -333,7 +334,7 @@ func (c *topicAlterCmd) alterSettings(ctx context.Context, cl *kgo.Client, chang
 
 	for _, r := range resp.Resources {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return fmt.Errorf("alter %s: %w", cell(c.Name), explain(err, textOf(r.ErrorMessage)))
+			return fmt.Errorf("alter %s: %w", cell(c.Name), withSettingsMeant(explain(err, textOf(r.ErrorMessage)), c.Set))
 		}
 	}
 	return nil

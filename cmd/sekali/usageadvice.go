@@ -1,18 +1,23 @@
 package main
 
 import (
+	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/cli/config"
 )
 
 // usageExamples show the commands whose form a newcomer is likely to guess wrong.
 var usageExamples = map[string]string{
 	"sekali serve":        "sekali serve --listen 127.0.0.1:9092, or sekali serve --config server.properties",
 	"sekali topic create": "sekali topic create orders --partitions 3",
-	"sekali produce":      "echo hello | sekali produce greetings",
+	"sekali produce":      "echo hello | sekali produce greetings, or cat lines.txt | sekali produce greetings",
 	"sekali consume":      "sekali consume greetings --exit-at-end",
 	"sekali queue create": "sekali queue create shipping --topic orders",
 	"sekali backup":       "sekali backup ./data ./backup",
@@ -56,4 +61,20 @@ func commandsMeant(app *kong.Application, args []string) (meant []string) {
 		meant = append(meant, command)
 	}
 	return meant
+}
+
+// withSettingsMeant adds a suggestion for each mistyped name to the error with which a topic's settings were rejected.
+// The words are names, or NAME=VALUE.
+func withSettingsMeant(err error, words []string) error {
+	if !errors.Is(err, kerr.InvalidConfig) {
+		return err
+	}
+
+	for _, word := range words {
+		name, _, _ := strings.Cut(word, "=")
+		if meant := config.TopicSettingMeant(name); meant != "" {
+			err = fmt.Errorf("%w\nDid you mean: %s", err, meant)
+		}
+	}
+	return err
 }

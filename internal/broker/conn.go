@@ -206,7 +206,7 @@ func (c *conn) next() error {
 	}
 	h, err := wire.ReadHead(c.br, c.s.cfg.Limits, c.ident.Load() != nil)
 	if err != nil {
-		return err
+		return nameProtocol(err, h.Size)
 	}
 	if err := c.waitRoom(); err != nil {
 		return err
@@ -389,7 +389,9 @@ func (c *conn) complain(err error) {
 	if u, ok := errors.AsType[*unservedError](err); ok {
 		about = u.logAttrs()
 	}
-	if errors.Is(err, wire.ErrFrameSize) || errors.Is(err, wire.ErrTooLarge) {
+	if other, ok := errors.AsType[*protocolError](err); ok {
+		about = []any{"help", other.help}
+	} else if errors.Is(err, wire.ErrFrameSize) || errors.Is(err, wire.ErrTooLarge) {
 		about = append(about, "limit", choice(c.ident.Load() == nil, "sasl.server.max.receive.size",
 			"socket.request.max.bytes for Produce, otherwise sekali.request.other.max.bytes"))
 	}

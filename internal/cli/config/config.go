@@ -155,12 +155,7 @@ func KnownSettings() []string {
 
 // nearest names a setting that differs little from a mistyped one.
 func nearest(name string) string {
-	best, at := "", len(name)/3+1
-	for _, known := range slices.Concat(KnownSettings(), kafkaconf.Names()) {
-		if near(name, known, at-1) {
-			best, at = known, distance(name, known)
-		}
-	}
+	best := nearestOf(slices.Concat(KnownSettings(), kafkaconf.Names()), name, len(name)/3)
 	if best == "" {
 		return ""
 	}

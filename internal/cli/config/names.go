@@ -1,9 +1,11 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -26,7 +28,7 @@ func unknownNames(layers []Layer) error {
 			}
 			count++
 			if count <= unknownShown {
-				hint := nearest(name)
+				hint := cmp.Or(topicHint(name), nearest(name))
 				if isSetting("sekali." + name) {
 					hint = ", did you mean sekali." + name + "?"
 				}
@@ -42,6 +44,28 @@ func unknownNames(layers []Layer) error {
 		return nil
 	}
 	return errors.New(strings.Join(lines, "\n"))
+}
+
+// nearestOf returns the name that differs least from a mistyped one, and by at most that many edits, or "".
+func nearestOf(names []string, typed string, edits int) (best string) {
+	for _, name := range names {
+		if near(typed, name, edits) && !changesUnit(typed, name) {
+			best, edits = name, distance(typed, name)-1
+		}
+	}
+	return best
+}
+
+// changesUnit reports whether the name has a small unit that the typed one lacks. Whoever corrected retention.hrs=168
+// to retention.ms would lose all records.
+func changesUnit(typed, name string) bool {
+	switch path.Ext(name) {
+	case ".ms":
+		return path.Ext(typed) != ".ms"
+	case ".bytes":
+		return !strings.HasPrefix(path.Ext(typed), ".b")
+	}
+	return false
 }
 
 // lenient are settings that the first release ignored, whatever their value: a malformed one must not stop a start.

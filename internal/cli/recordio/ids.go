@@ -24,3 +24,15 @@ func (r *Record) keyAsID(header string) error {
 	}
 	return nil
 }
+
+// noticePadding tells once that white space or a quote at the end of a key becomes part of its id. A repeat from
+// another export, or from a program, would have the id without it and be stored again.
+func (r *Reader) noticePadding(rec *Record) {
+	if r.padded || len(bytes.Trim(rec.Key, " \t\"'")) == len(rec.Key) {
+		return
+	}
+
+	r.padded = true
+	r.notice(fmt.Sprintf("line %d: the spaces or quotes around its key are part of its message id, so the key "+
+		"without them is another id; send every repeat in the same form", rec.Line))
+}

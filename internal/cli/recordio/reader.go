@@ -91,6 +91,8 @@ type Reader struct {
 	json      jsonParser
 	separator []byte
 	records   []Record
+	notice    func(string)
+	padded    bool // a key with spaces or quotes around it has had its notice
 }
 
 // NewReader returns a Reader that rejects lines of more than lineMax bytes. notice is told once of each
@@ -102,7 +104,10 @@ func NewReader(src io.Reader, in Input, lineMax int, notice func(string)) *Reade
 	} else if in.Raw {
 		mode = lines.Raw
 	}
-	return &Reader{in: in, lines: lines.NewReader(src, mode, lineMax, notice), json: jsonParser{notice: notice}}
+	return &Reader{
+		in: in, notice: notice,
+		lines: lines.NewReader(src, mode, lineMax, notice), json: jsonParser{notice: notice},
+	}
 }
 
 // Read waits for one line and returns the records of all lines that have arrived with it. The error, io.EOF or a
@@ -185,6 +190,7 @@ func (r *Reader) record(line []byte) (rec Record, err error) {
 		err = r.addID(&rec, id)
 	}
 	if err == nil && r.in.IDHeader != "" {
+		r.noticePadding(&rec)
 		err = rec.keyAsID(r.in.IDHeader)
 	}
 	return rec, err
