@@ -64,6 +64,7 @@ for way; do
     tarball)
       mkdir tarball
       tar -xzf dist/*.tar.gz -C tarball --strip-components 1
+      grep -q franz-go tarball/THIRD-PARTY-LICENSES || fail "tarball: the licences of the libraries are missing"
       serves tarball/sekali tarball/server.properties tarball/completions/sekali.bash
       ;;
     deb)

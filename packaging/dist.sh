@@ -52,6 +52,7 @@ for target in $TARGETS; do
   mkdir "$work/$name"
   if [ "$target" = "$host" ]; then cp "$work/sekali" "$work/$name/"; else build "$target" "$work/$name/sekali"; fi
   cp -R "$work/completions" LICENSE README.md CHANGELOG.md docs packaging/server.properties "$work/$name/"
+  GOOS=${target%/*} GOARCH=${target#*/} packaging/licenses.sh >"$work/$name/THIRD-PARTY-LICENSES"
   [[ $target != linux/* ]] || cp packaging/*.service "$work/$name/"
   chmod -R u=rwX,go=rX "$work/$name"
   TZ=UTC0 find "$work/$name" -exec touch -t "$stamp" {} +

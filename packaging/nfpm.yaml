@@ -28,6 +28,7 @@ contents:
   - {src: completions/_sekali, dst: /usr/share/zsh/site-functions/_sekali, packager: rpm}
   - {src: LICENSE, dst: /usr/share/doc/sekali/copyright, packager: deb}
   - {src: LICENSE, dst: /usr/share/licenses/sekali/LICENSE, type: license, packager: rpm}
+  - {src: THIRD-PARTY-LICENSES, dst: /usr/share/doc/sekali/THIRD-PARTY-LICENSES}
   - {src: README.md, dst: /usr/share/doc/sekali/README.md}
   - {src: CHANGELOG.md, dst: /usr/share/doc/sekali/CHANGELOG.md}
   - {src: docs, dst: /usr/share/doc/sekali/docs, type: tree}
