@@ -320,9 +320,15 @@ bench-worker: build ## the Go API's worker beside franz-go's GroupTransactSessio
 bench-ids: ## message ids beside NATS JetStream and beside no ids: rates, and memory for each id
 	./bench/peers/ids.sh
 
+# Sets the shell's variable "released" to the daemon of REF, or to nothing without one. A comparison with it gets a page
+# of its own, which git ignores.
+BUILD_REF   = released=$(if $(REF),$$(./packaging/released.sh $(REF)))
+AGAINST_REF = $(if $(REF),-released "$$released" -page bench/results/$@-paired.md)
+
 .PHONY: bench-many-ids
+bench-many-ids: REF =
 bench-many-ids: build ## up to 200 million message ids: memory, start, rates and latency; or ARGS='-rows six -six 20'
-	released=$$(./packaging/released.sh $(RELEASE_050)) && $(GO) run ./bench/run ids -released "$$released" $(ARGS)
+	$(BUILD_REF) && $(GO) run ./bench/run ids $(AGAINST_REF) $(ARGS)
 
 bench-sekalitest: ## from sekalitest.Start to the first acknowledged record, beside franz-go's kfake
 	$(GO) test -C bench/peers -run '^$$' -bench . -benchtime 100x ./start
@@ -336,10 +342,11 @@ bench-partitions: build ## many partitions, a slow disk and three nodes beside A
 	$(GO) run ./bench/run partitions $(ARGS)
 
 .PHONY: bench-pipeline
-bench-pipeline: build ## payments through three secured nodes and a worker, beside 0.6.0; or ARGS='-long 30m'
+bench-pipeline: REF =
+bench-pipeline: build ## payments through three secured nodes and a worker; or ARGS='-long 30m'
 	$(GO) build -o dist/bench-billing ./bench/internal/pipeline/billing
-	./bench/internal/pipeline/billing/build-against.sh 60ee3eae dist/bench-billing-released
-	released=$$(./packaging/released.sh 60ee3eae) && $(GO) run ./bench/run pipeline -released "$$released" $(ARGS)
+	$(if $(REF),./bench/internal/pipeline/billing/build-against.sh $(REF) dist/bench-billing-released)
+	$(BUILD_REF) && $(GO) run ./bench/run pipeline $(AGAINST_REF) $(ARGS)
 
 .PHONY: bench-oauth
 bench-oauth: build ## throughput with OAuth and the audit log against SCRAM without

@@ -1,8 +1,8 @@
-// Package ids measures a daemon with default settings while a topic grows to hundreds of millions of message ids, and
-// small topics beside the latest release. bench/README.md describes the rows. It needs Linux.
+// Package ids measures a daemon with default settings while a topic grows to hundreds of millions of message ids.
+// bench/README.md describes the rows. It needs Linux.
 //
-// Three daemons take turns: one with the large topic, another of this tree, and the release. The first is paused during
-// the others' turns, so that its merges neither disturb them nor get done for free.
+// The daemon with the large topic takes turns with one that has a new topic, of this tree or of a release. The first is
+// paused during the other's turns, so that its merges neither disturb them nor get done for free.
 package ids
 
 import (
@@ -30,7 +30,7 @@ type row struct {
 	stages     string
 	replays    bool // it measures only duplicates after a cold start
 
-	// The targets; a row that the zero values leave unjudged only informs.
+	// The targets; a row that the zero values leave unjudged only informs. That of speed is against 0.5.0.
 	speed, memory, start, p99 goal.Bound
 }
 
@@ -41,7 +41,8 @@ type bench struct {
 	latencyFor time.Duration
 	command    string
 
-	fresh, release *daemon
+	fresh   *daemon
+	release *daemon // nil without -released
 
 	results []goal.Result
 	figures suite.Figures
@@ -71,10 +72,12 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 	}
 	defer func() { err = errors.Join(err, b.fresh.close()) }()
 
-	if b.release, err = b.startDaemon(ctx, b.released); err != nil {
-		return false, err
+	if b.released != "" {
+		if b.release, err = b.startDaemon(ctx, b.released); err != nil {
+			return false, err
+		}
+		defer func() { err = errors.Join(err, b.release.close()) }()
 	}
-	defer func() { err = errors.Join(err, b.release.close()) }()
 
 	// A row that fails leaves the others their time.
 	for _, measure := range work {
@@ -99,11 +102,8 @@ func (b *bench) parse(args []string, rows []*row) error {
 	b.Flags.IntVar(&b.pairs, "pairs", 7, "rounds of the row small")
 	b.Flags.DurationVar(&b.latencyFor, "latency", 10*time.Second, "of each load at 10,000 ids a second")
 
-	if err := b.Parse("ids -released FILE [flags]", args, names...); err != nil {
+	if err := b.Parse("ids [flags]", args, names...); err != nil {
 		return err
-	}
-	if b.released == "" {
-		return errors.New("-released must name a daemon; make bench-many-ids builds one")
 	}
 
 	b.command = b.describe()
@@ -117,7 +117,10 @@ func (b *bench) choose(rows []*row) (work []func(context.Context) error, _ error
 		return nil, err
 	}
 	if chosen.MatchString("small") {
-		work = append(work, b.measureSmall)
+		if b.released != "" {
+			work = append(work, b.measureSmall)
+		}
+		work = append(work, b.startWithFullTables)
 	}
 
 	for _, r := range rows {

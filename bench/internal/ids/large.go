@@ -143,21 +143,24 @@ func (l *large) disk(context.Context) error {
 	return l.note(l.area, "disk for an id, bytes", float64(bytes)/float64(l.topic.next.Load()))
 }
 
-// againstRelease takes turns of a load on the large topic and on a new one of the release, and returns the ratios.
-func (l *large) againstRelease(ctx context.Context, what string, load measure) ([]float64, error) {
+// againstNew takes turns of a load on the large topic and on a new one, and returns the ratios.
+func (l *large) againstNew(ctx context.Context, what string, load measure) ([]float64, error) {
 	what = l.area + ", " + what
-	settings := idload.ForADay()
-	settings[maxIDs] = fmt.Sprint(releaseIDs / l.partitions)
+	other, settings := l.fresh, idload.ForADay()
+	if l.release != nil {
+		other = l.release
+		settings[maxIDs] = fmt.Sprint(releaseIDs / l.partitions)
+	}
 
 	for round := range l.Rounds {
-		for _, side := range suite.InTurn(round, theRelease, thisTree) {
+		for _, side := range suite.InTurn(round, l.otherSide(), thisTree) {
 			var rate float64
 			var err error
 			if side == thisTree {
 				rate, err = load(l.topic)
 			} else {
 				err = l.topic.daemon.paused(func() (err error) {
-					rate, err = l.release.onNewTopic(ctx, l.partitions, settings, load)
+					rate, err = other.onNewTopic(ctx, l.partitions, settings, load)
 					return err
 				})
 			}
@@ -173,20 +176,25 @@ func (l *large) againstRelease(ctx context.Context, what string, load measure) (
 // fullSpeed also judges the fill, since a turn can miss the large merges.
 func (l *large) fullSpeed(ctx context.Context) error {
 	const what = "full speed"
-	ratios, err := l.againstRelease(ctx, what, func(t *topic) (float64, error) {
+	ratios, err := l.againstNew(ctx, what, func(t *topic) (float64, error) {
 		goesOn, end := during(l.Turn), t.next.Load()+releaseIDs/2
 		return t.floodWhile(ctx, func() bool { return goesOn() && t.next.Load() < end })
 	})
 	if err != nil {
 		return err
 	}
-	if err := l.judge(l.speed, l.area, "full speed against the release", ratios...); err != nil || l.filled == 0 {
+
+	var target goal.Bound
+	if l.release != nil {
+		target = l.speed
+	}
+	if err := l.judge(target, l.area, "full speed against "+l.otherSide(), ratios...); err != nil || l.filled == 0 {
 		return err
 	}
 
 	l.figures.Add(l.area+", the fill", perSecond, thisTree, l.filled)
-	release, _, _ := goal.Spread(l.figures.Of(l.area+", "+what, perSecond, theRelease))
-	return l.judge(l.speed, l.area, "the whole fill with its merges, against the release", l.filled/release)
+	other, _, _ := goal.Spread(l.figures.Of(l.area+", "+what, perSecond, l.otherSide()))
+	return l.judge(target, l.area, "the whole fill with its merges, against "+l.otherSide(), l.filled/other)
 }
 
 // startAfterKill kills the daemon right after a turn at full speed, and judges the slowest start.
@@ -240,13 +248,13 @@ func (l *large) duplicates(ctx context.Context) error {
 }
 
 func (l *large) transactions(ctx context.Context) error {
-	ratios, err := l.againstRelease(ctx, "transactions", func(t *topic) (float64, error) {
+	ratios, err := l.againstNew(ctx, "transactions", func(t *topic) (float64, error) {
 		return t.transact(ctx, l.Turn/2)
 	})
 	if err != nil {
 		return err
 	}
-	return l.note(l.area, "transactions of 1,000 ids against the release", ratios...)
+	return l.note(l.area, "transactions of 1,000 ids against "+l.otherSide(), ratios...)
 }
 
 func (l *large) latency(ctx context.Context) error {

@@ -17,8 +17,17 @@ const title = "Many message ids"
 const (
 	thisTree   = "this tree"
 	theRelease = "the release"
+	aNewTopic  = "a new topic"
 	withoutIDs = "without ids"
 )
+
+// otherSide is the column that rates are compared with.
+func (b *bench) otherSide() string {
+	if b.released == "" {
+		return aNewTopic
+	}
+	return theRelease
+}
 
 // describe is the make command that repeats this run elsewhere.
 func (b *bench) describe() string {
@@ -55,5 +64,5 @@ func (b *bench) write(w io.Writer) {
 	fmt.Fprintf(w, "\nA record is only its id of 8 bytes, and batches at full speed have %d. "+
 		"Turns at full speed last %v, and those at\n10,000 ids a second %v. "+
 		"[The suite's page](../README.md#many-message-ids) describes the rows.\n\n%s",
-		idload.BatchIDs, b.Turn, b.latencyFor, b.figures.Table([]string{thisTree, theRelease, withoutIDs}))
+		idload.BatchIDs, b.Turn, b.latencyFor, b.figures.Table([]string{thisTree, b.otherSide(), withoutIDs}))
 }

@@ -47,7 +47,7 @@ func (b *bench) measureSmall(ctx context.Context) error {
 			return err
 		}
 	}
-	return b.startWithFullTables(ctx)
+	return nil
 }
 
 // startWithFullTables times the slowest start that six partitions can have: just before their first runs, when all ids
@@ -66,7 +66,7 @@ func (b *bench) startWithFullTables(ctx context.Context) error {
 
 const perSecond = "records/s"
 
-// ratios are this tree's rates over the release's, round by round.
+// ratios are this tree's rates over the other side's, round by round.
 func (b *bench) ratios(what string) []float64 {
-	return suite.Ratios(b.figures.Of(what, perSecond, thisTree), b.figures.Of(what, perSecond, theRelease))
+	return suite.Ratios(b.figures.Of(what, perSecond, thisTree), b.figures.Of(what, perSecond, b.otherSide()))
 }

@@ -87,6 +87,20 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
+func TestReleaseIsPrintedButNotKept(t *testing.T) {
+	t.Parallel()
+	var got result
+	got.Figures.Add("heavy-128", perSecond, ours, 90)
+	got.Figures.Add("heavy-128", perSecond, release, 100)
+
+	if kept := (results{"heavy-128": got.withoutRelease()}).tables(rows); strings.Contains(kept, release) {
+		t.Errorf("the page has the release:\n%s", kept)
+	}
+	if printed := (results{"heavy-128": got}).tables(rows); !strings.Contains(printed, "writes against the release") {
+		t.Errorf("the output lacks the release:\n%s", printed)
+	}
+}
+
 func TestEveryTargetIsJudged(t *testing.T) {
 	t.Parallel()
 	for name, bounds := range targets {

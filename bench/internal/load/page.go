@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -37,6 +38,16 @@ func newResult(r row, figures suite.Figures) result {
 		}
 	}
 	return result{build, machine, now.Time, opt.Rounds, r.turn(), opt.Warm, figures}
+}
+
+// withoutRelease is what the page keeps of a row. The comparison with a release guards a change, and is only printed.
+func (got result) withoutRelease() result {
+	got.Figures = slices.Clone(got.Figures)
+	for i, f := range got.Figures {
+		got.Figures[i].Sides = maps.Clone(f.Sides)
+		delete(got.Figures[i].Sides, release)
+	}
+	return got
 }
 
 // cold reports whether a ratio is against a side of Kafka whose compilers were still at work in the median round.
@@ -78,7 +89,7 @@ func save(page string, r row, got result) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("read %s.json: %w", base, err)
 	}
-	all[r.name] = got
+	all[r.name] = got.withoutRelease()
 	if kept, err = json.Marshal(all); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package load
 
 import (
 	"slices"
+	"strings"
 
 	"sekali/bench/goal"
 	"sekali/bench/internal/suite"
@@ -110,7 +111,10 @@ func (r row) limits(f suite.Figures) []goal.Result {
 		most(1).Judge("three-idle", loadedWhat, growth(ownMemory)),
 		goal.Bound{}.Judge("three-idle", "CPU against Kafka", suite.Ratios(mine(cores), f.Of(r.name, cores, apache))),
 		goal.Bound{}.Judge("three-quiet", quietWhat, quiet),
-	}, func(x goal.Result) bool { return x.ID != r.name })
+	}, func(x goal.Result) bool {
+		lacksRelease := len(x.Values) == 0 && strings.HasSuffix(x.What, "the release")
+		return x.ID != r.name || lacksRelease
+	})
 }
 
 // excess is each value less the median of base.

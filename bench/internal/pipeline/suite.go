@@ -16,7 +16,7 @@ import (
 	"sekali/bench/internal/suite"
 )
 
-const thisBuild, release = "this build", "0.6.0"
+const thisBuild, release = "this build", "the release"
 
 const perSecond = "payments/s"
 
@@ -104,10 +104,15 @@ func (b *bench) measureRows(ctx context.Context) (met bool, _ error) {
 		}
 	}
 
+	sides, paired := []string{thisBuild}, ""
+	if b.released.daemon != "" {
+		sides, paired = append(sides, release), pairedMethod
+	}
+
 	return allMet(results), b.Publish("The whole pipeline", func(w io.Writer) {
 		goal.NewRun(b.command(), b.Sekali, results).Table(w)
-		fmt.Fprintf(w, "\n%s\n%s", b.figures.Table([]string{thisBuild, release}), b.method())
-		fmt.Fprintf(w, rowsMethod, b.Rounds, b.Turn, release)
+		fmt.Fprintf(w, "\n%s\n%s", b.figures.Table(sides), b.method())
+		fmt.Fprintf(w, rowsMethod, b.Rounds, b.Turn, paired)
 	})
 }
 
@@ -204,6 +209,9 @@ account's payments there once and in order. A payment's wait lasts from when it 
 const rowsMethod = `
 The rows "work" run DB.Work on an ordered queue with so many jobs, and "loop" is franz-go's GroupTransactSession.
 A row with "at" is offered that many payments a second, and the others have a backlog.
-Each side has %d turns of %v. That of %s has the daemon and the Go API of that release.
-The targets against it are set for -slow, which adds 1 ms to each flush.
+Each row has %d turns of %v.
+%s`
+
+const pairedMethod = `The release has its own daemon and Go API.
+The targets against it are set for 0.6.0 and -slow, which adds 1 ms to each flush.
 `
