@@ -19,6 +19,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/alecthomas/kong"
+
 	"sekali/broker"
 	"sekali/internal/base/proc"
 	"sekali/internal/cli/config"
@@ -48,6 +50,15 @@ type serveCmd struct {
 	SingleNode   bool         `name:"single-node" help:"Be one node with one copy, although the settings ask for more."`
 
 	file func() (config.Layer, error) // reads --config once, since it may be a pipe
+
+	emptyData bool // --data was given without a name, as by an unset variable
+}
+
+// Validate is called by the parser.
+func (c *serveCmd) Validate(parsed *kong.Context) error {
+	isData := func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == "data" }
+	c.emptyData = c.Data == "" && slices.ContainsFunc(parsed.Path, isData)
+	return nil
 }
 
 // config is resolve with what the directory of a cluster node remembers, and what Kafka's settings say of a cluster.
@@ -77,6 +88,9 @@ func (c *serveCmd) config() (*config.Resolved, error) {
 		}
 	}
 	conf.Warn(kafka.warnings...)
+	if c.emptyData {
+		conf.Warn(fmt.Sprintf("--data is empty, so the data directory is %q", conf.Store.Dir))
+	}
 	return conf, nil
 }
 

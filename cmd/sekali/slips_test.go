@@ -47,6 +47,9 @@ func TestSlipsSayWhatToType(t *testing.T) {
 		{"topic alter orders --set log.cleanup.policy=delete", "Did you mean: cleanup.policy\n"},
 		{"config set --topic orders dedup.window.ms=1h", "Did you mean: sekali.dedup.window.ms\n"},
 		{second + " --set cleanup.policy=delete", "TOPIC --set cleanup.policy=VALUE (the default for all topics is log."},
+		{"config set log.retention.hours=168", "log.retention.ms instead, which counts milliseconds: give it 604800000"},
+		{"config set log.retention.minutes=2", "give it 120000"},
+		{"produce ordres -K : --id-from-key", "sekali topic list"},
 		{"serve --set log.dir=", "--set: log.dir is empty"},
 		{"produce orders file.txt", "cat lines.txt | sekali produce"},
 		{"queue create jobs --topic missing", "sekali topic create"},
@@ -72,6 +75,9 @@ func TestSlipsThatSucceedGetAWarning(t *testing.T) {
 		{"topic create orders --if-not-exists --dedup 1h", ""},
 		{"topic list --command-config " + savedFile(t, "bootstrap.server="+d.addr), "did you mean bootstrap.servers?"},
 		{"serve --print-config --config " + savedFile(t, "log.dir=data # ssd"), "has a comment in its name"},
+		{"serve --print-config --config " + savedFile(t, "log.dirs="), "log.dirs is empty"},
+		{"serve --print-config --config " + savedFile(t, "log.dirs=data"), ""},
+		{"serve --print-config --data=", "--data is empty"},
 	} {
 		code, _, errs := command("", strings.Fields(slip.words)...)
 		if code != exitOK || !strings.Contains(errs, slip.want) || strings.Contains(errs, "warning") != (slip.want != "") {
@@ -90,7 +96,7 @@ func TestSlipOfAUnitGetsNoSuggestion(t *testing.T) {
 	}
 
 	code, _, errs := command("", "serve", "--print-config", "--set", "log.retention.days=7")
-	if code == exitOK || strings.Contains(errs, "log.retention.ms") {
+	if code == exitOK || strings.Contains(errs, "did you mean") {
 		t.Errorf("status %d, said %q", code, errs)
 	}
 }
@@ -126,7 +132,9 @@ func TestSlipOfAPaddedIDGetsOneNotice(t *testing.T) {
 		t.Fatal(errs)
 	}
 
-	for input, want := range map[string]int{"p 1: a\n": 0, "p2 :a\np3 :a\n": 1, "p4:a\n\"p5\":a\n": 1} {
+	for input, want := range map[string]int{
+		"p 1: a\n": 0, "p2 :a\np3 :a\n": 1, "p4:a\n\"p5\":a\n": 1, "p6\u00a0:a\n": 1, "“p7”:a\n": 1,
+	} {
 		code, _, errs := command(input, "produce", "orders", "-K", ":", "--id-from-key")
 		if code != exitOK || strings.Count(errs, "spaces or quotes") != want {
 			t.Errorf("%q: status %d, said %q, want %d notices", input, code, errs, want)

@@ -4,8 +4,11 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"sekali/internal/base/units"
 	"sekali/internal/broker/kafkaconf"
@@ -58,12 +61,28 @@ func (c *Config) setAtRunTime(name, value string, all bool) error {
 	}
 
 	if t, ok := topicDefault(name); ok {
-		return fmt.Errorf("%w: %s; change %s instead", ErrReadOnly, name, t.Server)
+		return fmt.Errorf("%w: %s; change %s instead%s", ErrReadOnly, name, t.Server, inMilliseconds(name, value))
 	}
 	if kafkaconf.Protects(name) && !IsSetting(name) {
 		return fmt.Errorf("%w: %s; this protection is not supported", ErrReadOnly, name)
 	}
 	return fmt.Errorf("%w: %s; change it in the configuration and restart", ErrReadOnly, name)
+}
+
+// inMilliseconds converts the value of a setting in hours or minutes, for the advice to use its synonym. The same
+// number there would delete nearly all records. It is empty for other settings.
+func inMilliseconds(name, value string) string {
+	unit := map[string]time.Duration{".hours": time.Hour, ".minutes": time.Minute}[path.Ext(name)]
+	if unit == 0 {
+		return ""
+	}
+
+	const hint = ", which counts milliseconds"
+	count, err := strconv.ParseInt(strings.TrimSpace(value), 10, 32)
+	if err != nil || count < 0 {
+		return hint
+	}
+	return fmt.Sprintf("%s: give it %d", hint, count*unit.Milliseconds())
 }
 
 // usesTLS reports whether there is a listener with TLS whose name in lower case is the one given.

@@ -56,16 +56,13 @@ func nearestOf(names []string, typed string, edits int) (best string) {
 	return best
 }
 
-// changesUnit reports whether the name has a small unit that the typed one lacks. Whoever corrected retention.hrs=168
-// to retention.ms would lose all records.
+// unitStems have, for each unit that ends a name, how a mistyped form of it must begin.
+var unitStems = map[string]string{".ms": ".ms", ".seconds": ".sec", ".minutes": ".min", ".hours": ".h", ".bytes": ".b"}
+
+// changesUnit reports whether the name has a unit that the typed one lacks. Whoever corrected retention.hrs=168 to
+// retention.ms would lose all records.
 func changesUnit(typed, name string) bool {
-	switch path.Ext(name) {
-	case ".ms":
-		return path.Ext(typed) != ".ms"
-	case ".bytes":
-		return !strings.HasPrefix(path.Ext(typed), ".b")
-	}
-	return false
+	return !strings.HasPrefix(path.Ext(typed), unitStems[path.Ext(name)])
 }
 
 // lenient are settings that the first release ignored, whatever their value: a malformed one must not stop a start.

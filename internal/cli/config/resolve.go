@@ -29,6 +29,9 @@ func Resolve(layers ...Layer) (*Resolved, error) {
 		warnings = append(warnings, l.Warnings...)
 	}
 
+	// apply takes log.dirs out of the layers, and passes over an empty one.
+	hadDirs := strongest(layers, "log.dirs") >= 0
+
 	c, err := apply(layers...)
 	if err != nil {
 		// A warning about the rejected setting may be the cause, such as a reference that was taken as text.
@@ -48,6 +51,9 @@ func Resolve(layers ...Layer) (*Resolved, error) {
 	}
 	for _, l := range layers {
 		c.Warnings = append(c.Warnings, l.volumes.passedOver(c.Store.Dir)...)
+	}
+	if hadDirs && c.From["log.dir"] == "" {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("log.dirs is empty, so the data directory is %q", c.Store.Dir))
 	}
 	if strings.HasPrefix(c.Store.Dir, "~") {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("log.dir=%q is below the working directory: ~ is not expanded; "+

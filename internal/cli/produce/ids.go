@@ -14,13 +14,14 @@ const idHeaderDefault = "message-id"
 func (p *producer) idHeader() (string, error) {
 	switch l := &p.limits; {
 	case p.leaders == nil:
-		return "", fmt.Errorf("no such topic, and --id-from-key needs one with message ids; run: "+
-			"sekali topic create %s --dedup 1h", p.Topic)
+		return "", fmt.Errorf("no such topic, and --id-from-key needs one with message ids; check the name with "+
+			"`sekali topic list`, or for a new topic run: sekali topic create %s --dedup 1h", p.Topic)
 	case !l.known:
 		p.Notice("the settings of " + p.Topic + " cannot be read: the keys go into the header " + idHeaderDefault +
 			", and duplicates are dropped only if the topic expects its message ids there")
 	case !l.dedups:
-		return "", fmt.Errorf("the topic has no message ids, so --id-from-key would not keep duplicates out; run: "+
+		return "", fmt.Errorf("the topic has no message ids, so --id-from-key would not keep duplicates out; "+
+			"what it has stored without an id can never be recognised, but for new records run: "+
 			"sekali topic alter %s --dedup 1h", p.Topic)
 	}
 	return cmp.Or(p.limits.idHeader, idHeaderDefault), nil

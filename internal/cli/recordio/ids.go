@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"unicode"
 
 	"sekali/batch"
 	"sekali/internal/idmap"
@@ -25,10 +26,11 @@ func (r *Record) keyAsID(header string) error {
 	return nil
 }
 
-// noticePadding tells once that white space or a quote at the end of a key becomes part of its id. A repeat from
+// noticePadding tells once that white space or a quote at either end of a key becomes part of its id. A repeat from
 // another export, or from a program, would have the id without it and be stored again.
 func (r *Reader) noticePadding(rec *Record) {
-	if r.padded || len(bytes.Trim(rec.Key, " \t\"'")) == len(rec.Key) {
+	pads := func(c rune) bool { return unicode.In(c, unicode.White_Space, unicode.Quotation_Mark) }
+	if r.padded || len(bytes.TrimFunc(rec.Key, pads)) == len(rec.Key) {
 		return
 	}
 
