@@ -72,9 +72,27 @@ func reserve(port int) io.Closer {
 			_ = claim.Close()
 			return nil
 		}
-		_ = ln.Close()
+		closeProbe(ln)
 	}
 	return claim
+}
+
+// closeProbe frees a listener's port at once. Close alone does not while another goroutine starts a process, since the
+// child holds a copy of every descriptor until its exec.
+func closeProbe(ln net.Listener) {
+	defer func() { _ = ln.Close() }()
+
+	file, err := ln.(*net.TCPListener).File()
+	if err != nil {
+		return
+	}
+	defer func() { _ = file.Close() }()
+
+	// On Linux, a shutdown ends the listening for all copies. Package net offers it only on a connection.
+	if conn, err := net.FileConn(file); err == nil {
+		_ = conn.(*net.TCPConn).CloseRead()
+		_ = conn.Close()
+	}
 }
 
 func address(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
