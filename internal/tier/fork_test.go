@@ -109,6 +109,47 @@ func TestAClaimOverrulesOnlyTheProtestsThatItHasSeen(t *testing.T) {
 	}
 }
 
+// interrupted is metadata that lets something else happen before one of its reads.
+type interrupted struct {
+	meta.MetadataStore
+	readsLeft int
+	by        func()
+}
+
+func (m *interrupted) Snapshot(ctx context.Context) (*meta.State, meta.Rev, error) {
+	if m.readsLeft == 0 {
+		m.by()
+	}
+	m.readsLeft--
+	return m.MetadataStore.Snapshot(ctx)
+}
+
+func TestAProtestBesideATakeoverIsNotAgainstTheNewClaim(t *testing.T) {
+	for read := 0; ; read++ {
+		s := newSite(t)
+		s.settle(nil, s.start(1, 1, "a"))
+		twin := s.snapshot()
+		twin.settle(nil, twin.start(1, 1, "b"))
+
+		owner := s.start(1, 1, "a")
+		m := &interrupted{s.c.Meta, read, func() { succeeds(t, owner.TakeOver(t.Context())) }}
+		protester := s
+		protester.c.Meta = m
+		succeeds(t, protester.start(1, 1, "a").Protest(t.Context()))
+		if m.readsLeft >= 0 { // the takeover has been tried before each read
+			return
+		}
+
+		pedigree, err := PedigreeOf(t.Context(), s.c.Bucket, s.state())
+		if err != nil || pedigree != (Pedigree{}) {
+			t.Errorf("after a takeover before read %d, a restore finds %+v, %v", read, pedigree, err)
+		}
+		if !s.sweepsAway(owner, s.deleteTopic()) {
+			t.Errorf("after a takeover before read %d, the sweep needs another claim", read)
+		}
+	}
+}
+
 // readOnlyKey is a bucket that denies puts.
 type readOnlyKey struct {
 	blob.Store

@@ -170,11 +170,12 @@ func (t *Tier) Protest(ctx context.Context) error {
 		return err
 	}
 
-	state, _, err := t.c.Meta.Snapshot(ctx)
-	if err != nil {
+	// The protest names the very claim that was found outdated. A takeover may replace it at any time, and a protest
+	// that named the new one would be against this cluster itself.
+	_, c, err := t.verify(ctx)
+	if !errors.Is(err, ErrTwin) {
 		return err
 	}
-	c := readClaim(state)
 	return t.putClaim(ctx, t.nameOf(protestsPrefix, generationOf(c.Confirmed), c.Taken))
 }
 
