@@ -150,6 +150,55 @@ func TestAProtestBesideATakeoverIsNotAgainstTheNewClaim(t *testing.T) {
 	}
 }
 
+func TestAProtestStopsASweepThatIsUnderWay(t *testing.T) {
+	s := newSite(t)
+	s.settle(nil, s.start(1, 1, "a"))
+	twin := s.snapshot()
+	n := twin.start(1, 1, "b")
+	twin.settle(nil, n)
+
+	name := twin.deleteTopic()
+	_, err := n.Sweep(t.Context(), time.Hour)
+	succeeds(t, err)
+	s.clk.Advance(2 * time.Hour)
+
+	n.c.Confirm = s.start(1, 1, "a").Protest // the sweep calls it between its census and its deletions
+	swept, err := n.Sweep(t.Context(), time.Hour)
+	if err != nil || !swept.Forked || swept.Held == "" || swept.Waiting == 0 || !strings.Contains(s.objects(), name) {
+		t.Errorf("the sweep gives %+v, %v, and leaves %s", swept, err, s.objects())
+	}
+}
+
+// overtaken is a bucket whose first listing is empty, as if a renewal had replaced the claim under it.
+type overtaken struct {
+	blob.Store
+	listed bool
+}
+
+func (b *overtaken) List(ctx context.Context, prefix string) ([]blob.Object, error) {
+	if !b.listed {
+		b.listed = true
+		return nil, nil
+	}
+	return b.Store.List(ctx, prefix)
+}
+
+func TestARenewalDoesNotHideThatTheOwnerRuns(t *testing.T) {
+	s := newSite(t)
+	owner := s.start(1, 1, "a")
+	s.settle(nil, owner)
+
+	copied := s.snapshot()
+	copied.c.Bucket = &overtaken{Store: s.c.Bucket}
+	runs, err := copied.start(1, 2, "a").OwnerRuns(t.Context(), func() error {
+		_, err := owner.Check(t.Context())
+		return err
+	})
+	if !runs || err != nil {
+		t.Errorf("the knock gives %t, %v", runs, err)
+	}
+}
+
 // readOnlyKey is a bucket that denies puts.
 type readOnlyKey struct {
 	blob.Store

@@ -187,6 +187,10 @@ func (t *Tier) OwnerRuns(ctx context.Context, pause func() error) (bool, error) 
 	}
 
 	listed, err := t.c.Bucket.List(ctx, tierformat.ClaimsPrefix)
+	if err == nil && newestClaim(listed).generation == 0 { // a listing beside a renewal can miss both claims
+		listed, err = t.c.Bucket.List(ctx, tierformat.ClaimsPrefix)
+	}
+
 	owner := newestClaim(listed)
 	if err != nil || t.c.Home.Inode == 0 || owner.lineage == "" { // 0.3.0 does not respond; see Standing.Unproven
 		return false, err

@@ -74,10 +74,18 @@ func (t *Tier) Sweep(ctx context.Context, delay time.Duration) (n Swept, err err
 
 	for i, name := range slices.Concat(doomed, spent, old) {
 		if i%deletesPerCheck == 0 {
-			if _, err := t.Check(ctx); err != nil {
+			fork, err := t.forkSince(ctx, c)
+			if err != nil {
 				return n, err
 			}
+			if fork.Generation > 0 {
+				n.Waiting = len(c.dead) - n.Deleted
+				n.Held = fork.String()
+				n.Forked = fork.Protest != ""
+				return n, nil
+			}
 		}
+
 		if err := t.remove(ctx, c.state, name); err != nil {
 			return n, err
 		}
@@ -92,6 +100,21 @@ func (t *Tier) Sweep(ctx context.Context, delay time.Duration) (n Swept, err err
 		err = blob.PutBytes(ctx, t.c.Bucket, tierformat.DeadPrefix+at.String(), []byte(strings.Join(fresh, "\n")+"\n"))
 	}
 	return n, err
+}
+
+// forkSince verifies the claim, and returns a fork that the census has not allowed for, or none. A census of a large
+// bucket takes minutes, and a protest may arrive at any time.
+func (t *Tier) forkSince(ctx context.Context, c *census) (Fork, error) {
+	if _, err := t.Check(ctx); err != nil {
+		return Fork{}, err
+	}
+
+	_, current, listed, err := t.inspect(ctx)
+	fork := current.fork(listed)
+	if err != nil || fork.Generation == c.claim.fork(c.listed).Generation {
+		return Fork{}, err
+	}
+	return fork, nil
 }
 
 // readNotes returns for each noted name whether its delay has passed, and the lists that this sweep uses up. The lists
