@@ -31,7 +31,7 @@ func (s *Handlers) changeClaim(ctx context.Context, c status.Change) (status.Out
 			"first", l.First, "last", l.Last, "bytes", l.Bytes, "accept_data_loss", c.AcceptLoss)
 	}
 
-	err = tier.Claim(ctx)
+	err = tier.Claim(ctx, plan)
 	out.Done = err == nil
 	return out, err
 }

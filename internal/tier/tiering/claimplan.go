@@ -35,7 +35,7 @@ func (s *Service) PlanClaim(ctx context.Context, ask bool) (plan tierstatus.Clai
 		return plan, err
 	}
 	if standing.Owner && standing.Fork.Generation == 0 {
-		return plan, nil
+		return tierstatus.ClaimPlan{Owned: true}, nil
 	}
 
 	survey, err := tierbackup.NewSurvey(ctx, s.bucket, standing.Fork)

@@ -10,6 +10,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/tier"
 	"sekali/internal/tier/tierformat"
+	"sekali/internal/tier/tierstatus"
 	"sekali/internal/vfs"
 	"sekali/store"
 )
@@ -66,7 +67,7 @@ func (s *Service) tendBucket(set Settings, leads bool) {
 		s.probe.hasten()
 	}
 	if s.lostToTwin() {
-		s.start(&s.protest, set.DeleteDelay/sweepsPerDelay, func() error { return s.core.Protest(s.ctx) }, "protest")
+		s.start(&s.protest, set.DeleteDelay/sweepsPerDelay, s.protestIfLost, "protest")
 	}
 
 	// An idle node keeps asking, or its status would show neither a recovery nor a new owner.
@@ -87,6 +88,14 @@ func (s *Service) tendBucket(set Settings, leads bool) {
 func (s *Service) lostToTwin() bool {
 	why := s.notOwner.Load()
 	return why != nil && errors.Is(*why, tier.ErrTwin)
+}
+
+// protestIfLost asks Generation first, so that a run which finds the claim regained does not delay the next protest.
+func (s *Service) protestIfLost() error {
+	if _, err := s.Generation(s.ctx); !errors.Is(err, tier.ErrTwin) {
+		return err
+	}
+	return s.core.Protest(s.ctx)
 }
 
 // retryFailed ends the long pauses after failures, which an outage that is over now may have caused.
@@ -143,6 +152,8 @@ func (s *Service) Generation(ctx context.Context) (int64, error) {
 	s.noteClaim(err)
 	if err == nil {
 		s.notOwner.Store(nil)
+		s.protest.hasten() // no earlier protest holds against the next twin
+
 		if !s.verified.Swap(true) { // the jobs that have lacked the claim need not wait out their pauses
 			for _, w := range *s.work.Load() {
 				w.maintain.hasten()
@@ -165,8 +176,8 @@ func (s *Service) noteClaim(err error) {
 	}
 }
 
-// Claim takes the bucket over.
-func (s *Service) Claim(ctx context.Context) error {
+// Claim takes the bucket over, as PlanClaim has planned it.
+func (s *Service) Claim(ctx context.Context, plan tierstatus.ClaimPlan) error {
 	if _, err := s.check(ctx); err != nil && !errors.Is(err, tier.ErrNotOwner) {
 		return err
 	}
@@ -174,8 +185,12 @@ func (s *Service) Claim(ctx context.Context) error {
 	if err := s.republish(ctx, false); err != nil {
 		return err
 	}
-	if err := s.core.TakeOver(ctx); err != nil {
-		return err
+
+	// A twin may have appeared since a plan that found nothing to take, and nobody has consented to its loss.
+	if !plan.Owned {
+		if err := s.core.TakeOver(ctx); err != nil {
+			return err
+		}
 	}
 
 	_, err := s.Generation(ctx)

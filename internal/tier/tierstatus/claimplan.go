@@ -24,6 +24,8 @@ type ClaimPlan struct {
 	Losses  []Loss `json:"losses,omitempty"`
 	Refusal string `json:"refusal,omitempty"` // why the loss has to be accepted; empty if it need not be
 	Advice  string `json:"advice,omitempty"`  // what to do instead; it ends with a command
+
+	Owned bool `json:"-"` // the cluster owns the bucket and nobody contests that, so there is nothing to take
 }
 
 // Goes lists the losses in lines, under a heading.
