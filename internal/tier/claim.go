@@ -78,12 +78,18 @@ func Claimed(state *meta.State) (claimed, disowned bool) {
 // Check returns the generation of the claim if this node may write to the bucket now (B9). The first success of a start
 // renews the claim, or makes the very first. So does a knock, which tells the one who knocks that the owner lives.
 func (t *Tier) Check(ctx context.Context) (generation int64, err error) {
+	c, _, err := t.check(ctx)
+	return generationOf(c.Confirmed), err
+}
+
+// check is Check with the claim and a listing of the claims.
+func (t *Tier) check(ctx context.Context) (claim, []blob.Object, error) {
 	if err := t.enter(ctx); err != nil {
-		return 0, err
+		return claim{}, nil, err
 	}
 	if !t.renewed.Load() {
 		if err := cmp.Or(t.renew(ctx, 0), t.enter(ctx)); err != nil { // a first claim has no home yet
-			return 0, err
+			return claim{}, nil, err
 		}
 	}
 
@@ -97,7 +103,7 @@ func (t *Tier) Check(ctx context.Context) (generation int64, err error) {
 			}
 		}
 	}
-	return generationOf(c.Confirmed), err
+	return c, listed, err
 }
 
 // Outdate renews the claim, so that a snapshot of the directory as it was until now cannot get it. A directory that

@@ -166,7 +166,7 @@ func (t *Tier) ask(ctx context.Context, state *meta.State, c claim, known bool) 
 // Protest keeps the sweep of a twin that holds the claim from deleting records until a claim by command (Fork), and
 // after that from deleting anything for one more delete delay.
 func (t *Tier) Protest(ctx context.Context) error {
-	if _, err := t.Check(ctx); !errors.Is(err, ErrTwin) {
+	if err := t.enter(ctx); err != nil && !errors.Is(err, ErrTwin) {
 		return err
 	}
 

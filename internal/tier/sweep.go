@@ -105,11 +105,7 @@ func (t *Tier) Sweep(ctx context.Context, delay time.Duration) (n Swept, err err
 // forkSince verifies the claim, and returns a fork that the census has not allowed for, or none. A census of a large
 // bucket takes minutes, and a protest may arrive at any time.
 func (t *Tier) forkSince(ctx context.Context, c *census) (Fork, error) {
-	if _, err := t.Check(ctx); err != nil {
-		return Fork{}, err
-	}
-
-	_, current, listed, err := t.inspect(ctx)
+	current, listed, err := t.check(ctx)
 	fork := current.fork(listed)
 	if err != nil || fork.Generation == c.claim.fork(c.listed).Generation {
 		return Fork{}, err
