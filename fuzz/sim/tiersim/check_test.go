@@ -138,6 +138,9 @@ func (w *world) checkOrphans() {
 	}
 	backups := map[tierformat.Stamp]bool{}
 	for _, name := range w.bucket.names(tierformat.BackupsPrefix) {
+		if _, shared := tierformat.ParsePart(name); shared {
+			continue
+		}
 		b, _, _ := tierformat.ParseBackup(name)
 		if backups[b] = true; strings.HasSuffix(name, tierformat.ManifestSuffix) {
 			needed = append(needed, w.listed(name, 0, 1<<62)...)
@@ -150,6 +153,36 @@ func (w *world) checkOrphans() {
 	}
 	if finished := len(w.finishedBackups()); finished > 2 || len(backups) > finished+1 {
 		w.fail("orphan", "the backups %v remain", backups)
+	}
+	w.checkOrphanedParts(backups)
+}
+
+// checkOrphanedParts allows a shared part only if one of the backups has uploaded it or refers to it, or if its
+// uploader is later than all of them and so may be under way.
+func (w *world) checkOrphanedParts(backups map[tierformat.Stamp]bool) {
+	var newest tierformat.Stamp
+	var referred []string
+	for b := range backups {
+		if b.Compare(newest) > 0 {
+			newest = b
+		}
+
+		content, has := w.bucket.objects[tierformat.BackupsPrefix+b.String()+"/"+tierformat.ReferencesFile]
+		if !has {
+			continue
+		}
+		refs, err := tierformat.DecodeReferences(content)
+		w.must(err)
+		for _, f := range refs.Files {
+			referred = append(referred, f.Parts...)
+		}
+	}
+
+	for _, name := range w.bucket.names(tierformat.SharedPrefix) {
+		p, _ := tierformat.ParsePart(name)
+		if !backups[p.Backup] && p.Backup.Compare(newest) < 0 && !slices.Contains(referred, name) {
+			w.fail("orphan", "%s remains", name)
+		}
 	}
 }
 
