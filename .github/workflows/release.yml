@@ -35,7 +35,8 @@ jobs:
       # A commit can have a candidate's tag too, so the version is not left to git.
       - run: make dist VERSION="${GITHUB_REF_NAME#v}"
 
-      # A release that was made in the browser exists already. Files that it has are never replaced.
+      # The release exists already if it was made in the browser, or if an earlier run failed halfway. Its files are never
+      # replaced, since users may have them. They must equal this build's, or SHA256SUMS would not hold for them.
       - name: Attach the files to the release
         env:
           GH_TOKEN: ${{ github.token }}
@@ -44,8 +45,23 @@ jobs:
           tag=$GITHUB_REF_NAME
           files=(dist/sekali_* dist/SHA256SUMS)
 
-          if gh release view "$tag" >/dev/null 2>&1; then
-            gh release upload "$tag" "${files[@]}"
+          if attached=$(gh release view "$tag" --json assets --jq '.assets[].name'); then
+            missing=()
+            for file in "${files[@]}"; do
+              name=${file#dist/}
+              if ! grep -qxF "$name" <<<"$attached"; then
+                missing+=("$file")
+                continue
+              fi
+
+              gh release download "$tag" --pattern "$name" --dir "$RUNNER_TEMP"
+              if ! cmp "$file" "$RUNNER_TEMP/$name"; then
+                echo "The release has $name from another build, so nothing was attached. Release a new version." >&2
+                exit 1
+              fi
+            done
+
+            if [ ${#missing[@]} -gt 0 ]; then gh release upload "$tag" "${missing[@]}"; fi
             exit
           fi
 
