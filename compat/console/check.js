@@ -55,6 +55,13 @@ async function visit(name, url, ...texts) {
 
 const linkTo = (text) => pages.light.locator('main a', { hasText: text }).first().evaluate((a) => a.href);
 
+// produce writes KEY:VALUE lines, and waits until they are acknowledged.
+async function produce(node, topic, lines, ...args) {
+  const child = producer(node, topic, ...args);
+  child.stdin.end(lines);
+  assert.equal((await once(child, 'exit'))[0], 0);
+}
+
 async function empty(node) {
   await pages.light.goto(new URL(node.admin).origin);
   assert.equal(pages.light.url(), node.admin);
@@ -135,11 +142,7 @@ async function finding(name, node) {
   const page = pages.light;
   const at = `${node.console}/search?topic=orders&do=search`;
   const shows = (text) => until(text, async () => (await words(page)).includes(text), 20);
-  const write = async (lines, ...args) => {
-    const child = producer(node, 'orders', ...args);
-    child.stdin.end(lines);
-    assert.equal((await once(child, 'exit'))[0], 0);
-  };
+  const write = (lines, ...args) => produce(node, 'orders', lines, ...args);
   const order = (n) => `order-${n}:{"order":${n},"amount":12.50,"card":9007199254740993}\n`;
   node.run('topic create orders --partitions 3 --dedup 1h');
   await write(Array.from({ length: 120 }, (_, n) => order(n)).join(''), '--id-from-key');
@@ -209,9 +212,7 @@ async function queues() {
   node.run('queue create payouts --topic payments --ordered');
   node.run('queue create receipts --topic payments');
   const keys = ['alice', 'bob', 'carol', 'dave', hostile];
-  const child = producer(node, 'payments');
-  child.stdin.end(keys.map((key, i) => `${key}:{"cents":100}\n`.repeat(3 + 4 * i)).join(''));
-  assert.equal((await once(child, 'exit'))[0], 0);
+  await produce(node, 'payments', keys.map((key, i) => `${key}:{"cents":100}\n`.repeat(3 + 4 * i)).join(''));
 
   const { records } = await post('/v1/queues/payouts/take', { topic: 'payments', max_records: 100 });
   const end = (key, how, more) => post(`/v1/queues/payouts/${how}`,
@@ -232,12 +233,28 @@ async function queues() {
   node.kill('SIGKILL');
 }
 
+// A likely mistake says "Warning", since a colour alone does not tell everyone. What a correct client causes does not.
+async function notices() {
+  const node = await singleNode('noticed');
+  node.run('topic create charges --partitions 1 --dedup 1h');
+
+  await produce(node, 'charges', 'p17:1700 cents\n', '--id-from-key');
+  await produce(node, 'charges', 'p17:1700 cents\n', '--id-from-key');
+  await visit('notice-info', `${node.console}/producers`, /duplicates were dropped/i, /^(?!.*Warning)/);
+
+  await produce(node, 'charges', 'p18:1800 cents\n', '--header', 'Message-Id=p18');
+  await visit('notice-warning', `${node.console}/producers`, /Warning: message ids are ignored.*duplicates were dropped/i);
+  await visit('notice-overview', node.console, 'their header has another name');
+  node.kill('SIGKILL');
+}
+
 async function cluster() {
   const [first, , third] = await threeNodes();
   first.run('topic create payments --partitions 6');
   await visit('cluster-nodes', `${first.console}/nodes`, 'The cluster is healthy', '3 nodes');
   await finding('cluster', first);
   first.run('topic create lone --partitions 3 --replication-factor 1');
+  await visit('cluster-warning', `${first.console}/nodes`, /Warning: 3 of \d+ partitions have one replica/);
   await visit('cluster-find-lone', `${first.console}/search?topic=lone&do=search`, 'No record matches');
   third.kill('SIGKILL');
   await visit('cluster-degraded', `${first.console}/nodes`, 'Node 3 is missing from this page: it is down', 'under-replicated');
@@ -270,7 +287,10 @@ async function main() {
     executablePath: chromium, args: ['--disable-gpu', '--disable-quic', '--disable-background-networking'],
   });
   for (const [look, options] of Object.entries(looks)) pages[look] = await openPage(browser, options);
-  for (const part of (process.env.PARTS || 'single search queues cluster').split(' ')) await { single, search, queues, cluster }[part](browser);
+
+  const parts = { single, search, queues, notices, cluster };
+  const chosen = process.env.PARTS || Object.keys(parts).join(' ');
+  for (const part of chosen.split(' ')) await parts[part](browser);
   await browser.close();
 }
 

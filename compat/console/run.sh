@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Loads every page of the console in headless Chromium while Java clients run; see ../README.md. Needs a JDK, Node.js
 # and Chromium (on PATH, or in $CHROMIUM). Screenshots go to target/. $KAFKA_LIB may name a directory of Kafka's jars,
-# $PARTS one of single, search, queues and cluster.
+# $PARTS one of single, search, queues, notices and cluster.
 set -euo pipefail
 cd "$(dirname "$0")"
 chromium=${CHROMIUM:-$(command -v chromium || command -v chromium-browser || command -v google-chrome || true)}
