@@ -56,12 +56,17 @@ jobs:
 
               gh release download "$tag" --pattern "$name" --dir "$RUNNER_TEMP"
               if ! cmp "$file" "$RUNNER_TEMP/$name"; then
-                echo "The release has $name from another build, so nothing was attached. Release a new version." >&2
+                echo "The release has $name from another build. Delete that file if this is a draft, or else tag a new version." >&2
                 exit 1
               fi
             done
 
             if [ ${#missing[@]} -gt 0 ]; then gh release upload "$tag" "${missing[@]}"; fi
+
+            # A cancelled run leaves a draft, but so does someone who is still writing the notes.
+            if [ "$(gh release view "$tag" --json isDraft --jq .isDraft)" = true ]; then
+              echo "::warning::The release is a draft. To publish it, run: gh release edit $tag --draft=false"
+            fi
             exit
           fi
 
