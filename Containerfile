@@ -11,11 +11,12 @@ COPY . .
 # owner from the directory at which it is mounted. Group 0 may write them, since OpenShift runs any uid in that group.
 RUN make build && mkdir -p /image/var/lib/sekali /image/var/lib/kafka/data /image/bitnami/kafka/data /image/kafka /image/tmp \
     && chmod -R g+w /image/var/lib/* /image/bitnami /image/kafka /image/tmp
+RUN packaging/licenses.sh >/THIRD-PARTY-LICENSES
 
 FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /src/sekali /usr/bin/sekali
-COPY --from=build /src/LICENSE /usr/share/doc/sekali/LICENSE
+COPY --from=build /src/LICENSE /THIRD-PARTY-LICENSES /usr/share/doc/sekali/
 COPY --from=build /src/packaging/container.properties /etc/sekali/server.properties
 COPY --from=build --chown=65532:0 /image/ /
 USER 65532:65532

@@ -54,6 +54,11 @@ seq 100 | within 0 /usr/bin/sekali produce payments -q --transaction
 same "one container" "$(within 0 /usr/bin/sekali consume payments -e)" "$(seq 100)"
 ok "the image builds, and serves as $user"
 
+licences=${roots[0]}/usr/share/doc/sekali
+cmp -s LICENSE "$licences/LICENSE" || fail "the image lacks sekali's licence"
+grep -q franz-go "$licences/THIRD-PARTY-LICENSES" || fail "the image lacks the licences of the libraries"
+ok "the image has the licences that must accompany the binary"
+
 services=$(SEKALI_CLUSTER_SECRET=$(within 0 /usr/bin/sekali cluster secret) \
   compose -f deploy/compose.yaml config --format json | jq .services)
 for n in 1 2 3; do
