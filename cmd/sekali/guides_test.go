@@ -73,6 +73,11 @@ func followGuide(t *testing.T, checkout, page, kind, command string) {
 
 	sh := openGuideShell(t, checkout, page)
 	for _, step := range steps {
+		// A reader pastes a whole block, so within one the page itself has to wait.
+		if !step.sameBlock {
+			sh.awaitDaemons()
+		}
+
 		if step.file != "" {
 			sh.save(step.file, step.lines)
 		} else {
@@ -185,9 +190,6 @@ func (sh *guideShell) enter(printed string, shown []string) {
 	t := sh.t
 	command := sh.adapt(printed)
 	background := strings.HasSuffix(command, "&")
-	if !background {
-		sh.awaitDaemons()
-	}
 
 	sh.entered++
 	output := filepath.Join(sh.outputs, fmt.Sprint(sh.entered))

@@ -21,6 +21,8 @@ type guideStep struct {
 	command string
 	file    string
 	lines   []string
+
+	sameBlock bool // no prose parts it from the command before
 }
 
 // guideSteps returns what a page has its reader do.
@@ -50,7 +52,7 @@ func guideSteps(page string) (steps []guideStep) {
 			steps[last].lines = append(steps[last].lines, line)
 		case fenced || text == "":
 		case isCommand && strings.HasPrefix(line, "    "):
-			steps = append(steps, guideStep{command: command})
+			steps = append(steps, guideStep{command: command, sameBlock: indent != ""})
 			indent, _, _ = strings.Cut(line, "$")
 		case indent == "" || !strings.HasPrefix(line, indent):
 			indent = ""
@@ -104,14 +106,16 @@ func squeezedLines(text string) (lines []string) {
 
 func TestStepsOfAPage(t *testing.T) {
 	page := "Save it as `a.txt`:\n\n```text\n    $ kept\n```\n\n```text\n    $ drawn\n```\n\n    not run\n\n" +
-		"1. A step:\n\n       $ echo 'a\n           b' \\\n           c\n       a\n\n       b c\n   Prose.\n\n    $ true\n"
+		"1. A step:\n\n       $ echo 'a\n           b' \\\n           c\n       a\n\n       b c\n   Prose.\n\n" +
+		"    $ true\n    $ false\n"
 	want := []guideStep{
 		{file: "a.txt", lines: []string{"    $ kept"}},
 		{command: "echo 'a\nb' \\\nc", lines: []string{"a", "b c"}},
 		{command: "true"},
+		{command: "false", sameBlock: true},
 	}
 	if got := guideSteps(page); !reflect.DeepEqual(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 
