@@ -201,7 +201,7 @@ func (c *clusterDetachCmd) Run(io streams) error {
 	if !c.DryRun {
 		fmt.Fprintf(io.out, "%s is now a single node's directory. Start it without the cluster's flags and settings.\n", dir)
 		if f.Tiered {
-			fmt.Fprintln(io.out, "It only reads the bucket until it takes it over by: sekali tier claim --execute")
+			fmt.Fprintln(io.out, claimAdvice)
 		}
 	}
 	return nil

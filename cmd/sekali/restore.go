@@ -99,8 +99,8 @@ func (c *restoreCmd) printStart(s streams, done tierbackup.Result) error {
 	}
 
 	if done.Tiered {
-		fmt.Fprintln(s.out, "It needs the daemon's sekali.tier.url and other sekali.tier settings, "+
-			"if it had any. The node only reads the bucket until it takes it over by: sekali tier claim --execute")
+		fmt.Fprintln(s.out, "It needs the daemon's sekali.tier.url and other sekali.tier settings, if it had any.")
+		fmt.Fprintln(s.out, claimAdvice)
 	}
 	return nil
 }

@@ -87,6 +87,10 @@ func printTier(w io.Writer, s *tierstatus.Status) error {
 	return printTable(w, []string{"TOPIC", "PARTITIONS", "LOCAL", "REMOTE", "DUE"}, rows)
 }
 
+// claimAdvice is for a directory that has given its claim up. It leads to the plan, since the original may still run.
+const claimAdvice = "The node only reads the bucket until it claims it. A drill needs no claim. " +
+	"If the original is gone for good, run: sekali tier claim"
+
 type tierClaimCmd struct {
 	clientFlags
 	Execute    bool `name:"execute" help:"Take the bucket over. Without it nothing changes."`
@@ -141,8 +145,8 @@ func (c *tierClaimCmd) send(view *status.Report, action status.Action) (status.O
 func claimPlanText(plan *tierstatus.ClaimPlan, err error) string {
 	const effect = "Nothing was changed. With --execute this cluster owns the prefix, and any other that uses it stops " +
 		"uploading, and loses from the bucket whatever this one deletes from then on. Claim only if that one is gone " +
-		"for good: a drill or a test copy needs no claim. Unless this directory was restored, the claim may first " +
-		"wait a minute for an owner that still runs."
+		"for good: a drill or a test copy needs no claim. The claim may first wait a minute for an owner that " +
+		"still runs."
 	switch {
 	case plan == nil:
 		return fmt.Sprintf("There is no plan: %v\nAfter a claim and sekali.tier.delete.delay.ms, every segment in the "+

@@ -142,6 +142,26 @@ func TestRestoreAndClaimListWhatGoes(t *testing.T) {
 	x.d.stop(t)
 }
 
+func TestADrillIsRefusedTheClaimWhileItsOriginalRuns(t *testing.T) {
+	s := newTieredSite(t)
+	original := s.ledger()
+	s.backUp("data")
+	s.append(original, 5, "old")
+
+	advice := s.offline(exitOK, "A drill needs no claim", "restore", s.url, s.in("drill"))
+	if strings.Contains(advice, "--execute") {
+		t.Errorf("the restore advises a claim without its plan: %s", advice)
+	}
+
+	drill := s.serve("drill", -1)
+	defer s.stopAll([]*tools{original, drill})
+	drill.refused("owner still runs", "tier", "claim", "--execute")
+
+	// Only the owner can upload and back up.
+	s.append(original, 2, "old")
+	s.backUp("data")
+}
+
 func TestAClaimIsUndoneFreelyUnlessItStoredRecords(t *testing.T) {
 	for _, written := range []int{0, 3} {
 		s := newTieredSite(t)

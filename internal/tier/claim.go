@@ -66,7 +66,13 @@ func (c claim) newest() int64 {
 // purpose, so that later uploads are to be deleted. Otherwise they may be the only copy of their records.
 func Disown(state *meta.State, restored bool) meta.Op {
 	old := readClaim(state)
-	return claim{Disowned: true, Restored: restored, Inherited: old.Inherited, InheritedMs: old.InheritedMs}.op()
+	return claim{
+		Disowned:    true,
+		Restored:    restored,
+		Homes:       old.Homes, // OwnerRuns waits as long as these may need, whatever this node's settings are
+		Inherited:   old.Inherited,
+		InheritedMs: old.InheritedMs,
+	}.op()
 }
 
 // Claimed reports whether the metadata has a claim, which another cluster may have outdated, or has given it up.

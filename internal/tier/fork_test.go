@@ -199,6 +199,30 @@ func TestARenewalDoesNotHideThatTheOwnerRuns(t *testing.T) {
 	}
 }
 
+func TestARestoreWaitsAsLongAsItsOriginalMayNeed(t *testing.T) {
+	const ownersWatch = 30 * time.Second
+
+	s := newSite(t)
+	owner := s.start(1, 1, "a")
+	owner.c.Home.WatchMs = ownersWatch.Milliseconds()
+	s.settle(nil, owner)
+
+	drill := s.snapshot()
+	drill.set(ClaimKey, Disown(drill.state(), true).Value)
+
+	began := s.clk.Mono()
+	runs, err := drill.start(1, 2, "a").OwnerRuns(t.Context(), func() (err error) {
+		s.clk.Advance(time.Second)
+		if s.clk.Mono()-began == ownersWatch {
+			_, err = owner.Check(t.Context())
+		}
+		return err
+	})
+	if !runs || err != nil {
+		t.Errorf("the knock gives %t, %v", runs, err)
+	}
+}
+
 // readOnlyKey is a bucket that denies puts.
 type readOnlyKey struct {
 	blob.Store

@@ -26,9 +26,12 @@ const unproven = "release 0.3.0 has used the bucket, and nothing can show whethe
 // PlanClaim says what Claim would give up. It changes nothing, except that with ask it knocks where nothing else speaks
 // against the claim, and waits for a living owner.
 //
-// A restore of the newest backup is the operator's order to give up what came after it. Any other claimant may be a
-// mistake, and needs consent to lose anything. One whose claim a copy has renewed or contests needs it even if the
-// bucket shows no loss, since the disks of that copy may have newer records. So does one that follows 0.3.0.
+// A restore of the newest backup is the operator's order to give up what came after it, unless the owner still runs:
+// then it may be a drill, and the bucket has the only copy of records that the owner serves.
+//
+// Any other claimant may be a mistake, and needs consent to lose anything. One whose claim a copy has renewed or
+// contests needs it even if the bucket shows no loss, since the disks of that copy may have newer records. So does one
+// that follows 0.3.0.
 func (s *Service) PlanClaim(ctx context.Context, ask bool) (plan tierstatus.ClaimPlan, _ error) {
 	standing, err := s.core.Standing(ctx)
 	if err != nil {
@@ -68,7 +71,7 @@ func (s *Service) PlanClaim(ctx context.Context, ask bool) (plan tierstatus.Clai
 		plan.Refusal = "this metadata is older than the backup " + survey.Backup
 	case len(losses) > 0 && !standing.Restored:
 		plan.Refusal = "the bucket has records that this cluster lacks"
-	case ask && !standing.Restored:
+	case ask:
 		runs, err := s.core.OwnerRuns(ctx, func() error { return s.pause(ctx) })
 		if runs {
 			plan.Refusal = "the bucket's owner still runs"
