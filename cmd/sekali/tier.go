@@ -114,6 +114,9 @@ func (c *tierClaimCmd) Run(io streams) error {
 		return nil
 	}
 
+	if !c.AcceptLoss && s.Claim == tierstatus.Missing {
+		fmt.Fprintln(io.err, "sekali: the claim may wait a minute for another owner. Ctrl-C does not take it back")
+	}
 	out, err := c.send(view, status.ClaimTier)
 	if err != nil {
 		return err

@@ -269,6 +269,21 @@ func TestARefusedClaimDoesNotHoldTheOwnersSweep(t *testing.T) {
 	}
 }
 
+func TestAnInterruptedClaimLeavesNoKnock(t *testing.T) {
+	s := newSite(t)
+	s.settle(nil, s.start(1, 1, "a"))
+
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	_, err := s.snapshot().start(1, 2, "a").OwnerRuns(ctx, func() error {
+		interrupt()
+		return ctx.Err()
+	})
+	if !errors.Is(err, context.Canceled) || strings.Contains(s.objects(), knocksPrefix) {
+		t.Errorf("the knock ends with %v, and leaves %s", err, s.objects())
+	}
+}
+
 // released gives the site the claim of release 0.3.0.
 func (s site) released() {
 	const name = "claims/0000000007-0123456789abcdef"
@@ -309,8 +324,8 @@ func TestNoDetourEndsTheDoubtAboutRelease030(t *testing.T) {
 		}
 		s.set(ClaimKey, Disown(s.state(), true).Value)
 		n := s.start(1, 3, "a")
-		if succeeds(t, n.TakeOver(t.Context())); s.sweepsAway(n, s.deleteTopic()) == ranSince {
-			t.Errorf("wrong after a restore; the backup is from after the upgrade: %t", ranSince)
+		if succeeds(t, n.TakeOver(t.Context())); s.sweepsAway(n, s.deleteTopic()) {
+			t.Errorf("the sweep deletes records after a restore; the backup is from after the upgrade: %t", ranSince)
 		}
 	}
 }

@@ -197,7 +197,7 @@ func (t *Tier) OwnerRuns(ctx context.Context, pause func() error) (bool, error) 
 	}
 
 	knock := owner.name(knocksPrefix, t.c.Random())
-	defer func() { _ = t.c.Bucket.Delete(ctx, knock) }() // one that stays only delays the owner's sweep
+	defer t.withdraw(ctx, knock)
 	if err := t.putClaim(ctx, knock); err != nil {
 		return false, err
 	}
@@ -218,4 +218,15 @@ func (t *Tier) OwnerRuns(ctx context.Context, pause func() error) (bool, error) 
 		}
 	}
 	return false, nil
+}
+
+// withdrawMax bounds the time by which a bucket that hangs delays a node that stops during a claim.
+const withdrawMax = 5 * time.Second
+
+// withdraw deletes a knock, also after ctx has ended. One that stays holds the owner's sweep for a delete delay.
+func (t *Tier) withdraw(ctx context.Context, knock string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), withdrawMax)
+	defer cancel()
+
+	_ = t.c.Bucket.Delete(ctx, knock) // a held sweep loses nothing
 }

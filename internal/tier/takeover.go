@@ -60,7 +60,14 @@ func (t *Tier) outbid(ctx context.Context) error {
 	c.Confirmed = t.claimName(c.Taken)
 	if old.Restored {
 		c.Void = c.floor()
-		c.Inherited, c.InheritedMs = old.Inherited, old.InheritedMs // the backup may be a copy's, and nobody was asked
+		c.Inherited, c.InheritedMs = old.Inherited, old.InheritedMs // the backup may be a copy's, and nobody has consented
+
+		// 0.3.0 responds to no knock, so it may still run and need the records that this cluster lacks.
+		for _, o := range listed {
+			if t.c.Home.Inode != 0 && generationOf(o.Name) > c.Inherited && parseMark(o.Name).lineage == "" {
+				c.Inherited, c.InheritedMs = generationOf(o.Name), t.c.Now()
+			}
+		}
 	}
 
 	if err := t.putClaim(ctx, c.Confirmed); err != nil {

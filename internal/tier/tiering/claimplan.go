@@ -74,7 +74,7 @@ func (s *Service) PlanClaim(ctx context.Context, ask bool) (plan tierstatus.Clai
 	case ask:
 		runs, err := s.core.OwnerRuns(ctx, func() error { return s.pause(ctx) })
 		if runs {
-			plan.Refusal = "the bucket's owner still runs"
+			plan.Refusal = "the bucket's owner still runs. If this cluster is to replace it, stop it and claim again"
 		}
 		return plan, err
 	}
