@@ -36,21 +36,14 @@ const (
 	repeatAfter = 10 * time.Second
 	// commandLimit ends a command that waits for something which the round does later.
 	commandLimit = 15 * time.Second
-	// claimWait is how long a claim waits for the bucket's owner on a node that has lost its settings.
-	claimWait = 61 * time.Second
 	// chainMax bounds the commands of which each is advised by the one before.
 	chainMax = 5
 )
 
 // sekali runs a command against a cluster, and returns both of its output streams.
 func (r *round) sekali(ctx context.Context, c *localcluster.Cluster, args ...string) (string, error) {
-	limit := max(commandLimit, r.Patience/4)
-	if command(args).is("tier", "claim") {
-		limit += claimWait
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, max(commandLimit, r.Patience/4))
 	defer cancel()
-
 	cmd := exec.CommandContext(ctx, r.Daemon, args...)
 	cmd.Dir = r.Dir
 	cmd.Env = slices.Concat(localcluster.Environ(), r.clock.env(0),
