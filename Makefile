@@ -85,7 +85,7 @@ sweeps: ## the fault simulations below fuzz/, and the tests that try every crash
 	@sweeps=$$(./fuzz/sweeps.sh) && $(TEST) -run $$sweeps
 
 # The broker's other tests, and all of the store's, keep their files in memory.
-BROKER_ON_DISK = ^Test(Franz(Idempotent|Group|ExactlyOnce|Transactions)|RelativeFilesDoNotFollowChdir)$$
+BROKER_ON_DISK = ^Test(Franz(Idempotent|Group|ExactlyOnce|Transactions)|RelativeFilesDoNotFollowChdir|RestoredClaim.*)$$
 PORTABLE       = $(TEST) -tags sekali_portable,$(TEST_TAGS) -timeout 10m
 
 test-portable: ## the storage and broker tests that use real files, on the portable file layer, the one that macOS uses

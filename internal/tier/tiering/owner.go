@@ -176,6 +176,19 @@ func (s *Service) noteClaim(err error) {
 	}
 }
 
+// BeginClaim waits until no other claim is under way on this node, and holds later ones back until end is called.
+//
+// A claim goes on after its command was interrupted. A repeat beside it would take its takeover for the response of an
+// owner that still runs.
+func (s *Service) BeginClaim(ctx context.Context) (end func(), err error) {
+	select {
+	case s.claiming <- struct{}{}:
+		return func() { <-s.claiming }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
 // Claim takes the bucket over, as PlanClaim has planned it.
 func (s *Service) Claim(ctx context.Context, plan tierstatus.ClaimPlan) error {
 	if _, err := s.check(ctx); err != nil && !errors.Is(err, tier.ErrNotOwner) {

@@ -72,6 +72,7 @@ type Service struct {
 	notOwner                atomic.Pointer[error] // why it is missing
 	readErrors              atomic.Int64
 
+	claiming            chan struct{} // has an element while a claim by command is under way
 	protest, renewal    job
 	renewedAt           progress                         // the renewal owns it
 	claimRev            meta.Rev                         // run owns it
@@ -111,6 +112,7 @@ func Open(c Config) (_ *Service, err error) {
 
 	s := &Service{c: c, bucket: tierstatus.NewMeter(objects), meta: store.TierMeta{MetadataStore: c.Meta, Store: c.Store}}
 	s.ctx, s.stop = context.WithCancel(context.Background())
+	s.claiming = make(chan struct{}, 1)
 
 	s.manifests = &rebuild.Watcher{Store: stored.Bucket(c.FS, c.Store.Dir(), s.bucket)}
 	up := new(debt)
