@@ -170,8 +170,12 @@ func exposedByChange(flags *clientFlags, change confirm.Change, topic *string) s
 			err = cmp.Or(err, change.Exposed(ctx, adm, t, sizes, time.Now(), going))
 		}
 
-		losses, unknown := unfinishedIn(ctx, cl, going)
-		return losses, cmp.Or(err, unknown)
+		if len(going) == 0 {
+			return nil, err
+		}
+
+		positions, unknown := allPositions(ctx, cl)
+		return append(confirm.Records(positions, going), confirm.Unread(positions, going)...), cmp.Or(err, unknown)
 	}
 }
 

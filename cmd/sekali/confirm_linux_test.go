@@ -95,6 +95,24 @@ func TestATerminalIsAskedBeforeReadersLoseAnything(t *testing.T) {
 	}
 }
 
+func TestATerminalIsAskedBeforeASettingEmptiesATopicWithoutReaders(t *testing.T) {
+	x := withReaders(t, 1)
+	x.must("topic", "create", "empty")
+
+	for _, words := range []string{"topic alter idle --set retention.ms=0", "config set log.retention.ms=0"} {
+		_, screen := x.atTerminal(words, no)
+		wantParts(t, screen, "idle-0: offsets 0 to 0 would go, and have no known reader (retention.ms from 604800000 to 0)",
+			"nothing was changed")
+	}
+	x.prints("consume idle -e", "a")
+
+	for _, words := range []string{"topic alter idle --set retention.ms=1d", "topic alter empty --set retention.ms=0"} {
+		if code, screen := x.atTerminal(words, no); code != exitOK {
+			t.Errorf("%s: status %d:\n%s", words, code, screen)
+		}
+	}
+}
+
 func TestAShorterRetentionTakesNothingThatAQueueHolds(t *testing.T) {
 	x := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("pay", 1)))
 	x.feeds("a\nb\nc\n", exitOK, "produce pay")

@@ -1,6 +1,9 @@
 package confirm
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Partition names a partition.
 type Partition struct {
@@ -49,6 +52,24 @@ func Records(positions []Position, going map[Partition]Going) (losses []string) 
 		}
 		losses = append(losses, loss)
 	}
+	return losses
+}
+
+// Unread describes the records that a change of settings would let go from partitions without a reader. Unlike a trim,
+// such a change does not name them, and a number without its unit is enough to empty a topic.
+func Unread(positions []Position, going map[Partition]Going) (losses []string) {
+	read := map[Partition]bool{}
+	for _, p := range positions {
+		read[p.Partition] = true
+	}
+
+	for p, g := range going {
+		if !read[p] && g.From < g.Before {
+			losses = append(losses, fmt.Sprintf("%s: offsets %d to %d would go, and have no known reader (%s)", p, g.From,
+				g.Before-1, g.Cause))
+		}
+	}
+	slices.Sort(losses)
 	return losses
 }
 
