@@ -53,6 +53,9 @@ func (c *restoreCmd) Run(s streams) error {
 	if errors.Is(err, tierbackup.ErrObjectsMissing) {
 		return c.offerList(err, cmp.Or(done.URL, c.Backup))
 	}
+	if errors.Is(err, backup.ErrTarget) {
+		return fmt.Errorf("%w\nRestore into a new directory. Keep this one if a node has used it", err)
+	}
 	if err != nil {
 		return c.offerOlder(ctx, o, err)
 	}

@@ -109,6 +109,7 @@ func (c *tierClaimCmd) Run(io streams) error {
 
 	if !c.Execute {
 		out, err := c.send(view, status.PlanClaim)
+		fmt.Fprintf(io.out, "node    %s\n", cell(controllerAddress(view))) // a drill and its original share the bucket
 		fmt.Fprintf(io.out, "bucket  %s\nclaim   %s\n\n%s\n", printable(s.URL), cell(string(s.Claim)),
 			claimPlanText(out.Claim, err))
 		return nil
@@ -128,16 +129,25 @@ func (c *tierClaimCmd) Run(io streams) error {
 	return nil
 }
 
-func (c *tierClaimCmd) send(view *status.Report, action status.Action) (status.Outcome, error) {
+// controllerAddress is empty if there is no controller to reach.
+func controllerAddress(view *status.Report) string {
 	at := slices.IndexFunc(view.Members, func(m status.Member) bool { return m.ID == view.Controller })
-	if at < 0 || view.Members[at].Address == "" {
+	if at < 0 {
+		return ""
+	}
+	return view.Members[at].Address
+}
+
+func (c *tierClaimCmd) send(view *status.Report, action status.Action) (status.Outcome, error) {
+	addr := controllerAddress(view)
+	if addr == "" {
 		return status.Outcome{}, errors.New("the cluster has no controller to ask; see sekali cluster status")
 	}
 
 	ctx, stop := interruptible()
 	defer stop()
 	change := status.Change{Action: action, AcceptLoss: c.AcceptLoss}
-	out, err := sendChange(ctx, c.clientFlags, view.Members[at].Address, change)
+	out, err := sendChange(ctx, c.clientFlags, addr, change)
 	if why := cmp.Or(out.Rejected, out.Stalled); err == nil && why != "" {
 		err = errors.New(printableLines(why))
 	}

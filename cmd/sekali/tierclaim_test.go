@@ -155,11 +155,27 @@ func TestADrillIsRefusedTheClaimWhileItsOriginalRuns(t *testing.T) {
 
 	drill := s.serve("drill", -1)
 	defer s.stopAll([]*tools{original, drill})
-	drill.refused("owner still runs", "tier", "claim", "--execute")
+	wantParts(t, drill.must("tier", "claim"), "node    "+drill.d.addr+"\n")
+	code, _, errs := drill.run("tier", "claim", "--execute")
+	if wantParts(t, errs, "owner still runs", "--to-tier"); code != exitFailed {
+		t.Fatalf("status %d", code)
+	}
 
-	// Only the owner can upload and back up.
+	// Only the owner can upload and back up. After the advised backup, the drill is too old to replace it.
 	s.append(original, 2, "old")
-	s.backUp("data")
+	drill.refused("older than the backup "+s.backUp("data"), "tier", "claim", "--execute")
+}
+
+func TestANodeThatLostItsDiskIsSentToTheRestore(t *testing.T) {
+	s := newTieredSite(t)
+	s.backedUp()
+
+	x := s.serve("empty", -1)
+	s.awaitStatus(x, exitFailed, "sekali restore")
+	x.refused("sekali restore", "tier", "claim", "--execute")
+	x.d.stop(t)
+
+	s.offline(exitFailed, "Restore into a new directory", "restore", s.url, s.in("empty"))
 }
 
 func TestAClaimIsUndoneFreelyUnlessItStoredRecords(t *testing.T) {

@@ -20,6 +20,10 @@ const ClaimKey = "tierclaim"
 // ErrNotOwner means that the bucket was reached and may only be read. It comes wrapped, with the reason.
 var ErrNotOwner = errors.New("the bucket is read-only")
 
+// prefixInUse advises a new cluster. It may be a node that has lost its disk and was started empty.
+const prefixInUse = "give each cluster a prefix of its own. If this node replaces a lost one, stop it, and let " +
+	"'sekali restore' make a new directory from the bucket"
+
 // claim is the value of ClaimKey. Of two copies of it, the one that renews first makes the other read-only (B8).
 type claim struct {
 	Confirmed string   `json:"confirmed,omitempty"` // the name of an object
@@ -201,7 +205,7 @@ func (t *Tier) judge(listed []blob.Object, before string, c claim) error {
 func (t *Tier) outdatedBy(name string, c claim) error {
 	switch {
 	case c.Confirmed == "":
-		return t.notOwner("is claimed by another cluster (" + name + "): give each cluster a prefix of its own")
+		return t.notOwner("is claimed by another cluster (" + name + "): " + prefixInUse)
 	case parseMark(name).lineage == t.lineage(c.Taken):
 		return t.readOnly(ErrTwin)
 	}
@@ -228,7 +232,7 @@ func (t *Tier) judgeFirst(ctx context.Context, state *meta.State) error {
 			return t.notOwner("holds a backup that was taken by hand: move it, or give the tier a prefix of its own")
 		}
 		if len(listed) > 0 {
-			return t.notOwner("already holds " + listed[0].Name + ": give each cluster a prefix of its own")
+			return t.notOwner("already holds " + listed[0].Name + ": " + prefixInUse)
 		}
 	}
 	return nil

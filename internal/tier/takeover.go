@@ -116,7 +116,7 @@ func (t *Tier) recognise(ctx context.Context, all catalog, c claim) error {
 		if own && t.c.ClusterID != "" {
 			return nil // the metadata is from before the cluster's first claim
 		}
-		return fmt.Errorf("%s holds the topics of another cluster: give each cluster a prefix of its own", t.c.Bucket)
+		return fmt.Errorf("%s holds the topics of another cluster: %s", t.c.Bucket, prefixInUse)
 	case t.c.ClusterID == "":
 		return nil
 	case len(listed) == 0:

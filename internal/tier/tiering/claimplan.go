@@ -23,6 +23,10 @@ const unproven = "release 0.3.0 has used the bucket, and nothing can show whethe
 	"original loses every record in the bucket that this one lacks, or deletes from now on by a trim, by retention or " +
 	"with its topic"
 
+// replaceOwner is the advice beside an owner that runs. To stop that and claim again would give up its later records.
+const replaceOwner = "To replace the owner without a loss, stop its clients, and back it up with 'sekali backup DIR " +
+	"--to-tier'. Then stop the owner, and restore that backup into a new directory."
+
 // PlanClaim says what Claim would give up. It changes nothing, except that with ask it knocks where nothing else speaks
 // against the claim, and waits for a living owner.
 //
@@ -74,7 +78,7 @@ func (s *Service) PlanClaim(ctx context.Context, ask bool) (plan tierstatus.Clai
 	case ask:
 		runs, err := s.core.OwnerRuns(ctx, func() error { return s.pause(ctx) })
 		if runs {
-			plan.Refusal = "the bucket's owner still runs. If this cluster is to replace it, stop it and claim again"
+			plan.Refusal, plan.Advice = "the bucket's owner still runs", replaceOwner
 		}
 		return plan, err
 	}
