@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"os/signal"
 	"path/filepath"
 	"strconv"
@@ -106,6 +107,9 @@ func (c *backupCmd) ask(ctx context.Context, method string, query url.Values) (*
 		if errors.Is(store.RejectClusterNode(vfs.OS(), c.Dir, ""), store.ErrClusterNode) {
 			return nil, fmt.Errorf("%s belongs to a node of a cluster that is not serving; the cluster is backed up through "+
 				"any node that is", c.Dir)
+		}
+		if _, err := os.Stat(c.Dir); errors.Is(err, iofs.ErrNotExist) {
+			return nil, fmt.Errorf("there is no directory %s; name the one that the daemon has as --data", c.Dir)
 		}
 		return nil, fmt.Errorf("no daemon serves %s; start it first. To move what a stopped one has left, copy it as it is, "+
 			"all of it", c.Dir)

@@ -119,6 +119,9 @@ func (f *clientFlags) unreachable(addr string, err error) error {
 		return fmt.Errorf("no response from %s within %v (--timeout)\nCheck that -b names the port for Kafka "+
 			"clients and not the one for HTTP, and that the daemon is not stalled; if there is none, start one with: "+
 			"sekali serve", addr, f.Timeout)
+	case strings.Contains(err.Error(), "'HTTP' in ascii"): // franz-go has no type for this error
+		return fmt.Errorf("%s speaks HTTP, not the Kafka protocol\nName the port for Kafka clients with -b, which is "+
+			"9092 by default", addr)
 	case f.Security == "":
 		return fmt.Errorf("%s accepts connections, but not this client: %w\nIf it requires TLS or SASL, give the "+
 			"settings with --command-config FILE; otherwise check that this is its port for Kafka clients\n%s",

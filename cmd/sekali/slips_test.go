@@ -3,17 +3,19 @@ package main
 import (
 	"fmt"
 	"net"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
 
 	"sekali/internal/cli/config"
+	"sekali/sekalitest"
 )
 
 // TestSlipsSayWhatToType makes the mistakes of a first hour beside a running node.
 func TestSlipsSayWhatToType(t *testing.T) {
 	data := t.TempDir()
-	d := startDaemon(t, "--data", data, "--listen", "127.0.0.1:0", "--admin", "none")
+	d := startDaemon(t, "--data", data, "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0")
 	defer d.stop(t)
 
 	t.Setenv("SEKALI_BOOTSTRAP", d.addr)
@@ -26,6 +28,9 @@ func TestSlipsSayWhatToType(t *testing.T) {
 		"Choose another address with "
 	second := serve + t.TempDir()
 
+	d.says(t, "admin=")
+	admin := regexp.MustCompile(`admin=(\S+)`).FindStringSubmatch(d.log.String())[1]
+
 	for _, slip := range []struct{ words, want string }{
 		{second + " --listen " + d.addr, busy + "--listen"},
 		{second + " --admin " + d.addr, busy + "--admin"},
@@ -34,6 +39,10 @@ func TestSlipsSayWhatToType(t *testing.T) {
 		{serve + savedFile(t, ""), "Check that --data"},
 		{"serve server.properties", "sekali serve --config server.properties"},
 		{"start", "Did you mean: sekali serve\n"},
+		{"stop", "Ctrl-C or SIGTERM"},
+		{"topic list -b " + admin, "speaks HTTP"},
+		{"topic alter orders retention.ms=7d", "--set retention.ms=7d"},
+		{"backup " + data + "x " + t.TempDir(), "there is no directory"},
 		{"status", "Did you mean: sekali cluster status, "},
 		{"list topics", "Did you mean: sekali topic list\n"},
 		{"produce orders hello", "echo hello | sekali produce"},
@@ -138,6 +147,23 @@ func TestSlipOfAPaddedIDGetsOneNotice(t *testing.T) {
 		code, _, errs := command(input, "produce", "orders", "-K", ":", "--id-from-key")
 		if code != exitOK || strings.Count(errs, "spaces or quotes") != want {
 			t.Errorf("%q: status %d, said %q, want %d notices", input, code, errs, want)
+		}
+	}
+}
+
+func TestSlipOfAForgottenIDGetsOneWarning(t *testing.T) {
+	x := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("plain", 1)))
+	x.must("topic", "create", "orders", "--dedup", "1h")
+
+	for words, want := range map[string]int{
+		"produce orders -K :":                 1,
+		"produce orders -K : --id-from-key":   0,
+		"produce orders -K : -H message-id=a": 0,
+		"produce plain -K :":                  0,
+	} {
+		code, errs := x.feed("p1:a\np1:a\n", strings.Fields(words)...)
+		if code != exitOK || strings.Count(errs, "has no message id") != want {
+			t.Errorf("%s: status %d, said %q, want %d warnings", words, code, errs, want)
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 var usageExamples = map[string]string{
 	"sekali serve":        "sekali serve --listen 127.0.0.1:9092, or sekali serve --config server.properties",
 	"sekali topic create": "sekali topic create orders --partitions 3",
+	"sekali topic alter":  "sekali topic alter orders --set retention.ms=7d",
 	"sekali produce":      "echo hello | sekali produce greetings, or cat lines.txt | sekali produce greetings",
 	"sekali consume":      "sekali consume greetings --exit-at-end",
 	"sekali queue create": "sekali queue create shipping --topic orders",
@@ -35,6 +36,9 @@ func usageAdvice(app *kong.Application, err error, args []string) string {
 
 	if example := usageExamples[command]; example != "" && wrongForm.MatchString(err.Error()) {
 		return "For example: " + example + "\n" + help
+	}
+	if command == "sekali" && args[0] == "stop" {
+		return "A node stops in order at Ctrl-C or SIGTERM, which kill and systemctl stop send.\n" + help
 	}
 	if meant := commandsMeant(app, args); command == "sekali" && len(meant) > 0 {
 		return "Did you mean: " + strings.Join(meant, ", ") + "\n" + help

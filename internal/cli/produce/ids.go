@@ -3,7 +3,10 @@ package produce
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
+	"sekali/batch"
+	"sekali/internal/cli/recordio"
 	"sekali/internal/idmap"
 )
 
@@ -25,6 +28,24 @@ func (p *producer) idHeader() (string, error) {
 			"sekali topic alter %s --dedup 1h", p.Topic)
 	}
 	return cmp.Or(p.limits.idHeader, idHeaderDefault), nil
+}
+
+// warnOfNoID names the first record of a run that has no message id, if the topic drops repeats by their ids.
+func (p *producer) warnOfNoID(round []recordio.Record) {
+	if !p.limits.dedups || p.warnedOfNoID {
+		return
+	}
+
+	header := cmp.Or(p.limits.idHeader, idHeaderDefault)
+	isID := func(h batch.Header) bool { return h.Key == header }
+	i := slices.IndexFunc(round, func(r recordio.Record) bool { return !slices.ContainsFunc(r.Headers, isID) })
+	if i < 0 {
+		return
+	}
+
+	p.warnedOfNoID = true
+	p.Notice(fmt.Sprintf("warning: line %d has no message id, so the topic cannot recognise its repeat; if no two "+
+		"records have the same key, add --id-from-key", round[i].Line))
 }
 
 // asksForDrops reports whether a batch gets the tag that makes the broker list its duplicates. With that tag the broker
