@@ -231,10 +231,14 @@ func (c *census) judgeListing(ctx context.Context, l listing) error {
 		return err
 	}
 
+	// An upload since the restore shows that the partition has had a key. That may have named older objects too, so
+	// nothing is void while it is lost.
+	keyLost := !known && l.reaches(c.claim.Void)
+
 	var rest []string
 	for _, name := range slices.Sorted(maps.Keys(l.sizes)) {
 		n, _ := tierformat.ParseName(name)
-		superseded := n.Seq < max(k.Seq, c.claim.Void)
+		superseded := !keyLost && n.Seq < max(k.Seq, c.claim.Void)
 		topicDeleted := known && !c.topics[n.ID.Topic]
 		switch past := superseded || topicDeleted; {
 		case past && n.Suffix == tierformat.ManifestSuffix:
@@ -249,6 +253,16 @@ func (c *census) judgeListing(ctx context.Context, l listing) error {
 	}
 	c.dead = append(c.dead, rest...)
 	return nil
+}
+
+// reaches reports whether an object has that sequence number or a higher one.
+func (l listing) reaches(seq int64) bool {
+	for name := range l.sizes {
+		if n, _ := tierformat.ParseName(name); n.Seq >= seq {
+			return true
+		}
+	}
+	return false
 }
 
 // drop takes a manifest's objects out of the listing, and reports whether it had them all in full.

@@ -174,6 +174,14 @@ func TestRebuildWhereOnlyTheHashDecides(t *testing.T) {
 	}
 }
 
+// In this seed the key is lost after a restore, while it names a page from before that.
+func TestALostKeyKeepsWhatARestoreHasNotGivenUp(t *testing.T) {
+	w, broken := run(2204)
+	if broken != "" || w.seen["restores"] == 0 || w.seen["lost keys"] == 0 {
+		t.Errorf("the run breaks %q, after %v", broken, w.seen)
+	}
+}
+
 func TestSeedRepeats(t *testing.T) {
 	for seed := range uint64(3) {
 		first, _ := run(seed)
