@@ -10,6 +10,7 @@ import (
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"
+	"sekali/store"
 )
 
 func TestEmptyManifestsPushOutNoBackup(t *testing.T) {
@@ -79,4 +80,41 @@ func TestTheSweepJudgesALongListingPieceByPiece(t *testing.T) {
 	finds(dead[2:], 1)
 	b.objects = nil
 	finds(nil, partitions*(segments-1))
+}
+
+// Before its first upload, a restored partition that has lost its key looks like one that the restore has given up.
+func TestABackupKeepsTheRecordsOfAKeyThatIsLostRightAfterARestore(t *testing.T) {
+	bucket := blob.NewDir(vfs.NewMem(), "/bucket")
+	restore := func() *Tier {
+		c := newCluster(t, bucket)
+		c.ClusterID = "production"
+		_, err := c.Meta.Txn(t.Context(), nil, []meta.Op{Disown(&meta.State{}, true)})
+		succeeds(t, err)
+
+		tier := New(c)
+		succeeds(t, tier.TakeOver(t.Context()))
+		return tier
+	}
+	restore()
+
+	restored := tierformat.Object{From: 0, Next: 1, Seq: 1}
+	givenUp := tierformat.Object{From: 1, Next: 2, Seq: 2}
+	m := tierformat.Manifest{End: 1, Objects: []tierformat.Object{restored}}
+	k, encoded := tierformat.Key{Seq: 1}.Publish(m)
+
+	for name, content := range map[string][]byte{
+		restored.Log(m.ID):                  {1},
+		restored.Index(m.ID):                {1},
+		givenUp.Log(m.ID):                   {1},
+		"backups/1-1/" + store.ManifestFile: {1},
+		"backups/1-1/" + store.ManifestsDir + "/" + k.Manifest: encoded,
+	} {
+		succeeds(t, blob.PutBytes(t.Context(), bucket, name, content))
+	}
+
+	c, err := restore().takeCensus(t.Context())
+	succeeds(t, err)
+	if want := []string{givenUp.Log(m.ID)}; !slices.Equal(c.dead, want) {
+		t.Errorf("dead are %v, want %v", c.dead, want)
+	}
 }
