@@ -2,10 +2,9 @@ package plog
 
 import "time"
 
-// Bounds of the walk back for a duplicate older than the window (spec: producer state, 5.1).
+// Bounds of the walk back for a duplicate older than the window.
 const (
 	olderHeadersMax = 4096
-	olderTimeMax    = 2 * time.Millisecond
 	olderStride     = 64 << 10 // bytes of the first stride back; each next one is twice as long
 )
 

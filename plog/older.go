@@ -1,8 +1,6 @@
 package plog
 
 import (
-	"time"
-
 	"sekali/batch"
 	"sekali/pidmap"
 	"sekali/segment"
@@ -31,14 +29,17 @@ func (l *Log) answerOld(seek *pidmap.Seek, out *AppendOut) {
 type origin struct{ base, last, time int64 }
 
 // findOlder walks back over the headers of the segment that holds seek.Before and of the one before it, over pinned
-// segments, by strides that double: within a stride headers can only be read forwards. It gives up after 4096 headers
-// or 2 ms (spec: producer state, 5.1). The walk is for the exact batch: same producer, epoch, first and last sequence.
+// segments, by strides that double: within a stride headers can only be read forwards. It gives up after
+// olderHeadersMax headers. The walk is for the exact batch: same producer, epoch, first and last sequence.
+//
+// It has no deadline, since the response must not depend on how busy the machine is. Without the offset, some clients
+// report a wrong one, and others report the stored batch as failed.
 func (l *Log) findOlder(seek *pidmap.Seek) (o origin, found bool, err error) {
 	defer l.rep.enterRead().leaveRead()
-	budget := olderBudget{headers: olderHeadersMax, l: l, until: l.o.Clock.Mono() + olderTimeMax}
+	headersLeft := olderHeadersMax
 	v := l.view.Load()
 	top := v.floor(seek.Before)
-	for i := top; i >= 0 && i > top-2 && budget.left() && !found; i-- {
+	for i := top; i >= 0 && i > top-2 && headersLeft > 0 && !found; i-- {
 		s := v.segs[i]
 		if !s.TryPin() {
 			break // retired: its offsets are below the log start
@@ -48,7 +49,7 @@ func (l *Log) findOlder(seek *pidmap.Seek) (o origin, found bool, err error) {
 			end, err = s.Find(seek.Before)
 		}
 		if err == nil {
-			o, found, err = l.findIn(s, end, seek, &budget)
+			o, found, err = l.findIn(s, end, seek, &headersLeft)
 		}
 		s.Unpin()
 		if damaged(err) || l.distrust(err) {
@@ -61,18 +62,9 @@ func (l *Log) findOlder(seek *pidmap.Seek) (o origin, found bool, err error) {
 	return o, found, nil
 }
 
-// olderBudget bounds a walk back.
-type olderBudget struct {
-	headers int
-	l       *Log
-	until   time.Duration
-}
-
-func (b *olderBudget) left() bool { return b.headers > 0 && b.l.o.Clock.Mono() < b.until }
-
 // findIn walks one pinned segment back from end, a batch border.
 func (l *Log) findIn(
-	s *segment.Segment, end int64, seek *pidmap.Seek, b *olderBudget,
+	s *segment.Segment, end int64, seek *pidmap.Seek, headersLeft *int,
 ) (o origin, found bool, err error) {
 	w := l.walk(s, end)
 	defer w.close()
@@ -84,9 +76,11 @@ func (l *Log) findIn(
 			}
 		}
 		for pos := from; pos < end; {
-			if b.headers--; b.headers%64 == 0 && !b.left() {
+			if *headersLeft == 0 {
 				return origin{}, false, nil
 			}
+			*headersLeft--
+
 			h, next, err := w.header(pos)
 			if err != nil {
 				if sound, bad := s.Verify(from, pos+1); bad != nil || sound <= pos {
