@@ -23,7 +23,7 @@ var Levels = []Level{
 		"many topics"},
 	{6, "0.5.0", ""},
 	{7, "0.6.0", ""},
-	{8, "the next release", ""},
+	{8, "0.7.0", ""},
 }
 
 // levelMark is the row of the feature that a node lists once its cluster has a level. A program without that level thus
