@@ -101,7 +101,7 @@ var machineKinds = []Kind{{
 }, {
 	Name: KindClock,
 	Meaning: "The node's clock has jumped, differs from another node's, or holds a deletion back. " +
-		"[Time and clocks](../time.md#findings) says which of these are open.",
+		"[Clock findings](../deletions.md#clock-findings) says which of these are open.",
 	Risk: "No. Something expires only when its time has really passed, whatever the clock says.",
 	Next: "Set the clock right, and check its synchronisation.",
 }}
@@ -239,7 +239,7 @@ var retentionKinds = []Kind{{
 		"the leader's is full.",
 }, {
 	Name: KindStaleSettings,
-	Meaning: "The node has not been able to [confirm its settings](../deletions.md#a-mistake-that-is-taken-back) for a " +
+	Meaning: "The node has not been able to [confirm its settings](../deletions.md#undoing-a-shorter-retention) for a " +
 		"minute, so its retention, compaction and expiry wait.",
 	Risk: "No. Its disk may fill.",
 	Next: "Check that it reaches a majority of the nodes, and look for \"changed settings were not applied\" in its log.",
