@@ -331,20 +331,20 @@ var tierKinds = []Kind{{
 	Next: "Do not send them again. Remove the directory once a consumer has read those offsets from the partition.",
 }, {
 	Name: KindTierReadOnly,
-	Meaning: "The node lacks [the claim](../tiering.md#the-claim) on its bucket, so it reads the bucket but writes " +
-		"nothing there.",
+	Meaning: "The node lacks [the claim](../tiering.md#bucket-ownership) on its bucket, so it reads the bucket " +
+		"but writes nothing there.",
 	Risk: "No records are deleted, but the bucket gets no new segments or backups, and the disks may fill.",
 	Next: "Run `sekali tier status`, and find out who owns the bucket before you claim it.",
 }, {
 	Name: KindTierCopy,
-	Meaning: "The data directory is a copy of the one that has [the claim](../tiering.md#the-claim) on the bucket. It " +
-		"reads the bucket, but writes nothing there and keeps its local segments.",
+	Meaning: "The data directory is a copy of the one that has [the claim](../tiering.md#bucket-ownership) on " +
+		"the bucket. It reads the bucket, but writes nothing there and keeps its local segments.",
 	Risk: "Its new records reach no bucket, and the original may delete objects that the copy still needs.",
 	Next: "If it is to replace the original, stop that for good and run `sekali tier claim`.",
 }, {
 	Name: KindTierSweep,
 	Meaning: "The sweep, which deletes unneeded objects from the bucket, has failed or is held back, for example " +
-		"because another directory disputes [the claim](../tiering.md#the-claim).",
+		"because another directory disputes [the claim](../tiering.md#bucket-ownership).",
 	Risk: "No. The bucket grows meanwhile.",
 	Next: "Run `sekali tier status`, which shows the cause.",
 }}
