@@ -13,7 +13,7 @@ var excerpt = regexp.MustCompile("(?s)\\]\\(([./]+/examples/[^)]+)\\):\n\n```\\w
 // TestManualExcerpts: the manual's loops stand in the examples that it names, but for indentation. A line of three
 // dots leaves something out.
 func TestManualExcerpts(t *testing.T) {
-	pages := map[string]int{"docs/transactions.md": 1, "docs/queue-reference.md": 1, "docs/reference/transactions.md": 3}
+	pages := map[string]int{"docs/transactions.md": 4, "docs/queue-reference.md": 1}
 
 	for page, want := range pages {
 		found := excerpt.FindAllStringSubmatch(unindented(t, page), -1)
