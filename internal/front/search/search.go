@@ -1,4 +1,4 @@
-// Package search finds the records of a topic by key, message id, header or text (docs/search.md). It is a client of
+// Package search finds the records of a topic by key, message id, header or text. It is a client of
 // the Kafka protocol, so ACLs, quotas and checksums apply as to any consumer, and it holds one Fetch at a time.
 //
 // A search is a list of offset ranges. An offset leaves the list only after it was read, so a range that is offline,
