@@ -49,6 +49,11 @@ type Result struct {
 	// Duplicate reports that the record was dropped because its ID is known.
 	Duplicate bool
 
+	// Conflict reports that a dropped record is no repeat: its ID is stored with another key or value, so its own
+	// content is not in the topic. Duplicate is set too. Only a topic with sekali.dedup.on.conflict=drop does this;
+	// any other rejects the record with [ErrConflict].
+	Conflict bool
+
 	Err error
 }
 
@@ -101,7 +106,7 @@ func resultsOf(topic string, records int, got []front.Result, err error) ([]Resu
 		} else {
 			to, r := &out[i], &got[i]
 			to.Position = Position(r.Position)
-			to.Duplicate = r.Duplicate
+			to.Duplicate, to.Conflict = r.Duplicate, r.Conflict
 			to.Err = r.Err
 		}
 	}

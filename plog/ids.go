@@ -42,6 +42,7 @@ func (r IDRejection) String() string {
 // is a group without logs.
 type IDGroup struct {
 	ByID, BySequence atomic.Int64               // duplicate records
+	Conflicts        atomic.Int64               // records dropped although they differ from their originals
 	Forgotten        atomic.Int64               // ids that gave way within their window
 	Rejected         [IDRejections]atomic.Int64 // batches
 
@@ -52,6 +53,12 @@ type IDGroup struct {
 
 // SetLogs names the log of every partition of the topic, nil where there is none. logs must not change afterwards.
 func (g *IDGroup) SetLogs(logs []*Log) { g.logs.Store(&logs) }
+
+// countDrops counts each dropped record either as a duplicate or as a conflict.
+func (g *IDGroup) countDrops(all, conflicts int) {
+	g.ByID.Add(int64(all - conflicts))
+	g.Conflicts.Add(int64(conflicts))
+}
 
 // idSlot is a log's place for its dedup.
 type idSlot struct {

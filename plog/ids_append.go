@@ -100,8 +100,8 @@ func (a *idAppend) try(d *dedup) {
 	case wrote:
 		l.announce(&a.in)
 		if verdict.lose != nil {
-			d.group.ByID.Add(int64(len(verdict.lose)))
 			d.report(&a.out, a.ids.IDs, verdict.originals)
+			d.group.countDrops(len(verdict.lose), a.out.Drops.Conflicts())
 		}
 	case errors.Is(a.out.Err, errAgain):
 		a.prepare(&verdict)

@@ -153,13 +153,18 @@ func (x *idTopic) holds(partition int, want ...string) {
 	}
 }
 
-// responded compares the base offset of a response, and its drops as "index:partition@offset".
+// responded compares the base offset of a response, and its drops as "index:partition@offset", followed by
+// " conflict" where the contents differ.
 func responded(t testing.TB, out AppendOut, base int64, drops ...string) {
 	t.Helper()
 	var got []string
 	if out.Drops != nil {
 		for _, d := range out.Drops.List {
-			got = append(got, fmt.Sprintf("%d:%d@%d", d.Index, d.Partition, d.Offset))
+			text := fmt.Sprintf("%d:%d@%d", d.Index, d.Partition, d.Offset)
+			if d.Conflict {
+				text += " conflict"
+			}
+			got = append(got, text)
 		}
 	}
 	if out.Base != base || !slices.Equal(got, drops) {

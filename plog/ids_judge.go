@@ -34,12 +34,27 @@ type Drop struct {
 	Index     int32 // of the record in its batch
 	Partition int32 // of the original
 	Offset    int64
+	Conflict  bool // the original has another key or value, so the log lacks this record's content
 }
 
 // Drops is the records that a batch has lost, in order. Every other record i is at offset Base+i.
 type Drops struct {
 	Base int64
 	List []Drop
+}
+
+// Conflicts returns how many of the records differ from their originals. d may be nil.
+func (d *Drops) Conflicts() (n int) {
+	if d == nil {
+		return 0
+	}
+
+	for _, drop := range d.List {
+		if drop.Conflict {
+			n++
+		}
+	}
+	return n
 }
 
 // original is the stored copy of one id of a batch.
@@ -234,10 +249,11 @@ func (d *dedup) report(out *AppendOut, ids []idmap.ID, originals []original) {
 		if originals != nil && originals[i].found {
 			o = originals[i]
 		} else if o.found {
-			o.offset = out.Base + int64(ids[ids[i].Twin].Delta)
+			twin := &ids[ids[i].Twin]
+			o.offset, o.same = out.Base+int64(twin.Delta), twin.Content == ids[i].Content
 		}
 		if o.found && (o.partition != here || o.offset != out.Base+int64(ids[i].Delta)) {
-			drops.List = append(drops.List, Drop{ids[i].Delta, o.partition, o.offset})
+			drops.List = append(drops.List, Drop{ids[i].Delta, o.partition, o.offset, !o.same})
 		}
 	}
 	if drops.List == nil {

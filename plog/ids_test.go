@@ -115,8 +115,13 @@ func TestRecordsRejectedForGood(t *testing.T) {
 
 func TestTheFirstContentWinsExceptOverARequest(t *testing.T) {
 	x := newIDTopic(t, 1, idsWith(func(c *idmap.Config) { c.DropConflicts = true }))
-	responded(t, x.send(0, 1, 0, "a=1", "a=2"), 0, "1:0@0")
-	responded(t, x.send(0, 1, 0, "a=3"), 0, "0:0@0")
+	responded(t, x.send(0, 1, 0, "a=1", "a=2", "a=1"), 0, "1:0@0 conflict", "2:0@0")
+	responded(t, x.send(0, 1, 0, "a=3"), 0, "0:0@0 conflict")
+	responded(t, x.send(0, 1, 0, "a=1", "a=2", "b=1"), 4, "0:0@0", "1:0@0 conflict")
+	if duplicates, conflicts := x.group.ByID.Load(), x.group.Conflicts.Load(); duplicates != 2 || conflicts != 3 {
+		t.Errorf("%d duplicates and %d conflicts, want 2 and 3", duplicates, conflicts)
+	}
+
 	b := batch.Builder{BaseTime: testWall}
 	b.Add(batch.Record{Headers: []batch.Header{{Key: "id", Value: []byte("a")}, {Key: idmap.RequestHeader}}})
 	if _, err := x.parts[0].log.Append(in(b.Done(0, -1, -1, -1))); batch.Code(err) != codeInvalidRecord {

@@ -52,7 +52,8 @@ type Position struct {
 // Result is what became of one record. A duplicate has the position of its original, a failure the offset -1.
 type Result struct {
 	Position
-	Duplicate bool
+	Duplicate bool // it was dropped for its id
+	Conflict  bool // of a Duplicate: the original has another key or value
 	Err       error
 }
 

@@ -62,7 +62,8 @@ func (p *part) fill(results []Result, topic string, at seat, indexes []int, err 
 		if d.Index >= at.first+at.count {
 			break
 		}
-		*of(d.Index - at.first) = Result{Position: Position{topic, d.Partition, d.Offset}, Duplicate: true}
+		original := Position{topic, d.Partition, d.Offset}
+		*of(d.Index - at.first) = Result{Position: original, Duplicate: true, Conflict: d.Conflict}
 	}
 }
 

@@ -2,15 +2,19 @@ package fronttag
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Tag is the number of every tag of this package but one.
+// Tag is the number of every tag of this package but two.
 const Tag = 1000
 
 // retentionTag goes beside a Topic, whose encoding has no room for another field.
 const retentionTag = 1001
+
+// conflictsTag goes beside an Outcome for the same reason. It has a byte for each Drop, and is left out if all are 0.
+const conflictsTag = 1001
 
 var be = binary.BigEndian
 
@@ -117,6 +121,7 @@ const (
 type Drop struct {
 	Index, Partition int32
 	Offset           int64
+	Conflict         bool // the original has another key or value; a node up to 0.7.0 does not tell
 }
 
 const dropSize = 16
@@ -135,6 +140,14 @@ func (o Outcome) Attach(tags *kmsg.Tags) {
 		b = be.AppendUint64(be.AppendUint32(be.AppendUint32(b, uint32(d.Index)), uint32(d.Partition)), uint64(d.Offset))
 	}
 	tags.Set(Tag, b)
+
+	if slices.ContainsFunc(o.Drops, func(d Drop) bool { return d.Conflict }) {
+		conflicts := make([]byte, len(o.Drops))
+		for i, d := range o.Drops {
+			conflicts[i] = flag(d.Conflict)
+		}
+		tags.Set(conflictsTag, conflicts)
+	}
 }
 
 // OutcomeOf reads the tag; without one the verdict is Unknown.
@@ -146,7 +159,15 @@ func OutcomeOf(tags *kmsg.Tags) (o Outcome) {
 
 	o.Verdict, o.Offset = Verdict(b[0]), int64(be.Uint64(b[1:]))
 	for b = b[9:]; len(b) >= dropSize; b = b[dropSize:] {
-		o.Drops = append(o.Drops, Drop{int32(be.Uint32(b)), int32(be.Uint32(b[4:])), int64(be.Uint64(b[8:]))})
+		o.Drops = append(o.Drops, Drop{
+			Index: int32(be.Uint32(b)), Partition: int32(be.Uint32(b[4:])), Offset: int64(be.Uint64(b[8:])),
+		})
+	}
+
+	if conflicts, _ := findNumber(tags, conflictsTag); len(conflicts) == len(o.Drops) {
+		for i, set := range conflicts {
+			o.Drops[i].Conflict = set != 0
+		}
 	}
 	return o
 }
