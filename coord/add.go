@@ -18,7 +18,7 @@ func (c *Coordinator) Add(in Part, written, done func(*kerr.Error)) {
 		}
 	}
 	fail := func(code *kerr.Error) {
-		c.told(code)
+		c.told(in.TxnID, code)
 		wrote(code)
 		done(code)
 	}

@@ -99,7 +99,11 @@ func (c *Coordinator) to(id string, fn func(*shard), refuse func(*kerr.Error)) {
 }
 
 // told counts an answer in the metrics and returns it.
-func (c *Coordinator) told(code *kerr.Error) *kerr.Error {
+func (c *Coordinator) told(txnID string, code *kerr.Error) *kerr.Error {
+	if code == kerr.ProducerFenced && c.cfg.Events.FencedID != nil {
+		c.cfg.Events.FencedID(txnID)
+	}
+
 	switch {
 	case code == kerr.ProducerFenced && c.cfg.Events.Fenced != nil:
 		c.cfg.Events.Fenced()

@@ -10,7 +10,7 @@ import (
 // transaction when every marker is durable and Complete is installed, at the latest 1 s after the decision (D5) and
 // never before it; or 48, 49, 51, 90, 10 and the codes of 5.0.
 func (c *Coordinator) End(in EndIn, done func(InitOut, *kerr.Error)) {
-	fail := func(code *kerr.Error) { done(noOut, c.told(code)) }
+	fail := func(code *kerr.Error) { done(noOut, c.told(in.TxnID, code)) }
 	began := c.clk.Mono()
 	c.to(in.TxnID, func(s *shard) {
 		s.end(in, s.newAsk(fail), func(out InitOut) {

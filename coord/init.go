@@ -6,7 +6,7 @@ import "github.com/twmb/franz-go/pkg/kerr"
 // once its record is durable, or 42, 50, 51, 90, 10 and the codes of 5.0. An open transaction of an earlier holder is
 // aborted; 51 then says that the request is to be sent again.
 func (c *Coordinator) Init(in InitIn, done func(InitOut, *kerr.Error)) {
-	fail := func(code *kerr.Error) { done(noOut, c.told(code)) }
+	fail := func(code *kerr.Error) { done(noOut, c.told(in.TxnID, code)) }
 	switch {
 	case (in.PID == -1) != (in.Epoch == -1), in.TxnID == "":
 		fail(kerr.InvalidRequest)
@@ -22,7 +22,7 @@ func (c *Coordinator) Init(in InitIn, done func(InitOut, *kerr.Error)) {
 // the transaction has ended, the code is PRODUCER_FENCED and nothing changes. Init would then erase its outcome, which
 // a producer that repeats its commit still needs, or abort the next transaction.
 func (c *Coordinator) Terminate(in InitIn, startMs int64, done func(*kerr.Error)) {
-	fail := func(code *kerr.Error) { done(c.told(code)) }
+	fail := func(code *kerr.Error) { done(c.told(in.TxnID, code)) }
 	aborted := func(InitOut, *kerr.Error) { done(nil) }
 	c.to(in.TxnID, func(s *shard) { s.init(in, &startMs, s.newAsk(fail), aborted) }, fail)
 }

@@ -32,7 +32,7 @@ func (c *Coordinator) TwoPhase(txnID string, call twophase.Call, done func(twoph
 		call.Claim = twophase.Claim(c.random())
 	}
 
-	fail := func(code *kerr.Error) { done(twophase.Result{}, c.told(code)) }
+	fail := func(code *kerr.Error) { done(twophase.Result{}, c.told(txnID, code)) }
 	c.to(txnID, func(s *shard) { s.twoPhase(txnID, call, s.newAsk(fail), done) }, fail)
 }
 
@@ -79,7 +79,7 @@ func (s *shard) twoPhase(id string, call twophase.Call, a *ask, done func(twopha
 	st, res := nextCall(e.t, call, event{timeoutMs: e.t.timeoutMs, tv: 2, nowMs: s.c.clk.Wall(), fresh: s.spare})
 	respond := func() {
 		if a.close() {
-			done(res, s.c.told(st.code))
+			done(res, s.c.told(id, st.code))
 		}
 	}
 	switch {

@@ -33,7 +33,7 @@ type Registration struct {
 // Register is Verify and Add for a cluster. It responds only when the registration is committed (R10). The leaders of
 // one transaction's partitions ask at the same time, so an addition waits for a transition that is under way.
 func (c *Coordinator) Register(in Part, check Check, done func(Registration)) {
-	fail := func(code *kerr.Error) { done(Registration{Err: c.told(code)}) }
+	fail := func(code *kerr.Error) { done(Registration{Err: c.told(in.TxnID, code)}) }
 	c.to(in.TxnID, func(s *shard) {
 		a := s.newAsk(fail)
 		switch check {

@@ -177,6 +177,9 @@ type Events struct {
 
 	// TimedOut follows Aborted for a transaction that has outlasted its timeout.
 	TimedOut func(Info)
+
+	// FencedID comes with Fenced, and names the transactional id.
+	FencedID func(txnID string)
 }
 
 // Config holds the settings of a coordinator. Times are milliseconds.

@@ -29,7 +29,7 @@ func (s *shard) verify(in Part, a *ask, done func([]*kerr.Error)) {
 	codes := make([]*kerr.Error, len(in.TPs))
 	registered := false
 	for i, tp := range in.TPs {
-		codes[i] = s.c.told(verifyAdd(t, e != nil, in.PID, in.Epoch, tp))
+		codes[i] = s.c.told(in.TxnID, verifyAdd(t, e != nil, in.PID, in.Epoch, tp))
 		registered = registered || codes[i] == nil
 	}
 	finish := func(code *kerr.Error) {

@@ -99,6 +99,7 @@ func (s *shard) commit(in CommitIn, done func([]*kerr.Error, uint64)) {
 		done(codes, 0)
 		return
 	}
+	done = s.checkOwner(&in, codes, done)
 	log := s.resetting(&in, codes)
 	s.writeCommit(&in, recs, codes, func(codes []*kerr.Error, guard uint64) {
 		log(codes)
