@@ -185,7 +185,8 @@ func TestFrontLostProduceResponses(t *testing.T) {
 		got, err := c.Append(ctx, "t", append(idRecords("first", "a"), plainRecords("b")...),
 			front.AppendOptions{Expect: &front.Position{Offset: 1}})
 		frontWant(t, "append", err, nil)
-		if summary := fmt.Sprint(got); summary != "[{{t 0 0} true <nil>} {{t 0 2} false <nil>} {{t 0 3} false <nil>}]" {
+		const want = "[{{t 0 0} true false <nil>} {{t 0 2} false false <nil>} {{t 0 3} false false <nil>}]"
+		if summary := fmt.Sprint(got); summary != want {
 			t.Errorf("results %s", summary)
 		}
 
