@@ -12,21 +12,29 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # the version comes from the tags
           persist-credentials: false
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v6
         with:
           go-version: "1.26"
           check-latest: true
           cache: false # a release takes nothing from earlier runs
 
+      # VERSION keeps its number until the next release, so only the changelog tells a release from the commits after it.
       - name: Check the tag
         run: |
           version=${GITHUB_REF_NAME#v}
-          if [ "${version%%-*}" != "$(cat VERSION)" ]; then
+          number=${version%%-*}
+          if [ "$number" != "$(cat VERSION)" ]; then
             echo "The tag is $GITHUB_REF_NAME, but the file VERSION says $(cat VERSION). See Release in CONTRIBUTING.md." >&2
+            exit 1
+          fi
+
+          section=$(awk '$1 == "##" { print $2; exit }' CHANGELOG.md)
+          if [ "$number" != "$section" ]; then
+            echo "The tag is $GITHUB_REF_NAME, but the changelog's first section is $section. See Release in CONTRIBUTING.md." >&2
             exit 1
           fi
 

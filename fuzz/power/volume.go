@@ -139,19 +139,19 @@ func (v *volume) close() error {
 
 // mountable tells whether this kernel knows a file system and its tool is there.
 func mountable(kind string) error {
+	// This makes the kernel load the module, also from within a container that has none. The list says what came of it.
+	if fd, err := unix.Fsopen(kind, unix.FSOPEN_CLOEXEC); err == nil {
+		_ = unix.Close(fd)
+	}
+
 	known, err := os.ReadFile("/proc/filesystems")
 	if err != nil {
 		return err
 	}
 	if !strings.Contains(string(known), "\t"+kind+"\n") {
-		_ = exec.Command("modprobe", kind).Run() // what came of it the list says
-		if known, err = os.ReadFile("/proc/filesystems"); err != nil {
-			return err
-		}
-		if !strings.Contains(string(known), "\t"+kind+"\n") {
-			return fmt.Errorf("this kernel has no %s", kind)
-		}
+		return fmt.Errorf("this kernel has no %s", kind)
 	}
+
 	_, err = exec.LookPath("mkfs." + kind)
 	return err
 }
