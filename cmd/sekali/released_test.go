@@ -46,7 +46,7 @@ func TestReleasedWords(t *testing.T) {
 		ok(t, os.WriteFile(*writeWords, []byte(strings.Join(slices.Compact(slices.Sorted(slices.Values(have))), "\n")+"\n"),
 			0o644))
 	}
-	for _, release := range []string{"10ec83b", "a2ef75b", "69d2d2b", "8670882", "1b3c7a8", "60ee3ea"} {
+	for _, release := range []string{"10ec83b", "a2ef75b", "69d2d2b", "8670882", "1b3c7a8", "60ee3ea", "afa5241"} {
 		t.Run(release, func(t *testing.T) { hasWords(t, have, "testdata/"+release+"-words.txt") })
 	}
 }

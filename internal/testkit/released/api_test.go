@@ -20,7 +20,7 @@ import (
 )
 
 // releases are the released commits, the latest last.
-var releases = []string{"10ec83b", "a2ef75b", "69d2d2b", "8670882", "1b3c7a8", "60ee3ea"}
+var releases = []string{"10ec83b", "a2ef75b", "69d2d2b", "8670882", "1b3c7a8", "60ee3ea", "afa5241"}
 
 // movedSuites are folders of tests that had these paths in a release. They declared no name that a program could use.
 var movedSuites = []string{"sekali/fuzz/mirror", "sekali/fuzz/queue", "sekali/fuzz/queueclients", "sekali/fuzz/tiering",
