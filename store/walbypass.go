@@ -1,6 +1,10 @@
 package store
 
-import "time"
+import (
+	"time"
+
+	"sekali/internal/wal"
+)
 
 const (
 	// slowPerMiB is the ring's time for a MiB from which a device's bytes are scarce: about 250 MB/s. A faster one has
@@ -56,6 +60,14 @@ func loadOf(parts []*part) (l roundLoad) {
 		l.busy = 0
 	}
 	return l
+}
+
+// bypasses reports whether a log that offers so many bytes to a round flushes its own file, although they fit the ring.
+func (y *syncer) bypasses(offered int64, round roundLoad) bool {
+	if wal.ForceBypass != nil {
+		return wal.ForceBypass(y.s.c.FS, offered)
+	}
+	return y.bypass.on && round.busy > 0 && offered > busyLogBytes
 }
 
 // note takes the time of a round. lap is the size of the ring.

@@ -48,13 +48,10 @@ func (y *syncer) divide(load roundLoad) *wal.Ring {
 	}
 
 	most := min(y.cost.limit(len(y.batch), y.workers), max(u.Size/walEntryShare, plog.StagedBytesMax))
-	if y.bypass.on && load.busy > 0 {
-		most = busyLogBytes
-	}
 
 	own := y.batch[:0]
 	for _, p := range y.batch {
-		if n := p.round.Offered(); n == 0 || n > most {
+		if n := p.round.Offered(); n == 0 || n > most || y.bypasses(n, load) {
 			own = append(own, p)
 		} else {
 			y.shared = append(y.shared, p)

@@ -25,4 +25,7 @@
 // shown, and judges what is left of it. With transactions compaction runs beside the script: it stops before each write
 // of a new segment, the process may die there, and readers must get the right records from every offset. Without them
 // it meets retention, deletion and bad disks. TestEveryCrashOfCompaction ends one compaction at every change of a file.
+//
+// TestBypass and TestBypassInTransactions play scripts of both kinds while the bypass of the write-ahead log is forced
+// on and off. They fail unless power cuts come both during a bypass and after one.
 package sim

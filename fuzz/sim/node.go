@@ -40,7 +40,8 @@ type node struct {
 	shared *plog.Shared
 	store  *store.Store
 
-	bufferBytes int // of Setup
+	bufferBytes int          // of Setup
+	bypassing   *bypassingFS // nil unless the setup forces the bypass
 
 	goOn   chan struct{} // lets the flush at the gate go on
 	atRing atomic.Bool   // that flush is the write-ahead log's, and holds no segment
@@ -95,8 +96,12 @@ func (n *node) change() {
 func (n *node) die(plan *vfs.CrashPlan) {
 	if plan == nil {
 		n.next = n.mem.Kill()
-	} else {
-		n.next = n.mem.Crash(*plan)
+		return
+	}
+
+	n.next = n.mem.Crash(*plan)
+	if n.bypassing != nil {
+		n.bypassing.countCut()
 	}
 }
 
@@ -198,8 +203,14 @@ func (n *node) beforeRounds(fn func()) {
 
 // config is what a start of the store needs; dice are for its ids.
 func (n *node) config(s *Setup, dice *rand.Rand) store.Config {
+	var fs vfs.FS = n.inj
+	if s.bypass != nil {
+		n.bypassing = newBypassingFS(n.inj, dice.Uint64(), s.bypass)
+		fs = n.bypassing
+	}
+
 	return store.Config{
-		Dir: dataDir, Syncers: 1, SyncFS: s.SyncFS, Written: s.Written, FS: n.inj, Clock: n.clk, RecoveryThreads: 1,
+		Dir: dataDir, Syncers: 1, SyncFS: s.SyncFS, Written: s.Written, FS: fs, Clock: n.clk, RecoveryThreads: 1,
 		WAL: s.WALBytes > 0, WALBytes: s.WALBytes,
 		Recycle:        s.Busy || s.WALBytes != 64<<10, // without it the ring is wiped soon enough to meet crashes
 		ProducerExpire: s.Expire, Rand: &source{dice}, Events: func(store.TP) plog.Events { return listener{} },

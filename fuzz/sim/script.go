@@ -19,6 +19,8 @@ type Setup struct {
 	WALBytes                      int64 // of the ring; 0: there is no write-ahead log
 	BufferBytes                   int   // of the memory for appends; if not 0, large records lead to direct writes
 	Deaths, Disk, Space, Patience int   // weights
+
+	bypass *bypassCuts // if not nil, the bypass of the ring is forced on and off
 }
 
 // String is the setup as the report of a violation shows it.

@@ -31,7 +31,8 @@ type TxnSetup struct {
 	Recipe       bool          // the clients are programs with a database, which prepare their transactions
 	Messages     bool          // a topic with message ids is written too
 
-	deletes bool // the topics have a retention, and are trimmed
+	deletes bool        // the topics have a retention, and are trimmed
+	bypass  *bypassCuts // as in Setup
 }
 
 // String is the setup as a report shows it.
@@ -217,7 +218,7 @@ func (w *txnWorld) boot(r *rand.Rand) {
 
 // start opens store and engine, as a broker does.
 func (w *txnWorld) start() error {
-	s := &Setup{Expire: 24 * time.Hour, WALBytes: ringBytes(w.seed)}
+	s := &Setup{Expire: 24 * time.Hour, WALBytes: ringBytes(w.seed), bypass: w.setup.bypass}
 	w.messages.checkFiles()
 	if err := w.messages.loseFiles(); err != nil {
 		return err
