@@ -36,7 +36,8 @@ func (c *topicAlterCmd) warnOfWindow(io streams, change confirm.Change) (window 
 		}
 		if window.Reloads() {
 			starts, _ := adm.ListStartOffsets(ctx, c.Name) // of the partitions that respond
-			risks = append(window.Misses(starts), window.Risks(topicBytes(ctx, c.clientFlags, adm, c.Name))...)
+			ends, _ := adm.ListEndOffsets(ctx, c.Name)
+			risks = append(window.Misses(starts, ends), window.Risks(topicBytes(ctx, c.clientFlags, adm, c.Name))...)
 		}
 		return nil
 	})

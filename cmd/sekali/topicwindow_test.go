@@ -47,6 +47,22 @@ func TestAlterSaysWhatAWindowDelaysOrLeavesOut(t *testing.T) {
 	x.feeds("", exitOK, "topic alter pay2 --dedup 1d", "has already deleted")
 }
 
+func TestANewWindowNamesWhatCompactionHasRemoved(t *testing.T) {
+	x := withDaemon(t)
+	const warning = "compaction has already removed"
+
+	x.feeds("", exitOK, "topic create empty -p 1 --set cleanup.policy=compact")
+	code, said := x.feed("", "topic", "alter", "empty", "--dedup", "1h")
+	if code != exitOK || strings.Contains(said, warning) {
+		t.Errorf("a topic without records: status %d, said %q", code, said)
+	}
+
+	x.feeds("", exitOK, "topic create balances -p 1 --set cleanup.policy=compact")
+	x.feeds("ana:1\nana:2\n", exitOK, "produce balances -K :")
+	x.feeds("", exitOK, "topic alter balances --dedup 1h", warning)
+	x.feeds("", exitOK, "topic alter balances --dedup 2h", warning)
+}
+
 func TestTheWaitForAWindowEndsWithTheLastNode(t *testing.T) {
 	reading := func(partition, help string) []status.Finding {
 		return []status.Finding{{Kind: status.KindIDsRebuilding, Partition: partition, Help: help}}

@@ -114,16 +114,35 @@ func (w Window) Delays() (warnings []string) {
 	return warnings
 }
 
-// Misses warns of a new or longer window on a topic with these log starts, if it has deleted any record.
-func (w Window) Misses(starts kadm.ListedOffsets) (warnings []string) {
-	deleted := false
-	starts.Each(func(o kadm.ListedOffset) { deleted = deleted || o.Offset > 0 })
-
-	if !deleted || !w.widens() {
+// Misses warns of a new or longer window on a topic with these log starts and ends, if it may have deleted a record.
+func (w Window) Misses(starts, ends kadm.ListedOffsets) (warnings []string) {
+	if !w.widens() {
 		return nil
 	}
-	return []string{"the window does not cover the records that retention or a trim has already deleted, " +
-		"so a repeat of one is stored again"}
+
+	if anyAboveZero(starts) {
+		warnings = append(warnings, "the window does not cover the records that retention or a trim has already "+
+			"deleted, so a repeat of one is stored again")
+	}
+
+	// Compaction leaves the log start where it is, so any compacted topic with records may have lost some.
+	if w.compacted() && anyAboveZero(ends) {
+		warnings = append(warnings, "the window does not cover the records that compaction has already removed, so a "+
+			"duplicate of one is stored again, and gives its key the old value")
+	}
+	return warnings
+}
+
+func anyAboveZero(offsets kadm.ListedOffsets) (found bool) {
+	offsets.Each(func(o kadm.ListedOffset) { found = found || o.Offset > 0 })
+	return found
+}
+
+// compacted reports whether the topic was compacted before the change.
+func (w Window) compacted() bool {
+	return slices.ContainsFunc(w.described, func(d kadm.Config) bool {
+		return d.Key == "cleanup.policy" && strings.Contains(d.MaybeValue(), "compact")
+	})
 }
 
 // Risks says which repeats are stored again after the change, and whether producers have to wait. sizes has the bytes
