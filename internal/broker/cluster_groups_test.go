@@ -16,6 +16,7 @@ import (
 	"sekali/group"
 	"sekali/internal/cluster"
 	"sekali/internal/testkit/rawclient"
+	"sekali/store"
 )
 
 func findGroup(t *testing.T, c *rawclient.Client, id string) kmsg.FindCoordinatorResponseCoordinator {
@@ -251,9 +252,10 @@ func testCommitForATopicThatAnotherNodeHasJustCreated(t *testing.T) {
 	c := startTrio(t, nil)
 	n := c.coordinator("g")
 	c.gate(n.nodeID).shut()
-	topic := kmsg.CreateTopicsRequestTopic{Topic: "t1", NumPartitions: 1, ReplicationFactor: -1}
-	if got := createOn(c.connected()[0], topic); got.ErrorCode != 0 {
-		t.Fatalf("%+v", got)
+
+	// As on a topic's first use. The response to CreateTopics would wait for the coordinator's node.
+	if _, err := c.connected()[0].store.CreateTopics(store.NewTopic{Name: "t1", Partitions: 1, Factor: 3}); err != nil {
+		t.Fatal(err)
 	}
 	defer time.AfterFunc(50*time.Millisecond, c.gate(n.nodeID).open).Stop()
 	mustCommitOn(n, "g", 1)

@@ -50,9 +50,11 @@ func (h *hints) leader(c *conn, t *store.Topic, partition int32, code int16) *wi
 	return &wire.Leader{ID: p.Leader, Epoch: p.LeaderEpoch}
 }
 
-// awaitProduceRoles waits briefly for partitions of a request that are not led here. It reports whether one of them
-// belongs to a mirror.
-func (s *Server) awaitProduceRoles(req *kmsg.ProduceRequest) (mirrored bool) {
+// awaitProduceRoles waits briefly for partitions of a request that are not led here. It reports whether the node
+// must catch up with the metadata first: because a topic belongs to a mirror, whose takeover may have released it, or
+// because the other nodes may have acknowledged a setting without this one.
+func (s *Server) awaitProduceRoles(req *kmsg.ProduceRequest) (catchUp bool) {
+	var mirrored bool
 	var missing []store.TP
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -66,7 +68,25 @@ func (s *Server) awaitProduceRoles(req *kmsg.ProduceRequest) (mirrored bool) {
 	}
 
 	s.core.AwaitRoles(missing)
-	return mirrored
+
+	inDoubt := s.core.Agent().MayBeFenced(s.clk.Mono()) && !s.core.Outdated()
+	return mirrored || inDoubt
+}
+
+// hasSettings reports whether a batch may be judged by the settings that this node has for a topic (R26).
+//
+// A node that knows itself to be cut off does not try to catch up. It leads only partitions without other replicas,
+// and goes on serving those, unless their topic has a deduplication window: that may have been lengthened.
+func (p *produce) hasSettings(t *store.Topic) bool {
+	switch {
+	case !p.c.s.core.Agent().MayBeFenced(p.slot.read):
+		return true
+	case t.Config.Mirror != "": // its batches were judged by the source
+		return true
+	case p.synced:
+		return !p.stale
+	}
+	return !t.Config.IDs.On()
 }
 
 // leaderLog returns the log of a partition, with an error code unless this cluster node leads it.
@@ -79,8 +99,11 @@ func (q *part) leaderLog(s *Server, t *store.Topic, partition int32) (*plog.Log,
 	var no *kerr.Error
 	q.leader, no = s.core.Led(t, partition)
 	switch {
-	case no == nil:
+	case no == nil && q.p.hasSettings(t):
 		return q.leader.Log, 0
+	case no == nil:
+		q.answer.ErrorMessage = new("this node is out of touch with the cluster, and may lack the topic's settings")
+		return q.leader.Log, kerr.NotEnoughReplicas.Code
 	case s.core.Hung(): // to tell the log of the rejection would wait for its lock; the connection remembers it
 		return nil, no.Code
 	}

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
 	"sekali/plog"
+	"sekali/store"
 )
 
 // staleTrio is a cluster whose node 1 leads the topic t, and can miss a change of the settings while hours pass.
@@ -45,14 +45,24 @@ func startStaleTrio(t *testing.T, settings map[string]string) staleTrio {
 	return staleTrio{c, clk, c.node(1).store.Catalog().ByName["t"].Partitions[0]}
 }
 
-// alter returns when the node has the setting, which may be a default of all nodes.
+// alter returns when the node has the setting, which may be a default of all nodes. A request's response would also
+// wait for node 1, which is never fenced here.
 func (c staleTrio) alter(id int32, name, value string) {
 	c.t.Helper()
-	kind, resource := kmsg.ConfigResourceTypeTopic, "t"
-	if name == "log.retention.ms" || name == "producer.id.expiration.ms" {
-		kind, resource = kmsg.ConfigResourceTypeBroker, ""
+	n := c.node(id)
+	set := func(own map[string]string) error {
+		own[name] = value
+		return nil
 	}
-	eventually(c.t, "the change of "+name, func() bool { return alterOn(c.node(id), kind, resource, name, value) == 0 })
+
+	change := func() error { return n.settings.Change(true, false, set) }
+	if name != "log.retention.ms" && name != "producer.id.expiration.ms" {
+		edit := func(own map[string]string) (map[string]string, error) { return own, set(own) }
+		change = func() error {
+			return n.store.Apply(c.t.Context(), false, store.EditSettings(n.store.Catalog().ByName["t"].ID, edit))[0]
+		}
+	}
+	eventually(c.t, "the change of "+name, func() bool { return n.core.CatchUp(time.Second) && change() == nil })
 }
 
 // housekeep gives node 1 as many turns as any deletion takes.

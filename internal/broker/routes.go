@@ -124,7 +124,7 @@ func (s *Server) adminRoutes() []route {
 		{kmsg.DescribeACLs, guard.DescribeACLs, h.DescribeACLs, needs.CurrentView, largeResponse},
 		{kmsg.CreateACLs, guard.CreateACLs, h.CreateACLs, needs.CurrentView, mostlyWaits},
 		{kmsg.DeleteACLs, guard.DeleteACLs, h.DeleteACLs, needs.CurrentView, mostlyWaits},
-		{kmsg.DescribeConfigs, guard.DescribeConfigs, h.DescribeConfigs, needs.CurrentView, largeResponse},
+		{kmsg.DescribeConfigs, guard.DescribeConfigs, h.DescribeConfigs, needs.DescribeConfigs, largeResponse},
 		{kmsg.AlterConfigs, guard.AlterConfigs, h.AlterConfigs, needs.CurrentView, mostlyWaits},
 		{kmsg.AlterReplicaLogDirs, guard.AlterReplicaLogDirs, h.AlterReplicaLogDirs, nil, 0},
 		{kmsg.DescribeLogDirs, guard.DescribeLogDirs, h.DescribeLogDirs, nil, largeResponse},

@@ -132,6 +132,7 @@ type Agent struct {
 	mu        sync.Mutex
 	published chan struct{} // closed and replaced by Wake
 	detector  *detector
+	inForce   inForce
 	doubts    int // heartbeats in a row at which the view seemed outdated
 	stopping  stage
 	requests  []*request
@@ -169,6 +170,7 @@ func NewAgent(c Config) *Agent {
 
 	a.detector = newDetector(c.ID, c.Nodes, c.Timers, a.now())
 	a.detector.voters = c.Voters
+	a.inForce.risen = make(chan struct{})
 
 	a.positions.missing = downSince{}
 	for id, waited := range c.Missing {

@@ -6,6 +6,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster/peer"
+	"sekali/meta"
 )
 
 // controllerTick is how often the controller looks at its timers.
@@ -17,7 +18,12 @@ const probePauseMax = time.Second
 // Heartbeat takes a heartbeat from another node.
 func (a *Agent) Heartbeat(from int32, h *peer.Heartbeat) {
 	a.mu.Lock()
-	a.detector.receive(a.now(), a.Epoch(), from, h)
+	now := a.now()
+	a.detector.receive(now, a.Epoch(), from, h)
+
+	// The sender may hear a node to which this one has no link.
+	a.inForce.raise(meta.Rev(h.InForceEverywhere))
+	a.inForce.raise(a.detector.inForceEverywhere(now, a.inForce.own))
 	a.mu.Unlock()
 
 	a.positions.heard(from)
@@ -51,9 +57,12 @@ func (a *Agent) beat() {
 		a.watchOwnDisk(now, v)
 		beats, peers := d.heartbeats(now, a.Epoch(), v), d.peers
 		a.updateCurrent(now, v)
+		a.updateInForce(now, v)
+		own, everywhere := a.inForce.own, a.inForce.everywhere
 		a.mu.Unlock()
 
 		for i := range beats {
+			beats[i].InForce, beats[i].InForceEverywhere = int64(own), int64(everywhere)
 			a.cfg.Net.Send(peers[i].id, &beats[i])
 		}
 

@@ -53,6 +53,7 @@ const (
 // Keys of package store that are read here. The controller removes a deleted topic's and raises the epoch.
 const (
 	topicPrefix     = "topic/"
+	anyConfigPrefix = "config/"
 	configPrefix    = "config/topic/"
 	serverConfigKey = "config/broker/"
 	epochKey        = "epoch"

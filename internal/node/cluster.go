@@ -121,6 +121,7 @@ type member struct {
 
 	changed    broadcast    // a view was published, or a log took or lost a role
 	caughtUp   atomic.Int64 // a retention.Moment: the view has every change from before it
+	configured atomic.Int64 // a meta.Rev: the settings in next have not changed since
 	strays     strays
 	progress   sync.Map // of Progress, by node id
 	breaks     breaks

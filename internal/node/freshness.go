@@ -1,12 +1,14 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"time"
 
 	"sekali/internal/base/retention"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
+	"sekali/meta"
 	"sekali/store"
 )
 
@@ -32,6 +34,7 @@ func (n *Node) probing() (caughtUp func()) {
 // followViews calls Config.ViewApplied until Close, and confirms the settings as far as that has put them into force.
 func (n *Node) followViews() {
 	var applied *cluster.View
+	var told meta.Rev
 	for {
 		changed := n.member.changed.next()
 		caughtUp := retention.Moment(n.member.caughtUp.Load()) // before the view, which then covers it
@@ -42,12 +45,24 @@ func (n *Node) followViews() {
 			n.freshness().Confirm(caughtUp)
 		}
 
+		// A node setting that cannot be applied here, such as an unreadable key store, is logged and holds up no response.
+		changedSince := meta.Rev(n.member.configured.Load()) > told
+		told = v.Rev()
+		n.member.agent.PutInForce(told, changedSince)
+
 		select {
 		case <-changed:
 		case <-n.closing:
 			return
 		}
 	}
+}
+
+// AwaitSettings reports whether the settings that this node has are in force on every node that can take a write. It
+// waits for that as cluster.Agent.AwaitInForce does. On a single node they always are.
+func (n *Node) AwaitSettings(ctx context.Context) bool {
+	m := n.member
+	return m == nil || m.agent.AwaitInForce(ctx, meta.Rev(m.configured.Load()))
 }
 
 func (n *Node) staleFindings() []status.Finding {

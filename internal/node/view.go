@@ -22,6 +22,10 @@ func (n *Node) View() *cluster.View {
 
 // prepare builds the view of a change before the store applies it. publish shows that view afterwards.
 func (m *member) prepare(state *meta.State, c meta.Change) {
+	if m.next.Load() == nil || cluster.ChangesSettings(c) {
+		m.configured.Store(int64(c.Rev))
+	}
+
 	m.next.Store(m.next.Load().Next(state, c))
 	m.pids.observe(state)
 	if m.joined.Load() {

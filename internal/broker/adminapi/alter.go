@@ -41,7 +41,12 @@ func (s *Handlers) AlterConfigs(r *api.Request) kmsg.Response {
 		b.endItem(no)
 		resp.Resources = append(resp.Resources, out)
 	}
+
+	inForce := s.awaitingSettings(r)
 	for i, no := range b.commit(context.Background(), r, s.store) {
+		if no == nil && !req.ValidateOnly {
+			no = inForce()
+		}
 		if no != nil {
 			resp.Resources[i].ErrorCode, resp.Resources[i].ErrorMessage = no.Code, new(no.Why)
 		}
@@ -100,7 +105,13 @@ func (s *Handlers) IncrementalAlterConfigs(r *api.Request) kmsg.Response {
 		b.endItem(no)
 		resp.Resources = append(resp.Resources, out)
 	}
+
+	inForce := s.awaitingSettings(r)
 	for i, no := range b.commit(context.Background(), r, s.store) {
+		stored := !req.ValidateOnly && req.Resources[i].ResourceType != kmsg.ConfigResourceTypeBrokerLogger
+		if no == nil && stored {
+			no = inForce()
+		}
 		if no != nil {
 			resp.Resources[i].ErrorCode, resp.Resources[i].ErrorMessage = no.Code, new(no.Why)
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -43,6 +44,19 @@ func (s *Handlers) withAgentTimeout(r *api.Request, ms int32) (context.Context, 
 
 func timedOut() *api.Refused {
 	return api.Refuse(kerr.RequestTimedOut, "The request's timeout has passed; the change may still take effect.")
+}
+
+// awaitingSettings returns a function for the items of a request whose settings are stored. Its first call waits until
+// they are in force on all nodes. If that does not happen, each call returns an error after which clients try again.
+// A repeated request waits too, although it changes nothing.
+func (s *Handlers) awaitingSettings(r *api.Request) func() *api.Refused {
+	return sync.OnceValue(func() *api.Refused {
+		if s.core.AwaitSettings(r.Caller.Context()) {
+			return nil
+		}
+		return api.Refuse(kerr.RequestTimedOut, "The change is stored, but a node may still act on the old settings. "+
+			"Repeat the request before you rely on it, and see sekali cluster status.")
+	})
 }
 
 // commitAll runs commit, a call of the store that changes n items under ctx, and returns the error of each item. If the

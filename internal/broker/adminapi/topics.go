@@ -4,12 +4,14 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
+	"sekali/internal/clock"
 	"sekali/store"
 )
 
@@ -28,6 +30,7 @@ func (s *Handlers) CreateTopics(r *api.Request) kmsg.Response {
 	plans := s.planTopics(r, req)
 	if !req.ValidateOnly {
 		s.createPlanned(plans)
+		s.awaitCreated(r, plans)
 	}
 	for i := range plans {
 		resp.Topics = append(resp.Topics, s.createdTopic(&plans[i]))
@@ -41,6 +44,19 @@ func (s *Handlers) CreateTopics(r *api.Request) kmsg.Response {
 	// As the last amendment it also sees the topics that the authorizer has rejected.
 	r.Amend(func(kmsg.Response) { s.logRejected(resp, req.ValidateOnly) })
 	return resp
+}
+
+// awaitCreated waits until all nodes know of the new topics. One that still leads a deleted topic of the same name
+// would acknowledge records into that. The topics exist in any case, so a wait in vain is no error: the client would
+// try again, and get TOPIC_ALREADY_EXISTS.
+func (s *Handlers) awaitCreated(r *api.Request, plans []plannedTopic) {
+	if !slices.ContainsFunc(plans, func(p plannedTopic) bool { return p.made != nil }) {
+		return
+	}
+
+	ctx, cancel := clock.WithTimeout(r.Caller.Context(), s.clk, r.Ends-s.clk.Mono())
+	defer cancel()
+	s.core.AwaitSettings(ctx)
 }
 
 // planTopics checks every topic of the request. A name that occurs more than once is refused, and told once.

@@ -26,6 +26,15 @@ func (s *Needs) CurrentView(r *api.Request) {
 	s.viewApplied(s.core.View())
 }
 
+// DescribeConfigs waits for the view, and until its settings are in force on all nodes. A client that finds the value
+// which it wants sends no change, and relies on that value as if it had been acknowledged.
+func (s *Needs) DescribeConfigs(r *api.Request) {
+	s.CurrentView(r)
+	if !r.Stale {
+		s.core.AwaitSettings(r.Caller.Context())
+	}
+}
+
 // awaitLevel waits for the first feature level of a new cluster, which is set a moment after its nodes are ready.
 func (s *Needs) awaitLevel() {
 	if s.core.View().Level() == 0 {

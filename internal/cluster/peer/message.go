@@ -38,6 +38,10 @@ type Heartbeat struct {
 	Hung  bool // the sender's disk hangs, and it asks to be demoted
 
 	NearlyFull bool // the sender's disk has too little space to relieve a full one
+
+	// InForce is the revision whose settings the sender acts on. InForceEverywhere is one whose settings it knows all
+	// nodes to act on that can take a write. 0: it does not tell.
+	InForce, InForceEverywhere int64
 }
 
 func (*Heartbeat) kind() kind { return kindHeartbeat }
@@ -59,6 +63,8 @@ func (h *Heartbeat) fields(c *codec) {
 	integer(c, 14, &h.Flush)
 	c.flag(15, &h.Hung)
 	c.flag(16, &h.NearlyFull)
+	integer(c, 17, &h.InForce)
+	integer(c, 18, &h.InForceEverywhere)
 }
 
 // Replication carries entries for any number of partitions, in both roles. Each list keeps its order; entries whose
