@@ -36,6 +36,7 @@ type Handlers struct {
 	log        *slog.Logger
 	clk        clock.Clock
 	complaints *api.Complaints
+	askNode    api.AskNode
 	stopped    <-chan struct{}
 	clusterID  string
 	nodeID     int32
@@ -49,8 +50,8 @@ type Handlers struct {
 // New returns the handlers of a node.
 func New(n *api.Node, g *guard.Guard) *Handlers {
 	s := &Handlers{
-		audit: n.Audit,
-		cfg:   n.Config, settings: n.Settings, core: n.Core, store: n.Store, meta: n.Meta, engine: n.Engine,
+		audit: n.Audit, askNode: n.AskNode,
+		cfg: n.Config, settings: n.Settings, core: n.Core, store: n.Store, meta: n.Meta, engine: n.Engine,
 		topology: n.Topology, auth: n.Auth, authorizer: n.Authorizer, quotas: n.Quotas, log: n.Config.Log,
 		clk: n.Config.Clock, complaints: n.Complaints, stopped: n.Stopped, clusterID: n.Store.ClusterID(),
 		nodeID: n.Store.NodeID(), epoch: n.Core.Epoch(), clustered: n.Config.Cluster != nil, guard: g,

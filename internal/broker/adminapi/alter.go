@@ -226,7 +226,7 @@ func (s *Handlers) alterResource(at resource, by author, b *batch, fn alterFunc)
 func (s *Handlers) alterTopic(t *store.Topic, by author, b *batch, fn alterFunc) {
 	defaults := s.store.Defaults()
 	list := func(name string) (string, bool) { return defaults.Value(name), topicList(name) }
-	window := s.windowReach(t, defaults)
+	gap := s.windowGap(t, by, defaults, func(own map[string]string) error { return fn(own, list) })
 	var old, set map[string]string
 	change := func(own map[string]string) (map[string]string, error) {
 		old, set = maps.Clone(own), own
@@ -239,8 +239,8 @@ func (s *Handlers) alterTopic(t *store.Topic, by author, b *batch, fn alterFunc)
 		if no := s.checkTopicLevel(old, own); no != nil {
 			return nil, no
 		}
-		if no := window.check(by, old, own); no != nil {
-			return nil, no
+		if gap != nil && windowChangeOf(old, own, defaults).widens() { // another request may have widened it meanwhile
+			return nil, gap
 		}
 		return own, nil
 	}

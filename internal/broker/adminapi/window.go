@@ -2,89 +2,173 @@ package adminapi
 
 import (
 	"cmp"
+	"context"
 	"fmt"
-	"math"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/broker/api"
+	"sekali/internal/clock"
 	"sekali/internal/idmap"
 	"sekali/internal/node/notes"
 	"sekali/internal/tier/tierformat"
 	"sekali/store"
 )
 
-// windowReach is what the check of a window needs to know. It is gathered first, because a change of settings runs
-// under the store's lock.
-type windowReach struct {
-	topic     string
-	defaults  store.TopicConfig
-	tierAgeMs int64 // of the topic's newest record in the tier
-	oldNode   bool  // one runs a release up to 0.6.0
-	offsets   int64 // of the largest partition
+// gapSearchMax bounds the questions to the leaders and the bucket that the check of one window needs.
+const gapSearchMax = 5 * time.Second
+
+// windowChange is a change of a topic's own settings, with what it means for the deduplication window.
+type windowChange struct {
+	old, set map[string]string
+	was, is  idmap.Config
 }
 
-func (s *Handlers) windowReach(t *store.Topic, defaults store.TopicConfig) windowReach {
-	view := s.core.View()
-	return windowReach{t.Name, defaults, s.ageInTier(t), view != nil && !view.FillsWindows(), mostOffsets(t)}
+func windowChangeOf(old, set map[string]string, defaults store.TopicConfig) windowChange {
+	before, _ := store.ParseTopic(old, defaults)
+	after, _ := store.ParseTopic(set, defaults) // the store reports invalid settings
+	return windowChange{old, set, before.IDs, after.IDs}
 }
 
-// mostOffsets returns math.MaxInt64 if this node has no replica of a partition.
-func mostOffsets(t *store.Topic) (most int64) {
-	for _, l := range t.Partitions {
-		if l == nil {
-			return math.MaxInt64
-		}
-
-		offsets := l.Offsets()
-		most = max(most, offsets.End-offsets.Start)
-	}
-	return most
+// widens reports whether the window is to cover ids that it has not covered.
+func (c windowChange) widens() bool {
+	return c.is.On() && (c.is.WindowMs > c.was.WindowMs || c.is.Header != c.was.Header)
 }
 
-// check rejects a new or longer window of message ids, or another header, if a replica might not read all records of
-// that window. Replicas read ids only from their disks, and each may have deleted what the tier has.
+// windowGap returns the rejection of an edit that would widen a topic's window over records whose ids a replica would
+// not read. It runs before the change, which holds the store's lock and so cannot wait for other nodes.
 //
 // A mirror's copy must follow its source, so it is not checked.
-func (r windowReach) check(by author, old, set map[string]string) *api.Refused {
+func (s *Handlers) windowGap(t *store.Topic, by author, defaults store.TopicConfig,
+	edit func(map[string]string) error) *api.Refused {
 	if by.acceptsGap || by.mirror != "" {
 		return nil
 	}
 
-	before, _ := store.ParseTopic(old, r.defaults)
-	after, _ := store.ParseTopic(set, r.defaults) // the store reports invalid settings
-	was, is := before.IDs, after.IDs
-
-	widens := is.WindowMs > was.WindowMs || is.Header != was.Header
-	if !is.On() || !widens {
+	set := map[string]string{}
+	maps.Copy(set, t.Config.Set)
+	if edit(set) != nil { // the change itself reports that
+		return nil
+	}
+	c := windowChangeOf(t.Config.Set, set, defaults)
+	if !c.widens() {
 		return nil
 	}
 
-	// Such a release takes a limited number of ids into a first window, and none into a longer one.
-	if r.oldNode && (was.On() || r.offsets > int64(cmp.Or(is.MaxIDs, idmap.MaxIDsDefault))) {
-		return api.Refuse(kerr.InvalidConfig, fmt.Sprintf("nothing was changed: a node of 0.6.0 or earlier may not read "+
-			"all records of that window, so their repeats would be stored again. First upgrade or remove it, even if it "+
-			"is down. If no stored record will be sent again, use `sekali topic alter %s` with --yes", r.topic))
-	}
+	ctx, cancel := clock.WithTimeout(context.Background(), s.clk, gapSearchMax)
+	defer cancel()
 
-	if r.tierAgeMs > is.WindowMs {
-		return nil
+	switch cause, err := s.gapCause(ctx, t, c); {
+	case err != nil:
+		return api.Refuse(kerr.RequestTimedOut, fmt.Sprintf("nothing was changed: cannot tell whether that window would "+
+			"cover all its records: %s. Try again, or if no stored record will be sent again, run: %s",
+			api.ClientText(err), c.consent(t.Name)))
+	case cause != "":
+		return api.Refuse(kerr.InvalidConfig, fmt.Sprintf("nothing was changed: %s. If those records will not be sent "+
+			"again, run this once, after which the same change is accepted from any program: %s", cause, c.consent(t.Name)))
 	}
-	return api.Refuse(kerr.InvalidConfig, fmt.Sprintf("nothing was changed: some records of that window may be only in "+
-		"the bucket, from which no ids are read, so their repeats would be stored again. If those records will not be "+
-		"sent again, or the local retention has kept a whole window on disk, use `sekali topic alter %s` with --yes",
-		r.topic))
+	return nil
 }
 
-// ageInTier returns the milliseconds since a topic's newest record in the tier was written. That is 0 if the metadata
-// cannot tell, and math.MaxInt64 if there is none.
-func (s *Handlers) ageInTier(t *store.Topic) int64 {
-	state := notes.Store{Meta: store.TierMeta{MetadataStore: s.meta, Store: s.store}}.State()
-	if state == nil {
-		return 0
+// gapCause says why a window would leave out stored records, or returns "".
+func (s *Handlers) gapCause(ctx context.Context, t *store.Topic, c windowChange) (string, error) {
+	if view := s.core.View(); view != nil && !view.FillsWindows() {
+		skips, err := s.oldNodeSkips(ctx, t, c)
+		if skips || err != nil {
+			return "a node of 0.6.0 or earlier may not read all records of that window, so their duplicates would be " +
+				"stored again. First upgrade or remove that node, even if it is down", err
+		}
 	}
 
-	age := int64(math.MaxInt64)
+	left, err := s.leftDiskSince(ctx, t, s.clk.Wall()-c.is.WindowMs)
+	if left || err != nil {
+		return "some records of that window are only in the bucket, from which no ids are read, so their duplicates " +
+			"would be stored again", err
+	}
+	return "", nil
+}
+
+// oldNodeSkips reports whether a release up to 0.6.0 would leave ids out of the window. It takes a limited number into
+// a first window, or one with another header. Into a longer window it takes none that it has forgotten.
+//
+// Records that seem older than the new window count too, because their timestamps need not be their arrival.
+func (s *Handlers) oldNodeSkips(ctx context.Context, t *store.Topic, c windowChange) (bool, error) {
+	starts, err := s.leaderOffsets(ctx, t, earliestOffset)
+	if err != nil {
+		return false, err
+	}
+	ends, err := s.leaderOffsets(ctx, t, latestOffset)
+	if err != nil {
+		return false, err
+	}
+
+	taken := int64(cmp.Or(c.is.MaxIDs, idmap.MaxIDsDefault))
+	var remembered []int64 // of each partition, the first offset within the present window; -1: none
+	if c.was.On() && c.was.Header == c.is.Header {
+		taken = 0
+		remembered, err = s.leaderOffsets(ctx, t, max(s.clk.Wall()-c.was.WindowMs, 0))
+		if err != nil {
+			return false, err
+		}
+	}
+
+	for p, end := range ends {
+		if remembered != nil && remembered[p] >= 0 {
+			end = remembered[p]
+		}
+		if end-starts[p] > taken {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// leftDiskSince reports whether a record that arrived at or after a date is only in the bucket. The leaders' disks
+// decide, since a follower deletes only what its leader has.
+func (s *Handlers) leftDiskSince(ctx context.Context, t *store.Topic, date int64) (bool, error) {
+	keys, err := s.tierKeysSince(t, date)
+	if len(keys) == 0 {
+		return false, err
+	}
+	localStarts, err := s.leaderOffsets(ctx, t, earliestLocal)
+	if err != nil {
+		return false, err
+	}
+
+	for p, key := range keys {
+		localStart := localStarts[p]
+		if localStart <= key.Start {
+			continue
+		}
+		if localStart >= key.End || key.Manifest == "" || s.core.Tier() == nil {
+			return true, nil
+		}
+
+		manifest, err := tierformat.LoadManifest(ctx, s.core.Tier().Bucket(), key)
+		if err != nil {
+			return false, err
+		}
+		left := func(o tierformat.Object) bool { return o.From < localStart && o.Written >= date }
+		if slices.ContainsFunc(manifest.Objects, left) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// tierKeysSince returns, by partition, the keys of the tiers that have a record which arrived at or after a date.
+func (s *Handlers) tierKeysSince(t *store.Topic, date int64) (map[int]tierformat.Key, error) {
+	state := notes.Store{Meta: store.TierMeta{MetadataStore: s.meta, Store: s.store}}.State()
+	if state == nil {
+		return nil, store.ErrNoQuorum
+	}
+
+	keys := map[int]tierformat.Key{}
 	for p := range t.Partitions {
 		item, tiered := state.Get(tierformat.ID{Topic: t.ID, Partition: int32(p)}.Key())
 		if !tiered {
@@ -93,11 +177,37 @@ func (s *Handlers) ageInTier(t *store.Topic) int64 {
 
 		key, err := tierformat.DecodeKey(item.Value)
 		if err != nil {
-			return 0
+			return nil, err
 		}
-		if key.Holds() {
-			age = min(age, s.clk.Wall()-key.Written)
+		if key.Holds() && key.Written >= date {
+			keys[p] = key
 		}
 	}
-	return age
+	return keys, nil
+}
+
+// plainWord matches what a shell takes literally.
+var plainWord = regexp.MustCompile(`^[\w.=-]+$`)
+
+// consent returns the command that makes the change to the window whatever it leaves out.
+func (c windowChange) consent(topic string) string {
+	words := []string{"sekali topic alter", topic}
+	for _, name := range slices.Sorted(maps.Keys(c.set)) {
+		if !strings.HasPrefix(name, store.IDSettingPrefix) || c.set[name] == c.old[name] {
+			continue
+		}
+
+		word := name + "=" + c.set[name]
+		if !plainWord.MatchString(word) {
+			word = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+		}
+		words = append(words, "--set", word)
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(c.old)) {
+		if _, kept := c.set[name]; !kept && strings.HasPrefix(name, store.IDSettingPrefix) {
+			words = append(words, "--unset", name)
+		}
+	}
+	return strings.Join(append(words, "--yes"), " ")
 }

@@ -31,7 +31,7 @@ func (w Window) Gap(ctx context.Context, adm OffsetLister, topic string, now tim
 			"again, or add --yes if no stored record will be sent again", err)
 	}
 
-	if w.after.Tier.On || w.exceedsOldNode(from[topic], to[topic]) {
+	if w.exceedsOldNode(from[topic], to[topic]) {
 		return errors.New("nothing was changed: a node of 0.6.0 or earlier would not read all records of that window, " +
 			"so their repeats would be stored again. Finish the upgrade first, or add --yes if those records will not " +
 			"be sent again")
@@ -39,10 +39,11 @@ func (w Window) Gap(ctx context.Context, adm OffsetLister, topic string, now tim
 	return nil
 }
 
-// exceedsOldNode reports whether the offsets that the window gains are more than such a node takes in.
+// exceedsOldNode reports whether the offsets that the window gains are more than such a node takes in. In a tiered
+// topic any of them may have left its disk.
 func (w Window) exceedsOldNode(from, to map[int32]kadm.ListedOffset) bool {
 	var taken int64
-	if !w.was.On() {
+	if !w.was.On() && !w.after.Tier.On {
 		taken = int64(cmp.Or(w.is.MaxIDs, idmap.MaxIDsDefault))
 	}
 

@@ -37,6 +37,7 @@ func TestAWindowThatAnOldNodeWouldNotFillIsRejected(t *testing.T) {
 		{trimmed, "0", "1m", "true", "Finish the upgrade"},
 		{trimmed, "1m", "2m", "false", "Finish the upgrade"},
 		{trimmed, "2h", "3h", "false", "<nil>"},
+		{trimmed, "2h", "3h", "true", "<nil>"},
 	} {
 		w := Change{Values: map[string]*string{window: &c.is}}.Window([]kadm.Config{
 			{Key: window, Value: &c.was}, {Key: "remote.storage.enable", Value: &c.tiered}})
