@@ -20,8 +20,9 @@ var write060Samples = flag.String("write-060-samples", "", "the daemon of 60ee3e
 // implied offsets. Its protected topic has floors in the place of copied defaults.
 type sample060 struct{ sample050 }
 
-func startSample060(t *testing.T, home string, nodes int, program string, settings ...string) sample060 {
-	return sample060{sample050{sample040{startSample030(t, portsOf060, home, nodes, program, settings...)}}}
+func startSample060(t *testing.T, ports samplePorts, home string, nodes int, program string,
+	settings ...string) sample060 {
+	return sample060{sample050{sample040{startSample030(t, ports, home, nodes, program, settings...)}}}
 }
 
 // The ids of "charges" are in two runs, which are too few for a merge, and the last ten in none.
@@ -175,36 +176,26 @@ func (s sample060) hasFloors() {
 	}
 }
 
-func writeSample060(t *testing.T, sample string, nodes int) {
-	s := startSample060(t, t.TempDir(), nodes, *write060Samples, fmt.Sprint("sekali.dedup.memory.bytes=", chargeMemory))
-	s.tools().must("cluster", "status", "--wait", "1m")
+// A node with this setting writes the runs of "charges".
+var smallIDMemory = fmt.Sprint("sekali.dedup.memory.bytes=", chargeMemory)
 
+// These 285 years are less than the floor of the protected topic, which is for ever.
+const shorterRetention = "log.retention.ms=9000000000000"
+
+func (s sample060) fill(program string) {
 	// These come first, so that the backups in the bucket have them too.
 	s.fillRuns()
 	s.fillHold()
 	s.fillOrdered()
 	s.fillCopies()
 	s.fillProtected()
-	s.fillIDs()
 
-	s.fill(*write060Samples)
-	s.killAndPack(s.home, sample)
+	s.sample040.fill(program)
 }
 
-func openSample060(t *testing.T, sample string, nodes int) {
-	home := unpackSample040(t, sample, nodes)
-	ok(t, everyState.onEveryNode(home, nodes))
-	runs := runsOfCharges(t, home)
-	if nodes == 1 {
-		hasFeatures(t, home, "id-runs", "group-holds", "protection-floors")
-	} else {
-		hasFeatures(t, home, "id-runs", "cluster-level-7")
-	}
-
-	// These 285 years are less than the floor of the protected topic, which is for ever.
-	s := startSample060(t, home, nodes, "", "log.retention.ms=9000000000000")
-	s.has()
-	s.hasIDs()
+// has needs the runs that the sample had before the start.
+func (s sample060) has(runs map[string]string) {
+	s.sample040.has()
 	s.hasOrdered()
 	s.hasCopies()
 	s.hasProtected()
@@ -214,7 +205,48 @@ func openSample060(t *testing.T, sample string, nodes int) {
 	s.hasImpliedOffsets()
 	s.hasHold()
 	s.keptRuns(runs)
+}
+
+func writeSample060(t *testing.T, sample string, nodes int) {
+	s := startSample060(t, portsOf060, t.TempDir(), nodes, *write060Samples, smallIDMemory)
+	s.tools().must("cluster", "status", "--wait", "1m")
+
+	s.fillIDs()
+	s.fill(*write060Samples)
+	s.killAndPack(s.home, sample)
+}
+
+// unpackSample060 returns a folder with a sample's files, after it has checked them and their formats.
+func unpackSample060(t *testing.T, sample string, nodes int) (home string) {
+	home = unpackSample040(t, sample, nodes)
+
+	if nodes == 1 {
+		hasFeatures(t, home, "id-runs", "group-holds", "protection-floors")
+	} else {
+		hasFeatures(t, home, "id-runs", "cluster-level-7")
+	}
+	return home
+}
+
+func openSample060(t *testing.T, sample string, nodes int) {
+	home := unpackSample060(t, sample, nodes)
+	ok(t, everyState.onEveryNode(home, nodes))
+	runs := runsOfCharges(t, home)
+
+	s := startSample060(t, portsOf060, home, nodes, "", shorterRetention)
+	s.has(runs)
+	s.hasIDs()
 	s.wentOn()
+}
+
+// restoreSample060 serves the newest backup in a sample's bucket, and checks it.
+func restoreSample060(t *testing.T, sample string) {
+	s := sample060{sample050{restoreSample040(t, sample)}}
+	s.hasOrdered()
+	s.hasCopies()
+	s.hasProtected()
+	s.hasCharges()
+	s.hasHold()
 }
 
 // TestSamplesOf060: this program opens what 60ee3ea left when it was killed, as one node and as three.
@@ -227,13 +259,6 @@ func TestSamplesOf060(t *testing.T) {
 		}
 
 		t.Run(name, func(t *testing.T) { openSample060(t, sample, nodes) })
-		t.Run(name+" from its bucket", func(t *testing.T) {
-			s := sample060{sample050{restoreSample040(t, sample)}}
-			s.hasOrdered()
-			s.hasCopies()
-			s.hasProtected()
-			s.hasCharges()
-			s.hasHold()
-		})
+		t.Run(name+" from its bucket", func(t *testing.T) { restoreSample060(t, sample) })
 	}
 }

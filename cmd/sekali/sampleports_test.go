@@ -20,6 +20,7 @@ const (
 	portsUpTo040 samplePorts = 29_000
 	portsOf050   samplePorts = 29_200
 	portsOf060   samplePorts = 29_400
+	portsOf070   samplePorts = 29_600
 )
 
 func (p samplePorts) address(offset int) string { return fmt.Sprint("127.0.0.1:", int(p)+offset) }
