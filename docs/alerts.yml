@@ -158,13 +158,15 @@ groups:
         annotations:
           summary: "transactions on {{ $labels.instance }} are not ended by their producers"
           action: Producers die or stall within transactions, or take longer than transaction.timeout.ms.
+      # A producer that is fenced between two transactions has none aborted, and one that crashes is never told.
+      # A single burst, as in a deploy, has left the window before the alert is due.
       - alert: SekaliProducersFenceEachOther
-        expr: rate(sekali_transactions_aborted_total{cause="fence"}[10m]) > 0.1
-        for: 10m
+        expr: increase(sekali_producers_fenced_total[10m]) > 3 or sum without (cause) (rate(sekali_transactions_aborted_total{cause="fence"}[10m])) > 0.1
+        for: 12m
         labels: {severity: warning}
         annotations:
           summary: "producers on {{ $labels.instance }} fence one another again and again"
-          action: Two live instances share a transactional.id. Each needs one of its own.
+          action: Two live instances share a transactional.id, and each needs one of its own; or one keeps crashing. The notice "a transactional id is taken over again and again", in the log and on the console, names the id and the clients.
       - alert: SekaliMarkersNotWritten
         expr: rate(sekali_transaction_marker_retries_total[5m]) > 0
         for: 5m
@@ -269,6 +271,7 @@ groups:
           summary: "a request broke {{ $labels.instance }}'s handling of it"
           action: Its connection was closed. The log has the stack; please report it.
   # One stopped node is one alert, SekaliDown. The rules on replicas and links leave out what a fenced node explains.
+  # Targets belong to one cluster if they agree in the labels job, namespace and cluster, whatever others they have.
   - name: sekali-cluster
     rules:
       - alert: SekaliClusterPartitionsOffline
@@ -300,7 +303,7 @@ groups:
           summary: "{{ $value }} replicas of missing nodes cannot be rebuilt, as {{ $labels.instance }} sees it"
           action: Start the missing nodes if you can. `sekali cluster status` gives the reason.
       - alert: SekaliClusterNodeDown
-        expr: max without (instance, pod) (sekali_cluster_nodes - sekali_cluster_nodes_live) > 0 unless max without (instance, pod) (sekali_cluster_nodes - sekali_cluster_nodes_live) <= count without (instance, pod) (up == 0)
+        expr: max by (job, namespace, cluster) (sekali_cluster_nodes - sekali_cluster_nodes_live) > 0 unless max by (job, namespace, cluster) (sekali_cluster_nodes - sekali_cluster_nodes_live) <= count by (job, namespace, cluster) (up{job="sekali"} == 0 or (up == 0 and on (job, instance) last_over_time(sekali_topics[1d])))
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -455,7 +458,7 @@ groups:
           summary: "the sweep by {{ $labels.instance }} fails"
           action: "`sekali tier status` shows the error. Meanwhile dead objects and old backups stay, and the bucket grows."
       - alert: SekaliTierBackupIsOld
-        expr: time() - max without (instance, pod) (sekali_tier_backup_timestamp_seconds) > 2 * max without (instance, pod) (sekali_tier_backup_interval_seconds > 0) and sum without (instance, pod) (sekali_tier_partitions) > 0
+        expr: time() - max by (job, namespace, cluster) (sekali_tier_backup_timestamp_seconds) > 2 * max by (job, namespace, cluster) (sekali_tier_backup_interval_seconds > 0) and sum by (job, namespace, cluster) (sekali_tier_partitions) > 0
         for: 30m
         labels: {severity: warning}
         annotations:

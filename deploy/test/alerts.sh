@@ -82,7 +82,11 @@ quiet MessageIDsRejected 5 'sekali_findings{kind="ids_rebuilding",state="open"}'
 lasting TransactionHangs 0 sekali_transaction_oldest_open_seconds 900 1801
 lasting TransactionStaysPrepared 0 sekali_transaction_oldest_prepared_seconds 60 61
 lasting TransactionsTimeOut 11 'sekali_transactions_aborted_total{cause="timeout"}' 7 0+1
-lasting ProducersFenceEachOther 11 'sekali_transactions_aborted_total{cause="fence"}' 0+5 0+100
+aborted='sekali_transactions_aborted_total{cause="fence"}'
+lasting ProducersFenceEachOther 13 "$aborted" 0+5 0+100
+lasting ProducersFenceEachOther 13 sekali_producers_fenced_total 7 0+16 "$aborted" 0x13
+fires ProducersFenceEachOther 13 sekali_producers_fenced_total 0+100x13 "$aborted" 0+100x13
+for minute in 11 12 13 14; do quiet ProducersFenceEachOther $minute sekali_producers_fenced_total '0 50x14'; done # a deploy
 lasting MarkersNotWritten 6 sekali_transaction_marker_retries_total 7 0+1
 event QueueDropsRecords 'sekali_queue_dropped_records_total{cause="retention"}'
 lasting QueueHasLetters 15 sekali_queue_open_letters 0 1 sekali_queue_parked_records 0x15
@@ -171,6 +175,18 @@ expect 2 PeerLinkDown 9 "${stopped[@]}" "sekali_peer_link_up{$a,peer=\"2\"}" 0x9
 b='job="sekali",instance="b"'
 fires ClusterNodeDown 9 "${stopped[@]}" "sekali_cluster_nodes{$b}" 5x9 "sekali_cluster_nodes_live{$b}" 3x9
 
+# The same where each target has labels of its own. Another cluster's stopped node, or another program's, explains nothing.
+a='job="pods",namespace="pay",instance="a",zone="1"' b='job="pods",namespace="pay",instance="b",zone="2"'
+fenced=("sekali_cluster_nodes{$a}" 3x9 "sekali_cluster_nodes_live{$a}" 2x9)
+fenced+=("sekali_cluster_nodes{$b}" 3x9 "sekali_cluster_nodes_live{$b}" 2x9)
+c='job="pods",namespace="pay",instance="c",zone="3"' d='job="pods",namespace="test",instance="d",zone="3"'
+stopped=("${fenced[@]}" "up{$c}" '1 0x8' "sekali_topics{$c}" '3 stale')
+fires Down 9 "${stopped[@]}"
+quiet ClusterNodeDown 9 "${stopped[@]}"
+fires ClusterNodeDown 9 "${fenced[@]}" "up{$c}" 1x9 "sekali_topics{$c}" 3x9
+fires ClusterNodeDown 9 "${fenced[@]}" "up{$d}" '1 0x8' "sekali_topics{$d}" '3 stale'
+fires ClusterNodeDown 9 "${fenced[@]}" "up{$c}" 0x9
+
 event DiskDamagedRecords sekali_heal_ranges_found_total
 lasting ReplicaStaysDamaged 5 sekali_heal_damaged_replicas 0 1
 lasting EtcdNoLeader 1 sekali_etcd_has_leader 1 0
@@ -211,7 +227,7 @@ no_backup=('sekali_tier_backup_timestamp_seconds{instance="a"}' 0x60 sekali_tier
 fires TierBackupIsOld 60 "${no_backup[@]}" sekali_tier_backup_interval_seconds 600x60
 quiet TierBackupIsOld 60 "${no_backup[@]}" sekali_tier_backup_interval_seconds 0x60
 quiet TierBackupIsOld 60 "${no_backup[@]}" sekali_tier_backup_interval_seconds 600x60 \
-  'sekali_tier_backup_timestamp_seconds{instance="b"}' 0+60x60
+  'sekali_tier_backup_timestamp_seconds{instance="b",zone="2"}' 0+60x60
 
 promtool check rules docs/alerts.yml
 # promtool evaluates all the rules that it is given in every test, so each gets files of its own.

@@ -109,7 +109,8 @@ func (e exposed) check(expr string) (missing []string) {
 			has := func(name string) bool {
 				return slices.ContainsFunc(e[name], func(l map[string]string) bool { _, ok := l[label]; return ok })
 			}
-			if label != "instance" && label != "job" && !slices.ContainsFunc(names, has) {
+			ofTarget := slices.Contains([]string{"instance", "job", "namespace", "cluster"}, label) // Prometheus adds those
+			if !ofTarget && !slices.ContainsFunc(names, has) {
 				missing = append(missing, "label "+label)
 			}
 		}
