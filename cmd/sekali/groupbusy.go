@@ -15,7 +15,10 @@ import (
 // This file lets a plan foresee that the coordinator will reject its order. The requests have no way to only ask.
 
 const (
-	groupBusy = "it has members; stop them first"
+	// stopMembers also explains the members that are left after a stop.
+	stopMembers = "stop them first, and note that a static member (group.instance.id) stays after its stop until its " +
+		"session.timeout.ms has passed"
+	groupBusy = "it has members; " + stopMembers
 	// workersPatience is how long a coordinator lets an order wait for workers that have just stopped.
 	workersPatience = 3500 * time.Millisecond
 )

@@ -106,7 +106,7 @@ func (c *groupDeleteOffsetsCmd) delete(ctx context.Context, adm *kadm.Client, pl
 	for i, s := range plan {
 		result, ok := results[s.Topic][s.Partition]
 		if errors.Is(result, kerr.GroupSubscribedToTopic) {
-			result = explain(result, "members of the group read this topic; stop them first")
+			result = explain(result, "members of the group read this topic; "+stopMembers)
 		}
 		err = errors.Join(err, plan[i].settle(ok, result))
 	}

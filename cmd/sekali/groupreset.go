@@ -147,8 +147,8 @@ func (c *groupResetCmd) idle(ctx context.Context, cl *kgo.Client) error {
 		return fmt.Errorf("%s is a consumer group; leave out --queue", cell(c.Group))
 	}
 	if c.Queue = c.Queue || g.GroupType == share.Type; exists && !c.Queue && g.State != "Empty" {
-		return fmt.Errorf("%s is %s: offsets can be set only while it has no members; stop them first; "+
-			"see: sekali group describe %s", cell(c.Group), g.State, cell(c.Group))
+		return fmt.Errorf("%s is %s: offsets can be set only while it has no members; %s; "+
+			"see: sekali group describe %s", cell(c.Group), g.State, stopMembers, cell(c.Group))
 	}
 	return nil
 }

@@ -140,6 +140,11 @@ func (c *produceCmd) Run(io streams) error {
 	begin := time.Now()
 	result, err := produce.Run(ctx, cl, conf, io.in)
 	n.close()
+	if result.Conflicts > 0 && (err == nil || conf.TransactionalID == "") {
+		fmt.Fprintf(io.err, "sekali: warning: %s not stored, first on line %d: the message id is stored with another key "+
+			"or value, and the topic has sekali.dedup.on.conflict=drop; another message needs an id of its own\n",
+			counted(result.Conflicts, "record was", "records were"), result.FirstConflict)
+	}
 	if !c.Quiet && (err == nil || conf.TransactionalID == "") {
 		if result.Doubtful > 0 {
 			fmt.Fprintf(io.err, "sekali: between %d and %d records were duplicates by message id, and not stored again\n",

@@ -70,6 +70,13 @@ func (c *Config) run(ctx context.Context, cl *kgo.Client, out Sink) error {
 			"skipped; give a time in --from to read them", took.Round(time.Second)))
 	}
 
+	var blocked []string
+	if c.AtEnd && !c.Uncommitted {
+		if ends, blocked, err = c.findBlocked(ctx, cl, ends); err != nil {
+			return err
+		}
+	}
+
 	// Stopping at the end and counting back from it both need the end of the records, which lies before the end of the
 	// log if its last offsets are empty.
 	if c.AtEnd || c.From.kind == atLast {
@@ -84,9 +91,18 @@ func (c *Config) run(ctx context.Context, cl *kgo.Client, out Sink) error {
 
 	s := &session{Config: c, ends: ends, bounded: c.AtEnd, left: c.Count, out: out, dialer: patientDialer(cl)}
 	if c.Group != "" {
-		return s.readGroup(ctx, cl, starts, from)
+		err = s.readGroup(ctx, cl, starts, from)
+	} else {
+		err = s.readPartitions(ctx, from)
 	}
-	return s.readPartitions(ctx, from)
+
+	// The warnings come last, so that the records do not push them off the screen.
+	if counted := c.Count > 0 && s.left == 0; err == nil && !counted {
+		for _, warning := range blocked {
+			c.Notice(warning)
+		}
+	}
+	return err
 }
 
 // session is one client's reading.

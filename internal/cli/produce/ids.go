@@ -7,6 +7,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/cli/recordio"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/idmap"
 )
 
@@ -64,8 +65,24 @@ func (p *producer) asksForDrops(o *outgoing) bool {
 	return true
 }
 
+// noteDrops divides the records that the broker has dropped from a batch into duplicates and conflicts.
+func (o *outgoing) noteDrops(drops []fronttag.Drop) {
+	o.conflicts = nil
+	for _, d := range drops {
+		if d.Conflict && d.Index >= 0 && int(d.Index) < len(o.records) {
+			o.conflicts = append(o.conflicts, o.records[d.Index].Line)
+		}
+	}
+	o.dropped = len(drops) - len(o.conflicts)
+}
+
 // countDuplicates accounts for a stored batch. Without a producer id, a retry can meet its own first attempt.
 func (p *producer) countDuplicates(o *outgoing) {
+	for _, line := range o.conflicts {
+		p.result.Conflicts++
+		p.result.FirstConflict = min(cmp.Or(p.result.FirstConflict, line), line)
+	}
+
 	switch {
 	case p.Acks == 0: // there is no response to tell
 	case p.limits.dedups && (o.unlisted || !p.asksForDrops(o)): // any of them may have been dropped

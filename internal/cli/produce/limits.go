@@ -39,6 +39,7 @@ type limits struct {
 	batchMax      int    // max.message.bytes
 	before, after int64  // message.timestamp.before.max.ms and after.max.ms
 	retainMs      int64  // retention.ms, if records are deleted by their own timestamps; else 0
+	compacts      bool   // cleanup.policy has compact
 	dedups        bool   // sekali.dedup.window.ms is set
 	idHeader      string // sekali.dedup.header
 
@@ -91,7 +92,8 @@ func (p *producer) describe(ctx context.Context) limits {
 	}
 	l.fill = min(l.fill, l.size)
 
-	l.keyless = !strings.Contains(set["cleanup.policy"], "compact")
+	l.compacts = strings.Contains(set["cleanup.policy"], "compact")
+	l.keyless = !l.compacts
 	l.before, l.after = number("message.timestamp.before.max.ms"), number("message.timestamp.after.max.ms")
 	if set["message.timestamp.type"] == "LogAppendTime" {
 		l.before, l.after = math.MaxInt64, math.MaxInt64

@@ -82,7 +82,7 @@ type producer struct {
 	sticky int32 // where records without a key go
 	result Result
 
-	warnedOfAge, warnedOfNoID bool
+	warnedOfAge, warnedOfNoID, warnedOfEmpty bool
 }
 
 // Run stores the lines of src until they end, one fails, or ctx ends. When ctx ends, the lines already read are still
@@ -167,6 +167,7 @@ func (p *producer) sendNext(ctx context.Context, records []recordio.Record) (int
 	round := records[:p.plan(records)]
 	p.warnOfAge(round)
 	p.warnOfNoID(round)
+	p.warnOfEmpty(round)
 	failed := p.store(ctx, round)
 	p.result.add(round, failed)
 

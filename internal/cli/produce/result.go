@@ -27,7 +27,9 @@ type Span struct{ From, To int64 }
 // Next on are not. In a transaction, Transaction decides for all of them.
 type Result struct {
 	Records, Bytes int64 // acknowledged; Bytes counts keys and values
-	Duplicates     int   // of Records, dropped for their message ids
+	Duplicates     int   // of Records, dropped for their message ids as repeats
+	Conflicts      int   // of Records, dropped for their message ids although their originals differ
+	FirstConflict  int64 // the line of the first of those
 	Doubtful       int   // of Records, those that may be duplicates as well
 	Next           int64
 	Missing        []Span // not stored

@@ -31,11 +31,12 @@ type outgoing struct {
 	records   []*recordio.Record
 	size      int // before compression
 	view      batch.View
-	err       error // of the last attempt; nil once it is stored
-	unsure    bool  // an attempt may have stored it
-	blamed    int   // index of the record that the broker named in its rejection; otherwise 0
-	unlisted  bool  // the response does not say which records were dropped
-	dropped   int   // records whose message ids were stored already
+	err       error   // of the last attempt; nil once it is stored
+	unsure    bool    // an attempt may have stored it
+	blamed    int     // index of the record that the broker named in its rejection; otherwise 0
+	unlisted  bool    // the response does not say which records were dropped
+	dropped   int     // records whose message ids were stored already, with the same content
+	conflicts []int64 // the lines of those that were dropped although their content differs
 }
 
 // errUnsent is the state of a batch before its first attempt.
@@ -260,7 +261,7 @@ func (o *outgoing) settle(r *kmsg.ProduceResponseTopicPartition) {
 	switch code {
 	case nil, kerr.DuplicateSequenceNumber:
 		o.err = nil
-		o.dropped = len(fronttag.OutcomeOf(&r.UnknownTags).Drops)
+		o.noteDrops(fronttag.OutcomeOf(&r.UnknownTags).Drops)
 		o.unlisted = code != nil
 		return
 	case kerr.RequestTimedOut, kerr.NotEnoughReplicasAfterAppend, kerr.KafkaStorageError, kerr.UnknownServerError,
