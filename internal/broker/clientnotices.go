@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"sekali/coord"
+	"sekali/group"
 	"sekali/internal/clock"
 	"sekali/internal/front"
 	"sekali/internal/metrics/notice"
@@ -20,11 +21,27 @@ func postCoordinatorEvents(c *Config, board *notice.Board) {
 		}
 	}
 
+	c.Txns.Events.FencedID = board.NoteFenced
+
+	c.Groups.Events.NotOwner = func(id string, tp group.TP, sender, owner group.MemberInfo) {
+		other := memberClient(owner.ClientID, owner.Host)
+		board.Post(notice.Notice{
+			Kind:    notice.NotOwner,
+			Subject: notice.Subject{Client: memberClient(sender.ClientID, sender.Host), Group: id, Topic: tp.Topic},
+			Detail:  fmt.Sprintf("partition %d is assigned to the client %s at %s", tp.Partition, other.ID, other.Host),
+		})
+	}
+
 	c.Groups.Queues.LocksExpire = func(e queues.ExpiredLocks) {
-		client := telemetry.Client{ID: e.ClientID, Host: strings.TrimPrefix(e.Host, "/")}
+		client := memberClient(e.ClientID, e.Host)
 		board.Post(notice.Notice{
 			Kind: notice.LocksExpire, Subject: notice.Subject{Client: client, Group: e.Group, Topic: e.Topic},
 			Count: e.Records, Detail: fmt.Sprint("a lock lasts ", e.Lock),
 		})
 	}
+}
+
+// memberClient names a member of a group, whose host has Java's leading slash.
+func memberClient(id, host string) telemetry.Client {
+	return telemetry.Client{ID: id, Host: strings.TrimPrefix(host, "/")}
 }

@@ -112,7 +112,7 @@ func (d *directTopic) append(w *front.DirectWrite, limits *batch.Limits) {
 	countAppended(d.meter(), w.Batch, &out, true)
 	if !out.Duplicate {
 		s.metrics.Appended(len(w.Batch), keptRecords(w.Batch, &out))
-		a := arrival{directClient, d.t.Name, w.Batch, began}
+		a := arrival{directClient, d.t.Name, w.Batch, began, acksAll}
 		a.stored(s, out.Drops)
 	}
 

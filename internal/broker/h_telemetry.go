@@ -97,7 +97,9 @@ func countAppended(m *telemetry.Meter, v batch.View, out *plog.AppendOut, protec
 	kept := keptRecords(v, out)
 	m.Stored(kept, protected)
 	if kept < all {
-		m.DroppedByID(all - kept)
+		conflicts := out.Drops.Conflicts()
+		m.DroppedByID(all - kept - conflicts)
+		m.DroppedConflicts(conflicts)
 	}
 }
 

@@ -8,7 +8,10 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/cluster"
 	"sekali/internal/feature"
+	"sekali/internal/front"
 	"sekali/internal/idmap"
+	"sekali/internal/metrics/notice"
+	"sekali/internal/metrics/telemetry"
 	webapi "sekali/internal/web/api"
 	"sekali/internal/web/console"
 	"sekali/store"
@@ -26,6 +29,7 @@ func (s *Server) newAPI() *webapi.API {
 		Upgraded: s.upgraded, Warn: s.complaints.Warn, MaySomewhere: s.authorizer.MaySomewhere,
 		HasIDRuns: func() bool { return cluster.LevelOf(s.core.View()) >= feature.Named(feature.IDRuns).Level },
 		CatchUp:   func() bool { return !s.clustered || s.core.CatchUp(c.Timeout) },
+		NoID:      s.postNoID,
 		Release:   func(n int64) { s.budget.release(&charge{n: n}) },
 		May: func(by audit.Actor, op auth.Operation, kind auth.ResourceType, name string) bool {
 			if s.authorizer.May(auth.Principal{Name: by.Principal, Host: by.Host}, op, kind, name) {
@@ -35,6 +39,12 @@ func (s *Server) newAPI() *webapi.API {
 			return false
 		},
 	})
+}
+
+// postNoID names the sender of an HTTP write without ids, whose batches all arrive under the node's own client id.
+func (s *Server) postNoID(by auth.Principal, topic string) {
+	client := telemetry.Client{Principal: by.Name, ID: front.ClientID, Host: by.Host}
+	s.notices.Post(notice.Notice{Kind: notice.NoID, Subject: notice.Subject{Client: client, Topic: topic}})
 }
 
 // upgraded reports whether all nodes place and spell the records of an HTTP request as this one does.

@@ -13,6 +13,7 @@ import (
 type idCollector struct {
 	store                          *store.Store
 	duplicates, refused, forgotten *series.Desc
+	conflicts                      *series.Desc
 	ids, fill, oldest              *series.Desc
 	runs, runBytes, filterBytes    *series.Desc
 	pageReads                      *series.Desc
@@ -26,6 +27,8 @@ func newIDCollector(s *store.Store) *idCollector {
 		store: s,
 		duplicates: desc("sekali_duplicate_records_total",
 			"Records of a topic with message ids that were not stored again, by what they were recognised.", "by"),
+		conflicts: desc("sekali_dedup_conflicts_dropped_total",
+			"Records that were acknowledged and dropped although they differ from the originals of their message ids."),
 		refused:   desc("sekali_dedup_refused_total", "Batches rejected because of their message ids.", "reason"),
 		forgotten: desc("sekali_dedup_forgotten_early_total", "Message ids forgotten within their window, to make room."),
 		ids:       desc("sekali_dedup_ids", "Message ids that are remembered or pending on this node."),
@@ -56,6 +59,7 @@ func (c *idCollector) collect(out series.Sink, t *store.Topic) {
 
 	out.Counter(c.duplicates, float64(g.ByID.Load()), t.Name, "id")
 	out.Counter(c.duplicates, float64(g.BySequence.Load()), t.Name, "sequence")
+	out.Counter(c.conflicts, float64(g.Conflicts.Load()), t.Name)
 	out.Counter(c.forgotten, float64(g.Forgotten.Load()), t.Name)
 	for why := range plog.IDRejections {
 		out.Counter(c.refused, float64(g.Rejected[why].Load()), t.Name, why.String())

@@ -10,6 +10,7 @@ import (
 
 	"sekali/coord"
 	"sekali/internal/broker/api"
+	"sekali/internal/front"
 	"sekali/internal/metrics/notice"
 	"sekali/internal/metrics/telemetry"
 )
@@ -41,16 +42,20 @@ func (s *Handlers) terminate(r *api.Request, in coord.InitIn, startMs int64) *ke
 // initTxn gives a transactional id to its next holder. Kafka's tools terminate a transaction in this way too, and only
 // their client id tells them from a producer that restarts.
 func (s *Handlers) initTxn(r *api.Request, in coord.InitIn) (coord.InitOut, *kerr.Error) {
-	var before coord.Info
-	if strings.HasPrefix(r.Header.ClientID, javaAdminPrefix) {
-		before, _ = s.describeTxn(in.TxnID)
-	}
+	byTool := strings.HasPrefix(r.Header.ClientID, javaAdminPrefix)
+	before, _ := s.describeTxn(in.TxnID) // a new id has no state
 
 	out, code := api.Await(func(done func(coord.InitOut, *kerr.Error)) { s.engine.Txns().Init(in, done) })
 	switch {
 	case code == nil:
 		s.notices.NoteOwner(in.TxnID, clientOf(r))
-	case before.State == coord.Ongoing && errors.Is(code, kerr.ConcurrentTransactions): // the abort has begun
+
+		// A producer that names its own id only renews its epoch, and no remedy applies to the nodes' own ids.
+		if in.PID < 0 && !byTool && !strings.HasPrefix(in.TxnID, front.ReservedIDs) {
+			afterAbort := before.State == coord.PrepareAbort || before.State == coord.CompleteAbort
+			s.notices.NoteTakeover(in.TxnID, clientOf(r), afterAbort)
+		}
+	case byTool && before.State == coord.Ongoing && errors.Is(code, kerr.ConcurrentTransactions): // the abort has begun
 		s.notices.PostAbort(notice.Terminated, before, orderedBy(r))
 	}
 	return out, code

@@ -56,6 +56,8 @@ type Board struct {
 	commits sampler
 	recent  recentRecords
 	owners  txnOwners
+
+	takeovers takeovers
 }
 
 // table has the notices of one kind.

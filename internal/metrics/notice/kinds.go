@@ -17,6 +17,12 @@ const (
 	TimedOut     Kind = "timed_out"
 	Terminated   Kind = "terminated"
 	LocksExpire  Kind = "locks_expire"
+
+	ConflictDropped Kind = "conflict_dropped"
+	NoID            Kind = "no_id"
+	WeakAcks        Kind = "weak_acks"
+	NotOwner        Kind = "not_owner"
+	TakenOver       Kind = "taken_over"
 )
 
 // Wording is what the log and the console say of a kind. It has nothing that a client chose.
@@ -66,8 +72,37 @@ var wordings = map[Kind]Wording{
 	},
 	Duplicate: {
 		Level: slog.LevelInfo, Title: "duplicates were dropped by their message ids", Unit: "record",
-		Help: "That is right for a repeat. A record that is sent again on purpose, such as a dead letter, needs a new id, " +
-			"and a retry or dead-letter topic must have no window.",
+		Help: "Each had the key and value of its original. That is right for a repeat. A record that is sent again on " +
+			"purpose, such as a dead letter, needs a new id, and a retry or dead-letter topic must have no window.",
+	},
+	ConflictDropped: {
+		Level: slog.LevelWarn, Title: "records were dropped although they differ from the originals of their message ids",
+		Unit: "record",
+		Help: "They were acknowledged, and their content is not in the topic, which has " +
+			"`sekali.dedup.on.conflict=drop`. Compare one with its original. Another message, each output of one input, " +
+			"and a corrected result need ids of their own: give them those, and send them again. If only a detail such " +
+			"as the time of sending differs, move that into a header.",
+	},
+	NoID: {
+		Level: slog.LevelWarn, Title: "an HTTP write to a topic with a window had no message id", Unit: "request",
+		Help: "A repeat is stored again. Give each record an `id`, or the request an `Idempotency-Key`. Other HTTP " +
+			"headers, such as `ce-id` or `Webhook-Id`, are not stored and give no id.",
+	},
+	WeakAcks: {
+		Level: slog.LevelWarn, Title: "a producer does not wait for the replicas of a topic with a window or protection",
+		Help: "Records that it takes for stored are lost if the leader fails before its followers have them. Set " +
+			"`acks=all` and `enable.idempotence=true` in the producer.",
+	},
+	NotOwner: {
+		Level: slog.LevelWarn, Title: "a transaction commits an offset in a partition of another member", Unit: "commit",
+		Help: "Both members may have processed the same records, so check the output for doubles. When a worker loses " +
+			"a partition, it must abort its transaction and discard what it has fetched from there. If its client " +
+			"cannot, give each output a message id made from its input, and the output topic a window.",
+	},
+	TakenOver: {
+		Level: slog.LevelWarn, Title: "a transactional id is taken over again and again", Unit: "takeover",
+		Help: "Either two running instances share the `transactional.id`, and each needs one of its own, or one " +
+			"instance keeps failing in its transaction and is restarted. Read the logs of the clients.",
 	},
 	NoGeneration: {
 		Level: slog.LevelWarn, Title: "a transaction commits offsets without a generation in a group of several members",

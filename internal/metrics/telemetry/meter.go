@@ -11,7 +11,7 @@ type Meter struct {
 	client Client
 	key    Key
 
-	stored, unprotected, bySequence, byID atomic.Int64
+	stored, unprotected, bySequence, byID, conflicts atomic.Int64
 
 	mu       sync.Mutex
 	rejected map[int16]int64 // by error code
@@ -23,6 +23,7 @@ type Counts struct {
 	Unprotected int64 // of Stored: without sequence numbers or message ids, so a retry would be stored again
 	BySequence  int64 // duplicates dropped
 	ByID        int64
+	Conflicts   int64 // dropped for their message ids, but no duplicates: their originals differ
 	Rejected    int64
 }
 
@@ -34,6 +35,7 @@ func (c *Counts) add(o Counts) {
 	c.Unprotected += o.Unprotected
 	c.BySequence += o.BySequence
 	c.ByID += o.ByID
+	c.Conflicts += o.Conflicts
 	c.Rejected += o.Rejected
 }
 
@@ -51,8 +53,11 @@ func (m *Meter) Stored(n int, protected bool) {
 // DroppedBySequence counts the records of a duplicate batch.
 func (m *Meter) DroppedBySequence(n int) { m.bySequence.Add(int64(n)) }
 
-// DroppedByID counts records whose message ids were known.
+// DroppedByID counts duplicates whose message ids were known.
 func (m *Meter) DroppedByID(n int) { m.byID.Add(int64(n)) }
+
+// DroppedConflicts counts records that were dropped although their message ids belong to other content.
+func (m *Meter) DroppedConflicts(n int) { m.conflicts.Add(int64(n)) }
 
 // Rejected counts the records of a batch whose response bears an error code.
 func (m *Meter) Rejected(n int, code int16) {
@@ -72,7 +77,7 @@ func (m *Meter) take() (c Counts, rejected map[int16]int64) {
 
 	c = Counts{
 		Unprotected: m.unprotected.Swap(0), Stored: m.stored.Swap(0),
-		BySequence: m.bySequence.Swap(0), ByID: m.byID.Swap(0),
+		BySequence: m.bySequence.Swap(0), ByID: m.byID.Swap(0), Conflicts: m.conflicts.Swap(0),
 	}
 	for _, n := range rejected {
 		c.Rejected += n

@@ -75,7 +75,7 @@ func (t *Table) summary(r *row, now time.Duration) Summary {
 		}
 		s.Recent.add(Counts{
 			Stored: int64(x.stored), Unprotected: int64(x.unprotected), BySequence: int64(x.bySequence),
-			ByID: int64(x.byID), Rejected: int64(x.fails),
+			ByID: int64(x.byID), Conflicts: int64(x.conflicts), Rejected: int64(x.fails),
 		})
 		s.Retried = s.Retried || x.retries > 0
 		s.Failed = s.Failed || x.errors > 0
@@ -145,6 +145,7 @@ const (
 	Retries              // none of which arrived as a duplicate
 	Deduplicated         // retries, and duplicates were dropped
 	Unprotected          // retries without idempotence: duplicates may be stored
+	Conflicting          // records were dropped that are no duplicates
 	Errors
 )
 
@@ -158,8 +159,10 @@ func (s *Summary) Verdict() (v Verdict, code int16) {
 
 	code = s.commonest(retried)
 	switch retries := s.Retried || code != 0; {
-	case s.Failed, code != 0 && s.Recent.Stored+s.Recent.Dropped() == 0:
+	case s.Failed, code != 0 && s.Recent.Stored+s.Recent.Dropped()+s.Recent.Conflicts == 0:
 		return Errors, code
+	case s.Recent.Conflicts > 0:
+		return Conflicting, code
 	case retries && s.Recent.Unprotected > 0:
 		return Unprotected, code
 	case s.Recent.Dropped() > 0:

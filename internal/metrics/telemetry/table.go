@@ -75,6 +75,7 @@ type row struct {
 type sample struct {
 	step                                         int32
 	stored, unprotected, bySequence, byID, fails uint32
+	conflicts                                    uint32
 	retries, errors                              float32 // the rates of the last push
 	pushed                                       bool
 }
@@ -144,6 +145,7 @@ func (t *Table) gather(m *Meter, now time.Duration) {
 	add(&s.unprotected, c.Unprotected)
 	add(&s.bySequence, c.BySequence)
 	add(&s.byID, c.ByID)
+	add(&s.conflicts, c.Conflicts)
 	add(&s.fails, c.Rejected)
 
 	r.rejections = slices.DeleteFunc(r.rejections, func(x rejection) bool { return x.step < windowStart(now) })

@@ -59,6 +59,8 @@ type Config struct {
 	// Warn logs what clients can provoke, so it must limit its rate.
 	Warn    func(msg string, args ...any)
 	Console string // its path
+	// NoID posts that a write to a topic with a window had neither a message id nor an Idempotency-Key.
+	NoID func(by auth.Principal, topic string)
 }
 
 // API serves the routes. Its methods may be called from any goroutine.

@@ -108,6 +108,10 @@ func (c *call) produceRecords(topic string, records []front.Record, expect *fron
 	}
 
 	c.warnOfAge(write{topic, records})
+	c.warnOfConflicts(topic, results)
+	if key == nil {
+		c.warnOfNoID(topic, records)
+	}
 	if err != nil {
 		return problemOf(err).With("results", jsontext.Value(appendResults(nil, results)))
 	}

@@ -94,6 +94,10 @@ func (c *call) proxyProduce() error {
 	case w.duplicates == w.stored:
 		c.w.Header().Set(replayedHeader, "true")
 	}
+
+	if w.once == nil {
+		c.warnOfNoID(w.topic, []front.Record{{}}) // no record of this route has an id or a header
+	}
 	return w.sendOffsets()
 }
 

@@ -119,6 +119,7 @@ func (c *call) writes() error {
 	if known, ok := errors.AsType[knownReceipt](err); ok {
 		if response, err = c.storedResponse(key, known.at); err == nil {
 			c.w.Header().Set(replayedHeader, "true")
+			c.warnOfReset(set.advances)
 		}
 	}
 	if err != nil {
@@ -210,6 +211,12 @@ func (c *call) appendAll(tx *front.Tx, writes []write) ([]byte, error) {
 	stored, failed, err := tx.AppendAll(c.ctx, all, true)
 	if err != nil {
 		return nil, problemOf(err).With("write", failed)
+	}
+
+	for i, results := range stored {
+		if c.warnOfConflicts(writes[i].topic, results) {
+			break // a warning for each write could exceed what a proxy takes of headers
+		}
 	}
 
 	response := []byte(`{"results":[`)
