@@ -245,14 +245,14 @@ func (d *draft) grownFields(t *Topic, total int32) map[string]any {
 	return fields
 }
 
-// checkIDScope rejects a change by which a window with the scope 'partition' would reach back to before partitions were
-// added. Keys have moved since, so a repeat would miss its original. A mirror's copy must follow its source.
+// checkIDScope rejects the change from the scope 'topic' to 'partition' while the window reaches back to before
+// partitions were added. Keys have moved since, so a duplicate that is dropped now would miss its original.
+//
+// A new or longer window passes. It lets in no duplicate that the former settings dropped, and programs set it at every
+// start. A mirror's copy must follow its source.
 func (d *draft) checkIDScope(t *Topic, c idmap.Config) error {
-	old := t.Config.IDs
-	if !c.On() || !c.PerPartition || t.Config.Mirror != "" {
-		return nil
-	}
-	if old.PerPartition && c.WindowMs <= old.WindowMs && c.Header == old.Header {
+	narrows := t.Config.IDs.TopicWide() && c.On() && c.PerPartition
+	if !narrows || t.Config.Mirror != "" {
 		return nil
 	}
 
@@ -265,8 +265,9 @@ func (d *draft) checkIDScope(t *Topic, c idmap.Config) error {
 		return nil
 	}
 	return &InvalidConfigError{idScopeSetting, fmt.Sprintf("partitions were added within the window, so under "+
-		"'partition' a repeat could miss its original and be stored again; use the scope 'topic' for another %v",
-		max(left.Round(time.Second), time.Second))}
+		"'partition' a repeat could miss its original and be stored again; use the scope 'topic' for another %v. Only "+
+		"if no stored record will be sent again, run `sekali topic alter %s --dedup 0` and repeat this change",
+		max(left.Round(time.Second), time.Second), t.Name)}
 }
 
 // shareIDs tests new settings of a topic against the cluster, and adds to their transaction what a window or a

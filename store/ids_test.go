@@ -187,12 +187,23 @@ func TestTheScopePartitionCannotReachBackBeforeAddedPartitions(t *testing.T) {
 	n = mustStart(t, disk, nil)
 	defer mustClose(t, n)
 	narrow := func(window string) error { return n.s.Alter(id, idSet("window.ms", window, "scope", "partition")) }
-	rejectsSetting(t, narrow("1m"), "partitions were added", "for another 1m")
-	ok(t, n.s.Alter(id, nil))
-	rejectsSetting(t, narrow("1m"), "partitions were added")
+	rejectsSetting(t, narrow("1m"), "partitions were added", "for another 1m", "sekali topic alter t --dedup 0")
 
 	n.clk.Advance(time.Minute)
-	ok(t, narrow("1m"))
 	rejectsSetting(t, narrow("1h"), "for another 59m")
-	ok(t, n.s.Alter(id, idSet("window.ms", "1h")))
+	ok(t, narrow("1m"))
+}
+
+// Release 0.6.0 accepts both, and neither makes the topic store a duplicate that it would have dropped.
+func TestANewOrLongerWindowPassesAfterAddedPartitions(t *testing.T) {
+	n := mustStart(t, vfs.NewMem(), nil)
+	defer mustClose(t, n)
+	id := n.create(t, "t", 1, idSet("window.ms", "1m")).ID
+	ok(t, n.s.AddPartitions("t", 2))
+
+	ok(t, n.s.Alter(id, nil))
+	ok(t, n.s.Alter(id, idSet("window.ms", "1m", "scope", "partition")))
+
+	n.clk.Advance(time.Minute)
+	ok(t, n.s.Alter(id, idSet("window.ms", "1h", "scope", "partition")))
 }
