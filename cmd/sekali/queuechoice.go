@@ -28,14 +28,13 @@ type letterChoice struct {
 	Count      *int    `name:"count" short:"n" help:"Only so many."`
 	Same       bool    `name:"assume-same-topic" help:"Vouch that no unproven letter is of a deleted topic of that name."`
 	JSON       bool    `name:"json" help:"JSON with every letter, instead of a table."`
+
+	repeats []string // warnings about the filters that were given more than once
 }
 
-// check rejects an empty filter, as from a variable that is not set, which would choose every letter. It also
-// rejects a repeated one that takes a single value.
+// check rejects an empty filter, as from a variable that is not set, which would choose every letter.
 func (c *letterChoice) check(parsed *kong.Context) error {
-	if err := rejectRepeated(parsed, "key", "reason", "topic"); err != nil {
-		return err
-	}
+	c.repeats = repeatWarnings(parsed, "key", "reason", "topic")
 
 	emptyReason := c.Reason != nil && *c.Reason == ""
 	emptyKey := c.Key != nil && *c.Key == ""
@@ -56,19 +55,23 @@ func (c *letterChoice) check(parsed *kong.Context) error {
 	return nil
 }
 
-// rejectRepeated fails if one of these flags is given twice. The parser would keep only its last value.
-func rejectRepeated(parsed *kong.Context, names ...string) error {
-	given := map[string]bool{}
+// repeatWarnings has a warning for each of these flags that is given more than once, since the parser keeps only its
+// last value. That is no error, because a script may override a filter on purpose.
+func repeatWarnings(parsed *kong.Context, names ...string) (warnings []string) {
+	given := map[string]int{}
 	for _, p := range parsed.Path {
-		if p.Flag == nil || !slices.Contains(names, p.Flag.Name) {
-			continue
+		if p.Flag != nil {
+			given[p.Flag.Name]++
 		}
-		if given[p.Flag.Name] {
-			return fmt.Errorf("--%s is given more than once; run the command once for each", p.Flag.Name)
-		}
-		given[p.Flag.Name] = true
 	}
-	return nil
+
+	for _, name := range names {
+		if given[name] > 1 {
+			warnings = append(warnings, fmt.Sprintf("--%s is given more than once, and only the last counts; "+
+				"run the command once for each", name))
+		}
+	}
+	return warnings
 }
 
 func (c *letterChoice) hasPlaceOf(l queueadmin.Letter) bool {

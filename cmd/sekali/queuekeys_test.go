@@ -43,9 +43,10 @@ func TestAnOperatorHelpsOneAccount(t *testing.T) {
 				8: "does not exist"} {
 				x.feeds("", exitFailed, fmt.Sprint("queue dismiss q --execute -p 0 --offset ", offset), state)
 			}
-			x.feeds("", exitUsage, "queue dismiss q --key a --key b", "--key is given more than once")
-			x.feeds("", exitUsage, "queue redrive q --reason a --reason b", "--reason is given more than once")
-			x.feeds("", exitUsage, "queue redrive q -t a --topic b", "--topic is given more than once")
+			x.feeds("", exitOK, "queue dismiss q --key a --key b", "--key is given more than once")
+			x.feeds("", exitOK, "queue redrive q --reason a --reason b", "--reason is given more than once")
+			x.feeds("", exitOK, "queue redrive q -t a --topic t", "--topic is given more than once")
+			x.shows("frozen cat", words("queue redrive q --key eve --key cat")...)
 			x.feeds("", exitOK, "queue redrive q --key eve --execute", "nothing to redrive")
 
 			bob, err := db.Letters(ctx, "q", sekali.LetterOptions{Key: "bob", WithDelayed: true})

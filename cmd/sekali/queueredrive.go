@@ -31,6 +31,7 @@ func (c *queueRedriveCmd) Validate(parsed *kong.Context) error {
 
 // Run shows the chosen letters, and with --execute redrives them.
 func (c *queueRedriveCmd) Run(io streams) error {
+	printWarnings(io.err, c.repeats)
 	return c.withCaller(func(ctx context.Context, as front.Caller) error {
 		return c.apply(ctx, as, func(plan *queueadmin.Plan) error { return c.carryOut(ctx, io, as, plan) })
 	})
@@ -187,6 +188,7 @@ func (c *queueDismissCmd) Validate(parsed *kong.Context) error { return c.check(
 
 // Run shows the chosen letters, and with --execute dismisses them.
 func (c *queueDismissCmd) Run(io streams) error {
+	printWarnings(io.err, c.repeats)
 	return c.withCaller(func(ctx context.Context, as front.Caller) error {
 		return c.apply(ctx, as, func(plan *queueadmin.Plan) error {
 			spared := c.spare(plan)
