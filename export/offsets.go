@@ -8,6 +8,7 @@ import (
 
 	"sekali/batch"
 	"sekali/group"
+	"sekali/internal/node/norecords"
 	"sekali/store"
 )
 
@@ -54,6 +55,7 @@ func (x *exporter) committed(p planned, all []group.Logged) error {
 	for i, o := range all {
 		v := *o.Value.(*kmsg.OffsetCommitValue)
 		v.Version, v.LeaderEpoch, v.CommitTimestamp, v.ExpireTimestamp = 3, -1, now, -1
+		v.Offset = x.resumeAt(o.Topic, o.Partition, v.Offset)
 		o.Type, o.Value = 1, &v
 		r, _ := o.Record()
 		b.Add(batch.Record{Key: r.Key, Value: r.Value})
@@ -72,4 +74,21 @@ func (x *exporter) committed(p planned, all []group.Logged) error {
 		x.dst.made(p, 0, end)
 	}
 	return err
+}
+
+// resumeAt returns the log start for an offset below it, if only offsets without records lay between. Kafka would not
+// know that, and would reset the consumer. The partitions must have been exported.
+func (x *exporter) resumeAt(topic string, n int32, offset int64) int64 {
+	t := slices.IndexFunc(x.src.topics, func(t store.TopicInfo) bool { return t.Name == topic })
+	end := norecords.PassIn(x.src.state, x.src.topics[t].ID, n, offset)
+	if end == offset {
+		return offset
+	}
+
+	for _, p := range x.rep.Partitions {
+		if p.Topic == topic && p.Partition == n && p.Start <= end {
+			return max(offset, p.Start)
+		}
+	}
+	return offset
 }

@@ -28,6 +28,7 @@ import (
 type source struct {
 	fs            vfs.FS
 	dir           string
+	state         *meta.State
 	topics        []store.TopicInfo
 	servers       map[string]map[string]string // run-time settings by node
 	recorded      map[string]string            // see recordedDefaults
@@ -69,6 +70,7 @@ func openSource(o *Options) (*source, error) {
 	state, _, err := meta.Read(s.dir, s.fs)
 	if err == nil {
 		s.topics, s.servers, err = store.ReadCatalog(state)
+		s.state = state
 		s.node = nodeOf(s.fs, s.dir)
 		s.gaps, s.recorded = store.Adopted(state), recordedDefaults(state)
 	}

@@ -67,7 +67,7 @@ func (s *Server) coordRoutes() []route {
 	h, needs := s.coordAPI, s.needs
 	return []route{
 		{kmsg.OffsetCommit, guard.OffsetCommit, h.OffsetCommit, needs.OffsetCommit, coordinated},
-		{kmsg.OffsetFetch, guard.OffsetFetch, h.OffsetFetch, needs.OffsetFetch,
+		{kmsg.OffsetFetch, guard.OffsetFetch, h.OffsetFetchToResume, needs.OffsetFetch,
 			largeResponse | coordinated | mostlyWaits},
 		{kmsg.JoinGroup, guard.JoinGroup, h.JoinGroup, nil, coordinated},
 		{kmsg.Heartbeat, guard.Heartbeat, h.Heartbeat, nil, coordinated},
@@ -75,7 +75,7 @@ func (s *Server) coordRoutes() []route {
 		{kmsg.SyncGroup, guard.SyncGroup, h.SyncGroup, nil, coordinated},
 		{kmsg.DescribeGroups, guard.DescribeGroups, h.DescribeGroups, nil, largeResponse | mostlyWaits},
 		{kmsg.ListGroups, guard.ListGroups, h.ListGroups, nil, largeResponse | mostlyWaits},
-		{kmsg.TxnOffsetCommit, guard.TxnOffsetCommit, h.TxnOffsetCommit, needs.TxnOffsetCommit,
+		{kmsg.TxnOffsetCommit, guard.TxnOffsetCommit, h.TxnOffsetCommitFromEither, needs.TxnOffsetCommit,
 			coordinated | mostlyWaits},
 		{kmsg.DeleteGroups, guard.DeleteGroups, h.DeleteGroups, nil, mostlyWaits},
 		{kmsg.OffsetDelete, guard.OffsetDelete, h.OffsetDelete, nil, mostlyWaits},

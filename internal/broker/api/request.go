@@ -73,6 +73,8 @@ type Caller interface {
 	Reserved() bool
 	// Librdkafka reports that the client has named itself so in ApiVersions.
 	Librdkafka() bool
+	// Own reports that the client is one of sekali's: a command, the Go API or a node.
+	Own() bool
 	// Owns rejects a producer id that was not given to the transactional id. It may wait for the coordinator, and
 	// then also rejects a request whose producer has meanwhile written to one of its target logs. It rejects
 	// any whose client has hung up.

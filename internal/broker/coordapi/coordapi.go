@@ -13,6 +13,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/metrics/notice"
 	"sekali/internal/metrics/unread"
+	"sekali/internal/node/norecords"
 	"sekali/internal/share/hold"
 	"sekali/store"
 )
@@ -29,6 +30,7 @@ type Handlers struct {
 	notices    *notice.Board
 	askNode    api.AskNode
 	unread     *unread.Watcher
+	noRecords  *norecords.Table
 	heldLists  *hold.Lists
 	clustered  bool
 }
@@ -38,6 +40,6 @@ func New(n *api.Node) *Handlers {
 	return &Handlers{
 		store: n.Store, engine: n.Engine, topology: n.Topology, authorizer: n.Authorizer, log: n.Config.Log,
 		clk: n.Config.Clock, complaints: n.Complaints, clustered: n.Config.Cluster != nil, unread: n.Unread,
-		heldLists: n.HeldLists, notices: n.Notices, askNode: n.AskNode,
+		heldLists: n.HeldLists, notices: n.Notices, askNode: n.AskNode, noRecords: n.Core.NoRecords(),
 	}
 }

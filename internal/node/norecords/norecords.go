@@ -104,13 +104,21 @@ func (t *Table) known(key string) entry {
 	if state == nil {
 		return noted
 	}
+	return storedIn(state, key).with(noted)
+}
 
-	var stored entry
+// storedIn returns the entry that the metadata has for a key. It is empty if there is none that can be read.
+func storedIn(state *meta.State, key string) (e entry) {
 	item, ok := state.Get(key)
-	if !ok || json.Unmarshal(item.Value, &stored) != nil {
-		return noted
+	if !ok || json.Unmarshal(item.Value, &e) != nil {
+		return entry{}
 	}
-	return stored.with(noted)
+	return e
+}
+
+// PassIn is Table.Pass for the metadata of a stopped node.
+func PassIn(state *meta.State, topic [16]byte, partition int32, offset int64) int64 {
+	return storedIn(state, keyOf(topic, partition)).pass(offset)
 }
 
 // Pass returns the end of a partition's span if an offset lies in it, and otherwise the offset.

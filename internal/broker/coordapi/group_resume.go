@@ -1,0 +1,201 @@
+package coordapi
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/group"
+	"sekali/internal/broker/api"
+	"sekali/internal/clock"
+	"sekali/internal/cluster"
+	"sekali/internal/front/fronttag"
+	"sekali/plog"
+	"sekali/store"
+)
+
+// A group that has read everything may stand before deleted offsets that had no record; see package norecords. A fetch
+// there begins at the log start. But sarama first compares its offset with the log start and then resets by itself, so
+// OffsetFetch gives Kafka's clients the log start too.
+//
+// The stored offset does not change, and sekali's own clients get that: a mirror compares it with the offsets topic.
+
+const (
+	// startsWait bounds how long one request waits for the leaders of other nodes.
+	startsWait = 700 * time.Millisecond
+
+	earliestOffset = -2 // the timestamp with which ListOffsets asks for the log start
+)
+
+// position is a group's offset in a partition. It points into a response.
+type position struct {
+	topic     *store.Topic // nil if it is unknown
+	partition int32
+	offset    *int64
+	epoch     *int32
+}
+
+func (p position) tp() store.TP { return store.TP{Topic: p.topic.Name, Partition: p.partition} }
+
+// OffsetFetchToResume is OffsetFetch with the offsets at which the consumers go on.
+func (s *Handlers) OffsetFetchToResume(r *api.Request) kmsg.Response {
+	resp := s.OffsetFetch(r).(*kmsg.OffsetFetchResponse)
+	if r.Caller.Own() {
+		return resp
+	}
+
+	var all []position
+	catalog := s.store.Catalog()
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			all = append(all, position{catalog.ByName[t.Topic], p.Partition, &p.Offset, &p.LeaderEpoch})
+		}
+	}
+
+	for _, g := range resp.Groups {
+		for _, t := range g.Topics {
+			topic := api.TopicOf(catalog, r.Msg.GetVersion() >= api.CommitByID, t.Topic, t.TopicID)
+			for i := range t.Partitions {
+				p := &t.Partitions[i]
+				all = append(all, position{topic, p.Partition, &p.Offset, &p.LeaderEpoch})
+			}
+		}
+	}
+
+	s.resume(r.Caller.Context(), all)
+	return resp
+}
+
+// TxnOffsetCommitFromEither is TxnOffsetCommit for a program that may have its expected offset from a Kafka client. If
+// that is the log start which stands for the stored offset, it expects the stored one. So of two transactions that name
+// either, only one succeeds.
+//
+// Tx.Advance and the HTTP API send one partition at a time. A worker sends several, but reads the stored offsets.
+func (s *Handlers) TxnOffsetCommitFromEither(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.TxnOffsetCommitRequest)
+	resp := s.TxnOffsetCommit(r).(*kmsg.TxnOffsetCommitResponse)
+	single := len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1
+	if !single || resp.Topics[0].Partitions[0].ErrorCode != kerr.OffsetOutOfRange.Code {
+		return resp
+	}
+
+	t, p := &req.Topics[0], &req.Topics[0].Partitions[0]
+	topic := api.TopicOf(s.store.Catalog(), req.Version >= api.TxnCommitByID, t.Topic, t.TopicID)
+	from, expects := fronttag.FromOf(&p.UnknownTags)
+	if topic == nil || !expects {
+		return resp
+	}
+
+	tp := group.TP{Topic: topic.Name, ID: topic.ID, Partition: p.Partition}
+	in := group.FetchIn{Member: group.Member{Group: req.Group, Generation: -1}, TPs: []group.TP{tp}}
+	found, code := s.fetchOffsets(in)
+	stored := found[tp].Offset.Offset
+	if code != nil || stored >= from {
+		return resp
+	}
+
+	told := stored
+	s.resume(r.Caller.Context(), []position{{topic, p.Partition, &told, new(int32)}})
+	if told != from {
+		return resp
+	}
+
+	fronttag.AttachFrom(&p.UnknownTags, stored)
+	return s.TxnOffsetCommit(r)
+}
+
+// resume replaces each offset below its log start by that start, if no record lay between.
+func (s *Handlers) resume(ctx context.Context, all []position) {
+	ends := map[position]int64{} // of the offsets without records that follow
+	topics := map[store.TP]*store.Topic{}
+	for _, p := range all {
+		if p.topic == nil || *p.offset < 0 {
+			continue
+		}
+		if end := s.noRecords.Pass(p.topic.ID, p.partition, *p.offset); end > *p.offset {
+			ends[p], topics[p.tp()] = end, p.topic
+		}
+	}
+	if len(ends) == 0 {
+		return
+	}
+
+	// The deletion of those offsets may have been called off, or records behind them may be deleted too.
+	starts := s.logStarts(ctx, topics)
+	for p, end := range ends {
+		start, known := starts[p.tp()]
+		if !known { // the client will compare with the next leader's start, and to begin at end skips no record
+			start = end
+		}
+
+		if *p.offset < start && start <= end {
+			*p.offset = start
+			*p.epoch = -1 // a client would take an offset beyond the end of that epoch for a truncated log
+		}
+	}
+}
+
+// logStarts returns the starts of some partitions, except where the leader does not respond in time.
+func (s *Handlers) logStarts(ctx context.Context, topics map[store.TP]*store.Topic) map[store.TP]int64 {
+	starts := map[store.TP]int64{}
+	led := map[int32][]store.TP{}
+
+	view := s.topology.View()
+	for tp, topic := range topics {
+		if log, code := s.topology.Log(tp.Topic, tp.Partition, -1); code == 0 {
+			starts[tp] = plog.Tiered(log).LogStart()
+		} else if view != nil {
+			if p := view.Partition(cluster.TP{Topic: topic.ID, Partition: tp.Partition}); p != nil && p.Leader >= 0 {
+				led[p.Leader] = append(led[p.Leader], tp)
+			}
+		}
+	}
+
+	ctx, cancel := clock.WithTimeout(ctx, s.clk, startsWait)
+	defer cancel()
+
+	var mu sync.Mutex
+	var asks sync.WaitGroup
+	for leader, partitions := range led {
+		asks.Go(func() {
+			told := s.askStarts(ctx, leader, partitions)
+
+			mu.Lock()
+			defer mu.Unlock()
+			maps.Copy(starts, told)
+		})
+	}
+	asks.Wait()
+	return starts
+}
+
+// askStarts returns the log starts that a node tells.
+func (s *Handlers) askStarts(ctx context.Context, node int32, partitions []store.TP) map[store.TP]int64 {
+	req := &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1}
+	for _, tp := range partitions {
+		asked := kmsg.ListOffsetsRequestTopicPartition{
+			Partition: tp.Partition, CurrentLeaderEpoch: -1, Timestamp: earliestOffset}
+		req.Topics = append(req.Topics,
+			kmsg.ListOffsetsRequestTopic{Topic: tp.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}})
+	}
+
+	resp, err := s.askNode(ctx, node, req)
+	if err != nil {
+		return nil
+	}
+
+	starts := map[store.TP]int64{}
+	for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == 0 {
+				starts[store.TP{Topic: t.Topic, Partition: p.Partition}] = p.Offset
+			}
+		}
+	}
+	return starts
+}
