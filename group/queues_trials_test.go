@@ -1,6 +1,7 @@
 package group
 
 import (
+	"reflect"
 	"testing"
 	"time"
 
@@ -52,4 +53,42 @@ func TestARenewalDuringATrialOutlastsItsAbort(t *testing.T) {
 	w.mark(1, false)()
 	w.advance(w.set.Lock / 2)
 	w.claim(2, "0:1").want(t, "a claim after the trial", nil)
+}
+
+// The coordinator of a transaction responds to an abort before the queue has its marker.
+func TestAReleaseThatOvertakesTheAbortOfATrialApplies(t *testing.T) {
+	for _, how := range []share.AckType{share.Release, share.Return, share.Leave, share.Postpone} {
+		for commit, want := range map[bool]string{false: "0:2", true: ""} {
+			w := onTrial(t)
+			w.ack(how, "0:1").want(t, "the release", nil)
+			w.take(1, "")
+
+			w.mark(1, commit)()
+			w.take(1, want)
+		}
+	}
+}
+
+func TestTheOrderOfAnAcknowledgementAndTheAbortOfATrialDoesNotMatter(t *testing.T) {
+	outcome := func(how share.AckType, overtakes bool) share.Progress {
+		w := onTrial(t)
+		w.set.DeliveryLimit, w.set.LimitChosen = 1, true
+
+		if !overtakes {
+			w.mark(1, false)()
+		}
+		w.ack(how, "0:1").want(t, "the acknowledgement", nil)
+		if overtakes {
+			w.mark(1, false)()
+		}
+		return w.progress()
+	}
+
+	for _, how := range []share.AckType{
+		share.Release, share.Reject, share.Return, share.Leave, share.Postpone, share.SetAside, share.GiveUp,
+	} {
+		if got, want := outcome(how, true), outcome(how, false); !reflect.DeepEqual(got, want) {
+			t.Errorf("type %d before the marker leads to\n%+v\nand after it to\n%+v", how, got, want)
+		}
+	}
 }

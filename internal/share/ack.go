@@ -38,6 +38,7 @@ func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) er
 			}
 			if r.claimed(a.Count) {
 				p.remark(r, &a, set)
+				r.deferRelease(&a)
 			}
 
 			// The lock of a claimed record counts again if the claim is a trial that aborts.
@@ -47,37 +48,53 @@ func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) er
 			}
 
 			p.remark(r, &a, set)
-			switch a.Type {
-			case Gap:
-				p.finishEmpty(r, set)
-			case Accept:
-				p.set(r, done)
-			case Release:
-				p.fail(r, set)
-			case Reject:
-				p.set(r, rejected)
-				r.reason = a.Reason
-			case Renew:
+			if a.Type == Renew {
 				r.until = now + set.Lock
 				p.effects.Changed = r.undate() || p.effects.Changed
-			case Return:
-				p.release(r, CountMax)
-			case Postpone:
-				p.putOff(r, set)
-			case SetAside:
-				p.setAside(r, a.Reason, set)
-			case GiveUp:
-				p.giveUp(r, a.Reason, set)
-			case Unsent:
-				p.unsend(r)
-			case Leave:
-				r.forgive(set)
-				p.release(r, set.leaveLimit())
+			} else {
+				p.endDelivery(r, a.Type, a.Reason, set)
 			}
 		})
 	}
 
 	return nil
+}
+
+// endDelivery applies an acknowledgement to a run that is acquired and not staged.
+func (p *Partition) endDelivery(r *run, how AckType, reason string, set *Settings) {
+	switch how {
+	case Gap:
+		p.finishEmpty(r, set)
+	case Accept:
+		p.set(r, done)
+	case Release:
+		p.fail(r, set)
+	case Reject:
+		p.set(r, rejected)
+		r.reason = reason
+	case Return:
+		p.release(r, CountMax)
+	case Postpone:
+		p.putOff(r, set)
+	case SetAside:
+		p.setAside(r, reason, set)
+	case GiveUp:
+		p.giveUp(r, reason, set)
+	case Unsent:
+		p.unsend(r)
+	case Leave:
+		r.forgive(set)
+		p.release(r, set.leaveLimit())
+	}
+}
+
+// deferRelease keeps the first release of a staged run for AbortTrial. A worker learns of an abort before the queue has
+// the marker, so its release may come first. Unsent cannot be true of a record that a worker has claimed (Q2).
+func (r *run) deferRelease(a *Ack) {
+	if r.deferred == Gap && a.Type.Releases() && a.Type != Excuse && a.Type != Unsent {
+		r.deferred = a.Type
+		r.reason = cmp.Or(a.Reason, r.reason)
+	}
 }
 
 // remark notes what a worker says of a delivery that it gives back. For a claimed record that takes effect only if the

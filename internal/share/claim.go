@@ -112,18 +112,30 @@ func (p *Partition) Stage(receipts []Span) {
 		p.runs.edit(s, func(r *run) {
 			r.claims++
 			if r.Count < s.Count && r.state != done {
-				r.Count, r.state = s.Count, acquired
+				r.Count, r.state, r.deferred = s.Count, acquired, Gap
 			}
 		})
 	}
 }
 
 // Unstage undoes Stage for a claim that was not written.
-func (p *Partition) Unstage(receipts []Span) { p.unstage(receipts, func(*run) {}) }
+func (p *Partition) Unstage(receipts []Span, set *Settings) {
+	p.unstage(receipts, func(r *run) { p.applyDeferred(r, set) })
+}
 
-// AbortTrial ends a trial and keeps its locks (Q13). A record that its worker has rejected meanwhile is dead now.
-func (p *Partition) AbortTrial(receipts []Span) {
-	p.unstage(receipts, func(r *run) { p.effects.Died = p.effects.Died || r.dead() })
+// AbortTrial ends a trial and keeps its locks (Q13). If a worker has released or rejected a record meanwhile, that
+// takes effect now.
+func (p *Partition) AbortTrial(receipts []Span, set *Settings) {
+	p.unstage(receipts, func(r *run) {
+		p.applyDeferred(r, set)
+		p.effects.Died = p.effects.Died || r.dead()
+	})
+}
+
+func (p *Partition) applyDeferred(r *run, set *Settings) {
+	if r.state == acquired && r.deferred != Gap {
+		p.endDelivery(r, r.deferred, r.reason, set)
+	}
 }
 
 // Decide applies the marker of a staged claim.

@@ -1,6 +1,7 @@
 package share
 
 import (
+	"cmp"
 	"flag"
 	"math/rand/v2"
 	"slices"
@@ -18,6 +19,7 @@ type entry struct {
 	count           int16
 	staged, session bool
 	excused         bool
+	deferred        AckType
 	until, rests    time.Duration
 }
 
@@ -151,15 +153,23 @@ func (m *model) acknowledge() {
 			e.state = rejected
 		case !stale && a.Type == Renew && claimed(*e):
 			e.until = m.now + m.set.Lock
+		case a.Type.Releases() && claimed(*e):
+			e.deferred = cmp.Or(e.deferred, a.Type)
 		case stale || !e.current(a.Count):
-		case a.Type == Release, a.Type == Leave && !m.drops():
-			e.release(m.set.DeliveryLimit)
 		case a.Type == Renew:
 			e.until = m.now + m.set.Lock
 		default:
-			e.state = map[AckType]state{Gap: done, Accept: done, Reject: rejected, Return: available, Leave: available}[a.Type]
+			m.end(e, a.Type)
 		}
 	})
+}
+
+func (m *model) end(e *entry, how AckType) {
+	if how == Release || how == Leave && !m.drops() {
+		e.release(m.set.DeliveryLimit)
+		return
+	}
+	e.state = map[AckType]state{Gap: done, Accept: done, Reject: rejected, Return: available, Leave: available}[how]
 }
 
 func (m *model) claim() {
@@ -182,9 +192,9 @@ func (m *model) decide() {
 	how := m.IntN(4)
 	switch how {
 	case unwritten:
-		m.p.Unstage(m.claims[:1])
+		m.p.Unstage(m.claims[:1], &m.set)
 	case abortTrial:
-		m.p.AbortTrial(m.claims[:1])
+		m.p.AbortTrial(m.claims[:1], &m.set)
 	default:
 		m.p.Decide(m.claims[:1], how == commit, &m.set)
 	}
@@ -193,7 +203,10 @@ func (m *model) decide() {
 			e.state = done
 		} else if how == abort && e.state == acquired {
 			e.release(m.set.DeliveryLimit)
+		} else if e.state == acquired && e.deferred != Gap {
+			m.end(e, e.deferred)
 		}
+		e.deferred = Gap
 	})
 	m.claims = m.claims[1:]
 }

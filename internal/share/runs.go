@@ -33,6 +33,8 @@ type status struct {
 	session bool // acquired through a session
 	loaded  bool // and before a load: that session may have ended with its node
 	excused bool // the broker may be why this delivery fails, as on a full disk, so that does not give the record up
+	// deferred is how the worker has given a staged run back, or Gap if it has not. It is not stored.
+	deferred AckType
 	// claims counts the open claims, all of one transaction. With any the run is staged, and state is what it was before.
 	claims int32
 	until  time.Duration // the end of the lock, Never until the grant is committed; or the end of a rest

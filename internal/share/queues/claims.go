@@ -67,7 +67,7 @@ func (t *Table) Claim(in *ClaimIn) (recs []Record, undo func(), code *kerr.Error
 
 	return recs, func() {
 		t.end(in.PID, func(c *claim) bool { return slices.Contains(claims, c) },
-			func(c *claim, p *partition, _ *share.Settings) { p.Unstage(c.Receipts) })
+			func(c *claim, p *partition, set *share.Settings) { p.Unstage(c.Receipts, set) })
 	}, nil
 }
 
@@ -238,7 +238,7 @@ func (t *Table) Decide(pid, offset int64, commit bool, keep func(at int64, r Rec
 			case commit && c.key.Serial&share.LetterBit != 0:
 				p.Letter(c.Receipts)
 			case !commit && c.isTrial():
-				p.AbortTrial(c.Receipts)
+				p.AbortTrial(c.Receipts, set)
 			default:
 				p.Decide(c.Receipts, commit, set)
 			}
