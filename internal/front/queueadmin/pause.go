@@ -2,6 +2,7 @@ package queueadmin
 
 import (
 	"context"
+	"errors"
 	"strconv"
 
 	"sekali/internal/front"
@@ -27,7 +28,11 @@ func SetPaused(ctx context.Context, c front.Caller, queue string, paused bool) (
 	}
 
 	err = c.StoreGroupSetting(ctx, queue, share.PausedSetting, value)
-	return err == nil && isPaused(own) != paused, err
+	needless := isPaused(own) == paused
+	if needless && errors.Is(err, front.ErrDenied) { // only a change takes the right to alter
+		return false, nil
+	}
+	return err == nil && !needless, err
 }
 
 func isPaused(settings map[string]string) bool { return settings[share.PausedSetting] == "true" }
