@@ -52,6 +52,9 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 // Serve accepts connections until Shutdown is called, and returns nil when the last one has ended. A listener that
 // cannot accept for a while is logged and retried. After [ErrDirectoryLost] the process must end without Shutdown,
 // which would write to that directory.
+//
+// A single node that was restored from a cluster's backup returns an error if that cluster runs again. Call Abort or
+// Shutdown at once, or clients write to both.
 func (s *Server) Serve() error { return s.node.Serve() }
 
 // Shutdown stops accepting and reading, responds to the requests that were read, then flushes and closes the store.

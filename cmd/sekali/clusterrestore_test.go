@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 )
 
 func TestARestoredSingleNodeDoesNotServeBesideItsCluster(t *testing.T) {
@@ -66,8 +67,27 @@ func TestARestoredSingleNodeDoesNotServeBesideItsCluster(t *testing.T) {
 	}
 	servesAt(lost.addr)
 
+	// The cluster returns while the single node runs.
+	single := singleAt(lost.addr)
+	single.start()
+	single.says("is ready")
+	for _, n := range others {
+		n.start()
+	}
+	for _, n := range others {
+		n.says("is ready")
+	}
+	select {
+	case <-single.exited:
+	case <-time.After(time.Minute):
+		t.Fatalf("it serves beside the cluster that has returned:\n%s", single.log)
+	}
+	single.says("its cluster runs again")
+	single.startFails("its cluster runs again")
+
 	// Other programs take the addresses of the cluster.
 	for _, n := range others {
+		n.signal(syscall.SIGKILL)
 		ln, err := new(net.ListenConfig).Listen(t.Context(), "tcp", n.addr)
 		ok(t, err)
 		t.Cleanup(func() { _ = ln.Close() })

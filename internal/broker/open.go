@@ -146,7 +146,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.metrics.WatchFindings(findingKinds(s.core.Findings))
 	s.metrics.WatchStore(s.store, s.cfg.WatermarksMax, s.clk)
 	if !s.clustered {
-		if err := s.listen(ctx); err != nil {
+		if err := s.protection.origin.listen(ctx, s); err != nil {
 			return err
 		}
 	}

@@ -11,8 +11,6 @@ import (
 	"sekali/internal/access/safeguard"
 	"sekali/internal/base/retention"
 	"sekali/internal/broker/settings"
-	"sekali/internal/cluster"
-	"sekali/internal/cluster/origin"
 	"sekali/meta"
 )
 
@@ -21,6 +19,7 @@ import (
 // beside the cluster that the backup was taken from.
 type protection struct {
 	pending []meta.Op // what is still to be written
+	origin  originGuard
 }
 
 // check fails the first start of a restored directory if its listeners are less protected than they were.
@@ -64,32 +63,10 @@ func (p *protection) check(ctx context.Context, s *Server) error {
 		}
 		p.pending = []meta.Op{{Key: safeguard.Key, Value: value}, {Key: retention.RestoredKey}}
 	}
-	return p.checkOrigin(ctx, s, origin.Read(state))
-}
 
-// checkOrigin fails the start of a single node at an address of the cluster that it was restored from, while that runs.
-// Once it has started at such an address it forgets the cluster, whose other addresses may be put to any use. A trial
-// on another address settles nothing.
-func (p *protection) checkOrigin(ctx context.Context, s *Server, nodes origin.Nodes) error {
-	if s.clustered || len(nodes) == 0 {
-		return nil
-	}
-
-	var own []string
-	for _, l := range s.cfg.Listeners {
-		if l.Ln == nil { // a listener that the program brings may be of a network that cannot be dialled
-			own = append(own, l.Advertise, l.Addr)
-		}
-	}
-
-	replaces, err := nodes.Check(ctx, own)
-	if err != nil {
-		return fmt.Errorf("broker: %s was restored from a backup: %w", s.cfg.Store.Dir, err)
-	}
-	if replaces {
-		p.pending = append(p.pending, meta.Op{Key: cluster.OriginKey})
-	}
-	return nil
+	replaced, err := p.origin.check(ctx, s, state)
+	p.pending = append(p.pending, replaced...)
+	return err
 }
 
 // record writes what check has found, once.

@@ -179,6 +179,7 @@ func (s *Server) Serve() error {
 	s.goroutines.Go(watchQueues(s))
 	s.goroutines.Go(func() { s.unread.Run(s.stopped) })
 	s.goroutines.Go(checkOriginals(s))
+	s.goroutines.Go(func() { s.protection.origin.run(s) })
 	s.goroutines.Go(func() { s.holds.Run(s.shareAPI.Holder(), s.stopped) })
 	s.goroutines.Go(func() { s.heldLists.Run(s.stopped) })
 	if s.clustered {
@@ -197,6 +198,8 @@ func (s *Server) Serve() error {
 	select {
 	case <-ended:
 		return nil
+	case err := <-s.protection.origin.returned:
+		return err
 	case <-s.core.Lost():
 		if err := s.core.Err(); err != nil {
 			return fmt.Errorf("broker: %w", err)

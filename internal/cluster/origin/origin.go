@@ -42,7 +42,7 @@ func Record(v *cluster.View) meta.Op {
 	return meta.Op{Key: cluster.OriginKey, Value: value}
 }
 
-// Read returns the nodes on record, if any.
+// Read returns the nodes on record, until a single node has started in the place of one.
 func Read(state *meta.State) (nodes Nodes) {
 	it, _ := state.Get(cluster.OriginKey)
 	if json.Unmarshal(it.Value, &nodes) != nil {
@@ -51,12 +51,37 @@ func Read(state *meta.State) (nodes Nodes) {
 	return nodes
 }
 
+// replacement is the record from that start on. It is an object, which release 0.7.0 takes for no record: that release
+// would refuse to start beside any program at those addresses.
+type replacement struct {
+	Replaced Nodes `json:"replaced"`
+}
+
+// Replace returns the write which records that a single node has started in the place of one of the nodes.
+func (nodes Nodes) Replace() meta.Op {
+	value, _ := json.Marshal(replacement{nodes}) // strings always encode
+	return meta.Op{Key: cluster.OriginKey, Value: value}
+}
+
+// ReadReplaced returns the nodes that Replace has recorded, if any.
+func ReadReplaced(state *meta.State) Nodes {
+	var r replacement
+	it, _ := state.Get(cluster.OriginKey)
+	if json.Unmarshal(it.Value, &r) != nil {
+		return nil
+	}
+	return r.Replaced
+}
+
+// Has reports whether a single node, which listens on or advertises the addresses own, is in the place of a node.
+func (nodes Nodes) Has(ctx context.Context, own []string) bool {
+	return len(nodes.find(ctx, func(ctx context.Context, addr string) bool { return reachesAny(ctx, addr, own) })) > 0
+}
+
 // Check reports whether a single node, which listens on or advertises the addresses own, replaces one of the nodes. It
 // returns an error if any other address then accepts connections. It cannot ask who that is, which may take a login.
 func (nodes Nodes) Check(ctx context.Context, own []string) (replaces bool, err error) {
-	isOwn := func(ctx context.Context, addr string) bool {
-		return slices.ContainsFunc(own, func(listener string) bool { return reaches(ctx, addr, listener) })
-	}
+	isOwn := func(ctx context.Context, addr string) bool { return reachesAny(ctx, addr, own) }
 	taken := nodes.find(ctx, isOwn)
 	if len(taken) == 0 {
 		return false, ctx.Err()
@@ -102,6 +127,10 @@ func accepts(ctx context.Context, addr string) bool {
 		_ = conn.Close()
 	}
 	return err == nil
+}
+
+func reachesAny(ctx context.Context, addr string, listeners []string) bool {
+	return slices.ContainsFunc(listeners, func(listener string) bool { return reaches(ctx, addr, listener) })
 }
 
 // reaches reports whether a client that dials addr arrives at a listener of this machine.
