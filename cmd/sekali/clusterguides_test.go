@@ -16,7 +16,7 @@ func TestClusterGuides(t *testing.T) {
 
 	// A key names pages that share a cluster. Each pair is a text of theirs, and what stands in for it.
 	edits := map[string][]string{
-		"cluster,cluster-operations": {
+		"cluster,cluster-nodes": {
 			"    sekali cluster secret --out secret\n",
 			"    $ sekali cluster secret --out secret\n    ...\n" + startThreeNodes(open),
 		},

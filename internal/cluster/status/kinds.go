@@ -187,14 +187,14 @@ var historyKinds = []Kind{{
 
 var clusterKinds = []Kind{{
 	Name: KindCopyFailing,
-	Meaning: "A move or a rebuild [keeps failing](../cluster-operations.md#copies-that-start-again): the leader cannot " +
+	Meaning: "A move or a rebuild [keeps failing](../cluster-nodes.md#moves-that-make-no-progress): the leader cannot " +
 		"read its files, or the follower finds them invalid.",
 	Risk: "Possibly. The leader's files may be damaged, and the new copy is not complete.",
 	Next: "The leader verifies its files, and then lets another in-sync replica lead. If the finding stays, check the " +
 		"disks of both nodes.",
 }, {
 	Name: KindCopyOvertaken,
-	Meaning: "A move or a rebuild has [started again](../cluster-operations.md#copies-that-start-again), because " +
+	Meaning: "A move or a rebuild has [started again](../cluster-nodes.md#moves-that-make-no-progress), because " +
 		"retention deleted records before it reached them.",
 	Risk: "No, but the new copy is not complete.",
 	Next: "Until it is in sync, raise the topic's retention or write less. For a move, a higher " +
