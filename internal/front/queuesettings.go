@@ -11,17 +11,39 @@ import (
 // AwaitQueueSettings returns once the queue's coordinator has every setting that was stored before the call. A fetch
 // does not wait for the metadata, but a description of settings does.
 func (c Caller) AwaitQueueSettings(ctx context.Context, queue string) error {
-	req := &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: queue},
-	}}
-	fronttag.Mark(&req.Resources[0].UnknownTags) // or a coordinator that is cut off describes its old settings
+	var latest kmsg.Tags
+	fronttag.Mark(&latest) // or a coordinator that is cut off describes its old settings
 
-	return c.c.retry(ctx, func() *Error {
+	_, err := c.describeAtCoordinator(ctx, queue, latest)
+	return err
+}
+
+// QueueSettingsInForce returns the settings by which the queue's coordinator works. It needs no quorum of the metadata,
+// and without one they may be outdated.
+func (c Caller) QueueSettingsInForce(ctx context.Context, queue string) (map[string]string, error) {
+	return c.describeAtCoordinator(ctx, queue, kmsg.Tags{})
+}
+
+func (c Caller) describeAtCoordinator(ctx context.Context, queue string, tags kmsg.Tags) (map[string]string, error) {
+	req := &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: queue, UnknownTags: tags},
+	}}
+
+	settings := map[string]string{}
+	err := c.c.retry(ctx, func() *Error {
 		return coordinate(ctx, c, groupKey(queue), req, func(resp *kmsg.DescribeConfigsResponse) *Error {
 			if len(resp.Resources) != 1 {
 				return malformed("the queue")
 			}
-			return codeError(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage, "group", queue)
+
+			r := &resp.Resources[0]
+			for _, s := range r.Configs {
+				if s.Value != nil {
+					settings[s.Name] = *s.Value
+				}
+			}
+			return codeError(r.ErrorCode, r.ErrorMessage, "group", queue)
 		})
-	}).orNil()
+	})
+	return settings, err.orNil()
 }

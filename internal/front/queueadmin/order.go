@@ -101,6 +101,20 @@ func awaitOrder(ctx context.Context, c front.Caller, queue string, settings map[
 	if !isTrue(settings[share.OrderedSetting]) {
 		return nil
 	}
+
+	// Workers go on while the metadata lacks its quorum, so one whose order is in force must be able to start then too.
+	inForce, err := c.QueueSettingsInForce(ctx, queue)
+	if err != nil {
+		return err
+	}
+	agrees := func(name string) bool {
+		value, given := settings[name]
+		return !given || isTrue(value) == isTrue(inForce[name])
+	}
+	if agrees(share.OrderedSetting) && agrees(share.PassLettersSetting) {
+		return nil
+	}
+
 	return c.AwaitQueueSettings(ctx, queue)
 }
 
