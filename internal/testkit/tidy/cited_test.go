@@ -37,23 +37,22 @@ func TestCitedTestsExist(t *testing.T) {
 	}
 }
 
-// TestEveryFailureHasATest: each failure in the table of docs/reference/failures.md has a row in coverage that
-// names a test.
+// TestEveryFailureHasATest: each failure that docs/cluster.md lists under "What each failure costs" has a row in
+// coverage that names a test.
 func TestEveryFailureHasATest(t *testing.T) {
-	cases := lines(t, coverage)
-	rows, inTable := 0, false
-	for _, l := range lines(t, "docs/reference/failures.md") {
-		if inTable && strings.HasPrefix(l, "| ") {
-			rows++
-			failure, _, _ := strings.Cut(l, " | ")
-			covers := func(c string) bool { return strings.HasPrefix(c, failure+" | ") && citedTest.MatchString(c) }
-			if !slices.ContainsFunc(cases, covers) {
-				t.Errorf("%s has no row that begins with %q and names a test", coverage, failure)
-			}
-		}
-		inTable = strings.HasPrefix(l, "| failure |") || inTable && strings.HasPrefix(l, "|")
+	page := strings.Join(lines(t, "docs/cluster.md"), "\n")
+	_, section, _ := strings.Cut(page, "\n## What each failure costs\n")
+	items := strings.Split(section, "\n- ")[1:]
+	if len(items) == 0 {
+		t.Fatal("docs/cluster.md has no list of failures")
 	}
-	if rows == 0 {
-		t.Error("docs/reference/failures.md has no table of failures")
+
+	cases := lines(t, coverage)
+	for _, item := range items {
+		failure, _, _ := strings.Cut(strings.TrimPrefix(item, "**"), "**")
+		covers := func(c string) bool { return strings.HasPrefix(c, "| "+failure+" | ") && citedTest.MatchString(c) }
+		if !slices.ContainsFunc(cases, covers) {
+			t.Errorf("%s has no row that begins with %q and names a test", coverage, failure)
+		}
 	}
 }
