@@ -31,6 +31,8 @@ type campaign struct {
 	profile    profile
 	keep       string // folder for the data directory if it fails; empty: it goes with the image
 
+	forcesBypass bool // its daemon turns the bypass of the write-ahead log on and off
+
 	rng *rand.Rand
 	v   *volume
 	d   *daemon
@@ -42,6 +44,7 @@ type campaign struct {
 
 	findings
 	ring     ringCuts
+	bypass   bypassCuts
 	done     int // cuts made
 	busy     int // of them, under all clients
 	recycled int // of them, with old batches behind the end of a segment
@@ -96,7 +99,7 @@ func (c *campaign) run(ctx context.Context, program, folder string) (err error) 
 	if err := c.populate(); err != nil {
 		return err
 	}
-	for c.done < c.cuts && ctx.Err() == nil && len(c.faults) == 0 {
+	for c.wantsCut() && ctx.Err() == nil && len(c.faults) == 0 {
 		if err := c.round(); err != nil {
 			return errors.Join(fmt.Errorf("cut %d: %w\n%s", c.done, err, c.d.tail()), c.save())
 		}
@@ -113,7 +116,12 @@ func (c *campaign) save() error {
 		return nil
 	}
 	c.d.kill()
-	return os.CopyFS(filepath.Join(c.keep, c.kind+"-"+c.durability), os.DirFS(c.d.data))
+
+	name := c.kind + "-" + c.durability
+	if c.forcesBypass {
+		name += "-bypass"
+	}
+	return os.CopyFS(filepath.Join(c.keep, name), os.DirFS(c.d.data))
 }
 
 // populate makes the topics and the clients.
@@ -247,6 +255,11 @@ func (c *campaign) round() error {
 	}
 	if err := c.ring.look(c.d.data); err != nil {
 		return err
+	}
+	if c.forcesBypass {
+		if err := c.bypass.look(c.d); err != nil {
+			return err
+		}
 	}
 	c.recycled += min(recycledFiles(c.d.data), 1)
 	for c.done < c.cuts && c.rng.IntN(4) == 0 { // cut while it recovers

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"sekali/internal/localcluster"
+	"sekali/internal/wal/bypasstest"
 )
 
 const readyWithin = time.Minute
@@ -131,24 +132,42 @@ func (d *daemon) check() error {
 	return nil
 }
 
-// losses are the records that the present process has reported as lost, by partition.
-func (d *daemon) losses() (map[place]int64, error) {
+// logLine has the fields of the daemon's log that the test reads.
+type logLine struct {
+	Msg, Topic string
+	Partition  int32
+	Records    int64
+	Bypass     bypasstest.State
+}
+
+// logLines returns what the present process has said.
+func (d *daemon) logLines() (lines []logLine, err error) {
 	b, err := os.ReadFile(d.logName)
 	if err != nil {
 		return nil, err
 	}
-	// The process goes on, and a write shows page by page. Losses were told before it was ready: their lines are whole.
+
+	// The process may go on, and a write shows page by page, so the last line may not be whole yet.
 	b = b[:bytes.LastIndexByte(b, '\n')+1]
-	lost := map[place]int64{}
 	for line := range bytes.Lines(b) {
-		var said struct {
-			Msg, Topic string
-			Partition  int32
-			Records    int64
-		}
+		var said logLine
 		if err := json.Unmarshal(line, &said); err != nil {
 			return nil, fmt.Errorf("log line %q: %w", line, err)
 		}
+		lines = append(lines, said)
+	}
+	return lines, nil
+}
+
+// losses are the records that the present process has reported as lost, by partition. It does so before it is ready.
+func (d *daemon) losses() (map[place]int64, error) {
+	lines, err := d.logLines()
+	if err != nil {
+		return nil, err
+	}
+
+	lost := map[place]int64{}
+	for _, said := range lines {
 		if said.Msg == "data loss" {
 			lost[place{said.Topic, said.Partition}] = said.Records
 		}

@@ -5,6 +5,8 @@
 // daemon are stopped, the file system is shut down without a flush of its log, the process is killed, and the file
 // system is mounted anew: what no flush had made durable is gone. Then sekali check must find nothing, the daemon must
 // start, and every record must be where it was acknowledged. It runs as root, with the binary built: make power.
+//
+// Further cuts hit a build of the daemon that turns the bypass of the write-ahead log on and off every few rounds.
 package main
 
 import (
@@ -26,6 +28,7 @@ import (
 func main() {
 	cuts := flag.Int("cuts", 100, "cuts altogether; every file system and durability gets its part")
 	program := flag.String("program", "./sekali", "the daemon")
+	bypassing := flag.String("bypassing", "", "a daemon built with the tag sekali_bypass, for further cuts")
 	folder := flag.String("dir", os.TempDir(), "where the images lie")
 	seed := flag.Uint64("seed", uint64(time.Now().UnixNano()), "of what chance chooses; the timing is the machine's")
 	durability := flag.String("durability", "", "only this one: fsync or written")
@@ -39,7 +42,7 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	all := campaigns(*cuts, *durability)
+	all := campaigns(*cuts, *durability, *bypassing != "")
 	fmt.Printf("power: seed %d\n", *seed)
 	var failed error
 	for i, c := range all {
@@ -50,8 +53,13 @@ func main() {
 		if ctx.Err() != nil {
 			break
 		}
+		binary := *program
+		if c.forcesBypass {
+			binary = *bypassing
+		}
+
 		begin := time.Now()
-		if err := c.run(ctx, *program, *folder); err != nil {
+		if err := c.run(ctx, binary, *folder); err != nil {
 			c.add("%v", err)
 		}
 		c.took = time.Since(begin)
@@ -66,7 +74,7 @@ func main() {
 
 // campaigns divides the cuts. The last campaign proves that the others can fail: a daemon that flushes once a second is
 // held to the promises of one that flushes before it answers.
-func campaigns(cuts int, durability string) []*campaign {
+func campaigns(cuts int, durability string, bypass bool) []*campaign {
 	var kinds []string
 	for _, kind := range []string{"ext4", "xfs"} {
 		if err := mountable(kind); err != nil {
@@ -86,6 +94,11 @@ func campaigns(cuts int, durability string) []*campaign {
 	for i, c := range all {
 		c.cuts = (cuts + i) / len(all)
 	}
+	if bypass && durability != "written" { // which has no write-ahead log
+		for _, kind := range kinds {
+			all = append(all, &campaign{kind: kind, durability: "fsync", strict: true, forcesBypass: true, cuts: cuts / 10})
+		}
+	}
 	if len(kinds) > 0 {
 		all = append(all, &campaign{kind: kinds[0], durability: "written", strict: true, proof: true, cuts: 20})
 	}
@@ -94,10 +107,13 @@ func campaigns(cuts int, durability string) []*campaign {
 
 // verdict is nil if the campaign found what it had to: nothing, or a loss where it is there to prove that it can.
 func (c *campaign) verdict() error {
-	name := fmt.Sprintf("%s, durability %s", c.kind, c.durability)
+	name := fmt.Sprintf("%s, durability %s", c.kind, c.mode())
 	switch {
 	case c.proof && c.lost == 0:
-		return fmt.Errorf("%s: judged as fsync, and no loss was found in %d cuts: %v", name, c.done, c.faults)
+		return fmt.Errorf("%s: no loss was found in %d cuts: %v", name, c.done, c.faults)
+	case c.missesBypass() && len(c.faults) == 0:
+		return fmt.Errorf("%s: of %d cuts, %d have come during a bypass and %d after one",
+			name, c.done, c.bypass.during, c.bypass.after)
 	case c.durability == "fsync" && len(c.faults) == 0 && c.busy >= 20 && c.ring.lapped == 0:
 		return fmt.Errorf("%s: none of %d cuts has needed a write-ahead log that had wrapped", name, c.busy)
 	case c.durability == "fsync" && len(c.faults) == 0 && c.busy >= 20 && c.profile.recycles && c.recycled == 0:
@@ -114,17 +130,24 @@ func (c *campaign) verdict() error {
 	return err
 }
 
+// mode is the durability, and what else sets the campaign apart.
+func (c *campaign) mode() string {
+	switch {
+	case c.proof:
+		return c.durability + " judged as fsync"
+	case c.forcesBypass:
+		return c.durability + " with a forced bypass"
+	}
+	return c.durability
+}
+
 func table(out io.Writer, all []*campaign) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "file system\tdurability\tcuts\tbusy\tring needed\twrapped\trecycled\t"+
+	fmt.Fprintln(w, "file system\tdurability\tcuts\tbusy\tring needed\twrapped\trecycled\tin bypass\tafter it\t"+
 		"acknowledged\tlost\tdoubled\tconsumed\tgone\treported\tseconds\t")
 	for _, c := range all {
-		d := c.durability
-		if c.proof {
-			d += " judged as fsync"
-		}
-		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%.0f\t\n",
-			c.kind, d, c.done, c.busy, c.ring.needed, c.ring.lapped, c.recycled,
+		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%.0f\t\n",
+			c.kind, c.mode(), c.done, c.busy, c.ring.needed, c.ring.lapped, c.recycled, c.bypass.during, c.bypass.after,
 			c.acknowledged(), c.lost, c.doubled, c.rechecked(), c.gone, c.reported, c.took.Seconds())
 	}
 	w.Flush()

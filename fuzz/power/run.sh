@@ -16,4 +16,5 @@ if [ ${#packages[@]} -gt 0 ]; then
   apt-get update -qq
   apt-get install -y -qq --no-install-recommends "${packages[@]}" >/dev/null
 fi
-exec go run -exec 'unshare --mount' ./fuzz/power "$@"
+go build -tags sekali_bypass -o dist/bypassing ./cmd/sekali
+exec go run -exec 'unshare --mount' ./fuzz/power -bypassing dist/bypassing "$@"
