@@ -153,8 +153,21 @@ func TestALongerWindowOverTheTierNeedsYes(t *testing.T) {
 	x.must("topic", "alter", "pay", "--set", "remote.storage.enable=true")
 	s.awaitSealedUploads(x, s.in("data"))
 
-	x.feeds("", exitFailed, "topic alter pay --dedup 3650d", "with --yes")
-	x.feeds("", exitFailed, "config set --topic pay sekali.dedup.window.ms=3650d", "with --yes")
-	x.feeds("", exitOK, "topic alter pay --dedup 3650d --yes", "only the bucket has")
+	// The disk still has all that was uploaded.
+	x.must("config", "set", "--topic", "pay", "sekali.dedup.window.ms=3649d")
 	wantPaidOnce(t, x.d.addr)
+
+	x.must("topic", "alter", "pay", "--dedup", "0", "--set", "local.retention.bytes=0")
+	until(t, func() error {
+		if first := s.glob("data/pay-0/00000000000000000000.log"); len(first) > 0 {
+			return fmt.Errorf("%s is still on the disk", first[0])
+		}
+		return nil
+	})
+
+	const consent = "topic alter pay --set sekali.dedup.window.ms=3650d --yes"
+	x.feeds("", exitFailed, "topic alter pay --dedup 3650d", "only in the bucket", "--yes")
+	x.feeds("", exitFailed, "config set --topic pay sekali.dedup.window.ms=3650d", "sekali "+consent)
+	x.feeds("", exitOK, consent, "only the bucket has")
+	x.must("config", "set", "--topic", "pay", "sekali.dedup.window.ms=3650d")
 }

@@ -69,6 +69,25 @@ func TestAWindowOverRecordsOnTheDisksIsAccepted(t *testing.T) {
 	})
 }
 
+func TestAWindowPerPartitionOverAddedPartitionsIsRejected(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startWithForgottenID(t, windowOf("1s"), 2, 1, 3)
+		n := c.node(1)
+		if err := n.store.AddPartitions("t", 2); err != nil {
+			t.Fatal(err)
+		}
+		c.leaderOfAll(2)
+		time.Sleep(10 * time.Second)
+
+		n.mustEnsure(map[string]string{windowSetting: "5s", "sekali.dedup.scope": "partition"})
+		n.wantGap(windowOf("1h"), "partitions were added", "t --set sekali.dedup.window.ms=1h --yes")
+
+		n.mustEnsure(windowOf("0"))
+		n.wantGap(windowOf("1h"), "partitions were added")
+		n.mustEnsure(map[string]string{windowSetting: "1h", "sekali.dedup.scope": "topic"})
+	})
+}
+
 // leaveOldNode ends node 3, and gives it the registration of a release up to 0.6.0.
 func (c *trio) leaveOldNode() {
 	c.t.Helper()

@@ -3,8 +3,10 @@ package adminapi
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,6 +19,7 @@ import (
 	"sekali/internal/idmap"
 	"sekali/internal/node/notes"
 	"sekali/internal/tier/tierformat"
+	"sekali/meta"
 	"sekali/store"
 )
 
@@ -85,12 +88,45 @@ func (s *Handlers) gapCause(ctx context.Context, t *store.Topic, c windowChange)
 		}
 	}
 
-	left, err := s.leftDiskSince(ctx, t, s.clk.Wall()-c.is.WindowMs)
+	since := s.clk.Wall() - c.is.WindowMs
+	if c.is.PerPartition && s.grownAt(t) > since {
+		stored, err := s.hasRecords(ctx, t)
+		if stored || err != nil {
+			return "partitions were added within that window, so under the scope 'partition' the duplicates of older " +
+				"records could miss their originals and be stored again", err
+		}
+	}
+
+	left, err := s.leftDiskSince(ctx, t, since)
 	if left || err != nil {
 		return "some records of that window are only in the bucket, from which no ids are read, so their duplicates " +
 			"would be stored again", err
 	}
 	return "", nil
+}
+
+// grownAt returns the date at which partitions were last added to a topic under a window, or math.MinInt64.
+func (s *Handlers) grownAt(t *store.Topic) int64 {
+	record := struct {
+		GrownMs int64 `json:"grown_ms"`
+	}{math.MinInt64}
+
+	if state := s.metadata(); state != nil {
+		item, _ := state.Get("topic/" + t.Name)
+		_ = json.Unmarshal(item.Value, &record) // the catalog was made from it, unless the topic is gone by now
+	}
+	return record.GrownMs
+}
+
+func (s *Handlers) hasRecords(ctx context.Context, t *store.Topic) (bool, error) {
+	starts, errStarts := s.leaderOffsets(ctx, t, earliestOffset)
+	ends, errEnds := s.leaderOffsets(ctx, t, latestOffset)
+	return !slices.Equal(starts, ends), cmp.Or(errStarts, errEnds)
+}
+
+// metadata returns nil if it cannot be read.
+func (s *Handlers) metadata() *meta.State {
+	return notes.Store{Meta: store.TierMeta{MetadataStore: s.meta, Store: s.store}}.State()
 }
 
 // oldNodeSkips reports whether a release up to 0.6.0 would leave ids out of the window. It takes a limited number into
@@ -163,7 +199,7 @@ func (s *Handlers) leftDiskSince(ctx context.Context, t *store.Topic, date int64
 
 // tierKeysSince returns, by partition, the keys of the tiers that have a record which arrived at or after a date.
 func (s *Handlers) tierKeysSince(t *store.Topic, date int64) (map[int]tierformat.Key, error) {
-	state := notes.Store{Meta: store.TierMeta{MetadataStore: s.meta, Store: s.store}}.State()
+	state := s.metadata()
 	if state == nil {
 		return nil, store.ErrNoQuorum
 	}
