@@ -18,8 +18,8 @@ import (
 var windowChanges = flag.Int("window-changes", 2000, "that TestCaseWindowChanges makes")
 
 const (
-	windowTopics  = 50 // changed in one round
-	windowWriters = 5  // side by side
+	windowTopics  = 200 // changed in one round
+	windowWriters = 20  // side by side
 
 	// forgetAfter outlasts a window of a second, the extra second after an election, and the housekeeping.
 	forgetAfter = 5 * time.Second

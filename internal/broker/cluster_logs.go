@@ -69,7 +69,7 @@ func (s *Server) awaitProduceRoles(req *kmsg.ProduceRequest) (catchUp bool) {
 
 	s.core.AwaitRoles(missing)
 
-	inDoubt := s.core.Agent().MayBeFenced(s.clk.Mono()) && !s.core.Outdated()
+	inDoubt := s.core.Agent().MayLackSettings(s.clk.Mono()) && !s.core.Outdated()
 	return mirrored || inDoubt
 }
 
@@ -79,7 +79,7 @@ func (s *Server) awaitProduceRoles(req *kmsg.ProduceRequest) (catchUp bool) {
 // and goes on serving those, unless their topic has a deduplication window: that may have been lengthened.
 func (p *produce) hasSettings(t *store.Topic) bool {
 	switch {
-	case !p.c.s.core.Agent().MayBeFenced(p.slot.read):
+	case !p.c.s.core.Agent().MayLackSettings(p.slot.read):
 		return true
 	case t.Config.Mirror != "": // its batches were judged by the source
 		return true

@@ -112,7 +112,7 @@ func (s *Server) appendParts(p *produce, req *kmsg.ProduceRequest) {
 	}
 	p.slot.quota.Pause()
 	if s.clustered && code == 0 && s.awaitProduceRoles(req) {
-		p.catchUp() // a takeover through another node may have released the topic
+		p.catchUp()
 	}
 	p.slot.quota.Resume()
 	if len(p.parts) > 1 {

@@ -46,7 +46,12 @@ func (n *node) alterTopic(settings map[string]string) int16 {
 // these settings does not know its id.
 func startWithForgottenID(t *testing.T, settings map[string]string, replicas ...int32) *trio {
 	t.Helper()
-	c := startIDTrio(t, nil)
+	return startIDTrio(t, nil).withForgottenID(settings, replicas...)
+}
+
+func (c *trio) withForgottenID(settings map[string]string, replicas ...int32) *trio {
+	t := c.t
+	t.Helper()
 	c.createWith("t", 1, settings, replicas...)
 	c.awaitISR("t", len(replicas))
 	storedAt(t, retryIDs(t, c.node(2), 0, 7, 0, "0"), 0)
@@ -73,6 +78,10 @@ func (c *trio) wantDuplicateDropped() {
 	leader := c.node(c.leader("t", 0))
 	storedAt(c.t, retryIDs(c.t, leader, 0, 9, 0, "0"), 0)
 	holdsEachOnce(c.t, leader.dial(), 1, 1)
+}
+
+func withSilence(d time.Duration) func(*Config) {
+	return func(c *Config) { c.Cluster.Timers = cluster.Timers{Silence: d} }
 }
 
 // lag keeps the metadata from a node for a while.
@@ -114,19 +123,27 @@ func TestAnAcknowledgedWindowAppliesOnEveryLeader(t *testing.T) {
 		},
 	}
 
+	// The followers of a leader that is not fenced would take its batches, so the last two rest on its lease alone.
+	leaders := map[string]struct {
+		silence  time.Duration
+		replicas []int32
+	}{
+		"replicated":   {cluster.DefaultSilence, []int32{2, 1, 3}},
+		"sole replica": {cluster.DefaultSilence, []int32{2}},
+		"never fenced": {time.Hour, []int32{2, 1, 3}},
+	}
+
 	for changeName, change := range changes {
 		for faultName, during := range faults {
-			for _, replicas := range [][]int32{{2, 1, 3}, {2}} {
-				t.Run(fmt.Sprint(changeName, "/", faultName, "/", len(replicas), " replicas"), func(t *testing.T) {
-					inBubble(t, func(t *testing.T) {
-						c := startWithForgottenID(t, maps.Clone(change.before), replicas...)
-						during(c, func() {
-							if code := c.node(1).alterTopic(change.after); code != 0 {
-								t.Fatalf("the change got %v", kerr.ErrorForCode(code))
-							}
-						})
-						c.wantDuplicateDropped()
+			for leaderName, leader := range leaders {
+				runInBubble(t, changeName+"/"+faultName+"/"+leaderName, func(t *testing.T) {
+					c := startIDTrio(t, withSilence(leader.silence)).withForgottenID(maps.Clone(change.before), leader.replicas...)
+					during(c, func() {
+						if code := c.node(1).alterTopic(change.after); code != 0 {
+							t.Fatalf("the change got %v", kerr.ErrorForCode(code))
+						}
 					})
+					c.wantDuplicateDropped()
 				})
 			}
 		}
@@ -184,24 +201,28 @@ func TestWritesWithIDsGoOnWhileNoNodeHasTheMetadata(t *testing.T) {
 }
 
 // The times are those of the simulated clock.
-func TestAnAbsentNodeDelaysAChangeOnlyUntilItIsFenced(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		c := startWithForgottenID(t, hourWindow, 2, 1, 3)
-		takesAtMost := func(limit time.Duration, window string) {
-			t.Helper()
-			began := time.Now()
-			code := c.node(1).alterTopic(map[string]string{windowSetting: window})
-			if took := time.Since(began); code != 0 || took > limit {
-				t.Errorf("the window %s got code %d after %v, want success within %v", window, code, took, limit)
+func TestAnAbsentNodeDelaysAChangeBriefly(t *testing.T) {
+	const prompt, brief = 5 * time.Millisecond, 1700 * time.Millisecond
+	for silence, later := range map[time.Duration]time.Duration{cluster.DefaultSilence: prompt, time.Hour: brief} {
+		runInBubble(t, silence.String(), func(t *testing.T) {
+			c := startIDTrio(t, withSilence(silence))
+			c.create("t", 1, 2, 1, 3)
+			takesAtMost := func(limit time.Duration, window string) {
+				t.Helper()
+				began := time.Now()
+				code := c.node(1).alterTopic(map[string]string{windowSetting: window})
+				if took := time.Since(began); code != 0 || took > limit {
+					t.Errorf("the window %s got code %d after %v, want success within %v", window, code, took, limit)
+				}
 			}
-		}
 
-		takesAtMost(5*time.Millisecond, "2h")
-		c.isolate(3)
-		takesAtMost(cluster.DefaultSilence+500*time.Millisecond, "3h")
-		time.Sleep(time.Second)
-		takesAtMost(5*time.Millisecond, "4h")
-	})
+			takesAtMost(prompt, "2h")
+			c.isolate(3)
+			takesAtMost(brief, "3h")
+			time.Sleep(3 * time.Second)
+			takesAtMost(later, "4h")
+		})
+	}
 }
 
 func TestANewTopicTakesTheRecordsOfItsName(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster/peer"
-	"sekali/meta"
 )
 
 // controllerTick is how often the controller looks at its timers.
@@ -20,10 +19,7 @@ func (a *Agent) Heartbeat(from int32, h *peer.Heartbeat) {
 	a.mu.Lock()
 	now := a.now()
 	a.detector.receive(now, a.Epoch(), from, h)
-
-	// The sender may hear a node to which this one has no link.
-	a.inForce.raise(meta.Rev(h.InForceEverywhere))
-	a.inForce.raise(a.detector.inForceEverywhere(now, a.inForce.own))
+	a.inForce.update(now, a.detector)
 	a.mu.Unlock()
 
 	a.positions.heard(from)
@@ -57,12 +53,12 @@ func (a *Agent) beat() {
 		a.watchOwnDisk(now, v)
 		beats, peers := d.heartbeats(now, a.Epoch(), v), d.peers
 		a.updateCurrent(now, v)
-		a.updateInForce(now, v)
-		own, everywhere := a.inForce.own, a.inForce.everywhere
+		a.inForce.update(now, d)
+		own, configured := a.inForce.own, a.inForce.configured
 		a.mu.Unlock()
 
 		for i := range beats {
-			beats[i].InForce, beats[i].InForceEverywhere = int64(own), int64(everywhere)
+			beats[i].InForce, beats[i].Configured = int64(own), int64(configured)
 			a.cfg.Net.Send(peers[i].id, &beats[i])
 		}
 

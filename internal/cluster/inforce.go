@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -16,47 +17,65 @@ import (
 // Every heartbeat says up to which revision its sender has put the settings into force. Node 1 responds when nodes 2
 // and 3 have reported 70, so a duplicate that follows the response meets the longer window.
 //
-// If node 2 is paused, it is fenced, say in revision 73. Node 1 then responds when node 3 has reported 73. Node 2 can
-// commit nothing from then on, because its followers know of the fence. That does not hold for a partition without
-// followers. So node 2 also counts for how long the others cannot have fenced it, and after that time it catches up
-// with the metadata before it takes a write.
+// If node 2 is paused, it reports nothing. But a node takes writes only under a lease, which the heartbeats of a
+// majority renew while they know of no settings that it lacks. So node 1 responds when nodes 1 and 3 have had 70 for
+// the length of a lease. When node 2 wakes, its lease has ended, and it catches up with the metadata before a write.
+//
+// A fence ends the renewals too, so nobody waits for a node that was fenced a lease ago.
 
-// inForce is how far the nodes have put the stored settings into force. Agent.mu guards all but unfencedUntil.
+const (
+	// settingsLease is the longest that a node acts on its settings without word from a majority, and so the wait for a
+	// paused node. It is no setting, because all nodes and releases must agree on it.
+	settingsLease = 1500 * time.Millisecond
+
+	// inForceWaitMax ends a wait for which no majority reports. It is below the 10 s that some clients give a request.
+	inForceWaitMax = 9 * time.Second
+)
+
+// inForce is how far the nodes have put the stored settings into force. Agent.mu guards all but leaseEnd.
 type inForce struct {
 	own        meta.Rev
+	configured meta.Rev // of the latest change of settings that this node knows
+
+	majority []reachedAt // the revisions that a majority has reached within the last lease, rising
+	outlived meta.Rev    // one that a majority has had for longer
+
 	everywhere meta.Rev      // on every node that can take a write; it only rises
 	risen      chan struct{} // closed and replaced when everywhere rises
 
-	unfencedUntil atomic.Int64 // on the clock of Agent.now
+	leaseEnd atomic.Int64 // on the clock of Agent.now
+}
+
+type reachedAt struct {
+	rev meta.Rev
+	at  time.Duration
 }
 
 // ChangesSettings reports whether a change concerns the settings of a topic, a group or a node, or which topic has a
 // name.
 func ChangesSettings(c meta.Change) bool {
-	for _, op := range c.Ops {
-		if strings.HasPrefix(op.Key, anyConfigPrefix) || strings.HasPrefix(op.Key, topicPrefix) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(c.Ops, func(op meta.Op) bool {
+		return strings.HasPrefix(op.Key, anyConfigPrefix) || strings.HasPrefix(op.Key, topicPrefix)
+	})
 }
 
-// PutInForce says that this node acts on the settings of a revision. If those have changed, the other nodes are told
-// at once, since a response may be waiting for that.
-func (a *Agent) PutInForce(rev meta.Rev, changed bool) {
+// PutInForce says that this node acts on the settings of a revision. configured is the revision of the latest change
+// of settings, and must have been read after that.
+func (a *Agent) PutInForce(rev, configured meta.Rev) {
 	a.mu.Lock()
-	a.inForce.own = max(a.inForce.own, rev)
+	awaited := configured > a.inForce.own
+	a.inForce.own, a.inForce.configured = rev, configured
 	a.mu.Unlock()
 
-	if changed {
+	if awaited {
 		a.wakeBeat.send()
 	}
 }
 
 // AwaitInForce reports whether no node can take a write any more under older settings than those of a revision. It
-// waits for that until ctx ends, and at most for as long as it takes to fence a node that does not follow.
+// waits for that until ctx ends, and at most for inForceWaitMax.
 func (a *Agent) AwaitInForce(ctx context.Context, rev meta.Rev) bool {
-	ctx, cancel := clock.WithTimeout(ctx, a.cfg.Clock, a.cfg.Timers.MetaSilence+2*a.cfg.Timers.Silence)
+	ctx, cancel := clock.WithTimeout(ctx, a.cfg.Clock, inForceWaitMax)
 	defer cancel()
 
 	for {
@@ -77,43 +96,73 @@ func (a *Agent) AwaitInForce(ctx context.Context, rev meta.Rev) bool {
 	}
 }
 
-// MayBeFenced reports whether the other nodes may have fenced this one by a monotonic time, unknown to it. They may
-// then have acknowledged settings that it lacks. It takes no lock.
-func (a *Agent) MayBeFenced(at time.Duration) bool {
-	return int64(at) >= a.inForce.unfencedUntil.Load()
-}
+// MayLackSettings reports whether the node's lease had ended by a monotonic time, so that the others may have
+// acknowledged settings without it. It takes no lock.
+func (a *Agent) MayLackSettings(at time.Duration) bool { return int64(at) >= a.inForce.leaseEnd.Load() }
 
-// raise notes a revision that is in force everywhere.
-func (f *inForce) raise(rev meta.Rev) {
-	if rev > f.everywhere {
+// update draws the conclusions from the heartbeats that a detector has received.
+func (f *inForce) update(now time.Duration, d *detector) {
+	if d.seen == nil {
+		return
+	}
+	f.renewLease(now, d)
+	f.noteMajority(now, d)
+
+	reported := min(f.own, d.seen.rev) // a later view may have more live nodes
+	for _, c := range d.peers {
+		fencedLongAgo := !d.seen.Live(c.id) && c.deposed <= f.outlived
+		if !fencedLongAgo {
+			reported = min(reported, c.inForce())
+		}
+	}
+
+	if rev := max(reported, f.outlived); rev > f.everywhere {
 		f.everywhere = rev
 		close(f.risen)
 		f.risen = make(chan struct{})
 	}
 }
 
-// inForceEverywhere returns a revision that is in force on every node that can take a write, or 0.
-func (d *detector) inForceEverywhere(now time.Duration, own meta.Rev) meta.Rev {
-	if d.seen == nil {
-		return 0
+// renewLease counts from the echo in a heartbeat, which was sent after that time. The last quarter of a lease is left
+// unused, as a margin for the clocks. Heartbeats need no metadata store, so writes go on through an outage of that.
+func (f *inForce) renewLease(now time.Duration, d *detector) {
+	vouches := func(c *contact) bool {
+		recent := c.echo > 0 && now-c.echo < settingsLease/2
+		return recent && c.last.Configured <= int64(f.own) && c.last.Deposed <= int64(d.seen.rev)
+	}
+	if d.majority(vouches) {
+		f.leaseEnd.Store(int64(now + settingsLease/4))
+	}
+}
+
+func (f *inForce) noteMajority(now time.Duration, d *detector) {
+	latest := f.outlived
+	if n := len(f.majority); n > 0 {
+		latest = f.majority[n-1].rev
+	}
+	if rev := d.inForceOnMajority(f.own); rev > latest {
+		f.majority = append(f.majority, reachedAt{rev, now})
 	}
 
-	lowest := min(own, d.seen.rev) // a later view may have more live nodes
-	var lastFence meta.Rev
-	for _, c := range d.peers {
-		// A fenced node that is in touch again takes itself for live until its view shows the fence.
-		returned := d.hears(now, c) && !c.last.NoEtcd
-		if d.seen.Live(c.id) || returned {
-			lowest = min(lowest, c.inForce())
-		} else {
-			lastFence = max(lastFence, c.deposed)
+	for len(f.majority) > 0 && now-f.majority[0].at >= settingsLease {
+		f.outlived = f.majority[0].rev
+		f.majority = f.majority[1:]
+	}
+}
+
+// inForceOnMajority returns the highest revision that is in force here and on a majority.
+func (d *detector) inForceOnMajority(own meta.Rev) (highest meta.Rev) {
+	try := func(rev meta.Rev) {
+		if rev > highest && d.majority(func(c *contact) bool { return c.inForce() >= rev }) {
+			highest = rev
 		}
 	}
 
-	if lowest < lastFence {
-		return 0
+	try(own)
+	for _, c := range d.peers {
+		try(min(own, c.inForce()))
 	}
-	return lowest
+	return highest
 }
 
 // inForce is the revision whose settings the node acts on. Releases up to 0.7.0 report only their view's, with which
@@ -123,31 +172,4 @@ func (c *contact) inForce() meta.Rev {
 		return meta.Rev(c.last.Revision)
 	}
 	return meta.Rev(c.last.InForce)
-}
-
-// unfencedFor returns for how long from now on the others cannot fence this node without its view showing that.
-//
-// A fence needs a whole Silence without an echo, or a whole MetaSilence without the metadata store. The node gives
-// itself a quarter of a Silence while it is half of one away from both. The last quarter allows for the heartbeats
-// that are under way. While a majority lacks the store nothing can change, so writes go on through such an outage.
-func (d *detector) unfencedFor(now time.Duration, v *View) time.Duration {
-	soon := now + d.timers.Silence/2
-	hasMeta := soon-d.reached < d.timers.MetaSilence
-
-	vouches := func(c *contact) bool {
-		return d.hears(soon, c) && c.last.Deposed <= int64(v.rev) && (hasMeta || c.last.NoEtcd)
-	}
-	if !d.majority(vouches) {
-		return 0
-	}
-	return d.timers.Silence / 4
-}
-
-// updateInForce draws the conclusions of a heartbeat's time. It needs a.mu, and a detector that has observed v.
-func (a *Agent) updateInForce(now time.Duration, v *View) {
-	a.inForce.raise(a.detector.inForceEverywhere(now, a.inForce.own))
-
-	if left := a.detector.unfencedFor(now, v); left > 0 {
-		a.inForce.unfencedUntil.Store(int64(now + left))
-	}
 }

@@ -34,7 +34,6 @@ func (n *Node) probing() (caughtUp func()) {
 // followViews calls Config.ViewApplied until Close, and confirms the settings as far as that has put them into force.
 func (n *Node) followViews() {
 	var applied *cluster.View
-	var told meta.Rev
 	for {
 		changed := n.member.changed.next()
 		caughtUp := retention.Moment(n.member.caughtUp.Load()) // before the view, which then covers it
@@ -46,9 +45,7 @@ func (n *Node) followViews() {
 		}
 
 		// A node setting that cannot be applied here, such as an unreadable key store, is logged and holds up no response.
-		changedSince := meta.Rev(n.member.configured.Load()) > told
-		told = v.Rev()
-		n.member.agent.PutInForce(told, changedSince)
+		n.member.agent.PutInForce(v.Rev(), meta.Rev(n.member.configured.Load()))
 
 		select {
 		case <-changed:

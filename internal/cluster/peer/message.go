@@ -39,9 +39,9 @@ type Heartbeat struct {
 
 	NearlyFull bool // the sender's disk has too little space to relieve a full one
 
-	// InForce is the revision whose settings the sender acts on. InForceEverywhere is one whose settings it knows all
-	// nodes to act on that can take a write. 0: it does not tell.
-	InForce, InForceEverywhere int64
+	// InForce is the revision whose settings the sender acts on. Configured is one since which it knows of no change of
+	// settings. 0: it does not tell.
+	InForce, Configured int64
 }
 
 func (*Heartbeat) kind() kind { return kindHeartbeat }
@@ -64,7 +64,7 @@ func (h *Heartbeat) fields(c *codec) {
 	c.flag(15, &h.Hung)
 	c.flag(16, &h.NearlyFull)
 	integer(c, 17, &h.InForce)
-	integer(c, 18, &h.InForceEverywhere)
+	integer(c, 18, &h.Configured)
 }
 
 // Replication carries entries for any number of partitions, in both roles. Each list keeps its order; entries whose
