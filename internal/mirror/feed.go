@@ -55,6 +55,8 @@ type feed struct {
 	last     batch.View // the header of the last batch whose leader epoch is known
 	unsaved  batch.View // the header of the target's last batch, if that is a later one
 
+	lostBelow int64 // if start has overtaken next: a consumer from next up to here is known to have missed a record
+
 	replica          source.Leader // the one that is being read, once begun
 	begun            bool
 	origin           journal.Origin
@@ -126,9 +128,9 @@ func (f *feed) accept(got source.Fetched, asked time.Time) (delivery, error) {
 	// The source has deleted the offsets up to base, so fillers take their place. If the copy has begun, they end with
 	// a seal, because the markers of its open transactions may have been among them.
 	if base > f.next {
-		gap := journal.Chunk{Base: f.next, Next: base, Batches: target.AppendFiller(nil, f.next, base)}
+		gap := journal.Chunk{Base: f.next, Next: base, Batches: target.AppendDeleted(nil, f.next, base, f.lostBelow)}
 		if f.next > 0 {
-			gap.Batches = target.AppendSeal(target.AppendFiller(nil, f.next, base-1), base-1, now)
+			gap.Batches = target.AppendGap(nil, f.next, base, f.lostBelow, now)
 			gap.Gap = true
 			d.skipped = base - f.next
 		}

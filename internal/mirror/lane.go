@@ -229,6 +229,9 @@ func (l *lane) prepare(ctx context.Context, md *source.Metadata, feeds []*feed) 
 			l.finder.Track(f.id, b.Start)
 		default:
 			b.Err = f.verify(ctx, l.fetcher, md)
+			if b.Err == nil {
+				f.lostBelow, b.Err = l.fetcher.LostBelow(ctx, md, f.id, f.next, f.start)
+			}
 		}
 
 		if b.Err != nil {

@@ -24,6 +24,8 @@ const (
 	readTimeout = 30 * time.Second // for a whole response, beyond its wait
 )
 
+const readUncommitted = 0 // an isolation level
+
 // ErrReconnected means that a connection to the broker was closed since the last Fetch. The broker may have come back
 // with another history, so the partitions must be verified.
 var ErrReconnected = errors.New("the connection to the source was opened again")
@@ -105,16 +107,9 @@ func (f *Fetcher) Fetch(ctx context.Context, m *Metadata, node int32, wants []Wa
 
 // fetch returns a result for each want, in their order. Unlike Fetch, it does not check for a reconnect.
 func (f *Fetcher) fetch(ctx context.Context, m *Metadata, node int32, wants []Want, lim Limits) ([]Fetched, error) {
-	req, names := f.fetchRequest(m, wants, lim)
-	raw, err := f.send(ctx, node, req)
-	for err == nil && throttled(raw.(*kmsg.FetchResponse)) {
-		raw, err = f.send(ctx, node, req) // the Kafka client waits out the quota first
-	}
+	req, names := f.fetchRequest(m, wants, lim, readUncommitted)
+	resp, err := f.sendFetch(ctx, node, req)
 	if err != nil {
-		return nil, err
-	}
-	resp := raw.(*kmsg.FetchResponse)
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return nil, err
 	}
 
@@ -152,15 +147,32 @@ func (f *Fetcher) fetch(ctx context.Context, m *Metadata, node int32, wants []Wa
 	return all, nil
 }
 
+// sendFetch repeats a Fetch until no quota empties the response.
+func (f *Fetcher) sendFetch(ctx context.Context, node int32, req kmsg.Request) (*kmsg.FetchResponse, error) {
+	raw, err := f.send(ctx, node, req)
+	for err == nil && throttled(raw.(*kmsg.FetchResponse)) {
+		raw, err = f.send(ctx, node, req) // the Kafka client waits out the quota first
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	resp := raw.(*kmsg.FetchResponse)
+	return resp, kerr.ErrorForCode(resp.ErrorCode)
+}
+
 // throttled reports whether a quota emptied a response, which must not pass for the end of the partitions.
 func throttled(resp *kmsg.FetchResponse) bool {
 	return resp.ErrorCode == 0 && resp.ThrottleMillis > 0 && len(resp.Topics) == 0
 }
 
-func (f *Fetcher) fetchRequest(m *Metadata, wants []Want, lim Limits) (kmsg.Request, map[[16]byte]string) {
+func (f *Fetcher) fetchRequest(
+	m *Metadata, wants []Want, lim Limits, isolation int8,
+) (kmsg.Request, map[[16]byte]string) {
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis = int32(lim.Wait.Milliseconds())
 	req.MinBytes, req.MaxBytes = 1, lim.Bytes
+	req.IsolationLevel = isolation
 
 	// The broker fills its response in the order of the request, so those that were served longest ago come first.
 	wants = slices.Clone(wants)

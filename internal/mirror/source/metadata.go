@@ -37,6 +37,8 @@ type Topic struct {
 	QueueRules bool // the source is sekali, at feature level 6 or above
 	Held       bool // retention by time waits for a queue
 	GroupHeld  bool // or for a consumer group
+
+	level int // the feature level of a sekali source, or 0
 }
 
 // Leader is the leader of a partition. Node is -1 if there is none.
@@ -188,7 +190,7 @@ func (m *Metadata) addTopic(name string, t kmsg.MetadataResponseTopic) {
 	}
 	m.Topics[name] = Topic{ID: t.TopicID, Partitions: leaders, Err: topicError(name, t.ErrorCode),
 		QueueRules: fronttag.QueueRules(&t.UnknownTags), Held: fronttag.QueueHold(&t.UnknownTags),
-		GroupHeld: fronttag.GroupHold(&t.UnknownTags)}
+		GroupHeld: fronttag.GroupHold(&t.UnknownTags), level: fronttag.LevelOf(&t.UnknownTags)}
 }
 
 // survey returns the view of each broker that responds.

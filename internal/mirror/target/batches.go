@@ -4,26 +4,46 @@ import (
 	"math"
 
 	"sekali/batch"
+	"sekali/internal/node/norecords"
 	"sekali/pidmap"
 	"sekali/plog"
 )
 
 // AppendFiller appends empty batches that cover the offsets [from, to), which the source no longer has (M6). They have
 // the time 0: an empty batch without a time stands for records that a repair has discarded, and readers report it.
-func AppendFiller(dst []byte, from, to int64) []byte {
+func AppendFiller(dst []byte, from, to int64) []byte { return appendEmpty(dst, from, to, 0) }
+
+// AppendDeleted appends fillers for the offsets [from, to), which the source has deleted. Their time tells the target
+// that a consumer below lostBelow has missed a record.
+func AppendDeleted(dst []byte, from, to, lostBelow int64) []byte {
+	between := min(max(from, lostBelow), to)
+	dst = appendEmpty(dst, from, between, norecords.StandInTime)
+	return AppendFiller(dst, between, to)
+}
+
+// AppendGap is AppendDeleted with a seal at the last offset.
+func AppendGap(dst []byte, from, to, lostBelow, nowMs int64) []byte {
+	last, timeMs := to-1, nowMs
+	if last < lostBelow {
+		timeMs = norecords.StandInTime
+	}
+	return AppendSeal(AppendDeleted(dst, from, last, lostBelow), last, timeMs)
+}
+
+func appendEmpty(dst []byte, from, to, timeMs int64) []byte {
 	for from < to {
 		at, n := len(dst), min(to-from, math.MaxInt32)
 		dst = batch.AppendEmpty(dst, from, from+n-1, 0)
-		batch.View(dst[at:]).StampMaxTime(0)
+		batch.View(dst[at:]).StampMaxTime(timeMs)
 		from += n
 	}
 	return dst
 }
 
-// IsFiller reports whether a batch is one of AppendFiller.
+// IsFiller reports whether a batch is one of AppendFiller or AppendDeleted.
 func IsFiller(v batch.View) bool {
 	pid, _ := v.Producer()
-	return v.Count() == 0 && pid < 0 && v.MaxTime() == 0
+	return v.Count() == 0 && pid < 0 && (v.MaxTime() == 0 || v.MaxTime() == norecords.StandInTime)
 }
 
 // AppendEnd appends the marker that ends an open transaction at an offset.

@@ -15,6 +15,14 @@ import (
 // readWait bounds the search for the last record, which may wait for a bucket.
 const readWait = 2 * time.Second
 
+// StandInTime is the largest timestamp of a mirror's filler or seal that stands for offsets among which its source had
+// deleted a record. Such a batch counts as records, or the copy would hide the loss of a group that stands there.
+const StandInTime = 1
+
+func isStandIn(v batch.View) bool {
+	return v.MaxTime() == StandInTime && (v.Count() == 0 || plog.IsSeal(v))
+}
+
 // Deleting stores the span that ends at an offset, before the leader makes that its log start. It takes one read and
 // no write if a record comes just before.
 //
@@ -50,7 +58,7 @@ func stepBack(ctx context.Context, log whole.Log, end int64) int64 {
 	}
 
 	v, _, err := batch.Next(read.Parts[0])
-	if err != nil || v.BaseOffset() >= end {
+	if err != nil || v.BaseOffset() >= end || isStandIn(v) {
 		return end
 	}
 
