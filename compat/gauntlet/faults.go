@@ -16,6 +16,7 @@ var faults = []struct {
 	name string
 	do   func(*trial, context.Context) error
 }{
+	{deletedMarker, (*trial).resume},
 	{"takeover", (*trial).takeover},
 	{"start", (*trial).start},
 	{"join", (*trial).join},
@@ -29,6 +30,8 @@ var faults = []struct {
 // meets reports whether the row runs a fault. Even a single one needs the steps that start its instances.
 func (r row) meets(fault string) bool {
 	switch {
+	case fault == deletedMarker || r.only == deletedMarker: // it needs a new group, and starts its own instance
+		return fault == r.only
 	case fault == "takeover" && !r.fences:
 		return false
 	case r.only == "" || fault == "start":

@@ -17,12 +17,13 @@ type row struct {
 	keepsID        bool // send a declined payment back unchanged
 
 	only  string // the one fault that it meets, if not all
+	omits string // a setting that the programs of clients/ leave out, which they get as WITHOUT
 	lacks *lack  // nil if the service must be exact
 }
 
 // lack is a line of the table in docs/clients.md: without what it needs, a service comes to harm.
 type lack struct {
-	need string // the programs of clients/ leave out what WITHOUT names
+	need string
 	harm error
 }
 
@@ -31,6 +32,12 @@ const (
 	topics  = "sh examples/python/topics.sh"
 	jvm     = "java -Xmx128m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData "
 	boot    = jvm + "payments.Application --spring.profiles.active="
+)
+
+// The settings without which a consumer begins at the end of a partition.
+const (
+	earliest      = "auto.offset.reset=earliest"
+	fromBeginning = "fromBeginning: true"
 )
 
 // member is a service whose one program takes the argument send or worker.
@@ -46,6 +53,7 @@ func (r row) asQueue(worker string) row {
 func (r row) without(suffix, need, fault string, harm error) row {
 	r.name += "-" + suffix
 	r.only = fault
+	r.omits = need
 	r.lacks = &lack{need, harm}
 	return r
 }
@@ -88,17 +96,25 @@ func rows() []row {
 	sameID := python.without("same-id", "message-id", "send back", errLost)
 	sameID.keepsID = true
 
+	kafkajsLoop := kafkajs.withWorker(`node "$JAVASCRIPT/loop.js"`)
+	springLatest := spring.withWorker(spring.worker + " --spring.kafka.consumer.auto-offset-reset=latest")
+
 	return []row{
 		python, python.asQueue("python3 examples/python/queue_worker.py"),
 		spring, spring.asQueue(boot + "queue"), listener,
 		golang, golang.asQueue("payments queue"),
 		kafkajs, aiokafka, kafkaPython, java, sarama, franz, confluentJS,
 
-		pythonWithout.without("latest", "auto.offset.reset=earliest", "start", errLost),
+		pythonWithout.resuming(earliest), aiokafka.resuming(earliest), kafkaPython.resuming(earliest),
+		java.resuming(earliest), springLatest.resuming(""),
+		kafkajsLoop.resuming(fromBeginning), confluentJS.resuming(fromBeginning),
+		sarama.resuming(earliest), franz.resuming(earliest), golang.resuming(""),
+
+		pythonWithout.without("latest", earliest, "start", errLost),
 		pythonWithout.without("auto-commit", "enable.auto.commit=false", "timeout", errLost),
 		java.without("uncommitted", "isolation.level=read_committed", "start", errUnowed),
-		kafkajs.withWorker(`node "$JAVASCRIPT/loop.js"`).without("no-ids", "message-id", "pause", errDoubled),
-		confluentJS.without("latest", "fromBeginning: true", "start", errLost),
+		kafkajsLoop.without("no-ids", "message-id", "pause", errDoubled),
+		confluentJS.without("latest", fromBeginning, "start", errLost),
 		kafkaPython.without("group-id", "group_metadata()", "pause", errDoubled),
 		sarama.without("group-id", "AddOffsetsToTxnWithGroupMetadata", "pause", errDoubled),
 		franz.without("late-fence", "ProducerID", "takeover", errUnfenced),

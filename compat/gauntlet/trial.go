@@ -131,10 +131,6 @@ func (t *trial) follow() {
 // command runs a line of the row. The program takes the shell's process id, so that signals reach it.
 func (t *trial) command(ctx context.Context, line string, instance int) *exec.Cmd {
 	brokers := strings.Join(t.on.Addrs(), ",")
-	without := ""
-	if t.lacks != nil {
-		without = t.lacks.need
-	}
 
 	cmd := exec.CommandContext(ctx, "sh", "-c", "exec "+line)
 	cmd.Env = append(localcluster.Environ(),
@@ -142,7 +138,7 @@ func (t *trial) command(ctx context.Context, line string, instance int) *exec.Cm
 		"SEKALI_BOOTSTRAP="+brokers,
 		"HTTP_URLS="+strings.Join(t.on.urls, ","),
 		"PREFIX="+t.named(""),
-		"WITHOUT="+without,
+		"WITHOUT="+t.omits,
 		"NO_PROXY=*",
 		fmt.Sprint("INSTANCE=", instance),
 		fmt.Sprint("BANK_URL=", t.bankURL, "/", instance))

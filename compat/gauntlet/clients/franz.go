@@ -30,6 +30,11 @@ func franzSend() {
 }
 
 func franzWork() {
+	reset := kgo.NewOffset().AtStart()
+	if resetsToEnd {
+		reset = kgo.NewOffset().AtEnd()
+	}
+
 	ctx := context.Background()
 	session, err := kgo.NewGroupTransactSession(franzOptions(
 		kgo.TransactionalID(transactionalID),
@@ -37,6 +42,7 @@ func franzWork() {
 		kgo.ConsumerGroup(group),
 		kgo.SessionTimeout(timeout),
 		kgo.ConsumeTopics(payments),
+		kgo.ConsumeResetOffset(reset),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
 	check(err)
 

@@ -17,7 +17,8 @@ async function main () {
   // Fence the instance before this one, then ask where it stopped: until it is fenced it may still commit.
   await (await producer.transaction()).abort()
   await consumer.connect()
-  await consumer.subscribe({ topics: [PAYMENTS], fromBeginning: true })
+  const fromBeginning = process.env.WITHOUT !== 'fromBeginning: true'
+  await consumer.subscribe({ topics: [PAYMENTS], fromBeginning })
   await consumer.run({
     autoCommit: false,
     eachBatchAutoResolve: false,

@@ -25,6 +25,7 @@ var (
 	group           = prefix + "billing"
 	transactionalID = group + "-" + os.Getenv("INSTANCE")
 	without         = os.Getenv("WITHOUT") // what to leave out, to show that it is needed
+	resetsToEnd     = without == "auto.offset.reset=earliest"
 )
 
 type payment struct {

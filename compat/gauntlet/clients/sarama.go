@@ -38,8 +38,10 @@ func saramaWork() {
 	c.Producer.Transaction.Timeout = timeout
 	c.Consumer.Group.Session.Timeout = timeout
 	c.Consumer.IsolationLevel = sarama.ReadCommitted
-	c.Consumer.Offsets.Initial = sarama.OffsetOldest
 	c.Consumer.Offsets.AutoCommit.Enable = false
+	if !resetsToEnd {
+		c.Consumer.Offsets.Initial = sarama.OffsetOldest
+	}
 
 	producer, err := sarama.NewSyncProducer(brokers, c) // fences the last run
 	check(err)

@@ -1,6 +1,7 @@
 """The service of examples/python with aiokafka. Its argument is send or worker."""
 
 import asyncio
+import os
 import sys
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
@@ -8,6 +9,8 @@ from aiokafka.errors import KafkaError
 
 from payment import book, parse
 from settings import BROKERS, GROUP, INSTANCE, LEDGER, PAYMENTS
+
+RESET = "latest" if os.getenv("WITHOUT") == "auto.offset.reset=earliest" else "earliest"
 
 
 async def send() -> None:
@@ -39,7 +42,7 @@ async def worker() -> None:
         group_id=GROUP,
         isolation_level="read_committed",
         enable_auto_commit=False,
-        auto_offset_reset="earliest",
+        auto_offset_reset=RESET,
     )
 
     async with producer, consumer:  # in this order: the producer's start fences the last run

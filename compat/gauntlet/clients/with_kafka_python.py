@@ -12,6 +12,8 @@ from kafka.errors import KafkaError
 from payment import book, parse
 from settings import BROKERS, GROUP, INSTANCE, PAYMENTS
 
+RESET = "latest" if os.getenv("WITHOUT") == "auto.offset.reset=earliest" else "earliest"
+
 
 def send() -> None:
     producer = KafkaProducer(bootstrap_servers=BROKERS, enable_idempotence=True)
@@ -54,7 +56,7 @@ def worker() -> None:
         session_timeout_ms=10_000,
         isolation_level="read_committed",
         enable_auto_commit=False,
-        auto_offset_reset="earliest",
+        auto_offset_reset=RESET,
     )
 
     while True:
