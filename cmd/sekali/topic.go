@@ -307,6 +307,7 @@ func (c *topicAlterCmd) Run(io streams) (err error) {
 			}
 		}
 		c.report(io, c.Name, "grown", "%s has %d partitions\n", c.Name, c.Partitions)
+		fmt.Fprintln(io.err, "Consumers may need five minutes to find the new partitions, unless they restart.")
 		return nil
 	})
 }
