@@ -3,10 +3,24 @@ package group
 import (
 	"maps"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // deploymentMs is how long the members of an old and a new version of a program are expected to run side by side.
 const deploymentMs = 5 * 60_000
+
+// Summary is Summaries for one group; GROUP_ID_NOT_FOUND if there is none.
+func (m *Manager) Summary(id string, done func(Summary, *kerr.Error)) {
+	refuse := func(code *kerr.Error) { done(Summary{}, code) }
+	m.inspect(id, refuse, func(s *shard) {
+		if g := s.groups[id]; g != nil {
+			done(g.summary(), nil)
+		} else {
+			refuse(kerr.GroupIDNotFound)
+		}
+	})
+}
 
 func (g *group) summary() Summary {
 	out := Summary{Info: g.info(false)}
@@ -40,7 +54,50 @@ func (g *group) summary() Summary {
 			out.Assigns = true
 		}
 	}
+
+	if out.ProtocolType != "" {
+		out.EmptyMs = emptyMs
+	}
+	out.Awaited, out.Staged = g.awaited(), g.offsets.stagers()
 	return out
+}
+
+// awaited returns a member that has yet to join, to assign, or to give up a partition, or else nothing.
+func (g *group) awaited() (id string) {
+	if g.consumer != nil {
+		for _, m := range g.consumer.state.members {
+			if len(m.revoking) > 0 {
+				return m.id
+			}
+			if m.epoch != g.consumer.state.targetEpoch { // it has not heard of its new target
+				id = m.id
+			}
+		}
+		return id
+	}
+
+	switch g.classic.state {
+	case stateCompleting:
+		return g.classic.leader
+	case statePreparing:
+		if i := slices.IndexFunc(g.classic.members, func(m *member) bool { return m.join == nil }); i >= 0 {
+			return g.classic.members[i].id
+		}
+	}
+	return ""
+}
+
+// stagers returns Summary.Staged.
+func (t *offsetTable) stagers() (byTP map[TP]int64) {
+	for pid, keys := range t.staged {
+		if byTP == nil {
+			byTP = map[TP]int64{}
+		}
+		for k := range keys {
+			byTP[TP{Topic: k.topic, Partition: k.partition}] = pid
+		}
+	}
+	return byTP
 }
 
 // topicCounts sums up to how many topics each member subscribes.

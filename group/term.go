@@ -134,6 +134,10 @@ type Summary struct {
 
 	// Assigns says that its consumers choose their partitions themselves.
 	Assigns bool
+
+	EmptyMs int64        // the wall time at which its last member left; 0: it has members, or never had any
+	Awaited string       // the id of a member for which a rebalance waits
+	Staged  map[TP]int64 // the producer ids of open transactions with offsets; these TPs have no ID
 }
 
 // Summaries lists the groups of the partitions that are loaded, in no order. It is for metrics: it waits for no other

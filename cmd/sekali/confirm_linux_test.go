@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"io"
 	"strings"
 	"testing"
@@ -8,6 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"sekali"
 	"sekali/internal/testkit"
 	"sekali/sekalitest"
 )
@@ -184,4 +188,37 @@ func TestAcceptingADefaultAsks(t *testing.T) {
 
 	_, screen := x.atTerminal("config accept --execute", no)
 	wantParts(t, screen, "group billing has not finished them (retention.ms from -1 to 604800000)", "nothing was changed")
+}
+
+func TestATerminalIsAskedBeforeTheGroupOfARunningWorkerGoes(t *testing.T) {
+	x := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("pay", 1)))
+	x.feeds("a\n", exitOK, "produce pay")
+
+	ctx, stop := context.WithCancel(t.Context())
+	db, ended := x.connect(), make(chan error)
+	go func() {
+		ended <- db.Process(ctx, "billing", "pay", sekali.ProcessOptions{},
+			func(context.Context, *sekali.Tx, []sekali.Stored) error { return nil })
+	}()
+	defer func() {
+		stop()
+		<-ended
+	}()
+
+	adm := kadm.NewClient(x.client())
+	testkit.Eventually(t, "the worker's commit", func() bool {
+		at, _ := adm.FetchOffsets(ctx, "billing")
+		return at["pay"][0].At == 1
+	})
+	wantParts(t, x.must("group", "describe", "billing"), `running without membership: the client "biller" at `)
+
+	const warning = `group billing has a running worker (the client "biller" at `
+	code, screen := x.atTerminal("group delete billing", no)
+	if code != exitFailed {
+		t.Errorf("status %d after a no", code)
+	}
+	wantParts(t, screen, warning, "nothing was changed")
+
+	_, screen = x.atTerminal("group delete billing --yes", no)
+	wantParts(t, screen, "warning: "+warning, "deleted billing")
 }

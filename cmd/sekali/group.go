@@ -92,6 +92,10 @@ func loadOfGroup(ctx context.Context, cl *kgo.Client, l kadm.ListedGroup) (group
 		return groupLoad{-1, -1}, fmt.Errorf("describe %s: %w", cell(l.Group), unwrapShards(err))
 	}
 	g.discountDuplicates(ctx, cl)
+	g.addUnread(ctx, cl)
+	if g.unknown && g.Lag == 0 {
+		g.Lag = -1
+	}
 	for _, o := range g.Offsets {
 		if o.Error != "" {
 			g.Lag = -1
@@ -205,6 +209,8 @@ func (c *groupDeleteCmd) Run(io streams) (err error) {
 				positions[group] += line + "\n"
 			}
 		}
+
+		printWarnings(io.err, runningWorkers(ctx, cl, listed, c.Groups))
 
 		if err = errors.Join(unlisted, err); c.DryRun && err != nil {
 			return err

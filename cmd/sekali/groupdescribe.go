@@ -39,6 +39,11 @@ type describedGroup struct {
 	Lag         int64             `json:"lag"` // of all partitions whose lag is known
 	unreadFigures
 
+	Cause     string `json:"cause,omitempty"` // why it stands still
+	Diagnosis string `json:"diagnosis,omitempty"`
+	Worker    string `json:"worker,omitempty"` // one that runs without being a member
+	nextStep  string
+
 	Dropped int64 `json:"dropped,omitempty"` // of a queue
 	Parked  int64 `json:"parked,omitempty"`
 	dead    int64
@@ -267,14 +272,7 @@ func (g *describedGroup) addOffsets(ctx context.Context, adm *kadm.Client, owner
 			if r, ok := committed.Lookup(t.Topic, p); ok {
 				o.Committed, o.Metadata = r.At, r.Metadata
 			}
-			switch end, ok := ends.Lookup(t.Topic, p); {
-			case !ok:
-				o.Error = whyUnlisted(err)
-			case end.Err != nil:
-				o.Error = end.Err.Error()
-			default:
-				o.End = end.Offset
-			}
+			o.setEnd(ends, err)
 			if o.Committed >= 0 && o.End >= 0 {
 				o.Lag = max(o.End-o.Committed, 0)
 				g.Lag += o.Lag
@@ -283,6 +281,18 @@ func (g *describedGroup) addOffsets(ctx context.Context, adm *kadm.Client, owner
 		}
 	}
 	return nil
+}
+
+// setEnd takes the end of the partition from a listing, which has returned err.
+func (o *describedOffset) setEnd(ends kadm.ListedOffsets, err error) {
+	switch end, ok := ends.Lookup(o.Topic, o.Partition); {
+	case !ok:
+		o.Error = whyUnlisted(err)
+	case end.Err != nil:
+		o.Error = end.Err.Error()
+	default:
+		o.End = end.Offset
+	}
 }
 
 func (g *describedGroup) print(io streams) error {
@@ -295,6 +305,8 @@ func (g *describedGroup) print(io streams) error {
 	lag := known(g.Lag)
 	if slices.ContainsFunc(g.Offsets, func(o describedOffset) bool { return o.Error != "" }) {
 		lag = "at least " + lag
+	} else if g.unknown && g.Lag == 0 {
+		lag = "unknown"
 	}
 	fmt.Fprintf(io.out, "%s  %s, %s, %d members, lag %s\n", cell(g.Group), g.Type, g.State, len(g.Members), lag)
 	g.printUnread(io)

@@ -107,12 +107,15 @@ func (c *groupDeleteCmd) released(ctx context.Context, cl *kgo.Client, listed ka
 	return all
 }
 
-// survey describes the positions and the held records that would go. A group with members is not deleted.
+// survey describes the running workers, and the positions and the held records that would go. A group with members is
+// not deleted.
 func (c *groupDeleteCmd) survey(ctx context.Context, adm *kadm.Client, cl *kgo.Client) ([]string, error) {
 	deletable := func(g *describedGroup, _ confirm.Position) bool { return len(g.Members) == 0 }
 	losses, err := unfinishedOf(c.Groups, deletable)(ctx, adm, cl)
 
 	listed, unlisted := groupQuery{names: c.Groups}.list(ctx, cl)
+	losses = append(runningWorkers(ctx, cl, listed, c.Groups), losses...)
+
 	released := c.released(ctx, cl, listed)
 	for _, group := range c.Groups {
 		if l, exists := listed[group]; exists && l.State != "Empty" {

@@ -1,11 +1,15 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -15,77 +19,160 @@ import (
 	"sekali/internal/share"
 )
 
-// unreadFigures tell what a consumer group has not read. They are missing where its coordinator does not tell them.
+// unreadFigures tell what a consumer group has not read. They are missing where its coordinator does not know them.
 type unreadFigures struct {
 	OldestMs *int64 `json:"oldest_age_ms,omitempty"` // 0: nothing is unread
 	Lost     *int64 `json:"lost,omitempty"`
 
 	oldestIn consume.Partition
 	lostIn   []string // as --topic takes them
+	unknown  bool     // whether records wait, in some partition
 }
 
-func (f *unreadFigures) add(in consume.Partition, u fronttag.Unread) {
+// toldPartition is what the coordinator says of one partition.
+type toldPartition struct {
+	fronttag.Unread
+	fronttag.Waiting
+	complete bool // it has sent Waiting
+}
+
+func (f *unreadFigures) add(in consume.Partition, u toldPartition) {
 	if f.Lost == nil {
-		f.OldestMs, f.Lost = new(int64), new(int64)
+		f.Lost = new(int64)
 	}
-
-	if u.AgeMs > *f.OldestMs {
-		*f.OldestMs, f.oldestIn = u.AgeMs, in
-	}
-
 	if u.Lost > 0 {
 		*f.Lost += u.Lost
 		f.lostIn = append(f.lostIn, fmt.Sprintf("%s:%d", cell(in.Topic), in.Number))
 	}
+
+	if f.OldestMs == nil || u.AgeMs > *f.OldestMs {
+		f.OldestMs, f.oldestIn = &u.AgeMs, in
+	}
+	if f.unknown = f.unknown || u.Unknown; f.unknown && *f.OldestMs == 0 {
+		f.OldestMs = nil
+	}
 }
 
-// addUnread asks the coordinator for the ages and the losses. Without a response the group is shown without them.
-func (g *describedGroup) addUnread(ctx context.Context, cl *kgo.Client) {
-	if g.Type == share.Type || g.State == absentState {
-		return
-	}
-
+// askUnread asks the coordinator what waits for a group, and why. Without a response it returns nothing.
+func askUnread(ctx context.Context, cl *kgo.Client, group string) (map[consume.Partition]toldPartition,
+	fronttag.Diagnosis) {
 	asked := kmsg.NewOffsetFetchRequestGroup()
-	asked.Group = g.Group
+	asked.Group = group
 	fronttag.Mark(&asked.UnknownTags)
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Groups = append(req.Groups, asked)
 
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil || len(resp.Groups) != 1 {
-		return
+		return nil, fronttag.Diagnosis{}
 	}
 
-	found := map[consume.Partition]fronttag.Unread{}
+	found := map[consume.Partition]toldPartition{}
 	for _, t := range resp.Groups[0].Topics {
 		for _, p := range t.Partitions {
 			if u, ok := fronttag.UnreadOf(&p.UnknownTags); ok {
-				in := consume.Partition{Topic: t.Topic, Number: p.Partition}
-				found[in] = u
-				g.add(in, u) // also where the group has no offset
+				w, complete := fronttag.WaitingOf(&p.UnknownTags)
+				found[consume.Partition{Topic: t.Topic, Number: p.Partition}] = toldPartition{u, w, complete}
 			}
 		}
 	}
+	return found, fronttag.DiagnosisOf(&resp.Groups[0].UnknownTags)
+}
 
+// addUnread adds the ages, the losses and the diagnosis. It must follow the listing of the ends: if nothing waits by
+// now, nothing waits below those.
+func (g *describedGroup) addUnread(ctx context.Context, cl *kgo.Client) {
+	if g.Type == share.Type || g.State == absentState {
+		return
+	}
+
+	found, d := askUnread(ctx, cl, g.Group)
+	g.Cause, g.Diagnosis, g.nextStep, g.Worker = d.Cause, d.Text, d.Next, d.Worker
+	g.addPartitions(ctx, cl, found)
+
+	g.Lag = 0
 	for i := range g.Offsets {
 		o := &g.Offsets[i]
 		in := consume.Partition{Topic: o.Topic, Number: o.Partition}
-		if u, ok := found[in]; ok {
+
+		u, told := found[in]
+		if told {
 			o.add(in, u)
+			g.add(in, u)
 		}
+		if u.complete && !u.Unknown && o.End >= 0 && (u.AgeMs == 0 || o.Committed < 0) {
+			o.Lag = u.Lag
+		}
+		g.Lag += max(o.Lag, 0)
 	}
 }
 
-// printUnread prints a line for the age and two for a loss, where there is any. They are not columns, because scripts
-// read the table.
+// addPartitions adds those that the group reads, but in which it has neither an offset nor a member.
+func (g *describedGroup) addPartitions(ctx context.Context, cl *kgo.Client, found map[consume.Partition]toldPartition) {
+	missing := maps.Clone(found)
+	for _, o := range g.Offsets {
+		delete(missing, consume.Partition{Topic: o.Topic, Number: o.Partition})
+	}
+	if len(missing) == 0 {
+		return
+	}
+
+	topics := kadm.TopicsSet{}
+	for p := range missing {
+		topics.Add(p.Topic)
+	}
+	ends, err := kadm.NewClient(cl).ListEndOffsets(ctx, topics.Topics()...)
+
+	for p := range missing {
+		o := describedOffset{Topic: p.Topic, Partition: p.Number, Committed: -1, End: -1, Lag: -1}
+		o.setEnd(ends, err)
+		g.Offsets = append(g.Offsets, o)
+	}
+	slices.SortFunc(g.Offsets, func(a, b describedOffset) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+}
+
+// runningWorkers returns a line for each of the groups that has a worker without membership. Its coordinator lets such
+// a group be deleted.
+func runningWorkers(ctx context.Context, cl *kgo.Client, listed kadm.ListedGroups, groups []string) (lines []string) {
+	for _, group := range groups {
+		if l := listed[group]; l.State != "Empty" || l.GroupType == share.Type {
+			continue
+		}
+		if _, d := askUnread(ctx, cl, group); d.Worker != "" {
+			lines = append(lines, fmt.Sprintf("group %s has a running worker (%s); without the group, its next start "+
+				"can repeat every record", cell(group), printable(d.Worker)))
+		}
+	}
+	return lines
+}
+
+// printUnread prints lines for what waits, for the reason, and for a loss, where there is any. They are not columns,
+// because scripts read the table.
 func (g *describedGroup) printUnread(io streams) {
+	if g.Worker != "" {
+		fmt.Fprintf(io.out, "running without membership: %s\n", printable(g.Worker))
+	}
 	if g.Lost == nil {
 		return
 	}
 
-	if *g.OldestMs > 0 {
+	if g.OldestMs == nil {
+		fmt.Fprintln(io.out, "oldest unread record: unknown")
+	} else if *g.OldestMs > 0 {
 		age := clock.Millis(*g.OldestMs).Round(time.Second)
 		fmt.Fprintf(io.out, "oldest unread record: %v old, in %s-%d\n", age, cell(g.oldestIn.Topic), g.oldestIn.Number)
+	}
+
+	hasOffset := func(o describedOffset) bool { return o.Committed >= 0 }
+	if without := slices.DeleteFunc(slices.Clone(g.Offsets), hasOffset); len(without) > 0 {
+		fmt.Fprintf(io.out, "no offset in %d of %s\n", len(without), counted(len(g.Offsets), "partition", "partitions"))
+	}
+	if g.Cause != "" {
+		fmt.Fprintf(io.out, "cause: %s\n", printable(g.Cause))
+		fmt.Fprintf(io.out, "diagnosis: %s\n", printable(g.Diagnosis))
+		fmt.Fprintf(io.out, "next step: %s\n", printable(g.nextStep))
 	}
 
 	if *g.Lost > 0 {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sekali/internal/testkit"
 )
@@ -42,5 +43,43 @@ func TestGroupDescribeShowsAgeAndLoss(t *testing.T) {
 	}
 	if !strings.Contains(out, "\nlost in: orders:1\n") {
 		t.Errorf("the partition with the loss is not named: %q", out)
+	}
+}
+
+func TestGroupDescribeNamesTheTransactionThatBlocks(t *testing.T) {
+	x := withDaemon(t)
+	x.must("topic", "create", "pay", "--partitions", "1")
+	x.must("group", "reset-offsets", "g", "--topic", "pay", "--to-earliest", "--execute")
+
+	importer := x.client(kgo.TransactionalID("import"), kgo.ClientID("importer"))
+	ok(t, importer.BeginTransaction())
+	ok(t, importer.ProduceSync(t.Context(), &kgo.Record{Topic: "pay"}).FirstErr())
+	wantParts(t, x.must("group", "describe", "g"), "lag 0\n")
+	if g := read[[]describedGroup](x, "group", "describe", "g")[0]; g.Cause != "" {
+		t.Errorf("only the open transaction's own record follows, but the cause is %s", g.Cause)
+	}
+
+	x.feeds("a\nb\n", exitOK, "produce pay")
+	testkit.Eventually(t, "the cause", func() bool {
+		return read[[]describedGroup](x, "group", "describe", "g")[0].Cause == "open_transaction"
+	})
+	wantParts(t, x.must("group", "describe", "g"), "lag 3\n", "old, in pay-0\n", "\nnext step: ",
+		"diagnosis: The record at offset 1 of pay-0 waits.", `transactional id "import", of the client "importer" at `)
+}
+
+func TestGroupDescribeListsPartitionsWithoutAnOffset(t *testing.T) {
+	x := withDaemon(t)
+	x.must("topic", "create", "orders", "--partitions", "2", "--set", "retention.ms=-1")
+	x.fill("orders", 2, 10)
+	x.must("consume", "orders", "--group", "g", "--exit-at-end")
+	x.must("topic", "alter", "orders", "--partitions", "3")
+	x.fill("orders", 3, 1) // with an old timestamp, which does not prove that the group owes it
+	x.must("group", "reset-offsets", "g", "--topic", "orders:0,1", "--to-latest", "--execute")
+
+	wantParts(t, x.must("group", "describe", "g"), "lag unknown\n", "oldest unread record: unknown\n",
+		"no offset in 1 of 3 partitions\n", "It is unknown whether the records from offset 0 of orders-2 wait.")
+	g := read[[]describedGroup](x, "group", "describe", "g")[0]
+	if g.OldestMs != nil || len(g.Offsets) != 3 {
+		t.Errorf("described %+v", g)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"sekali/auth"
@@ -73,6 +74,7 @@ func busyMetrics(t *testing.T) exposed {
 		t.Fatalf("metrics of a single node: %d %s", status, body)
 	}
 	body += adminPage(startTrio(t, watched).node(1), "/metrics")
+	body += stallMetrics(t)
 	all := exposed{}
 	mirror := monitor.New("dr", n.clk, slog.New(slog.DiscardHandler))
 	mirror.Report(mirrorstatus.Status{Phase: mirrorstatus.Following, CutTime: time.Unix(1, 0),
@@ -86,6 +88,24 @@ func busyMetrics(t *testing.T) exposed {
 		all[m[1]] = append(all[m[1]], labels)
 	}
 	return all
+}
+
+// stallMetrics returns the samples that appear only after a group has stood still for a while.
+func stallMetrics(t *testing.T) (lines string) {
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // as in inBubble
+		r := startBehind(t)
+		r.add(0)
+		r.commit("g", 0)
+
+		time.Sleep(time.Minute)
+		for name := range scrape(t, r.metrics) {
+			if strings.HasPrefix(name, "sekali_group_stalled_") {
+				lines += name + " 1\n"
+			}
+		}
+	})
+	return lines
 }
 
 // check reports what an expression asks for that no sample has: a metric, a label of a selector with its value, a label

@@ -8,6 +8,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/front"
+	"sekali/internal/metrics/diagnosis"
 	"sekali/internal/metrics/unread"
 	"sekali/internal/web/console"
 	"sekali/store"
@@ -107,6 +108,8 @@ func attachUnread(s *Server) {
 		Describe: s.engine.Groups().Describe, NoRecords: s.core.NoRecords(),
 		Hold:    s.heldLists.Of,
 		Leaders: func() unread.Leaders { return &leaderEnds{s: s} },
+
+		Transactions: func(ctx context.Context) *diagnosis.Transactions { return surveyTransactions(ctx, s) },
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -154,6 +155,14 @@ func (d *alertDrill) checkFigures(groups []*drillGroup) {
 		age, lost := last[ageMetric+label]+last["sekali_queue_due_age_seconds"+label], last[lostMetric+label]
 		if reported := age > 900 || lost > 0; reported != g.stuck {
 			d.t.Errorf("%s (stuck: %v) has an age of %.0f s, and has lost %v offsets", g.id, g.stuck, age, lost)
+		}
+
+		// The alert of a consumer group names a cause, unless the group moves.
+		explained := slices.ContainsFunc(slices.Collect(maps.Keys(last)), func(name string) bool {
+			return strings.HasPrefix(name, "sekali_group_stalled_seconds{") && strings.HasSuffix(name, ","+label[1:])
+		})
+		if last[ageMetric+label] > 900 && !explained && !strings.HasPrefix(g.id, "is-too-slow") {
+			d.t.Errorf("%s stands still, but has no cause", g.id)
 		}
 	}
 }

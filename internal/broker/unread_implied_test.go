@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -62,10 +63,14 @@ func (r behindNode) subscribe(group string, epoch int32, topics ...string) {
 
 // described returns the topics of which group describe is told.
 func (r behindNode) described(group string) []kmsg.OffsetFetchResponseGroupTopic {
+	return r.describedGroup(group).Topics
+}
+
+func (n *node) describedGroup(group string) kmsg.OffsetFetchResponseGroup {
 	asked := kmsg.OffsetFetchRequestGroup{Group: group}
 	fronttag.Mark(&asked.UnknownTags)
 	req := &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{asked}}
-	return call[*kmsg.OffsetFetchResponse](r.t, r.dial(), req).Groups[0].Topics
+	return call[*kmsg.OffsetFetchResponse](n.t, n.dial(), req).Groups[0]
 }
 
 // commitPay commits an offset that expires after keepMs; -1 is the node's default.
@@ -91,7 +96,7 @@ func TestAgeAndLossInAPartitionWithoutAnOffset(t *testing.T) {
 	r := startPay(t)
 	r.commitPay("assigns", 0, 3, -1)
 	r.stopInPay("g")
-	wantGauge(r.node, "sekali_group_lag", "g", 0, 0)
+	wantGauge(r.node, "sekali_group_lag", "g", 4, 4)
 	wantGauge(r.node, ageMetric, "assigns", 0, 0)
 
 	r.pay(0, 10, 0)
@@ -99,10 +104,13 @@ func TestAgeAndLossInAPartitionWithoutAnOffset(t *testing.T) {
 	r.trimPay(1, 7)
 	wantGauge(r.node, lostMetric, "g", 14, 14)
 	wantGauge(r.node, lostMetric, "assigns", 10, 10)
-	r.page("group?id=g").has("Lost 14 offsets were deleted unread", "Lag 10 in 1 topic")
+	r.page("group?id=g").has("Lost 14 offsets were deleted unread", "Lag 0 in 1 topic; no offset in 2 partitions")
 
 	told := r.described("g")[0].Partitions
-	if len(told) != 2 {
+	slices.SortFunc(told, func(a, b kmsg.OffsetFetchResponseGroupTopicPartition) int {
+		return int(a.Partition - b.Partition)
+	})
+	if len(told) != 3 {
 		t.Fatalf("describe is told %+v", told)
 	}
 	if u, _ := fronttag.UnreadOf(&told[1].UnknownTags); told[1].Partition != 1 || told[1].Offset != -1 || u.Lost != 4 {
@@ -110,13 +118,26 @@ func TestAgeAndLossInAPartitionWithoutAnOffset(t *testing.T) {
 	}
 }
 
+// wantUnknown scrapes until a group is measured, but has no age and no lag.
+func wantUnknown(n *node, group string) {
+	n.t.Helper()
+	eventually(n.t, "an unknown age of "+group, func() bool {
+		got, label := scrape(n.t, n.metrics), fmt.Sprintf("{group=%q}", group)
+		_, measured := got[lostMetric+label]
+		_, hasAge := got[ageMetric+label]
+		_, hasLag := got["sekali_group_lag"+label]
+		return measured && !hasAge && !hasLag
+	})
+}
+
 func TestRecordsBeforeTheCommitsOfAGroupAreNoLoss(t *testing.T) {
 	t.Parallel()
 	r := startPay(t)
 	r.commitAndLeave("latest")
-	wantGauge(r.node, ageMetric, "latest", 0, 0)
+	wantUnknown(r.node, "latest")
 
 	r.trimPay(1, 3)
+	wantGauge(r.node, ageMetric, "latest", 0, 0)
 	wantGauge(r.node, lostMetric, "latest", 0, 0)
 
 	// It reads on, and deletes what it has committed.
@@ -182,7 +203,7 @@ func TestATopicThatTheGroupHasLeftHasNoLosses(t *testing.T) {
 	})
 }
 
-// The member never commits, as one does that fails at its first record.
+// A member that never commits may have failed at its first record, or have finished them all. The first commit tells.
 func TestAgeAndLossInATopicWithoutAnOffset(t *testing.T) {
 	t.Parallel()
 	r := startBehind(t, func(c *Config) { c.Groups.InitialDelayMs = 0 })
@@ -205,10 +226,14 @@ func TestAgeAndLossInATopicWithoutAnOffset(t *testing.T) {
 	r.subscribe("consumer", -1, "t1")
 	frontWant(t, "trim", r.c.Trim(r.ctx, offsetIn("t1", 7)), nil)
 	for _, group := range groups {
-		wantGauge(r.node, lostMetric, group, 4, 4)
+		wantGauge(r.node, ageMetric, group, 0, 0)
+		wantGauge(r.node, lostMetric, group, 0, 0)
 	}
 
-	told := r.described("consumer")
+	r.commit("consumer", 0)
+	wantGauge(r.node, lostMetric, "consumer", 4, 4)
+
+	told := r.described("consumer")[1:]
 	if len(told) != 1 || told[0].Topic != "t1" {
 		t.Fatalf("describe is told %+v", told)
 	}
@@ -231,7 +256,7 @@ func TestTopicWithoutAnOffsetEndsWithItsSubscriptionOrTheOffsets(t *testing.T) {
 
 	r.subscribe("stops", -1, "pay", "t")
 	r.subscribe("moves", 0, "pay")
-	wantGauge(r.node, ageMetric, "moves", 0, 0)
+	wantUnknown(r.node, "moves") // only the earlier records of pay-1 are left
 	wantGauge(r.node, ageMetric, "stops", 0.001, 300)
 
 	r.commitPay("stops", 0, 3, 1)
@@ -264,7 +289,7 @@ func TestRecordsFromTheFutureProveNoBacklog(t *testing.T) {
 		scrape(t, r.metrics)
 		return len(r.unread.Measure(r.ctx, []group.Summary{{Info: group.Info{Group: "latest"}}})) == 2
 	})
-	wantGauge(r.node, ageMetric, "latest", 0, 0)
+	wantUnknown(r.node, "latest")
 
 	r.pay(1, 4, 0)
 	wantGauge(r.node, ageMetric, "latest", 0.001, 300)
@@ -374,6 +399,8 @@ func testLossWithoutAnOffsetOutlastsAFailover(t *testing.T) {
 	leader := c.node(n.nodeID%3 + 1)
 	c.create("t", 1, leader.nodeID)
 
+	c.create("t1", 1, leader.nodeID)
+	mustCommitOn(n, id, 0) // of a group that has never committed, no loss is known
 	behindNode{node: n}.subscribe(id, 0, "t")
 	r := behindNode{node: leader, ctx: frontContext(t), c: leader.Front().As(front.Owner)}
 	r.add(0, 0, 0)

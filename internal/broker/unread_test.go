@@ -109,8 +109,8 @@ func TestGroupAge(t *testing.T) {
 	wantAge(r.node, ageMetric, "second", 2*time.Hour)
 	wantGauge(r.node, usedMetric, "first", 0.5, 0.51)
 	wantGauge(r.node, ageMetric, "done", 0, 0)
-	wantGauge(r.node, "sekali_group_lag", "done", 3, 3)
-	r.page("groups").has("first Empty classic 0 1 6 5 h", "done Empty classic 0 1 3 none 0")
+	wantGauge(r.node, "sekali_group_lag", "done", 0, 0)
+	r.page("groups").has("first Empty classic 0 1 6 5 h", "done Empty classic 0 1 0 none 0")
 	r.page("group?id=second").has("Oldest unread 2 h", "! Lost 0 offsets")
 	r.page("").has(`group "first" is behind: a record has waited 5 h`, `!"done"`)
 
@@ -194,7 +194,7 @@ func TestLossIsToldOnce(t *testing.T) {
 	wantGauge(r.node, lostMetric, "billing", 18, 18)
 	wantGauge(r.node, "sekali_group_lag", "billing", 0, 0)
 	wantGauge(r.node, lostMetric, "audit", 0, 0)
-	r.page("group?id=billing").has("Lost 18 offsets were deleted unread", "Lag 18")
+	r.page("group?id=billing").has("Lost 18 offsets were deleted unread", "Lag 0")
 	r.page("").has(`group "billing" has lost 18 offsets`, `!"audit"`)
 
 	r.commit("billing", 20)

@@ -38,6 +38,8 @@ type Lent struct {
 type Borrower struct {
 	// Take returns false to end the page before its record.
 	Take func(*Lent) bool
+	// Batch, in place of Take, gets each batch whole, also those of markers and of aborted records.
+	Batch func(batch.View)
 	// Until, with Take, ends the page before that offset.
 	Until int64
 	// Buffer, if set, holds the responses. Code that may keep a record too long needs its own, since a pooled one
@@ -141,6 +143,9 @@ func (d *decoder) take(p *kmsg.FetchResponseTopicPartition, dedup *Dedup) error 
 			aborting[coming[0].ProducerID] = true
 		}
 		switch pid, _ := v.Producer(); {
+		case d.to.Batch != nil:
+			d.to.Batch(v)
+			d.offered++
 		case v.GivenUp():
 			d.page.Discarded += max(v.LastOffset()+1-max(v.BaseOffset(), *next), 0)
 		case v.Attrs().Control():

@@ -19,7 +19,7 @@ type groupCollector struct {
 	store  *store.Store
 	unread *unread.Watcher
 
-	states, members, lag, behind, age, lost *series.Desc
+	states, members, lag, behind, age, lost, stalled *series.Desc
 }
 
 // WatchGroups shows the groups from now on; it is called once.
@@ -29,14 +29,16 @@ func (m *Metrics) WatchGroups(g *group.Manager, s *store.Store, u *unread.Watche
 		groups: g, store: s, unread: u,
 		states:  desc("sekali_groups", "Groups by protocol and state.", "type", "state"),
 		members: desc("sekali_group_members", "Members of all groups, by protocol.", "type"),
-		lag: desc("sekali_group_lag", "Offsets between what a group committed and the last stable offset, summed over "+
-			"the partitions it committed for; told for the 500 groups of the largest lag.", "group"),
-		behind: desc("sekali_groups_behind", "Groups whose committed offsets lie below the last stable offset."),
+		lag: desc("sekali_group_lag", "Offsets from where a group stands to the end of the log, summed over the "+
+			"partitions in which records wait for it; told for the 500 groups of the largest lag.", "group"),
+		behind: desc("sekali_groups_behind", "Groups for which records wait."),
 		age: desc("sekali_group_oldest_age_seconds", "For how long the oldest record that a group has not committed "+
 			"has waited; for the 500 groups with the oldest.", "group"),
 		lost: desc("sekali_group_lost_records", "Offsets that were deleted before a group had read them, or that were "+
 			"unread when its offsets expired. They count until an hour after it has moved on; for the 500 groups with "+
 			"the most.", "group"),
+		stalled: desc("sekali_group_stalled_seconds", "For how long a group has stood at its oldest waiting record, "+
+			"with the most likely cause; for the 500 groups with the oldest.", "cause", "group"),
 	}, clk)
 }
 
@@ -79,20 +81,35 @@ func (c *groupCollector) Collect(out series.Sink) {
 	c.showBacklogs(out, groups)
 }
 
-// showBacklogs covers the groups that have a committed or an implied offset, and those that have gone with a loss.
-func (c *groupCollector) showBacklogs(out series.Sink, groups []group.Summary) {
-	backlogs := map[string]*unread.Backlog{}
+// groupBacklog sums up the partitions of a group.
+type groupBacklog struct {
+	unread.Backlog
+	unknown bool // in one of them
+}
+
+func (c *groupCollector) measure(groups []group.Summary) map[string]*groupBacklog {
+	backlogs := map[string]*groupBacklog{}
 	for _, g := range groups {
 		if len(g.Offsets) > 0 {
-			backlogs[g.Group] = new(unread.Backlog)
+			backlogs[g.Group] = new(groupBacklog)
 		}
 	}
+
 	for _, at := range c.unread.MeasureAll(context.Background(), groups) {
-		if backlogs[at.Group] == nil {
-			backlogs[at.Group] = new(unread.Backlog)
+		b := backlogs[at.Group]
+		if b == nil {
+			b = new(groupBacklog)
+			backlogs[at.Group] = b
 		}
-		backlogs[at.Group].Add(at.Backlog)
+		b.Add(at.Alarming())
+		b.unknown = b.unknown || at.Unknown
 	}
+	return backlogs
+}
+
+// showBacklogs covers the groups that have a committed or an implied offset, and those that have gone with a loss.
+func (c *groupCollector) showBacklogs(out series.Sink, groups []group.Summary) {
+	backlogs := c.measure(groups)
 
 	lost := map[string]int64{}
 	for _, l := range c.unread.Lost() {
@@ -102,8 +119,14 @@ func (c *groupCollector) showBacklogs(out series.Sink, groups []group.Summary) {
 	var lags, ages, used, losses []figure
 	behind := 0
 	for id, b := range backlogs {
-		lags = append(lags, figure{id, float64(b.Lag)})
-		ages = append(ages, figure{id, b.Age.Seconds()})
+		// A 0 says that nothing waits, so a group of which that is unknown has no series.
+		if b.Lag > 0 || !b.unknown {
+			lags = append(lags, figure{id, float64(b.Lag)})
+		}
+		if b.Age > 0 || !b.unknown {
+			ages = append(ages, figure{id, b.Age.Seconds()})
+		}
+
 		used = append(used, figure{id, b.Used})
 		losses = append(losses, figure{id, float64(lost[id])})
 		if b.Lag > 0 {
@@ -118,7 +141,12 @@ func (c *groupCollector) showBacklogs(out series.Sink, groups []group.Summary) {
 
 	out.Gauge(c.behind, float64(behind))
 	showLargest(out, c.lag, lags)
-	showLargest(out, c.age, ages)
 	showLargest(out, retentionUsed, used)
 	showLargest(out, c.lost, losses)
+
+	for _, f := range showLargest(out, c.age, ages) {
+		if cause, stood := c.unread.Stalled(f.id); cause != "" {
+			out.Gauge(c.stalled, stood.Seconds(), string(cause), labelText(f.id))
+		}
+	}
 }

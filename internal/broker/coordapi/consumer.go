@@ -46,6 +46,9 @@ func (s *Handlers) ConsumerGroupHeartbeat(r *api.Request) kmsg.Response {
 			in.Owned = append(in.Owned, group.TP{ID: t.TopicID, Partition: p})
 		}
 	}
+	if req.MemberEpoch == 0 {
+		s.unread.Joins(req.Group, workerOf(r), req.SubscribedTopicNames)
+	}
 	answer := r.Later()
 	respond := func(out group.ConsumerOut, code *kerr.Error) {
 		if code != nil {

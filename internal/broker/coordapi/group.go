@@ -26,6 +26,9 @@ func (s *Handlers) JoinGroup(r *api.Request) kmsg.Response {
 	for _, p := range req.Protocols {
 		in.Protocols = append(in.Protocols, group.Protocol{Name: p.Name, Metadata: p.Metadata})
 	}
+	if req.MemberID == "" {
+		s.unread.Joins(req.Group, workerOf(r), subscriptionOf(req))
+	}
 	answer := r.Later()
 	s.engine.Groups().Join(in, func(out group.JoinOut, code *kerr.Error) {
 		if code == kerr.InconsistentGroupProtocol { // the response has no room for a reason

@@ -153,6 +153,9 @@ func (s *Handlers) TxnOffsetCommit(r *api.Request) kmsg.Response {
 		if slices.Contains(c.codes, 0) {
 			s.noteUnfenced(r, &c.in, req.TransactionalID)
 		}
+		if slices.Contains(c.codes, 0) && !api.IsClaim(req) {
+			s.unread.Staged(&c.in, req.TransactionalID, workerOf(r))
+		}
 	}
 	return txnCommitAnswer(req, c.codes)
 }

@@ -40,9 +40,11 @@ func (s *Handlers) OffsetFetch(r *api.Request) kmsg.Response {
 				out.Topics = append(out.Topics, t.answer(found, req.Version >= api.CommitByID))
 			}
 
+			s.noteAsker(r, req, &g)
+
 			// A measurement may wait, so a request gets only one.
 			if len(req.Groups) == 1 && fronttag.Marked(&g.UnknownTags) {
-				s.tagUnread(r.Caller.Context(), &out, wanted, found, g.Topics == nil)
+				s.tagUnread(r, &out, wanted, g.Topics == nil)
 			}
 		}
 		resp.Groups = append(resp.Groups, out)

@@ -1,26 +1,38 @@
 package coordapi
 
 import (
-	"context"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/auth"
 	"sekali/group"
+	"sekali/internal/broker/api"
 	"sekali/internal/front/fronttag"
+	"sekali/internal/metrics/diagnosis"
+	"sekali/internal/metrics/unread"
 	"sekali/store"
 )
 
-// tagUnread adds to the partitions of a group's response what it has not read there. The topics of out are those of
-// wanted, since the newer versions leave their names out. A partition without an offset is added if the group has
-// an age or a loss there, and so is its topic if the request is for all topics.
-func (s *Handlers) tagUnread(ctx context.Context, out *kmsg.OffsetFetchResponseGroup, wanted []wantedTopic,
-	offsets map[group.TP]group.Fetched, forAll bool) {
-	byTP := map[store.TP]fronttag.Unread{}
-	for _, at := range s.unread.Measure(ctx, []group.Summary{{Info: group.Info{Group: out.Group}, Offsets: offsets}}) {
-		tp := at.TP()
-		byTP[tp] = fronttag.Unread{AgeMs: at.Age.Milliseconds(), Lost: at.Lost}
-		if !at.Implied || at.Age == 0 && at.Lost == 0 {
+// tagUnread adds to a group's response what waits in each partition, and why. The topics of out are those of wanted,
+// since the newer versions leave their names out. A partition that the group reads without an offset is added, and so
+// is its topic if the request is for all topics.
+func (s *Handlers) tagUnread(r *api.Request, out *kmsg.OffsetFetchResponseGroup, wanted []wantedTopic, forAll bool) {
+	g, code := api.Await(func(done func(group.Summary, *kerr.Error)) { s.engine.Groups().Summary(out.Group, done) })
+	if code != nil {
+		return
+	}
+
+	parts := s.unread.Measure(r.Caller.Context(), []group.Summary{g})
+	s.diagnose(r, &g, parts).Attach(&out.UnknownTags)
+
+	byTP := map[store.TP]*unread.GroupBacklog{}
+	for n := range parts {
+		at, tp := &parts[n], parts[n].TP()
+		byTP[tp] = at
+		if !at.Implied {
 			continue
 		}
 
@@ -38,9 +50,54 @@ func (s *Handlers) tagUnread(ctx context.Context, out *kmsg.OffsetFetchResponseG
 	for i, t := range out.Topics {
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			if found, ok := byTP[store.TP{Topic: wanted[i].name, Partition: p.Partition}]; ok {
-				found.Attach(&p.UnknownTags)
+			if at := byTP[store.TP{Topic: wanted[i].name, Partition: p.Partition}]; at != nil {
+				fronttag.Unread{AgeMs: at.Age.Milliseconds(), Lost: at.Lost}.Attach(&p.UnknownTags)
+				fronttag.Waiting{Lag: at.Lag, Unknown: at.Unknown}.Attach(&p.UnknownTags)
 			}
 		}
 	}
+}
+
+// diagnose tells the caller as much as its ACLs allow.
+func (s *Handlers) diagnose(r *api.Request, g *group.Summary, parts []unread.GroupBacklog) (out fronttag.Diagnosis) {
+	if worker := s.unread.Worker(g); worker != nil {
+		out.Worker = worker.String()
+	}
+
+	may := func(op auth.Operation, kind auth.ResourceType, name string) bool {
+		return s.authorizer == nil || s.authorizer.May(r.Caller.Who(), op, kind, name)
+	}
+	if d := s.unread.Diagnose(r.Caller.Context(), g, parts).ShownTo(may); d != nil {
+		out.Cause, out.Text, out.Next = string(d.Cause), d.Text(), d.Next()
+	}
+	return out
+}
+
+// noteAsker tells the diagnosis of an OffsetFetch that shows a running worker. Monitors and tools ask for all topics,
+// or do not wait for transactions.
+func (s *Handlers) noteAsker(r *api.Request, req *kmsg.OffsetFetchRequest, g *kmsg.OffsetFetchRequestGroup) {
+	if req.Version >= api.CommitByID && req.RequireStable && g.Topics != nil && g.MemberEpoch < 0 {
+		s.unread.Asks(g.Group, workerOf(r))
+	}
+}
+
+// subscriptionOf returns the topics for which a classic consumer joins.
+func subscriptionOf(req *kmsg.JoinGroupRequest) []string {
+	if req.ProtocolType != "consumer" || len(req.Protocols) == 0 {
+		return nil
+	}
+
+	// Every version begins with its number and the topics. The rest is not read, so it cannot cost memory.
+	in := kbin.Reader{Src: req.Protocols[0].Metadata}
+	in.Int16()
+
+	var topics []string
+	for left := min(in.ArrayLen(), unread.JoinedTopicsMax); left > 0 && in.Ok(); left-- {
+		topics = append(topics, in.String())
+	}
+	return topics
+}
+
+func workerOf(r *api.Request) diagnosis.Client {
+	return diagnosis.Client{ID: r.Header.ClientID, Host: r.Caller.Who().Host}
 }

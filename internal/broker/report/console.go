@@ -16,6 +16,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/internal/cluster"
+	"sekali/internal/metrics/diagnosis"
 	"sekali/internal/metrics/unread"
 	"sekali/internal/web/console"
 	"sekali/plog"
@@ -216,6 +217,8 @@ func (s *Reporter) reportTxns(r *console.Report) {
 			ID: in.TxnID, State: in.State.String(), PID: in.PID, Epoch: in.Epoch, Decided: in.State != coord.Ongoing,
 			Timeout: time.Duration(in.TimeoutMs) * time.Millisecond, Token: in.Prepared.Token.String(),
 		}
+		owner := s.notices.Owner(in.TxnID)
+		t.Client = diagnosis.Client{ID: owner.ID, Host: owner.Host}
 		if in.StartedMs >= 0 {
 			t.Age = time.Duration(max(now-in.StartedMs, 0)) * time.Millisecond
 		}
@@ -233,26 +236,21 @@ func (s *Reporter) reportGroups(r *console.Report, q *console.Query) {
 	s.engine.Groups().Summaries(func(all []group.Summary) { listed <- all })
 	groups := slices.DeleteFunc(<-listed, func(g group.Summary) bool { return q.Members && g.Group != q.Group })
 
-	var backlogs map[groupPartition]*unread.GroupBacklog
-	var implied map[string][]console.Committed
+	backlogs := map[string][]unread.GroupBacklog{}
 	if q.Unread {
-		backlogs, implied = s.backlogs(groups)
+		for _, at := range s.unread.Measure(context.Background(), groups) {
+			backlogs[at.Group] = append(backlogs[at.Group], at)
+		}
 	}
 
-	for _, g := range groups {
-		out := console.Group{ID: g.Group, Type: g.Type, State: g.State, Size: g.Size, Offsets: implied[g.Group]}
-		for tp, at := range g.Offsets {
-			c := console.Committed{TP: consoleTP(tp), Offset: at.Offset.Offset}
-			if found := backlogs[groupPartition{g.Group, c.TP}]; found != nil {
-				c.Measured, c.Oldest, c.Lost = true, found.Age, found.Lost
-			}
-			if c.Offset >= 0 {
-				out.Offsets = append(out.Offsets, c)
-			}
-		}
+	for i := range groups {
+		g := &groups[i]
+		out := console.Group{ID: g.Group, Type: g.Type, State: g.State, Size: g.Size, Worker: s.unread.Worker(g)}
+		out.Offsets = consoleOffsets(g, backlogs[g.Group])
 		if q.Members {
 			info, code := s.coordAPI.Group(g.Group)
 			out.Members = consoleMembers(&info)
+			out.Diagnosis = s.unread.Diagnose(context.Background(), g, backlogs[g.Group])
 			failed := code != nil && code != kerr.GroupIDNotFound
 			r.Loading = r.Loading || failed
 		}
@@ -260,28 +258,27 @@ func (s *Reporter) reportGroups(r *console.Report, q *console.Query) {
 	}
 }
 
-type groupPartition struct {
-	group string
-	tp    console.TP
-}
+// consoleOffsets lists the partitions in which a group has an offset, and those that were measured without one.
+func consoleOffsets(g *group.Summary, backlogs []unread.GroupBacklog) (all []console.Committed) {
+	measured := make(map[console.TP]bool, len(backlogs))
+	for i := range backlogs {
+		at := &backlogs[i]
+		c := console.Committed{
+			TP: console.TP{Topic: at.TP().Topic, Partition: at.TP().Partition}, Offset: at.Offset,
+			Measured: !at.Unknown, Oldest: at.Age, Lost: at.Lost, Lag: at.Lag, Clear: !at.Unknown && at.Age == 0,
+		}
+		if at.Implied {
+			c.Offset = -1
+		}
+		all, measured[c.TP] = append(all, c), true
+	}
 
-// backlogs measures groups. implied has, by group, the partitions without an offset that have an age or a loss.
-func (s *Reporter) backlogs(groups []group.Summary) (byKey map[groupPartition]*unread.GroupBacklog,
-	implied map[string][]console.Committed) {
-	all := s.unread.Measure(context.Background(), groups)
-
-	byKey, implied = make(map[groupPartition]*unread.GroupBacklog, len(all)), map[string][]console.Committed{}
-	for i := range all {
-		at := &all[i]
-		tp := console.TP{Topic: at.TP().Topic, Partition: at.TP().Partition}
-		byKey[groupPartition{at.Group, tp}] = at
-
-		if at.Implied && (at.Age > 0 || at.Lost > 0) {
-			row := console.Committed{TP: tp, Offset: -1, Measured: true, Oldest: at.Age, Lost: at.Lost}
-			implied[at.Group] = append(implied[at.Group], row)
+	for tp, at := range g.Offsets {
+		if at.Offset.Offset >= 0 && !measured[consoleTP(tp)] {
+			all = append(all, console.Committed{TP: consoleTP(tp), Offset: at.Offset.Offset})
 		}
 	}
-	return byKey, implied
+	return all
 }
 
 func consoleTP(tp group.TP) console.TP { return console.TP{Topic: tp.Topic, Partition: tp.Partition} }

@@ -48,8 +48,9 @@ func (s *Reporter) lateGroups(ctx context.Context) (all []console.Late) {
 	s.engine.Groups().Summaries(func(groups []group.Summary) { listed <- groups })
 
 	for _, at := range s.unread.Measure(ctx, <-listed) {
-		if isLate(at.Backlog) {
-			all = append(all, console.Late{Group: at.Group, Topic: at.TP().Topic, Age: at.Age})
+		if b := at.Alarming(); isLate(b) {
+			cause, _ := s.unread.Stalled(at.Group)
+			all = append(all, console.Late{Group: at.Group, Topic: at.TP().Topic, Age: b.Age, Cause: cause, Maybe: at.Unknown})
 		}
 	}
 	for _, l := range s.unread.Lost() {

@@ -67,6 +67,8 @@ type entry struct {
 
 	ms, seenMs, start int64 // as in Ask
 
+	open openTxns // of a Reader from NewBlocked; it belongs to the read under way
+
 	call    uint64        // the latest that has asked
 	asked   time.Duration // monotonic
 	retry   time.Duration // monotonic; no read begins before it
@@ -75,11 +77,12 @@ type entry struct {
 
 // Reader dates places. Any goroutine may call it.
 type Reader struct {
-	source Source
-	clk    clock.Clock
-	dueOf  func(*front.Lent) int64 // nil: the timestamp counts
-	turns  chan struct{}
-	tails  tails
+	source  Source
+	clk     clock.Clock
+	dueOf   func(*front.Lent) int64 // nil: the timestamp counts
+	blocked bool                    // from NewBlocked
+	turns   chan struct{}
+	tails   tails
 
 	mu    sync.Mutex
 	calls uint64
@@ -210,7 +213,11 @@ func (r *Reader) begin(a *Ask) (ended <-chan struct{}) {
 	}
 
 	go func() {
-		r.learn(e, r.read(from, options))
+		if r.blocked {
+			r.learn(e, r.readBlocked(e, from, options))
+		} else {
+			r.learn(e, r.read(from, options))
+		}
 		<-r.turns
 	}()
 	return e.reading
@@ -219,6 +226,7 @@ func (r *Reader) begin(a *Ask) (ended <-chan struct{}) {
 // result is the outcome of one read.
 type result struct {
 	found           bool
+	unread          bool // the log goes on after next; only from readBlocked
 	first, next, ms int64
 	err             error
 }
@@ -263,8 +271,10 @@ func (r *Reader) learn(e *entry, got result) {
 	case got.found:
 		e.found, e.first, e.next, e.ms = true, got.first, got.next, got.ms
 		e.seenMs = cmp.Or(e.seenMs, r.clk.Wall()) // another call's read may have found none since this one was noted
-	case e.found:
+	case e.found, got.unread:
 		e.next = got.next
+	case r.blocked: // first stays, since a record that was passed may yet be committed
+		e.next, e.seenMs = got.next, 0
 	default:
 		e.first, e.next, e.seenMs = got.next, got.next, 0
 	}

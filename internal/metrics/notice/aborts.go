@@ -33,15 +33,18 @@ func (b *Board) NoteOwner(txnID string, client telemetry.Client) {
 	}
 }
 
+// Owner returns the client that uses a transactional id, or the zero value if that is not known.
+func (b *Board) Owner(txnID string) telemetry.Client {
+	slot, hash := b.owners.slot(txnID)
+	if known := slot.Load(); known != nil && known.hash == hash {
+		return known.client
+	}
+	return telemetry.Client{}
+}
+
 // PostAbort posts that somebody other than its producer has aborted a transaction. It names the first of its topics.
 func (b *Board) PostAbort(kind Kind, txn coord.Info, detail string) {
-	s := Subject{TxnID: txn.TxnID}
-
-	slot, hash := b.owners.slot(txn.TxnID)
-	if known := slot.Load(); known != nil && known.hash == hash {
-		s.Client = known.client
-	}
-
+	s := Subject{Client: b.Owner(txn.TxnID), TxnID: txn.TxnID}
 	for _, tp := range txn.TPs {
 		if tp.Topic != engine.OffsetsTopic {
 			s.Topic = tp.Topic

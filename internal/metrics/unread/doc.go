@@ -1,10 +1,19 @@
-// Package unread tells which records wait for a consumer group or a queue, for how long, and which a group has lost.
+// Package unread tells which records wait for a consumer group or a queue, for how long, which a group has lost, and
+// when a group stands still.
 //
 // # The rule
 //
-// A record waits for a group if the group reads its topic and has not committed past it. It waits from its arrival.
-// topics.go decides which topics a group reads, and arrivals.go when a record arrived. A record is lost if, while it
-// waits, it is deleted or the group's offsets expire (loss.go).
+// A record waits for a group if it is committed, the group reads its topic, and the group has not committed past it.
+// That holds behind an open transaction too. It waits from its arrival. topics.go decides which topics a group reads,
+// and arrivals.go when a record arrived. A record is lost if, while it waits, it is deleted or the group's offsets
+// expire (loss.go).
+//
+// A measurement (measure.go) has three outcomes for a partition: a record waits, none does, or that is unknown. The lag
+// is above 0 only in the first. It is unknown if the ends of the log are, or if the group has no offset there and may
+// have begun after the records or finished them without a commit (implied.go).
+//
+// A group whose oldest waiting record stays the same stands still (stalls.go). Package diagnosis then names the cause,
+// from the group's members, from what its other workers have asked (workers.go), and from the nodes' transactions.
 //
 // The group's coordinator applies the rule in a poll, every 10 s and at each scrape. It may have no replica of a
 // partition, so it asks the leader for the ends of the log where it must, and reads timestamps as a client.
@@ -22,7 +31,8 @@
 //	11:00  it commits 50 and 10                           0        4 + 2, until 12:00
 //
 // Before 09:00, a poll has given the group the implied offset 7 in pay-1, and has stored it in the metadata. The
-// records below are older than the group's latest commit, so it may have chosen to begin after them.
+// records below are older than the group's latest commit, so it may have chosen to begin after them. Whether they wait
+// is unknown, so the age of 0 in the first line is only a lower bound.
 //
 // At 09:05 a poll finds that pay-0, which ended at 40 ten seconds ago, has grown. So record 40 has waited for at most
 // ten seconds, however old its timestamp is. The ends of earlier polls are kept only in memory.

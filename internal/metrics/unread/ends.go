@@ -141,6 +141,17 @@ func (v *view) partition(tp group.TP) *partition {
 	return p
 }
 
+// partitionOrBlank is partition, but one that exists and whose ends are not known is stale and empty.
+func (v *view) partitionOrBlank(tp group.TP) *partition {
+	if p := v.partition(tp); p != nil {
+		return p
+	}
+	if t := topicOf(v.catalog, tp); t != nil {
+		return &partition{topic: t, number: tp.Partition, stale: true}
+	}
+	return nil
+}
+
 func (v *view) lookUp(tp group.TP) *partition {
 	t := topicOf(v.catalog, tp)
 	if t == nil {

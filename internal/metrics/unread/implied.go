@@ -14,8 +14,8 @@ import (
 // latest commit or, in a topic without any offset, since it has subscribed. Earlier records prove nothing, since the
 // group may have begun at the end of the log.
 //
-// In a topic that it holds without any offset, a group stands at the start, since all records are kept for it. That
-// needs neither members nor a date.
+// In a topic that it holds, a group stands at the start, since all records are kept for it. That needs neither members
+// nor a date. So it does in a topic of Process, which always begins there.
 //
 // An implied offset stays until the group commits in that partition, so it outlasts the record and later commits
 // elsewhere.
@@ -36,8 +36,12 @@ const (
 	byOffsets          basis = iota // it has one in another partition
 	bySubscription                  // it has none, but members that subscribe to the topic
 	byPastSubscription              // it had such members, and has had no others since
-	byHold                          // it has no offset, but retention waits for it there
+	byHold                          // retention waits for it there
+	byProcess                       // its workers are those of the Go API
 )
+
+// fromStart reports whether the group is known to owe every record of a partition in which it has no offset.
+func (b basis) fromStart() bool { return b == byHold || b == byProcess }
 
 type impliedOffset struct {
 	offset int64
@@ -90,7 +94,7 @@ func (w *Watcher) renewStates(ctx context.Context, v *view, groups []group.Summa
 		next.implied, next.divided = impliedOffsets{}, r.dividedTopics()
 
 		for tp, why := range r.withoutOffset(v.catalog) {
-			if at, known := r.implied[tp]; known {
+			if at, known := r.implied[tp]; known && (at.basis.fromStart() || !why.fromStart()) {
 				next.implied[tp] = impliedOffset{at.offset, why}
 				continue
 			}
@@ -142,10 +146,12 @@ func (w *Watcher) findImplied(ctx context.Context, r *reader, p *partition, why 
 		return 0, false
 	case why == byOffsets:
 		return w.firstSince(ctx, p, r.CommitMs)
-	case why == byHold:
+	case why.fromStart():
 		return p.Start, true
-	case r.Subscribed != nil:
-		return w.firstSince(ctx, p, r.SubscribedMs)
+	}
+
+	if topics, sinceMs := r.subscription(); topics != nil {
+		return w.firstSince(ctx, p, sinceMs)
 	}
 	return 0, false
 }

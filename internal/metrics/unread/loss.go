@@ -77,7 +77,7 @@ func (w *Watcher) findLosses(ctx context.Context, v *view, all []GroupBacklog) {
 	var suspects []*GroupBacklog
 	for i := range all {
 		s := &all[i]
-		if s.Offset >= s.in.Start || s.in.mirrored() {
+		if s.Offset >= s.in.Start || s.in.mirrored() || s.uncommitted {
 			continue
 		}
 

@@ -41,6 +41,9 @@ type reader struct {
 	hold      grouphold.Hold
 	committed map[string]int // by topic, the partitions with an offset
 	running   bool           // it has members, or had them within subscriptionLasts
+
+	workers      workerHistory
+	processTries bool // Process is in a transaction, or was within firstCommitFor
 }
 
 func (w *Watcher) readerOf(g *group.Summary) *reader {
@@ -52,6 +55,9 @@ func (w *Watcher) readerOf(g *group.Summary) *reader {
 			r.committed[tp.Topic]++
 		}
 	}
+
+	r.workers = w.workers.of(g.Group)
+	r.processTries = len(g.Staged) > 0 || w.clk.Wall()-r.workers.processMs < firstCommitFor.Milliseconds()
 
 	now := w.clk.Mono()
 	if g.Subscribed != nil {
@@ -108,14 +114,39 @@ func (r *reader) isChangelog(t *store.Topic) bool {
 	return commitsOnlyElsewhere && t.Config.Compact && strings.Contains(t.Name, "changelog")
 }
 
+// neverCommits reports whether nothing but a subscription says that the group will ever commit in a topic.
+func (r *reader) neverCommits(why basis) bool {
+	return !why.fromStart() && len(r.committed)+len(r.Staged)+len(r.workers.txnIDs) == 0
+}
+
 // wholeTopics returns the topics of which the group is to read every partition, and why.
 func (r *reader) wholeTopics() map[string]basis {
-	if r.Assigns {
-		return nil
+	topics := map[string]basis{}
+	if !r.Assigns {
+		r.addSubscribed(topics)
+	}
+	if r.Size == 0 {
+		r.addProcessed(topics)
 	}
 
+	for _, name := range r.hold.Topics {
+		topics[name] = byHold
+	}
+	return topics
+}
+
+// subscription returns the topics of the group's members, and the wall time since when they have had them. In a group
+// without offsets, those that the members asked for count even if none has lasted.
+func (r *reader) subscription() (topics []string, sinceMs int64) {
+	if r.Subscribed == nil && len(r.committed) == 0 {
+		return r.workers.joinedFor, r.workers.joinedMs
+	}
+	return r.Subscribed, r.SubscribedMs
+}
+
+func (r *reader) addSubscribed(topics map[string]basis) {
 	// A subscription counts after its members have gone, until others replace it. Its implied offsets tell of it.
-	topics, subscription := map[string]basis{}, bySubscription
+	subscription := bySubscription
 	if r.Size == 0 {
 		subscription = byPastSubscription
 	}
@@ -124,17 +155,28 @@ func (r *reader) wholeTopics() map[string]basis {
 			topics[tp.Topic] = subscription
 		}
 	}
-	for _, name := range r.Subscribed {
+	subscribed, _ := r.subscription()
+	for _, name := range subscribed {
 		topics[name] = subscription
 	}
 
-	for _, name := range r.hold.Topics {
-		topics[name] = byHold
-	}
 	for name := range r.committed {
 		topics[name] = byOffsets
 	}
-	return topics
+}
+
+// addProcessed adds the topics of Process. One ends with the group's offsets there, as an operator expects who deletes
+// them.
+func (r *reader) addProcessed(topics map[string]basis) {
+	for tp, at := range r.implied {
+		if at.basis == byProcess && r.committed[tp.Topic] > 0 {
+			topics[tp.Topic] = byProcess
+		}
+	}
+
+	if name := r.workers.processTopic; name != "" && (r.committed[name] > 0 || r.processTries) {
+		topics[name] = byProcess
+	}
 }
 
 func has(sorted []string, name string) bool {

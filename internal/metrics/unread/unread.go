@@ -1,7 +1,6 @@
 package unread
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"sync/atomic"
@@ -13,6 +12,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/front"
 	"sekali/internal/front/dates"
+	"sekali/internal/metrics/diagnosis"
 	"sekali/internal/node/norecords"
 	"sekali/internal/node/notes"
 	"sekali/internal/share/grouphold"
@@ -44,14 +44,15 @@ type Node struct {
 	Leaders  func() Leaders // returns new ones for each measurement
 	Client   front.Caller   // with the node's own rights
 
-	NoRecords *norecords.Table
+	NoRecords    *norecords.Table
+	Transactions func(context.Context) *diagnosis.Transactions // asks all nodes
 }
 
 // attached is a Node with the readers that need it.
 type attached struct {
 	Node
-	timestamps, dueTimes *dates.Reader
-	metadata             notes.Store
+	timestamps, blocked, dueTimes *dates.Reader
+	metadata                      notes.Store
 }
 
 // Watcher serves the groups and queues of one node. Any goroutine may call it.
@@ -66,6 +67,9 @@ type Watcher struct {
 	states   groupStates
 	losses   lossCounts
 	warnings *warnings
+
+	workers     workerHistories
+	standstills standstills
 }
 
 // New returns a Watcher that only collects the calls of Left until Attach.
@@ -79,6 +83,8 @@ func New(clk clock.Clock, log *slog.Logger) *Watcher {
 		states:   groupStates{byID: map[string]groupState{}},
 		losses:   lossCounts{clk: clk, warnings: warned, of: map[lossKey]lossCount{}},
 		warnings: warned,
+
+		standstills: standstills{of: map[string]standstill{}},
 	}
 }
 
@@ -90,111 +96,10 @@ func (w *Watcher) Attach(n Node) {
 	w.node.Store(&attached{
 		Node:       n,
 		timestamps: dates.New(n.Client, w.clk),
+		blocked:    dates.NewBlocked(n.Client, w.clk),
 		dueTimes:   dates.NewDue(n.Client, w.clk, w.dueOf),
 		metadata:   stored,
 	})
-}
-
-// Backlog is what a reader has yet to read in a partition, or in several.
-type Backlog struct {
-	Lag  int64
-	Age  time.Duration // for how long the first record has waited; 0: there is none
-	Used float64       // the part of its topic's retention that this record has used up
-}
-
-// Add takes in the backlog of another partition.
-func (b *Backlog) Add(o Backlog) {
-	b.Lag += o.Lag
-	b.Age = max(b.Age, o.Age)
-	b.Used = max(b.Used, o.Used)
-}
-
-// GroupBacklog is a group's offset in a partition, and what follows it.
-type GroupBacklog struct {
-	Backlog
-	Group   string
-	Offset  int64
-	Lost    int64 // its part of Watcher.Lost
-	Implied bool  // the group has committed nothing here, so Lag is 0
-
-	in   *partition
-	read bool // the group still reads the topic; otherwise it has only a lag there
-}
-
-// TP names the partition.
-func (s *GroupBacklog) TP() store.TP {
-	return store.TP{Topic: s.in.topic.Name, Partition: s.in.number}
-}
-
-// TopicID identifies the partition's topic.
-func (s *GroupBacklog) TopicID() [16]byte { return s.in.topic.ID }
-
-// Measure returns a GroupBacklog for each committed or implied offset of the groups, except in partitions whose ends
-// are not known. It waits for the leaders on other nodes, and then at most dates.Wait for reads. The age of a record
-// that it could not read counts from when this node first found it unread.
-func (w *Watcher) Measure(ctx context.Context, groups []group.Summary) []GroupBacklog {
-	if w.node.Load() == nil {
-		return nil
-	}
-	return w.measure(ctx, w.newView(), groups, newReadsMax)
-}
-
-// MeasureAll is Measure for all groups that the node coordinates, and counts as a poll.
-func (w *Watcher) MeasureAll(ctx context.Context, groups []group.Summary) []GroupBacklog {
-	if w.node.Load() == nil {
-		return nil
-	}
-
-	v := w.newView()
-	w.checkCommits(v)
-	w.renewStates(ctx, v, groups, scrapeSearches)
-	return w.measure(ctx, v, groups, newReadsMax)
-}
-
-func (w *Watcher) measure(ctx context.Context, v *view, groups []group.Summary, newReads int) (all []GroupBacklog) {
-	for i := range groups {
-		r := w.readerOf(&groups[i])
-		add := func(tp group.TP, offset int64, implied bool) {
-			if p := v.partition(tp); p != nil && offset >= 0 {
-				all = append(all, GroupBacklog{Group: r.Group, Offset: offset, Implied: implied, in: p, read: r.reads(tp.Topic)})
-			}
-		}
-
-		for tp, at := range r.Offsets {
-			add(tp, at.Offset.Offset, false)
-		}
-		for tp, at := range r.implied {
-			if committedIn(r.Offsets, tp) < 0 {
-				add(tp, at.offset, true)
-			}
-		}
-	}
-
-	w.findLosses(ctx, v, all)
-	w.losses.fill(all)
-	w.date(ctx, all, newReads)
-	return all
-}
-
-// date fills in the backlogs.
-func (w *Watcher) date(ctx context.Context, all []GroupBacklog, newReads int) {
-	asks := make([]dates.Ask, len(all))
-	for i := range all {
-		asks[i] = all[i].in.ask(all[i].Offset)
-	}
-	timestamps := w.node.Load().timestamps
-	timestamps.Date(ctx, asks, newReads)
-
-	for i := range all {
-		s, a := &all[i], &asks[i]
-		if s.read && a.SeenMs > 0 {
-			first, _ := timestamps.Recall(a.Place) // the offset itself may be a marker that came long before
-			s.Backlog = s.in.waiting(w.clk, first, min(cmp.Or(a.Ms, a.SeenMs), a.SeenMs))
-		}
-		if !s.in.stale && !s.Implied {
-			s.Lag = max(s.in.Stable-s.in.Dropped-a.Offset, 0)
-		}
-	}
 }
 
 // Run polls until stop is closed.
@@ -271,13 +176,22 @@ func (w *Watcher) poll(ctx context.Context) {
 	w.checkCommits(v)
 	w.renewStates(ctx, v, groups, timedSearches)
 	w.storeStates(ctx) // before the reads, for which a stop may not wait
-	w.measure(ctx, v, groups, 0)
+	all := w.measure(ctx, v, groups, 0)
 	w.checkMoves(ctx)
+	w.diagnoseAll(ctx, groups, all)
+
+	ids := make(map[string]bool, len(groups))
+	for i := range groups {
+		ids[groups[i].Group] = true
+	}
+	w.workers.keepOnly(ids)
+	w.standstills.keepOnly(ids)
 
 	w.losses.expire()
 	node.NoRecords.Prune(ctx)
 	w.logs.prune(node.Store.Catalog())
 	node.timestamps.Forget(3 * pollEvery)
+	node.blocked.Forget(3 * pollEvery)
 	node.dueTimes.Forget(queuesRemembered)
 }
 

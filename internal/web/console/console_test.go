@@ -20,6 +20,7 @@ import (
 	"sekali/internal/access/quota"
 	"sekali/internal/clock"
 	"sekali/internal/cluster/status"
+	"sekali/internal/metrics/diagnosis"
 	"sekali/internal/metrics/notice"
 	"sekali/internal/metrics/telemetry"
 	"sekali/internal/web/gate"
@@ -125,7 +126,9 @@ func hostileReport(*Query) *Report {
 		Held: []Held{{TP: tp, PID: 7, High: 1}},
 		Txns: []Txn{{ID: hostile, PID: 7, Token: "7:0:1", Partitions: []TP{tp}}},
 		Groups: []Group{{ID: hostile, Offsets: []Committed{{TP: tp, Offset: 0}},
-			Members: []Member{{hostile, hostile, hostile, hostile, []TP{tp}}}},
+			Members: []Member{{hostile, hostile, hostile, hostile, []TP{tp}}},
+			Diagnosis: &diagnosis.Diagnosis{Cause: diagnosis.Restarts, Detail: hostile, Txn: diagnosis.Txn{ID: hostile},
+				Clients: []diagnosis.Client{{ID: hostile}}}},
 			{ID: hostile + "q", Type: "share"}},
 		Producers: []telemetry.Summary{{Key: "k", Client: telemetry.Client{Principal: hostile, ID: hostile, Host: hostile},
 			Codes: map[int16]int64{87: 1, 9999: 1}}},

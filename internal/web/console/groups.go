@@ -8,18 +8,20 @@ import (
 	"time"
 
 	"sekali/auth"
+	"sekali/internal/metrics/diagnosis"
 	"sekali/internal/metrics/notice"
 	"sekali/internal/share"
 )
 
 type groupRow struct {
 	Group
-	Topics  int
-	Lag     int64
-	Unread  unread
-	Sum     Backlog // of a queue
-	Partial bool    // some leader has not reported, so Lag is a lower bound
-	Listed  bool    // the viewer may list it, but not describe it
+	Topics   int
+	Lag      int64
+	Unread   unread
+	Sum      Backlog // of a queue
+	Partial  bool    // the lag of some partition is not known, so Lag is a lower bound
+	Unplaced int     // partitions without an offset
+	Listed   bool    // the viewer may list it, but not describe it
 }
 
 // unread is what a consumer group has not read in some partitions.
@@ -39,6 +41,10 @@ func (u *unread) add(c *Committed) {
 func (r groupRow) Badge() badge {
 	if r.Type == share.Type {
 		return r.queueBadge()
+	}
+
+	if r.Worker != nil {
+		return badge{"good", "Running"}
 	}
 
 	switch r.State {
@@ -65,8 +71,8 @@ func (c *Committed) lag(l *Log) int64 {
 	if c.Queue != nil {
 		return max(l.High-c.Offset-c.Queue.Done, 0)
 	}
-	if c.Offset < 0 {
-		return 0
+	if c.Offset < 0 || c.Clear {
+		return c.Lag
 	}
 	return lagOf(c.Offset, l)
 }
@@ -88,6 +94,10 @@ func newGroupRow(g Group, logs map[TP]*Log, counts func(topic string) bool) grou
 
 		topics[c.TP.Topic] = true
 		r.Unread.add(&c)
+		if c.Offset < 0 && c.Queue == nil {
+			r.Unplaced++
+			r.Partial = r.Partial || !c.Measured
+		}
 		if c.Queue != nil {
 			r.Sum.add(c.Queue)
 		}
@@ -154,6 +164,9 @@ type groupPage struct {
 	Row     groupRow
 	Offsets *list[offsetRow]
 	Members *list[Member]
+
+	Diagnosis *diagnosis.Diagnosis
+	Readable  bool // the viewer may read the record at which the group stands
 }
 
 func (v *visit) group() (any, *failure) {
@@ -179,7 +192,7 @@ func (v *visit) group() (any, *failure) {
 	v.title = id
 	v.notices = v.noticeCards(reports, func(n *notice.Notice) bool { return id != "" && n.Group == notice.Clip(id) })
 
-	// A partition gets a row if a member is assigned to it, or if it has a committed offset.
+	// A partition gets a row if a member is assigned to it, or if the group has or needs an offset there.
 	byTP := map[TP]offsetRow{}
 	for i := range g.Members {
 		m := &g.Members[i]
@@ -205,8 +218,12 @@ func (v *visit) group() (any, *failure) {
 	if g.Type == share.Type {
 		return v.queuePage(row, rows), nil
 	}
+
+	row.Unread.Unknown = row.Unread.Unknown || row.Topics == 0
+	verdict := g.Diagnosis.ShownTo(v.may)
 	return groupPage{
 		Row: row, Members: paged(v, "members", g.Members),
+		Diagnosis: verdict, Readable: verdict != nil && v.may(auth.Read, auth.Topic, verdict.Topic),
 		Offsets: searched(v, rows, func(r *offsetRow) []string { return []string{r.TP.Topic} }),
 	}, nil
 }

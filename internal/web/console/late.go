@@ -5,7 +5,10 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
+
+	"sekali/internal/metrics/diagnosis"
 )
 
 // lateNamed is how many late groups and queues the overview names.
@@ -17,6 +20,8 @@ type Late struct {
 	Queue        bool
 	Age          time.Duration
 	Lost         int64
+	Cause        diagnosis.Cause `json:",omitempty"` // if the group stands still
+	Maybe        bool            `json:",omitempty"` // the group has never committed, so it may have finished the record
 }
 
 // lateIn sums up by group what the viewer may see. The worst comes first.
@@ -32,6 +37,7 @@ func (v *visit) lateIn(reports []*Report) []Late {
 			// A former coordinator still shows the losses that its successor has counted again.
 			lost[l.Group] += l.Lost
 			l.Lost = max(lost[l.Group], byGroup[l.Group].Lost)
+			l.Cause = cmp.Or(l.Cause, byGroup[l.Group].Cause)
 			l.Age = max(l.Age, byGroup[l.Group].Age)
 			byGroup[l.Group] = l
 		}
@@ -40,6 +46,18 @@ func (v *visit) lateIn(reports []*Report) []Late {
 	return slices.SortedFunc(maps.Values(byGroup), func(a, b Late) int {
 		return cmp.Or(cmp.Compare(b.Lost, a.Lost), cmp.Compare(b.Age, a.Age), cmp.Compare(a.Group, b.Group))
 	})
+}
+
+func (l Late) trouble() string {
+	text := "is behind: a record has waited " + span(l.Age)
+	if l.Maybe {
+		text = "may be behind: it has never committed, and a record came " + span(l.Age) + " ago"
+	}
+
+	if title := l.Cause.Title(); title != "" && l.Cause != diagnosis.NoOffset {
+		text += "; " + strings.ToLower(title)
+	}
+	return text
 }
 
 func (p *overviewPage) addLate(all []Late) {
@@ -52,7 +70,7 @@ func (p *overviewPage) addLate(all []Late) {
 		if l.Lost > 0 {
 			p.problem("bad", page, "group %.100q has lost %s that it had not read", l.Group, plural(l.Lost, "offset"))
 		} else {
-			p.problem("warn", page, "%s %.100q is behind: a record has waited %s", page, l.Group, span(l.Age))
+			p.problem("warn", page, "%s %.100q %s", page, l.Group, l.trouble())
 		}
 		p.Problems[len(p.Problems)-1].Link += "?id=" + url.QueryEscape(l.Group)
 	}

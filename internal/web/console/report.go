@@ -9,6 +9,7 @@ import (
 	"sekali/internal/access/quota"
 	"sekali/internal/cluster/status"
 	"sekali/internal/front/fronttag"
+	"sekali/internal/metrics/diagnosis"
 	"sekali/internal/metrics/notice"
 	"sekali/internal/metrics/telemetry"
 )
@@ -134,6 +135,7 @@ type Txn struct {
 	Age, Timeout time.Duration
 	Token        string // if it is prepared
 	Partitions   []TP
+	Client       diagnosis.Client `json:",omitzero"`
 }
 
 // Group is a group at its coordinator.
@@ -142,6 +144,9 @@ type Group struct {
 	Size            int
 	Offsets         []Committed
 	Members         []Member
+
+	Worker    *diagnosis.Sighting  `json:",omitempty"` // one that runs without being a member
+	Diagnosis *diagnosis.Diagnosis `json:",omitempty"` // needs Query.Members and Query.Unread
 
 	Idle        int    // members of a queue that wait for records
 	LetterTopic string // of a queue
@@ -154,13 +159,15 @@ type Group struct {
 // Committed is a group's offset in a partition.
 type Committed struct {
 	TP     TP
-	Offset int64    // -1: it has none, but an age or a loss; only with Query.Unread
+	Offset int64    // -1: it reads the partition without one; only with Query.Unread
 	Queue  *Backlog // of a share group, whose Offset is the lowest that is not done
 
 	// These need Query.Unread.
 	Measured bool          // the next two are known
 	Oldest   time.Duration // of the first unread record; 0: there is none
 	Lost     int64         // offsets that were deleted unread
+	Lag      int64         `json:",omitempty"` // as in the metric
+	Clear    bool          `json:",omitempty"` // nothing waits; from 0.7.0 or earlier, an Oldest of 0 does not prove that
 }
 
 // Backlog counts a queue's records from its start offset on, by state.

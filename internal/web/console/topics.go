@@ -141,7 +141,8 @@ func unavailable(why string) *failure {
 }
 
 func (v *visit) topic() (any, *failure) {
-	t, reports, failed := v.oneTopic(v.query.Get("name"), Query{Logs: true, Groups: true, Health: v.seesCluster()})
+	q := Query{Logs: true, Groups: true, Unread: true, Health: v.seesCluster()}
+	t, reports, failed := v.oneTopic(v.query.Get("name"), q)
 	if failed != nil {
 		return nil, failed
 	}

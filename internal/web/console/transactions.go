@@ -9,6 +9,7 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/base/javahash"
+	"sekali/internal/metrics/diagnosis"
 )
 
 const (
@@ -33,9 +34,10 @@ const (
 type heldRow struct {
 	Held
 	Age      time.Duration
-	Txn      *Txn // nil if there is none, or it is hidden
-	Readable bool // the viewer may see the partition's producers
-	Hidden   bool // an ACL hides the transaction
+	Txn      *Txn             // nil if there is none, or it is hidden
+	Readable bool             // the viewer may see the partition's producers
+	Hidden   bool             // an ACL hides the transaction
+	Client   diagnosis.Client // of the transaction, if the viewer may see producers
 	kind     holdKind
 
 	Badge    badge
@@ -90,6 +92,9 @@ func (v *visit) heldRows(held []Held) (rows []heldRow) {
 			r.Txn, r.kind = nil, holdUnknown
 			r.Age = h.For
 			r.Hidden = true
+		}
+		if r.Txn != nil && v.seesCluster() {
+			r.Client = r.Txn.Client
 		}
 		rows = append(rows, r)
 	}

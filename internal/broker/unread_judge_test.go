@@ -1,0 +1,199 @@
+package broker
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sekali/internal/front"
+	"sekali/internal/front/fronttag"
+	"sekali/internal/metrics/diagnosis"
+)
+
+var judgeRounds = flag.Int("judge-rounds", 1, "how many rounds TestWaitingIsToldTruly runs, on one node and on three")
+
+// The timetable of a round.
+const (
+	plantAt   = 25 * time.Second // at the latest; until then all programs are healthy
+	verdictAt = 80 * time.Second
+	toldAfter = 30 * time.Second // a record that has waited so long must not be denied
+)
+
+// TestWaitingIsToldTruly runs each of the plants with real clients, side by side. It counts by itself which committed
+// records each group has not finished, and compares that with group describe, the console and the metrics.
+func TestWaitingIsToldTruly(t *testing.T) {
+	for round := range uint64(*judgeRounds) {
+		runInBubble(t, fmt.Sprint("node-", round), func(t *testing.T) {
+			n := start(t, frontConfig)
+			n.coordinate()
+			opts := []kgo.Opt{kgo.SeedBrokers(n.addr), kgo.Dialer(dialListener)}
+			judgeRound(t, 2*round, opts, []*node{n}, func(string) *node { return n })
+		})
+
+		runInBubble(t, fmt.Sprint("trio-", round), func(t *testing.T) {
+			c := startTrio(t, frontConfig)
+			c.coordinator("g")
+			judgeRound(t, 2*round+1, c.client().Opts(), c.connected(), c.coordinator)
+		})
+	}
+}
+
+func judgeRound(t *testing.T, seed uint64, opts []kgo.Opt, nodes []*node, coordinator func(group string) *node) {
+	ctx, stop := context.WithCancel(t.Context())
+	var programs sync.WaitGroup
+	defer programs.Wait()
+	defer stop()
+
+	var all []*situation
+	for i, name := range slices.Sorted(maps.Keys(plants)) {
+		rng := rand.New(rand.NewPCG(seed, uint64(i)))
+		s := &situation{
+			t: t, ctx: ctx, programs: &programs, rng: rng, plant: plants[name], id: name, opts: opts,
+			client: nodes[rng.IntN(len(nodes))].Front().As(front.Owner), partitions: 2 + rng.Int32N(3),
+			protocol: plants[name].protocols[rng.IntN(len(plants[name].protocols))],
+			finished: map[front.Position]bool{}, stored: map[front.Position]time.Time{},
+		}
+		frontWant(t, "create", s.client.EnsureTopic(ctx, s.id, s.partitions, nil), nil)
+		frontWant(t, "create", s.client.EnsureTopic(ctx, s.otherTopic(), 1, nil), nil)
+		all = append(all, s)
+	}
+	for _, s := range all {
+		programs.Go(func() { s.run(s) })
+	}
+
+	time.Sleep(verdictAt)
+	figures := map[string]float64{}
+	for _, n := range nodes {
+		maps.Copy(figures, scrape(t, n.metrics))
+	}
+
+	planted, named := 0, 0
+	for i, s := range all {
+		views := map[string]statement{
+			"group describe": describeStatement(coordinator(s.id), s.id),
+			"the console":    consoleStatement(nodes[i%len(nodes)], s.id),
+			"the metrics":    metricsStatement(figures, s.id),
+		}
+		found := s.judge(views)
+		if s.cause != "" {
+			planted++
+		}
+		if s.cause != "" && found {
+			named++
+		}
+	}
+
+	t.Logf("%d situations; %d of %d planted causes are named", len(all), named, planted)
+	if 10*named < 9*planted {
+		t.Error("that is fewer than nine in ten")
+	}
+}
+
+// statement is what one view says of a group. With neither waits nor unknown, it says that nothing waits.
+type statement struct {
+	waits, unknown, lags bool
+	cause                diagnosis.Cause
+	text                 string
+}
+
+func describeStatement(n *node, id string) (c statement) {
+	told := n.describedGroup(id)
+	for _, topic := range told.Topics {
+		for _, p := range topic.Partitions {
+			unread, _ := fronttag.UnreadOf(&p.UnknownTags)
+			waiting, _ := fronttag.WaitingOf(&p.UnknownTags)
+			c.waits = c.waits || unread.AgeMs > 0
+			c.unknown = c.unknown || waiting.Unknown
+			c.lags = c.lags || waiting.Lag > 0
+		}
+	}
+
+	found := fronttag.DiagnosisOf(&told.UnknownTags)
+	c.cause, c.text = diagnosis.Cause(found.Cause), found.Text
+	return c
+}
+
+func consoleStatement(n *node, id string) (c statement) {
+	c.text = n.page("group?id=" + id).text
+	c.unknown = strings.Contains(c.text, "Oldest unread unknown")
+	c.waits = !c.unknown && !strings.Contains(c.text, "Oldest unread none")
+	c.lags = !strings.Contains(c.text, "Lag 0 in") && !strings.Contains(c.text, "Lag unknown in")
+
+	for _, p := range plants {
+		if p.cause != "" && strings.Contains(c.text, p.cause.Title()) {
+			c.cause = p.cause
+		}
+	}
+	return c
+}
+
+func metricsStatement(figures map[string]float64, id string) (c statement) {
+	label := fmt.Sprintf("{group=%q}", id)
+	age, shown := figures[ageMetric+label]
+	c.waits, c.unknown, c.lags = age > 0, !shown, figures["sekali_group_lag"+label] > 0
+
+	for _, p := range plants {
+		if figures[fmt.Sprintf("sekali_group_stalled_seconds{cause=%q,group=%q}", p.cause, id)] > 0 {
+			c.cause = p.cause
+		}
+	}
+
+	// The age of a group that has never committed is the most that a record can have waited.
+	if figures[fmt.Sprintf("sekali_group_stalled_seconds{cause=%q,group=%q}", diagnosis.NoOffset, id)] > 0 {
+		c.waits, c.unknown = false, true
+	}
+	return c
+}
+
+// judge fails the test for each false statement. It reports whether all views name the planted cause.
+func (s *situation) judge(views map[string]statement) (named bool) {
+	waiting, longest := s.truth()
+	if stalls := s.cause != ""; stalls != (longest >= toldAfter) || !stalls && waiting > 0 {
+		s.t.Errorf("%s is not as planted: %d records wait, for up to %v", s, waiting, longest)
+	}
+
+	named = true
+	for view, c := range views {
+		switch {
+		case c.unknown && !c.waits && !s.unknowable:
+			s.t.Errorf("%s, %s: it should know that %d records wait: %+v", s, view, waiting, c)
+		case c.unknown && !c.waits:
+		case c.waits != (waiting > 0):
+			s.t.Errorf("%s, %s: %d records wait, for up to %v, but it says %+v", s, view, waiting, longest, c)
+		case c.lags != c.waits:
+			s.t.Errorf("%s, %s: the lag does not fit %d waiting records: %+v", s, view, waiting, c)
+		}
+
+		switch {
+		case s.cause == "" && c.cause != "" && c.cause != diagnosis.NoOffset:
+			s.t.Errorf("%s, %s: a healthy program has a diagnosis: %+v", s, view, c)
+		case s.cause == "", s.unknowable && view == "the metrics": // these have a cause only beside an age
+		case c.cause != s.cause, view != "the metrics" && !strings.Contains(c.text, s.names):
+			s.t.Logf("%s, %s: want the cause %s with %q, got %+v", s, view, s.cause, s.names, c)
+			named = false
+		}
+	}
+	return named
+}
+
+// truth counts the records that wait.
+func (s *situation) truth() (waiting int, longest time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for at, since := range s.stored {
+		if !s.finished[at] {
+			waiting, longest = waiting+1, max(longest, time.Since(since))
+		}
+	}
+	return waiting, longest
+}

@@ -1,0 +1,152 @@
+package diagnosis
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// wording has nothing that a client chose. Its commands and settings are in backticks.
+type wording struct{ title, next string }
+
+const setAside = "If the worker always fails at this record, mend the worker or set the record aside: see " +
+	"\"The ledger stands still\" in the manual."
+
+var wordings = map[Cause]wording{
+	OpenTransaction: {"An open transaction holds the group up",
+		"Let its producer finish, or wait for its timeout. `sekali txn terminate ID` shows what an abort would do. " +
+			"If no id is named, try `sekali txn list` and `sekali txn find-hanging`."},
+	Timeouts: {"Its transactions keep timing out",
+		"Do less in one transaction, or raise the worker's `transaction.timeout.ms`. " + setAside},
+	Restarts: {"Its workers restart again and again",
+		"Read the workers' logs. If they fence each other, give each its own `transactional.id`. " + setAside},
+	Rebalance: {"The group waits for a rebalance",
+		"Find out why that member does not respond: it may be dead, or busy for longer than it should. The group goes " +
+			"on without it after its `session.timeout.ms` or `max.poll.interval.ms`."},
+	NoMember: {"No member has the partition",
+		"Start the worker for this topic. If the partition is new, restart a worker, or wait for its " +
+			"`metadata.max.age.ms`. If the group is done with the topic, use `sekali group delete-offsets`."},
+	NoWorker: {"No worker runs",
+		"Start a worker. If nobody needs the group, use `sekali group delete`."},
+	NoProgress: {"A worker runs, but makes no progress",
+		"Read that worker's log, and check what it calls. " + setAside},
+	NoOffset: {"The group has no offset there",
+		"If the group should have committed there, read its worker's log. If it begins at the end of the log, or " +
+			"never commits, nothing is wrong. With `sekali.consumer.hold.enable=true` such records count as waiting."},
+}
+
+// Title is a heading for the cause. It is empty for a cause of a later release.
+func (c Cause) Title() string { return wordings[c].title }
+
+// Next says what to do. Its commands and settings are in backticks.
+func (d *Diagnosis) Next() string {
+	if d.Txn.Prepared {
+		return "Start the program that has prepared it. If that is gone for good, `sekali txn terminate ID` ends it " +
+			"as its database has decided."
+	}
+	if d.Txn.Decided {
+		return "It ends once all its partitions are available: see `sekali cluster status`."
+	}
+	return wordings[d.Cause].next
+}
+
+// Text says where the group stands, and names who is involved. Names that clients chose are quoted as in Go.
+func (d *Diagnosis) Text() string {
+	place := fmt.Sprintf("%s-%d", d.Topic, d.Number)
+	stall := fmt.Sprintf("The group stands at offset %d of %s.", d.Offset, place)
+	if d.Unproven {
+		stall = fmt.Sprintf("It is unknown whether the records from offset %d of %s wait.", d.Offset, place)
+	} else if d.Blocked {
+		stall = fmt.Sprintf("The record at offset %d of %s waits.", d.Offset, place)
+	}
+	return strings.TrimSpace(stall + " " + d.reason())
+}
+
+func (d *Diagnosis) reason() string {
+	switch d.Cause {
+	case OpenTransaction:
+		if d.Blocked {
+			return fmt.Sprintf("A transaction%s blocks the partition.%s", d.Txn.names(), d.Txn.end())
+		}
+		return fmt.Sprintf("A transaction%s holds the group's offset.%s", d.Txn.names(), d.Txn.end())
+	case Timeouts:
+		return fmt.Sprintf("%d transactions have timed out%s%s.", d.Aborts, d.Txn.names(), d.detail())
+	case Restarts:
+		return fmt.Sprintf("Workers keep starting%s%s%s.", after(" as ", d.clients()), d.Txn.names(), d.detail())
+	case Rebalance:
+		return fmt.Sprintf("A rebalance is under way%s.", after(", and awaits ", d.clients()))
+	case NoMember:
+		return "It has members, but none is assigned this partition."
+	case NoWorker:
+		if d.CommitAgo < 0 {
+			return "It has no member, and has never committed."
+		}
+		return fmt.Sprintf("It has no member, and last committed %v ago.", seconds(d.CommitAgo))
+	case NoProgress:
+		return fmt.Sprintf("Its worker%s has not committed past that for at least %v.", after(", ", d.clients(), ","),
+			seconds(d.For))
+	case NoOffset:
+		return "The group has committed nothing in this partition."
+	}
+	return ""
+}
+
+// String is empty for an unknown client.
+func (c Client) String() string {
+	switch {
+	case c == Client{}:
+		return ""
+	case c.Host == "":
+		return fmt.Sprintf("the client %.256q", c.ID)
+	}
+	return fmt.Sprintf("the client %.256q at %s", c.ID, c.Host)
+}
+
+// String names a worker that is no member.
+func (s Sighting) String() string {
+	return fmt.Sprintf("%sseen %v ago", after("", s.Client.String(), ", "), seconds(s.Ago))
+}
+
+func (d *Diagnosis) clients() string {
+	names := make([]string, len(d.Clients))
+	for i, c := range d.Clients {
+		names[i] = c.String()
+	}
+	return strings.Join(names, " and ")
+}
+
+// detail may have a client's name, so it is escaped too.
+func (d *Diagnosis) detail() string {
+	quoted := strconv.Quote(d.Detail)
+	return after("; ", quoted[1:len(quoted)-1])
+}
+
+func (t Txn) names() string {
+	if t.ID == "" {
+		return ""
+	}
+	return fmt.Sprintf(" (transactional id %.256q%s)", t.ID, after(", of ", t.Client.String()))
+}
+
+func (t Txn) end() string {
+	switch {
+	case t.ID == "":
+		return " Its id is not known now, or your ACLs hide it."
+	case t.Prepared:
+		return " It is prepared, so no timeout ends it."
+	case t.Decided:
+		return " It is decided, and its markers are being written."
+	}
+	return fmt.Sprintf(" It has been open for %v, and times out in %v.", seconds(t.Age), seconds(t.Timeout-t.Age))
+}
+
+// after returns text between a prefix and any suffix, or nothing if text is empty.
+func after(prefix, text string, suffix ...string) string {
+	if text == "" {
+		return ""
+	}
+	return prefix + text + strings.Join(suffix, "")
+}
+
+func seconds(d time.Duration) time.Duration { return max(d, 0).Round(time.Second) }

@@ -1,0 +1,201 @@
+package unread
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"sekali/group"
+	"sekali/internal/clock"
+	"sekali/internal/front/dates"
+	"sekali/store"
+)
+
+// Backlog is what a reader has yet to read in a partition, or in several.
+type Backlog struct {
+	Lag  int64
+	Age  time.Duration // for how long the first record has waited; 0: none is known to wait
+	Used float64       // the part of its topic's retention that this record has used up
+}
+
+// Add takes in the backlog of another partition.
+func (b *Backlog) Add(o Backlog) {
+	b.Lag += o.Lag
+	b.Age = max(b.Age, o.Age)
+	b.Used = max(b.Used, o.Used)
+}
+
+// GroupBacklog is a group's offset in a partition, and what follows it.
+type GroupBacklog struct {
+	Backlog
+	Group   string
+	Offset  int64
+	Lost    int64 // its part of Watcher.Lost
+	Implied bool  // the group has committed nothing here
+	Unknown bool  // records may wait although Age is 0
+
+	in      *partition
+	summary int  // the group's place in the measurement's list
+	read    bool // the group still reads the topic; otherwise nothing waits there
+
+	first   int64         // the offset of the first record that waits
+	waited  time.Duration // by that record, also if uncommitted
+	used    float64       // likewise
+	blocked bool          // it lies behind an open transaction
+
+	uncommitted bool // the group has never committed anything, so its members may have finished every record
+	unplaced    bool // records lie below an implied offset, and the group may or may not have begun after them
+}
+
+// TP names the partition.
+func (b *GroupBacklog) TP() store.TP {
+	return store.TP{Topic: b.in.topic.Name, Partition: b.in.number}
+}
+
+// TopicID identifies the partition's topic.
+func (b *GroupBacklog) TopicID() [16]byte { return b.in.topic.ID }
+
+// Alarming is the Backlog for alerts. A worker that fails at its very first record looks like a subscriber that never
+// commits, so there it has the age that the record has if it waits.
+func (b *GroupBacklog) Alarming() Backlog { return Backlog{Lag: b.Lag, Age: b.waited, Used: b.used} }
+
+// Measure returns a GroupBacklog for each partition in which the groups have an offset or need one, group by group. It
+// waits for the leaders on other nodes, and then at most dates.Wait for reads. The age of a record that it could not
+// read counts from when this node first found it unread.
+func (w *Watcher) Measure(ctx context.Context, groups []group.Summary) []GroupBacklog {
+	if w.node.Load() == nil {
+		return nil
+	}
+	return w.measure(ctx, w.newView(), groups, newReadsMax)
+}
+
+// MeasureAll is Measure for all groups that the node coordinates, and counts as a poll.
+func (w *Watcher) MeasureAll(ctx context.Context, groups []group.Summary) []GroupBacklog {
+	if w.node.Load() == nil {
+		return nil
+	}
+
+	v := w.newView()
+	w.checkCommits(v)
+	w.renewStates(ctx, v, groups, scrapeSearches)
+	return w.measure(ctx, v, groups, newReadsMax)
+}
+
+func (w *Watcher) measure(ctx context.Context, v *view, groups []group.Summary, newReads int) (all []GroupBacklog) {
+	ends := make([]int, len(groups))
+	for i := range groups {
+		all = w.readerOf(&groups[i]).appendPlaces(all, v, i)
+		ends[i] = len(all)
+	}
+
+	w.findLosses(ctx, v, all)
+	w.losses.fill(all)
+
+	ctx, cancel := clock.WithTimeout(ctx, w.clk, dates.Wait)
+	defer cancel()
+	w.dateBlocked(ctx, w.date(ctx, all, newReads), newReads)
+
+	begin := 0
+	for i, end := range ends {
+		w.standstills.follow(groups[i].Group, all[begin:end], v.began)
+		begin = end
+	}
+	return all
+}
+
+// appendPlaces adds where the group stands in each of its partitions.
+func (r *reader) appendPlaces(all []GroupBacklog, v *view, summary int) []GroupBacklog {
+	add := func(p *partition, offset int64) *GroupBacklog {
+		read := r.reads(p.topic.Name)
+		all = append(all, GroupBacklog{
+			Group: r.Group, Offset: offset, Unknown: read && p.stale, in: p, summary: summary, read: read,
+		})
+		return &all[len(all)-1]
+	}
+	addImplied := func(p *partition, at impliedOffset) {
+		b := add(p, at.offset)
+		b.Implied, b.uncommitted = true, r.neverCommits(at.basis)
+		b.unplaced = b.read && at.offset > p.Start
+		b.Unknown = b.Unknown || b.unplaced
+	}
+
+	for tp, at := range r.Offsets {
+		if p := v.partitionOrBlank(tp); p != nil && at.Offset.Offset >= 0 {
+			add(p, at.Offset.Offset)
+		}
+	}
+	for tp, at := range r.implied {
+		if p := v.partitionOrBlank(tp); p != nil && committedIn(r.Offsets, tp) < 0 {
+			addImplied(p, at)
+		}
+	}
+
+	// Until a poll has found an implied offset, only the end of the log is certain.
+	for tp, why := range r.withoutOffset(v.catalog) {
+		if _, found := r.implied[tp]; !found && len(all) < 2*impliedMax {
+			p := v.partitionOrBlank(tp)
+			addImplied(p, impliedOffset{p.High, why})
+		}
+	}
+	return all
+}
+
+// date fills in the backlogs below the last stable offsets. It returns those that have none there, but may have one
+// behind an open transaction.
+func (w *Watcher) date(ctx context.Context, all []GroupBacklog, newReads int) (rest []*GroupBacklog) {
+	asks := make([]dates.Ask, len(all))
+	for i := range all {
+		asks[i] = all[i].in.ask(all[i].Offset)
+	}
+	timestamps := w.node.Load().timestamps
+	timestamps.Date(ctx, asks, newReads)
+
+	for i := range all {
+		b, a := &all[i], &asks[i]
+		switch {
+		case !b.read:
+		case a.SeenMs > 0:
+			first, _ := timestamps.Recall(a.Place) // the offset itself may be a marker that came long before
+			b.waitsFrom(w.clk, first, a, b.in.Stable-b.in.Dropped)
+		case max(a.Offset, b.in.Stable) < b.in.High:
+			rest = append(rest, b)
+		}
+	}
+	return rest
+}
+
+// dateBlocked fills in the backlogs behind open transactions.
+func (w *Watcher) dateBlocked(ctx context.Context, all []*GroupBacklog, newReads int) {
+	asks := make([]dates.Ask, len(all))
+	for i, b := range all {
+		asks[i] = b.in.ask(max(b.Offset, b.in.Stable))
+		asks[i].End = b.in.High
+	}
+	blocked := w.node.Load().blocked
+	blocked.Date(ctx, asks, newReads)
+
+	for i, b := range all {
+		a := &asks[i]
+		if first, found := blocked.Recall(a.Place); found {
+			b.waitsFrom(w.clk, first, a, b.in.High)
+			b.blocked = b.Offset <= b.in.Stable // a group that is past it reads uncommitted records
+		} else if a.SeenMs > 0 && w.clk.Wall()-a.SeenMs > pollEvery.Milliseconds() {
+			b.Unknown = true // the search has not got through the transaction
+		}
+	}
+}
+
+// waitsFrom notes the first waiting record, which an ask has dated. The lag counts to the offset end.
+func (b *GroupBacklog) waitsFrom(clk clock.Clock, first int64, a *dates.Ask, end int64) {
+	found := b.in.waiting(clk, first, min(cmp.Or(a.Ms, a.SeenMs), a.SeenMs))
+	b.first, b.waited, b.used = first, found.Age, found.Used
+	if b.uncommitted {
+		b.Unknown = true
+		return
+	}
+
+	b.Backlog, b.Unknown = found, false
+	if !b.in.stale {
+		b.Lag = max(end-max(b.Offset, b.in.Start), 0)
+	}
+}

@@ -1,0 +1,253 @@
+package unread
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/group"
+	"sekali/internal/clock"
+	"sekali/internal/metrics/diagnosis"
+)
+
+const (
+	// diagnosesMax bounds the groups that a poll diagnoses. The metrics show as many.
+	diagnosesMax = 500
+
+	// blockedAfter is how long a record must have waited behind a transaction before somebody who asks is told of it.
+	blockedAfter = time.Second
+
+	// describeWait bounds the wait for the members of all groups that one call diagnoses.
+	describeWait = 2 * time.Second
+)
+
+// standstill is where a group's oldest waiting record lies, and since when.
+type standstill struct {
+	in      partitionKey
+	offset  int64
+	since   time.Duration        // monotonic
+	verdict *diagnosis.Diagnosis // of the latest poll; nil before diagnosis.StallAfter
+}
+
+func (s standstill) isAt(b *GroupBacklog) bool {
+	return b.waited > 0 && s.in == b.in.key() && s.offset == b.Offset
+}
+
+// standstills has one for each group with a waiting record.
+type standstills struct {
+	mu sync.Mutex
+	of map[string]standstill
+}
+
+// follow takes in a measurement of one group. It stays with a record for as long as that waits, since the ages of two
+// records that came together may change places.
+func (m *standstills) follow(id string, parts []GroupBacklog, now time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	known := m.of[id]
+	var oldest *GroupBacklog
+	for i := range parts {
+		if known.isAt(&parts[i]) {
+			return
+		}
+		if oldest == nil || parts[i].waited > oldest.waited {
+			oldest = &parts[i]
+		}
+	}
+
+	if oldest == nil || oldest.waited == 0 {
+		delete(m.of, id)
+		return
+	}
+	m.of[id] = standstill{in: oldest.in.key(), offset: oldest.Offset, since: now}
+}
+
+func (m *standstills) get(id string) standstill {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.of[id]
+}
+
+// explain keeps a diagnosis, unless the group has moved since at.
+func (m *standstills) explain(id string, at standstill, verdict *diagnosis.Diagnosis) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	if s, stands := m.of[id]; stands && s.since == at.since {
+		s.verdict = verdict
+		m.of[id] = s
+	}
+}
+
+func (m *standstills) keepOnly(ids map[string]bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	maps.DeleteFunc(m.of, func(id string, _ standstill) bool { return !ids[id] })
+}
+
+// Stalled returns the cause that the latest poll has found for a group that still stands there, and for how long it
+// has. It waits for nothing. The cause is empty for any other group.
+func (w *Watcher) Stalled(id string) (diagnosis.Cause, time.Duration) {
+	s := w.standstills.get(id)
+	if s.verdict == nil {
+		return "", 0
+	}
+	return s.verdict.Cause, w.clk.Mono() - s.since
+}
+
+// Diagnose explains the measurement of one group. It returns nil if the group moves, or has nothing to do. It may
+// wait for other nodes.
+func (w *Watcher) Diagnose(ctx context.Context, g *group.Summary, parts []GroupBacklog) *diagnosis.Diagnosis {
+	at := w.standstills.get(g.Group)
+	stood := w.clk.Mono() - at.since
+
+	var doubtful *GroupBacklog
+	for i := range parts {
+		b := &parts[i]
+		if at.isAt(b) && (stood >= diagnosis.StallAfter || b.blocked && b.waited >= blockedAfter) {
+			return w.diagnose(ctx, g, b.stall(stood), w.transactionsOnce(ctx))
+		}
+		if b.unplaced && (doubtful == nil || compareTPs(b, doubtful) < 0) {
+			doubtful = b
+		}
+	}
+	if doubtful == nil {
+		return nil
+	}
+
+	stall := doubtful.stall(0)
+	stall.Offset, stall.Blocked, stall.Unproven = doubtful.in.Start, false, true
+	return w.diagnose(ctx, g, stall, w.transactionsOnce(ctx))
+}
+
+func compareTPs(a, b *GroupBacklog) int {
+	return cmp.Or(cmp.Compare(a.in.topic.Name, b.in.topic.Name), cmp.Compare(a.in.number, b.in.number))
+}
+
+func (b *GroupBacklog) stall(stood time.Duration) diagnosis.Stall {
+	return diagnosis.Stall{
+		Partition: diagnosis.Partition{Topic: b.in.topic.Name, Number: b.in.number},
+		Offset:    b.first, For: stood, Blocked: b.blocked, Unproven: b.uncommitted,
+	}
+}
+
+// diagnoseAll renews the diagnoses of the groups whose records have waited longest. Only Run calls it.
+func (w *Watcher) diagnoseAll(ctx context.Context, groups []group.Summary, all []GroupBacklog) {
+	now := w.clk.Mono()
+	var stalled []*GroupBacklog
+	for i := range all {
+		b := &all[i]
+		if b.waited == 0 {
+			continue
+		}
+		if at := w.standstills.get(b.Group); at.isAt(b) && now-at.since >= diagnosis.StallAfter {
+			stalled = append(stalled, b)
+		}
+	}
+	slices.SortFunc(stalled, func(a, b *GroupBacklog) int { return cmp.Compare(b.waited, a.waited) })
+
+	ctx, cancel := clock.WithTimeout(ctx, w.clk, describeWait)
+	defer cancel()
+
+	transactions := w.transactionsOnce(ctx)
+	for i, b := range stalled {
+		at := w.standstills.get(b.Group)
+		if i >= diagnosesMax {
+			w.standstills.explain(b.Group, at, nil)
+		} else if verdict := w.diagnose(ctx, &groups[b.summary], b.stall(now-at.since), transactions); verdict != nil {
+			w.standstills.explain(b.Group, at, verdict)
+		}
+	}
+}
+
+// transactionsOnce returns a function that asks the nodes when it is first called. One goroutine uses it.
+func (w *Watcher) transactionsOnce(ctx context.Context) func() *diagnosis.Transactions {
+	var found *diagnosis.Transactions
+	return func() *diagnosis.Transactions {
+		if found == nil {
+			found = w.node.Load().Transactions(ctx)
+		}
+		return found
+	}
+}
+
+// diagnose collects the facts. It returns nil if it cannot learn the group's members.
+func (w *Watcher) diagnose(ctx context.Context, g *group.Summary, stall diagnosis.Stall,
+	transactions func() *diagnosis.Transactions) *diagnosis.Diagnosis {
+	h := w.workers.of(g.Group)
+	f := &diagnosis.Facts{
+		Stall: stall, Worker: w.Worker(g), Process: h.processTopic != "", TxnIDs: h.txnIDs,
+		StagedBy: -1, CommitAgo: -1, Transactions: transactions,
+	}
+
+	for _, start := range h.starts {
+		f.Starts = append(f.Starts, start.at(w.clk))
+	}
+	if pid, staged := g.Staged[group.TP{Topic: stall.Topic, Partition: stall.Number}]; staged {
+		f.StagedBy = pid
+	}
+	if g.CommitMs > 0 {
+		f.CommitAgo = clock.Millis(max(w.clk.Wall()-g.CommitMs, 0))
+	}
+
+	// A consumer that assigns its own partitions shows itself only by its commits.
+	if f.Worker == nil && g.Assigns && f.CommitAgo >= 0 && f.CommitAgo < diagnosis.StallAfter {
+		f.Worker = &diagnosis.Sighting{Ago: f.CommitAgo}
+	}
+
+	if g.Size > 0 && !w.addMembers(ctx, f, g) {
+		return nil
+	}
+	return diagnosis.Of(f)
+}
+
+func (w *Watcher) addMembers(ctx context.Context, f *diagnosis.Facts, g *group.Summary) (ok bool) {
+	described := make(chan []group.MemberInfo, 1)
+	w.node.Load().Describe(g.Group, func(info group.Info, _ *kerr.Error) { described <- info.Members })
+
+	var members []group.MemberInfo
+	select {
+	case members = <-described:
+	case <-ctx.Done():
+	}
+
+	for i := range members {
+		m := &members[i]
+		client := diagnosis.Client{ID: m.ClientID, Host: strings.TrimPrefix(m.Host, "/")}
+		f.Members = append(f.Members, client)
+		if m.Member == g.Awaited {
+			f.Awaited = client
+		}
+		if owns(m, f.Partition) {
+			f.Owner = &client
+		}
+	}
+
+	f.Rebalancing = g.State != "Stable"
+	return len(members) > 0
+}
+
+// owns reports whether a partition is assigned to a member.
+func owns(m *group.MemberInfo, p diagnosis.Partition) bool {
+	if m.Consumer != nil {
+		return slices.ContainsFunc(m.Consumer.Assigned, func(tp group.TP) bool {
+			return tp.Topic == p.Topic && tp.Partition == p.Number
+		})
+	}
+
+	var assignment kmsg.ConsumerMemberAssignment
+	if assignment.ReadFrom(m.Assignment) != nil {
+		return false
+	}
+	return slices.ContainsFunc(assignment.Topics, func(t kmsg.ConsumerMemberAssignmentTopic) bool {
+		return t.Topic == p.Topic && slices.Contains(t.Partitions, p.Number)
+	})
+}
