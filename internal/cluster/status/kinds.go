@@ -247,14 +247,14 @@ var retentionKinds = []Kind{{
 
 var idKinds = []Kind{{
 	Name: KindIDsRejected,
-	Meaning: "A partition [rejects records with new message ids](message-ids.md#when-ids-are-rejected): it has " +
+	Meaning: "A partition [rejects records with new message ids](../message-ids.md#when-ids-are-rejected): it has " +
 		"reached a limit, or not all ids of its topic can be looked up.",
 	Risk: "No stored record is. Producers retry, and fail once their timeout is over.",
 	Next: "Remove the cause that the text names. The finding ends when the partition stores a new id, or soon after " +
 		"the cause has gone.",
 }, {
 	Name: KindIDsRebuilding,
-	Meaning: "The node [reads a partition's message ids from its log](message-ids.md#rebuilds), because their files " +
+	Meaning: "The node [reads a partition's message ids from its log](../message-ids.md#rebuilds), because their files " +
 		"are damaged or missing, or the window covers more than they have. The text says how far it is.",
 	Risk: "No. A leader rejects the ids that it cannot look up meanwhile.",
 	Next: "Wait. If the text names damage or space, check the disk.",
