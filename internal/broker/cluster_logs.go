@@ -73,20 +73,12 @@ func (s *Server) awaitProduceRoles(req *kmsg.ProduceRequest) (catchUp bool) {
 	return mirrored || inDoubt
 }
 
-// hasSettings reports whether a batch may be judged by the settings that this node has for a topic (R26).
-//
-// A node that knows itself to be cut off does not try to catch up. It leads only partitions without other replicas,
-// and goes on serving those, unless their topic has a deduplication window: that may have been lengthened.
+// hasSettings reports whether a batch may be judged by the settings that this node has for a topic (R26). A topic
+// without a deduplication window is no exception, since it may have got one, or its name may be another topic's by now.
 func (p *produce) hasSettings(t *store.Topic) bool {
-	switch {
-	case !p.c.s.core.Agent().MayLackSettings(p.slot.read):
-		return true
-	case t.Config.Mirror != "": // its batches were judged by the source
-		return true
-	case p.synced:
-		return !p.stale
-	}
-	return !t.Config.IDs.On()
+	judgedBySource := t.Config.Mirror != ""
+	caughtUp := p.synced && !p.stale
+	return !p.c.s.core.Agent().MayLackSettings(p.slot.read) || caughtUp || judgedBySource
 }
 
 // leaderLog returns the log of a partition, with an error code unless this cluster node leads it.

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/cluster"
+	"sekali/internal/cluster/peer"
 	"sekali/internal/front"
 	"sekali/internal/testkit/rawclient"
 )
@@ -170,19 +171,42 @@ func TestAWindowThatIsFoundAppliesOnEveryLeader(t *testing.T) {
 	})
 }
 
-func TestACutOffNodeServesOnlyTopicsWithoutAWindow(t *testing.T) {
+func TestACutOffNodeTakesNoWrites(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := startWithForgottenID(t, map[string]string{windowSetting: "1s"}, 2)
-		c.create("plain", 1, 2)
+		c := startWithForgottenID(t, nil, 2)
 		c.isolate(2)
-		c.node(1).mustEnsure(hourWindow)
 		eventually(t, "node 2 to notice", c.node(2).core.Outdated)
+		c.node(1).mustEnsure(hourWindow)
 
-		plain := rawclient.Produce(9, "plain", 0, idBatch(0, 7, 0, 0, "0"))
-		storedAt(t, produced(t, c.node(2).dial(), plain), 0)
 		rejectedWith(t, sendIDs(t, c.node(2).dial(), 0, 8, 0, "0"), kerr.NotEnoughReplicas, "out of touch")
 		c.wantDuplicateDropped()
 	})
+}
+
+// Node 3 sends the heartbeats of 0.7.0, and so renews the lease of node 2 although that lacks the change.
+func TestAChangeBesideAnOldNodeWaitsForTheFence(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startIDTrio(t, func(cfg *Config) {
+			if cfg.Cluster.NodeID == 3 {
+				cfg.Cluster.Net = oldHeartbeats{cfg.Cluster.Net}
+			}
+		}).withForgottenID(map[string]string{windowSetting: "1s"}, 2, 1, 3)
+
+		c.gate(2).shut()
+		if code := c.node(1).alterTopic(hourWindow); code != 0 {
+			t.Fatalf("the change got %v", kerr.ErrorForCode(code))
+		}
+		c.wantDuplicateDropped()
+	})
+}
+
+type oldHeartbeats struct{ peer.Net }
+
+func (n oldHeartbeats) Send(to int32, m peer.Message) {
+	if h, is := m.(*peer.Heartbeat); is {
+		h.InForce, h.Configured = 0, 0
+	}
+	n.Net.Send(to, m)
 }
 
 func TestWritesWithIDsGoOnWhileNoNodeHasTheMetadata(t *testing.T) {

@@ -24,9 +24,9 @@ import (
 // A fence ends the renewals too, so nobody waits for a node that was fenced a lease ago.
 
 const (
-	// settingsLease is the longest that a node acts on its settings without word from a majority, and so the wait for a
+	// SettingsLease is the longest that a node acts on its settings without word from a majority, and so the wait for a
 	// paused node. It is no setting, because all nodes and releases must agree on it.
-	settingsLease = 1500 * time.Millisecond
+	SettingsLease = 1500 * time.Millisecond
 
 	// inForceWaitMax ends a wait for which no majority reports. It is below the 10 s that some clients give a request.
 	inForceWaitMax = 9 * time.Second
@@ -109,14 +109,20 @@ func (f *inForce) update(now time.Duration, d *detector) {
 	f.noteMajority(now, d)
 
 	reported := min(f.own, d.seen.rev) // a later view may have more live nodes
+	leasesEnded := f.outlived
 	for _, c := range d.peers {
 		fencedLongAgo := !d.seen.Live(c.id) && c.deposed <= f.outlived
-		if !fencedLongAgo {
-			reported = min(reported, c.inForce())
+		if fencedLongAgo {
+			continue
+		}
+
+		reported = min(reported, c.inForce())
+		if c.ignoresLeases() {
+			leasesEnded = 0
 		}
 	}
 
-	if rev := max(reported, f.outlived); rev > f.everywhere {
+	if rev := max(reported, leasesEnded); rev > f.everywhere {
 		f.everywhere = rev
 		close(f.risen)
 		f.risen = make(chan struct{})
@@ -127,11 +133,11 @@ func (f *inForce) update(now time.Duration, d *detector) {
 // unused, as a margin for the clocks. Heartbeats need no metadata store, so writes go on through an outage of that.
 func (f *inForce) renewLease(now time.Duration, d *detector) {
 	vouches := func(c *contact) bool {
-		recent := c.echo > 0 && now-c.echo < settingsLease/2
+		recent := c.echo > 0 && now-c.echo < SettingsLease/2
 		return recent && c.last.Configured <= int64(f.own) && c.last.Deposed <= int64(d.seen.rev)
 	}
 	if d.majority(vouches) {
-		f.leaseEnd.Store(int64(now + settingsLease/4))
+		f.leaseEnd.Store(int64(now + SettingsLease/4))
 	}
 }
 
@@ -144,7 +150,7 @@ func (f *inForce) noteMajority(now time.Duration, d *detector) {
 		f.majority = append(f.majority, reachedAt{rev, now})
 	}
 
-	for len(f.majority) > 0 && now-f.majority[0].at >= settingsLease {
+	for len(f.majority) > 0 && now-f.majority[0].at >= SettingsLease {
 		f.outlived = f.majority[0].rev
 		f.majority = f.majority[1:]
 	}
@@ -164,6 +170,10 @@ func (d *detector) inForceOnMajority(own meta.Rev) (highest meta.Rev) {
 	}
 	return highest
 }
+
+// ignoresLeases reports whether the node runs a release up to 0.7.0. That takes writes without a lease, and renews those
+// of the others whatever they lack. While it is live, only a fence ends the wait for a node.
+func (c *contact) ignoresLeases() bool { return c.last.Revision != 0 && c.last.InForce == 0 }
 
 // inForce is the revision whose settings the node acts on. Releases up to 0.7.0 report only their view's, with which
 // the settings of topics move.

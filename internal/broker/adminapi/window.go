@@ -43,8 +43,9 @@ func (c windowChange) widens() bool {
 	return c.is.On() && (c.is.WindowMs > c.was.WindowMs || c.is.Header != c.was.Header)
 }
 
-// windowGap returns the rejection of an edit that would widen a topic's window over records whose ids a replica would
-// not read. It runs before the change, which holds the store's lock and so cannot wait for other nodes.
+// windowGap returns the rejection that applies if an edit turns out to widen a topic's window, or nil if the window
+// would cover all its records. It runs before the change, which holds the store's lock and so cannot wait for other
+// nodes.
 //
 // A mirror's copy must follow its source, so it is not checked.
 func (s *Handlers) windowGap(t *store.Topic, by author, defaults store.TopicConfig,
@@ -60,7 +61,8 @@ func (s *Handlers) windowGap(t *store.Topic, by author, defaults store.TopicConf
 	}
 	c := windowChangeOf(t.Config.Set, set, defaults)
 	if !c.widens() {
-		return nil
+		return api.Refuse(kerr.RequestTimedOut, "nothing was changed: another request has shortened the window meanwhile; "+
+			"try again")
 	}
 
 	ctx, cancel := clock.WithTimeout(context.Background(), s.clk, gapSearchMax)

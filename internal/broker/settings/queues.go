@@ -9,6 +9,7 @@ import (
 
 	"sekali/internal/base/retention"
 	"sekali/internal/broker/kafkaconf"
+	"sekali/internal/cluster"
 	"sekali/internal/feature"
 	"sekali/internal/share"
 	"sekali/internal/share/spare"
@@ -65,8 +66,9 @@ func (st *Live) queueDefaults(id string) map[string]string {
 }
 
 // limitLeaseMs is for how long after a confirmation of the settings a delivery limit may drop records. A failed
-// delivery cannot wait for the next confirmation, so after that time the queue keeps the record instead.
-const limitLeaseMs = 3000
+// delivery cannot wait for the next confirmation, so after that time the queue keeps the record instead. No higher
+// limit is acknowledged sooner without this node.
+const limitLeaseMs = int64(cluster.SettingsLease / time.Millisecond)
 
 // OfQueue is queues.Config.Settings. It asks the store each time, because a setting that came a tick late could fix
 // the wrong start or drop a record.

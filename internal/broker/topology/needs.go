@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
+	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/store"
 )
@@ -30,9 +31,15 @@ func (s *Needs) CurrentView(r *api.Request) {
 // which it wants sends no change, and relies on that value as if it had been acknowledged.
 func (s *Needs) DescribeConfigs(r *api.Request) {
 	s.CurrentView(r)
-	if !r.Stale {
-		s.core.AwaitSettings(r.Caller.Context())
+
+	// A node that is cut off may never hear from the others. If only the metadata store is slow, it does within a lease.
+	ctx := r.Caller.Context()
+	if r.Stale {
+		var cancel func()
+		ctx, cancel = clock.WithTimeout(ctx, s.clk, cluster.SettingsLease+CatchUpPatient)
+		defer cancel()
 	}
+	s.core.AwaitSettings(ctx)
 }
 
 // awaitLevel waits for the first feature level of a new cluster, which is set a moment after its nodes are ready.
