@@ -248,8 +248,8 @@ func (d *draft) grownFields(t *Topic, total int32) map[string]any {
 // checkIDScope rejects the change from the scope 'topic' to 'partition' while the window reaches back to before
 // partitions were added. Keys have moved since, so a duplicate that is dropped now would miss its original.
 //
-// A new or longer window passes. It lets in no duplicate that the former settings dropped, and programs set it at every
-// start. A mirror's copy must follow its source.
+// A new or longer window is checked where the request is served, since an operator may consent to that. A mirror's copy
+// must follow its source.
 func (d *draft) checkIDScope(t *Topic, c idmap.Config) error {
 	narrows := t.Config.IDs.TopicWide() && c.On() && c.PerPartition
 	if !narrows || t.Config.Mirror != "" {
@@ -265,9 +265,8 @@ func (d *draft) checkIDScope(t *Topic, c idmap.Config) error {
 		return nil
 	}
 	return &InvalidConfigError{idScopeSetting, fmt.Sprintf("partitions were added within the window, so under "+
-		"'partition' a repeat could miss its original and be stored again; use the scope 'topic' for another %v. Only "+
-		"if no stored record will be sent again, run `sekali topic alter %s --dedup 0` and repeat this change",
-		max(left.Round(time.Second), time.Second), t.Name)}
+		"'partition' a repeat could miss its original and be stored again; use the scope 'topic' for another %v",
+		max(left.Round(time.Second), time.Second))}
 }
 
 // shareIDs tests new settings of a topic against the cluster, and adds to their transaction what a window or a

@@ -187,14 +187,14 @@ func TestTheScopePartitionCannotReachBackBeforeAddedPartitions(t *testing.T) {
 	n = mustStart(t, disk, nil)
 	defer mustClose(t, n)
 	narrow := func(window string) error { return n.s.Alter(id, idSet("window.ms", window, "scope", "partition")) }
-	rejectsSetting(t, narrow("1m"), "partitions were added", "for another 1m", "sekali topic alter t --dedup 0")
+	rejectsSetting(t, narrow("1m"), "partitions were added", "for another 1m")
 
 	n.clk.Advance(time.Minute)
 	rejectsSetting(t, narrow("1h"), "for another 59m")
 	ok(t, narrow("1m"))
 }
 
-// Release 0.6.0 accepts both, and neither makes the topic store a duplicate that it would have dropped.
+// The broker asks for consent to both, so the store must let them pass.
 func TestANewOrLongerWindowPassesAfterAddedPartitions(t *testing.T) {
 	n := mustStart(t, vfs.NewMem(), nil)
 	defer mustClose(t, n)
