@@ -171,8 +171,8 @@ func (d *detector) inForceOnMajority(own meta.Rev) (highest meta.Rev) {
 	return highest
 }
 
-// ignoresLeases reports whether the node runs a release up to 0.7.0. That takes writes without a lease, and renews those
-// of the others whatever they lack. While it is live, only a fence ends the wait for a node.
+// ignoresLeases reports whether the node runs a release up to 0.7.0. That takes writes without a lease, and renews
+// those of the others whatever they lack. While it is live, only a fence ends the wait for a node.
 func (c *contact) ignoresLeases() bool { return c.last.Revision != 0 && c.last.InForce == 0 }
 
 // inForce is the revision whose settings the node acts on. Releases up to 0.7.0 report only their view's, with which
