@@ -1,6 +1,8 @@
 package main
 
 import (
+	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"path"
@@ -13,17 +15,47 @@ import (
 // bankTime is how long a call takes, so that a rebalance can meet work in progress.
 const bankTime = 50 * time.Millisecond
 
-// bank is what the workers call for each payment, each at the path of its instance. By not responding, it stops a
-// worker at a known place, so the services need no hooks for tests.
+// The harms that only the bank sees.
+var (
+	errChargedTwice  = errors.New("payments are charged twice")
+	errUncharged     = errors.New("payments are not charged")
+	errChargedUnowed = errors.New("payments are charged that nobody owes")
+	errKeyReused     = errors.New("keys came again with another body")
+)
+
+// bank is what the workers call for each payment, each at the path of its instance. It treats idempotency keys in the
+// usual way: it repeats its first response for a key, also a decline, and rejects that key with another body.
+//
+// It charges before it responds. By not responding, it stops a worker at a known place, so the services need no hooks
+// for tests.
 type bank struct {
-	mu       sync.Mutex
-	calls    map[string][]int // by payment: the instance of each call
-	traps    map[string]chan struct{}
-	declined string
+	mu      sync.Mutex
+	trouble trouble
+	traps   map[string]chan struct{}
+	calls   map[string][]int    // by payment: the instance of each call
+	first   map[string]decision // by key
+	charges map[payment]int
+	reused  []string // keys that it has rejected
+}
+
+// trouble is what is wrong with the bank.
+type trouble struct {
+	delay    time.Duration // of each response
+	down     bool          // it responds 503, and does nothing
+	declined string        // the id of a payment that it declines under any new key
+	broken   string        // the id of a payment that it charges, but answers with 500
+}
+
+type decision struct {
+	body   string
+	status int
 }
 
 func newBank() *bank {
-	return &bank{calls: map[string][]int{}, traps: map[string]chan struct{}{}}
+	return &bank{
+		traps: map[string]chan struct{}{}, calls: map[string][]int{},
+		first: map[string]decision{}, charges: map[payment]int{},
+	}
 }
 
 func (b *bank) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -32,14 +64,21 @@ func (b *bank) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
-	id := r.Header.Get("Idempotency-Key")
-	_, _ = io.Copy(io.Discard, r.Body) // only then does the request's context end with its connection
+
+	var p payment
+	key := r.Header.Get("Idempotency-Key")
+	body, err := io.ReadAll(r.Body) // only then does the request's context end with its connection
+	if err != nil || key == "" || json.Unmarshal(body, &p) != nil {
+		http.Error(w, "a call needs a key and a payment", http.StatusBadRequest)
+		return
+	}
 
 	b.mu.Lock()
-	b.calls[id] = append(b.calls[id], instance)
-	released := b.traps[id]
-	delete(b.traps, id)
-	declined := b.declined == id
+	b.calls[p.ID] = append(b.calls[p.ID], instance)
+	status := b.decide(key, string(body), p)
+	delay := bankTime + b.trouble.delay
+	released := b.traps[p.ID]
+	delete(b.traps, p.ID)
 	b.mu.Unlock()
 
 	if released != nil {
@@ -49,10 +88,33 @@ func (b *bank) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 
-	time.Sleep(bankTime)
-	if declined {
-		w.WriteHeader(http.StatusPaymentRequired)
+	time.Sleep(delay)
+	w.WriteHeader(status)
+}
+
+// decide charges or declines if the key is new, and returns the response's status. The caller holds the lock.
+func (b *bank) decide(key, body string, p payment) int {
+	if b.trouble.down {
+		return http.StatusServiceUnavailable
 	}
+
+	first, known := b.first[key]
+	switch {
+	case known && first.body != body:
+		b.reused = append(b.reused, key)
+		return http.StatusUnprocessableEntity
+	case known:
+	case p.ID == b.trouble.declined:
+		b.first[key] = decision{body, http.StatusPaymentRequired}
+	default:
+		b.first[key] = decision{body, http.StatusOK}
+		b.charges[p]++
+	}
+
+	if p.ID == b.trouble.broken {
+		return http.StatusInternalServerError
+	}
+	return b.first[key].status
 }
 
 // trap makes the first call for the payment wait for release.
@@ -65,11 +127,11 @@ func (b *bank) trap(p payment) (release func()) {
 	return func() { close(released) }
 }
 
-// decline names the one payment that the bank declines, or none.
-func (b *bank) decline(id string) {
+// suffer replaces the bank's trouble.
+func (b *bank) suffer(t trouble) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.declined = id
+	b.trouble = t
 }
 
 // callers returns the instance of each call for the payment, in their order.
@@ -77,4 +139,16 @@ func (b *bank) callers(p payment) []int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Clone(b.calls[p.ID])
+}
+
+// verdict is nil if each payment that is owed is charged once, and nothing else is.
+func (b *bank) verdict(owed []payment) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	found := compare(owed, b.charges, errUncharged, errChargedTwice, errChargedUnowed)
+	if len(b.reused) > 0 {
+		found[errKeyReused] = b.reused
+	}
+	return found.err()
 }

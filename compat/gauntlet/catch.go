@@ -47,7 +47,7 @@ func (t *trial) catch(ctx context.Context, index int) (caught, error) {
 // transaction only after the job, and is caught with a locked record. The service must have no other work.
 func (t *trial) catchAtWork(ctx context.Context) (caught, error) {
 	for {
-		c, err := t.catch(ctx, 2)
+		c, err := t.catch(ctx, 1)
 		if err != nil || t.queue {
 			return c, err
 		}

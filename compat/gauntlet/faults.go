@@ -25,12 +25,15 @@ var faults = []struct {
 	{"timeout", (*trial).timeout},
 	{"repeat", (*trial).repeat},
 	{"send back", (*trial).sendBack},
+	{bankTroubles, (*trial).troubles},
 }
 
 // meets reports whether the row runs a fault. Even a single one needs the steps that start its instances.
 func (r row) meets(fault string) bool {
 	switch {
 	case fault == deletedMarker || r.only == deletedMarker: // it needs a new group, and starts its own instance
+		return fault == r.only
+	case fault == bankTroubles:
 		return fault == r.only
 	case fault == "takeover" && !r.fences:
 		return false
@@ -72,7 +75,7 @@ func (t *trial) leaveOpen(ctx context.Context, id, topic string) (*kgo.Client, e
 // takeover starts a worker whose last run has left a transaction open, with nothing to read. One that fences only
 // with its first write reads offsets which that run could still move, or waits for the transaction's timeout.
 func (t *trial) takeover(ctx context.Context) error {
-	last, err := t.leaveOpen(ctx, "billing-0", t.output())
+	last, err := t.leaveOpen(ctx, "billing-0"+t.idSuffix, t.output())
 	if err != nil {
 		return err
 	}
@@ -260,41 +263,32 @@ func (t *trial) submitNew(ctx context.Context) error {
 	return nil
 }
 
-// sendBack has the bank decline a payment. An operator then sends its failed record back, twice, or redrives it.
+// sendBack has the bank decline a payment. An operator then sends it back, twice.
 func (t *trial) sendBack(ctx context.Context) error {
 	p := t.newPayment()
-	t.bank.decline(p.ID)
+	t.bank.suffer(trouble{declined: p.ID})
 	if err := t.submit(ctx, p.encode()); err != nil {
 		return err
 	}
 
-	err := await(ctx, func() error {
-		if t.setAside.Load() == nil {
-			return fmt.Errorf("%s is not in %s", p.ID, t.failures())
-		}
-		return nil
-	})
-	if err != nil {
+	if err := await(ctx, func() error { return t.wasSetAside(t.named("failed")) }); err != nil {
 		return err
 	}
 	if err := t.judge(ctx); err != nil { // it is not owed yet
 		return err
 	}
 
-	t.bank.decline("")
+	t.bank.suffer(trouble{})
 	t.ledger.owe(p)
-	for range 2 {
-		switch {
-		case t.queue:
-			err = t.shell(ctx, "sekali queue redrive ${PREFIX}payouts --execute")
-		case t.keepsID:
-			err = t.submit(ctx, p.encode())
-		default:
-			err = t.submit(ctx, t.setAside.Load().Value)
-		}
-		if err != nil {
-			return err
-		}
+
+	var err error
+	if t.keepsID {
+		err = t.submit(ctx, p.encode())
+	} else {
+		err = t.twice(ctx, sendBackScript+" failed "+t.sender)
+	}
+	if err != nil {
+		return err
 	}
 	return t.judge(ctx)
 }

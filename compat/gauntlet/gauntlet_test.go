@@ -2,8 +2,10 @@ package main
 
 import (
 	"errors"
+	"net/http"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -45,15 +47,17 @@ func TestClientPage(t *testing.T) {
 
 func TestVerdict(t *testing.T) {
 	first, second := payment{"p1", "ana", 1}, payment{"p2", "ana", 2}
+	exact := slices.Concat(second.entries(), first.entries())
 
 	for name, c := range map[string]struct {
 		booked []payment
 		want   error
 	}{
-		"exact":          {[]payment{second, first}, nil},
-		"lost":           {[]payment{second}, errLost},
-		"doubled":        {[]payment{first, second, first}, errDoubled},
-		"another amount": {[]payment{first, second, {"p2", "ana", 3}}, errUnowed},
+		"exact":          {exact, nil},
+		"lost":           {second.entries(), errLost},
+		"no credit":      {exact[:3], errLost},
+		"doubled":        {slices.Concat(exact, first.entries()), errDoubled},
+		"another amount": {slices.Concat(exact, []payment{{"p2", "ana", -3}}), errUnowed},
 	} {
 		l := newLedger()
 		l.owe(first, second)
@@ -63,6 +67,66 @@ func TestVerdict(t *testing.T) {
 
 		if got := l.verdict(); !errors.Is(got, c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestBank(t *testing.T) {
+	p, other := payment{"p1", "ana", 1}, payment{"p1", "ana", 2}
+	type call struct {
+		trouble trouble
+		key     string
+		payment payment
+		status  int
+	}
+	charged := call{trouble{}, "a", p, http.StatusOK}
+	declined := call{trouble{declined: p.ID}, "b", p, http.StatusPaymentRequired}
+	broken := call{trouble{broken: p.ID}, "b", p, http.StatusInternalServerError}
+
+	for name, c := range map[string]struct {
+		calls []call
+		want  error
+	}{
+		"one key twice":           {[]call{charged, charged}, nil},
+		"new key after a decline": {[]call{declined, charged}, nil},
+		"old key after a decline": {[]call{declined, {trouble{}, "b", p, http.StatusPaymentRequired}}, errUncharged},
+		"new key after an error":  {[]call{broken, charged}, errChargedTwice},
+		"down":                    {[]call{{trouble{down: true}, "a", p, http.StatusServiceUnavailable}}, errUncharged},
+		"another body":            {[]call{charged, {trouble{}, "a", other, http.StatusUnprocessableEntity}}, errKeyReused},
+		"another amount":          {[]call{charged, {trouble{}, "b", other, http.StatusOK}}, errChargedUnowed},
+	} {
+		b := newBank()
+		for i, call := range c.calls {
+			b.suffer(call.trouble)
+			if got := b.decide(call.key, string(call.payment.encode()), call.payment); got != call.status {
+				t.Errorf("%s: call %d gets %d, want %d", name, i, got, call.status)
+			}
+		}
+
+		if got := b.verdict([]payment{p}); !errors.Is(got, c.want) {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+// TestSharedScripts: each example must stand alone, so it has its own copy of these. The rows run Python's.
+func TestSharedScripts(t *testing.T) {
+	read := func(folder, script string) string {
+		text, err := os.ReadFile("../../examples/" + folder + "/" + script)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+
+	for script, folders := range map[string][]string{
+		"send-back.sh": {"spring", "javascript", "go"},
+		"topics.sh":    {"spring"},
+	} {
+		for _, folder := range folders {
+			if read(folder, script) != read("python", script) {
+				t.Errorf("%s/%s differs from Python's", folder, script)
+			}
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -20,6 +21,7 @@ var (
 	errUnfenced = errors.New("the last run's transaction stays open")
 )
 
+// payment is also the form of an entry in the ledger.
 type payment struct {
 	ID      string `json:"id"`
 	Account string `json:"account"`
@@ -31,11 +33,16 @@ func (p payment) encode() []byte {
 	return value
 }
 
+// entries returns the debit and the credit that book the payment.
+func (p payment) entries() []payment {
+	return []payment{{p.ID, p.Account, -p.Cents}, {p.ID, "shop", p.Cents}}
+}
+
 // ledger compares what a service has booked with what it owes. Any goroutine may use it.
 type ledger struct {
 	mu     sync.Mutex
 	owed   map[payment]bool
-	booked map[payment]int
+	booked map[payment]int // by entry
 	next   map[int32]int64 // by partition: the offset up to which it has been read
 	aborts map[int64]int   // markers, by producer id
 }
@@ -80,8 +87,10 @@ func (l *ledger) has(payments ...payment) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, p := range payments {
-		if l.booked[p] == 0 {
-			return fmt.Errorf("%s is not booked", p.ID)
+		for _, entry := range p.entries() {
+			if l.booked[entry] == 0 {
+				return fmt.Errorf("%s is not booked", p.ID)
+			}
 		}
 	}
 	return nil
@@ -105,27 +114,53 @@ func (l *ledger) size() int {
 	return len(l.booked)
 }
 
-// verdict is nil if each payment that is owed is booked once, with its account and amount, and nothing else is.
-func (l *ledger) verdict() (err error) {
+// payments returns those that are owed.
+func (l *ledger) payments() []payment {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Keys(l.owed))
+}
+
+// verdict is nil if each payment that is owed has one debit and one credit, and nothing else is booked. The ledger
+// then sums to zero.
+func (l *ledger) verdict() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	harmed := map[error][]string{}
+	var entries []payment
 	for p := range l.owed {
-		if l.booked[p] == 0 {
-			harmed[errLost] = append(harmed[errLost], p.ID)
-		}
+		entries = append(entries, p.entries()...)
 	}
-	for p, times := range l.booked {
-		if !l.owed[p] {
-			harmed[errUnowed] = append(harmed[errUnowed], p.ID)
-		} else if times > 1 {
-			harmed[errDoubled] = append(harmed[errDoubled], p.ID)
+	return compare(entries, l.booked, errLost, errDoubled, errUnowed).err()
+}
+
+// harms has the ids of the payments that have come to each harm.
+type harms map[error][]string
+
+// compare finds what differs if each of want must be counted once, and nothing else.
+func compare(want []payment, counts map[payment]int, missing, doubled, unwanted error) harms {
+	found := harms{}
+	others := maps.Clone(counts)
+
+	for _, p := range want {
+		if counts[p] == 0 {
+			found[missing] = append(found[missing], p.ID)
+		} else if counts[p] > 1 {
+			found[doubled] = append(found[doubled], p.ID)
 		}
+		delete(others, p)
 	}
 
-	for harm, ids := range harmed {
-		err = errors.Join(err, fmt.Errorf("%w: %d of %d, such as %s", harm, len(ids), len(l.owed), slices.Min(ids)))
+	for p := range others {
+		found[unwanted] = append(found[unwanted], p.ID)
+	}
+	return found
+}
+
+func (h harms) err() (err error) {
+	for harm, ids := range h {
+		ids = slices.Compact(slices.Sorted(slices.Values(ids)))
+		err = errors.Join(err, fmt.Errorf("%w: %d, such as %s", harm, len(ids), ids[0]))
 	}
 	return err
 }

@@ -1,6 +1,6 @@
-// Command gauntlet runs payment services through faults, and judges their ledgers: each acknowledged payment must be
-// booked once. All rows run side by side on one cluster of three, each under a prefix of its own. run.sh builds the
-// services, and README.md describes the faults.
+// Command gauntlet runs payment services through faults, and judges their ledgers and their bank: each acknowledged
+// payment must be charged and booked once. All rows run side by side on one cluster of three, each under a prefix of
+// its own. run.sh builds the services, and README.md describes the faults.
 package main
 
 import (
@@ -129,7 +129,8 @@ func report(trials []*trial) error {
 	for _, t := range trials {
 		switch {
 		case t.lacks == nil && t.err == nil:
-			fmt.Printf("ok   %s: %d payments booked once, %d restarts\n", t.name, t.ledger.size(), t.restarts())
+			fmt.Printf("ok   %s: %d payments charged and booked once, %d restarts\n",
+				t.name, len(t.ledger.payments()), t.restarts())
 		case t.lacks != nil && errors.Is(t.err, t.lacks.harm):
 			fmt.Printf("ok   %s fails as expected, at %v\n", t.name, t.err)
 		case t.lacks != nil:

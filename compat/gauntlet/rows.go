@@ -10,7 +10,10 @@ type row struct {
 
 	queue  bool // the worker takes jobs of a queue
 	group  bool // the worker is a member of a consumer group
-	fences bool // its transactional id is GROUP-INSTANCE, and it fences its last run before it reads
+	static bool // with a group.instance.id
+	fences bool // it fences its last run before it reads
+
+	idSuffix string // what its transactional id has after GROUP-INSTANCE
 
 	ledgerIDs      bool // give the ledger a window, which topics has not done
 	dropsConflicts bool // give the payments sekali.dedup.on.conflict=drop
@@ -33,6 +36,9 @@ const (
 	jvm     = "java -Xmx128m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData "
 	boot    = jvm + "payments.Application --spring.profiles.active="
 )
+
+// sendBackScript takes a topic and a sender's command.
+const sendBackScript = "sh examples/python/send-back.sh"
 
 // The settings without which a consumer begins at the end of a partition.
 const (
@@ -64,10 +70,10 @@ func (r row) withWorker(worker string) row {
 }
 
 func rows() []row {
-	python := row{name: "python", topics: topics, group: true, fences: true,
+	python := row{name: "python", topics: topics, group: true, static: true, fences: true,
 		sender: "python3 examples/python/send.py", worker: "python3 examples/python/worker.py"}
-	spring := row{name: "spring", topics: "sh examples/spring/topics.sh", group: true,
-		sender: boot + "send", worker: boot + "worker"}
+	spring := row{name: "spring", topics: "sh examples/spring/topics.sh", group: true, static: true, fences: true,
+		idSuffix: "-0", sender: boot + "send", worker: boot + "worker"}
 	kafkajs := row{name: "kafkajs", topics: "sh examples/javascript/topics.sh", group: true, fences: true,
 		sender: `node "$JAVASCRIPT/send.js"`, worker: `node "$JAVASCRIPT/worker.js"`}
 	golang := row{name: "go", topics: "payments topics", sender: "payments send", worker: "payments worker"}
@@ -99,11 +105,16 @@ func rows() []row {
 	kafkajsLoop := kafkajs.withWorker(`node "$JAVASCRIPT/loop.js"`)
 	springLatest := spring.withWorker(spring.worker + " --spring.kafka.consumer.auto-offset-reset=latest")
 
+	pythonQueue := python.asQueue("python3 examples/python/queue_worker.py")
+	springQueue := spring.asQueue(boot + "queue")
+	goQueue := golang.asQueue("payments queue")
+
 	return []row{
-		python, python.asQueue("python3 examples/python/queue_worker.py"),
-		spring, spring.asQueue(boot + "queue"), listener,
-		golang, golang.asQueue("payments queue"),
+		python, pythonQueue, spring, springQueue, listener, golang, goQueue,
 		kafkajs, aiokafka, kafkaPython, java, sarama, franz, confluentJS,
+
+		python.againstBank(), spring.againstBank(), golang.againstBank(), kafkajs.againstBank(),
+		pythonQueue.againstBank(), springQueue.againstBank(), goQueue.againstBank(),
 
 		pythonWithout.resuming(earliest), aiokafka.resuming(earliest), kafkaPython.resuming(earliest),
 		java.resuming(earliest), springLatest.resuming(""),

@@ -102,7 +102,7 @@ func (t *trial) judge(ctx context.Context) error {
 	if err := await(ctx, func() error { return t.outputIsRead(ctx) }); err != nil {
 		return err
 	}
-	return t.ledger.verdict()
+	return errors.Join(t.ledger.verdict(), t.bank.verdict(t.ledger.payments()))
 }
 
 // outputIsRead is nil if the ledger has the whole output, in which no transaction is open then.
@@ -152,8 +152,15 @@ func (t *trial) hasMembers(ctx context.Context, want int) error {
 	if err != nil {
 		return err
 	}
-	if g := groups[t.named("billing")]; g.State != "Stable" || len(g.Members) != want {
+	g := groups[t.named("billing")]
+	if g.State != "Stable" || len(g.Members) != want {
 		return fmt.Errorf("the group is %q with %d members, want %d", g.State, len(g.Members), want)
+	}
+
+	for _, m := range g.Members {
+		if t.static && m.InstanceID == nil {
+			return fmt.Errorf("the member %s is not static", m.MemberID)
+		}
 	}
 	return nil
 }

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -31,7 +30,7 @@ type trial struct {
 	bank     *bank
 	bankURL  string
 	ledger   *ledger
-	setAside atomic.Pointer[kgo.Record] // the latest failed record or dead letter
+	setAside sync.Map // has a key for each topic, besides the output, that has got a record
 
 	workers  [2]*worker
 	producer *sender
@@ -47,7 +46,7 @@ func newTrial(ctx context.Context, on *cluster, r row) (t *trial, err error) {
 		return nil, err
 	}
 
-	t.client, err = t.connect(kgo.ConsumeTopics(t.output(), t.failures()),
+	t.client, err = t.connect(kgo.ConsumeTopics(t.output(), t.named("failed"), t.unresolved()),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
 	if err != nil {
 		return nil, err
@@ -67,6 +66,9 @@ func newTrial(ctx context.Context, on *cluster, r row) (t *trial, err error) {
 
 func (t *trial) createTopics(ctx context.Context) error {
 	commands := []string{t.topics}
+	if t.queue {
+		commands = append(commands, topics+" queue")
+	}
 	if t.ledgerIDs {
 		commands = append(commands, "sekali topic alter ${PREFIX}ledger --dedup 7d --set sekali.dedup.on.conflict=drop")
 	}
@@ -92,11 +94,20 @@ func (t *trial) output() string {
 	return t.named("ledger")
 }
 
-func (t *trial) failures() string {
+// unresolved is the topic that gets a payment without an outcome.
+func (t *trial) unresolved() string {
 	if t.queue {
 		return "dlq." + t.named("payouts")
 	}
-	return t.named("failed")
+	return t.named("unresolved")
+}
+
+// wasSetAside is nil if the topic has a record.
+func (t *trial) wasSetAside(topic string) error {
+	if _, found := t.setAside.Load(topic); !found {
+		return fmt.Errorf("%s is empty", topic)
+	}
+	return nil
 }
 
 func (t *trial) connect(options ...kgo.Opt) (*kgo.Client, error) {
@@ -122,7 +133,7 @@ func (t *trial) follow() {
 			if r.Topic == t.output() {
 				t.ledger.add(r)
 			} else if !r.Attrs.IsControl() {
-				t.setAside.Store(r)
+				t.setAside.Store(r.Topic, true)
 			}
 		}
 	}
@@ -142,12 +153,25 @@ func (t *trial) command(ctx context.Context, line string, instance int) *exec.Cm
 		"NO_PROXY=*",
 		fmt.Sprint("INSTANCE=", instance),
 		fmt.Sprint("BANK_URL=", t.bankURL, "/", instance))
+	if t.only != bankTroubles {
+		cmd.Env = append(cmd.Env, fmt.Sprint("BANK_TIMEOUT=", stepLimit.Seconds()))
+	}
 	return cmd
 }
 
 func (t *trial) shell(ctx context.Context, line string) error {
 	if out, err := t.command(ctx, line, 0).CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: %w: %s", line, err, out)
+	}
+	return nil
+}
+
+// twice runs an operator's command until it has succeeded twice.
+func (t *trial) twice(ctx context.Context, line string) error {
+	for range 2 {
+		if err := await(ctx, func() error { return t.shell(ctx, line) }); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -5,11 +5,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log"
 	"os"
 	"os/signal"
 	"strings"
 	"syscall"
+	"time"
 
 	"sekali"
 )
@@ -28,6 +30,11 @@ func main() {
 }
 
 func run(ctx context.Context, command string) error {
+	b, err := bankOfEnvironment()
+	if err != nil {
+		return err
+	}
+
 	brokers := cmp.Or(os.Getenv("BROKERS"), "127.0.0.1:9092")
 	db, err := sekali.Connect(ctx, strings.Split(brokers, ","), sekali.ConnectOptions{})
 	if err != nil {
@@ -35,7 +42,7 @@ func run(ctx context.Context, command string) error {
 	}
 	defer func() { _ = db.Close() }() // each write has reported its own outcome
 
-	s := service{db: db, bank: bank{url: os.Getenv("BANK_URL")}, prefix: os.Getenv("PREFIX")}
+	s := service{db: db, bank: b, prefix: os.Getenv("PREFIX")}
 	switch command {
 	case "topics":
 		return s.createTopics(ctx)
@@ -47,6 +54,15 @@ func run(ctx context.Context, command string) error {
 		return untilSignal(ctx, s.runQueue)
 	}
 	return errUsage
+}
+
+func bankOfEnvironment() (bank, error) {
+	timeout, err1 := time.ParseDuration(cmp.Or(os.Getenv("BANK_TIMEOUT"), "4") + "s")
+	patience, err2 := time.ParseDuration(cmp.Or(os.Getenv("BANK_PATIENCE"), "60") + "s")
+	if err := errors.Join(err1, err2); err != nil {
+		return bank{}, fmt.Errorf("BANK_TIMEOUT and BANK_PATIENCE are numbers of seconds: %w", err)
+	}
+	return bank{url: os.Getenv("BANK_URL"), timeout: timeout, patience: patience}, nil
 }
 
 func untilSignal(ctx context.Context, work func(context.Context) error) error {

@@ -2,82 +2,67 @@ package main
 
 import (
 	"bytes"
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"regexp"
-	"time"
+	"unicode/utf8"
+
+	// This is encoding/json/v2. Version 1 garbles text that is not UTF-8, and drops a field that is given twice.
+	"github.com/go-json-experiment/json"
 )
 
+// payment is what a line of a file and a record hold.
 type payment struct {
 	ID      string `json:"id"`
 	Account string `json:"account"`
 	Cents   int64  `json:"cents"`
-	Attempt int    `json:"attempt"` // how often it has been declined
+	Attempt int64  `json:"attempt"` // how often the bank has declined it
+	Retry   int64  `json:"retry"`   // how often this attempt has been set aside without an outcome
 }
 
 // validID admits what fits into an HTTP header and a message id.
 var validID = regexp.MustCompile(`^[!-~]{1,200}$`)
 
+// parse rejects a field that payment lacks, because to drop a currency would change the payment.
 func parse(value []byte) (p payment, err error) {
-	if err := json.Unmarshal(value, &p); err != nil {
+	if bytes.ContainsAny(value, "\x00\ufffd") { // which matches every invalid byte too
+		return p, errors.New("the text is not UTF-8")
+	}
+	if err := json.Unmarshal(value, &p, json.RejectUnknownMembers(true)); err != nil {
 		return p, fmt.Errorf("this is no payment: %w", err)
 	}
-	if !validID.MatchString(p.ID) || p.Account == "" || p.Cents == 0 {
-		return p, errors.New("a payment needs an ASCII id, an account and cents")
+
+	switch {
+	case !validID.MatchString(p.ID):
+		return p, errors.New("id must be 1 to 200 ASCII characters, without spaces")
+	case p.Account == "" || utf8.RuneCountInString(p.Account) > 200:
+		return p, errors.New("account must be a text of 1 to 200 characters")
+	case p.Cents <= 0:
+		return p, errors.New("cents must be above 0")
+	case p.Attempt < 0 || p.Retry < 0:
+		return p, errors.New("attempt and retry must not be negative")
 	}
 	return p, nil
 }
 
-// messageID is the same for an accidental repeat, but new when a declined payment is sent back.
-func (p payment) messageID() string {
+// bankKey changes only after a decline, since the bank charges each new key.
+func (p payment) bankKey() string {
 	return fmt.Sprintf("%s/%d", p.ID, p.Attempt)
 }
 
-func (p payment) encode() []byte {
-	value, _ := json.Marshal(p) // strings and integers cannot fail
-	return value
+// messageID is the same for an accidental duplicate, but new when the payment is sent back.
+func (p payment) messageID() string {
+	return fmt.Sprintf("%s/%d", p.bankKey(), p.Retry)
 }
 
-var errDeclined = errors.New("the bank declined the payment")
+// entry is a debit or a credit in the ledger.
+type entry struct {
+	ID      string `json:"id"`
+	Account string `json:"account"`
+	Cents   int64  `json:"cents"`
+}
 
-// bank charges payments. Put your own work here.
-type bank struct{ url string }
-
-// charge calls the bank. A crash repeats the call, so the bank must charge once for each key.
-func (b bank) charge(ctx context.Context, p payment) error {
-	if b.url == "" {
-		if p.Account == "frozen" {
-			return errDeclined
-		}
-		return nil
-	}
-
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, b.url, bytes.NewReader(p.encode()))
-	if err != nil {
-		return err
-	}
-	req.Header.Set("Content-Type", "application/json")
-	req.Header.Set("Idempotency-Key", p.ID)
-
-	client := http.Client{
-		Timeout: time.Minute,
-		// The 200 of a login or maintenance page would pass for a charge.
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
-	resp, err := client.Do(req)
-	if err != nil {
-		return err
-	}
-	_ = resp.Body.Close() // only the status counts
-
-	switch {
-	case resp.StatusCode == http.StatusPaymentRequired:
-		return errDeclined
-	case resp.StatusCode >= 300:
-		return fmt.Errorf("the bank responded %s", resp.Status)
-	}
-	return nil
+func encode[T payment | entry](fields T) []byte {
+	value, _ := json.Marshal(fields) // integers, and strings that parse has checked, cannot fail
+	return value
 }

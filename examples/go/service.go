@@ -2,11 +2,11 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"log"
 	"time"
 
 	"sekali"
@@ -19,13 +19,17 @@ type service struct {
 }
 
 func (s service) createTopics(ctx context.Context) error {
+	// For a day, a payment that is sent again is dropped. After that it is booked again.
 	withIDs := map[string]string{"sekali.dedup.window.ms": "86400000", "sekali.dedup.require.id": "true"}
+	forEver := map[string]string{"retention.ms": "-1"} // what waits for a person must not expire
+
 	return errors.Join(
 		s.db.EnsureTopic(ctx, s.prefix+"payments", 2, withIDs),
 		s.db.EnsureTopic(ctx, s.prefix+"ledger", 2, nil),
-		s.db.EnsureTopic(ctx, s.prefix+"failed", 2, nil),
-		s.db.EnsureTopic(ctx, s.prefix+"paid", 2, nil),
-		s.db.EnsureQueueWith(ctx, s.prefix+"payouts", s.prefix+"payments", sekali.QueueOptions{}),
+		s.db.EnsureTopic(ctx, s.prefix+"failed", 1, forEver),
+		s.db.EnsureTopic(ctx, s.prefix+"unresolved", 1, forEver),
+		s.db.EnsureTopic(ctx, s.prefix+"invalid", 1, forEver),
+		s.db.EnsureTopic(ctx, s.prefix+"sent-back", 1, forEver),
 	)
 }
 
@@ -34,8 +38,8 @@ func (s service) send(ctx context.Context, p payment) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 
-	// A repeat needs the same bytes, so add no time of sending.
-	record := sekali.Record{ID: p.messageID(), Key: []byte(p.Account), Value: p.encode()}
+	// A duplicate needs the same bytes, so add no time of sending.
+	record := sekali.Record{ID: p.messageID(), Key: []byte(p.Account), Value: encode(p)}
 	_, err := s.db.Append(ctx, s.prefix+"payments", record)
 	return err
 }
@@ -43,74 +47,84 @@ func (s service) send(ctx context.Context, p payment) error {
 // sendLines sends one JSON object a line.
 func (s service) sendLines(ctx context.Context, in io.Reader, out io.Writer) (failed error) {
 	lines := bufio.NewScanner(in)
-	for lines.Scan() {
-		p, err := parse(lines.Bytes())
+	number := 1
+	for ; lines.Scan(); number++ {
+		text := bytes.Trim(lines.Bytes(), "\ufeff \t\r") // with a byte order mark
+		if len(text) == 0 {
+			continue
+		}
+
+		p, err := parse(text)
 		if err == nil {
 			err = s.send(ctx, p)
 		}
-
 		if err != nil {
-			fmt.Fprintf(out, "failed %s: %v\n", lines.Text(), err)
+			fmt.Fprintf(out, "failed line %d: %v\n", number, err)
 			failed = errors.New("some payments failed")
 			continue
 		}
 		fmt.Fprintln(out, "stored", p.ID)
 	}
-	return errors.Join(failed, lines.Err())
+
+	if err := lines.Err(); err != nil {
+		return fmt.Errorf("line %d and those after it were not sent: %w", number, err)
+	}
+	return failed
 }
 
-// runWorker books each payment in the ledger exactly once. An error of the bank ends it, and a restart is always safe.
+// runWorker books each payment in the ledger exactly once. If it ends, a restart is always safe.
 func (s service) runWorker(ctx context.Context) error {
-	return s.db.Process(ctx, s.prefix+"billing", s.prefix+"payments", sekali.ProcessOptions{MaxRecords: 10},
+	// Two calls of the bank fit into a transaction's 10 s. With more, a slow bank aborts some work, which Process then
+	// does again in smaller parts. A single call must always fit.
+	options := sekali.ProcessOptions{MaxRecords: 2}
+	unansweredSince := map[string]time.Time{}
+
+	return s.db.Process(ctx, s.prefix+"billing", s.prefix+"payments", options,
 		func(ctx context.Context, tx *sekali.Tx, records []sekali.Stored) error {
 			for _, record := range records {
-				topic, value, err := s.book(ctx, record.Value)
+				outputs, err := s.book(ctx, record.Value, unansweredSince)
 				if err != nil {
 					return err
 				}
-				if _, err := tx.Append(ctx, topic, sekali.Record{Key: record.Key, Value: value}); err != nil {
-					return err
+
+				for _, o := range outputs {
+					if _, err := tx.Append(ctx, o.topic, o.record); err != nil {
+						return err
+					}
 				}
 			}
 			return nil
 		})
 }
 
-// book charges the payment in a record, and returns the result with its topic.
-func (s service) book(ctx context.Context, value []byte) (topic string, result []byte, err error) {
-	p, err := parse(value)
-	if err != nil {
-		log.Print(err)
-		return s.prefix + "failed", value, nil
-	}
-
-	err = s.bank.charge(ctx, p)
-	if errors.Is(err, errDeclined) {
-		log.Printf("the bank declined %q", p.ID)
-		p.Attempt++
-		return s.prefix + "failed", p.encode(), nil
-	}
-	return s.prefix + "ledger", value, err
-}
-
-// runQueue pays each payment as a job of a queue, and stores its output exactly once.
+// runQueue pays each payment as a job of a queue, and stores its outputs exactly once.
 func (s service) runQueue(ctx context.Context) error {
-	return s.db.Work(ctx, s.prefix+"payouts", s.prefix+"payments", sekali.WorkOptions{Grace: 20 * time.Second}, s.pay)
+	// A queue keeps its topic's records until they are worked, so only its worker creates it.
+	err := errors.Join(
+		s.db.EnsureTopic(ctx, s.prefix+"paid", 2, nil),
+		s.db.EnsureQueueWith(ctx, s.prefix+"payouts", s.prefix+"payments", sekali.QueueOptions{}))
+	if err != nil {
+		return err
+	}
+
+	s.bank.timeout = time.Minute // a job renews its lock and has no open transaction, so it can wait long
+	return s.db.Work(ctx, s.prefix+"payouts", s.prefix+"payments", sekali.WorkOptions{Grace: 20 * time.Second}, s.runJob)
 }
 
-func (s service) pay(ctx context.Context, job *sekali.Job) error {
+// runJob makes an output of a decline too, because a redrive would only get that decline again.
+func (s service) runJob(ctx context.Context, job *sekali.Job) error {
 	p, err := parse(job.Value)
 	if err != nil {
 		return sekali.Reject(err) // it gets a dead letter
 	}
 
-	err = s.bank.charge(ctx, p)
-	if errors.Is(err, errDeclined) {
-		return sekali.Reject(err)
-	} else if err != nil {
-		return err // it comes again after the queue's backoff
+	outputs, err := s.pay(ctx, p, "paid")
+	if err != nil {
+		return err // it comes again after the queue's backoff, with the same key
 	}
 
-	job.Append(s.prefix+"paid", sekali.Record{Key: job.Key, Value: job.Value})
+	for _, o := range outputs {
+		job.Append(o.topic, o.record)
+	}
 	return nil
 }

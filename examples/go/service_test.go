@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -38,23 +39,19 @@ func send(t *testing.T, s service, payments ...payment) {
 	}
 }
 
-// expect waits until the topic has enough committed records, and compares them all.
-func expect(t *testing.T, broker *sekalitest.Broker, topic string, want ...payment) {
+// expect waits until the topic has enough committed records, and compares them all, in any order.
+func expect(t *testing.T, broker *sekalitest.Broker, topic string, want ...string) {
 	t.Helper()
 	deadline := time.Now().Add(time.Minute)
 	for len(broker.Records(topic)) < len(want) && time.Now().Before(deadline) {
 		time.Sleep(10 * time.Millisecond)
 	}
 
-	var got []payment
+	var got []string
 	for _, record := range broker.Records(topic) {
-		p, err := parse(record.Value)
-		if err != nil {
-			t.Fatal(err)
-		}
-		got = append(got, p)
+		got = append(got, string(record.Value))
 	}
-	if !slices.Equal(got, want) {
+	if !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))) {
 		t.Fatalf("%s has %v, want %v", topic, got, want)
 	}
 }
@@ -63,38 +60,63 @@ var (
 	first  = payment{ID: "p1", Account: "ana", Cents: 1700}
 	second = payment{ID: "p2", Account: "ana", Cents: 500}
 	frozen = payment{ID: "p3", Account: "frozen", Cents: 300}
+	silent = payment{ID: "p4", Account: "silent", Cents: 400}
 )
 
-func TestPaymentIsBookedOnceThroughPowerCutAndRepeat(t *testing.T) {
+const (
+	firstDebit  = `{"id":"p1","account":"ana","cents":-1700}`
+	firstCredit = `{"id":"p1","account":"shop","cents":1700}`
+	nextAttempt = `{"id":"p3","account":"frozen","cents":300,"attempt":1,"retry":0}`
+)
+
+func TestPaymentIsBookedOnceThroughPowerCutAndDuplicate(t *testing.T) {
 	broker, s := start(t, service.runWorker)
 
 	send(t, s, first)
-	expect(t, broker, "ledger", first)
+	expect(t, broker, "ledger", firstDebit, firstCredit)
 
 	broker.PowerCut()
 	broker.Restart()
 
 	send(t, s, first, second)
-	expect(t, broker, "ledger", first, second)
+	expect(t, broker, "ledger", firstDebit, firstCredit,
+		`{"id":"p2","account":"ana","cents":-500}`, `{"id":"p2","account":"shop","cents":500}`)
 }
 
-func TestDeclinedPaymentCanBeSentBack(t *testing.T) {
+func TestWhatIsNotChargedIsSetAsideAndCanBeSentBack(t *testing.T) {
 	broker, s := start(t, service.runWorker)
 
-	send(t, s, frozen)
-	declined := frozen
-	declined.Attempt = 1
-	expect(t, broker, "failed", declined)
+	send(t, s, frozen, silent, first)
+	expect(t, broker, "failed", nextAttempt)
+	expect(t, broker, "unresolved", `{"id":"p4","account":"silent","cents":400,"attempt":0,"retry":1}`)
+	expect(t, broker, "ledger", firstDebit, firstCredit)
 
-	declined.Account = "ana"
-	send(t, s, declined)
-	expect(t, broker, "ledger", declined)
+	send(t, s, payment{ID: "p3", Account: "frozen", Cents: 300, Attempt: 1})
+	expect(t, broker, "failed", nextAttempt, `{"id":"p3","account":"frozen","cents":300,"attempt":2,"retry":0}`)
 }
 
-func TestJobHasOutputOrDeadLetter(t *testing.T) {
+func TestJobHasEntriesOrNextAttempt(t *testing.T) {
 	broker, s := start(t, service.runQueue)
 
 	send(t, s, frozen, first)
-	expect(t, broker, "dlq.payouts", frozen)
-	expect(t, broker, "paid", first)
+	expect(t, broker, "failed", nextAttempt)
+	expect(t, broker, "paid", firstDebit, firstCredit)
+}
+
+func TestSenderTakesFileFromWindowsOrNamesTheCause(t *testing.T) {
+	broker, s := start(t, service.runWorker)
+
+	for file, want := range map[string]string{
+		"\ufeff" + `{"id":"p1","account":"Müller","cents":1}` + "\r\n\r\n": "stored p1\n",
+		`{"id":"p2","account":"M` + "\xfc" + `ller","cents":1}`:            "failed line 1: the text is not UTF-8",
+		`{"id":"p3","account":"ana","cents":1,"currency":"JPY"}`:           "currency",
+		`{"id":"p4","account":"ana","cents":1,"cents":2}`:                  "duplicate",
+	} {
+		var out strings.Builder
+		err := s.sendLines(t.Context(), strings.NewReader(file), &out)
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q gives %q and %v, want %q", file, &out, err, want)
+		}
+	}
+	expect(t, broker, "payments", `{"id":"p1","account":"Müller","cents":1,"attempt":0,"retry":0}`)
 }

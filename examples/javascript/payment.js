@@ -1,76 +1,72 @@
-// A payment, and the bank that charges it. Put your own work here.
-import { BANK_URL, FAILED, LEDGER } from './settings.js'
+// A payment, as it is in a file and in a record.
 
 const VALID_ID = /^[!-~]{1,200}$/ // fits into an HTTP header and a message id
+const VALID_ACCOUNT = /^\P{Surrogate}{1,200}$/u
+const STRING_OR_NAME = /"(?:[^"\\]|\\.)*"\s*:?/g
 
 /**
  * @typedef {object} Payment
  * @property {string} id
  * @property {string} account
  * @property {number} cents
- * @property {number} attempt how often it has been declined
+ * @property {number} attempt how often the bank has declined it
+ * @property {number} retry how often this attempt has been set aside without an outcome
  */
 
 /**
+ * Rejects a field that Payment lacks, because to drop a currency would change the payment.
  * @param {string} text
  * @returns {Payment}
  */
 export function parse(text) {
-  const { id, account, cents, attempt = 0 } = JSON.parse(text)
-  const named = [id, account].every((name) => typeof name === 'string' && name !== '')
-  if (!named || !VALID_ID.test(id) || ![cents, attempt].every(Number.isSafeInteger)) {
-    throw new TypeError('a payment needs an ASCII id, an account and whole cents')
-  }
-  return { id, account, cents, attempt }
+  demand(!text.includes('\ufffd') && !text.includes('\0'), 'the text is not UTF-8')
+  const fields = JSON.parse(text)
+  demand(fields && Object.getPrototypeOf(fields) === Object.prototype, 'a payment is a JSON object')
+
+  const { id, account, cents, attempt = 0, retry = 0, ...others } = fields
+  demand(Object.keys(others).length === 0, `unknown field ${Object.keys(others)}`)
+  demand(typeof id === 'string' && VALID_ID.test(id), 'id must be 1 to 200 ASCII characters, without spaces')
+  demand(typeof account === 'string' && VALID_ACCOUNT.test(account), 'account must be a text of 1 to 200 characters')
+  demand(Number.isSafeInteger(cents) && cents > 0, 'cents must be a whole number above 0')
+  demand([attempt, retry].every((n) => Number.isSafeInteger(n) && n >= 0), 'attempt and retry must be whole numbers')
+
+  // JSON.parse keeps only the last of two fields with one name.
+  demand(countNames(text) === countNames(JSON.stringify(fields)), 'a field is given twice')
+
+  return { id, account, cents, attempt, retry }
 }
 
 /**
- * The same for an accidental repeat, but new when a declined payment is sent back.
+ * Changes only after a decline, since the bank charges each new key.
  * @param {Payment} payment
  * @returns {string}
  */
-export function messageId(payment) {
+export function bankKey(payment) {
   return `${payment.id}/${payment.attempt}`
 }
 
 /**
- * Calls the bank. A crash repeats the call, so the bank must charge once for each key.
+ * The same for an accidental duplicate, but new when the payment is sent back.
  * @param {Payment} payment
- * @returns {Promise<boolean>} false if the bank declines
+ * @returns {string}
  */
-async function charge(payment) {
-  if (!BANK_URL) return payment.account !== 'frozen'
-
-  const response = await fetch(BANK_URL, {
-    method: 'POST',
-    headers: { 'Content-Type': 'application/json', 'Idempotency-Key': payment.id },
-    body: JSON.stringify(payment),
-    redirect: 'error', // the 200 of a login or maintenance page would pass for a charge
-    signal: AbortSignal.timeout(60_000),
-  })
-  const text = await response.text()
-
-  if (response.ok) return true
-  if (response.status === 402) return false
-  throw new Error(`the bank responded ${response.status}: ${text}`)
+export function messageId(payment) {
+  return `${bankKey(payment)}/${payment.retry}`
 }
 
 /**
- * Charges the payment in a record, and returns the result. An entry of the ledger has an id.
- * @param {Buffer | null} value
- * @returns {Promise<{ topic: string, value: Buffer | string | null, id?: string }>}
+ * @param {boolean} condition
+ * @param {string} otherwise
+ * @returns {void}
  */
-export async function book(value) {
-  let payment
-  try {
-    payment = parse(String(value))
-  } catch (error) {
-    console.warn(String(error))
-    return { topic: FAILED, value }
-  }
+function demand(condition, otherwise) {
+  if (!condition) throw new TypeError(otherwise)
+}
 
-  if (await charge(payment)) return { topic: LEDGER, value, id: payment.id }
-
-  console.warn(`the bank declined ${payment.id}`)
-  return { topic: FAILED, value: JSON.stringify({ ...payment, attempt: payment.attempt + 1 }) }
+/**
+ * @param {string} json
+ * @returns {number}
+ */
+function countNames(json) {
+  return (json.match(STRING_OR_NAME) ?? []).filter((token) => token.endsWith(':')).length
 }

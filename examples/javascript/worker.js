@@ -1,49 +1,80 @@
 // Books each payment in the ledger exactly once, as a member of a consumer group.
 //
 // A transaction is not enough with kafkajs. It sends offsets without the group's generation, so a
-// worker that has lost its partitions can still commit. Each entry of the ledger therefore has a
-// message id, by which the node drops the second one.
-import { book } from './payment.js'
-import { createPartitioner, GROUP, INSTANCE, kafka, PAYMENTS } from './settings.js'
+// worker that has lost its partitions can still commit. Each output therefore has a message id, by
+// which the node drops the second copy.
+import { setTimeout as sleep } from 'node:timers/promises'
 
-const BATCH = 10 // the work for so many payments must fit into the transaction's timeout
+import { book } from './booking.js'
+import { GROUP, INSTANCE, kafka, PAYMENTS, PRODUCER, requireWindow } from './settings.js'
+
+// A transaction begins no further payment after this time. With BANK_TIMEOUT and the commit, it must
+// fit into transactionTimeout and sessionTimeout, or a slow bank would abort the same work for ever.
+const WORK_MS = 3000
 
 // kafkajs warns that limited retries may break its guarantees. They do not here: a failure ends the
 // program, and the next start aborts the transaction.
 const producer = kafka.producer({
+  ...PRODUCER,
   transactionalId: `${GROUP}-${INSTANCE}`,
   transactionTimeout: 10_000, // a dead worker blocks the ledger's readers for this long
   idempotent: true,
   maxInFlightRequests: 1,
-  createPartitioner,
 })
 
 const consumer = kafka.consumer({
   groupId: GROUP,
-  sessionTimeout: 10_000, // a dead worker keeps its partitions for this long
+  sessionTimeout: 10_000, // a dead worker keeps its partitions for this long, also after a restart
+  heartbeatInterval: 500,
+  allowAutoTopicCreation: false,
   maxWaitTimeInMs: 500,
 })
 
 /**
- * Commits the results and the group's progress together.
+ * Write every output through this. It numbers their ids: with one id, a debit and its credit would
+ * pass for duplicates, and the node would drop the credit.
+ * @param {import('kafkajs').Transaction} transaction
+ * @param {string} id
+ * @param {import('./booking.js').Output[]} outputs
+ * @returns {Promise<void>}
+ */
+async function write(transaction, id, outputs) {
+  for (const [number, { topic, key, value }] of outputs.entries()) {
+    await requireWindow(topic)
+    const headers = { 'message-id': `${id}#${number}` }
+    await transaction.send({ topic, messages: [{ key, value, headers }] })
+  }
+}
+
+/**
+ * Commits the outputs and the group's progress together, for as many records as time allows.
  * @param {number} partition
  * @param {import('kafkajs').KafkaMessage[]} records
- * @returns {Promise<void>}
+ * @returns {Promise<number>} how many are done
  */
 async function transact(partition, records) {
   const transaction = await producer.transaction()
-  for (const record of records) {
-    const { topic, value, id } = await book(record.value)
-    const headers = id ? { 'message-id': id } : {}
-    await transaction.send({ topic, messages: [{ key: record.key, value, headers }] })
+  const deadline = performance.now() + WORK_MS
+
+  let done = 0
+  for (const { value, offset, timestamp } of records) {
+    const result = await book(value)
+    if (!result) break
+
+    await write(transaction, result.id ?? `${partition}-${offset}-${timestamp}`, result.outputs)
+    done++
+    if (performance.now() > deadline) break
   }
 
-  const offset = String(BigInt(records[records.length - 1].offset) + 1n)
-  await transaction.sendOffsets({
-    consumerGroupId: GROUP,
-    topics: [{ topic: PAYMENTS, partitions: [{ partition, offset }] }],
-  })
+  if (done > 0) {
+    const offset = String(BigInt(records[done - 1].offset) + 1n)
+    await transaction.sendOffsets({
+      consumerGroupId: GROUP,
+      topics: [{ topic: PAYMENTS, partitions: [{ partition, offset }] }],
+    })
+  }
   await transaction.commit()
+  return done
 }
 
 /**
@@ -74,10 +105,15 @@ await consumer.subscribe({ topics: [PAYMENTS], fromBeginning: true })
 await consumer.run({
   autoCommit: false, // only the transaction moves the offsets
   eachBatch: async ({ batch, heartbeat, isRunning, resolveOffset }) => {
-    for (let i = 0; i < batch.messages.length && isRunning(); i += BATCH) {
-      const records = batch.messages.slice(i, i + BATCH)
-      await transact(batch.partition, records).catch(crash)
-      resolveOffset(records[records.length - 1].offset)
+    let waiting = batch.messages
+    while (waiting.length > 0 && isRunning()) {
+      const done = await transact(batch.partition, waiting).catch(crash)
+      if (done > 0) {
+        resolveOffset(waiting[done - 1].offset)
+        waiting = waiting.slice(done)
+      } else {
+        await sleep(1000) // the bank is in trouble
+      }
       await heartbeat()
     }
   },

@@ -1,22 +1,16 @@
-"""A payment, and the bank that charges it. Put your own work here."""
+"""A payment, as it is in a file and in a record."""
 
 import json
-import logging
 import re
-from dataclasses import asdict, dataclass, replace
-
-import httpx
-
-from settings import BANK_URL, FAILED, LEDGER
+from dataclasses import asdict, dataclass
 
 VALID_ID = re.compile("[!-~]{1,200}")  # fits into an HTTP header and a message id
+VALID_ACCOUNT = re.compile("[^\ud800-\udfff]{1,200}")  # has no half of a surrogate pair
+LARGEST = 2**53 - 1  # that every reader of JSON takes exactly
 
-log = logging.getLogger(__name__)
-bank = httpx.Client(timeout=60)
 
-
-class Rejected(Exception):
-    """Another try would not help: the record is no payment, or the bank has declined it."""
+class Invalid(Exception):
+    """The text is no payment."""
 
 
 @dataclass(frozen=True)
@@ -24,55 +18,48 @@ class Payment:
     id: str
     account: str
     cents: int
-    attempt: int = 0  # how often it has been declined
+    attempt: int = 0  # how often the bank has declined it
+    retry: int = 0  # how often this attempt has been set aside without an outcome
+
+    def __post_init__(self) -> None:
+        if not (type(self.id) is str and VALID_ID.fullmatch(self.id)):
+            raise Invalid("id must be 1 to 200 ASCII characters, without spaces")
+        if not (type(self.account) is str and VALID_ACCOUNT.fullmatch(self.account)):
+            raise Invalid("account must be a text of 1 to 200 characters")
+
+        for name, least in ("cents", 1), ("attempt", 0), ("retry", 0):
+            number = getattr(self, name)
+            if not (type(number) is int and least <= number <= LARGEST):
+                raise Invalid(f"{name} must be a whole number from {least} to {LARGEST}")
+
+    @property
+    def bank_key(self) -> str:
+        """Changes only after a decline, since the bank charges each new key."""
+        return f"{self.id}/{self.attempt}"
 
     @property
     def message_id(self) -> str:
-        """The same for an accidental repeat, but new when a declined payment is sent back."""
-        return f"{self.id}/{self.attempt}"
+        """The same for an accidental duplicate, but new when the payment is sent back."""
+        return f"{self.bank_key}/{self.retry}"
 
     def to_json(self) -> str:
-        return json.dumps(asdict(self), separators=(",", ":"))
+        return json.dumps(asdict(self), separators=(",", ":"), ensure_ascii=False)
 
 
 def parse(value: str | bytes | None) -> Payment:
+    """Rejects a field that Payment lacks, because to drop a currency would change the payment."""
+    text = value.decode(errors="replace") if isinstance(value, bytes) else value or ""
+    if "\ufffd" in text or "\0" in text:
+        raise Invalid("the text is not UTF-8")
+
     try:
-        fields = {"attempt": 0} | json.loads(value or "")
-    except (TypeError, ValueError) as error:
-        raise Rejected("a payment is a JSON object") from error
-
-    match fields:
-        case {"id": str(id), "account": str(account), "cents": int(cents), "attempt": int(n)}:
-            if VALID_ID.fullmatch(id):
-                return Payment(id, account, cents, n)
-    raise Rejected("a payment needs an ASCII id, an account and whole cents")
+        return Payment(**json.loads(text, object_pairs_hook=distinct))
+    except (TypeError, ValueError, RecursionError) as error:
+        raise Invalid(f"this is no payment: {error}") from error
 
 
-def charge(payment: Payment) -> None:
-    """Calls the bank. A crash repeats the call, so the bank must charge once for each key."""
-    if BANK_URL:
-        response = bank.post(
-            BANK_URL, json=asdict(payment), headers={"Idempotency-Key": payment.id}
-        )
-        declined = response.status_code == httpx.codes.PAYMENT_REQUIRED
-        if not declined:
-            response.raise_for_status()
-    else:
-        declined = payment.account == "frozen"
-
-    if declined:
-        raise Rejected(f"the bank declined {payment.id}")
-
-
-def book(value: bytes | None) -> tuple[str, bytes | None]:
-    """Charges the payment in a record, and returns the topic and the value of the result."""
-    payment = None
-    try:
-        payment = parse(value)
-        charge(payment)
-        return LEDGER, value
-    except Rejected as reason:
-        log.warning("%s", reason)
-        if payment is None:
-            return FAILED, value
-        return FAILED, replace(payment, attempt=payment.attempt + 1).to_json().encode()
+def distinct(pairs: list[tuple[str, object]]) -> dict[str, object]:
+    fields = dict(pairs)
+    if len(fields) < len(pairs):
+        raise Invalid("a field is given twice")
+    return fields

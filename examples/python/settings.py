@@ -6,13 +6,18 @@ from threading import Event
 
 BROKERS = os.getenv("BROKERS", "127.0.0.1:9092")
 HTTP_URLS = os.getenv("HTTP_URLS", "http://127.0.0.1:9292").split(",")
-BANK_URL = os.getenv("BANK_URL")
 INSTANCE = os.getenv("INSTANCE", "0")  # the same after a restart, and another for each worker
 PREFIX = os.getenv("PREFIX", "")
+
+BANK_URL = os.getenv("BANK_URL")
+BANK_TIMEOUT = int(os.getenv("BANK_TIMEOUT", "4"))  # seconds for a call; see worker.WORK_SECONDS
+BANK_PATIENCE = int(os.getenv("BANK_PATIENCE", "60"))  # seconds until a payment is set aside
 
 PAYMENTS = PREFIX + "payments"
 LEDGER = PREFIX + "ledger"
 FAILED = PREFIX + "failed"
+UNRESOLVED = PREFIX + "unresolved"
+INVALID = PREFIX + "invalid"
 PAID = PREFIX + "paid"
 GROUP = PREFIX + "billing"
 QUEUE = PREFIX + "payouts"
@@ -22,6 +27,7 @@ CLIENT = {
     "bootstrap.servers": BROKERS,
     "socket.timeout.ms": 3000,
     "socket.connection.setup.timeout.ms": 1000,
+    "allow.auto.create.topics": False,  # such a topic would lack the settings of topics.sh
 }
 
 PRODUCER = CLIENT | {

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from conftest import Broker
-from payment import Payment
+from payment import Invalid, Payment, parse
 
 
 @pytest.fixture(autouse=True)
@@ -16,14 +16,23 @@ def service(broker: Broker, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(Path(__file__).parent)
     monkeypatch.setenv("BROKERS", broker.address)
     monkeypatch.setenv("HTTP_URLS", broker.url)
-    monkeypatch.setenv("SEKALI_BOOTSTRAP", broker.address)
     monkeypatch.setenv("BANK_URL", "")  # never a real bank
+    monkeypatch.setenv("BANK_PATIENCE", "1")
     subprocess.run(["sh", "topics.sh"], check=True)
 
 
+def send_file(content: bytes) -> tuple[int, str]:
+    sender = subprocess.run([sys.executable, "send.py"], input=content, stdout=subprocess.PIPE)
+    return sender.returncode, sender.stdout.decode()
+
+
 def send(*payments: Payment) -> int:
-    lines = "\n".join(payment.to_json() for payment in payments)
-    return subprocess.run([sys.executable, "send.py"], input=lines, text=True).returncode
+    return send_file("\n".join(payment.to_json() for payment in payments).encode())[0]
+
+
+def send_back(topic: str) -> str:
+    command = ["sh", "send-back.sh", topic, sys.executable, "send.py"]
+    return subprocess.check_output(command, text=True)
 
 
 @contextmanager
@@ -36,42 +45,72 @@ def running(program: str) -> Iterator[None]:
     assert process.returncode == 0
 
 
-def ids(values: list[str]) -> list[str]:
-    return sorted(json.loads(value)["id"] for value in values)
+def entries(values: list[str]) -> list[tuple[str, str, int]]:
+    return sorted((e["id"], e["account"], e["cents"]) for e in map(json.loads, values))
 
 
-def test_a_payment_is_booked_once_through_a_repeat_and_a_restart(broker: Broker) -> None:
+FIRST, SECOND = Payment("p1", "ana", 1700), Payment("p2", "ana", 500)
+FIRST_BOOKED = [("p1", "ana", -1700), ("p1", "shop", 1700)]
+SECOND_BOOKED = [("p2", "ana", -500), ("p2", "shop", 500)]
+
+
+def test_a_payment_is_booked_once_through_a_duplicate_and_a_restart(broker: Broker) -> None:
     with running("worker.py"):
-        assert send(Payment("p1", "ana", 1700)) == 0
-        assert ids(broker.read("ledger", at_least=1)) == ["p1"]
+        assert send(FIRST) == 0
+        assert entries(broker.read("ledger", at_least=2)) == FIRST_BOOKED
 
     with running("worker.py"):
-        assert send(Payment("p1", "ana", 1700), Payment("p2", "ana", 500)) == 0
-        assert ids(broker.read("ledger", at_least=2)) == ["p1", "p2"]
+        assert send(FIRST, SECOND) == 0
+        assert entries(broker.read("ledger", at_least=4)) == FIRST_BOOKED + SECOND_BOOKED
 
 
-def test_a_repeat_with_another_amount_fails_alone(broker: Broker) -> None:
-    assert send(Payment("p1", "ana", 1), Payment("p1", "ana", 2), Payment("p2", "ana", 3)) == 1
-    assert ids(broker.read("payments")) == ["p1", "p2"]
+def test_a_duplicate_with_another_amount_fails_alone(broker: Broker) -> None:
+    assert send(FIRST, Payment("p1", "ana", 2), SECOND) == 1
+    assert list(map(parse, broker.read("payments"))) == [FIRST, SECOND]
 
 
-def test_a_declined_payment_can_be_sent_back(broker: Broker) -> None:
-    with running("worker.py"):
-        send(Payment("p1", "frozen", 300))
-        [declined] = broker.read("failed", at_least=1)
-
-        send(Payment(**json.loads(declined) | {"account": "ana"}))
-        assert ids(broker.read("ledger", at_least=1)) == ["p1"]
-
-
-def test_a_record_that_is_no_payment_is_set_aside(broker: Broker) -> None:
+def test_what_is_not_charged_is_set_aside_and_sent_back_once(broker: Broker) -> None:
     with running("worker.py"):
         broker.run("produce", "payments", "--key-separator", ":", "--id-from-key", input="x:oops")
-        assert broker.read("failed", at_least=1) == ["oops"]
+        send(Payment("p3", "frozen", 300), Payment("p4", "silent", 400), FIRST)
+
+        assert broker.read("invalid", at_least=1) == ["oops"]
+        assert parse(broker.read("failed", at_least=1)[0]).bank_key == "p3/1"
+        assert parse(broker.read("unresolved", at_least=1)[0]).bank_key == "p4/0"
+        assert entries(broker.read("ledger", at_least=2)) == FIRST_BOOKED
+
+    assert send_back("failed") == "stored p3\n"
+    assert send_back("unresolved") == "stored p4\n"
+    assert send_back("failed") == ""
+    assert len(broker.read("payments")) == 6
 
 
-def test_a_job_has_an_output_or_a_dead_letter(broker: Broker) -> None:
+def test_a_job_has_outputs_or_a_dead_letter(broker: Broker) -> None:
+    subprocess.run(["sh", "topics.sh", "queue"], check=True)
+
     with running("queue_worker.py"):
-        send(Payment("p1", "frozen", 300), Payment("p2", "ana", 500))
-        assert ids(broker.read("dlq.payouts", at_least=1)) == ["p1"]
-        assert ids(broker.read("paid", at_least=1)) == ["p2"]
+        broker.run("produce", "payments", "--key-separator", ":", "--id-from-key", input="x:oops")
+        send(Payment("p3", "frozen", 300), FIRST)
+
+        assert broker.read("dlq.payouts", at_least=1) == ["oops"]
+        assert parse(broker.read("failed", at_least=1)[0]).bank_key == "p3/1"
+        assert entries(broker.read("paid", at_least=2)) == FIRST_BOOKED
+
+
+def test_the_sender_takes_a_file_from_windows_or_names_the_cause(broker: Broker) -> None:
+    payment = Payment("p1", "Müller", 1)
+    text = payment.to_json() + "\r\n\r\n"
+
+    assert send_file(text.encode("latin-1")) == (1, "failed line 1: the text is not UTF-8\n")
+    assert send_file(text.encode("utf-8-sig")) == (0, "stored p1\n")
+    assert list(map(parse, broker.read("payments"))) == [payment]
+
+    for fields in '"cents":true', '"cents":1,"cents":2', '"cents":1,"currency":"JPY"':
+        with pytest.raises(Invalid):
+            parse('{"id":"p1","account":"ana",' + fields + "}")
+
+
+def test_the_sender_refuses_a_missing_topic(broker: Broker) -> None:
+    broker.run("topic", "delete", "payments", "--yes")
+    assert send(FIRST) == 1
+    assert "payments" not in " ".join(broker.run("topic", "list"))

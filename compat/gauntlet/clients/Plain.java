@@ -81,7 +81,9 @@ class Plain {
 
         producer.beginTransaction();
         for (var record : records) {
-          producer.send(book(bank, Payment.parse(record.value()))).get();
+          for (var output : book(bank, Payment.parse(record.value()))) {
+            producer.send(output).get();
+          }
         }
         producer.sendOffsetsToTransaction(records.nextOffsets(), consumer.groupMetadata());
         producer.commitTransaction();
@@ -89,13 +91,11 @@ class Plain {
     }
   }
 
-  private static ProducerRecord<String, String> book(Bank bank, Payment payment) {
-    try {
-      bank.charge(payment);
-      return new ProducerRecord<>(PREFIX + "ledger", payment.account(), payment.toJson());
-    } catch (RejectedException declined) {
-      String value = payment.nextAttempt().toJson();
-      return new ProducerRecord<>(PREFIX + "failed", payment.account(), value);
+  private static List<ProducerRecord<String, String>> book(Bank bank, Payment payment) {
+    if (bank.charge(payment, Long.parseLong(System.getenv("BANK_TIMEOUT")))) {
+      return Booking.entries(payment, PREFIX + "ledger");
     }
+    String again = payment.with(payment.attempt() + 1, 0).toJson();
+    return List.of(new ProducerRecord<>(PREFIX + "failed", payment.account(), again));
   }
 }

@@ -27,8 +27,8 @@ class RecordListener {
   @KafkaListener(topics = "${names.payments}")
   void process(String value) {
     Payment payment = Payment.parse(value);
-    kafka.send(names.ledger(), payment.account(), value).join();
-    bank.charge(payment);
+    Booking.entries(payment, names.ledger()).forEach(entry -> kafka.send(entry).join());
+    bank.charge(payment, Long.parseLong(System.getenv("BANK_TIMEOUT")));
   }
 
   public static void main(String[] args) {

@@ -3,7 +3,8 @@ import { createInterface } from 'node:readline'
 
 import confluent from '@confluentinc/kafka-javascript'
 
-import { book, messageId, parse } from './payment.js'
+import { book } from './booking.js'
+import { messageId, parse } from './payment.js'
 import { BROKERS, GROUP, INSTANCE, PAYMENTS } from './settings.js'
 
 const kafka = new confluent.KafkaJS.Kafka({ kafkaJS: { brokers: BROKERS.split(',') } })
@@ -46,8 +47,12 @@ async function worker() {
       try {
         const transaction = await producer.transaction()
         for (const record of batch.messages) {
-          const { topic, value } = await book(record.value)
-          await transaction.send({ topic, messages: [{ key: record.key, value }] })
+          const result = await book(record.value)
+          if (!result) throw new Error('the bank gave no outcome')
+
+          for (const { topic, key, value } of result.outputs) {
+            await transaction.send({ topic, messages: [{ key, value }] })
+          }
         }
 
         const offset = String(BigInt(batch.lastOffset()) + 1n)

@@ -58,8 +58,9 @@ func franzWork() {
 
 		check(session.Begin())
 		for record := range fetches.RecordsAll() {
-			topic, value := book(record.Value)
-			check(session.ProduceSync(ctx, &kgo.Record{Topic: topic, Key: record.Key, Value: value}).FirstErr())
+			for _, o := range book(record.Value) {
+				check(session.ProduceSync(ctx, &kgo.Record{Topic: o.topic, Key: o.key, Value: o.value}).FirstErr())
+			}
 		}
 
 		// End commits the offsets of what was polled. If it aborts, as after a rebalance, that is polled again.

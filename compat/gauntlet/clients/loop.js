@@ -1,8 +1,8 @@
 // A loop that relies on transactions alone. With kafkajs it books payments twice, and the gauntlet must see that.
 import { Kafka } from 'kafkajs'
 
-import { book } from './payment.js'
-import { BROKERS, GROUP, INSTANCE, LEDGER, PAYMENTS } from './settings.js'
+import { book } from './booking.js'
+import { BROKERS, GROUP, INSTANCE, PAYMENTS } from './settings.js'
 
 const kafka = new Kafka({ brokers: BROKERS.split(','), retry: { retries: 50, maxRetryTime: 1000 } })
 const producer = kafka.producer({
@@ -25,12 +25,10 @@ async function main () {
     eachBatch: async ({ batch, resolveOffset }) => {
       const transaction = await producer.transaction()
       try {
-        for (const { value } of batch.messages) await book(value)
-        await transaction.send({
-          topic: LEDGER,
-          messages: batch.messages.map(({ key, value }) =>
-            ({ partition: batch.partition, key, value })),
-        })
+        const outputs = []
+        for (const { value } of batch.messages) outputs.push(...(await book(value)).outputs)
+        for (const { topic, key, value } of outputs) await transaction.send({ topic, messages: [{ key, value }] })
+
         const offset = String(BigInt(batch.lastOffset()) + 1n)
         await transaction.sendOffsets({
           consumerGroupId: GROUP,

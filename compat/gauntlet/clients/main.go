@@ -4,6 +4,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"log"
@@ -28,11 +29,26 @@ var (
 	resetsToEnd     = without == "auto.offset.reset=earliest"
 )
 
+// payment is also the form of an entry in the ledger.
 type payment struct {
 	ID      string `json:"id"`
 	Account string `json:"account"`
 	Cents   int64  `json:"cents"`
-	Attempt int    `json:"attempt"`
+	Attempt int    `json:"attempt,omitzero"`
+}
+
+// key is the payment's message id, and its idempotency key at the bank.
+func (p payment) key() string { return fmt.Sprintf("%s/%d", p.ID, p.Attempt) }
+
+type output struct {
+	topic      string
+	key, value []byte
+}
+
+func (p payment) to(topic string) output {
+	value, err := json.Marshal(p)
+	check(err)
+	return output{prefix + topic, []byte(p.Account), value}
 }
 
 func main() {
@@ -63,7 +79,7 @@ func sendLines(send func(id, key, value []byte) error) {
 		var p payment
 		check(json.Unmarshal(lines.Bytes(), &p))
 
-		if err := send(fmt.Appendf(nil, "%s/%d", p.ID, p.Attempt), []byte(p.Account), lines.Bytes()); err != nil {
+		if err := send([]byte(p.key()), []byte(p.Account), lines.Bytes()); err != nil {
 			fmt.Println("failed", p.ID, err)
 		} else {
 			fmt.Println("stored", p.ID)
@@ -72,23 +88,27 @@ func sendLines(send func(id, key, value []byte) error) {
 	check(lines.Err())
 }
 
-// book charges the payment in a record, and returns the result with its topic.
-func book(value []byte) (topic string, result []byte) {
+// book charges the payment in a record, and returns a debit and a credit, or the next attempt after a decline.
+func book(value []byte) []output {
 	var p payment
 	check(json.Unmarshal(value, &p))
 
-	req, err := http.NewRequest(http.MethodPost, os.Getenv("BANK_URL"), nil)
+	req, err := http.NewRequest(http.MethodPost, os.Getenv("BANK_URL"), bytes.NewReader(value))
 	check(err)
-	req.Header.Set("Idempotency-Key", p.ID)
+	req.Header.Set("Idempotency-Key", p.key())
 	resp, err := http.DefaultClient.Do(req)
 	check(err)
 	check(resp.Body.Close())
 
-	if resp.StatusCode == http.StatusOK {
-		return prefix + "ledger", value
+	if resp.StatusCode == http.StatusPaymentRequired {
+		p.Attempt++
+		return []output{p.to("failed")}
 	}
-	p.Attempt++
-	result, err = json.Marshal(p)
-	check(err)
-	return prefix + "failed", result
+	if resp.StatusCode != http.StatusOK {
+		log.Fatalf("%s has no outcome: the bank responded %s", p.ID, resp.Status)
+	}
+
+	debit := payment{ID: p.ID, Account: p.Account, Cents: -p.Cents}
+	credit := payment{ID: p.ID, Account: "shop", Cents: p.Cents}
+	return []output{debit.to("ledger"), credit.to("ledger")}
 }

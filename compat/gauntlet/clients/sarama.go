@@ -80,11 +80,12 @@ func (h *saramaHandler) transact(session sarama.ConsumerGroupSession, records []
 
 	check(h.producer.BeginTxn())
 	for _, record := range records {
-		topic, value := book(record.Value)
-		_, _, err := h.producer.SendMessage(&sarama.ProducerMessage{
-			Topic: topic, Key: sarama.ByteEncoder(record.Key), Value: sarama.ByteEncoder(value),
-		})
-		check(err)
+		for _, o := range book(record.Value) {
+			_, _, err := h.producer.SendMessage(&sarama.ProducerMessage{
+				Topic: o.topic, Key: sarama.ByteEncoder(o.key), Value: sarama.ByteEncoder(o.value),
+			})
+			check(err)
+		}
 	}
 
 	last := records[len(records)-1]

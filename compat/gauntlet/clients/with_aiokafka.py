@@ -7,8 +7,9 @@ import sys
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
 from aiokafka.errors import KafkaError
 
-from payment import book, parse
-from settings import BROKERS, GROUP, INSTANCE, LEDGER, PAYMENTS
+from booking import Output, book
+from payment import parse
+from settings import BROKERS, GROUP, INSTANCE, PAYMENTS
 
 RESET = "latest" if os.getenv("WITHOUT") == "auto.offset.reset=earliest" else "earliest"
 
@@ -27,6 +28,16 @@ async def send() -> None:
                 print("stored", payment.id, flush=True)
             except KafkaError as error:
                 print("failed", payment.id, repr(error), flush=True)
+
+
+async def write(producer: AIOKafkaProducer, source: str, outputs: list[Output]) -> None:
+    """A worker that has lost its partitions can still commit, so each output has a message id."""
+    for number, output in enumerate(outputs):
+        key, value = output.key.encode(), output.value.encode()
+        headers = [("message-id", f"{source}#{number}".encode())]
+
+        # The commit would not notice a send that has failed.
+        await producer.send_and_wait(output.topic, value, key, headers=headers)
 
 
 async def worker() -> None:
@@ -51,13 +62,8 @@ async def worker() -> None:
             for partition, records in batches.items():
                 async with producer.transaction():
                     for record in records:
-                        topic, value = await asyncio.to_thread(book, record.value)
-
-                        # A worker that has lost its partitions can still commit, hence the id.
-                        ids = [("message-id", parse(value).id.encode())] if topic == LEDGER else []
-
-                        # The commit would not notice a send that has failed.
-                        await producer.send_and_wait(topic, value, record.key, headers=ids)
+                        outputs = await asyncio.to_thread(book, record.value)
+                        await write(producer, f"{record.partition}-{record.offset}", outputs)
 
                     offsets = {partition: records[-1].offset + 1}
                     await producer.send_offsets_to_transaction(offsets, GROUP)

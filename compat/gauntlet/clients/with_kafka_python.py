@@ -9,7 +9,8 @@ from contextlib import contextmanager
 from kafka import KafkaConsumer, KafkaProducer, OffsetAndMetadata
 from kafka.errors import KafkaError
 
-from payment import book, parse
+from booking import book
+from payment import parse
 from settings import BROKERS, GROUP, INSTANCE, PAYMENTS
 
 RESET = "latest" if os.getenv("WITHOUT") == "auto.offset.reset=earliest" else "earliest"
@@ -71,8 +72,9 @@ def worker() -> None:
             with watchdog():
                 producer.begin_transaction()
                 for record in records:
-                    topic, value = book(record.value)
-                    producer.send(topic, value, record.key).get()  # the commit may miss a failure
+                    for output in book(record.value):
+                        key, value = output.key.encode(), output.value.encode()
+                        producer.send(output.topic, value, key).get()  # a commit may miss a failure
 
                 offsets = {partition: OffsetAndMetadata(records[-1].offset + 1, "", -1)}
                 producer.send_offsets_to_transaction(offsets, member)

@@ -2,9 +2,15 @@ names:
   payments: ${PREFIX:}payments
   ledger: ${PREFIX:}ledger
   failed: ${PREFIX:}failed
+  unresolved: ${PREFIX:}unresolved
+  invalid: ${PREFIX:}invalid
   paid: ${PREFIX:}paid
   group: ${PREFIX:}billing
   queue: ${PREFIX:}payouts
+
+bank:
+  timeout: 4 # seconds for a call; see max-poll-records
+  patience: 60 # seconds until a payment is set aside
 
 spring:
   main.banner-mode: "off"
@@ -24,8 +30,12 @@ spring:
       group-id: ${names.group}
       isolation-level: read_committed
       auto-offset-reset: earliest
-      max-poll-records: 10 # the work for so many payments must fit into the transaction's timeout
+      # Spring commits all records of a poll or none. So many times bank.timeout, and the commit, must
+      # fit into transaction.timeout.ms, or a slow bank would abort the same work again and again.
+      max-poll-records: 2
       properties:
+        allow.auto.create.topics: false # such a topic would lack the settings of topics.sh
+        group.instance.id: ${names.group}-${INSTANCE:0} # a restart gets its partitions back at once
         session.timeout.ms: 10000 # a dead worker keeps its partitions for this long
 
 logging.level.root: warn

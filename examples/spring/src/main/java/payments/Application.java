@@ -1,5 +1,6 @@
 package payments;
 
+import java.io.IOException;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.boot.context.properties.ConfigurationPropertiesScan;
@@ -9,7 +10,7 @@ import org.springframework.boot.context.properties.ConfigurationPropertiesScan;
 @ConfigurationPropertiesScan
 public class Application {
   /** Runs until it is stopped, or with the profile send until its input ends. */
-  public static void main(String[] args) {
+  public static void main(String[] args) throws IOException {
     var context = SpringApplication.run(Application.class, args);
 
     if (context.getEnvironment().matchesProfiles("send")) {

@@ -1,15 +1,17 @@
 package payments;
 
+import static java.util.concurrent.TimeUnit.SECONDS;
+
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpRequest.BodyPublishers;
 import java.net.http.HttpResponse.BodyHandlers;
-import java.time.Duration;
+import java.util.concurrent.CompletionException;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.stereotype.Component;
 
-/** The bank that charges payments. Put your own work here. */
+/** The bank that charges payments. It must repeat its first response for a key. */
 @Component
 class Bank {
   private final HttpClient http = HttpClient.newHttpClient();
@@ -19,27 +21,39 @@ class Bank {
     this.url = url;
   }
 
-  /** Calls the bank. A crash repeats the call, so the bank must charge once for each key. */
-  void charge(Payment payment) {
-    boolean approved = url.isEmpty() ? !payment.account().equals("frozen") : post(payment);
-    if (!approved) {
-      throw new RejectedException("the bank declined " + payment.id());
+  /** Returns false if the bank declines, and throws {@link NoOutcomeException} if in doubt. */
+  boolean charge(Payment payment, long timeoutSeconds) {
+    if (url.isEmpty()) { // a stand-in
+      if (payment.account().equals("silent")) {
+        throw new NoOutcomeException("the bank does not respond");
+      }
+      return !payment.account().equals("frozen");
     }
+
+    int status = post(payment, timeoutSeconds);
+    if (status >= 300 && status != 402) {
+      throw new NoOutcomeException("the bank responded " + status);
+    }
+    return status != 402;
   }
 
-  private boolean post(Payment payment) {
+  private int post(Payment payment, long timeoutSeconds) {
+    // The bank rejects a known key with another body.
+    String body = payment.with(payment.attempt(), 0).toJson();
     var request =
         HttpRequest.newBuilder(URI.create(url))
             .header("Content-Type", "application/json")
-            .header("Idempotency-Key", payment.id())
-            .timeout(Duration.ofMinutes(1))
-            .POST(BodyPublishers.ofString(payment.toJson()))
+            .header("Idempotency-Key", payment.bankKey())
+            .POST(BodyPublishers.ofString(body))
             .build();
 
-    int status = http.sendAsync(request, BodyHandlers.discarding()).join().statusCode();
-    if (status >= 300 && status != 402) {
-      throw new IllegalStateException("the bank responded " + status);
+    // The request's own timeout would not cover the response's body.
+    var call = http.sendAsync(request, BodyHandlers.discarding());
+    try {
+      return call.copy().orTimeout(timeoutSeconds, SECONDS).join().statusCode();
+    } catch (CompletionException e) {
+      call.cancel(true);
+      throw new NoOutcomeException(e.getCause().toString());
     }
-    return status != 402;
   }
 }

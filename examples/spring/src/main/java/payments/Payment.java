@@ -1,42 +1,85 @@
 package payments;
 
 import java.util.Objects;
+import java.util.Set;
 import tools.jackson.core.JacksonException;
+import tools.jackson.core.StreamReadFeature;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
-/** A payment. Its attempt says how often it has been declined. */
-record Payment(String id, String account, long cents, int attempt) {
+/**
+ * A payment, as it is in a file and in a record.
+ *
+ * @param attempt how often the bank has declined it
+ * @param retry how often this attempt has been set aside without an outcome
+ */
+record Payment(String id, String account, long cents, long attempt, long retry) {
+  private static final Set<String> FIELDS = Set.of("id", "account", "cents", "attempt", "retry");
+  private static final JsonMapper JSON =
+      JsonMapper.builder().enable(StreamReadFeature.STRICT_DUPLICATE_DETECTION).build();
+
   Payment {
-    // The id must fit into an HTTP header and a message id.
-    if (id == null || !id.matches("[!-~]{1,200}") || account == null) {
-      throw new RejectedException("a payment needs an ASCII id and an account");
+    if (id == null || !id.matches("[!-~]{1,200}")) { // fits into an HTTP header and a message id
+      throw new InvalidException("id must be 1 to 200 ASCII characters, without spaces");
+    }
+    if (account == null || !account.matches("\\P{Cs}{1,200}")) { // no half of a surrogate pair
+      throw new InvalidException("account must be a text of 1 to 200 characters");
+    }
+    if (cents <= 0 || attempt < 0 || retry < 0) {
+      throw new InvalidException("cents must be above 0, and attempt and retry not below");
     }
   }
 
+  /** Rejects a field that this lacks, because to drop a currency would change the payment. */
   static Payment parse(String value) {
+    String text = Objects.toString(value, "");
+    if (text.contains("\uFFFD") || text.contains("\0")) { // what a decoder makes of other bytes
+      throw new InvalidException("the text is not UTF-8");
+    }
+
     try {
-      JsonNode fields = JsonMapper.shared().readTree(Objects.toString(value, ""));
+      JsonNode fields = JSON.readTree(text);
+      for (String name : fields.propertyNames()) {
+        if (!FIELDS.contains(name)) {
+          throw new InvalidException("unknown field " + name);
+        }
+      }
+
       return new Payment(
-          fields.required("id").stringValue(),
-          fields.required("account").stringValue(),
-          fields.required("cents").longValue(),
-          fields.path("attempt").intValue(0));
+          fields.path("id").stringValue(null),
+          fields.path("account").stringValue(null),
+          whole(fields, "cents"),
+          whole(fields, "attempt"),
+          whole(fields, "retry"));
     } catch (JacksonException e) {
-      throw new RejectedException("this is no payment: " + e.getOriginalMessage());
+      throw new InvalidException("this is no payment: " + e.getOriginalMessage());
     }
   }
 
-  /** The same for an accidental repeat, but new when a declined payment is sent back. */
-  String messageId() {
+  /** Returns 0 for a missing field. */
+  private static long whole(JsonNode fields, String name) {
+    JsonNode number = fields.path(name);
+    if (!number.isMissingNode() && !number.isIntegralNumber()) {
+      throw new InvalidException(name + " must be a whole number");
+    }
+    return number.isMissingNode() ? 0 : number.longValue();
+  }
+
+  /** Changes only after a decline, since the bank charges each new key. */
+  String bankKey() {
     return id + "/" + attempt;
   }
 
-  Payment nextAttempt() {
-    return new Payment(id, account, cents, attempt + 1);
+  /** The same for an accidental duplicate, but new when the payment is sent back. */
+  String messageId() {
+    return bankKey() + "/" + retry;
+  }
+
+  Payment with(long attempt, long retry) {
+    return new Payment(id, account, cents, attempt, retry);
   }
 
   String toJson() {
-    return JsonMapper.shared().writeValueAsString(this);
+    return JSON.writeValueAsString(this);
   }
 }

@@ -11,12 +11,15 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeoutException;
+import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.consumer.AcknowledgeType;
 import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
+import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -28,27 +31,34 @@ import org.springframework.kafka.core.KafkaAdmin;
 import org.springframework.kafka.core.KafkaTemplate;
 import org.springframework.stereotype.Component;
 
-/** Pays each payment as a job of a queue, and stores its output exactly once. */
+/** Pays each payment as a job of a queue, and stores its outputs exactly once. */
 @Component
 @Profile("queue")
 class QueueWorker {
   private static final Logger log = LoggerFactory.getLogger(QueueWorker.class);
 
+  /** A job renews its lock and has no open transaction, so it can wait long for the bank. */
+  private static final long BANK_SECONDS = 60;
+
   /** The work for one delivery, which its receipt names. */
-  private record Job(Map<TopicPartition, OffsetAndMetadata> receipt, Future<Payment> result) {}
+  private record Job(
+      Map<TopicPartition, OffsetAndMetadata> receipt,
+      Future<List<ProducerRecord<String, String>>> outputs) {}
 
   private final KafkaTemplate<String, String> kafka;
-  private final Bank bank;
+  private final Booking booking;
   private final Names names;
   private final Map<String, Object> settings;
   private final Thread thread = new Thread(this::run, "queue-worker");
   private volatile boolean stopping;
   private Job job;
 
-  QueueWorker(KafkaTemplate<String, String> kafka, KafkaAdmin admin, Bank bank, Names names) {
+  QueueWorker(KafkaTemplate<String, String> kafka, KafkaAdmin admin, Booking booking, Names names)
+      throws ExecutionException, InterruptedException {
     this.kafka = kafka;
-    this.bank = bank;
+    this.booking = booking;
     this.names = names;
+    requireQueue(admin);
 
     settings = new HashMap<>(admin.getConfigurationProperties()); // addresses, timeouts and login
     settings.put("group.id", names.queue());
@@ -56,6 +66,17 @@ class QueueWorker {
     // Take one at a time. By default a poll locks whole batches, whose locks run out as they wait.
     settings.put("share.acquire.mode", "record_limit");
     settings.put("max.poll.records", 1);
+  }
+
+  /** The consumer would create a queue by itself, which skips the payments that are waiting. */
+  private void requireQueue(KafkaAdmin kafkaAdmin) throws ExecutionException, InterruptedException {
+    var queue = new ConfigResource(ConfigResource.Type.GROUP, names.queue());
+    try (var admin = Admin.create(kafkaAdmin.getConfigurationProperties())) {
+      var config = admin.describeConfigs(List.of(queue)).all().get().get(queue);
+      if (!"read_committed".equals(config.get("share.isolation.level").value())) {
+        throw new IllegalStateException("create the queue first, with: ./topics.sh queue");
+      }
+    }
   }
 
   @EventListener(ApplicationReadyEvent.class)
@@ -96,33 +117,34 @@ class QueueWorker {
     }
 
     try {
-      commit(job.result().get(waitMillis, MILLISECONDS));
+      commit(job.outputs().get(waitMillis, MILLISECONDS));
     } catch (TimeoutException stillRunning) {
       return AcknowledgeType.RENEW; // the next poll returns this record again
     } catch (ExecutionException | RuntimeException e) {
       log.warn("the job failed: {}", e.toString());
-      if (e.getCause() instanceof RejectedException) {
+      if (e.getCause() instanceof InvalidException) {
         return AcknowledgeType.REJECT; // it gets a dead letter
       }
     }
+
+    // A job that has failed comes again after the queue's backoff, with the same key.
     return AcknowledgeType.RELEASE; // also after a commit: only the transaction may accept
   }
 
-  private Payment pay(String value) {
-    Payment payment = Payment.parse(value);
-    bank.charge(payment);
-    return payment;
+  /** A decline is an output too, because a redrive would only get it again. */
+  private List<ProducerRecord<String, String>> pay(String value) {
+    return booking.pay(Payment.parse(value), names.paid(), BANK_SECONDS);
   }
 
-  /** Stores the output and accepts the record together. It fails if the lock is lost. */
+  /** Stores the outputs and accepts the record together. It fails if the lock is lost. */
   @SuppressWarnings("removal") // Kafka plans to drop this constructor; HTTP is the lasting way
-  private void commit(Payment payment) {
+  private void commit(List<ProducerRecord<String, String>> outputs) {
     var queue = new ConsumerGroupMetadata(names.queue(), 1, "sekali.share", Optional.empty());
     kafka.executeInTransaction(
         transaction -> {
-          var stored = transaction.send(names.paid(), payment.account(), payment.toJson()).join();
+          outputs.forEach(output -> transaction.send(output).join());
           transaction.sendOffsetsToTransaction(job.receipt(), queue);
-          return stored;
+          return true;
         });
   }
 }

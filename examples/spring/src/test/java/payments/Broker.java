@@ -42,6 +42,7 @@ final class Broker implements AutoCloseable {
     Path output = Files.createTempFile(dir, "output", null);
     var builder = new ProcessBuilder(command).redirectOutput(output.toFile());
     builder.environment().put("SEKALI_BOOTSTRAP", address);
+    builder.environment().put("BROKERS", address);
 
     Process process = builder.redirectError(Redirect.INHERIT).start();
     if (!process.waitFor(1, TimeUnit.MINUTES) || process.exitValue() != 0) {

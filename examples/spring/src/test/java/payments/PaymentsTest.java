@@ -1,8 +1,12 @@
 package payments;
 
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import java.io.ByteArrayInputStream;
+import java.util.List;
 import org.apache.kafka.common.InvalidRecordException;
 import org.junit.jupiter.api.Test;
 import org.springframework.beans.factory.annotation.Autowired;
@@ -14,7 +18,7 @@ import org.springframework.test.annotation.DirtiesContext.ClassMode;
 import org.springframework.test.context.ActiveProfiles;
 import org.springframework.test.context.DynamicPropertyRegistrar;
 
-@SpringBootTest(properties = "bank.url=") // never a real bank
+@SpringBootTest(properties = {"bank.url=", "bank.patience=1"}) // never a real bank
 @ActiveProfiles({"worker", "queue"})
 @DirtiesContext(classMode = ClassMode.AFTER_EACH_TEST_METHOD) // each test gets an empty broker
 class PaymentsTest {
@@ -24,6 +28,7 @@ class PaymentsTest {
     Broker broker() throws Exception {
       var broker = new Broker();
       broker.run("sh", "topics.sh");
+      broker.run("sh", "topics.sh", "queue");
       return broker;
     }
 
@@ -37,30 +42,54 @@ class PaymentsTest {
   @Autowired Sender sender;
 
   @Test
-  void repeatedPaymentIsBookedAndPaidOnce() throws Exception {
-    var first = new Payment("p1", "ana", 1700, 0);
+  void duplicateIsBookedAndPaidOnce() throws Exception {
+    var first = new Payment("p1", "ana", 1700, 0, 0);
     sender.send(first);
     sender.send(first);
-    assertThatThrownBy(() -> sender.send(new Payment("p1", "ana", 9900, 0)))
+    assertThatThrownBy(() -> sender.send(new Payment("p1", "ana", 9900, 0, 0)))
         .hasRootCauseInstanceOf(InvalidRecordException.class);
+    sender.send(new Payment("p2", "ana", 500, 0, 0));
 
-    var second = new Payment("p2", "ana", 500, 0);
-    sender.send(second);
-
-    assertThat(broker.read("ledger", 2)).map(Payment::parse).containsExactly(first, second);
-    assertThat(broker.read("paid", 2)).map(Payment::parse).containsExactlyInAnyOrder(first, second);
+    for (String ledger : List.of("ledger", "paid")) {
+      assertThat(broker.read(ledger, 4))
+          .containsExactlyInAnyOrder(
+              "{\"id\":\"p1\",\"account\":\"ana\",\"cents\":-1700}",
+              "{\"id\":\"p1\",\"account\":\"shop\",\"cents\":1700}",
+              "{\"id\":\"p2\",\"account\":\"ana\",\"cents\":-500}",
+              "{\"id\":\"p2\",\"account\":\"shop\",\"cents\":500}");
+    }
   }
 
   @Test
-  void declinedPaymentIsSetAsideAndCanBeSentBack() throws Exception {
-    var payment = new Payment("p1", "frozen", 300, 0);
-    sender.send(payment);
-    assertThat(broker.read("dlq.payouts", 1)).map(Payment::parse).containsExactly(payment);
+  void whatIsNotChargedIsSetAside() throws Exception {
+    sender.send(new Payment("p1", "frozen", 300, 0, 0));
+    sender.send(new Payment("p2", "silent", 400, 0, 0));
 
-    var declined = Payment.parse(broker.read("failed", 1).get(0));
-    var corrected = new Payment(declined.id(), "ana", declined.cents(), declined.attempt());
-    sender.send(corrected);
+    // Both kinds of workers run in this test.
+    assertThat(broker.read("failed", 2))
+        .map(Payment::parse)
+        .containsOnly(new Payment("p1", "frozen", 300, 1, 0));
+    assertThat(broker.read("unresolved", 1))
+        .map(Payment::parse)
+        .containsExactly(new Payment("p2", "silent", 400, 0, 1));
 
-    assertThat(broker.read("ledger", 1)).map(Payment::parse).containsExactly(corrected);
+    assertThat(broker.run("sh", "send-back.sh", "failed", "cat")).hasSize(2);
+    assertThat(broker.run("sh", "send-back.sh", "failed", "cat")).isEmpty();
+  }
+
+  @Test
+  void senderTakesFileFromWindowsAndDropsNothing() throws Exception {
+    var payment = new Payment("p1", "Müller", 1, 0, 0);
+    String text = payment.toJson() + "\r\n\r\n";
+    String marked = Character.toString(0xFEFF) + text;
+
+    assertThat(sender.sendLines(new ByteArrayInputStream(text.getBytes(ISO_8859_1)))).isFalse();
+    assertThat(sender.sendLines(new ByteArrayInputStream(marked.getBytes(UTF_8)))).isTrue();
+    assertThat(broker.read("payments", 1)).map(Payment::parse).containsExactly(payment);
+
+    for (String more : List.of("\"attempt\":\"1\"", "\"cents\":2", "\"currency\":\"JPY\"")) {
+      String line = "{\"id\":\"p1\",\"account\":\"ana\",\"cents\":1," + more + "}";
+      assertThatThrownBy(() -> Payment.parse(line)).isInstanceOf(InvalidException.class);
+    }
   }
 }
