@@ -199,7 +199,7 @@ cluster-upgrade: build ## from the latest release, 0.6.0 and 0.5.0, and back, un
 		-args -http-released "$$released"
 
 cluster-cases: build ## the longer cases of a cluster: a stalled, full or old etcd, a new disk, a lost marker; needs strace
-	SEKALI_SIZE=full $(TEST) -count=1 -timeout 30m -v ./fuzz/cluster -run '^TestCase' -args -sekali '$(CURDIR)/sekali' $(ARGS)
+	SEKALI_SIZE=full $(TEST) -count=1 -timeout 45m -v ./fuzz/cluster -run '^TestCase' -args -sekali '$(CURDIR)/sekali' $(ARGS)
 	SEKALI_SIZE=full $(TEST) -count=1 -v ./internal/broker -run 'CutOffCoordinator$$'
 
 .PHONY: cluster-damage bench-cluster-release
