@@ -326,6 +326,30 @@ func TestAHeldSubscriberWithoutOffsetsKeepsItsAge(t *testing.T) {
 	wantAge(n, ageMetric, "stuck", time.Hour)
 }
 
+func TestAHoldAddsEarlierRecordsAndHidesNoLoss(t *testing.T) {
+	t.Parallel()
+	r := startPay(t)
+	hold := func(id string) {
+		edit := store.EditGroup(id, func(settings map[string]string) error {
+			settings[grouphold.EnableSetting], settings[grouphold.TopicsSetting] = "true", "pay"
+			return nil
+		})
+		frontWant(t, "hold", r.store.Apply(r.ctx, false, edit)[0], nil)
+	}
+
+	r.commitAndLeave("early")
+	wantUnknown(r.node, "early")
+	r.stopInPay("late")
+	hold("early")
+	wantAge(r.node, ageMetric, "early", time.Hour)
+
+	r.trimPay(1, 6)
+	hold("late")
+	r = r.restarted(t)
+	wantGauge(r.node, lostMetric, "early", 6, 6)
+	wantGauge(r.node, lostMetric, "late", 3, 3)
+}
+
 func (r behindNode) restarted(t *testing.T) behindNode {
 	r.stop()
 	return startBehind(t, func(c *Config) { c.Store.FS = r.cfg.Store.FS })

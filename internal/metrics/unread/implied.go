@@ -48,6 +48,19 @@ type impliedOffset struct {
 	basis  basis
 }
 
+// on returns the offset on another basis. It moves back if the group now owes every record. It never moves forward,
+// since an offset below the start of the log is the evidence of a loss.
+func (at impliedOffset) on(why basis, v *view, tp group.TP) impliedOffset {
+	if at.basis.fromStart() || !why.fromStart() {
+		return impliedOffset{at.offset, why}
+	}
+
+	if p := v.partition(tp); p != nil && !p.stale {
+		return impliedOffset{min(at.offset, p.Start), why}
+	}
+	return at
+}
+
 // impliedOffsets are those of one group.
 type impliedOffsets map[group.TP]impliedOffset
 
@@ -94,8 +107,8 @@ func (w *Watcher) renewStates(ctx context.Context, v *view, groups []group.Summa
 		next.implied, next.divided = impliedOffsets{}, r.dividedTopics()
 
 		for tp, why := range r.withoutOffset(v.catalog) {
-			if at, known := r.implied[tp]; known && (at.basis.fromStart() || !why.fromStart()) {
-				next.implied[tp] = impliedOffset{at.offset, why}
+			if at, known := r.implied[tp]; known {
+				next.implied[tp] = at.on(why, v, tp)
 				continue
 			}
 			if room <= 0 {
