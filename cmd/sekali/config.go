@@ -240,6 +240,8 @@ func (c *configChange) apply(io streams, verb string, ops []settingOp) (err erro
 	} else if err := c.ask(io, &c.clientFlags, exposedByChange(&c.clientFlags, c.change(ops), c.Topic)); err != nil {
 		return err
 	}
+	risks := c.windowRisks(ops)
+
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
 		warnings, err := c.check(ctx, cl, ops)
 		if err != nil {
@@ -259,7 +261,7 @@ func (c *configChange) apply(io streams, verb string, ops []settingOp) (err erro
 		for _, op := range ops {
 			c.report(io, op.Name, verb, "%s %s for %s\n", verb, cell(op.Name), whose)
 		}
-		printWarnings(io.err, warnings)
+		printWarnings(io.err, append(warnings, risks...))
 		return nil
 	})
 }

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"sekali/internal/cli/confirm"
 	"sekali/internal/clock"
 	"sekali/internal/cluster/status"
+	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -25,22 +27,7 @@ func (c *topicAlterCmd) warnOfWindow(io streams, change confirm.Change) (window 
 		return window, nil
 	}
 
-	var risks []string
-	err = c.admin(func(ctx context.Context, adm *kadm.Client) error {
-		ctx, cancel := context.WithTimeout(ctx, surveyWait)
-		defer cancel()
-
-		described, _ := adm.DescribeTopicConfigs(ctx, c.Name) // the change itself reports what is wrong
-		if len(described) == 1 && described[0].Err == nil {
-			window = change.Window(described[0].Configs)
-		}
-		if window.Reloads() {
-			starts, _ := adm.ListStartOffsets(ctx, c.Name) // of the partitions that respond
-			ends, _ := adm.ListEndOffsets(ctx, c.Name)
-			risks = append(window.Misses(starts, ends), window.Risks(topicBytes(ctx, c.clientFlags, adm, c.Name))...)
-		}
-		return nil
-	})
+	window, risks, err := surveyWindow(c.clientFlags, c.Name, change)
 	if err != nil {
 		return window, err
 	}
@@ -61,6 +48,37 @@ func (c *topicAlterCmd) warnOfWindow(io streams, change confirm.Change) (window 
 	}
 	printWarnings(io.err, risks)
 	return window, nil
+}
+
+// surveyWindow returns what a change means for a topic's message ids, and which duplicates it would let in.
+func surveyWindow(f clientFlags, topic string, change confirm.Change) (window confirm.Window, risks []string, _ error) {
+	err := f.admin(func(ctx context.Context, adm *kadm.Client) error {
+		ctx, cancel := context.WithTimeout(ctx, surveyWait)
+		defer cancel()
+
+		described, _ := adm.DescribeTopicConfigs(ctx, topic) // the change itself reports what is wrong
+		if len(described) == 1 && described[0].Err == nil {
+			window = change.Window(described[0].Configs)
+		}
+		if window.Reloads() {
+			starts, _ := adm.ListStartOffsets(ctx, topic) // of the partitions that respond
+			ends, _ := adm.ListEndOffsets(ctx, topic)
+			risks = append(window.Misses(starts, ends), window.Risks(topicBytes(ctx, f, adm, topic))...)
+		}
+		return nil
+	})
+	return window, risks, err
+}
+
+// windowRisks returns the warnings that `topic alter` would give for the same settings of message ids.
+func (c *configChange) windowRisks(ops []settingOp) []string {
+	ofIDs := func(op settingOp) bool { return strings.HasPrefix(op.Name, store.IDSettingPrefix) }
+	if c.Topic == nil || !slices.ContainsFunc(ops, ofIDs) {
+		return nil
+	}
+
+	_, risks, _ := surveyWindow(c.clientFlags, *c.Topic, c.change(ops)) // the change itself reports what is wrong
+	return risks
 }
 
 func (c *topicAlterCmd) rejectGap(window confirm.Window, oldNode bool) error {

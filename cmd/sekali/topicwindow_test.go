@@ -61,6 +61,7 @@ func TestANewWindowNamesWhatCompactionHasRemoved(t *testing.T) {
 	x.feeds("ana:1\nana:2\n", exitOK, "produce balances -K :")
 	x.feeds("", exitOK, "topic alter balances --dedup 1h", warning)
 	x.feeds("", exitOK, "topic alter balances --dedup 2h", warning)
+	x.feeds("", exitOK, "config set --topic balances sekali.dedup.window.ms=3h", warning)
 }
 
 func TestTheWaitForAWindowEndsWithTheLastNode(t *testing.T) {

@@ -95,7 +95,8 @@ func (s *Handlers) gapCause(ctx context.Context, t *store.Topic, c windowChange)
 		stored, err := s.hasRecords(ctx, t)
 		if stored || err != nil {
 			return "partitions were added within that window, so under the scope 'partition' the duplicates of older " +
-				"records could miss their originals and be stored again", err
+				"records could miss their originals and be stored again. With sekali.dedup.scope=topic in the same " +
+				"change, which allows 64 partitions, the window covers them", err
 		}
 	}
 
