@@ -27,7 +27,7 @@ func TestAlterSaysWhatAWindowDelaysOrLeavesOut(t *testing.T) {
 		{"--set retention.bytes=1GiB", exitOK, "removes no record within the window"},
 		{"--set sekali.dedup.scope=partition", exitOK, "if it goes to another partition"},
 		{"-p 5", exitFailed, "set the scope 'topic' first"},
-		{"-p 5 --set sekali.dedup.scope=topic", exitOK, ""},
+		{"-p 5 --set sekali.dedup.scope=topic", exitOK, "to find the new partitions"},
 		{"--set sekali.dedup.scope=partition", exitFailed, "use the scope 'topic' for another"},
 		{"--dedup 2d --set sekali.dedup.max.ids=9", exitOK, "at most the newest 9"},
 		{"--unset sekali.dedup.max.ids", exitOK, ""},
