@@ -272,6 +272,7 @@ groups:
           action: Its connection was closed. The log has the stack; please report it.
   # One stopped node is one alert, SekaliDown. The rules on replicas and links leave out what a fenced node explains.
   # Targets belong to one cluster if they agree in the labels job, namespace and cluster, whatever others they have.
+  # If more of them report than one cluster has live nodes, they are several clusters, and no stopped node explains anything.
   - name: sekali-cluster
     rules:
       - alert: SekaliClusterPartitionsOffline
@@ -303,7 +304,7 @@ groups:
           summary: "{{ $value }} replicas of missing nodes cannot be rebuilt, as {{ $labels.instance }} sees it"
           action: Start the missing nodes if you can. `sekali cluster status` gives the reason.
       - alert: SekaliClusterNodeDown
-        expr: max by (job, namespace, cluster) (sekali_cluster_nodes - sekali_cluster_nodes_live) > 0 unless max by (job, namespace, cluster) (sekali_cluster_nodes - sekali_cluster_nodes_live) <= count by (job, namespace, cluster) (up{job="sekali"} == 0 or (up == 0 and on (job, instance) last_over_time(sekali_topics[1d])))
+        expr: max by (job, namespace, cluster) (sekali_cluster_nodes - sekali_cluster_nodes_live) > 0 unless (max by (job, namespace, cluster) (sekali_cluster_nodes - sekali_cluster_nodes_live) <= count by (job, namespace, cluster) (up{job="sekali"} == 0 or (up == 0 and on (job, instance) last_over_time(sekali_topics[1d]))) and count by (job, namespace, cluster) (sekali_cluster_nodes) <= max by (job, namespace, cluster) (sekali_cluster_nodes_live))
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -458,7 +459,7 @@ groups:
           summary: "the sweep by {{ $labels.instance }} fails"
           action: "`sekali tier status` shows the error. Meanwhile dead objects and old backups stay, and the bucket grows."
       - alert: SekaliTierBackupIsOld
-        expr: time() - max by (job, namespace, cluster) (sekali_tier_backup_timestamp_seconds) > 2 * max by (job, namespace, cluster) (sekali_tier_backup_interval_seconds > 0) and sum by (job, namespace, cluster) (sekali_tier_partitions) > 0
+        expr: time() - max without (instance, pod) (sekali_tier_backup_timestamp_seconds) > 2 * max without (instance, pod) (sekali_tier_backup_interval_seconds > 0) and sum without (instance, pod) (sekali_tier_partitions) > 0
         for: 30m
         labels: {severity: warning}
         annotations:

@@ -92,10 +92,7 @@ func loadOfGroup(ctx context.Context, cl *kgo.Client, l kadm.ListedGroup) (group
 		return groupLoad{-1, -1}, fmt.Errorf("describe %s: %w", cell(l.Group), unwrapShards(err))
 	}
 	g.discountDuplicates(ctx, cl)
-	g.addUnread(ctx, cl)
-	if g.unknown && g.Lag == 0 {
-		g.Lag = -1
-	}
+	g.addUnread(ctx, cl, false)
 	for _, o := range g.Offsets {
 		if o.Error != "" {
 			g.Lag = -1

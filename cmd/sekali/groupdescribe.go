@@ -88,7 +88,7 @@ func (c *groupDescribeCmd) Run(io streams) error {
 		all, err := describeGroups(ctx, cl, c.Groups)
 		for _, g := range all {
 			g.discountDuplicates(ctx, cl)
-			g.addUnread(ctx, cl)
+			g.addUnread(ctx, cl, true)
 
 			// The hold takes another right, and a list of all groups would leave a denial for each in the audit log.
 			if len(c.Groups) > 0 && g.Type != share.Type && !c.JSON {
@@ -305,8 +305,6 @@ func (g *describedGroup) print(io streams) error {
 	lag := known(g.Lag)
 	if slices.ContainsFunc(g.Offsets, func(o describedOffset) bool { return o.Error != "" }) {
 		lag = "at least " + lag
-	} else if g.unknown && g.Lag == 0 {
-		lag = "unknown"
 	}
 	fmt.Fprintf(io.out, "%s  %s, %s, %d members, lag %s\n", cell(g.Group), g.Type, g.State, len(g.Members), lag)
 	g.printUnread(io)

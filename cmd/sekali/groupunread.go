@@ -21,12 +21,14 @@ import (
 
 // unreadFigures tell what a consumer group has not read. They are missing where its coordinator does not know them.
 type unreadFigures struct {
-	OldestMs *int64 `json:"oldest_age_ms,omitempty"` // 0: nothing is unread
+	OldestMs *int64 `json:"oldest_age_ms,omitempty"` // 0: nothing is unread, unless Unknown
 	Lost     *int64 `json:"lost,omitempty"`
+	Unknown  bool   `json:"unknown,omitempty"` // whether records wait, in some partition
 
-	oldestIn consume.Partition
-	lostIn   []string // as --topic takes them
-	unknown  bool     // whether records wait, in some partition
+	oldestIn    consume.Partition
+	unproven    bool // the group may have finished that oldest record without a commit
+	mayHaveLost bool
+	lostIn      []string // as --topic takes them
 }
 
 // toldPartition is what the coordinator says of one partition.
@@ -37,6 +39,11 @@ type toldPartition struct {
 }
 
 func (f *unreadFigures) add(in consume.Partition, u toldPartition) {
+	if f.OldestMs == nil || u.AgeMs > *f.OldestMs {
+		f.OldestMs, f.oldestIn, f.unproven = &u.AgeMs, in, u.Unknown
+	}
+	f.Unknown = f.Unknown || u.Unknown
+
 	if f.Lost == nil {
 		f.Lost = new(int64)
 	}
@@ -44,21 +51,32 @@ func (f *unreadFigures) add(in consume.Partition, u toldPartition) {
 		*f.Lost += u.Lost
 		f.lostIn = append(f.lostIn, fmt.Sprintf("%s:%d", cell(in.Topic), in.Number))
 	}
-
-	if f.OldestMs == nil || u.AgeMs > *f.OldestMs {
-		f.OldestMs, f.oldestIn = &u.AgeMs, in
-	}
-	if f.unknown = f.unknown || u.Unknown; f.unknown && *f.OldestMs == 0 {
-		f.OldestMs = nil
+	if f.mayHaveLost = f.mayHaveLost || u.MayHaveLost; f.mayHaveLost && *f.Lost == 0 {
+		f.Lost = nil
 	}
 }
 
-// askUnread asks the coordinator what waits for a group, and why. Without a response it returns nothing.
-func askUnread(ctx context.Context, cl *kgo.Client, group string) (map[consume.Partition]toldPartition,
+// correctLag takes out what does not wait, and counts a partition without an offset. The coordinator may have measured
+// a replica that lacks the last records, so its word counts only up to the end that it has seen.
+func (o *describedOffset) correctLag(u toldPartition) {
+	switch {
+	case !u.complete || u.Unknown || o.End < 0:
+	case o.Committed < 0:
+		o.Lag = u.Lag
+	case u.ClearTo >= o.End:
+		o.Lag = 0
+	}
+}
+
+// askUnread asks the coordinator what waits for a group, and perhaps why. Without a response it returns nothing.
+func askUnread(ctx context.Context, cl *kgo.Client, group string, why bool) (map[consume.Partition]toldPartition,
 	fronttag.Diagnosis) {
 	asked := kmsg.NewOffsetFetchRequestGroup()
 	asked.Group = group
 	fronttag.Mark(&asked.UnknownTags)
+	if why {
+		fronttag.AskWhy(&asked.UnknownTags)
+	}
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Groups = append(req.Groups, asked)
 
@@ -79,14 +97,13 @@ func askUnread(ctx context.Context, cl *kgo.Client, group string) (map[consume.P
 	return found, fronttag.DiagnosisOf(&resp.Groups[0].UnknownTags)
 }
 
-// addUnread adds the ages, the losses and the diagnosis. It must follow the listing of the ends: if nothing waits by
-// now, nothing waits below those.
-func (g *describedGroup) addUnread(ctx context.Context, cl *kgo.Client) {
+// addUnread adds the ages and the losses, and with why the diagnosis.
+func (g *describedGroup) addUnread(ctx context.Context, cl *kgo.Client, why bool) {
 	if g.Type == share.Type || g.State == absentState {
 		return
 	}
 
-	found, d := askUnread(ctx, cl, g.Group)
+	found, d := askUnread(ctx, cl, g.Group, why)
 	g.Cause, g.Diagnosis, g.nextStep, g.Worker = d.Cause, d.Text, d.Next, d.Worker
 	g.addPartitions(ctx, cl, found)
 
@@ -95,13 +112,10 @@ func (g *describedGroup) addUnread(ctx context.Context, cl *kgo.Client) {
 		o := &g.Offsets[i]
 		in := consume.Partition{Topic: o.Topic, Number: o.Partition}
 
-		u, told := found[in]
-		if told {
+		if u, told := found[in]; told {
 			o.add(in, u)
 			g.add(in, u)
-		}
-		if u.complete && !u.Unknown && o.End >= 0 && (u.AgeMs == 0 || o.Committed < 0) {
-			o.Lag = u.Lag
+			o.correctLag(u)
 		}
 		g.Lag += max(o.Lag, 0)
 	}
@@ -140,7 +154,7 @@ func runningWorkers(ctx context.Context, cl *kgo.Client, listed kadm.ListedGroup
 		if l := listed[group]; l.State != "Empty" || l.GroupType == share.Type {
 			continue
 		}
-		if _, d := askUnread(ctx, cl, group); d.Worker != "" {
+		if _, d := askUnread(ctx, cl, group, false); d.Worker != "" {
 			lines = append(lines, fmt.Sprintf("group %s has a running worker (%s); without the group, its next start "+
 				"can repeat every record", cell(group), printable(d.Worker)))
 		}
@@ -154,15 +168,18 @@ func (g *describedGroup) printUnread(io streams) {
 	if g.Worker != "" {
 		fmt.Fprintf(io.out, "running without membership: %s\n", printable(g.Worker))
 	}
-	if g.Lost == nil {
+	if g.OldestMs == nil {
 		return
 	}
 
-	if g.OldestMs == nil {
-		fmt.Fprintln(io.out, "oldest unread record: unknown")
-	} else if *g.OldestMs > 0 {
-		age := clock.Millis(*g.OldestMs).Round(time.Second)
+	switch age := clock.Millis(*g.OldestMs).Round(time.Second); {
+	case *g.OldestMs > 0 && g.unproven:
+		fmt.Fprintf(io.out, "oldest unread record: %v old, in %s-%d, unless it was finished without a commit\n", age,
+			cell(g.oldestIn.Topic), g.oldestIn.Number)
+	case *g.OldestMs > 0:
 		fmt.Fprintf(io.out, "oldest unread record: %v old, in %s-%d\n", age, cell(g.oldestIn.Topic), g.oldestIn.Number)
+	case g.Unknown:
+		fmt.Fprintln(io.out, "oldest unread record: unknown")
 	}
 
 	hasOffset := func(o describedOffset) bool { return o.Committed >= 0 }
@@ -175,7 +192,9 @@ func (g *describedGroup) printUnread(io streams) {
 		fmt.Fprintf(io.out, "next step: %s\n", printable(g.nextStep))
 	}
 
-	if *g.Lost > 0 {
+	if g.Lost == nil {
+		fmt.Fprintln(io.out, "lost: unknown; records were deleted, and the group has never committed")
+	} else if *g.Lost > 0 {
 		fmt.Fprintf(io.out, "lost: %d offsets were deleted before the group had read them\n", *g.Lost)
 		fmt.Fprintf(io.out, "lost in: %s\n", strings.Join(g.lostIn, " "))
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sekali/internal/front/fronttag"
 	"sekali/internal/testkit"
 )
 
@@ -76,10 +77,20 @@ func TestGroupDescribeListsPartitionsWithoutAnOffset(t *testing.T) {
 	x.fill("orders", 3, 1) // with an old timestamp, which does not prove that the group owes it
 	x.must("group", "reset-offsets", "g", "--topic", "orders:0,1", "--to-latest", "--execute")
 
-	wantParts(t, x.must("group", "describe", "g"), "lag unknown\n", "oldest unread record: unknown\n",
+	wantParts(t, x.must("group", "describe", "g"), "lag 0\n", "oldest unread record: unknown\n",
 		"no offset in 1 of 3 partitions\n", "It is unknown whether the records from offset 0 of orders-2 wait.")
 	g := read[[]describedGroup](x, "group", "describe", "g")[0]
-	if g.OldestMs != nil || len(g.Offsets) != 3 {
+	if !g.Unknown || len(g.Offsets) != 3 {
 		t.Errorf("described %+v", g)
+	}
+}
+
+func TestLagIsClearedOnlyUpToTheEndThatTheCoordinatorHasSeen(t *testing.T) {
+	for clearTo, want := range map[int64]int64{0: 1, 2: 1, 3: 0, 4: 0} {
+		o := describedOffset{Committed: 2, End: 3, Lag: 1}
+		o.correctLag(toldPartition{Waiting: fronttag.Waiting{ClearTo: clearTo}, complete: true})
+		if o.Lag != want {
+			t.Errorf("nothing waits below %d: the lag is %d, want %d", clearTo, o.Lag, want)
+		}
 	}
 }

@@ -186,6 +186,8 @@ quiet ClusterNodeDown 9 "${stopped[@]}"
 fires ClusterNodeDown 9 "${fenced[@]}" "up{$c}" 1x9 "sekali_topics{$c}" 3x9
 fires ClusterNodeDown 9 "${fenced[@]}" "up{$d}" '1 0x8' "sekali_topics{$d}" '3 stale'
 fires ClusterNodeDown 9 "${fenced[@]}" "up{$c}" 0x9
+e='job="pods",namespace="pay",instance="e",site="other"'
+fires ClusterNodeDown 9 "${stopped[@]}" "sekali_cluster_nodes{$e}" 3x9 "sekali_cluster_nodes_live{$e}" 2x9
 
 event DiskDamagedRecords sekali_heal_ranges_found_total
 lasting ReplicaStaysDamaged 5 sekali_heal_damaged_replicas 0 1
@@ -227,7 +229,9 @@ no_backup=('sekali_tier_backup_timestamp_seconds{instance="a"}' 0x60 sekali_tier
 fires TierBackupIsOld 60 "${no_backup[@]}" sekali_tier_backup_interval_seconds 600x60
 quiet TierBackupIsOld 60 "${no_backup[@]}" sekali_tier_backup_interval_seconds 0x60
 quiet TierBackupIsOld 60 "${no_backup[@]}" sekali_tier_backup_interval_seconds 600x60 \
-  'sekali_tier_backup_timestamp_seconds{instance="b",zone="2"}' 0+60x60
+  'sekali_tier_backup_timestamp_seconds{instance="b"}' 0+60x60
+fires TierBackupIsOld 60 "${no_backup[@]}" sekali_tier_backup_interval_seconds 600x60 \
+  'sekali_tier_backup_timestamp_seconds{instance="b",site="other"}' 0+60x60
 
 promtool check rules docs/alerts.yml
 # promtool evaluates all the rules that it is given in every test, so each gets files of its own.

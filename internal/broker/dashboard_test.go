@@ -98,7 +98,7 @@ func stallMetrics(t *testing.T) (lines string) {
 		r.add(0)
 		r.commit("g", 0)
 
-		time.Sleep(time.Minute)
+		time.Sleep(2 * time.Minute)
 		for name := range scrape(t, r.metrics) {
 			if strings.HasPrefix(name, "sekali_group_stalled_") {
 				lines += name + " 1\n"

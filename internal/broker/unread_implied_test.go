@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -69,6 +70,7 @@ func (r behindNode) described(group string) []kmsg.OffsetFetchResponseGroupTopic
 func (n *node) describedGroup(group string) kmsg.OffsetFetchResponseGroup {
 	asked := kmsg.OffsetFetchRequestGroup{Group: group}
 	fronttag.Mark(&asked.UnknownTags)
+	fronttag.AskWhy(&asked.UnknownTags)
 	req := &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{asked}}
 	return call[*kmsg.OffsetFetchResponse](n.t, n.dial(), req).Groups[0]
 }
@@ -118,15 +120,38 @@ func TestAgeAndLossInAPartitionWithoutAnOffset(t *testing.T) {
 	}
 }
 
-// wantUnknown scrapes until a group is measured, but has no age and no lag.
+func unknownSeries(group string) string {
+	return fmt.Sprintf(`sekali_group_stalled_seconds{cause="unknown",group=%q}`, group)
+}
+
+// wantUnknown scrapes until a group is marked as unknown. Its age and its lag must still be numbers.
 func wantUnknown(n *node, group string) {
 	n.t.Helper()
 	eventually(n.t, "an unknown age of "+group, func() bool {
-		got, label := scrape(n.t, n.metrics), fmt.Sprintf("{group=%q}", group)
-		_, measured := got[lostMetric+label]
-		_, hasAge := got[ageMetric+label]
-		_, hasLag := got["sekali_group_lag"+label]
-		return measured && !hasAge && !hasLag
+		_, marked := scrape(n.t, n.metrics)[unknownSeries(group)]
+		return marked
+	})
+	wantGauge(n, ageMetric, group, 0, 0)
+	wantGauge(n, "sekali_group_lag", group, 0, 0)
+}
+
+// The first read of a search ends within the open transaction.
+func TestARecordBehindALargeTransactionIsFoundAtOnce(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startBehind(t)
+		r.commit("g", 0)
+
+		frontWant(t, "transaction", r.c.Transact(r.ctx, func(tx *front.Tx) error {
+			for range 4 {
+				frontWant(t, "append", txAppend(r.ctx, "t", strings.Repeat("x", 64<<10))(tx), nil)
+			}
+			r.add(0)
+
+			if u, _ := fronttag.UnreadOf(&r.described("g")[0].Partitions[0].UnknownTags); u.AgeMs == 0 {
+				t.Error("describe is told no age")
+			}
+			return nil
+		}), nil)
 	})
 }
 
@@ -186,6 +211,8 @@ func TestATopicThatTheGroupHasLeftHasNoLosses(t *testing.T) {
 		scrape(t, r.metrics)
 		r.subscribe("moves", 0, "t")
 		r.trimPay(0, 2)
+		wantGauge(r.node, "sekali_group_lag", "moves", 1, 1)
+		r.page("group?id=moves").has("Lag 3 in")
 
 		time.Sleep(30 * time.Second)
 		if !r.said.has(`no member of a group subscribes" group=moves offsets=2`) {
@@ -223,11 +250,18 @@ func TestAgeAndLossInATopicWithoutAnOffset(t *testing.T) {
 		wantGauge(r.node, ageMetric, group, 0.001, 300)
 	}
 
+	if u, _ := fronttag.UnreadOf(&r.described("consumer")[0].Partitions[0].UnknownTags); u.AgeMs == 0 {
+		t.Error("describe is told no age")
+	}
+
 	r.subscribe("consumer", -1, "t1")
 	frontWant(t, "trim", r.c.Trim(r.ctx, offsetIn("t1", 7)), nil)
 	for _, group := range groups {
-		wantGauge(r.node, ageMetric, group, 0, 0)
-		wantGauge(r.node, lostMetric, group, 0, 0)
+		wantUnknown(r.node, group)
+		if lost, shown := scrape(t, r.metrics)[fmt.Sprintf("%s{group=%q}", lostMetric, group)]; shown {
+			t.Errorf("%s is said to have lost %v offsets", group, lost)
+		}
+		eventually(t, "the warning", func() bool { return r.said.has(`may not have read" group=` + group + " offsets=4") })
 	}
 
 	r.commit("consumer", 0)
@@ -287,7 +321,10 @@ func TestRecordsFromTheFutureProveNoBacklog(t *testing.T) {
 	r.commitAndLeave("latest")
 	eventually(t, "both implied offsets", func() bool {
 		scrape(t, r.metrics)
-		return len(r.unread.Measure(r.ctx, []group.Summary{{Info: group.Info{Group: "latest"}}})) == 2
+
+		// Such a group needs no implied offsets, so only those are measured that have been found.
+		assigns := group.Summary{Info: group.Info{Group: "latest"}, Assigns: true}
+		return len(r.unread.Measure(r.ctx, []group.Summary{assigns})) == 2
 	})
 	wantUnknown(r.node, "latest")
 

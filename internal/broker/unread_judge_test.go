@@ -24,7 +24,7 @@ var judgeRounds = flag.Int("judge-rounds", 1, "how many rounds TestWaitingIsTold
 // The timetable of a round.
 const (
 	plantAt   = 25 * time.Second // at the latest; until then all programs are healthy
-	verdictAt = 80 * time.Second
+	verdictAt = 120 * time.Second
 	toldAfter = 30 * time.Second // a record that has waited so long must not be denied
 )
 
@@ -111,7 +111,7 @@ func describeStatement(n *node, id string) (c statement) {
 		for _, p := range topic.Partitions {
 			unread, _ := fronttag.UnreadOf(&p.UnknownTags)
 			waiting, _ := fronttag.WaitingOf(&p.UnknownTags)
-			c.waits = c.waits || unread.AgeMs > 0
+			c.waits = c.waits || unread.AgeMs > 0 && !waiting.Unknown
 			c.unknown = c.unknown || waiting.Unknown
 			c.lags = c.lags || waiting.Lag > 0
 		}
@@ -138,8 +138,8 @@ func consoleStatement(n *node, id string) (c statement) {
 
 func metricsStatement(figures map[string]float64, id string) (c statement) {
 	label := fmt.Sprintf("{group=%q}", id)
-	age, shown := figures[ageMetric+label]
-	c.waits, c.unknown, c.lags = age > 0, !shown, figures["sekali_group_lag"+label] > 0
+	c.waits, c.lags = figures[ageMetric+label] > 0, figures["sekali_group_lag"+label] > 0
+	_, c.unknown = figures[unknownSeries(id)]
 
 	for _, p := range plants {
 		if figures[fmt.Sprintf("sekali_group_stalled_seconds{cause=%q,group=%q}", p.cause, id)] > 0 {

@@ -115,7 +115,7 @@ var plants = map[string]plant{
 	"awaits-a-member": {cause: diagnosis.Rebalance, names: `"slow"`, protocols: memberProtocols, run: func(s *situation) {
 		s.begin(program{badTakes: time.Hour, opts: []kgo.Opt{kgo.ClientID("slow"), kgo.BlockRebalanceOnPoll()}})
 		s.send("bad")
-		s.sleep(35 * time.Second) // the awaited member's session is to outlast the verdict
+		s.sleep(75 * time.Second) // the awaited member's session is to outlast the verdict
 		s.start(program{badTakes: time.Hour})
 	}},
 	"has-stopped": {cause: diagnosis.NoWorker, names: "last committed", protocols: anyProtocol, run: func(s *situation) {

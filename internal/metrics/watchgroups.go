@@ -38,7 +38,8 @@ func (m *Metrics) WatchGroups(g *group.Manager, s *store.Store, u *unread.Watche
 			"unread when its offsets expired. They count until an hour after it has moved on; for the 500 groups with "+
 			"the most.", "group"),
 		stalled: desc("sekali_group_stalled_seconds", "For how long a group has stood at its oldest waiting record, "+
-			"with the most likely cause; for the 500 groups with the oldest.", "cause", "group"),
+			"with the most likely cause; for the 500 groups with the oldest. It is 0 with the cause unknown if records "+
+			"may wait although the age is 0.", "cause", "group"),
 	}, clk)
 }
 
@@ -84,7 +85,7 @@ func (c *groupCollector) Collect(out series.Sink) {
 // groupBacklog sums up the partitions of a group.
 type groupBacklog struct {
 	unread.Backlog
-	unknown bool // in one of them
+	unknown, mayHaveLost bool // in one of them
 }
 
 func (c *groupCollector) measure(groups []group.Summary) map[string]*groupBacklog {
@@ -103,6 +104,7 @@ func (c *groupCollector) measure(groups []group.Summary) map[string]*groupBacklo
 		}
 		b.Add(at.Alarming())
 		b.unknown = b.unknown || at.Unknown
+		b.mayHaveLost = b.mayHaveLost || at.MayHaveLost
 	}
 	return backlogs
 }
@@ -119,16 +121,12 @@ func (c *groupCollector) showBacklogs(out series.Sink, groups []group.Summary) {
 	var lags, ages, used, losses []figure
 	behind := 0
 	for id, b := range backlogs {
-		// A 0 says that nothing waits, so a group of which that is unknown has no series.
-		if b.Lag > 0 || !b.unknown {
-			lags = append(lags, figure{id, float64(b.Lag)})
-		}
-		if b.Age > 0 || !b.unknown {
-			ages = append(ages, figure{id, b.Age.Seconds()})
-		}
-
+		lags = append(lags, figure{id, float64(b.Lag)})
+		ages = append(ages, figure{id, b.Age.Seconds()})
 		used = append(used, figure{id, b.Used})
-		losses = append(losses, figure{id, float64(lost[id])})
+		if lost[id] > 0 || !b.mayHaveLost {
+			losses = append(losses, figure{id, float64(lost[id])})
+		}
 		if b.Lag > 0 {
 			behind++
 		}
@@ -145,8 +143,10 @@ func (c *groupCollector) showBacklogs(out series.Sink, groups []group.Summary) {
 	showLargest(out, c.lost, losses)
 
 	for _, f := range showLargest(out, c.age, ages) {
-		if cause, stood := c.unread.Stalled(f.id); cause != "" {
-			out.Gauge(c.stalled, stood.Seconds(), string(cause), labelText(f.id))
+		if d := c.unread.Stalled(f.id); d != nil {
+			out.Gauge(c.stalled, d.For.Seconds(), string(d.Cause), labelText(f.id))
+		} else if f.value == 0 && backlogs[f.id].unknown { // the age and the lag stay numbers, on which autoscalers rely
+			out.Gauge(c.stalled, 0, "unknown", labelText(f.id))
 		}
 	}
 }

@@ -44,7 +44,7 @@ func (s *Handlers) OffsetFetch(r *api.Request) kmsg.Response {
 
 			// A measurement may wait, so a request gets only one.
 			if len(req.Groups) == 1 && fronttag.Marked(&g.UnknownTags) {
-				s.tagUnread(r, &out, wanted, g.Topics == nil)
+				s.tagUnread(r, &g, &out, wanted)
 			}
 		}
 		resp.Groups = append(resp.Groups, out)

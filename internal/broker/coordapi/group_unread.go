@@ -19,14 +19,15 @@ import (
 // tagUnread adds to a group's response what waits in each partition, and why. The topics of out are those of wanted,
 // since the newer versions leave their names out. A partition that the group reads without an offset is added, and so
 // is its topic if the request is for all topics.
-func (s *Handlers) tagUnread(r *api.Request, out *kmsg.OffsetFetchResponseGroup, wanted []wantedTopic, forAll bool) {
+func (s *Handlers) tagUnread(r *api.Request, asked *kmsg.OffsetFetchRequestGroup, out *kmsg.OffsetFetchResponseGroup,
+	wanted []wantedTopic) {
 	g, code := api.Await(func(done func(group.Summary, *kerr.Error)) { s.engine.Groups().Summary(out.Group, done) })
 	if code != nil {
 		return
 	}
 
 	parts := s.unread.Measure(r.Caller.Context(), []group.Summary{g})
-	s.diagnose(r, &g, parts).Attach(&out.UnknownTags)
+	s.diagnose(r, &g, parts, fronttag.AsksWhy(&asked.UnknownTags)).Attach(&out.UnknownTags)
 
 	byTP := map[store.TP]*unread.GroupBacklog{}
 	for n := range parts {
@@ -37,7 +38,7 @@ func (s *Handlers) tagUnread(r *api.Request, out *kmsg.OffsetFetchResponseGroup,
 		}
 
 		i := slices.IndexFunc(wanted, func(t wantedTopic) bool { return t.name == tp.Topic })
-		if i < 0 && forAll {
+		if i < 0 && asked.Topics == nil {
 			i, wanted = len(wanted), append(wanted, wantedTopic{name: tp.Topic})
 			out.Topics = append(out.Topics, kmsg.OffsetFetchResponseGroupTopic{Topic: tp.Topic, TopicID: at.TopicID()})
 		}
@@ -51,17 +52,22 @@ func (s *Handlers) tagUnread(r *api.Request, out *kmsg.OffsetFetchResponseGroup,
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			if at := byTP[store.TP{Topic: wanted[i].name, Partition: p.Partition}]; at != nil {
-				fronttag.Unread{AgeMs: at.Age.Milliseconds(), Lost: at.Lost}.Attach(&p.UnknownTags)
-				fronttag.Waiting{Lag: at.Lag, Unknown: at.Unknown}.Attach(&p.UnknownTags)
+				fronttag.Unread{AgeMs: at.Alarming().Age.Milliseconds(), Lost: at.Lost}.Attach(&p.UnknownTags)
+				waiting := fronttag.Waiting{Lag: at.Lag, ClearTo: at.ClearTo, Unknown: at.Unknown, MayHaveLost: at.MayHaveLost}
+				waiting.Attach(&p.UnknownTags)
 			}
 		}
 	}
 }
 
 // diagnose tells the caller as much as its ACLs allow.
-func (s *Handlers) diagnose(r *api.Request, g *group.Summary, parts []unread.GroupBacklog) (out fronttag.Diagnosis) {
+func (s *Handlers) diagnose(r *api.Request, g *group.Summary, parts []unread.GroupBacklog,
+	withCause bool) (out fronttag.Diagnosis) {
 	if worker := s.unread.Worker(g); worker != nil {
 		out.Worker = worker.String()
+	}
+	if !withCause {
+		return out
 	}
 
 	may := func(op auth.Operation, kind auth.ResourceType, name string) bool {

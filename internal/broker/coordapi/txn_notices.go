@@ -43,15 +43,20 @@ func (s *Handlers) terminate(r *api.Request, in coord.InitIn, startMs int64) *ke
 // their client id tells them from a producer that restarts.
 func (s *Handlers) initTxn(r *api.Request, in coord.InitIn) (coord.InitOut, *kerr.Error) {
 	byTool := strings.HasPrefix(r.Header.ClientID, javaAdminPrefix)
-	before, _ := s.describeTxn(in.TxnID) // a new id has no state
+
+	// A producer that names its own id only renews its epoch, and no remedy applies to the nodes' own ids.
+	takesOver := in.PID < 0 && !byTool && !strings.HasPrefix(in.TxnID, front.ReservedIDs)
+
+	var before coord.Info    // a new id has no state
+	if byTool || takesOver { // on a cluster this costs a round to other nodes
+		before, _ = s.describeTxn(in.TxnID)
+	}
 
 	out, code := api.Await(func(done func(coord.InitOut, *kerr.Error)) { s.engine.Txns().Init(in, done) })
 	switch {
 	case code == nil:
 		s.notices.NoteOwner(in.TxnID, clientOf(r))
-
-		// A producer that names its own id only renews its epoch, and no remedy applies to the nodes' own ids.
-		if in.PID < 0 && !byTool && !strings.HasPrefix(in.TxnID, front.ReservedIDs) {
+		if takesOver {
 			afterAbort := before.State == coord.PrepareAbort || before.State == coord.CompleteAbort
 			s.notices.NoteTakeover(in.TxnID, clientOf(r), afterAbort)
 		}

@@ -236,6 +236,10 @@ func (s *Reporter) reportGroups(r *console.Report, q *console.Query) {
 	s.engine.Groups().Summaries(func(all []group.Summary) { listed <- all })
 	groups := slices.DeleteFunc(<-listed, func(g group.Summary) bool { return q.Members && g.Group != q.Group })
 
+	if q.Unread && q.Topic != "" {
+		groups = slices.DeleteFunc(groups, func(g group.Summary) bool { return !hasOffsetIn(&g, q.Topic) })
+	}
+
 	backlogs := map[string][]unread.GroupBacklog{}
 	if q.Unread {
 		for _, at := range s.unread.Measure(context.Background(), groups) {
@@ -258,6 +262,15 @@ func (s *Reporter) reportGroups(r *console.Report, q *console.Query) {
 	}
 }
 
+func hasOffsetIn(g *group.Summary, topic string) bool {
+	for tp := range g.Offsets {
+		if tp.Topic == topic {
+			return true
+		}
+	}
+	return false
+}
+
 // consoleOffsets lists the partitions in which a group has an offset, and those that were measured without one.
 func consoleOffsets(g *group.Summary, backlogs []unread.GroupBacklog) (all []console.Committed) {
 	measured := make(map[console.TP]bool, len(backlogs))
@@ -265,7 +278,7 @@ func consoleOffsets(g *group.Summary, backlogs []unread.GroupBacklog) (all []con
 		at := &backlogs[i]
 		c := console.Committed{
 			TP: console.TP{Topic: at.TP().Topic, Partition: at.TP().Partition}, Offset: at.Offset,
-			Measured: !at.Unknown, Oldest: at.Age, Lost: at.Lost, Lag: at.Lag, Clear: !at.Unknown && at.Age == 0,
+			Measured: !at.Unknown, Oldest: at.Age, Lost: at.Lost, Lag: at.Lag, ClearTo: at.ClearTo,
 		}
 		if at.Implied {
 			c.Offset = -1

@@ -49,8 +49,11 @@ func (s *Reporter) lateGroups(ctx context.Context) (all []console.Late) {
 
 	for _, at := range s.unread.Measure(ctx, <-listed) {
 		if b := at.Alarming(); isLate(b) {
-			cause, _ := s.unread.Stalled(at.Group)
-			all = append(all, console.Late{Group: at.Group, Topic: at.TP().Topic, Age: b.Age, Cause: cause, Maybe: at.Unknown})
+			l := console.Late{Group: at.Group, Topic: at.TP().Topic, Age: b.Age, Maybe: at.Unknown}
+			if d := s.unread.Stalled(at.Group); d != nil && d.Topic == l.Topic { // a viewer may see only some topics
+				l.Cause = d.Cause
+			}
+			all = append(all, l)
 		}
 	}
 	for _, l := range s.unread.Lost() {

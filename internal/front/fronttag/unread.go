@@ -32,7 +32,10 @@ const waitingTag = 1001
 // Waiting completes the Unread of a partition.
 type Waiting struct {
 	Lag     int64 // as in the metric: 0 if no record is known to wait, and counted also where the group has no offset
-	Unknown bool  // the node cannot tell whether a record waits
+	ClearTo int64 // no record waits below this end of the log; 0 if one does, or may
+	Unknown bool  // the node cannot tell whether a record waits; an age is then the most that one can have
+
+	MayHaveLost bool // records were deleted that Unread.Lost does not count, since the group has never committed
 }
 
 // Attach sets the tag.
@@ -49,7 +52,16 @@ func WaitingOf(tags *kmsg.Tags) (w Waiting, ok bool) {
 	return w, err == nil
 }
 
-// Diagnosis travels as JSON in the group of that response. Its texts are for people, and each may be empty.
+// AskWhy adds to the marked group of a request that it wants the cause too, for which the node may ask all others.
+func AskWhy(tags *kmsg.Tags) { tags.Set(waitingTag, []byte{1}) }
+
+// AsksWhy reads that tag.
+func AsksWhy(tags *kmsg.Tags) bool {
+	_, ok := findNumber(tags, waitingTag)
+	return ok
+}
+
+// Diagnosis travels as JSON in the group of the response. Its texts are for people, and each may be empty.
 type Diagnosis struct {
 	Cause  string `json:"cause,omitempty"` // why the group stands still
 	Text   string `json:"text,omitempty"`

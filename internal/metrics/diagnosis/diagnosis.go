@@ -13,9 +13,11 @@ import (
 )
 
 const (
-	// StallAfter is how long a group's oldest waiting record must stay the same before the group gets a diagnosis. It
-	// is above the intervals at which clients commit by default.
+	// StallAfter is how long a group's oldest waiting record must stay the same before the group gets a diagnosis.
 	StallAfter = 15 * time.Second
+
+	// CommitsWithin is how long a healthy worker may go without a commit. Kafka Connect commits once a minute.
+	CommitsWithin = 70 * time.Second
 
 	// loopWithin is how recent the events of a loop must be. It has room for the pauses of a supervisor.
 	loopWithin = 6 * time.Minute
@@ -110,12 +112,15 @@ type Diagnosis struct {
 	CommitAgo time.Duration
 }
 
-// Of returns the most likely cause. The rules go from the specific to the general, since one cause brings on others: a
-// worker whose transactions time out restarts, and each restart makes the group rebalance.
+// Of returns the most likely cause, or nil while a live worker may only be between two commits. The rules go from the
+// specific to the general, since one cause brings on others: a worker whose transactions time out restarts, and each
+// restart makes the group rebalance.
 func Of(f *Facts) *Diagnosis {
 	d := &Diagnosis{Stall: f.Stall, CommitAgo: f.CommitAgo}
 
 	switch {
+	case f.Unproven && f.CommitAgo >= 0: // nothing is known to wait, and the group has worked elsewhere
+		d.Cause = NoOffset
 	case f.Blocked:
 		d.Cause = OpenTransaction
 		if pid, found := f.Transactions().Blockers[f.Partition]; found {
@@ -135,6 +140,8 @@ func Of(f *Facts) *Diagnosis {
 		d.Cause = NoWorker
 	case f.Unproven:
 		d.Cause = NoOffset
+	case f.For < CommitsWithin:
+		return nil
 	case f.Owner != nil:
 		d.Cause, d.Clients = NoProgress, []Client{*f.Owner}
 	default:

@@ -15,7 +15,7 @@ var (
 	budi = Client{"budi", "10.0.0.2"}
 )
 
-// stalled has stood for a minute, with one member. Another program's transaction is open in its partition.
+// stalled has stood for 80 s, with one member. Another program's transaction is open in its partition.
 func stalled(notices ...notice.Notice) *Facts {
 	at := Partition{"pay", 1}
 	txns := &Transactions{
@@ -23,7 +23,7 @@ func stalled(notices ...notice.Notice) *Facts {
 		Blockers: map[Partition]int64{at: 7}, Notices: notices,
 	}
 	return &Facts{
-		Stall: Stall{Partition: at, Offset: 40, For: time.Minute}, Members: []Client{ana}, Owner: &ana, StagedBy: -1,
+		Stall: Stall{Partition: at, Offset: 40, For: 80 * time.Second}, Members: []Client{ana}, Owner: &ana, StagedBy: -1,
 		Transactions: func() *Transactions { return txns },
 	}
 }
@@ -60,6 +60,21 @@ func TestOnlyTheGroupsOwnRecentNoticesCount(t *testing.T) {
 		if strings.Contains(d.Text(), "\n") {
 			t.Errorf("%s: a client's text is not escaped in %q", name, d.Text())
 		}
+	}
+}
+
+func TestHealthyProgramsAreNotBlamed(t *testing.T) {
+	between := stalled()
+	between.For = time.Minute
+	if d := Of(between); d != nil {
+		t.Errorf("a worker that commits once a minute: %s", d.Text())
+	}
+
+	stopped := stalled()
+	stopped.Unproven, stopped.Members, stopped.Owner = true, nil, nil
+	stopped.Starts = []Sighting{{ana, time.Minute}, {ana, 30 * time.Second}, {ana, time.Second}}
+	if d := Of(stopped); d.Cause != NoOffset {
+		t.Errorf("a group for which nothing is known to wait: %s", d.Text())
 	}
 }
 

@@ -9,8 +9,8 @@
 // expire (loss.go).
 //
 // A measurement (measure.go) has three outcomes for a partition: a record waits, none does, or that is unknown. The lag
-// is above 0 only in the first. It is unknown if the ends of the log are, or if the group has no offset there and may
-// have begun after the records or finished them without a commit (implied.go).
+// is above 0 only in the first, or in a topic that the group has left. It is unknown if the ends of the log are, or if
+// the group has no offset there and may have begun after the records or finished them without a commit (implied.go).
 //
 // A group whose oldest waiting record stays the same stands still (stalls.go). Package diagnosis then names the cause,
 // from the group's members, from what its other workers have asked (workers.go), and from the nodes' transactions.

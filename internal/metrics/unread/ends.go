@@ -104,6 +104,9 @@ type partition struct {
 	// stale says that the leader has not responded, and the ends are those of its last report. They serve for an age,
 	// which must not fall because a node is down, and not for a lag.
 	stale bool
+
+	// behind says that the ends are those of a replica that is not in sync, so the log may have more records.
+	behind bool
 }
 
 func (p *partition) key() partitionKey { return partitionKey{p.topic.ID, p.number} }
@@ -172,7 +175,7 @@ func (v *view) lookUp(tp group.TP) *partition {
 	}
 
 	if l := t.Partitions[p.number]; l != nil && l.Err() == nil {
-		p.Ends = v.w.LocalEnds(t, p.number, l)
+		p.Ends, p.behind = v.w.LocalEnds(t, p.number, l), !inSync
 		if inSync {
 			v.sampleEnd(p)
 		}

@@ -39,15 +39,19 @@ const (
 
 	unchecked // the node stops before it has read the offsets, or has heard from their leader
 	leftTopic // the group seems to read the topic no more, which a dead worker can also look like
+	noCommit  // the group has never committed, so its members may have finished the records
 )
 
 // isUnproven reports whether a gap is only warned of, and not counted.
 func (c cause) isUnproven() bool { return c != deleted && c != expired }
 
-// ifRead returns the gap as it counts, given whether the group still reads the topic.
-func (g gap) ifRead(reads bool) gap {
-	if !reads {
+// as returns the gap as it counts, given whether the group still reads the topic, and whether it has never committed.
+func (g gap) as(reads, uncommitted bool) gap {
+	switch {
+	case !reads:
 		g.cause = leftTopic
+	case uncommitted:
+		g.cause = noCommit
 	}
 	return g
 }
@@ -77,7 +81,7 @@ func (w *Watcher) findLosses(ctx context.Context, v *view, all []GroupBacklog) {
 	var suspects []*GroupBacklog
 	for i := range all {
 		s := &all[i]
-		if s.Offset >= s.in.Start || s.in.mirrored() || s.uncommitted {
+		if s.Offset >= s.in.Start || s.in.mirrored() {
 			continue
 		}
 
@@ -87,7 +91,7 @@ func (w *Watcher) findLosses(ctx context.Context, v *view, all []GroupBacklog) {
 		if g.from >= g.to && w.node.Load().NoRecords.Note(s.in.topic.ID, s.in.number, span) {
 			w.wakeUp()
 		}
-		if !w.losses.lacks(g.ifRead(s.read)) {
+		if !w.losses.lacks(g.as(s.read, s.uncommitted)) {
 			continue
 		}
 		if start, ok := v.leaderStart(s.in); ok && start > s.Offset {
@@ -115,7 +119,7 @@ func (w *Watcher) findLosses(ctx context.Context, v *view, all []GroupBacklog) {
 		if s.Implied && now < 0 || !s.Implied && now == s.Offset {
 			start, _ := v.leaderStart(s.in)
 			g := w.deletedGap(s.Group, s.in, s.Offset, min(start, s.in.Start))
-			w.losses.add(g.ifRead(r.reads(s.in.topic.Name)))
+			w.losses.add(g.as(r.reads(s.in.topic.Name), s.uncommitted))
 		}
 	}
 	w.warnings.write(false)

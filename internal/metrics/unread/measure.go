@@ -11,6 +11,10 @@ import (
 	"sekali/store"
 )
 
+// deepSearchesMax bounds the partitions in which one measurement reads at once through a transaction that it has not
+// met before. With more, it would read much of a busy node's traffic again.
+const deepSearchesMax = 64
+
 // Backlog is what a reader has yet to read in a partition, or in several.
 type Backlog struct {
 	Lag  int64
@@ -28,15 +32,17 @@ func (b *Backlog) Add(o Backlog) {
 // GroupBacklog is a group's offset in a partition, and what follows it.
 type GroupBacklog struct {
 	Backlog
-	Group   string
-	Offset  int64
-	Lost    int64 // its part of Watcher.Lost
-	Implied bool  // the group has committed nothing here
-	Unknown bool  // records may wait although Age is 0
+	Group       string
+	Offset      int64
+	Lost        int64 // its part of Watcher.Lost
+	Implied     bool  // the group has committed nothing here
+	Unknown     bool  // records may wait although Age is 0
+	MayHaveLost bool  // records were deleted that the group may not have finished, and Lost does not count them
+	ClearTo     int64 // no record waits below this end of the log; 0 if one does, or may
 
 	in      *partition
 	summary int  // the group's place in the measurement's list
-	read    bool // the group still reads the topic; otherwise nothing waits there
+	read    bool // the group still reads the topic; otherwise it has only a lag there
 
 	first   int64         // the offset of the first record that waits
 	waited  time.Duration // by that record, also if uncommitted
@@ -95,6 +101,12 @@ func (w *Watcher) measure(ctx context.Context, v *view, groups []group.Summary, 
 	defer cancel()
 	w.dateBlocked(ctx, w.date(ctx, all, newReads), newReads)
 
+	for i := range all {
+		if b := &all[i]; !b.Unknown && b.waited == 0 && b.Lag == 0 {
+			b.ClearTo = b.in.High
+		}
+	}
+
 	begin := 0
 	for i, end := range ends {
 		w.standstills.follow(groups[i].Group, all[begin:end], v.began)
@@ -108,7 +120,7 @@ func (r *reader) appendPlaces(all []GroupBacklog, v *view, summary int) []GroupB
 	add := func(p *partition, offset int64) *GroupBacklog {
 		read := r.reads(p.topic.Name)
 		all = append(all, GroupBacklog{
-			Group: r.Group, Offset: offset, Unknown: read && p.stale, in: p, summary: summary, read: read,
+			Group: r.Group, Offset: offset, Unknown: read && (p.stale || p.behind), in: p, summary: summary, read: read,
 		})
 		return &all[len(all)-1]
 	}
@@ -116,7 +128,8 @@ func (r *reader) appendPlaces(all []GroupBacklog, v *view, summary int) []GroupB
 		b := add(p, at.offset)
 		b.Implied, b.uncommitted = true, r.neverCommits(at.basis)
 		b.unplaced = b.read && at.offset > p.Start
-		b.Unknown = b.Unknown || b.unplaced
+		b.MayHaveLost = b.uncommitted && at.offset < p.Start
+		b.Unknown = b.Unknown || b.unplaced || b.MayHaveLost
 	}
 
 	for tp, at := range r.Offsets {
@@ -153,7 +166,10 @@ func (w *Watcher) date(ctx context.Context, all []GroupBacklog, newReads int) (r
 	for i := range all {
 		b, a := &all[i], &asks[i]
 		switch {
-		case !b.read:
+		case !b.read: // a dead worker can look like this too, so the lag stays
+			if a.SeenMs > 0 && !b.Implied && !b.in.stale {
+				b.Lag = max(b.in.Stable-b.in.Dropped-a.Offset, 0)
+			}
 		case a.SeenMs > 0:
 			first, _ := timestamps.Recall(a.Place) // the offset itself may be a marker that came long before
 			b.waitsFrom(w.clk, first, a, b.in.Stable-b.in.Dropped)
@@ -173,13 +189,16 @@ func (w *Watcher) dateBlocked(ctx context.Context, all []*GroupBacklog, newReads
 	}
 	blocked := w.node.Load().blocked
 	blocked.Date(ctx, asks, newReads)
+	if newReads > 0 && len(asks) <= deepSearchesMax {
+		blocked.Date(ctx, asks, newReads) // the first read of a place is small, and the second goes on to the end
+	}
 
 	for i, b := range all {
 		a := &asks[i]
 		if first, found := blocked.Recall(a.Place); found {
 			b.waitsFrom(w.clk, first, a, b.in.High)
 			b.blocked = b.Offset <= b.in.Stable // a group that is past it reads uncommitted records
-		} else if a.SeenMs > 0 && w.clk.Wall()-a.SeenMs > pollEvery.Milliseconds() {
+		} else if a.SeenMs > 0 {
 			b.Unknown = true // the search has not got through the transaction
 		}
 	}

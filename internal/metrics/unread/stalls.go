@@ -93,14 +93,16 @@ func (m *standstills) keepOnly(ids map[string]bool) {
 	maps.DeleteFunc(m.of, func(id string, _ standstill) bool { return !ids[id] })
 }
 
-// Stalled returns the cause that the latest poll has found for a group that still stands there, and for how long it
-// has. It waits for nothing. The cause is empty for any other group.
-func (w *Watcher) Stalled(id string) (diagnosis.Cause, time.Duration) {
+// Stalled returns what the latest poll has found for a group that still stands there, or else nil. It does not wait.
+func (w *Watcher) Stalled(id string) *diagnosis.Diagnosis {
 	s := w.standstills.get(id)
 	if s.verdict == nil {
-		return "", 0
+		return nil
 	}
-	return s.verdict.Cause, w.clk.Mono() - s.since
+
+	current := *s.verdict
+	current.For = w.clk.Mono() - s.since
+	return &current
 }
 
 // Diagnose explains the measurement of one group. It returns nil if the group moves, or has nothing to do. It may
@@ -115,7 +117,7 @@ func (w *Watcher) Diagnose(ctx context.Context, g *group.Summary, parts []GroupB
 		if at.isAt(b) && (stood >= diagnosis.StallAfter || b.blocked && b.waited >= blockedAfter) {
 			return w.diagnose(ctx, g, b.stall(stood), w.transactionsOnce(ctx))
 		}
-		if b.unplaced && (doubtful == nil || compareTPs(b, doubtful) < 0) {
+		if (b.unplaced || b.MayHaveLost) && (doubtful == nil || compareTPs(b, doubtful) < 0) {
 			doubtful = b
 		}
 	}
@@ -124,7 +126,7 @@ func (w *Watcher) Diagnose(ctx context.Context, g *group.Summary, parts []GroupB
 	}
 
 	stall := doubtful.stall(0)
-	stall.Offset, stall.Blocked, stall.Unproven = doubtful.in.Start, false, true
+	stall.Offset, stall.Blocked, stall.Unproven = min(doubtful.Offset, doubtful.in.Start), false, true
 	return w.diagnose(ctx, g, stall, w.transactionsOnce(ctx))
 }
 
@@ -160,11 +162,12 @@ func (w *Watcher) diagnoseAll(ctx context.Context, groups []group.Summary, all [
 	transactions := w.transactionsOnce(ctx)
 	for i, b := range stalled {
 		at := w.standstills.get(b.Group)
-		if i >= diagnosesMax {
-			w.standstills.explain(b.Group, at, nil)
-		} else if verdict := w.diagnose(ctx, &groups[b.summary], b.stall(now-at.since), transactions); verdict != nil {
-			w.standstills.explain(b.Group, at, verdict)
+
+		var verdict *diagnosis.Diagnosis
+		if i < diagnosesMax {
+			verdict = w.diagnose(ctx, &groups[b.summary], b.stall(now-at.since), transactions)
 		}
+		w.standstills.explain(b.Group, at, verdict)
 	}
 }
 
@@ -179,7 +182,7 @@ func (w *Watcher) transactionsOnce(ctx context.Context) func() *diagnosis.Transa
 	}
 }
 
-// diagnose collects the facts. It returns nil if it cannot learn the group's members.
+// diagnose collects the facts. It also returns nil if it cannot learn the group's members.
 func (w *Watcher) diagnose(ctx context.Context, g *group.Summary, stall diagnosis.Stall,
 	transactions func() *diagnosis.Transactions) *diagnosis.Diagnosis {
 	h := w.workers.of(g.Group)
@@ -199,7 +202,7 @@ func (w *Watcher) diagnose(ctx context.Context, g *group.Summary, stall diagnosi
 	}
 
 	// A consumer that assigns its own partitions shows itself only by its commits.
-	if f.Worker == nil && g.Assigns && f.CommitAgo >= 0 && f.CommitAgo < diagnosis.StallAfter {
+	if f.Worker == nil && g.Assigns && !f.Process && f.CommitAgo >= 0 && f.CommitAgo < diagnosis.CommitsWithin {
 		f.Worker = &diagnosis.Sighting{Ago: f.CommitAgo}
 	}
 

@@ -37,6 +37,8 @@ var lossWarnings = [...]*warningKind{
 		"if it was a record, recover it from a backup; "+resetHelp),
 	leftTopic: lossWarning(time.Hour, "unread records were deleted in a topic to which no member of a group subscribes",
 		"if the group is done with the topic, use sekali group delete-offsets with --topic; otherwise start its worker"),
+	noCommit: lossWarning(time.Hour, "records were deleted that a group without any commit may not have read",
+		"if its workers should have committed, recover those records from a backup; if they never commit, nothing is wrong"),
 	unchecked: lossWarning(0,
 		"a group may have lost records to an expiry or a deletion; the node stops before it could check",
 		"if the group is still needed and sekali group describe shows no offset there, set these first offsets again "+

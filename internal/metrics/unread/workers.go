@@ -1,6 +1,7 @@
 package unread
 
 import (
+	"hash/maphash"
 	"slices"
 	"strings"
 	"sync"
@@ -85,9 +86,14 @@ func keepLast[T any](all []T, latest T, most int) []T {
 	return append(slices.Clip(all[max(len(all)+1-most, 0):]), latest)
 }
 
+var groupSeed = maphash.MakeSeed()
+
+// groupHash stands for a group's id, which a client may make 32 KiB long.
+func groupHash(id string) uint64 { return maphash.String(groupSeed, id) }
+
 // workerHistories has a lock for each group, so that commits of different groups do not meet here.
 type workerHistories struct {
-	byGroup sync.Map // of *lockedHistory
+	byGroup sync.Map // from a groupHash to a *lockedHistory
 	count   atomic.Int64
 }
 
@@ -98,12 +104,12 @@ type lockedHistory struct {
 
 // lock returns a group's history for a change, or nil if there is no room for it.
 func (m *workerHistories) lock(id string) *lockedHistory {
-	found, known := m.byGroup.Load(id)
+	found, known := m.byGroup.Load(groupHash(id))
 	if !known && m.count.Load() >= watchedMax {
 		return nil
 	}
 	if !known {
-		if found, known = m.byGroup.LoadOrStore(strings.Clone(id), new(lockedHistory)); !known {
+		if found, known = m.byGroup.LoadOrStore(groupHash(id), new(lockedHistory)); !known {
 			m.count.Add(1)
 		}
 	}
@@ -114,7 +120,7 @@ func (m *workerHistories) lock(id string) *lockedHistory {
 }
 
 func (m *workerHistories) of(id string) workerHistory {
-	found, known := m.byGroup.Load(id)
+	found, known := m.byGroup.Load(groupHash(id))
 	if !known {
 		return workerHistory{}
 	}
@@ -127,9 +133,14 @@ func (m *workerHistories) of(id string) workerHistory {
 
 // keepOnly forgets the groups that are gone, or another node's. Only Run calls it.
 func (m *workerHistories) keepOnly(ids map[string]bool) {
-	m.byGroup.Range(func(id, _ any) bool {
-		if !ids[id.(string)] {
-			m.byGroup.Delete(id)
+	kept := make(map[uint64]bool, len(ids))
+	for id := range ids {
+		kept[groupHash(id)] = true
+	}
+
+	m.byGroup.Range(func(hash, _ any) bool {
+		if !kept[hash.(uint64)] {
+			m.byGroup.Delete(hash)
 			m.count.Add(-1)
 		}
 		return true

@@ -71,8 +71,11 @@ func (c *Committed) lag(l *Log) int64 {
 	if c.Queue != nil {
 		return max(l.High-c.Offset-c.Queue.Done, 0)
 	}
-	if c.Offset < 0 || c.Clear {
+	if c.Offset < 0 {
 		return c.Lag
+	}
+	if c.ClearTo >= l.High { // the coordinator's replica may have had an earlier end
+		return 0
 	}
 	return lagOf(c.Offset, l)
 }

@@ -36,7 +36,7 @@ type Query struct {
 	Groups    bool
 	Queues    bool // Groups, but only the queues
 	Members   bool // Groups covers only Group, and has its members
-	Unread    bool // Groups has the ages and the losses of consumer groups
+	Unread    bool // Groups has the ages and the losses of consumer groups; with Topic, only of those with offsets there
 	Late      bool
 	Group     string
 	Producers bool
@@ -167,7 +167,7 @@ type Committed struct {
 	Oldest   time.Duration // of the first unread record; 0: there is none
 	Lost     int64         // offsets that were deleted unread
 	Lag      int64         `json:",omitempty"` // as in the metric
-	Clear    bool          `json:",omitempty"` // nothing waits; from 0.7.0 or earlier, an Oldest of 0 does not prove that
+	ClearTo  int64         `json:",omitempty"` // no record waits below this end of the log
 }
 
 // Backlog counts a queue's records from its start offset on, by state.
