@@ -139,7 +139,7 @@ var rows = slices.Concat(pipes, []row{
 		partitions: 100, rate: 10_000, measure: run.stream},
 })
 
-// readme is the value of -rows that chooses the rows of the README's table.
+// readme is the value of -rows that chooses the rows that the README and the page on performance quote.
 const readme = "readme"
 
 var readmeRows = []string{
