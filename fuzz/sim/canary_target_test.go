@@ -28,7 +28,7 @@ func TestCanaryMirrorTarget(t *testing.T) {
 		{"M5 the epoch of an offset", by + "GroupOffsets",
 			edit{"internal/mirror/target/groups.go", "LeaderEpoch: -1", "LeaderEpoch: map[bool]int32{false: -1}[ON]"}},
 		{"M6 a filler as a repair", by + "CheckJudgesOnlyOwnBatches",
-			omit("internal/mirror/target/batches.go", "batch.View(dst[at:]).StampMaxTime(0)")},
+			omit("internal/mirror/target/batches.go", "batch.View(dst[at:]).StampMaxTime(timeMs)")},
 		{"M7 no effect", by + "SealForgetsProducers", omit("pidmap/txn.go", "m.seal(at.Last)")},
 		{"M7 an open transaction", by + "CopiedTransactionStaysOpen", never(appends, "a.sealed && a.sealsOpenTxn()")},
 		{"M7 compaction", by + "CompactionKeepsTheSeal", never("plog/clean.go", "IsSeal(v)")},
