@@ -43,6 +43,10 @@ type idImage struct {
 	d     *dedup // nil: the log had no window
 	names []string
 	err   error
+
+	// superseded says that the table has come from the log, and has no file yet. The files there are an earlier table's,
+	// and the rebuild has removed their runs, so one that is missing is no sign of damage.
+	superseded bool
 }
 
 // pinIDFiles keeps the present id files until release.
@@ -57,7 +61,10 @@ func (l *Log) pinIDFiles() idImage {
 	names, err := l.o.FS.ReadDir(l.o.Dir)
 	names = slices.DeleteFunc(names, func(name string) bool { return !isIDFile(name) })
 	l.ids.pins.add(names, 1)
-	return idImage{d, names, err}
+
+	rebuilt := d.ready.Load() && d.filed.Load() <= 0
+	rebuilding := !d.ready.Load() && l.ids.rebuild.Load() != nil
+	return idImage{d, names, err, rebuilt || rebuilding}
 }
 
 func (m *idImage) release() {
@@ -79,7 +86,9 @@ func (m *idImage) files(put PutFile) error {
 
 	err := m.putListed(offsets, put)
 	if errors.Is(err, errLeftOut) {
-		m.d.l.fault(opIDs, err)
+		if !m.superseded {
+			m.d.l.fault(opIDs, err)
+		}
 		return nil
 	}
 	return err
