@@ -28,7 +28,7 @@ func TestClientPage(t *testing.T) {
 
 	fourCells := regexp.MustCompile(`(?m)^\| .+ \| (.+) \| (.+) \| (.+) \|$`)
 	table, _, _ := strings.Cut(string(page[fourCells.FindIndex(page)[0]:]), "\n\n") // a later one has the pauses
-	for _, line := range fourCells.FindAllStringSubmatch(table, -1)[1:] { // after the heading
+	for _, line := range fourCells.FindAllStringSubmatch(table, -1)[1:] {           // after the heading
 		need, harm, name := line[1], line[2], strings.Trim(line[3], "`")
 		switch l := lacks[name]; {
 		case l == nil:
