@@ -106,7 +106,7 @@ var All = []Feature{
 		Adds: "[trials](queue-reference.md#rounds), with which `DB.Work` commits in fewer flushes"},
 
 	{Name: GroupHolds, Kind: OfSettings, Level: 7,
-		Adds: "a consumer group's [hold on retention](reference/groups.md#the-hold)",
+		Adds: "a consumer group's [hold on retention](groups.md#making-retention-wait)",
 		When: "a group has had `sekali.consumer.hold.enable`"},
 
 	{Name: Tiering, Kind: Listed, Level: 4, Adds: "[tiering](tiering.md)",

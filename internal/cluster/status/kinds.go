@@ -266,8 +266,8 @@ var queueKinds = []Kind{{
 		"queue has not finished one of them, or because its coordinator does not respond. An open letter keeps an " +
 		"original that no copy can replace, and keeps the queue's present and former dead-letter topics. A queue also " +
 		"holds a topic that it has not begun, if `sekali.share.topic` names it or it has read a deleted one of that name. " +
-		"A [consumer group with the hold](groups.md#the-hold) raises the same finding for records that it has not " +
-		"committed.",
+		"A [consumer group with the hold](../groups.md#making-retention-wait) raises the same finding for records " +
+		"that it has not committed.",
 	Risk: "No. The partition grows, and the disks may fill.",
 	Next: "See with `sekali queue describe` what is unfinished. Run the workers, redrive or dismiss letters and " +
 		"parked records, or wait for the delay. Give the dead-letter topic `retention.ms=-1` and `retention.bytes=-1`; " +
