@@ -17,9 +17,10 @@ var Levels = []Level{
 	{1, "", "replication, groups and transactions"},
 	{2, "0.2.0", ""},
 	{3, "", "[verification of replicas after a crash, and restoration of damaged batches](replication.md), which " +
-		"keep one bad disk from harming the other copies; [healing after the loss of a node](cluster-healing.md)"},
+		"keep one bad disk from harming the other copies; " +
+		"[healing after the loss of a node](cluster-nodes.md#automatic-healing)"},
 	{4, "0.3.0", ""},
-	{5, "0.4.0", "a learner takes the vote of a [healed node](cluster-healing.md#afterwards); faster deletion of " +
+	{5, "0.4.0", "a learner takes the vote of a [healed node](cluster-nodes.md#after-healing); faster deletion of " +
 		"many topics"},
 	{6, "0.5.0", ""},
 	{7, "0.6.0", ""},
