@@ -76,9 +76,17 @@ func (c *trio) wantDuplicateDropped() {
 
 	c.heal()
 	c.await("node 2 to be live", func(v *cluster.View) bool { return v.Live(2) })
-	leader := c.node(c.leader("t", 0))
-	storedAt(c.t, retryIDs(c.t, leader, 0, 9, 0, "0"), 0)
-	holdsEachOnce(c.t, leader.dial(), 1, 1)
+
+	// A broken link has node 2 demoted just when the change's wait ends. That ends its term, and a client sends again.
+	var got kmsg.ProduceResponseTopicPartition
+	eventually(c.t, "a response of the leader", func() bool {
+		got = retryIDs(c.t, c.node(c.leader("t", 0)), 0, 9, 0, "0")
+		return got.ErrorCode != kerr.NotLeaderForPartition.Code && got.ErrorCode != kerr.RequestTimedOut.Code
+	})
+	storedAt(c.t, got, 0)
+
+	time.Sleep(10 * time.Second) // until the leader is settled
+	holdsEachOnce(c.t, c.node(c.leader("t", 0)).dial(), 1, 1)
 }
 
 func withSilence(d time.Duration) func(*Config) {
