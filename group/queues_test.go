@@ -343,3 +343,18 @@ func TestRejectionMayEndLaterRequests(t *testing.T) {
 	s.replies.failAll(kerr.NotCoordinator)
 	o.want(t, "the request that waits", kerr.NotCoordinator)
 }
+
+// An abort takes effect in the queue's next state record. A coordinator that lacks that record goes by the lock.
+func TestAnAbortThatAFailoverOvertakesEndsWithTheLock(t *testing.T) {
+	w := newQueueWorld(t)
+	w.take(1, "0:1")
+	w.claim(1, "0:1").want(t, "the claim", nil)
+	w.mark(1, false)
+	w.failover()
+
+	if got := w.progress(); got.Acquired != 1 {
+		t.Errorf("want the record locked, got %+v", got)
+	}
+	w.advance(w.set.Lock + time.Second)
+	w.take(1, "0:2")
+}

@@ -24,7 +24,11 @@ func (x *tools) shows(want string, words ...string) {
 // comesToShow repeats a command until its output has want in it.
 func (x *tools) comesToShow(want string, words ...string) {
 	x.t.Helper()
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+
+	// Some tests lock a queue's records for a minute, and a busy cluster may change its coordinator, which starts the
+	// locks again. A record whose release was not stored by then comes free only with its lock.
+	const patience = 3 * time.Minute
+	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		if _, got, _ := x.run(words...); strings.Contains(strings.Join(strings.Fields(got), " "), want) {
 			return
 		}
