@@ -139,8 +139,9 @@ groups:
           action: "Producers retry until their timeout. `sekali cluster status` names the partitions, the cause and the remedy."
   - name: sekali-transactions
     rules:
+      # The threshold is five minutes above transaction.max.timeout.ms. If you raise that setting, raise this too.
       - alert: SekaliTransactionHangs
-        expr: sekali_transaction_oldest_open_seconds > 1800
+        expr: sekali_transaction_oldest_open_seconds > 1200
         labels: {severity: critical}
         annotations:
           summary: "a transaction on {{ $labels.instance }} has been open for {{ $value }} s"
@@ -216,14 +217,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "a record has waited {{ $value | humanizeDuration }} for the group or queue {{ $labels.group }}"
-          action: Its workers are stopped, stuck or too slow{{ with printf "sekali_group_stalled_seconds{instance=%q,group=%q}" $labels.instance $labels.group | query }} (the most likely cause is {{ . | first | label "cause" }}){{ end }}; see sekali group describe. If the group is done with that topic, use sekali group delete-offsets --topic; if nobody needs the group, sekali group delete.
+          action: Its workers are stopped, stuck or too slow{{ with printf "sekali_group_stalled_seconds{instance=%q,group=%q}" $labels.instance $labels.group | query }} (the most likely cause is {{ . | first | label "cause" }}){{ end }}; sekali group describe names the client and the next step. If the group is done with that topic, use sekali group delete-offsets --topic; if nobody needs the group, sekali group delete.
       - alert: SekaliGroupFallsBehind
         expr: sekali_group_retention_used_ratio{group!~"console-consumer-[0-9]+"} > 0.25 unless (sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) < 60 unless (sekali_group_retention_used_ratio < sekali_group_retention_used_ratio offset 1m and (sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) > 900 unless on (job, group) (sekali_group_oldest_age_seconds offset 20m or sekali_queue_due_age_seconds offset 20m) > 900)
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "the records that {{ $labels.group }} has yet to read have used up {{ $value | humanizePercentage }} of their topic's retention"
-          action: Start or repair its workers{{ with printf "sekali_group_stalled_seconds{instance=%q,group=%q}" $labels.instance $labels.group | query }} (the most likely cause is {{ . | first | label "cause" }}){{ end }}; see sekali group describe. Meanwhile raise its retention, or delete.retention.ms if it is compacted; a hold outlasts only retention.ms. If the group is done with that topic, use sekali group delete-offsets --topic.
+          action: Start or repair its workers{{ with printf "sekali_group_stalled_seconds{instance=%q,group=%q}" $labels.instance $labels.group | query }} (the most likely cause is {{ . | first | label "cause" }}){{ end }}; sekali group describe names the client and the next step. Meanwhile raise its retention, or delete.retention.ms if it is compacted; a hold outlasts only retention.ms. If the group is done with that topic, use sekali group delete-offsets --topic.
       - alert: SekaliGroupLostRecords
         expr: sekali_group_lost_records{group!~"console-consumer-[0-9]+"} > 0
         labels: {severity: critical}

@@ -79,7 +79,7 @@ quiet MessageIDsRejected 1 "$rejected" 1x1
 quiet MessageIDsRejected 2 "$rejected" '1 stale'
 quiet MessageIDsRejected 5 'sekali_findings{kind="ids_rebuilding",state="open"}' 1x5
 
-lasting TransactionHangs 0 sekali_transaction_oldest_open_seconds 900 1801
+lasting TransactionHangs 0 sekali_transaction_oldest_open_seconds 1200 1201
 lasting TransactionStaysPrepared 0 sekali_transaction_oldest_prepared_seconds 60 61
 lasting TransactionsTimeOut 11 'sekali_transactions_aborted_total{cause="timeout"}' 7 0+1
 aborted='sekali_transactions_aborted_total{cause="fence"}'
