@@ -51,7 +51,9 @@ func (f *unreadFigures) add(in consume.Partition, u toldPartition) {
 		*f.Lost += u.Lost
 		f.lostIn = append(f.lostIn, fmt.Sprintf("%s:%d", cell(in.Topic), in.Number))
 	}
-	if f.mayHaveLost = f.mayHaveLost || u.MayHaveLost; f.mayHaveLost && *f.Lost == 0 {
+
+	f.mayHaveLost = f.mayHaveLost || u.MayHaveLost
+	if f.mayHaveLost && *f.Lost == 0 {
 		f.Lost = nil
 	}
 }

@@ -69,6 +69,13 @@ func TestHTTPWarnsOfDroppedConflicts(t *testing.T) {
 	w.want(200, "", produceT, "{"+changed+"}").warns(t, "dropped 1 of the records, first record 1")
 	w.want(200, "", postWrites, writesTo("t", original), keyed("k")).warns(t, "")
 	w.want(200, "", postWrites, writesTo("t", changed), keyed("l")).warns(t, "dropped 1 of the records, first record 1")
+
+	// A key that comes back with another body is rejected, and never passes for a replay.
+	const first, second = `{"records": [{"value": "1"}]}`, `{"records": [{"value": "2"}]}`
+	w.want(200, "", produceT, first, keyed("m"))
+	w.want(422, "conflict", produceT, second, keyed("m"))
+	w.want(200, "", proxyT, first, proxyAsJSON, keyed("n"))
+	w.want(422, "", proxyT, second, proxyAsJSON, keyed("n"))
 }
 
 func TestHTTPWarnsOfAWriteWithoutAnID(t *testing.T) {

@@ -24,6 +24,7 @@ var judgeRounds = flag.Int("judge-rounds", 1, "how many rounds TestWaitingIsTold
 // The timetable of a round.
 const (
 	plantAt   = 25 * time.Second // at the latest; until then all programs are healthy
+	glances   = 3                // at random times from toldAfter after plantAt on
 	verdictAt = 120 * time.Second
 	toldAfter = 30 * time.Second // a record that has waited so long must not be denied
 )
@@ -70,20 +71,38 @@ func judgeRound(t *testing.T, seed uint64, opts []kgo.Opt, nodes []*node, coordi
 		programs.Go(func() { s.run(s) })
 	}
 
-	time.Sleep(verdictAt)
-	figures := map[string]float64{}
-	for _, n := range nodes {
-		maps.Copy(figures, scrape(t, n.metrics))
+	// look returns what each view says of each situation at a time of the round.
+	began := time.Now()
+	look := func(at time.Duration) (said []map[string]statement) {
+		time.Sleep(time.Until(began.Add(at)))
+		figures := map[string]float64{}
+		for _, n := range nodes {
+			maps.Copy(figures, scrape(t, n.metrics))
+		}
+
+		for i, s := range all {
+			said = append(said, map[string]statement{
+				"group describe": describeStatement(coordinator(s.id), s.id),
+				"the console":    consoleStatement(nodes[i%len(nodes)], s.id),
+				"the metrics":    metricsStatement(figures, s.id),
+			})
+		}
+		return said
+	}
+
+	for _, at := range glanceTimes(seed) {
+		for i, views := range look(at) {
+			all[i].checkTruth(views)
+		}
 	}
 
 	planted, named := 0, 0
-	for i, s := range all {
-		views := map[string]statement{
-			"group describe": describeStatement(coordinator(s.id), s.id),
-			"the console":    consoleStatement(nodes[i%len(nodes)], s.id),
-			"the metrics":    metricsStatement(figures, s.id),
-		}
-		found := s.judge(views)
+	for i, views := range look(verdictAt) {
+		s := all[i]
+		s.checkPlant()
+		s.checkTruth(views)
+
+		found := s.isExplained(views)
 		if s.cause != "" {
 			planted++
 		}
@@ -96,6 +115,18 @@ func judgeRound(t *testing.T, seed uint64, opts []kgo.Opt, nodes []*node, coordi
 	if 10*named < 9*planted {
 		t.Error("that is fewer than nine in ten")
 	}
+}
+
+// glanceTimes returns when a round is judged before its verdict, in rising order. A cause need not be named yet.
+func glanceTimes(seed uint64) (times []time.Duration) {
+	const earliest = plantAt + toldAfter
+
+	rng := rand.New(rand.NewPCG(seed, seed))
+	for range glances {
+		times = append(times, earliest+time.Duration(rng.Int64N(int64(verdictAt-earliest))))
+	}
+	slices.Sort(times)
+	return times
 }
 
 // statement is what one view says of a group. With neither waits nor unknown, it says that nothing waits.
@@ -154,14 +185,17 @@ func metricsStatement(figures map[string]float64, id string) (c statement) {
 	return c
 }
 
-// judge fails the test for each false statement. It reports whether all views name the planted cause.
-func (s *situation) judge(views map[string]statement) (named bool) {
+// checkPlant fails the test unless records have waited long in just those situations that have a cause.
+func (s *situation) checkPlant() {
 	waiting, longest := s.truth()
 	if stalls := s.cause != ""; stalls != (longest >= toldAfter) || !stalls && waiting > 0 {
 		s.t.Errorf("%s is not as planted: %d records wait, for up to %v", s, waiting, longest)
 	}
+}
 
-	named = true
+// checkTruth fails the test for each false statement.
+func (s *situation) checkTruth(views map[string]statement) {
+	waiting, longest := s.truth()
 	for view, c := range views {
 		switch {
 		case c.unknown && !c.waits && !s.unknowable:
@@ -173,9 +207,17 @@ func (s *situation) judge(views map[string]statement) (named bool) {
 			s.t.Errorf("%s, %s: the lag does not fit %d waiting records: %+v", s, view, waiting, c)
 		}
 
-		switch {
-		case s.cause == "" && c.cause != "" && c.cause != diagnosis.NoOffset:
+		if s.cause == "" && c.cause != "" && c.cause != diagnosis.NoOffset {
 			s.t.Errorf("%s, %s: a healthy program has a diagnosis: %+v", s, view, c)
+		}
+	}
+}
+
+// isExplained reports whether all views name the planted cause.
+func (s *situation) isExplained(views map[string]statement) (named bool) {
+	named = true
+	for view, c := range views {
+		switch {
 		case s.cause == "", s.unknowable && view == "the metrics": // these have a cause only beside an age
 		case c.cause != s.cause, view != "the metrics" && !strings.Contains(c.text, s.names):
 			s.t.Logf("%s, %s: want the cause %s with %q, got %+v", s, view, s.cause, s.names, c)

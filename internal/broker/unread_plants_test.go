@@ -96,6 +96,8 @@ var plants = map[string]plant{
 			s.sleep(time.Second)
 			s.start(program{})
 		}},
+	"fences-its-twin": {cause: diagnosis.Restarts, names: `"fences-its-twin-worker"`, protocols: memberProtocols,
+		run: fencesItsTwin},
 	"outlasts-its-transactions": {cause: diagnosis.Timeouts, names: "timeout is 5s", protocols: memberProtocols,
 		run: failsWith(program{transacts: true, badTakes: 9 * time.Second})},
 	"misses-a-new-partition": {cause: diagnosis.NoMember, protocols: []string{"classic"}, run: func(s *situation) {
@@ -142,6 +144,14 @@ func failsWith(p program) func(*situation) {
 		s.begin(p)
 		s.sendTo(s.id, s.rng.Int32N(s.partitions), "bad")
 	}
+}
+
+// fencesItsTwin runs two workers with one transactional id. Each starts again before the other has finished a record.
+func fencesItsTwin(s *situation) {
+	twin := program{transacts: true, badTakes: 4 * time.Second}
+	s.begin(twin)
+	s.send("bad")
+	s.start(twin)
 }
 
 // hangsWithoutAnOffset has a worker commit in partition 0, and never get past the records that partition 1 had before.

@@ -46,7 +46,8 @@ type sighting struct {
 
 // set allocates only for another client. The names may lie in the buffer of a request.
 func (s *sighting) set(c diagnosis.Client, ms int64) {
-	if c.ID = notice.Clip(c.ID); c != s.client {
+	c.ID = notice.Clip(c.ID)
+	if c != s.client {
 		s.client = diagnosis.Client{ID: strings.Clone(c.ID), Host: strings.Clone(c.Host)}
 	}
 	s.ms = ms
