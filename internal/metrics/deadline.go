@@ -12,7 +12,8 @@ import (
 const collectMax = 2 * time.Second
 
 var collectorStalled = series.NewDesc("sekali_collector_stalled",
-	"1 if the series of this collector are missing because it did not respond within "+collectMax.String()+".",
+	"1 if a collector's metrics are missing from the scrape, because it did not respond within "+collectMax.String()+
+		". A stalled write causes that, so look at the disk if it stays 1.",
 	"collector")
 
 // deadlined wraps a collector that a stalled write can block. A scrape gets all of its series or, after collectMax,

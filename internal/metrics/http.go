@@ -23,7 +23,7 @@ func (m *Metrics) WatchHTTP(streams func() int64) *HTTP {
 		requests: m.vec("sekali_http_requests_total", "HTTP requests that have ended, by route and status.",
 			"route", "status"),
 		seconds: m.reg.Histograms(series.NewDesc("sekali_http_request_seconds",
-			"Duration of HTTP requests, with the wait of long polls and streams.", "route"),
+			"Duration of HTTP requests, including the wait of long polls and streams.", "route"),
 			series.ExponentialBuckets(0.00025, 4, 10)),
 	}
 	m.authFailures.WithLabelValues(AuthBasic)

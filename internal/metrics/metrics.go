@@ -115,80 +115,104 @@ func (m *Metrics) gauge(name, help string, value func() int64, labels ...string)
 
 // registerLog makes the series about what is in the logs.
 func (m *Metrics) registerLog() {
-	m.appendedBytes = m.counter("sekali_appended_bytes_total", "Bytes of client batches written to logs.")
-	m.appendedRecords = m.counter("sekali_appended_records_total", "Records of client batches written to logs.")
-	m.appendedBatches = m.counter("sekali_appended_batches_total", "Client batches written to logs.")
+	m.appendedBytes = m.counter("sekali_appended_bytes_total",
+		"Bytes of client batches that were written to logs. Duplicate batches do not count.")
+	m.appendedRecords = m.counter("sekali_appended_records_total",
+		"Records of client batches that were written to logs. Duplicates do not count.")
+	m.appendedBatches = m.counter("sekali_appended_batches_total",
+		"Client batches that were written to logs. Duplicate batches do not count.")
 
 	dup := m.vec("sekali_duplicates_dropped_total",
-		"Batches not stored because they are stored already: found=window, among the last five of their producer; "+
-			"found=old, proven by its sequence history.", "found")
+		"Retried batches that were recognised and not stored again. `found` is `window` for one of the producer's "+
+			"last five batches, and `old` for an earlier batch. If this rises although no client retries, two programs "+
+			"share a producer id.", "found")
 	m.duplicateWindow, m.duplicateOld = dup.WithLabelValues("window"), dup.WithLabelValues("old")
 	m.mismatches = m.counter("sekali_duplicates_mismatched_total",
-		"Duplicates whose bytes differ from the batch stored under their sequence numbers: no retry, a number used twice.")
+		"Batches that were dropped as retries although their bytes differ from the stored batch. A producer has "+
+			"used its sequence numbers twice, so this must stay 0.")
 	refused := m.vec("sekali_batches_refused_total",
-		"Batches refused by producer state: out_of_order (error 45), fenced (47), txn_state (48 or 120).", "reason")
+		"Batches that were rejected because of their producer's state. `out_of_order` is a gap in the sequence "+
+			"numbers (error 45), `fenced` an old producer epoch (47), and `txn_state` a write outside an open "+
+			"transaction (48 or 120).", "reason")
 	m.outOfOrder, m.fenced = refused.WithLabelValues("out_of_order"), refused.WithLabelValues("fenced")
 	m.txnState = refused.WithLabelValues("txn_state")
 	evicted := m.vec("sekali_producers_evicted_total",
-		"Producers forgotten because a partition reached its cap: early=true, idle for less than 24 hours.", "early")
+		"Producers that a partition forgot because it had reached `sekali.producers.max`. `early` is `true` if the "+
+			"producer had been idle for less than 24 hours.", "early")
 	m.evictedEarly, m.evictedIdle = evicted.WithLabelValues("true"), evicted.WithLabelValues("false")
 
-	m.fsync = m.histogram("sekali_fsync_seconds", "Duration of one flush of a log to its device.")
-	m.flushedBytes = m.counter("sekali_flushed_bytes_total", "Bytes of logs made durable by flushes.")
-	m.rolled = m.counter("sekali_segments_rolled_total", "Segments begun after the first of their log.")
-	m.faults = m.vec("sekali_storage_faults_total", "Failed operations on storage.", "op")
+	m.fsync = m.histogram("sekali_fsync_seconds",
+		"Duration of each fsync that a log waited for. An fsync that several logs share counts once for each log. "+
+			"Every `acks=all` write waits at least this long.")
+	m.flushedBytes = m.counter("sekali_flushed_bytes_total", "Bytes of logs that fsyncs have made durable.")
+	m.rolled = m.counter("sekali_segments_rolled_total",
+		"Times that a log has closed its active segment and begun a new one.")
+	m.faults = m.vec("sekali_storage_faults_total",
+		"Failed operations on storage, such as writes and fsyncs. The `op` `checksum` counts corrupt records that "+
+			"were found, and `restart at tier end` counts tiered logs that have lost their tail.", "op")
 	for _, op := range []string{"append", "marker", "flush", "roll", "read", "index", "checkpoint",
 		"compaction", "checksum"} {
 		m.faults.WithLabelValues(op) // a series that begins above 0 hides its first increase from Prometheus
 	}
 	m.cutBytes = m.counter("sekali_recovery_cut_bytes_total",
-		"Bytes at or above the durable mark that recovery removed, since the process began.")
+		"Bytes that recovery has removed from the ends of logs since the process started. They were not known to be "+
+			"durable.")
 	m.cutBatches = m.counter("sekali_recovery_cut_batches_total",
-		"Whole batches among the bytes that recovery removed, since the process began.")
-	m.cleanedRead = m.counter("sekali_compaction_read_bytes_total", "Bytes that compaction read.")
-	m.cleanedWritten = m.counter("sekali_compaction_written_bytes_total", "Bytes that compaction wrote.")
+		"Whole batches that recovery has removed from the ends of logs since the process started.")
+	m.cleanedRead = m.counter("sekali_compaction_read_bytes_total",
+		"Bytes that compaction has read. If this stalls while compacted topics grow, check `log.cleaner.enable`, "+
+			"`min.cleanable.dirty.ratio` and the storage faults with the `op` `compaction`.")
+	m.cleanedWritten = m.counter("sekali_compaction_written_bytes_total", "Bytes that compaction has written.")
 	m.cleanedRecords = m.counter("sekali_compaction_removed_records_total",
-		"Records and transaction markers that compaction removed.")
+		"Records and transaction markers that compaction has removed.")
 }
 
 // registerWire makes the series about connections and requests.
 func (m *Metrics) registerWire() {
 	m.produce = m.histogram("sekali_produce_seconds",
-		"Time from a Produce request being read to its answer being ready; waiting for the flush included.")
+		"Time from reading a Produce request until its response is ready, including the wait for the fsync.")
 	m.produceErrors = m.vec("sekali_produce_errors_total",
-		"Partitions of Produce requests answered with an error, by its protocol name.", "error")
+		"Partitions of Produce requests that got an error, by the error's name in the Kafka protocol.", "error")
 	for _, e := range []*kerr.Error{kerr.OutOfOrderSequenceNumber, kerr.InvalidProducerEpoch, kerr.InvalidTxnState,
 		kerr.TransactionAbortable, kerr.KafkaStorageError, kerr.RequestTimedOut, kerr.NotEnoughReplicas,
 		kerr.MessageTooLarge, kerr.InvalidRecord, kerr.CorruptMessage, kerr.UnknownTopicOrPartition} {
 		m.produceErrors.WithLabelValues(e.Message)
 	}
 	m.fetch = m.histogram("sekali_fetch_seconds",
-		"Time from a Fetch request being read to its answer being ready; waiting for data included.")
-	m.fetchedBytes = m.counter("sekali_fetched_bytes_total", "Bytes of batches handed out in Fetch answers.")
-	m.followerBytes = m.counter("sekali_follower_fetched_bytes_total", "Fetched bytes that were served as a follower.")
-	m.redirects = m.counter("sekali_fetch_redirects_total", "Times that a consumer was sent to a follower in its rack.")
+		"Time from reading a Fetch request until its response is ready, including the wait for data.")
+	m.fetchedBytes = m.counter("sekali_fetched_bytes_total", "Bytes of batches that were sent in Fetch responses.")
+	m.followerBytes = m.counter("sekali_follower_fetched_bytes_total",
+		"Fetched bytes that this node served as a follower.")
+	m.redirects = m.counter("sekali_fetch_redirects_total",
+		"Times that a partition's consumer was sent to a follower in its rack. If this rises while no follower "+
+			"serves any bytes, the clients may be unable to reach their rack's node.")
 
-	requests := m.vec("sekali_requests_total", "Requests decoded, by API.", "api")
+	requests := m.vec("sekali_requests_total", "Kafka requests that were decoded, by API.", "api")
 	for _, r := range wire.Versions() {
 		m.requests[r.Key] = requests.WithLabelValues(kmsg.NameForKey(r.Key))
 	}
-	m.badRequests = m.vec("sekali_bad_requests_total", "Requests that could not be served as sent, by reason.", "reason")
+	m.badRequests = m.vec("sekali_bad_requests_total",
+		"Invalid requests. The `reason` `records` is a batch that failed validation. The other reasons close the "+
+			"connection: a bad `frame`, `header`, `version` or `body`, or a request without a valid `login`.", "reason")
 	for _, r := range []BadReason{BadFrame, BadHeader, BadVersion, BadBody, BadRecords, BadLogin} {
 		m.badRequests.WithLabelValues(string(r))
 	}
 	m.authFailures = m.vec("sekali_authentication_failures_total",
-		"Logins and TLS handshakes that failed, by mechanism.", "mechanism")
+		"Failed logins and TLS handshakes. Logins over HTTP have the `mechanism` `Basic` or `Bearer`. Find the "+
+			"client if this rises.", "mechanism")
 	for _, name := range append([]string{AuthTLS}, auth.Mechanisms...) {
 		m.authFailures.WithLabelValues(name)
 	}
-	m.denials = m.vec("sekali_authorization_denials_total", "What somebody asked for and may not do, by operation.",
+	m.denials = m.vec("sekali_authorization_denials_total",
+		"Requests that ACLs denied, by operation. Find the client if this rises.",
 		"operation")
 	m.panics = m.counter("sekali_request_panics_total",
-		"Requests whose handling broke an invariant; each cost its connection.")
-	m.gauge("sekali_connections", "Client connections open now.", m.connections.Load)
-	m.accepted = m.counter("sekali_connections_accepted_total", "Client connections accepted and kept.")
+		"Requests whose handling panicked, which is a bug in sekali. Each closed its connection.")
+	m.gauge("sekali_connections", "Client connections that are open now.", m.connections.Load)
+	m.accepted = m.counter("sekali_connections_accepted_total",
+		"Client connections that were accepted within the limits.")
 	m.refused = m.vec("sekali_connections_refused_total",
-		"Client connections closed at once because a limit was reached, by the setting of the limit.", "limit")
+		"Client connections that were closed because a limit was reached. `limit` names that limit.", "limit")
 	for _, r := range []Refusal{RefusedTotal, RefusedPerIP, RefusedFiles, RefusedRate} {
 		m.refused.WithLabelValues(string(r))
 	}
@@ -267,7 +291,8 @@ func (m *Metrics) ConnRefused(r Refusal) { m.refused.WithLabelValues(string(r)).
 // WatchInFlight shows what fn returns as the bytes of requests held now. It is called once, before the first scrape;
 // fn must be safe for any goroutine.
 func (m *Metrics) WatchInFlight(fn func() int64) {
-	m.gauge("sekali_in_flight_bytes", "Bytes of requests charged to the in-flight budget now.", fn)
+	m.gauge("sekali_in_flight_bytes",
+		"Bytes of requests that are in memory now. At `queued.max.request.bytes`, the node pauses reading.", fn)
 }
 
 // rejected counts a batch that producer state refused. One that is not verified yet is a question to the coordinator;

@@ -41,42 +41,52 @@ var rebalanceBuckets = series.ExponentialBuckets(1e-3, 2, 20)
 func (m *Metrics) registerTxns() {
 	t := &m.txns
 	t.commit = m.histogram("sekali_transaction_commit_seconds",
-		"Time from an EndTxn that commits being read to its answer; its count is the number of commits answered.")
+		"Duration of an EndTxn request that commits, including the fsyncs of the decision and the markers. The "+
+			"histogram's count is the number of commits. If its high percentiles rise, check the fsync time.")
 	t.aborted = m.vec("sekali_transactions_aborted_total",
-		"Transactions aborted, once that is decided: cause=client, asked for; timeout, transaction.timeout.ms was over; "+
-			"fence, another producer began with the same transactional id.", "cause")
+		"Aborted transactions. `cause` is `client` if the producer asked for the abort, `timeout` after "+
+			"`transaction.timeout.ms`, and `fence` if another producer started with the same transactional id.", "cause")
 	for i, cause := range abortCauses {
 		t.byCause[i] = t.aborted.WithLabelValues(cause)
 	}
 	t.fenced = m.counter("sekali_producers_fenced_total",
-		"Requests of transactional producers refused because a newer one has their transactional id.")
+		"Requests that were rejected because a newer producer has their transactional id. This should rise only "+
+			"when a client restarts.")
 	t.busy = m.counter("sekali_transactions_busy_total",
-		"Requests answered CONCURRENT_TRANSACTIONS (51): the id's last transaction was still being ended.")
+		"`CONCURRENT_TRANSACTIONS` responses, which clients retry: the id's last transaction was still ending. Look "+
+			"into it above 5 % of the AddPartitionsToTxn requests.")
 	t.markerRetries = m.counter("sekali_transaction_marker_retries_total",
-		"Markers that could not be written and are sent again.")
+		"Transaction markers that could not be written and were sent again. If this rises, look at the disk.")
 	t.markerGone = m.counter("sekali_transaction_markers_fenced_total",
-		"Markers given up because the partition knows a newer epoch of the producer.")
+		"Transaction markers that were dropped because the partition knows a newer epoch of the producer. If this "+
+			"rises, read the log and look at the disk.")
 	t.failed = m.counter("sekali_transaction_log_failures_total",
-		"Times a partition of the transaction log went offline; its transactional ids are not served until it is back.")
+		"Times that a partition of the transaction log went offline. Its transactional ids are not served until it "+
+			"is back.")
 	t.full = m.vec("sekali_coordinator_full_total",
-		"Requests refused for "+m.groupBytesSetting+" or "+m.txnBytesSetting+".", "of")
+		"Requests that were rejected because the coordinator had reached `"+m.groupBytesSetting+"` or `"+
+			m.txnBytesSetting+"`.", "of")
 
 	t.rebalances = m.reg.Histograms(series.NewDesc("sekali_group_rebalance_seconds",
-		"Time a group took to rebalance; its count is the number of rebalances.", "type"), rebalanceBuckets)
+		"Duration of a group's rebalance. The histogram's count is the number of rebalances.",
+		"type"), rebalanceBuckets)
 	t.expired = m.vec("sekali_group_sessions_expired_total",
-		"Members of groups removed because they were silent for their session timeout.", "type")
+		"Members that were removed from their groups because their session expired. If rebalances rise too, the "+
+			"members are too slow for `max.poll.interval.ms` or for their session timeout.", "type")
 	for _, kind := range []string{group.TypeClassic, group.TypeConsumer} {
 		t.rebalances.WithLabelValues(kind)
 		t.expired.WithLabelValues(kind)
 	}
 	committed := m.vec("sekali_group_offsets_committed_total",
-		"Offsets of groups committed: transactional=true, staged until their transaction is decided.", "transactional")
+		"Offsets that groups have committed. With `transactional` `true`, an offset is pending until its "+
+			"transaction ends.", "transactional")
 	t.committedPlain, t.committedTxn = committed.WithLabelValues("false"), committed.WithLabelValues("true")
 	settled := m.vec("sekali_group_offsets_settled_total",
-		"Staged offsets whose transaction was decided.", "outcome")
+		"Pending offsets whose transaction has ended, with the `outcome` `commit` or `abort`. If transactional "+
+			"offsets are committed and this does not follow, a transaction hangs.", "outcome")
 	t.settledCommit, t.settledAbort = settled.WithLabelValues("commit"), settled.WithLabelValues("abort")
 	t.offsetsExpired = m.counter("sekali_group_offsets_expired_total",
-		"Offsets forgotten after offsets.retention.minutes without a member.")
+		"Committed offsets that have expired after `offsets.retention.minutes`.")
 }
 
 // TxnEvents is what the coordinator tells; warn logs what may come often, within bounds.
@@ -168,7 +178,9 @@ func (m *Metrics) fullEvent(of, setting string, warn func(msg string, args ...an
 
 // WatchKept shows what a coordinator keeps from now on; it is called once for each.
 func (m *Metrics) WatchKept(of string, kept func() int64) {
-	m.gauge("sekali_coordinator_bytes", "Bytes kept of groups and of transactional ids, about.", kept, "of", of)
+	m.gauge("sekali_coordinator_bytes",
+		"Estimated memory that the coordinator uses for `groups` or for `transactions`. Act when it nears its "+
+			"limit.", kept, "of", of)
 }
 
 // WatchTxns shows the transactional ids by state from now on; it is called once.
@@ -183,7 +195,8 @@ type txnCollector struct {
 }
 
 var txnStates = series.NewDesc("sekali_transactional_ids",
-	"Transactional ids by the state of their last transaction.", "state")
+	"Transactional ids, by the state of their last transaction. If ids stay in `PrepareCommit` or "+
+		"`PrepareAbort`, their markers cannot be written.", "state")
 
 // Collect implements series.Collector.
 func (c *txnCollector) Collect(out series.Sink) {

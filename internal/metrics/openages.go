@@ -39,13 +39,16 @@ func (m *Metrics) WatchOpenAges(s *store.Store, clk clock.Clock) *OpenAges {
 	a := &OpenAges{
 		store: s, clk: clk,
 		oldest: desc("sekali_transaction_oldest_open_seconds",
-			"Age of the oldest open transaction found in any partition; 0: none is open."),
+			"Age of the oldest open transaction in any partition on this node, or 0 if none is open. Above "+
+				"`transaction.max.timeout.ms`, the transaction hangs."),
 		partitions: desc("sekali_transaction_open_partitions",
-			"Partitions whose last stable offset an open transaction holds."),
+			"Partitions in which an open transaction holds back `read_committed` consumers."),
 		age: desc("sekali_partition_oldest_open_transaction_seconds",
-			"Age of the oldest open transaction of a partition; the oldest 200 are told.", "topic", "partition"),
+			"Age of a partition's oldest open transaction, for the 200 partitions with the oldest.",
+			"topic", "partition"),
 		lag: desc("sekali_partition_last_stable_offset_lag",
-			"Offsets between the last stable offset and the high watermark of these partitions.", "topic", "partition"),
+			"Offsets between the last stable offset and the high watermark, for the 200 partitions with the oldest open "+
+				"transactions.", "topic", "partition"),
 	}
 	m.reg.Watch(a)
 	return a

@@ -10,7 +10,8 @@ var (
 	preparedCount = series.NewDesc("sekali_transactions_prepared",
 		"Prepared transactions that this node coordinates.")
 	preparedOldest = series.NewDesc("sekali_transaction_oldest_prepared_seconds",
-		"Time since the oldest of them was prepared, across restarts; 0: there is none.")
+		"Time since the oldest prepared transaction was prepared, or 0 if there is none. It counts on across "+
+			"restarts. Above 60 s, the transaction's program is probably down, and consumers wait.")
 )
 
 // collectPrepared asks a coordinator for its prepared transactions.

@@ -10,8 +10,8 @@ import (
 
 // retentionUsed is shown for groups and for queues, whose names never collide.
 var retentionUsed = series.NewDesc("sekali_group_retention_used_ratio",
-	"The part of its topic's retention.ms, retention.bytes or delete.retention.ms that a group's oldest unread record, "+
-		"or a queue's oldest due one, has used up; for the 500 groups and the 500 queues with the largest.", "group")
+	"How much of its topic's retention a group's oldest unread record, or a queue's oldest due record, has used "+
+		"up. At 1, retention may delete the record.", "group")
 
 // figure is the value of a metric for one group or queue.
 type figure struct {

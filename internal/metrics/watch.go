@@ -31,31 +31,39 @@ func (m *Metrics) WatchStore(s *store.Store, partitionsMax int, clk clock.Clock)
 		store: s, partitionsMax: partitionsMax,
 		topics:     desc("sekali_topics", "Topics that exist."),
 		partitions: desc("sekali_partitions", "Partitions that exist."),
-		offline:    desc("sekali_partitions_offline", "Partitions that serve nothing because their storage failed."),
-		bytes:      desc("sekali_log_bytes", "Bytes of all segments of all logs."),
+		offline: desc("sekali_partitions_offline",
+			"Partitions on this node that serve nothing because their storage has failed."),
+		bytes: desc("sekali_log_bytes", "Size of all segments on this node."),
 		unverified: desc("sekali_log_unverified_bytes",
-			"Stored bytes whose checksums neither a reader nor the scrub has verified since the start, or for "+
-				"sekali.scrub.interval.ms."),
-		damaged:    desc("sekali_log_damaged_bytes", "Stored bytes that were found damaged and are not served."),
-		start:      desc("sekali_log_start_offset", "First offset of a partition.", tp...),
-		stable:     desc("sekali_last_stable_offset", "End of what read_committed may read.", tp...),
-		high:       desc("sekali_high_watermark", "End of what is durable and may be read.", tp...),
-		end:        desc("sekali_log_end_offset", "End of what is written.", tp...),
-		recLogs:    desc("sekali_recovery_logs", "Logs opened when the process began."),
-		recBytes:   desc("sekali_recovery_scanned_bytes", "Bytes of logs read to recover when the process began."),
-		recBatches: desc("sekali_recovery_scanned_batches", "Batches read to recover when the process began."),
+			"Stored bytes whose checksums neither a reader nor the background scrub has verified since the start, or "+
+				"within `sekali.scrub.interval.ms`. If this does not fall, raise `sekali.scrub.io.max.bytes.per.second`."),
+		damaged: desc("sekali_log_damaged_bytes",
+			"Stored bytes that were found to be corrupt, and are not served."),
+		start: desc("sekali_log_start_offset", "The first offset of a partition.", tp...),
+		stable: desc("sekali_last_stable_offset",
+			"The offset up to which `read_committed` consumers can read.", tp...),
+		high: desc("sekali_high_watermark",
+			"The offset up to which records are durable and can be read.", tp...),
+		end: desc("sekali_log_end_offset",
+			"The offset up to which records are written. If its distance from the high watermark grows, the disk is too "+
+				"slow.", tp...),
+		recLogs:    desc("sekali_recovery_logs", "Logs that the last start opened."),
+		recBytes:   desc("sekali_recovery_scanned_bytes", "Bytes that the last start read to recover the logs."),
+		recBatches: desc("sekali_recovery_scanned_batches", "Batches that the last start read to recover the logs."),
 		recCutBytes: desc("sekali_recovery_cut_bytes",
-			"Bytes at or above the durable mark removed when the process began."),
+			"Bytes that the last start removed from the ends of logs. They were not known to be durable. Look into a "+
+				"large value if there was no power loss."),
 		recCutBatches: desc("sekali_recovery_cut_batches",
-			"Whole batches among the bytes removed when the process began."),
-		recSeconds: desc("sekali_recovery_seconds", "Time to open and recover all logs when the process began."),
+			"Whole batches that the last start removed from the ends of logs."),
+		recSeconds: desc("sekali_recovery_seconds", "Time that the last start took to open and recover all logs."),
 	})
 	m.reg.Watch(sampler(func(out samples) { out.wal(s) }))
 	m.reg.Watch(sampler(func(out samples) { out.disks(s.DiskUsage()) }))
 	m.reg.Watch(newIDCollector(s))
 	// Only this figure takes the lock of each log, which a stalled write holds.
 	m.registerDeadlined("producers", sampler(func(out samples) {
-		out.gauge("sekali_producers", "Producers known, summed over partitions.", int64(countProducers(s.Catalog())))
+		out.gauge("sekali_producers",
+			"Producer ids that this node remembers, summed over its partitions.", int64(countProducers(s.Catalog())))
 	}), clk)
 }
 

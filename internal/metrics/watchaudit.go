@@ -15,10 +15,13 @@ func (m *Metrics) WatchAudit(l *audit.Log) {
 	m.reg.Watch(&auditCollector{
 		log:     l,
 		written: series.NewDesc("sekali_audit_events_written_total", "Events that were written to the audit log."),
-		waiting: series.NewDesc("sekali_audit_events_waiting", "Events that wait for the audit log's destination."),
-		lost:    series.NewDesc("sekali_audit_events_lost_total", "Events that will never be written to the audit log."),
-		errors:  series.NewDesc("sekali_audit_write_errors_total", "Failed attempts to open, write or flush the audit log."),
-		stalled: series.NewDesc("sekali_audit_stalled_seconds", "For how long events have waited and none was written."),
+		waiting: series.NewDesc("sekali_audit_events_waiting",
+			"Events that wait in memory to be written to the audit log. They should not keep waiting."),
+		lost: series.NewDesc("sekali_audit_events_lost_total", "Events that will never be written to the audit log."),
+		errors: series.NewDesc("sekali_audit_write_errors_total",
+			"Failed attempts to open, write or fsync the audit log."),
+		stalled: series.NewDesc("sekali_audit_stalled_seconds",
+			"How long events have been waiting without any being written."),
 	})
 }
 

@@ -16,7 +16,8 @@ func (m *Metrics) WatchCertificates(all iter.Seq[Certificate]) {
 	m.reg.Watch(sampler(func(s samples) {
 		for c := range all {
 			s.gauge("sekali_tls_certificate_expiry_timestamp_seconds",
-				"When the first certificate of a listener's key store expires, or the last of its trust store.",
+				"When the first certificate of a listener's `keystore` expires, or the last certificate of its "+
+					"`truststore`.",
 				c.Expiry.Unix(), "listener", c.Listener, "store", c.Store)
 		}
 	}))

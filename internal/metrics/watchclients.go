@@ -28,9 +28,12 @@ func (m *Metrics) WatchClients(t *telemetry.Table, most int) {
 	m.reg.Watch(&clientCollector{
 		table: t, most: most,
 		records: desc("sekali_client_record_rate",
-			"Records a second of a client id over the last two minutes, by what this node did with them.", "outcome"),
-		retries: desc("sekali_client_record_retry_rate", "The record-retry-rate that a client id pushed to this node."),
-		errors:  desc("sekali_client_record_error_rate", "The record-error-rate that a client id pushed to this node."),
+			"Records a second that a client id has sent over the last two minutes. `outcome` is `stored`, `duplicate` "+
+				"or `rejected`.", "outcome"),
+		retries: desc("sekali_client_record_retry_rate",
+			"The `record-retry-rate` that a client id has pushed to this node."),
+		errors: desc("sekali_client_record_error_rate",
+			"The `record-error-rate` that a client id has pushed to this node."),
 	})
 }
 

@@ -12,7 +12,9 @@ func (m *Metrics) WatchFindings(findings iter.Seq2[string, bool]) {
 			resolved[kind] += oneIf(isResolved)
 		}
 
-		const name, help = "sekali_findings", "What this node has found in its files or on its disk."
+		const name = "sekali_findings"
+		const help = "Problems that this node has found in its files, on its disk or in its settings. `state` is " +
+			"`open` or `resolved`. A kind without findings has no series."
 		for kind, n := range all {
 			s.gauge(name, help, n-resolved[kind], "kind", kind, "state", "open")
 			s.gauge(name, help, resolved[kind], "kind", kind, "state", "resolved")

@@ -27,19 +27,22 @@ func (m *Metrics) WatchGroups(g *group.Manager, s *store.Store, u *unread.Watche
 	desc := series.NewDesc
 	m.registerDeadlined(OfGroups, &groupCollector{
 		groups: g, store: s, unread: u,
-		states:  desc("sekali_groups", "Groups by protocol and state.", "type", "state"),
+		states:  desc("sekali_groups", "Groups, by protocol (`classic` or `consumer`) and state.", "type", "state"),
 		members: desc("sekali_group_members", "Members of all groups, by protocol.", "type"),
-		lag: desc("sekali_group_lag", "Offsets from where a group stands to the end of the log, summed over the "+
-			"partitions in which records wait for it; told for the 500 groups of the largest lag.", "group"),
-		behind: desc("sekali_groups_behind", "Groups for which records wait."),
-		age: desc("sekali_group_oldest_age_seconds", "For how long the oldest record that a group has not committed "+
-			"has waited; for the 500 groups with the oldest.", "group"),
-		lost: desc("sekali_group_lost_records", "Offsets that were deleted before a group had read them, or that were "+
-			"unread when its offsets expired. They count until an hour after it has moved on; for the 500 groups with "+
-			"the most.", "group"),
-		stalled: desc("sekali_group_stalled_seconds", "For how long a group has stood at its oldest waiting record, "+
-			"with the most likely cause; for the 500 groups with the oldest. It is 0 with the cause unknown if records "+
-			"may wait although the age is 0.", "cause", "group"),
+		lag: desc("sekali_group_lag",
+			"A group's lag in offsets, summed over the partitions in which records wait for the group. It should not "+
+				"keep growing.", "group"),
+		behind: desc("sekali_groups_behind", "Groups that have any lag."),
+		age: desc("sekali_group_oldest_age_seconds",
+			"How long the oldest record that a group has not committed has been waiting, or 0 if no record waits.",
+			"group"),
+		lost: desc("sekali_group_lost_records",
+			"Offsets that were deleted before a group had read them, or that were unread when the group's committed "+
+				"offsets expired. They count until an hour after the group has moved on.", "group"),
+		stalled: desc("sekali_group_stalled_seconds",
+			"How long the coordinator has seen a group stay at the same waiting record, with the most likely cause. A "+
+				"group that makes progress has no series. The value is 0 with the `cause` `unknown` if records may be "+
+				"waiting although the group's age is 0.", "cause", "group"),
 	}, clk)
 }
 

@@ -26,19 +26,29 @@ func newIDCollector(s *store.Store) *idCollector {
 	return &idCollector{
 		store: s,
 		duplicates: desc("sekali_duplicate_records_total",
-			"Records of a topic with message ids that were not stored again, by what they were recognised.", "by"),
+			"Duplicate records that were not stored again. `by` says how they were recognised: by message `id` or by "+
+				"`sequence` number.", "by"),
 		conflicts: desc("sekali_dedup_conflicts_dropped_total",
-			"Records that were acknowledged and dropped although they differ from the originals of their message ids."),
-		refused:   desc("sekali_dedup_refused_total", "Batches rejected because of their message ids.", "reason"),
-		forgotten: desc("sekali_dedup_forgotten_early_total", "Message ids forgotten within their window, to make room."),
-		ids:       desc("sekali_dedup_ids", "Message ids that are remembered or pending on this node."),
-		fill:      desc("sekali_dedup_fill_ratio", "Share in use of sekali.dedup.max.ids, or of the memory for ids."),
-		oldest:    desc("sekali_dedup_oldest_seconds", "Age of the oldest remembered message id."),
+			"Records that were acknowledged and dropped under `sekali.dedup.on.conflict=drop`, although they differ "+
+				"from the original with their message id. They do not count as duplicates."),
+		refused: desc("sekali_dedup_refused_total",
+			"Batches that were rejected because of their message ids. `reason` is `invalid`, `conflict`, `pending`, "+
+				"`full` or `unavailable`.", "reason"),
+		forgotten: desc("sekali_dedup_forgotten_early_total",
+			"Message ids that were evicted before their deduplication window ended, to make room."),
+		ids: desc("sekali_dedup_ids", "Message ids that are remembered or pending on this node."),
+		fill: desc("sekali_dedup_fill_ratio",
+			"How close the topic is to a limit, from 0 to 1. It is the fullest partition's share of "+
+				"`sekali.dedup.max.ids`, or the node's share of `sekali.dedup.memory.bytes` in use, whichever is larger."),
+		oldest: desc("sekali_dedup_oldest_seconds",
+			"Age of the oldest remembered message id. Under `sekali.dedup.when.full=forget`, this is the effective "+
+				"deduplication window."),
 
-		runs:        desc("sekali_dedup_runs", "Sorted files that hold the older message ids on this node."),
-		runBytes:    desc("sekali_dedup_run_bytes", "Disk space that those runs take."),
-		filterBytes: desc("sekali_dedup_filter_bytes", "The part of the runs that should fit into the page cache."),
-		pageReads:   desc("sekali_dedup_page_reads_total", "Pages of runs that lookups have read."),
+		runs:     desc("sekali_dedup_runs", "Runs on this node. A run is a sorted file of older message ids."),
+		runBytes: desc("sekali_dedup_run_bytes", "Disk space that the runs take."),
+		filterBytes: desc("sekali_dedup_filter_bytes",
+			"Size of the runs' Bloom filters, which should fit into the page cache."),
+		pageReads: desc("sekali_dedup_page_reads_total", "Pages of runs that lookups have read."),
 	}
 }
 

@@ -26,7 +26,9 @@ func (m *Metrics) WatchOAuth(mechanism string, all iter.Seq[OAuthKeys]) {
 			if k.Failing {
 				failing = 1
 			}
-			s.gauge("sekali_oauth_keys", "Keys of the OAuth provider that are in force.", int64(k.Keys),
+			s.gauge("sekali_oauth_keys",
+				"Signing keys of the OAuth provider that are in use. With 0 keys, the listener accepts no token.",
+				int64(k.Keys),
 				"listener", k.Listener)
 			s.gauge("sekali_oauth_keys_failing", "1 if the last attempt to load the OAuth provider's keys failed.", failing,
 				"listener", k.Listener)

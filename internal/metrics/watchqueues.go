@@ -29,21 +29,27 @@ var queueFigures = []struct {
 	name, help string
 	of         func(*queueSums) float64
 }{
-	{"sekali_queue_delayed_records", "Records that wait for their time.",
+	{"sekali_queue_delayed_records",
+		"Records that wait for their delivery time, among those that fetches have reached.",
 		func(q *queueSums) float64 { return float64(q.Delayed) }},
-	{"sekali_queue_parked_records", "Records without a dead letter that wait for a redrive.",
+	{"sekali_queue_parked_records", "Records that have no dead letter and wait for a redrive.",
 		func(q *queueSums) float64 { return float64(q.Parked) }},
-	{"sekali_queue_dead_records", "Records that have or await a dead letter, and were neither redriven nor dismissed.",
+	{"sekali_queue_dead_records",
+		"Records whose dead letter is not written yet, or is unresolved. Look into it if this rises.",
 		func(q *queueSums) float64 { return float64(q.Dead + q.Lettered) }},
-	{"sekali_queue_open_letters", "Dead letters that were neither redriven nor dismissed.",
+	{"sekali_queue_open_letters", "Unresolved dead letters, which were neither redriven nor dismissed.",
 		func(q *queueSums) float64 { return float64(q.Lettered) }},
-	{"sekali_queue_lost_records", "Records that were dropped since the last reset.",
+	{"sekali_queue_lost_records",
+		"Records that were dropped without a dead letter since the last reset. Look into it if this rises.",
 		func(q *queueSums) float64 { return float64(q.Dropped) }},
-	{"sekali_queue_waiting_workers", "Members that wait for records.",
+	{"sekali_queue_waiting_workers", "Workers that are waiting for records.",
 		func(q *queueSums) float64 { return float64(q.idle) }},
-	{"sekali_queue_paused", "1 while the queue is paused, and otherwise 0.",
+	{"sekali_queue_paused",
+		"1 while the queue is paused, and otherwise 0. Check that a pause does not outlast its maintenance.",
 		func(q *queueSums) float64 { return float64(q.paused) }},
-	{"sekali_queue_oldest_age_seconds", "The age of the oldest record that is not done, by its timestamp.",
+	{"sekali_queue_oldest_age_seconds",
+		"Age of the oldest unfinished record, by its timestamp. That may be a delayed record. Act when the age " +
+			"nears `retention.ms`, unless retention waits for the queue.",
 		func(q *queueSums) float64 { return float64(q.ageMs) / 1000 }},
 }
 
@@ -63,21 +69,31 @@ func (m *Metrics) WatchQueues(q *queues.Service, u *unread.Watcher, clk clock.Cl
 	}
 	m.registerDeadlined("queues", &queueCollector{
 		queues: q, unread: u, clk: clk, figures: figures,
-		count: series.NewDesc("sekali_queues", "Queues, which are share groups."),
+		count: series.NewDesc("sekali_queues", "Queues (share groups) that this node coordinates."),
 		lag: series.NewDesc("sekali_queue_lag",
-			"Offsets below the high watermark that are not done, for the 500 queues with the most.", "group"),
-		due: series.NewDesc("sekali_queue_due_records", "Records that workers have or could get now. "+
-			"Delayed and parked records do not count; for the 500 queues with the most.", "group"),
-		dueAge: series.NewDesc("sekali_queue_due_age_seconds", "For how long a queue's oldest due record has been due. "+
-			"Delayed and parked records do not count; for the 500 queues with the oldest.", "group"),
-		records: series.NewDesc("sekali_queue_records", "Records that queues have delivered and that are not done.", "state"),
+			"Offsets below the high watermark that the queue has not finished. It should not keep growing.", "group"),
+		due: series.NewDesc("sekali_queue_due_records",
+			"Records that workers have, or could get now. Delayed and parked records do not count.", "group"),
+		dueAge: series.NewDesc("sekali_queue_due_age_seconds",
+			"How long the oldest due record has been due, but at most the time since it arrived. Records do not count "+
+				"while they are delayed, parked, blocked behind their key, or with a worker for a retry.", "group"),
+		records: series.NewDesc("sekali_queue_records",
+			"Delivered records that are not finished. They are `available` again, `locked` by a worker, `claimed` "+
+				"(acknowledged in an open transaction), or `dead` (their dead letter is not written yet). `dead` should not "+
+				"stay above 0.", "state"),
 	}, clk)
 
 	m.deadLetters = m.counter("sekali_queue_dead_letters_total", "Dead letters whose commit was confirmed.")
-	m.deadLetterFailures = m.counter("sekali_queue_dead_letter_failures_total", "Failed attempts to write dead letters.")
-	redelivered := m.counter("sekali_queue_redeliveries_total", "Deliveries of records that had been delivered before.")
-	rejected := m.counter("sekali_queue_claims_rejected_total", "Rejected attempts to accept records in a transaction.")
-	dropped := m.vec("sekali_queue_dropped_records_total", "Records that queues gave up without a dead letter.", "cause")
+	m.deadLetterFailures = m.counter("sekali_queue_dead_letter_failures_total",
+		"Failed attempts to write dead letters. The log has the cause.")
+	redelivered := m.counter("sekali_queue_redeliveries_total",
+		"Deliveries of records that had been delivered before. If rejected acknowledgements rise too, workers take "+
+			"longer than their locks last.")
+	rejected := m.counter("sekali_queue_claims_rejected_total",
+		"Transactional acknowledgements that were rejected.")
+	dropped := m.vec("sekali_queue_dropped_records_total",
+		"Records that queues dropped without a dead letter. `cause` is `rejected`, `delivery_limit`, `retention` or "+
+			"`compaction`. The log has the group and the offsets.", "cause")
 	for _, cause := range []share.Cause{share.Rejected, share.DeliveryLimit, share.Retention, share.Compaction} {
 		dropped.WithLabelValues(cause.String()) // an alert sees no increase in a series that is new
 	}

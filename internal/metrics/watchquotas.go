@@ -29,11 +29,14 @@ func (m *Metrics) WatchQuotas(l *quota.Limiter) {
 	m.reg.Watch(&quotaCollector{
 		limiter:   l,
 		throttles: total("sekali_quota_throttles_total", "Times that a quota made a connection wait, or wait longer."),
-		seconds:   total("sekali_quota_throttle_seconds_total", "The length of those waits, summed over connections."),
-		limit:     each("sekali_quota_limit", "The quota in force for a user, client id or address."),
-		usage:     each("sekali_quota_usage", "What it uses of that on this node, in the same unit, as a moving average."),
+		seconds: total("sekali_quota_throttle_seconds_total",
+			"Time that quotas made connections wait, summed over connections. Look into it if a client should be within "+
+				"its quota."),
+		limit: each("sekali_quota_limit", "The quota of an account, which is a user, a client id or an address."),
+		usage: each("sekali_quota_usage",
+			"An account's usage on this node, as a moving average in the unit of its quota."),
 		clientThrottled: each("sekali_quota_client_throttle_seconds_total",
-			"The time that its connections were made to wait."),
+			"Time that an account's connections were made to wait."),
 	})
 }
 
