@@ -92,15 +92,22 @@ func withSettings(t *testing.T, pairs ...string) func(*Config) {
 	}
 }
 
-// pushRetryRate subscribes and pushes one gauge, and returns the code.
-func pushRetryRate(t *testing.T, c *rawclient.Client, rate float64) int16 {
+// pushRates subscribes and pushes one gauge for each kind, such as "retry", and returns the code.
+func pushRates(t *testing.T, c *rawclient.Client, rate float64, kinds ...string) int16 {
 	t.Helper()
-	nest := func(tag byte, b []byte) []byte { return append([]byte{tag<<3 | 2, byte(len(b))}, b...) }
+	nest := func(tag byte, b []byte) []byte {
+		return append(binary.AppendUvarint([]byte{tag<<3 | 2}, uint64(len(b))), b...)
+	}
 	point := binary.LittleEndian.AppendUint64([]byte{4<<3 | 1}, math.Float64bits(rate))
-	metric := slices.Concat(nest(1, []byte("org.apache.kafka.producer.record.retry.rate")), nest(5, nest(1, point)))
+	var gauges []byte
+	for _, kind := range kinds {
+		name := nest(1, []byte("org.apache.kafka.producer.record."+kind+".rate"))
+		gauges = append(gauges, nest(2, slices.Concat(name, nest(5, nest(1, point))))...)
+	}
+
 	sub := call[*kmsg.GetTelemetrySubscriptionsResponse](t, c, &kmsg.GetTelemetrySubscriptionsRequest{})
 	return call[*kmsg.PushTelemetryResponse](t, c, &kmsg.PushTelemetryRequest{ClientInstanceID: sub.ClientInstanceID,
-		SubscriptionID: sub.SubscriptionID, Metrics: nest(1, nest(2, nest(2, metric)))}).ErrorCode
+		SubscriptionID: sub.SubscriptionID, Metrics: nest(1, nest(2, gauges))}).ErrorCode
 }
 
 func secretRecord() *kmsg.ProduceRequest {
@@ -120,7 +127,7 @@ func TestProducersAreCounted(t *testing.T) {
 	sendIDs(t, c, 0, -1, -1, "a", "d")
 	n.page("producers").has("Retries, duplicates dropped 4 duplicates not stored not reported not reported")
 	put(t, c, "t", 2, 10)
-	if code := pushRetryRate(t, c, 2.5); code != 0 {
+	if code := pushRates(t, c, 2.5, "retry"); code != 0 {
 		t.Fatalf("push: code %d", code)
 	}
 	n.page("producers").has("Retries without idempotence Duplicates may be stored 2.50 not reported")
@@ -146,7 +153,7 @@ func TestClientMetricsCanBeTurnedOff(t *testing.T) {
 		c := start(t, withSettings(t, "sekali.client.metrics.enable", strconv.FormatBool(on))).dial()
 		listed := slices.ContainsFunc(call[*kmsg.ApiVersionsResponse](t, c, &kmsg.ApiVersionsRequest{}).ApiKeys,
 			func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == wire.KeyPushTelemetry })
-		if code := pushRetryRate(t, c, 1); listed != on || (code == 0) != on {
+		if code := pushRates(t, c, 1, "retry"); listed != on || (code == 0) != on {
 			t.Errorf("on %v: listed %v, code %d", on, listed, code)
 		}
 	}
@@ -309,7 +316,7 @@ func testConsoleCoversTheCluster(t *testing.T) {
 	c.awaitISR("u", 3)
 	produced(t, c.node(2).dial(), secretRecord())
 	put(t, c.node(3).dial(), "u", 4, 10)
-	pushRetryRate(t, c.node(1).dial(), 2.5)
+	pushRates(t, c.node(1).dial(), 2.5, "retry")
 	n := c.node(1)
 	n.page("producers").has("1 producer", "Retries without idempotence", "!missing")
 	n.page("producer?key=" + string(n.clients.Summaries()[0].Key)).has("first seen Stored 5")

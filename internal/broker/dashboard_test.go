@@ -3,6 +3,8 @@ package broker
 import (
 	"encoding/json"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"regexp"
 	"slices"
@@ -14,7 +16,10 @@ import (
 	"sekali/auth"
 	"sekali/group"
 	"sekali/internal/access/oauth"
+	"sekali/internal/access/quota"
+	"sekali/internal/clock"
 	"sekali/internal/front"
+	"sekali/internal/metrics/prom"
 	"sekali/internal/metrics/series"
 	"sekali/internal/mirror/monitor"
 	mirrorstatus "sekali/internal/mirror/status"
@@ -32,16 +37,18 @@ var (
 	sampleLine = regexp.MustCompile(`(?m)^([a-z_]+)(?:\{(.*)\})? \S+$`)
 	labelPair  = regexp.MustCompile(`([a-z_]+)="((?:[^"\\]|\\.)*)"`)
 	ruleExpr   = regexp.MustCompile(`(?m)^\s+expr: (.*)$`)
+
+	stalledCollector = regexp.MustCompile(`(?m)^sekali_collector_stalled\{.*\} 1$`)
 )
 
 // exposed is what one scrape shows: the labels of every sample, by the name of its metric.
 type exposed map[string][]map[string]string
 
-// busyMetrics scrapes the admin port of a node that has stored batches, an open transaction and a group,
-// and that of a cluster's node. It adds the metrics of a mirror.
-func busyMetrics(t *testing.T) exposed {
+// busyScrapes returns the text of several scrapes, which together have every metric: of a node that has stored batches,
+// an open transaction and a group, of a cluster's node, of a stalled group and of a mirror.
+func busyScrapes(t *testing.T) string {
 	t.Helper()
-	n := startNode(t, func(c *Config) { c.Admin = "127.0.0.1:0" })
+	n := startNode(t, withSettings(t, "sekali.admin", "127.0.0.1:0", "sekali.metrics.clients.max", "1"))
 	c := n.dial()
 	made := c.makeTopic("t", 1)
 	if err := n.store.Alter(made.TopicID, dedupFor(10)); err != nil {
@@ -57,6 +64,7 @@ func busyMetrics(t *testing.T) exposed {
 	n.metrics.WatchCertificates(startSecure(t, func(*Config) {}).certificates())
 	n.metrics.WatchOAuth(oauth.Mechanism, oauthKeys(startOAuth(t, startProvider(t), nil).securities))
 	n.metrics.WatchTier(func() *tierstatus.Node { return new(tierstatus.Node) }, n.clk)
+	n.metrics.WatchHTTP(func() int64 { return 0 }).Served("/healthz", http.StatusOK, time.Second)
 	n.metrics.Denied(auth.Write)
 	committed := make(chan *kerr.Error, 1)
 	n.engine.Groups().Commit(group.CommitIn{Member: group.Member{Group: "g", Generation: -1}, Version: 8, PID: -1,
@@ -69,29 +77,31 @@ func busyMetrics(t *testing.T) exposed {
 		t.Fatal(err)
 	}
 	ask[*kmsg.ApiVersionsResponse](c, minimal(18, 3))
-	status, body := get(t, "http://"+n.adminAddr().String()+"/metrics")
-	if status != 200 || strings.Contains(body, "sekali_cluster_") {
-		t.Fatalf("metrics of a single node: %d %s", status, body)
+
+	if code := pushRates(t, n.node.dial(), 1, "retry", "error"); code != 0 {
+		t.Fatalf("push: code %d", code)
 	}
-	body += adminPage(startTrio(t, watched).node(1), "/metrics")
-	body += stallMetrics(t)
-	all := exposed{}
-	mirror := monitor.New("dr", n.clk, slog.New(slog.DiscardHandler))
-	mirror.Report(mirrorstatus.Status{Phase: mirrorstatus.Following, CutTime: time.Unix(1, 0),
-		Topics: []mirrorstatus.Topic{{Name: "t"}}})
-	mirror.Collect(func(s series.Sample) { all[s.Desc.Name] = []map[string]string{{}} })
-	for _, m := range sampleLine.FindAllStringSubmatch(body, -1) {
-		labels := map[string]string{}
-		for _, l := range labelPair.FindAllStringSubmatch(m[2], -1) {
-			labels[l[1]] = l[2]
-		}
-		all[m[1]] = append(all[m[1]], labels)
+	n.setQuota("user", quota.Produce, 1e9)
+	c.produce("t", 0, -1, -1, 1000, 3)
+
+	single := wholeScrape(n.node)
+	if strings.Contains(single, "sekali_cluster_") {
+		t.Fatalf("metrics of a single node: %s", single)
 	}
-	return all
+	return single + wholeScrape(startTrio(t, watched).node(1)) + stallScrape(t) + mirrorScrape(n.clk)
 }
 
-// stallMetrics returns the samples that appear only after a group has stood still for a while.
-func stallMetrics(t *testing.T) (lines string) {
+// wholeScrape asks a node's admin port until no collector misses its deadline, as one may on a busy machine.
+func wholeScrape(n *node) (text string) {
+	eventually(n.t, "a scrape with all collectors", func() bool {
+		text = adminPage(n, "/metrics")
+		return !stalledCollector.MatchString(text)
+	})
+	return text
+}
+
+// stallScrape has the metric that appears only after a group has stood still for a while.
+func stallScrape(t *testing.T) (text string) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // as in inBubble
 		r := startBehind(t)
@@ -99,13 +109,42 @@ func stallMetrics(t *testing.T) (lines string) {
 		r.commit("g", 0)
 
 		time.Sleep(2 * time.Minute)
-		for name := range scrape(t, r.metrics) {
-			if strings.HasPrefix(name, "sekali_group_stalled_") {
-				lines += name + " 1\n"
+		for line := range strings.Lines(scrapeText(r.metrics.Registry())) {
+			if strings.Contains(line, "sekali_group_stalled_") {
+				text += line
 			}
 		}
 	})
-	return lines
+	return text
+}
+
+func mirrorScrape(clk clock.Clock) string {
+	mirror := monitor.New("dr", clk, slog.New(slog.DiscardHandler))
+	mirror.Report(mirrorstatus.Status{Phase: mirrorstatus.Following, CutTime: time.Unix(1, 0),
+		Topics: []mirrorstatus.Topic{{Name: "t"}}})
+
+	reg := prom.New()
+	reg.Watch(mirror)
+	return scrapeText(reg)
+}
+
+func scrapeText(reg series.Registry) string {
+	mux, response := http.NewServeMux(), httptest.NewRecorder()
+	reg.Route(mux)
+	mux.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	return response.Body.String()
+}
+
+func parseScrapes(text string) exposed {
+	all := exposed{}
+	for _, m := range sampleLine.FindAllStringSubmatch(text, -1) {
+		labels := map[string]string{}
+		for _, l := range labelPair.FindAllStringSubmatch(m[2], -1) {
+			labels[l[1]] = l[2]
+		}
+		all[m[1]] = append(all[m[1]], labels)
+	}
+	return all
 }
 
 // check reports what an expression asks for that no sample has: a metric, a label of a selector with its value, a label
@@ -147,10 +186,14 @@ func read(t *testing.T, path string) string {
 	return string(text)
 }
 
-// Every metric and label that the alert rules, the dashboard and the manual name is there in a running node.
+// Every metric and label that the alert rules, the dashboard and the manual name is there in a running node, and
+// the reference lists every metric that there is.
 func TestDashboardAndAlertsNameWhatThereIs(t *testing.T) {
 	onRealClock(t, "the admin port is always a socket")
-	e := busyMetrics(t)
+	scrapes := busyScrapes(t)
+	t.Run("reference", func(t *testing.T) { checkMetricsPage(t, scrapes) })
+
+	e := parseScrapes(scrapes)
 	rules := ruleExpr.FindAllStringSubmatch(read(t, "../../docs/alerts.yml"), -1)
 	if len(rules) < 15 {
 		t.Errorf("%d rules found", len(rules))
@@ -184,7 +227,7 @@ func TestDashboardAndAlertsNameWhatThereIs(t *testing.T) {
 	if exprs < 50 {
 		t.Errorf("%d expressions found", exprs)
 	}
-	manual := read(t, "../../docs/monitoring.md") + read(t, "../../docs/reference/monitoring.md")
+	manual := read(t, "../../docs/monitoring.md") + read(t, metricsPage)
 	for _, name := range metricName.FindAllString(manual, -1) {
 		if len(e[name]) == 0 && len(e[name+"_count"]) == 0 {
 			t.Errorf("monitoring.md: no %s", name)
