@@ -16,6 +16,7 @@ type cohort struct {
 	taken   time.Duration
 	missing atomic.Int64
 	arrived chan struct{} // closed when no job is missing
+	watches watches
 }
 
 func newCohort(jobs int, now time.Duration) *cohort {

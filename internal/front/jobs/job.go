@@ -4,58 +4,50 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime/debug"
 	"time"
 
-	"sekali/internal/clock"
 	"sekali/internal/front"
 )
 
-// job is the work on one delivery.
+// job is the work on one delivery. From the end of its call until its own end, one goroutine at a time has it.
 type job struct {
 	*worker
 	Delivery
 	cohort *cohort
 	slot   slot
+	place  place
+	call   call
+	lease  lease
 
-	// The function's result, which counts once returned is closed.
-	returned chan struct{}
-	outputs  []Output
-	failed   *failure
+	// The function's result, which counts unless the job was cut off.
+	outputs []Output
+	failed  *failure
 
 	passesUntil time.Duration // if it finishes before then, its slot may pass to a successor
 	successor   *job
 }
 
-// run calls the user's function while it renews the record's lock, and reports the outcome. The function's context ends
-// when the lock is lost, the Timeout has passed, or the worker interrupts its jobs.
-func (j *job) run() {
-	locked, unlock := context.WithCancelCause(j.reporting)
-	defer unlock(nil)
-
-	working, interrupt := context.WithCancelCause(j.working)
-	defer interrupt(nil)
-	working, cancel := context.WithTimeout(working, j.Timeout)
-	defer cancel()
-
-	defer j.keepLock(locked, func(why error) {
-		unlock(why)
-		interrupt(why)
-	})()
-
-	j.returned = make(chan struct{})
-	j.calls.Go(func() { j.call(working) })
-	select {
-	case <-j.returned:
-	case <-working.Done(): // the record goes back at once, since a function that hangs may never return
-	}
-
-	// The end of its context fails a job even after nil: the function may have left its work undone.
+// conclude decides how a job whose function has returned is reported. It does not wait.
+func (j *job) conclude() {
 	switch {
-	case working.Err() == nil && j.failed == nil:
-		j.finish(locked)
-	case working.Err() == nil:
-		j.fail(locked, j.failed)
+	case j.call.ctx.Err() != nil: // even after nil, since the function may have left its work undone
+		go j.reportAlone(j.giveUp)
+	case j.failed != nil:
+		go j.reportAlone(func(locked context.Context) { j.fail(locked, j.failed) })
+	default:
+		j.report()
+	}
+}
+
+// reportAlone runs a report that no other job shares, and ends the job. The report's context ends with the lock.
+func (j *job) reportAlone(report func(locked context.Context)) {
+	report(j.locked())
+	j.end()
+}
+
+// giveUp reports a job whose function's context has ended.
+func (j *job) giveUp(locked context.Context) {
+	switch {
 	case j.working.Err() != nil:
 		j.abandon(0)
 	case locked.Err() == nil:
@@ -63,92 +55,25 @@ func (j *job) run() {
 	default:
 		j.warnOf("sekali: a job has lost its lock", context.Cause(locked))
 	}
+}
 
-	unlock(nil)
+// end follows the report, and passes the slot on. It waits only for a job that was cut off.
+func (j *job) end() {
+	j.leaveWatch()
+	j.lease.end()
+	j.call.cancel(nil)
 	j.awaitReturn()
-}
 
-// call makes a failure of every way in which the function can end, so that one bad record costs no other a delivery.
-func (j *job) call(ctx context.Context) {
-	defer close(j.returned)
-	defer func() {
-		if p := recover(); p != nil {
-			j.failed = failureOf(fmt.Errorf("panic: %v", p))
-			j.warnOf("sekali: a job panicked", j.failed.cause, "stack", string(debug.Stack()))
-		}
-	}()
-
-	// This result stays only if the function neither returns nor panics.
-	j.failed = exited
-	outputs, err := j.Work(ctx, j.Delivery)
-	if err != nil {
-		j.failed = failureOf(err)
+	if j.successor != nil {
+		j.successor.launch()
 		return
 	}
-	j.outputs, j.failed = outputs, nil
+	j.slots.leave(j)
+	j.running.Done()
 }
 
-var exited = failureOf(errors.New("the job ended its goroutine with runtime.Goexit"))
-
-// awaitReturn keeps the job's slot for a function that is slow to notice the end of its context. One that hangs loses
-// the slot, or its record would take one more with each delivery, until the worker stands still. A worker with one job
-// keeps waiting, since its function may rely on never running twice at once.
-func (j *job) awaitReturn() {
-	select {
-	case <-j.returned:
-		return
-	default:
-	}
-
-	if !clock.SleepUnless(j.Clock, min(j.Timeout, hangWait), j.returned) {
-		return
-	}
-	j.warnOf("sekali: a job hangs", errors.New("its function has not returned since its context ended"))
-
-	if j.Jobs == 1 {
-		select {
-		case <-j.returned:
-		case <-j.taking.Done():
-		}
-	}
-}
-
-// keepLock runs renew from the first renewal on, so that a short job needs no goroutine for it. The job calls the
-// result as it ends.
-func (j *job) keepLock(locked context.Context, unlock context.CancelCauseFunc) (end func()) {
-	granted := j.Clock.Mono()
-	j.running.Add(1)
-	first := j.Clock.AfterFunc(j.Lock/3, func() {
-		defer j.running.Done()
-		unlock(j.renew(locked, granted))
-	})
-
-	return func() {
-		if first.Stop() {
-			j.running.Done()
-		}
-	}
-}
-
-// renew keeps the lock until ctx ends, or returns why it is lost. Only the broker's word counts, since a lock may
-// outlast an outage. A queue that allows no renewals rejects them alike, so the job keeps the time that it was granted.
-func (j *job) renew(ctx context.Context, renewed time.Duration) error {
-	for due := ctx.Err() == nil; due; due = clock.SleepUnless(j.Clock, j.Lock/3, ctx.Done()) {
-		switch err := j.Caller.Acknowledge(ctx, front.Renew, j.Receipt); {
-		case err == nil:
-			renewed = j.Clock.Mono()
-		case errors.Is(err, front.ErrClosed):
-			j.halt(err)
-		case !front.Temporary(err) && j.Clock.Mono()-renewed >= j.Lock:
-			return err
-		}
-	}
-	return nil
-}
-
-// finish commits the outcome of a job that has succeeded.
-func (j *job) finish(ctx context.Context) {
-	err := j.report(ctx)
+// finish deals with the result of a job's own commit.
+func (j *job) finish(ctx context.Context, err error) {
 	is := func(kind error) bool { return errors.Is(err, kind) }
 	switch {
 	case err == nil:

@@ -1,9 +1,12 @@
 // Package jobs is the queue worker of the Go API.
 //
 // One goroutine takes as many records as there are free slots. Each record gets a goroutine that runs the user's
-// function, and another that renews its lock. No transaction is open during the work, so a long job holds back no
-// reader. Afterwards one short transaction stores the output and claims the record; exactly-once rests on that claim.
-// Jobs that finish together share that transaction, or the request that accepts them (rounds.go).
+// function (call.go). No transaction is open during the work, so a long job holds back no reader. Afterwards one short
+// transaction stores the output and claims the record; exactly-once rests on that claim.
+//
+// Jobs that begin together share their timers (watch.go). Those that finish together share that transaction, or the
+// request that accepts them (rounds.go). So a short job that succeeds has no timer of its own, and no goroutine waits
+// for it. Only a job that is slow or fails gets further ones.
 package jobs
 
 import (
@@ -73,13 +76,12 @@ type worker struct {
 	stopTaking, interrupt context.CancelCauseFunc
 
 	slots   *slots
-	handed  chan *job      // to a goroutine that has none
 	running sync.WaitGroup // the jobs
 	calls   sync.WaitGroup // their functions, which may outlive them
 	lastIn  *int32         // the partition in which a last delivery waits for this worker
 
 	queueBacksOff atomic.Bool
-	rounds        rounds
+	rounds        *rounds
 	fallbacks     *fallbacks
 
 	mu     sync.Mutex
@@ -90,9 +92,8 @@ type worker struct {
 // Run works until ctx ends, or until an error that no retry can mend. It returns once all its jobs have.
 func Run(ctx context.Context, c Config) error {
 	w := &worker{Config: c, slots: newSlots(c.Jobs), warned: map[string]time.Duration{}}
-	w.handed = make(chan *job)
 	w.fallbacks = newFallbacks()
-	w.rounds.latest = map[lane]*round{}
+	w.rounds = newRounds()
 	end := w.begin(ctx)
 	defer end()
 
@@ -108,8 +109,8 @@ func Run(ctx context.Context, c Config) error {
 		w.halt(err)
 	}
 
-	close(w.handed)
 	w.running.Wait()
+	close(w.rounds.handed)
 	if c.Grace == 0 {
 		w.calls.Wait()
 	}
@@ -190,37 +191,19 @@ func (w *worker) take() error {
 
 func (w *worker) busy() bool { return w.slots.anyUnfinished() }
 
-// start runs a job for each record, and then its successors in the same slot.
+// start begins a job for each record, in a slot of its own.
 func (w *worker) start(taken *front.Taken) error {
 	jobs, err := w.jobsOf(taken)
 	for _, j := range jobs {
 		if !taken.Last && taken.LastWaitsIn == nil { // otherwise the worker waits for its jobs to end
-			j.passesUntil = w.Clock.Mono() + inheritFor
+			j.passesUntil = j.cohort.taken + inheritFor
 		}
 
 		w.slots.occupy()
 		w.running.Add(1)
-		select {
-		case w.handed <- j:
-		default:
-			go w.runFrom(j)
-		}
+		j.launch()
 	}
 	return err
-}
-
-// runFrom runs jobs until the worker takes no more. A new goroutine for each would have to grow its stack again.
-func (w *worker) runFrom(j *job) {
-	for ; j != nil; j = <-w.handed {
-		j.run()
-		for j.successor != nil {
-			j = j.successor
-			j.run()
-		}
-
-		w.slots.leave(j)
-		w.running.Done()
-	}
 }
 
 // jobsOf returns a job for each record. With an error it has told the queue that they will not run.

@@ -28,10 +28,13 @@ type lane front.Queue
 // rounds are those of one worker.
 type rounds struct {
 	commitTook atomic.Int64 // the nanoseconds of the last round with outputs
+	handed     chan *round  // to a goroutine that has sent its own
 
 	mu     sync.Mutex
 	latest map[lane]*round // of the lanes that have one waiting or under way
 }
+
+func newRounds() *rounds { return &rounds{handed: make(chan *round), latest: map[lane]*round{}} }
 
 type round struct {
 	lane       lane
@@ -40,10 +43,12 @@ type round struct {
 	bytes      int
 	closed     bool // to further jobs
 
-	passed    chan struct{} // closed when the lane's next round may begin
-	done      chan struct{}
-	succeeded bool
+	opener *job            // the first of the jobs
+	turn   <-chan struct{} // the passed of the round before, if there is one
+	passed chan struct{}   // closed when the lane's next round may begin
 }
+
+func (r *round) hasOutputs() bool { return r.lane == lane{} }
 
 // roundPart is the records of a round in one partition.
 type roundPart struct {
@@ -82,36 +87,46 @@ func (r *round) add(j *job, bytes int) {
 	r.bytes += bytes
 }
 
-// join puts a job with so many bytes of output into a round, and reports whether that has succeeded. The first job of
-// a round sends it.
-func (rs *rounds) join(j *job, bytes int, send func(*round) error) bool {
-	r, before := rs.enter(j, bytes)
+// join puts a job with so many bytes of output into a round, which has the job from then on.
+func (rs *rounds) join(j *job, bytes int) {
+	r := rs.enter(j, bytes)
 	j.cohort.arrive()
-	if r == before {
-		<-r.done
-		return r.succeeded
+	if r.opener != j {
+		return
 	}
 
-	if before != nil {
-		<-before.passed
+	select {
+	case rs.handed <- r:
+	default:
+		go j.sendFrom(r)
 	}
-	if len(j.outputs) > 0 {
-		j.cohort.await(j.Clock, time.Duration(rs.commitTook.Load()))
+}
+
+// sendFrom sends rounds until the worker ends. A new goroutine for each would have to grow its stack again.
+func (w *worker) sendFrom(r *round) {
+	for ; r != nil; r = <-w.rounds.handed {
+		w.fill(r)
+		w.sendRound(r)
+	}
+}
+
+// fill waits until a round may begin, and closes it.
+func (w *worker) fill(r *round) {
+	if r.turn != nil {
+		<-r.turn
+	}
+	if r.hasOutputs() {
+		r.opener.cohort.await(w.Clock, time.Duration(w.rounds.commitTook.Load()))
 	}
 	runtime.Gosched() // jobs that are ready to finish get into this round
 
-	rs.mu.Lock()
+	w.rounds.mu.Lock()
+	defer w.rounds.mu.Unlock()
 	r.closed = true
-	rs.mu.Unlock()
-
-	r.succeeded = send(r) == nil
-	rs.pass(r)
-	close(r.done)
-	return r.succeeded
 }
 
-// enter returns the job's round, and the one that was the lane's latest before.
-func (rs *rounds) enter(j *job, bytes int) (r, before *round) {
+// enter returns the job's round.
+func (rs *rounds) enter(j *job, bytes int) *round {
 	var in lane
 	if len(j.outputs) == 0 {
 		in = lane(j.Receipt.Queue)
@@ -120,15 +135,17 @@ func (rs *rounds) enter(j *job, bytes int) (r, before *round) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 
-	before = rs.latest[in]
-	r = before
+	r := rs.latest[in]
 	if r == nil || !r.takes(j, bytes) {
-		r = &round{lane: in, partitions: map[int32]roundPart{}, passed: make(chan struct{}), done: make(chan struct{})}
-		rs.latest[in] = r
+		next := &round{lane: in, partitions: map[int32]roundPart{}, opener: j, passed: make(chan struct{})}
+		if r != nil {
+			next.turn = r.passed
+		}
+		r, rs.latest[in] = next, next
 	}
 
 	r.add(j, bytes)
-	return r, before
+	return r
 }
 
 // pass lets the round after r begin. A second call does nothing.

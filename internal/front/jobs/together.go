@@ -22,20 +22,33 @@ const (
 	inheritFor = 200 * time.Millisecond
 )
 
-// report commits a job that has succeeded, in a round if it can.
-func (j *job) report(ctx context.Context) error {
-	send, bytes := j.acceptAll, sizeOf(j.outputs)
-	if len(j.outputs) > 0 {
-		if bytes > sharedBytesMax || j.throttled() {
-			return j.commit(ctx, j.outputs)
-		}
-		send = j.commitAll
+// report has a job that has succeeded committed, in a round if it can. It does not wait.
+func (j *job) report() {
+	bytes := sizeOf(j.outputs)
+	if len(j.outputs) > 0 && (bytes > sharedBytesMax || j.throttled()) {
+		go j.reportAlone(func(locked context.Context) { j.finish(locked, j.commit(locked, j.outputs)) })
+		return
+	}
+	j.rounds.join(j, bytes)
+}
+
+// sendRound reports the jobs of a round, and ends them.
+func (w *worker) sendRound(r *round) {
+	send := w.acceptAll
+	if r.hasOutputs() {
+		send = w.commitAll
 	}
 
-	if j.rounds.join(j, bytes, send) {
-		return nil
+	err := send(r)
+	w.rounds.pass(r)
+
+	for _, j := range r.jobs {
+		if err == nil {
+			j.end()
+		} else {
+			go j.reportAlone(func(locked context.Context) { j.finish(locked, j.fallBack(locked)) })
+		}
 	}
-	return j.fallBack(ctx)
 }
 
 // throttled reports whether a quota could keep a commit waiting until its transaction times out.

@@ -1,0 +1,96 @@
+package jobs
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"sekali/internal/clock"
+)
+
+// A watch admits jobs for a thousandth of the Timeout, and for admitMax at most. A job that has to wait longer for a
+// core gets another, so that the wait does not count against its Timeout.
+const admitShare, admitMax = 1000, time.Millisecond
+
+// watches are those of one take.
+type watches struct {
+	mu     sync.Mutex // also for the state of each
+	latest *watch
+}
+
+// watch has the timers of jobs that begin at the same time: for their Timeout, and for their first renewal.
+type watch struct {
+	began   time.Duration
+	working context.Context // the parent of the functions' contexts
+	cancel  context.CancelFunc
+	unwatch func() bool // keeps the end of working from cutting jobs off
+	renewal clock.Timer
+
+	jobs   []*job // nil for one that has left, so that a slow job keeps no other's record in memory
+	left   int    // how many have
+	closed bool   // to further jobs
+}
+
+// place is where a job is in its watch.
+type place struct {
+	watch *watch
+	index int
+}
+
+// enterWatch starts the job's time, and makes the context of its function.
+func (j *job) enterWatch() {
+	all := &j.cohort.watches
+	all.mu.Lock()
+	defer all.mu.Unlock()
+
+	w := all.latest
+	if w == nil || w.closed || j.Clock.Mono()-w.began > min(j.Timeout/admitShare, admitMax) {
+		w = j.newWatch(all)
+		all.latest = w
+	}
+
+	j.place = place{w, len(w.jobs)}
+	w.jobs = append(w.jobs, j)
+	j.call.ctx, j.call.cancel = context.WithCancelCause(w.working)
+}
+
+func (j *job) newWatch(all *watches) *watch {
+	w := &watch{began: j.Clock.Mono()}
+	keepLock := func(j *job) { j.keepLock(w.began) }
+
+	w.working, w.cancel = context.WithTimeout(j.working, j.Timeout)
+	w.unwatch = context.AfterFunc(w.working, func() { all.alert(w, (*job).cutOff) })
+	w.renewal = j.Clock.AfterFunc(j.Lock/3, func() { all.alert(w, keepLock) })
+	return w
+}
+
+// alert calls do for each job that is still in a watch. None can leave meanwhile, so do must not wait.
+func (all *watches) alert(w *watch, do func(*job)) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+
+	w.closed = true // a later job would miss this alert
+	for _, j := range w.jobs {
+		if j != nil {
+			do(j)
+		}
+	}
+}
+
+// leaveWatch ends the job's alerts. The last job stops the timers.
+func (j *job) leaveWatch() {
+	all, w := &j.cohort.watches, j.place.watch
+	all.mu.Lock()
+	defer all.mu.Unlock()
+
+	w.jobs[j.place.index] = nil
+	w.left++
+	if w.left < len(w.jobs) {
+		return
+	}
+
+	w.closed = true
+	w.renewal.Stop()
+	w.unwatch()
+	w.cancel()
+}
