@@ -103,7 +103,7 @@ var All = []Feature{
 
 	// 0.6.0 takes a trial for a plain claim. After a downgrade that costs one delivery, and only if the trial was open.
 	{Name: QueueTrials, Kind: Unlisted, Level: 8,
-		Adds: "[trials](queue-reference.md#rounds), with which `DB.Work` commits in fewer flushes"},
+		Adds: "[trials](queue-reference.md#batched-commits), with which `DB.Work` commits in fewer flushes"},
 
 	{Name: GroupHolds, Kind: OfSettings, Level: 7,
 		Adds: "a consumer group's [hold on retention](groups.md#making-retention-wait)",

@@ -220,14 +220,14 @@ var clusterKinds = []Kind{{
 
 var retentionKinds = []Kind{{
 	Name: KindRetentionHeld,
-	Meaning: "A setting would now keep less than the [recorded policy](../deletions.md#the-recorded-policy), and not " +
-		"every node's settings name it. The recorded value stays in force.",
+	Meaning: "A setting would now keep less than the [recorded policy](../deletions.md#recorded-retention-settings), " +
+		"and not every node's settings name it. The recorded value stays in force.",
 	Risk: "No. The disks may fill.",
 	Next: "Name the value that you want on every node, and restart. Or see what the new value would delete with " +
 		"`sekali config accept NAME`.",
 }, {
 	Name:    KindRetentionDiffers,
-	Meaning: "The nodes disagree about a setting of the [recorded policy](../deletions.md#the-recorded-policy).",
+	Meaning: "The nodes disagree about a setting of the [recorded policy](../deletions.md#recorded-retention-settings).",
 	Risk:    "No, unless the text says that a node of an older release deletes by its own value.",
 	Next:    "Give it the same value on every node, and restart those that you change.",
 }, {
@@ -254,8 +254,9 @@ var idKinds = []Kind{{
 		"the cause has gone.",
 }, {
 	Name: KindIDsRebuilding,
-	Meaning: "The node [reads a partition's message ids from its log](../message-ids.md#rebuilds), because their files " +
-		"are damaged or missing, or the window covers more than they have. The text says how far it is.",
+	Meaning: "The node " +
+		"[reads a partition's message ids from its log](../message-ids.md#rebuilding-lost-or-damaged-ids), because " +
+		"their files are damaged or missing, or the window covers more than they have. The text says how far it is.",
 	Risk: "No. A leader rejects the ids that it cannot look up meanwhile.",
 	Next: "Wait. If the text names damage or space, check the disk.",
 }}
@@ -296,7 +297,8 @@ var queueKinds = []Kind{{
 }, {
 	Name: KindQueueStalled,
 	Meaning: "So many records of an ordered queue wait behind their keys that its " +
-		"[look-ahead](../queue-reference.md#the-look-ahead) is used up. Later records of the partition are not delivered.",
+		"[look-ahead](../queue-reference.md#reading-past-blocked-keys) is used up. Later records of the partition " +
+		"are not delivered.",
 	Risk: "No. They are delivered, in order, once fewer records wait.",
 	Next: "`sekali queue describe` names the key. Let its records be finished, and redrive or dismiss its letter.",
 }, {
@@ -358,8 +360,8 @@ var mirrorKinds = []Kind{{
 		"the finding.",
 }, {
 	Name: KindMirrorKept,
-	Meaning: "A topic has [kept records](../standby.md#kept-records), which a takeover or a new copy has overridden. " +
-		"They stay until you delete it.",
+	Meaning: "A topic has [kept records](../standby.md#records-left-out-by-a-failover), which a takeover or a new " +
+		"copy has overridden. They stay until you delete it.",
 	Risk: "They are missing from their own topic. Nothing deletes them, so it is always resolved.",
 	Next: "Read the topic, send again what you need, and then delete it.",
 }}
