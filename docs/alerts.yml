@@ -209,7 +209,7 @@ groups:
       # waited for a minute and used up a quarter of the topic's retention. The last bracket spares a replay while it gains
       # ground, but only for 20 minutes, since its figures hide those of a stuck partition.
       #
-      # Kafka's console consumer never commits. Add other such groups to the pattern in all three rules, and a group that
+      # Kafka's console consumer never commits. Add other such groups to the pattern in all four rules, and a group that
       # runs only now and then to that of the warning.
       - alert: SekaliGroupFallsBehind
         expr: (sekali_group_oldest_age_seconds{group!~"console-consumer-[0-9]+"} > 900 or (sekali_queue_due_age_seconds > 900 unless sekali_queue_paused == 1)) unless min_over_time(sekali_group_retention_used_ratio[90s]) > 0.25 unless ((sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) < (sekali_group_oldest_age_seconds offset 1m or sekali_queue_due_age_seconds offset 1m) unless on (job, group) (sekali_group_oldest_age_seconds offset 20m or sekali_queue_due_age_seconds offset 20m) > 900)
@@ -225,6 +225,14 @@ groups:
         annotations:
           summary: "the records that {{ $labels.group }} has yet to read have used up {{ $value | humanizePercentage }} of their topic's retention"
           action: Start or repair its workers{{ with printf "sekali_group_stalled_seconds{instance=%q,group=%q}" $labels.instance $labels.group | query }} (the most likely cause is {{ . | first | label "cause" }}){{ end }}; sekali group describe names the client and the next step. Meanwhile raise its retention, or delete.retention.ms if it is compacted; a hold outlasts only retention.ms. If the group is done with that topic, use sekali group delete-offsets --topic.
+      # A worker that fails at a record which is older than its group has no offset, so that record has no age.
+      - alert: SekaliGroupFallsBehind
+        expr: max without (cause) (sekali_group_stalled_seconds{cause=~"restarts|timeouts",group!~"console-consumer-[0-9]+"}) unless sekali_group_oldest_age_seconds > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the workers of {{ $labels.group }} keep failing, and have no offset in a partition with records"
+          action: sekali group describe names the client and the next step.
       - alert: SekaliGroupLostRecords
         expr: sekali_group_lost_records{group!~"console-consumer-[0-9]+"} > 0
         labels: {severity: critical}

@@ -124,6 +124,13 @@ fires GroupFallsBehind 21 "$age" 7200-30x21
 fires GroupFallsBehind 7 "$age" '90000-600x5 87060+60x1'
 fires GroupFallsBehind 5 "$age" 90000-600x5 "$used" 0.3+0.01x5
 
+# Workers that keep failing page by themselves only where no record has an age.
+loop='sekali_group_stalled_seconds{cause="restarts",group="g"}'
+fires GroupFallsBehind 5 "$loop" 0x5 "$age" 0x5
+quiet GroupFallsBehind 4 "$loop" 0x5 "$age" 0x5
+quiet GroupFallsBehind 5 "$loop" 0+60x5 "$age" 30+60x5
+quiet GroupFallsBehind 5 'sekali_group_stalled_seconds{cause="unknown",group="g"}' 0x5 "$age" 0x5
+
 # A worker catches up and stops again.
 fires GroupFallsBehind 7 "$age" '1000+60x2 0+60x4' "$used" '0.1x2 0+0.1x4'
 

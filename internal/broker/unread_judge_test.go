@@ -111,10 +111,31 @@ func judgeRound(t *testing.T, seed uint64, opts []kgo.Opt, nodes []*node, coordi
 		}
 	}
 
+	checkLists(nodes[0], all)
+
 	t.Logf("%d situations; %d of %d planted causes are named", len(all), named, planted)
 	if 10*named < 9*planted {
 		t.Error("that is fewer than nine in ten")
 	}
+}
+
+// checkLists reads the pages that cover all groups. The overview must count those that stand still, and no others.
+func checkLists(n *node, all []*situation) {
+	stuck, resting := 0, 0
+	for _, s := range all {
+		switch {
+		case s.cause == diagnosis.NoWorker:
+			resting++
+		case s.cause != "" && s.cause != diagnosis.NoOffset:
+			stuck++
+		}
+	}
+
+	const named = 5
+	n.page("").has(fmt.Sprintf("further groups or queues are behind or have lost records: %d ", stuck-named),
+		fmt.Sprintf("Records wait for %d group without a worker", resting))
+	n.page("groups?q=hangs-at-a-record").has(diagnosis.NoProgress.Title())
+	n.page("transactions?q=has-its-offsets-held-blocker").has("Groups that wait has-its-offsets-held")
 }
 
 // glanceTimes returns when a round is judged before its verdict, in rising order. A cause need not be named yet.
@@ -173,7 +194,7 @@ func metricsStatement(figures map[string]float64, id string) (c statement) {
 	_, c.unknown = figures[unknownSeries(id)]
 
 	for _, p := range plants {
-		if figures[fmt.Sprintf("sekali_group_stalled_seconds{cause=%q,group=%q}", p.cause, id)] > 0 {
+		if _, shown := figures[fmt.Sprintf("sekali_group_stalled_seconds{cause=%q,group=%q}", p.cause, id)]; shown {
 			c.cause = p.cause
 		}
 	}
@@ -218,7 +239,7 @@ func (s *situation) isExplained(views map[string]statement) (named bool) {
 	named = true
 	for view, c := range views {
 		switch {
-		case s.cause == "", s.unknowable && view == "the metrics": // these have a cause only beside an age
+		case s.cause == "", s.cause == diagnosis.NoOffset && view == "the metrics": // these have it only beside an age
 		case c.cause != s.cause, view != "the metrics" && !strings.Contains(c.text, s.names):
 			s.t.Logf("%s, %s: want the cause %s with %q, got %+v", s, view, s.cause, s.names, c)
 			named = false

@@ -96,6 +96,8 @@ var plants = map[string]plant{
 			s.sleep(time.Second)
 			s.start(program{})
 		}},
+	"crashes-in-its-second-partition": {cause: diagnosis.Restarts, unknowable: true, protocols: memberProtocols,
+		run: crashesInItsSecondPartition},
 	"fences-its-twin": {cause: diagnosis.Restarts, names: `"fences-its-twin-worker"`, protocols: memberProtocols,
 		run: fencesItsTwin},
 	"outlasts-its-transactions": {cause: diagnosis.Timeouts, names: "timeout is 5s", protocols: memberProtocols,
@@ -144,6 +146,20 @@ func failsWith(p program) func(*situation) {
 		s.begin(p)
 		s.sendTo(s.id, s.rng.Int32N(s.partitions), "bad")
 	}
+}
+
+// crashesInItsSecondPartition has a group commit in partition 0, and then fail at an older record in partition 1.
+func crashesInItsSecondPartition(s *situation) {
+	s.sendTo(s.id, 1, "bad")
+	s.sleep(time.Second)
+
+	stop := s.start(program{opts: []kgo.Opt{kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd())}})
+	s.sleep(12 * time.Second)
+	s.sendTo(s.id, 0, "good")
+	s.sleep(time.Second)
+	stop()
+
+	s.start(program{})
 }
 
 // fencesItsTwin runs two workers with one transactional id. Each starts again before the other has finished a record.

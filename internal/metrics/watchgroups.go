@@ -148,7 +148,8 @@ func (c *groupCollector) showBacklogs(out series.Sink, groups []group.Summary) {
 	for _, f := range showLargest(out, c.age, ages) {
 		if d := c.unread.Stalled(f.id); d != nil {
 			out.Gauge(c.stalled, d.For.Seconds(), string(d.Cause), labelText(f.id))
-		} else if f.value == 0 && backlogs[f.id].unknown { // the age and the lag stay numbers, on which autoscalers rely
+		}
+		if f.value == 0 && backlogs[f.id].unknown { // the age and the lag stay numbers, on which autoscalers rely
 			out.Gauge(c.stalled, 0, "unknown", labelText(f.id))
 		}
 	}

@@ -3,6 +3,7 @@ package report
 import (
 	"context"
 	"iter"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -251,6 +252,10 @@ func (s *Reporter) reportGroups(r *console.Report, q *console.Query) {
 		g := &groups[i]
 		out := console.Group{ID: g.Group, Type: g.Type, State: g.State, Size: g.Size, Worker: s.unread.Worker(g)}
 		out.Offsets = consoleOffsets(g, backlogs[g.Group])
+		out.StagedBy = slices.Compact(slices.Sorted(maps.Values(g.Staged)))
+		if q.Unread {
+			out.Diagnosis = s.unread.Stalled(g.Group)
+		}
 		if q.Members {
 			info, code := s.coordAPI.Group(g.Group)
 			out.Members = consoleMembers(&info)

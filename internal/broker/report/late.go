@@ -8,6 +8,7 @@ import (
 
 	"sekali/group"
 	"sekali/internal/clock"
+	"sekali/internal/metrics/diagnosis"
 	"sekali/internal/metrics/unread"
 	"sekali/internal/share"
 	"sekali/internal/web/console"
@@ -30,7 +31,16 @@ func isLate(b unread.Backlog) bool {
 	return b.Age > lateAge || b.Used > lateUsed && b.Age >= lateUsedAge
 }
 
-// late lists the partitions in which a group or a queue of this node is far behind, or a group has lost records.
+// standsStill reports whether the overview names a group before it is far behind. A deployment takes less time.
+func standsStill(d *diagnosis.Diagnosis) bool {
+	if d.Unproven && d.Cause.IsLoop() { // it is unknown for how long
+		return true
+	}
+	return d.Cause != diagnosis.NoOffset && d.For >= diagnosis.CommitsWithin
+}
+
+// late lists the partitions in which a group or a queue of this node is far behind, and those in which a group stands
+// still or has lost records.
 func (s *Reporter) late() []console.Late {
 	ctx, cancel := clock.WithTimeout(context.Background(), s.clk, lateWait)
 	defer cancel()
@@ -48,11 +58,15 @@ func (s *Reporter) lateGroups(ctx context.Context) (all []console.Late) {
 	s.engine.Groups().Summaries(func(groups []group.Summary) { listed <- groups })
 
 	for _, at := range s.unread.Measure(ctx, <-listed) {
-		if b := at.Alarming(); isLate(b) {
-			l := console.Late{Group: at.Group, Topic: at.TP().Topic, Age: b.Age, Maybe: at.Unknown}
-			if d := s.unread.Stalled(at.Group); d != nil && d.Topic == l.Topic { // a viewer may see only some topics
-				l.Cause = d.Cause
-			}
+		b := at.Alarming()
+		l := console.Late{Group: at.Group, Topic: at.TP().Topic, Age: b.Age, Maybe: at.Unknown, Early: !isLate(b)}
+
+		d := s.unread.Stalled(at.Group)
+		if d != nil && d.Topic == l.Topic { // a viewer may see only some topics
+			l.Cause = d.Cause
+		}
+
+		if !l.Early || l.Cause != "" && d.Number == at.TP().Partition && standsStill(d) {
 			all = append(all, l)
 		}
 	}

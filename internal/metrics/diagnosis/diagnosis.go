@@ -42,6 +42,12 @@ const (
 	NoOffset        Cause = "no_offset"
 )
 
+// IsLoop reports whether the cause is a failure that repeats. That is a fault even if no record is known to wait.
+func (c Cause) IsLoop() bool { return c == Restarts || c == Timeouts }
+
+// MayBeHealthy reports whether a sound program can have the cause: one that runs now and then, or never commits.
+func (c Cause) MayBeHealthy() bool { return c == NoWorker || c == NoOffset }
+
 // Client is a program as its requests name it. The zero value stands for an unknown one.
 type Client struct{ ID, Host string }
 
@@ -64,6 +70,7 @@ type Stall struct {
 	For      time.Duration // that the node has seen the group there
 	Blocked  bool          // the record lies behind an open transaction
 	Unproven bool          // the group has no offset there, and may have finished the record or begun after it
+	Implied  bool          // the group has no offset there, so a worker would begin where its own setting says
 }
 
 // Txn is a transaction, or only its id.
@@ -117,9 +124,10 @@ type Diagnosis struct {
 // restart makes the group rebalance.
 func Of(f *Facts) *Diagnosis {
 	d := &Diagnosis{Stall: f.Stall, CommitAgo: f.CommitAgo}
+	d.Implied = f.Implied && !f.Process // that always begins at the start
 
 	switch {
-	case f.Unproven && f.CommitAgo >= 0: // nothing is known to wait, and the group has worked elsewhere
+	case f.Unproven && f.CommitAgo >= 0 && !f.startsInVain(): // nothing is known to wait, and the group works elsewhere
 		d.Cause = NoOffset
 	case f.Blocked:
 		d.Cause = OpenTransaction
@@ -165,11 +173,7 @@ func (d *Diagnosis) findRestarts(f *Facts) bool {
 	// Process renews its own id after each failure, and no other worker ever has that id.
 	latest, takeovers := f.noticed(notice.TakenOver)
 	takenOver := takeovers > 0 && !f.Process
-
-	// A group that is not known to stand still may just have deployed as many members.
-	deployed := f.Unproven && len(f.Members) >= LoopStarts
-	restarts := len(f.Starts) >= LoopStarts && f.isRecent(f.Starts[0].Ago) && !deployed
-	if !takenOver && !restarts {
+	if !takenOver && !f.keepsStarting() {
 		return false
 	}
 
@@ -186,6 +190,15 @@ func (d *Diagnosis) findRestarts(f *Facts) bool {
 	}
 	return true
 }
+
+func (f *Facts) keepsStarting() bool {
+	// A group that is not known to stand still may just have deployed as many members.
+	deployed := f.Unproven && len(f.Members) >= LoopStarts
+	return len(f.Starts) >= LoopStarts && f.isRecent(f.Starts[0].Ago) && !deployed
+}
+
+// startsInVain reports whether workers keep starting, and none of them has committed.
+func (f *Facts) startsInVain() bool { return f.keepsStarting() && f.CommitAgo > f.Starts[0].Ago }
 
 func (d *Diagnosis) take(n *notice.Notice) {
 	d.Txn = Txn{ID: n.TxnID, Client: Client{n.Client.ID, n.Client.Host}}

@@ -109,3 +109,23 @@ func TestADiagnosisFollowsACLs(t *testing.T) {
 		}
 	}
 }
+
+// A worker that starts without an offset usually begins at the end, and so would skip the records that wait.
+func TestTheAdviceSetsAMissingOffsetBeforeItStartsAWorker(t *testing.T) {
+	for name, c := range map[string]struct {
+		facts Facts
+		want  bool
+	}{
+		"a new partition": {Facts{Stall: Stall{Implied: true}, Members: []Client{{ID: "w"}}}, true},
+		"no worker":       {Facts{Stall: Stall{Implied: true}}, true},
+		"an offset":       {Facts{}, false},
+		"Process":         {Facts{Stall: Stall{Implied: true}, Process: true}, false},
+	} {
+		c.facts.StagedBy = -1
+		c.facts.Transactions = func() *Transactions { return new(Transactions) }
+
+		if next := Of(&c.facts).Next(); strings.HasPrefix(next, setOffset) != c.want {
+			t.Errorf("%s: the next step is %q", name, next)
+		}
+	}
+}

@@ -13,6 +13,11 @@ type wording struct{ title, next string }
 const setAside = "If the worker always fails at this record, mend the worker or set the record aside: see " +
 	"\"The ledger stands still\" in the manual."
 
+// setOffset comes before any advice to start a worker, since most clients begin at the end where they have no offset.
+const setOffset = "The group has no offset in this partition, so a worker with `auto.offset.reset=latest` skips the " +
+	"waiting records. Unless yours have `earliest`, first stop them and give the group the offset above, with " +
+	"`sekali group reset-offsets GROUP --topic TOPIC:PARTITION --to-offset OFFSET --execute`. "
+
 var wordings = map[Cause]wording{
 	OpenTransaction: {"An open transaction holds the group up",
 		"Let its producer finish, or wait for its timeout. `sekali txn terminate ID` shows what an abort would do. " +
@@ -30,7 +35,7 @@ var wordings = map[Cause]wording{
 	NoWorker: {"No worker runs",
 		"Start a worker. If nobody needs the group, use `sekali group delete`."},
 	NoProgress: {"A worker runs, but makes no progress",
-		"Read that worker's log, and check what it calls. " + setAside},
+		"Read that worker's log, and check what it calls. If that shows nothing, restart the worker. " + setAside},
 	NoOffset: {"The group has no offset there",
 		"If the group should have committed there, read its worker's log. If it begins at the end of the log, or " +
 			"never commits, nothing is wrong. With `sekali.consumer.hold.enable=true` such records count as waiting."},
@@ -41,6 +46,13 @@ func (c Cause) Title() string { return wordings[c].title }
 
 // Next says what to do. Its commands and settings are in backticks.
 func (d *Diagnosis) Next() string {
+	if d.Implied && !d.Unproven {
+		return setOffset + d.remedy()
+	}
+	return d.remedy()
+}
+
+func (d *Diagnosis) remedy() string {
 	if d.Txn.Prepared {
 		return "Start the program that has prepared it. If that is gone for good, `sekali txn terminate ID` ends it " +
 			"as its database has decided."
@@ -71,9 +83,10 @@ func (d *Diagnosis) reason() string {
 		}
 		return fmt.Sprintf("A transaction%s holds the group's offset.%s", d.Txn.names(), d.Txn.end())
 	case Timeouts:
-		return fmt.Sprintf("%d transactions have timed out%s%s.", d.Aborts, d.Txn.names(), d.detail())
+		return fmt.Sprintf("%d transactions have timed out%s%s.", d.Aborts, d.Txn.names(), after("; ", d.detail()))
 	case Restarts:
-		return fmt.Sprintf("Workers keep starting%s%s%s.", after(" as ", d.clients()), d.Txn.names(), d.detail())
+		return fmt.Sprintf("Workers keep starting%s%s.%s", after(" as ", d.clients()), d.Txn.names(),
+			after(" Each new worker takes that id over. It was last ", d.detail(), "."))
 	case Rebalance:
 		return fmt.Sprintf("A rebalance is under way%s.", after(", and awaits ", d.clients()))
 	case NoMember:
@@ -119,7 +132,7 @@ func (d *Diagnosis) clients() string {
 // detail may have a client's name, so it is escaped too.
 func (d *Diagnosis) detail() string {
 	quoted := strconv.Quote(d.Detail)
-	return after("; ", quoted[1:len(quoted)-1])
+	return quoted[1 : len(quoted)-1]
 }
 
 func (t Txn) names() string {

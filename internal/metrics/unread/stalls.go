@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -44,6 +45,10 @@ func (s standstill) isAt(b *GroupBacklog) bool {
 type standstills struct {
 	mu sync.Mutex
 	of map[string]standstill
+
+	// loops has the latest poll's diagnoses of groups for which no record is known to wait, but whose workers keep
+	// failing. That is all that shows of a worker which crashes at a record that is older than its group.
+	loops atomic.Pointer[map[string]*diagnosis.Diagnosis]
 }
 
 // follow takes in a measurement of one group. It stays with a record for as long as that waits, since the ages of two
@@ -87,6 +92,13 @@ func (m *standstills) explain(id string, at standstill, verdict *diagnosis.Diagn
 	}
 }
 
+func (m *standstills) loopOf(id string) *diagnosis.Diagnosis {
+	if loops := m.loops.Load(); loops != nil {
+		return (*loops)[id]
+	}
+	return nil
+}
+
 func (m *standstills) keepOnly(ids map[string]bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -97,7 +109,7 @@ func (m *standstills) keepOnly(ids map[string]bool) {
 func (w *Watcher) Stalled(id string) *diagnosis.Diagnosis {
 	s := w.standstills.get(id)
 	if s.verdict == nil {
-		return nil
+		return w.standstills.loopOf(id)
 	}
 
 	current := *s.verdict
@@ -117,17 +129,21 @@ func (w *Watcher) Diagnose(ctx context.Context, g *group.Summary, parts []GroupB
 		if at.isAt(b) && (stood >= diagnosis.StallAfter || b.blocked && b.waited >= blockedAfter) {
 			return w.diagnose(ctx, g, b.stall(stood), w.transactionsOnce(ctx))
 		}
-		if (b.unplaced || b.MayHaveLost) && (doubtful == nil || compareTPs(b, doubtful) < 0) {
-			doubtful = b
-		}
+		doubtful = firstDoubtful(doubtful, b)
 	}
+
 	if doubtful == nil {
 		return nil
 	}
+	return w.diagnose(ctx, g, doubtful.possibleStall(), w.transactionsOnce(ctx))
+}
 
-	stall := doubtful.stall(0)
-	stall.Offset, stall.Blocked, stall.Unproven = min(doubtful.Offset, doubtful.in.Start), false, true
-	return w.diagnose(ctx, g, stall, w.transactionsOnce(ctx))
+// firstDoubtful finds the first partition whose records may wait. known is the result so far, or nil.
+func firstDoubtful(known, b *GroupBacklog) *GroupBacklog {
+	if (b.unplaced || b.MayHaveLost) && (known == nil || compareTPs(b, known) < 0) {
+		return b
+	}
+	return known
 }
 
 func compareTPs(a, b *GroupBacklog) int {
@@ -137,8 +153,15 @@ func compareTPs(a, b *GroupBacklog) int {
 func (b *GroupBacklog) stall(stood time.Duration) diagnosis.Stall {
 	return diagnosis.Stall{
 		Partition: diagnosis.Partition{Topic: b.in.topic.Name, Number: b.in.number},
-		Offset:    b.first, For: stood, Blocked: b.blocked, Unproven: b.uncommitted,
+		Offset:    b.first, For: stood, Blocked: b.blocked, Unproven: b.uncommitted, Implied: b.Implied,
 	}
+}
+
+// possibleStall is where the group stands if it owes the records below its implied offset.
+func (b *GroupBacklog) possibleStall() diagnosis.Stall {
+	stall := b.stall(0)
+	stall.Offset, stall.Blocked, stall.Unproven = min(b.Offset, b.in.Start), false, true
+	return stall
 }
 
 // diagnoseAll renews the diagnoses of the groups whose records have waited longest. Only Run calls it.
@@ -169,6 +192,32 @@ func (w *Watcher) diagnoseAll(ctx context.Context, groups []group.Summary, all [
 		}
 		w.standstills.explain(b.Group, at, verdict)
 	}
+
+	w.findLoops(ctx, groups, all, transactions)
+}
+
+// findLoops renews standstills.loops.
+func (w *Watcher) findLoops(ctx context.Context, groups []group.Summary, all []GroupBacklog,
+	transactions func() *diagnosis.Transactions) {
+	doubtful := map[int]*GroupBacklog{} // by the group's place in groups
+	for i := range all {
+		if b := firstDoubtful(doubtful[all[i].summary], &all[i]); b != nil {
+			doubtful[b.summary] = b
+		}
+	}
+
+	loops, tried := map[string]*diagnosis.Diagnosis{}, 0
+	for _, b := range doubtful {
+		if len(w.workers.of(b.Group).starts) < diagnosis.LoopStarts || tried == diagnosesMax {
+			continue
+		}
+
+		tried++
+		if d := w.diagnose(ctx, &groups[b.summary], b.possibleStall(), transactions); d != nil && d.Cause.IsLoop() {
+			loops[b.Group] = d
+		}
+	}
+	w.standstills.loops.Store(&loops)
 }
 
 // transactionsOnce returns a function that asks the nodes when it is first called. One goroutine uses it.

@@ -22,6 +22,8 @@ type groupRow struct {
 	Partial  bool    // the lag of some partition is not known, so Lag is a lower bound
 	Unplaced int     // partitions without an offset
 	Listed   bool    // the viewer may list it, but not describe it
+
+	Cause diagnosis.Cause // if it stands still
 }
 
 // unread is what a consumer group has not read in some partitions.
@@ -43,13 +45,17 @@ func (r groupRow) Badge() badge {
 		return r.queueBadge()
 	}
 
+	running := "good"
+	if r.Cause != "" && !r.Cause.MayBeHealthy() {
+		running = "warn"
+	}
 	if r.Worker != nil {
-		return badge{"good", "Running"}
+		return badge{running, "Running"}
 	}
 
 	switch r.State {
 	case "Stable":
-		return badge{"good", r.State}
+		return badge{running, r.State}
 	case "Empty", "Dead":
 		return badge{"", r.State}
 	}
@@ -111,6 +117,9 @@ func newGroupRow(g Group, logs map[TP]*Log, counts func(topic string) bool) grou
 		}
 	}
 
+	if d := g.Diagnosis; d != nil && counts(d.Topic) {
+		r.Cause = d.Cause
+	}
 	r.Topics = len(topics)
 	return r
 }

@@ -14,7 +14,8 @@ import (
 // lateNamed is how many late groups and queues the overview names.
 const lateNamed = 5
 
-// Late says that a group or a queue is far behind in one partition of a topic, or has lost offsets there.
+// Late says that a group or a queue is far behind in one partition of a topic, stands still there, or has lost offsets
+// there.
 type Late struct {
 	Group, Topic string
 	Queue        bool
@@ -22,6 +23,7 @@ type Late struct {
 	Lost         int64
 	Cause        diagnosis.Cause `json:",omitempty"` // if the group stands still
 	Maybe        bool            `json:",omitempty"` // the group has never committed, so it may have finished the record
+	Early        bool            `json:",omitempty"` // it stands still, but is not far behind yet
 }
 
 // lateIn sums up by group what the viewer may see. The worst comes first.
@@ -37,6 +39,9 @@ func (v *visit) lateIn(reports []*Report) []Late {
 			// A former coordinator still shows the losses that its successor has counted again.
 			lost[l.Group] += l.Lost
 			l.Lost = max(lost[l.Group], byGroup[l.Group].Lost)
+			if before, seen := byGroup[l.Group]; seen {
+				l.Early = l.Early && before.Early
+			}
 			l.Cause = cmp.Or(l.Cause, byGroup[l.Group].Cause)
 			l.Age = max(l.Age, byGroup[l.Group].Age)
 			byGroup[l.Group] = l
@@ -50,7 +55,9 @@ func (v *visit) lateIn(reports []*Report) []Late {
 
 func (l Late) trouble() string {
 	text := "is behind: a record has waited " + span(l.Age)
-	if l.Maybe {
+	if l.Maybe && l.Age == 0 {
+		text = "may be behind: it has no offset in a partition with records"
+	} else if l.Maybe {
 		text = "may be behind: it has never committed, and a record came " + span(l.Age) + " ago"
 	}
 
@@ -60,7 +67,14 @@ func (l Late) trouble() string {
 	return text
 }
 
+// mayBeResting reports whether the group may be that of a job which runs now and then.
+func (l Late) mayBeResting() bool { return l.Early && l.Cause.MayBeHealthy() }
+
 func (p *overviewPage) addLate(all []Late) {
+	listed := len(all)
+	all = slices.DeleteFunc(all, Late.mayBeResting)
+	p.Resting = listed - len(all)
+
 	for _, l := range all[:min(len(all), lateNamed)] {
 		page := "group"
 		if l.Queue {

@@ -22,6 +22,7 @@ type overviewPage struct {
 	Counts   status.Counts
 	Held     int
 	Oldest   *heldRow
+	Resting  int // groups without a worker for which records wait, but not for long yet
 
 	// For those who may describe the cluster.
 	Cluster    bool

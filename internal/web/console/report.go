@@ -146,7 +146,8 @@ type Group struct {
 	Members         []Member
 
 	Worker    *diagnosis.Sighting  `json:",omitempty"` // one that runs without being a member
-	Diagnosis *diagnosis.Diagnosis `json:",omitempty"` // needs Query.Members and Query.Unread
+	Diagnosis *diagnosis.Diagnosis `json:",omitempty"` // needs Query.Unread; without Query.Members, of the latest poll
+	StagedBy  []int64              `json:",omitempty"` // the producers whose open transactions have offsets of the group
 
 	Idle        int    // members of a queue that wait for records
 	LetterTopic string // of a queue

@@ -203,27 +203,40 @@ func (v *visit) transactions() (any, *failure) {
 		byTP[l.Rows[i].TP] = &l.Rows[i]
 	}
 
-	// Name the groups that wait at each held partition. For a partition of offsetsTopic, also name the queues that
-	// have open claims there.
+	// Name the groups that wait at each held partition. For a partition of offsetsTopic, those are the groups whose
+	// offsets the transaction has, and the queues that have open claims there.
 	reports := v.survey(Query{Groups: true, Layout: true, Topic: offsetsTopic})
 	journal := collect(reports, func(r *Report) []Topic { return r.Layout })
 	for _, g := range groupsIn(reports) {
-		if len(journal) > 0 && g.hasClaims() && v.seesGroup(g.ID) {
-			if r := byTP[TP{offsetsTopic, javahash.Partition(g.ID, int32(len(journal[0].Partitions)))}]; r != nil {
+		if !v.seesGroup(g.ID) {
+			continue
+		}
+
+		if len(journal) > 0 {
+			switch r := byTP[TP{offsetsTopic, javahash.Partition(g.ID, int32(len(journal[0].Partitions)))}]; {
+			case r == nil:
+			case g.hasClaims():
 				r.Queues = append(r.Queues, g.ID)
+			case slices.Contains(g.StagedBy, r.PID):
+				r.addWaiting(g.ID)
 			}
 		}
+
 		for _, c := range g.Offsets {
-			switch r := byTP[c.TP]; {
-			case r == nil, c.Offset > r.First, !v.seesGroup(g.ID): // one that is past it reads uncommitted records
-			case len(r.Waiting) < waitingShown:
-				r.Waiting = append(r.Waiting, g.ID)
-			default:
-				r.Others++
+			if r := byTP[c.TP]; r != nil && c.Offset <= r.First { // a group that is past it reads uncommitted records
+				r.addWaiting(g.ID)
 			}
 		}
 	}
 	return l, nil
+}
+
+func (r *heldRow) addWaiting(group string) {
+	if len(r.Waiting) < waitingShown {
+		r.Waiting = append(r.Waiting, group)
+	} else {
+		r.Others++
+	}
 }
 
 func (g *Group) hasClaims() bool {
