@@ -229,7 +229,7 @@ groups:
       - alert: SekaliGroupFallsBehind
         expr: max without (cause) (sekali_group_stalled_seconds{cause=~"restarts|timeouts",group!~"console-consumer-[0-9]+"}) unless sekali_group_oldest_age_seconds > 0
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, age: unknown}
         annotations:
           summary: "the workers of {{ $labels.group }} keep failing, and have no offset in a partition with records"
           action: sekali group describe names the client and the next step.
