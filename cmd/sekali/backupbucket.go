@@ -24,7 +24,7 @@ import (
 
 // bucketFlags give a command the sekali.tier settings.
 type bucketFlags struct {
-	Config string   `name:"config" placeholder:"FILE" help:"The daemon's settings, for the way to the bucket."`
+	Config string   `name:"config" placeholder:"FILE" help:"The broker's settings, which say how to reach the bucket."`
 	Set    []string `name:"set" sep:"none" placeholder:"NAME=VALUE" help:"One setting, over the file; may be repeated."`
 }
 

@@ -7,12 +7,12 @@ type clusterCmd struct {
 	Elect   clusterElectCmd   `cmd:"" help:"Give partitions to their preferred leaders now."`
 	Init    clusterInitCmd    `cmd:"" help:"Make a stopped single node the first node of a cluster."`
 	Move    clusterMoveCmd    `cmd:"" help:"Give a stopped node of a cluster a new address; it keeps its data."`
-	Replace clusterReplaceCmd `cmd:"" help:"Give up the data of a node that is down, so that another takes its id."`
+	Replace clusterReplaceCmd `cmd:"" help:"Abandon the data of a node that is down, so that another takes its id."`
 	Remove  clusterRemoveCmd  `cmd:"" help:"Move a node's replicas away and remove it for good."`
 	Detach  clusterDetachCmd  `cmd:"" help:"Make a stopped node of a cluster a single node."`
 	Secret  clusterSecretCmd  `cmd:"" help:"Print a new random secret for the nodes of a cluster."`
 
 	AcceptLoss clusterAcceptLossCmd `cmd:"" name:"accept-loss" help:"Skip damaged records that no replica can read."`
-	GiveUp     clusterGiveUpCmd     `cmd:"" name:"give-up" help:"Let partitions go on without a node that is down."`
-	ElectStale clusterElectStaleCmd `cmd:"" name:"elect-stale" help:"Plan leaders where no in-sync copy is left."`
+	GiveUp     clusterGiveUpCmd     `cmd:"" name:"give-up" help:"Abandon a node that is down; partitions go on."`
+	ElectStale clusterElectStaleCmd `cmd:"" name:"elect-stale" help:"Plan leaders where no in-sync replica is left."`
 }

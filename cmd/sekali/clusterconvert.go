@@ -23,10 +23,10 @@ import (
 
 // stoppedNode are the flags of a command that changes the directory of a stopped daemon.
 type stoppedNode struct {
-	Data     string   `name:"data" placeholder:"DIR" help:"Data directory of the stopped daemon (log.dir)."`
+	Data     string   `name:"data" placeholder:"DIR" help:"Data directory of the stopped broker (log.dir)."`
 	Config   string   `name:"config" placeholder:"FILE" help:"${check_config}"`
 	Set      []string `name:"set" sep:"none" placeholder:"NAME=VALUE" help:"One setting, over the file; may be repeated."`
-	KafkaEnv bool     `name:"kafka-env" help:"Also read KAFKA_* variables, as the daemon does with this flag."`
+	KafkaEnv bool     `name:"kafka-env" help:"Also read KAFKA_* variables, as serve does with this flag."`
 }
 
 // resolve reads the settings as serve does.

@@ -49,7 +49,7 @@ type clusterElectStaleCmd struct {
 	clientFlags
 	Topic      string  `arg:"" optional:"" help:"By default all topics."`
 	Partitions []int32 `name:"partition" short:"p" placeholder:"N" help:"Only these partitions of the topic."`
-	Execute    bool    `name:"execute" help:"Hold the elections. Without it nothing changes."`
+	Execute    bool    `name:"execute" help:"Elect the leaders. Without it nothing changes."`
 	AcceptLoss bool    `name:"accept-data-loss" help:"Although a replica ran release 0.3.0, which keeps nothing."`
 }
 

@@ -12,7 +12,7 @@ import (
 type clusterAcceptLossCmd struct {
 	clientFlags
 	Partition string `arg:"" optional:"" name:"partition" help:"Only this one, as topic-number."`
-	Execute   bool   `name:"execute" help:"Give the records up. Without it nothing changes."`
+	Execute   bool   `name:"execute" help:"Skip the records, which are then lost. Without it nothing changes."`
 }
 
 // Run returns when the decision is stored. Each replica then skips the ranges by itself.

@@ -20,9 +20,9 @@ import (
 // mirrorCmd follows another cluster, and takes over from it.
 type mirrorCmd struct {
 	Run     mirrorRunCmd     `cmd:"" help:"Copy topics, settings, ACLs and group offsets, and follow until a takeover."`
-	Status  mirrorStatusCmd  `cmd:"" help:"Show the lag and the last cut; exit 1 if the mirror needs attention."`
-	Switch  mirrorSwitchCmd  `cmd:"" help:"Take over from a source whose clients have stopped; nothing is lost."`
-	Promote mirrorPromoteCmd `cmd:"" help:"Take over from a lost source, at the last cut."`
+	Status  mirrorStatusCmd  `cmd:"" help:"Show the lag and the last consistency point; exit 1 if attention is needed."`
+	Switch  mirrorSwitchCmd  `cmd:"" help:"Switch over from a source whose clients have stopped; nothing is lost."`
+	Promote mirrorPromoteCmd `cmd:"" help:"Fail over from a lost source, at the last consistency point."`
 	Discard mirrorDiscardCmd `cmd:"" help:"Delete a topic to copy it anew, and keep what the source lacks."`
 }
 

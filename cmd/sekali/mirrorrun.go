@@ -30,7 +30,7 @@ type mirrorRunCmd struct {
 
 	Topics        string        `placeholder:"REGEX" help:"Topics whose whole name matches; by default all but __.*"`
 	ExcludeGroups string        `placeholder:"REGEX" help:"Copy no offsets of groups whose whole name matches."`
-	Interval      time.Duration `default:"1s" help:"Time between two cuts."`
+	Interval      time.Duration `default:"1s" help:"Time between two consistency points."`
 	NoACLs        bool          `name:"no-acls" help:"Copy no ACLs; needed if only the source has an authorizer."`
 	Adopt         bool          `help:"Continue topics of the target whose last batches equal the source's."`
 	Loose         bool          `help:"${mirror_loose}"`

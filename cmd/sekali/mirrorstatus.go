@@ -19,7 +19,8 @@ type mirrorStatusCmd struct {
 	Name   string       `arg:"" optional:"" help:"Name of the mirror; all mirrors by default."`
 	Target mirrorTarget `embed:""`
 
-	Wait    time.Duration `placeholder:"DURATION" help:"Wait up to this long for a cut with all that the source has now."`
+	Wait time.Duration `placeholder:"DURATION" help:"Wait up to this long for a consistency point with all data so far."`
+
 	Timeout time.Duration `default:"15s" help:"How long to try before giving up."`
 	JSON    bool          `name:"json" help:"Print JSON."`
 }

@@ -20,8 +20,8 @@ type mirrorSwitchCmd struct {
 	Quiet   time.Duration `default:"3s" help:"How long the source's records and group offsets must stay unchanged."`
 	Timeout time.Duration `default:"2m" help:"How long to wait for that; then nothing is changed."`
 
-	DryRun    bool   `help:"Only show the plan, with the positions that would be removed; the clients may still run."`
-	Positions string `enum:",remove,keep" default:"" help:"Whether to remove or keep positions that the source lacks."`
+	DryRun    bool   `help:"Only show the plan and the group offsets that it removes; the clients may still run."`
+	Positions string `enum:",remove,keep" default:"" help:"Remove or keep group offsets that the source lacks."`
 	JSON      bool   `name:"json" help:"Print JSON."`
 }
 
@@ -100,16 +100,16 @@ type mirrorPromoteCmd struct {
 	Target mirrorTarget `embed:""`
 
 	Execute    bool          `help:"Do it; without this flag the plan is only shown."`
-	AcceptTorn bool          `help:"Promote even without a consistent cut: transactions may be torn, and work repeated."`
+	AcceptTorn bool          `help:"Fail over without a consistency point: transactions may be torn, and work repeated."`
 	Timeout    time.Duration `default:"2m" help:"How long to try before giving up."`
 	JSON       bool          `name:"json" help:"Print JSON."`
 }
 
 // Help is the long help of the command.
 func (*mirrorPromoteCmd) Help() string {
-	return "What the source took after the last cut is lost, but every transaction is whole or absent, and group " +
-		"offsets match. Only the target is needed. A promotion cannot be undone; an interrupted one is finished by " +
-		"the same command. If the source still runs, use 'mirror switch'."
+	return "Writes that the source accepted after the last consistency point are lost. Every transaction is complete " +
+		"or absent, and the group offsets match the outputs. Only the target is needed. A failover cannot be undone. " +
+		"If it is interrupted, run the same command again. If the source still runs, use 'mirror switch'."
 }
 
 // Run shows the plan of a promotion, or carries it out.

@@ -58,7 +58,8 @@ func TestAQueueIsNamedAsOne(t *testing.T) {
 	w, err := db.Writer(ctx, "w")
 	ok(t, err)
 	ok(t, w.Transact(ctx, func(tx *sekali.Tx) error {
-		defer webShows(t, b, "Claims of queue q in __consumer_offsets", "GET /console/transactions", "")
+		defer webShows(t, b, "Transactional acknowledgements of queue q in __consumer_offsets",
+			"GET /console/transactions", "")
 		return tx.Accept(ctx, job.Receipt)
 	}))
 }

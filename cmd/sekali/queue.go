@@ -19,7 +19,7 @@ type queueCmd struct {
 	List     queueListCmd     `cmd:"" aliases:"ls" help:"List the queues with their depth, workers and losses."`
 	Describe queueDescribeCmd `cmd:"" help:"Show the settings of queues, and their records in each partition."`
 	Redrive  queueRedriveCmd  `cmd:"" help:"Deliver dead or parked records again; only shows them without --execute."`
-	Dismiss  queueDismissCmd  `cmd:"" help:"Close dead letters without a delivery; only shows them without --execute."`
+	Dismiss  queueDismissCmd  `cmd:"" help:"Resolve dead letters without a redrive; only shows them without --execute."`
 	Pause    queuePauseCmd    `cmd:"" help:"Stop the deliveries of queues; workers finish what they have."`
 	Resume   queueResumeCmd   `cmd:"" help:"Let paused queues deliver again."`
 	Delete   queueDeleteCmd   `cmd:"" aliases:"rm" help:"Delete queues without workers; their topics and settings stay."`
@@ -33,10 +33,10 @@ type queueCreateCmd struct {
 
 	Backoff    *time.Duration `name:"backoff" placeholder:"5s" help:"The delay after a first failure; it then doubles."`
 	BackoffMax *time.Duration `name:"max-backoff" placeholder:"15m" help:"The longest such delay."`
-	Deliveries *int           `name:"deliveries" placeholder:"N" help:"Give a record up after so many; 10 by default."`
+	Deliveries *int           `name:"deliveries" placeholder:"N" help:"Dead-letter a record after N; 10 by default."`
 
 	Ordered     bool `name:"ordered" help:"Deliver a record only when every earlier one with its key is finished."`
-	PassLetters bool `name:"pass-letters" help:"With --ordered: a key goes on behind its dead letter."`
+	PassLetters bool `name:"pass-letters" help:"With --ordered: a dead letter does not block its key."`
 
 	Letters   *string  `name:"dead-letter-topic" placeholder:"TOPIC" help:"dlq.QUEUE by default; empty for none."`
 	FromEnd   bool     `name:"from-end" help:"Leave out the records that the topic has now."`

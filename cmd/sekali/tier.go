@@ -20,9 +20,9 @@ const claimTimeout = 10 * time.Minute
 
 type tierCmd struct {
 	Status tierStatusCmd `cmd:"" help:"Show the bytes on disk, in the bucket and due; exit 0 sound, 1 not, 2 unknown."`
-	Claim  tierClaimCmd  `cmd:"" help:"Take the bucket over from its previous owner, as after a restore."`
+	Claim  tierClaimCmd  `cmd:"" help:"Take ownership of the bucket from its previous owner, as after a restore."`
 
-	Backups tierBackupsCmd `cmd:"" help:"List the backups in a bucket; needs no daemon."`
+	Backups tierBackupsCmd `cmd:"" help:"List the backups in a bucket; needs no running broker."`
 }
 
 type tierStatusCmd struct {
@@ -93,7 +93,7 @@ const claimAdvice = "The node only reads the bucket until it claims it. A drill 
 
 type tierClaimCmd struct {
 	clientFlags
-	Execute    bool `name:"execute" help:"Take the bucket over. Without it nothing changes."`
+	Execute    bool `name:"execute" help:"Take ownership of the bucket. Without it nothing changes."`
 	AcceptLoss bool `name:"accept-data-loss" help:"Although another copy may have or need records, or still runs."`
 }
 

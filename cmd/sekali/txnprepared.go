@@ -72,7 +72,7 @@ func (c *txnRecoverCmd) Run(io streams) error {
 
 type txnPrepareCmd struct {
 	txnCall
-	Claim string `name:"claim" required:"" help:"The claim that recover printed."`
+	Claim string `name:"claim" required:"" help:"The fencing token, which txn recover prints as the claim."`
 }
 
 // Run prints the token of the open transaction, which is prepared from now on.

@@ -80,7 +80,8 @@ func TestHTTPQueue(t *testing.T) {
 	}
 	n.wantValues("dlq.unwilling", true)
 	n.page("queues").has("q Running 1 dropped record 1 1 0 0 no order")
-	n.page("group?id=q").has("Start Depth Locked Claimed Dead Delayed Parked Letters Dropped t 0 1 1 0 0 1 0 0 0 1")
+	n.page("group?id=q").has("Start Depth Locked Being committed Dead Delayed Parked Dead letters Dropped " +
+		"t 0 1 1 0 0 1 0 0 0 1")
 }
 
 func TestHTTPTakeSendsAllThatItLocks(t *testing.T) {

@@ -78,8 +78,9 @@ var All = []Feature{
 		When: "a topic has had `sekali.dedup.window.ms`"},
 
 	{Name: IDRuns, Kind: OfSettings, Level: 7,
-		Adds:  "[message ids](message-ids.md) without a limit, and a window of over 30 days",
-		When:  "a partition has kept [message ids in runs](message-ids.md), or a topic has had a window of over 30 days",
+		Adds: "[message ids](message-ids.md) without a limit, and a deduplication window of over 30 days",
+		When: "a partition has kept [message ids in runs](message-ids.md), or a topic has had a deduplication " +
+			"window of over 30 days",
 		Topic: hasLongWindow, Setting: idWindow + " above 30 days"},
 
 	{Name: Prepared, Kind: Listed, Level: 2, Adds: "prepared transactions",
@@ -93,20 +94,20 @@ var All = []Feature{
 		When: "a share group has existed"},
 
 	{Name: QueueDelays, Kind: Listed, Level: 5, Adds: "delays, reasons and redrives in [queues](queues.md)",
-		When: "a queue has stored a delay, a reason or the end of a lock, or has given a record up"},
+		When: "a queue has stored a delay, a reason or the end of a lock, or has stopped delivering a record"},
 
 	{Name: QueueRules, Kind: OfSettings, Level: 6,
-		Adds: "in [queues](queues.md), order by key, the hold on retention, the redrive of a letter's copy, a pause, " +
-			"and the queue's own topic",
+		Adds: "in [queues](queues.md), order by key, the retention hold, the redrive of a dead letter's copy, " +
+			"a pause, and the queue's own topic",
 		When: "a queue has had a [setting that needs feature level 6](../queue-reference.md#settings), or a redrive " +
-			"has appended a letter's copy"},
+			"has appended a dead letter's copy"},
 
 	// 0.6.0 takes a trial for a plain claim. After a downgrade that costs one delivery, and only if the trial was open.
 	{Name: QueueTrials, Kind: Unlisted, Level: 8,
-		Adds: "[trials](queue-reference.md#batched-commits), with which `DB.Work` commits in fewer flushes"},
+		Adds: "[trials](queue-reference.md#batched-commits), with which `DB.Work` commits with fewer fsyncs"},
 
 	{Name: GroupHolds, Kind: OfSettings, Level: 7,
-		Adds: "a consumer group's [hold on retention](groups.md#making-retention-wait)",
+		Adds: "a consumer group's [retention hold](groups.md#making-retention-wait)",
 		When: "a group has had `sekali.consumer.hold.enable`"},
 
 	{Name: Tiering, Kind: Listed, Level: 4, Adds: "[tiering](tiering.md)",
@@ -124,8 +125,8 @@ var All = []Feature{
 		When: "a topic has had `sekali.protected=true`", Topic: protect.Asked, Setting: protect.Setting},
 
 	{Name: Floors, Kind: OfSettings, Level: 7,
-		Adds: "the [floors](deletions.md#protect-a-topic) of a protected topic are apart from its own settings",
-		When: "a protected topic has had a [floor](../deletions.md#protect-a-topic)", Topic: protect.HasFloors},
+		Adds: "a protected topic's [minimum retention](deletions.md#protect-a-topic) is stored apart from its own settings",
+		When: "a protected topic has had a [minimum retention](../deletions.md#protect-a-topic)", Topic: protect.HasFloors},
 
 	{Name: WAL, Kind: UntilStop, When: "each start with a [write-ahead log](wal.md), until the next clean shutdown"},
 

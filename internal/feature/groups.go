@@ -86,11 +86,11 @@ var GroupSettings = []GroupSetting{
 		Doc: "The topics in which retention waits for the consumer group. Its coordinator adds those that it reads."},
 
 	{Name: DeadCopySetting, Doc: "Whether a dead letter has the key, value and headers of its record."},
-	{Name: DeadTopicSetting, Doc: "The topic for dead letters. Without one, records that are given up are dropped."},
+	{Name: DeadTopicSetting, Doc: "The topic for dead letters. Without one, a record that would get one is dropped."},
 	{Name: StartSetting,
 		Doc: "Where a share group starts in a topic. The default is earliest for a group that Take has used."},
 	{Name: LimitSetting,
-		Doc: "How often a share group delivers a record before it gives the record up. The default drops none."},
+		Doc: "How often a share group delivers a record before it stops trying. The default drops none."},
 	{Name: QueueHeartbeatSetting, Doc: "How often members of a share group send a heartbeat."},
 	{Name: IsolationSetting,
 		Doc: "Which records a share group gets. The default is read_committed for a group that Take has used."},
@@ -109,11 +109,11 @@ var GroupSettings = []GroupSetting{
 		Doc: "Whether a record at the delivery limit waits for a redrive if it gets no dead letter."},
 
 	{Name: FormerDeadTopicsSetting, Type: Text, Feature: QueueRules,
-		Doc:     "Earlier dead-letter topics, which may have the last copies of open letters.",
+		Doc:     "Earlier dead-letter topics, which may have the last copies of unresolved dead letters.",
 		Without: "it would not find the copies of letters in its former dead-letter topics"},
 
 	{Name: FormerIDsSetting, Type: Text, Feature: QueueRules,
-		Doc:     "The ids by which letters from before a mirror's takeover name the queue's topics.",
+		Doc:     "The ids by which dead letters from before a mirror's takeover name the queue's topics.",
 		Without: "it would not find the copies of letters from before an earlier takeover"},
 
 	{Name: QueueHoldSetting, Type: Switch, Default: "false", Feature: QueueRules,
@@ -125,7 +125,7 @@ var GroupSettings = []GroupSetting{
 		Without: "it would deliver the records of a key out of order"},
 
 	{Name: PassLettersSetting, Type: Switch, Default: "false", Feature: QueueRules,
-		Doc: "Whether a key of an ordered queue goes on behind its dead letter or parked record."},
+		Doc: "Whether an ordered queue goes on with a key, instead of blocking it, after a dead letter or parked record."},
 
 	{Name: PausedSetting, Type: Switch, Default: "false", Feature: QueueRules,
 		Doc:     "Whether the queue is paused, and delivers no records.",

@@ -17,7 +17,7 @@ var Levels = []Level{
 	{1, "", "replication, groups and transactions"},
 	{2, "0.2.0", ""},
 	{3, "", "[verification of replicas after a crash, and restoration of damaged batches](replication.md), which " +
-		"keep one bad disk from harming the other copies; " +
+		"keep one bad disk from harming the other replicas; " +
 		"[healing after the loss of a node](cluster-nodes.md#automatic-healing)"},
 	{4, "0.3.0", ""},
 	{5, "0.4.0", "a learner takes the vote of a [healed node](cluster-nodes.md#after-healing); faster deletion of " +

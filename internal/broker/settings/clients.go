@@ -41,7 +41,8 @@ func quotaSettings() []Setting {
 		withDefault(integer("quota.window.size.seconds", "A client may use this many seconds of a quota at once.",
 			1, math.MaxInt32, func(c *Config) *int { return &c.quotas.WindowSeconds }), 1),
 		withDefault(integer("quota.window.num",
-			"For how many such windows a Produce waits for other connections of its quota, and usage is averaged.",
+			"The number of quota windows over which usage is averaged, and for which a Produce waits for other "+
+				"connections of its quota.",
 			1, math.MaxInt32, func(c *Config) *int { return &c.quotas.Windows }), 11),
 		withDefault(integer("controller.quota.window.size.seconds", "The length of a window of controller_mutation_rate.",
 			1, math.MaxInt32, func(c *Config) *int { return &c.quotas.MutationWindowSeconds }), 1),

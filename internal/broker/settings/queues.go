@@ -22,7 +22,8 @@ const queueSizeMax = "group.share.max.size"
 func queueRows() []Setting {
 	all := []Setting{kafkaRow(queueSizeMax, "The most members of a share group."),
 		shared(dynamic(unless("sekali.share.verify.producers",
-			"Reject a Java worker's queue claims that may predate a restore, a takeover or the queue's deletion.",
+			"Reject a Java worker's transactional acknowledgements that may predate a restore, a takeover or "+
+				"the queue's deletion.",
 			func(c *Config) *bool { return &c.trustsReceipts }))),
 		shared(dynamic(unless(share.AutoCreateSetting, "Let a worker create a missing queue by naming it.",
 			func(c *Config) *bool { return &c.forbidsNewQueues })))}

@@ -33,7 +33,8 @@ func tierSettings() []Setting {
 			"How often a backup goes into the bucket, from the first tiered topic on; -1: never.",
 			-1, LongestMs, func(c *Config) *int64 { return &c.tier.BackupIntervalMs }), time.Hour.Milliseconds()),
 		withDefault(duration("sekali.tier.delete.delay.ms",
-			"How long objects stay in the bucket once nothing needs them. A sweep runs every quarter of it.",
+			"How long objects stay in the bucket once nothing needs them. Garbage collection runs four times "+
+				"in that period.",
 			1, func(c *Config) *time.Duration { return &c.tier.DeleteDelay }), 24*time.Hour),
 		scrubRateSetting(),
 		withDefault(duration("remote.log.manager.task.interval.ms",

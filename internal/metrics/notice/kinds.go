@@ -42,20 +42,20 @@ const afterAbort = "The program must do the transaction's work again: a worker g
 var wordings = map[Kind]Wording{
 	NoWindow: {
 		Level: slog.LevelWarn, Title: "message ids are ignored, because the topic has no window",
-		Help: "A repeat is stored again. Change nothing if the client copies the header from records that it reads, as to " +
-			"a retry, dead-letter or output topic: a window there can drop records. Only if the client gives each message " +
-			"an id of its own, set `sekali.dedup.window.ms` of this one topic, as with " +
+		Help: "Duplicates are stored. Change nothing if the client copies the header from records that it reads, as to " +
+			"a retry, dead-letter or output topic: a deduplication window there can drop records. Only if the client gives " +
+			"each message an id of its own, set `sekali.dedup.window.ms` of this one topic, as with " +
 			"`sekali topic alter TOPIC --dedup 1d`.",
 	},
 	IDsPass: {
 		Level: slog.LevelInfo, Title: "message ids pass through a topic without a window",
-		Help: "Change nothing if the client copies the header from records that it reads, since a window could then drop " +
-			"records. If it gives each message an id of its own and expects repeats to be dropped, set " +
+		Help: "Change nothing if the client copies the header from records that it reads, since a deduplication window " +
+			"could then drop records. If it gives each message an id of its own and expects duplicates to be dropped, set " +
 			"`sekali.dedup.window.ms`, as with `sekali topic alter TOPIC --dedup 1d`.",
 	},
 	WrongHeader: {
 		Level: slog.LevelWarn, Title: "message ids are ignored, because their header has another name",
-		Help: "A repeat is stored again. If that header is the message's own id and all of the topic's producers use it, " +
+		Help: "Duplicates are stored. If that header is the message's own id and all of the topic's producers use it, " +
 			"name it in the topic's `sekali.dedup.header`. Otherwise let the client send the name that the topic expects, " +
 			"exactly, and resend none of its earlier records: those have no id.",
 	},
@@ -67,13 +67,14 @@ var wordings = map[Kind]Wording{
 	Conflict: {
 		Level: slog.LevelWarn, Title: "a batch was rejected, because a message id came with other content", Unit: "rejection",
 		Help: "None of its records was stored, so send the others again. Compare the record with its original. Another " +
-			"message needs another id. A repeat needs the same key and value; only if that is impossible, and no two " +
-			"messages share an id, set `sekali.dedup.on.conflict=drop` on the topic.",
+			"message needs another id. A duplicate must have the same key and value. Only if that is impossible, and " +
+			"no two messages share an id, set `sekali.dedup.on.conflict=drop` on the topic.",
 	},
 	Duplicate: {
 		Level: slog.LevelInfo, Title: "duplicates were dropped by their message ids", Unit: "record",
-		Help: "Each had the key and value of its original. That is right for a repeat. A record that is sent again on " +
-			"purpose, such as a dead letter, needs a new id, and a retry or dead-letter topic must have no window.",
+		Help: "Each had the key and value of its original. That is right for a duplicate. A record that is sent again " +
+			"on purpose, such as a dead letter, needs a new id. A retry or dead-letter topic must have no deduplication " +
+			"window.",
 	},
 	ConflictDropped: {
 		Level: slog.LevelWarn, Title: "records were dropped although they differ from the originals of their message ids",
@@ -85,7 +86,7 @@ var wordings = map[Kind]Wording{
 	},
 	NoID: {
 		Level: slog.LevelWarn, Title: "an HTTP write to a topic with a window had no message id", Unit: "request",
-		Help: "A repeat is stored again. Give each record an `id`, or the request an `Idempotency-Key`. Other HTTP " +
+		Help: "Duplicates are stored. Give each record an `id`, or the request an `Idempotency-Key`. Other HTTP " +
 			"headers, such as `ce-id` or `Webhook-Id`, are not stored and give no id.",
 	},
 	WeakAcks: {
@@ -95,9 +96,9 @@ var wordings = map[Kind]Wording{
 	},
 	NotOwner: {
 		Level: slog.LevelWarn, Title: "a transaction commits an offset in a partition of another member", Unit: "commit",
-		Help: "Both members may have processed the same records, so check the output for doubles. When a worker loses " +
-			"a partition, it must abort its transaction and discard what it has fetched from there. If its client " +
-			"cannot, give each output a message id made from its input, and the output topic a window.",
+		Help: "Both members may have processed the same records, so check the output for duplicates. When a worker " +
+			"loses a partition, it must abort its transaction and discard what it has fetched from there. If its client " +
+			"cannot, give each output a message id made from its input, and the output topic a deduplication window.",
 	},
 	TakenOver: {
 		Level: slog.LevelWarn, Title: "a transactional id is taken over again and again", Unit: "takeover",
@@ -106,10 +107,10 @@ var wordings = map[Kind]Wording{
 	},
 	NoGeneration: {
 		Level: slog.LevelWarn, Title: "a transaction commits offsets without a generation in a group of several members",
-		Help: "A member that has lost its partitions can still commit, which doubles its output. Pass the consumer's group " +
-			"metadata with the offsets. kafkajs and aiokafka cannot: there, first give each output a message id of its own, " +
-			"made from its input's topic, partition and offset and its own number among that input's outputs. " +
-			"Then give the output topic a window.",
+		Help: "A member that has lost its partitions can still commit, which duplicates its output. Pass the consumer's " +
+			"group metadata with the offsets. kafkajs and aiokafka cannot: there, first give each output a message id of " +
+			"its own, made from its input's topic, partition and offset and its own number among that input's outputs. " +
+			"Then give the output topic a deduplication window.",
 	},
 	TimedOut: {
 		Level: slog.LevelWarn, Title: "a transaction timed out and was aborted", Unit: "abort",

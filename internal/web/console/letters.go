@@ -85,7 +85,8 @@ func (v *visit) letters(row *groupRow) lettersPanel {
 
 	plan := v.readLetters(row.ID)
 	if plan == nil {
-		return lettersPanel{Note: "The letters could not be read within 5 s. The commands below list them, or tell why not."}
+		return lettersPanel{Note: "The dead letters could not be read within 5 s. " +
+			"The commands below list them, or tell why not."}
 	}
 
 	var panel lettersPanel

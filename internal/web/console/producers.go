@@ -89,7 +89,7 @@ func (r *producerRow) explain() {
 		r.Badge = badge{"warn", "Different records dropped"}
 		r.Detail = plural(r.Recent.Conflicts, "record") + " not stored"
 		r.Advice = "Their message ids were stored with another key or value, and the topic has " +
-			"`sekali.dedup.on.conflict=drop`. Unless they were repeats, send them again with new ids."
+			"`sekali.dedup.on.conflict=drop`. Unless they were duplicates, send them again with new ids."
 	case telemetry.Unprotected:
 		r.Badge, r.Detail = badge{"warn", "Retries without idempotence"}, "Duplicates may be stored"
 		r.Advice = "Its records have neither sequence numbers nor message ids, so a retry after a lost acknowledgement " +

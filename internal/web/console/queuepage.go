@@ -46,7 +46,7 @@ var holderBadges = map[string]badge{
 	"delayed":   {"info", "delayed"},
 	"parked":    {"warn", "parked"},
 	"letter":    {"warn", "dead letter"},
-	"dead":      {"bad", "waits for its letter"},
+	"dead":      {"bad", "waits for its dead letter"},
 }
 
 // Badge is the state of the record that the others wait for.
@@ -126,7 +126,7 @@ func (p *queuePage) addCommands(v *visit) {
 	}
 	if sum.Dead > 0 {
 		p.Commands = append(p.Commands,
-			command{"Dead records wait for their letters to be written. To see why", line("describe")})
+			command{"Dead records wait for their dead letters to be written. To see why", line("describe")})
 	}
 	if sum.Parked+sum.Letters > 0 {
 		p.Commands = append(p.Commands,
