@@ -1,5 +1,5 @@
 # Alert rules for Prometheus about sekali. docs/reference/monitoring.md says what each metric means and when to act.
-# A test of package broker checks that a running node's /metrics has every metric named here.
+# A test of package broker holds every metric named here against the /metrics of a running node.
 # `make alerts-check` tests when each rule fires.
 #
 # increase() misses what a process counts before its first scrape, as during recovery. So a rule about a single event
@@ -61,7 +61,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.instance }} serve nothing"
-          action: Read the log line of the partition. After a failed fsync it is reopened by itself; after damage below the durable mark it waits for an administrator.
+          action: Read the log line of the partition. After a failed flush it is reopened by itself; after damage below the durable mark it waits for an administrator.
       - alert: SekaliFindingOpen
         expr: sum by (instance, kind) (sekali_findings{state="open"}) > 0
         for: 2m
@@ -92,15 +92,15 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "1 fsync in 100 on {{ $labels.instance }} takes {{ $value }} s"
-          action: Every acks=all and every transaction waits for an fsync. Look for another writer on the disk.
+          summary: "1 flush in 100 of {{ $labels.instance }} takes {{ $value }} s"
+          action: Every acks=all and every transaction waits for flushes. Look for another writer on the disk.
       - alert: SekaliReadingPaused
         expr: sekali_in_flight_bytes > 200e6
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} holds {{ $value }} bytes of requests"
-          action: At queued.max.request.bytes (268435456 unless set) reading pauses. The disk or a consumer is not keeping up.
+          action: At queued.max.request.bytes (268435456 unless set) reading pauses. The disk or a consumer does not follow.
   - name: sekali-producers
     rules:
       - alert: SekaliSequenceNumbersReused
@@ -194,8 +194,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "queue {{ $labels.group }} has {{ $value }} unresolved dead letters or parked records"
-          action: sekali queue redrive lists them with their reasons. Redrive them, or dismiss them with sekali queue dismiss.
+          summary: "queue {{ $labels.group }} has given up {{ $value }} records, which wait for a decision"
+          action: sekali queue redrive lists them with their reasons. Redrive them, or close them with sekali queue dismiss.
       - alert: SekaliDeadLettersFail
         expr: rate(sekali_queue_dead_letter_failures_total[5m]) > 0
         for: 10m
@@ -224,7 +224,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "the records that {{ $labels.group }} has yet to read have used up {{ $value | humanizePercentage }} of their topic's retention"
-          action: Start or repair its workers{{ with printf "sekali_group_stalled_seconds{instance=%q,group=%q}" $labels.instance $labels.group | query }} (the most likely cause is {{ . | first | label "cause" }}){{ end }}; sekali group describe names the client and the next step. Meanwhile raise its retention, or delete.retention.ms if it is compacted; a retention hold overrides only retention.ms. If the group is done with that topic, use sekali group delete-offsets --topic.
+          action: Start or repair its workers{{ with printf "sekali_group_stalled_seconds{instance=%q,group=%q}" $labels.instance $labels.group | query }} (the most likely cause is {{ . | first | label "cause" }}){{ end }}; sekali group describe names the client and the next step. Meanwhile raise its retention, or delete.retention.ms if it is compacted; a hold outlasts only retention.ms. If the group is done with that topic, use sekali group delete-offsets --topic.
       # A worker that fails at a record which is older than its group has no offset, so that record has no age.
       - alert: SekaliGroupFallsBehind
         expr: max without (cause) (sekali_group_stalled_seconds{cause=~"restarts|timeouts",group!~"console-consumer-[0-9]+"}) unless sekali_group_oldest_age_seconds > 0
@@ -431,8 +431,8 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not own its bucket"
-          action: "`sekali tier status` says why. A test copy or a drill needs no ownership. Replace an old snapshot by a restore. If another cluster took the prefix by mistake, stop it before sekali.tier.delete.delay.ms is over."
+          summary: "{{ $labels.instance }} lacks the claim on its bucket"
+          action: "`sekali tier status` says why. A test copy or a drill needs no claim, and an old snapshot is replaced by a restore. If another cluster took the prefix by mistake, stop it before sekali.tier.delete.delay.ms is over."
       - alert: SekaliTierUploadsLag
         expr: sekali_tier_due_bytes > 0 and (sekali_tier_blocked_partitions > 0 or sekali_tier_due_bytes > 900 * rate(sekali_tier_uploaded_bytes_total[15m]))
         for: 30m
@@ -465,8 +465,8 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "garbage collection of the bucket fails on {{ $labels.instance }}"
-          action: "`sekali tier status` shows the error. Meanwhile unneeded objects and old backups stay, and the bucket grows."
+          summary: "the sweep by {{ $labels.instance }} fails"
+          action: "`sekali tier status` shows the error. Meanwhile dead objects and old backups stay, and the bucket grows."
       - alert: SekaliTierBackupIsOld
         expr: time() - max without (instance, pod) (sekali_tier_backup_timestamp_seconds) > 2 * max without (instance, pod) (sekali_tier_backup_interval_seconds > 0) and sum without (instance, pod) (sekali_tier_partitions) > 0
         for: 30m
@@ -488,8 +488,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "a failover of mirror {{ $labels.mirror }} would lose the last {{ $value | humanizeDuration }}"
-          action: "`sekali mirror status` says what the next consistency point waits for. The journal grows on the target until then."
+          summary: "a promotion of mirror {{ $labels.mirror }} would lose the last {{ $value | humanizeDuration }}"
+          action: "`sekali mirror status` says what the next cut waits for. The journal grows on the target until then."
       - alert: SekaliMirrorTopicFailed
         expr: sekali_mirror_failed_topics > 0
         labels: {severity: critical}
@@ -501,7 +501,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "mirror {{ $labels.mirror }} is not ready for a failover"
+          summary: "mirror {{ $labels.mirror }} is not ready for a promotion"
           action: "This is expected during the first copy and with --loose. Otherwise `sekali mirror status` names the problem or the group."
       - alert: SekaliMirrorSkippedRecords
         expr: increase(sekali_mirror_skipped_offsets_total[1h]) > 0
