@@ -77,291 +77,360 @@ var Subjects = []Subject{
 var machineKinds = []Kind{{
 	Name:    KindFull,
 	Meaning: "A disk of the node lacks space, so the node rejects new records or new topics.",
-	Risk:    "No. What was acknowledged stays, and producers retry.",
-	Next: "Enlarge the disk, or [free space](../disk-space.md). Remove no file of the data directory by hand. If `df` " +
-		"shows space, check quotas and inodes.",
+	Risk:    "No. Acknowledged records stay, and producers retry the rejected records.",
+	Next: "Enlarge the disk, or [free space](../disk-space.md). Do not remove any file of the data directory by " +
+		"hand. If `df` shows free space, check whether a disk quota or the inodes are used up.",
 }, {
 	Name: KindSlowDisk,
-	Meaning: "The node's disk has been much slower to flush than those of the others. The node is " +
-		"[demoted](../cluster.md#demoted-nodes): it leads only what no other node can.",
-	Risk: "No, but its copies may be out of sync, so stop no other node.",
-	Next: "Check or replace the disk. The node leads again once its flushes stay below `sekali.replica.stall.ms`.",
+	Meaning: "The node's fsyncs have been much slower than those of the other nodes. The cluster has " +
+		"[demoted](../cluster.md#demoted-nodes) the node, so it leads only the partitions that no other node can " +
+		"lead.",
+	Risk: "No, but the node's replicas may be out of sync, so do not stop another node.",
+	Next: "Check or replace the disk. The node leads again once its fsyncs keep taking less than " +
+		"`sekali.replica.stall.ms`.",
 }, {
 	Name: KindHungDisk,
-	Meaning: "Writes to the node's disk do not complete. The node is [demoted](../cluster.md#demoted-nodes), and sends " +
-		"its clients to the others.",
-	Risk: "No, but its copies fall behind, so stop no other node.",
-	Next: "Thaw the file system, or check the device. The node returns by itself once writes complete.",
+	Meaning: "Writes to the node's disk do not complete. The cluster has [demoted](../cluster.md#demoted-nodes) " +
+		"the node, which moves its leaderships to other nodes. The node redirects its clients to those nodes.",
+	Risk: "No, but the node's replicas fall behind, so do not stop another node.",
+	Next: "If the file system is frozen, thaw it. Otherwise check the device. The node recovers by itself once " +
+		"writes complete.",
 }, {
 	Name: KindBrokenLink,
-	Meaning: "This node and another do not hear each other, or recently did not. The node is " +
-		"[demoted](../cluster.md#demoted-nodes).",
-	Risk: "No, but some of its copies may be out of sync, so stop no other node.",
-	Next: "Check the network and the firewall in both directions. The node leads again once its links have stayed up.",
+	Meaning: "This node and another node cannot reach each other, or recently could not. The cluster has " +
+		"[demoted](../cluster.md#demoted-nodes) the node, so it leads only the partitions that no other node can " +
+		"lead.",
+	Risk: "No, but some of the node's replicas may be out of sync, so do not stop another node.",
+	Next: "Check the network and the firewall in both directions. The node leads again once its connections to " +
+		"the other nodes have stayed up for a while.",
 }, {
 	Name: KindClock,
-	Meaning: "The node's clock has jumped, differs from another node's, or holds a deletion back. " +
-		"[Clock findings](../deletions.md#clock-findings) says which of these are open.",
-	Risk: "No. Something expires only when its time has really passed, whatever the clock says.",
-	Next: "Set the clock right, and check its synchronisation.",
+	Meaning: "The node's clock has jumped, or differs from another node's clock. The finding also appears when " +
+		"data looks old enough to expire, but the node keeps the data because it cannot confirm that so much time " +
+		"has passed. [Clock findings](../deletions.md#clock-findings) says in which cases the finding is open.",
+	Risk: "No. Data expires only when its time has really passed, whatever the clock says.",
+	Next: "Correct the clock, and check the machine's time synchronisation.",
 }}
 
 var damageKinds = []Kind{{
-	Name:    KindDamaged,
-	Meaning: "A range of this copy is [damaged](../cluster-operations.md#damaged-records), and is not restored yet.",
-	Risk:    "Yes, if the other replicas are lost before they have sent the range.",
-	Next:    "Start the nodes that it waits for, or replace one that is gone for good. The rest is automatic.",
+	Name: KindDamaged,
+	Meaning: "A range of offsets in this node's replica is [damaged](../cluster-operations.md#damaged-records), " +
+		"and the node has not yet restored the range from another replica.",
+	Risk: "Yes, if the other replicas are lost before they have sent the range to this node.",
+	Next: "If the finding says that it waits for other nodes, start those nodes. Replace any node that is gone " +
+		"for good. The range is then restored automatically.",
 }, {
 	Name: KindHealed,
-	Meaning: "A [damaged range](../cluster-operations.md#damaged-records) was restored. A node lists its last 32 " +
-		"restored or skipped ranges until it restarts.",
-	Risk: "No. It is always resolved.",
-	Next: "Check the disk.",
+	Meaning: "The node has restored a [damaged range of offsets](../cluster-operations.md#damaged-records). " +
+		"Until it restarts, a node lists the last 32 ranges that it has restored or skipped.",
+	Risk: "No. The finding is only information, so it is always listed as resolved.",
+	Next: "Check the disk on which the damage occurred.",
 }, {
-	Name:    KindLost,
-	Meaning: "Every replica has responded, and none can read a range. Consumers stop there.",
-	Risk:    "Yes. The records of that range are gone from the cluster.",
-	Next: "Keep every node's directory, and see [damaged records](../cluster-operations.md#damaged-records). " +
-		"`sekali cluster accept-loss` shows what skipping the range would do.",
+	Name: KindLost,
+	Meaning: "A range of offsets is damaged, and every replica has reported that it cannot read the range. " +
+		"Consumers stop when they reach the range.",
+	Risk: "Yes. The records of that range are gone from the cluster.",
+	Next: "Keep every node's data directory, and see " +
+		"[damaged records](../cluster-operations.md#damaged-records). `sekali cluster accept-loss` shows what " +
+		"skipping the range would do.",
 }, {
 	Name:    KindGivenUp,
-	Meaning: "An operator has accepted the loss of a range, and consumers skip it.",
-	Risk:    "The records of that range are lost. Nothing more is at risk, so it is always resolved.",
-	Next:    "Check the disks, and send the records again if you have them elsewhere.",
+	Meaning: "An operator has accepted the loss of a damaged range of offsets, and consumers now skip that range.",
+	Risk: "The records of that range are lost. No other records are at risk, so the finding is always listed as " +
+		"resolved.",
+	Next: "Check the disks, and send the records again if you have them elsewhere.",
 }, {
 	Name: KindDiscarded,
-	Meaning: "The node has cut torn or damaged bytes from the end of a partition, of the write-ahead log or of its " +
-		"metadata. After a power cut that is usually a write that was never acknowledged.",
-	Risk: "Possibly, although it is always resolved. A copy that lacks records because of the cut shows as out of " +
-		"sync or offline. If no in-sync replica can restore them, the text says that acknowledged records may be lost.",
-	Next: "Read the node's log, which names each cut. If no crash came before it, check the disk.",
+	Meaning: "The node has truncated half-written or damaged bytes from the end of a partition, of the " +
+		"write-ahead log or of its metadata. After a power cut, those bytes are usually a write that was never " +
+		"acknowledged.",
+	Risk: "Possibly, although the finding is always listed as resolved. If the truncation left a replica without " +
+		"some records, the status shows that replica as out of sync or offline. If no in-sync replica can restore " +
+		"the records, the finding says that acknowledged records may be lost.",
+	Next: "Read the node's log, which names each truncation. If the node had not crashed, check the disk.",
 }}
 
 var historyKinds = []Kind{{
-	Name:    KindResumedWithout,
-	Meaning: "[After a crash](../cluster.md#after-a-crash), the cluster went on without a node that had not returned.",
-	Risk:    "Only if the running disks have lost flushed writes. The absent node is then the only one that has them.",
-	Next: "Start that node on its own directory. It keeps and reports any such records. Only if its disk is lost, run " +
-		"`sekali cluster give-up NODE`.",
+	Name: KindResumedWithout,
+	Meaning: "[After a crash](../cluster.md#after-a-crash), the cluster resumed without waiting for a node that " +
+		"had not come back.",
+	Risk: "Only if the disks of the running nodes have lost writes that they had already fsynced. The absent " +
+		"node is then the only node that has those records.",
+	Next: "Start the absent node on its own data directory. If it has records that the other nodes lack, it " +
+		"keeps and reports them. Run `sekali cluster give-up NODE` only if that node's disk is lost.",
 }, {
 	Name: KindDiverged,
-	Meaning: "This copy has committed records that its leader lacks. It keeps them, and does not follow. Several disks " +
-		"have lost data, or this node's files date from different times.",
-	Risk: "Yes. This copy may be the only one with those records.",
-	Next: "Keep the directory, stop the topic's producers, and follow " +
+	Meaning: "This node's replica has committed records that the partition's leader lacks. The replica keeps " +
+		"those records, and does not follow the leader. Either several disks have lost data, or this node's files " +
+		"date from different points in time.",
+	Risk: "Yes. This replica may be the only one that has those records.",
+	Next: "Keep this node's data directory, stop the topic's producers, and follow " +
 		"[these steps](../cluster.md#a-copy-that-contradicts-its-leader).",
 }, {
 	Name: KindOverridden,
-	Meaning: "An election went without this copy, and so [overrode](../cluster-operations.md#overridden-records) " +
-		"records that it had. They are set aside in the directory that the text names. A copy that cannot set them " +
-		"aside waits, and does not follow.",
-	Risk: "Yes. They may have been acknowledged, and the partition lacks them.",
-	Next: "Read them with the command in the finding, send again what you need, and move the directory elsewhere. If " +
-		"the text says *undecided*, first compare them with the partition, or you may store a record twice.",
+	Meaning: "An election chose a leader that lacks some records of this node's replica. Those records are " +
+		"[overridden](../cluster-operations.md#overridden-records): their offsets now belong to other records. The " +
+		"node has saved the overridden records in the directory that the finding names. If the node cannot save " +
+		"them, its replica waits, and does not follow the leader.",
+	Risk: "Yes. The overridden records may have been acknowledged, and the partition no longer has them.",
+	Next: "Read the saved records with the command in the finding, and resend those that you need. Then move " +
+		"their directory out of the data directory. If the finding says *undecided*, the partition may still have " +
+		"some of the saved records. Compare them with the partition first, or you may store a record twice.",
 }, {
 	Name: KindOverriddenUnkept,
-	Meaning: "An election went without the copy on a node whose release is too old to keep " +
-		"[overridden records](../cluster-operations.md#overridden-records).",
-	Risk: "Yes. That node deletes them when it follows again.",
-	Next: "If that node is down, upgrade it or copy the partition's directory before it starts.",
+	Meaning: "An election chose a leader that may lack some records of another replica. That replica's node runs " +
+		"a release that is too old to save such [overridden records](../cluster-operations.md#overridden-records).",
+	Risk: "Yes. The old node deletes the overridden records when it follows the leader again.",
+	Next: "If the old node is down, upgrade it or back up the partition's directory before you start it.",
 }, {
 	Name: KindStray,
-	Meaning: "A directory whose name ends in `-stray` holds records that the cluster does not know of, such as a " +
-		"replica that was moved away before it had followed a new leader.",
-	Risk: "Yes. It may be the only copy of them.",
-	Next: "Read them with `sekali dump`, and then move the directory elsewhere.",
+	Meaning: "A directory whose name ends in `-stray` holds records that the cluster does not know of. For " +
+		"example, a node keeps its replica in this way if the replica was reassigned to another node before it had " +
+		"followed a newly elected leader.",
+	Risk: "Yes. That directory may be the only place that has these records.",
+	Next: "Read the records with `sekali dump`, and then move the `-stray` directory out of the data directory.",
 }, {
 	Name: KindOldCopy,
-	Meaning: "The node has started on an older directory than it last ran on, such as a " +
-		"[restored disk](../cluster.md#replacing-a-disk). It catches up from the others.",
-	Risk: "No. It is always resolved.",
-	Next: "If you did not intend that, check the node's volume.",
+	Meaning: "The node has started on an older data directory than the one it last ran on, for example on a " +
+		"[restored disk](../cluster.md#restored-disks). The node catches up from the other nodes.",
+	Risk: "No. The finding is only information, so it is always listed as resolved.",
+	Next: "If you did not mean to start the node on older data, check that it has the right volume.",
 }, {
 	Name: KindRolledBack,
-	Meaning: "A partition's only in-sync copy is older than it was before a start, as on a " +
-		"[restored disk](../cluster.md#replacing-a-disk).",
-	Risk: "Yes. The offsets in the text are lost, and new records take their place.",
-	Next: "If you have the former disk, send its records again. Check the offsets of the partition's groups. The " +
-		"finding says what ends it.",
+	Meaning: "A node has started with fewer records than it had before, for example on a " +
+		"[restored disk](../cluster.md#restored-disks), in a partition of which it has the only in-sync replica.",
+	Risk: "Yes. The records at the offsets that the finding names are lost, and new records reuse those offsets.",
+	Next: "If you still have the former disk, resend the lost records from it. Check the committed offsets of " +
+		"the groups that read the partition. The finding itself says how to clear it.",
 }}
 
 var clusterKinds = []Kind{{
 	Name: KindCopyFailing,
-	Meaning: "A move or a rebuild [keeps failing](../cluster-nodes.md#moves-that-make-no-progress): the leader cannot " +
-		"read its files, or the follower finds them invalid.",
-	Risk: "Possibly. The leader's files may be damaged, and the new copy is not complete.",
-	Next: "The leader verifies its files, and then lets another in-sync replica lead. If the finding stays, check the " +
-		"disks of both nodes.",
+	Meaning: "A partition is being copied to a new or rebuilt replica, and the transfer " +
+		"[keeps failing](../cluster-nodes.md#moves-that-make-no-progress). Either the leader cannot read its files, " +
+		"or the follower finds them invalid.",
+	Risk: "Possibly. The leader's files may be damaged, and the new replica is not complete.",
+	Next: "Wait at first. The leader verifies its files, and hands the partition to another in-sync replica if " +
+		"the transfer still fails. If the finding stays, check the disks of the leader and the follower.",
 }, {
 	Name: KindCopyOvertaken,
-	Meaning: "A move or a rebuild has [started again](../cluster-nodes.md#moves-that-make-no-progress), because " +
-		"retention deleted records before it reached them.",
-	Risk: "No, but the new copy is not complete.",
-	Next: "Until it is in sync, raise the topic's retention or write less. For a move, a higher " +
-		"`sekali.replica.move.bytes.per.second` also helps.",
+	Meaning: "A partition is being copied to a new or rebuilt replica, and the transfer has had to " +
+		"[start again](../cluster-nodes.md#moves-that-make-no-progress). Retention deleted records on the leader " +
+		"before they had been copied.",
+	Risk: "No, but the new replica is not complete.",
+	Next: "Until the new replica is in sync, raise the topic's retention or write less to the topic. If the " +
+		"partition is being moved, a higher `sekali.replica.move.bytes.per.second` also helps.",
 }, {
 	Name: KindMetadataRebuilt,
-	Meaning: "The node has set [metadata](../metadata.md) aside that was damaged, missing or out of date, and has " +
-		"written it anew or copied it from the others.",
-	Risk: "No. It keeps its partitions, and the finding is always resolved.",
-	Next: "Check the disk, unless the finding says that nothing is needed. It names the old files.",
+	Meaning: "Some of the node's [metadata](../metadata.md) was damaged, missing or out of date. The node has " +
+		"set the old files aside, and has rewritten the metadata or copied it from the other nodes.",
+	Risk: "No. The node keeps its partitions, and the finding is always listed as resolved.",
+	Next: "Check the disk, unless the finding says that nothing is needed. The finding also says where the old " +
+		"files are.",
 }, {
 	Name:    KindMetadataDiffers,
 	Meaning: "The [metadata](../metadata.md) of another node differs from this node's.",
-	Risk:    "Yes. That node may hold records that no other has.",
-	Next:    "Keep that node's directory, and read its log.",
+	Risk:    "Yes. The other node may hold records that exist nowhere else.",
+	Next:    "Keep the data directory of the node that the finding names, and read that node's log.",
 }, {
 	Name: KindOtherCluster,
-	Meaning: "A node of another cluster was started at a member's address, as after a " +
-		"[restore](../recovery.md#restoring-a-whole-cluster) that left these nodes their directories.",
-	Risk: "Yes. Clients may be writing to the cluster that was to be replaced.",
-	Next: "Keep clients out, and keep every directory. That node's log says how to go on with either cluster.",
+	Meaning: "A node of another cluster was started at the address of one of this cluster's nodes. That can " +
+		"happen if you [restore a backup](../recovery.md#restoring-a-whole-cluster) on one node while the other " +
+		"nodes still have their old data directories.",
+	Risk: "Yes. Clients may be writing to the old cluster, which the restored cluster was meant to replace.",
+	Next: "Keep clients away from both clusters, and keep every data directory. The log of the node at that " +
+		"address says how to continue with either cluster.",
 }}
 
 var retentionKinds = []Kind{{
 	Name: KindRetentionHeld,
-	Meaning: "A setting would now keep less than the [recorded policy](../deletions.md#recorded-retention-settings), " +
-		"and not every node's settings name it. The recorded value stays in force.",
-	Risk: "No. The disks may fill.",
-	Next: "Name the value that you want on every node, and restart. Or see what the new value would delete with " +
-		"`sekali config accept NAME`.",
+	Meaning: "The cluster [records its retention settings](../deletions.md#recorded-retention-settings). One of " +
+		"these settings would now shorten retention, but is missing from the settings of at least one node. The " +
+		"recorded value therefore stays in force.",
+	Risk: "No, but the disks may fill.",
+	Next: "Put the value that you want into the settings of every node, and restart the nodes. Or run `sekali " +
+		"config accept NAME` to see what the new value would delete.",
 }, {
-	Name:    KindRetentionDiffers,
-	Meaning: "The nodes disagree about a setting of the [recorded policy](../deletions.md#recorded-retention-settings).",
-	Risk:    "No, unless the text says that a node of an older release deletes by its own value.",
-	Next:    "Give it the same value on every node, and restart those that you change.",
+	Name: KindRetentionDiffers,
+	Meaning: "The nodes have different values for one of the " +
+		"[retention settings that the cluster records](../deletions.md#recorded-retention-settings).",
+	Risk: "No, unless the finding says that a node runs an older release. Such a node deletes records according " +
+		"to its own value.",
+	Next: "Give the setting the same value on every node, and restart the nodes that you change.",
 }, {
 	Name: KindCompactionHeld,
-	Meaning: "A leader [holds compaction back](../replication.md#copying) for a replica outside the ISR, so that it can " +
-		"catch up without a new copy.",
-	Risk: "No. It is always resolved. The partitions grow meanwhile.",
-	Next: "Nothing. The wait ends when the replica is in sync or has not advanced for five minutes, or when its disk or " +
-		"the leader's is full.",
+	Meaning: "A leader is [delaying compaction](../replication.md#copying) for a replica outside the ISR, so " +
+		"that the replica can catch up without copying the whole partition again.",
+	Risk: "No, but the partitions grow meanwhile. The finding is always listed as resolved.",
+	Next: "None. Compaction resumes when the replica is in sync, or has made no progress for five minutes. It " +
+		"also resumes if the replica's disk or the leader's disk is full.",
 }, {
 	Name: KindStaleSettings,
-	Meaning: "The node has not been able to [confirm its settings](../deletions.md#undoing-a-shorter-retention) for a " +
-		"minute, so its retention, compaction and expiry wait.",
-	Risk: "No. Its disk may fill.",
-	Next: "Check that it reaches a majority of the nodes, and look for \"changed settings were not applied\" in its log.",
+	Meaning: "Before a node deletes data, a majority of the nodes must " +
+		"[confirm that its settings are current](../deletions.md#undoing-a-shorter-retention). This node has had no " +
+		"confirmation for a minute, so it has paused retention, compaction and expiry.",
+	Risk: "No, but the node's disk may fill.",
+	Next: "Check that the node can reach a majority of the nodes, and look for \"changed settings were not " +
+		"applied\" in its log.",
 }}
 
 var idKinds = []Kind{{
 	Name: KindIDsRejected,
-	Meaning: "A partition [rejects records with new message ids](../message-ids.md#when-ids-are-rejected): it has " +
-		"reached a limit, or not all ids of its topic can be looked up.",
-	Risk: "No stored record is. Producers retry, and fail once their timeout is over.",
-	Next: "Remove the cause that the text names. The finding ends when the partition stores a new id, or soon after " +
-		"the cause has gone.",
+	Meaning: "A partition [rejects records with new message ids](../message-ids.md#when-ids-are-rejected). " +
+		"Either the partition has reached a limit on ids, or it cannot look up all ids of its topic, and so cannot " +
+		"tell whether a record is a duplicate.",
+	Risk: "Stored records are safe. Producers retry the rejected records, and fail when their timeout expires.",
+	Next: "Remove the cause that the finding names. The finding disappears when the partition stores a new id, " +
+		"or soon after the cause has gone.",
 }, {
 	Name: KindIDsRebuilding,
-	Meaning: "The node " +
-		"[reads a partition's message ids from its log](../message-ids.md#rebuilding-lost-or-damaged-ids), because " +
-		"their files are damaged or missing, or the window covers more than they have. The text says how far it is.",
-	Risk: "No. A leader rejects the ids that it cannot look up meanwhile.",
-	Next: "Wait. If the text names damage or space, check the disk.",
+	Meaning: "The node is " +
+		"[rebuilding a partition's message ids](../message-ids.md#rebuilding-lost-or-damaged-ids) from the " +
+		"partition's log. Either the files that store the ids are damaged or missing, or the deduplication window " +
+		"reaches further back than those files do. The finding shows the progress.",
+	Risk: "No. Until the rebuild has finished, a leader rejects records whose ids it cannot look up.",
+	Next: "Wait. If the finding mentions damage or a lack of space, check the disk.",
 }}
 
 var queueKinds = []Kind{{
 	Name: KindQueueHolds,
-	Meaning: "Records have outlived `retention.ms`, and [retention waits](../queue-reference.md#retention) because the " +
-		"queue has not finished one of them, or because its coordinator does not respond. An open letter keeps an " +
-		"original that no copy can replace, and keeps the queue's present and former dead-letter topics. A queue also " +
-		"holds a topic that it has not begun, if `sekali.share.topic` names it or it has read a deleted one of that name. " +
-		"A [consumer group with the hold](../groups.md#making-retention-wait) raises the same finding for records " +
-		"that it has not committed.",
-	Risk: "No. The partition grows, and the disks may fill.",
-	Next: "See with `sekali queue describe` what is unfinished. Run the workers, redrive or dismiss letters and " +
-		"parked records, or wait for the delay. Give the dead-letter topic `retention.ms=-1` and `retention.bytes=-1`; " +
-		"the log of the queue's coordinator says why it cannot use a letter's copy. Delete a queue that nobody needs. " +
-		"The finding says how to leave a topic that the queue has not begun. For a group, see `sekali group describe`, " +
-		"and run its workers or delete it.",
+	Meaning: "Records are older than `retention.ms`, but a [retention hold](../queue-reference.md#retention) " +
+		"keeps them until a queue has finished them. A " +
+		"[consumer group with a retention hold](../groups.md#making-retention-wait) raises the same finding for " +
+		"records that it has not committed. These are the possible causes:\n\n" +
+		"1. The queue has not finished one of the records.\n" +
+		"2. A failed record has an unresolved dead letter, and the dead letter has " +
+		"[no copy that can replace the record](../queue-reference.md#retention-and-dead-letters).\n" +
+		"3. The topic is the queue's present or former dead-letter topic, and the queue has unresolved dead " +
+		"letters.\n" +
+		"4. The queue has not begun to read the topic, but `sekali.share.topic` names the topic, or the queue has " +
+		"read a deleted topic of the same name.\n" +
+		"5. The coordinator of the queue or group does not respond.",
+	Risk: "No, but the partition grows, and the disks may fill.",
+	Next: "Run `sekali queue describe` to see what is unfinished. Then do what fits:\n" +
+		"  - Run the workers, or wait until a delayed record is due.\n" +
+		"  - Redrive or dismiss dead letters and parked records.\n" +
+		"  - Give the dead-letter topic `retention.ms=-1` and `retention.bytes=-1`. If the queue's coordinator " +
+		"cannot use the copy in a dead letter, its log says why.\n" +
+		"  - Delete the queue if nobody needs it.\n" +
+		"  - If the queue is not meant to read the topic, follow the steps in the finding.\n" +
+		"  - For a consumer group, run `sekali group describe`. Then run the group's workers, or delete the group.",
 }, {
 	Name: KindQueueKept,
-	Meaning: "Records have reached the [delivery limit](../queue-reference.md#the-delivery-limit) of a queue without a " +
-		"dead-letter topic. The queue keeps them, and delivers them again after pauses.",
-	Risk: "Yes, unless retention waits for the queue. Too many of them also stop the partition's deliveries.",
-	Next: "Let the workers accept or reject them, or give the queue a dead-letter topic.",
+	Meaning: "Records have reached the [delivery limit](../queue-reference.md#the-delivery-limit) of a queue " +
+		"without a dead-letter topic. The queue keeps these records and goes on retrying them, with a wait before " +
+		"each attempt.",
+	Risk: "Yes. Retention can delete the records, unless the queue has a " +
+		"[retention hold](../queue-reference.md#retention). Too many such records also stop all deliveries from " +
+		"their partition.",
+	Next: "Let the workers accept or reject the records, or give the queue a dead-letter topic.",
 }, {
 	Name: KindQueueParked,
-	Meaning: "The queue has parked records: it does not deliver them until you send them back. They have reached the " +
-		"[delivery limit](../queue-reference.md#the-delivery-limit), or their due time is malformed.",
-	Risk: "Yes, unless [retention waits](../queue-reference.md#retention) for the queue.",
-	Next: "If the due time is malformed, produce the record again with the right time, then run " +
-		"`sekali queue dismiss`. Otherwise remove the cause and run `sekali queue redrive`, or dismiss the " +
-		"record to give it up.",
+	Meaning: "The queue has *parked* some records, which means that it does not deliver them until you redrive " +
+		"them. Either the records have reached the [delivery limit](../queue-reference.md#the-delivery-limit), or " +
+		"the header with their due time is malformed.",
+	Risk: "Yes. Retention can delete the records, unless the queue has a " +
+		"[retention hold](../queue-reference.md#retention).",
+	Next: "If the due time is malformed, produce the record again with the right time, and then run `sekali " +
+		"queue dismiss` for the parked record. Otherwise fix what made the deliveries fail, and run `sekali queue " +
+		"redrive`. If you no longer want a record processed, dismiss it.",
 }, {
-	Name:    KindQueueRetention,
-	Meaning: "The topic's retention may delete a delayed record before it has had its deliveries.",
-	Risk:    "Yes. The record would never be processed.",
-	Next:    "Let [retention wait](../queue-reference.md#retention) for the queue, or lift the size limit.",
+	Name: KindQueueRetention,
+	Meaning: "The topic's retention may delete a delayed record before the record is due, or before its last " +
+		"retry.",
+	Risk: "Yes. The record would never be processed.",
+	Next: "Give the queue a [retention hold](../queue-reference.md#retention), so that `retention.ms` waits " +
+		"until the queue has finished the record. If the finding names a size in bytes, set the topic's " +
+		"`retention.bytes` to -1.",
 }, {
 	Name: KindQueueStalled,
-	Meaning: "So many records of an ordered queue wait behind their keys that its " +
-		"[look-ahead](../queue-reference.md#reading-past-blocked-keys) is used up. Later records of the partition " +
-		"are not delivered.",
-	Risk: "No. They are delivered, in order, once fewer records wait.",
-	Next: "`sekali queue describe` names the key. Let its records be finished, and redrive or dismiss its letter.",
+	Meaning: "In an ordered queue, a record waits until the earlier records with the same key are finished. So " +
+		"many records of one partition are waiting that the queue has reached the " +
+		"[limit of its look-ahead](../queue-reference.md#reading-past-blocked-keys). The queue delivers no later " +
+		"records from that partition.",
+	Risk: "No. The later records are delivered, in order, once fewer records are waiting.",
+	Next: "`sekali queue describe` names the blocked key. Let the workers finish that key's records. If a dead " +
+		"letter blocks the key, redrive or dismiss the dead letter.",
 }, {
 	Name:    KindQueueKeySplit,
-	Meaning: "Within the last hour, an ordered queue has met one key in two partitions of its topic.",
-	Risk:    "None is lost, but the records of such a key can be delivered out of order.",
-	Next: "Give all producers [the same partitioner](../queue-reference.md#producers-of-an-ordered-queue), and check " +
-		"the results of the affected keys.",
+	Meaning: "Within the last hour, an ordered queue has found the same key in two partitions of its topic.",
+	Risk:    "No record is lost, but the records with that key can be delivered out of order.",
+	Next: "Give all producers [the same partitioner](../queue-reference.md#producers-of-an-ordered-queue), and " +
+		"check what the workers did with the affected keys.",
 }, {
-	Name:    KindQueueDead,
-	Meaning: "The queue cannot write to its [dead-letter topic](../queues.md#dead-letters), so failed records wait.",
-	Risk:    "They stay listed as dead, even beyond the topic's retention. Enough of them stop their partition.",
-	Next:    "Remove the cause that the text names, such as a missing topic. The node tries again by itself.",
+	Name: KindQueueDead,
+	Meaning: "The queue cannot write to its [dead-letter topic](../queues.md#dead-letters), so failed records " +
+		"are waiting for their dead letters to be written.",
+	Risk: "The failed records stay in the state `dead`, even beyond their topic's retention. Too many such " +
+		"records stop all deliveries from their partition.",
+	Next: "Remove the cause that the finding names, such as a missing dead-letter topic. The node retries by " +
+		"itself.",
 }}
 
 var tierKinds = []Kind{{
 	Name:    KindTierObjects,
 	Meaning: "[Verification](../tiering.md#verification) has found objects in the bucket that are missing or damaged.",
-	Risk:    "Yes. If the segment has left the disks, the bucket had the only copy.",
-	Next: "Put the object back from the bucket's versions or replica, and remove any lifecycle rule that expires " +
-		"current objects. Failing that, restore an older backup into another directory before you give records up.",
+	Risk: "Yes. If the segment has already been deleted from the local disks, the bucket was the only place that " +
+		"had its records.",
+	Next: "Restore the object from an earlier version in the bucket, or from a replica of the bucket. Remove any " +
+		"lifecycle rule that expires current objects. If you cannot get the object back, restore an older backup " +
+		"into another directory and look for the records there, before you accept their loss.",
 }, {
-	Name:    KindTierRelease,
-	Meaning: "The [verification](../tiering.md#verification) of a segment's copy has failed, so it stays on the disks.",
-	Risk:    "No. The disks may fill.",
-	Next:    "Remove the cause that the text names. The node tries again by itself.",
+	Name: KindTierRelease,
+	Meaning: "A segment was uploaded to the bucket, but the [verification](../tiering.md#verification) of the " +
+		"uploaded object has failed. The segment therefore stays on the local disks.",
+	Risk: "No, but the disks may fill.",
+	Next: "Remove the cause that the finding names. The node retries by itself.",
 }, {
 	Name: KindTierUnverified,
-	Meaning: "Records left this copy before the bucket's were verified, and are " +
-		"[set aside](../cluster-operations.md#overridden-records) in the directory that the text names.",
-	Risk: "No. It is always resolved.",
-	Next: "Do not send them again. Remove the directory once a consumer has read those offsets from the partition.",
+	Meaning: "This node's replica has dropped local records before anybody had verified that the bucket has them " +
+		"intact. That can happen [after an election](../cluster-operations.md#tiered-records-after-an-election). As " +
+		"a precaution, the node has saved the records in the directory that the finding names.",
+	Risk: "No. The finding is only information, so it is always listed as resolved.",
+	Next: "Do not resend these records, because they should be in the bucket. Remove the directory that the " +
+		"finding names once a consumer has read those offsets from the partition.",
 }, {
 	Name: KindTierReadOnly,
-	Meaning: "The node lacks [the claim](../tiering.md#bucket-ownership) on its bucket, so it reads the bucket " +
-		"but writes nothing there.",
+	Meaning: "The node does not [own its bucket](../tiering.md#bucket-ownership), so it reads the bucket but " +
+		"writes nothing there.",
 	Risk: "No records are deleted, but the bucket gets no new segments or backups, and the disks may fill.",
-	Next: "Run `sekali tier status`, and find out who owns the bucket before you claim it.",
+	Next: "Run `sekali tier status`, and find out who owns the bucket before you take it over with `sekali tier " +
+		"claim`.",
 }, {
 	Name: KindTierCopy,
-	Meaning: "The data directory is a copy of the one that has [the claim](../tiering.md#bucket-ownership) on " +
-		"the bucket. It reads the bucket, but writes nothing there and keeps its local segments.",
-	Risk: "Its new records reach no bucket, and the original may delete objects that the copy still needs.",
-	Next: "If it is to replace the original, stop that for good and run `sekali tier claim`.",
+	Meaning: "The node runs on a [copy or snapshot](../tiering.md#copies-and-snapshots) of a data directory, and " +
+		"the original directory owns the bucket. The node reads the bucket, but writes nothing there, and keeps its " +
+		"local segments.",
+	Risk: "This node's new records are not uploaded, and the original node may delete objects that this node " +
+		"still needs.",
+	Next: "If this node is meant to replace the original node, stop the original for good, and run `sekali tier " +
+		"claim`.",
 }, {
 	Name: KindTierSweep,
-	Meaning: "The sweep, which deletes unneeded objects from the bucket, has failed or is held back, for example " +
-		"because another directory disputes [the claim](../tiering.md#bucket-ownership).",
-	Risk: "No. The bucket grows meanwhile.",
+	Meaning: "[Garbage collection](../tiering.md#garbage-collection), which the status calls the *sweep*, is not " +
+		"deleting unneeded objects from the bucket. It has failed or has to wait, for example because a node with " +
+		"another data directory disputes [who owns the bucket](../tiering.md#bucket-ownership).",
+	Risk: "No, but the bucket grows meanwhile.",
 	Next: "Run `sekali tier status`, which shows the cause.",
 }}
 
 var mirrorKinds = []Kind{{
 	Name: KindMirrorOrphan,
-	Meaning: "Copies that a mirror made have no journal, or a topic is being discarded. They are read-only, and never " +
-		"expire.",
+	Meaning: "Some topics are read-only and their records never expire, for one of two reasons:\n\n" +
+		"1. A mirror created the topics, but the mirror's [journal](../standby.md#the-journal) is missing. The " +
+		"journal is the topic `__mirror.NAME`, in which the mirror saves its state.\n" +
+		"2. `sekali mirror discard` has begun to [delete the topic](../standby.md#discarding-a-topic), and has not " +
+		"finished.",
 	Risk: "No.",
-	Next: "`sekali mirror promote NAME` shows what a takeover would do. For an interrupted discard, run the command in " +
-		"the finding.",
+	Next: "If the journal is missing, run `sekali mirror promote NAME` to see what a failover would do. If a " +
+		"discard was interrupted, run the command in the finding.",
 }, {
 	Name: KindMirrorKept,
-	Meaning: "A topic has [kept records](../standby.md#records-left-out-by-a-failover), which a takeover or a new " +
-		"copy has overridden. They stay until you delete it.",
-	Risk: "They are missing from their own topic. Nothing deletes them, so it is always resolved.",
-	Next: "Read the topic, send again what you need, and then delete it.",
+	Meaning: "A failover or `sekali mirror discard` has " +
+		"[left some records out](../standby.md#records-left-out-by-a-failover) of their original topic, and has " +
+		"saved them in the topic that the finding names. The records stay there until you delete that topic.",
+	Risk: "The saved records are missing from their original topic. Nothing deletes them automatically, so the " +
+		"finding is always listed as resolved.",
+	Next: "Read the saved records, and resend those that you need and that the original topic still lacks. Then " +
+		"delete the topic that the finding names.",
 }}

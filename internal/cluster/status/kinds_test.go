@@ -17,10 +17,10 @@ A *finding* is a problem that a node has found in its files, on its disk or in i
 	"`sekali cluster status`" + ` lists
 them, each with its kind, what was found and the next step. This page explains every kind.
 
-A finding is *open* while it puts something at risk, and keeps the cluster from being healthy. Otherwise it is
+A finding is *open* while it puts something at risk. A cluster with an open finding is not healthy. Any other finding is
 *resolved*, and only tells you what happened. A [metric](../monitoring.md) counts both, by kind.
 
-Where a finding names a command, prefer that to the general advice here: it has the right names and offsets.
+If a finding gives a command, use that command rather than the general advice here. It has the right names and offsets.
 `
 
 // TestFindingsPage: the manual's page says what the table says.
