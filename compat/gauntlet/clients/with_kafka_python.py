@@ -61,7 +61,9 @@ def worker() -> None:
     )
 
     while True:
-        batches = consumer.poll(timeout_ms=1000, max_records=10)
+        # The client joins again if a join ends between two polls, so let one poll outlast it.
+        # Take few records: a batch that outlasts its transaction would be aborted at every try.
+        batches = consumer.poll(timeout_ms=60_000, max_records=2)
 
         # Ask before the work: a consumer that loses its place in the group forgets its generation.
         member = consumer.group_metadata()
@@ -71,10 +73,14 @@ def worker() -> None:
         for partition, records in batches.items():
             with watchdog():
                 producer.begin_transaction()
+                sends = []
                 for record in records:
                     for output in book(record.value):
                         key, value = output.key.encode(), output.value.encode()
-                        producer.send(output.topic, value, key).get()  # a commit may miss a failure
+                        sends.append(producer.send(output.topic, value, key))
+
+                for sent in sends:
+                    sent.get()  # a commit may miss a failure
 
                 offsets = {partition: OffsetAndMetadata(records[-1].offset + 1, "", -1)}
                 producer.send_offsets_to_transaction(offsets, member)
