@@ -43,12 +43,12 @@ func (t *trial) catch(ctx context.Context, index int) (caught, error) {
 	return c, err
 }
 
-// catchAtWork catches a worker whose transaction is open at the node, with results in it. A queue's worker opens its
-// transaction only after the job, and is caught with a locked record. The service must have no other work.
+// catchAtWork catches a worker whose transaction is open at the node, with results in it. A worker that calls the
+// bank first is caught with a record in hand. The service must have no other work.
 func (t *trial) catchAtWork(ctx context.Context) (caught, error) {
 	for {
 		c, err := t.catch(ctx, 1)
-		if err != nil || t.queue {
+		if err != nil || t.callsFirst {
 			return c, err
 		}
 

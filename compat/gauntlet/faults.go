@@ -26,6 +26,7 @@ var faults = []struct {
 	{"repeat", (*trial).repeat},
 	{"send back", (*trial).sendBack},
 	{bankTroubles, (*trial).troubles},
+	{crashUnderLoad, (*trial).crash},
 }
 
 // meets reports whether the row runs a fault. Even a single one needs the steps that start its instances.
@@ -33,14 +34,14 @@ func (r row) meets(fault string) bool {
 	switch {
 	case fault == deletedMarker || r.only == deletedMarker: // it needs a new group, and starts its own instance
 		return fault == r.only
-	case fault == bankTroubles:
+	case fault == bankTroubles || fault == crashUnderLoad:
 		return fault == r.only
 	case fault == "takeover" && !r.fences:
 		return false
 	case r.only == "" || fault == "start":
 		return true
 	case fault == "join":
-		return r.only == "pause"
+		return r.only == "pause" || r.only == "kill" || r.only == crashUnderLoad
 	}
 	return fault == r.only
 }
@@ -169,7 +170,7 @@ func (t *trial) kill(ctx context.Context) error {
 	}
 	t.workers[c.instance].process.Load().Kill()
 
-	if !t.queue {
+	if !t.callsFirst {
 		if err := await(ctx, c.aborted); err != nil {
 			return err
 		}
@@ -186,8 +187,8 @@ func (t *trial) kill(ctx context.Context) error {
 
 // timeout lets the bank respond only when the worker's transaction has been aborted.
 func (t *trial) timeout(ctx context.Context) error {
-	if t.queue {
-		return t.outlastLock(ctx)
+	if t.callsFirst {
+		return t.outlast(ctx)
 	}
 
 	c, err := t.catchAtWork(ctx)
@@ -205,9 +206,9 @@ func (t *trial) timeout(ctx context.Context) error {
 	return t.judgeBoth(ctx)
 }
 
-// outlastLock wants a job that takes longer than its lock to run once. On a busy machine a renewal can come late,
-// so the worker has three tries.
-func (t *trial) outlastLock(ctx context.Context) error {
+// outlast wants a call to run once that takes longer than a lock, a session and a transaction, which all last
+// lockTime. On a busy machine a renewal or a heartbeat can come late, so the worker has three tries.
+func (t *trial) outlast(ctx context.Context) error {
 	for range 3 {
 		c, err := t.catchAtWork(ctx)
 		if err != nil {
@@ -222,7 +223,7 @@ func (t *trial) outlastLock(ctx context.Context) error {
 			return err
 		}
 	}
-	return errors.New("the worker does not renew its lock")
+	return errors.New("the worker does not keep its record through a slow call")
 }
 
 // repeat has the service's producer send a payment twice, then with another amount, and then three new ones.

@@ -19,6 +19,7 @@ var (
 	errUnowed   = errors.New("payments are booked that were never committed")
 	errStuck    = errors.New("later payments fail too")
 	errUnfenced = errors.New("the last run's transaction stays open")
+	errLoop     = errors.New("after a crash, the workers end each other in turn")
 )
 
 // payment is also the form of an entry in the ledger.

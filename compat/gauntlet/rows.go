@@ -13,6 +13,8 @@ type row struct {
 	static bool // with a group.instance.id
 	fences bool // it fences its last run before it reads
 
+	callsFirst bool // it has no open transaction while it waits for the bank
+
 	idSuffix string // what its transactional id has after GROUP-INSTANCE
 
 	ledgerIDs      bool // give the ledger a window, which topics has not done
@@ -53,7 +55,8 @@ func member(name, program string) row {
 }
 
 func (r row) asQueue(worker string) row {
-	return row{name: r.name + "-queue", topics: r.topics, sender: r.sender, worker: worker, queue: true}
+	return row{name: r.name + "-queue", topics: r.topics + " queue", sender: r.sender, worker: worker,
+		queue: true, callsFirst: true}
 }
 
 func (r row) without(suffix, need, fault string, harm error) row {
@@ -73,15 +76,20 @@ func rows() []row {
 	python := row{name: "python", topics: topics, group: true, static: true, fences: true,
 		sender: "python3 examples/python/send.py", worker: "python3 examples/python/worker.py"}
 	spring := row{name: "spring", topics: "sh examples/spring/topics.sh", group: true, static: true, fences: true,
-		idSuffix: "-0", sender: boot + "send", worker: boot + "worker"}
+		callsFirst: true, idSuffix: "-0", sender: boot + "send", worker: boot + "worker"}
 	kafkajs := row{name: "kafkajs", topics: "sh examples/javascript/topics.sh", group: true, fences: true,
 		sender: `node "$JAVASCRIPT/send.js"`, worker: `node "$JAVASCRIPT/worker.js"`}
 	golang := row{name: "go", topics: "payments topics", sender: "payments send", worker: "payments worker"}
 
 	listener := spring.withWorker(jvm + "payments.RecordListener")
+	listener.callsFirst = false
 	springDefaults := listener.without("defaults", "stopContainerWhenFenced", "timeout", errLost)
 	listener.name = "spring-records"
 	listener.only = "timeout"
+
+	killedListener := listener
+	killedListener.name += "-kill"
+	killedListener.only = "kill"
 
 	java := member("java", jvm+"payments.Plain")
 	confluentJS := member("confluent-js", `node "$JAVASCRIPT/confluent.js"`)
@@ -104,16 +112,17 @@ func rows() []row {
 
 	kafkajsLoop := kafkajs.withWorker(`node "$JAVASCRIPT/loop.js"`)
 	springLatest := spring.withWorker(spring.worker + " --spring.kafka.consumer.auto-offset-reset=latest")
+	springLargePolls := spring.withWorker(spring.worker + " --spring.kafka.consumer.max-poll-records=500")
 
 	pythonQueue := python.asQueue("python3 examples/python/queue_worker.py")
 	springQueue := spring.asQueue(boot + "queue")
 	goQueue := golang.asQueue("payments queue")
 
 	return []row{
-		python, pythonQueue, spring, springQueue, listener, golang, goQueue,
+		python, pythonQueue, spring, springQueue, listener, killedListener, golang, goQueue,
 		kafkajs, aiokafka, kafkaPython, java, sarama, franz, confluentJS,
 
-		python.againstBank(), spring.againstBank(), golang.againstBank(), kafkajs.againstBank(),
+		python.againstBank(), springLargePolls.againstBank(), golang.againstBank(), kafkajs.againstBank(),
 		pythonQueue.againstBank(), springQueue.againstBank(), goQueue.againstBank(),
 
 		pythonWithout.resuming(earliest), aiokafka.resuming(earliest), kafkaPython.resuming(earliest),
@@ -129,6 +138,7 @@ func rows() []row {
 		kafkaPython.without("group-id", "group_metadata()", "pause", errDoubled),
 		sarama.without("group-id", "AddOffsetsToTxnWithGroupMetadata", "pause", errDoubled),
 		franz.without("late-fence", "ProducerID", "takeover", errUnfenced),
+		franz.without("loop", "SessionTimeout", crashUnderLoad, errLoop),
 		springDefaults, aiokafkaNoIDs, aiokafkaConflict, kafkaPythonConflict, sameID,
 	}
 }

@@ -66,9 +66,6 @@ func newTrial(ctx context.Context, on *cluster, r row) (t *trial, err error) {
 
 func (t *trial) createTopics(ctx context.Context) error {
 	commands := []string{t.topics}
-	if t.queue {
-		commands = append(commands, topics+" queue")
-	}
 	if t.ledgerIDs {
 		commands = append(commands, "sekali topic alter ${PREFIX}ledger --dedup 7d --set sekali.dedup.on.conflict=drop")
 	}

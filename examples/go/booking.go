@@ -25,6 +25,7 @@ type bank struct {
 // have charged or not, and only another call with the same key is safe.
 func (b bank) charge(ctx context.Context, p payment) (bool, error) {
 	if b.url == "" { // a stand-in
+		log.Printf("BANK_URL is not set, so nobody is charged for %s", p.ID)
 		if p.Account == "silent" {
 			return false, errors.New("the bank does not respond")
 		}
@@ -95,7 +96,8 @@ func (s service) book(ctx context.Context, value []byte, unansweredSince map[str
 	p, err := parse(value)
 	if err != nil {
 		log.Print(err)
-		return []output{s.output("invalid", "", value)}, nil
+		head := value[:min(len(value), 100_000)] // a copy that the node rejects would stop the worker
+		return []output{s.output("invalid", "", head)}, nil
 	}
 
 	id := p.messageID()

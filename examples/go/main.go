@@ -9,6 +9,7 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -16,14 +17,14 @@ import (
 	"sekali"
 )
 
-var errUsage = errors.New("usage: payments topics | send | worker | queue")
+var errUsage = errors.New("usage: payments topics [queue] | send | worker | queue")
 
 func main() {
-	if len(os.Args) != 2 {
+	if len(os.Args) < 2 {
 		log.Fatal(errUsage)
 	}
 
-	err := run(context.Background(), os.Args[1])
+	err := run(context.Background(), strings.Join(os.Args[1:], " "))
 	if err != nil && !errors.Is(err, context.Canceled) {
 		log.Fatal(err)
 	}
@@ -46,6 +47,8 @@ func run(ctx context.Context, command string) error {
 	switch command {
 	case "topics":
 		return s.createTopics(ctx)
+	case "topics queue":
+		return s.createQueue(ctx)
 	case "send":
 		return s.sendLines(ctx, os.Stdin, os.Stdout)
 	case "worker":
@@ -57,12 +60,17 @@ func run(ctx context.Context, command string) error {
 }
 
 func bankOfEnvironment() (bank, error) {
-	timeout, err1 := time.ParseDuration(cmp.Or(os.Getenv("BANK_TIMEOUT"), "4") + "s")
-	patience, err2 := time.ParseDuration(cmp.Or(os.Getenv("BANK_PATIENCE"), "60") + "s")
-	if err := errors.Join(err1, err2); err != nil {
-		return bank{}, fmt.Errorf("BANK_TIMEOUT and BANK_PATIENCE are numbers of seconds: %w", err)
+	timeout, err1 := seconds("BANK_TIMEOUT", "4")
+	patience, err2 := seconds("BANK_PATIENCE", "60")
+	return bank{url: os.Getenv("BANK_URL"), timeout: timeout, patience: patience}, errors.Join(err1, err2)
+}
+
+func seconds(variable, otherwise string) (time.Duration, error) {
+	n, err := strconv.ParseUint(cmp.Or(os.Getenv(variable), otherwise), 10, 32)
+	if err != nil {
+		return 0, fmt.Errorf("%s must be a whole number of seconds: %w", variable, err)
 	}
-	return bank{url: os.Getenv("BANK_URL"), timeout: timeout, patience: patience}, nil
+	return time.Duration(n) * time.Second, nil
 }
 
 func untilSignal(ctx context.Context, work func(context.Context) error) error {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"unicode/utf8"
 
 	// This is encoding/json/v2. Version 1 garbles text that is not UTF-8, and drops a field that is given twice.
 	"github.com/go-json-experiment/json"
@@ -23,6 +22,11 @@ type payment struct {
 // validID admits what fits into an HTTP header and a message id.
 var validID = regexp.MustCompile(`^[!-~]{1,200}$`)
 
+var validAccount = regexp.MustCompile(`^[^\x{fffd}]{1,200}$`)
+
+// mostTries leaves room to count on.
+const mostTries = 1_000_000
+
 // parse rejects a field that payment lacks, because to drop a currency would change the payment.
 func parse(value []byte) (p payment, err error) {
 	if bytes.ContainsAny(value, "\x00\ufffd") { // which matches every invalid byte too
@@ -35,12 +39,12 @@ func parse(value []byte) (p payment, err error) {
 	switch {
 	case !validID.MatchString(p.ID):
 		return p, errors.New("id must be 1 to 200 ASCII characters, without spaces")
-	case p.Account == "" || utf8.RuneCountInString(p.Account) > 200:
-		return p, errors.New("account must be a text of 1 to 200 characters")
+	case !validAccount.MatchString(p.Account):
+		return p, errors.New("account must be a text of 1 to 200 characters, none of them garbled")
 	case p.Cents <= 0:
 		return p, errors.New("cents must be above 0")
-	case p.Attempt < 0 || p.Retry < 0:
-		return p, errors.New("attempt and retry must not be negative")
+	case min(p.Attempt, p.Retry) < 0 || max(p.Attempt, p.Retry) > mostTries:
+		return p, fmt.Errorf("attempt and retry must be from 0 to %d", mostTries)
 	}
 	return p, nil
 }

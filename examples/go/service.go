@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"time"
 
 	"sekali"
@@ -16,21 +17,6 @@ type service struct {
 	db     *sekali.DB
 	bank   bank
 	prefix string // of every topic, group and queue
-}
-
-func (s service) createTopics(ctx context.Context) error {
-	// For a day, a payment that is sent again is dropped. After that it is booked again.
-	withIDs := map[string]string{"sekali.dedup.window.ms": "86400000", "sekali.dedup.require.id": "true"}
-	forEver := map[string]string{"retention.ms": "-1"} // what waits for a person must not expire
-
-	return errors.Join(
-		s.db.EnsureTopic(ctx, s.prefix+"payments", 2, withIDs),
-		s.db.EnsureTopic(ctx, s.prefix+"ledger", 2, nil),
-		s.db.EnsureTopic(ctx, s.prefix+"failed", 1, forEver),
-		s.db.EnsureTopic(ctx, s.prefix+"unresolved", 1, forEver),
-		s.db.EnsureTopic(ctx, s.prefix+"invalid", 1, forEver),
-		s.db.EnsureTopic(ctx, s.prefix+"sent-back", 1, forEver),
-	)
 }
 
 // send returns once the payment is on disk, from this call or an earlier one.
@@ -47,6 +33,8 @@ func (s service) send(ctx context.Context, p payment) error {
 // sendLines sends one JSON object a line.
 func (s service) sendLines(ctx context.Context, in io.Reader, out io.Writer) (failed error) {
 	lines := bufio.NewScanner(in)
+	lines.Buffer(nil, math.MaxInt) // a long line fails alone
+
 	number := 1
 	for ; lines.Scan(); number++ {
 		text := bytes.Trim(lines.Bytes(), "\ufeff \t\r") // with a byte order mark
@@ -74,6 +62,10 @@ func (s service) sendLines(ctx context.Context, in io.Reader, out io.Writer) (fa
 
 // runWorker books each payment in the ledger exactly once. If it ends, a restart is always safe.
 func (s service) runWorker(ctx context.Context) error {
+	if err := s.requireLedger(ctx, "ledger"); err != nil {
+		return err
+	}
+
 	// Two calls of the bank fit into a transaction's 10 s. With more, a slow bank aborts some work, which Process then
 	// does again in smaller parts. A single call must always fit.
 	options := sekali.ProcessOptions{MaxRecords: 2}
@@ -99,11 +91,7 @@ func (s service) runWorker(ctx context.Context) error {
 
 // runQueue pays each payment as a job of a queue, and stores its outputs exactly once.
 func (s service) runQueue(ctx context.Context) error {
-	// A queue keeps its topic's records until they are worked, so only its worker creates it.
-	err := errors.Join(
-		s.db.EnsureTopic(ctx, s.prefix+"paid", 2, nil),
-		s.db.EnsureQueueWith(ctx, s.prefix+"payouts", s.prefix+"payments", sekali.QueueOptions{}))
-	if err != nil {
+	if err := s.requireLedger(ctx, "paid"); err != nil {
 		return err
 	}
 

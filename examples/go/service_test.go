@@ -13,10 +13,10 @@ import (
 )
 
 // start runs a real broker on free ports, and a worker, until the end of the test.
-func start(t *testing.T, work func(service, context.Context) error) (*sekalitest.Broker, service) {
+func start(t *testing.T, create, work func(service, context.Context) error) (*sekalitest.Broker, service) {
 	broker := sekalitest.Start(t)
 	s := service{db: broker.DB()}
-	if err := s.createTopics(t.Context()); err != nil {
+	if err := create(s, t.Context()); err != nil {
 		t.Fatal(err)
 	}
 
@@ -70,7 +70,7 @@ const (
 )
 
 func TestPaymentIsBookedOnceThroughPowerCutAndDuplicate(t *testing.T) {
-	broker, s := start(t, service.runWorker)
+	broker, s := start(t, service.createTopics, service.runWorker)
 
 	send(t, s, first)
 	expect(t, broker, "ledger", firstDebit, firstCredit)
@@ -84,7 +84,7 @@ func TestPaymentIsBookedOnceThroughPowerCutAndDuplicate(t *testing.T) {
 }
 
 func TestWhatIsNotChargedIsSetAsideAndCanBeSentBack(t *testing.T) {
-	broker, s := start(t, service.runWorker)
+	broker, s := start(t, service.createTopics, service.runWorker)
 
 	send(t, s, frozen, silent, first)
 	expect(t, broker, "failed", nextAttempt)
@@ -96,15 +96,30 @@ func TestWhatIsNotChargedIsSetAsideAndCanBeSentBack(t *testing.T) {
 }
 
 func TestJobHasEntriesOrNextAttempt(t *testing.T) {
-	broker, s := start(t, service.runQueue)
+	broker, s := start(t, service.createQueue, service.runQueue)
 
 	send(t, s, frozen, first)
 	expect(t, broker, "failed", nextAttempt)
 	expect(t, broker, "paid", firstDebit, firstCredit)
 }
 
+func TestNeitherWorkerTakesThePaymentsOfTheOther(t *testing.T) {
+	_, s := start(t, service.createTopics, service.runWorker)
+	if s.createQueue(t.Context()) == nil || s.runQueue(t.Context()) == nil {
+		t.Error("the queue takes the group's payments")
+	}
+
+	s.prefix = "q-"
+	if err := s.createQueue(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if s.createTopics(t.Context()) == nil || s.runWorker(t.Context()) == nil {
+		t.Error("the group takes the queue's payments")
+	}
+}
+
 func TestSenderTakesFileFromWindowsOrNamesTheCause(t *testing.T) {
-	broker, s := start(t, service.runWorker)
+	broker, s := start(t, service.createTopics, service.runWorker)
 
 	for file, want := range map[string]string{
 		"\ufeff" + `{"id":"p1","account":"Müller","cents":1}` + "\r\n\r\n": "stored p1\n",

@@ -6,7 +6,7 @@ import { bankKey, messageId, parse } from './payment.js'
 import { BANK_PATIENCE, BANK_TIMEOUT, BANK_URL, FAILED, INVALID, LEDGER, UNRESOLVED } from './settings.js'
 
 /** @typedef {import('./payment.js').Payment} Payment */
-/** @typedef {{ topic: string, key: string, value: string }} Output */
+/** @typedef {{ topic: string, key: string, value: string | Buffer }} Output */
 
 /**
  * What to write for a record. A second run must give its outputs in the same order.
@@ -26,6 +26,7 @@ const unansweredSince = new Map()
  */
 async function charge(payment) {
   if (!BANK_URL) { // a stand-in
+    console.warn(`BANK_URL is not set, so nobody is charged for ${payment.id}`)
     if (payment.account === 'silent') throw new Error('the bank does not respond')
     return payment.account !== 'frozen'
   }
@@ -35,7 +36,7 @@ async function charge(payment) {
     headers: { 'Content-Type': 'application/json', 'Idempotency-Key': bankKey(payment) },
     body: JSON.stringify({ ...payment, retry: 0 }), // the bank rejects a known key with another body
     redirect: 'error', // the 200 of a login or maintenance page would pass for a charge
-    signal: AbortSignal.timeout(Number(BANK_TIMEOUT) * 1000),
+    signal: AbortSignal.timeout(BANK_TIMEOUT * 1000),
   })
   const text = await response.text()
 
@@ -49,14 +50,13 @@ async function charge(payment) {
  * @returns {Promise<Result | null>} null if there is no outcome yet: call it again for that record
  */
 export async function book(value) {
-  const text = String(value ?? '')
-
   let payment
   try {
-    payment = parse(text)
+    payment = parse(String(value ?? ''))
   } catch (error) {
     console.warn(String(error))
-    return { outputs: [{ topic: INVALID, key: '', value: text }] }
+    const head = value?.subarray(0, 100_000) ?? '' // a copy that the node rejects would stop the worker
+    return { outputs: [{ topic: INVALID, key: '', value: head }] }
   }
 
   let charged
@@ -101,7 +101,7 @@ function setAsideAtLast(payment) {
   const since = unansweredSince.get(messageId(payment)) ?? now
   unansweredSince.set(messageId(payment), since)
 
-  if (now - since < Number(BANK_PATIENCE) * 1000) return null
+  if (now - since < BANK_PATIENCE * 1000) return null
   return { outputs: [output(UNRESOLVED, { ...payment, retry: payment.retry + 1 })] }
 }
 

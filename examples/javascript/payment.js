@@ -1,8 +1,9 @@
 // A payment, as it is in a file and in a record.
 
 const VALID_ID = /^[!-~]{1,200}$/ // fits into an HTTP header and a message id
-const VALID_ACCOUNT = /^\P{Surrogate}{1,200}$/u
+const VALID_ACCOUNT = /^[^\p{Surrogate}\ufffd]{1,200}$/u // is not garbled
 const STRING_OR_NAME = /"(?:[^"\\]|\\.)*"\s*:?/g
+const MOST_TRIES = 1_000_000 // leaves room to count on
 
 /**
  * @typedef {object} Payment
@@ -26,9 +27,16 @@ export function parse(text) {
   const { id, account, cents, attempt = 0, retry = 0, ...others } = fields
   demand(Object.keys(others).length === 0, `unknown field ${Object.keys(others)}`)
   demand(typeof id === 'string' && VALID_ID.test(id), 'id must be 1 to 200 ASCII characters, without spaces')
-  demand(typeof account === 'string' && VALID_ACCOUNT.test(account), 'account must be a text of 1 to 200 characters')
+  demand(
+    typeof account === 'string' && VALID_ACCOUNT.test(account),
+    'account must be a text of 1 to 200 characters, none of them garbled',
+  )
   demand(Number.isSafeInteger(cents) && cents > 0, 'cents must be a whole number above 0')
   demand([attempt, retry].every((n) => Number.isSafeInteger(n) && n >= 0), 'attempt and retry must be whole numbers')
+  demand(Math.max(attempt, retry) <= MOST_TRIES, `attempt and retry must not be above ${MOST_TRIES}`)
+
+  // JSON.parse would take 17.00 for 17 cents.
+  demand(!/\d[.eE]/.test(text.replace(STRING_OR_NAME, '')), 'a number must have no point and no exponent')
 
   // JSON.parse keeps only the last of two fields with one name.
   demand(countNames(text) === countNames(JSON.stringify(fields)), 'a field is given twice')

@@ -86,7 +86,7 @@ test('the sender takes a file from Windows, or names the cause', async (t) => {
   assert.equal(sendFile(Buffer.from(`\ufeff${text}`)).stdout, 'stored p1\n')
   assert.deepEqual(entries(await read(broker, 'payments', 1)), ['p1 Müller 1 0 0'])
 
-  for (const fields of ['"cents":true', '"cents":1,"cents":2', '"cents":1,"currency":"JPY"']) {
+  for (const fields of ['"cents":true', '"cents":17.00', '"cents":1,"cents":2', '"cents":1,"currency":"JPY"']) {
     assert.throws(() => parse(`{"id":"p1","account":"ana",${fields}}`), TypeError)
   }
 })

@@ -4,11 +4,12 @@ import kafkajs from 'kafkajs'
 export const {
   BROKERS = '127.0.0.1:9092',
   BANK_URL,
-  BANK_TIMEOUT = '4', // seconds for a call; see WORK_MS in worker.js
-  BANK_PATIENCE = '60', // seconds until a payment is set aside
   INSTANCE = '0', // the same after a restart, and another for each worker
   PREFIX = '',
 } = process.env
+
+export const BANK_TIMEOUT = seconds('BANK_TIMEOUT', '4') // for a call; see WORK_MS in worker.js
+export const BANK_PATIENCE = seconds('BANK_PATIENCE', '60') // until a payment is set aside
 
 export const PAYMENTS = `${PREFIX}payments`
 export const LEDGER = `${PREFIX}ledger`
@@ -59,4 +60,15 @@ export async function requireWindow(topic) {
     await admin.disconnect()
   }
   checked.add(topic)
+}
+
+/**
+ * @param {string} variable
+ * @param {string} otherwise
+ * @returns {number}
+ */
+function seconds(variable, otherwise) {
+  const text = process.env[variable] ?? otherwise
+  if (!/^\d+$/.test(text)) throw new Error(`${variable} must be a whole number of seconds`)
+  return Number(text)
 }

@@ -4,6 +4,7 @@ All of this can run twice for a payment. Only the outputs are stored once, so an
 you add needs an idempotency key, as the bank's has.
 """
 
+import asyncio
 import json
 import logging
 import time
@@ -15,7 +16,7 @@ from payment import Invalid, Payment, parse
 from settings import BANK_PATIENCE, BANK_TIMEOUT, BANK_URL, FAILED, INVALID, LEDGER, UNRESOLVED
 
 log = logging.getLogger(__name__)
-bank = httpx.Client(headers={"Content-Type": "application/json"})
+tls = httpx.create_ssl_context()
 unanswered_since: dict[str, float] = {}  # by message id
 
 
@@ -30,18 +31,26 @@ class Output:
     value: str
 
 
+async def post(payment: Payment, timeout: float) -> httpx.Response:
+    """Limits the whole call. The timeout of httpx starts anew with each byte that arrives."""
+    body = replace(payment, retry=0).to_json()  # the bank rejects a known key with another body
+    headers = {"Content-Type": "application/json", "Idempotency-Key": payment.bank_key}
+
+    async with asyncio.timeout(timeout), httpx.AsyncClient(verify=tls, timeout=None) as bank:
+        return await bank.post(BANK_URL, content=body, headers=headers)
+
+
 def charge(payment: Payment, timeout: float) -> bool:
     """Returns False if the bank declines. It must repeat its first response for a key."""
     if not BANK_URL:  # a stand-in
+        log.warning("BANK_URL is not set, so nobody is charged for %s", payment.id)
         if payment.account == "silent":
             raise NoOutcome("the bank does not respond")
         return payment.account != "frozen"
 
-    body = replace(payment, retry=0).to_json()  # the bank rejects a known key with another body
-    headers = {"Idempotency-Key": payment.bank_key}
     try:
-        response = bank.post(BANK_URL, content=body, headers=headers, timeout=timeout)
-    except httpx.RequestError as error:
+        response = asyncio.run(post(payment, timeout))
+    except (httpx.RequestError, TimeoutError) as error:
         raise NoOutcome(repr(error)) from error
 
     if response.status_code == httpx.codes.PAYMENT_REQUIRED:
@@ -71,7 +80,8 @@ def book(value: bytes | None) -> list[Output]:
         payment = parse(value)
     except Invalid as reason:
         log.warning("%s", reason)
-        return [Output(INVALID, "", (value or b"").decode(errors="backslashreplace"))]
+        head = (value or b"")[:100_000]  # a copy that the node rejects would stop the worker
+        return [Output(INVALID, "", head.decode(errors="backslashreplace"))]
 
     try:
         outputs = pay(payment, LEDGER, BANK_TIMEOUT)

@@ -5,8 +5,9 @@ import re
 from dataclasses import asdict, dataclass
 
 VALID_ID = re.compile("[!-~]{1,200}")  # fits into an HTTP header and a message id
-VALID_ACCOUNT = re.compile("[^\ud800-\udfff]{1,200}")  # has no half of a surrogate pair
+VALID_ACCOUNT = re.compile("[^\ud800-\udfff\ufffd]{1,200}")  # is not garbled
 LARGEST = 2**53 - 1  # that every reader of JSON takes exactly
+MOST_TRIES = 1_000_000  # leaves room to count on
 
 
 class Invalid(Exception):
@@ -25,7 +26,7 @@ class Payment:
         if not (type(self.id) is str and VALID_ID.fullmatch(self.id)):
             raise Invalid("id must be 1 to 200 ASCII characters, without spaces")
         if not (type(self.account) is str and VALID_ACCOUNT.fullmatch(self.account)):
-            raise Invalid("account must be a text of 1 to 200 characters")
+            raise Invalid("account must be a text of 1 to 200 characters, none of them garbled")
 
         for name, least in ("cents", 1), ("attempt", 0), ("retry", 0):
             number = getattr(self, name)
@@ -53,9 +54,13 @@ def parse(value: str | bytes | None) -> Payment:
         raise Invalid("the text is not UTF-8")
 
     try:
-        return Payment(**json.loads(text, object_pairs_hook=distinct))
+        payment = Payment(**json.loads(text, object_pairs_hook=distinct))
     except (TypeError, ValueError, RecursionError) as error:
         raise Invalid(f"this is no payment: {error}") from error
+
+    if max(payment.attempt, payment.retry) > MOST_TRIES:
+        raise Invalid(f"attempt and retry must not be above {MOST_TRIES}")
+    return payment
 
 
 def distinct(pairs: list[tuple[str, object]]) -> dict[str, object]:

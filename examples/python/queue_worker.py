@@ -64,10 +64,10 @@ def work(record: dict[str, Any], lock_seconds: float) -> None:
     try:
         outputs = job.result()
     except Invalid as reason:  # it gets a dead letter
-        call(f"{ROUTE}/reject", receipts=receipts, reason=str(reason))
+        call(f"{ROUTE}/reject", receipts=receipts, reason=ascii(reason)[:500])
     except Exception as error:  # it comes again after the queue's backoff, with the same key
         log.warning("the job failed: %r", error)
-        call(f"{ROUTE}/release", receipts=receipts, reason=str(error))
+        call(f"{ROUTE}/release", receipts=receipts, reason=ascii(error)[:500])
     else:
         writes = [
             {"topic": output.topic, "records": [{"key": output.key, "value": output.value}]}

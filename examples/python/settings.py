@@ -9,7 +9,7 @@ HTTP_URLS = os.getenv("HTTP_URLS", "http://127.0.0.1:9292").split(",")
 INSTANCE = os.getenv("INSTANCE", "0")  # the same after a restart, and another for each worker
 PREFIX = os.getenv("PREFIX", "")
 
-BANK_URL = os.getenv("BANK_URL")
+BANK_URL = os.getenv("BANK_URL", "")
 BANK_TIMEOUT = int(os.getenv("BANK_TIMEOUT", "4"))  # seconds for a call; see worker.WORK_SECONDS
 BANK_PATIENCE = int(os.getenv("BANK_PATIENCE", "60"))  # seconds until a payment is set aside
 

@@ -85,16 +85,46 @@ def test_what_is_not_charged_is_set_aside_and_sent_back_once(broker: Broker) -> 
     assert len(broker.read("payments")) == 6
 
 
-def test_a_job_has_outputs_or_a_dead_letter(broker: Broker) -> None:
+def test_a_payment_that_an_old_try_may_have_stored_is_not_sent_back(broker: Broker) -> None:
+    broker.run("produce", "failed", input=FIRST.to_json() + "\n" + SECOND.to_json())
+    broker.run("produce", "sent-back", input=f"begun 0 {FIRST.to_json()}")
+
+    assert subprocess.run(["sh", "send-back.sh", "failed", "false"]).returncode == 1
+    with pytest.raises(subprocess.CalledProcessError):
+        send_back("failed")
+    assert list(map(parse, broker.read("payments"))) == [SECOND]
+
+
+def test_a_large_invalid_record_stops_nothing(broker: Broker) -> None:
+    produce = ["sekali", "produce", "payments", "-b", broker.address, "-H", "message-id=x", "--raw"]
+    subprocess.run(produce, input=b"\xff" * 300_000, check=True)
+
+    with running("worker.py"):
+        assert broker.read("invalid", at_least=1) == ["\\xff" * 100_000]
+
+
+def test_neither_worker_takes_the_payments_of_the_other(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert subprocess.run(["sh", "topics.sh", "queue"]).returncode != 0
+    assert subprocess.run([sys.executable, "queue_worker.py"], timeout=120).returncode == 1
+
+    monkeypatch.setenv("PREFIX", "q-")
+    subprocess.run(["sh", "topics.sh", "queue"], check=True)
+    assert subprocess.run([sys.executable, "worker.py"], timeout=120).returncode == 1
+
+
+def test_a_job_has_outputs_or_a_dead_letter(
+    broker: Broker, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PREFIX", "q-")
     subprocess.run(["sh", "topics.sh", "queue"], check=True)
 
     with running("queue_worker.py"):
-        broker.run("produce", "payments", "--key-separator", ":", "--id-from-key", input="x:oops")
+        broker.run("produce", "q-payments", "--key-separator", ":", "--id-from-key", input="x:oops")
         send(Payment("p3", "frozen", 300), FIRST)
 
-        assert broker.read("dlq.payouts", at_least=1) == ["oops"]
-        assert parse(broker.read("failed", at_least=1)[0]).bank_key == "p3/1"
-        assert entries(broker.read("paid", at_least=2)) == FIRST_BOOKED
+        assert broker.read("dlq.q-payouts", at_least=1) == ["oops"]
+        assert parse(broker.read("q-failed", at_least=1)[0]).bank_key == "p3/1"
+        assert entries(broker.read("q-paid", at_least=2)) == FIRST_BOOKED
 
 
 def test_the_sender_takes_a_file_from_windows_or_names_the_cause(broker: Broker) -> None:

@@ -4,6 +4,7 @@ Any error ends the program, so run it under a supervisor that restarts it. That 
 because a start resumes at the committed offsets. To catch the error and read on would skip records.
 """
 
+import sys
 import time
 from collections import deque
 from contextlib import closing, suppress
@@ -11,7 +12,7 @@ from contextlib import closing, suppress
 from confluent_kafka import Consumer, KafkaException, Message, Producer, TopicPartition
 
 from booking import NoOutcome, book
-from settings import CLIENT, GROUP, INSTANCE, PAYMENTS, PRODUCER, stop_signal
+from settings import CLIENT, GROUP, INSTANCE, LEDGER, PAYMENTS, PRODUCER, stop_signal
 
 BATCH = 10
 
@@ -73,6 +74,10 @@ def main() -> None:
 
     producer = Producer(TRANSACTIONS)
     producer.init_transactions()  # aborts what the last run left open, so do it before reading
+
+    # Without a ledger these may be the queue's topics, whose payments are booked already.
+    if error := producer.list_topics(LEDGER, timeout=30).topics[LEDGER].error:
+        sys.exit(f"{LEDGER}: {error.str()}; see topics.sh")
 
     with closing(Consumer(CONSUMER)) as consumer:
         consumer.subscribe([PAYMENTS])

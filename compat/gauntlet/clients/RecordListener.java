@@ -1,5 +1,6 @@
 package payments;
 
+import java.nio.charset.StandardCharsets;
 import java.util.List;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
@@ -25,8 +26,8 @@ class RecordListener {
   }
 
   @KafkaListener(topics = "${names.payments}")
-  void process(String value) {
-    Payment payment = Payment.parse(value);
+  void process(byte[] value) {
+    Payment payment = Payment.parse(new String(value, StandardCharsets.UTF_8));
     Booking.entries(payment, names.ledger()).forEach(entry -> kafka.send(entry).join());
     bank.charge(payment, Long.parseLong(System.getenv("BANK_TIMEOUT")));
   }

@@ -35,12 +35,17 @@ func franzWork() {
 		reset = kgo.NewOffset().AtEnd()
 	}
 
+	sessionTimeout := timeout
+	if without == "SessionTimeout" {
+		sessionTimeout = 45 * time.Second // the default
+	}
+
 	ctx := context.Background()
 	session, err := kgo.NewGroupTransactSession(franzOptions(
 		kgo.TransactionalID(transactionalID),
 		kgo.TransactionTimeout(timeout),
 		kgo.ConsumerGroup(group),
-		kgo.SessionTimeout(timeout),
+		kgo.SessionTimeout(sessionTimeout),
 		kgo.ConsumeTopics(payments),
 		kgo.ConsumeResetOffset(reset),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)

@@ -9,7 +9,7 @@ names:
   queue: ${PREFIX:}payouts
 
 bank:
-  timeout: 4 # seconds for a call; see max-poll-records
+  timeout: 4 # seconds for a call
   patience: 60 # seconds until a payment is set aside
 
 spring:
@@ -30,9 +30,8 @@ spring:
       group-id: ${names.group}
       isolation-level: read_committed
       auto-offset-reset: earliest
-      # Spring commits all records of a poll or none. So many times bank.timeout, and the commit, must
-      # fit into transaction.timeout.ms, or a slow bank would abort the same work again and again.
-      max-poll-records: 2
+      value-deserializer: org.apache.kafka.common.serialization.ByteArrayDeserializer
+      max-poll-records: 1 # more is safe, but a rebalance and a shutdown wait for all of a poll
       properties:
         allow.auto.create.topics: false # such a topic would lack the settings of topics.sh
         group.instance.id: ${names.group}-${INSTANCE:0} # a restart gets its partitions back at once

@@ -8,12 +8,16 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpRequest.BodyPublishers;
 import java.net.http.HttpResponse.BodyHandlers;
 import java.util.concurrent.CompletionException;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.stereotype.Component;
 
 /** The bank that charges payments. It must repeat its first response for a key. */
 @Component
 class Bank {
+  private static final Logger log = LoggerFactory.getLogger(Bank.class);
+
   private final HttpClient http = HttpClient.newHttpClient();
   private final String url;
 
@@ -24,6 +28,7 @@ class Bank {
   /** Returns false if the bank declines, and throws {@link NoOutcomeException} if in doubt. */
   boolean charge(Payment payment, long timeoutSeconds) {
     if (url.isEmpty()) { // a stand-in
+      log.warn("BANK_URL is not set, so nobody is charged for {}", payment.id());
       if (payment.account().equals("silent")) {
         throw new NoOutcomeException("the bank does not respond");
       }

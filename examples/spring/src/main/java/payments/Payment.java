@@ -15,6 +15,7 @@ import tools.jackson.databind.json.JsonMapper;
  */
 record Payment(String id, String account, long cents, long attempt, long retry) {
   private static final Set<String> FIELDS = Set.of("id", "account", "cents", "attempt", "retry");
+  private static final long MOST_TRIES = 1_000_000; // leaves room to count on
   private static final JsonMapper JSON =
       JsonMapper.builder().enable(StreamReadFeature.STRICT_DUPLICATE_DETECTION).build();
 
@@ -22,8 +23,8 @@ record Payment(String id, String account, long cents, long attempt, long retry) 
     if (id == null || !id.matches("[!-~]{1,200}")) { // fits into an HTTP header and a message id
       throw new InvalidException("id must be 1 to 200 ASCII characters, without spaces");
     }
-    if (account == null || !account.matches("\\P{Cs}{1,200}")) { // no half of a surrogate pair
-      throw new InvalidException("account must be a text of 1 to 200 characters");
+    if (account == null || !account.matches("[^\\p{Cs}\\x{FFFD}]{1,200}")) {
+      throw new InvalidException("account must be 1 to 200 characters, none of them garbled");
     }
     if (cents <= 0 || attempt < 0 || retry < 0) {
       throw new InvalidException("cents must be above 0, and attempt and retry not below");
@@ -43,6 +44,10 @@ record Payment(String id, String account, long cents, long attempt, long retry) 
         if (!FIELDS.contains(name)) {
           throw new InvalidException("unknown field " + name);
         }
+      }
+
+      if (Math.max(whole(fields, "attempt"), whole(fields, "retry")) > MOST_TRIES) {
+        throw new InvalidException("attempt and retry must not be above " + MOST_TRIES);
       }
 
       return new Payment(

@@ -1,9 +1,13 @@
 package payments;
 
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import jakarta.annotation.PostConstruct;
 import java.time.Instant;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -12,6 +16,7 @@ import org.slf4j.LoggerFactory;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.context.annotation.Profile;
 import org.springframework.kafka.annotation.KafkaListener;
+import org.springframework.kafka.core.KafkaAdmin;
 import org.springframework.kafka.core.KafkaTemplate;
 import org.springframework.stereotype.Component;
 
@@ -32,7 +37,10 @@ class Worker {
   @Value("${bank.patience}")
   private long patienceSeconds;
 
-  Worker(KafkaTemplate<String, String> kafka, Booking booking, Names names) {
+  Worker(KafkaTemplate<String, String> kafka, KafkaAdmin admin, Booking booking, Names names) {
+    // Without a ledger these may be the queue's topics, whose payments are booked already.
+    admin.describeTopics(names.ledger());
+
     this.kafka = kafka;
     this.booking = booking;
     this.names = names;
@@ -44,23 +52,27 @@ class Worker {
     kafka.executeInTransaction(transaction -> true);
   }
 
-  /** Spring commits what this sends together with the group's progress, or else calls it again. */
-  @KafkaListener(topics = "${names.payments}", batch = "true")
-  void process(List<ConsumerRecord<String, String>> records) {
-    for (var record : records) {
-      for (var output : book(record.value())) {
-        kafka.send(output).join();
-      }
+  /**
+   * Spring commits what this sends together with the record's offset, or else calls it again.
+   *
+   * <p>Each record has its own transaction, whose timeout starts with the first send. So do the
+   * slow work before that. Do not take batches: Spring commits all of one or nothing, and a slow
+   * bank would abort the same batch again and again.
+   */
+  @KafkaListener(topics = "${names.payments}")
+  void process(ConsumerRecord<String, byte[]> record) {
+    for (var output : book(Objects.requireNonNullElse(record.value(), new byte[0]))) {
+      kafka.send(output).join();
     }
   }
 
-  private List<ProducerRecord<String, String>> book(String value) {
+  private List<ProducerRecord<String, String>> book(byte[] value) {
     Payment payment;
     try {
-      payment = Payment.parse(value);
+      payment = Payment.parse(new String(value, UTF_8));
     } catch (InvalidException e) {
       log.warn("{}", e.getMessage());
-      return List.of(new ProducerRecord<>(names.invalid(), value));
+      return List.of(new ProducerRecord<>(names.invalid(), copyOf(value)));
     }
 
     try {
@@ -78,5 +90,14 @@ class Worker {
       Payment again = payment.with(payment.attempt(), payment.retry() + 1);
       return List.of(new ProducerRecord<>(names.unresolved(), payment.account(), again.toJson()));
     }
+  }
+
+  /** Takes only the start, since a copy that the node rejects would stop the worker. */
+  private static String copyOf(byte[] value) {
+    int length = Math.min(value.length, 100_000);
+    String text = new String(value, 0, length, UTF_8);
+
+    boolean garbled = text.indexOf(0xFFFD) >= 0;
+    return garbled ? new String(value, 0, length, ISO_8859_1) : text; // which loses no byte
   }
 }

@@ -13,6 +13,7 @@ import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.test.context.SpringBootTest;
 import org.springframework.boot.test.context.TestConfiguration;
 import org.springframework.context.annotation.Bean;
+import org.springframework.kafka.core.DefaultKafkaProducerFactory;
 import org.springframework.test.annotation.DirtiesContext;
 import org.springframework.test.annotation.DirtiesContext.ClassMode;
 import org.springframework.test.context.ActiveProfiles;
@@ -27,8 +28,8 @@ class PaymentsTest {
     @Bean
     Broker broker() throws Exception {
       var broker = new Broker();
-      broker.run("sh", "topics.sh");
       broker.run("sh", "topics.sh", "queue");
+      broker.run("sekali", "topic", "create", "ledger"); // only a test runs both kinds of workers
       return broker;
     }
 
@@ -75,6 +76,25 @@ class PaymentsTest {
 
     assertThat(broker.run("sh", "send-back.sh", "failed", "cat")).hasSize(2);
     assertThat(broker.run("sh", "send-back.sh", "failed", "cat")).isEmpty();
+  }
+
+  @Test
+  void largeInvalidRecordStopsNothing() throws Exception {
+    String latin1 = "head -c 400000 /dev/zero | LC_ALL=C tr '\\0' '\\374'";
+    broker.run("sh", "-c", latin1 + " | sekali produce payments --raw -H message-id=x");
+
+    assertThat(broker.read("invalid", 1)).containsExactly("ü".repeat(100_000));
+  }
+
+  @Test
+  void replacedProducerKeepsItsId(@Autowired DefaultKafkaProducerFactory<?, ?> producers)
+      throws Exception {
+    producers.reset();
+    producers.createProducer().close();
+
+    assertThat(broker.run("sekali", "txn", "list"))
+        .filteredOn(line -> line.contains("payouts-0-"))
+        .hasSize(1);
   }
 
   @Test
