@@ -2,16 +2,8 @@ package load
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"slices"
@@ -19,8 +11,6 @@ import (
 	"time"
 
 	"github.com/prometheus/procfs"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sekali/bench/internal/suite"
@@ -93,23 +83,13 @@ func start(ctx context.Context, r row, side, dir string) (b *broker, err error) 
 
 // prepareTLS writes a key with a self-signed certificate, and chooses the listener's address.
 func (b *broker) prepareTLS(keyStore string) (addr string, _ error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return "", err
-	}
-	self := &x509.Certificate{Subject: pkix.Name{CommonName: "bench"}, IPAddresses: []net.IP{{127, 0, 0, 1}},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0)}
-	cert, certErr := x509.CreateCertificate(rand.Reader, self, self, key.Public(), key)
-	private, keyErr := x509.MarshalPKCS8PrivateKey(key)
+	text, trust, keyErr := suite.SelfSigned()
 	addrs, portErr := porttest.Free(1)
-	if err := errors.Join(certErr, keyErr, portErr); err != nil {
+	if err := errors.Join(keyErr, portErr); err != nil {
 		return "", err
 	}
-	text := append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}),
-		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert})...)
-	trusted := x509.NewCertPool()
-	trusted.AppendCertsFromPEM(text)
-	b.overTLS = []kgo.Opt{kgo.SeedBrokers(addrs...), kgo.DialTLSConfig(&tls.Config{RootCAs: trusted})}
+
+	b.overTLS = []kgo.Opt{kgo.SeedBrokers(addrs...), kgo.DialTLSConfig(trust)}
 	b.tlsAddr, b.certificate = addrs[0], keyStore
 	return addrs[0], os.WriteFile(keyStore, text, 0o600)
 }
@@ -128,36 +108,14 @@ func (b *broker) newTopicWith(ctx context.Context, partitions int32, settings ma
 		return "", err
 	}
 	b.topics = append(b.topics, topic)
-	return topic, b.awaitDirectories(ctx, topic, int(partitions)*len(b.Nodes))
-}
-
-func (b *broker) awaitDirectories(ctx context.Context, topic string, want int) error {
-	return b.Await(ctx, func() error {
-		if n := len(b.Files(topic + "-*")); n != want {
-			return fmt.Errorf("%s has %d directories, not %d", topic, n, want)
-		}
-		return nil
-	})
+	return topic, b.AwaitDirectories(ctx, topic, int(partitions)*len(b.Nodes))
 }
 
 // deleteTopics returns when their files are gone.
 func (b *broker) deleteTopics(ctx context.Context) error {
-	admin, err := kadm.NewOptClient(kgo.SeedBrokers(b.Addrs()...))
-	if err != nil {
-		return err
-	}
-	defer admin.Close()
-	for _, topic := range b.topics {
-		// A busy broker responds late, and the client's repeated request then finds the topic gone.
-		if _, err := admin.DeleteTopic(ctx, topic); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-			return fmt.Errorf("delete %s: %w", topic, err)
-		}
-		if err := b.awaitDirectories(ctx, topic, 0); err != nil {
-			return err
-		}
-	}
+	err := b.DeleteTopics(ctx, b.topics...)
 	b.topics = nil
-	return nil
+	return err
 }
 
 // usage is what all nodes have used until a time.

@@ -6,19 +6,11 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-const (
-	fetchersSetting = "num.replica.fetchers"
-
-	// flushingTurn is the longest heavy load of Kafka that flushes. The other sides need more to fill the page cache.
-	flushingTurn = 10 * time.Second
-)
+// flushingTurn is the longest heavy load of Kafka that flushes. The other sides need more to fill the page cache.
+const flushingTurn = 10 * time.Second
 
 // bestFetchers gives Kafka that flushes a short turn with several numbers of replica fetchers, unless -fetchers names
 // one. A fetcher flushes its partitions in turn, so more of them wait less, but they make more requests.
@@ -55,56 +47,7 @@ func (b *broker) actAs(ctx context.Context, side string, flushingFetchers int) e
 		want = max(flushingFetchers, 1)
 	}
 
-	// One change may at most double or halve the number.
-	for b.fetchers != want {
-		next := min(max(want, (b.fetchers+1)/2), 2*b.fetchers)
-		if err := b.setFetchers(ctx, strconv.Itoa(next)); err != nil {
-			return fmt.Errorf("set %s=%d: %w", fetchersSetting, next, err)
-		}
-		b.fetchers = next
-	}
-	return nil
-}
-
-// setFetchers returns when every node reports the new value.
-func (b *broker) setFetchers(ctx context.Context, value string) error {
-	admin, err := kadm.NewOptClient(kgo.SeedBrokers(b.Addrs()...))
-	if err != nil {
-		return err
-	}
-	defer admin.Close()
-
-	altered, err := admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: fetchersSetting, Value: &value}})
-	if err != nil {
-		return err
-	}
-	for _, a := range altered {
-		if a.Err != nil {
-			return fmt.Errorf("%w: %s", a.Err, a.ErrMessage)
-		}
-	}
-
-	var ids []int32
-	for _, n := range b.Nodes {
-		ids = append(ids, int32(n.ID))
-	}
-	return b.Await(ctx, func() error {
-		nodes, err := admin.DescribeBrokerConfigs(ctx, ids...)
-		if err != nil {
-			return err
-		}
-
-		missing := len(ids)
-		for _, node := range nodes {
-			for _, c := range node.Configs {
-				if c.Key == fetchersSetting && c.MaybeValue() == value {
-					missing--
-				}
-			}
-		}
-		if missing > 0 {
-			return fmt.Errorf("%d nodes have another value", missing)
-		}
-		return nil
-	})
+	err := b.ChangeFetchers(ctx, b.fetchers, want)
+	b.fetchers = want
+	return err
 }

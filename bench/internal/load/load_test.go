@@ -87,6 +87,26 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
+func TestWrittenIsComparedWithKafkaInDeliveredRecords(t *testing.T) {
+	t.Parallel()
+	var got result
+	for side, rates := range map[string][2]float64{ours: {100, 100}, written: {120, 120}, apache: {200, 80}} {
+		got.Figures.Add("consumer", perSecond, side, rates[0])
+		got.Figures.Add("consumer", consumed, side, rates[1])
+	}
+
+	page := results{"consumer": got}.tables(rows)
+	for text, want := range map[string]bool{
+		"| delivered records against Kafka | ≥ 0.95 | 1.25":                 true,
+		"| `durability=written`: delivered records against Kafka |  | 1.50": true,
+		"writes against": false,
+	} {
+		if strings.Contains(page, text) != want {
+			t.Errorf("%q in the page: want %v\n%s", text, want, page)
+		}
+	}
+}
+
 func TestReleaseIsPrintedButNotKept(t *testing.T) {
 	t.Parallel()
 	var got result

@@ -81,7 +81,7 @@ func (r run) apply(ctx context.Context, load loadgen.Load, o loadgen.Options) (g
 		if r.rate == 0 {
 			return func(int64) {}, func() { after = r.usage() }
 		}
-		endProbe := r.ProbeFlushes()
+		endProbe := suite.ProbeFlushes(r.Home)
 		return func(int64) {}, func() {
 			var slowest time.Duration
 			after = r.usage()

@@ -64,7 +64,7 @@ func (got result) cold(r row, ratio string) bool {
 	}
 
 	median, _, _ := goal.Spread(busy)
-	return median >= warmCores
+	return median >= suite.WarmCores
 }
 
 func (all results) met() bool {
@@ -74,7 +74,8 @@ func (all results) met() bool {
 }
 
 const introduction = "# Heavy load, consumers and stalls beside Apache Kafka\n\n" +
-	"Written by `make bench-load`. sekali flushes every write. Kafka 4.4.0 flushes none, except as `kafka-flush`.\n" +
+	"Written by `make bench-load`. sekali flushes every write, except as `written`. Kafka 4.4.0 flushes none,\n" +
+	"except as `kafka-flush`.\n" +
 	"[The suite's page](../README.md#heavy-load-consumers-and-stalls) describes the rows.\n" +
 	"[Runs](#runs) tells how long each was measured, and [another page](../README.md#causes) why targets\n" +
 	"are missed.\n\n"

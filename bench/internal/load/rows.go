@@ -18,9 +18,10 @@ const (
 	apacheFlushed = "kafka-flush" // with flush.messages=1, which gives sekali's guarantee
 )
 
-// In these orders, sekali's turn is next to those of Kafka and the release.
+// In these orders, sekali's turn is next to those of Kafka and the release, and that of written next to Kafka's. A
+// cluster rejects durability=written, so only rows of one node have all sides.
 var (
-	allSides = []string{written, release, ours, apache, apacheFlushed}
+	allSides = []string{release, ours, apache, written, apacheFlushed}
 
 	usual       = []string{release, ours, apache}
 	withFlushed = []string{release, ours, apache, apacheFlushed}
@@ -41,6 +42,7 @@ type row struct {
 	burst       bool    // a heavy load ends while it fits into the page cache
 	brief       bool    // it gets a fifth of -turn
 	expires     bool    // retention deletes during a turn
+	readsLater  bool    // its consumer begins after the last write
 	volume      *volume // that holds the data; nil: the disk of -dir
 	measure     func(run, context.Context) error
 
@@ -58,7 +60,7 @@ func (r row) turn() time.Duration {
 const pipePartitions = 16
 
 var pipes = []row{
-	piped("plain", "uncompressed", withFlushed, pipe{"none", 1024, 1, 120}),
+	piped("plain", "uncompressed", allSides, pipe{"none", 1024, 1, 120}),
 	piped("tls", "over TLS", usual, pipe{"none", 1024, 1, 90}).secured(),
 	piped("lz4", "lz4", usual, pipe{"lz4", 1024, 1, 120}),
 	piped("zstd", "zstd", usual, pipe{"zstd", 1024, 1, 70}),
@@ -81,20 +83,20 @@ func (r row) secured() row {
 
 // rows are sorted by the number of nodes, so that Kafka seldom starts anew.
 var rows = slices.Concat(pipes, []row{
-	{name: "small-1", title: "small writes, 1 partition", nodes: 1, sides: withFlushed, partitions: 1, measure: run.small},
-	{name: "small-128", title: "small writes, 128 partitions", nodes: 1, sides: withFlushed, partitions: 128,
+	{name: "small-1", title: "small writes, 1 partition", nodes: 1, sides: allSides, partitions: 1, measure: run.small},
+	{name: "small-128", title: "small writes, 128 partitions", nodes: 1, sides: allSides, partitions: 128,
 		measure: run.small},
-	{name: "txn", title: "transactions, 64 partitions", nodes: 1, sides: withFlushed, partitions: 64,
+	{name: "txn", title: "transactions, 64 partitions", nodes: 1, sides: allSides, partitions: 64,
 		measure: run.transactions},
 	{name: "retention", title: "heavy load at the retention limit, 16 partitions", nodes: 1, sides: usual,
 		partitions: 16, expires: true, measure: run.atRetention},
 	{name: "heavy-16", title: "heavy load, 16 partitions", nodes: 1, sides: usual, partitions: 16, measure: run.heavy},
 	{name: "burst-128", title: "a heavy burst, 128 partitions", nodes: 1,
-		sides: withFlushed, partitions: 128, burst: true, measure: run.heavy},
+		sides: allSides, partitions: 128, burst: true, measure: run.heavy},
 	{name: "heavy-128", title: "heavy load, 128 partitions", nodes: 1, sides: allSides, partitions: 128,
 		measure: run.heavyWithLimits},
 	{name: "consumer", title: "heavy load with a consumer, 64 partitions", nodes: 1,
-		sides: withFlushed, partitions: 64, measure: run.withConsumer},
+		sides: allSides, partitions: 64, measure: run.withConsumer},
 	{name: "burst-consumer", title: "a heavy burst with a consumer, 64 partitions", nodes: 1, sides: usual, partitions: 64,
 		burst: true, measure: run.withConsumer},
 	{name: "backlog", title: "a backlog of 4 GB that drains beside 50,000 records/s", nodes: 1, sides: usual,
@@ -114,7 +116,7 @@ var rows = slices.Concat(pipes, []row{
 	heavyOn("xfs", volume{"xfs", 125, 3000, 700 * time.Microsecond}),
 	heavyOn("500", volume{"ext4", 125, 500, 3 * time.Millisecond}),
 	{name: "java", title: "Kafka's own tools, 100 partitions", nodes: 1, sides: usual, partitions: 100,
-		measure: run.javaTools},
+		readsLater: true, measure: run.javaTools},
 	{name: "quiet-kafka", title: "200 records/s with a consumer, on Kafka", nodes: 1, sides: []string{apache},
 		measure: run.quiet},
 	{name: "three-idle", title: "three nodes, idle, 64 partitions", nodes: 3, sides: usual, partitions: 64,

@@ -8,24 +8,28 @@ import (
 	"sekali/bench/internal/suite"
 )
 
-// comparison is a ratio of one figure of sekali to that of another side.
-type comparison struct{ what, unit, side string }
+// comparison is a ratio of one figure of a side of sekali to that of another side.
+type comparison struct{ what, unit, side, against string }
 
 var (
-	writeRate     = comparison{"writes against Kafka", perSecond, apache}
-	deliveryRate  = comparison{"delivered records against Kafka", consumed, apache}
-	warmReadRate  = comparison{"the same from the page cache", warmRead, apache}
-	tailLatency   = comparison{"p99 against Kafka", p99, apache}
-	processorTime = comparison{"CPU a GB against Kafka", cpuPerGB, apache}
-	equalRate     = comparison{"writes against Kafka that flushes", perSecond, apacheFlushed}
-	equalDelivery = comparison{"delivered records against Kafka that flushes", consumed, apacheFlushed}
-	equalTime     = comparison{"CPU a GB against Kafka that flushes", cpuPerGB, apacheFlushed}
-	unflushedRate = comparison{"writes against `durability=written`", perSecond, written}
+	writeRate     = comparison{"writes against Kafka", perSecond, ours, apache}
+	deliveryRate  = comparison{"delivered records against Kafka", consumed, ours, apache}
+	warmReadRate  = comparison{"the same from the page cache", warmRead, ours, apache}
+	tailLatency   = comparison{"p99 against Kafka", p99, ours, apache}
+	processorTime = comparison{"CPU a GB against Kafka", cpuPerGB, ours, apache}
+	equalRate     = comparison{"writes against Kafka that flushes", perSecond, ours, apacheFlushed}
+	equalDelivery = comparison{"delivered records against Kafka that flushes", consumed, ours, apacheFlushed}
+	equalTime     = comparison{"CPU a GB against Kafka that flushes", cpuPerGB, ours, apacheFlushed}
+	unflushedRate = comparison{"writes against `durability=written`", perSecond, ours, written}
 
-	writesOfRelease   = comparison{"writes against the release", perSecond, release}
-	deliveryOfRelease = comparison{"delivered records against the release", consumed, release}
-	latencyOfRelease  = comparison{"p50 against the release", p50, release}
-	timeOfRelease     = comparison{"CPU a GB against the release", cpuPerGB, release}
+	writtenRate     = comparison{"`durability=written`: writes against Kafka", perSecond, written, apache}
+	writtenDelivery = comparison{"`durability=written`: delivered records against Kafka", consumed, written, apache}
+	writtenTime     = comparison{"`durability=written`: CPU a GB against Kafka", cpuPerGB, written, apache}
+
+	writesOfRelease   = comparison{"writes against the release", perSecond, ours, release}
+	deliveryOfRelease = comparison{"delivered records against the release", consumed, ours, release}
+	latencyOfRelease  = comparison{"p50 against the release", p50, ours, release}
+	timeOfRelease     = comparison{"CPU a GB against the release", cpuPerGB, ours, release}
 )
 
 // targets are by the name of the row.
@@ -60,7 +64,7 @@ var noLoss = map[comparison]goal.Bound{
 // left out unless it was measured.
 func (r row) judge(f suite.Figures) (all []goal.Result) {
 	for _, c := range r.comparisons(f) {
-		ratios := suite.Ratios(f.Of(r.name, c.unit, ours), f.Of(r.name, c.unit, c.side))
+		ratios := suite.Ratios(f.Of(r.name, c.unit, c.side), f.Of(r.name, c.unit, c.against))
 		bound, wanted := targets[r.name][c]
 		if !wanted {
 			bound = noLoss[c]
@@ -80,11 +84,14 @@ func (r row) comparisons(f suite.Figures) []comparison {
 		return append(all, tailLatency, processorTime, deliveryOfRelease, latencyOfRelease, timeOfRelease)
 	}
 
-	all = append(all, writeRate, processorTime, equalDelivery, equalRate, equalTime, unflushedRate)
-	if len(f.Of(r.name, consumed, ours)) > 0 {
-		return append(all, deliveryOfRelease, timeOfRelease)
+	all = append(all, writeRate, processorTime, equalDelivery, equalRate, equalTime, unflushedRate,
+		writtenDelivery, writtenRate, writtenTime, deliveryOfRelease, writesOfRelease, timeOfRelease)
+
+	hasConsumer := slices.ContainsFunc(f, func(x suite.Figure) bool { return x.What == r.name && x.Unit == consumed })
+	if hasConsumer && !r.readsLater { // a broker can gain writes by starving its consumer
+		return slices.DeleteFunc(all, func(c comparison) bool { return c.unit == perSecond })
 	}
-	return append(all, writesOfRelease, timeOfRelease)
+	return all
 }
 
 // limits are the targets that are no ratio of two sides.

@@ -3,6 +3,7 @@ package suite
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,9 @@ import (
 	"time"
 
 	"github.com/prometheus/procfs"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sekali/bench/shape"
 	"sekali/internal/localcluster"
@@ -108,6 +112,36 @@ func (b *Brokers) StartAfterKill(ctx context.Context, topic string, partitions i
 // PromptDeletion are the settings with which Kafka removes a deleted topic's files at once, not a minute later.
 var PromptDeletion = []string{"log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=1000"}
 
+// DeleteTopics returns when their files are gone.
+func (b *Brokers) DeleteTopics(ctx context.Context, topics ...string) error {
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(b.Addrs()...))
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+
+	for _, topic := range topics {
+		// A busy broker responds late, and the client's repeated request then finds the topic gone.
+		if _, err := admin.DeleteTopic(ctx, topic); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return fmt.Errorf("delete %s: %w", topic, err)
+		}
+		if err := b.AwaitDirectories(ctx, topic, 0); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// AwaitDirectories returns when all nodes together have so many directories of a topic.
+func (b *Brokers) AwaitDirectories(ctx context.Context, topic string, want int) error {
+	return b.Await(ctx, func() error {
+		if n := len(b.Files(topic + "-*")); n != want {
+			return fmt.Errorf("%s has %d directories, not %d", topic, n, want)
+		}
+		return nil
+	})
+}
+
 // Files are those that match a pattern in the data directory of any node.
 func (b *Brokers) Files(pattern string) (files []string) {
 	for _, n := range b.Nodes {
@@ -115,6 +149,16 @@ func (b *Brokers) Files(pattern string) (files []string) {
 		files = append(files, found...)
 	}
 	return files
+}
+
+// CPUSeconds is the CPU time of a process so far.
+func CPUSeconds(pid int) (float64, error) {
+	p, err := procfs.NewProc(pid)
+	if err != nil {
+		return 0, err
+	}
+	stat, err := p.Stat()
+	return stat.CPUTime(), err
 }
 
 // Status is what Linux reports of a process, such as its memory.

@@ -31,13 +31,13 @@ func (b *Brokers) WrittenToDevice() (int64, error) {
 	return sectors * sectorBytes, err
 }
 
-// ProbeFlushes overwrites and flushes one block beside the brokers' files a hundred times a second. The function that
-// it returns ends that, and returns the slowest flush: a stall that shows there is the device's.
-func (b *Brokers) ProbeFlushes() func() (time.Duration, error) {
+// ProbeFlushes overwrites and flushes one block in dir a hundred times a second. The function that it returns ends
+// that, and returns the slowest flush: a stall that shows there is the device's.
+func ProbeFlushes(dir string) func() (time.Duration, error) {
 	var slowest time.Duration
 	stop, failed := make(chan struct{}), make(chan error)
 	go func() {
-		f, err := vfs.OS().OpenFile(filepath.Join(b.Home, "probe"), os.O_RDWR|os.O_CREATE, 0o600)
+		f, err := vfs.OS().OpenFile(filepath.Join(dir, "probe"), os.O_RDWR|os.O_CREATE, 0o600)
 		if err != nil {
 			failed <- err
 			return

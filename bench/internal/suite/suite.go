@@ -110,17 +110,24 @@ func (o *Options) Publish(title string, write func(io.Writer)) error {
 	return o.Save(title, func(page io.Writer) { write(io.MultiWriter(page, os.Stdout)) })
 }
 
-// Save writes the page under a title. A run of only some rows or sides leaves the page of a whole run alone.
-func (o *Options) Save(title string, write func(io.Writer)) error {
-	text, page := bytes.NewBufferString("# "+title+"\n\n"), o.Page
-	write(text)
+// Destination is the file of this run's page, or "". A run of only some rows or sides leaves the page of a whole run
+// alone.
+func (o *Options) Destination() string {
+	page := o.Page
 	o.Flags.Visit(func(given *flag.Flag) {
 		if given.Name == "rows" || given.Name == "sides" || given.Name == "page" {
 			page = o.Flags.Lookup("page").Value.String()
 		}
 	})
-	if page == "" {
+	return page
+}
+
+// Save writes the page under a title, if it has a Destination.
+func (o *Options) Save(title string, write func(io.Writer)) error {
+	text := bytes.NewBufferString("# " + title + "\n\n")
+	write(text)
+	if o.Destination() == "" {
 		return nil
 	}
-	return os.WriteFile(page, text.Bytes(), 0o644)
+	return os.WriteFile(o.Destination(), text.Bytes(), 0o644)
 }
