@@ -24,7 +24,8 @@ import (
 var (
 	opt        = suite.Options{Rounds: 9, Turn: time.Second, Operands: 2}
 	durability = opt.Flags.String("durability", "fsync", "of the builds")
-	loads      = opt.Flags.String("loads", usualLoads, "arguments of `sekali bench`, with commas between the loads")
+	loads      = opt.Flags.String("loads", usualLoads,
+		"arguments of `sekali bench`, or for builds group-commits or group-scrape, with commas between the loads")
 )
 
 const usualLoads = "produce,produce --size 100,consume --records 500000,txn,txn --clients 64,roundtrip," +
@@ -66,7 +67,7 @@ func inTurn(ctx context.Context, sides []string, load string) ([]cost, error) {
 	wall, cpu := cost{unit: "µs a record"}, cost{unit: "server CPU µs a record"}
 	for turn := range 2 * opt.Rounds {
 		side := (turn + 1) / 2 % 2
-		r, err := measure(sides[side], load)
+		r, err := measure(ctx, sides[side], load)
 		if err = cmp.Or(ctx.Err(), err); err != nil {
 			return nil, fmt.Errorf("%s, %s: %w", sides[side], load, err)
 		}
@@ -90,7 +91,10 @@ type result struct {
 }
 
 // measure is one turn. A build gets a process and a directory for it, so that nothing is left to do in the next.
-func measure(side, load string) (r result, err error) {
+func measure(ctx context.Context, side, load string) (r result, err error) {
+	if groupLoads[load] != nil {
+		return measureGroups(ctx, side, load)
+	}
 	if _, _, err := net.SplitHostPort(side); err == nil {
 		return bench(load, "--bootstrap", side)
 	}
