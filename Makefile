@@ -346,7 +346,7 @@ bench-partitions: build ## many partitions, a slow disk and three nodes beside A
 
 .PHONY: bench-pipeline
 bench-pipeline: REF =
-bench-pipeline: build ## payments through three secured nodes and a worker; or ARGS='-long 30m'
+bench-pipeline: build ## payments through three secured nodes and a worker, beside Apache Kafka; or ARGS='-long 30m'
 	$(GO) build -o dist/bench-billing ./bench/internal/pipeline/billing
 	$(if $(REF),./bench/internal/pipeline/billing/build-against.sh $(REF) dist/bench-billing-released)
 	$(BUILD_REF) && $(GO) run ./bench/run pipeline $(AGAINST_REF) $(ARGS)

@@ -17,6 +17,7 @@ import (
 	"sekali/bench/internal/oauth"
 	"sekali/bench/internal/partitions"
 	"sekali/bench/internal/pipeline"
+	"sekali/bench/internal/probe"
 	"sekali/bench/internal/queue"
 	"sekali/bench/internal/racks"
 	"sekali/bench/internal/search"
@@ -38,6 +39,7 @@ var suites = map[string]suite.Run{
 	"oauth":      oauth.Run,
 	"partitions": partitions.Run,
 	"pipeline":   pipeline.Run,
+	"probe":      probe.Run,
 	"queue":      queue.Run,
 	"racks":      racks.Run,
 	"search":     search.Run,

@@ -23,12 +23,13 @@ const (
 type checkout struct {
 	sender, repeater *kgo.Client
 	fail             func(error)
+	ids              bool // payments have message ids, and some are sent twice
 
 	total int64
 	sent  counts
 }
 
-func openCheckout(s *site, topic string, fail func(error)) (*checkout, error) {
+func openCheckout(s *site, topic string, ids bool, fail func(error)) (*checkout, error) {
 	producer := func() (*kgo.Client, error) {
 		// The load's backlog bounds the records.
 		return s.client(checkoutUser, kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(linger),
@@ -44,7 +45,7 @@ func openCheckout(s *site, topic string, fail func(error)) (*checkout, error) {
 		sender.Close()
 		return nil, err
 	}
-	return &checkout{sender: sender, repeater: repeater, fail: fail}, nil
+	return &checkout{sender: sender, repeater: repeater, fail: fail, ids: ids}, nil
 }
 
 // send begins to send the next payment of a random account.
@@ -54,13 +55,13 @@ func (c *checkout) send(due time.Duration) {
 	c.sent[p.account]++
 	c.total++
 
-	then := c.check
-	if c.total%repeatEvery == 0 {
-		then = c.repeat
+	record, then := &kgo.Record{Key: p.key(), Value: p.value()}, c.check
+	if c.ids {
+		record.Headers = []kgo.RecordHeader{{Key: "message-id", Value: strconv.AppendInt(nil, c.total, 10)}}
+		if c.total%repeatEvery == 0 {
+			then = c.repeat
+		}
 	}
-
-	id := kgo.RecordHeader{Key: "message-id", Value: strconv.AppendInt(nil, c.total, 10)}
-	record := &kgo.Record{Key: p.key(), Value: p.value(), Headers: []kgo.RecordHeader{id}}
 	c.sender.Produce(context.Background(), record, then)
 }
 

@@ -3,8 +3,8 @@ package pipeline
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"time"
@@ -12,77 +12,78 @@ import (
 	"golang.org/x/sys/unix"
 
 	"sekali/bench/goal"
-	"sekali/bench/internal/suite"
-	"sekali/internal/localcluster"
 )
 
 const (
-	longPage = "bench/results/pipeline-long.md"
-	// A shorter run than publishedLength is a trial, which leaves that page alone.
-	publishedLength = 30 * time.Minute
+	// An interval is a minute, unless the run would then have fewer than intervalsMin.
+	intervalsMin = 10
 
-	intervals = 30
-	// Growth compares the last intervals before the kills with as many early ones. Both lie in the first life of every
-	// process, since a restart would hide a leak. So would the tables of ids, which peak before the early ones.
-	compared, earlyFrom = 5, 10
 	// growthMax leaves room for the noise between two stretches of one run.
 	growthMax = 1.25
+	// unsteadyMax bounds the p99 of the worst interval against that of the median one, in a run without faults.
+	unsteadyMax = 3
 
-	// failoverSecondsMax allows for one transaction that times out, but for no lock that does.
-	failoverSecondsMax = 15
+	// windowIDs is one and a half times the ids that the partitions keep in memory.
+	windowIDs = 4_500_000
 
-	// diskBytesEach is what a payment takes on all nodes, with its id and with room for the ledger.
-	diskBytesEach = 1300
+	// What a payment and its entry in the ledger take on all nodes.
+	paymentBytes, entryBytes = 1300, 900
 
 	// backlogSeconds of payments may be unbooked before the producers pause, which bounds their memory.
 	backlogSeconds = 30
-	// downtime is how long a killed node stays down. Its roles have moved by then.
-	downtime = 5 * time.Second
 )
 
-// kill is a SIGKILL at the beginning of an interval, with the start that follows it.
-type kill struct {
-	interval int
-	victim   string
-	do       func(*pipeline, context.Context) error
-	longest  goal.Bound // of the waits after it, in seconds
-}
-
-var kills = []kill{
-	{23, "the payments' leader", (*pipeline).killLeader, goal.AtMost(failoverSecondsMax)},
-	{25, "the queue's coordinator", (*pipeline).killCoordinator, goal.AtMost(failoverSecondsMax)},
-	{27, "the worker", (*pipeline).killWorker, goal.Bound{}},
-}
-
-// longRun holds one rate through the kills, and shows whether latency or memory grow with time.
+// longRun holds one rate, and shows whether latency is steady and whether it, memory or disk use grow with time.
 type longRun struct {
 	load
-	length    time.Duration
+	length       time.Duration
+	loop, faults bool
+	traceAbove   time.Duration
+	keep         string
+
+	kills     []kill
 	intervals []interval
+	seconds   timeline
 }
 
-// interval is a line of the page. Memory and runs are as of its end.
-type interval struct {
-	end, length        time.Duration
-	booked             int
-	p50, p99, longest  float64 // ms
-	nodeMiB, workerMiB float64
-	idRuns             int
-	killed             string
+func (l *longRun) addFlags(f *flag.FlagSet) {
+	f.DurationVar(&l.length, "long", 0, "in place of the rows, hold one rate for so long; 30m writes a page")
+	f.IntVar(&l.rate, "rate", 10_000, "payments a second, with -long")
+	f.IntVar(&l.jobs, "jobs", 1024, "of DB.Work, with -long")
+	f.BoolVar(&l.loop, "loop", false, "with -long: run the stock transactional loop in place of DB.Work")
+	f.BoolVar(&l.faults, "faults", true, "with -long: kill two nodes and the worker near the end, one at a time")
+	f.DurationVar(&l.window, "window", 0, "with -long: of the ids, and the payments' retention; default: by the rate")
+	f.DurationVar(&l.traceAbove, "trace", 0, "with -long: keep the nodes' execution traces around waits above this")
+	f.StringVar(&l.keep, "keep", "dist", "with -long: where a new folder gets the logs, traces and each second's figures")
 }
 
-const intervalsHeader = "| until | payments/s | p50, ms | p99, ms | longest, ms | node, MiB | worker, MiB | " +
-	"files of ids | killed |\n|---:|---:|---:|---:|---:|---:|---:|---:|---|"
+func (l *longRun) count() int { return max(intervalsMin, int(l.length/time.Minute)) }
 
-func (i interval) String() string {
-	return fmt.Sprintf("| %v | %.0f | %.0f | %.0f | %.0f | %.0f | %.0f | %d | %s |", i.end.Round(time.Second),
-		float64(i.booked)/i.length.Seconds(), i.p50, i.p99, i.longest, i.nodeMiB, i.workerMiB, i.idRuns, i.killed)
+// plan derives what the flags leave open.
+func (l *longRun) plan() {
+	l.backlog = int64(l.rate) * backlogSeconds
+	if l.loop {
+		l.jobs = 0
+	}
+	if l.window == 0 { // no payment may be deleted while the run still waits for it
+		l.window = max(patience, time.Duration(windowIDs/l.rate)*time.Second)
+	}
+	if l.faults {
+		l.kills = killsAmong(l.count())
+	}
 }
 
 func (l *longRun) measure(ctx context.Context, b *bench) (met bool, err error) {
+	l.plan()
 	if err := l.checkSpace(b.Dir); err != nil {
 		return false, err
 	}
+
+	l.keep, err = os.MkdirTemp(l.keep, "pipeline-long-")
+	if err != nil {
+		return false, fmt.Errorf("-keep: %w", err)
+	}
+	fmt.Fprintln(os.Stderr, "The logs and each second's figures go to", l.keep)
 
 	s, err := b.startSite(ctx, b.own)
 	if err != nil {
@@ -90,35 +91,14 @@ func (l *longRun) measure(ctx context.Context, b *bench) (met bool, err error) {
 	}
 	defer func() { err = errors.Join(err, s.stop()) }()
 
-	l.backlog = int64(l.rate) * backlogSeconds
 	late, err := s.run(ctx, l.load, l.observe)
 	if err != nil {
 		return false, err
 	}
 
 	results := l.judge(late)
-	b.Page = ""
-	if l.length >= publishedLength {
-		b.Page = longPage
-	}
-	return allMet(results), b.Publish("The whole pipeline, for long and with kills", func(w io.Writer) {
-		goal.NewRun(b.command(), b.Sekali, results).Table(w)
-		fmt.Fprintln(w, "\n"+intervalsHeader)
-		for _, i := range l.intervals {
-			fmt.Fprintln(w, i)
-		}
-		fmt.Fprintf(w, "\n%s"+longMethod, b.method(), l.jobs, l.rate, downtime, compared, earlyFrom)
-	})
+	return allMet(results), l.publish(b, results)
 }
-
-const longMethod = `
-The worker is DB.Work with %d jobs on an ordered queue, and is offered %d payments a second. A killed node starts
-again after %v, and the worker at once. A transaction that the killed worker left open holds back the whole ledger
-until it times out. The payments that it had taken wait for their locks and the backoff, and so do their accounts.
-
-Memory is the anonymous resident size, of the largest node and of the worker. Growth is the median of the last %d
-intervals before the kills, against that of as many after the first %d.
-`
 
 // checkSpace rejects a run that would fill the disk.
 func (l *longRun) checkSpace(dir string) error {
@@ -127,7 +107,9 @@ func (l *longRun) checkSpace(dir string) error {
 		return fmt.Errorf("-dir %s: %w", dir, err)
 	}
 
-	needed := min(l.length, 2*idsWindow).Seconds() * float64(l.rate) * diskBytesEach
+	// After a node's start, its ids and their records stay for a further window.
+	payments, entries := min(l.length, 2*l.window).Seconds(), min(l.length, ledgerRetention).Seconds()
+	needed := float64(l.rate) * (payments*paymentBytes + entries*entryBytes)
 	if free := float64(disk.Bavail) * float64(disk.Bsize); free < needed {
 		return fmt.Errorf("the run needs %.0f GB, and %s has %.0f; choose another -dir", needed/1e9, dir, free/1e9)
 	}
@@ -135,27 +117,32 @@ func (l *longRun) checkSpace(dir string) error {
 }
 
 // observe records the intervals, and prints each as progress.
-func (l *longRun) observe(ctx context.Context, p *pipeline) error {
+func (l *longRun) observe(ctx context.Context, p *pipeline) (err error) {
+	w := &watch{pipeline: p, timeline: &l.seconds, keep: l.keep}
+	if err := w.start(ctx, l.traceAbove); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, w.stop()) }()
+
 	fmt.Fprintln(os.Stderr, intervalsHeader)
-	p.audit.takeWaits()
 	began, previous := time.Now(), time.Duration(0)
 
-	for n := range intervals {
-		var now interval
-		if k := slices.IndexFunc(kills, func(k kill) bool { return k.interval == n }); k >= 0 {
-			now.killed = kills[k].victim
-			if err := kills[k].do(p, ctx); err != nil {
+	for n := range l.count() {
+		now := interval{span: span{first: time.Now().Unix()}}
+		if k := slices.IndexFunc(l.kills, func(k kill) bool { return k.interval == n }); k >= 0 {
+			now.killed = l.kills[k].victim
+			if err := l.kills[k].do(p, ctx); err != nil {
 				return fmt.Errorf("kill %s: %w", now.killed, err)
 			}
 		}
 
-		if err := p.pass(ctx, previous+l.length/intervals-time.Since(began)); err != nil {
+		if err := p.pass(ctx, previous+l.length/time.Duration(l.count())-time.Since(began)); err != nil {
 			return err
 		}
-		now.end = time.Since(began)
+		now.last, now.end = time.Now().Unix(), time.Since(began)
 		now.length, previous = now.end-previous, now.end
 
-		if err := now.measure(p); err != nil {
+		if err := now.measure(w); err != nil {
 			return err
 		}
 		l.intervals = append(l.intervals, now)
@@ -164,98 +151,105 @@ func (l *longRun) observe(ctx context.Context, p *pipeline) error {
 	return nil
 }
 
-func (i *interval) measure(p *pipeline) error {
-	booked := p.audit.takeWaits()
-	i.booked = len(booked)
-	i.p50, i.p99, i.longest = booked.ms(50), booked.ms(99), booked.ms(100)
-	i.idRuns = len(p.Files(p.payments + "-*/sekali.ids.run.*"))
-
-	const mib = 1 << 20
-	for _, n := range p.Nodes {
-		status, err := suite.Status(n.PID())
-		if err != nil {
-			return fmt.Errorf("node %d: %w", n.ID, err)
-		}
-		i.nodeMiB = max(i.nodeMiB, float64(status.RssAnon)/mib)
+// calm returns the intervals before the first kill.
+func (l *longRun) calm() []interval {
+	if len(l.kills) == 0 {
+		return l.intervals
 	}
+	return l.intervals[:l.kills[0].interval]
+}
 
-	status, err := suite.Status(p.billing.PID())
-	i.workerMiB = float64(status.RssAnon) / mib
-	return err
+// verdicts are the results of a run, each with one value.
+type verdicts []goal.Result
+
+func (v *verdicts) add(bound goal.Bound, area, what string, value float64) {
+	*v = append(*v, bound.Judge(area, what, []float64{value}))
 }
 
 // judge takes the waits of the payments that were booked after the last interval.
-func (l *longRun) judge(late waits) (results []goal.Result) {
-	add := func(bound goal.Bound, area, what string, value float64) {
-		results = append(results, bound.Judge(area, what, []float64{value}))
-	}
+func (l *longRun) judge(late waits) []goal.Result {
+	var v verdicts
+	booked, last := bookedIn(l.intervals), l.intervals[len(l.intervals)-1]
+	v.add(goal.Bound{}, "audit", "payments, each booked once and in order", booked+float64(len(late)))
+	v.add(goal.AtLeast(0.99*float64(l.rate)), "rate", perSecond, booked/last.end.Seconds())
 
-	booked, last := 0, l.intervals[intervals-1]
-	for _, i := range l.intervals {
-		booked += i.booked
-	}
-	add(goal.Bound{}, "audit", "payments, each booked once and in order", float64(booked+len(late)))
-	add(goal.AtLeast(0.99*float64(l.rate)), "rate", perSecond, float64(booked)/last.end.Seconds())
-	add(goal.AtLeast(1), "ids", "files on disk at the end", float64(last.idRuns))
-
-	steady := goal.AtMost(growthMax)
-	add(steady, "growth", "p50", l.growth(func(i interval) float64 { return i.p50 }))
-	add(steady, "growth", "p99", l.growth(func(i interval) float64 { return i.p99 }))
-	add(steady, "growth", "memory of the largest node", l.growth(func(i interval) float64 { return i.nodeMiB }))
-	add(steady, "growth", "memory of the worker", l.growth(func(i interval) float64 { return i.workerMiB }))
+	l.judgeBackgroundWork(&v)
+	l.judgeSteadiness(&v)
+	l.judgeGrowth(&v)
 
 	// A wait belongs to the latest kill before its end.
-	for n, k := range kills {
-		until, longest := intervals, late.ms(100)
-		if n+1 < len(kills) {
-			until, longest = kills[n+1].interval, 0
+	for n, k := range l.kills {
+		until, longest := len(l.intervals), late.ms(100)
+		if n+1 < len(l.kills) {
+			until, longest = l.kills[n+1].interval, 0
 		}
 		for _, i := range l.intervals[k.interval:until] {
 			longest = max(longest, i.longest)
 		}
-		add(k.longest, "kill", "longest wait after that of "+k.victim+", s", longest/1000)
+		v.add(k.longest, "kill", "longest wait after that of "+k.victim+", s", longest/1000)
 	}
-	return results
+	return v
 }
 
-func (l *longRun) growth(figure func(interval) float64) float64 {
-	medianBefore := func(end int) float64 {
-		var values []float64
-		for _, i := range l.intervals[end-compared : end] {
-			values = append(values, figure(i))
-		}
-
-		median, _, _ := goal.Spread(values)
-		return median
+func bookedIn(intervals []interval) (booked float64) {
+	for _, i := range intervals {
+		booked += float64(i.booked)
 	}
-	return medianBefore(kills[0].interval) / medianBefore(earlyFrom+compared)
+	return booked
 }
 
-// killLeader hits all partitions of the payments, since ids that count in a whole topic need one leader.
-func (p *pipeline) killLeader(ctx context.Context) error {
-	return p.killNode(ctx, func(ctx context.Context) (*localcluster.Node, error) { return p.Leader(ctx, p.payments, 0) })
+func figuresOf(intervals []interval, figure func(interval) float64) (values []float64) {
+	for _, i := range intervals {
+		values = append(values, figure(i))
+	}
+	return values
 }
 
-func (p *pipeline) killCoordinator(ctx context.Context) error {
-	return p.killNode(ctx, func(ctx context.Context) (*localcluster.Node, error) { return p.Coordinator(ctx, p.group) })
+// judgeBackgroundWork shows that the time without a fault had the work which could stall a commit.
+func (l *longRun) judgeBackgroundWork(v *verdicts) {
+	calm := l.calm()
+	last := calm[len(calm)-1]
+
+	// Had no id expired, every scrape of the last interval would show at least those that were booked before it.
+	remembered, _ := l.seconds.peak(rememberedColumn, last.span)
+	expired := max(0, bookedIn(calm[:len(calm)-1])-remembered)
+	deleted, _ := l.seconds.peak(deletedColumn, last.span)
+
+	v.add(goal.AtLeast(1), "ids", "files on disk", float64(last.idRuns))
+	v.add(goal.AtLeast(1), "ids", "expired, at least", expired)
+	v.add(goal.AtLeast(1), "retention", "payments deleted with their segments", deleted)
 }
 
-// killNode first waits for the previous victim to catch up, so that there is one fault at a time.
-func (p *pipeline) killNode(ctx context.Context, choose func(context.Context) (*localcluster.Node, error)) error {
-	asking, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	if err := p.AwaitInSync(asking); err != nil {
-		return err
+func (l *longRun) judgeSteadiness(v *verdicts) {
+	var steady goal.Bound // a run with faults is meant for the top rate, which leaves no room to catch up
+	if !l.faults {
+		steady = goal.AtMost(unsteadyMax)
 	}
 
-	victim, err := choose(asking)
-	if err != nil {
-		return err
-	}
-	return errors.Join(victim.Kill(), p.pass(ctx, downtime), victim.Start())
+	p99s := figuresOf(l.calm(), func(i interval) float64 { return i.p99 })
+	median, _, worst := goal.Spread(p99s)
+	*v = append(*v, goal.Bound{}.Judge("steady", "p99 of an interval without a fault, ms", p99s))
+	v.add(steady, "steady", "the worst of those against the median", worst/median)
 }
 
-func (p *pipeline) killWorker(context.Context) error {
-	p.billing.Kill()
-	return p.startWorker()
+// judgeGrowth compares the last intervals without a fault with as many early ones. Both lie in the first life of every
+// process, since a restart would hide a leak. So would the tables of ids, which peak before the early ones.
+func (l *longRun) judgeGrowth(v *verdicts) {
+	compared, earlyFrom := l.compared()
+	calm := l.calm()
+	early, late := calm[earlyFrom:earlyFrom+compared], calm[len(calm)-compared:]
+
+	add := func(what string, figure func(interval) float64) {
+		before, _, _ := goal.Spread(figuresOf(early, figure))
+		after, _, _ := goal.Spread(figuresOf(late, figure))
+		v.add(goal.AtMost(growthMax), "growth", what, after/before)
+	}
+	add("p50", func(i interval) float64 { return i.p50 })
+	add("p99", func(i interval) float64 { return i.p99 })
+	add("memory of the largest node", func(i interval) float64 { return i.nodeMiB })
+	add("memory of the worker", func(i interval) float64 { return i.workerMiB })
+	add("disk use of the largest node", func(i interval) float64 { return i.diskGB })
 }
+
+// compared says over how many intervals growth is measured, and where the early ones begin.
+func (l *longRun) compared() (intervals, earlyFrom int) { return l.count() / 6, l.count() / 3 }

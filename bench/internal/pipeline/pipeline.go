@@ -23,7 +23,10 @@ import (
 
 const (
 	partitions = 6
-	idsWindow  = time.Hour
+
+	// Payments stay for their ids' window, and the ledger only until it is audited. This bounds a long run's disk space.
+	ledgerRetention = 3 * time.Minute
+	segmentBytes    = 64 << 20
 
 	// patience is how long the ledger may stand still. It outlasts the locks of a killed worker, and their backoff.
 	patience = 2 * time.Minute
@@ -32,18 +35,13 @@ const (
 	lastKey = "end"
 )
 
-// Payments stay for their ids' window, and the ledger only until it is audited. This bounds a long run's disk space.
-var (
-	windowMs         = fmt.Sprint(idsWindow.Milliseconds())
-	paymentsSettings = map[string]string{"sekali.dedup.window.ms": windowMs, "retention.ms": windowMs}
-	ledgerSettings   = map[string]string{"retention.ms": "180000", "segment.bytes": "67108864"}
-)
-
 // load is a worker, and what it is offered.
 type load struct {
 	jobs    int   // of DB.Work; 0: the transactional loop
 	rate    int   // payments a second; 0: as many as the backlog allows
 	backlog int64 // the producers pause at so many payments that are not booked; the next ones fall due meanwhile
+
+	window time.Duration // of the message ids; 0: the payments have none
 }
 
 // pipeline is producers, a worker and an audit, with topics and a group of their own.
@@ -66,32 +64,46 @@ func (s *site) run(ctx context.Context, l load, observe func(context.Context, *p
 	p := &pipeline{site: s, load: l, began: time.Now(),
 		payments: paymentsPrefix + suffix, ledger: ledgerPrefix + suffix, group: billingUser + suffix}
 
-	db, err := sekali.Connect(ctx, s.Addrs(), sekali.ConnectOptions{Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
+	if err := p.create(ctx); err != nil {
 		return nil, err
 	}
-	defer func() { _ = db.Close() }() // all its calls have returned
-
-	if err := p.create(ctx, db); err != nil {
-		return nil, err
-	}
-	if err := p.operate(ctx, db, observe); err != nil {
+	if err := p.operate(ctx, observe); err != nil {
 		return nil, p.withLogs(err)
 	}
-	return p.audit.takeWaits(), nil
+
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return p.audit.takeWaits(), p.DeleteTopics(ctx, p.payments, p.ledger)
 }
 
-func (p *pipeline) create(ctx context.Context, db *sekali.DB) error {
-	err := errors.Join(p.CreateTopic(ctx, p.payments, partitions, paymentsSettings),
-		p.CreateTopic(ctx, p.ledger, partitions, ledgerSettings))
+func keptFor(retention time.Duration) map[string]string {
+	return map[string]string{
+		"retention.ms":  fmt.Sprint(retention.Milliseconds()),
+		"segment.bytes": fmt.Sprint(segmentBytes),
+	}
+}
+
+func (p *pipeline) create(ctx context.Context) error {
+	payments := keptFor(cmp.Or(p.window, time.Hour))
+	if p.window > 0 {
+		payments["sekali.dedup.window.ms"] = fmt.Sprint(p.window.Milliseconds())
+	}
+
+	err := errors.Join(p.CreateTopic(ctx, p.payments, partitions, payments),
+		p.CreateTopic(ctx, p.ledger, partitions, keptFor(ledgerRetention)))
 	if err != nil || p.jobs == 0 {
 		return err
 	}
-	return db.EnsureQueueWith(ctx, p.group, p.payments, sekali.QueueOptions{Ordered: true})
+
+	db, err := sekali.Connect(ctx, p.Addrs(), sekali.ConnectOptions{Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		return err
+	}
+	return errors.Join(db.EnsureQueueWith(ctx, p.group, p.payments, sekali.QueueOptions{Ordered: true}), db.Close())
 }
 
 // operate starts the clients, and ends them. The first failure of any ends the context of observe.
-func (p *pipeline) operate(ctx context.Context, db *sekali.DB, observe func(context.Context, *pipeline) error) error {
+func (p *pipeline) operate(ctx context.Context, observe func(context.Context, *pipeline) error) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	var reader sync.WaitGroup
 	defer reader.Wait()
@@ -99,7 +111,7 @@ func (p *pipeline) operate(ctx context.Context, db *sekali.DB, observe func(cont
 	reader.Go(func() { fail(p.readLedger(ctx)) })
 
 	var err error
-	p.checkout, err = openCheckout(p.site, p.payments, fail)
+	p.checkout, err = openCheckout(p.site, p.payments, p.window > 0, fail)
 	if err != nil {
 		return err
 	}
@@ -126,7 +138,7 @@ func (p *pipeline) operate(ctx context.Context, db *sekali.DB, observe func(cont
 	producer.Wait()
 
 	if err == nil {
-		err = p.closeLedger(ctx, db)
+		err = p.closeLedger(ctx)
 	}
 	return cmp.Or(context.Cause(ctx), err)
 }
@@ -218,7 +230,7 @@ func (p *pipeline) drain(ctx context.Context) error {
 
 // closeLedger stops the worker after the last payment, and lets the audit read to the very end, where a second copy
 // could still lie.
-func (p *pipeline) closeLedger(ctx context.Context, db *sekali.DB) error {
+func (p *pipeline) closeLedger(ctx context.Context) error {
 	if err := p.drain(ctx); err != nil {
 		return err
 	}
@@ -229,10 +241,8 @@ func (p *pipeline) closeLedger(ctx context.Context, db *sekali.DB) error {
 		return err
 	}
 
-	for partition := range int32(partitions) {
-		if _, err := db.Append(ctx, p.ledger, sekali.Record{Partition: &partition, Key: []byte(lastKey)}); err != nil {
-			return err
-		}
+	if err := p.markEnds(ctx); err != nil {
+		return err
 	}
 
 	return p.Await(ctx, func() error {
@@ -241,6 +251,22 @@ func (p *pipeline) closeLedger(ctx context.Context, db *sekali.DB) error {
 		}
 		return p.audit.balance(&p.checkout.sent)
 	})
+}
+
+// markEnds appends lastKey to each partition of the ledger.
+func (p *pipeline) markEnds(ctx context.Context) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(p.Addrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.DisableClientMetrics())
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+
+	var marks []*kgo.Record
+	for partition := range int32(partitions) {
+		marks = append(marks, &kgo.Record{Topic: p.ledger, Partition: partition, Key: []byte(lastKey)})
+	}
+	return client.ProduceSync(ctx, marks...).FirstErr()
 }
 
 // withLogs adds the ends of the logs to an error, since their files are about to be removed.

@@ -2,17 +2,11 @@ package pipeline
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
-	"net"
 	"os"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -29,32 +23,49 @@ const checkoutUser, billingUser, auditUser = "checkout", "billing", "audit"
 // The names of the topics begin with these.
 const paymentsPrefix, ledgerPrefix = "payments", "ledger"
 
-// build is the programs of one side.
-type build struct{ side, daemon, worker string }
+// build is the programs that run on a site.
+type build struct {
+	daemon string // "": Apache Kafka
+	worker string
+}
 
 // site is three nodes as docs/production.md sets them up. A further listener without a login serves the harness.
 type site struct {
 	*suite.Brokers
 	build
 	secureAddrs []string
+	adminAddrs  []string // of sekali
 	trust       *tls.Config
 	password    string // of every user
 	admin       *kadm.Client
 }
 
+// commonSettings mean the same to sekali and to Kafka.
+var commonSettings = []string{
+	"super.users=User:ANONYMOUS", "auto.create.topics.enable=false", "group.initial.rebalance.delay.ms=0",
+}
+
 func keyStoreOf(n *localcluster.Node) string { return n.Dir + ".pem" }
 
 func (b *bench) startSite(ctx context.Context, of build) (*site, error) {
-	keyStore, errKey := selfSigned()
-	addrs, errPorts := porttest.Free(localcluster.Size)
+	keyStore, trust, errKey := suite.SelfSigned()
+	addrs, errPorts := porttest.Free(2 * localcluster.Size)
 	if err := errors.Join(errKey, errPorts); err != nil {
 		return nil, err
 	}
 
-	s := &site{build: of, secureAddrs: addrs, trust: &tls.Config{RootCAs: x509.NewCertPool()}, password: rand.Text()}
-	s.trust.RootCAs.AppendCertsFromPEM(keyStore)
+	s := &site{build: of, trust: trust, password: rand.Text(),
+		secureAddrs: addrs[:localcluster.Size], adminAddrs: addrs[localcluster.Size:]}
 
-	program := s.program(keyStore)
+	program := localcluster.Program(func(c *localcluster.Cluster, n *localcluster.Node) ([]string, error) {
+		if err := os.WriteFile(keyStoreOf(n), keyStore, 0o600); err != nil {
+			return nil, err
+		}
+		if of.daemon == "" {
+			return s.kafkaCommand(ctx, b.Kafka, c, n)
+		}
+		return s.sekaliCommand(c, n)
+	})
 	if b.slow {
 		program = suite.Traced(program, true)
 	}
@@ -79,31 +90,17 @@ func (s *site) stop() error {
 	return errors.Join(s.PowerOffAll(), s.Close())
 }
 
-func (s *site) program(keyStore []byte) localcluster.Program {
-	return func(c *localcluster.Cluster, n *localcluster.Node) ([]string, error) {
-		command, err := localcluster.Sekali(s.daemon, "ssl.keystore.location="+keyStoreOf(n),
-			"authorizer.class.name=acl", "super.users=User:ANONYMOUS", "sekali.audit.file="+n.Dir+".audit",
-			"auto.create.topics.enable=false", "sekali.share.auto.create.enable=false",
-			"group.initial.rebalance.delay.ms=0")(c, n)
-
-		command[slices.Index(command, "--listen")+1] = "PLAINTEXT://" + n.Addr + ",SASL_SSL://" + s.secureAddrs[n.ID-1]
-		return command, errors.Join(err, os.WriteFile(keyStoreOf(n), keyStore, 0o600))
-	}
+func (s *site) listeners(n *localcluster.Node) string {
+	return "PLAINTEXT://" + n.Addr + ",SASL_SSL://" + s.secureAddrs[n.ID-1]
 }
 
-// selfSigned returns a new key with its certificate for 127.0.0.1.
-func selfSigned() ([]byte, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, err
-	}
+func (s *site) sekaliCommand(c *localcluster.Cluster, n *localcluster.Node) ([]string, error) {
+	settings := slices.Concat(commonSettings, []string{"ssl.keystore.location=" + keyStoreOf(n),
+		"authorizer.class.name=acl", "sekali.audit.file=" + n.Dir + ".audit", "sekali.share.auto.create.enable=false"})
 
-	self := &x509.Certificate{IPAddresses: []net.IP{{127, 0, 0, 1}}, NotAfter: time.Now().AddDate(1, 0, 0)}
-	certificate, errCertificate := x509.CreateCertificate(rand.Reader, self, self, key.Public(), key)
-	private, errKey := x509.MarshalPKCS8PrivateKey(key)
-
-	return slices.Concat(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}),
-		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate})), errors.Join(errCertificate, errKey)
+	command, err := localcluster.Sekali(s.daemon, settings...).WithAdmin(s.adminAddrs[n.ID-1])(c, n)
+	command[slices.Index(command, "--listen")+1] = s.listeners(n)
+	return command, err
 }
 
 // createUsers gives each user a password, and only the rights that it needs.

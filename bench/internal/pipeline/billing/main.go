@@ -22,6 +22,10 @@ import (
 
 const user = "billing"
 
+// metadataMinAge is the least that franz-go allows. Kafka rejects a write that overtakes the previous transaction's
+// markers, and the client repeats it only after its next metadata request, which by default takes up to 5 s.
+const metadataMinAge = 10 * time.Millisecond
+
 // The addresses of the nodes follow the flags.
 var (
 	certificate = flag.String("certificate", "", "the file with the nodes' certificate")
@@ -71,21 +75,31 @@ func work(ctx context.Context, trust *tls.Config) error {
 	return errors.Join(err, db.Close())
 }
 
+// loop is a static member of its group, so that a successor need not wait until the session of a killed one expires.
 func loop(ctx context.Context, trust *tls.Config) error {
 	session, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(flag.Args()...), kgo.DialTLSConfig(trust),
 		kgo.SASL(scram.Auth{User: user, Pass: *password}.AsSha512Mechanism()), kgo.DisableClientMetrics(),
 		kgo.ConsumerGroup(*group), kgo.ConsumeTopics(*payments), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.TransactionalID(*group), kgo.DefaultProduceTopic(*ledger))
+		kgo.InstanceID(*group), kgo.TransactionalID(*group), kgo.DefaultProduceTopic(*ledger),
+		kgo.MetadataMinAge(metadataMinAge))
 	if err != nil {
 		return err
 	}
 	defer session.Close()
 
+	// As Java's initTransactions does, this aborts the transaction that a killed worker has left open.
+	if _, _, err := session.Client().ProducerID(ctx); err != nil {
+		return err
+	}
+
 	committing := context.WithoutCancel(ctx) // a transaction that was left open would hold back the audit
 	for {
 		fetched := session.PollFetches(ctx)
-		if err := errors.Join(ctx.Err(), fetched.Err(), session.Begin()); err != nil {
+		if err := errors.Join(ctx.Err(), session.Begin()); err != nil {
 			return err
+		}
+		if err := fetched.Err(); err != nil {
+			log.Print(err) // the client tries again, and the audit notices whatever it skips
 		}
 
 		entries := make([]*kgo.Record, 0, fetched.NumRecords())
