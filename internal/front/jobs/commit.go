@@ -82,6 +82,13 @@ func (w *worker) appendAll(ctx context.Context, tx *front.Tx, jobs []*job) error
 
 // outputsByTopic joins the outputs of jobs. The records of each job keep their order within a topic.
 func outputsByTopic(jobs []*job) (all []front.Write) {
+	counts := map[string]int{}
+	for _, j := range jobs {
+		for _, o := range j.outputs {
+			counts[o.Topic] += len(o.Records)
+		}
+	}
+
 	places := map[string]int{}
 	for _, j := range jobs {
 		for _, o := range j.outputs {
@@ -89,7 +96,7 @@ func outputsByTopic(jobs []*job) (all []front.Write) {
 			if !found {
 				i = len(all)
 				places[o.Topic] = i
-				all = append(all, front.Write{Topic: o.Topic})
+				all = append(all, front.Write{Topic: o.Topic, Records: make([]front.Record, 0, counts[o.Topic])})
 			}
 			all[i].Records = append(all[i].Records, o.Records...)
 		}
