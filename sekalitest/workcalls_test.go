@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
+	"runtime/pprof"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -214,6 +216,23 @@ func TestTheOnlySlotOutlivesEveryEndOfAFunction(t *testing.T) {
 
 		if stop(); calls.Load() != 6 {
 			t.Errorf("the function was called %d times", calls.Load())
+		}
+	})
+}
+
+func TestAJobsProfilerLabelsEndWithIt(t *testing.T) {
+	inBubble(t, func(d *desk) {
+		d.put(0, "a")
+		d.serve(sekali.WorkOptions{}, func(ctx context.Context, job *sekali.Job) error {
+			pprof.SetGoroutineLabels(pprof.WithLabels(ctx, pprof.Labels("payment", "of one job")))
+			return echo(ctx, job)
+		})
+		d.hasOutputs("a:1")
+
+		var profile strings.Builder
+		d.must(pprof.Lookup("goroutine").WriteTo(&profile, 1))
+		if strings.Contains(profile.String(), "of one job") {
+			t.Error("a goroutine still has the job's label")
 		}
 	})
 }

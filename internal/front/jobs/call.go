@@ -16,14 +16,14 @@ type call struct {
 	cancel context.CancelCauseFunc
 
 	mu       sync.Mutex
-	over     bool          // one of the two has come
+	over     bool          // leaveCall or cutOff has run
 	returned chan struct{} // nil unless cutOff came first; closed by leaveCall
 }
 
 var exited = failureOf(errors.New("the job ended its goroutine with runtime.Goexit"))
 
-// launch calls the function on a new goroutine, which serves nothing else. The function may keep or end it, or leave
-// it locked to a thread that it has changed.
+// launch calls the function on a new goroutine, which serves nothing else. The function may hang, call
+// runtime.Goexit, or leave the goroutine locked to a thread that it has changed.
 func (j *job) launch() {
 	j.calls.Add(1)
 	go j.run()
@@ -78,7 +78,7 @@ func (j *job) cutOff() {
 
 	c.over, c.returned = true, make(chan struct{})
 	go func() {
-		<-c.ctx.Done() // the watch may learn of the end before the function does
+		<-c.ctx.Done() // the watch's context ends its children one by one
 		j.reportAlone(j.giveUp)
 	}()
 }

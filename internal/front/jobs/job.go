@@ -9,7 +9,7 @@ import (
 	"sekali/internal/front"
 )
 
-// job is the work on one delivery. From the end of its call until its own end, one goroutine at a time has it.
+// job is the work on one delivery. One goroutine reports and ends it: the sender of its round, or that of reportAlone.
 type job struct {
 	*worker
 	Delivery
@@ -19,7 +19,7 @@ type job struct {
 	call   call
 	lease  lease
 
-	// The function's result, which counts unless the job was cut off.
+	// The function's result, which must not be read if the job was cut off.
 	outputs []Output
 	failed  *failure
 
@@ -59,7 +59,7 @@ func (j *job) giveUp(locked context.Context) {
 
 // end follows the report, and passes the slot on. It waits only for a job that was cut off.
 func (j *job) end() {
-	j.leaveWatch()
+	j.leaveWatch() // first, so that no renewal begins after the lease has ended
 	j.lease.end()
 	j.call.cancel(nil)
 	j.awaitReturn()

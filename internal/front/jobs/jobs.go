@@ -6,7 +6,7 @@
 //
 // Jobs that begin together share their timers (watch.go). Those that finish together share that transaction, or the
 // request that accepts them (rounds.go). So a short job that succeeds has no timer of its own, and no goroutine waits
-// for it. Only a job that is slow or fails gets further ones.
+// for it. A job gets further goroutines only to renew its lock, or to be reported outside a round.
 package jobs
 
 import (

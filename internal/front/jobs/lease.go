@@ -13,7 +13,7 @@ import (
 // lease is a job's hold on the lock of its record.
 type lease struct {
 	once   sync.Once
-	ctx    context.Context // nil until locked is called, which a short job that succeeds never does
+	ctx    context.Context // nil until the first renewal, or until the job is reported outside a round
 	cancel context.CancelCauseFunc
 }
 

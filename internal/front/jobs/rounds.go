@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"runtime"
+	"runtime/pprof"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,7 +29,7 @@ type lane front.Queue
 // rounds are those of one worker.
 type rounds struct {
 	commitTook atomic.Int64 // the nanoseconds of the last round with outputs
-	handed     chan *round  // to a goroutine that has sent its own
+	handed     chan *round  // gives a new round to an idle sender
 
 	mu     sync.Mutex
 	latest map[lane]*round // of the lanes that have one waiting or under way
@@ -44,7 +45,7 @@ type round struct {
 	closed     bool // to further jobs
 
 	opener *job            // the first of the jobs
-	turn   <-chan struct{} // the passed of the round before, if there is one
+	turn   <-chan struct{} // closed when the lane's previous round lets this one begin; nil without one
 	passed chan struct{}   // closed when the lane's next round may begin
 }
 
@@ -87,7 +88,8 @@ func (r *round) add(j *job, bytes int) {
 	r.bytes += bytes
 }
 
-// join puts a job with so many bytes of output into a round, which has the job from then on.
+// join puts a job with so many bytes of output into a round. The round's sender ends the job, possibly before
+// join returns.
 func (rs *rounds) join(j *job, bytes int) {
 	r := rs.enter(j, bytes)
 	j.cohort.arrive()
@@ -104,6 +106,8 @@ func (rs *rounds) join(j *job, bytes int) {
 
 // sendFrom sends rounds until the worker ends. A new goroutine for each would have to grow its stack again.
 func (w *worker) sendFrom(r *round) {
+	pprof.SetGoroutineLabels(w.reporting) // those of the worker, in place of any that the opener's function has set
+
 	for ; r != nil; r = <-w.rounds.handed {
 		w.fill(r)
 		w.sendRound(r)

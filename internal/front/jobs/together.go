@@ -22,7 +22,7 @@ const (
 	inheritFor = 200 * time.Millisecond
 )
 
-// report has a job that has succeeded committed, in a round if it can. It does not wait.
+// report starts the commit of a job that has succeeded, in a round if it can. It does not wait.
 func (j *job) report() {
 	bytes := sizeOf(j.outputs)
 	if len(j.outputs) > 0 && (bytes > sharedBytesMax || j.throttled()) {

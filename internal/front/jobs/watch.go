@@ -8,26 +8,26 @@ import (
 	"sekali/internal/clock"
 )
 
-// A watch admits jobs for a thousandth of the Timeout, and for admitMax at most. A job that has to wait longer for a
-// core gets another, so that the wait does not count against its Timeout.
+// A watch admits jobs for a thousandth of the Timeout, and for admitMax at most. A job that starts later, as after
+// waiting for a core, gets a new watch. So no job loses more than that of its Timeout.
 const admitShare, admitMax = 1000, time.Millisecond
 
-// watches are those of one take.
+// watches has the mutex of the watches of one take, and the watch that its next job enters.
 type watches struct {
-	mu     sync.Mutex // also for the state of each
+	mu     sync.Mutex
 	latest *watch
 }
 
 // watch has the timers of jobs that begin at the same time: for their Timeout, and for their first renewal.
 type watch struct {
 	began   time.Duration
-	working context.Context // the parent of the functions' contexts
+	ctx     context.Context // the parent of the functions' contexts
 	cancel  context.CancelFunc
-	unwatch func() bool // keeps the end of working from cutting jobs off
+	unwatch func() bool // keeps the end of ctx from cutting jobs off
 	renewal clock.Timer
 
 	jobs   []*job // nil for one that has left, so that a slow job keeps no other's record in memory
-	left   int    // how many have
+	gone   int    // how many jobs have left
 	closed bool   // to further jobs
 }
 
@@ -51,15 +51,15 @@ func (j *job) enterWatch() {
 
 	j.place = place{w, len(w.jobs)}
 	w.jobs = append(w.jobs, j)
-	j.call.ctx, j.call.cancel = context.WithCancelCause(w.working)
+	j.call.ctx, j.call.cancel = context.WithCancelCause(w.ctx)
 }
 
 func (j *job) newWatch(all *watches) *watch {
 	w := &watch{began: j.Clock.Mono()}
 	keepLock := func(j *job) { j.keepLock(w.began) }
 
-	w.working, w.cancel = context.WithTimeout(j.working, j.Timeout)
-	w.unwatch = context.AfterFunc(w.working, func() { all.alert(w, (*job).cutOff) })
+	w.ctx, w.cancel = context.WithTimeout(j.working, j.Timeout)
+	w.unwatch = context.AfterFunc(w.ctx, func() { all.alert(w, (*job).cutOff) })
 	w.renewal = j.Clock.AfterFunc(j.Lock/3, func() { all.alert(w, keepLock) })
 	return w
 }
@@ -84,8 +84,8 @@ func (j *job) leaveWatch() {
 	defer all.mu.Unlock()
 
 	w.jobs[j.place.index] = nil
-	w.left++
-	if w.left < len(w.jobs) {
+	w.gone++
+	if w.gone < len(w.jobs) {
 		return
 	}
 
