@@ -320,17 +320,18 @@ var queueKinds = []Kind{{
 	Meaning: "Records have reached the [delivery limit](../queue-reference.md#the-delivery-limit) of a queue " +
 		"without a dead-letter topic. The queue keeps these records and goes on retrying them, with a wait before " +
 		"each attempt.",
-	Risk: "Yes. Retention can delete the records, unless the queue has a " +
-		"[retention hold](../queue-reference.md#retention). Too many such records also stop all deliveries from " +
-		"their partition.",
+	Risk: "Yes. `retention.ms` can delete the records, unless the queue has a " +
+		"[retention hold](../queue-reference.md#retention), and `retention.bytes` can even then. Too many such " +
+		"records also stop all deliveries from their partition.",
 	Next: "Let the workers accept or reject the records, or give the queue a dead-letter topic.",
 }, {
 	Name: KindQueueParked,
 	Meaning: "The queue has *parked* some records, which means that it does not deliver them until you redrive " +
 		"them. Either the records have reached the [delivery limit](../queue-reference.md#the-delivery-limit), or " +
-		"the header with their due time is malformed.",
-	Risk: "Yes. Retention can delete the records, unless the queue has a " +
-		"[retention hold](../queue-reference.md#retention).",
+		"the header with their due time is malformed. A queue without a dead-letter topic can also park a record " +
+		"that a Go worker rejects, or whose delay the queue rejects.",
+	Risk: "Yes. `retention.ms` can delete the records, unless the queue has a " +
+		"[retention hold](../queue-reference.md#retention), and `retention.bytes` can even then.",
 	Next: "If the due time is malformed, produce the record again with the right time, and then run `sekali " +
 		"queue dismiss` for the parked record. Otherwise fix what made the deliveries fail, and run `sekali queue " +
 		"redrive`. If you no longer want a record processed, dismiss it.",
@@ -417,7 +418,7 @@ var tierKinds = []Kind{{
 var mirrorKinds = []Kind{{
 	Name: KindMirrorOrphan,
 	Meaning: "Some topics are read-only and their records never expire, for one of two reasons:\n\n" +
-		"1. A mirror created the topics, but the mirror's [journal](../standby.md#the-journal) is missing. The " +
+		"1. A mirror created or adopted the topics, but its [journal](../standby.md#the-journal) is missing. The " +
 		"journal is the topic `__mirror.NAME`, in which the mirror saves its state.\n" +
 		"2. `sekali mirror discard` has begun to [delete the topic](../standby.md#discarding-a-topic), and has not " +
 		"finished.",
@@ -426,7 +427,7 @@ var mirrorKinds = []Kind{{
 		"discard was interrupted, run the command in the finding.",
 }, {
 	Name: KindMirrorKept,
-	Meaning: "A failover or `sekali mirror discard` has " +
+	Meaning: "A failover, `sekali mirror discard`, or a mirror that cannot continue a topic has " +
 		"[left some records out](../standby.md#records-left-out-by-a-failover) of their original topic, and has " +
 		"saved them in the topic that the finding names. The records stay there until you delete that topic.",
 	Risk: "The saved records are missing from their original topic. Nothing deletes them automatically, so the " +
