@@ -25,7 +25,7 @@ import (
 // bucketFlags give a command the sekali.tier settings.
 type bucketFlags struct {
 	Config string   `name:"config" placeholder:"FILE" help:"The broker's settings, which say how to reach the bucket."`
-	Set    []string `name:"set" sep:"none" placeholder:"NAME=VALUE" help:"One setting, over the file; may be repeated."`
+	Set    []string `name:"set" sep:"none" placeholder:"NAME=VALUE" help:"${set_override}"`
 }
 
 // open returns the store at a URL. The empty one stands for sekali.tier.url, and gives nil if that is not set.

@@ -12,7 +12,7 @@ type clusterCmd struct {
 	Detach  clusterDetachCmd  `cmd:"" help:"Make a stopped node of a cluster a single node."`
 	Secret  clusterSecretCmd  `cmd:"" help:"Print a new random secret for the nodes of a cluster."`
 
-	AcceptLoss clusterAcceptLossCmd `cmd:"" name:"accept-loss" help:"Skip damaged records that no replica can read."`
-	GiveUp     clusterGiveUpCmd     `cmd:"" name:"give-up" help:"Abandon a node that is down; partitions go on."`
-	ElectStale clusterElectStaleCmd `cmd:"" name:"elect-stale" help:"Plan leaders where no in-sync replica is left."`
+	AcceptLoss clusterAcceptLossCmd `cmd:"" name:"accept-loss" help:"${cluster_accept_loss}"`
+	GiveUp     clusterGiveUpCmd     `cmd:"" name:"give-up" help:"${cluster_give_up}"`
+	ElectStale clusterElectStaleCmd `cmd:"" name:"elect-stale" help:"${cluster_elect_stale}"`
 }

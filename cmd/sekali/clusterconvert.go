@@ -25,7 +25,7 @@ import (
 type stoppedNode struct {
 	Data     string   `name:"data" placeholder:"DIR" help:"Data directory of the stopped broker (log.dir)."`
 	Config   string   `name:"config" placeholder:"FILE" help:"${check_config}"`
-	Set      []string `name:"set" sep:"none" placeholder:"NAME=VALUE" help:"One setting, over the file; may be repeated."`
+	Set      []string `name:"set" sep:"none" placeholder:"NAME=VALUE" help:"${set_override}"`
 	KafkaEnv bool     `name:"kafka-env" help:"Also read KAFKA_* variables, as serve does with this flag."`
 }
 
@@ -169,7 +169,7 @@ func shellQuoted(word string) string {
 
 type clusterDetachCmd struct {
 	Node       stoppedNode `embed:""`
-	AcceptLoss bool        `name:"accept-data-loss" help:"Although the node may lack acknowledged records."`
+	AcceptLoss bool        `name:"accept-data-loss" help:"${detach_loss}"`
 	DryRun     bool        `name:"dry-run" help:"Say what the node lacks, and change nothing."`
 }
 

@@ -16,7 +16,7 @@ type clusterElectCmd struct {
 	clientFlags
 	Topic      string  `arg:"" optional:"" help:"By default all topics."`
 	Partitions []int32 `name:"partition" short:"p" placeholder:"N" help:"Only these partitions of the topic."`
-	Unclean    bool    `name:"unclean" help:"Any live replica leads at once. Can lose records; prefer give-up."`
+	Unclean    bool    `name:"unclean" help:"${elect_unclean}"`
 	JSON       bool    `name:"json" help:"JSON instead of text."`
 }
 

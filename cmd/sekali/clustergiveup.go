@@ -16,7 +16,7 @@ import (
 type clusterGiveUpCmd struct {
 	clientFlags
 	Node       int32 `arg:"" name:"id" help:"The node's id, as cluster status shows it."`
-	AcceptLoss bool  `name:"accept-data-loss" help:"Although it ran release 0.3.0, which keeps no overridden records."`
+	AcceptLoss bool  `name:"accept-data-loss" help:"${give_up_loss}"`
 }
 
 // Run stores the decision, and waits up to --timeout for the elections that it allows.
@@ -49,8 +49,8 @@ type clusterElectStaleCmd struct {
 	clientFlags
 	Topic      string  `arg:"" optional:"" help:"By default all topics."`
 	Partitions []int32 `name:"partition" short:"p" placeholder:"N" help:"Only these partitions of the topic."`
-	Execute    bool    `name:"execute" help:"Elect the leaders. Without it nothing changes."`
-	AcceptLoss bool    `name:"accept-data-loss" help:"Although a replica ran release 0.3.0, which keeps nothing."`
+	Execute    bool    `name:"execute" help:"${elect_stale_execute}"`
+	AcceptLoss bool    `name:"accept-data-loss" help:"${elect_stale_loss}"`
 }
 
 // Run prints the plan, and carries it out with --execute. Then it fails if a listed partition stays offline.

@@ -11,7 +11,7 @@ import (
 
 type clusterAcceptLossCmd struct {
 	clientFlags
-	Partition string `arg:"" optional:"" name:"partition" help:"Only this one, as topic-number."`
+	Partition string `arg:"" optional:"" name:"partition" help:"Skip records only in this partition, such as orders-0."`
 	Execute   bool   `name:"execute" help:"Skip the records, which are then lost. Without it nothing changes."`
 }
 

@@ -11,7 +11,7 @@ import (
 
 type clusterMoveCmd struct {
 	Node   stoppedNode `embed:""`
-	To     []string    `arg:"" optional:"" name:"addresses" help:"ID=HOST[:PORT],... of all nodes that move together."`
+	To     []string    `arg:"" optional:"" name:"addresses" help:"${move_addresses}"`
 	Cancel bool        `name:"cancel" help:"Withdraw a move that the node has not made yet."`
 }
 

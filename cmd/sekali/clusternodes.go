@@ -47,7 +47,7 @@ func (c *clusterRemoveCmd) Run(io streams) error {
 type clusterReplaceCmd struct {
 	clientFlags
 	Node       int32 `arg:"" name:"id" help:"The node's id, as cluster status shows it."`
-	AcceptLoss bool  `name:"accept-data-loss" help:"Although it is the only in-sync replica of a partition."`
+	AcceptLoss bool  `name:"accept-data-loss" help:"${replace_loss}"`
 }
 
 // Run returns when the node's place is vacant.

@@ -27,11 +27,11 @@ const (
 
 type clusterSpreadCmd struct {
 	clientFlags
-	Replicas *int   `name:"replicas" placeholder:"N" help:"Give every topic so many replicas; default: as it has."`
+	Replicas *int   `name:"replicas" placeholder:"N" help:"${spread_replicas}"`
 	By       string `name:"by" enum:"count,bytes" default:"count" help:"Even out the replicas by count or by bytes."`
-	Parallel int    `name:"parallel" default:"32" help:"Partitions that move at a time."`
+	Parallel int    `name:"parallel" default:"32" help:"Move at most this many partitions at a time."`
 	DryRun   bool   `name:"dry-run" help:"Print the whole plan and change nothing."`
-	JSON     bool   `name:"json" help:"Print the plan as JSON at the end, and the text on standard error."`
+	JSON     bool   `name:"json" help:"${spread_json}"`
 }
 
 // Run plans once and carries the plan out. It keeps no state: another run plans what is left.

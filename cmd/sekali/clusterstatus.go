@@ -31,7 +31,7 @@ const (
 
 type clusterStatusCmd struct {
 	clientFlags
-	Wait time.Duration `name:"wait" placeholder:"DURATION" help:"Wait so long at most for the cluster to be healthy."`
+	Wait time.Duration `name:"wait" placeholder:"DURATION" help:"Wait up to this long for the cluster to be healthy."`
 	All  bool          `name:"all" help:"List every finding and unhealthy or moving partition, not only 20."`
 	JSON bool          `name:"json" help:"JSON instead of tables."`
 

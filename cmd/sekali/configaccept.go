@@ -23,7 +23,7 @@ import (
 // configAcceptCmd lets a default take effect that keeps less than the recorded value.
 type configAcceptCmd struct {
 	clientFlags
-	Names []string `arg:"" optional:"" name:"name" help:"Only these settings; by default all that are held."`
+	Names []string `arg:"" optional:"" name:"name" help:"${accept_names}"`
 	planFlags
 	question
 }

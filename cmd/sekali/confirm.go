@@ -23,7 +23,7 @@ import (
 
 // question is the flag of a command that asks, on a terminal, before it deletes what a group or a queue still needs.
 type question struct {
-	Yes bool `name:"yes" short:"y" help:"Go on although readers may lose records, or deduplication may miss some ids."`
+	Yes bool `name:"yes" short:"y" help:"${confirm_yes}"`
 }
 
 // survey returns what a command would take from readers. With an error that is the part that could be found out.

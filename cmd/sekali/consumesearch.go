@@ -28,8 +28,8 @@ type searchFlags struct {
 	Header []string `name:"header" sep:"none" placeholder:"NAME[=VALUE]" help:"Find by a header; may be repeated."`
 	Text   []string `name:"text" sep:"none" placeholder:"TEXT" help:"Find this text in keys, values and header values."`
 	Grep   []string `name:"grep" sep:"none" placeholder:"REGEXP" help:"Like --text, with a pattern; (?i) ignores case."`
-	Until  *string  `name:"until" placeholder:"END" help:"Only records before this offset, time or time ago."`
-	Cursor *string  `name:"continue" placeholder:"CURSOR" help:"Go on where the same search has stopped."`
+	Until  *string  `name:"until" placeholder:"END" help:"${search_until}"`
+	Cursor *string  `name:"continue" placeholder:"CURSOR" help:"${search_continue}"`
 	Follow bool     `name:"follow" help:"Keep searching the records that arrive."`
 }
 

@@ -22,9 +22,9 @@ import (
 type groupPruneCmd struct {
 	clientFlags
 	changeReport
-	Idle    time.Duration `name:"idle" required:"" placeholder:"TIME" help:"Without a member or a commit for this long."`
+	Idle    time.Duration `name:"idle" required:"" placeholder:"TIME" help:"${prune_idle}"`
 	Prefix  string        `name:"prefix" help:"Only groups whose names begin with this."`
-	Execute bool          `name:"execute" help:"Delete the groups."`
+	Execute bool          `name:"execute" help:"Delete the groups and their committed offsets."`
 }
 
 // pruneBatch is how many groups are deleted within one timeout.

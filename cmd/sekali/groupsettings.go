@@ -154,7 +154,7 @@ func groupError(action, group string, code int16, message *string) error {
 type groupAlterCmd struct {
 	clientFlags
 	changeReport
-	Group string   `arg:"" name:"group" help:"It need not exist yet."`
+	Group string   `arg:"" name:"group" help:"The group to change, which need not exist yet."`
 	Set   []string `name:"set" sep:"none" placeholder:"NAME=VALUE" help:"Set a group setting; may be repeated."`
 	Unset []string `name:"unset" placeholder:"NAME" help:"Go back to the broker's value; may be repeated."`
 	question

@@ -31,7 +31,6 @@ var helpTexts = kong.Vars{
 	"reset_duration":      "To the first record of so long ago (such as 90m, 7d or PT1H), or later.",
 	"txn_state":           "Only this state (Ongoing, PrepareCommit, CompleteAbort, ...); may be repeated.",
 	"txn_start":           "First offset of the transaction, as find-hanging shows it.",
-	"txn_force":           "Although the coordinator knows the transaction; a later commit keeps its other partitions.",
 	"txn_max_timeout":     "The longest transaction timeout (transaction.max.timeout.ms); younger ones are left out.",
 	"produce_header":      "A header of every record; may be repeated.",
 	"produce_id_from_key": "Each key is also the message id, so the input can be sent again; see topic create --dedup.",
@@ -78,9 +77,108 @@ var helpTexts = kong.Vars{
 	"produce_txn_timeout": "The broker aborts a transaction that takes longer.",
 
 	"mirror_security": "TLS and SASL for the target, as client properties.",
-	"mirror_loose":    "Find no cuts, for a source that hides its internal topics; promote then needs --accept-torn.",
 	"mirror_b": "Nodes of the target; by default $$SEKALI_BOOTSTRAP, then bootstrap.servers of --command-config, " +
 		"then " + defaultBootstrap + ".",
+
+	"cluster_accept_loss": "Skip damaged records that no replica can read; they are lost.",
+	"move_addresses":      "Give the new addresses of all nodes that move together, as ID=HOST[:PORT],...",
+	"spread_replicas":     "Give every topic this replication factor. By default, each topic keeps its own.",
+	"cluster_give_up": "Stop waiting for a node that is down. Partitions may continue without records that only this " +
+		"node has.",
+	"cluster_elect_stale": "Elect an out-of-sync replica where no in-sync replica is left, which can lose " +
+		"acknowledged records. Without --execute, only show the plan.",
+	"detach_loss": "Detach the node even if it may lack acknowledged records. It then serves its partitions without " +
+		"them.",
+	"elect_unclean": "Hold an unclean election: any running replica may become the leader at once, and acknowledged " +
+		"records that it lacks are lost. Prefer cluster give-up or cluster elect-stale.",
+	"give_up_loss": "Abandon the node even if it ran release 0.3.0. If it returns with that release, it saves no " +
+		"copy of the records that the new leader lacks.",
+	"elect_stale_loss": "Elect a leader even if another replica ran release 0.3.0. If that replica returns with that " +
+		"release, it saves no copy of the records that the new leader lacks.",
+	"elect_stale_execute": "Elect the leaders, whose new records take the offsets of any records that they lack. " +
+		"Without this flag, nothing changes.",
+	"replace_loss": "Replace the node even if it has the only in-sync replica of a partition. That partition stays " +
+		"offline until you elect an out-of-sync replica, which may lack acknowledged records.",
+	"spread_json": "When the command has succeeded, print the plan as JSON on standard output. All other output goes " +
+		"to standard error.",
+
+	"queue_from_end":    "Start at the end of the topic, so that the records which it has now are not delivered.",
+	"queue_set":         "Give any setting of the queue; may be repeated.",
+	"letters_reason":    "Select only dead letters whose reason contains this text.",
+	"letters_partition": "Select only records that the queue read from this partition; may be repeated.",
+	"queue_backoff":     "Wait this long before retrying a failed record. The delay doubles with each further failure.",
+	"queue_deliveries": "Give up on a record after this many deliveries, and write its dead letter. The default is " +
+		"10.",
+	"queue_pass_letters": "With --ordered, deliver the later records of a key even if an earlier one is a dead " +
+		"letter. A redrive then delivers that record out of order.",
+	"queue_letters": "Write dead letters to this topic, by default dlq.QUEUE. With an empty name, the queue has no " +
+		"dead-letter topic.",
+	"queue_if_not_exists": "Succeed if the queue exists, unless it lacks a safeguard that your flags ask for, such " +
+		"as ordering. If a worker auto-created the queue, add the missing settings.",
+	"queue_delete_force": "Delete the queue even if it has unfinished records, or dead letters that could be " +
+		"redriven. A new queue cannot tell those records from finished ones.",
+	"letters_offset": "Select only the record at this offset of --partition, even if it is waiting for a retry; may " +
+		"be repeated. A redrive delivers it at once, even if it is parked for an invalid due time, which may be " +
+		"too early.",
+	"letters_delayed": "Instead of dead letters, select the records that wait for a retry because a worker failed or " +
+		"postponed them.",
+	"letters_same_topic": "Assume that dead letters without a topic id come from the current topic. If one comes " +
+		"from a deleted topic of the same name, the wrong record may be appended or dismissed.",
+	"redrive_copy": "If the original record is gone from its topic, append the copy that the dead letter holds. " +
+		"Every consumer of the topic sees it as a new record, and may process it again.",
+	"redrive_early": "Also deliver the records that are parked because their due time is invalid. They are delivered " +
+		"at once, which may be too early.",
+	"dismiss_execute": "Dismiss the records, so that the queue never delivers them again. Without this flag, nothing " +
+		"changes.",
+
+	"switch_timeout": "Wait up to this long for the source to become idle. If it does not, nothing changes.",
+	"mirror_discard": "Delete a topic on the target, so that the mirror copies it again. Records that the source " +
+		"lacks are saved in another topic.",
+	"discard_from": "Compare the topic with these brokers of the source. Without this flag, all its records are " +
+		"saved in another topic.",
+	"mirror_topics": "Copy the topics whose whole name matches. By default, copy all whose names do not begin with " +
+		"two underscores.",
+	"mirror_interval": "Record a consistency point this often. That is a state in which every transaction is " +
+		"complete or absent, and to which a failover returns.",
+	"mirror_adopt": "Continue a topic that the target already has, if the last batch of each partition equals the " +
+		"source's batch at that offset. The topic becomes read-only for clients.",
+	"promote_torn": "Fail over even if the target cannot be brought to a consistency point. Transactions may then be " +
+		"half applied, and groups may repeat or skip work.",
+	"mirror_loose": "Copy without consistency points, for a source that hides its internal topics. A failover then " +
+		"needs --accept-torn, and may leave transactions half applied.",
+
+	"terminate_commit": "Commit the prepared transaction. Use this only if your database has stored its token.",
+	"terminate_token": "Give the token of the transaction if it is prepared. A prepared transaction cannot be ended " +
+		"without its token.",
+	"complete_abort": "Abort the transaction. Use this only if your database has not stored the token, and never " +
+		"will.",
+	"terminate_abort": "Abort the transaction. If it is prepared, use this only if your database has not stored its " +
+		"token, and never will.",
+	"txn_force": "Abort the transaction in this partition even if its coordinator still counts it as open. This " +
+		"breaks atomicity: the transaction may still commit in its other partitions.",
+
+	"restore_name": "Restore this backup instead of the newest. For the names, run sekali tier backups.",
+	"tier_wait":    "Wait up to this long until no upload is due and no problem remains.",
+	"restore_loss": "Restore even if objects that the backup needs are missing from the bucket. Their records are " +
+		"lost, and duplicates of those and earlier records may be stored again.",
+	"tier_status": "Show the bytes on disk, in the bucket and due for upload. Exit with 0 if healthy, 1 if not, and " +
+		"2 if unknown.",
+	"claim_loss": "Take the bucket even if its owner is still running, or if it may hold records that this cluster " +
+		"lacks. Those records can be lost, so first read the plan, which the command prints without --execute.",
+
+	"set_override":    "Give one setting, which overrides --config; may be repeated.",
+	"search_until":    "Search only the records before this offset or time. The time may be relative, as for --from.",
+	"search_continue": "Continue the same search from the cursor at which it stopped.",
+	"prune_idle":      "Select the groups that have had no member and no commit for this long.",
+	"quota_user":      "Select this user. Clients that do not log in are the user ANONYMOUS.",
+	"move_to":         "List the nodes of all new replicas, with the preferred leader first.",
+	"accept_names": "Accept the defaults of only these settings. If you name none, accept every default that is held " +
+		"back.",
+	"confirm_yes": "Continue without asking, even if consumers may lose records or deduplication may miss duplicates.",
+	"quota_names": "Name the quotas to delete, such as producer_byte_rate. If you name none, all quotas of the " +
+		"selected user, client id or address are deleted.",
+	"trim_before": "Delete the records before this offset, or before a time such as 2026-01-31T12:00:00Z. The value " +
+		"'end' deletes up to the end of the partition.",
 }
 
 // insertHelpTexts replaces a leading ${name} by one of helpTexts. Given them as variables, kong would parse them all

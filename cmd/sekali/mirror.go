@@ -23,7 +23,7 @@ type mirrorCmd struct {
 	Status  mirrorStatusCmd  `cmd:"" help:"Show the lag and the last consistency point; exit 1 if attention is needed."`
 	Switch  mirrorSwitchCmd  `cmd:"" help:"Switch over from a source whose clients have stopped; nothing is lost."`
 	Promote mirrorPromoteCmd `cmd:"" help:"Fail over from a lost source, at the last consistency point."`
-	Discard mirrorDiscardCmd `cmd:"" help:"Delete a topic to copy it anew, and keep what the source lacks."`
+	Discard mirrorDiscardCmd `cmd:"" help:"${mirror_discard}"`
 }
 
 // mirrorRequestTimeout bounds one request, however long a command may take as a whole.

@@ -16,7 +16,7 @@ import (
 
 type mirrorDiscardCmd struct {
 	Topics     []string     `arg:"" name:"topic" help:"Topics of the target."`
-	From       []string     `placeholder:"HOST:PORT" help:"Brokers of the source; without them, all records are kept."`
+	From       []string     `placeholder:"HOST:PORT" help:"${discard_from}"`
 	FromConfig string       `placeholder:"FILE" help:"TLS and SASL for the source, as client properties."`
 	Target     mirrorTarget `embed:""`
 

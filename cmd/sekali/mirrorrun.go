@@ -28,11 +28,11 @@ type mirrorRunCmd struct {
 	Source mirrorSource `embed:""`
 	Target mirrorTarget `embed:""`
 
-	Topics        string        `placeholder:"REGEX" help:"Topics whose whole name matches; by default all but __.*"`
+	Topics        string        `placeholder:"REGEX" help:"${mirror_topics}"`
 	ExcludeGroups string        `placeholder:"REGEX" help:"Copy no offsets of groups whose whole name matches."`
-	Interval      time.Duration `default:"1s" help:"Time between two consistency points."`
+	Interval      time.Duration `default:"1s" help:"${mirror_interval}"`
 	NoACLs        bool          `name:"no-acls" help:"Copy no ACLs; needed if only the source has an authorizer."`
-	Adopt         bool          `help:"Continue topics of the target whose last batches equal the source's."`
+	Adopt         bool          `help:"${mirror_adopt}"`
 	Loose         bool          `help:"${mirror_loose}"`
 	Admin         string        `placeholder:"HOST:PORT" help:"Serve metrics, health and profiles here; off by default."`
 	LogFormat     string        `enum:"text,json" default:"text" help:"${serve_log_format}"`

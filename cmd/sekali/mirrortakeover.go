@@ -18,7 +18,7 @@ type mirrorSwitchCmd struct {
 	Target mirrorTarget `embed:""`
 
 	Quiet   time.Duration `default:"3s" help:"How long the source's records and group offsets must stay unchanged."`
-	Timeout time.Duration `default:"2m" help:"How long to wait for that; then nothing is changed."`
+	Timeout time.Duration `default:"2m" help:"${switch_timeout}"`
 
 	DryRun    bool   `help:"Only show the plan and the group offsets that it removes; the clients may still run."`
 	Positions string `enum:",remove,keep" default:"" help:"Remove or keep group offsets that the source lacks."`
@@ -100,7 +100,7 @@ type mirrorPromoteCmd struct {
 	Target mirrorTarget `embed:""`
 
 	Execute    bool          `help:"Do it; without this flag the plan is only shown."`
-	AcceptTorn bool          `help:"Fail over without a consistency point: transactions may be torn, and work repeated."`
+	AcceptTorn bool          `help:"${promote_torn}"`
 	Timeout    time.Duration `default:"2m" help:"How long to try before giving up."`
 	JSON       bool          `name:"json" help:"Print JSON."`
 }

@@ -31,17 +31,17 @@ type queueCreateCmd struct {
 	Name  string `arg:"" name:"queue"`
 	Topic string `name:"topic" short:"t" required:"" help:"The topic whose records it delivers."`
 
-	Backoff    *time.Duration `name:"backoff" placeholder:"5s" help:"The delay after a first failure; it then doubles."`
-	BackoffMax *time.Duration `name:"max-backoff" placeholder:"15m" help:"The longest such delay."`
-	Deliveries *int           `name:"deliveries" placeholder:"N" help:"Dead-letter a record after N; 10 by default."`
+	Backoff    *time.Duration `name:"backoff" placeholder:"5s" help:"${queue_backoff}"`
+	BackoffMax *time.Duration `name:"max-backoff" placeholder:"15m" help:"Limit the delay before a retry to this."`
+	Deliveries *int           `name:"deliveries" placeholder:"N" help:"${queue_deliveries}"`
 
 	Ordered     bool `name:"ordered" help:"Deliver a record only when every earlier one with its key is finished."`
-	PassLetters bool `name:"pass-letters" help:"With --ordered: a dead letter does not block its key."`
+	PassLetters bool `name:"pass-letters" help:"${queue_pass_letters}"`
 
-	Letters   *string  `name:"dead-letter-topic" placeholder:"TOPIC" help:"dlq.QUEUE by default; empty for none."`
-	FromEnd   bool     `name:"from-end" help:"Leave out the records that the topic has now."`
-	Set       []string `name:"set" short:"c" sep:"none" placeholder:"NAME=VALUE" help:"Any setting; may be repeated."`
-	IfMissing bool     `name:"if-not-exists" help:"Accept a queue that is no weaker; complete one that a worker made."`
+	Letters   *string  `name:"dead-letter-topic" placeholder:"TOPIC" help:"${queue_letters}"`
+	FromEnd   bool     `name:"from-end" help:"${queue_from_end}"`
+	Set       []string `name:"set" short:"c" sep:"none" placeholder:"NAME=VALUE" help:"${queue_set}"`
+	IfMissing bool     `name:"if-not-exists" help:"${queue_if_not_exists}"`
 }
 
 func (c *queueCreateCmd) settings() (map[string]string, error) {
@@ -178,8 +178,8 @@ type queueDeleteCmd struct {
 	changeReport
 	Names     []string `arg:"" name:"queue"`
 	IfPresent bool     `name:"if-exists" help:"A queue that does not exist is no error."`
-	DryRun    bool     `name:"dry-run" help:"Only show the progress that would go."`
-	Force     bool     `name:"force" help:"Although records are unfinished, or could be redriven."`
+	DryRun    bool     `name:"dry-run" help:"Only show the progress that would be deleted."`
+	Force     bool     `name:"force" help:"${queue_delete_force}"`
 }
 
 // Run is group delete for queues that have nothing left to do. It asks nothing, since any other needs --force.

@@ -19,17 +19,17 @@ const lettersShown = 50
 // letterChoice is how redrive and dismiss choose among the open letters of a queue.
 type letterChoice struct {
 	Name       string  `arg:"" name:"queue"`
-	Reason     *string `name:"reason" placeholder:"TEXT" help:"Only dead letters whose reason contains this."`
-	Key        *string `name:"key" help:"Only records with this key."`
-	Topic      *string `name:"topic" short:"t" help:"Only originals in this topic."`
-	Partitions []int32 `name:"partition" short:"p" help:"Only originals in this partition; may be repeated."`
-	Offsets    []int64 `name:"offset" help:"Only this offset of --partition, also if it backs off; may be repeated."`
-	Delayed    bool    `name:"delayed" help:"Not dead letters, but records delayed by a failure or a postponement."`
-	Count      *int    `name:"count" short:"n" help:"Only so many."`
+	Reason     *string `name:"reason" placeholder:"TEXT" help:"${letters_reason}"`
+	Key        *string `name:"key" help:"Select only records with this key."`
+	Topic      *string `name:"topic" short:"t" help:"Select only records that the queue read from this topic."`
+	Partitions []int32 `name:"partition" short:"p" help:"${letters_partition}"`
+	Offsets    []int64 `name:"offset" help:"${letters_offset}"`
+	Delayed    bool    `name:"delayed" help:"${letters_delayed}"`
+	Count      *int    `name:"count" short:"n" help:"Select at most this many records."`
 
-	Same bool `name:"assume-same-topic" help:"Vouch that no unverified dead letter is from a deleted topic of that name."`
+	Same bool `name:"assume-same-topic" help:"${letters_same_topic}"`
 
-	JSON bool `name:"json" help:"JSON with every dead letter, instead of a table."`
+	JSON bool `name:"json" help:"Print every selected record as JSON, instead of a table."`
 
 	repeats []string // warnings about the filters that were given more than once
 }

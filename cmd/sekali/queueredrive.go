@@ -16,9 +16,9 @@ import (
 type queueRedriveCmd struct {
 	clientFlags
 	letterChoice
-	Copy    bool `name:"copy" help:"If an original is gone, append the dead letter's copy, which every reader sees."`
-	Early   bool `name:"ignore-due-time" help:"Also deliver records that are parked for a bad due time, at once."`
-	Execute bool `name:"execute" help:"Deliver them again. Without it nothing changes."`
+	Copy    bool `name:"copy" help:"${redrive_copy}"`
+	Early   bool `name:"ignore-due-time" help:"${redrive_early}"`
+	Execute bool `name:"execute" help:"Deliver the records again. Without this flag, nothing changes."`
 }
 
 // Validate is called by the parser.
@@ -180,7 +180,7 @@ func explainReaders(io streams, readers []string) {
 type queueDismissCmd struct {
 	clientFlags
 	letterChoice
-	Execute bool `name:"execute" help:"Resolve them for good. Without it nothing changes."`
+	Execute bool `name:"execute" help:"${dismiss_execute}"`
 }
 
 // Validate is called by the parser.

@@ -27,7 +27,7 @@ type quotaCmd struct {
 
 // quotaEntity says whose quotas are meant.
 type quotaEntity struct {
-	User          *string `name:"user" xor:"user" placeholder:"NAME" help:"A user; ANONYMOUS without a login."`
+	User          *string `name:"user" xor:"user" placeholder:"NAME" help:"${quota_user}"`
 	DefaultUser   bool    `name:"default-user" xor:"user" help:"Each user without a quota of their own."`
 	Client        *string `name:"client-id" xor:"client" placeholder:"ID" help:"A client id."`
 	DefaultClient bool    `name:"default-client-id" xor:"client" help:"Each client id without a quota of its own."`
@@ -272,7 +272,7 @@ type quotaDeleteCmd struct {
 	clientFlags
 	changeReport
 	quotaEntity
-	Names []string `arg:"" optional:"" name:"name" help:"Such as producer_byte_rate; all of the entity if none is named."`
+	Names []string `arg:"" optional:"" name:"name" help:"${quota_names}"`
 }
 
 // Run deletes all quotas of an entity or none. One that is not set is an error, since the entity may be misspelled.

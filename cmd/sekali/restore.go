@@ -25,8 +25,8 @@ type restoreCmd struct {
 	Backup string `arg:"" name:"backup" help:"What sekali backup has written, or the URL of a tier's bucket."`
 	Dir    string `arg:"" name:"dir" help:"The new data directory: missing or empty."`
 
-	Name       string      `name:"backup" placeholder:"NAME" help:"Not the newest, but this one of: sekali tier backups."`
-	AcceptLoss bool        `name:"accept-data-loss" help:"Although the bucket lacks old records that the backup names."`
+	Name       string      `name:"backup" placeholder:"NAME" help:"${restore_name}"`
+	AcceptLoss bool        `name:"accept-data-loss" help:"${restore_loss}"`
 	Bucket     bucketFlags `embed:""`
 }
 

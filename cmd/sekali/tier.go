@@ -19,7 +19,7 @@ import (
 const claimTimeout = 10 * time.Minute
 
 type tierCmd struct {
-	Status tierStatusCmd `cmd:"" help:"Show the bytes on disk, in the bucket and due; exit 0 sound, 1 not, 2 unknown."`
+	Status tierStatusCmd `cmd:"" help:"${tier_status}"`
 	Claim  tierClaimCmd  `cmd:"" help:"Take ownership of the bucket from its previous owner, as after a restore."`
 
 	Backups tierBackupsCmd `cmd:"" help:"List the backups in a bucket; needs no running broker."`
@@ -27,7 +27,7 @@ type tierCmd struct {
 
 type tierStatusCmd struct {
 	clientFlags
-	Wait time.Duration `name:"wait" placeholder:"DURATION" help:"Wait so long at most until nothing is due or wrong."`
+	Wait time.Duration `name:"wait" placeholder:"DURATION" help:"${tier_wait}"`
 	JSON bool          `name:"json" help:"JSON with every partition, instead of tables."`
 }
 
@@ -94,7 +94,7 @@ const claimAdvice = "The node only reads the bucket until it claims it. A drill 
 type tierClaimCmd struct {
 	clientFlags
 	Execute    bool `name:"execute" help:"Take ownership of the bucket. Without it nothing changes."`
-	AcceptLoss bool `name:"accept-data-loss" help:"Although another copy may have or need records, or still runs."`
+	AcceptLoss bool `name:"accept-data-loss" help:"${claim_loss}"`
 }
 
 // Run asks the controller for the plan, or sends it the claim. It may be repeated.

@@ -14,7 +14,7 @@ import (
 type topicMoveCmd struct {
 	clientFlags
 	topicPart
-	To     []int32 `name:"to" aliases:"replicas" placeholder:"ID" help:"All new replicas, the preferred leader first."`
+	To     []int32 `name:"to" aliases:"replicas" placeholder:"ID" help:"${move_to}"`
 	Cancel bool    `name:"cancel" help:"Cancel the moves in progress."`
 	planFlags
 }

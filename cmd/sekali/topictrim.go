@@ -53,7 +53,7 @@ func (c *topicPart) find(ctx context.Context, adm *kadm.Client) (kadm.TopicDetai
 type topicTrimCmd struct {
 	clientFlags
 	topicPart
-	Before string `name:"before" required:"" placeholder:"OFFSET" help:"The first offset to keep; or a time, or end."`
+	Before string `name:"before" required:"" placeholder:"OFFSET" help:"${trim_before}"`
 	planFlags
 	question
 

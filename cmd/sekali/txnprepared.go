@@ -90,8 +90,8 @@ func (c *txnPrepareCmd) Run(io streams) error {
 type txnCompleteCmd struct {
 	txnCall
 	Token  string `name:"token" required:"" help:"The token of the prepared transaction."`
-	Commit bool   `name:"commit" help:"Commit it: the database has stored this token."`
-	Abort  bool   `name:"abort" help:"Abort it: the database has not stored this token, and never will."`
+	Commit bool   `name:"commit" help:"Commit the transaction. Use this only if your database has stored the token."`
+	Abort  bool   `name:"abort" help:"${complete_abort}"`
 }
 
 func (c *txnCompleteCmd) token() (twophase.Token, error) {
@@ -123,9 +123,9 @@ func (c *txnCompleteCmd) Run(io streams) error {
 // txnTerminateCmd ends a transaction for an operator, and shows it first. With a token it is complete.
 type txnTerminateCmd struct {
 	txnCall
-	Token   *string `name:"token" help:"The token of a prepared transaction, which is not ended without it."`
-	Commit  bool    `name:"commit" help:"Commit the prepared transaction: the database has stored its token."`
-	Abort   bool    `name:"abort" help:"Abort it; if prepared: the database has not stored its token, and never will."`
+	Token   *string `name:"token" help:"${terminate_token}"`
+	Commit  bool    `name:"commit" help:"${terminate_commit}"`
+	Abort   bool    `name:"abort" help:"${terminate_abort}"`
 	Execute bool    `name:"execute" help:"Do it; without this flag nothing changes."`
 }
 

@@ -30,7 +30,8 @@ var queueFigures = []struct {
 	of         func(*queueSums) float64
 }{
 	{"sekali_queue_delayed_records",
-		"Records that wait for their delivery time, among those that fetches have reached.",
+		"Records that wait for their delivery time. A record counts only once the queue has read that far for a " +
+			"worker, so more records may be waiting.",
 		func(q *queueSums) float64 { return float64(q.Delayed) }},
 	{"sekali_queue_parked_records", "Records that have no dead letter and wait for a redrive.",
 		func(q *queueSums) float64 { return float64(q.Parked) }},

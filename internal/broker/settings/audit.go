@@ -9,7 +9,7 @@ import (
 // auditSettings are not dynamic, so that no client can turn the audit log off.
 func auditSettings() []Setting {
 	return []Setting{{Name: "sekali.audit.file", Type: kmsg.ConfigTypeString,
-		Doc: "The file of the audit log; -: standard output; none or empty: off.",
+		Doc: "The file of the audit log, or - for standard output. With none or an empty value, the log is off.",
 		get: (*Config).AuditFile, set: setAuditFile}}
 }
 

@@ -54,13 +54,16 @@ func memberSettings() []Setting {
 			"On a cluster: a node that is silent for this long loses its leaderships.",
 			func(c *Config) *time.Duration { return &c.silence }), silenceDefault)),
 		withDefault(millis("sekali.replica.stall.ms",
-			"On a cluster: a follower that is late by this much leaves the in-sync replicas; a disk this slow is demoted.",
+			"On a cluster: a follower that takes longer than this to acknowledge records leaves the in-sync "+
+				"replicas. A node whose disk stays this slow, and much slower than the others, is demoted.",
 			func(c *Config) *time.Duration { return &c.stall }), stallDefault),
 		integer("sekali.cluster.level.max",
 			"On a cluster: the feature level does not rise above this, so that a downgrade stays possible; 0: no limit.",
 			0, math.MaxInt32, func(c *Config) *int { return &c.levelMax }),
 		{Name: "sekali.cluster.trust.flushes", Type: kmsg.ConfigTypeString,
-			Doc: "On a cluster: when two crashed replicas may go on without the third: always, until-reboot or never.",
+			Doc: "On a cluster: whether two in-sync replicas that have crashed may continue at once without the " +
+				"third. The values are always, until-reboot (not after a power cut) and never. With always, " +
+				"acknowledged records are lost if two disks lose fsynced data.",
 			get: func(c *Config) string { return cmp.Or(c.trustFlushes, "until-reboot") },
 			set: func(c *Config, v string) error {
 				err := allOf([]string{v}, []string{"always", "until-reboot", "never"})
@@ -70,7 +73,8 @@ func memberSettings() []Setting {
 				return err
 			}},
 		shared(Setting{Name: cluster.ResumeSetting, Type: kmsg.ConfigTypeLong,
-			Doc: "On a cluster: after a power cut, a majority goes on without the other nodes after this long; 0: never.",
+			Doc: "On a cluster: how long a majority waits for the other nodes after a power cut, before it " +
+				"continues without them. With 0, it waits without a limit.",
 			get: func(c *Config) string { return strconv.FormatInt(c.resumeAfter().Milliseconds(), 10) },
 			set: func(c *Config, v string) error {
 				ms, err := ParseBetween(v, 0, LongestMs)

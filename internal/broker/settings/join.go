@@ -16,9 +16,10 @@ func joinSettings() []Setting {
 	return []Setting{
 		kept("sekali.cluster.nodes", "", kmsg.ConfigTypeList,
 			"All nodes of the cluster as HOST[:PEER_PORT],..., the same on each; node.id is the position. "+
-				"For the founding; the data directory remembers them."),
+				"The list is needed only to create the cluster, since the data directory remembers it."),
 		kept("sekali.cluster.join", "", kmsg.ConfigTypeList,
-			"Nodes of a running cluster as HOST[:PEER_PORT],..., which an empty data directory asks for a place."),
+			"A node with an empty data directory joins the running cluster of these nodes, given as "+
+				"HOST[:PEER_PORT],..."),
 		kept("sekali.cluster.peer", "", kmsg.ConfigTypeString,
 			"With sekali.cluster.join: HOST[:PEER_PORT] at which the other nodes reach this one."),
 		kept("sekali.cluster.secret.file", "", kmsg.ConfigTypeString,
@@ -27,7 +28,8 @@ func joinSettings() []Setting {
 			"Start a new or imported directory as a single node, although Kafka's settings ask for several."),
 		keptNumber("sekali.cluster.etcd.heartbeat.ms", 50, 1, 10_000, "How often etcd's leader sends a heartbeat."),
 		keptNumber("sekali.cluster.etcd.election.ms", 500, 5, 50_000,
-			"After one to two times this without a leader, etcd elects one; at least five heartbeats."),
+			"The election timeout of etcd, which must be at least five heartbeats. An election starts after one to "+
+				"two timeouts without a leader."),
 		keptNumber("sekali.cluster.etcd.quota.bytes", 256<<20, 1, 8<<30,
 			"With this much metadata, new topics, partitions, users and ACLs are rejected."),
 	}
@@ -81,7 +83,8 @@ func initialUserSettings() []Setting {
 			"File whose first line is the password of sekali.initial.user; read only if no user exists."),
 		kept("sekali.initial.topics", "", kmsg.ConfigTypeString, "Topics that a single node creates at each start if "+
 			"they are missing, as NAME:PARTITIONS:REPLICAS[:POLICY] with spaces between them."),
-		kept("sekali.image.kafka.log.dir", "", kmsg.ConfigTypeString, "In the container image's file: a new node reads "+
-			"KAFKA_* variables unasked, and then keeps its data here if they name no place."),
+		kept("sekali.image.kafka.log.dir", "", kmsg.ConfigTypeString,
+			"Only the settings file of the container image sets this. A new node then reads the KAFKA_* variables "+
+				"without --kafka-env, and keeps its data here if they name no directory."),
 	}
 }

@@ -49,7 +49,8 @@ var oauthSettings = map[string]listenerSetting{
 		kmsg.ConfigTypeString, nil},
 	requiredTypeSetting: {"The typ header that a token must have, such as at+jwt; empty: any.", "",
 		kmsg.ConfigTypeString, nil},
-	requiredClaimsSetting: {"Conditions that a token must all meet: CLAIM, CLAIM=VALUE or !CLAIM.", "",
+	requiredClaimsSetting: {"A token must meet all of these conditions, each written as CLAIM, CLAIM=VALUE or " +
+		"!CLAIM.", "",
 		kmsg.ConfigTypeList, checkRequirements},
 	principalPrefixSetting: {"What goes before a token's subject in its principal.", "", kmsg.ConfigTypeString, nil},
 	oauthPrefix + "jwks.endpoint.refresh.ms": {"How often the provider's keys are loaded.", "3600000",
@@ -60,9 +61,11 @@ var oauthSettings = map[string]listenerSetting{
 		kmsg.ConfigTypeLong, checkUpTo(math.MaxInt64)},
 	oauthPrefix + "expected.issuer":   {"The exact iss claim of a token.", "", kmsg.ConfigTypeString, nil},
 	oauthPrefix + "expected.audience": {"A token's aud claim must have one of these.", "", kmsg.ConfigTypeList, nil},
-	oauthPrefix + "allow.unverified.issuer": {"Accept any issuer if none is expected.", "false",
+	oauthPrefix + "allow.unverified.issuer": {"Accept tokens of any issuer if sasl.oauthbearer.expected.issuer is " +
+		"not set.", "false",
 		kmsg.ConfigTypeBoolean, checkBool},
-	oauthPrefix + "allow.unverified.audience": {"Accept any audience if none is expected.", "false",
+	oauthPrefix + "allow.unverified.audience": {"Accept tokens for any audience if " +
+		"sasl.oauthbearer.expected.audience is not set.", "false",
 		kmsg.ConfigTypeBoolean, checkBool},
 	oauthPrefix + "clock.skew.seconds": {"How far a token's nbf claim may lie in the future.", "30",
 		kmsg.ConfigTypeInt, checkUpTo(math.MaxInt32)},

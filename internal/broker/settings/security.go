@@ -25,7 +25,8 @@ type listenerSetting struct {
 
 // listenerSettings by name; a listener's own are listener.name.<name in small letters>.<setting>.
 var listenerSettings = withOAuth(map[string]listenerSetting{
-	"connections.max.reauth.ms": {"How long a SASL login lasts; 0: no limit but an OAuth token's expiry.", "0",
+	"connections.max.reauth.ms": {"How long a SASL login lasts. With 0, it ends only when its OAuth token expires, " +
+		"if it has one.", "0",
 		kmsg.ConfigTypeLong, func(v string) error {
 			_, err := ParseBetween(v, 0, math.MaxInt64)
 			return err
@@ -133,7 +134,8 @@ func securitySettings() []Setting {
 			"How long the response to a failed authentication is delayed.",
 			0, func(c *Config) *time.Duration { return &c.Security.FailDelay }), failDelayDefault),
 		{Name: "listener.security.protocol.map", Type: kmsg.ConfigTypeList,
-			Doc: "Protocol of each listener: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL; without one, that of its name.",
+			Doc: "The protocol of each listener: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. A listener without an " +
+				"entry uses its name as its protocol.",
 			get: getProtocols, set: setProtocols},
 		clamped("sasl.server.max.receive.size", "The largest request before authentication.",
 			1<<10, math.MaxInt32, func(c *Config) *int { return &c.Limits.BeforeLogin }),

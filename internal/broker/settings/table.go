@@ -111,7 +111,8 @@ func settingNamed(name string) (Setting, bool) {
 // serverSettings is the one table of server-wide settings, sorted by name.
 var serverSettings = sorted(slices.Concat(engineSettings(), securitySettings(), nodeSettings(), []Setting{
 	{Name: "advertised.listeners", Type: kmsg.ConfigTypeList,
-		Doc: "Addresses that clients get, by listener. Not set: the address connected to; no host: the machine's name.",
+		Doc: "The address that clients are told to use, for each listener. If it is not set, a client is told the " +
+			"address that it connected to. An entry with an empty host stands for the machine's name.",
 		get: getAdvertised, set: setAdvertised},
 	shared(boolean("auto.create.topics.enable", "Create a topic when a client that allows it asks for its metadata.",
 		func(c *Config) *bool { return &c.AutoCreate })),
@@ -143,7 +144,8 @@ var serverSettings = sorted(slices.Concat(engineSettings(), securitySettings(), 
 	{Name: "log.dir", Type: kmsg.ConfigTypeString, Doc: "The data directory.",
 		get: func(c *Config) string { return c.Store.Dir },
 		set: func(c *Config, v string) error { c.Store.Dir = v; return nil }},
-	dynamic(withDefault(integer("max.connections", "Connections open at once; beyond it an idle or the new one is closed.",
+	dynamic(withDefault(integer("max.connections", "The most connections open at once. At the limit, the broker "+
+		"closes an idle connection to admit a new one, or else closes the new one.",
 		0, math.MaxInt32, func(c *Config) *int { return &c.ConnsMax }), connsDefault)),
 	dynamic(withDefault(integer("max.connection.creation.rate", "New connections a second; further ones wait.",
 		0, math.MaxInt32, func(c *Config) *int { return &c.acceptRate }), connsPerIPDefault)),
@@ -162,7 +164,7 @@ var serverSettings = sorted(slices.Concat(engineSettings(), securitySettings(), 
 		"A producer idle for this long is forgotten, unless a transaction of it is open.",
 		1, func(c *Config) *time.Duration { return &c.Store.ProducerExpire }), producerExpireDefault))),
 	unlimited(withDefault(clamped("queued.max.request.bytes",
-		"Bytes of requests held at one time, then reading pauses; -1: no limit.",
+		"The broker stops reading requests while it holds this many bytes of them; -1 means no limit.",
 		1<<20, math.MaxInt64, func(c *Config) *int64 { return &c.InFlightBytesMax }), inFlightDefault),
 		0, func(c *Config) { c.InFlightBytesMax = stateBytesMax }),
 	{Name: "sekali.admin", Type: kmsg.ConfigTypeString,
@@ -186,7 +188,8 @@ var serverSettings = sorted(slices.Concat(engineSettings(), securitySettings(), 
 	withDefault(integer("sekali.fetch.max.wait.ms", "The longest a Fetch waits for data, whatever it asks for.",
 		0, math.MaxInt32, func(c *Config) *int32 { return &c.FetchWaitMaxMs }), fetchWaitDefault),
 	{Name: "sekali.flush", Type: kmsg.ConfigTypeString,
-		Doc: "fdatasync: sync file by file; syncfs: sync the whole file system, for a disk of its own.",
+		Doc: "With fdatasync, the broker syncs each file separately. With syncfs, it syncs the whole file system, " +
+			"which waits for the writes of every process, so use that only on a dedicated disk.",
 		get: func(c *Config) string { return choice(c.Store.SyncFS, "syncfs", "fdatasync") },
 		set: func(c *Config, v string) (err error) {
 			c.Store.SyncFS, err = parseChoice(v, "syncfs", "fdatasync")

@@ -57,7 +57,8 @@ func tierSettings() []Setting {
 // scrubRateSetting stores 0 as -1, since a zero in the field stands for the default.
 func scrubRateSetting() Setting {
 	s := integer("sekali.tier.scrub.bytes.per.second",
-		"The node's limit for the downloads that verify the bucket, once per sekali.scrub.interval.ms; 0: none.",
+		"The node's limit for the downloads that verify the bucket, once per sekali.scrub.interval.ms. "+
+			"With 0, those downloads are off.",
 		0, math.MaxInt64, func(c *Config) *int64 { return &c.tier.ScrubRate })
 	set := s.set
 	s.get = func(c *Config) string { return strconv.FormatInt(max(c.tier.ScrubRate, 0), 10) }
@@ -108,9 +109,10 @@ func bucketSettings() []Setting {
 			"AWS_SESSION_TOKEN. Not set: those environment variables.", func(t *Tier) *string { return &t.CredentialsFile }),
 		text("web.identity.token.file", "A file with a token that is exchanged for credentials, as Kubernetes provides it.",
 			func(t *Tier) *string { return &t.TokenFile }),
-		text("web.identity.role.arn", "The role for which that token is exchanged.",
+		text("web.identity.role.arn", "The role for which the web identity token is exchanged.",
 			func(t *Tier) *string { return &t.RoleARN }),
-		text("web.identity.endpoint", "The URL of the service that exchanges that token.",
+		text("web.identity.endpoint", "The URL of the service that exchanges the web identity token for "+
+			"credentials.",
 			func(t *Tier) *string { return &t.STSEndpoint }),
 	}
 }

@@ -37,7 +37,7 @@ type ClusterSetting struct{ Name, Default, Doc string }
 func ClusterSettings() []ClusterSetting {
 	return []ClusterSetting{
 		{"auto.leader.rebalance.enable", "true", "On a cluster: give partitions back to their preferred leaders."},
-		{"cordoned.log.dirs", "", "On a cluster: with any directory, or *, this node gets no new replicas."},
+		{"cordoned.log.dirs", "", "On a cluster: if this names any directory, or is *, the node gets no new replicas."},
 		{factorSetting, "3", "On a cluster: replicas of a topic whose creator does not say how many. " +
 			"The default is at most the number of nodes."},
 		{"leader.imbalance.check.interval.seconds", "300",
