@@ -85,8 +85,11 @@ func TestAHangingJobReturnsItsRecordBeforeItsSlot(t *testing.T) {
 					derived, cancel := context.WithCancel(ctx)
 					defer cancel()
 					time.Sleep(hangs)
-					if derived.Err() != context.DeadlineExceeded || context.Cause(ctx) != context.DeadlineExceeded {
-						t.Errorf("the context has ended with %v, because of %v", derived.Err(), context.Cause(ctx))
+					if err := derived.Err(); !errors.Is(err, context.DeadlineExceeded) {
+						t.Errorf("the context has ended with %v", err)
+					}
+					if cause := context.Cause(ctx); !errors.Is(cause, context.DeadlineExceeded) {
+						t.Errorf("the context has ended because of %v", cause)
 					}
 					return echo(ctx, job)
 				})
