@@ -1,12 +1,12 @@
 #!/bin/sh
-# Creates the service's topics.
+# Creates the service's topics. Run it again after you have added a topic. Those that exist keep their settings.
 set -eu
 export SEKALI_BOOTSTRAP="${BROKERS:-127.0.0.1:9092}"
 p=${PREFIX:-}
 
 # By default a record expires after seven days, even a payment that is not booked yet.
 create() {
-  sekali topic create "$@" --set retention.ms=-1
+  sekali topic create --if-not-exists "$@" --set retention.ms=-1
 }
 
 # Create every topic that the worker writes to with this. worker.js says why it needs message ids.

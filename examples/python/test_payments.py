@@ -103,12 +103,21 @@ def test_a_large_invalid_record_stops_nothing(broker: Broker) -> None:
         assert broker.read("invalid", at_least=1) == ["\\xff" * 100_000]
 
 
+def test_topics_can_be_added_later(broker: Broker) -> None:
+    broker.run("topic", "delete", "invalid")
+    subprocess.run(["sh", "topics.sh"], check=True)
+
+    assert any(line.startswith("invalid ") for line in broker.run("topic", "list"))
+
+
 def test_neither_worker_takes_the_payments_of_the_other(monkeypatch: pytest.MonkeyPatch) -> None:
     assert subprocess.run(["sh", "topics.sh", "queue"]).returncode != 0
     assert subprocess.run([sys.executable, "queue_worker.py"], timeout=120).returncode == 1
 
     monkeypatch.setenv("PREFIX", "q-")
     subprocess.run(["sh", "topics.sh", "queue"], check=True)
+    subprocess.run(["sh", "topics.sh", "queue"], check=True)
+    assert subprocess.run(["sh", "topics.sh"]).returncode != 0
     assert subprocess.run([sys.executable, "worker.py"], timeout=120).returncode == 1
 
 
