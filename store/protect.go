@@ -13,8 +13,8 @@ import (
 const FeatureProtected = feature.Protected
 
 var protectRule = rule{name: protect.Setting, typ: TypeBool, def: "false",
-	doc: "Rejects the topic's deletion, its trimming and every change that keeps less, until a separate request sets " +
-		"it to false. A later default reaches the topic only if it keeps more."}
+	doc: "Rejects deleting or trimming the topic, and any change that would keep less data, until a separate " +
+		"request sets this to false. The topic ignores a new broker default that would keep less data."}
 
 // canonical is protect.Values.
 func (c TopicConfig) canonical(name string) string {

@@ -31,11 +31,13 @@ var tierRules = []rule{
 		apply: func(c *TopicConfig, v value) { c.Remote.localMs = v.n }},
 	{name: "remote.copy.lag.bytes", typ: TypeLong, def: "-1", server: byName("log.remote.copy.lag.bytes"),
 		min: -1, max: math.MaxInt64,
-		doc:   "A full segment is uploaded at the latest when so many newer bytes follow it; -1: the local retention.",
+		doc: "A full segment is uploaded once this many newer bytes follow it, or sooner if remote.copy.lag.ms " +
+			"is reached. -1 means local.retention.bytes.",
 		apply: func(c *TopicConfig, v value) { c.Remote.LagBytes = v.n }},
 	{name: "remote.copy.lag.ms", typ: TypeLong, def: "0", server: byName("log.remote.copy.lag.ms"),
 		min: -1, max: math.MaxInt64,
-		doc:   "A full segment is uploaded at the latest so long after its newest record; -1: the local retention.",
+		doc: "A full segment is uploaded once this many milliseconds have passed since its last write, or sooner " +
+			"if remote.copy.lag.bytes is reached. -1 means local.retention.ms.",
 		apply: func(c *TopicConfig, v value) { c.Remote.LagMs = v.n }},
 	{name: "remote.log.copy.disable", typ: TypeBool, def: "false",
 		doc:   "Stops the uploads of a tiered topic. What is in the bucket stays readable.",

@@ -90,7 +90,8 @@ var GroupSettings = []GroupSetting{
 	{Name: StartSetting,
 		Doc: "Where a share group starts in a topic. The default is earliest for a group that Take has used."},
 	{Name: LimitSetting,
-		Doc: "How often a share group delivers a record before it stops trying. The default drops none."},
+		Doc: "How many times a share group delivers a record before it gives up. If no limit is configured, a " +
+			"queue without dead letters or parking keeps retrying the record instead of dropping it."},
 	{Name: QueueHeartbeatSetting, Doc: "How often members of a share group send a heartbeat."},
 	{Name: IsolationSetting,
 		Doc: "Which records a share group gets. The default is read_committed for a group that Take has used."},

@@ -38,16 +38,17 @@ type Quotas struct {
 
 func quotaSettings() []Setting {
 	return []Setting{
-		withDefault(integer("quota.window.size.seconds", "A client may use this many seconds of a quota at once.",
+		withDefault(integer("quota.window.size.seconds", "The length of a quota window. A client may use one "+
+			"window's worth of its quota in a burst.",
 			1, math.MaxInt32, func(c *Config) *int { return &c.quotas.WindowSeconds }), 1),
 		withDefault(integer("quota.window.num",
-			"The number of quota windows over which usage is averaged, and for which a Produce waits for other "+
-				"connections of its quota.",
+			"The number of quota windows over which reported usage is averaged. A Produce request waits at most "+
+				"this many windows for other connections that share its quota.",
 			1, math.MaxInt32, func(c *Config) *int { return &c.quotas.Windows }), 11),
 		withDefault(integer("controller.quota.window.size.seconds", "The length of a window of controller_mutation_rate.",
 			1, math.MaxInt32, func(c *Config) *int { return &c.quotas.MutationWindowSeconds }), 1),
 		withDefault(integer("controller.quota.window.num",
-			"A client may use this many windows of controller_mutation_rate at once.",
+			"A client may use this many windows' worth of its controller_mutation_rate quota in a burst.",
 			1, math.MaxInt32, func(c *Config) *int { return &c.quotas.MutationWindows }), 11),
 		unless("sekali.connection.quotas.enable",
 			"Enforce connection_creation_rate. Turn it off to get back in when such a quota locks you out.",

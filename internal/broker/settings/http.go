@@ -27,7 +27,8 @@ type HTTP struct {
 func httpSettings() []Setting {
 	return []Setting{
 		{Name: "sekali.http.listeners", Type: kmsg.ConfigTypeList,
-			Doc: "Addresses of the HTTP API, as HOST:PORT or NAME://HOST:PORT; none or empty: off.",
+			Doc: "The addresses of the HTTP API, each as HOST:PORT or NAME://HOST:PORT. With none or an empty " +
+				"value, the API is off.",
 			get: func(c *Config) string { return getListeners(&Config{Listeners: c.HTTP.Listeners}) },
 			set: setHTTPListeners},
 		{Name: "sekali.http.hosts", Type: kmsg.ConfigTypeList,
@@ -37,7 +38,8 @@ func httpSettings() []Setting {
 			"How long an Idempotency-Key of /v1/writes is remembered, at least.",
 			1000, feature.IDWindowMax.Milliseconds(), func(c *Config) *int64 { return &c.HTTP.IdempotencyMs }),
 			(24 * time.Hour).Milliseconds()),
-		withDefault(integer("sekali.http.partitions.max", "Partitions that one HTTP request may name or follow.",
+		withDefault(integer("sekali.http.partitions.max", "The most partitions that one HTTP request may name, or "+
+			"that one event stream may read.",
 			1, 1000, func(c *Config) *int { return &c.HTTP.PartitionsMax }), 64),
 		withDefault(integer("sekali.http.read.max.bytes", "The largest max_bytes of an HTTP read, after decompression.",
 			1<<10, 1<<30, func(c *Config) *int { return &c.HTTP.ReadBytesMax }), 8<<20),

@@ -22,10 +22,12 @@ const queueSizeMax = "group.share.max.size"
 func queueRows() []Setting {
 	all := []Setting{kafkaRow(queueSizeMax, "The most members of a share group."),
 		shared(dynamic(unless("sekali.share.verify.producers",
-			"Reject a Java worker's transactional acknowledgements that may predate a restore, a takeover or "+
-				"the queue's deletion.",
+			"After a restore, a failover or a queue's deletion, an offset may belong to another record. With true, "+
+				"a queue rejects a Java worker's transactional acknowledgements that may date from before that "+
+				"event.",
 			func(c *Config) *bool { return &c.trustsReceipts }))),
-		shared(dynamic(unless(share.AutoCreateSetting, "Let a worker create a missing queue by naming it.",
+		shared(dynamic(unless(share.AutoCreateSetting, "If a worker names a queue that does not exist, the broker "+
+			"creates the queue.",
 			func(c *Config) *bool { return &c.forbidsNewQueues })))}
 	for _, row := range feature.GroupSettings {
 		if s, _ := kafkaconf.LookupGroup(row.Name); row.OfQueues() && s.Broker != "" {

@@ -30,7 +30,8 @@ func tierSettings() []Setting {
 		withDefault(integer("sekali.tier.cache.bytes", "The memory for chunks and indexes that were read from the bucket.",
 			1<<20, 1<<50, func(c *Config) *int64 { return &c.tier.CacheBytes }), 256<<20),
 		withDefault(integer("sekali.tier.backup.interval.ms",
-			"How often a backup goes into the bucket, from the first tiered topic on; -1: never.",
+			"Once any topic is tiered, the broker writes a backup into the bucket at this interval. -1 means "+
+				"never.",
 			-1, LongestMs, func(c *Config) *int64 { return &c.tier.BackupIntervalMs }), time.Hour.Milliseconds()),
 		withDefault(duration("sekali.tier.delete.delay.ms",
 			"How long objects stay in the bucket once nothing needs them. Garbage collection runs four times "+
