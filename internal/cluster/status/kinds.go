@@ -86,8 +86,8 @@ var machineKinds = []Kind{{
 		"[demoted](../cluster.md#demoted-nodes) the node, so it leads only the partitions that no other node can " +
 		"lead.",
 	Risk: "No, but the node's replicas may be out of sync, so do not stop another node.",
-	Next: "Check or replace the disk. The node leads again once its fsyncs keep taking less than " +
-		"`sekali.replica.stall.ms`.",
+	Next: "Check or replace the disk. The node leads again once its fsyncs are consistently faster than " +
+		"`sekali.replica.stall.ms` (250 ms by default).",
 }, {
 	Name: KindHungDisk,
 	Meaning: "Writes to the node's disk do not complete. The cluster has [demoted](../cluster.md#demoted-nodes) " +
@@ -117,8 +117,8 @@ var damageKinds = []Kind{{
 	Meaning: "A range of offsets in this node's replica is [damaged](../cluster-operations.md#damaged-records), " +
 		"and the node has not yet restored the range from another replica.",
 	Risk: "Yes, if the other replicas are lost before they have sent the range to this node.",
-	Next: "If the finding says that it waits for other nodes, start those nodes. Replace any node that is gone " +
-		"for good. The range is then restored automatically.",
+	Next: "If the finding says that the repair is waiting for other nodes, start those nodes. Replace any node that " +
+		"is gone for good. This node then restores the range automatically.",
 }, {
 	Name: KindHealed,
 	Meaning: "The node has restored a [damaged range of offsets](../cluster-operations.md#damaged-records). " +
@@ -130,9 +130,9 @@ var damageKinds = []Kind{{
 	Meaning: "A range of offsets is damaged, and every replica has reported that it cannot read the range. " +
 		"Consumers stop when they reach the range.",
 	Risk: "Yes. The records of that range are gone from the cluster.",
-	Next: "Keep every node's data directory, and see " +
-		"[damaged records](../cluster-operations.md#damaged-records). `sekali cluster accept-loss` shows what " +
-		"skipping the range would do.",
+	Next: "Keep every node's data directory, and see [damaged records](../cluster-operations.md#damaged-records). To " +
+		"let consumers continue, you can skip the range with `sekali cluster accept-loss`. Without `--execute`, that " +
+		"command only shows what skipping would do.",
 }, {
 	Name:    KindGivenUp,
 	Meaning: "An operator has accepted the loss of a damaged range of offsets, and consumers now skip that range.",
@@ -144,9 +144,9 @@ var damageKinds = []Kind{{
 	Meaning: "The node has truncated half-written or damaged bytes from the end of a partition, of the " +
 		"write-ahead log or of its metadata. After a power cut, those bytes are usually a write that was never " +
 		"acknowledged.",
-	Risk: "Possibly, although the finding is always listed as resolved. If the truncation left a replica without " +
-		"some records, the status shows that replica as out of sync or offline. If no in-sync replica can restore " +
-		"the records, the finding says that acknowledged records may be lost.",
+	Risk: "Possibly. If the truncation removed records from a replica, `sekali cluster status` shows that replica as " +
+		"out of sync or offline. If, in addition, no in-sync replica can restore those records, the finding says " +
+		"that acknowledged records may be lost. Even then, the finding itself is listed as resolved.",
 	Next: "Read the node's log, which names each truncation. If the node had not crashed, check the disk.",
 }}
 
@@ -156,8 +156,9 @@ var historyKinds = []Kind{{
 		"had not come back.",
 	Risk: "Only if the disks of the running nodes have lost writes that they had already fsynced. The absent " +
 		"node is then the only node that has those records.",
-	Next: "Start the absent node on its own data directory. If it has records that the other nodes lack, it " +
-		"keeps and reports them. Run `sekali cluster give-up NODE` only if that node's disk is lost.",
+	Next: "Start the absent node on its own data directory. If that node has records that the other nodes lack, it " +
+		"keeps and reports them. Only if that node's disk is lost, run `sekali cluster give-up NODE`, which makes " +
+		"the cluster stop waiting for the node.",
 }, {
 	Name: KindDiverged,
 	Meaning: "This node's replica has committed records that the partition's leader lacks. The replica keeps " +
@@ -173,15 +174,18 @@ var historyKinds = []Kind{{
 		"node has saved the overridden records in the directory that the finding names. If the node cannot save " +
 		"them, its replica waits, and does not follow the leader.",
 	Risk: "Yes. The overridden records may have been acknowledged, and the partition no longer has them.",
-	Next: "Read the saved records with the command in the finding, and resend those that you need. Then move " +
-		"their directory out of the data directory. If the finding says *undecided*, the partition may still have " +
-		"some of the saved records. Compare them with the partition first, or you may store a record twice.",
+	Next: "Read the saved records with the command in the finding, and resend those that you need. Then move the " +
+		"directory with the saved records out of the data directory. If the finding says *undecided*, the node could " +
+		"not tell where the overridden records begin, and may also have saved records that the partition still has. " +
+		"In that case, compare the saved records with the partition before you resend any, or you may store a record " +
+		"twice.",
 }, {
 	Name: KindOverriddenUnkept,
 	Meaning: "An election chose a leader that may lack some records of another replica. That replica's node runs " +
 		"a release that is too old to save such [overridden records](../cluster-operations.md#overridden-records).",
-	Risk: "Yes. The old node deletes the overridden records when it follows the leader again.",
-	Next: "If the old node is down, upgrade it or back up the partition's directory before you start it.",
+	Risk: "Yes. The node with the old release deletes the overridden records when it follows the leader again.",
+	Next: "If the node with the old release is down, do not start it until you have either upgraded it or backed up " +
+		"its directory of the partition.",
 }, {
 	Name: KindStray,
 	Meaning: "A directory whose name ends in `-stray` holds records that the cluster does not know of. For " +
@@ -200,8 +204,9 @@ var historyKinds = []Kind{{
 	Meaning: "A node has started with fewer records than it had before, for example on a " +
 		"[restored disk](../cluster.md#restored-disks), in a partition of which it has the only in-sync replica.",
 	Risk: "Yes. The records at the offsets that the finding names are lost, and new records reuse those offsets.",
-	Next: "If you still have the former disk, resend the lost records from it. Check the committed offsets of " +
-		"the groups that read the partition. The finding itself says how to clear it.",
+	Next: "If you still have the former disk, resend the lost records from it. Check the committed offsets of the " +
+		"groups that read the partition, because a group that had read the lost records may skip the new records at " +
+		"those offsets. Then clear the finding, as its text describes.",
 }}
 
 var clusterKinds = []Kind{{
@@ -210,8 +215,9 @@ var clusterKinds = []Kind{{
 		"[keeps failing](../cluster-nodes.md#moves-that-make-no-progress). Either the leader cannot read its files, " +
 		"or the follower finds them invalid.",
 	Risk: "Possibly. The leader's files may be damaged, and the new replica is not complete.",
-	Next: "Wait at first. The leader verifies its files, and hands the partition to another in-sync replica if " +
-		"the transfer still fails. If the finding stays, check the disks of the leader and the follower.",
+	Next: "First give the leader time to fix the problem. The leader verifies its files, and lets another in-sync " +
+		"replica lead if the transfer still fails. If the finding stays, check the disks of the leader and the " +
+		"follower.",
 }, {
 	Name: KindCopyOvertaken,
 	Meaning: "A partition is being copied to a new or rebuilt replica, and the transfer has had to " +
@@ -219,14 +225,15 @@ var clusterKinds = []Kind{{
 		"before they had been copied.",
 	Risk: "No, but the new replica is not complete.",
 	Next: "Until the new replica is in sync, raise the topic's retention or write less to the topic. If the " +
-		"partition is being moved, a higher `sekali.replica.move.bytes.per.second` also helps.",
+		"partition is being moved, you can also speed up the transfer by raising its rate limit, " +
+		"`sekali.replica.move.bytes.per.second`.",
 }, {
 	Name: KindMetadataRebuilt,
 	Meaning: "Some of the node's [metadata](../metadata.md) was damaged, missing or out of date. The node has " +
 		"set the old files aside, and has rewritten the metadata or copied it from the other nodes.",
 	Risk: "No. The node keeps its partitions, and the finding is always listed as resolved.",
-	Next: "Check the disk, unless the finding says that nothing is needed. The finding also says where the old " +
-		"files are.",
+	Next: "Check the node's disk, unless the finding says \"no command is needed\". The finding also says where the " +
+		"node has put the old metadata files.",
 }, {
 	Name:    KindMetadataDiffers,
 	Meaning: "The [metadata](../metadata.md) of another node differs from this node's.",
@@ -248,30 +255,31 @@ var retentionKinds = []Kind{{
 		"these settings would now shorten retention, but is missing from the settings of at least one node. The " +
 		"recorded value therefore stays in force.",
 	Risk: "No, but the disks may fill.",
-	Next: "Put the value that you want into the settings of every node, and restart the nodes. Or run `sekali " +
-		"config accept NAME` to see what the new value would delete.",
+	Next: "Put the value that you want into the settings of every node, and restart the nodes. Or, if you want the " +
+		"value that shortens retention, run `sekali config accept NAME` with the setting's name. That command shows " +
+		"what the value would delete, and applies the value if you add `--execute`.",
 }, {
 	Name: KindRetentionDiffers,
 	Meaning: "The nodes have different values for one of the " +
 		"[retention settings that the cluster records](../deletions.md#recorded-retention-settings).",
-	Risk: "No, unless the finding says that a node runs an older release. Such a node deletes records according " +
-		"to its own value.",
+	Risk: "No, unless the finding says that a node runs an older release. Such a node deletes records according to " +
+		"the value in its own settings, not the value that the cluster has recorded.",
 	Next: "Give the setting the same value on every node, and restart the nodes that you change.",
 }, {
 	Name: KindCompactionHeld,
 	Meaning: "A leader is [delaying compaction](../replication.md#copying) for a replica outside the ISR, so " +
 		"that the replica can catch up without copying the whole partition again.",
 	Risk: "No, but the partitions grow meanwhile. The finding is always listed as resolved.",
-	Next: "None. Compaction resumes when the replica is in sync, or has made no progress for five minutes. It " +
-		"also resumes if the replica's disk or the leader's disk is full.",
+	Next: "None. Compaction resumes when the lagging replica is back in sync, or when that replica has made no " +
+		"progress for five minutes. Compaction also resumes if the replica's disk or the leader's disk is full.",
 }, {
 	Name: KindStaleSettings,
 	Meaning: "Before a node deletes data, a majority of the nodes must " +
 		"[confirm that its settings are current](../deletions.md#undoing-a-shorter-retention). This node has had no " +
 		"confirmation for a minute, so it has paused retention, compaction and expiry.",
 	Risk: "No, but the node's disk may fill.",
-	Next: "Check that the node can reach a majority of the nodes, and look for \"changed settings were not " +
-		"applied\" in its log.",
+	Next: "Check that the node can reach a majority of the nodes. The other possible cause is that the node has " +
+		"failed to apply a change of settings, so also look for \"changed settings were not applied\" in its log.",
 }}
 
 var idKinds = []Kind{{
@@ -288,41 +296,50 @@ var idKinds = []Kind{{
 		"[rebuilding a partition's message ids](../message-ids.md#rebuilding-lost-or-damaged-ids) from the " +
 		"partition's log. Either the files that store the ids are damaged or missing, or the deduplication window " +
 		"reaches further back than those files do. The finding shows the progress.",
-	Risk: "No. Until the rebuild has finished, a leader rejects records whose ids it cannot look up.",
+	Risk: "No. Until the rebuild has finished, the partition's leader rejects any record whose id it cannot look up, " +
+		"rather than risk storing a duplicate.",
 	Next: "Wait. If the finding mentions damage or a lack of space, check the disk.",
 }}
 
 var queueKinds = []Kind{{
 	Name: KindQueueHolds,
-	Meaning: "Records are older than `retention.ms`, but a [retention hold](../queue-reference.md#retention) " +
-		"keeps them until a queue has finished them. A " +
+	Meaning: "Records are older than `retention.ms`, but a [retention hold](../queue-reference.md#retention) keeps " +
+		"them until a queue has finished them. A " +
 		"[consumer group with a retention hold](../groups.md#making-retention-wait) raises the same finding for " +
 		"records that it has not committed. These are the possible causes:\n\n" +
 		"1. The queue has not finished one of the records.\n" +
-		"2. A failed record has an unresolved dead letter, and the dead letter has " +
-		"[no copy that can replace the record](../queue-reference.md#retention-and-dead-letters).\n" +
-		"3. The topic is the queue's present or former dead-letter topic, and the queue has unresolved dead " +
-		"letters.\n" +
-		"4. The queue has not begun to read the topic, but `sekali.share.topic` names the topic, or the queue has " +
-		"read a deleted topic of the same name.\n" +
-		"5. The coordinator of the queue or group does not respond.",
+		"2. A failed record has an *unresolved* dead letter, one that nobody has redriven or dismissed yet. " +
+		"Retention keeps the original record if the dead letter holds " +
+		"[no copy that can replace the original](../queue-reference.md#retention-and-dead-letters).\n" +
+		"3. The topic is the queue's present or former dead-letter topic, and the queue has unresolved dead letters. " +
+		"Retention keeps that topic's records, because a dead letter may hold the last copy of a failed record.\n" +
+		"4. The queue has not begun to read the topic, but its hold already applies there. Either the queue's " +
+		"setting `sekali.share.topic` names the topic, or the queue used to read a deleted topic of the same name.\n" +
+		"5. The coordinator of the queue or group does not respond, so the partition's leader cannot find out which " +
+		"records are finished.",
 	Risk: "No, but the partition grows, and the disks may fill.",
-	Next: "Run `sekali queue describe` to see what is unfinished. Then do what fits:\n" +
-		"  - Run the workers, or wait until a delayed record is due.\n" +
-		"  - Redrive or dismiss dead letters and parked records.\n" +
-		"  - Give the dead-letter topic `retention.ms=-1` and `retention.bytes=-1`. If the queue's coordinator " +
-		"cannot use the copy in a dead letter, its log says why.\n" +
-		"  - Delete the queue if nobody needs it.\n" +
-		"  - If the queue is not meant to read the topic, follow the steps in the finding.\n" +
-		"  - For a consumer group, run `sekali group describe`. Then run the group's workers, or delete the group.",
+	Next: "Run `sekali queue describe` to see what is unfinished. Then take the step that fits the cause:\n" +
+		"  - If records are waiting to be processed (cause 1), run the workers. If a record is delayed, wait until " +
+		"it is due.\n" +
+		"  - If records are [parked](#queue_parked) or have unresolved dead letters (causes 1 to 3), redrive them, " +
+		"which delivers them again, or dismiss them.\n" +
+		"  - For cause 2, give the dead-letter topic `retention.ms=-1` and `retention.bytes=-1`. A dead letter's " +
+		"copy can replace the original record only if that topic keeps the copy forever. If the queue's coordinator " +
+		"cannot use a copy, the coordinator's log says why.\n" +
+		"  - If the queue is not meant to read the topic (cause 4), follow the steps in the finding.\n" +
+		"  - If the coordinator does not respond (cause 5), make the queue's or group's partition of " +
+		"`__consumer_offsets` available.\n" +
+		"  - If nobody needs the queue, delete it.\n" +
+		"  - If the finding names a consumer group, run `sekali group describe` to see its lag. Then run the group's " +
+		"workers, or delete the group if nobody needs it.",
 }, {
 	Name: KindQueueKept,
 	Meaning: "Records have reached the [delivery limit](../queue-reference.md#the-delivery-limit) of a queue " +
 		"without a dead-letter topic. The queue keeps these records and goes on retrying them, with a wait before " +
 		"each attempt.",
-	Risk: "Yes. `retention.ms` can delete the records, unless the queue has a " +
-		"[retention hold](../queue-reference.md#retention), and `retention.bytes` can even then. Too many such " +
-		"records also stop all deliveries from their partition.",
+	Risk: "Yes. The topic's retention can delete the records. A [retention hold](../queue-reference.md#retention) on " +
+		"the queue protects them from `retention.ms`, but not from `retention.bytes`. Also, once a partition has " +
+		"16,384 unfinished records, including these, the queue delivers no new records from that partition.",
 	Next: "Let the workers accept or reject the records, or give the queue a dead-letter topic.",
 }, {
 	Name: KindQueueParked,
@@ -330,19 +347,20 @@ var queueKinds = []Kind{{
 		"them. Either the records have reached the [delivery limit](../queue-reference.md#the-delivery-limit), or " +
 		"the header with their due time is malformed. A queue without a dead-letter topic can also park a record " +
 		"that a Go worker rejects, or whose delay the queue rejects.",
-	Risk: "Yes. `retention.ms` can delete the records, unless the queue has a " +
-		"[retention hold](../queue-reference.md#retention), and `retention.bytes` can even then.",
-	Next: "If the due time is malformed, produce the record again with the right time, and then run `sekali " +
-		"queue dismiss` for the parked record. Otherwise fix what made the deliveries fail, and run `sekali queue " +
-		"redrive`. If you no longer want a record processed, dismiss it.",
+	Risk: "Yes. The topic's retention can delete the records. A [retention hold](../queue-reference.md#retention) on " +
+		"the queue protects them from `retention.ms`, but not from `retention.bytes`.",
+	Next: "If the due time is malformed, produce the record again with the right time, and then run `sekali queue " +
+		"dismiss` for the parked record. If the record was parked for another reason, fix what made its deliveries " +
+		"fail, and run `sekali queue redrive` to have it delivered again. If you no longer want a record processed, " +
+		"dismiss it.",
 }, {
 	Name: KindQueueRetention,
 	Meaning: "The topic's retention may delete a delayed record before the record is due, or before its last " +
 		"retry.",
-	Risk: "Yes. The record would never be processed.",
-	Next: "Give the queue a [retention hold](../queue-reference.md#retention), so that `retention.ms` waits " +
-		"until the queue has finished the record. If the finding names a size in bytes, set the topic's " +
-		"`retention.bytes` to -1.",
+	Risk: "Yes. If retention deletes the delayed record, no worker can process it any more.",
+	Next: "Give the queue a [retention hold](../queue-reference.md#retention), so that `retention.ms` waits until " +
+		"the queue has finished the record. A hold does not stop `retention.bytes`. So if the finding names a size " +
+		"in bytes, set the topic's `retention.bytes` to -1.",
 }, {
 	Name: KindQueueStalled,
 	Meaning: "In an ordered queue, a record waits until the earlier records with the same key are finished. So " +
@@ -362,8 +380,9 @@ var queueKinds = []Kind{{
 	Name: KindQueueDead,
 	Meaning: "The queue cannot write to its [dead-letter topic](../queues.md#dead-letters), so failed records " +
 		"are waiting for their dead letters to be written.",
-	Risk: "The failed records stay in the state `dead`, even beyond their topic's retention. Too many such " +
-		"records stop all deliveries from their partition.",
+	Risk: "The failed records wait in the queue, in the state `dead`, even beyond their topic's retention. The " +
+		"waiting records count towards `share.partition.max.record.locks`, so too many of them stop all deliveries " +
+		"from their partition.",
 	Next: "Remove the cause that the finding names, such as a missing dead-letter topic. The node retries by " +
 		"itself.",
 }}
@@ -374,8 +393,9 @@ var tierKinds = []Kind{{
 	Risk: "Yes. If the segment has already been deleted from the local disks, the bucket was the only place that " +
 		"had its records.",
 	Next: "Restore the object from an earlier version in the bucket, or from a replica of the bucket. Remove any " +
-		"lifecycle rule that expires current objects. If you cannot get the object back, restore an older backup " +
-		"into another directory and look for the records there, before you accept their loss.",
+		"lifecycle rule that expires current objects. If you cannot get the object back, a sekali backup from before " +
+		"the segment's upload may still contain the records. Restore that backup into another directory and look " +
+		"there, before you accept their loss.",
 }, {
 	Name: KindTierRelease,
 	Meaning: "A segment was uploaded to the bucket, but the [verification](../tiering.md#verification) of the " +
@@ -388,8 +408,8 @@ var tierKinds = []Kind{{
 		"intact. That can happen [after an election](../cluster-operations.md#tiered-records-after-an-election). As " +
 		"a precaution, the node has saved the records in the directory that the finding names.",
 	Risk: "No. The finding is only information, so it is always listed as resolved.",
-	Next: "Do not resend these records, because they should be in the bucket. Remove the directory that the " +
-		"finding names once a consumer has read those offsets from the partition.",
+	Next: "Do not resend these records, because they should be in the bucket. To confirm that, read their offsets " +
+		"from the partition with a consumer. Then remove the directory that the finding names.",
 }, {
 	Name: KindTierReadOnly,
 	Meaning: "The node does not [own its bucket](../tiering.md#bucket-ownership), so it reads the bucket but " +
@@ -402,10 +422,10 @@ var tierKinds = []Kind{{
 	Meaning: "The node runs on a [copy or snapshot](../tiering.md#copies-and-snapshots) of a data directory, and " +
 		"the original directory owns the bucket. The node reads the bucket, but writes nothing there, and keeps its " +
 		"local segments.",
-	Risk: "This node's new records are not uploaded, and the original node may delete objects that this node " +
-		"still needs.",
-	Next: "If this node is meant to replace the original node, stop the original for good, and run `sekali tier " +
-		"claim`.",
+	Risk: "Possibly. This node's new records are not uploaded, and the original node may delete objects in the " +
+		"bucket that this node still needs.",
+	Next: "If this node is meant to replace the original node, stop the original for good. Then run `sekali tier " +
+		"claim` to make this node the bucket's owner.",
 }, {
 	Name: KindTierSweep,
 	Meaning: "[Garbage collection](../tiering.md#garbage-collection), which the status calls the *sweep*, is not " +
@@ -418,20 +438,23 @@ var tierKinds = []Kind{{
 var mirrorKinds = []Kind{{
 	Name: KindMirrorOrphan,
 	Meaning: "Some topics are read-only and their records never expire, for one of two reasons:\n\n" +
-		"1. A mirror created or adopted the topics, but its [journal](../standby.md#the-journal) is missing. The " +
-		"journal is the topic `__mirror.NAME`, in which the mirror saves its state.\n" +
+		"1. The topics are the copies that a mirror writes to, but that mirror's " +
+		"[journal](../standby.md#the-journal) is missing. The journal is the topic `__mirror.NAME`, in which the " +
+		"mirror saves its state.\n" +
 		"2. `sekali mirror discard` has begun to [delete the topic](../standby.md#discarding-a-topic), and has not " +
 		"finished.",
 	Risk: "No.",
-	Next: "If the journal is missing, run `sekali mirror promote NAME` to see what a failover would do. If a " +
-		"discard was interrupted, run the command in the finding.",
+	Next: "If the journal is missing, a failover makes the topics writable. Run `sekali mirror promote NAME` to see " +
+		"what the failover would do; it changes nothing until you add `--execute`. Without a journal, the failover " +
+		"also needs `--accept-torn`, because transactions may be half applied. If a discard was interrupted, run the " +
+		"command in the finding.",
 }, {
 	Name: KindMirrorKept,
 	Meaning: "A failover, `sekali mirror discard`, or a mirror that cannot continue a topic has " +
 		"[left some records out](../standby.md#records-left-out-by-a-failover) of their original topic, and has " +
 		"saved them in the topic that the finding names. The records stay there until you delete that topic.",
-	Risk: "The saved records are missing from their original topic. Nothing deletes them automatically, so the " +
-		"finding is always listed as resolved.",
+	Risk: "The records are missing from their original topic, but nothing deletes them automatically from the topic " +
+		"in which they are saved. The finding is therefore always listed as resolved.",
 	Next: "Read the saved records, and resend those that you need and that the original topic still lacks. Then " +
 		"delete the topic that the finding names.",
 }}
