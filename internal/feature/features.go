@@ -78,7 +78,7 @@ var All = []Feature{
 		When: "a topic has had `sekali.dedup.window.ms`"},
 
 	{Name: IDRuns, Kind: OfSettings, Level: 7,
-		Adds: "[message ids](message-ids.md) without a limit, and a deduplication window of over 30 days",
+		Adds: "any number of [message ids](message-ids.md), and a deduplication window of over 30 days",
 		When: "a partition has kept [message ids in runs](message-ids.md), or a topic has had a deduplication " +
 			"window of over 30 days",
 		Topic: hasLongWindow, Setting: idWindow + " above 30 days"},
@@ -93,7 +93,8 @@ var All = []Feature{
 	{Name: ShareGroups, Kind: Listed, Level: 4, Adds: "[queues](queues.md)",
 		When: "a share group has existed"},
 
-	{Name: QueueDelays, Kind: Listed, Level: 5, Adds: "delays, reasons and redrives in [queues](queues.md)",
+	{Name: QueueDelays, Kind: Listed, Level: 5,
+		Adds: "in [queues](queues.md), delayed delivery, the reason for a failure, and redrives",
 		When: "a queue has stored a delay, a reason or the end of a lock, or has stopped delivering a record"},
 
 	{Name: QueueRules, Kind: OfSettings, Level: 6,
@@ -104,7 +105,7 @@ var All = []Feature{
 
 	// 0.6.0 takes a trial for a plain claim. After a downgrade that costs one delivery, and only if the trial was open.
 	{Name: QueueTrials, Kind: Unlisted, Level: 8,
-		Adds: "[trials](queue-reference.md#batched-commits), with which `DB.Work` commits with fewer fsyncs"},
+		Adds: "[batched commits](queue-reference.md#batched-commits) of `DB.Work`, which need fewer fsyncs"},
 
 	{Name: GroupHolds, Kind: OfSettings, Level: 7,
 		Adds: "a consumer group's [retention hold](groups.md#making-retention-wait)",
@@ -113,7 +114,8 @@ var All = []Feature{
 	{Name: Tiering, Kind: Listed, Level: 4, Adds: "[tiering](tiering.md)",
 		When: "a topic has been [tiered](tier.md)"},
 
-	{Name: TierPages, Kind: Listed, Level: 5, Adds: "pages of [manifests in the bucket](format/tier.md#manifest)",
+	{Name: TierPages, Kind: Listed, Level: 5,
+		Adds: "a bucket's [list of segments](format/tier.md#manifest) can be split into pages",
 		When: "a [manifest](tier.md#manifest) has had pages; on a cluster node, the bucket is in use at level 5"},
 
 	{Name: Quotas, Kind: Listed, When: "a [client quota](../quotas.md) has been set"},

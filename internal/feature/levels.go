@@ -20,8 +20,8 @@ var Levels = []Level{
 		"keep one bad disk from harming the other replicas; " +
 		"[healing after the loss of a node](cluster-nodes.md#automatic-healing)"},
 	{4, "0.3.0", ""},
-	{5, "0.4.0", "a learner takes the vote of a [healed node](cluster-nodes.md#after-healing); faster deletion of " +
-		"many topics"},
+	{5, "0.4.0", "another node takes over a [lost node's vote](cluster-nodes.md#after-healing) in etcd; faster " +
+		"deletion of many topics"},
 	{6, "0.5.0", ""},
 	{7, "0.6.0", ""},
 	{8, "0.7.0", ""},
