@@ -144,9 +144,9 @@ var damageKinds = []Kind{{
 	Meaning: "The node has truncated half-written or damaged bytes from the end of a partition, of the " +
 		"write-ahead log or of its metadata. After a power cut, those bytes are usually a write that was never " +
 		"acknowledged.",
-	Risk: "Possibly. If the truncation removed records from a replica, `sekali cluster status` shows that replica as " +
-		"out of sync or offline. If, in addition, no in-sync replica can restore those records, the finding says " +
-		"that acknowledged records may be lost. Even then, the finding itself is listed as resolved.",
+	Risk: "Possibly. If the truncation left a replica without records that it should have, `sekali cluster status` " +
+		"shows that replica as out of sync or offline. If no in-sync replica can restore the records, the finding " +
+		"says that acknowledged records may be lost. The finding itself is always listed as resolved, even then.",
 	Next: "Read the node's log, which names each truncation. If the node had not crashed, check the disk.",
 }}
 
@@ -409,7 +409,8 @@ var tierKinds = []Kind{{
 		"a precaution, the node has saved the records in the directory that the finding names.",
 	Risk: "No. The finding is only information, so it is always listed as resolved.",
 	Next: "Do not resend these records, because they should be in the bucket. To confirm that, read their offsets " +
-		"from the partition with a consumer. Then remove the directory that the finding names.",
+		"from the partition with a consumer. Remove the directory that the finding names only after the consumer " +
+		"has received the records.",
 }, {
 	Name: KindTierReadOnly,
 	Meaning: "The node does not [own its bucket](../tiering.md#bucket-ownership), so it reads the bucket but " +
