@@ -85,8 +85,16 @@ func (d *dedup) listForRuns() {
 // outgrown reports whether so many settled ids should leave the memory, and may.
 func (d *dedup) outgrown(settled int64) bool {
 	node := d.l.ids.node
-	many := settled > int64(node.Sizes.Filled().FirstRun) || node.Crowded(settled)
+	many := settled > d.firstRunAbove() || node.Crowded(settled)
 	return many && (d.runs.Peek() != nil || node.Permitted())
+}
+
+// firstRunAbove is the number of settled ids above which the partition writes its first run. It differs between
+// neighbours, because a topic's partitions fill at the same pace. If they all sorted their tables in one tick, every
+// commit would wait for a processor, and their later runs and merges would coincide too.
+func (d *dedup) firstRunAbove() int64 {
+	least := int64(d.l.ids.node.Sizes.Filled().FirstRun)
+	return least + least/32*int64(d.l.o.Partition%8)
 }
 
 // wantsRun reports whether a checkpoint is to write so many settled ids as a run. The first run comes late, because

@@ -42,6 +42,27 @@ func TestIDsInRunsAreFoundFromEveryPartition(t *testing.T) {
 	r.hasNoIDFault()
 }
 
+func TestPartitionsWriteTheirFirstRunsOneAfterTheOther(t *testing.T) {
+	const partitions, least = 8, 32
+	x := newIDTopic(t, partitions, onNode(&idmap.Node{Sizes: idmap.Sizes{FirstRun: least}}))
+	for p := range partitions {
+		x.spill(p, 100*p, least)
+	}
+
+	for round := range partitions {
+		for p, r := range x.parts {
+			x.spill(p, 100*p+least+round, 1)
+			if has := len(r.runNames()) > 0; has != (p <= round) {
+				t.Fatalf("with %d ids, partition %d has the runs %q", least+round+1, p, r.runNames())
+			}
+		}
+	}
+
+	for p := range partitions {
+		x.knows(0, 100*p, least+partitions)
+	}
+}
+
 func TestARetryBySequenceNamesOriginalsInRuns(t *testing.T) {
 	x := newRunTopic(t, 1)
 	x.send(0, 1, 0, "a")

@@ -36,7 +36,7 @@ type Node struct {
 
 // Sizes are numbers of ids that tests lower. Zero is the default.
 type Sizes struct {
-	FirstRun   int // a partition writes its first run when its table has more settled ids
+	FirstRun   int // a partition writes its first run when its table has more settled ids, by up to a quarter
 	NextRun    int // and further ones when it has so many
 	MergeStep  int // what one step of a merge writes
 	DefaultMax int // in the place of MaxIDsDefault

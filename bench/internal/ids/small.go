@@ -50,8 +50,8 @@ func (b *bench) measureSmall(ctx context.Context) error {
 	return nil
 }
 
-// startWithFullTables times the slowest start that six partitions can have: just before their first runs, when all ids
-// must be read into memory.
+// startWithFullTables times a slow start: that of six partitions just before the first of them writes a run, when all
+// their ids must be read into memory.
 func (b *bench) startWithFullTables(ctx context.Context) error {
 	_, err := b.fresh.onNewTopic(ctx, 6, idload.ForADay(), func(t *topic) (float64, error) {
 		if _, err := t.floodTo(ctx, 2_880_000); err != nil {
