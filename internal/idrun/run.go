@@ -14,6 +14,11 @@ import (
 	"sekali/internal/vfs"
 )
 
+// smallFilterBytes is the size up to which a page fault in a filter reads the pages around it too. A few thousand ids
+// touch every page of such a filter. If the kernel has evicted it, writes would wait for those pages one by one. A
+// larger filter may not fit into memory, where reading ahead would only push out other pages.
+const smallFilterBytes = 4 << 20
+
 // Run is an open run. Its filter is mapped, so that it takes page cache and no memory of the process. Its pages are
 // read, because a page fault would hold one of Go's processors while it waits for the disk. Any goroutine may use it.
 type Run struct {
@@ -61,7 +66,9 @@ func open(fsys vfs.FS, name string, listed *idmap.RunInfo) (*Run, error) {
 		return nil, errors.Join(err, file.Close())
 	}
 
-	r.mapping.Scatter()
+	if r.pageAt > smallFilterBytes {
+		r.mapping.Scatter()
+	}
 	return r, nil
 }
 

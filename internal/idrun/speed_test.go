@@ -37,6 +37,33 @@ func BenchmarkSearch(b *testing.B) {
 	}
 }
 
+// BenchmarkEvictedFilter searches for new ids in a run whose small filter has left the page cache.
+func BenchmarkEvictedFilter(b *testing.B) {
+	d := diskDir(b)
+	r := write(b, d, entries(0, 1_000_000))
+	info, fresh := r.Info(), entries(1_000_000, 5000)
+
+	for name, prepare := range map[string]func(*vfs.Mapping){
+		"as-opened": func(*vfs.Mapping) {}, "page-by-page": (*vfs.Mapping).Scatter,
+	} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				r.Close() // a mapped page cannot be dropped
+
+				var err error
+				r, err = d.Open(info)
+				succeeds(b, err)
+				succeeds(b, r.file.Uncache(0, Bytes(info)))
+
+				prepare(r.mapping)
+				_, err = find(r, fresh)
+				succeeds(b, err)
+			}
+		})
+	}
+	r.Close()
+}
+
 func BenchmarkWrite(b *testing.B) {
 	d, all := diskDir(b), entries(0, 4*idmap.FileIDs)
 	for b.Loop() {
