@@ -145,7 +145,7 @@ var rows = slices.Concat(pipes, []row{
 const readme = "readme"
 
 var readmeRows = []string{
-	"burst-128", "heavy-128", "consumer",
+	"small-1", "burst-128", "heavy-128", "consumer",
 	"three-heavy", "three-consumer", "three-small-1", "three-small-128", "three-txn",
 }
 
