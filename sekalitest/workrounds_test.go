@@ -118,6 +118,27 @@ func TestJobsThatFinishTogetherShareATransaction(t *testing.T) {
 	})
 }
 
+func TestThousandsOfJobsShareATransaction(t *testing.T) {
+	withAndWithoutTrials(t, func(d *desk) {
+		const jobs = 2000
+		d.ensure()
+		d.put(0, slices.Repeat([]string{"a"}, jobs)...)
+		d.Inject(sekalitest.Rule{Request: kmsg.TxnOffsetCommit, Do: sekalitest.Delay(100 * time.Millisecond)})
+
+		// The jobs finish in order, during the commit of the first.
+		d.serve(sekali.WorkOptions{Jobs: jobs}, func(ctx context.Context, job *sekali.Job) error {
+			time.Sleep(time.Duration(job.At.Offset) * 10 * time.Microsecond)
+			return echo(ctx, job)
+		})
+		d.hasOutputs(strings.TrimSpace(strings.Repeat("a:1 ", jobs)))
+
+		outputs := d.Records("out")
+		if markers := outputs[len(outputs)-1].At.Offset + 1 - jobs; markers > 1 {
+			d.t.Errorf("%d markers are between the outputs, want at most one", markers)
+		}
+	})
+}
+
 func TestSuccessorsNeedNoRequestAndNoFurtherSlot(t *testing.T) {
 	inBubble(t, func(d *desk) {
 		d.ensure()

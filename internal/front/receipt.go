@@ -79,9 +79,6 @@ func (r Receipt) Valid() bool {
 // spansMax is how many spans go into one request. Their text in a claim then fits a string of the protocol.
 const spansMax = 500
 
-// ReceiptsAtOnce is how many receipts of one Queue surely fit one request, if their offsets differ.
-const ReceiptsAtOnce = spansMax
-
 // held are receipts of one Queue, in ascending spans.
 type held struct {
 	Queue

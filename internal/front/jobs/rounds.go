@@ -40,7 +40,7 @@ func newRounds() *rounds { return &rounds{handed: make(chan *round), latest: map
 type round struct {
 	lane       lane
 	jobs       []*job
-	partitions map[int32]roundPart
+	partitions map[int32]*front.ReceiptSet
 	bytes      int
 	closed     bool // to further jobs
 
@@ -51,12 +51,6 @@ type round struct {
 
 func (r *round) hasOutputs() bool { return r.lane == lane{} }
 
-// roundPart is the records of a round in one partition.
-type roundPart struct {
-	queue   front.Queue
-	offsets map[int64]bool
-}
-
 // takes reports whether a job may join. The receipts must fit one request: if only the first of two passed, the abort
 // could fail its deliveries.
 func (r *round) takes(j *job, bytes int) bool {
@@ -64,26 +58,18 @@ func (r *round) takes(j *job, bytes int) bool {
 		return false
 	}
 
-	switch part, found := r.partitions[j.Receipt.Partition]; {
-	case !found:
-		return true
-	case part.queue != j.Receipt.Queue: // the queue was reset, or the topic created again
-		return false
-	case part.offsets[j.Receipt.Offset]: // the worker has lost a lock, and got the record again
-		return false
-	default:
-		return len(part.offsets) < front.ReceiptsAtOnce
-	}
+	part := r.partitions[j.Receipt.Partition]
+	return part == nil || part.Fits(j.Receipt)
 }
 
 func (r *round) add(j *job, bytes int) {
-	part, found := r.partitions[j.Receipt.Partition]
-	if !found {
-		part = roundPart{j.Receipt.Queue, map[int64]bool{}}
+	part := r.partitions[j.Receipt.Partition]
+	if part == nil {
+		part = front.NewReceiptSet(j.Receipt.Queue)
 		r.partitions[j.Receipt.Partition] = part
 	}
 
-	part.offsets[j.Receipt.Offset] = true
+	part.Add(j.Receipt)
 	r.jobs = append(r.jobs, j)
 	r.bytes += bytes
 }
@@ -141,7 +127,7 @@ func (rs *rounds) enter(j *job, bytes int) *round {
 
 	r := rs.latest[in]
 	if r == nil || !r.takes(j, bytes) {
-		next := &round{lane: in, partitions: map[int32]roundPart{}, opener: j, passed: make(chan struct{})}
+		next := &round{lane: in, partitions: map[int32]*front.ReceiptSet{}, opener: j, passed: make(chan struct{})}
 		if r != nil {
 			next.turn = r.passed
 		}
