@@ -118,23 +118,56 @@ func TestJobsThatFinishTogetherShareATransaction(t *testing.T) {
 	})
 }
 
+const thousands = 2000
+
+// inALargeRound runs thousands of jobs of one partition. They finish in order, during the report of the first.
+func (d *desk) inALargeRound(fn func(context.Context, *sekali.Job) error) {
+	d.ensure()
+	d.put(0, slices.Repeat([]string{"a"}, thousands)...)
+	for _, report := range []kmsg.Key{kmsg.TxnOffsetCommit, kmsg.ShareFetch} {
+		d.Inject(sekalitest.Rule{Request: report, Times: 2, Do: sekalitest.Delay(100 * time.Millisecond)})
+	}
+
+	d.serve(sekali.WorkOptions{Jobs: thousands}, func(ctx context.Context, job *sekali.Job) error {
+		time.Sleep(time.Duration(job.At.Offset) * 10 * time.Microsecond)
+		return fn(ctx, job)
+	})
+}
+
 func TestThousandsOfJobsShareATransaction(t *testing.T) {
 	withAndWithoutTrials(t, func(d *desk) {
-		const jobs = 2000
-		d.ensure()
-		d.put(0, slices.Repeat([]string{"a"}, jobs)...)
-		d.Inject(sekalitest.Rule{Request: kmsg.TxnOffsetCommit, Do: sekalitest.Delay(100 * time.Millisecond)})
-
-		// The jobs finish in order, during the commit of the first.
-		d.serve(sekali.WorkOptions{Jobs: jobs}, func(ctx context.Context, job *sekali.Job) error {
-			time.Sleep(time.Duration(job.At.Offset) * 10 * time.Microsecond)
-			return echo(ctx, job)
-		})
-		d.hasOutputs(strings.TrimSpace(strings.Repeat("a:1 ", jobs)))
+		d.inALargeRound(echo)
+		d.hasOutputs(strings.Repeat("a:1 ", thousands-1) + "a:1")
 
 		outputs := d.Records("out")
-		if markers := outputs[len(outputs)-1].At.Offset + 1 - jobs; markers > 1 {
+		if markers := outputs[len(outputs)-1].At.Offset + 1 - thousands; markers > 1 {
 			d.t.Errorf("%d markers are between the outputs, want at most one", markers)
+		}
+	})
+}
+
+func TestARejectedOutputCostsThousandsOfJobsNoDelivery(t *testing.T) {
+	inBubble(t, func(d *desk) {
+		d.inALargeRound(func(ctx context.Context, job *sekali.Job) error {
+			if job.At.Offset == thousands/2 && job.Count == 1 {
+				job.Append("small", sekali.Record{Value: make([]byte, 5000)})
+			}
+			return echo(ctx, job)
+		})
+		d.hasOutputs(strings.Repeat("a:1 ", thousands-1) + "a:2")
+	}, sekalitest.Topic("small", 1, "max.message.bytes=1000"))
+}
+
+func TestThousandsOfJobsWithoutOutputRunOnce(t *testing.T) {
+	inBubble(t, func(d *desk) {
+		var runs atomic.Int32
+		d.inALargeRound(func(context.Context, *sekali.Job) error {
+			runs.Add(1)
+			return nil
+		})
+
+		if d.settled(0, 0); runs.Load() != thousands {
+			t.Errorf("%d jobs have run", runs.Load())
 		}
 	})
 }
