@@ -120,13 +120,12 @@ func TestJobsThatFinishTogetherShareATransaction(t *testing.T) {
 
 const thousands = 2000
 
-// inALargeRound runs thousands of jobs of one partition. They finish in order, during the report of the first.
-func (d *desk) inALargeRound(fn func(context.Context, *sekali.Job) error) {
+// inALargeRound runs thousands of jobs of one partition. They finish in order, while the request that reports the first
+// is delayed.
+func (d *desk) inALargeRound(report kmsg.Key, fn func(context.Context, *sekali.Job) error) {
 	d.ensure()
 	d.put(0, slices.Repeat([]string{"a"}, thousands)...)
-	for _, report := range []kmsg.Key{kmsg.TxnOffsetCommit, kmsg.ShareFetch} {
-		d.Inject(sekalitest.Rule{Request: report, Times: 2, Do: sekalitest.Delay(100 * time.Millisecond)})
-	}
+	d.Inject(sekalitest.Rule{Request: report, Times: 2, Do: sekalitest.Delay(100 * time.Millisecond)})
 
 	d.serve(sekali.WorkOptions{Jobs: thousands}, func(ctx context.Context, job *sekali.Job) error {
 		time.Sleep(time.Duration(job.At.Offset) * 10 * time.Microsecond)
@@ -136,7 +135,7 @@ func (d *desk) inALargeRound(fn func(context.Context, *sekali.Job) error) {
 
 func TestThousandsOfJobsShareATransaction(t *testing.T) {
 	withAndWithoutTrials(t, func(d *desk) {
-		d.inALargeRound(echo)
+		d.inALargeRound(kmsg.TxnOffsetCommit, echo)
 		d.hasOutputs(strings.Repeat("a:1 ", thousands-1) + "a:1")
 
 		outputs := d.Records("out")
@@ -148,7 +147,7 @@ func TestThousandsOfJobsShareATransaction(t *testing.T) {
 
 func TestARejectedOutputCostsThousandsOfJobsNoDelivery(t *testing.T) {
 	inBubble(t, func(d *desk) {
-		d.inALargeRound(func(ctx context.Context, job *sekali.Job) error {
+		d.inALargeRound(kmsg.TxnOffsetCommit, func(ctx context.Context, job *sekali.Job) error {
 			if job.At.Offset == thousands/2 && job.Count == 1 {
 				job.Append("small", sekali.Record{Value: make([]byte, 5000)})
 			}
@@ -161,7 +160,7 @@ func TestARejectedOutputCostsThousandsOfJobsNoDelivery(t *testing.T) {
 func TestThousandsOfJobsWithoutOutputRunOnce(t *testing.T) {
 	inBubble(t, func(d *desk) {
 		var runs atomic.Int32
-		d.inALargeRound(func(context.Context, *sekali.Job) error {
+		d.inALargeRound(kmsg.ShareFetch, func(context.Context, *sekali.Job) error {
 			runs.Add(1)
 			return nil
 		})
