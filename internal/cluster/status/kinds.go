@@ -415,14 +415,16 @@ var tierKinds = []Kind{{
 	Name: KindTierReadOnly,
 	Meaning: "The node does not [own its bucket](../tiering.md#bucket-ownership), so it reads the bucket but " +
 		"writes nothing there.",
-	Risk: "No records are deleted, but the bucket gets no new segments or backups, and the disks may fill.",
+	Risk: "No records are deleted, but the bucket gets no new segments or backups, and the disks may fill. After a " +
+		"restore, a detach or a repair, the finding is listed as resolved, because a restore drill needs no claim. " +
+		"A node that is to serve in production still needs the claim.",
 	Next: "Run `sekali tier status`, and find out who owns the bucket before you take it over with `sekali tier " +
 		"claim`.",
 }, {
 	Name: KindTierCopy,
 	Meaning: "The node runs on a [copy or snapshot](../tiering.md#copies-and-snapshots) of a data directory, and " +
-		"the original directory owns the bucket. The node reads the bucket, but writes nothing there, and keeps its " +
-		"local segments.",
+		"the original directory owns the bucket. The node reads the bucket, but uploads and deletes nothing there, " +
+		"and keeps its local segments.",
 	Risk: "Possibly. This node's new records are not uploaded, and the original node may delete objects in the " +
 		"bucket that this node still needs.",
 	Next: "If this node is meant to replace the original node, stop the original for good. Then run `sekali tier " +
