@@ -131,6 +131,48 @@ func TestWorkStopsGently(t *testing.T) {
 	})
 }
 
+// lateContext ends its children only when the test says so, as a context with very many does in effect.
+type lateContext struct {
+	context.Context
+	children context.Context
+}
+
+func (c lateContext) Value(any) any { return nil } // package context would otherwise find the embedded one
+
+func (c lateContext) AfterFunc(f func()) func() bool { return context.AfterFunc(c.children, f) }
+
+func TestAJobThatSeesTheStopFirstUsesNoDelivery(t *testing.T) {
+	inBubble(t, func(d *desk) {
+		d.ensure("share.delivery.count.limit=2")
+		d.put(0, "a")
+
+		program, stop := context.WithCancel(d.ctx)
+		children, endChildren := context.WithCancel(d.ctx)
+		defer endChildren()
+
+		ctx := lateContext{program, children}
+		err := d.db.Work(ctx, "q", "in", sekali.WorkOptions{Jobs: 1}, func(context.Context, *sekali.Job) error {
+			stop()
+			time.AfterFunc(time.Millisecond, endChildren)
+			return program.Err()
+		})
+		if !errors.Is(err, context.Canceled) {
+			t.Fatal(err)
+		}
+
+		// The record is back without a backoff, and has a delivery to spare after the next.
+		began := time.Now()
+		d.must(d.db.Release(d.ctx, d.take("a:2")...))
+		if waited := time.Since(began); waited > time.Second {
+			t.Errorf("the record was away for %v", waited)
+		}
+
+		d.serve(sekali.WorkOptions{}, echo)
+		d.settled(0, 0)
+		d.wantOutputs("a:3")
+	})
+}
+
 func TestWorkWithoutJobsDoesNotWaitOutItsGrace(t *testing.T) {
 	inBubble(t, func(d *desk) {
 		stop := d.serve(sekali.WorkOptions{Grace: time.Minute}, echo)

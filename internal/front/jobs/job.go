@@ -32,6 +32,9 @@ func (j *job) conclude() {
 	switch {
 	case j.call.ctx.Err() != nil: // even after nil, since the function may have left its work undone
 		go j.reportAlone(j.giveUp)
+	case j.failed != nil && j.interrupted(): // the function may have seen the stop before its own context did
+		j.halt(context.Cause(j.asked)) // or the worker could take the record again
+		go j.reportAlone(j.giveUp)
 	case j.failed != nil:
 		go j.reportAlone(func(locked context.Context) { j.fail(locked, j.failed) })
 	default:

@@ -69,6 +69,7 @@ type Output struct {
 // worker ends in three stages, each with a context of its own.
 type worker struct {
 	Config
+	asked     context.Context // that of Run
 	taking    context.Context // ends when the worker takes no more records; its cause is the error of Run
 	working   context.Context // ends when the running jobs are interrupted
 	reporting context.Context // ends stopGrace later, until when the jobs give their records back
@@ -123,6 +124,7 @@ func Run(ctx context.Context, c Config) error {
 
 // begin makes the worker's contexts, which the end of ctx ends one after the other. The result ends all at once.
 func (w *worker) begin(ctx context.Context) (end func()) {
+	w.asked = ctx
 	w.taking, w.stopTaking = context.WithCancelCause(ctx)
 	if w.Grace == 0 {
 		w.working, w.interrupt = context.WithCancelCause(ctx)
@@ -158,6 +160,12 @@ func (w *worker) begin(ctx context.Context) (end func()) {
 func (w *worker) halt(err error) {
 	w.stopTaking(err)
 	w.interrupt(err)
+}
+
+// interrupted reports whether the running jobs are to end. The end of a context reaches its children one by one, so
+// this can be true while a job's context is still alive.
+func (w *worker) interrupted() bool {
+	return w.working.Err() != nil || (w.Grace == 0 && w.asked.Err() != nil)
 }
 
 // take waits for a free slot, and starts jobs. It locks no record that would have to wait.
