@@ -2,6 +2,7 @@ package ids
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"sekali/bench/goal"
@@ -51,9 +52,15 @@ func (b *bench) measureSmall(ctx context.Context) error {
 }
 
 // startWithFullTables times a slow start: that of six partitions just before the first of them writes a run, when all
-// their ids must be read into memory.
-func (b *bench) startWithFullTables(ctx context.Context) error {
-	_, err := b.fresh.onNewTopic(ctx, 6, idload.ForADay(), func(t *topic) (float64, error) {
+// their ids must be read into memory. It has a daemon of its own, since a kill breaks the connections of later rows.
+func (b *bench) startWithFullTables(ctx context.Context) (err error) {
+	d, err := b.startDaemon(ctx, b.Sekali)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, d.close()) }()
+
+	_, err = d.onNewTopic(ctx, 6, idload.ForADay(), func(t *topic) (float64, error) {
 		if _, err := t.floodTo(ctx, 2_880_000); err != nil {
 			return 0, err
 		}
