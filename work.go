@@ -36,7 +36,8 @@ type WorkOptions struct {
 type Job struct {
 	Stored
 
-	// Count is 1 the first time that the queue delivers this record. Postponed deliveries are included.
+	// Count is 1 the first time that the queue delivers this record. Postponed and interrupted deliveries are included,
+	// so it can exceed the queue's delivery limit.
 	Count int
 
 	mu      sync.Mutex
