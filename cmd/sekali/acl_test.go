@@ -9,6 +9,7 @@ import (
 func TestRulesAsWritten(t *testing.T) {
 	x := &tools{t, startDaemon(t, "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--admin", "none",
 		"--set", "authorizer.class.name=acl", "--set", "super.users=User:ANONYMOUS")}
+	defer x.d.stop(t)
 	t.Run("commas", func(t *testing.T) {
 		x := *x
 		x.t = t

@@ -9,7 +9,7 @@ import (
 
 func TestBackupAndRestoreTakeOnlyDirectories(t *testing.T) {
 	data, saved := t.TempDir(), filepath.Join(t.TempDir(), "07:30")
-	servePrepared(t, data)
+	defer servePrepared(t, data).d.stop(t)
 	if code, _, errs := command("", "backup", data, saved); code != exitOK {
 		t.Fatal(errs)
 	}

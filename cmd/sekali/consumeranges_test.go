@@ -13,6 +13,7 @@ func TestDroppedDuplicatesAreNoLag(t *testing.T) {
 	x := &tools{t, startDaemon(t, "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--admin", "none",
 		"--set", "group.initial.rebalance.delay.ms=0", "--set", "offsets.topic.num.partitions=1",
 		"--set", "transaction.state.log.num.partitions=1")}
+	defer x.d.stop(t)
 	storeDuplicates(x) // records at 0, 1 and 3; the log ends at 8
 	stands := func(committed, lag int64) {
 		t.Helper()

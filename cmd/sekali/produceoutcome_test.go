@@ -10,6 +10,7 @@ import (
 // A fenced produce says "aborted" only if nobody else can have committed its transaction.
 func TestProduceReportsATakenTransaction(t *testing.T) {
 	x := servePrepared(t, t.TempDir())
+	defer x.d.stop(t)
 	const aborted, unknown = "the transaction is aborted", "outcome unknown: another program"
 	for _, c := range []struct{ id, steps, rest, want string }{
 		{"committed", "prepare recover complete", "", unknown},

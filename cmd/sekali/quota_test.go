@@ -80,7 +80,8 @@ func TestQuotasAreBackedUpCheckedAndDumped(t *testing.T) {
 	serve := func(dir string) *tools {
 		return &tools{t, startDaemon(t, "--listen", "127.0.0.1:0", "--admin", "none", "--data", dir)}
 	}
-	serve(data).must("quota", "set", "--client-id", "app", "producer_byte_rate=7")
+	original := serve(data)
+	original.must("quota", "set", "--client-id", "app", "producer_byte_rate=7")
 	for _, words := range [][]string{{"backup", data, copied}, {"restore", copied, restored}, {"check", restored}} {
 		if code, out, errs := command("", words...); code != exitOK {
 			t.Fatalf("%v: %s%s", words, out, errs)
@@ -92,7 +93,11 @@ func TestQuotasAreBackedUpCheckedAndDumped(t *testing.T) {
 	if !strings.Contains(log+snapshot, "producer_byte_rate") {
 		t.Errorf("the dumps: %s%s", log, snapshot)
 	}
-	serve(restored).wantQuotas("- app - producer_byte_rate 7")
+	original.d.stop(t)
+
+	x := serve(restored)
+	defer x.d.stop(t)
+	x.wantQuotas("- app - producer_byte_rate 7")
 }
 
 func TestExportNamesMissingQuotas(t *testing.T) {

@@ -46,7 +46,10 @@ func startDaemon(t *testing.T, words ...string) *daemon {
 	t.Helper()
 	out, w := io.Pipe()
 	d := &daemon{code: make(chan int, 1), log: &lockedBuffer{}}
+	ended := make(chan struct{})
+	mustEnd(t, ended)
 	go func() {
+		defer close(ended)
 		d.code <- run(append([]string{"serve"}, words...), streams{in: strings.NewReader(""), out: w, err: d.log})
 		w.Close()
 	}()

@@ -150,6 +150,7 @@ func TestALongerWindowOverTheTierNeedsYes(t *testing.T) {
 	s := newTieredSite(t)
 	dirWithRuns(t, s.in("data"))
 	x := s.serve("data", -1)
+	defer x.d.stop(t)
 	x.must("topic", "alter", "pay", "--set", "remote.storage.enable=true")
 	s.awaitSealedUploads(x, s.in("data"))
 
