@@ -138,17 +138,17 @@ func (t *fullTrial) awaitStatus(want func(*status.Status) bool) (s *status.Statu
 	return s
 }
 
-// threeCopies is nil if every partition is on exactly three disks, with the same batches.
+// threeCopies is nil if every partition is on exactly three disks, with the same contents.
 func (t *fullTrial) threeCopies() error {
 	copies := map[string][][]byte{}
 	for _, n := range t.Nodes {
 		dirs, _ := filepath.Glob(filepath.Join(n.Dir, "*-[0-9]")) // the pattern is well formed
 		for _, dir := range dirs {
-			batches, err := workload.Batches(dir)
+			contents, err := workload.Contents(dir)
 			if err != nil {
 				return err
 			}
-			copies[filepath.Base(dir)] = append(copies[filepath.Base(dir)], batches)
+			copies[filepath.Base(dir)] = append(copies[filepath.Base(dir)], contents)
 		}
 	}
 	for name, c := range copies {
