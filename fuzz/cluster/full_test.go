@@ -94,8 +94,10 @@ func filledByProducer(t *fullTrial) {
 
 func filledByForeignFile(t *fullTrial) {
 	t.writeBulk(80 << 20)
+	offsets := t.growOffsetsLog()
 	files := t.fill(t.data...)
 	t.awaitFull(3)
+	t.awaitShortened(offsets)
 	t.reads()
 	if t.createTopics(1, nil, "more") == nil {
 		t.Error("a topic was created on full disks")
@@ -109,6 +111,37 @@ func filledByForeignFile(t *fullTrial) {
 	t.awaitFull(3)
 	t.reads()
 	t.deleteBulk()
+}
+
+// growOffsetsLog has the groups commit until a partition of their offsets is worth shortening on a full disk, and
+// returns its name.
+func (t *fullTrial) growOffsetsLog() (partition string) {
+	t.Helper()
+	const worthShortening = 64 << 10
+	ok(t.T, t.Await(t.ctx, func() error {
+		for _, partition = range []string{"__consumer_offsets-0", "__consumer_offsets-1"} {
+			batches, err := workload.Batches(filepath.Join(t.Nodes[0].Dir, partition))
+			if err != nil || len(batches) > worthShortening {
+				return err
+			}
+		}
+		return errors.Join(t.load.Burst(t.ctx, 100), errors.New("the logs of the offsets are still short"))
+	}))
+	return partition
+}
+
+// awaitShortened waits until a node has deleted the partition's first segment.
+func (t *fullTrial) awaitShortened(partition string) {
+	t.Helper()
+	ok(t.T, t.Await(t.ctx, func() error {
+		for _, n := range t.Nodes {
+			_, err := os.Stat(filepath.Join(n.Dir, partition, "00000000000000000000.log"))
+			if errors.Is(err, os.ErrNotExist) {
+				return nil
+			}
+		}
+		return fmt.Errorf("every node still has the first segment of %s", partition)
+	}))
 }
 
 // oneDiskStaysFull has a program take every block that its node frees, also over a start.

@@ -140,7 +140,7 @@ const (
 	earliestLocal = -4
 )
 
-func listOffset(ctx context.Context, leader *kgo.Broker, p partition, at int64) (int64, error) {
+func listOffset(ctx context.Context, leader kmsg.Requestor, p partition, at int64) (int64, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.topic,
 		Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: p.index, CurrentLeaderEpoch: -1, Timestamp: at}}}}
