@@ -167,7 +167,8 @@ func (p pastDefaults) resolve(stored map[string]string, defaults TopicConfig) To
 }
 
 // RecordFloors stores that protected topics have followed a default that keeps more, so that they do not follow it
-// back. Call it again and again, since a full disk or a lost quorum can make it fail. It does no I/O if nothing is due.
+// back. Call it again and again, since a full disk or a lost quorum can make it fail, and before a default may fall. It
+// does no I/O if nothing is due.
 func (s *Store) RecordFloors(ctx context.Context) error {
 	var topics []*Topic
 	var edits []Edit

@@ -72,3 +72,39 @@ func testAProtectedTopicHasNoUncleanElection(t *testing.T) {
 		t.Errorf("the election after the lifting: code %d", code)
 	}
 }
+
+// The changes follow each other sooner than the node's housekeeping, which also stores floors.
+func TestAProtectedTopicKeepsADefaultThatIsTakenBackAtOnce(t *testing.T) {
+	const name, year, month = "log.retention.ms", "31536000000", "2592000000"
+	change := func(n *node, value string) {
+		n.t.Helper()
+		if code := alterOn(n, brokerKind, "", name, value); code != 0 {
+			n.t.Fatalf("%s=%s: code %d", name, value, code)
+		}
+	}
+
+	t.Run("single node", func(t *testing.T) {
+		inBubble(t, func(t *testing.T) {
+			n := start(t, nil)
+			n.topic("t", 1, map[string]string{protect.Setting: "true"})
+
+			change(n, year)
+			change(n, month)
+			wantSettingOn(n, topicKind, "t", "retention.ms", year)
+		})
+	})
+
+	t.Run("through two nodes", func(t *testing.T) {
+		inBubble(t, func(t *testing.T) {
+			c := startTrio(t, nil)
+			c.create("t", 1, 1, 2, 3)
+			setProtection(c.node(1), "t", "true")
+
+			change(c.node(1), year)
+			change(c.node(2), month)
+			for id := range int32(3) {
+				wantSettingOn(c.node(id+1), topicKind, "t", "retention.ms", year)
+			}
+		})
+	})
+}

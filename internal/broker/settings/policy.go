@@ -238,10 +238,25 @@ func (st *Live) Accept(ctx context.Context, values retention.Policy, validateOnl
 		return nil
 	}
 
+	if err := st.recordFloors(ctx); err != nil {
+		return err
+	}
 	if err := st.record(ctx, values); err != nil {
 		return err
 	}
 	return st.reload()
+}
+
+// recordFloors comes before every change that may lower a default; under mu. A protected topic follows a raised default
+// at once, but housekeeping stores its floor only later, and a change in between would take the topic back down.
+func (st *Live) recordFloors(ctx context.Context) error {
+	if st.static.Cluster != nil { // the default may just have been raised through another node
+		if err := st.store.CatchUp(ctx); err != nil {
+			return err
+		}
+		_ = st.reload() // the change may be the one that mends what cannot be applied
+	}
+	return st.store.RecordFloors(ctx)
 }
 
 // Findings names the settings in which a node differs from the policy in force, unless a run-time change overrides

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -172,6 +173,11 @@ func (st *Live) apply(live *liveSettings) {
 func (st *Live) Change(all, validateOnly bool, fn func(map[string]string) error) error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
+	if !validateOnly {
+		if err := st.recordFloors(context.Background()); err != nil {
+			return err
+		}
+	}
 	if st.static.Cluster != nil {
 		return st.changeOnCluster(all, validateOnly, fn)
 	}
