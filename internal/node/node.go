@@ -192,9 +192,7 @@ func (n *Node) assemble(ctx context.Context) (err error) {
 		if cut := meta.Cut(n.cfg.Meta); cut != nil {
 			n.log.Warn("recovery cut the torn or damaged last change of the metadata", "err", cut)
 		}
-		meta.WhenFailed(n.cfg.Meta, func(err error) {
-			n.log.Error("topics and settings cannot change; check the disk, then restart", "err", err)
-		})
+		meta.WhenFailed(n.cfg.Meta, n.metadataFailed)
 	}
 
 	if err := n.prepareStore(ctx, &c); err != nil {

@@ -18,6 +18,7 @@ const (
 	KindIDsRejected      = "ids_rejected"
 	KindLost             = "lost"
 	KindMetadataDiffers  = "metadata_differs"
+	KindMetadataFailed   = "metadata_failed"
 	KindMetadataRebuilt  = "metadata_rebuilt"
 	KindMirrorKept       = "mirror_kept"
 	KindMirrorOrphan     = "mirror_orphan"
@@ -115,10 +116,13 @@ var machineKinds = []Kind{{
 var damageKinds = []Kind{{
 	Name: KindDamaged,
 	Meaning: "A range of offsets in this node's replica is [damaged](../cluster-operations.md#damaged-records), " +
-		"and the node has not yet restored the range from another replica.",
-	Risk: "Yes, if the other replicas are lost before they have sent the range to this node.",
-	Next: "If the finding says that the repair is waiting for other nodes, start those nodes. Replace any node that " +
-		"is gone for good. This node then restores the range automatically.",
+		"and the node has not yet restored the range from another replica. A single node has no other replica, so " +
+		"its consumers stop when they reach the range.",
+	Risk: "On a cluster, yes, if the other replicas are lost before they have sent the range to this node. On a " +
+		"single node, the records of the range are lost unless a backup has them.",
+	Next: "On a cluster, if the finding says that the repair is waiting for other nodes, start those nodes. Replace " +
+		"any node that is gone for good. This node then restores the range automatically. On a single node, " +
+		"[restore the file or repair the directory](../recovery.md#while-the-node-is-running).",
 }, {
 	Name: KindHealed,
 	Meaning: "The node has restored a [damaged range of offsets](../cluster-operations.md#damaged-records). " +
@@ -234,6 +238,12 @@ var clusterKinds = []Kind{{
 	Risk: "No. The node keeps its partitions, and the finding is always listed as resolved.",
 	Next: "Check the node's disk, unless the finding says \"no command is needed\". The finding also says where the " +
 		"node has put the old metadata files.",
+}, {
+	Name: KindMetadataFailed,
+	Meaning: "A write to the file `sekali.meta` of a single node has failed. Until the node restarts, topics and " +
+		"settings cannot change, and a queue cannot begin to read a partition that it has not read before.",
+	Risk: "No. Acknowledged records and changes stay.",
+	Next: "Check the disk, and then restart the node.",
 }, {
 	Name:    KindMetadataDiffers,
 	Meaning: "The [metadata](../metadata.md) of another node differs from this node's.",
