@@ -472,3 +472,26 @@ func testLossWithoutAnOffsetOutlastsAFailover(t *testing.T) {
 	c.stop(n.nodeID)
 	wantGauge(c.coordinator(id), lostMetric, id, 3, 3)
 }
+
+// A worker that starts for the sake of partition 0 would begin at the end of partition 1.
+func TestTheNextStepNamesOtherPartitionsWithoutAnOffset(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startPay(t)
+		r.commitAndLeave("g")
+		r.pay(0, 1, 0)
+
+		next := func() string {
+			time.Sleep(time.Minute)
+			described := r.describedGroup("g")
+			return fronttag.DiagnosisOf(&described.UnknownTags).Next
+		}
+		if step := next(); !strings.HasPrefix(step, "Other partitions") || !strings.Contains(step, "Start a worker") {
+			t.Errorf("the next step is %q", step)
+		}
+
+		r.commitPay("g", 1, 3, -1) // partition 2 has no record to skip
+		if step := next(); !strings.HasPrefix(step, "Start a worker") {
+			t.Errorf("with an offset, the next step is %q", step)
+		}
+	})
+}

@@ -71,6 +71,9 @@ type Stall struct {
 	Blocked  bool          // the record lies behind an open transaction
 	Unproven bool          // the group has no offset there, and may have finished the record or begun after it
 	Implied  bool          // the group has no offset there, so a worker would begin where its own setting says
+
+	// ImpliedElsewhere is Implied for another partition, whose records wait or may wait.
+	ImpliedElsewhere bool
 }
 
 // Txn is a transaction, or only its id.
@@ -124,7 +127,9 @@ type Diagnosis struct {
 // restart makes the group rebalance.
 func Of(f *Facts) *Diagnosis {
 	d := &Diagnosis{Stall: f.Stall, CommitAgo: f.CommitAgo}
-	d.Implied = f.Implied && !f.Process // that always begins at the start
+	if f.Process { // that always begins at the start
+		d.Implied, d.ImpliedElsewhere = false, false
+	}
 
 	switch {
 	case f.Unproven && f.CommitAgo >= 0 && !f.startsInVain(): // nothing is known to wait, and the group works elsewhere

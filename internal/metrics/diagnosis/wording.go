@@ -18,6 +18,12 @@ const setOffset = "The group has no offset in this partition, so a worker with `
 	"waiting records. Unless yours have `earliest`, first stop them and give the group the offset above, with " +
 	"`sekali group reset-offsets GROUP --topic TOPIC:PARTITION --to-offset OFFSET --execute`. "
 
+// setOtherOffsets is setOffset for the partitions in which the group does not stand still.
+const setOtherOffsets = "Other partitions have records but no offset of the group, so a worker with " +
+	"`auto.offset.reset=latest` skips those records. Unless yours have `earliest`, or are meant to skip them, first " +
+	"stop them. In each partition without an offset, set it to the first record that the group should process, with " +
+	"`sekali group reset-offsets GROUP --topic TOPIC:PARTITION --to-offset OFFSET --execute`. "
+
 var wordings = map[Cause]wording{
 	OpenTransaction: {"An open transaction holds the group up",
 		"Let its producer finish, or wait for its timeout. `sekali txn terminate ID` shows what an abort would do. " +
@@ -46,10 +52,14 @@ func (c Cause) Title() string { return wordings[c].title }
 
 // Next says what to do. Its commands and settings are in backticks.
 func (d *Diagnosis) Next() string {
+	var first string
 	if d.Implied && !d.Unproven {
-		return setOffset + d.remedy()
+		first = setOffset
 	}
-	return d.remedy()
+	if d.ImpliedElsewhere && !d.Unproven {
+		first += setOtherOffsets
+	}
+	return first + d.remedy()
 }
 
 func (d *Diagnosis) remedy() string {

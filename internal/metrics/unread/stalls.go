@@ -127,7 +127,11 @@ func (w *Watcher) Diagnose(ctx context.Context, g *group.Summary, parts []GroupB
 	for i := range parts {
 		b := &parts[i]
 		if at.isAt(b) && (stood >= diagnosis.StallAfter || b.blocked && b.waited >= blockedAfter) {
-			return w.diagnose(ctx, g, b.stall(stood), w.transactionsOnce(ctx))
+			stall := b.stall(stood)
+			stall.ImpliedElsewhere = slices.ContainsFunc(parts, func(o GroupBacklog) bool {
+				return o.in != b.in && o.Implied && (o.waited > 0 || o.unplaced)
+			})
+			return w.diagnose(ctx, g, stall, w.transactionsOnce(ctx))
 		}
 		doubtful = firstDoubtful(doubtful, b)
 	}
