@@ -22,6 +22,8 @@ const (
 		"error for ever."
 	whyOldCommit = "sekali supports OffsetCommit version 1. sarama before 1.41 sends it unasked and by default hides " +
 		"the failure, so its groups would read everything again."
+	whyCreated = "The Metadata response that creates a topic describes it, so the first write of kafka-go succeeds. " +
+		"Kafka reports it as unknown, and so does sekali if the topic was deleted since the node started."
 	whyStart = "Every rejection of a batch includes the log start offset. Kafka omits it if it rejects the batch before " +
 		"the log sees it. Clients use it only with OUT_OF_ORDER_SEQUENCE_NUMBER and UNKNOWN_PRODUCER_ID."
 	whyBlame = "If one record makes a batch invalid, the response names it (KIP-467). Kafka does so only for invalid " +
@@ -197,9 +199,8 @@ func adminExpectations() []expectation {
 		{"metadata", []string{"by id, version 11", "neither name nor id"}, "no broker, controller -1, *", "broker 1 at *", 2,
 			"Metadata lists the brokers and the controller even if a topic entry is invalid. Kafka lists none."},
 		{"metadata", []string{"first use", "version 3 always allows creation"}, "*: code 3, internal false*",
-			"*: code 0, internal false, 0: code 0 leader 1*", 2,
-			"The Metadata response that creates a topic describes it, so the first write of kafka-go succeeds. Kafka " +
-				"reports it as unknown, and so does sekali if the topic was deleted since the node started."},
+			"*: code 0, internal false, 0: code 0 leader 1*", 2, whyCreated},
+		{"every-version", []string{"Metadata v0", "Metadata v1", "Metadata v2", "Metadata v3"}, "Topics 3", "", 4, whyCreated},
 	}
 }
 

@@ -36,6 +36,7 @@ fi
 if before "$franz" 1.14; then # Ping and ProducerID only report failures early
   cp ../../franz.go.txt client/older.go
   sed -i -E -e 's/fetches\.Err\(\)/firstError(fetches)/' -e '/if .*\.(Ping|ProducerID)\(ctx\)/,+2d' client/*.go
+  gofmt -w -r 'errors.As(e, new(*kgo.ErrGroupSession)) -> false' client # it reports no lost session
 fi
 
 go build -mod=mod -ldflags=-s -o "../librdkafka-$rdkafka" ./program
