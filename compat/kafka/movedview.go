@@ -19,9 +19,11 @@ type view map[string][]string
 var movedGroups = []string{"moved-readers", "moved-processors", "moved-live"}
 
 // look reads everything: each batch by its bytes, what is committed, where a time is found, and where the groups stand.
-// Of the table, which is compacted at any time, it is the newest value of each key.
+// Of the table, which is compacted at any time, it is the newest value of each key. A tombstone counts as no value,
+// since compaction may remove it.
 func (m *mover) look() (view, error) {
 	v := view{}
+	table := map[string]string{}
 	s, err := newSide(m.addr, "moved")
 	if err != nil {
 		return nil, err
@@ -31,7 +33,10 @@ func (m *mover) look() (view, error) {
 		committed, middle := map[int32][]string{}, int64(0)
 		err := client.ReadAll(m.ctx, m.addr, topic, kgo.ReadCommitted(), func(r *kgo.Record) {
 			if topic == "moved-table" {
-				v["newest of "+string(r.Key)] = []string{fmt.Sprintf("%d %q", r.Offset, r.Value)}
+				table[string(r.Key)] = fmt.Sprintf("%s: %d %q", r.Key, r.Offset, r.Value)
+				if r.Value == nil {
+					delete(table, string(r.Key))
+				}
 				return
 			}
 			if r.Offset == 1000 {
@@ -47,6 +52,7 @@ func (m *mover) look() (view, error) {
 			v["committed in "+topic] = append(v["committed in "+topic], committed[p]...)
 		}
 		if topic == "moved-table" {
+			v["newest in "+topic] = slices.Sorted(maps.Values(table))
 			continue
 		}
 		if err := m.places(s, v, topic, middle); err != nil {
