@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -105,6 +106,31 @@ func TestAProtectedTopicKeepsADefaultThatIsTakenBackAtOnce(t *testing.T) {
 			for id := range int32(3) {
 				wantSettingOn(c.node(id+1), topicKind, "t", "retention.ms", year)
 			}
+		})
+	})
+
+	t.Run("raised while another node lowers it", func(t *testing.T) {
+		inBubble(t, func(t *testing.T) {
+			c := startTrio(t, nil)
+			c.create("t", 1, 1, 2, 3)
+			setProtection(c.node(1), "t", "true")
+
+			raise := sync.OnceValue(func() error {
+				return c.node(1).settings.Change(true, false, func(set map[string]string) error {
+					set[name] = year
+					return nil
+				})
+			})
+			err := c.node(2).settings.Change(true, false, func(set map[string]string) error {
+				set[name] = month
+				return raise()
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			wantSettingOn(c.node(2), brokerKind, "2", name, month)
+			wantSettingOn(c.node(2), topicKind, "t", "retention.ms", year)
 		})
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -317,7 +318,24 @@ func (st *Live) changeOnCluster(all, validateOnly bool, fn func(map[string]strin
 		_, err := edit(st.store.BrokerConfig(resource))
 		return err
 	}
-	if err := st.store.UpdateBroker(resource, edit); err != nil {
+
+	// The floors cover the defaults that recordFloors has applied. If another node has changed those since, they may be
+	// higher, and the floors must be recorded again.
+	errOvertaken := errors.New("another node has changed the defaults")
+	editIfCovered := func(old map[string]string) (map[string]string, error) {
+		if all && !maps.Equal(old, st.followed.Load()[0]) {
+			return nil, errOvertaken
+		}
+		return edit(old)
+	}
+
+	err := errOvertaken
+	for errors.Is(err, errOvertaken) {
+		if err = st.recordFloors(context.Background()); err == nil {
+			err = st.store.UpdateBroker(resource, editIfCovered)
+		}
+	}
+	if err != nil {
 		return err
 	}
 	return st.reload()

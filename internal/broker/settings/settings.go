@@ -173,11 +173,6 @@ func (st *Live) apply(live *liveSettings) {
 func (st *Live) Change(all, validateOnly bool, fn func(map[string]string) error) error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if !validateOnly {
-		if err := st.recordFloors(context.Background()); err != nil {
-			return err
-		}
-	}
 	if st.static.Cluster != nil {
 		return st.changeOnCluster(all, validateOnly, fn)
 	}
@@ -203,6 +198,9 @@ func (st *Live) Change(all, validateOnly bool, fn func(map[string]string) error)
 	}
 	switchTLS, err := st.tls(&live.conf)
 	if err != nil || validateOnly {
+		return err
+	}
+	if err := st.recordFloors(context.Background()); err != nil {
 		return err
 	}
 	put := func(map[string]string) (map[string]string, error) { return maps.Clone(*set), nil }
