@@ -161,6 +161,15 @@ func TestAdminPort(t *testing.T) {
 	if addr == nil {
 		t.Fatalf("no line tells the admin address:\n%s%s", d.ready, d.log)
 	}
+	// The daemon writes its lines while another goroutine begins to serve.
+	testkit.Eventually(t, "the end of the start", func() bool {
+		answer, err := http.Get("http://" + addr[1] + "/readyz")
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer.Body.Close()
+		return answer.StatusCode != http.StatusServiceUnavailable
+	})
 	for path, want := range map[string]string{"/healthz": "ok", "/readyz": "", "/metrics": "sekali_"} {
 		answer, err := http.Get("http://" + addr[1] + path)
 		if err != nil {

@@ -25,7 +25,7 @@ type node struct {
 	*Server
 	t     *testing.T
 	addr  string
-	ended chan error
+	ended <-chan error
 	down  atomic.Bool
 }
 
@@ -53,12 +53,12 @@ func open(t *testing.T, change func(*Config)) *node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &node{Server: s, t: t, addr: s.Addrs()[0].String(), ended: make(chan error, 1)}
+	n := &node{Server: s, t: t, addr: s.Addrs()[0].String()}
 	return n
 }
 
 func (n *node) serve() {
-	go func() { n.ended <- n.Serve() }()
+	n.ended = n.startServing()
 	n.t.Cleanup(n.stop)
 }
 

@@ -163,11 +163,16 @@ func (s *Server) Partitions() (n int) {
 // Serve accepts connections until Shutdown is called; then it returns nil when the last connection has ended. It is
 // called once. A listener that cannot accept for a while (no descriptors left) is told in the log and tried again.
 // ErrDirectoryLost: the process must end without Shutdown, which would write to that directory.
-func (s *Server) Serve() error {
+func (s *Server) Serve() error { return <-s.startServing() }
+
+// startServing returns once connections are accepted and the admin port says so. The channel gets the result of Serve.
+func (s *Server) startServing() <-chan error {
+	result := make(chan error, 1)
 	s.mu.Lock()
 	if s.stopping {
 		s.mu.Unlock()
-		return nil
+		result <- nil
+		return result
 	}
 	s.sweeper = s.clk.AfterFunc(sweepEvery, s.sweep)
 	s.goroutines.Go(func() { <-s.stopped }) // there may be no listener
@@ -190,6 +195,13 @@ func (s *Server) Serve() error {
 	}
 	s.mu.Unlock()
 	s.adminReady()
+
+	go func() { result <- s.awaitEnd() }()
+	return result
+}
+
+// awaitEnd returns when the last goroutine of a serving node has ended, or when the node must not go on.
+func (s *Server) awaitEnd() error {
 	ended := make(chan struct{})
 	go func() {
 		s.goroutines.Wait()

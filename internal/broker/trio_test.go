@@ -152,8 +152,7 @@ func (c *trio) start(id int32) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	n := &node{Server: s, t: c.t, addr: s.Addrs()[0].String(), ended: make(chan error, 1)}
-	go func() { n.ended <- n.Serve() }()
+	n := &node{Server: s, t: c.t, addr: s.Addrs()[0].String(), ended: s.startServing()}
 	c.nodes[id] = n
 	c.addrs.Store(advertised(id), n.addr)
 }
