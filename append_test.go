@@ -132,8 +132,7 @@ func simulated(t *testing.T, disk vfs.FS) *bed {
 	if err != nil {
 		t.Fatal(err)
 	}
-	served := make(chan error, 1)
-	go func() { served <- server.Serve() }()
+	served := server.Start()
 	return &bed{t: t, ctx: t.Context(), DB: sekali.Serve(server, config.Log, func() error {
 		return errors.Join(server.Shutdown(context.Background()), <-served)
 	})}

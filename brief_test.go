@@ -77,8 +77,7 @@ func (p *briefProgram) start(day int) {
 
 	server, err := broker.Open(p.ctx, config)
 	p.is("open", err, nil)
-	served := make(chan error, 1)
-	go func() { served <- server.Serve() }()
+	served := server.Start()
 	p.DB = sekali.Serve(server, config.Log, func() error {
 		return errors.Join(server.Shutdown(context.Background()), <-served)
 	})

@@ -57,8 +57,7 @@ func (p *cronJob) start() {
 
 	server, err := broker.Open(p.ctx, config)
 	p.is("open", err, nil)
-	served := make(chan error, 1)
-	go func() { served <- server.Serve() }()
+	served := server.Start()
 	synctest.Wait()
 
 	p.server = server

@@ -82,8 +82,7 @@ func TestAMissingACLIsErrDenied(t *testing.T) {
 		c.Set("transaction.two.phase.commit.enable", "true")))
 	server, err := broker.Open(ctx, c)
 	must(err)
-	served := make(chan error, 1)
-	go func() { served <- server.Serve() }()
+	served := server.Start()
 	defer func() { must(errors.Join(server.Shutdown(ctx), <-served)) }()
 	addrs := []string{server.Addrs()[0].String()}
 	db, err := sekali.Connect(ctx, addrs, sekali.ConnectOptions{})

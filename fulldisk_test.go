@@ -56,8 +56,7 @@ func (d *smallDisk) start() {
 
 	server, err := broker.Open(d.ctx, config)
 	d.is("open", err, nil)
-	served := make(chan error, 1)
-	go func() { served <- server.Serve() }()
+	served := server.Start()
 	d.DB = sekali.Serve(server, config.Log, func() error {
 		return errors.Join(server.Shutdown(context.Background()), <-served)
 	})

@@ -89,9 +89,10 @@ func serve(server *broker.Server, c broker.Config) (stop func() error) {
 		return fmt.Errorf("sekali: %w: %s", ErrDirectoryLost, c.Store.Dir)
 	})
 
+	ended := server.Start()
 	var serving sync.WaitGroup
 	serving.Go(func() {
-		if err := server.Serve(); err != nil {
+		if err := <-ended; err != nil {
 			c.Log.Error("the node has stopped", "err", err)
 			_ = release() // stop returns the same error
 		}

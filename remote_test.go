@@ -25,8 +25,7 @@ func (b *bed) listen(settings ...string) []string {
 	}
 	server, err := broker.Open(b.ctx, c)
 	b.is("open", err, nil)
-	served := make(chan error, 1)
-	go func() { served <- server.Serve() }()
+	served := server.Start()
 	t.Cleanup(func() { b.is("stop", errors.Join(server.Shutdown(context.Background()), <-served), nil) })
 	return []string{server.Addrs()[0].String()}
 }

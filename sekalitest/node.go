@@ -184,8 +184,9 @@ func (b *Broker) start(n *node) error {
 		return err
 	}
 
+	ended := p.server.Start()
 	b.goroutines.Go(func() {
-		if err := p.server.Serve(); err != nil && p.alive.Err() == nil {
+		if err := <-ended; err != nil && p.alive.Err() == nil {
 			b.t.Errorf("sekalitest: node %d has stopped: %v", n.id, err)
 		}
 	})

@@ -58,7 +58,7 @@ func open(t *testing.T, change func(*Config)) *node {
 }
 
 func (n *node) serve() {
-	n.ended = n.startServing()
+	n.ended = n.Start()
 	n.t.Cleanup(n.stop)
 }
 

@@ -163,10 +163,11 @@ func (s *Server) Partitions() (n int) {
 // Serve accepts connections until Shutdown is called; then it returns nil when the last connection has ended. It is
 // called once. A listener that cannot accept for a while (no descriptors left) is told in the log and tried again.
 // ErrDirectoryLost: the process must end without Shutdown, which would write to that directory.
-func (s *Server) Serve() error { return <-s.startServing() }
+func (s *Server) Serve() error { return <-s.Start() }
 
-// startServing returns once connections are accepted and the admin port says so. The channel gets the result of Serve.
-func (s *Server) startServing() <-chan error {
+// Start is Serve in the background. It returns once connections are accepted and the admin port says so. The channel
+// gets the result of Serve.
+func (s *Server) Start() <-chan error {
 	result := make(chan error, 1)
 	s.mu.Lock()
 	if s.stopping {

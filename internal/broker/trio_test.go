@@ -152,7 +152,7 @@ func (c *trio) start(id int32) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	n := &node{Server: s, t: c.t, addr: s.Addrs()[0].String(), ended: s.startServing()}
+	n := &node{Server: s, t: c.t, addr: s.Addrs()[0].String(), ended: s.Start()}
 	c.nodes[id] = n
 	c.addrs.Store(advertised(id), n.addr)
 }

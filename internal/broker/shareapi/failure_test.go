@@ -100,8 +100,7 @@ func serve(t *testing.T, disk vfs.FS) (addrs []string, stop func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	served := make(chan error, 1)
-	go func() { served <- server.Serve() }()
+	served := server.Start()
 	stop = sync.OnceFunc(func() {
 		if err := errors.Join(server.Shutdown(context.Background()), <-served); err != nil {
 			t.Error(err)
