@@ -61,7 +61,8 @@ func (k *checker) mendMeta(names []string) error {
 	what := fmt.Sprintf("write %s anew with its whole records, up to revision %d, %d given up among them; keep all of it "+
 		"as %s.cut", meta.LogName, s.Last(), lostAbove(s, 0), meta.LogName)
 	if anew {
-		what = fmt.Sprintf("set %s and %s aside, and begin the metadata anew", meta.LogName, meta.SnapshotName)
+		what = fmt.Sprintf("begin the metadata anew; keep what there is of %s and %s under names that end in .cut",
+			meta.LogName, meta.SnapshotName)
 	}
 	k.mend(what, func(fs vfs.FS, dir string) error {
 		if err := k.barStart(fs, s.Last()+1); err != nil {
