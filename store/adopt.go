@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"sekali/internal/base/retention"
+	"sekali/internal/checkpoint"
 	"sekali/internal/idmap"
 	"sekali/internal/kraft"
 	"sekali/internal/recycle"
@@ -307,7 +308,7 @@ func ownName(name string) bool {
 	switch name {
 	case FormatFile, PropertiesFile, CleanFile, LockFile, RecoveryFile, StartFile, MarkFile, CleanerFile, HighFile,
 		ReserveFile, SpareFile, SocketFile, FeaturesFile, RemoteDir, ManifestsDir, meta.LogName, meta.SnapshotName,
-		retention.ClockFile, ScrubFile, CutDir:
+		retention.ClockFile, ScrubFile, checkpoint.DamageFile, CutDir:
 		return true
 	}
 	return walName(name) || strings.HasPrefix(name, meta.LogName+".") ||

@@ -489,7 +489,8 @@ func topFile(name string) bool {
 	switch name {
 	case store.FormatFile, store.PropertiesFile, store.CleanFile, store.LockFile, store.RecoveryFile, store.StartFile,
 		store.MarkFile, store.CleanerFile, store.HighFile, store.SocketFile, store.ManifestFile, meta.LogName,
-		meta.SnapshotName, reserveName, store.SpareFile, store.FeaturesFile, retention.ClockFile, store.ScrubFile:
+		meta.SnapshotName, reserveName, store.SpareFile, store.FeaturesFile, retention.ClockFile, store.ScrubFile,
+		checkpoint.DamageFile:
 		return true
 	}
 	return strings.HasPrefix(name, meta.LogName+".") || strings.HasPrefix(name, "sekali.coord-") ||

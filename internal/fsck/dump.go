@@ -123,7 +123,7 @@ func (d *dumper) dump() error {
 	show, ok := map[string]func([]byte) error{
 		store.FormatFile: d.format, store.PropertiesFile: d.properties, store.TopicIDFile: d.topicID,
 		store.CleanFile: d.text, store.LockFile: d.text, reserveName: d.text, store.ManifestFile: d.text,
-		store.SpareFile: d.text, retention.ClockFile: d.text,
+		store.SpareFile: d.text, retention.ClockFile: d.text, checkpoint.DamageFile: d.text,
 		epochName: d.epochs, plog.AbortedFile: d.aborted, plog.HolesFile: d.holes,
 		store.RecoveryFile: d.offsets, store.StartFile: d.offsets, store.MarkFile: d.offsets,
 		store.CleanerFile: d.offsets, store.HighFile: d.offsets, store.ScrubFile: d.offsets,

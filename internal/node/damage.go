@@ -2,46 +2,41 @@ package node
 
 import (
 	"fmt"
-	"slices"
-	"strings"
+	"time"
 
+	"sekali/internal/clock"
 	"sekali/internal/cluster/status"
-	"sekali/segment"
+	"sekali/internal/node/damage"
+	"sekali/internal/vfs"
 )
 
-// damageFindings names each partition of a single node in which consumers meet damaged records. On a cluster the healer
-// does that.
-func (n *Node) damageFindings() (all []status.Finding) {
+// damageEvery is how often a single node brings its list of damaged records up to date. Each time, it visits all
+// segments in memory.
+const damageEvery = 5 * time.Second
+
+// watchDamage keeps a single node's list of damaged records until Close. On a cluster the healer reports them. The list
+// has a goroutine of its own, because one read of a bad sector can hold it up for many seconds.
+func (n *Node) watchDamage() {
 	if n.cfg.Cluster != nil {
-		return nil
+		return
 	}
 
-	for name, t := range n.store.Catalog().ByName {
-		for i, l := range t.Partitions {
-			if l == nil || l.Err() != nil { // the status shows it as offline
-				continue
+	list := damage.Open(damage.Config{Store: n.store, FS: n.cfg.Store.FS, Dir: n.cfg.Store.Dir, Log: n.log})
+	n.Watchers.Add(list.Findings)
+
+	n.tickers.Go(func() {
+		for running := true; ; running = clock.SleepUnless(n.clk, damageEvery, n.closing) {
+			list.Verify(n.closing)
+			if vfs.Lost(n.lock) { // the directory may be another process's by now
+				return
 			}
 
-			isDeleted := func(d *segment.DamageError) bool { return d.Next <= l.Offsets().Start }
-			damage := slices.DeleteFunc(l.Damage(), isDeleted)
-			if len(damage) == 0 {
-				continue
+			list.Save()
+			if !running {
+				return
 			}
-
-			text := fmt.Sprintf("offsets %d to %d are damaged and not served", damage[0].First, damage[0].Next-1)
-			if more := len(damage) - 1; more > 0 {
-				text += fmt.Sprintf(", like %d more ranges", more)
-			}
-			all = append(all, status.Finding{
-				Kind: status.KindDamaged, Partition: fmt.Sprintf("%s-%d", name, i), Text: text,
-				Help: "stop the node and copy its directory; then restore " + damage[0].Path + " from a copy that has all " +
-					"its records, or give up the damaged records: sekali check --repair " + n.cfg.Store.Dir,
-			})
 		}
-	}
-
-	slices.SortFunc(all, func(a, b status.Finding) int { return strings.Compare(a.Partition, b.Partition) })
-	return all
+	})
 }
 
 // metadataFailed reports the failure after which the metadata of a single node accepts no changes.

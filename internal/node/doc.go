@@ -17,6 +17,7 @@
 //	tickEngine   drives the coordinators' timers until Close, since requests under way depend on them
 //	reload       reads a coordinator's journal again that could not be read
 //	tendDisks    watches the free space
+//	watchDamage  keeps a single node's list of damaged records
 //	followViews  passes a cluster's views to Config.ViewApplied, and then confirms the settings
 //
 // A Node has no lock of its own: its parts are set during Open and guard themselves. What only a cluster node has is in

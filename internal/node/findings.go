@@ -9,7 +9,6 @@ import (
 // Findings lists what the node has to tell its operator. It does no I/O and does not wait for any.
 func (n *Node) Findings() (all []status.Finding) {
 	all = append(all, n.fullDisks()...)
-	all = append(all, n.damageFindings()...)
 	all = append(all, n.idFindings()...)
 	all = append(all, n.discardFindings()...)
 	all = append(all, n.haltFindings()...)

@@ -122,6 +122,7 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 	n.tickers.Go(n.housekeep)
 	n.tickers.Go(n.tickEngine)
 	n.watchStrays()
+	n.watchDamage()
 	if c.Store.Written {
 		n.tickers.Go(n.noteHighs)
 	}

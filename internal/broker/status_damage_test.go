@@ -1,0 +1,188 @@
+package broker
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/checkpoint"
+	"sekali/internal/cluster/status"
+	"sekali/internal/front"
+	"sekali/internal/testkit/rawclient"
+	"sekali/internal/vfs"
+	"sekali/segment"
+)
+
+// rotten is a single node whose partition t-0 has four segments of two records each. A consumer has met damage in the
+// second and the third segment. The scrub, which begins after a minute, has no part in the tests.
+type rotten struct {
+	*node
+	disk *vfs.Mem
+}
+
+const damageList = "/data/" + checkpoint.DamageFile
+
+func startRotten(t *testing.T) *rotten {
+	r := &rotten{disk: vfs.NewMem()}
+	r.start(t)
+	r.topic("t", 1, map[string]string{"internal.segment.bytes": "1500"})
+	for range 4 {
+		put(t, r.dial(), "t", 2, 500)
+	}
+	r.stop()
+
+	r.flip(2)
+	r.flip(4)
+	r.start(t)
+	for _, offset := range []int64{2, 4} {
+		if code := fetched(t, r.dial(), rawclient.Fetch(12, "t", 0, offset)).ErrorCode; code != kerr.KafkaStorageError.Code {
+			t.Fatalf("a fetch of the damaged offset %d has the code %d", offset, code)
+		}
+	}
+	return r
+}
+
+func (r *rotten) start(t *testing.T) { r.node = start(t, func(c *Config) { c.Store.FS = r.disk }) }
+
+// flip damages the segment with a base offset, or restores it.
+func (r *rotten) flip(base int64) {
+	r.t.Helper()
+	f, err := r.disk.OpenFile("/data/t-0/"+segment.Name(base, segment.LogSuffix), os.O_RDWR, 0)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+
+	b := make([]byte, 1)
+	if _, err = f.ReadAt(b, 200); err == nil {
+		b[0] ^= 1
+		_, err = f.WriteAt(b, 200)
+	}
+	if err != nil || f.Datasync() != nil || f.Close() != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// wantFinding expects the damage with this text as the only finding, or with an empty text none.
+func (r *rotten) wantFinding(text string) {
+	r.t.Helper()
+	synctest.Wait()
+
+	var got []string
+	for _, f := range r.openFindings() {
+		got = append(got, f.Partition+": "+f.Text)
+		if f.Kind != status.KindDamaged || !strings.HasSuffix(f.Help, "sekali check --repair /data") {
+			r.t.Errorf("finding: %+v", f)
+		}
+	}
+	if strings.Join(got, "\n") != text {
+		r.t.Fatalf("the findings are %q, want %q", got, text)
+	}
+}
+
+func (r *rotten) wantList(want bool) {
+	r.t.Helper()
+	time.Sleep(6 * time.Second)
+	if got, err := vfs.Exists(r.disk, damageList); err != nil || got != want {
+		r.t.Fatalf("the list exists: %v, %v", got, err)
+	}
+}
+
+const (
+	bothDamaged   = "t-0: offsets 2 to 3 are damaged and not served; the partition has one more damaged range"
+	secondDamaged = "t-0: offsets 4 to 5 are damaged and not served"
+)
+
+func TestASingleNodeReportsDamageUntilAllOfItIsRestored(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startRotten(t)
+		r.wantFinding(bothDamaged)
+
+		for range 3 {
+			r.stop()
+			r.start(t)
+			if len(r.openFindings()) != 1 {
+				t.Fatalf("right after the start, the findings are %+v", r.openFindings())
+			}
+		}
+		r.wantFinding(bothDamaged)
+
+		r.stop()
+		r.flip(2)
+		r.start(t)
+		r.wantFinding(secondDamaged)
+
+		r.stop()
+		r.flip(4)
+		r.start(t)
+		r.wantFinding("")
+		r.wantList(false)
+	})
+}
+
+func TestASingleNodeRemembersDamageAfterAPowerCut(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startRotten(t)
+		r.wantList(true)
+
+		before := &adminNode{node: r.node}
+		r.disk = r.disk.Crash(vfs.CrashPlan{})
+		before.abandon()
+
+		r.start(t)
+		r.wantFinding(bothDamaged)
+	})
+}
+
+func TestASingleNodeForgetsDamageThatIsDeleted(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startRotten(t)
+		r.wantList(true)
+
+		frontWant(t, "trim", r.Front().As(front.Owner).Trim(t.Context(), front.Position{Topic: "t", Offset: 4}), nil)
+		r.wantFinding(secondDamaged)
+
+		r.deleteTopic("t")
+		r.topic("t", 1, nil)
+		r.wantFinding("")
+		r.wantList(false)
+	})
+}
+
+func TestAListOfDamageThatCannotBeStoredIsTriedAgain(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startRotten(t)
+		defer r.disk.FailSync(checkpoint.DamageFile+"*", 1, os.ErrInvalid)()
+
+		r.wantList(false)
+		r.wantFinding(bothDamaged)
+		r.wantList(true)
+	})
+}
+
+func TestASingleNodeStartsWithAnyListOfDamage(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startRotten(t)
+		id := r.store.Catalog().ByName["t"].ID.String()
+		entry := func(fields string) string { return `[{"topic":"t","topic_id":"` + id + `",` + fields + `}]` }
+
+		for _, content := range []string{
+			"", "[", "null", "[]", "{}", "[null]", "\x00\x00", entry(`"first":"2"`), entry(`"partition":-1,"next":9`),
+			entry(`"partition":7,"next":9`), entry(`"first":-5,"next":1`), entry(`"first":99,"next":100`),
+		} {
+			r.stop()
+			if err := vfs.WriteFileAtomic(r.disk, "/data", checkpoint.DamageFile, []byte(content)); err != nil {
+				t.Fatal(err)
+			}
+
+			r.start(t)
+			r.wantFinding("")
+			if there, _ := vfs.Exists(r.disk, damageList); there {
+				t.Errorf("the list %q stays", content)
+			}
+		}
+	})
+}
