@@ -3,6 +3,7 @@ package broker
 import (
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,6 +39,7 @@ func startRotten(t *testing.T) *rotten {
 	r.flip(2)
 	r.flip(4)
 	r.start(t)
+	synctest.Wait() // the list has had its first round, and so is next stored in five seconds
 	for _, offset := range []int64{2, 4} {
 		if code := fetched(t, r.dial(), rawclient.Fetch(12, "t", 0, offset)).ErrorCode; code != kerr.KafkaStorageError.Code {
 			t.Fatalf("a fetch of the damaged offset %d has the code %d", offset, code)
@@ -161,6 +163,32 @@ func TestAListOfDamageThatCannotBeStoredIsTriedAgain(t *testing.T) {
 		r.wantFinding(bothDamaged)
 		r.wantList(true)
 	})
+}
+
+func TestAListOfDamageOutlastsAFailedRead(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startRotten(t)
+		r.stop()
+
+		failing := &unreadableFile{FS: r.disk, name: damageList}
+		r.node = start(t, func(c *Config) { c.Store.FS = failing })
+		r.stop()
+
+		r.start(t)
+		r.wantFinding(bothDamaged)
+	})
+}
+
+type unreadableFile struct {
+	vfs.FS
+	name string
+}
+
+func (u *unreadableFile) OpenFile(name string, flag int, perm os.FileMode) (vfs.File, error) {
+	if name == u.name {
+		return nil, syscall.EIO
+	}
+	return u.FS.OpenFile(name, flag, perm)
 }
 
 func TestASingleNodeStartsWithAnyListOfDamage(t *testing.T) {

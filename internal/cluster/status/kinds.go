@@ -117,7 +117,8 @@ var damageKinds = []Kind{{
 	Name: KindDamaged,
 	Meaning: "A range of offsets in this node's replica is [damaged](../cluster-operations.md#damaged-records), " +
 		"and the node has not yet restored the range from another replica. A single node has no other replica, so " +
-		"its consumers stop when they reach the range.",
+		"its consumers stop when they reach the range. Right after a single node has started, the finding can say " +
+		"that a range is \"not yet verified again\". If the range is whole by then, the finding goes within seconds.",
 	Risk: "On a cluster, yes, if the other replicas are lost before they have sent the range to this node. On a " +
 		"single node, the records of the range are lost unless a backup has them.",
 	Next: "On a cluster, if the finding says that the repair is waiting for other nodes, start those nodes. Replace " +

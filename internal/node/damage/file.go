@@ -18,9 +18,9 @@ type file struct {
 	dir string
 	log *slog.Logger
 
-	holds   []span
-	unknown bool // it is unreadable, or its last write has failed
-	warned  bool // of the present run of failed writes
+	holds  []span
+	stale  bool // it has no valid entries, or its last write has failed
+	warned bool // of the present run of failed writes
 }
 
 func (f *file) path() string { return path.Join(f.dir, checkpoint.DamageFile) }
@@ -31,16 +31,15 @@ func (f *file) read() []span {
 		return nil
 	}
 
+	// A file that cannot be read now may be whole, so it stays for the next start unless new damage replaces it.
 	var ranges []span
 	if err == nil {
 		err = json.Unmarshal(content, &ranges)
+		f.stale = err != nil || len(ranges) == 0
 	}
 	if err != nil {
 		f.log.Warn("the list of damaged records is unreadable; the status shows them when they are next read",
 			"path", f.path(), "err", err, "help", "to find them now, stop the node and run: sekali check "+f.dir)
-	}
-	if err != nil || len(ranges) == 0 {
-		f.unknown = true
 		return nil
 	}
 
@@ -50,7 +49,7 @@ func (f *file) read() []span {
 
 // write makes the file hold the ranges, which the caller does not change afterwards.
 func (f *file) write(ranges []span) {
-	if !f.unknown && slices.Equal(ranges, f.holds) {
+	if !f.stale && slices.Equal(ranges, f.holds) {
 		return
 	}
 
@@ -58,7 +57,7 @@ func (f *file) write(ranges []span) {
 	if err != nil && !f.warned {
 		f.log.Warn("the list of damaged records cannot be stored; trying again", "path", f.path(), "err", err)
 	}
-	f.holds, f.unknown, f.warned = ranges, err != nil, err != nil
+	f.holds, f.stale, f.warned = ranges, err != nil, err != nil
 }
 
 func (f *file) replace(ranges []span) error {

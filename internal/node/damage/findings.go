@@ -11,8 +11,8 @@ import (
 // Findings names each serving partition that has damaged records. It does no I/O.
 func (l *List) Findings() (all []status.Finding) {
 	found := l.found()
-	ranges := slices.DeleteFunc(slices.Clone(*l.ranges.Load()), l.unserved)
-	ranges = slices.AppendSeq(ranges, maps.Keys(found))
+	ranges := slices.AppendSeq(slices.Clone(*l.ranges.Load()), maps.Keys(found))
+	ranges = slices.DeleteFunc(ranges, l.unserved)
 	slices.SortFunc(ranges, compare)
 	ranges = slices.Compact(ranges)
 

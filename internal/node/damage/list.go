@@ -91,14 +91,11 @@ func (l *List) verify(s span) (_ span, damaged bool) {
 		return s, !deleted
 	}
 
-	var fetch plog.Fetch
-	defer fetch.Release()
-	err := log.Read(plog.ReadIn{From: max(s.First, log.Offsets().Start), AtLeast1: true, Copy: true}, &fetch)
-
+	err := log.VerifyRange(max(s.First, log.Offsets().Start), s.Next)
 	if d, ok := errors.AsType[*segment.DamageError](err); ok {
 		s.First, s.Next = d.First, d.Next
 	}
-	return s, err != nil && !errors.Is(err, plog.ErrRange)
+	return s, err != nil
 }
 
 // logOf returns the log that serves a range. It is nil if the range is deleted or its partition is offline.
@@ -118,7 +115,7 @@ func (l *List) logOf(s span) (_ *plog.Log, deleted bool) {
 	return log, false
 }
 
-// Save adds what the logs have found, and stores the list if it has changed. After a failure, the next call tries again.
+// Save adds what the logs have found, and stores the list if it has changed or its last write has failed.
 func (l *List) Save() {
 	l.add(slices.Clone(*l.ranges.Load()))
 	l.file.write(*l.ranges.Load())
@@ -138,12 +135,12 @@ func (l *List) publish(ranges []span) {
 	l.ranges.Store(&ranges)
 }
 
-// found returns the ranges that the serving logs know to be damaged, each with the path of its segment.
+// found returns the ranges that the logs know to be damaged, each with the path of its segment.
 func (l *List) found() map[span]string {
 	paths := map[span]string{}
 	for name, t := range l.cfg.Store.Catalog().ByName {
 		for i, log := range t.Partitions {
-			if log == nil || log.Err() != nil {
+			if log == nil {
 				continue
 			}
 
