@@ -133,7 +133,7 @@ func (l *Log) released() {
 // nothing once out has grown to the size of the answers and what it reads was verified (segment.Segment.Verify).
 func (l *Log) Read(in ReadIn, out *Fetch) error {
 	defer l.rep.enterRead().leaveRead()
-	in.Verify = in.Verify || l.rep != nil && l.askedAgain(in.From)
+	in.Verify = in.Verify || l.askedAgain(in.From)
 	err := l.read(&in, out)
 	if err != nil && l.distrust(err) {
 		err = l.read(&in, out)
