@@ -12,3 +12,16 @@ const (
 func (k *checker) restoreOrRepair() string {
 	return restoreFile + "; or leave it in place and accept the loss: " + k.repairCommand()
 }
+
+// logHelp is the advice for a segment that lacks acknowledged records.
+func (p *partCheck) logHelp() string { return p.unlessCompacted(p.k.restoreOrRepair()) }
+
+// unlessCompacted replaces the advice to restore segments if compaction may have changed the log since any copy. An
+// older segment has records whose tombstones may be gone, and lacks those that were merged into it.
+func (p *partCheck) unlessCompacted(restore string) string {
+	if !p.holes {
+		return restore
+	}
+	return "do not put an older segment into a compacted topic, since deleted keys could return; restore a whole " +
+		"backup, or accept the loss: " + p.k.repairCommand()
+}

@@ -126,10 +126,6 @@ func (p *partCheck) holesTo() int64 {
 	return min(p.left.Below, p.mark)
 }
 
-func (p *partCheck) logHelp() string {
-	return p.k.restoreOrRepair()
-}
-
 // below tells whether the whole segment lies below the log start, where nobody can ask for it.
 func (p *partCheck) below() bool { return p.at+1 < len(p.segs) && p.segs[p.at+1].base <= p.start }
 

@@ -232,7 +232,7 @@ func (p *partCheck) marks() {
 	if first > p.start && p.mark > p.start {
 		p.damage(segment.Name(first, segment.LogSuffix), 0, first, "I4", fmt.Sprintf("the log starts at %d but the first "+
 			"segment begins at %d: offsets %d to %d are not there", p.start, first, p.start, first-1),
-			"put the segments in front of it back from a copy, or accept the loss: "+p.k.repairCommand())
+			p.unlessCompacted("put the segments in front of it back from a copy, or accept the loss: "+p.k.repairCommand()))
 		p.plan().raiseStart(first)
 		p.start = first
 	}
@@ -421,7 +421,7 @@ func (p *partCheck) lastName() string {
 // short is the finding of a log that ends below what was acknowledged. After a clean stop two files and a producer
 // snapshot say where the log was closed; if two of them agree with the log, the third is wrong.
 func (p *partCheck) short() error {
-	help := p.k.restoreOrRepair()
+	help := p.logHelp()
 	end := p.next
 	name, at := p.whoSays()
 	other := p.k.recovery

@@ -99,10 +99,12 @@ func (e *events) damageHelp(d *segment.DamageError) string {
 	}
 	or := "give up these records alone: sekali check --repair " + path.Dir(path.Dir(d.Path))
 	if e.tp.Topic != engine.TxnTopic && e.tp.Topic != engine.OffsetsTopic {
-		or += fmt.Sprintf("; without a stop, move groups behind the damage: "+
-			"sekali group reset-offsets GROUP --topic %s:%d --to-offset %d --execute", e.tp.Topic, e.tp.Partition, d.Next)
+		or += fmt.Sprintf("; without a stop, a group that has read up to offset %d can skip them: "+
+			"sekali group reset-offsets GROUP --topic %s:%d --to-offset %d --execute",
+			d.First, e.tp.Topic, e.tp.Partition, d.Next)
 	}
-	return "stop the daemon and copy the directory; then restore the file from a copy that has all its records, or " + or
+	return "stop the daemon and copy the directory; then, if the topic was never compacted, restore the file from a " +
+		"copy that has all its records; otherwise " + or
 }
 
 // Cut counts what recovery removed from the end of a log and says so, if it was anything.
