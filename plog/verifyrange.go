@@ -3,8 +3,8 @@ package plog
 import "sekali/segment"
 
 // VerifyRange verifies the batches from offset first up to next, as far as they lie in the segment of first and were
-// not verified yet. It returns a *segment.DamageError for the first damage, which Damage then lists too. Any other
-// error kept it from reading. Unlike Read, it never takes the log offline. Any goroutine.
+// not verified yet, also below the log start. It returns a *segment.DamageError for the first damage, which Damage then
+// lists too. Any other error kept it from reading. Unlike Read, it never takes the log offline. Any goroutine.
 func (l *Log) VerifyRange(first, next int64) error {
 	defer l.rep.enterRead().leaveRead()
 	return l.retryReplaced(func() error {
@@ -13,7 +13,12 @@ func (l *Log) VerifyRange(first, next int64) error {
 		}
 
 		v := l.view.Load()
-		s, err := v.pin(max(v.floor(first), 0))
+		i := v.floor(first)
+		if i < 0 {
+			return nil // its segment is deleted
+		}
+
+		s, err := v.pin(i)
 		if err != nil {
 			return err
 		}

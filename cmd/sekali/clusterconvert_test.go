@@ -18,6 +18,8 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/convert"
 	"sekali/internal/cluster/peer/peertest"
+	"sekali/internal/testkit"
+	"sekali/internal/testkit/rawclient"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/meta"
@@ -91,6 +93,7 @@ func (n *memNode) config(files vfs.FS) broker.Config {
 	conf, err := config.Resolve(config.Layer{Values: values})
 	ok(n.t, err)
 	conf.Log, conf.Store.FS, conf.Store.Dir, conf.Store.Clock = slog.New(slog.DiscardHandler), files, n.dir, clock.Real()
+	conf.Store.Scrub.Rate = 1
 	return conf.Config
 }
 
@@ -228,6 +231,43 @@ func commitsSample(x *tools) {
 			return fmt.Errorf("after the commit the group is at %d", at)
 		}
 		return nil
+	})
+}
+
+func TestAConvertedNodeStillReportsItsDamage(t *testing.T) {
+	t.Parallel()
+	n := &memNode{t, vfs.NewMem(), filepath.Join(t.TempDir(), "data")}
+	n.serve(nil, func(x *tools) {
+		x.must("topic", "create", "a", "-p", "1") // it comes first in a scrub, and takes hours at the rate of config
+		x.must("topic", "create", "t", "-p", "1")
+		for _, topic := range []string{"a", "t", "t", "t", "t"} {
+			if code, _, errs := command(strings.Repeat("v", 10_000)+"\n", "produce", topic, "-b", x.d.addr); code != exitOK {
+				t.Fatal(errs)
+			}
+		}
+	})
+
+	const segment = "00000000000000000000.log"
+	partition := filepath.Join(n.dir, "t-0")
+	content, err := vfs.ReadFile(n.fs, filepath.Join(partition, segment))
+	ok(t, err)
+	content[500] ^= 1
+	ok(t, vfs.WriteFileAtomic(n.fs, partition, segment, content))
+
+	n.serve(nil, func(x *tools) {
+		fetch := rawclient.Fetch(12, "t", 0, 0)
+		if code := tell[*kmsg.FetchResponse](x, fetch).Topics[0].Partitions[0].ErrorCode; code == 0 {
+			t.Fatal("the damaged batch is served")
+		}
+	})
+	_, _, err = convert.Init(t.Context(), n.config(n.fs).Store, 0, initPeer, "")
+	ok(t, err)
+
+	n.serveFirst(func(x *tools) {
+		testkit.Eventually(t, "the damage in the status", func() bool {
+			_, out, _ := command("", "cluster", "status", "-b", x.d.addr)
+			return strings.Contains(out, "t-0") && strings.Contains(out, "damaged")
+		})
 	})
 }
 

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"syscall"
@@ -123,6 +124,30 @@ func TestASingleNodeReportsDamageUntilAllOfItIsRestored(t *testing.T) {
 		r.wantFinding("")
 		r.wantList(false)
 	})
+}
+
+// The node has served the batch before, and so has no doubt of it until a consumer keeps asking.
+func TestASingleNodeVerifiesABatchThatIsFetchedAgainAndAgain(t *testing.T) {
+	for name, base := range map[string]int64{"sealed": 0, "active": 2} {
+		runInBubble(t, name, func(t *testing.T) {
+			r := &rotten{disk: vfs.NewMem()}
+			r.start(t)
+			r.topic("t", 1, map[string]string{"internal.segment.bytes": "1500"})
+			put(t, r.dial(), "t", 2, 500)
+			put(t, r.dial(), "t", 2, 500)
+			r.stop()
+
+			r.start(t)
+			fetch := func() int16 { return fetched(t, r.dial(), rawclient.Fetch(12, "t", 0, base)).ErrorCode }
+			first := fetch()
+			r.flip(base)
+			if second, third := fetch(), fetch(); first != 0 || second != 0 || third != kerr.KafkaStorageError.Code {
+				t.Fatalf("the fetches have the codes %d, %d and %d", first, second, third)
+			}
+			r.wantFinding(fmt.Sprintf("t-0: offsets %d to %d are damaged and not served", base, base+1))
+			put(t, r.dial(), "t", 2, 10)
+		})
+	}
 }
 
 func TestASingleNodeRemembersDamageAfterAPowerCut(t *testing.T) {

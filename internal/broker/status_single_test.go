@@ -20,7 +20,7 @@ func (n *node) openFindings() []status.Finding {
 	return slices.DeleteFunc(n.core.Findings(), func(f status.Finding) bool { return f.Resolved })
 }
 
-func TestASingleNodeReportsDamageUntilItIsTrimmed(t *testing.T) {
+func TestASingleNodeReportsDamageThatATrimLeavesOnTheDisk(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem()
 	with := func(c *Config) { c.Store.FS = disk }
@@ -52,8 +52,13 @@ func TestASingleNodeReportsDamageUntilItIsTrimmed(t *testing.T) {
 	}
 
 	frontWant(t, "trim", n.Front().As(front.Owner).Trim(t.Context(), front.Position{Topic: "t", Offset: 4}), nil)
-	if found := n.openFindings(); len(found) != 0 {
-		t.Errorf("findings after the trim: %+v", found)
+	for range 2 {
+		eventually(t, "the finding of the deleted range", func() bool {
+			found := n.openFindings()
+			return len(found) == 1 && strings.HasPrefix(found[0].Text, "offsets 2 to 3 are deleted, but /data/t-0/")
+		})
+		n.stop()
+		n = start(t, with)
 	}
 }
 

@@ -7,27 +7,27 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster/status"
 	"sekali/internal/node/damage"
-	"sekali/internal/vfs"
 )
 
 // damageEvery is how often a single node brings its list of damaged records up to date. Each time, it visits all
 // segments in memory.
 const damageEvery = 5 * time.Second
 
-// watchDamage keeps a single node's list of damaged records until Close. On a cluster the healer reports them. The list
-// has a goroutine of its own, because one read of a bad sector can hold it up for many seconds.
+// watchDamage keeps a single node's list of damaged records until Close. The list has a goroutine of its own, because
+// one read of a bad sector can hold it up for many seconds.
+//
+// On a cluster the healer reports damage. A node that was converted still verifies the list that it had as a single
+// node, so that the healer learns of those ranges, and is done with the list when they are gone.
 func (n *Node) watchDamage() {
-	if n.cfg.Cluster != nil {
-		return
+	list := damage.Open(damage.Config{Store: n.store, FS: n.cfg.Store.FS, Dir: n.cfg.Store.Dir, Log: n.log})
+	if n.member == nil {
+		n.Watchers.Add(list.Findings)
 	}
 
-	list := damage.Open(damage.Config{Store: n.store, FS: n.cfg.Store.FS, Dir: n.cfg.Store.Dir, Log: n.log})
-	n.Watchers.Add(list.Findings)
-
 	n.tickers.Go(func() {
-		for running := true; ; running = clock.SleepUnless(n.clk, damageEvery, n.closing) {
+		for running := true; n.member == nil || !list.Empty(); {
 			list.Verify(n.closing)
-			if vfs.Lost(n.lock) { // the directory may be another process's by now
+			if n.lockLost() { // the directory may be another process's by now
 				return
 			}
 
@@ -35,6 +35,7 @@ func (n *Node) watchDamage() {
 			if !running {
 				return
 			}
+			running = clock.SleepUnless(n.clk, damageEvery, n.closing)
 		}
 	})
 }

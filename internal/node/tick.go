@@ -30,13 +30,9 @@ func (n *Node) housekeep() {
 	told := map[store.TopicID]bool{}
 	led := map[store.TP]steadyLeader{}
 	idsTold := map[idTrouble]time.Duration{}
-	lock := n.lock
-	if lock == nil {
-		lock = n.member.Lock
-	}
 
 	for clock.SleepUnless(n.clk, TickEvery, n.draining) {
-		if vfs.Lost(lock) {
+		if n.lockLost() {
 			n.fail(nil)
 			return
 		}
@@ -55,6 +51,14 @@ func (n *Node) housekeep() {
 			n.cfg.AfterTick()
 		}
 	}
+}
+
+// lockLost reports whether the data directory or its lock was removed, moved or replaced.
+func (n *Node) lockLost() bool {
+	if n.lock == nil {
+		return vfs.Lost(n.member.Lock)
+	}
+	return vfs.Lost(n.lock)
 }
 
 // noteHighs has the store note how far readers can see until Drain.

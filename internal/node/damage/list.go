@@ -2,7 +2,7 @@
 //
 // A log knows of damage only from the moment in which it reads it, and forgets it when it is closed. After a restart,
 // the scrub can take hours to come to the same place. The list is therefore stored, and its ranges are read again at
-// once. A cluster has no need of it, since its metadata marks each damaged replica.
+// once. A cluster needs no list of its own, since its metadata marks each damaged replica.
 //
 // The list only says where to look. If it is stale or lost, no record is hidden or deleted.
 package damage
@@ -28,8 +28,8 @@ type Config struct {
 	Log   *slog.Logger
 }
 
-// List is the damage that a node has found, in this run or an earlier one. One goroutine calls Verify and Save. Any
-// may call Findings.
+// List is the damage that a node has found, in this run or an earlier one. Any goroutine may call Findings.
+// The other methods belong to one.
 type List struct {
 	cfg    Config
 	ranges atomic.Pointer[[]span] // sorted; a published slice is never changed
@@ -58,6 +58,11 @@ func Open(c Config) *List {
 	l := &List{cfg: c, file: file{fs: c.FS, dir: c.Dir, log: c.Log}}
 	l.publish(l.file.read())
 	return l
+}
+
+// Empty reports whether the list has no range, in memory or in its file.
+func (l *List) Empty() bool {
+	return len(*l.ranges.Load()) == 0 && !l.file.stale && len(l.file.holds) == 0
 }
 
 // Verify reads each listed range that its log does not know, and takes it off the list if it is whole or gone. It
@@ -91,14 +96,14 @@ func (l *List) verify(s span) (_ span, damaged bool) {
 		return s, !deleted
 	}
 
-	err := log.VerifyRange(max(s.First, log.Offsets().Start), s.Next)
+	err := log.VerifyRange(s.First, s.Next)
 	if d, ok := errors.AsType[*segment.DamageError](err); ok {
 		s.First, s.Next = d.First, d.Next
 	}
 	return s, err != nil
 }
 
-// logOf returns the log that serves a range. It is nil if the range is deleted or its partition is offline.
+// logOf returns the log of a range's partition. It is nil if that is offline, or deleted from this node.
 func (l *List) logOf(s span) (_ *plog.Log, deleted bool) {
 	t := l.cfg.Store.Catalog().ByName[s.Topic]
 	if t == nil || t.ID.String() != s.TopicID {
@@ -106,11 +111,8 @@ func (l *List) logOf(s span) (_ *plog.Log, deleted bool) {
 	}
 
 	log, err := t.Partition(s.Partition)
-	switch {
-	case err != nil || log.Err() != nil:
-		return nil, errors.Is(err, store.ErrUnknownPartition)
-	case s.Next <= log.Offsets().Start:
-		return nil, true
+	if err != nil || log.Err() != nil {
+		return nil, errors.Is(err, store.ErrUnknownPartition) || errors.Is(err, store.ErrNotHosted)
 	}
 	return log, false
 }
@@ -145,9 +147,7 @@ func (l *List) found() map[span]string {
 			}
 
 			for _, d := range log.Damage() {
-				if d.Next > log.Offsets().Start {
-					paths[span{name, t.ID.String(), int32(i), d.First, d.Next}] = d.Path
-				}
+				paths[span{name, t.ID.String(), int32(i), d.First, d.Next}] = d.Path
 			}
 		}
 	}
