@@ -35,7 +35,7 @@ func TestVerifyRangeFindsKnownDamageAgain(t *testing.T) {
 		}
 		err := r.log.Scrub(func(int64) bool { return true })
 		known := r.log.Damage()
-		r.log.Close()
+		r.close()
 		if err != nil || len(known) == 0 {
 			t.Fatalf("byte %d: the scrub finds %v, %v", at, known, err)
 		}
@@ -46,13 +46,13 @@ func TestVerifyRangeFindsKnownDamageAgain(t *testing.T) {
 		if now := r.log.Damage(); !damaged(err) || len(now) == 0 || now[0].First != known[0].First || r.log.Err() != nil {
 			t.Fatalf("byte %d: %v was known, and now %v: %v", at, known[0], now, err)
 		}
-		r.log.Close()
+		r.close()
 
 		open(-1)
 		if err := r.log.VerifyRange(known[0].First, known[0].Next); err != nil {
 			t.Fatalf("byte %d is restored: %v", at, err)
 		}
-		r.log.Close()
+		r.close()
 	}
 	if found < 50 {
 		t.Fatalf("only %d damaged logs could be opened", found)
@@ -66,7 +66,9 @@ func TestVerifyRangeReadsToTheEndOfALongRange(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r.sync()
+	if err := r.sync(); err != nil {
+		t.Fatal(err)
+	}
 	r.close()
 	flip(t, r.fs, segment.Name(0, segment.LogSuffix), 1_550_000, 0)
 	r.open(true)
