@@ -74,8 +74,12 @@ func TestHealAndReturn(t *testing.T) {
 	ok(t, errors.Join(controller.Kill(), controller.Start()))
 	f.awaitStatus(func(s *status.Status) bool { return s.Controller != controller.ID && moving(s) })
 	ok(t, gone.Start())
-	f.resumes()
+	f.awaitStatus(func(s *status.Status) bool { return s.Nodes[3].State == status.Live && s.Nodes[3].Responds })
+	ok(t, f.Await(f.ctx, f.load.Progress()))
+
+	// At the low rate, retention can overtake a copy again and again, and the cluster is then rightly degraded.
 	f.command("config", "set", "sekali.replica.move.bytes.per.second=100MiB")
+	f.resumes()
 	before := f.awaitStatus(func(s *status.Status) bool { return s.Heal == nil && len(s.Moves) == 0 })
 	f.command("cluster", "spread", "--by", "bytes")
 	f.awaitStatus(func(s *status.Status) bool { return s.Nodes[3].InSync > before.Nodes[3].Replicas })
