@@ -77,7 +77,8 @@ func (r *rotten) wantFinding(text string) {
 	var got []string
 	for _, f := range r.openFindings() {
 		got = append(got, f.Partition+": "+f.Text)
-		if f.Kind != status.KindDamaged || !strings.HasSuffix(f.Help, "sekali check --repair /data") {
+		if f.Kind != status.KindDamaged || !strings.HasSuffix(f.Help, "sekali check --repair /data") ||
+			!strings.Contains(f.Help, "if the topic was never compacted, restore") {
 			r.t.Errorf("finding: %+v", f)
 		}
 	}

@@ -104,6 +104,11 @@ func TestEventsCountAndTell(t *testing.T) {
 		!strings.Contains(fmt.Sprint(rot[0]["help"]), "reset-offsets GROUP --topic orders:7 --to-offset 44") {
 		t.Errorf("damaged records: %v", rot)
 	}
+	for _, condition := range []string{"if the topic was never compacted", "a group that has read up to offset 40"} {
+		if !strings.Contains(fmt.Sprint(rot), condition) {
+			t.Errorf("the advice lacks the condition %q: %v", condition, rot)
+		}
+	}
 	if cuts := lines.with("bytes", 300); len(cuts) != 1 || cuts[0]["copy"] != "/data/orders-7/0.cut" ||
 		cuts[0]["batches"] != 2.0 {
 		t.Errorf("cuts: %v", cuts)
