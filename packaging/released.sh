@@ -9,7 +9,7 @@ if [ -n "${SEKALI_RELEASED:-}" ]; then
   exit
 fi
 cd "$(dirname "$0")/.."
-release=${1:-afa5241d}
+release=${1:-2de70aca}
 commit=$(git rev-parse --verify --quiet "$release^{commit}") ||
   { echo "this checkout lacks commit $release: run git fetch --unshallow, or set SEKALI_RELEASED=FILE" >&2; exit 2; }
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/sekali/released
