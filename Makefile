@@ -111,9 +111,9 @@ race-broker:
 race-logs:
 	TEST_SWEEPS=skip $(RACE) -p 2 -timeout 15m ./internal/cluster/replica ./plog ./segment ./coord ./internal/cluster
 
-check: ## the rules of the house, the released Go API and the module file
+check: ## the rules of the house, the documented Go names and the module file
 	$(TEST) ./internal/testkit/tidy
-	cd internal/testkit/released && $(TEST) -count=1 .
+	$(GO) build ./internal/testkit/documented
 	$(GO) mod tidy -diff
 
 lint: check ## the rules of the house, go vet, and golangci-lint on the files added after the release

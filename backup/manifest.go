@@ -5,8 +5,7 @@
 // written last; what has none, or one that is not whole, is no backup. A directory that holds a manifest is not served
 // (store.Lock): a backup stays what it was, and a restore that was cut short is not taken for a data directory.
 //
-// This package is a part of the daemon and is not meant to be imported by other programs. Its exported names stay
-// compatible all the same.
+// This package is a part of the daemon and is not meant to be imported by other programs.
 package backup
 
 import (

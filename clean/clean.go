@@ -6,8 +6,7 @@
 // goes too early is lost, so every doubt keeps: more headers of live producers than Kafka keeps, and every batch from
 // the end of the looked-at part on.
 //
-// This package is a part of the daemon and is not meant to be imported by other programs. Its exported names stay
-// compatible all the same.
+// This package is a part of the daemon and is not meant to be imported by other programs.
 package clean
 
 import (

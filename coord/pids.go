@@ -8,8 +8,7 @@
 // It knows neither files nor sockets: what it needs from below are the small interfaces declared here, which the broker
 // supplies.
 //
-// This package is a part of the daemon and is not meant to be imported by other programs. Its exported names stay
-// compatible all the same.
+// This package is a part of the daemon and is not meant to be imported by other programs.
 package coord
 
 import (

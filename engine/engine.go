@@ -5,8 +5,7 @@
 // It knows no protocol and no sockets. A server drives it by requests, a simulator by calls; with Config.Txns.Inline
 // and Config.Groups.Inline it owns no goroutine.
 //
-// This package is a part of the daemon and is not meant to be imported by other programs. Its exported names stay
-// compatible all the same.
+// This package is a part of the daemon and is not meant to be imported by other programs.
 package engine
 
 import (

@@ -5,8 +5,7 @@
 // the small interfaces declared here, which the broker supplies. Every partition is one shard, which alone touches the
 // groups that hash to it; a call is a message to that shard.
 //
-// This package is a part of the daemon and is not meant to be imported by other programs. Its exported names stay
-// compatible all the same.
+// This package is a part of the daemon and is not meant to be imported by other programs.
 package group
 
 import (

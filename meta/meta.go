@@ -8,8 +8,7 @@
 // when Txn returns. Revisions are dense: each applied transaction with operations gets the number after the one
 // before.
 //
-// This package is a part of the daemon and is not meant to be imported by other programs. Its exported names stay
-// compatible all the same.
+// This package is a part of the daemon and is not meant to be imported by other programs.
 package meta
 
 import (

@@ -10,8 +10,7 @@
 // offsets of the partition, last offsets are inclusive; Time is milliseconds of the wall clock as written in batches;
 // Touch is milliseconds of the process's monotonic clock.
 //
-// This package is a part of the daemon and is not meant to be imported by other programs. Its exported names stay
-// compatible all the same.
+// This package is a part of the daemon and is not meant to be imported by other programs.
 package pidmap
 
 import "time"

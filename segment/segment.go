@@ -9,8 +9,7 @@
 // and asks for sizes; readers hold a pin. Offsets are inclusive and absolute, positions are bytes from the start of
 // the file, times are milliseconds.
 //
-// This package is a part of the daemon and is not meant to be imported by other programs. Its exported names stay
-// compatible all the same.
+// This package is a part of the daemon and is not meant to be imported by other programs.
 package segment
 
 import (

@@ -14,7 +14,7 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-var updateReference = flag.Bool("update", false, "rewrite docs/reference/commands.md")
+var updateReference = flag.Bool("update", false, "rewrite docs/reference/commands.md and the list of words")
 
 const commandsIntro = `<!-- Written by: go test ./cmd/sekali -run CommandsPage -update -->
 # Commands
