@@ -36,8 +36,8 @@ type AppendIn struct {
 	// of the write, the batch continues no open transaction: it is a duplicate or TxnUnverified, with the new guard.
 	Arrived uint64
 
-	Epoch      int32 // of a replicated log: the leader epoch under which the caller appends
-	LeaderOnly bool  // the response goes out before the batch is committed (acks=0 or 1)
+	Epoch int32 // of a replicated log: the leader epoch under which the caller appends
+	NoAck bool  // the producer gets no response (acks=0), so no wait for the commit slows it down
 
 	IDs *idmap.Batch // the batch's message ids; nil: Append takes them itself if the log has a window
 
@@ -71,7 +71,7 @@ type pending struct {
 }
 
 // Append stores one batch at the end of the log and returns when its bytes are written, not when they are durable. With
-// Options.Void and without LeaderOnly they may be in the memory of the process until then.
+// Options.Void they may be in the memory of the process until then.
 // Errors: *RejectError (after DuplicateOld with Until set: that answer waits too), ErrTooLarge, ErrFull, ErrOffline,
 // ErrClosed, ErrDeleted. After ErrOffline the batch may be found by recovery, else it is not stored. A
 // replicated log also returns ErrNotLeader and ErrBacklog; one with message ids a *batch.RecordError, ErrIDPending,
@@ -146,12 +146,6 @@ func (l *Log) screen(in *AppendIn, p *pending, out *AppendOut, next, touch int64
 	l.describe(in, p, next, touch)
 	if l.rep != nil && !l.admit(in, p, out) {
 		return false
-	}
-	if in.LeaderOnly {
-		if out.Err = l.writeThrough(); out.Err != nil {
-			l.refused(p, out)
-			return false
-		}
 	}
 	if l.holding && p.dedup && p.b.Txn {
 		l.pids.Refuse(&p.b)

@@ -5,7 +5,7 @@ import (
 	"sort"
 )
 
-// backlogBytes is how much of a replicated log may be uncommitted before LeaderOnly appends are rejected.
+// backlogBytes is how much of a replicated log may be uncommitted before NoAck appends are rejected.
 const backlogBytes = 64 << 20
 
 // queueKept is the capacity, in batches, that an empty batchQueue keeps.

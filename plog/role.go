@@ -18,7 +18,7 @@ var (
 	ErrDeposed = errors.New("plog: leadership ended")
 	// ErrStaleEpoch means that a role was asked for under an epoch that the log has left behind.
 	ErrStaleEpoch = errors.New("plog: stale leader epoch")
-	// ErrBacklog rejects a LeaderOnly append while too much is uncommitted. Nothing was written.
+	// ErrBacklog rejects a NoAck append while too much is uncommitted. Nothing was written.
 	ErrBacklog = errors.New("plog: too much is uncommitted")
 	// ErrCommitted rejects a truncation below the high watermark. Nothing was changed.
 	ErrCommitted = errors.New("plog: truncation would remove committed records")
@@ -204,7 +204,7 @@ func (l *Log) admit(in *AppendIn, p *pending, out *AppendOut) bool {
 	switch {
 	case !l.rep.role.Load().leads(in.Epoch):
 		out.Err = ErrNotLeader
-	case in.LeaderOnly && l.rep.uncommitted.bytes >= backlogBytes:
+	case in.NoAck && l.rep.uncommitted.bytes >= backlogBytes:
 		out.Err = ErrBacklog
 	default:
 		out.Epoch = in.Epoch

@@ -365,10 +365,10 @@ func TestSecondBatchWaitsForTheFirst(t *testing.T) {
 	}
 }
 
-func TestBacklogRejectsLeaderOnlyAppends(t *testing.T) {
+func TestBacklogRejectsNoAckAppends(t *testing.T) {
 	r := newLeader(t, func(o *Options) { o.Config.SegmentBytes = 128 << 20 })
 	ask := in(values(-1, -1, -1, 0, strings.Repeat("x", backlogBytes/4)))
-	ask.Epoch, ask.LeaderOnly = 1, true
+	ask.Epoch, ask.NoAck = 1, true
 	for range 4 {
 		_, err := r.log.Append(ask)
 		succeeds(t, err)

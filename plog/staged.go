@@ -137,13 +137,6 @@ func WriteBehind(l *Log) {
 	}
 }
 
-// writeThrough is for an append whose response does not wait for a round, and says that a process death keeps the batch
-// or its original: the file gets what is buffered, and the next append at once; under mu.
-func (l *Log) writeThrough() error {
-	l.active.Buffer(false)
-	return l.writeBuffered("append")
-}
-
 // writeBuffered writes the appends that the active segment has in memory; under mu. Errors: as those of Append.
 func (l *Log) writeBuffered(op string) error {
 	if err := l.active.WriteBuffered(); err != nil {

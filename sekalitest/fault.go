@@ -97,9 +97,9 @@ func (b *Broker) Inject(r Rule) *Fault {
 	return b.inject(r, false)
 }
 
-// LoseAcks loses the next n acknowledgements of Produce requests: the records are stored and durable, even with acks=1,
-// and then the connection breaks. A producer cannot tell that from a lost request and sends again, which stores the
-// records twice unless it is idempotent. A response that has only errors passes, and does not count.
+// LoseAcks loses the next n acknowledgements of Produce requests: the records are stored and durable, and then the
+// connection breaks. A producer cannot tell that from a lost request and sends again, which stores the records twice
+// unless it is idempotent. A response that has only errors passes, and does not count.
 func (b *Broker) LoseAcks(n int) *Fault {
 	b.t.Helper()
 	if n < 1 {

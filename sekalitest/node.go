@@ -50,8 +50,8 @@ func (b *Broker) Kill(node ...int) {
 	b.kill(b.pick("Kill", node), false)
 }
 
-// PowerCut is [Broker.Kill], and the nodes also lose all that they had not flushed. That can include records
-// acknowledged with acks=1, and never includes those acknowledged with acks=all. It ends a test that uses [OnDisk].
+// PowerCut is [Broker.Kill], and the nodes also lose all that they had not flushed. That never includes
+// acknowledged records. It ends a test that uses [OnDisk].
 func (b *Broker) PowerCut(node ...int) {
 	b.t.Helper()
 	if b.nodes[0].mem == nil {

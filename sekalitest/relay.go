@@ -135,10 +135,6 @@ func (r *relay) drain() bool {
 // the fault hits this request alone.
 func (r *relay) apply(f *Fault, req *request) bool {
 	do := f.rule.Do
-	if f.acksOnly {
-		req.requireAllAcks()
-	}
-
 	broken := do.needsResponse() && !r.forward(req, true)
 	if broken || !r.drain() {
 		f.release()

@@ -2,7 +2,6 @@ package sekalitest
 
 import (
 	"bytes"
-	"encoding/binary"
 	"reflect"
 	"slices"
 
@@ -36,16 +35,6 @@ func parse(frame []byte) *request {
 func (r *request) getsResponse() bool {
 	produce, ok := r.msg.(*kmsg.ProduceRequest)
 	return !ok || produce.Acks != 0
-}
-
-// requireAllAcks changes a Produce with acks=1, so that its response means durable.
-func (r *request) requireAllAcks() {
-	produce := &kmsg.ProduceRequest{Version: r.header.Version}
-	if produce.ReadFrom(r.frame[r.bodyAt:]) == nil && produce.Acks == 1 {
-		produce.Acks = -1
-		r.frame = produce.AppendTo(slices.Clone(r.frame[:r.bodyAt]))
-		binary.BigEndian.PutUint32(r.frame, uint32(len(r.frame)-sizeBytes))
-	}
 }
 
 // acknowledgedBy reports whether the response to a Produce has a partition without an error.

@@ -180,10 +180,10 @@ func TestRecycledFileOfAQuietLogIsCut(t *testing.T) {
 	equal(t, "size", st.Size, evenLen)
 }
 
-// Under a heavy load a round writes its appends at once. acks=1 still survives a kill, and a failed direct write is
-// not acknowledged.
+// Under a heavy load a round writes its appends at once. They survive a kill, and a failed direct write is not
+// acknowledged.
 func TestHeavyLoadOnARecycledFile(t *testing.T) {
-	t.Run("acks=1", func(t *testing.T) { heavyLoadOnARecycledFile(t, false) })
+	t.Run("a kill", func(t *testing.T) { heavyLoadOnARecycledFile(t, false) })
 	t.Run("a failed write", func(t *testing.T) { heavyLoadOnARecycledFile(t, true) })
 }
 
@@ -193,12 +193,12 @@ func heavyLoadOnARecycledFile(t *testing.T, fails bool) {
 	n := mustStart(t, in, func(c *Config) { c.Recycle, c.WAL, c.WALBytes = true, true, 1<<20 })
 	l := n.create(t, "t", 1, map[string]string{"segment.bytes": "6000000"}).Partitions[0]
 	var want []string
-	add := func(leaderOnly bool) plog.AppendOut {
+	add := func() plog.AppendOut {
 		want = append(want, fmt.Sprint(len(want), strings.Repeat("x", 400_000)))
 		v := oneBatch(-1, 0, want[len(want)-1])
 		checked, err := v.Validate(batch.Limits{})
 		ok(t, err)
-		out, err := l.Append(plog.AppendIn{Batch: v, Checked: checked, Version: 9, LeaderOnly: leaderOnly})
+		out, err := l.Append(plog.AppendIn{Batch: v, Checked: checked, Version: 9})
 		ok(t, err)
 		return out
 	}
@@ -206,9 +206,9 @@ func heavyLoadOnARecycledFile(t *testing.T, fails bool) {
 		writes := in.Add(vfs.Rule{Op: "writevat", Match: "*.log"})
 		defer writes.Remove()
 		n.s.sync.turn.Lock()
-		add(false)
-		add(false)
-		out, done := add(false), make(chan error, 1)
+		add()
+		add()
+		out, done := add(), make(chan error, 1)
 		early = writes.Hits()
 		l.AfterDurable(out.Until, &plog.Waiter{Fn: func(err error) { done <- err }})
 		n.s.sync.turn.Unlock()
@@ -240,10 +240,6 @@ func heavyLoadOnARecycledFile(t *testing.T, fails bool) {
 		want = want[:acknowledged]
 	}
 	n.s.sync.turn.Lock()
-	if !fails {
-		add(false)
-		add(true)
-	}
 	m = m.Kill()
 	n.s.sync.turn.Unlock()
 	_ = n.close() // of a dead process

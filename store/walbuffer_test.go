@@ -1,14 +1,11 @@
 package store
 
 import (
-	"fmt"
 	"strings"
 	"syscall"
 	"testing"
 
-	"sekali/batch"
 	"sekali/internal/vfs"
-	"sekali/plog"
 )
 
 // bufferingNode has 30 acknowledged values in partition 0 of "t", of which the segment file lacks the last ones.
@@ -50,36 +47,24 @@ func TestTickWritesBufferedAppends(t *testing.T) {
 	equal(t, "bytes that the file lacks", zerosAhead(t, n, topic), 0)
 }
 
-// A response at acks=1 says that a process death keeps the batch, although no round has it yet.
-func TestLeaderOnlyAppendSurvivesAKill(t *testing.T) {
-	for name, c := range map[string]struct {
-		last batch.View
-		end  int64
-	}{
-		"a new batch":       {oneBatch(7, 1, "new"), 32},
-		"a duplicate":       {oneBatch(7, 0, "v30"), 31},
-		"in a next segment": {oneBatch(7, 1, strings.Repeat("x", 15_000)), 32},
-	} {
-		m := vfs.NewMem()
-		n, topic := bufferingNode(t, m)
-		l := topic.Partitions[0]
-		n.s.sync.turn.Lock()
-		_, err := put(l, oneBatch(7, 0, "v30"))
+// A segment that is complete must have all its batches, although no round has the last one yet.
+func TestRollWritesBufferedAppends(t *testing.T) {
+	m := vfs.NewMem()
+	n, topic := bufferingNode(t, m)
+	n.s.sync.turn.Lock()
+	for seq, value := range []string{"v30", strings.Repeat("x", 15_000)} {
+		_, err := put(topic.Partitions[0], oneBatch(7, int32(seq), value))
 		ok(t, err)
-		if len(c.last) > 15_000 { // an append that is not LeaderOnly rolls
-			_, err = put(l, c.last)
-			ok(t, err)
-		}
-		checked, err := c.last.Validate(batch.Limits{})
-		ok(t, err)
-		_, err = l.Append(plog.AppendIn{Batch: c.last, Checked: checked, Version: 9, LeaderOnly: true})
-		ok(t, err)
-		m = m.Kill()
-		n.s.sync.turn.Unlock()
-		_ = n.close() // of a dead process
-		n = mustStart(t, m, nil)
-		equal(t, fmt.Sprint("end after ", name), log(t, n, "t", 0).Offsets().End, c.end)
-		mustClose(t, n)
+	}
+
+	m = m.Kill()
+	n.s.sync.turn.Unlock()
+	_ = n.close() // of a dead process
+
+	n = mustStart(t, m, nil)
+	defer mustClose(t, n)
+	if end := log(t, n, "t", 0).Offsets().End; end < 31 {
+		t.Errorf("the log ends at %d, and its first segment at 31", end)
 	}
 }
 

@@ -25,13 +25,13 @@ func saysTo(t *testing.T, b *sekalitest.Broker, command, input string) string {
 
 func TestProduceDoesNotCountItsRetriesAsDuplicates(t *testing.T) {
 	t.Parallel()
-	for acks, want := range map[string]string{"all": "1 record was a duplicate", "1": "between 0 and 3 records were"} {
+	for _, acks := range []string{"all", "1"} {
 		b := sekalitest.Start(t, sekalitest.Topic("t", 1, "sekali.dedup.window.ms=3600000"))
 		command := "produce t -K : --id-from-key --acks " + acks
 		saysTo(t, b, command, "a:1\n")
 		b.LoseAcks(1)
 		said := saysTo(t, b, command, "a:1\nb:2\nc:3\n")
-		if !strings.Contains(said, want) || len(b.Records("t")) != 3 {
+		if !strings.Contains(said, "1 record was a duplicate") || len(b.Records("t")) != 3 {
 			t.Errorf("--acks %s: %s", acks, said)
 		}
 	}

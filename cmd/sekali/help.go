@@ -64,8 +64,7 @@ var helpTexts = kong.Vars{
 		"--exit-at-end then stops when no record is available.",
 	"consume_group": "Read as a member of this consumer group, and commit what was written out. " +
 		"--from then counts only where the group has committed nothing.",
-	"produce_acks": "all: durable, and each record once; 1: a failover can lose a record, and a retry can repeat it; " +
-		"0: no response, so rejections go unseen.",
+	"produce_acks": "all or 1: wait until the records are durable; 0: no response, so losses and rejections go unseen.",
 	"produce_not_before": "Queues deliver the records only from this time on: 2030-01-31T09:00:00Z, or +10m from the " +
 		"start of the command.",
 	"produce_line": "The longest line that is read, such as 64MiB. By default it follows from the topic's " +

@@ -61,7 +61,7 @@ func (c *produceCmd) Validate() error {
 }
 
 var (
-	produceAcks   = map[string]int16{"all": -1, "-1": -1, "1": 1, "0": 0}
+	produceAcks   = map[string]int16{"all": -1, "-1": -1, "1": -1, "0": 0}
 	produceCodecs = map[string]uint8{
 		"none": batch.None, "gzip": batch.Gzip, "snappy": batch.Snappy, "lz4": batch.LZ4, "zstd": batch.Zstd,
 	}

@@ -118,7 +118,7 @@ func TestProduceInATransaction(t *testing.T) {
 	x.feeds("k:3\nbad\n", exitFailed, "produce t -K : --transactional-id id", "line 2: ", "no line is committed")
 	x.feeds("k:4\n", exitOK, "produce t -K : --transactional-id id")
 	x.feeds("k:5\n", exitFailed, "produce t --transaction --transaction-timeout 7d", "transaction.max.timeout.ms")
-	x.feeds("k:5\n", exitUsage, "produce t --transaction --acks 1", "needs --acks all", "sekali produce --help")
+	x.feeds("k:5\n", exitUsage, "produce t --transaction --acks 0", "needs --acks all", "sekali produce --help")
 	x.prints("consume t -n 3", "1 2 4")
 	x.prints("consume t -n 4 --isolation read_uncommitted", "1 2 3 4")
 	x.prints("consume t -n 2 --from -2", "2 4") // markers and aborted records do not count

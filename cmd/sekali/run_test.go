@@ -141,7 +141,7 @@ func TestExplain(t *testing.T) {
 func TestHelpNamesTheRisksOfAcks(t *testing.T) {
 	for _, words := range [][]string{{"produce", "--help"}, {"bench", "produce", "--help"}} {
 		_, out, _ := command("", words...)
-		wantParts(t, strings.Join(strings.Fields(out), " "), "1: a failover can lose a record, and a retry can repeat it",
+		wantParts(t, strings.Join(strings.Fields(out), " "), "all or 1: wait until the records are durable",
 			"0: no response")
 	}
 }

@@ -118,9 +118,9 @@ func TestServeProduceConsume(t *testing.T) {
 		if code != exitOK || !strings.Contains(errs, "2 records, 2 bytes "+says) {
 			t.Errorf("acks %s: status %d, said %q", acks, code, errs)
 		}
-		// Nothing is visible before it is durable (D2), and only the answer to acks=all says when that is.
+		// Nothing is visible before it is durable (D2), and only an acknowledgement says when that is.
 		n := 0
-		for try := 0; n != 2 && (try == 0 || acks != "all" && try < 1000); try++ {
+		for try := 0; n != 2 && (try == 0 || acks == "0" && try < 1000); try++ {
 			n = strings.Count(must("", "consume", "acks-"+acks, "-e"), "\n")
 		}
 		if n != 2 {

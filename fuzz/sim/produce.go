@@ -51,15 +51,6 @@ func (a *answers) take() []answer {
 	return list
 }
 
-// leaderOnlyEvery is how rarely a batch is sent with acks=1, after which a process death must keep it. Such a
-// batch empties the log's memory, so it is rarer in the runs that are there for that memory.
-func (s *Setup) leaderOnlyEvery() uint32 {
-	if s.BufferBytes > 0 {
-		return 50
-	}
-	return 5
-}
-
 // deliver gives batches to the log of a partition, one or many with one call, as a broker does, and compares each
 // answer with the model's. lose: the answers get lost.
 func (w *world) deliver(p *part, all []*sent, lose bool) {
@@ -74,8 +65,7 @@ func (w *world) deliver(p *part, all []*sent, lose bool) {
 		if err != nil {
 			w.fail("a client's batch is refused: %v", err)
 		}
-		leaderOnly := v.CRC()%w.setup.leaderOnlyEvery() == 0
-		in[i] = plog.AppendIn{Batch: v, Checked: checked, Version: 9, LeaderOnly: leaderOnly}
+		in[i] = plog.AppendIn{Batch: v, Checked: checked, Version: 9}
 	}
 	if len(all) == 1 {
 		out[0], out[0].Err = l.Append(in[0])
@@ -84,9 +74,6 @@ func (w *world) deliver(p *part, all []*sent, lose bool) {
 	}
 	for i, s := range all {
 		w.judge(p, l, s, &out[i], lose)
-		if in[i].LeaderOnly && out[i].Err == nil {
-			p.filed = max(p.filed, out[i].Until)
-		}
 	}
 }
 

@@ -70,7 +70,7 @@ type part struct {
 	last    plog.Offsets
 	maybe   []candidate // a write that failed may have stored them
 	fragile bool        // what was not flushed may be gone at the next opening
-	filed   int64       // with a write-ahead log: below it batches are in their file, as acks=1 was told
+	filed   int64       // with a write-ahead log: below it batches are in their file, as the last opening found
 	starts  int64       // of a deletion that failed and may come into force with any process to come
 	copies  []*sent     // everything ever sent, the last few hundred
 	held    []*held     // reads whose bytes are kept

@@ -22,7 +22,7 @@ type Cluster = corenode.Cluster
 // Quorum is the health of a cluster's metadata store.
 type Quorum = corenode.Quorum
 
-// commitWaitMax is how long a request waits until what its connection wrote with acks=0 or 1 is committed.
+// commitWaitMax is how long a request waits until what its connection wrote with acks=0 is committed.
 const commitWaitMax = time.Second
 
 // configureMember adds what the node needs in a cluster. The listeners open once the logs are recovered, and before the
@@ -121,7 +121,7 @@ func (s *Server) viewApplied(v *cluster.View) {
 	s.clashes.report(s.log, v, s.nodeID)
 }
 
-// mayPass reports whether a request has waited enough for what its connection wrote with acks=0 or 1: a leader that is
+// mayPass reports whether a request has waited enough for what its connection wrote with acks=0: a leader that is
 // cut off commits nothing, and the client must be able to learn of the next one. Under mu.
 func (c *conn) mayPass(p *pending) bool {
 	ends := p.slot.read + commitWaitMax

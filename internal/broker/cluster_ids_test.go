@@ -35,15 +35,6 @@ func (c *trio) leaderOfAll(partitions int32) (n *node) {
 	return n
 }
 
-// sendIDsOnce sends a batch whose response does not wait for the followers.
-func sendIDsOnce(t *testing.T, c *rawclient.Client, partition int32, pid int64, seq int32,
-	records ...string) kmsg.ProduceResponseTopicPartition {
-	t.Helper()
-	r := rawclient.Produce(9, "t", partition, idBatch(0, pid, 0, seq, records...))
-	r.Acks = acksLeader
-	return produced(t, c, r)
-}
-
 // retryIDs sends a batch again, as a client does, until it is no longer told to.
 func retryIDs(t *testing.T, n *node, partition int32, pid int64, seq int32,
 	records ...string) (p kmsg.ProduceResponseTopicPartition) {
@@ -134,7 +125,7 @@ func testIDsWaitUntilEveryElectableReplicaHasFetched(t *testing.T) {
 	c.awaitReplicas(2, 1, 3)
 	c.restorePreferred()
 	n := c.leaderOfAll(2)
-	rejectedWith(t, sendIDsOnce(t, n.dial(), 1, 8, 0, "1"), kerr.NotEnoughReplicas, "led by this node")
+	rejectedWith(t, sendIDs(t, n.dial(), 1, 8, 0, "1"), kerr.NotEnoughReplicas, "led by this node")
 	c.heal()
 	storedAt(t, retryIDs(t, n, 1, 8, 0, "1"), 0)
 }
@@ -149,8 +140,10 @@ func testAnUncommittedOriginalThatIsCutDropsNothing(t *testing.T) {
 	storedAt(t, retryIDs(t, c.node(1), 0, 7, 0, "0"), 0)
 	c.isolate(1)
 	old := c.node(1).dial()
-	storedAt(t, sendIDsOnce(t, old, 0, 7, 1, "1", "2"), 1)
-	rejectedWith(t, sendIDsOnce(t, old, 1, 8, 0, "1"), kerr.NotEnoughReplicas, "not yet committed")
+	uncommitted := rawclient.Produce(9, "t", 0, idBatch(0, 7, 0, 1, "1", "2"))
+	uncommitted.Acks = acksNone
+	c.node(1).awaitAppend(uncommitted)
+	rejectedWith(t, sendIDs(t, old, 1, 8, 0, "1"), kerr.NotEnoughReplicas, "not yet committed")
 
 	storedAt(t, retryIDs(t, c.leaderOfAll(2), 1, 8, 0, "1"), 0)
 	c.heal()

@@ -105,7 +105,7 @@ func (q *part) leaderLog(s *Server, t *store.Topic, partition int32) (*plog.Log,
 // replicable completes an append for a replicated log, or rejects the batch.
 func (q *part) replicable(in *plog.AppendIn) bool {
 	log := q.leader.Log
-	tooFewInSync := q.p.acks == acksAll && !q.leader.Writable()
+	tooFewInSync := q.p.acks != acksNone && !q.leader.Writable()
 	if tooFewInSync || q.leader.FollowersFull() {
 		log.Refuse(in.Batch)
 		q.refuse(kerr.NotEnoughReplicas.Code, plog.Tiered(log).LogStart())

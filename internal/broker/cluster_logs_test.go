@@ -223,8 +223,11 @@ func testDeposedLeaderFailsItsWaitersAndLosesItsTail(t *testing.T) {
 	log := c.node(1).store.Catalog().ByName["t"].Partitions[0]
 	eventually(t, "the append", func() bool { return log.Offsets().End == 2 })
 	unsafe := idempotent(8, 0, 4)
-	unsafe.Acks = acksLeader
-	acknowledged(t, hasty, unsafe, 2)
+	unsafe.Acks = acksNone
+	if err := hasty.Send(unsafe); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the append with acks=0", func() bool { return log.Offsets().End == 6 })
 	// Neither request waits for a commit that never comes.
 	call[*kmsg.MetadataResponse](t, hasty, &kmsg.MetadataRequest{Version: 12})
 	if got := offsetAt(t, hasty, 7, latestOffset); got.Offset != 1 {

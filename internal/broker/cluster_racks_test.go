@@ -237,7 +237,6 @@ func testFullFollowerSendsItsRackToTheLeader(t *testing.T) {
 	disk, producer := c.disks[3].(*vfs.Mem), c.node(1).dial()
 	disk.SetCapacity(disk.Used())
 	write := rawclient.Produce(12, "t", 0, rawclient.Batch(0, -1, -1, -1, 1, 256<<10))
-	write.Acks = 1
 	eventually(t, "the records from the leader", func() bool {
 		produced(t, producer, write)
 		return fetched(t, follower, rackFetch("rack3", 0)).ErrorCode == kerr.NotLeaderForPartition.Code &&

@@ -78,7 +78,7 @@ type conn struct {
 	alarm   time.Duration // when timer fires; 0: not armed
 
 	waiting   atomic.Int32 // requests begun and not complete
-	unflushed atomic.Int32 // batches answered (acks 0 and 1) and not yet durable
+	unflushed atomic.Int32 // batches with acks=0 that are not yet durable
 	clientID  string       // of the last request, reader only
 	lastSize  int          // its bytes, up to creditMax; reader only
 

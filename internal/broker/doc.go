@@ -55,9 +55,7 @@
 //
 // Frames are charged to the memory budget as their bytes arrive, and one at a time may exceed it; charging the claimed
 // length would let a few bytes reserve much. Nothing is read after a request with a possibly large response until that
-// has left. Where no follower has to copy a batch, acks=1 waits for the flush, so that every later request sees it, as
-// in Kafka. Otherwise, and after acks=0, the connection's next other request waits for the commit, so a client sees its
-// own writes.
+// has left. After acks=0, the connection's next other request waits for the commit, so a client sees its own writes.
 //
 // Quotas act before a frame is read (conn.throttle), so a throttled client holds none of that budget. Connections in
 // memory are charged but never wait, since they are pooled and carry transactions with deadlines; front keeps their

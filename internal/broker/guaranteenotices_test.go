@@ -128,19 +128,20 @@ func TestNoticeOfWeakAcks(t *testing.T) {
 			acks     int16
 			want     []notice.Kind
 		}{
-			{"window", hourWindow, all, acksLeader, []notice.Kind{notice.WeakAcks}},
-			{"protected", map[string]string{protect.Setting: "true"}, all, acksLeader, []notice.Kind{notice.WeakAcks}},
+			{"window", hourWindow, all, acksNone, []notice.Kind{notice.WeakAcks}},
+			{"protected", map[string]string{protect.Setting: "true"}, all, acksNone, []notice.Kind{notice.WeakAcks}},
 			{"waits", hourWindow, all, acksAll, nil},
-			{"logs", nil, all, acksLeader, nil},
-			{"one-replica", hourWindow, all[:1], acksLeader, nil},
+			{"waits-too", hourWindow, all, acksLeader, nil},
+			{"logs", nil, all, acksNone, nil},
+			{"one-replica", hourWindow, all[:1], acksNone, nil},
 		} {
 			c.createWith(k.topic, 1, k.set, k.replicas...)
 			req := rawclient.Produce(9, k.topic, 0, withHeaders().Done(0, -1, -1, -1))
 			req.Acks = k.acks
-			eventually(t, "a write", func() bool { return produced(t, c.node(1).dial(), req).ErrorCode == 0 })
+			c.node(1).awaitAppend(req)
 			c.node(1).wantNotices(k.topic, k.want...)
 		}
-		c.node(2).page("producers").has("does not wait for the replicas", "topic window", "acks=1", "!unknown client")
+		c.node(2).page("producers").has("does not wait for the replicas", "topic window", "acks=0", "!unknown client")
 	})
 }
 

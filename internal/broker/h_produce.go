@@ -24,6 +24,14 @@ import (
 // zstdVersion is the first version of Produce whose batches may be compressed with zstd (KIP-110).
 const zstdVersion = 7
 
+// acks of a Produce request. acksLeader waits like acksAll: it is the default of several clients, and whoever gets an
+// acknowledgement relies on it.
+const (
+	acksAll    = -1
+	acksNone   = 0
+	acksLeader = 1
+)
+
 // produce is one Produce request from its execution until its answer is complete. Every partition is a part; left
 // counts those that are open and, while the request is executed, one more. It is not pooled: a log may hold the
 // waiter of a part long after its timer answered for it.
@@ -63,7 +71,6 @@ type part struct {
 	verdict   fronttag.Verdict // of a rejection
 	protected bool             // by sequence numbers or message ids
 	behind    bool             // it follows first, and is not that batch itself
-	early     bool             // the response does not wait until the batch is committed
 	code      int16
 	records   int32 // as the batch claims
 	end       int64 // of the log, with the verdict Moved
@@ -74,7 +81,7 @@ type part struct {
 }
 
 // produce appends every partition of a request. It returns when the bytes are written; the answer is complete when
-// they are as durable as acks asks.
+// they are committed, or at once with acks=0.
 func (s *Server) produce(c *conn, r *pending) {
 	req := r.msg.(*kmsg.ProduceRequest)
 	p := newProduce(c, r.slot, req)
@@ -254,10 +261,10 @@ func (q *part) append(s *Server, limits *batch.Limits, t *store.Topic, named *km
 		q.invalid(err, log)
 		return
 	}
-	q.protected, q.early = protected(v, ids), q.respondsEarly(t)
+	q.protected = protected(v, ids)
 	// A single node does not check min.insync.replicas: as in Kafka it counts for no more than the replicas there are.
 	ai := plog.AppendIn{Batch: v, Checked: checked, Origin: plog.Client, Version: q.p.version, IDs: ids,
-		LeaderOnly: q.early}
+		NoAck: q.p.acks == acksNone}
 	if q.tagged && !q.condition(t, &in.UnknownTags, &ai) || q.leader != nil && !q.replicable(&ai) {
 		return
 	}
@@ -305,11 +312,11 @@ func (s *Server) limitsOf(version int16, c *store.TopicConfig) batch.Limits {
 	return l.Times(s.clk.Wall(), c.TimeBeforeMaxMs, c.TimeAfterMaxMs)
 }
 
-// settle lets the answer wait for the flush if acks asks for it. Without that it is given at once, and what this
+// settle lets the answer wait until the batch is committed. With acks=0 the request is complete at once, and what this
 // connection asks next that is no Produce waits for the flush instead: nothing is visible before it is durable (D2),
 // and a client that looks for what it has written finds it.
 func (q *part) settle(log *plog.Log) {
-	if !q.early {
+	if q.p.acks != acksNone {
 		q.waiter.To = q
 		log.AfterCommitted(q.out.Epoch, q.out.Until, &q.waiter)
 		return

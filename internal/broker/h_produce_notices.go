@@ -67,7 +67,7 @@ func (a *arrival) postDrops(s *Server, kind notice.Kind, drops *plog.Drops) {
 
 // checkAcks names a producer that does not wait for replicas, if the topic's settings show that its records matter.
 func (a *arrival) checkAcks(s *Server) {
-	if a.acks == acksAll || !s.clustered {
+	if a.acks != acksNone || !s.clustered {
 		return
 	}
 
@@ -77,7 +77,7 @@ func (a *arrival) checkAcks(s *Server) {
 	}
 
 	if p := s.core.View().Partition(cluster.TP{Topic: t.ID}); p != nil && len(p.Replicas) > 1 {
-		s.notices.Post(notice.Notice{Kind: notice.WeakAcks, Subject: a.subject(), Detail: fmt.Sprint("acks=", a.acks)})
+		s.notices.Post(notice.Notice{Kind: notice.WeakAcks, Subject: a.subject(), Detail: "acks=0"})
 	}
 }
 

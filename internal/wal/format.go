@@ -65,8 +65,6 @@
 //     corrupt; a replica is replaced.
 //   - The disk is full. The ring's blocks are reserved at the start. Without free space for them there is no ring,
 //     until a later attempt finds some.
-//   - A process crash loses a buffered batch that was acknowledged at acks=1. A batch whose response does not wait for
-//     the flush, also a duplicate, writes the buffer and is not buffered itself.
 //   - A buffered batch meets a full disk after its acknowledgement. Only bytes in reserved blocks are buffered, and
 //     only on ext4 (not ext3), XFS and tmpfs, which keep a reservation. If the write fails all the same, the log goes
 //     offline and comes back from the ring.

@@ -128,7 +128,7 @@ func (r *reader) fetch(p *process, n *node.Node) {
 	}
 }
 
-// meddle sends batches with acks=1, and deletes records, until the faults end.
+// meddle sends batches with acks=0, and deletes records, until the faults end.
 func (w *world) meddle() {
 	for w.sleep(upTo(w.rand, w.script.pace)) && !w.healing.Load() {
 		at := pick(w.rand, userPlaces...)
@@ -141,7 +141,7 @@ func (w *world) meddle() {
 		case at.topic == denseTopic && w.rand.IntN(3) == 0:
 			w.deleteRecords(p, key.TP)
 		default:
-			w.produceLeaderOnly(p, key.TP)
+			w.produceWithoutAck(p, key.TP)
 		}
 	}
 }

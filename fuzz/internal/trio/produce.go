@@ -130,14 +130,14 @@ func (c *producer) abandon(conn *connection) {
 }
 
 // handle is the broker's part of a Produce request.
-func (c *connection) handle(n *node.Node, v batch.View, acksOne bool, done chan<- response) {
+func (c *connection) handle(n *node.Node, v batch.View, noAck bool, done chan<- response) {
 	w, v := c.p.w, slices.Clone(v)
 	log, epoch, code := n.Leader(storeTP(c.tp), -1)
 	if first, behind := c.firsts.Track(storeTP(c.tp), v, 0); behind && log != nil {
 		log.Refuse(first.Header())
 	}
 	led := n.Replicas().Leader(c.tp)
-	if code != nil || led == nil || !acksOne && !led.Writable() {
+	if code != nil || led == nil || !noAck && !led.Writable() {
 		if log != nil {
 			log.Refuse(v)
 		}
@@ -154,7 +154,7 @@ func (c *connection) handle(n *node.Node, v batch.View, acksOne bool, done chan<
 		w.failf("a client's batch is invalid: %v", err)
 		return
 	}
-	in := plog.AppendIn{Batch: v, Checked: checked, Version: 9, Epoch: epoch, LeaderOnly: acksOne}
+	in := plog.AppendIn{Batch: v, Checked: checked, Version: 9, Epoch: epoch, NoAck: noAck}
 	if c.expected != nil {
 		in.Expect, in.End = true, *c.expected
 	}
@@ -166,7 +166,7 @@ func (c *connection) handle(n *node.Node, v batch.View, acksOne bool, done chan<
 		c.reject(n, log, response{out, err}, done)
 		return
 	}
-	if acksOne {
+	if noAck {
 		respond(c.p, done, response{out, err})
 		return
 	}
@@ -178,8 +178,8 @@ func (c *connection) handle(n *node.Node, v batch.View, acksOne bool, done chan<
 	}})
 }
 
-// produceLeaderOnly sends one batch with acks=1 and no producer id. It may be lost.
-func (w *world) produceLeaderOnly(p *process, tp cluster.TP) {
+// produceWithoutAck sends one batch with acks=0 and no producer id. It may be lost.
+func (w *world) produceWithoutAck(p *process, tp cluster.TP) {
 	conn, done := &connection{p: p, tp: tp}, make(chan response, 1)
 	p.call(func(n *node.Node) {
 		if n.Store().Catalog().ByID[tp.Topic] != nil && !n.Store().Catalog().ByID[tp.Topic].Internal {
@@ -187,6 +187,6 @@ func (w *world) produceLeaderOnly(p *process, tp cluster.TP) {
 		}
 	})
 	if len(done) > 0 && (<-done).err == nil {
-		w.count(leaderOnly)
+		w.count(withoutAck)
 	}
 }

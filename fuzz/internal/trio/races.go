@@ -12,7 +12,7 @@ import (
 // busy has a partition's leader append now, whatever the producers' pace.
 func (s *scene) busy() {
 	if s.key != nil {
-		s.produceLeaderOnly(s.cast[leader].current(), s.key.TP)
+		s.produceWithoutAck(s.cast[leader].current(), s.key.TP)
 	}
 }
 
@@ -89,7 +89,7 @@ func (s *scene) longAbsence() {
 		s.pass(250 * ms)
 		if key := compactedPlace.in(s.truth()); key != nil && key.Leader != cluster.NoNode {
 			for range 3 {
-				s.produceLeaderOnly(s.machine(key.Leader).current(), key.TP)
+				s.produceWithoutAck(s.machine(key.Leader).current(), key.TP)
 			}
 		}
 	}

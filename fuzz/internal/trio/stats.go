@@ -12,7 +12,7 @@ var (
 	acknowledged     = event("acknowledged batches")
 	duplicates       = event("retries acknowledged as duplicates")
 	lateCopies       = event("late copies of requests")
-	leaderOnly       = event("acks=1 batches")
+	withoutAck       = event("acks=0 batches")
 	notLeader        = event("rejections by a non-leader")
 	notEnough        = event("rejections for too few replicas")
 	deposed          = event("waits ended by a lost leadership")

@@ -76,7 +76,7 @@ func (o *outgoing) noteDrops(drops []fronttag.Drop) {
 	o.dropped = len(drops) - len(o.conflicts)
 }
 
-// countDuplicates accounts for a stored batch. Without a producer id, a retry can meet its own first attempt.
+// countDuplicates accounts for a stored batch.
 func (p *producer) countDuplicates(o *outgoing) {
 	for _, line := range o.conflicts {
 		p.result.Conflicts++
@@ -87,8 +87,6 @@ func (p *producer) countDuplicates(o *outgoing) {
 	case p.Acks == 0: // there is no response to tell
 	case p.limits.dedups && (o.unlisted || !p.asksForDrops(o)): // any of them may have been dropped
 		p.result.Doubtful += len(o.records)
-	case o.unsure && p.id < 0:
-		p.result.Doubtful += o.dropped
 	default:
 		p.result.Duplicates += o.dropped
 	}

@@ -36,7 +36,7 @@ type Config struct {
 	Input   recordio.Input
 	LineMax int           // bytes; 0: by the topic's limit
 	Memory  int64         // bytes that the process may use; 0: unknown
-	Acks    int16         // -1 (all), 1 or 0; only -1 lets the broker recognise a retry
+	Acks    int16         // -1 (all) or 0; only -1 lets the broker recognise a retry
 	Codec   uint8         // of package batch
 	Timeout time.Duration // for each round and each other request, retries included
 
@@ -57,7 +57,7 @@ func (c *Config) ClientOptions() []kgo.Opt {
 	versions.SetMaxKeyVersion(kmsg.AddPartitionsToTxn.Int16(), 3)
 	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), 4)
 
-	acks := map[int16]kgo.Acks{-1: kgo.AllISRAcks(), 1: kgo.LeaderAck(), 0: kgo.NoAck()}[c.Acks]
+	acks := map[int16]kgo.Acks{-1: kgo.AllISRAcks(), 0: kgo.NoAck()}[c.Acks]
 	return []kgo.Opt{kgo.MaxVersions(versions), kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite()}
 }
 
