@@ -179,12 +179,12 @@ func (s sample070) hasDebits() {
 	s.tools().prints(fmt.Sprint("consume debits --count ", debits+1), want)
 }
 
-func writeSample070(t *testing.T, sample string, nodes int) {
-	s := sample070{startSample060(t, portsOf070, t.TempDir(), nodes, *write070Samples, smallIDMemory)}
+func writeSample070(t *testing.T, ports samplePorts, program, sample string, nodes int) {
+	s := sample070{startSample060(t, ports, t.TempDir(), nodes, program, smallIDMemory)}
 	s.tools().must("cluster", "status", "--wait", "1m")
 
 	s.fillDebits()
-	s.fill(*write070Samples)
+	s.fill(program)
 	s.fillTrial()
 
 	s.lengthenWindow()
@@ -192,7 +192,7 @@ func writeSample070(t *testing.T, sample string, nodes int) {
 	ok(t, debitIDsAre(debitIDs.filling, s.home, nodes)) // if the kill came too late, write the sample again
 }
 
-func openSample070(t *testing.T, sample string, nodes int) {
+func openSample070(t *testing.T, ports samplePorts, sample string, nodes int) {
 	home := unpackSample060(t, sample, nodes)
 	runs := runsOfCharges(t, home)
 	ok(t, debitIDsAre(debitIDs.filling, home, nodes))
@@ -200,23 +200,26 @@ func openSample070(t *testing.T, sample string, nodes int) {
 		hasFeatures(t, home, "cluster-level-8")
 	}
 
-	s := sample070{startSample060(t, portsOf070, home, nodes, "", shorterRetention)}
+	s := sample070{startSample060(t, ports, home, nodes, "", shorterRetention)}
 	s.hasTrial() // first, while its lock lasts
 	s.hasDebits()
 	s.has(runs)
 	s.wentOn()
 }
 
-// TestSamplesOf070: this program opens what afa5241 left when it was killed, as one node and as three.
-func TestSamplesOf070(t *testing.T) {
+// testSamples070 opens the samples of a commit. With a program, which is that commit's daemon, it writes them instead.
+func testSamples070(t *testing.T, commit string, ports samplePorts, program string) {
 	for name, nodes := range map[string]int{"single": 1, "cluster": 3} {
-		sample := fmt.Sprintf("testdata/afa5241-%s.tar.gz", name)
-		if *write070Samples != "" {
-			t.Run("write "+name, func(t *testing.T) { writeSample070(t, sample, nodes) })
+		sample := fmt.Sprintf("testdata/%s-%s.tar.gz", commit, name)
+		if program != "" {
+			t.Run("write "+name, func(t *testing.T) { writeSample070(t, ports, program, sample, nodes) })
 			continue // hasHold needs a sample older than clock.LineMargin
 		}
 
-		t.Run(name, func(t *testing.T) { openSample070(t, sample, nodes) })
+		t.Run(name, func(t *testing.T) { openSample070(t, ports, sample, nodes) })
 		t.Run(name+" from its bucket", func(t *testing.T) { restoreSample060(t, sample) })
 	}
 }
+
+// TestSamplesOf070: this program opens what afa5241 left when it was killed, as one node and as three.
+func TestSamplesOf070(t *testing.T) { testSamples070(t, "afa5241", portsOf070, *write070Samples) }

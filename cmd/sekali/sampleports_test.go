@@ -21,6 +21,7 @@ const (
 	portsOf050   samplePorts = 29_200
 	portsOf060   samplePorts = 29_400
 	portsOf070   samplePorts = 29_600
+	portsOf080   samplePorts = 29_800
 )
 
 func (p samplePorts) address(offset int) string { return fmt.Sprint("127.0.0.1:", int(p)+offset) }
