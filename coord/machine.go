@@ -185,6 +185,8 @@ func nextAdd(t txn, ev event) step {
 		return refuse(t, kerr.ConcurrentTransactions)
 	case ev.pid != t.pid:
 		return refuse(t, kerr.InvalidProducerIDMapping)
+	case sendsOffsetsLate(t, ev):
+		return refuse(t, kerr.IllegalGeneration)
 	case ev.epoch != t.epoch:
 		return refuse(t, kerr.ProducerFenced)
 	case t.state == PrepareCommit || t.state == PrepareAbort:
@@ -202,6 +204,20 @@ func nextAdd(t txn, ev event) step {
 		n.clientTV = 2
 	}
 	return step{txn: n, do: write | early, out: noOut}
+}
+
+// offsetsTopic is the topic in which groups keep their offsets.
+const offsetsTopic = "__consumer_offsets"
+
+// sendsOffsetsLate reports whether a producer adds offsets to a transaction that was aborted without it, as by a
+// timeout, while no other producer has taken its place. Under version 2 it can abort and go on.
+//
+// It gets ILLEGAL_GENERATION, after which every member of a group reads its input again. After PRODUCER_FENCED, Spring
+// Kafka goes on without that input, and TRANSACTION_ABORTABLE ends Kafka Streams.
+func sendsOffsetsLate(t txn, ev event) bool {
+	aborted := t.clientTV == 2 && (t.state == PrepareAbort || t.state == CompleteAbort)
+	offsets := len(ev.tps) == 1 && ev.tps[0].Topic == offsetsTopic
+	return aborted && offsets && ev.tv >= 2 && int(ev.epoch)+1 == int(t.epoch)
 }
 
 // verifyAdd is table 5.2 for verifyOnly = true and one partition; known is false without metadata. A transition under

@@ -253,6 +253,25 @@ func TestAddPartitionsTable(t *testing.T) {
 	run(t, rows)
 }
 
+func TestLateOffsetsTable(t *testing.T) {
+	offsets := tp(offsetsTopic, 0)
+	var rows []row
+	for _, state := range []State{PrepareAbort, CompleteAbort} {
+		n, s, old := state.String()+": ", at(state, 5, idle, tv2), at(state, 5, idle)
+		rows = append(rows,
+			row{n + "offsets", s, addEv(pidP, 4, 2, offsets), code(s, kerr.IllegalGeneration)},
+			row{n + "records", s, addEv(pidP, 4, 2, tp("a", 0)), code(s, kerr.ProducerFenced)},
+			row{n + "version 1", s, addEv(pidP, 4, 0, offsets), code(s, kerr.ProducerFenced)},
+			row{n + "an earlier producer", s, addEv(pidP, 3, 2, offsets), code(s, kerr.ProducerFenced)},
+			row{n + "aborted by a successor", old, addEv(pidP, 4, 2, offsets), code(old, kerr.ProducerFenced)})
+	}
+	for _, state := range []State{Empty, Ongoing, PrepareCommit, CompleteCommit} {
+		s := at(state, 5, idle, tv2)
+		rows = append(rows, row{state.String(), s, addEv(pidP, 4, 2, offsets), code(s, kerr.ProducerFenced)})
+	}
+	run(t, rows)
+}
+
 // TestVerifyTable is spec/transactions.md 5.2, verifyOnly = true.
 func TestVerifyTable(t *testing.T) {
 	in, out := tp("a", 0), tp("a", 1)

@@ -16,9 +16,10 @@ func (e *Engine) CommitTxn(in group.CommitIn, txnID string, add bool) []*kerr.Er
 	all := func(code *kerr.Error) []*kerr.Error { return slices.Repeat([]*kerr.Error{code}, len(in.TPs)) }
 
 	// Without a guard, the transaction is open in the partition already, or the commit has failed. Only a rejection of
-	// the member still needs the coordinator asked.
+	// the member still needs the coordinator asked, and so does its old epoch, which may be the work of a timeout.
 	codes, guard := e.commitOnce(in)
-	if guard == 0 && !slices.ContainsFunc(codes, rejectsMember) {
+	mayHaveTimedOut := add && in.ByMember() && slices.Contains(codes, kerr.InvalidProducerEpoch)
+	if guard == 0 && !mayHaveTimedOut && !slices.ContainsFunc(codes, rejectsMember) {
 		return codes
 	}
 
@@ -26,6 +27,9 @@ func (e *Engine) CommitTxn(in group.CommitIn, txnID string, add bool) []*kerr.Er
 	part := coord.Part{TxnID: txnID, PID: in.PID, Epoch: in.Epoch, TPs: []coord.TP{tp}}
 	registered := make(chan *kerr.Error, 1)
 	if code := e.Confirm(part, add, func(code *kerr.Error) { registered <- code })[0]; code != nil {
+		if code == kerr.IllegalGeneration && !in.ByMember() {
+			code = kerr.ProducerFenced // the transaction was aborted, and only a member is sure to read again
+		}
 		return all(code)
 	}
 

@@ -30,6 +30,8 @@ type offsetTable struct {
 	flying int                           // appended commits that are not applied yet
 
 	setOutside map[tpKey]bool // the live offsets that are known to have come from outside the group; see isReset
+
+	handovers map[tpKey]handover // the partitions in which transactions commit without a generation
 }
 
 // none reports whether the group holds no offset, neither committed nor staged.
@@ -76,6 +78,7 @@ func (s *shard) commit(in CommitIn, done func([]*kerr.Error, uint64)) {
 		done(codes, 0)
 		return
 	}
+	s.checkOwner(&in, codes)
 	s.admitOffsets(&in, codes)
 	recs := make([]Record, 0, len(in.TPs))
 	now := s.wall()
@@ -99,7 +102,6 @@ func (s *shard) commit(in CommitIn, done func([]*kerr.Error, uint64)) {
 		done(codes, 0)
 		return
 	}
-	done = s.checkOwner(&in, codes, done)
 	log := s.resetting(&in, codes)
 	s.writeCommit(&in, recs, codes, func(codes []*kerr.Error, guard uint64) {
 		log(codes)

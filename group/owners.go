@@ -7,87 +7,66 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// ownersCheckedMax bounds the partitions of one commit whose owners are looked up, and so the time that this takes.
-const ownersCheckedMax = 64
+// ByMember reports whether a commit of offsets names a generation of its group.
+func (in *CommitIn) ByMember() bool { return in.Generation >= 0 && !in.isClaim() }
 
-// commitDone gets the codes of a commit, and a guard if nothing was written yet.
-type commitDone = func(codes []*kerr.Error, guard uint64)
-
-// checkOwner looks for a partition of a member's transaction that is assigned to another member. The generation proves
-// only that the sender is in the group, so Kafka accepts such a commit, and both members process the records. It
-// returns done, extended to report the first such partition once its offset is staged.
-//
-// A partition without an owner does not count: in a cooperative rebalance, its former owner commits it at that stage.
-func (s *shard) checkOwner(in *CommitIn, codes []*kerr.Error, done commitDone) commitDone {
-	g, told := s.groups[in.Group], s.m.cfg.Events.NotOwner
-	if g == nil || told == nil || in.PID < 0 || in.Generation < 0 {
-		return done
+// checkOwner rejects all offsets of a transaction whose worker has lost one of their partitions. Every client aborts
+// after ILLEGAL_GENERATION, so the records that the worker has written never count.
+func (s *shard) checkOwner(in *CommitIn, codes []*kerr.Error) {
+	g := s.groups[in.Group]
+	if g == nil || in.PID < 0 || in.From != nil { // a conditional commit says itself where its worker began
+		return
 	}
 
-	for i, tp := range in.TPs[:min(len(in.TPs), ownersCheckedMax)] {
+	if in.ByMember() && g.namesForeign(in, codes) || !in.ByMember() && g.losesHandover(in, codes) {
+		fillRest(codes, kerr.IllegalGeneration)
+	}
+}
+
+// namesForeign reports whether a member commits a partition that is assigned to another. Its generation proves only
+// that it is in the group. A partition without an owner does not count: in a cooperative rebalance, its former owner
+// commits it at that stage.
+func (g *group) namesForeign(in *CommitIn, codes []*kerr.Error) bool {
+	// While the group waits for its leader's assignment, the members still have those of the previous generation.
+	if g.classic != nil && g.classic.state == stateCompleting {
+		return false
+	}
+
+	for i, tp := range in.TPs {
 		if codes[i] != nil {
 			continue
 		}
-
-		if sender, owner, found := g.otherOwner(in.Member.Member, tp); found {
-			return reportStaged(i, func() { told(g.id, tp, sender, owner) }, done)
+		if owner := g.ownerOf(tp, in.Member.Member); owner != "" && owner != in.Member.Member {
+			return true
 		}
 	}
-	return done
+	return false
 }
 
-// reportStaged calls report before done if the offset at a place of the commit was written.
-func reportStaged(place int, report func(), done commitDone) commitDone {
-	return func(codes []*kerr.Error, guard uint64) {
-		if guard == 0 && codes[place] == nil {
-			report()
-		}
-		done(codes, guard)
-	}
-}
-
-// otherOwner finds the member that has a partition, unless that is the member with this id.
-func (g *group) otherOwner(id string, tp TP) (sender, owner MemberInfo, found bool) {
+// ownerOf returns the id of the member that has a partition, or "". It looks at the likely member first, which also
+// counts if an assignor has given the partition to several.
+func (g *group) ownerOf(tp TP, likely string) string {
 	if g.consumer != nil {
-		return g.consumer.otherOwner(id, tp)
-	}
-	return g.classic.otherOwner(id, tp)
-}
-
-func (c *consumerGroup) otherOwner(id string, tp TP) (sender, owner MemberInfo, found bool) {
-	if tp.ID == ([16]byte{}) {
-		tp.ID, _, _ = c.g.s.m.topics.Lookup(tp.Topic)
+		if tp.ID == ([16]byte{}) {
+			tp.ID, _, _ = g.s.m.topics.Lookup(tp.Topic)
+		}
+		return g.consumer.state.owner[partitionKey{tp.ID, tp.Partition}]
 	}
 
-	ownerID, owned := c.state.owner[partitionKey{tp.ID, tp.Partition}]
-	if !owned || ownerID == id {
-		return sender, owner, false
+	c := g.classic
+	if c.protocolType != typeConsumer {
+		return ""
+	}
+	if m := c.byID[likely]; m != nil && assigns(m.assignment, tp) {
+		return likely
 	}
 
-	m, other := c.state.members[id], c.state.members[ownerID]
-	if m == nil || other == nil {
-		return sender, owner, false
-	}
-	return memberNames(m.id, m.clientID, m.host), memberNames(other.id, other.clientID, other.host), true
-}
-
-func (c *classic) otherOwner(id string, tp TP) (sender, owner MemberInfo, found bool) {
-	// While the group waits for its leader's assignment, the members still have those of the previous generation.
-	m := c.byID[id]
-	if m == nil || c.protocolType != typeConsumer || c.state == stateCompleting || assigns(m.assignment, tp) {
-		return sender, owner, false
-	}
-
-	for _, other := range c.members {
-		if assigns(other.assignment, tp) {
-			return memberNames(m.id, m.clientID, m.host), memberNames(other.id, other.clientID, other.host), true
+	for _, m := range c.members {
+		if assigns(m.assignment, tp) {
+			return m.id
 		}
 	}
-	return sender, owner, false
-}
-
-func memberNames(id, clientID, host string) MemberInfo {
-	return MemberInfo{Member: id, ClientID: clientID, Host: host}
+	return ""
 }
 
 // assigns reports whether the assignment of a classic consumer has a partition. It runs for each commit of a

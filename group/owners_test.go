@@ -1,40 +1,30 @@
 package group
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ownerWorld has the topic orders, and notes the commits in other members' partitions.
-type ownerWorld struct {
-	*world
-	reported []string
-}
+// ownerWorld has the topic orders, with four partitions.
+type ownerWorld struct{ *world }
 
 func newOwnerWorld(t *testing.T) *ownerWorld {
-	w, c := &ownerWorld{}, testConfig()
-	c.Events.NotOwner = func(_ string, tp TP, sender, owner MemberInfo) {
-		w.reported = append(w.reported, fmt.Sprint(sender.Member, " in ", tp.Partition, " of ", owner.Member))
-	}
-
-	w.world = newWorld(t, c)
+	w := &ownerWorld{newWorld(t, testConfig())}
 	w.topics.set("orders", 1, 4)
 	return w
 }
 
-// commits stages offsets for all four partitions, and compares what that has reported.
-func (w *ownerWorld) commits(when, member string, generation int32, want ...string) {
+// commits stages a member's offsets for all four partitions, each of which must get the code.
+func (w *ownerWorld) commits(when, member string, generation int32, want *kerr.Error) {
 	w.t.Helper()
 	in := commitOf(member, generation)
 	in.Version, in.PID = 5, 7
 
-	w.reported = nil
-	w.mustStage(in)
-	if !slices.Equal(w.reported, want) {
-		w.t.Errorf("%s: reported %q, want %q", when, w.reported, want)
+	if got := w.stage(in).codes; !slices.Equal(got, repeat(want, 4)) {
+		w.t.Errorf("%s: codes %v, want %v", when, got, want)
 	}
 }
 
@@ -48,21 +38,20 @@ func ordersAssignment(partitions ...int32) string {
 func TestOwnersThroughAHandOverOfTheConsumerProtocol(t *testing.T) {
 	w := newOwnerWorld(t)
 	all := w.assigned(w.ok(w.pulse(joins("a", "orders")), 1), 0, 1, 2, 3)
-	w.commits("alone", "a", 1)
+	w.commits("alone", "a", 1, nil)
 
 	w.ok(w.pulse(joins("b", "orders")), 2)
 	kept := w.assigned(w.ok(w.pulse(beats("a", 1, all)), 1), 0, 1)
-	w.commits("while it revokes", "a", 1)
+	w.commits("while it revokes", "a", 1, nil)
 
 	w.ok(w.pulse(beats("a", 1, kept)), 2)
-	w.commits("before the next owner has them", "a", 2)
+	w.commits("before the next owner has them", "a", 2, nil)
 
 	w.assigned(w.ok(w.pulse(beats("b", 2, nil)), 2), 2, 3)
-	w.commits("afterwards", "a", 2, "a in 2 of b")
+	w.commits("afterwards", "a", 2, kerr.IllegalGeneration)
 
-	w.reported = nil
-	if plain := w.commit(commitOf("a", 2)); plain.codes[0] != nil || w.reported != nil {
-		t.Errorf("outside a transaction: codes %v, reported %q", plain.codes, w.reported)
+	if plain := w.commit(commitOf("a", 2)); plain.codes[0] != nil {
+		t.Errorf("outside a transaction: codes %v", plain.codes)
 	}
 }
 
@@ -70,7 +59,7 @@ func TestOwnersThroughACooperativeRebalance(t *testing.T) {
 	w := newOwnerWorld(t)
 	first, second := w.two()
 	a, b := first.out.Member, second.out.Member
-	w.commits("with assignments of an unknown form", a, 2)
+	w.commits("with assignments of an unknown form", a, 2, nil)
 
 	// The leader's join begins a generation.
 	rejoin := func() {
@@ -83,16 +72,16 @@ func TestOwnersThroughACooperativeRebalance(t *testing.T) {
 
 	rejoin()
 	assign(ordersAssignment(0, 1), ordersAssignment())
-	w.commits("while it revokes", a, 3)
+	w.commits("while it revokes", a, 3, nil)
 
 	rejoin()
 	assign(ordersAssignment(0, 1), ordersAssignment(3, 2))
-	w.commits("afterwards", a, 4, a+" in 2 of "+b)
+	w.commits("afterwards", a, 4, kerr.IllegalGeneration)
 
 	rejoin()
-	w.commits("before the leader has assigned", a, 5)
+	w.commits("before the leader has assigned", a, 5, nil)
 	assign(ordersAssignment(0, 1, 2, 3), ordersAssignment(2, 3))
-	w.commits("with an assignor that gives partitions to both", a, 5)
+	w.commits("with an assignor that gives partitions to both", a, 5, nil)
 }
 
 func FuzzAssigns(f *testing.F) {

@@ -175,6 +175,7 @@ func (s *shard) set(g *group, k tpKey, c committed) {
 func (s *shard) unset(g *group, k tpKey, at int64) {
 	if old, ok := g.offsets.live[k]; ok && old.at <= at {
 		delete(g.offsets.live, k)
+		delete(g.offsets.handovers, k)
 		s.count--
 		s.liveBytes -= offsetSize(g.id, k, old.metadata)
 	}

@@ -95,6 +95,7 @@ func (s *shard) decide(d decided) {
 			n++
 			if d.commit {
 				s.set(g, k, c)
+				g.noteBooked(k, c.offset)
 				below = below || c.at < s.rewrite.upTo
 			}
 		}

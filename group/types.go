@@ -189,9 +189,6 @@ type Events struct {
 	Left func(group string, tp TP, from, to int64)
 	// Created reports that a request has made a consumer group that did not exist.
 	Created func(group string)
-	// NotOwner reports that a member's transaction has staged an offset in a partition that is assigned to another
-	// member. Of both it has only the ids and the host.
-	NotOwner func(group string, tp TP, sender, owner MemberInfo)
 }
 
 // Offset is a committed position. LeaderEpoch is -1 where the client gave none.

@@ -19,5 +19,8 @@ func groupExpectations() []expectation {
 		{"group-mixed", []string{"downgrade during a rebalance: *. X heartbeat *"}, "code 22", "code 27", 1,
 			"A group returns to the classic protocol only after its rebalance. Kafka converts it at once, so a classic member " +
 				"at an older epoch loses its partitions without a commit, and their records are read twice."},
+		{"group-mixed", []string{"offsets: *. offset v3 *"}, "code 0", "code 22", 1,
+			"A member's transaction cannot commit a partition that is assigned to another member. Kafka accepts that, and " +
+				"both members process the records."},
 	}
 }

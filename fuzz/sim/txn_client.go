@@ -222,7 +222,7 @@ func (c *txnClient) refused(t *txnRec, code *kerr.Error) {
 	c.id.w.tell("transaction %d: refused: %v", t.n, code)
 	t.failed = true
 	switch code {
-	case kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.InvalidProducerIDMapping:
+	case kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.InvalidProducerIDMapping, kerr.IllegalGeneration:
 		c.fenced = true
 		c.id.w.stats.Fenced++
 	}

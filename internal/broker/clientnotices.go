@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"sekali/coord"
-	"sekali/group"
 	"sekali/internal/clock"
 	"sekali/internal/front"
 	"sekali/internal/metrics/notice"
@@ -22,15 +21,6 @@ func postCoordinatorEvents(c *Config, board *notice.Board) {
 	}
 
 	c.Txns.Events.FencedID = board.NoteFenced
-
-	c.Groups.Events.NotOwner = func(id string, tp group.TP, sender, owner group.MemberInfo) {
-		other := memberClient(owner.ClientID, owner.Host)
-		board.Post(notice.Notice{
-			Kind:    notice.NotOwner,
-			Subject: notice.Subject{Client: memberClient(sender.ClientID, sender.Host), Group: id, Topic: tp.Topic},
-			Detail:  fmt.Sprintf("partition %d is assigned to the client %s at %s", tp.Partition, other.ID, other.Host),
-		})
-	}
 
 	c.Groups.Queues.LocksExpire = func(e queues.ExpiredLocks) {
 		client := memberClient(e.ClientID, e.Host)

@@ -145,34 +145,6 @@ func TestNoticeOfWeakAcks(t *testing.T) {
 	})
 }
 
-func TestNoticeOfACommitInAnotherMembersPartition(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		c := startTxnTrio(t, func(cfg *Config) { cfg.OffsetsPartitions = 3 })
-		coordinator := c.coordinator("g")
-
-		// The first member gets the only partition.
-		for i, member := range []string{"owner", "other"} {
-			var joined *kmsg.ConsumerGroupHeartbeatResponse
-			eventually(t, "a member", func() bool {
-				joined = call[*kmsg.ConsumerGroupHeartbeatResponse](t, coordinator.dial(), consumerJoin("g", member, "t1"))
-				return joined.ErrorCode == 0
-			})
-
-			x := c.producer(txnProtocols[1], member)
-			raw := txnClient{t: t, c: coordinator.dial(), id: x.id, pid: x.pid, epoch: x.epoch}
-			req := raw.stage(x.offsets, "g", [16]byte{}, 1)
-			req.MemberID, req.Generation = member, joined.MemberEpoch
-			x.insist("TxnOffsetCommit", func() int16 { return raw.code(req) })
-			x.finish(true)
-
-			if got := coordinator.noticesOf(notice.NotOwner); len(got) != i || i > 0 && got[0].Count != 1 {
-				t.Fatalf("after the commit of %s: %+v", member, got)
-			}
-		}
-		c.node(1).page("group?id=g").has("in a partition of another member", "topic t1", "partition 0 is assigned to")
-	})
-}
-
 func TestNoticeOfTakeovers(t *testing.T) {
 	inBothProtocols(t, func(t *testing.T, p txnProtocol) {
 		c := startTxnTrio(t, nil)

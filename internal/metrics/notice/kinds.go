@@ -21,7 +21,6 @@ const (
 	ConflictDropped Kind = "conflict_dropped"
 	NoID            Kind = "no_id"
 	WeakAcks        Kind = "weak_acks"
-	NotOwner        Kind = "not_owner"
 	TakenOver       Kind = "taken_over"
 )
 
@@ -37,7 +36,8 @@ type Wording struct {
 func (k Kind) Wording() Wording { return wordings[k] }
 
 const afterAbort = "The program must do the transaction's work again: a worker goes back to its committed offsets, " +
-	"or restarts. Spring Kafka skips those records unless it has `stopContainerWhenFenced=true`, so check its output."
+	"or restarts. Spring Kafka on a client before 4.0 skips those records unless it has " +
+	"`stopContainerWhenFenced=true`, so check its output."
 
 var wordings = map[Kind]Wording{
 	NoWindow: {
@@ -94,12 +94,6 @@ var wordings = map[Kind]Wording{
 		Help: "Records that it takes for stored are lost if the leader fails before its followers have them. Set " +
 			"`acks=all` and `enable.idempotence=true` in the producer.",
 	},
-	NotOwner: {
-		Level: slog.LevelWarn, Title: "a transaction commits an offset in a partition of another member", Unit: "commit",
-		Help: "Both members may have processed the same records, so check the output for duplicates. When a worker " +
-			"loses a partition, it must abort its transaction and discard what it has fetched from there. If its client " +
-			"cannot, give each output a message id made from its input, and the output topic a deduplication window.",
-	},
 	TakenOver: {
 		Level: slog.LevelWarn, Title: "a transactional id is taken over again and again", Unit: "takeover",
 		Help: "Either two running instances share the `transactional.id`, and each needs one of its own, or one " +
@@ -107,7 +101,8 @@ var wordings = map[Kind]Wording{
 	},
 	NoGeneration: {
 		Level: slog.LevelWarn, Title: "a transaction commits offsets without a generation in a group of several members",
-		Help: "A member that has lost its partitions can still commit, which duplicates its output. Pass the consumer's " +
+		Help: "The node cannot tell which member commits, and lets the first producer after a rebalance win. A worker " +
+			"that repeats its records after a rejection can still duplicate its output. Pass the consumer's " +
 			"group metadata with the offsets. kafkajs and aiokafka cannot: there, first give each output a message id of " +
 			"its own, made from its input's topic, partition and offset and its own number among that input's outputs. " +
 			"Then give the output topic a deduplication window.",
