@@ -141,6 +141,11 @@ func (b *bank) callers(p payment) []int {
 	return slices.Clone(b.calls[p.ID])
 }
 
+// calledForAny reports whether a worker has called for one of the payments.
+func (b *bank) calledForAny(payments ...payment) bool {
+	return slices.ContainsFunc(payments, func(p payment) bool { return len(b.callers(p)) > 0 })
+}
+
 // verdict is nil if each payment that is owed is charged once, and nothing else is.
 func (b *bank) verdict(owed []payment) error {
 	b.mu.Lock()

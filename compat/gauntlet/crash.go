@@ -9,7 +9,7 @@ import (
 const crashUnderLoad = "crash under load"
 
 // crash kills one instance while payments keep coming. The rebalance waits for the dead member, and so does the
-// survivor's commit. If its transaction times out meanwhile, the survivor ends and is the next dead member.
+// survivor's commit. Its transaction times out meanwhile. A survivor that ended for that would be the next dead member.
 func (t *trial) crash(ctx context.Context) error {
 	const loop = 3 // restarts: of the victim, of the survivor, and of the victim again
 	before := t.restarts()

@@ -17,6 +17,7 @@ var faults = []struct {
 	do   func(*trial, context.Context) error
 }{
 	{deletedMarker, (*trial).resume},
+	{bareFaults, (*trial).deployAndGrow},
 	{"takeover", (*trial).takeover},
 	{"start", (*trial).start},
 	{"join", (*trial).join},
@@ -32,7 +33,7 @@ var faults = []struct {
 // meets reports whether the row runs a fault. Even a single one needs the steps that start its instances.
 func (r row) meets(fault string) bool {
 	switch {
-	case fault == deletedMarker || r.only == deletedMarker: // it needs a new group, and starts its own instance
+	case needsNewGroup(fault) || needsNewGroup(r.only):
 		return fault == r.only
 	case fault == bankTroubles || fault == crashUnderLoad:
 		return fault == r.only
@@ -46,13 +47,16 @@ func (r row) meets(fault string) bool {
 	return fault == r.only
 }
 
+// needsNewGroup reports whether a fault starts its own instance, and so cannot follow any other.
+func needsNewGroup(fault string) bool { return fault == deletedMarker || fault == bareFaults }
+
 func (t *trial) runFaults(ctx context.Context) {
 	for _, f := range faults {
 		if t.meets(f.name) {
 			t.step(ctx, f.name, f.do)
 		}
 	}
-	if t.only != "" {
+	if t.only != "" && t.only != bareFaults { // the others go on to the leader's kill
 		t.close()
 	}
 }

@@ -12,6 +12,7 @@ import (
 // killLeader is the fault that all rows meet together. The first node, which every client names first, is made the
 // leader of all partitions, and so every coordinator. It is killed while each service is at work, and stays down.
 func killLeader(ctx context.Context, on *cluster, trials []*trial) error {
+	bare := slices.DeleteFunc(slices.Clone(trials), func(t *trial) bool { return t.only != bareFaults })
 	trials = slices.DeleteFunc(slices.Clone(trials), func(t *trial) bool { return t.only != "" })
 	victim := on.Nodes[0]
 
@@ -22,6 +23,8 @@ func killLeader(ctx context.Context, on *cluster, trials []*trial) error {
 		if err := on.Prefer(limited, victim); err != nil {
 			return fmt.Errorf("no leader was killed: %w", err)
 		}
+
+		each(bare, func(t *trial) { t.step(ctx, "leader moves", (*trial).sendAndJudge) })
 
 		releases := make(chan func(), len(trials))
 		each(trials, func(t *trial) {
@@ -40,7 +43,9 @@ func killLeader(ctx context.Context, on *cluster, trials []*trial) error {
 
 		leads := leadsAll(limited, victim) // on a busy machine it may have been taken for silent meanwhile
 		if leads {
-			if err := victim.Kill(); err != nil {
+			judged, err := killAheadOfFollowers(ctx, on, bare)
+			defer func() { <-judged }()
+			if err != nil {
 				return err
 			}
 		}

@@ -128,6 +128,8 @@ func report(trials []*trial) error {
 	failed := 0
 	for _, t := range trials {
 		switch {
+		case t.only == bareFaults && t.err == nil:
+			fmt.Printf("ok   %s: %d payments read, %d restarts\n", t.name, len(t.ledger.payments()), t.restarts())
 		case t.lacks == nil && t.err == nil:
 			fmt.Printf("ok   %s: %d payments charged and booked once, %d restarts\n",
 				t.name, len(t.ledger.payments()), t.restarts())

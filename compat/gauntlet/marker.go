@@ -13,12 +13,7 @@ import (
 const deletedMarker = "deleted marker"
 
 // resuming returns a row that meets only that fault. Its worker leaves out the setting that omits names.
-func (r row) resuming(omits string) row {
-	r.name += "-resumes"
-	r.only = deletedMarker
-	r.omits = omits
-	return r
-}
+func (r row) resuming(omits string) row { return r.omitting("resumes", omits, deletedMarker) }
 
 // resume starts a worker whose group has read everything, and stands before a marker that is deleted. The worker must
 // book the payments that have come since.

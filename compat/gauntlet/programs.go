@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"sekali/internal/localcluster"
@@ -18,7 +19,29 @@ import (
 type worker struct {
 	process  atomic.Pointer[localcluster.Process]
 	restarts atomic.Int32
-	stop     func() // kills it for good
+	unwatch  func() // ends the supervisor
+}
+
+// stop kills the instance for good.
+func (w *worker) stop() {
+	w.unwatch()
+	w.process.Load().Kill()
+}
+
+// terminate asks the instance to end, as a deploy does, and waits for that.
+func (w *worker) terminate(ctx context.Context) error {
+	w.unwatch()
+	p := w.process.Load()
+	if err := p.Signal(syscall.SIGTERM); err != nil {
+		return err
+	}
+
+	select {
+	case <-p.Done():
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("the worker does not end: %w", ctx.Err())
+	}
 }
 
 func supervise(command func() *exec.Cmd, log string) (*worker, error) {
@@ -29,7 +52,7 @@ func supervise(command func() *exec.Cmd, log string) (*worker, error) {
 
 	ctx, cancel := context.WithCancel(context.Background())
 	stopped := make(chan struct{})
-	w := &worker{stop: func() {
+	w := &worker{unwatch: func() {
 		cancel()
 		<-stopped
 	}}
@@ -46,7 +69,6 @@ func supervise(command func() *exec.Cmd, log string) (*worker, error) {
 				w.restarts.Add(1)
 			}
 		}
-		w.process.Load().Kill()
 	}()
 	return w, nil
 }

@@ -59,10 +59,17 @@ func (r row) asQueue(worker string) row {
 		queue: true, callsFirst: true}
 }
 
-func (r row) without(suffix, need, fault string, harm error) row {
+// omitting returns a row that meets one fault without a precaution, for which the broker must make up.
+func (r row) omitting(suffix, precaution, fault string) row {
 	r.name += "-" + suffix
 	r.only = fault
-	r.omits = need
+	r.omits = precaution
+	return r
+}
+
+// without returns a row that meets one fault without something that it needs, and so must come to harm.
+func (r row) without(suffix, need, fault string, harm error) row {
+	r = r.omitting(suffix, need, fault)
 	r.lacks = &lack{need, harm}
 	return r
 }
@@ -83,7 +90,7 @@ func rows() []row {
 
 	listener := spring.withWorker(jvm + "payments.RecordListener")
 	listener.callsFirst = false
-	springDefaults := listener.without("defaults", "stopContainerWhenFenced", "timeout", errLost)
+	springDefaults := listener.omitting("defaults", "stopContainerWhenFenced", "timeout")
 	listener.name = "spring-records"
 	listener.only = "timeout"
 
@@ -102,7 +109,7 @@ func rows() []row {
 
 	aiokafka := member("aiokafka", "python3 "+clients+"with_aiokafka.py")
 	aiokafkaConflict := aiokafka.without("conflict", "sekali.dedup.on.conflict=drop", "repeat", errStuck)
-	aiokafkaNoIDs := aiokafka.without("no-ids", "message-id", "pause", errDoubled)
+	aiokafkaNoIDs := aiokafka.omitting("no-ids", "message-id", "pause")
 	aiokafka.dropsConflicts = true
 	aiokafka.ledgerIDs = true
 
@@ -118,7 +125,17 @@ func rows() []row {
 	springQueue := spring.asQueue(boot + "queue")
 	goQueue := golang.asQueue("payments queue")
 
+	barePython := "python3 " + clients + "bare.py "
+	bareJavaScript := `node "$JAVASCRIPT/bare.js" `
+
 	return []row{
+		bareRow("python", barePython+"confluent-kafka"), bareRow("aiokafka", barePython+"aiokafka"),
+		bareRow("kafka-python", barePython+"kafka-python"),
+		bareRow("java", jvm+"payments.BareJava"), bareRow("spring", jvm+"payments.BareSpring"),
+		bareRow("kafkajs", bareJavaScript+"kafkajs"), bareRow("confluent-js", bareJavaScript+"confluent"),
+		bareRow("sarama", "clients bare sarama"), bareRow("franz-go", "clients bare franz-go"),
+		bareRow("kafka-go", "clients bare kafka-go"), bareRow("go", "clients bare sekali"),
+
 		python, pythonQueue, spring, springQueue, listener, killedListener, golang, goQueue,
 		kafkajs, aiokafka, kafkaPython, java, sarama, franz, confluentJS,
 
@@ -130,15 +147,16 @@ func rows() []row {
 		kafkajsLoop.resuming(fromBeginning), confluentJS.resuming(fromBeginning),
 		sarama.resuming(earliest), franz.resuming(earliest), golang.resuming(""),
 
+		springDefaults, aiokafkaNoIDs, franz.omitting("loop", "SessionTimeout", crashUnderLoad),
+		kafkaPython.omitting("group-id", "group_metadata()", "pause"),
+		sarama.omitting("group-id", "AddOffsetsToTxnWithGroupMetadata", "pause"),
+
 		pythonWithout.without("latest", earliest, "start", errLost),
 		pythonWithout.without("auto-commit", "enable.auto.commit=false", "timeout", errLost),
 		java.without("uncommitted", "isolation.level=read_committed", "start", errUnowed),
 		kafkajsLoop.without("no-ids", "message-id", "pause", errDoubled),
 		confluentJS.without("latest", fromBeginning, "start", errLost),
-		kafkaPython.without("group-id", "group_metadata()", "pause", errDoubled),
-		sarama.without("group-id", "AddOffsetsToTxnWithGroupMetadata", "pause", errDoubled),
 		franz.without("late-fence", "ProducerID", "takeover", errUnfenced),
-		franz.without("loop", "SessionTimeout", crashUnderLoad, errLoop),
-		springDefaults, aiokafkaNoIDs, aiokafkaConflict, kafkaPythonConflict, sameID,
+		aiokafkaConflict, kafkaPythonConflict, sameID,
 	}
 }

@@ -46,10 +46,12 @@ func newTrial(ctx context.Context, on *cluster, r row) (t *trial, err error) {
 		return nil, err
 	}
 
-	t.client, err = t.connect(kgo.ConsumeTopics(t.output(), t.named("failed"), t.unresolved()),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	t.client, err = t.connect(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
 	if err != nil {
 		return nil, err
+	}
+	if t.only != bareFaults {
+		t.client.AddConsumeTopics(t.output(), t.named("failed"), t.unresolved())
 	}
 	t.admin = kadm.NewClient(t.client)
 	go t.follow()

@@ -1,5 +1,6 @@
 // Command clients is the examples' payment service with Go's Kafka clients: clients sarama|franz-go send|worker.
-// Any error ends a worker, and a restart resumes at the committed offsets.
+// Any error ends a worker, and a restart resumes at the committed offsets. With the word bare before the client's
+// name, it runs the programs of bare.go.
 package main
 
 import (
@@ -61,8 +62,24 @@ func main() {
 		franzSend()
 	case "franz-go worker":
 		franzWork()
+	case "bare sarama send":
+		bareSaramaSend()
+	case "bare sarama worker":
+		bareSaramaWork(untilTerminated())
+	case "bare franz-go send":
+		bareFranzSend()
+	case "bare franz-go worker":
+		bareFranzWork(untilTerminated())
+	case "bare kafka-go send":
+		bareKafkaGoSend()
+	case "bare kafka-go worker":
+		bareKafkaGoWork(untilTerminated())
+	case "bare sekali send":
+		bareSekaliSend()
+	case "bare sekali worker":
+		bareSekaliWork(untilTerminated())
 	default:
-		log.Fatal("usage: clients sarama|franz-go send|worker")
+		log.Fatal("usage: clients [bare] CLIENT send|worker")
 	}
 }
 
