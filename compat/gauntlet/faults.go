@@ -241,11 +241,7 @@ func (t *trial) repeat(ctx context.Context) error {
 	}
 
 	p.Cents++
-	if t.dropsConflicts {
-		if err := t.submit(ctx, p.encode()); err != nil {
-			return err
-		}
-	} else if err := t.producer.send(ctx, p.encode()); !errors.Is(err, errNotStored) {
+	if err := t.producer.send(ctx, p.encode()); !errors.Is(err, errNotStored) {
 		return errors.Join(errors.New("the repeat with another amount was not rejected"), err)
 	}
 

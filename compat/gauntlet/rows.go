@@ -17,9 +17,8 @@ type row struct {
 
 	idSuffix string // what its transactional id has after GROUP-INSTANCE
 
-	ledgerIDs      bool // give the ledger a window, which topics has not done
-	dropsConflicts bool // give the payments sekali.dedup.on.conflict=drop
-	keepsID        bool // send a declined payment back unchanged
+	ledgerIDs bool // give the ledger a window, which topics has not done
+	keepsID   bool // send a declined payment back unchanged
 
 	only  string // the one fault that it meets, if not all
 	omits string // a setting that the programs of clients/ leave out, which they get as WITHOUT
@@ -104,13 +103,9 @@ func rows() []row {
 	franz := member("franz-go", "clients franz-go")
 
 	kafkaPython := member("kafka-python", "python3 "+clients+"with_kafka_python.py")
-	kafkaPythonConflict := kafkaPython.without("conflict", "sekali.dedup.on.conflict=drop", "repeat", errStuck)
-	kafkaPython.dropsConflicts = true
 
 	aiokafka := member("aiokafka", "python3 "+clients+"with_aiokafka.py")
-	aiokafkaConflict := aiokafka.without("conflict", "sekali.dedup.on.conflict=drop", "repeat", errStuck)
 	aiokafkaNoIDs := aiokafka.omitting("no-ids", "message-id", "pause")
-	aiokafka.dropsConflicts = true
 	aiokafka.ledgerIDs = true
 
 	pythonWithout := python.withWorker("python3 " + clients + "confluent_without.py")
@@ -157,6 +152,8 @@ func rows() []row {
 		kafkajsLoop.without("no-ids", "message-id", "pause", errDoubled),
 		confluentJS.without("latest", fromBeginning, "start", errLost),
 		franz.without("late-fence", "ProducerID", "takeover", errUnfenced),
-		aiokafkaConflict, kafkaPythonConflict, sameID,
+		aiokafka.without("conflict", "AIOKafkaProducer", "repeat", errStuck),
+		kafkaPython.without("conflict", "KafkaProducer", "repeat", errStuck),
+		sameID,
 	}
 }

@@ -71,9 +71,6 @@ func (t *trial) createTopics(ctx context.Context) error {
 	if t.ledgerIDs {
 		commands = append(commands, "sekali topic alter ${PREFIX}ledger --dedup 7d --set sekali.dedup.on.conflict=drop")
 	}
-	if t.dropsConflicts {
-		commands = append(commands, "sekali topic alter ${PREFIX}payments --set sekali.dedup.on.conflict=drop")
-	}
 
 	for _, command := range commands {
 		if err := t.shell(ctx, command); err != nil {

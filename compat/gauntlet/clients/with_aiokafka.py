@@ -15,6 +15,12 @@ RESET = "latest" if os.getenv("WITHOUT") == "auto.offset.reset=earliest" else "e
 
 
 async def send() -> None:
+    while not await send_until_failure():
+        pass
+
+
+async def send_until_failure() -> bool:
+    """Returns True at the end of the input. A failed send would fail the producer's later ones."""
     async with AIOKafkaProducer(bootstrap_servers=BROKERS, enable_idempotence=True) as producer:
         while line := await asyncio.to_thread(sys.stdin.readline):
             payment = parse(line)
@@ -28,6 +34,9 @@ async def send() -> None:
                 print("stored", payment.id, flush=True)
             except KafkaError as error:
                 print("failed", payment.id, repr(error), flush=True)
+                if os.getenv("WITHOUT") != "AIOKafkaProducer":
+                    return False
+    return True
 
 
 async def write(producer: AIOKafkaProducer, source: str, outputs: list[Output]) -> None:

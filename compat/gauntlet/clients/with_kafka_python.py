@@ -17,7 +17,7 @@ RESET = "latest" if os.getenv("WITHOUT") == "auto.offset.reset=earliest" else "e
 
 
 def send() -> None:
-    producer = KafkaProducer(bootstrap_servers=BROKERS, enable_idempotence=True)
+    producer = KafkaProducer(bootstrap_servers=BROKERS)
     for line in sys.stdin:
         payment = parse(line)
         try:
@@ -30,6 +30,9 @@ def send() -> None:
             print("stored", payment.id, flush=True)
         except KafkaError as error:
             print("failed", payment.id, repr(error), flush=True)
+            if os.getenv("WITHOUT") != "KafkaProducer":  # its later sends would fail too
+                producer.close()
+                producer = KafkaProducer(bootstrap_servers=BROKERS)
 
 
 @contextmanager
