@@ -349,6 +349,9 @@ func (d *draft) refresh(id string, resubscribed bool, may func(topic string) boo
 	if resubscribed {
 		d.dropRegexes()
 	}
+	if changed {
+		d.c.g.noteSubscription(d.state.subscribed())
+	}
 	if changed || stale && topicsHash(d.topics()) != d.state.hash {
 		d.bump()
 	}

@@ -60,7 +60,7 @@ func (s *shard) remove(g *group, done codeDone) {
 	if g.consumer != nil {
 		own = g.consumer.tombstones()
 	}
-	batches := cut(g.offsetTombstones())
+	batches := cut(append(g.offsetTombstones(), g.baselineTombstones()...))
 	if n := len(batches); n > 0 && len(cut(slices.Concat(batches[n-1], own))) == 1 {
 		batches[n-1] = slices.Concat(batches[n-1], own)
 	} else {

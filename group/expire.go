@@ -114,10 +114,12 @@ func (s *shard) expire(g *group, flying map[string]bool) {
 			f(g.id, removed)
 		}
 	}
-	if removed == len(g.offsets.live) && !g.inUse() {
+	ended := s.endedBaselines(g, keys, now)
+	if removed == len(g.offsets.live) && len(ended) == len(g.baselines.byTopic) && !g.inUse() {
 		s.remove(g, told)
 		return
 	}
+	g.dropBaselines(func(topic string) bool { return ended[topic] })
 	if removed == 0 {
 		return
 	}
@@ -135,6 +137,31 @@ func (s *shard) expire(g *group, flying map[string]bool) {
 			s.expiry.todo = append(s.expiry.todo, g.id)
 		}
 	})
+}
+
+// endedBaselines returns the topics whose baselines go with these offsets. One that decides where the group begins
+// stands for an offset, and expires like one.
+func (s *shard) endedBaselines(g *group, expiring []tpKey, now int64) map[string]bool {
+	offsets := map[string]int{}
+	for k := range s.heldKeys(g) {
+		offsets[k.topic]++
+	}
+	for _, k := range expiring {
+		offsets[k.topic]--
+	}
+
+	ended := map[string]bool{}
+	for topic, b := range g.baselines.byTopic {
+		asOffset := &committed{timeMs: b.TimeMs, expireMs: -1}
+		if _, unused := g.expiresSince(topic, asOffset); !unused || offsets[topic] > 0 {
+			continue
+		}
+
+		if !g.protects(topic) || s.expired(g, tpKey{topic: topic}, asOffset, now) {
+			ended[topic] = true
+		}
+	}
+	return ended
 }
 
 // expired decides whether an offset is too old: the table of spec groups.md 2.4.
@@ -204,6 +231,12 @@ func (s *shard) topicsDeleted(topics []TP, done func(error)) {
 	for _, tp := range topics {
 		gone[tp.Topic] = true
 	}
+	for _, id := range sortedStrings(s.groups) {
+		// A member that stays will read a new topic of that name, all of which is newer than the baseline.
+		g := s.groups[id]
+		g.dropBaselines(func(topic string) bool { return gone[topic] && (g.empty() || !g.subscribed(topic)) })
+	}
+
 	batches, queues := cut(s.offsetsOf(gone)), s.queues.IDs()
 	all := newGather(len(batches)+len(queues), done)
 	one := func(code *kerr.Error) {

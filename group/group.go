@@ -12,6 +12,7 @@ type group struct {
 	making   int         // records that create it and are on their way
 	weight   int         // its part of heldBytes, as of the last weigh
 
+	baselines  baselines
 	converting *conversion // nil unless its protocol is being changed with members
 }
 

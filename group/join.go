@@ -119,6 +119,9 @@ func (c *classic) join(in *JoinIn, done joinDone) {
 		refuseJoin(in, done, kerr.InconsistentGroupProtocol)
 		return
 	}
+	if id == "" || m != nil {
+		c.g.noteJoin(in)
+	}
 	switch {
 	case id == "" && m != nil:
 		c.replaceStatic(m, in, done)

@@ -32,6 +32,8 @@ type Manager struct {
 
 	assignMs atomic.Int32 // Config.AssignIntervalMs as it is now
 	mixed    atomic.Bool  // Config.UseMixed has succeeded
+
+	measureEnds atomic.Pointer[MeasureEnds] // nil before KeepBaselines
 }
 
 // New makes a Manager without partitions; they come with Load.
@@ -115,6 +117,9 @@ func (m *Manager) start(s *shard, loaded func(error)) {
 		}
 		begin := s.now()
 		err := s.load(s.journal)
+		if err == nil {
+			err = s.restoreBaselines()
+		}
 		if err == nil {
 			s.ready.Store(true)
 			if f := m.cfg.Events.Loaded; f != nil {
@@ -256,7 +261,13 @@ func (m *Manager) ConsumerHeartbeat(in ConsumerIn, done func(ConsumerOut, *kerr.
 // durable.
 func (m *Manager) Commit(in CommitIn, done func(codes []*kerr.Error, guard uint64)) {
 	refuse := func(code *kerr.Error) { done(repeat(code, len(in.TPs)), 0) }
-	m.on(in.Group, refuse, func(s *shard) { s.commit(in, s.vouchCommit(refuse, done)) })
+	m.on(in.Group, refuse, func(s *shard) {
+		respond := s.vouchCommit(refuse, done)
+		s.commit(in, func(codes []*kerr.Error, guard uint64) {
+			s.noteCommit(&in, codes)
+			respond(codes, guard)
+		})
+	})
 }
 
 // Fetch is an OffsetFetch of one group. A partition without an offset has Offset -1.
@@ -268,7 +279,15 @@ func (m *Manager) Fetch(in FetchIn, done func(map[TP]Fetched, *kerr.Error)) {
 // OffsetDelete removes committed offsets; codes are in the order of tps.
 func (m *Manager) OffsetDelete(group string, tps []TP, done func(codes []*kerr.Error, code *kerr.Error)) {
 	refuse := func(code *kerr.Error) { done(nil, code) }
-	m.inspect(group, refuse, func(s *shard) { s.offsetDelete(group, tps, vouch(s, bounded|confirmSuccess, refuse, done)) })
+	m.inspect(group, refuse, func(s *shard) {
+		respond := vouch(s, bounded|confirmSuccess, refuse, done)
+		s.offsetDelete(group, tps, func(codes []*kerr.Error, code *kerr.Error) {
+			if g := s.groups[group]; g != nil && code == nil {
+				g.resetBaselines(tps, codes)
+			}
+			respond(codes, code)
+		})
+	})
 }
 
 // OnMarker tells that a marker of a transaction was appended to a partition of __consumer_offsets at offset and is

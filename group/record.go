@@ -199,11 +199,11 @@ func checkValue(b []byte, newest int16) error {
 
 // Logged is one record of __consumer_offsets, decoded. Value is a *kmsg.OffsetCommitValue (types 0 and 1), a
 // *kmsg.GroupMetadataValue (2), a value of this package to be printed (3, 5 to 8, 16), the bytes as they are ([]byte:
-// types that are not interpreted), a share.Value (1000 to 1002), or nil (a tombstone).
+// types that are not interpreted), a share.Value (1000 to 1002), a *Baseline (1100), or nil (a tombstone).
 type Logged struct {
 	Type      int16 // version of the key
 	Group     string
-	Topic     string // types 0 and 1
+	Topic     string // types 0, 1 and 1100
 	Partition int32  // types 0 and 1
 	Name      string // member id (5, 7, 8) or regular expression (16)
 	Value     any
@@ -215,6 +215,14 @@ func DecodeRecord(r Record) (Logged, error) {
 	if share.IsKey(r.Key) {
 		k, value, err := share.Decode(r.Key, r.Value)
 		return Logged{Type: k.Type, Group: k.Group, Topic: k.Topic, Partition: k.Partition, Value: value}, err
+	}
+	if isBaselineKey(r.Key) {
+		group, topic, b, err := decodeBaseline(r.Key, r.Value)
+		l := Logged{Type: KeyBaseline, Group: group, Topic: topic}
+		if b != nil {
+			l.Value = b
+		}
+		return l, err
 	}
 	k, err := parseKey(r.Key)
 	if err != nil {

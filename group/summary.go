@@ -23,7 +23,7 @@ func (m *Manager) Summary(id string, done func(Summary, *kerr.Error)) {
 }
 
 func (g *group) summary() Summary {
-	out := Summary{Info: g.info(false)}
+	out := Summary{Info: g.info(false), Baselines: maps.Clone(g.baselines.byTopic)}
 	out.Offsets, _ = g.s.read(&FetchIn{Member: Member{Group: g.id, Generation: -1}})
 
 	var counts topicCounts

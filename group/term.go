@@ -123,6 +123,8 @@ type Summary struct {
 	Offsets  map[TP]Fetched
 	CommitMs int64 // the wall time of the latest commit among them
 
+	Baselines map[string]*Baseline // by topic
+
 	// Subscribed has the topics of its members, who have read them at least since the wall time SubscribedMs. It is nil
 	// while the group has no members, or their topics are not known.
 	Subscribed   []string

@@ -34,7 +34,7 @@ func DecodeSnapshot(b []byte, partition int32, asOf int64) ([]Snapped, error) {
 // Interpreted reports whether this package knows what a record of the type means.
 func (l *Logged) Interpreted() bool {
 	k := recordKey{version: l.Type}
-	return !k.foreign() || share.IsType(l.Type)
+	return !k.foreign() || share.IsType(l.Type) || l.Type == KeyBaseline
 }
 
 // Field is one value of a record, for print.
@@ -52,6 +52,8 @@ func (l *Logged) Fields() []Field {
 			{"commit_timestamp", v.CommitTimestamp}, {"expire_timestamp", v.ExpireTimestamp}}
 	case *kmsg.GroupMetadataValue:
 		return classicFields(v)
+	case *Baseline:
+		return v.fields()
 	case share.Value:
 		var fields []Field
 		v.Fields(func(name string, value any) { fields = append(fields, Field{name, value}) })

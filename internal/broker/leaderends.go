@@ -111,6 +111,7 @@ func attachUnread(s *Server) {
 
 		Transactions: func(ctx context.Context) *diagnosis.Transactions { return surveyTransactions(ctx, s) },
 	})
+	s.engine.Groups().KeepBaselines(s.unread.BaselineEnds)
 }
 
 // finishUnread takes the last look at the groups of a node that serves.

@@ -347,8 +347,9 @@ func TestAHeldSubscriberWithoutOffsetsKeepsItsAge(t *testing.T) {
 	}
 	r.subscribe("dead", -1, "pay")
 
-	r.subscribe("throwaway", 0, "pay")
-	r.subscribe("throwaway", -1, "pay")
+	r.add(0) // in an empty partition, the group would keep its place
+	r.subscribe("throwaway", 0, "t")
+	r.subscribe("throwaway", -1, "t")
 	eventually(t, "the end of the group without the hold", func() bool {
 		return len(call[*kmsg.ListGroupsResponse](t, r.dial(), &kmsg.ListGroupsRequest{}).Groups) == 2
 	})

@@ -63,7 +63,7 @@ func txnFields(key, value []byte) ([]field, error) {
 }
 
 var groupTypes = map[int16]string{0: "offset", 1: "offset", 2: "group", 3: "epoch", 4: "partition_metadata",
-	5: "member", 6: "target_epoch", 7: "target", 8: "assignment", 16: "regex",
+	5: "member", 6: "target_epoch", 7: "target", 8: "assignment", 16: "regex", group.KeyBaseline: "baseline",
 	share.KeyGroup: "share_group", share.KeyState: "share_state", share.KeyClaim: "share_claim",
 	share.KeyPage: "share_page", share.KeyTickets: "share_tickets"}
 
@@ -85,6 +85,8 @@ func groupFields(key, value []byte) ([]field, error) {
 	switch {
 	case l.Type <= 1, share.IsType(l.Type) && l.Type != share.KeyGroup:
 		fields = append(fields, field{"topic", l.Topic}, field{"partition", l.Partition})
+	case l.Type == group.KeyBaseline:
+		fields = append(fields, field{"topic", l.Topic})
 	case l.Type == 16:
 		fields = append(fields, field{"regex", l.Name})
 	case l.Name != "":

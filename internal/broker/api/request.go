@@ -75,6 +75,8 @@ type Caller interface {
 	Librdkafka() bool
 	// Own reports that the client is one of sekali's: a command, the Go API or a node.
 	Own() bool
+	// Front reports that the client is the one behind the Go API and the HTTP API.
+	Front() bool
 	// Owns rejects a producer id that was not given to the transactional id. It may wait for the coordinator, and
 	// then also rejects a request whose producer has meanwhile written to one of its target logs. It rejects
 	// any whose client has hung up.

@@ -44,31 +44,56 @@ func (p position) tp() store.TP { return store.TP{Topic: p.topic.Name, Partition
 // OffsetFetchToResume is OffsetFetch with the offsets at which the consumers go on.
 func (s *Handlers) OffsetFetchToResume(r *api.Request) kmsg.Response {
 	resp := s.OffsetFetch(r).(*kmsg.OffsetFetchResponse)
-	if r.Caller.Own() {
+	if r.Caller.Front() { // for which a missing offset already means the log start
 		return resp
 	}
 
+	req, catalog := r.Msg.(*kmsg.OffsetFetchRequest), s.store.Catalog()
 	var all []position
-	catalog := s.store.Catalog()
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
-			p := &t.Partitions[i]
-			all = append(all, position{catalog.ByName[t.Topic], p.Partition, &p.Offset, &p.LeaderEpoch})
-		}
-	}
-
-	for _, g := range resp.Groups {
-		for _, t := range g.Topics {
-			topic := api.TopicOf(catalog, r.Msg.GetVersion() >= api.CommitByID, t.Topic, t.TopicID)
-			for i := range t.Partitions {
-				p := &t.Partitions[i]
-				all = append(all, position{topic, p.Partition, &p.Offset, &p.LeaderEpoch})
+			if p := &t.Partitions[i]; p.ErrorCode == 0 {
+				all = append(all, position{catalog.ByName[t.Topic], p.Partition, &p.Offset, &p.LeaderEpoch})
 			}
 		}
 	}
+	if code := s.begin(r.Caller.Context(), req.Group, all); code != nil {
+		failOneGroup(resp, code)
+	}
 
-	s.resume(r.Caller.Context(), all)
+	for n := range resp.Groups {
+		g, first := &resp.Groups[n], len(all)
+		for _, t := range g.Topics {
+			topic := api.TopicOf(catalog, req.Version >= api.CommitByID, t.Topic, t.TopicID)
+			for i := range t.Partitions {
+				if p := &t.Partitions[i]; p.ErrorCode == 0 {
+					all = append(all, position{topic, p.Partition, &p.Offset, &p.LeaderEpoch})
+				}
+			}
+		}
+
+		if fronttag.Marked(&req.Groups[0].UnknownTags) { // a description shows what is stored
+			continue
+		}
+		if code := s.begin(r.Caller.Context(), g.Group, all[first:]); code != nil {
+			g.ErrorCode, g.Topics = code.Code, nil
+		}
+	}
+
+	if !r.Caller.Own() {
+		s.resume(r.Caller.Context(), all)
+	}
 	return resp
+}
+
+// failOneGroup puts an error into a response with one group. Version 1 has it only in the partitions.
+func failOneGroup(resp *kmsg.OffsetFetchResponse, code *kerr.Error) {
+	resp.ErrorCode = code.Code
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			t.Partitions[i].ErrorCode = code.Code
+		}
+	}
 }
 
 // TxnOffsetCommitFromEither is TxnOffsetCommit for a program that may have its expected offset from a Kafka client. If
@@ -100,6 +125,7 @@ func (s *Handlers) TxnOffsetCommitFromEither(r *api.Request) kmsg.Response {
 	}
 
 	told := stored
+	_ = s.begin(r.Caller.Context(), req.Group, []position{{topic, p.Partition, &told, new(int32)}}) // told then stays
 	s.resume(r.Caller.Context(), []position{{topic, p.Partition, &told, new(int32)}})
 	if told != from {
 		return resp

@@ -94,6 +94,33 @@ func (w *Watcher) LocalEnds(t *store.Topic, partition int32, l *plog.Log) Ends {
 	return ends
 }
 
+// BaselineEnds is a group.MeasureEnds. It is called after Attach.
+func (w *Watcher) BaselineEnds(topics [][16]byte) map[[16]byte][]int64 {
+	v, all := w.newView(), map[[16]byte][]int64{}
+	for _, id := range topics {
+		t := v.catalog.ByID[id]
+		if t == nil {
+			continue
+		}
+
+		for number := range int32(len(t.Partitions)) {
+			all[id] = append(all[id], baselineEnd(v.partition(group.TP{Topic: t.Name, ID: id, Partition: number})))
+		}
+	}
+	return all
+}
+
+// baselineEnd goes by the end of the log, since a follower's high watermark may lag behind an acknowledgement.
+func baselineEnd(p *partition) int64 {
+	if p == nil || p.stale || p.behind {
+		return group.UnknownEnd
+	}
+	if end := max(p.High, p.Appended); end > p.Start {
+		return end
+	}
+	return 0
+}
+
 // partition is a partition as one measurement sees it.
 type partition struct {
 	Ends

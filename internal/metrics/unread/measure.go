@@ -147,7 +147,11 @@ func (r *reader) appendPlaces(all []GroupBacklog, v *view, summary int) []GroupB
 	for tp, why := range r.withoutOffset(v.catalog) {
 		if _, found := r.implied[tp]; !found && len(all) < 2*impliedMax {
 			p := v.partitionOrBlank(tp)
-			addImplied(p, impliedOffset{p.High, why})
+			at := impliedOffset{p.High, why}
+			if r.beginsAtStart(p) {
+				at.offset = p.Start
+			}
+			addImplied(p, at)
 		}
 	}
 	return all
