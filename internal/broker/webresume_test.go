@@ -36,20 +36,23 @@ func TestHTTPEventsResumeBeforeTheFirstRecord(t *testing.T) {
 	}
 }
 
-func TestHTTPEventsAnnouncePartitionsThatTheyLack(t *testing.T) {
+func TestHTTPEventsFollowAddedPartitionsFromTheirStart(t *testing.T) {
 	const path = "/v1/topics/t/events"
 	n, w := startWeb(t)
-	n.topic("t", 3, nil)
-	next, _ := w.eventStream(path+"?partitions=0", acceptEvents)
-	id, _ := next() // as when the topic had one partition
+	n.topic("t", 1, nil)
+	next, _ := w.eventStream(path, acceptEvents)
+	id, _ := next()
+
+	n.growTopic("t", 3)
+	w.want(200, "", produceT, `{"records": [{"partition": 2, "value": "added"}]}`)
 	resumed, _ := w.eventStream(path, acceptEvents, "Last-Event-ID: "+id)
-	if kept, data := resumed(); kept != id || data != `{"missing":[1,2]}` {
-		t.Errorf("id %s, %s", kept, data)
+	if last, data := resumed(); !strings.HasSuffix(last, ".0:0.1:0.2:1") || !strings.Contains(data, "added") {
+		t.Errorf("the whole topic: id %s, %s", last, data)
 	}
+
+	chosen, _ := w.eventStream(path+"?partitions=0", acceptEvents, "Last-Event-ID: "+id)
 	w.want(200, "", produceT, `{"records": [{"partition": 0, "value": "first"}]}`)
-	for _, next := range []func() (string, string){next, resumed} {
-		if _, data := next(); !strings.Contains(data, "first") {
-			t.Errorf("in place of the record: %s", data)
-		}
+	if last, data := chosen(); !strings.HasSuffix(last, ".0:1") || !strings.Contains(data, "first") {
+		t.Errorf("one chosen partition: id %s, %s", last, data)
 	}
 }

@@ -33,8 +33,6 @@ type stream struct {
 	topic string
 	cursor
 	text []byte // not yet written
-
-	announced int // how many partitions the topic had at the last look
 }
 
 // events streams records until the client leaves or an error ends it. Once the stream has begun, an error can have no
@@ -109,8 +107,7 @@ func (s *stream) begin() error {
 		return err
 	}
 	if len(s.places) > s.Partitions {
-		return invalid("%d partitions are past sekali.http.partitions.max, %d; name fewer with partitions=0,1,...",
-			len(s.places), s.Partitions)
+		return s.tooManyPartitions(len(s.places))
 	}
 
 	for i := range s.places {
@@ -225,6 +222,10 @@ func (s *stream) leaders(ctx context.Context) (map[int32][]int, error) {
 		return nil, newProblem(front.ErrRecreated, "topic %q was deleted and created again", s.topic)
 	}
 
+	if err := s.extend(ctx, len(t.Partitions)); err != nil {
+		return nil, err
+	}
+
 	led := map[int32][]int{}
 	for i, p := range s.places {
 		leader := int32(-1) // this node may not know of the partition yet
@@ -233,39 +234,44 @@ func (s *stream) leaders(ctx context.Context) (map[int32][]int, error) {
 		}
 		led[leader] = append(led[leader], i)
 	}
-	return led, s.announce(len(t.Partitions))
+	return led, nil
 }
 
-// announce names the partitions that a stream of the whole topic lacks. It cannot add them, since the client may follow
-// them in a second stream. A client that does not tell events apart by type gets a comment.
-func (s *stream) announce(partitions int) error {
-	if s.query.Has("partitions") || partitions <= max(s.announced, len(s.places)) {
-		return nil
+// lacks reports whether the stream follows a whole topic, but not all of its so many partitions. The cursor of a whole
+// topic has the first partitions without a gap.
+func (s *stream) lacks(partitions int) bool {
+	whole := !s.query.Has("partitions") && int(s.places[len(s.places)-1].partition) == len(s.places)-1
+	return whole && len(s.places) < partitions
+}
+
+// extend follows the partitions that the topic has gained, from their start.
+func (s *stream) extend(ctx context.Context, partitions int) error {
+	if s.lacks(partitions) && partitions > s.Partitions {
+		return s.tooManyPartitions(partitions)
 	}
 
-	s.announced = partitions
-	if isEventSource(s.r) {
-		s.text = append(s.appendTo(append(s.text, "event: partitions\nid: "...)), "\ndata: "...)
-	} else {
-		s.text = append(s.text, ": partitions "...)
-	}
-
-	var missing []string
-	for n := range int32(partitions) {
-		if !slices.ContainsFunc(s.places, func(p place) bool { return p.partition == n }) {
-			missing = append(missing, fmt.Sprint(n))
+	for s.lacks(partitions) {
+		added := front.Position{Topic: s.topic, Partition: int32(len(s.places)), Offset: front.Earliest}
+		at, err := s.seek(ctx, added, front.ReadOptions{TopicID: s.topicID})
+		if err != nil {
+			return err
 		}
+		s.places = append(s.places, place{at.Partition, at.Offset})
 	}
-	s.text = fmt.Appendf(s.text, "{\"missing\":[%s]}\n\n", strings.Join(missing, ","))
-	return s.flush()
+	return nil
 }
 
-// announceAdded looks for new partitions.
-func (s *stream) announceAdded(ctx context.Context) error {
+func (s *stream) tooManyPartitions(partitions int) error {
+	return invalid("%d partitions are past sekali.http.partitions.max, %d; name fewer with partitions=0,1,...",
+		partitions, s.Partitions)
+}
+
+// hasGrown reports whether the stream lacks partitions that were added to its topic.
+func (s *stream) hasGrown(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, readStall)
 	defer cancel()
 	t, _ := s.as.Topic(ctx, s.topic) // the watches meet any error that lasts
-	return s.announce(len(t.Partitions))
+	return s.lacks(len(t.Partitions))
 }
 
 // wake is the end of a watch.
@@ -275,8 +281,8 @@ type wake struct {
 	ok     bool
 }
 
-// follow sends records as they are committed. It returns nil when a watch fails, so that the caller looks up the
-// leaders again.
+// follow sends records as they are committed. It returns nil when a watch fails or the topic has grown, so that the
+// caller looks up the partitions and their leaders again.
 func (s *stream) follow(ctx context.Context) error {
 	led, err := s.leaders(ctx)
 	if err != nil {
@@ -305,7 +311,9 @@ func (s *stream) follow(ctx context.Context) error {
 	for err == nil {
 		select {
 		case <-beat:
-			err = cmp.Or(s.heartbeat(), s.announceAdded(ctx))
+			if err = s.heartbeat(); err == nil && s.hasGrown(ctx) {
+				return nil
+			}
 			timer.Reset(heartbeatEvery)
 		case w := <-woken:
 			if !w.ok {
