@@ -43,7 +43,7 @@ func TestProduceReplaysConsume(t *testing.T) {
 	x.must("topic", "create", "a", "b", "-p", "2")
 	const lines = `{"topic":"a","partition":1,"offset":0,"timestamp":1000,"key_base64":"/wA=","value":"",` +
 		`"headers":[{"key":"z","value":"1"},{"key":"a"},{"key":"z","value_base64":"/g=="}]}
-{"topic":"a","partition":1,"offset":1,"timestamp":0,"key":""}
+{"topic":"a","partition":1,"offset":1,"timestamp":0,"key":"","value":null}
 {"topic":"a","partition":1,"offset":2,"timestamp":-1,"value":"é\r\n"}
 `
 	x.feeds(lines, exitOK, "produce a --json")
@@ -70,9 +70,9 @@ func TestProduceStopsAtARejectedLine(t *testing.T) {
 	x := withDaemon(t)
 	for i, c := range [][2]string{
 		{`{"value":"no key"}`, "INVALID_RECORD"},
-		{`{"key":"k","timestamp":5}`, "INVALID_TIMESTAMP"},
+		{`{"key":"k","value":"v","timestamp":5}`, "INVALID_TIMESTAMP"},
 		{`{"key":"k","value":"` + strings.Repeat("x", 2000) + `"}`, "MESSAGE_TOO_LARGE"},
-		{`{"key":"k","partition":4}`, "has no partition 4"},
+		{`{"key":"k","value":"v","partition":4}`, "has no partition 4"},
 		{"null", "not null"},
 	} {
 		topic := fmt.Sprint("t", i)

@@ -43,7 +43,7 @@ func TestProduceWarnsThatAnEmptyValueDeletesNothing(t *testing.T) {
 
 	x.warnsOnce("ana:\n", "produce events -K :", "")
 	x.warnsOnce(`{"key":"ana","value":""}`+"\n"+tombstone+"\n", "produce users --json", "")
-	if got := x.must("consume", "users", "-e", "--json"); !strings.HasSuffix(got, `"key":"ana"}`+"\n") {
+	if got := x.must("consume", "users", "-e", "--json"); !strings.HasSuffix(got, `"key":"ana","value":null}`+"\n") {
 		t.Errorf("the topic has %s", got)
 	}
 	x.warnsOnce("bob:1\nana:\ncy:\n", "produce users -K :", "line 2 stores an empty value, which does not delete "+

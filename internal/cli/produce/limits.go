@@ -199,7 +199,8 @@ func (p *producer) plan(records []recordio.Record) int {
 	for i := range min(len(records), roundRecords) {
 		r := &records[i]
 		safe := p.limits.safe(r, now)
-		if i > 0 && (!safe || int(r.Partition) >= len(sizes) || p.checkNotBefore(r, now) != nil) {
+		isFaulty := int(r.Partition) >= len(sizes) || p.checkValue(r) != nil || p.checkNotBefore(r, now) != nil
+		if i > 0 && (!safe || isFaulty) {
 			return i
 		}
 

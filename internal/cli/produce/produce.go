@@ -198,6 +198,9 @@ func (p *producer) prepare(ctx context.Context, first *recordio.Record) error {
 		}
 		return &recordio.LineError{Line: first.Line, Err: err}
 	}
+	if err := p.checkValue(first); err != nil {
+		return err
+	}
 	return p.checkNotBefore(first, p.clock.Wall())
 }
 

@@ -2,6 +2,7 @@ package produce
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"unicode/utf8"
@@ -11,6 +12,18 @@ import (
 
 // shownKeyMax is the length of the longest key that a warning repeats.
 const shownKeyMax = 64
+
+// checkValue rejects a JSON line without a value if the topic is compacted, or if the user may not find that out.
+// Stored as null, a value that was merely forgotten would delete its key.
+func (p *producer) checkValue(r *recordio.Record) error {
+	knownToKeepAll := p.limits.keyless // a compacted topic accepts no record without a key
+	if !r.Valueless || r.Key == nil || knownToKeepAll {
+		return nil
+	}
+
+	return &recordio.LineError{Line: r.Line, Err: errors.New(`it has no "value", which would delete its key from a ` +
+		`compacted topic; give it a value, or "value": null to delete the key`)}
+}
 
 // warnOfEmpty names the first plain line of a run that looks like a tombstone of a compacted topic. Text has no null,
 // so the line stores an empty value.

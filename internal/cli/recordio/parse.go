@@ -64,7 +64,7 @@ func (p *jsonParser) record(line []byte, unwrap bool) (Record, error) {
 	p.unwrap = unwrap
 	p.dec.Reset(bytes.NewBuffer(line))
 
-	r := Record{Partition: -1}
+	r := Record{Partition: -1, Valueless: true}
 	var key, value field
 	err := p.object("a record", recordFields, func(name string) (err error) {
 		switch name {
@@ -72,6 +72,7 @@ func (p *jsonParser) record(line []byte, unwrap bool) (Record, error) {
 			err = p.field(name, &key)
 		case "value", "value_base64":
 			err = p.field(name, &value)
+			r.Valueless = false
 		case "headers":
 			r.Headers, err = p.headers()
 		case "timestamp":

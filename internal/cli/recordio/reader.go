@@ -23,6 +23,7 @@ type Record struct {
 	Timestamp  int64 // milliseconds since 1970, if Timed
 	Timed      bool
 	Partition  int32 // negative: any
+	Valueless  bool  // its JSON line lacks the field value, so it has not asked for null
 }
 
 // Size is the number of bytes that the record takes as the first of an uncompressed batch.

@@ -72,7 +72,8 @@ func (w *Writer) WriteHit(r *kgo.Record, state string) error {
 	return err
 }
 
-// jsonRecord is a record as a line of JSON. Bytes that are not UTF-8 go into the base64 field; null has neither field.
+// jsonRecord is a record as a line of JSON. Bytes that are not UTF-8 go into the base64 field. A null key has neither
+// field, but a null value is spelled out, because it deletes the key from a compacted topic.
 type jsonRecord struct {
 	Topic     string       `json:"topic,omitempty"`
 	Partition int32        `json:"partition"`
@@ -80,7 +81,7 @@ type jsonRecord struct {
 	Timestamp int64        `json:"timestamp"` // milliseconds since 1970
 	Key       *string      `json:"key,omitempty"`
 	KeyB64    *string      `json:"key_base64,omitempty"`
-	Value     *string      `json:"value,omitempty"`
+	Value     **string     `json:"value,omitempty"` // nil beside ValueB64
 	ValueB64  *string      `json:"value_base64,omitempty"`
 	Headers   []jsonHeader `json:"headers,omitempty"`
 
@@ -97,7 +98,12 @@ type jsonHeader struct {
 func toJSON(r *kgo.Record) jsonRecord {
 	j := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: millis(r.Timestamp)}
 	j.Key, j.KeyB64 = render.Text(r.Key)
-	j.Value, j.ValueB64 = render.Text(r.Value)
+	if text, binary := render.Text(r.Value); binary != nil {
+		j.ValueB64 = binary
+	} else {
+		j.Value = &text
+	}
+
 	for _, h := range r.Headers {
 		jh := jsonHeader{Key: h.Key}
 		_, jh.KeyB64 = render.Text([]byte(h.Key))

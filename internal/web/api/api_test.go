@@ -61,13 +61,13 @@ const fullBody = ` {"records": [{}, {"key": "", "value": "\u00e9\ud83d\ude00\n",
 	"headers": [{"name": "h"}, {"name": "", "value": {"json": null}}]}], "expect": {"end": 7, "partition": 2}} `
 
 func TestProduceBody(t *testing.T) {
-	records, expect, err := parseProduce([]byte("\ufeff"+fullBody), testLimits)
+	w, expect, err := parseProduce([]byte("\ufeff"+fullBody), testLimits)
 	want := []front.Record{{}, {Key: []byte{}, Value: []byte("é😀\n")}, {
 		ID: "i", Key: []byte{255, 0}, Value: []byte(`{"a": [1.50, null]}`), Partition: new(int32(2)),
 		Time: time.UnixMilli(0), Headers: []front.Header{{Name: "h"}, {Value: []byte("null")}},
 	}}
-	if err != nil || !reflect.DeepEqual(records, want) || *expect != (front.Position{Partition: 2, Offset: 7}) {
-		t.Errorf("got %+v, %+v, %v", records, expect, err)
+	if err != nil || !reflect.DeepEqual(w.records, want) || *expect != (front.Position{Partition: 2, Offset: 7}) {
+		t.Errorf("got %+v, %+v, %v", w, expect, err)
 	}
 }
 
@@ -147,8 +147,9 @@ func FuzzBodies(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		sent := bytes.Clone(body)
 		var errs [14]error
-		var records []front.Record
-		records, _, errs[0] = parseProduce(body, testLimits)
+		var w write
+		w, _, errs[0] = parseProduce(body, testLimits)
+		records := w.records
 		_, errs[1] = parseWrites(body, testLimits)
 		_, errs[2] = parseOffsets(body, testLimits)
 		_, errs[3] = parseProxy(body, false, testLimits)
@@ -209,9 +210,9 @@ func FuzzBytes(f *testing.F) {
 		if !json.Valid(line) || !utf8.Valid(line) || bytes.ContainsAny(line, "\r\n") {
 			t.Fatalf("%q", line)
 		}
-		records, _, err := parseProduce(fmt.Appendf(nil, `{"records":[{"value":%s}]}`, appendBytes(nil, v)), testLimits)
-		if err != nil || !reflect.DeepEqual(records[0].Value, v) {
-			t.Fatalf("%+v, %v", records, err)
+		w, _, err := parseProduce(fmt.Appendf(nil, `{"records":[{"value":%s}]}`, appendBytes(nil, v)), testLimits)
+		if err != nil || !reflect.DeepEqual(w.records[0].Value, v) {
+			t.Fatalf("%+v, %v", w, err)
 		}
 	})
 }

@@ -11,12 +11,12 @@ import (
 	"sekali/internal/idmap"
 )
 
-func parseProduce(body []byte, l *Limits) (records []front.Record, expect *front.Position, err error) {
+func parseProduce(body []byte, l *Limits) (w write, expect *front.Position, err error) {
 	err = decode(body, func(d *decoder, name string) bool {
 		switch name {
 		case "records":
 			d.recordBytes = l.recordBytes
-			records = d.records(new(int), l.Records)
+			w.records, w.valueless = d.records(new(int), l.Records)
 		case "expect":
 			expect = d.expect()
 		default:
@@ -24,7 +24,7 @@ func parseProduce(body []byte, l *Limits) (records []front.Record, expect *front
 		}
 		return true
 	}, "records")
-	return records, expect, err
+	return w, expect, err
 }
 
 func (d *decoder) expect() *front.Position {
@@ -58,16 +58,24 @@ func (c *call) produce() error {
 		limits.recordBytes = int(t.BatchBytesMax)
 	}
 
-	records, expect, err := parseProduce(c.body, &limits)
+	w, expect, err := parseProduce(c.body, &limits)
 	if err != nil {
 		return err
 	}
-	return c.produceRecords(topic, records, expect)
+
+	w.topic = topic
+	if err := c.checkValues(w); err != nil {
+		return err
+	}
+	return c.produceRecords(topic, w.records, expect)
 }
 
 // produceOne stores the body as the value of one record.
 func (c *call) produceOne() error {
 	r := front.Record{ID: c.query.Get("id"), Value: c.body}
+	if r.Value == nil { // an empty body is an empty value, and no tombstone
+		r.Value = []byte{}
+	}
 	if c.query.Has("key") {
 		r.Key = []byte(c.query.Get("key"))
 	}
@@ -84,8 +92,8 @@ func (c *call) produceOne() error {
 // produceRecords stores the records of one request, and responds. If only some of them fail, the problem has the result
 // of each.
 func (c *call) produceRecords(topic string, records []front.Record, expect *front.Position) error {
-	c.decoded(write{topic, records})
-	if err := c.checkNamedPartitions(write{topic, records}); err != nil {
+	c.decoded(write{topic: topic, records: records})
+	if err := c.checkNamedPartitions(write{topic: topic, records: records}); err != nil {
 		return err
 	}
 
@@ -107,7 +115,7 @@ func (c *call) produceRecords(topic string, records []front.Record, expect *fron
 		return err
 	}
 
-	c.warnOfAge(write{topic, records})
+	c.warnOfAge(write{topic: topic, records: records})
 	c.warnOfConflicts(topic, results)
 	if key == nil {
 		c.warnOfNoID(topic, records)

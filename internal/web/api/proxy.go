@@ -132,6 +132,10 @@ func (w *proxyWrite) parse() (err error) {
 	}
 	w.memory.shrink(w.writeMemory(w.records.count, 0))
 
+	if err := w.checkValues(write{topic: w.topic, valueless: w.records.valueless}); err != nil {
+		return err
+	}
+
 	highest := w.records.partitionMax
 	if text := w.r.PathValue("partition"); text != "" {
 		n, err := parsePartition(text)

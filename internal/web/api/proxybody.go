@@ -23,6 +23,7 @@ type proxyBody struct {
 	count        int
 	first        front.Record // as each gives it
 	partitionMax int32        // the highest that a record names
+	valueless    []int        // the first record that lacks the field value, if any
 }
 
 // parseProxy checks a whole body. With limits it is strict, and their number of records applies.
@@ -56,7 +57,7 @@ func parseProxy(text []byte, binary bool, l *Limits) (*proxyBody, error) {
 // each decodes the records in order. JSON keys and values are as they were sent, with their white space.
 func (b *proxyBody) each(use func(front.Record)) error {
 	d := newDecoder(b.text, jsontext.AllowDuplicateNames(!b.strict), jsontext.AllowInvalidUTF8(!b.strict))
-	lists := 0
+	lists, n := 0, 0
 	return d.whole(func(name string) bool {
 		switch name {
 		case "records":
@@ -65,7 +66,13 @@ func (b *proxyBody) each(use func(front.Record)) error {
 				d.fail("is given twice")
 			}
 			d.array(func() {
-				if r := b.record(d); d.err == nil {
+				r, hasValue := b.record(d)
+				if !hasValue && b.valueless == nil {
+					b.valueless = []int{n}
+				}
+				n++
+
+				if d.err == nil {
 					use(r)
 				}
 			})
@@ -80,13 +87,13 @@ func (b *proxyBody) each(use func(front.Record)) error {
 	}, "records")
 }
 
-func (b *proxyBody) record(d *decoder) (r front.Record) {
+func (b *proxyBody) record(d *decoder) (r front.Record, hasValue bool) {
 	d.object(func(name string) bool {
 		switch {
 		case name == "key" && r.Key == nil:
 			r.Key = b.content(d)
 		case name == "value" && r.Value == nil:
-			r.Value = b.content(d)
+			r.Value, hasValue = b.content(d), true
 		case name == "partition" && r.Partition == nil:
 			r.Partition = b.partition(d)
 		case name == "key", name == "value", name == "partition":
@@ -96,7 +103,7 @@ func (b *proxyBody) record(d *decoder) (r front.Record) {
 		}
 		return true
 	})
-	return r
+	return r, hasValue
 }
 
 func (b *proxyBody) content(d *decoder) []byte {

@@ -16,7 +16,8 @@ import (
 )
 
 // records reads an array that may not be empty. count is the number of records in the request so far.
-func (d *decoder) records(count *int, most int) (all []front.Record) {
+// valueless has the indexes of those without the field value.
+func (d *decoder) records(count *int, most int) (all []front.Record, valueless []int) {
 	d.array(func() {
 		*count++
 		if *count > most {
@@ -24,12 +25,14 @@ func (d *decoder) records(count *int, most int) (all []front.Record) {
 			return
 		}
 		all = append(doubled(all), front.Record{})
-		d.record(&all[len(all)-1])
+		if hasValue := d.record(&all[len(all)-1]); !hasValue {
+			valueless = append(valueless, len(all)-1)
+		}
 	})
 	if len(all) == 0 {
 		d.fail("must have at least one record")
 	}
-	return all
+	return all, valueless
 }
 
 func tooManyRecords(most int) *problem.Problem {
@@ -46,13 +49,14 @@ func doubled[T any](s []T) []T {
 }
 
 // record also takes what sekali consume --json writes, and ignores where a record was read.
-func (d *decoder) record(r *front.Record) {
+func (d *decoder) record(r *front.Record) (hasValue bool) {
 	d.object(func(name string) bool {
 		switch name {
 		case "key", "key_base64":
 			d.field(name, &r.Key)
 		case "value", "value_base64":
 			d.field(name, &r.Value)
+			hasValue = true
 		case "topic", "receipt":
 			d.text()
 		case "transaction": // of a search's hit
@@ -86,6 +90,7 @@ func (d *decoder) record(r *front.Record) {
 		}
 		return true
 	})
+	return hasValue
 }
 
 // field reads bytes that can be given under several names, of which only one may have a value.
@@ -222,6 +227,9 @@ func appendResults(b []byte, results []front.Result) []byte {
 			b = appendText(append(b, `,"error":`...), problemOf(r.Err).Code)
 		} else {
 			b = strconv.AppendBool(append(appendInt(b, `,"offset":`, r.Offset), `,"duplicate":`...), r.Duplicate)
+		}
+		if r.Conflict {
+			b = append(b, `,"conflict":true`...)
 		}
 		b = append(b, '}')
 	}

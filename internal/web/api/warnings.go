@@ -6,7 +6,7 @@ import (
 	"sekali/internal/front"
 )
 
-// warnOfConflicts tells of dropped records that are no repeats, although their results say "duplicate". The partition's
+// warnOfConflicts tells of dropped records that are no repeats, for a client that reads no results. The partition's
 // leader has logged them. It reports whether there are any.
 func (c *call) warnOfConflicts(topic string, results []front.Result) bool {
 	first, count := 0, 0

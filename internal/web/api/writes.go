@@ -16,8 +16,9 @@ type writeSet struct {
 }
 
 type write struct {
-	topic   string
-	records []front.Record
+	topic     string
+	records   []front.Record
+	valueless []int // the records that lack the field value
 }
 
 func parseWrites(body []byte, l *Limits) (set writeSet, err error) {
@@ -61,7 +62,7 @@ func (d *decoder) write(records *int, most int) (w write) {
 		case "topic":
 			w.topic = string(d.text())
 		case "records":
-			w.records = d.records(records, most)
+			w.records, w.valueless = d.records(records, most)
 		default:
 			return false
 		}
@@ -110,6 +111,12 @@ func (c *call) writes() error {
 	c.decoded(set.writes...)
 	if err := c.authorize(set.needs()); err != nil {
 		return err
+	}
+
+	for i, w := range set.writes {
+		if err := c.checkValues(w); err != nil {
+			return problemOf(err).With("write", i)
+		}
 	}
 
 	response, err := c.transact(key, &set)
