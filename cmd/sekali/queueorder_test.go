@@ -37,7 +37,6 @@ func TestOrderedQueueWaitsForALetter(t *testing.T) {
 
 			x.feeds("", exitOK, "queue redrive q --execute")
 			x.prints("consume t --queue q --count 3", "deposit first second")
-			x.feeds("", exitOK, "topic alter t --partitions 2", "warning: queue q is ordered, and more partitions move keys")
 		})
 	}
 }

@@ -274,9 +274,6 @@ func (c *topicAlterCmd) Run(io streams) (err error) {
 	if err := c.ask(io, &c.clientFlags, exposedByChange(&c.clientFlags, change, &c.Name)); err != nil {
 		return err
 	}
-	if err := c.warnOfMovedKeys(io); err != nil {
-		return err
-	}
 	window, err := c.warnOfWindow(io, change)
 	if err != nil {
 		return err

@@ -1,18 +1,34 @@
 package adminapi
 
-import "sekali/store"
+import (
+	"fmt"
 
-// warnOfMovedKeys logs each ordered queue that reads a topic which has just got more partitions.
-func (s *Handlers) warnOfMovedKeys(topic string) {
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/auth"
+	"sekali/internal/broker/api"
+	"sekali/internal/share"
+)
+
+// guardOrder rejects more partitions for the topic of an ordered queue. Keys would move, and a key's new records would
+// not wait for those in its former partition. A mirror's copy has to follow its source.
+func (s *Handlers) guardOrder(r *api.Request, topic string) *api.Refused {
+	if r.Mirror != "" {
+		return nil
+	}
+
 	for _, id := range s.configuredGroups() {
-		g := s.settings.Spares().Get(id)
-		if g == nil || !s.settings.OfQueue(id, g.ByTake).Ordered {
+		if !s.settings.OfQueue(id, false).Ordered || !s.settings.QueueHasBegun(id, topic) {
 			continue
 		}
 
-		if _, reads := g.Fresh[topic]; reads {
-			s.log.Warn("the topic of an ordered queue has more partitions, so keys move; a key's new records may be "+
-				"delivered before its unfinished ones", "group", clipTo(id, store.NameBytesMax), "topic", topic)
+		queue := "an ordered queue"
+		if s.guard.May(r.Caller, auth.Describe, auth.Group, id) {
+			queue = fmt.Sprintf("the ordered queue %.300q", id)
 		}
+		return api.Refuse(kerr.InvalidPartitions, fmt.Sprintf("Topic %s has %s, and more partitions would let a key's "+
+			"new records pass its unfinished ones. Stop the producers until the queue has no unfinished records or dead "+
+			"letters, set its %s=false, add the partitions, and set it to true again.", topic, queue, share.OrderedSetting))
 	}
+	return nil
 }

@@ -309,6 +309,9 @@ func (s *Handlers) createPartitions(r *api.Request, t *kmsg.CreatePartitionsRequ
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
 			t.Count-have, len(t.Assignment)))
 	}
+	if no := s.guardOrder(r, t.Topic); no != nil {
+		return no
+	}
 	var assignment [][]int32
 	for _, a := range t.Assignment {
 		if no := s.checkReplicas(a.Replicas); no != nil {
@@ -323,9 +326,6 @@ func (s *Handlers) createPartitions(r *api.Request, t *kmsg.CreatePartitionsRequ
 	}
 	b.add(store.EditPartitions(t.Topic, t.Count, assignment), func(err error) *api.Refused {
 		if err == nil {
-			if !b.validateOnly {
-				s.warnOfMovedKeys(t.Topic)
-			}
 			return nil
 		}
 		s.complaints.Warn("partitions were not added", "topic", t.Topic, "total", t.Count, "err", err)

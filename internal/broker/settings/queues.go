@@ -118,6 +118,12 @@ func (st *Live) TrustsReceipts() bool { return st.Current().trustsReceipts }
 // ForbidsNewQueues is queues.Config.ForbidsCreation.
 func (st *Live) ForbidsNewQueues() bool { return st.Current().forbidsNewQueues }
 
+// QueueHasBegun reports whether a queue exists, and has a start in the topic that has this name now.
+func (st *Live) QueueHasBegun(id, topic string) bool {
+	g, t := st.spares.Get(id), st.store.Catalog().ByName[topic]
+	return g != nil && t != nil && g.Fresh[topic].ID == t.ID
+}
+
 // DoubtsReceipts is queues.Config.Doubts. A restore counts for every topic, since one may have been created again.
 func (st *Live) DoubtsReceipts(topic string) bool {
 	t := st.store.Catalog().ByName[topic]
