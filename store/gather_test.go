@@ -72,7 +72,14 @@ func TestSyncFSNeedsErrorReports(t *testing.T) {
 		t.Fatalf("syncfs is not used, or notices %v", notices)
 	}
 	c.FS = walkingFS{c.FS}
-	if newSyncer(&Store{c: c}).syncFS || len(notices) != 1 || !strings.Contains(notices[0].Text, "Linux 5.8") {
+	if newSyncer(&Store{c: c}).syncFS || len(notices) != 1 || !strings.Contains(notices[0].Text, "Linux 5.17") {
 		t.Fatalf("syncfs is used, or notices %v", notices)
+	}
+
+	zfs := vfs.NewMem()
+	zfs.SetKind("zfs")
+	c.FS, c.Dir = zfs, "/"
+	if newSyncer(&Store{c: c}).syncFS || len(notices) != 2 {
+		t.Fatalf("syncfs is used on ZFS, or notices %v", notices)
 	}
 }

@@ -71,13 +71,18 @@ func newSyncer(s *Store) *syncer {
 	}
 }
 
-// useSyncFS follows sekali.flush=syncfs only where syncfs exists and reports failed writes.
+// useSyncFS follows sekali.flush=syncfs only where syncfs exists and reports failed writes. That of ZFS succeeds on a
+// suspended pool.
 func useSyncFS(c *Config) bool {
-	if !c.SyncFS || !vfs.SyncAllWalks(c.FS) {
-		return c.SyncFS
+	if !c.SyncFS {
+		return false
 	}
-	c.notice(Notice{Kind: NoticeFileSystem, Path: c.Dir, Text: "sekali.flush=syncfs needs Linux 5.8 or later to " +
-		"detect failed writes; flushing with sekali.flush=fdatasync instead"})
+	if kind, err := c.FS.Kind(c.Dir); !vfs.SyncAllWalks(c.FS) && (err != nil || kind != "zfs") {
+		return true
+	}
+
+	c.notice(Notice{Kind: NoticeFileSystem, Path: c.Dir, Text: "sekali.flush=syncfs needs Linux 5.17 or later, and " +
+		"another file system than ZFS, to detect failed writes; flushing with sekali.flush=fdatasync instead"})
 	return false
 }
 

@@ -161,7 +161,7 @@ func (f *memFile) isDir() bool { return f.n.dir }
 // walker is an FS that may lack a trustworthy flush of a whole file system.
 type walker interface{ Walks() bool }
 
-// SyncAllWalks reports whether SyncAll flushes file by file, as it must on Linux before 5.8 and in the portable
+// SyncAllWalks reports whether SyncAll flushes file by file, as it must on Linux before 5.17 and in the portable
 // implementation. It is as safe then, but slower than flushing the few files that a caller has written.
 func SyncAllWalks(fsys FS) bool {
 	w, ok := fsys.(walker)

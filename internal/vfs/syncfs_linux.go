@@ -40,13 +40,14 @@ var kernelRelease = sync.OnceValue(func() string {
 	return unix.ByteSliceToString(u.Release[:])
 })
 
-// syncfsReportsErrors is true from Linux 5.8 on. Before, syncfs succeeds even if pages could not be written.
+// syncfsReportsErrors is true from Linux 5.17 on. Before, syncfs can succeed although the file system has failed to
+// write its journal.
 func syncfsReportsErrors(release string) bool {
 	var major, minor int
 	if _, err := fmt.Sscanf(release, "%d.%d", &major, &minor); err != nil {
 		return false
 	}
-	return major > 5 || (major == 5 && minor >= 8)
+	return major > 5 || (major == 5 && minor >= 17)
 }
 
 func (o *osFS) SyncAll(dir string) error {

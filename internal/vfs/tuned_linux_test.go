@@ -115,7 +115,7 @@ func TestOSSyncAllFollowsTheName(t *testing.T) {
 func TestSyncfsReportsErrors(t *testing.T) {
 	for release, want := range map[string]bool{
 		"3.10.0-1160.el7.x86_64": false, "4.19.0": false, "5.4.0-150-generic": false, "5.7.19": false, "": false,
-		"5.8.0": true, "5.8-rc1": true, "5.10.0-21-arm64": true, "6.1.21-v8+": true, "10.0": true,
+		"5.10.0-21-arm64": false, "5.16.20": false, "5.17.0": true, "5.17-rc1": true, "6.1.21-v8+": true, "10.0": true,
 	} {
 		if got := syncfsReportsErrors(release); got != want {
 			t.Errorf("%q: %v, want %v", release, got, want)
@@ -128,7 +128,7 @@ func TestOSSyncAllOnAnOldKernel(t *testing.T) {
 	defer func(was func() string) { kernelRelease = was }(kernelRelease)
 	dir := t.TempDir()
 	must(t, os.Symlink("/proc/self/stat", path.Join(dir, "unflushable")))
-	kernelRelease = func() string { return "5.8.0" }
+	kernelRelease = func() string { return "5.17.0" }
 	must(t, OS().SyncAll(dir))
 	kernelRelease = func() string { return "5.4.0" }
 	wantErr(t, OS().SyncAll(dir), syscall.EINVAL)
