@@ -3,6 +3,7 @@ package plog
 import (
 	"errors"
 	"io/fs"
+	"math"
 	"path"
 	"sync/atomic"
 	"time"
@@ -14,9 +15,8 @@ const (
 	nameEvery = 2 * time.Second // between two looks at the name of the active segment
 
 	// A client that meets a bad batch fetches it again. Several consumers of one log ask for the same offsets too, so
-	// only the third read in a row is verified, and one in againEvery.
+	// only the third read of an offset is verified, and for each cursor only one in a second.
 	againReads = 3
-	againEvery = time.Second
 )
 
 // ErrEpochInDoubt is the cause of a CorruptError whose End lies in the last batch of a replica. The batch passes its
@@ -27,8 +27,7 @@ var errVanished = errors.New("the file was removed while the log was open")
 
 // wariness is the state of the checks that find faults in files which the log has no other reason to look at.
 type wariness struct {
-	asked [8]struct{ from, times atomic.Int64 } // the latest reads, by a hash of their offsets
-	again atomic.Int64                          // monotonic: no repeated read is verified before
+	cursors [16]cursor
 
 	// The holder of Log.chore owns the rest.
 	named  time.Duration // monotonic: when the active segment was last seen to have its name
@@ -36,6 +35,27 @@ type wariness struct {
 		of       *segment.Segment
 		size, ms int64
 	}
+}
+
+// cursor follows one reader of a log, or several that read the same offsets. Readers do not say who they are, so a read
+// moves the nearest cursor at or below its offset. A reader that advances thus keeps moving its own cursor, and leaves
+// alone that of a reader which is stuck further back. A race between reads can only miscount.
+type cursor struct {
+	from     atomic.Int64
+	reads    atomic.Int32 // at that offset
+	verified atomic.Int32 // the second of the monotonic clock, counted from 1, in which a read was last verified
+}
+
+// cursorFor returns the nearest cursor at or below an offset, or else the highest.
+func (w *wariness) cursorFor(from int64) *cursor {
+	best, least := 0, uint64(math.MaxUint64)
+	for i := range w.cursors {
+		// For a cursor above the offset the distance wraps around, and is least for the highest.
+		if distance := uint64(from - w.cursors[i].from.Load()); distance < least {
+			best, least = i, distance
+		}
+	}
+	return &w.cursors[best]
 }
 
 func (l *Log) pathOf(s *segment.Segment) string {
@@ -48,17 +68,16 @@ func (l *Log) askedAgain(from int64) bool {
 		return false
 	}
 
-	// The top three bits of a multiplicative hash choose one of the eight slots.
-	slot := &l.wary.asked[uint64(from)*0x9e3779b97f4a7c15>>61]
-	if slot.from.Swap(from) != from {
-		slot.times.Store(0)
+	c := l.wary.cursorFor(from)
+	if c.from.Swap(from) != from {
+		c.reads.Store(0)
 	}
-	if slot.times.Add(1) < againReads {
+	if c.reads.Add(1) < againReads {
 		return false
 	}
 
-	now, due := l.o.Clock.Mono(), l.wary.again.Load()
-	return int64(now) >= due && l.wary.again.CompareAndSwap(due, int64(now+againEvery))
+	second := int32(l.o.Clock.Mono()/time.Second) + 1
+	return c.verified.Swap(second) != second
 }
 
 // checkActiveName is checkNames for the segment that takes the appends, if it is due; chore is held.
