@@ -50,35 +50,33 @@ func (h *hints) leader(c *conn, t *store.Topic, partition int32, code int16) *wi
 	return &wire.Leader{ID: p.Leader, Epoch: p.LeaderEpoch}
 }
 
-// awaitProduceRoles waits briefly for partitions of a request that are not led here. It reports whether the node
-// must catch up with the metadata first: because a topic belongs to a mirror, whose takeover may have released it, or
-// because the other nodes may have acknowledged a setting without this one.
-func (s *Server) awaitProduceRoles(req *kmsg.ProduceRequest) (catchUp bool) {
-	var mirrored bool
+// awaitLeadership waits for the node's lease (R26), and briefly for partitions of the request that are not led here. It
+// reports whether a topic belongs to a mirror, whose takeover may have released it.
+func (p *produce) awaitLeadership(req *kmsg.ProduceRequest) (mirrored bool) {
+	s := p.c.s
+	p.leased = s.core.AwaitLease(p.slot.read, max(p.ends, p.slot.read+topology.CatchUpPatient))
+
 	var missing []store.TP
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		topic := s.produceTopic(req.Version, t)
 		mirrored = mirrored || (topic != nil && topic.Config.Mirror != "")
 		for j := range t.Partitions {
-			if p := t.Partitions[j].Partition; !s.core.Leads(topic, p) {
-				missing = append(missing, store.TP{Topic: t.Topic, ID: t.TopicID, Partition: p})
+			if partition := t.Partitions[j].Partition; !s.core.Leads(topic, partition) {
+				missing = append(missing, store.TP{Topic: t.Topic, ID: t.TopicID, Partition: partition})
 			}
 		}
 	}
 
 	s.core.AwaitRoles(missing)
-
-	inDoubt := s.core.Agent().MayLackSettings(s.clk.Mono()) && !s.core.Outdated()
-	return mirrored || inDoubt
+	return mirrored
 }
 
 // hasSettings reports whether a batch may be judged by the settings that this node has for a topic (R26). A topic
 // without a deduplication window is no exception, since it may have got one, or its name may be another topic's by now.
 func (p *produce) hasSettings(t *store.Topic) bool {
 	judgedBySource := t.Config.Mirror != ""
-	caughtUp := p.synced && !p.stale
-	return !p.c.s.core.Agent().MayLackSettings(p.slot.read) || caughtUp || judgedBySource
+	return p.leased || judgedBySource
 }
 
 // leaderLog returns the log of a partition, with an error code unless this cluster node leads it.

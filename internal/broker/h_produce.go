@@ -42,6 +42,7 @@ type produce struct {
 	version int16
 	acks    int16
 	failed  bool  // some partition was refused; executor only
+	leased  bool  // the node acts on all settings that were acknowledged before the request; executor only
 	synced  bool  // catchUp has run; executor only
 	stale   bool  // and has failed
 	named   int32 // records in the record errors of the response; executor only
@@ -118,7 +119,7 @@ func (s *Server) appendParts(p *produce, req *kmsg.ProduceRequest) {
 		code = kerr.TransactionalIDAuthorizationFailed.Code
 	}
 	p.slot.quota.Pause()
-	if s.clustered && code == 0 && s.awaitProduceRoles(req) {
+	if s.clustered && code == 0 && p.awaitLeadership(req) {
 		p.catchUp()
 	}
 	p.slot.quota.Resume()

@@ -31,7 +31,7 @@ func (p *produce) appendMirrored(req *kmsg.ProduceRequest) {
 	s, parts := p.c.s, p.parts
 	allowed := s.guard.May(p.c, auth.ClusterAction, auth.Cluster, auth.ClusterName)
 	if s.clustered && allowed {
-		s.awaitProduceRoles(req)
+		p.awaitLeadership(req)
 	}
 
 	for i := range req.Topics {

@@ -132,14 +132,14 @@ func TestAnAcknowledgedWindowAppliesOnEveryLeader(t *testing.T) {
 		},
 	}
 
-	// The followers of a leader that is not fenced would take its batches, so the last two rest on its lease alone.
+	// A fence does not stop a sole replica, and the silence of the last leader is no reason for one.
 	leaders := map[string]struct {
 		silence  time.Duration
 		replicas []int32
 	}{
-		"replicated":   {cluster.DefaultSilence, []int32{2, 1, 3}},
-		"sole replica": {cluster.DefaultSilence, []int32{2}},
-		"never fenced": {time.Hour, []int32{2, 1, 3}},
+		"replicated":     {cluster.DefaultSilence, []int32{2, 1, 3}},
+		"sole replica":   {cluster.DefaultSilence, []int32{2}},
+		"patient timers": {time.Hour, []int32{2, 1, 3}},
 	}
 
 	for changeName, change := range changes {
@@ -191,28 +191,30 @@ func TestACutOffNodeTakesNoWrites(t *testing.T) {
 	})
 }
 
-// Node 3 sends the heartbeats of 0.7.0, and so renews the lease of node 2 although that lacks the change.
-func TestAChangeBesideAnOldNodeWaitsForTheFence(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		c := startIDTrio(t, func(cfg *Config) {
-			if cfg.Cluster.NodeID == 3 {
-				cfg.Cluster.Net = oldHeartbeats{cfg.Cluster.Net}
-			}
-		}).withForgottenID(map[string]string{windowSetting: "1s"}, 2, 1, 3)
+// The heartbeats of 0.7.0 neither tell a node of a change that it lacks, nor say that their sender takes no writes.
+func TestAnAcknowledgedWindowAppliesBesideAnOldNode(t *testing.T) {
+	for _, old := range []int32{2, 3} {
+		runInBubble(t, fmt.Sprint("node ", old), func(t *testing.T) {
+			c := startIDTrio(t, func(cfg *Config) {
+				if cfg.Cluster.NodeID == old {
+					cfg.Cluster.Net = oldHeartbeats{cfg.Cluster.Net}
+				}
+			}).withForgottenID(map[string]string{windowSetting: "1s"}, 2, 1, 3)
 
-		c.gate(2).shut()
-		if code := c.node(1).alterTopic(hourWindow); code != 0 {
-			t.Fatalf("the change got %v", kerr.ErrorForCode(code))
-		}
-		c.wantDuplicateDropped()
-	})
+			c.gate(2).shut()
+			if code := c.node(1).alterTopic(hourWindow); code != 0 {
+				t.Fatalf("the change got %v", kerr.ErrorForCode(code))
+			}
+			c.wantDuplicateDropped()
+		})
+	}
 }
 
 type oldHeartbeats struct{ peer.Net }
 
 func (n oldHeartbeats) Send(to int32, m peer.Message) {
 	if h, is := m.(*peer.Heartbeat); is {
-		h.InForce, h.Configured = 0, 0
+		h.InForce, h.Configured, h.Awaits, h.Everywhere = 0, 0, 0, 0
 	}
 	n.Net.Send(to, m)
 }
@@ -234,8 +236,9 @@ func TestWritesWithIDsGoOnWhileNoNodeHasTheMetadata(t *testing.T) {
 
 // The times are those of the simulated clock.
 func TestAnAbsentNodeDelaysAChangeBriefly(t *testing.T) {
-	const prompt, brief = 5 * time.Millisecond, 1700 * time.Millisecond
-	for silence, later := range map[time.Duration]time.Duration{cluster.DefaultSilence: prompt, time.Hour: brief} {
+	const prompt = 5 * time.Millisecond
+	const brief = 2*cluster.SettingsLease + 400*time.Millisecond // one lease until the fence, and one after it
+	for _, silence := range []time.Duration{cluster.DefaultSilence, time.Hour} {
 		runInBubble(t, silence.String(), func(t *testing.T) {
 			c := startIDTrio(t, withSilence(silence))
 			c.create("t", 1, 2, 1, 3)
@@ -251,8 +254,7 @@ func TestAnAbsentNodeDelaysAChangeBriefly(t *testing.T) {
 			takesAtMost(prompt, "2h")
 			c.isolate(3)
 			takesAtMost(brief, "3h")
-			time.Sleep(3 * time.Second)
-			takesAtMost(later, "4h")
+			takesAtMost(prompt, "4h")
 		})
 	}
 }

@@ -90,6 +90,9 @@ type Config struct {
 	NearlyFull func() bool
 	// OutdatedChanged gets each new result of Agent.Outdated. It may be nil, and must neither block nor call the Agent.
 	OutdatedChanged func(bool)
+	// LeaseResumed is called when a lease that had ended is extended. It may be nil, and must neither block nor call the
+	// Agent.
+	LeaseResumed func()
 	// Probing is called before each probe of the metadata store, and its result once the view has every change from before
 	// that call. It may be nil, and neither may block.
 	Probing func() (caughtUp func())
@@ -344,7 +347,7 @@ func (a *Agent) applied(c *change) {
 			"node", strings.TrimPrefix(c.ops[0].Key, livePrefix))
 	}
 	if c.events&demoted != 0 {
-		a.cfg.Log.Warn("demoted a node for its disk or a broken link; its partitions get other leaders",
+		a.cfg.Log.Warn("demoted a node for its disk or its links; its partitions get other leaders",
 			"node", strings.TrimPrefix(c.ops[0].Key, livePrefix))
 	}
 

@@ -27,12 +27,17 @@ const (
 	// BrokenLink is one end of a broken link. If both ends went on leading, a coordinator on one could never reach the
 	// partitions on the other.
 	BrokenLink Demotion = "broken_link"
+	// SlowLink is a node whose heartbeats take too long for a lease, so that each write has to wait for the metadata store.
+	SlowLink Demotion = "slow_link"
 )
 
 const (
 	// A disk is slow if it takes slowFactor times as long as the others for slowSilences times Timers.Silence. The
 	// factor keeps disks that all hover around the limit from demoting each other.
 	slowFactor, slowSilences = 4, 4
+
+	// lateMax is for how long a node may lack a lease because of its links.
+	lateMax = 2 * SettingsLease
 
 	// A demoted node must be sound for a probation, which doubles until it has not been demoted for probationMax.
 	probationMin = 10 * time.Second
@@ -68,6 +73,17 @@ func (d *detector) compareDisks(now time.Duration) {
 	}
 }
 
+// noteLate takes a heartbeat's Late. The time counts only between arrivals: an outage that the timers are to ride out
+// makes a node late too, but its heartbeats then arrive all at once.
+func (c *contact) noteLate(now time.Duration, late bool) {
+	if !late {
+		c.lateSince = 0
+	} else if c.lateSince == 0 {
+		c.lateSince = now
+	}
+	c.staysLate = late && now-c.lateSince >= lateMax
+}
+
 // demotion returns the changes that demote another node (T10), or none. Release 0.3.0 would never take its mark off.
 func (d *detector) demotion(now time.Duration, v *View, metaLeader int32) []*change {
 	for _, c := range d.peers {
@@ -83,6 +99,8 @@ func (d *detector) demotion(now time.Duration, v *View, metaLeader int32) []*cha
 			if v.Controller() == c.id && !v.demoted(d.self) { // the others have restarted since
 				return demote(v, d.self, n, n.Demoted)
 			}
+		case c.staysLate && !d.late && !v.demoted(d.self):
+			return demote(v, d.self, n, SlowLink)
 		default:
 			for _, other := range d.peers {
 				if d.hears(now, other) && v.Live(other.id) && !v.demoted(other.id) && c.givesWayTo(other, metaLeader) {

@@ -19,7 +19,7 @@ func (a *Agent) Heartbeat(from int32, h *peer.Heartbeat) {
 	a.mu.Lock()
 	now := a.now()
 	a.detector.receive(now, a.Epoch(), from, h)
-	a.inForce.update(now, a.detector)
+	a.updateInForce(now)
 	a.mu.Unlock()
 
 	a.positions.heard(from)
@@ -53,12 +53,13 @@ func (a *Agent) beat() {
 		a.watchOwnDisk(now, v)
 		beats, peers := d.heartbeats(now, a.Epoch(), v), d.peers
 		a.updateCurrent(now, v)
-		a.inForce.update(now, d)
-		own, configured := a.inForce.own, a.inForce.configured
+		a.updateInForce(now)
+		for i := range beats {
+			a.inForce.report(now, &beats[i])
+		}
 		a.mu.Unlock()
 
 		for i := range beats {
-			beats[i].InForce, beats[i].Configured = int64(own), int64(configured)
 			a.cfg.Net.Send(peers[i].id, &beats[i])
 		}
 
@@ -111,6 +112,7 @@ func (a *Agent) probe() {
 			caughtUp = a.cfg.Probing()
 		}
 
+		began := a.now()
 		ctx, cancel := clock.WithTimeout(a.ctx, a.cfg.Clock, lag)
 		rev, err := a.cfg.Meta.Barrier(ctx)
 		if err == nil {
@@ -123,6 +125,8 @@ func (a *Agent) probe() {
 			a.mu.Lock()
 			a.detector.reach(a.now())
 			a.updateCurrent(a.now(), a.view())
+			a.inForce.probed = reachedAt{rev, began}
+			a.updateInForce(a.now())
 			a.mu.Unlock()
 			a.wakeMember.send()
 			caughtUp()

@@ -95,7 +95,7 @@ func (m *member) planLiveness(v *View, n *Node) []*change {
 	if demotion == nil {
 		demotion = d.demotion(now, v, metaLeader)
 	}
-	sound := d.unheard(now, v) == nil && d.flush.latest(now) <= d.timers.Stall && !m.Hung()
+	sound := d.unheard(now, v) == nil && d.flush.latest(now) <= d.timers.Stall && !m.Hung() && !d.late
 	full := d.disk.full
 	m.mu.Unlock()
 

@@ -31,6 +31,7 @@ type detector struct {
 	seen  *View // the latest that was observed
 	flush flushProbe
 	disk  ownDisk
+	late  bool // the echoes of a majority come too late for a lease
 }
 
 // contact is what is known of one other node.
@@ -50,6 +51,11 @@ type contact struct {
 	deposed   meta.Rev      // see peer.Heartbeat
 	slowSince time.Duration // since when its disk is slower than a majority's; 0: it is not
 	disk      diskRecord
+
+	lateSince time.Duration // since when it reports that its echoes come late; 0: they do not
+	staysLate bool          // it has done so for lateMax
+
+	holdsUpSettings bool // a majority has had a change of settings for a lease, and waits for this node
 }
 
 func newDetector(self int32, nodes int, timers Timers, now time.Duration) *detector {
@@ -97,6 +103,8 @@ func (d *detector) receive(now time.Duration, epoch int64, from int32, h *peer.H
 	} else if c.noMetaSince == 0 {
 		c.noMetaSince = now
 	}
+
+	c.noteLate(now, h.Late)
 }
 
 // gone notes that the process last heard from a node has ended.
@@ -177,13 +185,16 @@ func (d *detector) majority(counts func(*contact) bool) bool {
 	return 2*heard > len(voters)
 }
 
-// suspects reports whether a node's registered process has ended, the node has been silent for too long, or it has been
-// without the metadata store for too long.
+// suspects reports whether a node's registered process has ended, the node has been silent for too long, it holds up a
+// change of settings, or it has been without the metadata store for too long.
 func (d *detector) suspects(now time.Duration, v *View, c *contact) bool {
 	if n := v.Node(c.id); n != nil && n.Epoch <= c.goneEpoch {
 		return true
 	}
 	if now-max(c.echo, c.liveSince, d.connected) >= d.timers.Silence {
+		return true
+	}
+	if c.holdsUpSettings && now-c.liveSince >= SettingsLease {
 		return true
 	}
 	// Only time in which this node did reach the store counts: after an outage of the store, all return a moment apart.
@@ -211,7 +222,7 @@ func (d *detector) accused(now time.Duration, v *View) int32 {
 func (d *detector) heartbeats(now time.Duration, epoch int64, v *View) []peer.Heartbeat {
 	h := peer.Heartbeat{NodeEpoch: epoch, Revision: int64(v.rev), NoEtcd: !d.reachesMeta(now), Sent: now,
 		Probe: now < d.flush.until, Flush: d.flush.latest(now), Full: d.disk.noSpace, Hung: d.disk.hung.Load(),
-		NearlyFull: d.disk.nearlyFull}
+		NearlyFull: d.disk.nearlyFull, Late: d.late}
 	for _, c := range d.peers {
 		if !d.hears(now, c) {
 			h.Unheard = append(h.Unheard, c.id)

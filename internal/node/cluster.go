@@ -256,7 +256,8 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		Timers: timers, Fatal: n.fail, Usage: n.usage, HealAfter: m.HealAfter,
 		ResumeAfter: m.ResumeAfter, MoveMetaLeader: m.MoveLeadershipTo, Flush: func() { probeFlush(c, n.clk) },
 		OutdatedChanged: n.outdatedChanged, MetaDiffering: m.Differing, Missing: m.Missing,
-		Probing: n.probing, Full: n.store.Disks().Data.Full, NearlyFull: n.store.Disks().Data.NearlyFull,
+		LeaseResumed: m.changed.send,
+		Probing:      n.probing, Full: n.store.Disks().Data.Full, NearlyFull: n.store.Disks().Data.NearlyFull,
 	})
 
 	m.healer = heal.New(heal.Config{

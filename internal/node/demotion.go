@@ -74,6 +74,10 @@ func (n *Node) demotionFindings() []status.Finding {
 			f.Text = fmt.Sprintf("this node does not reach the nodes %v", ids)
 			f.Help = "check the network and the firewall between them, in both directions; " + f.Help
 		}
+	case cluster.SlowLink:
+		f.Kind = status.KindSlowLink
+		f.Text = "the round trips between this node and the others have been too slow"
+		f.Help = "check its network; it leads again once they have stayed below 500 ms for a while"
 	default:
 		return nil
 	}

@@ -62,6 +62,19 @@ func (n *Node) AwaitSettings(ctx context.Context) bool {
 	return m == nil || m.agent.AwaitInForce(ctx, meta.Rev(m.configured.Load()))
 }
 
+// AwaitLease reports whether this cluster node acts on all settings that were acknowledged before a monotonic time. A
+// node without a lease waits until the heartbeats or the metadata store confirm that, but not beyond the deadline.
+func (n *Node) AwaitLease(at, deadline time.Duration) bool {
+	agent := n.member.agent
+	if !agent.MayLackSettings(at) {
+		return true
+	}
+
+	limit := min(deadline, at+agent.ProbeForLease()) - n.clk.Mono()
+	n.Await(limit, func(*cluster.View) bool { return !agent.MayLackSettings(at) || n.Outdated() })
+	return !agent.MayLackSettings(at)
+}
+
 func (n *Node) staleFindings() []status.Finding {
 	since, overdue := n.freshness().Overdue()
 	if !overdue {

@@ -51,6 +51,7 @@ func (n *Node) outdatedChanged(outdated bool) {
 		n.resignShards(engine.TxnTopic)
 	}
 	n.member.replicas.SetOutdated(outdated)
+	n.member.changed.send()
 }
 
 // resignShards must come before SetOutdated, which then ends every epoch that it has seen. A shard that resigned from

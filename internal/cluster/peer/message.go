@@ -42,6 +42,11 @@ type Heartbeat struct {
 	// InForce is the revision whose settings the sender acts on. Configured is one since which it knows of no change of
 	// settings. 0: it does not tell.
 	InForce, Configured int64
+	// Awaits says that the sender has no lease, and takes none until it acts on the settings of this revision. Everywhere
+	// is a revision whose settings it knows to be in force on all nodes. 0: it does not tell.
+	Awaits, Everywhere int64
+
+	Late bool // the echoes of a majority reach the sender too late for a lease
 }
 
 func (*Heartbeat) kind() kind { return kindHeartbeat }
@@ -65,6 +70,9 @@ func (h *Heartbeat) fields(c *codec) {
 	c.flag(16, &h.NearlyFull)
 	integer(c, 17, &h.InForce)
 	integer(c, 18, &h.Configured)
+	integer(c, 19, &h.Awaits)
+	integer(c, 20, &h.Everywhere)
+	c.flag(21, &h.Late)
 }
 
 // Replication carries entries for any number of partitions, in both roles. Each list keeps its order; entries whose

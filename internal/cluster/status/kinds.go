@@ -38,6 +38,7 @@ const (
 	KindRetentionHeld    = "retention_held"
 	KindRolledBack       = "rolled_back"
 	KindSlowDisk         = "slow_disk"
+	KindSlowLink         = "slow_link"
 	KindStaleSettings    = "stale_settings"
 	KindStray            = "stray"
 	KindTierCopy         = "tier_copy"
@@ -104,6 +105,13 @@ var machineKinds = []Kind{{
 	Risk: "No, but some of the node's replicas may be out of sync, so do not stop another node.",
 	Next: "Check the network and the firewall in both directions. The node leads again once its connections to " +
 		"the other nodes have stayed up for a while.",
+}, {
+	Name: KindSlowLink,
+	Meaning: "The round trips between this node and the others have been too slow for 3 s. The cluster has " +
+		"[demoted](../cluster.md#demoted-nodes) the node, so it leads only the partitions that no other node can " +
+		"lead.",
+	Risk: "No, but writes can be slow, and some of the node's replicas may be out of sync, so do not stop another node.",
+	Next: "Check the node's network. The node leads again once the round trips have stayed below 500 ms for a while.",
 }, {
 	Name: KindClock,
 	Meaning: "The node's clock has jumped, or differs from another node's clock. The finding also appears when " +
