@@ -236,8 +236,9 @@ func (c *configChange) apply(io streams, verb string, ops []settingOp) (err erro
 		r.ResourceName, whose = fmt.Sprint(*c.Node), fmt.Sprint("node ", *c.Node)
 	}
 	if c.DryRun {
-		verb = "would " + verb
-	} else if err := c.ask(io, &c.clientFlags, exposedByChange(&c.clientFlags, c.change(ops), c.Topic)); err != nil {
+		verb, c.Yes = "would "+verb, true // there is nothing to ask
+	}
+	if err := c.ask(io, &c.clientFlags, exposedByChange(&c.clientFlags, c.change(ops), c.Topic)); err != nil {
 		return err
 	}
 	risks := c.windowRisks(ops)
@@ -310,6 +311,8 @@ func (c *configChange) check(ctx context.Context, cl *kgo.Client, ops []settingO
 		}
 		if risky, ok := riskySettings[op.Name]; ok && strings.EqualFold(textOf(op.Value), risky) {
 			warnings = append(warnings, op.Name+"="+risky+" lets a cluster lose acknowledged records")
+		} else if op.Name == minISRSetting && c.Topic != nil {
+			warnings = append(warnings, changedMinISRRisks(ctx, kadm.NewClient(cl), *c.Topic, textOf(op.Value))...)
 		}
 	}
 	return append(warnings, unreached(ctx, kadm.NewClient(cl), c.change(ops))...), nil

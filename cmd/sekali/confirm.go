@@ -29,14 +29,38 @@ type question struct {
 // survey returns what a command would take from readers. With an error that is the part that could be found out.
 type survey func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) (losses []string, _ error)
 
-// ask returns nil if the command may go on. The survey has a client of its own, so that the time which the person takes
-// does not count towards --timeout.
+// asks reports whether the command waits for an answer.
+func (q question) asks(io streams) bool { return !q.Yes && attended(io.in, io.out, io.err) }
+
+// ask returns nil if the command may go on. Whoever is not asked gets the same lines.
 func (q question) ask(io streams, flags *clientFlags, find survey) error {
-	if q.Yes || !attended(io.in, io.out, io.err) {
-		return nil
+	if !q.asks(io) {
+		return find.tell(io, flags)
 	}
 
-	var losses []string
+	losses, err := find.run(flags)
+	if err != nil {
+		return err
+	}
+	return confirm.Ask(io.in, io.err, losses)
+}
+
+// tell prints the losses. It gives up early, so that a coordinator that is down does not hold a script up.
+func (find survey) tell(io streams, flags *clientFlags) error {
+	brief := survey(func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) ([]string, error) {
+		ctx, cancel := whileListing(ctx)
+		defer cancel()
+		return find(ctx, adm, cl)
+	})
+
+	losses, err := brief.run(flags)
+	confirm.Show(io.err, losses)
+	return err
+}
+
+// run returns the losses, after a line on what it could not find out. It has a client of its own, so that neither the
+// survey nor the time which a person takes counts towards the --timeout of the change.
+func (find survey) run(flags *clientFlags) (losses []string, _ error) {
 	err := flags.adminAndClient(func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) error {
 		var unknown error
 		losses, unknown = find(ctx, adm, cl)
@@ -49,10 +73,7 @@ func (q question) ask(io streams, flags *clientFlags, find survey) error {
 		}
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	return confirm.Ask(io.in, io.err, losses)
+	return losses, err
 }
 
 // attended reports whether a person can be asked. All streams must be terminals, so a command whose input or output a

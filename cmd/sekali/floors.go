@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"strings"
@@ -18,12 +19,28 @@ const minISRSetting = "min.insync.replicas"
 // newTopicRisks says what the failure of one node can do to a topic that was just created.
 func newTopicRisks(t kadm.CreateTopicResponse) []string {
 	setting := t.Configs[minISRSetting]
-	minISR, _ := strconv.Atoi(setting.MaybeValue()) // 0 if the caller may not see it
-	if minISR > 1 && t.ReplicationFactor == 1 {
-		return []string{fmt.Sprintf("%s has one replica, so %s=%d counts as 1", t.Topic, minISRSetting, minISR)}
+	return minISRRisks(t.Topic, setting.MaybeValue(), int(t.ReplicationFactor))
+}
+
+// changedMinISRRisks is newTopicRisks for a topic that gets a new min.insync.replicas.
+func changedMinISRRisks(ctx context.Context, adm *kadm.Client, topic, value string) []string {
+	if value == "" {
+		return nil
 	}
-	if risk := status.FloorRisk(minISR, int(t.ReplicationFactor)); risk != "" {
-		return []string{t.Topic + ": " + risk}
+	t, err := (&topicPart{Name: topic}).find(ctx, adm)
+	if err != nil {
+		return nil // a change does not need the right to see the topic's replicas
+	}
+	return minISRRisks(topic, value, fewestReplicas(t))
+}
+
+func minISRRisks(topic, value string, replicas int) []string {
+	minISR, _ := strconv.Atoi(strings.TrimSpace(value)) // 0 if the caller may not see it
+	if minISR > 1 && replicas == 1 {
+		return []string{fmt.Sprintf("%s has one replica, so %s=%d counts as 1", topic, minISRSetting, minISR)}
+	}
+	if risk := status.FloorRisk(minISR, replicas); risk != "" {
+		return []string{topic + ": " + risk}
 	}
 	return nil
 }

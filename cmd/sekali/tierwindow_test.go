@@ -155,7 +155,11 @@ func TestALongerWindowOverTheTierNeedsYes(t *testing.T) {
 	s.awaitSealedUploads(x, s.in("data"))
 
 	// The disk still has all that was uploaded.
-	x.must("config", "set", "--topic", "pay", "sekali.dedup.window.ms=3649d")
+	x.must("config", "set", "--topic", "pay", "sekali.dedup.window.ms=3648d")
+	code, errs := x.feed("", "topic", "alter", "pay", "--dedup", "3649d")
+	if code != exitOK || strings.Contains(errs, "bucket") {
+		t.Errorf("status %d: %s", code, errs)
+	}
 	wantPaidOnce(t, x.d.addr)
 
 	x.must("topic", "alter", "pay", "--dedup", "0", "--set", "local.retention.bytes=0")

@@ -80,10 +80,15 @@ func (c *topicTrimCmd) Validate() error {
 
 // Run deletes nothing unless the plan is valid for every partition.
 func (c *topicTrimCmd) Run(io streams) error {
-	if c.Execute {
+	if c.Execute && c.asks(io) {
 		if err := c.ask(io, &c.clientFlags, c.survey); err != nil {
 			return err
 		}
+	} else {
+		if err := survey(c.survey).tell(io, &c.clientFlags); err != nil {
+			return err
+		}
+		c.shown = nil // nobody has agreed to these offsets, so they do not limit the plan
 	}
 
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {

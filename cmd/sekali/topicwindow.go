@@ -41,7 +41,7 @@ func (c *topicAlterCmd) warnOfWindow(io streams, change confirm.Change) (window 
 	}
 
 	printWarnings(io.err, window.Delays())
-	if !c.Yes && attended(io.in, io.out, io.err) {
+	if c.asks(io) {
 		err := confirm.Ask(io.in, io.err, risks)
 		c.Yes = err == nil && len(risks) > 0 // the daemon needs that consent too
 		return window, err
@@ -63,7 +63,8 @@ func surveyWindow(f clientFlags, topic string, change confirm.Change) (window co
 		if window.Reloads() {
 			starts, _ := adm.ListStartOffsets(ctx, topic) // of the partitions that respond
 			ends, _ := adm.ListEndOffsets(ctx, topic)
-			risks = append(window.Misses(starts, ends), window.Risks(topicBytes(ctx, f, adm, topic))...)
+			risks = slices.Concat(window.Misses(starts, ends), window.MissesBucket(ctx, adm, topic, starts),
+				window.Risks(topicBytes(ctx, f, adm, topic)))
 		}
 		return nil
 	})

@@ -17,18 +17,23 @@ const shownMax = 20
 // ErrDeclined is any answer but yes.
 var ErrDeclined = errors.New("nothing was changed; to go on without the question, add --yes")
 
-// Ask shows the losses and waits for a yes. Without any it asks nothing.
-func Ask(in io.Reader, out io.Writer, losses []string) error {
-	if len(losses) == 0 {
-		return nil
-	}
-
+// Show prints the losses.
+func Show(out io.Writer, losses []string) {
 	for _, loss := range losses[:min(len(losses), shownMax)] {
 		fmt.Fprintln(out, loss)
 	}
 	if more := len(losses) - shownMax; more > 0 {
 		fmt.Fprintf(out, "and %d more; see: sekali group describe\n", more)
 	}
+}
+
+// Ask shows the losses and waits for a yes. Without any it asks nothing.
+func Ask(in io.Reader, out io.Writer, losses []string) error {
+	if len(losses) == 0 {
+		return nil
+	}
+
+	Show(out, losses)
 	fmt.Fprint(out, "Go on? Type yes: ")
 
 	answer, err := bufio.NewReader(in).ReadString('\n')

@@ -2,6 +2,7 @@ package confirm
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -133,6 +134,24 @@ func (w Window) Misses(starts, ends kadm.ListedOffsets) (warnings []string) {
 	return warnings
 }
 
+// MissesBucket warns of a window that is read from the disks, if some records have left them. starts are the topic's
+// log starts.
+func (w Window) MissesBucket(ctx context.Context, adm *kadm.Client, topic string, starts kadm.ListedOffsets) []string {
+	if !w.rebuilds() || !w.after.Tier.On {
+		return nil
+	}
+
+	onDisk, err := adm.ListLocalLogStartOffsets(ctx, topic)
+	allOnDisk := err == nil && onDisk.Error() == nil
+	for n, local := range onDisk[topic] {
+		allOnDisk = allOnDisk && local.Offset <= starts[topic][n].Offset
+	}
+	if allOnDisk {
+		return nil
+	}
+	return []string{"the window does not cover the records that only the bucket has by now"}
+}
+
 func anyAboveZero(offsets kadm.ListedOffsets) (found bool) {
 	offsets.Each(func(o kadm.ListedOffset) { found = found || o.Offset > 0 })
 	return found
@@ -152,7 +171,7 @@ func (w Window) Risks(sizes map[int32]int64) (warnings []string) {
 	for _, n := range sizes {
 		bytes += n
 	}
-	if !w.Reloads() || (len(sizes) > 0 && bytes == 0 && !w.after.Tier.On) {
+	if !w.Reloads() || (len(sizes) > 0 && bytes == 0) {
 		return nil
 	}
 
@@ -168,9 +187,6 @@ func (w Window) Risks(sizes map[int32]int64) (warnings []string) {
 	if limit := w.is.Limit(); limit > 0 {
 		warnings = append(warnings, fmt.Sprintf("of the records that are already there, the window covers at most the "+
 			"newest %d in a partition, which is the limit of sekali.dedup.max.ids", limit))
-	}
-	if w.after.Tier.On {
-		warnings = append(warnings, "the window does not cover the records that only the bucket has by now")
 	}
 	if bytes > quickFill || len(sizes) == 0 {
 		warnings = append(warnings, "the topic takes no record with a message id until the nodes have read the window "+
