@@ -68,9 +68,9 @@ func TestAnOldRecordIsStoredWithAWarning(t *testing.T) {
 	var log strings.Builder
 	b := connect(t, sekali.ConnectOptions{Log: slog.New(slog.NewTextHandler(&log, nil))})
 	for _, topic := range []string{"append", "at", "tx", "recent"} {
-		b.topic(topic, 1, nil)
+		b.topic(topic, 1, map[string]string{"retention.ms": "7d"})
 	}
-	b.topic("ledger", 1, map[string]string{"retention.ms": "-1"})
+	b.topic("ledger", 1, nil)
 	old := sekali.Record{Time: time.UnixMilli(1_790_000_000)}
 	b.put("append", old)
 	b.put("append", old)

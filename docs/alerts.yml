@@ -48,13 +48,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the {{ $labels.disk }} disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left for writes"
-          action: Enlarge the disk, or shorten the retention of records that nobody needs. The disks of a cluster tend to fill together.
+          action: Enlarge the disk, or set a retention for records that nobody needs.{{ with printf "sort_desc(sekali_disk_unlimited_topic_bytes{instance=%q})" $labels.instance | query }} The largest topics without a retention are{{ range $i, $t := . }}{{ if $i }},{{ end }} {{ $t | label "topic" }} ({{ $t | value | humanize1024 }}B){{ end }}.{{ end }} The disks of a cluster tend to fill together.
       - alert: SekaliDiskFull
         expr: sekali_disk_full > 0
         labels: {severity: critical}
         annotations:
           summary: "the {{ $labels.disk }} disk of {{ $labels.instance }} is full"
-          action: Enlarge the disk, or delete topics or records that nobody needs; writing resumes by itself. Remove no file of the data directory by hand.
+          action: Enlarge the disk, or delete topics or records that nobody needs; writing resumes by itself.{{ with printf "sort_desc(sekali_disk_unlimited_topic_bytes{instance=%q})" $labels.instance | query }} The largest topics without a retention are{{ range $i, $t := . }}{{ if $i }},{{ end }} {{ $t | label "topic" }} ({{ $t | value | humanize1024 }}B){{ end }}.{{ end }} Remove no file of the data directory by hand.
       - alert: SekaliPartitionOffline
         expr: sekali_partitions_offline > 0
         for: 1m

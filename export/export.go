@@ -191,6 +191,7 @@ func plan(o *Options, src *source, dst *target) (all []planned, err error) {
 			all = append(all, p)
 		}
 	}
+	wrong = append(wrong, checkRetention(src, dst, all))
 	if err := errors.Join(wrong...); err != nil {
 		return nil, fmt.Errorf("export: %w", err)
 	}

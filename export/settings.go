@@ -1,6 +1,8 @@
 package export
 
 import (
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -35,17 +37,17 @@ func (s *source) settingsOf(t store.TopicInfo) map[string]string {
 	return set
 }
 
-// recordedDefaults returns, by the names of topic settings, the recorded defaults that keep what Kafka's built-in ones
+// recordedDefaults returns, by the names of topic settings, the defaults in force that keep what Kafka's built-in ones
 // would delete.
 func recordedDefaults(state *meta.State) map[string]string {
-	var policy retention.Policy
+	policy := retention.Policy{"log.retention.ms": store.TopicConfig{}.Value("retention.ms")}
 	if it, ok := state.Get(retention.PolicyKey); ok {
-		policy = retention.Decode(it.Value)
+		maps.Copy(policy, retention.Decode(it.Value))
 	}
 
 	set := map[string]string{}
 	for _, s := range retention.Settings {
-		if v, ok := policy[s.Name]; ok && s.Topic != "" && s.KeepsLess(store.TopicConfig{}.Value(s.Topic), v) {
+		if v, ok := policy[s.Name]; ok && s.Topic != "" && s.KeepsLess(kafkaDefault(s.Topic), v) {
 			set[s.Topic] = v
 		}
 	}
@@ -86,11 +88,7 @@ func missingSettings(src *source, dst *target, plan []planned) map[string]map[st
 		k = &kraft.Metadata{}
 	}
 
-	exported := map[string]bool{}
-	for _, p := range plan {
-		exported[p.topic] = true
-	}
-
+	exported := exportedTopics(plan)
 	missing := map[string]map[string]string{}
 	for _, t := range src.topics {
 		if t.Internal || !exported[t.Name] {
@@ -115,10 +113,50 @@ func missingSettings(src *source, dst *target, plan []planned) map[string]map[st
 
 // kafkaDefault returns Kafka's built-in value of a topic setting.
 func kafkaDefault(name string) string {
-	if name == "max.decompressed.message.bytes" { // the only one that sekali does not share
+	switch name {
+	case "max.decompressed.message.bytes":
 		return "2147483639"
+	case "retention.ms":
+		return retention.KafkaDefaultMs
 	}
 	return store.TopicConfig{}.Value(name)
+}
+
+// checkRetention rejects the topics of which Kafka would delete, at its start, records that the source keeps. Kafka's
+// server.properties is not known, so only its metadata counts. If that cannot be read, missingSettings has to do.
+func checkRetention(src *source, dst *target, plan []planned) error {
+	node := nodeOf(dst.fs, dst.dir)
+	k, _ := kraft.Read(dst.fs, dst.dir, node)
+	if k == nil {
+		return nil
+	}
+
+	exported := exportedTopics(plan)
+	var wrong []error
+	for _, t := range src.topics {
+		here, isSet := src.settingsOf(t)["retention.ms"]
+		if t.Internal || !exported[t.Name] || !isSet {
+			continue
+		}
+
+		there := map[string]string{"cleanup.policy": "delete", "retention.ms": retention.KafkaDefaultMs}
+		maps.Copy(there, keepingDefaults(k.Brokers, node))
+		maps.Copy(there, k.Sets[t.Name])
+		keepsLess := retention.Setting{}.KeepsLess(there["retention.ms"], here)
+		if keepsLess && strings.Contains(there["cleanup.policy"], "delete") {
+			wrong = append(wrong, fmt.Errorf("Kafka could delete records of topic %s that are kept here; start it, and run: "+
+				"kafka-configs.sh --alter --topic %[1]s --add-config retention.ms=%s", t.Name, strings.TrimSpace(here)))
+		}
+	}
+	return errors.Join(wrong...)
+}
+
+func exportedTopics(plan []planned) map[string]bool {
+	exported := map[string]bool{}
+	for _, p := range plan {
+		exported[p.topic] = true
+	}
+	return exported
 }
 
 // missingGroupSettings lists, by group, the settings that the source has and Kafka has not.

@@ -235,6 +235,7 @@ func TestNotBefore(t *testing.T) {
 	}
 	soon, late := time.Now().Add(300*time.Millisecond), sekali.NotBefore(time.Now().Add(8*24*time.Hour))
 	d.fails(put("bad", sekali.Header{Name: late.Name, Value: []byte("soon")}), sekali.ErrInvalid)
+	d.must(d.DB().EnsureTopic(d.ctx, "in", 3, map[string]string{"retention.ms": "7d"}))
 	d.fails(put("late", late), sekali.ErrInvalid)
 	d.must(d.DB().EnsureTopic(d.ctx, "in", 3, map[string]string{"retention.ms": "-1"}))
 	d.must(put("late", late), put("soon", sekali.NotBefore(soon)))

@@ -77,7 +77,7 @@ func TestTopicDefaultsAndEffects(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.SegmentBytes != 1<<30 || c.SegmentMs != 604800000 || c.RetainMs != 604800000 || c.RetainBytes != -1 ||
+	if c.SegmentBytes != 1<<30 || c.SegmentMs != 604800000 || c.RetainMs != -1 || c.RetainBytes != -1 ||
 		c.BatchBytesMax != 1048588 || c.AppendTime || !c.Delete || c.Compact || c.IndexInterval != 4096 ||
 		c.IndexBytesMax != 10485760 || c.DeleteHorizonMs != 86400000 || c.MinISR != 1 ||
 		c.TimeBeforeMaxMs != math.MaxInt64 || c.TimeAfterMaxMs != 3600000 || c.DecompressedBytesMax != 64<<20 {
@@ -114,7 +114,7 @@ func TestServerDefaults(t *testing.T) {
 		name  string
 		want  string
 	}{
-		{nil, "retention.ms", "604800000"},
+		{nil, "retention.ms", "-1"},
 		{map[string]string{"log.retention.hours": "2"}, "retention.ms", "7200000"},
 		{map[string]string{"log.retention.hours": "2", "log.retention.minutes": "3"}, "retention.ms", "180000"},
 		{map[string]string{"log.retention.hours": "2", "log.retention.ms": "7"}, "retention.ms", "7"},

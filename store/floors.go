@@ -120,8 +120,8 @@ type pastDefaults map[[2]string]bool
 
 // newPastDefaults begins with the recorded policy, which is that of the previous run.
 func newPastDefaults(state *meta.State) pastDefaults {
-	// The built-in retention is the likeliest copy if 0.5.0 has already had another default.
-	past := pastDefaults{{"retention.ms", builtin.Value("retention.ms")}: true}
+	// The built-in retention of 0.5.0 is the likeliest copy if that release has already had another default.
+	past := pastDefaults{{"retention.ms", retention.KafkaDefaultMs}: true}
 
 	if it, ok := state.Get(retention.PolicyKey); ok {
 		policy := retention.Decode(it.Value)

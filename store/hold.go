@@ -23,8 +23,7 @@ func states(servers map[string]string, setting string) bool {
 	})
 }
 
-// holdImported turns off, for an imported topic, the retention and the compaction that would go by a built-in default;
-// under mu.
+// holdImported turns off, for an imported topic, the compaction that would go by a built-in default; under mu.
 func (s *Store) holdImported(c *TopicConfig) {
 	if states(s.c.Topic.Set, "retention.ms") {
 		return
@@ -33,10 +32,6 @@ func (s *Store) holdImported(c *TopicConfig) {
 	stated := func(setting string) bool {
 		_, own := c.Set[setting]
 		return own || states(s.defaults.Set, setting)
-	}
-	if !stated("retention.ms") {
-		c.RetainMs, c.base = -1, maps.Clone(c.base)
-		c.base["retention.ms"] = "-1"
 	}
 	c.compactionHeld = c.compactionHeld || !stated("min.compaction.lag.ms") || !stated("delete.retention.ms")
 }
@@ -63,17 +58,20 @@ func (s *Store) warnHeld() {
 		return
 	}
 
+	s.mu.Lock()
 	var held []string
 	for name, t := range s.cat.Load().ByName {
 		c := &t.Config
-		if t.Internal {
+		if t.Internal || !s.records[name].Imported {
 			continue
 		}
 		compactionHeld := c.Compact && c.compactionHeld
-		if compactionHeld || (c.Delete && c.Value("retention.ms") != s.overDefaults(*c).Value("retention.ms")) {
+		retentionUnknown := c.Delete && c.Set["retention.ms"] == "" && !states(s.defaults.Set, "retention.ms")
+		if compactionHeld || retentionUnknown {
 			held = append(held, name)
 		}
 	}
+	s.mu.Unlock()
 	slices.Sort(held)
 
 	which := ""

@@ -159,14 +159,13 @@ func TestImportKeepsWhatKafkaKept(t *testing.T) {
 	}
 }
 
-// The hold on imported topics is reported as their retention, spares new topics, and ends with a retention time.
+// The hold on imported topics sets nothing on them, and ends with a retention time.
 func TestHoldEnds(t *testing.T) {
 	m := oldKafka(t, [][]byte{})
 	n := mustStart(t, m, monthLater(t, nil))
-	held, fresh := n.s.Catalog().ByName["orders"].Config, n.create(t, "new", 1, nil).Config
-	if held.Value("retention.ms") != "-1" || len(held.Set) != 0 || fresh.RetainMs != 7*dayMs ||
-		!n.s.AwaitsKafkaSettings() {
-		t.Errorf("imported: %+v; new: %+v", held.Config, fresh.Config)
+	held := n.s.Catalog().ByName["orders"].Config
+	if held.Value("retention.ms") != "-1" || len(held.Set) != 0 || !n.s.AwaitsKafkaSettings() {
+		t.Errorf("imported: %+v", held.Config)
 	}
 	mustClose(t, n)
 	n = mustStart(t, m, monthLater(t, map[string]string{"log.retention.minutes": "60"}))

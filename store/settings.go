@@ -175,7 +175,7 @@ var table = withIDRules(append([]rule{
 		min: math.MinInt64, max: math.MaxInt64,
 		doc:   "The size of a partition above which its oldest segments are deleted, in bytes; negative: no limit.",
 		apply: func(c *TopicConfig, v value) { c.RetainBytes = v.n }},
-	{name: "retention.ms", typ: TypeLong, def: strconv.Itoa(7 * dayMs), server: []server{
+	{name: "retention.ms", typ: TypeLong, def: "-1", server: []server{
 		{"log.retention.ms", 1}, {"log.retention.minutes", 60_000}, {"log.retention.hours", hourMs}},
 		min: -1, max: math.MaxInt64,
 		doc: "How long a segment is kept after its newest timestamp, in milliseconds; -1: for ever. Whatever its " +

@@ -52,7 +52,7 @@ func wantKept(t *testing.T, n *node, when string, want int) {
 
 func putTwenty(t *testing.T, n *node) {
 	t.Helper()
-	n.create(t, "t", 1, nil)
+	n.create(t, "t", 1, map[string]string{"retention.ms": "7d"})
 	for i := range 20 {
 		_, err := putDurable(log(t, n, "t", 0), oneBatch(-1, 0, strconv.Itoa(i)))
 		ok(t, err)

@@ -6,12 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"sekali/internal/base/retention"
 	"sekali/internal/broker/settings"
 	"sekali/internal/cli/confirm"
-	"sekali/internal/clock"
 	"sekali/internal/cluster/status"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -36,14 +34,13 @@ type acceptance struct {
 	Executed bool      `json:"executed"`
 }
 
-// exposed is the records of a partition that a new value lets go at once. Retention deletes whole segments, so it may
-// take fewer.
+// exposed is the records of a partition that a new value may let go.
 type exposed struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	First     int64  `json:"first_offset"`
 	Last      int64  `json:"last_offset"`
-	Bytes     int64  `json:"bytes"` // the offsets' share of the partition, on disk and in the bucket
+	Bytes     int64  `json:"bytes"` // on disk and in the bucket
 }
 
 // Run accepts all the settings or none, and none whose plan it cannot make.
@@ -108,8 +105,7 @@ func heldSettings(reports []*status.Report, names []string) ([]acceptance, error
 	return plan, nil
 }
 
-// exposedBy estimates which records the new value of a held setting lets go at once, in each partition that follows
-// that default.
+// exposedBy returns the records of each partition that follows a held default. Any of them may go under the new value.
 func exposedBy(ctx context.Context, adm *kadm.Client, h status.HeldSetting, reports []*status.Report) (
 	[]exposed, error) {
 	all := []exposed{}
@@ -120,33 +116,16 @@ func exposedBy(ctx context.Context, adm *kadm.Client, h status.HeldSetting, repo
 
 	starts, startErr := adm.ListStartOffsets(ctx, topics...)
 	ends, endErr := adm.ListEndOffsets(ctx, topics...)
-
-	// kept is the first offset that stays. A limit by time gives it, and one by size is applied below. Under any other
-	// setting, every record counts as exposed.
-	kept, keptErr := ends, error(nil)
-	limit, _ := strconv.ParseInt(h.New, 10, 64)
-	if h.Name == "log.retention.ms" {
-		kept, keptErr = adm.ListOffsetsAfterMilli(ctx, max(clock.Real().Wall()-limit, 0), topics...)
-	}
 	sizes, sizeErr := partitionBytes(ctx, adm, reports)
-	if err := cmp.Or(startErr, endErr, keptErr, sizeErr, starts.Error(), ends.Error(), kept.Error()); err != nil {
+	if err := cmp.Or(startErr, endErr, sizeErr, starts.Error(), ends.Error()); err != nil {
 		return nil, err
 	}
 
 	starts.Each(func(start kadm.ListedOffset) {
 		end, _ := ends.Lookup(start.Topic, start.Partition)
-		first, _ := kept.Lookup(start.Topic, start.Partition)
-		size, records := sizes[start.Topic][start.Partition], end.Offset-start.Offset
-		gone := first.Offset - start.Offset
-		if first.Timestamp > clock.Real().Wall() {
-			gone = records // a record from the future ages by its arrival, and hides how old those behind it are
-		}
-		if h.Name == "log.retention.bytes" {
-			gone = int64(float64(records) * float64(size-limit) / float64(max(size, 1)))
-		}
-		if gone > 0 {
-			all = append(all, exposed{start.Topic, start.Partition, start.Offset, start.Offset + gone - 1,
-				int64(float64(size) * float64(gone) / float64(max(records, gone)))})
+		if end.Offset > start.Offset {
+			size := sizes[start.Topic][start.Partition]
+			all = append(all, exposed{start.Topic, start.Partition, start.Offset, end.Offset - 1, size})
 		}
 	})
 

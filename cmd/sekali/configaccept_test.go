@@ -5,7 +5,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -39,46 +38,41 @@ func backUpAndRestore(t *testing.T, prepare func(*tools), settings ...string) (d
 	return restored, printed
 }
 
-func TestARestoreKeepsTheRetentionUntilTheDefaultIsAccepted(t *testing.T) {
+func TestARestoreKeepsTheCleanupPolicyUntilTheDefaultIsAccepted(t *testing.T) {
 	serve := restoredFrom(t, func(x *tools) {
 		x.must("topic", "create", "books")
-		x.must("topic", "create", "own", "--set", "retention.ms=-1")
-		x.must("topic", "create", "ahead")
+		x.must("topic", "create", "own", "--set", "cleanup.policy=compact")
 		cl := x.client()
-		for _, at := range []time.Time{time.Now().Add(30 * time.Minute), time.Now().AddDate(-1, 0, 0)} {
-			ok(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "ahead", Timestamp: at}).FirstErr())
-		}
 		for _, topic := range []string{"books", "own"} {
-			for _, days := range []int{400, 400, 0} {
-				r := &kgo.Record{Topic: topic, Value: []byte("v"), Timestamp: time.Now().AddDate(0, 0, -days)}
-				ok(t, cl.ProduceSync(t.Context(), r).FirstErr())
+			for _, key := range []string{"a", "b"} {
+				ok(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte("v")}).FirstErr())
 			}
 		}
-	}, "listeners=PLAINTEXT://127.0.0.1:0", "log.retention.ms=-1")
+	}, "listeners=PLAINTEXT://127.0.0.1:0", "log.cleanup.policy=compact")
 	if _, out, _ := command("", append([]string{"serve", "--print-config"}, serve...)...); !strings.Contains(out,
-		"# recorded in the data directory\nlog.retention.ms=-1\n") {
-		t.Errorf("the printed settings would shorten the retention:\n%s", out)
+		"# recorded in the data directory\nlog.cleanup.policy=compact\n") {
+		t.Errorf("the printed settings would change the cleanup policy:\n%s", out)
 	}
 	x := &tools{t, startDaemon(t, serve...)}
 	defer x.d.stop(t)
 	held := func() {
 		t.Helper()
 		if code, out, _ := x.run("cluster", "status"); code != exitFailed ||
-			strings.Count(out, "run: sekali config accept log.retention.ms\n") != 2 { // the finding and the problem
+			strings.Count(out, "run: sekali config accept log.cleanup.policy\n") != 2 { // the finding and the problem
 			t.Fatalf("status %d:\n%s", code, out)
 		}
 	}
 	held()
-	plan := x.must("config", "accept", "log.retention.ms")
-	if !regexp.MustCompile(`from -1 to 604800000 +books-0 +1[0-9][0-9] B +offsets 0 to 1\n`).MatchString(plan) ||
-		!regexp.MustCompile(`ahead-0 .* offsets 0 to 1\n`).MatchString(plan) || strings.Contains(plan, "own-0") {
+	plan := x.must("config", "accept", "log.cleanup.policy")
+	if !regexp.MustCompile(`from compact to delete +books-0 +1[0-9][0-9] B +offsets 0 to 1\n`).MatchString(plan) ||
+		strings.Contains(plan, "own-0") {
 		t.Errorf("the plan:\n%s", plan)
 	}
 	x.refused("no new value", "config", "accept", "log.retention.bytes", "--execute")
 	held()
 	x.must("config", "accept", "--execute")
 	x.must("cluster", "status")
-	if out := x.must("config", "list", "log.retention.ms"); !regexp.MustCompile(`default .* 604800000`).MatchString(out) {
+	if out := x.must("config", "list", "log.cleanup.policy"); !regexp.MustCompile(`default .* delete`).MatchString(out) {
 		t.Errorf("after accept:\n%s", out)
 	}
 }

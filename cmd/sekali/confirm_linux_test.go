@@ -5,7 +5,6 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -70,7 +69,7 @@ func TestATerminalIsAskedBeforeReadersLoseAnything(t *testing.T) {
 		for words, want := range map[string]string{
 			"topic delete pay":                              position,
 			"topic trim pay --before 2 --execute":           "offsets 1 to 1 would go, and group billing",
-			"topic alter pay --set retention.ms=0":          records + " (retention.ms from 604800000 to 0)",
+			"topic alter pay --set retention.ms=0":          records + " (retention.ms from -1 to 0)",
 			"topic alter pay --set retention.bytes=1":       "offsets 1 to 1 would go, and group billing",
 			"topic alter pay --unset cleanup.policy":        records + " (cleanup.policy from delete to compact)",
 			"config set retention.ms=0 --topic pay":         records,
@@ -99,13 +98,39 @@ func TestATerminalIsAskedBeforeReadersLoseAnything(t *testing.T) {
 	}
 }
 
+func TestAScriptGetsTheLinesOfTheQuestion(t *testing.T) {
+	for _, words := range []string{
+		"topic alter pay --set retention.ms=0", "topic alter idle --set retention.ms=0", "config set log.retention.ms=0",
+		"topic trim pay --before end --execute", "topic delete pay", "group delete payouts",
+		"group delete-offsets billing -t pay --execute",
+	} {
+		x := withReaders(t, 1)
+		_, screen := x.atTerminal(words, no)
+		lines, _, asked := strings.Cut(strings.ReplaceAll(screen, "\r", ""), "Go on?")
+		if !asked {
+			t.Fatalf("%s does not ask:\n%s", words, screen)
+		}
+		x.feeds("", exitOK, words, lines)
+	}
+}
+
+func TestAPlanNamesWhatReadersWouldLose(t *testing.T) {
+	x := withReaders(t, 1)
+
+	const records = "pay-0: offsets 1 to 2 would go, and group billing has not finished them"
+	x.feeds("", exitOK, "topic trim pay --before end", records)
+	x.feeds("", exitOK, "config set --topic pay retention.ms=0 --dry-run", records)
+	x.feeds("", exitOK, "topic delete pay --dry-run", "pay-0: group billing would lose its position, offset 1")
+	x.prints("consume pay -e", "a b c")
+}
+
 func TestATerminalIsAskedBeforeASettingEmptiesATopicWithoutReaders(t *testing.T) {
 	x := withReaders(t, 1)
 	x.must("topic", "create", "empty")
 
 	for _, words := range []string{"topic alter idle --set retention.ms=0", "config set log.retention.ms=0"} {
 		_, screen := x.atTerminal(words, no)
-		wantParts(t, screen, "idle-0: offsets 0 to 0 would go, and have no known reader (retention.ms from 604800000 to 0)",
+		wantParts(t, screen, "idle-0: offsets 0 to 0 would go, and have no known reader (retention.ms from -1 to 0)",
 			"nothing was changed")
 	}
 	x.prints("consume idle -e", "a")
@@ -179,15 +204,16 @@ func TestATrimTakesOnlyWhatWasShown(t *testing.T) {
 func TestAcceptingADefaultAsks(t *testing.T) {
 	serve := restoredFrom(t, func(x *tools) {
 		x.must("topic", "create", "pay")
-		old := &kgo.Record{Topic: "pay", Timestamp: time.Now().AddDate(-1, 0, 0)}
-		ok(t, x.client().ProduceSync(t.Context(), old).FirstErr())
+		keyed := &kgo.Record{Topic: "pay", Key: []byte("k")}
+		ok(t, x.client().ProduceSync(t.Context(), keyed).FirstErr())
 		x.must(strings.Fields("group reset-offsets billing --topic pay --to-earliest --execute")...)
-	}, "listeners=PLAINTEXT://127.0.0.1:0", "log.retention.ms=-1")
+	}, "listeners=PLAINTEXT://127.0.0.1:0", "log.cleanup.policy=compact")
 	x := &tools{t, startDaemon(t, serve...)}
 	defer x.d.stop(t)
 
 	_, screen := x.atTerminal("config accept --execute", no)
-	wantParts(t, screen, "group billing has not finished them (retention.ms from -1 to 604800000)", "nothing was changed")
+	wantParts(t, screen, "group billing has not finished them (cleanup.policy from compact to delete)",
+		"nothing was changed")
 }
 
 func TestATerminalIsAskedBeforeTheGroupOfARunningWorkerGoes(t *testing.T) {

@@ -71,6 +71,7 @@ func TestConsumeNamesTheRange(t *testing.T) {
 func TestProduceWarnsOfAnOldTimestamp(t *testing.T) {
 	x := withDaemon(t)
 	const line = `{"key":"k","value":"v","timestamp":1790000000}` + "\n"
+	x.must("config", "set", "log.retention.ms=7d")
 	x.feeds(line, exitOK, "produce new --json", "line 1: the timestamp 1790000000 (1970-01-21", "not seconds")
 	for set, want := range map[string]int{
 		"retention.ms=1h": 1, "retention.ms=-1": 0, "cleanup.policy=compact": 0, "message.timestamp.type=LogAppendTime": 0,

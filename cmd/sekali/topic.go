@@ -196,6 +196,7 @@ func (c *topicCreateCmd) Run(io streams) (err error) {
 				errs = append(errs, c.rejected(a))
 			default:
 				c.report(io, a.Topic, "created", "created %s with %d partitions\n", a.Topic, a.NumPartitions)
+				printRetention(io.err, a)
 				printWarnings(io.err, newTopicRisks(a))
 				printWarnings(io.err, confirm.Change{Values: configs}.Window(nil).Delays())
 				printWarnings(io.err, confirm.Change{Values: configs}.Window(nil).ScopeRisks(int(a.NumPartitions)))
@@ -280,7 +281,13 @@ func (c *topicAlterCmd) Run(io streams) (err error) {
 	}
 
 	if len(changes) > 0 {
-		err := c.withClient(func(ctx context.Context, cl *kgo.Client) error { return c.alterSettings(ctx, cl, changes) })
+		err := c.withClient(func(ctx context.Context, cl *kgo.Client) error {
+			if err := c.alterSettings(ctx, cl, changes); err != nil {
+				return err
+			}
+			printWarnings(io.err, changedMinISRRisks(ctx, kadm.NewClient(cl), c.Name, settings[minISRSetting]))
+			return nil
+		})
 		if err != nil {
 			return err
 		}
@@ -376,10 +383,9 @@ func (c *topicDeleteCmd) preview(ctx context.Context, adm *kadm.Client, io strea
 // Run deletes each topic and says so.
 func (c *topicDeleteCmd) Run(io streams) (err error) {
 	defer c.finish(io, &err)
-	if !c.DryRun {
-		if err := c.ask(io, &c.clientFlags, readersOf(c.Names)); err != nil {
-			return err
-		}
+	c.Yes = c.Yes || c.DryRun // there is nothing to ask
+	if err := c.ask(io, &c.clientFlags, readersOf(c.Names)); err != nil {
+		return err
 	}
 
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {

@@ -4,7 +4,7 @@ set -eu
 export SEKALI_BOOTSTRAP="${BROKERS:-127.0.0.1:9092}"
 p=${PREFIX:-}
 
-# By default a record expires after seven days, even a payment that is not booked yet.
+# No record may expire, even if the broker is given a default retention: a payment may not be booked yet.
 create() {
   sekali topic create --if-not-exists "$@" --set retention.ms=-1
 }

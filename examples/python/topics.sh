@@ -21,7 +21,7 @@ if exists "${p}payments" && ! exists "$ledger"; then
   exit 1
 fi
 
-# By default a record expires after seven days, even a payment that is not booked yet.
+# No record may expire, even if the broker is given a default retention: a payment may not be booked yet.
 create() {
   sekali topic create --if-not-exists "$@" --set retention.ms=-1
 }

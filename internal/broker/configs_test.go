@@ -153,7 +153,7 @@ func TestDescribeNodeConfigs(t *testing.T) {
 	got := describe(c, brokerKind, self)
 	for name, want := range map[string]string{
 		"num.partitions": "7/4", "node.id": self + "/4", "log.dir": "/data/4", "sekali.durability": "fsync/5",
-		"log.segment.bytes": "1073741824/5", "log.retention.ms": "604800000/5", "message.max.bytes": "1048588/5",
+		"log.segment.bytes": "1073741824/5", "log.retention.ms": "-1/5", "message.max.bytes": "1048588/5",
 		"sekali.log.level": "info/5", "max.connections": strconv.Itoa(Defaults().ConnsMax) + "/5",
 	} {
 		if v := value(got, name); v != want {
@@ -197,8 +197,8 @@ func TestIncrementalAlterTopic(t *testing.T) {
 		{[]op{{Name: "retention.ms", Op: -1, Value: new("1")}}, 42, "retention.ms", "6000/1"},
 		{[]op{add("retention.ms", "5")}, 40, "retention.ms", "6000/1"},
 		{[]op{sub("retention.ms", "5")}, 40, "retention.ms", "6000/1"},
-		{[]op{unset("retention.ms")}, 0, "retention.ms", "604800000/5"},
-		{[]op{unset("retention.ms"), unset("nope")}, 0, "retention.ms", "604800000/5"},
+		{[]op{unset("retention.ms")}, 0, "retention.ms", "-1/5"},
+		{[]op{unset("retention.ms"), unset("nope")}, 0, "retention.ms", "-1/5"},
 		{[]op{sub("cleanup.policy", "delete")}, 0, "cleanup.policy", "/1"},
 		{[]op{add("cleanup.policy", "delete")}, 0, "cleanup.policy", "delete/1"},
 		{[]op{add("cleanup.policy", "delete")}, 0, "cleanup.policy", "delete/1"}, // already in it
@@ -327,7 +327,7 @@ func TestAlterConfigsReplacesTheSet(t *testing.T) {
 		t.Fatalf("error %d", code)
 	}
 	got := describe(c, topicKind, "t")
-	for name, want := range map[string]string{"retention.bytes": "77/1", "retention.ms": "604800000/5",
+	for name, want := range map[string]string{"retention.bytes": "77/1", "retention.ms": "-1/5",
 		"segment.bytes": "1073741824/5"} {
 		if value(got, name) != want {
 			t.Errorf("%s is %s, want %s: what is not named falls back", name, value(got, name), want)

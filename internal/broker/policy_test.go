@@ -47,18 +47,22 @@ func logStartOn(n *node, topic string) int64 {
 	return n.store.Catalog().ByName[topic].Partitions[0].Offsets().Start
 }
 
-func TestADefaultThatReturnsDeletesNothing(t *testing.T) {
+func TestNothingExpiresUnlessARetentionIsSet(t *testing.T) {
 	t.Parallel()
 	clk := &agingClock{skippingClock{Clock: clock.Real()}}
 	fs := vfs.NewMem()
 	with := func(lines ...string) *adminNode {
 		return startNodeOn(t, fs, func(c *Config) { c.Clock = clk; fileWith(t, c, lines...) })
 	}
-	n := with("log.retention.ms=-1")
+	n := with()
 	n.topic("books", 1, nil)
 	n.topic("witness", 1, map[string]string{"retention.ms": "604800000"})
 	put(t, n.node.dial(), "books", 30, 10)
 	put(t, n.node.dial(), "witness", 30, 10)
+	recordedBy080 := []meta.Op{{Key: retention.PolicyKey, Value: []byte(`{"log.retention.ms":"604800000"}`)}}
+	if _, err := n.meta.Txn(t.Context(), nil, recordedBy080); err != nil {
+		t.Fatal(err)
+	}
 	n.stop()
 
 	n = with()
@@ -70,26 +74,48 @@ func TestADefaultThatReturnsDeletesNothing(t *testing.T) {
 	if start := logStartOn(n.node, "books"); start != 0 {
 		t.Fatalf("the log starts at %d", start)
 	}
-	want := status.HeldSetting{Name: "log.retention.ms", InForce: "-1", New: "604800000"}
-	if f := retentionFindings(n.node); len(f) != 1 || f[0].Resolved || *f[0].Held != want ||
-		!strings.HasSuffix(f[0].Help, "run: sekali config accept log.retention.ms") {
-		t.Fatalf("findings: %+v", f)
+	if f := retentionFindings(n.node); len(f) != 0 {
+		t.Errorf("findings: %+v", f)
 	}
 	wantSettingOn(n.node, brokerKind, "1", "log.retention.ms", "-1")
+	wantSettingOn(n.node, brokerKind, "1", "log.retention.hours", "-1")
 	wantSettingOn(n.node, topicKind, "books", "retention.ms", "-1")
+	n.stop()
 
-	const accept = settings.AcceptPrefix + "log.retention.ms"
+	n = with("log.retention.hours=168")
+	eventually(t, "the chosen retention", func() bool {
+		clk.skipped.Add(int64(24 * time.Hour))
+		return logStartOn(n.node, "books") == 30
+	})
+}
+
+func TestADefaultThatReturnsWaitsToBeAccepted(t *testing.T) {
+	t.Parallel()
+	const name, year, day = "log.cleaner.delete.retention.ms", "31536000000", "86400000"
+	fs := vfs.NewMem()
+	startNodeOn(t, fs, func(c *Config) { fileWith(t, c, name+"="+year) }).stop()
+
+	n := startNodeOn(t, fs)
+	n.topic("books", 1, nil)
+	want := status.HeldSetting{Name: name, InForce: year, New: day}
+	if f := retentionFindings(n.node); len(f) != 1 || f[0].Resolved || *f[0].Held != want ||
+		!strings.HasSuffix(f[0].Help, "run: sekali config accept "+name) {
+		t.Fatalf("findings: %+v", f)
+	}
+	wantSettingOn(n.node, topicKind, "books", "delete.retention.ms", year)
+
+	const accept = settings.AcceptPrefix + name
 	if code, why := alter(n.dial(), false, brokerKind, "", set(accept, "5")); code != kerr.InvalidConfig.Code {
 		t.Fatalf("accepting a value that no node has: %d %s", code, why)
 	}
-	if code, why := alter(n.dial(), true, brokerKind, "", set(accept, want.New)); code != 0 ||
+	if code, why := alter(n.dial(), true, brokerKind, "", set(accept, day)); code != 0 ||
 		len(retentionFindings(n.node)) != 1 {
 		t.Fatalf("validation: %d %s", code, why)
 	}
-	mustAlter(t, n.dial(), "", set(accept, want.New))
-	eventually(t, "the accepted retention", func() bool { return logStartOn(n.node, "books") == 30 })
+	mustAlter(t, n.dial(), "", set(accept, day))
+	wantSettingOn(n.node, topicKind, "books", "delete.retention.ms", day)
 	n.stop()
-	if f := retentionFindings(with().node); len(f) != 0 {
+	if f := retentionFindings(startNodeOn(t, fs).node); len(f) != 0 {
 		t.Fatalf("after a restart: %+v", f)
 	}
 }
@@ -97,7 +123,7 @@ func TestADefaultThatReturnsDeletesNothing(t *testing.T) {
 func TestEverySettingOfThePolicyOutlivesItsFile(t *testing.T) {
 	t.Parallel()
 	more := map[string]string{
-		"log.retention.ms": "-1", "log.cleanup.policy": "compact", "log.cleaner.delete.retention.ms": "999999999",
+		"log.cleanup.policy": "compact", "log.cleaner.delete.retention.ms": "999999999",
 		"log.cleaner.min.compaction.lag.ms": "5000", "log.cleaner.enable": "false", "offsets.retention.minutes": "99999",
 		"transactional.id.expiration.ms": "999999999", "producer.id.expiration.ms": "999999999",
 		"sekali.tier.delete.delay.ms": "999999999", "group.share.delivery.count.limit": "9",
@@ -114,7 +140,7 @@ func TestEverySettingOfThePolicyOutlivesItsFile(t *testing.T) {
 	for _, s := range retention.Settings {
 		if value, ok := more[s.Name]; ok {
 			wantSettingOn(n.node, brokerKind, "1", s.Name, value)
-		} else if s.Name != "log.retention.bytes" && s.Name != "sekali.producers.max" &&
+		} else if !strings.HasPrefix(s.Name, "log.retention.") && s.Name != "sekali.producers.max" &&
 			s.Name != "unclean.leader.election.enable" { // their defaults keep most
 			t.Errorf("%s is not tried", s.Name)
 		}
@@ -130,8 +156,8 @@ func TestEverySettingOfThePolicyOutlivesItsFile(t *testing.T) {
 	if limit := n.settings.OfQueue("q", false).DeliveryLimit; limit != 5 {
 		t.Errorf("the accepted limit is %d", limit)
 	}
-	mustAlter(t, n.dial(), "", set("log.retention.ms", "1000"))
-	wantSettingOn(n.node, brokerKind, "1", "log.retention.ms", "1000")
+	mustAlter(t, n.dial(), "", set("log.cleaner.delete.retention.ms", "1000"))
+	wantSettingOn(n.node, brokerKind, "1", "log.cleaner.delete.retention.ms", "1000")
 	if got := retentionFindings(n.node); len(got) != len(more)-2 {
 		t.Errorf("%d findings after two orders: %+v", len(got), got)
 	}
@@ -142,7 +168,7 @@ func TestOneNodesFileDeletesNothing(t *testing.T) {
 }
 
 func testOneNodesFileDeletesNothing(t *testing.T) {
-	files := map[int32][]string{1: {"log.retention.ms=-1"}, 2: {"log.retention.ms=-1"}, 3: {"log.retention.ms=-1"}}
+	files := map[int32][]string{}
 	c := startTrio(t, func(cfg *Config) { fileWith(t, cfg, files[cfg.Cluster.NodeID]...) })
 	restart := func(id int32, lines ...string) {
 		files[id] = lines
@@ -181,18 +207,8 @@ func testOneNodesFileDeletesNothing(t *testing.T) {
 		t.Fatal("a value was accepted that one node alone has")
 	}
 
-	restart(1)
-	restart(2)
-	restart(3)
-	inForce(-1, "retention_held", 1, 2, 3)
-	if code := alterOn(c.node(2), brokerKind, "", settings.AcceptPrefix+"log.retention.ms", "604800000"); code != 0 {
-		t.Fatalf("accept: code %d", code)
-	}
-	inForce(604800000, "")
-
-	restart(1, "log.retention.ms=1")
 	restart(2, "log.retention.ms=1")
-	inForce(604800000, "retention_differs", 1, 2)
+	inForce(-1, "retention_differs", 1, 2)
 	restart(3, "log.retention.ms=1")
 	inForce(1, "")
 	for _, n := range c.connected() {
@@ -223,7 +239,7 @@ func TestAlterConfigsEndsMessageIDsOnlyByName(t *testing.T) {
 	var log transcript
 	n := startNode(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) })
 	c := n.dial()
-	c.makeTopic("t", 1, window, "3600000", "sekali.dedup.header", "id", "retention.ms", "-1")
+	c.makeTopic("t", 1, window, "3600000", "sekali.dedup.header", "id", "delete.retention.ms", "604800000")
 	replace := func(name, value string) {
 		req := &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: topicKind,
 			ResourceName: "t", Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: name, Value: &value}}}}}
@@ -234,8 +250,9 @@ func TestAlterConfigsEndsMessageIDsOnlyByName(t *testing.T) {
 	replace("segment.ms", "60000")
 	wantSettingOn(n.node, topicKind, "t", window, "3600000")
 	wantSettingOn(n.node, topicKind, "t", "sekali.dedup.header", "id")
-	wantSettingOn(n.node, topicKind, "t", "retention.ms", "604800000")
-	if !log.has("topic=t setting=retention.ms was=-1 value=604800000 is_default=true") || log.has("setting="+window) {
+	wantSettingOn(n.node, topicKind, "t", "delete.retention.ms", "86400000")
+	if !log.has("topic=t setting=delete.retention.ms was=604800000 value=86400000 is_default=true") ||
+		log.has("setting="+window) {
 		t.Errorf("log:\n%s", &log)
 	}
 	replace(window, "0")

@@ -77,6 +77,7 @@ func testAProtectedTopicHasNoUncleanElection(t *testing.T) {
 // The changes follow each other sooner than the node's housekeeping, which also stores floors.
 func TestAProtectedTopicKeepsADefaultThatIsTakenBackAtOnce(t *testing.T) {
 	const name, year, month = "log.retention.ms", "31536000000", "2592000000"
+	withAWeek := func(c *Config) { fileWith(t, c, name+"=7d") }
 	change := func(n *node, value string) {
 		n.t.Helper()
 		if code := alterOn(n, brokerKind, "", name, value); code != 0 {
@@ -86,7 +87,7 @@ func TestAProtectedTopicKeepsADefaultThatIsTakenBackAtOnce(t *testing.T) {
 
 	t.Run("single node", func(t *testing.T) {
 		inBubble(t, func(t *testing.T) {
-			n := start(t, nil)
+			n := start(t, withAWeek)
 			n.topic("t", 1, map[string]string{protect.Setting: "true"})
 
 			change(n, year)
@@ -97,7 +98,7 @@ func TestAProtectedTopicKeepsADefaultThatIsTakenBackAtOnce(t *testing.T) {
 
 	t.Run("through two nodes", func(t *testing.T) {
 		inBubble(t, func(t *testing.T) {
-			c := startTrio(t, nil)
+			c := startTrio(t, withAWeek)
 			c.create("t", 1, 1, 2, 3)
 			setProtection(c.node(1), "t", "true")
 
@@ -111,7 +112,7 @@ func TestAProtectedTopicKeepsADefaultThatIsTakenBackAtOnce(t *testing.T) {
 
 	t.Run("raised while another node lowers it", func(t *testing.T) {
 		inBubble(t, func(t *testing.T) {
-			c := startTrio(t, nil)
+			c := startTrio(t, withAWeek)
 			c.create("t", 1, 1, 2, 3)
 			setProtection(c.node(1), "t", "true")
 

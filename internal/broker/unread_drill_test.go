@@ -102,7 +102,7 @@ func (d *alertDrill) createTopics() {
 	for name, settings := range map[string]map[string]string{
 		"pay":      month,
 		"history":  month,
-		"backfill": nil,
+		"backfill": {"retention.ms": "604800000"},
 		"brief":    {"retention.ms": "60000", "segment.ms": "1000"},
 		"table":    {"cleanup.policy": "compact", "delete.retention.ms": "3000"},
 

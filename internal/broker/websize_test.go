@@ -116,8 +116,8 @@ func TestHTTPDecodingStopsAtTheRecordLimit(t *testing.T) {
 func TestHTTPWarnsOfAnExpiredTimestamp(t *testing.T) {
 	n, w := startWeb(t)
 	for topic, settings := range map[string]map[string]string{
-		"default": nil, "kept": {"retention.ms": "-1"}, "compacted": {"cleanup.policy": "compact"},
-		"stamped": {"message.timestamp.type": "LogAppendTime"},
+		"week": {"retention.ms": "7d"}, "kept": nil, "compacted": {"retention.ms": "7d", "cleanup.policy": "compact"},
+		"stamped": {"retention.ms": "7d", "message.timestamp.type": "LogAppendTime"},
 	} {
 		n.topic(topic, 1, settings)
 		now := time.UnixMilli(n.clk.Wall())
@@ -127,7 +127,7 @@ func TestHTTPWarnsOfAnExpiredTimestamp(t *testing.T) {
 				w.want(200, "", "POST /v1/topics/"+topic+"/records", "{"+records+"}"),
 				w.want(200, "", postWrites, writesTo(topic, records), keyed(fmt.Sprint(topic, stamp))),
 			} {
-				if strings.HasPrefix(got.header.Get(webWarning), "record 1 ") != (topic == "default" && stamp == now.Unix()) {
+				if strings.HasPrefix(got.header.Get(webWarning), "record 1 ") != (topic == "week" && stamp == now.Unix()) {
 					t.Errorf("topic %s, timestamp %d: %v", topic, stamp, got.header)
 				}
 			}

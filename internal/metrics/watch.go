@@ -59,6 +59,7 @@ func (m *Metrics) WatchStore(s *store.Store, partitionsMax int, clk clock.Clock)
 	})
 	m.reg.Watch(sampler(func(out samples) { out.wal(s) }))
 	m.reg.Watch(sampler(func(out samples) { out.disks(s.DiskUsage()) }))
+	m.reg.Watch(sampler(func(out samples) { out.unlimitedTopics(s.Catalog()) }))
 	m.reg.Watch(newIDCollector(s))
 	// Only this figure takes the lock of each log, which a stalled write holds.
 	m.registerDeadlined("producers", sampler(func(out samples) {

@@ -1,6 +1,9 @@
 package metrics
 
-import "sekali/internal/space"
+import (
+	"sekali/internal/space"
+	"sekali/store"
+)
 
 // disks sends the free space of each disk.
 func (s samples) disks(all map[string]space.Usage) {
@@ -15,5 +18,14 @@ func (s samples) disks(all map[string]space.Usage) {
 			"The free space below which the node rejects records. Act when the free space nears it.",
 			u.Needed, "disk", disk)
 		s.gauge("sekali_disk_full", "1 while the node rejects records for lack of free space.", full, "disk", disk)
+	}
+}
+
+// unlimitedTopics sends the size of the topics that are most likely to fill the disk.
+func (s samples) unlimitedTopics(catalog *store.Catalog) {
+	for _, t := range catalog.LargestUnlimited() {
+		s.gauge("sekali_disk_unlimited_topic_bytes",
+			"Size on this node of each of the five largest topics without a retention. Look here when the disk fills up.",
+			t.Bytes, "topic", t.Name)
 	}
 }

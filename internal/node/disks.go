@@ -2,13 +2,17 @@ package node
 
 import (
 	"fmt"
+	"strings"
 	"time"
+
+	"github.com/dustin/go-humanize"
 
 	"sekali/internal/base/connlimit"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
 	"sekali/internal/space"
+	"sekali/store"
 )
 
 // What a cluster node has open beside the files of a single one: etcd's, and the links and etcd's streams to each peer.
@@ -60,8 +64,23 @@ func (n *Node) fullDisks() (found []status.Finding) {
 	disks := n.store.Disks()
 	add(disks.Data, "new records", "enlarge the disk, or delete topics or records that nobody needs; "+
 		"remove no file of the data directory by hand")
+	if len(found) > 0 {
+		found[0].Help += unlimitedTopics(n.store.Catalog())
+	}
 	add(disks.Quorum, "new topics", "enlarge that disk, or move other programs' files off it")
 	return found
+}
+
+// unlimitedTopics names, for the advice on a full disk, the largest topics that nothing limits.
+func unlimitedTopics(catalog *store.Catalog) string {
+	var each []string
+	for _, t := range catalog.LargestUnlimited() {
+		each = append(each, fmt.Sprintf("%s (%s)", t.Name, humanize.IBytes(uint64(t.Bytes))))
+	}
+	if len(each) == 0 {
+		return ""
+	}
+	return "; the largest topics without a retention are " + strings.Join(each, ", ")
 }
 
 // fullMemory is how long a sign of a full disk counts. It outlasts the pause between two heartbeats or ticks.

@@ -143,6 +143,7 @@ func TestAProtectedTopicIsNeitherDeletedNorTrimmed(t *testing.T) {
 
 func TestAProtectedTopicKeepsNoLess(t *testing.T) {
 	onOneAndThree(t, func(s site) {
+		s.must(outcome(s.adm.AlterBrokerConfigs(s.Context(), ops("log.retention.ms=7d"))))
 		s.must(s.alter("t", "min.compaction.lag.ms=1h min.cleanable.dirty.ratio=1"))
 		before := s.settings("t")
 
@@ -177,6 +178,7 @@ func TestReplacingAllSettingsKeepsTheProtection(t *testing.T) {
 			return outcome(s.adm.AlterTopicConfigsState(s.Context(), ops(settings), "t"))
 		}
 
+		s.must(outcome(s.adm.AlterBrokerConfigs(s.Context(), ops("log.retention.ms=7d"))))
 		s.wantRejected(replace("max.message.bytes=1000"), "retention.ms changed from 2592000000 to 604800000")
 		s.must(replace("retention.ms=31d"))
 		s.wantRejected(s.broker.DB().DeleteTopic(s.Context(), "t"), "all its records")

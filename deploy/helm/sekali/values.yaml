@@ -86,7 +86,7 @@ extraVolumes: []
 extraVolumeMounts: []
 
 storage:
-  size: 100Gi
+  size: 100Gi # Records stay until you set a retention, such as log.retention.hours under settings.
   className: ""
 
 # Segments are read through the page cache, which counts towards a memory limit. Leave room for it if you set one.

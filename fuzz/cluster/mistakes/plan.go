@@ -20,7 +20,7 @@ type kind struct {
 	absences []string // likewise, if a node or a mirror is away while the mistake is taken back
 	make     func(*round, context.Context) error
 
-	aged     bool // the records are older than the default retention before it is made
+	aged     bool // the records are older than a mistaken retention before it is made
 	shared   bool // on a cluster it can be made on one node or on all
 	goesBack bool // the operator returns to an earlier state, and so confirms plans that name a loss
 	powerCut bool // a kill counts as a power cut

@@ -34,7 +34,7 @@ const (
 
 	// guardsEnd is the time that passes after a mistake, so that a deletion which was only put off takes place.
 	guardsEnd = 2 * time.Hour
-	// age is above the default retention, and with all else that passes in a round below that of the right settings.
+	// age is above a mistaken retention, and with all else that passes in a round below that of the right settings.
 	age = 8 * day
 	// idWindow is how long the right settings keep message ids.
 	idWindow = 30 * day
@@ -96,7 +96,8 @@ func (r *round) newPath(name string) string {
 	return filepath.Join(r.Dir, fmt.Sprint(name, "-", r.sites))
 }
 
-// rightSettings is the text of the nodes' files before a mistake. Each line keeps more than its default.
+// rightSettings is the text of the nodes' files before a mistake. Each line but the retention keeps more than its
+// default.
 func (r *round) rightSettings() string {
 	retention := "30d"
 	if r.forever {

@@ -77,7 +77,7 @@ func TestImportAndExport(t *testing.T) {
 
 // fill creates the input with a record for each word, and lets the queue begin at the first.
 func (s site) fill(words string) {
-	s.ok(s.CreateTopic(s.ctx, input, 1, nil))
+	s.ok(s.CreateTopic(s.ctx, input, 1, map[string]string{"retention.ms": "-1"}))
 	s.run(s.command(*binary, "group", "alter", group, "--set", "share.auto.offset.reset=earliest", "-b", s.bootstrap()))
 	client, err := kgo.NewClient(kgo.SeedBrokers(s.Addrs()...), kgo.DefaultProduceTopic(input))
 	s.ok(err)

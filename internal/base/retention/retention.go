@@ -4,6 +4,9 @@ package retention
 
 import "strings"
 
+// KafkaDefaultMs is the built-in retention.ms of Apache Kafka, and of sekali up to 0.8.0: seven days.
+const KafkaDefaultMs = "604800000"
+
 // Concerns reports whether a topic or broker setting has a say in when records are deleted or compacted. It goes by the
 // words of the name, so that it also covers the settings of other versions and distributions of Kafka.
 func Concerns(setting string) bool {

@@ -231,6 +231,10 @@ func (a *Drift) Publish(ctx context.Context, m meta.MetadataStore, st *Live) err
 	}
 	published := maps.Clone(a.own)
 	maps.Copy(published, st.policy.own.Values)
+	if !slices.Contains(st.policy.own.Named, retentionSetting) {
+		delete(published, retentionSetting) // see withBuiltinRetention
+		delete(a.own, retentionSetting)
+	}
 	if dirs := c.idle[cluster.CordonSetting]; dirs != "" {
 		published[cluster.CordonSetting] = dirs
 	}

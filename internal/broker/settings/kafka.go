@@ -96,6 +96,9 @@ func (st *Live) idleChain(name string) []sourced {
 		chain = append(chain, sourced{name, v, kmsg.ConfigSourceStaticBrokerConfig})
 	}
 	if kafka, _ := kafkaconf.Lookup(name); kafka.HasDefault {
+		if name == "log.retention.hours" { // Kafka's 168 would tell a tool that records expire
+			kafka.Default = st.defaults.Store.Topic.Value("retention.ms")
+		}
 		chain = append(chain, sourced{kafka.Name, kafka.Default, kmsg.ConfigSourceDefaultConfig})
 	}
 	return chain

@@ -26,9 +26,10 @@ const (
 	// namedKey lists, among the settings that a node shows the others, those of its wish that are not mere defaults.
 	namedKey = "sekali.named"
 
-	cleanerSetting = "log.cleaner.enable"
-	lagMinSetting  = "log.cleaner.min.compaction.lag.ms"
-	lagMaxSetting  = "log.cleaner.max.compaction.lag.ms"
+	retentionSetting = "log.retention.ms"
+	cleanerSetting   = "log.cleaner.enable"
+	lagMinSetting    = "log.cleaner.min.compaction.lag.ms"
+	lagMaxSetting    = "log.cleaner.max.compaction.lag.ms"
 )
 
 // policy keeps the retention.Policy in force, and its record in the metadata. It is locked after Live.mu.
@@ -94,7 +95,33 @@ func (st *Live) wishesIn(state *meta.State) []retention.Wish {
 		return true
 	})
 	byNode[own.Node] = own
-	return slices.SortedFunc(maps.Values(byNode), func(a, b retention.Wish) int { return cmp.Compare(a.Node, b.Node) })
+
+	wishes := slices.SortedFunc(maps.Values(byNode), func(a, b retention.Wish) int { return cmp.Compare(a.Node, b.Node) })
+	return withBuiltinRetention(wishes, st.defaults.Store.Topic.Value("retention.ms"))
+}
+
+// withBuiltinRetention gives the same log.retention.ms to all nodes whose settings name none.
+//
+// A node of 0.8.0 or earlier publishes its built-in seven days, and reports the cluster as degraded while another value
+// is in force. So later nodes publish no built-in value, and go along with the seven days until the last such node is
+// upgraded.
+func withBuiltinRetention(wishes []retention.Wish, builtin string) []retention.Wish {
+	namesNone := func(w retention.Wish) bool {
+		return w.Values != nil && !isOfOlderRelease(w) && !slices.Contains(w.Named, retentionSetting)
+	}
+	if slices.ContainsFunc(wishes, func(w retention.Wish) bool {
+		return namesNone(w) && w.Values[retentionSetting] == retention.KafkaDefaultMs
+	}) {
+		builtin = retention.KafkaDefaultMs
+	}
+
+	for i, w := range wishes {
+		if namesNone(w) {
+			wishes[i].Values = maps.Clone(w.Values)
+			wishes[i].Values[retentionSetting] = builtin
+		}
+	}
+	return wishes
 }
 
 // readPolicy decides on the policy by a state of the metadata, and reports whether the one in force has changed.

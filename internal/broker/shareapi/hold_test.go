@@ -95,6 +95,7 @@ func TestHoldNeedsItsFeatureLevel(t *testing.T) {
 
 func TestLongDelayNeedsAQueueThatHolds(t *testing.T) {
 	s, ctx := start(t), t.Context()
+	s.alterTopic("t", "retention.ms", "7d")
 	late := sekali.Record{Headers: []sekali.Header{sekali.NotBefore(time.Now().Add(30 * 24 * time.Hour))}}
 	_, err := s.DB().Append(ctx, "t", late)
 	s.contains(fmt.Sprint(err), share.HoldSetting)
