@@ -47,7 +47,6 @@ func TestAdminPort(t *testing.T) {
 		"/metrics":                       "# HELP sekali_appended_bytes_total ",
 		"/debug/pprof/":                  "goroutine",
 		"/debug/pprof/heap":              "",
-		"/debug/pprof/cmdline":           "",
 		"/debug/pprof/symbol":            "num_symbols",
 		"/debug/pprof/goroutine?debug=1": "goroutine profile",
 	} {

@@ -18,16 +18,18 @@ var (
 	secretName   = regexp.MustCompile(`(?i)password|jaas\.config|keystore\.key|secret`)
 	secretInside = regexp.MustCompile(
 		`(?i)(password|jaas\.config|keystore\.key|\.secret|secret\.key)\s*=|PRIVATE KEY-----`)
-	invisible  = regexp.MustCompile(`[\p{Cc}\p{Cf}\p{Z}]`)
-	restOfName = regexp.MustCompile(`^(\.[a-z]+)*$`)
+	urlPassword = regexp.MustCompile(`://[^\s/,@:]*:[^\s,@]+@`)
+	invisible   = regexp.MustCompile(`[\p{Cc}\p{Cf}\p{Z}]`)
+	restOfName  = regexp.MustCompile(`^(\.[a-z]+)*$`)
 )
 
 // NamesSecret reports whether text holds the name of a setting whose value is a secret.
 func NamesSecret(text string) bool { return secretName.MatchString(text) }
 
-// HoldsSecret reports whether a value holds a private key, or a secret setting that has run into it.
+// HoldsSecret reports whether a value holds a private key, a URL with a password, or a secret setting that has run
+// into it.
 func HoldsSecret(value string) bool {
-	return (strings.Contains(value, "=") || strings.Contains(value, "-----")) && secretInside.MatchString(value)
+	return strings.ContainsAny(value, "=-@") && (secretInside.MatchString(value) || urlPassword.MatchString(value))
 }
 
 // ShownName is what a message may show of a word that was to be the name of a setting: Hidden takes the place of what

@@ -120,7 +120,7 @@ func MisplacedSecret(values map[string]string, shown func(name string) bool) err
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if shown(name) && !tlsconf.IsInline(name) && broker.HoldsSecret(values[name]) {
 			return fmt.Errorf("%s: the value holds a key or a secret setting; give each setting by itself, "+
-				"and a key by the name of its file", name)
+				"a key by the name of its file, and a URL without a password", name)
 		}
 	}
 	return nil

@@ -40,11 +40,10 @@ func (r Registry) Histograms(d *series.Desc, buckets []float64) series.Vec[serie
 // Watch implements series.Registry.
 func (r Registry) Watch(c series.Collector) { r.MustRegister(&collector{c}) }
 
-// Route implements series.Registry.
+// Route implements series.Registry. It leaves out pprof.Cmdline, because a command line can hold passwords.
 func (r Registry) Route(mux *http.ServeMux) {
 	mux.Handle("GET /metrics", promhttp.HandlerFor(r.Registry, promhttp.HandlerOpts{Registry: r.Registry}))
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
-	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
 	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
 	mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
 	mux.HandleFunc("POST /debug/pprof/symbol", pprof.Symbol)
