@@ -39,6 +39,9 @@ func (s *Store) Follow(state *meta.State, rev meta.Rev) error {
 		}
 
 		if s.now.CompareAndSwap(old, next) {
+			if s.Changed != nil && next.since == rev {
+				s.Changed()
+			}
 			return nil
 		}
 	}

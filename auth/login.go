@@ -19,6 +19,21 @@ type Login interface {
 	Step(in []byte) (out []byte, done bool, err error)
 	// Principal is "User:" and the name, once Step has said done.
 	Principal() string
+	// Proof is the stored credential that the client has proved, once Step has said done.
+	Proof() Proof
+}
+
+// Proof names the credential that a login was checked against. It is zero for a login that needs none.
+type Proof struct {
+	user      string
+	mechanism Mechanism
+	storedKey []byte
+}
+
+// Revoked reports whether the credential of a login has been deleted or replaced.
+func (s *Store) Revoked(p Proof) bool {
+	all, _ := s.User(p.user)
+	return !bytes.Equal(all[p.mechanism].StoredKey, p.storedKey)
 }
 
 // ErrLogin is told for every login that fails: the client must not learn why.
@@ -41,7 +56,7 @@ func (s *Store) NewLogin(mechanism string) Login {
 // is stored in clear.
 type plainLogin struct {
 	users *Store
-	name  string
+	proof Proof
 }
 
 // plainMax bounds name and password: hashing costs time.
@@ -57,18 +72,22 @@ func (l *plainLogin) Step(in []byte) ([]byte, bool, error) {
 	if name == "" || password == "" || as != "" && as != name {
 		return nil, false, ErrLogin
 	}
-	if !l.users.checkPassword(name, password) {
+	proof, ok := l.users.checkPassword(name, password)
+	if !ok {
 		return nil, false, ErrLogin
 	}
-	l.name = name
+	l.proof = proof
 	return nil, true, nil
 }
 
 // Principal is Login's.
-func (l *plainLogin) Principal() string { return UserPrefix + l.name }
+func (l *plainLogin) Principal() string { return UserPrefix + l.proof.user }
+
+// Proof is Login's.
+func (l *plainLogin) Proof() Proof { return l.proof }
 
 // checkPassword takes as long for a name that does not exist as for one that does.
-func (s *Store) checkPassword(name, password string) bool {
+func (s *Store) checkPassword(name, password string) (Proof, bool) {
 	c, ok := s.User(name)
 	m := SHA256
 	if ok {
@@ -76,7 +95,7 @@ func (s *Store) checkPassword(name, password string) bool {
 	} else {
 		c[m] = nobody(m, name)
 	}
-	return c[m].proves(m, password) && ok
+	return Proof{name, m, c[m].StoredKey}, c[m].proves(m, password) && ok
 }
 
 // secret makes what a client learns about a name that does not exist look like what it would learn of one that does,
@@ -104,6 +123,7 @@ var saslName = strings.NewReplacer("=2C", ",", "=3D", "=")
 type scramLogin struct {
 	conv  *scram.ServerConversation
 	known bool
+	proof Proof
 	older repeatedNonce
 }
 
@@ -115,6 +135,7 @@ func (s *Store) newScram(m Mechanism, f scram.HashGeneratorFcn) Login {
 		if l.known = c.Iterations > 0; !l.known {
 			c = nobody(m, name)
 		}
+		l.proof = Proof{saslName.Replace(name), m, c.StoredKey}
 		l.older = repeatedNonce{mechanism: m, credential: c}
 		return scram.StoredCredentials{KeyFactors: scram.KeyFactors{Salt: string(c.Salt), Iters: c.Iterations},
 			StoredKey: c.StoredKey, ServerKey: c.ServerKey}, nil
@@ -149,3 +170,6 @@ func (l *scramLogin) Step(in []byte) ([]byte, bool, error) {
 
 // Principal is Login's.
 func (l *scramLogin) Principal() string { return UserPrefix + saslName.Replace(l.conv.Username()) }
+
+// Proof is Login's.
+func (l *scramLogin) Proof() Proof { return l.proof }

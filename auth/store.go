@@ -28,6 +28,10 @@ var ErrStored = errors.New("auth: stored entry cannot be read")
 // Store keeps rules and credentials. Methods may be called from any goroutine; changes are durable when they return.
 // Owner of changes: mu; readers take the snapshot.
 type Store struct {
+	// Changed, if set, is called whenever other rules or credentials have come into force. Set it before the store is
+	// shared. It must not change the store.
+	Changed func()
+
 	m meta.MetadataStore
 
 	mu  sync.Mutex

@@ -166,8 +166,7 @@ func CheckUser(name string) error {
 // ErrNoCredential refuses to delete a credential that does not exist.
 var ErrNoCredential = errors.New("auth: no such credential")
 
-// Apply makes all changes or none. Connections that have logged in stay. Errors: ErrUser, ErrNoCredential, and those of
-// the metadata store.
+// Apply makes all changes or none. Errors: ErrUser, ErrNoCredential, and those of the metadata store.
 func (s *Store) Apply(ctx context.Context, changes []Change) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -96,7 +96,7 @@ func TestARestoredNodeDoesNotComeUpOpen(t *testing.T) {
 
 	serve = restoredFrom(t, func(*tools) {}, secured...)
 	startDaemon(t, append(serve, "--set", "sekali.restored.open=true")...).stop(t)
-	startDaemon(t, serve...).stop(t)
+	refused("ACLs and a listener with logins and logins on every listener", serve...)
 }
 
 func TestTheCommandThatARestorePrintsStartsTheNode(t *testing.T) {
@@ -109,10 +109,6 @@ func TestTheCommandThatARestorePrintsStartsTheNode(t *testing.T) {
 			_, printed := backUpAndRestore(t, func(*tools) {}, settings...)
 			if warns := strings.Contains(printed, "open to everybody"); warns != (settings != nil) {
 				t.Errorf("the restore prints: %s", printed)
-			}
-
-			if permanent := strings.Contains(printed, "off for good"); permanent != (settings != nil) {
-				t.Errorf("the restore does not say whether a trial is permanent: %s", printed)
 			}
 
 			_, rest, _ := strings.Cut(printed, "start it by: sekali serve ")

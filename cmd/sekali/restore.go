@@ -94,8 +94,6 @@ func (c *restoreCmd) printStart(s streams, done tierbackup.Result) error {
 	} else {
 		fmt.Fprintf(s.out, ". Its node had logins or ACLs, and a backup lacks the settings that enforce them.\n"+
 			"To try it without them, open to everybody who reaches it, start it by: %s --set %s=true\n"+
-			"That start turns this check off for good: the directory then also starts open without that setting. So "+
-			"remove it after a trial, and restore again for real use.\n"+
 			"To keep logins and ACLs, replace that last --set with --config and a file that has the node's "+
 			"listeners and security settings, but no sekali.cluster setting.\n", serve, settings.RestoredOpenSetting)
 		fmt.Fprintln(s.out, `That gives a single node. For a cluster, see "Restoring a whole cluster" in docs/recovery.md.`)
@@ -108,7 +106,7 @@ func (c *restoreCmd) printStart(s streams, done tierbackup.Result) error {
 	return nil
 }
 
-func readRestored(dir string) (safeguards []string, nodes origin.Nodes, err error) {
+func readRestored(dir string) (safeguards safeguard.Set, nodes origin.Nodes, err error) {
 	state, rev, err := meta.Read(dir, vfs.OS())
 	if err != nil {
 		return nil, nil, err

@@ -122,6 +122,9 @@ func (c *serveCmd) resolve(base config.Layer, top ...config.Layer) (*config.Reso
 	if err != nil {
 		return nil, err
 	}
+	if c.Listen != "" && !strings.Contains(c.Listen, "://") {
+		conf.Listeners[0].Name = "" // the flag has chosen no protocol
+	}
 	if c.Advertise != "" {
 		if err := advertise(&conf.Config, c.Advertise); err != nil {
 			return nil, fmt.Errorf("--advertise: %w", err)

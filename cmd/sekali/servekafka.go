@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"sekali/internal/broker/settings"
 	"sekali/internal/cli/config"
 	"sekali/internal/cluster/bootstrap"
 	"sekali/internal/vfs"
@@ -133,7 +134,7 @@ func votersAsNodes(conf *config.Resolved, t config.Topology) ([]string, error) {
 	for _, l := range conf.Listeners {
 		if port := portNumber(l.Addr); port == own || port == own+1 {
 			return nil, fmt.Errorf("a node needs the controller's port %d and the next, and listener %s has %d",
-				own, l.Name, port)
+				own, settings.ListenerName(l.Name), port)
 		}
 	}
 	return nodes, nil

@@ -190,7 +190,7 @@ type userDeleteCmd struct {
 	IfPresent bool     `name:"if-exists" help:"A user that does not exist is no error."`
 }
 
-// Run deletes every credential of each user and says so. Connections that are logged in stay.
+// Run deletes every credential of each user and says so.
 func (c *userDeleteCmd) Run(io streams) (err error) {
 	defer c.finish(io, &err)
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {

@@ -141,7 +141,8 @@ func until(ok func() (bool, error)) error {
 
 func (m *move) serve(dir string) (err error) {
 	m.now, err = startDaemon(m.o.binary, m.o.dir, filepath.Base(dir), m.port, "group.initial.rebalance.delay.ms=0",
-		"log.retention.hours=168", movedAuthorizer, movedSupers)
+		"log.retention.hours=168", movedAuthorizer, movedSupers,
+		"sekali.security.remove=logins") // Kafka has a user, but no listener that asks for one
 	return err
 }
 

@@ -62,7 +62,7 @@ func (s *Server) adminShowsConsole() bool {
 	hasLogin := func(l listenerSecurity) bool {
 		return len(l.mechanisms) > 0 || (l.tls != nil && l.tls.files.clients != tls.NoClientCert)
 	}
-	return s.admin != nil && isLoopback(hostOf(s.adminAddr())) && s.authorizer == nil &&
+	return s.admin != nil && isLoopback(hostOf(s.adminAddr())) && s.authorizer == nil && !s.protection.dormant &&
 		!slices.ContainsFunc(s.securities, hasLogin)
 }
 

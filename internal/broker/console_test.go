@@ -227,7 +227,8 @@ func TestAdminPortOfAGuardedNodeNamesTheLogin(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := start(t, withSettings(t,
-				append([]string{"sekali.admin", "127.0.0.1:0", "sekali.http.listeners", "127.0.0.1:0"}, settings...)...))
+				append([]string{"sekali.admin", "127.0.0.1:0", "sekali.http.listeners", "PLAINTEXT://127.0.0.1:0"},
+					settings...)...))
 			port := n.AdminAddr().String()
 			port = port[strings.LastIndexByte(port, ':'):]
 			browse(t, "http://127.0.0.1"+port+"/console/nodes", nil).has("status 403", "Log in at "+n.ConsoleURLs()[0],

@@ -46,7 +46,7 @@ func (s *Server) importKafka(k *kraft.Metadata) error {
 			}
 		}
 	}
-	return nil
+	return s.protection.checkImport(ctx, s)
 }
 
 // mayBeSecret reports whether the value of a broker setting must be neither stored nor logged.
@@ -104,12 +104,6 @@ func (s *Server) importUsers(ctx context.Context, k *kraft.Metadata) error {
 	}
 
 	s.log.Info("SCRAM users imported from Kafka", "credentials", len(all))
-	for i, l := range s.cfg.AllListeners() {
-		if len(s.securities[i].mechanisms) == 0 {
-			s.log.Warn("Kafka had SCRAM users, but this listener asks for no password", "listener", l.Name,
-				"help", "start with Kafka's server.properties as --config, or use a SASL_SSL listener")
-		}
-	}
 	return nil
 }
 

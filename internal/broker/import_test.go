@@ -30,10 +30,11 @@ func TestImportAccessAndSettings(t *testing.T) {
 		kt.ACL(2, "orders", "User:eve", byte(auth.Read), byte(auth.Deny)), kt.ACL(3, "orders", "User:eve", 99, 2),
 		kt.User("alice", key.Salt, key.StoredKey, key.ServerKey), kt.User("short", key.Salt, key.Salt, key.Salt))
 
-	logged := loggedRun(t, onDisk, func(*node) {})
+	wantRefusal(t, "that had ACLs and a listener with logins", m)
+	logged := loggedRun(t, onDiskWith(t, m, "sekali.security.remove=acls,logins"), func(*node) {})
 	wantOnce(t, logged, `"log.retention.ms=-1 for broker 1"`, `"max.connections=77 for all brokers"`,
 		`setting=listener.name.tls.ssl.key.password`, `what="an ACL" permission=DENY principal=User:eve`,
-		`what="a SCRAM credential" user=short`, `ACLs are stored but not enforced`, `asks for no password`)
+		`what="a SCRAM credential" user=short`, `ACLs are stored but not enforced`)
 	stored, err := vfs.ReadFile(m, "/data/"+meta.LogName)
 	if err != nil || strings.Contains(logged+string(stored), "hunter2") {
 		t.Errorf("the password was logged or stored, %v", err)

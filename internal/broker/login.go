@@ -21,6 +21,7 @@ type identity struct {
 	auth.Principal
 	mechanism string        // of SASL or HTTP, or TLS; "" without a login
 	expires   time.Duration // monotonic; 0: never (KIP-368)
+	proof     auth.Proof    // zero unless the login was by a password
 }
 
 // limitWait moves the end of a wait for records to the end of a login by token, if that is sooner.
@@ -202,7 +203,7 @@ func (c *conn) step(in []byte) (out []byte, lifetime time.Duration, err error) {
 		return out, 0, nil
 	}
 	id := &identity{Principal: auth.Principal{Name: c.login.exchange.Principal(), Host: c.ip},
-		mechanism: c.login.mechanism}
+		mechanism: c.login.mechanism, proof: c.login.exchange.Proof()}
 	lifetime = c.lis.security.renew
 	if token, ok := c.login.exchange.(*oauth.Login); ok {
 		lifetime = c.lis.security.tokens.lifetime(token.Grant.Left(c.s.clk))
@@ -214,7 +215,24 @@ func (c *conn) step(in []byte) (out []byte, lifetime time.Duration, err error) {
 	c.ident.Store(id)
 	c.s.audit.LoggedIn(c.Actor(), id.mechanism)
 	c.s.log.Debug("logged in", "remote", c.remote, "principal", api.Clip(id.Name), "mechanism", id.mechanism)
+	c.endIfRevoked() // the user may have changed during the exchange
 	return out, lifetime, nil
+}
+
+// endRevokedLogins ends the connections of the users who were deleted or given another password.
+func (s *Server) endRevokedLogins() {
+	for _, c := range s.open() {
+		c.endIfRevoked()
+	}
+}
+
+// endIfRevoked reads no further request from a connection whose password is no longer stored. The requests that were
+// read get their responses: one of them may be the change itself, and a producer must learn what was written.
+func (c *conn) endIfRevoked() {
+	if id := c.ident.Load(); id != nil && !c.draining.Load() && c.s.auth.Revoked(id.proof) {
+		c.s.audit.DeniedAccess(c.Actor(), "login-revoked")
+		c.drain()
+	}
 }
 
 // lastAnswer closes the connection behind the answer, which leaves after a while: who guesses has to wait.

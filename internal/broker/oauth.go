@@ -28,7 +28,9 @@ type tokenLogins struct {
 }
 
 // openTokenLogins does not wait for the provider. An error names the setting.
-func openTokenLogins(c *Config, listener string, mechanisms []string) (tokenLogins, error) {
+func openTokenLogins(
+	c *Config, listener string, mechanisms []string, hasPassword func(user string) bool,
+) (tokenLogins, error) {
 	if !slices.Contains(mechanisms, oauth.Mechanism) {
 		return tokenLogins{}, nil
 	}
@@ -50,6 +52,7 @@ func openTokenLogins(c *Config, listener string, mechanisms []string) (tokenLogi
 		if err != nil {
 			return tokenLogins{}, err
 		}
+		o.HasPassword = hasPassword
 		all = append(all, o)
 	}
 	return tokenLogins{verifier: oauth.NewVerifier(all...), listener: listener, renew: renew}, nil

@@ -62,7 +62,8 @@ func TestOAuthRecipesShareAListener(t *testing.T) {
 		{"Entra ID", "entra", "b", claims{"iss": "https://login.microsoftonline.com/TENANT_ID/v2.0", "aud": "APP_ID",
 			"azp": "b", "roles": []string{"connect"}}},
 		{"Okta", "okta", "a", claims{"iss": "https://DOMAIN/oauth2/SERVER_ID", "scp": []string{"connect"}}},
-		{"Auth0", "auth0", "a@clients", claims{"iss": "https://DOMAIN/", "sub": "a@clients"}},
+		{"Auth0", "auth0", "a@clients", claims{"iss": "https://DOMAIN/", "sub": "a@clients",
+			"gty": "client-credentials"}},
 		{"Kubernetes", "pods", "system:serviceaccount:pay:a", claims{"aud": []string{"sekali"},
 			"iss": "https://kubernetes.default.svc.cluster.local", "sub": "system:serviceaccount:pay:a"}},
 	}
@@ -97,6 +98,7 @@ func TestOAuthRecipesShareAListener(t *testing.T) {
 	}
 	for what, own := range map[string]claims{
 		"another provider's key": nil, "an unknown issuer": {"iss": "x"}, "no scope": {"iss": providers[1].claims["iss"]},
+		"a person of the Auth0 tenant": {"iss": "https://DOMAIN/", "sub": "auth0|123456", "scope": "openid profile"},
 	} {
 		if resp := sendToken(t, s.raw("SASL_PLAINTEXT"), sign(own)); string(resp.SASLAuthBytes) != oauth.Rejection {
 			t.Errorf("a token with %s: %+v", what, resp)
@@ -109,7 +111,7 @@ func TestOAuthRecipesShareAListener(t *testing.T) {
 	} {
 		c := s.cfg
 		securitySet(t, "listener.name.sasl_plaintext.provider.okta."+bad)(&c)
-		_, err := openTokenLogins(&c, "SASL_PLAINTEXT", []string{oauth.Mechanism})
+		_, err := openTokenLogins(&c, "SASL_PLAINTEXT", []string{oauth.Mechanism}, nil)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", bad, err)
 		}
@@ -118,7 +120,8 @@ func TestOAuthRecipesShareAListener(t *testing.T) {
 
 func TestAuditTellsATokenFromAPasswordOfTheSameUser(t *testing.T) {
 	p := startProvider(t)
-	s := startOAuth(t, p, withAudit(t), "sasl.enabled.mechanisms=PLAIN,OAUTHBEARER")
+	s := startOAuth(t, p, withAudit(t), "sasl.enabled.mechanisms=PLAIN,OAUTHBEARER",
+		"sekali.oauthbearer.allow.password.users=true")
 	s.topic("t", 1, nil)
 	token, c := p.Token("alice", time.Hour), s.raw("SASL_PLAINTEXT")
 	logInByToken(t, c, token)

@@ -212,7 +212,8 @@ func TestOAuthNeedsKeysIssuerAndAudience(t *testing.T) {
 		var c Config
 		name, _, _ := strings.Cut(line, "=")
 		securitySet(t, append(slices.Clone(all), name+"=")...)(&c)
-		if _, err := openTokenLogins(&c, "A", []string{oauth.Mechanism}); err == nil || !strings.Contains(err.Error(), name) {
+		_, err := openTokenLogins(&c, "A", []string{oauth.Mechanism}, nil)
+		if err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("without %s: %v", name, err)
 		}
 	}

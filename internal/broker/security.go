@@ -24,6 +24,11 @@ type listenerSecurity struct {
 	tokens     tokenLogins
 }
 
+// requiresLogin reports whether every client must prove who it is.
+func (sec listenerSecurity) requiresLogin() bool {
+	return len(sec.mechanisms) > 0 || (sec.tls != nil && sec.tls.files.clients == tls.RequireAndVerifyClientCert)
+}
+
 // tellUnguarded says at start if a listener asks who connects while nothing asks what they may do.
 func (s *Server) tellUnguarded() {
 	s.warnSecurity()
@@ -93,7 +98,8 @@ func (s *Server) secureAll() error {
 		}
 		var shared bool
 		if sec.tokens, shared = tokenLoginsOf(s.securities, settings.ListenerName(l.Name)); !shared {
-			if sec.tokens, err = openTokenLogins(&s.cfg, settings.ListenerName(l.Name), sec.mechanisms); err != nil {
+			sec.tokens, err = openTokenLogins(&s.cfg, settings.ListenerName(l.Name), sec.mechanisms, s.hasPassword)
+			if err != nil {
 				return fmt.Errorf("broker: listener %s: %w", settings.ListenerName(l.Name), err)
 			}
 		}
@@ -107,7 +113,38 @@ func (s *Server) secureAll() error {
 			}
 		}
 	}
+	return s.nameListeners()
+}
+
+// nameListeners calls each listener that has no name PLAINTEXT. Nobody has chosen that protocol for it, so on a node
+// with logins it is refused, unless the ACLs limit a client without a login.
+func (s *Server) nameListeners() error {
+	c := &s.cfg
+	limited := c.Security.Authorizer != "" && !c.Security.Open
+	if !limited && slices.ContainsFunc(s.securities, listenerSecurity.requiresLogin) {
+		for i, l := range c.AllListeners() {
+			if l.Name == "" && !s.securities[i].requiresLogin() {
+				setting := choice(i < len(c.Listeners), "listeners", "sekali.http.listeners")
+				return fmt.Errorf("broker: %[1]s would serve everybody without a login, although another listener asks "+
+					"for one. Name its protocol in %[2]s: SASL_SSL://%[1]s for logins, or PLAINTEXT://%[1]s to leave it "+
+					"open on purpose", l.Addr, setting)
+			}
+		}
+	}
+
+	for _, list := range []*[]Listener{&c.Listeners, &c.HTTP.Listeners} {
+		*list = slices.Clone(*list) // the caller's configuration shares it
+		for i, l := range *list {
+			(*list)[i].Name = settings.ListenerName(l.Name)
+		}
+	}
 	return nil
+}
+
+// hasPassword reports whether a user of that name is stored. Only logins call it, so the users are open by then.
+func (s *Server) hasPassword(name string) bool {
+	_, ok := s.auth.User(name)
+	return ok
 }
 
 // clientAuth is what ssl.client.auth can be.
@@ -120,6 +157,8 @@ func (s *Server) openAuth(ctx context.Context) (err error) {
 	if s.auth, err = auth.Open(ctx, s.meta); err != nil {
 		return fmt.Errorf("broker: %w", err)
 	}
+	s.auth.Changed = s.endRevokedLogins
+
 	c := &s.cfg.Security
 	if c.Authorizer == "" {
 		return nil

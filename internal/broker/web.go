@@ -2,10 +2,8 @@ package broker
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"net/http"
-	"slices"
 
 	"sekali/internal/broker/settings"
 	"sekali/internal/metrics"
@@ -83,19 +81,10 @@ func (s *Server) openWeb(ctx context.Context) error {
 // httpIdleMax keeps "never" of connections.max.idle.ms from overflowing a deadline.
 const httpIdleMax = 1 << 60
 
-// warnOpenWeb logs an HTTP listener that protects less than the operator may think.
+// warnOpenWeb logs each HTTP listener to which clients send their secrets in the clear.
 func (s *Server) warnOpenWeb() {
-	asksWho := func(l *listener) bool {
-		sec := &l.security
-		return len(sec.mechanisms) > 0 || (sec.tls != nil && sec.tls.files.clients == tls.RequireAndVerifyClientCert)
-	}
-
 	for _, l := range s.web.listeners {
-		switch {
-		case !asksWho(l) && s.authorizer == nil && slices.ContainsFunc(s.listeners, asksWho):
-			s.log.Warn("an HTTP listener asks for no login, although a Kafka listener does", "address", l.ln.Addr(),
-				"help", "give it a protocol: --http SASL_SSL://HOST:PORT")
-		case len(l.security.mechanisms) > 0 && l.security.tls == nil && !isLoopback(hostOf(l.ln.Addr())):
+		if len(l.security.mechanisms) > 0 && l.security.tls == nil && !isLoopback(hostOf(l.ln.Addr())) {
 			s.log.Warn("HTTP "+choice(l.security.takesPasswords(), "passwords", "tokens")+" cross the network unencrypted",
 				"address", l.ln.Addr(), "help", "use SASL_SSL")
 		}

@@ -51,6 +51,8 @@ func (c *Config) grant(token claims, typ string) (Grant, error) {
 		return Grant{}, errSubject
 	case c.Type != "" && mediaType(typ) != mediaType(c.Type):
 		return Grant{}, errType
+	case c.hasOtherPurpose(token, typ):
+		return Grant{}, errPurpose
 	}
 
 	for _, r := range c.Required {
@@ -59,6 +61,39 @@ func (c *Config) grant(token claims, typ string) (Grant, error) {
 		}
 	}
 	return c.unexpired(Grant{Subject: subject, Name: c.Prefix + subject, Expiry: token.Expiry.Time()})
+}
+
+// The marks by which a token says that its bearer is not to be let in.
+var (
+	otherTypes  = []string{"logout+jwt", "secevent+jwt", "id_token+jwt", "id+jwt"} // of the typ header
+	otherClaims = []Requirement{
+		// OpenID Connect's ID tokens, and Cognito's
+		{claim: "at_hash"}, {claim: "c_hash"}, {claim: "token_use", value: "id"},
+
+		// Logout tokens, and other security events (RFC 8417)
+		{claim: "events"},
+
+		// Tokens that are bound to a key (RFC 7800), as with DPoP. The node cannot tell who holds that key.
+		{claim: "cnf"},
+
+		// Keycloak
+		{claim: "typ", value: "ID"}, {claim: "typ", value: "Logout"},
+		{claim: "typ", value: "Refresh"}, {claim: "typ", value: "Offline"},
+	}
+)
+
+// hasOtherPurpose reports whether a token is marked as anything but a bearer's access token. An operator who requires
+// one of its marks has chosen to accept such tokens.
+func (c *Config) hasOtherPurpose(token claims, typ string) bool {
+	marked := slices.Contains(otherTypes, mediaType(typ))
+	chosen := marked && c.Type != ""
+	for _, mark := range otherClaims {
+		if mark.metBy(token.byName[mark.claim], false) {
+			marked = true
+			chosen = chosen || slices.Contains(c.Required, mark)
+		}
+	}
+	return marked && !chosen
 }
 
 // unexpired allows no skew, as in Kafka: a session ends at exp.

@@ -65,6 +65,9 @@ func (l *Login) Step(in []byte) (out []byte, done bool, err error) {
 // Principal implements auth.Login.
 func (l *Login) Principal() string { return auth.UserPrefix + l.Grant.Name }
 
+// Proof implements auth.Login. A token needs no stored credential.
+func (l *Login) Proof() auth.Proof { return auth.Proof{} }
+
 // parseMessage returns the authorization id, if any, and the token of a client's first message. It skips extensions.
 func parseMessage(in []byte) (name, token string, err error) {
 	if len(in) > messageBytesMax {

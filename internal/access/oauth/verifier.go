@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"sekali/auth"
 	"sekali/internal/clock"
 )
 
@@ -45,6 +46,10 @@ var (
 	errClaimType  = errors.New("a claim of the token has the wrong JSON type")
 	errType       = errors.New("the token's typ header is not sekali.oauthbearer.required.type")
 	errRequired   = errors.New("a claim of the token does not meet sekali.oauthbearer.required.claims")
+	errPurpose    = errors.New("the token is an ID, logout or refresh token, or is bound to a key")
+	errAnonymous  = errors.New("the token's principal is that of clients without a login")
+	errNameTaken  = errors.New("the token's principal is that of a user with a password; set " +
+		"sekali.oauthbearer.principal.prefix to keep them apart, or sekali.oauthbearer.allow.password.users=true")
 )
 
 // Config says which tokens of one provider a Verifier accepts.
@@ -56,6 +61,9 @@ type Config struct {
 	Type                     string // of the typ header; empty: any
 	Required                 []Requirement
 	Prefix                   string // goes before the subject in a user's name
+
+	HasPassword func(user string) bool // nil: no user has one
+	SharesNames bool                   // a token may log in as a user who has a password
 
 	Load                         func(context.Context) ([]byte, error) // returns the provider's JWKS
 	Refresh, Backoff, BackoffMax time.Duration
@@ -116,7 +124,7 @@ func (v *Verifier) Verify(ctx context.Context, token string) (Grant, error) {
 	sum := sha256.Sum256([]byte(token))
 	for _, p := range v.providers {
 		if g, ok := p.current.Load().recall(sum); ok {
-			return p.cfg.unexpired(g)
+			return p.cfg.admit(g)
 		}
 	}
 
@@ -150,7 +158,18 @@ func (v *Verifier) Verify(ctx context.Context, token string) (Grant, error) {
 	}
 
 	set.remember(sum, g)
-	return p.cfg.unexpired(g)
+	return p.cfg.admit(g)
+}
+
+// admit makes the checks whose result can change while a verified token is remembered.
+func (c *Config) admit(g Grant) (Grant, error) {
+	switch {
+	case auth.UserPrefix+g.Name == auth.Anonymous:
+		return Grant{}, errAnonymous
+	case !c.SharesNames && c.HasPassword != nil && c.HasPassword(g.Name):
+		return Grant{}, errNameTaken
+	}
+	return c.unexpired(g)
 }
 
 // checkClaims returns the provider that a token names as its issuer. Only that one's keys may verify it, or one

@@ -11,6 +11,7 @@ import (
 
 	"sekali/coord"
 	"sekali/group"
+	"sekali/internal/access/safeguard"
 	"sekali/internal/clock"
 	corenode "sekali/internal/node"
 	"sekali/internal/vfs"
@@ -75,7 +76,7 @@ func (c *Security) Of(listener, name string) string {
 }
 
 // Listener is one address to serve. An empty Advertise means the address the connection came in on; a wildcard is
-// never advertised.
+// never advertised. An empty Name means PLAINTEXT, but not by anybody's choice, so a node with logins may refuse it.
 type Listener struct {
 	Name, Addr, Advertise string
 	Ln                    net.Listener // already open; Addr is then not listened on
@@ -126,6 +127,7 @@ type Config struct {
 	deadLetters    deadLetters
 	rack           string
 	restoredOpen   bool
+	removeSecurity []string
 	shareSessions  int
 	trustsReceipts bool
 	// forbidsNewQueues is the opposite of share.AutoCreateSetting.
@@ -145,8 +147,14 @@ type Config struct {
 // AllListeners are the Kafka listeners and then the HTTP ones: the order of Server.securities.
 func (c *Config) AllListeners() []Listener { return slices.Concat(c.Listeners, c.HTTP.Listeners) }
 
-// RestoredOpenSetting lets a restored directory start with less protection than it had.
-const RestoredOpenSetting = "sekali.restored.open"
+// The settings that let a node start with less protection than it had.
+const (
+	RestoredOpenSetting   = "sekali.restored.open"   // for one trial of a restored directory
+	RemoveSecuritySetting = "sekali.security.remove" // from this start on
+)
+
+// RemovedSafeguards are those that RemoveSecuritySetting names.
+func (c *Config) RemovedSafeguards() safeguard.Set { return safeguard.Named(c.removeSecurity) }
 
 // RestoredOpen is RestoredOpenSetting.
 func (c *Config) RestoredOpen() bool { return c.restoredOpen }

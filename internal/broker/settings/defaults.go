@@ -58,7 +58,7 @@ const watermarksDefault = 1000
 // ./data. Clock, Log and Store.FS stay nil, which stands for the real ones.
 func Defaults() Config {
 	c := Config{
-		Listeners:  []Listener{{Name: "PLAINTEXT", Addr: "127.0.0.1:9092"}},
+		Listeners:  []Listener{{Addr: "127.0.0.1:9092"}},
 		Admin:      "127.0.0.1:9644",
 		AutoCreate: true,
 	}

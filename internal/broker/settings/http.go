@@ -65,9 +65,9 @@ func setHTTPListeners(c *Config, v string) error {
 		}
 		name, addr, named := strings.Cut(part, "://")
 		if !named {
-			name, addr = protocolPlain, part
+			name, addr = "", part
 		}
-		if _, _, err := net.SplitHostPort(addr); err != nil || name == "" {
+		if _, _, err := net.SplitHostPort(addr); err != nil || (named && name == "") {
 			return fmt.Errorf("%q is neither HOST:PORT nor NAME://HOST:PORT", part)
 		}
 		all = append(all, Listener{Name: name, Addr: addr})

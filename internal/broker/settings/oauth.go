@@ -34,6 +34,7 @@ const (
 	requiredTypeSetting    = "sekali.oauthbearer.required.type"
 	requiredClaimsSetting  = "sekali.oauthbearer.required.claims"
 	principalPrefixSetting = "sekali.oauthbearer.principal.prefix"
+	sharedNamesSetting     = "sekali.oauthbearer.allow.password.users"
 )
 
 // providerSetting matches what follows listener.name.NAME. in a setting of a named provider.
@@ -53,6 +54,8 @@ var oauthSettings = map[string]listenerSetting{
 		"!CLAIM.", "",
 		kmsg.ConfigTypeList, checkRequirements},
 	principalPrefixSetting: {"What goes before a token's subject in its principal.", "", kmsg.ConfigTypeString, nil},
+	sharedNamesSetting: {"Accept a token whose principal is that of a user with a password, and give it that user's " +
+		"rights.", "false", kmsg.ConfigTypeBoolean, checkBool},
 	oauthPrefix + "jwks.endpoint.refresh.ms": {"How often the provider's keys are loaded.", "3600000",
 		kmsg.ConfigTypeLong, checkUpTo(math.MaxInt64)},
 	oauthPrefix + "jwks.endpoint.retry.backoff.ms": {"The first pause after a failed load of the keys; it doubles.",
@@ -235,7 +238,7 @@ func (p OAuthProvider) span(name string, unit time.Duration) (time.Duration, err
 	return time.Duration(min(n, LongestMs/unit.Milliseconds())) * unit, nil
 }
 
-// Config returns which of the provider's tokens are accepted, without Load, Clock and Log.
+// Config returns which of the provider's tokens are accepted, without HasPassword, Load, Clock and Log.
 func (p OAuthProvider) Config() (o oauth.Config, _ error) {
 	required, err := oauth.ParseRequirements(SplitList(p.Get(requiredClaimsSetting)))
 	get := func(name string) string { return p.Get(oauthPrefix + name) }
@@ -249,10 +252,11 @@ func (p OAuthProvider) Config() (o oauth.Config, _ error) {
 		Issuer: get("expected.issuer"), Audiences: SplitList(get("expected.audience")),
 		SubjectClaim: get("sub.claim.name"), ScopeClaim: get("scope.claim.name"),
 		Type: p.Get(requiredTypeSetting), Required: required, Prefix: p.Get(principalPrefixSetting),
-		Skew:       span(oauthPrefix+"clock.skew.seconds", time.Second),
-		Refresh:    span(oauthPrefix+"jwks.endpoint.refresh.ms", time.Millisecond),
-		Backoff:    span(oauthPrefix+"jwks.endpoint.retry.backoff.ms", time.Millisecond),
-		BackoffMax: span(oauthPrefix+"jwks.endpoint.retry.backoff.max.ms", time.Millisecond),
+		SharesNames: strings.EqualFold(p.Get(sharedNamesSetting), "true"),
+		Skew:        span(oauthPrefix+"clock.skew.seconds", time.Second),
+		Refresh:     span(oauthPrefix+"jwks.endpoint.refresh.ms", time.Millisecond),
+		Backoff:     span(oauthPrefix+"jwks.endpoint.retry.backoff.ms", time.Millisecond),
+		BackoffMax:  span(oauthPrefix+"jwks.endpoint.retry.backoff.max.ms", time.Millisecond),
 	}
 
 	require := func(claim string, given bool) error {

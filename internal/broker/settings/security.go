@@ -11,6 +11,7 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/access/oauth"
+	"sekali/internal/access/safeguard"
 	"sekali/internal/base/tlsconf"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -139,6 +140,10 @@ func securitySettings() []Setting {
 			get: getProtocols, set: setProtocols},
 		clamped("sasl.server.max.receive.size", "The largest request before authentication.",
 			1<<10, math.MaxInt32, func(c *Config) *int { return &c.Limits.BeforeLogin }),
+		{Name: RemoveSecuritySetting, Type: kmsg.ConfigTypeList,
+			Doc: "What the node had at its last start and is to run without: " + strings.Join(safeguard.Words(), ", ") +
+				". Give it for one start.",
+			get: func(c *Config) string { return strings.Join(c.removeSecurity, ",") }, set: setRemoveSecurity},
 		{Name: "super.users", Type: kmsg.ConfigTypeString, Shared: true,
 			Doc: "Principals that may do everything, whatever the ACLs say, as User:NAME;User:NAME.",
 			get: func(c *Config) string { return c.Security.Supers },
@@ -156,6 +161,15 @@ func securitySettings() []Setting {
 			func(c *Config, m map[string]string) { c.Security.Set = m }))
 	}
 	return all
+}
+
+func setRemoveSecurity(c *Config, v string) error {
+	words := SplitList(strings.ToLower(v))
+	if err := allOf(words, safeguard.Words()); err != nil && len(words) > 0 {
+		return err
+	}
+	c.removeSecurity = words
+	return nil
 }
 
 // listenerScoped is a setting of listenerSettings under a name. It is kept in the map that get gives; put takes another

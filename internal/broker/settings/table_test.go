@@ -61,6 +61,7 @@ func TestSettingsRoundTrip(t *testing.T) {
 		"sekali.request.other.max.bytes": "65536", "socket.request.max.bytes": "65536",
 		"transaction.partition.verification.enable": "false", "transaction.state.log.segment.bytes": "2000000",
 		"transaction.two.phase.commit.enable": "true", "sekali.restored.open": "true",
+		"sekali.security.remove": "acls,logins", "sekali.oauthbearer.allow.password.users": "true",
 		"sekali.share.verify.producers": "false", "sekali.share.auto.create.enable": "false",
 		"offsets.topic.segment.bytes": "3000000", "group.consumer.regex.refresh.interval.ms": "20000",
 		"log.cleaner.enable": "false", "log.cleaner.dedupe.buffer.size": "2000000",

@@ -1,0 +1,28 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestServeRefusesAWayInThatNobodyChose(t *testing.T) {
+	const logins = "SASL_PLAINTEXT://127.0.0.1:0"
+	for want, flags := range map[string][]string{
+		"protocol in sekali.http.listeners": {"--listen", logins, "--http", "127.0.0.1:0"},
+		"protocol in listeners":             {"--listen", "127.0.0.1:0", "--http", logins},
+	} {
+		code, _, errs := command("", append([]string{"serve", "--data", t.TempDir(), "--admin", "none"}, flags...)...)
+		if code == exitOK || !strings.Contains(errs, want) {
+			t.Errorf("%v: status %d, said %q", flags, code, errs)
+		}
+	}
+}
+
+func TestAPasswordInAURLIsNotPrinted(t *testing.T) {
+	for _, name := range []string{"sekali.tier.url", "sekali.tier.endpoint", "sasl.oauthbearer.jwks.endpoint.url"} {
+		code, out, errs := command("", "serve", "--print-config", "--set", name+"=https://ana:hunter2@example.com")
+		if code == exitOK || strings.Contains(out+errs, "hunter2") || !strings.Contains(errs, name) {
+			t.Errorf("%s: status %d, said %q", name, code, out+errs)
+		}
+	}
+}
