@@ -22,6 +22,7 @@ renders --set=listeners=SASL_PLAINTEXT:// plain --set auth.existingSecret=mine
 renders '=super.users=User:admin;User:eve' secured --set-json 'settings={"super.users":"User:eve"}'
 renders '"outside.test/hostname":"sekali-2.outside.test"' secured
 renders EXTERNAL:PLAINTEXT plain --set 'external.addresses={a:1,a:2,[::1]:3},external.allowInsecure=true'
+renders --set=sekali.security.remove=acls,logins plain --set removeSecurity=true
 rejected 'settings has listeners' secured --set settings.listeners=PLAINTEXT://:9092
 rejected 'needs tls and auth' secured --set tls.existingSecret=
 rejected 'one for each' secured --set nodes=5

@@ -142,6 +142,16 @@ turn_on_security() {
   ok "TLS, users, ACLs, HTTPS and addresses for outside"
 }
 
+keep_security() {
+  local before
+  before=$(pod_ids)
+  rejected 'turn off ACLs and TLS and logins.' helm upgrade sekali $chart --set image.tag=new
+  rejected 'turn off TLS.' upgrade --set tls.existingSecret=,external.allowInsecure=true
+  helm upgrade sekali $chart --set image.tag=new,removeSecurity=true --dry-run=server >>"$work/helm.log"
+  same "pods after the rejected upgrades" "$(pod_ids)" "$before"
+  ok "an upgrade that would turn security off is rejected"
+}
+
 replace_disk() {
   kubectl delete pvc/data-sekali-1 pod/sekali-1 --timeout 3m >/dev/null
   settled
@@ -160,4 +170,5 @@ from_the_release
 grow_volumes
 keep_the_number
 turn_on_security
+keep_security
 replace_disk

@@ -77,6 +77,9 @@ admin:
 # Lets an upgrade begin while a node is not ready, at the risk of stopping a second one.
 skipUpgradeCheck: false
 
+# Lets an upgrade turn off the TLS, logins or ACLs that the cluster has. Give it for that one upgrade.
+removeSecurity: false
+
 # Any setting of docs/configuration.md, such as log.retention.hours: 24. They override the chart's own, but one that
 # would replace what tls, auth, http, external or tiering set is rejected.
 settings: {}

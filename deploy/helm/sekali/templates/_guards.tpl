@@ -50,6 +50,31 @@ all but the last must be ready. A cluster in which no node has started has nothi
 {{- end }}
 {{- end -}}
 
+{{/*
+`helm upgrade --set` without the values of the last release turns tls and auth off. A node would refuse to start without
+its logins, but only after its pod has been stopped.
+*/}}
+{{- define "sekali.guardSecurity" -}}
+{{- $has := "" }}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "sekali.name" .) }}
+{{- range dig "spec" "template" "spec" "containers" list $live }}
+  {{- if eq .name "sekali" }}{{ $has = join " " .args }}{{ end }}
+{{- end }}
+{{- $gets := join " " .Values.extraArgs }}
+{{- range $setting, $value := include "sekali.settings" . | fromJson }}
+  {{- $gets = printf "%s %s=%s" $gets $setting $value }}
+{{- end }}
+{{- $lost := list }}
+{{- range $what, $sign := dict "ACLs" `authorizer\.class\.name=\S` "TLS" `listeners=\S*SSL://`
+  "logins" `listeners=\S*SASL_|ssl\.client\.auth=required` }}
+  {{- if and (regexMatch $sign $has) (not (regexMatch $sign $gets)) }}{{ $lost = append $lost $what }}{{ end }}
+{{- end }}
+{{- with $lost }}
+  {{- fail (print "this upgrade would turn off " (join " and " .) ". Give it your values file or --reuse-values. "
+    "To remove that protection on purpose, add --set removeSecurity=true") }}
+{{- end }}
+{{- end -}}
+
 {{/* A quantity in bytes, since Kubernetes stores 1024Gi as 1Ti; empty for a notation that is unusual for disks. */}}
 {{- define "sekali.bytes" -}}
 {{- $number := regexFind "^[0-9.]+" . }}

@@ -56,6 +56,10 @@ and are read as (.Values.tls).key, with their defaults repeated.
   {{- $_ = set $lists "super.users" (list (print "User:" $admin) (get $given "super.users") | compact | join ";") }}
 {{- end }}
 
+{{- if .Values.removeSecurity }}
+  {{- $_ := set $defaults "sekali.security.remove" "acls,logins" }}
+{{- end }}
+
 {{- if (.Values.http).enabled }}
   {{- $name := include "sekali.name" . }}
   {{- $host := printf "%s.%s" $name .Release.Namespace }}

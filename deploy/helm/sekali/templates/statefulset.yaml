@@ -2,6 +2,7 @@
 {{- $secured := include "sekali.secured" . }}
 {{- include "sekali.guardNodes" . }}
 {{- include "sekali.guardSize" . }}
+{{- if not .Values.removeSecurity }}{{ include "sekali.guardSecurity" . }}{{ end }}
 {{- if and .Release.IsUpgrade (not .Values.skipUpgradeCheck) }}{{ include "sekali.guardReady" . }}{{ end }}
 apiVersion: apps/v1
 kind: StatefulSet
