@@ -34,7 +34,8 @@ func TestClientOAuth(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"": "needs " + tokenURL, "https://a:SECRET@localhost/": "must not hold", "URL+client.id=a": "client.secret",
+		"": "needs " + tokenURL, "https://a:SECRET@localhost/": "without a password",
+		"https://SECRET@localhost/": "must not hold", "URL+client.id=a": "client.secret",
 		"URL+method=default": "not supported", "URL+client.secert=SECRET": "did you mean",
 		"URL\nsasl.mechanism=PLAIN": "only with", `URL JAAS ssl.truststore.pasword="SECRET";`: "did you mean",
 	} {
