@@ -167,7 +167,7 @@ type meter struct {
 
 // newMeter is nil unless w is a terminal. what is the work.
 func newMeter(w io.Writer, what string) *meter {
-	f, ok := w.(*os.File)
+	f, ok := fileOf(w)
 	if !ok {
 		return nil
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"sekali/broker"
+	"sekali/internal/cli/advice"
 	"sekali/internal/cli/failfast"
 	"sekali/internal/cli/render"
 	"sekali/internal/clock"
@@ -226,7 +227,7 @@ func unwrapShards(err error) error {
 
 // printJSON writes one value as an indented JSON document.
 func printJSON(w io.Writer, v any) error {
-	enc := json.NewEncoder(w)
+	enc := json.NewEncoder(advice.Verbatim(w))
 	enc.SetIndent("", "  ")
 	return enc.Encode(v)
 }
@@ -252,7 +253,7 @@ func printDescribed[T any](io streams, asJSON bool, all []T, err error, show fun
 func cell(s string) string { return render.Cell(s) }
 
 func printTable(w io.Writer, head []string, rows [][]string) error {
-	return render.Table(w, head, rows)
+	return render.Table(advice.Verbatim(w), head, rows)
 }
 
 // pairs reads NAME=VALUE words.

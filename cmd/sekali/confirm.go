@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -80,7 +79,7 @@ func (find survey) run(flags *clientFlags) (losses []string, _ error) {
 // script redirects is never held up. Neither is one in the background, which a read would stop.
 func attended(streams ...any) bool {
 	for _, s := range streams {
-		f, ok := s.(*os.File)
+		f, ok := fileOf(s)
 		if !ok || !term.IsTerminal(int(f.Fd())) {
 			return false
 		}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"sekali/internal/cli/consume"
@@ -111,7 +110,7 @@ func (c *consumeCmd) parseSearch(now time.Time) (err error) {
 }
 
 func writesToTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
+	f, ok := fileOf(w)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 

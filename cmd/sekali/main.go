@@ -130,7 +130,8 @@ func run(args []string, io streams) int {
 		fmt.Fprintf(io.err, "sekali: %s\n%s\n", printable(usageText(err, args)), usageAdvice(parser.Model, err, args))
 		return exitUsage
 	}
-	code = exitCode(ctx.Run(), io.err)
+	io = io.advising(ctx)
+	code = exitCode(ctx.Run(io), io.err)
 	io.throttles.report(io.err, code != exitOK)
 	return code
 }

@@ -18,7 +18,7 @@ import (
 // feed runs a command with input.
 func (x *tools) feed(input string, words ...string) (code int, errs string) {
 	code, _, errs = command(input, append(words, "--bootstrap", x.d.addr)...)
-	return code, errs
+	return code, x.withoutAddress(errs)
 }
 
 // feeds fails unless the command ends with the code and says each of the texts.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -31,7 +32,14 @@ func withDaemon(t *testing.T, settings ...string) *tools {
 }
 
 func (x *tools) run(words ...string) (code int, out, errs string) {
-	return command("", append(words, "--bootstrap", x.d.addr)...)
+	code, out, errs = command("", append(words, "--bootstrap", x.d.addr)...)
+	return code, x.withoutAddress(out), x.withoutAddress(errs)
+}
+
+// withoutAddress takes the daemon's address, which differs in each run, from the middle of advised commands.
+func (x *tools) withoutAddress(text string) string {
+	return regexp.MustCompile(`(sekali [a-z]+(?: [a-z-]+)?) -b `+regexp.QuoteMeta(x.d.addr)+`([^\n])`).
+		ReplaceAllString(text, "$1$2")
 }
 
 // must runs a command that succeeds.

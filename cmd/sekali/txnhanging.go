@@ -56,17 +56,10 @@ func (c *txnHangingCmd) Run(io streams) error {
 			return nil
 		}
 		if h := found[0]; !c.JSON {
-			where := ""
-			if len(c.Bootstrap) > 0 {
-				where = " -b " + strings.Join(c.Bootstrap, ",")
-			}
-			if c.Security != "" {
-				where += " --command-config " + cell(c.Security)
-			}
 			fmt.Fprintln(io.err, "An abort hides the records for good. If their producer may have committed them, "+
 				"read them uncommitted and save them first.")
-			fmt.Fprintf(io.err, "To abort the first one: sekali txn abort%s --topic %s --partition %d --start-offset %d\n",
-				where, h.Topic, h.Partition, h.StartOffset)
+			fmt.Fprintf(io.err, "To abort the first one: sekali txn abort --topic %s --partition %d --start-offset %d\n",
+				h.Topic, h.Partition, h.StartOffset)
 		}
 		return exitError{exitFailed}
 	})
