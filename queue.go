@@ -41,8 +41,9 @@ type TakeOptions struct {
 // same partitions, so records are not processed in order. The result is empty if no record is available. If ctx ends
 // the wait, the error is that of ctx.
 //
-// The first Take creates the queue, which by default begins at the oldest record and delivers only committed ones. If
-// the queue is deleted after this DB has used it, the error is [ErrNotFound] until something else creates it.
+// The first Take creates the queue, which by default begins at the oldest record and delivers only committed ones. The
+// error is [ErrNotFound] instead if the topic has or had a queue from [DB.EnsureQueue] or its equivalents, or if the
+// queue was deleted after this DB had used it.
 //
 // Such a queue drops only what a worker rejects, but has no backoff and no dead letters. [DB.EnsureQueue] creates one
 // with both, and another topic than its own is then [ErrInvalid]. [DB.Work] is a whole worker.

@@ -85,11 +85,9 @@ func (s *source) spellOutDefaults() {
 	}
 
 	for _, g := range s.queues {
-		if g.ByTake {
-			set := share.TakeSettings()
-			maps.Copy(set, s.groups[g.ID])
-			s.groups[g.ID] = set
-		}
+		set := share.TakeSettings()
+		maps.Copy(set, s.groups[g.ID])
+		s.groups[g.ID] = set
 	}
 }
 

@@ -25,10 +25,10 @@ type queueWorld struct {
 }
 
 func newQueueWorld(t *testing.T, edits ...func(*Config)) *queueWorld {
-	w := &queueWorld{set: share.Defaults(true), epochEnd: -1}
+	w := &queueWorld{set: share.Defaults(), epochEnd: -1}
 	w.part = share.Part{TP: share.TP{Topic: "orders", ID: [16]byte{1}}, Stable: 10, High: 10}
 	c := testConfig()
-	c.Queues.Settings = func(string, bool) share.Settings { return w.set }
+	c.Queues.Settings = func(string) share.Settings { return w.set }
 	c.Queues.Logger = slog.New(slog.NewTextHandler(&w.log, nil))
 	for _, edit := range edits {
 		edit(&c)

@@ -47,7 +47,6 @@ func (c *groupSettingsCmd) Run(io streams) error {
 		}
 
 		all, err := describeGroupSettings(ctx, cl, groups)
-		defer printWarnings(io.err, pendingDefaults(all))
 		if c.JSON {
 			return errors.Join(printJSON(io.out, all), err)
 		}
@@ -123,17 +122,6 @@ func isConfiguredQueue(configs []kmsg.DescribeConfigsResponseResourceConfig) boo
 	return slices.ContainsFunc(configs, func(s kmsg.DescribeConfigsResponseResourceConfig) bool {
 		return s.Source == kmsg.ConfigSourceGroupConfig && queueSetting(s.Name)
 	})
-}
-
-// pendingDefaults names the values that are in force only until a worker of sekali's own uses the queue.
-func pendingDefaults(all []groupSetting) (lines []string) {
-	for _, s := range all {
-		if then, ok := share.TakeSettings()[s.Name]; ok && s.Source != "group" && s.Value != then {
-			lines = append(lines, fmt.Sprintf("%s: %s becomes %s with the first worker of Go, HTTP or sekali consume",
-				cell(s.Group), s.Name, then))
-		}
-	}
-	return lines
 }
 
 func textOf(s *string) string {

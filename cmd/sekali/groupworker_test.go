@@ -134,13 +134,8 @@ func TestQueueGivesItsOwnWorkersCommittedRecords(t *testing.T) {
 	for _, queue := range []string{"q", "printed", "chosen"} {
 		x.must("group", "reset-offsets", queue, "--topic", "t", "--to-earliest", "--queue", "--execute")
 	}
-	_, _, note := x.run("group", "settings", "printed")
-	wantParts(t, note, "share.isolation.level becomes read_committed")
-	x.shows("share.isolation.level read_uncommitted broker", "group", "settings", "printed")
-	x.prints("consume t --queue printed -n 1", "good")
-	b.Kill()
-	b.Restart()
 	x.shows("share.isolation.level read_committed broker", "group", "settings", "printed")
+	x.prints("consume t --queue printed -n 1", "good")
 
 	db := x.connect()
 	w, err := db.Writer(t.Context(), "biller")

@@ -25,6 +25,7 @@ func TestQueueFromCreateToDelete(t *testing.T) {
 			x.shows("q 0 0 3 0 0", "queue", "list")
 			x.refused("exists already", words("queue create q --topic t")...)
 			x.must(words("queue create q --topic t --if-not-exists")...)
+			x.must(words("queue create other --topic t")...)
 			x.prints("consume t --queue other -e", "a b")
 
 			db := x.connect()
@@ -54,7 +55,7 @@ func TestQueueFromCreateToDelete(t *testing.T) {
 }
 
 func TestQueueCommandsRejectBadInput(t *testing.T) {
-	x := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("t", 1), sekalitest.Topic("dlq.plain", 1)))
+	x := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("t", 1, "retention.ms=7d"), sekalitest.Topic("dlq.plain", 1)))
 	x.must(strings.Fields("group reset-offsets g -t t --to-earliest --execute")...)
 	for line, want := range map[string]string{
 		"create q -t none": "none", "create g -t t": "consumer group", "delete g": "consumer group",

@@ -1,14 +1,11 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sekali"
 	"sekali/internal/share"
@@ -100,12 +97,15 @@ func TestCreateAcceptsNoWeakerQueue(t *testing.T) {
 	x.feeds("a\n", exitOK, "produce t")
 	db := x.connect()
 
+	for _, name := range []string{"cli", "http", "go"} {
+		x.prints("consume t -e --queue "+name, "a")
+	}
+
 	for name, create := range map[string]func(){
 		"cli":  func() { x.feeds("", exitOK, "queue create cli -t t --ordered --if-not-exists", "a worker had made") },
 		"http": func() { webShows(t, b, `"created":false`, "PUT /v1/queues/http", `{"topic": "t", "ordered": true}`) },
 		"go":   func() { ok(t, db.EnsureQueueWith(t.Context(), "go", "t", sekali.QueueOptions{Ordered: true})) },
 	} {
-		x.prints("consume t -e --queue "+name, "a")
 		x.refused("at earliest and not at latest", words("queue create -t t --from-end --if-not-exists "+name)...)
 		create()
 
@@ -132,31 +132,25 @@ func TestCreateNamesWhatAQueueStillLacks(t *testing.T) {
 	t.Parallel()
 	b := sekalitest.Start(t, sekalitest.Topic("t", 1))
 	x, words := toolsOf(t, b), strings.Fields
-	x.feeds("skipped\n", exitOK, "produce t")
+	x.feeds("a\n", exitOK, "produce t")
+
+	for _, name := range []string{"a:b", "cli", "http"} {
+		x.prints("consume t -e --queue "+name, "a")
+	}
 
 	x.must(words("queue create q -t t --ordered --pass-letters")...)
 	webShows(t, b, "goes on behind its dead letter", "PUT /v1/queues/q", `{"topic": "t", "ordered": true}`)
 	webShows(t, b, `{"created":false}`, "PUT /v1/queues/q", `{"topic": "t", "ordered": true, "pass_letters": true}`)
 
 	// No topic can be named after this queue.
-	x.prints("consume t -e --queue a:b", "skipped")
 	webShows(t, b, "it has no dead letters", "PUT /v1/queues/a:b", `{"topic": "t"}`)
 	x.refused("it has no dead letters", words("queue create a:b -t t --if-not-exists")...)
 
-	for _, name := range []string{"cli", "http"} {
-		stock := x.client(kgo.ShareGroup(name), kgo.ConsumeTopics("t"), kgo.FetchMaxWait(10*time.Millisecond))
-		for taken := 0; taken == 0; {
-			x.feeds("a\n", exitOK, "produce t")
-			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-			taken = stock.PollFetches(ctx).NumRecords()
-			cancel()
-		}
-	}
-
 	for range 2 {
-		x.refused("at latest and not at earliest", words("queue create cli -t t --if-not-exists")...)
+		x.refused("at earliest and not at latest", words("queue create cli -t t --from-end --if-not-exists")...)
 	}
-	webShows(t, b, "at latest and not at earliest", "PUT /v1/queues/http", `{"topic": "t"}`)
+	webShows(t, b, "at earliest and not at latest", "PUT /v1/queues/http",
+		`{"topic": "t", "settings": {"share.auto.offset.reset": "latest"}}`)
 }
 
 func TestWorkersMayBeKeptFromCreatingQueues(t *testing.T) {

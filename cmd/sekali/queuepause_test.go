@@ -43,6 +43,7 @@ func TestQueuePauseAndPostpone(t *testing.T) {
 	webShows(t, b, "^200", "POST /v1/queues/q/resume", "{}")
 	x.prints("consume t --queue q -e", "a b")
 
+	x.must(strings.Fields("group reset-offsets plain --topic t --to-earliest --queue --execute")...)
 	x.prints("consume t --queue plain -n 1", "a")
 	x.feeds("", exitOK, "queue pause plain", "can expire during the pause")
 }

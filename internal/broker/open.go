@@ -116,7 +116,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.cfg.Groups.Settings, s.cfg.Groups.Holds = s.settings.OfGroup, s.settings.GroupHolds
 	s.cfg.Groups.Queues.Settings, s.cfg.Groups.Queues.Logger = s.settings.OfQueue, s.log
 	s.cfg.Groups.Queues.Spares, s.cfg.Groups.Queues.Doubts = s.settings.Spares(), s.settings.DoubtsReceipts
-	s.cfg.Groups.Queues.ForbidsCreation = s.settings.ForbidsNewQueues
+	s.cfg.Groups.Queues.MayCreate = s.settings.MayCreateQueue
 	postCoordinatorEvents(&s.cfg, s.notices)
 	core := corenode.Config{
 		Store: *c, Engine: s.engineConfig(), Pool: s.pool, Log: s.log, TuneStore: s.settings.Preload,

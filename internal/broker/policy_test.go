@@ -149,11 +149,11 @@ func TestEverySettingOfThePolicyOutlivesItsFile(t *testing.T) {
 		t.Errorf("%d findings, want %d: %+v", len(got), len(more), got)
 	}
 	offsets, ids := n.cfg.Groups.Retention(), n.cfg.Txns.IDExpiry()
-	if limit := n.settings.OfQueue("q", false).DeliveryLimit; offsets != 99999*60_000 || ids != 999999999 || limit != 9 {
+	if limit := n.settings.OfQueue("q").DeliveryLimit; offsets != 99999*60_000 || ids != 999999999 || limit != 9 {
 		t.Errorf("the coordinators have %d, %d and %d", offsets, ids, limit)
 	}
 	mustAlter(t, n.dial(), "", set(settings.AcceptPrefix+"group.share.delivery.count.limit", "5"))
-	if limit := n.settings.OfQueue("q", false).DeliveryLimit; limit != 5 {
+	if limit := n.settings.OfQueue("q").DeliveryLimit; limit != 5 {
 		t.Errorf("the accepted limit is %d", limit)
 	}
 	mustAlter(t, n.dial(), "", set("log.cleaner.delete.retention.ms", "1000"))

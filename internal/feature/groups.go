@@ -87,14 +87,12 @@ var GroupSettings = []GroupSetting{
 
 	{Name: DeadCopySetting, Doc: "Whether a dead letter has the key, value and headers of its record."},
 	{Name: DeadTopicSetting, Doc: "The topic for dead letters. Without one, a record that would get one is dropped."},
-	{Name: StartSetting,
-		Doc: "Where a share group starts in a topic. The default is earliest for a group that Take has used."},
+	{Name: StartSetting, Doc: "Where a share group starts in a topic."},
 	{Name: LimitSetting,
 		Doc: "How many times a share group delivers a record before it gives up. If no limit is configured, a " +
 			"queue without dead letters or parking keeps retrying the record instead of dropping it."},
 	{Name: QueueHeartbeatSetting, Doc: "How often members of a share group send a heartbeat."},
-	{Name: IsolationSetting,
-		Doc: "Which records a share group gets. The default is read_committed for a group that Take has used."},
+	{Name: IsolationSetting, Doc: "Whether a share group gets only committed records."},
 	{Name: WindowSetting, Doc: "How many delivered records of one partition may be unfinished in a share group."},
 	{Name: LockSetting, Doc: "How long a worker of a share group may hold a record before it is delivered again."},
 	{Name: RenewSetting, Doc: "Whether workers may renew their locks."},
@@ -106,7 +104,7 @@ var GroupSettings = []GroupSetting{
 	{Name: BackoffMaxSetting, Type: Millis, Default: "900000", Waits: QueueDelays,
 		Doc: "The longest wait that the doubling of the backoff leads to."},
 
-	{Name: ParkSetting, Type: Switch, Default: "false", Waits: QueueDelays,
+	{Name: ParkSetting, Type: Switch, Default: "true", Waits: QueueDelays,
 		Doc: "Whether a record at the delivery limit waits for a redrive if it gets no dead letter."},
 
 	{Name: FormerDeadTopicsSetting, Type: Text, Feature: QueueRules,

@@ -170,8 +170,8 @@ func (t *taking) fetch(ctx context.Context, l led) *Error {
 	switch resp.ErrorCode {
 	case kerr.UnknownMemberID.Code:
 		if req.ShareSessionEpoch != share.WorkerResumes {
-			return errorf(ErrNotFound, "there is no queue %.300q, and %s is false; check the name, or run sekali queue "+
-				"create", t.group, share.AutoCreateSetting)
+			return errorf(ErrNotFound, "there is no queue %.300q, and a worker may not create one on topic %q; check the "+
+				"name, or run sekali queue create", t.group, t.to.Name)
 		}
 		return queueForgotten(t.group, t.to.Name)
 	case kerr.InvalidTopicException.Code:

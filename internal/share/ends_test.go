@@ -6,7 +6,7 @@ import (
 )
 
 func delayingSettings() *Settings {
-	set := Defaults(true)
+	set := Defaults()
 	set.Delays, set.Wall, set.DeadTopic, set.DeliveryLimit = true, 1e6, "dlq.a", 2
 	return &set
 }

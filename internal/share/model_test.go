@@ -49,7 +49,7 @@ type model struct {
 }
 
 func newModel(t *testing.T, seed uint64) *model {
-	m := &model{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), p: fresh(), set: Defaults(true)}
+	m := &model{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), p: fresh(), set: Defaults()}
 	m.set.Lock, m.set.Window, m.set.DeliveryLimit = 20, 3+m.Int64N(20), int16(2+m.IntN(4))
 	m.set.DeadTopic = []string{"", "dlq.a"}[m.IntN(2)]
 	m.set.LimitChosen = m.IntN(2) == 0

@@ -33,7 +33,7 @@ type keyedModel struct {
 }
 
 func newKeyedModel(t *testing.T, seed uint64, log []keyedRecord) *keyedModel {
-	m := &keyedModel{T: t, Rand: rand.New(rand.NewPCG(seed, 1)), p: fresh(), set: Defaults(true), log: log}
+	m := &keyedModel{T: t, Rand: rand.New(rand.NewPCG(seed, 1)), p: fresh(), set: Defaults(), log: log}
 	m.set.Ordered, m.set.Delays, m.set.DeadTopic, m.set.Wall = true, true, "dlq.a", 1000
 	m.set.DeliveryLimit, m.outline, m.batch = CountMax-1, 5000, 50
 	return m

@@ -114,7 +114,9 @@ type Value interface {
 
 // Group is the record that makes a share group exist.
 type Group struct {
-	ByTake bool // see Defaults
+	// ByTake tells a mirror, and a coordinator of 0.8.0 or earlier, that the group has Defaults and not Kafka's. This
+	// release gives Defaults to every group, and so sets it in each one that it creates or delivers from.
+	ByTake bool
 	Joined bool // it has had members
 	// Fresh has, for each topic that the group has read, a bit for each partition to which share.auto.offset.reset still
 	// applies. Any other partition without a state is new or has lost it, and starts at its beginning. An empty

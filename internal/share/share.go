@@ -142,19 +142,14 @@ const (
 	ByDuration
 )
 
-// Defaults are Kafka's settings, but a group that Take has used, whoever created it, starts at earliest, reads
-// committed records, and parks what Kafka would drop at the delivery limit.
-func Defaults(byTake bool) Settings {
-	s := Settings{
+// Defaults are Kafka's settings, except for the three with which Kafka loses or invents jobs: a queue starts at the
+// oldest record, reads only committed records, and parks what Kafka would drop at the delivery limit.
+func Defaults() Settings {
+	return Settings{
 		Lock: 30 * time.Second, DeliveryLimit: 5, Window: 2000, Renew: true,
 		Session: 45 * time.Second, Heartbeat: 5 * time.Second, SizeMax: 200, BackoffMax: 15 * time.Minute,
+		Start: Earliest, Committed: true, Parks: true,
 	}
-	if byTake {
-		s.Start = Earliest
-		s.Committed = true
-		s.Parks = true
-	}
-	return s
 }
 
 // Progress is how far a group has come in a partition.
@@ -208,7 +203,7 @@ func (p *Progress) Lag(high int64) int64 {
 // Queue is the progress of a group, in the order of its partitions.
 type Queue struct {
 	Group      string
-	ByTake     bool // see Defaults
+	ByTake     bool // see Group
 	Partitions []Progress
 	Idle       int  // members that wait for records
 	Ordered    bool // Settings.Ordered; only a coordinator tells

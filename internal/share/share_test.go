@@ -47,7 +47,7 @@ func TestGrantLimits(t *testing.T) {
 		"exact window":    {1500, Budget{Records: 9999, Bytes: 1000, Exact: true}, "0-1999:1"},
 		"huge batch":      {99999, Budget{Records: 1, Bytes: 1000}, "0-16383:1"},
 	} {
-		set := Defaults(true)
+		set := Defaults()
 		if got := FormatReceipts(take(fresh(), c.batch, c.Budget, &set)); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
@@ -55,7 +55,7 @@ func TestGrantLimits(t *testing.T) {
 }
 
 func TestHeldRecordStopsNothingAndStateStaysSmall(t *testing.T) {
-	p, set := fresh(), Defaults(true)
+	p, set := fresh(), Defaults()
 	take(p, 100, Budget{Records: 1, Exact: true}, &set)
 	for range 1000 {
 		grants := take(p, 100, Budget{Records: 1000, Bytes: 1000}, &set)
@@ -69,7 +69,7 @@ func TestHeldRecordStopsNothingAndStateStaysSmall(t *testing.T) {
 }
 
 func TestCountDoesNotWrap(t *testing.T) {
-	p, set := fresh(), Defaults(true)
+	p, set := fresh(), Defaults()
 	p.runs, p.end = runs{{Span: Span{Count: CountMax - 1}}}, 1
 	for _, how := range []AckType{Unsent, Return} {
 		grants := take(p, 1, Budget{Records: 1}, &set)
@@ -91,7 +91,7 @@ func TestCountDoesNotWrap(t *testing.T) {
 }
 
 func TestKeptRecordsHoldUpNoOthers(t *testing.T) {
-	p, set := fresh(), Defaults(true)
+	p, set := fresh(), Defaults()
 	set.Window, set.DeliveryLimit = 100, 2
 	for {
 		grants := take(p, 100, Budget{Records: 100, Bytes: 1000, Exact: true}, &set)
@@ -109,7 +109,7 @@ func TestKeptRecordsHoldUpNoOthers(t *testing.T) {
 }
 
 func TestAcknowledgeIsAllOrNothing(t *testing.T) {
-	p, set := fresh(), Defaults(true)
+	p, set := fresh(), Defaults()
 	set.Renew = false
 	take(p, 5, Budget{Records: 1}, &set)
 	var none Remark

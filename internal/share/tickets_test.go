@@ -4,7 +4,7 @@ import "testing"
 
 // takeWith returns the receipts of a fetch for so many records under a ticket.
 func takeWith(p *Partition, ticket Ticket, records int64) string {
-	set := Defaults(true)
+	set := Defaults()
 	return FormatReceipts(take(p, 100, Budget{Records: records, Bytes: 1000, Exact: true, Ticket: ticket}, &set))
 }
 
@@ -16,7 +16,7 @@ func expectTake(t *testing.T, p *Partition, records int64, want string) {
 }
 
 func TestALostTicketEndsOnlyItsOwnLocks(t *testing.T) {
-	p, set := fresh(), Defaults(true)
+	p, set := fresh(), Defaults()
 	for ticket := range Ticket(3) {
 		takeWith(p, ticket, 2)
 	}
@@ -33,7 +33,7 @@ func TestALostTicketEndsOnlyItsOwnLocks(t *testing.T) {
 }
 
 func TestARecordThatNeverArrivesLetsOthersPass(t *testing.T) {
-	p, set := fresh(), Defaults(true)
+	p, set := fresh(), Defaults()
 	for ticket := Ticket(1); ticket <= lostCountMax+1; ticket++ {
 		takeWith(p, ticket, 1)
 		p.ReturnLost([]Ticket{ticket}, &set)
@@ -49,7 +49,7 @@ func TestStoredTicketsCountOnlyForTheirDeliveries(t *testing.T) {
 		}
 	}
 
-	p, set := fresh(), Defaults(true)
+	p, set := fresh(), Defaults()
 	takeWith(p, 1, 2)
 	takeWith(p, -2, 2)
 	write(KeyTickets, p.Tickets())

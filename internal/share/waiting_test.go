@@ -35,7 +35,7 @@ type timedModel struct {
 }
 
 func newTimedModel(t *testing.T, seed uint64) *timedModel {
-	m := &timedModel{T: t, Rand: rand.New(rand.NewPCG(seed, 1)), p: fresh(), set: Defaults(true), fates: make([]fate, 400)}
+	m := &timedModel{T: t, Rand: rand.New(rand.NewPCG(seed, 1)), p: fresh(), set: Defaults(), fates: make([]fate, 400)}
 	m.set.Delays, m.set.LimitChosen, m.set.Parks, m.set.DeliveryLimit, m.set.Wall = true, true, true, 2, 1e6
 	m.set.Backoff, m.set.DeadTopic, m.set.DeadCopy = time.Second, []string{"", "dlq.a"}[m.IntN(2)], true
 	for at := int64(0); at < 390; at += m.Int64N(2) {
@@ -347,7 +347,7 @@ func TestLetterHoldsRetentionUnlessACopyCanReplaceIt(t *testing.T) {
 
 // scheduled returns a partition whose first records wait for different times, from a day after 1970 on.
 func scheduled(records int64) (*Partition, *Settings) {
-	p, set := fresh(), Defaults(true)
+	p, set := fresh(), Defaults()
 	set.Delays = true
 	for at := int64(0); at < records; {
 		o := Outline{From: at, To: at + 1000, Committed: true, Batches: []Batch{{at, at + 999, 100_000}}}
@@ -409,7 +409,7 @@ func TestShelfFollowsTheLogAndTheClock(t *testing.T) {
 
 func TestStateKeepsVersion0UntilItMayNot(t *testing.T) {
 	for delays, want := range map[bool][2]byte{false: {0, 0}, true: {0, 1}} {
-		p, set := fresh(), Defaults(true)
+		p, set := fresh(), Defaults()
 		set.Delays, set.Backoff = delays, time.Second
 		for i, how := range []AckType{Accept, Release} {
 			err := p.Acknowledge([]Ack{{take(p, 1, Budget{Records: 1}, &set)[0], 1, how, Remark{}}}, 0, &set)
@@ -422,7 +422,7 @@ func TestStateKeepsVersion0UntilItMayNot(t *testing.T) {
 
 func TestRecordsPastTheLimitAreReportedDuringTheirBackoff(t *testing.T) {
 	for _, n := range []int64{1, waitingRecordsMax + 1} {
-		p, set := fresh(), Defaults(true)
+		p, set := fresh(), Defaults()
 		set.Delays, set.Backoff, set.DeliveryLimit = true, time.Second, 2
 		for _, want := range []Kept{{}, {Records: n, Last: n - 1, Delayed: n}} {
 			set.Wall += 60_000

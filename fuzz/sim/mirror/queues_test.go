@@ -122,6 +122,7 @@ func TestQueueWithoutAPositionIsNamed(t *testing.T) {
 	t.Parallel()
 	p := &pair{t, newSite(t, sekalitest.Topic("jobs", 2)), newSite(t)}
 	p.from.write("jobs", "a")
+	must(t, p.from.DB().ConfigureQueue(t.Context(), "q", map[string]string{"share.auto.offset.reset": "latest"}))
 	other := share.Queue{Group: "q", Partitions: []share.Progress{{TP: share.TP{Topic: "jobs", Partition: 1}}}}
 	resp, err := p.from.c.Kafka().Request(t.Context(), reset.Requests(other)[0])
 	must(t, err)

@@ -18,7 +18,7 @@ func (s *Handlers) guardOrder(r *api.Request, topic string) *api.Refused {
 	}
 
 	for _, id := range s.configuredGroups() {
-		if !s.settings.OfQueue(id, false).Ordered || !s.settings.QueueHasBegun(id, topic) {
+		if !s.settings.OfQueue(id).Ordered || !s.settings.QueueHasBegun(id, topic) {
 			continue
 		}
 

@@ -35,8 +35,8 @@ var groupSettings = func() []GroupSetting {
 	all := []GroupSetting{
 		own(feature.DeadCopySetting, kmsg.ConfigTypeBoolean, "false"),
 		own(feature.DeadTopicSetting, kmsg.ConfigTypeString, ""),
-		own(feature.StartSetting, kmsg.ConfigTypeString, "latest"),
-		own(feature.IsolationSetting, kmsg.ConfigTypeString, "read_uncommitted", "read_committed", "read_uncommitted"),
+		own(feature.StartSetting, kmsg.ConfigTypeString, "earliest"),
+		own(feature.IsolationSetting, kmsg.ConfigTypeString, "read_committed", "read_committed", "read_uncommitted"),
 		own(feature.RenewSetting, kmsg.ConfigTypeBoolean, "true"),
 		{Setting{Name: "streams.assignor.name", Type: kmsg.ConfigTypeString}, "group.streams.assignors"},
 	}

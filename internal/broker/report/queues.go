@@ -30,7 +30,7 @@ func (s *Reporter) reportQueues(r *console.Report, q *console.Query) {
 		}
 
 		out := console.Group{ID: queue.Group, Type: share.Type, State: info.State, Size: len(info.Members)}
-		set := s.settings.OfQueue(queue.Group, queue.ByTake)
+		set := s.settings.OfQueue(queue.Group)
 		out.Idle, out.HasSettings = queue.Idle, true
 		out.LetterTopic = set.DeadTopic
 		out.Paused, out.Ordered = set.Paused, set.Ordered

@@ -98,7 +98,7 @@ func (st *Live) OfGroup(id string) (own group.Settings, ok bool) {
 // DescribeGroup reports the settings of a group, which need not exist: its own, then the broker's.
 func (st *Live) DescribeGroup(id string, names []string, synonyms, docs bool) []Described {
 	conf := st.Current()
-	set, defaults := st.store.GroupConfig(id), st.queueDefaults(id)
+	set := st.store.GroupConfig(id)
 
 	var all []Described
 	for _, t := range kafkaconf.GroupSettings() {
@@ -107,7 +107,6 @@ func (st *Live) DescribeGroup(id string, names []string, synonyms, docs bool) []
 			continue
 		}
 
-		t.Default = cmp.Or(defaults[t.Name], t.Default)
 		chain := []sourced{{t.Name, t.Default, kmsg.ConfigSourceDefaultConfig}}
 		if t.Broker != "" {
 			_, _, chain = st.nodeSetting(nil, t.Broker, conf)

@@ -27,7 +27,7 @@ func queueRows() []Setting {
 				"event.",
 			func(c *Config) *bool { return &c.trustsReceipts }))),
 		shared(dynamic(unless(share.AutoCreateSetting, "If a worker names a queue that does not exist, the broker "+
-			"creates the queue.",
+			"creates the queue, unless the topic has or had a queue from sekali queue create.",
 			func(c *Config) *bool { return &c.forbidsNewQueues })))}
 	for _, row := range feature.GroupSettings {
 		if s, _ := kafkaconf.LookupGroup(row.Name); row.OfQueues() && s.Broker != "" {
@@ -42,7 +42,7 @@ type queueCache struct {
 	mu      sync.Mutex
 	version uint64
 	stored  map[string]map[string]string
-	parsed  map[queueKey]share.Settings
+	parsed  map[string]share.Settings // by group; "" for all without settings of their own
 }
 
 // forget makes the next use parse the settings again, since the node's defaults have changed.
@@ -52,21 +52,8 @@ func (c *queueCache) forget() {
 	clear(c.parsed)
 }
 
-type queueKey struct {
-	id     string // empty for all groups without settings of their own
-	byTake bool
-}
-
-// Spares are the records of share groups that every node has. They tell which defaults a group has.
+// Spares are the records of share groups that every node has.
 func (st *Live) Spares() *spare.Records { return &st.spares }
-
-// queueDefaults returns the defaults of a group that differ from Kafka's.
-func (st *Live) queueDefaults(id string) map[string]string {
-	if g := st.spares.Get(id); g != nil && g.ByTake {
-		return share.TakeSettings()
-	}
-	return nil
-}
 
 // limitLeaseMs is for how long after a confirmation of the settings a delivery limit may drop records. A failed
 // delivery cannot wait for the next confirmation, so after that time the queue keeps the record instead. No higher
@@ -75,7 +62,7 @@ const limitLeaseMs = int64(cluster.SettingsLease / time.Millisecond)
 
 // OfQueue is queues.Config.Settings. It asks the store each time, because a setting that came a tick late could fix
 // the wrong start or drop a record.
-func (st *Live) OfQueue(id string, byTake bool) share.Settings {
+func (st *Live) OfQueue(id string) share.Settings {
 	stale := st.store.Timekeeper().Freshness().Staleness() > limitLeaseMs
 
 	c := &st.queues
@@ -83,16 +70,16 @@ func (st *Live) OfQueue(id string, byTake bool) share.Settings {
 	defer c.mu.Unlock()
 	if stored, version := st.store.GroupSettings(c.version); version != c.version || c.parsed == nil {
 		c.version, c.stored = version, stored
-		c.parsed = map[queueKey]share.Settings{}
+		c.parsed = map[string]share.Settings{}
 	}
 
-	own, key := c.stored[id], queueKey{byTake: byTake}
+	own, key := c.stored[id], ""
 	if own != nil {
-		key.id = id
+		key = id
 	}
 	set, ok := c.parsed[key]
 	if !ok {
-		set = parseQueue(own, byTake, st.Current().Get)
+		set = parseQueue(own, st.Current().Get)
 		c.parsed[key] = set
 	}
 
@@ -115,8 +102,31 @@ func (st *Live) LongestLock() (longest time.Duration) {
 // TrustsReceipts reports whether the operator has turned off the checks for receipts of workers from before.
 func (st *Live) TrustsReceipts() bool { return st.Current().trustsReceipts }
 
-// ForbidsNewQueues is queues.Config.ForbidsCreation.
-func (st *Live) ForbidsNewQueues() bool { return st.Current().forbidsNewQueues }
+// MayCreateQueue is queues.Config.MayCreate. Where somebody has created a queue on purpose, an unknown name is taken
+// for a mistyped or deleted one, and a new queue would deliver all finished jobs again.
+func (st *Live) MayCreateQueue(topics []string) bool {
+	if st.Current().forbidsNewQueues {
+		return false
+	}
+
+	all, _ := st.store.GroupSettings(0)
+	for id, own := range all {
+		if slices.ContainsFunc(topics, func(topic string) bool { return st.wasCreatedFor(id, own, topic) }) {
+			return false
+		}
+	}
+	return true
+}
+
+// wasCreatedFor reports whether sekali queue create has made a group for a topic. That sets share.TopicSetting, which
+// outlives the queue. A queue without it, which reads several topics or is older than the setting, is known by the
+// share.ParkSetting that the command sets too.
+func (st *Live) wasCreatedFor(id string, own map[string]string, topic string) bool {
+	if named := strings.TrimSpace(own[share.TopicSetting]); named != "" && named == topic {
+		return true
+	}
+	return own[share.ParkSetting] != "" && st.QueueHasBegun(id, topic)
+}
 
 // QueueHasBegun reports whether a queue exists, and has a start in the topic that has this name now.
 func (st *Live) QueueHasBegun(id, topic string) bool {
@@ -138,8 +148,8 @@ func (p *policy) namedByAll(name string) bool {
 		!slices.ContainsFunc(p.wishes, func(w retention.Wish) bool { return !slices.Contains(w.Named, name) })
 }
 
-// parseQueue returns a queue's settings: its own, and for the rest the broker's values or the defaults of its kind.
-func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) share.Settings {
+// parseQueue returns a queue's settings: its own, and for the rest the broker's values or the defaults.
+func parseQueue(own map[string]string, broker kafkaconf.Broker) share.Settings {
 	number := func(name string) int64 {
 		n, _ := kafkaconf.GroupValue(name, own, broker)
 		return n
@@ -147,7 +157,7 @@ func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) sha
 	millis := func(name string) time.Duration { return time.Duration(number(name)) * time.Millisecond }
 	word := func(name string) string { return strings.ToLower(strings.TrimSpace(own[name])) }
 
-	set := share.Defaults(byTake)
+	set := share.Defaults()
 	set.Lock = millis(feature.LockSetting)
 	set.Session, set.Heartbeat = millis(feature.QueueSessionSetting), millis(feature.QueueHeartbeatSetting)
 	if set.Heartbeat >= set.Session { // the broker's settings have changed since the group's were checked
@@ -157,7 +167,7 @@ func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) sha
 	set.DeliveryLimit, set.Window = int16(number(feature.LimitSetting)), number(feature.WindowSetting)
 	park := word(share.ParkSetting)
 	set.LimitChosen = own[feature.LimitSetting] != "" || park == "true"
-	set.Parks = park == "true" || (park == "" && set.Parks)
+	set.Parks = park != "false"
 	if ms, err := strconv.ParseInt(own[share.BackoffSetting], 10, 64); err == nil {
 		set.Backoff = time.Duration(ms) * time.Millisecond
 	}

@@ -48,7 +48,7 @@ func (s *Handlers) checkDelays(in *serve.Request) *api.Refused {
 // retention returns the retention.ms that a delay must fit in, or -1 if retention waits for the queue. It is -1 too for
 // a caller that may not know of the topic.
 func (s *Handlers) retention(in *serve.Request, topic [16]byte) int64 {
-	if !in.MayRead(topic) || s.node.Settings.OfQueue(in.Group, false).Holds {
+	if !in.MayRead(topic) || s.node.Settings.OfQueue(in.Group).Holds {
 		return -1
 	}
 	ms, _ := s.node.Core.QueueRetention(topic)

@@ -51,7 +51,7 @@ func (s *Handlers) causeOfHold(queue, topic string, id [16]byte) hold.Cause {
 		return hold.OfGroup
 	}
 
-	set := s.node.Settings.OfQueue(queue, false)
+	set := s.node.Settings.OfQueue(queue)
 	var fresh share.Bits
 	var hasRead bool
 	if record := s.node.Settings.Spares().Get(queue); record != nil {

@@ -130,9 +130,8 @@ func (s *Handlers) AlterShareGroupOffsets(r *api.Request) kmsg.Response {
 		return resp
 	}
 
-	// A mark on the request gives the group the defaults of Take. One on its first topic sets only the partitions in
-	// which the group has no state.
-	q, apply := share.Queue{Group: req.GroupID, ByTake: fronttag.Marked(&req.UnknownTags)}, s.queues.Reset
+	// A mark on the first topic sets only the partitions in which the group has no state.
+	q, apply := share.Queue{Group: req.GroupID}, s.queues.Reset
 	if len(req.Topics) > 0 && fronttag.Marked(&req.Topics[0].UnknownTags) {
 		apply = s.queues.Adopt
 	}

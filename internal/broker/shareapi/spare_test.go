@@ -3,14 +3,11 @@ package shareapi_test
 import (
 	"io"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali"
 	"sekali/internal/fsck"
 	"sekali/internal/vfs"
-	"sekali/sekalitest"
 )
 
 func TestAGroupThatHasLostItsRecordsSkipsNothing(t *testing.T) {
@@ -38,27 +35,4 @@ func TestAGroupThatHasLostItsRecordsSkipsNothing(t *testing.T) {
 	_, err = s.admin().DeleteGroup(t.Context(), "g")
 	s.must(err)
 	s.expect(s.worker("b").poll()+s.progress(), "start 3 lag 0")
-}
-
-func TestEveryNodeDescribesTheDefaultsOfTake(t *testing.T) {
-	s := start(t, sekalitest.Nodes(3))
-	awaitDefaults := func(want string) {
-		for node := range int32(3) {
-			s.await(want, func() string {
-				got := ask[*kmsg.DescribeConfigsResponse](s, node+1, &kmsg.DescribeConfigsRequest{Version: 4,
-					Resources: []kmsg.DescribeConfigsRequestResource{{
-						ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "taken",
-						ConfigNames: []string{"share.auto.offset.reset", "share.isolation.level"}}}}).Resources[0].Configs
-				return *got[0].Value + " " + *got[1].Value
-			})
-		}
-	}
-	s.put(0, 1)
-	jobs, err := s.DB().Take(t.Context(), "taken", "t", sekali.TakeOptions{Wait: time.Minute})
-	s.must(err)
-	s.must(s.DB().Accept(t.Context(), jobs[0].Receipt))
-	awaitDefaults("earliest read_committed")
-	_, err = s.admin().DeleteGroup(t.Context(), "taken")
-	s.must(err)
-	awaitDefaults("latest read_uncommitted")
 }

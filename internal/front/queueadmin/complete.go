@@ -10,7 +10,6 @@ import (
 
 	"sekali/internal/feature"
 	"sekali/internal/front"
-	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
 )
 
@@ -31,7 +30,7 @@ const (
 	passesLetters = "a key goes on behind its dead letter, because the queue has " + share.PassLettersSetting +
 		"=true; sekali group alter changes that"
 	completedLate = "a worker had made the queue; it has all its settings now, but they did not apply to the records " +
-		"that it has delivered so far, and a stock consumer skips those from before its start"
+		"that it has delivered so far"
 )
 
 // Warnings returns all that the caller must pass on to its user.
@@ -96,16 +95,8 @@ func otherStart(ctx context.Context, c front.Caller, queue string, own, given ma
 		return "", err
 	}
 
-	// Any take of Go or HTTP leaves this mark, also after a stock consumer has begun the queue. So it is no proof, and
-	// every queue that is completed gets a warning.
-	began := "latest"
-	if fronttag.Marked(&progress.UnknownTags) {
-		began = "earliest"
-	}
-
-	stored := strings.TrimSpace(own[StartSetting])
-	began = cmp.Or(stored, began)
-	wanted := cmp.Or(strings.TrimSpace(given[StartSetting]), stored, "earliest")
+	began := cmp.Or(strings.TrimSpace(own[StartSetting]), "earliest")
+	wanted := cmp.Or(strings.TrimSpace(given[StartSetting]), began)
 	if strings.EqualFold(began, wanted) {
 		return "", nil
 	}

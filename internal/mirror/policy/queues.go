@@ -15,8 +15,8 @@ import (
 	"sekali/internal/share"
 )
 
-// ReadQueue returns the settings that are set on a share group of the source. byTake adds the defaults of a group that
-// Take has created.
+// ReadQueue returns the settings that are set on a share group of the source. byTake adds the defaults in which the
+// group differs from Kafka's (share.Group.ByTake).
 func ReadQueue(ctx context.Context, src kmsg.Requestor, group string, byTake bool) (Settings, error) {
 	d, err := describeQueue(ctx, src, onSource, group)
 	want := withDefaults(d.own, byTake)

@@ -11,7 +11,7 @@ import (
 func (s *Service) Adopt(to share.Queue, done func(codes []*kerr.Error, code *kerr.Error)) {
 	s.on(to.Group, true, func(code *kerr.Error) { done(nil, code) }, func(r *request, g *group) {
 		if g == nil {
-			g = r.create(to.Group, to.ByTake)
+			g = r.create(to.Group)
 		}
 
 		codes := make([]*kerr.Error, len(to.Partitions))

@@ -14,12 +14,11 @@ import (
 func (s *Service) Reset(to share.Queue, done func(codes []*kerr.Error, code *kerr.Error)) {
 	s.on(to.Group, true, func(code *kerr.Error) { done(nil, code) }, func(r *request, g *group) {
 		if g == nil {
-			g = r.create(to.Group, to.ByTake)
+			g = r.create(to.Group)
 		}
 
 		codes := make([]*kerr.Error, len(to.Partitions))
 		r.alter(g, func() {
-			g.record.ByTake = g.record.ByTake || to.ByTake
 			for i, from := range to.Partitions {
 				codes[i] = g.reset(from)
 			}

@@ -37,6 +37,9 @@ func (s *Service) Call(in share.Call, done func(share.Reply)) {
 		if g == nil {
 			return
 		}
+		if fetches {
+			g.recordDefaults()
+		}
 		if !in.Session {
 			g.serveTake(&in, fetches)
 		}
@@ -64,10 +67,15 @@ func (s *Service) Call(in share.Call, done func(share.Reply)) {
 // createOnFetch returns the new group of a fetch, or fails the request and returns nil.
 func (r *request) createOnFetch(in *share.Call) *group {
 	if in.Dry && in.Worker.ID == share.CreatorID {
-		return r.create(in.Group, true)
+		return r.create(in.Group)
 	}
 
-	g := r.createFor(in.Group, in.Worker, !in.Session)
+	var topics []string
+	for _, part := range in.Parts {
+		topics = append(topics, part.Topic)
+	}
+
+	g := r.createFor(in.Group, in.Worker, topics)
 	switch {
 	case g != nil:
 	case in.Session:

@@ -43,8 +43,8 @@ type partition struct {
 }
 
 // create makes a group of which the journal has no record.
-func (t *Table) create(id string, byTake bool) *group {
-	g := t.add(id, share.Group{ByTake: byTake, Fresh: map[string]share.Bits{}})
+func (t *Table) create(id string) *group {
+	g := t.add(id, share.Group{ByTake: true, Fresh: map[string]share.Bits{}})
 	g.pending.record = true
 
 	if t.unused != nil && t.unused.id == id {
@@ -53,19 +53,18 @@ func (t *Table) create(id string, byTake bool) *group {
 	return g
 }
 
-// createFor is create for a worker that names a missing group. It returns nil if workers may not create groups.
-func (t *Table) createFor(id string, who share.Worker, byTake bool) *group {
-	if forbids := t.service.cfg.ForbidsCreation; forbids != nil && forbids() {
-		t.warn("a worker names a queue that does not exist, and "+share.AutoCreateSetting+" is false", "group", id,
-			"client", who.ClientID, "host", who.Host)
+// createFor is create for a worker that names a missing group. It returns nil if the worker may not create one.
+func (t *Table) createFor(id string, who share.Worker, topics []string) *group {
+	if may := t.service.cfg.MayCreate; may != nil && !may(topics) {
+		t.warn("a worker names a queue that does not exist, and gets no records", "group", id, "client", who.ClientID,
+			"host", who.Host, "help", "check the name, or run sekali queue create")
 		return nil
 	}
 
 	t.service.cfg.Logger.Warn("a worker has created a queue by naming it", "group", id, "client", who.ClientID,
 		"host", who.Host, "help", "if the name is mistyped, stop the worker, since it may repeat finished records; "+
-			"otherwise sekali queue create --if-not-exists adds dead letters and the hold on retention; "+
-			share.AutoCreateSetting+"=false prevents this")
-	return t.create(id, byTake)
+			"otherwise sekali queue create --if-not-exists adds dead letters and the hold on retention")
+	return t.create(id)
 }
 
 func (t *Table) add(id string, record share.Group) *group {
@@ -81,7 +80,7 @@ func (t *Table) add(id string, record share.Group) *group {
 }
 
 func (g *group) settings() *share.Settings {
-	set := g.service.cfg.Settings(g.id, g.record.ByTake)
+	set := g.service.cfg.Settings(g.id)
 	if full := g.hooks().DiskFull; full != nil {
 		set.DiskFull = full()
 	}
@@ -91,6 +90,20 @@ func (g *group) settings() *share.Settings {
 
 	set.Wall = g.shard.Wall()
 	return &set
+}
+
+// recordDefaults marks a group of an earlier release, so that it keeps share.Defaults if its coordinator moves to a
+// node that is not upgraded yet.
+func (g *group) recordDefaults() {
+	if g.record.ByTake {
+		return
+	}
+
+	g.record.ByTake = true
+	g.pending.record, g.pending.spare = true, true
+	for tp := range g.parts {
+		g.pending.touch(tp)
+	}
 }
 
 func (g *group) sorted() []*partition {

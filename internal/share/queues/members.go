@@ -64,9 +64,10 @@ func (s *Service) Heartbeat(in HeartbeatIn, done func(HeartbeatOut, *kerr.Error)
 	joins := in.Epoch == epochJoin
 	s.on(in.Group, joins, func(code *kerr.Error) { done(HeartbeatOut{}, code) }, func(r *request, g *group) {
 		if g == nil {
-			g = r.createFor(in.Group, share.Worker{ClientID: in.ClientID, Host: in.Host}, false)
+			g = r.createFor(in.Group, share.Worker{ClientID: in.ClientID, Host: in.Host}, in.Topics)
 			if g == nil {
-				reason := "There is no such share group, and " + share.AutoCreateSetting + " is false; run sekali queue create."
+				reason := "There is no such share group, and a worker may not create one on this topic; check the name, " +
+					"or run sekali queue create."
 				r.respond(true, func() { done(HeartbeatOut{Reason: reason}, kerr.GroupIDNotFound) })
 				return
 			}

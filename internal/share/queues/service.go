@@ -38,7 +38,7 @@ type Service struct {
 // NewService returns a Service without hooks.
 func NewService(c Config, r Router) *Service {
 	if c.Settings == nil {
-		c.Settings = func(_ string, byTake bool) share.Settings { return share.Defaults(byTake) }
+		c.Settings = func(string) share.Settings { return share.Defaults() }
 	}
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 

@@ -121,7 +121,7 @@ func (t *Table) Restore(live *share.Replay) error {
 	// A group that has only its spare record, or only an open claim, has lost its other records. It is made again.
 	for _, id := range spared {
 		if !t.Has(id) {
-			t.create(id, false)
+			t.create(id)
 		}
 	}
 
@@ -129,7 +129,7 @@ func (t *Table) Restore(live *share.Replay) error {
 		for _, c := range t.claims[pid] {
 			g := t.groups[c.key.Group]
 			if g == nil {
-				g = t.create(c.key.Group, false)
+				g = t.create(c.key.Group)
 			}
 			g.stage(c)
 		}

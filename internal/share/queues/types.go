@@ -13,15 +13,15 @@ import (
 // Config is what the groups need from their first load on. Each field may be nil.
 type Config struct {
 	// Settings returns the settings of a group, without blocking; nil: share.Defaults.
-	Settings func(group string, byTake bool) share.Settings
+	Settings func(group string) share.Settings
 	// UseFeature is called before the first group is created or served, until it has succeeded. It may block.
 	UseFeature func() error
 	// UseDelays is the same before the first state that 0.3.0 cannot read is written or served.
 	UseDelays func() error
 	// Doubts reports, without blocking, whether workers may hold receipts from another history of a topic.
 	Doubts func(topic string) bool
-	// ForbidsCreation reports, without blocking, whether share.AutoCreateSetting is false.
-	ForbidsCreation func() bool
+	// MayCreate reports, without blocking, whether a worker that reads these topics may create the queue that it names.
+	MayCreate func(topics []string) bool
 	// LocksExpire, if set, is told of workers whose locks keep expiring. It runs on a shard.
 	LocksExpire func(ExpiredLocks)
 

@@ -38,16 +38,6 @@ type worker struct {
 
 // serveTake notes a call without a session.
 func (g *group) serveTake(in *share.Call, fetches bool) {
-	if fetches && !g.record.ByTake {
-		g.record.ByTake = true
-		g.pending.record, g.pending.spare = true, true
-		for tp := range g.parts {
-			g.pending.touch(tp)
-		}
-		g.service.cfg.Logger.Info("a share group has its first worker of Go, HTTP or sekali consume; its defaults are "+
-			"now earliest and read_committed", "group", g.id)
-	}
-
 	w := g.workers[in.Worker.ID]
 	if in.Worker.Leaves {
 		g.forgetWorker(w)

@@ -30,7 +30,7 @@ type Config struct {
 	Clock clock.Clock
 	// Retention returns a topic's retention.ms and retention.bytes, each negative if it deletes nothing.
 	Retention func(topic [16]byte) (ms, bytes int64)
-	Settings  func(group string, byTake bool) share.Settings
+	Settings  func(group string) share.Settings
 }
 
 // Watcher serves the queues of one node. Any goroutine may call it.
@@ -165,7 +165,7 @@ func (w *Watcher) threat(q *share.Queue, p *share.Progress) (text, help string) 
 	defer cancel()
 
 	ms, bytes := w.c.Retention(p.ID)
-	if w.c.Settings(q.Group, q.ByTake).Holds {
+	if w.c.Settings(q.Group).Holds {
 		ms = -1
 	}
 
@@ -179,7 +179,7 @@ func (w *Watcher) threat(q *share.Queue, p *share.Progress) (text, help string) 
 	}
 
 	// The backoff that outlasts a record may begin just before its deletion, too late for a warning.
-	set := w.c.Settings(q.Group, q.ByTake)
+	set := w.c.Settings(q.Group)
 	if span := set.BackoffSpan(); ms >= 0 && span.Milliseconds() > ms {
 		return fmt.Sprintf("has delayed records, and the backoffs add up to %v, but the topic's retention.ms is %v, so a "+
 			"record that keeps failing would be deleted before its last delivery", span, clock.Millis(ms)), share.HoldAdvice
