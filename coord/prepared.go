@@ -14,7 +14,7 @@ import (
 // twoPhase is what an id remembers once recover was called for it. It is never changed in place.
 type twoPhase struct {
 	claim twophase.Claim
-	inits uint8 // InitProducerId without an expected pair since the claim; 2 stands for more; or initsUnknown
+	inits uint8 // InitProducerId without an expected pair since the claim; 2 stands for more; or an inits constant
 	count int64 // prepares so far
 
 	marked  bool // the Ongoing transaction is prepared
@@ -105,6 +105,9 @@ func nextCall(t txn, call twophase.Call, ev event) (st step, res twophase.Result
 			"markers of its last transaction")
 	case call.Op == twophase.Recover && t.needsOperator():
 		return reject(t, kerr.InvalidTxnState, operatorAdvice(t.mark().Token))
+	case call.Op == twophase.Recover && t.inheriting():
+		return reject(t, kerr.ConcurrentTransactions, "a failover is taking over the prepared transaction; if it was "+
+			"interrupted, repeat sekali mirror promote")
 	case call.Op == twophase.Recover:
 		st, res = nextRecover(t, call.Claim, ev)
 	case call.Op == twophase.Prepare:

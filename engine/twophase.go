@@ -24,6 +24,18 @@ func (e *Engine) TwoPhase(txnID string, call twophase.Call, done func(twophase.R
 	e.txns.TwoPhase(txnID, call, done)
 }
 
+// Inherit is coord.Coordinator.Inherit, and waits for it. It lists the feature as the first recover does.
+func (e *Engine) Inherit(in coord.Inheritance) *kerr.Error {
+	if err := e.st.UseFeature(store.FeaturePrepared); err != nil {
+		e.c.Fault("list prepared transactions among the directory's features", err)
+		return kerr.CoordinatorNotAvailable
+	}
+
+	done := make(chan *kerr.Error, 1)
+	e.txns.Inherit(in, func(code *kerr.Error) { done <- code })
+	return <-done
+}
+
 // useTwoPhase lists the feature if the calls are served.
 func (e *Engine) useTwoPhase() error {
 	if !e.c.Txns.TwoPhase {

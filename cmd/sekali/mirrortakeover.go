@@ -220,9 +220,9 @@ func (r takeoverReport) print(w io.Writer, asJSON bool) error {
 		return printJSON(w, r)
 	}
 
-	verb, commit, abort := "would promote", "would commit", "would abort"
+	verb, commit, abort, keep := "would promote", "would commit", "would abort", "would keep"
 	if r.Promoted {
-		verb, commit, abort = "promoted", "committed", "aborted"
+		verb, commit, abort, keep = "promoted", "committed", "aborted", "kept"
 	}
 	if r.AlreadyDone {
 		fmt.Fprintf(w, "mirror %s was already promoted; nothing was changed in its topics\n", r.Name)
@@ -240,6 +240,8 @@ func (r takeoverReport) print(w io.Writer, asJSON bool) error {
 		who := fmt.Sprintf("producer %d", t.ProducerID)
 		if t.Commit {
 			outcome = commit
+		} else if t.StaysPrepared {
+			outcome = keep
 		}
 		if t.Prepared {
 			kind = "prepared transaction " + cell(t.Token)

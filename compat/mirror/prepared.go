@@ -11,7 +11,7 @@ import (
 // The transactional ids of the two prepared transactions on a sekali source.
 const (
 	decided = "decided-transfer"  // stays prepared through the kills, and then commits
-	inDoubt = "doubtful-transfer" // is still prepared when the source is lost
+	inDoubt = "doubtful-transfer" // is still prepared when the source is lost, and commits on the target
 )
 
 // preparedTxn is the transaction that is prepared on the source now.
@@ -44,12 +44,20 @@ func (r *round) prepare(ctx context.Context, id string) error {
 }
 
 func (r *round) commitPrepared(ctx context.Context) error {
+	return r.commit(ctx, decided, r.from.bootstrap())
+}
+
+// commitInDoubt commits on the target what the lost source had prepared.
+func (r *round) commitInDoubt(ctx context.Context) error {
+	return r.commit(ctx, inDoubt, r.to.bootstrap())
+}
+
+func (r *round) commit(ctx context.Context, id, bootstrap string) error {
 	if r.kafka {
 		return nil
 	}
 	err := await(ctx, func() error {
-		_, err := r.command(ctx, "txn", "complete", decided, "--token", r.prepared.token, "--commit",
-			"-b", r.from.bootstrap())
+		_, err := r.command(ctx, "txn", "complete", id, "--token", r.prepared.token, "--commit", "-b", bootstrap)
 		return err
 	})
 	r.sent.add(outcomeOf(err), r.prepared.records...)

@@ -127,7 +127,7 @@ func (r *round) promote(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.awaitMirrorExit(ctx)
+	return errors.Join(r.commitInDoubt(ctx), r.awaitMirrorExit(ctx))
 }
 
 // execute runs the round's takeover command.

@@ -135,6 +135,7 @@ func (a *advancer) record(c *cut.Cut, queues []journal.QueuePosition) bool {
 
 	recorded := &journal.Cut{Time: c.Time.UTC(), After: a.rounds.begun[round].after}
 	recorded.Logged = c.Logged
+	recorded.Prepared = a.preparedOf(c)
 	if c.Doubt != nil {
 		recorded.Doubt = c.Doubt.String()
 	}
@@ -177,6 +178,23 @@ func (a *advancer) record(c *cut.Cut, queues []journal.QueuePosition) bool {
 	a.state.Damage = ""
 	a.state.Progress.Cuts++
 	return true
+}
+
+// preparedOf returns the transactions that stay prepared in a promotion, with the offsets of the mirrored groups.
+func (a *advancer) preparedOf(c *cut.Cut) (all []journal.Prepared) {
+	for _, t := range c.Prepared {
+		noted := journal.Prepared{ID: []byte(t.ID), Token: t.Token}
+		for key, o := range t.Offsets {
+			if a.filter.Group(key.Group) {
+				noted.Offsets = append(noted.Offsets, journal.Offset{
+					Group: []byte(key.Group), Topic: key.Topic, Partition: key.Index,
+					Offset: o.Offset, Metadata: []byte(o.Metadata),
+				})
+			}
+		}
+		all = append(all, noted)
+	}
+	return all
 }
 
 // noteOffsets gives a mirror without a cut the latest group offsets, for a promotion with --accept-torn.

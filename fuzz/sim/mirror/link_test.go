@@ -40,7 +40,7 @@ func (c hookedConn) Write(frame []byte) (int, error) {
 func isWrite(key kmsg.Key) bool {
 	return slices.Contains([]kmsg.Key{
 		kmsg.Produce, kmsg.CreateTopics, kmsg.CreatePartitions, kmsg.DeleteRecords, kmsg.OffsetCommit,
-		kmsg.IncrementalAlterConfigs, kmsg.AlterShareGroupOffsets,
+		kmsg.IncrementalAlterConfigs, kmsg.AlterShareGroupOffsets, kmsg.EndTxn, kmsg.TxnOffsetCommit,
 	}, key)
 }
 

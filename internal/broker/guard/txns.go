@@ -6,6 +6,7 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/broker/api"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/twophase"
 )
 
@@ -81,12 +82,21 @@ func AddOffsetsToTxn(g *Request) kmsg.Response {
 func EndTxn(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.EndTxnRequest)
 	_, isCall := twophase.CallOf(req)
+	if g.inherits() {
+		return nil
+	}
 	if g.txn(auth.Write, req.TransactionalID) && (!isCall || g.txn(auth.TwoPhaseCommit, req.TransactionalID)) {
 		return nil
 	}
 	resp := req.ResponseKind().(*kmsg.EndTxnResponse)
 	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = noTxn.Code, -1, -1
 	return resp
+}
+
+// inherits reports whether a failover hands over a prepared transaction, for which it needs no right on the id.
+func (g *Request) inherits() bool {
+	_, fromMirror := fronttag.OwnerOf(fronttag.OwnerTags(g.Msg))
+	return fromMirror && g.quietly(auth.ClusterAction, auth.Cluster, auth.ClusterName)
 }
 
 // WriteTxnMarkers: Alter of the cluster, for administrators, or ClusterAction, for nodes.
@@ -128,7 +138,7 @@ func TxnOffsetCommit(g *Request) kmsg.Response {
 	}
 	code := int16(0)
 	switch {
-	case !g.txn(auth.Write, req.TransactionalID):
+	case !g.inherits() && !g.txn(auth.Write, req.TransactionalID):
 		code = noTxn.Code
 	case !g.group(auth.Read, req.Group):
 		code = noGroup.Code

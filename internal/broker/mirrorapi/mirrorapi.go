@@ -53,6 +53,8 @@ func (s *Handlers) Wrap(key kmsg.Key, next api.Handler) api.Handler {
 			return next(r)
 		case key == kmsg.Metadata:
 			return s.metadata(r, next)
+		case key == kmsg.EndTxn:
+			return s.change(r, sender, s.inherit)
 		}
 		return s.change(r, sender, next)
 	}
@@ -157,7 +159,7 @@ func (s *Handlers) checkGeneration(r *api.Request, sender owner.Owner) *api.Refu
 
 	switch r.Msg.(type) {
 	case *kmsg.OffsetCommitRequest, *kmsg.AlterShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsRequest,
-		*kmsg.CreateACLsRequest, *kmsg.DeleteACLsRequest:
+		*kmsg.CreateACLsRequest, *kmsg.DeleteACLsRequest, *kmsg.EndTxnRequest, *kmsg.TxnOffsetCommitRequest:
 		return api.Refuse(kerr.ProducerFenced, "the mirror has no journal")
 	}
 	return nil

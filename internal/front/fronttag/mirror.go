@@ -1,12 +1,17 @@
 package fronttag
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"encoding/json"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 const (
 	mirrorTag   = 1002
 	holdTag     = 1003
 	idFloorTag  = 1004
 	takeoverTag = 1005
+	inheritTag  = 1006
 
 	// mirroredKind is the first byte of Mirrored. Conditions begin with 0 or 1, so an older broker rejects the batches.
 	mirroredKind = 2
@@ -99,6 +104,14 @@ func OwnerTags(message any) *kmsg.Tags {
 		return &m.UnknownTags
 	case *kmsg.OffsetCommitResponse:
 		return &m.UnknownTags
+	case *kmsg.TxnOffsetCommitRequest:
+		return &m.UnknownTags
+	case *kmsg.TxnOffsetCommitResponse:
+		return &m.UnknownTags
+	case *kmsg.EndTxnRequest:
+		return &m.UnknownTags
+	case *kmsg.EndTxnResponse:
+		return &m.UnknownTags
 	case *kmsg.AlterShareGroupOffsetsRequest:
 		return &m.UnknownTags
 	case *kmsg.AlterShareGroupOffsetsResponse:
@@ -179,6 +192,29 @@ func AttachTakeover(tags *kmsg.Tags, mirror string) { tags.Set(takeoverTag, []by
 func TakeoverOf(tags *kmsg.Tags) (mirror string, ok bool) {
 	b, ok := findNumber(tags, takeoverTag)
 	return string(b), ok
+}
+
+// Inheritance, in a mirror's EndTxn, hands over a transaction that was prepared on the mirror's source.
+type Inheritance struct {
+	Token      string             `json:"token"`
+	Partitions map[string][]int32 `json:"partitions"` // by topic
+	Groups     [][]byte           `json:"groups"`     // whose offsets it commits
+	Finish     bool               `json:"finish"`     // those offsets are staged
+}
+
+// Attach sets the tag.
+func (in Inheritance) Attach(tags *kmsg.Tags) {
+	b, _ := json.Marshal(in) // strings and numbers
+	tags.Set(inheritTag, b)
+}
+
+// InheritanceOf reads the tag.
+func InheritanceOf(tags *kmsg.Tags) (in Inheritance, ok bool) {
+	b, _ := findNumber(tags, inheritTag)
+	if json.Unmarshal(b, &in) != nil {
+		return Inheritance{}, false
+	}
+	return in, true
 }
 
 // Obstruction is what would hold up the writes of a takeover.

@@ -253,6 +253,9 @@ func (c *closure) cut() *Cut {
 			out.Partitions = c.mirrored(t)
 			if len(out.Partitions) > 0 || c.stagesOffsets(t) {
 				cut.Open = append(cut.Open, out)
+				if p, whole := c.prepared(t); whole {
+					cut.Prepared = append(cut.Prepared, p)
+				}
 			}
 		}
 	}

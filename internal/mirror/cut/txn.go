@@ -26,6 +26,7 @@ type txn struct {
 
 	state                 *log
 	began, decided, ended int64 // offsets in state; only a commit counts as decided
+	preparedAt            int64 // likewise, of the first record with its token; never once it aborts
 	endSerial             int64 // the latest round that had begun when its end was read
 
 	split *Partition // where a repeated marker may have committed a part of it early
@@ -94,7 +95,7 @@ func (f *Finder) readState(l *log, offset int64, rec *coord.Logged) {
 	}
 
 	if t == nil {
-		t = &txn{id: rec.TxnID, state: l, began: offset, decided: never, ended: never, endSerial: never}
+		t = &txn{id: rec.TxnID, state: l, began: offset, decided: never, ended: never, preparedAt: never, endSerial: never}
 		l.current[t.id] = t
 		f.txns = append(f.txns, t)
 		f.added++
@@ -105,6 +106,10 @@ func (f *Finder) readState(l *log, offset int64, rec *coord.Logged) {
 	t.version2 = rec.ClientTV >= 2
 	if token := rec.Prepared.Token; !token.IsZero() {
 		t.prepared = token.String()
+		t.preparedAt = min(t.preparedAt, offset)
+	}
+	if rec.State == coord.PrepareAbort {
+		t.preparedAt = never
 	}
 
 	t.partitions = t.partitions[:0]

@@ -21,6 +21,8 @@ type PartitionNotes struct {
 	NoProducers bool `json:"no_producers,omitzero"`
 	// Cleared is the offset below which plain records follow no commit that the cut lacks, whatever the Limit.
 	Cleared int64 `json:"cleared,omitzero"`
+	// Unknown is the end of the offsets that the source deleted uncopied, without telling whether they had records.
+	Unknown int64 `json:"unknown,omitzero"`
 }
 
 // Origin is the replica of the source at which a first copy began, and when, in Unix milliseconds. It stands in for
@@ -40,6 +42,15 @@ type CutNotes struct {
 	Doubt  string `json:"doubt,omitzero"`  // a cut.Doubt, which is a risk of a promotion
 	// Legacy says that release 0.3.0 recorded the cut, which counts a commit only from its markers on (M15).
 	Legacy bool `json:"legacy,omitzero"`
+
+	Prepared []Prepared `json:"prepared,omitempty"`
+}
+
+// Prepared is a transaction that a promotion keeps prepared, as in cut.Cut.
+type Prepared struct {
+	ID      []byte   `json:"id"`
+	Token   string   `json:"token"`
+	Offsets []Offset `json:"offsets,omitempty"`
 }
 
 // PromotionNotes are what a takeover overrides.

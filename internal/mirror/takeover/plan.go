@@ -52,7 +52,7 @@ type Plan struct {
 	UndecidedPositions []target.GroupPosition `json:"undecided_positions,omitempty"`
 }
 
-// Transaction is an open transaction that a promotion ends.
+// Transaction is a transaction that a promotion finds open.
 type Transaction struct {
 	ID         string   `json:"transactional_id"` // empty if it began after the cut
 	ProducerID int64    `json:"producer_id"`
@@ -60,6 +60,8 @@ type Transaction struct {
 	Prepared   bool     `json:"prepared"`
 	Token      string   `json:"token,omitzero"` // if it is prepared
 	Partitions []string `json:"partitions"`
+
+	StaysPrepared bool `json:"stays_prepared"` // it is neither committed nor aborted
 }
 
 // Preview returns what Promote would do now, and changes nothing.
@@ -133,7 +135,7 @@ func (plan *Plan) simulate(ctx context.Context, k keep.Keeper, a *standby.Audit,
 			return err
 		}
 		plan.Risks = risksOf(a)
-		tails = open.tails(a.Copies)
+		tails = open.ending(a).tails(a.Copies)
 	}
 
 	plan.Transactions = open.describe(a)
@@ -277,8 +279,17 @@ func (o openSet) describe(a *standby.Audit) (list []Transaction) {
 		}
 	}
 
+	stays := map[string]bool{}
+	for _, t := range o.prepared(a) {
+		stays[t.Token.String()] = true
+	}
+
 	for k, partitions := range found {
-		list = append(list, Transaction{names[k.producer], k.producer, k.commit, tokens[k] != "", tokens[k], partitions})
+		token := tokens[k]
+		list = append(list, Transaction{
+			ID: names[k.producer], ProducerID: k.producer, Commit: k.commit, Partitions: partitions,
+			Prepared: token != "", Token: token, StaysPrepared: stays[token],
+		})
 	}
 
 	// As a key to sort by, this puts true before false.

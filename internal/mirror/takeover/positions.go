@@ -161,6 +161,9 @@ func (p *promotion) commitOffsets(ctx context.Context) error {
 	if err := p.passOver(append(failed, failedQueues...)); err != nil {
 		return err
 	}
+	if err := p.stageOffsets(ctx); err != nil {
+		return err
+	}
 	return p.linkLetters(ctx)
 }
 

@@ -189,10 +189,14 @@ func (p *promotion) finish(ctx context.Context) error {
 		return err
 	}
 
+	if err := p.inherit(ctx, open); err != nil {
+		return err
+	}
+
 	s := p.audit.State
 	p.plan.Risks = risksOf(p.audit)
 	s.Promotion.Accepted = p.plan.Risks
-	s.Promotion.Tails = open.tails(p.audit.Copies)
+	s.Promotion.Tails = open.ending(p.audit).tails(p.audit.Copies)
 
 	copies := map[target.Partition]*standby.Copy{}
 	for _, c := range p.audit.Copies {
@@ -266,6 +270,9 @@ func finishCut(ctx context.Context, r *journal.Reader, to standby.Appender, a *s
 
 // seal ends the open transactions, and makes the partitions forget the source's producers (M7). A repeat finds open
 // only what was not ended, and adds a seal that changes nothing.
+//
+// A partition in which a transaction stays prepared gets no seal, which would forget that transaction too. Its source
+// is sekali, whose producer ids follow the clock, so the target does not give the same ones out.
 func (p *promotion) seal(ctx context.Context) error {
 	copies := p.audit.Copies
 	ends := p.journal.Target.Ends(ctx, standby.Partitions(copies))
@@ -279,6 +286,7 @@ func (p *promotion) seal(ctx context.Context) error {
 	}
 
 	remembers, errs := p.c.HaveProducers(ctx, standby.Partitions(copies))
+	ending := open.ending(p.audit)
 	var appends []target.Append
 	now := time.Now().UnixMilli()
 	for i, c := range copies {
@@ -300,11 +308,13 @@ func (p *promotion) seal(ctx context.Context) error {
 			continue
 		}
 
-		for _, t := range open[c.At] {
+		for _, t := range ending[c.At] {
 			a.Batches = target.AppendEnd(a.Batches, offset, t, slices.Contains(c.Commit, t.ProducerID), now)
 			offset++
 		}
-		a.Batches = target.AppendSeal(a.Batches, offset, now)
+		if len(ending[c.At]) == len(open[c.At]) {
+			a.Batches = target.AppendSeal(a.Batches, offset, now)
+		}
 		appends = append(appends, a)
 	}
 
@@ -318,5 +328,8 @@ func (p *promotion) seal(ctx context.Context) error {
 }
 
 func (p *promotion) release(ctx context.Context) error {
+	if err := p.finishInheriting(ctx); err != nil {
+		return err
+	}
 	return cmp.Or(p.journal.Target.Release(ctx, p.audit.Owned)...)
 }
