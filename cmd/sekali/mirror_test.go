@@ -79,7 +79,7 @@ func TestMirrorPromotion(t *testing.T) {
 		testkit.Eventually(t, "the console shows "+text, func() bool { return strings.Contains(webPage(t, console), text) })
 	}
 	pageShows("No mirrors")
-	wantParts(t, tgt.must("mirror", "status"), "no mirror")
+	says(t, exitFailed, "no mirror", "mirror", "status", "-b", tgt.d.addr)
 	tgt.refused("no such mirror", "mirror", "promote", "dr")
 	src.feeds("a\nb\n", exitOK, "produce orders --transactional-id done")
 	open := src.client(kgo.TransactionalID("open\x1b"), kgo.TransactionTimeout(10*time.Minute))
@@ -107,11 +107,9 @@ func TestMirrorPromotion(t *testing.T) {
 		t.Errorf("a repeated promotion: %+v", again)
 	}
 	wantParts(t, tgt.must("mirror", "promote", "dr", "--json"), `"risks": []`)
-	if all := read[[]status.Status](tgt, "mirror", "status"); len(all) != 1 || all[0].Phase != status.Promoted {
-		t.Errorf("status after the promotion: %+v", all)
-	}
+	says(t, exitFailed, `"phase": "`+status.Promoted+`"`, "mirror", "status", "--json", "-b", tgt.d.addr)
 	pageShows("is promoted")
-	wantParts(t, tgt.must("mirror", "status", "dr"), "this mirror has ended, and copies nothing")
+	says(t, exitFailed, "this mirror has ended, and copies nothing", "mirror", "status", "dr", "-b", tgt.d.addr)
 }
 
 func TestMirrorWithoutCuts(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"time"
 
@@ -61,6 +62,11 @@ func (c *mirrorStatusCmd) Run(io streams) error {
 		if err == nil && len(s.Problems) > accepted {
 			return exitError{exitFailed}
 		}
+	}
+
+	copies := func(s status.Status) bool { return s.Phase != status.Promoted }
+	if err == nil && !slices.ContainsFunc(all, copies) {
+		return exitError{exitFailed} // the output says that there is no standby
 	}
 	return err
 }
@@ -135,8 +141,11 @@ func printMirror(io streams, s status.Status) error {
 		}
 	}
 
-	if len(s.Problems) > 0 {
+	if len(s.PossibleLosses)+len(s.Problems) > 0 {
 		fmt.Fprintln(io.out)
+	}
+	for _, loss := range s.PossibleLosses {
+		fmt.Fprintln(io.out, "note:", printable(loss))
 	}
 	for _, p := range s.Problems {
 		fmt.Fprintln(io.out, "problem:", printable(p))

@@ -55,7 +55,8 @@ type feed struct {
 	last     batch.View // the header of the last batch whose leader epoch is known
 	unsaved  batch.View // the header of the target's last batch, if that is a later one
 
-	lostBelow int64 // if start has overtaken next: a consumer from next up to here is known to have missed a record
+	lostBelow   int64 // if start has overtaken next: a consumer from next up to here is known to have missed a record
+	tellsLosses bool  // and one above it is known to have missed none
 
 	replica          source.Leader // the one that is being read, once begun
 	begun            bool

@@ -230,6 +230,7 @@ func (l *lane) prepare(ctx context.Context, md *source.Metadata, feeds []*feed) 
 		default:
 			b.Err = f.verify(ctx, l.fetcher, md)
 			if b.Err == nil {
+				f.tellsLosses = md.TellsLosses(f.id.Topic)
 				f.lostBelow, b.Err = l.fetcher.LostBelow(ctx, md, f.id, f.next, f.start)
 			}
 		}

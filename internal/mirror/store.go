@@ -135,6 +135,9 @@ func (r *run) noteStored(d delivery) {
 			progress.Converted += int64(d.fetched.Converted)
 		}
 
+		if !d.tellsLosses {
+			p.Unknown = max(p.Unknown, d.skipTo)
+		}
 		progress.Skipped += d.skipped
 		if d.skipped > 0 {
 			r.Log.Warn("the source deleted records before they were copied",

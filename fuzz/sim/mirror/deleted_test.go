@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -151,7 +152,9 @@ func TestOnlyAGroupThatMissedARecordIsOutOfRangeOnTheTarget(t *testing.T) {
 			})
 
 			p.run(mirror.Options{Source: src})
-			p.catchUp()
+			if st := p.catchUp(); len(st.PossibleLosses) > 0 {
+				t.Errorf("a source that tells its losses leaves doubts: %q", st.PossibleLosses)
+			}
 			if c.switches {
 				_, err := takeover.Switch(t.Context(), src, p.to.c, name,
 					takeover.SwitchOptions{Quiet: interval, Timeout: patience})
@@ -186,8 +189,14 @@ func TestNoGroupResetsOnTheTargetOfASourceThatCannotTell(t *testing.T) {
 				}
 			})
 
-			p.copyAll(o)
-			p.promote()
+			const loss = `group "before the plain record" may have lost records: it has not read offsets 1 to 1 of plain-0, ` +
+				"which the source has deleted"
+			if st := p.copyAll(o); len(st.PossibleLosses) != len(belowStart) || !slices.Contains(st.PossibleLosses, loss) {
+				t.Errorf("the status names the possible losses %q", st.PossibleLosses)
+			}
+			if plan := p.promote(); !slices.Contains(plan.Notes, loss) {
+				t.Errorf("the promotion has the notes %q", plan.Notes)
+			}
 			p.to.wantResumed(false)
 		})
 	}

@@ -11,13 +11,16 @@ import (
 // resumeLevel is the feature level from which every node lets a consumer skip deleted offsets that had no record.
 const resumeLevel = 8
 
+// TellsLosses reports whether the source knows which of a topic's deleted offsets had records.
+func (m *Metadata) TellsLosses(topic string) bool { return m.Topics[topic].level >= resumeLevel }
+
 // LostBelow divides the deleted offsets [from, start). A consumer below the result has missed a record, and one at or
 // above it has not.
 //
 // A source that cannot tell rejects every such consumer, so it is not asked, and the result is from. Otherwise one that
 // stands before a deleted marker would reset on the target, and might skip records there.
 func (f *Fetcher) LostBelow(ctx context.Context, m *Metadata, p cut.Partition, from, start int64) (int64, error) {
-	if m.Topics[p.Topic].level < resumeLevel {
+	if !m.TellsLosses(p.Topic) {
 		return from, nil
 	}
 

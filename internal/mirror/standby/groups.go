@@ -41,6 +41,27 @@ func Groups(offsets []journal.Offset, copies []*Copy) map[string]Offsets {
 	return groups
 }
 
+// PossibleLosses describes the groups that stand among deleted offsets of which nobody knows whether they had records.
+// The target lets such a group go on at the log start, so nothing else tells of them.
+func PossibleLosses(s *journal.State) (all []string) {
+	partitions := map[string][]journal.Partition{}
+	for _, t := range s.Topics {
+		partitions[t.Name] = t.Partitions
+	}
+
+	for _, o := range s.Offsets {
+		parts := partitions[o.Topic]
+		if o.Offset == journal.Deleted || int(o.Partition) >= len(parts) {
+			continue
+		}
+		if end := parts[o.Partition].Unknown; o.Offset < end {
+			all = append(all, fmt.Sprintf("group %q may have lost records: it has not read %s of %s-%d, which the source "+
+				"has deleted", o.Group, Range(o.Offset, end), o.Topic, o.Partition))
+		}
+	}
+	return all
+}
+
 // GroupError is why a group or a queue did not get its positions on the target.
 type GroupError struct {
 	Group string

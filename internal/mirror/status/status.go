@@ -7,6 +7,7 @@ import (
 
 	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/owner"
+	"sekali/internal/mirror/standby"
 )
 
 // cutAgeMax is the age from which a cut is a problem.
@@ -47,6 +48,8 @@ type Status struct {
 	Topics        []Topic  `json:"topics"`
 	OutsideTopics []string `json:"outside_topics"`
 	BusyGroups    []string `json:"busy_groups"`
+	// PossibleLosses are the groups that have not read offsets which the source has deleted, perhaps with records.
+	PossibleLosses []string `json:"possible_losses,omitempty"`
 	// Problems is empty only if the cut is recent and nothing speaks against a promotion, or the mirror is promoted.
 	Problems []string `json:"problems"`
 }
@@ -71,7 +74,7 @@ func Of(name string, s *journal.State, risks []string) Status {
 		DroppedRounds: p.DroppedRounds, SkippedOffsets: p.Skipped, ConvertedBatches: p.Converted,
 		BytesPerSecond: p.BytesPerSecond, SecondsLeft: p.SecondsLeft, Obstacle: p.Obstacle, Topics: []Topic{},
 		OutsideTopics: append([]string{}, p.Outside...), BusyGroups: append([]string{}, p.BusyGroups...),
-		Problems: append([]string{}, risks...),
+		Problems: append([]string{}, risks...), PossibleLosses: standby.PossibleLosses(s),
 	}
 
 	for _, t := range s.Topics {

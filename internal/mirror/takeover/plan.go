@@ -179,6 +179,7 @@ func outline(ctx context.Context, c *target.Client, a *standby.Audit, v verdicts
 		plan.Notes = append(plan.Notes, standby.LegacyNote)
 	}
 	plan.noteShortened(a, v, c.Flags)
+	plan.Notes = append(plan.Notes, standby.PossibleLosses(s)...)
 	if outside := s.Progress.Outside; len(outside) > 0 {
 		plan.Notes = append(plan.Notes, "the target has only a part of the transactions that also wrote to these topics, "+
 			"which are not mirrored: "+some(outside))
