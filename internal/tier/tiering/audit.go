@@ -97,12 +97,14 @@ func (s *Service) audit(t *store.Topic, l *plog.Log, w *work) error {
 		return err
 	}
 
+	unnoted := s.noteFlaws(idOf(l), out.Flaws)
+
 	w.mu.Lock()
 	w.flaws, w.suspects = out.Flaws, w.suspects[taken:] // those found meanwhile wait for the next audit
 	w.mu.Unlock()
 
 	if len(out.Flaws) == 0 {
-		return nil
+		return unnoted
 	}
 	if len(out.Flaws) > len(known) {
 		log.Error("records are missing or damaged in the bucket", "objects", len(out.Flaws), "first", out.Flaws[0],

@@ -107,7 +107,7 @@ func (s *Service) run() {
 		for t, l := range s.led() {
 			w := old[l]
 			if w == nil {
-				w = &work{copies: copies{audit: job{slow: true}, scrub: job{slow: true}}}
+				w = &work{copies: copies{audit: job{slow: true}, scrub: job{slow: true}, flaws: s.notedFlaws(idOf(l))}}
 			}
 			now[l] = w
 			if w.topic != t { // it is new here, or its settings may have changed

@@ -138,7 +138,7 @@ func (s *Status) addNode(id int32, n Node) {
 		s.Backup = n.Backup
 	}
 	if n.Backup.Error != "" {
-		s.warn("the last backup by node %d failed: %s", id, n.Backup.Error)
+		s.problem("the last backup by node %d failed: %s", id, n.Backup.Error)
 	}
 	if n.ReadErrors > 0 {
 		s.warn("reads from the bucket have failed on node %d, %d since its start; its log names the objects", id,

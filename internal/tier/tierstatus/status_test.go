@@ -53,3 +53,10 @@ func TestMeterKeepsTheLastOutcome(t *testing.T) {
 		t.Fatal(err, m.Traffic())
 	}
 }
+
+func TestAFailedBackupIsAProblem(t *testing.T) {
+	s := Merge(map[int32]*Node{1: {Claim: Held, Backup: Backup{Error: "access denied"}}}, nil)
+	if s.Settled() || len(s.Problems) != 1 || s.Problems[0] != "the last backup by node 1 failed: access denied" {
+		t.Errorf("the problems are %q", s.Problems)
+	}
+}
