@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 
+	"sekali/internal/cli/confirm"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
 
@@ -17,10 +18,16 @@ type clusterGiveUpCmd struct {
 	clientFlags
 	Node       int32 `arg:"" name:"id" help:"The node's id, as cluster status shows it."`
 	AcceptLoss bool  `name:"accept-data-loss" help:"${give_up_loss}"`
+	DryRun     bool  `help:"Only show the plan."`
+	Yes        bool  `short:"y" help:"Continue without asking."`
 }
 
-// Run stores the decision, and waits up to --timeout for the elections that it allows.
+// Run shows the plan, stores the decision, and waits up to --timeout for the elections that it allows.
 func (c *clusterGiveUpCmd) Run(io streams) error {
+	if err := c.showPlan(io); err != nil || c.DryRun {
+		return err
+	}
+
 	change := status.Change{Action: status.GiveUp, Node: c.Node, AcceptLoss: c.AcceptLoss}
 	if err := changeNodes(c.clientFlags, change, io); err != nil {
 		return err
@@ -43,6 +50,71 @@ func (c *clusterGiveUpCmd) Run(io streams) error {
 			counted(offline, "partition is", "partitions are"))
 	}
 	return err
+}
+
+// showPlan prints what becomes of the partitions that wait for the node. On a terminal it then asks.
+func (c *clusterGiveUpCmd) showPlan(io streams) error {
+	var s *status.Status
+	watch := clusterStatusCmd{clientFlags: c.clientFlags, Wait: c.Timeout}
+	err := watch.poll(func(reports []*status.Report, failures map[int32]error) bool {
+		s = status.Merge(reports, failures)
+		return true
+	})
+	if err != nil {
+		return err
+	}
+
+	waiting := 0
+	for _, p := range s.Unhealthy {
+		waits := slices.Contains(p.Awaited, c.Node) || slices.Contains(p.ISR, c.Node)
+		if p.Condition == status.Offline && waits && !slices.Contains(p.GivenUp, c.Node) {
+			fmt.Fprintf(io.out, "%s: %s\n", printable(fmt.Sprint(p.Topic, "-", p.Partition)), withoutNode(p, c.Node))
+			waiting++
+		}
+	}
+
+	summary := fmt.Sprintf("%s for node %d", counted(waiting, "listed partition waits", "listed partitions wait"), c.Node)
+	if unlisted := s.Partitions.Offline - offlineIn(s.Unhealthy); unlisted > 0 {
+		summary += fmt.Sprintf(", and %d more are offline", unlisted)
+	}
+
+	if c.DryRun {
+		fmt.Fprintf(io.out, "%s. Nothing was changed.\n", summary)
+		return nil
+	}
+	if waiting == 0 || c.Yes || !attended(io.in, io.out, io.err) {
+		return nil
+	}
+	return confirm.Ask(io.in, io.err, []string{summary + ". If its disk is intact, start the node instead."})
+}
+
+func offlineIn(partitions []status.Partition) (n int) {
+	for _, p := range partitions {
+		if p.Condition == status.Offline {
+			n++
+		}
+	}
+	return n
+}
+
+// withoutNode says what an offline partition can lose if a node is given up.
+func withoutNode(p status.Partition, node int32) string {
+	gone := func(id int32) bool { return id == node || slices.Contains(p.GivenUp, id) }
+	rest := slices.DeleteFunc(slices.Clone(p.ISR), gone)
+	if len(rest) == 0 {
+		return "would stay offline, since it has no other copy that is in sync; see: sekali cluster elect-stale"
+	}
+
+	inSync := status.Partition{Copies: slices.DeleteFunc(slices.Clone(p.Copies), func(c status.Copy) bool {
+		return !slices.Contains(rest, c.Node)
+	})}
+	best, known := inSync.BestCopy()
+	if !known || len(inSync.Copies) < len(rest) {
+		return fmt.Sprintf("would go on with the best copy of the nodes %s, once they all run; later offsets go, if "+
+			"node %d has them", nodesCell(rest), node)
+	}
+	return fmt.Sprintf("node %d would lead with %s; offsets %d to the end go, if node %d has them", best.Node,
+		holding(best), best.End, node)
 }
 
 type clusterElectStaleCmd struct {

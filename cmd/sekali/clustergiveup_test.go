@@ -53,7 +53,14 @@ func TestGivingUpANodeAndElectingAStaleReplica(t *testing.T) {
 
 	advice := a.shows(`wait for node 3.*run: sekali (.*)`)
 	says(t, exitFailed, "pair-0: left alone", "cluster", "elect-stale", "pair", "--execute", "-b", a.addr)
-	a.run("", strings.Fields(advice)...)
+	until(t, func() error { // the nodes may not have reported their copies yet
+		plan := a.run("", append(strings.Fields(advice), "--dry-run")...)
+		if !regexp.MustCompile(`orders-0: node \d would lead with .*offsets 1 to the end go, if node 3`).MatchString(plan) {
+			return errors.New(plan)
+		}
+		return nil
+	})
+	wantParts(t, a.run("", strings.Fields(advice)...), "orders-0: node", "pair-0: would stay offline", "is given up")
 	advice = a.shows(`1 of \d+ partitions are offline because every .* given up.*run: sekali (.*)`)
 	a.shows(`node 3 was given up: see "Replacing a disk"`)
 	a.serves("orders", "whole\n")
