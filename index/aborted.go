@@ -1,6 +1,7 @@
 package index
 
 import (
+	"sort"
 	"sync/atomic"
 
 	"sekali/internal/check"
@@ -48,8 +49,10 @@ func (a *Aborted) All() []AbortedTxn {
 // Overlap appends to dst the transactions that touch [from, to): marker at or above from, first offset below to. done
 // reports that segments further on hold no transaction that touches it: an entry here has Stable >= to.
 func (a *Aborted) Overlap(dst []AbortedTxn, from, to int64) (out []AbortedTxn, done bool) {
-	for _, t := range a.All() {
-		if t.Last >= from && t.First < to {
+	all := a.All()
+	first := sort.Search(len(all), func(i int) bool { return all[i].Last >= from })
+	for _, t := range all[first:] {
+		if t.First < to {
 			dst = append(dst, t)
 		}
 		if t.Stable >= to {

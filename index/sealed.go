@@ -87,9 +87,15 @@ func (x *Sealed) FloorTime(ms int64) (offset int64) {
 // Overlap appends to dst the transactions that touch [from, to): marker at or above from, first offset below to. done
 // reports that segments further on hold no transaction that touches it: an entry here has Stable >= to.
 func (x *Sealed) Overlap(dst []AbortedTxn, from, to int64) (out []AbortedTxn, done bool) {
-	for i := range len(x.aborted) / TxnEntryLen {
+	n := len(x.aborted) / TxnEntryLen
+	first := sort.Search(n, func(i int) bool {
 		_, t := TxnAt(x.aborted, i)
-		if t.Last >= from && t.First < to {
+		return t.Last >= from
+	})
+
+	for i := first; i < n; i++ {
+		_, t := TxnAt(x.aborted, i)
+		if t.First < to {
 			dst = append(dst, t)
 		}
 		if t.Stable >= to {

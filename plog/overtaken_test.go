@@ -66,6 +66,7 @@ var racers = map[string]racer{
 	"later":         fetcher(ReadIn{Committed: true, Later: true}),
 	"short":         fetcher(ReadIn{Committed: true, BytesMax: 600, Verify: true}),
 	"without empty": fetcher(ReadIn{Committed: true, SkipEmpty: true}),
+	"no markers":    fetcher(ReadIn{Committed: true, SkipEmpty: true, SkipMarkers: true}),
 	"by time":       {read: (*race).lookUpTimes},
 	"follower":      {read: (*race).follow, replicaOnly: true},
 	"uploader":      {read: (*race).upload, excludesCompaction: true},

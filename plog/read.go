@@ -30,6 +30,11 @@ type ReadIn struct {
 	Verify bool
 	// SkipSeals makes SkipEmpty take a mirror's seal for a batch without records.
 	SkipSeals bool
+	// SkipMarkers makes SkipEmpty leave out every marker, and with Committed the batches of aborted transactions too.
+	// It is for consumers that would take those for records.
+	SkipMarkers bool
+	// ReportAborted lists the aborted transactions of a read without Committed, as far as they are known by now.
+	ReportAborted bool
 	// Pieces lets a part end within a batch. The newest batches are then lent from the log's memory, and not copied.
 	Pieces bool
 
@@ -43,7 +48,7 @@ type ReadIn struct {
 type Fetch struct {
 	Parts               [][]byte           // whole batches, in order; with ReadIn.Pieces only all parts together are
 	Size                int                // bytes of all that was found
-	Aborted             []index.AbortedTxn // sorted by First; of a read_committed read
+	Aborted             []index.AbortedTxn // sorted by First; those whose batches the reader has to leave out
 	Start, Stable, High int64
 	More                bool  // the limit of the isolation level was not reached: BytesMax cut the answer
 	OnlyEmpty           bool  // with SkipEmpty: there are offsets between From and that limit, but no records
@@ -178,8 +183,11 @@ func (l *Log) readOnce(in *ReadIn, out *Fetch) error {
 	} else {
 		upto, err = l.collect(v, in, in.From, limit, out)
 	}
-	if err == nil && in.Committed && out.Size > 0 {
+	if err == nil && !in.SkipMarkers && in.Committed && out.Size > 0 {
 		err = v.aborted(in.From, upto, out)
+	}
+	if err == nil && in.ReportAborted && out.Size > 0 {
+		_ = v.aborted(in.From, upto, out) // the batches are right without the list, so a bad index fails no read
 	}
 
 	if err != nil {
@@ -234,6 +242,13 @@ func (l *Log) collectOnce(v *view, in *ReadIn, from int64, limit spot, out *Fetc
 
 	left := int64(in.BytesMax)
 	for {
+		if in.skipsAborted() {
+			if err := v.abortedIn(i, from, limit, out); err != nil {
+				s.Unpin()
+				return 0, err
+			}
+		}
+
 		var n int64
 		n, upto, err = l.take(s, from, left, in, limit, out)
 		left -= n
@@ -309,7 +324,7 @@ func (l *Log) take(
 	if in.Verify && !s.Sound(pos, pos+min(to-pos, max(left, 1))) {
 		l.doubt(s)
 	}
-	if in.SkipEmpty && l.mayBeEmpty(from) {
+	if in.SkipEmpty && (in.SkipMarkers || l.mayBeEmpty(from)) {
 		n, upto, err = l.takeRecords(&at, left, in, out)
 		if keep = n > 0 && !in.Copy; keep {
 			out.pins = append(out.pins, s)

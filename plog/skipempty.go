@@ -19,7 +19,12 @@ func (l *Log) mayBeEmpty(offset int64) bool {
 // where idle consumers wait, so that their polls do not walk it again.
 func (l *Log) collectRecords(v *view, in *ReadIn, limit spot, out *Fetch) (upto int64, err error) {
 	known := &v.emptyRun
-	if in.SkipSeals {
+	switch {
+	case in.skipsAborted():
+		known = &v.abortedRun
+	case in.SkipMarkers:
+		known = &v.markerRun
+	case in.SkipSeals:
 		known = &v.sealedRun
 	}
 	run, from := known.Load(), in.From
@@ -36,6 +41,7 @@ func (l *Log) collectRecords(v *view, in *ReadIn, limit spot, out *Fetch) (upto 
 	if out.skipped > from && (run == nil || out.skipped >= run.to) {
 		known.CompareAndSwap(run, &offsetRange{in.From, out.skipped})
 	}
+	out.Aborted = out.Aborted[:0] // their batches and markers were left out
 	out.OnlyEmpty = out.Size == 0 && !out.More
 	return upto, nil
 }
@@ -45,6 +51,7 @@ func (l *Log) collectRecords(v *view, in *ReadIn, limit spot, out *Fetch) (upto 
 func (l *Log) takeRecords(at *stretch, left int64, in *ReadIn, out *Fetch) (n, upto int64, err error) {
 	w := l.walk(at.s, at.to)
 	defer w.close()
+	hider := NewHider(in, out.Aborted)
 	kept := stretch{span: span{at.s, at.pos, at.pos}} // adjacent batches, not yet added
 	flush := func() error {
 		if kept.pos == kept.to {
@@ -64,7 +71,7 @@ func (l *Log) takeRecords(at *stretch, left int64, in *ReadIn, out *Fetch) (n, u
 			return n, 0, err
 		case !at.step(h):
 			return n, 0, errChain
-		case !holds, in.SkipSeals && headsSeal(h):
+		case !holds, in.SkipSeals && headsSeal(h), in.SkipMarkers && hider.Hides(h):
 			if nothing {
 				out.skipped = h.LastOffset() + 1
 			}

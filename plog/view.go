@@ -20,8 +20,10 @@ type view struct {
 	interrupt hook
 
 	// Reads remember here what they have skipped. A run that is empty in a later view may hold a marker in this one.
-	emptyRun  atomic.Pointer[offsetRange] // the highest run of offsets without records
-	sealedRun atomic.Pointer[offsetRange] // the same for reads that skip seals too
+	emptyRun   atomic.Pointer[offsetRange] // the highest run of offsets without records
+	sealedRun  atomic.Pointer[offsetRange] // the same for reads that skip seals too
+	markerRun  atomic.Pointer[offsetRange] // for those that skip all markers
+	abortedRun atomic.Pointer[offsetRange] // for those that skip markers and aborted batches
 }
 
 // errReplaced ends an attempt to read from a view whose segments have left the log.

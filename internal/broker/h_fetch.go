@@ -240,8 +240,10 @@ func (p *fetchPart) read1(w *fetchsession.Want, f *fetch, total int) {
 		Later:     f.c.nc != f.c.raw, // TLS would read cold pages of the mapping in Go code
 		Pieces:    true,
 		SkipEmpty: f.version < emptyBatchVersion || p.marksHoles(f),
-		SkipSeals: f.hidesSeals(),
 		Verify:    f.c.s.clustered && f.c.front.Load(), // it does not fetch a bad batch again, so nothing would heal it
+
+		SkipMarkers:   f.hidesMarkers(),
+		ReportAborted: f.mayMissAborts() && !p.topic.Internal,
 	}
 	var err error
 	log := f.c.s.core.Whole(p.log)
@@ -328,6 +330,9 @@ func (f *fetch) add(i int) {
 		a.Start, a.Diverging, a.Preferred = p.read.Start, p.diverging, p.redirect
 		a.Aborted = p.aborted
 		p.putRecords(&a)
+		if !f.committed && len(p.read.Aborted) > 0 {
+			f.postAborted(p, w.Partition)
+		}
 	} else if f.c.s.clustered {
 		h := hints{f.answer.Nodes}
 		a.Leader = h.leader(f.c, p.topic, w.Partition, p.code)

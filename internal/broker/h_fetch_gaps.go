@@ -53,9 +53,9 @@ func (p *fetchPart) reachStart(in *plog.ReadIn, w *fetchsession.Want) {
 	}
 }
 
-// sealVersion is the first version of Fetch whose clients all skip markers. Below it, the Reader of kafka-go and
+// markerVersion is the first version of Fetch whose clients all skip markers. Below it, the Reader of kafka-go and
 // kafka-python up to 2.0 return them as records.
-const sealVersion = 11
+const markerVersion = 11
 
 // passesMarkers reports whether the client is known to move its position past a marker. Unknown ones get no marker that
 // the log lacks. kafka-python names itself only in versions that skip markers; aiokafka never names itself. Old Java
@@ -68,10 +68,14 @@ func (f *fetch) passesMarkers() bool {
 	return (f.cx.Sess != nil || f.c.software == "apache-kafka-java") && f.version < emptyBatchVersion
 }
 
-// hidesSeals reports whether the client might take a mirror's seal for a record. Others need it to reach the end of the
-// partition.
-func (f *fetch) hidesSeals() bool {
-	return f.version < sealVersion && !f.cx.Create && !f.passesMarkers()
+// hidesMarkers reports whether the client might take a marker for a record. Such a client cannot leave out aborted
+// batches either, so the node does that if it reads committed. Others need the markers to reach the end of the
+// partition. sarama knows markers in every version, and old ones tell their name only by the default client id.
+func (f *fetch) hidesMarkers() bool {
+	if f.version >= markerVersion || f.cx.Create || f.passesMarkers() {
+		return false
+	}
+	return f.c.software != "sarama" && f.slot.hdr.ClientID != "sarama"
 }
 
 // marksHoles reports whether the client gets a marker for dropped duplicates at the end of the partition.

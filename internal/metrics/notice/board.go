@@ -54,6 +54,7 @@ type Board struct {
 
 	batches sampler
 	commits sampler
+	fetches sampler
 	recent  recentRecords
 	owners  txnOwners
 

@@ -21,6 +21,7 @@ const (
 	ConflictDropped Kind = "conflict_dropped"
 	NoID            Kind = "no_id"
 	WeakAcks        Kind = "weak_acks"
+	ReadsAborted    Kind = "reads_aborted"
 	TakenOver       Kind = "taken_over"
 )
 
@@ -93,6 +94,12 @@ var wordings = map[Kind]Wording{
 		Level: slog.LevelWarn, Title: "a producer does not wait for the replicas of a topic with a window or protection",
 		Help: "Records that it takes for stored are lost if the leader fails before its followers have them. Set " +
 			"`acks=all` and `enable.idempotence=true` in the producer.",
+	},
+	ReadsAborted: {
+		Level: slog.LevelWarn, Title: "a consumer reads aborted records",
+		Help: "It has `isolation.level=read_uncommitted`, which is the default of most clients, so it gets a transaction's " +
+			"records once for each attempt. Set `isolation.level=read_committed` in the consumer, in Spark as " +
+			"`kafka.isolation.level`, and check what it has made of those records.",
 	},
 	TakenOver: {
 		Level: slog.LevelWarn, Title: "a transactional id is taken over again and again", Unit: "takeover",

@@ -40,6 +40,12 @@ func (b *Board) SampleBatch(clientID, topic string, bytes int, now time.Duration
 	return b.batches.take(hash, now, pauseLeast+time.Duration(bytes/sampledBytesPerSecond)*time.Second)
 }
 
+// SampleFetch reports whether a notice about a client's fetch from a topic is due. A reader that catches up may give
+// cause for one with every fetch.
+func (b *Board) SampleFetch(clientID, topic string, now time.Duration) bool {
+	return b.fetches.take(31*maphash.String(seed, clientID)+maphash.String(seed, topic), now, pauseLeast)
+}
+
 // SampleCommit reports whether a commit for a group should be examined.
 func (b *Board) SampleCommit(group string) bool {
 	return b.commits.take(maphash.String(seed, group), b.clk.Mono(), pauseLeast)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"sekali/batch"
+	"sekali/index"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/tier/whole"
 	"sekali/plog"
@@ -96,8 +97,8 @@ func (p *Partition) TryRead(in plog.ReadIn, out *plog.Fetch) (whole.Download, er
 
 		in.From = max(in.From, o.From)
 		for _, c := range overlap(x, in.From, min(o.Next, limit)) {
-			if in.SkipSeals {
-				in.From = p.r.pastSeals(position{p.chunkName(o, c), in.From})
+			if in.SkipMarkers {
+				in.From = p.r.pastHidden(position{p.chunkName(o, c), in.From, in.Committed})
 			}
 			if in.SkipEmpty && c.LastRecord < in.From {
 				continue
@@ -109,19 +110,20 @@ func (p *Partition) TryRead(in plog.ReadIn, out *plog.Fetch) (whole.Download, er
 				return miss(e)
 			}
 
-			upto, full := take(b, in, min(o.Next, limit), out)
-			if out.Size == 0 && !full { // all its batches were skipped; if upto has moved, some were seals
+			upto, full := take(b, in, min(o.Next, limit), x.Aborted, out)
+			if out.Size == 0 && !full { // all its batches were skipped; if upto has moved, some were hidden
 				if upto == in.From {
 					continue
 				}
-				p.r.noteSeals(position{p.chunkName(o, c), in.From}, upto)
+				p.r.noteHidden(position{p.chunkName(o, c), in.From, in.Committed}, upto)
 				p.r.used(e, true)
 				in.From = upto
 				return p.TryRead(in, out) // b may be only a piece of the chunk
 			}
 
+			listed := (in.Committed && !in.SkipMarkers) || in.ReportAborted
 			for _, t := range x.Aborted {
-				if in.Committed && out.Size > 0 && t.Last >= in.From && t.First < upto {
+				if listed && out.Size > 0 && t.Last >= in.From && t.First < upto {
 					out.Aborted = append(out.Aborted, t)
 				}
 			}
@@ -140,14 +142,15 @@ func (p *Partition) TryRead(in plog.ReadIn, out *plog.Fetch) (whole.Download, er
 
 // take adds the batches of a chunk below an offset to out. It returns the offset after them, and whether in.BytesMax
 // left any behind.
-func take(chunk []byte, in plog.ReadIn, to int64, out *plog.Fetch) (upto int64, full bool) {
+func take(chunk []byte, in plog.ReadIn, to int64, aborted []index.AbortedTxn, out *plog.Fetch) (upto int64, full bool) {
+	hider := plog.NewHider(&in, aborted)
 	upto = in.From
 	begin, end := 0, -1 // of the last part
 	for pos, v := range tierformat.Batches(chunk, in.From, to) {
 		if in.SkipEmpty && hasNoRecordFrom(v, in.From) {
 			continue
 		}
-		if in.SkipEmpty && in.SkipSeals && plog.IsSeal(v) {
+		if in.SkipEmpty && in.SkipMarkers && hider.Hides(v) {
 			upto = v.LastOffset() + 1
 			continue
 		}

@@ -41,7 +41,7 @@ type Reader struct {
 	displaceFrom               time.Duration      // when the next unread chunk may be displaced
 	waiters                    int                // of all entries
 	alarmed                    bool               // a timer waits for the end of a lease
-	seals                      map[position]int64 // where a read goes on that found nothing but seals
+	hidden                     map[position]int64 // where a read goes on that found nothing but batches to hide
 
 	popular *ristretto.Cache[string, *entry] // under mu; nil, which keeps nothing, without Go and after Close
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"sekali/batch"
+	"sekali/index"
 	"sekali/internal/clock"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/tier/whole"
@@ -34,7 +35,8 @@ type rig struct {
 	objects   map[string][]byte
 	fetched   atomic.Int64 // bytes of batches
 	parts     int32
-	perObject int64 // offsets
+	perObject int64              // offsets
+	aborted   []index.AbortedTxn // of the next upload
 }
 
 func withRig(t *testing.T, cacheBytes int64, test func(*rig)) {
@@ -92,7 +94,7 @@ func (r *rig) upload(end int64, batches ...batch.View) (*Partition, tierformat.M
 				}
 			}
 			return err
-		}, nil, chunkBytes)
+		}, r.aborted, chunkBytes)
 		m.Objects = append(m.Objects, o)
 	}
 	k, b := tierformat.Key{}.Publish(m)
@@ -362,7 +364,7 @@ func TestSkippingASealSkipsNoRecord(t *testing.T) {
 					if skip && from == at {
 						want++
 					}
-					out, err := read(p, plog.ReadIn{From: from, SkipEmpty: true, SkipSeals: skip})
+					out, err := read(p, plog.ReadIn{From: from, SkipEmpty: true, SkipMarkers: skip})
 					if err != nil || !bytes.Equal(slices.Concat(out.Parts...), all[want]) {
 						r.t.Errorf("seal at %d, from %d, skipping %t: %d bytes, %v", at, from, skip, out.Size, err)
 					}

@@ -70,7 +70,7 @@ func listOf(n *notice.Notice) string {
 	switch {
 	case n.Kind == notice.LocksExpire:
 		return "queues"
-	case n.Group != "":
+	case n.Group != "", n.Kind == notice.ReadsAborted:
 		return "groups"
 	}
 	return "producers"
