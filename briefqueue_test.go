@@ -207,11 +207,9 @@ func TestAJobThatKillsAKafkaClientWithItsNodeGetsItsLetter(t *testing.T) {
 	})
 }
 
-func TestTheClaimOfAKilledRunEndsInBriefRuns(t *testing.T) {
+func TestTheClaimOfAKilledRunEndsBeforeItsTimeout(t *testing.T) {
 	withCronJob(t, []string{"job"}, func(p *cronJob) {
 		job := p.take()
-		p.crash(time.Minute) // so that the lock has a stored end, which must not end the claim
-
 		writer, err := p.NewWriter(p.ctx, "w", sekali.WriterOptions{Timeout: 2 * time.Minute})
 		p.is("writer", err, nil)
 		ctx, cancel := context.WithCancel(p.ctx)
@@ -223,7 +221,7 @@ func TestTheClaimOfAKilledRunEndsInBriefRuns(t *testing.T) {
 		})
 		cancel()
 
-		if job, after := p.runUntilJob(p.restart, 20*time.Second); job.Count != 2 || after < 2*time.Minute {
+		if job, after := p.runUntilJob(p.restart, 20*time.Second); job.Count != 2 || after > 21*time.Second { // one backoff
 			t.Errorf("delivery %d came after %v", job.Count, after)
 		}
 	})

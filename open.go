@@ -43,6 +43,9 @@ var (
 // bounds only that. No ACL applies to the calls of the DB. Relative paths, in dir and in the settings, do not follow a
 // later os.Chdir.
 //
+// Open aborts the transactions that the directory's last program has left open. Prepared ones stay, and so do those of
+// clients on the network.
+//
 // The error is [ErrInvalid] for a wrong setting and for a backup, which needs [Restore] first. It is [ErrFull] if the
 // disk has no room for a start.
 func Open(ctx context.Context, dir string, o Options) (*DB, error) {
@@ -58,6 +61,8 @@ func Open(ctx context.Context, dir string, o Options) (*DB, error) {
 	if err != nil {
 		return nil, openError(dir, err)
 	}
+
+	server.EndOrphans(ctx)
 
 	db := newDB(server.Front(), config.Log, serve(server, config))
 	db.backup = server.Backup

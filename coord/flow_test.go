@@ -408,14 +408,14 @@ func TestInitChecksItsArguments(t *testing.T) {
 		in   InitIn
 		want *kerr.Error
 	}{
-		{InitIn{"", 1000, -1, -1}, kerr.InvalidRequest},
-		{InitIn{"x", 1000, 5, -1}, kerr.InvalidRequest},
-		{InitIn{"x", 1000, -1, 5}, kerr.InvalidRequest},
-		{InitIn{"x", 0, -1, -1}, kerr.InvalidTransactionTimeout},
-		{InitIn{"x", -1, -1, -1}, kerr.InvalidTransactionTimeout},
-		{InitIn{"x", 900_001, -1, -1}, kerr.InvalidTransactionTimeout},
-		{InitIn{"x", math.MaxInt32, -1, -1}, kerr.InvalidTransactionTimeout},
-		{InitIn{"x", 900_000, -1, -1}, nil},
+		{InitIn{TxnID: "", TimeoutMs: 1000, PID: -1, Epoch: -1}, kerr.InvalidRequest},
+		{InitIn{TxnID: "x", TimeoutMs: 1000, PID: 5, Epoch: -1}, kerr.InvalidRequest},
+		{InitIn{TxnID: "x", TimeoutMs: 1000, PID: -1, Epoch: 5}, kerr.InvalidRequest},
+		{InitIn{TxnID: "x", TimeoutMs: 0, PID: -1, Epoch: -1}, kerr.InvalidTransactionTimeout},
+		{InitIn{TxnID: "x", TimeoutMs: -1, PID: -1, Epoch: -1}, kerr.InvalidTransactionTimeout},
+		{InitIn{TxnID: "x", TimeoutMs: 900_001, PID: -1, Epoch: -1}, kerr.InvalidTransactionTimeout},
+		{InitIn{TxnID: "x", TimeoutMs: math.MaxInt32, PID: -1, Epoch: -1}, kerr.InvalidTransactionTimeout},
+		{InitIn{TxnID: "x", TimeoutMs: 900_000, PID: -1, Epoch: -1}, nil},
 	} {
 		p := new(reply)
 		r.c.Init(c.in, p.set)

@@ -108,7 +108,9 @@ func runClient(t *testing.T, c *Coordinator, id string, n int) {
 			return a.out, a.code
 		}
 	}
-	at, code := again(func(f func(InitOut, *kerr.Error)) { c.Init(InitIn{id, 60_000, -1, -1}, f) })
+	at, code := again(func(f func(InitOut, *kerr.Error)) {
+		c.Init(InitIn{TxnID: id, TimeoutMs: 60_000, PID: -1, Epoch: -1}, f)
+	})
 	for i := range n {
 		if code == nil {
 			_, code = again(func(f func(InitOut, *kerr.Error)) {

@@ -65,6 +65,9 @@ func (s *shard) init(in InitIn, startMs *int64, a *ask, done func(InitOut, *kerr
 		a.refuse(st.code)
 		return
 	}
+	if st.txn.state == Empty { // the id has a new producer
+		st.txn.inProcess, st.txn.orphaned = in.InProcess, false
+	}
 	if e.t.epoch == -1 {
 		s.entries[e.id] = e
 		s.charge(e, weigh(e.id, nil))

@@ -354,7 +354,8 @@ func (w *world) init(s *session) {
 		}
 	})
 	timeout := int32(5+w.n(55, "timeout")) * 1000
-	w.c.Init(InitIn{s.id, timeout, s.at.PID, s.at.Epoch}, func(o InitOut, c *kerr.Error) { out, code = o, c; got() })
+	in := InitIn{TxnID: s.id, TimeoutMs: timeout, PID: s.at.PID, Epoch: s.at.Epoch}
+	w.c.Init(in, func(o InitOut, c *kerr.Error) { out, code = o, c; got() })
 }
 
 // produce registers a partition and writes a batch behind the registration, or, under version 1, when it is durable and

@@ -21,6 +21,7 @@ const (
 	tagLastEpoch = 1000 // int16: the epoch before the last transition
 	tagTopicIDs  = 1001 // 16 bytes for each topic of the partition array, in its order
 	tagRemaining = 1002 // int64 ms: what was left of the timeout in Ongoing, of the expiry in Empty and Complete*
+	tagInProcess = 1006 // empty: the producer runs in the node's process
 )
 
 // noRemaining stands for a record without tagRemaining: its time counts as fresh.
@@ -164,7 +165,7 @@ func appendTags(dst []byte, t *txn, remainingMs int64) []byte {
 	}
 	for _, there := range [...]bool{
 		t.prevPID != -1, t.nextPID != -1, t.clientTV != 0, t.nextEpoch != -1,
-		t.lastEpoch != -1, ids != nil, remainingMs >= 0,
+		t.lastEpoch != -1, ids != nil, remainingMs >= 0, t.inProcess,
 	} {
 		if there {
 			count++
@@ -185,7 +186,11 @@ func appendTags(dst []byte, t *txn, remainingMs int64) []byte {
 		dst = binary.AppendUvarint(dst, uint64(len(ids)))
 		dst = append(dst, ids...)
 	}
-	return appendTag64(dst, tagRemaining, remainingMs, remainingMs >= 0)
+	dst = appendTag64(dst, tagRemaining, remainingMs, remainingMs >= 0)
+	if t.inProcess {
+		dst = append(binary.AppendUvarint(dst, tagInProcess), 0)
+	}
+	return dst
 }
 
 func appendTag64(dst []byte, tag uint64, v int64, there bool) []byte {
@@ -232,6 +237,9 @@ func privateTags(t *txn, ids []byte, remainingMs int64) kmsg.Tags {
 	}
 	if remainingMs >= 0 {
 		tags.Set(tagRemaining, binary.BigEndian.AppendUint64(nil, uint64(remainingMs)))
+	}
+	if t.inProcess {
+		tags.Set(tagInProcess, nil)
 	}
 	return tags
 }
@@ -280,7 +288,9 @@ func decodeValue(b []byte) (t txn, remainingMs int64, err error) {
 		case tag == tagRemaining && len(val) == 8 && val[0] < 0x80:
 			remainingMs = int64(binary.BigEndian.Uint64(val))
 		case tag >= tagClaim && tag <= tagOutcome && t.readTwoPhase(tag, val):
-		case tag >= tagLastEpoch && tag <= tagOutcome:
+		case tag == tagInProcess && len(val) == 0:
+			t.inProcess = true
+		case tag >= tagLastEpoch && tag <= tagInProcess:
 			err = fmt.Errorf("%w: tag %d of %d bytes", ErrRecord, tag, len(val))
 		default:
 			t.unknown.Set(tag, append([]byte(nil), val...))
@@ -327,9 +337,10 @@ type Logged struct {
 	UpdatedMs   int64 // wall clock
 	RemainingMs int64 // -1: none
 
-	two     *twoPhase
-	unknown kmsg.Tags
-	decided *Logged // see Decided; it is not stored
+	inProcess bool
+	two       *twoPhase
+	unknown   kmsg.Tags
+	decided   *Logged // see Decided; it is not stored
 }
 
 // DecodeRecord reads a record of __transaction_state. It returns an ErrKey for a record to be skipped, and ErrRecord or
@@ -350,7 +361,7 @@ func DecodeRecord(r Record) (Logged, error) {
 			TPs: t.tps, Prepared: t.mark()},
 		Deleted: r.Value == nil, PrevPID: t.prevPID, NextPID: t.nextPID, LastEpoch: t.lastEpoch,
 		NextEpoch: t.nextEpoch, ClientTV: t.clientTV, UpdatedMs: t.updateMs, RemainingMs: remaining, unknown: t.unknown,
-		two: t.two,
+		two: t.two, inProcess: t.inProcess,
 	}, nil
 }
 
@@ -370,6 +381,6 @@ func (l *Logged) txn() *txn {
 	return &txn{
 		pid: l.PID, prevPID: l.PrevPID, nextPID: l.NextPID, epoch: l.Epoch, lastEpoch: l.LastEpoch,
 		nextEpoch: l.NextEpoch, timeoutMs: l.TimeoutMs, state: l.State, tps: l.TPs, startMs: l.StartedMs,
-		updateMs: l.UpdatedMs, clientTV: l.ClientTV, unknown: l.unknown, two: l.two, pending: noState,
+		updateMs: l.UpdatedMs, clientTV: l.ClientTV, unknown: l.unknown, two: l.two, inProcess: l.inProcess, pending: noState,
 	}
 }

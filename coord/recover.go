@@ -67,6 +67,7 @@ func (c *Coordinator) Recover(ctx context.Context, journals []Journal, epoch int
 		}
 	}
 	c.ids.Above(highest(shards, open))
+	findOrphans(shards, open)
 	reconcileAll(shards, open, whole)
 	for _, s := range shards {
 		s.live()

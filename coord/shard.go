@@ -1,7 +1,6 @@
 package coord
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"strconv"
@@ -31,6 +30,7 @@ type shard struct {
 
 	entries   map[string]*entry
 	open      map[*entry]struct{} // Ongoing and Prepare*
+	orphans   []*entry            // see findOrphans
 	deadlines deadlineHeap
 	timers    actor.Timers
 	answers   []*completion // waiting EndTxn in the order of their deadlines
@@ -382,7 +382,7 @@ func (s *shard) opened() []*entry {
 	for e := range s.open {
 		es = append(es, e)
 	}
-	slices.SortFunc(es, func(a, b *entry) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(es, compareIDs)
 	return es
 }
 

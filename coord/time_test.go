@@ -275,7 +275,7 @@ func TestBeforeRecoverAndAfterClose(t *testing.T) {
 			}
 		}
 		out := func(_ InitOut, code *kerr.Error) { one(code) }
-		c.Init(InitIn{"x", 1000, -1, -1}, out)
+		c.Init(InitIn{TxnID: "x", TimeoutMs: 1000, PID: -1, Epoch: -1}, out)
 		c.End(EndIn{TxnID: "x"}, out)
 		c.Add(Part{TxnID: "x"}, one, one)
 		c.Verify(Part{TxnID: "x", TPs: []TP{tp("a", 0)}}, func(codes []*kerr.Error) { one(codes[0]) })
@@ -324,7 +324,8 @@ func TestGoroutinesServeAndEnd(t *testing.T) {
 		pids := make(map[int64]bool)
 		answers := make(chan InitOut, 100)
 		for i := range 100 {
-			c.Init(InitIn{fmt.Sprint("id ", i), 1000, -1, -1}, func(out InitOut, code *kerr.Error) {
+			in := InitIn{TxnID: fmt.Sprint("id ", i), TimeoutMs: 1000, PID: -1, Epoch: -1}
+			c.Init(in, func(out InitOut, code *kerr.Error) {
 				if code != nil {
 					t.Errorf("id %d: %v", i, code)
 				}
@@ -345,7 +346,8 @@ func TestGoroutinesServeAndEnd(t *testing.T) {
 		}
 		waiting := make(chan *kerr.Error, 10)
 		for i := range 10 {
-			c.Init(InitIn{fmt.Sprint("id ", i), 1000, -1, -1}, func(_ InitOut, code *kerr.Error) { waiting <- code })
+			in := InitIn{TxnID: fmt.Sprint("id ", i), TimeoutMs: 1000, PID: -1, Epoch: -1}
+			c.Init(in, func(_ InitOut, code *kerr.Error) { waiting <- code })
 		}
 		synctest.Wait()
 		ids.Close()

@@ -93,7 +93,7 @@ func (s *shard) timeout(e *entry) {
 		})
 		return
 	}
-	restored := e.t.past // then its time has not run out
+	early := e.t.past || e.t.orphaned // then its time has not run out
 	s.took(st)
 	s.change(e, st, nothing, func(code *kerr.Error) {
 		if code != nil {
@@ -101,7 +101,7 @@ func (s *shard) timeout(e *entry) {
 			return
 		}
 		s.aborted(ByTimeout)
-		if f := s.c.cfg.Events.TimedOut; f != nil && !restored {
+		if f := s.c.cfg.Events.TimedOut; f != nil && !early {
 			f(e.info())
 		}
 		s.complete(e, false, nil)
@@ -139,8 +139,8 @@ func (s *shard) full(t *txn) (time.Duration, bool) {
 	switch {
 	case t.isPrepared():
 		return 0, false
-	case t.state == Ongoing && t.past:
-		return 0, true // its producer was fenced by the restore, so nobody can commit it
+	case t.state == Ongoing && (t.past || t.orphaned):
+		return 0, true // its producer was fenced by a restore, or is gone, so nobody can commit it
 	case t.state == Ongoing && t.timeoutMs != neverMs:
 		return time.Duration(t.timeoutMs) * time.Millisecond, true
 	case expirable(t.state):

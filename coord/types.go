@@ -74,6 +74,7 @@ type txn struct {
 	startMs   int64 // wall clock; -1: none
 	updateMs  int64 // wall clock
 	clientTV  int16 // 0 or 2
+	inProcess bool  // as InitIn had it for the present producer (private tag 1006)
 
 	two     *twoPhase // nil: recover was never called
 	unknown kmsg.Tags // tags of a record that this version does not know; written back as read
@@ -81,6 +82,7 @@ type txn struct {
 	pending     State // in memory: target of the transition under way, noState: none
 	fenceFailed bool  // in memory: a fence raised the epoch and its record was refused (C11)
 	past        bool  // in memory: the producer id is of a life before a restore (Config.RenewedBelow)
+	orphaned    bool  // in memory: the producer has ended with the node's last process, in the middle of a transaction
 }
 
 // newTxn is the metadata of an id nobody has used: no epoch yet.
@@ -227,6 +229,7 @@ type InitIn struct {
 	TimeoutMs int32
 	PID       int64
 	Epoch     int16
+	InProcess bool // the producer runs in the node's process, so a single node's next start aborts its transaction
 }
 
 // InitOut is the producer id and epoch a producer is to use from now on; both are -1 beside an error.

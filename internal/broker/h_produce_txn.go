@@ -1,12 +1,14 @@
 package broker
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"sekali/coord"
 	"sekali/engine"
+	"sekali/internal/front/fronttag"
 	"sekali/plog"
 	"sekali/store"
 
@@ -115,6 +117,9 @@ func (s *Server) produceTxn(p *produce, req *kmsg.ProduceRequest) {
 			q.waits.Add(-1)
 		}
 		if t.b.Code != nil {
+			if errors.Is(t.b.Code, kerr.CoordinatorNotAvailable) && !s.clustered && s.core.AnyDiskFull() {
+				q.outcome(fronttag.DiskFull, 0) // the coordinator's log has no room either, which its code cannot say
+			}
 			q.unconfirmed(t, produceTxnCode(req.Version, t.b.Code))
 			continue
 		}

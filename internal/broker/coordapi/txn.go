@@ -21,7 +21,7 @@ func (s *Handlers) InitProducerID(r *api.Request) kmsg.Response {
 	}
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
 	resp.ProducerID, resp.ProducerEpoch = -1, -1
-	in := coord.InitIn{TimeoutMs: req.TransactionTimeoutMillis, PID: -1, Epoch: -1}
+	in := coord.InitIn{TimeoutMs: req.TransactionTimeoutMillis, PID: -1, Epoch: -1, InProcess: r.Caller.InProcess()}
 	if req.Version >= 3 {
 		in.PID, in.Epoch = req.ProducerID, req.ProducerEpoch
 	}
