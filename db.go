@@ -26,6 +26,7 @@ type DB struct {
 
 func newDB(c *front.Client, log *slog.Logger, stop func() error) *DB {
 	leave := sync.OnceValue(func() error {
+		c.As(front.Owner).AbortRunning()
 		c.As(front.Owner).Leave()
 		return errors.Join(stop(), dropped(c))
 	})
@@ -79,8 +80,8 @@ func Connect(ctx context.Context, addrs []string, o ConnectOptions) (*DB, error)
 }
 
 // Close ends the DB. Calls that are under way either finish or fail with [ErrClosed]; a write among them may fail with
-// [ErrUnknownOutcome]. After [Open] it returns when everything is flushed and the directory is unlocked. Further calls
-// return the same result.
+// [ErrUnknownOutcome]. It aborts the DB's transactions that are open and not prepared. After [Open] it returns when
+// everything is flushed and the directory is unlocked. Further calls return the same result.
 func (db *DB) Close() error { return db.close() }
 
 // Dial returns a connection for a Kafka client that takes a dialer, such as franz-go with kgo.Dialer(db.Dial).
@@ -118,7 +119,8 @@ func (db *DB) Append(ctx context.Context, topic string, rs ...Record) ([]Result,
 }
 
 // AppendAt is [DB.Append] to one partition, only if its log ends at that offset; else the error is [ErrMoved]. Pass the
-// Next of a [Page] that reached the end: transaction markers and dropped duplicates take offsets too.
+// Next of a [Page] that reached the end: transaction markers and dropped duplicates take offsets too. If an open
+// transaction keeps readers from that offset, AppendAt first waits for its end, or fails with [ErrPending].
 //
 // A repeat succeeds if all its records have IDs and are duplicates. Without IDs the repeat of a call that did store
 // gets ErrMoved. A call that is rejected after one of its own attempts got no response returns [ErrUnknownOutcome].

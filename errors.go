@@ -36,6 +36,13 @@ var (
 	// expects. Read again, and decide again.
 	ErrMoved = front.ErrMoved
 
+	// ErrPending means that the call has waited in vain for the end of an open transaction, which the text names. The
+	// call has stored nothing, and can be repeated.
+	//
+	// A read or a [DB.AppendAt] waits until its context ends, and for 70 seconds at most. It waits for only two seconds
+	// while one of the DB's own transactions has appended to the topic, since the caller may be inside that.
+	ErrPending = front.ErrPending
+
 	// ErrFenced means that a transaction was aborted because another [Writer] has taken the id, or because it timed
 	// out, or because the idle id expired. In the first case all later transactions fail too; otherwise the Writer can go
 	// on. To tell which, call [Writer.Transact] with a function that only returns nil. If the error matches

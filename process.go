@@ -33,9 +33,9 @@ type ProcessOptions struct {
 // ends with ctx or with the transaction's timeout. If that has ended when fn returns, the transaction aborts, even
 // after nil. After an abort fn gets the records again, so whatever it does outside tx can happen twice.
 //
-// Process logs and retries temporary failures, those of tx too: outages, timeouts, unknown outcomes and full disks. If
-// the topic is deleted, it waits for a new one of that name. It never returns nil, but the error of ctx, an error of
-// fn's own, or one that no retry can mend, such as [ErrDenied]. It is always safe to call Process again.
+// Process logs and retries temporary failures, those of tx too: outages, timeouts, unknown outcomes, full disks and
+// [ErrPending]. If the topic is deleted, it waits for a new one of that name. It never returns nil, but the error of
+// ctx, an error of fn's own, or one that no retry can mend, such as [ErrDenied]. It is always safe to call it again.
 //
 // The group must have no members. Each call has a transactional id of its own, which begins with the group and a dot.
 func (db *DB) Process(ctx context.Context, group, topic string, o ProcessOptions,

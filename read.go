@@ -22,6 +22,10 @@ type ReadOptions struct {
 	// Wait is how long to wait if there is no record yet.
 	Wait time.Duration
 
+	// Complete waits for open transactions that hold back records, as [DB.ReadTopic] does. An empty page then means
+	// that no record is left of those that were committed before the call. Use it to decide on what a topic holds.
+	Complete bool
+
 	// Uncommitted also returns the records of open and of aborted transactions.
 	Uncommitted bool
 }
@@ -33,11 +37,15 @@ type Page struct {
 	// Next is where to go on reading. It may lie further than behind the last record, since transaction markers,
 	// aborted records and dropped duplicates take offsets.
 	Next Position
+
+	// HeldBack reports that an open transaction holds back records at or after Next: its own, and all that follow its
+	// first, even committed ones. An empty page with HeldBack is not the end of the partition.
+	HeldBack bool
 }
 
 // Read returns committed records from a position on. The offset -1, which [DB.Committed] gives for a group without one,
-// stands for the oldest record that is kept. The page is empty only at the end of the partition, or where an open
-// transaction begins. If ctx ends the wait, the error is that of ctx.
+// stands for the oldest record that is kept. The page is empty only at the end of the partition, or with
+// [Page.HeldBack]. If ctx ends [ReadOptions.Wait], the error is that of ctx.
 func (db *DB) Read(ctx context.Context, from Position, o ReadOptions) (Page, error) {
 	records := []Stored{}
 	keep := func(r *front.Lent) bool {
@@ -49,12 +57,25 @@ func (db *DB) Read(ctx context.Context, from Position, o ReadOptions) (Page, err
 		return true
 	}
 
-	got, err := db.read(ctx, from, front.ReadOptions{MaxBytes: o.MaxBytes, Wait: o.Wait, Uncommitted: o.Uncommitted},
-		front.Borrower{Take: keep, Until: endless})
-	if err != nil {
-		return Page{Next: from}, err
+	s := scan{at: from, o: front.ReadOptions{MaxBytes: o.MaxBytes, Wait: o.Wait, Uncommitted: o.Uncommitted}}
+	if o.Complete {
+		if err := s.findEnd(ctx, db); err != nil {
+			return Page{Next: from}, err
+		}
 	}
-	return Page{Records: records, Next: Position(got.Next)}, nil
+
+	for {
+		done, err := s.step(ctx, db, front.Borrower{Take: keep, Until: endless})
+		if err != nil {
+			return Page{Next: from}, err
+		}
+		if o.Complete && done { // whatever is held back was not committed before the call
+			return Page{Records: records, Next: s.at}, nil
+		}
+		if !o.Complete || len(records) > 0 {
+			return Page{Records: records, Next: s.at, HeldBack: s.heldBack}, nil
+		}
+	}
 }
 
 func (db *DB) read(ctx context.Context, from Position, o front.ReadOptions, to front.Borrower) (front.Page, error) {

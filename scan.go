@@ -79,9 +79,11 @@ func (s *Stored) fill(of *Position, r *front.Lent) {
 }
 
 // Scan lends fn the committed records of a partition, from a position to the end that the partition had when the scan
-// began. The offset -1 stands for the oldest record. It allocates nothing for a record, and needs about 1 MiB, or the
-// size of the largest batch. fn may take its time and call the DB: the scan holds up neither retention nor Close. It
-// looks at ctx about once for each MiB.
+// began. The offset -1 stands for the oldest record. Like [DB.ReadTopic] it waits for open transactions that hold back
+// some of those records, or fails with [ErrPending].
+//
+// Scan allocates nothing for a record, and needs about 1 MiB, or the size of the largest batch. fn may take its time
+// and call the DB: the scan holds up neither retention nor Close. It looks at ctx about once for each MiB.
 //
 // Scan returns where to go on, also with an error. If fn returns one, Scan returns that, and the position of its
 // record. Other errors are those of [DB.Follow].
@@ -92,9 +94,8 @@ func (db *DB) Scan(ctx context.Context, from Position, o ScanOptions, fn func(*L
 
 	s := scan{at: from, until: endless, o: front.ReadOptions{Uncommitted: o.Uncommitted}, buffer: new([]byte)}
 	if !o.Follow {
-		s.until, s.o.TopicID, err = db.caller.End(ctx, front.Position(from), o.Uncommitted)
-		if err != nil {
-			return from, readError(err)
+		if err := s.findEnd(ctx, db); err != nil {
+			return from, err
 		}
 	}
 
@@ -119,6 +120,15 @@ type scan struct {
 	until  int64
 	o      front.ReadOptions
 	buffer *[]byte // see front.Borrower
+
+	heldBack bool // as the last page had it
+	blocked  bool // that page has ended where an open transaction holds back the rest
+}
+
+// findEnd makes the scan stop at the present end of its partition, behind committed and uncommitted records alike.
+func (s *scan) findEnd(ctx context.Context, db *DB) (err error) {
+	s.until, s.o.TopicID, err = db.caller.End(ctx, front.Position(s.at))
+	return readError(err)
 }
 
 // copies runs the scan for an iterator: it yields a copy of each record, and reports whether the iterator wants more.
@@ -142,15 +152,32 @@ func (s *scan) run(ctx context.Context, db *DB, take func(*front.Lent) bool) err
 	}
 
 	for {
-		page, err := db.read(ctx, s.at, s.o, to)
-		if err != nil {
+		if done, err := s.step(ctx, db, to); done || err != nil {
 			return err
 		}
-
-		s.at, s.o.TopicID = Position(page.Next), page.TopicID
-		if page.Stopped || s.at.Offset >= s.until {
-			return nil
-		}
-		s.o.Wait = max(s.o.Wait, 100*time.Millisecond) // a new leader may not serve up to the bound yet
 	}
+}
+
+// step reads one page, and reports whether the scan is over.
+func (s *scan) step(ctx context.Context, db *DB, to front.Borrower) (done bool, _ error) {
+	if s.blocked {
+		if none, err := db.caller.AwaitRecords(ctx, front.Position(s.at), s.until); none || err != nil {
+			return true, readError(err)
+		}
+	}
+
+	page, err := db.read(ctx, s.at, s.o, to)
+	if err != nil {
+		return true, err
+	}
+	moved := page.Next.Offset != s.at.Offset
+	s.at, s.o.TopicID, s.heldBack = Position(page.Next), page.TopicID, page.HeldBack
+
+	if s.until != endless {
+		s.blocked, s.o.Wait = page.HeldBack && s.at.Offset >= page.End, 0
+		if !moved && !s.blocked {
+			s.o.Wait = 100 * time.Millisecond // a new leader may not serve up to the bound yet
+		}
+	}
+	return page.Stopped || s.at.Offset >= s.until, nil
 }

@@ -55,8 +55,11 @@ func (db *DB) Bounds(ctx context.Context, topic string) ([]Bounds, error) {
 	return all, err
 }
 
-// ReadTopic yields the committed records of a topic, one partition after another, each up to the [Bounds.Stable] that
-// it had when the iteration began. If it fails, or ctx ends before the last record, its last pair has the error.
+// ReadTopic yields the committed records of a topic, one partition after another, each up to the [Bounds.End] that it
+// had when the iteration began. It waits for open transactions that hold back some of them. If it fails, or ctx ends
+// before the last record, its last pair has the error, such as [ErrPending].
+//
+// Inside a transaction, it does not yield what that transaction has appended.
 func (db *DB) ReadTopic(ctx context.Context, topic string) iter.Seq2[Stored, error] {
 	return sequence(ctx, func(yield func(Stored, error) bool) error { return db.readTopic(ctx, topic, yield) })
 }
@@ -72,12 +75,12 @@ func (db *DB) readTopic(ctx context.Context, topic string, yield func(Stored, er
 	}
 
 	for _, b := range bounds {
-		if b.Start.Offset >= b.Stable.Offset {
+		if b.Start.Offset >= b.End.Offset {
 			continue
 		}
 
 		// With the id, the scan fails rather than read a new topic of the same name.
-		s := scan{at: Position{topic, b.Start.Partition, -1}, until: b.Stable.Offset, o: front.ReadOptions{TopicID: t.ID}}
+		s := scan{at: Position{topic, b.Start.Partition, -1}, until: b.End.Offset, o: front.ReadOptions{TopicID: t.ID}}
 		if more, err := s.copies(ctx, db, yield); err != nil || !more {
 			return err
 		}

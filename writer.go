@@ -114,6 +114,8 @@ func (db *DB) recoverWriter(ctx context.Context, id string, o WriterOptions) (*W
 // aborts and returns that error; if fn panics, it aborts and the panic goes on. A transaction that stays open for a
 // minute, or its [WriterOptions.Timeout], is aborted, and fails with [ErrFenced].
 //
+// Calls take turns, so a call inside fn cannot run. It fails with [ErrPending] when the outer transaction times out.
+//
 // If the commit gets no response before ctx ends, the error is [ErrUnknownOutcome]; the Writer's next transaction first
 // completes that commit if it can. If an abort is not confirmed, the error matches both its cause and
 // ErrUnknownOutcome: the transaction then commits only if another program has prepared it.

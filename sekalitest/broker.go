@@ -187,9 +187,10 @@ func (b *Broker) DB() *sekali.DB {
 	return b.db
 }
 
-// Records returns what a read_committed consumer would get from a topic now: partition after partition, each in the
-// order of its offsets, up to its first open transaction. No rule or ACL applies to it. It waits for elections and for
-// the markers of transactions that are decided. It ends the test if the topic does not exist or no node runs.
+// Records returns all committed records of a topic: partition after partition, each in the order of its offsets. That
+// includes those which an open transaction still holds back from consumers, so no duplicate can hide there. No rule or
+// ACL applies to it. It waits for elections and for the markers of transactions that are decided. It ends the test if
+// the topic does not exist or no node runs.
 func (b *Broker) Records(topic string) []sekali.Stored {
 	b.t.Helper()
 	running := b.running()
@@ -207,14 +208,9 @@ func (b *Broker) Records(topic string) []sekali.Stored {
 	var all []sekali.Stored
 	for partition, bound := range bounds {
 		at := front.Position{Topic: topic, Partition: int32(partition), Offset: bound.Start}
-		for at.Offset < bound.Stable {
-			page, err := owner.Read(ctx, at, front.ReadOptions{Wait: pollEvery})
-			b.check("Records", err)
-			for _, r := range page.Records {
-				all = append(all, stored(r))
-			}
-			at = page.Next
-		}
+		records, err := committed(ctx, owner, at, bound.End)
+		b.check("Records", err)
+		all = append(all, records...)
 	}
 	return all
 }

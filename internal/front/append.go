@@ -110,6 +110,9 @@ func (c Caller) Append(ctx context.Context, topic string, records []Record, o Ap
 	if err := a.store(ctx); err != nil {
 		return nil, err.about(records)
 	}
+	if o.Expect != nil {
+		a.awaitCompetitor(ctx)
+	}
 
 	results, err := a.finish()
 	return results, err.orNil()

@@ -13,6 +13,7 @@
 //	direct                     the own node's logs, for what succeeds without a request
 //	read, lend, feed           reads of one partition, and of a whole topic
 //	writer, tx, claim, taken   transactions, and the offsets that they move
+//	running, heldback          the transactions that are under way; calls that wait for an open one
 //	queue*, receipt            taking, acknowledging and claiming the records of a queue
 //	topics, groups, manage     administration
 //

@@ -80,6 +80,7 @@ type Client struct {
 	throttles throttles
 	waits     queueWaits
 	queues    knownQueues
+	running   running
 	// decoding holds an element for each bounded read that decodes a response. A record shows its size only once it is
 	// decoded, so no more of them do that at once than can run.
 	decoding chan struct{}

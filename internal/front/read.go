@@ -48,6 +48,7 @@ type Page struct {
 
 	Discarded int64 // how many of the passed offsets have lost their records to a repair
 	Stopped   bool  // a Borrower has ended it
+	HeldBack  bool  // an open transaction keeps the reader from some offsets at or above Next
 }
 
 // reading is one Read.
@@ -98,9 +99,9 @@ func (c Caller) Lend(ctx context.Context, from Position, o ReadOptions, to Borro
 	}
 }
 
-// End returns where a read of a partition ends now, with the id of its topic. Unlike the End of a page it is behind
-// every acknowledged record, also just after an election.
-func (c Caller) End(ctx context.Context, at Position, uncommitted bool) (end int64, id [16]byte, _ error) {
+// End returns where a partition ends now, with the id of its topic. Unlike the End of a page it is behind every
+// acknowledged record, also just after an election and behind an open transaction.
+func (c Caller) End(ctx context.Context, at Position) (end int64, id [16]byte, _ error) {
 	err := c.c.retry(ctx, func() *Error {
 		to, err := c.freshRoute(ctx, at.Topic) // a cached id may be that of an earlier topic
 		if err != nil {
@@ -111,7 +112,7 @@ func (c Caller) End(ctx context.Context, at Position, uncommitted bool) (end int
 			return err
 		}
 
-		end, err = c.offsetAt(ctx, to, addr, Position{to.Name, at.Partition, Latest}, uncommitted)
+		end, err = c.offsetAt(ctx, to, addr, Position{to.Name, at.Partition, Latest}, true)
 		if err == nil {
 			id = to.ID
 		}
@@ -182,6 +183,7 @@ func (r *reading) accept(ctx context.Context, to *route, addr string, p *kmsg.Fe
 	if err := r.take(p, &to.Dedup); err != nil && r.offered == 0 {
 		return unreadable(to.Name, err)
 	}
+	r.page.HeldBack = max(r.page.End, r.page.Next.Offset) < p.HighWatermark
 	return nil
 }
 

@@ -55,6 +55,7 @@ func (t *transaction) close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.closed = true
+	t.w.caller.c.running.noteReturn(t)
 }
 
 // usable returns why no step may follow; under mu.
@@ -74,6 +75,8 @@ func (t *transaction) usable() *Error {
 func (t *transaction) doom(err *Error) *Error {
 	switch {
 	case !err.is(ErrFenced): // only a fencing needs an explanation
+	case t.w.caller.c.running.isClosing():
+		err = errorf(ErrClosed, "the transaction was aborted")
 	case t.w.own: // nobody else has the id, and a repeat gets a new epoch
 		err = errorf(ErrUnavailable, "the transaction was aborted, probably by its timeout of %v", ownTimeout)
 	default:
@@ -142,6 +145,7 @@ func (tx *Tx) Append(ctx context.Context, topic string, records []Record, o Appe
 	}
 
 	t.begun = true
+	tx.caller.c.running.noteAppend(t, topic)
 	a.run(func(parts []*part) { a.deliver(ctx, &t.w.producer, parts) })
 	for _, p := range a.parts {
 		t.filled = t.filled || p.uncertain || !p.err.is(ErrFenced)

@@ -150,10 +150,8 @@ func (c Caller) Transact(ctx context.Context, fn func(*Tx) error) error {
 // Transact runs fn once. It commits if fn returns nil and no step has failed, and aborts otherwise, also on a panic.
 // After Tx.Prepare it aborts nothing: a failure is ErrInDoubt and ends the Writer.
 func (w *Writer) Transact(ctx context.Context, fn func(*Tx) error) error {
-	select {
-	case w.turn <- struct{}{}:
-	case <-ctx.Done():
-		return &Error{Kind: ErrUnavailable, Message: "another transaction of this Writer runs", Cause: ctx.Err()}
+	if err := w.awaitTurn(ctx); err != nil {
+		return err
 	}
 	defer func() { <-w.turn }()
 
@@ -162,6 +160,11 @@ func (w *Writer) Transact(ctx context.Context, fn func(*Tx) error) error {
 	}
 
 	t := &transaction{w: w}
+	if err := w.caller.c.running.begin(t); err != nil {
+		return err
+	}
+	defer w.caller.c.running.end(t)
+
 	returned := false
 	defer func() {
 		if !returned {
@@ -183,6 +186,37 @@ func (w *Writer) Transact(ctx context.Context, fn func(*Tx) error) error {
 		return t.fail(ctx, err)
 	}
 	return nil
+}
+
+// awaitTurn waits until no other transaction of the Writer runs. It gives up when the function of that transaction has
+// run for the whole timeout, because the caller may be inside it.
+func (w *Writer) awaitTurn(ctx context.Context) *Error {
+	select {
+	case w.turn <- struct{}{}:
+		return nil
+	default:
+	}
+
+	c := w.caller.c
+	for {
+		left := w.timeout - c.running.age(w, c.clk.Mono())
+		if left <= 0 {
+			return errorf(ErrPending, "the function of another transaction of %q has run for its whole timeout of %v; "+
+				"if that function makes this call, pass its Tx on instead", w.key.name, w.timeout)
+		}
+
+		over := make(chan struct{})
+		timer := c.clk.AfterFunc(left, func() { close(over) })
+		select {
+		case w.turn <- struct{}{}:
+			timer.Stop()
+			return nil
+		case <-ctx.Done():
+			timer.Stop()
+			return &Error{Kind: ErrUnavailable, Message: "another transaction of this Writer runs", Cause: ctx.Err()}
+		case <-over:
+		}
+	}
 }
 
 // ready finishes what the last transaction has left.

@@ -177,8 +177,10 @@ func (w *worker) transact(ctx context.Context, shares []share) (won map[int32]bo
 	})
 
 	// The number of records is halved after a timeout, and doubles again up to MaxRecords while transactions are quick.
+	// It is halved too if a read was held back, since the appends for earlier records may be the cause.
+	tooMany := working.Err() != nil || errors.Is(err, front.ErrPending)
 	switch took := w.Clock.Mono() - began; {
-	case err != nil && working.Err() != nil && len(records) > 0: // as many records might never fit into the timeout
+	case err != nil && tooMany && len(records) > 0:
 		w.limit = max(len(records)/2, 1)
 	case err == nil && took < w.Timeout/4:
 		w.limit += min(w.limit, w.MaxRecords-w.limit)
@@ -205,6 +207,8 @@ func (w *worker) process(ctx context.Context, tx *front.Tx, records []front.Stor
 			Message: fmt.Sprintf("%d records were not processed within the Timeout of %v: %v", len(records), w.Timeout, err)}
 	case front.Temporary(failed):
 		return failed
+	case errors.Is(err, front.ErrPending) && failed == nil: // the abort may be what the other transaction waits for
+		return &front.Error{Kind: front.ErrPending, Message: "the function has failed", Cause: err}
 	case err == nil:
 		err = failed
 	}

@@ -143,7 +143,12 @@ func (c *call) read() error {
 		}
 		page = more
 	}
-	return c.send(append(appendInt(appendInt(text, `],"next":`, page.Next.Offset), `,"end":`, page.End), "}\n"...))
+
+	text = appendInt(appendInt(text, `],"next":`, page.Next.Offset), `,"end":`, page.End)
+	if page.HeldBack {
+		text = append(text, `,"held_back":true`...)
+	}
+	return c.send(append(text, "}\n"...))
 }
 
 // readPage reads without waiting for records. The page takes the place of what memory has held.
