@@ -68,7 +68,7 @@ func TestHTTPRejectionsAdviseTheSameKey(t *testing.T) {
 
 	// A compacted topic rejects the record without a key, after the other is stored.
 	n.topic("t", 2, map[string]string{"sekali.dedup.window.ms": "3600000", "cleanup.policy": "compact"})
-	const body = `{"records": [{"partition": 0, "key": 1}, {"partition": 1}]}`
+	const body = `{"records": [{"partition": 0, "key": 1, "value": 1}, {"partition": 1}]}`
 	w.want(200, sameKey, proxyT, body, proxyAsJSON, keyed("k"))
 	if got := w.want(422, "a new key", proxyT, body+" ", proxyAsJSON, keyed("k")); strings.Contains(got.body, sameKey) {
 		t.Errorf("a conflict is final: %s", got.body)

@@ -122,7 +122,7 @@ func TestHTTPWarnsOfAnExpiredTimestamp(t *testing.T) {
 		n.topic(topic, 1, settings)
 		now := time.UnixMilli(n.clk.Wall())
 		for _, stamp := range []int64{now.Unix(), now.Add(-time.Hour).UnixMilli()} {
-			records := fmt.Sprintf(`"records": [{"key": "a"}, {"key": "b", "timestamp": %d}]`, stamp)
+			records := fmt.Sprintf(`"records": [{"key": "a", "value": ""}, {"key": "b", "value": "", "timestamp": %d}]`, stamp)
 			for _, got := range []webReply{
 				w.want(200, "", "POST /v1/topics/"+topic+"/records", "{"+records+"}"),
 				w.want(200, "", postWrites, writesTo(topic, records), keyed(fmt.Sprint(topic, stamp))),

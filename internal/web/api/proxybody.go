@@ -23,7 +23,7 @@ type proxyBody struct {
 	count        int
 	first        front.Record // as each gives it
 	partitionMax int32        // the highest that a record names
-	valueless    []int        // the first record that lacks the field value, if any
+	valueless    []int        // the first record with a key but without the field value, if any
 }
 
 // parseProxy checks a whole body. With limits it is strict, and their number of records applies.
@@ -67,7 +67,7 @@ func (b *proxyBody) each(use func(front.Record)) error {
 			}
 			d.array(func() {
 				r, hasValue := b.record(d)
-				if !hasValue && b.valueless == nil {
+				if !hasValue && r.Key != nil && b.valueless == nil {
 					b.valueless = []int{n}
 				}
 				n++

@@ -16,7 +16,7 @@ import (
 )
 
 // records reads an array that may not be empty. count is the number of records in the request so far.
-// valueless has the indexes of those without the field value.
+// valueless has the indexes of those with a key but without the field value.
 func (d *decoder) records(count *int, most int) (all []front.Record, valueless []int) {
 	d.array(func() {
 		*count++
@@ -25,7 +25,8 @@ func (d *decoder) records(count *int, most int) (all []front.Record, valueless [
 			return
 		}
 		all = append(doubled(all), front.Record{})
-		if hasValue := d.record(&all[len(all)-1]); !hasValue {
+		r := &all[len(all)-1]
+		if hasValue := d.record(r); !hasValue && r.Key != nil {
 			valueless = append(valueless, len(all)-1)
 		}
 	})

@@ -18,7 +18,7 @@ type writeSet struct {
 type write struct {
 	topic     string
 	records   []front.Record
-	valueless []int // the records that lack the field value
+	valueless []int // the records with a key but without the field value
 }
 
 func parseWrites(body []byte, l *Limits) (set writeSet, err error) {
