@@ -338,3 +338,25 @@ func TestTheRecordsOfATestBrokerIncludeThoseHeldBack(t *testing.T) {
 		t.Errorf("records: %q", got)
 	}
 }
+
+func TestASearchForLettersWaitsForAnOpenTransaction(t *testing.T) {
+	twoPrograms(t, 1, func(t *testing.T, b, other *bed) {
+		b.is("queue", b.EnsureQueue(b.ctx, "q", "t", nil), nil)
+		end, ended := other.leaveOpen("w", "dlq.q", "open", false), make(chan error)
+
+		b.put("t", value("job"))
+		jobs, err := b.Take(b.ctx, "q", "t", sekali.TakeOptions{Wait: time.Minute})
+		b.is("take", err, nil)
+		b.is("reject", b.RejectBecause(b.ctx, "no such account", jobs[0].Receipt), nil)
+		for info := (sekali.QueueInfo{}); info.Letters == 0; time.Sleep(100 * time.Millisecond) {
+			info, err = b.DescribeQueue(b.ctx, "q")
+			b.is("describe", err, nil)
+		}
+
+		time.AfterFunc(5*time.Second, func() { ended <- end(errGiveUp) })
+		if got, err := b.Letters(b.ctx, "q", sekali.LetterOptions{Reason: "account"}); len(got) != 1 || err != nil {
+			t.Errorf("letters: %+v, %v", got, err)
+		}
+		b.is("the abort", <-ended, errGiveUp)
+	})
+}

@@ -91,9 +91,9 @@ func copyOut(ctx context.Context, tx *sekali.Tx, in []sekali.Stored) error {
 	return err
 }
 
-// work starts a worker with connections of its own. kill closes them, so that it cannot end its transaction.
+// work starts a worker with connections of its own. kill breaks them, so that it cannot end its transaction.
 func (s *shop) work(o sekali.ProcessOptions, fn processFunc) (kill func()) {
-	db, err := sekali.Connect(s.ctx, s.Addrs(), sekali.ConnectOptions{Log: s.log})
+	db, die, err := connectMortal(s.ctx, s.Broker, s.log)
 	s.must(err)
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -102,7 +102,7 @@ func (s *shop) work(o sekali.ProcessOptions, fn processFunc) (kill func()) {
 		}
 	})
 	kill = func() {
-		s.must(db.Close())
+		s.must(die())
 		running.Wait()
 	}
 	s.t.Cleanup(kill)

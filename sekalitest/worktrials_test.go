@@ -3,6 +3,7 @@ package sekalitest_test
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"testing"
 	"time"
 
@@ -92,11 +93,13 @@ func TestTheRecordOfAWorkerThatDiesInATrialReturnsWithItsLock(t *testing.T) {
 		d.put(0, "a")
 		staged := d.delayDecisions(-1)
 
-		began, dying := time.Now(), d.connect()
+		began := time.Now()
+		dying, die, err := connectMortal(d.ctx, d.Broker, slog.New(slog.DiscardHandler))
+		d.must(err)
 		ended := make(chan error)
 		go func() { ended <- dying.Work(d.ctx, "q", "in", sekali.WorkOptions{}, echo) }()
 		staged.Wait()
-		d.must(dying.Close())
+		d.must(die())
 		d.fails(<-ended, sekali.ErrClosed)
 
 		d.take("a:2")

@@ -58,6 +58,12 @@ type letterLog struct {
 	unread int
 }
 
+func newLetterLog(tp topicPartition, bounds front.Bounds, partitions int32) *letterLog {
+	blocks := int(max(bounds.Stable-bounds.Start+blockOffsets-1, 0) / blockOffsets)
+	return &letterLog{topicPartition: tp, Bounds: bounds, partitions: partitions,
+		blocks: make([]map[topicPartition]int64, blocks), unread: blocks}
+}
+
 // open looks at the dead-letter topics of a queue with these settings, and reads their newest blocks.
 func (s *search) open(ctx context.Context, settings map[string]string) error {
 	s.found, s.unreadable = map[Letter]finding{}, map[string]error{}
@@ -78,10 +84,7 @@ func (s *search) open(ctx context.Context, settings map[string]string) error {
 func (s *search) openTopic(ctx context.Context, topic string) error {
 	all, err := s.c.Bounds(ctx, topic)
 	for n, bounds := range all {
-		log := &letterLog{topicPartition: topicPartition{topic, int32(n)}, Bounds: bounds, partitions: int32(len(all))}
-		log.unread = int(max(bounds.Stable-bounds.Start+blockOffsets-1, 0) / blockOffsets)
-		log.blocks = make([]map[topicPartition]int64, log.unread)
-
+		log := newLetterLog(topicPartition{topic, int32(n)}, bounds, int32(len(all)))
 		if err := s.read(ctx, log, 0); err != nil {
 			return err
 		}
@@ -105,7 +108,36 @@ func (s *search) find(ctx context.Context, l Letter) (finding, error) {
 			}
 		}
 	}
-	return s.found[l], nil
+
+	_, found := s.found[l]
+	held := slices.IndexFunc(s.logs, func(log *letterLog) bool { return log.Stable < log.End })
+	if found || held < 0 {
+		return s.found[l], nil
+	}
+
+	if err := s.addHeldBack(ctx, held); err != nil {
+		return finding{}, err
+	}
+	return s.find(ctx, l)
+}
+
+// addHeldBack waits for the open transaction at which a log ends, and adds what that has held back as a log of its own.
+func (s *search) addHeldBack(ctx context.Context, i int) error {
+	log := s.logs[i]
+	at, end := front.Position{Topic: log.topic, Partition: log.partition, Offset: log.Stable}, log.End
+	log.End = log.Stable
+
+	if none, err := s.c.AwaitRecords(ctx, at, end); none || err != nil {
+		return err
+	}
+	now, err := s.c.BoundsOf(ctx, log.topic, log.partition)
+	if err != nil {
+		return err
+	}
+
+	rest := front.Bounds{Start: max(at.Offset, now.Start), Stable: now.Stable, End: min(end, now.End)}
+	s.logs = slices.Insert(s.logs, i, newLetterLog(log.topicPartition, rest, log.partitions))
+	return nil
 }
 
 func (s *search) findIn(ctx context.Context, log *letterLog, l Letter) error {
