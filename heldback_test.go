@@ -96,40 +96,47 @@ func twoPrograms(t *testing.T, nodes int, test func(t *testing.T, b, other *bed)
 }
 
 func TestOpenAbortsWhatItsLastProgramLeftOpen(t *testing.T) {
-	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := open(t)
+		for _, topic := range []string{"plain", "prepared"} {
+			b.topic(topic, 1, nil)
+			b.put(topic, value("100"))
+			b.leaveOpen(topic, topic, "7", topic == "prepared")
+			b.put(topic, value("-10"))
+		}
+
+		// The files of a node that stands still are what the death of its process leaves.
+		synctest.Wait()
+		left := t.TempDir()
+		check(os.CopyFS(left, os.DirFS(b.dir)))
+
+		next := openAt(t, left, silent)
+		next.wantPage("plain", "100 -10", false)
+		next.wantPage("prepared", "100", true)
+	})
+}
+
+func TestOpenAndCloseKeepTheTransactionOfAClientOnTheNetwork(t *testing.T) {
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	check(err)
 	addr := free.Addr().String()
 	check(free.Close())
 
-	b := openAt(t, t.TempDir(), sekali.Options{Log: silent.Log, Settings: map[string]string{
-		"listeners": "PLAINTEXT://" + addr, "transaction.two.phase.commit.enable": "true",
-		"transaction.state.log.num.partitions": "2", "offsets.topic.num.partitions": "1"}})
+	o := sekali.Options{Log: silent.Log, Settings: map[string]string{"listeners": "PLAINTEXT://" + addr,
+		"transaction.state.log.num.partitions": "1", "offsets.topic.num.partitions": "1"}}
+	b := openAt(t, t.TempDir(), o)
 	db, err := sekali.Connect(b.ctx, []string{addr}, sekali.ConnectOptions{})
 	b.is("connect", err, nil)
-	remote := &bed{DB: db, t: t, ctx: b.ctx}
 	t.Cleanup(func() { b.is("close", db.Close(), nil) })
 
-	for _, topic := range []string{"embedded", "prepared", "remote"} {
-		b.topic(topic, 1, nil)
-		b.put(topic, value("100"))
-	}
-	b.leaveOpen("e", "embedded", "7", false)
-	b.leaveOpen("p", "prepared", "7", true)
-	b.is("the id's earlier writer", b.leaveOpen("r", "t", "7", false)(nil), nil)
-	remote.leaveOpen("r", "remote", "7", false)
-	for _, topic := range []string{"embedded", "prepared", "remote"} {
-		b.put(topic, value("-10"))
-	}
+	b.is("the id's embedded writer", b.leaveOpen("w", "t", "embedded", false)(nil), nil)
+	end := (&bed{DB: db, t: t, ctx: b.ctx}).leaveOpen("w", "t", "remote", false)
+	b.is("close", b.Close(), nil)
 
-	// The files of an idle node are what the death of its process leaves.
-	left := t.TempDir()
-	check(os.CopyFS(left, os.DirFS(b.dir)))
-
-	next := openAt(t, left, silent)
-	next.wantPage("embedded", "100 -10", false)
-	next.wantPage("prepared", "100", true)
-	next.wantPage("remote", "100", true)
+	next := openAt(t, b.dir, o)
+	next.wantPage("t", "embedded", true)
+	b.is("the commit", end(nil), nil)
+	next.has("t", "embedded remote")
 }
 
 func TestCloseAbortsTheOpenTransactionsOfItsDB(t *testing.T) {
