@@ -186,6 +186,9 @@ func (s *Store) adoptedMetadata(state *meta.State, names []string, found map[str
 	if err := elsewhere(names, found, held); err != nil {
 		return nil, fmt.Errorf("%w: %s", err, s.c.Dir)
 	}
+	if held != nil && !s.c.ImportIncomplete {
+		return k, checkCopies(held.Copies(), found)
+	}
 	return k, nil
 }
 

@@ -36,6 +36,8 @@ var (
 	ErrIdentity = errors.New("store: identity of the data directory")
 	// ErrBehind: the metadata ends before what was acknowledged.
 	ErrBehind = errors.New("store: metadata of the data directory")
+	// ErrOutOfSync: the Kafka broker that wrote the directory may lack acknowledged records.
+	ErrOutOfSync = errors.New("store: acknowledged records may be missing")
 	// ErrMissing: a partition's directory is not there.
 	ErrMissing = errors.New("store: partition directory missing")
 )

@@ -137,6 +137,25 @@ func (im *importer) brokers() (ops []meta.Op, err error) {
 // namesPerNotice bounds the partitions that one notice names.
 const namesPerNotice = 100
 
+// checkCopies rejects a directory whose topics would be served without records that other brokers have acknowledged. A
+// topic of which the broker had no partition is not served at all.
+func checkCopies(copies kraft.Copies, found map[string]record) error {
+	lacking := slices.Clone(copies.Behind)
+	for _, name := range copies.Absent {
+		topic, _, _ := parseDir(name)
+		if _, served := found[topic]; served {
+			lacking = append(lacking, name)
+		}
+	}
+	if len(lacking) == 0 {
+		return nil
+	}
+
+	return fmt.Errorf("%w: this Kafka broker had no in-sync replica of %d partitions (%s); import the directory of the "+
+		"broker that stopped last, or use sekali mirror. To go on without those records, set sekali.import.incomplete=true",
+		ErrOutOfSync, len(lacking), strings.Join(lacking[:min(len(lacking), heldNamesMax)], ", "))
+}
+
 // warnOfCopies names the partitions of which another broker may have acknowledged records that this directory lacks.
 func (im *importer) warnOfCopies() {
 	copies := im.k.Copies()

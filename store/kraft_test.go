@@ -39,7 +39,7 @@ func TestAdoptedInParts(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		n, err := start(m, nil)
+		n, err := start(m, func(c *Config) { c.ImportIncomplete = name == "on other nodes" })
 		if err == nil {
 			mustClose(t, n)
 		}

@@ -38,13 +38,16 @@ type Config struct {
 	NoZeros  bool // sekali.zeros.ahead=false
 	Recycle  bool // sekali.recycle.segments
 	Topic    TopicConfig
-	Epoch    int32 // start epoch, raised in meta
-	Meta     meta.MetadataStore
-	Shared   *plog.Shared
-	FS       vfs.FS
-	Clock    clock.Clock
-	Events   func(tp TP) plog.Events // may be called before Open returns
-	Notice   func(Notice)            // nil: none; must not block, nor call the store
+
+	ImportIncomplete bool // sekali.import.incomplete
+
+	Epoch  int32 // start epoch, raised in meta
+	Meta   meta.MetadataStore
+	Shared *plog.Shared
+	FS     vfs.FS
+	Clock  clock.Clock
+	Events func(tp TP) plog.Events // may be called before Open returns
+	Notice func(Notice)            // nil: none; must not block, nor call the store
 
 	// Hold, if set, is plog.Options.Hold for each partition. It may call GroupSettings and State.
 	Hold func(topic [16]byte, partition int32, expired []int64) (below int64)
