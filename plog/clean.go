@@ -76,6 +76,9 @@ func (l *Log) Dirt(now int64) (d Dirt) {
 		}
 		if d.Dirty == 0 && cfg.CompactLagMaxMs > 0 {
 			ms, _ := s.MaxTime()
+			if ms > now { // a timestamp from the future must not put compaction off
+				ms = l.arrived(s, l.ages(now))
+			}
 			d.Late = ms >= 0 && now-ms > cfg.CompactLagMaxMs
 		}
 		d.Dirty += s.Size()

@@ -390,7 +390,7 @@ func (l *Log) segOptionsOfSize(c *Config, size int64) segment.Options {
 		Size: size, RollMs: c.SegmentMs, IndexEvery: c.IndexInterval, IndexBytes: c.IndexBytesMax,
 		FS:    l.spares.Wrap(l.o.Load.Space.ForRecords(l.o.FS), size),
 		Cache: l.o.Shared.cache, Handles: l.o.Shared.handles, Pool: l.o.Shared.pool,
-		Fault: l.segFault, Ahead: l.o.Ahead && !l.o.Written, Buffers: l.o.Shared.buffers,
+		Fault: l.segFault, Ahead: l.o.Ahead && !l.o.Written, Buffers: l.o.Shared.buffers, Wall: l.wall,
 	}
 }
 

@@ -82,7 +82,7 @@ func (l *Log) inheritAge(now int64) {
 	ages := l.ages(now)
 	age := clock.Millis(ages.Of(l.arrived(s, ages)))
 	if newest, _ := s.MaxTime(); s.FirstTime() >= 0 {
-		age = clock.Millis(age.Milliseconds() + min(newest-s.FirstTime(), now))
+		age = clock.Millis(age.Milliseconds() + max(min(newest, now)-s.FirstTime(), 0))
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

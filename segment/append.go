@@ -24,6 +24,16 @@ func (s *Segment) FitsAll(vs []batch.View) (n int) {
 	return n
 }
 
+// aheadMaxMs is how far a timestamp may lie in the future and still roll a segment.
+const aheadMaxMs = 60 * 60 * 1000
+
+// rollsAt reports whether a timestamp lies more than segment.ms after the segment's first one. A timestamp far in the
+// future does not count: a producer that sends nanoseconds would otherwise begin a file every second.
+func (s *Segment) rollsAt(first, ms int64) bool {
+	late := s.w.rollMs > 0 && first >= 0 && ms > first && ms-first > s.w.rollMs
+	return late && (s.o.Wall == nil || ms <= s.o.Wall()+aheadMaxMs)
+}
+
 // plan is what the batches before would have added.
 type plan struct {
 	begun          bool
@@ -42,7 +52,7 @@ func (s *Segment) fits(p *plan, v batch.View) bool {
 	switch {
 	case p.end > s.w.limit-int64(len(v)):
 		return false
-	case p.end > 0 && s.w.rollMs > 0 && p.first >= 0 && v.MaxTime() > p.first && v.MaxTime()-p.first > s.w.rollMs:
+	case p.end > 0 && s.rollsAt(p.first, v.MaxTime()):
 		return false
 	case last-s.id.Base > math.MaxInt32:
 		return false

@@ -44,6 +44,7 @@ type Options struct {
 	Pool       *buf.Pool    // of buffers to verify with; nil: they are made each time
 	Ahead      bool         // small appends are flushed one by one: write zeros ahead of them (see ahead.go)
 	Buffers    *Buffers     // for appends that are written later (Segment.Buffer); nil: each is written at once
+	Wall       func() int64 // the present in milliseconds; nil: no timestamp counts as one from the future
 
 	// MaybeUnsealed tells OpenSealed that a crash may have come before Seal. If the time index lacks its last entry,
 	// that is then an IndexError and no Fault.
