@@ -45,7 +45,7 @@ var (
 	// ErrOldMagic is an ErrMagic: a message set of magic 0 or 1. 87, for 2 makes clients retry for ever.
 	ErrOldMagic = fault(codeInvalid, "message sets of magic 0 and 1 are not supported", ErrMagic)
 	// ErrTooLarge: above Limits.BytesMax. 10.
-	ErrTooLarge = fault(codeTooLarge, "larger than the limit", nil)
+	ErrTooLarge = fault(codeTooLarge, "larger than the topic's max.message.bytes", nil)
 )
 
 // Faults of a client's header.
@@ -82,7 +82,7 @@ var (
 	errAfterStream = fault(codeInvalid, "a second stream or trailing bytes follow the compressed records, which not "+
 		"every consumer can read: compress each batch as one stream", ErrDecode)
 	// ErrDecodedSize: the records expand to more than the limit. 10.
-	ErrDecodedSize = fault(codeTooLarge, "records decompress to more than the limit", nil)
+	ErrDecodedSize = fault(codeTooLarge, "records decompress to more than the topic's max.decompressed.message.bytes", nil)
 	// ErrTrailing: bytes behind the last record. 87.
 	ErrTrailing = fault(codeInvalid, "bytes behind the last record", nil)
 	// ErrNoMarker: a control batch that is no transaction marker: empty after compaction, or of another type.
@@ -107,7 +107,7 @@ const (
 	textHole      = "batch: offset deltas of the records do not rise within the batch"
 	textMissing   = "batch: fewer records than the record count"
 	textKey       = "batch: compacted topics need a key in every record"
-	textTime      = "batch: timestamp is out of range"
+	textTime      = "batch: timestamp is beyond message.timestamp.before.max.ms or message.timestamp.after.max.ms"
 )
 
 // Code returns Kafka's error code for an error of this package, wrapped or not: 0 for nil, -1 for a foreign error.

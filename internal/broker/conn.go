@@ -90,6 +90,8 @@ type conn struct {
 	software string           // the name in its ApiVersions request; of the execution turn
 	firsts   firstbatch.Set
 
+	takenForOpen time.Duration // until then, givenUp does not ask the socket; of the execution turn
+
 	httpListener string // of the caller that a connection in memory serves
 
 	librdkafka atomic.Bool                   // by its ApiVersions request

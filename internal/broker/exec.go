@@ -3,6 +3,8 @@ package broker
 import (
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/internal/broker/changes"
 	"sekali/wire"
 )
@@ -15,7 +17,7 @@ func (c *conn) run() {
 		f, ok := c.parked, false
 		var p pending
 		switch {
-		case c.running || c.closed.Load():
+		case c.running || c.closed.Load() && (f != nil || !c.queue.beginsUnacknowledged()):
 		case f != nil:
 			if ok = f.due(); ok {
 				c.parked = nil
@@ -49,6 +51,16 @@ type queue struct {
 func (q *queue) len() int        { return len(q.all) - q.at }
 func (q *queue) first() *pending { return &q.all[q.at] }
 func (q *queue) rest() []pending { return q.all[q.at:] }
+
+// beginsUnacknowledged reports whether the first request is a Produce with acks=0. Its client takes it for done once it
+// is sent, so it runs even after the connection has closed.
+func (q *queue) beginsUnacknowledged() bool {
+	if q.len() == 0 {
+		return false
+	}
+	req, ok := q.first().msg.(*kmsg.ProduceRequest)
+	return ok && req.Acks == acksNone
+}
 
 func (q *queue) add(p *pending) {
 	if q.at > 0 && len(q.all) == cap(q.all) {

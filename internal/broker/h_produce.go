@@ -79,6 +79,11 @@ type part struct {
 	leader    *replica.Leader // on a cluster node
 	first     *firstbatch.Pending
 	answer    *kmsg.ProduceResponseTopicPartition
+
+	// For the notices; the executor sets them.
+	refused  *kerr.Error // the code with which the executor has rejected it
+	noticed  bool        // that rejection has a notice of its own
+	storedIn string      // its topic, if it was stored and is not protected
 }
 
 // produce appends every partition of a request. It returns when the bytes are written; the answer is complete when
@@ -86,7 +91,8 @@ type part struct {
 func (s *Server) produce(c *conn, r *pending) {
 	req := r.msg.(*kmsg.ProduceRequest)
 	p := newProduce(c, r.slot, req)
-	if p.fromMirror(req) {
+	mirrored := p.fromMirror(req)
+	if mirrored {
 		p.appendMirrored(req)
 	} else {
 		s.appendParts(p, req)
@@ -96,6 +102,9 @@ func (s *Server) produce(c *conn, r *pending) {
 		s.produceTxn(p, req)
 		p.txn.executed()
 		p.txn = nil
+	}
+	if p.failed && !mirrored {
+		s.noteRejections(p, req)
 	}
 	c.drop(r)
 	if p.acks == acksNone {
@@ -263,6 +272,10 @@ func (q *part) append(s *Server, limits *batch.Limits, t *store.Topic, named *km
 		return
 	}
 	q.protected = protected(v, ids)
+	if q.discards(t.Name) {
+		ids.Release()
+		return
+	}
 	// A single node does not check min.insync.replicas: as in Kafka it counts for no more than the replicas there are.
 	ai := plog.AppendIn{Batch: v, Checked: checked, Origin: plog.Client, Version: q.p.version, IDs: ids,
 		NoAck: q.p.acks == acksNone}
@@ -281,11 +294,14 @@ func (q *part) append(s *Server, limits *batch.Limits, t *store.Topic, named *km
 // appended goes on with a batch once its log has answered.
 func (q *part) appended(s *Server, log *plog.Log, v batch.View, tp store.TP, err error) {
 	if err != nil {
-		q.arrival(v, tp).rejected(s, err)
+		q.noticed = q.arrival(v, tp).rejected(s, err)
 		q.rejected(log, tp, err)
 		return
 	}
 	countAppended(q.p.meter, v, &q.out, q.protected)
+	if !q.protected {
+		q.storedIn = tp.Topic
+	}
 	if !q.out.Duplicate {
 		s.metrics.Appended(len(v), keptRecords(v, &q.out))
 		q.arrival(v, tp).stored(s, q.out.Drops)
@@ -390,6 +406,7 @@ func (q *part) refuse(code int16, start int64) {
 	if q.taken.Swap(true) {
 		return // its registration was lost meanwhile
 	}
+	q.refused = kerr.TypedErrorForCode(code)
 	q.fillRejection(code, start)
 }
 
@@ -433,6 +450,7 @@ func (p *produce) finish() {
 	s := p.c.s
 	for i := range p.parts {
 		p.parts[i].settleFirst()
+		p.parts[i].noteUnacknowledged()
 		if code := p.parts[i].answer.ErrorCode; code != 0 {
 			s.metrics.ProduceError(code)
 			p.parts[i].countError(code)

@@ -82,10 +82,10 @@ func (a *arrival) checkAcks(s *Server) {
 }
 
 // rejected tells why the log has rejected the batch, if that was for a record's id. Most clients show only the code.
-func (a *arrival) rejected(s *Server, err error) {
+func (a *arrival) rejected(s *Server, err error) (told bool) {
 	record, ok := errors.AsType[*batch.RecordError](err)
 	if !ok || a.ofNode() {
-		return
+		return false
 	}
 
 	kind := notice.InvalidID
@@ -97,4 +97,5 @@ func (a *arrival) rejected(s *Server, err error) {
 	cause, _, _ := strings.Cut(record.Text, "; ")
 	detail := fmt.Sprintf("index %d of a batch of %d: %s", record.Index, a.batch.Count(), cause)
 	s.notices.Post(notice.Notice{Kind: kind, Subject: a.subject(), Detail: detail})
+	return true
 }

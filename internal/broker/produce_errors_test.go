@@ -15,7 +15,7 @@ import (
 
 func TestEveryBadRecordIsNamed(t *testing.T) {
 	n := start(t, nil)
-	n.topic("t", 1, map[string]string{"cleanup.policy": "compact"})
+	n.topic("t", 1, map[string]string{"cleanup.policy": "compact", "message.timestamp.after.max.ms": "3600000"})
 	c := n.dial()
 	good, late := batch.Record{Key: []byte("k")}, batch.Record{Key: []byte("k"), TimeDelta: 1e9}
 	for _, w := range []struct {

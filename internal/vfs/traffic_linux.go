@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"net"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -26,6 +27,17 @@ func HungUp(nc net.Conn) (closed bool) {
 		closed = err == nil && (state == unix.BPF_TCP_CLOSE_WAIT || state == unix.BPF_TCP_CLOSE)
 	})
 	return closed
+}
+
+// SinceData returns for how long a TCP connection has received no data, or 0 if that is not known. Its unread bytes
+// have waited at least that long.
+func SinceData(nc net.Conn) (d time.Duration) {
+	onSocket(nc, func(fd uintptr) {
+		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			d = time.Duration(info.Last_data_recv) * time.Millisecond
+		}
+	})
+	return d
 }
 
 // onSocket calls fn with the descriptor of a connection, if it has one that is open.

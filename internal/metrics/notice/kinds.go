@@ -23,6 +23,10 @@ const (
 	WeakAcks        Kind = "weak_acks"
 	ReadsAborted    Kind = "reads_aborted"
 	TakenOver       Kind = "taken_over"
+
+	Rejected       Kind = "rejected"
+	GivenUp        Kind = "given_up"
+	Unacknowledged Kind = "unacknowledged"
 )
 
 // Wording is what the log and the console say of a kind. It has nothing that a client chose.
@@ -100,6 +104,24 @@ var wordings = map[Kind]Wording{
 		Help: "It has `isolation.level=read_uncommitted`, which is the default of most clients, so it gets a transaction's " +
 			"records once for each attempt. Set `isolation.level=read_committed` in the consumer, in Spark as " +
 			"`kafka.isolation.level`, and check what it has made of those records.",
+	},
+	Rejected: {
+		Level: slog.LevelWarn, Title: "records were rejected, and their producer will not retry", Unit: "record",
+		Help: "No record of the batch was stored. Many programs drop such records without a word, and with `acks=0` they " +
+			"are not even told. Remove the cause, and send the records again. Some clients split a batch that is too " +
+			"large by themselves.",
+	},
+	GivenUp: {
+		Level: slog.LevelWarn, Title: "records were discarded, because their producer had given up waiting", Unit: "record",
+		Help: "They waited for the node until the producer closed its connection, and were never acknowledged. A producer " +
+			"sends them again, unless it has run out of retries or has exited. With `enable.idempotence=true`, the node " +
+			"stores such records and drops the resend.",
+	},
+	Unacknowledged: {
+		Level: slog.LevelWarn, Title: "a producer without idempotence got no acknowledgement of stored records",
+		Unit: "record",
+		Help: "If it sends them again, they are stored twice. Set `enable.idempotence=true` in the producer, or give each " +
+			"record a message id and the topic a deduplication window.",
 	},
 	TakenOver: {
 		Level: slog.LevelWarn, Title: "a transactional id is taken over again and again", Unit: "takeover",
