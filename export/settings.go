@@ -1,6 +1,7 @@
 package export
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -134,21 +135,49 @@ func checkRetention(src *source, dst *target, plan []planned) error {
 	exported := exportedTopics(plan)
 	var wrong []error
 	for _, t := range src.topics {
-		here, isSet := src.settingsOf(t)["retention.ms"]
-		if t.Internal || !exported[t.Name] || !isSet {
+		if t.Internal || !exported[t.Name] {
 			continue
 		}
 
-		there := map[string]string{"cleanup.policy": "delete", "retention.ms": retention.KafkaDefaultMs}
-		maps.Copy(there, keepingDefaults(k.Brokers, node))
+		there := keepingDefaults(k.Brokers, node)
 		maps.Copy(there, k.Sets[t.Name])
-		keepsLess := retention.Setting{}.KeepsLess(there["retention.ms"], here)
-		if keepsLess && strings.Contains(there["cleanup.policy"], "delete") {
+		if needed := neededToKeep(src.settingsOf(t), there); len(needed) > 0 {
 			wrong = append(wrong, fmt.Errorf("Kafka could delete records of topic %s that are kept here; start it, and run: "+
-				"kafka-configs.sh --alter --topic %[1]s --add-config retention.ms=%s", t.Name, strings.TrimSpace(here)))
+				"kafka-configs.sh --alter --topic %[1]s --add-config '%s'", t.Name, strings.Join(needed, ",")))
 		}
 	}
 	return errors.Join(wrong...)
+}
+
+// neededToKeep returns, as kafka-configs.sh takes them, the settings of a topic under which it keeps more here than
+// there, in Kafka.
+func neededToKeep(here, there map[string]string) (needed []string) {
+	policy := cmp.Or(here["cleanup.policy"], kafkaDefault("cleanup.policy"))
+	acts := map[string]bool{
+		"cleanup.policy":        true,
+		"retention.ms":          strings.Contains(policy, "delete"),
+		"retention.bytes":       strings.Contains(policy, "delete"),
+		"delete.retention.ms":   strings.Contains(policy, "compact"),
+		"min.compaction.lag.ms": strings.Contains(policy, "compact"),
+	}
+
+	for _, s := range retention.Settings {
+		value, isSet := here[s.Topic]
+		inKafka, has := there[s.Topic]
+		if !has {
+			inKafka = kafkaDefault(s.Topic)
+		}
+		if !isSet || !acts[s.Topic] || !s.KeepsLess(inKafka, value) {
+			continue
+		}
+
+		value = strings.Join(strings.Fields(value), "")
+		if s.Topic == "cleanup.policy" {
+			value = "[" + value + "]"
+		}
+		needed = append(needed, s.Topic+"="+value)
+	}
+	return needed
 }
 
 func exportedTopics(plan []planned) map[string]bool {
