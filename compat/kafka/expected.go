@@ -18,6 +18,8 @@ type expectation struct {
 
 // The reasons that several expectations share.
 const (
+	whyInForce = "`log.retention.ms` and `log.roll.ms` show the value in force. Kafka shows the defaults only under " +
+		"`log.retention.hours` and `log.roll.hours`."
 	whyPermanent = "A batch that cannot be decoded gets an error that blames the batch. Some clients retry Kafka's " +
 		"error for ever."
 	whyOldCommit = "sekali supports OffsetCommit version 1. sarama before 1.41 sends it unasked and by default hides " +
@@ -175,11 +177,12 @@ func adminExpectations() []expectation {
 		{"describe-configs", []string{"topic min.insync.replicas"}, "\"1\", type 3, source 3, *", "\"1\", type 3, source 5, *", 1,
 			"A topic's default `min.insync.replicas` is reported as built in. Kafka reports it as a stored cluster default."},
 		{"describe-configs", []string{"topic retention.ms"}, "*, synonyms retention.ms=\"5000\"(1)",
-			"*, synonyms retention.ms=\"5000\"(1) log.retention.ms=\"604800000\"(5)", 1, whySyn},
+			"*, synonyms retention.ms=\"5000\"(1) log.retention.ms=\"-1\"(5)", 1, whySyn},
 		{"describe-configs", []string{"version *"}, "*, 1 synonyms, *", "*, 2 synonyms, *", 4, whySyn},
-		{"describe-configs", []string{"broker log.retention.ms", "broker log.roll.ms"}, "null, *", "\"604800000\", *", 2,
-			"`log.retention.ms` and `log.roll.ms` show the value in force. Kafka shows the defaults only under " +
-				"`log.retention.hours` and `log.roll.hours`."},
+		{"describe-configs", []string{"broker log.retention.hours"}, "\"168\", *", "\"-1\", *", 1,
+			"Records do not expire unless a retention is set, so the default is -1. Kafka's is seven days."},
+		{"describe-configs", []string{"broker log.retention.ms"}, "null, *", "\"-1\", *", 1, whyInForce},
+		{"describe-configs", []string{"broker log.roll.ms"}, "null, *", "\"604800000\", *", 1, whyInForce},
 		{"describe-configs", []string{"broker listeners"}, "*read only false*", "*read only true*", 1,
 			"`listeners` is read-only, so adding or removing a listener takes a restart."},
 		{"describe-configs", []string{"broker producer.id.expiration.ms"}, "*, type 3, *", "*, type 5, *", 1,
