@@ -1,10 +1,15 @@
 package adminapi
 
 import (
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/broker/api"
 	"sekali/internal/clock"
 	"sekali/internal/share/grouphold"
 	"sekali/store"
@@ -16,28 +21,32 @@ const (
 	heldTopicsPoll = 50 * time.Millisecond
 )
 
-// keepHeldTopics puts back the topics that a request's list leaves out. Only the group's coordinator knows whether the
-// group reads one, and retention could delete its unread records before the coordinator has listed it again. To unset
-// the list is safe, since retention then waits in all topics. So is to drop a missing topic or a mirror's copy, to
-// which no retention applies.
-func keepHeldTopics(before, set map[string]string, catalog *store.Catalog) {
+// checkHeldTopics rejects a list that leaves out a held topic. Only the group's coordinator knows whether the group
+// reads one, and retention could delete its unread records before the coordinator has listed it again. To unset the
+// list is safe, since retention then waits in all topics. So is to drop a missing topic or a mirror's copy, to which no
+// retention applies.
+func checkHeldTopics(before, set map[string]string, catalog *store.Catalog) *api.Refused {
 	given := grouphold.Of(set)
 	if !given.Listed {
-		return
+		return nil
 	}
 
-	kept := slices.DeleteFunc(grouphold.Of(before).Topics, func(name string) bool {
+	left := slices.DeleteFunc(grouphold.Of(before).Topics, func(name string) bool {
 		t := catalog.ByName[name]
 		atRisk := name == grouphold.All || (t != nil && t.Config.Mirror == "")
 		return given.Has(name) || !atRisk
 	})
-	if len(kept) > 0 {
-		set[grouphold.TopicsSetting] = grouphold.Format(append(kept, given.Topics...))
+	if len(left) == 0 {
+		return nil
 	}
+
+	return api.Refuse(kerr.InvalidConfig, fmt.Sprintf("Setting %s leaves out %.300s, where retention waits for the "+
+		"group. Keep that in the list. To release a topic, use sekali group delete-offsets, or unset the list, which "+
+		"releases each topic that the group does not read.", grouphold.TopicsSetting, strings.Join(left, ",")))
 }
 
 // outrunsCoordinator reports whether a request gives the first list to a hold that is already on. Such a hold covers
-// all topics, and there is no list from which keepHeldTopics could tell those that the group reads.
+// all topics, and there is no list from which checkHeldTopics could tell those that the group reads.
 func outrunsCoordinator(before, set map[string]string) bool {
 	was := grouphold.Of(before)
 	return was.On && !was.Listed && grouphold.Of(set).Listed

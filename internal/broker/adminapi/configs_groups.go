@@ -54,9 +54,11 @@ func (s *Handlers) alterGroupSettings(id string, b *batch, fn alterFunc) *api.Re
 		}
 		if outrunsCoordinator(before, set) {
 			return api.Refuse(kerr.RequestTimedOut, "The group's coordinator has not yet listed the topics that the group "+
-				"reads, and "+grouphold.TopicsSetting+" adds to those. Try again when the coordinator is available.")
+				"reads, and "+grouphold.TopicsSetting+" must name those. Try again when the coordinator is available.")
 		}
-		keepHeldTopics(before, set, s.store.Catalog())
+		if no := checkHeldTopics(before, set, s.store.Catalog()); no != nil {
+			return no
+		}
 		if err := feature.CheckGroup(s.level(), old, set); err != nil {
 			return api.Refuse(kerr.InvalidConfig, err.Error())
 		}

@@ -290,12 +290,27 @@ func TestANewListTakesNoTopicFromAHold(t *testing.T) {
 	s.configure(grouphold.TopicsSetting, "t,typo")
 	s.awaitHeld("t,typo")
 
-	s.configure(grouphold.TopicsSetting, "u")
+	s.wantListRejected("u", "t")
+	s.configure(grouphold.TopicsSetting, "t,u")
 	s.awaitHeld("t,u")
 
 	s.configure(grouphold.TopicsSetting, grouphold.All)
-	s.configure(grouphold.TopicsSetting, "u")
+	s.wantListRejected("u", grouphold.All)
 	s.awaitHeld(grouphold.All)
+}
+
+// wantListRejected sets a list of held topics that leaves one out.
+func (s *site) wantListRejected(list, left string) {
+	s.t.Helper()
+	got := ask[*kmsg.IncrementalAlterConfigsResponse](s, s.coordinator(), &kmsg.IncrementalAlterConfigsRequest{
+		Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: grouphold.TopicsSetting, Value: &list}},
+		}}}).Resources[0]
+
+	if got.ErrorCode != kerr.InvalidConfig.Code || !strings.Contains(*got.ErrorMessage, "leaves out "+left+",") {
+		s.t.Fatalf("the list %s got %+v", list, got)
+	}
 }
 
 func TestAListRightAfterAnUnsetKeepsWhatTheGroupReads(t *testing.T) {
@@ -308,12 +323,12 @@ func TestAListRightAfterAnUnsetKeepsWhatTheGroupReads(t *testing.T) {
 	s.alterGroup(kmsg.IncrementalAlterConfigsRequestResourceConfig{
 		Name: grouphold.TopicsSetting, Op: kmsg.IncrementalAlterConfigOpDelete,
 	})
-	s.configure(grouphold.TopicsSetting, "u")
+	s.wantListRejected("u", "t")
 
 	// The list is read at once, because the coordinator would mend it within a second.
 	h, err := policy.ReadGroupHold(t.Context(), client, "g")
-	if got := strings.Join(h.Topics, ","); err != nil || got != "t,u" {
-		t.Errorf("the list is %q, %v; want t,u", got, err)
+	if got := strings.Join(h.Topics, ","); err != nil || got != "t" {
+		t.Errorf("the list is %q, %v; want t", got, err)
 	}
 }
 
