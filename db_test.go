@@ -389,6 +389,7 @@ func TestTransactAborts(t *testing.T) {
 func TestAdvance(t *testing.T) {
 	b := open(t)
 	b.topic("t", 1, nil)
+	b.put("t", make([]sekali.Record, 4)...)
 	w, err := b.Writer(b.ctx, "w")
 	b.is("writer", err, nil)
 	advance := func(offsets ...int64) error {
@@ -400,6 +401,7 @@ func TestAdvance(t *testing.T) {
 		})
 	}
 	b.is("from 0 without an offset", advance(0, 1), sekali.ErrMoved)
+	b.is("beyond the end", advance(-1, 5), sekali.ErrOutOfRange)
 	b.is("twice in a transaction", advance(-1, 1, 1, 2), nil)
 	b.is("the same again", advance(-1, 2), sekali.ErrMoved)
 	err = advance(2, 3, 2, 4)

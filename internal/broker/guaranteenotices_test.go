@@ -103,6 +103,7 @@ func TestHTTPWarnsOfAWriteWithoutAnID(t *testing.T) {
 func TestHTTPWarnsOfAnOldKeyAfterAReset(t *testing.T) {
 	n, w := startWeb(t)
 	n.topic("out", 2, nil)
+	w.want(200, "", "POST /v1/topics/out/records", `{"records": [{"partition": 0, "value": "input"}]}`)
 	reset := func() {
 		w.want(200, "", "PUT /v1/groups/g/offsets", `{"offsets": [{"topic": "out", "partition": 0, "offset": 0}]}`)
 	}

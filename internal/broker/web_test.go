@@ -293,9 +293,10 @@ func testHTTPEventsFollowLeaders(t *testing.T) {
 }
 
 func TestHTTPGroupOffsets(t *testing.T) {
-	const offsets = `{"offsets":[{"topic":"t","partition":1,"offset":7}]}`
+	const offsets = `{"offsets":[{"topic":"t","partition":1,"offset":1}]}`
 	n, w := startWeb(t)
 	n.topic("t", 2, nil)
+	w.want(200, "", produceT, `{"records": [{"partition": 1, "value": "a"}]}`)
 	w.want(200, offsets, "PUT /v1/groups/a%2Fb/offsets", offsets)
 	w.want(200, offsets, "GET /v1/groups/a%2Fb/offsets", "")
 	w.want(200, `"partition":0,"offset":-1`, "GET /v1/groups/a%2Fb/offsets?topic=t", "")

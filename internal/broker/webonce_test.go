@@ -59,7 +59,7 @@ func TestHTTPWrites(t *testing.T) {
 	n.topic("out", 2, nil)
 	w.want(400, "Idempotency-Key", postWrites, booking(1, -1))
 	w.want(404, `"write":1`, postWrites, `{"writes": [{"topic": "out", "records": [{}]}, {"topic": "x", "records": [{}]}],
-		"offsets": [{"group": "g", "topic": "out", "partition": 0, "from": -1, "to": 9}]}`, keyed("k"))
+		"offsets": [{"group": "g", "topic": "out", "partition": 0, "from": -1, "to": 0}]}`, keyed("k"))
 	w.want(412, `"actual":-1,"group":"g","partition":0,"topic":"out"`, postWrites, booking(1, 5), keyed("k"))
 	first := w.want(200, `{"results":[[{"partition":0`, postWrites, booking(1, -1), keyed("k"))
 	w.want(200, "", postWrites, booking(2, 0), keyed("l"))

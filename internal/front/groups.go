@@ -55,7 +55,7 @@ func (c Caller) committed(ctx context.Context, group string,
 }
 
 // Commit stores offsets of a group that has no members. If one of them names a partition that does not exist or that
-// the caller may not describe, none is stored.
+// the caller may not describe, or lies beyond the end of its partition, none is stored.
 func (c Caller) Commit(ctx context.Context, group string, offsets []Position) error {
 	key, req := groupKey(group), &kmsg.OffsetCommitRequest{Version: 9, Group: group, Generation: -1}
 	topics, partitions := map[string]int{}, map[string]int{}
@@ -77,6 +77,10 @@ func (c Caller) Commit(ctx context.Context, group string, offsets []Position) er
 		case at.Partition < 0 || int(at.Partition) >= n:
 			return errorf(ErrNotFound, "topic %q has partitions 0 to %d, not %d", at.Topic, n-1, at.Partition)
 		}
+		if err := c.checkNotBeyond(ctx, at); err != nil {
+			return err
+		}
+
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions,
 			kmsg.OffsetCommitRequestTopicPartition{Partition: at.Partition, Offset: at.Offset, LeaderEpoch: -1})
 	}
@@ -102,4 +106,37 @@ func (c Caller) Commit(ctx context.Context, group string, offsets []Position) er
 		return err.unknown("commit the offsets again")
 	}
 	return err.orNil()
+}
+
+// checkNotBeyond rejects an offset beyond the end of its partition, from which a group would skip or repeat records.
+// Offsets can be stored without their partition's leader, so one passes if the end cannot be learnt at once.
+func (c Caller) checkNotBeyond(ctx context.Context, at Position) *Error {
+	if at.Offset == 0 {
+		return nil
+	}
+
+	err := c.withRoute(ctx, at.Topic, func(r *route) *Error {
+		addr, err := r.leader(at.Partition)
+		if err != nil {
+			return err
+		}
+		partitions := []int32{at.Partition}
+		if ends, err := c.listOffsets(ctx, addr, at.Topic, partitions, Latest, true); err != nil || at.Offset <= ends[0] {
+			return err
+		}
+
+		found, err := c.bounds(ctx, addr, at.Topic, partitions)
+		if err != nil || at.Offset <= found[0].End {
+			return err
+		}
+		err = errorf(ErrOutOfRange, "partition %d of topic %q ends at offset %d, so a group cannot go on at %d",
+			at.Partition, at.Topic, found[0].End, at.Offset)
+		err.Start, err.End = found[0].Start, found[0].End
+		return err
+	})
+
+	if err.is(ErrOutOfRange) {
+		return err
+	}
+	return nil
 }

@@ -159,13 +159,8 @@ func (tx *Tx) Append(ctx context.Context, topic string, records []Record, o Appe
 // Advance stages an offset of a group, if the group has no members and its offset is from; -1 stands for none. It waits
 // for another transaction that has staged one.
 func (tx *Tx) Advance(ctx context.Context, group string, from, to Position) error {
-	t := tx.t
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if err := t.usable(); err != nil {
-		return err
-	}
-	return t.doom(tx.advance(ctx, group, from, to)).orNil()
+	_, err := tx.AdvanceAll(ctx, []Advance{{group, from, to}})
+	return err
 }
 
 // advance does the work of Advance, under the transaction's mu. A partition that is advanced again must go on from the

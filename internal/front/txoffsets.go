@@ -53,6 +53,13 @@ func (tx *Tx) AdvanceAll(ctx context.Context, all []Advance) (failed int, _ erro
 			return i, t.doom(err)
 		}
 	}
+
+	// This comes last, since a caller whose group has moved needs that error more. The abort undoes what is staged.
+	for i, a := range all {
+		if err := tx.caller.checkNotBeyond(ctx, a.To); err != nil {
+			return i, t.doom(err)
+		}
+	}
 	return 0, nil
 }
 
