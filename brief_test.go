@@ -135,7 +135,8 @@ func (p *briefProgram) firstLife() {
 	client := p.client()
 	defer client.Close()
 	var offsets kadm.Offsets
-	offsets.Add(kadm.Offset{Topic: "once", At: 1, LeaderEpoch: -1, Metadata: "no position"})
+	p.topic("empty", 1, nil) // records would keep the offset
+	offsets.Add(kadm.Offset{Topic: "empty", At: 0, LeaderEpoch: -1})
 	p.is("commit", kadm.NewClient(client).CommitAllOffsets(p.ctx, "group", offsets), nil)
 }
 
@@ -173,9 +174,9 @@ func TestAThousandBriefLivesDoWhatIsDue(t *testing.T) {
 		}},
 		{"the producer", producerLives, producerLives / 10, func() bool { return p.producers("once") == 1 }},
 		{"the offset", offsetLives + offsetGraceLives, offsetLives / 10, func() bool {
-			positions, err := p.Committed(p.ctx, "group", "once")
+			positions, err := p.Committed(p.ctx, "group", "empty")
 			p.is("committed", err, nil)
-			return len(positions) == 1 && positions[0].Offset == 1
+			return len(positions) == 1 && positions[0].Offset == 0
 		}},
 		{"the transactional id", txnIDLives, txnIDLives / 10, func() bool {
 			client := p.client()

@@ -209,7 +209,7 @@ groups:
       # waited for a minute and used up a quarter of the topic's retention. The last bracket spares a replay while it gains
       # ground, but only for 20 minutes, since its figures hide those of a stuck partition.
       #
-      # Kafka's console consumer never commits. Add other such groups to the pattern in all four rules, and a group that
+      # Kafka's console consumer never commits. Add other such groups to the pattern in all five rules, and a group that
       # runs only now and then to that of the warning.
       - alert: SekaliGroupFallsBehind
         expr: (sekali_group_oldest_age_seconds{group!~"console-consumer-[0-9]+"} > 900 or (sekali_queue_due_age_seconds > 900 unless sekali_queue_paused == 1)) unless min_over_time(sekali_group_retention_used_ratio[90s]) > 0.25 unless ((sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) < (sekali_group_oldest_age_seconds offset 1m or sekali_queue_due_age_seconds offset 1m) unless on (job, group) (sekali_group_oldest_age_seconds offset 20m or sekali_queue_due_age_seconds offset 20m) > 900)
@@ -233,6 +233,13 @@ groups:
         annotations:
           summary: "the workers of {{ $labels.group }} keep failing, and have no offset in a partition with records"
           action: sekali group describe names the client and the next step.
+      - alert: SekaliGroupFallsBehind
+        expr: sekali_group_stalled_seconds{cause="beyond_end",group!~"console-consumer-[0-9]+"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "group {{ $labels.group }} has an offset beyond the end of the log"
+          action: Its workers will skip records or read old ones again. sekali group describe names the partition and the next step.
       - alert: SekaliGroupLostRecords
         expr: sekali_group_lost_records{group!~"console-consumer-[0-9]+"} > 0
         labels: {severity: critical}

@@ -29,12 +29,10 @@ func (t topics) Names() []string { return slices.Collect(maps.Keys(t.st.Catalog(
 // Watch implements group.Topics.
 func (t topics) Watch(fn func(changed []string)) { t.st.Watch(fn) }
 
-// LogStart returns the first offset of this node's replica, which is never above the leader's, or 0 if it has none.
-func (t topics) LogStart(topic string, partition int32) int64 {
-	if found := t.st.Catalog().ByName[topic]; found != nil {
-		if l, err := found.Partition(partition); err == nil {
-			return plog.Tiered(l).LogStart()
-		}
-	}
-	return 0
+// HasRecords implements group.Topics. A partition of which this node has no replica may have records.
+func (t topics) HasRecords(name string) bool {
+	found := t.st.Catalog().ByName[name]
+	return found != nil && slices.ContainsFunc(found.Partitions, func(l *plog.Log) bool {
+		return l == nil || l.Err() != nil || plog.Tiered(l).LogStart() < l.Offsets().End
+	})
 }

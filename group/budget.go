@@ -46,7 +46,9 @@ func (s *shard) room(known bool) int64 {
 		most += most / reserveShare
 	}
 	s.publishKept()
-	return most - s.m.Kept()
+	kept := s.m.Kept()
+	s.m.evictIfCrowded(kept)
+	return most - kept
 }
 
 // admit reports whether the state may grow by n bytes, and tells of a refusal.

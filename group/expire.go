@@ -78,8 +78,9 @@ func (s *shard) expireStep() {
 	}
 }
 
-// expire removes the offsets of a group that are too old, and the group with its last one. A group with the hold stays
-// even without offsets, because its age would end with it.
+// expire removes the offsets of a group that are too old, and the group with its last one. They stay while their topic
+// has records, which the group would repeat or skip without them, unless a client has given them their own retention.
+// A group with the hold stays even without offsets, because its age would end with it.
 func (s *shard) expire(g *group, flying map[string]bool) {
 	if g.holdsRetention() {
 		return
@@ -87,9 +88,9 @@ func (s *shard) expire(g *group, flying map[string]bool) {
 
 	now := s.m.cfg.Aged()
 	var keys []tpKey
-	more, kept := false, s.keptTopics(g)
+	more, kept := false, s.topicsWithRecords()
 	for k, c := range g.offsets.live {
-		if kept[k.topic] && c.expireMs < 0 || !s.expired(g, k, &c, now) || flying[string(offsetKey(g.id, k))] {
+		if !s.expired(g, k, &c, now) || c.expireMs < 0 && kept(k.topic) || flying[string(offsetKey(g.id, k))] {
 			continue
 		}
 		if more = len(keys) == expireBatch; more {
@@ -101,7 +102,7 @@ func (s *shard) expire(g *group, flying map[string]bool) {
 	for i, k := range keys {
 		recs[i].Key = offsetKey(g.id, k)
 	}
-	removed, lost := len(keys), s.losesPlace(g, keys)
+	removed := len(keys)
 	log := s.forgetting(g, keys, whyExpired)
 	told := func(code *kerr.Error) {
 		if code == nil {
@@ -109,9 +110,6 @@ func (s *shard) expire(g *group, flying map[string]bool) {
 		}
 		if f := s.m.cfg.Events.Expired; f != nil && code == nil && removed > 0 {
 			f(removed)
-		}
-		if f := s.m.cfg.Events.PlaceLost; f != nil && code == nil && lost {
-			f(g.id, removed)
 		}
 	}
 	ended := s.endedBaselines(g, keys, now)
@@ -139,6 +137,17 @@ func (s *shard) expire(g *group, flying map[string]bool) {
 	})
 }
 
+// topicsWithRecords returns Topics.HasRecords, which looks at each topic only once.
+func (s *shard) topicsWithRecords() func(topic string) bool {
+	known := map[string]bool{}
+	return func(topic string) bool {
+		if _, met := known[topic]; !met {
+			known[topic] = s.m.topics.HasRecords(topic)
+		}
+		return known[topic]
+	}
+}
+
 // endedBaselines returns the topics whose baselines go with these offsets. One that decides where the group begins
 // stands for an offset, and expires like one.
 func (s *shard) endedBaselines(g *group, expiring []tpKey, now int64) map[string]bool {
@@ -157,7 +166,8 @@ func (s *shard) endedBaselines(g *group, expiring []tpKey, now int64) map[string
 			continue
 		}
 
-		if !g.protects(topic) || s.expired(g, tpKey{topic: topic}, asOffset, now) {
+		aged := s.expired(g, tpKey{topic: topic}, asOffset, now)
+		if !g.protects(topic) || aged && !s.m.topics.HasRecords(topic) {
 			ended[topic] = true
 		}
 	}
@@ -203,10 +213,16 @@ func (g *group) inUse() bool {
 
 // idleMs is Info.IdleMs.
 func (g *group) idleMs() int64 {
-	if g.inUse() || len(g.offsets.live) == 0 || g.holdsRetention() {
+	if g.inUse() || len(g.offsets.live)+len(g.baselines.byTopic) == 0 || g.holdsRetention() {
 		return 0
 	}
 	idle := int64(math.MaxInt64)
+	if len(g.offsets.live) == 0 {
+		for topic, b := range g.baselines.byTopic {
+			since, _ := g.expiresSince(topic, &committed{timeMs: b.TimeMs})
+			idle = min(idle, clock.Age(g.s.m.clk, since))
+		}
+	}
 	for k, c := range g.offsets.live {
 		since, may := g.expiresSince(k.topic, &c)
 		if !may || c.isPermanent() {

@@ -34,6 +34,7 @@ type Manager struct {
 	mixed    atomic.Bool  // Config.UseMixed has succeeded
 
 	measureEnds atomic.Pointer[MeasureEnds] // nil before KeepBaselines
+	evictDue    atomic.Int64                // the monotonic time before which no eviction begins
 }
 
 // New makes a Manager without partitions; they come with Load.

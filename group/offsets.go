@@ -95,7 +95,7 @@ func (s *shard) commit(in CommitIn, done func([]*kerr.Error, uint64)) {
 			c.expireMs = neverExpires
 		}
 		k := tpKey{tp.Topic, tp.Partition}
-		s.classify(&in, k, &c)
+		s.inheritPermanence(in.Group, k, &c)
 		recs = append(recs, encodeOffset(in.Group, k, &c))
 	}
 	if len(recs) == 0 {

@@ -77,8 +77,8 @@ func TestOffsetValueBytes(t *testing.T) {
 	}{
 		{plain, "0003 0000000000000102 00000005 0001 6d 0102030405060708"},
 		{expiring, "0001 0000000000000102 0001 6d 0102030405060708 1112131415161718"},
-		{committed{offset: 2, epoch: 5, expireMs: -1, mark: markPosition},
-			"0004 0000000000000002 00000005 01 0000000000000000 01 e807 01 01"},
+		{committed{offset: 2, epoch: 5, expireMs: -1, mark: markPermanent},
+			"0004 0000000000000002 00000005 01 0000000000000000 01 e807 01 03"},
 		{committed{offset: -1, epoch: -1, expireMs: -1}, "0003 ffffffffffffffff ffffffff 0000 0000000000000000"},
 	} {
 		r := encodeOffset("g", tpKey{"t", 3}, &c.c)

@@ -59,7 +59,26 @@ func (g *group) summary() Summary {
 		out.EmptyMs = emptyMs
 	}
 	out.Awaited, out.Staged = g.awaited(), g.offsets.stagers()
+	out.Abandoned, out.RetainMs = g.abandoned(), g.s.m.cfg.retainMs()
 	return out
+}
+
+// abandoned returns Summary.Abandoned.
+func (g *group) abandoned() map[string]bool {
+	latest := map[string]int64{}
+	for k, c := range g.offsets.live {
+		latest[k.topic] = max(latest[k.topic], c.timeMs)
+	}
+
+	topics, now := map[string]bool{}, g.s.m.cfg.Aged()
+	for topic, ms := range latest {
+		// A commit counts even after the last member has left, as that of a consumer which assigns its partitions.
+		last := &committed{timeMs: ms, expireMs: -1}
+		if now-ms >= g.s.m.cfg.retainMs() && g.s.expired(g, tpKey{topic: topic}, last, now) {
+			topics[topic] = true
+		}
+	}
+	return topics
 }
 
 // awaited returns a member that has yet to join, to assign, or to give up a partition, or else nothing.

@@ -125,6 +125,10 @@ type Summary struct {
 
 	Baselines map[string]*Baseline // by topic
 
+	// Abandoned has the topics with offsets in which it has had neither a subscriber nor a commit for RetainMs.
+	Abandoned map[string]bool
+	RetainMs  int64
+
 	// Subscribed has the topics of its members, who have read them at least since the wall time SubscribedMs. It is nil
 	// while the group has no members, or their topics are not known.
 	Subscribed   []string

@@ -89,6 +89,8 @@ type Topics interface {
 	Lookup(name string) (id [16]byte, partitions int32, ok bool)
 	// Names lists all topics, internal ones included, in no order.
 	Names() []string
+	// HasRecords reports whether any partition of a topic has a record, or may have one.
+	HasRecords(name string) bool
 	// Watch registers fn to be called after topics were created, deleted or grown. fn only posts.
 	Watch(fn func(changed []string))
 }
@@ -180,8 +182,8 @@ type Events struct {
 	Full           func() // a request was refused, or a part of it, for Config.StateBytesMax
 	Loaded         func(partition int32, took time.Duration)
 
-	// PlaceLost follows Expired if one of the offsets was not at the start of its log.
-	PlaceLost func(group string, offsets int)
+	// Evicted reports that an idle group was removed to stay below Config.StateBytesMax.
+	Evicted func(group string, offsets int)
 	// Limited reports that a request for a group was rejected because of the setting with that name.
 	Limited func(group, setting string)
 	// Left reports that a group's committed offset from was replaced by the higher one to, or has expired if to is -1.

@@ -36,7 +36,7 @@ type describedGroup struct {
 	Coordinator int32             `json:"coordinator"`
 	Members     []describedMember `json:"members"`
 	Offsets     []describedOffset `json:"offsets"`
-	Lag         int64             `json:"lag"` // of all partitions whose lag is known
+	Lag         int64             `json:"lag"` // of all partitions whose lag is known; -1 if that is 0 but others may lag
 	unreadFigures
 
 	Cause     string `json:"cause,omitempty"` // why it stands still
@@ -89,6 +89,7 @@ func (c *groupDescribeCmd) Run(io streams) error {
 		for _, g := range all {
 			g.discountDuplicates(ctx, cl)
 			g.addUnread(ctx, cl, true)
+			g.markUnknown()
 
 			// The hold takes another right, and a list of all groups would leave a denial for each in the audit log.
 			if len(c.Groups) > 0 && g.Type != share.Type && !c.JSON {
@@ -273,8 +274,8 @@ func (g *describedGroup) addOffsets(ctx context.Context, adm *kadm.Client, owner
 				o.Committed, o.Metadata = r.At, r.Metadata
 			}
 			o.setEnd(ends, err)
-			if o.Committed >= 0 && o.End >= 0 {
-				o.Lag = max(o.End-o.Committed, 0)
+			if o.Committed >= 0 && o.Committed <= o.End {
+				o.Lag = o.End - o.Committed
 				g.Lag += o.Lag
 			}
 			g.Offsets = append(g.Offsets, o)
@@ -303,7 +304,9 @@ func (g *describedGroup) print(io streams) error {
 	}
 
 	lag := known(g.Lag)
-	if slices.ContainsFunc(g.Offsets, func(o describedOffset) bool { return o.Error != "" }) {
+	if g.Lag < 0 {
+		lag = "unknown"
+	} else if g.lagIsPartial() {
 		lag = "at least " + lag
 	}
 	fmt.Fprintf(io.out, "%s  %s, %s, %d members, lag %s\n", cell(g.Group), g.Type, g.State, len(g.Members), lag)

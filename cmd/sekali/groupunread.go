@@ -21,7 +21,7 @@ import (
 
 // unreadFigures tell what a consumer group has not read. They are missing where its coordinator does not know them.
 type unreadFigures struct {
-	OldestMs *int64 `json:"oldest_age_ms,omitempty"` // 0: nothing is unread, unless Unknown
+	OldestMs *int64 `json:"oldest_age_ms,omitempty"` // 0: nothing is unread
 	Lost     *int64 `json:"lost,omitempty"`
 	Unknown  bool   `json:"unknown,omitempty"` // whether records wait, in some partition
 
@@ -58,6 +58,31 @@ func (f *unreadFigures) add(in consume.Partition, u toldPartition) {
 	}
 }
 
+// lagIsPartial reports whether records may wait that the group's lag does not count.
+func (g *describedGroup) lagIsPartial() bool {
+	return slices.ContainsFunc(g.Offsets, func(o describedOffset) bool {
+		return o.Error != "" || o.Lag < 0 && (o.Unknown || o.Committed >= 0)
+	})
+}
+
+// markUnknown replaces the figures that are 0 only because nothing is known.
+func (g *describedGroup) markUnknown() {
+	if g.Lag == 0 && g.lagIsPartial() {
+		g.Lag = -1
+	}
+
+	g.dropUnknownAge()
+	for i := range g.Offsets {
+		g.Offsets[i].dropUnknownAge()
+	}
+}
+
+func (f *unreadFigures) dropUnknownAge() {
+	if f.Unknown && f.OldestMs != nil && *f.OldestMs == 0 {
+		f.OldestMs = nil
+	}
+}
+
 // correctLag takes out what does not wait, and counts a partition without an offset. The coordinator may have measured
 // a replica that lacks the last records, so its word counts only up to the end that it has seen.
 func (o *describedOffset) correctLag(u toldPartition) {
@@ -65,7 +90,7 @@ func (o *describedOffset) correctLag(u toldPartition) {
 	case !u.complete || u.Unknown || o.End < 0:
 	case o.Committed < 0:
 		o.Lag = u.Lag
-	case u.ClearTo >= o.End:
+	case u.ClearTo >= o.End: // also on a standby, where an offset may come before its records
 		o.Lag = 0
 	}
 }
@@ -170,18 +195,22 @@ func (g *describedGroup) printUnread(io streams) {
 	if g.Worker != "" {
 		fmt.Fprintf(io.out, "running without membership: %s\n", printable(g.Worker))
 	}
-	if g.OldestMs == nil {
+	if g.OldestMs == nil && !g.Unknown {
 		return
 	}
 
-	switch age := clock.Millis(*g.OldestMs).Round(time.Second); {
+	var age time.Duration
+	if g.OldestMs != nil {
+		age = clock.Millis(*g.OldestMs).Round(time.Second)
+	}
+	switch {
+	case g.OldestMs == nil:
+		fmt.Fprintln(io.out, "oldest unread record: unknown")
 	case *g.OldestMs > 0 && g.unproven:
 		fmt.Fprintf(io.out, "oldest unread record: %v old, in %s-%d, unless it was finished without a commit\n", age,
 			cell(g.oldestIn.Topic), g.oldestIn.Number)
 	case *g.OldestMs > 0:
 		fmt.Fprintf(io.out, "oldest unread record: %v old, in %s-%d\n", age, cell(g.oldestIn.Topic), g.oldestIn.Number)
-	case g.Unknown:
-		fmt.Fprintln(io.out, "oldest unread record: unknown")
 	}
 
 	hasOffset := func(o describedOffset) bool { return o.Committed >= 0 }

@@ -73,14 +73,37 @@ func TestGroupDescribeListsPartitionsWithoutAnOffset(t *testing.T) {
 	x.must("topic", "create", "orders", "--partitions", "2", "--set", "retention.ms=-1")
 	x.fill("orders", 2, 10)
 	x.must("consume", "orders", "--group", "g", "--exit-at-end")
-	x.must("topic", "alter", "orders", "--partitions", "3")
-	x.fill("orders", 3, 1) // with an old timestamp, which does not prove that the group owes it
-	x.must("group", "reset-offsets", "g", "--topic", "orders:0,1", "--to-latest", "--execute")
+	x.must("group", "delete-offsets", "g", "--topic", "orders:1", "--execute")
 
-	wantParts(t, x.must("group", "describe", "g"), "lag 0\n", "oldest unread record: unknown\n",
-		"no offset in 1 of 3 partitions\n", "It is unknown whether the records from offset 0 of orders-2 wait.")
+	wantParts(t, x.must("group", "describe", "g"), "lag unknown\n", "oldest unread record: unknown\n",
+		"no offset in 1 of 2 partitions\n", "It is unknown whether the records from offset 0 of orders-1 wait.")
 	g := read[[]describedGroup](x, "group", "describe", "g")[0]
-	if !g.Unknown || len(g.Offsets) != 3 {
+	if !g.Unknown || g.Lag != -1 || g.OldestMs != nil || len(g.Offsets) != 2 {
+		t.Errorf("described %+v", g)
+	}
+}
+
+func TestConsumeReadsAllOfAnAddedPartition(t *testing.T) {
+	x := withDaemon(t)
+	x.must("topic", "create", "pay", "--partitions", "1")
+	x.feeds("old\n", exitOK, "produce pay")
+	x.must("consume", "pay", "--group", "g", "--exit-at-end")
+
+	x.must("topic", "alter", "pay", "--partitions", "2")
+	x.feeds("new\n", exitOK, "produce pay --partition 1")
+	wantParts(t, x.must("group", "describe", "g"), "lag 1\n")
+	x.prints("consume pay --group g --from end --exit-at-end", "new")
+}
+
+func TestGroupDescribeNamesAnOffsetBeyondTheEnd(t *testing.T) {
+	x := withDaemon(t)
+	x.must("topic", "create", "pay", "--partitions", "1")
+	var offsets kadm.Offsets
+	offsets.AddOffset("pay", 0, 5000, -1)
+	ok(t, kadm.NewClient(x.client()).CommitAllOffsets(t.Context(), "g", offsets))
+
+	wantParts(t, x.must("group", "describe", "g"), "lag unknown\n", "cause: beyond_end\n", "offset 5000 of pay-0")
+	if g := read[[]describedGroup](x, "group", "describe", "g")[0]; g.Lag != -1 || g.Offsets[0].Lag != -1 {
 		t.Errorf("described %+v", g)
 	}
 }

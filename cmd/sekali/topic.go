@@ -312,8 +312,6 @@ func (c *topicAlterCmd) Run(io streams) (err error) {
 		}
 		c.report(io, c.Name, "grown", "%s has %d partitions\n", c.Name, c.Partitions)
 		fmt.Fprintln(io.err, "Consumers may need five minutes to find the new partitions, unless they restart.")
-		fmt.Fprintln(io.err, "With auto.offset.reset=latest, the default of most clients, they skip the records that "+
-			"arrive there meanwhile. Give such a group offsets in the new partitions with group reset-offsets.")
 		return nil
 	})
 }

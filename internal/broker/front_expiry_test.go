@@ -15,36 +15,41 @@ import (
 	"sekali/internal/twophase"
 )
 
-func TestPositionsOutliveTheRetentionOfOffsets(t *testing.T) {
+func TestOffsetsOutliveTheirRetentionWhileTheTopicHasRecords(t *testing.T) {
 	brief := func(c *Config) {
 		c.TxnPartitions, c.OffsetsPartitions, c.Groups.RetainMs, c.Groups.RetainCheckMs = 1, 1, 1, 10
 	}
 	run := func(t *testing.T, c front.Caller, disturb func()) {
 		ctx := frontContext(t)
-		at := func(group string) int64 {
-			got, err := c.Committed(ctx, group, "t")
+		at := func(group, topic string) int64 {
+			got, err := c.Committed(ctx, group, topic)
 			frontWant(t, "committed", err, nil)
 			return got[0].Offset
 		}
 		advance := func(tx *front.Tx) error { return tx.Advance(ctx, "advanced", offsetIn("t", -1), offsetIn("t", 2)) }
 		frontWant(t, "create", c.EnsureTopic(ctx, "t", 1, nil), nil)
+		frontWant(t, "create", c.EnsureTopic(ctx, "empty", 1, nil), nil)
 		frontWant(t, "append", frontAppend(ctx, c, "t", plainRecords("a", "b")), nil)
 		frontWant(t, "advance", c.Transact(ctx, advance), nil)
 		frontWant(t, "commit", c.Commit(ctx, "set", []front.Position{offsetIn("t", 2)}), nil)
+		frontWant(t, "commit", c.Commit(ctx, "unread", []front.Position{offsetIn("t", 0)}), nil)
 		disturb()
-		for range 2 { // an offset without records below it shows that the check has run
-			frontWant(t, "commit", c.Commit(ctx, "witness", []front.Position{offsetIn("t", 0)}), nil)
-			eventually(t, "expiry", func() bool { return at("witness") == -1 })
+		for range 2 { // an offset in a topic without records shows that the check has run
+			frontWant(t, "commit", c.Commit(ctx, "witness", []front.Position{offsetIn("empty", 0)}), nil)
+			eventually(t, "expiry", func() bool { return at("witness", "empty") == -1 })
 		}
 		frontWant(t, "the same records again", c.Transact(ctx, advance), front.ErrMoved)
-		if advanced, set := at("advanced"), at("set"); advanced != 2 || set != 2 {
-			t.Errorf("offsets %d and %d, want 2", advanced, set)
+		for group, want := range map[string]int64{"advanced": 2, "set": 2, "unread": 0} {
+			if got := at(group, "t"); got != want {
+				t.Errorf("%s is at %d, want %d", group, got, want)
+			}
 		}
 	}
 	t.Run("node", func(t *testing.T) { run(t, start(t, brief).Front().As(front.Owner), func() {}) })
 	runInBubble(t, "failover", func(t *testing.T) {
 		c := startTrio(t, brief)
 		c.create("t", 1)
+		c.create("empty", 1)
 		_, err := c.node(1).Front().As(front.Owner).Committed(frontContext(t), "set", "")
 		frontWant(t, "the topic of offsets", err, nil)
 		c.awaitISR("__consumer_offsets", 3)

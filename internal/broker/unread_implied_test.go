@@ -124,15 +124,21 @@ func unknownSeries(group string) string {
 	return fmt.Sprintf(`sekali_group_stalled_seconds{cause="unknown",group=%q}`, group)
 }
 
-// wantUnknown scrapes until a group is marked as unknown. Its age and its lag must still be numbers.
+// wantUnknown scrapes until a group is marked as unknown. Its age and its lag must not be shown as 0.
 func wantUnknown(n *node, group string) {
 	n.t.Helper()
+	var figures map[string]float64
 	eventually(n.t, "an unknown age of "+group, func() bool {
-		_, marked := scrape(n.t, n.metrics)[unknownSeries(group)]
+		figures = scrape(n.t, n.metrics)
+		_, marked := figures[unknownSeries(group)]
 		return marked
 	})
-	wantGauge(n, ageMetric, group, 0, 0)
-	wantGauge(n, "sekali_group_lag", group, 0, 0)
+
+	for _, metric := range []string{ageMetric, "sekali_group_lag"} {
+		if value, shown := figures[fmt.Sprintf("%s{group=%q}", metric, group)]; shown {
+			n.t.Errorf("%s of %s is %v, although it is unknown", metric, group, value)
+		}
+	}
 }
 
 // The first read of a search ends within the open transaction.

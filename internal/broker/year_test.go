@@ -122,6 +122,8 @@ func (y *year) work(day int) {
 	if day > 0 {
 		_, err = admin.DeleteTopic(ctx, yesterday)
 		y.must(err)
+		_, err = admin.DeleteGroup(ctx, yesterday) // it would stay for as long as payments has records
+		y.must(err)
 	}
 }
 

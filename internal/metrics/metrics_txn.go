@@ -154,9 +154,9 @@ func (m *Metrics) GroupEvents(warn func(msg string, args ...any)) group.Events {
 			warn("a group is too large, and its request was rejected", "group", id[:min(len(id), labelTextMax)],
 				"limit", setting)
 		},
-		PlaceLost: func(id string, offsets int) {
-			warn("offsets expired (offsets.retention.minutes); a consumer that returns may repeat or skip records",
-				"group", id[:min(len(id), labelTextMax)], "offsets", offsets)
+		Evicted: func(id string, offsets int) {
+			warn("the longest idle group was removed to make room; a consumer that returns may repeat or skip records",
+				"group", id[:min(len(id), labelTextMax)], "offsets", offsets, "setting", m.groupBytesSetting)
 		},
 	}
 }

@@ -2,9 +2,12 @@ package metrics
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"sekali/group"
 	"sekali/internal/clock"
+	"sekali/internal/metrics/diagnosis"
 	"sekali/internal/metrics/series"
 	"sekali/internal/metrics/unread"
 	"sekali/store"
@@ -31,18 +34,19 @@ func (m *Metrics) WatchGroups(g *group.Manager, s *store.Store, u *unread.Watche
 		members: desc("sekali_group_members", "Members of all groups, by protocol.", "type"),
 		lag: desc("sekali_group_lag",
 			"A group's lag in offsets, summed over the partitions in which records wait for the group. It should not "+
-				"keep growing.", "group"),
+				"keep growing. A group whose lag is unknown has no series.", "group"),
 		behind: desc("sekali_groups_behind", "Groups that have any lag."),
 		age: desc("sekali_group_oldest_age_seconds",
-			"How long the oldest record that a group has not committed has been waiting, or 0 if no record waits.",
+			"How long the oldest record that a group has not committed has been waiting, or 0 if no record waits. "+
+				"A group has no series if that is unknown, or if it has been gone for `offsets.retention.minutes`.",
 			"group"),
 		lost: desc("sekali_group_lost_records",
 			"Offsets that were deleted before a group had read them, or that were unread when the group's committed "+
 				"offsets expired. They count until an hour after the group has moved on.", "group"),
 		stalled: desc("sekali_group_stalled_seconds",
 			"How long the coordinator has seen a group stay at the same waiting record, with the most likely cause. A "+
-				"group that makes progress has no series. The value is 0 with the `cause` `unknown` if records may be "+
-				"waiting although the group's age is 0.", "cause", "group"),
+				"group that makes progress has no series. The value is 0 with the `cause` `unknown` if the group's age "+
+				"is unknown, and with `beyond_end` if its offset is beyond the end of the log.", "cause", "group"),
 	}, clk)
 }
 
@@ -85,34 +89,39 @@ func (c *groupCollector) Collect(out series.Sink) {
 	c.showBacklogs(out, groups)
 }
 
-// groupBacklog sums up the partitions of a group.
+// groupBacklog sums up the partitions of a group. Those of abandoned topics count only for the lag, on which no alert
+// depends.
 type groupBacklog struct {
 	unread.Backlog
-	unknown, mayHaveLost bool // in one of them
+	unknown, mayHaveLost, beyond bool // in one of them
+	attended                     bool // one of them is not abandoned
 }
 
 func (c *groupCollector) measure(groups []group.Summary) map[string]*groupBacklog {
 	backlogs := map[string]*groupBacklog{}
-	for _, g := range groups {
-		if len(g.Offsets) > 0 {
-			backlogs[g.Group] = new(groupBacklog)
-		}
-	}
-
 	for _, at := range c.unread.MeasureAll(context.Background(), groups) {
 		b := backlogs[at.Group]
 		if b == nil {
 			b = new(groupBacklog)
 			backlogs[at.Group] = b
 		}
-		b.Add(at.Alarming())
+
 		b.unknown = b.unknown || at.Unknown
+		if at.Abandoned {
+			b.Lag += at.Lag
+			continue
+		}
+
+		b.Add(at.Alarming())
+		b.attended = true
+		b.beyond = b.beyond || at.Beyond
 		b.mayHaveLost = b.mayHaveLost || at.MayHaveLost
 	}
 	return backlogs
 }
 
-// showBacklogs covers the groups that have a committed or an implied offset, and those that have gone with a loss.
+// showBacklogs covers the groups that have a committed or an implied offset, and those that have gone with a loss. A
+// figure that is unknown is left out, since 0 would say that all is well.
 func (c *groupCollector) showBacklogs(out series.Sink, groups []group.Summary) {
 	backlogs := c.measure(groups)
 
@@ -124,33 +133,58 @@ func (c *groupCollector) showBacklogs(out series.Sink, groups []group.Summary) {
 	var lags, ages, used, losses []figure
 	behind := 0
 	for id, b := range backlogs {
-		lags = append(lags, figure{id, float64(b.Lag)})
-		ages = append(ages, figure{id, b.Age.Seconds()})
-		used = append(used, figure{id, b.Used})
-		if lost[id] > 0 || !b.mayHaveLost {
-			losses = append(losses, figure{id, float64(lost[id])})
+		if b.Lag > 0 || !b.unknown {
+			lags = append(lags, figure{id, float64(b.Lag)})
 		}
 		if b.Lag > 0 {
 			behind++
 		}
+		if b.attended && (b.Age > 0 || !b.unknown) {
+			ages = append(ages, figure{id, b.Age.Seconds()})
+			used = append(used, figure{id, b.Used})
+		}
+		if b.attended && lost[id] == 0 && !b.mayHaveLost {
+			losses = append(losses, figure{id, 0})
+		}
 	}
 	for id, offsets := range lost {
-		if backlogs[id] == nil {
-			losses = append(losses, figure{id, float64(offsets)})
-		}
+		losses = append(losses, figure{id, float64(offsets)})
 	}
 
 	out.Gauge(c.behind, float64(behind))
 	showLargest(out, c.lag, lags)
 	showLargest(out, retentionUsed, used)
 	showLargest(out, c.lost, losses)
+	c.showCauses(out, backlogs, showLargest(out, c.age, ages))
+}
 
-	for _, f := range showLargest(out, c.age, ages) {
-		if d := c.unread.Stalled(f.id); d != nil {
-			out.Gauge(c.stalled, d.For.Seconds(), string(d.Cause), labelText(f.id))
+// showCauses covers the groups whose age is shown, and some whose age is unknown or whose offset is wrong.
+func (c *groupCollector) showCauses(out series.Sink, backlogs map[string]*groupBacklog, aged []figure) {
+	causes := map[[2]string]float64{} // by cause and label; two long ids may have one label
+	stalled := func(id string) {
+		if d := c.unread.Stalled(id); d != nil {
+			causes[[2]string{string(d.Cause), labelText(id)}] = d.For.Seconds()
 		}
-		if f.value == 0 && backlogs[f.id].unknown { // the age and the lag stay numbers, on which autoscalers rely
-			out.Gauge(c.stalled, 0, "unknown", labelText(f.id))
+	}
+	for _, f := range aged {
+		stalled(f.id)
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(backlogs)) {
+		b := backlogs[id]
+		if b.beyond {
+			causes[[2]string{string(diagnosis.BeyondEnd), labelText(id)}] = 0
 		}
+		if b.attended && b.unknown && b.Age == 0 {
+			causes[[2]string{string(diagnosis.Unknown), labelText(id)}] = 0
+			stalled(id)
+		}
+		if len(causes) >= len(aged)+groupSeriesMax {
+			break
+		}
+	}
+
+	for key, seconds := range causes {
+		out.Gauge(c.stalled, seconds, key[0], key[1])
 	}
 }

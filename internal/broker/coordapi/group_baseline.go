@@ -18,7 +18,7 @@ func (s *Handlers) begin(ctx context.Context, id string, all []position) *kerr.E
 	var missing []position
 	var names []string
 	for _, p := range all {
-		if p.topic != nil && *p.offset < 0 && p.partition >= 0 && int(p.partition) < len(p.topic.Partitions) {
+		if p.topic != nil && *p.offset == -1 && p.partition >= 0 && int(p.partition) < len(p.topic.Partitions) {
 			missing, names = append(missing, p), append(names, p.topic.Name)
 		}
 	}

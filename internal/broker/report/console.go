@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"maps"
@@ -254,7 +255,7 @@ func (s *Reporter) reportGroups(r *console.Report, q *console.Query) {
 		out.Offsets = consoleOffsets(g, backlogs[g.Group])
 		out.StagedBy = slices.Compact(slices.Sorted(maps.Values(g.Staged)))
 		if q.Unread {
-			out.Diagnosis = s.unread.Stalled(g.Group)
+			out.Diagnosis = cmp.Or(unread.BeyondEnd(backlogs[g.Group]), s.unread.Stalled(g.Group))
 		}
 		if q.Members {
 			info, code := s.coordAPI.Group(g.Group)

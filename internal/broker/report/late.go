@@ -58,6 +58,14 @@ func (s *Reporter) lateGroups(ctx context.Context) (all []console.Late) {
 	s.engine.Groups().Summaries(func(groups []group.Summary) { listed <- groups })
 
 	for _, at := range s.unread.Measure(ctx, <-listed) {
+		if at.Abandoned {
+			continue
+		}
+		if at.Beyond {
+			all = append(all, console.Late{Group: at.Group, Topic: at.TP().Topic, Cause: diagnosis.BeyondEnd})
+			continue
+		}
+
 		b := at.Alarming()
 		l := console.Late{Group: at.Group, Topic: at.TP().Topic, Age: b.Age, Maybe: at.Unknown, Early: !isLate(b)}
 

@@ -40,6 +40,8 @@ const (
 	NoWorker        Cause = "no_worker"
 	NoProgress      Cause = "no_progress"
 	NoOffset        Cause = "no_offset"
+	BeyondEnd       Cause = "beyond_end"
+	Unknown         Cause = "unknown"
 )
 
 // IsLoop reports whether the cause is a failure that repeats. That is a fault even if no record is known to wait.

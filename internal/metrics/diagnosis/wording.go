@@ -45,6 +45,10 @@ var wordings = map[Cause]wording{
 	NoOffset: {"The group has no offset there",
 		"If the group should have committed there, read its worker's log. If it begins at the end of the log, or " +
 			"never commits, nothing is wrong. With `sekali.consumer.hold.enable=true` such records count as waiting."},
+	BeyondEnd: {"Its offset is beyond the end of the log",
+		"Stop its workers, and set the offset of the first record that they have not processed, with " +
+			"`sekali group reset-offsets GROUP --topic TOPIC:PARTITION --to-offset OFFSET --execute`."},
+	Unknown: {"The cause is unknown", "Ask again. If the cause stays unknown, see `sekali cluster status`."},
 }
 
 // Title is a heading for the cause. It is empty for a cause of a later release.
@@ -111,6 +115,10 @@ func (d *Diagnosis) reason() string {
 			seconds(d.For))
 	case NoOffset:
 		return "The group has committed nothing in this partition."
+	case BeyondEnd:
+		return "The log ends before that, so a worker skips new records or reads old ones again."
+	case Unknown:
+		return "Its coordinator could not list the members in time."
 	}
 	return ""
 }

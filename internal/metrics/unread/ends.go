@@ -138,6 +138,12 @@ type partition struct {
 
 func (p *partition) key() partitionKey { return partitionKey{p.topic.ID, p.number} }
 
+// endsBefore reports whether an offset is known to lie beyond the end of the log. A mirror may copy a group's offset
+// before the records.
+func (p *partition) endsBefore(offset int64) bool {
+	return !p.stale && !p.behind && !p.mirrored() && offset > max(p.High, p.Appended)
+}
+
 func (p *partition) place(offset int64) dates.Place {
 	return dates.Place{TopicID: p.topic.ID, Partition: p.number, Offset: offset}
 }

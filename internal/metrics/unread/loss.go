@@ -3,6 +3,7 @@ package unread
 import (
 	"cmp"
 	"context"
+	"math"
 	"sync"
 	"time"
 
@@ -167,6 +168,13 @@ func (w *Watcher) Left(id string, tp group.TP, from, to int64) {
 		w.addMove(id, tp, from, to)
 	}
 
+	// Without a replica, addMove has put a later commit among those that the next poll checks.
+	if _, end, current := w.knownEnds(tp); to > end && (current || from < 0) {
+		w.commits.add(offsetMove{group: id, tp: tp, offset: to, next: to})
+		w.overshot.Store(true)
+		w.wakeUp()
+	}
+
 	if from >= 0 && to >= 0 {
 		return
 	}
@@ -181,7 +189,7 @@ func (w *Watcher) Left(id string, tp group.TP, from, to int64) {
 func (w *Watcher) addMove(id string, tp group.TP, from, to int64) {
 	x := offsetMove{group: id, tp: tp, offset: from, skipTo: to, next: to, at: w.clk.Mono()}
 	if to >= 0 {
-		start, current := w.knownStart(tp)
+		start, _, current := w.knownEnds(tp)
 		if !current && from < to {
 			w.commits.add(x)
 		}
@@ -206,22 +214,23 @@ func (w *Watcher) wakeUp() {
 	}
 }
 
-// knownStart returns the start of a log as this node knows it without asking: from its own replica, or else from the
-// leader's last report, which may not be current.
-func (w *Watcher) knownStart(tp group.TP) (start int64, current bool) {
+// knownEnds returns the start and the end of a log as this node knows them without asking: from its own replica, or
+// else from the leader's last report, which may not be current.
+func (w *Watcher) knownEnds(tp group.TP) (start, end int64, current bool) {
 	node := w.node.Load()
 	if node == nil {
-		return 0, true
+		return 0, math.MaxInt64, true
 	}
 	t := topicOf(node.Store.Catalog(), tp)
 	if t == nil {
-		return 0, true
+		return 0, math.MaxInt64, true
 	}
 
 	if l := t.Partitions[tp.Partition]; l != nil {
-		return plog.Tiered(l).LogStart(), true
+		return plog.Tiered(l).LogStart(), l.Offsets().End, true
 	}
-	return w.logs.get(partitionKey{t.ID, tp.Partition}).ends.Start, false
+	last := w.logs.get(partitionKey{t.ID, tp.Partition}).ends
+	return last.Start, last.High, false
 }
 
 // checkMoves counts the losses of the moves. One whose leader does not respond waits for the next call.
@@ -258,9 +267,9 @@ func (w *Watcher) checkMoves(ctx context.Context) {
 	w.node.Load().NoRecords.Store()
 }
 
-// checkExpiries counts the records that groups had not read when their offsets expired. By default that comes just
-// before the first of them is deleted. The age and the lag end with the offsets, and a consumer that returns may begin
-// at the end of the log, so they are lost now.
+// checkExpiries counts the records that groups had not read when their offsets expired, by a client's own retention.
+// The age and the lag end with the offsets, and a consumer that returns may begin at the end of the log, so they are
+// lost now.
 //
 // Only a record that was read proves a loss, since a marker may lie there instead. Until then an expiry waits.
 func (w *Watcher) checkExpiries(ctx context.Context, v *view, expiries []offsetMove) {

@@ -38,6 +38,8 @@ type lossCount struct {
 	unproven int64         // nor are those below it warned of again without proof
 	resumed  int64         // the commit with which the group last left a gap
 	at       time.Duration // monotonic; when the group last stood below the start
+
+	abandoned bool // GroupBacklog.Abandoned, as last measured
 }
 
 // beyond returns the first offset of a gap that is new.
@@ -102,23 +104,28 @@ func (c *lossCounts) expire() {
 	maps.DeleteFunc(c.of, func(_ lossKey, l lossCount) bool { return now-l.at > lossShown })
 }
 
-// fill sets GroupBacklog.Lost.
+// fill sets GroupBacklog.Lost, and notes which losses are those of abandoned topics.
 func (c *lossCounts) fill(all []GroupBacklog) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	for i := range all {
-		all[i].Lost = c.of[lossKey{all[i].Group, all[i].in.key()}].Offsets
+		key := lossKey{all[i].Group, all[i].in.key()}
+		if l, known := c.of[key]; known {
+			all[i].Lost, l.abandoned = l.Offsets, all[i].Abandoned
+			c.of[key] = l
+		}
 	}
 }
 
-// Lost returns the losses, in no order. Each stays for an hour after its group has moved on or gone.
+// Lost returns the losses that are cause for alarm, in no order.
+// Each stays for an hour after its group has moved on or gone.
 func (w *Watcher) Lost() (all []Loss) {
 	w.losses.mu.Lock()
 	defer w.losses.mu.Unlock()
 
 	for _, l := range w.losses.of {
-		if l.Offsets > 0 {
+		if l.Offsets > 0 && !l.abandoned {
 			all = append(all, l.Loss)
 		}
 	}

@@ -39,6 +39,8 @@ type GroupBacklog struct {
 	Unknown     bool  // records may wait although Age is 0
 	MayHaveLost bool  // records were deleted that the group may not have finished, and Lost does not count them
 	ClearTo     int64 // no record waits below this end of the log; 0 if one does, or may
+	Beyond      bool  // the offset lies beyond the end of the log, so it is Unknown what the group has read
+	Abandoned   bool  // the group has been away from the topic for so long that it must alarm nobody
 
 	in      *partition
 	summary int  // the group's place in the measurement's list
@@ -51,6 +53,7 @@ type GroupBacklog struct {
 
 	uncommitted bool // the group has never committed anything, so its members may have finished every record
 	unplaced    bool // records lie below an implied offset, and the group may or may not have begun after them
+	atRisk      bool // it has no offset, and a consumer's own setting decides where it begins
 }
 
 // TP names the partition.
@@ -117,16 +120,19 @@ func (w *Watcher) measure(ctx context.Context, v *view, groups []group.Summary, 
 
 // appendPlaces adds where the group stands in each of its partitions.
 func (r *reader) appendPlaces(all []GroupBacklog, v *view, summary int) []GroupBacklog {
+	nowMs := v.w.clk.Wall()
 	add := func(p *partition, offset int64) *GroupBacklog {
 		read := r.reads(p.topic.Name)
 		all = append(all, GroupBacklog{
 			Group: r.Group, Offset: offset, Unknown: read && (p.stale || p.behind), in: p, summary: summary, read: read,
+			Abandoned: r.hasAbandoned(p.topic.Name, nowMs),
 		})
 		return &all[len(all)-1]
 	}
 	addImplied := func(p *partition, at impliedOffset) {
 		b := add(p, at.offset)
 		b.Implied, b.uncommitted = true, r.neverCommits(at.basis)
+		b.atRisk = !r.beginsAtStart(p)
 		b.unplaced = b.read && at.offset > p.Start
 		b.MayHaveLost = b.uncommitted && at.offset < p.Start
 		b.Unknown = b.Unknown || b.unplaced || b.MayHaveLost
@@ -134,7 +140,9 @@ func (r *reader) appendPlaces(all []GroupBacklog, v *view, summary int) []GroupB
 
 	for tp, at := range r.Offsets {
 		if p := v.partitionOrBlank(tp); p != nil && at.Offset.Offset >= 0 {
-			add(p, at.Offset.Offset)
+			b := add(p, at.Offset.Offset)
+			b.Beyond = p.endsBefore(b.Offset)
+			b.Unknown = b.Unknown || b.Beyond
 		}
 	}
 	for tp, at := range r.implied {

@@ -1,6 +1,7 @@
 package unread
 
 import (
+	"fmt"
 	"time"
 
 	"sekali/internal/clock"
@@ -50,9 +51,9 @@ func (w *Watcher) Refused(t *store.Topic, partition int32) {
 	})
 }
 
-// checkCommits counts the losses of the commits that have passed offsets which were already deleted. It comes first in
-// a view, so that the leaders' reports are later than the commits. One whose leader does not respond waits for the next
-// call.
+// checkCommits counts the losses of the commits that have passed offsets which were already deleted, and warns of those
+// beyond the end. It comes first in a view, so that the leaders' reports are later than the commits. One whose leader
+// does not respond waits for the next call.
 func (w *Watcher) checkCommits(v *view) {
 	room := movesMax / 2 // a silent leader must not crowd out the commits in other partitions
 
@@ -60,6 +61,10 @@ func (w *Watcher) checkCommits(v *view) {
 		p := v.partition(x.tp)
 		if p != nil && !p.mirrored() && x.offset < p.Refusal.Start && p.Refusal.precedes(x) {
 			w.losses.addCommit(w.deletedGap(x.group, p, x.offset, min(p.Refusal.Start, x.skipTo)), x.next)
+		}
+		if p != nil && p.endsBefore(x.next) {
+			w.warnings.add(warningKey{x.group, beyondWarning}, 1,
+				fmt.Sprintf("%s-%d:%d (end %d)", p.topic.Name, p.number, x.next, p.High))
 		}
 
 		if (p == nil || p.stale) && room > 0 && topicOf(v.catalog, x.tp) != nil {

@@ -120,6 +120,10 @@ func (w *Watcher) Stalled(id string) *diagnosis.Diagnosis {
 // Diagnose explains the measurement of one group. It returns nil if the group moves, or has nothing to do. It may
 // wait for other nodes.
 func (w *Watcher) Diagnose(ctx context.Context, g *group.Summary, parts []GroupBacklog) *diagnosis.Diagnosis {
+	if d := BeyondEnd(parts); d != nil {
+		return d
+	}
+
 	at := w.standstills.get(g.Group)
 	stood := w.clk.Mono() - at.since
 
@@ -129,7 +133,7 @@ func (w *Watcher) Diagnose(ctx context.Context, g *group.Summary, parts []GroupB
 		if at.isAt(b) && (stood >= diagnosis.StallAfter || b.blocked && b.waited >= blockedAfter) {
 			stall := b.stall(stood)
 			stall.ImpliedElsewhere = slices.ContainsFunc(parts, func(o GroupBacklog) bool {
-				return o.in != b.in && o.Implied && (o.waited > 0 || o.unplaced)
+				return o.in != b.in && (o.unplaced || o.atRisk && o.waited > 0)
 			})
 			return w.diagnose(ctx, g, stall, w.transactionsOnce(ctx))
 		}
@@ -140,6 +144,22 @@ func (w *Watcher) Diagnose(ctx context.Context, g *group.Summary, parts []GroupB
 		return nil
 	}
 	return w.diagnose(ctx, g, doubtful.possibleStall(), w.transactionsOnce(ctx))
+}
+
+// BeyondEnd returns the diagnosis for the first of a group's offsets that lies beyond the end of its log, or nil.
+func BeyondEnd(parts []GroupBacklog) *diagnosis.Diagnosis {
+	var first *GroupBacklog
+	for i := range parts {
+		if b := &parts[i]; b.Beyond && (first == nil || compareTPs(b, first) < 0) {
+			first = b
+		}
+	}
+	if first == nil {
+		return nil
+	}
+
+	in := diagnosis.Partition{Topic: first.in.topic.Name, Number: first.in.number}
+	return &diagnosis.Diagnosis{Cause: diagnosis.BeyondEnd, Stall: diagnosis.Stall{Partition: in, Offset: first.Offset}}
 }
 
 // firstDoubtful finds the first partition whose records may wait. known is the result so far, or nil.
@@ -157,7 +177,7 @@ func compareTPs(a, b *GroupBacklog) int {
 func (b *GroupBacklog) stall(stood time.Duration) diagnosis.Stall {
 	return diagnosis.Stall{
 		Partition: diagnosis.Partition{Topic: b.in.topic.Name, Number: b.in.number},
-		Offset:    b.first, For: stood, Blocked: b.blocked, Unproven: b.uncommitted, Implied: b.Implied,
+		Offset:    b.first, For: stood, Blocked: b.blocked, Unproven: b.uncommitted, Implied: b.atRisk,
 	}
 }
 
@@ -174,7 +194,7 @@ func (w *Watcher) diagnoseAll(ctx context.Context, groups []group.Summary, all [
 	var stalled []*GroupBacklog
 	for i := range all {
 		b := &all[i]
-		if b.waited == 0 {
+		if b.waited == 0 || b.Abandoned {
 			continue
 		}
 		if at := w.standstills.get(b.Group); at.isAt(b) && now-at.since >= diagnosis.StallAfter {
@@ -190,11 +210,16 @@ func (w *Watcher) diagnoseAll(ctx context.Context, groups []group.Summary, all [
 	for i, b := range stalled {
 		at := w.standstills.get(b.Group)
 
-		var verdict *diagnosis.Diagnosis
-		if i < diagnosesMax {
-			verdict = w.diagnose(ctx, &groups[b.summary], b.stall(now-at.since), transactions)
+		if i >= diagnosesMax {
+			w.standstills.explain(b.Group, at, nil)
+			continue
 		}
-		w.standstills.explain(b.Group, at, verdict)
+
+		// Without the facts, the last diagnosis is better than none, which would say that the group moves.
+		verdict := w.diagnose(ctx, &groups[b.summary], b.stall(now-at.since), transactions)
+		if at.verdict == nil || verdict == nil || verdict.Cause != diagnosis.Unknown {
+			w.standstills.explain(b.Group, at, verdict)
+		}
 	}
 
 	w.findLoops(ctx, groups, all, transactions)
@@ -217,7 +242,11 @@ func (w *Watcher) findLoops(ctx context.Context, groups []group.Summary, all []G
 		}
 
 		tried++
-		if d := w.diagnose(ctx, &groups[b.summary], b.possibleStall(), transactions); d != nil && d.Cause.IsLoop() {
+		d := w.diagnose(ctx, &groups[b.summary], b.possibleStall(), transactions)
+		if d != nil && d.Cause == diagnosis.Unknown {
+			d = w.standstills.loopOf(b.Group)
+		}
+		if d != nil && d.Cause.IsLoop() {
 			loops[b.Group] = d
 		}
 	}
@@ -235,7 +264,7 @@ func (w *Watcher) transactionsOnce(ctx context.Context) func() *diagnosis.Transa
 	}
 }
 
-// diagnose collects the facts. It also returns nil if it cannot learn the group's members.
+// diagnose collects the facts. The cause is unknown if it cannot learn the group's members.
 func (w *Watcher) diagnose(ctx context.Context, g *group.Summary, stall diagnosis.Stall,
 	transactions func() *diagnosis.Transactions) *diagnosis.Diagnosis {
 	h := w.workers.of(g.Group)
@@ -260,7 +289,7 @@ func (w *Watcher) diagnose(ctx context.Context, g *group.Summary, stall diagnosi
 	}
 
 	if g.Size > 0 && !w.addMembers(ctx, f, g) {
-		return nil
+		return &diagnosis.Diagnosis{Cause: diagnosis.Unknown, Stall: stall}
 	}
 	return diagnosis.Of(f)
 }

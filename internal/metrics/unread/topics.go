@@ -75,6 +75,27 @@ func (r *reader) reads(topic string) bool { return !r.hasLeft(topic) || r.mayRet
 // mayReturnTo reports whether a topic counts even if the group has left it.
 func (r *reader) mayReturnTo(topic string) bool { return !r.running || r.hold.Has(topic) }
 
+// hasAbandoned reports whether the group has been away from a topic for so long that it must alarm nobody. A group
+// that has never committed may be a throwaway one, so it gets only the time of a deployment.
+func (r *reader) hasAbandoned(topic string, nowMs int64) bool {
+	seenMs := r.workers.outsider.ms
+	if n := len(r.workers.starts); n > 0 {
+		seenMs = max(seenMs, r.workers.starts[n-1].ms)
+	}
+
+	switch {
+	case r.hold.Has(topic) || len(r.Staged) > 0:
+		return false
+	case r.Size > 0:
+		return r.Abandoned[topic]
+	case len(r.committed) == 0:
+		return nowMs-max(seenMs, r.EmptyMs) > subscriptionLasts.Milliseconds()
+	}
+
+	everywhere := len(r.Abandoned) == len(r.committed)
+	return (r.Abandoned[topic] || everywhere) && nowMs-seenMs > r.RetainMs
+}
+
 // droppedTopics returns the next value of groupState.dropped. A subscription with a topic that the one before lacked
 // may be that of another program, which takes turns with the first.
 func (r *reader) droppedTopics() (topics []string) {

@@ -62,6 +62,7 @@ type Watcher struct {
 	logs     logHistories
 	moves    pendingMoves
 	commits  pendingMoves // since the last poll, in partitions of which this node has no replica
+	overshot atomic.Bool  // commits has one that lies beyond the end, as far as this node knows
 	wake     chan struct{}
 	last     chan chan struct{} // asks Run for a poll, and is closed after it
 	states   groupStates
@@ -123,6 +124,9 @@ func (w *Watcher) Run(stop <-chan struct{}) {
 			w.poll(ctx)
 			timer.Reset(pollEvery)
 		case <-wake:
+			if w.overshot.Swap(false) {
+				w.checkCommits(w.newView())
+			}
 			w.checkMoves(ctx)
 			w.storeStates(ctx)
 			wake = nil

@@ -58,6 +58,13 @@ var resumeWarning = &warningKind{
 	countKey: "partitions", listKey: "first_commits", pause: time.Minute,
 }
 
+var beyondWarning = &warningKind{
+	message: "a group has committed an offset beyond the end of the log",
+	help: "its consumers will skip records or read old ones again; stop them, and set the offset of the first " +
+		"unprocessed record with sekali group reset-offsets",
+	countKey: "commits", listKey: "first_commits", pause: time.Minute,
+}
+
 // warnings sums up what is to be logged, by group and kind.
 type warnings struct {
 	clk clock.Clock

@@ -86,6 +86,10 @@ func (c *Committed) lag(l *Log) int64 {
 	return lagOf(c.Offset, l)
 }
 
+// beyond reports whether the offset lies past the end of the log. The log's report may be the older one, so the
+// coordinator must have its doubts too.
+func (c *Committed) beyond(l *Log) bool { return c.Queue == nil && !c.Measured && c.Offset > l.High }
+
 // groupsIn are the groups of all nodes by id, each once, also while its coordinator changes.
 func groupsIn(reports []*Report) []Group {
 	all := collect(reports, func(r *Report) []Group { return r.Groups })
@@ -110,7 +114,7 @@ func newGroupRow(g Group, logs map[TP]*Log, counts func(topic string) bool) grou
 		if c.Queue != nil {
 			r.Sum.add(c.Queue)
 		}
-		if l := logs[c.TP]; l != nil {
+		if l := logs[c.TP]; l != nil && !c.beyond(l) {
 			r.Lag += c.lag(l)
 		} else {
 			r.Partial = true
@@ -163,6 +167,8 @@ func (v *visit) listGroups(q Query, queues bool) *list[groupRow] {
 }
 
 type offsetRow struct {
+	Beyond bool // the offset lies past the end of the log
+
 	TP     TP
 	Offset int64 // -1: none is committed
 	Log    *Log
@@ -219,7 +225,7 @@ func (v *visit) group() (any, *failure) {
 			r := offsetRow{TP: c.TP, Offset: c.Offset, Log: logs[c.TP], Member: byTP[c.TP].Member, Queue: c.Queue}
 			r.Unread.add(&c)
 			if r.Log != nil {
-				r.Lag = c.lag(r.Log)
+				r.Lag, r.Beyond = c.lag(r.Log), c.beyond(r.Log)
 			}
 			byTP[c.TP] = r
 		}

@@ -54,6 +54,10 @@ func (v *visit) lateIn(reports []*Report) []Late {
 }
 
 func (l Late) trouble() string {
+	if l.Cause == diagnosis.BeyondEnd {
+		return "has an offset beyond the end of the log"
+	}
+
 	text := "is behind: a record has waited " + span(l.Age)
 	if l.Maybe && l.Age == 0 {
 		text = "may be behind: it has no offset in a partition with records"

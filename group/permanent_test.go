@@ -5,15 +5,7 @@ import (
 	"time"
 )
 
-// trimmedTopics are topics whose logs all begin at start.
-type trimmedTopics struct {
-	Topics
-	start int64
-}
-
-func (t trimmedTopics) LogStart(string, int32) int64 { return t.start }
-
-func TestExpiryOfPositions(t *testing.T) {
+func TestOffsetsStayWhileTheirTopicHasRecords(t *testing.T) {
 	advance := func(w *world, partition int32) {
 		in := staged("g", 9, partition, 5)
 		in.From = map[int]int64{0: -1}
@@ -25,7 +17,7 @@ func TestExpiryOfPositions(t *testing.T) {
 		w.advance(time.Second)
 		w.leaveAll()
 	}
-	released := func(w *world) { // the record that release a2ef75b writes for a position
+	released := func(w *world) { // by a transaction, without a condition
 		w.mustStage(staged("g", 9, 0, 5))
 		w.end(9, true)
 		if c := w.group("g").offsets.live[tpKey{"orders", 0}]; c.mark != unmarked || c.expireMs >= 0 {
@@ -68,29 +60,27 @@ func TestExpiryOfPositions(t *testing.T) {
 		"reset by an operator":        {func(w *world) { advance(w, 0); w.mustCommit(plain("g", 0, 5)) }, 5, 5},
 		"marked, then a retention":    {func(w *world) { advance(w, 0); brief(w) }, 5, 5},
 		"a member, then a retention":  {func(w *world) { advance(w, 0); visitor(w); brief(w) }, 5, 5},
-		"unmarked, then a retention":  {func(w *world) { released(w); brief(w) }, 5, -1},
+		"unmarked, then a retention":  {func(w *world) { released(w); brief(w) }, -1, -1},
 		"left to a worker":            {func(w *world) { member(w); advance(w, 1) }, 5, -1},
-		"of a member":                 {member, -1, -1},
-		"with a leader epoch":         {changed(func(in *CommitIn) { in.Offsets[0].LeaderEpoch = 0 }), -1, -1},
-		"with metadata":               {changed(func(in *CommitIn) { in.Offsets[0].Metadata = "m" }), -1, -1},
+		"of a member":                 {member, 5, -1},
+		"with a leader epoch":         {changed(func(in *CommitIn) { in.Offsets[0].LeaderEpoch = 0 }), 5, -1},
+		"with metadata":               {changed(func(in *CommitIn) { in.Offsets[0].Metadata = "m" }), 5, -1},
 		"with its own retention":      {brief, -1, -1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := expiryWorld(t)
 			c.commit(w)
 			w.restart()
-			warned := false
-			for _, step := range []struct{ start, want int64 }{{0, c.withRecords}, {4, c.withRecords}, {5, c.withNone}} {
-				w.m.topics = trimmedTopics{w.topics, step.start}
-				w.m.cfg.Events.PlaceLost = func(string, int) { warned = true }
+			for _, step := range []struct {
+				records bool
+				want    int64
+			}{{true, c.withRecords}, {false, c.withNone}} {
+				w.topics.records = step.records
 				w.pass(100 * day)
 				w.restart()
 				if got := w.offset("g", 0, false); got != step.want {
-					t.Fatalf("with the log start at %d: offset %d, want %d", step.start, got, step.want)
+					t.Fatalf("with records %v: offset %d, want %d", step.records, got, step.want)
 				}
-			}
-			if want := c.withRecords == -1; warned != want {
-				t.Errorf("warned: %v, want %v", warned, want)
 			}
 		})
 	}
