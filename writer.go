@@ -138,7 +138,8 @@ func (tx *Tx) Append(ctx context.Context, topic string, rs ...Record) ([]Result,
 // [ErrMoved]. The offset -1 stands for none. If another transaction has advanced it and is still open, Advance waits
 // for its end. So of several workers that read the same records, one commits.
 //
-// The group must have no members: it is not for Kafka consumers that subscribe.
+// The group must have no members: it is not for Kafka consumers that subscribe. If to lies beyond the end of its
+// partition, the error is [ErrOutOfRange].
 func (tx *Tx) Advance(ctx context.Context, group string, from, to Position) error {
 	return tx.tx.Advance(ctx, group, front.Position(from), front.Position(to))
 }

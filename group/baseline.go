@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -16,7 +17,7 @@ import (
 // For example, a group subscribes while pay-0 is empty and pay-1 has 7 records, and pay-2 is added later. Without a
 // commit, it begins at the log start in pay-0 and pay-2. In pay-1 the consumer must decide, because a consumer at
 // "earliest" owes the 7 records and one at "latest" must not get them. Once they are deleted, the log start is right
-// there too.
+// there too. And once a consumer has been seen to skip them, the group goes on behind them.
 
 // UnknownEnd stands for the end of a partition that has not been measured. Every record may lie below it.
 const UnknownEnd = math.MaxInt64
@@ -26,6 +27,27 @@ type Baseline struct {
 	TopicID [16]byte // zero if the topic did not exist
 	Ends    []int64  // by partition; 0 if it had no record
 	TimeMs  int64    // the wall time at which it was taken
+
+	Skipped []int32 // the partitions in which a consumer began at the end of the log, in rising order
+}
+
+// Begin returns where a group without an offset begins in a partition whose log starts at start. It returns -1 if the
+// consumer must decide.
+func (b *Baseline) Begin(topicID [16]byte, partition int32, start int64) int64 {
+	end := b.End(topicID, partition)
+	if end <= start {
+		return start
+	}
+
+	if end != UnknownEnd && b.skips(partition) {
+		return end
+	}
+	return -1
+}
+
+func (b *Baseline) skips(partition int32) bool {
+	_, skipped := slices.BinarySearch(b.Skipped, partition)
+	return skipped
 }
 
 // End returns the offset from which all records of a partition are newer than the baseline.
@@ -48,11 +70,14 @@ type baselines struct {
 	measuring map[string]bool
 	pending   int      // measurements and appends that are under way
 	waiting   []func() // for those to end
+
+	lastJoin time.Duration // monotonic; when its latest member joined, or 0 if that was before the group was loaded
 }
 
 // KeepBaselines makes the groups keep baselines from now on. It is called once, before the first request.
 func (m *Manager) KeepBaselines(measure MeasureEnds) {
 	m.measureEnds.Store(&measure)
+	m.topicDates.begin(m.topics)
 
 	for _, s := range m.all() {
 		s.post(func() {
@@ -63,13 +88,19 @@ func (m *Manager) KeepBaselines(measure MeasureEnds) {
 	}
 }
 
-// Baselines reports the baselines of a group in some topics, once they are measured and durable.
-func (m *Manager) Baselines(id string, topics []string, done func(map[string]*Baseline, *kerr.Error)) {
-	reject := func(code *kerr.Error) { done(nil, code) }
+// BaselineReport has the baselines of a group, by topic.
+type BaselineReport struct {
+	ByTopic  map[string]*Baseline
+	IsMember bool // a member has the client id and the host of the one who asks
+}
+
+// Baselines reports the baselines of a group once those in some topics are measured and durable.
+func (m *Manager) Baselines(id, clientID, host string, topics []string, done func(BaselineReport, *kerr.Error)) {
+	reject := func(code *kerr.Error) { done(BaselineReport{}, code) }
 	m.on(id, reject, func(s *shard) {
 		g := s.groups[id]
 		if g == nil {
-			done(nil, nil)
+			done(BaselineReport{}, nil)
 			return
 		}
 
@@ -78,8 +109,73 @@ func (m *Manager) Baselines(id string, topics []string, done func(map[string]*Ba
 		g.noteSubscription(slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return !subscribed[name] }))
 
 		respond := vouch(s, bounded, reject, done)
-		g.baselines.whenIdle(func() { respond(maps.Clone(g.baselines.byTopic), nil) })
+		g.baselines.whenIdle(func() {
+			respond(BaselineReport{maps.Clone(g.baselines.byTopic), g.hasClient(clientID, host)}, nil)
+		})
 	})
+}
+
+func (g *group) hasClient(clientID, host string) bool {
+	if g.consumer == nil {
+		return slices.ContainsFunc(g.classic.members, func(m *member) bool {
+			return m.clientID == clientID && m.host == host
+		})
+	}
+
+	for _, m := range g.consumer.state.members {
+		if m.clientID == clientID && m.host == host {
+			return true
+		}
+	}
+	return false
+}
+
+// Tail says that a consumer began at the end of a partition, and that its group goes on from Offset. With the
+// Offset -1 it takes that back.
+type Tail struct {
+	Topic     string
+	Partition int32
+	Offset    int64
+	Of        *Baseline // which the group had then
+}
+
+// SetTails changes Baseline.Skipped where the group has not committed meanwhile. done runs once that is durable.
+func (m *Manager) SetTails(id string, tails []Tail, done func(*kerr.Error)) {
+	m.on(id, done, func(s *shard) {
+		g := s.groups[id]
+		if g == nil {
+			done(kerr.GroupIDNotFound)
+			return
+		}
+
+		changed := map[string]*Baseline{}
+		for _, tail := range tails {
+			b := g.baselines.byTopic[tail.Topic]
+			_, committed := g.offsets.live[tpKey{tail.Topic, tail.Partition}]
+			if committed || b == nil || b.TimeMs != tail.Of.TimeMs || int(tail.Partition) >= len(b.Ends) {
+				continue
+			}
+
+			if changed[tail.Topic] == nil {
+				changed[tail.Topic] = &Baseline{b.TopicID, slices.Clone(b.Ends), b.TimeMs, slices.Clone(b.Skipped)}
+			}
+			changed[tail.Topic].setTail(tail.Partition, tail.Offset)
+		}
+		g.storeBaselines(changed)
+
+		respond := s.vouchCode(bounded, done)
+		g.baselines.whenIdle(func() { respond(nil) })
+	})
+}
+
+// setTail applies a Tail to a copy that nobody else has seen yet.
+func (b *Baseline) setTail(partition int32, offset int64) {
+	b.Skipped = slices.DeleteFunc(b.Skipped, func(p int32) bool { return p == partition })
+	if offset >= 0 {
+		b.Ends[partition] = min(b.Ends[partition], offset)
+		b.Skipped = append(b.Skipped, partition)
+		slices.Sort(b.Skipped)
+	}
 }
 
 func (b *baselines) whenIdle(fn func()) {
@@ -142,10 +238,10 @@ func (s *shard) existing(topics []string) []string {
 }
 
 // noteJoin gives the group a baseline in the topics of a classic member.
-func (g *group) noteJoin(in *JoinIn) {
+func (g *group) noteJoin(in *JoinIn, isNew bool) {
 	if in.ProtocolType == typeConsumer && len(in.Protocols) > 0 {
 		topics, _ := subscription(in.Protocols[0].Metadata)
-		g.noteSubscription(topics)
+		g.noteMember(topics, isNew)
 	}
 }
 
@@ -240,7 +336,7 @@ func (g *group) addBaselines(topics []string) {
 		if int64(size) > s.room(true) {
 			break
 		}
-		added[name] = &Baseline{id, slices.Repeat([]int64{UnknownEnd}, int(partitions)), s.wall()}
+		added[name] = &Baseline{TopicID: id, Ends: slices.Repeat([]int64{UnknownEnd}, int(partitions)), TimeMs: s.wall()}
 	}
 	g.storeBaselines(added)
 }
@@ -315,7 +411,7 @@ func (g *group) baselineTombstones() (recs []Record) {
 	return recs
 }
 
-// protects reports whether a baseline decides where the group begins in some partition of a topic.
+// protects reports whether all records in some partition of a topic are newer than the group's baseline.
 func (g *group) protects(topic string) bool {
 	b := g.baselines.byTopic[topic]
 	id, partitions, exists := g.s.m.topics.Lookup(topic)

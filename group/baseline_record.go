@@ -16,7 +16,8 @@ func isBaselineKey(key []byte) bool {
 	return len(key) >= 2 && int16(binary.BigEndian.Uint16(key)) == KeyBaseline
 }
 
-// encodeBaseline returns a tombstone if b is nil. An end is stored plus one, and an unknown end as 0.
+// encodeBaseline returns a tombstone if b is nil. A partition is stored as one number, whose lowest bit says that it
+// was skipped. The other bits are its end plus one, or 0 if that is unknown.
 func encodeBaseline(group, topic string, b *Baseline) Record {
 	key := binary.BigEndian.AppendUint16(nil, uint16(KeyBaseline))
 	key = appendString(appendString(key, group), topic)
@@ -29,11 +30,16 @@ func encodeBaseline(group, topic string, b *Baseline) Record {
 	value = append(value, b.TopicID[:]...)
 	value = binary.BigEndian.AppendUint64(value, uint64(b.TimeMs))
 
-	for _, end := range b.Ends {
+	for partition, end := range b.Ends {
 		if end == UnknownEnd {
 			end = -1
 		}
-		value = binary.AppendUvarint(value, uint64(end+1))
+
+		stored := uint64(end+1) << 1
+		if b.skips(int32(partition)) {
+			stored |= 1
+		}
+		value = binary.AppendUvarint(value, stored)
 	}
 	return Record{Key: key, Value: value}
 }
@@ -61,12 +67,16 @@ func decodeBaseline(key, value []byte) (group, topic string, b *Baseline, _ erro
 	b = &Baseline{TopicID: [16]byte(value[2:]), TimeMs: int64(binary.BigEndian.Uint64(value[18:]))}
 	for rest = value[baselineHeader:]; len(rest) > 0; {
 		stored, n := binary.Uvarint(rest)
-		if n <= 0 || stored > UnknownEnd {
+		if n <= 0 {
 			return "", "", nil, fmt.Errorf("%w: end %d of a baseline", errRecord, len(b.Ends))
 		}
 
-		end := int64(stored) - 1
-		if stored == 0 {
+		if stored&1 != 0 {
+			b.Skipped = append(b.Skipped, int32(len(b.Ends)))
+		}
+
+		end := int64(stored>>1) - 1
+		if end < 0 {
 			end = UnknownEnd
 		}
 		b.Ends, rest = append(b.Ends, end), rest[n:]
@@ -83,5 +93,8 @@ func (b *Baseline) fields() []Field {
 		}
 		ends[partition] = fmt.Sprintf("%d:%d", partition, end)
 	}
-	return []Field{{"topic_id", fmt.Sprintf("%x", b.TopicID)}, {"timestamp", b.TimeMs}, {"ends", ends}}
+	return []Field{
+		{"topic_id", fmt.Sprintf("%x", b.TopicID)}, {"timestamp", b.TimeMs}, {"ends", ends},
+		{"skipped", fmt.Sprint(b.Skipped)},
+	}
 }

@@ -6,10 +6,10 @@ import (
 )
 
 func TestBytesOfABaseline(t *testing.T) {
-	b := &Baseline{TopicID: [16]byte{15: 1}, Ends: []int64{0, UnknownEnd, 300}, TimeMs: 2}
+	b := &Baseline{TopicID: [16]byte{15: 1}, Ends: []int64{0, UnknownEnd, 300}, TimeMs: 2, Skipped: []int32{2}}
 	want := Record{
 		Key:   unhex(t, "044c 0001 67 0001 74"),
-		Value: unhex(t, "0000 00000000000000000000000000000001 0000000000000002 01 00 ad02"),
+		Value: unhex(t, "0000 00000000000000000000000000000001 0000000000000002 02 00 db04"),
 	}
 	if got := encodeBaseline("g", "t", b); !reflect.DeepEqual(got, want) {
 		t.Fatalf("encoded as % x, want % x", got, want)

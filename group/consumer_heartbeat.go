@@ -350,7 +350,7 @@ func (d *draft) refresh(id string, resubscribed bool, may func(topic string) boo
 		d.dropRegexes()
 	}
 	if changed {
-		d.c.g.noteSubscription(d.state.subscribed())
+		d.c.g.noteMember(d.state.subscribed(), m.epoch == 0)
 	}
 	if changed || stale && topicsHash(d.topics()) != d.state.hash {
 		d.bump()

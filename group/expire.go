@@ -167,7 +167,14 @@ func (s *shard) endedBaselines(g *group, expiring []tpKey, now int64) map[string
 		}
 
 		aged := s.expired(g, tpKey{topic: topic}, asOffset, now)
-		if !g.protects(topic) || aged && !s.m.topics.HasRecords(topic) {
+		var stays bool
+		if g.protects(topic) {
+			stays = !aged || s.m.topics.HasRecords(topic)
+		} else if len(b.Skipped) > 0 { // each console consumer leaves one, so it does not keep its group for good
+			stays = !aged || len(g.offsets.live) > len(expiring)
+		}
+
+		if !stays {
 			ended[topic] = true
 		}
 	}

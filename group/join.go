@@ -120,7 +120,7 @@ func (c *classic) join(in *JoinIn, done joinDone) {
 		return
 	}
 	if id == "" || m != nil {
-		c.g.noteJoin(in)
+		c.g.noteJoin(in, id == "")
 	}
 	switch {
 	case id == "" && m != nil:

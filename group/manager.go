@@ -34,7 +34,8 @@ type Manager struct {
 	mixed    atomic.Bool  // Config.UseMixed has succeeded
 
 	measureEnds atomic.Pointer[MeasureEnds] // nil before KeepBaselines
-	evictDue    atomic.Int64                // the monotonic time before which no eviction begins
+	topicDates  topicDates
+	evictDue    atomic.Int64 // the monotonic time before which no eviction begins
 }
 
 // New makes a Manager without partitions; they come with Load.
@@ -160,6 +161,7 @@ func (m *Manager) Tick() {
 
 // topicsChanged is the watch on topics.
 func (m *Manager) topicsChanged(changed []string) {
+	m.topicDates.see(m.topics, changed, m.clk.Mono())
 	for _, s := range m.all() {
 		s.post(func() {
 			if s.ready.Load() && !s.closing {

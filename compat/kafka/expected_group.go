@@ -3,7 +3,12 @@ package main
 func groupExpectations() []expectation {
 	const soon = "The assignment is computed at once in a group of up to 100 members. Kafka 4.4 always does so at " +
 		"intervals, and an empty group counts as assigned."
+	const begins = "Where a subscribed group has no offset, OffsetFetch returns the log start if no record is older " +
+		"than the subscription, so that a consumer skips none. Kafka returns -1."
 	return []expectation{
+		{"group-offsets", []string{"*. fetch *", "*. committed of *"}, "*1 code 0 at -1 *", "*1 code 0 at 0 *", 4, begins},
+		{"group-new", []string{"*. fetch *", "*. committed of *"}, "*1 code 0 at -1 *", "*1 code 0 at 0 *", 15, begins},
+		{"group-mixed", []string{"*. committed of *"}, "*1 code 0 at -1 *", "*1 code 0 at 0 *", 2, begins},
 		{"group-admin", []string{"delete: *. delete v3 *"}, "code *, text false", "code *, text true", 3,
 			"DeleteGroups version 3 returns a message with each error. Kafka returns only the code."},
 		{"group-new", []string{"join: *. first epoch"}, "2", "1", 1,

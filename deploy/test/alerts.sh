@@ -130,6 +130,8 @@ fires GroupFallsBehind 5 "$loop" 0x5 "$age" 0x5
 quiet GroupFallsBehind 4 "$loop" 0x5 "$age" 0x5
 quiet GroupFallsBehind 5 "$loop" 0+60x5 "$age" 30+60x5
 quiet GroupFallsBehind 5 'sekali_group_stalled_seconds{cause="unknown",group="g"}' 0x5 "$age" 0x5
+fires GroupFallsBehind 5 "$loop" 0x5
+fires GroupFallsBehind 5 'sekali_group_stalled_seconds{cause="beyond_end",group="g"}' 0x5
 
 # A worker catches up and stops again.
 fires GroupFallsBehind 7 "$age" '1000+60x2 0+60x4' "$used" '0.1x2 0+0.1x4'

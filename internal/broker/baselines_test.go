@@ -1,13 +1,17 @@
 package broker
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/group"
+	"sekali/internal/broker/api"
 	"sekali/internal/front"
 )
 
@@ -129,7 +133,7 @@ func TestARunningGroupAtLatestReadsAllOfAddedPartitions(t *testing.T) {
 		_, generation := cl.GroupMetadata()
 		return generation > 0
 	})
-	wantBegins(r.node, "g", "pay", -1, -1, 0)
+	eventually(t, "the baseline", func() bool { return r.baselineInPay("g").Ends[2] == 0 })
 	r.pay(2, 1, 0)
 	read(1)
 
@@ -156,4 +160,103 @@ func TestABaselineOutlastsAFailover(t *testing.T) {
 		c.crash(n.nodeID)
 		wantBegins(c.coordinator(id), id, "t", 0)
 	})
+}
+
+// startsInPay runs a consumer of the group until it has fetched all partitions of pay, and stops it without a commit.
+func (r behindNode) startsInPay(group string, at kgo.Offset) {
+	r.t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(r.addr), kgo.ConsumerGroup(group), kgo.ConsumeTopics("pay"),
+		kgo.ConsumeResetOffset(at), kgo.DisableAutoCommit(), kgo.FetchMaxWait(50*time.Millisecond))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	defer cl.Close()
+
+	// Only a record proves that it has fetched, so each partition gets new ones until one arrives.
+	for fetched := map[int32]bool{}; len(fetched) < 2 && r.ctx.Err() == nil; {
+		r.pay(0, 1, 0)
+		r.pay(1, 1, 0)
+
+		ctx, cancel := context.WithTimeout(r.ctx, 100*time.Millisecond)
+		cl.PollFetches(ctx).EachRecord(func(record *kgo.Record) { fetched[record.Partition] = true })
+		cancel()
+	}
+}
+
+func (r behindNode) baselineInPay(id string) *group.Baseline {
+	report, _ := api.Await(func(done func(group.BaselineReport, *kerr.Error)) {
+		r.engine.Groups().Baselines(id, "", "", nil, done)
+	})
+	return report.ByTopic["pay"]
+}
+
+func TestAGroupThatBeganAtTheEndGoesOnBehindTheOlderRecords(t *testing.T) {
+	t.Parallel()
+	r := startPay(t)
+	r.startsInPay("earliest", kgo.NewOffset().AtStart())
+	r.startsInPay("latest", kgo.NewOffset().AtEnd())
+	eventually(t, "the leader's report", func() bool { return len(r.baselineInPay("latest").Skipped) == 2 })
+	older := r.baselineInPay("latest").Ends
+
+	r.pay(0, 5, 0)
+	r = r.restarted(t)
+	if older[0] < 3 || older[1] < 3 {
+		t.Fatalf("the group would get the old records from %v on", older)
+	}
+	wantBegins(r.node, "latest", "pay", older[0], older[1], 0)
+	wantBegins(r.node, "earliest", "pay", -1, -1, 0)
+}
+
+func TestALeaderTellsTheCoordinatorThatAMemberBeganAtTheEnd(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startTrio(t, frontConfig)
+		id := groupIn(0, "g")
+		n := c.coordinator(id)
+		leader := c.node(n.nodeID%3 + 1)
+		c.create("t", 1, leader.nodeID)
+		r := behindNode{node: leader, ctx: frontContext(t), c: leader.Front().As(front.Owner)}
+		r.add(0, 0)
+
+		behindNode{node: n}.subscribe(id, 0, "t")
+		wantBegins(n, id, "t", -1)
+
+		// As sarama does, it asks for both ends.
+		consumer := leader.dial()
+		for _, which := range []int64{front.Latest, front.Earliest} {
+			call[*kmsg.ListOffsetsResponse](t, consumer, &kmsg.ListOffsetsRequest{Version: 4, ReplicaID: -1,
+				Topics: []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{
+					{CurrentLeaderEpoch: -1, Timestamp: which}}}}})
+		}
+		call[*kmsg.FetchResponse](t, consumer, &kmsg.FetchRequest{Version: 11, ReplicaID: -1, SessionEpoch: -1,
+			Topics: []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{
+				{CurrentLeaderEpoch: -1, FetchOffset: 2}}}}})
+
+		r.add(0, 0, 0)
+		wantBegins(n, id, "t", 2)
+		c.crash(n.nodeID)
+		wantBegins(c.coordinator(id), id, "t", 2)
+	})
+}
+
+func TestARunningMemberReadsAllOfATopicThatItDiscovers(t *testing.T) {
+	t.Parallel()
+	r := startPay(t)
+	join := consumerJoin("g", "m", "t")
+	var joined *kmsg.ConsumerGroupHeartbeatResponse
+	eventually(t, "the join", func() bool {
+		joined = call[*kmsg.ConsumerGroupHeartbeatResponse](t, r.dial(), join)
+		return joined.ErrorCode == 0
+	})
+
+	r.topic("refunds", 1, nil)
+	frontWant(t, "append", frontAppend(r.ctx, r.c, "refunds", make([]front.Record, 2)), nil)
+	join.MemberEpoch, join.SubscribedTopicNames = joined.MemberEpoch, []string{"t", "pay", "refunds"}
+	if got := call[*kmsg.ConsumerGroupHeartbeatResponse](t, r.dial(), join); got.ErrorCode != 0 {
+		t.Fatalf("the heartbeat got %+v", got)
+	}
+	wantBegins(r.node, "g", "refunds", 0)
+	wantBegins(r.node, "g", "pay", -1, -1, 0)
+
+	r.subscribe("later", 0, "refunds")
+	wantBegins(r.node, "later", "refunds", -1)
 }

@@ -107,6 +107,8 @@ func stallScrape(t *testing.T) (text string) {
 		r := startBehind(t)
 		r.add(0)
 		r.commit("g", 0)
+		r.topic("pay", 1, nil)
+		r.commitPay("beyond", 0, 5, -1)
 
 		time.Sleep(2 * time.Minute)
 		for line := range strings.Lines(scrapeText(r.metrics.Registry())) {

@@ -115,7 +115,7 @@ func TestHTTPWarnsOfAnOldKeyAfterAReset(t *testing.T) {
 	reset()
 	w.want(200, "", postWrites, booking(1, 0), keyed("k")).warns(t, `group "g" is at offset 0 of out-0 again`)
 	w.want(200, "", postWrites, booking(1, 0), keyed("second-run-k")).warns(t, "")
-	n.wantValues("out", false, "a1", "b1", "a1", "b1")
+	n.wantValues("out", false, "input", "a1", "b1", "a1", "b1")
 }
 
 func TestNoticeOfWeakAcks(t *testing.T) {

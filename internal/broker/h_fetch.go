@@ -95,6 +95,9 @@ func (s *Server) fetch(c *conn, p *pending) {
 		f.send(code, 0)
 		return
 	}
+	if s.tails.Watching() {
+		f.showToTailWatches(req)
+	}
 	c.drop(p)
 	f.grow(len(f.wants))
 	if follower(req) {

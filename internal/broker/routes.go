@@ -12,6 +12,7 @@ import (
 	"sekali/internal/broker/mirrorapi"
 	"sekali/internal/broker/report"
 	"sekali/internal/broker/shareapi"
+	"sekali/internal/broker/tailwatch"
 	"sekali/internal/broker/topology"
 )
 
@@ -152,11 +153,12 @@ func (s *Server) adminRoutes() []route {
 
 // openRoutes chooses the topology and makes the handlers, once the node and its listeners are open.
 func (s *Server) openRoutes() {
+	s.tails = tailwatch.New(s.clk)
 	n := &api.Node{
 		Config: &s.cfg, Settings: s.settings, Core: s.core, Store: s.store, Meta: s.meta, Engine: s.engine,
 		Auth: s.auth, Authorizer: s.authorizer, Quotas: s.quotas, Limiter: s.limiter, Audit: s.audit,
 		Metrics: s.metrics, OpenAges: s.openAges, Clients: s.clients, Complaints: &s.complaints, Stopped: s.stopped,
-		Unread: s.unread, HeldLists: s.heldLists, Notices: s.notices, AskNode: s.askNode,
+		Unread: s.unread, HeldLists: s.heldLists, Notices: s.notices, AskNode: s.askNode, Tails: s.tails,
 	}
 
 	if s.clustered {

@@ -23,6 +23,7 @@ import (
 	"sekali/internal/broker/report"
 	"sekali/internal/broker/settings"
 	"sekali/internal/broker/shareapi"
+	"sekali/internal/broker/tailwatch"
 	"sekali/internal/broker/topology"
 	"sekali/internal/buf"
 	"sekali/internal/clock"
@@ -72,6 +73,7 @@ type Server struct {
 	notices    *notice.Board
 	openAges   *metrics.OpenAges
 	unread     *unread.Watcher
+	tails      *tailwatch.Table
 	settings   *settings.Live
 	admin      *admin.Server
 	copies     *copyServer // nil: none can be taken

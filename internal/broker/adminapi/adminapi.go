@@ -14,6 +14,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/guard"
 	"sekali/internal/broker/settings"
+	"sekali/internal/broker/tailwatch"
 	"sekali/internal/clock"
 	corenode "sekali/internal/node"
 	"sekali/meta"
@@ -37,6 +38,7 @@ type Handlers struct {
 	clk        clock.Clock
 	complaints *api.Complaints
 	askNode    api.AskNode
+	tails      *tailwatch.Table
 	stopped    <-chan struct{}
 	clusterID  string
 	nodeID     int32
@@ -50,7 +52,7 @@ type Handlers struct {
 // New returns the handlers of a node.
 func New(n *api.Node, g *guard.Guard) *Handlers {
 	s := &Handlers{
-		audit: n.Audit, askNode: n.AskNode,
+		audit: n.Audit, askNode: n.AskNode, tails: n.Tails,
 		cfg: n.Config, settings: n.Settings, core: n.Core, store: n.Store, meta: n.Meta, engine: n.Engine,
 		topology: n.Topology, auth: n.Auth, authorizer: n.Authorizer, quotas: n.Quotas, log: n.Config.Log,
 		clk: n.Config.Clock, complaints: n.Complaints, stopped: n.Stopped, clusterID: n.Store.ClusterID(),

@@ -59,6 +59,7 @@ func (s *Handlers) ListOffsets(r *api.Request) kmsg.Response {
 				out.ErrorCode = kerr.UnsupportedVersion.Code
 			default:
 				s.listOffset(ctx, &out, t.Topic, &p, req)
+				s.watchTail(r, t.Topic, &p, &out)
 				s.attachCopies(&out, t.Topic, &req.UnknownTags)
 				s.attachIntact(ctx, &out, req)
 				s.attachIDFloor(&out, t.Topic, &req.UnknownTags)

@@ -12,6 +12,7 @@ import (
 	"sekali/internal/access/audit"
 	"sekali/internal/access/quota"
 	"sekali/internal/broker/settings"
+	"sekali/internal/broker/tailwatch"
 	"sekali/internal/metrics"
 	"sekali/internal/metrics/notice"
 	"sekali/internal/metrics/telemetry"
@@ -39,6 +40,7 @@ type Node struct {
 	Metrics    *metrics.Metrics
 	OpenAges   *metrics.OpenAges
 	Unread     *unread.Watcher
+	Tails      *tailwatch.Table
 	Clients    *telemetry.Table
 	Notices    *notice.Board
 	Complaints *Complaints
@@ -49,3 +51,9 @@ type Node struct {
 
 // AskNode sends a request that is safe to repeat to a node of the cluster, with the rights of this node.
 type AskNode func(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error)
+
+// WatchedClient names a caller for package tailwatch.
+func WatchedClient(c Caller, clientID string) tailwatch.Client {
+	who := c.Who()
+	return tailwatch.Client{Principal: who.Name, Host: who.Host, ID: Clip(clientID)}
+}

@@ -33,6 +33,7 @@ type Handlers struct {
 	noRecords  *norecords.Table
 	heldLists  *hold.Lists
 	clustered  bool
+	stopped    <-chan struct{}
 }
 
 // New returns the handlers of a node.
@@ -41,5 +42,6 @@ func New(n *api.Node) *Handlers {
 		store: n.Store, engine: n.Engine, topology: n.Topology, authorizer: n.Authorizer, log: n.Config.Log,
 		clk: n.Config.Clock, complaints: n.Complaints, clustered: n.Config.Cluster != nil, unread: n.Unread,
 		heldLists: n.HeldLists, notices: n.Notices, askNode: n.AskNode, noRecords: n.Core.NoRecords(),
+		stopped: n.Stopped,
 	}
 }

@@ -1,7 +1,6 @@
 package coordapi
 
 import (
-	"context"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,9 +11,9 @@ import (
 	"sekali/store"
 )
 
-// begin gives a group the log start in each partition where it has no offset, and where every record is newer than its
-// group.Baseline. With an error, the client must ask again: it would skip those records otherwise.
-func (s *Handlers) begin(ctx context.Context, id string, all []position) *kerr.Error {
+// begin fills in where a group begins by its group.Baseline, in the partitions where it has no offset. With an error,
+// the client must ask again: it would skip records otherwise.
+func (s *Handlers) begin(r *api.Request, id string, all []position) *kerr.Error {
 	var missing []position
 	var names []string
 	for _, p := range all {
@@ -26,27 +25,38 @@ func (s *Handlers) begin(ctx context.Context, id string, all []position) *kerr.E
 		return nil
 	}
 
-	baselines, code := api.Await(func(done func(map[string]*group.Baseline, *kerr.Error)) {
-		s.engine.Groups().Baselines(id, slices.Compact(names), done)
+	report, code := api.Await(func(done func(group.BaselineReport, *kerr.Error)) {
+		s.engine.Groups().Baselines(id, r.Header.ClientID, api.MemberHost(r.Caller), slices.Compact(names), done)
+	})
+	missing = slices.DeleteFunc(missing, func(p position) bool {
+		return report.ByTopic[p.topic.Name].End(p.topic.ID, p.partition) == group.UnknownEnd
 	})
 
-	ends := map[position]int64{}
 	topics := map[store.TP]*store.Topic{}
 	for _, p := range missing {
-		if end := baselines[p.topic.Name].End(p.topic.ID, p.partition); end != group.UnknownEnd {
-			ends[p], topics[p.tp()] = end, p.topic
-		}
+		topics[p.tp()] = p.topic
 	}
 
-	starts := s.logStarts(ctx, topics)
-	for p, end := range ends {
+	starts, undecided := s.logStarts(r.Caller.Context(), topics), tailAsks{}
+	for _, p := range missing {
 		start, known := starts[p.tp()]
 		if replica := p.topic.Partitions[p.partition]; !known && replica != nil {
 			start = plog.Tiered(replica).LogStart()
 		}
 
-		if start >= end {
-			*p.offset = start
+		baseline := report.ByTopic[p.topic.Name]
+		*p.offset = baseline.Begin(p.topic.ID, p.partition, start)
+		if older := baseline.End(p.topic.ID, p.partition); older > start {
+			undecided[p.tp()] = tailAsk{p.topic, baseline, older, *p.offset >= 0}
+		}
+	}
+
+	if report.IsMember && len(undecided) > 0 {
+		began := s.watchTails(r, id, undecided)
+		for _, p := range missing {
+			if offset, found := began[p.tp()]; found {
+				*p.offset = offset
+			}
 		}
 	}
 	return code

@@ -57,7 +57,7 @@ func (s *Handlers) OffsetFetchToResume(r *api.Request) kmsg.Response {
 			}
 		}
 	}
-	if code := s.begin(r.Caller.Context(), req.Group, all); code != nil {
+	if code := s.begin(r, req.Group, all); code != nil {
 		failOneGroup(resp, code)
 	}
 
@@ -75,7 +75,7 @@ func (s *Handlers) OffsetFetchToResume(r *api.Request) kmsg.Response {
 		if fronttag.Marked(&req.Groups[0].UnknownTags) { // a description shows what is stored
 			continue
 		}
-		if code := s.begin(r.Caller.Context(), g.Group, all[first:]); code != nil {
+		if code := s.begin(r, g.Group, all[first:]); code != nil {
 			g.ErrorCode, g.Topics = code.Code, nil
 		}
 	}
@@ -125,7 +125,7 @@ func (s *Handlers) TxnOffsetCommitFromEither(r *api.Request) kmsg.Response {
 	}
 
 	told := stored
-	_ = s.begin(r.Caller.Context(), req.Group, []position{{topic, p.Partition, &told, new(int32)}}) // told then stays
+	_ = s.begin(r, req.Group, []position{{topic, p.Partition, &told, new(int32)}}) // told then stays
 	s.resume(r.Caller.Context(), []position{{topic, p.Partition, &told, new(int32)}})
 	if told != from {
 		return resp
@@ -169,59 +169,91 @@ func (s *Handlers) resume(ctx context.Context, all []position) {
 // logStarts returns the starts of some partitions, except where the leader does not respond in time.
 func (s *Handlers) logStarts(ctx context.Context, topics map[store.TP]*store.Topic) map[store.TP]int64 {
 	starts := map[store.TP]int64{}
-	led := map[int32][]store.TP{}
-
-	view := s.topology.View()
+	elsewhere := map[store.TP]*store.Topic{}
 	for tp, topic := range topics {
 		if log, code := s.topology.Log(tp.Topic, tp.Partition, -1); code == 0 {
 			starts[tp] = plog.Tiered(log).LogStart()
-		} else if view != nil {
-			if p := view.Partition(cluster.TP{Topic: topic.ID, Partition: tp.Partition}); p != nil && p.Leader >= 0 {
-				led[p.Leader] = append(led[p.Leader], tp)
-			}
+		} else {
+			elsewhere[tp] = topic
 		}
+	}
+
+	for tp, told := range s.askLeaders(ctx, elsewhere, nil) {
+		starts[tp] = told.Offset
+	}
+	return starts
+}
+
+type listedOffsets map[store.TP]*kmsg.ListOffsetsResponseTopicPartition
+
+// askLeaders asks for the log starts of some partitions. amend, which may be nil, completes the question about each.
+// The result lacks those whose leader fails or does not respond in time.
+func (s *Handlers) askLeaders(ctx context.Context, topics map[store.TP]*store.Topic,
+	amend func(store.TP, *kmsg.ListOffsetsRequestTopicPartition)) listedOffsets {
+	requests := map[int32]*kmsg.ListOffsetsRequest{}
+	for tp, topic := range topics {
+		leader := s.leaderOf(topic, tp.Partition)
+		if leader < 0 {
+			continue
+		}
+
+		asked := kmsg.ListOffsetsRequestTopicPartition{
+			Partition: tp.Partition, CurrentLeaderEpoch: -1, Timestamp: earliestOffset}
+		if amend != nil {
+			amend(tp, &asked)
+		}
+
+		if requests[leader] == nil {
+			requests[leader] = &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1}
+		}
+		requests[leader].Topics = append(requests[leader].Topics,
+			kmsg.ListOffsetsRequestTopic{Topic: tp.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}})
 	}
 
 	ctx, cancel := clock.WithTimeout(ctx, s.clk, startsWait)
 	defer cancel()
 
+	all := listedOffsets{}
 	var mu sync.Mutex
 	var asks sync.WaitGroup
-	for leader, partitions := range led {
+	for leader, req := range requests {
 		asks.Go(func() {
-			told := s.askStarts(ctx, leader, partitions)
+			told := s.askLeader(ctx, leader, req)
 
 			mu.Lock()
 			defer mu.Unlock()
-			maps.Copy(starts, told)
+			maps.Copy(all, told)
 		})
 	}
 	asks.Wait()
-	return starts
+	return all
 }
 
-// askStarts returns the log starts that a node tells.
-func (s *Handlers) askStarts(ctx context.Context, node int32, partitions []store.TP) map[store.TP]int64 {
-	req := &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1}
-	for _, tp := range partitions {
-		asked := kmsg.ListOffsetsRequestTopicPartition{
-			Partition: tp.Partition, CurrentLeaderEpoch: -1, Timestamp: earliestOffset}
-		req.Topics = append(req.Topics,
-			kmsg.ListOffsetsRequestTopic{Topic: tp.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}})
+// leaderOf returns -1 if a partition has no leader.
+func (s *Handlers) leaderOf(topic *store.Topic, partition int32) int32 {
+	view := s.topology.View()
+	if view == nil {
+		return s.store.NodeID()
 	}
+	if p := view.Partition(cluster.TP{Topic: topic.ID, Partition: partition}); p != nil {
+		return p.Leader
+	}
+	return -1
+}
 
+func (s *Handlers) askLeader(ctx context.Context, node int32, req *kmsg.ListOffsetsRequest) listedOffsets {
 	resp, err := s.askNode(ctx, node, req)
 	if err != nil {
 		return nil
 	}
 
-	starts := map[store.TP]int64{}
+	told := listedOffsets{}
 	for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
-		for _, p := range t.Partitions {
-			if p.ErrorCode == 0 {
-				starts[store.TP{Topic: t.Topic, Partition: p.Partition}] = p.Offset
+		for i := range t.Partitions {
+			if p := &t.Partitions[i]; p.ErrorCode == 0 {
+				told[store.TP{Topic: t.Topic, Partition: p.Partition}] = p
 			}
 		}
 	}
-	return starts
+	return told
 }

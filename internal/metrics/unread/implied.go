@@ -17,7 +17,7 @@ import (
 // In a topic that it holds, a group stands at the start, since all records are kept for it. That needs neither members
 // nor a date. So it does in a topic of Process, which always begins there.
 //
-// It also stands at the start of a partition whose records are all newer than its group.Baseline.
+// Where its group.Baseline says where it begins, it stands there.
 //
 // An implied offset stays until the group commits in that partition, so it outlasts the record and later commits
 // elsewhere.
@@ -159,12 +159,12 @@ func (w *Watcher) findImplied(ctx context.Context, r *reader, p *partition, why 
 	switch {
 	case p == nil || p.stale || ctx.Err() != nil:
 		return 0, false
-	case r.beginsAtStart(p):
-		return p.Start, true
-	case why == byOffsets:
-		return w.firstSince(ctx, p, r.CommitMs)
 	case why.fromStart():
 		return p.Start, true
+	case r.begin(p) >= 0:
+		return r.begin(p), true
+	case why == byOffsets:
+		return w.firstSince(ctx, p, r.CommitMs)
 	}
 
 	if topics, sinceMs := r.subscription(); topics != nil {
@@ -173,9 +173,9 @@ func (w *Watcher) findImplied(ctx context.Context, r *reader, p *partition, why 
 	return 0, false
 }
 
-// beginsAtStart reports whether OffsetFetch sends the group to the log start if it has no offset in a partition.
-func (r *reader) beginsAtStart(p *partition) bool {
-	return r.Baselines[p.topic.Name].End(p.topic.ID, p.number) <= p.Start
+// begin returns where OffsetFetch sends the group if it has no offset in a partition, or -1.
+func (r *reader) begin(p *partition) int64 {
+	return r.Baselines[p.topic.Name].Begin(p.topic.ID, p.number, p.Start)
 }
 
 // firstSince returns the offset of the first record that was written at the wall time ms or later, or else the end.

@@ -130,10 +130,15 @@ func (r *reader) appendPlaces(all []GroupBacklog, v *view, summary int) []GroupB
 		return &all[len(all)-1]
 	}
 	addImplied := func(p *partition, at impliedOffset) {
+		begin := r.begin(p)
+		if begin >= 0 {
+			at.offset = min(at.offset, begin)
+		}
+
 		b := add(p, at.offset)
 		b.Implied, b.uncommitted = true, r.neverCommits(at.basis)
-		b.atRisk = !r.beginsAtStart(p)
-		b.unplaced = b.read && at.offset > p.Start
+		b.atRisk = begin < 0 || at.offset < begin && begin > p.Start
+		b.unplaced = b.read && at.offset > p.Start && begin < 0
 		b.MayHaveLost = b.uncommitted && at.offset < p.Start
 		b.Unknown = b.Unknown || b.unplaced || b.MayHaveLost
 	}
@@ -155,11 +160,7 @@ func (r *reader) appendPlaces(all []GroupBacklog, v *view, summary int) []GroupB
 	for tp, why := range r.withoutOffset(v.catalog) {
 		if _, found := r.implied[tp]; !found && len(all) < 2*impliedMax {
 			p := v.partitionOrBlank(tp)
-			at := impliedOffset{p.High, why}
-			if r.beginsAtStart(p) {
-				at.offset = p.Start
-			}
-			addImplied(p, at)
+			addImplied(p, impliedOffset{p.High, why})
 		}
 	}
 	return all
