@@ -117,6 +117,8 @@ func kafkaDefault(name string) string {
 	switch name {
 	case "max.decompressed.message.bytes":
 		return "2147483639"
+	case "message.timestamp.after.max.ms":
+		return "3600000"
 	case "retention.ms":
 		return retention.KafkaDefaultMs
 	}

@@ -80,7 +80,7 @@ func TestTopicDefaultsAndEffects(t *testing.T) {
 	if c.SegmentBytes != 1<<30 || c.SegmentMs != 604800000 || c.RetainMs != -1 || c.RetainBytes != -1 ||
 		c.BatchBytesMax != 1048588 || c.AppendTime || !c.Delete || c.Compact || c.IndexInterval != 4096 ||
 		c.IndexBytesMax != 10485760 || c.DeleteHorizonMs != 86400000 || c.MinISR != 1 ||
-		c.TimeBeforeMaxMs != math.MaxInt64 || c.TimeAfterMaxMs != 3600000 || c.DecompressedBytesMax != 64<<20 {
+		c.TimeBeforeMaxMs != math.MaxInt64 || c.TimeAfterMaxMs != math.MaxInt64 || c.DecompressedBytesMax != 64<<20 {
 		t.Fatalf("%+v", c)
 	}
 	c, err = ParseTopic(map[string]string{"retention.ms": "0", "retention.bytes": "0", "cleanup.policy": "",

@@ -144,7 +144,7 @@ var table = withIDRules(append([]rule{
 	{name: "max.message.bytes", typ: TypeInt, def: "1048588", server: byName("message.max.bytes"),
 		max: math.MaxInt32, doc: "The largest size of a batch as it is sent, in bytes.",
 		apply: func(c *TopicConfig, v value) { c.BatchBytesMax = int(v.n) }},
-	{name: "message.timestamp.after.max.ms", typ: TypeLong, def: "3600000",
+	{name: "message.timestamp.after.max.ms", typ: TypeLong, def: strconv.Itoa(math.MaxInt64),
 		server: byName("log.message.timestamp.after.max.ms"), max: math.MaxInt64,
 		doc:   "How far, in milliseconds, a record's timestamp may lie after the time of the broker.",
 		apply: func(c *TopicConfig, v value) { c.TimeAfterMaxMs = v.n }},

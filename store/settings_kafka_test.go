@@ -31,8 +31,9 @@ func TestTopicSettingsAsKafka(t *testing.T) {
 		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		name, r := f[0], rules[f[0]]
 		// The decompression limit is lower on purpose: Kafka's lets one small batch take seconds of CPU time.
-		// Records stay unless somebody sets a retention.
-		ownDefault := name == "max.decompressed.message.bytes" || name == "retention.ms"
+		// Records stay unless somebody sets a retention, and are stored however far ahead they are dated.
+		ownDefault := name == "max.decompressed.message.bytes" || name == "retention.ms" ||
+			name == "message.timestamp.after.max.ms"
 		if r == nil || r.typ != types[f[1]] || r.def != f[2] && !ownDefault {
 			t.Errorf("%s is %+v, in Kafka %s with default %q", name, r, f[1], f[2])
 			continue

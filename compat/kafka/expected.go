@@ -52,7 +52,9 @@ const (
 	whyNode   = "The requests between Kafka's brokers and controllers are not supported."
 	whySecure = "There are no delegation tokens."
 	whyBomb   = "`max.decompressed.message.bytes` is 64 MiB by default, to bound memory. Kafka allows 2 GiB."
-	whySyn    = "A topic setting's synonyms include the broker settings that it can inherit. Kafka omits some."
+	whyAhead  = "`message.timestamp.after.max.ms` has no default limit. Kafka rejects a batch with a record over an " +
+		"hour ahead."
+	whySyn = "A topic setting's synonyms include the broker settings that it can inherit. Kafka omits some."
 )
 
 // expectations is the list of every difference in codes and bytes. differences.md has the same list.
@@ -169,6 +171,10 @@ func adminExpectations() []expectation {
 		{"create-topics", []string{"told max.decompressed.message.bytes"}, "\"2147483639\", *", "\"67108864\", *", 1, whyBomb},
 		{"describe-configs", []string{"topic max.decompressed.message.bytes"}, "\"2147483639\", *", "\"67108864\", *", 1,
 			whyBomb},
+		{"create-topics", []string{"told message.timestamp.after.max.ms"}, "\"3600000\", *", "\"9223372036854775807\", *", 1,
+			whyAhead},
+		{"describe-configs", []string{"topic message.timestamp.after.max.ms"}, "\"3600000\", *", "\"9223372036854775807\", *",
+			1, whyAhead},
 		{"create-topics", []string{"told min.insync.replicas"}, "\"1\", source 3, *", "\"1\", source 5, *", 1,
 			"A topic's default `min.insync.replicas` is reported as built in. Kafka reports it as a stored cluster default."},
 		{"delete-topics", []string{"name and id of one topic"}, "\"deleted-3\": code 42, *",

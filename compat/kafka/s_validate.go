@@ -294,7 +294,7 @@ func limits(s *side) {
 		s.produce(r.name, 9, "times", int32(i), r.records)
 	}
 
-	s.topic("keys", 1, "cleanup.policy", "compact")
+	s.topic("keys", 1, "cleanup.policy", "compact", "message.timestamp.after.max.ms", "3600000")
 	key, late := []byte("k"), now+2*hour-epochTime
 	keyless := of(rec{key: key}, rec{delta: 1}, rec{delta: 2, key: key}, rec{delta: 3})
 	s.produce("two records without a key", 9, "keys", 0, keyless.bytes())

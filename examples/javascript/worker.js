@@ -1,8 +1,8 @@
 // Books each payment in the ledger exactly once, as a member of a consumer group.
 //
-// A transaction is not enough with kafkajs. It sends offsets without the group's generation, so a
-// worker that has lost its partitions can still commit. Each output therefore has a message id, by
-// which the node drops the second copy.
+// kafkajs sends offsets without the group's generation, so the node cannot always tell that a worker
+// has lost its partitions. Each output therefore has a message id, by which the node drops a second
+// copy.
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { book } from './booking.js'
