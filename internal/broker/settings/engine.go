@@ -50,7 +50,7 @@ func engineSettings() []Setting {
 		withDefault(clamped("offsets.topic.segment.bytes", "Segment size of __consumer_offsets when it is created.",
 			1<<20, math.MaxInt32, func(c *Config) *int64 { return &c.OffsetsSegmentBytes }), internalSegmentDefault),
 		{Name: "offsets.retention.minutes", Type: kmsg.ConfigTypeInt, Shared: true,
-			Doc: "Offsets of a group without members, or of a topic it no longer reads, are kept for this long.",
+			Doc: "After this long, a group that has left a topic fires no alert, and its offsets there may expire.",
 			get: func(c *Config) string { return strconv.FormatInt(c.Groups.RetainMs/minuteMs, 10) },
 			set: func(c *Config, v string) error {
 				n, err := ParseBetween(v, 1, math.MaxInt32)
@@ -84,7 +84,7 @@ func engineSettings() []Setting {
 			0, math.MaxInt32, func(c *Config) *int32 { return &c.Groups.AssignIntervalMs })),
 		integer("group.consumer.max.size", "Members a group of the consumer protocol may have.",
 			1, math.MaxInt32, func(c *Config) *int { return &c.Groups.ConsumerSizeMax }),
-		integer(GroupBytesSetting, "Bytes of all groups' state; beyond it new groups, members and offsets are rejected.",
+		integer(GroupBytesSetting, "Bytes of all groups' state; near it idle groups go, beyond it new ones are rejected.",
 			1, stateBytesMax, func(c *Config) *int64 { return &c.Groups.StateBytesMax }),
 		withDefault(integer(TxnBytesSetting, "Bytes of all transactional ids' state; beyond it new ones are rejected.",
 			1, stateBytesMax, func(c *Config) *int64 { return &c.Txns.StateBytesMax }), stateBytesDefault),
