@@ -77,7 +77,7 @@ func (b *bank) transfer(ctx context.Context) error {
 func (x *tools) whole() (transactions int) {
 	x.t.Helper()
 	for p := range 3 {
-		got := strings.Fields(x.must("consume", "bank", "--exit-at-end", "--partition", fmt.Sprint(p)))
+		got := strings.Fields(x.readable("bank", "--partition", fmt.Sprint(p)))
 		for i, v := range got {
 			if v != fmt.Sprint(i) {
 				x.t.Fatalf("partition %d, record %d is %s", p, i, v)

@@ -201,7 +201,7 @@ func TestFormatWithIDs(t *testing.T) {
 	if code := pending.Topics[0].Partitions[0].ErrorCode; code != 19 {
 		t.Errorf("an id of the prepared transaction gets code %d", code)
 	}
-	x.prints("consume pay -e", "1 2 3")
+	x.wantReadable("pay", "1 2 3")
 	x.must("txn", "complete", "teller", "--token", read[txnResult](x, "txn", "recover", "teller").Token, "--commit")
 	x.feeds("d:4\ne:5\nb:2\n", exitOK, sendKeys)
 	x.prints("consume pay -e", "1 2 3 4 5")

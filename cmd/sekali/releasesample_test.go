@@ -110,7 +110,7 @@ func (c *sampleCluster) hasEveryFeature() {
 		t.Errorf("the group is at %+v, %v", at, err)
 	}
 	x.feeds("b:committed\na:plain\nc:new\n", exitOK, sendKeys)
-	x.prints("consume pay -e", "plain committed")
+	x.wantReadable("pay", "plain committed")
 	x.must("txn", "complete", "prepared", "--token", read[txnResult](x, "txn", "recover", "prepared").Token, "--commit")
 	x.prints("consume pay --count 4", "plain committed prepared new")
 }

@@ -186,7 +186,7 @@ func (s sample050) fillIDs() {
 
 func (s sample050) hasIDs() {
 	x := s.tools()
-	x.prints("consume transfers -e", "expired plain committed")
+	x.wantReadable("transfers", "expired plain committed")
 	x.feeds("c:other\n", exitFailed, sendTransfers, "other content")
 
 	token := read[txnResult](x, "txn", "recover", "transfer").Token

@@ -210,7 +210,7 @@ func lookAtSample(x *tools) {
 		x.t.Errorf("the next record is at %d", at)
 	}
 	two := sampleValue(0) + " " + sampleValue(1)
-	if got := records("bank"); got != two {
+	if got := x.readable("bank"); got != two {
 		x.t.Errorf("committed are %s", got)
 	}
 	if at := x.offset(); at != 20 {
@@ -231,7 +231,7 @@ func lookAtSample(x *tools) {
 			x.end(txn, d.PID, d.Epoch, true)
 		}
 	}
-	if got := records("bank"); got != two+" "+two+" "+sampleValue(2) {
+	if got := x.readable("bank"); got != two+" "+two+" "+sampleValue(2) {
 		x.t.Errorf("committed are %s", got)
 	}
 	if at := x.offset(); at != 22 {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -60,15 +61,23 @@ func TestConsumeNamesTheTransactionThatEndsItsRead(t *testing.T) {
 	x.write("bank", "slow", pid, epoch, 0, 1)
 	x.warnsOnce("3\n4\n", "produce bank", "")
 
-	const warning = `bank-0 was read only up to offset 2 of 5, because the open transaction "slow" holds back the rest`
-	x.warnsOnce("", "consume bank -e", warning)
-	x.warnsOnce("", "consume bank -e --group g", warning)
-	x.warnsOnce("", "consume bank -e --count 1", "")
+	const partial = `bank-0 was read only up to offset 2 of 5, because the open transaction "slow" holds back the rest`
+	code, out, errs := x.run(strings.Fields("consume bank -e --timeout 2s")...)
+	if code != exitFailed || out != "1\n2\n" || !strings.Contains(errs, partial) {
+		t.Errorf("status %d, printed %q, said %q; want the first two records and a failure", code, out, errs)
+	}
 	x.warnsOnce("", "consume bank -e --isolation read_uncommitted", "")
 
+	// Whichever comes first, the end of the transaction or the start of the command, the read is whole.
+	printed := make(chan string, 1)
+	go func() {
+		code, out, errs := x.run("consume", "bank", "-e")
+		printed <- fmt.Sprint(code, " ", out, errs)
+	}()
 	x.end("slow", pid, epoch, false)
-	x.comesToShow("4", "consume", "bank", "-e")
-	x.warnsOnce("", "consume bank -e", "")
+	if got, want := <-printed, "0 1\n2\n3\n4\n"; got != want {
+		t.Errorf("the command ended with %q, want %q", got, want)
+	}
 }
 
 func TestAStoppedStaticMemberIsExplained(t *testing.T) {

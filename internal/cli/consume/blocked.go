@@ -3,6 +3,7 @@ package consume
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,46 +11,64 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sekali/internal/clock"
 )
 
 const (
-	// blockedShownMax is how many partitions get a warning of their own.
+	// blockedShownMax is how many partitions an error names.
 	blockedShownMax = 5
+	// blockedPoll is how often a command asks whether the transactions that it waits for have ended.
+	blockedPoll = 50 * time.Millisecond
 	// namingWait bounds the search for the names of their transactions, which asks every node.
 	namingWait = 2 * time.Second
 )
 
-// findBlocked returns a warning for the partitions whose committed records end at an open transaction. It may move
-// the ends forward.
-func (c *Config) findBlocked(ctx context.Context, cl *kgo.Client, ends Offsets) (Offsets, []string, error) {
+// awaitTransactions moves the ends forward, past the transactions that are open now, since committed records may lie
+// behind them. If some are still open after c.Timeout, partial says which part of the topics can be read.
+func (c *Config) awaitTransactions(ctx context.Context, cl *kgo.Client, ends Offsets) (partial, err error) {
 	adm := kadm.NewClient(cl)
 	highs, err := c.list(ctx, adm.ListEndOffsets)
-	if err != nil || len(shortOf(ends, highs)) == 0 {
-		return ends, nil, err
-	}
-
-	// Records may just have arrived. Only an end that is still lower after the log's end was read proves a transaction.
-	later, err := c.list(ctx, adm.ListCommittedOffsets)
 	if err != nil {
-		return nil, nil, err
-	}
-	for p, end := range ends {
-		ends[p] = max(end, later[p])
+		return nil, err
 	}
 
+	clk := clock.Real()
+	deadline := clk.Mono() + c.Timeout
+	for pause := time.Duration(0); len(shortOf(ends, highs)) > 0; pause = blockedPoll {
+		if clk.Mono() >= deadline {
+			return c.describeBlocked(ctx, adm, ends, highs), nil
+		}
+		if pause > 0 && !clock.SleepUnless(clk, pause, ctx.Done()) {
+			return nil, ctx.Err()
+		}
+
+		stable, err := c.list(ctx, adm.ListCommittedOffsets)
+		if err != nil {
+			return nil, err
+		}
+		for p, end := range ends {
+			ends[p] = max(end, stable[p])
+		}
+	}
+	return nil, nil
+}
+
+// describeBlocked returns the error of a read that open transactions end early.
+func (c *Config) describeBlocked(ctx context.Context, adm *kadm.Client, ends, highs Offsets) error {
 	ctx, cancel := context.WithTimeout(ctx, min(c.Timeout, namingWait))
 	defer cancel()
 
-	var warnings []string
+	var all []error
 	blocked := shortOf(ends, highs)
 	for _, p := range blocked[:min(len(blocked), blockedShownMax)] {
-		warnings = append(warnings, fmt.Sprintf("warning: %s-%d was read only up to offset %d of %d, because %s holds "+
-			"back the rest; see: sekali txn list", p.Topic, p.Number, ends[p], highs[p], nameOpen(ctx, adm, p, ends[p])))
+		all = append(all, fmt.Errorf("%s-%d was read only up to offset %d of %d, because %s holds back the rest",
+			p.Topic, p.Number, ends[p], highs[p], nameOpen(ctx, adm, p, ends[p])))
 	}
 	if more := len(blocked) - blockedShownMax; more > 0 {
-		warnings = append(warnings, fmt.Sprintf("warning: open transactions hold back %d more partitions", more))
+		all = append(all, fmt.Errorf("open transactions hold back %d more partitions", more))
 	}
-	return ends, warnings, nil
+	return fmt.Errorf("%w\nWait longer with --timeout, or see: sekali txn list", errors.Join(all...))
 }
 
 // shortOf returns in order the partitions whose end lies below that of their log.

@@ -70,9 +70,9 @@ func (c *Config) run(ctx context.Context, cl *kgo.Client, out Sink) error {
 			"skipped; give a time in --from to read them", took.Round(time.Second)))
 	}
 
-	var blocked []string
+	var partial error
 	if c.AtEnd && !c.Uncommitted {
-		if ends, blocked, err = c.findBlocked(ctx, cl, ends); err != nil {
+		if partial, err = c.awaitTransactions(ctx, cl, ends); err != nil {
 			return err
 		}
 	}
@@ -96,11 +96,8 @@ func (c *Config) run(ctx context.Context, cl *kgo.Client, out Sink) error {
 		err = s.readPartitions(ctx, from)
 	}
 
-	// The warnings come last, so that the records do not push them off the screen.
 	if counted := c.Count > 0 && s.left == 0; err == nil && !counted {
-		for _, warning := range blocked {
-			c.Notice(warning)
-		}
+		return partial
 	}
 	return err
 }
