@@ -73,7 +73,8 @@ class QueueWorker {
     var queue = new ConfigResource(ConfigResource.Type.GROUP, names.queue());
     try (var admin = Admin.create(kafkaAdmin.getConfigurationProperties())) {
       var config = admin.describeConfigs(List.of(queue)).all().get().get(queue);
-      if (!"read_committed".equals(config.get("share.isolation.level").value())) {
+      var deadLetters = config.get("errors.deadletterqueue.topic.name").value();
+      if (deadLetters == null || deadLetters.isEmpty()) {
         throw new IllegalStateException("create the queue first, with: ./topics.sh queue");
       }
     }
