@@ -85,7 +85,7 @@ func (s *source) spellOutDefaults() {
 	}
 
 	for _, g := range s.queues {
-		set := share.TakeSettings()
+		set := share.NativeSettings()
 		maps.Copy(set, s.groups[g.ID])
 		s.groups[g.ID] = set
 	}

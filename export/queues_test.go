@@ -15,7 +15,7 @@ func TestQueuesGetFilesOfTheirStarts(t *testing.T) {
 	tp := share.TP{Topic: topicOrders, ID: h.Store.Catalog().ByName[topicOrders].ID}
 	state := share.State{Partition: share.NewPartition(share.Progress{TP: tp, Start: 1,
 		Waiting: []share.Waiting{{Span: share.Span{First: 0, Last: 0, Count: 1}, Due: share.Lettered},
-			{Span: share.Span{First: 5, Last: 6}, Due: 1 << 42}}}, 7), ByTake: true}
+			{Span: share.Span{First: 5, Last: 6}, Due: 1 << 42}}}, 7), Native: true}
 	state.Settle(0, &share.Settings{Delays: true})
 	h.journal(t, journal, -1, share.Key{Type: share.KeyState, Group: "billing", TP: tp}.Encode(), state.Encode())
 	for offset, end := range map[int64]string{1: "commit", 2: "abort", 3: "open", 4: "commit"} {
@@ -36,7 +36,7 @@ func TestQueuesGetFilesOfTheirStarts(t *testing.T) {
 	if want := topicOrders + ",0,2\n" + topicOrders + ",1,0\n"; string(lines) != want {
 		t.Errorf("the file has %q, want %q: %v", lines, want, err)
 	}
-	if got := rep.MissingGroupSettings["billing"]; !maps.Equal(got, share.TakeSettings()) {
+	if got := rep.MissingGroupSettings["billing"]; !maps.Equal(got, share.NativeSettings()) {
 		t.Errorf("Kafka is said to lack %v", got)
 	}
 }

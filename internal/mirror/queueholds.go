@@ -11,9 +11,9 @@ import (
 	"sekali/internal/share"
 )
 
-// readHolds returns the holds of the mirrored queues among those of byTake. It asks for none unless the source says
+// readHolds returns the holds of the mirrored queues among those of native. It asks for none unless the source says
 // that retention waits for some queue in a followed topic.
-func (a *advancer) readHolds(ctx context.Context, byTake map[string]bool) (map[string]policy.Hold, error) {
+func (a *advancer) readHolds(ctx context.Context, native map[string]bool) (map[string]policy.Hold, error) {
 	anyHeld := false
 	a.locked(func() {
 		for name, t := range a.topics {
@@ -24,7 +24,7 @@ func (a *advancer) readHolds(ctx context.Context, byTake map[string]bool) (map[s
 		return nil, nil
 	}
 
-	mirrored := maps.Clone(byTake)
+	mirrored := maps.Clone(native)
 	maps.DeleteFunc(mirrored, func(name string, _ bool) bool { return !a.filter.Group(name) })
 	return policy.ReadHolds(ctx, a.Source, mirrored)
 }

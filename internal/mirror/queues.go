@@ -43,7 +43,7 @@ func (r *run) mirroredGroups(names []string) []string {
 // copiedQueue is the outcome of copying a queue's settings.
 type copiedQueue struct {
 	at               time.Time
-	byTake, earliest bool
+	native, earliest bool
 	letterTopics     []string
 	rejected         error    // why the target lacks them
 	lacking          []string // those for which the target is too old, if it has the others
@@ -75,7 +75,7 @@ func (q copiedQueue) shortfall() string {
 // prepareQueues copies the settings of the queues, and returns their positions in the followed topics. It returns false
 // if a queue is new and the round has not asked for it.
 func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal.QueuePosition, whole bool, err error) {
-	byTake := map[string]bool{}
+	native := map[string]bool{}
 	recorded := map[string][]string{}
 	a.locked(func() {
 		var asked map[string]source.Queue
@@ -92,12 +92,12 @@ func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal
 		for _, g := range c.Queues.Stored {
 			all = append(all, a.storedPositions(g)...)
 			recorded[g.ID] = slices.Collect(maps.Keys(g.Fresh))
-			byTake[g.ID] = g.ByTake
+			native[g.ID] = g.Native
 		}
 		for name, q := range asked {
-			if _, stored := byTake[name]; !stored {
+			if _, stored := native[name]; !stored {
 				all = append(all, a.askedPositions(name, q)...)
-				byTake[name] = q.ByTake
+				native[name] = q.Native
 				recorded[name] = q.Deleted
 			}
 		}
@@ -110,7 +110,7 @@ func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal
 		return nil, false, fmt.Errorf("holds of the groups: %w", err)
 	}
 
-	a.queueHolds, err = a.readHolds(ctx, byTake)
+	a.queueHolds, err = a.readHolds(ctx, native)
 	if err != nil {
 		return nil, false, fmt.Errorf("settings of the queues: %w", err)
 	}
@@ -119,12 +119,12 @@ func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal
 	used := map[string]copiedQueue{}
 	for i, q := range all {
 		name, id := string(q.Group), cut.Partition{Topic: q.Topic, Index: q.Partition}
-		used[name], err = a.copyQueue(ctx, name, byTake[name])
+		used[name], err = a.copyQueue(ctx, name, native[name])
 		if err != nil {
 			return nil, false, fmt.Errorf("settings of queue %q: %w", name, err)
 		}
 
-		all[i].ByTake = byTake[name]
+		all[i].Native = native[name]
 		end, known := c.Ends[id]
 		empty := known && end <= c.Starts[id]
 
@@ -170,13 +170,13 @@ func (a *advancer) askedPositions(group string, q source.Queue) (all []journal.Q
 }
 
 // copyQueue copies the settings of a queue, unless it has done so recently.
-func (a *advancer) copyQueue(ctx context.Context, name string, byTake bool) (copiedQueue, error) {
-	if q := a.copiedQueues[name]; time.Since(q.at) < policyTicks*a.tick && q.byTake == byTake {
+func (a *advancer) copyQueue(ctx context.Context, name string, native bool) (copiedQueue, error) {
+	if q := a.copiedQueues[name]; time.Since(q.at) < policyTicks*a.tick && q.native == native {
 		return q, nil
 	}
 
-	want, err := policy.ReadQueue(ctx, a.Source, name, byTake)
-	q := copiedQueue{byTake: byTake, earliest: strings.EqualFold(want["share.auto.offset.reset"], "earliest")}
+	want, err := policy.ReadQueue(ctx, a.Source, name, native)
+	q := copiedQueue{native: native, earliest: strings.EqualFold(want["share.auto.offset.reset"], "earliest")}
 	q.letterTopics = share.LetterTopics(want[share.FormerDeadTopicsSetting], want[share.DeadTopicSetting])
 	if err == nil {
 		q.lacking, err = policy.SyncQueue(ctx, a.journal.Target, name, want)

@@ -35,7 +35,7 @@ func (g *Stored) Positions(topic string, partitions int32) (all []Progress) {
 	return all
 }
 
-// TakeSettings are the settings that give a share group of Kafka the start and the isolation of Defaults.
-func TakeSettings() map[string]string {
+// NativeSettings are the settings that give a share group of Kafka the start and the isolation of Defaults.
+func NativeSettings() map[string]string {
 	return map[string]string{"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed"}
 }

@@ -114,9 +114,9 @@ type Value interface {
 
 // Group is the record that makes a share group exist.
 type Group struct {
-	// ByTake tells a mirror, and a coordinator of 0.8.0 or earlier, that the group has Defaults and not Kafka's. This
+	// Native tells a mirror, and a coordinator of 0.8.0 or earlier, that the group has Defaults and not Kafka's. This
 	// release gives Defaults to every group, and so sets it in each one that it creates or delivers from.
-	ByTake bool
+	Native bool
 	Joined bool // it has had members
 	// Fresh has, for each topic that the group has read, a bit for each partition to which share.auto.offset.reset still
 	// applies. Any other partition without a state is new or has lost it, and starts at its beginning. An empty
@@ -165,7 +165,7 @@ func (s Bits) Within(o Bits) Bits {
 
 // Encode implements Value.
 func (g *Group) Encode() []byte {
-	b := appendNumbers([]byte{0, 0, flags(g.ByTake, g.Joined)}, int64(len(g.Strays)))
+	b := appendNumbers([]byte{0, 0, flags(g.Native, g.Joined)}, int64(len(g.Strays)))
 	for _, name := range slices.Sorted(maps.Keys(g.Strays)) {
 		b = appendSpanAfter(appendText(b, name), g.Strays[name], 0)
 	}
@@ -180,7 +180,7 @@ func (g *Group) Encode() []byte {
 
 func readGroup(r *reader) *Group {
 	g := &Group{Fresh: map[string]Bits{}, Strays: Strays{}}
-	g.ByTake, g.Joined = r.flags()
+	g.Native, g.Joined = r.flags()
 	for range r.number(strayTopicsMax + 1) {
 		name := r.text()
 		g.Strays[name] = r.span(new(int64))
@@ -195,7 +195,7 @@ func readGroup(r *reader) *Group {
 
 // Fields implements Value.
 func (g *Group) Fields(add func(string, any)) {
-	add("created_by_take", g.ByTake)
+	add("created_by_take", g.Native)
 	add("had_members", g.Joined)
 	add("topics", slices.Sorted(maps.Keys(g.Fresh)))
 	if len(g.Strays) > 0 {

@@ -77,7 +77,7 @@ func (r *Replay) Groups() (all []*Stored) {
 			} else {
 				g.Lost = append(g.Lost, k.TP)
 			}
-			g.ByTake = g.ByTake || v.ByTake
+			g.Native = g.Native || v.Native
 		case Page:
 			g.Pages = append(g.Pages, k)
 			continue
@@ -156,7 +156,7 @@ func (k Key) Compare(o Key) int {
 // Queues returns the progress of the groups, by id.
 func (r *Replay) Queues() (all []Queue) {
 	for _, g := range r.Groups() {
-		q := Queue{Group: g.ID, ByTake: g.ByTake}
+		q := Queue{Group: g.ID, Native: g.Native}
 		for _, tp := range slices.SortedFunc(maps.Keys(g.Partitions), TP.Compare) {
 			q.Partitions = append(q.Partitions, g.Partitions[tp].Whole())
 		}

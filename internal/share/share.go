@@ -203,7 +203,7 @@ func (p *Progress) Lag(high int64) int64 {
 // Queue is the progress of a group, in the order of its partitions.
 type Queue struct {
 	Group      string
-	ByTake     bool // see Group
+	Native     bool // see Group
 	Partitions []Progress
 	Idle       int  // members that wait for records
 	Ordered    bool // Settings.Ordered; only a coordinator tells

@@ -8,7 +8,7 @@ import (
 // State is the record of a settled Partition. Staged records are stored as what they were before.
 type State struct {
 	*Partition
-	ByTake bool // as in Group, in case that record is lost
+	Native bool // as in Group, in case that record is lost
 }
 
 // Bits that are stored with the state of a run. Those from timedBit on need version 1.
@@ -50,7 +50,7 @@ func (s *State) Encode() []byte {
 		version = heldStateVersion
 	}
 
-	b := append(make([]byte, 0, 32+6*len(s.runs)+3*len(s.held.chunks)), 0, byte(version), flags(s.ByTake, s.committed))
+	b := append(make([]byte, 0, 32+6*len(s.runs)+3*len(s.held.chunks)), 0, byte(version), flags(s.Native, s.committed))
 	b = be.AppendUint32(be.AppendUint64(b, uint64(s.incarnation)), uint32(s.epoch))
 	b = appendSpanAfter(appendNumbers(b, s.end), s.strayReceipts, 0)
 
@@ -95,7 +95,7 @@ func (s *State) Encode() []byte {
 func readState(r *reader, tp TP, version int64) *State {
 	extended := version >= 1
 	s := &State{Partition: &Partition{TP: tp, extensible: extended}}
-	s.ByTake, s.committed = r.flags()
+	s.Native, s.committed = r.flags()
 	s.incarnation = int64(r.fixed(8))
 	s.epoch = int32(r.fixed(4))
 	s.end = r.number(OffsetMax)

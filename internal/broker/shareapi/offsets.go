@@ -50,7 +50,7 @@ func (s *Handlers) DescribeShareGroupOffsets(r *api.Request) kmsg.Response {
 			}
 			out.Topics = s.describeOffsets(ctx, r, g.Topics, q.Partitions)
 			fronttag.AttachHeldNames(&out.UnknownTags, q.Deleted)
-			if q.ByTake {
+			if q.Native {
 				fronttag.Mark(&out.UnknownTags)
 			}
 		}

@@ -66,7 +66,7 @@ type notes struct {
 	Unkept     string   `json:"unkept,omitzero"`
 	Rejections []string `json:"rejections,omitempty"`
 	QueueRisks []string `json:"queue_risks,omitempty"`
-	ByTake     []int    `json:"by_take,omitempty"` // indexes of Queues
+	Native     []int    `json:"by_take,omitempty"` // indexes of Queues
 	CutNotes
 	PromotionNotes
 	Topics map[string]topicNotes `json:"topics,omitempty"`
@@ -90,8 +90,8 @@ func (s *State) encodeNotes() ([]byte, error) {
 		n.CutNotes = s.Cut.CutNotes
 	}
 	for i, q := range s.Queues {
-		if q.ByTake {
-			n.ByTake = append(n.ByTake, i)
+		if q.Native {
+			n.Native = append(n.Native, i)
 		}
 	}
 
@@ -127,7 +127,7 @@ func (s *State) decodeNotes(text []byte) error {
 		s.Cut.CutNotes = n.CutNotes
 	}
 	for i := range s.Queues {
-		_, s.Queues[i].ByTake = slices.BinarySearch(n.ByTake, i)
+		_, s.Queues[i].Native = slices.BinarySearch(n.Native, i)
 	}
 
 	for i := range s.Topics {

@@ -17,7 +17,7 @@ type QueuePosition struct {
 	Start     int64      `json:"start"`
 	Done      [][2]int64 `json:"done,omitempty"`    // first and last offsets of what is finished above Start
 	Waiting   []byte     `json:"waiting,omitempty"` // of share.EncodeWaiting
-	ByTake    bool       `json:"-"`                 // a note: the group has the defaults of share.Defaults()
+	Native    bool       `json:"-"`                 // a note: the group has the defaults of share.Defaults()
 }
 
 // PositionOf returns a group's progress in the form of the journal.

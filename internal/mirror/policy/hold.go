@@ -24,12 +24,12 @@ type Hold struct {
 	named string // by share.TopicSetting
 }
 
-// ReadHolds asks the source for the holds of many queues in few requests. byTake names them, with the argument that
+// ReadHolds asks the source for the holds of many queues in few requests. native names them, with the argument that
 // ReadQueue would take for each.
-func ReadHolds(ctx context.Context, src kmsg.Requestor, byTake map[string]bool) (map[string]Hold, error) {
+func ReadHolds(ctx context.Context, src kmsg.Requestor, native map[string]bool) (map[string]Hold, error) {
 	holds := map[string]Hold{}
 
-	for groups := range slices.Chunk(slices.Sorted(maps.Keys(byTake)), holdsAtOnce) {
+	for groups := range slices.Chunk(slices.Sorted(maps.Keys(native)), holdsAtOnce) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for _, group := range groups {
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
@@ -48,7 +48,7 @@ func ReadHolds(ctx context.Context, src kmsg.Requestor, byTake map[string]bool) 
 
 		for _, res := range resp.Resources {
 			d, err := queueDescription(res, onSource)
-			holds[res.ResourceName] = holdOf(withDefaults(d.own, byTake[res.ResourceName]), err)
+			holds[res.ResourceName] = holdOf(withDefaults(d.own, native[res.ResourceName]), err)
 		}
 	}
 	return holds, nil

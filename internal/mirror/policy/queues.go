@@ -15,11 +15,11 @@ import (
 	"sekali/internal/share"
 )
 
-// ReadQueue returns the settings that are set on a share group of the source. byTake adds the defaults in which the
-// group differs from Kafka's (share.Group.ByTake).
-func ReadQueue(ctx context.Context, src kmsg.Requestor, group string, byTake bool) (Settings, error) {
+// ReadQueue returns the settings that are set on a share group of the source. native adds the defaults in which the
+// group differs from Kafka's (share.Group.Native).
+func ReadQueue(ctx context.Context, src kmsg.Requestor, group string, native bool) (Settings, error) {
 	d, err := describeQueue(ctx, src, onSource, group)
-	want := withDefaults(d.own, byTake)
+	want := withDefaults(d.own, native)
 
 	// A switch that is off is as good as unset, and an older target would reject even that.
 	for _, s := range feature.GroupSettings {
@@ -31,10 +31,10 @@ func ReadQueue(ctx context.Context, src kmsg.Requestor, group string, byTake boo
 	return want, err
 }
 
-func withDefaults(own Settings, byTake bool) Settings {
+func withDefaults(own Settings, native bool) Settings {
 	all := Settings{}
-	if byTake {
-		all = share.TakeSettings()
+	if native {
+		all = share.NativeSettings()
 	}
 	maps.Copy(all, own)
 	return all

@@ -13,7 +13,7 @@ import (
 
 // Queue is what a coordinator tells of a share group.
 type Queue struct {
-	ByTake     bool
+	Native     bool
 	Partitions map[cut.Partition]QueuePosition
 	Deleted    []string // topics that it has read, and holds when they are created again
 }

@@ -26,9 +26,9 @@ func (p *promotion) resetQueues(ctx context.Context, stale map[string][]string) 
 	}
 
 	queues := map[string][]share.Progress{}
-	byTake := map[string]bool{}
+	native := map[string]bool{}
 	for _, q := range p.audit.State.Queues {
-		byTake[string(q.Group)] = byTake[string(q.Group)] || q.ByTake
+		native[string(q.Group)] = native[string(q.Group)] || q.Native
 		if end, ok := ends[target.Partition{Topic: q.Topic, Partition: q.Partition}]; ok {
 			q.Start = max(q.Start, 0)
 			queues[string(q.Group)] = append(queues[string(q.Group)], q.Progress().Below(end))
@@ -48,7 +48,7 @@ func (p *promotion) resetQueues(ctx context.Context, stale map[string][]string) 
 			err = p.journal.Target.ForgetQueue(ctx, name, stale[name])
 		}
 		if err == nil && isMirrored {
-			err = p.journal.Target.ResetQueue(ctx, share.Queue{Group: name, ByTake: byTake[name], Partitions: queues[name]})
+			err = p.journal.Target.ResetQueue(ctx, share.Queue{Group: name, Native: native[name], Partitions: queues[name]})
 		}
 		return err
 	})
@@ -84,7 +84,7 @@ func (v *view) movedQueues(
 		if len(q.Partitions) == 0 && !slices.Contains(mirrored, name) {
 			continue
 		}
-		want, unread := policy.ReadQueue(ctx, src, name, q.ByTake)
+		want, unread := policy.ReadQueue(ctx, src, name, q.Native)
 		todo, undescribed := policy.QueueChanges(ctx, c.Kafka(), name, want)
 		if err := errors.Join(unread, undescribed); err != nil {
 			return nil, err
@@ -115,11 +115,11 @@ func (v *view) uncopiedHolds(
 		return nil, nil
 	}
 
-	byTake := map[string]bool{}
+	native := map[string]bool{}
 	for name, q := range queues {
-		byTake[name] = q.ByTake
+		native[name] = q.Native
 	}
-	holds, err := policy.ReadHolds(ctx, src, byTake)
+	holds, err := policy.ReadHolds(ctx, src, native)
 
 	placed := map[[2]string]bool{} // by queue and topic
 	for key := range copied {

@@ -16,7 +16,7 @@ import (
 // ResetQueue sets the progress of a share group that is not in use. After an error some of it may be set.
 func (w *Writer) ResetQueue(ctx context.Context, q queue.Queue) error {
 	for _, req := range reset.Requests(q) {
-		if q.ByTake { // no setting can stand in for it: park.enable would also park what a queue without a limit keeps
+		if q.Native { // a target of 0.8.0 or earlier parks at a configured limit only with this mark
 			fronttag.Mark(&req.UnknownTags)
 		}
 

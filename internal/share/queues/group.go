@@ -44,7 +44,7 @@ type partition struct {
 
 // create makes a group of which the journal has no record.
 func (t *Table) create(id string) *group {
-	g := t.add(id, share.Group{ByTake: true, Fresh: map[string]share.Bits{}})
+	g := t.add(id, share.Group{Native: true, Fresh: map[string]share.Bits{}})
 	g.pending.record = true
 
 	if t.unused != nil && t.unused.id == id {
@@ -95,11 +95,11 @@ func (g *group) settings() *share.Settings {
 // recordDefaults marks a group of an earlier release, so that it keeps share.Defaults if its coordinator moves to a
 // node that is not upgraded yet.
 func (g *group) recordDefaults() {
-	if g.record.ByTake {
+	if g.record.Native {
 		return
 	}
 
-	g.record.ByTake = true
+	g.record.Native = true
 	g.pending.record, g.pending.spare = true, true
 	for tp := range g.parts {
 		g.pending.touch(tp)
@@ -193,7 +193,7 @@ func (g *group) settle(p *partition, set *share.Settings) bool {
 
 func (g *group) progress() share.Queue {
 	set := g.settings()
-	q := share.Queue{Group: g.id, ByTake: g.record.ByTake, Idle: g.idle(), Ordered: set.Ordered, Paused: set.Paused}
+	q := share.Queue{Group: g.id, Native: g.record.Native, Idle: g.idle(), Ordered: set.Ordered, Paused: set.Paused}
 	for _, p := range g.sorted() {
 		at := p.ProgressAt(g.shard.Wall())
 		if set.Ordered {

@@ -45,7 +45,7 @@ func (g *group) recall() {
 		return
 	}
 
-	g.record.ByTake = g.record.ByTake || spare.ByTake
+	g.record.Native = g.record.Native || spare.Native
 	for _, name := range sortedKeys(spare.Strays) {
 		if strays := spare.Strays[name]; strays != g.record.Strays[name] {
 			g.record.Strays = g.record.Strays.With(name, strays)
@@ -69,7 +69,7 @@ func (g *group) recall() {
 		}
 	}
 
-	g.pending.spare = !maps.Equal(g.record.Fresh, spare.Fresh) || g.record.ByTake != spare.ByTake
+	g.pending.spare = !maps.Equal(g.record.Fresh, spare.Fresh) || g.record.Native != spare.Native
 }
 
 // store writes changes to the journal and to the spare record. A start goes to the journal first, and a deletion goes

@@ -218,7 +218,7 @@ func (g *group) records(c *changes) (recs []Record) {
 
 		r := Record{Key: share.Key{Type: share.KeyState, Group: g.id, TP: tp}.Encode()}
 		if p := g.parts[tp]; p != nil {
-			r.Value = (&share.State{Partition: p.Partition, ByTake: g.record.ByTake}).Encode()
+			r.Value = (&share.State{Partition: p.Partition, Native: g.record.Native}).Encode()
 		}
 		recs = append(recs, r)
 	}
