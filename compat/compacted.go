@@ -27,7 +27,7 @@ type sparseTopic struct {
 	left            []record.Record // by compaction
 }
 
-// compacted lets the client read a sparseTopic. kafka-go gets one without transactions: it delivers markers as records.
+// compacted lets the client read a sparseTopic. One that runs no transactions gets a topic without any.
 func (b *bench) compacted(ctx context.Context, c *client) (string, error) {
 	t := b.sparse[c.loops]
 	if t == nil {
