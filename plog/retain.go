@@ -17,6 +17,7 @@ func (l *Log) Tick(now int64) {
 		return
 	}
 	l.tickBuffered()
+	l.tickAge()
 	if l.checkActiveName(); l.down.Load() != nil {
 		return
 	}

@@ -17,6 +17,9 @@ const (
 	// A client that meets a bad batch fetches it again. Several consumers of one log ask for the same offsets too, so
 	// only the third read of an offset is verified, and for each cursor only one in a second.
 	againReads = 3
+
+	// ageEvery is the least time for which a committed batch is taken to be served from memory.
+	ageEvery = time.Minute
 )
 
 // ErrEpochInDoubt is the cause of a CorruptError whose End lies in the last batch of a replica. The batch passes its
@@ -28,8 +31,13 @@ var errVanished = errors.New("the file was removed while the log was open")
 // wariness is the state of the checks that find faults in files which the log has no other reason to look at.
 type wariness struct {
 	cursors [16]cursor
+	aged    atomic.Int64 // the batches below this offset were committed at least ageEvery ago
 
 	// The holder of Log.chore owns the rest.
+	ageing struct { // the next value of aged, and when it was the high watermark
+		high int64
+		at   time.Duration
+	}
 	named  time.Duration // monotonic: when the active segment was last seen to have its name
 	newest struct {      // the latest result of newestTime
 		of       *segment.Segment
@@ -78,6 +86,18 @@ func (l *Log) askedAgain(from int64) bool {
 
 	second := int32(l.o.Clock.Mono()/time.Second) + 1
 	return c.verified.Swap(second) != second
+}
+
+// Aged reports whether the batch at an offset was committed more than a minute or two ago. A read may then get it from
+// the disk, where it can have been damaged since it was last verified.
+func (l *Log) Aged(offset int64) bool { return offset < l.wary.aged.Load() }
+
+// tickAge moves the border of Aged; chore is held.
+func (l *Log) tickAge() {
+	if now, next := l.o.Clock.Mono(), &l.wary.ageing; now-next.at >= ageEvery {
+		l.wary.aged.Store(next.high)
+		next.high, next.at = l.lim.high.Load(), now
+	}
 }
 
 // checkActiveName is checkNames for the segment that takes the appends, if it is due; chore is held.

@@ -243,7 +243,7 @@ func (p *fetchPart) read1(w *fetchsession.Want, f *fetch, total int) {
 		Later:     f.c.nc != f.c.raw, // TLS would read cold pages of the mapping in Go code
 		Pieces:    true,
 		SkipEmpty: f.version < emptyBatchVersion || p.marksHoles(f),
-		Verify:    f.c.s.clustered && f.c.front.Load(), // it does not fetch a bad batch again, so nothing would heal it
+		Verify:    p.needsVerifying(f, p.from(w, f)),
 
 		SkipMarkers:   f.hidesMarkers(),
 		ReportAborted: f.mayMissAborts() && !p.topic.Internal,

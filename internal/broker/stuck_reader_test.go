@@ -53,3 +53,22 @@ func TestTheThirdFetchFindsDamageWhileOthersRead(t *testing.T) {
 		})
 	}
 }
+
+// These clients do not verify checksums, and would hand the changed record to their program.
+func TestAClientThatTrustsBatchesGetsNoDamagedOne(t *testing.T) {
+	for software, version := range map[string]int16{"librdkafka": 12, "confluent-kafka-python": 12, "kafkajs": 11} {
+		runInBubble(t, software, func(t *testing.T) {
+			r := &rotten{disk: vfs.NewMem()}
+			r.start(t)
+			r.topic("t", 1, nil)
+			put(t, r.dial(), "t", 1, 500)
+			time.Sleep(5 * time.Minute)
+			r.flip(0)
+
+			got := fetched(t, r.dialSoftware(software), rawclient.Fetch(version, "t", 0, 0))
+			if got.ErrorCode != kerr.KafkaStorageError.Code || len(got.RecordBatches) > 0 {
+				t.Errorf("the fetch has the code %d and %d bytes", got.ErrorCode, len(got.RecordBatches))
+			}
+		})
+	}
+}
