@@ -114,7 +114,8 @@ func TestAnAcknowledgedBrokerDefaultAppliesOnALaggingLeader(t *testing.T) {
 
 		for limit := 10_000; limit > 2_000; limit -= 1_000 {
 			c.gate(3).shut()
-			if code := alterOn(c.node(1), kmsg.ConfigResourceTypeBroker, "", "message.max.bytes", strconv.Itoa(limit)); code != 0 {
+			code := alterOn(c.node(1), kmsg.ConfigResourceTypeBroker, "", "message.max.bytes", strconv.Itoa(limit))
+			if code != 0 {
 				t.Fatalf("the change got %v", kerr.ErrorForCode(code))
 			}
 
@@ -161,8 +162,9 @@ func TestALeaderBehindASlowLinkTakesWritesAndGivesWay(t *testing.T) {
 			return v.Demotion(3) == cluster.SlowLink && partitionIn(v, "t", 0).Leader == 1
 		})
 		acknowledged(t, c.node(1).dial(), idempotent(7, 1, 1), 1)
-		if !slices.ContainsFunc(c.node(3).core.Findings(), func(f status.Finding) bool { return f.Kind == status.KindSlowLink }) {
-			t.Errorf("the findings of node 3 are %+v", c.node(3).core.Findings())
+		findings := c.node(3).core.Findings()
+		if !slices.ContainsFunc(findings, func(f status.Finding) bool { return f.Kind == status.KindSlowLink }) {
+			t.Errorf("the findings of node 3 are %+v", findings)
 		}
 
 		conn := c.node(3).dial()

@@ -27,7 +27,7 @@ const (
 	// BrokenLink is one end of a broken link. If both ends went on leading, a coordinator on one could never reach the
 	// partitions on the other.
 	BrokenLink Demotion = "broken_link"
-	// SlowLink is a node whose heartbeats take too long for a lease, so that each write has to wait for the metadata store.
+	// SlowLink is a node whose heartbeats take too long for a lease, so that each write waits for the metadata store.
 	SlowLink Demotion = "slow_link"
 )
 

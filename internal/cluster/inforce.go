@@ -18,11 +18,11 @@ import (
 // Every heartbeat says up to which revision its sender has put the settings into force. Node 1 responds when nodes 2
 // and 3 have reported 70, so a duplicate that follows the response meets the longer window.
 //
-// If node 2 lags, its lease ends: a node takes writes only under a lease, and renews none while it has heard of settings
-// that it lacks. Its heartbeats then say that it awaits 70, and it catches up with the metadata before the next write.
+// If node 2 lags, its lease ends: a node takes writes only under a lease, and renews none while it has heard of
+// settings that it lacks. Its heartbeats then say that it awaits 70, and it catches up before the next write.
 //
-// If node 2 is paused, it says nothing, and its lease proves nothing, because a virtual machine's clock can stop with it.
-// So once a majority has had 70 for the length of a lease, they fence node 2, however patient their timers are. Its
+// If node 2 is paused, it says nothing, and its lease proves nothing, because a virtual machine's clock can stop with
+// it. So once a majority has had 70 for the length of a lease, they fence node 2, however patient their timers are. Its
 // former followers then commit nothing that it sends.
 //
 // Node 1 responds for a node that has not reported 70 only when a majority has had the change, or the fence, for the
