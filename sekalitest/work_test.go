@@ -229,13 +229,13 @@ func TestClaimedRecordsCanBeRejectedOrDelayed(t *testing.T) {
 
 func TestNotBefore(t *testing.T) {
 	d := openDesk(t)
+	d.must(d.DB().EnsureTopic(d.ctx, "in", 3, map[string]string{"retention.ms": "7d"}))
 	put := func(value string, h sekali.Header) error {
 		_, err := d.db.Append(d.ctx, "in", sekali.Record{Value: []byte(value), Headers: []sekali.Header{h}})
 		return err
 	}
 	soon, late := time.Now().Add(300*time.Millisecond), sekali.NotBefore(time.Now().Add(8*24*time.Hour))
 	d.fails(put("bad", sekali.Header{Name: late.Name, Value: []byte("soon")}), sekali.ErrInvalid)
-	d.must(d.DB().EnsureTopic(d.ctx, "in", 3, map[string]string{"retention.ms": "7d"}))
 	d.fails(put("late", late), sekali.ErrInvalid)
 	d.must(d.DB().EnsureTopic(d.ctx, "in", 3, map[string]string{"retention.ms": "-1"}))
 	d.must(put("late", late), put("soon", sekali.NotBefore(soon)))
