@@ -87,6 +87,13 @@ groups:
         annotations:
           summary: "the start of {{ $labels.instance }} skipped damaged, missing or stale parts of its write-ahead log"
           action: Read the log of that start, and check the disk. Partitions without another replica may lack their latest records.
+      - alert: SekaliBackupIsOld
+        # The range bridges restarts, after which a node reports 0.
+        expr: time() - max without (instance, pod) (max_over_time(sekali_backup_timestamp_seconds[14d]) > 0) > 2 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "the last backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
+          action: Backups were taken before, and have stopped or fail. Check the job that takes them, and the space at their target.
       - alert: SekaliFlushSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(sekali_fsync_seconds_bucket[5m]))) > 0.5
         for: 10m

@@ -78,7 +78,18 @@ func (c *backupCmd) Run(io streams) error {
 	case ".tar", ".tgz", ".gz", ".bz2", ".xz", ".zst", ".zip":
 		fmt.Fprintf(io.err, "warning: %s is a directory, not an archive\n", c.Target)
 	}
-	return lacking(resp)
+	if err := lacking(resp); err != nil {
+		return err
+	}
+	c.reportWritten(ctx)
+	return nil
+}
+
+// reportWritten tells the daemon, for its metrics, that the backup is whole. The backup is good even if that fails.
+func (c *backupCmd) reportWritten(ctx context.Context) {
+	if resp, err := c.ask(ctx, http.MethodPut, nil); err == nil {
+		_ = resp.Body.Close()
+	}
 }
 
 // lacking returns what the daemon says after a whole copy, which is that it refers to missing objects.

@@ -64,6 +64,12 @@ event StorageFaults 'sekali_storage_faults_total{op="write"}'
 quiet StorageFaults 5 'sekali_storage_faults_total{op="checksum"}' 0+1x5
 lasting RecordsDamaged 0 sekali_log_damaged_bytes 0 1
 lasting WriteAheadLogWasDamaged 0 sekali_wal_faults 0 1
+backup=sekali_backup_timestamp_seconds
+quiet BackupIsOld 3000 $backup 0x3000 # none was ever taken
+quiet BackupIsOld 2800 $backup '0 60x2800'
+fires BackupIsOld 3000 $backup '0 60x3000'
+fires BackupIsOld 3000 $backup '0 60x10 0x2990' # the node has restarted
+quiet BackupIsOld 3000 "$backup{instance=\"a\"}" '0 60x3000' "$backup{instance=\"b\"}" '0x1500 90000x1500'
 lasting FlushSlow 11 'sekali_fsync_seconds_bucket{le="0.5"}' 0+995 0+980 \
   'sekali_fsync_seconds_bucket{le="1"}' 0+1000x11 'sekali_fsync_seconds_bucket{le="+Inf"}' 0+1000x11
 lasting ReadingPaused 5 sekali_in_flight_bytes 1e8 268435456

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"sekali/backup"
@@ -29,12 +30,15 @@ type copyServer struct {
 	s   *Server
 	srv *http.Server   // nil without a socket
 	wg  sync.WaitGroup // Serve, and copies under way
+
+	lastMs atomic.Int64 // when a backup outside the tier was last written in full
 }
 
 // startCopies listens on the socket file of the configuration. A file system without sockets costs backups alone.
 func (s *Server) startCopies() {
 	c := &copyServer{s: s}
 	s.copies = c
+	s.metrics.WatchBackups(c.lastMs.Load)
 	if s.cfg.Socket == "" {
 		return
 	}
@@ -46,6 +50,7 @@ func (s *Server) startCopies() {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /backup", c.audited(c.backup))
 	mux.HandleFunc("POST /backup", c.audited(c.toTier))
+	mux.HandleFunc("PUT /backup", func(http.ResponseWriter, *http.Request) { c.noteWritten() })
 	c.srv = &http.Server{Handler: mux, ReadHeaderTimeout: copyHeaderTimeout, IdleTimeout: copyIdleTimeout}
 	bounded := connlimit.New(ln, connlimit.Backup)
 	c.srv.ConnState = bounded.Track
@@ -116,6 +121,9 @@ func (c *copyServer) backup(w http.ResponseWriter, r *http.Request) (ok bool) {
 	}
 	return true
 }
+
+// noteWritten takes the word of a copy's receiver. That a copy was sent does not show that its disk had room for it.
+func (c *copyServer) noteWritten() { c.lastMs.Store(c.s.clk.Wall()) }
 
 // send writes the archive of an image, and logs the outcome.
 func (c *copyServer) send(w io.Writer, image tierbackup.Image) error {

@@ -79,6 +79,8 @@ func (c *copyServer) toDirectory(ctx context.Context, dir string) error {
 	} else if err != nil {
 		return fmt.Errorf("sekali: %w", err)
 	}
+
+	c.noteWritten()
 	return nil
 }
 
