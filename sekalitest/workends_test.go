@@ -470,8 +470,10 @@ func TestAQueueServesOnlyItsTopic(t *testing.T) {
 		d.fails(err, sekali.ErrInvalid)
 		d.settled(0, 0)
 
-		// A queue that a worker has created reads any topic.
-		for _, topic := range []string{"in", "out"} {
+		// A worker can create a queue only on a topic without a created one. That queue then reads any topic.
+		_, err = d.db.Take(d.ctx, "any", "in", sekali.TakeOptions{})
+		d.fails(err, sekali.ErrNotFound)
+		for _, topic := range []string{"out", "in"} {
 			_, err := d.db.Take(d.ctx, "any", topic, sekali.TakeOptions{})
 			d.must(err)
 		}

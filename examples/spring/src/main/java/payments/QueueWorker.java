@@ -68,7 +68,7 @@ class QueueWorker {
     settings.put("max.poll.records", 1);
   }
 
-  /** The consumer would create a queue by itself, which skips the payments that are waiting. */
+  /** The consumer would create a queue by itself, which has no dead letters. */
   private void requireQueue(KafkaAdmin kafkaAdmin) throws ExecutionException, InterruptedException {
     var queue = new ConfigResource(ConfigResource.Type.GROUP, names.queue());
     try (var admin = Admin.create(kafkaAdmin.getConfigurationProperties())) {
