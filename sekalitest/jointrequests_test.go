@@ -106,6 +106,11 @@ func TestTheOffsetsOfAGroupShareARequest(t *testing.T) {
 	}
 
 	inBubble(t, func(d *desk) {
+		for _, p := range []sekali.Position{{Topic: "in"}, {Topic: "in", Partition: 1}, {Topic: "out"}} {
+			_, err := d.db.AppendAt(d.ctx, p, make([]sekali.Record, 7)...)
+			d.must(err)
+		}
+
 		d.Inject(sekalitest.Rule{Request: kmsg.TxnOffsetCommit, Times: -1, Do: sekalitest.Delay(time.Second)})
 		var failed, requests int
 		advance := func(all ...front.Advance) error {

@@ -121,6 +121,7 @@ func TestRedriveOfALetter(t *testing.T) {
 
 func TestBadDelaysAreRejected(t *testing.T) {
 	s := start(t)
+	s.alterTopic("t", "retention.ms", "604800000")
 	s.schedule("", "", "", "")
 	for ms, want := range map[int64]string{-1: "negative", 8 * 86_400_000: "retention.ms", 1 << 62: "10 years"} {
 		s.contains(s.remark(release, fronttag.Remark{DelayMs: ms, HasDelay: true}), want)

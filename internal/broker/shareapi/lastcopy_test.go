@@ -83,10 +83,11 @@ func (s *site) finishAlone(how int8, headers ...sekali.Header) {
 
 func TestLetterKeepsItsOriginalUnlessItsCopyIsKept(t *testing.T) {
 	for name, giveUp := range map[string]func(*site){
-		"the dead-letter topic has the default retention": func(s *site) {
+		"the dead-letter topic has a retention": func(s *site) {
 			_, err := s.admin().CreateTopic(s.t.Context(), 1, -1,
 				map[string]*string{"errors.deadletterqueue.group.enable": new("true")}, "dlq.own")
 			s.must(err)
+			s.alterTopic("dlq.own", "retention.ms", "604800000")
 			s.configure(share.DeadTopicSetting, "dlq.own")
 			s.finishAlone(reject)
 		},

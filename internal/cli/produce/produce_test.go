@@ -185,9 +185,9 @@ func strict(_ int32, v batch.View, records []batch.Record) int16 {
 
 func TestNothingIsStoredAfterARejectedLine(t *testing.T) {
 	for fields, want := range map[string]error{
-		`"value":"no key"`:                    kerr.InvalidRecord,
-		`"key":"k","timestamp":5`:             kerr.InvalidTimestamp,
-		`"key":"k","timestamp":9000000000000`: kerr.InvalidTimestamp,
+		`"value":"no key"`:                                kerr.InvalidRecord,
+		`"key":"k","value":"v","timestamp":5`:             kerr.InvalidTimestamp,
+		`"key":"k","value":"v","timestamp":9000000000000`: kerr.InvalidTimestamp,
 
 		`"key":"k","value":"` + strings.Repeat("x", 2000) + `"`: kerr.MessageTooLarge,
 	} {

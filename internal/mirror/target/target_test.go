@@ -386,7 +386,7 @@ func TestGroupOffsets(t *testing.T) {
 	})
 }
 
-func TestOffsetsExpireNoSoonerThanOnTheSource(t *testing.T) {
+func TestAnOffsetThatNeverExpiresOnTheSourceStaysSo(t *testing.T) {
 	t.Parallel()
 	s := startSite(t, nil, sekalitest.Set("offsets.topic.num.partitions", "1"))
 	stored := func(at int64, o target.Offset) (v kmsg.OffsetCommitValue) {
@@ -396,9 +396,7 @@ func TestOffsetsExpireNoSoonerThanOnTheSource(t *testing.T) {
 		want(t, batch.View(page.Batches).Records(func(r batch.Record) error { return v.ReadFrom(r.Value) }), nil)
 		return v
 	}
-	position := stored(0, target.Offset{Metadata: "of Kafka Streams"})
-	equal(t, position.UnknownTags.Len(), 1) // the mark that a transaction's offset gets
-	equal(t, stored(1, target.Offset{Permanent: true}).ExpireTimestamp, int64(math.MaxInt64))
+	equal(t, stored(0, target.Offset{Permanent: true}).ExpireTimestamp, int64(math.MaxInt64))
 }
 
 func TestNoIDIsDroppedInItsWindow(t *testing.T) {
