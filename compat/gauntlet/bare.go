@@ -13,12 +13,15 @@ import (
 // has no transaction, so it may read a payment twice. It must not miss one that was acknowledged.
 const bareFaults = "deploy and added partitions"
 
-// grownPartitions is how many partitions the topic of a bare row has in the end.
-const grownPartitions = 2 * partitions
+// How many partitions the topic of a bare row has at first, and in the end.
+const (
+	firstPartitions = 3
+	grownPartitions = 5
+)
 
 // bareRow is a client whose one program takes the argument send or worker. The worker only calls the bank.
 func bareRow(client, program string) row {
-	return row{name: client + "-bare", topics: fmt.Sprint("sekali topic create ${PREFIX}payments -p ", partitions),
+	return row{name: client + "-bare", topics: fmt.Sprint("sekali topic create ${PREFIX}payments -p ", firstPartitions),
 		sender: program + " send", worker: program + " worker", only: bareFaults}
 }
 
@@ -27,7 +30,7 @@ func (t *trial) deployAndGrow(ctx context.Context) error {
 	if err := t.subscribe(ctx); err != nil {
 		return fmt.Errorf("at the first start: %w", err)
 	}
-	if err := t.deploy(ctx, partitions); err != nil {
+	if err := t.deploy(ctx, firstPartitions); err != nil {
 		return fmt.Errorf("at a deploy: %w", err)
 	}
 
@@ -42,9 +45,13 @@ func (t *trial) deployAndGrow(ctx context.Context) error {
 	return nil
 }
 
-// subscribe starts the worker, and returns when it has read from the first partition. The other one stays empty, so
-// most clients commit no offset for it.
+// subscribe starts the worker, and returns when it has read from the first partition. The second is empty, and the
+// third has a record that is older than the group, so most clients commit no offset for those two.
 func (t *trial) subscribe(ctx context.Context) error {
+	if err := t.store(ctx, t.newPayment(), 2); err != nil {
+		return err
+	}
+
 	if err := t.startWorker(0); err != nil {
 		return err
 	}
