@@ -51,8 +51,9 @@ func TestAFullDiskNamesTheLargestTopicsWithoutARetention(t *testing.T) {
 }
 
 // A node of 0.8.0 reports a finding, and so stops a rolling upgrade, if another node publishes or records a retention
-// that differs from its built-in one.
-func TestTheBuiltinRetentionChangesWithTheLastNode(t *testing.T) {
+// that differs from its built-in one. An upgraded node must not take those seven days for a setting, since that would
+// also end the hold on the topics that were imported from Kafka.
+func TestAnUpgradedNodeRecordsTheOldRetentionButDoesNotApplyIt(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		const name = "log.retention.ms"
 		c := startTrio(t, nil)
@@ -66,16 +67,15 @@ func TestTheBuiltinRetentionChangesWithTheLastNode(t *testing.T) {
 			}
 			return values
 		}
-		awaitInForce := func(want string) {
+		awaitRecorded := func(want string) {
 			t.Helper()
 			for _, n := range c.connected() {
 				eventually(t, fmt.Sprint("the retention of node ", n.nodeID), func() bool {
-					return n.store.Defaults().Value("retention.ms") == want && len(retentionFindings(n)) == 0 &&
-						stored(retention.PolicyKey)[name] == want
+					return len(retentionFindings(n)) == 0 && stored(retention.PolicyKey)[name] == want
 				})
 			}
 		}
-		awaitInForce("-1")
+		awaitRecorded("-1")
 		c.stop(3)
 
 		var as080 []meta.Op
@@ -92,12 +92,21 @@ func TestTheBuiltinRetentionChangesWithTheLastNode(t *testing.T) {
 			_, err := c.node(1).meta.Txn(t.Context(), nil, as080)
 			return err == nil
 		})
-		awaitInForce(retention.KafkaDefaultMs)
+		awaitRecorded(retention.KafkaDefaultMs)
 		if value, ok := stored(cluster.SettingsPrefix + "1")[name]; ok {
 			t.Errorf("an upgraded node publishes %s=%s", name, value)
 		}
 
+		c.stop(2)
+		c.start(2)
+		awaitRecorded(retention.KafkaDefaultMs)
+		for _, n := range c.connected() {
+			if d := n.store.Defaults(); d.Value("retention.ms") != "-1" || d.Set[name] != "" {
+				t.Errorf("node %d has the retention %s, and the settings %v", n.nodeID, d.Value("retention.ms"), d.Set)
+			}
+		}
+
 		c.start(3)
-		awaitInForce("-1")
+		awaitRecorded("-1")
 	})
 }

@@ -103,8 +103,8 @@ func (st *Live) wishesIn(state *meta.State) []retention.Wish {
 // withBuiltinRetention gives the same log.retention.ms to all nodes whose settings name none.
 //
 // A node of 0.8.0 or earlier publishes its built-in seven days, and reports the cluster as degraded while another value
-// is in force. So later nodes publish no built-in value, and go along with the seven days until the last such node is
-// upgraded.
+// is recorded. So later nodes publish no built-in value, and leave the seven days on record until the last such node is
+// upgraded. They do not delete by them: see Live.under.
 func withBuiltinRetention(wishes []retention.Wish, builtin string) []retention.Wish {
 	namesNone := func(w retention.Wish) bool {
 		return w.Values != nil && !isOfOlderRelease(w) && !slices.Contains(w.Named, retentionSetting)
@@ -168,11 +168,12 @@ func (p *policy) current() retention.Policy {
 }
 
 // under returns the configuration of the start with a policy applied, and the values that the policy overrides in it.
+// A policy never makes a node keep less than its own settings do.
 func (st *Live) under(inForce retention.Policy) (conf Config, held retention.Policy) {
 	conf, held = st.static, retention.Policy{}
 	for _, s := range retention.Settings {
 		value, ok := inForce[s.Name]
-		if own, _ := conf.policyValue(s, &st.defaults); !ok || s.Same(own, value) {
+		if own, _ := conf.policyValue(s, &st.defaults); !ok || !s.KeepsLess(own, value) {
 			continue
 		}
 		if s.Name == lagMinSetting && s.KeepsLess(conf.Store.Topic.Value("max.compaction.lag.ms"), value) {
