@@ -56,7 +56,9 @@ func TestTheThirdFetchFindsDamageWhileOthersRead(t *testing.T) {
 
 // These clients do not verify checksums, and would hand the changed record to their program.
 func TestAClientThatTrustsBatchesGetsNoDamagedOne(t *testing.T) {
-	for software, version := range map[string]int16{"librdkafka": 12, "confluent-kafka-python": 12, "kafkajs": 11} {
+	for software, version := range map[string]int16{
+		"librdkafka": 12, "confluent-kafka-python": 12, "kafkajs": 11, "a-name-of-its-own": 12,
+	} {
 		runInBubble(t, software, func(t *testing.T) {
 			r := &rotten{disk: vfs.NewMem()}
 			r.start(t)
