@@ -65,7 +65,7 @@ func misconfigured(err error) bool {
 	return denied || errors.Is(err, policy.ErrDenied) || errors.Is(err, policy.ErrNoAuthorizer) ||
 		errors.Is(err, errRejected) || errors.Is(err, kerr.TopicAuthorizationFailed) ||
 		errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, policy.ErrMirrored) ||
-		errors.Is(err, source.ErrOmitted)
+		errors.Is(err, source.ErrOmitted) || errors.Is(err, policy.ErrTooWide)
 }
 
 // stopIfFatal ends a run that cannot go on. A mirror that has never worked also ends if it is misconfigured, since

@@ -62,6 +62,8 @@ func (s *Handlers) CreateACLs(r *api.Request) kmsg.Response {
 			out.ErrorCode, out.ErrorMessage = kerr.SecurityDisabled.Code, new(noAuthorizer)
 		} else if err := cmp.Or(b.Check(), auth.CheckHost(b.Host)); err != nil {
 			out.ErrorCode, out.ErrorMessage = kerr.InvalidRequest.Code, new(err.Error())
+		} else if topic := s.openedByMirror(r.Mirror, b); topic != "" {
+			out.ErrorCode, out.ErrorMessage = kerr.PolicyViolation.Code, new("it also covers the topic "+topic)
 		} else {
 			bs, at = append(bs, b), append(at, i)
 		}

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,15 +42,22 @@ func SyncACLs(ctx context.Context, tgt kmsg.Requestor, want, copied []ACL, remem
 	}
 
 	// A DENY is created first and deleted last, so that no state in between allows too much.
-	err = inOrder(missing, auth.Deny, func(part []ACL) error { return createACLs(ctx, tgt, part) })
-	if err != nil || len(revoked) == 0 {
+	var tooWide error
+	err = inOrder(missing, auth.Deny, func(part []ACL) error {
+		err := createACLs(ctx, tgt, part)
+		if errors.Is(err, ErrTooWide) { // it lasts, and must hold up no revocation
+			tooWide, err = err, nil
+		}
 		return err
+	})
+	if err != nil || len(revoked) == 0 {
+		return cmp.Or(err, tooWide)
 	}
 
 	if err := inOrder(revoked, auth.Allow, func(part []ACL) error { return deleteACLs(ctx, tgt, part) }); err != nil {
 		return err
 	}
-	return remember(without(copied, revoked))
+	return cmp.Or(remember(without(copied, revoked)), tooWide)
 }
 
 // ACLsDiffer returns sentences that say what SyncACLs would change.
@@ -121,6 +129,9 @@ func createACLs(ctx context.Context, tgt kmsg.Requestor, all []ACL) error {
 	}
 
 	for i, r := range resp.Results {
+		if r.ErrorCode == kerr.PolicyViolation.Code && r.ErrorMessage != nil {
+			return fmt.Errorf("the target rejects the ACL %v: %s: %w", all[i], *r.ErrorMessage, ErrTooWide)
+		}
 		if err := onTarget.failure(r.ErrorCode, r.ErrorMessage, "Alter on the cluster"); err != nil {
 			return fmt.Errorf("create the ACL %v: %w", all[i], err)
 		}

@@ -16,6 +16,9 @@ var (
 	// ErrNoAuthorizer means that data which the source protects would be open to everyone on the target.
 	ErrNoAuthorizer = errors.New("the source enforces ACLs but the target does not: set authorizer.class.name on " +
 		"the target, or give --no-acls to copy the records without that protection")
+	// ErrTooWide means that an ALLOW with a wildcard or a prefix would open a topic that is not the mirror's.
+	ErrTooWide = errors.New("the mirror does not copy that topic; narrow the ACL on the source, add it on the target " +
+		"yourself if you want it there, or give --no-acls")
 	// ErrMirrored rejects a chain of mirrors. A copy has commit markers without their decisions, so it has no cuts.
 	ErrMirrored = errors.New("the source's topic is itself the copy of a mirror that has not taken over")
 	// ErrChanged follows the name of a setting that must be copied again.
