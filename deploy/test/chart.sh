@@ -152,6 +152,16 @@ keep_security() {
   ok "an upgrade that would turn security off is rejected"
 }
 
+remove_a_user() {
+  echo secret >"$work/password"
+  as admin user set by-hand --password-file "$work/password" >/dev/null
+  helm get values sekali -o json | jq 'del(.auth.users.checkout)' >"$work/values.json"
+  helm upgrade sekali $chart -f "$work/values.json" >>"$work/helm.log"
+  same "users" "$(as admin user list --json | jq -r '.[].user' | xargs)" "admin by-hand ledger"
+  same "principals with ACLs" "$(as admin acl list --json | jq -r '[.[].principal] | unique[]')" User:ledger
+  ok "a user who leaves the values is deleted"
+}
+
 replace_disk() {
   kubectl delete pvc/data-sekali-1 pod/sekali-1 --timeout 3m >/dev/null
   settled
@@ -171,4 +181,5 @@ grow_volumes
 keep_the_number
 turn_on_security
 keep_security
+remove_a_user
 replace_disk

@@ -28,7 +28,8 @@ auth:
   existingSecret: ""
   # The first user, who may do everything.
   admin: admin
-  # Further users with their ACLs, each as the flags of `sekali acl add`. An upgrade adds and never deletes.
+  # Further users with their ACLs, each as the flags of `sekali acl add`. An upgrade deletes a user who has left
+  # this list, but no ACL of a user who stays.
   #   checkout: [{producer: true, topic: payments}]
   users: {}
 

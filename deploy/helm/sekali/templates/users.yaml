@@ -1,7 +1,20 @@
-{{- with (.Values.auth).users }}
+{{- $name := print (include "sekali.name" .) "-users" }}
+{{- $users := (.Values.auth).users | default dict }}
+{{- $before := list }}
+{{- if (.Values.auth).existingSecret }}
+  {{- $before = lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" "users" "[]" | fromJsonArray }}
+{{- end }}
+{{- if or $users $before }}
 {{- $secret := required "auth.users needs auth.existingSecret, with a password for each user" $.Values.auth.existingSecret }}
 {{- $commands := list (list "cluster" "status" "--wait=10m") }}
-{{- range $user, $acls := . }}
+{{- range $user := without $before (include "sekali.admin" $) }}
+  {{- if not (hasKey $users $user) }}
+    {{- /* The password goes first, so that the user never logs in without a DENY. */}}
+    {{- $commands = append $commands (list "user" "delete" "--if-exists" $user) }}
+    {{- $commands = append $commands (list "acl" "delete" (print "--principal=User:" $user) "--execute") }}
+  {{- end }}
+{{- end }}
+{{- range $user, $acls := $users }}
   {{- if eq $user (include "sekali.admin" $) }}
     {{- fail (printf "auth.users has %s, who is auth.admin and may do everything" $user) }}
   {{- end }}
@@ -16,7 +29,7 @@
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ include "sekali.name" $ }}-users
+  name: {{ $name }}
   labels: {{- include "sekali.labels" $ | nindent 4 }}
   annotations:
     helm.sh/hook: post-install,post-upgrade
@@ -52,4 +65,17 @@ spec:
         {{- include "sekali.clientVolume" $ | nindent 8 }}
         - name: passwords
           secret: {secretName: {{ quote $secret }}, defaultMode: 0440}
+---
+# The users that the chart has set, of whom a later job deletes those that have left the values. As a hook of a higher
+# weight it changes only when the job has succeeded, and it outlives an uninstall, as the volumes do.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+  labels: {{- include "sekali.labels" $ | nindent 4 }}
+  annotations:
+    helm.sh/hook: post-install,post-upgrade
+    helm.sh/hook-weight: "1"
+data:
+  users: {{ keys $users | sortAlpha | toJson | quote }}
 {{- end }}
