@@ -214,11 +214,6 @@ func TestDeadRecordsGoOnlyByAnOrder(t *testing.T) {
 		db := x.connect()
 		x.feeds("a\n", exitOK, "produce t")
 		job := takeOne(t, db)
-		if nodes == 1 {
-			x.must(strings.Fields(missing)...)
-			ok(t, replace(0))
-			x.shows(share.DeadTopicSetting+" - broker", "group", "settings", "q")
-		}
 		x.must(strings.Fields(missing)...)
 		for _, node := range each {
 			until(t, func() error { // from that node's own copy of the settings
@@ -231,12 +226,12 @@ func TestDeadRecordsGoOnlyByAnOrder(t *testing.T) {
 				return err
 			})
 		}
-		ok(t, db.Reject(t.Context(), job.Receipt))
 		for node := range nodes {
 			if err := replace(node); !errors.Is(err, kerr.PolicyViolation) {
-				t.Fatalf("AlterConfigs with a dead record: %v", err)
+				t.Fatalf("AlterConfigs without the dead-letter topic: %v", err)
 			}
 		}
+		ok(t, db.Reject(t.Context(), job.Receipt))
 		_, _, said := x.run("group", "alter", "q", "--unset", "errors.deadletterqueue.topic.name")
 		wantParts(t, said, "t-0: the queue drops 1 dead records from offset 0 on")
 	}

@@ -69,7 +69,7 @@ func (s *Handlers) replaceConfigs(at resource, configs []kmsg.AlterConfigsReques
 	if at.kind == kmsg.ConfigResourceTypeBrokerLogger {
 		return unknownResource(at.kind) // the level of a logger can only be altered incrementally
 	}
-	if no := s.guardDeadRecords(at, set); no != nil {
+	if no := s.guardLetterTopic(at, set); no != nil {
 		return no
 	}
 	return s.alterResource(at, author{}, b, func(own map[string]string, _ func(string) (string, bool)) error {

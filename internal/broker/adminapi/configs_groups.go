@@ -2,7 +2,6 @@ package adminapi
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -118,35 +117,17 @@ func (s *Handlers) groupAltered(id string, old map[string]string, err error) *ap
 	return nil
 }
 
-// guardDeadRecords rejects an AlterConfigs that would drop records by leaving out a group's dead-letter topic. Any
-// other setting that it leaves out falls back to its default, as in Kafka.
-func (s *Handlers) guardDeadRecords(at resource, set map[string]string) *api.Refused {
+// guardLetterTopic rejects an AlterConfigs that leaves out a group's dead-letter topic, without which rejected records
+// are dropped. Any other setting that it leaves out falls back to its default, as in Kafka.
+func (s *Handlers) guardLetterTopic(at resource, set map[string]string) *api.Refused {
 	_, named := set[share.DeadTopicSetting]
 	isGroup := at.kind == kmsg.ConfigResourceTypeGroupConfig
-	removesTopic := isGroup && !named && s.store.GroupConfig(at.name)[share.DeadTopicSetting] != ""
-	if !removesTopic || s.engine.Idle() {
+	if !isGroup || named || s.store.GroupConfig(at.name)[share.DeadTopicSetting] == "" {
 		return nil
 	}
 
-	// Ask the coordinator, by a call that names no partition, how many records wait for dead letters.
-	replies := make(chan share.Reply, 1)
-	s.core.Shares().Call(share.Call{Group: at.name, Node: s.nodeID}, func(r share.Reply) { replies <- r })
-	var reply share.Reply
-	select {
-	case reply = <-replies:
-	case <-s.stopped:
-		reply.Code = kerr.CoordinatorNotAvailable.Code
-	}
-
-	switch {
-	case reply.Code != 0:
-		return api.Refuse(kerr.RequestTimedOut, "The group's coordinator cannot tell whether records wait for dead letters.")
-	case reply.Dead > 0:
-		return api.Refuse(kerr.PolicyViolation, fmt.Sprintf("The request leaves out %s, which would drop %d records that "+
-			"wait for their dead letters. Name the setting; an empty value accepts the loss.",
-			share.DeadTopicSetting, reply.Dead))
-	}
-	return nil
+	return api.Refuse(kerr.PolicyViolation, "The request leaves out "+share.DeadTopicSetting+", so the queue would "+
+		"drop records that fail. Name the setting; an empty value accepts the loss.")
 }
 
 // configuredGroups lists the groups that have settings of their own.
