@@ -51,7 +51,8 @@ type QueueInfo struct {
 	// while a partition has no leader.
 	Depth int64
 
-	// Oldest is the age of the oldest record that is not done, or 0 if that is unknown.
+	// Oldest is the age of the oldest record that is not done. It is 0 if there is none, and negative if records
+	// may wait but none of them can be dated.
 	Oldest time.Duration
 
 	// These records are part of the Depth.

@@ -142,7 +142,10 @@ func figureCells(f queueadmin.Figures, cells ...string) []string {
 		cells = append(cells, known(n))
 	}
 
-	if f.OldestMs == 0 {
+	switch {
+	case f.OldestMs < 0:
+		return append(cells, "unknown")
+	case f.OldestMs == 0:
 		return append(cells, "-")
 	}
 	return append(cells, clock.Millis(f.OldestMs).Round(time.Second).String())

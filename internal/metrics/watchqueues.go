@@ -59,7 +59,7 @@ type queueSums struct {
 	share.Progress
 	idle   int
 	paused int
-	ageMs  int64
+	ageMs  int64 // -1: not known
 }
 
 // WatchQueues shows the queues from now on. It is called once.
@@ -185,11 +185,15 @@ func (c *queueCollector) showFigures(out series.Sink, q share.Queue) {
 		s.Lettered += p.Lettered
 		s.Dropped += p.Dropped
 		if p.OldestMs > 0 {
-			s.ageMs = max(s.ageMs, c.clk.Wall()-p.OldestMs)
+			s.ageMs = max(s.ageMs, c.clk.Wall()-p.OldestMs, 0)
+		} else if p.OldestMs < 0 && s.ageMs == 0 {
+			s.ageMs = -1
 		}
 	}
 
 	for i, f := range queueFigures {
-		out.Gauge(c.figures[i], f.of(&s), labelText(q.Group))
+		if value := f.of(&s); value >= 0 { // an unknown figure has no series
+			out.Gauge(c.figures[i], value, labelText(q.Group))
+		}
 	}
 }

@@ -164,7 +164,7 @@ type Progress struct {
 	Delayed, Parked int64 // records that wait for their time, and for a redrive
 	Lettered        int64 // records with a dead letter that a redrive can deliver again
 	Dropped         int64 // records given up without a letter, since the last reset
-	OldestMs        int64 // the timestamp of the first record from Start on; 0: none, or not known
+	OldestMs        int64 // the timestamp of the first record from Start on; 0: there is none, -1: not known
 
 	Due DueWork // only ProgressAt tells
 

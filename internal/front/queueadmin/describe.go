@@ -1,6 +1,7 @@
 package queueadmin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,7 @@ type Figures struct {
 	Dead     int64 `json:"dead"`
 	Letters  int64 `json:"letters"`
 	Dropped  int64 `json:"dropped"`
-	OldestMs int64 `json:"oldest_age_ms"` // 0: none, or not known
+	OldestMs int64 `json:"oldest_age_ms"` // 0: there is none, -1: not known
 }
 
 func (f *Figures) add(p Figures) {
@@ -41,7 +42,9 @@ func (f *Figures) add(p Figures) {
 	f.Dead += p.Dead
 	f.Letters += p.Letters
 	f.Dropped += p.Dropped
-	f.OldestMs = max(f.OldestMs, p.OldestMs)
+
+	// An unknown age takes the place of none, but hides no known one.
+	f.OldestMs = cmp.Or(max(f.OldestMs, p.OldestMs, 0), min(f.OldestMs, p.OldestMs))
 }
 
 // Partition is a queue's state in one partition.
@@ -104,6 +107,8 @@ func Describe(ctx context.Context, c front.Caller, queue string, nowMs int64) (*
 				Delayed: more.Delayed, Parked: more.Parked, Letters: more.Lettered, Dropped: more.Dropped}
 			if more.OldestMs > 0 {
 				f.OldestMs = max(nowMs-more.OldestMs, 1)
+			} else if more.OldestMs < 0 && f.Depth != 0 {
+				f.OldestMs = -1
 			}
 
 			order := fronttag.OrderOf(&p.UnknownTags)

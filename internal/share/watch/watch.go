@@ -59,7 +59,11 @@ func (w *Watcher) Date(ctx context.Context, all []share.Queue) {
 
 	for _, q := range all {
 		for i := range q.Partitions {
-			q.Partitions[i].OldestMs, asks = asks[0].Ms, asks[1:]
+			q.Partitions[i].OldestMs = asks[0].Ms
+			if asks[0].Ms == 0 && asks[0].SeenMs != 0 {
+				q.Partitions[i].OldestMs = -1
+			}
+			asks = asks[1:]
 		}
 	}
 }
@@ -85,7 +89,7 @@ func (w *Watcher) answer(ctx context.Context, asks []dates.Ask) {
 
 	for i := range asks {
 		if asks[i].Start > asks[i].Offset {
-			asks[i].Ms, moved = moved[0].Ms, moved[1:]
+			asks[i].Ms, asks[i].SeenMs, moved = moved[0].Ms, moved[0].SeenMs, moved[1:]
 		}
 	}
 }
