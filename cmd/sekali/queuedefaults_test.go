@@ -61,6 +61,9 @@ func TestWorkerCreatesNoQueueBesideACreatedOne(t *testing.T) {
 			x.prints("queue list --json", "[]")
 
 			x.prints("consume free --queue mails -n 1", "mail")
+			x.feeds("", exitOK, "group alter mails --set "+share.ParkSetting+"=false") // which makes it no created queue
+			x.prints("consume free --queue copies -n 1", "mail")
+
 			x.feeds("", exitOK, "queue create audit --topic t")
 			x.prints("consume t --queue audit -n 1", "paid")
 		})

@@ -120,12 +120,12 @@ func (st *Live) MayCreateQueue(topics []string) bool {
 
 // wasCreatedFor reports whether sekali queue create has made a group for a topic. That sets share.TopicSetting, which
 // outlives the queue. A queue without it, which reads several topics or is older than the setting, is known by the
-// share.ParkSetting that the command sets too.
+// share.ParkSetting that the command turns on.
 func (st *Live) wasCreatedFor(id string, own map[string]string, topic string) bool {
 	if named := strings.TrimSpace(own[share.TopicSetting]); named != "" && named == topic {
 		return true
 	}
-	return own[share.ParkSetting] != "" && st.QueueHasBegun(id, topic)
+	return own[share.ParkSetting] == "true" && st.QueueHasBegun(id, topic)
 }
 
 // QueueHasBegun reports whether a queue exists, and has a start in the topic that has this name now.
