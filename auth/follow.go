@@ -28,7 +28,8 @@ func (s *Store) Follow(state *meta.State, rev meta.Rev) error {
 			return nil
 		}
 
-		next := &snapshot{rev: rev, since: rev, keys: summarize(state)}
+		secret, _ := state.Get(secretKey)
+		next := &snapshot{rev: rev, since: rev, keys: summarize(state), secret: secret.Value}
 
 		// Most revisions change neither rules nor credentials, and then nothing has to be decoded again.
 		if old != nil && old.keys == next.keys {

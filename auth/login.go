@@ -2,9 +2,6 @@ package auth
 
 import (
 	"bytes"
-	"crypto/hmac"
-	"crypto/rand"
-	"crypto/sha256"
 	"errors"
 	"strings"
 	"unicode/utf8"
@@ -93,27 +90,9 @@ func (s *Store) checkPassword(name, password string) (Proof, bool) {
 	if ok {
 		m = c.Has()[len(c.Has())-1]
 	} else {
-		c[m] = nobody(m, name)
+		c[m] = s.nobody(m, name)
 	}
 	return Proof{name, m, c[m].StoredKey}, c[m].proves(m, password) && ok
-}
-
-// secret makes what a client learns about a name that does not exist look like what it would learn of one that does,
-// and the same each time.
-var secret = func() (b [32]byte) {
-	rand.Read(b[:])
-	return b
-}()
-
-func nobody(m Mechanism, name string) Credential {
-	mac := hmac.New(sha256.New, secret[:])
-	mac.Write([]byte(name))
-	n := m.hash()().Size()
-	c := Credential{Salt: mac.Sum(nil)[:24], Iterations: IterationsDefault, StoredKey: make([]byte, n),
-		ServerKey: make([]byte, n)}
-	rand.Read(c.StoredKey)
-	rand.Read(c.ServerKey)
-	return c
 }
 
 // saslName undoes what a client does to a name with a comma or an equals sign (RFC 5802, 5.1).
@@ -130,12 +109,13 @@ type scramLogin struct {
 func (s *Store) newScram(m Mechanism, f scram.HashGeneratorFcn) Login {
 	l := &scramLogin{}
 	server, err := f.NewServer(func(name string) (scram.StoredCredentials, error) {
-		all, _ := s.User(saslName.Replace(name))
+		name = saslName.Replace(name)
+		all, _ := s.User(name)
 		c := all[m]
 		if l.known = c.Iterations > 0; !l.known {
-			c = nobody(m, name)
+			c = s.nobody(m, name)
 		}
-		l.proof = Proof{saslName.Replace(name), m, c.StoredKey}
+		l.proof = Proof{name, m, c.StoredKey}
 		l.older = repeatedNonce{mechanism: m, credential: c}
 		return scram.StoredCredentials{KeyFactors: scram.KeyFactors{Salt: string(c.Salt), Iters: c.Iterations},
 			StoredKey: c.StoredKey, ServerKey: c.ServerKey}, nil

@@ -21,6 +21,9 @@ const (
 	scramPrefix = "scram/"
 )
 
+// secretKey holds the secret of EnsureSecret.
+const secretKey = "login-secret"
+
 // ErrStored wraps a rule or a credential in the metadata store that cannot be read. Nobody is let in or kept out by a
 // part of what is stored: the node does not start.
 var ErrStored = errors.New("auth: stored entry cannot be read")
@@ -44,6 +47,8 @@ type snapshot struct {
 	rev   meta.Rev               // of the state that it was read from
 	keys  keySummary
 	since meta.Rev // the first revision at which these rules and users were seen
+
+	secret []byte // nil until it is stored
 }
 
 // Open reads what the metadata store holds.

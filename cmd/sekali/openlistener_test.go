@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"strings"
 	"testing"
 )
@@ -14,6 +15,21 @@ func TestServeRefusesAWayInThatNobodyChose(t *testing.T) {
 		code, _, errs := command("", append([]string{"serve", "--data", t.TempDir(), "--admin", "none"}, flags...)...)
 		if code == exitOK || !strings.Contains(errs, want) {
 			t.Errorf("%v: status %d, said %q", flags, code, errs)
+		}
+	}
+}
+
+func TestThePackagedFilesChooseNoOpenListener(t *testing.T) {
+	for _, file := range []string{"container.properties", "server.properties"} {
+		text, err := os.ReadFile("../../packaging/" + file)
+		ok(t, err)
+		onLoopback := strings.NewReplacer("0.0.0.0:9092", "127.0.0.1:0", "127.0.0.1:9092", "127.0.0.1:0")
+
+		config := savedFile(t, onLoopback.Replace(string(text)))
+		code, _, errs := command("", "serve", "--config", config, "--data", t.TempDir(),
+			"--admin", "none", "--http", "SASL_PLAINTEXT://127.0.0.1:0")
+		if code == exitOK || !strings.Contains(errs, "protocol in listeners") {
+			t.Errorf("%s: status %d, said %q", file, code, errs)
 		}
 	}
 }

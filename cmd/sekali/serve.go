@@ -122,9 +122,6 @@ func (c *serveCmd) resolve(base config.Layer, top ...config.Layer) (*config.Reso
 	if err != nil {
 		return nil, err
 	}
-	if c.Listen != "" && !strings.Contains(c.Listen, "://") {
-		conf.Listeners[0].Name = "" // the flag has chosen no protocol
-	}
 	if c.Advertise != "" {
 		if err := advertise(&conf.Config, c.Advertise); err != nil {
 			return nil, fmt.Errorf("--advertise: %w", err)
@@ -179,18 +176,13 @@ func (c *serveCmd) flags() map[string]string {
 	}
 	put("log.dir", c.Data)
 	put("sekali.durability", c.Durability)
+	put("listeners", c.Listen)
 	put("sekali.admin", c.Admin)
 	put("sekali.http.listeners", c.HTTP)
 	put(initialUserSetting, c.InitialUser)
 	put(initialPasswordSetting, c.InitialPasswordFile)
 	if c.SingleNode {
 		put(singleSetting, "true")
-	}
-	if c.Listen != "" {
-		all["listeners"] = c.Listen
-		if !strings.Contains(c.Listen, "://") {
-			all["listeners"] = "PLAINTEXT://" + c.Listen
-		}
 	}
 	return all
 }

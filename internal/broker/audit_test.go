@@ -41,7 +41,8 @@ type trail struct {
 }
 
 func startAudited(t *testing.T) (*secure, *trail) {
-	s := startSecure(t, withAudit(t, "sekali.http.listeners=127.0.0.1:0,SSL://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"))
+	s := startSecure(t, withAudit(t,
+		"sekali.http.listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"))
 	s.coordinate()
 	s.topic("t", 1, hourWindow)
 	log := &trail{n: s.node}
@@ -130,7 +131,7 @@ func TestAuditOfLogins(t *testing.T) {
 }
 
 func TestAuditOfACertificateWithoutAPrincipal(t *testing.T) {
-	s := startSecure(t, withAudit(t, "sekali.http.listeners=127.0.0.1:0,SSL://127.0.0.1:0",
+	s := startSecure(t, withAudit(t, "sekali.http.listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0",
 		"ssl.principal.mapping.rules=RULE:^CN=(nobody)$/$1/"))
 	s.webAt(webCertificate, "", &http.Transport{TLSClientConfig: s.ca.client("carol")}).want(403, "", "GET /v1/topics", "")
 	(&trail{n: s.node}).want("event:login,host: via:http TLS,outcome:failure certificate")

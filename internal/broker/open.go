@@ -221,6 +221,9 @@ func (s *Server) storeSettings() {
 	if err == nil {
 		err = s.protection.record(ctx, s.meta)
 	}
+	if err == nil {
+		err = s.storeLoginSecret(ctx)
+	}
 	if err != nil {
 		s.complaints.Warn("this node's settings are not stored with the metadata yet", "err", err)
 	}

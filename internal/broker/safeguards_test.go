@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"sekali/auth"
 	"sekali/internal/access/safeguard"
 	"sekali/internal/base/retention"
 	"sekali/internal/vfs"
@@ -139,16 +140,51 @@ func TestEachNodeOfAClusterKeepsItsSafeguards(t *testing.T) {
 func TestANodeWithLoginsHasNoOpenListenerThatNobodyChose(t *testing.T) {
 	const bareWeb, webLogins = "sekali.http.listeners=127.0.0.1:0", "sekali.http.listeners=SASL_PLAINTEXT://127.0.0.1:0"
 	wantRefusal(t, "protocol in sekali.http.listeners", vfs.NewMem(), withLogins, bareWeb)
-	wantRefusal(t, "protocol in sekali.http.listeners", vfs.NewMem(), withLogins, bareWeb, withACLs,
-		"allow.everyone.if.no.acl.found=true")
+	wantRefusal(t, "protocol in sekali.http.listeners", vfs.NewMem(), withLogins, bareWeb, withACLs)
 	wantRefusal(t, "protocol in listeners", vfs.NewMem(), webLogins)
 
 	for status, settings := range map[int][]string{
 		http.StatusNotFound:     {withLogins, "sekali.http.listeners=PLAINTEXT://127.0.0.1:0"},
-		http.StatusForbidden:    {withLogins, bareWeb, withACLs},
+		http.StatusForbidden:    {withLogins, "sekali.http.listeners=PLAINTEXT://127.0.0.1:0", withACLs},
 		http.StatusUnauthorized: {bareWeb, "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT"},
 	} {
 		start(t, securitySet(t, settings...)).webClient().want(status, "", "GET /v1/topics/t", "")
+	}
+}
+
+func TestAnUnknownNameKeepsItsSaltThroughARestart(t *testing.T) {
+	salts := func(fs vfs.FS) (both [2]string) {
+		n := start(t, onDiskWith(t, fs, withLogins))
+		defer n.stop()
+
+		for i, mechanism := range []string{auth.ScramSHA256, auth.ScramSHA512} {
+			challenge, _, err := n.auth.NewLogin(mechanism).Step([]byte("n,,n=stranger,r=abc"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			both[i] = strings.Split(string(challenge), ",")[1]
+		}
+		return both
+	}
+
+	fs := vfs.NewMem()
+	before, after := salts(fs), salts(fs)
+	if before != after || before[0] == before[1] {
+		t.Errorf("the salts are %q, and after a restart %q; a user keeps one for each mechanism", before, after)
+	}
+	if salts(vfs.NewMem()) == before {
+		t.Error("the salts depend on the process, and not on the data")
+	}
+}
+
+func TestAURLWithAPasswordIsNoValueOfASetting(t *testing.T) {
+	c := DaemonDefaults()
+	err := c.Set("sekali.tier.endpoint", "https://ana:hunter2@example.com")
+	if err == nil || strings.Contains(err.Error()+c.Get("sekali.tier.endpoint"), "hunter2") {
+		t.Errorf("got %v, and the value %q", err, c.Get("sekali.tier.endpoint"))
+	}
+	if err := c.Set("ssl.key.password", "a://b:c@d"); err != nil {
+		t.Errorf("a password that looks like a URL: %v", err)
 	}
 }
 

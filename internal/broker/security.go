@@ -117,11 +117,10 @@ func (s *Server) secureAll() error {
 }
 
 // nameListeners calls each listener that has no name PLAINTEXT. Nobody has chosen that protocol for it, so on a node
-// with logins it is refused, unless the ACLs limit a client without a login.
+// with logins it is refused. ACLs would not close it, since one for User:* also admits clients without a login.
 func (s *Server) nameListeners() error {
 	c := &s.cfg
-	limited := c.Security.Authorizer != "" && !c.Security.Open
-	if !limited && slices.ContainsFunc(s.securities, listenerSecurity.requiresLogin) {
+	if slices.ContainsFunc(s.securities, listenerSecurity.requiresLogin) {
 		for i, l := range c.AllListeners() {
 			if l.Name == "" && !s.securities[i].requiresLogin() {
 				setting := choice(i < len(c.Listeners), "listeners", "sekali.http.listeners")
@@ -139,6 +138,14 @@ func (s *Server) nameListeners() error {
 		}
 	}
 	return nil
+}
+
+// storeLoginSecret gives all starts of all nodes the same made-up salts, if a listener asks for passwords.
+func (s *Server) storeLoginSecret(ctx context.Context) error {
+	if !slices.ContainsFunc(s.securities, func(sec listenerSecurity) bool { return len(sec.mechanisms) > 0 }) {
+		return nil
+	}
+	return s.auth.EnsureSecret(ctx)
 }
 
 // hasPassword reports whether a user of that name is stored. Only logins call it, so the users are open by then.

@@ -20,7 +20,7 @@ const (
 
 func startSecureWeb(t *testing.T) *secure {
 	s := startSecure(t, securitySet(t, "transaction.two.phase.commit.enable=true", "sekali.http.hosts=pay.example",
-		"sekali.http.listeners=127.0.0.1:0,SSL://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0,OWN://127.0.0.1:0",
+		"sekali.http.listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0,OWN://127.0.0.1:0",
 		"listener.security.protocol.map=OWN:SASL_SSL", "listener.name.own.ssl.client.auth=requested"))
 	s.topic("t", 1, hourWindow)
 	return s

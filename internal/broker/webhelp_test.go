@@ -17,7 +17,7 @@ import (
 )
 
 func withHTTP(c *Config) {
-	c.HTTP.Listeners = []Listener{{Addr: "127.0.0.1:0"}}
+	c.HTTP.Listeners = []Listener{{Name: "PLAINTEXT", Addr: "127.0.0.1:0"}}
 	c.TxnPartitions, c.OffsetsPartitions, c.Groups.InitialDelayMs = 2, 2, 0
 }
 

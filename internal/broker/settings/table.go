@@ -1,9 +1,11 @@
 package settings
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"math"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -57,7 +59,9 @@ func (c *Config) Get(name string) string {
 // are kept for DescribeConfigs, unless they ask for a protection.
 func (c *Config) Set(name, value string) error {
 	var err error
-	if s, ok := settingNamed(name); ok {
+	if s, ok := settingNamed(name); ok && urlPassword.MatchString(value) && !NamesSecret(name) {
+		err = errURLPassword
+	} else if ok {
 		err = s.assign(c, orOAuthDefault(name, value))
 	} else if store.IsServerSetting(name) {
 		err = c.setTopicDefault(name, value)
@@ -69,6 +73,9 @@ func (c *Config) Set(name, value string) error {
 	}
 	return nil
 }
+
+// errURLPassword keeps a password out of a value that DescribeConfigs would show.
+var errURLPassword = errors.New("a URL must have no password")
 
 // SettingError says why a value cannot be taken for a setting.
 type SettingError struct{ Name, Value, Reason string }
@@ -132,7 +139,7 @@ var serverSettings = sorted(slices.Concat(engineSettings(), securitySettings(), 
 		1024, math.MaxInt32, func(c *Config) *int32 { return &c.FetchBytesMax }), fetchBytesDefault),
 	withDefault(integer("group.share.max.share.sessions", "Sessions of share consumers that a node keeps.",
 		1, math.MaxInt32, func(c *Config) *int { return &c.shareSessions }), 2000),
-	{Name: "listeners", Type: kmsg.ConfigTypeList, Doc: "Addresses to serve, as NAME://HOST:PORT.",
+	{Name: "listeners", Type: kmsg.ConfigTypeList, Doc: "Addresses to serve, as NAME://HOST:PORT, or one as HOST:PORT.",
 		get: getListeners, set: setListeners},
 	dynamic(duration("log.cleaner.backoff.ms", "How long compaction waits where no log is dirty enough.",
 		0, func(c *Config) *time.Duration { return &c.Store.Clean.Every })),
@@ -396,18 +403,28 @@ func ListenerName(name string) string { return choice(name == "", "PLAINTEXT", n
 
 func setListeners(c *Config, v string) error {
 	addrs, err := parseListeners(v)
-	if err != nil {
+	if bare := strings.TrimSpace(v); isHostPort(bare) {
+		addrs = []listenerAddr{{addr: bare}}
+	} else if err != nil {
 		return err
 	}
+
 	advertise := map[string]string{}
 	for _, l := range c.Listeners {
 		advertise[ListenerName(l.Name)] = l.Advertise
 	}
 	c.Listeners = nil
 	for _, a := range addrs {
-		c.Listeners = append(c.Listeners, Listener{Name: a.name, Addr: a.addr, Advertise: advertise[a.name]})
+		l := Listener{Name: a.name, Addr: a.addr, Advertise: advertise[ListenerName(a.name)]}
+		c.Listeners = append(c.Listeners, l)
 	}
 	return nil
+}
+
+// isHostPort reports whether text is one address without the name of a listener.
+func isHostPort(text string) bool {
+	_, _, err := net.SplitHostPort(text)
+	return err == nil && !strings.ContainsAny(text, "/,")
 }
 
 func setAdvertised(c *Config, v string) error {

@@ -149,7 +149,7 @@ func TestSettingsRefuse(t *testing.T) {
 		{"max.connections.per.ip.overrides", "no host:1"}, {"max.connections.per.ip.overrides", "10.0.0.1:-1"},
 		{"auto.create.topics.enable", "yes"}, {"delete.topic.enable", "1"},
 		{"sekali.durability", "maybe"}, {"sekali.flush", ""}, {"sekali.log.level", "loud"},
-		{"listeners", "127.0.0.1:9092"}, {"listeners", "A://"}, {"listeners", "A://h:1,A://h:2"},
+		{"listeners", "h:1,h:2"}, {"listeners", "A://"}, {"listeners", "A://h:1,A://h:2"},
 		{"advertised.listeners", "NOBODY://h:1"}, {"log.segment.bytes", "x"}, {"log.segment.bytes", "-5"},
 	} {
 		c := Config{Listeners: []Listener{{Name: "A"}}}
