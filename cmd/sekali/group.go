@@ -123,7 +123,7 @@ type groupDeleteCmd struct {
 const (
 	afterGroupDeletion = "Process begins again with the first record at its next start, and a Kafka consumer can " +
 		"repeat or skip records, unless reset-offsets sets new offsets before they start"
-	afterQueueDeletion = "a worker that starts afterwards can create the queue again and repeat or skip records, " +
+	afterQueueDeletion = "if the queue is created or begins the topic again, it can repeat or skip records, " +
 		"unless reset-offsets --queue sets new starts before that"
 )
 

@@ -75,7 +75,7 @@ func wantNoQueue(x *tools, b *sekalitest.Broker, queue string) {
 	t := x.t
 	t.Helper()
 
-	x.feeds("", exitFailed, "consume t -e --queue "+queue, "there is no queue", "sekali queue create")
+	x.feeds("", exitFailed, "consume t -e --queue "+queue, "there is no queue", "sekali queue create gets all")
 	webShows(t, b, `"status":404.*there is no queue`, "POST /v1/queues/"+queue+"/take", `{"topic": "t"}`)
 
 	if jobs, err := x.connect().Take(t.Context(), queue, "t", sekali.TakeOptions{}); !errors.Is(err, sekali.ErrNotFound) {

@@ -171,7 +171,8 @@ func (t *taking) fetch(ctx context.Context, l led) *Error {
 	case kerr.UnknownMemberID.Code:
 		if req.ShareSessionEpoch != share.WorkerResumes {
 			return errorf(ErrNotFound, "there is no queue %.300q, and a worker may not create one on topic %q; check the "+
-				"name, or run sekali queue create", t.group, t.to.Name)
+				"name with sekali queue list. A new queue from sekali queue create gets all records again, also "+
+				"those that another queue has finished", t.group, t.to.Name)
 		}
 		return queueForgotten(t.group, t.to.Name)
 	case kerr.InvalidTopicException.Code:

@@ -66,8 +66,8 @@ func (s *Service) Heartbeat(in HeartbeatIn, done func(HeartbeatOut, *kerr.Error)
 		if g == nil {
 			g = r.createFor(in.Group, share.Worker{ClientID: in.ClientID, Host: in.Host}, in.Topics)
 			if g == nil {
-				reason := "There is no such share group, and a worker may not create one on this topic; check the name, " +
-					"or run sekali queue create."
+				reason := "There is no such share group, and a worker may not create one on this topic; check the " +
+					"name. A new one from sekali queue create gets all records again, also those that are finished."
 				r.respond(true, func() { done(HeartbeatOut{Reason: reason}, kerr.GroupIDNotFound) })
 				return
 			}
