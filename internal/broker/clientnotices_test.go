@@ -163,7 +163,7 @@ func TestNoticesOfAborts(t *testing.T) {
 
 		x := begin("slow", "t1")
 		eventually(t, "the abort", func() bool { return len(c.node(3).notices.List()) > 0 })
-		c.node(1).page("producers").has("a transaction timed out", "stopContainerWhenFenced=true", "!unknown client",
+		c.node(1).page("producers").has("a transaction timed out", "its committed offsets", "!unknown client",
 			"transactional id "+x.id+" · topic t1", "its timeout is 1.5s")
 
 		x = begin("stuck", "t2")

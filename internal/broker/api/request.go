@@ -73,6 +73,8 @@ type Caller interface {
 	Reserved() bool
 	// Librdkafka reports that the client has named itself so in ApiVersions.
 	Librdkafka() bool
+	// Java reports that the client has named itself as Apache Kafka's.
+	Java() bool
 	// Own reports that the client is one of sekali's: a command, the Go API or a node.
 	Own() bool
 	// Front reports that the client is the one behind the Go API and the HTTP API.

@@ -72,7 +72,7 @@ func (s *Handlers) AddPartitionsToTxn(r *api.Request) kmsg.Response {
 	for i := range txns {
 		t := &txns[i]
 		out := kmsg.AddPartitionsToTxnResponseTransaction{TransactionalID: t.TransactionalID}
-		codes := s.addPartitions(req.Version, t)
+		codes := s.addPartitions(r, req.Version, t)
 		for _, topic := range t.Topics {
 			o := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: topic.Topic}
 			for _, p := range topic.Partitions {
@@ -104,7 +104,7 @@ func oneTransaction(in []kmsg.AddPartitionsToTxnResponseTransactionTopic) []kmsg
 }
 
 // addPartitions answers one transaction of the request: a code for every partition in its order.
-func (s *Handlers) addPartitions(version int16, t *kmsg.AddPartitionsToTxnRequestTransaction) []int16 {
+func (s *Handlers) addPartitions(r *api.Request, version int16, t *kmsg.AddPartitionsToTxnRequestTransaction) []int16 {
 	var codes []int16
 	in := coord.Part{TxnID: t.TransactionalID, PID: t.ProducerID, Epoch: t.ProducerEpoch}
 	if version >= 4 {
@@ -135,7 +135,7 @@ func (s *Handlers) addPartitions(version int16, t *kmsg.AddPartitionsToTxnReques
 			codes[i] = txnCode(key, version, code)
 		}
 	default:
-		code := txnCode(key, version, s.engine.Add(in))
+		code := txnCode(key, version, s.add(r, in))
 		for i := range codes {
 			codes[i] = code
 		}
@@ -166,7 +166,7 @@ func (s *Handlers) AddOffsetsToTxn(r *api.Request) kmsg.Response {
 		resp.ErrorCode = kerr.CoordinatorNotAvailable.Code
 		return resp
 	}
-	resp.ErrorCode = txnCode(req.Key(), req.Version, s.engine.Add(coord.Part{
+	resp.ErrorCode = txnCode(req.Key(), req.Version, s.add(r, coord.Part{
 		TxnID: req.TransactionalID, PID: req.ProducerID, Epoch: req.ProducerEpoch, TPs: []coord.TP{tp}}))
 	return resp
 }
@@ -186,6 +186,7 @@ func (s *Handlers) EndTxn(r *api.Request) kmsg.Response {
 		in.TV = 2
 	}
 	out, code := api.Await(func(done func(coord.InitOut, *kerr.Error)) { s.engine.Txns().End(in, done) })
+	code = s.tellTimeout(r, coord.Part{TxnID: in.TxnID, PID: in.PID, Epoch: in.Epoch}, code)
 	if resp.ErrorCode = txnCode(req.Key(), req.Version, code); code == nil {
 		resp.ProducerID, resp.ProducerEpoch = out.PID, out.Epoch
 		s.notices.NoteOwner(in.TxnID, clientOf(r)) // it may have started under another coordinator

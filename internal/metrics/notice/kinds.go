@@ -41,8 +41,7 @@ type Wording struct {
 func (k Kind) Wording() Wording { return wordings[k] }
 
 const afterAbort = "The program must do the transaction's work again: a worker goes back to its committed offsets, " +
-	"or restarts. Spring Kafka on a client before 4.0 skips those records unless it has " +
-	"`stopContainerWhenFenced=true`, so check its output."
+	"or restarts."
 
 var wordings = map[Kind]Wording{
 	NoWindow: {

@@ -16,8 +16,8 @@ import org.springframework.util.backoff.FixedBackOff;
 @Configuration(proxyBeanMethods = false)
 class ExactlyOnce {
   /**
-   * A transaction that times out fences its producer. By default Spring takes that for a rebalance
-   * and reads on, past the records that were aborted.
+   * An instance with the same transactional id fences this producer. By default Spring takes that
+   * for a rebalance and reads on, past the records that were aborted.
    */
   @Bean
   ContainerCustomizer<Object, Object, ConcurrentMessageListenerContainer<Object, Object>>
