@@ -20,8 +20,7 @@ const offsetsBatch = 256 << 10 // bytes of a batch of committed offsets, about
 func (x *exporter) offsets(parts []planned) error {
 	groups := map[string]bool{}
 	byPartition := make([][]group.Logged, len(parts))
-	for _, key := range slices.Sorted(maps.Keys(x.src.committed)) {
-		l := x.src.committed[key]
+	for _, l := range x.positions() {
 		if !x.src.has(l.Topic, l.Partition) {
 			continue
 		}
@@ -37,6 +36,43 @@ func (x *exporter) offsets(parts []planned) error {
 		}
 	}
 	return nil
+}
+
+// positions returns the committed offsets. Kafka knows no baselines, so where one says where a group begins, that
+// becomes an offset too. The partitions must have been exported.
+func (x *exporter) positions() (all []group.Logged) {
+	var baselines []group.Logged
+	committed := map[group.Logged]bool{}
+	for _, key := range slices.Sorted(maps.Keys(x.src.committed)) {
+		l := x.src.committed[key]
+		if l.Type == group.KeyBaseline {
+			baselines = append(baselines, l)
+			continue
+		}
+
+		all = append(all, l)
+		committed[group.Logged{Group: l.Group, Topic: l.Topic, Partition: l.Partition}] = true
+	}
+
+	ids := map[string][16]byte{}
+	for _, t := range x.src.topics {
+		ids[t.Name] = t.ID
+	}
+
+	for _, l := range baselines {
+		for _, p := range x.rep.Partitions {
+			at := group.Logged{Group: l.Group, Topic: l.Topic, Partition: p.Partition}
+			if p.Topic != l.Topic || committed[at] {
+				continue
+			}
+
+			if begin := l.Value.(*group.Baseline).Begin(ids[l.Topic], p.Partition, p.Start); begin >= 0 {
+				at.Value = &kmsg.OffsetCommitValue{Offset: begin}
+				all = append(all, at)
+			}
+		}
+	}
+	return all
 }
 
 // committed writes one partition of committed offsets.

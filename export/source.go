@@ -38,7 +38,7 @@ type source struct {
 	dirty         store.Offsets // where compaction goes on
 	quotas        *quota.Table
 	gaps          bool                    // Kafka's compaction has left holes between segments
-	committed     map[string]group.Logged // committed offsets that hold, by the key of their record
+	committed     map[string]group.Logged // committed offsets and baselines that hold, by the key of their record
 	queues        []*share.Stored
 	buf           []byte
 	read          func(int64)
@@ -337,8 +337,8 @@ type staged struct {
 	l  group.Logged
 }
 
-// offsets are the committed offsets that hold. Of two records of a key the later one in the log does, whenever its
-// transaction is decided.
+// offsets are the committed offsets and the baselines that hold. Of two records of a key the later one in the log does,
+// whenever its transaction is decided.
 func (s *source) offsets() (map[string]group.Logged, error) {
 	live, open, last := map[string]group.Logged{}, map[int64]map[string]staged{}, map[string]int64{}
 	take := func(key string, r staged) {
@@ -368,10 +368,10 @@ func (s *source) offsets() (map[string]group.Logged, error) {
 		return v.Records(func(r batch.Record) error {
 			at := v.BaseOffset() + int64(r.OffsetDelta)
 			l, err := group.DecodeRecord(group.Record{Key: r.Key, Value: r.Value})
-			if err != nil || l.Type > 1 || at < s.start(p) {
+			if err != nil || l.Type > 1 && l.Type != group.KeyBaseline || at < s.start(p) {
 				return err
 			}
-			key := fmt.Sprintf("%d %q %s %d", p.n, l.Group, l.Topic, l.Partition)
+			key := fmt.Sprintf("%d %q %s %d %t", p.n, l.Group, l.Topic, l.Partition, l.Type == group.KeyBaseline)
 			if !v.Attrs().Transactional() {
 				take(key, staged{at, l})
 				return nil

@@ -253,6 +253,9 @@ func decodeChangeOf(r Record) (group string, value any, err error) {
 // Record encodes l again, with a value version of its own where it has one, else in the version Kafka writes. ok is
 // false for share groups, for types that are not interpreted, and for a Value that DecodeRecord does not give.
 func (l Logged) Record() (r Record, ok bool) {
+	if b, is := l.Value.(*Baseline); is {
+		return encodeBaseline(l.Group, l.Topic, b), true
+	}
 	k := recordKey{version: l.Type, group: l.Group, topic: l.Topic, name: l.Name, partition: l.Partition}
 	if k.foreign() {
 		return Record{}, false

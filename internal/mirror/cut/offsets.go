@@ -15,6 +15,8 @@ import (
 const (
 	lastOffsetKeyType = 1 // higher types of keys describe groups and their members
 
+	baselineIndex = -1 // stands for all partitions of a topic
+
 	// An offset with a leader epoch has no field for its expiry, so package group marks a permanent one by a tag.
 	markTag       = 1000
 	markPermanent = "\x03"
@@ -27,7 +29,12 @@ type offsetRecord struct {
 	at      int64
 	deleted bool
 	queue   *queueRecord // if set, it is no offset
+
+	baseline *group.Baseline // of the group in the whole topic, if the key has baselineIndex
 }
+
+// isOffset reports whether the record is that of a group's offset.
+func (o *offsetRecord) isOffset() bool { return o.queue == nil && o.key.Index != baselineIndex }
 
 func (f *Finder) readOffsets(l *log, v batch.View) error {
 	into := &l.plain
@@ -48,7 +55,7 @@ func (f *Finder) readOffsets(l *log, v batch.View) error {
 // offset is -1.
 func ReadCommits(into map[OffsetKey]Offset, batches []byte) error {
 	return eachWritten(batches, func(o offsetRecord) {
-		if o.queue == nil {
+		if o.isOffset() {
 			into[o.key] = o.value
 		}
 	})
@@ -70,7 +77,7 @@ func eachWritten(batches []byte, visit func(offsetRecord)) error {
 
 func eachOffset(v batch.View, visit func(offsetRecord)) error {
 	return v.Records(func(r batch.Record) error {
-		if len(r.Key) >= 2 && binary.BigEndian.Uint16(r.Key) > lastOffsetKeyType {
+		if len(r.Key) >= 2 && !ofPosition(binary.BigEndian.Uint16(r.Key)) {
 			o, ok, err := decodeQueue(r, v.BaseOffset()+int64(r.OffsetDelta))
 			if ok {
 				visit(o)
@@ -91,9 +98,18 @@ func eachOffset(v batch.View, visit func(offsetRecord)) error {
 			o.value = Offset{Offset: c.Offset, Metadata: c.Metadata, Permanent: permanent(c)}
 			o.deleted = false
 		}
+		if rec.Type == group.KeyBaseline {
+			o.baseline, _ = rec.Value.(*group.Baseline)
+			o.key.Index, o.deleted = baselineIndex, o.baseline == nil
+		}
 		visit(o)
 		return nil
 	})
+}
+
+// ofPosition reports whether a type of key is that of an offset or a baseline.
+func ofPosition(keyType uint16) bool {
+	return keyType <= lastOffsetKeyType || keyType == uint16(group.KeyBaseline)
 }
 
 func permanent(c *kmsg.OffsetCommitValue) bool {
@@ -163,14 +179,48 @@ func (c *closure) groups() (all map[OffsetKey]Offset, queues Queues) {
 		}
 
 		for key, o := range state {
-			if end, ok := c.ends[key.Partition]; ok && !o.deleted && o.queue == nil {
+			if end, ok := c.ends[key.Partition]; ok && !o.deleted && o.isOffset() {
 				o.value.Offset = min(o.value.Offset, end)
 				all[key] = o.value
 			}
 		}
+		c.addBeginnings(all, state)
 		queues.add(state, l.plain[len(plain):])
 	}
 	return all, queues
+}
+
+// addBeginnings gives a group an offset in each partition where it has none and its baseline says where it begins. On
+// the target, a consumer at "latest" would otherwise skip the records that wait there.
+//
+// A group without any offset gets none. It may be one that never commits and runs on both sites, and its members on
+// the target would then stand in the way of a promotion.
+func (c *closure) addBeginnings(all map[OffsetKey]Offset, state map[OffsetKey]offsetRecord) {
+	commits := map[string]bool{}
+	for key := range state {
+		if _, has := all[key]; has {
+			commits[key.Group] = true
+		}
+	}
+
+	for key, o := range state {
+		if o.baseline == nil || !commits[key.Group] {
+			continue
+		}
+
+		for key.Index = 0; ; key.Index++ {
+			end, mirrored := c.ends[key.Partition]
+			if !mirrored {
+				break
+			}
+
+			// A deleted topic takes its baselines along, so this one is of the topic that has the name now.
+			begin := o.baseline.Begin(o.baseline.TopicID, key.Index, c.r.Starts[key.Partition])
+			if _, has := all[key]; !has && begin >= 0 {
+				all[key] = Offset{Offset: min(begin, end)}
+			}
+		}
+	}
 }
 
 // Offsets returns the latest committed offsets that have been fed. They belong to no cut.
@@ -178,7 +228,7 @@ func (f *Finder) Offsets() map[OffsetKey]Offset {
 	all := map[OffsetKey]Offset{}
 	f.eachLatest(func(state map[OffsetKey]offsetRecord) {
 		for key, o := range state {
-			if !o.deleted && o.queue == nil {
+			if !o.deleted && o.isOffset() {
 				all[key] = o.value
 			}
 		}
