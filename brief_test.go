@@ -13,6 +13,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"sekali"
 	"sekali/internal/broker"
@@ -67,7 +71,6 @@ func (p *briefProgram) start(day int) {
 	for name, value := range map[string]string{
 		"producer.id.expiration.ms":            livesInMs(producerLives),
 		"transactional.id.expiration.ms":       livesInMs(txnIDLives),
-		"offsets.retention.minutes":            strconv.Itoa(int(offsetLives * lifeSpan / time.Minute)),
 		"offsets.topic.num.partitions":         "1",
 		"transaction.state.log.num.partitions": "1",
 		"sekali.wal":                           "false", // it takes longer to create than a life has
@@ -132,12 +135,15 @@ func (p *briefProgram) firstLife() {
 	_, err := p.Writer(p.ctx, "writer")
 	p.is("writer", err, nil)
 
-	client := p.client()
+	// Only old versions of the request can give an offset its own retention.
+	client := p.client(kgo.MaxVersions(kversion.V2_0_0()))
 	defer client.Close()
-	var offsets kadm.Offsets
-	p.topic("empty", 1, nil) // records would keep the offset
-	offsets.Add(kadm.Offset{Topic: "empty", At: 0, LeaderEpoch: -1})
-	p.is("commit", kadm.NewClient(client).CommitAllOffsets(p.ctx, "group", offsets), nil)
+	commit := &kmsg.OffsetCommitRequest{Group: "group", Generation: -1,
+		RetentionTimeMillis: offsetLives * lifeSpan.Milliseconds(), Topics: []kmsg.OffsetCommitRequestTopic{
+			{Topic: "once", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}}}
+	resp, err := commit.RequestWith(p.ctx, client)
+	p.is("commit", err, nil)
+	p.is("commit", kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode), nil)
 }
 
 func (p *briefProgram) count(topic string) (n int) {
@@ -174,9 +180,9 @@ func TestAThousandBriefLivesDoWhatIsDue(t *testing.T) {
 		}},
 		{"the producer", producerLives, producerLives / 10, func() bool { return p.producers("once") == 1 }},
 		{"the offset", offsetLives + offsetGraceLives, offsetLives / 10, func() bool {
-			positions, err := p.Committed(p.ctx, "group", "empty")
+			positions, err := p.Committed(p.ctx, "group", "once")
 			p.is("committed", err, nil)
-			return len(positions) == 1 && positions[0].Offset == 0
+			return len(positions) == 1 && positions[0].Offset == 1
 		}},
 		{"the transactional id", txnIDLives, txnIDLives / 10, func() bool {
 			client := p.client()

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"sekali/group"
-	"sekali/plog"
 	"sekali/store"
 )
 
@@ -28,11 +27,3 @@ func (t topics) Names() []string { return slices.Collect(maps.Keys(t.st.Catalog(
 
 // Watch implements group.Topics.
 func (t topics) Watch(fn func(changed []string)) { t.st.Watch(fn) }
-
-// HasRecords implements group.Topics. A partition of which this node has no replica may have records.
-func (t topics) HasRecords(name string) bool {
-	found := t.st.Catalog().ByName[name]
-	return found != nil && slices.ContainsFunc(found.Partitions, func(l *plog.Log) bool {
-		return l == nil || l.Err() != nil || plog.Tiered(l).LogStart() < l.Offsets().End
-	})
-}

@@ -71,6 +71,8 @@ type baselines struct {
 	pending   int      // measurements and appends that are under way
 	waiting   []func() // for those to end
 
+	begunBy map[string]map[int32]string // by topic and partition: the last member that has begun there without an offset
+
 	lastJoin time.Duration // monotonic; when its latest member joined, or 0 if that was before the group was loaded
 }
 
@@ -90,12 +92,16 @@ func (m *Manager) KeepBaselines(measure MeasureEnds) {
 
 // BaselineReport has the baselines of a group, by topic.
 type BaselineReport struct {
-	ByTopic  map[string]*Baseline
-	IsMember bool // a member has the client id and the host of the one who asks
+	ByTopic map[string]*Baseline
+
+	// Begins has the partitions in which the one who asks is about to begin. A member that asks again, or about the
+	// partition of another, may only want to know its lag.
+	Begins map[TP]bool
 }
 
-// Baselines reports the baselines of a group once those in some topics are measured and durable.
-func (m *Manager) Baselines(id, clientID, host string, topics []string, done func(BaselineReport, *kerr.Error)) {
+// Baselines reports the baselines of a group once those in some partitions are measured and durable. clientID and host
+// are of the one who asks.
+func (m *Manager) Baselines(id, clientID, host string, tps []TP, done func(BaselineReport, *kerr.Error)) {
 	reject := func(code *kerr.Error) { done(BaselineReport{}, code) }
 	m.on(id, reject, func(s *shard) {
 		g := s.groups[id]
@@ -105,29 +111,50 @@ func (m *Manager) Baselines(id, clientID, host string, topics []string, done fun
 		}
 
 		// An earlier attempt may have failed, or may have been another coordinator's.
-		subscribed := g.subscriptions()
-		g.noteSubscription(slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return !subscribed[name] }))
+		subscribed, asked := g.subscriptions(), map[string]bool{}
+		for _, tp := range tps {
+			if subscribed[tp.Topic] {
+				asked[tp.Topic] = true
+			}
+		}
+		g.noteSubscription(sortedStrings(asked))
 
 		respond := vouch(s, bounded, reject, done)
 		g.baselines.whenIdle(func() {
-			respond(BaselineReport{maps.Clone(g.baselines.byTopic), g.hasClient(clientID, host)}, nil)
+			respond(BaselineReport{maps.Clone(g.baselines.byTopic), g.noteBeginnings(clientID, host, tps)}, nil)
 		})
 	})
 }
 
-func (g *group) hasClient(clientID, host string) bool {
-	if g.consumer == nil {
-		return slices.ContainsFunc(g.classic.members, func(m *member) bool {
-			return m.clientID == clientID && m.host == host
-		})
+// noteBeginnings returns the partitions of a client about which it asks for the first time as their owner.
+func (g *group) noteBeginnings(clientID, host string, tps []TP) map[TP]bool {
+	b, begins, owner := &g.baselines, map[TP]bool{}, ""
+	for _, tp := range tps {
+		owner = g.ownerOf(tp, owner)
+		if b.byTopic[tp.Topic] == nil || b.begunBy[tp.Topic][tp.Partition] == owner || !g.isClient(owner, clientID, host) {
+			continue
+		}
+
+		if b.begunBy == nil {
+			b.begunBy = map[string]map[int32]string{}
+		}
+		if b.begunBy[tp.Topic] == nil {
+			b.begunBy[tp.Topic] = map[int32]string{}
+		}
+		b.begunBy[tp.Topic][tp.Partition], begins[tp] = owner, true
+	}
+	return begins
+}
+
+// isClient reports whether the member with an id has a client id and a host.
+func (g *group) isClient(id, clientID, host string) bool {
+	if g.consumer != nil {
+		m := g.consumer.state.members[id]
+		return m != nil && m.clientID == clientID && m.host == host
 	}
 
-	for _, m := range g.consumer.state.members {
-		if m.clientID == clientID && m.host == host {
-			return true
-		}
-	}
-	return false
+	m := g.classic.byID[id]
+	return m != nil && m.clientID == clientID && m.host == host
 }
 
 // Tail says that a consumer began at the end of a partition, and that its group goes on from Offset. With the
@@ -371,6 +398,7 @@ func (g *group) storeBaselines(changed map[string]*Baseline) {
 func (b *baselines) put(topic string, to *Baseline) {
 	if to == nil {
 		delete(b.byTopic, topic)
+		delete(b.begunBy, topic)
 		return
 	}
 
@@ -389,6 +417,23 @@ func (g *group) dropBaselines(drop func(topic string) bool) {
 		}
 	}
 	g.storeBaselines(dropped)
+}
+
+// restartBaselines follows a deletion of topics. A member that stays will read a new topic of that name, all of which
+// is newer than its subscription.
+func (g *group) restartBaselines(deleted map[string]bool) {
+	changed := map[string]*Baseline{}
+	for topic := range deleted {
+		if g.baselines.byTopic[topic] == nil {
+			continue
+		}
+
+		changed[topic] = nil
+		if !g.empty() && g.subscribed(topic) {
+			changed[topic] = &Baseline{TimeMs: g.s.wall()}
+		}
+	}
+	g.storeBaselines(changed)
 }
 
 // resetBaselines follows a deletion of offsets, after which the consumers decide where they begin. A topic in which the
@@ -411,16 +456,17 @@ func (g *group) baselineTombstones() (recs []Record) {
 	return recs
 }
 
-// protects reports whether all records in some partition of a topic are newer than the group's baseline.
-func (g *group) protects(topic string) bool {
+// baselineDecides reports whether the group's baseline in a topic says where it begins in some partition, now or once
+// the topic exists.
+func (g *group) baselineDecides(topic string) bool {
 	b := g.baselines.byTopic[topic]
 	id, partitions, exists := g.s.m.topics.Lookup(topic)
 	for partition := range partitions {
-		if b.End(id, partition) == 0 {
+		if b.Begin(id, partition, 0) >= 0 {
 			return true
 		}
 	}
-	return !exists && b != nil
+	return !exists
 }
 
 // restoreBaseline gives a group the stored baseline with a key, or none.

@@ -58,6 +58,7 @@ func TestBudgetBounds(t *testing.T) {
 				w.end(pid, pid%2 == 0)
 			}
 			w.advance(time.Hour)
+			w.crowdedPass(time.Hour)
 			if w.m.Kept() != 0 {
 				t.Fatalf("%d bytes of %d groups", w.m.Kept(), len(w.shard().groups))
 			}

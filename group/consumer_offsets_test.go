@@ -102,7 +102,7 @@ func TestConsumerFetchTable(t *testing.T) {
 	}
 }
 
-// TestConsumerExpiryTable are the rows of spec groups.md 2.4 for groups of the consumer protocol.
+// TestConsumerExpiryTable is TestExpiryTable for groups of the consumer protocol.
 func TestConsumerExpiryTable(t *testing.T) {
 	for _, r := range []struct {
 		name      string
@@ -111,7 +111,7 @@ func TestConsumerExpiryTable(t *testing.T) {
 		at        time.Duration // 0: never
 	}{
 		{"subscribed", "orders", 0, 0},
-		{"not subscribed", "bills", 0, day},
+		{"not subscribed", "bills", 0, 0},
 		{"empty, since it is empty", "orders", 12 * time.Hour, 36 * time.Hour},
 	} {
 		w := expiryWorld(t)
@@ -129,11 +129,11 @@ func TestConsumerExpiryTable(t *testing.T) {
 			at = 100 * day
 		}
 		w.clk.SetWall(start + at.Milliseconds() - 1)
-		w.pass(0)
+		w.crowdedPass(0)
 		if got := w.offset("g", 0, false); got != 5 {
 			t.Errorf("%s: gone before its time", r.name)
 		}
-		w.pass(time.Millisecond)
+		w.crowdedPass(time.Millisecond)
 		if gone := w.offset("g", 0, false) == -1; gone != (r.at != 0) {
 			t.Errorf("%s: gone %v", r.name, gone)
 		}

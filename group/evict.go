@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Offsets stay for as long as their records do, so groups with one-off names would fill Config.StateBytesMax. Near that
+// Offsets stay for as long as their topic does, so groups with one-off names would fill Config.StateBytesMax. Near that
 // limit, groups that have been idle for longer than Config.RetainMs are removed, the longest idle first.
 
 const (
@@ -66,10 +66,10 @@ func (s *shard) idleGroups() (all []idleGroup) {
 	return all
 }
 
-// evictable reports whether nothing but the records of its topics keeps a group.
+// evictable reports whether a group has been idle for long enough, and none of its offsets must stay.
 func (g *group) evictable() bool {
 	s := g.s
-	if retain := s.m.cfg.retainMs(); retain < 0 || g.dead || g.idleMs() <= retain {
+	if retain := s.m.cfg.retainMs(); retain < 0 || g.dead || g.idleMs() < max(retain, 1) {
 		return false
 	}
 

@@ -11,7 +11,6 @@ import (
 
 func TestTheLongestIdleGroupsMakeRoom(t *testing.T) {
 	w := expiryWorld(t)
-	w.topics.records = true
 	var evicted []string
 	w.m.cfg.Events.Evicted = func(id string, _ int) { evicted = append(evicted, strings.TrimSpace(id)) }
 

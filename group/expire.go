@@ -78,8 +78,8 @@ func (s *shard) expireStep() {
 	}
 }
 
-// expire removes the offsets of a group that are too old, and the group with its last one. They stay while their topic
-// has records, which the group would repeat or skip without them, unless a client has given them their own retention.
+// expire removes the offsets to which a client has given their own retention, once that is over, and a group that has
+// nothing left. Other offsets stay, since the group would repeat or skip records without them; see evictIfCrowded.
 // A group with the hold stays even without offsets, because its age would end with it.
 func (s *shard) expire(g *group, flying map[string]bool) {
 	if g.holdsRetention() {
@@ -88,9 +88,9 @@ func (s *shard) expire(g *group, flying map[string]bool) {
 
 	now := s.m.cfg.Aged()
 	var keys []tpKey
-	more, kept := false, s.topicsWithRecords()
+	more := false
 	for k, c := range g.offsets.live {
-		if !s.expired(g, k, &c, now) || c.expireMs < 0 && kept(k.topic) || flying[string(offsetKey(g.id, k))] {
+		if c.expireMs < 0 || !s.expired(g, k, &c, now) || flying[string(offsetKey(g.id, k))] {
 			continue
 		}
 		if more = len(keys) == expireBatch; more {
@@ -112,7 +112,7 @@ func (s *shard) expire(g *group, flying map[string]bool) {
 			f(removed)
 		}
 	}
-	ended := s.endedBaselines(g, keys, now)
+	ended := s.endedBaselines(g, keys)
 	if removed == len(g.offsets.live) && len(ended) == len(g.baselines.byTopic) && !g.inUse() {
 		s.remove(g, told)
 		return
@@ -137,44 +137,22 @@ func (s *shard) expire(g *group, flying map[string]bool) {
 	})
 }
 
-// topicsWithRecords returns Topics.HasRecords, which looks at each topic only once.
-func (s *shard) topicsWithRecords() func(topic string) bool {
-	known := map[string]bool{}
-	return func(topic string) bool {
-		if _, met := known[topic]; !met {
-			known[topic] = s.m.topics.HasRecords(topic)
-		}
-		return known[topic]
-	}
-}
-
-// endedBaselines returns the topics whose baselines go with these offsets. One that decides where the group begins
-// stands for an offset, and expires like one.
-func (s *shard) endedBaselines(g *group, expiring []tpKey, now int64) map[string]bool {
-	offsets := map[string]int{}
+// endedBaselines returns the topics whose baselines go with these offsets. In a topic that never had an offset, one
+// that decides where the group begins stays as an offset would.
+func (s *shard) endedBaselines(g *group, expiring []tpKey) map[string]bool {
+	left := map[string]int{}
 	for k := range s.heldKeys(g) {
-		offsets[k.topic]++
+		left[k.topic]++
 	}
 	for _, k := range expiring {
-		offsets[k.topic]--
+		left[k.topic]--
 	}
 
 	ended := map[string]bool{}
-	for topic, b := range g.baselines.byTopic {
-		asOffset := &committed{timeMs: b.TimeMs, expireMs: -1}
-		if _, unused := g.expiresSince(topic, asOffset); !unused || offsets[topic] > 0 {
-			continue
-		}
-
-		aged := s.expired(g, tpKey{topic: topic}, asOffset, now)
-		var stays bool
-		if g.protects(topic) {
-			stays = !aged || s.m.topics.HasRecords(topic)
-		} else if len(b.Skipped) > 0 { // each console consumer leaves one, so it does not keep its group for good
-			stays = !aged || len(g.offsets.live) > len(expiring)
-		}
-
-		if !stays {
+	for topic := range g.baselines.byTopic {
+		_, unused := g.expiresSince(topic, &committed{})
+		offsets, hadOffsets := left[topic]
+		if unused && offsets == 0 && (hadOffsets || !g.baselineDecides(topic)) {
 			ended[topic] = true
 		}
 	}
@@ -255,9 +233,7 @@ func (s *shard) topicsDeleted(topics []TP, done func(error)) {
 		gone[tp.Topic] = true
 	}
 	for _, id := range sortedStrings(s.groups) {
-		// A member that stays will read a new topic of that name, all of which is newer than the baseline.
-		g := s.groups[id]
-		g.dropBaselines(func(topic string) bool { return gone[topic] && (g.empty() || !g.subscribed(topic)) })
+		s.groups[id].restartBaselines(gone)
 	}
 
 	batches, queues := cut(s.offsetsOf(gone)), s.queues.IDs()

@@ -15,7 +15,7 @@ func TestTheGraceOfOffsetsAddsUpOverBriefRuns(t *testing.T) {
 	calm := clock.NewCalm(w.clk, clock.SteadyUntil(w.clk.Wall()))
 	calm.BeginRun()
 	w.clk.Advance(time.Hour) // running time from before the offset was due gives a consumer no chance
-	w.mustCommit(plain("g", 0, 5))
+	w.mustCommit(forADay("g", 0, 5))
 
 	for earlier := range runsOfGrace + 1 {
 		history, _ := calm.History()

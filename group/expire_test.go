@@ -33,8 +33,27 @@ func (w *world) pass(d time.Duration) {
 	w.m.Tick()
 }
 
-// TestExpiryTable is the table of spec groups.md 2.4 for simple and classic groups: an offset is there a moment before
-// its time and gone at it, or never.
+// crowdedPass is a pass while the memory for groups runs short.
+func (w *world) crowdedPass(d time.Duration) {
+	w.pass(d)
+	s := w.shard()
+	s.post(func() {
+		for _, id := range sortedStrings(s.groups) {
+			s.evict(s.groups[id])
+		}
+	})
+	w.m.Tick()
+}
+
+// forADay is a commit with its own retention.
+func forADay(group string, partition int32, offset int64) CommitIn {
+	in := plain(group, partition, offset)
+	in.RetainMs = day.Milliseconds()
+	return in
+}
+
+// TestExpiryTable: while memory runs short, the offset of a simple or classic group is there a moment before its time
+// and gone at it, or never.
 func TestExpiryTable(t *testing.T) {
 	for _, r := range []struct {
 		name    string
@@ -59,7 +78,7 @@ func TestExpiryTable(t *testing.T) {
 			w.leaveAll()
 		}, 6 * day, true},
 		{"classic stable, subscribed", func(w *world) CommitIn { return w.memberCommit("orders") }, nil, 0, false},
-		{"classic stable, not subscribed", func(w *world) CommitIn { return w.memberCommit("bills") }, nil, day, false},
+		{"classic stable, not subscribed", func(w *world) CommitIn { return w.memberCommit("bills") }, nil, 0, false},
 		{"classic stable, another protocol type", func(w *world) CommitIn {
 			in := w.memberCommit("bills")
 			w.group("g").classic.protocolType = "connect"
@@ -74,6 +93,9 @@ func TestExpiryTable(t *testing.T) {
 		}, 0, false},
 		{"another key staged", func(*world) CommitIn { return plain("g", 0, 5) }, func(w *world) {
 			w.mustStage(staged("g", 9, 1, 6))
+		}, 0, false},
+		{"own time, another key staged", func(*world) CommitIn { return forADay("g", 0, 5) }, func(w *world) {
+			w.mustStage(staged("g", 9, 1, 6))
 		}, day, false},
 	} {
 		t.Run(r.name, func(t *testing.T) {
@@ -87,11 +109,11 @@ func TestExpiryTable(t *testing.T) {
 			if at == 0 {
 				at = 100 * day
 			}
-			w.pass(time.Duration(committedAt+at.Milliseconds()-1-w.clk.Wall()) * time.Millisecond)
+			w.crowdedPass(time.Duration(committedAt+at.Milliseconds()-1-w.clk.Wall()) * time.Millisecond)
 			if got := w.offset("g", 0, false); got != 5 {
 				t.Fatalf("gone before its time: %d", got)
 			}
-			w.pass(time.Millisecond)
+			w.crowdedPass(time.Millisecond)
 			gone := w.offset("g", 0, false) == -1
 			if gone != (r.at != 0) {
 				t.Fatalf("gone %v, want %v", gone, r.at != 0)
@@ -149,7 +171,7 @@ func TestExpiryOfManyOffsets(t *testing.T) {
 	w := expiryWorld(t)
 	w.topics.set("orders", 1, 5000)
 	for p := int32(0); p < 2500; p++ {
-		w.mustCommit(plain("g", p, 1))
+		w.mustCommit(forADay("g", p, 1))
 	}
 	var told int
 	w.m.cfg.Events.Expired = func(n int) { told += n }
@@ -161,7 +183,7 @@ func TestExpiryOfManyOffsets(t *testing.T) {
 	if w.group("g") != nil || w.j.batches-before != 3 || told != 2500 {
 		t.Fatalf("%d batches, %d expired, group %v", w.j.batches-before, told, w.group("g"))
 	}
-	w.mustCommit(plain("g", 0, 1))
+	w.mustCommit(forADay("g", 0, 1))
 	w.j.fail = ErrStorage
 	w.pass(2 * day)
 	if w.j.fail = nil; w.offset("g", 0, false) != 1 {
@@ -176,7 +198,7 @@ func TestExpiryOfManyOffsets(t *testing.T) {
 // TestExpirySparesWhatIsComing: an old offset whose successor is on its way stays.
 func TestExpirySparesWhatIsComing(t *testing.T) {
 	w := expiryWorld(t)
-	w.mustCommit(plain("g", 0, 1))
+	w.mustCommit(forADay("g", 0, 1))
 	w.clk.SetWall(w.clk.Wall() + 2*day.Milliseconds())
 	w.j.held = true
 	w.commit(plain("g", 0, 2))

@@ -195,14 +195,6 @@ type fakeTopics struct {
 	mu    sync.Mutex
 	names map[string]TP // Partition: how many
 	watch []func([]string)
-
-	records bool // every topic has some
-}
-
-func (f *fakeTopics) HasRecords(string) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.records
 }
 
 func newFakeTopics() *fakeTopics { return &fakeTopics{names: map[string]TP{}} }

@@ -13,7 +13,7 @@ func TestExpiredOffsetsAreLogged(t *testing.T) {
 	cfg.RetainMs, cfg.Queues.Logger = day.Milliseconds(), slog.New(slog.NewTextHandler(&log, nil))
 	w := newWorld(t, cfg)
 	w.topics.set("orders", 1, 4)
-	w.m.Commit(plain("g", 2, 5), commitTo(new(outcomes)))
+	w.m.Commit(forADay("g", 2, 5), commitTo(new(outcomes)))
 	if w.advance(day / 2); log.Len() > 0 {
 		t.Fatalf("before the expiry: %s", &log)
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestOffsetsStayWhileTheirTopicHasRecords(t *testing.T) {
+func TestOffsetsStayUnlessMemoryRunsShort(t *testing.T) {
 	advance := func(w *world, partition int32) {
 		in := staged("g", 9, partition, 5)
 		in.From = map[int]int64{0: -1}
@@ -46,14 +46,14 @@ func TestOffsetsStayWhileTheirTopicHasRecords(t *testing.T) {
 	}
 	brief := changed(func(in *CommitIn) { in.RetainMs = 1000 })
 	for name, c := range map[string]struct {
-		commit                func(*world)
-		withRecords, withNone int64
+		commit            func(*world)
+		withRoom, crowded int64
 	}{
 		"with a condition":            {func(w *world) { advance(w, 0) }, 5, 5},
 		"then a member came and left": {func(w *world) { advance(w, 0); w.stableGroup("orders"); w.leaveAll() }, 5, 5},
 		"without the mark":            {released, 5, -1},
 		"unmarked, a member left":     {func(w *world) { released(w); w.stableGroup("orders"); w.leaveAll() }, 5, -1},
-		"unmarked, a member stays":    {func(w *world) { released(w); w.stableGroup("bills") }, 5, -1},
+		"unmarked, a member stays":    {func(w *world) { released(w); w.stableGroup("bills") }, 5, 5},
 		"unmarked, a member commits":  {func(w *world) { released(w); visitor(w) }, 5, -1},
 		"marked, a member commits":    {func(w *world) { advance(w, 0); visitor(w) }, 5, 5},
 		"of a member's transaction":   {loop, 5, -1},
@@ -61,7 +61,7 @@ func TestOffsetsStayWhileTheirTopicHasRecords(t *testing.T) {
 		"marked, then a retention":    {func(w *world) { advance(w, 0); brief(w) }, 5, 5},
 		"a member, then a retention":  {func(w *world) { advance(w, 0); visitor(w); brief(w) }, 5, 5},
 		"unmarked, then a retention":  {func(w *world) { released(w); brief(w) }, -1, -1},
-		"left to a worker":            {func(w *world) { member(w); advance(w, 1) }, 5, -1},
+		"left to a worker":            {func(w *world) { member(w); advance(w, 1) }, 5, 5},
 		"of a member":                 {member, 5, -1},
 		"with a leader epoch":         {changed(func(in *CommitIn) { in.Offsets[0].LeaderEpoch = 0 }), 5, -1},
 		"with metadata":               {changed(func(in *CommitIn) { in.Offsets[0].Metadata = "m" }), 5, -1},
@@ -71,15 +71,14 @@ func TestOffsetsStayWhileTheirTopicHasRecords(t *testing.T) {
 			w := expiryWorld(t)
 			c.commit(w)
 			w.restart()
-			for _, step := range []struct {
-				records bool
-				want    int64
-			}{{true, c.withRecords}, {false, c.withNone}} {
-				w.topics.records = step.records
-				w.pass(100 * day)
+			for i, step := range []struct {
+				pass func(time.Duration)
+				want int64
+			}{{w.pass, c.withRoom}, {w.crowdedPass, c.crowded}} {
+				step.pass(100 * day)
 				w.restart()
 				if got := w.offset("g", 0, false); got != step.want {
-					t.Fatalf("with records %v: offset %d, want %d", step.records, got, step.want)
+					t.Fatalf("pass %d: offset %d, want %d", i, got, step.want)
 				}
 			}
 		})

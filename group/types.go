@@ -89,8 +89,6 @@ type Topics interface {
 	Lookup(name string) (id [16]byte, partitions int32, ok bool)
 	// Names lists all topics, internal ones included, in no order.
 	Names() []string
-	// HasRecords reports whether any partition of a topic has a record, or may have one.
-	HasRecords(name string) bool
 	// Watch registers fn to be called after topics were created, deleted or grown. fn only posts.
 	Watch(fn func(changed []string))
 }

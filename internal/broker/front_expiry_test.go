@@ -15,11 +15,11 @@ import (
 	"sekali/internal/twophase"
 )
 
-func TestOffsetsOutliveTheirRetentionWhileTheTopicHasRecords(t *testing.T) {
+func TestOffsetsOutliveTheirRetention(t *testing.T) {
 	brief := func(c *Config) {
 		c.TxnPartitions, c.OffsetsPartitions, c.Groups.RetainMs, c.Groups.RetainCheckMs = 1, 1, 1, 10
 	}
-	run := func(t *testing.T, c front.Caller, disturb func()) {
+	run := func(t *testing.T, c front.Caller, coordinator func() *node, disturb func()) {
 		ctx := frontContext(t)
 		at := func(group, topic string) int64 {
 			got, err := c.Committed(ctx, group, topic)
@@ -33,10 +33,16 @@ func TestOffsetsOutliveTheirRetentionWhileTheTopicHasRecords(t *testing.T) {
 		frontWant(t, "advance", c.Transact(ctx, advance), nil)
 		frontWant(t, "commit", c.Commit(ctx, "set", []front.Position{offsetIn("t", 2)}), nil)
 		frontWant(t, "commit", c.Commit(ctx, "unread", []front.Position{offsetIn("t", 0)}), nil)
+		frontWant(t, "commit", c.Commit(ctx, "early", []front.Position{offsetIn("empty", 0)}), nil)
 		disturb()
-		for range 2 { // an offset in a topic without records shows that the check has run
-			frontWant(t, "commit", c.Commit(ctx, "witness", []front.Position{offsetIn("empty", 0)}), nil)
+		for range 2 { // an offset with its own retention shows that the check has run
+			witness := commitRequest(4, "witness", [16]byte{}, 0)
+			witness.Topics[0].Topic, witness.RetentionTimeMillis = "empty", 1
+			eventually(t, "the commit", func() bool { return commitCode(t, coordinator().dial(), witness) == 0 })
 			eventually(t, "expiry", func() bool { return at("witness", "empty") == -1 })
+		}
+		if got := at("early", "empty"); got != 0 {
+			t.Errorf("the offset in a topic without records is %d", got)
 		}
 		frontWant(t, "the same records again", c.Transact(ctx, advance), front.ErrMoved)
 		for group, want := range map[string]int64{"advanced": 2, "set": 2, "unread": 0} {
@@ -45,7 +51,10 @@ func TestOffsetsOutliveTheirRetentionWhileTheTopicHasRecords(t *testing.T) {
 			}
 		}
 	}
-	t.Run("node", func(t *testing.T) { run(t, start(t, brief).Front().As(front.Owner), func() {}) })
+	t.Run("node", func(t *testing.T) {
+		n := start(t, brief)
+		run(t, n.Front().As(front.Owner), func() *node { return n }, func() {})
+	})
 	runInBubble(t, "failover", func(t *testing.T) {
 		c := startTrio(t, brief)
 		c.create("t", 1)
@@ -54,7 +63,8 @@ func TestOffsetsOutliveTheirRetentionWhileTheTopicHasRecords(t *testing.T) {
 		frontWant(t, "the topic of offsets", err, nil)
 		c.awaitISR("__consumer_offsets", 3)
 		leader := c.leader("__consumer_offsets", 0)
-		run(t, c.node(leader%3+1).Front().As(front.Owner), func() { c.stop(leader) })
+		coordinator := func() *node { return c.coordinator("witness") }
+		run(t, c.node(leader%3+1).Front().As(front.Owner), coordinator, func() { c.stop(leader) })
 	})
 }
 

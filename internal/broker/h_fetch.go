@@ -95,7 +95,7 @@ func (s *Server) fetch(c *conn, p *pending) {
 		f.send(code, 0)
 		return
 	}
-	if s.tails.Watching() {
+	if s.tails.Watching() && !follower(req) {
 		f.showToTailWatches(req)
 	}
 	c.drop(p)

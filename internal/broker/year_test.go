@@ -122,7 +122,7 @@ func (y *year) work(day int) {
 	if day > 0 {
 		_, err = admin.DeleteTopic(ctx, yesterday)
 		y.must(err)
-		_, err = admin.DeleteGroup(ctx, yesterday) // it would stay for as long as payments has records
+		_, err = admin.DeleteGroup(ctx, yesterday) // its offsets in payments would keep it
 		y.must(err)
 	}
 }

@@ -86,7 +86,7 @@ func (m *Metrics) registerTxns() {
 			"offsets are committed and this does not follow, a transaction hangs.", "outcome")
 	t.settledCommit, t.settledAbort = settled.WithLabelValues("commit"), settled.WithLabelValues("abort")
 	t.offsetsExpired = m.counter("sekali_group_offsets_expired_total",
-		"Committed offsets that have expired after `offsets.retention.minutes`.")
+		"Committed offsets that have expired, by a client's own retention time or because memory ran short.")
 }
 
 // TxnEvents is what the coordinator tells; warn logs what may come often, within bounds.

@@ -26,7 +26,7 @@ func (s *Handlers) watchTail(r *api.Request, topic string, asked *kmsg.ListOffse
 
 	client := api.WatchedClient(r.Caller, r.Header.ClientID)
 	if asked.Timestamp == latestOffset {
-		s.tails.ToldEnd(client, r.Caller.Remote(), tp, out.Offset)
+		out.Offset = s.tails.TellEnd(client, r.Caller.Remote(), tp, out.Offset)
 	} else {
 		s.tails.ToldStart(client, r.Caller.Remote(), tp)
 	}

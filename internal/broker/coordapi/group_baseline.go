@@ -15,10 +15,10 @@ import (
 // the client must ask again: it would skip records otherwise.
 func (s *Handlers) begin(r *api.Request, id string, all []position) *kerr.Error {
 	var missing []position
-	var names []string
+	var tps []group.TP
 	for _, p := range all {
 		if p.topic != nil && *p.offset == -1 && p.partition >= 0 && int(p.partition) < len(p.topic.Partitions) {
-			missing, names = append(missing, p), append(names, p.topic.Name)
+			missing, tps = append(missing, p), append(tps, p.ofGroup())
 		}
 	}
 	if len(missing) == 0 {
@@ -26,7 +26,7 @@ func (s *Handlers) begin(r *api.Request, id string, all []position) *kerr.Error 
 	}
 
 	report, code := api.Await(func(done func(group.BaselineReport, *kerr.Error)) {
-		s.engine.Groups().Baselines(id, r.Header.ClientID, api.MemberHost(r.Caller), slices.Compact(names), done)
+		s.engine.Groups().Baselines(id, r.Header.ClientID, api.MemberHost(r.Caller), tps, done)
 	})
 	missing = slices.DeleteFunc(missing, func(p position) bool {
 		return report.ByTopic[p.topic.Name].End(p.topic.ID, p.partition) == group.UnknownEnd
@@ -46,18 +46,21 @@ func (s *Handlers) begin(r *api.Request, id string, all []position) *kerr.Error 
 
 		baseline := report.ByTopic[p.topic.Name]
 		*p.offset = baseline.Begin(p.topic.ID, p.partition, start)
-		if older := baseline.End(p.topic.ID, p.partition); older > start {
-			undecided[p.tp()] = tailAsk{p.topic, baseline, older, *p.offset >= 0}
+		older, skipped, begins := baseline.End(p.topic.ID, p.partition), *p.offset >= 0, report.Begins[p.ofGroup()]
+		if older > start && (begins || !skipped) {
+			undecided[p.tp()] = tailAsk{p.topic, baseline, older, skipped, begins}
 		}
 	}
 
-	if report.IsMember && len(undecided) > 0 {
-		began := s.watchTails(r, id, undecided)
-		for _, p := range missing {
-			if offset, found := began[p.tp()]; found {
-				*p.offset = offset
-			}
+	began := s.watchTails(r, id, undecided)
+	for _, p := range missing {
+		if offset, found := began[p.tp()]; found {
+			*p.offset = offset
 		}
 	}
 	return code
+}
+
+func (p position) ofGroup() group.TP {
+	return group.TP{Topic: p.topic.Name, ID: p.topic.ID, Partition: p.partition}
 }

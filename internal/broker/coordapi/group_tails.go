@@ -31,14 +31,21 @@ type tailAsk struct {
 	baseline *group.Baseline
 	older    int64 // the records below it are older than the group
 	skipped  bool  // an earlier member has skipped them
+	begins   bool  // a member is about to begin there, and is to be watched
 }
 
 // watchTails has the leaders watch a member that is about to begin. It returns where the member is to begin, as far as
 // that differs from the baseline: behind the older records if an earlier member has skipped those, or else at -1.
 func (s *Handlers) watchTails(r *api.Request, id string, asks tailAsks) map[store.TP]int64 {
+	if len(asks) == 0 {
+		return nil
+	}
+
 	client := api.WatchedClient(r.Caller, r.Header.ClientID)
 	began := s.askTails(r.Caller.Context(), id, asks, &client)
 
+	// A member that was sent behind the older records does not decide, so nothing follows from watching it.
+	maps.DeleteFunc(asks, func(_ store.TP, ask tailAsk) bool { return ask.skipped || !ask.begins })
 	if len(asks) > 0 {
 		go s.followTails(id, asks)
 	}
@@ -66,8 +73,13 @@ func (s *Handlers) askTails(ctx context.Context, id string, asks tailAsks, of *t
 	// The id may be long. A group that is created again has another baseline, and so another subject.
 	idSum := sha256.Sum256([]byte(id))
 	told := s.askLeaders(ctx, topics, func(tp store.TP, p *kmsg.ListOffsetsRequestTopicPartition) {
-		subject := fmt.Sprintf("%x/%d", idSum[:16], asks[tp].baseline.TimeMs)
-		tailwatch.Ask{Subject: subject, Client: of, Older: asks[tp].older}.Attach(&p.UnknownTags)
+		takenMs := asks[tp].baseline.TimeMs
+		ask := tailwatch.Ask{Subject: fmt.Sprintf("%x/%d", idSum[:16], takenMs), Older: asks[tp].older}
+		if asks[tp].begins {
+			ask.Client, ask.Recent = of, s.clk.Wall()-takenMs < tailwatch.Lasts.Milliseconds()
+		}
+
+		ask.Attach(&p.UnknownTags)
 		p.Timestamp = latestOffset
 	})
 
@@ -90,9 +102,6 @@ func (s *Handlers) askTails(ctx context.Context, id string, asks tailAsks, of *t
 		}
 		tails = append(tails, group.Tail{Topic: tp.Topic, Partition: tp.Partition, Offset: begins[tp], Of: ask.baseline})
 	}
-
-	// A member that was sent behind the older records does not decide, so nothing follows from watching it.
-	maps.DeleteFunc(asks, func(_ store.TP, ask tailAsk) bool { return ask.skipped })
 
 	if len(tails) > 0 { // a failure leaves the baseline as it was
 		_, _ = api.Await(func(done func(struct{}, *kerr.Error)) {

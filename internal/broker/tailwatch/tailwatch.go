@@ -9,6 +9,9 @@
 // programs may share. A wrong result would make a consumer skip the older records. So a watch wants to see the whole
 // move: the client asks for the end, and then fetches at exactly that offset. It gives up at any sign that such a
 // client wants the older records.
+//
+// Records may also arrive while the consumer joins its group, which takes seconds. So the first time that it asks for
+// the end, it is told where the log ended when it subscribed.
 package tailwatch
 
 import (
@@ -44,6 +47,7 @@ type Ask struct {
 	Subject string  // stands for the group and its baseline
 	Client  *Client // the one to watch from now on; nil only asks for the result
 	Older   int64   // the records below this offset are older than the group
+	Recent  bool    // the group has only just subscribed
 }
 
 type subjectKey struct {
@@ -62,6 +66,7 @@ type watch struct {
 	older  int64
 	until  time.Duration // monotonic
 	result int64
+	owed   bool // the client has asked for nothing yet, and the log ended at older a moment ago
 
 	end       int64  // as the client was last told
 	endConn   string // "" before that
@@ -122,6 +127,7 @@ func (t *Table) Ask(tp store.TP, ask Ask, end int64) int64 {
 	}
 
 	w := &watch{of: clientKey{*ask.Client, tp}, older: ask.Older, until: now + Lasts, result: Pending}
+	w.owed = ask.Recent || end <= ask.Older
 	t.bySubject[key], t.byClient[w.of] = w, append(t.byClient[w.of], w)
 	t.until.Store(int64(w.until))
 	return Pending
@@ -149,25 +155,32 @@ func (t *Table) unlist(w *watch) {
 	}
 }
 
-// each calls see for the watches of a client that have not given up.
+// each calls see for the watches of a client that have neither ended nor given up.
 func (t *Table) each(c Client, tp store.TP, see func(*watch)) {
+	now := t.clk.Mono()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	for _, w := range t.byClient[clientKey{c, tp}] {
-		if w.result != NotAtTail {
+		if w.result != NotAtTail && now < w.until {
 			see(w)
 		}
 	}
 }
 
-// ToldEnd notes that a client has asked for the end of a log.
-func (t *Table) ToldEnd(c Client, conn string, tp store.TP, end int64) {
+// TellEnd returns what a client that asks for the end of a log is told.
+func (t *Table) TellEnd(c Client, conn string, tp store.TP, end int64) int64 {
 	t.each(c, tp, func(w *watch) {
-		if w.result == Pending {
-			w.end, w.endConn = end, conn
+		if w.result != Pending {
+			return
 		}
+
+		if w.owed {
+			end = min(end, w.older)
+		}
+		w.end, w.endConn, w.owed = end, conn, false
 	})
+	return end
 }
 
 // ToldStart notes that a client has asked for the start of a log. That alone proves nothing, since sarama asks for both
@@ -178,14 +191,14 @@ func (t *Table) ToldStart(c Client, conn string, tp store.TP) {
 		if otherConn {
 			w.result = NotAtTail
 		}
-		w.startConn = conn
+		w.startConn, w.owed = conn, false
 	})
 }
 
 // Fetches notes that a client reads a log from an offset on.
 func (t *Table) Fetches(c Client, conn string, tp store.TP, offset int64) {
 	t.each(c, tp, func(w *watch) {
-		atEnd := w.endConn != "" && offset == w.end
+		atEnd := w.endConn != "" && (offset == w.end || offset == w.older)
 		oneConn := w.startConn == "" || w.startConn == conn && w.endConn == conn
 
 		// The end that a read_committed consumer is told lies below older while an older transaction is open.

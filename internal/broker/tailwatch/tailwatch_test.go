@@ -34,7 +34,7 @@ func TestOnlyAWholeMoveToTheEndCounts(t *testing.T) {
 		for step := range strings.FieldsSeq(c.steps) {
 			switch request, conn, _ := strings.Cut(step, ":"); request {
 			case "end":
-				table.ToldEnd(client, conn, tp, 7)
+				table.TellEnd(client, conn, tp, 7)
 			case "start":
 				table.ToldStart(client, conn, tp)
 			case "tail":
@@ -48,6 +48,36 @@ func TestOnlyAWholeMoveToTheEndCounts(t *testing.T) {
 
 		if got := table.Ask(tp, Ask{Subject: "g"}, 7); got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+// The group's baseline is 7, and the log ends at 9 when its consumer asks.
+func TestAConsumerIsToldOnceWhereTheLogEndedWhenItSubscribed(t *testing.T) {
+	for name, c := range map[string]struct {
+		recent, earliest bool
+		endAtAsk, want   int64
+	}{
+		"records came during the join":      {recent: true, endAtAsk: 9, want: 7},
+		"records came after OffsetFetch":    {endAtAsk: 7, want: 7},
+		"the group has subscribed long ago": {endAtAsk: 9, want: 9},
+		"it has asked for the start":        {recent: true, earliest: true, endAtAsk: 9, want: 9},
+	} {
+		table, tp, client := New(clock.Real()), store.TP{Topic: "t"}, Client{ID: "c"}
+		table.Ask(tp, Ask{Subject: "g", Client: &client, Older: 7, Recent: c.recent}, c.endAtAsk)
+		if c.earliest {
+			table.ToldStart(client, "a", tp)
+		}
+
+		stranger := table.TellEnd(Client{ID: "other"}, "b", tp, 9)
+		first, second := table.TellEnd(client, "a", tp, 9), table.TellEnd(client, "a", tp, 9)
+		if stranger != 9 || first != c.want || second != 9 {
+			t.Errorf("%s: a stranger is told %d, and the consumer %d and then %d", name, stranger, first, second)
+		}
+
+		table.Fetches(client, "a", tp, first)
+		if got := table.Ask(tp, Ask{Subject: "g"}, 9); got != first {
+			t.Errorf("%s: it began at %d, want %d", name, got, first)
 		}
 	}
 }

@@ -1,0 +1,80 @@
+package broker
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/front"
+)
+
+// asksFor returns what a consumer is told of one end of t-0.
+func asksFor(n *node, which int64) int64 {
+	return call[*kmsg.ListOffsetsResponse](n.t, n.dial(), &kmsg.ListOffsetsRequest{Version: 4, ReplicaID: -1,
+		Topics: []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{
+			{CurrentLeaderEpoch: -1, Timestamp: which}}}}}).Topics[0].Partitions[0].Offset
+}
+
+func fetchesFrom(n *node, offset int64) {
+	call[*kmsg.FetchResponse](n.t, n.dial(), &kmsg.FetchRequest{Version: 11, ReplicaID: -1, SessionEpoch: -1,
+		Topics: []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{
+			{CurrentLeaderEpoch: -1, FetchOffset: offset}}}}})
+}
+
+// joinsBehindOlderRecords gives the group g a member, once t-0 has two records.
+func joinsBehindOlderRecords(t *testing.T) behindNode {
+	r := startBehind(t, func(c *Config) { c.Groups.RetainMs, c.Groups.RetainCheckMs = 120_000, 10_000 })
+	r.add(0, 0)
+	r.subscribe("g", 0, "t")
+	return r
+}
+
+func TestAConsumerAtLatestGetsWhatArrivesWhileItJoins(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := joinsBehindOlderRecords(t)
+		time.Sleep(time.Second)
+		r.add(0, 0, 0)
+
+		wantBegins(r.node, "g", "t", -1)
+		if first, second := asksFor(r.node, front.Latest), asksFor(r.node, front.Latest); first != 2 || second != 5 {
+			t.Fatalf("it is told the end %d and then %d, want 2 and 5", first, second)
+		}
+
+		// The group keeps that place, however long it is away.
+		fetchesFrom(r.node, 2)
+		time.Sleep(2 * time.Second)
+		r.subscribe("g", -1)
+		time.Sleep(10 * time.Minute)
+		wantBegins(r.node, "g", "t", 2)
+	})
+}
+
+func TestAConsumerAtEarliestThatAsksForItsLagStillOwesTheOlderRecords(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := joinsBehindOlderRecords(t)
+		wantBegins(r.node, "g", "t", -1)
+		fetchesFrom(r.node, asksFor(r.node, front.Earliest))
+
+		// It has fetched everything, and committed nothing.
+		wantBegins(r.node, "g", "t", -1)
+		fetchesFrom(r.node, asksFor(r.node, front.Latest))
+
+		r.add(0)
+		time.Sleep(2 * time.Second)
+		wantBegins(r.node, "g", "t", -1)
+	})
+}
+
+func TestAConsumerAtLatestThatAsksForItsLagKeepsItsPlace(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := joinsBehindOlderRecords(t)
+		wantBegins(r.node, "g", "t", -1)
+		fetchesFrom(r.node, asksFor(r.node, front.Latest))
+		time.Sleep(2 * time.Second)
+
+		wantBegins(r.node, "g", "t", 2)
+		r.add(0)
+		wantBegins(r.node, "g", "t", 2)
+	})
+}
