@@ -32,7 +32,8 @@ type upgrade struct {
 	ctx                context.Context
 	load               *workload.Workload
 	older, newer, held localcluster.Program
-	oldLevel           int // the highest feature level of the release
+	downgraded         localcluster.Program // the release, with the setting that the manual gives for the way back
+	oldLevel           int                  // the highest feature level of the release
 	topics             int
 }
 
@@ -48,6 +49,7 @@ func startUpgrade(t *testing.T, nodes int) *upgrade {
 	settings := slices.Concat(workload.Settings, []string{"sekali.wal.bytes=16MiB"})
 	u := &upgrade{
 		T: t, older: localcluster.Sekali(*released, settings...), newer: localcluster.Sekali(*binary, settings...),
+		downgraded: localcluster.Sekali(*released, slices.Concat(settings, []string{"log.retention.ms=-1"})...),
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -256,8 +258,8 @@ func TestUpgradeOfACluster(t *testing.T) {
 	})
 	u.step("downgrade", func() {
 		u.kill(c)
-		u.start(c, u.older)
-		u.roll(u.older, a, b)
+		u.start(c, u.downgraded)
+		u.roll(u.downgraded, a, b)
 	})
 	u.step("the level rises", func() {
 		u.roll(u.newer, c, b, a)
@@ -331,7 +333,7 @@ func TestUpgradeOfASingleNode(t *testing.T) {
 	u.step("downgrade", func() {
 		ok(u.T, n.Stop(u.ctx))
 		u.run(*released, "check", n.Dir)
-		u.start(n, u.older)
+		u.start(n, u.downgraded)
 	})
 	u.step("upgrade after a clean stop", func() { u.roll(u.newer, n) })
 	u.step("every record once", u.finish)
