@@ -419,8 +419,8 @@ func (g *group) dropBaselines(drop func(topic string) bool) {
 	g.storeBaselines(dropped)
 }
 
-// restartBaselines follows a deletion of topics. A member that stays will read a new topic of that name, all of which
-// is newer than its subscription.
+// restartBaselines follows a deletion of topics. All records of a new topic with such a name are newer than the group.
+// But a group that never had a member has no record of its own, and so ends with its offsets.
 func (g *group) restartBaselines(deleted map[string]bool) {
 	changed := map[string]*Baseline{}
 	for topic := range deleted {
@@ -429,7 +429,7 @@ func (g *group) restartBaselines(deleted map[string]bool) {
 		}
 
 		changed[topic] = nil
-		if !g.empty() && g.subscribed(topic) {
+		if g.consumer != nil || g.classic.protocolType != "" {
 			changed[topic] = &Baseline{TimeMs: g.s.wall()}
 		}
 	}
@@ -456,17 +456,22 @@ func (g *group) baselineTombstones() (recs []Record) {
 	return recs
 }
 
-// baselineDecides reports whether the group's baseline in a topic says where it begins in some partition, now or once
-// the topic exists.
+// baselineDecides reports whether the group's baseline in a topic says where it begins in some partition. It waits for
+// a missing topic for Config.RetainMs.
 func (g *group) baselineDecides(topic string) bool {
 	b := g.baselines.byTopic[topic]
 	id, partitions, exists := g.s.m.topics.Lookup(topic)
+	if !exists {
+		retain := g.s.m.cfg.retainMs()
+		return retain < 0 || !g.s.outlived(b.TimeMs, retain)
+	}
+
 	for partition := range partitions {
 		if b.Begin(id, partition, 0) >= 0 {
 			return true
 		}
 	}
-	return !exists
+	return false
 }
 
 // restoreBaseline gives a group the stored baseline with a key, or none.

@@ -1,12 +1,15 @@
 package broker
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/front"
+	"sekali/internal/front/fronttag"
+	"sekali/internal/testkit/rawclient"
 )
 
 // asksFor returns what a consumer is told of one end of t-0.
@@ -76,5 +79,51 @@ func TestAConsumerAtLatestThatAsksForItsLagKeepsItsPlace(t *testing.T) {
 		wantBegins(r.node, "g", "t", 2)
 		r.add(0)
 		wantBegins(r.node, "g", "t", 2)
+	})
+}
+
+func TestAStoppedGroupReadsAllOfATopicThatIsCreatedAgain(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := joinsBehindOlderRecords(t)
+		r.subscribe("g", -1)
+		r.commit("g", 2)
+		time.Sleep(10 * time.Minute)
+
+		r.deleteTopic("t")
+		time.Sleep(time.Minute)
+		r.topic("t", 1, nil)
+		call[*kmsg.ProduceResponse](t, r.dial(), rawclient.Produce(9, "t", 0, rawclient.Batch(0, -1, -1, -1, 3, 10)))
+		time.Sleep(10 * time.Minute)
+		wantBegins(r.node, "g", "t", 0)
+
+		// It does not wait for good.
+		r.deleteTopic("t")
+		time.Sleep(10 * time.Minute)
+		r.topic("t", 1, nil)
+		wantBegins(r.node, "g", "t", -1)
+	})
+}
+
+// A worker at "latest" would skip the records that a trim has left.
+func TestTheNextStepAfterALossIsAResetToTheLogStart(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startBehind(t)
+		r.add(0, 0, 0, 0, 0)
+		r.commit("g", 1)
+		r.trim(3)
+
+		advisesReset := func() bool {
+			time.Sleep(2 * time.Minute)
+			described := r.describedGroup("g")
+			return strings.Contains(fronttag.DiagnosisOf(&described.UnknownTags).Next, "--to-earliest")
+		}
+		if !advisesReset() {
+			t.Error("no reset is advised")
+		}
+
+		frontWant(t, "commit", r.c.Commit(frontContext(t), "g", []front.Position{offsetIn("t", 3)}), nil)
+		if advisesReset() {
+			t.Error("the reset is advised again")
+		}
 	})
 }

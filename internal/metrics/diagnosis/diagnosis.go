@@ -76,6 +76,9 @@ type Stall struct {
 
 	// ImpliedElsewhere is Implied for another partition, whose records wait or may wait.
 	ImpliedElsewhere bool
+
+	// Overtaken says that in some partition the record at the group's offset is deleted, and later ones wait.
+	Overtaken bool
 }
 
 // Txn is a transaction, or only its id.
@@ -130,7 +133,7 @@ type Diagnosis struct {
 func Of(f *Facts) *Diagnosis {
 	d := &Diagnosis{Stall: f.Stall, CommitAgo: f.CommitAgo}
 	if f.Process { // that always begins at the start
-		d.Implied, d.ImpliedElsewhere = false, false
+		d.Implied, d.ImpliedElsewhere, d.Overtaken = false, false, false
 	}
 
 	switch {

@@ -24,6 +24,11 @@ const setOtherOffsets = "Other partitions have records but no offset of the grou
 	"stop them. In each partition without an offset, set it to the first record that the group should process, with " +
 	"`sekali group reset-offsets GROUP --topic TOPIC:PARTITION --to-offset OFFSET --execute`. "
 
+// setLogStart is setOffset for the partitions in which the group's offset is out of range.
+const setLogStart = "Records were deleted before the group had read them, so a worker with " +
+	"`auto.offset.reset=latest` also skips those that remain. Unless yours have `earliest`, first stop them. In each " +
+	"partition with a loss, run `sekali group reset-offsets GROUP --topic TOPIC:PARTITION --to-earliest --execute`. "
+
 var wordings = map[Cause]wording{
 	OpenTransaction: {"An open transaction holds the group up",
 		"Let its producer finish, or wait for its timeout. `sekali txn terminate ID` shows what an abort would do. " +
@@ -62,6 +67,9 @@ func (d *Diagnosis) Next() string {
 	}
 	if d.ImpliedElsewhere && !d.Unproven {
 		first += setOtherOffsets
+	}
+	if d.Overtaken {
+		first += setLogStart
 	}
 	return first + d.remedy()
 }

@@ -135,6 +135,9 @@ func (w *Watcher) Diagnose(ctx context.Context, g *group.Summary, parts []GroupB
 			stall.ImpliedElsewhere = slices.ContainsFunc(parts, func(o GroupBacklog) bool {
 				return o.in != b.in && (o.unplaced || o.atRisk && o.waited > 0)
 			})
+			stall.Overtaken = slices.ContainsFunc(parts, func(o GroupBacklog) bool {
+				return !o.Implied && o.Lost > 0 && o.Offset < o.in.Start && o.waited > 0
+			})
 			return w.diagnose(ctx, g, stall, w.transactionsOnce(ctx))
 		}
 		doubtful = firstDoubtful(doubtful, b)
