@@ -271,7 +271,7 @@ func TestE4ZombieConsumers(t *testing.T) {
 		try("the static member", "e4-static", static, 0)
 		try("another owner of the instance", "e4-static", member{"nobody", &name, static.generation}, codeUnknownMember,
 			codeFencedInstance)
-		n.at("nothing is staged by the refused", "e4", p, false, -1, 0)
+		n.at("nothing is staged by the refused", "e4", p, false, 0, 0) // the log start, where the group begins
 		x.ended(true)
 		n.settledOffsets("e4", p)
 		n.at("committed", "e4", p, true, 1, 0)
