@@ -89,6 +89,8 @@ func TestQueueCreateNamesTheMissingRight(t *testing.T) {
 	s.allowMirror("--group q", "describe-configs")
 	s.refused("AlterConfigs on the group", create...)
 	s.allowMirror("--group q", "alter-configs")
+	s.refused("Write on the dead-letter topic", create...)
+	s.allowMirror("--topic dlq.q", "write")
 	s.refused("needs DescribeConfigs on the dead-letter topic", create...)
 	s.allowMirror("--topic dlq.q", "describe-configs", "create")
 	s.must(create...)

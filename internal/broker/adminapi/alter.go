@@ -36,7 +36,7 @@ func (s *Handlers) AlterConfigs(r *api.Request) kmsg.Response {
 		out := kmsg.AlterConfigsResponseResource{ResourceType: at.kind, ResourceName: at.name}
 		no := twice(count[at])
 		if no == nil {
-			no = r.Change(func() *api.Refused { return s.replaceConfigs(at, res.Configs, b) })
+			no = r.Change(func() *api.Refused { return s.replaceConfigs(at, author{caller: r.Caller}, res.Configs, b) })
 		}
 		b.endItem(no)
 		resp.Resources = append(resp.Resources, out)
@@ -54,7 +54,7 @@ func (s *Handlers) AlterConfigs(r *api.Request) kmsg.Response {
 	return resp
 }
 
-func (s *Handlers) replaceConfigs(at resource, configs []kmsg.AlterConfigsRequestResourceConfig,
+func (s *Handlers) replaceConfigs(at resource, by author, configs []kmsg.AlterConfigsRequestResourceConfig,
 	b *batch) *api.Refused {
 	set := map[string]string{}
 	for _, c := range configs {
@@ -72,7 +72,7 @@ func (s *Handlers) replaceConfigs(at resource, configs []kmsg.AlterConfigsReques
 	if no := s.guardLetterTopic(at, set); no != nil {
 		return no
 	}
-	return s.alterResource(at, author{}, b, func(own map[string]string, _ func(string) (string, bool)) error {
+	return s.alterResource(at, by, b, func(own map[string]string, _ func(string) (string, bool)) error {
 		maps.DeleteFunc(own, func(name, _ string) bool { return !strings.HasPrefix(name, "sekali.") })
 		for name, value := range set {
 			own[name] = value
@@ -218,7 +218,7 @@ func (s *Handlers) alterResource(at resource, by author, b *batch, fn alterFunc)
 		}
 		return nil
 	case kmsg.ConfigResourceTypeGroupConfig:
-		return s.alterGroupSettings(at.name, b, fn)
+		return s.alterGroupSettings(at.name, by, b, fn)
 	}
 	return unknownResource(at.kind)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/kafkaconf"
 	"sekali/internal/feature"
@@ -27,7 +28,7 @@ func groupResource(id string) *api.Refused {
 // noList is the list of an alterFunc for a group. Kafka appends to no setting of a group.
 func noList(string) (string, bool) { return "", false }
 
-func (s *Handlers) alterGroupSettings(id string, b *batch, fn alterFunc) *api.Refused {
+func (s *Handlers) alterGroupSettings(id string, by author, b *batch, fn alterFunc) *api.Refused {
 	if no := groupResource(id); no != nil {
 		return no
 	}
@@ -40,6 +41,10 @@ func (s *Handlers) alterGroupSettings(id string, b *batch, fn alterFunc) *api.Re
 		if err := fn(set, noList); err != nil {
 			return err
 		}
+		if no := s.authorizeLetters(id, by.caller, before, set); no != nil {
+			return no
+		}
+
 		keepFormer(before, set)
 		if s.listsLetterTopics(id, before) {
 			listLetterTopic(before, set)
@@ -64,6 +69,36 @@ func (s *Handlers) alterGroupSettings(id string, b *batch, fn alterFunc) *api.Re
 		return nil
 	})
 	b.add(edit, func(err error) *api.Refused { return s.groupAltered(id, old, err) })
+	return nil
+}
+
+// authorizeLetters checks a change of what a queue copies into its dead-letter topic. The node writes the letters with
+// its own rights, so the caller must be allowed to copy those records itself.
+func (s *Handlers) authorizeLetters(id string, caller api.Caller, before, set map[string]string) *api.Refused {
+	if s.authorizer == nil || s.authorizer.May(caller.Who(), auth.Alter, auth.Cluster, auth.ClusterName) {
+		return nil // the caller could grant itself any right, as a mirror's user can
+	}
+
+	changes := func(name string) bool { return strings.TrimSpace(before[name]) != strings.TrimSpace(set[name]) }
+	if !slices.ContainsFunc([]string{share.DeadTopicSetting, feature.DeadCopySetting, share.TopicSetting}, changes) {
+		return nil
+	}
+
+	sources := []string{strings.TrimSpace(before[share.TopicSetting]), strings.TrimSpace(set[share.TopicSetting])}
+	if queue := s.settings.Spares().Get(id); queue != nil {
+		sources = slices.AppendSeq(sources, maps.Keys(queue.Fresh))
+	}
+	for _, topic := range sources {
+		if topic != "" && !s.guard.May(caller, auth.Read, auth.Topic, topic) {
+			return api.Refuse(kerr.TopicAuthorizationFailed, "To change a queue's topic or its dead letters, you need "+
+				"Read on the queue's topics.")
+		}
+	}
+
+	target := strings.TrimSpace(set[share.DeadTopicSetting])
+	if changes(share.DeadTopicSetting) && target != "" && !s.guard.May(caller, auth.Write, auth.Topic, target) {
+		return api.Refuse(kerr.TopicAuthorizationFailed, "To name a dead-letter topic, you need Write on that topic.")
+	}
 	return nil
 }
 

@@ -62,6 +62,8 @@ func checkDeletion(c *store.Catalog, t *store.Topic, sender string) *api.Refused
 
 // author is who changes a topic's settings. The zero value is an ordinary client.
 type author struct {
+	caller api.Caller
+
 	mirror  string
 	expects string // the owner that the topic must have
 
@@ -72,9 +74,9 @@ type author struct {
 // owner.
 func authorOf(r *api.Request, resource *kmsg.Tags) author {
 	if from, ok := fronttag.OwnerOf(resource); ok && r.Mirror != "" {
-		return author{mirror: r.Mirror, expects: from}
+		return author{caller: r.Caller, mirror: r.Mirror, expects: from}
 	}
-	return author{mirror: r.Mirror, expects: r.Mirror, acceptsGap: fronttag.Marked(resource)}
+	return author{caller: r.Caller, mirror: r.Mirror, expects: r.Mirror, acceptsGap: fronttag.Marked(resource)}
 }
 
 // check judges a change of a topic's own settings. It runs inside the change, so the owner cannot move meanwhile.

@@ -15,7 +15,8 @@ import (
 
 // The rights that Ensure needs beyond those of a worker.
 const (
-	groupRights       = "DescribeConfigs and AlterConfigs on the group"
+	groupRights = "DescribeConfigs and AlterConfigs on the group, Read on the topic, and Write on the " +
+		"dead-letter topic"
 	letterTopicRights = "DescribeConfigs on the dead-letter topic, and Create if that is missing"
 )
 
