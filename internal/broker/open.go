@@ -117,6 +117,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.cfg.Groups.Queues.Settings, s.cfg.Groups.Queues.Logger = s.settings.OfQueue, s.log
 	s.cfg.Groups.Queues.Spares, s.cfg.Groups.Queues.Doubts = s.settings.Spares(), s.settings.DoubtsReceipts
 	s.cfg.Groups.Queues.MayCreate = s.settings.MayCreateQueue
+	s.cfg.Groups.Queues.MayBegin = s.settings.QueueMayBegin
 	postCoordinatorEvents(&s.cfg, s.notices)
 	core := corenode.Config{
 		Store: *c, Engine: s.engineConfig(), Pool: s.pool, Log: s.log, TuneStore: s.settings.Preload,

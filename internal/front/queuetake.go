@@ -177,7 +177,8 @@ func (t *taking) fetch(ctx context.Context, l led) *Error {
 		return queueForgotten(t.group, t.to.Name)
 	case kerr.InvalidTopicException.Code:
 		return errorf(ErrInvalid, "queue %.300q was created for another topic than %q; if it is to read both, "+
-			"unset its %s with sekali group alter", t.group, t.to.Name, share.TopicSetting)
+			"unset its %s with sekali group alter, or give it offsets there with sekali group reset-offsets",
+			t.group, t.to.Name, share.TopicSetting)
 	}
 
 	err = queueError(resp.ErrorCode, resp.ErrorMessage, t.group)

@@ -105,17 +105,24 @@ func (st *Live) TrustsReceipts() bool { return st.Current().trustsReceipts }
 // MayCreateQueue is queues.Config.MayCreate. Where somebody has created a queue on purpose, an unknown name is taken
 // for a mistyped or deleted one, and a new queue would deliver all finished jobs again.
 func (st *Live) MayCreateQueue(topics []string) bool {
-	if st.Current().forbidsNewQueues {
-		return false
-	}
+	return !st.Current().forbidsNewQueues && !slices.ContainsFunc(topics, st.hasCreatedQueue)
+}
 
+// QueueMayBegin is queues.Config.MayBegin. An auto-created queue begins no topic on which it could not be created.
+func (st *Live) QueueMayBegin(id, topic string) bool {
+	own := st.store.GroupConfig(id)
+	created := own[share.ParkSetting] == "true" || strings.TrimSpace(own[share.TopicSetting]) != ""
+	return created || !st.hasCreatedQueue(topic)
+}
+
+func (st *Live) hasCreatedQueue(topic string) bool {
 	all, _ := st.store.GroupSettings(0)
 	for id, own := range all {
-		if slices.ContainsFunc(topics, func(topic string) bool { return st.wasCreatedFor(id, own, topic) }) {
-			return false
+		if st.wasCreatedFor(id, own, topic) {
+			return true
 		}
 	}
-	return true
+	return false
 }
 
 // wasCreatedFor reports whether sekali queue create has made a group for a topic. That sets share.TopicSetting, which

@@ -74,6 +74,13 @@ func (s *Service) Heartbeat(in HeartbeatIn, done func(HeartbeatOut, *kerr.Error)
 			g.writeSoon()
 		}
 
+		if in.Epoch != epochLeave && slices.ContainsFunc(in.Topics, g.mayNotBegin) {
+			reason := "This share group was auto-created, and may not begin a topic that has a created queue; check " +
+				"the names. To read that topic too, give the group offsets there with sekali group reset-offsets."
+			r.respond(false, func() { done(HeartbeatOut{Reason: reason}, kerr.InvalidRequest) })
+			return
+		}
+
 		out, code := g.heartbeat(&in)
 		switch send := func() { done(out, nil) }; {
 		case code != nil:

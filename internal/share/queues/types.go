@@ -22,6 +22,8 @@ type Config struct {
 	Doubts func(topic string) bool
 	// MayCreate reports, without blocking, whether a worker that reads these topics may create the queue that it names.
 	MayCreate func(topics []string) bool
+	// MayBegin reports, without blocking, whether a worker may make an existing queue read a further topic.
+	MayBegin func(group, topic string) bool
 	// LocksExpire, if set, is told of workers whose locks keep expiring. It runs on a shard.
 	LocksExpire func(ExpiredLocks)
 
