@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -174,10 +175,20 @@ func (a *advancer) record(c *cut.Cut, queues []journal.QueuePosition) bool {
 	a.state.Offsets = a.offsetsOf(c)
 	a.rounds.begun = a.rounds.begun[round+1:]
 	a.setQueues(queues, func(id cut.Partition) bool { return parts[id] == nil })
+	a.state.QueueRisks = append(a.state.QueueRisks, abandonedRisks(c)...)
 	a.state.Uncovered = nil
 	a.state.Damage = ""
 	a.state.Progress.Cuts++
 	return true
+}
+
+// abandonedRisks names the prepared transactions that a promotion would abort.
+func abandonedRisks(c *cut.Cut) (risks []string) {
+	for _, t := range c.Abandoned {
+		risks = append(risks, fmt.Sprintf("the prepared transaction %s of %q is aborted even if its database has "+
+			"committed, and a queue delivers the records that it acknowledges again", t.Prepared, t.ID))
+	}
+	return risks
 }
 
 // preparedOf returns the transactions that stay prepared in a promotion, with the offsets of the mirrored groups.

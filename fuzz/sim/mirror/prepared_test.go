@@ -150,7 +150,7 @@ func TestAFailoverAbortsAPreparedTransactionOnlyIfToldTo(t *testing.T) {
 }
 
 // The queue delivers the job again, so an output that stayed prepared would be written twice.
-func TestAFailoverAbortsAPreparedTransactionThatAcknowledgesAJob(t *testing.T) {
+func TestAFailoverAbortsAPreparedTransactionThatAcknowledgesAJobOnlyIfToldTo(t *testing.T) {
 	t.Parallel()
 	from := newSite(t, twoPhase, sekalitest.Topic("jobs", 1), sekalitest.Topic("out", 1))
 	p, ctx := &pair{t, from, newSite(t, twoPhase)}, t.Context()
@@ -170,8 +170,14 @@ func TestAFailoverAbortsAPreparedTransactionThatAcknowledgesAJob(t *testing.T) {
 	}
 
 	p.copyAll(mirror.Options{})
-	if plan := p.promote(); len(plan.Transactions) != 1 || plan.Transactions[0].StaysPrepared {
-		t.Fatalf("the plan has the transactions %+v", plan.Transactions)
+	_, err = takeover.Promote(ctx, p.to.c, name, false)
+	if wantError(t, "a job", err, "is aborted even if its database has committed"); !errors.Is(err, takeover.ErrTorn) {
+		t.Fatalf("%v is no ErrTorn", err)
+	}
+
+	plan, err := takeover.Promote(ctx, p.to.c, name, true)
+	if err != nil || len(plan.Risks) != 1 || len(plan.Transactions) != 1 || plan.Transactions[0].StaysPrepared {
+		t.Fatalf("%+v, %v", plan, err)
 	}
 	p.to.recover(token)
 	p.to.wantValues("an abort", "out")

@@ -255,6 +255,8 @@ func (c *closure) cut() *Cut {
 				cut.Open = append(cut.Open, out)
 				if p, whole := c.prepared(t); whole {
 					cut.Prepared = append(cut.Prepared, p)
+				} else if c.wasPrepared(t) {
+					cut.Abandoned = append(cut.Abandoned, out)
 				}
 			}
 		}
@@ -263,6 +265,7 @@ func (c *closure) cut() *Cut {
 	byID := func(a, b Transaction) int { return cmp.Compare(a.ID, b.ID) }
 	slices.SortStableFunc(cut.Commit, byID)
 	slices.SortStableFunc(cut.Open, byID)
+	slices.SortStableFunc(cut.Abandoned, byID)
 	return cut
 }
 

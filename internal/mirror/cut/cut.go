@@ -71,6 +71,7 @@ type Cut struct {
 	Commit       []Transaction
 	Open         []Transaction // begun on the source, and not in the cut
 	Prepared     []Prepared    // those of Open that need not be aborted
+	Abandoned    []Transaction // those of Open that were prepared before the round, but must be aborted
 	Outside      []string      // see Finder.Outside
 	Logged       int64         // the Length of StateTopic within which every decision is in the cut
 	Doubt        *Doubt        // nil if the round proves that the cut obeys the rule

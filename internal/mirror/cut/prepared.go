@@ -14,7 +14,7 @@ type Prepared struct {
 // It leaves out one that acknowledges the records of a queue, or may be about to. The target cannot take that over, and
 // delivers those records again, so their outputs have to abort.
 func (c *closure) prepared(t *txn) (Prepared, bool) {
-	if t.preparedAt >= c.r.S1[t.state.Partition] {
+	if !c.wasPrepared(t) {
 		return Prepared{}, false
 	}
 
@@ -40,6 +40,9 @@ func (c *closure) prepared(t *txn) (Prepared, bool) {
 	}
 	return out, true
 }
+
+// wasPrepared reports whether a transaction was prepared before the round began.
+func (c *closure) wasPrepared(t *txn) bool { return t.preparedAt < c.r.S1[t.state.Partition] }
 
 // spanAcross returns the span that a producer has open at the round's end of a partition, or nil.
 func (c *closure) spanAcross(p Partition, pid int64) *span {
