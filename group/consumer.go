@@ -40,6 +40,8 @@ type consumerGroup struct {
 	alone    int                         // so many operations of the queue are computed one by one
 	topics   map[string]bool             // subscribed in state; nil: not computed yet
 
+	rights memberRights
+
 	changedMs int64 // wall time at which state was installed or loaded
 
 	was *classic // the empty classic group that the first durable batch replaces; nil: none

@@ -332,19 +332,21 @@ func (d *draft) bump() {
 }
 
 // refresh resolves regular expressions and raises the group epoch if members, subscriptions or topics are not those of
-// the last epoch. As in Kafka an expression finds what the member may describe whose heartbeat has it resolved, for all
-// members that use it, and it is resolved again after a while, since rules may have changed.
+// the last epoch. An expression finds what any member that uses it may describe, and it is resolved again after a
+// while, since rules may have changed.
 func (d *draft) refresh(id string, resubscribed bool, may func(topic string) bool) {
 	now, every := d.c.g.s.now(), time.Duration(d.c.g.s.m.cfg.RegexRefreshMs)*time.Millisecond
 	stale := d.c.stale || len(d.state.regexes) > 0 && now-d.c.resolved >= every
 	d.c.stale = false
 	m := d.state.members[id]
 	changed := resubscribed || d.outdated
+	mayFindMore := may != nil && (resubscribed || d.c.rights[id] == nil)
+	d.c.rights.note(m, may)
 	if stale {
 		d.c.resolved = now
-		changed = d.resolveAll(may) || changed
-	} else if m.regex != "" && d.state.regexes[m.regex] == nil {
-		changed = d.resolve(m.regex, may) || changed
+		changed = d.resolveAll(may != nil) || changed
+	} else if m.regex != "" && (mayFindMore || d.state.regexes[m.regex] == nil) {
+		changed = d.resolve(m.regex, may != nil) || changed
 	}
 	if resubscribed {
 		d.dropRegexes()
@@ -373,7 +375,7 @@ func (d *draft) assignmentDue(id string) bool {
 
 // retarget computes the target of every member for the present group epoch.
 func (d *draft) retarget() {
-	topics := d.topics()
+	topics := slices.DeleteFunc(d.topics(), func(t assignTopic) bool { return !d.assignable(t.name) })
 	index := make(map[string]int, len(topics))
 	for i, t := range topics {
 		index[t.name] = i
@@ -384,7 +386,7 @@ func (d *draft) retarget() {
 		m := d.state.members[id]
 		a := assignMember{id: id, instance: m.instance, current: d.state.target[id]}
 		for _, name := range d.state.topicsOf(m) {
-			if i, known := index[name]; known {
+			if i, known := index[name]; known && d.c.rights.mayGet(m, name) {
 				a.topics = append(a.topics, i)
 			}
 		}

@@ -57,25 +57,25 @@ func (d *draft) dropRegexes() {
 	}
 }
 
-// resolveAll matches every regular expression in use with the topics there are that may be described (nil: all). It
-// reports whether any changed.
-func (d *draft) resolveAll(may func(topic string) bool) (changed bool) {
+// resolveAll resolves every regular expression in use. It reports whether any changed.
+func (d *draft) resolveAll(hasACLs bool) (changed bool) {
+	d.c.rights.prune(d.state)
 	for _, regex := range slices.Sorted(maps.Keys(d.state.tally.regexes)) {
-		changed = d.resolve(regex, may) || changed
+		changed = d.resolve(regex, hasACLs) || changed
 	}
 	return changed
 }
 
 // resolve matches one regular expression with the topics there are that may be described and keeps the result, also one
 // without a match. It reports whether the result is another one than before.
-func (d *draft) resolve(regex string, may func(topic string) bool) (changed bool) {
+func (d *draft) resolve(regex string, hasACLs bool) (changed bool) {
 	re, err := match.Whole(regex) // not kept: compiled, it may take a thousand times its text
 	if err != nil {
 		return false // only a log written by somebody else can hold it
 	}
 	var topics []string
 	for _, name := range d.c.g.s.m.topics.Names() {
-		if re.MatchString(name) && (may == nil || may(name)) {
+		if re.MatchString(name) && (!hasACLs || d.finds(regex, name)) {
 			topics = append(topics, name)
 		}
 	}
