@@ -322,9 +322,10 @@ func operations(names []string) (ops []auth.Operation, err error) {
 type aclDeleteCmd struct {
 	clientFlags
 	aclFilter
-	All     bool `name:"all" help:"Every ACL there is."`
-	Execute bool `name:"execute" help:"Delete what is shown."`
-	JSON    bool `name:"json" help:"JSON instead of a table."`
+	All     bool    `name:"all" help:"Every ACL there is."`
+	Except  *string `name:"except" placeholder:"JSON" help:"Keep every DENY, and these ACLs, as in the chart's values."`
+	Execute bool    `name:"execute" help:"Delete what is shown."`
+	JSON    bool    `name:"json" help:"JSON instead of a table."`
 }
 
 // Run shows what would go, or lets it go.
@@ -332,11 +333,16 @@ func (c *aclDeleteCmd) Run(io streams) error {
 	if len(c.list()) == 0 && c.Principal == "" && !c.All {
 		return errors.New("which rules? Name a resource or a --principal, or say --all")
 	}
+	keeps, err := c.exceptions()
+	if err != nil {
+		return err
+	}
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
 		found, err := c.find(ctx, cl)
 		if err != nil {
 			return err
 		}
+		found = slices.DeleteFunc(found, keeps)
 		if err := printRules(io, c.JSON, found); err != nil || len(found) == 0 {
 			return err
 		}

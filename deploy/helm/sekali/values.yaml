@@ -29,7 +29,7 @@ auth:
   # The first user, who may do everything.
   admin: admin
   # Further users with their ACLs, each as the flags of `sekali acl add`. An upgrade deletes a user who has left
-  # this list, but no ACL of a user who stays.
+  # this list, and each ALLOW of a listed user that is not listed here.
   #   checkout: [{producer: true, topic: payments}]
   users: {}
 

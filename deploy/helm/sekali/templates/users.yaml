@@ -24,6 +24,8 @@
     {{- range $flag, $value := . }}{{ $command = append $command (printf "--%s=%v" $flag $value) }}{{ end }}
     {{- $commands = append $commands $command }}
   {{- end }}
+  {{- $except := print "--except=" (toJson $acls) }}
+  {{- $commands = append $commands (list "acl" "delete" (print "--principal=User:" $user) $except "--execute") }}
   {{- $commands = append $commands (list "user" "set" $user (print "--password-file=/etc/sekali/passwords/" $user)) }}
 {{- end }}
 apiVersion: batch/v1
