@@ -29,12 +29,9 @@ const metaWarning = `LOST: the changes of topics, settings, users and rules that
     What they were cannot be known:
     - a right that was taken back may hold again, and so may a deleted user or an old password
     - a DENY rule may be gone
-    - settings of a topic, or defaults set at run time, may be gone or older: retention, the default one too, then
-      DELETES RECORDS within seconds of the next start
-    To prevent that, copy the directory, and make the first start where no client reaches it, with
-      --set log.retention.ms=-1 --set log.retention.bytes=-1
-    (a retention stored for a topic, or as a default at run time, goes before these: sekali dump shows them in
-    sekali.meta and its snapshot). Then look, and put right: sekali acl list, sekali user list, sekali topic describe`
+    - settings of a topic, or defaults set at run time, may be gone or older
+    Make the first start where no client reaches the node. Then look, and put right: sekali acl list,
+    sekali user list, sekali topic describe`
 
 // mendMeta plans what can be done about metadata that does not load, or that ends too early: its whole records are
 // written anew, and topics that they do not know are taken from their directories, as in a directory that Apache Kafka
@@ -49,6 +46,8 @@ func (k *checker) mendMeta(names []string) error {
 		return err
 	}
 	ops, kept := k.keepTopics(s, names)
+	lifts, lifted := liftRetention(s, k.marks[store.MetaPlace], kept)
+	ops, kept = append(ops, lifts...), append(kept, lifted...)
 	ops = append(ops, epochAbove(s, k.marks[store.MetaPlace])...)
 	tierOps, tierNotes, err := k.salvageTiers(s.After.With(meta.Change{Rev: s.Last() + 1, Ops: ops}), names)
 	if err != nil {
@@ -76,7 +75,7 @@ func (k *checker) mendMeta(names []string) error {
 		})
 	if len(kept) > 0 {
 		k.fix.notes = append(k.fix.notes, "topics whose settings may be lost get retention.ms=-1 and retention.bytes=-1, "+
-			"and grow until you set theirs again: "+strings.Join(kept, ", "))
+			"where theirs is in doubt, and grow until you set theirs again: "+strings.Join(kept, ", "))
 	}
 	k.fix.notes = append(append(k.fix.notes, tierNotes...), metaWarning)
 	return nil
