@@ -1,7 +1,5 @@
 package audit
 
-import "time"
-
 // seriesMax is how many lines are written before the writer looks again whether the file was rotated.
 const seriesMax = 256
 
@@ -10,7 +8,6 @@ type writer struct {
 	log     *Log
 	failing bool
 	dirty   bool // lines were written since the last Sync
-	syncAt  time.Duration
 }
 
 func (w *writer) run() {
@@ -19,9 +16,8 @@ func (w *writer) run() {
 		if w.log.first() != nil {
 			w.report(w.drain())
 		}
-		if now := c.Clock.Mono(); w.dirty && now >= w.syncAt {
+		if w.dirty {
 			w.dirty = false
-			w.syncAt = now + tickEvery
 			if err := c.To.Sync(); err != nil {
 				w.report(err)
 			}
