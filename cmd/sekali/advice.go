@@ -15,12 +15,10 @@ import (
 // advising returns the streams on which every advised command, also one in a broker's words, repeats the flags of the
 // connection. Records and JSON are data, and stay as they are.
 func (s streams) advising(parsed *kong.Context) streams {
-	// A message of a mirror may concern its source or its target, so the mirror names the flags itself.
-	if slices.ContainsFunc(parsed.Flags(), func(f *kong.Flag) bool { return f.Name == "from-config" }) {
-		return s
-	}
-
 	connection := advice.Connection{Flags: givenConnection(parsed), TakesFlags: connects}
+	if slices.ContainsFunc(parsed.Flags(), func(f *kong.Flag) bool { return f.Name == "from-config" }) {
+		connection.Other = "the source" // the flags are those of the mirror's target
+	}
 	s.err = connection.Writer(s.err)
 
 	isJSON := func(f *kong.Flag) bool { return f.Name == "json" && parsed.FlagValue(f) == true }

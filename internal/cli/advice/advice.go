@@ -14,6 +14,8 @@ type Connection struct {
 	Flags string
 	// TakesFlags reports whether words such as "topic list" are a command that connects to a cluster.
 	TakesFlags func(command string) bool
+	// Other, if set, is what messages call a second cluster. Advice that follows it in a text gets no flags.
+	Other string
 }
 
 // program finds the program's name with the next two words. A name in a path or directly after a quote is a user's
@@ -31,6 +33,10 @@ func (c Connection) Complete(text string) string {
 
 	mentions := program.FindAllStringSubmatchIndex(text, -1)
 	for i, at := range mentions {
+		if c.Other != "" && strings.Contains(text[:at[0]], c.Other) {
+			break
+		}
+
 		name, end := at[2], at[1]
 		if !c.TakesFlags(text[name+1 : end]) {
 			end = at[3] // the second word may be an argument
