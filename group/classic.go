@@ -202,6 +202,9 @@ func (c *classic) drop(m *member) {
 	if c.byID[m.id] != m {
 		return
 	}
+	if len(m.assignment) > 0 {
+		c.g.offsets.workers.noteLeft(m.id, c.g.s.wall())
+	}
 	delete(c.byID, m.id)
 	delete(c.pendingSync, m.id)
 	if c.statics[m.instance] == m {

@@ -83,6 +83,7 @@ func (d *draft) do(c change) {
 			d.state = d.c.state.clone()
 		}
 	}
+	d.noteLeaving(c)
 	c.apply(d.state)
 	d.changes = append(d.changes, c)
 	// One heartbeat may change every member, and each record repeats the id of the group.

@@ -14,6 +14,7 @@ import "github.com/twmb/franz-go/pkg/kerr"
 type handover struct {
 	pid    int64 // of the last commit that was accepted
 	offset int64 // the last one that such a transaction has committed, or -1
+	passed int   // how many silent members had left by then; see workers
 
 	owner      string // the member that had the partition then
 	generation int32  // the group's generation or epoch then
@@ -31,35 +32,39 @@ func (g *group) losesHandover(in *CommitIn, codes []*kerr.Error) bool {
 		advances = advances || codes[i] == nil && in.Offsets[i].Offset > g.bookedUpTo(tpKey{tp.Topic, tp.Partition})
 	}
 
-	lost := false
+	lost := -1
 	for i, tp := range in.TPs {
-		if codes[i] == nil && g.losesPartition(in.PID, tp, in.Offsets[i].Offset, advances) {
-			lost = true
+		if codes[i] == nil && g.losesPartition(in, tp, in.Offsets[i].Offset, advances) {
+			lost = i
 		}
 	}
-	if lost {
+	if lost >= 0 {
+		g.offsets.workers.note(in, g.ownerOf(in.TPs[lost], ""), true, g.s.wall())
 		return true
 	}
 
 	for i, tp := range in.TPs {
 		if codes[i] == nil {
-			g.noteWinner(in.PID, tp)
+			g.noteWinner(in, tp)
 		}
 	}
 	return false
 }
 
 // losesPartition judges one offset of such a commit, and notes a rejection.
-func (g *group) losesPartition(pid int64, tp TP, offset int64, advances bool) bool {
+func (g *group) losesPartition(in *CommitIn, tp TP, offset int64, advances bool) bool {
 	k := tpKey{tp.Topic, tp.Partition}
 	h, known := g.offsets.handovers[k]
-	if !known || h.pid == pid { // a producer may also go back behind its own commits
+	if !known || h.pid == in.PID { // a producer may also go back behind its own commits
 		return false
 	}
 
 	owner, booked := g.ownerOf(tp, h.owner), g.bookedUpTo(k)
 	moved := owner != "" && owner != h.owner
 	comesSecond := !moved && (h.contested || h.generation != g.generation())
+
+	// The first producer after a rebalance need not be one of the last two owners.
+	stale := g.offsets.workers.mayHoldOld(in, owner, h.passed, g.s.wall())
 
 	// Where the partition has changed hands, a producer that comes back after its rejection has read again.
 	repeats := offset < booked || offset == booked && !advances
@@ -70,7 +75,7 @@ func (g *group) losesPartition(pid int64, tp TP, offset int64, advances bool) bo
 	// The other's transaction may yet commit, and clients without a generation do not wait for that before they read.
 	_, undecided := g.offsets.staged[h.pid][k]
 
-	if !comesSecond && !repeats && !undecided {
+	if !comesSecond && !stale && !repeats && !undecided {
 		return false
 	}
 	h.generation, h.contested, h.rejected = g.generation(), false, true
@@ -79,7 +84,7 @@ func (g *group) losesPartition(pid int64, tp TP, offset int64, advances bool) bo
 }
 
 // noteWinner makes a producer the last one in a partition, if a member has ever had that partition.
-func (g *group) noteWinner(pid int64, tp TP) {
+func (g *group) noteWinner(in *CommitIn, tp TP) {
 	k := tpKey{tp.Topic, tp.Partition}
 	h, known := g.offsets.handovers[k]
 	if !known {
@@ -89,7 +94,8 @@ func (g *group) noteWinner(pid int64, tp TP) {
 	if g.noteOwner(&h, tp); h.owner == "" {
 		return
 	}
-	h.pid, h.rejected = pid, false
+	h.pid, h.rejected = in.PID, false
+	g.offsets.workers.note(in, h.owner, false, g.s.wall())
 
 	if g.offsets.handovers == nil {
 		g.offsets.handovers = map[tpKey]handover{}
@@ -101,7 +107,7 @@ func (g *group) noteWinner(pid int64, tp TP) {
 // sent, its new owner may have read from the offset before, and so comes second.
 func (g *group) noteBooked(k tpKey, offset int64) {
 	if h, known := g.offsets.handovers[k]; known {
-		h.offset = offset
+		h.offset, h.passed = offset, g.offsets.workers.silent
 		g.noteOwner(&h, TP{Topic: k.topic, Partition: k.partition})
 		g.offsets.handovers[k] = h
 	}

@@ -142,6 +142,15 @@ func TestOneWorkerCommitsAfterAHandover(t *testing.T) {
 			w.loses(nextPID, 20)
 			w.wins(nextPID, 20)
 		},
+		"the former owner wakes after a further rebalance": func(w *handoverWorld) {
+			w.wins(formerPID, 10)
+			w.move()
+			w.wins(nextPID, 15)
+			w.move()
+			w.move()
+			w.loses(formerPID, 20)
+			w.wins(thirdPID, 20)
+		},
 		"one lost partition rejects the others too": func(w *handoverWorld) {
 			w.move()
 			w.wins(nextPID, 15)
@@ -156,6 +165,9 @@ func TestAHandoverCostsNoNeedlessAbort(t *testing.T) {
 	for name, story := range map[string]func(w *handoverWorld){
 		"each owner goes on where the last one stopped": func(w *handoverWorld) {
 			for i, pid := range []int64{formerPID, nextPID, formerPID, thirdPID} {
+				if w.group("g").consumer != nil {
+					pid += int64(10 * i) // there, each owner is a new process
+				}
 				w.wins(pid, int64(10*i+1))
 				w.wins(pid, int64(10*i+2))
 				w.move()
@@ -192,6 +204,61 @@ func TestAHandoverCostsNoNeedlessAbort(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) { inBothGroupProtocols(t, story) })
+	}
+}
+
+// replacing returns a world whose classic group has one member, which move replaces by a new one.
+func replacing(t *testing.T) *handoverWorld {
+	w := &handoverWorld{ownerWorld: newOwnerWorld(t)}
+	all, member := ordersAssignment(0, 1, 2, 3), ""
+
+	w.move = func() {
+		if member != "" {
+			w.leave(Member{Group: "g", Member: member})
+		}
+		joined := w.enter()
+		member = joined.out.Member
+		w.wantSync(w.sync(joined, map[string]string{member: all}), 1, nil, all)
+	}
+	w.move()
+	return w
+}
+
+func TestAMemberThatLeftWithoutACommitIsNotForgotten(t *testing.T) {
+	for name, story := range map[string]func(w *handoverWorld){
+		"it wakes": func(w *handoverWorld) {
+			w.loses(formerPID, 2)
+			w.wins(thirdPID, 2)
+		},
+		"it is gone, which costs one abort": func(w *handoverWorld) {
+			w.loses(thirdPID, 2)
+			for offset := range int64(3) {
+				w.move()
+				w.wins(thirdPID+1+offset, 2+offset)
+			}
+		},
+		"it has been gone for long": func(w *handoverWorld) {
+			w.pass(silentDoubt)
+			w.wins(thirdPID, 2)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := replacing(t)
+			w.move()
+			w.wins(nextPID, 1)
+			w.move()
+			story(w)
+		})
+	}
+}
+
+func TestAGroupRemembersOnlyItsLatestProducers(t *testing.T) {
+	var w workers
+	for pid := range int64(workersMax + 1) {
+		w.note(&CommitIn{PID: pid}, "m", false, pid)
+	}
+	if _, kept := w.byPID[0]; kept || len(w.byPID) != workersMax {
+		t.Errorf("%d producers; the oldest is kept: %v", len(w.byPID), kept)
 	}
 }
 

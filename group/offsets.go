@@ -32,6 +32,7 @@ type offsetTable struct {
 	setOutside map[tpKey]bool // the live offsets that are known to have come from outside the group; see isReset
 
 	handovers map[tpKey]handover // the partitions in which transactions commit without a generation
+	workers   workers            // the producers of those transactions
 }
 
 // none reports whether the group holds no offset, neither committed nor staged.

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,6 +15,7 @@ type groupWorker struct {
 	*trioProducer
 	group, member string
 	generation    int32
+	clientID      string
 }
 
 // worker joins a group, and starts a producer whose coordinator is node 1.
@@ -52,6 +54,7 @@ func (w *groupWorker) sends(offset int64, want *kerr.Error) {
 	var got *kerr.Error
 	eventually(t, "TxnOffsetCommit", func() bool {
 		raw.c = w.c.coordinator(w.group).dial()
+		raw.c.ID = w.clientID
 		got = kerr.TypedErrorForCode(raw.code(req))
 		return got == nil || !got.Retriable && got != kerr.ConcurrentTransactions
 	})
@@ -91,6 +94,63 @@ func TestAWorkerWithoutAGenerationBooksOnce(t *testing.T) {
 
 		next.books("p1", 1, nil)
 		paused.books("p1 and p2", 2, kerr.IllegalGeneration)
+		next.books("p2", 2, nil)
+		c.wantValues([]string{"p1", "p2"}, "t2")
+	})
+}
+
+func TestAWorkerThatWakesAfterADeployBooksNothing(t *testing.T) {
+	inBothProtocols(t, func(t *testing.T, p txnProtocol) {
+		c := startTxnTrio(t, nil)
+		g := c.idOn(engine.OffsetsTopic, 2, "g")
+		worker := func(name string) *groupWorker {
+			w := c.worker(p, g, name)
+			w.generation = -1
+			return w
+		}
+
+		paused := worker("paused")
+		paused.heartbeat(-1)
+		next := worker("next")
+		next.books("p1", 1, nil)
+		next.heartbeat(-1)
+		third := worker("third")
+
+		paused.books("p1 and p2", 2, kerr.IllegalGeneration)
+		third.books("p2", 2, nil)
+		third.heartbeat(-1)
+		fourth := worker("fourth")
+
+		next.books("p2 and p3", 3, kerr.IllegalGeneration)
+		fourth.books("p3", 3, nil)
+		fourth.heartbeat(-1)
+
+		restarted := c.worker(p, g, "third")
+		restarted.generation = -1
+		restarted.books("p4", 4, nil)
+		c.wantValues([]string{"p1", "p2", "p3", "p4"}, "t2")
+	})
+}
+
+// aiokafka sends nothing more after a rejection of its offsets.
+func TestTheBrokerAbortsForAiokafka(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startTxnTrio(t, nil)
+		g := c.idOn(engine.OffsetsTopic, 2, "g")
+
+		paused := c.worker(txnProtocols[0], g, "paused")
+		paused.heartbeat(-1)
+		paused.clientID = "aiokafka-producer-1"
+		next := c.worker(txnProtocols[0], g, "next")
+		next.generation = -1
+		next.books("p1", 1, nil)
+
+		paused.write("p1 and p2", "t2")
+		paused.sends(2, kerr.InvalidProducerEpoch)
+		if state := describeTxn(t, paused.coordinator().dial(), paused.id).State; !strings.HasSuffix(state, "Abort") {
+			t.Fatalf("the transaction is %s", state)
+		}
+
 		next.books("p2", 2, nil)
 		c.wantValues([]string{"p1", "p2"}, "t2")
 	})

@@ -147,7 +147,8 @@ func (s *Handlers) TxnOffsetCommit(r *api.Request) kmsg.Response {
 		s.claim(&c, r.Caller, req)
 	}
 	if len(c.in.TPs) > 0 {
-		c.settle(s.commitTxn(r.Caller, &c.in, req.TransactionalID), func(code *kerr.Error) int16 {
+		codes := s.commitTxn(r.Caller, &c.in, req.TransactionalID)
+		c.settle(s.fenceAbandoned(r, &c.in, req.TransactionalID, codes), func(code *kerr.Error) int16 {
 			return api.ByID(txnCode(req.Key(), req.Version, code), ids)
 		})
 		if slices.Contains(c.codes, 0) {
