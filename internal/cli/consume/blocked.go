@@ -73,10 +73,13 @@ func (c *Config) describeBlocked(ctx context.Context, adm *kadm.Client, ends, hi
 
 // shortOf returns in order the partitions whose end lies below that of their log.
 func shortOf(ends, highs Offsets) []Partition {
-	all := slices.SortedFunc(maps.Keys(ends), func(a, b Partition) int {
+	return slices.DeleteFunc(inOrder(ends), func(p Partition) bool { return ends[p] >= highs[p] })
+}
+
+func inOrder(offsets Offsets) []Partition {
+	return slices.SortedFunc(maps.Keys(offsets), func(a, b Partition) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
 	})
-	return slices.DeleteFunc(all, func(p Partition) bool { return ends[p] >= highs[p] })
 }
 
 // nameOpen names the transaction that has been open in a partition since an offset or earlier. It ignores errors: the

@@ -40,7 +40,7 @@ type Config struct {
 	Timeout     time.Duration
 
 	Dial   func(...kgo.Opt) (*kgo.Client, error) // makes another client for the same broker
-	Notice func(text string)
+	Notice func(text string)                     // may be called from several goroutines
 }
 
 // Sink takes the records. A group's offsets are committed only for records that were written before a Flush succeeded.
@@ -87,6 +87,10 @@ func (c *Config) run(ctx context.Context, cl *kgo.Client, out Sink) error {
 	from, err := c.resolve(ctx, cl, starts, ends)
 	if err != nil {
 		return err
+	}
+
+	if !c.AtEnd && !c.Uncommitted {
+		defer c.watchTransactions(ctx, cl)()
 	}
 
 	s := &session{Config: c, ends: ends, bounded: c.AtEnd, left: c.Count, out: out, dialer: patientDialer(cl)}

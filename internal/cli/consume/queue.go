@@ -57,14 +57,19 @@ func (c *Config) runQueue(ctx context.Context, cl *kgo.Client, out Sink) error {
 		c.Notice(fmt.Sprintf("there is no queue %.300q yet; creating it if the broker allows that", c.Group))
 	}
 
+	defer c.watchTransactions(ctx, cl)()
+
 	for left := c.Count; ctx.Err() == nil && (c.Count <= 0 || left > 0); {
 		switch taken, err := w.take(ctx, left); {
 		case err != nil && ctx.Err() != nil: // an interrupt is no failure, and ends the loop
 		case errors.Is(err, front.ErrUnavailable) && !c.AtEnd:
 			c.Notice(fmt.Sprintf("the queue does not respond (%v); still trying. A slow link needs a longer --timeout",
 				unnamed{err}))
-		case err != nil, len(taken.Receipts) == 0 && c.AtEnd:
+		case err != nil:
 			return err
+		case len(taken.Receipts) == 0 && c.AtEnd:
+			c.tellBlocked(ctx, cl, c.firstOpen(ctx, cl))
+			return nil
 		case len(taken.Receipts) > 0:
 			if err := w.deliver(context.WithoutCancel(ctx), taken); err != nil {
 				return err

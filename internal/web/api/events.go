@@ -176,6 +176,14 @@ func (s *stream) heartbeat() error {
 	return s.flush()
 }
 
+// tellHeldBack says why a stream is silent. It sends comments, since a simple client takes all data for records.
+func (s *stream) tellHeldBack(partitions []int32) error {
+	for _, p := range partitions {
+		s.text = fmt.Appendf(s.text, ": an open transaction holds back partition %d\n\n", p)
+	}
+	return s.flush()
+}
+
 // deliver sends one page of a partition.
 func (s *stream) deliver(i int) error {
 	if err := s.pace(s.r.Context()); err != nil {
@@ -278,6 +286,7 @@ func (s *stream) hasGrown(ctx context.Context) bool {
 type wake struct {
 	leader int32
 	ready  []int32 // partitions with committed records to read
+	held   []int32 // partitions in which an open transaction holds back the next record
 	ok     bool
 }
 
@@ -327,6 +336,9 @@ func (s *stream) follow(ctx context.Context) error {
 					err = s.deliver(i)
 				}
 			}
+			if err == nil && w.ready == nil && w.held != nil { // the watch has waited in vain
+				err = s.tellHeldBack(w.held)
+			}
 			watch(w.leader)
 		}
 	}
@@ -363,6 +375,8 @@ func (s *stream) watch(ctx context.Context, leader int32, places []place) wake {
 		}
 		if p.LastStableOffset > places[i].next {
 			w.ready = append(w.ready, p.Partition)
+		} else if p.HighWatermark > places[i].next {
+			w.held = append(w.held, p.Partition)
 		}
 	}
 
