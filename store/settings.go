@@ -166,8 +166,8 @@ var table = withIDRules(append([]rule{
 		apply: func(c *TopicConfig, v value) { c.CompactLagMinMs = v.n }},
 	{name: "min.insync.replicas", typ: TypeInt, def: "1", server: byName("min.insync.replicas"),
 		min: 1, max: math.MaxInt32,
-		doc: "How many replicas must have a batch before acks=all is acknowledged. As in Kafka it counts for no more " +
-			"than the replicas that the partition has. On a cluster the default is a majority of them.",
+		doc: "How many replicas must have a batch before acks=1 or acks=all is acknowledged. As in Kafka it counts " +
+			"for no more than the replicas that the partition has. On a cluster the default is a majority of them.",
 		apply: func(c *TopicConfig, v value) { c.MinISR = int32(v.n) }},
 	{name: "preallocate", typ: TypeBool, def: "false", server: byName("log.preallocate"),
 		doc: "No effect: blocks are always reserved ahead of the writes, in steps."},

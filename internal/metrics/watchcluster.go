@@ -109,8 +109,8 @@ func (s samples) view(c Cluster) {
 		"Partitions of the cluster with a restarted in-sync replica that is not yet verified. If this stays above 0 "+
 			"for minutes, `sekali cluster status` names the node to start.", int64(census.Unproven))
 	s.gauge("sekali_cluster_partitions_below_min_isr",
-		"Partitions of the cluster that reject `acks=all`, because they have fewer live in-sync replicas than "+
-			"`min.insync.replicas`.", int64(census.BelowFloor))
+		"Partitions of the cluster that reject `acks=1` and `acks=all`, because they have fewer live in-sync "+
+			"replicas than `min.insync.replicas`.", int64(census.BelowFloor))
 	s.gauge("sekali_cluster_partitions_under_replicated",
 		"Partitions of the cluster with a replica that is fenced or not in sync. While this is above 0, stop no "+
 			"further node.", int64(census.UnderReplicated))
