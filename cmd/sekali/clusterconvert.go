@@ -8,9 +8,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/cli/config"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
@@ -128,11 +128,11 @@ func listedID(conf *config.Resolved, addr string) int32 {
 
 // nextSteps has the commands that start the first node and add another.
 func (c *clusterInitCmd) nextSteps(conf *config.Resolved, addr, secretFile string, hasSecret bool) string {
-	first := " --data " + shellQuoted(conf.Store.Dir)
+	first := " --data " + shell.Word(conf.Store.Dir)
 	listen := "127.0.0.1:PORT --admin none"
 	secret, note := "", ""
 	if c.Node.Config != "" {
-		first += " --config " + shellQuoted(c.Node.Config)
+		first += " --config " + shell.Word(c.Node.Config)
 	}
 	if c.Node.KafkaEnv {
 		first += " --kafka-env"
@@ -147,7 +147,7 @@ func (c *clusterInitCmd) nextSteps(conf *config.Resolved, addr, secretFile strin
 	}
 
 	if secretFile != "" {
-		secret = " --cluster-secret-file " + shellQuoted(secretFile)
+		secret = " --cluster-secret-file " + shell.Word(secretFile)
 	} else if hasSecret {
 		note += "Every node needs the same " + config.ClusterSecretVariable + " in its environment.\n"
 	}
@@ -155,16 +155,7 @@ func (c *clusterInitCmd) nextSteps(conf *config.Resolved, addr, secretFile strin
 	return fmt.Sprintf("Start it with the other flags that it had, and:\n  sekali serve%s%s\n"+
 		"Then add each node, with its own address as ADDR:\n"+
 		"  sekali serve --data DIR --listen %s --join %s --peer ADDR%[2]s\n%[5]s",
-		first, secret, listen, shellQuoted(addr), note)
-}
-
-// shellQuoted is a word as it can be pasted into a shell.
-func shellQuoted(word string) string {
-	word = printable(word)
-	if strings.ContainsAny(word, " !\"#$&'()*;<>?[\\]`{|}~") {
-		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	return word
+		first, secret, listen, shell.Word(addr), note)
 }
 
 type clusterDetachCmd struct {

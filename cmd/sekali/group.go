@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/share"
 )
 
@@ -93,6 +94,7 @@ func loadOfGroup(ctx context.Context, cl *kgo.Client, l kadm.ListedGroup) (group
 	}
 	g.discountDuplicates(ctx, cl)
 	g.addUnread(ctx, cl, false)
+	g.markUnknown()
 	for _, o := range g.Offsets {
 		if o.Error != "" {
 			g.Lag = -1
@@ -186,7 +188,7 @@ func (c *groupDeleteCmd) plan(ctx context.Context, io streams, cl *kgo.Client, l
 }
 
 func notDeleted(group, why string) error {
-	return fmt.Errorf("delete %s: %s; see: sekali group describe %[1]s", cell(group), why)
+	return fmt.Errorf("delete %s: %s; see: %s", cell(group), why, shell.Command("sekali group describe", group))
 }
 
 // Run deletes each group, and says so with the offsets that it had.

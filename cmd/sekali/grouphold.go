@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/mirror/policy"
 	"sekali/internal/mirror/retry"
 	"sekali/internal/share"
@@ -138,8 +139,9 @@ func holdWarnings(ctx context.Context, cl *kgo.Client, group string, h grouphold
 			lines = append(lines, fmt.Sprintf("there is no topic %s that you may describe; %s holds it once it exists",
 				cell(topic), cell(group)))
 		} else if where := withoutOffset(existing[topic], committed); offsetsKnown && where != "" {
-			lines = append(lines, fmt.Sprintf("%[1]s has no offset in %[2]s, so %[3]s; before one starts, run: "+
-				"sekali group reset-offsets %[1]s --topic %[2]s --to-earliest --execute", cell(group), where, skipsHeld))
+			reset := shell.Command("sekali group reset-offsets", group, shell.Flag("--topic", where), "--to-earliest --execute")
+			lines = append(lines, fmt.Sprintf("%s has no offset in %s, so %s; before one starts, run: %s",
+				cell(group), where, skipsHeld, reset))
 		}
 	}
 	return lines

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/cli/confirm"
 )
 
@@ -63,7 +64,8 @@ func (c *groupDeleteOffsetsCmd) Run(io streams) error {
 			}
 		}
 		if len(plan) == 0 {
-			return fmt.Errorf("%s has no offsets there; see: sekali group describe %[1]s", cell(c.Group))
+			return fmt.Errorf("%s has no offsets there; see: %s", cell(c.Group),
+				shell.Command("sekali group describe", c.Group))
 		}
 
 		printWarnings(io.err, []string{"without these offsets, " + follows})

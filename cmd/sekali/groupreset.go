@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/cli/consume"
 	"sekali/internal/share"
 
@@ -71,16 +72,15 @@ func (c *groupResetCmd) Run(io streams) error {
 		return errors.New("--by-duration is negative: it is how long ago")
 	}
 	return c.adminAndClient(func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) error {
-		if err := c.idle(ctx, cl); err != nil {
+		exists, err := c.idle(ctx, cl)
+		if err != nil {
 			return err
 		}
 		plan, err := c.plan(ctx, adm)
 		if err != nil {
 			return err
 		}
-		if c.Queue {
-			printWarnings(io.err, []string{"the queue delivers every record from the new offsets on, also those that are done"})
-		}
+		printWarnings(io.err, c.groupEffects(exists))
 		printWarnings(io.err, resetEffects(plan))
 		if c.Execute {
 			offsets := kadm.Offsets{}
@@ -105,6 +105,20 @@ func (c *groupResetCmd) Run(io streams) error {
 		}
 		return nil
 	})
+}
+
+// groupEffects says what a reset does to the group as a whole. After a typo in its name, that is to create another.
+func (c *groupResetCmd) groupEffects(exists bool) []string {
+	switch {
+	case c.Queue && exists:
+		return []string{"the queue delivers every record from the new offsets on, also those that are done"}
+	case c.Queue:
+		return []string{fmt.Sprintf("there is no queue %s, so the reset creates it; it delivers every record from the new "+
+			"offsets on, also those that another queue has finished; see: sekali queue list", cell(c.Group))}
+	case !exists:
+		return []string{fmt.Sprintf("there is no group %s, so the reset creates it; see: sekali group list", cell(c.Group))}
+	}
+	return nil
 }
 
 // resetEffects names the offsets that a reset makes the group skip or repeat.
@@ -137,20 +151,20 @@ func (c *groupResetCmd) print(io streams, plan []resetOffset) error {
 
 // idle refuses a group with members: their next commits would overwrite what is set here. It sets c.Queue.
 // A queue's coordinator decides by itself, since it can wait for a worker that has just stopped.
-func (c *groupResetCmd) idle(ctx context.Context, cl *kgo.Client) error {
+func (c *groupResetCmd) idle(ctx context.Context, cl *kgo.Client) (exists bool, _ error) {
 	listed, err := groupQuery{names: []string{c.Group}}.list(ctx, cl)
 	if err != nil {
-		return err
+		return false, err
 	}
 	g, exists := listed[c.Group]
 	if exists && c.Queue && g.GroupType != share.Type {
-		return fmt.Errorf("%s is a consumer group; leave out --queue", cell(c.Group))
+		return true, fmt.Errorf("%s is a consumer group; leave out --queue", cell(c.Group))
 	}
 	if c.Queue = c.Queue || g.GroupType == share.Type; exists && !c.Queue && g.State != "Empty" {
-		return fmt.Errorf("%s is %s: offsets can be set only while it has no members; %s; "+
-			"see: sekali group describe %s", cell(c.Group), g.State, stopMembers, cell(c.Group))
+		return true, fmt.Errorf("%s is %s: offsets can be set only while it has no members; %s; "+
+			"see: %s", cell(c.Group), g.State, stopMembers, shell.Command("sekali group describe", c.Group))
 	}
-	return nil
+	return exists, nil
 }
 
 // plan computes the new offset of each partition.

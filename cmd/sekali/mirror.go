@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/clock"
 	"sekali/internal/mirror/source"
 	"sekali/internal/mirror/target"
@@ -55,7 +56,7 @@ func flagWords(flag, value string) string {
 	if value == "" {
 		return ""
 	}
-	return " " + flag + " " + shellQuoted(value)
+	return " " + flag + " " + shell.Word(value)
 }
 
 // mirrorDialer makes the clients of one command.

@@ -8,8 +8,11 @@ import (
 
 func TestServeRefusesAWayInThatNobodyChose(t *testing.T) {
 	const logins = "SASL_PLAINTEXT://127.0.0.1:0"
+	const named = "--set=sekali.http.listeners=" + logins
 	for want, flags := range map[string][]string{
 		"protocol in sekali.http.listeners": {"--listen", logins, "--http", "127.0.0.1:0"},
+		"comes from --http, write":          {"--listen", logins, "--http", "127.0.0.1:0", named},
+		"comes from --listen, write":        {"--listen", "127.0.0.1:0", "--http", logins},
 		"protocol in listeners":             {"--listen", "127.0.0.1:0", "--http", logins},
 	} {
 		code, _, errs := command("", append([]string{"serve", "--data", t.TempDir(), "--admin", "none"}, flags...)...)

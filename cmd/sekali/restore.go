@@ -9,6 +9,7 @@ import (
 
 	"sekali/backup"
 	"sekali/internal/access/safeguard"
+	"sekali/internal/base/shell"
 	"sekali/internal/blob"
 	"sekali/internal/blob/bucket"
 	"sekali/internal/broker/settings"
@@ -83,7 +84,7 @@ func (c *restoreCmd) printStart(s streams, done tierbackup.Result) error {
 			"While the cluster runs, use an address that its clients do not know.\n", len(nodes), origin.Advice)
 	}
 
-	serve := "sekali serve --data " + shellQuoted(c.Dir)
+	serve := "sekali serve --data " + shell.Word(c.Dir)
 	if done.Tiered {
 		serve += c.tierFlags(done.URL)
 	}
@@ -142,8 +143,8 @@ func (c *restoreCmd) offerOlder(ctx context.Context, o tierbackup.Options, err e
 	if backup.Vacant(o.FS, c.Dir) != nil {
 		first += ", empty " + printable(c.Dir)
 	}
-	return fmt.Errorf("%w. %s; run: sekali restore %s %s --backup %s%s", err, first, shellQuoted(c.Backup),
-		shellQuoted(c.Dir), older, c.Bucket.words(""))
+	return fmt.Errorf("%w. %s; run: sekali restore %s %s --backup %s%s", err, first, shell.Word(c.Backup),
+		shell.Word(c.Dir), older, c.Bucket.words(""))
 }
 
 // tierFlags returns the flags by which serve reaches the bucket as this command did. url is the bucket's, if known.
@@ -156,7 +157,7 @@ func (c *restoreCmd) tierFlags(url string) string {
 func (f bucketFlags) words(url string, sets ...string) (flags string) {
 	const setURL = "sekali.tier.url="
 	if f.Config != "" {
-		flags = " --config " + shellQuoted(f.Config)
+		flags = " --config " + shell.Word(f.Config)
 	}
 	for _, set := range f.Set {
 		replaced := url != "" && strings.HasPrefix(set, setURL)
@@ -169,7 +170,7 @@ func (f bucketFlags) words(url string, sets ...string) (flags string) {
 	}
 
 	for _, set := range sets {
-		flags += " --set " + shellQuoted(set)
+		flags += " --set " + shell.Word(set)
 	}
 	return flags
 }
@@ -192,5 +193,5 @@ func (c *restoreCmd) locate(ctx context.Context, o *tierbackup.Options) error {
 
 // offerList adds to an error that leaves the choice of a backup to the user.
 func (c *restoreCmd) offerList(err error, place string) error {
-	return fmt.Errorf("%w. To compare them; run: sekali tier backups %s%s", err, shellQuoted(place), c.Bucket.words(""))
+	return fmt.Errorf("%w. To compare them; run: sekali tier backups %s%s", err, shell.Word(place), c.Bucket.words(""))
 }

@@ -21,6 +21,9 @@ var portFlags = map[string]string{
 	"sekali.http.listeners: ": "--http HOST:PORT, or in the setting sekali.http.listeners if you use that",
 }
 
+// listenerFlags are the flags that override the settings of listeners.
+var listenerFlags = map[string]string{"listeners": "--listen", "sekali.http.listeners": "--http"}
+
 // withStartAdvice adds what to type to the error of a start that could not have its directory or one of its ports.
 func withStartAdvice(err error) error {
 	if errors.Is(err, vfs.ErrLocked) {
@@ -31,6 +34,13 @@ func withStartAdvice(err error) error {
 	unusable := errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.EROFS)
 	if unusable && strings.Contains(err.Error(), "data directory") {
 		return fmt.Errorf("%w\nCheck that --data (log.dir) names a directory which this user can write", err)
+	}
+
+	for setting, flag := range listenerFlags {
+		if err != nil && strings.Contains(err.Error(), "Name its protocol in "+setting) {
+			return fmt.Errorf("%w\nIf the address comes from %s, write the protocol there, since that flag overrides the "+
+				"setting", err, flag)
+		}
 	}
 
 	if op, is := errors.AsType[*net.OpError](err); !is || op.Op != "listen" {

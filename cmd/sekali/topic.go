@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/cli/confirm"
 	"sekali/internal/feature"
 	"sekali/internal/front/fronttag"
@@ -212,7 +213,7 @@ func (c *topicCreateCmd) rejected(a kadm.CreateTopicResponse) error {
 
 	switch {
 	case isExists(a.Err):
-		return fmt.Errorf("%w\nIt is unchanged; see: sekali topic describe %s", err, cell(a.Topic))
+		return fmt.Errorf("%w\nIt is unchanged; see: %s", err, shell.Command("sekali topic describe", a.Topic))
 	case errors.Is(a.Err, kerr.InvalidReplicationFactor) && c.Replicas != nil:
 		return fmt.Errorf("%w\nLeave out --replicas for the default, or count the nodes with: sekali cluster status", err)
 	case errors.Is(a.Err, kerr.InvalidConfig):

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/cli/confirm"
 	"sekali/internal/clock"
 	"sekali/internal/cluster/status"
@@ -102,8 +103,8 @@ func missingWindow(ctx context.Context, adm *kadm.Client, topic string, asked co
 	if len(described) != 1 || described[0].Err != nil || !asked.Window(described[0].Configs).Lengthens() {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s has a shorter window of message ids or none, so it may store repeats; run: "+
-		"sekali topic alter %[1]s --set %s", cell(topic), shellQuoted(idWindowSetting+"="+*window))}
+	return []string{fmt.Sprintf("%s has a shorter window of message ids or none, so it may store repeats; run: %s",
+		cell(topic), shell.Command("sekali topic alter", topic, shell.Flag("--set", idWindowSetting+"="+*window)))}
 }
 
 // nodesThatFillNoWindow has a warning for each node of an earlier release, as far as the status can be had.
@@ -149,7 +150,7 @@ func (c *topicAlterCmd) awaitWindow(io streams, window confirm.Window) error {
 func (c *topicAlterCmd) unfilledError(window confirm.Window, cause error) error {
 	undo := window.Undo()
 	for i, arg := range undo {
-		undo[i] = shellQuoted(arg)
+		undo[i] = shell.Word(arg)
 	}
 
 	done := "The new settings apply"
@@ -157,8 +158,8 @@ func (c *topicAlterCmd) unfilledError(window confirm.Window, cause error) error 
 		done = "No partition was added. " + done
 	}
 	return fmt.Errorf("%w. %s, and %s may reject records with message ids until the nodes have read its window, which "+
-		"`sekali cluster status` shows. To go back, run `sekali topic alter %[3]s %s --yes`",
-		cause, done, cell(c.Name), strings.Join(undo, " "))
+		"`sekali cluster status` shows. To go back, run `%s`",
+		cause, done, cell(c.Name), shell.Command("sekali topic alter", c.Name, append(undo, "--yes")...))
 }
 
 // windowFill follows the nodes while they read a topic's window of message ids.

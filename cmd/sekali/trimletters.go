@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/share"
 )
 
@@ -25,8 +26,9 @@ func noteOpenLetters(io streams, flags *clientFlags, topic string) {
 		for _, q := range queues {
 			if slices.Contains(q.LetterTopics(), topic) && q.Letters > 0 {
 				fmt.Fprintf(io.err, "Queue %s has %s. A trim closes none, and takes their reasons and copies. First "+
-					"deliver them by sekali queue redrive %[1]s --copy, or give them up by sekali queue dismiss %[1]s\n",
-					cell(q.Name), counted(int(q.Letters), "open letter", "open letters"))
+					"deliver them by %s, or give them up by %s\n",
+					cell(q.Name), counted(int(q.Letters), "open letter", "open letters"),
+					shell.Command("sekali queue redrive", q.Name, "--copy"), shell.Command("sekali queue dismiss", q.Name))
 			}
 		}
 		return nil

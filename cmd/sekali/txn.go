@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sekali/internal/base/shell"
 )
 
 // txnCmd groups what is asked of transactions and done to them (KIP-664).
@@ -235,9 +237,10 @@ func (c *txnAbortCmd) Run(io streams) (err error) {
 		}
 		if t := known[p.ProducerID]; t != nil && !hanging(p, t) && !c.Force {
 			return fmt.Errorf("the transaction belongs to transactional id %s, which is %s: its producer or its timeout "+
-				"(%v) ends it, and so does: sekali txn terminate %[1]s\n"+
+				"(%v) ends it, and so does: %s\n"+
 				"To write the marker nevertheless, in this partition alone, add --force",
-				cell(t.TxnID), t.State, time.Duration(t.TimeoutMillis)*time.Millisecond)
+				cell(t.TxnID), t.State, time.Duration(t.TimeoutMillis)*time.Millisecond,
+				shell.Command("sekali txn terminate", t.TxnID))
 		}
 		answers, err := adm.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
 			CoordinatorEpoch: max(p.CoordinatorEpoch, 0), Topics: kadm.TopicsSet{c.Topic: {c.Partition: {}}}})
@@ -247,8 +250,8 @@ func (c *txnAbortCmd) Run(io streams) (err error) {
 		for _, a := range answers.SortedPartitions() {
 			if t := known[p.ProducerID]; t != nil && errors.Is(a.Err, kerr.InvalidTxnState) {
 				return fmt.Errorf("%s prepares its transactions, and the marker could tear one\nStop its program and run "+
-					"sekali txn recover %[1]s, which aborts an unprepared transaction in all partitions; then try again",
-					cell(t.TxnID))
+					"%s, which aborts an unprepared transaction in all partitions; then try again",
+					cell(t.TxnID), shell.Command("sekali txn recover", t.TxnID))
 			}
 			if a.Err != nil {
 				return fmt.Errorf("abort in %s-%d: %w", a.Topic, a.Partition, a.Err)

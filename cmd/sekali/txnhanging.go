@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/mirror/owner"
 )
 
@@ -58,8 +59,8 @@ func (c *txnHangingCmd) Run(io streams) error {
 		if h := found[0]; !c.JSON {
 			fmt.Fprintln(io.err, "An abort hides the records for good. If their producer may have committed them, "+
 				"read them uncommitted and save them first.")
-			fmt.Fprintf(io.err, "To abort the first one: sekali txn abort --topic %s --partition %d --start-offset %d\n",
-				h.Topic, h.Partition, h.StartOffset)
+			fmt.Fprintf(io.err, "To abort the first one: sekali txn abort %s --partition %d --start-offset %d\n",
+				shell.Flag("--topic", h.Topic), h.Partition, h.StartOffset)
 		}
 		return exitError{exitFailed}
 	})

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"time"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/cluster/status"
 	"sekali/internal/idmap"
 	"sekali/plog"
@@ -112,13 +113,13 @@ func rejectingIDs(s idmap.State, t *store.Topic) status.Finding {
 	switch s.Rejects {
 	case idmap.RejectLimit:
 		why = "it has reached " + limit
-		help = fmt.Sprintf("to remove the limit, run: sekali topic alter %s --unset %s", t.Name, limit)
+		help = "to remove the limit, run: " + shell.Command("sekali topic alter", t.Name, "--unset "+limit)
 		if defaultOf(t, limit) != "" {
-			help = fmt.Sprintf("raise it: sekali topic alter %s --set %s=N", t.Name, limit)
+			help = "raise it: " + shell.Command("sekali topic alter", t.Name, "--set "+limit+"=N")
 		}
 	case idmap.RejectLevel:
 		why = "it has as many as the cluster's feature level allows"
-		help = fmt.Sprintf("finish the upgrade; until then, run: sekali topic alter %s --set %s=N", t.Name, limit)
+		help = "finish the upgrade; until then, run: " + shell.Command("sekali topic alter", t.Name, "--set "+limit+"=N")
 	case idmap.RejectMemory:
 		why = "those in memory have reached sekali.dedup.memory.bytes"
 		help = "end large open transactions, finish an upgrade, or restart the node with a higher value"

@@ -2,8 +2,8 @@ package node
 
 import (
 	"fmt"
-	"strings"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/shareroute"
 	"sekali/internal/cluster/status"
@@ -72,15 +72,9 @@ func (n *Node) QueueFindings() (all []status.Finding) {
 		}
 
 		read := fmt.Sprintf("--partition %d --from %d --count 1 --exit-at-end", k.Partition, k.First)
-		if strings.HasPrefix(k.Topic, "-") {
-			read += " -- " + k.Topic
-		} else {
-			read = k.Topic + " " + read
-		}
-
 		all = append(all, status.Finding{Kind: status.KindQueueKept, Partition: fmt.Sprintf("%s-%d", k.Topic, k.Partition),
 			Text: text, Help: "let the workers accept or reject them, or give the queue a dead-letter topic; to read " +
-				"the first, run: sekali consume " + read})
+				"the first, run: " + shell.Command("sekali consume", k.Topic, read)})
 	}
 	return all
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"strings"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/mirror/owner"
 )
 
@@ -31,17 +32,17 @@ type Error struct {
 	Loss  string // what the request would do
 }
 
-// lift ends the text of every Error.
-const lift = " --set " + Setting + "=false"
+// lift is part of the text of every Error.
+const lift = ". To allow that, first lift the protection by itself: "
 
 // Error names the loss and the command that allows it.
 func (e *Error) Error() string {
-	return fmt.Sprintf("topic %s is protected, and %s. To allow that, first lift the protection by itself: "+
-		"sekali topic alter %[1]s%[3]s", e.Topic, e.Loss, lift)
+	command := shell.Command("sekali topic alter", e.Topic, "--set "+Setting+"=false")
+	return fmt.Sprintf("topic %s is protected, and %s", e.Topic, e.Loss) + lift + command
 }
 
 // IsMessage reports whether a broker's message is the text of an Error. The protocol has no code for it alone.
-func IsMessage(text string) bool { return strings.HasSuffix(text, lift) }
+func IsMessage(text string) bool { return strings.Contains(text, lift) }
 
 // Deletion is the rejection of a topic's deletion.
 func Deletion(topic string) error {

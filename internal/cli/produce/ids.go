@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"sekali/batch"
+	"sekali/internal/base/shell"
 	"sekali/internal/cli/recordio"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/idmap"
@@ -19,14 +20,14 @@ func (p *producer) idHeader() (string, error) {
 	switch l := &p.limits; {
 	case p.leaders == nil:
 		return "", fmt.Errorf("no such topic, and --id-from-key needs one with message ids; check the name with "+
-			"`sekali topic list`, or for a new topic run: sekali topic create %s --dedup 1h", p.Topic)
+			"`sekali topic list`, or for a new topic run: %s", shell.Command("sekali topic create", p.Topic, "--dedup 1h"))
 	case !l.known:
 		p.Notice("the settings of " + p.Topic + " cannot be read: the keys go into the header " + idHeaderDefault +
 			", and duplicates are dropped only if the topic expects its message ids there")
 	case !l.dedups:
 		return "", fmt.Errorf("the topic has no message ids, so --id-from-key would not keep duplicates out; "+
-			"what it has stored without an id can never be recognised, but for new records run: "+
-			"sekali topic alter %s --dedup 1h", p.Topic)
+			"what it has stored without an id can never be recognised, but for new records run: %s",
+			shell.Command("sekali topic alter", p.Topic, "--dedup 1h"))
 	}
 	return cmp.Or(p.limits.idHeader, idHeaderDefault), nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"sekali/batch"
+	"sekali/internal/base/shell"
 	"sekali/internal/cli/recordio"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -150,7 +151,7 @@ func (p *producer) lineMax() (limit int, remedy string) {
 }
 
 func (p *producer) limitText() string {
-	return fmt.Sprintf("the topic's limit; to raise it: sekali topic alter %s --set max.message.bytes=N", p.Topic)
+	return "the topic's limit; to raise it: " + shell.Command("sekali topic alter", p.Topic, "--set max.message.bytes=N")
 }
 
 // safe reports whether the broker has no reason to reject r for its size, its key or its timestamp.

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/front/fronttag"
 )
 
@@ -65,7 +66,8 @@ func (p *producer) open(ctx context.Context, create bool) error {
 		return fmt.Errorf("no such topic, and the broker does not create it while a quota (controller_mutation_rate) "+
 			"throttles this client; try again in %v", (p.throttle + time.Second - 1).Truncate(time.Second))
 	case p.leaders == nil && create:
-		return fmt.Errorf("no such topic, and the broker did not create it; run: sekali topic create %s", p.Topic)
+		return fmt.Errorf("no such topic, and the broker did not create it; run: %s",
+			shell.Command("sekali topic create", p.Topic))
 	case p.leaders == nil:
 		return nil
 	}

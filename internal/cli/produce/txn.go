@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/base/shell"
 )
 
 func millis(d time.Duration) int32 { return int32(min(d.Milliseconds(), math.MaxInt32)) }
@@ -139,7 +141,7 @@ func (p *producer) endTransaction(ctx context.Context, cause error) error {
 		return fmt.Errorf("commit: %w; %s", err, p.fencedText())
 	}
 	p.result.Transaction = Undecided
-	return fmt.Errorf("commit: %w; see: sekali txn describe %s", err, p.TransactionalID)
+	return fmt.Errorf("commit: %w; see: %s", err, shell.Command("sekali txn describe", p.TransactionalID))
 }
 
 // fencedOutcome asks what became of a transaction that this producer has not committed and can no longer end. A timeout

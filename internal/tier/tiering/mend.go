@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/tier/rebuild"
 	"sekali/internal/tier/tierformat"
 	"sekali/plog"
@@ -66,8 +67,8 @@ func (s *Service) explainMend(topic string, id tierformat.ID, err error) error {
 		tryBackups)
 	key, _ := s.meta.Key(id)
 	if l := s.localLog(id); l != nil && hole.From == key.Start && hole.Next <= l.Offsets().Start {
-		err = fmt.Errorf("%w. If they are gone for good; run: sekali topic trim %s --partition %d --before %d", err, topic,
-			id.Partition, hole.Next)
+		err = fmt.Errorf("%w. If they are gone for good; run: %s", err,
+			shell.Command("sekali topic trim", topic, fmt.Sprintf("--partition %d --before %d", id.Partition, hole.Next)))
 	}
 	return err
 }

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strconv"
@@ -152,16 +151,6 @@ func TestNamesStayText(t *testing.T) {
 		}
 	}
 	wantText(t, shown(t, c, "group?q=script&escaped="+url.QueryEscape(name)), "1–1 of 1")
-}
-
-func TestShellWords(t *testing.T) {
-	for _, word := range []string{"pay-1", "", "a b", "it's", "$(id)`id`;*", "é\\", "a\\n!\x01", hostile} {
-		quoted := shellWord(word)
-		got, err := exec.Command("bash", "-c", "printf %s "+quoted).Output()
-		if err != nil || string(got) != word || strings.ContainsFunc(quoted, invisible) {
-			t.Errorf("%q as %s gives %q, %v", word, quoted, got, err)
-		}
-	}
 }
 
 func TestGuards(t *testing.T) {

@@ -79,27 +79,6 @@ func content(f Field) string {
 	return escaped(string(whole(f)), "\n\t", math.MaxInt)
 }
 
-// shellWord quotes s as one word for a POSIX shell; with invisible characters, in the $'...' form of bash and zsh.
-func shellWord(s string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:/@"
-	switch {
-	case s != "" && strings.Trim(s, plain) == "":
-		return s
-	case utf8.ValidString(s) && !strings.ContainsFunc(s, invisible):
-		return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-	}
-
-	var b strings.Builder
-	for _, c := range []byte(s) {
-		if c >= ' ' && c <= '~' && strings.IndexByte(`'\!`, c) < 0 {
-			b.WriteByte(c)
-		} else {
-			fmt.Fprintf(&b, `\%03o`, c)
-		}
-	}
-	return "$'" + b.String() + "'"
-}
-
 // count takes an int or int64.
 func count(n any) string {
 	if small, ok := n.(int); ok {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"sekali/auth"
+	"sekali/internal/base/shell"
 	"sekali/internal/clock"
 )
 
@@ -78,5 +79,5 @@ func (v *visit) mirrors() (any, *failure) {
 	topics := searched(v, append(troubled, others...), func(r *mirrorTopicRow) []string {
 		return []string{r.Name, r.Mirror}
 	})
-	return mirrorsPage{all, topics, shellWord(v.cfg.Bootstrap)}, nil
+	return mirrorsPage{all, topics, shell.Word(v.cfg.Bootstrap)}, nil
 }

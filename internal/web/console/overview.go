@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/cluster/status"
 	"sekali/internal/metrics/telemetry"
 )
@@ -43,7 +44,7 @@ func (p *overviewPage) problem(tone, page, format string, args ...any) {
 }
 
 func (v *visit) overview() (any, *failure) {
-	p := &overviewPage{Tone: "good", Cluster: v.seesCluster(), Bootstrap: shellWord(v.cfg.Bootstrap)}
+	p := &overviewPage{Tone: "good", Cluster: v.seesCluster(), Bootstrap: shell.Word(v.cfg.Bootstrap)}
 	q := Query{Layout: true, Held: true, Queues: true, Late: true, Notices: true}
 	if p.Cluster {
 		q.Health, q.Producers = true, true

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"sekali/auth"
+	"sekali/internal/base/shell"
 	"sekali/internal/clock"
 	"sekali/internal/front/queueadmin"
 )
@@ -113,12 +114,12 @@ func (p *queuePage) addCommands(v *visit) {
 		return
 	}
 
-	name := shellWord(id)
+	name := shell.Word(id)
 	if strings.HasPrefix(id, "-") { // only then, since no --execute can follow it
 		name = "-- " + name
 	}
 	line := func(verb string) string {
-		return "sekali queue " + verb + " -b " + shellWord(v.cfg.Bootstrap) + " " + name
+		return "sekali queue " + verb + " -b " + shell.Word(v.cfg.Bootstrap) + " " + name
 	}
 
 	if p.Row.Paused {

@@ -5,6 +5,7 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/access/quota"
+	"sekali/internal/base/shell"
 
 	"github.com/dustin/go-humanize"
 )
@@ -56,7 +57,7 @@ func (v *visit) quotas() (any, *failure) {
 		return nil, unavailable("No node has reported.")
 	}
 
-	p := quotasPage{Bootstrap: shellWord(v.cfg.Bootstrap)}
+	p := quotasPage{Bootstrap: shell.Word(v.cfg.Bootstrap)}
 	var usages []usageRow
 	for _, r := range reports {
 		for _, u := range r.Usages {

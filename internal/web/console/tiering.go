@@ -2,6 +2,7 @@ package console
 
 import (
 	"sekali/auth"
+	"sekali/internal/base/shell"
 	"sekali/internal/cluster/status"
 	"sekali/internal/tier/tierstatus"
 )
@@ -28,7 +29,7 @@ func (v *visit) tiering() (any, *failure) {
 
 	s := tierOf(reports)
 	rows := searched(v, s.Topics, func(t *tierstatus.Topic) []string { return []string{t.Name} })
-	return tieringPage{s, rows, shellWord(v.cfg.Bootstrap)}, nil
+	return tieringPage{s, rows, shell.Word(v.cfg.Bootstrap)}, nil
 }
 
 func (p *overviewPage) addTiering(s *tierstatus.Status) {

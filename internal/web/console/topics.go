@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sekali/auth"
+	"sekali/internal/base/shell"
 )
 
 // readersShown is how many groups a topic's page lists.
@@ -95,7 +96,7 @@ type topicsPage struct {
 func (v *visit) topics() (any, *failure) {
 	rows := v.topicRows(v.survey(Query{Layout: true, Logs: true, Health: v.seesCluster()}))
 	l := searched(v, rows, func(r *topicRow) []string { return []string{r.Name} })
-	return topicsPage{l, v.seesCluster(), shellWord(v.cfg.Bootstrap)}, nil
+	return topicsPage{l, v.seesCluster(), shell.Word(v.cfg.Bootstrap)}, nil
 }
 
 type partitionRow struct {

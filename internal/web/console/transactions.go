@@ -9,6 +9,7 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/base/javahash"
+	"sekali/internal/base/shell"
 	"sekali/internal/metrics/diagnosis"
 )
 
@@ -141,23 +142,23 @@ func kindOf(t *Txn) holdKind {
 
 // explain says what ends the transaction.
 func (r *heldRow) explain(bootstrap string) {
-	at := shellWord(bootstrap)
+	at := shell.Word(bootstrap)
 	switch r.kind {
 	case holdHanging:
 		r.Badge, r.Left = badge{"bad", "Hanging"}, "no timeout"
 		r.Advice = "No coordinator knows this transaction, so nothing will end it. An abort hides its records for good: " +
 			"save them first if their producer may have committed them."
 		r.Commands = []command{{"Abort it", fmt.Sprintf("sekali txn abort -b %s --topic=%s --partition %d --start-offset %d",
-			at, shellWord(r.TP.Topic), r.TP.Partition, r.First)}}
+			at, shell.Word(r.TP.Topic), r.TP.Partition, r.First)}}
 	case holdPrepared:
 		r.Badge, r.Left = badge{"warn", "Prepared"}, "no timeout"
 		r.Advice = "It waits for its program's decision: start the program. If that is gone for good, look in its " +
 			"database for the token `" + r.Txn.Token + "`. Both commands are a dry run until you add `--execute`."
 		line := func(flag string) string {
-			if id := shellWord(r.Txn.ID); !strings.HasPrefix(r.Txn.ID, "-") {
+			if id := shell.Word(r.Txn.ID); !strings.HasPrefix(r.Txn.ID, "-") {
 				return fmt.Sprintf("sekali txn terminate %s -b %s --token %s %s", id, at, r.Txn.Token, flag)
 			}
-			return fmt.Sprintf("sekali txn terminate -b %s --token %s %s -- %s", at, r.Txn.Token, flag, shellWord(r.Txn.ID))
+			return fmt.Sprintf("sekali txn terminate -b %s --token %s %s -- %s", at, r.Txn.Token, flag, shell.Word(r.Txn.ID))
 		}
 		r.Commands = []command{{"If the database has the token", line("--commit")}, {"If it never will", line("--abort")}}
 	case holdDecided:
@@ -171,7 +172,7 @@ func (r *heldRow) explain(bootstrap string) {
 		}
 		r.Advice = "Its producer or its timeout will end it."
 		r.Commands = []command{{"Abort it now and fence its producer",
-			fmt.Sprintf("sekali txn terminate -b %s --execute -- %s", at, shellWord(r.Txn.ID))}}
+			fmt.Sprintf("sekali txn terminate -b %s --execute -- %s", at, shell.Word(r.Txn.ID))}}
 	default:
 		r.Badge, r.Left = badge{"", "Open"}, "unknown"
 		r.Advice = "Its coordinator has not reported, so its transactional id is not known now."
