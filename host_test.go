@@ -38,11 +38,6 @@ func TestWhatIsLinked(t *testing.T) {
 	if found := unwanted.FindAllString(deps, -1); found != nil {
 		t.Errorf("the package links %q", found)
 	}
-
-	addsRoutes := regexp.MustCompile(`(?m)^(expvar|net/http/pprof)$`)
-	if found := addsRoutes.FindAllString(goCommand(t, ".", "list", "-deps", "./broker"), -1); found != nil {
-		t.Errorf("package broker links %q", found)
-	}
 }
 
 // The linker keeps whatever the initializer of a variable mentions, so one table of handlers would undo this.
@@ -66,8 +61,8 @@ func TestAClientLinksNoServer(t *testing.T) {
 	}
 }
 
-// Each set of imports is tried in a program of its own. Only package debugroutes changes anything. It adds
-// routes to the default mux, and metrics and profiles to the admin port.
+// Each set of imports is tried in a program of its own. The root package changes nothing. Package broker adds the
+// routes that programs rely on to the default mux, and metrics and profiles to the admin port.
 func TestWhatAnImportChanges(t *testing.T) {
 	slow.Sweep(t)
 	const (
@@ -76,7 +71,7 @@ func TestWhatAnImportChanges(t *testing.T) {
 gc 123 4000000000 threads 3 mutex profile 0
 log *slog.defaultHandler 3 true
 `
-		help = `metrics and profiles are not linked into this program; add import _ "sekali/debugroutes" to it` + "\n"
+		help = `metrics and profiles are not linked into this program; add import _ "sekali/broker" to it` + "\n"
 		bare = "/metrics 501\n" + help + "/debug/pprof/heap?seconds=1 501\n" + help
 		full = "/metrics 200\nsekali_request_panics_total 0\n/debug/pprof/heap?seconds=1 200\n" +
 			"attachment; filename=\"heap-delta\"\n"
@@ -84,9 +79,8 @@ log *slog.defaultHandler 3 true
 	for _, c := range []struct{ files, routes, admin string }{
 		{"root.go", "", bare},
 		{"root.go expvar.go", "/debug/vars", bare},
-		{"root.go linkdebug.go pprof.go prometheus.go", all, full},
-		{"broker.go", "", bare},
-		{"broker.go linkdebug.go", all, full},
+		{"root.go linkbroker.go pprof.go prometheus.go", all, full},
+		{"broker.go", all, full},
 	} {
 		program := filepath.Join(t.TempDir(), "host")
 		build := []string{"build", "-ldflags=-s -w", "-o", program, "report.go"}
@@ -99,8 +93,7 @@ log *slog.defaultHandler 3 true
 		if got, err := cmd.Output(); err != nil || string(got) != want {
 			t.Errorf("%s: %v; the output is\n%s%s\nwant\n%s", c.files, err, got, &logged, want)
 		}
-		logs := !strings.HasPrefix(c.files, "broker.go")
-		if warned := strings.Contains(logged.String(), "serves no metrics"); warned != (c.admin == bare && logs) {
+		if warned := strings.Contains(logged.String(), "serves no metrics"); warned != (c.admin == bare) {
 			t.Errorf("%s: the log is\n%s", c.files, &logged)
 		}
 	}

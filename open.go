@@ -20,7 +20,7 @@ import (
 type Options struct {
 	// Settings are those of the daemon, by the names that sekali serve --set takes. With "listeners" the node also
 	// serves Kafka clients, and with "sekali.admin" the console and health checks. Without them it opens no socket.
-	// The admin port has metrics and profiles too if the program imports sekali/debugroutes.
+	// The admin port has metrics and profiles too if the program imports sekali/broker.
 	Settings map[string]string
 
 	// Log receives the node's log. If it is nil, warnings and errors go to [slog.Default].

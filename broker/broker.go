@@ -1,7 +1,8 @@
 // Package broker runs a sekali node, with its Kafka listeners and its admin port, in the calling process. Take
 // [Defaults], change what is needed, then call [Open], [Server.Serve] and [Server.Shutdown].
 //
-// The admin port has metrics and profiles if the program imports sekali/debugroutes.
+// Importing it links the Prometheus client and net/http/pprof, which add /debug/vars and /debug/pprof/ to the default
+// mux of net/http. It also gives metrics and profiles to the admin port of a node that package sekali opens.
 package broker
 
 import (
@@ -12,9 +13,12 @@ import (
 	"sekali/internal/broker"
 	"sekali/internal/broker/initial"
 	"sekali/internal/front"
+	"sekali/internal/metrics/prom"
 	"sekali/internal/mirror/page"
 	"sekali/store"
 )
+
+func init() { broker.NewRegistry = prom.New }
 
 // Server is one running node. The caller of [Open] calls Serve once, and Shutdown or Abort once.
 type Server struct{ node *broker.Server }

@@ -14,7 +14,6 @@ import (
 	"unicode/utf8"
 
 	"sekali/broker"
-	_ "sekali/debugroutes" // the daemon never serves the default mux
 	"sekali/internal/base/proc"
 
 	"github.com/alecthomas/kong"

@@ -18,7 +18,7 @@ import (
 	"sekali/store"
 )
 
-// NewRegistry makes the registry of each server. Package sekali/debugroutes replaces it at the start; a program
+// NewRegistry makes the registry of each server. Package sekali/broker replaces it when it is initialised; a program
 // without that package exports no metrics.
 var NewRegistry = func() series.Registry { return series.Discard{} }
 

@@ -1,3 +1,3 @@
 package main
 
-import _ "net/http/pprof" // registers the same routes as package debugroutes
+import _ "net/http/pprof" // registers the same routes as package broker

@@ -1,5 +1,5 @@
 // Package prom exports a node's series with the Prometheus client, and serves Go's profiles beside them. Linking it
-// adds /debug/vars and /debug/pprof/ to http.DefaultServeMux, so among libraries only debugroutes may import it.
+// adds /debug/vars and /debug/pprof/ to http.DefaultServeMux, so nothing that package sekali links may import it.
 package prom
 
 import (

@@ -3,7 +3,7 @@ package series
 import "net/http"
 
 // NotLinked explains why a node that records into Discard has no metrics, and how to get them.
-const NotLinked = `metrics and profiles are not linked into this program; add import _ "sekali/debugroutes" to it`
+const NotLinked = `metrics and profiles are not linked into this program; add import _ "sekali/broker" to it`
 
 // Discard is the Registry of a program that exports no metrics. It keeps nothing and calls no collector.
 type Discard struct{}

@@ -13,7 +13,7 @@ var layers = []struct{ name, packages string }{
 	{"node", "node cluster tier backup export"},
 	{"clients", "front share/deadletter share/serve share/reset share/watch share/hold share/originals share/kafkastate"},
 	{"serving", "internal/broker web metrics"},
-	{"programs", ". cmd broker debugroutes sekalitest cli fsck mirror loadgen"},
+	{"programs", ". cmd broker sekalitest cli fsck mirror loadgen"},
 	{"tests", "fuzz bench testkit localcluster"},
 }
 
@@ -35,7 +35,7 @@ var owners = map[string]string{
 	"github.com/minio":                    "blob/s3",
 	"blob/s3":                             "cmd broker",
 	"github.com/prometheus/client_golang": "metrics/prom metrics/metricstest cmd",
-	"metrics/prom":                        "cmd debugroutes",
+	"metrics/prom":                        "cmd broker",
 }
 
 // exempt folders hold programs and tests that may use the operating system and the clock directly.

@@ -1,0 +1,3 @@
+package main
+
+import _ "sekali/broker" // gives metrics and profiles to the node of root.go
