@@ -144,7 +144,7 @@ func checkRetention(src *source, dst *target, plan []planned) error {
 		there := keepingDefaults(k.Brokers, node)
 		maps.Copy(there, k.Sets[t.Name])
 		if needed := neededToKeep(src.settingsOf(t), there); len(needed) > 0 {
-			wrong = append(wrong, fmt.Errorf("Kafka could delete records of topic %s that are kept here; start it, and run: "+
+			wrong = append(wrong, fmt.Errorf("topic %s keeps records that Kafka could delete; start Kafka, and run: "+
 				"kafka-configs.sh --alter --topic %[1]s --add-config '%s'", t.Name, strings.Join(needed, ",")))
 		}
 	}

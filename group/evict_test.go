@@ -21,21 +21,27 @@ func TestTheLongestIdleGroupsMakeRoom(t *testing.T) {
 		w.clk.SetWall(w.clk.Wall() + time.Minute.Milliseconds())
 		return w.commit(in).codes[0]
 	}
-	commit("permanent", neverExpires)
+	store := func(name string, retainMs int64) {
+		if code := commit(name, retainMs); code != nil {
+			t.Fatalf("the commit of %s got %v", name, code)
+		}
+	}
+
+	store("permanent", neverExpires)
 	w.m.cfg.StateBytesMax = 10*w.m.Kept() + 5000
 
 	for _, name := range []string{"c", "b", "a"} {
-		commit(name, -1)
+		store(name, -1)
 	}
 	w.pass(2 * day)
 	for _, name := range []string{"1", "2", "3", "4", "5", "6"} {
-		commit(name, -1)
+		store(name, -1)
 	}
 	if len(evicted) > 0 {
 		t.Fatalf("%v were evicted while there was room", evicted)
 	}
 
-	commit("7", -1)
+	_ = commit("7", -1) // it may be rejected until the eviction has made room
 	if want := []string{"c", "b"}; !slices.Equal(evicted, want) {
 		t.Fatalf("%v were evicted, want %v", evicted, want)
 	}
