@@ -20,8 +20,9 @@ func TestOffsetsAndTransactionalIDsOutlastAStartWithAWrongClock(t *testing.T) {
 	w.ensure()
 	tp := w.topic("a", 1)[0]
 	first := w.init("x")
-	if code, _ := w.commit(group.CommitIn{Member: group.Member{Group: "g"}, Version: 9, PID: -1, Epoch: -1, RetainMs: -1,
-		TPs: []group.TP{group.TP(tp)}, Offsets: []group.Offset{{LeaderEpoch: -1}}}); code != nil {
+	if code, _ := w.commit(group.CommitIn{Member: group.Member{Group: "g"}, Version: 9, PID: -1, Epoch: -1,
+		RetainMs: 7 * day.Milliseconds(), // only an offset with a retention of its own expires
+		TPs:      []group.TP{group.TP(tp)}, Offsets: []group.Offset{{LeaderEpoch: -1}}}); code != nil {
 		t.Fatal(code)
 	}
 	w.stop()
@@ -59,8 +60,9 @@ func TestOffsetsAndTransactionalIDsExpireAcrossRestarts(t *testing.T) {
 	w.ensure()
 	tp := w.topic("a", 1)[0]
 	first := w.init("x")
-	if code, _ := w.commit(group.CommitIn{Member: group.Member{Group: "g"}, Version: 9, PID: -1, Epoch: -1, RetainMs: -1,
-		TPs: []group.TP{group.TP(tp)}, Offsets: []group.Offset{{LeaderEpoch: -1}}}); code != nil {
+	if code, _ := w.commit(group.CommitIn{Member: group.Member{Group: "g"}, Version: 9, PID: -1, Epoch: -1,
+		RetainMs: 7 * day.Milliseconds(), // only an offset with a retention of its own expires
+		TPs:      []group.TP{group.TP(tp)}, Offsets: []group.Offset{{LeaderEpoch: -1}}}); code != nil {
 		t.Fatal(code)
 	}
 	for range 16 {

@@ -470,13 +470,13 @@ func TestAQueueServesOnlyItsTopic(t *testing.T) {
 		d.fails(err, sekali.ErrInvalid)
 		d.settled(0, 0)
 
-		// A worker can create a queue only on a topic without a created one. That queue then reads any topic.
+		// A worker can create a queue only on a topic without a created one. That queue cannot go on to such a topic.
 		_, err = d.db.Take(d.ctx, "any", "in", sekali.TakeOptions{})
 		d.fails(err, sekali.ErrNotFound)
-		for _, topic := range []string{"out", "in"} {
-			_, err := d.db.Take(d.ctx, "any", topic, sekali.TakeOptions{})
-			d.must(err)
-		}
+		_, err = d.db.Take(d.ctx, "any", "out", sekali.TakeOptions{})
+		d.must(err)
+		_, err = d.db.Take(d.ctx, "any", "in", sekali.TakeOptions{})
+		d.fails(err, sekali.ErrInvalid)
 	}, sekalitest.Nodes(3))
 }
 

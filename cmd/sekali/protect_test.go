@@ -106,7 +106,7 @@ func TestACopyFollowsItsSourceAndIsProtectedAfterTheTakeover(t *testing.T) {
 	// The way back would let the other side delete here.
 	src.refused(liftAdvice, "mirror", "discard", "pay", "--from", tgt.d.addr, "--execute")
 	back := startProcess(t, "mirror run back --adopt --interval 50ms --from "+tgt.d.addr+" -b "+src.d.addr)
-	back.await(liftAdvice)
+	back.await(strings.Replace(liftAdvice, "alter", "alter -b "+src.d.addr, 1))
 	src.must(strings.Fields(liftAdvice)[1:]...)
 	src.must("mirror", "status", "back", "--wait", "1m")
 }
