@@ -126,12 +126,13 @@ fuzz-smoke: ## every fuzz target for FUZZTIME, one after the other; or those who
 fuzz: ## every fuzz target for ten minutes
 	./fuzz/smoke.sh 10m
 
-sim: ## SEEDS seeds of one node, a tenth with small sequences, half as many of a cluster, planted faults; or SEED=4711
+# A run fails if it has not met each kind of event, and fewer than 250 seeds can miss the rare ones.
+sim: ## SEEDS seeds of one node, more with small sequences, half as many of a cluster, planted faults; or SEED=4711
 ifeq ($(SEED),)
 	sweeps=$$(./fuzz/sweeps.sh ./fuzz/sim) && $(TEST) -v -count=1 -timeout 120m -run '^TestCanary|'$$sweeps \
 		-skip TestCanaryMirrorTarget -args -seeds=$(SEEDS) -txnseeds=$(SEEDS) -recipeseeds=$(SEEDS) -ways=5 -plants
 	$(TEST) -v -tags sekali_smallseq,$(TEST_TAGS) ./fuzz/sim -count=1 -timeout 120m -run '^TestSimulation$$' \
-		-args -seeds=$$(( ($(SEEDS) + 9) / 10 ))
+		-args -seeds=$$(( $(SEEDS) / 10 + 250 ))
 	$(TEST) -v ./fuzz/internal/trio -count=1 -timeout 120m -args -seeds=$$(( ($(SEEDS) + 1) / 2 )) \
 		-lasting=$$(( ($(SEEDS) + 1) / 2 )) -plants
 else
