@@ -126,14 +126,15 @@ func (j java) shapes(ctx context.Context, data, topic, flag string) (map[shape]s
 		delete(names, "data")
 		shapes[shape{kind[1], version, strings.Join(slices.Sorted(maps.Keys(names)), " ")}] = m[0]
 	}
-	plain := 0 // markers: they have no key to decode
+	// A marker has no key to decode, and Kafka must skip a group's baseline, which is sekali's own record.
+	plain := 0
 	for _, line := range recordLine.FindAllString(out, -1) {
-		if strings.Contains(line, "endTxnMarker: ") {
+		if strings.Contains(line, "endTxnMarker: ") || strings.Contains(line, "Unknown record type 1100 ") {
 			plain++
 		}
 	}
 	if all := len(recordLine.FindAllString(out, -1)); all != len(decoded)+plain || len(decoded) == 0 {
-		return nil, "", fmt.Errorf("%d of %d records of %s are decoded, %d are markers", len(decoded), all, topic, plain)
+		return nil, "", fmt.Errorf("%d of %d records of %s are decoded, %d are skipped", len(decoded), all, topic, plain)
 	}
 	return shapes, out, nil
 }
