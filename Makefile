@@ -76,7 +76,7 @@ demo: ## payments over a link that loses acknowledgements, with and without idem
 cluster: build ## build and run three nodes on 127.0.0.1:9092 to 9094 until Ctrl-C, data in DATA-cluster
 	@./packaging/cluster.sh ./sekali $(DATA)-cluster
 
-test: ## the ordinary tests; or PKG=./store, and RUN=Trim for the tests of that name, sweeps too
+test: ## the ordinary tests; or PKG=./segment, and RUN=Trim for the tests of that name, sweeps too
 	@$(if $(RUN),$(TEST) -run '$(value RUN)',TEST_SWEEPS=skip $(TEST)) $(WAITING) $(PKG)
 
 .PHONY: sweeps
@@ -90,7 +90,7 @@ PORTABLE       = $(TEST) -tags sekali_portable,$(TEST_TAGS) -timeout 10m
 
 test-portable: ## the storage and broker tests that use real files, on the portable file layer, the one that macOS uses
 	$(GO) vet -tags sekali_portable ./internal/vfs
-	$(PORTABLE) ./internal/vfs ./segment ./internal/wal ./internal/idrun
+	$(PORTABLE) ./internal/vfs ./segment ./internal/storage/wal ./internal/storage/idrun
 	$(PORTABLE) -run '$(BROKER_ON_DISK)' ./internal/broker
 
 RACE = CGO_ENABLED=1 $(TEST) -race -tags sekali_check,$(TEST_TAGS)
@@ -103,13 +103,13 @@ race-part: race-broker race-logs ## the race detector on the packages that share
 # Each half is a step of CI.
 .PHONY: race-broker race-logs
 race-broker:
-	TEST_SWEEPS=skip $(RACE) -p 3 -timeout 15m ./internal/broker ./engine ./group ./meta ./store \
-		$(addprefix ./internal/,base/actor access/audit access/oauth buf cluster/peer/... cli/consume cli/produce) \
+	TEST_SWEEPS=skip $(RACE) -p 3 -timeout 15m ./internal/broker ./internal/engine ./internal/group ./meta ./internal/storage/store \
+		$(addprefix ./internal/,base/actor access/audit access/oauth base/buf cluster/peer/... cli/consume cli/produce) \
 		$(addprefix ./internal/,metrics node blob/s3 tier tier/tierread share/serve broker/shareapi)
 	$(RACE) -timeout 10m -run 'Append|Call|Scan|Lent' .
 
 race-logs:
-	TEST_SWEEPS=skip $(RACE) -p 2 -timeout 15m ./internal/cluster/replica ./plog ./segment ./coord ./internal/cluster
+	TEST_SWEEPS=skip $(RACE) -p 2 -timeout 15m ./internal/cluster/replica ./internal/storage/plog ./segment ./coord ./internal/cluster
 
 check: ## the rules of the house, the documented Go names and the module file
 	$(TEST) ./internal/testkit/tidy
@@ -158,7 +158,7 @@ mirror-model: ## the mirror: its models, a promotion after each of its writes, a
 queue-model: SEEDS = 10000
 queue-model: ## queues: planted violations of Q1 to Q13, and SEEDS seeds of the models, of one node and of three
 	$(TEST) ./internal/share -count=1 -run TestModel -args -seeds=$(SEEDS)
-	$(TEST) ./group -count=1 -run TestQueueModel -args -queue-seeds=$(SEEDS)
+	$(TEST) ./internal/group -count=1 -run TestQueueModel -args -queue-seeds=$(SEEDS)
 	$(TEST) -v ./fuzz/sim/queue -count=1 -timeout 120m -args -seeds=$(SEEDS) -plants
 
 properties: ## every property test with fresh seeds and a hundred times its cases

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"sekali"
-	"sekali/backup"
+	"sekali/internal/backup"
 	"sekali/internal/vfs"
 )
 

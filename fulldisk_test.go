@@ -17,8 +17,8 @@ import (
 
 	"sekali"
 	"sekali/internal/broker"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 const (

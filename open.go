@@ -12,8 +12,8 @@ import (
 
 	"sekali/internal/base/proc"
 	"sekali/internal/broker"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // Options are the options of [Open] and [Restore].

@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"sekali/backup"
+	"sekali/internal/backup"
 	"sekali/internal/blob"
 	"sekali/internal/blob/bucket"
 	"sekali/internal/clock"

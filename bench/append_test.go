@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"sekali/batch"
-	"sekali/internal/buf"
+	"sekali/internal/base/buf"
 	"sekali/internal/clock"
+	"sekali/internal/storage/plog"
 	"sekali/internal/vfs"
-	"sekali/plog"
 
 	"golang.org/x/sys/unix"
 )

@@ -14,10 +14,10 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/clock"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // openLogs are the partitions of a topic in a new data directory, flushed by its own commit rounds.

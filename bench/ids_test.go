@@ -14,9 +14,9 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/clock"
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/plog"
 	"sekali/internal/vfs"
-	"sekali/plog"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
-	"sekali/store"
 
 	"github.com/prometheus/procfs"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -15,7 +15,7 @@ import (
 	"sekali/internal/front"
 	"sekali/internal/metrics/prom"
 	"sekali/internal/mirror/page"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 func init() { broker.NewRegistry = prom.New }

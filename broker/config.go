@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"sekali/coord"
-	"sekali/group"
 	"sekali/internal/broker"
 	"sekali/internal/clock"
-	"sekali/store"
-	"sekali/wire"
+	"sekali/internal/group"
+	"sekali/internal/storage/store"
+	"sekali/internal/wire"
 )
 
 // Config is everything a server needs; [Open] replaces zero values by the defaults. [Config.Set] reaches the same

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/group"
+	"sekali/internal/group"
 )
 
 // FuzzGroupRecord reads arbitrary bytes as a record of __consumer_offsets. Properties: an answer or an error, never a

@@ -10,11 +10,11 @@ import (
 	"testing"
 
 	"sekali/batch"
-	"sekali/internal/buf"
+	"sekali/internal/base/buf"
 	"sekali/internal/clock"
+	"sekali/internal/storage/plog"
 	"sekali/internal/vfs"
 	"sekali/pidmap"
-	"sekali/plog"
 )
 
 const plogDir = "/data/topic-0"

@@ -7,8 +7,8 @@ import (
 	"hash/crc32"
 	"testing"
 
+	"sekali/internal/storage/wal"
 	"sekali/internal/vfs"
-	"sekali/internal/wal"
 )
 
 // FuzzWAL puts arbitrary bytes in the place of the write-ahead log's files, with mend giving the first round right

@@ -9,8 +9,8 @@ import (
 	"runtime"
 	"testing"
 
-	"sekali/internal/buf"
-	"sekali/wire"
+	"sekali/internal/base/buf"
+	"sekali/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

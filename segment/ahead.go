@@ -7,7 +7,7 @@ import (
 	"io"
 	"os"
 
-	"sekali/internal/recycle"
+	"sekali/internal/storage/recycle"
 	"sekali/internal/vfs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"sekali/internal/chunks"
+	"sekali/internal/base/chunks"
 	"sekali/internal/vfs"
 )
 

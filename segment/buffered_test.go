@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"sekali/internal/chunks"
+	"sekali/internal/base/chunks"
 	"sekali/internal/vfs"
 )
 

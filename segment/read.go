@@ -5,8 +5,8 @@ import (
 	"io"
 
 	"sekali/index"
+	"sekali/internal/base/chunks"
 	"sekali/internal/check"
-	"sekali/internal/chunks"
 )
 
 // Bytes returns the published bytes [from, to) as a slice of the mapping, valid until Unpin. Only while pinned. The

@@ -23,9 +23,9 @@ import (
 
 	"sekali/batch"
 	"sekali/index"
-	"sekali/internal/buf"
+	"sekali/internal/base/buf"
 	"sekali/internal/check"
-	"sekali/internal/recycle"
+	"sekali/internal/storage/recycle"
 	"sekali/internal/vfs"
 )
 

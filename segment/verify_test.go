@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"sekali/batch"
-	"sekali/internal/buf"
+	"sekali/internal/base/buf"
 )
 
 // sealedFiles makes a sealed segment of dense batches and returns its directory and what lies in it.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"sync"
 
-	"sekali/internal/recycle"
+	"sekali/internal/storage/recycle"
 	"sekali/internal/vfs"
 )
 

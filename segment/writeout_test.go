@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"sekali/internal/chunks"
+	"sekali/internal/base/chunks"
 	"sekali/internal/vfs"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/wire"
+	"sekali/internal/wire"
 )
 
 // request is a frame from a client.

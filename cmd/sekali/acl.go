@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"

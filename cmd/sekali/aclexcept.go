@@ -10,7 +10,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 )
 
 // exceptions returns the test for the ACLs that --except keeps. It keeps every DENY, because somebody may have added

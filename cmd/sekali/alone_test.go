@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // aloneVar holds the words of a command that this test binary runs in place of its tests, as a process of its own.

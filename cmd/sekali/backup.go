@@ -17,8 +17,8 @@ import (
 	"syscall"
 
 	"sekali/broker"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // backupCmd copies the directory of a running daemon, which it reaches over the socket file in it.

@@ -13,7 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"sekali/backup"
+	"sekali/internal/backup"
 	"sekali/internal/blob"
 	"sekali/internal/blob/bucket"
 	"sekali/internal/cli/config"

@@ -17,8 +17,8 @@ import (
 	"sekali/internal/cli/config"
 	"sekali/internal/cluster/metacheck"
 	"sekali/internal/fsck"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // checkCmd verifies the data directory of a stopped daemon: every checksum, offset, sequence, index and checkpoint. It

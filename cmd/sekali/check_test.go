@@ -10,10 +10,10 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/fsck"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 	"sekali/segment"
-	"sekali/store"
 )
 
 // TestCheckCommand is the command as scripts use it, on a real disk: refused while a daemon runs, clean when it has

@@ -17,8 +17,8 @@ import (
 	"sekali/internal/cluster/bootstrap"
 	"sekali/internal/cluster/convert"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // stoppedNode are the flags of a command that changes the directory of a stopped daemon.

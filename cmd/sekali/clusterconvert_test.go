@@ -18,12 +18,12 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/convert"
 	"sekali/internal/cluster/peer/peertest"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // writeReplicaSample is writeSample for the store's part of a cluster node's directory. It too is used once.

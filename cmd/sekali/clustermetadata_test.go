@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 func startReady(nodes ...*clusterNode) {

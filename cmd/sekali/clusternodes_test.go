@@ -12,8 +12,8 @@ import (
 
 	"sekali/internal/cli/config"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/porttest"
-	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"sekali/broker"
-	"sekali/export"
 	"sekali/internal/clock"
+	"sekali/internal/export"
 	"sekali/internal/vfs"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sekali/internal/cli/config"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
-	"sekali/store"
+	"sekali/internal/storage/store"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )

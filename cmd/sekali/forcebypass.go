@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"os"
 
+	"sekali/internal/storage/wal"
+	"sekali/internal/storage/wal/bypasstest"
 	"sekali/internal/vfs"
-	"sekali/internal/wal"
-	"sekali/internal/wal/bypasstest"
 )
 
 // This build is for fuzz/power. It turns the bypass of the write-ahead log on and off every few rounds, and logs each

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"sekali/engine"
 	"sekali/internal/clock"
+	"sekali/internal/engine"
 	"sekali/internal/front/fronttag"
 
 	"github.com/twmb/franz-go/pkg/kadm"

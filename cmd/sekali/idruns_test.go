@@ -14,10 +14,10 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/feature"
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // dirWithRuns makes a data directory whose topic pay has most of its ids in runs. The daemon writes runs only from half

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"sekali/batch"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
-	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

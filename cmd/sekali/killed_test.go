@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 const ringFile = "sekali.wal.ring"

@@ -6,7 +6,7 @@ import (
 	"io"
 	"sync/atomic"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/cli/config"
 
 	"github.com/twmb/franz-go/pkg/kerr"

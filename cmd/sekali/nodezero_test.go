@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sekali/internal/cluster/status"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/porttest"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // nodeAt is a daemon with a new directory, and with its listener beside a peer address.

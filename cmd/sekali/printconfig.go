@@ -14,9 +14,9 @@ import (
 	"sekali/internal/cli/config"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/bootstrap"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // printedSetting is one line of --print-config.

@@ -9,10 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"sekali/internal/feature"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit"
 	"sekali/internal/vfs"
 	"sekali/sekalitest"
-	"sekali/store"
 )
 
 const liftAdvice = "sekali topic alter pay --set sekali.protected=false"

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/export"
 	"sekali/internal/cluster/convert"
+	"sekali/internal/export"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 func (x *tools) wantQuotas(want string, filter ...string) {

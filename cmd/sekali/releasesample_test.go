@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 var writeReleaseSamples = flag.String("write-release-samples", "", "the daemon of a2ef75b: let it write its samples")

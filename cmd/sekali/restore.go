@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"strings"
 
-	"sekali/backup"
 	"sekali/internal/access/safeguard"
+	"sekali/internal/backup"
 	"sekali/internal/base/shell"
 	"sekali/internal/blob"
 	"sekali/internal/blob/bucket"

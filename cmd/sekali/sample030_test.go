@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sekali"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierstatus"
-	"sekali/store"
 )
 
 var write030Samples = flag.String("write-030-samples", "", "the daemon of 69d2d2b: let it write its samples")

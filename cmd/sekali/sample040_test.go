@@ -14,8 +14,8 @@ import (
 
 	"sekali"
 	"sekali/internal/share"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 var write040Samples = flag.String("write-040-samples", "", "the daemon of 8670882: let it write its samples")

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sekali"
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
 )
 
 var write050Samples = flag.String("write-050-samples", "", "the daemon of 1b3c7a8: let it write its samples")

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
 )
 
 var write060Samples = flag.String("write-060-samples", "", "the daemon of 60ee3ea: let it write its samples")

@@ -15,7 +15,7 @@ import (
 
 	"sekali"
 	"sekali/internal/front"
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
 )
 
 var write070Samples = flag.String("write-070-samples", "", "the daemon of afa5241: let it write its samples")

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"sekali/internal/checkpoint"
+	"sekali/internal/storage/checkpoint"
 	"sekali/segment"
 )
 

@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"sekali/batch"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
-	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

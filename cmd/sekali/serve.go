@@ -24,7 +24,7 @@ import (
 	"sekali/broker"
 	"sekali/internal/base/proc"
 	"sekali/internal/cli/config"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // serveCmd is the daemon.

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 func TestAdvertiseFlag(t *testing.T) {

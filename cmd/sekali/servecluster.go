@@ -17,9 +17,9 @@ import (
 	"sekali/internal/cluster/bootstrap"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/node"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 const (

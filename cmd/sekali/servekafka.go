@@ -14,9 +14,9 @@ import (
 	"sekali/internal/broker/settings"
 	"sekali/internal/cli/config"
 	"sekali/internal/cluster/bootstrap"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 const singleSetting = "sekali.single.node"

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 
-	"sekali/auth"
 	"sekali/broker"
+	"sekali/internal/access/auth"
 	"sekali/internal/cli/config"
 )
 

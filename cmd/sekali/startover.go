@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"sekali/internal/base/proc"
-	"sekali/internal/space"
+	"sekali/internal/storage/space"
 )
 
 // startOverEvery is the least time between two starts of a node that waits for space.

@@ -10,11 +10,11 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/export"
+	"sekali/internal/export"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierstatus"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // tieredSite is a folder for data directories, backups and a bucket.

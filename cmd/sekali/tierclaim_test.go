@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierbackup"
-	"sekali/store"
 )
 
 // recordBytes is the size of each batch that append writes, which fills a segment.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 func TestPagedManifestsAreRestoredAndRebuilt(t *testing.T) {

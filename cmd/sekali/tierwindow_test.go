@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
 	"sekali/internal/tier/tierformat"
 )
 

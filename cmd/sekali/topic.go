@@ -14,8 +14,8 @@ import (
 	"sekali/internal/feature"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/protect"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierstatus"
-	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"sekali/internal/base/units"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // printRetention says how long a new topic keeps its records, unless the caller may not see the topic's settings.

@@ -13,7 +13,7 @@ import (
 	"sekali/internal/cli/confirm"
 	"sekali/internal/clock"
 	"sekali/internal/cluster/status"
-	"sekali/store"
+	"sekali/internal/storage/store"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sekali/group"
+	"sekali/internal/group"
 )
 
 func TestUnavailableIsNotAbsent(t *testing.T) {

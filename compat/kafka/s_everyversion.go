@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/testkit/rawclient"
-	"sekali/wire"
+	"sekali/internal/wire"
 )
 
 // everyVersion sends each request in each version that sekali serves, once about a topic that exists and once about

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"sekali/store"
+	"sekali/internal/storage/store"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"sekali/batch"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
-	"sekali/store"
 
 	"go.uber.org/goleak"
 )

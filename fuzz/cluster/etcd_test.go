@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/localcluster"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 )
 
 const flushCalls = "fsync,fdatasync,syncfs,sync_file_range"

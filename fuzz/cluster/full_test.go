@@ -18,8 +18,8 @@ import (
 	"sekali/fuzz/internal/workload"
 	"sekali/internal/cluster/status"
 	"sekali/internal/localcluster"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 var filledBy = flag.String("filled-by", "", "a released daemon, which fills disks to the last byte; enables TestFull")

@@ -19,7 +19,7 @@ import (
 	"sekali/fuzz/internal/workload"
 	"sekali/internal/cluster"
 	"sekali/internal/localcluster"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // unreportedLevel is the highest feature level of 0.2.0, which reports neither that nor its version.

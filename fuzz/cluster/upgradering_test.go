@@ -11,10 +11,10 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/localcluster"
+	"sekali/internal/storage/store"
+	"sekali/internal/storage/wal"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
-	"sekali/internal/wal"
-	"sekali/store"
 )
 
 // Each program replays the write-ahead log that a kill of the other leaves under a heavy load.

@@ -2,7 +2,7 @@
 
 package main
 
-import "sekali/internal/wal/bypasstest"
+import "sekali/internal/storage/wal/bypasstest"
 
 // bypassPatience is how many further cuts a campaign may make to meet the bypass. Over a third meet each of its states.
 const bypassPatience = 50

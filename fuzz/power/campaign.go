@@ -14,9 +14,9 @@ import (
 	"sync"
 	"time"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
-	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"sekali/internal/localcluster"
-	"sekali/internal/wal/bypasstest"
+	"sekali/internal/storage/wal/bypasstest"
 )
 
 const readyWithin = time.Minute

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"sekali/internal/recycle"
+	"sekali/internal/storage/recycle"
 	"sekali/internal/vfs"
 )
 

@@ -11,9 +11,9 @@ import (
 	"path/filepath"
 	"time"
 
+	"sekali/internal/storage/store"
+	"sekali/internal/storage/wal"
 	"sekali/internal/vfs"
-	"sekali/internal/wal"
-	"sekali/store"
 )
 
 // ringCuts counts the cuts that have put the write-ahead log to the test.

@@ -3,9 +3,9 @@ package sim
 import (
 	"sync/atomic"
 
+	"sekali/internal/storage/wal"
+	"sekali/internal/storage/wal/bypasstest"
 	"sekali/internal/vfs"
-	"sekali/internal/wal"
-	"sekali/internal/wal/bypasstest"
 )
 
 // bypassCuts counts the power cuts that have met a forced bypass of the write-ahead log. Runs may share it.

@@ -15,10 +15,10 @@ func TestCanaryFetch(t *testing.T) {
 		return edit{file, statement + after, "if !ON { " + statement + " }" + after}
 	}
 	trySwitchedPlants(t, []walPlant{
-		{"new records", by, omit("plog/offsets.go", deliver, "\n\t}")},
-		{"the log start", by, omit("plog/offsets.go", deliver, "\n\tif stable")},
-		{"a lost leadership", by, omit("plog/role.go", deliver, "")},
-		{"a log that goes down", by, omit("plog/log.go", deliver, "")},
+		{"new records", by, omit("internal/storage/plog/offsets.go", deliver, "\n\t}")},
+		{"the log start", by, omit("internal/storage/plog/offsets.go", deliver, "\n\tif stable")},
+		{"a lost leadership", by, omit("internal/storage/plog/role.go", deliver, "")},
+		{"a log that goes down", by, omit("internal/storage/plog/log.go", deliver, "")},
 		{"revoked rights", by, omit(handler, "now.Who, now.Rights = f.c.Who(), s.auth.Revision()", "")},
 		// The end of the roles reports it too, unless a disk that hangs holds that up. One name switches on both edits.
 		{"an outdated view", by,

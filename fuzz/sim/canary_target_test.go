@@ -7,14 +7,14 @@ func TestCanaryMirrorTarget(t *testing.T) {
 	const (
 		by       = "internal/mirror/target Test"
 		broker   = "internal/broker/"
-		appends  = "plog/mirror.go"
+		appends  = "internal/storage/plog/mirror.go"
 		mirrored = `cfg.Mirror != ""`
 	)
 	never := func(file, condition string) edit { return edit{file, condition, "!ON && " + condition} }
 	omit := func(file, statement string) edit { return edit{file, statement, "if !ON { " + statement + " }"} }
 	trySwitchedPlants(t, []walPlant{
-		{"M1 a batch", by + "ClientsCannotWrite", never("plog/append.go", "l."+mirrored)},
-		{"M1 a marker", by + "ClientsCannotWrite", never("plog/marker.go", "l."+mirrored)},
+		{"M1 a batch", by + "ClientsCannotWrite", never("internal/storage/plog/append.go", "l."+mirrored)},
+		{"M1 a marker", by + "ClientsCannotWrite", never("internal/storage/plog/marker.go", "l."+mirrored)},
 		{"M1 a registration", by + "ClientsCannotWrite", never(broker+"coordapi/txn.go", `t.Config.Mirror != ""`)},
 		{"M1 a deletion", by + "ClientsCannotAdminister", never(broker+"adminapi/offsets.go", "t.Config.Mirror != mirror")},
 		{"M1 a setting", by + "ClientsCannotAdminister",
@@ -31,10 +31,11 @@ func TestCanaryMirrorTarget(t *testing.T) {
 			omit("internal/mirror/target/batches.go", "batch.View(dst[at:]).StampMaxTime(timeMs)")},
 		{"M7 no effect", by + "SealForgetsProducers", omit("pidmap/txn.go", "m.seal(at.Last)")},
 		{"M7 an open transaction", by + "CopiedTransactionStaysOpen", never(appends, "a.sealed && a.sealsOpenTxn()")},
-		{"M7 compaction", by + "CompactionKeepsTheSeal", never("plog/clean.go", "IsSeal(v)")},
-		{"M9 retention", by + "RetentionWaitsForTheRelease", never("plog/retain.go", mirrored)},
+		{"M7 compaction", by + "CompactionKeepsTheSeal", never("internal/storage/plog/clean.go", "IsSeal(v)")},
+		{"M9 retention", by + "RetentionWaitsForTheRelease", never("internal/storage/plog/retain.go", mirrored)},
 		{"ids beyond the limit", by + "ACopyKeepsTheIDsThatItsSourceKeeps",
-			edit{"plog/ids_mirror.go", "if c.Forget {", "if ON || c.Forget {"}},
-		{"ids that expire", by + "ACopyKeepsTheIDsThatItsSourceKeeps", never("plog/ids.go", `l.config().Mirror != ""`)},
+			edit{"internal/storage/plog/ids_mirror.go", "if c.Forget {", "if ON || c.Forget {"}},
+		{"ids that expire", by + "ACopyKeepsTheIDsThatItsSourceKeeps", never("internal/storage/plog/ids.go",
+			`l.config().Mirror != ""`)},
 	})
 }

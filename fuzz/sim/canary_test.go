@@ -42,7 +42,7 @@ var plants = []plant{
 	{
 		name: "answers before the flush",
 		edits: []edit{{
-			"plog/wait.go", "if l.down.Load() == nil && l.lim.high.Load() >= end {",
+			"internal/storage/plog/wait.go", "if l.down.Load() == nil && l.lim.high.Load() >= end {",
 			"if l.down.Load() == nil && (l.lim.high.Load() >= end || ON && l.end.Load() >= end) {",
 		}},
 		finds: lostData, seeds: 100,
@@ -50,8 +50,8 @@ var plants = []plant{
 	{
 		name: "forgets producers at a restart",
 		edits: []edit{
-			{"plog/replay.go", "return m.Replay(&b, at), nil", "if ON { return false, nil }\n@"},
-			{"plog/producers.go", "err = m.LoadIdle(b, ", "m := m\nif ON { m = pidmap.New(r.o.Pids) }\n@"},
+			{"internal/storage/plog/replay.go", "return m.Replay(&b, at), nil", "if ON { return false, nil }\n@"},
+			{"internal/storage/plog/producers.go", "err = m.LoadIdle(b, ", "m := m\nif ON { m = pidmap.New(r.o.Pids) }\n@"},
 		},
 		finds: `producer \d+ is forgotten|must be duplicate`, seeds: 100,
 	},
@@ -66,33 +66,34 @@ var plants = []plant{
 	{
 		name: "shows an unflushed tail after a process death",
 		edits: []edit{
-			{"plog/settle.go", "if r.o.Clean || len(r.bases) == 0 {", "if r.o.Clean || len(r.bases) == 0 || ON {"},
-			{"plog/recover.go", "if r.mark < end {\n", "if r.mark < end && (!ON || r.mark < 0) {\n"},
+			{"internal/storage/plog/settle.go",
+				"if r.o.Clean || len(r.bases) == 0 {", "if r.o.Clean || len(r.bases) == 0 || ON {"},
+			{"internal/storage/plog/recover.go", "if r.mark < end {\n", "if r.mark < end && (!ON || r.mark < 0) {\n"},
 		},
 		finds: lostData, seeds: 300,
 	},
 	{
 		name:  "takes a failed flush for a good one",
-		edits: []edit{{"store/syncer.go", "err = p.round.Datasync()", "@\nif ON { err = nil }"}},
+		edits: []edit{{"internal/storage/store/syncer.go", "err = p.round.Datasync()", "@\nif ON { err = nil }"}},
 		finds: lostData, seeds: 400,
 	},
 	{
 		name: "leaves the rolled segment out of the round",
 		edits: []edit{{
-			"plog/sync.go", "if err := s.Sync(); err != nil {",
+			"internal/storage/plog/sync.go", "if err := s.Sync(); err != nil {",
 			"if ON { if err := s.StartWrite(0, 0); err != nil { return err }; continue }\n@",
 		}},
 		finds: lostData, seeds: 300,
 	},
 	{
 		name:  "logs other bytes than it has read back",
-		edits: []edit{{"plog/readback.go", "r.staged = s", "if ON { clear(s.b) }\n@"}},
+		edits: []edit{{"internal/storage/plog/readback.go", "r.staged = s", "if ON { clear(s.b) }\n@"}},
 		finds: lostData, seeds: 300,
 	},
 	{
 		name: "shows what is in memory before its flush",
 		edits: []edit{{
-			"plog/read.go", "\t\tupto = limit.offset\n",
+			"internal/storage/plog/read.go", "\t\tupto = limit.offset\n",
 			"if ON && s.Buffered() <= limit.pos { limit.pos, limit.offset = to, upto }\n@",
 		}},
 		finds: `read up to`, seeds: 100,
@@ -117,14 +118,14 @@ var plants = []plant{
 	{
 		name: "shows one offset above the last stable one",
 		edits: []edit{{
-			"plog/offsets.go", "stable = spot{offset: offset, pos: pos}", "@\nif ON { stable.offset++ }",
+			"internal/storage/plog/offsets.go", "stable = spot{offset: offset, pos: pos}", "@\nif ON { stable.offset++ }",
 		}},
 		finds: `I11|stable offset`, seeds: 100, txns: true,
 	},
 	{
 		name: "shows the offsets of a transaction before its marker",
 		edits: []edit{{
-			"group/txnoffsets.go", "s.applyLogged(base+int64(i), pid,",
+			"internal/group/txnoffsets.go", "s.applyLogged(base+int64(i), pid,",
 			"s.applyLogged(base+int64(i), map[bool]int64{false: pid, true: -1}[ON],",
 		}},
 		finds: `I12|staged`, seeds: 300, txns: true,
@@ -154,17 +155,19 @@ var plants = []plant{
 	},
 	{
 		name:  "takes an aborted record for the newest of its key",
-		edits: []edit{{"clean/clean.go", "k.gone.holds(v) || v.Attrs().Control() {", "!ON && @"}},
+		edits: []edit{{"internal/storage/clean/clean.go", "k.gone.holds(v) || v.Attrs().Control() {", "!ON && @"}},
 		finds: `the newest of k\d, is gone`, seeds: 400, txns: true,
 	},
 	{
-		name:  "removes the marker of a transaction before its data",
-		edits: []edit{{"clean/filter.go", "err != nil || data || last", "err != nil || data && !ON || last"}},
+		name: "removes the marker of a transaction before its data",
+		edits: []edit{{"internal/storage/clean/filter.go",
+			"err != nil || data || last", "err != nil || data && !ON || last"}},
 		finds: `marker at \d+ is gone`, seeds: 400, txns: true,
 	},
 	{
-		name:  "removes tombstones at once",
-		edits: []edit{{"clean/filter.go", "expired := v.Attrs().Horizon() && ", "expired := ON || v.Attrs().Horizon() && "}},
+		name: "removes tombstones at once",
+		edits: []edit{{"internal/storage/clean/filter.go",
+			"expired := v.Attrs().Horizon() && ", "expired := ON || v.Attrs().Horizon() && "}},
 		finds: `the newest of k\d, is gone`, seeds: 400, txns: true,
 	},
 	{

@@ -5,7 +5,7 @@ import (
 
 	"sekali/batch"
 	"sekali/fuzz/model"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // compact runs one compaction of a partition. The process may die at any of its changes of a file.

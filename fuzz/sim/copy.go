@@ -7,9 +7,9 @@ import (
 	"path"
 	"time"
 
-	"sekali/backup"
+	"sekali/internal/backup"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // copied takes an image of the running node's directory, lets the node go on, and copies the image to a disk of its

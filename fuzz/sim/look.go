@@ -10,8 +10,8 @@ import (
 	"fmt"
 	"strconv"
 
+	"sekali/internal/storage/plog"
 	"sekali/pidmap"
-	"sekali/plog"
 )
 
 // watch compares the watermarks of a partition with the model (I1), and takes over a log that was opened.

@@ -15,15 +15,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"sekali/internal/buf"
+	"sekali/internal/base/buf"
 	"sekali/internal/clock"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
+	"sekali/internal/storage/wal"
 	"sekali/internal/vfs"
-	"sekali/internal/wal"
 	"sekali/meta"
 	"sekali/pidmap"
-	"sekali/plog"
 	"sekali/segment"
-	"sekali/store"
 )
 
 const dataDir = "/data"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"sekali/fuzz/model"
+	"sekali/internal/storage/wal"
 	"sekali/internal/vfs"
-	"sekali/internal/wal"
 )
 
 // do plays one operation.

@@ -8,9 +8,9 @@ import (
 
 	"sekali/batch"
 	"sekali/fuzz/model"
+	"sekali/internal/storage/plog"
 	"sekali/internal/vfs"
 	"sekali/pidmap"
-	"sekali/plog"
 )
 
 // answers collects what the waiters of a process were told, for the driver to look at once all is at rest.

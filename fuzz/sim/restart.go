@@ -4,9 +4,9 @@ import (
 	"math/rand/v2"
 	"path"
 
-	"sekali/internal/recycle"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/recycle"
 	"sekali/internal/vfs"
-	"sekali/plog"
 )
 
 // randomPlan is a power cut: from one that leaves nothing unflushed to one that leaves nearly everything, garbled or

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"sekali/fuzz/model"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // topicSet is the settings of the topic.

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"sekali/internal/storage/plog"
 	"sekali/internal/vfs"
-	"sekali/plog"
 	"sekali/segment"
 )
 

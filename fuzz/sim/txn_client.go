@@ -7,9 +7,9 @@ import (
 
 	"sekali/batch"
 	"sekali/coord"
-	"sekali/engine"
+	"sekali/internal/engine"
+	"sekali/internal/storage/plog"
 	"sekali/pidmap"
-	"sekali/plog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

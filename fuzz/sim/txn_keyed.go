@@ -9,8 +9,8 @@ import (
 
 	"sekali/batch"
 	"sekali/fuzz/model"
+	"sekali/internal/storage/plog"
 	"sekali/pidmap"
-	"sekali/plog"
 )
 
 // keyHorizon is delete.retention.ms of compacted topics.

@@ -8,8 +8,8 @@ import (
 
 	"sekali/batch"
 	"sekali/coord"
-	"sekali/group"
-	"sekali/plog"
+	"sekali/internal/group"
+	"sekali/internal/storage/plog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

@@ -13,12 +13,12 @@ import (
 
 	"sekali/batch"
 	"sekali/coord"
-	"sekali/engine"
 	"sekali/fuzz/internal/ledger"
-	"sekali/internal/idmap"
+	"sekali/internal/engine"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/plog"
-	"sekali/store"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"sekali/coord"
-	"sekali/group"
+	"sekali/internal/group"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

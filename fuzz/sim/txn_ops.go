@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"sekali/coord"
-	"sekali/engine"
-	"sekali/group"
-	"sekali/plog"
+	"sekali/internal/engine"
+	"sekali/internal/group"
+	"sekali/internal/storage/plog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

@@ -12,9 +12,9 @@ import (
 
 	"sekali/coord"
 	"sekali/fuzz/internal/ledger"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // This file has what the topic with message ids needs because its ids move into runs on disk.

@@ -6,9 +6,9 @@ import (
 	"syscall"
 
 	"sekali/coord"
-	"sekali/engine"
-	"sekali/internal/wal"
-	"sekali/store"
+	"sekali/internal/engine"
+	"sekali/internal/storage/store"
+	"sekali/internal/storage/wal"
 )
 
 // sick lets one flush of the journal of an id fail, and only that: what its owner writes meanwhile becomes durable in

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"sekali/coord"
-	"sekali/engine"
-	"sekali/group"
+	"sekali/internal/engine"
+	"sekali/internal/group"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // TxnSetup is what holds for one whole run of the transaction simulator.

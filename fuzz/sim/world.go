@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"sekali/fuzz/model"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // Violation is what a run found wrong.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"sekali/internal/vfs"
-	"sekali/wire"
+	"sekali/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -5,7 +5,7 @@ import (
 	"net"
 	"sync"
 
-	"sekali/internal/buf"
+	"sekali/internal/base/buf"
 	"sekali/internal/metrics"
 )
 

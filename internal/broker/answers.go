@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sekali/internal/buf"
+	"sekali/internal/base/buf"
 	"sekali/internal/clock"
 )
 

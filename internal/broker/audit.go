@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"sekali/auth"
 	"sekali/internal/access/audit"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/internal/vfs"

@@ -14,15 +14,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/changes"
 	"sekali/internal/clock"
 	"sekali/internal/front"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/front/queueadmin"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
-	"sekali/store"
 )
 
 func withAudit(t *testing.T, settings ...string) func(*Config) {

@@ -7,7 +7,7 @@ import (
 	"sekali/coord"
 	"sekali/internal/clock"
 	"sekali/internal/front"
-	"sekali/internal/metrics/notice"
+	"sekali/internal/health/notice"
 	"sekali/internal/metrics/telemetry"
 	"sekali/internal/share/queues"
 )

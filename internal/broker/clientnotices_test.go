@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/batch"
-	"sekali/engine"
+	"sekali/internal/engine"
 	"sekali/internal/front"
 	"sekali/internal/front/fronttag"
-	"sekali/internal/metrics/notice"
+	"sekali/internal/health/notice"
 	"sekali/internal/share"
 	"sekali/internal/testkit/rawclient"
 )

@@ -12,7 +12,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	corenode "sekali/internal/node"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // Cluster makes a server one node of several. Open fills in its listeners, its rack and the timers that have settings.

@@ -13,13 +13,13 @@ import (
 	"testing"
 	"time"
 
-	"sekali/backup"
-	"sekali/engine"
+	"sekali/internal/backup"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/engine"
 	corenode "sekali/internal/node"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"sekali/internal/cluster"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // converge ends a test of faults. It heals them and starts the nodes that are down. Every ISR must then fill by itself,

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"sekali/engine"
 	"sekali/internal/cluster"
+	"sekali/internal/engine"
 	"sekali/internal/testkit/rawclient"
 
 	"github.com/twmb/franz-go/pkg/kerr"

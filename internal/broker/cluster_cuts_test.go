@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"sekali/engine"
+	"sekali/internal/engine"
 	"sekali/internal/testkit/slow"
 
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/front"
 )
 

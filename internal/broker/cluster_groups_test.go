@@ -12,11 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/engine"
-	"sekali/group"
 	"sekali/internal/cluster"
+	"sekali/internal/engine"
+	"sekali/internal/group"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
-	"sekali/store"
 )
 
 func findGroup(t *testing.T, c *rawclient.Client, id string) kmsg.FindCoordinatorResponseCoordinator {

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"testing"
 
-	"sekali/engine"
 	"sekali/internal/cluster"
+	"sekali/internal/engine"
 	"sekali/internal/front"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/cluster"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
-	"sekali/store"
 )
 
 func startIDTrio(t *testing.T, change func(*Config)) *trio {

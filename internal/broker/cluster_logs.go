@@ -11,9 +11,9 @@ import (
 	"sekali/internal/broker/fetchsession"
 	"sekali/internal/broker/topology"
 	"sekali/internal/cluster"
-	"sekali/plog"
-	"sekali/store"
-	"sekali/wire"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
+	"sekali/internal/wire"
 )
 
 // What requests about one partition's log need on a cluster node: its leadership, and hints at the true leader.

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"sekali/coord"
-	"sekali/engine"
 	"sekali/internal/cluster"
+	"sekali/internal/engine"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/coord"
-	"sekali/engine"
+	"sekali/internal/engine"
 	"sekali/internal/twophase"
 )
 

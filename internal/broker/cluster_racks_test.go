@@ -15,9 +15,9 @@ import (
 
 	"sekali/internal/broker/api"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // inRacks puts node N in rackN, and turns reads by rack on for these nodes. A slow machine shrinks no ISR.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/cluster/status"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -11,8 +11,8 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // staleTrio is a cluster whose node 1 leads the topic t, and can miss a change of the settings while hours pass.

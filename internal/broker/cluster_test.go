@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"sekali/store"
+	"sekali/internal/storage/store"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

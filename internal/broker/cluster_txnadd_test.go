@@ -3,7 +3,7 @@ package broker
 import (
 	"testing"
 
-	"sekali/engine"
+	"sekali/internal/engine"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

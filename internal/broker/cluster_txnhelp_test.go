@@ -13,10 +13,10 @@ import (
 
 	"sekali/batch"
 	"sekali/coord"
-	"sekali/engine"
 	"sekali/internal/broker/api"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/engine"
 	"sekali/internal/testkit/rawclient"
 )
 

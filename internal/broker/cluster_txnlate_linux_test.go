@@ -5,9 +5,9 @@ import (
 	"net"
 	"testing"
 
-	"sekali/engine"
 	"sekali/internal/broker/api"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/engine"
 )
 
 // An offset lies in the socket behind a batch that waits for its verification, while the client hangs up and goes on.

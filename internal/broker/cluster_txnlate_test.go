@@ -7,11 +7,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
 	"sekali/coord"
-	"sekali/engine"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/engine"
 	"sekali/internal/front"
 	"sekali/internal/share"
 )

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"sekali/engine"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/engine"
 	"sekali/internal/testkit/rawclient"
 
 	"github.com/twmb/franz-go/pkg/kadm"

@@ -25,7 +25,7 @@ import (
 	"sekali/internal/metrics"
 	"sekali/internal/metrics/telemetry"
 	"sekali/internal/vfs"
-	"sekali/wire"
+	"sekali/internal/wire"
 )
 
 var (

@@ -24,7 +24,7 @@ import (
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
-	"sekali/wire"
+	"sekali/internal/wire"
 )
 
 // G2, small: every advertised version of every key gets a well-formed answer of that version; what is not advertised

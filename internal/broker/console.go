@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
 	"sekali/internal/front"
@@ -21,7 +21,7 @@ import (
 	"sekali/internal/mirror/owner"
 	"sekali/internal/vfs"
 	"sekali/internal/web/console"
-	"sekali/wire"
+	"sekali/internal/wire"
 )
 
 // ConsoleURLs are the addresses at which the console is shown: those of the HTTP listeners, then that of the admin port

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/front"
 	"sekali/internal/front/queueadmin"
 	"sekali/internal/share"

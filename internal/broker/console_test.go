@@ -13,15 +13,15 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/auth"
 	"sekali/batch"
+	"sekali/internal/access/auth"
 	"sekali/internal/cluster"
-	"sekali/internal/metrics/notice"
+	"sekali/internal/health/notice"
 	"sekali/internal/metrics/telemetry"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/web/console"
 	webgate "sekali/internal/web/gate"
-	"sekali/wire"
+	"sekali/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

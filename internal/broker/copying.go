@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sekali/backup"
 	"sekali/internal/access/audit"
+	"sekali/internal/backup"
 	"sekali/internal/base/connlimit"
 	"sekali/internal/clock"
 	"sekali/internal/tier/tierbackup"

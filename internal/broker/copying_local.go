@@ -10,8 +10,8 @@ import (
 	"sync"
 	"syscall"
 
-	"sekali/backup"
 	"sekali/internal/access/audit"
+	"sekali/internal/backup"
 	"sekali/internal/blob"
 	"sekali/internal/blob/bucket"
 	"sekali/internal/front"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/engine"
+	"sekali/internal/engine"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 

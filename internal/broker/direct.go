@@ -13,8 +13,8 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/front"
 	"sekali/internal/metrics/telemetry"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // direct lets the process that runs a single node append and read on its own goroutine, which saves the four hand-overs

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/engine"
+	"sekali/internal/engine"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/mirror/target"
 	"sekali/internal/testkit/rawclient"

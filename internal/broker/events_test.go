@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // logLines keeps what is logged as JSON.

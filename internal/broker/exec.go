@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/changes"
-	"sekali/wire"
+	"sekali/internal/wire"
 )
 
 // run executes what may run now, in order. Reader and writer call it; whoever finds the execution turn taken leaves,

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
-	"sekali/store"
 )
 
 type fetchedPart = kmsg.FetchResponseTopicPartition

@@ -13,14 +13,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
 	"sekali/batch"
+	"sekali/internal/access/auth"
 	"sekali/internal/access/quota"
 	"sekali/internal/cluster"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
-	"sekali/plog"
-	"sekali/store"
 )
 
 var sessionSeeds = flag.Uint64("sessionseeds", 1, "how many seeds TestSessionsAddUp plays")

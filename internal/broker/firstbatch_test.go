@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
-	"sekali/store"
 )
 
 func (n *adminNode) dialClient() *rawclient.Client {

@@ -5,8 +5,8 @@ import (
 	"syscall"
 	"testing"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // flushWay is where a server flushes what it acknowledges.

@@ -17,12 +17,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/front"
 	"sekali/internal/twophase"
 	"sekali/internal/vfs"
-	"sekali/wire"
+	"sekali/internal/wire"
 )
 
 var frontWindow = map[string]string{"sekali.dedup.window.ms": "3600000"}

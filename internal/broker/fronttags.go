@@ -8,8 +8,8 @@ import (
 
 	"sekali/internal/broker/api"
 	"sekali/internal/front/fronttag"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // condition puts the conditions of a tagged partition into its append, or rejects the batch and returns false.

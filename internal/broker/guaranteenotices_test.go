@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/engine"
+	"sekali/internal/engine"
 	"sekali/internal/front"
-	"sekali/internal/metrics/notice"
+	"sekali/internal/health/notice"
 	"sekali/internal/protect"
 	"sekali/internal/testkit/rawclient"
 )

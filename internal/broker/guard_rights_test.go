@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

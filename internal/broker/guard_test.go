@@ -5,10 +5,10 @@ import (
 	"slices"
 	"testing"
 
-	"sekali/auth"
 	"sekali/batch"
+	"sekali/internal/access/auth"
 	"sekali/internal/testkit/rawclient"
-	"sekali/wire"
+	"sekali/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -7,14 +7,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/fetchsession"
 	"sekali/internal/front/fronttag"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/whole"
-	"sekali/plog"
-	"sekali/store"
-	"sekali/wire"
+	"sekali/internal/wire"
 )
 
 // emptyBatchVersion is the first version of Fetch whose clients all cope with batches without records. Below it,

@@ -9,8 +9,8 @@ import (
 	"sekali/batch"
 	"sekali/internal/broker/fetchsession"
 	"sekali/internal/node/holes"
-	"sekali/plog"
-	"sekali/wire"
+	"sekali/internal/storage/plog"
+	"sekali/internal/wire"
 )
 
 // How consumers get past offsets without records where Kafka's logs have none.

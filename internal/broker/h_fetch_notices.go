@@ -3,7 +3,7 @@ package broker
 import (
 	"fmt"
 
-	"sekali/internal/metrics/notice"
+	"sekali/internal/health/notice"
 )
 
 // mayMissAborts reports whether the client reads uncommitted records, and may not know it. Most clients do so by

@@ -9,7 +9,7 @@ import (
 	"sekali/internal/broker/topology"
 	"sekali/internal/cluster"
 	corenode "sekali/internal/node"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // replicaChoice is what a Fetch says about the replicas that may serve it (KIP-392). With the zero value, only the

@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/broker/fetchsession"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // conditions is what resolve and read1 consult besides the partition's log. Whatever else they come to depend on must

@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // showToTailWatches tells package tailwatch where a client reads.

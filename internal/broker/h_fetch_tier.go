@@ -8,8 +8,8 @@ import (
 
 	"sekali/internal/broker/api"
 	"sekali/internal/front/fronttag"
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier/whole"
-	"sekali/plog"
 )
 
 // downloadWait is how long a Fetch that has nothing else waits for the bucket, whatever wait it asks for. It is below

@@ -9,16 +9,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
 	"sekali/batch"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/firstbatch"
 	"sekali/internal/cluster/replica"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/metrics"
 	"sekali/internal/metrics/telemetry"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // zstdVersion is the first version of Produce whose batches may be compressed with zstd (KIP-110).

@@ -4,8 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/batch"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // fromZeroVersion is the Produce version from which a log demands sequence 0 of an unknown transactional producer.

@@ -7,8 +7,8 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/broker/api"
-	"sekali/internal/idmap"
-	"sekali/plog"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/plog"
 )
 
 // validate checks a client's batch, and takes its message ids in the same walk if the topic has a window.

@@ -6,15 +6,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
 	"sekali/batch"
-	"sekali/engine"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/topology"
+	"sekali/internal/engine"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/mirror/owner"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // fromMirror reports whether a Produce request is a mirror's. Its first partition decides for all.

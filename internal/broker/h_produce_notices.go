@@ -9,11 +9,11 @@ import (
 	"sekali/batch"
 	"sekali/internal/broker/api"
 	"sekali/internal/cluster"
-	"sekali/internal/metrics/notice"
+	"sekali/internal/health/notice"
 	"sekali/internal/metrics/telemetry"
 	"sekali/internal/protect"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // arrival is a client's batch, as the notices need it.

@@ -9,8 +9,8 @@ import (
 	"sekali/internal/broker/rejection"
 	"sekali/internal/cluster"
 	"sekali/internal/front/fronttag"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // rejected handles a rejection by the log. A proven duplicate whose offset nobody knows any more (46) vouches for

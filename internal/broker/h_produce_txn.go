@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 
 	"sekali/coord"
-	"sekali/engine"
+	"sekali/internal/engine"
 	"sekali/internal/front/fronttag"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

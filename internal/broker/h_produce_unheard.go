@@ -9,7 +9,7 @@ import (
 
 	"sekali/internal/broker/api"
 	"sekali/internal/front/fronttag"
-	"sekali/internal/metrics/notice"
+	"sekali/internal/health/notice"
 	"sekali/internal/vfs"
 )
 

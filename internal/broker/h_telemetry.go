@@ -8,10 +8,10 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/broker/api"
-	"sekali/internal/idmap"
 	"sekali/internal/metrics/telemetry"
-	"sekali/plog"
-	"sekali/wire"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/plog"
+	"sekali/internal/wire"
 )
 
 // claimedRecordsMax bounds the records that a batch counts for before it is validated.

@@ -10,7 +10,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/metrics/telemetry"
-	"sekali/wire"
+	"sekali/internal/wire"
 )
 
 // handleApiVersions tells which versions of which keys are served (KIP-35, KIP-511, KIP-584, KIP-1242). A request of a

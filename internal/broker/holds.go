@@ -6,9 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"sekali/engine"
+	"sekali/internal/engine"
 	"sekali/internal/share/hold"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // newHeldLists comes before the store and the coordinators open, so its functions look those up when they are called.

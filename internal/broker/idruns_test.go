@@ -16,10 +16,10 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
 	"sekali/internal/feature"
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/plog"
 	"sekali/internal/testkit"
 	"sekali/internal/vfs"
-	"sekali/plog"
 )
 
 // earlierLimit stands for the 500,000 ids of a partition under tinyRuns.

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"sekali/internal/cluster"
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/plog"
 	"sekali/internal/vfs"
-	"sekali/plog"
 )
 
 func TestAFailoverWhileAWindowIsFilledStoresNoRepeat(t *testing.T) {

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/internal/kraft"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 const notImported = "not imported from Kafka"

@@ -13,7 +13,7 @@ import (
 	"sekali/internal/front"
 	"sekali/internal/share"
 	"sekali/internal/share/kafkastate"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 const (

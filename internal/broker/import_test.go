@@ -5,11 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	kt "sekali/internal/kraft/krafttest"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // The ACLs, users and run-time settings of a Kafka directory are in force after the import; the rest is named.

@@ -8,10 +8,10 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/front"
-	"sekali/internal/metrics/diagnosis"
-	"sekali/internal/metrics/unread"
+	"sekali/internal/health/diagnosis"
+	"sekali/internal/health/unread"
+	"sekali/internal/storage/store"
 	"sekali/internal/web/console"
-	"sekali/store"
 )
 
 // leadersWait is how long a collector waits for other nodes. Of its 2 s, the ages may take another second.

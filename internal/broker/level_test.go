@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"sekali/internal/cluster"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 )
 
 func TestOneNodeHoldsTheFeatureLevel(t *testing.T) {

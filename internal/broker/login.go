@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/access/oauth"
 	"sekali/internal/broker/api"
-	"sekali/wire"
+	"sekali/internal/wire"
 )
 
 // identity is who a connection belongs to. Immutable.

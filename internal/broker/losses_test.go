@@ -7,9 +7,9 @@ import (
 
 	"sekali/internal/clock"
 	corenode "sekali/internal/node"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // TestLossBetweenFlushesIsTold: with durability=written the logs are flushed once a second, and a power cut before that

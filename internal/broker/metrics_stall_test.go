@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"sekali/coord"
-	"sekali/group"
+	"sekali/internal/group"
 	"sekali/internal/vfs"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"sekali/coord"
-	"sekali/group"
+	"sekali/internal/group"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

@@ -18,7 +18,7 @@ import (
 	mirrorstatus "sekali/internal/mirror/status"
 	"sekali/internal/mirror/takeover"
 	mirrortarget "sekali/internal/mirror/target"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 func asMirrorTarget(t *testing.T, opts ...kgo.Opt) *mirrortarget.Client {

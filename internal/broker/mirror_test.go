@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
-	"sekali/engine"
+	"sekali/internal/access/auth"
+	"sekali/internal/engine"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/testkit/rawclient"
 )

@@ -14,8 +14,8 @@ import (
 	"sekali/internal/cluster/status"
 	"sekali/internal/metrics"
 	"sekali/internal/metrics/series"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // NewRegistry makes the registry of each server. Package sekali/broker replaces it when it is initialised; a program

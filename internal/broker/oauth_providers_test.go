@@ -16,7 +16,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/access/oauth"
 	"sekali/internal/access/oauth/oauthtest"
 	"sekali/internal/broker/settings"

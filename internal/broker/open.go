@@ -7,19 +7,19 @@ import (
 	"log/slog"
 	"path"
 
-	"sekali/engine"
 	"sekali/internal/access/oauth"
 	"sekali/internal/broker/fetchsession"
 	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
+	"sekali/internal/engine"
+	"sekali/internal/health/notice"
+	"sekali/internal/health/unread"
 	"sekali/internal/metrics"
-	"sekali/internal/metrics/notice"
-	"sekali/internal/metrics/unread"
 	corenode "sekali/internal/node"
 	"sekali/internal/share/hold"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // SettingsError is an error of Open for settings that are wrong together, or that name a file which cannot be used.

@@ -10,9 +10,9 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/metrics/metricstest"
 	"sekali/internal/metrics/prom"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
-	"sekali/plog"
-	"sekali/store"
 
 	"github.com/prometheus/client_golang/prometheus"
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"sekali/internal/clock"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // parking is one wait of a Fetch: for any of its partitions to move, or for its time to be up. A waiter that lost its

@@ -12,8 +12,8 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/front"
 	"sekali/internal/front/fronttag"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
-	"sekali/store"
 )
 
 // identified is a Produce request for topic t with one record that has the message id "m".

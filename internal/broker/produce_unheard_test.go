@@ -13,7 +13,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/cluster/peer"
-	"sekali/internal/metrics/notice"
+	"sekali/internal/health/notice"
 	"sekali/internal/testkit/rawclient"
 )
 

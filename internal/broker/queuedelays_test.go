@@ -12,7 +12,7 @@ import (
 	"sekali/internal/front/queueadmin"
 	"sekali/internal/metrics/metricstest"
 	"sekali/internal/share"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // The delayed record is due within the retention of a week, but is six days old.

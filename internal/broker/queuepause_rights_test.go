@@ -3,7 +3,7 @@ package broker
 import (
 	"testing"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/front"
 	"sekali/internal/front/queueadmin"
 )

@@ -8,7 +8,7 @@ import (
 	"sekali/internal/access/quota"
 	"sekali/internal/broker/api"
 	"sekali/internal/kraft"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 func (s *Server) openLimiter() {

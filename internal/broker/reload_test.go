@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"sekali/engine"
 	"sekali/internal/clock"
+	"sekali/internal/engine"
 	"sekali/internal/vfs"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -20,7 +20,7 @@ import (
 	"testing"
 	"time"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/clock"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"

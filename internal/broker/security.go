@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/base/tlsconf"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/settings"
 )
 

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/auth"
-	"sekali/engine"
+	"sekali/internal/access/auth"
+	"sekali/internal/engine"
 	kt "sekali/internal/kraft/krafttest"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

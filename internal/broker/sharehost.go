@@ -9,8 +9,8 @@ import (
 
 	"sekali/internal/broker/api"
 	"sekali/internal/front"
-	"sekali/store"
-	"sekali/wire"
+	"sekali/internal/storage/store"
+	"sekali/internal/wire"
 )
 
 // shareHost is the shareapi.Host of a server.

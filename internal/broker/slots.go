@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"sekali/internal/access/quota"
-	"sekali/wire"
+	"sekali/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

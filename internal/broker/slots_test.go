@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"sekali/internal/check"
-	"sekali/wire"
+	"sekali/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"

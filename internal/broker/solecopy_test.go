@@ -12,10 +12,10 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/receipts"
 	"sekali/internal/cluster/status"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 func findingsOfKind(n *node, kind string) []status.Finding {

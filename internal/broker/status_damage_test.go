@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"sekali/internal/checkpoint"
 	"sekali/internal/cluster/status"
 	"sekali/internal/front"
+	"sekali/internal/storage/checkpoint"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 	"sekali/segment"

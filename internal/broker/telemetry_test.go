@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"sekali/wire"
+	"sekali/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

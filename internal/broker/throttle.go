@@ -16,7 +16,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/metrics"
 	"sekali/internal/vfs"
-	"sekali/wire"
+	"sekali/internal/wire"
 )
 
 // How quotas act on connections and requests. A request to which none applies has no session in its slot.

@@ -17,16 +17,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/group"
 	"sekali/internal/access/quota"
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
 	"sekali/internal/front"
+	"sekali/internal/group"
 	kt "sekali/internal/kraft/krafttest"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // quotaEntry reads an entity as "user=alice client-id", where a type without a name is its default. 0 removes.

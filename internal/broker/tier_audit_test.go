@@ -11,9 +11,9 @@ import (
 
 	"sekali/internal/blob"
 	"sekali/internal/cluster/status"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierstatus"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // watchesBucket makes the sweep, the audit and the scrub frequent.

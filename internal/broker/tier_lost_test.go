@@ -15,10 +15,10 @@ import (
 	"sekali/internal/blob"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/plog"
 )
 
 func (p tieredPart) must(err error) {

@@ -13,12 +13,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/plog"
-	"sekali/store"
 )
 
 func (p tieredPart) wantRestarts(want float64) {

@@ -21,13 +21,13 @@ import (
 	"sekali/internal/blob/bucket"
 	"sekali/internal/clock"
 	"sekali/internal/front"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/internal/web/console"
 	"sekali/meta"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // testBucket is a bucket that outlives nodes, and can be down or hold its downloads.

@@ -15,9 +15,9 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/cluster"
+	"sekali/internal/storage/plog"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/tier/tierstatus"
-	"sekali/plog"
 )
 
 func TestTieredStatusKeepsAFailedUpload(t *testing.T) {

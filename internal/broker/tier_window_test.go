@@ -8,9 +8,9 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/front"
+	"sekali/internal/storage/plog"
 	"sekali/internal/web/api"
 	"sekali/meta"
-	"sekali/plog"
 )
 
 // wantGap finds a change of the topic t rejected with an error that has these texts.

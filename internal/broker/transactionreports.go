@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"sekali/internal/clock"
-	"sekali/internal/metrics/diagnosis"
+	"sekali/internal/health/diagnosis"
 	"sekali/internal/web/console"
 )
 

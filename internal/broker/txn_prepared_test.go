@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/twophase"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 func withTwoPhase(c *Config) { c.Txns.TwoPhase, c.TxnPartitions, c.OffsetsPartitions = true, 2, 2 }

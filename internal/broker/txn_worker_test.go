@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/engine"
+	"sekali/internal/engine"
 )
 
 // groupWorker is a member of a consumer group that reads t1, with its producer.

@@ -18,8 +18,8 @@ import (
 
 	"sekali/internal/front"
 	"sekali/internal/share/grouphold"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
-	"sekali/store"
 )
 
 var promtool = flag.String("promtool", "", "the program that judges the scrapes of TestAlertDrill by docs/alerts.yml")

@@ -9,11 +9,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/group"
 	"sekali/internal/front"
 	"sekali/internal/front/fronttag"
+	"sekali/internal/group"
 	"sekali/internal/share/grouphold"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // startPay returns a node with the topic pay. Its partitions 0 and 1 each have three records that are an hour old, and

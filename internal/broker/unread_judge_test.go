@@ -16,7 +16,7 @@ import (
 
 	"sekali/internal/front"
 	"sekali/internal/front/fronttag"
-	"sekali/internal/metrics/diagnosis"
+	"sekali/internal/health/diagnosis"
 )
 
 var judgeRounds = flag.Int("judge-rounds", 1, "how many rounds TestWaitingIsToldTruly runs, on one node and on three")

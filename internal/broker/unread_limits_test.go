@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/front/fronttag"
-	"sekali/internal/metrics/diagnosis"
+	"sekali/internal/health/diagnosis"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/testkit/slow"
 )

@@ -17,7 +17,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/front"
 	frontworker "sekali/internal/front/worker"
-	"sekali/internal/metrics/diagnosis"
+	"sekali/internal/health/diagnosis"
 	"sekali/internal/share/grouphold"
 )
 

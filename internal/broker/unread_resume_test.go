@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/front"
+	"sekali/internal/storage/plog"
 	"sekali/internal/testkit/rawclient"
-	"sekali/plog"
 )
 
 // wantResumed checks that a fetch at a deleted offset of t takes a consumer to next, and that one at the offset before

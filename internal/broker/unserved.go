@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
-	"sekali/wire"
+	"sekali/internal/wire"
 )
 
 // unsupportedKeys are the requests of Kafka's features that sekali lacks, each with the reason to give.

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/base/memconn"
+	"sekali/internal/storage/plog"
 	"sekali/internal/vfs"
-	"sekali/plog"
 )
 
 // ownership is a transactional id and a producer id that the coordinator has given to it. A producer id never passes to

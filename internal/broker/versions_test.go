@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"sekali/wire"
+	"sekali/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

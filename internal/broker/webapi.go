@@ -3,18 +3,18 @@ package broker
 import (
 	"slices"
 
-	"sekali/auth"
 	"sekali/internal/access/audit"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/cluster"
 	"sekali/internal/feature"
 	"sekali/internal/front"
-	"sekali/internal/idmap"
-	"sekali/internal/metrics/notice"
+	"sekali/internal/health/notice"
 	"sekali/internal/metrics/telemetry"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/store"
 	webapi "sekali/internal/web/api"
 	"sekali/internal/web/console"
-	"sekali/store"
 )
 
 // newAPI makes the routes of the HTTP API.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/access/quota"
 	"sekali/internal/front"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 )
 
 // The HTTP listeners of startSecureWeb.

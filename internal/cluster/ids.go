@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
 )
 
 // A topic whose message ids count across partitions takes them only at a node that leads all its partitions. That is

@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
 	"sekali/meta"
 )
 

@@ -17,8 +17,8 @@ var update = flag.Bool("update", false, "rewrite the manual's tables of features
 // A name is declared here as a constant, and package store exports some of them.
 func TestEveryNameHasARow(t *testing.T) {
 	declarations := map[string]*regexp.Regexp{
-		"features.go":      regexp.MustCompile(`(?m)^\t\w+ += "(.*)"`),
-		"../../store/*.go": regexp.MustCompile(`\b[fF]eature[A-Z]\w* += "(.*)"`),
+		"features.go":           regexp.MustCompile(`(?m)^\t\w+ += "(.*)"`),
+		"../storage/store/*.go": regexp.MustCompile(`\b[fF]eature[A-Z]\w* += "(.*)"`),
 	}
 
 	found := 0

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/front/fronttag"
-	"sekali/internal/space"
+	"sekali/internal/storage/space"
 )
 
 // createWait is how long the broker may take to create a topic.

@@ -9,9 +9,9 @@ import (
 	"strconv"
 
 	"sekali/index"
-	"sekali/internal/checkpoint"
+	"sekali/internal/storage/checkpoint"
+	"sekali/internal/storage/plog"
 	"sekali/internal/vfs"
-	"sekali/plog"
 	"sekali/segment"
 )
 

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"sekali/broker"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // TestRepairCommand does on real files what the messages of a daemon say: sekali check --repair tells what it will do,

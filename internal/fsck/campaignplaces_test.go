@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"sekali/batch"
-	"sekali/internal/wal"
+	"sekali/internal/storage/store"
+	"sekali/internal/storage/wal"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // stretch is a region of a file, by its name in docs/format.

@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"sekali/broker"
+	"sekali/internal/storage/store"
+	"sekali/internal/storage/wal"
 	"sekali/internal/vfs"
-	"sekali/internal/wal"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // afterPowerCut is a directory whose latest records, markers and offsets are in the write-ahead log alone. Only the

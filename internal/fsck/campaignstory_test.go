@@ -10,8 +10,8 @@ import (
 
 	"sekali/batch"
 	"sekali/broker"
-	"sekali/engine"
 	"sekali/internal/clock"
+	"sekali/internal/engine"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 	"sekali/meta"

@@ -16,11 +16,11 @@ import (
 
 	"sekali/broker"
 	"sekali/internal/blob"
-	"sekali/internal/recycle"
+	"sekali/internal/storage/recycle"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/stored"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // Options name the directory and say how to check it.

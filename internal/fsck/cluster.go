@@ -6,9 +6,9 @@ import (
 	"path"
 	"strings"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // A cluster node's directory is checked against its copy of the metadata, which may lag, and against its list of

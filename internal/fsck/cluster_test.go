@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"sekali/broker"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 func nodeHome(t *testing.T) *vfs.Mem {

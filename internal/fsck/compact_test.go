@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"sekali/batch"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // fillTable writes a compacted topic: idempotent and plain producers, transactions of both outcomes, all codecs.

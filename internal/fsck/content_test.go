@@ -9,8 +9,8 @@ import (
 
 	"sekali/batch"
 	"sekali/broker"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // crafted is one batch of n records of a producer.

@@ -12,12 +12,12 @@ import (
 	"testing"
 
 	"sekali/broker"
-	"sekali/internal/checkpoint"
+	"sekali/internal/storage/checkpoint"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/plog"
 	"sekali/segment"
-	"sekali/store"
 )
 
 // furnished is a directory that was filled and closed in order, as files.

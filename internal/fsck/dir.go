@@ -12,11 +12,11 @@ import (
 
 	"sekali/internal/access/quota"
 	"sekali/internal/base/retention"
-	"sekali/internal/checkpoint"
+	"sekali/internal/storage/checkpoint"
+	"sekali/internal/storage/store"
+	"sekali/internal/storage/wal"
 	"sekali/internal/vfs"
-	"sekali/internal/wal"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // kraftDir is the directory Kafka keeps its own metadata in; it is no partition of ours.

@@ -9,16 +9,16 @@ import (
 	"strings"
 
 	"sekali/internal/base/retention"
-	"sekali/internal/checkpoint"
 	"sekali/internal/cli/render"
-	"sekali/internal/idmap"
-	"sekali/internal/offsetlist"
-	"sekali/internal/recycle"
+	"sekali/internal/storage/checkpoint"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/offsetlist"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/recycle"
+	"sekali/internal/storage/store"
+	"sekali/internal/storage/wal"
 	"sekali/internal/vfs"
-	"sekali/internal/wal"
 	"sekali/meta"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // DumpOptions say how much Dump shows, and in which form.

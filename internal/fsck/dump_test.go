@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"sekali/coord"
-	"sekali/engine"
+	"sekali/internal/engine"
+	"sekali/internal/storage/plog"
 	"sekali/internal/vfs"
-	"sekali/plog"
 )
 
 func dumped(fs vfs.FS, name string, asJSON bool) (string, error) {

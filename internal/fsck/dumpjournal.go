@@ -6,11 +6,11 @@ import (
 	"strconv"
 
 	"sekali/coord"
-	"sekali/engine"
-	"sekali/group"
+	"sekali/internal/engine"
+	"sekali/internal/group"
 	"sekali/internal/share"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // decoder reads the records of the internal topic that a .log belongs to by the name of its directory; nil: none.

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"sekali/batch"
+	"sekali/internal/storage/store"
+	"sekali/internal/storage/wal"
 	"sekali/internal/vfs"
-	"sekali/internal/wal"
-	"sekali/store"
 )
 
 // control shows wal.ControlFile without the salt, which no client may learn.

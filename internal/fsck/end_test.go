@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/engine"
+	"sekali/internal/engine"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // TestRepairFar: the durable mark lies further above what is left of a log than a segment reaches. Segments without

@@ -7,7 +7,7 @@ import (
 	"path"
 
 	"sekali/batch"
-	"sekali/internal/checkpoint"
+	"sekali/internal/storage/checkpoint"
 	"sekali/internal/vfs"
 	"sekali/segment"
 )

@@ -3,7 +3,7 @@ package fsck
 import (
 	"fmt"
 
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // features checks the list of features of a directory of format 2, and calls mend if it is missing or damaged.

@@ -3,9 +3,9 @@ package fsck
 import (
 	"strings"
 
-	"sekali/internal/offsetlist"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/offsetlist"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // foreign judges a name that is none of a segment's.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"sekali/broker"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // Short names for the shared fixtures.

@@ -9,9 +9,9 @@ import (
 	"os"
 	"path"
 
-	"sekali/internal/offsetlist"
+	"sekali/internal/storage/offsetlist"
+	"sekali/internal/storage/plog"
 	"sekali/internal/vfs"
-	"sekali/plog"
 	"sekali/segment"
 )
 

@@ -7,9 +7,9 @@ import (
 	"syscall"
 	"testing"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 const tableHoles = homeDir + "/table-0/sekali.holes"

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/internal/idmap"
-	"sekali/internal/idrun"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/idrun"
 )
 
 // checkIDRuns reads the runs that the newest id file lists, a few pages at a time.

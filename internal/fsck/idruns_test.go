@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"sekali/broker"
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
 	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 )

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // mayDrop reports whether records may have been dropped by their message ids from a topic's batches. Of a topic that

@@ -10,7 +10,7 @@ import (
 
 	"sekali/batch"
 	"sekali/coord"
-	"sekali/engine"
+	"sekali/internal/engine"
 	"sekali/internal/vfs"
 	"sekali/segment"
 )

@@ -13,10 +13,10 @@ import (
 	"sekali/batch"
 	"sekali/broker"
 	"sekali/coord"
-	"sekali/engine"
+	"sekali/internal/engine"
+	"sekali/internal/storage/store"
 	"sekali/internal/twophase"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 
 	"sekali/batch"
 	"sekali/coord"
-	"sekali/engine"
-	"sekali/group"
+	"sekali/internal/engine"
+	"sekali/internal/group"
 	"sekali/internal/vfs"
 )
 

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"sekali/index"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/segment"
-	"sekali/store"
 )
 
 func TestPreallocatedIndexesOfKafka(t *testing.T) {

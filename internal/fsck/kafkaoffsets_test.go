@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/batch"
-	"sekali/engine"
-	"sekali/group"
+	"sekali/internal/engine"
+	"sekali/internal/group"
 	"sekali/internal/vfs"
 )
 

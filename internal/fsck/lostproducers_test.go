@@ -5,8 +5,8 @@ import (
 	"path"
 	"testing"
 
+	"sekali/internal/storage/plog"
 	"sekali/internal/vfs"
-	"sekali/plog"
 )
 
 // Every snapshot that remembered a deleted batch is damaged. With a repair or without, its retry is not stored, a new

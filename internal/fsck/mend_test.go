@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"sekali/batch"
+	"sekali/internal/storage/plog"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
-	"sekali/plog"
 	"sekali/segment"
 )
 

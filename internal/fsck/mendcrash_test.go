@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"sekali/batch"
-	"sekali/engine"
+	"sekali/internal/engine"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // TestMendCrash: a repair that dies at any operation on a file, by a kill or a power cut, leaves a directory from which

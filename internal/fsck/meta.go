@@ -5,8 +5,8 @@ import (
 	"io"
 	"path"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // dirRepair is what would make a start accept the files at the top of the directory again. Whatever it takes out of the

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/internal/offsetlist"
+	"sekali/internal/storage/offsetlist"
 	"sekali/segment"
 )
 

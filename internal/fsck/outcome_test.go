@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"sekali/batch"
-	"sekali/engine"
+	"sekali/internal/engine"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
-	"sekali/plog"
 	"sekali/segment"
-	"sekali/store"
 )
 
 // payerOutcomes are those of the transactions that decidedHome runs: c commits, a aborts.

@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/internal/recycle"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/recycle"
+	"sekali/internal/storage/store"
+	"sekali/internal/storage/wal"
 	"sekali/internal/vfs"
-	"sekali/internal/wal"
-	"sekali/plog"
 	"sekali/segment"
-	"sekali/store"
 )
 
 const (

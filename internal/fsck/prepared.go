@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"sekali/coord"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // twoPhaseFields is what dump shows of an id for which recover was called.

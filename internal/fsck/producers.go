@@ -11,8 +11,8 @@ import (
 
 	"sekali/batch"
 	"sekali/coord"
-	"sekali/engine"
 	"sekali/index"
+	"sekali/internal/engine"
 	"sekali/internal/vfs"
 	"sekali/pidmap"
 	"sekali/segment"

@@ -5,8 +5,8 @@ import (
 	"io"
 	"slices"
 
-	"sekali/engine"
-	"sekali/store"
+	"sekali/internal/engine"
+	"sekali/internal/storage/store"
 )
 
 // mayHoldQueues reports whether share groups may keep their state in the partition. Its records cannot tell: all those

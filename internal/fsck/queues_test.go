@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/coord"
-	"sekali/engine"
-	"sekali/group"
+	"sekali/internal/engine"
+	"sekali/internal/group"
 	"sekali/internal/share"
 	"sekali/internal/twophase"
 	"sekali/internal/vfs"

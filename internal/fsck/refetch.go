@@ -10,11 +10,11 @@ import (
 	"slices"
 
 	"sekali/internal/blob"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/stored"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/segment"
-	"sekali/store"
 )
 
 // loss is offsets [from, to) that a repair would replace by batches without records.

@@ -11,11 +11,11 @@ import (
 
 	"sekali/batch"
 	"sekali/coord"
-	"sekali/internal/checkpoint"
+	"sekali/internal/storage/checkpoint"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/plog"
 	"sekali/segment"
-	"sekali/store"
 )
 
 // repair is what would make a partition open again: it is planned while the partition is checked and applied when it

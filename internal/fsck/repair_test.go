@@ -11,11 +11,11 @@ import (
 	"testing"
 
 	"sekali/batch"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
-	"sekali/plog"
 	"sekali/segment"
-	"sekali/store"
 )
 
 // killed is a directory whose process died a few seconds after its last write: everything lies below the durable marks.

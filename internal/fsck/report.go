@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"strings"
 
-	"sekali/internal/checkpoint"
 	"sekali/internal/cli/render"
-	"sekali/internal/wal"
+	"sekali/internal/storage/checkpoint"
+	"sekali/internal/storage/wal"
 )
 
 // Levels of a finding. Damage is a broken rule; a note is worth knowing and no damage, like a tail that the next start

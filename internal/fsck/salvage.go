@@ -10,9 +10,9 @@ import (
 	"strconv"
 	"strings"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // Keys of the metadata that a repair writes; the topic's name follows.

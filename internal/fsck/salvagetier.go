@@ -11,15 +11,15 @@ import (
 	"strings"
 
 	"sekali/internal/blob"
-	"sekali/internal/checkpoint"
 	"sekali/internal/protect"
+	"sekali/internal/storage/checkpoint"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier"
 	"sekali/internal/tier/stored"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/segment"
-	"sekali/store"
 )
 
 // keepAllTiered is keepAll for a topic with records in the bucket.

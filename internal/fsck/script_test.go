@@ -14,10 +14,10 @@ import (
 
 	"sekali/batch"
 	"sekali/coord"
-	"sekali/engine"
+	"sekali/internal/engine"
+	"sekali/internal/storage/plog"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
-	"sekali/plog"
 	"sekali/segment"
 )
 

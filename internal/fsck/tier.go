@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"path"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/tier"
 	"sekali/internal/tier/stored"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/segment"
-	"sekali/store"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"sekali/coord"
-	"sekali/engine"
+	"sekali/internal/engine"
 	"sekali/segment"
 )
 

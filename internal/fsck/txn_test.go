@@ -15,11 +15,11 @@ import (
 
 	"sekali/batch"
 	"sekali/coord"
-	"sekali/engine"
-	"sekali/group"
+	"sekali/internal/engine"
+	"sekali/internal/group"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // teller is a home with an engine: transactions and groups as a daemon has them. The topic "a" has two partitions, each

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"sekali/batch"
-	"sekali/internal/checkpoint"
+	"sekali/internal/storage/checkpoint"
 )
 
 // unsaved reports whether leader-epoch-checkpoint may lack the epoch of an offset. The daemon writes the file before

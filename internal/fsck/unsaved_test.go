@@ -7,9 +7,9 @@ import (
 	"slices"
 	"testing"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/segment"
-	"sekali/store"
 )
 
 // TestUnsavedEpochs: after crashes the epoch file lacks the epochs above the recovery point, or is missing. That is no

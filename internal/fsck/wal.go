@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"path"
 
+	"sekali/internal/storage/store"
+	"sekali/internal/storage/wal"
 	"sekali/internal/vfs"
-	"sekali/internal/wal"
-	"sekali/store"
 )
 
 const ruleWAL = "wal"

@@ -10,11 +10,11 @@ import (
 	"testing"
 
 	"sekali/broker"
+	"sekali/internal/storage/store"
+	"sekali/internal/storage/wal"
 	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
-	"sekali/internal/wal"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // cutWithRing is a directory after a power cut, whose records lie below the durable mark and in the ring alone.

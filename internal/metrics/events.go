@@ -10,12 +10,12 @@ import (
 	"syscall"
 	"time"
 
-	"sekali/engine"
 	"sekali/internal/clock"
+	"sekali/internal/engine"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/pidmap"
-	"sekali/plog"
 	"sekali/segment"
-	"sekali/store"
 )
 
 // events turns what one log tells into counters and, where an operator must know, into one structured log line. It is

@@ -15,9 +15,9 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/metrics/metricstest"
 	"sekali/internal/metrics/prom"
+	"sekali/internal/storage/store"
 	"sekali/pidmap"
 	"sekali/segment"
-	"sekali/store"
 )
 
 // logLines keeps what one goroutine logs as JSON.

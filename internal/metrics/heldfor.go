@@ -3,7 +3,7 @@ package metrics
 import (
 	"time"
 
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // HeldFor is how long the last stable offset of a partition has been seen at stable; 0 before the first look at it.

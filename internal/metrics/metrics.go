@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/metrics/series"
+	"sekali/internal/wire"
 	"sekali/pidmap"
-	"sekali/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

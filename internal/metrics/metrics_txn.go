@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"sekali/coord"
-	"sekali/group"
 	"sekali/internal/clock"
+	"sekali/internal/group"
 	"sekali/internal/metrics/series"
 
 	"github.com/twmb/franz-go/pkg/kerr"

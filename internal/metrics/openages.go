@@ -9,7 +9,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/metrics/series"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // OpenAges tells how long the oldest open transaction of each partition has held the last stable offset where it is. It

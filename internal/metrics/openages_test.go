@@ -8,7 +8,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/metrics/metricstest"
 	"sekali/internal/metrics/prom"
-	"sekali/store"
+	"sekali/internal/storage/store"
 
 	"github.com/prometheus/client_golang/prometheus"
 )

@@ -7,8 +7,8 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/metrics/prom"
+	"sekali/internal/storage/store"
 	"sekali/segment"
-	"sekali/store"
 )
 
 func TestDamagedReplicaGetsNoSingleNodeAdvice(t *testing.T) {

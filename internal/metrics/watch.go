@@ -6,8 +6,8 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/metrics/series"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // storeCollector shows what a store holds at the time of a scrape. It keeps nothing itself.

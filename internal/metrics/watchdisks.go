@@ -1,8 +1,8 @@
 package metrics
 
 import (
-	"sekali/internal/space"
-	"sekali/store"
+	"sekali/internal/storage/space"
+	"sekali/internal/storage/store"
 )
 
 // disks sends the free space of each disk.

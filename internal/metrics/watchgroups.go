@@ -5,12 +5,12 @@ import (
 	"maps"
 	"slices"
 
-	"sekali/group"
 	"sekali/internal/clock"
-	"sekali/internal/metrics/diagnosis"
+	"sekali/internal/group"
+	"sekali/internal/health/diagnosis"
+	"sekali/internal/health/unread"
 	"sekali/internal/metrics/series"
-	"sekali/internal/metrics/unread"
-	"sekali/store"
+	"sekali/internal/storage/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

@@ -3,10 +3,10 @@ package metrics
 import (
 	"time"
 
-	"sekali/internal/idmap"
 	"sekali/internal/metrics/series"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // idCollector shows the topics that have message ids. It takes no lock of a log.

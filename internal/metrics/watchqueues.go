@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/clock"
+	"sekali/internal/health/unread"
 	"sekali/internal/metrics/series"
-	"sekali/internal/metrics/unread"
 	"sekali/internal/share"
 	"sekali/internal/share/queues"
 )

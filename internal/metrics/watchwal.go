@@ -1,6 +1,6 @@
 package metrics
 
-import "sekali/store"
+import "sekali/internal/storage/store"
 
 // wal sends the series of the write-ahead log.
 func (s samples) wal(st *store.Store) {

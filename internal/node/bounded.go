@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // boundedMeta ends each call after a timeout with an error that wraps store.ErrNoQuorum, for users of the metadata

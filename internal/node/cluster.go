@@ -24,9 +24,9 @@ import (
 	"sekali/internal/cluster/status"
 	"sekali/internal/cluster/tunnel"
 	"sekali/internal/cluster/txnroute"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 const (

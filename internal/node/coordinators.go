@@ -4,10 +4,10 @@ import (
 	"time"
 
 	"sekali/coord"
-	"sekali/engine"
-	"sekali/group"
 	"sekali/internal/cluster"
-	"sekali/store"
+	"sekali/internal/engine"
+	"sekali/internal/group"
+	"sekali/internal/storage/store"
 )
 
 // loadMax bounds the wait of a request for a shard that this node is about to load.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // endDeletions goes on with deletions of topics that a crash or a fault cut short; their names stay taken until it

@@ -8,7 +8,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // probeFile is removed as soon as it is open. If a crash leaves it, every release takes it for one of the cluster's

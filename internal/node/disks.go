@@ -11,8 +11,8 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
-	"sekali/internal/space"
-	"sekali/store"
+	"sekali/internal/storage/space"
+	"sekali/internal/storage/store"
 )
 
 // What a cluster node has open beside the files of a single one: etcd's, and the links and etcd's streams to each peer.

@@ -8,8 +8,8 @@ import (
 	"sekali/internal/base/retention"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 )
 
 func (n *Node) freshness() *retention.Freshness { return n.store.Timekeeper().Freshness() }

@@ -8,7 +8,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // GiveUp is cluster.Agent.GiveUpNode within the Timeout.

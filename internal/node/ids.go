@@ -7,9 +7,9 @@ import (
 
 	"sekali/internal/base/shell"
 	"sekali/internal/cluster/status"
-	"sekali/internal/idmap"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
 )
 
 func TestOnlyALastingRejectionOfIDsIsAFinding(t *testing.T) {

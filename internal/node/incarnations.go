@@ -14,8 +14,8 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // errOldCopy is a directory on which the node has run since it was copied.

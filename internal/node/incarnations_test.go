@@ -11,9 +11,9 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster/peer/peertest"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // heldMeta lets no transaction through; it keeps the first.

@@ -7,8 +7,8 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/replica"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

@@ -7,7 +7,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/feature"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // checkLevel keeps a program that is too old for its cluster from opening the store, which acts on the metadata.

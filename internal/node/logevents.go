@@ -3,8 +3,8 @@ package node
 import (
 	"sekali/internal/node/norecords"
 	"sekali/internal/node/notes"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // NoRecords knows which deleted offsets had no record.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 func TestFailedMetadataIsLoggedOnce(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/status"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 func (m *member) removed(tp store.TP) bool { return m.next.Load().Removed(m.NodeID, keyOf(tp)) }

@@ -11,19 +11,19 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sekali/engine"
-	"sekali/internal/buf"
+	"sekali/internal/base/buf"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/imaging"
 	"sekali/internal/cluster/shareroute"
+	"sekali/internal/engine"
 	"sekali/internal/node/norecords"
 	"sekali/internal/share/queues"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tiering"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/plog"
-	"sekali/store"
 )
 
 const (

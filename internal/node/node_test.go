@@ -10,14 +10,14 @@ import (
 
 	"sekali/batch"
 	"sekali/coord"
-	"sekali/engine"
-	"sekali/group"
 	"sekali/internal/clock"
+	"sekali/internal/engine"
+	"sekali/internal/group"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/plog"
-	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

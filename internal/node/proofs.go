@@ -10,8 +10,8 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // stopRecord is the content of store.StopFile: where each copy ended at an orderly stop. A start that finds all of them

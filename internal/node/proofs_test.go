@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 func TestOnlyAnOrderlyStopHandsProofsOn(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/cluster"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // Reads decides which replica of a cluster serves a consumer (KIP-392, R22). Any goroutine may use it.

@@ -5,9 +5,9 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/receipts"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // Trust says when a crashed node's copies may decide an election without all other replicas (R21).

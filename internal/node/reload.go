@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"sekali/internal/clock"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // reopened are partitions that serve again, for the engine to hear of. Any goroutine puts, Node.reload takes.

@@ -3,10 +3,10 @@ package node
 import (
 	"sekali/batch"
 	"sekali/coord"
-	"sekali/engine"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/replica"
-	"sekali/store"
+	"sekali/internal/engine"
+	"sekali/internal/storage/store"
 )
 
 func keyOf(tp store.TP) cluster.TP { return cluster.TP{Topic: tp.ID, Partition: tp.Partition} }

@@ -8,8 +8,8 @@ import (
 	"sekali/internal/cluster/shareroute"
 	"sekali/internal/cluster/status"
 	"sekali/internal/share"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // Shares connects the partitions that this node leads with the coordinators of share groups.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"sekali/internal/cluster"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // caughtUpAfter is how long an ISR member is under one leader until it counts as whole again. It has then copied what

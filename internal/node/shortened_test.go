@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"sekali/internal/cluster"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 func TestShortCopyIsRegisteredUntilItHasCaughtUp(t *testing.T) {

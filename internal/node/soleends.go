@@ -13,10 +13,10 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
-	"sekali/internal/kept"
+	"sekali/internal/storage/kept"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/plog"
-	"sekali/store"
 )
 
 const (

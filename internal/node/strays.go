@@ -11,7 +11,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster/status"
-	"sekali/internal/kept"
+	"sekali/internal/storage/kept"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/internal/kept"
+	"sekali/internal/storage/kept"
 )
 
 func TestUndecidedRecordsAreNotToBeSentAgain(t *testing.T) {

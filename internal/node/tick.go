@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 const (

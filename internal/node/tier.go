@@ -4,10 +4,10 @@ import (
 	"fmt"
 
 	"sekali/internal/cluster"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tiering"
 	"sekali/internal/tier/whole"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // Tier is the node's tiered storage, or nil if that is off.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"sekali/internal/cluster/status"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 )
 
 func TestTombstoneStaysUntilTheCopyIsGone(t *testing.T) {

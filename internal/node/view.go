@@ -8,8 +8,8 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // View is the latest metadata that the node has applied (R14); nil on a single node.

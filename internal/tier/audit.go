@@ -9,8 +9,8 @@ import (
 	"sort"
 
 	"sekali/internal/blob"
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier/tierformat"
-	"sekali/plog"
 )
 
 // Flaw is an object with the offsets [From, Next) that is missing or damaged, or whose index is.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"sekali/internal/blob"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierformat"
 	"sekali/meta"
-	"sekali/store"
 )
 
 const backupsKept = 2

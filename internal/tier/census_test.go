@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"sekali/internal/blob"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 func TestEmptyManifestsPushOutNoBackup(t *testing.T) {

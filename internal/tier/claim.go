@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"sekali/internal/blob"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierformat"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // ClaimKey is the metadata key of the cluster's claim on its bucket.

@@ -13,7 +13,7 @@
 //
 // view.due (upload.go) chooses the segments to upload, by the topic's remote.copy.lag settings, and package tiering
 // decides when the node uploads them. The census (census.go) decides which objects are dead, and Sweep when they go.
-// Log.retain (plog/retain.go) decides when an uploaded segment leaves the disk, by the topic's local.retention
+// plog's Log.retain decides when an uploaded segment leaves the disk, by the topic's local.retention
 // settings. Release only verifies the bucket's copy before that.
 //
 // The claim, which is in both the bucket and the metadata, keeps two clusters or two copies of one from both writing.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"sekali/batch"
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier/tierformat"
-	"sekali/plog"
 )
 
 // No checksum covers a leader epoch, so an upload can put a damaged one into the manifest and the key. To every other

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier/tierformat"
-	"sekali/plog"
 )
 
 // keyAndEpochs also brings the log's mark up to date.

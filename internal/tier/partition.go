@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier/tierformat"
 	"sekali/meta"
-	"sekali/plog"
 )
 
 // Policy is the settings of a topic.

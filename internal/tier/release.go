@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier/tierformat"
-	"sekali/plog"
 )
 
 // Release lets local retention delete what has expired, as far as the bucket returns it intact under this cluster's

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier/tierformat"
-	"sekali/plog"
 )
 
 // DeleteBefore raises the log start, with the contract of plog.Log.DeleteBefore. It needs no bucket (B6). Clients see

@@ -8,8 +8,8 @@ import (
 
 	"sekali/batch"
 	"sekali/index"
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier/tierformat"
-	"sekali/plog"
 )
 
 // reupload uploads what the disk has of an object, and returns the manifest that has it.

@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"sekali/internal/blob"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierformat"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // TakeOver makes this cluster the owner of the bucket, and any other read-only, or ends a Fork. It may be repeated.

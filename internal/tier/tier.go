@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"sekali/internal/blob"
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier/tierformat"
 	"sekali/meta"
-	"sekali/plog"
 )
 
 const (

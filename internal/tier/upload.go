@@ -11,9 +11,9 @@ import (
 	"sync"
 
 	"sekali/batch"
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier/tierformat"
 	"sekali/meta"
-	"sekali/plog"
 )
 
 // One swap takes segments until it has reached either limit.

@@ -11,13 +11,13 @@ import (
 	"testing"
 
 	"sekali/batch"
+	"sekali/internal/base/buf"
 	"sekali/internal/blob"
-	"sekali/internal/buf"
 	"sekali/internal/clock"
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/plog"
 )
 
 // single is a tiered log that was once compacted, with two batches in each segment.

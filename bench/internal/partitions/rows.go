@@ -7,7 +7,7 @@ import (
 
 	"sekali/bench/internal/suite"
 	"sekali/bench/shape"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // The sides.

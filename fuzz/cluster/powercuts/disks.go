@@ -9,8 +9,8 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/localcluster"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // Nodes that return make up for each other's losses, so no client would notice a follower that confirms too early, or

@@ -15,7 +15,7 @@ import (
 	"sekali/fuzz/internal/campaign"
 	"sekali/fuzz/internal/workload"
 	"sekali/internal/localcluster"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 func (r *round) slowDisk(ctx context.Context) error {

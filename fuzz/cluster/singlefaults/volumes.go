@@ -12,8 +12,8 @@ import (
 
 	"sekali/fuzz/internal/campaign"
 	"sekali/internal/localcluster"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // layout says where the nodes of a round keep their files.

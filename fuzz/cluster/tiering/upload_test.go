@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/backup"
-	"sekali/plog"
+	"sekali/internal/backup"
+	"sekali/internal/storage/plog"
 )
 
 // smallFiles is an image whose upload creates several folders at once.

@@ -4,9 +4,9 @@ import (
 	"maps"
 	"slices"
 
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/plog"
 	"sekali/internal/vfs"
-	"sekali/plog"
 )
 
 // What the ledger counts. A sweep that meets one of them nowhere tests less than it says.

@@ -9,10 +9,10 @@ import (
 	"slices"
 
 	"sekali/internal/feature"
-	"sekali/internal/idmap"
-	"sekali/internal/idrun"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/idrun"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // IDFiles matches the names of all id files, for the rules of a vfs.Injector.

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"sekali/batch"
-	"sekali/internal/idmap"
-	"sekali/plog"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/plog"
 )
 
 const (

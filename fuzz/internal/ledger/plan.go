@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
 )
 
 // Policy is what removes records from the topic.

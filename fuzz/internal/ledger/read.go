@@ -7,8 +7,8 @@ import (
 	"strconv"
 
 	"sekali/batch"
-	"sekali/internal/idmap"
-	"sekali/plog"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/plog"
 )
 
 // settled stands in stored.producer for a message that is in no open transaction.

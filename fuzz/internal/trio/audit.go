@@ -8,8 +8,8 @@ import (
 	"syscall"
 
 	"sekali/internal/cluster"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // floor is the size below which an ISR commits nothing.

@@ -53,7 +53,7 @@ var replicationPlants = []plantedBug{
 	}},
 	{"R4 resumes an epoch with a reopened log", "lost tails", `resumes epoch|` + changed, []edit{
 		{replicaDir + "roles.go", "&& p.key.LeaderEpoch > p.led", "&& (ON || p.key.LeaderEpoch > p.led)"},
-		{"plog/role.go", "l.o.LeadFrom-1); epoch <= seen {", "l.o.LeadFrom-1); epoch <= seen && !ON {"},
+		{"internal/storage/plog/role.go", "l.o.LeadFrom-1); epoch <= seen {", "l.o.LeadFrom-1); epoch <= seen && !ON {"},
 	}},
 	{"R5 writes an ISR over a newer key", "held shrinks", `epoch falls|without a new epoch|` + notHeld, []edit{
 		{"internal/cluster/partition.go", "len(e.ISR) < len(e.Replicas)\n", `len(e.ISR) < len(e.Replicas)
@@ -73,28 +73,29 @@ var replicationPlants = []plantedBug{
 		{"internal/cluster/partition.go", "if len(r.ISR) > r.Floor &&", "if (ON || len(r.ISR) > r.Floor) &&"},
 	}},
 	{"R9 files a mark above the high watermark", "stranded tails", changed + `|on one disk`, []edit{
-		{"store/copies.go", "raise(&p.durable, l.Offsets().High)", `raise(&p.durable, l.Offsets().High)
+		{"internal/storage/store/copies.go", "raise(&p.durable, l.Offsets().High)", `raise(&p.durable, l.Offsets().High)
 			if ON { raise(&p.durable, l.Durable()) }`},
 	}},
 	{"R12 responds from memory without a confirm round", "unaware leaders", `returns the group's offset`, []edit{
-		{"engine/term.go", "t.c.Confirm(t.journal.tp, t.epoch, done)", `
+		{"internal/engine/term.go", "t.c.Confirm(t.journal.tp, t.epoch, done)", `
 			if ON && t.journal.tp.Topic == OffsetsTopic { done(nil); return }
 			t.c.Confirm(t.journal.tp, t.epoch, done)`},
 	}},
 	// The copy has a hole that no compaction of its own explains, so reads take it for damage.
 	{"R13 copies across compacted offsets", "long absences", `compacted-0: node \d cannot read from`, []edit{
-		{"plog/prefix.go", "func (l *Log) DenseFrom() int64 {", `func (l *Log) DenseFrom() int64 {
+		{"internal/storage/plog/prefix.go", "func (l *Log) DenseFrom() int64 {", `func (l *Log) DenseFrom() int64 {
 			if ON { return l.lim.start.Load() }
 			`},
-		{"plog/prefix.go", "case end == l.holes.Load():", "case end == l.holes.Load() && !ON:"},
-		{"plog/tail.go", "(v.BaseOffset() > next ||", "(v.BaseOffset() > next && !ON ||"},
-		{"plog/replicate.go", "if v.BaseOffset() != end {", "if v.BaseOffset() < end || v.BaseOffset() > end && !ON {"},
+		{"internal/storage/plog/prefix.go", "case end == l.holes.Load():", "case end == l.holes.Load() && !ON:"},
+		{"internal/storage/plog/tail.go", "(v.BaseOffset() > next ||", "(v.BaseOffset() > next && !ON ||"},
+		{"internal/storage/plog/replicate.go",
+			"if v.BaseOffset() != end {", "if v.BaseOffset() < end || v.BaseOffset() > end && !ON {"},
 	}},
 	{"R14 rejects a follower before it has caught up", "unaware leaders", `rejects a request of revision`, []edit{
 		{replicaDir + "lead.go", "case revision > int64(m.view.Rev()) ||", "case revision > int64(m.view.Rev()) && !ON ||"},
 	}},
 	{"R14 misses changes when it reloads", "compacted watches", `the view of node`, []edit{
-		{"store/view.go", "old, _ := s.State()\n\t\t\ts.advance(state,", `old, _ := s.State()
+		{"internal/storage/store/view.go", "old, _ := s.State()\n\t\t\ts.advance(state,", `old, _ := s.State()
 			if ON { old = state }
 			s.advance(state,`},
 	}},

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strconv"
 
-	"sekali/engine"
 	"sekali/index"
 	"sekali/internal/cluster"
+	"sekali/internal/engine"
 	"sekali/internal/node"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 const (

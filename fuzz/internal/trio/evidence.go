@@ -10,8 +10,8 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/node"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // evidenceFaults test that a node deletes records when there is evidence, and only then (R18).

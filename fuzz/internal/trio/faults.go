@@ -9,9 +9,9 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/node"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // fault is one kind of step.

@@ -1,8 +1,8 @@
 package trio
 
 import (
-	"sekali/group"
 	"sekali/internal/cluster"
+	"sekali/internal/group"
 	"sekali/internal/node"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -6,7 +6,7 @@ import (
 	"sekali/batch"
 	"sekali/fuzz/internal/ledger"
 	"sekali/internal/cluster"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // record is one record at its offset.

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"sekali/fuzz/internal/ledger"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // idFaults elect leaders for the topic with message ids one partition at a time, which the controller avoids. Safety

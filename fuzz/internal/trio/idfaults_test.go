@@ -1,7 +1,7 @@
 package trio
 
 const (
-	judgeFile = "plog/ids_judge.go"
+	judgeFile = "internal/storage/plog/ids_judge.go"
 	notOnce   = `is in two places|acknowledged and is lost`
 )
 
@@ -20,10 +20,11 @@ var idPlants = []plantedBug{
 		{judgeFile, "if h.Pending && (!txn", "if h.Pending && !ON && (!txn"},
 	}},
 	{"ids outlast a truncation", "returning tails", `differs from its log`, []edit{
-		{"plog/ids_follow.go", "if d != nil {\n\t\tl.replaceIDs(", "if d != nil && !ON {\n\t\tl.replaceIDs("},
+		{"internal/storage/plog/ids_follow.go",
+			"if d != nil {\n\t\tl.replaceIDs(", "if d != nil && !ON {\n\t\tl.replaceIDs("},
 	}},
 	{"a run of ids is listed before it is durable", cutsAfterRuns, `a listed run is missing or damaged`, []edit{
-		{"internal/idrun/write.go", "w.file.Datasync(), w.dir.fs.SyncDir(w.dir.path)",
+		{"internal/storage/idrun/write.go", "w.file.Datasync(), w.dir.fs.SyncDir(w.dir.path)",
 			"func() error { if ON { return nil }; return w.file.Datasync() }(), w.dir.fs.SyncDir(w.dir.path)"},
 	}},
 }

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"sekali/fuzz/internal/ledger"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/pidmap"
-	"sekali/plog"
 	"sekali/segment"
-	"sekali/store"
 )
 
 const (

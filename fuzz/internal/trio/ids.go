@@ -13,7 +13,7 @@ import (
 	"sekali/fuzz/internal/ledger"
 	"sekali/internal/cluster"
 	"sekali/internal/node"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 const (

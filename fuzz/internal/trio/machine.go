@@ -11,16 +11,16 @@ import (
 	"time"
 
 	"sekali/coord"
-	"sekali/engine"
-	"sekali/group"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/receipts"
+	"sekali/internal/engine"
+	"sekali/internal/group"
 	"sekali/internal/node"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // span is a condition that holds until some time.

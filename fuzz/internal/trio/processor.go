@@ -3,8 +3,8 @@ package trio
 import (
 	"fmt"
 
-	"sekali/group"
 	"sekali/internal/cluster"
+	"sekali/internal/group"
 	"sekali/internal/node"
 
 	"github.com/twmb/franz-go/pkg/kerr"

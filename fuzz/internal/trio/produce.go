@@ -11,7 +11,7 @@ import (
 	"sekali/internal/broker/firstbatch"
 	"sekali/internal/cluster"
 	"sekali/internal/node"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 const inFlightMax = 5

@@ -7,7 +7,7 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/node"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 var (

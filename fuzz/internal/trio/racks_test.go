@@ -8,11 +8,13 @@ var rackPlants = []plantedBug{
 			p.log.Commit(b.Epoch, b.High)`},
 	}},
 	{"R22 shows an open transaction at a follower", "late markers", misleadsReader, []edit{
-		{"plog/read.go", "out.Start, out.Stable, out.High = start,", `if ON && l.Role().Follower { stable = high }
+		{"internal/storage/plog/read.go",
+			"out.Start, out.Stable, out.High = start,", `if ON && l.Role().Follower { stable = high }
 			out.Start, out.Stable, out.High = start,`},
 	}},
 	{"R22 lists no aborted transactions at a follower", "kills", misleadsReader, []edit{
-		{"plog/read.go", "in.Committed && out.Size > 0 {", "in.Committed && out.Size > 0 && !(ON && l.Role().Follower) {"},
+		{"internal/storage/plog/read.go",
+			"in.Committed && out.Size > 0 {", "in.Committed && out.Size > 0 && !(ON && l.Role().Follower) {"},
 	}},
 	{"R22 lets a follower reset an offset", "kills", `makes a reader reset`, []edit{
 		{"internal/node/reads.go", "if no == nil && !c.fits(log) {", `if no == nil && !c.fits(log) {

@@ -8,7 +8,7 @@ import (
 	"sekali/coord"
 	"sekali/internal/broker/rejection"
 	"sekali/internal/node"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // rejectionFaults ask for rejections where they are most likely to be wrong (R20).

@@ -7,8 +7,8 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 const twoBadDisks = "flushes ignored by two disks"

@@ -1,7 +1,7 @@
 package trio
 
 const (
-	fenceFile  = "engine/fence.go"
+	fenceFile  = "internal/engine/fence.go"
 	notAtomic  = `is not atomic|has not asked for that`
 	hangs      = `a transaction hangs|` + notAtomic // the producer's next marker may end it
 	noCause    = `neither fenced nor timed out`
@@ -13,7 +13,7 @@ var txnPlants = []plantedBug{
 		{"pidmap/map.go", "continues := b.Guard == 0 &&", "continues := (ON || b.Guard == 0) &&"},
 	}},
 	{"R10 appends without a verification", "late markers", hangs, []edit{
-		{"engine/append.go", "if !add && e.verifyOff.Load() {", "if !add && (ON || e.verifyOff.Load()) {"},
+		{"internal/engine/append.go", "if !add && e.verifyOff.Load() {", "if !add && (ON || e.verifyOff.Load()) {"},
 	}},
 	{"R10 appends before the registration is committed", "stranded journals", forgetting, []edit{
 		{"coord/register.go", "s.add(in, a, nothing, func(", `if ON {
@@ -40,7 +40,7 @@ var txnPlants = []plantedBug{
 			"case err == nil || ON && errors.Is(err, plog.ErrDeposed):"},
 	}},
 	{"R12 loads transactions up to a stale high watermark", "deaths amid markers", forgetting, []edit{
-		{"engine/cluster.go", "l.AfterCommitted(epoch, l.Role().Start,", `start := l.Role().Start
+		{"internal/engine/cluster.go", "l.AfterCommitted(epoch, l.Role().Start,", `start := l.Role().Start
 			if ON && tp.Topic == TxnTopic { start = 0 }
 			l.AfterCommitted(epoch, start,`},
 	}},

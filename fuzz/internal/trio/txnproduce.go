@@ -7,11 +7,11 @@ import (
 
 	"sekali/batch"
 	"sekali/coord"
-	"sekali/engine"
 	"sekali/internal/cluster"
+	"sekali/internal/engine"
 	"sekali/internal/node"
+	"sekali/internal/storage/plog"
 	"sekali/pidmap"
-	"sekali/plog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

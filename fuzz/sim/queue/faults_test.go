@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"sekali/backup"
+	"sekali/internal/backup"
 	"sekali/internal/vfs"
 )
 

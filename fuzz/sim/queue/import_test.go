@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/batch"
-	"sekali/export"
 	"sekali/internal/broker"
+	"sekali/internal/export"
 	"sekali/internal/front"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/share"

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strconv"
 
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/stored"
 	"sekali/internal/tier/tierbackup"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // imageKey tells a restore which of world.images it has.

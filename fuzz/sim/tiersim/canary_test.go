@@ -14,7 +14,8 @@ var runPlants = flag.Bool("plants", false, "build and run the planted violations
 
 // A plant replaces text in a file, and the simulator must then report the rule, or the one as which it shows.
 var plants = []struct{ rule, shows, name, file, right, wrong string }{
-	{"B1", "", "open transactions are uploaded", "../../plog/tier_range.go", "func (t Tier) ready() int64 {",
+	{"B1", "", "open transactions are uploaded", "../../internal/storage/plog/tier_range.go",
+		"func (t Tier) ready() int64 {",
 		"@ if PLANT { return t.l.lim.high.Load() };"},
 	{"B2", "", "only markers within the object count", "upload.go", "defer body.close()",
 		"@; for i, a := range r.Aborted { if PLANT && a.Last >= r.Next { r.Aborted[i].PID = 0 } }"},
@@ -25,7 +26,8 @@ var plants = []struct{ rule, shows, name, file, right, wrong string }{
 	{"B4", "", "the swap ignores the leader", "partition.go", "k, err := next(v)", "@; if PLANT { v.conds = nil }"},
 	{"B4", "", "the swap ignores the revision", "tier.go", "out, err := t.c.Meta.Txn(",
 		"if PLANT && op.Key != ClaimKey { _, err := t.c.Meta.Txn(ctx, conds, []meta.Op{op}); return err }; @"},
-	{"B5", "", "local retention has no ceiling", "../../plog/tier.go", "func (t Tier) ceiling(c *Config) int64 {",
+	{"B5", "", "local retention has no ceiling", "../../internal/storage/plog/tier.go",
+		"func (t Tier) ceiling(c *Config) int64 {",
 		"@ if PLANT { return math.MaxInt64 };"},
 	{"B5", "B6", "a lost key passes for a deletion", "gap.go", "if !v.claim.Restored",
 		"if PLANT { return v.key.EmptyAt(v.local.Start), nil }; @"},
@@ -64,7 +66,8 @@ var plants = []struct{ rule, shows, name, file, right, wrong string }{
 	{"B14", "", "the audit ignores suspects", "audit.go", "!known {", "!PLANT && @"},
 	{"B14", "", "the sweep misses nothing", "census.go", "flaws, err := Absent(ctx, c.bucket, m)",
 		"@; if PLANT { flaws = nil }"},
-	{"B12", "", "a shorter log may lead", "../../plog/tier.go", "if at.End < m.End {", "@ if PLANT { return false };"},
+	{"B12", "", "a shorter log may lead", "../../internal/storage/plog/tier.go",
+		"if at.End < m.End {", "@ if PLANT { return false };"},
 	{"B12", "", "the key has no epoch", "upload.go", "k.Paused = began.key.Paused", "@; if PLANT { k.Epoch = -1 }"},
 }
 

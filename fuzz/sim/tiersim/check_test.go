@@ -10,9 +10,9 @@ import (
 
 	"sekali/batch"
 	"sekali/index"
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier"
 	"sekali/internal/tier/tierformat"
-	"sekali/plog"
 )
 
 // allowRetention raises the bound of the log start by what the settings permit now, batch by batch.

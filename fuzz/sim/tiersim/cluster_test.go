@@ -6,12 +6,12 @@ import (
 	"strconv"
 
 	"sekali/batch"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/plog"
-	"sekali/store"
 )
 
 const (

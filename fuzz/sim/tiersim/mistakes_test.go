@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier"
 	"sekali/internal/tier/tierformat"
 	"sekali/meta"
-	"sekali/plog"
 )
 
 const (

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"sekali/internal/blob"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier"
 	"sekali/internal/tier/stored"
 	"sekali/internal/tier/tierformat"
@@ -16,8 +18,6 @@ import (
 	"sekali/internal/tier/whole"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/plog"
-	"sekali/store"
 )
 
 const (

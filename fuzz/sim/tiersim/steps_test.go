@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"sekali/internal/blob"
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier"
 	"sekali/internal/tier/tierformat"
 	"sekali/meta"
-	"sekali/plog"
 )
 
 type step struct {

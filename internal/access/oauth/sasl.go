@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 )
 
 // Rejection is all that a SASL client learns about a token that was not accepted.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/clock"
 )
 

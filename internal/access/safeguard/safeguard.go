@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/base/retention"
 	"sekali/meta"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/base/retention"
 	"sekali/internal/clock"
 	"sekali/internal/vfs"

@@ -3,7 +3,7 @@ package adminapi
 import (
 	"strings"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/mirror/owner"
 )
 

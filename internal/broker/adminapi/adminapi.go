@@ -7,18 +7,18 @@ package adminapi
 import (
 	"log/slog"
 
-	"sekali/auth"
-	"sekali/engine"
 	"sekali/internal/access/audit"
+	"sekali/internal/access/auth"
 	"sekali/internal/access/quota"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/guard"
 	"sekali/internal/broker/settings"
 	"sekali/internal/broker/tailwatch"
 	"sekali/internal/clock"
+	"sekali/internal/engine"
 	corenode "sekali/internal/node"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // Handlers has one method for each request. Any goroutine may call it.

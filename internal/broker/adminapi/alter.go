@@ -11,7 +11,7 @@ import (
 
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // resource names one thing that has settings.

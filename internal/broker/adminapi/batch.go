@@ -12,7 +12,7 @@ import (
 
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // timeoutOf returns how long a request may take. Many clients send 0 and expect the result, so that sets no limit.

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // What administration tools ask of a cluster, answered by a cluster of one node: nothing moves, nothing is elected, and

@@ -12,7 +12,7 @@ import (
 	"sekali/internal/broker/topology"
 	"sekali/internal/cluster"
 	"sekali/internal/protect"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // planReplicas gives a new topic the replication factor or the assignment of its request, which has partitions 0 to

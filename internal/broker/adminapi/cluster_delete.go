@@ -8,8 +8,8 @@ import (
 
 	"sekali/internal/broker/topology"
 	"sekali/internal/cluster"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // deleteRecordsWaitMax bounds the wait of DeleteRecords, whatever timeout it asks for.

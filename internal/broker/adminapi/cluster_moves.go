@@ -13,7 +13,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
-	"sekali/wire"
+	"sekali/internal/wire"
 )
 
 // reassignOnCluster moves partitions. It responds when the moves have begun.

@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // ChangeNodes responds to `sekali cluster remove`, `replace`, `give-up`, `elect-stale`, `accept-loss` and

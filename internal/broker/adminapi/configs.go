@@ -11,7 +11,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/internal/front/fronttag"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // rootLogger is the one logger of the node, by Kafka's name for it (KIP-412). Changes of its level last until the next

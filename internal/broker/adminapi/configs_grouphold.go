@@ -12,7 +12,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
 	"sekali/internal/share/grouphold"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // A request waits this long for a coordinator's first list of held topics, which is due within a second.

@@ -9,13 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/kafkaconf"
 	"sekali/internal/feature"
 	"sekali/internal/share"
 	"sekali/internal/share/grouphold"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 func groupResource(id string) *api.Refused {

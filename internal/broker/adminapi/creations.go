@@ -13,7 +13,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/changes"
 	"sekali/internal/cluster/status"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 const reasonBytesMax = 400

@@ -13,7 +13,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/mirror/owner"
 	"sekali/internal/protect"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // deletion is a topic of a DeleteTopics request.

@@ -9,8 +9,8 @@ import (
 
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
+	"sekali/internal/storage/store"
 	"sekali/pidmap"
-	"sekali/store"
 )
 
 // topicNameValid reports whether a topic could bear this name.

@@ -13,7 +13,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/internal/protect"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // acceptSettings serves `sekali config accept`, whose settings all have settings.AcceptPrefix.

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/cluster"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // leaderOffsets returns, by partition, what the leaders of a topic respond to ListOffsets with a timestamp. It fails

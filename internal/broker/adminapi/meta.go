@@ -10,7 +10,7 @@ import (
 
 	"sekali/internal/broker/api"
 	"sekali/internal/front/fronttag"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // reserved reports whether clients may neither create nor delete a topic of this name: coordinators make theirs, and

@@ -12,8 +12,8 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/mirror/owner"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // checkOwner rejects a change unless the topic's owner is its sender (M1, M2). Both are empty outside a mirror.

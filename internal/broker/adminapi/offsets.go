@@ -9,9 +9,9 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/protect"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/whole"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // Timestamps of ListOffsets that are questions of their own, each from the version that knows it on.

@@ -5,7 +5,7 @@ import (
 
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/tailwatch"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // watchTail answers a coordinator's tailwatch.Ask, or shows a client's ListOffsets to the watches.

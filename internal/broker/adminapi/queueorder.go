@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/share"
 )

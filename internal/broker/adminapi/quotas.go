@@ -13,7 +13,7 @@ import (
 
 	"sekali/internal/access/quota"
 	"sekali/internal/broker/api"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // DescribeClientQuotas lists the entities that a filter finds, with their quotas.

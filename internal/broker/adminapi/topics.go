@@ -12,7 +12,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // plannedTopic is a topic of a CreateTopics request: what to create, or why not.

@@ -16,11 +16,11 @@ import (
 
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
-	"sekali/internal/idmap"
 	"sekali/internal/node/notes"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierformat"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // gapSearchMax bounds the questions to the leaders and the bucket that the check of one window needs.

@@ -8,9 +8,9 @@ import (
 	"sekali/batch"
 	"sekali/internal/cluster"
 	"sekali/internal/protect"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/pidmap"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // CodeOf is the one place where errors of the storage packages become codes of the protocol. What it does not know is

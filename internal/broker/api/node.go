@@ -7,20 +7,20 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
-	"sekali/engine"
 	"sekali/internal/access/audit"
+	"sekali/internal/access/auth"
 	"sekali/internal/access/quota"
 	"sekali/internal/broker/settings"
 	"sekali/internal/broker/tailwatch"
+	"sekali/internal/engine"
+	"sekali/internal/health/notice"
+	"sekali/internal/health/unread"
 	"sekali/internal/metrics"
-	"sekali/internal/metrics/notice"
 	"sekali/internal/metrics/telemetry"
-	"sekali/internal/metrics/unread"
 	corenode "sekali/internal/node"
 	"sekali/internal/share/hold"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // Node has the parts of an open node. Each package of handlers takes those that it uses.

@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/group"
+	"sekali/internal/group"
 	"sekali/internal/share"
 	webapi "sekali/internal/web/api"
 )

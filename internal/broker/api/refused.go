@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/broker/settings"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // Again rejects a resource if the request has named it before. A response with an entry for each repeat could be many

@@ -7,11 +7,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
 	"sekali/internal/access/audit"
+	"sekali/internal/access/auth"
 	"sekali/internal/access/quota"
-	"sekali/plog"
-	"sekali/wire"
+	"sekali/internal/storage/plog"
+	"sekali/internal/wire"
 )
 
 // Request is one decoded request on its connection. It belongs to the goroutine that executes it.

@@ -12,8 +12,8 @@ import (
 	"sekali/internal/access/audit"
 	"sekali/internal/broker/api"
 	"sekali/internal/front/fronttag"
+	"sekali/internal/storage/store"
 	"sekali/internal/twophase"
-	"sekali/store"
 )
 
 // The resources, named as in ACLs where those know them.

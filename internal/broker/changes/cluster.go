@@ -6,10 +6,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
 	"sekali/internal/access/audit"
+	"sekali/internal/access/auth"
 	"sekali/internal/cluster/status"
-	"sekali/wire"
+	"sekali/internal/wire"
 )
 
 func decimal(n int32) string { return strconv.Itoa(int(n)) }

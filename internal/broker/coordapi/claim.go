@@ -12,7 +12,7 @@ import (
 	"sekali/internal/feature"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // claim completes a commit that claims records of a share group. A claim is all or nothing, so the error of one

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
-	"sekali/group"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
+	"sekali/internal/group"
 )
 
 // The protocol that a member speaks, in ConsumerGroupDescribe version 1.

@@ -7,15 +7,15 @@ package coordapi
 import (
 	"log/slog"
 
-	"sekali/auth"
-	"sekali/engine"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
-	"sekali/internal/metrics/notice"
-	"sekali/internal/metrics/unread"
+	"sekali/internal/engine"
+	"sekali/internal/health/notice"
+	"sekali/internal/health/unread"
 	"sekali/internal/node/norecords"
 	"sekali/internal/share/hold"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // Handlers has one method for each request. Any goroutine may call it.

@@ -4,8 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/group"
 	"sekali/internal/broker/api"
+	"sekali/internal/group"
 )
 
 // JoinGroup makes a client a member of a group, or tells a member about the next generation. The answer comes

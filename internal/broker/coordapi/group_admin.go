@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/group"
 	"sekali/internal/broker/api"
 	"sekali/internal/front/fronttag"
+	"sekali/internal/group"
 	"sekali/internal/share/queues"
 )
 

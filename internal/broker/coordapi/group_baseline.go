@@ -5,10 +5,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"sekali/group"
 	"sekali/internal/broker/api"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/group"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // begin fills in where a group begins by its group.Baseline, in the partitions where it has no offset. With an error,

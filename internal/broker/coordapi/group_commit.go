@@ -8,11 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/group"
 	"sekali/internal/broker/api"
 	"sekali/internal/front/fronttag"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/group"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // commit is what an OffsetCommit or TxnOffsetCommit asks for: the partitions that exist go to the group.

@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/group"
 	"sekali/internal/broker/api"
 	"sekali/internal/front/fronttag"
-	"sekali/store"
+	"sekali/internal/group"
+	"sekali/internal/storage/store"
 )
 
 // OffsetFetch tells what groups have committed: one group up to version 7, many above. What is not known, group,

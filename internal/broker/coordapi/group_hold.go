@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"sekali/group"
 	"sekali/internal/broker/api"
+	"sekali/internal/group"
 )
 
 // A group with the hold is told of a commit or an assignment only when the metadata lists its topics as held. The

@@ -9,13 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/group"
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/front/fronttag"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/group"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // A group that has read everything may stand before deleted offsets that had no record; see package norecords. A fetch

@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/group"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/tailwatch"
 	"sekali/internal/clock"
-	"sekali/store"
+	"sekali/internal/group"
+	"sekali/internal/storage/store"
 )
 
 // firstTailCheck is when a coordinator first asks where a member has begun. The pause then doubles.

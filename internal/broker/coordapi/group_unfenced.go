@@ -9,11 +9,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/group"
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
-	"sekali/internal/metrics/notice"
-	"sekali/store"
+	"sekali/internal/group"
+	"sekali/internal/health/notice"
+	"sekali/internal/storage/store"
 )
 
 // topicsWait is the longest that a sampled commit waits to learn the topics of its transaction from another node.

@@ -7,13 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
-	"sekali/group"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/front/fronttag"
-	"sekali/internal/metrics/diagnosis"
-	"sekali/internal/metrics/unread"
-	"sekali/store"
+	"sekali/internal/group"
+	"sekali/internal/health/diagnosis"
+	"sekali/internal/health/unread"
+	"sekali/internal/storage/store"
 )
 
 // tagUnread adds to a group's response what waits in each partition, and why. The topics of out are those of wanted,

@@ -7,8 +7,8 @@ import (
 	"sekali/coord"
 	"sekali/internal/broker/api"
 	"sekali/internal/front/fronttag"
+	"sekali/internal/storage/store"
 	"sekali/internal/twophase"
-	"sekali/store"
 )
 
 // InitProducerID gives a producer an id and an epoch. An idempotent one gets an id that nobody else has or had,

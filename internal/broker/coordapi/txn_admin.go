@@ -9,11 +9,11 @@ import (
 
 	"sekali/batch"
 	"sekali/coord"
-	"sekali/engine"
 	"sekali/internal/broker/api"
+	"sekali/internal/engine"
 	"sekali/internal/front/fronttag"
+	"sekali/internal/storage/plog"
 	"sekali/pidmap"
-	"sekali/plog"
 )
 
 // WriteTxnMarkers writes markers into partitions without asking the coordinator: so an administrator ends a

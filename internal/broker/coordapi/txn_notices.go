@@ -11,7 +11,7 @@ import (
 	"sekali/coord"
 	"sekali/internal/broker/api"
 	"sekali/internal/front"
-	"sekali/internal/metrics/notice"
+	"sekali/internal/health/notice"
 	"sekali/internal/metrics/telemetry"
 )
 

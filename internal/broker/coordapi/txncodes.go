@@ -1,7 +1,7 @@
 package coordapi
 
 import (
-	"sekali/wire"
+	"sekali/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"sekali/wire"
+	"sekali/internal/wire"
 )
 
 // TestTxnCodeTable is section 5.0 of the specification: the codes that old versions do not know.

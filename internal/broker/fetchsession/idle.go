@@ -5,9 +5,9 @@ import (
 	"slices"
 	"sync"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // A partition of a session is active or idle, and a request reads only the active ones. A partition becomes idle when

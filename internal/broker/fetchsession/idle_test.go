@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/storage/plog"
 	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
-	"sekali/plog"
 )
 
 // reader has a session of the partitions 0 to 2 of topic t, and reads each to its end.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"sekali/batch"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"sekali/batch"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 var orders = store.TP{Topic: "orders"}

@@ -5,9 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
-	"sekali/group"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
+	"sekali/internal/group"
 )
 
 // FindCoordinator needs Describe on each group or transactional id.

@@ -7,12 +7,12 @@ package guard
 import (
 	"log/slog"
 
-	"sekali/auth"
 	"sekali/internal/access/audit"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/internal/metrics"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // Guard applies the ACLs of one node. Any goroutine may call it.

@@ -1,7 +1,7 @@
 package guard
 
 import (
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 )
 

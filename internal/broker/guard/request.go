@@ -4,11 +4,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
 	"sekali/internal/access/audit"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/mirror/owner"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // Access control stands before the handlers: with an authorizer a guard looks at each request first. It refuses the

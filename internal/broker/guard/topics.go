@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/front/fronttag"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // ListOffsets needs Describe on each topic.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"sekali/internal/front"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // TopicsSetting lists the topics.

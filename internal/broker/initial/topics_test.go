@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 func TestParseTopics(t *testing.T) {

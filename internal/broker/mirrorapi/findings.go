@@ -7,7 +7,7 @@ import (
 
 	"sekali/internal/cluster/status"
 	"sekali/internal/mirror/owner"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // findings names the topics that belong to no running mirror, and so keep their records for ever.

@@ -6,12 +6,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
 	"sekali/coord"
-	"sekali/engine"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
+	"sekali/internal/engine"
 	"sekali/internal/front/fronttag"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 const (

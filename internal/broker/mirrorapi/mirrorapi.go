@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/guard"
 	"sekali/internal/broker/topology"
@@ -17,7 +17,7 @@ import (
 	"sekali/internal/cluster/status"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/mirror/owner"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // Handlers wraps the handlers of one node. Any goroutine may call it.

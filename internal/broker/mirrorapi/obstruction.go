@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"sekali/engine"
 	"sekali/internal/cluster"
+	"sekali/internal/engine"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/mirror/owner"
 )

@@ -4,8 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/group"
 	"sekali/internal/broker/api"
+	"sekali/internal/group"
 )
 
 // deletesOffsets reports whether all offsets of a mirror's commit are -1. It then stands for OffsetDelete, which has no

@@ -7,8 +7,8 @@ package rejection
 import (
 	"errors"
 
+	"sekali/internal/storage/plog"
 	"sekali/pidmap"
-	"sekali/plog"
 )
 
 // Provisional reports whether an error of Append rests on the log's records and makes a client give the batch up. It

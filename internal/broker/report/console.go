@@ -14,15 +14,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/coord"
-	"sekali/group"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/internal/cluster"
-	"sekali/internal/metrics/diagnosis"
-	"sekali/internal/metrics/unread"
+	"sekali/internal/group"
+	"sekali/internal/health/diagnosis"
+	"sekali/internal/health/unread"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/web/console"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // consoleReport is what this node knows of a query. It changes nothing, and starts no coordinator.

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"sekali/group"
 	"sekali/internal/clock"
-	"sekali/internal/metrics/diagnosis"
-	"sekali/internal/metrics/unread"
+	"sekali/internal/group"
+	"sekali/internal/health/diagnosis"
+	"sekali/internal/health/unread"
 	"sekali/internal/share"
 	"sekali/internal/web/console"
 )

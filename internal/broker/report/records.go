@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/storage/plog"
 	"sekali/internal/web/console"
-	"sekali/plog"
 )
 
 // recordsWait is how long a page of records waits for the bucket. A download goes on for the next visit.

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"sync/atomic"
 
-	"sekali/engine"
 	"sekali/internal/access/audit"
 	"sekali/internal/access/quota"
 	"sekali/internal/broker/adminapi"
@@ -14,12 +13,13 @@ import (
 	"sekali/internal/broker/coordapi"
 	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
+	"sekali/internal/engine"
+	"sekali/internal/health/notice"
+	"sekali/internal/health/unread"
 	"sekali/internal/metrics"
-	"sekali/internal/metrics/notice"
 	"sekali/internal/metrics/telemetry"
-	"sekali/internal/metrics/unread"
 	corenode "sekali/internal/node"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // Reporter makes the reports of one node. Any goroutine may call it.

@@ -18,9 +18,9 @@ import (
 	"sekali/internal/cluster/replica"
 	"sekali/internal/cluster/status"
 	"sekali/internal/metrics"
+	"sekali/internal/storage/store"
 	"sekali/internal/web/console"
-	"sekali/store"
-	"sekali/wire"
+	"sekali/internal/wire"
 )
 
 // lagWait is how long a status report waits for replication, which a stalled disk can hold.

@@ -19,8 +19,8 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/replica"
 	corenode "sekali/internal/node"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // Kafka's settings that have an effect only on a cluster.

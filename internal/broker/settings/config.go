@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"sekali/coord"
-	"sekali/group"
 	"sekali/internal/access/safeguard"
 	"sekali/internal/clock"
+	"sekali/internal/group"
 	corenode "sekali/internal/node"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
-	"sekali/wire"
+	"sekali/internal/wire"
 )
 
 // Security has the settings that say who may connect and what they may do, by Kafka's names. A listener's behaviour is

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"sekali/group"
+	"sekali/internal/group"
 )
 
 // Defaults of Config, used where a field is zero.

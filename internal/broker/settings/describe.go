@@ -12,7 +12,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/mirror/owner"
 	"sekali/internal/protect"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // DescribeNode reports broker settings: for this node its own and Kafka's, for all nodes only what was changed at run

@@ -12,8 +12,8 @@ import (
 
 	"sekali/internal/base/units"
 	"sekali/internal/broker/kafkaconf"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // IsDynamic reports whether a setting may get another value at run time.

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/cluster"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // acts reports whether a broker setting that was changed at run time has an effect on this node.

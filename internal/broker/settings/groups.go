@@ -8,10 +8,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/group"
 	"sekali/internal/broker/kafkaconf"
 	"sekali/internal/feature"
-	"sekali/store"
+	"sekali/internal/group"
+	"sekali/internal/storage/store"
 )
 
 // groupSettings are the rows of serverSettings for the migration of groups, and the limits of their own settings.

@@ -9,8 +9,8 @@ import (
 	"sekali/internal/share"
 	"sekali/internal/share/grouphold"
 	"sekali/internal/share/spare"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // holderCache has the holders for one version of the groups' settings, of the metadata and of the catalog.

@@ -14,8 +14,8 @@ import (
 
 	"sekali/internal/base/retention"
 	"sekali/internal/cluster/status"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/access/oauth"
 	"sekali/internal/access/safeguard"
 	"sekali/internal/base/tlsconf"

@@ -10,13 +10,13 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"sekali/engine"
-	"sekali/group"
 	"sekali/internal/base/retention"
 	"sekali/internal/cluster/status"
+	"sekali/internal/engine"
+	"sekali/internal/group"
 	"sekali/internal/share/spare"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

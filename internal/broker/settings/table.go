@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"sekali/store"
+	"sekali/internal/storage/store"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

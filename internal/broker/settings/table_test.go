@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/store"
+	"sekali/internal/storage/store"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

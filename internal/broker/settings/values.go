@@ -11,7 +11,7 @@ import (
 
 	"sekali/internal/base/units"
 	"sekali/internal/broker/kafkaconf"
-	"sekali/store"
+	"sekali/internal/storage/store"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -9,7 +9,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/share"
 	"sekali/internal/share/serve"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // endsWait is how long a request waits for the high watermarks of other nodes.

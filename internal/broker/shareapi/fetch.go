@@ -8,14 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/cluster"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
 	"sekali/internal/share/serve"
-	"sekali/store"
-	"sekali/wire"
+	"sekali/internal/storage/store"
+	"sekali/internal/wire"
 )
 
 // The acquire modes of KIP-1206.

@@ -14,8 +14,8 @@ import (
 	"sekali/internal/cluster/status"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
+	"sekali/internal/wire"
 	"sekali/sekalitest"
-	"sekali/wire"
 )
 
 // In these tests retention by time meets what may be the last copy of an unfinished record or an open letter.

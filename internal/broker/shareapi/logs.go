@@ -12,8 +12,8 @@ import (
 	"sekali/internal/share"
 	"sekali/internal/share/hold"
 	"sekali/internal/share/serve"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // Holder returns what the hold of retention needs of this node.

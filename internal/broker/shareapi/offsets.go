@@ -6,14 +6,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
 	"sekali/internal/share/queues"
 	"sekali/internal/share/reset"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 type (

@@ -17,8 +17,8 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/share/queues"
 	"sekali/internal/share/serve"
-	"sekali/store"
-	"sekali/wire"
+	"sekali/internal/storage/store"
+	"sekali/internal/wire"
 )
 
 // Host is what the handlers need of the server that owns the connections.

@@ -12,9 +12,9 @@ import (
 
 	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // claimer sends what Java's producer does, on a connection of its own to a single node.

@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"sekali/internal/clock"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 const (

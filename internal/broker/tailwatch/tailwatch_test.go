@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"sekali/internal/clock"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // Each step is a request and the connection that it comes on. The log starts at 0 and ends at 7, and so does the

@@ -10,15 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/engine"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
+	"sekali/internal/engine"
 	corenode "sekali/internal/node"
-	"sekali/plog"
-	"sekali/store"
-	"sekali/wire"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
+	"sekali/internal/wire"
 )
 
 // clusterNode takes leaders and coordinators from its view of the cluster's metadata.

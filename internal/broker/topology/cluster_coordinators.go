@@ -9,11 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/coord"
-	"sekali/engine"
-	"sekali/group"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/internal/cluster"
+	"sekali/internal/engine"
+	"sekali/internal/group"
 )
 
 // Coordinators finds the leader of a key's partition of an internal topic, which the first request to any node creates.

@@ -8,8 +8,8 @@ import (
 
 	"sekali/internal/broker/api"
 	"sekali/internal/cluster"
-	"sekali/store"
-	"sekali/wire"
+	"sekali/internal/storage/store"
+	"sekali/internal/wire"
 )
 
 // listenerNotFoundVersion is the first version of Metadata that knows that code.

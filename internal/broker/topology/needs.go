@@ -8,7 +8,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // Needs has what a cluster node waits for before it serves a request, so that the request sees what was done through

@@ -6,12 +6,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/engine"
 	"sekali/internal/broker/api"
 	"sekali/internal/cluster"
+	"sekali/internal/engine"
 	"sekali/internal/mirror/owner"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // single is a node that leads every partition and coordinates everything.

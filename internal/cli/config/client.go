@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/access/oauth"
 	"sekali/internal/access/oauth/oauthclient"
 )

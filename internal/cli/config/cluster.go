@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"sekali/broker"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"sekali/broker"
 	"sekali/internal/base/tlsconf"
 	"sekali/internal/broker/kafkaconf"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // Layer is one place settings come from, weakest first in the order of layers below.

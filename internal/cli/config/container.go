@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // imageDirSetting marks the settings file of sekali's own container image.

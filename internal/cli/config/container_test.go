@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // imageFile is the image's settings file with its directories below root.

@@ -13,7 +13,7 @@ import (
 	"sekali/broker"
 	"sekali/internal/base/units"
 	"sekali/internal/broker/kafkaconf"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 var update = flag.Bool("update", false, "rewrite the tables of docs/configuration.md")

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // File reads a properties file. As in Kafka, white space around a value does not count. No path gives an empty layer.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"sekali/internal/base/textfile"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // saved writes a file and returns its path.

@@ -1,6 +1,6 @@
 package config
 
-import "sekali/store"
+import "sekali/internal/storage/store"
 
 // TopicSettingMeant returns the topic setting for a mistyped name, or for the name of its default on a node. It is
 // empty if the name is right, or if none is near.

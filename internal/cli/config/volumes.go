@@ -9,8 +9,8 @@ import (
 
 	"github.com/prometheus/procfs"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // imageVolume is the volume of sekali's image. It is anonymous unless the user mounts one there.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 func TestMountedVolumeIsUsedOrNamed(t *testing.T) {

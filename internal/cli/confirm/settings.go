@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/protect"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // Change sets or unsets settings at one of the places that a topic's values come from.

@@ -12,9 +12,9 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"sekali/internal/idmap"
 	"sekali/internal/share"
-	"sekali/store"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/store"
 )
 
 // quickFill is the size of a topic whose ids are read long before a producer gives up.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
 )
 
 // OffsetLister is the part of a *kadm.Client that Gap needs.

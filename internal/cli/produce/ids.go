@@ -9,7 +9,7 @@ import (
 	"sekali/internal/base/shell"
 	"sekali/internal/cli/recordio"
 	"sekali/internal/front/fronttag"
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
 )
 
 const idHeaderDefault = "message-id"

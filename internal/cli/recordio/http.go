@@ -9,7 +9,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"sekali/batch"
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
 )
 
 // The HTTP API wraps bytes as {"base64": ...} or {"json": ...}, while this package stores an object as its text. So a

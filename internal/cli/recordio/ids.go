@@ -8,7 +8,7 @@ import (
 	"unicode"
 
 	"sekali/batch"
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
 )
 
 // keyAsID gives the record its key as the message id in a header, unless it has that id already.

@@ -41,8 +41,8 @@ import (
 	"sekali/internal/cluster/names"
 	"sekali/internal/cluster/peer"
 	report "sekali/internal/cluster/status"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // Config is what the operator said.

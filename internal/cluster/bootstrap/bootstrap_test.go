@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"sekali/internal/cluster/peer"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // On a busy machine a running peer must not pass for a silent one.

@@ -11,9 +11,9 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/etcdmeta"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/porttest"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // joiner is a new node that asks the one at seed for a place, with the secret and timers of like.

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"sekali/internal/cluster/peer"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/porttest"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 func must(t *testing.T, err error) {

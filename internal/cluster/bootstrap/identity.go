@@ -6,8 +6,8 @@ import (
 
 	"sekali/internal/cluster"
 	report "sekali/internal/cluster/status"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // identities returns whose data the directory holds, by each of sekali.replicas and meta.properties that can be read.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // holdData makes dir look as the store leaves it.

@@ -11,7 +11,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster/etcdmeta"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 const (

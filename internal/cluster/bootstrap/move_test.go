@@ -10,8 +10,8 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/metacheck"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/porttest"
-	"sekali/store"
 )
 
 // moved is a node's configuration once a plan has been written to its directory.

@@ -6,9 +6,9 @@ import (
 	"syscall"
 	"testing"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/porttest"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // brieflyFullFS has no space for so many writes of the record.

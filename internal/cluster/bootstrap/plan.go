@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"sekali/internal/cluster"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // Plan has the new peer addresses of the nodes that move together, by id.

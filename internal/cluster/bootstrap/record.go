@@ -15,9 +15,9 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/etcdmeta"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // ErrDamaged is a sekali.cluster that cannot be decoded. Start rebuilds it if the Config names other nodes.

@@ -10,8 +10,8 @@ import (
 	"sekali/internal/cluster/etcdmeta"
 	"sekali/internal/cluster/metacheck"
 	report "sekali/internal/cluster/status"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 const dismissal = "the cluster had removed this directory's etcd member, as it does after a start on another " +

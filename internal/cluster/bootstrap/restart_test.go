@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"sekali/internal/cluster/metacheck"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	report "sekali/internal/cluster/status"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 )
 
 const besideAnother = "would serve beside another cluster"

@@ -8,9 +8,9 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/etcdmeta"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // Place is what a directory knows of its cluster.

@@ -10,11 +10,11 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/bootstrap"
 	"sekali/internal/cluster/etcdmeta"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier"
 	"sekali/internal/tier/stored"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // ErrIncomplete rejects the detaching of a copy that is known to lack something.

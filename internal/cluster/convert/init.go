@@ -17,9 +17,9 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/bootstrap"
 	"sekali/internal/node"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // forever keeps producers that the daemon's own settings would keep, if the command was not given those.

@@ -1,9 +1,9 @@
 package convert
 
 import (
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/stored"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // NeedsBucket reports whether a single node's directory has records in a bucket. It is false for one that cannot be

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"sekali/internal/space"
+	"sekali/internal/storage/space"
 )
 
 // slowDisk are the starts of etcd's warnings that an operator can act on. The others repeat what the node reports

@@ -20,7 +20,7 @@ import (
 
 	"sekali/internal/base/connlimit"
 	"sekali/internal/clock"
-	"sekali/internal/space"
+	"sekali/internal/storage/space"
 	"sekali/internal/vfs"
 )
 

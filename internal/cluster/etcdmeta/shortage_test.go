@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"sekali/internal/space"
+	"sekali/internal/storage/space"
 	"sekali/internal/vfs"
 )
 

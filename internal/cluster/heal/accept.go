@@ -8,7 +8,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/status"
-	"sekali/internal/space"
+	"sekali/internal/storage/space"
 	"sekali/internal/tier/tierformat"
 	"sekali/segment"
 )

@@ -5,8 +5,8 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/cluster/peer"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 var errNotCompared = errors.New("the leader has not sent the batch in which the logs differ")

@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"sekali/internal/cluster/peer"
-	"sekali/internal/patch"
-	"sekali/store"
+	"sekali/internal/storage/patch"
+	"sekali/internal/storage/store"
 )
 
 // pieceBytes is the size from which a response takes no further batch. Replication shares the link.

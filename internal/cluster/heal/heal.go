@@ -16,9 +16,9 @@ import (
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/receipts"
 	"sekali/internal/cluster/status"
-	"sekali/internal/patch"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/patch"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 const (

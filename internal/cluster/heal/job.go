@@ -11,11 +11,11 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/status"
-	"sekali/internal/patch"
-	"sekali/internal/space"
-	"sekali/plog"
+	"sekali/internal/storage/patch"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/space"
+	"sekali/internal/storage/store"
 	"sekali/segment"
-	"sekali/store"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/status"
-	"sekali/internal/patch"
-	"sekali/internal/space"
-	"sekali/plog"
+	"sekali/internal/storage/patch"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/space"
 )
 
 // A bad batch above the stored high watermark may be a write that a crash has torn, or damage to an acknowledged one.

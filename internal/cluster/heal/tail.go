@@ -8,7 +8,7 @@ import (
 	"sekali/batch"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
-	"sekali/internal/patch"
+	"sekali/internal/storage/patch"
 )
 
 // tailBytesMax bounds a tail, which is held in memory until it is complete.

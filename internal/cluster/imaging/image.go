@@ -13,10 +13,10 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/origin"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/stored"
 	"sekali/meta"
-	"sekali/plog"
-	"sekali/store"
 )
 
 var errChanged = errors.New("topics or leaders have changed meanwhile")

@@ -9,7 +9,7 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/mirror/owner"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // A mirror changes its topics only as far as its committed journal allows. So images that are taken while the journal

@@ -18,7 +18,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/replica"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 const (

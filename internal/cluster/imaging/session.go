@@ -16,9 +16,9 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/replica"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierformat"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // marksEntry ends the files of one partition in a leader's stream, which is a tar archive. It holds store.Marks.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"sekali/internal/cluster/peer"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // source is a leader as the node that takes the backup sees it.

@@ -5,10 +5,10 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/stored"
 	"sekali/meta"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // Turning tiering off gives up the bucket but keeps what is on the disks. An image may therefore rely on the bucket

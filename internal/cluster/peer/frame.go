@@ -7,7 +7,7 @@ import (
 	"io"
 	"math"
 
-	"sekali/internal/buf"
+	"sekali/internal/base/buf"
 )
 
 // A frame is a header, the fields of one message, and its payloads. The header is the kind in one byte and the sizes

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/internal/buf"
+	"sekali/internal/base/buf"
 )
 
 // populate gives every field of v a value of its own, so that a field missing from its fields method shows.

@@ -17,7 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sekali/internal/buf"
+	"sekali/internal/base/buf"
 	"sekali/internal/clock"
 	"sekali/internal/cluster/names"
 )

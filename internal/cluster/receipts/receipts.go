@@ -12,8 +12,8 @@ import (
 	"sync"
 
 	"sekali/internal/cluster/peer"
+	"sekali/internal/storage/plog"
 	"sekali/meta"
-	"sekali/plog"
 )
 
 // Memory is where a Book lies. The daemon's is a vfs.SharedMemory.

@@ -39,7 +39,7 @@
 // diverged, it truncates, never below its HW, and asks again. The producer map is rebuilt from a snapshot at or below
 // HW. If a producer's first batch was rejected or truncated, its later batches are not accepted until it has sent that
 // batch again. The leader runs the test in checkPrefix (lastbatch.go), and Manager.onDiverged (follow.go) truncates to
-// the offset that Log.DivergedAt (plog/prefix.go) returns.
+// the offset that Log.DivergedAt (internal/storage/plog/prefix.go) returns.
 //
 // A replica that a move adds starts as an empty log. It is seeded if the leader's log is larger than 4 MiB. This needs
 // no T2, since the replica has acknowledged no record. A node deletes a copy only when its view shows the partition's
@@ -64,8 +64,8 @@ import (
 	"sekali/internal/cluster/heal"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/receipts"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // TP names a partition by its topic's id.

@@ -7,9 +7,9 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/heal"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // fault is why a copy has to be replaced.

@@ -10,8 +10,8 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/storage/plog"
 	"sekali/internal/vfs"
-	"sekali/plog"
 )
 
 func frames(s Stats) int64  { return s.FramesSent }

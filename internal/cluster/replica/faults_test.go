@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"sekali/internal/buf"
+	"sekali/internal/base/buf"
 	"sekali/internal/cluster/peer"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 func TestFullLeaderHandsOver(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"sekali/internal/cluster/peer"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // lane is a kind of traffic on a link. Each has a window of its own, so that followers that catch up never delay those

@@ -14,8 +14,8 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"sekali/internal/cluster/peer"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // newSession returns a number that no other session of this node has, of an earlier incarnation either.

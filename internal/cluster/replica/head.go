@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"sekali/internal/cluster"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // A leader deletes its oldest records before its followers do. If it fails in between, its successor keeps records

@@ -15,10 +15,10 @@ import (
 	"sekali/internal/cluster/heal"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/status"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/plog"
 	"sekali/segment"
-	"sekali/store"
 )
 
 // Positions in a batch.

@@ -10,10 +10,10 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/plog"
 	"sekali/segment"
-	"sekali/store"
 )
 
 func (w *world) file(id int32, name string) []byte {

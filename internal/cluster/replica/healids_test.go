@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"sekali/batch"
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/plog"
-	"sekali/store"
 )
 
 func (w *world) sendID(id int) *receipt {

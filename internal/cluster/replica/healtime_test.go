@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // A start takes the last timestamps of a log from headers that it has not verified.

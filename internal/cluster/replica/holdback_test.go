@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"sekali/internal/cluster/peer"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 func TestOnlyAFollowerThatAdvancesHoldsCompactionBack(t *testing.T) {

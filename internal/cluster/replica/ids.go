@@ -6,7 +6,7 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // fenced reports whether every replica that could be elected has passed the prefix test in this epoch, and so has cut

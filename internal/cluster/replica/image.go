@@ -9,7 +9,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster/peer"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 	"sekali/segment"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"sekali/internal/cluster"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // A follower that has stalled must keep up for a probation before it is admitted again. That doubles with each stall

@@ -3,8 +3,8 @@ package replica
 import (
 	"math"
 
-	"sekali/internal/kept"
-	"sekali/store"
+	"sekali/internal/storage/kept"
+	"sekali/internal/storage/store"
 )
 
 // nowhere is the offset of a divergence that is not known.

@@ -13,7 +13,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/cluster"
-	"sekali/internal/kept"
+	"sekali/internal/storage/kept"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )

@@ -2,7 +2,7 @@ package replica
 
 import (
 	"sekali/internal/cluster/peer"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // withLastBatch describes a follower's last batch in its request, unless that is known to be committed. Neither a

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"sekali/internal/cluster/peer"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 func TestFlippedEpochDoesNotPassThePrefixTest(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // unknown is a position that a follower has not reported in its session. It lies below every offset.

@@ -8,9 +8,9 @@ import (
 
 	"sekali/internal/cluster/status"
 	"sekali/internal/mirror/target"
+	"sekali/internal/storage/plog"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
-	"sekali/plog"
 )
 
 func TestMirroredBatchesAreHealed(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"sekali/internal/cluster"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 const mib = 1 << 20

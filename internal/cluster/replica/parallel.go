@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"sekali/internal/cluster/peer"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // Moving batches into and out of logs is most of what a busy manager does, and about a third of its node's work. A pass

@@ -3,7 +3,7 @@ package replica
 import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // epochsOf lists the leader epochs of a log from its last committed batch to its end.

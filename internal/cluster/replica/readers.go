@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"sekali/internal/cluster"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // A follower decides by itself whether it serves consumers, and says so in its acknowledgements. The leader sends

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"sekali/internal/cluster"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // The pauses between the attempts to resign, or to replace a copy.

@@ -13,9 +13,9 @@ import (
 	"sekali/batch"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/plog"
-	"sekali/store"
 )
 
 func seeds(s Stats) int64 { return s.Seeds }

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"sekali/internal/storage/plog"
 	"sekali/internal/vfs"
-	"sekali/plog"
 )
 
 func (w *world) awaitSetback(id int32) Setback {

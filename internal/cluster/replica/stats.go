@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"sekali/internal/cluster"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // Stats is the gauges and counters of a Manager.

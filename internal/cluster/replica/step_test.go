@@ -7,8 +7,8 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/storage/plog"
 	"sekali/meta"
-	"sekali/plog"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"math"
 	"sync/atomic"
 
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // Leader is a partition that this node leads, during one leader epoch. Its fields do not change.

@@ -4,9 +4,9 @@ import (
 	"bytes"
 
 	"sekali/internal/cluster"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierformat"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // continuesTier reports whether an elected replica may lead without reusing offsets of the bucket (B12). One that may

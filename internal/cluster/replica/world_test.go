@@ -16,17 +16,17 @@ import (
 	"time"
 
 	"sekali/batch"
-	"sekali/internal/buf"
+	"sekali/internal/base/buf"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/peer/peertest"
 	"sekali/internal/cluster/receipts"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/metahook"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/plog"
-	"sekali/store"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"sekali/batch"
 	"sekali/coord"
 	"sekali/internal/cluster/peer"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/group"
+	"sekali/internal/group"
 )
 
 func TestACutHasAnOffsetWhereABaselineSaysWhereAGroupBegins(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/batch"
-	"sekali/group"
+	"sekali/internal/group"
 )
 
 const (

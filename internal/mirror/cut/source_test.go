@@ -8,7 +8,7 @@ import (
 
 	"sekali/batch"
 	"sekali/coord"
-	"sekali/group"
+	"sekali/internal/group"
 )
 
 // logs is a source whose batches have one offset each.

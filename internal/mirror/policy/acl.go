@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 )
 
 // ACL is one access rule. The journal stores it as JSON, with Kafka's numbers.

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 )
 
 // ReadACLs returns the ACLs to copy. The result is nil only if the source has no authorizer: a source with an

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 const (

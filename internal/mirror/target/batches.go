@@ -5,8 +5,8 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/node/norecords"
+	"sekali/internal/storage/plog"
 	"sekali/pidmap"
-	"sekali/plog"
 )
 
 // AppendFiller appends empty batches that cover the offsets [from, to), which the source no longer has (M6). They have

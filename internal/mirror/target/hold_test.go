@@ -11,7 +11,7 @@ import (
 	"sekali"
 	"sekali/batch"
 	"sekali/coord"
-	"sekali/engine"
+	"sekali/internal/engine"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/mirror/target"
 )

@@ -9,15 +9,15 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/backup"
 	"sekali/batch"
+	"sekali/internal/backup"
 	"sekali/internal/fsck"
-	"sekali/internal/idmap"
 	"sekali/internal/mirror/target"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // disk is a store under simulated time, with the mirrored topic t.

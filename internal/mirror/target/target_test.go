@@ -19,7 +19,7 @@ import (
 
 	"sekali"
 	"sekali/batch"
-	"sekali/engine"
+	"sekali/internal/engine"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/mirror/target"
 	"sekali/sekalitest"

@@ -8,7 +8,7 @@ import (
 	"path"
 	"slices"
 
-	"sekali/internal/checkpoint"
+	"sekali/internal/storage/checkpoint"
 	"sekali/internal/vfs"
 )
 

@@ -14,10 +14,10 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/plog"
 	"sekali/segment"
-	"sekali/store"
 )
 
 // Config is what a List needs.

@@ -7,7 +7,7 @@ import (
 	"math"
 
 	"sekali/batch"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // End returns the offset after the last record in [from, to), or from if there is none. It takes one read if the last

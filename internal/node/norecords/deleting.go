@@ -8,8 +8,8 @@ import (
 	"sekali/batch"
 	"sekali/index"
 	"sekali/internal/clock"
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier/whole"
-	"sekali/plog"
 )
 
 // readWait bounds the search for the last record, which may wait for a bucket.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 )
 
 const (

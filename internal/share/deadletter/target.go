@@ -11,7 +11,7 @@ import (
 	"sekali/internal/front"
 	"sekali/internal/mirror/owner"
 	"sekali/internal/share/queues"
-	"sekali/store"
+	"sekali/internal/storage/store"
 )
 
 // enableSetting is a topic's consent. Letters are written with the node's rights, so no ACL protects it.

@@ -12,7 +12,7 @@ import (
 	"sekali/internal/share"
 	"sekali/internal/share/grouphold"
 	"sekali/internal/share/serve"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 var topic = [16]byte{1}

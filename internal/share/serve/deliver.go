@@ -10,7 +10,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/share"
 	"sekali/internal/share/excerpt"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/share"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"sekali/batch"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // NextRecord returns the first offset, from the given one on, at which a reader of committed records gets one. If it

@@ -8,7 +8,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/share"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"sekali/internal/share"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // A cursor that no request uses is removed after cursorIdle, or at once while there are more than cursorsMax.

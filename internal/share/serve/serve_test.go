@@ -17,8 +17,8 @@ import (
 	"sekali/batch"
 	"sekali/internal/clock"
 	"sekali/internal/share"
+	"sekali/internal/storage/plog"
 	"sekali/internal/testkit/rawclient"
-	"sekali/plog"
 )
 
 // world is a log and a coordinator that a test scripts, in simulated time. It produces the races that a real node has

@@ -16,8 +16,8 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/share"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 )
 
 const keyPrefix = "queue/"

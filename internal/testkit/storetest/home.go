@@ -9,9 +9,9 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/clock"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // HomeDir is the data directory of a Home, and HomeWall its time at the start, in Unix milliseconds.

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"sekali/batch"
-	"sekali/internal/idmap"
-	"sekali/plog"
-	"sekali/store"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 )
 
 // TopicPay is the topic of FillRuns, and PayIDs the number of its records.

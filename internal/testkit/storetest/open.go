@@ -7,10 +7,10 @@ import (
 	"errors"
 	"slices"
 
-	"sekali/internal/buf"
+	"sekali/internal/base/buf"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // Opened is a store with everything that it needs while it is open.

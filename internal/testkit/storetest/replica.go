@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"sekali/batch"
-	"sekali/internal/buf"
+	"sekali/internal/base/buf"
 	"sekali/internal/clock"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // ReplicaProducer wrote the records of FillReplicas.

@@ -88,14 +88,14 @@ func TestImportTableRefuses(t *testing.T) {
 		pkg, path string
 		test, ok  bool
 	}{
-		{"batch", module + "/plog", false, false},
+		{"batch", module + "/internal/storage/plog", false, false},
 		{"index", module + "/batch", false, false},
-		{"plog", module + "/store", true, false},
+		{"internal/storage/plog", module + "/internal/storage/store", true, false},
 		{"pidmap", "github.com/twmb/franz-go/pkg/kmsg", false, false},
 		{"pidmap", "pgregory.net/rapid", true, true},
-		{"plog", module + "/segment", false, true},
-		{"wire", "github.com/twmb/franz-go/pkg/kmsg", false, true},
-		{"group", module + "/store", false, false},
+		{"internal/storage/plog", module + "/segment", false, true},
+		{"internal/wire", "github.com/twmb/franz-go/pkg/kmsg", false, true},
+		{"internal/group", module + "/internal/storage/store", false, false},
 		{"internal/broker", module, false, false},
 		{"internal/broker", module + "/internal/metrics/prom", false, false},
 		{"internal/node", "go.etcd.io/etcd/server/v3", false, false},

@@ -22,8 +22,8 @@ import (
 	"strings"
 
 	"sekali/internal/blob"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierformat"
-	"sekali/store"
 )
 
 // basesMax is how many other manifests are tried before the objects alone are.

@@ -5,9 +5,9 @@ import (
 	"path"
 
 	"sekali/internal/blob"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // Bucket returns the bucket as a data directory sees it: Get finds the manifests that a restore has left there. A nil

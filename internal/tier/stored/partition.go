@@ -13,11 +13,11 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/blob"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier"
 	"sekali/internal/tier/rebuild"
 	"sekali/internal/tier/tierformat"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // Partition is the key of a partition. The zero value holds nothing.

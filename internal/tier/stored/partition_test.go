@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"sekali/internal/storage/store"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // The catalog is read in the order of the names, so topic a and its sound key come before the damage.

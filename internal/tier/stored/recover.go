@@ -6,10 +6,10 @@ import (
 	"math"
 
 	"sekali/internal/blob"
-	"sekali/internal/checkpoint"
+	"sekali/internal/storage/checkpoint"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierformat"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // Log is what Recover needs to know of a partition on the disk.

@@ -4,11 +4,11 @@ import (
 	"testing"
 
 	"sekali/internal/blob"
-	"sekali/internal/checkpoint"
+	"sekali/internal/storage/checkpoint"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // The bucket has two histories from offset 10 on: the former owner's in epoch 1, and a restored node's in epoch 70000.

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"sekali/backup"
+	"sekali/internal/backup"
 	"sekali/internal/vfs"
 )
 

@@ -8,12 +8,12 @@ import (
 	"path"
 
 	"sekali/internal/blob"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier"
 	"sekali/internal/tier/stored"
 	"sekali/internal/tier/tierformat"
 	"sekali/meta"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // Image is the files of a single node's data directory, to be copied while the node serves.

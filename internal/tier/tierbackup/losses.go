@@ -6,10 +6,10 @@ import (
 	"slices"
 	"sort"
 
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/tier/tierstatus"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // Log is what a claimant has of a partition on its disk.

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/backup"
+	"sekali/internal/backup"
 	"sekali/internal/blob"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierformat"
-	"sekali/store"
 )
 
 // listed is a backup in a tier's bucket.

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"sekali/internal/blob"
+	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 type denyingMissing struct{ blob.Store }

@@ -7,13 +7,13 @@ import (
 	"path"
 	"strings"
 
-	"sekali/backup"
+	"sekali/internal/backup"
 	"sekali/internal/blob"
-	"sekali/internal/checkpoint"
+	"sekali/internal/storage/checkpoint"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 const (

@@ -10,11 +10,11 @@ import (
 	"strings"
 
 	"sekali/internal/blob"
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier"
 	"sekali/internal/tier/tierformat"
 	"sekali/meta"
-	"sekali/plog"
 )
 
 const (

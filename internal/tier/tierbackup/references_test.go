@@ -9,11 +9,11 @@ import (
 
 	"sekali/internal/blob"
 	"sekali/internal/clock"
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // oneRun is a directory with a run of two parts, and the bucket of its backups.

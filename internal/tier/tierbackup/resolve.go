@@ -11,13 +11,13 @@ import (
 	"os"
 	"path"
 
-	"sekali/backup"
+	"sekali/internal/backup"
 	"sekali/internal/blob"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/stored"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // readReferences learns what the backup has left elsewhere in the bucket, and lifts the barrier to earlier releases.

@@ -7,15 +7,15 @@ import (
 	"io"
 	"strings"
 
-	"sekali/backup"
+	"sekali/internal/backup"
 	"sekali/internal/blob"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier"
 	"sekali/internal/tier/stored"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/tier/tierstatus"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/store"
 )
 
 // ErrObjectsMissing rejects the restore of a backup whose old records are not all in the bucket.

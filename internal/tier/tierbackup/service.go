@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"sekali/backup"
+	"sekali/internal/backup"
 	"sekali/internal/blob"
 	"sekali/internal/clock"
 	"sekali/internal/tier"

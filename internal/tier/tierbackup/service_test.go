@@ -9,9 +9,9 @@ import (
 
 	"sekali/internal/blob"
 	"sekali/internal/clock"
+	"sekali/internal/storage/plog"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/plog"
 )
 
 type oneFile struct{}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/backup"
+	"sekali/internal/backup"
 	"sekali/internal/blob"
 	"sekali/internal/tier"
 	"sekali/internal/tier/rebuild"

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier"
 	"sekali/meta"
-	"sekali/plog"
-	"sekali/store"
 )
 
 var errFlawed = errors.New("objects of the partition are missing or damaged")

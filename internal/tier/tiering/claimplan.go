@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier"
 	"sekali/internal/tier/tierbackup"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/tier/tierstatus"
-	"sekali/plog"
 )
 
 // compareMax bounds the time for which a plan downloads records to compare them.

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"sekali/internal/cluster/status"
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier"
 	"sekali/internal/tier/stored"
-	"sekali/plog"
 )
 
 // putBack names no command, since a trim would give up all records before the object too.

@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"sekali/internal/base/shell"
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier/rebuild"
 	"sekali/internal/tier/tierformat"
-	"sekali/plog"
 )
 
 // mendManifests rebuilds the manifests that some request has found missing or damaged.

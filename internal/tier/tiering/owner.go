@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/tier/tierstatus"
 	"sekali/internal/vfs"
-	"sekali/store"
 )
 
 // homeOf returns no home for a directory that contains its bucket, since a copy of it has a bucket of its own.

@@ -5,12 +5,12 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/tier/whole"
 	"sekali/meta"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // InBucket names a topic that has records in a bucket, if there is one.

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier"
 	"sekali/meta"
-	"sekali/plog"
-	"sekali/store"
 )
 
 const (

@@ -18,6 +18,8 @@ import (
 	"sekali/internal/blob/bucket"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
+	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier"
 	"sekali/internal/tier/rebuild"
 	"sekali/internal/tier/stored"
@@ -27,8 +29,6 @@ import (
 	"sekali/internal/tier/whole"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/plog"
-	"sekali/store"
 )
 
 // Config is what Open needs.

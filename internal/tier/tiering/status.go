@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/tier/tierstatus"
 	"sekali/meta"
-	"sekali/plog"
 )
 
 // readFailuresEvery is the least time between two log lines about failed reads.

@@ -7,13 +7,13 @@ import (
 	"maps"
 	"slices"
 
-	"sekali/backup"
+	"sekali/internal/backup"
 	"sekali/internal/blob"
 	"sekali/internal/clock"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/tier/tierstatus"
-	"sekali/store"
 )
 
 // sweepsPerDelay is how many sweeps run within sekali.tier.delete.delay.ms.

@@ -5,7 +5,7 @@ import (
 
 	"sekali/batch"
 	"sekali/index"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // The aborted transaction fills several chunks and reaches into a second object. The cache has room for one chunk.

@@ -8,9 +8,9 @@ import (
 
 	"sekali/batch"
 	"sekali/index"
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/tier/whole"
-	"sekali/plog"
 )
 
 const (

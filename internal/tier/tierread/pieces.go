@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"sekali/batch"
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier/tierformat"
-	"sekali/plog"
 )
 
 const (

@@ -17,10 +17,10 @@ import (
 	"sekali/batch"
 	"sekali/index"
 	"sekali/internal/clock"
+	"sekali/internal/storage/plog"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/tier/whole"
 	"sekali/pidmap"
-	"sekali/plog"
 )
 
 const (

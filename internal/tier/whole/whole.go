@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // ErrUnreachable is for offsets that were not deleted and that this node cannot read. Clients try again (B11).

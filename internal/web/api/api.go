@@ -16,9 +16,9 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
-	"sekali/auth"
 	"sekali/internal/access/audit"
-	"sekali/internal/buf"
+	"sekali/internal/access/auth"
+	"sekali/internal/base/buf"
 	"sekali/internal/clock"
 	"sekali/internal/front"
 	"sekali/internal/web/gate"

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"sekali/internal/buf"
+	"sekali/internal/base/buf"
 )
 
 // deadlineWriter passes a handler's read deadline on to a connection, as net/http does.

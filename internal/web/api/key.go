@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"sekali/internal/front"
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
 	"sekali/internal/web/problem"
 )
 

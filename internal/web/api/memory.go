@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"sekali/internal/buf"
+	"sekali/internal/base/buf"
 	"sekali/internal/front"
 	"sekali/internal/web/problem"
 )

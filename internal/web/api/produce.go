@@ -8,7 +8,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"sekali/internal/front"
-	"sekali/internal/idmap"
+	"sekali/internal/storage/idmap"
 )
 
 func parseProduce(body []byte, l *Limits) (w write, expect *front.Position, err error) {

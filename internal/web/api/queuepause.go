@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"errors"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/front"
 	"sekali/internal/front/queueadmin"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/front"
 	"sekali/internal/share"
 	"sekali/internal/web/gate"

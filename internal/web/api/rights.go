@@ -1,7 +1,7 @@
 package api
 
 import (
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/front"
 )
 

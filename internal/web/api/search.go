@@ -7,7 +7,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/front"
 	"sekali/internal/front/search"
 )

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"math"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/front"
 )
 

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"sync"
 
-	"sekali/auth"
 	"sekali/internal/access/audit"
+	"sekali/internal/access/auth"
 	"sekali/internal/clock"
 	"sekali/internal/front/search"
 	"sekali/internal/web/gate"

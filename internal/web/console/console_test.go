@@ -19,8 +19,8 @@ import (
 	"sekali/internal/access/quota"
 	"sekali/internal/clock"
 	"sekali/internal/cluster/status"
-	"sekali/internal/metrics/diagnosis"
-	"sekali/internal/metrics/notice"
+	"sekali/internal/health/diagnosis"
+	"sekali/internal/health/notice"
 	"sekali/internal/metrics/telemetry"
 	"sekali/internal/web/gate"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/front/search"
 )
 

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"sekali/auth"
-	"sekali/internal/metrics/diagnosis"
-	"sekali/internal/metrics/notice"
+	"sekali/internal/access/auth"
+	"sekali/internal/health/diagnosis"
+	"sekali/internal/health/notice"
 	"sekali/internal/share"
 )
 

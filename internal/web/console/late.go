@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"sekali/internal/metrics/diagnosis"
+	"sekali/internal/health/diagnosis"
 )
 
 // lateNamed is how many late groups and queues the overview names.

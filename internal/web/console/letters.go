@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/clock"
 	"sekali/internal/front/queueadmin"
 )

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"time"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/base/shell"
 	"sekali/internal/clock"
 )

@@ -3,7 +3,7 @@ package console
 import (
 	"slices"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/cluster/status"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"sekali/auth"
-	"sekali/internal/metrics/notice"
+	"sekali/internal/access/auth"
+	"sekali/internal/health/notice"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"sekali/auth"
-	"sekali/internal/metrics/notice"
+	"sekali/internal/access/auth"
+	"sekali/internal/health/notice"
 	"sekali/internal/metrics/telemetry"
 
 	"github.com/twmb/franz-go/pkg/kerr"

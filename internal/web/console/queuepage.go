@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/base/shell"
 	"sekali/internal/clock"
 	"sekali/internal/front/queueadmin"

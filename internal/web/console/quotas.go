@@ -3,7 +3,7 @@ package console
 import (
 	"slices"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/access/quota"
 	"sekali/internal/base/shell"
 

@@ -7,7 +7,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/node/holes"
-	"sekali/plog"
+	"sekali/internal/storage/plog"
 )
 
 // What a page keeps of a record, and how much it reads.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 )
 
 var kindBadges = map[Kind]badge{

@@ -9,8 +9,8 @@ import (
 	"sekali/internal/access/quota"
 	"sekali/internal/cluster/status"
 	"sekali/internal/front/fronttag"
-	"sekali/internal/metrics/diagnosis"
-	"sekali/internal/metrics/notice"
+	"sekali/internal/health/diagnosis"
+	"sekali/internal/health/notice"
 	"sekali/internal/metrics/telemetry"
 )
 

@@ -1,7 +1,7 @@
 package console
 
 import (
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/base/shell"
 	"sekali/internal/cluster/status"
 	"sekali/internal/tier/tierstatus"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/base/shell"
 )
 

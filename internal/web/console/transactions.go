@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/base/javahash"
 	"sekali/internal/base/shell"
-	"sekali/internal/metrics/diagnosis"
+	"sekali/internal/health/diagnosis"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"sekali/auth"
 	"sekali/internal/access/audit"
+	"sekali/internal/access/auth"
 )
 
 // nodeWait is how long a page waits for a node.

@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"strings"
 
-	"sekali/auth"
 	"sekali/internal/access/audit"
+	"sekali/internal/access/auth"
 	"sekali/internal/web/problem"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"net/http"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/access/oauth"
 	"sekali/internal/clock"
 	"sekali/internal/web/problem"

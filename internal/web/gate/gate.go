@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"sekali/auth"
 	"sekali/internal/access/audit"
+	"sekali/internal/access/auth"
 	"sekali/internal/access/oauth"
 	"sekali/internal/clock"
 	"sekali/internal/web/problem"

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/clock"
 	"sekali/internal/vfs"
 	"sekali/meta"

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"sekali/auth"
+	"sekali/internal/access/auth"
 	"sekali/internal/clock"
 	"sekali/internal/web/problem"
 )

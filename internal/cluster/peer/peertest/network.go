@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"sekali/internal/buf"
+	"sekali/internal/base/buf"
 	"sekali/internal/clock"
 	"sekali/internal/cluster/peer"
 )

@@ -1,0 +1,230 @@
+package unread
+
+import (
+	"hash/maphash"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/internal/group"
+	"sekali/internal/health/diagnosis"
+	"sekali/internal/health/notice"
+	"sekali/internal/storage/store"
+)
+
+// A group's state has only its present members. This file remembers what else its coordinator has seen of its workers.
+
+const (
+	watchedMax = 1 << 15 // groups
+	txnIDsMax  = 16      // of one group
+
+	// JoinedTopicsMax is how many topics of a joining client are remembered.
+	JoinedTopicsMax = 16
+
+	// runningFor is how long a worker without membership counts as running after a request. Between its transactions,
+	// Process reads the group's offsets every second.
+	runningFor = 5 * time.Second
+
+	// firstCommitFor is how long a topic counts in which Process has tried, but never managed, to commit.
+	firstCommitFor = time.Minute
+
+	// startsApart makes one start of those that come together, as when several workers are deployed.
+	startsApart = 2 * time.Second
+
+	// processSuffix is the length of what Process appends to its group for a transactional id: a dot and rand.Text.
+	processSuffix = 27
+)
+
+// sighting is a request of a client at a wall time, to compare with those of the group.
+type sighting struct {
+	client diagnosis.Client
+	ms     int64
+}
+
+// set allocates only for another client. The names may lie in the buffer of a request.
+func (s *sighting) set(c diagnosis.Client, ms int64) {
+	c.ID = notice.Clip(c.ID)
+	if c != s.client {
+		s.client = diagnosis.Client{ID: strings.Clone(c.ID), Host: strings.Clone(c.Host)}
+	}
+	s.ms = ms
+}
+
+func (s sighting) at(clk clock.Clock) diagnosis.Sighting {
+	return diagnosis.Sighting{Client: s.client, Ago: clock.Millis(max(clk.Wall()-s.ms, 0))}
+}
+
+// workerHistory is that of one group. Its slices are replaced and never changed, so a copy needs no lock.
+type workerHistory struct {
+	starts   []sighting // the oldest first
+	txnIDs   []string   // that have sent offsets, the newest last
+	outsider sighting   // the latest request of a worker without membership
+
+	// These are the topics of the clients that have joined since a wall time. A member that crashes at its first record
+	// is gone before a poll could see its subscription.
+	joinedFor []string
+	joinedMs  int64
+
+	processTopic string // of the latest transaction of Process
+	processMs    int64
+}
+
+func (h *workerHistory) start(c diagnosis.Client, ms int64) {
+	if n := len(h.starts); n > 0 && ms-h.starts[n-1].ms < startsApart.Milliseconds() {
+		return
+	}
+
+	var s sighting
+	s.set(c, ms)
+	h.starts = keepLast(h.starts, s, diagnosis.LoopStarts)
+}
+
+// keepLast returns a new slice that ends with latest.
+func keepLast[T any](all []T, latest T, most int) []T {
+	return append(slices.Clip(all[max(len(all)+1-most, 0):]), latest)
+}
+
+var groupSeed = maphash.MakeSeed()
+
+// groupHash stands for a group's id, which a client may make 32 KiB long.
+func groupHash(id string) uint64 { return maphash.String(groupSeed, id) }
+
+// workerHistories has a lock for each group, so that commits of different groups do not meet here.
+type workerHistories struct {
+	byGroup sync.Map // from a groupHash to a *lockedHistory
+	count   atomic.Int64
+}
+
+type lockedHistory struct {
+	mu sync.Mutex
+	workerHistory
+}
+
+// lock returns a group's history for a change, or nil if there is no room for it.
+func (m *workerHistories) lock(id string) *lockedHistory {
+	found, known := m.byGroup.Load(groupHash(id))
+	if !known && m.count.Load() >= watchedMax {
+		return nil
+	}
+	if !known {
+		if found, known = m.byGroup.LoadOrStore(groupHash(id), new(lockedHistory)); !known {
+			m.count.Add(1)
+		}
+	}
+
+	h := found.(*lockedHistory)
+	h.mu.Lock()
+	return h
+}
+
+func (m *workerHistories) of(id string) workerHistory {
+	found, known := m.byGroup.Load(groupHash(id))
+	if !known {
+		return workerHistory{}
+	}
+
+	h := found.(*lockedHistory)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.workerHistory
+}
+
+// keepOnly forgets the groups that are gone, or another node's. Only Run calls it.
+func (m *workerHistories) keepOnly(ids map[string]bool) {
+	kept := make(map[uint64]bool, len(ids))
+	for id := range ids {
+		kept[groupHash(id)] = true
+	}
+
+	m.byGroup.Range(func(hash, _ any) bool {
+		if !kept[hash.(uint64)] {
+			m.byGroup.Delete(hash)
+			m.count.Add(-1)
+		}
+		return true
+	})
+}
+
+// Joins is told of a client that asks to become a new member of a group, to read these topics.
+func (w *Watcher) Joins(id string, c diagnosis.Client, topics []string) {
+	catalog, known := w.catalog(), []string(nil)
+	for _, name := range topics {
+		if t := catalog[name]; t != nil && len(known) < JoinedTopicsMax {
+			known = append(known, t.Name) // the request's own string may lie in its buffer
+		}
+	}
+	slices.Sort(known)
+
+	h := w.workers.lock(id)
+	if h == nil {
+		return
+	}
+	defer h.mu.Unlock()
+
+	now := w.clk.Wall()
+	h.start(c, now)
+	if !slices.Equal(known, h.joinedFor) {
+		h.joinedFor, h.joinedMs = known, now
+	}
+}
+
+// catalog returns the topics by name, or none before Attach.
+func (w *Watcher) catalog() map[string]*store.Topic {
+	if node := w.node.Load(); node != nil {
+		return node.Store.Catalog().ByName
+	}
+	return nil
+}
+
+// Asks is told of a client that reads a group's offsets in order to go on from them, without naming a member.
+func (w *Watcher) Asks(id string, c diagnosis.Client) {
+	if h := w.workers.lock(id); h != nil {
+		h.outsider.set(c, w.clk.Wall())
+		h.mu.Unlock()
+	}
+}
+
+// Staged is told of a transaction that has sent offsets.
+func (w *Watcher) Staged(in *group.CommitIn, txnID string, c diagnosis.Client) {
+	h := w.workers.lock(in.Group)
+	if h == nil {
+		return
+	}
+	defer h.mu.Unlock()
+
+	clipped := notice.Clip(txnID)
+	isNew := !slices.Contains(h.txnIDs, clipped)
+	if isNew {
+		h.txnIDs = keepLast(h.txnIDs, strings.Clone(clipped), txnIDsMax)
+	}
+
+	isProcess := in.From != nil && len(txnID) == len(in.Group)+processSuffix && strings.HasPrefix(txnID, in.Group)
+	if !isProcess {
+		return
+	}
+
+	now := w.clk.Wall()
+	h.outsider.set(c, now)
+	h.processTopic, h.processMs = in.TPs[0].Topic, now
+	if isNew {
+		h.start(c, now)
+	}
+}
+
+// Worker returns a worker that runs for a group without being its member, as one of Process does, or nil.
+func (w *Watcher) Worker(g *group.Summary) *diagnosis.Sighting {
+	h := w.workers.of(g.Group)
+	if g.Size > 0 || h.outsider.ms <= g.EmptyMs { // members of the classic protocol ask in the same way
+		return nil
+	}
+
+	seen := h.outsider.at(w.clk)
+	inTransaction := len(g.Staged) > 0 && h.processTopic != ""
+	if seen.Ago > runningFor && !inTransaction {
+		return nil
+	}
+	return &seen
+}
