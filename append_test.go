@@ -125,7 +125,7 @@ func TestAppendsStayOnceAndInOrderThroughFaults(t *testing.T) {
 
 // simulated runs a node in this process on a disk in memory.
 func simulated(t *testing.T, disk vfs.FS) *bed {
-	config := broker.DaemonDefaults()
+	config := broker.Defaults()
 	config.Listeners, config.Admin, config.Log = nil, "", slog.New(slog.DiscardHandler)
 	config.Store.FS, config.Store.Dir = disk, "/data"
 	server, err := broker.Open(t.Context(), config)

@@ -65,7 +65,7 @@ type briefProgram struct {
 
 func (p *briefProgram) start(day int) {
 	p.clock = &bootClock{Clock: clock.Real(), booted: time.Date(2030, 1, day, 9, 0, 0, 0, time.UTC).UnixMilli()}
-	config := broker.DaemonDefaults()
+	config := broker.Defaults()
 	config.Listeners, config.Admin, config.Log = nil, "", slog.New(slog.DiscardHandler)
 	config.Store.FS, config.Store.Dir, config.Clock = p.disk, "/data", p.clock
 	for name, value := range map[string]string{

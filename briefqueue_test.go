@@ -45,7 +45,7 @@ func withCronJob(t *testing.T, values []string, test func(*cronJob)) {
 }
 
 func (p *cronJob) start() {
-	config := broker.DaemonDefaults()
+	config := broker.Defaults()
 	config.Listeners, config.Admin, config.Log = nil, "", slog.New(slog.DiscardHandler)
 	config.Store.FS, config.Store.Dir, config.Clock = p.disk, "/data", clock.Real()
 	for name, value := range map[string]string{

@@ -76,7 +76,7 @@ func TestAMissingACLIsErrDenied(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c := broker.DaemonDefaults()
+	c := broker.Defaults()
 	c.Store.Dir, c.Admin, c.Log = t.TempDir(), "", slog.New(slog.DiscardHandler)
 	must(errors.Join(c.Set("listeners", "PLAINTEXT://127.0.0.1:0"), c.Set("authorizer.class.name", "acl"),
 		c.Set("transaction.two.phase.commit.enable", "true")))

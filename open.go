@@ -110,7 +110,7 @@ func serve(server *broker.Server, c broker.Config) (stop func() error) {
 }
 
 func (o Options) config(dir string) (broker.Config, error) {
-	c := broker.DaemonDefaults()
+	c := broker.Defaults()
 	if dir == "" {
 		return c, errors.New("the name of the data directory is empty")
 	}

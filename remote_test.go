@@ -16,7 +16,7 @@ import (
 
 // listen starts a broker with settings of the form NAME=VALUE, and returns its address.
 func (b *bed) listen(settings ...string) []string {
-	t, c := b.t, broker.DaemonDefaults()
+	t, c := b.t, broker.Defaults()
 	c.Store.Dir, c.Admin, c.Log = t.TempDir(), "", slog.New(slog.DiscardHandler)
 	c.TxnPartitions, c.OffsetsPartitions = 1, 1
 	for _, s := range settings {

@@ -2,123 +2,73 @@ package broker
 
 import (
 	"log/slog"
-	"net"
-	"time"
 
-	"sekali/coord"
 	"sekali/internal/broker"
-	"sekali/internal/clock"
-	"sekali/internal/group"
-	"sekali/internal/storage/store"
-	"sekali/internal/wire"
 )
 
-// Config is everything a server needs; [Open] replaces zero values by the defaults. [Config.Set] reaches the same
-// fields, and further settings, by the daemon's names.
+// Config is what [Open] needs. Take it from [Defaults]; [Config.Set] reaches the settings that have no field.
 type Config struct {
-	Listeners             []Listener
-	Admin                 string // metrics, health, pprof; empty: none
-	Socket                string // file over which copies of the data directory are taken; empty: none
-	Limits                wire.Limits
-	InFlightBytesMax      int64
-	ConnsMax, PipelineMax int
-	ConnsMaxPerIP         int            // negative: none but from the addresses of ConnsMaxPerIPOf
-	ConnsMaxPerIPOf       map[string]int // by address, in place of ConnsMaxPerIP
-	IdleMax, WriteTimeout time.Duration
-	FetchWaitMaxMs        int32
-	FetchBytesMax         int32
-	Security              Security
-	AutoCreate            bool
-	KeepTopics            bool  // delete.topic.enable=false
-	NumPartitions         int32 // of topics made on first use or with -1
-	NodeID                int32 // 0: as the data directory says
-	PIDBlock              int64 // producer ids reserved at a time
-	Txns                  coord.Config
-	Groups                group.Config
-	TxnPartitions         int32 // of __transaction_state, when it is made
-	TxnSegmentBytes       int64
-	OffsetsPartitions     int32 // of __consumer_offsets, when it is made
-	OffsetsSegmentBytes   int64
-	VerifyOff             bool         // transaction.partition.verification.enable=false
-	WatermarksMax         int          // partitions whose watermarks are shown as metrics
-	Store                 store.Config // Epoch, Meta, Shared, Events are filled in by Open
-	Clock                 clock.Clock
-	Log                   *slog.Logger
-	LogLevel              *slog.LevelVar
-	Cluster               *Cluster // nil: a single node
-	HTTP                  HTTP
-	Version               string // of the program, for the status and the metrics
+	Listeners []Listener
+	Admin     string // HOST:PORT for metrics, health and profiles; empty: none
+	Store     Store
+	Log       *slog.Logger // nil: slog.Default()
 
-	rest broker.Config // what only Set can reach; its exported fields are zero
+	rest broker.Config // the fields above take precedence over its own
 }
 
-// Listener is one address to serve. An empty Advertise means the address that the connection came in on; a wildcard is
-// never advertised.
+// Listener is one address to serve.
 type Listener struct {
-	Name, Addr, Advertise string
-	Ln                    net.Listener // already open; Addr is then not listened on
+	Name      string // gives the security protocol; empty: PLAINTEXT
+	Addr      string // HOST:PORT
+	Advertise string // what clients are told to connect to; empty: the address that their connection came in on
 }
 
-// Security holds the settings of TLS, SASL and the authorizer, by Kafka's names.
-type Security struct {
-	Protocols  map[string]string            // listener.security.protocol.map: listener name to protocol
-	Set        map[string]string            // settings that a listener may have of its own
-	ByListener map[string]map[string]string // listener.name.<name>.: those it has, by its name in small letters
-	Authorizer string                       // authorizer.class.name; empty: everybody may do everything
-	Supers     string                       // super.users
-	Open       bool                         // allow.everyone.if.no.acl.found
-	FailDelay  time.Duration                // connection.failed.authentication.delay.ms
+// Store says where the records are kept.
+type Store struct {
+	Dir string
+
+	// KeepFree rejects records while the disk still has space for consumer groups and deletions.
+	KeepFree bool
 }
 
-// HTTP configures the HTTP listeners (docs/http.md). Without a listener nothing of it is used; a zero limit stands for
-// its default.
-type HTTP struct {
-	Listeners []Listener // the name gives the security protocol, as for Config.Listeners; Advertise is not used
-	Hosts     []string   // names under which callers without a login may address the node
-
-	RequestBytesMax, ReadBytesMax         int
-	RecordsMax, PartitionsMax, StreamsMax int
-	WaitMax, Timeout                      time.Duration
-	IdempotencyMs                         int64 // how long a key of /v1/writes is remembered
+// Defaults returns the daemon's defaults: one plain listener and the admin port on the loopback address, and data in
+// ./data.
+func Defaults() Config {
+	c := Config{Store: Store{KeepFree: true}}
+	c.adopt(broker.Defaults())
+	return c
 }
 
-// Cluster makes a server one node of several. Its parts are internal: clusters are run by the sekali command.
-type Cluster = broker.Cluster
-
-// Quorum is the health of a cluster's metadata store.
-type Quorum = broker.Quorum
-
-// Defaults is the configuration of a server with one plain listener and the admin port on the loopback address, and
-// data in ./data. Clock, Log and Store.FS stay nil, which stands for the real ones.
-func Defaults() Config { return publicConfig(broker.Defaults()) }
-
-// DaemonDefaults is [Defaults] with the write-ahead log.
-func DaemonDefaults() Config { return publicConfig(broker.DaemonDefaults()) }
-
-// Get returns the value of a setting as text, "" if there is no such setting. Topic defaults are known by their
-// server-wide names too.
-func (c *Config) Get(name string) string {
-	in := c.internal()
-	return in.Get(name)
-}
-
-// Set parses value and stores it in the configuration; a running server does not see it. Topic defaults are known by
-// their server-wide names too. Sizes and durations may have a unit (512MiB, 7d). Settings of Kafka that have no effect
-// here are kept for DescribeConfigs, unless they ask for a protection. The error is a [*SettingError].
+// Set parses the value of one of the daemon's settings, and stores it; a running server does not see it. Sizes and
+// durations may have a unit (512MiB, 7d).
 func (c *Config) Set(name, value string) error {
-	in := c.internal()
-	err := in.Set(name, value)
+	all := c.internal()
+	if err := all.Set(name, value); err != nil {
+		return err
+	}
 
-	next := publicConfig(in)
-	keepIfEqual(&next.Listeners, c.Listeners)
-	keepIfEqual(&next.HTTP.Listeners, c.HTTP.Listeners)
-	*c = next
-	return publicError(err)
+	c.adopt(all)
+	return nil
 }
 
-// NewNodeID returns the id that a new data directory gets: node.id, else broker.id, else 1. A NodeID of 0 counts only
-// if Set gave it.
-func (c *Config) NewNodeID() int32 {
-	in := c.internal()
-	return in.NewNodeID()
+// adopt takes over all settings, and shows in the fields those that have one.
+func (c *Config) adopt(all broker.Config) {
+	c.rest, c.Admin, c.Store.Dir = all, all.Admin, all.Store.Dir
+
+	c.Listeners = nil
+	for _, l := range all.Listeners {
+		c.Listeners = append(c.Listeners, Listener{Name: l.Name, Addr: l.Addr, Advertise: l.Advertise})
+	}
+}
+
+func (c *Config) internal() broker.Config {
+	all := c.rest
+	all.Admin, all.Log = c.Admin, c.Log
+	all.Store.Dir, all.Store.KeepFree = c.Store.Dir, c.Store.KeepFree
+
+	all.Listeners = nil
+	for _, l := range c.Listeners {
+		all.Listeners = append(all.Listeners, broker.Listener{Name: l.Name, Addr: l.Addr, Advertise: l.Advertise})
+	}
+	return all
 }

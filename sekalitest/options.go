@@ -31,6 +31,7 @@ func newOptions(given []Option) (*options, error) {
 	o := &options{config: broker.Defaults(), nodes: 1}
 	c := &o.config
 	c.Admin = ""
+	c.Store.WAL, c.Store.Recycle = false, false // their files would slow the start, and take memory
 	c.Groups.InitialDelayMs = 0
 	c.OffsetsPartitions, c.TxnPartitions = internalPartitions, internalPartitions
 

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"syscall"
 
-	"sekali/broker"
+	"sekali/internal/broker"
 	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 )

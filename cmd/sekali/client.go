@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"sekali/broker"
+	"sekali/internal/broker/settings"
 	"sekali/internal/cli/advice"
 	"sekali/internal/cli/failfast"
 	"sekali/internal/cli/render"
@@ -262,10 +262,10 @@ func pairs(words []string) (map[string]string, error) {
 	for _, w := range words {
 		name, value, ok := strings.Cut(w, "=")
 		if !ok || name == "" {
-			return nil, fmt.Errorf("%q is not NAME=VALUE", broker.ShownName(w))
+			return nil, fmt.Errorf("%q is not NAME=VALUE", settings.ShownName(w))
 		}
 		if _, twice := all[name]; twice {
-			return nil, fmt.Errorf("%s is given twice", broker.ShownName(name))
+			return nil, fmt.Errorf("%s is given twice", settings.ShownName(name))
 		}
 		all[name] = value
 	}

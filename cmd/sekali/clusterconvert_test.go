@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"sekali/broker"
+	"sekali/internal/broker"
 	"sekali/internal/cli/config"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"

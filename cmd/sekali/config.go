@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"sekali/broker"
+	"sekali/internal/broker/settings"
 	"sekali/internal/cli/confirm"
 	"sekali/internal/cli/failfast"
 
@@ -133,7 +133,7 @@ func printSettings(io streams, all []settingInForce, withNodes bool) error {
 	for _, s := range all {
 		row := []string{s.Name, s.Source, orDash(textOf(s.Value))}
 		if s.Secret {
-			row[2] = broker.Hidden
+			row[2] = settings.Hidden
 		}
 		if withNodes {
 			row = slices.Insert(row, 2, map[bool]string{true: "yes", false: "no"}[s.Live], joinInts(s.Nodes))
@@ -166,7 +166,7 @@ func (c *configListCmd) Run(io streams) error {
 				}
 			}
 			if !found {
-				err = errors.Join(err, fmt.Errorf("no setting has %q in its name", broker.ShownName(name)))
+				err = errors.Join(err, fmt.Errorf("no setting has %q in its name", settings.ShownName(name)))
 			}
 		}
 		all = slices.DeleteFunc(all, func(s settingInForce) bool {
@@ -307,7 +307,7 @@ func (c *configChange) check(ctx context.Context, cl *kgo.Client, ops []settingO
 		}
 		if !found {
 			return nil, fmt.Errorf("nodes have no setting %q; see: sekali config list, or for a topic add --topic",
-				broker.ShownName(op.Name))
+				settings.ShownName(op.Name))
 		}
 		if risky, ok := riskySettings[op.Name]; ok && strings.EqualFold(textOf(op.Value), risky) {
 			warnings = append(warnings, op.Name+"="+risky+" lets a cluster lose acknowledged records")

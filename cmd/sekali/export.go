@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"sekali/broker"
+	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
 	"sekali/internal/export"
 	"sekali/internal/vfs"
@@ -43,7 +43,7 @@ func (c *exportCmd) Run(s streams) error {
 	bar := newMeter(s.err, "copying")
 	rep, err := export.Run(ctx, export.Options{
 		From: path.Clean(c.Dir), To: path.Clean(c.To), Topics: c.Topic, Replace: c.Replace, FS: fs, Clock: clock.Real(),
-		Defaults: broker.Defaults().Store.Topic, Begin: bar.begin, Read: bar.add, Bucket: bucket,
+		Defaults: settings.Defaults().Store.Topic, Begin: bar.begin, Read: bar.add, Bucket: bucket,
 	})
 	bar.end()
 	if err != nil {

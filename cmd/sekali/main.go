@@ -13,8 +13,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"sekali/broker"
 	"sekali/internal/base/proc"
+	"sekali/internal/broker/settings"
 
 	"github.com/alecthomas/kong"
 )
@@ -118,7 +118,7 @@ func run(args []string, io streams) int {
 	for _, a := range args {
 		// Clients can give groups and transactional ids any bytes as a name. Elsewhere such a word is a mistake.
 		if !utf8.ValidString(a) && args[0] != "group" && args[0] != "queue" && args[0] != "txn" {
-			fmt.Fprintf(io.err, "sekali: %.200q is not UTF-8\n", broker.ShownName(a))
+			fmt.Fprintf(io.err, "sekali: %.200q is not UTF-8\n", settings.ShownName(a))
 			return exitUsage
 		}
 	}
@@ -140,7 +140,7 @@ func run(args []string, io streams) int {
 func usageText(err error, args []string) string {
 	for _, stray := range []string{"unexpected argument", "unknown flag"} {
 		if strings.HasPrefix(err.Error(), stray) && slices.ContainsFunc(args, namesSecretSetting) {
-			return stray + " " + broker.Hidden
+			return stray + " " + settings.Hidden
 		}
 	}
 	return err.Error()
@@ -149,7 +149,7 @@ func usageText(err error, args []string) string {
 // namesSecretSetting tells a setting by its dot from a flag such as --password-file.
 func namesSecretSetting(word string) bool {
 	name, _, _ := strings.Cut(strings.TrimPrefix(word, "--set="), "=")
-	return strings.Contains(name, ".") && broker.NamesSecret(name)
+	return strings.Contains(name, ".") && settings.NamesSecret(name)
 }
 
 func exitCode(err error, w io.Writer) int {

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"sekali/broker"
 	"sekali/internal/base/retention"
+	"sekali/internal/broker/settings"
 	"sekali/internal/cli/config"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/bootstrap"
@@ -65,7 +65,7 @@ func effective(c *config.Resolved) ([]printedSetting, error) {
 		all = append(all, printedSetting{Name: name, Value: value, Source: source(append(names, name)...)})
 		return &all[len(all)-1]
 	}
-	for _, s := range broker.Settings() {
+	for _, s := range settings.All() {
 		add(s.Name, conf.Get(s.Name))
 	}
 	for _, s := range store.Settings() {
@@ -85,7 +85,7 @@ func effective(c *config.Resolved) ([]printedSetting, error) {
 	named := maps.Clone(c.From)
 	maps.Copy(named, changed)
 	for name := range named {
-		if strings.HasPrefix(name, "listener.name.") && broker.IsSetting(name) {
+		if strings.HasPrefix(name, "listener.name.") && settings.IsSetting(name) {
 			add(name, conf.Get(name))
 		} else if name == cluster.LeaderRateSetting || name == cluster.FollowerRateSetting {
 			add(name, conf.Get(name)).implied = true // only a change at run time sets it
@@ -101,7 +101,7 @@ func effective(c *config.Resolved) ([]printedSetting, error) {
 				all[i].Value = written
 			}
 		}
-		if all[i].Value == broker.Hidden {
+		if all[i].Value == settings.Hidden {
 			all[i].implied = true // a file must not take that for the password
 		}
 	}
@@ -158,7 +158,7 @@ func defaultReplicas(c *config.Resolved, state *meta.State) int {
 }
 
 // nodeID is the id that a start with these settings would have.
-func nodeID(c *broker.Config) int32 {
+func nodeID(c *settings.Config) int32 {
 	if id, err := store.ReadIdentity(vfs.OS(), c.Store.Dir); err == nil && id.NodeID >= 0 && c.NodeID == 0 {
 		return id.NodeID
 	}
@@ -175,7 +175,7 @@ func storedState(dir string) (*meta.State, error) {
 }
 
 // storedChanges are the settings changed at run time, those for this node over those for all.
-func storedChanges(c *broker.Config, state *meta.State) (map[string]string, error) {
+func storedChanges(c *settings.Config, state *meta.State) (map[string]string, error) {
 	_, servers, err := store.ReadCatalog(state)
 	if err != nil {
 		return nil, err

@@ -21,11 +21,15 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"sekali/broker"
 	"sekali/internal/base/proc"
+	"sekali/internal/broker"
 	"sekali/internal/cli/config"
+	"sekali/internal/metrics/prom"
+	"sekali/internal/mirror/page"
 	"sekali/internal/storage/store"
 )
+
+func init() { broker.NewRegistry = prom.New }
 
 // serveCmd is the daemon.
 type serveCmd struct {
@@ -259,7 +263,7 @@ func (c *serveCmd) run(io streams) error {
 // open returns a server that is ready to serve.
 func (c *serveCmd) open(ctx context.Context, conf *config.Resolved) (*broker.Server, error) {
 	conf.Version = thisBuild().Version
-	server, err := broker.Open(ctx, conf.Config)
+	server, err := broker.OpenWith(ctx, conf.Config, page.Read)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"sekali/broker"
+	"sekali/internal/broker"
 	"sekali/internal/cli/config"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/bootstrap"

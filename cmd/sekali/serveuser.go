@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 
-	"sekali/broker"
 	"sekali/internal/access/auth"
+	"sekali/internal/broker"
 	"sekali/internal/cli/config"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"log/slog"
 
-	"sekali/broker"
+	"sekali/internal/broker"
 	"sekali/internal/cli/config"
 	"sekali/internal/web/admin"
 )

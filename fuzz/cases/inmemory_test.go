@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"sekali/broker"
+	"sekali/internal/broker"
 	"sekali/internal/clock"
 	"sekali/internal/vfs"
 )
@@ -55,7 +55,7 @@ func (m *inMemory) start() error {
 	if m.addr == "" {
 		m.addr = ln.Addr().String()
 	}
-	c := broker.DaemonDefaults()
+	c := broker.Defaults()
 	for k, v := range m.o.settings {
 		if err := c.Set(k, v); err != nil {
 			return errors.Join(err, ln.Close())

@@ -10,6 +10,3 @@ type Listener = settings.Listener
 
 // Defaults returns the configuration of a server that nobody has configured.
 func Defaults() Config { return settings.Defaults() }
-
-// DaemonDefaults returns Defaults with the write-ahead log.
-func DaemonDefaults() Config { return settings.DaemonDefaults() }

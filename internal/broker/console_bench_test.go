@@ -52,7 +52,7 @@ func (n *crowd) call(r kmsg.Request) kmsg.Response {
 }
 
 func newCrowd(b *testing.B) *crowd {
-	cfg := DaemonDefaults()
+	cfg := Defaults()
 	cfg.Listeners[0].Addr, cfg.Admin, cfg.Log = "127.0.0.1:0", "127.0.0.1:0", slog.New(slog.DiscardHandler)
 	cfg.Store.FS, cfg.Store.Dir = vfs.NewMem(), "/data"
 	n := &crowd{b: b}

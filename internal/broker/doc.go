@@ -20,8 +20,7 @@
 //	firstbatch    keeps a producer's pipelined batches from overtaking its first one
 //	rejection     makes the rejection of a batch as final as an acknowledgement (R20)
 //
-// The Go API and sekalitest call Open, Serve and Shutdown. The daemon does so through sekali/broker, the public face of
-// this package; an exported field that is added to Config is added there too. Shutdown hands a cluster node's
+// The daemon, the Go API, sekalitest and sekali/broker call Open, Serve and Shutdown. Shutdown hands a cluster node's
 // leaderships over, stops HTTP and the listeners, lets the connections finish, and then closes the node.
 //
 // # Requests

@@ -40,7 +40,7 @@ func start(t *testing.T, change func(*Config)) *node {
 // open is start without serving.
 func open(t *testing.T, change func(*Config)) *node {
 	t.Helper()
-	c := DaemonDefaults()
+	c := Defaults()
 	c.Listeners = []Listener{{Name: "PLAINTEXT", Addr: "127.0.0.1:0"}}
 	c.Admin = ""
 	c.Log = slog.New(slog.NewTextHandler(io.Discard, nil))

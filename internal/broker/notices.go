@@ -18,8 +18,8 @@ import (
 	"sekali/internal/storage/store"
 )
 
-// NewRegistry makes the registry of each server. Package sekali/broker replaces it when it is initialised; a program
-// without that package exports no metrics.
+// NewRegistry makes the registry of each server. The daemon and package sekali/broker replace it when they are
+// initialised; any other program exports no metrics.
 var NewRegistry = func() series.Registry { return series.Discard{} }
 
 // newMetrics returns the metrics of one server.

@@ -9,9 +9,11 @@ import (
 
 	"sekali/internal/access/oauth"
 	"sekali/internal/broker/fetchsession"
+	"sekali/internal/broker/initial"
 	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
 	"sekali/internal/engine"
+	"sekali/internal/front"
 	"sekali/internal/health/notice"
 	"sekali/internal/health/unread"
 	"sekali/internal/metrics"
@@ -59,7 +61,7 @@ func OpenWith(ctx context.Context, c Config, mirrors MirrorReader) (*Server, err
 	}
 	s.complaints.Log, s.complaints.Clock = c.Log, c.Clock
 	s.sessions.Full = s.warnOfFullSessions()
-	s.settings = settings.NewLive(c, DaemonDefaults(), s.tlsChanges)
+	s.settings = settings.NewLive(c, Defaults(), s.tlsChanges)
 	s.pool = s.budget.all
 	s.notices = notice.NewBoard(c.Clock, c.Log)
 	s.openTelemetry()
@@ -80,6 +82,11 @@ func OpenWith(ctx context.Context, c Config, mirrors MirrorReader) (*Server, err
 	s.warnOfNodeID()
 	s.warnOfFloors()
 	s.tellUnguarded()
+	if topics := c.Get(initial.TopicsSetting); topics != "" && c.Cluster == nil {
+		if err := initial.CreateTopics(ctx, topics, s.front.As(front.Owner)); err != nil {
+			return nil, errors.Join(err, s.Shutdown(context.WithoutCancel(ctx)))
+		}
+	}
 	return s, nil
 }
 

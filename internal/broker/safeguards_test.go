@@ -28,7 +28,7 @@ func onDiskWith(t *testing.T, fs vfs.FS, settings ...string) func(*Config) {
 
 // configOn is the daemon's default configuration, with a free port.
 func configOn(t *testing.T, fs vfs.FS, settings ...string) Config {
-	c := DaemonDefaults()
+	c := Defaults()
 	c.Listeners[0].Addr, c.Admin = "127.0.0.1:0", ""
 	c.Log, c.Store.Dir = slog.New(slog.DiscardHandler), "/data"
 	onDiskWith(t, fs, settings...)(&c)
@@ -178,7 +178,7 @@ func TestAnUnknownNameKeepsItsSaltThroughARestart(t *testing.T) {
 }
 
 func TestAURLWithAPasswordIsNoValueOfASetting(t *testing.T) {
-	c := DaemonDefaults()
+	c := Defaults()
 	err := c.Set("sekali.tier.endpoint", "https://ana:hunter2@example.com")
 	if err == nil || strings.Contains(err.Error()+c.Get("sekali.tier.endpoint"), "hunter2") {
 		t.Errorf("got %v, and the value %q", err, c.Get("sekali.tier.endpoint"))

@@ -32,7 +32,7 @@ func TestSecretsAtRunTime(t *testing.T) {
 		var said bytes.Buffer
 		c := n.cfg
 		c.Log = slog.New(slog.NewTextHandler(&said, nil))
-		if err := settings.NewLive(c, DaemonDefaults(), n.tlsChanges).Attach(n.store); err != nil || said.Len() == 0 ||
+		if err := settings.NewLive(c, Defaults(), n.tlsChanges).Attach(n.store); err != nil || said.Len() == 0 ||
 			strings.Contains(said.String(), secret) {
 			t.Errorf("%s, stored: %v, log %q", name, err, &said)
 		}

@@ -79,7 +79,7 @@ func TestTieredRestartSurvivesPowerCuts(t *testing.T) {
 					}
 				}})
 			}
-			c := DaemonDefaults()
+			c := Defaults()
 			c.Listeners, c.Admin, c.Store.FS, c.Store.Dir = nil, "", files, "/data"
 			c.Log = slog.New(slog.NewTextHandler(lossWatch{&begun}, nil))
 			tiersTo(t, nil)(&c)

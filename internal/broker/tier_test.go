@@ -376,7 +376,7 @@ func TestTieredDirectoryNeedsTiering(t *testing.T) {
 	if names, err := store.Features(fs, "/data"); !slices.Contains(names, store.FeatureTiering) {
 		t.Errorf("features %v, %v", names, err)
 	}
-	c := DaemonDefaults()
+	c := Defaults()
 	c.Listeners, c.Admin, c.Log, c.Store.FS, c.Store.Dir = nil, "", p.log, fs, "/data"
 	if _, err := Open(t.Context(), c); err == nil || !strings.Contains(err.Error(), "remote.log.storage.system.enable") {
 		t.Errorf("a start without tiering: %v", err)

@@ -128,7 +128,7 @@ func advertised(id int32) string { return fmt.Sprintf("node%d.test:909%[1]d", id
 
 // config is that of a new process of a node.
 func (c *trio) config(id int32, gate *metaGate) Config {
-	cfg := DaemonDefaults()
+	cfg := Defaults()
 	cfg.Listeners, cfg.Admin = []Listener{{Name: "PLAINTEXT", Addr: "127.0.0.1:0", Advertise: advertised(id)}}, ""
 	cfg.Log = slog.New(slog.NewTextHandler(&c.log, nil)).With("on", id)
 	cfg.Store.FS, cfg.Store.Dir = c.disks[id], "/data"

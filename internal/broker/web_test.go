@@ -45,7 +45,7 @@ func (n *node) awaitStreams(want int64) {
 }
 
 func TestHTTPIsOffByDefault(t *testing.T) {
-	c := DaemonDefaults()
+	c := Defaults()
 	if len(c.HTTP.Listeners) > 0 {
 		t.Fatal(c.HTTP.Listeners)
 	}

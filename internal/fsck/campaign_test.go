@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"sekali/broker"
+	"sekali/internal/broker"
 	"sekali/internal/cli/render"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"

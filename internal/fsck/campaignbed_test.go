@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"sekali/broker"
+	"sekali/internal/broker"
 	"sekali/internal/clock"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
@@ -46,6 +46,7 @@ func lay(fs vfs.FS, dir string, wall int64, edit ...func(*broker.Config)) (*bed,
 		}
 	}
 	c.Txns.SnapshotEvery, c.Groups.SnapshotEvery = 1, 4
+	c.Store.WAL, c.Store.Recycle = false, false // a campaign that damages the ring asks for it
 	c.Admin, c.Store.Dir, c.Store.FS, c.Clock = "", dir, fs, b.sim
 	c.Log = slog.New(slog.NewTextHandler(&b.log, nil))
 	c.Listeners = []broker.Listener{{Name: "PLAINTEXT", Ln: ln}}

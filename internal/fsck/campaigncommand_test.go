@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/broker"
+	"sekali/internal/broker"
 	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 	"sekali/meta"

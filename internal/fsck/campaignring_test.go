@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"sekali/broker"
+	"sekali/internal/broker"
 	"sekali/internal/storage/store"
 	"sekali/internal/storage/wal"
 	"sekali/internal/vfs"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"sekali/batch"
-	"sekali/broker"
+	"sekali/internal/broker"
 	"sekali/internal/clock"
 	"sekali/internal/engine"
 	"sekali/internal/testkit/rawclient"

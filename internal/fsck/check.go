@@ -14,8 +14,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"sekali/broker"
 	"sekali/internal/blob"
+	"sekali/internal/broker/settings"
 	"sekali/internal/storage/recycle"
 	"sekali/internal/storage/store"
 	"sekali/internal/tier/stored"
@@ -27,8 +27,8 @@ import (
 type Options struct {
 	FS     vfs.FS
 	Dir    string
-	Config broker.Config // the daemon's: topic defaults, producer expiry, durability, transaction verification
-	Only   []string      // partitions as TOPIC-N; empty: all
+	Config settings.Config // the daemon's: topic defaults, producer expiry, durability, transaction verification
+	Only   []string        // partitions as TOPIC-N; empty: all
 	// Quorum, unless nil, verifies the etcd member of a cluster node, given store.QuorumDir's path.
 	Quorum func(dir string) error
 	// OpenBucket returns the bucket of tiered topics, or nil for the default one, which is also taken without it. It is
@@ -175,7 +175,7 @@ func (r *Report) plans() (out []*repair) {
 type checker struct {
 	fs   vfs.FS
 	dir  string
-	conf broker.Config
+	conf settings.Config
 	only []string
 	bar  progress
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/broker"
+	"sekali/internal/broker/settings"
 	"sekali/internal/storage/store"
 	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
@@ -89,7 +89,7 @@ func TestRepairClusterNode(t *testing.T) {
 			before := segments(t, fs)
 			for again := range 2 {
 				rep, say := checkHome(t, fs), &strings.Builder{}
-				done, err := Repair(Options{FS: fs, Dir: homeDir, Config: broker.Defaults()}, rep, say,
+				done, err := Repair(Options{FS: fs, Dir: homeDir, Config: settings.Defaults()}, rep, say,
 					func() bool { return again == 0 })
 				if (rep.Damage > 0) != (again == 0 || c.lost) || !done || err != nil || segments(t, fs) != before ||
 					strings.Contains(said(rep), "accept the loss") || strings.Contains(say.String(), startToReplace) != c.lost {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"sekali/batch"
-	"sekali/broker"
+	"sekali/internal/broker/settings"
 	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 )
@@ -203,7 +203,7 @@ func TestCheckOnly(t *testing.T) {
 	if rep := checkHome(t, m, topicStamp+"-0"); len(rep.Partitions) != 1 || rep.Partitions[0].name() != topicStamp+"-0" {
 		t.Error(said(rep))
 	}
-	k := checker{fs: m, dir: homeDir, conf: broker.Defaults(), only: []string{"nobody-0"}}
+	k := checker{fs: m, dir: homeDir, conf: settings.Defaults(), only: []string{"nobody-0"}}
 	if _, err := k.check(); err == nil || !strings.Contains(err.Error(), "nobody-0") {
 		t.Error(err)
 	}

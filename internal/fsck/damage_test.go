@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"sekali/broker"
+	"sekali/internal/broker/settings"
 	"sekali/internal/storage/checkpoint"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
@@ -161,7 +161,7 @@ func TestCheckFindsDamage(t *testing.T) {
 				if err := vfs.WriteFileAtomic(m, path.Dir(name), path.Base(name), is); err != nil {
 					t.Fatal(err)
 				}
-				k := checker{fs: m, dir: homeDir, conf: broker.Defaults(), only: partOf(name)}
+				k := checker{fs: m, dir: homeDir, conf: settings.Defaults(), only: partOf(name)}
 				rep, err := k.check()
 				if err != nil {
 					if path.Base(name) == store.FormatFile && strings.Contains(err.Error(), "newer") {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"sekali/broker"
+	"sekali/internal/broker/settings"
 	"sekali/internal/storage/store"
 	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
@@ -93,7 +93,7 @@ func (h *home) fileMarks(t testing.TB) {
 // checkHome runs the check on a directory in memory.
 func checkHome(t testing.TB, fs vfs.FS, only ...string) *Report {
 	t.Helper()
-	rep, err := Check(Options{FS: fs, Dir: homeDir, Config: broker.Defaults(), Only: only})
+	rep, err := Check(Options{FS: fs, Dir: homeDir, Config: settings.Defaults(), Only: only})
 	if err != nil {
 		t.Fatalf("check could not run: %v", err)
 	}

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/broker"
+	"sekali/internal/broker/settings"
 	"sekali/internal/storage/idmap"
 	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
@@ -83,7 +83,7 @@ func TestRepairRemovesDamagedRuns(t *testing.T) {
 				t.Fatalf("want damage in %s alone: %s", c.name, said(rep))
 			}
 
-			o := Options{FS: m, Dir: homeDir, Config: broker.Defaults()}
+			o := Options{FS: m, Dir: homeDir, Config: settings.Defaults()}
 			if whole, err := Repair(o, rep, io.Discard, func() bool { return true }); !whole || err != nil {
 				t.Fatalf("the repair: %v, %v", whole, err)
 			}

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"testing"
 
-	"sekali/broker"
 	"sekali/index"
+	"sekali/internal/broker/settings"
 	"sekali/internal/vfs"
 )
 
@@ -20,7 +20,7 @@ func TestIndexAheadOfALogThatEndsAtItsRecoveryPoint(t *testing.T) {
 		ok(t, err)
 	}
 	h.Tick(70)
-	o := Options{FS: m.Crash(vfs.CrashPlan{}), Dir: h.Store.Dir(), Config: broker.Defaults()}
+	o := Options{FS: m.Crash(vfs.CrashPlan{}), Dir: h.Store.Dir(), Config: settings.Defaults()}
 	h.Abandon()
 	addEntries := func() {
 		change(t, o, "t-0/00000000000000000000.index", func(b []byte) []byte {

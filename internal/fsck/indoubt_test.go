@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/batch"
-	"sekali/broker"
 	"sekali/coord"
+	"sekali/internal/broker/settings"
 	"sekali/internal/engine"
 	"sekali/internal/storage/store"
 	"sekali/internal/twophase"
@@ -62,7 +62,7 @@ func preparedHome(t *testing.T, killed, followed bool) (Options, twophase.Token)
 	} else {
 		w.mustClose()
 	}
-	return Options{FS: m, Dir: homeDir, Config: broker.Defaults()}, prepared.Token
+	return Options{FS: m, Dir: homeDir, Config: settings.Defaults()}, prepared.Token
 }
 
 // loseRecords damages the last n of those four, and removes the snapshot that knows them too.

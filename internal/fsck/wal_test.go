@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/broker"
+	"sekali/internal/broker/settings"
 	"sekali/internal/storage/store"
 	"sekali/internal/storage/wal"
 	"sekali/internal/testkit/storetest"
@@ -31,7 +31,7 @@ func cutWithRing(t *testing.T) Options {
 		}
 	}
 	h.fileMarks(t)
-	o := Options{FS: m.Crash(vfs.CrashPlan{}), Dir: h.Store.Dir(), Config: broker.Defaults()}
+	o := Options{FS: m.Crash(vfs.CrashPlan{}), Dir: h.Store.Dir(), Config: settings.Defaults()}
 	h.Abandon()
 	return o
 }
@@ -147,7 +147,7 @@ func TestCheckFindsLossAboveTheMark(t *testing.T) {
 }
 
 func TestLostRingMarksEveryReplica(t *testing.T) {
-	o := Options{FS: nodeHome(t), Dir: homeDir, Config: broker.Defaults()}
+	o := Options{FS: nodeHome(t), Dir: homeDir, Config: settings.Defaults()}
 	ok(t, store.WriteFeatures(o.FS, o.Dir, "cluster", "wal"))
 	repairFully(t, o)
 	replicas, err := store.ReadReplicas(o.FS, o.Dir)
@@ -210,7 +210,7 @@ func TestCheckSeesNoOldBatchOfARecycledFile(t *testing.T) {
 		_, err := h.Put("t", 0, 7, 0, 0, strings.Repeat("x", 4000))
 		ok(t, err)
 	}
-	o := Options{FS: m.Crash(vfs.CrashPlan{}), Dir: h.Store.Dir(), Config: broker.Defaults()}
+	o := Options{FS: m.Crash(vfs.CrashPlan{}), Dir: h.Store.Dir(), Config: settings.Defaults()}
 	h.Abandon()
 	last := wal.SegmentPath(path.Join(o.Dir, "t-0"), 12)
 	if st, err := o.FS.Stat(last); err != nil || st.Size < 17000 {

@@ -110,7 +110,7 @@ func (r *run) drawSettings() settings {
 	s.downtime = []time.Duration{100 * ms, 2500 * ms}[r.intN(2)]
 	c := &s.config
 	c.Admin, c.OffsetsPartitions, c.TxnPartitions = "", 1, 1
-	c.Store.WAL, c.Store.WALBytes = !r.oneIn(3), 64<<10
+	c.Store.WAL, c.Store.WALBytes, c.Store.Recycle = !r.oneIn(3), 64<<10, false
 	c.Groups.SnapshotEvery, c.Groups.RewriteEvery = 5<<r.intN(6), 12<<r.intN(6)
 	c.Txns.TwoPhase = true
 	r.must(c.Set("group.share.record.lock.duration.ms", fmt.Sprint(lockTime.Milliseconds())))

@@ -22,7 +22,7 @@ func TestSettingsOfPreferredElections(t *testing.T) {
 }
 
 func TestLimitsOfGroupSettingsAreComparedBetweenNodes(t *testing.T) {
-	c := DaemonDefaults()
+	c := Defaults()
 	shared := c.shared()
 	for _, s := range groupSettings() {
 		if value := shared[s.Name]; value == "" || value != c.Get(s.Name) {

@@ -63,15 +63,9 @@ func Defaults() Config {
 		AutoCreate: true,
 	}
 	c.Store.Dir = "./data"
+	c.Store.WAL, c.Store.Recycle = true, true
 	c.Groups.InitialDelayMs = group.Defaults().InitialDelayMs
 	c.Fill()
-	return c
-}
-
-// DaemonDefaults is Defaults with the write-ahead log, which a program that embeds the broker has to ask for.
-func DaemonDefaults() Config {
-	c := Defaults()
-	c.Store.WAL, c.Store.Recycle = true, true
 	return c
 }
 

@@ -92,7 +92,7 @@ func TestFranzGoWorkersShareAPartition(t *testing.T) {
 
 // serve starts a node on a disk that the test controls.
 func serve(t *testing.T, disk vfs.FS) (addrs []string, stop func()) {
-	c := broker.DaemonDefaults()
+	c := broker.Defaults()
 	c.Listeners = []broker.Listener{{Name: "PLAINTEXT", Addr: "127.0.0.1:0"}}
 	c.Admin, c.Log, c.Store.FS, c.Store.Dir = "", slog.New(slog.DiscardHandler), disk, "/data"
 	c.OffsetsPartitions, c.TxnPartitions = 1, 1

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/broker"
+	"sekali/internal/broker/settings"
 )
 
 var (
@@ -46,7 +46,7 @@ func checkClientForm(l *Layer) error {
 			return errors.New("this looks like YAML with TLS or SASL, and only properties are read; write lines such " +
 				"as security.protocol=SSL")
 		case section && value == "", !strings.Contains(name, ".") && layerInValue.MatchString(value):
-			l.warnf("the line that begins with %s is ignored; only %s turns on TLS or SASL", broker.ShownName(name),
+			l.warnf("the line that begins with %s is ignored; only %s turns on TLS or SASL", settings.ShownName(name),
 				securityProtocol)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/broker"
+	"sekali/internal/broker/settings"
 )
 
 const securityProtocol = "security.protocol"
@@ -40,7 +40,7 @@ func clientUses(name string) bool {
 
 // mayShow reports whether messages may show the value of a client's setting.
 func mayShow(name string) bool {
-	return clientUses(name) && !broker.NamesSecret(name) && name != "ssl.key.pem"
+	return clientUses(name) && !settings.NamesSecret(name) && name != "ssl.key.pem"
 }
 
 var (
@@ -59,7 +59,7 @@ var (
 func checkClientNames(l *Layer) error {
 	protocol := strings.ToUpper(l.Values[securityProtocol])
 	for _, name := range slices.Sorted(maps.Keys(l.Values)) {
-		value, shown := l.Values[name], broker.ShownName(name)
+		value, shown := l.Values[name], settings.ShownName(name)
 		if protocol == "" && protocolInside.MatchString(value) {
 			return fmt.Errorf("%s is part of the value of %s; put it at the start of a line, with no backslash before",
 				securityProtocol, shown)

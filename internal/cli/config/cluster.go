@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/broker"
+	"sekali/internal/broker/settings"
 	"sekali/internal/storage/store"
 )
 
@@ -95,7 +95,7 @@ func (c *Resolved) idleTopicDefaults(clustered bool) (names []string) {
 
 // changedClusterSettings names sekali's own settings of a cluster that differ from their defaults.
 func (c *Resolved) changedClusterSettings() []string {
-	defaults := broker.DaemonDefaults()
+	defaults := settings.Defaults()
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.From)), func(name string) bool {
 		ofCluster := strings.HasPrefix(name, "sekali.cluster.") || strings.HasPrefix(name, "sekali.replica.")
 		return !ofCluster || c.Get(name) == defaults.Get(name)

@@ -1,4 +1,4 @@
-// Package config resolves properties files, the environment and flags into a broker.Config.
+// Package config resolves properties files, the environment and flags into a settings.Config.
 package config
 
 import (
@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/broker"
 	"sekali/internal/base/tlsconf"
 	"sekali/internal/broker/kafkaconf"
+	"sekali/internal/broker/settings"
 	"sekali/internal/storage/store"
 )
 
@@ -30,7 +30,7 @@ type Layer struct {
 
 // Resolved is a configuration with the place of each value that is not a default.
 type Resolved struct {
-	broker.Config
+	settings.Config
 	From     map[string]string // setting -> source
 	Warnings []string
 
@@ -43,7 +43,7 @@ type Resolved struct {
 // An unknown setting is an error; settings Kafka knows and this daemon has no use for are named in one warning, unless
 // they ask for protection the daemon would then not give.
 func apply(layers ...Layer) (*Resolved, error) {
-	c := &Resolved{Config: broker.DaemonDefaults(), From: map[string]string{}}
+	c := &Resolved{Config: settings.Defaults(), From: map[string]string{}}
 	values := map[string]string{}
 	var idle []string
 	if err := unknownNames(layers); err != nil {
@@ -62,7 +62,7 @@ func apply(layers ...Layer) (*Resolved, error) {
 
 		for _, name := range slices.Sorted(maps.Keys(l.Values)) {
 			if refusal := unsafeToIgnore(name, l.Values[name]); refusal != "" {
-				return nil, fmt.Errorf("%s: %s: %s", l.Source, broker.ShownName(name), refusal)
+				return nil, fmt.Errorf("%s: %s: %s", l.Source, settings.ShownName(name), refusal)
 			}
 			if isIdle(name, l.Values[name]) && (!NeedsCluster(name) || !clustered(layers)) {
 				_ = c.Set(name, l.Values[name]) // kept for DescribeConfigs; a malformed value has no effect either
@@ -109,7 +109,7 @@ func settingOrder(values map[string]string) []string {
 }
 
 func isSetting(name string) bool {
-	return store.IsServerSetting(name) || broker.IsSetting(name)
+	return store.IsServerSetting(name) || settings.IsSetting(name)
 }
 
 // isOurs reports whether the value of a setting is put to use, so that messages may show it.
@@ -118,7 +118,7 @@ func isOurs(name string) bool { return isSetting(name) || name == "log.dirs" }
 // MisplacedSecret refuses a secret within the value of a setting that is shown, before anything shows it.
 func MisplacedSecret(values map[string]string, shown func(name string) bool) error {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if shown(name) && !tlsconf.IsInline(name) && broker.HoldsSecret(values[name]) {
+		if shown(name) && !tlsconf.IsInline(name) && settings.HoldsSecret(values[name]) {
 			return fmt.Errorf("%s: the value holds a key or a secret setting; give each setting by itself, "+
 				"a key by the name of its file, and a URL without a password", name)
 		}
@@ -140,7 +140,7 @@ func rivals(name string) []string {
 // KnownSettings are all server-wide names, sorted.
 func KnownSettings() []string {
 	names := []string{"log.dirs"}
-	for _, s := range broker.Settings() {
+	for _, s := range settings.All() {
 		names = append(names, s.Name)
 	}
 	for _, s := range ClusterSettings() {

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/broker"
 	"sekali/internal/base/units"
 	"sekali/internal/broker/kafkaconf"
+	"sekali/internal/broker/settings"
 	"sekali/internal/storage/store"
 )
 
@@ -46,11 +46,11 @@ func TestConfigurationPageIsCurrent(t *testing.T) {
 func brokerTable() string {
 	var b strings.Builder
 	b.WriteString("| setting | default | live | meaning |\n|---|---|---|---|\n")
-	defaults := broker.DaemonDefaults()
+	defaults := settings.Defaults()
 	var bounds strings.Builder
 	bounds.WriteString("\nA group may set its own values within these bounds, which are not live. " +
 		"Write `min` or `max` for `*`.\n\n| settings | `min` | `max` |\n|---|---|---|\n")
-	for _, s := range broker.Settings() {
+	for _, s := range settings.All() {
 		if strings.HasSuffix(s.Doc, "that a group may set for itself.") && !s.Dynamic {
 			if kind, rest, ok := strings.Cut(s.Name, ".min."); ok {
 				upper := kind + ".max." + rest

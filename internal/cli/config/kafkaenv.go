@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/broker"
+	"sekali/internal/broker/settings"
 )
 
 // platformVariable matches the variables that Docker and Kubernetes make for a service called kafka, and those that
@@ -84,7 +84,7 @@ func shownVariable(variable string) string {
 	if plainVariable.MatchString(variable) {
 		return variable
 	}
-	return broker.ShownName(variable)
+	return settings.ShownName(variable)
 }
 
 // meantAsSetting reports whether a name is a setting, concerns security, or is a likely typo of a setting. Resolve

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/broker"
 	"sekali/internal/broker/kafkaconf"
+	"sekali/internal/broker/settings"
 )
 
 // unknownShown bounds the names in one error: a file of another program has no known name at all.
@@ -32,7 +32,7 @@ func unknownNames(layers []Layer) error {
 				if isSetting("sekali." + name) {
 					hint = ", did you mean sekali." + name + "?"
 				}
-				lines = append(lines, fmt.Sprintf("%s: unknown setting %s%s", l.Source, broker.ShownName(name), hint))
+				lines = append(lines, fmt.Sprintf("%s: unknown setting %s%s", l.Source, settings.ShownName(name), hint))
 			}
 		}
 	}
@@ -77,7 +77,7 @@ var lenient = []string{
 // isIdle reports whether a setting of Kafka, with this value, has no effect here.
 func isIdle(name, value string) bool {
 	if slices.Contains(lenient, name) {
-		return new(broker.Config).Set(name, value) != nil
+		return new(settings.Config).Set(name, value) != nil
 	}
 	return !isSetting(name)
 }

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"unicode/utf16"
 
-	"sekali/broker"
 	"sekali/internal/base/textfile"
+	"sekali/internal/broker/settings"
 
 	"github.com/magiconair/properties"
 )
@@ -83,22 +83,22 @@ func parseProperties(b []byte) (*propertyFile, error) {
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("line %d: %w", line.number, err)
-		case broker.NamesSecret(last) && (name == text || !nameForm.MatchString(name)):
+		case settings.NamesSecret(last) && (name == text || !nameForm.MatchString(name)):
 			return nil, fmt.Errorf("line %d: not NAME=VALUE; if %s goes on here, end the line before with a backslash",
-				line.number, broker.ShownName(last))
+				line.number, settings.ShownName(last))
 		case len(name) > maxName:
 			return nil, fmt.Errorf("line %d: the name %s is longer than %d bytes; write NAME=VALUE", line.number,
-				broker.ShownName(name), maxName)
+				settings.ShownName(name), maxName)
 		case malformed:
 			f.warnf(line, `%s has \u without four hexadecimal digits, which is read as u; write \\ for a backslash`,
-				broker.ShownName(name))
+				settings.ShownName(name))
 		}
 		if line.joined > 0 {
 			f.warnf(line, "%s goes on into line %d, which looks like a setting; remove the backslash before that line",
-				broker.ShownName(name), line.joined)
+				settings.ShownName(name), line.joined)
 		}
 		if before, twice := f.lines[name]; twice {
-			f.warnf(line, "%s is set twice; this value replaces that of line %d", broker.ShownName(name), before.number)
+			f.warnf(line, "%s is set twice; this value replaces that of line %d", settings.ShownName(name), before.number)
 		}
 		f.values[name], f.lines[name], last = value, line, name
 	}

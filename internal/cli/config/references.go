@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"sekali/broker"
 	"sekali/internal/base/textfile"
+	"sekali/internal/broker/settings"
 )
 
 // References are the settings whose values came from config providers, by name.
@@ -111,7 +111,7 @@ func (refs References) hide(message string) string {
 		pairs = append(pairs, name, name)
 		for _, word := range wordForm.FindAllString(strings.Join(r.provided, " "), -1) {
 			for _, shown := range []string{word, strings.ToUpper(word), strings.ToLower(word)} {
-				pairs = append(pairs, shown, broker.Hidden, strings.Trim(strconv.Quote(shown), `"`), broker.Hidden)
+				pairs = append(pairs, shown, settings.Hidden, strings.Trim(strconv.Quote(shown), `"`), settings.Hidden)
 			}
 		}
 		message = strings.NewReplacer(pairs...).Replace(message)
