@@ -160,7 +160,7 @@ func (f *clientFlags) ping(ctx context.Context, cl *kgo.Client) error {
 	if err := f.dropSilentSeeds(ctx, cl); err != nil {
 		return err
 	}
-	err := logIn(ctx, cl)
+	err := cl.Ping(ctx)
 	if err == nil {
 		return nil
 	}

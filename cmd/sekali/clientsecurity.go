@@ -6,10 +6,14 @@ import (
 	"os"
 	"sync"
 
+	"sekali/internal/access/auth"
 	"sekali/internal/access/oauth/oauthclient"
 	"sekali/internal/cli/config"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
 // AfterApply is called by the parser. The client file is read once for all clients of a command: it may be a pipe,
@@ -47,9 +51,19 @@ func securityOpts(path string, warnings io.Writer) ([]kgo.Opt, error) {
 	if c.Tokens != nil {
 		opts = append(opts, kgo.SASL(oauthclient.Mechanism(c.Tokens, c.Extensions)))
 	} else if c.Mechanism != "" {
-		opts = append(opts, kgo.SASL(&fileLogin{file: c, warnings: warnings}))
+		opts = append(opts, kgo.SASL(passwordLogin(c)))
 	}
 	return opts, nil
+}
+
+func passwordLogin(c *config.Client) sasl.Mechanism {
+	switch c.Mechanism {
+	case auth.Plain:
+		return plain.Auth{User: c.User, Pass: c.Password}.AsMechanism()
+	case auth.ScramSHA256:
+		return scram.Auth{User: c.User, Pass: c.Password}.AsSha256Mechanism()
+	}
+	return scram.Auth{User: c.User, Pass: c.Password}.AsSha512Mechanism()
 }
 
 func printWarnings(w io.Writer, warnings []string) {

@@ -12,7 +12,7 @@ import (
 func TestResumeCommandFitsTheEncoding(t *testing.T) {
 	x := withDaemon(t)
 	wide := "\xff\xfe" + strings.Join(strings.Split("k:1\nbad\n", ""), "\x00") + "\x00"
-	x.feeds(wide, exitFailed, "produce t -K :", "resume: iconv -f UTF-16LE -t UTF-8 INPUT | tail -n +2 | sekali")
+	x.feeds(wide, exitFailed, "produce t -K :", "resume: iconv -f UTF-16 -t UTF-8 INPUT | tail -n +2 | sekali")
 	x.feeds("{\"value\":1}\rbad\r", exitFailed, "produce t --json", `perl -pe 's/\r\n?/\n/g' INPUT | tail -n +2 |`)
 	x.feeds("{\"value\":1}\r\nbad\r\n", exitFailed, "produce t --json", "resume: tail -n +2 INPUT |")
 }
@@ -69,23 +69,20 @@ func TestACLThatMatchesNobody(t *testing.T) {
 	x.feeds("", exitOK, add, "warning", "User:NAME")
 }
 
-func TestLatin1Login(t *testing.T) {
+func TestLoginIsReadAsUTF8(t *testing.T) {
 	dir := t.TempDir()
-	passwords := map[string]string{"bytes": "p\xe4w", "java": "päw"}
-	for user, password := range passwords {
-		if code, _, errs := command(password, "user", "set", user, "--data", dir); code != exitOK {
-			t.Fatal(errs)
-		}
+	if code, _, errs := command("päw", "user", "set", "joe", "--data", dir); code != exitOK {
+		t.Fatal(errs)
 	}
 	d := startDaemon(t, "--data", dir, "--admin", "none", "--set", "listeners=SASL_PLAINTEXT://127.0.0.1:0")
 	t.Cleanup(func() { d.stop(t) })
-	for user, want := range map[string]int{"bytes": exitOK, "java": exitOK, "nobody": exitFailed} {
+	for password, want := range map[string]string{"päw": "", `p\u00e4w`: "", "p\xe4w": "line 3: the text is not UTF-8"} {
 		file := filepath.Join(t.TempDir(), "client.properties")
 		ok(t, os.WriteFile(file, fmt.Appendf(nil, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\n"+
-			"sasl.jaas.config=M required username=%q password=\"p\xe4w\";\n", user), 0o600))
+			"sasl.jaas.config=M required username=joe password='%s';\n", password), 0o600))
 		code, _, errs := command("", "topic", "list", "-b", d.addr, "--command-config", file)
-		if code != want || strings.Contains(errs, "warning") != (user == "bytes") {
-			t.Errorf("%s: status %d, said %q", user, code, errs)
+		if (code == exitOK) != (want == "") || !strings.Contains(errs, want) {
+			t.Errorf("%q: status %d, said %q, want %q", password, code, errs, want)
 		}
 	}
 }

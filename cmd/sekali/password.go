@@ -6,8 +6,8 @@ import (
 	"io"
 	"os"
 	"strings"
-	"unicode/utf8"
 
+	"sekali/internal/base/textfile"
 	"sekali/internal/cli/lines"
 
 	"golang.org/x/term"
@@ -35,13 +35,14 @@ func readPassword(s streams, file, user string) (password string, err error) {
 		password, err = firstLine(in)
 	}
 
-	switch {
-	case err != nil:
+	if err != nil {
 		return "", err
-	case !utf8.ValidString(password):
-		fmt.Fprintln(s.err, "sekali: warning: the password is not UTF-8 (Latin-1?) and is set as those bytes; "+
-			"most clients send UTF-8 and will be rejected")
-	case strings.TrimSpace(password) != password:
+	}
+	if err := textfile.Check(password); err != nil {
+		return "", fmt.Errorf("password: %w", err)
+	}
+
+	if strings.TrimSpace(password) != password {
 		fmt.Fprintln(s.err, "sekali: warning: the password begins or ends with white space, which is part of it")
 	}
 	return password, nil

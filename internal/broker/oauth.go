@@ -113,8 +113,8 @@ func providerBearer(fs vfs.FS, file string) (string, error) {
 	}
 
 	b, readErr := readPEM(fs, file)
-	text, err := textfile.Decode(b)
-	token, err := strings.TrimSpace(text), cmp.Or(readErr, err)
+	text := textfile.Decode(b)
+	token, err := strings.TrimSpace(text), cmp.Or(readErr, textfile.CheckLines(text))
 	if err == nil && (token == "" || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' })) {
 		err = errors.New("the file must hold one token on one line, and nothing else")
 	}

@@ -117,9 +117,9 @@ var (
 // normalize returns a file as encoding/pem reads it: UTF-8, LF, and each marker on a line of its own. Blocks lose their
 // line ends when they are concatenated or written into a properties file.
 func normalize(file []byte) ([]byte, error) {
-	decoded, err := textfile.Decode(file)
+	decoded := textfile.Decode(file)
 	if !strings.Contains(decoded, "-----BEGIN ") {
-		return nil, cmp.Or(binaryFormat(file), err)
+		return nil, cmp.Or(binaryFormat(file), textfile.CheckLines(decoded))
 	}
 
 	var text []byte

@@ -56,6 +56,8 @@ func newKeySource(c bucket.Config, fs vfs.FS, t *transport, getenv func(string) 
 	return func() (credentials.Value, error) { return keys, nil }, nil
 }
 
+var comment = regexp.MustCompile(`(?m)^[ \t]*[#!;].*`)
+
 // readSecret parses the text file that a setting names. The errors of parse must not quote the text.
 func readSecret[T any](fs vfs.FS, setting, path string, parse func(string) (T, error)) (secret T, err error) {
 	b, err := vfs.ReadFileMax(fs, path, secretFileMax)
@@ -63,8 +65,8 @@ func readSecret[T any](fs vfs.FS, setting, path string, parse func(string) (T, e
 		return secret, fmt.Errorf("%s: %w", setting, err)
 	}
 
-	text, err := textfile.Decode(b)
-	if err == nil {
+	text := textfile.Decode(b)
+	if err = textfile.CheckLines(comment.ReplaceAllString(text, "")); err == nil {
 		secret, err = parse(text)
 	}
 	if err != nil {

@@ -23,9 +23,6 @@ type Client struct {
 
 	Tokens     oauthclient.Source // of OAUTHBEARER
 	Extensions map[string]string
-
-	// Former is the login as the first release read it, if that differs: Latin-1 as bytes, \u without its backslash.
-	Former *Login
 }
 
 func (c *Client) warnLater(text string) {
@@ -34,30 +31,14 @@ func (c *Client) warnLater(text string) {
 	}
 }
 
-// Login is a user name with its password.
-type Login struct{ User, Password string }
-
-// formerLogin returns the value for Client.Former. file is the layer before references are replaced.
-func formerLogin(file Layer, lines map[string]logicalLine) *Login {
-	const name = "sasl.jaas.config"
-	var now, former Login
-	now.User, now.Password, _ = parseJAAS(file.Values[name])
-	former.User, former.Password, _ = parseJAAS(formerValue(name, lines[name].text))
-	if former == now || former.User == "" {
-		return nil
-	}
-	return &former
-}
-
 // ClientFile reads a client file with the names of Kafka's Java client or of librdkafka. A setting that asks for
 // protection takes effect, or gives an error or a warning.
 func ClientFile(path string) (*Client, error) {
-	file, lines, err := fileWithLines(path)
+	file, err := File(path)
 	if err != nil {
 		return nil, err
 	}
 
-	former := formerLogin(file, lines)
 	layers, refs, err := expand([]Layer{file}, func(name string) bool {
 		forProvider := strings.HasPrefix(name, providerCA) && file.Values[tokenURL] != ""
 		return clientUses(name) || forProvider
@@ -74,7 +55,7 @@ func ClientFile(path string) (*Client, error) {
 	if path != "" && len(file.Values) == 0 { // as a secret that was not mounted
 		layers[0].warnf("it has no settings, so it gives no address, TLS or login")
 	}
-	c.Warnings, c.Former = layers[0].Warnings, former
+	c.Warnings = layers[0].Warnings
 	return c, nil
 }
 

@@ -12,7 +12,7 @@ func TestClientLogin(t *testing.T) {
 	const module = "sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required "
 	for text, want := range map[string]string{
 		module + `username="root" password="p\u00e4 ss";`:                          "pä ss",
-		module + "username='root' \\\r\n  password='p\xe4 ss';":                    "pä ss",
+		module + "username='root' \\\r\n  password='pä ss';":                       "pä ss",
 		module + `username=root password=pw-1;`:                                    "pw-1",
 		module + `password='a username="x" // b' username=root /* password=c */ ;`: `a username="x" // b`,
 		module + `username="root" password="a\\"b\\\\c\\d'";`:                      `a"b\c\d'`,

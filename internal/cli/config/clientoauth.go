@@ -108,8 +108,8 @@ func readToken(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	text, err := textfile.Decode(b)
-	return strings.TrimSpace(text), err
+	text := textfile.Decode(b)
+	return strings.TrimSpace(text), textfile.CheckLines(text)
 }
 
 // saslExtensions joins librdkafka's list of NAME=VALUE and Java's options extension_NAME.

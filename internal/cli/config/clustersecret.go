@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"strings"
+	"unicode/utf8"
 
 	"sekali/internal/base/textfile"
 )
@@ -29,7 +30,10 @@ func ClusterSecret(file, variable string) ([]byte, error) {
 		return nil, fmt.Errorf("%s: %w", flag, err)
 	}
 
-	text, err := textfile.Decode(raw)
+	text := textfile.Decode(raw)
+	if utf8.ValidString(text) { // else it is random bytes, which are as good a secret
+		err = textfile.CheckLines(text)
+	}
 	text = strings.TrimSpace(text)
 	switch {
 	case err != nil:

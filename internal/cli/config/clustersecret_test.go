@@ -17,7 +17,9 @@ func TestClusterSecret(t *testing.T) {
 		{content: "\ufeff " + secret + " \r\n", want: secret},
 		{content: wide, want: secret},
 		{content: "first line\r\nsecond line\r\n", variable: "first line\nsecond line", want: "first line\nsecond line"},
-		{content: wide[:len(wide)-1], err: "UTF-8"},
+		{content: wide[:len(wide)-1], err: "U+FFFD"},
+		{content: wide[2:], err: "zero byte"},
+		{content: "\x80\x00" + secret, want: "\x80\x00" + secret},
 		{content: " \n", variable: secret, err: "is empty"},
 		{content: secret, variable: secret + "x", err: "different secrets"},
 	} {
@@ -25,7 +27,7 @@ func TestClusterSecret(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := ClusterSecret(file, c.variable)
-		if string(got) != c.want || err != nil && (!strings.Contains(err.Error(), c.err) ||
+		if string(got) != c.want || (err == nil) != (c.err == "") || err != nil && (!strings.Contains(err.Error(), c.err) ||
 			strings.Contains(err.Error(), secret)) {
 			t.Errorf("%+v: %q, %v", c, got, err)
 		}

@@ -64,7 +64,7 @@ func apply(layers ...Layer) (*Resolved, error) {
 			if refusal := unsafeToIgnore(name, l.Values[name]); refusal != "" {
 				return nil, fmt.Errorf("%s: %s: %s", l.Source, settings.ShownName(name), refusal)
 			}
-			if isIdle(name, l.Values[name]) && (!NeedsCluster(name) || !clustered(layers)) {
+			if !isSetting(name) && (!NeedsCluster(name) || !clustered(layers)) {
 				_ = c.Set(name, l.Values[name]) // kept for DescribeConfigs; a malformed value has no effect either
 				idle = append(idle, name)
 				continue
@@ -79,10 +79,7 @@ func apply(layers ...Layer) (*Resolved, error) {
 	}
 
 	for _, name := range settingOrder(values) {
-		if err := c.Set(name, values[name]); err != nil && onlyWarns(name) {
-			c.Warnings = append(c.Warnings, fmt.Sprintf("%s: %v; the default applies", c.From[name], err))
-			delete(c.From, name)
-		} else if err != nil {
+		if err := c.Set(name, values[name]); err != nil {
 			return nil, fmt.Errorf("%s: %w", c.From[name], err)
 		}
 	}

@@ -8,24 +8,20 @@ import (
 	"strings"
 
 	"sekali/internal/storage/store"
+
+	"golang.org/x/text/encoding/charmap"
 )
 
 // File reads a properties file. As in Kafka, white space around a value does not count. No path gives an empty layer.
 func File(path string) (Layer, error) {
-	l, _, err := fileWithLines(path)
-	return l, err
-}
-
-// fileWithLines is File, and also returns the line of each setting.
-func fileWithLines(path string) (Layer, map[string]logicalLine, error) {
 	l := Layer{Source: path, fromKafka: true}
 	if path == "" {
-		return l, nil, nil
+		return l, nil
 	}
 
 	f, err := readProperties(path)
 	if err != nil {
-		return l, nil, err
+		return l, err
 	}
 	l.Values = f.values
 	l.Warnings = f.warnings
@@ -39,10 +35,10 @@ func fileWithLines(path string) (Layer, map[string]logicalLine, error) {
 		}
 		l.Values[name] = value
 	}
-	return l, f.lines, nil
+	return l, nil
 }
 
-// formerEscapes are all that the first release knew: it dropped the backslash of \uXXXX, and kept Latin-1 as bytes.
+// formerEscapes are all that the first release knew: it dropped the backslash of \uXXXX.
 var formerEscapes = strings.NewReplacer(`\\`, `\`, `\n`, "\n", `\t`, "\t", `\r`, "\r", `\`, "")
 
 // formerValue returns the value that the first release read from a line; empty if that is not known.
@@ -58,6 +54,11 @@ func formerValue(name, line string) string {
 // formerPath returns the path that the first release read from a line, if that is another one and still in use.
 func formerPath(name, value, line string) (string, bool) {
 	old := formerValue(name, line)
+	if old == value && !exists(filepath.Join(value, store.FormatFile)) {
+		// It also kept the bytes of a file in Latin-1, which has been converted since.
+		old, _ = charmap.ISO8859_1.NewEncoder().String(value)
+	}
+
 	switch {
 	case old == value || old == "":
 		return "", false

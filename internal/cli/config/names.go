@@ -64,28 +64,3 @@ var unitStems = map[string]string{".ms": ".ms", ".seconds": ".sec", ".minutes": 
 func changesUnit(typed, name string) bool {
 	return !strings.HasPrefix(path.Ext(typed), unitStems[path.Ext(name)])
 }
-
-// lenient are settings that the first release ignored, whatever their value: a malformed one must not stop a start.
-var lenient = []string{
-	"broker.id", "broker.rack", "group.consumer.assignment.interval.ms", "max.connection.creation.rate",
-	"group.consumer.migration.policy",
-	"group.consumer.min.assignment.interval.ms", "group.consumer.max.assignment.interval.ms",
-	"group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms",
-	"group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms",
-}
-
-// isIdle reports whether a setting of Kafka, with this value, has no effect here.
-func isIdle(name, value string) bool {
-	if slices.Contains(lenient, name) {
-		return new(settings.Config).Set(name, value) != nil
-	}
-	return !isSetting(name)
-}
-
-// lenientPrefixes begin Kafka's settings of tiering and share groups, with which 0.2.0 starts whatever their value.
-var lenientPrefixes = []string{"remote.", "log.local.", "log.remote.", "group.share.", "errors.deadletterqueue."}
-
-// onlyWarns reports whether an invalid value leaves a setting at its default instead of stopping the start.
-func onlyWarns(name string) bool {
-	return slices.ContainsFunc(lenientPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
-}

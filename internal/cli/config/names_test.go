@@ -28,7 +28,7 @@ func TestAllUnknownNamesAtOnce(t *testing.T) {
 }
 
 func TestFormerSettingsGiveOneWarning(t *testing.T) {
-	values := map[string]string{"num.io.threads": "16", "num.network.threads": "many", "broker.id": "{{id}}"}
+	values := map[string]string{"num.io.threads": "16", "num.network.threads": "many"}
 	for _, name := range kafkaconf.Names() {
 		if kafkaconf.Former(name) {
 			values[name] = "hush"
@@ -82,21 +82,14 @@ func TestControllerListenersAreDropped(t *testing.T) {
 	}
 }
 
-func TestInvalidSettingsOfTieringAndQueuesOnlyWarn(t *testing.T) {
-	for _, s := range []struct{ name, value, want string }{
-		{"remote.log.storage.system.enable", "maybe", "false"},
-		{"remote.log.reader.threads", "0", "10"},
-		{"log.local.retention.ms", "-3", ""},
-		{"log.remote.copy.lag.ms", "soon", ""},
-		{"group.share.delivery.count.limit", "100", "5"},
-		{"errors.deadletterqueue.auto.create.topics.enable", "maybe", "false"},
+func TestAnInvalidValueStopsTheStart(t *testing.T) {
+	for _, setting := range []string{
+		"remote.log.storage.system.enable=maybe", "remote.log.reader.threads=0", "log.local.retention.ms=-3",
+		"log.remote.copy.lag.ms=soon", "group.share.delivery.count.limit=100", "broker.id={{id}}",
+		"errors.deadletterqueue.auto.create.topics.enable=maybe", "group.consumer.migration.policy=sideways",
 	} {
-		c, err := Resolve(Layer{Source: "file", Values: map[string]string{s.name: s.value}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if c.Get(s.name) != s.want || len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], s.name+"="+s.value) {
-			t.Errorf("%s is %q, with the warnings %q", s.name, c.Get(s.name), c.Warnings)
+		if _, err := resolveText(t, setting); err == nil || !strings.Contains(err.Error(), setting) {
+			t.Errorf("%s: %v, want an error that names it", setting, err)
 		}
 	}
 }

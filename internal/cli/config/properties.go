@@ -5,9 +5,8 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"strconv"
 	"strings"
-	"unicode/utf16"
+	"unicode"
 
 	"sekali/internal/base/textfile"
 	"sekali/internal/broker/settings"
@@ -32,7 +31,7 @@ type propertyFile struct {
 	warnings []string
 }
 
-// logicalLine is a line with its continuations, in the bytes of the file.
+// logicalLine is a line with its continuations and its escapes.
 type logicalLine struct {
 	number int
 	text   string
@@ -68,8 +67,8 @@ func readFile(path string) ([]byte, error) {
 	return b, errors.Join(err, f.Close())
 }
 
-// parseProperties reads a file as Java does, with two exceptions: a line that is valid UTF-8 is read as such, and a
-// line after a secret must be a setting, since a piece of the secret would otherwise be shown as a name.
+// parseProperties reads a file in Java's syntax. A line after a secret must be a setting, since a piece of the secret
+// would otherwise be shown as a name.
 func parseProperties(b []byte) (*propertyFile, error) {
 	lines, err := logicalLines(b)
 	if err != nil {
@@ -78,20 +77,16 @@ func parseProperties(b []byte) (*propertyFile, error) {
 	f := &propertyFile{values: map[string]string{}, lines: map[string]logicalLine{}}
 	last := ""
 	for _, line := range lines {
-		text, malformed := mendEscapes(textfile.Latin1(line.text))
-		name, value, err := splitProperty(text)
+		name, value, err := splitProperty(line.text)
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("line %d: %w", line.number, err)
-		case settings.NamesSecret(last) && (name == text || !nameForm.MatchString(name)):
+		case settings.NamesSecret(last) && (name == line.text || !nameForm.MatchString(name)):
 			return nil, fmt.Errorf("line %d: not NAME=VALUE; if %s goes on here, end the line before with a backslash",
 				line.number, settings.ShownName(last))
 		case len(name) > maxName:
 			return nil, fmt.Errorf("line %d: the name %s is longer than %d bytes; write NAME=VALUE", line.number,
 				settings.ShownName(name), maxName)
-		case malformed:
-			f.warnf(line, `%s has \u without four hexadecimal digits, which is read as u; write \\ for a backslash`,
-				settings.ShownName(name))
 		}
 		if line.joined > 0 {
 			f.warnf(line, "%s goes on into line %d, which looks like a setting; remove the backslash before that line",
@@ -117,10 +112,7 @@ var settingStart = regexp.MustCompile(`^(listeners|[a-z]+\.[\w.-]+)\s*=`)
 // logicalLines drops comments and joins continued lines. The library reports neither line numbers nor duplicates, and
 // does not continue a line that ends in CRLF or within a name, so it gets one logical line at a time.
 func logicalLines(b []byte) ([]logicalLine, error) {
-	natural, err := textfile.Decode(b)
-	if err != nil {
-		return nil, err
-	}
+	natural := textfile.Decode(b)
 	var lines []logicalLine
 	var whole strings.Builder
 	number, begun, joined := 0, 0, 0
@@ -134,8 +126,8 @@ func logicalLines(b []byte) ([]logicalLine, error) {
 		} else if settingStart.MatchString(text) {
 			joined = number
 		}
-		if strings.Contains(text, "\x00") {
-			return nil, fmt.Errorf("line %d: a zero byte: the file is not text, or partly UTF-16; save it as UTF-8", number)
+		if err := textfile.Check(text); err != nil {
+			return nil, fmt.Errorf("line %d: %w", number, err)
 		}
 		if whole.Len()+len(text) > maxLine {
 			return nil, fmt.Errorf("line %d: longer than the limit of %d MiB for one setting", begun, maxLine>>20)
@@ -162,44 +154,18 @@ func splitProperty(line string) (name, value string, err error) {
 	}
 	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
 	p, err := loader.LoadBytes([]byte(line))
-	if err != nil || p.Len() != 1 {
-		return "", "", errors.New("not NAME=VALUE") // the library's message would quote the line
+	if err != nil || p.Len() != 1 { // the library's message would quote the line
+		return "", "", errors.New(`not NAME=VALUE, or \u without four hexadecimal digits; write \\ for a backslash`)
 	}
 	name = p.Keys()[0]
 	value, _ = p.Get(name)
+
+	switch {
+	case strings.ContainsRune(name+value, unicode.ReplacementChar):
+		return "", "", errors.New(`a \u escape is half of a surrogate pair; write the character itself, in UTF-8`)
+	case name == line && strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxASCII }):
+		// A client ignores unknown names, and would so pass over an appended security.protocol=SSL.
+		return "", "", errors.New("not NAME=VALUE; if lines in UTF-8 were added to a file in UTF-16, save all of it as UTF-8")
+	}
 	return name, value, nil
-}
-
-// mendEscapes joins escaped surrogate pairs, which the library would lose, and takes the backslash from a malformed \u.
-func mendEscapes(line string) (mended string, malformed bool) {
-	var out strings.Builder
-	for {
-		at := strings.IndexByte(line, '\\')
-		if at < 0 || at == len(line)-1 {
-			return out.String() + line, malformed
-		}
-		out.WriteString(line[:at])
-		line = line[at:]
-		high, valid := unicodeEscape(line)
-		low, _ := unicodeEscape(line[min(6, len(line)):])
-		switch r := utf16.DecodeRune(high, low); {
-		case r > 0xffff:
-			out.WriteRune(r)
-			line = line[12:]
-		case line[1] == 'u' && !valid:
-			line, malformed = line[1:], true
-		default:
-			out.WriteString(line[:2])
-			line = line[2:]
-		}
-	}
-}
-
-// unicodeEscape reads \uXXXX at the start of s.
-func unicodeEscape(s string) (rune, bool) {
-	if len(s) < 6 || !strings.HasPrefix(s, `\u`) {
-		return 0, false
-	}
-	n, err := strconv.ParseUint(s[2:6], 16, 16)
-	return rune(n), err == nil
 }

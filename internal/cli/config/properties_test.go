@@ -44,16 +44,15 @@ func TestPropertiesSyntax(t *testing.T) {
 		{"not continued", "# a\\\nb=1\\\\\nc=2\\\\\\\n3", m{"b": `1\`, "c": `2\3`}, ""},
 		{"open end", "a=1\\", m{"a": "1"}, ""},
 		{"escaped", `path=C\:\\users` + "\n" + `k\=ey=v\tw`, m{"path": `C:\users`, "k=ey": "v\tw"}, ""},
-		{"Unicode", `\u0061=J\u00fcrgen\uD83D\uDE00`, m{"a": "Jürgen😀"}, ""},
+		{"Unicode", `\u0061=J\u00fcrgen😀`, m{"a": "Jürgen😀"}, ""},
 		{"empty value", "a=\nb\n", m{"a": "", "b": ""}, ""},
 		{"separators in a value", "a=P://h:1,B://h:2\nb==${b}", m{"a": "P://h:1,B://h:2", "b": "=${b}"}, ""},
 		{"BOM", "\ufeffa=1\r\n", m{"a": "1"}, ""},
 		{"UTF-16", "\xff\xfea\x00=\x00\xfc\x00\r\x00\n\x00", m{"a": "ü"}, ""},
-		{"Latin-1 beside UTF-8", "a=\xfc\nb=ü", m{"a": "ü", "b": "ü"}, ""},
+		{"Latin-1 in a comment", "# J\xfcrgen\nb=ü", m{"b": "ü"}, ""},
 		{"long line", "a=" + long, m{"a": long}, ""},
 		{"twice", "a=1\nb=2\na=3\n", m{"a": "3", "b": "2"}, "line 3: a is set twice; this value replaces that of line 1"},
 		{"swallowed", "a=C:\\\nsuper.users=b", m{"a": "C:super.users=b"}, "line 1: a goes on into line 2"},
-		{"malformed escape", `a=C:\users`, m{"a": "C:users"}, `line 1: a has \u without four`},
 	} {
 		l, err := File(saved(t, c.text))
 		if err != nil || !maps.Equal(l.Values, c.want) {
@@ -67,8 +66,12 @@ func TestPropertiesSyntax(t *testing.T) {
 
 func TestPropertiesRejected(t *testing.T) {
 	for text, want := range map[string]string{
-		"a=1\n=1\n": "line 2: no name", "a=1\nb\x00=\x002\x00": "line 2: a zero byte",
-		strings.Repeat("name\\\n", 100_000): "line 1: the name namename", strings.Repeat("a\n", 20_000): "more than 10000",
+		"a=1\n=1\n": "line 2: no name", "a=1\nb\x00=\x002\x00": "line 2: the text has a zero byte",
+		"a=1\nb=x,\\\n J\xfcrgen": "line 3: the text is not UTF-8", `a=C:\users`: `line 1: not NAME=VALUE, or \u without`,
+		`a=\uD83D\uDE00`: `line 1: a \u escape is half`, "\xff\xfea\x00=\x00\x00\xd8": "line 1: the text has U+FFFD",
+		"\xff\xfe#\x00\n\x00security.protocol=SSL\n":    "line 2: not NAME=VALUE; if lines in UTF-8 were added",
+		strings.Repeat("name\\\n", 100_000):             "line 1: the name namename",
+		strings.Repeat("a\n", 20_000):                   "more than 10000",
 		"\u00a0num.partitions=1":                        `\u00a0num.partitions`,
 		"\na=" + strings.Repeat("7", maxLine):           "line 2: longer than the limit",
 		"num.partitions=" + strings.Repeat("x", 50_000): "num.partitions",
@@ -87,7 +90,7 @@ func TestPropertiesRejected(t *testing.T) {
 }
 
 func TestMisreadDataDirectoryStaysInUse(t *testing.T) {
-	for written, misread := range map[string]string{`donn\u00e9es`: "donnu00e9es", "donn\xe9es": "donn\xe9es"} {
+	for written, misread := range map[string]string{`donn\u00e9es`: "donnu00e9es", "données": "donn\xe9es"} {
 		root := t.TempDir()
 		text := "log.dirs = " + root + "/" + written
 		old := filepath.Join(root, misread)

@@ -78,8 +78,8 @@ func readSecretFile(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	text, err := textfile.Decode(b)
-	return strings.TrimRight(textfile.Latin1(text), "\n"), err
+	text := textfile.Decode(b)
+	return strings.TrimRight(text, "\n"), textfile.CheckLines(text)
 }
 
 func lookupEnv(path, name, allowlist string) (string, error) {

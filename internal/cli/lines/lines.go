@@ -1,5 +1,5 @@
 // Package lines splits a stream into lines of bounded length, as editors and shells of any system save them: with a
-// byte order mark, in UTF-16 or UTF-32, or with CRLF line ends. No byte is ever replaced.
+// byte order mark, in UTF-16, or with CRLF line ends. No byte is ever replaced.
 package lines
 
 import (
@@ -9,6 +9,11 @@ import (
 	"io"
 	"sync/atomic"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"sekali/internal/base/textfile"
 )
 
 // Mode says how much of the input may be taken for encoding instead of content.
@@ -53,8 +58,8 @@ type Reader struct {
 
 	sawBOM, sawCRLF, sawCR, sawBinary bool
 
-	converted atomic.Pointer[encoding]
-	loneCR    atomic.Bool // a carriage return alone has ended a line
+	utf16  atomic.Bool // src is converted from UTF-16
+	loneCR atomic.Bool // a carriage return alone has ended a line
 }
 
 // NewReader returns a Reader of lines of at most limit bytes. notice is called in mode Plain only.
@@ -74,7 +79,7 @@ func (r *Reader) Next() ([]byte, error) {
 	r.number++
 	if !r.started {
 		r.started = true
-		r.detect()
+		r.readMark()
 	}
 
 	for {
@@ -91,6 +96,44 @@ func (r *Reader) Next() ([]byte, error) {
 			return nil, r.err
 		}
 		r.fill()
+	}
+}
+
+// Filters returns the shell commands that turn the input read so far into the same lines in UTF-8, each ended by a line
+// feed, so that tools such as tail count and cut them correctly. Any goroutine may call it.
+func (r *Reader) Filters() (commands []string) {
+	if r.utf16.Load() {
+		commands = append(commands, "iconv -f UTF-16 -t UTF-8")
+	}
+	if r.loneCR.Load() {
+		commands = append(commands, `perl -pe 's/\r\n?/\n/g'`)
+	}
+	return commands
+}
+
+// readMark follows a byte order mark at the start. Only UTF-16 goes through the library's decoder, which would hold
+// back a first line of one character until more input comes.
+func (r *Reader) readMark() {
+	if r.mode == Raw {
+		return
+	}
+	for len(r.buf) < len(utf8BOM) && r.err == nil && bytes.IndexByte(r.buf, '\n') < 0 {
+		r.fill()
+	}
+
+	notice := ""
+	switch {
+	case bytes.HasPrefix(r.buf, utf8BOM):
+		r.buf = r.buf[len(utf8BOM):]
+		notice = "the byte order mark before line 1 is left out (--raw keeps it)"
+	case bytes.HasPrefix(r.buf, []byte("\xff\xfe")), bytes.HasPrefix(r.buf, []byte("\xfe\xff")):
+		r.src = transform.NewReader(io.MultiReader(bytes.NewReader(r.buf), r.src), unicode.BOMOverride(transform.Nop))
+		r.buf, r.err = nil, nil
+		r.utf16.Store(true)
+		notice = "the input is UTF-16 and is converted to UTF-8 (--raw keeps its bytes)"
+	}
+	if notice != "" && r.mode == Plain {
+		r.notice(notice)
 	}
 }
 
@@ -143,6 +186,12 @@ func (r *Reader) take(n, skip int) ([]byte, error) {
 	line := r.buf[:n:n]
 	r.buf, r.scanned = r.buf[n+skip:], 0
 
+	if r.utf16.Load() {
+		if err := textfile.Check(string(line)); err != nil {
+			return nil, err
+		}
+	}
+
 	switch r.mode {
 	case Text:
 		line = bytes.TrimPrefix(line, utf8BOM) // files that were concatenated have one each
@@ -157,12 +206,8 @@ func (r *Reader) take(n, skip int) ([]byte, error) {
 
 func (r *Reader) plain(line []byte) []byte {
 	line, crlf := bytes.CutSuffix(line, []byte("\r"))
-	if !r.sawBinary && !utf8.Valid(line) {
-		r.once(&r.sawBinary, "is not UTF-8 (Latin-1, UTF-16 or binary?); its bytes are kept as they are")
-	}
-	if !r.sawBinary && bytes.IndexByte(line, 0) >= 0 {
-		r.once(&r.sawBinary, "holds a zero byte (UTF-16 or UTF-32 without a byte order mark, or binary?); its bytes are "+
-			"kept as they are; iconv converts text to UTF-8")
+	if !r.sawBinary && (!utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0) {
+		r.once(&r.sawBinary, "is stored as it is, but "+textfile.Check(string(line)).Error())
 	}
 	if !r.sawCR && bytes.IndexByte(line, '\r') >= 0 {
 		r.once(&r.sawCR, "holds a carriage return, which is kept: only a line feed ends a line")

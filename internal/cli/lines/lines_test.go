@@ -36,22 +36,19 @@ func TestEncodings(t *testing.T) {
 		{Plain, "k:v\n\ufeffk:v\n\ufeffk:v", []string{"k:v", "k:v", "k:v"}, "line 2 begins with a byte order mark"},
 		{Plain, "a\r\nb\r\n", []string{"a", "b"}, "line 1 ends in CRLF"},
 		{Plain, "a\rb\n", []string{"a\rb"}, "line 1 holds a carriage return"},
-		{Plain, "a\ncaf\xe9\n", []string{"a", "caf\xe9"}, "line 2 is not UTF-8"},
+		{Plain, "a\ncaf\xe9\n", []string{"a", "caf\xe9"}, "line 2 is stored as it is, but the text is not UTF-8"},
 		{Plain, "\xff\xfea\x00\n\x00\x0a\x4e=\xd8\x00\xde\n\x00", []string{"a", "上😀"}, "UTF-16"},
 		{Plain, "\xfe\xff\x00a\x00\n\x00b", []string{"a", "b"}, "UTF-16"},
-		{Plain, "\xff\xfe\x00\x01\n\x80\n", []string{"\xff\xfe\x00\x01", "\x80"}, "line 1 is not UTF-8"},
+		{Plain, "\ufeff", nil, "byte order mark"},
+		{Plain, "\ufffd\n", []string{"\ufffd"}, ""},
 		{Plain, "a\x00b\x00", []string{"a\x00b\x00"}, "without a byte order mark"},
 		{Plain, "a\x00\n\x00b\x00\n\x00", []string{"a\x00", "\x00b\x00", "\x00"}, "UTF-16"},
-		{Plain, "\x00a\x00b", []string{"\x00a\x00b"}, "iconv -f UTF-16BE"},
-		{Plain, "\x3f\x04\n\x00", []string{"\x3f\x04", "\x00"}, "line 2 holds a zero byte (UTF-16"},
-		{Plain, "\xff\xfe\x00\x00a\x00\x00\x00\n\x00\x00\x00\x00\xf6\x01\x00", []string{"a", "😀"}, "UTF-32LE and is conv"},
-		{Plain, "\x00\x00\xfe\xff\x00\x00\x00a\x00\x00\x00\n", []string{"a"}, "UTF-32BE and is converted"},
-		{Text, "{\x00\x00\x00}\x00\x00\x00", []string{"{}"}, ""},
+		{Plain, "\x00a\x00b", []string{"\x00a\x00b"}, "iconv -f UTF-16LE"},
+		{Plain, "\x3f\x04\n\x00", []string{"\x3f\x04", "\x00"}, "line 2 is stored as it is, but the text has a zero"},
 		{Raw, "\xef\xbb\xbfa\r\n\xff\r", []string{"\xef\xbb\xbfa\r", "\xff\r"}, ""},
 		{Raw, "\xff\xfea\x00\n\x00", []string{"\xff\xfea\x00", "\x00"}, ""},
 		{Text, "\xef\xbb\xbfa\r\n\xef\xbb\xbfb\rc\n\nd\r\n", []string{"a", "b", "c", "", "d"}, ""},
 		{Text, "\xff\xfe\xe9\x00\r\x00\n\x00", []string{"é"}, ""},
-		{Text, "\x00{\x00}\x00\n", []string{"{}"}, ""},
 	} {
 		for _, src := range []io.Reader{strings.NewReader(c.in), iotest.OneByteReader(strings.NewReader(c.in))} {
 			got, notices, err := readAll(src, c.mode, 100)
@@ -66,9 +63,18 @@ func TestEncodings(t *testing.T) {
 }
 
 func TestBrokenInputIsNotAltered(t *testing.T) {
-	for _, in := range []string{"\xff\xfea\x00\n\x00b", "\xff\xfea\x00\n\x00\x00\xd8b\x00\n\x00"} {
-		if got, _, err := readAll(strings.NewReader(in), Plain, 100); !errors.Is(err, ErrUTF16) || len(got) != 1 {
-			t.Errorf("%q: %q, %v", in, got, err)
+	for _, c := range []struct {
+		in    string
+		whole int
+		want  string
+	}{
+		{"\xff\xfea\x00\n\x00b", 1, "U+FFFD"},
+		{"\xff\xfea\x00\n\x00\x00\xd8b\x00\n\x00", 1, "U+FFFD"},
+		{"\xff\xfe\x00\x00a\x00\x00\x00\n\x00\x00\x00", 0, "UTF-32"},
+	} {
+		got, _, err := readAll(strings.NewReader(c.in), Plain, 100)
+		if err == nil || !strings.Contains(err.Error(), c.want) || len(got) != c.whole {
+			t.Errorf("%q: %q, %v; want %d lines and %s", c.in, got, err, c.whole, c.want)
 		}
 	}
 	cut := io.MultiReader(strings.NewReader("whole\nhalf"), iotest.ErrReader(io.ErrClosedPipe))

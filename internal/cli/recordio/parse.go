@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"sekali/batch"
+	"sekali/internal/base/textfile"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -41,8 +42,8 @@ type jsonParser struct {
 
 // parse ignores topic and offset, so that what was consumed can be produced elsewhere.
 func (p *jsonParser) parse(line []byte) (Record, error) {
-	if !utf8.Valid(line) {
-		return Record{}, errors.New("not UTF-8 (Latin-1?); convert the input with iconv, or give bytes as value_base64")
+	if !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 {
+		return Record{}, fmt.Errorf("%w; other bytes go into value_base64", textfile.Check(string(line)))
 	}
 
 	// Whether the line is of the HTTP API is known only at its end, so such a line with wrappers is parsed twice.

@@ -149,8 +149,8 @@ func checksum(object []byte) uint32 {
 
 func decodeRecord(raw []byte) (record, bool) {
 	var f recordFile
-	text, err := textfile.Decode(raw)
-	if err != nil || json.Unmarshal([]byte(text), &f) != nil {
+	text := textfile.Decode(raw)
+	if json.Unmarshal([]byte(text), &f) != nil {
 		return record{}, false
 	}
 	return f.record, f.valid() && (f.CRC == nil || *f.CRC == checksum([]byte(text)))
