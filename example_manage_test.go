@@ -21,12 +21,10 @@ func ExampleDB_Process() {
 	go func() {
 		ended <- db.Process(ctx, "billing", "orders", sekali.ProcessOptions{},
 			func(ctx context.Context, tx *sekali.Tx, orders []sekali.Stored) error {
-				var invoices []sekali.Record
 				for _, order := range orders {
-					invoices = append(invoices, sekali.Record{Value: fmt.Appendf(nil, "invoice for %s", order.Value)})
+					tx.Add("invoices", sekali.Record{Value: fmt.Appendf(nil, "invoice for %s", order.Value)})
 				}
-				_, err := tx.Append(ctx, "invoices", invoices...)
-				return err
+				return nil
 			})
 	}()
 

@@ -54,9 +54,7 @@ func ExampleDB_Take() {
 	check(err)
 	for range 2 { // of two transactions for one record, one commits
 		err := w.Transact(ctx, func(tx *sekali.Tx) error {
-			if _, err := tx.Append(ctx, "invoices", sekali.Record{Value: jobs[0].Value}); err != nil {
-				return err
-			}
+			tx.Add("invoices", sekali.Record{Value: jobs[0].Value})
 			return tx.Accept(ctx, jobs[0].Receipt)
 		})
 		fmt.Println("committed:", err == nil, "lock lost:", errors.Is(err, sekali.ErrLockLost))

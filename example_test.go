@@ -125,9 +125,7 @@ func ExampleWriter_Transact() {
 	check(err)
 	check(w.Transact(ctx, func(tx *sekali.Tx) error {
 		for _, order := range page.Records {
-			if _, err := tx.Append(ctx, "invoices", sekali.Record{Value: order.Value}); err != nil {
-				return err
-			}
+			tx.Add("invoices", sekali.Record{Value: order.Value})
 		}
 		return tx.Advance(ctx, "billing", at[0], page.Next)
 	}))
@@ -149,9 +147,7 @@ func ExampleDB_Recover() {
 	w, err := db.Recover(ctx, "transfers", stored)
 	check(err)
 	err = w.Transact(ctx, func(tx *sekali.Tx) error {
-		if _, err := tx.Append(ctx, "ledger", sekali.Record{Value: []byte("rent")}); err != nil {
-			return err
-		}
+		tx.Add("ledger", sekali.Record{Value: []byte("rent")})
 		token, err := tx.Prepare(ctx)
 		if err != nil {
 			return err

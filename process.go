@@ -13,11 +13,14 @@ import (
 
 // ProcessOptions are the options of [DB.Process].
 type ProcessOptions struct {
-	// MaxRecords bounds the input records of a transaction; 0 stands for 500.
+	// MaxRecords bounds the input records of a transaction. With 0 it takes up to 500, and on a backlog as many as the
+	// function handles in a tenth of a second, up to 20,000. It never waits for more records, and never takes more than
+	// one read from each node, which is about 4 MiB before decompression.
 	MaxRecords int
 
 	// Timeout is how long a transaction may take; 0 stands for 10 seconds. One that takes longer is aborted, and retried
-	// with half the records. An instance that dies holds back its input, and the readers of its output, for this long.
+	// with at most half the records. An instance that dies holds back its input, and the readers of its output, for
+	// this long.
 	Timeout time.Duration
 
 	// SkipDeleted goes on with a warning if records were deleted before the group read them. Without it, Process
@@ -25,7 +28,7 @@ type ProcessOptions struct {
 	SkipDeleted bool
 }
 
-// Process passes the committed records of a topic to fn, and commits what fn appends to tx together with the group's
+// Process passes the committed records of a topic to fn, and commits what fn adds to tx together with the group's
 // progress. So each record takes effect exactly once, however many instances run and wherever they die. It reads all
 // partitions, also those that are added later, from the group's position or else from the oldest record.
 //
@@ -40,7 +43,7 @@ type ProcessOptions struct {
 // The group must have no members. Each call has a transactional id of its own, which begins with the group and a dot.
 func (db *DB) Process(ctx context.Context, group, topic string, o ProcessOptions,
 	fn func(ctx context.Context, tx *Tx, records []Stored) error) error {
-	o.MaxRecords, o.Timeout = cmp.Or(o.MaxRecords, 500), cmp.Or(o.Timeout, 10*time.Second)
+	o.Timeout = cmp.Or(o.Timeout, 10*time.Second)
 	switch {
 	case group == "" || fn == nil:
 		return fmt.Errorf("%w: Process needs a group and a function", ErrInvalid)
@@ -59,7 +62,7 @@ func (db *DB) Process(ctx context.Context, group, topic string, o ProcessOptions
 			for i := range in {
 				records[i] = storedOf(&in[i])
 			}
-			return fn(ctx, &Tx{tx, db.ages}, records)
+			return (&Tx{tx: tx, ages: db.ages, ctx: ctx}).run(func(tx *Tx) error { return fn(ctx, tx, records) })
 		},
 	})
 }

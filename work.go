@@ -1,14 +1,11 @@
 package sekali
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
-	"sekali/internal/check"
 	"sekali/internal/clock"
 	"sekali/internal/front"
 	"sekali/internal/front/jobs"
@@ -40,43 +37,21 @@ type Job struct {
 	// so it can exceed the queue's delivery limit.
 	Count int
 
-	mu      sync.Mutex
-	outputs []jobs.Output
-	ended   bool
+	outputs outputs
 }
 
 // Append adds copies of records to the job's output, which is stored if the job succeeds. Any goroutine may call it
 // until the job's function returns. After that it panics, since the records would be lost.
-func (j *Job) Append(topic string, rs ...Record) {
-	records := toFront(rs)
-	for i := range records {
-		r := &records[i]
-		r.Key, r.Value = bytes.Clone(r.Key), bytes.Clone(r.Value)
-		if r.Partition != nil {
-			r.Partition = new(*r.Partition)
-		}
-		for n, h := range r.Headers {
-			r.Headers[n].Value = bytes.Clone(h.Value)
-		}
-	}
+func (j *Job) Append(topic string, rs ...Record) { j.outputs.add(topic, rs) }
 
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	switch last := len(j.outputs) - 1; {
-	case j.ended:
-		check.Fail("sekali: Job.Append after the job's function has returned")
-	case last >= 0 && j.outputs[last].Topic == topic:
-		j.outputs[last].Records = append(j.outputs[last].Records, records...)
-	default:
-		j.outputs = append(j.outputs, jobs.Output{Topic: topic, Records: records})
-	}
-}
-
-func (j *Job) end() []jobs.Output {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.ended = true
-	return j.outputs
+func (j *Job) end() (all []jobs.Output) {
+	j.outputs.end()
+	j.outputs.drain(func(writes []front.Write) {
+		for _, w := range writes {
+			all = append(all, jobs.Output(w))
+		}
+	})
+	return all
 }
 
 // Reject returns the error with which a job gives its record up. The record gets a dead letter with the error's text.

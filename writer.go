@@ -11,8 +11,12 @@ import (
 	"sekali/internal/twophase"
 )
 
-// txnTimeout is the default of WriterOptions.Timeout.
-const txnTimeout = time.Minute
+const (
+	// txnTimeout is the default of WriterOptions.Timeout.
+	txnTimeout = time.Minute
+	// addedMax is the memory at which Tx.Add sends what it has buffered.
+	addedMax = 16 << 20
+)
 
 // Writer runs the transactions of one transactional id, one after another. It holds nothing that must be closed.
 type Writer struct {
@@ -25,6 +29,10 @@ type Writer struct {
 type Tx struct {
 	tx   *front.Tx
 	ages *ageWarner
+	ctx  context.Context // for sending what was added
+
+	added  outputs
+	unsent error // why added records were not stored; the lock of added guards it
 }
 
 // Token names one prepared transaction. It is short text, to be stored in a database; the empty one names none.
@@ -122,12 +130,50 @@ func (db *DB) recoverWriter(ctx context.Context, id string, o WriterOptions) (*W
 //
 // After [Tx.Prepare] nothing is aborted. Any failure is then [ErrInDoubt] and ends the Writer: call [DB.Recover].
 func (w *Writer) Transact(ctx context.Context, fn func(*Tx) error) error {
-	return w.w.Transact(ctx, func(tx *front.Tx) error { return fn(&Tx{tx, w.ages}) })
+	return w.w.Transact(ctx, func(tx *front.Tx) error { return (&Tx{tx: tx, ages: w.ages, ctx: ctx}).run(fn) })
+}
+
+// run calls the transaction's function, and then sends what that has added.
+func (tx *Tx) run(fn func(*Tx) error) error {
+	defer tx.added.end()
+	if err := fn(tx); err != nil {
+		return err
+	}
+
+	tx.added.end()
+	tx.send(tx.ctx)
+	return tx.unsent
+}
+
+// Add adds copies of records to the transaction. It buffers them, so it suits one call for each record. They are sent
+// when the transaction's function returns nil, before the next [Tx.Append] or [Tx.Prepare], or when 16 MiB are
+// buffered. Only in that last case does Add wait.
+//
+// If a record cannot be stored, the transaction fails with the error that Append would have returned. A duplicate of a
+// message id is dropped, as by Append. After the function has returned, Add panics, since the records would be lost.
+func (tx *Tx) Add(topic string, rs ...Record) {
+	if tx.added.add(topic, rs) >= addedMax {
+		tx.send(tx.ctx)
+	}
+}
+
+// send appends what was added. After a failure, every later step of the transaction fails too.
+func (tx *Tx) send(ctx context.Context) {
+	tx.added.drain(func(writes []front.Write) {
+		results, _, err := tx.tx.AppendAll(ctx, writes, false)
+		tx.unsent = cmp.Or(tx.unsent, err)
+		for i := range results {
+			tx.ages.check(ctx, writes[i].Topic, writes[i].Records, results[i])
+		}
+	})
 }
 
 // Append is [DB.Append] in the transaction. Readers see the records, and their IDs count, once it commits. The topic's
-// max.message.bytes limits only a single record.
+// max.message.bytes limits only a single record. Each call waits for a flush, so use [Tx.Add] unless you need the
+// results.
 func (tx *Tx) Append(ctx context.Context, topic string, rs ...Record) ([]Result, error) {
+	tx.send(ctx)
+
 	records := toFront(rs)
 	got, err := tx.tx.Append(ctx, topic, records, front.AppendOptions{})
 	tx.ages.check(ctx, topic, records, got)
@@ -145,11 +191,12 @@ func (tx *Tx) Advance(ctx context.Context, group string, from, to Position) erro
 }
 
 // Prepare hands the decision to a database. It needs a Writer from [DB.Recover], and is the last call of a transaction
-// that has appended, advanced or accepted something. The transaction no longer times out.
+// that has added, appended, advanced or accepted something. The transaction no longer times out.
 //
 // Store the token in the database's transaction, in the row whose generation is still that of Recover, commit there,
 // and return nil.
 func (tx *Tx) Prepare(ctx context.Context) (Token, error) {
+	tx.send(ctx)
 	token, err := tx.tx.Prepare(ctx)
 	return Token(token.String()), err
 }

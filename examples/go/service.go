@@ -67,7 +67,7 @@ func (s service) runWorker(ctx context.Context) error {
 	}
 
 	// Two calls of the bank fit into a transaction's 10 s. With more, a slow bank aborts some work, which Process then
-	// does again in smaller parts. A single call must always fit.
+	// does again in smaller parts. A single call must always fit. Leave MaxRecords out if your work calls no other system.
 	options := sekali.ProcessOptions{MaxRecords: 2}
 	unansweredSince := map[string]time.Time{}
 
@@ -80,9 +80,7 @@ func (s service) runWorker(ctx context.Context) error {
 				}
 
 				for _, o := range outputs {
-					if _, err := tx.Append(ctx, o.topic, o.record); err != nil {
-						return err
-					}
+					tx.Add(o.topic, o.record)
 				}
 			}
 			return nil

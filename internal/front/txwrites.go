@@ -39,6 +39,7 @@ func (tx *Tx) AppendAll(ctx context.Context, writes []Write, noWait bool) (resul
 			return nil, i, t.doom(err)
 		}
 		calls[i] = a
+		tx.caller.c.running.noteAppend(t, w.Topic)
 	}
 
 	for rest := calls; len(rest) > 0; {

@@ -159,7 +159,7 @@ const sharesMax = 256
 // nextShares takes the partitions in turn. One without records has a share if its offset is to be stored: the first
 // one, or one behind markers and aborted records. Otherwise their deletion would look like a loss, or hide one.
 func (w *worker) nextShares() (shares []share) {
-	for left, room := len(w.partitions), w.limit; left > 0 && room > 0 && len(shares) < sharesMax; left-- {
+	for left, room := len(w.partitions), w.limit.records; left > 0 && room > 0 && len(shares) < sharesMax; left-- {
 		n := w.turn % len(w.partitions)
 		p := &w.partitions[n]
 		w.turn = n + 1

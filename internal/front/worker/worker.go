@@ -31,7 +31,7 @@ const (
 	warnEvery = time.Minute
 )
 
-// Config describes a worker. Only SkipDeleted may be zero.
+// Config describes a worker. Only MaxRecords and SkipDeleted may be zero.
 type Config struct {
 	Caller       front.Caller
 	Group, Topic string
@@ -51,8 +51,8 @@ type worker struct {
 
 	input      front.Topic
 	partitions []partition
-	turn       int           // the partition that goes first into the next transaction
-	limit      int           // records of the next transaction
+	turn       int // the partition that goes first into the next transaction
+	limit      limit
 	refreshAt  time.Duration // on Clock.Mono
 	warned     map[string]time.Duration
 }
@@ -65,7 +65,7 @@ func (e *finalError) Error() string { return e.cause.Error() }
 // Run works until ctx ends, or until an error that no retry can mend.
 func Run(ctx context.Context, c Config) error {
 	w := &worker{Config: c, id: c.Group + "." + strings.ToLower(rand.Text()), feed: c.Caller.Feed(ctx, c.Topic),
-		limit: c.MaxRecords, warned: map[string]time.Duration{}}
+		limit: newLimit(c.MaxRecords, c.Timeout), warned: map[string]time.Duration{}}
 	defer w.feed.Close()
 
 	for pause := pauseFirst; ctx.Err() == nil; {
@@ -159,6 +159,7 @@ func (w *worker) transact(ctx context.Context, shares []share) (won map[int32]bo
 	}
 
 	var records []front.Stored
+	var call time.Duration
 	began := w.Clock.Mono()
 	err = w.writer.Transact(ending, func(tx *front.Tx) (err error) {
 		if won, err = tx.Claim(working, w.Group, &w.input, moves); err != nil {
@@ -173,17 +174,19 @@ func (w *worker) transact(ctx context.Context, shares []share) (won map[int32]bo
 			}
 			records = append(records, s.records...)
 		}
-		return w.process(working, tx, records)
+
+		called := w.Clock.Mono()
+		err = w.process(working, tx, records)
+		call = w.Clock.Mono() - called
+		return err
 	})
 
-	// The number of records is halved after a timeout, and doubles again up to MaxRecords while transactions are quick.
-	// It is halved too if a read was held back, since the appends for earlier records may be the cause.
+	// If a read was held back, the appends for earlier records may be the cause.
 	tooMany := working.Err() != nil || errors.Is(err, front.ErrPending)
-	switch took := w.Clock.Mono() - began; {
-	case err != nil && tooMany && len(records) > 0:
-		w.limit = max(len(records)/2, 1)
-	case err == nil && took < w.Timeout/4:
-		w.limit += min(w.limit, w.MaxRecords-w.limit)
+	if err == nil {
+		w.limit.committed(len(records), call, w.Clock.Mono()-began)
+	} else if tooMany && len(records) > 0 {
+		w.limit.exceeded(len(records))
 	}
 	return won, err
 }

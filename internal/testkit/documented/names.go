@@ -398,6 +398,7 @@ var (
 	_ = sekali.Topic{}.Partitions
 	_ sekali.Tx
 	_ = (*sekali.Tx).Accept
+	_ = (*sekali.Tx).Add
 	_ = (*sekali.Tx).Advance
 	_ = (*sekali.Tx).Append
 	_ = (*sekali.Tx).Prepare
