@@ -1,8 +1,9 @@
 // Package worker measures DB.Process beside franz-go's GroupTransactSession. Both copy a backlog from one topic to
-// another on the same daemon, in transactions of 100 records.
+// another on the same nodes, in transactions of 100 records, and at their defaults.
 package worker
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -20,9 +21,10 @@ import (
 )
 
 const (
-	perTransaction = 100
-	// warmRecords are not timed, so that neither side pays for its start or for joining a group.
-	warmRecords = 10 * perTransaction
+	// smallTransaction is the number of records to which some loads limit a transaction.
+	smallTransaction = 100
+	// largeTransaction is the most that Process takes at its defaults.
+	largeTransaction = 20_000
 )
 
 type load struct {
@@ -30,74 +32,115 @@ type load struct {
 	addrs      []string
 	partitions int32
 	size       int // of a value
-	records    int
+	maxRecords int // of a transaction; 0 leaves each side its default
+
+	// The warm records are not timed, so that neither side pays for its start or for joining a group.
+	warm, timed int
 }
 
 // Run is the suite.
 func Run(ctx context.Context, args []string) (met bool, err error) {
 	opt := suite.Options{Rounds: 9, Page: "bench/results/worker.md"}
 	transactions := opt.Flags.Int("transactions", 400, "of one turn")
+	records := opt.Flags.Int("records", 1_000_000, "of one turn at the defaults")
 	if err := opt.Parse("worker", args); err != nil {
 		return false, err
 	}
-	b, err := opt.Start(ctx, 1, localcluster.Sekali(opt.Sekali, "group.initial.rebalance.delay.ms=0"))
+
+	small := func(partitions int32, size int) load {
+		return load{partitions: partitions, size: size, maxRecords: smallTransaction,
+			warm: 10 * smallTransaction, timed: (*transactions + 1) * smallTransaction}
+	}
+	defaults := load{partitions: 8, size: 100, warm: 2 * largeTransaction, timed: *records}
+
+	results, err := onNodes(ctx, &opt, 1, small(1, 100), small(8, 100), small(8, 1024), defaults)
 	if err != nil {
 		return false, err
 	}
-	defer func() { err = errors.Join(err, b.Close()) }()
-	db, err := sekali.Connect(ctx, b.Addrs(), sekali.ConnectOptions{})
+	onCluster, err := onNodes(ctx, &opt, 3, defaults)
 	if err != nil {
 		return false, err
 	}
-	defer func() { err = errors.Join(err, db.Close()) }()
-	var results []goal.Result
-	for _, l := range []load{{partitions: 1, size: 100}, {partitions: 8, size: 100}, {partitions: 8, size: 1024}} {
-		l.db, l.addrs, l.records = db, b.Addrs(), warmRecords+(*transactions+1)*perTransaction
-		rows, err := l.measure(ctx, opt.Rounds)
-		if err != nil {
-			return false, err
-		}
-		results = append(results, rows...)
-	}
+	results = append(results, onCluster...)
+
 	met = !slices.ContainsFunc(results, func(r goal.Result) bool { return r.Verdict == goal.Missed })
 	return met, opt.Publish("The Go worker beside franz-go", func(w io.Writer) {
 		goal.NewRun("go run ./bench/run worker", opt.Sekali, results).Table(w)
-		fmt.Fprintf(w, "\nEach side copies a backlog of keyed records over loopback, in %d flushed transactions of %d "+
-			"records, without compression.\nThey take turns on one daemon for %d rounds. The start is not timed, and the "+
-			"output is counted.\n", *transactions, perTransaction, opt.Rounds)
+		fmt.Fprintf(w, "\nEach side copies a backlog of keyed records over loopback, in flushed transactions, without "+
+			"compression.\nA turn has %d transactions of %d records, or %d records at the defaults. The sides take turns "+
+			"on the same nodes for %d rounds.\nThe start is not timed, and the output is counted.\n",
+			*transactions, smallTransaction, *records, opt.Rounds)
 	})
+}
+
+// onNodes measures loads on new nodes.
+func onNodes(ctx context.Context, opt *suite.Options, nodes int, loads ...load) (results []goal.Result, err error) {
+	b, err := opt.Start(ctx, nodes, localcluster.Sekali(opt.Sekali, "group.initial.rebalance.delay.ms=0"))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, b.Close()) }()
+
+	db, err := sekali.Connect(ctx, b.Addrs(), sekali.ConnectOptions{})
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, db.Close()) }()
+
+	for _, l := range loads {
+		l.db, l.addrs = db, b.Addrs()
+		rows, err := l.measure(ctx, opt.Rounds)
+		if err != nil {
+			return nil, err
+		}
+		results = append(results, rows...)
+	}
+	return results, nil
 }
 
 func (l *load) measure(ctx context.Context, rounds int) ([]goal.Result, error) {
 	if err := l.fill(ctx); err != nil {
 		return nil, err
 	}
-	sides := []copier{l.process, l.session}
-	var rates [2][]float64
-	var ratios []float64
+
+	const peer = 0
+	names := []string{"`GroupTransactSession`", "`Process`, one `Append` for all", "`Process`, one `Add` for each"}
+	sides := []copier{l.session, l.process(appendAll), l.process(addEach)}
+	rates, ratios := make([][]float64, len(sides)), make([][]float64, len(sides))
 	for round := range rounds {
-		for _, side := range suite.InTurn(round, 0, 1) {
+		for _, side := range suite.InTurn(round, 0, 1, 2) {
 			rate, err := l.turn(ctx, sides[side])
 			if err != nil {
 				return nil, err
 			}
 			rates[side] = append(rates[side], rate)
 		}
-		ratios = append(ratios, rates[0][round]/rates[1][round])
+		for side := range sides {
+			ratios[side] = append(ratios[side], rates[side][round]/rates[peer][round])
+		}
 	}
-	id := fmt.Sprintf("%d B, partitions: %d", l.size, l.partitions)
-	return []goal.Result{
-		goal.Bound{}.Judge(id, "`Process`, records/s", rates[0]),
-		goal.Bound{}.Judge(id, "`GroupTransactSession`, records/s", rates[1]),
-		goal.AtLeast(1).Judge(id, "ratio", ratios),
-	}, l.db.DeleteTopic(ctx, "in")
+
+	mode, target := "defaults", goal.AtLeast(0.5)
+	if l.maxRecords > 0 {
+		mode, target = fmt.Sprint(l.maxRecords, " a transaction"), goal.AtLeast(1)
+	}
+	id := fmt.Sprintf("%s, %d B, partitions: %d, nodes: %d", mode, l.size, l.partitions, len(l.addrs))
+
+	var results []goal.Result
+	for side, name := range names {
+		results = append(results, goal.Bound{}.Judge(id, name+", records/s", rates[side]))
+		if side != peer {
+			results = append(results, target.Judge(id, name+", ratio", ratios[side]))
+		}
+	}
+	return results, l.db.DeleteTopic(ctx, "in")
 }
 
 func (l *load) fill(ctx context.Context) error {
 	err := l.db.EnsureTopic(ctx, "in", l.partitions, nil)
-	records, value := make([]sekali.Record, perTransaction), make([]byte, l.size)
+	records, value := make([]sekali.Record, cmp.Or(l.maxRecords, 1000)), make([]byte, l.size)
 	// A worker aborts the transaction in which it is stopped, so the input has to last for one more.
-	for n := 0; n < l.records+perTransaction && err == nil; n += len(records) {
+	for n := 0; n < l.warm+l.timed+cmp.Or(l.maxRecords, largeTransaction) && err == nil; n += len(records) {
 		for i := range records {
 			records[i] = sekali.Record{Key: fmt.Append(nil, n+i), Value: value}
 		}
@@ -119,11 +162,11 @@ func (l *load) turn(ctx context.Context, run copier) (rate float64, _ error) {
 	var began time.Time
 	done, untimed, stored := 0, 0, 0
 	err := run(ctx, name, func(records int) bool {
-		if done <= warmRecords {
+		if done <= l.warm {
 			began, untimed = time.Now(), done
 		}
 		rate, done = float64(done-untimed)/time.Since(began).Seconds(), done+records
-		return done >= l.records
+		return done >= l.warm+l.timed
 	})
 	if err != nil {
 		return 0, err
@@ -133,34 +176,54 @@ func (l *load) turn(ctx context.Context, run copier) (rate float64, _ error) {
 			return 0, err
 		}
 	}
+	if rate == 0 {
+		return 0, errors.New("no transaction was timed; give a turn more records")
+	}
 	if stored != done {
 		return 0, fmt.Errorf("the output has %d records, not %d", stored, done)
 	}
 	return rate, l.db.DeleteTopic(ctx, name)
 }
 
-func (l *load) process(ctx context.Context, name string, took func(int) bool) error {
-	running, stop := context.WithCancel(ctx)
-	defer stop()
-	finished := false
-	err := l.db.Process(running, name, "in", sekali.ProcessOptions{MaxRecords: perTransaction},
-		func(ctx context.Context, tx *sekali.Tx, in []sekali.Stored) error {
-			if finished {
-				stop()
-				return running.Err()
-			}
-			finished = took(len(in))
-			out := make([]sekali.Record, len(in))
-			for i, r := range in {
-				out[i] = sekali.Record{Key: r.Key, Value: r.Value}
-			}
-			_, err := tx.Append(ctx, name, out...)
-			return err
-		})
-	if errors.Is(err, context.Canceled) {
-		return ctx.Err()
+// writer copies the records of one transaction to a topic.
+type writer func(ctx context.Context, tx *sekali.Tx, topic string, in []sekali.Stored) error
+
+func appendAll(ctx context.Context, tx *sekali.Tx, topic string, in []sekali.Stored) error {
+	out := make([]sekali.Record, len(in))
+	for i, r := range in {
+		out[i] = sekali.Record{Key: r.Key, Value: r.Value}
 	}
+	_, err := tx.Append(ctx, topic, out...)
 	return err
+}
+
+func addEach(_ context.Context, tx *sekali.Tx, topic string, in []sekali.Stored) error {
+	for _, r := range in {
+		tx.Add(topic, sekali.Record{Key: r.Key, Value: r.Value})
+	}
+	return nil
+}
+
+func (l *load) process(write writer) copier {
+	return func(ctx context.Context, name string, took func(int) bool) error {
+		running, stop := context.WithCancel(ctx)
+		defer stop()
+
+		finished := false
+		err := l.db.Process(running, name, "in", sekali.ProcessOptions{MaxRecords: l.maxRecords},
+			func(ctx context.Context, tx *sekali.Tx, in []sekali.Stored) error {
+				if finished {
+					stop()
+					return running.Err()
+				}
+				finished = took(len(in))
+				return write(ctx, tx, name, in)
+			})
+		if errors.Is(err, context.Canceled) {
+			return ctx.Err()
+		}
+		return err
+	}
 }
 
 func (l *load) session(ctx context.Context, name string, took func(int) bool) error {
@@ -172,12 +235,12 @@ func (l *load) session(ctx context.Context, name string, took func(int) bool) er
 	}
 	defer s.Close()
 	for last := false; !last; {
-		in := s.PollRecords(ctx, perTransaction)
+		in := s.PollRecords(ctx, l.maxRecords)
 		if err := errors.Join(in.Err(), s.Begin()); err != nil {
 			return err
 		}
 		last = took(in.NumRecords())
-		out := make([]*kgo.Record, 0, perTransaction)
+		out := make([]*kgo.Record, 0, in.NumRecords())
 		in.EachRecord(func(r *kgo.Record) { out = append(out, &kgo.Record{Key: r.Key, Value: r.Value}) })
 		if err := s.ProduceSync(ctx, out...).FirstErr(); err != nil { // it ends the linger
 			return err
