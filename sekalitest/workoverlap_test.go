@@ -3,7 +3,6 @@ package sekalitest_test
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -31,45 +30,46 @@ func (d *desk) inOneBatch(records []sekali.Stored) {
 	}
 }
 
-func TestARoundSpansPartitionsAndWaitsForItsTake(t *testing.T) {
+func TestARoundSpansPartitions(t *testing.T) {
 	inBubble(t, func(d *desk) {
 		d.ensure()
-		d.Inject(sekalitest.Rule{Request: kmsg.EndTxn, Times: -1, Do: sekalitest.Delay(20 * time.Millisecond)})
-		d.put(0, "shows how long a commit takes")
-		d.serve(sekali.WorkOptions{}, func(_ context.Context, job *sekali.Job) error {
-			time.Sleep(time.Duration(job.At.Partition) * time.Millisecond)
-			job.Append("ledger", sekali.Record{})
-			return nil
-		})
-		d.settled(0, 0)
-
-		d.must(d.db.PauseQueue(d.ctx, "q"))
+		d.Inject(sekalitest.Rule{Request: kmsg.TxnOffsetCommit, Do: sekalitest.Delay(100 * time.Millisecond)})
+		d.put(0, "first")
 		for partition := range int32(3) {
 			d.put(partition, "a", "b")
 		}
-		d.must(d.db.ResumeQueue(d.ctx, "q"))
+
+		d.serve(sekali.WorkOptions{}, func(ctx context.Context, job *sekali.Job) error {
+			if string(job.Value) == "first" {
+				return echo(ctx, job)
+			}
+
+			time.Sleep(time.Duration(10*(1+job.At.Partition)) * time.Millisecond)
+			job.Append("ledger", sekali.Record{})
+			return nil
+		})
 
 		d.settled(0, 0)
-		d.inOneBatch(d.Records("ledger")[1:7])
+		d.inOneBatch(d.Records("ledger")[:6])
 	}, sekalitest.Topic("ledger", 1))
 }
 
-func TestOnlyTwoUndecidedRoundsFreeTheirSlots(t *testing.T) {
-	for _, c := range []struct{ jobs, least, most int }{{1, 1, 1}, {4, 6, 12}} {
+func TestAWorkerThatCannotCommitRunsOneJobInEachSlot(t *testing.T) {
+	for _, jobs := range []int{1, 4} {
 		inBubble(t, func(d *desk) {
 			d.ensure()
-			d.put(0, slices.Repeat([]string{"a"}, 50)...)
+			d.putMany(50, "a")
 			d.delayDecisions(-1)
 
 			var runs atomic.Int32
-			d.serve(sekali.WorkOptions{Jobs: c.jobs}, func(ctx context.Context, job *sekali.Job) error {
+			d.serve(sekali.WorkOptions{Jobs: jobs}, func(ctx context.Context, job *sekali.Job) error {
 				runs.Add(1)
 				return echo(ctx, job)
 			})
 
 			time.Sleep(9 * time.Second)
-			if n := int(runs.Load()); n < c.least || n > c.most {
-				t.Errorf("with %d slots, %d jobs have run before any commit", c.jobs, n)
+			if n := int(runs.Load()); n != jobs {
+				t.Errorf("with %d slots, %d jobs have run before any commit", jobs, n)
 			}
 		})
 	}

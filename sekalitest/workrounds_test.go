@@ -145,22 +145,10 @@ func TestThousandsOfJobsShareATransaction(t *testing.T) {
 	})
 }
 
-func TestARejectedOutputCostsThousandsOfJobsNoDelivery(t *testing.T) {
-	inBubble(t, func(d *desk) {
-		d.inALargeRound(kmsg.TxnOffsetCommit, func(ctx context.Context, job *sekali.Job) error {
-			if job.At.Offset == thousands/2 && job.Count == 1 {
-				job.Append("small", sekali.Record{Value: make([]byte, 5000)})
-			}
-			return echo(ctx, job)
-		})
-		d.hasOutputs(strings.Repeat("a:1 ", thousands-1) + "a:2")
-	}, sekalitest.Topic("small", 1, "max.message.bytes=1000"))
-}
-
 func TestThousandsOfJobsWithoutOutputRunOnce(t *testing.T) {
 	inBubble(t, func(d *desk) {
 		var runs atomic.Int32
-		d.inALargeRound(kmsg.ShareFetch, func(context.Context, *sekali.Job) error {
+		d.inALargeRound(kmsg.ShareAcknowledge, func(context.Context, *sekali.Job) error {
 			runs.Add(1)
 			return nil
 		})
@@ -178,9 +166,9 @@ func TestSuccessorsNeedNoRequestAndNoFurtherSlot(t *testing.T) {
 		d.Inject(sekalitest.Rule{Request: kmsg.ShareAcknowledge, Times: -1, Do: sekalitest.Refuse(kerr.InvalidRequest.Code)})
 
 		var runs atomic.Int32
-		d.serve(sekali.WorkOptions{Jobs: 3}, func(ctx context.Context, _ *sekali.Job) error {
+		d.serve(sekali.WorkOptions{Jobs: 1}, func(ctx context.Context, _ *sekali.Job) error {
 			runs.Add(1)
-			if q, err := d.db.DescribeQueue(ctx, "q"); err != nil || q.Locked > 3 {
+			if q, err := d.db.DescribeQueue(ctx, "q"); err != nil || q.Locked > 1 {
 				t.Errorf("%d records are locked: %v", q.Locked, err)
 			}
 			return nil

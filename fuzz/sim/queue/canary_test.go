@@ -51,8 +51,9 @@ var plants = []struct{ rule, name, test, file, right, wrong string }{
 	{"Ends", "a pause is ignored", "OneNode", "queues/call.go", "if c.set.Paused", "@ && !PLANT"},
 	{"Ends", "a busy worker gets a last delivery", "OneNode", "grant.go", "last && b.Load == Busy", "@ && !PLANT"},
 	{"Ends", "a last delivery has company", "OneNode", "grant.go", "last || set.comesAlone(&s)", "(@) && !PLANT"},
-	{"Rounds", "an accept goes to the wrong job", "OneNode", "../front/jobs/together.go", "passing[i].successor = next",
-		"@; if PLANT { _ = w.Caller.Acknowledge(ctx, front.Accept, next.Receipt) }"},
+	{"Rounds", "an accept goes to the wrong job", "OneNode", "../front/jobs/together.go",
+		"_ = w.start(successor, passesUntil)",
+		"@; if PLANT { _ = w.Caller.Acknowledge(ctx, front.Accept, successor.Receipts...) }"},
 	{"Rounds", "a claim goes to the wrong job", "ThreeNodes", "../front/jobs/together.go", "all[i] = j.Receipt",
 		"@; if PLANT { all[i] = jobs[0].Receipt }"},
 }

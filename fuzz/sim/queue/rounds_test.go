@@ -33,7 +33,8 @@ func (w *world) workInRounds() {
 
 		life := &roundsWorker{client: c, w: w, began: time.Now()}
 		ctx, cancel := context.WithTimeout(c.p.ctx, time.Second+w.upTo(4*time.Second))
-		err := jobs.Run(ctx, jobs.Config{Caller: c.Caller, Queue: queueName, Topic: input, Jobs: 1 + w.intN(8),
+		atOnce := max(1, w.intN(11)-2) // often one, since only such a worker takes successors
+		err := jobs.Run(ctx, jobs.Config{Caller: c.Caller, Queue: queueName, Topic: input, Jobs: atOnce,
 			Timeout: time.Minute, Grace: time.Duration(w.intN(2)) * time.Second, Work: life.work,
 			Log: slog.New(slog.DiscardHandler), Clock: clock.Real()})
 		cancel()

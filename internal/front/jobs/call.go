@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"runtime/pprof"
 	"sync"
 
 	"sekali/internal/clock"
@@ -31,6 +32,7 @@ func (j *job) launch() {
 
 // run makes a failure of every way in which the function can end, so that one bad record costs no other a delivery.
 func (j *job) run() {
+	pprof.SetGoroutineLabels(j.reporting) // those of the worker, in place of any that the slot's last function has set
 	j.enterWatch()
 	defer j.calls.Done()
 	defer j.leaveCall()

@@ -9,36 +9,41 @@ import (
 
 var errThrottled = errors.New("a quota throttles the worker")
 
-// commitAll stores the outputs of a round and claims its records, in one transaction.
+// undecidedMax is how many transactions may lack their decision while the next round begins.
+const undecidedMax = 2
+
+// commitAll stores the outputs of jobs and claims their records, in one transaction.
 //
-// Once both are durable, the worker goes on while the transaction is decided. The order of a key holds all the same,
-// since the queue grants its next record only after the marker. A worker with one job does not go on: a crash is to
-// repeat one record at most, and its outputs are to keep the order of its jobs even if a commit has to be repeated.
-func (w *worker) commitAll(r *round) error {
+// Once both are durable it calls pass, so that the next round begins while the transaction is decided. The order of a
+// key holds all the same, since the queue grants its next record only after the marker.
+func (w *worker) commitAll(ctx context.Context, jobs []*job, pass func()) error {
 	by := w.borrow()
-	if err := w.open(w.reporting, by, txnTimeout); err != nil {
+	if err := w.open(ctx, by, txnTimeout); err != nil {
 		w.giveBack(by)
 		return err
 	}
 
-	ctx, cancel := context.WithTimeout(w.reporting, txnTimeout)
+	ctx, cancel := context.WithTimeout(ctx, txnTimeout)
 	defer cancel()
 
-	began := w.Clock.Mono()
+	staged := false
 	err := by.Transact(ctx, func(tx *front.Tx) error {
-		if err := w.stageAll(ctx, tx, r.jobs); err != nil {
-			w.rounds.pass(r) // the abort may wait for a node that is down
+		if err := w.stageAll(ctx, tx, jobs); err != nil {
+			pass() // the abort may wait for a node that is down
 			return err
 		}
-		if w.Jobs > 1 && w.slots.freeEarly(r.jobs) {
-			w.rounds.pass(r)
+
+		staged = true
+		if w.rounds.undecided.Add(1) <= undecidedMax {
+			pass()
 		}
 		return nil
 	})
+	if staged {
+		w.rounds.undecided.Add(-1)
+	}
 	if err == nil {
-		w.rounds.commitTook.Store(int64(w.Clock.Mono() - began))
 		w.giveBack(by)
-		w.slots.freeAll(r.jobs)
 		return nil
 	}
 
@@ -75,7 +80,7 @@ func (w *worker) appendAll(ctx context.Context, tx *front.Tx, jobs []*job) error
 	}
 
 	// A pending message id is worth waiting for only if it may be that of an earlier round, which is about to commit.
-	noWait := !w.slots.anyUndecided()
+	noWait := w.rounds.undecided.Load() == 0
 	_, _, err := tx.AppendAll(ctx, outputsByTopic(jobs), noWait)
 	return err
 }

@@ -51,19 +51,24 @@ func failureOf(cause error) *failure {
 // fail ends a delivery that has not succeeded.
 func (j *job) fail(ctx context.Context, f *failure) {
 	var err error
+	if !j.inTurn(ctx, j.failures, func() { err = j.sendFailure(ctx, f) }) {
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		j.warnOf("sekali: a job's failure was not confirmed; its lock will expire", err)
+	}
+}
+
+func (j *job) sendFailure(ctx context.Context, f *failure) error {
 	switch f.Ack {
 	case front.Reject:
 		j.warnOf("sekali: a job rejected its record", f.cause)
-		err = j.settle(ctx, f.Verdict, front.GiveUp, front.Reject)
+		return j.settle(ctx, f.Verdict, front.GiveUp, front.Reject)
 	case front.Postpone:
-		err = j.delay(ctx, f.Verdict, front.Postpone, front.Return)
+		return j.delay(ctx, f.Verdict, front.Postpone, front.Return)
 	default:
 		j.warnOf("sekali: a job failed", f.cause)
-		err = j.release(ctx, f.Verdict)
-	}
-
-	if err != nil {
-		j.warnOf("sekali: a job's failure was not confirmed; its lock will expire", err)
+		return j.release(ctx, f.Verdict)
 	}
 }
 
@@ -170,11 +175,20 @@ func (j *job) ownBackoff() time.Duration {
 	return backoff + rand.N(backoff/share.SpreadShare)
 }
 
-// abandon gives the record back as the worker stops, so that another need not wait for the lock. That is no failure of
-// the record, and so uses none of its deliveries. If it does not get through, the lock expires.
-func (j *job) abandon(delay time.Duration) { j.abandonAll(delay, j.Receipt) }
+// abandon gives back the records of jobs that this worker will not finish, so that another need not wait for the locks.
+func (w *worker) abandon(jobs ...*job) {
+	sent := make([]<-chan struct{}, len(jobs))
+	for i, j := range jobs {
+		sent[i] = w.returns.add(j)
+	}
+	for _, batch := range sent {
+		<-batch
+	}
+}
 
-func (w *worker) abandonAll(delay time.Duration, receipts ...front.Receipt) {
+// postpone gives records back without using a delivery, since they have not failed. If it does not get through, their
+// locks expire.
+func (w *worker) postpone(delay time.Duration, receipts ...front.Receipt) {
 	v := front.Verdict{}
 	if delay > 0 {
 		v.Delay = &delay

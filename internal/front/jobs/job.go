@@ -13,18 +13,18 @@ import (
 type job struct {
 	*worker
 	Delivery
-	cohort *cohort
-	slot   slot
-	place  place
-	call   call
-	lease  lease
+	taken   time.Duration
+	watches *watches // of its take
+	slot    slot
+	place   place
+	call    call
+	lease   lease
 
 	// The function's result, which must not be read if the job was cut off.
 	outputs []Output
 	failed  *failure
 
 	passesUntil time.Duration // if it finishes before then, its slot may pass to a successor
-	successor   *job
 }
 
 // conclude decides how a job whose function has returned is reported. It does not wait.
@@ -45,14 +45,14 @@ func (j *job) conclude() {
 // reportAlone runs a report that no other job shares, and ends the job. The report's context ends with the lock.
 func (j *job) reportAlone(report func(locked context.Context)) {
 	report(j.locked())
-	j.end()
+	j.end(j)
 }
 
 // giveUp reports a job whose function's context has ended.
 func (j *job) giveUp(locked context.Context) {
 	switch {
 	case j.working.Err() != nil:
-		j.abandon(0)
+		j.abandon(j)
 	case locked.Err() == nil:
 		j.fail(locked, failureOf(fmt.Errorf("the job took longer than the worker's Timeout of %v", j.Timeout)))
 	default:
@@ -60,19 +60,17 @@ func (j *job) giveUp(locked context.Context) {
 	}
 }
 
-// end follows the report, and passes the slot on. It waits only for a job that was cut off.
-func (j *job) end() {
-	j.leaveWatch() // first, so that no renewal begins after the lease has ended
-	j.lease.end()
-	j.call.cancel(nil)
-	j.awaitReturn()
-
-	if j.successor != nil {
-		j.successor.launch()
-		return
+// end follows the report of jobs. It waits only for one that was cut off.
+func (w *worker) end(jobs ...*job) {
+	for _, j := range jobs {
+		j.leaveWatch() // first, so that no renewal begins after the lease has ended
+		j.lease.end()
+		j.call.cancel(nil)
+		j.awaitReturn()
 	}
-	j.slots.leave(j)
-	j.running.Done()
+
+	w.slots.leave(jobs)
+	w.running.Add(-len(jobs))
 }
 
 // finish deals with the result of a job's own commit.
@@ -84,12 +82,12 @@ func (j *job) finish(ctx context.Context, err error) {
 		j.warnOf("sekali: a job was not confirmed; its record returns unless it is done", err)
 	case is(front.ErrClosed), is(front.ErrUncommitted): // no job can commit
 		j.halt(err)
-		j.abandon(0)
+		j.abandon(j)
 	case is(front.ErrDenied), is(front.ErrNotFound), is(front.ErrDedupOff):
 		// Probably every record would fail alike, and none must be given up for that. But this one alone may have named
 		// the topic. So the other jobs finish, and the delay lets the next worker begin with other records.
 		j.stopTaking(err)
-		j.abandon(j.ownBackoff())
+		j.postpone(j.ownBackoff(), j.Receipt)
 	default:
 		j.fail(ctx, failureOf(fmt.Errorf("the output cannot be stored: %w", err)))
 	}

@@ -1,12 +1,13 @@
 // Package jobs is the queue worker of the Go API.
 //
-// One goroutine takes as many records as there are free slots. Each record gets a goroutine that runs the user's
-// function (call.go). No transaction is open during the work, so a long job holds back no reader. Afterwards one short
-// transaction stores the output and claims the record; exactly-once rests on that claim.
+// One goroutine takes records for the free slots, and while jobs are short some more (take.go, slots.go). In a slot,
+// each record gets a goroutine that runs the user's function (call.go). No transaction is open during the work, so a
+// long job holds back no reader. Afterwards one short transaction stores the output and claims the record; exactly-once
+// rests on that claim.
 //
 // Jobs that begin together share their timers (watch.go). Those that finish together share that transaction, or the
 // request that accepts them (rounds.go). So a short job that succeeds has no timer of its own, and no goroutine waits
-// for it. A job gets further goroutines only to renew its lock, or to be reported outside a round.
+// for it. All other requests take turns, so that a worker needs few connections however many jobs it has (turns.go).
 package jobs
 
 import (
@@ -14,6 +15,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"log/slog"
+	"math"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -66,24 +68,27 @@ type Output struct {
 	Records []front.Record
 }
 
-// worker ends in three stages, each with a context of its own.
+// worker ends in four stages, each with a context of its own.
 type worker struct {
 	Config
-	asked     context.Context // that of Run
-	taking    context.Context // ends when the worker takes no more records; its cause is the error of Run
-	working   context.Context // ends when the running jobs are interrupted
-	reporting context.Context // ends stopGrace later, until when the jobs give their records back
+	asked      context.Context // that of Run
+	taking     context.Context // ends when the worker takes no more records; its cause is the error of Run
+	working    context.Context // ends when the running jobs are interrupted
+	committing context.Context // ends half of stopGrace later, until when commits outside a round may begin
+	reporting  context.Context // ends with stopGrace, until when the jobs give their records back
 
 	stopTaking, interrupt context.CancelCauseFunc
 
-	slots   *slots
-	running sync.WaitGroup // the jobs
-	calls   sync.WaitGroup // their functions, which may outlive them
-	lastIn  *int32         // the partition in which a last delivery waits for this worker
+	slots      *slots
+	running    sync.WaitGroup // the jobs
+	calls      sync.WaitGroup // their functions, which may outlive them
+	background sync.WaitGroup // the goroutines that end with reporting
+	lastIn     *int32         // the partition in which a last delivery waits for this worker
 
-	queueBacksOff atomic.Bool
-	rounds        *rounds
-	fallbacks     *fallbacks
+	queueBacksOff     atomic.Bool
+	rounds            *rounds
+	commits, failures turns
+	renewals, returns *batcher
 
 	mu     sync.Mutex
 	idle   []*writer // the most recently used last, so that a quiet worker needs one transactional id
@@ -92,9 +97,11 @@ type worker struct {
 
 // Run works until ctx ends, or until an error that no retry can mend. It returns once all its jobs have.
 func Run(ctx context.Context, c Config) error {
-	w := &worker{Config: c, slots: newSlots(c.Jobs), warned: map[string]time.Duration{}}
-	w.fallbacks = newFallbacks()
-	w.rounds = newRounds()
+	w := &worker{Config: c, slots: newSlots(c.Jobs, c.Clock.Mono), rounds: newRounds(), warned: map[string]time.Duration{}}
+	w.commits, w.failures = make(turns, reportsAtOnce), make(turns, reportsAtOnce)
+	w.renewals = w.newBatcher(renewalsAtOnce, w.renew)
+	w.returns = w.newBatcher(reportsAtOnce, func(jobs []*job) { w.postpone(0, receiptsOf(jobs)...) })
+
 	end := w.begin(ctx)
 	defer end()
 
@@ -110,6 +117,7 @@ func Run(ctx context.Context, c Config) error {
 		w.halt(err)
 	}
 
+	w.returnReady(math.MaxInt64)
 	w.running.Wait()
 	close(w.rounds.handed)
 	if c.Grace == 0 {
@@ -132,10 +140,10 @@ func (w *worker) begin(ctx context.Context) (end func()) {
 		w.working, w.interrupt = context.WithCancelCause(context.WithoutCancel(ctx))
 	}
 	reporting, endReports := context.WithCancel(context.WithoutCancel(ctx))
-	w.reporting = reporting
+	committing, endCommits := context.WithCancel(reporting)
+	w.committing, w.reporting = committing, reporting
 
-	var stages sync.WaitGroup
-	stages.Go(func() {
+	w.background.Go(func() {
 		select {
 		case <-w.working.Done():
 		case <-ctx.Done():
@@ -144,7 +152,7 @@ func (w *worker) begin(ctx context.Context) (end func()) {
 		}
 
 		clock.SleepUnless(w.Clock, stopGrace/2, reporting.Done())
-		close(w.fallbacks.over)
+		endCommits()
 		clock.SleepUnless(w.Clock, stopGrace/2, reporting.Done())
 		endReports()
 	})
@@ -152,7 +160,7 @@ func (w *worker) begin(ctx context.Context) (end func()) {
 	return func() {
 		w.halt(nil)
 		endReports()
-		stages.Wait()
+		w.background.Wait()
 	}
 }
 
@@ -166,73 +174,6 @@ func (w *worker) halt(err error) {
 // this can be true while a job's context is still alive.
 func (w *worker) interrupted() bool {
 	return w.working.Err() != nil || (w.Grace == 0 && w.asked.Err() != nil)
-}
-
-// take waits for a free slot, and starts jobs. It locks no record that would have to wait.
-func (w *worker) take() error {
-	free, err := w.slots.await(w.taking)
-	if err != nil {
-		return err
-	}
-
-	o := front.TakeOptions{MaxRecords: free, Wait: callWait, Busy: w.busy}
-	if w.lastIn != nil { // package share tells why a last delivery runs alone
-		w.running.Wait()
-		o = front.TakeOptions{MaxRecords: 1, Partition: w.lastIn, Busy: w.busy}
-		w.lastIn = nil
-	}
-
-	calling, cancel := context.WithTimeout(w.taking, 2*callWait)
-	defer cancel()
-	taken, err := w.Caller.Take(calling, w.Queue, w.Topic, o)
-	if err != nil {
-		return err
-	}
-	w.lastIn = taken.LastWaitsIn
-
-	err = w.start(taken)
-	if taken.Last {
-		w.running.Wait()
-	}
-	return err
-}
-
-func (w *worker) busy() bool { return w.slots.anyUnfinished() }
-
-// start begins a job for each record, in a slot of its own.
-func (w *worker) start(taken *front.Taken) error {
-	jobs, err := w.jobsOf(taken)
-	for _, j := range jobs {
-		if !taken.Last && taken.LastWaitsIn == nil { // otherwise the worker waits for its jobs to end
-			j.passesUntil = j.cohort.taken + inheritFor
-		}
-
-		w.slots.occupy()
-		w.running.Add(1)
-		j.launch()
-	}
-	return err
-}
-
-// jobsOf returns a job for each record. With an error it has told the queue that they will not run.
-func (w *worker) jobsOf(taken *front.Taken) ([]*job, error) {
-	if err := w.taking.Err(); err != nil {
-		w.Caller.Unsend(taken.Receipts...)
-		return nil, err
-	}
-
-	page, err := taken.Page(0, 0)
-	if err != nil {
-		w.Caller.Excuse(taken.Receipts...) // other records go on while these stay locked
-		return nil, err
-	}
-
-	jobs := make([]*job, len(taken.Receipts))
-	together := newCohort(len(jobs), w.Clock.Mono())
-	for i, receipt := range taken.Receipts {
-		jobs[i] = &job{worker: w, cohort: together, Delivery: Delivery{page.Records[i], receipt, taken.Lock}}
-	}
-	return jobs, nil
 }
 
 // retry repeats a call for as long as it fails through an outage, and ctx lasts.

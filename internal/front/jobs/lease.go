@@ -3,10 +3,10 @@ package jobs
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
-	"sekali/internal/clock"
 	"sekali/internal/front"
 )
 
@@ -15,6 +15,8 @@ type lease struct {
 	once   sync.Once
 	ctx    context.Context // nil until the first renewal, or until the job is reported outside a round
 	cancel context.CancelCauseFunc
+
+	renewed time.Duration // 0: never; only the sender of its partition's renewals uses it
 }
 
 // locked returns the context that ends when the lock is lost, the job is reported, or the time for reports is over.
@@ -31,30 +33,42 @@ func (l *lease) end() {
 	}
 }
 
-// keepLock renews the lock from now on, until the job is reported. If the lock is lost, it cuts the job off.
-func (j *job) keepLock(granted time.Duration) {
-	locked := j.locked()
-	j.running.Go(func() {
-		if lost := j.renew(locked, granted); lost != nil {
-			j.lease.cancel(lost)
-			j.call.cancel(lost)
-			j.cutOff()
-		}
-	})
+// keepLock asks for a renewal of the job's lock. It does not wait.
+func (j *job) keepLock() {
+	j.locked() // renew relies on that context
+	j.renewals.add(j)
 }
 
-// renew keeps the lock until ctx ends, or returns why it is lost. Only the broker's word counts, since a lock may
-// outlast an outage. A queue that allows no renewals rejects them alike, so the job keeps the time that it was granted.
-func (j *job) renew(ctx context.Context, renewed time.Duration) error {
-	for due := ctx.Err() == nil; due; due = clock.SleepUnless(j.Clock, j.Lock/3, ctx.Done()) {
-		switch err := j.Caller.Acknowledge(ctx, front.Renew, j.Receipt); {
-		case err == nil:
-			renewed = j.Clock.Mono()
-		case errors.Is(err, front.ErrClosed):
-			j.halt(err)
-		case !front.Temporary(err) && j.Clock.Mono()-renewed >= j.Lock:
-			return err
-		}
+// renew renews the locks of jobs of one partition.
+func (w *worker) renew(jobs []*job) {
+	ctx, cancel := context.WithTimeout(w.reporting, jobs[0].Lock)
+	defer cancel()
+	w.renewSome(ctx, jobs)
+}
+
+// renewSome cuts off each job whose lock is lost. Only the broker's word counts, since a lock may outlast an outage. A
+// queue that allows no renewals rejects them alike, so a job keeps the time that it was granted.
+func (w *worker) renewSome(ctx context.Context, jobs []*job) {
+	jobs = slices.DeleteFunc(jobs, func(j *job) bool { return j.lease.ctx.Err() != nil })
+	if len(jobs) == 0 {
+		return
 	}
-	return nil
+
+	err := w.Caller.Acknowledge(ctx, front.Renew, receiptsOf(jobs)...)
+	switch j, now := jobs[0], w.Clock.Mono(); {
+	case err == nil:
+		for _, j := range jobs {
+			j.lease.renewed = now
+		}
+	case errors.Is(err, front.ErrClosed):
+		w.halt(err)
+	case front.Temporary(err), ctx.Err() != nil:
+	case len(jobs) > 1: // one stale receipt fails the whole request
+		w.renewSome(ctx, jobs[:len(jobs)/2])
+		w.renewSome(ctx, jobs[len(jobs)/2:])
+	case now-max(j.taken, j.lease.renewed) >= j.Lock:
+		j.lease.cancel(err)
+		j.call.cancel(err)
+		j.cutOff()
+	}
 }

@@ -5,7 +5,6 @@ import (
 	"runtime/pprof"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"sekali/internal/front"
 )
@@ -14,9 +13,9 @@ import (
 // finish meanwhile make the next, as appends share a flush. A round that lacks only the decision of its transaction
 // lets the next begin.
 //
-// A round does only what succeeds. After anything else each of its jobs reports alone, so that none gets the error of
-// another, and retries exist once. That is safe after an unknown outcome too: an accept can be repeated, and of all
-// claims of a record only one commits.
+// A round does only what succeeds. After anything else its jobs try again in ever smaller parts, and at last alone
+// (fallback.go). So none gets the error of another, and only a job alone deals with errors. That is safe after an
+// unknown outcome too: an accept can be repeated, and of all claims of a record only one commits.
 
 // roundBytesMax bounds the outputs of a round.
 const roundBytesMax = 1 << 20
@@ -28,8 +27,8 @@ type lane front.Queue
 
 // rounds are those of one worker.
 type rounds struct {
-	commitTook atomic.Int64 // the nanoseconds of the last round with outputs
-	handed     chan *round  // gives a new round to an idle sender
+	undecided atomic.Int32 // the transactions that lack only their decision
+	handed    chan *round  // gives a new round to an idle sender
 
 	mu     sync.Mutex
 	latest map[lane]*round // of the lanes that have one waiting or under way
@@ -48,8 +47,6 @@ type round struct {
 	turn   <-chan struct{} // closed when the lane's previous round lets this one begin; nil without one
 	passed chan struct{}   // closed when the lane's next round may begin
 }
-
-func (r *round) hasOutputs() bool { return r.lane == lane{} }
 
 // takes reports whether a job may join. The receipts must fit one request: if only the first of two passed, the abort
 // could fail its deliveries.
@@ -78,7 +75,6 @@ func (r *round) add(j *job, bytes int) {
 // join returns.
 func (rs *rounds) join(j *job, bytes int) {
 	r := rs.enter(j, bytes)
-	j.cohort.arrive()
 	if r.opener != j {
 		return
 	}
@@ -104,9 +100,6 @@ func (w *worker) sendFrom(r *round) {
 func (w *worker) fill(r *round) {
 	if r.turn != nil {
 		<-r.turn
-	}
-	if r.hasOutputs() {
-		r.opener.cohort.await(w.Clock, time.Duration(w.rounds.commitTook.Load()))
 	}
 	runtime.Gosched() // jobs that are ready to finish get into this round
 

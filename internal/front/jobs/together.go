@@ -2,7 +2,6 @@ package jobs
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"sekali/internal/front"
@@ -17,8 +16,9 @@ const (
 	// sharedWait is how long the outputs of a round may take. One that is slower holds up the others no longer.
 	sharedWait = time.Second
 
-	// inheritFor is for how long after a take its slots pass from job to job. Successors come from the leader of the
-	// finished jobs, and are never last deliveries. So the slots must return to the take, which serves those too.
+	// inheritFor is for how long after a take the only slot of a worker passes from job to job. A successor comes from
+	// the leader of the finished job, and is never a last delivery. So the slot must return to the take, which serves
+	// those too.
 	inheritFor = 200 * time.Millisecond
 )
 
@@ -26,29 +26,43 @@ const (
 func (j *job) report() {
 	bytes := sizeOf(j.outputs)
 	if len(j.outputs) > 0 && (bytes > sharedBytesMax || j.throttled()) {
-		go j.reportAlone(func(locked context.Context) { j.finish(locked, j.commit(locked, j.outputs)) })
+		go j.commitAlone()
 		return
+	}
+
+	// With one slot, a crash is to repeat one job at most, and outputs are to keep their order if a commit is repeated.
+	if j.Jobs > 1 {
+		j.slots.finish(j)
 	}
 	j.rounds.join(j, bytes)
 }
 
 // sendRound reports the jobs of a round, and ends them.
 func (w *worker) sendRound(r *round) {
-	send := w.acceptAll
-	if r.hasOutputs() {
-		send = w.commitAll
+	pass := func() { w.rounds.pass(r) }
+	err := w.send(w.reporting, r.jobs, pass)
+	pass()
+	w.afterSend(r.jobs, err)
+}
+
+// send makes one attempt to report jobs of one lane together. It may call pass, as commitAll does.
+func (w *worker) send(ctx context.Context, jobs []*job, pass func()) error {
+	if len(jobs[0].outputs) == 0 {
+		return w.acceptAll(ctx, jobs)
+	}
+	return w.commitAll(ctx, jobs, pass)
+}
+
+// afterSend ends the jobs, or after an error lets them try again.
+func (w *worker) afterSend(jobs []*job, err error) {
+	if err != nil {
+		w.slots.forbidExtra()
+		w.fallBack(jobs)
+		return
 	}
 
-	err := send(r)
-	w.rounds.pass(r)
-
-	for _, j := range r.jobs {
-		if err == nil {
-			j.end()
-		} else {
-			go j.reportAlone(func(locked context.Context) { j.finish(locked, j.fallBack(locked)) })
-		}
-	}
+	w.slots.allowExtra(len(jobs))
+	w.end(jobs...)
 }
 
 // throttled reports whether a quota could keep a commit waiting until its transaction times out.
@@ -75,28 +89,20 @@ func receiptsOf(jobs []*job) []front.Receipt {
 	return all
 }
 
-// acceptAll accepts jobs without an output, and takes their successors with the same request. Each inherits the slot of
-// a finished job, so none is locked that would have to wait.
-func (w *worker) acceptAll(r *round) error {
-	jobs := r.jobs
-	ctx, cancel := context.WithTimeout(w.reporting, callWait)
+// acceptAll accepts jobs without an output. A worker with one slot can take nothing ahead, so it takes its job's
+// successor with the same request.
+func (w *worker) acceptAll(ctx context.Context, jobs []*job) error {
+	ctx, cancel := context.WithTimeout(ctx, callWait)
 	defer cancel()
 
-	now := w.Clock.Mono()
-	passing := slices.DeleteFunc(slices.Clone(jobs), func(j *job) bool { return now >= j.passesUntil })
-	if len(passing) == 0 || w.taking.Err() != nil {
+	passesUntil := jobs[0].passesUntil
+	if w.Clock.Mono() >= passesUntil || w.taking.Err() != nil {
 		return w.Caller.Acknowledge(ctx, front.Accept, receiptsOf(jobs)...)
 	}
 
-	taken, err := w.Caller.AcceptAndTake(ctx, receiptsOf(jobs), len(passing))
-	if err != nil {
-		return err
+	successor, err := w.Caller.AcceptAndTake(ctx, receiptsOf(jobs), 1)
+	if err == nil {
+		_ = w.start(successor, passesUntil) // the worker's own take meets the same error, and deals with it
 	}
-
-	successors, _ := w.jobsOf(taken) // the worker's own take meets the same error, and deals with it
-	for i, next := range successors {
-		next.passesUntil = passing[i].passesUntil
-		passing[i].successor = next
-	}
-	return nil
+	return err
 }

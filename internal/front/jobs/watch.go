@@ -18,7 +18,7 @@ type watches struct {
 	latest *watch
 }
 
-// watch has the timers of jobs that begin at the same time: for their Timeout, and for their first renewal.
+// watch has the timers of jobs that begin at the same time: for their Timeout, and for their renewals.
 type watch struct {
 	began   time.Duration
 	ctx     context.Context // the parent of the functions' contexts
@@ -39,7 +39,7 @@ type place struct {
 
 // enterWatch starts the job's time, and makes the context of its function.
 func (j *job) enterWatch() {
-	all := &j.cohort.watches
+	all := j.watches
 	all.mu.Lock()
 	defer all.mu.Unlock()
 
@@ -56,12 +56,24 @@ func (j *job) enterWatch() {
 
 func (j *job) newWatch(all *watches) *watch {
 	w := &watch{began: j.Clock.Mono()}
-	keepLock := func(j *job) { j.keepLock(w.began) }
+	every := j.Lock / 3
 
 	w.ctx, w.cancel = context.WithTimeout(j.working, j.Timeout)
 	w.unwatch = context.AfterFunc(w.ctx, func() { all.alert(w, (*job).cutOff) })
-	w.renewal = j.Clock.AfterFunc(j.Lock/3, func() { all.alert(w, keepLock) })
+	w.renewal = j.Clock.AfterFunc(every, func() {
+		all.alert(w, (*job).keepLock)
+		all.renewAgain(w, every)
+	})
 	return w
+}
+
+// renewAgain sets the timer for the next renewal, unless all jobs have left.
+func (all *watches) renewAgain(w *watch, after time.Duration) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if w.gone < len(w.jobs) {
+		w.renewal.Reset(after)
+	}
 }
 
 // alert calls do for each job that is still in a watch. None can leave meanwhile, so do must not wait.
@@ -79,7 +91,7 @@ func (all *watches) alert(w *watch, do func(*job)) {
 
 // leaveWatch ends the job's alerts. The last job stops the timers.
 func (j *job) leaveWatch() {
-	all, w := &j.cohort.watches, j.place.watch
+	all, w := j.watches, j.place.watch
 	all.mu.Lock()
 	defer all.mu.Unlock()
 
