@@ -13,11 +13,15 @@ import (
 
 // WorkOptions are the options of [DB.Work].
 type WorkOptions struct {
-	// Jobs is how many records are worked on at once; 0 stands for 8. A function that has not returned 5 seconds after
-	// the end of its context hangs, and does not count any more. With 1 it does, so that calls never overlap.
+	// Jobs is how many calls of the function run at once; 0 stands for 8. A function that has not returned 5 seconds
+	// after the end of its context hangs, and does not count any more. With 1 it does, so that calls never overlap, and
+	// each begins only after the commit of the last.
 	//
-	// With more than 1, the next jobs begin while the commits of earlier ones are decided. A crash can then repeat up to
-	// three times Jobs calls.
+	// With more than 1, calls begin while earlier jobs wait for their commits, but not while one has waited for over half
+	// a second. A crash thus repeats at most half a second's worth of calls, plus Jobs calls.
+	//
+	// While jobs are short, Work also takes records ahead. One that has not begun after 250 ms returns without having
+	// used a delivery. In all, Work locks at most 1,024 records more than Jobs, or three times Jobs if that is more.
 	Jobs int
 
 	// Timeout is how long a job may take; 0 stands for 15 minutes. One that takes longer has failed.
@@ -33,8 +37,8 @@ type WorkOptions struct {
 type Job struct {
 	Stored
 
-	// Count is 1 the first time that the queue delivers this record. Postponed and interrupted deliveries are included,
-	// so it can exceed the queue's delivery limit.
+	// Count is 1 the first time that the queue delivers this record. It includes deliveries that were postponed,
+	// interrupted or returned before they began, so it can exceed the queue's delivery limit.
 	Count int
 
 	outputs outputs
