@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -271,45 +270,6 @@ func BenchmarkAppend(b *testing.B) {
 			times.report(b, "floor-ns/batch", "engine-ns/batch", "of-floor")
 		})
 	}
-}
-
-// BenchmarkAppendProducers is the whole append of 16 KiB by a uniformly random one of 1,000,000 live producers against
-// the same with 1,000, in turn. "million-of-thousand" is the median ratio of the times.
-func BenchmarkAppendProducers(b *testing.B) {
-	shared := newBenchShared(b)
-	p := newPayload(64, 16, 1024)
-	small, large := prefilled(b, shared, 1_000), prefilled(b, shared, 1_000_000)
-	r := rand.New(rand.NewPCG(3, 4))
-	pick := func(e *engine) func() int { return func() int { return r.IntN(len(e.seq)) } }
-	var times pairs
-	for i := range b.N {
-		if i%2 == 0 {
-			t := large.run(b, p, pick(large))
-			times.add(t, small.run(b, p, pick(small)), len(p.views))
-		} else {
-			t := small.run(b, p, pick(small))
-			times.add(large.run(b, p, pick(large)), t, len(p.views))
-		}
-	}
-	times.report(b, "million-ns/batch", "thousand-ns/batch", "million-of-thousand")
-}
-
-// prefilled is an engine in which each producer has appended one small batch.
-func prefilled(b *testing.B, shared *plog.Shared, producers int) *engine {
-	e := newEngine(b, shared, producers)
-	b.Cleanup(func() { e.remove(b) })
-	p := newPayload(1, 1, 8)
-	for pid := range producers {
-		p.address(0, int64(pid), 0)
-		e.seq[pid] = 1
-		in := plog.AppendIn{Batch: p.views[0], Checked: batch.Checked{MaxTime: p.views[0].MaxTime()}, Version: 9}
-		if _, err := e.log.Append(in); err != nil {
-			b.Fatal(err)
-		}
-	}
-	e.settle()
-	runtime.GC()
-	return e
 }
 
 // BenchmarkAppendRolling is 256 MiB appended to segments of 32 MiB against the same into one file, a MiB of each in

@@ -71,25 +71,6 @@ func BenchmarkTxnFsync(b *testing.B) {
 	}
 }
 
-// BenchmarkTxnWritten is one client of a daemon with durability=written that commits transactions of one record.
-func BenchmarkTxnWritten(b *testing.B) {
-	for _, p := range protocols {
-		b.Run(fmt.Sprint(p.name), func(b *testing.B) {
-			d := startDaemon(b, "durability=written")
-			d.topic("bench", 1)
-			x := d.committer(p, "bench", "bench", 1024)
-			for b.Loop() {
-				x.begin(0)
-				x.end(true)
-			}
-			b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "txn/s")
-			if !p.implicit {
-				b.ReportMetric(100*float64(x.busy)/float64(x.asked), "51-percent")
-			}
-		})
-	}
-}
-
 // BenchmarkTxnCrowd is 64 clients that commit transactions of one record, durability=fsync, against the group curve: 64
 // batches of 16 KiB and one flush, for each of the four batches that a transaction writes.
 func BenchmarkTxnCrowd(b *testing.B) {

@@ -1,10 +1,8 @@
-// Package goal holds measured values against what they should be, and writes them down: as a table for people and as a
-// line of JSON. Nothing in it is shared between calls.
+// Package goal holds measured values against what they should be, and writes them down as a table.
+// Nothing in it is shared between calls.
 package goal
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -31,11 +29,11 @@ func AtMost(v float64) Bound { return Bound{"≤", v} }
 
 // Result is one line of a table.
 type Result struct {
-	ID      string    `json:"id"`
-	What    string    `json:"what"`
-	Goal    string    `json:"goal,omitempty"`
-	Values  []float64 `json:"values"` // one of each round
-	Verdict string    `json:"verdict,omitempty"`
+	ID      string
+	What    string
+	Goal    string
+	Values  []float64 // one of each round
+	Verdict string
 }
 
 // The verdicts of a Result; one without a goal has none.
@@ -104,10 +102,10 @@ func Cell(values []float64) string {
 
 // Run is what one command measured.
 type Run struct {
-	Command string    `json:"command"`
-	Time    time.Time `json:"time"`
-	Machine string    `json:"machine"` // with the commit
-	Results []Result  `json:"results"`
+	Command string
+	Time    time.Time
+	Machine string // with the commit
+	Results []Result
 }
 
 // NewRun describes a run that ends now, of the program sekali on this machine. What cannot be found out is left blank.
@@ -128,13 +126,4 @@ func (r Run) Table(w io.Writer) {
 	for _, x := range r.Results {
 		fmt.Fprintf(w, "| %s | %s | %s | %s | %s |\n", x.ID, x.What, x.Goal, Cell(x.Values), x.Verdict)
 	}
-}
-
-// Remember appends the run to a file as one line of JSON. Errors are those of the file.
-func (r Run) Remember(history string) error {
-	f, err := os.OpenFile(history, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
-	if err != nil {
-		return err
-	}
-	return errors.Join(json.NewEncoder(f).Encode(r), f.Close())
 }

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -58,14 +57,9 @@ func fullLength(o *suite.Options) bool {
 
 // choose returns the rows whose names match, with only these sides.
 func choose(pattern string, sides []string) (chosen []row, _ error) {
-	matcher, err := suite.Matcher(pattern)
+	matcher, err := suite.Choose(pattern, sides, allSides)
 	if err != nil {
-		return nil, fmt.Errorf("-rows: %w", err)
-	}
-	for _, side := range sides {
-		if !slices.Contains(allSides, side) {
-			return nil, fmt.Errorf("-sides: %q is none of %s", side, strings.Join(allSides, ", "))
-		}
+		return nil, err
 	}
 	for _, r := range rows {
 		r.sides = slices.DeleteFunc(slices.Clone(r.sides), func(side string) bool { return !slices.Contains(sides, side) })

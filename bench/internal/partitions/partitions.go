@@ -60,14 +60,9 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 
 // choose returns the rows whose names match, with only these sides.
 func choose(pattern string, sides []string) ([]row, error) {
-	matcher, err := suite.Matcher(pattern)
+	matcher, err := suite.Choose(pattern, sides, allSides)
 	if err != nil {
-		return nil, fmt.Errorf("-rows: %w", err)
-	}
-	for _, side := range sides {
-		if !slices.Contains(allSides, side) {
-			return nil, fmt.Errorf("-sides: %q is none of %s", side, strings.Join(allSides, ", "))
-		}
+		return nil, err
 	}
 	keep := func(of []string) []string {
 		return slices.DeleteFunc(slices.Clone(of), func(side string) bool { return !slices.Contains(sides, side) })

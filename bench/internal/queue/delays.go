@@ -54,12 +54,7 @@ func (b *bench) delays(ctx context.Context, node *suite.Brokers) (err error) {
 		if err := s.put(ctx, workedRecords, nil); err != nil {
 			return 0, err
 		}
-		began := time.Now()
-		failed := s.drain(ctx, workedRecords, perTransaction, nil)
-		rate := workedRecords / time.Since(began).Seconds()
-		status, err := suite.Status(s.node.Nodes[0].PID())
-		mib[side] = append(mib[side], float64(status.VmRSS)/(1<<20))
-		return rate, errors.Join(failed, err)
+		return s.timeDrain(ctx, &mib[side])
 	})
 	least, p99 := make([]float64, b.Rounds), make([]float64, b.Rounds)
 	for round := 0; round < b.Rounds && err == nil; round++ {
@@ -72,6 +67,17 @@ func (b *bench) delays(ctx context.Context, node *suite.Brokers) (err error) {
 			goal.AtLeast(0).Judge(id, "least lateness, ms", []float64{slices.Min(least)}))
 	}
 	return err
+}
+
+// timeDrain finishes workedRecords and returns their rate. It appends the node's resident size to mib.
+func (s site) timeDrain(ctx context.Context, mib *[]float64) (float64, error) {
+	began := time.Now()
+	failed := s.drain(ctx, workedRecords, perTransaction, nil)
+	rate := workedRecords / time.Since(began).Seconds()
+
+	status, err := suite.Status(s.node.Nodes[0].PID())
+	*mib = append(*mib, float64(status.VmRSS)/(1<<20))
+	return rate, errors.Join(failed, err)
 }
 
 // put appends records, with the times that due gives them unless it is nil.

@@ -183,13 +183,7 @@ func (b *bench) blockedKey(ctx context.Context, node *suite.Brokers) (err error)
 			return 0, err
 		}
 
-		began := time.Now()
-		failed := s.drain(ctx, workedRecords, perTransaction, nil)
-		rate := workedRecords / time.Since(began).Seconds()
-
-		status, err := suite.Status(s.node.Nodes[0].PID())
-		mib[side] = append(mib[side], float64(status.VmRSS)/(1<<20))
-		return rate, errors.Join(failed, err)
+		return s.timeDrain(ctx, &mib[side])
 	})
 	if err != nil {
 		return err

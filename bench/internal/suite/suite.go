@@ -97,6 +97,21 @@ func Matcher(rows string) (*regexp.Regexp, error) {
 	return regexp.Compile("^(" + cmp.Or(rows, ".*") + ")$")
 }
 
+// Choose is Matcher for a suite with sides. It rejects a side that is not known.
+func Choose(rows string, sides, known []string) (*regexp.Regexp, error) {
+	for _, side := range sides {
+		if !slices.Contains(known, side) {
+			return nil, fmt.Errorf("-sides: %q is none of %s", side, strings.Join(known, ", "))
+		}
+	}
+
+	matcher, err := Matcher(rows)
+	if err != nil {
+		return nil, fmt.Errorf("-rows: %w", err)
+	}
+	return matcher, nil
+}
+
 // InTurn is the order of the sides in a round. It alternates, so that a drift of the machine favours no side.
 func InTurn[S any](round int, sides ...S) []S {
 	if sides = slices.Clone(sides); round%2 == 1 {

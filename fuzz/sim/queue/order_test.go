@@ -52,7 +52,8 @@ func (c client) send(ctx context.Context, order reset.Redrive) ([]share.Waiting,
 	if err != nil {
 		return nil, err
 	}
-	return reset.Redriven(resp.(*kmsg.AlterShareGroupOffsetsResponse))
+	found, err := reset.FoundIn(resp.(*kmsg.AlterShareGroupOffsetsResponse))
+	return found.Waiting, err
 }
 
 // dismiss closes the open letters that hold keys. It must not run beside world.redrive.

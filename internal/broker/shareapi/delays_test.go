@@ -43,8 +43,8 @@ func (s *site) figures() string {
 
 func (s *site) redrive(offset int64, count int16) string {
 	order := reset.Redrive{Group: "g", Topic: "t", Spans: []share.Span{{First: offset, Last: offset, Count: count}}}
-	found, err := reset.Redriven(ask[*kmsg.AlterShareGroupOffsetsResponse](s, s.coordinator(), order.Request()))
-	return fmt.Sprint(len(found), err)
+	found, err := reset.FoundIn(ask[*kmsg.AlterShareGroupOffsetsResponse](s, s.coordinator(), order.Request()))
+	return fmt.Sprint(len(found.Waiting), err)
 }
 
 // remark takes a record without a session, and returns the error message for an acknowledgement of it.

@@ -97,9 +97,3 @@ func FoundIn(resp *kmsg.AlterShareGroupOffsetsResponse) (Found, error) {
 	}
 	return Found{}, errors.New("the response lacks the records of the redrive")
 }
-
-// Redriven is FoundIn for the records alone.
-func Redriven(resp *kmsg.AlterShareGroupOffsetsResponse) ([]share.Waiting, error) {
-	found, err := FoundIn(resp)
-	return found.Waiting, err
-}
