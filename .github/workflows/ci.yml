@@ -10,8 +10,25 @@ permissions:
 
 jobs:
   ci:
+    name: ${{ matrix.steps }}
+    strategy:
+      fail-fast: false
+      matrix:
+        # A line is a job. `make check` fails unless each step of .ci/run is in exactly one.
+        steps:
+          - build docs-site lint
+          - test
+          - sweeps
+          - race-broker
+          - race-logs
+          - sim
+          - cross
+          - portable install fuzz-smoke
+          - cases cluster cluster-damage mistakes
+          - compat examples mirror tier
+
     runs-on: ubuntu-24.04
-    timeout-minutes: 120 # a run without the cache also compiles the linter, librdkafka and rclone
+    timeout-minutes: 60 # a job without its cache also compiles the linter, or librdkafka and rclone
     # The script expects Debian and root. Its power cuts mount loop devices.
     container:
       image: golang:1.26-bookworm
@@ -32,7 +49,18 @@ jobs:
       - uses: actions/cache@v5
         with:
           path: ~/.cache/sekali
-          key: tools-${{ hashFiles('.ci/lint', 'compat/node/package*', 'compat/tier/server.sh', '**/requirements.txt') }}
-          restore-keys: tools-
+          key: tools-${{ matrix.steps }}-${{ hashFiles('.ci/*', 'compat/node/package*', 'compat/tier/server.sh', '**/requirements.txt') }}
+          restore-keys: tools-${{ matrix.steps }}-
 
-      - run: bash .ci/run
+      # Jobs compile with different flags, so each has a cache of its own. It is made anew when Go or a library changes,
+      # since one that took the builds of every commit would soon push the others out.
+      - id: go
+        run: for name in GOVERSION GOCACHE GOMODCACHE; do echo "$name=$(go env $name)"; done >>"$GITHUB_OUTPUT"
+      - uses: actions/cache@v5
+        with:
+          path: |
+            ${{ steps.go.outputs.GOCACHE }}
+            ${{ steps.go.outputs.GOMODCACHE }}
+          key: ${{ steps.go.outputs.GOVERSION }}-${{ matrix.steps }}-${{ hashFiles('**/go.sum', 'Makefile') }}
+
+      - run: bash .ci/run ${{ matrix.steps }}
