@@ -5,39 +5,14 @@ import (
 	"net"
 	"sync"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/testkit/bubble"
 	"sekali/internal/testkit/memnet"
-	"sekali/internal/testkit/rawclient"
 )
 
-// inBubble runs a test beside others, in a bubble of testing/synctest. Its nodes listen in memory, and time passes only
-// while all of its goroutines wait, so the machine's load trips no timer.
-//
-// The test may call neither t.Run nor t.Parallel. It hangs if it needs time to pass while a goroutine spins, or waits
-// for a mutex or a socket.
-func inBubble(t *testing.T, test func(*testing.T)) {
-	t.Helper()
-	t.Parallel()
-
-	synctest.Test(t, func(t *testing.T) {
-		// A bubble begins in 2000, when the records of rawclient would lie in the future.
-		time.Sleep(time.Until(time.UnixMilli(rawclient.Time)) + time.Second)
-
-		// Time stops after the last cleanup, and a goroutine that is still in a backoff could then never end.
-		t.Cleanup(func() { time.Sleep(time.Minute) })
-
-		test(t)
-	})
-}
-
-// runInBubble is t.Run for a subtest that needs inBubble.
-func runInBubble(t *testing.T, name string, test func(*testing.T)) {
-	t.Helper()
-	t.Run(name, func(t *testing.T) { inBubble(t, test) })
-}
+// In a bubble, the nodes of these tests listen in memory.
+var inBubble, runInBubble = bubble.Run, bubble.Subtest
 
 // realClockTests has each *testing.T that has called onRealClock.
 var realClockTests sync.Map

@@ -3,6 +3,7 @@ package shareapi_test
 import (
 	"flag"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -19,7 +20,7 @@ func BenchmarkRound(b *testing.B) {
 	if *brokers == "" {
 		addrs = sekalitest.Start(b, sekalitest.Nodes(3)).Addrs()
 	}
-	s := attach(b, addrs)
+	s := attach(b, addrs, new(net.Dialer).DialContext)
 	s.put(0, 1)
 	w, held := s.worker("a"), int64(0)
 	s.expect(w.fetch(1), "0-0:1")

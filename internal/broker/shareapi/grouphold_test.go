@@ -16,6 +16,7 @@ import (
 	"sekali/internal/mirror/policy"
 	"sekali/internal/share/grouphold"
 	"sekali/internal/testkit"
+	"sekali/internal/testkit/bubble"
 	"sekali/sekalitest"
 )
 
@@ -40,7 +41,7 @@ func TestRetentionWaitsForAGroup(t *testing.T) {
 		sekalitest.Set("remote.log.manager.task.interval.ms", "50")}
 
 	for name, options := range map[string][]sekalitest.Option{"disk": nil, "bucket": tiered} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Subtest(t, name, func(t *testing.T) {
 			s := start(t, options...)
 			if options != nil {
 				s.alterTopic("t", "remote.storage.enable", "true", "local.retention.bytes", "0")
@@ -73,36 +74,38 @@ func (s *site) awaitHeldAt(offset int64, down int32) {
 
 // The commit while a node is down shows that retention works then, and still stops at the group's offset.
 func TestAGroupHoldsAcrossFailovers(t *testing.T) {
-	s := start(t, sekalitest.Nodes(3))
-	s.putAlone(5)
-	s.commit("t", 0, 1)
-	s.configure(grouphold.EnableSetting, "true")
-	s.alterTopic("t", "retention.ms", "1")
-	s.awaitStart("t", 1, "")
+	bubble.Run(t, func(t *testing.T) {
+		s := start(t, sekalitest.Nodes(3))
+		s.putAlone(5)
+		s.commit("t", 0, 1)
+		s.configure(grouphold.EnableSetting, "true")
+		s.alterTopic("t", "retention.ms", "1")
+		s.awaitStart("t", 1, "")
 
-	offset := int64(1)
-	for _, node := range []int32{s.coordinator(), s.leader} {
-		s.Kill(int(node))
-		s.awaitHeldAt(offset, node)
+		offset := int64(1)
+		for _, node := range []int32{s.coordinator(), s.leader} {
+			s.Kill(int(node))
+			s.awaitHeldAt(offset, node)
 
-		offset++
-		s.commit("t", 0, offset)
-		s.awaitHeldAt(offset, node)
-		s.Restart(int(node))
-	}
-	s.awaitHeldAt(3, 0)
+			offset++
+			s.commit("t", 0, offset)
+			s.awaitHeldAt(offset, node)
+			s.Restart(int(node))
+		}
+		s.awaitHeldAt(3, 0)
 
-	s.commit("t", 0, 4)
-	s.awaitStart("t", 4, "")
-	if kept := s.Records("t"); len(kept) != 1 {
-		t.Errorf("the topic has %v", kept)
-	}
+		s.commit("t", 0, 4)
+		s.awaitStart("t", 4, "")
+		if kept := s.Records("t"); len(kept) != 1 {
+			t.Errorf("the topic has %v", kept)
+		}
+	})
 }
 
 // The member leaves without a commit, as one does that crashes at its first record.
 func TestASubscriptionHoldsATopic(t *testing.T) {
 	for _, protocol := range []string{"classic", "consumer"} {
-		t.Run(protocol, func(t *testing.T) {
+		bubble.Subtest(t, protocol, func(t *testing.T) {
 			s := start(t)
 			s.putAlone(2)
 			s.configure(grouphold.EnableSetting, "true")
@@ -146,7 +149,7 @@ func TestATopicIsHeldBeforeTheGroupIsTold(t *testing.T) {
 		"classic":     assigned(),
 		"consumer":    assigned(kgo.ServerSideBalancer(), kgo.Balancers(kgo.StickyBalancer())),
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Subtest(t, name, func(t *testing.T) {
 			s := start(t)
 			s.configure(grouphold.EnableSetting, "true")
 			s.awaitHeld("")
@@ -162,51 +165,55 @@ func TestATopicIsHeldBeforeTheGroupIsTold(t *testing.T) {
 
 // The group commits the offset after its last record, so it never passes the marker behind that.
 func TestOnlyCommittedOffsetsReleaseRecords(t *testing.T) {
-	s, ctx := start(t), t.Context()
-	s.putAlone(2)
-	s.commit("t", 0, 1)
-	s.configure(grouphold.EnableSetting, "true")
+	bubble.Run(t, func(t *testing.T) {
+		s, ctx := start(t), t.Context()
+		s.putAlone(2)
+		s.commit("t", 0, 1)
+		s.configure(grouphold.EnableSetting, "true")
 
-	producer := s.client(kgo.TransactionalID("x"))
-	s.must(producer.BeginTransaction())
-	s.must(producer.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: make([]byte, 900)}).FirstErr())
-	s.must(producer.EndTransaction(ctx, kgo.TryCommit))
+		producer := s.client(kgo.TransactionalID("x"))
+		s.must(producer.BeginTransaction())
+		s.must(producer.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: make([]byte, 900)}).FirstErr())
+		s.must(producer.EndTransaction(ctx, kgo.TryCommit))
 
-	end := s.stageOffset(3)
-	s.alterTopic("t", "retention.ms", "1")
-	s.awaitStart("t", 1, `group "g" has not committed offset 1`)
+		end := s.stageOffset(3)
+		s.alterTopic("t", "retention.ms", "1")
+		s.awaitStart("t", 1, `group "g" has not committed offset 1`)
 
-	// The segment of the last record stays for its marker, but is no finding: the group has read all that it can.
-	end()
-	s.awaitStart("t", 2, "")
-	s.await("", func() string { return s.holdFinding("t") })
+		// The segment of the last record stays for its marker, but is no finding: the group has read all that it can.
+		end()
+		s.awaitStart("t", 2, "")
+		s.await("", func() string { return s.holdFinding("t") })
+	})
 }
 
 // Offset 1 is aborted and 2 is its marker, so the group's next record is 3. If those two went, its consumer would be
 // out of range, and with auto.offset.reset=latest would skip the held records.
 func TestAGroupHoldsItsCommittedOffsetAlthoughThatHasNoRecord(t *testing.T) {
-	s, ctx := start(t), t.Context()
-	s.putAlone(1)
-	s.commit("t", 0, 1)
-	s.configure(grouphold.EnableSetting, "true")
+	bubble.Run(t, func(t *testing.T) {
+		s, ctx := start(t), t.Context()
+		s.putAlone(1)
+		s.commit("t", 0, 1)
+		s.configure(grouphold.EnableSetting, "true")
 
-	producer := s.client(kgo.TransactionalID("x"))
-	s.must(producer.BeginTransaction())
-	s.must(producer.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: make([]byte, 900)}).FirstErr())
-	s.must(producer.EndTransaction(ctx, kgo.TryAbort))
+		producer := s.client(kgo.TransactionalID("x"))
+		s.must(producer.BeginTransaction())
+		s.must(producer.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: make([]byte, 900)}).FirstErr())
+		s.must(producer.EndTransaction(ctx, kgo.TryAbort))
 
-	admin := s.admin()
-	s.await("3 <nil>", func() string {
-		ends, err := admin.ListEndOffsets(ctx, "t")
-		return fmt.Sprint(ends["t"][0].Offset, err)
+		admin := s.admin()
+		s.await("3 <nil>", func() string {
+			ends, err := admin.ListEndOffsets(ctx, "t")
+			return fmt.Sprint(ends["t"][0].Offset, err)
+		})
+		s.putAlone(2)
+
+		s.alterTopic("t", "retention.ms", "1")
+		s.awaitStart("t", 1, `group "g" has not committed offset 3`)
+		if kept := s.Records("t"); len(kept) != 2 {
+			t.Errorf("the topic has %v", kept)
+		}
 	})
-	s.putAlone(2)
-
-	s.alterTopic("t", "retention.ms", "1")
-	s.awaitStart("t", 1, `group "g" has not committed offset 3`)
-	if kept := s.Records("t"); len(kept) != 2 {
-		t.Errorf("the topic has %v", kept)
-	}
 }
 
 // stageOffset puts an offset of g in t into a transaction, which the result commits.
@@ -233,70 +240,78 @@ func (s *site) stageOffset(offset int64) (commit func()) {
 }
 
 func TestAGroupHoldsAnAddedPartition(t *testing.T) {
-	s, ctx := start(t), t.Context()
-	s.putAlone(1)
-	s.commit("t", 0, 1)
-	s.configure(grouphold.EnableSetting, "true")
+	bubble.Run(t, func(t *testing.T) {
+		s, ctx := start(t), t.Context()
+		s.putAlone(1)
+		s.commit("t", 0, 1)
+		s.configure(grouphold.EnableSetting, "true")
 
-	added, err := s.admin().CreatePartitions(ctx, 1, "t")
-	s.must(errors.Join(err, added.Error()))
-	s.put(1, 2)
-	s.alterTopic("t", "retention.ms", "1")
-	s.awaitStart("t", 1, "")
+		added, err := s.admin().CreatePartitions(ctx, 1, "t")
+		s.must(errors.Join(err, added.Error()))
+		s.put(1, 2)
+		s.alterTopic("t", "retention.ms", "1")
+		s.awaitStart("t", 1, "")
 
-	if kept := s.Records("t"); len(kept) != 2 {
-		t.Errorf("the topic has %v", kept)
-	}
+		if kept := s.Records("t"); len(kept) != 2 {
+			t.Errorf("the topic has %v", kept)
+		}
+	})
 }
 
 func TestAGroupHoldsATopicThatIsCreatedAgain(t *testing.T) {
-	s, ctx := start(t), t.Context()
-	s.commit("t", 0, 7)
-	s.configure(grouphold.EnableSetting, "true")
-	s.awaitHeld("t")
+	bubble.Run(t, func(t *testing.T) {
+		s, ctx := start(t), t.Context()
+		s.commit("t", 0, 7)
+		s.configure(grouphold.EnableSetting, "true")
+		s.awaitHeld("t")
 
-	s.must(s.DB().DeleteTopic(ctx, "t"))
-	s.must(s.DB().EnsureTopic(ctx, "t", 1, map[string]string{"retention.ms": "1"}))
-	_, err := s.DB().Append(ctx, "t", sekali.Record{})
-	s.must(err)
-	s.awaitStart("t", 0, `group "g" has no offset here`)
+		s.must(s.DB().DeleteTopic(ctx, "t"))
+		s.must(s.DB().EnsureTopic(ctx, "t", 1, map[string]string{"retention.ms": "1"}))
+		_, err := s.DB().Append(ctx, "t", sekali.Record{})
+		s.must(err)
+		s.awaitStart("t", 0, `group "g" has no offset here`)
+	})
 }
 
 func TestAGroupLeavesTopicsWithItsOffsets(t *testing.T) {
-	s, ctx := start(t), t.Context()
-	s.putAlone(2)
-	s.must(s.DB().EnsureTopic(ctx, "u", 2, nil))
-	s.commit("t", 0, 0)
-	s.commit("u", 0, 0)
-	s.commit("u", 1, 0)
-	s.configure(grouphold.EnableSetting, "true")
-	s.alterTopic("t", "retention.ms", "1")
-	s.awaitHeld("t,u")
+	bubble.Run(t, func(t *testing.T) {
+		s, ctx := start(t), t.Context()
+		s.putAlone(2)
+		s.must(s.DB().EnsureTopic(ctx, "u", 2, nil))
+		s.commit("t", 0, 0)
+		s.commit("u", 0, 0)
+		s.commit("u", 1, 0)
+		s.configure(grouphold.EnableSetting, "true")
+		s.alterTopic("t", "retention.ms", "1")
+		s.awaitHeld("t,u")
 
-	deleted, err := s.admin().DeleteOffsets(ctx, "g", kadm.TopicsSet{"t": {0: {}}, "u": {0: {}}})
-	s.must(errors.Join(err, deleted.Error()))
-	s.awaitHeld("u")
-	s.awaitStart("t", 2, "")
+		deleted, err := s.admin().DeleteOffsets(ctx, "g", kadm.TopicsSet{"t": {0: {}}, "u": {0: {}}})
+		s.must(errors.Join(err, deleted.Error()))
+		s.awaitHeld("u")
+		s.awaitStart("t", 2, "")
 
-	_, err = s.admin().DeleteGroup(ctx, "g")
-	s.must(err)
-	s.awaitHeld("")
+		_, err = s.admin().DeleteGroup(ctx, "g")
+		s.must(err)
+		s.awaitHeld("")
+	})
 }
 
 // The group does not read t, so no coordinator hides the result by listing it again.
 func TestANewListTakesNoTopicFromAHold(t *testing.T) {
-	s := start(t)
-	s.configure(grouphold.EnableSetting, "true")
-	s.configure(grouphold.TopicsSetting, "t,typo")
-	s.awaitHeld("t,typo")
+	bubble.Run(t, func(t *testing.T) {
+		s := start(t)
+		s.configure(grouphold.EnableSetting, "true")
+		s.configure(grouphold.TopicsSetting, "t,typo")
+		s.awaitHeld("t,typo")
 
-	s.wantListRejected("u", "t")
-	s.configure(grouphold.TopicsSetting, "t,u")
-	s.awaitHeld("t,u")
+		s.wantListRejected("u", "t")
+		s.configure(grouphold.TopicsSetting, "t,u")
+		s.awaitHeld("t,u")
 
-	s.configure(grouphold.TopicsSetting, grouphold.All)
-	s.wantListRejected("u", grouphold.All)
-	s.awaitHeld(grouphold.All)
+		s.configure(grouphold.TopicsSetting, grouphold.All)
+		s.wantListRejected("u", grouphold.All)
+		s.awaitHeld(grouphold.All)
+	})
 }
 
 // wantListRejected sets a list of held topics that leaves one out.
@@ -314,42 +329,48 @@ func (s *site) wantListRejected(list, left string) {
 }
 
 func TestAListRightAfterAnUnsetKeepsWhatTheGroupReads(t *testing.T) {
-	s := start(t)
-	s.commit("t", 0, 0)
-	s.configure(grouphold.EnableSetting, "true")
-	s.awaitHeld("t")
+	bubble.Run(t, func(t *testing.T) {
+		s := start(t)
+		s.commit("t", 0, 0)
+		s.configure(grouphold.EnableSetting, "true")
+		s.awaitHeld("t")
 
-	client := s.client()
-	s.alterGroup(kmsg.IncrementalAlterConfigsRequestResourceConfig{
-		Name: grouphold.TopicsSetting, Op: kmsg.IncrementalAlterConfigOpDelete,
+		client := s.client()
+		s.alterGroup(kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			Name: grouphold.TopicsSetting, Op: kmsg.IncrementalAlterConfigOpDelete,
+		})
+		s.wantListRejected("u", "t")
+
+		// The list is read at once, because the coordinator would mend it within a second.
+		h, err := policy.ReadGroupHold(t.Context(), client, "g")
+		if got := strings.Join(h.Topics, ","); err != nil || got != "t" {
+			t.Errorf("the list is %q, %v; want t", got, err)
+		}
 	})
-	s.wantListRejected("u", "t")
-
-	// The list is read at once, because the coordinator would mend it within a second.
-	h, err := policy.ReadGroupHold(t.Context(), client, "g")
-	if got := strings.Join(h.Topics, ","); err != nil || got != "t" {
-		t.Errorf("the list is %q, %v; want t", got, err)
-	}
 }
 
 func TestAMirrorNarrowsAHoldOfAllTopics(t *testing.T) {
-	s, ctx := start(t), t.Context()
-	s.configure(grouphold.EnableSetting, "true")
-	s.configure(grouphold.TopicsSetting, grouphold.All)
+	bubble.Run(t, func(t *testing.T) {
+		s, ctx := start(t), t.Context()
+		s.configure(grouphold.EnableSetting, "true")
+		s.configure(grouphold.TopicsSetting, grouphold.All)
 
-	client := s.client()
-	has, err := policy.ReadGroupHold(ctx, client, "g")
-	s.must(err)
+		client := s.client()
+		has, err := policy.ReadGroupHold(ctx, client, "g")
+		s.must(err)
 
-	source := policy.GroupHold{Hold: grouphold.Hold{On: true, Listed: true, Topics: []string{"u"}}}
-	everything := policy.Scope{Topic: func(string) bool { return true }}
-	s.must(policy.SyncGroupHold(ctx, client, "g", source, policy.GroupHold{Hold: has}, everything))
-	s.awaitHeld("u")
+		source := policy.GroupHold{Hold: grouphold.Hold{On: true, Listed: true, Topics: []string{"u"}}}
+		everything := policy.Scope{Topic: func(string) bool { return true }}
+		s.must(policy.SyncGroupHold(ctx, client, "g", source, policy.GroupHold{Hold: has}, everything))
+		s.awaitHeld("u")
+	})
 }
 
 func TestAGroupsHoldNeedsItsFeatureLevel(t *testing.T) {
-	s := start(t, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "6"))
-	err := s.DB().ConfigureQueue(t.Context(), "g", map[string]string{grouphold.EnableSetting: "true"})
-	s.contains(fmt.Sprint(err), grouphold.EnableSetting)
-	s.contains(fmt.Sprint(err), "needs 7")
+	bubble.Run(t, func(t *testing.T) {
+		s := start(t, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "6"))
+		err := s.DB().ConfigureQueue(t.Context(), "g", map[string]string{grouphold.EnableSetting: "true"})
+		s.contains(fmt.Sprint(err), grouphold.EnableSetting)
+		s.contains(fmt.Sprint(err), "needs 7")
+	})
 }

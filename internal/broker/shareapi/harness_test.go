@@ -1,7 +1,9 @@
 package shareapi_test
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 
@@ -24,23 +26,25 @@ const (
 // site is a node or a cluster with the topic t, and the group g, which starts at its beginning.
 type site struct {
 	*sekalitest.Broker
-	t      testing.TB
-	addrs  []string
-	id     [16]byte
-	leader int32 // of partition 0; an index of addrs plus one
+	t       testing.TB
+	addrs   []string
+	connect dialer
+	id      [16]byte
+	leader  int32 // of partition 0; an index of addrs plus one
 }
 
+type dialer func(ctx context.Context, network, addr string) (net.Conn, error)
+
 func start(t *testing.T, o ...sekalitest.Option) *site {
-	t.Parallel()
 	b := sekalitest.Start(t, o...)
-	s := attach(t, b.Addrs())
+	s := attach(t, b.Addrs(), b.DialContext)
 	s.Broker = b
 	return s
 }
 
 // attach creates the topic. On a cluster, its leader is not the group's coordinator.
-func attach(t testing.TB, addrs []string) *site {
-	s := &site{t: t, addrs: addrs, leader: 1}
+func attach(t testing.TB, addrs []string, connect dialer) *site {
+	s := &site{t: t, addrs: addrs, connect: connect, leader: 1}
 	s.configure("share.auto.offset.reset", "earliest")
 	topic := kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: 1, ReplicationFactor: -1}
 	if c := s.coordinator(); len(addrs) > 1 {
@@ -74,8 +78,9 @@ func (s *site) await(want string, try func() string) {
 }
 
 func (s *site) dial(node int32) *rawclient.Client {
-	c, err := rawclient.Dial(s.addrs[node-1])
+	conn, err := s.connect(s.t.Context(), "tcp", s.addrs[node-1])
 	s.must(err)
+	c := rawclient.New(conn)
 	s.t.Cleanup(func() { _ = c.Close() })
 	return c
 }
@@ -96,7 +101,8 @@ func ask[R kmsg.Response](s *site, node int32, req kmsg.Request) R {
 }
 
 func (s *site) client(o ...kgo.Opt) *kgo.Client {
-	c, err := kgo.NewClient(append(o, kgo.SeedBrokers(s.addrs...), kgo.DisableClientMetrics(), kgo.ProducerLinger(0))...)
+	c, err := kgo.NewClient(append(o, kgo.SeedBrokers(s.addrs...), kgo.Dialer(s.connect),
+		kgo.DisableClientMetrics(), kgo.ProducerLinger(0))...)
 	s.must(err)
 	s.t.Cleanup(c.Close)
 	return c

@@ -14,6 +14,7 @@ import (
 	"sekali/internal/cluster/status"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
+	"sekali/internal/testkit/bubble"
 	"sekali/internal/wire"
 	"sekali/sekalitest"
 )
@@ -126,7 +127,7 @@ func TestLetterKeepsItsOriginalUnlessItsCopyIsKept(t *testing.T) {
 			s.finishAlone(reject)
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Subtest(t, name, func(t *testing.T) {
 			s, ctx := start(t), t.Context()
 			s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
 			s.finishAlone(accept)
@@ -140,44 +141,50 @@ func TestLetterKeepsItsOriginalUnlessItsCopyIsKept(t *testing.T) {
 }
 
 func TestEachLetterIsJudgedByItsOwnCopy(t *testing.T) {
-	s, ctx := start(t), t.Context()
-	s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
-	s.finishAlone(reject)
-	s.configure(copySetting, "false")
-	s.finishAlone(reject)
-	s.configure(copySetting, "true")
+	bubble.Run(t, func(t *testing.T) {
+		s, ctx := start(t), t.Context()
+		s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
+		s.finishAlone(reject)
+		s.configure(copySetting, "false")
+		s.finishAlone(reject)
+		s.configure(copySetting, "true")
 
-	s.expireUpTo("t", 1, "offset 1")
-	letters := s.letters()
-	s.expect(fmt.Sprint(letters[0].Gone, letters[1].Gone), "true false")
+		s.expireUpTo("t", 1, "offset 1")
+		letters := s.letters()
+		s.expect(fmt.Sprint(letters[0].Gone, letters[1].Gone), "true false")
 
-	s.must(s.DB().Dismiss(ctx, "g", letters[1]))
-	s.awaitStart("t", 2, "")
+		s.must(s.DB().Dismiss(ctx, "g", letters[1]))
+		s.awaitStart("t", 2, "")
+	})
 }
 
 // The leader of the queue's topic is not its coordinator.
 func TestLetterGivesUpItsOriginalOnceItsCopyIsKept(t *testing.T) {
-	s, ctx := start(t, sekalitest.Nodes(3)), t.Context()
-	s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
-	s.alterTopic("dlq.g", "retention.ms", fmt.Sprint(time.Hour.Milliseconds()))
-	s.finishAlone(accept)
-	s.finishAlone(reject)
-	s.expireUpTo("t", 1, "offset 1")
+	bubble.Run(t, func(t *testing.T) {
+		s, ctx := start(t, sekalitest.Nodes(3)), t.Context()
+		s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
+		s.alterTopic("dlq.g", "retention.ms", fmt.Sprint(time.Hour.Milliseconds()))
+		s.finishAlone(accept)
+		s.finishAlone(reject)
+		s.expireUpTo("t", 1, "offset 1")
 
-	s.alterTopic("dlq.g", "retention.ms", "-1")
-	s.awaitStart("t", 2, "")
-	s.must(s.DB().RedriveCopies(ctx, "g", s.letters()...))
+		s.alterTopic("dlq.g", "retention.ms", "-1")
+		s.awaitStart("t", 2, "")
+		s.must(s.DB().RedriveCopies(ctx, "g", s.letters()...))
+	})
 }
 
 func TestRetentionOfTheDeadLetterTopicWaitsForOpenLetters(t *testing.T) {
-	s, ctx := start(t), t.Context()
-	s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
-	s.finishAlone(reject)
-	s.expireUpTo("t", 1, "")
+	bubble.Run(t, func(t *testing.T) {
+		s, ctx := start(t), t.Context()
+		s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
+		s.finishAlone(reject)
+		s.expireUpTo("t", 1, "")
 
-	s.expireUpTo("dlq.g", 0, "has open letters")
-	s.must(s.DB().RedriveCopies(ctx, "g", s.letters()...))
-	s.awaitStart("dlq.g", 2, "")
+		s.expireUpTo("dlq.g", 0, "has open letters")
+		s.must(s.DB().RedriveCopies(ctx, "g", s.letters()...))
+		s.awaitStart("dlq.g", 2, "")
+	})
 }
 
 func TestLastCopyOutlivesAChangeOfTheDeadLetterTopic(t *testing.T) {
@@ -195,7 +202,7 @@ func TestLastCopyOutlivesAChangeOfTheDeadLetterTopic(t *testing.T) {
 			s.expect(fmt.Sprint(resp.Resources[0].ErrorCode), "0")
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Subtest(t, name, func(t *testing.T) {
 			s, ctx := start(t), t.Context()
 			s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
 			s.finishAlone(reject)
@@ -217,49 +224,55 @@ func TestLastCopyOutlivesAChangeOfTheDeadLetterTopic(t *testing.T) {
 }
 
 func TestQueueWithoutTheHoldFindsACopyInItsFormerTopic(t *testing.T) {
-	s, ctx := start(t), t.Context()
-	s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
-	unset := kmsg.IncrementalAlterConfigOpDelete
-	resp := ask[*kmsg.IncrementalAlterConfigsResponse](s, s.coordinator(), &kmsg.IncrementalAlterConfigsRequest{
-		Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-				{Name: share.HoldSetting, Op: unset}, {Name: share.TopicSetting, Op: unset}}}}})
-	s.expect(fmt.Sprint(resp.Resources[0].ErrorCode), "0")
+	bubble.Run(t, func(t *testing.T) {
+		s, ctx := start(t), t.Context()
+		s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
+		unset := kmsg.IncrementalAlterConfigOpDelete
+		resp := ask[*kmsg.IncrementalAlterConfigsResponse](s, s.coordinator(), &kmsg.IncrementalAlterConfigsRequest{
+			Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+					{Name: share.HoldSetting, Op: unset}, {Name: share.TopicSetting, Op: unset}}}}})
+		s.expect(fmt.Sprint(resp.Resources[0].ErrorCode), "0")
 
-	s.finishAlone(reject)
-	letters := s.letters()
+		s.finishAlone(reject)
+		letters := s.letters()
 
-	s.configure(share.DeadTopicSetting, "dlq.b")
-	s.must(s.DB().Trim(ctx, sekali.Position{Topic: "t", Offset: 1}))
-	s.must(s.DB().RedriveCopies(ctx, "g", letters...))
+		s.configure(share.DeadTopicSetting, "dlq.b")
+		s.must(s.DB().Trim(ctx, sekali.Position{Topic: "t", Offset: 1}))
+		s.must(s.DB().RedriveCopies(ctx, "g", letters...))
+	})
 }
 
 func TestMalformedFormerIDsAreRejected(t *testing.T) {
-	s := start(t)
-	err := s.DB().ConfigureQueue(t.Context(), "g", map[string]string{share.FormerIDsSetting: "a:b"})
-	s.contains(fmt.Sprint(err), "not a list of ID:FORMER_ID")
+	bubble.Run(t, func(t *testing.T) {
+		s := start(t)
+		err := s.DB().ConfigureQueue(t.Context(), "g", map[string]string{share.FormerIDsSetting: "a:b"})
+		s.contains(fmt.Sprint(err), "not a list of ID:FORMER_ID")
+	})
 }
 
 func TestHoldOfAReusedQueueNameIsExplained(t *testing.T) {
-	s, ctx := start(t, sekalitest.Topic("second", 1)), t.Context()
-	s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
-	deleted, err := s.admin().DeleteGroup(ctx, "g")
-	s.must(errors.Join(err, deleted.Err))
-	_, err = s.DB().Take(ctx, "g", "second", sekali.TakeOptions{})
-	s.must(err)
+	bubble.Run(t, func(t *testing.T) {
+		s, ctx := start(t, sekalitest.Topic("second", 1)), t.Context()
+		s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
+		deleted, err := s.admin().DeleteGroup(ctx, "g")
+		s.must(errors.Join(err, deleted.Err))
+		_, err = s.DB().Take(ctx, "g", "second", sekali.TakeOptions{})
+		s.must(err)
 
-	s.putAlone(2)
-	s.expireUpTo("t", 0, "offset 0")
-	s.contains(s.holdFinding("t"), "unset "+share.TopicSetting)
+		s.putAlone(2)
+		s.expireUpTo("t", 0, "offset 0")
+		s.contains(s.holdFinding("t"), "unset "+share.TopicSetting)
 
-	s.configure(share.TopicSetting, "")
-	s.awaitStart("t", 2, "")
+		s.configure(share.TopicSetting, "")
+		s.awaitStart("t", 2, "")
+	})
 }
 
 func TestTopicThatIsCreatedAgainIsHeld(t *testing.T) {
 	for _, named := range []string{"t", ""} {
-		t.Run(share.TopicSetting+"="+named, func(t *testing.T) {
+		bubble.Subtest(t, share.TopicSetting+"="+named, func(t *testing.T) {
 			s, ctx := start(t), t.Context()
 			s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
 			s.configure(share.TopicSetting, named)
@@ -275,16 +288,18 @@ func TestTopicThatIsCreatedAgainIsHeld(t *testing.T) {
 }
 
 func TestDeleteOffsetsEndsTheHoldOfAName(t *testing.T) {
-	s, ctx := start(t), t.Context()
-	s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
-	s.configure(share.TopicSetting, "")
-	s.createAgain()
-	s.expireUpTo("t", 0, "delete-offsets")
+	bubble.Run(t, func(t *testing.T) {
+		s, ctx := start(t), t.Context()
+		s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
+		s.configure(share.TopicSetting, "")
+		s.createAgain()
+		s.expireUpTo("t", 0, "delete-offsets")
 
-	resp := ask[*kmsg.DeleteShareGroupOffsetsResponse](s, s.coordinator(), &kmsg.DeleteShareGroupOffsetsRequest{
-		GroupID: "g", Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: "t"}}})
-	s.expect(fmt.Sprint(resp.ErrorCode, resp.Topics[0].ErrorCode), "0 0")
-	s.awaitStart("t", 2, "")
+		resp := ask[*kmsg.DeleteShareGroupOffsetsResponse](s, s.coordinator(), &kmsg.DeleteShareGroupOffsetsRequest{
+			GroupID: "g", Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: "t"}}})
+		s.expect(fmt.Sprint(resp.ErrorCode, resp.Topics[0].ErrorCode), "0 0")
+		s.awaitStart("t", 2, "")
+	})
 }
 
 // createAgain replaces the topic by one that has two records, each in a segment of its own.

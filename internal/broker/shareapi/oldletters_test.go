@@ -11,6 +11,7 @@ import (
 	"sekali"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
+	"sekali/internal/testkit/bubble"
 )
 
 // In these tests the dead-letter topics have records that look like that of an open letter, but are older.
@@ -53,54 +54,60 @@ func (s *site) rejectOne(reason string) {
 }
 
 func TestLetterOfADeletedTopicClosesNoOther(t *testing.T) {
-	s, ctx := start(t), t.Context()
-	s.rejectAll(sekali.Record{Value: []byte("a payment of the deleted topic")})
-	s.dropTopicID()
+	bubble.Run(t, func(t *testing.T) {
+		s, ctx := start(t), t.Context()
+		s.rejectAll(sekali.Record{Value: []byte("a payment of the deleted topic")})
+		s.dropTopicID()
 
-	s.createAgain()
-	s.sendLettersTo("dlq.b")
-	s.rejectOne("of the new topic")
-	s.must(s.DB().Trim(ctx, sekali.Position{Topic: "t", Offset: 2}))
-	s.must(s.DB().Trim(ctx, sekali.Position{Topic: "dlq.b", Offset: 1}))
+		s.createAgain()
+		s.sendLettersTo("dlq.b")
+		s.rejectOne("of the new topic")
+		s.must(s.DB().Trim(ctx, sekali.Position{Topic: "t", Offset: 2}))
+		s.must(s.DB().Trim(ctx, sekali.Position{Topic: "dlq.b", Offset: 1}))
 
-	s.isRejected(s.DB().RedriveCopies(ctx, "g", s.letters()...), "at offset 2 of dlq.g-0")
+		s.isRejected(s.DB().RedriveCopies(ctx, "g", s.letters()...), "at offset 2 of dlq.g-0")
 
-	// Either the record or the mark of a plan is enough to reject a dismissal.
-	marked := s.letters()[0]
-	s.isRejected(s.DB().Dismiss(ctx, "g", sekali.Letter{At: marked.At, Count: marked.Count}), "AssumeSameTopic")
-	s.must(s.DB().Trim(ctx, sekali.Position{Topic: "dlq.g", Offset: 3}))
-	s.isRejected(s.DB().Dismiss(ctx, "g", marked), "AssumeSameTopic")
+		// Either the record or the mark of a plan is enough to reject a dismissal.
+		marked := s.letters()[0]
+		s.isRejected(s.DB().Dismiss(ctx, "g", sekali.Letter{At: marked.At, Count: marked.Count}), "AssumeSameTopic")
+		s.must(s.DB().Trim(ctx, sekali.Position{Topic: "dlq.g", Offset: 3}))
+		s.isRejected(s.DB().Dismiss(ctx, "g", marked), "AssumeSameTopic")
 
-	s.expect(fmt.Sprint(len(s.letters()), len(s.Records("t"))), "1 0")
+		s.expect(fmt.Sprint(len(s.letters()), len(s.Records("t"))), "1 0")
+	})
 }
 
 func TestCopyWithoutATopicIDReplacesNoOriginal(t *testing.T) {
-	s, ctx := start(t), t.Context()
-	s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
-	s.finishAlone(reject)
-	s.finishAlone(reject)
-	s.dropTopicID()
+	bubble.Run(t, func(t *testing.T) {
+		s, ctx := start(t), t.Context()
+		s.must(s.DB().EnsureQueue(ctx, "g", "t", nil))
+		s.finishAlone(reject)
+		s.finishAlone(reject)
+		s.dropTopicID()
 
-	s.expireUpTo("t", 1, "offset 1")
-	s.must(s.DB().Redrive(ctx, "g", s.letters()[1]))
+		s.expireUpTo("t", 1, "offset 1")
+		s.must(s.DB().Redrive(ctx, "g", s.letters()[1]))
+	})
 }
 
 // A redrive uses the latest record of a letter, so an earlier one that is whole must not let the original go.
 func TestCopyFromBeforeAResetReplacesNoOriginal(t *testing.T) {
-	s := start(t)
-	s.sendLettersTo("dlq.g")
-	s.finishAlone(reject)
-	s.finishAlone(reject)
+	bubble.Run(t, func(t *testing.T) {
+		s := start(t)
+		s.sendLettersTo("dlq.g")
+		s.finishAlone(reject)
+		s.finishAlone(reject)
 
-	s.rewind()
-	s.rejectOne("with a copy")
-	s.sendLettersTo("dlq.b")
-	s.configure(copySetting, "false")
-	s.rejectOne("without one")
-	s.configure(copySetting, "true")
-	s.sendLettersTo("dlq.g")
+		s.rewind()
+		s.rejectOne("with a copy")
+		s.sendLettersTo("dlq.b")
+		s.configure(copySetting, "false")
+		s.rejectOne("without one")
+		s.configure(copySetting, "true")
+		s.sendLettersTo("dlq.g")
 
-	s.expireUpTo("t", 1, "offset 1")
+		s.expireUpTo("t", 1, "offset 1")
+	})
 }
 
 func TestLetterHasTheReasonOfItsLatestRecord(t *testing.T) {
@@ -109,7 +116,7 @@ func TestLetterHasTheReasonOfItsLatestRecord(t *testing.T) {
 		"in a later topic":              {"dlq.g", "dlq.b"},
 		"in a topic that is used again": {"dlq.b", "dlq.g"},
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Subtest(t, name, func(t *testing.T) {
 			s := start(t)
 			s.sendLettersTo("dlq.g")
 			s.sendLettersTo(topics[0])
@@ -135,22 +142,24 @@ func TestLetterHasTheReasonOfItsLatestRecord(t *testing.T) {
 }
 
 func TestParkedRecordHasNoReasonOfAnEarlierLetter(t *testing.T) {
-	s := start(t)
-	s.sendLettersTo("dlq.g")
-	s.configure("share.delivery.count.limit", "2")
-	s.configure(share.BackoffSetting, "0")
-	s.put(0, 1)
+	bubble.Run(t, func(t *testing.T) {
+		s := start(t)
+		s.sendLettersTo("dlq.g")
+		s.configure("share.delivery.count.limit", "2")
+		s.configure(share.BackoffSetting, "0")
+		s.put(0, 1)
 
-	reasonAtTheLimit := func() string {
-		for range 2 {
-			s.expect(s.remark(release, fronttag.Remark{Reason: "test data"}), "")
+		reasonAtTheLimit := func() string {
+			for range 2 {
+				s.expect(s.remark(release, fronttag.Remark{Reason: "test data"}), "")
+			}
+			s.await("1", func() string { return fmt.Sprint(len(s.letters())) })
+			return s.letters()[0].Reason
 		}
-		s.await("1", func() string { return fmt.Sprint(len(s.letters())) })
-		return s.letters()[0].Reason
-	}
-	s.expect(reasonAtTheLimit(), "test data")
+		s.expect(reasonAtTheLimit(), "test data")
 
-	s.rewind()
-	s.configure(share.DeadTopicSetting, "")
-	s.expect(reasonAtTheLimit(), "")
+		s.rewind()
+		s.configure(share.DeadTopicSetting, "")
+		s.expect(reasonAtTheLimit(), "")
+	})
 }

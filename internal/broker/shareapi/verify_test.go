@@ -13,6 +13,8 @@ import (
 	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit/bubble"
+	"sekali/internal/testkit/memnet"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 )
@@ -66,7 +68,7 @@ func (c *claimer) transact(receipts string) (outcome string) {
 func restoredSite(t *testing.T) *site {
 	disk := vfs.NewMem()
 	addrs, stop := serve(t, disk)
-	s := attach(t, addrs)
+	s := attach(t, addrs, memnet.Dial)
 	stop()
 	backup := disk.Snapshot()
 	s.addrs, stop = serve(t, disk)
@@ -81,7 +83,7 @@ func restoredSite(t *testing.T) *site {
 // promotedSite has a topic that a mirror has owned and released.
 func promotedSite(t *testing.T) *site {
 	addrs, _ := serve(t, vfs.NewMem())
-	s := attach(t, addrs)
+	s := attach(t, addrs, memnet.Dial)
 	for op, from := range []string{kmsg.IncrementalAlterConfigOpSet: "", kmsg.IncrementalAlterConfigOpDelete: "dr/1"} {
 		req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t",
@@ -98,8 +100,7 @@ func promotedSite(t *testing.T) *site {
 func TestAReceiptOfAnotherHistoryFinishesNoRecord(t *testing.T) {
 	const rejected = "ILLEGAL_GENERATION"
 	for history, open := range map[string]func(*testing.T) *site{"restore": restoredSite, "takeover": promotedSite} {
-		t.Run(history, func(t *testing.T) {
-			t.Parallel()
+		bubble.Subtest(t, history, func(t *testing.T) {
 			s := open(t)
 			s.configure("share.isolation.level", "read_committed")
 			s.configure("share.delivery.count.limit", "2")
@@ -144,7 +145,7 @@ func TestAReceiptOutlivesTheDeletionOfItsQueue(t *testing.T) {
 		},
 		"topic": func(s *site) {
 			s.must(second(s.admin().DeleteTopic(s.t.Context(), "t")))
-			s.id = attach(s.t, s.addrs).id
+			s.id = attach(s.t, s.addrs, s.connect).id
 			s.put(0, 1)
 		},
 		"trust": func(s *site) {
@@ -157,11 +158,10 @@ func TestAReceiptOutlivesTheDeletionOfItsQueue(t *testing.T) {
 		"group": "", "offsets": "", // the receipt still means its own record
 		"group topic trust": "",
 	} {
-		t.Run(order, func(t *testing.T) {
-			t.Parallel()
+		bubble.Subtest(t, order, func(t *testing.T) {
 			disk := vfs.NewMem()
 			addrs, stop := serve(t, disk)
-			s := attach(t, addrs)
+			s := attach(t, addrs, memnet.Dial)
 			s.put(0, 1)
 			paused := s.worker("paused")
 			s.expect(paused.fetch(1)+paused.ack(span(0, 0, release)), "0-0:1")

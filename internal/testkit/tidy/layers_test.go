@@ -43,4 +43,4 @@ var owners = map[string]string{
 // exempt folders hold programs and tests that may use the operating system and the clock directly.
 var exempt = strings.Fields(`cmd fuzz bench meta/metatest internal/loadgen internal/localcluster internal/mirror
 	internal/base/proc internal/cli/config internal/testkit/tidy internal/testkit/rawclient internal/testkit/plant
-	internal/testkit/slow`)
+	internal/testkit/slow internal/testkit/bubble`)
