@@ -3,6 +3,7 @@ package main
 import (
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -24,6 +25,9 @@ func backUpAndRestore(t *testing.T, prepare func(*tools), settings ...string) (d
 	words := []string{"--data", data, "--admin", "none"}
 	for _, s := range settings {
 		words = append(words, "--set", s)
+	}
+	if !slices.ContainsFunc(settings, func(s string) bool { return strings.HasPrefix(s, "listeners=") }) {
+		words = append(words, "--listen", "127.0.0.1:0")
 	}
 	x := &tools{t, startDaemon(t, words...)}
 	prepare(x)

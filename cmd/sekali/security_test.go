@@ -130,7 +130,7 @@ func TestDirectoryOfItsOwner(t *testing.T) {
 	if code, _, errs := command("pw\n", "user", "set", "root", "--data", users); code != exitOK {
 		t.Fatal(errs)
 	}
-	startDaemon(t, "--data", served, "--admin", "none").stop(t)
+	startDaemon(t, "--data", served, "--listen", "127.0.0.1:0", "--admin", "none").stop(t)
 	for _, dir := range []string{users, served} {
 		if info, err := os.Stat(dir); err != nil || info.Mode().Perm() != 0o700 {
 			t.Errorf("%s: mode %v, %v", dir, info.Mode(), err)

@@ -59,6 +59,9 @@ func startDaemon(t *testing.T, words ...string) *daemon {
 	}
 	d.ready = line
 	d.addr = regexp.MustCompile(`[0-9.]+:[0-9]+`).FindString(line)
+	if d.addr == defaultBootstrap {
+		t.Errorf("the daemon listens on %s, which `make run` may have; give it --listen 127.0.0.1:0", d.addr)
+	}
 	go io.Copy(io.Discard, out)
 	return d
 }
