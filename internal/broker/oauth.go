@@ -87,7 +87,9 @@ func openProvider(c *Config, listener string, p settings.OAuthProvider) (o oauth
 
 	o.Load = func(ctx context.Context) ([]byte, error) {
 		if keys.File != "" {
-			return readPEM(fs, keys.File)
+			b, err := readPEM(fs, keys.File)
+			text := textfile.Decode(b)
+			return []byte(text), cmp.Or(err, textfile.CheckLines(text))
 		}
 		bearer, secure, err := readFiles()
 		if err != nil {

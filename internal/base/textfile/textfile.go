@@ -43,8 +43,8 @@ func Decode(b []byte) string {
 func Check(text string) error {
 	switch {
 	case strings.Contains(text, "\x00"):
-		return errors.New("the text has a zero byte, like UTF-32, or UTF-16 without a byte order mark; convert it " +
-			"from its encoding, as in: iconv -f UTF-16LE -t UTF-8")
+		return errors.New("the text has a zero byte; convert UTF-32 with iconv -f UTF-32 -t UTF-8, and UTF-16 without " +
+			"a byte order mark with iconv -f UTF-16LE -t UTF-8")
 	case !utf8.ValidString(text):
 		return errors.New("the text is not UTF-8; convert it from its encoding, as in: iconv -f ISO-8859-1 -t UTF-8")
 	case strings.ContainsRune(text, utf8.RuneError):
