@@ -75,6 +75,8 @@ type Caller interface {
 	Librdkafka() bool
 	// Java reports that the client has named itself as Apache Kafka's.
 	Java() bool
+	// FranzGo reports that the client has named itself as franz-go does by default.
+	FranzGo() bool
 	// Own reports that the client is one of sekali's: a command, the Go API or a node.
 	Own() bool
 	// Front reports that the client is the one behind the Go API and the HTTP API.

@@ -1,0 +1,4 @@
+package broker
+
+// FranzGo is that of api.Caller.
+func (c *conn) FranzGo() bool { return c.software == "kgo" }
