@@ -21,6 +21,7 @@ var faults = []struct {
 	{"takeover", (*trial).takeover},
 	{"start", (*trial).start},
 	{"join", (*trial).join},
+	{slowJoin, (*trial).joinDuringBatch},
 	{"pause", (*trial).pause},
 	{"kill", (*trial).kill},
 	{"timeout", (*trial).timeout},
@@ -35,7 +36,7 @@ func (r row) meets(fault string) bool {
 	switch {
 	case needsNewGroup(fault) || needsNewGroup(r.only):
 		return fault == r.only
-	case fault == bankTroubles || fault == crashUnderLoad:
+	case fault == bankTroubles || fault == crashUnderLoad || fault == slowJoin:
 		return fault == r.only
 	case fault == "takeover" && !r.fences:
 		return false

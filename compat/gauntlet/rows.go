@@ -106,6 +106,7 @@ func rows() []row {
 
 	aiokafka := member("aiokafka", "python3 "+clients+"with_aiokafka.py")
 	aiokafkaNoIDs := aiokafka.omitting("no-ids", "message-id", "pause")
+	aiokafkaSlowJoin := aiokafka.omitting("slow-join", "message-id", slowJoin)
 	aiokafka.ledgerIDs = true
 
 	pythonWithout := python.withWorker("python3 " + clients + "confluent_without.py")
@@ -142,7 +143,7 @@ func rows() []row {
 		kafkajsLoop.resuming(fromBeginning), confluentJS.resuming(fromBeginning),
 		sarama.resuming(earliest), franz.resuming(earliest), golang.resuming(""),
 
-		springDefaults, aiokafkaNoIDs, franz.omitting("loop", "SessionTimeout", crashUnderLoad),
+		springDefaults, aiokafkaNoIDs, aiokafkaSlowJoin, franz.omitting("loop", "SessionTimeout", crashUnderLoad),
 		kafkaPython.omitting("group-id", "group_metadata()", "pause"),
 		sarama.omitting("group-id", "AddOffsetsToTxnWithGroupMetadata", "pause"),
 

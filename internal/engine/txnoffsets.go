@@ -14,6 +14,7 @@ import (
 // the coordinator before it looks at the group, so its rejection goes before the group's.
 func (e *Engine) CommitTxn(in group.CommitIn, txnID string, add bool) []*kerr.Error {
 	all := func(code *kerr.Error) []*kerr.Error { return slices.Repeat([]*kerr.Error{code}, len(in.TPs)) }
+	in.TxnID = txnID
 
 	// Without a guard, the transaction is open in the partition already, or the commit has failed. Only a rejection of
 	// the member still needs the coordinator asked, and so does its old epoch, which may be the work of a timeout.

@@ -29,6 +29,8 @@ type offsetsShard struct {
 	count   int              // live offsets of all groups
 	applied int64            // every record below is applied
 
+	loadedMs int64 // wall time of the load
+
 	liveBytes int // keys and values of others and of live offsets
 	// loggedBytes are keys and values applied since rewrite.floor. Dead ones below the snapshot of a start are not
 	// known; they were too few for a rewrite, and go with the next one.

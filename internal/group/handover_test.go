@@ -104,9 +104,22 @@ func TestOneWorkerCommitsAfterAHandover(t *testing.T) {
 		"the former owner comes first": func(w *handoverWorld) {
 			w.wins(formerPID, 10)
 			w.move()
+			w.loses(formerPID, 15)
+			w.wins(nextPID, 20)
+		},
+		"an unknown former owner comes first": func(w *handoverWorld) {
+			w.wins(thirdPID, 10)
+			w.move()
 			w.wins(formerPID, 15)
 			w.loses(nextPID, 20)
 			w.wins(nextPID, 20)
+		},
+		"the last producer reads again as a new member": func(w *handoverWorld) {
+			w.wins(formerPID, 10)
+			w.move()
+			w.loses(formerPID, 15)
+			w.wins(formerPID, 20)
+			w.wins(formerPID, 3)
 		},
 		"the former owner has never committed": func(w *handoverWorld) {
 			w.move()
@@ -127,7 +140,9 @@ func TestOneWorkerCommitsAfterAHandover(t *testing.T) {
 			w.wins(formerPID, 20)
 		},
 		"an owner in between has never committed": func(w *handoverWorld) {
-			w.wins(formerPID, 10)
+			if w.group("g").classic != nil { // there, the partition returns to its first member
+				w.wins(formerPID, 10)
+			}
 			w.move()
 			w.move()
 			w.wins(formerPID, 15)
@@ -176,7 +191,6 @@ func TestAHandoverCostsNoNeedlessAbort(t *testing.T) {
 		"a producer rewinds": func(w *handoverWorld) {
 			w.wins(formerPID, 10)
 			w.wins(formerPID, 5)
-			w.move()
 			w.wins(formerPID, 3)
 		},
 		"the former owner's transaction was aborted": func(w *handoverWorld) {

@@ -195,6 +195,7 @@ func (c *classic) add(id string, in *JoinIn, done joinDone) {
 		c.newMember = true
 	}
 	c.insert(m)
+	c.noteBusy(in)
 	c.park(m, done)
 	c.expireIn(m, freshTimeout)
 	c.rebalanceOrComplete()
@@ -216,6 +217,7 @@ func (c *classic) rejoin(in *JoinIn, done joinDone) {
 		done(c.current(m, c.state == stateCompleting), nil)
 	default:
 		m.update(in)
+		c.noteBusy(in)
 		c.park(m, done)
 		c.rebalanceOrComplete()
 	}
@@ -386,14 +388,14 @@ func (c *classic) finish() {
 	case outAgain:
 		c.armRebalance()
 	case outEmpty:
-		c.initial = false
+		c.initial, c.g.offsets.workers.drain = false, drain{}
 		c.generation++
 		c.protocol, c.leader = "", ""
 		c.subscribe()
 		c.move(stateEmpty)
 		s.append([]Record{encodeClassic(c.g.id, c.value(nil))}, func(int64, *kerr.Error) {})
 	case outComplete:
-		c.generate()
+		c.generateWhenIdle()
 	}
 }
 

@@ -14,7 +14,12 @@ func (in *CommitIn) ByMember() bool { return in.Generation >= 0 && !in.isClaim()
 // after ILLEGAL_GENERATION, so the records that the worker has written never count.
 func (s *shard) checkOwner(in *CommitIn, codes []*kerr.Error) {
 	g := s.groups[in.Group]
-	if g == nil || in.PID < 0 || in.From != nil { // a conditional commit says itself where its worker began
+	if g == nil {
+		return
+	}
+
+	g.offsets.workers.membersCommit = g.offsets.workers.membersCommit || in.ByMember()
+	if in.PID < 0 || in.From != nil { // a conditional commit says itself where its worker began
 		return
 	}
 

@@ -38,7 +38,7 @@ func (s *shard) load(j Journal) error {
 	if err := s.restoreQueues(); err != nil {
 		return err
 	}
-	s.loading = false
+	s.loading, s.loadedMs = false, s.wall()
 	for _, g := range s.groups {
 		g.weigh()
 	}

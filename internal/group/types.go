@@ -219,6 +219,10 @@ type JoinIn struct {
 	ProtocolType           string
 	SessionMs, RebalanceMs int32 // RebalanceMs -1: as SessionMs
 	Protocols              []Protocol
+
+	// TxnOpen reports whether a transactional id may have an open transaction. It may block. If it is nil, the rebalance
+	// does not wait for the member's work.
+	TxnOpen func(txnID string) bool
 }
 
 // JoinOut is the answer to a JoinGroup. With an error code it holds the member id and generation -1.
@@ -280,6 +284,7 @@ type CommitIn struct {
 	Version  int16 // of OffsetCommit or TxnOffsetCommit
 	PID      int64 // -1: plain
 	Epoch    int16
+	TxnID    string // of PID; it may lie in a frame
 	Guard    uint64
 	RetainMs int64 // -1: the broker's
 	TPs      []TP

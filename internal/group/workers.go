@@ -1,6 +1,9 @@
 package group
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // A worker may stall with records in hand, and wake several rebalances later. By then its commit would look like the
 // first one of the partition's newest owner. This file remembers enough about producers to doubt such a commit.
@@ -16,6 +19,7 @@ const (
 
 // worker is a producer that has sent offsets without a generation.
 type worker struct {
+	txnID  string
 	epoch  int16  // a higher one is a new run, which holds no records of this one
 	member string // the owner of its partition at its last commit or rejection
 	lastMs int64
@@ -25,7 +29,11 @@ type worker struct {
 
 // workers are the producers of a group that send offsets without a generation. They are not stored.
 type workers struct {
-	byPID map[int64]worker
+	byPID  map[int64]worker
+	lastMs int64 // of the last commit or rejection among them
+	drain  drain
+
+	membersCommit bool // the group has seen offsets with a generation
 
 	silent   int   // how many members have left with an assignment, and without a known producer
 	silentMs int64 // when the last of them left
@@ -58,7 +66,14 @@ func (w *workers) note(in *CommitIn, owner string, rejected bool, nowMs int64) {
 	if w.byPID == nil {
 		w.byPID = map[int64]worker{}
 	}
-	w.byPID[in.PID] = worker{epoch: in.Epoch, member: owner, lastMs: nowMs, rejected: rejected}
+
+	txnID := w.byPID[in.PID].txnID
+	if txnID == "" {
+		txnID = strings.Clone(in.TxnID)
+	}
+
+	w.lastMs = nowMs
+	w.byPID[in.PID] = worker{txnID: txnID, epoch: in.Epoch, member: owner, lastMs: nowMs, rejected: rejected}
 	if len(w.byPID) > workersMax {
 		w.dropOldest(in.PID)
 	}

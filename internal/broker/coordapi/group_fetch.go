@@ -195,7 +195,8 @@ func fetchedCode(f *group.Fetched) int16 {
 }
 
 // fetchOneGroup answers the versions that know one group. Version 1 has no place for the error of the group: every
-// partition bears it.
+// partition bears it. aiokafka, which asks with up to version 3, looks only there too. It would take a response without
+// partitions to mean that the group has no offsets.
 func (s *Handlers) fetchOneGroup(req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetchResponse) {
 	var topics []wantedTopic
 	if req.Topics != nil {
@@ -208,7 +209,8 @@ func (s *Handlers) fetchOneGroup(req *kmsg.OffsetFetchRequest, resp *kmsg.Offset
 	in := group.FetchIn{Member: group.Member{Group: req.Group, Generation: -1}, TPs: partitionsOf(topics),
 		StableOnly: req.RequireStable}
 	found, code := s.fetchOffsets(in)
-	if resp.ErrorCode = api.CodeNumber(code); code != nil && req.Version >= 2 {
+	resp.ErrorCode = api.CodeNumber(code)
+	if code != nil && (req.Version > 3 || req.Version > 1 && !code.Retriable) {
 		return
 	}
 	if topics == nil {

@@ -13,20 +13,15 @@ import (
 	"sekali/internal/group"
 )
 
-const (
-	// aiokafkaPrefix begins the default client id of aiokafka, which has no other way to name itself.
-	aiokafkaPrefix = "aiokafka-"
-
-	// fenceWait is the longest that a rejected commit waits for the abort of its transaction.
-	fenceWait = 5 * time.Second
-)
+// fenceWait is the longest that a rejected commit waits for the abort of its transaction.
+const fenceWait = 5 * time.Second
 
 // fenceAbandoned aborts the transaction of an aiokafka producer whose offsets have lost a handover, and returns the
 // codes for it. That client stops for good on ILLEGAL_GENERATION without an abort, so its transaction would hold back
 // the readers of its output until the timeout. For a fence it has an exception that programs know.
 func (s *Handlers) fenceAbandoned(r *api.Request, in *group.CommitIn, txnID string, codes []*kerr.Error) []*kerr.Error {
 	lost := in.Generation < 0 && slices.Contains(codes, kerr.IllegalGeneration)
-	if !lost || !strings.HasPrefix(r.Header.ClientID, aiokafkaPrefix) {
+	if !lost || !strings.HasPrefix(r.Header.ClientID, group.AiokafkaPrefix) {
 		return codes
 	}
 
