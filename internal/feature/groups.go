@@ -68,7 +68,6 @@ type GroupSetting struct {
 	Doc     string
 
 	Feature string // what a value turns on, if an earlier release would ignore it
-	Without string // what the group would do on a mirror's target that is too old for Feature
 	Waits   string // a feature whose level the setting needs, but which only the group's later data turns on
 }
 
@@ -108,31 +107,25 @@ var GroupSettings = []GroupSetting{
 		Doc: "Whether a record at the delivery limit waits for a redrive if it gets no dead letter."},
 
 	{Name: FormerDeadTopicsSetting, Type: Text, Feature: QueueRules,
-		Doc:     "Earlier dead-letter topics, which may have the last copies of unresolved dead letters.",
-		Without: "it would not find the copies of letters in its former dead-letter topics"},
+		Doc: "Earlier dead-letter topics, which may have the last copies of unresolved dead letters."},
 
 	{Name: FormerIDsSetting, Type: Text, Feature: QueueRules,
-		Doc:     "The ids by which dead letters from before a mirror's takeover name the queue's topics.",
-		Without: "it would not find the copies of letters from before an earlier takeover"},
+		Doc: "The ids by which dead letters from before a mirror's takeover name the queue's topics."},
 
 	{Name: QueueHoldSetting, Type: Switch, Default: "false", Feature: QueueRules,
-		Doc:     "Whether retention by time waits for the records that the queue has not finished.",
-		Without: "retention would delete its unfinished records"},
+		Doc: "Whether retention by time waits for the records that the queue has not finished."},
 
 	{Name: OrderedSetting, Type: Switch, Default: "false", Feature: QueueRules,
-		Doc:     "Whether a record is delivered only when every earlier one with its key is finished.",
-		Without: "it would deliver the records of a key out of order"},
+		Doc: "Whether a record is delivered only when every earlier one with its key is finished."},
 
 	{Name: PassLettersSetting, Type: Switch, Default: "false", Feature: QueueRules,
 		Doc: "Whether an ordered queue goes on with a key, instead of blocking it, after a dead letter or parked record."},
 
 	{Name: PausedSetting, Type: Switch, Default: "false", Feature: QueueRules,
-		Doc:     "Whether the queue is paused, and delivers no records.",
-		Without: "it would deliver records although it is paused"},
+		Doc: "Whether the queue is paused, and delivers no records."},
 
 	{Name: TopicSetting, Type: Text, Feature: QueueRules,
-		Doc:     "The only topic that a worker of Go, HTTP or consume may make the queue begin.",
-		Without: "it would serve any topic"},
+		Doc: "The only topic that a worker of Go, HTTP or consume may make the queue begin."},
 }
 
 // GroupSettingNamed returns the row of a setting, or an empty one if the setting has no effect.

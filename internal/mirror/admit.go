@@ -134,7 +134,6 @@ func (d *discovery) enter(name string, has target.Topic, parts []journal.Partiti
 		Name: name, SourceID: d.metadata.Topics[name].ID, TargetID: has.ID, Partitions: parts, New: empty,
 		OldQueues: !d.sourceLevel6 && !d.metadata.Topics[name].QueueRules,
 	})
-	d.topics[name].oldTarget = !has.QueueRules
 	d.Log.Info("copying a topic", "topic", name, "partitions", len(parts))
 }
 

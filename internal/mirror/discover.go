@@ -99,7 +99,6 @@ func (d *discovery) review(ctx context.Context, t *topic, has target.Topic) erro
 			anew = same && t.mixed != nil
 			d.sourceLevel6 = d.sourceLevel6 || now.QueueRules
 			t.OldQueues = same && !d.sourceLevel6
-			t.oldTarget = !has.QueueRules
 		}
 	})
 

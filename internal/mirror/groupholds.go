@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"sekali/internal/feature"
 	"sekali/internal/mirror/policy"
 )
 
@@ -92,8 +91,7 @@ func (a *advancer) syncGroupHolds(ctx context.Context, source map[string]policy.
 			delete(now.copied, name)
 		case a.isRejection(err):
 			now.risks = append(now.risks, fmt.Sprintf("retention on the target may delete what group %q has not read, "+
-				"because its hold cannot be copied: %v; correct that, upgrade a target below feature level %d, or run the "+
-				"mirror with --exclude-groups", name, err, feature.Named(feature.GroupHolds).Level))
+				"because its hold cannot be copied: %v; correct that, or run the mirror with --exclude-groups", name, err))
 		default:
 			return err
 		}

@@ -91,9 +91,6 @@ func (a *advancer) strandedLetters() (risks []string) {
 
 		head := fmt.Sprintf("queue %q has open letters whose originals are gone, ", q.Group)
 		const orClose = ", or redrive or dismiss them on the source"
-		if t.oldTarget {
-			risks = append(risks, head+"which a target below feature level 6 forgets; upgrade it"+orClose)
-		}
 
 		for _, name := range a.copiedQueues[string(q.Group)].letterTopics {
 			mayHave := head + "and topic " + name + " may have their last copies; "

@@ -13,7 +13,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"sekali/internal/feature"
 	"sekali/internal/mirror/cut"
 	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/policy"
@@ -45,31 +44,17 @@ type copiedQueue struct {
 	at               time.Time
 	native, earliest bool
 	letterTopics     []string
-	rejected         error    // why the target lacks them
-	lacking          []string // those for which the target is too old, if it has the others
+	rejected         error // why the target lacks them
 }
 
 // shortfall says what the target lacks, if anything. That is a risk of a takeover, even for settings that a new queue
 // has unasked: without the hold, retention would delete records that the source would have kept.
 func (q copiedQueue) shortfall() string {
-	if q.rejected != nil {
-		return "its settings, which cannot be copied: " + q.rejected.Error() +
-			"; correct that, or run the mirror with --exclude-groups"
-	}
-	if len(q.lacking) == 0 {
+	if q.rejected == nil {
 		return ""
 	}
-
-	level, effects := 0, ""
-	for _, name := range q.lacking {
-		s := feature.GroupSettingNamed(name)
-		level = max(level, s.Level())
-		if s.Without != "" {
-			effects += "; " + s.Without
-		}
-	}
-	return fmt.Sprintf("%s, for which the target needs feature level %d%s; upgrade the target, and the mirror copies "+
-		"the rest", strings.Join(q.lacking, ", "), level, effects)
+	return "its settings, which cannot be copied: " + q.rejected.Error() +
+		"; correct that, or run the mirror with --exclude-groups"
 }
 
 // prepareQueues copies the settings of the queues, and returns their positions in the followed topics. It returns false
@@ -179,7 +164,7 @@ func (a *advancer) copyQueue(ctx context.Context, name string, native bool) (cop
 	q := copiedQueue{native: native, earliest: strings.EqualFold(want["share.auto.offset.reset"], "earliest")}
 	q.letterTopics = share.LetterTopics(want[share.FormerDeadTopicsSetting], want[share.DeadTopicSetting])
 	if err == nil {
-		q.lacking, err = policy.SyncQueue(ctx, a.journal.Target, name, want)
+		err = policy.SyncQueue(ctx, a.journal.Target, name, want)
 	}
 
 	q.at = time.Now()
@@ -190,9 +175,6 @@ func (a *advancer) copyQueue(ctx context.Context, name string, native bool) (cop
 		return q, err
 	}
 
-	if text := q.shortfall(); text != "" && !slices.Equal(q.lacking, a.copiedQueues[name].lacking) {
-		a.Log.Warn("after a takeover, a queue would go on without some settings", "queue", name, "without", text)
-	}
 	a.copiedQueues[name] = q
 	return q, nil
 }

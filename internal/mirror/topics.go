@@ -23,7 +23,6 @@ type topic struct {
 	parts         []*partition
 	settings      policy.Settings // nil until they and the ACLs are copied, which must precede the records (M13)
 	removed       bool            // the target no longer has the copy
-	oldTarget     bool            // the target is below feature level 6
 	mixed         error           // why the copy cannot go on at the present leader
 	rejected      journal.ID      // the target's topic that this run found in the way
 }

@@ -230,29 +230,6 @@ func TestPromotionChangesAllOwnersAtOnce(t *testing.T) {
 }
 
 func TestExpiredIDIsForgottenWithoutSeal(t *testing.T) {
-	wantExpiredIDForgotten(t, func(p *pair) {
-		p.promote()
-		p.wantSame("a")
-	})
-}
-
-// A node of release 0.3.0 reports no obstruction, and takes the floor of message ids only with a batch.
-func TestExpiredIDIsSealedAtAnOldNode(t *testing.T) {
-	wantExpiredIDForgotten(t, func(p *pair) {
-		old := proxy(func(_ string, resp kmsg.Response) {
-			if m, ok := resp.(*kmsg.MetadataResponse); ok {
-				fronttag.AttachTakeover(&m.UnknownTags, "")
-			}
-		})
-		_, err := takeover.Promote(t.Context(), old.target(p.to), name, false)
-		if end := p.to.bounds("a").End; err != nil || end != 3 {
-			t.Errorf("M13: two records and a seal end at %d: %v", end, err)
-		}
-	})
-}
-
-func wantExpiredIDForgotten(t *testing.T, promote func(*pair)) {
-	t.Helper()
 	p := newPair(t, "a")
 	p.from.set("a", "sekali.dedup.window.ms=3600000 sekali.dedup.header=id")
 	write := func(s *site, value string) {
@@ -269,7 +246,8 @@ func wantExpiredIDForgotten(t *testing.T, promote func(*pair)) {
 	must(t, err)
 	s.Topics[0].Partitions[0].IDFloor = 1 // the first id has expired on the source since the last append
 	must(t, j.Save(t.Context(), s))
-	promote(p)
+	p.promote()
+	p.wantSame("a")
 	write(p.to, "old")
 	write(p.to, "young")
 	p.to.wantValues("M13", "a", "old", "young", "old")

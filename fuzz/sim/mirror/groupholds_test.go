@@ -13,7 +13,6 @@ import (
 	"sekali/internal/mirror/policy"
 	"sekali/internal/share/grouphold"
 	"sekali/internal/testkit"
-	"sekali/sekalitest"
 )
 
 func (s *site) setGroup(group, name, value string) {
@@ -86,22 +85,4 @@ func TestTheMirrorTakesAwayOnlyHoldsThatItHasCopied(t *testing.T) {
 	p.from.setGroup("copied", grouphold.EnableSetting, "false")
 	p.to.awaitGroupHold("copied", false, "")
 	p.to.awaitGroupHold("local", true, "jobs")
-}
-
-func TestAGroupsHoldOnATargetOfLevel6IsARisk(t *testing.T) {
-	t.Parallel()
-	to := newSite(t, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "6"))
-	p := &pair{t, newSite(t, sekalitest.Topic("jobs", 1)), to}
-	p.from.commit("billing", "jobs", 0)
-	p.from.setGroup("billing", grouphold.EnableSetting, "true")
-	p.from.awaitGroupHold("billing", true, "jobs")
-
-	p.run(mirror.Options{})
-	p.catchUp()
-	p.wantRisk("M14", `may delete what group "billing" has not read`)
-	p.wantSwitchWaits(interval, `group "billing"`)
-
-	p.from.setGroup("billing", grouphold.EnableSetting, "false")
-	p.await("the end of the risk", func(s *journal.State) bool { return len(s.QueueRisks) == 0 })
-	must(t, p.switchOver())
 }

@@ -228,7 +228,7 @@ func (o Obstruction) Attach(tags *kmsg.Tags) {
 	tags.Set(takeoverTag, append([]byte{flag(o.DiskFull)}, o.Unwritable...))
 }
 
-// ObstructionOf reads the tag, which a node of release 0.3.0 does not send.
+// ObstructionOf reads the tag.
 func ObstructionOf(tags *kmsg.Tags) (Obstruction, bool) {
 	b, _ := findNumber(tags, takeoverTag)
 	if len(b) == 0 {

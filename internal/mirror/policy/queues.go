@@ -2,13 +2,10 @@ package policy
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/feature"
@@ -21,7 +18,7 @@ func ReadQueue(ctx context.Context, src kmsg.Requestor, group string, native boo
 	d, err := describeQueue(ctx, src, onSource, group)
 	want := withDefaults(d.own, native)
 
-	// A switch that is off is as good as unset, and an older target would reject even that.
+	// A switch that is off is as good as unset, and would make the target list its feature.
 	for _, s := range feature.GroupSettings {
 		isOff := s.Type == feature.Switch && strings.EqualFold(strings.TrimSpace(want[s.Name]), "false")
 		if isOff && s.Feature != "" {
@@ -69,34 +66,13 @@ func QueueChanges(ctx context.Context, tgt kmsg.Requestor, group string, want Se
 	return todo, err
 }
 
-// SyncQueue gives a group of the target the settings of a queue. A target rejects a whole request for one setting that
-// is above its feature level. It then gets the others, and lacking has the names of those that it has not taken.
-func SyncQueue(ctx context.Context, tgt kmsg.Requestor, group string, want Settings) (lacking []string, _ error) {
+// SyncQueue gives a group of the target the settings of a queue.
+func SyncQueue(ctx context.Context, tgt kmsg.Requestor, group string, want Settings) error {
 	todo, err := QueueChanges(ctx, tgt, group, want)
 	if err != nil {
-		return nil, err
+		return err
 	}
-
-	// A rejection does not tell the target's level, so the settings are left out level by level, from the highest.
-	err = alterQueue(ctx, tgt, group, todo)
-	for level := feature.Highest; level > 0 && errors.Is(err, kerr.InvalidConfig); level-- {
-		if left := leaveOut(todo, level); len(left) > 0 {
-			lacking = slices.Concat(left, lacking)
-			err = alterQueue(ctx, tgt, group, todo)
-		}
-	}
-	return lacking, err
-}
-
-// leaveOut takes from a request the values that would turn on a feature of a level, and returns their settings.
-func leaveOut(todo map[string]*string, level int) (names []string) {
-	for _, s := range feature.GroupSettings {
-		if s.Feature != "" && s.Level() == level && todo[s.Name] != nil {
-			names = append(names, s.Name)
-			delete(todo, s.Name)
-		}
-	}
-	return names
+	return alterQueue(ctx, tgt, group, todo)
 }
 
 // FormerIDs returns the entries of share.FormerID that a queue of the target has.

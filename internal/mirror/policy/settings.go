@@ -149,7 +149,6 @@ func changes(d description, want Settings) map[string]*string {
 	for name, known := range copiedSettings() {
 		have, has := d.own[name]
 		switch value, wanted := want[name]; {
-		case name == idMax && d.keepsIDLimit(want):
 		case wanted && (!has || !equal(known, have, value)):
 			all[name] = &value
 		case has && !wanted:
@@ -159,21 +158,6 @@ func changes(d description, want Settings) map[string]*string {
 	return all
 }
 
-// keepsIDLimit reports whether a copy's limit of message ids has to stay, although the source's is lower or absent.
-// That is so on a target with a default limit: its tables hold no more than the limit, so a smaller one could drop ids
-// that the source still knows. Any other target keeps what its source keeps, and takes the source's limit as it is.
-func (d description) keepsIDLimit(want Settings) bool {
-	if d.idDefault == 0 {
-		return false
-	}
-
-	have, wanted := d.own.number(idMax), cmp.Or(want.number(idMax), d.idDefault)
-	if have == 0 && d.own.Deduplicated() {
-		return d.idDefault > wanted
-	}
-	return have >= wanted
-}
-
 func equal(s store.Setting, a, b string) bool {
 	if a == b || s.Type != store.TypeDouble {
 		return a == b
@@ -181,11 +165,4 @@ func equal(s store.Setting, a, b string) bool {
 	x, errA := strconv.ParseFloat(a, 64)
 	y, errB := strconv.ParseFloat(b, 64)
 	return errA == nil && errB == nil && x == y
-}
-
-// redefinesIDs reports whether want changes a setting that targets up to 0.6.0 change only without a window.
-func redefinesIDs(own, want Settings) bool {
-	differs := func(name string) bool { return own.value(name) != want.value(name) }
-	return own.Deduplicated() && want.Deduplicated() &&
-		(differs(store.IDSettingPrefix+"header") || differs(store.IDSettingPrefix+"scope"))
 }

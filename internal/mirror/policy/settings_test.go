@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"context"
 	"errors"
 	"maps"
 	"math"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/sekalitest"
 )
@@ -87,7 +85,7 @@ func TestSettingsOfMessageIDsAreCopied(t *testing.T) {
 }
 
 // A cluster at level 6 describes and bounds message ids as 0.5.0 does.
-func TestTheLimitOfIDsBetweenReleases(t *testing.T) {
+func TestTheDefaultLimitOfAnOldSourceIsNotCopied(t *testing.T) {
 	t.Parallel()
 	const window = idWindow + "=60000"
 	old := start(t, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "6"), sekalitest.Topic("t", 1, window))
@@ -105,22 +103,6 @@ func TestTheLimitOfIDsBetweenReleases(t *testing.T) {
 	must(t, sync(old, tgt))
 	if got := limitOn(tgt); got != "" {
 		t.Errorf("the new target has the limit %s", got)
-	}
-
-	// An old target keeps a limit that its operator has raised, and takes no window that it would forget.
-	src := start(t, sekalitest.Topic("t", 1, window))
-	must(t, alter(t.Context(), old, "t", map[string]*string{idMax: new("900000")}))
-	for limitOn(old) == "" { // the node that describes it may be behind
-		time.Sleep(5 * time.Millisecond)
-	}
-	must(t, sync(src, old))
-	if got := limitOn(old); got != "900000" {
-		t.Errorf("the old target has the limit %q", got)
-	}
-
-	must(t, alter(t.Context(), src, "t", map[string]*string{idWindow: new("31d")}))
-	if err := sync(src, old); err == nil || !strings.Contains(err.Error(), "feature level") {
-		t.Errorf("a window of 31 days on the old target: %v", err)
 	}
 }
 
@@ -162,44 +144,6 @@ func TestOnlySettingsThatKeepMoreAreUrgent(t *testing.T) {
 		_, failed = CheckSettings(t.Context(), src, copied)
 		if err := failed["t"]; !errors.Is(err, c.want) {
 			t.Errorf("%s was copied as %s: %v, want %v", c.name, c.copied, err, c.want)
-		}
-	}
-}
-
-// strictTarget responds with its rejection, if it has one, to every change until its window is set to 0.
-type strictTarget struct {
-	rejection string
-	windows   []string // that were set
-}
-
-func (s *strictTarget) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
-	for _, c := range req.(*kmsg.IncrementalAlterConfigsRequest).Resources[0].Configs {
-		if c.Name == idWindow {
-			s.windows = append(s.windows, *c.Value)
-		}
-	}
-
-	var result kmsg.IncrementalAlterConfigsResponseResource
-	if s.rejection != "" && len(s.windows) == 0 {
-		result.ErrorCode, result.ErrorMessage = kerr.InvalidConfig.Code, &s.rejection
-	}
-	return &kmsg.IncrementalAlterConfigsResponse{Resources: []kmsg.IncrementalAlterConfigsResponseResource{result}}, nil
-}
-
-func TestOnlyAnOlderTargetLosesItsWindowForAnotherScope(t *testing.T) {
-	has, want := Settings{idWindow: "60000"}, Settings{idWindow: "60000", "sekali.dedup.scope": "partition"}
-	for _, c := range []struct {
-		rejection, windows string
-		fails              bool
-	}{
-		{"", "", false},
-		{"sekali.dedup.scope: it changes only while sekali.dedup.window.ms is 0", "0 60000", false},
-		{"another setting is invalid", "", true},
-	} {
-		tgt := &strictTarget{rejection: c.rejection}
-		err := syncTopic(t.Context(), tgt, "t", description{effective: has, own: has}, want)
-		if got := strings.Join(tgt.windows, " "); got != c.windows || (err != nil) != c.fails {
-			t.Errorf("after %q: the windows %q, and the error %v", c.rejection, got, err)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -91,26 +90,11 @@ func SettingsDiffer(ctx context.Context, tgt kmsg.Requestor, want map[string]Set
 	return all, nil
 }
 
-// onlyWithoutWindow is how a target up to 0.6.0 rejects another header or scope.
-const onlyWithoutWindow = "it changes only while " + idWindow + " is 0"
-
 func syncTopic(ctx context.Context, tgt kmsg.Requestor, topic string, d description, want Settings) error {
 	todo := changes(d, want)
 	if len(todo) == 0 {
 		return nil
 	}
-
-	// A window of 0 forgets all ids, so it is set only for a target that asks for it. The error code would not tell: it
-	// is that of any invalid setting.
-	err := alter(ctx, tgt, topic, todo)
-	if err == nil || !redefinesIDs(d.own, want) || !strings.Contains(err.Error(), onlyWithoutWindow) {
-		return err
-	}
-
-	if err := alter(ctx, tgt, topic, map[string]*string{idWindow: new("0")}); err != nil {
-		return err
-	}
-	todo[idWindow] = new(want[idWindow])
 	return alter(ctx, tgt, topic, todo)
 }
 
@@ -144,10 +128,6 @@ func alterResource(ctx context.Context, tgt kmsg.Requestor, kind kmsg.ConfigReso
 // description has the settings in force for a topic, and those of them that are set on the topic itself.
 type description struct {
 	effective, own Settings
-
-	// idDefault is the default of idMax, or 0 if there is none. effective lacks that default: it is a bound of the broker
-	// that has it, and must not become a limit of the copy.
-	idDefault int64
 }
 
 // describe puts each topic into exactly one of its results. Without names it asks for all settings.
@@ -156,7 +136,6 @@ func describe(ctx context.Context, r kmsg.Requestor, s side, topics []string,
 	all, failed := map[string]description{}, map[string]error{}
 	for part := range slices.Chunk(topics, perRequest) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
-		req.IncludeSynonyms = s == onTarget
 		for _, topic := range part {
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
 				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: names})
@@ -187,9 +166,7 @@ func descriptionOf(resp *kmsg.DescribeConfigsResponse, s side, topic string) (de
 			if c.Value == nil {
 				continue
 			}
-			if c.Name == idMax {
-				d.idDefault = defaultOf(c.ConfigSynonyms)
-			}
+			// The default limit of a source below feature level 7 is a bound of that broker, and not one of the topic.
 			if c.Name == idMax && c.Source != kmsg.ConfigSourceDynamicTopicConfig {
 				continue
 			}
@@ -205,14 +182,4 @@ func descriptionOf(resp *kmsg.DescribeConfigsResponse, s side, topic string) (de
 		return d, s.failure(res.ErrorCode, res.ErrorMessage, "DescribeConfigs on topic "+topic)
 	}
 	return description{}, errIncomplete
-}
-
-// defaultOf returns the built-in default among the sources of a number, or 0 if it has none.
-func defaultOf(sources []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym) (n int64) {
-	for _, s := range sources {
-		if s.Source == kmsg.ConfigSourceDefaultConfig && s.Value != nil {
-			n, _ = strconv.ParseInt(*s.Value, 10, 64)
-		}
-	}
-	return n
 }

@@ -42,8 +42,8 @@ func (plan *Plan) noteUnlinked(ctx context.Context, c *target.Client, s *journal
 		has, _ := policy.FormerIDs(ctx, c.Kafka(), queue)
 		lacking := slices.DeleteFunc(byQueue[queue], func(entry string) bool { return slices.Contains(has, entry) })
 		if len(lacking) > 0 {
-			plan.Notes = append(plan.Notes, fmt.Sprintf("a release after 0.4.0 finds the reasons and copies of the open "+
-				"letters of queue %q only if its %s has %s; add that with sekali group alter, from feature level 6 on",
+			plan.Notes = append(plan.Notes, fmt.Sprintf("sekali finds the reasons and copies of the open "+
+				"letters of queue %q only if its %s has %s; add that with sekali group alter",
 				queue, share.FormerIDsSetting, strings.Join(lacking, ",")))
 		}
 	}

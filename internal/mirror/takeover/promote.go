@@ -302,7 +302,6 @@ func (p *promotion) seal(ctx context.Context) error {
 		noProducers := c.NoProducers && !remembers[i]
 		if ends[i].End == 0 || noProducers {
 			if c.IDFloor > 0 && offset > 0 { // or a new record with an id that has expired would pass for a retry
-				a.Fallback = target.AppendSeal(nil, offset, now)
 				appends = append(appends, a)
 			}
 			continue

@@ -3,7 +3,6 @@ package target
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -20,9 +19,6 @@ type Append struct {
 	End     int64  // where the log must end
 	Batches []byte // at the source's offsets, without a gap from End on; not modified
 	IDFloor int64  // the source remembers no message id below this offset; 0: not known
-
-	// Fallback takes the place of Batches at a leader of release 0.3.0, which ignores the IDFloor of an empty append.
-	Fallback []byte
 }
 
 // Result is where a log ends. If Err is nil or ErrMoved, all below End is flushed and replicated.
@@ -40,11 +36,6 @@ func (w *Writer) Append(ctx context.Context, in []Append) []Result {
 	}
 
 	errs := w.c.toLeaders(ctx, ps, func(s *share) error {
-		in, err := withFallbacks(ctx, s, in)
-		if err != nil {
-			return err
-		}
-
 		// Each request takes as many partitions as fit into appendBytesMax, and at least one.
 		for items := s.items; len(items) > 0; {
 			n, size := 1, len(in[items[0]].Batches)
@@ -63,24 +54,6 @@ func (w *Writer) Append(ctx context.Context, in []Append) []Result {
 		out[i].Err = err
 	}
 	return out
-}
-
-// withFallbacks returns the appends in the form that the share's leader needs.
-func withFallbacks(ctx context.Context, s *share, in []Append) ([]Append, error) {
-	if !slices.ContainsFunc(s.items, func(i int) bool { return in[i].Fallback != nil }) {
-		return in, nil
-	}
-	if _, newer, err := askObstruction(ctx, s.leader, ""); newer || err != nil {
-		return in, err
-	}
-
-	in = slices.Clone(in)
-	for _, i := range s.items {
-		if in[i].Fallback != nil {
-			in[i].Batches = in[i].Fallback
-		}
-	}
-	return in, nil
 }
 
 func (w *Writer) produce(ctx context.Context, s *share, items []int, in []Append, out []Result) error {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sekali/internal/feature"
 )
 
 // The errors of the target, besides those of package kerr.
@@ -17,10 +19,12 @@ var (
 	ErrRejected    = errors.New("the target rejected the batches")
 	ErrGroupBusy   = errors.New("the group has members on the target")
 	ErrDiskFull    = errors.New("a disk of the target is full")
-	ErrIDsFull     = errors.New("the target has no room for more message ids; upgrade it, raise sekali.dedup.max.ids " +
+	ErrIDsFull     = errors.New("the target has no room for more message ids; raise sekali.dedup.max.ids " +
 		"of the topic there, or see its sekali cluster status")
 
 	errIncomplete = errors.New("the target's response is incomplete")
+	errTooOld     = fmt.Errorf("%w: it must run sekali %s or later, at feature level %d or above; upgrade it, or use "+
+		"the mirror commands of its own release", ErrUnsupported, feature.OldestRelease, feature.Oldest)
 )
 
 // Retriable reports whether the same call may succeed later.

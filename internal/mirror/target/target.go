@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/feature"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/mirror/owner"
 )
@@ -99,10 +100,10 @@ type Topic struct {
 	ID         [16]byte
 	Partitions int32
 	Owner      Owner
-	QueueRules bool // the target is at feature level 6 or above
 }
 
-// Topics returns all topics that the caller may describe, with every change that was made before the call.
+// Topics returns all topics that the caller may describe, with every change that was made before the call. It
+// fails with ErrUnsupported if they show a feature level below feature.Oldest.
 func (c *Client) Topics(ctx context.Context) (map[string]Topic, error) {
 	resp, err := c.metadata(ctx, nil)
 	if err != nil {
@@ -115,9 +116,13 @@ func (c *Client) Topics(ctx context.Context) (map[string]Topic, error) {
 		if t.Topic == nil || len(t.Partitions) == 0 {
 			return nil, errors.Join(errIncomplete, kerr.ErrorForCode(t.ErrorCode))
 		}
+		if _, tagged := fronttag.TopicOf(&t.UnknownTags); tagged && fronttag.LevelOf(&t.UnknownTags) < feature.Oldest {
+			return nil, errTooOld
+		}
+
 		text, _ := fronttag.OwnerOf(&t.UnknownTags)
 		by, _ := owner.Parse(text)
-		topics[*t.Topic] = Topic{t.TopicID, int32(len(t.Partitions)), by, fronttag.QueueRules(&t.UnknownTags)}
+		topics[*t.Topic] = Topic{t.TopicID, int32(len(t.Partitions)), by}
 	}
 
 	c.routes.Store(routesOf(resp))
@@ -135,25 +140,21 @@ func (c *Client) metadata(ctx context.Context, topics []kmsg.MetadataRequestTopi
 
 	a, ok := fronttag.AdmissionOf(&resp.UnknownTags)
 	if !ok {
-		return nil, fmt.Errorf("%w: all its nodes must run a release of sekali after 0.2.0", ErrUnsupported)
+		return nil, errTooOld
 	}
 	return resp, errorOf(a.Code, &a.Message)
 }
 
-// Obstruction returns what would hold up the writes of a mirror's takeover. A node of release 0.3.0 reports nothing.
+// Obstruction returns what would hold up the writes of a mirror's takeover.
 func (c *Client) Obstruction(ctx context.Context, mirror string) (fronttag.Obstruction, error) {
-	o, _, err := askObstruction(ctx, c.kafka, mirror)
-	return o, err
-}
-
-func askObstruction(ctx context.Context, of kmsg.Requestor, mirror string) (o fronttag.Obstruction, ok bool, _ error) {
 	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
 	fronttag.AttachOwner(&req.UnknownTags, "")
 	fronttag.AttachTakeover(&req.UnknownTags, mirror)
 
-	resp, err := req.RequestWith(ctx, of)
-	if err == nil {
-		o, ok = fronttag.ObstructionOf(&resp.UnknownTags)
+	resp, err := req.RequestWith(ctx, c.kafka)
+	if err != nil {
+		return fronttag.Obstruction{}, err
 	}
-	return o, ok, err
+	o, _ := fronttag.ObstructionOf(&resp.UnknownTags)
+	return o, nil
 }

@@ -436,19 +436,15 @@ func TestNoIDIsDroppedInItsWindow(t *testing.T) {
 	})
 }
 
-func TestACopyBelowLevel7WaitsAtItsLimit(t *testing.T) {
+func TestATargetBelowTheOldestLevelIsRejected(t *testing.T) {
 	t.Parallel()
-	const limit = "sekali.dedup.max.ids"
-	s := startSite(t, map[string]string{"sekali.dedup.window.ms": "3600000", limit: "3"},
-		sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "6"))
-	s.put(plain(0, "a", "b"))
+	old := sekalitest.Start(t, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "7"),
+		sekalitest.Topic("t", 1))
+	c, err := target.New(kgo.SeedBrokers(old.Addrs()...))
+	want(t, err, nil)
+	defer c.Close()
 
-	more := appendOf(plain(2, "c", "d"))
-	want(t, s.try(more).Err, target.ErrIDsFull)
-	want(t, s.w.Configure(t.Context(), "t", map[string]*string{limit: new("2")}), kerr.InvalidConfig)
-
-	more.IDFloor = 1
-	equal(t, s.try(more).End, 4)
+	want(t, settled(func() error { _, err := c.Topics(t.Context()); return err }), target.ErrUnsupported)
 }
 
 // list sends a tagged ListOffsets for the end of a partition to its leader.

@@ -2,7 +2,6 @@ package target
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -16,8 +15,8 @@ import (
 // topicsPerRequest keeps a request within the target's limits on its size and its time.
 const topicsPerRequest = 100
 
-// ownersPerRequest is the same for changes of owners, at a node that commits them together.
-const ownersPerRequest = 1000
+// changesPerRequest is the same for changes of settings, which a node commits together.
+const changesPerRequest = 1000
 
 // journalSettings keep the target's defaults from compacting a journal, and let a shortened one free its space soon.
 // By segment.ms its second copies of records also leave the disk while little is written.
@@ -135,7 +134,7 @@ func changeOf(topic string, set map[string]*string) change {
 }
 
 func (w *Writer) alter(ctx context.Context, changes []change) (errs []error) {
-	for some := range slices.Chunk(changes, w.changesPerRequest(ctx, len(changes))) {
+	for some := range slices.Chunk(changes, changesPerRequest) {
 		resp, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: some}).RequestWith(ctx, w)
 		results := map[string]error{}
 		if err == nil {
@@ -148,20 +147,6 @@ func (w *Writer) alter(ctx context.Context, changes []change) (errs []error) {
 		}
 	}
 	return errs
-}
-
-// changesPerRequest keeps requests short for a node of release 0.3.0, which commits each topic by itself.
-func (w *Writer) changesPerRequest(ctx context.Context, total int) int {
-	if total <= topicsPerRequest {
-		return topicsPerRequest
-	}
-
-	if to, err := w.controller(ctx); err == nil {
-		if _, newer, _ := askObstruction(ctx, to, ""); newer {
-			return ownersPerRequest
-		}
-	}
-	return topicsPerRequest
 }
 
 // Grow raises the number of a topic's partitions to total.
@@ -186,19 +171,9 @@ func (w *Writer) Delete(ctx context.Context, id [16]byte) error {
 		return err
 	}
 
-	// A node of release 0.3.0 ignores the tag, and would also delete a topic that has been promoted meanwhile.
-	// A request without topics shows whether the node checks the owner.
 	req := kmsg.NewPtrDeleteTopicsRequest()
-	resp, err := w.send(ctx, to, req)
-	if err != nil {
-		return err
-	}
-	if _, checked := fronttag.AdmissionOf(fronttag.OwnerTags(resp)); !checked {
-		return fmt.Errorf("%w: to delete a copy, all its nodes must run a release after 0.3.0", ErrUnsupported)
-	}
-
 	req.Topics = []kmsg.DeleteTopicsRequestTopic{{TopicID: id}}
-	resp, err = w.send(ctx, to, req)
+	resp, err := w.send(ctx, to, req)
 	if err != nil {
 		return err
 	}
