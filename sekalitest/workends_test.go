@@ -15,9 +15,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"sekali"
 	"sekali/internal/front"
 	"sekali/sekalitest"
@@ -435,27 +432,17 @@ func TestRejectDropsWhereNobodyAskedToKeep(t *testing.T) {
 	}
 }
 
-// 0.4.0 rejects the newer acknowledgements as invalid.
-func TestWorkFallsBackToOlderAcknowledgements(t *testing.T) {
+func TestWorkRunsNoJobAtALevelThatMayRejectItsVerdict(t *testing.T) {
 	inBubble(t, func(d *desk) {
 		d.ensure()
 		d.put(0, "a")
 
-		var postponed time.Time
-		d.serve(sekali.WorkOptions{}, func(_ context.Context, job *sekali.Job) error {
-			d.Inject(sekalitest.Rule{Request: kmsg.ShareAcknowledge, Do: sekalitest.Refuse(kerr.InvalidRequest.Code)})
-			if job.Count == 1 {
-				postponed = time.Now()
-				return sekali.Postpone(time.Minute)
-			}
-			return sekali.Reject(fmt.Errorf("after %v", time.Since(postponed).Truncate(time.Second)))
+		err := d.db.Work(d.ctx, "q", "in", sekali.WorkOptions{}, func(context.Context, *sekali.Job) error {
+			d.t.Error("a job runs")
+			return nil
 		})
-		d.settled(0, 1)
-
-		if got, err := d.db.Letters(d.ctx, "q", sekali.LetterOptions{}); len(got) != 1 || got[0].Reason != "after 1m0s" {
-			d.t.Errorf("the letters are %+v, %v", got, err)
-		}
-	})
+		d.fails(err, errors.ErrUnsupported)
+	}, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "5"))
 }
 
 func TestAQueueServesOnlyItsTopic(t *testing.T) {

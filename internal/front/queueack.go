@@ -136,6 +136,16 @@ func (h *held) outcome(v Verdict, resp *kmsg.ShareAcknowledgeResponse) *Error {
 	return err
 }
 
+// CheckVerdicts fails if the broker is known to take delays, but may reject Postpone, SetAside and GiveUp, as 0.4.0
+// does. A job would then run again before the time that it has named.
+func (c Caller) CheckVerdicts(ctx context.Context, topic string) error {
+	if to, _, err := c.route(ctx, topic); err == nil && to.Delays && !to.QueueRules {
+		return &Error{Kind: ErrRejected, Cause: errors.ErrUnsupported,
+			Message: "a worker needs feature level 6; upgrade every node, and see sekali cluster status"}
+	}
+	return nil
+}
+
 // queueError is codeError for the whole of a share group's request.
 func queueError(code int16, message *string, group string) *Error {
 	err := codeError(code, message, "queue", group)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"time"
 
 	"sekali/internal/front"
@@ -63,24 +62,18 @@ func (j *job) sendFailure(ctx context.Context, f *failure) error {
 	switch f.Ack {
 	case front.Reject:
 		j.warnOf("sekali: a job rejected its record", f.cause)
-		return j.settle(ctx, f.Verdict, front.GiveUp, front.Reject)
+		return j.settle(ctx, f.Verdict, front.GiveUp)
 	case front.Postpone:
-		return j.delay(ctx, f.Verdict, front.Postpone, front.Return)
+		return j.delay(ctx, f.Verdict, front.Postpone)
 	default:
 		j.warnOf("sekali: a job failed", f.cause)
 		return j.release(ctx, f.Verdict)
 	}
 }
 
-// settle sends a verdict with the first of the acknowledgements that the broker takes. The later ones are for 0.4.0.
-func (j *job) settle(ctx context.Context, v front.Verdict, acks ...front.Ack) (err error) {
-	for _, v.Ack = range acks {
-		err = j.retry(ctx, func() error { return j.Caller.Settle(ctx, v, j.Receipt) })
-		if !errors.Is(err, front.ErrInvalid) {
-			break
-		}
-	}
-	return err
+func (j *job) settle(ctx context.Context, v front.Verdict, ack front.Ack) error {
+	v.Ack = ack
+	return j.retry(ctx, func() error { return j.Caller.Settle(ctx, v, j.Receipt) })
 }
 
 // release gives back a delivery that has failed. A delay that is over already does not cut the backoff short.
@@ -93,15 +86,15 @@ func (j *job) release(ctx context.Context, v front.Verdict) error {
 
 // delay gives the record back until the time that the job has named. If the queue cannot keep it that long, the record
 // waits for a redrive instead, since an early payment cannot be taken back.
-func (j *job) delay(ctx context.Context, v front.Verdict, acks ...front.Ack) error {
-	refusal := j.settle(ctx, v, acks...)
+func (j *job) delay(ctx context.Context, v front.Verdict, ack front.Ack) error {
+	refusal := j.settle(ctx, v, ack)
 	if refusal == nil || ctx.Err() != nil {
 		return refusal
 	}
 
 	if errors.Is(refusal, front.ErrInvalid) {
 		reason := fmt.Sprintf("the job asked for a delay of %v, which was rejected: %v; %s", *v.Delay, refusal, v.Reason)
-		if j.setAside(ctx, reason) == nil {
+		if j.settle(ctx, front.Verdict{Reason: reason}, front.SetAside) == nil {
 			j.warnOf("sekali: a job's delay was rejected, so its record waits for a redrive", refusal)
 			return nil
 		}
@@ -109,21 +102,6 @@ func (j *job) delay(ctx context.Context, v front.Verdict, acks ...front.Ack) err
 
 	j.warnOf("sekali: a job's delay was rejected, so the queue's backoff applies", refusal)
 	return j.backOff(ctx, v.Reason)
-}
-
-// setAside makes the record wait for a redrive. A broker of 0.4.0 can do that only with a dead-letter topic.
-func (j *job) setAside(ctx context.Context, reason string) error {
-	v := front.Verdict{Reason: reason}
-	err := j.settle(ctx, v, front.SetAside)
-	if !errors.Is(err, front.ErrInvalid) {
-		return err
-	}
-
-	settings, _ := j.settings(ctx)
-	if strings.TrimSpace(settings[share.DeadTopicSetting]) == "" {
-		return err
-	}
-	return j.settle(ctx, v, front.Reject)
 }
 
 // backOff releases the record with the queue's backoff, or else with the worker's own.
@@ -189,17 +167,9 @@ func (w *worker) abandon(jobs ...*job) {
 // postpone gives records back without using a delivery, since they have not failed. If it does not get through, their
 // locks expire.
 func (w *worker) postpone(delay time.Duration, receipts ...front.Receipt) {
-	v := front.Verdict{}
+	v := front.Verdict{Ack: front.Postpone}
 	if delay > 0 {
 		v.Delay = &delay
 	}
-
-	// A broker of 0.4.0 rejects Postpone, and then gets Return without the delay.
-	for _, ack := range []front.Ack{front.Postpone, front.Return} {
-		v.Ack = ack
-		if err := w.Caller.Settle(w.reporting, v, receipts...); err == nil || front.Temporary(err) {
-			return
-		}
-		v.Delay = nil
-	}
+	_ = w.Caller.Settle(w.reporting, v, receipts...)
 }

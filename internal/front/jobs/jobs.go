@@ -109,6 +109,9 @@ func Run(ctx context.Context, c Config) error {
 	first := w.borrow()
 	err := w.retry(w.taking, func() error { return w.open(w.taking, first, txnTimeout) })
 	w.giveBack(first)
+	if err == nil {
+		err = w.Caller.CheckVerdicts(w.taking, w.Topic)
+	}
 
 	for err == nil {
 		err = w.retry(w.taking, w.take)
