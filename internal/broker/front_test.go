@@ -393,8 +393,6 @@ func TestFrontPendingWithoutWaiting(t *testing.T) {
 		frontWant(t, "the record behind it", got[1].Err, front.ErrPending)
 		return nil
 	}), nil)
-	_, err := c.Append(ctx, "t", both, front.AppendOptions{PartitionsMax: 1})
-	frontWant(t, "two partitions", err, front.ErrInvalid)
 	if b, err := c.Bounds(ctx, "t"); err != nil || b[1].End != 0 {
 		t.Errorf("bounds %v, %v", b, err)
 	}

@@ -26,9 +26,8 @@ func (s *Server) newAPI() *webapi.API {
 			Streams: c.StreamsMax, Wait: c.WaitMax, Timeout: c.Timeout, IdempotencyMs: c.IdempotencyMs,
 		},
 		Front: s.front, Clock: s.clk, Pool: s.pool, Console: console.Path,
-		Upgraded: s.upgraded, Warn: s.complaints.Warn, MaySomewhere: s.authorizer.MaySomewhere,
+		Warn: s.complaints.Warn, MaySomewhere: s.authorizer.MaySomewhere,
 		HasIDRuns: func() bool { return cluster.LevelOf(s.core.View()) >= feature.Named(feature.IDRuns).Level },
-		CatchUp:   func() bool { return !s.clustered || s.core.CatchUp(c.Timeout) },
 		NoID:      s.postNoID,
 		Release:   func(n int64) { s.budget.release(&charge{n: n}) },
 		May: func(by audit.Actor, op auth.Operation, kind auth.ResourceType, name string) bool {
@@ -47,13 +46,10 @@ func (s *Server) postNoID(by auth.Principal, topic string) {
 	s.notices.Post(notice.Notice{Kind: notice.NoID, Subject: notice.Subject{Client: client, Topic: topic}})
 }
 
-// upgraded reports whether all nodes place and spell the records of an HTTP request as this one does.
-func (s *Server) upgraded() bool { return !s.clustered || s.core.View().Verifies() }
-
 // waiveKeys lets a tagged batch of a request with an Idempotency-Key have records without keys under the scope
 // partition: that key sends their repeat to the same partition. ids may be nil.
 func (s *Server) waiveKeys(ids *idmap.Batch) {
-	if ids != nil && ids.Keyless != idmap.None && s.upgraded() &&
+	if ids != nil && ids.Keyless != idmap.None &&
 		!slices.ContainsFunc(ids.IDs, func(id idmap.ID) bool { return !id.Strict }) {
 		ids.Keyless = idmap.None
 	}

@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"sekali/internal/front"
@@ -105,38 +104,6 @@ func TestHTTPProxySpelling(t *testing.T) {
 	n.wantValues("t", true, `{"a":1.50,"a":"&"}`, `"\uD83D"`, "v", "")
 }
 
-// Nodes see the feature level rise at different times, so a repeat may go either way.
-func TestHTTPProxyRepeatInTheOtherSpelling(t *testing.T) {
-	for _, scope := range []string{"topic", "partition"} {
-		n, w := startWeb(t)
-		n.topic("t", 12, scoped(scope))
-		var upgraded atomic.Bool
-		n.web.api.Upgraded = upgraded.Load
-		var want []string
-		for _, firstKey := range []string{`plain`, `Jos\u00e9`} {
-			for _, before := range []bool{false, true} {
-				for step, died := int32(1), true; died; step++ {
-					id := len(want)
-					body := fmt.Sprintf(`{"records": [{"key": "%s", "value": %d}, {"key": "a\u0026b", "value": %d}]}`,
-						firstKey, id, id+1)
-					upgraded.Store(before)
-					m := n.dieAt(step, func() {})
-					first := w.do(proxyT, body, proxyAsJSON, keyed(id))
-					died = m.left.Load() <= 0
-					n.dieAt(0, nil)
-					upgraded.Store(!before)
-					again := w.insist(proxyT, body, proxyAsJSON, keyed(id))
-					if again.status != 200 || !died && (again.body != first.body || !again.replayed()) {
-						t.Fatalf("scope %s, step %d:\n%v\n%v", scope, step, first, again)
-					}
-					want = append(want, fmt.Sprint(id), fmt.Sprint(id+1))
-				}
-			}
-		}
-		n.wantValues("t", true, want...)
-	}
-}
-
 func TestHTTPProxyMetadata(t *testing.T) {
 	const partition = `{"partition":0,"leader":1,"replicas":[{"broker":1,"leader":true,"in_sync":true}]}`
 	n, w := startWeb(t)
@@ -178,27 +145,9 @@ func TestHTTPProbes(t *testing.T) {
 	s.awaitStreams(0)
 }
 
-// Two attempts at nodes that disagree on the level may run at once, so they have to meet in one partition.
-func TestHTTPProxyPlacesAlikeAtEveryLevel(t *testing.T) {
+// An attempt that 0.2.0 has stored and its repeat have to meet in one partition.
+func TestHTTPProxyPlacesAKeyedRequestByItsEscapes(t *testing.T) {
 	n, w := startWeb(t)
 	n.topic("t", 12, scoped("partition"))
-	var upgraded atomic.Bool
-	n.web.api.Upgraded = upgraded.Load
-	for _, level := range []bool{false, true} {
-		upgraded.Store(level)
-		w.want(200, `"partition":2,`, proxyT, `{"records": [{"key": "Jos\u00e9", "value": 1}]}`, proxyAsJSON, keyed(level))
-	}
-}
-
-func TestHTTPNodeBehindTheLevelRejectsNoStoredRequest(t *testing.T) {
-	n, w := startWeb(t)
-	n.topic("t", 1, scoped("topic"))
-	var behind atomic.Bool
-	n.web.api.Upgraded = func() bool { return !behind.Load() }
-	n.web.api.CatchUp = func() bool { return behind.Swap(false) }
-	const body = `{"value_schema": "ignored", "records": [{"value": 1}]}`
-	w.want(200, `"offset":0`, proxyT, body, proxyAsJSON, keyed("k"))
-	behind.Store(true)
-	w.want(503, "send the request again", proxyT, body, proxyAsJSON, keyed("k"))
-	w.want(200, `"offset":0`, proxyT, body, proxyAsJSON, keyed("k"))
+	w.want(200, `"partition":2,`, proxyT, `{"records": [{"key": "Jos\u00e9", "value": 1}]}`, proxyAsJSON, keyed("k"))
 }

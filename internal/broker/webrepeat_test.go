@@ -74,12 +74,3 @@ func TestHTTPRejectionsAdviseTheSameKey(t *testing.T) {
 		t.Errorf("a conflict is final: %s", got.body)
 	}
 }
-
-func TestHTTPProxyNamesTheLevelThatLimitsIt(t *testing.T) {
-	n, w := startWeb(t, "sekali.http.records.max=3")
-	n.topic("t", 1, map[string]string{"sekali.dedup.window.ms": "3600000", "max.message.bytes": "1000"})
-	n.web.api.Upgraded = func() bool { return false }
-	for _, records := range []string{sizedRecords(4, 1), sizedRecords(2, 500)} {
-		w.want(413, "feature level 3", proxyT, "{"+records+"}", proxyAsJSON, keyed("k"))
-	}
-}

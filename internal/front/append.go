@@ -20,10 +20,9 @@ const (
 
 // AppendOptions are the options of Append.
 type AppendOptions struct {
-	Expect        *Position // the records go to that partition, and only if its log ends at that offset
-	FirstAlone    bool      // the other partitions are sent only after that of record 0 has succeeded
-	NoWait        bool      // ErrPending is returned and not waited out
-	PartitionsMax int       // if above 0, records for more partitions are ErrInvalid
+	Expect     *Position // the records go to that partition, and only if its log ends at that offset
+	FirstAlone bool      // the other partitions are sent only after that of record 0 has succeeded
+	NoWait     bool      // ErrPending is returned and not waited out
 
 	// Split lets a partition's records take several batches, of which a failure may leave the first ones stored.
 	Split bool

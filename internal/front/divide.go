@@ -81,10 +81,6 @@ func (a *appending) divide(to *route) *Error {
 		p.bytes = size
 		p.ids = p.ids || r.ID != ""
 	}
-
-	if most := a.o.PartitionsMax; most > 0 && len(open) > most {
-		return errorf(ErrInvalid, "the records go to %d partitions, and sekali.http.partitions.max is %d", len(open), most)
-	}
 	return nil
 }
 

@@ -50,10 +50,6 @@ type Config struct {
 	May func(audit.Actor, auth.Operation, auth.ResourceType, string) bool
 	// MaySomewhere is May for any resource of a type.
 	MaySomewhere func(auth.Principal, auth.Operation, auth.ResourceType) bool
-	// Upgraded reports whether no node below feature level 3 can get the repeat of a request.
-	Upgraded func() bool
-	// CatchUp reports whether Upgraded knows of every change before the call. It may wait for that.
-	CatchUp func() bool
 	// HasIDRuns reports whether every node can keep any number of message ids.
 	HasIDRuns func() bool
 	// Warn logs what clients can provoke, so it must limit its rate.
@@ -259,26 +255,7 @@ func (c *call) execute(op operation) error {
 	c.ctx, cancel = context.WithTimeout(c.ctx, c.Timeout)
 	defer cancel()
 
-	// The level is read before the handler runs, because it may rise meanwhile. A problem that lists results is
-	// passed on as it is, since some records may be stored.
-	limited := c.r.Method == http.MethodPost && !c.Upgraded()
-	err := op.run(c)
-	if limited && err != nil && problemOf(err).Extra["results"] == nil &&
-		c.rejectsOnStaleLevel(problemOf(err).Status) {
-		return problem.New(http.StatusServiceUnavailable, "unavailable",
-			"the cluster's feature level may have changed; send the request again")
-	}
-	return err
-}
-
-// rejectsOnStaleLevel reports whether a rejection under the limits of a lower feature level may be wrong. A node that
-// has seen the level rise may have stored an earlier attempt.
-func (c *call) rejectsOnStaleLevel(status int) bool {
-	switch status {
-	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
-		return !c.CatchUp() || c.Upgraded()
-	}
-	return false
+	return op.run(c)
 }
 
 func parseQuery(raw string, known []string) (url.Values, error) {

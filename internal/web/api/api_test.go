@@ -146,28 +146,23 @@ func FuzzBodies(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		sent := bytes.Clone(body)
-		var errs [14]error
+		var errs [12]error
 		var w write
 		w, _, errs[0] = parseProduce(body, testLimits)
 		records := w.records
 		_, errs[1] = parseWrites(body, testLimits)
 		_, errs[2] = parseOffsets(body, testLimits)
-		_, errs[3] = parseProxy(body, false, testLimits)
-		_, errs[4] = parseProxy(body, true, testLimits)
 		_, _, errs[5] = parsePrepare(body, testLimits)
 		_, _, errs[10] = parseTake(body, testLimits)
 		_, errs[11] = parseReceipts(body, testLimits, &front.Verdict{Ack: front.Release})
-		_, _, errs[12] = parseQueue(body)
-		_, errs[13] = parseLetters(body, testLimits, new(bool))
+		_, _, errs[3] = parseQueue(body)
+		_, errs[4] = parseLetters(body, testLimits, new(bool))
 		_, _, errs[6] = parseComplete(body)
-		_, errs[7] = parseProxy(body, true, nil)
+		_, errs[7] = parseProxy(body, true)
 		_, errs[9] = parseCreate(body)
-		var lenient *proxyBody
-		if lenient, errs[8] = parseProxy(body, false, nil); errs[8] == nil {
-			_, errs[8] = lenient.ambiguous()
-		}
-		if errs[3] == nil && errs[8] != nil || errs[4] == nil && errs[7] != nil {
-			t.Fatalf("only the strict parser accepts it: %v, %v", errs[7], errs[8])
+		var proxied *proxyBody
+		if proxied, errs[8] = parseProxy(body, false); errs[8] == nil {
+			_, errs[8] = proxied.ambiguous()
 		}
 		if !bytes.Equal(sent, body) {
 			t.Fatal("the body was changed")

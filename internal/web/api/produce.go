@@ -105,11 +105,7 @@ func (c *call) produceRecords(topic string, records []front.Record, expect *fron
 		return err
 	}
 
-	o := front.AppendOptions{Expect: expect}
-	if !c.Upgraded() { // the repeat may reach a node that counts every partition
-		o.PartitionsMax = c.Partitions
-	}
-	results, err := c.store(topic, records, key, o)
+	results, err := c.store(topic, records, key, front.AppendOptions{Expect: expect})
 	err = key.explain(err, topic)
 	if results == nil {
 		return err

@@ -84,8 +84,6 @@ func (c *call) proxyProduce() error {
 	}
 
 	switch {
-	case w.stored == 0 && w.records.strict && errors.Is(err, front.ErrTooLarge):
-		return belowLevel(problemOf(err))
 	case w.stored == 0:
 		return w.once.explain(err, w.topic)
 	case err != nil: // many producers look only at the status
@@ -101,12 +99,6 @@ func (c *call) proxyProduce() error {
 	return w.sendOffsets()
 }
 
-// belowLevel adds why a request is held to limits that this route otherwise lacks.
-func belowLevel(p *problem.Problem) error {
-	p.Detail += "; until the cluster reaches feature level 3, a request with an " + keyHeader + " has the limits of /v1"
-	return p
-}
-
 func (w *proxyWrite) parse() (err error) {
 	kind, _, _ := mime.ParseMediaType(w.r.Header.Get("Content-Type"))
 	if kind != proxyJSON && kind != proxyBinary {
@@ -119,15 +111,8 @@ func (w *proxyWrite) parse() (err error) {
 		return err
 	}
 
-	var strict *Limits
-	if w.once != nil && !w.Upgraded() { // the repeat may reach a node that would reject anything more
-		strict = &w.Limits
-	}
-	w.records, err = parseProxy(w.body, kind == proxyBinary, strict)
+	w.records, err = parseProxy(w.body, kind == proxyBinary)
 	if err != nil {
-		if p := problemOf(err); strict != nil && p.Status == http.StatusRequestEntityTooLarge {
-			return belowLevel(p)
-		}
 		return err
 	}
 	w.memory.shrink(w.writeMemory(w.records.count, 0))
@@ -161,9 +146,6 @@ func (w *proxyWrite) prepare(r front.Record, s spelling) front.Record {
 func (w *proxyWrite) storeAs(s spelling) error {
 	w.progress = progress{placed: slices.Grow(w.placed[:0], w.records.count)}
 	key, o := w.keyAs(s), front.AppendOptions{Split: true, SkipLarge: w.once == nil}
-	if w.records.strict && s == verbatim {
-		o.Split, o.PartitionsMax = false, w.Partitions
-	}
 
 	chunk := make([]front.Record, 0, min(w.records.count, w.chunkRecords()))
 	err := w.records.each(func(r front.Record) {

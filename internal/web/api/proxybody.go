@@ -18,7 +18,6 @@ import (
 type proxyBody struct {
 	text   []byte
 	binary bool
-	strict bool // as the other routes are; otherwise as lenient as the proxy
 
 	count        int
 	first        front.Record // as each gives it
@@ -26,9 +25,9 @@ type proxyBody struct {
 	valueless    []int        // the first record with a key but without the field value, if any
 }
 
-// parseProxy checks a whole body. With limits it is strict, and their number of records applies.
-func parseProxy(text []byte, binary bool, l *Limits) (*proxyBody, error) {
-	b := &proxyBody{text: text, binary: binary, strict: l != nil}
+// parseProxy checks a whole body. It is as lenient as the proxy.
+func parseProxy(text []byte, binary bool) (*proxyBody, error) {
+	b := &proxyBody{text: text, binary: binary}
 	if !utf8.Valid(text) {
 		return nil, invalid("the body is not valid UTF-8")
 	}
@@ -48,15 +47,13 @@ func parseProxy(text []byte, binary bool, l *Limits) (*proxyBody, error) {
 		return nil, err
 	case b.count == 0:
 		return nil, invalid(`"/records": must have at least one record`)
-	case l != nil && b.count > l.Records:
-		return nil, tooManyRecords(l.Records)
 	}
 	return b, nil
 }
 
 // each decodes the records in order. JSON keys and values are as they were sent, with their white space.
 func (b *proxyBody) each(use func(front.Record)) error {
-	d := newDecoder(b.text, jsontext.AllowDuplicateNames(!b.strict), jsontext.AllowInvalidUTF8(!b.strict))
+	d := newDecoder(b.text, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 	lists, n := 0, 0
 	return d.whole(func(name string) bool {
 		switch name {
@@ -77,9 +74,7 @@ func (b *proxyBody) each(use func(front.Record)) error {
 				}
 			})
 		case "key_schema", "key_schema_id", "value_schema", "value_schema_id": // the proxy ignores them for these types
-			if string(d.raw()) != "null" && b.strict {
-				d.fail("schemas are not supported; send the serialized bytes as %s", proxyBinary)
-			}
+			d.raw()
 		default:
 			return false
 		}
@@ -112,8 +107,6 @@ func (b *proxyBody) content(d *decoder) []byte {
 		return nil
 	case !b.binary:
 		return d.raw()
-	case b.strict:
-		return d.base64()
 	}
 
 	v, err := base64.RawStdEncoding.AppendDecode([]byte{}, bytes.TrimRight(d.text(), "=\r\n"))
@@ -127,7 +120,7 @@ func (b *proxyBody) partition(d *decoder) *int32 {
 	if d.null() {
 		return nil
 	}
-	if b.strict || d.in.PeekKind() != '"' {
+	if d.in.PeekKind() != '"' {
 		return new(d.partition())
 	}
 	n, err := strconv.ParseUint(string(d.text()), 10, 31)
@@ -141,7 +134,7 @@ func (b *proxyBody) partition(d *decoder) *int32 {
 type spelling bool
 
 const (
-	verbatim   spelling = false // with the sender's escapes, as nodes below feature level 3 store them
+	verbatim   spelling = false // with the sender's escapes, as 0.2.0 has stored them
 	normalized spelling = true
 )
 

@@ -6,19 +6,18 @@ import (
 	"sekali/internal/front"
 )
 
-// storeOnce stores a request that has an Idempotency-Key. An earlier attempt may have used the other spelling, whose
-// records have other content and other partitions; then the request is completed in that one.
+// storeOnce stores a request that has an Idempotency-Key. An earlier attempt may have been stored verbatim, which
+// gives other content and other partitions; then the request is completed in that spelling.
 //
 // Record 0 tells which it was: nothing is stored before it, and its digest differs between the spellings.
 func (w *proxyWrite) storeOnce() error {
-	own := spelling(!w.records.strict)
 	var err error
 	w.ambiguous, err = w.records.ambiguous()
 	if err != nil {
 		return err
 	}
 	if !w.ambiguous {
-		return w.storeAs(own)
+		return w.storeAs(normalized)
 	}
 
 	t, err := w.as.Topic(w.ctx, w.topic)
@@ -30,18 +29,18 @@ func (w *proxyWrite) storeOnce() error {
 		return w.storeAs(verbatim)
 	}
 
-	failure := w.storeAs(own)
-	mayBeOtherSpelling := errors.Is(failure, front.ErrConflict) || errors.Is(failure, front.ErrTooLarge)
-	if w.stored > 0 || !mayBeOtherSpelling {
+	failure := w.storeAs(normalized)
+	mayBeVerbatim := errors.Is(failure, front.ErrConflict) || errors.Is(failure, front.ErrTooLarge)
+	if w.stored > 0 || !mayBeVerbatim {
 		return failure
 	}
 
-	if begun, err := w.begunAs(!own); err != nil {
+	if begun, err := w.begunAs(verbatim); err != nil {
 		return err
 	} else if !begun {
 		return failure
 	}
-	return w.storeAs(!own)
+	return w.storeAs(verbatim)
 }
 
 // begunAs reports whether record 0 is stored in a spelling.

@@ -83,8 +83,8 @@ func (c *call) ensureReceipts() error {
 		c.liftFittedLimit()
 		err = owner.EnsureTopic(c.ctx, WritesTopic, 1, settings)
 
-		// A longer window is rejected while it would leave out keys, as in a rolling upgrade. The present one protects
-		// no fewer requests than it did yesterday, so it is no reason to turn them all away.
+		// A longer window is rejected while it would leave out keys, as after added partitions. The present one
+		// protects no fewer requests than it did yesterday, so it is no reason to turn them all away.
 		if errors.Is(err, front.ErrInvalid) && t.Dedup.WindowMs < c.IdempotencyMs {
 			c.Warn("keys of /v1/writes are remembered for less than sekali.http.idempotency.ms, until the topic accepts "+
 				"that window", "topic", WritesTopic, "window_ms", t.Dedup.WindowMs, "err", err)
