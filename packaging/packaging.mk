@@ -33,7 +33,7 @@ arm64-check: build ## the linux/arm64 binary under qemu, through a kill; then it
 	GO='$(GO)' ./deploy/test/arm64.sh
 
 chart-check: build ## the chart on Kubernetes' control plane: upgrades, volumes, TLS, users, access from outside (as root)
-	released=$$(./packaging/released.sh a2ef75b) && RELEASED=$$released ./deploy/test/chart.sh
+	released=$$(./packaging/released.sh $(RELEASE_070)) && RELEASED=$$released ./deploy/test/chart.sh
 
 image-check: ## the last commit's image, built by buildah; it serves alone and as Compose's three nodes (as root)
 	$(GO) mod download

@@ -17,7 +17,7 @@ import (
 type clusterGiveUpCmd struct {
 	clientFlags
 	Node       int32 `arg:"" name:"id" help:"The node's id, as cluster status shows it."`
-	AcceptLoss bool  `name:"accept-data-loss" help:"${give_up_loss}"`
+	AcceptLoss bool  `name:"accept-data-loss" help:"Has no effect."`
 	DryRun     bool  `help:"Only show the plan."`
 	Yes        bool  `short:"y" help:"Continue without asking."`
 }
@@ -28,7 +28,7 @@ func (c *clusterGiveUpCmd) Run(io streams) error {
 		return err
 	}
 
-	change := status.Change{Action: status.GiveUp, Node: c.Node, AcceptLoss: c.AcceptLoss}
+	change := status.Change{Action: status.GiveUp, Node: c.Node}
 	if err := changeNodes(c.clientFlags, change, io); err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ type clusterElectStaleCmd struct {
 	Topic      string  `arg:"" optional:"" help:"By default all topics."`
 	Partitions []int32 `name:"partition" short:"p" placeholder:"N" help:"Only these partitions of the topic."`
 	Execute    bool    `name:"execute" help:"${elect_stale_execute}"`
-	AcceptLoss bool    `name:"accept-data-loss" help:"${elect_stale_loss}"`
+	AcceptLoss bool    `name:"accept-data-loss" help:"Has no effect."`
 }
 
 // Run prints the plan, and carries it out with --execute. Then it fails if a listed partition stays offline.
@@ -151,8 +151,7 @@ func (c *clusterElectStaleCmd) Run(io streams) error {
 		listed++
 		name := fmt.Sprint(p.Topic, "-", p.Partition)
 		if node := printStalePlan(io.out, printable(name), p, s.Nodes); node != cluster.NoNode {
-			plan = append(plan, status.Change{Action: status.ElectStale, Partition: name, Epoch: p.Epoch, Node: node,
-				AcceptLoss: c.AcceptLoss})
+			plan = append(plan, status.Change{Action: status.ElectStale, Partition: name, Epoch: p.Epoch, Node: node})
 		}
 	}
 
@@ -206,7 +205,7 @@ func printStalePlan(w io.Writer, name string, p status.Partition, nodes []status
 	}
 	if i := slices.IndexFunc(nodes, func(n status.Node) bool { return unreported(n, p) }); i >= 0 {
 		fmt.Fprintf(w, "%s: left alone, since node %d runs but has not reported its copy, which may be the best; "+
-			"wait until its log is open, or upgrade it if it runs release 0.3.0\n", name, nodes[i].ID)
+			"wait until its log is open\n", name, nodes[i].ID)
 		return cluster.NoNode
 	}
 	best, ok := p.BestCopy()
@@ -229,10 +228,6 @@ func printStalePlan(w io.Writer, name string, p status.Partition, nodes []status
 		}
 	}
 
-	for _, id := range p.KeepNothing {
-		fmt.Fprintf(w, "  %s: node %d last ran release 0.3.0, which deletes those offsets without keeping them: upgrade it "+
-			"or copy its directory before it starts; this election needs --accept-data-loss\n", name, id)
-	}
 	if len(p.ISR) == 0 {
 		fmt.Fprintf(w, "  %s: offsets %d to the end were on the in-sync copies, which are lost\n", name, best.End)
 	}

@@ -111,15 +111,6 @@ func TestNoStaleElectionWhileARunningReplicaIsUnreported(t *testing.T) {
 	}
 }
 
-func TestThePlanNamesAReplicaThatKeepsNothing(t *testing.T) {
-	var plan strings.Builder
-	printStalePlan(&plan, "t-0", status.Partition{Replicas: []int32{1, 2}, KeepNothing: []int32{1}, Stranded: true,
-		Copies: []status.Copy{{Node: 2, End: 5}}}, nil)
-	if !regexp.MustCompile(`t-0: node 1 last ran release 0.3.0.*--accept-data-loss`).MatchString(plan.String()) {
-		t.Fatal(&plan)
-	}
-}
-
 func TestFlippedOffsetOnARunningLeaderIsHealedBeforeItIsRead(t *testing.T) {
 	t.Parallel()
 	a, b, c := smallCluster(t)

@@ -39,6 +39,12 @@ func startSampleCluster(t *testing.T, home string) *sampleCluster {
 
 // start runs one node or three. An empty program is this one. A test may start only one cluster on the same ports.
 func (p samplePorts) start(t *testing.T, home string, nodes int, program string, settings ...string) *sampleCluster {
+	return p.startWithout(t, 0, home, nodes, program, settings...)
+}
+
+// startWithout is start that leaves the node with that id down.
+func (p samplePorts) startWithout(t *testing.T, missing int, home string, nodes int, program string,
+	settings ...string) *sampleCluster {
 	clients, peers := p.reserve(t, nodes)
 
 	byName := map[string]string{} // the caller's settings override the common ones
@@ -49,6 +55,10 @@ func (p samplePorts) start(t *testing.T, home string, nodes int, program string,
 
 	c := &sampleCluster{t: t}
 	for id := 1; id <= nodes; id++ {
+		if id == missing {
+			continue
+		}
+
 		n := &clusterNode{t: t, dir: filepath.Join(home, fmt.Sprint("node", id)), addr: clients[id-1]}
 		n.program, n.words = program, []string{"serve", "--data", n.dir, "--listen", n.addr, "--admin", "none"}
 		if nodes > 1 {

@@ -90,10 +90,6 @@ var helpTexts = kong.Vars{
 		"them.",
 	"elect_unclean": "Hold an unclean election: any running replica may become the leader at once, and acknowledged " +
 		"records that it lacks are lost. Prefer cluster give-up or cluster elect-stale.",
-	"give_up_loss": "Abandon the node even if it ran release 0.3.0. If it returns with that release, it saves no " +
-		"copy of the records that the new leader lacks.",
-	"elect_stale_loss": "Elect a leader even if another replica ran release 0.3.0. If that replica returns with that " +
-		"release, it saves no copy of the records that the new leader lacks.",
 	"elect_stale_execute": "Elect the leaders, whose new records take the offsets of any records that they lack. " +
 		"Without this flag, nothing changes.",
 	"replace_loss": "Replace the node even if it has the only in-sync replica of a partition. That partition stays " +

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,8 +11,6 @@ import (
 	"syscall"
 	"testing"
 )
-
-var httpReleased = flag.String("http-released", "", "the daemon of a2ef75b, for TestHTTPRepeatsInAMixedCluster")
 
 const (
 	httpOn    = "sekali.http.listeners=127.0.0.1:0"
@@ -106,11 +103,11 @@ func (n *clusterNode) repeatKeyed(round, want string) {
 	}
 }
 
-func (c *sampleCluster) wantRounds(rounds int) {
+func (c *sampleCluster) wantKeyedOnce() {
 	c.t.Helper()
 	want := 0
 	for _, r := range keyedRequests {
-		want += rounds * strings.Count(r.records, `"value"`)
+		want += strings.Count(r.records, `"value"`)
 	}
 	x := c.tools()
 	if got := strings.Count(x.must("consume", "topic", "-e")+x.must("consume", "partition", "-e"), "\n"); got != want {
@@ -136,52 +133,5 @@ func TestHTTPRepeatsAfterAnUpgrade(t *testing.T) {
 	ok(t, err)
 	c := portsUpTo040.start(t, home, 1, "", httpOn, "sekali.wal.bytes=2MiB")
 	c.nodes[0].repeatKeyed("a", string(want))
-	c.wantRounds(1)
-}
-
-// TestHTTPRepeatsInAMixedCluster upgrades one node at a time. Each request is repeated at every node in every stage.
-func TestHTTPRepeatsInAMixedCluster(t *testing.T) {
-	if *httpReleased == "" {
-		t.Skip("needs -http-released, which make cluster-upgrade gives")
-	}
-	c := portsUpTo040.start(t, t.TempDir(), 3, *httpReleased, httpOn)
-	c.tools().must("cluster", "status", "--wait", "1m")
-	if read[struct{ Level int }](c.tools(), "cluster", "status").Level > 0 { // a2ef75b reports none
-		t.Skip("releases after a2ef75b place and spell records as this program does")
-	}
-	c.createScopes()
-	sent := map[string]string{}
-	for stage, next := range c.nodes {
-		for i, n := range c.nodes {
-			round := fmt.Sprint(stage, "-", i, "-")
-			sent[round] = n.sendKeyed(round)
-			got, err := httpPost(n.httpAddr(), "/v1/topics/partition/records", round, `{"records": [{}, {}, {}]}`)
-			if err != nil || got.status == 200 {
-				t.Fatalf("records without a key, which the releases place differently: %v, %v", got, err)
-			}
-		}
-		c.repeatEverywhere(sent)
-		next.signal(syscall.SIGTERM)
-		next.program = ""
-		startReady(next)
-		c.tools().must("cluster", "status", "--wait", "1m")
-	}
-	c.tools().must("topic", "create", "level", "--dedup", "1h", "--set", "sekali.dedup.scope=partition")
-	until(t, func() error {
-		got, err := httpPost(c.nodes[0].httpAddr(), "/v1/topics/level/records", "k", `{"records": [{}]}`)
-		if err == nil && got.status != 200 {
-			err = fmt.Errorf("the feature level has not risen: %s", got.body)
-		}
-		return err
-	})
-	c.repeatEverywhere(sent)
-	c.wantRounds(len(sent))
-}
-
-func (c *sampleCluster) repeatEverywhere(sent map[string]string) {
-	for round, want := range sent {
-		for _, n := range c.nodes {
-			n.repeatKeyed(round, want)
-		}
-	}
+	c.wantKeyedOnce()
 }

@@ -141,6 +141,7 @@ func (f clusterFlags) clusterConfig(conf *config.Resolved) (*bootstrap.Config, e
 		Heartbeat: time.Duration(number("sekali.cluster.etcd.heartbeat.ms")) * time.Millisecond,
 		Election:  time.Duration(number("sekali.cluster.etcd.election.ms")) * time.Millisecond,
 		Quota:     number("sekali.cluster.etcd.quota.bytes"),
+		LevelMax:  int(number("sekali.cluster.level.max")),
 	}
 	c.Store.FS = vfs.OS()
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -22,7 +21,6 @@ import (
 const fillProgressEvery = 5 * time.Second
 
 // warnOfWindow says what a change means for the topic's message ids, and on a terminal asks if that is a risk.
-// Without --yes it rejects a window that a node of an earlier release would not fill.
 func (c *topicAlterCmd) warnOfWindow(io streams, change confirm.Change) (window confirm.Window, err error) {
 	if !change.MeetsWindow() {
 		return window, nil
@@ -31,14 +29,6 @@ func (c *topicAlterCmd) warnOfWindow(io streams, change confirm.Change) (window 
 	window, risks, err := surveyWindow(c.clientFlags, c.Name, change)
 	if err != nil {
 		return window, err
-	}
-
-	if window.Reloads() {
-		oldNodes := c.nodesThatFillNoWindow()
-		if err := c.rejectGap(window, len(oldNodes) > 0); err != nil {
-			return window, err
-		}
-		risks = append(risks, oldNodes...)
 	}
 
 	printWarnings(io.err, window.Delays())
@@ -83,15 +73,6 @@ func (c *configChange) windowRisks(ops []settingOp) []string {
 	return risks
 }
 
-func (c *topicAlterCmd) rejectGap(window confirm.Window, oldNode bool) error {
-	if c.Yes || !oldNode {
-		return nil
-	}
-	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
-		return window.Gap(ctx, adm, c.Name, time.Now())
-	})
-}
-
 // missingWindow warns if a topic that exists already has less of a window than a command would have given it.
 func missingWindow(ctx context.Context, adm *kadm.Client, topic string, asked confirm.Change) []string {
 	window := asked.Values[idWindowSetting]
@@ -105,23 +86,6 @@ func missingWindow(ctx context.Context, adm *kadm.Client, topic string, asked co
 	}
 	return []string{fmt.Sprintf("%s has a shorter window of message ids or none, so it may store repeats; run: %s",
 		cell(topic), shell.Command("sekali topic alter", topic, shell.Flag("--set", idWindowSetting+"="+*window)))}
-}
-
-// nodesThatFillNoWindow has a warning for each node of an earlier release, as far as the status can be had.
-func (c *topicAlterCmd) nodesThatFillNoWindow() (warnings []string) {
-	s, err := (&clusterStatusCmd{clientFlags: c.clientFlags}).await()
-	if err != nil {
-		return nil
-	}
-
-	upTo060 := regexp.MustCompile(`^v?0\.([0-5]\.|6\.0$)`)
-	for _, n := range s.Nodes {
-		if n.Version != thisBuild().Version && upTo060.MatchString(n.Version) {
-			warnings = append(warnings, fmt.Sprintf("node %d runs %s, and while it leads it may store repeats of the "+
-				"records that are already there; finish the upgrade first", n.ID, printable(n.Version)))
-		}
-	}
-	return warnings
 }
 
 // awaitWindow returns when the nodes that respond know of the change, and have read the topic's window of message ids.

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Takes the chart through a cluster's life on Kubernetes' own API server and controllers, with kubelet.py running the
-# pods. It begins with the released chart and with the released daemon, which $RELEASED names.
+# pods. It begins with the first released chart and with a released daemon, which $RELEASED names.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . deploy/test/lib.sh

@@ -22,9 +22,6 @@ import (
 	"sekali/internal/storage/store"
 )
 
-// unreportedLevel is the highest feature level of 0.2.0, which reports neither that nor its version.
-const unreportedLevel = 2
-
 // upgrade is nodes under a workload that change between the released program and the present one.
 type upgrade struct {
 	*testing.T // of the step that runs
@@ -64,7 +61,7 @@ func startUpgrade(t *testing.T, nodes int) *upgrade {
 	if nodes > 1 {
 		s, err := u.Status(t.Context())
 		ok(t, err)
-		u.oldLevel = max(s.Nodes[0].LevelMax, unreportedLevel)
+		u.oldLevel = s.Nodes[0].LevelMax
 		u.held = localcluster.Sekali(*binary, append(settings, fmt.Sprint("sekali.cluster.level.max=", u.oldLevel))...)
 	}
 	return u
@@ -152,7 +149,7 @@ func (u *upgrade) hasLevels(level int, highest ...int) {
 			return err
 		}
 		for i, n := range s.Nodes {
-			if s.Level != level || n.LevelMax != highest[i] || (n.Version == "") != (highest[i] == unreportedLevel) {
+			if s.Level != level || n.LevelMax != highest[i] {
 				return fmt.Errorf("level %d with %+v, want %d and %d", s.Level, n, level, highest[i])
 			}
 		}
@@ -160,17 +157,17 @@ func (u *upgrade) hasLevels(level int, highest ...int) {
 	}))
 }
 
-// rejectsRelease starts the release on a node that is down, and wants it to exit with that message.
-func (u *upgrade) rejectsRelease(n *localcluster.Node, message string) {
+// exits starts a program on a node that is down, and wants it to exit with that message.
+func (u *upgrade) exits(n *localcluster.Node, program localcluster.Program, message string) {
 	u.Helper()
 	before, err := os.ReadFile(n.Log)
 	ok(u.T, err)
-	ok(u.T, u.StartAs(n, u.older))
+	ok(u.T, u.StartAs(n, program))
 	_ = u.Await(u.ctx, func() error { return errors.New("it runs") }) // ends when a node exits
 	log, err := os.ReadFile(n.Log)
 	ok(u.T, err)
 	if said := string(log[len(before):]); !n.Exited() || !strings.Contains(said, message) {
-		u.Fatalf("the release does not exit with %q:\n%s", message, said)
+		u.Fatalf("the node does not exit with %q:\n%s", message, said)
 	}
 }
 
@@ -279,7 +276,7 @@ func (u *upgrade) keepsReleaseOut(b, c *localcluster.Node) {
 	u.step("the release changes no file", func() {
 		u.kill(b)
 		before := u.digests(b)
-		u.rejectsRelease(b, "which this program does not know")
+		u.exits(b, u.older, "which this program does not know")
 		if !maps.Equal(before, u.digests(b)) {
 			u.Error("the release has changed the directory")
 		}
@@ -289,7 +286,7 @@ func (u *upgrade) keepsReleaseOut(b, c *localcluster.Node) {
 	u.step("the release does not join with an empty disk", func() {
 		u.kill(c)
 		ok(u.T, os.RemoveAll(c.Dir))
-		u.rejectsRelease(c, cluster.ErrLevel.Error())
+		u.exits(c, u.older, cluster.ErrLevel.Error())
 		u.start(c, u.newer)
 	})
 }
@@ -310,7 +307,7 @@ func TestUpgradeWhileANodeIsDown(t *testing.T) {
 	})
 	u.step("the release exits and keeps its segments", func() {
 		before := u.digests(a)
-		u.rejectsRelease(a, cluster.ErrLevel.Error())
+		u.exits(a, u.older, cluster.ErrLevel.Error())
 		after := u.digests(a)
 		for name := range before {
 			if _, kept := after[name]; !kept && strings.HasSuffix(name, ".log") && !strings.Contains(name, "scratch-") {

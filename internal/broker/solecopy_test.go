@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"encoding/json"
 	"errors"
 	"path"
 	"slices"
@@ -15,7 +14,6 @@ import (
 	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
-	"sekali/meta"
 )
 
 func findingsOfKind(n *node, kind string) []status.Finding {
@@ -133,50 +131,6 @@ func testASoleCopyThatOpensLateIsComparedBeforeItGrows(t *testing.T) {
 	}
 	write(2, 6)
 	if f := awaitFinding(c.node(3), "rolled_back"); f.Partition != "t-0" || !strings.Contains(f.Text, "offsets 2 to 4") {
-		t.Fatalf("%+v", f)
-	}
-}
-
-// Node 1 is stale. Node 2 last ran release 0.3.0, as its registration tells.
-func TestNoStaleElectionOverAnOldReleaseUnasked(t *testing.T) {
-	inBubble(t, testNoStaleElectionOverAnOldReleaseUnasked)
-}
-
-func testNoStaleElectionOverAnOldReleaseUnasked(t *testing.T) {
-	c := startTrio(t, nil)
-	c.createWith("t", 1, map[string]string{"min.insync.replicas": "1"}, 2, 1)
-	c.awaitISR("t", 2)
-	c.stop(1)
-	c.awaitISR("t", 1)
-	c.stop(2)
-	c.start(1)
-	it, _ := c.node(1).core.View().State().Get("node/2")
-	var record map[string]any
-	if err := json.Unmarshal(it.Value, &record); err != nil || record["gives_up"] == nil {
-		t.Fatalf("%s: %v", it.Value, err)
-	}
-	delete(record, "gives_up")
-	value, _ := json.Marshal(record)
-	if _, err := c.meta.Txn(t.Context(), nil, []meta.Op{{Key: it.Key, Value: value}}); err != nil {
-		t.Fatal(err)
-	}
-	n := c.node(1).core
-	refused := func(what string, err error) {
-		if err == nil || !strings.Contains(err.Error(), "--accept-data-loss") {
-			t.Fatalf("%s: %v", what, err)
-		}
-	}
-	refused("give-up", n.GiveUp(2, false))
-	if err := n.GiveUp(2, true); err != nil {
-		t.Fatal(err)
-	}
-	epoch := partitionIn(n.View(), "t", 0).LeaderEpoch
-	c.await("node 1", func(v *cluster.View) bool { return v.Live(1) })
-	refused("elect-stale", n.ElectStale("t-0", epoch, 1, false))
-	if err := n.ElectStale("t-0", epoch, 1, true); err != nil {
-		t.Fatal(err)
-	}
-	if f := awaitFinding(c.node(1), "overridden_unkept"); f.Partition != "t-0" || !strings.Contains(f.Text, "node 2") {
 		t.Fatalf("%+v", f)
 	}
 }

@@ -6,11 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"sekali/internal/cluster"
 	"sekali/internal/front"
 	"sekali/internal/storage/plog"
+	"sekali/internal/storage/store"
 	"sekali/internal/web/api"
-	"sekali/meta"
 )
 
 // wantGap finds a change of the topic t rejected with an error that has these texts.
@@ -88,45 +87,6 @@ func TestAWindowPerPartitionOverAddedPartitionsIsRejected(t *testing.T) {
 	})
 }
 
-// leaveOldNode ends node 3, and gives it the registration of a release up to 0.6.0.
-func (c *trio) leaveOldNode() {
-	c.t.Helper()
-	c.kill(3)
-	c.await("the fence", func(v *cluster.View) bool { return !v.Live(3) })
-
-	item, _ := c.node(1).core.View().State().Get("node/3")
-	old := strings.Replace(string(item.Value), `"reports_ids":"`, `"reports_ids":"an earlier start`, 1)
-	if _, err := c.meta.Txn(c.t.Context(), nil, []meta.Op{{Key: item.Key, Value: []byte(old)}}); err != nil {
-		c.t.Fatal(err)
-	}
-	c.await("the old node", func(v *cluster.View) bool { return !v.FillsWindows() })
-}
-
-func TestAWindowThatAnOldNodeWouldNotFillIsRejected(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		c := startIDTrio(t, nil)
-		c.createWith("t", 1, nil, 2)
-		storedAt(t, retryIDs(t, c.node(2), 0, 7, 0, "0", "1", "2"), 0)
-		c.leaveOldNode()
-		n := c.node(1)
-
-		// A first window takes in as many ids as its limit.
-		const why = "0.6.0 or earlier"
-		n.wantGap(map[string]string{windowSetting: "5s", "sekali.dedup.max.ids": "2"}, why,
-			"sekali topic alter t --set sekali.dedup.max.ids=2 --set sekali.dedup.window.ms=5s --yes")
-		n.mustEnsure(map[string]string{windowSetting: "5s", "sekali.dedup.max.ids": "3"})
-
-		// A longer one loses nothing until an id has expired.
-		n.mustEnsure(windowOf("10s"))
-		time.Sleep(11 * time.Second)
-		n.wantGap(windowOf("1h"), why)
-
-		for _, harmless := range []string{"10s", "5s", "0"} {
-			n.mustEnsure(windowOf(harmless))
-		}
-	})
-}
-
 func TestAtomicWritesGoOnWhileTheirLongerWindowIsRejected(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		idempotencyMs := int64(5000)
@@ -145,20 +105,24 @@ func TestAtomicWritesGoOnWhileTheirLongerWindowIsRejected(t *testing.T) {
 			}
 			return got
 		}
+		receipts := func() *store.Topic { return c.node(1).store.Catalog().ByName[api.WritesTopic] }
 		wantWindow := func(want int64) {
 			t.Helper()
-			if got := c.node(1).store.Catalog().ByName[api.WritesTopic].Config.IDs.WindowMs; got != want {
+			if got := receipts().Config.IDs.WindowMs; got != want {
 				t.Errorf("the window has %d ms, want %d", got, want)
 			}
 		}
 
+		// A window that reaches back before added partitions is rejected.
 		write(0)
+		if err := c.node(1).store.AddPartitions(api.WritesTopic, int32(len(receipts().Partitions))+1); err != nil {
+			t.Fatal(err)
+		}
 		time.Sleep(6 * time.Second)
-		idempotencyMs = 3_600_000
+		idempotencyMs = 60_000
 		c.stop(1)
 		c.start(1)
 		c.awaitISR(api.WritesTopic, 3)
-		c.leaveOldNode()
 
 		write(1)
 		if !write(1).replayed() {
@@ -169,7 +133,6 @@ func TestAtomicWritesGoOnWhileTheirLongerWindowIsRejected(t *testing.T) {
 			t.Errorf("the log lacks %q", warning)
 		}
 
-		c.start(3)
 		time.Sleep(time.Minute)
 		write(2)
 		wantWindow(idempotencyMs)

@@ -84,13 +84,13 @@ func (c *contact) noteLate(now time.Duration, late bool) {
 	c.staysLate = late && now-c.lateSince >= lateMax
 }
 
-// demotion returns the changes that demote another node (T10), or none. Release 0.3.0 would never take its mark off.
+// demotion returns the changes that demote another node (T10), or none.
 func (d *detector) demotion(now time.Duration, v *View, metaLeader int32) []*change {
 	for _, c := range d.peers {
 		n := v.Node(c.id)
 		staysSlow := c.slowSince > 0 && now-c.slowSince >= slowSilences*d.timers.Silence
 		switch {
-		case !v.Live(c.id) || n.ranOldRelease() || !d.hears(now, c):
+		case !v.Live(c.id) || !d.hears(now, c):
 		case (staysSlow || c.last.Hung) && n.Demoted != SlowDisk:
 			return demote(v, d.self, n, SlowDisk)
 		case n.Demoted != "":

@@ -52,7 +52,7 @@ func (t *Topic) placed() unit {
 func (u unit) home(v *View, ids []int32, skip int32) int32 {
 	best, bestRank := NoNode, 0
 	for _, id := range among(u[0].Replicas, ids) {
-		rank := 4 * len(u) * len(u) * one(u.lacksIDs(v, id)) // more than all that is added below
+		rank := 4 * len(u) * len(u) * one(u.lacksIDs(id)) // more than all that is added below
 		fit := id != skip && v.eligible(id) && !v.demoted(id)
 		for _, p := range u {
 			fit = fit && v.Proven(p, id) && !slices.Contains(p.Damaged, id)

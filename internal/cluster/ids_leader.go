@@ -10,22 +10,9 @@ import "slices"
 // LacksIDs reports whether a replica has listed its message ids as damaged or being rebuilt.
 func (p *Partition) LacksIDs(id int32) bool { return slices.Contains(p.record.LackIDs, id) }
 
-// lacksIDs reports whether a node may lack message ids in any partition of the unit. A release up to 0.6.0 lists
-// nothing, and does not fill a longer window. So it counts as no better than an ISR member that is listed.
-func (u unit) lacksIDs(v *View, id int32) bool {
-	n := v.Node(id)
-	silent := n == nil || !n.fillsWindows()
-
-	return slices.ContainsFunc(u, func(p *Partition) bool {
-		return p.LacksIDs(id) || (silent && slices.ContainsFunc(p.ISR, p.LacksIDs))
-	})
-}
-
-func (n *Node) fillsWindows() bool { return n.record.ReportsIDs == n.Incarnation }
-
-// FillsWindows reports whether every node would read a new or longer window of message ids from its logs.
-func (v *View) FillsWindows() bool {
-	return !slices.ContainsFunc(v.Nodes(), func(n *Node) bool { return !n.fillsWindows() })
+// lacksIDs reports whether a node lacks message ids in any partition of the unit.
+func (u unit) lacksIDs(id int32) bool {
+	return slices.ContainsFunc(u, func(p *Partition) bool { return p.LacksIDs(id) })
 }
 
 func (v *View) unitOf(p *Partition) unit {
@@ -38,7 +25,7 @@ func (v *View) unitOf(p *Partition) unit {
 // SuccessorWithIDs returns a follower that can lead a partition's unit and has all its message ids, or NoNode.
 func (v *View) SuccessorWithIDs(p *Partition) int32 {
 	u := v.unitOf(p)
-	if id := u.home(v, p.ISR, p.Leader); id != NoNode && !u.lacksIDs(v, id) {
+	if id := u.home(v, p.ISR, p.Leader); id != NoNode && !u.lacksIDs(id) {
 		return id
 	}
 	return NoNode

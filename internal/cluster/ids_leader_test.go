@@ -37,18 +37,3 @@ func TestWhileAllReplicasLackIDsTheLeaderStays(t *testing.T) {
 	equal(t, "the preferred leader is done", f.granted(f.v.decide(f.p().TP, prefer)), nil)
 	equal(t, "leaders", f.idLeaders(), "1 1 1")
 }
-
-func TestOneEarlierReleaseKeepsAClusterFromFillingWindows(t *testing.T) {
-	f := idFixture(t, 3)
-	equal(t, "all are upgraded", f.v.FillsWindows(), true)
-
-	f.v.Node(3).record.ReportsIDs = "an earlier start"
-	equal(t, "one went back", f.v.FillsWindows(), false)
-}
-
-func TestNoLeaderHandsOverToAReleaseThatReportsNoIDs(t *testing.T) {
-	f := idFixture(t, 3)
-	f.reportIDs(true, 1, 2)
-	f.v.Node(3).record.ReportsIDs = "an earlier start"
-	equal(t, "successor", f.v.SuccessorWithIDs(f.p()), NoNode)
-}

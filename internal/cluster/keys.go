@@ -84,10 +84,8 @@ type nodeRecord struct {
 	// Boot is Config.Boot. Rebooted is set from the first start under another Boot until one finds all copies proven.
 	Boot     string `json:"boot,omitempty"`
 	Rebooted bool   `json:"rebooted,omitzero"`
-	// GivesUp equals Incarnation if this start holds elections without the nodes that were given up. A flag would not
-	// do, since release 0.3.0 carries the members that it does not know over to its own start.
-	GivesUp string `json:"gives_up,omitempty"`
-	// ReportsIDs equals Incarnation if this start lists itself in partRecord.LackIDs.
+	// GivesUp and ReportsIDs equal Incarnation. 0.7.0 and 0.8.0 take a node without them for one of an earlier release.
+	GivesUp    string `json:"gives_up,omitempty"`
 	ReportsIDs string `json:"reports_ids,omitempty"`
 	// ResumeMs is Config.ResumeAfter.
 	ResumeMs int64 `json:"resume_ms,omitzero"`

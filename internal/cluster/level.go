@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"sekali/internal/feature"
+	"sekali/meta"
 )
 
 // The feature levels that some features need.
@@ -36,6 +37,20 @@ func (v *View) CheckLevel() error {
 
 // LevelDue reports whether the controller is about to raise the feature level of a cluster founded with so many nodes.
 func (v *View) LevelDue(founders int) bool { return raiseLevel(v, founders) != nil }
+
+// RaiseToOldest returns the transaction that raises a lower feature level to feature.Oldest, whatever the nodes have
+// registered. It is void if one of them registers first.
+func (v *View) RaiseToOldest(r Roster) ([]meta.Cond, []meta.Op) {
+	var registrations []string
+	for _, id := range r.IDs() {
+		registrations = append(registrations, nodeKey(nodePrefix, id))
+	}
+
+	next := v.level
+	next.Level = feature.Oldest
+	c := v.put(levelKey, encode(&next), registrations...)
+	return c.conds, c.ops
+}
 
 // LevelMax is the highest feature level that the node allowed when it registered.
 func (n *Node) LevelMax() int { return n.record.LevelMax }

@@ -99,9 +99,7 @@ func (d *detector) judgeOwnDisk(now time.Duration, v *View, noSpace bool) {
 	own.full = noSpace || now < own.rejectsUntil
 
 	hangs := now < own.hangsUntil || d.flush.underWay(now) >= HangLimit(d.timers.Stall)
-	prompt := func(c *contact) bool {
-		return now >= c.disk.quickFrom || v.Node(c.id).ranOldRelease() // release 0.3.0 does not probe
-	}
+	prompt := func(c *contact) bool { return now >= c.disk.quickFrom }
 	switch {
 	case !hangs:
 		own.hung.Store(false)
@@ -120,8 +118,7 @@ func (d *detector) successor(now time.Duration, v *View, fit func(*contact) bool
 	return NoNode
 }
 
-// ownDemotion returns the changes by which this node demotes itself for its disk (T10), or none. It does not leave that
-// to the others, which may run a release that does not know these causes.
+// ownDemotion returns the changes by which this node demotes itself for its disk (T10), or none.
 func (d *detector) ownDemotion(now time.Duration, v *View, self *Node) []*change {
 	if d.disk.hung.Load() && self.Demoted != SlowDisk {
 		return demote(v, d.self, self, SlowDisk)

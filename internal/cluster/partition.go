@@ -98,7 +98,7 @@ func (e *edit) candidate(ids []int32, skip int32) int32 {
 		ousted := id == e.Leader && e.v.demoted(id)
 
 		// The lowest rank wins, and each weight exceeds the sum of those after it.
-		rank := 16*e.handicap(id) + 8*one(e.v.Node(id).cut[e.p.TP]) + 4*one(u.lacksIDs(e.v, id)) +
+		rank := 16*e.handicap(id) + 8*one(e.v.Node(id).cut[e.p.TP]) + 4*one(u.lacksIDs(id)) +
 			2*one(ousted) + one(id != home)
 		if best == NoNode || rank < bestRank {
 			best, bestRank = id, rank
@@ -180,7 +180,7 @@ func prefer(v *View, p *Partition) (*change, error) {
 		return nil, ErrNotNeeded
 	case !v.Proven(p, id) || !v.eligible(id) || e.handicap(id) > 0:
 		return nil, ErrNoCandidate
-	case v.unitOf(p).lacksIDs(v, id):
+	case v.unitOf(p).lacksIDs(id):
 		return nil, ErrNoCandidate
 	}
 

@@ -80,18 +80,14 @@ func (v *View) Compares(p *Partition) bool {
 }
 
 // Awaited returns the replicas that are down, and not given up, while the live ISR members have not been enough for a
-// comparison. A controller of release 0.3.0 waits for those that were given up too.
+// comparison.
 func (v *View) Awaited(p *Partition) []int32 {
 	if !v.Compares(p) || !slices.ContainsFunc(p.ISR, v.Live) {
 		return nil
 	}
 
-	heeded := !v.Node(v.Controller()).ignoresGivingUp()
 	for _, ids := range [][]int32{p.ISR, p.outsiders()} {
-		ids = slices.DeleteFunc(slices.Clone(ids), func(id int32) bool {
-			givenUp := heeded && v.GivenUp(id)
-			return v.Live(id) || givenUp
-		})
+		ids = slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return v.Live(id) || v.GivenUp(id) })
 		if len(ids) > 0 {
 			return ids
 		}

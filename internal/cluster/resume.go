@@ -14,7 +14,7 @@ import (
 const ResumeSetting = "sekali.cluster.resume.after.ms"
 
 // ResumeAfter is how long two ISR members of a partition wait for a replica that is down; 0: until it is given up. The
-// most careful setting of the replicas' nodes applies. Release 0.3.0 would not keep what is overridden, and is awaited.
+// most careful setting of the replicas' nodes applies. A registration of 0.3.0 or earlier has no such setting.
 func (v *View) ResumeAfter(p *Partition) (wait time.Duration) {
 	if len(slices.DeleteFunc(slices.Clone(p.ISR), v.down)) < 2 {
 		return 0
@@ -25,7 +25,8 @@ func (v *View) ResumeAfter(p *Partition) (wait time.Duration) {
 		if n == nil || v.GivenUp(id) {
 			continue
 		}
-		if n.ranOldRelease() || n.record.ResumeMs <= 0 || v.Forked(id) {
+		hasSetting := n.record.GivesUp == n.Incarnation
+		if (hasSetting && n.record.ResumeMs <= 0) || v.Forked(id) {
 			return 0
 		}
 		wait = max(wait, time.Duration(n.record.ResumeMs)*time.Millisecond)

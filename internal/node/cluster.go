@@ -231,11 +231,6 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		return err
 	}
 
-	levelMax, err := levelMaxOf(n.store, m.LevelMax)
-	if err != nil {
-		return err
-	}
-
 	incarnation := cmp.Or(m.Incarnation, rand.Text())
 	book, boot := n.openReceipts(identity.DirectoryID)
 	m.book = book
@@ -249,7 +244,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	m.agent = cluster.NewAgent(cluster.Config{
 		ID: m.NodeID, Nodes: len(m.Nodes), Directory: identity.DirectoryID, Incarnation: incarnation,
 		Continues: n.continued(c), Boot: boot,
-		Listeners: m.Listeners, Peer: m.Peer(), Voters: m.Voters, Rack: m.Rack, LevelMax: levelMax,
+		Listeners: m.Listeners, Peer: m.Peer(), Voters: m.Voters, Rack: m.Rack, LevelMax: m.LevelMax,
 		Net:  tellingTime{m.Net, n.store.Timekeeper().Calm()},
 		Meta: m.Meta, Clock: n.clk, Log: n.log, View: m.view.Load, MetaLeader: m.MetaLeader,
 		MinISR: int(c.Topic.StatedMinISR()), Unclean: strings.EqualFold(c.Topic.Value(uncleanSetting), "true"),
@@ -290,7 +285,6 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		return err
 	}
 
-	n.Watchers.Add(n.unkeptFindings)
 	n.Watchers.Add(n.demotionFindings)
 	n.Watchers.Add(n.staleFindings)
 

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
@@ -12,18 +11,18 @@ import (
 )
 
 // GiveUp is cluster.Agent.GiveUpNode within the Timeout.
-func (n *Node) GiveUp(id int32, acceptLoss bool) error {
+func (n *Node) GiveUp(id int32) error {
 	ctx, cancel := clock.WithTimeout(context.Background(), n.clk, n.member.timeout)
 	defer cancel()
 
 	if err := n.store.CatchUp(ctx); err != nil {
 		return err
 	}
-	return n.member.agent.GiveUpNode(ctx, id, acceptLoss)
+	return n.member.agent.GiveUpNode(ctx, id)
 }
 
 // ElectStale is cluster.Agent.ElectStale within the Timeout, for a partition that is named as topic-number.
-func (n *Node) ElectStale(partition string, leaderEpoch, id int32, acceptLoss bool) error {
+func (n *Node) ElectStale(partition string, leaderEpoch, id int32) error {
 	ctx, cancel := clock.WithTimeout(context.Background(), n.clk, n.member.timeout)
 	defer cancel()
 
@@ -38,24 +37,7 @@ func (n *Node) ElectStale(partition string, leaderEpoch, id int32, acceptLoss bo
 	}
 
 	tp := cluster.TP{Topic: t.ID, Partition: place.Partition}
-	return n.member.agent.ElectStale(ctx, tp, leaderEpoch, id, acceptLoss)
-}
-
-// unkeptFindings warns, for the partitions that this node leads, of replicas that would discard overridden records.
-func (n *Node) unkeptFindings() (all []status.Finding) {
-	v := n.View()
-	for p := range v.Partitions() {
-		for _, id := range p.Replicas {
-			if p.Leader == n.member.NodeID && p.MayHoldOverridden(id) && v.KeepsNothing(id) && len(all) < straysMax {
-				all = append(all, status.Finding{Kind: status.KindOverriddenUnkept,
-					Partition: fmt.Sprint(v.TopicByID(p.TP.Topic).Name, "-", p.TP.Partition),
-					Text: fmt.Sprintf("an election went without the copy on node %d, whose release 0.3.0 deletes the "+
-						"overridden records when it follows", id),
-					Help: "if that node is down, upgrade it or copy the partition's directory before it starts"})
-			}
-		}
-	}
-	return all
+	return n.member.agent.ElectStale(ctx, tp, leaderEpoch, id)
 }
 
 // Leaderless describes this node's copies of the partitions that have no leader in a view, but for closed ones.

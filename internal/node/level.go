@@ -2,12 +2,10 @@ package node
 
 import (
 	"context"
-	"slices"
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/feature"
-	"sekali/internal/storage/store"
 )
 
 // checkLevel keeps a program that is too old for its cluster from opening the store, which acts on the metadata.
@@ -50,19 +48,4 @@ func (n *Node) markAt(level int, name string) {
 			return
 		}
 	}
-}
-
-// levelMaxOf returns the operator's limit on the feature level, 0 for none, unless the directory has outgrown it. A
-// single node with runs of message ids may have become the cluster's first. Below their level a replica would keep only
-// some of those ids, and store duplicates of the others.
-func levelMaxOf(s *store.Store, limit int) (int, error) {
-	if limit == 0 {
-		return 0, nil
-	}
-
-	listed, err := s.Features()
-	if slices.Contains(listed, feature.IDRuns) {
-		limit = max(limit, feature.Named(feature.IDRuns).Level)
-	}
-	return limit, err
 }

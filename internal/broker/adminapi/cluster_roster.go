@@ -79,9 +79,9 @@ func (s *Handlers) applyChange(ctx context.Context, c status.Change) (out status
 		out.Done = err == nil
 		return out, err
 	case status.GiveUp:
-		err = s.core.GiveUp(c.Node, c.AcceptLoss)
+		err = s.core.GiveUp(c.Node)
 	case status.ElectStale:
-		err = s.core.ElectStale(c.Partition, c.Epoch, c.Node, c.AcceptLoss)
+		err = s.core.ElectStale(c.Partition, c.Epoch, c.Node)
 	case status.Keep:
 		err = s.core.Keep(c.Node)
 	case status.Replace:

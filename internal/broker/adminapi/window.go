@@ -82,14 +82,6 @@ func (s *Handlers) windowGap(t *store.Topic, by author, defaults store.TopicConf
 
 // gapCause says why a window would leave out stored records, or returns "".
 func (s *Handlers) gapCause(ctx context.Context, t *store.Topic, c windowChange) (string, error) {
-	if view := s.core.View(); view != nil && !view.FillsWindows() {
-		skips, err := s.oldNodeSkips(ctx, t, c)
-		if skips || err != nil {
-			return "a node of 0.6.0 or earlier may not read all records of that window, so their duplicates would be " +
-				"stored again. First upgrade or remove that node, even if it is down", err
-		}
-	}
-
 	since := s.clk.Wall() - c.is.WindowMs
 	if c.is.PerPartition && s.grownAt(t) > since {
 		stored, err := s.hasRecords(ctx, t)
@@ -130,41 +122,6 @@ func (s *Handlers) hasRecords(ctx context.Context, t *store.Topic) (bool, error)
 // metadata returns nil if it cannot be read.
 func (s *Handlers) metadata() *meta.State {
 	return notes.Store{Meta: store.TierMeta{MetadataStore: s.meta, Store: s.store}}.State()
-}
-
-// oldNodeSkips reports whether a release up to 0.6.0 would leave ids out of the window. It takes a limited number into
-// a first window, or one with another header. Into a longer window it takes none that it has forgotten.
-//
-// Records that seem older than the new window count too, because their timestamps need not be their arrival.
-func (s *Handlers) oldNodeSkips(ctx context.Context, t *store.Topic, c windowChange) (bool, error) {
-	starts, err := s.leaderOffsets(ctx, t, earliestOffset)
-	if err != nil {
-		return false, err
-	}
-	ends, err := s.leaderOffsets(ctx, t, latestOffset)
-	if err != nil {
-		return false, err
-	}
-
-	taken := int64(cmp.Or(c.is.MaxIDs, idmap.MaxIDsDefault))
-	var remembered []int64 // of each partition, the first offset within the present window; -1: none
-	if c.was.On() && c.was.Header == c.is.Header {
-		taken = 0
-		remembered, err = s.leaderOffsets(ctx, t, max(s.clk.Wall()-c.was.WindowMs, 0))
-		if err != nil {
-			return false, err
-		}
-	}
-
-	for p, end := range ends {
-		if remembered != nil && remembered[p] >= 0 {
-			end = remembered[p]
-		}
-		if end-starts[p] > taken {
-			return true, nil
-		}
-	}
-	return false, nil
 }
 
 // leftDiskSince reports whether a record that arrived at or after a date is only in the bucket. The leaders' disks

@@ -59,7 +59,8 @@ func memberSettings() []Setting {
 				"replicas. A node whose disk stays this slow, and much slower than the others, is demoted.",
 			func(c *Config) *time.Duration { return &c.stall }), stallDefault),
 		integer("sekali.cluster.level.max",
-			"On a cluster: the feature level does not rise above this, so that a downgrade stays possible; 0: no limit.",
+			"On a cluster: the feature level does not rise above this, so that a downgrade stays possible. It is at "+
+				"least 8, or 0 for no limit.",
 			0, math.MaxInt32, func(c *Config) *int { return &c.levelMax }),
 		{Name: "sekali.cluster.trust.flushes", Type: kmsg.ConfigTypeString,
 			Doc: "On a cluster: whether two in-sync replicas that have crashed may continue at once without the " +

@@ -41,6 +41,7 @@ import (
 	"sekali/internal/cluster/names"
 	"sekali/internal/cluster/peer"
 	report "sekali/internal/cluster/status"
+	"sekali/internal/feature"
 	"sekali/internal/storage/store"
 	"sekali/meta"
 )
@@ -56,6 +57,7 @@ type Config struct {
 	ClientAddr string       // where clients are served; helps to find the node in the list
 	Secret     []byte       // empty: loopback only
 	SecretFile string       // where it is from, to be remembered
+	LevelMax   int          // the operator's limit on the feature level; 0: none
 
 	// Doubted, if set, reports whether the disk may have lost flushed writes, given the revision that it has. Such a
 	// node waits for missing voters for ResumeAfter, or without an end if that is 0.
@@ -190,6 +192,9 @@ func (m *Member) start(ctx context.Context, keys *peer.Keys) (err error) {
 		err = m.join(ctx)
 	}
 	if err == nil {
+		err = m.passOldestLevel(ctx)
+	}
+	if err == nil {
 		err = m.settleProperties()
 	}
 	if err == nil {
@@ -206,6 +211,11 @@ func (c Config) check() error {
 	if c.Store.Written {
 		return errors.New("durability=written cannot be used on a cluster, where an acknowledgement means flushed " +
 			"on every in-sync replica; leave --durability (sekali.durability) out")
+	}
+	if c.LevelMax > 0 && c.LevelMax < feature.Oldest {
+		return fmt.Errorf("sekali.cluster.level.max is %d, but this release needs feature level %d: remove the setting, "+
+			"or raise it to %[2]d. That rules out a downgrade to a release before %s",
+			c.LevelMax, feature.Oldest, feature.OldestRelease)
 	}
 	if err := CheckSecret(c.Secret, slices.Concat(c.Nodes, c.Join, []string{c.Peer})...); err != nil {
 		return err

@@ -77,25 +77,12 @@ func (m *Member) listenAsGuest(bind string, keys *peer.Keys) (*peer.TCP, error) 
 	return guest, nil
 }
 
-// askSeed sends a request to enroll to one node. It asks for the id 0 only after it has seen that the cluster is
-// numbered from 0, since release 0.3.0 would assign the next free id instead.
-func askSeed(ctx context.Context, guest *peer.TCP, addr string, ask request) reply {
-	if ask.Node != nil && *ask.Node == 0 {
-		if got := exchange(ctx, guest.CallAt, addr, request{}, callTimeout); got.Cluster == "" {
-			return got
-		} else if got.roster().FirstID() != 0 {
-			return reply{status: status{Rejected: errNoNodeZero.Error()}}
-		}
-	}
-	return exchange(ctx, guest.CallAt, addr, ask, 2*replaceTimeout+callTimeout)
-}
-
 // askSeeds returns the first response with an id, or else what there is to wait for. Its error is final.
 func askSeeds(ctx context.Context, guest *peer.TCP, seeds []string, ask request) (_ status, why string, _ error) {
 	var waits []string
 	var mismatches []error
 	for _, addr := range seeds {
-		switch got := askSeed(ctx, guest, addr, ask); {
+		switch got := exchange(ctx, guest.CallAt, addr, ask, 2*replaceTimeout+callTimeout); {
 		case errors.Is(got.err, peer.ErrSecret), errors.Is(got.err, peer.ErrLevel):
 			mismatches = append(mismatches, got.err)
 			waits = append(waits, got.err.Error())

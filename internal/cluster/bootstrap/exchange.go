@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"sekali/internal/cluster"
 	"sekali/internal/cluster/etcdmeta"
 	"sekali/internal/cluster/metacheck"
 	"sekali/internal/cluster/peer"
@@ -44,6 +45,7 @@ type request struct {
 type status struct {
 	record
 	Instance string `json:"instance"`       // random for each process
+	Level    int    `json:"level"`          // the highest feature level of its program; 0 from 0.8.0 and earlier
 	Seen     string `json:"seen,omitempty"` // the instance at the sender's address
 	Replaced bool   `json:"replaced,omitempty"`
 	// Etcd, with Replaced, has the addresses of etcd's members by node.
@@ -54,7 +56,7 @@ type status struct {
 	// Position is that of its etcd member, which is Running or about to start. See Config for Doubted.
 	Position *metacheck.Position `json:"position,omitempty"`
 	Running  bool                `json:"running,omitempty"`
-	Doubted  *bool               `json:"doubted,omitempty"` // nil once it runs, and from release 0.3.0
+	Doubted  *bool               `json:"doubted,omitempty"` // nil once it runs
 
 	// A request to enroll gets an id, or the reason why it never will, or why not yet.
 	Enrolled *int32 `json:"enrolled,omitempty"`
@@ -131,7 +133,7 @@ func (m *Member) respond(ctx context.Context, from int32, text []byte) []byte {
 	}
 	m.absences.called(from)
 
-	out := status{Instance: m.instance, ClusterID: m.clusterID()}
+	out := status{Instance: m.instance, Level: cluster.Level, ClusterID: m.clusterID()}
 	switch {
 	case r.Greeting != nil:
 		m.greeted(r.Greeting)

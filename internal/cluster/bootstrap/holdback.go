@@ -161,12 +161,11 @@ func witnesses(self int32, at metacheck.Position, voters []int32, up []reply) []
 // holdBack returns for how many election timeouts a member should wait before it starts. While etcd has no leader, no
 // more voters that lack a committed entry start than a majority needs. If one of them has lost that entry, they could
 // otherwise elect each other beside a member that has it. The doubted ones go last, since any other may be starting
-// already. The lowest id goes first among equals, and beside release 0.3.0, which knows no other order.
+// already. The lowest id goes first among equals.
 func holdBack(self int32, doubted bool, at metacheck.Position, voters []int32, up []reply) int {
 	positions := map[int32]metacheck.Position{self: at}
 	precedes := map[int32]bool{}
 	responding := 1
-	old := slices.ContainsFunc(up, func(r reply) bool { return r.Position != nil && !r.Running && r.Doubted == nil })
 	for _, r := range up {
 		if r.Applied != nil { // etcd has a leader
 			return 0
@@ -180,7 +179,7 @@ func holdBack(self int32, doubted bool, at metacheck.Position, voters []int32, u
 		}
 
 		positions[r.node] = *r.Position
-		if byID := old || r.doubted() == doubted; byID {
+		if r.doubted() == doubted {
 			precedes[r.node] = r.Running || r.node < self
 		} else {
 			precedes[r.node] = r.Running || doubted

@@ -183,7 +183,7 @@ func (r reply) consent(own record, node int32, addr string) error {
 	case r.Rejected != "":
 		return reject("%s reports: %s", who, r.Rejected)
 	case !r.Granted:
-		return fmt.Errorf("%s: %s", who, cmp.Or(r.Pending, "its version knows no moves; upgrade it first"))
+		return fmt.Errorf("%s: %s", who, r.Pending)
 	}
 	return nil
 }

@@ -160,8 +160,7 @@ func agreeOnFirstID(addrs []string, replies []reply) (first int32, waits []strin
 		case r.Phase != blank:
 			return roster.FirstID(), nil, nil
 		case roster.FirstID() != 0:
-			waits = append(waits, addrs[i]+" numbers the nodes from 1, and this node from 0; give both the same list, "+
-				"and upgrade that node if it runs release 0.3.0")
+			waits = append(waits, addrs[i]+" numbers the nodes from 1, and this node from 0; give both the same list")
 		}
 	}
 

@@ -178,24 +178,6 @@ func TestDoubtedMembersStartLast(t *testing.T) {
 	}
 }
 
-func TestDoubtedMemberKeepsTheOrderOfAnOldRelease(t *testing.T) {
-	var behind, ahead metacheck.Position
-	ahead.Reach(metacheck.Entry{Term: 2, Index: 6})
-	for old, want := range map[int32]int{1: waitForAhead, 3: 0} {
-		up := []reply{{node: old, status: status{Position: &behind}}, {node: 4 - old, status: status{Position: &ahead}}}
-		if got := holdBack(2, true, behind, []int32{1, 2, 3}, up); got != want {
-			t.Errorf("beside the old node %d: %d, want %d", old, got, want)
-		}
-	}
-	if got := holdBack(3, false, behind, []int32{1, 2, 3, 4, 5}, []reply{
-		{node: 1, status: status{Position: &behind, Doubted: new(true)}},
-		{node: 2, status: status{Position: &behind}},
-		{node: 4, status: status{Position: &ahead, Running: true}},
-	}); got != waitForAhead {
-		t.Errorf("the third of three that are behind: %d", got)
-	}
-}
-
 func TestVoterThatIsAheadIsAwaitedUntilItVotes(t *testing.T) {
 	var behind, ahead metacheck.Position
 	ahead.Reach(metacheck.Entry{Term: 2, Index: 6})

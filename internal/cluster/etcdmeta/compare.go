@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
-	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.uber.org/zap"
 
 	"sekali/internal/cluster/metacheck"
@@ -32,8 +31,6 @@ var (
 	ErrForked = errors.New("this node's metadata has another history than the cluster's")
 	// ErrDisputed says that two members differ and no majority has decided between them.
 	ErrDisputed = errors.New("the metadata differs between nodes")
-
-	errEarlierVersion = errors.New("the member takes no questions")
 )
 
 // question asks a member whether a claim is part of its history.
@@ -83,14 +80,11 @@ func ask(ctx context.Context, client *http.Client, addr, path string, q question
 	}
 	defer func() { _ = got.Body.Close() }() // only read
 
-	switch got.StatusCode {
-	case http.StatusOK:
-		err = json.NewDecoder(io.LimitReader(got.Body, questionBytesMax)).Decode(&r)
-		return r, err
-	case http.StatusNotFound:
-		return r, errEarlierVersion
+	if got.StatusCode != http.StatusOK {
+		return r, errors.New(got.Status)
 	}
-	return r, errors.New(got.Status)
+	err = json.NewDecoder(io.LimitReader(got.Body, questionBytesMax)).Decode(&r)
+	return r, err
 }
 
 func newClient(info transport.TLSInfo) (*http.Client, error) {
@@ -287,12 +281,9 @@ func (s *Store) compareWith(ctx context.Context, m Member, claim metacheck.Claim
 	q := s.question(claim)
 	q.Rejected = s.rejected.Load() == m.ID
 	r, err := ask(ctx, s.client, m.Addr, comparePath, q)
-	if errors.Is(err, errEarlierVersion) {
-		return s.compareHashes(ctx, m)
-	}
 
 	// A member that shuts the leader out has no quorum to respond with. The leader can still have one, with a member
-	// that knows no handshake, and would then never meet the majority that contradicts it.
+	// that has not seen the difference, and would then never meet the majority that contradicts it.
 	if _, known := s.differing.Load(m.Node); err != nil && known && s.Leader() != noNode {
 		if differ, _ := s.gate.exchange(ctx, m); differ { // an error gives no verdict
 			return differs
@@ -307,29 +298,6 @@ func (s *Store) compareWith(ctx context.Context, m Member, claim metacheck.Claim
 		}
 	}
 	return r.Verdict
-}
-
-// compareHashes uses etcd's own hash, which every version serves.
-func (s *Store) compareHashes(ctx context.Context, m Member) verdict {
-	own, _, err := s.srv.KV().HashStorage().HashByRev(0)
-	if err != nil {
-		return ""
-	}
-
-	theirs, err := etcdserver.HashByRev(ctx, s.srv.Cluster().ID(), s.client, urlOf(m.Addr), own.Revision)
-	switch {
-	case err != nil:
-		return ""
-	case theirs.CompactRevision != own.CompactRevision:
-		// For the revision of a compaction etcd returns the hash from before it, so an idle store needs another one.
-		ctx, cancel := context.WithTimeout(ctx, quorumWait)
-		defer cancel()
-		_, _ = s.write(ctx, nil, nil) // the next comparison tries again
-		return ""
-	case theirs.Hash != own.Hash:
-		return differs
-	}
-	return agrees
 }
 
 // note remembers which nodes differ from this one. A new difference has this member check itself and ask all others.

@@ -21,8 +21,7 @@
 //     majority needs, so that they cannot outvote a member that has the entry.
 //   - Before raft hears a member, after a start or an absence, and every few seconds: The two compare their digests
 //     (handshake.go).
-//   - Before the store opens: A majority of the voters must have the same digest. A member that runs 0.2.0 is asked for
-//     etcd's own hash.
+//   - Before the store opens: A majority of the voters must have the same digest.
 //   - At each write: The writer's digest is compared with this member's. The database is flushed before the node acts
 //     on the write.
 //   - When digests differ, and once a minute: The database is compared with memory, and the digest with all members.

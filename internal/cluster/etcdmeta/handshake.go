@@ -121,9 +121,6 @@ func (g *gate) exchange(ctx context.Context, m Member) (differ bool, err error) 
 	q := s.question(own)
 	q.To, q.Addr = m.ID, s.cfg.Peers[s.cfg.NodeID]
 	r, err := ask(ctx, s.client, s.dialed(m), handshakePath, q)
-	if errors.Is(err, errEarlierVersion) {
-		return false, nil // releases up to 0.3.0 are compared only once there is a quorum
-	}
 	if err != nil || r.Claim == nil {
 		return r.Verdict == differs, err
 	}

@@ -87,11 +87,11 @@ func TestSingleVoterSealsOlderValuesAndSealsAgainAfterCompaction(t *testing.T) {
 	wantDamage(t, err)
 }
 
-// withoutHandshakes has a member respond as one of release 0.3.0 does.
+// withoutHandshakes has a member respond to every handshake without a verdict, which lets raft hear it.
 func withoutHandshakes(s *Store) {
 	mux := http.NewServeMux()
 	mux.Handle("/", *s.handler.Load())
-	mux.Handle(handshakePath, http.NotFoundHandler())
+	mux.HandleFunc(handshakePath, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("{}")) })
 	s.handler.Store(new(http.Handler(mux)))
 }
 
@@ -127,18 +127,14 @@ func twoThatDiffer(t *testing.T, prepare func(two []*Store)) {
 		go func() { results[i] <- s.Verify(patient(t)) }()
 		eventually(t, "the difference shows", func() bool { return len(s.Differing()) == 1 })
 	}
-	got := two[0].compareHashes(patient(t), two[0].Members()[1])
-	if got != differs || len(results[0])+len(results[1]) > 0 {
-		t.Fatalf("etcd's hashes: %q; decided without the third: %d, %d", got, len(results[0]), len(results[1]))
+	if len(results[0])+len(results[1]) > 0 {
+		t.Fatalf("decided without the third: %d, %d", len(results[0]), len(results[1]))
 	}
 	start(t, all[2])
 	if err := <-results[0]; !errors.Is(err, ErrForked) || !strings.Contains(err.Error(), "no checksums yet") {
 		t.Fatalf("the damaged member: %v", err)
 	}
 	must(t, errors.Join(two[0].Close(), <-results[1])) // a failed member leads until its process stops
-	eventually(t, "etcd's hashes agree", func() bool {
-		return two[1].compareHashes(patient(t), two[1].Members()[2]) == agrees
-	})
 }
 
 func TestMemberThatJudgesAConditionDifferentlyShowsNothingMore(t *testing.T) {

@@ -3,15 +3,17 @@ package peer
 import (
 	"errors"
 	"fmt"
+
+	"sekali/internal/feature"
 )
 
 // Level is the protocol level of this program, and levelMin the lowest that it talks to. Added fields and messages
 // need no new level.
 const (
 	Level    = 2
-	levelMin = 1
-	// levelNodeZero is the lowest level in a cluster that is numbered from 0. Level 1 takes that id for none.
-	levelNodeZero = 2
+	levelMin = 2
+	// guestLevelMin is what a guest sends for levelMin. It sends the id 0 too, and this tells it from node 0.
+	guestLevelMin = 1
 )
 
 // Why a node cannot talk to another. The error that wraps one of these names the remedy.
@@ -84,15 +86,18 @@ func (h *hello) fields(c *codec) {
 }
 
 // fromGuest tells a guest, which sends no id, from node 0.
-func (h *hello) fromGuest() bool { return h.from == 0 && h.levelMin < levelNodeZero }
+func (h *hello) fromGuest() bool { return h.from == 0 && h.levelMin == guestLevelMin }
 
 // match holds the hello of the process at addr against this node's own.
 func (h *hello) match(theirs *hello, addr string) error {
 	const remedy = "give each node its own position in --cluster as --node"
 	switch {
-	case theirs.level < h.levelMin || theirs.levelMin > h.level:
+	case theirs.level < levelMin:
+		return fmt.Errorf("%w: the node at %s runs a release before %s; %s",
+			ErrLevel, addr, feature.OldestRelease, feature.UpgradeStep)
+	case theirs.levelMin > h.level:
 		return fmt.Errorf("%w: the node at %s speaks levels %d to %d, this node %d to %d; run the same sekali version "+
-			"on both", ErrLevel, addr, theirs.levelMin, theirs.level, h.levelMin, h.level)
+			"on both", ErrLevel, addr, theirs.levelMin, theirs.level, levelMin, h.level)
 	case h.purpose == forGuest || theirs.purpose == forGuest || h.fromGuest() || theirs.fromGuest():
 		// A guest has no id or list to compare.
 	case differ(h.cluster, theirs.cluster) && h.purpose != forCall && theirs.purpose != forCall:

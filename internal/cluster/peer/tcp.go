@@ -291,8 +291,8 @@ func (t *TCP) wrap(raw net.Conn, side func(net.Conn, *tls.Config) *tls.Conn) *co
 
 func (t *TCP) hello(to int32) *hello {
 	dir, lowest := t.dir.Load(), int32(levelMin)
-	if dir.Addrs[0] != "" || slices.Contains(dir.Removed, 0) {
-		lowest = levelNodeZero
+	if t.cfg.NodeID == Guest {
+		lowest = guestLevelMin
 	}
 	return &hello{
 		level: Level, levelMin: lowest, from: max(t.cfg.NodeID, 0), to: to, incarnation: t.incarnation, list: t.list,

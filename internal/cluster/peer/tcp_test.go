@@ -330,18 +330,19 @@ func TestMismatchesNameTheirCause(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	for lowest, want := range map[int32]error{levelMin: nil, levelNodeZero: ErrNodeID} { // a guest, and node 0
-		own := &hello{level: Level, levelMin: levelNodeZero, from: 1, to: 2}
+	for lowest, want := range map[int32]error{guestLevelMin: nil, levelMin: ErrNodeID} { // a guest, and node 0
+		own := &hello{level: Level, levelMin: levelMin, from: 1, to: 2}
 		if err := own.match(&hello{level: Level, levelMin: lowest, to: 1, incarnation: 1}, "a"); !errors.Is(err, want) {
 			t.Errorf("the id 0 from level %d: %v, want %v", lowest, err, want)
 		}
 	}
-	mine := &hello{level: 1, levelMin: 1, from: 1, to: 2}
+	mine := &hello{level: 2, levelMin: 2, from: 1, to: 2}
 	for theirs, want := range map[hello]error{
-		{level: 3, levelMin: 2, from: 2, to: 1, incarnation: 1}: ErrLevel,
+		{level: 1, levelMin: 1, from: 2, to: 1, incarnation: 1}: ErrLevel,
+		{level: 3, levelMin: 3, from: 2, to: 1, incarnation: 1}: ErrLevel,
 		{level: 3, levelMin: 1, from: 2, to: 1, incarnation: 1}: nil,
-		{level: 1, levelMin: 1, from: 3, to: 1, incarnation: 1}: ErrNodeID,
-		{level: 1, levelMin: 1, from: 2, to: 3, incarnation: 1}: ErrNodeID,
+		{level: 2, levelMin: 1, from: 3, to: 1, incarnation: 1}: ErrNodeID,
+		{level: 2, levelMin: 1, from: 2, to: 3, incarnation: 1}: ErrNodeID,
 	} {
 		if err := mine.match(&theirs, "there"); !errors.Is(err, want) {
 			t.Errorf("%+v: %v", theirs, err)

@@ -31,7 +31,7 @@ func TestGoingOnWithoutANodeIsReported(t *testing.T) {
 	for name, end := range map[string]func(*world, *node){
 		"until it is back": func(w *world, _ *node) { w.start(3) },
 		"until it is given up": func(w *world, n *node) {
-			equal(w.t, "giving up", n.GiveUpNode(w.t.Context(), 3, false), nil)
+			equal(w.t, "giving up", n.GiveUpNode(w.t.Context(), 3), nil)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

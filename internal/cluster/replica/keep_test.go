@@ -104,10 +104,10 @@ func overrideAndReturn(w *world, by, copies string) {
 	w.fence(1, 2)
 	switch by {
 	case "command":
-		elect := func() error { return w.nodes[3].ElectStale(ctx, w.tp, w.key().LeaderEpoch, 3, false) }
-		ok(t, w.nodes[3].GiveUpNode(ctx, 2, false))
+		elect := func() error { return w.nodes[3].ElectStale(ctx, w.tp, w.key().LeaderEpoch, 3) }
+		ok(t, w.nodes[3].GiveUpNode(ctx, 2))
 		equal(t, "while node 1 may return", errors.Is(elect(), cluster.ErrAwaited), true)
-		ok(t, w.nodes[3].GiveUpNode(ctx, 1, false))
+		ok(t, w.nodes[3].GiveUpNode(ctx, 1))
 		w.sleep(10 * time.Second)
 		equal(t, "leader after giving both up", w.key().Leader, cluster.NoNode)
 		ok(t, elect())
@@ -208,7 +208,7 @@ func TestGivingUpANodeLosesNothingThatTheOthersHave(t *testing.T) {
 			if replaced {
 				ok(t, w.nodes[1].Abandon(t.Context(), 3, false))
 			} else {
-				ok(t, w.nodes[1].GiveUpNode(t.Context(), 3, false))
+				ok(t, w.nodes[1].GiveUpNode(t.Context(), 3))
 			}
 			equal(t, "awaited", w.view().Awaited(w.key()), nil)
 			w.awaitLeader(1)
@@ -230,7 +230,7 @@ func TestGivingUpANodeLeavesAnotherMemberAwaited(t *testing.T) {
 		w.outpace()
 		w.leaveOnlyThree()
 		clear(w.receipts[1:3])
-		ok(t, w.nodes[3].GiveUpNode(t.Context(), 2, false))
+		ok(t, w.nodes[3].GiveUpNode(t.Context(), 2))
 		w.sleep(time.Minute)
 		equal(t, "leader", w.key().Leader, cluster.NoNode)
 		equal(t, "stranded", w.view().Stranded(w.key()), false)
@@ -245,10 +245,10 @@ func TestGivingUpANodeElectsNoFormerMember(t *testing.T) {
 		w.start(1)
 		w.start(3)
 		w.fence(2)
-		ok(t, w.nodes[1].GiveUpNode(t.Context(), 2, false))
+		ok(t, w.nodes[1].GiveUpNode(t.Context(), 2))
 		w.sleep(time.Minute)
 		equal(t, "leader, ahead", []int32{w.key().Leader, w.key().Ahead()}, []int32{cluster.NoNode, 3})
-		ok(t, w.nodes[1].ElectStale(t.Context(), w.tp, w.key().LeaderEpoch, 3, false))
+		ok(t, w.nodes[1].ElectStale(t.Context(), w.tp, w.key().LeaderEpoch, 3))
 		w.awaitLeader(3)
 	}, healing)
 }
@@ -263,7 +263,7 @@ func TestNodeThatWasGivenUpKeepsWhatOnlyItHad(t *testing.T) {
 		w.blank(2, 2) // which keeps its log closed
 		clear(w.receipts[:])
 		w.awaitThird()
-		ok(t, w.nodes[1].GiveUpNode(t.Context(), 3, false))
+		ok(t, w.nodes[1].GiveUpNode(t.Context(), 3))
 		w.awaitLeader(2)
 		w.forget(2, 3)
 		w.converge()

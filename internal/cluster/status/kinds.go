@@ -25,7 +25,6 @@ const (
 	KindOldCopy          = "old_copy"
 	KindOtherCluster     = "other_cluster"
 	KindOverridden       = "overridden"
-	KindOverriddenUnkept = "overridden_unkept"
 	KindQueueDead        = "queue_dead"
 	KindQueueHolds       = "queue_holds"
 	KindQueueKept        = "queue_kept"
@@ -192,13 +191,6 @@ var historyKinds = []Kind{{
 		"not tell where the overridden records begin, and may also have saved records that the partition still has. " +
 		"In that case, compare the saved records with the partition before you resend any, or you may store a record " +
 		"twice.",
-}, {
-	Name: KindOverriddenUnkept,
-	Meaning: "An election chose a leader that may lack some records of another replica. That replica's node runs " +
-		"a release that is too old to save such [overridden records](../cluster-operations.md#overridden-records).",
-	Risk: "Yes. The node with the old release deletes the overridden records when it follows the leader again.",
-	Next: "If the node with the old release is down, do not start it until you have either upgraded it or backed up " +
-		"its directory of the partition.",
 }, {
 	Name: KindStray,
 	Meaning: "A directory whose name ends in `-stray` holds records that the cluster does not know of. For " +

@@ -135,8 +135,6 @@ type Partition struct {
 	GivenUp  []int32 `json:"given_up,omitempty"` // replicas that no election waits for
 	Stranded bool    `json:"stranded,omitzero"`  // only a replica outside the ISR can lead it
 	Copies   []Copy  `json:"copies,omitempty"`   // set by Merge
-	// KeepNothing is the replicas whose release discards the records that an election overrides.
-	KeepNothing []int32 `json:"keep_nothing,omitempty"`
 }
 
 // Etcd is the metadata store as one member sees it.
@@ -270,7 +268,6 @@ func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partitio
 			out.Forked = &out.ISR[0]
 		}
 		out.GivenUp = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !v.GivenUp(id) })
-		out.KeepNothing = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !v.KeepsNothing(id) })
 	}
 	r.Unhealthy = append(r.Unhealthy, out)
 }
