@@ -70,7 +70,7 @@ var helpTexts = kong.Vars{
 	"produce_line": "The longest line that is read, such as 64MiB. By default it follows from the topic's " +
 		"max.message.bytes, or is 8MiB (JSON: 16MiB) where that is unknown or batches are compressed.",
 	"produce_separator":   `What is before this in a line is the record's key; '\t' is a tab.`,
-	"produce_raw":         "Keep every byte but the line feed: a byte order mark, UTF-16 or -32, a carriage return.",
+	"produce_raw":         "Keep every byte but the line feed: a byte order mark, UTF-16, a carriage return.",
 	"produce_transaction": "Write all lines in one transaction; a bad line or a signal aborts it.",
 	"produce_id":          "The same, under this transactional id; an earlier producer with that id is fenced.",
 	"produce_txn_timeout": "The broker aborts a transaction that takes longer.",
