@@ -76,13 +76,13 @@ demo: ## payments over a link that loses acknowledgements, with and without idem
 cluster: build ## build and run three nodes on 127.0.0.1:9092 to 9094 until Ctrl-C, data in DATA-cluster
 	@./packaging/cluster.sh ./sekali $(DATA)-cluster
 
-test: ## the ordinary tests; or PKG=./segment, and RUN=Trim for the tests of that name, sweeps too
-	@$(if $(RUN),$(TEST) -run '$(value RUN)',TEST_SWEEPS=skip $(TEST)) $(WAITING) $(PKG)
+test: ## the ordinary tests; or PKG=./segment, and RUN=Trim for the tests of that name, slow ones too
+	@$(if $(RUN),$(TEST) -run '$(value RUN)',TEST_SWEEPS=skip TEST_SLOW=skip $(TEST)) $(WAITING) $(PKG)
 
 .PHONY: sweeps
-sweeps: ## the fault simulations below fuzz/, and the tests that try every crash point, damaged place or state
+sweeps: ## the fault simulations below fuzz/, the slow tests, and those that try every crash point, damaged place or state
 	@TEST_SWEEPS=skip $(TEST) $(WAITING) $$($(GO) list ./fuzz/... | grep -vx sekali/fuzz)
-	@sweeps=$$(./fuzz/sweeps.sh) && $(TEST) -run $$sweeps
+	@sweeps=$$(./fuzz/sweeps.sh) && $(TEST) $(WAITING) -run $$sweeps
 
 # The broker's other tests, and all of the store's, keep their files in memory.
 BROKER_ON_DISK = ^Test(Franz(Idempotent|Group|ExactlyOnce|Transactions)|RelativeFilesDoNotFollowChdir|RestoredClaim.*)$$

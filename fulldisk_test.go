@@ -18,6 +18,7 @@ import (
 	"sekali"
 	"sekali/internal/broker"
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 )
 
@@ -227,6 +228,7 @@ func TestWorkersDrainAFullDisk(t *testing.T) {
 // The progress of this worker takes more bytes in the journals than the disk has left. The worker takes no time, so it
 // also outruns the housekeeping.
 func TestJournalsStayShortOnAFullDisk(t *testing.T) {
+	slow.Test(t)
 	onSmallDisk(t, func(d *smallDisk) {
 		for range 12 {
 			d.is("append", d.append(1000, 0), nil)
@@ -247,6 +249,7 @@ func TestJournalsStayShortOnAFullDisk(t *testing.T) {
 
 // The receiver is down while the disk fills, and for more deliveries than the limit allows.
 func TestFailedJobsReturnOnAFullDisk(t *testing.T) {
+	slow.Test(t)
 	for name, backoff := range map[string]string{"backoff": "5000", "no backoff": "0"} {
 		t.Run(name, func(t *testing.T) {
 			onSmallDisk(t, func(d *smallDisk) {
@@ -279,6 +282,7 @@ func TestFailedJobsReturnOnAFullDisk(t *testing.T) {
 }
 
 func TestOutputWaitsForSpaceAndTakesNone(t *testing.T) {
+	slow.Test(t)
 	onSmallDisk(t, func(d *smallDisk) {
 		d.topic("out", 1, nil)
 		d.fill()
@@ -315,6 +319,7 @@ func TestOutputWaitsForSpaceAndTakesNone(t *testing.T) {
 
 // With the default segment.bytes, all records would lie in the active segment.
 func TestEachRemedyFreesAFullDisk(t *testing.T) {
+	slow.Test(t)
 	configure := func(name, value string) func(d *smallDisk) {
 		return func(d *smallDisk) { d.topic("in", 1, map[string]string{name: value}) }
 	}

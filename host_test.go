@@ -42,6 +42,7 @@ func TestWhatIsLinked(t *testing.T) {
 
 // The linker keeps whatever the initializer of a variable mentions, so one table of handlers would undo this.
 func TestAClientLinksNoServer(t *testing.T) {
+	slow.Test(t)
 	program := filepath.Join(t.TempDir(), "client")
 	goCommand(t, ".", "build", "-ldflags=-s -w", "-o", program, "./testdata/client")
 	code, err := os.ReadFile(program)
@@ -134,6 +135,7 @@ func goInWorkspace(t *testing.T, dir, checkout string, args []string) string {
 
 // The page's commands make a module outside the checkout, its code is built there, and the output is the page's.
 func TestThePage(t *testing.T) {
+	slow.Test(t)
 	page, err := os.ReadFile("docs/go.md")
 	if err != nil {
 		t.Fatal(err)

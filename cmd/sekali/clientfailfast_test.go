@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"sekali/internal/testkit/slow"
 )
 
 // freezeOne freezes the controller or another node, and returns the addresses of the rest.
@@ -38,6 +40,7 @@ func allSucceed(t *testing.T, addrs string, commands ...string) {
 }
 
 func TestCommandsPassOverAFrozenNodeThatIsStillListed(t *testing.T) {
+	slow.Test(t)
 	a, b, c := tunedCluster(t, "sekali.cluster.silence.ms=1h")
 	addrs := freezeOne([]*clusterNode{a, b, c}, false)
 

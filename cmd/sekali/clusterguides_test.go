@@ -5,11 +5,14 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"sekali/internal/testkit/slow"
 )
 
 // TestClusterGuides follows the pages that need three machines as TestGuides follows the others, with three nodes on
 // loopback in place of the machines.
 func TestClusterGuides(t *testing.T) {
+	slow.Test(t)
 	const secured = "--config server.properties --set listeners=SASL_SSL://CLIENTS --admin none " +
 		"--set sekali.http.listeners=SASL_SSL://CONSOLE"
 	const open = "--cluster-secret-file secret --listen CLIENTS --admin none"

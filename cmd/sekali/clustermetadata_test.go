@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit/slow"
 )
 
 func startReady(nodes ...*clusterNode) {
@@ -87,6 +88,7 @@ func TestNodeRebuildsItsMetadata(t *testing.T) {
 
 // The steps are those of "Two histories" in docs/metadata.md.
 func TestRecordsOfAForgottenHistoryAreRecovered(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	a, b, c := smallCluster(t)
 	c.signal(syscall.SIGTERM)

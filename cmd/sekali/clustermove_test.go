@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"sekali/internal/testkit/slow"
 )
 
 // relocate gives a node the client address and the plain flags of a new one, and returns a free peer address.
@@ -29,6 +31,7 @@ func (n *clusterNode) startFails(text string) {
 }
 
 func TestClusterMovesWithoutCopying(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	a, b, c := smallCluster(t)
 	nodes, segments := []*clusterNode{a, b, c}, map[string]os.FileInfo{}

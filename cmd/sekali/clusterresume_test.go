@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"sekali/internal/localcluster"
+	"sekali/internal/testkit/slow"
 )
 
 // forgetfulCluster returns three stopped nodes. Node b failed first, a and c acknowledged the record "paid" without it
@@ -42,6 +43,7 @@ func resumeAfter(ms string, nodes ...*clusterNode) {
 }
 
 func TestLateNodeBringsWhatOneDiskForgot(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for name, rebooted := range map[string]func(a, b, c *clusterNode){
 		"all lost power":                   func(a, b, c *clusterNode) { reboot(a, b, c) },
@@ -67,6 +69,7 @@ func TestLateNodeBringsWhatOneDiskForgot(t *testing.T) {
 
 // Nodes a and b do not wait before their start, but the partitions keep the longer wait of c.
 func TestNoResumeWithoutANodeThatShowedAnotherHistory(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	a, b, c := forgetfulCluster(t)
 	reboot(a, b, c)
@@ -91,6 +94,7 @@ func TestNoResumeWithoutANodeThatShowedAnotherHistory(t *testing.T) {
 }
 
 func TestANodeThatMissesTheWaitKeepsAndReportsItsRecords(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	a, b, c := smallCluster(t, "--set", "sekali.cluster.resume.after.ms=1")
 	a.run("", "topic", "create", "solo", "--set", "min.insync.replicas=1")

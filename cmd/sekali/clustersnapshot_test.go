@@ -9,9 +9,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"sekali/internal/testkit/slow"
 )
 
 func TestTheAdviceForAColdSnapshotKeepsItsRecords(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	a, _, c := smallCluster(t)
 	a.run("", "topic", "create", "sole", "--partitions", "1", "--replicas", "1")

@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"sekali/internal/cluster/status"
+	"sekali/internal/testkit/slow"
 )
 
 func TestSpreadAndElectOnThreeProcesses(t *testing.T) {
+	slow.Test(t)
 	nodes, _ := threeNodes(t)
 	for _, n := range nodes {
 		n.start()

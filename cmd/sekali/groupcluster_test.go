@@ -5,9 +5,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"sekali/internal/testkit/slow"
 )
 
 func TestGroupToolsOnACluster(t *testing.T) {
+	slow.Test(t)
 	nodes, _ := threeNodes(t)
 	for _, n := range nodes {
 		n.words = append(n.words, "--set", "group.initial.rebalance.delay.ms=0")

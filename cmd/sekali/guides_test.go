@@ -16,11 +16,13 @@ import (
 	"time"
 
 	"sekali/internal/testkit/porttest"
+	"sekali/internal/testkit/slow"
 )
 
 // TestGuides runs the commands of each page of the manual that asks for it, in the page's order, and compares what they
 // print with the page. "Commands in the manual" in fuzz/README.md has the rules for authors.
 func TestGuides(t *testing.T) {
+	slow.Test(t)
 	checkout, err := filepath.Abs("../..")
 	ok(t, err)
 	pages, err := filepath.Glob(checkout + "/docs/*.md")

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"sekali/internal/testkit/slow"
 )
 
 var jobSettings = []string{"transaction.two.phase.commit.enable=true"}
@@ -60,6 +62,7 @@ func TestRoutineJobsOnOneNode(t *testing.T) {
 }
 
 func TestRoutineJobsOnACluster(t *testing.T) {
+	slow.Test(t)
 	nodes, _ := threeNodes(t)
 	for _, n := range nodes {
 		for _, s := range append(jobSettings, "transaction.state.log.num.partitions=2") {

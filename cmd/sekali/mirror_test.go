@@ -15,6 +15,7 @@ import (
 	"sekali/internal/mirror/status"
 	"sekali/internal/mirror/target"
 	"sekali/internal/testkit"
+	"sekali/internal/testkit/slow"
 	"sekali/sekalitest"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -71,6 +72,7 @@ func startStandby(t *testing.T) (tgt *tools, console string) {
 
 // The steps of docs/standby.md, onto three nodes.
 func TestMirrorPromotion(t *testing.T) {
+	slow.Test(t)
 	primary := sekalitest.Start(t, sekalitest.Topic("orders", 1))
 	src := toolsOf(t, primary)
 	tgt, console := startStandby(t)

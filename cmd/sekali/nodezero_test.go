@@ -15,6 +15,7 @@ import (
 	"sekali/internal/cluster/status"
 	"sekali/internal/storage/store"
 	"sekali/internal/testkit/porttest"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 )
 
@@ -62,6 +63,7 @@ func (n *clusterNode) restartEmpty() {
 }
 
 func TestKafkasVotersFormOneCluster(t *testing.T) {
+	slow.Test(t)
 	peers := porttest.Peers(t, 4)
 	nodes := bitnamiNodes(t, peers)
 	nodes[1].start()
@@ -129,6 +131,7 @@ func TestNodeZeroHasEveryRole(t *testing.T) {
 
 // Release 0.3.0 founds a cluster of nodes 1, 2 and 3 from the same settings, as the flags do here.
 func TestAClusterFromOneKeepsItsIDs(t *testing.T) {
+	slow.Test(t)
 	peers := porttest.Peers(t, 4)
 	nodes := bitnamiNodes(t, peers)
 	for i, n := range nodes {

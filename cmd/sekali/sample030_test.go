@@ -16,6 +16,7 @@ import (
 
 	"sekali"
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/tier/tierstatus"
 )
 
@@ -196,6 +197,7 @@ func (s *sample030) hasMirror(notes ...string) {
 
 // TestSamplesOf030: this program opens what 69d2d2b left when it was killed, as one node and as three.
 func TestSamplesOf030(t *testing.T) {
+	slow.Test(t)
 	for name, nodes := range map[string]int{"single": 1, "cluster": 3} {
 		sample := fmt.Sprintf("testdata/69d2d2b-%s.tar.gz", name)
 		if *write030Samples != "" {

@@ -13,6 +13,7 @@ import (
 
 	"sekali"
 	"sekali/internal/storage/idmap"
+	"sekali/internal/testkit/slow"
 )
 
 var write050Samples = flag.String("write-050-samples", "", "the daemon of 1b3c7a8: let it write its samples")
@@ -231,6 +232,7 @@ func openSample050(t *testing.T, sample string, nodes int) {
 
 // TestSamplesOf050: this program opens what 1b3c7a8 left when it was killed, as one node and as three.
 func TestSamplesOf050(t *testing.T) {
+	slow.Test(t)
 	for name, nodes := range map[string]int{"single": 1, "cluster": 3} {
 		sample := fmt.Sprintf("testdata/1b3c7a8-%s.tar.gz", name)
 		if *write050Samples != "" {

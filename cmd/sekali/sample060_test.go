@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sekali/internal/storage/idmap"
+	"sekali/internal/testkit/slow"
 )
 
 var write060Samples = flag.String("write-060-samples", "", "the daemon of 60ee3ea: let it write its samples")
@@ -251,6 +252,7 @@ func restoreSample060(t *testing.T, sample string) {
 
 // TestSamplesOf060: this program opens what 60ee3ea left when it was killed, as one node and as three.
 func TestSamplesOf060(t *testing.T) {
+	slow.Test(t)
 	for name, nodes := range map[string]int{"single": 1, "cluster": 3} {
 		sample := fmt.Sprintf("testdata/60ee3ea-%s.tar.gz", name)
 		if *write060Samples != "" {

@@ -16,6 +16,7 @@ import (
 	"sekali"
 	"sekali/internal/front"
 	"sekali/internal/storage/idmap"
+	"sekali/internal/testkit/slow"
 )
 
 var write070Samples = flag.String("write-070-samples", "", "the daemon of afa5241: let it write its samples")
@@ -222,4 +223,7 @@ func testSamples070(t *testing.T, commit string, ports samplePorts, program stri
 }
 
 // TestSamplesOf070: this program opens what afa5241 left when it was killed, as one node and as three.
-func TestSamplesOf070(t *testing.T) { testSamples070(t, "afa5241", portsOf070, *write070Samples) }
+func TestSamplesOf070(t *testing.T) {
+	slow.Test(t)
+	testSamples070(t, "afa5241", portsOf070, *write070Samples)
+}

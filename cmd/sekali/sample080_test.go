@@ -10,13 +10,17 @@ import (
 	"testing"
 
 	"sekali/internal/storage/checkpoint"
+	"sekali/internal/testkit/slow"
 	"sekali/segment"
 )
 
 var write080Samples = flag.String("write-080-samples", "", "the daemon of 2de70ac: let it write its samples")
 
 // TestSamplesOf080: this program opens what 2de70ac left when it was killed, as one node and as three.
-func TestSamplesOf080(t *testing.T) { testSamples070(t, "2de70ac", portsOf080, *write080Samples) }
+func TestSamplesOf080(t *testing.T) {
+	slow.Test(t)
+	testSamples070(t, "2de70ac", portsOf080, *write080Samples)
+}
 
 // TestDamageListOf080: this program reports the damage that 2de70ac has listed, before anybody reads those records.
 func TestDamageListOf080(t *testing.T) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"sekali/internal/testkit/slow"
 )
 
 const initialPassword = "s3cret-of-root"
@@ -32,6 +34,7 @@ func withInitialUser(t *testing.T, nodes ...*clusterNode) (password, client stri
 }
 
 func TestClusterWithInitialUser(t *testing.T) {
+	slow.Test(t)
 	nodes, _ := threeNodes(t)
 	_, client := withInitialUser(t, nodes...)
 	for _, n := range nodes {

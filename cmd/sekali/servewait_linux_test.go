@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"sekali/internal/testkit/porttest"
+	"sekali/internal/testkit/slow"
 )
 
 // adminPort is the address of a node's admin port.
@@ -90,6 +91,7 @@ func TestAdminPortAnswersBeforeTheFounding(t *testing.T) {
 }
 
 func TestRestartGoesOnWithTheWaitAfterAPowerCut(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	a, b, c := smallCluster(t)
 	port := a.withAdminPort()
@@ -115,6 +117,7 @@ func TestRestartGoesOnWithTheWaitAfterAPowerCut(t *testing.T) {
 }
 
 func TestNodesThatGoOnBesideAnOfflinePartitionAreReady(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	a, b, c := tunedCluster(t, "sekali.cluster.resume.after.ms=1")
 	a.run("", "topic", "create", "pairs", "--replicas", "2", "--partitions", "3")

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"sekali/internal/storage/idmap"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/tier/tierformat"
 )
 
@@ -116,6 +117,7 @@ func TestATierBackupWithADamagedWindowNeedsTheLossAccepted(t *testing.T) {
 }
 
 func TestATierBackupOfAClusterRefersToItsWindow(t *testing.T) {
+	slow.Test(t)
 	s := newTieredSite(t)
 	nodes, _ := threeNodes(t)
 	for _, n := range nodes {

@@ -20,6 +20,7 @@ import (
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 )
 
@@ -28,6 +29,7 @@ var sessionSeeds = flag.Uint64("sessionseeds", 1, "how many seeds TestSessionsAd
 // TestSessionsAddUp: whatever happens, the responses of a fetch session add up to those of full fetches. The seed
 // chooses the steps; the timing is the machine's.
 func TestSessionsAddUp(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for seed := range *sessionSeeds {
 		t.Run(fmt.Sprint("single/", seed), func(t *testing.T) {

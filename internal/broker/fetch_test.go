@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sekali/internal/testkit/rawclient"
+	"sekali/internal/testkit/slow"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -286,6 +287,7 @@ func TestParkedFetchEnds(t *testing.T) {
 // TestParkedPartitionsBounded: fetches that wait hold a bounded number of partitions; one beyond it is answered at
 // once, and those that end make room.
 func TestParkedPartitionsBounded(t *testing.T) {
+	slow.Test(t)
 	n := start(t, nil)
 	n.topic("t", 2, nil)
 	large := wait(12, "t", 0, 1, 300_000)

@@ -8,6 +8,7 @@ import (
 	"sekali/internal/front"
 	"sekali/internal/front/queueadmin"
 	"sekali/internal/share"
+	"sekali/internal/testkit/slow"
 )
 
 func must[T any](value T, err error) T {
@@ -70,6 +71,7 @@ func TestKeysLeaveRoomForOtherGroups(t *testing.T) {
 }
 
 func TestOneLetterAmongManyIsFoundWithoutReadingThem(t *testing.T) {
+	slow.Test(t)
 	const letters = 40_000
 	n, _ := startWeb(t)
 	n.topic("t", 1, nil)

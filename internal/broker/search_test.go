@@ -17,6 +17,7 @@ import (
 	"sekali/internal/front"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/front/search"
+	"sekali/internal/testkit/slow"
 )
 
 const searchT = "GET /v1/topics/t/search"
@@ -40,6 +41,7 @@ func searchStates(t *testing.T, c front.Caller, terms search.Terms) (string, sea
 }
 
 func TestSearchTellsTheStateOfEachHit(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	onNodeAndTrio(t, func(t *testing.T, ctx context.Context, c front.Caller, link *lossyLink) {
 		want := func(terms search.Terms, states string, indexed bool) {

@@ -11,6 +11,7 @@ import (
 	"sekali/internal/front"
 	"sekali/internal/front/dates"
 	"sekali/internal/testkit/rawclient"
+	"sekali/internal/testkit/slow"
 	"sekali/meta"
 )
 
@@ -63,6 +64,7 @@ func countKeys(n *node, prefix string) (count int) {
 }
 
 func TestDeletedTailWithoutRecordsIsNoLossAfterARestart(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	tails := map[string]func(behindNode){
 		"aborted": func(r behindNode) { r.transact(errors.New("abort"), 4) },

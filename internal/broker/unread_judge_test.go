@@ -17,6 +17,7 @@ import (
 	"sekali/internal/front"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/health/diagnosis"
+	"sekali/internal/testkit/slow"
 )
 
 var judgeRounds = flag.Int("judge-rounds", 1, "how many rounds TestWaitingIsToldTruly runs, on one node and on three")
@@ -32,6 +33,7 @@ const (
 // TestWaitingIsToldTruly runs each of the plants with real clients, side by side. It counts by itself which committed
 // records each group has not finished, and compares that with group describe, the console and the metrics.
 func TestWaitingIsToldTruly(t *testing.T) {
+	slow.Test(t)
 	for round := range uint64(*judgeRounds) {
 		runInBubble(t, fmt.Sprint("node-", round), func(t *testing.T) {
 			n := start(t, frontConfig)

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"sekali/internal/testkit/slow"
 )
 
 // keyedRecord is one offset of a keyedModel.
@@ -357,6 +359,7 @@ func blockedBeside(t *testing.T, waiting int) (_ *keyedModel, others int) {
 }
 
 func TestOrderLooksPastWaitingKeysUpToItsLimit(t *testing.T) {
+	slow.Test(t)
 	m, others := blockedBeside(t, LookAhead+20_000)
 
 	at := m.p.ProgressAt(m.set.Wall)

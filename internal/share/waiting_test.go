@@ -8,6 +8,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"sekali/internal/testkit/slow"
 )
 
 // fate is one offset of a timedModel.
@@ -283,6 +285,7 @@ func (m *timedModel) compare() {
 }
 
 func TestModelOfWaitingRecords(t *testing.T) {
+	slow.Test(t)
 	var seed uint64
 	defer func() { t.Log("last seed:", seed) }()
 	pagedLoads := 0

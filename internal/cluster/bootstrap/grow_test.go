@@ -13,6 +13,7 @@ import (
 	"sekali/internal/cluster/peer"
 	"sekali/internal/storage/store"
 	"sekali/internal/testkit/porttest"
+	"sekali/internal/testkit/slow"
 	"sekali/meta"
 )
 
@@ -51,6 +52,7 @@ func (p *process) mark(id int32, change func(*cluster.Member)) {
 }
 
 func TestGrowsFromASingleNodeToFiveVoters(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	first := configs(t)[0]
 	addr, files, dir := first.Nodes[0], first.Store.FS, first.Store.Dir
@@ -94,6 +96,7 @@ func TestGrowsFromASingleNodeToFiveVoters(t *testing.T) {
 }
 
 func TestPlacesAreReplacedAndRemoved(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	all := configs(t)
 	ps := launchAll(t, all)

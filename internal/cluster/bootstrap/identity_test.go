@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )
@@ -22,6 +23,7 @@ func holdData(t *testing.T, dir, cluster string, node int32) {
 }
 
 func TestForeignDataWithoutARecordReplacesNobody(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	all := configs(t)
 	ps := launchAll(t, all)
@@ -72,6 +74,7 @@ func (p *process) keptAside(name string) string {
 }
 
 func TestWrongFilesAreSetAside(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	all := configs(t)
 	ps := launchAll(t, all)

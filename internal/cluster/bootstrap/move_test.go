@@ -12,6 +12,7 @@ import (
 	"sekali/internal/cluster/peer"
 	"sekali/internal/storage/store"
 	"sekali/internal/testkit/porttest"
+	"sekali/internal/testkit/slow"
 )
 
 // moved is a node's configuration once a plan has been written to its directory.
@@ -53,6 +54,7 @@ func (p *process) stores(plan Plan) {
 }
 
 func TestAllNodesMoveAtOnce(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	all := configs(t)
 	ps := launchAll(t, all)
@@ -91,6 +93,7 @@ func TestAllNodesMoveAtOnce(t *testing.T) {
 }
 
 func TestCopyNeverMovesBesideItsOriginal(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	all, to := configs(t), porttest.Peers(t, 3)
 	stopAll(launchAll(t, all))

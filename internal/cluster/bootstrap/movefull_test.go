@@ -8,6 +8,7 @@ import (
 
 	"sekali/internal/storage/store"
 	"sekali/internal/testkit/porttest"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 )
 
@@ -26,6 +27,7 @@ func (f *brieflyFullFS) Rename(from, to string) error {
 
 // Each new count is a write to etcd and to every node's record, so the attempts must share one.
 func TestMoveWaitsForFreeSpaceWithOneCount(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	all, to := configs(t), porttest.Peers(t, 2)
 	disks := []*brieflyFullFS{{FS: all[1].Store.FS}, {FS: all[2].Store.FS}}

@@ -107,6 +107,7 @@ func TestTwoHistoriesStartTogether(t *testing.T) {
 }
 
 func TestGoodMemberStaysOutOfAnotherHistory(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	all := rolledBack(t)
 	ps := launchAll(t, []Config{all[0], all[2]})
@@ -248,6 +249,7 @@ func TestWitnesses(t *testing.T) {
 }
 
 func TestDoubtedMemberAwaitsTheVoterThatKnowsMore(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	all := rolledBack(t)
 	all[0].Doubted = func(meta.Rev) bool { return true }
@@ -277,6 +279,7 @@ func TestDoubtedMemberGoesOnAfterItsWait(t *testing.T) {
 
 // The member's files say that it and the absent node 3 are a majority, but the cluster has grown since.
 func TestDoubtedMemberJoinsAMajorityThatRunsWithoutIt(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	all := configs(t)
 	ps := launchAll(t, all)

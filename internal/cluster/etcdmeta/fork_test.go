@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"sekali/internal/testkit/slow"
 	"sekali/meta"
 )
 
@@ -79,6 +80,7 @@ func goOn(t *testing.T, forgetful []Config, writes int) []*Store {
 }
 
 func TestOtherHistoryShowsAtAStart(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for name, c := range forks {
 		t.Run(name, func(t *testing.T) {
@@ -98,6 +100,7 @@ func TestOtherHistoryShowsAtAStart(t *testing.T) {
 
 // No start compares a member that was only cut off.
 func TestOtherHistoryShowsWhenACutHeals(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for name, c := range forks {
 		t.Run(name, func(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"sekali/internal/cluster/status"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/segment"
 )
@@ -268,6 +269,7 @@ func TestShortTimeIndexExpiresNothing(t *testing.T) {
 }
 
 func TestCopyGetsNoWrongLastEpoch(t *testing.T) {
+	slow.Test(t)
 	var old []byte
 	for name, harm := range map[string]func(*world){
 		"high in the middle": func(w *world) { w.flip(1, 2, inEpoch, 64) },

@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit/slow"
 )
 
 // A start takes the last timestamps of a log from headers that it has not verified.
 func TestHealingCorrectsTheLargestTimestamp(t *testing.T) {
+	slow.Test(t)
 	const inMaxTime = 35
 	for _, at := range []int{inMaxTime, inMaxTime + 1} { // the sign makes it early, the next byte late
 		for _, later := range []int{0, 30} { // batches before the healing; 30 seal the segment

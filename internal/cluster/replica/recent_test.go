@@ -10,6 +10,7 @@ import (
 	"sekali/batch"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/segment"
 )
@@ -62,6 +63,7 @@ func (w *world) blank(id int32, offset int64) {
 }
 
 func TestRecentDamageOnEveryCopyLosesNothing(t *testing.T) {
+	slow.Test(t)
 	flipIn := func(at int) func(*world, int32, int64) {
 		return func(w *world, id int32, offset int64) { w.flip(id, offset, at, 4) }
 	}

@@ -12,6 +12,7 @@ import (
 
 	"sekali/batch"
 	"sekali/index"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/pidmap"
 )
@@ -404,6 +405,7 @@ func (h history) matches(t fataler, l *Log) {
 // TestReplicasAgainstLists drives three replicas through elections, copying, commits, truncations, seeding and crashes,
 // and compares each with a plain list after every step.
 func TestReplicasAgainstLists(t *testing.T) {
+	slow.Test(t)
 	seen := map[string]int{}
 	rapid.Check(t, func(rt *rapid.T) {
 		s := &replicaSet{seen: seen}

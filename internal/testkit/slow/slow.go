@@ -16,3 +16,12 @@ func Sweep(t *testing.T) {
 		t.Skip("a sweep: make sweeps runs it")
 	}
 }
+
+// Test marks another test that takes over a second, where a quicker one covers the same feature. It moves to
+// `make sweeps` in the same way, but unlike a sweep it stays in `make race-part`.
+func Test(t *testing.T) {
+	t.Helper()
+	if os.Getenv("TEST_SLOW") == "skip" {
+		t.Skip("a slow test: make sweeps runs it")
+	}
+}
