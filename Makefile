@@ -184,23 +184,17 @@ cluster-reads: build ## TIME of reads at the log start, beside aborts and every 
 cluster-heal: build ## five daemons under load; two are destroyed in turn, and their replicas are rebuilt without a command
 	$(TEST) -count=1 -v ./fuzz/cluster -run '^TestHeal' -args -sekali '$(CURDIR)/sekali' -heal
 
-# 0.5.0 is the last release that keeps all message ids in memory.
-RELEASE_050 := 1b3c7a80
 RELEASE_060 := 60ee3eae
 RELEASE_070 := afa5241d
 
 .PHONY: cluster-upgrade
-cluster-upgrade: build ## from each release since 0.5.0, and back, under load, with kills; or SEKALI_RELEASED=FILE for the latest
+cluster-upgrade: build ## from 0.8.0 and 0.7.0, and back, under load, with kills; 0.6.0 is refused; or SEKALI_RELEASED=FILE for the latest
 	released=$$(./packaging/released.sh) && $(TEST) -count=1 -timeout 20m -v ./fuzz/cluster -run '^TestUpgrade' \
-		-skip 'FullTables$$' -args -sekali '$(CURDIR)/sekali' -released "$$released"
-	for commit in $(RELEASE_070) $(RELEASE_060); do \
-		released=$$(SEKALI_RELEASED= ./packaging/released.sh $$commit) && $(TEST) -count=1 -timeout 20m -v ./fuzz/cluster \
-			-run '^TestUpgrade' -skip 'FullTables$$' -args -sekali '$(CURDIR)/sekali' -released "$$released" || exit; \
-	done
-	released=$$(SEKALI_RELEASED= ./packaging/released.sh $(RELEASE_050)) && $(TEST) -count=1 -timeout 20m -v ./fuzz/cluster \
-		-run '^TestUpgrade(OfACluster|WhileANodeIsDown|.*FullTables)$$' -args -sekali '$(CURDIR)/sekali' -released "$$released"
-	released=$$(./packaging/released.sh a2ef75b) && $(TEST) -count=1 -v ./cmd/sekali -run '^TestHTTPRepeats' \
-		-args -http-released "$$released"
+		-args -sekali '$(CURDIR)/sekali' -released "$$released"
+	released=$$(SEKALI_RELEASED= ./packaging/released.sh $(RELEASE_070)) && $(TEST) -count=1 -timeout 20m -v ./fuzz/cluster \
+		-run '^TestUpgrade' -args -sekali '$(CURDIR)/sekali' -released "$$released"
+	released=$$(SEKALI_RELEASED= ./packaging/released.sh $(RELEASE_060)) && $(TEST) -count=1 -v ./fuzz/cluster \
+		-run '^TestTooOldToRoll' -args -sekali '$(CURDIR)/sekali' -released "$$released"
 
 cluster-cases: build ## the longer cases of a cluster: a stalled, full or old etcd, a new disk, a lost marker; needs strace
 	SEKALI_SIZE=full $(TEST) -count=1 -timeout 45m -v ./fuzz/cluster -run '^TestCase' -args -sekali '$(CURDIR)/sekali' $(ARGS)
