@@ -12,6 +12,7 @@ import (
 
 	"sekali"
 	"sekali/internal/backup"
+	"sekali/internal/blob"
 	"sekali/internal/vfs"
 )
 
@@ -65,7 +66,8 @@ func TestABackupThatIsInterruptedIsNone(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "backup")
 		begins = do
 		err := b.Backup(ctx, dir)
-		if _, unfinished := backup.ReadManifest(vfs.OS(), dir); (err == nil) != (unfinished == nil) {
+		taken := backup.Location{Bucket: blob.NewDir(vfs.OS(), dir)}
+		if _, unfinished := taken.Open(t.Context()); (err == nil) != (unfinished == nil) {
 			t.Fatalf("Backup returned %v, and its manifest %v", err, unfinished)
 		}
 		if err != nil { // the copy may be faster than the interruption

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/klauspost/compress/snappy/xerial"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 )
@@ -62,7 +63,7 @@ func snappyBomb(size, chunk int) []byte {
 	if chunk >= size {
 		return block
 	}
-	p := CompressXerial(nil, nil)
+	p := xerial.Encode(nil, nil)
 	for len(p) < size {
 		p = binary.BigEndian.AppendUint32(p, uint32(len(block)))
 		p = append(p, block...)

@@ -11,6 +11,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/snappy"
+	"github.com/klauspost/compress/snappy/xerial"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 )
@@ -77,7 +78,7 @@ func plainOf(codec uint8) func(testing.TB, []byte) []byte {
 
 // accepted are the forms the format's table of codecs names, and those the clients write.
 func accepted() []packing {
-	xerial := func(_ testing.TB, p []byte) []byte { return CompressXerial(nil, p) }
+	javaStream := func(_ testing.TB, p []byte) []byte { return xerial.Encode(nil, p) }
 	sz := func(t testing.TB, p []byte) []byte { return framed(lz4.SizeOption(uint64(len(p))))(t, p) }
 	return []packing{
 		{"member", Gzip, plainOf(Gzip)},
@@ -85,7 +86,7 @@ func accepted() []packing {
 			return gzipped(t, p, func(w *gzip.Writer) { w.Name, w.Comment, w.Extra = "n\u00fc", "c", []byte("extra") })
 		}},
 		{"raw", Snappy, plainOf(Snappy)},
-		{"xerial", Snappy, xerial},
+		{"xerial", Snappy, javaStream},
 		{"java", LZ4, plainOf(LZ4)},
 		{"default", LZ4, framed()},
 		{"64K", LZ4, framed(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false))},
@@ -159,7 +160,7 @@ func TestRefusedForms(t *testing.T) {
 	sized := framed(lz4.SizeOption(uint64(len(d.records))))(t, d.records)
 	block := framed(lz4.BlockChecksumOption(true))(t, d.records)
 	java := Compress(nil, LZ4, d.records)
-	xe := CompressXerial(nil, d.records)
+	xe := xerial.Encode(nil, d.records)
 	zs := zstded()(t, d.records)
 	change := func(p []byte, at int, x byte) []byte {
 		p = bytes.Clone(p)

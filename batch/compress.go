@@ -49,21 +49,6 @@ func Compress(dst []byte, codec uint8, src []byte) []byte {
 	return append(dst, src...)
 }
 
-// CompressXerial appends src to dst as the stream of snappy-java, which Kafka's Java producer sends for snappy.
-func CompressXerial(dst, src []byte) []byte {
-	dst = append(dst, xerialMagic...)
-	dst = binary.BigEndian.AppendUint32(dst, xerialVersion)
-	dst = binary.BigEndian.AppendUint32(dst, xerialVersion)
-	for len(src) > 0 {
-		n := min(len(src), snappyChunk)
-		at := len(dst)
-		dst = compressSnappy(append(dst, 0, 0, 0, 0), src[:n])
-		binary.BigEndian.PutUint32(dst[at:], uint32(len(dst)-at-4))
-		src = src[n:]
-	}
-	return dst
-}
-
 // compressZstd keeps the shared encoder out of bubbles of testing/synctest: its first use makes a channel, which would
 // belong to that bubble for ever.
 func compressZstd(dst, src []byte) []byte {

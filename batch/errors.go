@@ -24,9 +24,6 @@ type Fault struct {
 // Error returns the text, which may go to a client.
 func (f *Fault) Error() string { return f.text }
 
-// Code returns Kafka's error code (spec/batch.md 7).
-func (f *Fault) Code() int16 { return f.code }
-
 // Unwrap returns the more general fault, or nil.
 func (f *Fault) Unwrap() error { return f.kind }
 

@@ -26,9 +26,6 @@ const (
 	// zstdWindowKeep is the largest window whose memory is kept for the next batch.
 	zstdWindowKeep = 32 << 20
 
-	// snappyChunk is the size of the chunks CompressXerial writes, the one of snappy-java.
-	snappyChunk = 32 << 10
-
 	// recordMin is the smallest encoded record: its length and six one-byte fields.
 	recordMin = 7
 	bodyMin   = recordMin - 1

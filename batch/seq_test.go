@@ -18,20 +18,7 @@ func TestSeqTable(t *testing.T) {
 		{-1, 0, true}, {0, 1, true}, {seqLast, 0, true}, {seqLast - 1, seqLast, true},
 		{0, 0, false}, {0, 2, false}, {5, 4, false}, {seqLast, 1, false}, {seqLast, -1 << 31, false}, {-1, 1, false},
 	} {
-		if got := SeqAfter(x.last, x.next); got != x.after {
-			t.Fatal(x, got)
-		}
-	}
-	for _, x := range []struct {
-		last, first int32
-		behind      bool
-	}{
-		{10, 10, true}, {10, 9, true}, {10, 0, true}, {10, 11, false}, {10, seqLast, true}, {0, seqLast, true},
-		{seqLast, 0, false}, {seqLast, seqLast - 5, true}, {0, 1, false},
-		{0, 1<<30 + 1, true}, {0, 1 << 30, false}, // the border of the half ranges
-		{1<<30 - 1, 0, true}, {1 << 30, 0, false},
-	} {
-		if got := SeqBehind(x.last, x.first); got != x.behind {
+		if got := SeqAdd(x.last, 1) == x.next; got != x.after {
 			t.Fatal(x, got)
 		}
 	}
@@ -47,17 +34,8 @@ func TestSeqArithmetic(t *testing.T) {
 		if int64(sum) != (int64(a)+int64(n))%m {
 			t.Fatalf("%d + %d = %d", a, n, sum)
 		}
-		if d := SeqDistance(a, sum); d != n {
-			t.Fatalf("from %d to %d is %d, want %d", a, sum, d, n)
-		}
 		if SeqAdd(sum, -n) != a {
 			t.Fatalf("%d - %d", sum, n)
-		}
-		if SeqAfter(a, sum) != (n == 1) {
-			t.Fatalf("%d after %d", sum, a)
-		}
-		if SeqBehind(sum, a) != (int64(n) < m/2) {
-			t.Fatalf("%d behind %d", a, sum)
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/klauspost/compress/snappy/xerial"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 )
@@ -13,7 +14,7 @@ import (
 // storedOnly are the forms that Kafka stores and that some consumers skip or cannot read.
 func storedOnly() []packing {
 	gz := func(t testing.TB, p []byte) []byte { return gzipped(t, p, nil) }
-	xerial := func(_ testing.TB, p []byte) []byte { return CompressXerial(nil, p) }
+	javaStream := func(_ testing.TB, p []byte) []byte { return xerial.Encode(nil, p) }
 	then := func(f func(testing.TB, []byte) []byte, tail []byte) func(testing.TB, []byte) []byte {
 		return func(t testing.TB, p []byte) []byte { return append(f(t, p), tail...) }
 	}
@@ -26,9 +27,9 @@ func storedOnly() []packing {
 		{"header as junk", Gzip, func(t testing.TB, p []byte) []byte { return append(gz(t, p), gz(t, p)[:18]...) }},
 		{"empty member first", Gzip, func(t testing.TB, p []byte) []byte { return append(gz(t, nil), gz(t, p)...) }},
 		{"empty member last", Gzip, then(gz, Compress(nil, Gzip, nil))},
-		{"two streams", Snappy, halves(xerial)},
-		{"header twice", Snappy, func(t testing.TB, p []byte) []byte { return append(xerial(t, nil), xerial(t, p)...) }},
-		{"empty stream last", Snappy, then(xerial, CompressXerial(nil, nil))},
+		{"two streams", Snappy, halves(javaStream)},
+		{"header twice", Snappy, func(t testing.TB, p []byte) []byte { return append(javaStream(t, nil), javaStream(t, p)...) }},
+		{"empty stream last", Snappy, then(javaStream, xerial.Encode(nil, nil))},
 		{"one byte", LZ4, then(plainOf(LZ4), []byte{0})},
 		{"second frame", LZ4, then(plainOf(LZ4), Compress(nil, LZ4, []byte("more")))},
 		{"empty frame last", LZ4, then(plainOf(LZ4), Compress(nil, LZ4, nil))},

@@ -10,7 +10,6 @@
 package batch
 
 import (
-	"bytes"
 	"encoding/binary"
 	"hash/crc32"
 )
@@ -105,21 +104,6 @@ func Next(b []byte) (v View, rest []byte, err error) {
 	}
 	end := lengthEnd + int(n)
 	return View(b[:end:end]), b[end:], nil
-}
-
-// Written returns b, the content of a .log file, without the zeros that may have been written ahead behind its last
-// batch. What is no whole batch and no zeros stays.
-func Written(b []byte) []byte {
-	for rest := b; ; {
-		_, next, err := Next(rest)
-		if err != nil {
-			if len(bytes.Trim(rest, "\x00")) > 0 {
-				return b
-			}
-			return b[:len(b)-len(rest)]
-		}
-		rest = next
-	}
 }
 
 func checkMagic(m byte) error {

@@ -35,6 +35,8 @@ func (j *instantJournal) Append(recs []coord.Record, _ bool, written func(int64,
 
 func (j *instantJournal) Replay(int64, func(int64, coord.Record) error) error { return nil }
 
+func (j *instantJournal) Aged() bool             { return false }
+func (j *instantJournal) Cramped() bool          { return false }
 func (j *instantJournal) Flush()                 {}
 func (j *instantJournal) Start() int64           { return 0 }
 func (j *instantJournal) DropBefore(int64) error { return nil }
@@ -47,9 +49,14 @@ func (j *instantJournal) End() int64 {
 // instantSink has every marker durable at once.
 type instantSink struct{ n atomic.Int64 }
 
-func (k *instantSink) Marker(_ coord.TP, _ batch.Marker, _ bool, done func(error)) {
-	k.n.Add(1)
-	done(nil)
+func (k *instantSink) Expect()  {}
+func (k *instantSink) Arrived() {}
+
+func (k *instantSink) Markers(tps []coord.TP, _ batch.Marker, _ bool, done func(int, error)) {
+	for i := range tps {
+		k.n.Add(1)
+		done(i, nil)
+	}
 }
 
 type pidCounter struct{ next int64 }

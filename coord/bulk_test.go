@@ -11,7 +11,7 @@ import (
 	"sekali/batch"
 )
 
-// fakeBulkSink is a fakeSink that takes markers in bulk, as the engine does.
+// fakeBulkSink is a fakeSink that notes how many markers come in each call.
 type fakeBulkSink struct {
 	*fakeSink
 	calls []int // partitions of each
@@ -19,9 +19,7 @@ type fakeBulkSink struct {
 
 func (k *fakeBulkSink) Markers(tps []TP, m batch.Marker, redo bool, done func(int, error)) {
 	k.calls = append(k.calls, len(tps))
-	for i, p := range tps {
-		k.Marker(p, m, redo, func(err error) { done(i, err) })
-	}
+	k.fakeSink.Markers(tps, m, redo, done)
 }
 
 // Of markers sent in bulk, only those that failed are still listed and sent again.

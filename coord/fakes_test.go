@@ -158,6 +158,9 @@ type sent struct {
 	done func(error)
 }
 
+func (j *fakeJournal) Aged() bool    { return false }
+func (j *fakeJournal) Cramped() bool { return false }
+
 // fakeSink is a Sink that keeps what it was given. Without hold every marker is durable at once; with it flush makes it
 // so.
 type fakeSink struct {
@@ -169,8 +172,17 @@ type fakeSink struct {
 	before  func(sent) // sees a marker as it arrives
 }
 
-// Marker is Sink's.
-func (k *fakeSink) Marker(tp TP, m batch.Marker, redo bool, done func(error)) {
+func (k *fakeSink) Expect()  {}
+func (k *fakeSink) Arrived() {}
+
+// Markers is Sink's.
+func (k *fakeSink) Markers(tps []TP, m batch.Marker, redo bool, done func(int, error)) {
+	for i, p := range tps {
+		k.marker(p, m, redo, func(err error) { done(i, err) })
+	}
+}
+
+func (k *fakeSink) marker(tp TP, m batch.Marker, redo bool, done func(error)) {
 	s := sent{tp, m, redo, done}
 	if k.before != nil {
 		k.before(s)

@@ -87,22 +87,11 @@ func (s *shard) sendAll(comp *completion, redo bool) {
 		return
 	}
 	sent := func() {}
-	if g, ok := s.c.sink.(grouper); ok && len(comp.tps) > 1 {
-		g.Expect()
-		sent = g.Arrived
+	if len(comp.tps) > 1 {
+		s.c.sink.Expect()
+		sent = s.c.sink.Arrived
 	}
 	s.sendSome(comp, 0, redo, sent)
-}
-
-// grouper is a Sink that can have the markers between the two calls flushed together.
-type grouper interface {
-	Expect()
-	Arrived()
-}
-
-// bulkSink is a Sink that takes the markers of several partitions in one call, and tells of each by its index.
-type bulkSink interface {
-	Markers(tps []TP, m batch.Marker, redo bool, done func(i int, err error))
 }
 
 // sendSome goes on with the partitions of a completion from an index.
@@ -129,13 +118,7 @@ func (s *shard) send(comp *completion, from, to int, redo bool, pause time.Durat
 		s.sendOrdered(comp, tps, pause)
 		return
 	}
-	if b, ok := s.c.sink.(bulkSink); ok {
-		b.Markers(tps, comp.marker, redo, func(i int, err error) { s.marked(comp, from+i, err, pause) })
-		return
-	}
-	for i, tp := range tps {
-		s.c.sink.Marker(tp, comp.marker, redo, func(err error) { s.marked(comp, from+i, err, pause) })
-	}
+	s.c.sink.Markers(tps, comp.marker, redo, func(i int, err error) { s.marked(comp, from+i, err, pause) })
 }
 
 // marked takes the result of the marker of partition i. Any goroutine.

@@ -193,10 +193,15 @@ type process struct {
 	gen int
 }
 
-// Marker is Sink's.
-func (k process) Marker(tp TP, m batch.Marker, redo bool, done func(error)) {
-	if k.gen == k.w.gen {
-		k.w.marker(tp, m, redo, done)
+func (process) Expect()  {}
+func (process) Arrived() {}
+
+// Markers is Sink's.
+func (k process) Markers(tps []TP, m batch.Marker, redo bool, done func(int, error)) {
+	for i, tp := range tps {
+		if k.gen == k.w.gen {
+			k.w.marker(tp, m, redo, func(err error) { done(i, err) })
+		}
 	}
 }
 

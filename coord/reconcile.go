@@ -206,7 +206,7 @@ func (s *shard) registerOpen(o OpenTxn, e *entry, pause time.Duration, release f
 // markOpen writes a marker that belongs to no id's completion until it is there, or until the partition knows better.
 func (s *shard) markOpen(tp TP, m batch.Marker, pause time.Duration, release func()) {
 	ev := &s.c.cfg.Events
-	s.c.sink.Marker(tp, m, true, func(err error) {
+	s.c.sink.Markers([]TP{tp}, m, true, func(_ int, err error) {
 		s.post(func() {
 			switch {
 			case err == nil, errors.Is(err, ErrGone):

@@ -123,11 +123,11 @@ func (s *shard) rewriteStep(now time.Duration) {
 	}
 	if now-rw.rounded >= rewriteAge {
 		every = min(every, rewriteBytes)
-		if j, ok := s.journal.(interface{ Aged() bool }); ok && j.Aged() { // it holds old files
+		if s.journal.Aged() {
 			every = 1
 		}
 	}
-	if j, ok := s.journal.(interface{ Cramped() bool }); ok && j.Cramped() { // a full disk needs the space
+	if s.journal.Cramped() {
 		every = 1
 	}
 	if rw.goal == 0 {

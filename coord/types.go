@@ -112,13 +112,23 @@ type Journal interface {
 	Start() int64
 	End() int64
 	DropBefore(offset int64) error
+
+	// Aged reports whether the journal holds old files, which a rewrite would free.
+	Aged() bool
+	// Cramped reports whether the disk is full, and a rewrite would free space.
+	Cramped() bool
 }
 
-// Sink writes a marker into a partition and calls done, on any goroutine, also before Marker returns, once it is
-// durable. redo means it may already be there; then a partition that has it may skip it. Errors: ErrGone, ErrFenced;
-// after any other the coordinator sends the marker again later.
+// Sink writes markers into partitions.
 type Sink interface {
-	Marker(tp TP, m batch.Marker, redo bool, done func(error))
+	// Markers writes a marker into each partition, and calls done with its index once it is durable there: on any
+	// goroutine, also before Markers returns. redo means it may already be there; then a partition that has it may skip
+	// it. Errors: ErrGone, ErrFenced; after any other the coordinator sends the marker again later.
+	Markers(tps []TP, m batch.Marker, redo bool, done func(i int, err error))
+	// Expect announces several markers, so that they can be flushed together. Each is followed by one Arrived.
+	Expect()
+	// Arrived says that the announced markers have been sent.
+	Arrived()
 }
 
 // Snapshots accelerate a start; any of them may be missing. asOf is a journal offset: the bytes hold the effect of

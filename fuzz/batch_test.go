@@ -10,6 +10,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/klauspost/compress/snappy/xerial"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
@@ -164,7 +165,7 @@ func FuzzValidate(f *testing.F) {
 			f.Add(plain, codec, true, b.Count(), b.LastOffsetDelta(), b.BaseTime())
 			f.Add(batch.Compress(nil, codec, plain), codec, false, b.Count(), b.LastOffsetDelta(), b.BaseTime())
 		}
-		f.Add(batch.CompressXerial(nil, b[batch.HeaderLen:]), batch.Snappy, false, b.Count(), b.LastOffsetDelta(), int64(0))
+		f.Add(xerial.Encode(nil, b[batch.HeaderLen:]), batch.Snappy, false, b.Count(), b.LastOffsetDelta(), int64(0))
 	}
 	var big bytes.Buffer
 	w := lz4.NewWriter(&big)

@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"maps"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -228,7 +229,7 @@ func (p *producerLog) finish() {
 	}
 	p.m.Finish()
 	again := pidmap.New(pidmap.Options{})
-	if err := again.Load(pidmap.SnapshotFile(p.entries, p.trailer), p.begunTouch); err != nil {
+	if err := again.Load(snapshotFile(p.entries, p.trailer), p.begunTouch); err != nil {
 		p.t.Fatal(err)
 	}
 	if got := producers(again); !maps.Equal(got, p.running) {
@@ -257,7 +258,7 @@ func (p *producerLog) step() {
 			for p.m.Copy(&p.copied) {
 				p.entries, p.trailer = p.copied.Append(p.entries, p.trailer)
 			}
-			file := pidmap.SnapshotFile(p.entries, p.trailer)
+			file := snapshotFile(p.entries, p.trailer)
 			p.finish()
 			if err := p.m.Load(file, p.touch); err != nil {
 				p.t.Fatal(err)
@@ -346,7 +347,7 @@ func snapshotOf(m *pidmap.Map, touch int64) []byte {
 		entries, trailer = c.Append(entries, trailer)
 	}
 	m.Finish()
-	return pidmap.SnapshotFile(entries, trailer)
+	return snapshotFile(entries, trailer)
 }
 
 // FuzzSnapshot reads any bytes as a snapshot file, with their checksum made right where asked. A refused file leaves an
@@ -359,7 +360,7 @@ func FuzzSnapshot(f *testing.F) {
 	f.Add(kafka, false)
 	f.Add(kafka, true)
 	f.Add(ourSnapshot(), true)
-	f.Add(pidmap.SnapshotFile(nil, nil), false)
+	f.Add(snapshotFile(nil, nil), false)
 	f.Fuzz(func(t *testing.T, file []byte, seal bool) {
 		if seal && len(file) >= 6 {
 			file = append([]byte(nil), file...)
@@ -415,4 +416,10 @@ func sane(t *testing.T, m *pidmap.Map, pid int64, p pidmap.Producer) {
 	if d := m.Check(&b); d.Verdict != pidmap.Accept {
 		t.Fatalf("%+v: the next batch: verdict %d", p, d.Verdict)
 	}
+}
+
+// snapshotFile joins the pieces that Copy.Append made, as a log writes them.
+func snapshotFile(entries, trailer []byte) []byte {
+	head, middle := pidmap.SnapshotHead(entries, trailer)
+	return slices.Concat(head[:], entries, middle[:], trailer)
 }

@@ -78,9 +78,6 @@ func (x *Active) Len() int { return int(x.n.Load()) }
 // Times returns the number of entries that go into the time index. Owner only.
 func (x *Active) Times() int { return int(x.times) }
 
-// Base returns the offset the entries are relative to.
-func (x *Active) Base() int64 { return x.base }
-
 // At returns entry i, which lies below a length seen before.
 func (x *Active) At(i int) Entry {
 	c, slot := place(i)
@@ -134,23 +131,6 @@ func (x *Active) SearchPos(pos int64) int {
 func (x *Active) Ref(i int) (offset, pos int64) {
 	e := x.At(i)
 	return x.base + int64(e.Rel), int64(e.Pos)
-}
-
-// Floor returns the position of the greatest entry at or below offset, from which a scan finds the offset; 0 if there
-// is none.
-func (x *Active) Floor(offset int64) (pos int64) {
-	if i := x.Search(offset); i >= 0 {
-		return int64(x.At(i).Pos)
-	}
-	return 0
-}
-
-// FloorPos returns the greatest indexed position at or below pos, which is a batch border; 0 if there is none.
-func (x *Active) FloorPos(pos int64) int64 {
-	if i := x.SearchPos(pos); i >= 0 {
-		return int64(x.At(i).Pos)
-	}
-	return 0
 }
 
 // FloorTime returns a position before which every timestamp is below ms: that of the greatest entry whose MaxTime is

@@ -52,24 +52,6 @@ func (x *Sealed) SearchPos(pos int64) int {
 	}) - 1
 }
 
-// Floor returns the position of the greatest entry at or below offset, from which a scan finds the offset; 0 if there
-// is none.
-func (x *Sealed) Floor(offset int64) (pos int64) {
-	if i := x.Search(offset); i >= 0 {
-		_, pos = x.Ref(i)
-	}
-	return pos
-}
-
-// FloorPos returns the greatest indexed position at or below pos, which is a batch border; 0 if there is none.
-func (x *Sealed) FloorPos(pos int64) int64 {
-	if i := x.SearchPos(pos); i >= 0 {
-		_, p := x.Ref(i)
-		return p
-	}
-	return 0
-}
-
 // FloorTime returns an offset up to which, inclusive, every timestamp is below ms: that of the greatest time entry
 // below ms, or the base offset less one.
 func (x *Sealed) FloorTime(ms int64) (offset int64) {

@@ -40,14 +40,6 @@ func SnapshotHead(entries, trailer []byte) (head [headLen]byte, middle [trailerH
 	return head, middle
 }
 
-// SnapshotFile joins the pieces that Copy.Append made into the bytes of a snapshot file.
-func SnapshotFile(entries, trailer []byte) []byte {
-	head, middle := SnapshotHead(entries, trailer)
-	file := make([]byte, 0, len(head)+len(entries)+len(middle)+len(trailer))
-	file = append(append(file, head[:]...), entries...)
-	return append(append(file, middle[:]...), trailer...)
-}
-
 func appendEntry(dst []byte, e *entry, txnFirst int64) []byte {
 	seq, last, delta := int32(-1), int64(-1), int32(0)
 	if e.n > 0 {

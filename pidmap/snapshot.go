@@ -33,9 +33,6 @@ func (m *Map) Begin(at, touch int64) bool {
 	return true
 }
 
-// Running returns the offset of the snapshot that runs; ok is false if there is none.
-func (m *Map) Running() (at int64, ok bool) { return m.snap.at, m.copying }
-
 // Copy fills dst with the next chunk as of Begin; false: there is none left, and dst is untouched. dst may be used
 // again once Append has encoded it; its buffers are swapped, not copied, where the owner had to copy the chunk already.
 func (m *Map) Copy(dst *Copy) bool {
@@ -101,7 +98,7 @@ func (m *Map) copyChunk(dst *Copy, c *chunk) {
 	}
 }
 
-// Append encodes the producers of a copy, entries and trailer apart, as SnapshotFile wants them. It takes no lock.
+// Append encodes the producers of a copy, entries and trailer apart, as SnapshotHead wants them. It takes no lock.
 func (c *Copy) Append(entries, trailer []byte) (e, t []byte) {
 	open := 0
 	for i := range c.entries {

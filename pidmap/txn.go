@@ -139,8 +139,8 @@ func (m *Map) Open() []Producer {
 
 // Unstable returns the lowest first offset that is undecided, or whose marker lies at or above durable (exclusive end
 // of what is durable; it never goes back), and its position in the segment that holds the offset. The position is -1
-// for a transaction that came from a snapshot, until Locate tells it. ok is false if there is no such offset: the last
-// stable offset is then the high watermark.
+// for a transaction that came from a snapshot. ok is false if there is no such offset: the last stable offset is then
+// the high watermark.
 func (m *Map) Unstable(durable int64) (offset, pos int64, ok bool) {
 	m.txns.settle(durable)
 	no := m.txns.head[all]
@@ -149,13 +149,6 @@ func (m *Map) Unstable(durable int64) (offset, pos int64, ok bool) {
 	}
 	x := m.txns.at(no)
 	return x.first, x.pos, true
-}
-
-// Locate tells the position of the offset that Unstable returned without one.
-func (m *Map) Locate(offset, pos int64) {
-	if no := m.txns.head[all]; no != 0 && m.txns.at(no).first == offset {
-		m.txns.at(no).pos = pos
-	}
 }
 
 // CheckMarker decides about a marker before it is written and changes nothing. The errors are ErrFenced, ErrCoordFenced

@@ -107,52 +107,6 @@ func (s *Segment) write(b []byte, pos int64) error {
 	return nil
 }
 
-// AppendAll writes vs, stamped, with one pwritev, all or nothing, and appends their positions to dst. Owner. Errors as
-// those of Append.
-func (s *Segment) AppendAll(dst []int64, vs []batch.View) (pos []int64, err error) {
-	end, next := s.w.end, s.next.Load()
-	iov := s.w.iov[:0]
-	for _, v := range vs {
-		end += int64(len(v))
-		if err := s.admit(v, next, end); err != nil {
-			return dst, err
-		}
-		next = v.LastOffset() + 1
-		iov = append(iov, v)
-	}
-	s.w.iov = iov
-	kept, err := s.keepInMemory(end, iov...)
-	if err == nil && !kept {
-		err = s.writeAll(iov, end)
-	}
-	clear(iov) // the batches lie in buffers of the network
-	if err != nil {
-		return dst, err
-	}
-	from, at := s.w.end, s.w.end
-	for _, v := range vs {
-		s.track(at, v, int64(len(v)))
-		dst = append(dst, at)
-		at += int64(len(v))
-	}
-	s.publish(end)
-	if !kept {
-		s.fill(from)
-	}
-	return dst, nil
-}
-
-// writeAll is write for several pieces, which end at end.
-func (s *Segment) writeAll(pieces [][]byte, end int64) error {
-	if err := s.ready(end); err != nil {
-		return err
-	}
-	if n, err := s.w.f.WritevAt(pieces, s.w.end); err != nil || int64(n) != end-s.w.end {
-		return s.unwritten(s.w.end, err)
-	}
-	return nil
-}
-
 // admit refuses what no caller may write: a batch that would break the order of offsets or the limits of the formats.
 func (s *Segment) admit(v batch.View, next, end int64) error {
 	check.That(!s.sealed.Load(), "segment: append to a sealed segment")

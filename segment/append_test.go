@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -27,18 +28,10 @@ func TestAppendShowsInTheMapping(t *testing.T) {
 			for range 50 {
 				g.fill(t, s, 1)
 				vs := []batch.View{g.any(), g.any(), g.any()}
-				pos, err := s.AppendAll([]int64{-5}, vs)
+				pos, err := appendRun(s, vs...)
 				ok(t, err)
-				if len(pos) != 4 || pos[0] != -5 {
-					t.Fatalf("positions %v", pos)
-				}
-				for _, piece := range s.w.iov[:len(vs)] {
-					if piece != nil {
-						t.Fatal("a batch of the caller is held on to")
-					}
-				}
 				for i := range vs {
-					g.list[len(g.list)-3+i].pos = pos[1+i]
+					g.list[len(g.list)-3+i].pos = pos[i]
 				}
 			}
 			want := g.bytes()
@@ -195,7 +188,7 @@ func TestAppendRefusesWhatBreaksTheFormat(t *testing.T) {
 	}
 	big := g.batch(1, 1<<20)
 	big.Stamp(s.NextOffset(), 0)
-	if _, err := s.AppendAll(nil, []batch.View{big}); !errors.Is(err, ErrLimit) {
+	if _, err := appendRun(s, big); !errors.Is(err, ErrLimit) {
 		t.Errorf("batch beyond the mapping: %v", err)
 	}
 	size := s.Size()
@@ -221,10 +214,10 @@ func TestFailedWrites(t *testing.T) {
 		{"no space", vfs.Rule{Op: "writeat", Err: syscall.ENOSPC}, false, true},
 		{"part, then no space", vfs.Rule{Op: "writeat", Err: syscall.ENOSPC, Short: 80}, false, true},
 		{"short", vfs.Rule{Op: "writeat", Short: 80}, false, true},
-		{"quota", vfs.Rule{Op: "writevat", Err: syscall.EDQUOT, Short: 200}, true, true},
-		{"short group", vfs.Rule{Op: "writevat", Short: 200}, true, true},
+		{"quota", vfs.Rule{Op: "writeat", Err: syscall.EDQUOT, Short: 200}, true, true},
+		{"short group", vfs.Rule{Op: "writeat", Short: 200}, true, true},
 		{"I/O error", vfs.Rule{Op: "writeat", Err: syscall.EIO, Short: 100}, false, false},
-		{"I/O error in a group", vfs.Rule{Op: "writevat", Err: syscall.EIO}, true, false},
+		{"I/O error in a group", vfs.Rule{Op: "writeat", Err: syscall.EIO}, true, false},
 	} {
 		for _, unwrite := range []bool{true, false} {
 			t.Run(c.name, func(t *testing.T) {
@@ -238,7 +231,7 @@ func TestFailedWrites(t *testing.T) {
 				v := g.batch(3, 500)
 				var err error
 				if c.group {
-					_, err = s.AppendAll(nil, []batch.View{v, g.batch(1, 100)})
+					_, err = appendRun(s, v, g.batch(1, 100))
 				} else {
 					_, err = s.Append(v)
 				}
@@ -324,7 +317,10 @@ func TestAppendAllocatesNothing(t *testing.T) {
 	g := newMaker(1, 0)
 	v := g.batch(16, 1000)
 	group := []batch.View{g.batch(3, 100), g.batch(3, 100), g.batch(3, 100)}
-	pos := make([]int64, 0, 8)
+	raw := slices.Concat(group...)
+	for i, rest := 0, []byte(raw); i < len(group); i++ {
+		group[i], rest, _ = batch.Next(rest)
+	}
 	stamp := func(v batch.View, base int64) { v.Stamp(base, 1) }
 	for range 1000 { // the first chunks of the index
 		stamp(v, s.NextOffset())
@@ -345,12 +341,12 @@ func TestAppendAllocatesNothing(t *testing.T) {
 		if s.FitsAll(group) != 3 {
 			t.Fatal("full")
 		}
-		if _, err := s.AppendAll(pos, group); err != nil {
+		if _, err := s.AppendRun(raw, group); err != nil {
 			t.Fatal(err)
 		}
 	})
 	if n != 0 { // the average rounds down: a chunk of the index once in some hundred batches is none
-		t.Fatalf("%v allocations for an Append and an AppendAll, want 0", n)
+		t.Fatalf("%v allocations for an Append and an AppendRun, want 0", n)
 	}
 	ok(t, s.Seal())
 	hot := created(t, t.TempDir(), 0, options(vfs.OS()))

@@ -63,10 +63,7 @@ func floorRound(b *testing.B, dir string, v batch.View, n, group int) float64 {
 	name := filepath.Join(dir, "floor")
 	f, err := vfs.OS().OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
 	ok(b, err)
-	iov := make([][]byte, group)
-	for i := range iov {
-		iov[i] = v
-	}
+	raw := slices.Repeat(v, group)
 	pos, reserved, step := int64(0), int64(0), int64(reserveMin)
 	begin := time.Now()
 	for range n / group {
@@ -79,11 +76,7 @@ func floorRound(b *testing.B, dir string, v batch.View, n, group int) float64 {
 			step = min(2*step, reserveMax)
 			ok(b, f.Allocate(reserved))
 		}
-		if group == 1 {
-			_, err = f.WriteAt(v, pos)
-		} else {
-			_, err = f.WritevAt(iov, pos)
-		}
+		_, err = f.WriteAt(raw, pos)
 		ok(b, err)
 		pos = end
 	}
@@ -96,9 +89,9 @@ func floorRound(b *testing.B, dir string, v batch.View, n, group int) float64 {
 func appendRound(b *testing.B, dir string, v batch.View, n, group int) float64 {
 	o := Options{Size: 1 << 30, FS: vfs.OS()}
 	s := created(b, dir, 0, o)
-	vs, at := make([]batch.View, group), make([]int64, 0, group)
+	vs, raw := make([]batch.View, group), slices.Repeat(v, group)
 	for i := range vs {
-		vs[i] = slices.Clone(v)
+		vs[i] = raw[i*len(v) : (i+1)*len(v)]
 	}
 	next := int64(0)
 	begin := time.Now()
@@ -119,7 +112,7 @@ func appendRound(b *testing.B, dir string, v batch.View, n, group int) float64 {
 		if s.FitsAll(vs) != group {
 			b.Fatal("full")
 		}
-		_, err := s.AppendAll(at, vs)
+		_, err := s.AppendRun(raw, vs)
 		ok(b, err)
 	}
 	took := time.Since(begin)

@@ -109,14 +109,8 @@ func (s *Segment) probeDirect() {
 	}
 }
 
-// BufferBulk is Buffer(true).
-func (s *Segment) BufferBulk() { s.Buffer(true) }
-
-// BufferDirect is Buffer(true).
-func (s *Segment) BufferDirect() { s.Buffer(true) }
-
 // keepInMemory adds an append that ends at end to the memory, if it may stay there. Owner.
-func (s *Segment) keepInMemory(end int64, pieces ...[]byte) (kept bool, err error) {
+func (s *Segment) keepInMemory(end int64, b []byte) (kept bool, err error) {
 	w := &s.w
 	if !w.buffer || w.torn || w.exact {
 		return false, nil
@@ -131,7 +125,7 @@ func (s *Segment) keepInMemory(end int64, pieces ...[]byte) (kept bool, err erro
 	}
 
 	pool := s.o.Buffers.pool
-	if s.tail.span.Append(pool, w.end, pieces...) {
+	if s.tail.span.Append(pool, w.end, b) {
 		return true, nil
 	}
 
@@ -139,7 +133,7 @@ func (s *Segment) keepInMemory(end int64, pieces ...[]byte) (kept bool, err erro
 	if err := s.WriteBuffered(); err != nil {
 		return false, err
 	}
-	return s.tail.span.Append(pool, w.end, pieces...), nil
+	return s.tail.span.Append(pool, w.end, b), nil
 }
 
 // KeepFrom says that the bytes from pos on are yet to be committed, and so may soon be read. They stay in memory when

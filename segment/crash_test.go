@@ -49,7 +49,7 @@ func (l *life) step() {
 		l.append(l.g.any())
 	case 4:
 		vs := []batch.View{l.g.any(), l.g.any(), l.g.any()}
-		pos, err := l.s.AppendAll(nil, vs)
+		pos, err := appendRun(l.s, vs...)
 		l.must(err)
 		for i := range pos {
 			l.g.list[len(l.g.list)-3+i].pos = pos[i]

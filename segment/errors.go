@@ -68,7 +68,6 @@ var (
 	ErrDelta    = errors.New("segment: last offset does not fit the segment")
 	ErrLimit    = errors.New("segment: batch is beyond what the segment may hold")
 	ErrChecksum = errors.New("segment: CRC-32C mismatch")
-	ErrZero     = errors.New("segment: zeros")
 	ErrEnds     = errors.New("segment: log ends below the durable mark")
 	ErrFault    = errors.New("segment: page of the mapping cannot be read")
 	errMissing  = errors.New("segment: entries are missing")

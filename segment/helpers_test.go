@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -187,4 +188,19 @@ func indexFiles(t rapid.TB, fs vfs.FS, dir string, base int64) (b files) {
 // abortedAt is the entry of the marker at offset.
 func abortedAt(offset int64) index.AbortedTxn {
 	return index.AbortedTxn{PID: 3, First: max(0, offset-1), Last: offset, Stable: offset + 1}
+}
+
+// appendRun appends batches with one write, and returns their positions.
+func appendRun(s *Segment, vs ...batch.View) (pos []int64, err error) {
+	var raw []byte
+	for _, v := range vs {
+		pos = append(pos, s.Size()+int64(len(raw)))
+		raw = append(raw, v...)
+	}
+
+	size, err := s.AppendRun(raw, vs)
+	if err == nil && size != len(raw) {
+		err = fmt.Errorf("a run of %d bytes was taken for %d", len(raw), size)
+	}
+	return pos, err
 }

@@ -135,7 +135,6 @@ type writer struct {
 	spent    bool  // no more zeros for this segment: the disk was full, or the file is recycled
 	torn     bool  // a failed write may have left bytes behind end
 	exact    bool  // neither blocks nor zeros ahead
-	iov      [][]byte
 
 	flushSoon, noZeros bool // by ExpectFlush; neither until it is called
 	buffer             bool // by Buffer

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"sekali/batch"
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 
@@ -260,7 +260,7 @@ func (n *node) readFile(p string) []byte {
 	b, err := vfs.ReadFile(n.files(), path.Join(n.dir(), p))
 	n.must(err)
 	if strings.HasSuffix(p, ".log") {
-		b = batch.Written(b)
+		b = testkit.Written(b)
 	}
 	return b
 }

@@ -196,9 +196,9 @@ func (n *node) through(fn func()) {
 func (n *node) beforeRounds(fn func()) {
 	held := make(chan struct{})
 	n.held.Store(&held)
+	defer n.rest()
+	defer close(held) // also if fn fails the run
 	fn()
-	close(held)
-	n.rest()
 }
 
 // config is what a start of the store needs; dice are for its ids.
@@ -227,13 +227,15 @@ func (listener) Fault(op string, err error) {
 		panic(err)
 	}
 }
-func (listener) Cut(segment.Cut)             {}
-func (listener) Rolled(int64)                {}
-func (listener) Synced(time.Duration, int64) {}
-func (listener) Duplicate(bool)              {}
-func (listener) Reject(pidmap.Verdict)       {}
-func (listener) Evicted(int, bool)           {}
-func (listener) Cleaned(plog.Cleaned)        {}
+func (listener) Cut(segment.Cut)                       {}
+func (listener) Rolled(int64)                          {}
+func (listener) Synced(time.Duration, int64)           {}
+func (listener) Duplicate(bool)                        {}
+func (listener) Reject(pidmap.Verdict)                 {}
+func (listener) Evicted(int, bool)                     {}
+func (listener) Cleaned(plog.Cleaned)                  {}
+func (listener) Deleting(*plog.Log, int64)             {}
+func (listener) Retired(_, _, _ int64, _ *plog.Config) {}
 
 // start does what a broker does to open its data directory. What an error leaves open is let go of by stop.
 func (n *node) start(c store.Config) (err error) {

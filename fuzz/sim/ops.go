@@ -22,11 +22,11 @@ func (w *world) do(o *Op) {
 		w.group(p, r)
 	case Retry:
 		if s := c.streams[p.n].some(r); s != nil {
-			w.deliver(p, []*sent{s}, r.IntN(4) == 0)
+			w.deliver(p, s, r.IntN(4) == 0)
 		}
 	case Stale:
 		if len(p.copies) > 0 {
-			w.deliver(p, []*sent{p.copies[r.IntN(len(p.copies))]}, true)
+			w.deliver(p, p.copies[r.IntN(len(p.copies))], true)
 		}
 	case Gap, Recut:
 		w.odd(p, c, r, o.Kind == Gap)
@@ -133,12 +133,12 @@ func (w *world) remember(p *part, b *sent) {
 // that its first batch does not follow begins a new epoch, as real ones do.
 func (w *world) send(p *part, c *client, r *rand.Rand) {
 	if b := w.make(p, c, r); b != nil {
-		w.deliver(p, []*sent{b}, r.IntN(6) == 0)
+		w.deliver(p, b, r.IntN(6) == 0)
 		return
 	}
 	b := c.streams[p.n].queue[0]
 	before := w.stats.Refused
-	if w.deliver(p, []*sent{b}, false); w.stats.Refused > before {
+	if w.deliver(p, b, false); w.stats.Refused > before {
 		c.bump()
 	}
 }
@@ -156,7 +156,13 @@ func (w *world) group(p *part, r *rand.Rand) {
 			all = append(all, b)
 		}
 	}
-	w.deliver(p, all, r.IntN(6) == 0)
+
+	lose := r.IntN(6) == 0
+	w.node.beforeRounds(func() {
+		for _, b := range all {
+			w.deliver(p, b, lose)
+		}
+	})
 }
 
 // odd sends a batch no well-behaved client sends: with a gap before it, or numbers cut at other borders.
@@ -170,7 +176,7 @@ func (w *world) odd(p *part, c *client, r *rand.Rand, gap bool) {
 	b := c.build(p.n, int32(first), 1+r.IntN(8), w.node.clk.Wall(), r.Uint32())
 	b.late = true
 	before := len(p.m.Batches)
-	w.deliver(p, []*sent{b}, true)
+	w.deliver(p, b, true)
 	if len(p.m.Batches) > before {
 		c.bump() // an unknown producer was taken at its word; its own numbering is of no use any more
 	}

@@ -51,30 +51,23 @@ func (a *answers) take() []answer {
 	return list
 }
 
-// deliver gives batches to the log of a partition, one or many with one call, as a broker does, and compares each
-// answer with the model's. lose: the answers get lost.
-func (w *world) deliver(p *part, all []*sent, lose bool) {
+// deliver gives a batch to the log of a partition, as a broker does, and compares the answer with the model's. lose:
+// the answer gets lost.
+func (w *world) deliver(p *part, s *sent, lose bool) {
 	l := w.log(p)
-	if l == nil || len(all) == 0 {
+	if l == nil {
 		return
 	}
-	in, out := make([]plog.AppendIn, len(all)), make([]plog.AppendOut, len(all))
-	for i, s := range all {
-		v := batch.View(slices.Clone(s.Bytes))
-		checked, err := v.Validate(batch.Limits{Deep: true, AllowZstd: true})
-		if err != nil {
-			w.fail("a client's batch is refused: %v", err)
-		}
-		in[i] = plog.AppendIn{Batch: v, Checked: checked, Version: 9}
+
+	v := batch.View(slices.Clone(s.Bytes))
+	checked, err := v.Validate(batch.Limits{Deep: true, AllowZstd: true})
+	if err != nil {
+		w.fail("a client's batch is refused: %v", err)
 	}
-	if len(all) == 1 {
-		out[0], out[0].Err = l.Append(in[0])
-	} else {
-		_ = l.AppendAll(in, out) // each batch has its own error
-	}
-	for i, s := range all {
-		w.judge(p, l, s, &out[i], lose)
-	}
+
+	out, err := l.Append(plog.AppendIn{Batch: v, Checked: checked, Version: 9})
+	out.Err = err
+	w.judge(p, l, s, &out, lose)
 }
 
 // judge compares one answer of a log with what the model wants.

@@ -298,7 +298,7 @@ func (w *world) drain(p *part, c *client) {
 			one = w.make(p, c, r) != nil
 		}
 		refused, waiting := w.stats.Refused, len(s.queue)
-		w.deliver(p, []*sent{s.queue[0]}, false)
+		w.deliver(p, s.queue[0], false)
 		w.node.pass(-1)
 		w.settle()
 		switch {

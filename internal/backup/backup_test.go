@@ -2,15 +2,13 @@ package backup
 
 import (
 	"bytes"
-	"context"
 	"errors"
-	"fmt"
 	"io"
-	"os"
 	"path"
 	"strings"
 	"testing"
 
+	"sekali/internal/blob"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
@@ -59,11 +57,7 @@ func TestReceive(t *testing.T) {
 			t.Fatalf("%s after a power cut: %d bytes, %v", f.name, len(b), err)
 		}
 	}
-	again, err := ReadManifest(m, "/backups/monday")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := again.Verify(context.Background(), m, "/backups/monday", nobody); err != nil {
+	if err := restoreFrom(t.Context(), Location{Bucket: blob.NewDir(m, "/backups/monday")}, m, "/data"); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Receive(bytes.NewReader(stream(t, sample)), m, "/backups/monday", 0, nobody); !errors.Is(err, ErrTarget) {
@@ -81,7 +75,7 @@ func TestStreamCut(t *testing.T) {
 		if _, err := Receive(bytes.NewReader(all[:n]), m, "/b", 0, nobody); err == nil {
 			t.Fatalf("%d of %d bytes passed for a backup", n, len(all))
 		}
-		if _, err := ReadManifest(m, "/b"); !errors.Is(err, ErrNone) {
+		if _, err := (Location{Bucket: blob.NewDir(m, "/b")}).Open(t.Context()); !errors.Is(err, ErrNone) {
 			t.Fatalf("%d of %d bytes: %v", n, len(all), err)
 		}
 		if _, err := store.Lock(store.Config{Dir: "/b", FS: m}); !errors.Is(err, store.ErrBackup) {
@@ -114,43 +108,6 @@ func TestNoRoom(t *testing.T) {
 	m.SetCapacity(100 << 10)
 	if _, err := Receive(bytes.NewReader(stream(t, sample)), m, "/b", 700_000, nobody); err == nil || m.Used() > 50<<10 {
 		t.Fatalf("%v, %d bytes used", err, m.Used())
-	}
-}
-
-// TestVerify names the files that are damaged, and Restore writes nothing then.
-func TestVerify(t *testing.T) {
-	for name, hurt := range map[string]func(*vfs.Mem) error{
-		"changed": func(m *vfs.Mem) error {
-			f, err := m.OpenFile("/b/sekali.format", os.O_RDWR, 0)
-			if err != nil {
-				return err
-			}
-			_, err = f.WriteAt([]byte("2"), 0)
-			return errors.Join(err, f.Close())
-		},
-		"cut": func(m *vfs.Mem) error {
-			f, err := m.OpenFile("/b/sekali.format", os.O_RDWR|os.O_TRUNC, 0)
-			if err != nil {
-				return err
-			}
-			return f.Close()
-		},
-		"removed": func(m *vfs.Mem) error { return m.Remove("/b/sekali.format") },
-	} {
-		m := vfs.NewMem()
-		if _, err := Receive(bytes.NewReader(stream(t, sample)), m, "/b", 0, nobody); err != nil {
-			t.Fatal(err)
-		}
-		if err := hurt(m); err != nil {
-			t.Fatal(err)
-		}
-		_, err := Restore(context.Background(), m, "/b", "/data", 0, nobody)
-		if !errors.Is(err, ErrDamaged) || !strings.Contains(fmt.Sprint(err), "sekali.format") {
-			t.Errorf("%s: %v", name, err)
-		}
-		if there, err := vfs.Exists(m, "/data"); there || err != nil {
-			t.Errorf("%s: something was written: %v", name, err)
-		}
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	iofs "io/fs"
 	"path"
 	"path/filepath"
 	"strconv"
@@ -22,7 +21,6 @@ import (
 	"time"
 
 	"sekali/internal/storage/store"
-	"sekali/internal/vfs"
 )
 
 // Errors of this package. They come wrapped; test with errors.Is.
@@ -116,20 +114,4 @@ func plain(name string) bool {
 	placed := !strings.Contains(below, "/") || top == store.RemoteDir || top == store.ManifestsDir
 	return filepath.IsLocal(name) && path.Clean(name) == name && placed &&
 		!strings.ContainsAny(name, "\\\n") && name != "." && name != store.ManifestFile
-}
-
-// ReadManifest reads the manifest of a backup. An error that is ErrNone: there is none, or not a whole one.
-func ReadManifest(fs vfs.FS, dir string) (*Manifest, error) {
-	b, err := vfs.ReadFileMax(fs, path.Join(dir, store.ManifestFile), vfs.ListFileMax)
-	if errors.Is(err, iofs.ErrNotExist) {
-		return nil, fmt.Errorf("backup: %s: %w", dir, ErrNone)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("backup: %w", err)
-	}
-	m, err := decodeManifest(b)
-	if err != nil {
-		return nil, fmt.Errorf("backup: %s: %w", dir, err)
-	}
-	return m, nil
 }

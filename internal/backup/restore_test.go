@@ -1,36 +1,64 @@
-package backup
+package backup_test
 
 import (
 	"bytes"
-	"context"
 	"errors"
+	"fmt"
+	"os"
 	"path"
+	"strings"
 	"testing"
 	"time"
 
+	"sekali/internal/backup"
+	"sekali/internal/blob"
 	"sekali/internal/storage/store"
+	"sekali/internal/tier/tierbackup"
 	"sekali/internal/vfs"
 )
+
+var sample = backup.Sample
+
+func nobody(int64) {}
+
+// receive stores a backup of an image in /b.
+func receive(t *testing.T, m *vfs.Mem, image backup.Image) {
+	t.Helper()
+	var b bytes.Buffer
+	if err := backup.Send(&b, image, "2026-01-02T03:04:05Z"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := backup.Receive(&b, m, "/b", 0, nobody); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// restore does what sekali restore does with a backup in a directory.
+func restore(t *testing.T, fs vfs.FS, from, to string, now int64, count func(int64)) error {
+	_, err := tierbackup.Restore(t.Context(), tierbackup.Options{
+		From: backup.Location{Bucket: blob.NewDir(fs, from), Serial: true},
+		FS:   fs, Dir: to, Now: now, VerifyFirst: true, Begin: nobody, Count: count,
+	})
+	return err
+}
 
 // TestRestore: the directory that comes out holds what was sent, is no backup any more, and is not written over.
 func TestRestore(t *testing.T) {
 	m := vfs.NewMem()
-	if _, err := Receive(bytes.NewReader(stream(t, sample)), m, "/b", 0, nobody); err != nil {
-		t.Fatal(err)
-	}
+	receive(t, m, sample)
 	total := int64(0)
-	if _, err := Restore(context.Background(), m, "/b", "/data", 0, func(n int64) { total += n }); err != nil {
+	if err := restore(t, m, "/b", "/data", 0, func(n int64) { total += n }); err != nil {
 		t.Fatal(err)
 	}
-	if total != 3*700_001 {
+	if total != 2*700_001 {
 		t.Errorf("%d bytes were told of", total)
 	}
 	m = m.Crash(vfs.CrashPlan{Seed: 1})
 	whole(t, m, true)
-	if _, err := Restore(context.Background(), m, "/b", "/data", 0, nobody); !errors.Is(err, ErrTarget) {
+	if err := restore(t, m, "/b", "/data", 0, nobody); !errors.Is(err, backup.ErrTarget) {
 		t.Errorf("over a data directory: %v", err)
 	}
-	if _, err := Restore(context.Background(), m, "/data", "/new", 0, nobody); !errors.Is(err, ErrNone) {
+	if err := restore(t, m, "/data", "/new", 0, nobody); !errors.Is(err, backup.ErrNone) {
 		t.Errorf("from a data directory: %v", err)
 	}
 }
@@ -39,14 +67,12 @@ func TestRestore(t *testing.T) {
 // of it counters, tells.
 func TestRestoreAgain(t *testing.T) {
 	m := vfs.NewMem()
-	if _, err := Receive(bytes.NewReader(stream(t, sample)), m, "/b", 0, nobody); err != nil {
-		t.Fatal(err)
-	}
+	receive(t, m, sample)
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	var counters [2][]byte
 	for i, dir := range []string{"/tuesday", "/wednesday"} {
 		now = now.Add(24 * time.Hour)
-		if _, err := Restore(context.Background(), m, "/b", dir, now.UnixMilli(), nobody); err != nil {
+		if err := restore(t, m, "/b", dir, now.UnixMilli(), nobody); err != nil {
 			t.Fatal(err)
 		}
 		var err error
@@ -72,9 +98,9 @@ func whole(t *testing.T, m *vfs.Mem, must bool) {
 	if !must && (err != nil || len(names) == 0 || len(names) == 1 && names[0] == store.ManifestFile+".tmp") {
 		return
 	}
-	for _, f := range sample {
-		if b, err := vfs.ReadFile(m, path.Join("/data", f.name)); err != nil || string(b) != f.content {
-			t.Fatalf("%s: %d bytes, %v; there are %v", f.name, len(b), err, names)
+	for name, content := range sample.All {
+		if b, err := vfs.ReadFile(m, path.Join("/data", name)); err != nil || string(b) != content {
+			t.Fatalf("%s: %d bytes, %v; there are %v", name, len(b), err, names)
 		}
 	}
 }
@@ -82,13 +108,10 @@ func whole(t *testing.T, m *vfs.Mem, must bool) {
 // TestRestoreCutShort: wherever a restore ends, alone or with the power, nobody takes what it leaves for a data
 // directory that is not whole.
 func TestRestoreCutShort(t *testing.T) {
-	backup := stream(t, sample)
 	for count, ended := 1, false; !ended; count++ {
 		for _, cut := range []bool{false, true} {
 			m := vfs.NewMem()
-			if _, err := Receive(bytes.NewReader(backup), m, "/b", 0, nobody); err != nil {
-				t.Fatal(err)
-			}
+			receive(t, m, sample)
 			var next *vfs.Mem
 			left, inj := count, vfs.Inject(m)
 			for _, op := range []string{"rename", "remove", "mkdirall", "syncdir", "writeat", "truncate", "datasync"} {
@@ -103,7 +126,7 @@ func TestRestoreCutShort(t *testing.T) {
 					}
 				}})
 			}
-			_, err := Restore(context.Background(), inj, "/b", "/data", 0, nobody)
+			err := restore(t, inj, "/b", "/data", 0, nobody)
 			if ended = next == nil; ended {
 				if err != nil {
 					t.Fatal(err)
@@ -120,14 +143,12 @@ func TestRestoreCutShort(t *testing.T) {
 func TestEachRestoreHasItsOwnDirectoryID(t *testing.T) {
 	const properties = "version=1\ncluster.id=c\nnode.id=3\ndirectory.id=CypIgX8U1fjx1-eR6fiSHQ\n"
 	m := vfs.NewMem()
-	image := append(files{{store.PropertiesFile, properties}}, sample...)
-	if _, err := Receive(bytes.NewReader(stream(t, image)), m, "/b", 0, nobody); err != nil {
-		t.Fatal(err)
-	}
+	image := sample.With(store.PropertiesFile, properties)
+	receive(t, m, image)
 
 	seen := map[string]bool{"CypIgX8U1fjx1-eR6fiSHQ": true}
 	for _, dir := range []string{"/first", "/second"} {
-		if _, err := Restore(t.Context(), m, "/b", dir, 0, nobody); err != nil {
+		if err := restore(t, m, "/b", dir, 0, nobody); err != nil {
 			t.Fatal(err)
 		}
 
@@ -139,5 +160,40 @@ func TestEachRestoreHasItsOwnDirectoryID(t *testing.T) {
 			t.Errorf("%s has the directory id %s again", dir, id.DirectoryID)
 		}
 		seen[id.DirectoryID] = true
+	}
+}
+
+// TestVerify names the files that are damaged, and Restore writes nothing then.
+func TestVerify(t *testing.T) {
+	for name, hurt := range map[string]func(*vfs.Mem) error{
+		"changed": func(m *vfs.Mem) error {
+			f, err := m.OpenFile("/b/sekali.format", os.O_RDWR, 0)
+			if err != nil {
+				return err
+			}
+			_, err = f.WriteAt([]byte("2"), 0)
+			return errors.Join(err, f.Close())
+		},
+		"cut": func(m *vfs.Mem) error {
+			f, err := m.OpenFile("/b/sekali.format", os.O_RDWR|os.O_TRUNC, 0)
+			if err != nil {
+				return err
+			}
+			return f.Close()
+		},
+		"removed": func(m *vfs.Mem) error { return m.Remove("/b/sekali.format") },
+	} {
+		m := vfs.NewMem()
+		receive(t, m, sample)
+		if err := hurt(m); err != nil {
+			t.Fatal(err)
+		}
+		err := restore(t, m, "/b", "/data", 0, nobody)
+		if !errors.Is(err, backup.ErrDamaged) || !strings.Contains(fmt.Sprint(err), "sekali.format") {
+			t.Errorf("%s: %v", name, err)
+		}
+		if there, err := vfs.Exists(m, "/data"); there || err != nil {
+			t.Errorf("%s: something was written: %v", name, err)
+		}
 	}
 }

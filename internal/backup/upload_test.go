@@ -30,7 +30,7 @@ func TestLargeFilesGoInParts(t *testing.T) {
 	if got, err := at.Receive(ctx, bytes.NewReader(stream(t, image)), nobody); err != nil || got.Files() != len(image)+1 {
 		t.Fatal(got, err)
 	}
-	_, err := Restore(ctx, m, "/bucket/monday", "/as-directory", 0, nobody)
+	err := restoreFrom(ctx, Location{Bucket: blob.NewDir(m, "/bucket/monday")}, m, "/as-directory")
 	if err = errors.Join(err, restoreFrom(ctx, at, m, "/as-bucket")); err != nil {
 		t.Fatal(err)
 	}

@@ -14,11 +14,13 @@ import (
 	"time"
 
 	"sekali/internal/backup"
+	"sekali/internal/blob"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/engine"
 	corenode "sekali/internal/node"
 	"sekali/internal/storage/store"
+	"sekali/internal/tier/tierbackup"
 	"sekali/internal/vfs"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -54,8 +56,11 @@ func backUp(n *node) vfs.FS {
 // restored serves a backup as a single node.
 func restored(t *testing.T, disk vfs.FS, wantFeatures ...string) *node {
 	t.Helper()
-	now := time.Now().UnixMilli()
-	if _, err := backup.Restore(t.Context(), disk, "/backup", "/data", now, func(int64) {}); err != nil {
+	_, err := tierbackup.Restore(t.Context(), tierbackup.Options{
+		From: backup.Location{Bucket: blob.NewDir(disk, "/backup"), Serial: true},
+		FS:   disk, Dir: "/data", Now: time.Now().UnixMilli(), VerifyFirst: true,
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	if features, err := store.Features(disk, "/data"); err != nil || !slices.Equal(features, wantFeatures) {

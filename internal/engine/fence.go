@@ -124,7 +124,7 @@ func (f *fence) write(e *Engine, m batch.Marker, prepare int64) (ordering, error
 
 	p.prepare = prepare
 	p.until, p.fenced = 0, false
-	m.CoordEpoch = max(m.CoordEpoch, f.log.CoordEpoch(m.PID)) // see sink.Marker
+	m.CoordEpoch = max(m.CoordEpoch, f.log.CoordEpoch(m.PID)) // see sink.Markers
 	var out plog.AppendOut
 	err := e.st.Needed(func() (err error) {
 		out, err = f.log.AppendMarkerAt(f.epoch, m, false)

@@ -15,17 +15,12 @@ type sink struct{ e *Engine }
 
 var _ coord.Sink = sink{}
 
-// Marker implements coord.Sink. Whatever is not the end of the matter comes back as an error that the coordinator
+// Markers implements coord.Sink. Whatever is not the end of the matter comes back as an error that the coordinator
 // takes as a reason to send the marker again.
 //
 // One coordinator writes to this store, and no older one can. An epoch above its own is in a partition because an
 // administrator named one with WriteTxnMarkers, or because the directory was Kafka's: given up for that, the marker
 // would leave a transaction open for ever whose commit was answered. It is written with the epoch found.
-func (k sink) Marker(tp coord.TP, m batch.Marker, redo bool, done func(error)) {
-	k.Markers([]coord.TP{tp}, m, redo, func(_ int, err error) { done(err) })
-}
-
-// Markers is Marker for several partitions; done gets the index of each.
 func (k sink) Markers(tps []coord.TP, marker batch.Marker, redo bool, done func(int, error)) {
 	sent := make([]sentMarker, len(tps))
 	for i, tp := range tps {

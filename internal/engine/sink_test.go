@@ -65,6 +65,6 @@ func TestMarkersAfterAHigherCoordinatorEpoch(t *testing.T) {
 func lateMarker(w *world, tp coord.TP, p coord.InitOut) error {
 	answer := make(chan error, 1)
 	old := batch.Marker{PID: p.PID, Epoch: p.Epoch, CoordEpoch: 1}
-	sink{w.e}.Marker(tp, old, false, func(err error) { answer <- err })
+	sink{w.e}.Markers([]coord.TP{tp}, old, false, func(_ int, err error) { answer <- err })
 	return soon(w.t, "an answer", answer)
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/batch"
+	"sekali/internal/testkit"
 	"sekali/internal/vfs"
 )
 
@@ -154,7 +154,7 @@ func (r *row) wasted(t testing.TB, topic, want, got string) string {
 	for was[at] == r.is[at] {
 		at++
 	}
-	all := batchesOf(t, batch.Written(was))
+	all := batchesOf(t, testkit.Written(was))
 	hit := slices.IndexFunc(all, func(b framed) bool { return at < b.pos+len(b.v) })
 	there := map[string]bool{}
 	for line := range strings.SplitSeq(got, "\n") {

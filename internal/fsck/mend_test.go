@@ -14,6 +14,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/storage/plog"
+	"sekali/internal/testkit"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/segment"
@@ -302,7 +303,7 @@ func TestMendWithoutSnapshot(t *testing.T) {
 	h.Abandon()
 	was := files(t, after, homeDir)
 	file := homeDir + "/" + topicTxn + "-0/" + segment.Name(0, segment.LogSuffix)
-	marker := batchesOf(t, batch.Written(was[file]))[1]
+	marker := batchesOf(t, testkit.Written(was[file]))[1]
 	for bits, want := range map[byte]int{1: 3, 0xff: 0} {
 		changed := maps.Clone(was)
 		changed[file] = slices.Clone(was[file])

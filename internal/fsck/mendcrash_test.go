@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/batch"
 	"sekali/internal/engine"
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 )
@@ -113,7 +113,7 @@ func TestMendJournals(t *testing.T) {
 		want := s.twice(im, laidOut(t, was, dirsOf(im.files)...))[0].facts
 		for _, topic := range []string{engine.OffsetsTopic, engine.TxnTopic} {
 			file := logsOf(was, topic+"-0")[0]
-			all := batchesOf(t, batch.Written(was[file]))
+			all := batchesOf(t, testkit.Written(was[file]))
 			for i := len(all) - 1; i >= 0; i -= 7 {
 				changed := maps.Clone(was)
 				changed[file] = slices.Clone(was[file])

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"sekali/batch"
 	"sekali/internal/engine"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/segment"
@@ -66,7 +66,7 @@ func lostAndRepaired(t *testing.T, was map[string][]byte, want []string, from, t
 	changed := maps.Clone(was)
 	changed[file] = slices.Clone(was[file])
 	left = want
-	for _, b := range batchesOf(t, batch.Written(was[file]))[from:to] {
+	for _, b := range batchesOf(t, testkit.Written(was[file]))[from:to] {
 		clear(changed[file][b.pos : b.pos+len(b.v)])
 		left = without(left, b.v)
 	}

@@ -13,6 +13,7 @@ import (
 	"sekali/batch"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/segment"
@@ -33,7 +34,7 @@ func killed(t testing.TB) map[string][]byte {
 	maps.DeleteFunc(all, func(name string, _ []byte) bool { return strings.Contains(name, "-delete/") })
 	for name, b := range all {
 		if strings.HasSuffix(name, ".log") {
-			all[name] = batch.Written(b) // damage is to hit what was written
+			all[name] = testkit.Written(b) // damage is to hit what was written
 		}
 	}
 	return all
@@ -343,7 +344,7 @@ func TestRepairKeepsLastBatch(t *testing.T) {
 		t.Fatal(said(rep))
 	}
 	aside := files(t, after, homeDir)[strings.TrimSuffix(name, segment.LogSuffix)+segment.CutSuffix]
-	if got := batch.Written(aside); !slices.Equal(got, want) {
+	if got := testkit.Written(aside); !slices.Equal(got, want) {
 		t.Errorf("%d bytes kept aside, %d were cut", len(got), len(want))
 	}
 }

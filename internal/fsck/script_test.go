@@ -16,6 +16,7 @@ import (
 	"sekali/coord"
 	"sekali/internal/engine"
 	"sekali/internal/storage/plog"
+	"sekali/internal/testkit"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/segment"
@@ -169,7 +170,7 @@ func (h harm) do(t *testing.T, was map[string][]byte, want []string) (*vfs.Mem, 
 	}
 	for _, name := range logsOf(was, "a-0") {
 		changed[name] = slices.Clone(was[name])
-		for _, b := range batchesOf(t, batch.Written(was[name])) {
+		for _, b := range batchesOf(t, testkit.Written(was[name])) {
 			if slices.Contains(h.offsets, b.v.BaseOffset()) {
 				clear(changed[name][b.pos:][:len(b.v)])
 				want = without(want, b.v)

@@ -15,21 +15,16 @@ func (n *Node) newNoRecords() *norecords.Table {
 	return norecords.New(notes.Store{Meta: store.TierMeta{MetadataStore: n.cfg.Meta, Store: n.store}, Clock: n.clk})
 }
 
-// retentionEvents are the events of a log whose owner wants to hear of retention, as a broker does.
-type retentionEvents interface {
-	plog.Events
-	Retired(from, to, newest int64, by *plog.Config)
-}
-
-// deletionEvents adds the event that comes before a deletion.
+// deletionEvents notes, before a deletion, which of its offsets had no record.
 type deletionEvents struct {
-	retentionEvents
+	plog.Events
 	n *Node
 }
 
 // Deleting is called by a log that is about to raise its start.
 func (e deletionEvents) Deleting(l *plog.Log, below int64) {
 	e.n.NoRecords().Deleting(e.n.Whole(l), below)
+	e.Events.Deleting(l, below)
 }
 
 // logEvents is store.Config.Events. The coordinators' topics need no spans, since every fetch skips to their start.
@@ -39,8 +34,8 @@ func (n *Node) logEvents(tp store.TP) plog.Events {
 	}
 
 	events := n.cfg.Store.Events(tp)
-	if r, ok := events.(retentionEvents); ok && !store.IsInternalName(tp.Topic) {
-		return deletionEvents{r, n}
+	if events != nil && !store.IsInternalName(tp.Topic) {
+		return deletionEvents{events, n}
 	}
 	return events
 }

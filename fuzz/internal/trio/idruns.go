@@ -181,10 +181,12 @@ func (e logEvents) Fault(op string, err error) {
 	}
 }
 
-func (logEvents) Cut(segment.Cut)             {}
-func (logEvents) Rolled(int64)                {}
-func (logEvents) Synced(time.Duration, int64) {}
-func (logEvents) Duplicate(bool)              {}
-func (logEvents) Reject(pidmap.Verdict)       {}
-func (logEvents) Evicted(int, bool)           {}
-func (logEvents) Cleaned(plog.Cleaned)        {}
+func (logEvents) Cut(segment.Cut)                       {}
+func (logEvents) Rolled(int64)                          {}
+func (logEvents) Synced(time.Duration, int64)           {}
+func (logEvents) Duplicate(bool)                        {}
+func (logEvents) Reject(pidmap.Verdict)                 {}
+func (logEvents) Evicted(int, bool)                     {}
+func (logEvents) Cleaned(plog.Cleaned)                  {}
+func (logEvents) Deleting(*plog.Log, int64)             {}
+func (logEvents) Retired(_, _, _ int64, _ *plog.Config) {}

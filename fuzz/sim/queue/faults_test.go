@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"sekali/internal/backup"
+	"sekali/internal/blob"
+	"sekali/internal/tier/tierbackup"
 	"sekali/internal/vfs"
 )
 
@@ -119,7 +121,10 @@ func takeBackup(p *process, d time.Duration) {
 	disk, ignore := vfs.NewMem(), func(int64) {}
 	_, err = backup.Receive(&archive, disk, "/backup", 0, ignore)
 	p.w.must(err)
-	_, err = backup.Restore(p.w.ctx, disk, "/backup", dataDir, time.Now().UnixMilli(), ignore)
+	_, err = tierbackup.Restore(p.w.ctx, tierbackup.Options{
+		From: backup.Location{Bucket: blob.NewDir(disk, "/backup"), Serial: true},
+		FS:   disk, Dir: dataDir, Now: time.Now().UnixMilli(), VerifyFirst: true,
+	})
 	p.w.must(err)
 	p.w.restored.Store(disk)
 }

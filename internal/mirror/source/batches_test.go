@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/klauspost/compress/snappy/xerial"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/batch"
@@ -100,7 +101,7 @@ func TestOldFormats(t *testing.T) {
 		"old lz4":     {message(0, batch.LZ4, 12, 0, oldLZ4), untimed},
 		"gzip":        {wrap(batch.Gzip, 0), timed},
 		"snappy":      {wrap(batch.Snappy, 0), timed},
-		"snappy-java": {message(1, batch.Snappy, 12, 70, batch.CompressXerial(nil, relative)), timed},
+		"snappy-java": {message(1, batch.Snappy, 12, 70, xerial.Encode(nil, relative)), timed},
 		"append time": {wrap(batch.LZ4, uint8(batch.AttrAppendTime)), "10:a@90 12:b@90"},
 	} {
 		f := Fetched{Next: 9}

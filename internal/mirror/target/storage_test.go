@@ -11,12 +11,14 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/backup"
+	"sekali/internal/blob"
 	"sekali/internal/fsck"
 	"sekali/internal/mirror/target"
 	"sekali/internal/storage/idmap"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
 	"sekali/internal/testkit/storetest"
+	"sekali/internal/tier/tierbackup"
 	"sekali/internal/vfs"
 )
 
@@ -138,7 +140,10 @@ func TestRepairAndBackup(t *testing.T) {
 	d.fs = vfs.NewMem()
 	_, err = backup.Receive(&stream, d.fs, "/backup", 0, func(int64) {})
 	want(t, err, nil)
-	_, err = backup.Restore(t.Context(), d.fs, "/backup", storetest.HomeDir, storetest.HomeWall, func(int64) {})
+	_, err = tierbackup.Restore(t.Context(), tierbackup.Options{
+		From: backup.Location{Bucket: blob.NewDir(d.fs, "/backup"), Serial: true},
+		FS:   d.fs, Dir: storetest.HomeDir, Now: storetest.HomeWall, VerifyFirst: true,
+	})
 	want(t, err, nil)
 	d.open()
 	d.check(0)

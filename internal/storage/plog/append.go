@@ -56,7 +56,7 @@ type AppendOut struct {
 	Duplicate               bool
 	Mismatch                bool  // of a duplicate: the numbers agree, the checksum does not
 	Unproven                bool  // an unknown producer went on where it says it stood
-	Err                     error // of this batch, in AppendAll
+	Err                     error // what Append returns beside it
 	Epoch                   int32 // of a replicated log: the leader epoch in which Until holds (AfterCommitted)
 
 	Drops *Drops // the records dropped by their message ids; nil: none. If all were, Base may be that of the originals

@@ -165,24 +165,20 @@ func (c *crowd) produce(pid int64, n int) {
 	}
 }
 
-func (c *crowd) gather(pid int64, n int) {
+// gather appends for three producers, and then waits once for all of them.
+func (c *crowd) gather(first int64, n int) {
 	for i := range n {
-		ins, outs := make([]AppendIn, 3), make([]AppendOut, 3)
-		for k := range ins {
-			ins[k] = in(numbered(pid+int64(k), 0, int32(2*i), 2))
-		}
-		if err := c.r.log.AppendAll(ins, outs); err != nil {
-			c.t.Error(err)
-			return
-		}
-		for k, out := range outs {
-			if out.Err != nil {
-				c.t.Errorf("gathered: %v", out.Err)
+		var until int64
+		for pid := first; pid < first+3; pid++ {
+			out, err := c.r.log.Append(in(numbered(pid, 0, int32(2*i), 2)))
+			if err != nil {
+				c.t.Error(err)
 				return
 			}
-			c.note(out.Base, fmt.Sprintf("p%d/0/%d", pid+int64(k), 2*i), fmt.Sprintf("p%d/0/%d", pid+int64(k), 2*i+1))
+			c.note(out.Base, fmt.Sprintf("p%d/0/%d", pid, 2*i), fmt.Sprintf("p%d/0/%d", pid, 2*i+1))
+			until = out.Until
 		}
-		c.durable(outs[len(outs)-1].Until)
+		c.durable(until)
 	}
 }
 

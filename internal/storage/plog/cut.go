@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 
+	"sekali/batch"
 	"sekali/internal/vfs"
 	"sekali/pidmap"
 	"sekali/segment"
@@ -247,4 +248,34 @@ func (l *Log) producersAtEnd() (*pidmap.Map, error) {
 
 func (l *Log) snapshotPath(at int64) string {
 	return path.Join(l.o.Dir, segment.Name(at, snapshotSuffix))
+}
+
+// replaySegment replays the batches of one segment from an offset on. Abort entries are in its index already.
+func (l *Log) replaySegment(m *pidmap.Map, s *segment.Segment, from int64) error {
+	pos, err := s.Find(from)
+	if err != nil {
+		return err
+	}
+	w := l.walk(s, s.Size())
+	defer w.close()
+	for pos < w.end {
+		if _, err := s.Verify(pos, pos+1); err != nil {
+			return err
+		}
+		v, next, err := w.header(pos)
+		if err != nil {
+			return err
+		}
+		if v.Attrs().Control() {
+			v = make(batch.View, next-pos)
+			if _, err := s.ReadAt(v, pos); err != nil {
+				return err
+			}
+		}
+		if _, err := takeIn(m, nil, pos, v, l.touch()); err != nil {
+			return err
+		}
+		pos = next
+	}
+	return nil
 }

@@ -42,7 +42,7 @@ func TestIntactUntilStopsAtEachDiscardedOffset(t *testing.T) {
 	if to := r.log.IntactUntil(0); to != 30 {
 		t.Errorf("segments are walked again: one call reaches %d", to)
 	}
-	if err := r.log.TruncateTo(6); err != nil {
+	if err := r.log.truncateTo(6); err != nil {
 		t.Fatal(err)
 	}
 	discard()

@@ -7,21 +7,6 @@ import (
 	"sekali/internal/clock"
 )
 
-// SetProducerExpire replaces Options.Pids.ExpireAfter. Producers that are known already expire by the new time too.
-// Options.ProducerExpire overrides it.
-func (l *Log) SetProducerExpire(d time.Duration) {
-	l.chore.Lock()
-	defer l.chore.Unlock()
-	if l.o.Pids.ExpireAfter == d {
-		return
-	}
-
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.o.Pids.ExpireAfter = d
-	l.pids.SetExpireAfter(d)
-}
-
 // confirmedExpiry returns the idle time after which a producer was due when the settings were last confirmed. A replica
 // that forgot one by a setting that has been taken back would store its retry again once it leads.
 func confirmedExpiry(o *Options) time.Duration {

@@ -200,8 +200,8 @@ func TestFullDiskIsNoFailedFlush(t *testing.T) {
 	}
 }
 
-// TestFullDiskInAGatheredWrite: all that were still to be written fail, what was decided before stays.
-func TestFullDiskInAGatheredWrite(t *testing.T) {
+// TestFullDiskAmidSeveralProducers: the batches that meet the full disk fail, and what was decided before stays.
+func TestFullDiskAmidSeveralProducers(t *testing.T) {
 	r := newRig(t)
 	inj := r.inject()
 	r.p(1, 0, 0, 1)
@@ -210,11 +210,12 @@ func TestFullDiskInAGatheredWrite(t *testing.T) {
 		in(numbered(3, 0, 1, 1)), in(numbered(4, 0, 0, 1)),
 	}
 	outs := make([]AppendOut, len(ins))
-	inj.Add(vfs.Rule{Op: "writevat", Match: "*.log", Nth: 2, Err: errNoSpace})
-	err := r.log.AppendAll(ins, outs)
-	if !errors.Is(err, ErrFull) {
-		t.Fatal(err)
+	full := inj.Add(vfs.Rule{Op: "writeat", Match: "*.log", Nth: 3, Times: -1, Err: errNoSpace})
+	for i := range ins {
+		outs[i], outs[i].Err = r.log.Append(ins[i])
 	}
+	full.Remove()
+
 	var rej *RejectError
 	if !outs[0].Duplicate || outs[1].Err != nil || outs[1].Base != 1 || !errors.As(outs[2].Err, &rej) ||
 		outs[3].Err != nil || outs[3].Base != 2 {

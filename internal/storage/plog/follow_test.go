@@ -125,7 +125,7 @@ func TestTruncateTo(t *testing.T) {
 			borders = append(borders, e.last+1)
 		}
 		to := rapid.SampledFrom(borders).Draw(rt, "to")
-		if err := m.rig.log.TruncateTo(to); err != nil {
+		if err := m.rig.log.truncateTo(to); err != nil {
 			rt.Fatal(err)
 		}
 		for len(m.all) > 0 && m.end() > to {
@@ -144,7 +144,7 @@ func TestTruncateTo(t *testing.T) {
 		m.restart(rt)
 		m.check(rt)
 		m.sameProducers(rt)
-		if err := m.rig.log.TruncateTo(m.end() + 1); !errors.Is(err, ErrRange) {
+		if err := m.rig.log.truncateTo(m.end() + 1); !errors.Is(err, ErrRange) {
 			rt.Fatalf("above the end: %v", err)
 		}
 	})

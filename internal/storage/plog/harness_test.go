@@ -105,7 +105,11 @@ func (e *events) Reject(v pidmap.Verdict) {
 	}
 	e.rejects[v]++
 }
-func (e *events) Cleaned(Cleaned)       {}
+
+func (e *events) Cleaned(Cleaned)                  {}
+func (e *events) Deleting(*Log, int64)             {}
+func (e *events) Retired(_, _, _ int64, _ *Config) {}
+
 func (e *events) Evicted(n int, _ bool) { e.mu.Lock(); e.evicted += n; e.mu.Unlock() }
 
 func (e *events) faulted() []string {

@@ -236,16 +236,3 @@ func enterIDs(t *idmap.Table, v batch.View, ids []idmap.ID, base int64, when idm
 		t.Add(ids, base, when)
 	}
 }
-
-// appendEach is AppendAll for a log with a window.
-func (l *Log) appendEach(in []AppendIn, out []AppendOut) (err error) {
-	for i := range in {
-		var failed error
-		out[i], failed = l.Append(in[i])
-		out[i].Err = failed
-		if errors.Is(failed, ErrFull) || (failed != nil && l.Err() != nil) {
-			err = failed
-		}
-	}
-	return err
-}

@@ -427,7 +427,7 @@ func TestACutBelowTheNewestFileRebuilds(t *testing.T) {
 	x.spill(0, 0, 7)
 	x.spill(0, 7, 7)
 
-	succeeds(t, r.log.TruncateTo(7))
+	succeeds(t, r.log.truncateTo(7))
 	r.hasRuns(1)
 	x.takes(0, "7=another")
 	x.knows(0, 0, 7)

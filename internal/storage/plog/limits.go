@@ -8,12 +8,6 @@ const (
 	olderStride     = 64 << 10 // bytes of the first stride back; each next one is twice as long
 )
 
-// Bounds of one gathered write.
-const (
-	gatherBatchesMax = 64
-	gatherBytesMax   = 1 << 20
-)
-
 // hurryBytes: in written mode a log asks for a round each time it has grown by so much. Left to the tick, the bytes of
 // a second go to the disk in one burst, and the acknowledgements behind a roll wait for all of them.
 const hurryBytes = 2 << 20

@@ -66,7 +66,7 @@ const (
 )
 
 // Events tells what an operator must know. Calls come outside Log.mu, from any goroutine; they must not block, nor call
-// Tick, Close, Delete, DeleteBefore or TruncateTo of the log.
+// Tick, Close, Delete, DeleteBefore or Truncate of the log.
 type Events interface {
 	Fault(op string, err error)          // of the storage; the log may have gone offline by it (Log.Err)
 	Cut(c segment.Cut)                   // recovery removed an unsynced tail
@@ -76,6 +76,11 @@ type Events interface {
 	Reject(v pidmap.Verdict)             // a batch was refused
 	Evicted(producers int, early bool)   // the cap on producers; early: one was idle for less than 24 h
 	Cleaned(c Cleaned)                   // one call of Clean that did something
+
+	// Deleting runs before a leader that is not tiered raises its start. It alone may read the log, and wait.
+	Deleting(l *Log, below int64)
+	// Retired reports that retention deleted the offsets [from, to). newest is the largest time of their last segment.
+	Retired(from, to, newest int64, by *Config)
 }
 
 // Shared is what all logs of a process use together: sealed-index cache, handle LRU, buffer pool. Its maker owns it and
@@ -179,11 +184,10 @@ type Options struct {
 	Gaps bool
 	// Persist stores an offset in the data directory's files. It is never called under Log.mu and never twice at once
 	// for one log. MarkStart returns when durable, with every MarkRecovery told before it; MarkDurable, and a MarkRecovery
-	// that rises, may return before. A log start may be told again. Values only rise, except those of TruncateTo.
+	// that rises, may return before. A log start may be told again. Values only rise.
 	Persist func(kind MarkKind, offset int64) error
 
-	retention retentionEvents // Events before it is wrapped, if it is one
-	interrupt hook            // runs wherever a read takes shared state
+	interrupt hook // runs wherever a read takes shared state
 }
 
 // Log is one open partition. Its methods may be called from any goroutine; those of the commit round (BeginSync to
@@ -220,9 +224,9 @@ type Log struct {
 
 	foreignEnd atomic.Int64 // batches below it were found at open or copied from a leader: any may be empty
 
-	intact atomic.Pointer[[]offsetRange] // what IntactUntil has found; only TruncateTo can outdate it
+	intact atomic.Pointer[[]offsetRange] // what IntactUntil has found
 
-	// Taken in this order, each before mu: one compaction, one housekeeper (Tick, Close, Delete, TruncateTo), one Persist,
+	// Taken in this order, each before mu: one compaction, one housekeeper (Tick, Close, Delete, Truncate), one Persist,
 	// one writer of the epoch checkpoint, one change of the epoch cache. The last is never held while mu is taken: a
 	// replicated log takes it under mu.
 	cleaner     sync.Mutex
@@ -268,8 +272,8 @@ type Log struct {
 
 	subscribers subscribers
 
-	ck     checkpoint // of the housekeeper; ck.begun under mu
-	gather gather     // scratch of AppendAll
+	ck     checkpoint   // of the housekeeper; ck.begun under mu
+	run    []batch.View // scratch of replicateRun
 	marker [batch.MarkerLen]byte
 
 	tierRelease tierRelease

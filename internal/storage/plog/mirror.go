@@ -100,7 +100,6 @@ func (a *mirroredAppend) step() error {
 	}
 	if err == nil {
 		err = l.replicateRun(run, true, touch)
-		l.gather.reset()
 	}
 
 	end := l.end.Load()

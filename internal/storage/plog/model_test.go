@@ -118,31 +118,10 @@ func (m *model) append(t *rapid.T) {
 	m.note(v, vals, out)
 }
 
+// gather appends several batches with no round between them.
 func (m *model) gather(t *rapid.T) {
-	var ins []AppendIn
-	var vals [][]string
-	seqs := map[int64]int32{}
-	epochs := map[int64]int16{}
 	for range rapid.IntRange(1, 8).Draw(t, "batches") {
-		pid := rapid.Int64Range(-1, 3).Draw(t, "pid")
-		epoch, seq, _ := m.nextSeq(pid)
-		if s, ok := seqs[pid]; ok {
-			epoch, seq = epochs[pid], s
-		}
-		n := rapid.IntRange(1, 4).Draw(t, "n")
-		v, vs := m.batch(pid, epoch, seq, n, 0)
-		seqs[pid], epochs[pid] = batch.SeqAdd(seq, int32(n)), epoch
-		ins, vals = append(ins, in(v)), append(vals, vs)
-	}
-	outs := make([]AppendOut, len(ins))
-	if err := m.rig.log.AppendAll(ins, outs); err != nil {
-		t.Fatalf("gathered append: %v", err)
-	}
-	for i, out := range outs {
-		if out.Err != nil {
-			t.Fatalf("gathered append %d: %v", i, out.Err)
-		}
-		m.note(ins[i].Batch, vals[i], out)
+		m.append(t)
 	}
 }
 

@@ -177,11 +177,12 @@ func TestNoAllocations(t *testing.T) {
 	for range runs + 1 {
 		groups = append(groups, []AppendIn{next(1), next(2), next(3), next(2)})
 	}
-	outs := make([]AppendOut, 4)
 	k := 0
-	allocates(t, "AppendAll", runs, func() {
-		if err := r.log.AppendAll(groups[k], outs); err != nil || outs[3].Err != nil {
-			t.Fatal(err, outs)
+	allocates(t, "Append for several producers", runs, func() {
+		for _, a := range groups[k] {
+			if _, err := r.log.Append(a); err != nil {
+				t.Fatal(err)
+			}
 		}
 		k++
 	})

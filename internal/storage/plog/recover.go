@@ -68,7 +68,7 @@ func newLog(o Options) *Log {
 	if o.Load == nil {
 		o.Load = new(Load)
 	}
-	o.retention, o.Events = retentionOf(o.Events), watchRoom{o.Events, o.Load}
+	o.Events = watchRoom{o.Events, o.Load}
 	if o.Dirty == nil {
 		o.Dirty = func() {}
 	}
@@ -112,6 +112,8 @@ func (silent) Duplicate(bool)                    {}
 func (silent) Reject(pidmap.Verdict)             {}
 func (silent) Evicted(producers int, early bool) {}
 func (silent) Cleaned(Cleaned)                   {}
+func (silent) Deleting(*Log, int64)              {}
+func (silent) Retired(_, _, _ int64, _ *Config)  {}
 
 // recovery is one Open under way; one goroutine owns it.
 type recovery struct {

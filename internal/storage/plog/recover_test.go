@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"sekali/batch"
+	"sekali/internal/testkit"
 	"sekali/internal/vfs"
 	"sekali/pidmap"
 	"sekali/segment"
@@ -24,7 +25,7 @@ func (r *rig) file(name string) []byte {
 		r.t.Fatal(err)
 	}
 	if strings.HasSuffix(name, segment.LogSuffix) {
-		b = batch.Written(b)
+		b = testkit.Written(b)
 	}
 	return b
 }

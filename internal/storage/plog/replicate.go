@@ -27,7 +27,6 @@ func (l *Log) Replicate(epoch int32, raw []byte) error {
 	}
 	end := l.end.Load()
 	wrote := end != before
-	l.gather.reset()
 
 	l.unlockWithIDs(d, func() {
 		if wrote {
@@ -92,21 +91,24 @@ func continues(v batch.View, end int64, epoch int32) error {
 
 // replicateRun writes batches that checkRun has passed; under mu. needed: they may use the room kept on a full disk.
 func (l *Log) replicateRun(raw []byte, needed bool, touch int64) error {
-	g := &l.gather
+	defer func() {
+		clear(l.run) // the batches lie in the caller's memory
+		l.run = l.run[:0]
+	}()
 	for rest := raw; len(rest) > 0; {
 		var v batch.View
 		v, rest, _ = batch.Next(rest)
-		g.views = append(g.views, v)
+		l.run = append(l.run, v)
 	}
 
-	if err := continues(g.views[0], l.end.Load(), l.lastBatchEpoch()); err != nil {
+	if err := continues(l.run[0], l.end.Load(), l.lastBatchEpoch()); err != nil {
 		return fmt.Errorf("%w: %w", ErrFollow, err)
 	}
 	if !needed && !l.mayCopy(len(raw)) {
 		return ErrFull
 	}
 
-	for vs := g.views; len(vs) > 0; {
+	for vs := l.run; len(vs) > 0; {
 		n := l.active.FitsAll(vs)
 		if n == 0 || l.outgrown() {
 			if err := l.roll(vs[0]); err != nil {

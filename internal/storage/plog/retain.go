@@ -130,38 +130,20 @@ func (l *Log) retain(now int64) {
 
 		newest, _ := segs[n-1].MaxTime()
 		l.drop(segs[:n], end)
-		if l.o.retention != nil && !cfg.Tier.On && start < end && end <= l.lim.start.Load() {
-			l.o.retention.Retired(start, end, newest, &cfg)
+		if !cfg.Tier.On && start < end && end <= l.lim.start.Load() {
+			l.o.Events.Retired(start, end, newest, &cfg)
 		}
 	}
 }
 
-// retentionEvents is what Events may offer in addition.
-type retentionEvents interface {
-	// Retired reports that retention deleted the offsets [from, to). newest is the largest time of their last segment.
-	Retired(from, to, newest int64, by *Config)
-}
-
-// deletionEvents is what retentionEvents may offer in addition.
-type deletionEvents interface {
-	// Deleting runs before a leader that is not tiered raises its start. It may read the log, and wait.
-	Deleting(l *Log, below int64)
-}
-
-// announceDeletion runs deletionEvents.Deleting if it applies, and reports whether it did.
+// announceDeletion runs Events.Deleting if it applies, and reports whether it did.
 func (l *Log) announceDeletion(below int64) bool {
-	e, listens := l.o.retention.(deletionEvents)
-	if !listens || below <= l.lim.start.Load() || !l.leading() || l.config().Tier.On {
+	if below <= l.lim.start.Load() || !l.leading() || l.config().Tier.On {
 		return false
 	}
 
-	e.Deleting(l, below)
+	l.o.Events.Deleting(l, below)
 	return true
-}
-
-func retentionOf(e Events) retentionEvents {
-	r, _ := e.(retentionEvents)
-	return r
 }
 
 // expired reports whether a segment at the front, total bytes before the end, must go.

@@ -12,8 +12,7 @@ type slowAnnouncement struct {
 	meanwhile func()
 }
 
-func (slowAnnouncement) Retired(_, _, _ int64, _ *Config) {}
-func (a slowAnnouncement) Deleting(*Log, int64)           { a.meanwhile() }
+func (a slowAnnouncement) Deleting(*Log, int64) { a.meanwhile() }
 
 func TestRetentionObeysWhatIsOrderedDuringItsAnnouncement(t *testing.T) {
 	for _, order := range []string{"nothing", "a hold", "a longer retention"} {

@@ -253,12 +253,10 @@ func TestWritesNeedTheirRole(t *testing.T) {
 	mk := batch.Marker{PID: 7, CoordEpoch: 1}
 	rejected := func(epoch int32) {
 		t.Helper()
-		ask, outs := in(numbered(-1, -1, -1, 1)), make([]AppendOut, 1)
+		ask := in(numbered(-1, -1, -1, 1))
 		ask.Epoch = epoch
 		_, err := r.log.Append(ask)
 		failsWith(t, err, ErrNotLeader)
-		succeeds(t, r.log.AppendAll([]AppendIn{ask}, outs))
-		failsWith(t, outs[0].Err, ErrNotLeader)
 		ask.Origin = Coordinator
 		_, err = r.log.Append(ask)
 		failsWith(t, err, ErrNotLeader)
@@ -275,7 +273,7 @@ func TestWritesNeedTheirRole(t *testing.T) {
 	_, err := r.log.AppendMarker(mk, false)
 	failsWith(t, err, ErrNotLeader)
 	for _, err := range []error{
-		r.log.Replicate(1, nil), r.log.Truncate(1, 0), r.log.TruncateTo(0), r.log.AppendAsFollower(nil),
+		r.log.Replicate(1, nil), r.log.Truncate(1, 0), r.log.truncateTo(0), r.log.AppendAsFollower(nil),
 	} {
 		failsWith(t, err, ErrNotFollower)
 	}

@@ -106,7 +106,7 @@ func TestSkipEmptyRemembersTheRun(t *testing.T) {
 		t.Fatalf("after an append: %v", got)
 	}
 	f.Release()
-	if err := r.log.TruncateTo(30); err != nil {
+	if err := r.log.truncateTo(30); err != nil {
 		t.Fatal(err)
 	}
 	r.sparse("r")

@@ -4,21 +4,17 @@ import (
 	"fmt"
 	"syscall"
 
-	"sekali/batch"
 	"sekali/internal/storage/space"
 	"sekali/internal/vfs"
 )
 
 // mayAppend reports whether the disk has space for batches that do not come from a leader.
-func (l *Log) mayAppend(vs ...batch.View) bool {
-	use, n := space.Records, 0
+func (l *Log) mayAppend(batches []byte) bool {
+	use := space.Records
 	if l.o.Needed {
 		use = space.Journal
 	}
-	for _, v := range vs {
-		n += len(v)
-	}
-	return !l.o.Load.Refuses() && l.hasSpace(use, n)
+	return !l.o.Load.Refuses() && l.hasSpace(use, len(batches))
 }
 
 // lacksSpaceToBegin reports whether a transaction's first batch is to be rejected before its coordinator is asked.

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"sekali/batch"
 	"sekali/internal/clock"
 	"sekali/internal/storage/plog"
+	"sekali/internal/testkit"
 	"sekali/internal/vfs"
 )
 
@@ -37,7 +37,7 @@ func edit(t testing.TB, fs vfs.FS, name string, fn func(b []byte) []byte) {
 		t.Fatal(err)
 	}
 	if strings.HasSuffix(name, ".log") {
-		b = batch.Written(b)
+		b = testkit.Written(b)
 	}
 	f, err := fs.OpenFile(name, os.O_RDWR|os.O_TRUNC, 0)
 	if err != nil {
@@ -672,18 +672,11 @@ func TestFirstStartIsOurs(t *testing.T) {
 	n.create(t, "t", 1, map[string]string{"cleanup.policy": "compact,delete", "internal.segment.bytes": "300"})
 	l := log(t, n, "t", 0)
 	m.FailSync(dataDir+"/t-0/00000000000000000000.log", 1, syscall.EIO)
-	ins, outs := make([]plog.AppendIn, 2), make([]plog.AppendOut, 2)
-	for i := range ins { // with one call, so that no flush comes between: the second one rolls
-		v := oneBatch(int64(i), 0, strings.Repeat("x", 150))
-		checked, err := v.Validate(batch.Limits{Deep: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		ins[i] = plog.AppendIn{Batch: v, Checked: checked, Version: 9}
-	}
-	if err := l.AppendAll(ins, outs); err != nil {
-		t.Fatal(err)
-	}
+	n.s.sync.turn.Lock() // no flush comes between the two batches, of which the second rolls
+	_, first := put(l, oneBatch(0, 0, strings.Repeat("x", 150)))
+	_, second := put(l, oneBatch(1, 0, strings.Repeat("x", 150)))
+	n.s.sync.turn.Unlock()
+	ok(t, errors.Join(first, second))
 	if _, err := putDurable(l, oneBatch(-1, -1, "z")); !errors.Is(err, plog.ErrOffline) {
 		t.Fatalf("flush of a bad disk: %v", err)
 	}

@@ -262,18 +262,6 @@ func TestWALOutlivesAFailedReplay(t *testing.T) {
 	equal(t, "active", n.s.WAL().Active, true)
 }
 
-func TestWALDoesNotUndoATruncation(t *testing.T) {
-	m := vfs.NewMem()
-	n := mustStart(t, m, withRing(64))
-	n.create(t, "t", 1, nil)
-	appendValues(t, n, 0, 0, 5)
-	n.noted()
-	ok(t, log(t, n, "t", 0).TruncateTo(2))
-	n = mustStart(t, cutPower(m, n), nil)
-	defer mustClose(t, n)
-	hasValues(t, n, 0, 2)
-}
-
 func TestWALDamage(t *testing.T) {
 	for _, powerCut := range []bool{false, true} {
 		m := vfs.NewMem()

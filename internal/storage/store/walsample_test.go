@@ -13,6 +13,7 @@ import (
 
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit"
 	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 )
@@ -39,11 +40,14 @@ func makeWALSample(t *testing.T) {
 		_, err := h.Put("orders", i%2, 7, 0, 0, "v")
 		succeed(t, err)
 	}
-	l, err := h.Log("orders", 0)
-	succeed(t, err)
-	succeed(t, l.TruncateTo(3))
+	succeed(t, h.Store.VoidEntries("orders", 0))
 	files := storetest.Files(t, m.Crash(vfs.CrashPlan{}), storetest.HomeDir)
 	h.Abandon()
+
+	cut := storetest.HomeDir + "/orders-0/00000000000000000000.log"
+	written := testkit.Written(files[cut])
+	files[cut] = written[:len(written)/4*3]
+
 	var b bytes.Buffer
 	z := zip.NewWriter(&b)
 	for _, name := range slices.Sorted(maps.Keys(files)) {

@@ -32,7 +32,7 @@ var doors = []door{
 
 // quiet packages lie on the append path: no formatting and no reflection there.
 var quiet = []string{"batch", "pidmap", "segment", "internal/wire"}
-var quietFiles = []string{"internal/storage/plog/append.go", "internal/storage/plog/gather.go"}
+var quietFiles = []string{"internal/storage/plog/append.go"}
 
 // localNames maps the names by which a file knows its imports to their paths.
 func localNames(s *source) map[string]string {

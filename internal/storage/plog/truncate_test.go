@@ -3,18 +3,17 @@ package plog
 import (
 	"path"
 
-	"sekali/batch"
 	"sekali/internal/vfs"
 	"sekali/pidmap"
 	"sekali/segment"
 )
 
-// TruncateTo removes everything from offset on, a batch border, for a replica that diverged from its leader. The caller
+// truncateTo lets a test remove everything from offset on, a batch border, even below the high watermark. The caller
 // has drained all readers, waiters and rounds, or not yet published the log. The marks are lowered durably before
 // anything is cut; producer state, leader epochs and watermarks become what they were at offset. Below the log start
 // nothing is cut: ErrRange. An error after the cut began takes the log offline, and recovery ends the work. A
 // replicated log has Truncate instead.
-func (l *Log) TruncateTo(offset int64) error {
+func (l *Log) truncateTo(offset int64) error {
 	if l.rep != nil {
 		return ErrNotFollower
 	}
@@ -130,35 +129,5 @@ func (l *Log) rebuildProducers(offset int64) error {
 		}
 	}
 	l.pids = m
-	return nil
-}
-
-// replaySegment replays the batches of one segment from an offset on. Abort entries are in its index already.
-func (l *Log) replaySegment(m *pidmap.Map, s *segment.Segment, from int64) error {
-	pos, err := s.Find(from)
-	if err != nil {
-		return err
-	}
-	w := l.walk(s, s.Size())
-	defer w.close()
-	for pos < w.end {
-		if _, err := s.Verify(pos, pos+1); err != nil {
-			return err
-		}
-		v, next, err := w.header(pos)
-		if err != nil {
-			return err
-		}
-		if v.Attrs().Control() {
-			v = make(batch.View, next-pos)
-			if _, err := s.ReadAt(v, pos); err != nil {
-				return err
-			}
-		}
-		if _, err := takeIn(m, nil, pos, v, l.touch()); err != nil {
-			return err
-		}
-		pos = next
-	}
 	return nil
 }
