@@ -28,7 +28,9 @@ func storedOnly() []packing {
 		{"empty member first", Gzip, func(t testing.TB, p []byte) []byte { return append(gz(t, nil), gz(t, p)...) }},
 		{"empty member last", Gzip, then(gz, Compress(nil, Gzip, nil))},
 		{"two streams", Snappy, halves(javaStream)},
-		{"header twice", Snappy, func(t testing.TB, p []byte) []byte { return append(javaStream(t, nil), javaStream(t, p)...) }},
+		{"header twice", Snappy, func(t testing.TB, p []byte) []byte {
+			return append(javaStream(t, nil), javaStream(t, p)...)
+		}},
 		{"empty stream last", Snappy, then(javaStream, xerial.Encode(nil, nil))},
 		{"one byte", LZ4, then(plainOf(LZ4), []byte{0})},
 		{"second frame", LZ4, then(plainOf(LZ4), Compress(nil, LZ4, []byte("more")))},

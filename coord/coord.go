@@ -26,8 +26,13 @@ type Coordinator struct {
 }
 
 // New returns a coordinator that answers COORDINATOR_LOAD_IN_PROGRESS until Recover has loaded its journals. ids is
-// shared with the plain idempotent producers and closed by its owner, before the coordinator.
+// shared with the plain idempotent producers and closed by its owner, before the coordinator. With nil for snaps every
+// start reads the whole journals, and a nil clk is the real clock.
 func New(c Config, ids *ProducerIDs, sink Sink, snaps Snapshots, clk clock.Clock) *Coordinator {
+	if clk == nil {
+		clk = clock.Real()
+	}
+
 	co := &Coordinator{cfg: c, ids: ids, sink: sink, snaps: snaps, clk: clk}
 	co.shards.Placeholder, co.shards.Retire = co.placeholder, func(s *shard) { s.stop(kerr.NotCoordinator) }
 	return co

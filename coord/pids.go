@@ -7,8 +7,6 @@
 //
 // It knows neither files nor sockets: what it needs from below are the small interfaces declared here, which the broker
 // supplies.
-//
-// This package is a part of the daemon and is not meant to be imported by other programs.
 package coord
 
 import (
@@ -28,8 +26,8 @@ type PIDs interface {
 // ErrClosed is returned by Next once Close was called.
 var ErrClosed = errors.New("coord: producer ids closed")
 
-// ErrExhausted is returned by Next when no int64 is left to give; the ids do not wrap.
-var ErrExhausted = errors.New("coord: producer ids exhausted")
+// errExhausted is returned by Next when no int64 is left to give; the ids do not wrap.
+var errExhausted = errors.New("coord: producer ids exhausted")
 
 // ProducerIDs gives out producer ids one by one from blocks that were reserved durably beforehand (KIP-98; in Kafka
 // ProducerIdManager). The next block is asked for when nine tenths of the current one are used, so that a caller waits
@@ -115,7 +113,7 @@ func (p *ProducerIDs) take() (int64, *reservation, error) {
 	}
 	if p.ahead.left() == 0 && p.pending == nil && p.cur.left() <= p.block/10 {
 		if !p.reserve() && p.cur.left() == 0 {
-			return 0, nil, ErrExhausted
+			return 0, nil, errExhausted
 		}
 	}
 	if p.cur.left() == 0 {
@@ -142,7 +140,7 @@ func (p *ProducerIDs) reserve() bool {
 	p.wg.Go(func() {
 		first, err := p.src.Reserve(n)
 		if err == nil && (first < 0 || first > math.MaxInt64-n) {
-			err = ErrExhausted
+			err = errExhausted
 		}
 		p.mu.Lock()
 		r.err = err

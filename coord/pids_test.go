@@ -144,8 +144,8 @@ func TestFailureAheadDoesNotSpoilTheCurrentBlock(t *testing.T) {
 func TestExhausted(t *testing.T) {
 	for _, first := range []int64{-1, math.MaxInt64 - 9} {
 		p := NewProducerIDs(&counter{next: first}, 10)
-		if _, err := p.Next(); !errors.Is(err, ErrExhausted) {
-			t.Errorf("first %d: error %v, want ErrExhausted", first, err)
+		if _, err := p.Next(); !errors.Is(err, errExhausted) {
+			t.Errorf("first %d: error %v, want errExhausted", first, err)
 		}
 		p.Close()
 	}
@@ -153,8 +153,8 @@ func TestExhausted(t *testing.T) {
 	for i := range int64(10) {
 		mustNext(t, p, math.MaxInt64-10+i)
 	}
-	if _, err := p.Next(); !errors.Is(err, ErrExhausted) {
-		t.Errorf("after the last id: error %v, want ErrExhausted", err)
+	if _, err := p.Next(); !errors.Is(err, errExhausted) {
+		t.Errorf("after the last id: error %v, want errExhausted", err)
 	}
 	p.Close()
 }

@@ -13,15 +13,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// LoadError tells why a journal could not be loaded. Offset is that of the record, -1 if it is not about one.
-type LoadError struct {
+// loadError tells why a journal could not be loaded. Offset is that of the record, -1 if it is not about one.
+type loadError struct {
 	Shard  int
 	Offset int64
 	Err    error
 }
 
 // Error names the place and the cause.
-func (e *LoadError) Error() string {
+func (e *loadError) Error() string {
 	if e.Offset < 0 {
 		return fmt.Sprintf("coord: load partition %d of the transaction log: %v", e.Shard, e.Err)
 	}
@@ -29,21 +29,21 @@ func (e *LoadError) Error() string {
 }
 
 // Unwrap gives the cause.
-func (e *LoadError) Unwrap() error { return e.Err }
+func (e *loadError) Unwrap() error { return e.Err }
 
-// ErrNoJournal is returned by Recover without journals.
-var ErrNoJournal = errors.New("coord: no journal")
+// errNoJournal is returned by Recover without journals.
+var errNoJournal = errors.New("coord: no journal")
 
 // Recover loads the journals, reconciles the open transactions found in the partitions with them, and begins to serve
 // and to send the markers of decided transactions again (spec/transactions.md 8). epoch is the coordinator epoch of
 // this start, above that of every earlier one. The partitions and the groups must be loaded before, and no request may
 // change a partition meanwhile; requests about transactional ids get COORDINATOR_LOAD_IN_PROGRESS. A journal that
 // cannot be replayed does not keep the others from serving: its shard answers NOT_COORDINATOR, Events.Failed is told of
-// it, and open transactions of producer ids found nowhere are left alone, since it might know them. The error is
-// ErrNoJournal or that of ctx; then nothing was begun. To be called once.
+// it, and open transactions of producer ids found nowhere are left alone, since it might know them. It fails if ctx
+// ends or journals is empty; then nothing was begun. To be called once.
 func (c *Coordinator) Recover(ctx context.Context, journals []Journal, epoch int32, open []OpenTxn) error {
 	if len(journals) == 0 {
-		return ErrNoJournal
+		return errNoJournal
 	}
 	shards := make([]*shard, len(journals))
 	for i, j := range journals {
@@ -99,12 +99,12 @@ func highest(shards []*shard, open []OpenTxn) int64 {
 // Reload loads the journal of one shard again, after its log went offline and was opened anew. What waits at the shard
 // is answered with an error, requests get COORDINATOR_LOAD_IN_PROGRESS until it returns. open are the open transactions
 // found now in the partitions; those of producer ids that this shard does not know are left alone: Reconcile behind it
-// settles them. It returns a LoadError if the journal cannot be replayed; then the shard answers NOT_COORDINATOR. To be
+// settles them. It returns an error if the journal cannot be replayed; then the shard answers NOT_COORDINATOR. To be
 // called after Recover returned, not from a callback, and calls must not overlap.
 func (c *Coordinator) Reload(index int, j Journal, open []OpenTxn) error {
 	old := c.all()
 	if index < 0 || index >= len(old) || c.shards.Closed.Load() {
-		return &LoadError{Shard: index, Offset: -1, Err: ErrClosed}
+		return &loadError{Shard: index, Offset: -1, Err: ErrClosed}
 	}
 	old[index].seal()
 	s := newShard(c, index, j)
@@ -115,7 +115,7 @@ func (c *Coordinator) Reload(index int, j Journal, open []OpenTxn) error {
 	old[index].stop(kerr.NotCoordinator)
 	if c.shards.Closed.Load() {
 		s.stop(kerr.CoordinatorNotAvailable)
-		return &LoadError{Shard: index, Offset: -1, Err: ErrClosed}
+		return &loadError{Shard: index, Offset: -1, Err: ErrClosed}
 	}
 	err := s.replay(context.Background())
 	if err != nil {
@@ -187,17 +187,17 @@ func (s *shard) replay(ctx context.Context) error {
 		case errors.Is(err, ErrKey):
 			s.skipped(offset, err)
 		case err != nil:
-			return &LoadError{Shard: s.index, Offset: offset, Err: err}
+			return &loadError{Shard: s.index, Offset: offset, Err: err}
 		}
 		return nil
 	})
 	if err == nil {
 		return s.fill(f)
 	}
-	if at, ok := errors.AsType[*LoadError](err); ok {
+	if at, ok := errors.AsType[*loadError](err); ok {
 		return at
 	}
-	return &LoadError{Shard: s.index, Offset: -1, Err: err}
+	return &loadError{Shard: s.index, Offset: -1, Err: err}
 }
 
 func (s *shard) skipped(offset int64, err error) {
@@ -281,7 +281,7 @@ func (s *shard) fill(f *fold) error {
 	for i, x := range all {
 		var err error
 		if txns[i], remaining[i], err = decodeValue(x.value); err != nil {
-			return &LoadError{Shard: s.index, Offset: x.offset, Err: fmt.Errorf("%q: %w", x.id, err)}
+			return &loadError{Shard: s.index, Offset: x.offset, Err: fmt.Errorf("%q: %w", x.id, err)}
 		}
 		intern(txns[i].tps, names)
 	}

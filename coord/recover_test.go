@@ -415,7 +415,7 @@ func TestRecoverWithADamagedJournal(t *testing.T) {
 		var failed []int
 		cfg := r.c.cfg
 		r.c.cfg.Events.Failed = func(shard int, err error) {
-			if at, ok := errors.AsType[*LoadError](err); !ok || at.Shard != 1 || at.Offset != 1 {
+			if at, ok := errors.AsType[*loadError](err); !ok || at.Shard != 1 || at.Offset != 1 {
 				t.Errorf("%s: %v", name, err)
 			}
 			failed = append(failed, shard)
@@ -455,7 +455,7 @@ func ofShard(t *testing.T, shard, n int32) string {
 func TestRecoverCancelled(t *testing.T) {
 	r := newRig(t)
 	c := New(r.c.cfg, r.ids, r.sink, nil, r.clk)
-	if err := c.Recover(t.Context(), nil, 1, nil); !errors.Is(err, ErrNoJournal) {
+	if err := c.Recover(t.Context(), nil, 1, nil); !errors.Is(err, errNoJournal) {
 		t.Fatalf("without journals: %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

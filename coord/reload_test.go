@@ -105,7 +105,7 @@ func TestReloadRefused(t *testing.T) {
 	damaged := r.j.prefix(1)
 	damaged.recs = append(damaged.recs, Record{encodeKey("b"), []byte{0, 5}})
 	err := r.c.Reload(0, damaged, nil)
-	if at, ok := errors.AsType[*LoadError](err); !ok || at.Offset != 1 || !errors.Is(err, ErrVersion) {
+	if at, ok := errors.AsType[*loadError](err); !ok || at.Offset != 1 || !errors.Is(err, ErrVersion) {
 		t.Fatalf("%v", err)
 	}
 	r.init(InitIn{TxnID: "a", PID: -1, Epoch: -1}).want(t, kerr.NotCoordinator)

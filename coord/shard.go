@@ -237,8 +237,8 @@ func (s *shard) install(e *entry, st step) {
 		s.sort(e)
 		s.arm(e, from)
 	}
-	if s.c.cfg.Events.Moved != nil && from != st.txn.state {
-		s.c.cfg.Events.Moved(from, st.txn.state)
+	if s.c.cfg.Events.moved != nil && from != st.txn.state {
+		s.c.cfg.Events.moved(from, st.txn.state)
 	}
 }
 

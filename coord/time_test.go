@@ -167,7 +167,7 @@ func TestExpiryWritesATombstoneFirst(t *testing.T) {
 	var moved []string
 	r := newRig(t, func(c *Config) {
 		c.IDExpireMs = 60_000
-		c.Events.Moved = func(from, to State) { moved = append(moved, fmt.Sprint(from, ">", to)) }
+		c.Events.moved = func(from, to State) { moved = append(moved, fmt.Sprint(from, ">", to)) }
 	})
 	at := r.fresh("x")
 	r.tick(50 * time.Second)

@@ -169,7 +169,7 @@ const (
 // Events are told as they happen, for metrics; any of them may be nil. They are called on a shard, several at a time by
 // different shards, and must not block.
 type Events struct {
-	Moved     func(from, to State)     // an id is installed in a state; Dead: it is new, or expired
+	moved     func(from, to State)     // an id is installed in a state; Dead: it is new, or expired
 	Aborted   func(Cause)              // a PrepareAbort is durable
 	Fenced    func()                   // a request was answered PRODUCER_FENCED
 	Committed func(seconds float64)    // EndTxn(commit) from arrival to its answer

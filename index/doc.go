@@ -8,6 +8,4 @@
 //
 // An entry is sparse and names the LAST offset of the batch at its position, relative to the segment's base offset.
 // The first batch of a segment has no entry, so no entry is all zero. Offsets are inclusive, times are milliseconds.
-//
-// This package is a part of the daemon and is not meant to be imported by other programs.
 package index

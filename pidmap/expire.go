@@ -89,7 +89,7 @@ func (m *Map) evict() bool {
 	}
 	e := m.at(victim.no)
 	m.evicted++
-	m.early = m.early || e.stored() && idle(m.now, e.touch) < EarlyEviction
+	m.early = m.early || e.stored() && idle(m.now, e.touch) < earlyEviction
 	if i := victim.no >> chunkBits; m.order[0] == i {
 		m.chunks[i].touch, m.chunks[i].last = victim.nextTouch, victim.nextLast
 		m.sink(0)

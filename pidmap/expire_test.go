@@ -141,7 +141,7 @@ func TestFull(t *testing.T) {
 	}
 	p.want(t, p.txn(3, 0, 0, 1), Full)
 	p.want(t, p.batch(3, 0, 0, 1), Full)
-	if _, err := p.mark(3, 0, 1, 1); err != ErrFull {
+	if _, err := p.mark(3, 0, 1, 1); err != errFull {
 		t.Fatalf("marker of an unknown producer: %v", err)
 	}
 	p.want(t, p.txn(1, 0, 1, 1), Accept)

@@ -6,11 +6,11 @@ import "time"
 // flight on a connection, so five is the least they rely on (spec: producer state, section 5.1).
 const Window = 5
 
-// ProducersLimit is the most producers one Map can hold at all: index slots carry 24 bits of entry number plus one.
-const ProducersLimit = 1<<24 - 1
+// producersLimit is the most producers one Map can hold at all: index slots carry 24 bits of entry number plus one.
+const producersLimit = 1<<24 - 1
 
-// EarlyEviction is the idle time below which an eviction by Options.ProducersMax is reported as early.
-const EarlyEviction = 24 * time.Hour
+// earlyEviction is the idle time below which an eviction by Options.ProducersMax is reported as early.
+const earlyEviction = 24 * time.Hour
 
 const (
 	chunkBits    = 9

@@ -63,9 +63,9 @@ type small struct {
 func New(o Options) *Map { return newMap(o, seqMod) }
 
 func newMap(o Options, mod uint64) *Map {
-	m := &Map{seq: modulus(mod - 1), max: o.ProducersMax, limit: ProducersLimit, made: newGuards()}
-	if m.max <= 0 || m.max > ProducersLimit {
-		m.max = ProducersLimit
+	m := &Map{seq: modulus(mod - 1), max: o.ProducersMax, limit: producersLimit, made: newGuards()}
+	if m.max <= 0 || m.max > producersLimit {
+		m.max = producersLimit
 	}
 	m.SetExpireAfter(o.ExpireAfter)
 	return m
@@ -82,7 +82,7 @@ func (m *Map) SetExpireAfter(d time.Duration) {
 func (m *Map) Len() int { return m.n }
 
 // Evicted returns how many producers ProducersMax has pushed out since the last call, and whether one of them had been
-// idle for less than EarlyEviction. Expired producers do not count.
+// idle for less than a day. Expired producers do not count.
 func (m *Map) Evicted() (n int, early bool) {
 	n, early = m.evicted, m.early
 	m.evicted, m.early = 0, false

@@ -9,8 +9,6 @@
 // Nothing here has a lock: every method of Map runs under the lock of the partition that owns it. Offsets are record
 // offsets of the partition, last offsets are inclusive; Time is milliseconds of the wall clock as written in batches;
 // Touch is milliseconds of the process's monotonic clock.
-//
-// This package is a part of the daemon and is not meant to be imported by other programs.
 package pidmap
 
 import "time"
@@ -42,7 +40,7 @@ const (
 	Fenced                // lower epoch than stored (47)
 	TxnOpen               // non-transactional batch while a transaction is open (48)
 	TxnUnverified         // transactional, none open here: ask the coordinator, then check again with Decision.Guard
-	Full                  // unknown PID, and all ProducersLimit producers have open transactions (56)
+	Full                  // unknown PID, and all producers that a map can hold have open transactions (56)
 )
 
 // Stamp is a window slot: one batch as it was written. Base offset and first sequence follow from it.
@@ -122,7 +120,7 @@ type Producer struct {
 // Options are fixed for the life of a Map.
 type Options struct {
 	// ProducersMax caps the producers of the partition; beyond it the least recently touched one without an open
-	// transaction goes. 0 or less, or more than ProducersLimit, means ProducersLimit.
+	// transaction goes. 0 or less means the most that a map can hold, which is 2^24-1.
 	ProducersMax int
 	// ExpireAfter is the idle time after which Expire removes a producer; 0 or less: never.
 	ExpireAfter time.Duration

@@ -151,16 +151,16 @@ func (m *Map) Unstable(durable int64) (offset, pos int64, ok bool) {
 	return x.first, x.pos, true
 }
 
-// CheckMarker decides about a marker before it is written and changes nothing. The errors are ErrFenced, ErrCoordFenced
-// and ErrFull. A marker of a PID without an open transaction is written too (it uses an offset) but enters no index and
-// moves no watermark.
+// CheckMarker decides about a marker before it is written and changes nothing. The errors are ErrFenced,
+// ErrCoordFenced, and one where Check says Full. A marker of a PID without an open transaction is written too (it uses
+// an offset) but enters no index and moves no watermark.
 func (m *Map) CheckMarker(k *Marker) (Ended, error) {
 	if k.IsSeal() { // only a mirror writes one
 		return Ended{}, ErrFenced
 	}
 	e := m.find(k.PID)
 	if e == nil && m.full() {
-		return Ended{}, ErrFull
+		return Ended{}, errFull
 	}
 	if e == nil || !e.stored() {
 		return Ended{First: -1, Stable: m.txns.other(0)}, nil

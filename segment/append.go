@@ -114,7 +114,7 @@ func (s *Segment) admit(v batch.View, next, end int64) error {
 	check.AtMost(next, v.BaseOffset(), "I4: base offset below the next one")
 	check.AtMost(0, int64(v.LastOffsetDelta()), "segment: last offset delta")
 	if v.LastOffset()-s.id.Base > math.MaxInt32 || end > max(s.o.Size, s.w.limit) {
-		return fmt.Errorf("%w: last offset %d, end %d", ErrLimit, v.LastOffset(), end)
+		return fmt.Errorf("%w: last offset %d, end %d", errLimit, v.LastOffset(), end)
 	}
 	return nil
 }

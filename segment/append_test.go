@@ -183,12 +183,12 @@ func TestAppendRefusesWhatBreaksTheFormat(t *testing.T) {
 		v = g.batch(2, 1)
 		v.Stamp(100+math.MaxInt32, 0)
 	}
-	if _, err := s.Append(v); !errors.Is(err, ErrLimit) {
+	if _, err := s.Append(v); !errors.Is(err, errLimit) {
 		t.Errorf("relative offset beyond 31 bits: %v", err)
 	}
 	big := g.batch(1, 1<<20)
 	big.Stamp(s.NextOffset(), 0)
-	if _, err := appendRun(s, big); !errors.Is(err, ErrLimit) {
+	if _, err := appendRun(s, big); !errors.Is(err, errLimit) {
 		t.Errorf("batch beyond the mapping: %v", err)
 	}
 	size := s.Size()

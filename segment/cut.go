@@ -194,7 +194,7 @@ func (r *Reader) nextMagic(pos int64) (int64, error) {
 // whole batch its .log is kept as <base>.cut. The removal is durable when it returns.
 func Discard(dir string, id ID, o Options) (Cut, error) {
 	s := newSegment(dir, id, o)
-	f, err := o.FS.OpenFile(s.path(LogSuffix), os.O_RDWR, 0)
+	f, err := s.o.FS.OpenFile(s.path(LogSuffix), os.O_RDWR, 0)
 	if err != nil {
 		return Cut{}, err
 	}
@@ -203,11 +203,11 @@ func Discard(dir string, id ID, o Options) (Cut, error) {
 		return Cut{}, err
 	}
 	for _, kind := range kinds[1:] {
-		if err := vfs.IgnoreMissing(o.FS.Remove(s.path(kind))); err != nil {
+		if err := vfs.IgnoreMissing(s.o.FS.Remove(s.path(kind))); err != nil {
 			return c, err
 		}
 	}
-	return c, o.FS.SyncDir(dir)
+	return c, s.o.FS.SyncDir(dir)
 }
 
 func (s *Segment) discard(f vfs.File) (Cut, error) {

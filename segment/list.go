@@ -15,7 +15,12 @@ import (
 // 2) and returns the base offsets of its segments, ascending: it removes .deleted and .cleaned files and left-over
 // temporary ones, ends or undoes a swap that a crash interrupted, and removes index files without a .log. Files it
 // does not know stay. What it changed is durable when it returns.
+// A nil fs is the real file system.
 func List(dir string, fs vfs.FS) (bases []int64, err error) {
+	if fs == nil {
+		fs = vfs.OS()
+	}
+
 	l := lister{dir: dir, fs: fs}
 	for _, step := range []func(names []string) error{l.leftovers, l.swaps, l.orphans} {
 		names, err := fs.ReadDir(dir)

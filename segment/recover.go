@@ -48,7 +48,7 @@ type Scan struct {
 // nothing was changed. Otherwise the file system's, or that of Scan.Batch.
 func Recover(dir string, id ID, o Options, sc Scan) (*Segment, Cut, error) {
 	s := newSegment(dir, id, o)
-	f, err := o.FS.OpenFile(s.path(LogSuffix), os.O_RDWR, 0)
+	f, err := s.o.FS.OpenFile(s.path(LogSuffix), os.O_RDWR, 0)
 	if err != nil {
 		return nil, Cut{}, err
 	}
@@ -83,7 +83,7 @@ func (s *Segment) recover(f vfs.File, sc Scan) (c Cut, err error) {
 	}
 	switch {
 	case reason == nil && sc.Last && r.Next < sc.Mark:
-		return c, s.corrupt(r.Pos, ErrEnds)
+		return c, s.corrupt(r.Pos, errEnds)
 	case reason != nil && r.Next < sc.Mark, sc.StrictEpochs && errors.Is(reason, ErrEpoch):
 		return c, s.corrupt(r.Pos, reason)
 	case reason != nil:
@@ -97,7 +97,7 @@ func (s *Segment) recover(f vfs.File, sc Scan) (c Cut, err error) {
 	case sc.Last:
 		s.w.filled = size // zeros, as good as new ones
 	case r.Next < sc.Mark && r.Next != sc.Next:
-		return c, s.corrupt(r.Pos, ErrEnds)
+		return c, s.corrupt(r.Pos, errEnds)
 	default:
 		if err := shorten(f, r.Pos); err != nil {
 			return c, err
@@ -123,7 +123,7 @@ func (s *Segment) resume(f vfs.File, r *Reader, sc Scan) error {
 	}
 	pos, epoch, err := s.advance(&w, s.lastEntry(), sc.From, rules{holes: sc.Holes})
 	if err == nil && s.next.Load() < sc.From && pos == r.size {
-		err = s.corrupt(pos, ErrEnds)
+		err = s.corrupt(pos, errEnds)
 	}
 	if err != nil {
 		if isCorrupt(err) && s.next.Load() >= sc.Mark {

@@ -211,7 +211,7 @@ func TestShortLog(t *testing.T) {
 		ok(t, s.Seal())
 		s.Retire(false)
 		s, _, err := Recover(testDir, ID{0}, options(fs), Scan{From: c.from, Mark: c.mark, Last: c.last})
-		if (err == nil) != c.want || err != nil && !errors.Is(err, ErrEnds) {
+		if (err == nil) != c.want || err != nil && !errors.Is(err, errEnds) {
 			t.Fatalf("%s: %v", c.name, err)
 		}
 		if err == nil {

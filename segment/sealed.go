@@ -108,7 +108,7 @@ func Reindex(f io.ReaderAt, base, size int64, every int) (offsets, times []byte,
 // is damaged; else the file system's.
 func OpenSealed(dir string, id ID, o Options) (*Segment, error) {
 	s := newSegment(dir, id, o)
-	f, err := o.FS.OpenFile(s.path(LogSuffix), os.O_RDWR, 0)
+	f, err := s.o.FS.OpenFile(s.path(LogSuffix), os.O_RDWR, 0)
 	if err != nil {
 		return nil, err
 	}

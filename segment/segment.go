@@ -8,8 +8,6 @@
 // Three kinds of callers: the owner (holder of Log.mu, or who opens the log) appends and retires; any goroutine syncs
 // and asks for sizes; readers hold a pin. Offsets are inclusive and absolute, positions are bytes from the start of
 // the file, times are milliseconds.
-//
-// This package is a part of the daemon and is not meant to be imported by other programs.
 package segment
 
 import (
@@ -34,11 +32,11 @@ type ID struct{ Base int64 }
 
 // Options of a segment. Immutable.
 type Options struct {
-	Size       int64 // segment.bytes, at most SizeMax; the mapping of an active segment spans it
-	RollMs     int64 // segment.ms less its jitter; 0: no roll by time
-	IndexEvery int   // index.interval.bytes: bytes between index entries; 0: 4096
-	IndexBytes int   // segment.index.bytes: size at which an index file is full; 0: 10 MiB
-	FS         vfs.FS
+	Size       int64        // segment.bytes, at most SizeMax; the mapping of an active segment spans it
+	RollMs     int64        // segment.ms less its jitter; 0: no roll by time
+	IndexEvery int          // index.interval.bytes: bytes between index entries; 0: 4096
+	IndexBytes int          // segment.index.bytes: size at which an index file is full; 0: 10 MiB
+	FS         vfs.FS       // nil: the real file system
 	Cache      *index.Cache // of sealed indexes; nil: they are read anew each time
 	Handles    *Handles     // of sealed segments; nil: what was opened stays open
 	Pool       *buf.Pool    // of buffers to verify with; nil: they are made each time
@@ -57,6 +55,9 @@ type Options struct {
 func (o Options) withDefaults() Options {
 	check.AtMost(1, o.Size, "segment size")
 	check.AtMost(o.Size, SizeMax, "segment size")
+	if o.FS == nil {
+		o.FS = vfs.OS()
+	}
 	if o.IndexEvery <= 0 {
 		o.IndexEvery = indexEvery
 	}

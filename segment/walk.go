@@ -100,12 +100,12 @@ func (s *Segment) corrupt(pos int64, err error) error {
 	return &CorruptError{Path: s.pathNow(), Pos: pos, Err: err}
 }
 
-// copyGuarded copies from a mapping. An I/O error there is a signal; it becomes ErrFault.
+// copyGuarded copies from a mapping. An I/O error there is a signal; it becomes errFault.
 func copyGuarded(dst, src []byte) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if recover() != nil { // nothing but a fault can panic in a copy
-			err = ErrFault
+			err = errFault
 		}
 	}()
 	copy(dst, src)
