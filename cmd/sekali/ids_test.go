@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"sekali/batch"
+	"sekali/internal/feature"
 	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
@@ -104,7 +105,7 @@ func TestIDsThroughTheTools(t *testing.T) {
 		x.must("topic", "alter", "pay", "--unset", "sekali.dedup.window.ms")
 		x.d.stop(t)
 		offlineSays(t, exitOK, "", "check", dir)
-		if names, err := store.Features(vfs.OS(), dir); !slices.Contains(names, store.FeatureMessageIDs) {
+		if names, err := store.Features(vfs.OS(), dir); !slices.Contains(names, feature.MessageIDs) {
 			t.Errorf("features of %s: %v, %v", dir, names, err)
 		}
 	}

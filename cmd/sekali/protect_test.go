@@ -43,7 +43,7 @@ func TestCommandsNameTheProtection(t *testing.T) {
 func wantProtected(t *testing.T, dir string) {
 	t.Helper()
 	features, err := store.Features(vfs.OS(), dir)
-	if !slices.Contains(features, store.FeatureProtected) || !slices.Contains(features, feature.Floors) {
+	if !slices.Contains(features, feature.Protected) || !slices.Contains(features, feature.Floors) {
 		t.Errorf("an older release would open %s: %v, %v", dir, features, err)
 	}
 

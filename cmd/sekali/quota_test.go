@@ -9,6 +9,7 @@ import (
 
 	"sekali/internal/cluster/convert"
 	"sekali/internal/export"
+	"sekali/internal/feature"
 	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 )
@@ -52,7 +53,7 @@ func TestQuotaCommands(t *testing.T) {
 
 func wantQuotaFeature(t *testing.T, fs vfs.FS, dir string) {
 	t.Helper()
-	if names, err := store.Features(fs, dir); err != nil || !slices.Contains(names, store.FeatureQuotas) {
+	if names, err := store.Features(fs, dir); err != nil || !slices.Contains(names, feature.Quotas) {
 		t.Errorf("features %v, %v", names, err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sekali"
+	"sekali/internal/feature"
 	"sekali/internal/share"
 	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
@@ -202,10 +203,10 @@ func unpackSample040(t *testing.T, sample string, nodes int) (home string) {
 	ok(t, unpack(sample, home))
 
 	if nodes == 1 {
-		hasFeatures(t, home, "queue-delays", store.FeatureTierPages, "recycled-segments", "wal")
+		hasFeatures(t, home, "queue-delays", feature.TierPages, "recycled-segments", "wal")
 		ok(t, endsInARecycledFile(home))
 	} else {
-		hasFeatures(t, home, store.FeatureTierPages, "cluster-level-5")
+		hasFeatures(t, home, feature.TierPages, "cluster-level-5")
 	}
 
 	pages, err := filepath.Glob(filepath.Join(home, "bucket", "segments", "*", "*", "*.page"))

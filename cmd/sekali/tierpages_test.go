@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"sekali/internal/feature"
 	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 )
@@ -34,7 +35,7 @@ func TestPagedManifestsAreRestoredAndRebuilt(t *testing.T) {
 	x.d.stop(t)
 	losePages() // the backup has its own
 	s.offline(exitOK, "", "restore", s.url, s.in("new"))
-	if features, err := store.Features(vfs.OS(), s.in("new")); !slices.Contains(features, store.FeatureTierPages) {
+	if features, err := store.Features(vfs.OS(), s.in("new")); !slices.Contains(features, feature.TierPages) {
 		t.Errorf("0.3.0 would open a directory with the features %v: %v", features, err)
 	}
 	x = s.serve("new", -1)

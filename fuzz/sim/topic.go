@@ -9,6 +9,7 @@ import (
 
 	"sekali/fuzz/model"
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit/storetest"
 )
 
 // topicSet is the settings of the topic.
@@ -38,7 +39,7 @@ func (w *world) retain(r *rand.Rand) {
 	w.unjudged()
 	w.retainMs, w.retainBytes = pick[int64](r, -1, 50_000, 1_000_000), pick[int64](r, -1, 0, 1000, 5000)
 	id := w.node.store.Catalog().ByName[topicName].ID
-	if err := w.node.store.Alter(id, w.topicSet()); err != nil && !w.node.dead() && !w.faulty && !w.limited {
+	if err := storetest.Alter(w.node.store, id, w.topicSet()); err != nil && !w.node.dead() && !w.faulty && !w.limited {
 		w.fail("new retention: %v", err)
 	}
 	w.retained()

@@ -9,6 +9,7 @@ import (
 
 	"sekali/internal/cluster/peer"
 	corenode "sekali/internal/node"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/tier/stored"
 )
 
@@ -89,7 +90,7 @@ func testBackupHasNoLaterTrimOfATieredTopic(t *testing.T, late peer.BackupStep) 
 	c.create("other", 1, 3)
 
 	leader := c.node(2)
-	if err := leader.store.Alter(leader.store.Catalog().ByName["in"].ID, tieredTopic()); err != nil {
+	if err := storetest.Alter(leader.store, leader.store.Catalog().ByName["in"].ID, tieredTopic()); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 { // the first one's segment is full

@@ -9,8 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/cluster"
+	"sekali/internal/feature"
 	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
+	"sekali/internal/testkit/storetest"
 )
 
 func startIDTrio(t *testing.T, change func(*Config)) *trio {
@@ -94,7 +96,7 @@ func testIDsWaitUntilOneNodeLeadsAllPartitions(t *testing.T) {
 			{Partition: 0, Replicas: []int32{1}}, {Partition: 1, Replicas: []int32{2}}}})
 	storedAt(t, sendIDs(t, c.node(c.leader("t", 1)).dial(), 1, 7, 0, "0"), 0)
 	c.cutBetween(1, 2)
-	if err := c.node(1).store.Alter(got.TopicID, dedupFor(1000)); err != nil {
+	if err := storetest.Alter(c.node(1).store, got.TopicID, dedupFor(1000)); err != nil {
 		t.Fatal(err)
 	}
 	rejectedWith(t, sendIDs(t, c.node(c.leader("t", 0)).dial(), 0, 8, 0, "0"), kerr.NotEnoughReplicas, "led by this node")
@@ -168,7 +170,7 @@ func testFollowersForgetWhatTheirLeaderHas(t *testing.T) {
 		log := c.node(2).store.Catalog().ByName["t"].Partitions[0]
 		return log != nil && log.Offsets().High == 1 && log.IDStats().IDs == 0
 	})
-	if names, err := store.Features(c.disks[2], "/data"); !slices.Contains(names, store.FeatureMessageIDs) {
+	if names, err := store.Features(c.disks[2], "/data"); !slices.Contains(names, feature.MessageIDs) {
 		t.Errorf("a follower's features: %q, %v", names, err)
 	}
 }

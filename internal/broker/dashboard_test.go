@@ -23,6 +23,7 @@ import (
 	"sekali/internal/metrics/series"
 	"sekali/internal/mirror/monitor"
 	mirrorstatus "sekali/internal/mirror/status"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/tier/tierstatus"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -51,7 +52,7 @@ func busyScrapes(t *testing.T) string {
 	n := startNode(t, withSettings(t, "sekali.admin", "127.0.0.1:0", "sekali.metrics.clients.max", "1"))
 	c := n.dial()
 	made := c.makeTopic("t", 1)
-	if err := n.store.Alter(made.TopicID, dedupFor(10)); err != nil {
+	if err := storetest.Alter(n.store, made.TopicID, dedupFor(10)); err != nil {
 		t.Fatal(err)
 	}
 	c.produce("t", 0, -1, -1, 1000, 3)

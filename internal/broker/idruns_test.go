@@ -19,6 +19,7 @@ import (
 	"sekali/internal/storage/idmap"
 	"sekali/internal/storage/plog"
 	"sekali/internal/testkit"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 )
 
@@ -221,7 +222,7 @@ func TestATopicThatRejectsIDsIsAFinding(t *testing.T) {
 	awaitPage(n, "/metrics", `sekali_findings{kind="ids_rejected",state="open"} 1`)
 	eventually(t, "the log line", func() bool { return log.has(idLimit + `" topic=t partition=1`) })
 
-	if err := n.store.Alter(n.store.Catalog().ByName["t"].ID, hourWindow); err != nil {
+	if err := storetest.Alter(n.store, n.store.Catalog().ByName["t"].ID, hourWindow); err != nil {
 		t.Fatal(err)
 	}
 	storedAt(t, sendIDs(t, c, 1, 7, 2, "c"), 2)

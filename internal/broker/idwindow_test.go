@@ -12,6 +12,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/storage/idmap"
 	"sekali/internal/storage/plog"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 )
 
@@ -48,7 +49,7 @@ func testAFailoverWhileAWindowIsFilledStoresNoRepeat(t *testing.T) {
 
 	slow.Store(true)
 	first := c.node(1).store
-	if err := first.Alter(first.Catalog().ByName["t"].ID, hourWindow); err != nil {
+	if err := storetest.Alter(first, first.Catalog().ByName["t"].ID, hourWindow); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the leader's longer window", func() bool { return c.node(1).idLog("t", 0).IDStats().IDs == 60 })
@@ -95,7 +96,7 @@ func testALeaderThatCannotFillItsWindowHandsOver(t *testing.T) {
 
 	disk.Add(vfs.Rule{Op: "datasync", Match: idmap.FilePrefix + "run.*", Err: syscall.EIO})
 	longer := map[string]string{"sekali.dedup.window.ms": "2h"}
-	if err := first.store.Alter(first.store.Catalog().ByName["t"].ID, longer); err != nil {
+	if err := storetest.Alter(first.store, first.store.Catalog().ByName["t"].ID, longer); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the resignation", func() bool {

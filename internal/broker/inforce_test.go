@@ -13,6 +13,7 @@ import (
 	"sekali/internal/cluster/peer"
 	"sekali/internal/front"
 	"sekali/internal/testkit/rawclient"
+	"sekali/internal/testkit/storetest"
 )
 
 const windowSetting = "sekali.dedup.window.ms"
@@ -165,7 +166,7 @@ func TestAWindowThatIsFoundAppliesOnEveryLeader(t *testing.T) {
 		c := startWithForgottenID(t, map[string]string{windowSetting: "1s"}, 2, 1, 3)
 		c.lag(2, 200*time.Millisecond)
 		first := c.node(1).store
-		if err := first.Alter(first.Catalog().ByName["t"].ID, hourWindow); err != nil {
+		if err := storetest.Alter(first, first.Catalog().ByName["t"].ID, hourWindow); err != nil {
 			t.Fatal(err)
 		}
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"sekali/internal/cluster"
+	"sekali/internal/feature"
 	"sekali/internal/storage/store"
 	"sekali/meta"
 )
@@ -23,7 +24,7 @@ func TestOneNodeHoldsTheFeatureLevel(t *testing.T) {
 	n := c.node(1)
 	marked := func() bool {
 		features, err := n.store.Features()
-		return err == nil && slices.Contains(features, store.FeatureClusterLevel3)
+		return err == nil && slices.Contains(features, feature.ClusterLevel3)
 	}
 	awaitPage(n, "/metrics", "sekali_cluster_level 2", fmt.Sprint("sekali_cluster_node_level_max ", cluster.Level),
 		`sekali_build_info{version="1.2.3"} 1`)

@@ -13,12 +13,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sekali/internal/cluster/peer"
+	"sekali/internal/feature"
 	"sekali/internal/mirror"
 	mirrorsource "sekali/internal/mirror/source"
 	mirrorstatus "sekali/internal/mirror/status"
 	"sekali/internal/mirror/takeover"
 	mirrortarget "sekali/internal/mirror/target"
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit/storetest"
 )
 
 func asMirrorTarget(t *testing.T, opts ...kgo.Opt) *mirrortarget.Client {
@@ -44,7 +46,7 @@ func restoredStandby(t *testing.T, n *node) *node {
 			t.Fatal(err)
 		}
 	}
-	return restored(t, save(t, image), store.FeatureMirror, store.FeaturePrepared)
+	return restored(t, save(t, image), store.FeatureMirror, feature.Prepared)
 }
 
 // commitToThree commits the numbers from 0 on, each to all of threeTopics.
@@ -126,7 +128,7 @@ func testBackupIsRetakenAfterAMirrorReleasesATopic(t *testing.T) {
 	conn := leader.dial()
 	takeOver := sync.OnceFunc(func() {
 		code, _ := mirrorFirst(t, conn, "t", 60_000)
-		if err := leader.store.Alter(leader.store.Catalog().ByName["t"].ID, nil); code != 0 || err != nil {
+		if err := storetest.Alter(leader.store, leader.store.Catalog().ByName["t"].ID, nil); code != 0 || err != nil {
 			t.Errorf("code %d, %v", code, err)
 		}
 	})

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"sekali/internal/cluster/status"
+	"sekali/internal/feature"
 	"sekali/internal/front"
 	"sekali/internal/front/queueadmin"
 	"sekali/internal/metrics/metricstest"
 	"sekali/internal/share"
-	"sekali/internal/storage/store"
 )
 
 // The delayed record is due within the retention of a week, but is six days old.
@@ -53,7 +53,7 @@ func TestQueueShowsDelayedAndParkedRecords(t *testing.T) {
 		}
 		return kinds["queue_parked"] && kinds["queue_retention"]
 	})
-	if features, err := n.store.Features(); !slices.Contains(features, store.FeatureQueueDelays) {
+	if features, err := n.store.Features(); !slices.Contains(features, feature.QueueDelays) {
 		t.Error(features, err)
 	}
 }

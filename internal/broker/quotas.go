@@ -7,8 +7,8 @@ import (
 
 	"sekali/internal/access/quota"
 	"sekali/internal/broker/api"
+	"sekali/internal/feature"
 	"sekali/internal/kraft"
-	"sekali/internal/storage/store"
 )
 
 func (s *Server) openLimiter() {
@@ -37,7 +37,7 @@ func (s *Server) markQuotas() {
 	if !s.limiter.Active() || s.quotasMarked.Load() {
 		return
 	}
-	if err := s.store.UseFeature(store.FeatureQuotas); err != nil {
+	if err := s.store.UseFeature(feature.Quotas); err != nil {
 		s.complaints.Warn("quotas are not listed among the directory's features", "err", err)
 		return
 	}

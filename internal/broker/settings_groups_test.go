@@ -8,6 +8,7 @@ import (
 
 	"sekali/internal/access/auth"
 	"sekali/internal/engine"
+	"sekali/internal/feature"
 	kt "sekali/internal/kraft/krafttest"
 	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
@@ -67,7 +68,7 @@ func TestGroupSettingsAreCheckedStoredAndInForce(t *testing.T) {
 			t.Fatal(why)
 		}
 	}
-	wantGroupFeatures(t, n.fs, store.FeatureGroupSettings)
+	wantGroupFeatures(t, n.fs, feature.OwnSettings)
 	n.coordinate()
 	if own, other := intervalOf(n.node, "g"), intervalOf(n.node, "h"); own != 9000 || other != 5000 {
 		t.Errorf("heartbeat intervals %d and %d", own, other)
@@ -148,7 +149,7 @@ func TestImportKeepsMixedGroupAndSettings(t *testing.T) {
 	intervalOf(n.node, "g")
 	wantGroupFeatures(t, n.fs)
 	member := joinMixed(n.node, "g")
-	wantGroupFeatures(t, n.fs, store.FeatureMixedGroups)
+	wantGroupFeatures(t, n.fs, feature.MixedGroups)
 	n.stop()
 	if err := errors.Join(n.fs.Remove("/data/"+store.FormatFile), n.fs.Remove("/data/"+store.FeaturesFile),
 		n.fs.Remove("/data/"+meta.LogName)); err != nil {

@@ -20,6 +20,7 @@ import (
 	"sekali/internal/access/quota"
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
+	"sekali/internal/feature"
 	"sekali/internal/front"
 	"sekali/internal/group"
 	kt "sekali/internal/kraft/krafttest"
@@ -90,7 +91,7 @@ func listsQuotas(t *testing.T, fs vfs.FS) bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return slices.Contains(names, store.FeatureQuotas)
+	return slices.Contains(names, feature.Quotas)
 }
 
 // frozenNode has a topic t and a clock that stands still.

@@ -24,6 +24,7 @@ import (
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
 	"sekali/internal/testkit/rawclient"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/internal/web/console"
@@ -200,7 +201,7 @@ func (p tieredPart) deleteBelow(offset int64) {
 
 func (p tieredPart) alter(pairs ...string) {
 	p.t.Helper()
-	if err := p.store.Alter(p.store.Catalog().ByName["t"].ID, tieredTopic(pairs...)); err != nil {
+	if err := storetest.Alter(p.store, p.store.Catalog().ByName["t"].ID, tieredTopic(pairs...)); err != nil {
 		p.t.Fatal(err)
 	}
 }
@@ -333,7 +334,7 @@ func TestTieringOffAndOn(t *testing.T) {
 	for _, bad := range [][]string{{"remote.storage.enable", "false"}, {"cleanup.policy", "compact,delete"},
 		{"retention.ms", "5", "local.retention.ms", "6"}, {"retention.bytes", "5", "local.retention.bytes", "-1"},
 		{"remote.log.copy.disable", "true"}} {
-		err := p.store.Alter(p.store.Catalog().ByName["t"].ID, tieredTopic(bad...))
+		err := storetest.Alter(p.store, p.store.Catalog().ByName["t"].ID, tieredTopic(bad...))
 		if !errors.As(err, new(*store.InvalidConfigError)) {
 			t.Fatalf("%v: %v", bad, err)
 		}

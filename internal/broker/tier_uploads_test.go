@@ -17,6 +17,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/storage/plog"
 	"sekali/internal/testkit/rawclient"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/tier/tierstatus"
 )
 
@@ -126,7 +127,7 @@ func testTieringWaitsForTheFeatureLevel(t *testing.T) {
 	})
 	c.create("t", 1, 1, 2)
 	p := c.tieredLeader(1)
-	err := p.store.Alter(p.store.Catalog().ByName["t"].ID, tieredTopic())
+	err := storetest.Alter(p.store, p.store.Catalog().ByName["t"].ID, tieredTopic())
 	if err == nil || !strings.Contains(err.Error(), "feature level") {
 		t.Errorf("tiering a topic: %v", err)
 	}

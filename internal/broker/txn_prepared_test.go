@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/access/auth"
-	"sekali/internal/storage/store"
+	"sekali/internal/feature"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/twophase"
 	"sekali/internal/vfs"
@@ -63,7 +63,7 @@ func TestPreparedTransactionOnTheWire(t *testing.T) {
 		t.Fatalf("features before the first call: %v, %v", names, err)
 	}
 	x, token := n.prepareOne()
-	if names, err := lastingFeatures(fs); err != nil || !slices.Equal(names, []string{store.FeaturePrepared}) {
+	if names, err := lastingFeatures(fs); err != nil || !slices.Equal(names, []string{feature.Prepared}) {
 		t.Errorf("features: %v, %v", names, err)
 	}
 	marker := kmsg.WriteTxnMarkersRequestMarker{ProducerID: x.pid, ProducerEpoch: x.epoch, CoordinatorEpoch: 99}

@@ -18,6 +18,7 @@ import (
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
 	"sekali/internal/testkit/metahook"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 	"sekali/meta"
 
@@ -289,7 +290,7 @@ func TestShardStopsWhenTheViewNamesAnotherLeader(t *testing.T) {
 		if code := <-a.beginCommit("g", 1); code != kerr.NotCoordinator {
 			t.Fatalf("commit: %v", code)
 		}
-		noError(t, a.s.BeginDelete(a.s.Catalog().ByName["orders"].ID))
+		noError(t, storetest.BeginDelete(a.s, a.s.Catalog().ByName["orders"].ID))
 		a.pass(time.Second)
 		if len(a.gone) > 0 {
 			t.Fatal("reported a topic gone for which its successor may still accept commits")
@@ -304,7 +305,7 @@ func TestDeletedTopicIsGoneWhenItsTombstonesAreCommitted(t *testing.T) {
 		a.commit("g", 50)
 		b.copyFrom(a)
 		id := a.s.Catalog().ByName["orders"].ID
-		noError(t, a.s.BeginDelete(id))
+		noError(t, storetest.BeginDelete(a.s, id))
 		a.pass(time.Second)
 		b.pass(time.Second)
 		if end := a.log().Offsets().End; end != 2 || len(a.gone) > 0 {

@@ -18,6 +18,7 @@ import (
 
 	"sekali/coord"
 	"sekali/internal/clock"
+	"sekali/internal/feature"
 	"sekali/internal/group"
 	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
@@ -106,8 +107,8 @@ func New(c Config) *Engine {
 	if c.Groups.Aged == nil {
 		c.Groups.Aged = func() int64 { return calm.Wall() - fresh.Staleness() }
 	}
-	c.Groups.UseMixed = func() error { return c.Store.UseFeature(store.FeatureMixedGroups) }
-	c.Groups.Queues.UseFeature = func() error { return c.Store.UseFeature(store.FeatureShareGroups) }
+	c.Groups.UseMixed = func() error { return c.Store.UseFeature(feature.MixedGroups) }
+	c.Groups.Queues.UseFeature = func() error { return c.Store.UseFeature(feature.ShareGroups) }
 	e.groups = group.New(c.Groups, topics{c.Store}, snaps(GroupSnapshotPrefix, &e.offsetsParts), calm)
 	c.Txns.RenewedBelow = c.Store.RenewedBelow()
 	e.txns = coord.New(c.Txns, e.pids, sink{e}, snaps(TxnSnapshotPrefix, &e.txnParts), calm)

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/coord"
+	"sekali/internal/feature"
 	"sekali/internal/storage/store"
 	"sekali/internal/twophase"
 )
@@ -26,7 +27,7 @@ func (e *Engine) TwoPhase(txnID string, call twophase.Call, done func(twophase.R
 
 // Inherit is coord.Coordinator.Inherit, and waits for it. It lists the feature as the first recover does.
 func (e *Engine) Inherit(in coord.Inheritance) *kerr.Error {
-	if err := e.st.UseFeature(store.FeaturePrepared); err != nil {
+	if err := e.st.UseFeature(feature.Prepared); err != nil {
 		e.c.Fault("list prepared transactions among the directory's features", err)
 		return kerr.CoordinatorNotAvailable
 	}
@@ -41,7 +42,7 @@ func (e *Engine) useTwoPhase() error {
 	if !e.c.Txns.TwoPhase {
 		return nil
 	}
-	return e.st.UseFeature(store.FeaturePrepared)
+	return e.st.UseFeature(feature.Prepared)
 }
 
 // CheckNotPrepared is asked before an administrator's marker is written. It returns INVALID_TXN_STATE if the marker
@@ -50,7 +51,7 @@ func (e *Engine) useTwoPhase() error {
 func (e *Engine) CheckNotPrepared(pid int64, epoch int16) *kerr.Error {
 	log := e.st.Catalog().ByName[TxnTopic]
 	names, err := store.Features(e.c.FS, e.st.Dir())
-	unused := err == nil && !slices.Contains(names, store.FeaturePrepared)
+	unused := err == nil && !slices.Contains(names, feature.Prepared)
 	if log == nil || unused {
 		return nil
 	}

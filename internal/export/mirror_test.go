@@ -8,6 +8,7 @@ import (
 	"sekali/internal/mirror/target"
 	"sekali/internal/storage/plog"
 	"sekali/internal/testkit/rawclient"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 )
 
@@ -29,7 +30,7 @@ func TestMirroredTopicIsExportedAfterItsRelease(t *testing.T) {
 	}
 
 	h = mustOpenHome(t, m)
-	ok(t, h.Store.Alter(h.Store.Catalog().ByName["t"].ID, map[string]string{
+	ok(t, storetest.Alter(h.Store, h.Store.Catalog().ByName["t"].ID, map[string]string{
 		"cleanup.policy": "delete", "max.decompressed.message.bytes": "2147483639", "retention.ms": "-1",
 	}))
 	want := held(t, h, "t", 0)

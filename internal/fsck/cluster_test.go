@@ -100,8 +100,10 @@ func TestRepairClusterNode(t *testing.T) {
 			defer func() { ok(t, o.Close()) }()
 			orders := store.TP{Topic: "orders"}
 			lost := slices.ContainsFunc(o.Store.Lost(), func(c store.LostCopy) bool { return c.TP.Topic == "orders" })
-			if lost != c.lost || len(o.Store.Lost()) > 1 || o.Store.DirectoryID() != identity.DirectoryID {
-				t.Fatalf("lost: %+v; directory id %s", o.Store.Lost(), o.Store.DirectoryID())
+			now, err := store.ReadIdentity(fs, homeDir)
+			ok(t, err)
+			if lost != c.lost || len(o.Store.Lost()) > 1 || now.DirectoryID != identity.DirectoryID {
+				t.Fatalf("lost: %+v; directory id %s", o.Store.Lost(), now.DirectoryID)
 			}
 			if lost {
 				ok(t, o.Store.Discard(orders))

@@ -7,6 +7,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 )
 
@@ -127,7 +128,7 @@ func TestCheckCompactedBefore(t *testing.T) {
 		t.Fatal("nothing was compacted")
 	}
 	set := map[string]string{"cleanup.policy": "delete", "retention.ms": "-1"}
-	if err := h.Store.Alter(h.Store.Catalog().ByName["table"].ID, set); err != nil {
+	if err := storetest.Alter(h.Store, h.Store.Catalog().ByName["table"].ID, set); err != nil {
 		t.Fatal(err)
 	}
 	h.MustClose(t)

@@ -14,7 +14,7 @@ import (
 	"sekali/coord"
 	"sekali/internal/broker/settings"
 	"sekali/internal/engine"
-	"sekali/internal/storage/store"
+	"sekali/internal/feature"
 	"sekali/internal/twophase"
 	"sekali/internal/vfs"
 )
@@ -39,7 +39,7 @@ func (w *teller) twoPhase(id string, call twophase.Call) (res twophase.Result, c
 func preparedHome(t *testing.T, killed, followed bool) (Options, twophase.Token) {
 	m := vfs.NewMem()
 	w := openTeller(t, m)
-	ok(t, w.Store.UseFeature(store.FeaturePrepared))
+	ok(t, w.Store.UseFeature(feature.Prepared))
 	recovered, _ := w.twoPhase("pay", twophase.Call{Op: twophase.Recover})
 	w.transact("pay", w.init("pay"), 2, 0, nil)
 	prepared, code := w.twoPhase("pay", twophase.Call{Op: twophase.Prepare, Claim: recovered.Claim})

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"sekali/coord"
+	"sekali/internal/feature"
 	"sekali/internal/storage/store"
 )
 
@@ -26,5 +27,5 @@ func twoPhaseFields(l *coord.Logged) (fields []field) {
 // prepares reports whether the directory may hold prepared transactions.
 func (k *checker) prepares() bool {
 	names, err := store.Features(k.fs, k.dir)
-	return err != nil || slices.Contains(names, store.FeaturePrepared)
+	return err != nil || slices.Contains(names, feature.Prepared)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"sekali/internal/engine"
+	"sekali/internal/feature"
 	"sekali/internal/storage/store"
 )
 
@@ -16,7 +17,7 @@ func (p *partCheck) mayHoldQueues() bool {
 		return false
 	}
 	features, err := store.Features(p.k.fs, p.k.dir)
-	return err != nil || slices.Contains(features, store.FeatureShareGroups)
+	return err != nil || slices.Contains(features, feature.ShareGroups)
 }
 
 // describeQueues says what the loss of records means for share groups.

@@ -17,6 +17,7 @@ import (
 	"sekali/internal/cluster/imaging"
 	"sekali/internal/cluster/shareroute"
 	"sekali/internal/engine"
+	"sekali/internal/feature"
 	"sekali/internal/node/norecords"
 	"sekali/internal/share/queues"
 	"sekali/internal/storage/plog"
@@ -253,7 +254,7 @@ func (n *Node) loadEngine(ctx context.Context, c store.Config) error {
 	e := n.cfg.Engine
 	e.Store, e.Meta = n.store, n.cfg.Meta
 	e.FS, e.Clock = c.FS, n.clk
-	e.Groups.Queues.UseDelays = func() error { return n.store.UseFeature(store.FeatureQueueDelays) }
+	e.Groups.Queues.UseDelays = func() error { return n.store.UseFeature(feature.QueueDelays) }
 	n.engine = engine.New(e)
 
 	n.engine.Groups().Queues().Hook(func(h *queues.Hooks) {

@@ -13,6 +13,7 @@ import (
 	"sekali/internal/node"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit/storetest"
 )
 
 const (
@@ -186,7 +187,7 @@ func (w *world) administer() {
 			if t := w.truth().Topic(name); t != nil && !w.healing.Load() {
 				w.clients.Add(1)
 				w.anyProcess().call(func(n *node.Node) {
-					w.trace.printf("deletion of %s: %v", name, n.Store().BeginDelete(t.ID))
+					w.trace.printf("deletion of %s: %v", name, storetest.BeginDelete(n.Store(), t.ID))
 				})
 				w.clients.Add(-1)
 			}

@@ -13,7 +13,7 @@ import (
 
 	"sekali/internal/access/quota"
 	"sekali/internal/broker/api"
-	"sekali/internal/storage/store"
+	"sekali/internal/feature"
 )
 
 // DescribeClientQuotas lists the entities that a filter finds, with their quotas.
@@ -146,7 +146,7 @@ func (s *Handlers) storeQuotas(changes []quota.Change, validateOnly bool) *api.R
 	var err error
 	if !validateOnly && slices.ContainsFunc(changes, quota.Change.Sets) {
 		if err = s.quotas.Apply(ctx, changes, true); err == nil {
-			err = s.store.UseFeature(store.FeatureQuotas)
+			err = s.store.UseFeature(feature.Quotas)
 		}
 	}
 	if err == nil {

@@ -12,7 +12,6 @@ import (
 	"sekali/internal/feature"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
-	"sekali/internal/storage/store"
 )
 
 // claim completes a commit that claims records of a share group. A claim is all or nothing, so the error of one
@@ -72,7 +71,7 @@ func (s *Handlers) allowLetterClaims() int16 {
 		return 0
 	}
 
-	if err := s.store.UseFeature(store.FeatureQueueRules); err != nil {
+	if err := s.store.UseFeature(feature.QueueRules); err != nil {
 		s.complaints.Warn("cannot list the redrive of copies among the directory's features", "err", err)
 		return kerr.CoordinatorNotAvailable.Code
 	}

@@ -14,7 +14,6 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
-	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/replica"
 	"sekali/internal/cluster/status"
 	"sekali/internal/metrics"
@@ -113,7 +112,7 @@ func (s *Reporter) reportCluster(report *status.Report, listener string) {
 		Learners: append([]int32{}, q.Learners...),
 		Bytes:    q.Bytes, Quota: q.Quota, Alarms: append([]string{}, q.Alarms...),
 	}
-	for _, l := range s.links() {
+	for _, l := range s.cfg.Cluster.Net.Stats() {
 		if !l.Up {
 			report.Unlinked = append(report.Unlinked, l.Peer)
 		}
@@ -184,20 +183,13 @@ func (s *Reporter) NotReady(inSync bool) string {
 	return ""
 }
 
-func (s *Reporter) links() []peer.LinkStats {
-	if n, ok := s.cfg.Cluster.Net.(interface{ Stats() []peer.LinkStats }); ok {
-		return n.Stats()
-	}
-	return nil
-}
-
 // WatchCluster makes the metrics of a cluster's node cover the cluster.
 func (s *Reporter) WatchCluster() {
 	s.metrics.WatchCluster(func() metrics.Cluster {
 		q := s.core.Quorum()
 		return metrics.Cluster{
 			NodeID: s.nodeID, Nodes: s.cfg.Cluster.Members().IDs(), Ready: s.NotReady(false) == "", View: s.core.View(),
-			Agent: s.core.Agent().Stats(), Replicas: s.core.Replicas().Stats(), Links: s.links(),
+			Agent: s.core.Agent().Stats(), Replicas: s.core.Replicas().Stats(), Links: s.cfg.Cluster.Net.Stats(),
 			EtcdLeader: q.Leader, EtcdLeaderChanges: q.LeaderChanges, EtcdAlarms: len(q.Alarms),
 			EtcdBytes: q.Bytes, EtcdQuota: q.Quota, EtcdFileBytes: q.FileBytes, Heal: s.core.Healer().Stats(),
 			Rebuild: s.core.Agent().Rebuild(),

@@ -11,7 +11,6 @@ import (
 	"sekali/internal/broker/kafkaconf"
 	"sekali/internal/feature"
 	"sekali/internal/group"
-	"sekali/internal/storage/store"
 )
 
 // groupSettings are the rows of serverSettings for the migration of groups, and the limits of their own settings.
@@ -64,7 +63,7 @@ func (st *Live) FollowGroups() {
 	}
 
 	if len(stored) > 0 { // an import or another node may have stored them
-		if err := st.store.UseFeature(store.FeatureGroupSettings); err != nil {
+		if err := st.store.UseFeature(feature.OwnSettings); err != nil {
 			st.log.Error("group settings are not listed among the directory's features", "err", err)
 		}
 	}

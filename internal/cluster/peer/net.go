@@ -12,6 +12,8 @@ type Net interface {
 	Send(to int32, m Message)
 	// Listen starts the links. It is called once.
 	Listen(h Handler)
+	// Stats describes the link to each peer.
+	Stats() []LinkStats
 }
 
 // Handler receives what a Net reports; all three functions must be set. For one peer, Up, Replication messages and

@@ -11,6 +11,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/storage/plog"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 )
 
@@ -465,7 +466,7 @@ func TestDeletedTopicEndsItsRoles(t *testing.T) {
 		tp := w.create("other", 1, nil)[0]
 		w.nodes[3].inbound.set(true)
 		r := w.append(1, tp, records(-1, 0, 0, "a"))
-		ok(t, w.nodes[2].store.BeginDelete(tp.Topic))
+		ok(t, storetest.BeginDelete(w.nodes[2].store, tp.Topic))
 		w.sleep(50 * ms)
 		if r.pending() || r.err == nil || w.nodes[1].m.Leader(tp) != nil {
 			t.Fatalf("the deleted partition is still led: %v", r.err)

@@ -15,6 +15,7 @@ import (
 	"sekali/internal/cluster/peer"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 )
 
@@ -231,12 +232,15 @@ func TestSeedingIsThrottledAndResumes(t *testing.T) {
 
 func TestSeedingSurvives(t *testing.T) {
 	for name, fault := range map[string]func(*world){
-		"a new leader":          func(w *world) { w.moveTo(2) },
-		"the leader's death":    func(w *world) { w.kill(1); w.awaitLeader(2) },
-		"its own power loss":    func(w *world) { w.kill(3, vfs.CrashPlan{KeepUnsynced: 50}) },
-		"a long cut":            func(w *world) { w.isolate(3); w.sleep(time.Minute) },
-		"a full disk":           func(w *world) { w.fill(3); w.sleep(10 * time.Second) },
-		"the topic's deletion":  func(w *world) { ok(w.t, w.nodes[1].store.BeginDelete(w.tp.Topic)); w.sleep(time.Second) },
+		"a new leader":       func(w *world) { w.moveTo(2) },
+		"the leader's death": func(w *world) { w.kill(1); w.awaitLeader(2) },
+		"its own power loss": func(w *world) { w.kill(3, vfs.CrashPlan{KeepUnsynced: 50}) },
+		"a long cut":         func(w *world) { w.isolate(3); w.sleep(time.Minute) },
+		"a full disk":        func(w *world) { w.fill(3); w.sleep(10 * time.Second) },
+		"the topic's deletion": func(w *world) {
+			ok(w.t, storetest.BeginDelete(w.nodes[1].store, w.tp.Topic))
+			w.sleep(time.Second)
+		},
 		"the log start's moves": func(w *world) { w.produce(1, "a", "b"); w.await(w.deleteBefore(1, 13), nil) },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -227,9 +227,11 @@ func (w *world) start(id int32, before ...func(*node)) *node {
 	ok(w.t, err)
 	n.store, err = store.Open(c)
 	ok(w.t, err)
+	identity, err := store.ReadIdentity(c.FS, c.Dir)
+	ok(w.t, err)
 	net, log := w.net.Start(id), slog.New(slog.NewTextHandler(w.t.Output(), nil)).With("on", id)
 	n.Agent = cluster.NewAgent(cluster.Config{
-		ID: id, Nodes: 3, Directory: n.store.DirectoryID(), Incarnation: fmt.Sprint(w.starts), Meta: c.Meta, Net: net,
+		ID: id, Nodes: 3, Directory: identity.DirectoryID, Incarnation: fmt.Sprint(w.starts), Meta: c.Meta, Net: net,
 		Clock: c.Clock, Log: log, View: n.view.Load, Fatal: func(err error) { w.t.Error(err) },
 		Boot: w.receipts[id].ID(), ResumeAfter: w.resumeAfter[id], Missing: w.missing,
 		Flush: func() {}, // a node takes over from a hanging disk only once it has timed its own

@@ -66,10 +66,11 @@ func (d *disk) try(floor int64, batches ...[]byte) error {
 
 func (d *disk) release() {
 	d.t.Helper()
-	want(d.t, d.Store.Update(d.Store.Catalog().ByName["t"].ID, func(set map[string]string) (map[string]string, error) {
+	id := d.Store.Catalog().ByName["t"].ID
+	want(d.t, storetest.Apply(d.Store, store.EditSettings(id, func(set map[string]string) (map[string]string, error) {
 		delete(set, "sekali.mirror")
 		return set, nil
-	}), nil)
+	})), nil)
 }
 
 // check stops the store, checks its directory and starts it again.

@@ -13,17 +13,6 @@ func SingleNodeFeatures(listed []string, state *meta.State) []string {
 	return slices.DeleteFunc(withSet(listed, state, feature.Names(feature.OfSettings)...), IsClusterFeature)
 }
 
-// WithProtection adds FeatureProtected to the features of a directory that is made of a cluster's metadata, if a topic
-// needs it. SingleNodeFeatures adds all that are needed.
-func WithProtection(features []string, state *meta.State) []string {
-	return withSet(features, state, FeatureProtected)
-}
-
-// WithQueueRules is WithProtection for FeatureQueueRules.
-func WithQueueRules(features []string, state *meta.State) []string {
-	return withSet(features, state, FeatureQueueRules)
-}
-
 // withSet adds to a list those of some features that the settings of a topic or a group turn on.
 func withSet(features []string, state *meta.State, among ...string) []string {
 	features = slices.Clone(features)

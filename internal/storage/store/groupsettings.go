@@ -12,15 +12,6 @@ import (
 	"sekali/meta"
 )
 
-// FeatureGroupSettings is the feature of a directory in which a group has, or once had, settings of its own.
-const FeatureGroupSettings = feature.OwnSettings
-
-// FeatureMixedGroups is the feature of a directory whose offsets log may hold classic members of a consumer group.
-const FeatureMixedGroups = feature.MixedGroups
-
-// FeatureShareGroups is the feature of a directory whose offsets log may hold the state of share groups.
-const FeatureShareGroups = feature.ShareGroups
-
 const (
 	groupPrefix   = "config/group/" // config/group/<id>: what is set, name to value
 	groupIDMax    = 1000            // bytes of the id of a group with settings; the key holds it
@@ -129,7 +120,7 @@ func EditGroup(id string, edit func(set map[string]string) error) Edit {
 			return p, nil
 		}
 
-		return p, s.useFeatures(append(feature.OfGroup(set), FeatureGroupSettings)...)
+		return p, s.useFeatures(append(feature.OfGroup(set), feature.OwnSettings)...)
 	}}
 }
 

@@ -106,7 +106,7 @@ func (c *TopicConfig) idMax() int { return cmp.Or(c.IDs.MaxIDs, c.idMaxDefault()
 type idTopics struct {
 	mu     sync.Mutex // taken under any other lock
 	groups map[TopicID]*plog.IDGroup
-	listed atomic.Bool // FeatureMessageIDs is in the directory's features
+	listed atomic.Bool // feature.MessageIDs is in the directory's features
 
 	inMemory atomic.Bool // the cluster is below the level of feature.IDRuns; stored under Store.mu
 	node     idmap.Node  // what the logs of all topics share
@@ -191,7 +191,7 @@ func (s *Store) useIDs() error {
 	if s.ids.listed.Load() {
 		return nil
 	}
-	err := s.UseFeature(FeatureMessageIDs)
+	err := s.UseFeature(feature.MessageIDs)
 	s.ids.listed.Store(err == nil)
 	return err
 }

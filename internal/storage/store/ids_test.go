@@ -108,7 +108,7 @@ func TestIDsCountInAllPartitionsThatATopicHas(t *testing.T) {
 	ok(t, n.s.Alter(id, nil))
 	names, err := Features(fs, dataDir)
 	ok(t, err)
-	same(t, "features", names, FeatureMessageIDs)
+	same(t, "features", names, feature.MessageIDs)
 	state, _, err := n.m.Snapshot(context.Background())
 	ok(t, err)
 	if topics, _, err := ReadCatalog(state); err != nil || !topics[0].HadIDs || topics[0].Partitions != 3 {

@@ -4,13 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/internal/feature"
 	"sekali/internal/protect"
 )
-
-// FeatureProtected is the feature of a single node's directory in which a topic is, or once was, protected. A cluster
-// node has FeatureClusterLevel6 instead.
-const FeatureProtected = feature.Protected
 
 var protectRule = rule{name: protect.Setting, typ: TypeBool, def: "false",
 	doc: "Rejects deleting or trimming the topic, and any change that would keep less data, until a separate " +

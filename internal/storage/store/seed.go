@@ -84,7 +84,7 @@ func (s *Store) build(p *part, dir string, fill func(plog.PutFile) (Marks, error
 
 	// From level 5 on, every sender has verified its transaction indexes. Without this file the copy is read for that.
 	features, err := Features(s.c.FS, s.c.Dir)
-	if slices.Contains(features, FeatureClusterLevel5) {
+	if slices.Contains(features, feature.ClusterLevel5) {
 		err = vfs.WriteFileAtomic(s.c.FS, dir, plog.AbortedFile, checkpoint.Encode[int](nil, nil))
 	}
 	if err != nil {

@@ -10,33 +10,6 @@ import (
 	"sekali/internal/vfs"
 )
 
-// FeatureMessageIDs is the feature of a directory in which a topic has, or once had, message ids.
-const FeatureMessageIDs = feature.MessageIDs
-
-// FeaturePrepared is the feature of a directory whose transaction log may hold prepared transactions.
-const FeaturePrepared = feature.Prepared
-
-// FeatureQuotas is the feature of a directory that has, or once had, client quotas.
-const FeatureQuotas = feature.Quotas
-
-// FeatureClusterLevel3 is the feature of a node whose cluster has reached feature level 3.
-const FeatureClusterLevel3 = feature.ClusterLevel3
-
-// FeatureClusterLevel5 is the feature of a node whose cluster has reached feature level 5.
-const FeatureClusterLevel5 = feature.ClusterLevel5
-
-// FeatureClusterLevel6 is the feature of a node whose cluster has reached feature level 6.
-const FeatureClusterLevel6 = feature.ClusterLevel6
-
-// FeatureQueueDelays is the feature of a directory whose queues may have delayed or redriven records, or reasons.
-const FeatureQueueDelays = feature.QueueDelays
-
-// FeatureQueueRules is the feature of a directory in which a queue has, or once had, a setting that 0.4.0 would ignore.
-const FeatureQueueRules = feature.QueueRules
-
-// FeatureTierPages is the feature of a directory whose tiers may have manifests with pages.
-const FeatureTierPages = feature.TierPages
-
 // IsClusterFeature reports whether a feature is one that only a cluster node's directory has.
 func IsClusterFeature(name string) bool { return feature.Named(name).Kind == feature.OfNode }
 

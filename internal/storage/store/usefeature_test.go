@@ -23,9 +23,9 @@ func TestASingleNodeListsAFeatureFromItsFirstUse(t *testing.T) {
 	if n.s.UseFeature("teleport") == nil {
 		t.Error("an unknown feature was accepted")
 	}
-	ok(t, n.s.UseFeature(FeatureMessageIDs))
-	ok(t, n.s.UseFeature(FeatureMessageIDs))
-	listed(FeatureMessageIDs)
+	ok(t, n.s.UseFeature(feature.MessageIDs))
+	ok(t, n.s.UseFeature(feature.MessageIDs))
+	listed(feature.MessageIDs)
 	mustClose(t, n)
 
 	n = mustStart(t, fs, nil)
@@ -39,7 +39,7 @@ func TestASingleNodeListsAFeatureFromItsFirstUse(t *testing.T) {
 	}))
 	image.Close()
 	same(t, "format of the image", []string{files[FormatFile], files[FeaturesFile]},
-		string(encodeFormat(FormatFeatures)), string(encodeFeatures(FeatureMessageIDs)))
+		string(encodeFormat(FormatFeatures)), string(encodeFeatures(feature.MessageIDs)))
 	if n.told(NoticeForeign) > 0 {
 		t.Errorf("notices: %+v", n.notices)
 	}
@@ -54,7 +54,7 @@ func TestASingleNodeListsAFeatureFromItsFirstUse(t *testing.T) {
 	}
 	ok(t, MendFormat(fs, dataDir))
 	listed(append(feature.Names(feature.Listed, feature.OfSettings), featureRecycled)...)
-	ok(t, WriteFeatures(fs, dataDir, FeatureMessageIDs, "teleport"))
+	ok(t, WriteFeatures(fs, dataDir, feature.MessageIDs, "teleport"))
 	if _, err := start(fs, nil); !errors.Is(err, ErrFormat) {
 		t.Errorf("with an unknown feature: %v", err)
 	}

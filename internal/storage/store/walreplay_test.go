@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"sekali/internal/feature"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/wal"
 	"sekali/internal/vfs"
@@ -163,13 +164,13 @@ func TestWALOfAReplacedCopy(t *testing.T) {
 func TestFeaturesOutliveARepair(t *testing.T) {
 	m := vfs.NewMem()
 	n := mustStart(t, m, withRing(8))
-	ok(t, n.s.UseFeature(FeaturePrepared))
+	ok(t, n.s.UseFeature(feature.Prepared))
 	m = cutPower(m, n)
 	ok(t, m.Remove(path.Join(dataDir, FormatFile)))
 	n = mustStart(t, m, withRing(8))
 	features, err := n.s.Features()
 	ok(t, err)
-	same(t, "features", slices.Sorted(slices.Values(features)), FeaturePrepared, featureWAL)
+	same(t, "features", slices.Sorted(slices.Values(features)), feature.Prepared, featureWAL)
 
 	m = cutPower(m, n)
 	ok(t, m.Remove(path.Join(dataDir, FeaturesFile)))

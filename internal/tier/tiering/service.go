@@ -18,6 +18,7 @@ import (
 	"sekali/internal/blob/bucket"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
+	"sekali/internal/feature"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
 	"sekali/internal/tier"
@@ -59,7 +60,7 @@ type Service struct {
 	reader *tierread.Reader
 
 	uploads atomic.Int32 // under way
-	paged   atomic.Bool  // the directory lists store.FeatureTierPages
+	paged   atomic.Bool  // the directory lists feature.TierPages
 
 	backups   *tierbackup.Service
 	manifests *rebuild.Watcher
@@ -148,7 +149,7 @@ func Open(c Config) (_ *Service, err error) {
 // allowPages is tier.Config.AllowPages. While the feature cannot be listed, manifests merely stay in one piece.
 func (s *Service) allowPages() bool {
 	if v := s.c.View(); !s.paged.Load() && (v == nil || v.Level() >= cluster.Level5) {
-		s.paged.Store(s.c.Store.UseFeature(store.FeatureTierPages) == nil)
+		s.paged.Store(s.c.Store.UseFeature(feature.TierPages) == nil)
 	}
 	return s.paged.Load()
 }

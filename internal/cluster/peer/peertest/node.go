@@ -54,6 +54,9 @@ type inbox struct {
 // Listen starts the node's links.
 func (n *Node) Listen(h peer.Handler) { n.w.change(func() { n.handler = &h }) }
 
+// Stats implements peer.Net. A simulated link counts nothing.
+func (n *Node) Stats() []peer.LinkStats { return nil }
+
 // Send encodes m and releases it before it returns.
 func (n *Node) Send(to int32, m peer.Message) {
 	w := n.w
