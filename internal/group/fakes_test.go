@@ -153,6 +153,9 @@ func (j *fakeJournal) Stable() int64 {
 	return stable
 }
 
+func (j *fakeJournal) Aged() bool    { return false }
+func (j *fakeJournal) Cramped() bool { return false }
+
 func (j *fakeJournal) DropBefore(offset int64) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()

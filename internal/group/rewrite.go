@@ -51,15 +51,13 @@ func (s *shard) maintain() {
 
 // cramped reports whether the journal is mostly dead, and a full disk needs the space that a rewrite would free.
 func (s *shard) cramped() bool {
-	j, ok := s.journal.(interface{ Cramped() bool })
-	return ok && s.loggedBytes > 2*s.liveBytes && j.Cramped()
+	return s.loggedBytes > 2*s.liveBytes && s.journal.Cramped()
 }
 
 // rewriteAged begins a rewrite of a mostly dead journal of any size, if the journal says that it holds old files.
 func (s *shard) rewriteAged() {
-	j, ok := s.journal.(interface{ Aged() bool })
 	live := int64(s.count + len(s.others))
-	if ok && s.m.cfg.RewriteEvery > 0 && !s.rewrite.active && s.applied-s.rewrite.floor > 2*live && j.Aged() {
+	if s.m.cfg.RewriteEvery > 0 && !s.rewrite.active && s.applied-s.rewrite.floor > 2*live && s.journal.Aged() {
 		s.rewrite.active = true
 		s.after(0, s.beginRewrite)
 	}

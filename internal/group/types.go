@@ -52,6 +52,10 @@ type Journal interface {
 	Stable() int64
 	// DropBefore raises the log start to offset, durably.
 	DropBefore(offset int64) error
+	// Aged reports whether the journal holds old files, which a rewrite would free.
+	Aged() bool
+	// Cramped reports whether the disk is full, and a rewrite would free space.
+	Cramped() bool
 }
 
 // Replayed is one record of a journal, or one marker.
