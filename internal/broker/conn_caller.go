@@ -38,7 +38,18 @@ func newConnRequest(c *conn, p *pending) *connRequest {
 
 // Respond implements api.Responder.
 func (r *connRequest) Respond(resp kmsg.Response) {
-	r.change.End(resp)
+	if !r.change.End(resp) {
+		r.send(resp)
+		return
+	}
+
+	go func() { // the caller must not block
+		r.conn.s.audit.Flush()
+		r.send(resp)
+	}()
+}
+
+func (r *connRequest) send(resp kmsg.Response) {
 	r.slot.msg, r.slot.hangup = resp, resp == nil
 	r.conn.complete(r.slot)
 	r.conn.signal()

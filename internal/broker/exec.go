@@ -119,7 +119,11 @@ func (c *conn) execute(p *pending) {
 			}
 			resp = r.Amended(resp)
 		}
-		onConn.change.End(resp)
+		if onConn.change.End(resp) {
+			p.quota.Pause()
+			c.s.audit.Flush()
+			p.quota.Resume()
+		}
 		p.slot.msg, p.slot.hangup = resp, resp == nil || c.s.topology.SendsAway(resp)
 		c.complete(p.slot)
 		c.slots.flush()

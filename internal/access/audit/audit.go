@@ -1,6 +1,6 @@
 // Package audit writes the audit log (docs/audit.md): one JSON line for each login, denial and administrative change.
 // Recording an event never waits for the destination. Lines wait in a bounded queue for one goroutine, which retries
-// what it could not write; events that do not fit are counted as lost.
+// what it could not write; events that do not fit are counted as lost. Whoever acknowledges a change calls Flush first.
 package audit
 
 import (
@@ -19,7 +19,7 @@ const (
 	queueBytesMax = 32 << 20
 	// tickEvery is how often a failed write is retried and a file is flushed.
 	tickEvery = time.Second
-	// waitMax is how long Open and Close wait for the destination.
+	// waitMax is how long Open, Flush and Close wait for the destination.
 	waitMax = 2 * time.Second
 )
 
@@ -62,6 +62,7 @@ type Log struct {
 	windowEnds time.Duration
 	progressAt time.Duration // of the last write, or of the arrival of a line in the empty queue
 	unreported int64         // lost events that no line mentions yet
+	flushed    chan struct{} // closed after the writer's next pass; nil if nobody waits for that
 	stats      Stats
 	ticker     clock.Timer
 	closed     bool
@@ -102,10 +103,10 @@ func misconfigured(err error) bool {
 	return false
 }
 
-// Record queues or counts an event. It keeps none of the event's maps.
-func (l *Log) Record(e Event) {
+// Record queues or counts an event. It keeps none of the event's maps. It reports whether it has queued a line.
+func (l *Log) Record(e Event) (queued bool) {
 	if l == nil {
-		return
+		return false
 	}
 
 	line := &entry{facts: factsOf(&e), latest: bounded(e.Latest), count: 1}
@@ -116,24 +117,45 @@ func (l *Log) Record(e Event) {
 	case l.closed:
 		l.stats.Lost++
 	case !e.countable():
-		l.offer(line, queueBytesMax)
+		queued = l.offer(line, queueBytesMax)
 	case !l.repeats.count(line, e.rejected()):
-		l.offer(line, queueBytesMax/2)
+		queued = l.offer(line, queueBytesMax/2)
 	}
 
 	if l.repeats.bytes > repeatBytesMax {
 		l.endWindow()
 	}
+	return queued
+}
+
+// Flush waits until the queued lines are on disk, or the attempt has failed. A destination that blocks delays it by
+// waitMax at most, and not at all once lines have waited for that long.
+func (l *Log) Flush() {
+	l.mu.Lock()
+	if l.closed || len(l.queue) > 0 && l.cfg.Clock.Mono()-l.progressAt >= waitMax {
+		l.mu.Unlock()
+		return
+	}
+
+	if l.flushed == nil {
+		l.flushed = make(chan struct{})
+	}
+	flushed := l.flushed
+	l.signal()
+	l.mu.Unlock()
+
+	clock.SleepUnless(l.cfg.Clock, waitMax, flushed)
 }
 
 // offer queues a line unless the queue would exceed the limit; under mu.
-func (l *Log) offer(e *entry, limit int) {
+func (l *Log) offer(e *entry, limit int) bool {
 	if l.queueBytes+e.size() > limit {
 		l.stats.Lost += e.count
 		l.unreported += e.count
-		return
+		return false
 	}
 	l.push(e)
+	return true
 }
 
 // push queues a line; under mu.

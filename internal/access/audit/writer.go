@@ -13,6 +13,7 @@ type writer struct {
 func (w *writer) run() {
 	c := &w.log.cfg
 	for range w.log.wake {
+		flushed := w.log.takeFlushed()
 		if w.log.first() != nil {
 			w.report(w.drain())
 		}
@@ -21,6 +22,9 @@ func (w *writer) run() {
 			if err := c.To.Sync(); err != nil {
 				w.report(err)
 			}
+		}
+		if flushed != nil {
+			close(flushed)
 		}
 	}
 
@@ -61,6 +65,14 @@ func (w *writer) report(err error) {
 		l.cfg.Log.Info("the audit log is written again")
 	}
 	w.failing = err != nil
+}
+
+// takeFlushed returns the channel of those who wait for the lines that are queued by now, or nil.
+func (l *Log) takeFlushed() (flushed chan struct{}) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	flushed, l.flushed = l.flushed, nil
+	return flushed
 }
 
 // first returns the oldest line of the queue, or nil.

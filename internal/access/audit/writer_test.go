@@ -38,3 +38,42 @@ func TestALineIsSyncedWithoutDelay(t *testing.T) {
 		testkit.Eventually(t, "a sync while the clock stands still", func() bool { return file.synced.Load() == lines })
 	}
 }
+
+// stuckFile takes no line until it is released.
+type stuckFile struct {
+	vfs.LineFile
+	released chan struct{}
+}
+
+func (f *stuckFile) WriteLine(line []byte) error {
+	<-f.released
+	return f.LineFile.WriteLine(line)
+}
+
+func TestFlushWaitsForTheSync(t *testing.T) {
+	file := &syncedFile{}
+	file.Path = tempPath(t)
+	l, err := Open(Config{To: file, Clock: clock.NewSim(0), Log: slog.New(slog.DiscardHandler)})
+	must(t, err)
+	defer l.Close()
+
+	for lines := int64(2); lines < 5; lines++ {
+		l.Record(Event{Kind: Change, Actor: alice, Name: "t", Outcome: Success})
+		if l.Flush(); file.synced.Load() != lines {
+			t.Fatalf("%d lines are synced, want %d", file.synced.Load(), lines)
+		}
+	}
+}
+
+func TestFlushDoesNotWaitForAStalledLog(t *testing.T) {
+	file, clk := &stuckFile{released: make(chan struct{})}, clock.NewSim(0)
+	file.Path = tempPath(t)
+	l, err := Open(Config{To: file, Clock: clk, Log: slog.New(slog.DiscardHandler)})
+	must(t, err)
+	defer l.Close()
+	defer close(file.released)
+
+	clk.Advance(waitMax)
+	l.Record(Event{Kind: Change, Actor: alice, Name: "t", Outcome: Success})
+	l.Flush() // the clock stands still, so a wait would never end
+}

@@ -114,11 +114,12 @@ func Begin(log *audit.Log, st *store.Store, r *api.Request) Pending {
 	return Pending{c, rule(r.Msg)}
 }
 
-// End takes the complete response, or nil if the connection is closed without one. It does not block.
-func (p Pending) End(resp kmsg.Response) {
+// End takes the complete response, or nil if the connection is closed without one. It does not block. If it
+// reports true, the request has a line for a change that may have been made, and the response waits for Log.Flush.
+func (p Pending) End(resp kmsg.Response) (flush bool) {
 	c := p.change
 	if c == nil {
-		return
+		return false
 	}
 
 	// Without a response the outcome of every item is unknown. The rejection of a mirror holds for every item too.
@@ -129,9 +130,10 @@ func (p Pending) End(resp kmsg.Response) {
 		c.whole = admission.Code
 	}
 	p.record(c, resp)
+	return c.flush
 }
 
-// AutoCreated records the attempt to create a topic on its first use. log may be nil.
+// AutoCreated records the attempt to create a topic on its first use, and waits for the line. log may be nil.
 func AutoCreated(log *audit.Log, r *api.Request, topic store.NewTopic, err error) {
 	c, code := newChange(log, r), int16(0)
 	if err != nil {
@@ -140,7 +142,9 @@ func AutoCreated(log *audit.Log, r *api.Request, topic store.NewTopic, err error
 	c.action = kmsg.CreateTopics.Name()
 	e := c.event(topicResource, topic.Name, code, audit.Details{"automatic": true, "partitions": topic.Partitions})
 	e.Routine = err != nil // clients ask again and again while the disk is full or the quorum is lost
-	log.Record(e)
+	if c.add(e); c.flush {
+		log.Flush()
+	}
 }
 
 // change is what the events of one request share.
@@ -155,6 +159,7 @@ type change struct {
 
 	whole int16           // the error of the whole request
 	codes map[any][]int16 // those of its items
+	flush bool            // see Pending.End
 }
 
 func newChange(log *audit.Log, r *api.Request) *change {
@@ -221,7 +226,7 @@ func (c *change) event(resource, name string, code int16, d audit.Details) audit
 }
 
 func (c *change) record(resource, name string, code int16, d audit.Details) {
-	c.log.Record(c.event(resource, name, code, d))
+	c.add(c.event(resource, name, code, d))
 }
 
 // recordRoutine records a change whose repeats are only counted. latest has the details in which repeats may differ.
@@ -231,7 +236,12 @@ func (c *change) recordRoutine(resource, name string, code int16, d, latest audi
 	if e.Outcome == audit.Success || e.Outcome == audit.Unknown { // the keys of a rejected request have no bound
 		e.Latest = latest
 	}
-	c.log.Record(e)
+	c.add(e)
+}
+
+func (c *change) add(e audit.Event) {
+	queued := c.log.Record(e)
+	c.flush = c.flush || queued && (e.Outcome == audit.Success || e.Outcome == audit.Unknown)
 }
 
 // outcomeOf calls an error a failure only if nothing can have changed.

@@ -118,7 +118,7 @@ func changeNodes(c *change, req *kmsg.DescribeQuorumRequest, resp *kmsg.Describe
 
 	// Each range of lost records gets an event of its own, in place of the one for the request.
 	if len(out.Losses) == 0 {
-		c.log.Record(e)
+		c.add(e)
 	}
 	for _, loss := range out.Losses {
 		e := e
@@ -126,6 +126,6 @@ func changeNodes(c *change, req *kmsg.DescribeQuorumRequest, resp *kmsg.Describe
 		if loss.Kept != "" {
 			e.Outcome = audit.Failure
 		}
-		c.log.Record(e)
+		c.add(e)
 	}
 }
