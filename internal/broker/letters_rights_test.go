@@ -3,7 +3,11 @@ package broker
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/internal/access/auth"
+	"sekali/internal/feature"
 	"sekali/internal/front"
 	"sekali/internal/share"
 )
@@ -37,4 +41,46 @@ func TestDeadLettersGoOnlyWhereTheCallerCouldCopyThem(t *testing.T) {
 	s.allow("alice", auth.Read, auth.Topic, "t")
 	change(share.DeadTopicSetting, "dlq.theirs", front.ErrDenied)
 	change(share.DeadTopicSetting, "dlq.mine", nil)
+}
+
+func TestOnlyAWriterOfTheDeadLetterTopicAddsATopicToAQueue(t *testing.T) {
+	s := startSecure(t, nil)
+	ctx, owner := frontContext(t), s.Front().As(front.Owner)
+	s.coordinate()
+	s.topic("cards", 1, nil)
+	s.topic("mails", 1, nil)
+	s.allow("alice", auth.Read, auth.Topic, "mails")
+	frontWant(t, "append", frontAppend(ctx, owner, "cards", make([]front.Record, 2)), nil)
+	for _, queue := range []string{"q", "own"} {
+		settings := map[string]string{share.DeadTopicSetting: "dlq.q", feature.DeadCopySetting: "true"}
+		if queue == "own" {
+			settings[share.TopicSetting] = "mails"
+		}
+		frontWant(t, "the settings", owner.ConfigureGroup(ctx, queue, settings), nil)
+		s.allow("alice", auth.Read, auth.Group, queue)
+	}
+	s.allow("alice", auth.Read, auth.Topic, "cards")
+	s.allow("bob", auth.Read, auth.Topic, "cards")
+	s.allow("bob", auth.Read, auth.Group, "q")
+	s.allow("bob", auth.Write, auth.Topic, "dlq.q")
+
+	alice := s.Front().As(front.Identity{Principal: "User:alice"})
+	bob := s.Front().As(front.Identity{Principal: "User:bob"})
+	take := func(user front.Caller, what string, want error) {
+		t.Helper()
+		_, err := user.Take(ctx, "q", "cards", front.TakeOptions{})
+		frontWant(t, what, err, want)
+	}
+	frontWant(t, "a reader begins the queue's own topic", alice.BeginQueue(ctx, "own", "mails"), nil)
+	take(alice, "a reader adds a topic", front.ErrDenied)
+
+	reset := &kmsg.AlterShareGroupOffsetsRequest{GroupID: "q", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
+		{Topic: "cards", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{}}}}}
+	got := call[*kmsg.AlterShareGroupOffsetsResponse](t, s.loggedIn("alice"), reset)
+	if got.ErrorCode != kerr.TopicAuthorizationFailed.Code {
+		t.Fatalf("the reset got %+v", got)
+	}
+
+	take(bob, "a writer adds a topic", nil)
+	take(alice, "a reader takes from that topic", nil)
 }

@@ -96,8 +96,9 @@ func (s *Handlers) authorizeLetters(id string, caller api.Caller, before, set ma
 	}
 
 	target := strings.TrimSpace(set[share.DeadTopicSetting])
-	if changes(share.DeadTopicSetting) && target != "" && !s.guard.May(caller, auth.Write, auth.Topic, target) {
-		return api.Refuse(kerr.TopicAuthorizationFailed, "To name a dead-letter topic, you need Write on that topic.")
+	if target != "" && !s.guard.May(caller, auth.Write, auth.Topic, target) {
+		return api.Refuse(kerr.TopicAuthorizationFailed, "To name a dead-letter topic, or to change what it gets, "+
+			"you need Write on that topic.")
 	}
 	return nil
 }

@@ -117,7 +117,8 @@ func (s *Handlers) serve(r *api.Request, in *serve.Request, encode func(*serve.R
 		in.Worker = workerOf(r, in)
 	}
 	in.MayRead = func(id [16]byte) bool {
-		return s.guard.MayTopic(r.Caller, auth.Read, s.node.Store.Catalog().ByID[id], "")
+		t := s.node.Store.Catalog().ByID[id]
+		return t == nil || s.guard.MayTopic(r.Caller, auth.Read, t, "") && s.mayAddTopic(r.Caller, in.Group, t.Name)
 	}
 	if no := s.checkDelays(in); no != nil {
 		return encode(&serve.Response{Err: kerr.TypedErrorForCode(no.Code), Reason: no.Why})

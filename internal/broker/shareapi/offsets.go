@@ -136,6 +136,12 @@ func (s *Handlers) AlterShareGroupOffsets(r *api.Request) kmsg.Response {
 		apply = s.queues.Adopt
 	}
 	for _, t := range req.Topics {
+		if !s.mayAddTopic(r.Caller, req.GroupID, t.Topic) {
+			resp.ErrorCode, resp.ErrorMessage = errorFields(kerr.TopicAuthorizationFailed,
+				"To add a topic to a queue, you need Write on the queue's dead-letter topic.")
+			return resp
+		}
+
 		for _, p := range t.Partitions {
 			q.Partitions = append(q.Partitions, reset.ProgressOf(t.Topic, &p))
 		}
