@@ -24,3 +24,14 @@ func TestHTTPEventsSayWhatHoldsThemBack(t *testing.T) {
 		t.Errorf("the stream has not told of the transaction: %v", lines.Err())
 	})
 }
+
+func TestAnEmptyTakeNamesWhatHoldsItBack(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startTxnTrio(t, withHTTP)
+		c.producer(txnProtocols[0], "open").write("pending", "t2")
+
+		w := c.node(1).webClient()
+		w.insist(postQueue+"take", `{"topic": "t2"}`)
+		w.want(200, `"held_back_by":"the open transaction \"open\"","records":[]`, postQueue+"take", `{"topic": "t2"}`)
+	})
+}

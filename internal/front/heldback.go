@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/batch"
+	"sekali/internal/feature"
 )
 
 // How long a call waits for an open transaction that holds back records.
@@ -137,6 +139,36 @@ func (c Caller) heldBack(ctx context.Context, at Position) (stable int64, held b
 		return err
 	})
 	return stable, held, err
+}
+
+// HeldBackBy names an open transaction that keeps records of a topic from a queue, or returns "" if it finds none.
+func (c Caller) HeldBackBy(ctx context.Context, queue, topic string) string {
+	to, _, err := c.route(ctx, topic)
+	if err != nil {
+		return ""
+	}
+
+	for _, l := range to.byLeader(0) {
+		// The ends come first, so that only an open transaction can leave a stable offset below one.
+		ends, err := c.listOffsets(ctx, l.addr, topic, l.partitions, Latest, true)
+		if err != nil {
+			continue
+		}
+
+		stables, _ := c.listOffsets(ctx, l.addr, topic, l.partitions, Latest, false)
+		for i, stable := range stables {
+			if stable >= ends[i] {
+				continue
+			}
+
+			settings, _ := c.c.As(Owner).GroupSettings(ctx, queue)
+			if strings.EqualFold(strings.TrimSpace(settings[feature.IsolationSetting]), "read_uncommitted") {
+				return ""
+			}
+			return c.nameOpen(ctx, Position{topic, l.partitions[i], stable}, stable)
+		}
+	}
+	return ""
 }
 
 const unnamed = "an open transaction"

@@ -11,6 +11,9 @@ import (
 	"sekali/internal/web/gate"
 )
 
+// namingWait bounds the search for a transaction that holds back an empty take.
+const namingWait = time.Second
+
 func parseTake(body []byte, l *Limits) (topic string, o front.TakeOptions, err error) {
 	o.MaxBytes = min(readBytesDefault, l.ReadBytes)
 	err = decode(body, func(d *decoder, name string) bool {
@@ -72,19 +75,31 @@ func (c *call) take() error {
 	if err != nil {
 		return err
 	}
-	return c.sendTaken(taken, &memory)
+
+	var heldBackBy string
+	if len(taken.Receipts) == 0 {
+		ctx, cancel := context.WithTimeout(ctx, namingWait)
+		defer cancel()
+		heldBackBy = c.as.HeldBackBy(ctx, group, topic)
+	}
+	return c.sendTaken(taken, heldBackBy, &memory)
 }
 
 // sendTaken responds with the records that a take has locked. It gives back or excuses those that it cannot send, so
 // that no record is dropped because of a response that was not sent.
-func (c *call) sendTaken(taken *front.Taken, memory *lease) error {
+func (c *call) sendTaken(taken *front.Taken, heldBackBy string, memory *lease) error {
 	if err := c.r.Context().Err(); err != nil && len(taken.Receipts) > 0 {
 		c.as.Unsend(taken.Receipts...)
 		return &front.Error{Kind: front.ErrUnavailable, Cause: err}
 	}
 
 	c.w.Header().Set("Content-Type", "application/json")
-	text := append(appendInt(nil, `{"lock_ms":`, taken.Lock.Milliseconds()), `,"records":[`...)
+	text := appendInt(nil, `{"lock_ms":`, taken.Lock.Milliseconds())
+	if heldBackBy != "" {
+		text = appendText(append(text, `,"held_back_by":`...), heldBackBy)
+	}
+
+	text = append(text, `,"records":[`...)
 	for sent := 0; sent < len(taken.Receipts); {
 		page, err := c.takenPage(taken, sent, memory)
 		if errors.Is(err, front.ErrStorage) {
