@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"path"
+
+	"sekali/internal/base/shell"
 )
 
 var (
@@ -34,7 +36,7 @@ type CorruptError struct {
 func (e *CorruptError) Error() string {
 	return fmt.Sprintf("meta: %s at byte %d: %v; copy the directory; then restore the file from a copy that has all its "+
 		"changes, or accept the loss: sekali check --repair %s",
-		e.Path, e.Pos, e.Err, path.Dir(e.Path))
+		e.Path, e.Pos, e.Err, shell.Word(path.Dir(e.Path)))
 }
 
 // Unwrap gives the cause.

@@ -229,7 +229,7 @@ func printFindings(w io.Writer, f convert.Findings, dir string) {
 		{f.Behind, "were not in sync, or are damaged, and may lack their latest records, or all if they were still " +
 			"being copied"},
 		{f.Missing, "have no copy here. They stay offline until their directories are copied from another node, or " +
-			"`sekali check --repair " + dir + "` creates them empty"},
+			"`sekali check --repair " + shell.Word(dir) + "` creates them empty"},
 		{f.Unknown, "belong to no known topic. They are kept, and not served"},
 	} {
 		if len(list.names) > 0 {

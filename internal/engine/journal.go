@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"sekali/batch"
+	"sekali/internal/base/shell"
 	"sekali/internal/clock"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
@@ -204,10 +205,10 @@ func (p *partition) replay(from int64, fn func(v batch.View) error) (err error) 
 // replayHelp is the next step after an invalid batch. An old copy must never be put on a cluster node.
 func replayHelp(dir string, clustered bool) string {
 	if clustered {
-		return "stop this node and run: sekali check --repair " + dir
+		return "stop this node and run: sekali check --repair " + shell.Word(dir)
 	}
 	return "copy the directory; then restore its log from a copy that has all its records, or run: " +
-		"sekali check --repair " + dir
+		"sekali check --repair " + shell.Word(dir)
 }
 
 // start and end are the first offset kept and the one after the last record; 0 and 0 of a log that does not serve.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/recycle"
 	"sekali/internal/storage/store"
@@ -240,7 +241,7 @@ func (p *partCheck) marks() {
 }
 
 // repairCommand is the command that helps where a log is damaged.
-func (k *checker) repairCommand() string { return "sekali check --repair " + k.dir }
+func (k *checker) repairCommand() string { return "sekali check --repair " + shell.Word(k.dir) }
 
 // list learns which files there are and puts them in the order in which the next start would (segment.List).
 func (p *partCheck) list(names []string) error {

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/clock"
 	"sekali/internal/engine"
 	"sekali/internal/storage/plog"
@@ -97,11 +98,11 @@ func (e *events) damageHelp(d *segment.DamageError) string {
 		return "leave the files as they are and check the disk: this replica is healed or replaced from another " +
 			"automatically; while no other has these records, it is kept and they cannot be read; see: sekali cluster status"
 	}
-	or := "give up these records alone: sekali check --repair " + path.Dir(path.Dir(d.Path))
+	or := "give up these records alone: sekali check --repair " + shell.Word(path.Dir(path.Dir(d.Path)))
 	if e.tp.Topic != engine.TxnTopic && e.tp.Topic != engine.OffsetsTopic {
 		or += fmt.Sprintf("; without a stop, a group that has read up to offset %d can skip them: "+
-			"sekali group reset-offsets GROUP --topic %s:%d --to-offset %d --execute",
-			d.First, e.tp.Topic, e.tp.Partition, d.Next)
+			"sekali group reset-offsets GROUP %s --to-offset %d --execute",
+			d.First, shell.Flag("--topic", fmt.Sprintf("%s:%d", e.tp.Topic, e.tp.Partition)), d.Next)
 	}
 	return "stop the daemon and copy the directory; then, if the topic was never compacted, restore the file from a " +
 		"copy that has all its records; otherwise " + or

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/cluster/status"
 )
 
@@ -69,7 +70,7 @@ func (l *List) describe(s span, file string) (text, help string) {
 			" from a copy that has all its records; otherwise give up the damaged records: " + l.repair()
 }
 
-func (l *List) repair() string { return "sekali check --repair " + l.cfg.Dir }
+func (l *List) repair() string { return "sekali check --repair " + shell.Word(l.cfg.Dir) }
 
 // subject begins a sentence about the range, with its verb.
 func (s span) subject() string {

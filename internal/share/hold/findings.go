@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/cluster/status"
 	"sekali/internal/share"
 	"sekali/internal/share/grouphold"
@@ -104,7 +105,7 @@ func (k *Keeper) look(node Leader, h held) (found []status.Finding) {
 
 // ofGroup words the finding for a consumer group that holds an expired segment.
 func (s *standing) ofGroup(group string, h held, lastExpired int64) (text, help string) {
-	reset := fmt.Sprintf("sekali group reset-offsets with --topic %s:%d", h.Led.Topic, h.Partition)
+	reset := "sekali group reset-offsets with " + shell.Flag("--topic", fmt.Sprintf("%s:%d", h.Led.Topic, h.Partition))
 
 	if s.start < 0 {
 		text = fmt.Sprintf("group %.300q has no offset here, but its %s has the topic, so retention keeps expired "+

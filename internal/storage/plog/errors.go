@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 
+	"sekali/internal/base/shell"
 	"sekali/pidmap"
 	"sekali/segment"
 )
@@ -87,7 +88,7 @@ func (r *recovery) help() string {
 	if r.o.Replicated {
 		return "sekali cluster status (the replica is healed or replaced from another automatically, if one has the records)"
 	}
-	return "sekali check --repair " + path.Dir(r.o.Dir)
+	return "sekali check --repair " + shell.Word(path.Dir(r.o.Dir))
 }
 
 // down is why a log serves no more: its error wraps ErrOffline, ErrClosed or ErrDeleted.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/feature"
 	"sekali/internal/storage/wal"
 	"sekali/internal/vfs"
@@ -136,7 +137,7 @@ func checkFeatures(fs vfs.FS, dir string) error {
 	unknown, err := UnknownFeatures(b)
 	if err != nil {
 		return fmt.Errorf("%w: %s is of format %d, but %s is missing or damaged; run: "+
-			"sekali check --repair %s", ErrFormat, dir, FormatFeatures, name, dir)
+			"sekali check --repair %s", ErrFormat, dir, FormatFeatures, name, shell.Word(dir))
 	}
 	if len(unknown) > 0 {
 		return fmt.Errorf("%w: %s uses the features %q, which this program does not know: use a newer one", ErrFormat,

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"sekali/internal/base/retention"
+	"sekali/internal/base/shell"
 	"sekali/internal/feature"
 	"sekali/internal/protect"
 	"sekali/meta"
@@ -193,10 +194,11 @@ func (s *Store) RecordFloors(ctx context.Context) error {
 // tellRisenCopies names the own values of a topic that were raised as copies, since a user may have set them.
 func (s *Store) tellRisenCopies(t *Topic) {
 	for _, name := range slices.Sorted(maps.Keys(t.Config.copiesWere)) {
-		text := fmt.Sprintf("its own %s was raised from %s to the default, %s; if you had chosen %[2]s, run sekali topic "+
-			"alter %[4]s three times: with --set sekali.protected=false, with --set %[1]s=%[2]s, and with --set "+
-			"sekali.protected=true; the last rules out going back to 0.5.0",
-			name, t.Config.copiesWere[name], t.Config.canonical(name), t.Name)
+		was := t.Config.copiesWere[name]
+		set := func(setting string) string { return shell.Command("sekali topic alter", t.Name, "--set", setting) }
+		text := fmt.Sprintf("its own %s was raised from %s to the default, %s; if you had chosen %[2]s, run: %[4]s; "+
+			"%[5]s; %[6]s; the last rules out going back to 0.5.0", name, was, t.Config.canonical(name),
+			set("sekali.protected=false"), set(name+"="+was), set("sekali.protected=true"))
 		s.c.notice(Notice{Kind: NoticeProtected, TP: TP{Topic: t.Name}, Text: text})
 	}
 }
@@ -225,8 +227,8 @@ func (s *Store) warnOfCopies() {
 		own := t.Config.canonical(name)
 		if t.Config.Delete && t.Config.mayBeCopy(name) && protect.Most(name, own, longer) != own {
 			s.c.notice(Notice{Kind: NoticeProtected, TP: TP{Topic: t.Name}, Text: fmt.Sprintf("its own %s=%s may be a "+
-				"default that its protection has copied; to follow the present one, %s, run: sekali topic alter %s "+
-				"--unset %[1]s; that rules out going back to 0.5.0", name, own, longer, t.Name)})
+				"default that its protection has copied; to follow the present one, %s, run: %s; that rules out going "+
+				"back to 0.5.0", name, own, longer, shell.Command("sekali topic alter", t.Name, "--unset", name))})
 		}
 	}
 }

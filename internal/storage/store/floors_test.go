@@ -228,7 +228,8 @@ func TestCopiedDefaultsRiseWithoutANewFeature(t *testing.T) {
 		n.mu.Unlock()
 		for _, text := range []string{
 			"retention.ms was raised from 45000 to the default, -1", "retention.ms was raised from 604800000",
-			"alter builtin three times", "unknown --unset retention.ms; that rules out going back to 0.5.0",
+			"sekali topic alter builtin --set retention.ms=604800000;",
+			"unknown --unset retention.ms; that rules out going back to 0.5.0",
 		} {
 			same(t, text, []bool{strings.Contains(told, text)}, ms == "-1")
 		}

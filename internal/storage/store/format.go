@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/vfs"
 )
 
@@ -65,7 +66,7 @@ func readMarker(fs vfs.FS, dir string) (int, error) {
 	switch {
 	case err != nil:
 		return 0, fmt.Errorf("%w: %s is damaged; run: sekali check --repair %s", ErrFormat,
-			path.Join(dir, FormatFile), dir)
+			path.Join(dir, FormatFile), shell.Word(dir))
 	case v == FormatFeatures:
 		return v, checkFeatures(fs, dir)
 	case v > FormatVersion:

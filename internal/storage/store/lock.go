@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )
@@ -90,7 +91,7 @@ func checkOurs(c Config) error {
 	}
 	if !ok {
 		return fmt.Errorf("%w: %s is missing beside %s: put it back from a copy, or accept the loss: "+
-			"sekali check --repair %s", ErrFormat, path.Join(c.Dir, meta.LogName), witness, c.Dir)
+			"sekali check --repair %s", ErrFormat, path.Join(c.Dir, meta.LogName), witness, shell.Word(c.Dir))
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"path"
 	"strings"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/storage/plog"
 	"sekali/meta"
 )
@@ -175,7 +176,7 @@ func metaWhole(ctx context.Context, c Config, m meta.MetadataStore) error {
 	if want := marks[MetaPlace]; int64(rev) < want {
 		return fmt.Errorf("%w: %s ends at revision %d, but those up to %d were acknowledged: copy the directory; then "+
 			"restore the file from a copy that has them, or accept the loss: sekali check --repair %s", ErrBehind,
-			path.Join(c.Dir, meta.LogName), rev, want, c.Dir)
+			path.Join(c.Dir, meta.LogName), rev, want, shell.Word(c.Dir))
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"path"
 	"sync/atomic"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/feature"
 	"sekali/internal/storage/kept"
 	"sekali/internal/storage/plog"
@@ -113,7 +114,7 @@ func (t *tiers) open(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Report
 	if err == nil && t.s.cl == nil && plog.Tiered(l).Contradicts() {
 		return nil, report, errors.Join(fmt.Errorf("%w: %s has other records below offset %d than the bucket, as a "+
 			"replica that was out of sync may; move it out of the data directory, keep it, and run: sekali check --repair %s",
-			ErrIdentity, p.dir, p.tierMark().End, t.s.c.Dir), t.s.wal.void(p, l), l.Close())
+			ErrIdentity, p.dir, p.tierMark().End, shell.Word(t.s.c.Dir)), t.s.wal.void(p, l), l.Close())
 	}
 
 	if err != nil || !plog.Tiered(l).Diverged() {

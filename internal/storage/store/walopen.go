@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/feature"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/wal"
@@ -118,7 +119,7 @@ func (w *writeAhead) recover() error {
 	}
 	if errors.Is(err, wal.ErrDamaged) {
 		return fmt.Errorf("store: %w, and may hold the only copy of acknowledged records: copy the directory; then put "+
-			"that same file back, not an older one, or accept the loss: sekali check --repair %s", err, c.Dir)
+			"that same file back, not an older one, or accept the loss: sekali check --repair %s", err, shell.Word(c.Dir))
 	}
 	if err != nil {
 		return fmt.Errorf("store: write-ahead log: %w", err)

@@ -53,7 +53,7 @@ func (v *visit) mirrors() (any, *failure) {
 	}
 	if v.cfg.Mirrors == nil {
 		return nil, &failure{Status: http.StatusNotImplemented, Title: "Not in this program",
-			Text: "Use `sekali mirror status`, or add `import _ \"sekali/broker\"` to the program that embeds this node."}
+			Text: "Use `sekali mirror status`. Only the daemon and a node from `broker.Open` have this page."}
 	}
 
 	ctx, cancel := clock.WithTimeout(v.ctx, v.cfg.Clock, mirrorsWait)
