@@ -27,24 +27,16 @@ const (
 	skipsHeld = "a worker skips the held records unless it has auto.offset.reset=earliest"
 )
 
-// tellGroup says if a hold was given to a group that does not exist, as after a typo, or to another kind of group.
-// Other settings get no such check, since it asks every node and so waits for one that is silent.
+// tellGroup says if a hold was given to a group that does not exist, as after a typo. Other settings get no such check,
+// since it asks every node and so waits for one that is silent.
 func (c *groupAlterCmd) tellGroup(ctx context.Context, cl *kgo.Client, io streams, set map[string]string) {
-	queueHold := strings.EqualFold(strings.TrimSpace(set[share.HoldSetting]), "true")
-	if !queueHold && !grouphold.On(set) {
+	if !grouphold.On(set) || c.JSON {
 		return
 	}
 
 	listed, err := groupQuery{names: []string{c.Group}}.list(ctx, cl)
-	g, exists := listed[c.Group]
-
-	switch {
-	case grouphold.On(set):
-		if err == nil && !exists && !c.JSON {
-			fmt.Fprintf(io.out, "%s does not exist yet, or you may not describe it\n", cell(c.Group))
-		}
-	case exists && g.GroupType != share.Type:
-		printWarnings(io.err, []string{grouphold.WrongSetting})
+	if _, exists := listed[c.Group]; err == nil && !exists {
+		fmt.Fprintf(io.out, "%s does not exist yet, or you may not describe it\n", cell(c.Group))
 	}
 }
 

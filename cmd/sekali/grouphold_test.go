@@ -45,20 +45,6 @@ func TestAHoldNamesThePartitionsThatAWorkerWouldSkip(t *testing.T) {
 	}
 }
 
-func TestAQueuesHoldOnAConsumerGroupIsWarnedOf(t *testing.T) {
-	x := withDaemon(t)
-	x.must("topic", "create", "pay")
-	x.must(strings.Fields("group reset-offsets billing --topic pay --to-offset 0 --execute")...)
-	x.must(strings.Fields("queue create q --topic pay")...)
-
-	x.feeds("", exitOK, "group alter billing --set sekali.share.hold.enable=true", grouphold.EnableSetting)
-	x.d.says(t, grouphold.WrongSetting)
-
-	if _, _, said := x.run("group", "alter", "q", "--set", "sekali.share.hold.enable=true"); said != "" {
-		t.Errorf("a queue is told %q", said)
-	}
-}
-
 func TestAHoldWithoutAGroupIsDescribedAndDeleted(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {

@@ -6,7 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"sekali/internal/cluster"
 	"sekali/internal/engine"
+	"sekali/internal/feature"
 	"sekali/internal/share/hold"
 	"sekali/internal/storage/store"
 )
@@ -35,9 +37,16 @@ func newHeldLists(s *Server) *hold.Lists {
 		return errors.Join(s.store.Apply(ctx, false, edits...)...)
 	}
 
+	noQueues := func() []string {
+		if cluster.LevelOf(s.topology.View()) < feature.Named(feature.GroupHolds).Level {
+			return nil
+		}
+		return s.settings.NoQueues()
+	}
+
 	return hold.NewLists(hold.ListConfig{
 		Clock: s.clk, Log: s.log, Groups: s.settings.HoldingGroups, Reads: reads, Edit: edit,
-		NoQueues: s.settings.NoQueues,
+		NoQueues: noQueues,
 		Exists:   func(topic string) bool { return s.store.Catalog().ByName[topic] != nil },
 	})
 }

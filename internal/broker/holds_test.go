@@ -2,9 +2,12 @@ package broker
 
 import (
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"sekali/internal/front"
+	"sekali/internal/share"
 	"sekali/internal/share/grouphold"
 )
 
@@ -37,4 +40,28 @@ func testFirstCommitWaitsUntilTheMetadataHasItsTopicHeld(t *testing.T) {
 	if held := n.store.GroupConfig(id)[grouphold.TopicsSetting]; held != "other,t1" {
 		t.Errorf("the group holds %q", held)
 	}
+}
+
+func TestAQueuesHoldWorksForAConsumerGroup(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startBehind(t)
+		r.add(0, 0)
+		r.commit("exists", 1)
+		_, err := r.c.Take(r.ctx, "queue", "t", front.TakeOptions{})
+		frontWant(t, "take", err, nil)
+
+		for _, id := range []string{"exists", "later", "queue", "unused"} {
+			frontWant(t, "the hold", r.c.ConfigureGroup(r.ctx, id, map[string]string{share.HoldSetting: "true"}), nil)
+		}
+		time.Sleep(3 * time.Second)
+		r.commit("later", 1)
+		time.Sleep(3 * time.Second)
+
+		for id, isGroup := range map[string]bool{"exists": true, "later": true, "queue": false, "unused": false} {
+			settings := r.store.GroupConfig(id)
+			if grouphold.Of(settings).Has("t") != isGroup || (settings[share.HoldSetting] == "") != isGroup {
+				t.Errorf("%s has the settings %v", id, settings)
+			}
+		}
+	})
 }

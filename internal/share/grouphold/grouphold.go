@@ -25,10 +25,6 @@ const (
 
 	// All is the entry of TopicsSetting that stands for every topic.
 	All = "*"
-
-	// WrongSetting is the advice for a consumer group that has the hold of a queue.
-	WrongSetting = feature.QueueHoldSetting + " is for queues, and holds nothing for a consumer group; set " +
-		EnableSetting + "=true for that"
 )
 
 // Hold is what a group's settings say. The zero value holds nothing.

@@ -65,12 +65,11 @@ func (l *Lists) Run(stop <-chan struct{}) {
 	ctx, cancel := until(stop)
 	defer cancel()
 
-	var mistaken mistakenHolds
-
+	l.convertMistaken(ctx)
 	l.update(ctx)
 	for clock.SleepUnless(l.c.Clock, roundEvery, stop) {
+		l.convertMistaken(ctx)
 		l.update(ctx)
-		mistaken.warn(l.c)
 	}
 }
 

@@ -1,52 +1,44 @@
 package hold
 
 import (
-	"sync/atomic"
-	"time"
+	"context"
+	"maps"
+	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
+	"sekali/internal/clock"
+	"sekali/internal/share"
 	"sekali/internal/share/grouphold"
 )
 
-// suspectEvery is how often a suspect is looked at. Each deleted queue is one, since its settings stay.
-const suspectEvery = time.Minute
-
-// mistakenHolds finds the consumer groups that were given a queue's hold, which does nothing for them. The node that
-// takes the request cannot: only a group's coordinator knows its kind, and the group may not exist yet.
-type mistakenHolds struct {
-	suspects map[string]*suspect
-}
-
-type suspect struct {
-	due    time.Duration
-	warned atomic.Bool
-}
-
-// warn logs each such group of this node once. It waits for no answer.
-func (m *mistakenHolds) warn(c ListConfig) {
-	if c.NoQueues == nil {
+// convertMistaken gives a consumer group's hold to those of this node's consumer groups that have a queue's. The node
+// that takes the request cannot: only a group's coordinator knows its kind, and the group may not exist yet.
+func (l *Lists) convertMistaken(ctx context.Context) {
+	if l.c.NoQueues == nil {
 		return
 	}
 
-	before, now := m.suspects, c.Clock.Mono()
-	m.suspects = map[string]*suspect{}
+	reads, _ := l.ask(ctx, l.c.NoQueues())
+	maps.DeleteFunc(reads, func(_ string, topics []string) bool { return len(topics) == 0 })
+	if len(reads) == 0 {
+		return
+	}
 
-	for _, id := range c.NoQueues() {
-		s := before[id]
-		if s == nil {
-			s = &suspect{due: now}
-		}
-		m.suspects[id] = s
-		if now < s.due || s.warned.Load() {
-			continue
-		}
+	ctx, cancel := clock.WithTimeout(ctx, l.c.Clock, stepWait)
+	defer cancel()
 
-		s.due = now + suspectEvery
-		c.Reads(id, func(topics []string, _ *kerr.Error) {
-			if len(topics) > 0 && !s.warned.Swap(true) {
-				c.Log.Warn("retention does not wait for a consumer group", "group", id, "help", grouphold.WrongSetting)
-			}
-		})
+	// The next update lists the topics, and until then the hold covers all.
+	groups := slices.Sorted(maps.Keys(reads))
+	err := l.c.Edit(ctx, groups, func(_ string, settings map[string]string) {
+		if value, has := settings[share.HoldSetting]; has && !grouphold.On(settings) {
+			settings[grouphold.EnableSetting] = value
+			delete(settings, share.HoldSetting)
+		}
+	})
+	if err != nil { // the next round tries again
+		return
+	}
+
+	for _, id := range groups {
+		l.c.Log.Info("a consumer group's "+share.HoldSetting+" has become "+grouphold.EnableSetting, "group", id)
 	}
 }
