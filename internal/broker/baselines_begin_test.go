@@ -90,17 +90,11 @@ func TestAStoppedGroupReadsAllOfATopicThatIsCreatedAgain(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 
 		r.deleteTopic("t")
-		time.Sleep(time.Minute)
+		time.Sleep(10 * time.Minute) // longer than the retention of offsets
 		r.topic("t", 1, nil)
 		call[*kmsg.ProduceResponse](t, r.dial(), rawclient.Produce(9, "t", 0, rawclient.Batch(0, -1, -1, -1, 3, 10)))
 		time.Sleep(10 * time.Minute)
 		wantBegins(r.node, "g", "t", 0)
-
-		// It does not wait for good.
-		r.deleteTopic("t")
-		time.Sleep(10 * time.Minute)
-		r.topic("t", 1, nil)
-		wantBegins(r.node, "g", "t", -1)
 	})
 }
 

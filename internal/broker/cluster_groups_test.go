@@ -240,7 +240,7 @@ func testTopicCreatedAgainInAClusterInheritsNoOffsets(t *testing.T) {
 	c.awaitISR(engine.OffsetsTopic, 3)
 	c.kill(1)
 	for p := range int32(3) {
-		wantOffsetOn(c.coordinator(groupIn(p, "g")), groupIn(p, "g"), -1)
+		wantOffsetOn(c.coordinator(groupIn(p, "g")), groupIn(p, "g"), 0) // the start of the new topic
 	}
 }
 

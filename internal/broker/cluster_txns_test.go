@@ -340,7 +340,7 @@ func TestTransactionOutlivesADeletedTopic(t *testing.T) {
 		if end := high(t, c.node(1).dial(), "t1"); end != 0 {
 			t.Errorf("the new topic ends at %d", end)
 		}
-		wantOffsetOn(c.node(2), g, -1)
+		wantOffsetOn(c.node(2), g, 0) // the start of the new topic
 	})
 }
 

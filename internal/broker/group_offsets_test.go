@@ -262,7 +262,7 @@ func TestDeletedTopicTakesItsOffsetsAlong(t *testing.T) {
 	if again := n.topic("t1", 1, nil); again == id {
 		t.Fatal("the same id")
 	}
-	if p := position(t, c, "g", "t1", 0, false); p.Offset != -1 {
+	if p := position(t, c, "g", "t1", 0, false); p.Offset != 0 { // the start of the new topic
 		t.Fatalf("%+v", p)
 	}
 	if code := commitCode(t, c, commitRequest(10, "g", id, 5)); code != kerr.UnknownTopicID.Code {

@@ -420,17 +420,23 @@ func (g *group) dropBaselines(drop func(topic string) bool) {
 }
 
 // restartBaselines follows a deletion of topics. All records of a new topic with such a name are newer than the group.
-// But a group that never had a member has no record of its own, and so ends with its offsets.
 func (g *group) restartBaselines(deleted map[string]bool) {
 	changed := map[string]*Baseline{}
 	for topic := range deleted {
-		if g.baselines.byTopic[topic] == nil {
-			continue
-		}
-
-		changed[topic] = nil
-		if g.consumer != nil || g.classic.protocolType != "" {
+		if g.baselines.byTopic[topic] != nil {
 			changed[topic] = &Baseline{TimeMs: g.s.wall()}
+		}
+	}
+	if len(changed) == 0 || g.dead {
+		return
+	}
+
+	if c := g.classic; c != nil {
+		c.noteMissing()
+
+		// A group that never had a member has no record of its own, and would end with its offsets.
+		if c.protocolType == "" && c.empty() {
+			g.s.append([]Record{encodeClassic(g.id, c.value(nil))}, func(int64, *kerr.Error) {})
 		}
 	}
 	g.storeBaselines(changed)
@@ -456,14 +462,14 @@ func (g *group) baselineTombstones() (recs []Record) {
 	return recs
 }
 
-// baselineDecides reports whether the group's baseline in a topic says where it begins in some partition. It waits for
-// a missing topic for Config.RetainMs.
+// baselineDecides reports whether the group's baseline in a topic says where it begins in some partition. That of a
+// missing topic does, unless the memory is short and it has waited for Config.RetainMs.
 func (g *group) baselineDecides(topic string) bool {
 	b := g.baselines.byTopic[topic]
 	id, partitions, exists := g.s.m.topics.Lookup(topic)
 	if !exists {
 		retain := g.s.m.cfg.retainMs()
-		return retain < 0 || !g.s.outlived(b.TimeMs, retain)
+		return retain < 0 || !g.s.m.crowded(g.s.m.Kept()) || !g.s.outlived(b.TimeMs, retain)
 	}
 
 	for partition := range partitions {
@@ -514,10 +520,18 @@ func (s *shard) completeBaselines() {
 	}
 
 	for _, id := range sortedStrings(s.groups) {
-		s.groups[id].completeBaselines()
+		g := s.groups[id]
+		g.completeBaselines()
+		if g.classic != nil {
+			g.classic.noteMissing()
+		}
 	}
+	s.matchPatterns(s.m.topicDates.ages(s.now())) // those that were created while the shard was loading
 }
 
 func (g *group) completeBaselines() {
 	g.addBaselines(g.s.existing(slices.Sorted(slices.Values(g.reads()))))
+	if g.consumer != nil {
+		g.notePatterns(g.consumer.state)
+	}
 }

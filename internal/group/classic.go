@@ -38,7 +38,8 @@ type classic struct {
 	writing     bool            // the leader's assignment of this generation is on its way to the disk
 	topics      map[string]bool // subscribed; nil: not known
 
-	topicCounts topicCounts // of the members of the generation
+	topicCounts topicCounts      // of the members of the generation
+	missedIn    map[string]int32 // by subscribed topic: a generation during which it did not exist
 
 	storing   int  // calls of write whose done has not run
 	inherited bool // the generation is that of a consumer group: no leader has computed its assignment

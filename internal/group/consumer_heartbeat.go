@@ -353,6 +353,7 @@ func (d *draft) refresh(id string, resubscribed bool, may func(topic string) boo
 	}
 	if changed {
 		d.c.g.noteMember(d.state.subscribed(), m.epoch == 0)
+		d.c.g.notePatterns(d.state)
 	}
 	if changed || stale && topicsHash(d.topics()) != d.state.hash {
 		d.bump()

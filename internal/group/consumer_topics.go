@@ -94,6 +94,7 @@ func (s *shard) consumerTopicsChanged(changed []string) {
 	for _, g := range s.groups {
 		if g.classic != nil {
 			g.classic.topicsChanged(changed)
+			g.classic.endIfRecreated()
 		}
 		if g.consumer == nil || g.consumer.stale {
 			continue

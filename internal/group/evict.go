@@ -28,10 +28,15 @@ type idleGroup struct {
 	bytes  int64
 }
 
+// crowded reports whether so many bytes are near the limit.
+func (m *Manager) crowded(kept int64) bool {
+	return m.cfg.StateBytesMax > 0 && kept >= m.cfg.StateBytesMax/100*evictFrom
+}
+
 // evictIfCrowded begins an eviction if one is due. It does not block.
 func (m *Manager) evictIfCrowded(kept int64) {
 	now, due := int64(m.clk.Mono()), m.evictDue.Load()
-	if kept < m.cfg.StateBytesMax/100*evictFrom || now < due || !m.evictDue.CompareAndSwap(due, now+int64(evictRest)) {
+	if !m.crowded(kept) || now < due || !m.evictDue.CompareAndSwap(due, now+int64(evictRest)) {
 		return
 	}
 

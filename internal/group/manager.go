@@ -161,11 +161,12 @@ func (m *Manager) Tick() {
 
 // topicsChanged is the watch on topics.
 func (m *Manager) topicsChanged(changed []string) {
-	m.topicDates.see(m.topics, changed, m.clk.Mono())
+	created := m.topicDates.see(m.topics, changed, m.clk.Mono())
 	for _, s := range m.all() {
 		s.post(func() {
 			if s.ready.Load() && !s.closing {
 				s.consumerTopicsChanged(changed)
+				s.matchPatterns(created)
 			}
 		})
 	}

@@ -30,23 +30,37 @@ func (d *topicDates) begin(topics Topics) {
 	}
 }
 
-// see takes in topics that were created, deleted or grown.
-func (d *topicDates) see(topics Topics, changed []string, now time.Duration) {
+// see takes in topics that were created, deleted or grown. It returns the created ones, with the age 0.
+func (d *topicDates) see(topics Topics, changed []string, now time.Duration) map[string]time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.ids == nil {
-		return
+		return nil
 	}
 
+	ages := map[string]time.Duration{}
 	maps.DeleteFunc(d.created, func(_ string, at time.Duration) bool { return now-at > discoveryMax })
 	for _, name := range changed {
 		if id, _, exists := topics.Lookup(name); !exists {
 			delete(d.ids, name)
 			delete(d.created, name)
 		} else if id != d.ids[name] {
-			d.ids[name], d.created[name] = id, now
+			d.ids[name], d.created[name], ages[name] = id, now, 0
 		}
 	}
+	return ages
+}
+
+// ages returns how long ago the topics were created, as far as that is known.
+func (d *topicDates) ages(now time.Duration) map[string]time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	ages := map[string]time.Duration{}
+	for name, at := range d.created {
+		ages[name] = now - at
+	}
+	return ages
 }
 
 // createdSince reports whether a topic was created after a monotonic time, and within discoveryMax.

@@ -79,6 +79,7 @@ func (s *shard) commit(in CommitIn, done func([]*kerr.Error, uint64)) {
 		done(codes, 0)
 		return
 	}
+	s.checkRecreated(&in, codes)
 	s.checkOwner(&in, codes)
 	s.admitOffsets(&in, codes)
 	recs := make([]Record, 0, len(in.TPs))

@@ -21,13 +21,12 @@ type single struct {
 	complaints *api.Complaints
 	rack       *string
 	nodeID     int32
-	epoch      int32 // of this start
 }
 
 // NewSingle returns the topology of a node without a cluster.
 func NewSingle(n *api.Node) api.Topology {
 	return &single{store: n.Store, engine: n.Engine, complaints: n.Complaints, rack: n.Config.Rack(),
-		nodeID: n.Store.NodeID(), epoch: n.Core.Epoch()}
+		nodeID: n.Store.NodeID()}
 }
 
 func (s *single) Change(_ *api.Request, item func() *api.Refused) *api.Refused { return item() }
@@ -37,7 +36,7 @@ func (s *single) View() *cluster.View              { return nil }
 func (s *single) NodeIDs() []int32                 { return []int32{s.nodeID} }
 func (s *single) Factor(*store.Topic) int          { return 1 }
 func (s *single) CheckReplica(string, int32) int16 { return 0 }
-func (s *single) Epoch(*plog.Log) int32            { return s.epoch }
+func (s *single) Epoch(l *plog.Log) int32          { return l.Epoch() }
 func (s *single) Leads(*plog.Log) bool             { return true }
 func (s *single) Settled(*plog.Log) bool           { return true }
 func (s *single) AdoptsGroups() bool               { return false }
@@ -60,9 +59,9 @@ func (s *single) Log(topic string, partition, epoch int32) (*plog.Log, int16) {
 	switch {
 	case err != nil:
 		return nil, api.CodeOf(err)
-	case epoch >= 0 && epoch < s.epoch:
+	case epoch >= 0 && epoch < l.Epoch():
 		return nil, kerr.FencedLeaderEpoch.Code
-	case epoch > s.epoch:
+	case epoch > l.Epoch():
 		return nil, kerr.UnknownLeaderEpoch.Code
 	}
 	return l, 0
@@ -123,7 +122,7 @@ func (s *singleSnapshot) Topic(t *store.Topic) kmsg.MetadataResponseTopic {
 	self := []int32{s.nodeID}
 	for i := range parts {
 		parts[i] = kmsg.MetadataResponseTopicPartition{
-			Partition: int32(i), Leader: s.nodeID, LeaderEpoch: s.epoch, Replicas: self, ISR: self}
+			Partition: int32(i), Leader: s.nodeID, LeaderEpoch: t.Epoch(i), Replicas: self, ISR: self}
 		if api.Offline(t, int32(i)) {
 			parts[i].ErrorCode = kerr.LeaderNotAvailable.Code
 			parts[i].Leader = -1

@@ -47,7 +47,7 @@ func (s *Store) drop(t *Topic) {
 // newPart is a partition before its log is open.
 func (s *Store) newPart(topic string, id TopicID, n int32) *part {
 	tp := TP{Topic: topic, ID: id, Partition: n}
-	return &part{s: s, tp: tp, dir: path.Join(s.c.Dir, tp.String())}
+	return &part{s: s, tp: tp, dir: path.Join(s.c.Dir, tp.String()), epoch: s.firstEpoch(topic)}
 }
 
 // makeTopic builds the immutable form of a topic over its parts; under mu.

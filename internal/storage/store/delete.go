@@ -113,6 +113,7 @@ func (s *Store) finishDeletes(ctx context.Context, topics []Topic, before func([
 			return slices.Repeat([]error{err}, len(topics))
 		}
 	}
+	s.epochs.due.Store(true)
 	var parts []*part
 	for _, t := range topics {
 		parts = append(parts, t.parts...)

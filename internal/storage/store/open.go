@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/clock"
 	"sekali/internal/protect"
 	"sekali/internal/storage/plog"
@@ -325,7 +326,7 @@ func (s *Store) openLog(p *part, clean bool) (*plog.Log, plog.Report, error) {
 	there, err := vfs.Exists(s.c.FS, p.dir)
 	if err == nil && !there {
 		err = fmt.Errorf("%w: %s: put it back from a copy, or accept the loss; run: sekali check --repair %s", ErrMissing,
-			p.dir, s.c.Dir)
+			p.dir, shell.Word(s.c.Dir))
 	}
 	if err != nil {
 		return nil, plog.Report{}, err
@@ -337,7 +338,7 @@ func (s *Store) openLog(p *part, clean bool) (*plog.Log, plog.Report, error) {
 	if err != nil {
 		return nil, plog.Report{}, fmt.Errorf("%w: %s does not bear the topic id %s: %w; move these files away, keep "+
 			"them and restore from a copy, or, if these are the topic's, run: sekali check --repair %s", ErrIdentity,
-			path.Join(p.dir, TopicIDFile), p.tp.ID, err, s.c.Dir)
+			path.Join(p.dir, TopicIDFile), p.tp.ID, err, shell.Word(s.c.Dir))
 	}
 	s.mu.Lock()
 	c := s.configOf(p.tp.Topic)
@@ -347,7 +348,7 @@ func (s *Store) openLog(p *part, clean bool) (*plog.Log, plog.Report, error) {
 
 func (s *Store) openWith(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Report, error) {
 	o := plog.Options{
-		Dir: p.dir, TopicID: p.tp.ID, Epoch: s.c.Epoch, Config: c.forLog(p.tp), Written: s.c.Written, Ahead: !s.c.NoZeros,
+		Dir: p.dir, TopicID: p.tp.ID, Epoch: p.epoch, Config: c.forLog(p.tp), Written: s.c.Written, Ahead: !s.c.NoZeros,
 		FS: s.c.FS, Clock: s.c.Clock, Shared: s.c.Shared, Load: &s.load,
 		Dirty:    func() { s.sync.mark(p) },
 		Lazy:     func() { s.sync.later(p) },

@@ -185,6 +185,7 @@ type Store struct {
 	rooms   rooms
 	ids     idTopics
 	tiers   tiers
+	epochs  newEpochs
 
 	mirrorSeen, mirrorListed atomic.Bool // FeatureMirror is needed; it is in the features of the directory
 
@@ -243,6 +244,8 @@ type part struct {
 	s   *Store
 	tp  TP
 	dir string
+
+	epoch int32 // on a single node: its leader epoch
 
 	log  atomic.Pointer[plog.Log] // nil: not open
 	flag atomic.Uint32            // of the syncer: idle, queued, queued again

@@ -37,6 +37,9 @@ func (s *Store) CreateTopics(in ...NewTopic) ([]*Topic, error) {
 	if err := s.validate(in); err != nil {
 		return nil, err
 	}
+	if err := s.passDeletedEpochs(); err != nil {
+		return nil, err
+	}
 	var all []*part
 	var conds []meta.Cond
 	var ops []meta.Op
