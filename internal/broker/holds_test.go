@@ -9,6 +9,8 @@ import (
 	"sekali/internal/front"
 	"sekali/internal/share"
 	"sekali/internal/share/grouphold"
+	"sekali/internal/storage/store"
+	"sekali/internal/testkit/storetest"
 )
 
 func TestFirstCommitWaitsUntilTheMetadataHasItsTopicHeld(t *testing.T) {
@@ -21,10 +23,10 @@ func testFirstCommitWaitsUntilTheMetadataHasItsTopicHeld(t *testing.T) {
 	n := c.coordinator(id)
 	c.create("t1", 1)
 
-	frontWant(t, "the hold", n.store.UpdateGroup(id, false, func(set map[string]string) error {
+	frontWant(t, "the hold", storetest.Apply(n.store, store.EditGroup(id, func(set map[string]string) error {
 		set[grouphold.EnableSetting], set[grouphold.TopicsSetting] = "true", "other"
 		return nil
-	}), nil)
+	})), nil)
 
 	c.gate(n.nodeID).shut()
 	code := commitCode(t, n.dial(), commitRequest(9, id, [16]byte{}, 0))

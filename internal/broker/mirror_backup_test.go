@@ -19,7 +19,6 @@ import (
 	mirrorstatus "sekali/internal/mirror/status"
 	"sekali/internal/mirror/takeover"
 	mirrortarget "sekali/internal/mirror/target"
-	"sekali/internal/storage/store"
 	"sekali/internal/testkit/storetest"
 )
 
@@ -46,7 +45,7 @@ func restoredStandby(t *testing.T, n *node) *node {
 			t.Fatal(err)
 		}
 	}
-	return restored(t, save(t, image), store.FeatureMirror, feature.Prepared)
+	return restored(t, save(t, image), feature.Mirror, feature.Prepared)
 }
 
 // commitToThree commits the numbers from 0 on, each to all of threeTopics.

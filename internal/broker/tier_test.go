@@ -20,6 +20,7 @@ import (
 	"sekali/internal/blob"
 	"sekali/internal/blob/bucket"
 	"sekali/internal/clock"
+	"sekali/internal/feature"
 	"sekali/internal/front"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
@@ -374,7 +375,7 @@ func TestTieredDirectoryNeedsTiering(t *testing.T) {
 	t.Parallel()
 	p, fs := startTiered(t, nil)
 	p.stop()
-	if names, err := store.Features(fs, "/data"); !slices.Contains(names, store.FeatureTiering) {
+	if names, err := store.Features(fs, "/data"); !slices.Contains(names, feature.Tiering) {
 		t.Errorf("features %v, %v", names, err)
 	}
 	c := Defaults()

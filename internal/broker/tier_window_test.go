@@ -9,6 +9,7 @@ import (
 	"sekali/internal/front"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/web/api"
 )
 
@@ -72,7 +73,7 @@ func TestAWindowPerPartitionOverAddedPartitionsIsRejected(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startWithForgottenID(t, windowOf("1s"), 2, 1, 3)
 		n := c.node(1)
-		if err := n.store.AddPartitions("t", 2); err != nil {
+		if err := storetest.Apply(n.store, store.EditPartitions("t", 2, nil)); err != nil {
 			t.Fatal(err)
 		}
 		c.leaderOfAll(2)
@@ -115,7 +116,8 @@ func TestAtomicWritesGoOnWhileTheirLongerWindowIsRejected(t *testing.T) {
 
 		// A window that reaches back before added partitions is rejected.
 		write(0)
-		if err := c.node(1).store.AddPartitions(api.WritesTopic, int32(len(receipts().Partitions))+1); err != nil {
+		grow := store.EditPartitions(api.WritesTopic, int32(len(receipts().Partitions))+1, nil)
+		if err := storetest.Apply(c.node(1).store, grow); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(6 * time.Second)

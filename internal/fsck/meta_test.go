@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"sekali/internal/storage/store"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )
@@ -29,7 +31,7 @@ func ruled(t *testing.T) map[string][]byte {
 	ok(t, h.Create("again", 1, nil))
 	ok(t, h.Create("ledger", 1, map[string]string{"retention.ms": "-1"}))
 	ok(t, h.Create("grown", 1, map[string]string{"retention.ms": "-1"}))
-	ok(t, h.Store.AddPartitions("grown", 2))
+	ok(t, storetest.Apply(h.Store, store.EditPartitions("grown", 2, nil)))
 	for _, name := range []string{"again", "ledger", "grown"} {
 		_, err := h.Put(name, 0, -1, 0, 0, "old")
 		ok(t, err)

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"sekali/internal/blob"
+	"sekali/internal/feature"
 	"sekali/internal/protect"
 	"sekali/internal/storage/checkpoint"
 	"sekali/internal/storage/store"
@@ -129,7 +130,7 @@ func (g *tierGaps) suspects() []string {
 // listsTiering also holds if the features cannot be read.
 func (k *checker) listsTiering() bool {
 	features, _, err := k.read(store.FeaturesFile)
-	return err != nil || slices.Contains(strings.Fields(string(features)), store.FeatureTiering)
+	return err != nil || slices.Contains(strings.Fields(string(features)), feature.Tiering)
 }
 
 func isTiered(state *meta.State, topic string) bool {

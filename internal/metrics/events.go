@@ -154,6 +154,9 @@ func (e *events) Evicted(producers int, early bool) {
 		"producers", producers)
 }
 
+// Deleting does nothing: only a deletion that has happened is logged.
+func (e *events) Deleting(*plog.Log, int64) {}
+
 // Retired logs a deletion by retention.
 func (e *events) Retired(from, to, newest int64, by *plog.Config) {
 	e.log.Info("records deleted by retention", "first_offset", from, "last_offset", to-1,

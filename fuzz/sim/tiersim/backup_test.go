@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"sekali/internal/feature"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
 	"sekali/internal/tier/stored"
@@ -35,7 +36,7 @@ func (m *image) Files(put plog.PutFile) error {
 	if err := into.Partition(store.TP{Topic: "t", ID: partition.Topic}, filesOf(m.Image)); err != nil {
 		return err
 	}
-	return into.Finish(m.then.state, m.then.rev, []string{store.FeatureTiering})
+	return into.Finish(m.then.state, m.then.rev, []string{feature.Tiering})
 }
 
 // takeImage reads the metadata after the log, as a cluster does, so that an upload may come in between.

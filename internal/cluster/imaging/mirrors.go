@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"sekali/internal/cluster"
+	"sekali/internal/feature"
 	"sekali/internal/mirror/owner"
 	"sekali/internal/storage/store"
 )
@@ -80,7 +81,7 @@ func (m *Image) checkOwners(before *cluster.View) error {
 	}
 
 	if len(now) > 0 { // a node lists the feature only at its next tick
-		m.features = append(m.features, store.FeatureMirror)
+		m.features = append(m.features, feature.Mirror)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/feature"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
 	"sekali/internal/tier/stored"
@@ -28,7 +29,7 @@ func (m *Image) checkTiered(before *cluster.View) error {
 	}
 
 	if stored.InUse(m.view.State()) { // a node lists the feature only at its next tick
-		m.features = append(m.features, store.FeatureTiering)
+		m.features = append(m.features, feature.Tiering)
 	}
 	return nil
 }

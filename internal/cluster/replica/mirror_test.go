@@ -10,6 +10,7 @@ import (
 	"sekali/internal/mirror/target"
 	"sekali/internal/storage/plog"
 	"sekali/internal/testkit/rawclient"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 )
 
@@ -18,12 +19,12 @@ func TestMirroredBatchesAreHealed(t *testing.T) {
 		w.segments(1 << 20)
 		key := w.key()
 		leader := w.nodes[key.Leader].store
-		ok(t, leader.Alter(w.tp.Topic, map[string]string{"sekali.mirror": "dr/1"}))
+		ok(t, storetest.Alter(leader, w.tp.Topic, map[string]string{"sekali.mirror": "dr/1"}))
 		copied := target.AppendSeal(target.AppendFiller(rawclient.Batch(0, 7, 0, 5, 1, 100), 1, 1000), 1000, 1)
 		_, err := w.log(key.Leader, w.tp).
 			AppendMirrored(plog.MirroredIn{Owner: "dr/1", Epoch: key.LeaderEpoch, Batches: copied})
 		ok(t, err)
-		ok(t, leader.Alter(w.tp.Topic, map[string]string{"retention.ms": "-1"}))
+		ok(t, storetest.Alter(leader, w.tp.Topic, map[string]string{"retention.ms": "-1"}))
 		w.whileAllAreDown(func() {
 			w.flip(1, 1, inDelta, 16)
 			w.flip(2, 1000, inRecords, 17)

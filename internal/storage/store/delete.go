@@ -22,7 +22,7 @@ import (
 // those in Interrupted. Errors: ErrUnknownTopicID, also while another call works on the same topic;
 // ErrImaged.
 //
-// In a cluster it is BeginDelete and a bounded wait for the name to be free; before is not called.
+// In a cluster it is DeleteTopics and a bounded wait for the name to be free; before is not called.
 func (s *Store) DeleteTopic(id TopicID, before func(Topic) error) error {
 	if s.cl != nil {
 		return s.deleteShared(id)
@@ -37,7 +37,8 @@ func (s *Store) DeleteTopic(id TopicID, before func(Topic) error) error {
 // DeleteTopics is DeleteTopic for topics that share each step, and returns the error of each. check, unless it is nil,
 // can reject a topic. When ctx ends, those whose logs are still in service stay in Interrupted.
 //
-// In a cluster it is BeginDelete for each; before is not called.
+// In a cluster it only makes the deletions durable, and before is not called. Every node then removes its replicas, and
+// the controller frees the names.
 func (s *Store) DeleteTopics(ctx context.Context, ids []TopicID, check func(*Topic) error,
 	before func([]Topic) error) []error {
 	edits := make([]Edit, len(ids))

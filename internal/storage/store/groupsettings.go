@@ -1,7 +1,6 @@
 package store
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -89,13 +88,7 @@ func (s *Store) GroupConfig(id string) map[string]string {
 	return set
 }
 
-// UpdateGroup lets edit change the stored settings of a group in place; it may be called several times. UpdateGroup
-// returns when they are durable and GroupConfig shows them. With dry nothing is stored.
-func (s *Store) UpdateGroup(id string, dry bool, edit func(set map[string]string) error) error {
-	return s.Apply(context.Background(), dry, EditGroup(id, edit))[0]
-}
-
-// EditGroup is the Edit that Store.UpdateGroup makes.
+// EditGroup lets edit change the stored settings of a group in place. edit may be called several times.
 func EditGroup(id string, edit func(set map[string]string) error) Edit {
 	return Edit{func(d *draft) (p planned, _ error) {
 		s, key := d.s, groupPrefix+id

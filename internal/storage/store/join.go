@@ -269,10 +269,6 @@ func (s *Store) settleReplica(tp TP, ledger Replicas, found map[*part]bool) erro
 	return s.setStray(tp, dir)
 }
 
-// Fresh reports whether Open found the directory of this cluster node new. Every partition that the node hosted at
-// that moment is then in Lost.
-func (s *Store) Fresh() bool { return s.cl != nil && s.cl.fresh }
-
 // Shortened lists the partitions of a cluster node that may lack acknowledged records: a recovery has cut bytes off
 // them, or skipped a part of the write-ahead log that may have been theirs. Restarts keep them until CaughtUp.
 func (s *Store) Shortened() (out []TP) {

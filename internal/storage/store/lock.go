@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"sekali/internal/base/shell"
+	"sekali/internal/feature"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )
@@ -80,7 +81,7 @@ func checkOurs(c Config) error {
 	}
 	witness := FormatFile
 	if version == 0 { // a takeover of its topics would hide what they have in the bucket
-		if features, _ := listedFeatures(c.FS, c.Dir); !slices.Contains(features, FeatureTiering) {
+		if features, _ := listedFeatures(c.FS, c.Dir); !slices.Contains(features, feature.Tiering) {
 			return nil
 		}
 		witness = FeaturesFile

@@ -5,9 +5,6 @@ import (
 	"sekali/internal/mirror/owner"
 )
 
-// FeatureMirror is the feature of a directory in which a topic belongs, or once belonged, to a mirror.
-const FeatureMirror = feature.Mirror
-
 var mirrorRule = rule{name: owner.Setting, typ: TypeString,
 	valid: func(v string) string {
 		if _, ok := owner.Parse(v); !ok {
@@ -25,7 +22,7 @@ func (s *Store) useMirror() error {
 	if s.mirrorListed.Load() {
 		return nil
 	}
-	err := s.UseFeature(FeatureMirror)
+	err := s.UseFeature(feature.Mirror)
 	s.mirrorListed.Store(err == nil)
 	return err
 }

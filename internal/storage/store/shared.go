@@ -210,12 +210,6 @@ func rewriteAll(state *meta.State, t *Topic, values map[string]any) (txn, error)
 	return txn{[]meta.Cond{asRead(state, it.Key)}, []meta.Op{{Key: it.Key, Value: must(json.Marshal(fields))}}}, nil
 }
 
-// AddPartitionsTo is AddPartitions, or with dry ValidatePartitions, with the replicas of each new partition; nil leaves
-// them to Cluster.Place. A single node ignores them.
-func (s *Store) AddPartitionsTo(name string, total int32, assignment [][]int32, dry bool) error {
-	return s.Apply(context.Background(), dry, EditPartitions(name, total, assignment))[0]
-}
-
 // updateBrokerShared is UpdateBroker in a cluster.
 func (s *Store) updateBrokerShared(node string, fn func(map[string]string) (map[string]string, error)) error {
 	ctx, done := s.deadline(context.Background())
@@ -225,15 +219,6 @@ func (s *Store) updateBrokerShared(node string, fn func(map[string]string) (map[
 		key := serverPrefix + node
 		return txn{[]meta.Cond{asRead(state, key)}, []meta.Op{{Key: key, Value: encodeSet(set)}}}, err
 	})
-}
-
-// BeginDelete makes the deletion of a topic in a cluster durable. Every node then removes its replicas, and the
-// controller frees the name. Errors: ErrUnknownTopicID, ErrNoQuorum.
-func (s *Store) BeginDelete(id TopicID) error {
-	if s.cl == nil {
-		return errSingleNode
-	}
-	return s.Apply(context.Background(), false, markDeleting(id, nil))[0]
 }
 
 // deleteShared is DeleteTopic in a cluster. It waits for the name to be free, so that the topic can be created again at

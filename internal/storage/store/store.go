@@ -187,7 +187,7 @@ type Store struct {
 	tiers   tiers
 	epochs  newEpochs
 
-	mirrorSeen, mirrorListed atomic.Bool // FeatureMirror is needed; it is in the features of the directory
+	mirrorSeen, mirrorListed atomic.Bool // feature.Mirror is needed; it is in the features of the directory
 
 	time     *retention.Timekeeper
 	calm     *clock.Calm // its clock
@@ -359,9 +359,6 @@ func (s *Store) Log(tp TP) (*plog.Log, bool) {
 // ClusterID is the cluster's id, 22 characters, the same for the life of the directory.
 func (s *Store) ClusterID() string { return s.id.ClusterID }
 
-// DirectoryID is the id of this data directory.
-func (s *Store) DirectoryID() string { return s.id.DirectoryID }
-
 // NodeID is the id of this node.
 func (s *Store) NodeID() int32 { return s.id.NodeID }
 
@@ -373,30 +370,6 @@ func (s *Store) Dir() string { return s.c.Dir }
 
 // Recovery tells what opening the directory cost and found.
 func (s *Store) Recovery() Recovery { return s.recovery }
-
-// PartitionSize is the bytes one partition takes, without its index files.
-type PartitionSize struct {
-	TP    TP
-	Bytes int64
-}
-
-// Sizes lists every partition; one that is not open counts 0.
-func (s *Store) Sizes() []PartitionSize {
-	var out []PartitionSize
-	for _, t := range s.cat.Load().ByID {
-		for _, p := range t.parts {
-			if p.away.Load() {
-				continue
-			}
-			size := PartitionSize{TP: p.tp}
-			if l := p.log.Load(); l != nil {
-				size.Bytes = l.Size()
-			}
-			out = append(out, size)
-		}
-	}
-	return out
-}
 
 // parts calls fn with every partition of the catalog; on a cluster node with those that have or had a copy here.
 func (s *Store) parts(fn func(*part)) {

@@ -13,9 +13,6 @@ import (
 	"sekali/internal/storage/plog"
 )
 
-// FeatureTiering is the feature of a directory in which a topic is, or once was, tiered.
-const FeatureTiering = feature.Tiering
-
 // RemoteDir is the default bucket of a single node, at the top of its data directory.
 const RemoteDir = "sekali.remote"
 
@@ -23,7 +20,7 @@ const RemoteDir = "sekali.remote"
 // upload before it.
 type tiers struct {
 	s            *Store
-	seen, listed atomic.Bool // FeatureTiering is needed; it is in the features of the directory
+	seen, listed atomic.Bool // feature.Tiering is needed; it is in the features of the directory
 	unattended   atomic.Bool // the node runs without tiered storage
 }
 
@@ -32,7 +29,7 @@ func (t *tiers) use() error {
 	if t.listed.Load() {
 		return nil
 	}
-	err := t.s.UseFeature(FeatureTiering)
+	err := t.s.UseFeature(feature.Tiering)
 	t.listed.Store(err == nil)
 	return err
 }

@@ -7,7 +7,8 @@ import (
 	"sekali/meta"
 )
 
-// EditSettings is the Edit that Store.Update makes. fn may be called several times.
+// EditSettings replaces what is set for a topic by what fn makes of it. fn may change the map it is given, and may be
+// called several times. Errors: those of fn, ErrUnknownTopicID, *InvalidConfigError.
 func EditSettings(id TopicID, fn func(old map[string]string) (map[string]string, error)) Edit {
 	return Edit{func(d *draft) (p planned, err error) {
 		s := d.s
@@ -60,7 +61,8 @@ type growth struct {
 	config TopicConfig
 }
 
-// EditPartitions is the Edit that Store.AddPartitionsTo makes.
+// EditPartitions raises the number of partitions of a topic to total. assignment has the replicas of each new one; nil
+// leaves them to Cluster.Place, and a single node ignores them. Errors: ErrUnknownTopic, ErrPartitions, ErrTooMany.
 func EditPartitions(name string, total int32, assignment [][]int32) Edit {
 	return Edit{func(d *draft) (p planned, err error) {
 		t := d.s.cat.Load().ByName[name]

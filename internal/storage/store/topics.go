@@ -1,7 +1,6 @@
 package store
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -281,34 +280,6 @@ func (s *Store) nameFree(name string, others map[string]bool) error {
 		}
 	}
 	return nil
-}
-
-// AddPartitions raises the number of partitions of a topic to total. Errors: ErrUnknownTopic, ErrPartitions,
-// ErrTooMany.
-func (s *Store) AddPartitions(name string, total int32) error {
-	return s.AddPartitionsTo(name, total, nil, false)
-}
-
-// ValidatePartitions makes every check of AddPartitions and nothing else.
-func (s *Store) ValidatePartitions(name string, total int32) error {
-	return s.AddPartitionsTo(name, total, nil, true)
-}
-
-// Alter replaces what is set for a topic. When it returns the running logs have it. Errors: ErrUnknownTopicID,
-// *InvalidConfigError.
-func (s *Store) Alter(id TopicID, set map[string]string) error {
-	return s.Update(id, func(map[string]string) (map[string]string, error) { return set, nil })
-}
-
-// Update is Alter with what fn makes of the present settings, one call at a time. fn may change the map it is
-// given; an error of fn is returned as it is.
-func (s *Store) Update(id TopicID, fn func(old map[string]string) (map[string]string, error)) error {
-	return s.Apply(context.Background(), false, EditSettings(id, fn))[0]
-}
-
-// ValidateUpdate makes every check of Update and nothing else.
-func (s *Store) ValidateUpdate(id TopicID, fn func(old map[string]string) (map[string]string, error)) error {
-	return s.Apply(context.Background(), true, EditSettings(id, fn))[0]
 }
 
 func (s *Store) resolveUpdate(id TopicID, fn func(map[string]string) (map[string]string, error)) (
