@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -16,29 +17,29 @@ import (
 // shardCount is how many processes divide the tests of this package.
 const shardCount = 4
 
-// shardFlags are the flags that mean the same when the tests are divided. Any other, such as -run, -v or a profile,
+// shardFlags are the flags that mean the same when the tests are divided. Any other, such as -v or a profile,
 // keeps them in one process.
-var shardFlags = []string{"test.timeout", "test.count", "test.parallel", "test.paniconexit0", accessFlag}
+var shardFlags = []string{"test.run", "test.timeout", "test.count", "test.parallel", "test.paniconexit0", accessFlag}
+
+// shardVar is set for a shard, which must not divide its tests again.
+const shardVar = "TEST_SHARD"
 
 // accessFlag names the file in which a test program lists the files and variables that it has read. From that list,
 // go test knows whether it may reuse the result.
 const accessFlag = "test.testlogfile"
 
 // runTests runs the tests and returns the exit status. The daemons of these tests share their process's signals and
-// environment, so most tests run one at a time, and they mostly wait. A run of all of them is therefore divided among
+// environment, so most tests run one at a time, and they mostly wait. A run of many of them is therefore divided among
 // several processes.
 func runTests(m *testing.M) int {
 	flag.Parse()
 
-	divisible := true
-	flag.Visit(func(f *flag.Flag) {
-		divisible = divisible && slices.Contains(shardFlags, f.Name)
-	})
-	if !divisible {
+	tests := divisibleTests()
+	if len(tests) < shardCount {
 		return m.Run()
 	}
 
-	if err := runShards(); err != nil {
+	if err := runShards(tests); err != nil {
 		fmt.Println(err)
 		return 1
 	}
@@ -47,15 +48,30 @@ func runTests(m *testing.M) int {
 	return 0
 }
 
-func runShards() error {
-	list, err := exec.Command(os.Args[0], "-test.list=^(Test|Fuzz|Example)").Output()
-	if err != nil {
-		return fmt.Errorf("listing the tests: %w", err)
+// divisibleTests returns the tests that -run chooses, or none if they must stay in this process.
+func divisibleTests() []string {
+	chosen := flag.Lookup("test.run").Value.String()
+	divisible := os.Getenv(shardVar) == "" && !strings.Contains(chosen, "/") // a slash chooses among subtests
+	flag.Visit(func(f *flag.Flag) {
+		divisible = divisible && slices.Contains(shardFlags, f.Name)
+	})
+	if !divisible {
+		return nil
 	}
 
+	list, err := exec.Command(os.Args[0], "-test.list="+cmp.Or(chosen, ".")).Output()
+	if err != nil {
+		return nil // the run itself reports a bad pattern
+	}
+	return slices.DeleteFunc(strings.Fields(string(list)), func(name string) bool {
+		return strings.HasPrefix(name, "Benchmark")
+	})
+}
+
+func runShards(tests []string) error {
 	// Neighbours are of one file and take about as long, so dealing them out balances the shards.
 	shards := make([]shard, shardCount)
-	for i, name := range strings.Fields(string(list)) {
+	for i, name := range tests {
 		s := &shards[i%shardCount]
 		s.tests = append(s.tests, name)
 	}
@@ -91,7 +107,9 @@ func (s *shard) run() error {
 		"-test.run=^(" + strings.Join(s.tests, "|") + ")$",
 		"-" + accessFlag + "=" + accesses.Name(),
 	})
-	if out, err := exec.Command(os.Args[0], args...).CombinedOutput(); err != nil {
+	process := exec.Command(os.Args[0], args...)
+	process.Env = append(os.Environ(), shardVar+"=1")
+	if out, err := process.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s%w", out, err)
 	}
 
