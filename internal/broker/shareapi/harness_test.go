@@ -6,6 +6,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -71,10 +72,16 @@ func (s *site) expect(got, want string) {
 	}
 }
 
-// await repeats try until it returns want.
+// await repeats try until it returns want. It looks seldom, since a look costs CPU time and a pause costs none.
 func (s *site) await(want string, try func() string) {
 	s.t.Helper()
-	testkit.Eventually(s.t, want, func() bool { return try() == want })
+	began := time.Now()
+	for got := try(); got != want; got = try() {
+		if time.Since(began) > time.Minute {
+			s.t.Fatalf("got %q for a minute, want %q", got, want)
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
 }
 
 func (s *site) dial(node int32) *rawclient.Client {
