@@ -3,7 +3,6 @@ package pipeline
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"sekali/bench/goal"
 	"sekali/bench/internal/suite"
@@ -79,14 +78,9 @@ var rows = []row{
 
 // choose returns the rows whose names match, with only these sides.
 func choose(pattern string, sides []string) (chosen []row, _ error) {
-	matcher, err := suite.Matcher(pattern)
+	matcher, err := suite.Choose(pattern, sides, allSides)
 	if err != nil {
-		return nil, fmt.Errorf("-rows: %w", err)
-	}
-	for _, side := range sides {
-		if !slices.Contains(allSides, side) {
-			return nil, fmt.Errorf("-sides: %q is none of %s", side, strings.Join(allSides, ", "))
-		}
+		return nil, err
 	}
 
 	for _, r := range rows {
