@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"sekali/internal/clock"
+	"sekali/internal/testkit/slow"
 )
 
 // diff tells the first difference of two states. The record of an id may be a newer one that says the same, since it is
@@ -298,6 +299,7 @@ func TestDeathsDoNotProlong(t *testing.T) {
 
 // However soon one death follows the other, a transaction ends in its time, and an id is forgotten in its.
 func TestTimeGoesOnOverDeaths(t *testing.T) {
+	slow.Test(t)
 	r := newRig(t)
 	r.add("a", r.fresh("a"), 2, tp("x", 0)) // 60 s
 	r.fresh("idle")

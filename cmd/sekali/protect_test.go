@@ -11,6 +11,7 @@ import (
 	"sekali/internal/feature"
 	"sekali/internal/storage/store"
 	"sekali/internal/testkit"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 	"sekali/sekalitest"
 )
@@ -59,6 +60,7 @@ func TestARestoredNodeKeepsTheProtection(t *testing.T) {
 }
 
 func TestWhatIsMadeOfAClusterKeepsTheProtection(t *testing.T) {
+	slow.Test(t)
 	nodes, _ := threeNodes(t)
 	for _, n := range nodes {
 		n.start()

@@ -16,6 +16,7 @@ import (
 	"sekali/internal/feature"
 	"sekali/internal/share"
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 )
 
@@ -275,6 +276,7 @@ func restoreSample040(t *testing.T, sample string) sample040 {
 
 // TestSamplesOf040: this program opens what 8670882 left when it was killed, as one node and as three.
 func TestSamplesOf040(t *testing.T) {
+	slow.Test(t)
 	for name, nodes := range map[string]int{"single": 1, "cluster": 3} {
 		sample := fmt.Sprintf("testdata/8670882-%s.tar.gz", name)
 		if *write040Samples != "" {

@@ -8,10 +8,12 @@ import (
 
 	"sekali/internal/feature"
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
 )
 
 func TestPagedManifestsAreRestoredAndRebuilt(t *testing.T) {
+	slow.Test(t)
 	s := newTieredSite(t)
 	losePages := func() {
 		pages := s.glob("bucket/segments/*/*/*.page")

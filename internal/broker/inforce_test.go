@@ -13,6 +13,7 @@ import (
 	"sekali/internal/cluster/peer"
 	"sekali/internal/front"
 	"sekali/internal/testkit/rawclient"
+	"sekali/internal/testkit/slow"
 	"sekali/internal/testkit/storetest"
 )
 
@@ -102,6 +103,7 @@ func (c *trio) lag(id int32, d time.Duration) {
 }
 
 func TestAnAcknowledgedWindowAppliesOnEveryLeader(t *testing.T) {
+	slow.Test(t)
 	changes := map[string]struct{ before, after map[string]string }{
 		"longer": {map[string]string{windowSetting: "1s"}, hourWindow},
 		"first":  {nil, hourWindow},

@@ -105,6 +105,7 @@ func repairedAndRead(t *testing.T, m *vfs.Mem, guesses bool) (got []string, plan
 // committed or aborted as they were, also where no snapshot and no transaction index tells, and where all
 // decisions share a millisecond.
 func TestRepairKeepsOutcomes(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for _, tv := range []int8{0, 2} {
 		for _, c := range []struct {
