@@ -27,8 +27,8 @@ const (
 )
 
 // slots limit how many functions run at once, and decide how many records the worker takes. A job is first ready, then
-// has a slot, and then waits for its round. A job that is reported alone keeps its slot to its end. So does every job of
-// a worker with one slot.
+// has a slot, and then waits for its round. A job that is reported alone keeps its slot to its end. So does every job
+// of a worker with one slot.
 type slots struct {
 	all     int
 	now     func() time.Duration
