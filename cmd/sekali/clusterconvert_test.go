@@ -106,7 +106,7 @@ func (n *memNode) serve(c *broker.Cluster, use func(*tools)) {
 	served := make(chan error, 1)
 	go func() { served <- server.Serve() }()
 	defer func() { ok(n.t, errors.Join(server.Shutdown(n.t.Context()), <-served)) }()
-	use(&tools{n.t, &daemon{addr: server.Addrs()[0].String(), log: &lockedBuffer{}}})
+	use(&tools{n.t, &daemon{addr: server.Addrs()[0].String(), log: &testkit.Log{}}})
 }
 
 // serveFirst is the first start after init, with a local store in place of etcd.

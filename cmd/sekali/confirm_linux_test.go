@@ -21,7 +21,7 @@ const prompt = "Type yes: "
 func (x *tools) atTerminal(words string, answer func() string) (code int, screen string) {
 	x.t.Helper()
 	keyboard, tty := terminal(x.t)
-	shown, drained, ended := &lockedBuffer{}, make(chan struct{}), make(chan int, 1)
+	shown, drained, ended := &testkit.Log{}, make(chan struct{}), make(chan int, 1)
 	go func() {
 		_, _ = io.Copy(shown, keyboard) // ends with an error when the terminal is closed
 		close(drained)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"sekali"
+	"sekali/internal/testkit"
 	"sekali/internal/testkit/slow"
 	"sekali/sekalitest"
 )
@@ -194,12 +195,12 @@ func (s *flowSite) mirror(from, to []string) []flow {
 }
 
 // start runs a command as a process, until the test ends.
-func (s *flowSite) start(words string, addrs []string) (*exec.Cmd, io.WriteCloser, *lockedBuffer) {
+func (s *flowSite) start(words string, addrs []string) (*exec.Cmd, io.WriteCloser, *testkit.Log) {
 	words += " -b " + strings.Join(addrs, ",")
 	cmd := exec.CommandContext(s.t.Context(), cmp.Or(*frozenProgram, os.Args[0]), strings.Fields(words)...)
 	cmd.Env = append(os.Environ(), aloneVar+"="+words)
-	out := &lockedBuffer{}
-	cmd.Stdout, cmd.Stderr = out, &lockedBuffer{}
+	out := &testkit.Log{}
+	cmd.Stdout, cmd.Stderr = out, &testkit.Log{}
 	in, err := cmd.StdinPipe()
 	ok(s.t, err)
 

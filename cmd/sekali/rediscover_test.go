@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"sekali/internal/testkit"
 )
 
 // The coordinator keeps its id and changes its address before the transaction ends, or takes in another partition.
@@ -25,7 +27,7 @@ func TestProduceFollowsItsCoordinatorToAnotherAddress(t *testing.T) {
 			old.run("", "topic", "create", "orders", "-p", "2")
 
 			in, feed := io.Pipe()
-			log, ended := &lockedBuffer{}, make(chan int, 1)
+			log, ended := &testkit.Log{}, make(chan int, 1)
 			go func() {
 				defer func() { _ = in.Close() }()
 				ended <- run([]string{"produce", "orders", "--json", "--transaction", "--timeout", "30s",

@@ -2,14 +2,12 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/json"
 	"io"
 	"net/http"
 	"os"
 	"regexp"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -22,30 +20,13 @@ import (
 type daemon struct {
 	addr, ready string
 	code        chan int
-	log         *lockedBuffer
-}
-
-type lockedBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *lockedBuffer) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-func (l *lockedBuffer) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
+	log         *testkit.Log
 }
 
 func startDaemon(t *testing.T, words ...string) *daemon {
 	t.Helper()
 	out, w := io.Pipe()
-	d := &daemon{code: make(chan int, 1), log: &lockedBuffer{}}
+	d := &daemon{code: make(chan int, 1), log: &testkit.Log{}}
 	ended := make(chan struct{})
 	mustEnd(t, ended)
 	go func() {

@@ -15,6 +15,7 @@ import (
 	"sekali/internal/cli/config"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/localcluster"
+	"sekali/internal/testkit"
 	"sekali/internal/testkit/porttest"
 )
 
@@ -25,7 +26,7 @@ type clusterNode struct {
 	program    string // empty: this one
 	words, env []string
 	cmd        *exec.Cmd
-	log        *lockedBuffer
+	log        *testkit.Log
 	exited     chan struct{}
 }
 
@@ -61,7 +62,7 @@ func (n *clusterNode) start() {
 	if n.program != "" {
 		cmd = exec.Command(n.program, n.words...)
 	}
-	n.cmd, n.exited, n.log = cmd, exited, &lockedBuffer{}
+	n.cmd, n.exited, n.log = cmd, exited, &testkit.Log{}
 	cmd.Env = append(append(localcluster.Environ(), aloneVar+"="+strings.Join(n.words, " ")), n.env...)
 	cmd.Stdout, cmd.Stderr = n.log, n.log
 	if err := cmd.Start(); err != nil {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"sekali/internal/testkit"
 )
 
 // TestLogWithoutReader: whoever reads the log may die or stand still; clients are served and a stop is orderly.
@@ -64,7 +66,7 @@ func TestPasswordPrompt(t *testing.T) {
 			ok(t, err)
 			return state.Lflag&unix.ECHO != 0
 		}
-		prompts, result := &lockedBuffer{}, make(chan string)
+		prompts, result := &testkit.Log{}, make(chan string)
 		go func() {
 			password, _ := readPassword(streams{in: tty, err: prompts}, "", "joe")
 			result <- password

@@ -1,7 +1,6 @@
 package cases
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,7 +8,6 @@ import (
 	"path"
 	"runtime"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -308,26 +306,6 @@ func (n *node) must(err error) {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-}
-
-// lines is a log that is written and read at the same time.
-type lines struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-// Write takes one line or more.
-func (l *lines) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-// String is all of it.
-func (l *lines) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
 }
 
 func tail(s string, n int) string {

@@ -16,6 +16,7 @@ import (
 
 	"sekali/internal/broker"
 	"sekali/internal/clock"
+	"sekali/internal/testkit"
 	"sekali/internal/vfs"
 )
 
@@ -29,12 +30,12 @@ type inMemory struct {
 	wall  int64        // at the next start
 	srv   *broker.Server
 	ended chan error
-	lines *lines
+	lines *testkit.Log
 	addr  string
 }
 
 func newInMemory(t *testing.T, o options) *inMemory {
-	m := &inMemory{t: t, o: o, wall: 1_700_000_000_000, lines: new(lines), full: new(atomic.Bool)}
+	m := &inMemory{t: t, o: o, wall: 1_700_000_000_000, lines: new(testkit.Log), full: new(atomic.Bool)}
 	m.replace()
 	return m
 }
@@ -61,7 +62,7 @@ func (m *inMemory) start() error {
 			return errors.Join(err, ln.Close())
 		}
 	}
-	m.lines = new(lines)
+	m.lines = new(testkit.Log)
 	c.Listeners = []broker.Listener{{Name: "PLAINTEXT", Ln: ln, Advertise: m.o.advertise}}
 	c.Admin, c.Store.Dir, c.Store.FS = "", m.dir(), &frozen{m.mem, m.full}
 	c.Store.FilesMax = m.o.files

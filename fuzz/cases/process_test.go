@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"sekali/internal/localcluster"
+	"sekali/internal/testkit"
 	"sekali/internal/testkit/porttest"
 	"sekali/internal/vfs"
 )
@@ -64,7 +65,7 @@ type process struct {
 	mount string // the file system of options.disk, empty without
 	admin string
 	run   *localcluster.Process
-	lines *lines
+	lines *testkit.Log
 	addr  string
 }
 
@@ -74,7 +75,7 @@ func newProcess(t *testing.T, o options) *process {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &process{t: t, o: o, top: top, lines: new(lines)}
+	p := &process{t: t, o: o, top: top, lines: new(testkit.Log)}
 	t.Cleanup(p.clear)
 	if o.disk > 0 {
 		p.mount = filepath.Join(top, "disk")
@@ -132,7 +133,7 @@ func (p *process) start() error {
 	for k, v := range p.o.settings {
 		args = append(args, "--set", k+"="+v)
 	}
-	p.lines = new(lines)
+	p.lines = new(testkit.Log)
 	cmd := exec.Command(program, args...)
 	if p.o.files > 0 {
 		limited := fmt.Sprintf(`ulimit -n %d && exec "$0" "$@"`, p.o.files)

@@ -21,6 +21,7 @@ import (
 
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
+	"sekali/internal/testkit"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
@@ -178,7 +179,7 @@ func TestBareConnection(t *testing.T) {
 
 // TestPanicCostsOneConnection: a handler that panics closes its connection; the process and the others go on.
 func TestPanicCostsOneConnection(t *testing.T) {
-	var logged lines
+	var logged testkit.Log
 	n := open(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&logged, nil)) })
 	broken := n.routes[wire.KeyDescribeCluster]
 	broken.handle = func(*api.Request) kmsg.Response {
@@ -204,27 +205,9 @@ func TestPanicCostsOneConnection(t *testing.T) {
 	eventually(t, "nothing is charged", func() bool { return n.pool.Usage().InFlight == 0 })
 }
 
-// lines is a log for tests.
-type lines struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *lines) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-func (l *lines) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
-}
-
 // TestBadRequestsAreTold: a bad request is counted and logged, with a bound on the lines.
 func TestBadRequestsAreTold(t *testing.T) {
-	var logged lines
+	var logged testkit.Log
 	n := start(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&logged, nil)) })
 	for range 50 {
 		c := n.dial()

@@ -18,6 +18,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 
@@ -458,7 +459,7 @@ func testFailedFlush(t *testing.T, way flushWay) {
 // TestMismatch: a batch that bears the sequence numbers of a stored one and other bytes is answered as a duplicate,
 // counted and told.
 func TestMismatch(t *testing.T) {
-	var logged lines
+	var logged testkit.Log
 	n := start(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&logged, nil)) })
 	n.topic("t", 1, nil)
 	c := n.dial()

@@ -11,11 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
+	"sekali/internal/testkit"
 	"sekali/internal/testkit/rawclient"
 )
 
 func TestUnservedRequestIsLogged(t *testing.T) {
-	var logged lines
+	var logged testkit.Log
 	n := start(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&logged, nil)) })
 	for _, w := range []struct {
 		key, version uint16

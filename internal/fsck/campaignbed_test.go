@@ -1,17 +1,16 @@
 package fsck
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
-	"sync"
 	"time"
 
 	"sekali/internal/broker"
 	"sekali/internal/clock"
+	"sekali/internal/testkit"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 
@@ -24,7 +23,7 @@ type bed struct {
 	sim   *clock.Sim
 	srv   *broker.Server
 	ended chan error
-	log   lockedBuffer
+	log   testkit.Log
 	c     *rawclient.Client
 	addr  string
 }
@@ -98,22 +97,4 @@ func answered[R kmsg.Response](b *bed, r kmsg.Request) (answer R, err error) {
 		return answer, fmt.Errorf("key %d: %w", r.Key(), err)
 	}
 	return resp.(R), nil
-}
-
-// lockedBuffer is a log that a daemon writes while a test reads it.
-type lockedBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *lockedBuffer) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-func (l *lockedBuffer) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
 }
