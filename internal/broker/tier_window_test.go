@@ -10,7 +10,6 @@ import (
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
 	"sekali/internal/testkit/storetest"
-	"sekali/internal/web/api"
 )
 
 // wantGap finds a change of the topic t rejected with an error that has these texts.
@@ -85,58 +84,5 @@ func TestAWindowPerPartitionOverAddedPartitionsIsRejected(t *testing.T) {
 		n.mustEnsure(windowOf("0"))
 		n.wantGap(windowOf("1h"), "partitions were added")
 		n.mustEnsure(map[string]string{windowSetting: "1h", "sekali.dedup.scope": "topic"})
-	})
-}
-
-func TestAtomicWritesGoOnWhileTheirLongerWindowIsRejected(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		idempotencyMs := int64(5000)
-		c := startIDTrio(t, func(cfg *Config) {
-			withHTTP(cfg)
-			if cfg.Cluster.NodeID == 1 {
-				cfg.HTTP.IdempotencyMs = idempotencyMs
-			}
-		})
-		c.create("out", 2)
-		write := func(key int) webReply {
-			body := `{"writes": [{"topic": "out", ` + twoPartitions(key) + `}]}`
-			got := c.node(1).webClient().insist(postWrites, body, keyed(key))
-			if got.status != 200 {
-				t.Fatalf("key %d: %+v", key, got)
-			}
-			return got
-		}
-		receipts := func() *store.Topic { return c.node(1).store.Catalog().ByName[api.WritesTopic] }
-		wantWindow := func(want int64) {
-			t.Helper()
-			if got := receipts().Config.IDs.WindowMs; got != want {
-				t.Errorf("the window has %d ms, want %d", got, want)
-			}
-		}
-
-		// A window that reaches back before added partitions is rejected.
-		write(0)
-		grow := store.EditPartitions(api.WritesTopic, int32(len(receipts().Partitions))+1, nil)
-		if err := storetest.Apply(c.node(1).store, grow); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(6 * time.Second)
-		idempotencyMs = 60_000
-		c.stop(1)
-		c.start(1)
-		c.awaitISR(api.WritesTopic, 3)
-
-		write(1)
-		if !write(1).replayed() {
-			t.Error("the present window does not apply")
-		}
-		wantWindow(5000)
-		if warning := "remembered for less than sekali.http.idempotency.ms"; !c.log.has(warning) {
-			t.Errorf("the log lacks %q", warning)
-		}
-
-		time.Sleep(time.Minute)
-		write(2)
-		wantWindow(idempotencyMs)
 	})
 }

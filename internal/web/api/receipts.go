@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"sync/atomic"
-	"time"
 
 	"sekali/internal/front"
 )
@@ -25,21 +24,6 @@ const (
 type receipts struct {
 	ready atomic.Bool
 	turn  chan struct{} // holds an element while the topic is set up
-
-	retryAt atomic.Int64 // monotonic: until then the topic serves with the window that it has
-}
-
-// windowRetryPause is the time after which a longer window that was rejected is asked for again.
-const windowRetryPause = time.Minute
-
-func (r *receipts) usable(now time.Duration) bool {
-	return r.ready.Load() || int64(now) < r.retryAt.Load()
-}
-
-// distrust has the next request set the topic up again.
-func (r *receipts) distrust() {
-	r.ready.Store(false)
-	r.retryAt.Store(0)
 }
 
 // knownReceipt ends a transaction whose key has been used.
@@ -51,7 +35,7 @@ var errNoReceipts = &front.Error{Kind: front.ErrUnavailable, Message: WritesTopi
 
 // ensureReceipts creates the topic, or gives it this node's window, at the first request.
 func (c *call) ensureReceipts() error {
-	if c.receipts.usable(c.Clock.Mono()) {
+	if c.receipts.ready.Load() {
 		return nil
 	}
 
@@ -61,7 +45,7 @@ func (c *call) ensureReceipts() error {
 	case <-c.ctx.Done():
 		return newProblem(front.ErrUnavailable, "%s is not set up yet; try again", WritesTopic)
 	}
-	if c.receipts.usable(c.Clock.Mono()) {
+	if c.receipts.ready.Load() {
 		return nil
 	}
 
@@ -82,15 +66,6 @@ func (c *call) ensureReceipts() error {
 	default:
 		c.liftFittedLimit()
 		err = owner.EnsureTopic(c.ctx, WritesTopic, 1, settings)
-
-		// A longer window is rejected while it would leave out keys, as after added partitions. The present one
-		// protects no fewer requests than it did yesterday, so it is no reason to turn them all away.
-		if errors.Is(err, front.ErrInvalid) && t.Dedup.WindowMs < c.IdempotencyMs {
-			c.Warn("keys of /v1/writes are remembered for less than sekali.http.idempotency.ms, until the topic accepts "+
-				"that window", "topic", WritesTopic, "window_ms", t.Dedup.WindowMs, "err", err)
-			c.receipts.retryAt.Store(int64(c.Clock.Mono() + windowRetryPause))
-			return nil
-		}
 	}
 
 	if err != nil {
@@ -129,14 +104,14 @@ func (c *call) writeReceipt(tx *front.Tx, key *requestKey) (front.Position, erro
 		front.AppendOptions{NoWait: true})
 	switch {
 	case errors.Is(err, front.ErrNotFound), errors.Is(err, front.ErrDedupOff):
-		c.receipts.distrust()
+		c.receipts.ready.Store(false)
 		err = errNoReceipts
 	case errors.Is(err, front.ErrConflict):
 		err = keyReused()
 	case errors.Is(err, front.ErrPending):
 		err = newProblem(front.ErrPending, "a request with this %s is under way; try again", keyHeader)
 	case errors.Is(err, front.ErrFull) && !errors.Is(err, front.ErrStorage):
-		c.receipts.distrust() // the feature level may have risen, so that the limit can be lifted
+		c.receipts.ready.Store(false) // the feature level may have risen, so that the limit can be lifted
 		err = newProblem(front.ErrFull, "%s has no room for another key: %v", WritesTopic, err)
 	case err != nil:
 	case results[0].Duplicate:
