@@ -1,6 +1,9 @@
 package sekali
 
-import "sekali/internal/front"
+import (
+	"sekali/internal/front"
+	"sekali/internal/front/state"
+)
 
 // Errors to test for with [errors.Is].
 var (
@@ -15,7 +18,7 @@ var (
 	ErrNotFound = front.ErrNotFound
 
 	// ErrTooLarge means that the records for one partition exceed the topic's max.message.bytes. In a transaction that
-	// limits only a single record.
+	// limits only a single record. A worker's state that exceeds its MaxStateBytes gives it too.
 	ErrTooLarge = front.ErrTooLarge
 
 	// ErrRejected is any other rejection by the broker, such as that of a record without a key for a compacted topic.
@@ -63,6 +66,10 @@ var (
 	// log names it. [Restore] returns it for a damaged backup. An append to a full disk matches it too, so test for
 	// [ErrFull] first.
 	ErrStorage = front.ErrStorage
+
+	// ErrState means that a worker's state cannot be trusted: it does not match its checksum, its group or the group's
+	// offsets, or its topic is gone. Nothing was processed with it. The text says what differs, and how to go on.
+	ErrState = state.ErrState
 
 	// ErrGroupActive rejects [Tx.Advance] for a group that has Kafka consumers as members.
 	ErrGroupActive = front.ErrGroupActive

@@ -5,9 +5,11 @@ import (
 	"context"
 	"fmt"
 	"time"
+	"unicode/utf8"
 
 	"sekali/internal/clock"
 	"sekali/internal/front"
+	"sekali/internal/front/state"
 	"sekali/internal/front/worker"
 )
 
@@ -26,6 +28,15 @@ type ProcessOptions struct {
 	// SkipDeleted goes on with a warning if records were deleted before the group read them. Without it, Process
 	// returns [ErrOutOfRange].
 	SkipDeleted bool
+
+	// State names the topic that keeps what [Tx.Put] stores. It belongs to one group and one input, and a new group
+	// creates it. With a state, one instance works at a time, and the others stand by. [DB.View] reads it from outside.
+	State string
+
+	// MaxStateBytes bounds the memory for the state, of which each instance has a whole copy; 0 stands for 1 GiB. A key
+	// counts twice its own bytes and its value's, plus 128, which includes the room that Go's collector takes. Process
+	// logs a warning from four fifths of the bound on, and returns [ErrTooLarge] beyond it.
+	MaxStateBytes int64
 }
 
 // Process passes the committed records of a topic to fn, and commits what fn adds to tx together with the group's
@@ -47,8 +58,12 @@ func (db *DB) Process(ctx context.Context, group, topic string, o ProcessOptions
 	switch {
 	case group == "" || fn == nil:
 		return fmt.Errorf("%w: Process needs a group and a function", ErrInvalid)
-	case o.MaxRecords < 0:
-		return fmt.Errorf("%w: MaxRecords is negative", ErrInvalid)
+	case o.MaxRecords < 0 || o.MaxStateBytes < 0:
+		return fmt.Errorf("%w: MaxRecords or MaxStateBytes is negative", ErrInvalid)
+	case o.State != "" && o.State == topic:
+		return fmt.Errorf("%w: the input cannot be the State", ErrInvalid)
+	case o.State != "" && !utf8.ValidString(group):
+		return fmt.Errorf("%w: with a State, the name of the group must be UTF-8", ErrInvalid)
 	}
 	if err := checkTxnTimeout(o.Timeout); err != nil {
 		return err
@@ -57,12 +72,14 @@ func (db *DB) Process(ctx context.Context, group, topic string, o ProcessOptions
 	return worker.Run(ctx, worker.Config{
 		Caller: db.caller, Group: group, Topic: topic, Log: db.log.With("group", group, "topic", topic), Clock: clock.Real(),
 		MaxRecords: o.MaxRecords, Timeout: o.Timeout, SkipDeleted: o.SkipDeleted,
-		Process: func(ctx context.Context, tx *front.Tx, in []front.Stored) error {
+		State: o.State, MaxStateBytes: cmp.Or(o.MaxStateBytes, maxStateBytes),
+		Process: func(ctx context.Context, tx *front.Tx, change *state.Change, in []front.Stored) error {
 			records := make([]Stored, len(in))
 			for i := range in {
 				records[i] = storedOf(&in[i])
 			}
-			return (&Tx{tx: tx, ages: db.ages, ctx: ctx}).run(func(tx *Tx) error { return fn(ctx, tx, records) })
+			own := &Tx{tx: tx, ages: db.ages, ctx: ctx, state: change}
+			return own.run(func(tx *Tx) error { return fn(ctx, tx, records) })
 		},
 	})
 }

@@ -126,8 +126,9 @@ type scan struct {
 }
 
 // findEnd makes the scan stop at the present end of its partition, behind committed and uncommitted records alike.
-func (s *scan) findEnd(ctx context.Context, db *DB) (err error) {
-	s.until, s.o.TopicID, err = db.caller.End(ctx, front.Position(s.at))
+func (s *scan) findEnd(ctx context.Context, db *DB) error {
+	end, topic, err := db.caller.End(ctx, front.Position(s.at))
+	s.until, s.o.TopicID = end, topic.ID
 	return readError(err)
 }
 

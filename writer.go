@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sekali/internal/front"
+	"sekali/internal/front/state"
 	"sekali/internal/twophase"
 )
 
@@ -27,9 +28,10 @@ type Writer struct {
 // Tx is a transaction, valid until the function that received it returns. If any of its calls fails, it does not
 // commit, whatever that function returns. Its calls run one after another.
 type Tx struct {
-	tx   *front.Tx
-	ages *ageWarner
-	ctx  context.Context // for sending what was added
+	tx    *front.Tx
+	ages  *ageWarner
+	ctx   context.Context // for sending what was added
+	state *state.Change   // nil without ProcessOptions.State
 
 	added  outputs
 	unsent error // why added records were not stored; the lock of added guards it
@@ -152,6 +154,7 @@ func (tx *Tx) run(fn func(*Tx) error) error {
 // If a record cannot be stored, the transaction fails with the error that Append would have returned. A duplicate of a
 // message id is dropped, as by Append. After the function has returned, Add panics, since the records would be lost.
 func (tx *Tx) Add(topic string, rs ...Record) {
+	tx.guardState(topic)
 	if tx.added.add(topic, rs) >= addedMax {
 		tx.send(tx.ctx)
 	}
@@ -172,6 +175,7 @@ func (tx *Tx) send(ctx context.Context) {
 // max.message.bytes limits only a single record. Each call waits for a flush, so use [Tx.Add] unless you need the
 // results.
 func (tx *Tx) Append(ctx context.Context, topic string, rs ...Record) ([]Result, error) {
+	tx.guardState(topic)
 	tx.send(ctx)
 
 	records := toFront(rs)

@@ -1,4 +1,4 @@
-// Command payments is a small payment service. Its argument says what it does: topics, send, worker or queue.
+// Command payments is a small payment service. Its arguments say what it does; see errUsage.
 package main
 
 import (
@@ -17,20 +17,21 @@ import (
 	"sekali"
 )
 
-var errUsage = errors.New("usage: payments topics [queue] | send | worker | queue")
+var errUsage = errors.New("usage: payments topics [queue|wallet] | send | worker | queue | " +
+	"wallet | transfer ID FROM TO CENTS | balance ACCOUNT...")
 
 func main() {
 	if len(os.Args) < 2 {
 		log.Fatal(errUsage)
 	}
 
-	err := run(context.Background(), strings.Join(os.Args[1:], " "))
+	err := run(context.Background(), os.Args[1:])
 	if err != nil && !errors.Is(err, context.Canceled) {
 		log.Fatal(err)
 	}
 }
 
-func run(ctx context.Context, command string) error {
+func run(ctx context.Context, args []string) error {
 	b, err := bankOfEnvironment()
 	if err != nil {
 		return err
@@ -44,17 +45,28 @@ func run(ctx context.Context, command string) error {
 	defer func() { _ = db.Close() }() // each write has reported its own outcome
 
 	s := service{db: db, bank: b, prefix: os.Getenv("PREFIX")}
-	switch command {
+	switch args[0] {
+	case "transfer":
+		return s.sendTransfer(ctx, args[1:])
+	case "balance":
+		return s.printBalances(ctx, args[1:], os.Stdout)
+	}
+
+	switch strings.Join(args, " ") {
 	case "topics":
 		return s.createTopics(ctx)
 	case "topics queue":
 		return s.createQueue(ctx)
+	case "topics wallet":
+		return s.createWallet(ctx)
 	case "send":
 		return s.sendLines(ctx, os.Stdin, os.Stdout)
 	case "worker":
 		return untilSignal(ctx, s.runWorker)
 	case "queue":
 		return untilSignal(ctx, s.runQueue)
+	case "wallet":
+		return untilSignal(ctx, s.runWallet)
 	}
 	return errUsage
 }

@@ -66,7 +66,7 @@ type entry struct {
 	Cents   int64  `json:"cents"`
 }
 
-func encode[T payment | entry](fields T) []byte {
+func encode[T payment | entry | transfer | receipt](fields T) []byte {
 	value, _ := json.Marshal(fields) // integers, and strings that parse has checked, cannot fail
 	return value
 }

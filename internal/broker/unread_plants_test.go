@@ -16,6 +16,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/front"
+	frontstate "sekali/internal/front/state"
 	frontworker "sekali/internal/front/worker"
 	"sekali/internal/health/diagnosis"
 	"sekali/internal/share/grouphold"
@@ -325,7 +326,7 @@ func (s *situation) start(p program) (stop func()) {
 }
 
 func (s *situation) process(ctx context.Context, p program) {
-	work := func(ctx context.Context, _ *front.Tx, records []front.Stored) error {
+	work := func(ctx context.Context, _ *front.Tx, _ *frontstate.Change, records []front.Stored) error {
 		if string(records[0].Value) == "bad" {
 			clock.SleepUnless(clock.Real(), p.badTakes, ctx.Done())
 			return errors.New("a bad record")

@@ -104,6 +104,16 @@ func (tx *Tx) Claim(ctx context.Context, group string, topic *Topic, moves []Mov
 	return won, t.doom(err).orNil()
 }
 
+// Step runs a step that sends no request. Like any other, it runs alone, and dooms the transaction if it fails.
+func (tx *Tx) Step(step func() *Error) error {
+	tx.t.mu.Lock()
+	defer tx.t.mu.Unlock()
+	if err := tx.t.usable(); err != nil {
+		return err
+	}
+	return tx.t.doom(step()).orNil()
+}
+
 // Failed returns the error of the step that has doomed the transaction, or nil.
 func (tx *Tx) Failed() error {
 	tx.t.mu.Lock()

@@ -99,9 +99,9 @@ func (c Caller) Lend(ctx context.Context, from Position, o ReadOptions, to Borro
 	}
 }
 
-// End returns where a partition ends now, with the id of its topic. Unlike the End of a page it is behind every
+// End returns where a partition ends now, and describes its topic. Unlike the End of a page it is behind every
 // acknowledged record, also just after an election and behind an open transaction.
-func (c Caller) End(ctx context.Context, at Position) (end int64, id [16]byte, _ error) {
+func (c Caller) End(ctx context.Context, at Position) (end int64, t Topic, _ error) {
 	err := c.c.retry(ctx, func() *Error {
 		to, err := c.freshRoute(ctx, at.Topic) // a cached id may be that of an earlier topic
 		if err != nil {
@@ -114,11 +114,11 @@ func (c Caller) End(ctx context.Context, at Position) (end int64, id [16]byte, _
 
 		end, err = c.offsetAt(ctx, to, addr, Position{to.Name, at.Partition, Latest}, true)
 		if err == nil {
-			id = to.ID
+			t = to.Topic
 		}
 		return err
 	})
-	return end, id, err.orNil()
+	return end, t, err.orNil()
 }
 
 // fetch makes one attempt.

@@ -37,6 +37,7 @@ type Topic struct {
 // Partition says where a partition is. Leader is -1 if it has none.
 type Partition struct {
 	Leader        int32
+	LeaderEpoch   int32
 	Replicas, ISR []int32
 }
 
@@ -63,7 +64,7 @@ func describe(t *kmsg.MetadataResponseTopic) (Topic, bool) {
 	out.Trials = fronttag.Trials(&t.UnknownTags)
 	out.Held = fronttag.QueueHold(&t.UnknownTags)
 	for i, p := range t.Partitions { // a sekali broker lists them in order
-		out.Partitions[i] = Partition{p.Leader, p.Replicas, p.ISR}
+		out.Partitions[i] = Partition{p.Leader, p.LeaderEpoch, p.Replicas, p.ISR}
 	}
 	return out, true
 }

@@ -75,7 +75,7 @@ func (w *worker) refresh(ctx context.Context) error {
 			w.resume(n, offset)
 		}
 	}
-	return nil
+	return w.compareState(ctx, offsets)
 }
 
 // pause drops what was read of a partition, and stops reading it until a refresh, which it brings forward.
@@ -88,7 +88,7 @@ func (w *worker) pause(n int32) {
 // resume reads a partition again from the group's stored offset, which is negative if there is none.
 func (w *worker) resume(n int32, stored int64) {
 	p := &w.partitions[n]
-	if stored < 0 && p.at >= 0 {
+	if stored < 0 && p.at >= 0 && w.state == nil { // a state knows by itself where the group must be
 		// Another instance may have been further, so no offset is safe. To end would be worse than to wait: a worker
 		// that is restarted takes the group for new.
 		w.warn(fmt.Sprintf("sekali: the group has lost its offset in partition %d; the worker waits there until it is "+
@@ -100,7 +100,7 @@ func (w *worker) resume(n int32, stored int64) {
 	firstSeen := p.at < 0 && stored >= 0
 	p.active = true
 	p.at = stored
-	p.unsaved = p.unsaved || firstSeen
+	p.unsaved = stored >= 0 && (p.unsaved || firstSeen)
 	p.rewind()
 }
 

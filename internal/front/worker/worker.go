@@ -17,6 +17,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/front"
+	"sekali/internal/front/state"
 )
 
 const (
@@ -31,16 +32,19 @@ const (
 	warnEvery = time.Minute
 )
 
-// Config describes a worker. Only MaxRecords and SkipDeleted may be zero.
+// Config describes a worker. Only MaxRecords, SkipDeleted and what concerns the state may be zero.
 type Config struct {
 	Caller       front.Caller
 	Group, Topic string
 	MaxRecords   int           // of a transaction
 	Timeout      time.Duration // of a transaction
 	SkipDeleted  bool
-	Process      func(context.Context, *front.Tx, []front.Stored) error
+	Process      func(context.Context, *front.Tx, *state.Change, []front.Stored) error
 	Log          *slog.Logger
 	Clock        clock.Clock
+
+	State         string // its topic
+	MaxStateBytes int64
 }
 
 type worker struct {
@@ -55,6 +59,9 @@ type worker struct {
 	limit      limit
 	refreshAt  time.Duration // on Clock.Mono
 	warned     map[string]time.Duration
+
+	state      *state.Keeper // nil without Config.State
+	standUntil time.Duration // on Clock.Mono
 }
 
 // finalError ends the worker, whatever its cause matches.
@@ -67,6 +74,10 @@ func Run(ctx context.Context, c Config) error {
 	w := &worker{Config: c, id: c.Group + "." + strings.ToLower(rand.Text()), feed: c.Caller.Feed(ctx, c.Topic),
 		limit: newLimit(c.MaxRecords, c.Timeout), warned: map[string]time.Duration{}}
 	defer w.feed.Close()
+	if c.State != "" {
+		w.state = state.NewKeeper(state.Config{Caller: c.Caller, Topic: c.State, MaxMemory: c.MaxStateBytes, Log: c.Log,
+			CallWait: callWait}, c.Group, c.Topic)
+	}
 
 	for pause := pauseFirst; ctx.Err() == nil; {
 		committed, err := w.step(ctx)
@@ -110,12 +121,23 @@ func (w *worker) warn(msg string, args ...any) {
 // step runs one transaction, or else waits briefly for records.
 func (w *worker) step(ctx context.Context) (committed bool, _ error) {
 	if w.writer == nil || w.Clock.Mono() >= w.refreshAt {
+		if standing, err := w.loadState(ctx); standing || err != nil {
+			return false, err
+		}
 		if err := w.refresh(ctx); err != nil {
 			return false, err
 		}
 	}
 
+	if w.state != nil && !w.partitions[0].active { // no transaction can begin before the next refresh
+		clock.SleepUnless(w.Clock, w.refreshAt-w.Clock.Mono(), ctx.Done())
+		return false, nil
+	}
+
 	shares := w.nextShares()
+	if w.state != nil {
+		shares = w.withFirstPartition(shares)
+	}
 	if len(shares) == 0 {
 		return false, w.poll()
 	}
@@ -175,10 +197,12 @@ func (w *worker) transact(ctx context.Context, shares []share) (won map[int32]bo
 			records = append(records, s.records...)
 		}
 
-		called := w.Clock.Mono()
-		err = w.process(working, tx, records)
-		call = w.Clock.Mono() - called
-		return err
+		return w.withState(working, tx, moves, won, func(change *state.Change) error {
+			called := w.Clock.Mono()
+			err := w.process(working, tx, change, records)
+			call = w.Clock.Mono() - called
+			return err
+		})
 	})
 
 	// If a read was held back, the appends for earlier records may be the cause.
@@ -192,12 +216,12 @@ func (w *worker) transact(ctx context.Context, shares []share) (won map[int32]bo
 }
 
 // process calls the user's function. Its error is final unless the broker or the end of ctx has caused it.
-func (w *worker) process(ctx context.Context, tx *front.Tx, records []front.Stored) error {
+func (w *worker) process(ctx context.Context, tx *front.Tx, change *state.Change, records []front.Stored) error {
 	if len(records) == 0 {
 		return nil
 	}
 
-	err := w.Process(ctx, tx, records)
+	err := w.Process(ctx, tx, change, records)
 	if err == nil { // a function that has left because ctx ended may have passed over records
 		err = ctx.Err()
 	}

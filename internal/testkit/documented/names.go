@@ -259,6 +259,7 @@ var (
 	_ = (*sekali.DB).Take
 	_ = (*sekali.DB).Topics
 	_ = (*sekali.DB).Trim
+	_ = (*sekali.DB).View
 	_ = (*sekali.DB).Work
 	_ = (*sekali.DB).Writer
 	_ sekali.Delivery
@@ -283,6 +284,7 @@ var (
 	_ = sekali.ErrOutOfRange
 	_ = sekali.ErrProtected
 	_ = sekali.ErrRejected
+	_ = sekali.ErrState
 	_ = sekali.ErrStorage
 	_ = sekali.ErrTooLarge
 	_ = sekali.ErrUnknownOutcome
@@ -341,7 +343,9 @@ var (
 	_ = sekali.Postpone
 	_ sekali.ProcessOptions
 	_ = sekali.ProcessOptions{}.MaxRecords
+	_ = sekali.ProcessOptions{}.MaxStateBytes
 	_ = sekali.ProcessOptions{}.SkipDeleted
+	_ = sekali.ProcessOptions{}.State
 	_ = sekali.ProcessOptions{}.Timeout
 	_ sekali.QueueInfo
 	_ = sekali.QueueInfo{}.Claimed
@@ -401,7 +405,14 @@ var (
 	_ = (*sekali.Tx).Add
 	_ = (*sekali.Tx).Advance
 	_ = (*sekali.Tx).Append
+	_ = (*sekali.Tx).Get
 	_ = (*sekali.Tx).Prepare
+	_ = (*sekali.Tx).Put
+	_ sekali.View
+	_ = (*sekali.View).All
+	_ = (*sekali.View).Get
+	_ sekali.ViewOptions
+	_ = sekali.ViewOptions{}.MaxStateBytes
 	_ sekali.WaitingKey
 	_ = sekali.WaitingKey{}.At
 	_ = sekali.WaitingKey{}.Behind
