@@ -538,34 +538,77 @@ func TestStateHasOneCallAtATimeAndAQuietStandby(t *testing.T) {
 	}
 }
 
-// The restored log gets other records at the same offsets, and ends where the lost one did. Neither the worker nor the
-// View may take its old copy for current.
-func TestStateAfterARestore(t *testing.T) {
-	b, dir, quiet := openBank(t), t.TempDir(), slog.New(slog.DiscardHandler)
+// restorable embeds a node, and returns a client of it. That stays connected when restore replaces the node by one from
+// the backup.
+func (b *bank) restorable() (client *sekali.DB, backup, restore func()) {
+	dir, quiet := b.t.TempDir(), slog.New(slog.DiscardHandler)
 	var node atomic.Pointer[sekali.DB]
 	node.Store(b.embed(filepath.Join(dir, "first"), quiet))
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return node.Load().Dial(ctx, network, addr)
 	}
+
 	client, err := sekali.Connect(front.WithDial(b.ctx, dial), []string{"127.0.0.1:1"}, sekali.ConnectOptions{Log: quiet})
 	b.must(err)
-	t.Cleanup(func() { b.must(client.Close()) })
-	lasting := client.View("state", sekali.ViewOptions{})
+	b.t.Cleanup(func() { b.must(client.Close()) })
+	view := client.View("state", sekali.ViewOptions{})
+	b.view = view
 
-	b.view = lasting
+	var sent map[string][]string
+	backup = func() {
+		b.must(b.db.Backup(b.ctx, filepath.Join(dir, "backup")))
+		sent = maps.Clone(b.sent)
+	}
+	restore = func() {
+		b.must(sekali.Restore(b.ctx, filepath.Join(dir, "backup"), filepath.Join(dir, "second"), sekali.Options{Log: quiet}))
+		b.must(node.Swap(b.embed(filepath.Join(dir, "second"), quiet)).Close())
+		b.view, b.sent = view, sent
+	}
+	return client, backup, restore
+}
+
+// The restored log gets other records at the same offsets, and ends where the lost one did. Neither the worker nor the
+// View may take its old copy for current.
+func TestStateAfterARestore(t *testing.T) {
+	b := openBank(t)
+	client, backup, restore := b.restorable()
 	b.transfer(0, mint, "ana", 100)
 	b.start(client, withState, book)
 	b.balanced()
-	b.must(b.db.Backup(b.ctx, filepath.Join(dir, "backup")))
+	backup()
 
 	b.transfer(0, "ana", "budi", 30)
 	b.balanced()
 
-	b.must(sekali.Restore(b.ctx, filepath.Join(dir, "backup"), filepath.Join(dir, "second"), sekali.Options{Log: quiet}))
-	lost := node.Swap(b.embed(filepath.Join(dir, "second"), quiet))
-	b.must(lost.Close())
-	b.view, b.sent["0"] = lasting, b.sent["0"][:1]
-
+	restore()
 	b.transfer(0, "ana", "citra", 40)
+	b.balanced()
+}
+
+// The worker has read a lost record of each partition, and is busy with one of them.
+func TestWorkerDropsWhatItReadBeforeARestore(t *testing.T) {
+	b, stalled, release := openBank(t), make(chan struct{}), make(chan struct{})
+	client, backup, restore := b.restorable()
+	b.catchUp()
+	backup()
+
+	stall := sync.OnceFunc(func() {
+		close(stalled)
+		<-release
+	})
+	b.transfer(0, mint, "lost", 1)
+	b.transfer(1, mint, "lost", 1)
+	b.start(client, sekali.ProcessOptions{State: "state", MaxRecords: 1},
+		func(ctx context.Context, tx *sekali.Tx, in []sekali.Stored) error {
+			stall()
+			return book(ctx, tx, in)
+		})
+
+	<-stalled
+	func() {
+		defer close(release)
+		restore()
+		b.pay(1, 0, 1)
+	}()
 	b.balanced()
 }

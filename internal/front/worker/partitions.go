@@ -49,6 +49,11 @@ func (w *worker) refresh(ctx context.Context) error {
 		w.Log.Warn("sekali: the worker's topic was deleted and created again; it goes on with the new one")
 		w.partitions = nil
 	}
+	for n := range min(len(w.partitions), len(w.input.Partitions), len(t.Partitions)) {
+		if t.Partitions[n].LeaderEpoch != w.input.Partitions[n].LeaderEpoch {
+			w.partitions[n].rewind() // after a restore or a failover, the log may have other records there
+		}
+	}
 	w.input = t
 	for len(w.partitions) < len(t.Partitions) {
 		w.partitions = append(w.partitions, partition{at: -1})
