@@ -60,6 +60,21 @@ func TestLeaderEpochsSendAConsumerToTheStartOfARecreatedTopic(t *testing.T) {
 	})
 }
 
+func TestAQueueReadsATopicThatIsCreatedAfterADeletion(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startBehind(t)
+		r.deleteTopic("t")
+		r.topic("jobs", 1, nil)
+		frontWant(t, "begin", r.c.BeginQueue(r.ctx, "q", "jobs"), nil)
+		frontWant(t, "append", frontAppend(r.ctx, r.c, "jobs", make([]front.Record, 2)), nil)
+
+		taken, err := r.c.Take(r.ctx, "q", "jobs", front.TakeOptions{Wait: time.Second})
+		if err != nil || len(taken.Receipts) == 0 {
+			t.Fatalf("the take got %+v and the error %v", taken, err)
+		}
+	})
+}
+
 // classicMember is the only member of the group g, and subscribes to t.
 type classicMember struct {
 	n          *node

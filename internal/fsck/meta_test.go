@@ -73,7 +73,7 @@ func servesRuled(t *testing.T, m vfs.FS, topic string) {
 	if _, denied := state.Get("acl/mallory"); allowed || !denied {
 		t.Errorf("the deleted rule is there: %v; the last one made: %v", allowed, denied)
 	}
-	if it, _ := state.Get(metaEpoch); slices.Contains([]string{"1", "2"}, string(it.Value)) {
+	if it, _ := state.Get(metaEpoch); slices.Contains([]string{"1", "2", "3"}, string(it.Value)) {
 		t.Errorf("epoch %s is given out again", it.Value)
 	}
 	const unlimited = `{"retention.bytes":"-1","retention.ms":"-1"}` // a lost change may have raised the default
@@ -100,7 +100,8 @@ func TestRepairMeta(t *testing.T) {
 		{"creation", "ledger", hit(t, was, "ledger", 0)},
 		{"and a torn end", "ledger", torn},
 		{"header", "ledger", hit(t, was, "SKML", 0)},
-		{"last epoch", "ledger", hit(t, was, metaEpoch, 1)},
+		{"epoch after a deletion", "ledger", hit(t, was, metaEpoch, 1)},
+		{"last epoch", "ledger", hit(t, was, metaEpoch, 2)},
 		{"creation before growth", "grown", hit(t, was, `topic/grown`, 0)},
 		{"end of a deletion", "again", hit(t, was, "topic/again", 3)},
 		{"end of a deletion and creation", "again", hit(t, was, "topic/again", 3, 5)},

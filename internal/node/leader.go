@@ -34,13 +34,15 @@ func (n *Node) Leader(tp store.TP, epoch int32) (*plog.Log, int32, *kerr.Error) 
 		return nil, -1, kerr.UnknownTopicOrPartition
 	}
 
-	log, own := t.Partitions[tp.Partition], n.epoch
+	log, own := t.Partitions[tp.Partition], int32(-1)
 	if n.member != nil {
 		l, code := n.Led(t, tp.Partition)
 		if code != nil {
 			return log, -1, code
 		}
 		log, own = l.Log, l.Epoch
+	} else if log != nil {
+		own = log.Epoch()
 	}
 
 	switch {
