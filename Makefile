@@ -116,9 +116,10 @@ check: ## the rules of the house, the documented Go names and the module file
 	$(GO) build ./internal/testkit/documented
 	$(GO) mod tidy -diff
 
-lint: check ## the rules of the house, go vet, and golangci-lint on the files added after the release
+lint: check ## the rules of the house, go vet, golangci-lint on the files added after the release, and deadcode
 	$(GO) vet ./...
 	./.ci/lint
+	./.ci/deadcode
 
 fuzz-smoke: ## every fuzz target for FUZZTIME, one after the other; or those whose file or name matches ONLY
 	./fuzz/smoke.sh $(FUZZTIME) '$(ONLY)'
