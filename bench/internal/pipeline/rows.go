@@ -39,6 +39,9 @@ var (
 		{nodesCPU, ours, release, goal.Bound{}},
 	}
 
+	// This target is set for 0.8.0, whose slots wait for each take and each commit.
+	takesAhead = []comparison{{perSecond, ours, release, goal.AtLeast(20)}}
+
 	// Memory is compared at a fixed rate, since a faster side has more ids to remember.
 	noMoreMemory = []comparison{
 		{nodeMemory, ours, release, goal.AtMost(1.05)},
@@ -65,6 +68,7 @@ type row struct {
 // small one would hold back a side whose commits are slow.
 var rows = []row{
 	{"work-8", load{jobs: 8, backlog: 200}, workSides, noLoss},
+	{"work-8-deep", load{jobs: 8, backlog: 4000}, workSides, takesAhead},
 	{"work-256", load{jobs: 256, backlog: 4000}, workSides, noLoss},
 	{"work-1024", load{jobs: 1024, backlog: 8000}, workSides, noLoss},
 	{"work-2048", load{jobs: 2048, backlog: 16_000}, workSides, cheapJobs},

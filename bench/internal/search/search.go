@@ -57,7 +57,8 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 	}
 	for round := range b.Rounds {
 		for _, topic := range suite.InTurn(round, "small", "large") {
-			if err := errors.Join(b.scan(ctx, round, topic), b.lookUp(topic)); err != nil {
+			err := errors.Join(b.scan(ctx, round, topic, literal), b.scan(ctx, round, topic, expression), b.lookUp(topic))
+			if err != nil {
 				return false, err
 			}
 		}
@@ -87,17 +88,34 @@ func (b *bench) fill(ctx context.Context, topic string) error {
 	return sent.Err()
 }
 
+// pattern is a kind of search for one payment.
+type pattern struct {
+	name   string
+	of     func(payment string) string
+	grep   string // the flag with which grep reads it
+	target float64
+}
+
+var (
+	literal = pattern{"literal", func(id string) string { return id }, "-F", 1}
+	// Only the literal in its middle lets a search pass over batches.
+	expression = pattern{"expression", func(id string) string { return "[a-z]+" + id[len("pay"):] + "." }, "-E", 4}
+)
+
+func (p pattern) ours() string { return "sekali consume --grep, " + p.name }
+func (p pattern) peer() string { return "kcat into grep, " + p.name }
+
 // scan has each tool read the whole topic for one record.
-func (b *bench) scan(ctx context.Context, round int, topic string) error {
+func (b *bench) scan(ctx context.Context, round int, topic string, p pattern) error {
 	wanted, peak := payment(b.records[topic]-1), filepath.Join(b.brokers.Home, "peak")
 	lines := map[string]string{
-		"sekali consume --grep": `"$0" consume -b $1 $2 --grep $3`,
-		"kcat into grep":        "kcat -C -q -e " + kcatTuning + " -b $1 -t $2 | LC_ALL=C grep -F $3",
+		p.ours(): `"$0" consume -b $1 $2 --grep "$3"`,
+		p.peer(): "kcat -C -q -e " + kcatTuning + " -b $1 -t $2 | LC_ALL=C grep " + p.grep + ` "$3"`,
 	}
-	for _, tool := range suite.InTurn(round, "sekali consume --grep", "kcat into grep") {
+	for _, tool := range suite.InTurn(round, p.ours(), p.peer()) {
 		began := time.Now()
 		out, err := exec.CommandContext(ctx, "time", "-f", "%M", "-o", peak,
-			"sh", "-c", lines[tool], b.Sekali, b.brokers.Addrs()[0], topic, wanted).CombinedOutput()
+			"sh", "-c", lines[tool], b.Sekali, b.brokers.Addrs()[0], topic, p.of(wanted)).CombinedOutput()
 		if err != nil || strings.Count(string(out), wanted) != 1 {
 			return errors.Join(fmt.Errorf("%s did not find the one record: %.500s", tool, out), err)
 		}
@@ -135,17 +153,22 @@ func (b *bench) publish(mib int) (met bool, _ error) {
 	growth := func(what, unit string) []float64 {
 		return suite.Ratios(of(what, unit, "large"), of(what, unit, "small"))
 	}
+	rate := func(p pattern) goal.Result {
+		return goal.AtLeast(p.target).Judge(p.name, "rate in the large topic against kcat into grep",
+			suite.Ratios(of(p.ours(), "MiB/s", "large"), of(p.peer(), "MiB/s", "large")))
+	}
 	results := []goal.Result{
-		goal.AtLeast(1).Judge("text", "rate in the large topic against kcat into grep",
-			suite.Ratios(of("sekali consume --grep", "MiB/s", "large"), of("kcat into grep", "MiB/s", "large"))),
-		goal.AtMost(1.2).Judge("text", "peak memory, large topic against small", growth("sekali consume --grep", "peak MiB")),
+		rate(literal),
+		rate(expression),
+		goal.AtMost(1.2).Judge(literal.name, "peak memory, large topic against small", growth(literal.ours(), "peak MiB")),
 		goal.AtMost(2).Judge("id", "time of a lookup, large topic against small", growth("lookup by id over HTTP", "ms")),
 	}
 	met = !slices.ContainsFunc(results, func(r goal.Result) bool { return r.Verdict != goal.Met })
 	return met, b.Publish("Finding a record", func(w io.Writer) {
 		goal.NewRun("make bench-search", b.Sekali, results).Table(w)
 		fmt.Fprintf(w, "\nThe large topic has %d MiB and the small one a tenth, in %d partitions of uncompressed 1 KiB "+
-			"records in the page cache.\nThe pattern is a literal that one record contains. Memory is the client's.\n"+
+			"records in the page cache.\nOne record contains the literal. The expression has a part of it between "+
+			"`[a-z]+` and a dot.\nMemory is the client's. "+
 			"kcat runs with `%s`.\n\n%s", mib, partitions, kcatTuning, b.figures.Table([]string{"small", "large"}))
 	})
 }

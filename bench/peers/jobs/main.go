@@ -1,5 +1,5 @@
 // Command jobs measures DB.Work beside queues in PostgreSQL and in Redis. Every side flushes each delivery and each
-// confirmation before it responds, and a job's slot is free only then. Run it with make bench-queue.
+// confirmation before it responds. Run it with make bench-queue.
 package main
 
 import (
@@ -19,12 +19,15 @@ import (
 type load struct {
 	jobs      int // at once
 	hasOutput bool
-	target    float64 // of sekali's rate, against the better peer
+	target    float64       // of sekali's rate, against the better peer
+	takes     time.Duration // the work of a job
 }
 
 var loads = []load{
-	{1, false, 1}, {16, false, 1.2}, {256, false, 2},
-	{1, true, 0.25}, {16, true, 0.45}, {256, true, 1.2},
+	{jobs: 1, target: 1}, {jobs: 16, target: 1.2}, {jobs: 256, target: 2},
+	{jobs: 1, hasOutput: true, target: 0.25},
+	{jobs: 16, hasOutput: true, target: 0.45},
+	{jobs: 256, hasOutput: true, target: 1.2},
 }
 
 // bytesTarget is the most that a job may move over the network.
@@ -67,7 +70,7 @@ func run(ctx context.Context, args []string) (met bool, err error) {
 	b := &bench{Options: suite.Options{Rounds: 3, Turn: 800 * time.Millisecond, Page: "bench/results/jobs.md"}}
 	b.Flags.StringVar(&b.released, "released", "", "another daemon, for a further side")
 
-	rows := []string{partitionsRow}
+	rows := []string{partitionsRow, defaultsRow}
 	for _, l := range loads {
 		rows = append(rows, l.String())
 	}
@@ -84,6 +87,12 @@ func run(ctx context.Context, args []string) (met bool, err error) {
 
 	if chosen.MatchString(partitionsRow) {
 		if err := b.measurePartitions(ctx); err != nil {
+			return false, err
+		}
+	}
+
+	if chosen.MatchString(defaultsRow) {
+		if err := errors.Join(b.measureDefaults(ctx, 1), b.measureDefaults(ctx, 3)); err != nil {
 			return false, err
 		}
 	}
@@ -179,10 +188,12 @@ Bytes are all of the loopback device, so those of three nodes include replicatio
 
 sekali's backlog has a batch for each record (single) or batches of 1 MB (bulk), in one partition of one node. Ordered
 queues have %d keys. The sides with many partitions are bulk and ordered. The rows "partitions" are plain-16 on one node,
-without order.
+without order. The rows "defaults" leave Jobs unset, in an ordered queue of 6 partitions, and each job stores an output.
+Their bare calls are goroutines that only sleep.
 
 PostgreSQL has its defaults, and takes with SKIP LOCKED. Redis has a stream, a consumer group and appendfsync always.
-Their worker takes as many jobs as it has free slots, and confirms each alone; one that batches its confirmations
-would be faster. Neither keeps an order by key, and Redis also stores the output of a worker that has lost its job.
+Their worker takes as many jobs as it has free slots, and confirms each alone before its slot is free. One that took
+ahead and batched its confirmations, as sekali's does, would be faster. Neither keeps an order by key, and Redis also
+stores the output of a worker that has lost its job.
 `, valueBytes, b.Rounds, b.Turn, keys)
 }
