@@ -70,7 +70,7 @@ func TestStoredSettingsThatCannotBe(t *testing.T) {
 	n := startNode(t)
 	put := func(map[string]string) (map[string]string, error) {
 		return map[string]string{"num.partitions": "3", "gone.setting": "1", "log.retention.ms": "x",
-			"max.connections": "9"}, nil
+			"max.connection.creation.rate": "many", "log.local.retention.ms": "-3", "max.connections": "9"}, nil
 	}
 	if err := n.store.UpdateBroker("", put); err != nil {
 		t.Fatal(err)
@@ -82,7 +82,9 @@ func TestStoredSettingsThatCannotBe(t *testing.T) {
 	if got := n.settings.Current().ConnsMax; got != 9 {
 		t.Errorf("max.connections is %d, want 9", got)
 	}
-	for _, name := range []string{"num.partitions", "gone.setting", "log.retention.ms"} {
+	for _, name := range []string{
+		"num.partitions", "gone.setting", "log.retention.ms", "max.connection.creation.rate", "log.local.retention.ms",
+	} {
 		if said := lines.with("setting", name); len(said) != 1 {
 			t.Errorf("%s: log lines %v, want one", name, said)
 		}
