@@ -433,16 +433,20 @@ func TestRejectDropsWhereNobodyAskedToKeep(t *testing.T) {
 }
 
 func TestWorkRunsNoJobAtALevelThatMayRejectItsVerdict(t *testing.T) {
-	inBubble(t, func(d *desk) {
-		d.ensure()
-		d.put(0, "a")
+	for _, level := range []string{"4", "5"} {
+		inBubble(t, func(d *desk) {
+			d.put(0, "a")
 
-		err := d.db.Work(d.ctx, "q", "in", sekali.WorkOptions{}, func(context.Context, *sekali.Job) error {
-			d.t.Error("a job runs")
-			return nil
-		})
-		d.fails(err, errors.ErrUnsupported)
-	}, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", "5"))
+			ctx, cancel := context.WithCancel(d.ctx)
+			defer cancel()
+			err := d.db.Work(ctx, "q", "in", sekali.WorkOptions{}, func(context.Context, *sekali.Job) error {
+				d.t.Errorf("a job runs at level %s", level)
+				cancel()
+				return nil
+			})
+			d.fails(err, errors.ErrUnsupported)
+		}, sekalitest.Nodes(3), sekalitest.Set("sekali.cluster.level.max", level))
+	}
 }
 
 func TestAQueueServesOnlyItsTopic(t *testing.T) {

@@ -136,10 +136,16 @@ func (h *held) outcome(v Verdict, resp *kmsg.ShareAcknowledgeResponse) *Error {
 	return err
 }
 
-// CheckVerdicts fails if the broker is known to take delays, but may reject Postpone, SetAside and GiveUp, as 0.4.0
-// does. A job would then run again before the time that it has named.
+// CheckVerdicts fails if the broker may reject Postpone, SetAside and GiveUp, as 0.4.0 and earlier releases do. A job
+// would then run again although it was rejected, or before the time that it has named. It leaves a lasting error of
+// the topic, such as its absence, to Take.
 func (c Caller) CheckVerdicts(ctx context.Context, topic string) error {
-	if to, _, err := c.route(ctx, topic); err == nil && to.Delays && !to.QueueRules {
+	to, _, err := c.route(ctx, topic)
+	if Temporary(err.orNil()) {
+		return err
+	}
+
+	if err == nil && !to.QueueRules && !to.AwaitsLevel {
 		return &Error{Kind: ErrRejected, Cause: errors.ErrUnsupported,
 			Message: "a worker needs feature level 6; upgrade every node, and see sekali cluster status"}
 	}

@@ -32,6 +32,7 @@ type Topic struct {
 	Held          bool  // retention by time waits for a queue
 	QueueRules    bool  // queues take the settings of feature.QueueRules
 	Trials        bool  // queues take claims that are trials
+	AwaitsLevel   bool  // the cluster is new, and has no feature level yet
 }
 
 // Partition says where a partition is. Leader is -1 if it has none.
@@ -62,6 +63,7 @@ func describe(t *kmsg.MetadataResponseTopic) (Topic, bool) {
 	out.RetentionMs, out.Delays = fronttag.RetentionOf(&t.UnknownTags), fronttag.Delays(&t.UnknownTags)
 	out.QueueRules = fronttag.QueueRules(&t.UnknownTags)
 	out.Trials = fronttag.Trials(&t.UnknownTags)
+	out.AwaitsLevel = fronttag.AwaitsLevel(&t.UnknownTags)
 	out.Held = fronttag.QueueHold(&t.UnknownTags)
 	for i, p := range t.Partitions { // a sekali broker lists them in order
 		out.Partitions[i] = Partition{p.Leader, p.LeaderEpoch, p.Replicas, p.ISR}

@@ -45,6 +45,12 @@ func LevelOf(tags *kmsg.Tags) int {
 	return 0
 }
 
+// AwaitsLevel reports whether the node is of a new cluster that has no feature level yet.
+func AwaitsLevel(tags *kmsg.Tags) bool {
+	_, told := findNumber(tags, levelTag)
+	return told && LevelOf(tags) == 0
+}
+
 // Delays reports whether, by LevelOf, queues obey the time that a record names.
 func Delays(tags *kmsg.Tags) bool { return LevelOf(tags) >= delaysLevel }
 

@@ -37,3 +37,17 @@ func FuzzLevel(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlyANewClusterAwaitsItsLevel(t *testing.T) {
+	if AwaitsLevel(new(kmsg.Tags)) {
+		t.Error("a node that tells no level awaits one")
+	}
+
+	for level, want := range map[int]bool{0: true, 4: false} {
+		var tags kmsg.Tags
+		AttachLevel(&tags, level)
+		if got := AwaitsLevel(&tags); got != want {
+			t.Errorf("at level %d: %v, want %v", level, got, want)
+		}
+	}
+}

@@ -110,7 +110,7 @@ func Run(ctx context.Context, c Config) error {
 	err := w.retry(w.taking, func() error { return w.open(w.taking, first, txnTimeout) })
 	w.giveBack(first)
 	if err == nil {
-		err = w.Caller.CheckVerdicts(w.taking, w.Topic)
+		err = w.retry(w.taking, func() error { return w.Caller.CheckVerdicts(w.taking, w.Topic) })
 	}
 
 	for err == nil {
