@@ -37,16 +37,16 @@ func newHeldLists(s *Server) *hold.Lists {
 		return errors.Join(s.store.Apply(ctx, false, edits...)...)
 	}
 
-	noQueues := func() []string {
+	mistaken := func() map[string]bool {
 		if cluster.LevelOf(s.topology.View()) < feature.Named(feature.GroupHolds).Level {
 			return nil
 		}
-		return s.settings.NoQueues()
+		return s.settings.MistakenHolds()
 	}
 
 	return hold.NewLists(hold.ListConfig{
 		Clock: s.clk, Log: s.log, Groups: s.settings.HoldingGroups, Reads: reads, Edit: edit,
-		NoQueues: noQueues,
+		Mistaken: mistaken,
 		Exists:   func(topic string) bool { return s.store.Catalog().ByName[topic] != nil },
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/front"
 	"sekali/internal/share"
@@ -64,6 +65,25 @@ func TestAQueuesHoldWorksForAConsumerGroup(t *testing.T) {
 			if grouphold.Of(settings).Has("t") != isGroup || (settings[share.HoldSetting] == "") != isGroup {
 				t.Errorf("%s has the settings %v", id, settings)
 			}
+		}
+	})
+}
+
+func TestAQueuesHoldOutlastsTheConsumerGroupThatHadItsName(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startBehind(t)
+		r.add(0, 0)
+		r.commit("g", 1)
+		frontWant(t, "the hold", r.c.ConfigureGroup(r.ctx, "g", map[string]string{share.HoldSetting: "true"}), nil)
+		time.Sleep(3 * time.Second)
+
+		call[*kmsg.DeleteGroupsResponse](t, r.dial(), &kmsg.DeleteGroupsRequest{Groups: []string{"g"}})
+		_, err := r.c.Take(r.ctx, "g", "t", front.TakeOptions{})
+		frontWant(t, "take", err, nil)
+		time.Sleep(3 * time.Second)
+
+		if settings := r.store.GroupConfig("g"); settings[share.HoldSetting] != "true" || grouphold.On(settings) {
+			t.Errorf("the queue has the settings %v", settings)
 		}
 	})
 }

@@ -28,8 +28,8 @@ type holderCache struct {
 type holders struct {
 	byTopic  map[[16]byte][]string // the queues, and then the consumer groups
 	groups   map[string]grouphold.Hold
-	unlisted bool     // one of the groups has no list of topics yet
-	noQueues []string // see NoQueues
+	unlisted bool            // one of the groups has no list of topics yet
+	mistaken map[string]bool // see MistakenHolds
 }
 
 // holder is a queue with share.HoldSetting.
@@ -56,10 +56,10 @@ func (st *Live) HoldingGroups() map[string]grouphold.Hold {
 	return nil
 }
 
-// NoQueues is hold.ListConfig.NoQueues.
-func (st *Live) NoQueues() []string {
+// MistakenHolds is hold.ListConfig.Mistaken.
+func (st *Live) MistakenHolds() map[string]bool {
 	if all := st.currentHolders(); all != nil {
-		return all.noQueues
+		return all.mistaken
 	}
 	return nil
 }
@@ -108,11 +108,11 @@ func (st *Live) currentHolders() *holders {
 }
 
 func (c *holderCache) lookUp(spares *spare.Records) *holders {
-	all := &holders{byTopic: map[[16]byte][]string{}, groups: map[string]grouphold.Hold{}}
+	all := &holders{byTopic: map[[16]byte][]string{}, groups: map[string]grouphold.Hold{}, mistaken: map[string]bool{}}
 	for _, h := range c.queues {
 		record := spares.Get(h.id)
 		if record == nil && !c.groups[h.id].On {
-			all.noQueues = append(all.noQueues, h.id)
+			all.mistaken[h.id] = false
 		}
 
 		for topic := range h.topics(record, c.catalog) {
@@ -122,7 +122,8 @@ func (c *holderCache) lookUp(spares *spare.Records) *holders {
 
 	for _, id := range slices.Sorted(maps.Keys(c.groups)) {
 		if spares.Get(id) != nil {
-			continue // a queue has taken the name, and goes by its own setting
+			all.mistaken[id] = true // a queue has taken the name
+			continue
 		}
 
 		h := c.groups[id]

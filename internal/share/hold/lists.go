@@ -26,9 +26,9 @@ type ListConfig struct {
 	Log   *slog.Logger
 	// Groups returns the consumer groups that hold retention back. It does not block, and the result must not be modified.
 	Groups func() map[string]grouphold.Hold
-	// NoQueues returns the groups that have a queue's hold and no other, but are no queue. It does not block, and
-	// may be nil.
-	NoQueues func() []string
+	// Mistaken has true for the queues with a consumer group's hold, and false for the other groups that have only a
+	// queue's. It does not block, and may be nil. The result must not be modified.
+	Mistaken func() map[string]bool
 	// Reads is group.Manager.Reads. It gives NOT_COORDINATOR for a group of another node.
 	Reads func(group string, done func(topics []string, code *kerr.Error))
 	// Exists reports whether a topic does.

@@ -1,6 +1,7 @@
 package hold
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -10,15 +11,16 @@ import (
 	"sekali/internal/share/grouphold"
 )
 
-// convertMistaken gives a consumer group's hold to those of this node's consumer groups that have a queue's. The node
-// that takes the request cannot: only a group's coordinator knows its kind, and the group may not exist yet.
+// convertMistaken gives this node's groups the hold of their own kind in place of the other kind's. The node that takes
+// the request cannot: only a group's coordinator knows its kind, and a name may pass from one kind to the other.
 func (l *Lists) convertMistaken(ctx context.Context) {
-	if l.c.NoQueues == nil {
+	if l.c.Mistaken == nil {
 		return
 	}
 
-	reads, _ := l.ask(ctx, l.c.NoQueues())
-	maps.DeleteFunc(reads, func(_ string, topics []string) bool { return len(topics) == 0 })
+	isQueue := l.c.Mistaken()
+	reads, _ := l.ask(ctx, slices.Collect(maps.Keys(isQueue)))
+	maps.DeleteFunc(reads, func(id string, topics []string) bool { return len(topics) == 0 && !isQueue[id] })
 	if len(reads) == 0 {
 		return
 	}
@@ -26,19 +28,26 @@ func (l *Lists) convertMistaken(ctx context.Context) {
 	ctx, cancel := clock.WithTimeout(ctx, l.c.Clock, stepWait)
 	defer cancel()
 
-	// The next update lists the topics, and until then the hold covers all.
 	groups := slices.Sorted(maps.Keys(reads))
-	err := l.c.Edit(ctx, groups, func(_ string, settings map[string]string) {
-		if value, has := settings[share.HoldSetting]; has && !grouphold.On(settings) {
-			settings[grouphold.EnableSetting] = value
-			delete(settings, share.HoldSetting)
-		}
-	})
+	err := l.c.Edit(ctx, groups, func(id string, settings map[string]string) { convert(settings, isQueue[id]) })
 	if err != nil { // the next round tries again
 		return
 	}
 
 	for _, id := range groups {
-		l.c.Log.Info("a consumer group's "+share.HoldSetting+" has become "+grouphold.EnableSetting, "group", id)
+		l.c.Log.Info("a group's retention hold is now the setting for its kind", "group", id, "queue", isQueue[id])
+	}
+}
+
+// convert replaces the hold of the other kind. A queue's own setting stands, since the other one is the older.
+func convert(settings map[string]string, isQueue bool) {
+	switch own := settings[share.HoldSetting]; {
+	case isQueue && grouphold.On(settings):
+		settings[share.HoldSetting] = cmp.Or(own, "true")
+		delete(settings, grouphold.EnableSetting)
+		delete(settings, grouphold.TopicsSetting)
+	case !isQueue && own != "" && !grouphold.On(settings):
+		settings[grouphold.EnableSetting] = own // until the next update lists the topics, the hold covers all
+		delete(settings, share.HoldSetting)
 	}
 }
