@@ -125,17 +125,30 @@ func TestAppendsStayOnceAndInOrderThroughFaults(t *testing.T) {
 
 // simulated runs a node in this process on a disk in memory.
 func simulated(t *testing.T, disk vfs.FS) *bed {
+	b := &bed{t: t, ctx: t.Context()}
+	b.serve(configOn(disk))
+	return b
+}
+
+// configOn is the configuration of a silent broker without listeners.
+func configOn(disk vfs.FS) broker.Config {
 	config := broker.Defaults()
 	config.Listeners, config.Admin, config.Log = nil, "", slog.New(slog.DiscardHandler)
 	config.Store.FS, config.Store.Dir = disk, "/data"
-	server, err := broker.Open(t.Context(), config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	return config
+}
+
+// serve starts a broker and makes it the bed's database.
+func (b *bed) serve(config broker.Config) *broker.Server {
+	b.t.Helper()
+	server, err := broker.Open(b.ctx, config)
+	b.is("open", err, nil)
+
 	served := server.Start()
-	return &bed{t: t, ctx: t.Context(), DB: sekali.Serve(server, config.Log, func() error {
+	b.DB = sekali.Serve(server, config.Log, func() error {
 		return errors.Join(server.Shutdown(context.Background()), <-served)
-	})}
+	})
+	return server
 }
 
 func TestAppendsInProcessSurviveAPowerCut(t *testing.T) {

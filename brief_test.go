@@ -1,10 +1,7 @@
 package sekali_test
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"log/slog"
 	"path"
 	"strconv"
 	"strings"
@@ -19,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"sekali"
-	"sekali/internal/broker"
 	"sekali/internal/clock"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
@@ -65,9 +61,8 @@ type briefProgram struct {
 
 func (p *briefProgram) start(day int) {
 	p.clock = &bootClock{Clock: clock.Real(), booted: time.Date(2030, 1, day, 9, 0, 0, 0, time.UTC).UnixMilli()}
-	config := broker.Defaults()
-	config.Listeners, config.Admin, config.Log = nil, "", slog.New(slog.DiscardHandler)
-	config.Store.FS, config.Store.Dir, config.Clock = p.disk, "/data", p.clock
+	config := configOn(p.disk)
+	config.Clock = p.clock
 	for name, value := range map[string]string{
 		"producer.id.expiration.ms":            livesInMs(producerLives),
 		"transactional.id.expiration.ms":       livesInMs(txnIDLives),
@@ -78,12 +73,7 @@ func (p *briefProgram) start(day int) {
 		p.is(name, config.Set(name, value), nil)
 	}
 
-	server, err := broker.Open(p.ctx, config)
-	p.is("open", err, nil)
-	served := server.Start()
-	p.DB = sekali.Serve(server, config.Log, func() error {
-		return errors.Join(server.Shutdown(context.Background()), <-served)
-	})
+	p.serve(config)
 }
 
 func (p *briefProgram) stop() {

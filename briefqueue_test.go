@@ -2,8 +2,6 @@ package sekali_test
 
 import (
 	"context"
-	"errors"
-	"log/slog"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -45,9 +43,8 @@ func withCronJob(t *testing.T, values []string, test func(*cronJob)) {
 }
 
 func (p *cronJob) start() {
-	config := broker.Defaults()
-	config.Listeners, config.Admin, config.Log = nil, "", slog.New(slog.DiscardHandler)
-	config.Store.FS, config.Store.Dir, config.Clock = p.disk, "/data", clock.Real()
+	config := configOn(p.disk)
+	config.Clock = clock.Real()
 	for name, value := range map[string]string{
 		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1", "sekali.wal": "false",
 		"transaction.two.phase.commit.enable": "true",
@@ -55,15 +52,8 @@ func (p *cronJob) start() {
 		p.is(name, config.Set(name, value), nil)
 	}
 
-	server, err := broker.Open(p.ctx, config)
-	p.is("open", err, nil)
-	served := server.Start()
+	p.server = p.serve(config)
 	synctest.Wait()
-
-	p.server = server
-	p.DB = sekali.Serve(server, config.Log, func() error {
-		return errors.Join(server.Shutdown(context.Background()), <-served)
-	})
 }
 
 // restart ends the run cleanly, and begins the next after a pause.

@@ -79,11 +79,7 @@ func (b *bed) read(from sekali.Position, o sekali.ReadOptions) (values string, n
 	b.t.Helper()
 	page, err := b.Read(b.ctx, from, o)
 	b.is("read", err, nil)
-	var all []string
-	for _, r := range page.Records {
-		all = append(all, string(r.Value))
-	}
-	return strings.Join(all, " "), page.Next.Offset
+	return valuesOf(page), page.Next.Offset
 }
 
 // has checks the committed values of partition 0, once it has no open transaction.

@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sekali"
-	"sekali/internal/broker"
 	"sekali/internal/storage/store"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
@@ -55,12 +54,7 @@ func (d *smallDisk) start() {
 	d.is("config", err, nil)
 	config.Store.FS = d.disk
 
-	server, err := broker.Open(d.ctx, config)
-	d.is("open", err, nil)
-	served := server.Start()
-	d.DB = sekali.Serve(server, config.Log, func() error {
-		return errors.Join(server.Shutdown(context.Background()), <-served)
-	})
+	d.serve(config)
 }
 
 func (d *smallDisk) append(count, size int) error {

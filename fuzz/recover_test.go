@@ -30,11 +30,11 @@ func FuzzRecover(f *testing.F) {
 	f.Fuzz(func(t *testing.T, whole, mark uint8, tail, offset, time, txn []byte, from int64, holes bool) {
 		log := append(logOf(int(whole%40)), resum(slices.Clone(tail))...)
 		fs := vfs.NewMem()
-		noError(t, fs.MkdirAll(recoverDir, 0o755))
+		must(t, fs.MkdirAll(recoverDir, 0o755))
 		for suffix, content := range map[string][]byte{
 			segment.LogSuffix: log, segment.IndexSuffix: offset, segment.TimeSuffix: time, segment.TxnSuffix: txn,
 		} {
-			noError(t, vfs.WriteFileAtomic(fs, recoverDir, segment.Name(0, suffix), content))
+			must(t, vfs.WriteFileAtomic(fs, recoverDir, segment.Name(0, suffix), content))
 		}
 		sc := segment.Scan{From: from, Mark: int64(mark % 64), Last: true}
 		if holes {
@@ -45,8 +45,8 @@ func FuzzRecover(f *testing.F) {
 			return
 		}
 		size, next := s.Size(), s.NextOffset()
-		noError(t, s.Sync())
-		noError(t, s.Seal())
+		must(t, s.Sync())
+		must(t, s.Seal())
 		kept := logBytes(t, fs)
 		if int64(len(kept)) != size || !bytes.Equal(kept, log[:size]) {
 			t.Fatalf("%d bytes kept of %d are no prefix", len(kept), len(log))
@@ -92,7 +92,7 @@ func recoverOnce(t *testing.T, fs vfs.FS, sc segment.Scan, whole uint8, log []by
 		t.Fatalf("next offset %d, mark %d, %d whole batches", next, sc.Mark, whole)
 	}
 	end, err := segment.Written(bytes.NewReader(log), int64(len(log))) // zeros behind it are not told
-	noError(t, err)
+	must(t, err)
 	if cut.Bytes > 0 && s.Size()+cut.Bytes != end {
 		t.Fatalf("%+v of %d bytes leaves %d", cut, end, s.Size())
 	}
@@ -124,15 +124,15 @@ func walkLog(t *testing.T, kept []byte, next int64, holes bool) {
 
 func freshIndex(t *testing.T, fs vfs.FS, kept []byte) {
 	offsets, times, err := segment.Reindex(bytes.NewReader(kept), 0, int64(len(kept)), 0)
-	noError(t, err)
+	must(t, err)
 	for suffix, want := range map[string][]byte{segment.IndexSuffix: offsets, segment.TimeSuffix: times} {
 		got, err := vfs.ReadFile(fs, recoverDir+"/"+segment.Name(0, suffix))
-		noError(t, err)
+		must(t, err)
 		if !bytes.Equal(got, want) {
 			t.Fatalf("%s is not that of a fresh build", suffix)
 		}
 	}
-	noError(t, index.CheckTimeIndex(times))
+	must(t, index.CheckTimeIndex(times))
 }
 
 // logOf is a log of n batches of one record each, offsets from 0.
@@ -168,13 +168,6 @@ func segmentOptions(fs vfs.FS) segment.Options { return segment.Options{Size: 64
 
 func logBytes(t *testing.T, fs vfs.FS) []byte {
 	b, err := vfs.ReadFile(fs, recoverDir+"/"+segment.Name(0, segment.LogSuffix))
-	noError(t, err)
+	must(t, err)
 	return b
-}
-
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -26,9 +26,7 @@ func startReady(nodes ...*clusterNode) {
 // snapshot copies a part of a running node's directory, and returns what puts it back.
 func (n *clusterNode) snapshot(part string) (restore func()) {
 	from, copied := filepath.Join(n.dir, part), filepath.Join(n.t.TempDir(), "copy")
-	ok(n.t, n.cmd.Process.Signal(syscall.SIGSTOP))
-	_, err := syscall.Wait4(n.cmd.Process.Pid, nil, syscall.WUNTRACED, nil)
-	ok(n.t, err)
+	n.freeze()
 	ok(n.t, exec.Command("cp", "-a", from, copied).Run()) // os.CopyFS rejects the socket
 	ok(n.t, n.cmd.Process.Signal(syscall.SIGCONT))
 	return func() {

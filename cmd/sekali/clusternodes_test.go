@@ -27,12 +27,14 @@ func newNode(t *testing.T) (n *clusterNode, peerAddr string) {
 	return n, at.String()
 }
 
-// says runs a command that must end with the code and print the text.
-func says(t *testing.T, code int, text string, words ...string) {
+// says runs a command that must end with the code and print the text. It returns the standard output.
+func says(t *testing.T, code int, text string, words ...string) string {
 	t.Helper()
-	if got, out, errs := command("", words...); got != code || !strings.Contains(out+errs, text) {
+	got, out, errs := command("", words...)
+	if got != code || !strings.Contains(out+errs, text) {
 		t.Fatalf("%v: status %d, want %d and %q:\n%s%s", words, got, code, text, out, errs)
 	}
+	return out
 }
 
 // A single node, whose id is 0, moves to another machine and ends as a single node again.
@@ -110,12 +112,7 @@ func (n *clusterNode) issued(topic string) (epoch int32, pid int64) {
 func TestDetachFromOldMetadata(t *testing.T) {
 	t.Parallel()
 	nodes, _ := threeNodes(t)
-	for _, n := range nodes {
-		n.start()
-	}
-	for _, n := range nodes {
-		n.says(" of 3)")
-	}
+	startReady(nodes...)
 	a, copied := nodes[0], t.TempDir()
 	a.run("one\n", "produce", "orders")
 	a.run("", "cluster", "status", "--wait", "1m")

@@ -208,9 +208,7 @@ func TestFormatOfACluster(t *testing.T) {
 	home := t.TempDir()
 	ok(t, unpack(clusterSample, home))
 	for _, node := range []string{"node1", "node2", "node3"} {
-		if code, out, errs := command("", "check", filepath.Join(home, node)); code != exitOK {
-			t.Errorf("check of %s: status %d, %s%s", node, code, out, errs)
-		}
+		says(t, exitOK, "", "check", filepath.Join(home, node))
 	}
 	c := startSampleCluster(t, home)
 	if p := c.partition(); p.LeaderEpoch < 2 {
@@ -238,9 +236,5 @@ func TestFormatOfACluster(t *testing.T) {
 	if id := c.producerID(); id < 3000 { // each node had reserved 1,000
 		t.Errorf("producer id %d may have been issued before", id)
 	}
-	for _, n := range c.nodes {
-		if log := n.log.String(); strings.Contains(log, "level=ERROR") || strings.Contains(log, "founding") {
-			t.Errorf("the node does not go on where it was:\n%s", log)
-		}
-	}
+	c.wentOn()
 }

@@ -90,7 +90,7 @@ func TestConsumeFindsAnIDInARun(t *testing.T) {
 	ok(t, err)
 	run[len(run)-100] ^= 1
 	ok(t, os.WriteFile(name, run, 0o600))
-	offlineSays(t, exitFailed, "no record is lost", "check", data)
+	says(t, exitFailed, "no record is lost", "check", data)
 
 	x = sampleDaemon(t, data)
 	x.prints(`consume pay --id p3 -f %o`, "3")

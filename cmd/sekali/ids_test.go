@@ -27,13 +27,6 @@ const (
 	sendKeys = "produce pay -K : --id-from-key"
 )
 
-func offlineSays(t *testing.T, want int, says string, words ...string) {
-	t.Helper()
-	if code, out, errs := command("", words...); code != want || !strings.Contains(out+errs, says) {
-		t.Errorf("%v: status %d, want %d and %q: %s%s", words, code, want, says, out, errs)
-	}
-}
-
 func idFileOf(t *testing.T, dir string) string {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(dir, "pay-0", "sekali.ids.*"))
@@ -81,30 +74,30 @@ func TestIDsThroughTheTools(t *testing.T) {
 	data, backup, restored := t.TempDir(), filepath.Join(t.TempDir(), "b"), filepath.Join(t.TempDir(), "r")
 	x := sampleDaemon(t, data)
 	storeDuplicates(x)
-	offlineSays(t, exitOK, "", "backup", data, backup)
+	says(t, exitOK, "", "backup", data, backup)
 	x.d.stop(t)
 	if code, out, _ := command("", "check", data); code != exitOK || strings.Contains(out, "sekali.ids") {
 		t.Errorf("check: status %d: %s", code, out)
 	}
 	file := idFileOf(t, data)
-	offlineSays(t, exitOK, "header=message-id newest=true end_offset=8", "dump", file)
-	offlineSays(t, exitOK, "offset=3 digest=2e7d2c03a9507ae265ecf5b5356885a5", "dump", "--records", file)
-	offlineSays(t, exitOK, "count=0", "dump", "--records", filepath.Join(data, "pay-0", "00000000000000000000.log"))
+	says(t, exitOK, "header=message-id newest=true end_offset=8", "dump", file)
+	says(t, exitOK, "offset=3 digest=2e7d2c03a9507ae265ecf5b5356885a5", "dump", "--records", file)
+	says(t, exitOK, "count=0", "dump", "--records", filepath.Join(data, "pay-0", "00000000000000000000.log"))
 
 	sound, err := os.ReadFile(file)
 	ok(t, err)
 	ok(t, os.WriteFile(file, sound[:len(sound)-1], 0o600))
-	offlineSays(t, exitFailed, "checksum mismatch", "dump", file)
-	offlineSays(t, exitFailed, "no record is lost", "check", data)
-	offlineSays(t, exitOK, "remove "+file, "check", "--repair", "--yes", data)
-	offlineSays(t, exitOK, "", "restore", backup, restored)
+	says(t, exitFailed, "checksum mismatch", "dump", file)
+	says(t, exitFailed, "no record is lost", "check", data)
+	says(t, exitOK, "remove "+file, "check", "--repair", "--yes", data)
+	says(t, exitOK, "", "restore", backup, restored)
 	for _, dir := range []string{data, restored} {
 		x = sampleDaemon(t, dir)
 		x.feeds("c:3\nd:4\na:1\n", exitOK, sendKeys)
 		x.prints("consume pay -e", "1 2 3 4") // the last offset has no record
 		x.must("topic", "alter", "pay", "--unset", "sekali.dedup.window.ms")
 		x.d.stop(t)
-		offlineSays(t, exitOK, "", "check", dir)
+		says(t, exitOK, "", "check", dir)
 		if names, err := store.Features(vfs.OS(), dir); !slices.Contains(names, feature.MessageIDs) {
 			t.Errorf("features of %s: %v, %v", dir, names, err)
 		}
@@ -123,19 +116,19 @@ func TestRepairForgetsLostIDs(t *testing.T) {
 	b, err := os.ReadFile(log)
 	ok(t, err)
 	ok(t, os.WriteFile(log, bytes.Replace(b, []byte("damaged"), []byte("-------"), 1), 0o600))
-	offlineSays(t, exitOK, "remove "+idFileOf(t, data), "check", "--repair", "--yes", data)
+	says(t, exitOK, "remove "+idFileOf(t, data), "check", "--repair", "--yes", data)
 	x = sampleDaemon(t, data)
 	x.feeds("a:1\nd:damaged\ne:5\n", exitOK, sendKeys)
 	x.prints("consume pay -e", "1 2 3 5 damaged")
 	x.d.stop(t)
-	offlineSays(t, exitOK, "", "check", data)
+	says(t, exitOK, "", "check", data)
 
 	ok(t, os.Remove(filepath.Join(data, "sekali.meta"))) // and with it the record that the topic had ids
-	offlineSays(t, exitOK, "", "check", "--repair", "--yes", data)
+	says(t, exitOK, "", "check", "--repair", "--yes", data)
 	x = sampleDaemon(t, data)
 	x.prints("consume pay -e", "1 2 3 5 damaged")
 	x.d.stop(t)
-	offlineSays(t, exitOK, "", "check", data)
+	says(t, exitOK, "", "check", data)
 }
 
 // Neither an id header without a window nor a transaction that is not prepared changes the format.
@@ -161,11 +154,7 @@ func TestUnusedFeaturesKeepTheFormat(t *testing.T) {
 }
 
 func serveFeatures(t *testing.T, dir string) *tools {
-	words := []string{"--data", dir, "--listen", "127.0.0.1:0", "--admin", "none"}
-	for _, s := range append([]string{"transaction.two.phase.commit.enable=true"}, sampleSettings...) {
-		words = append(words, "--set", s)
-	}
-	return &tools{t, startDaemon(t, words...)}
+	return sampleDaemon(t, dir, "transaction.two.phase.commit.enable=true")
 }
 
 // fillIDSample adds to storeDuplicates a prepared transaction with the pending id d and a duplicate.
@@ -192,8 +181,8 @@ func TestFormatWithIDs(t *testing.T) {
 	}
 	dir := t.TempDir()
 	ok(t, unpack(idSample, dir))
-	offlineSays(t, exitOK, "", "check", dir)
-	offlineSays(t, exitOK, "pending_producer_id", "dump", idFileOf(t, dir))
+	says(t, exitOK, "", "check", dir)
+	says(t, exitOK, "pending_producer_id", "dump", idFileOf(t, dir))
 	x := serveFeatures(t, dir)
 	var b batch.Builder
 	b.Add(batch.Record{Key: []byte("d"), Value: []byte("4"),
@@ -207,7 +196,7 @@ func TestFormatWithIDs(t *testing.T) {
 	x.feeds("d:4\ne:5\nb:2\n", exitOK, sendKeys)
 	x.prints("consume pay -e", "1 2 3 4 5")
 	x.d.stop(t)
-	offlineSays(t, exitOK, "", "check", dir)
+	says(t, exitOK, "", "check", dir)
 	if strings.Contains(x.d.log.String(), "rebuilt from the log") {
 		t.Errorf("the id file was not used: %s", x.d.log)
 	}

@@ -37,9 +37,7 @@ func TestCommandsLogInWithOAuth(t *testing.T) {
 		text := "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=" +
 			p.URL + "/token\nsasl.oauthbearer.client.credentials.client.id=" + c.id +
 			"\nsasl.oauthbearer.client.credentials.client.secret=" + c.secret
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		ok(t, os.WriteFile(file, []byte(text), 0o600))
 		code, out, errs := command("one\n", append(strings.Fields(c.words), "-b", d.addr, "--command-config", file)...)
 		if (code == exitOK) != c.ok || !strings.Contains(out+errs, c.says) || strings.Contains(errs, c.secret) {
 			t.Errorf("%s: status %d, %q, %q", c.words, code, out, errs)

@@ -140,7 +140,7 @@ func TestSamplesOfTheRelease(t *testing.T) {
 			home := t.TempDir()
 			ok(t, unpack(sample, home))
 			for id := 1; id <= nodes; id++ {
-				offlineSays(t, exitOK, "", "check", filepath.Join(home, fmt.Sprint("node", id)))
+				says(t, exitOK, "", "check", filepath.Join(home, fmt.Sprint("node", id)))
 			}
 			if nodes == 1 {
 				needsItsRing(t, filepath.Join(home, "node1"))

@@ -118,7 +118,7 @@ func (s *sample030) fillTier() {
 		x.feeds(fmt.Sprintln(i), exitOK, "produce archive")
 		if (i+1)%archiveRecords == 0 {
 			x.must("tier", "status", "--wait", "1m")
-			offlineSays(t, exitOK, "", "backup", s.nodes[0].dir, "--to-tier")
+			says(t, exitOK, "", "backup", s.nodes[0].dir, "--to-tier")
 		}
 	}
 	until(t, s.onlyInBucket)
@@ -151,7 +151,7 @@ func bucketRestores(t *testing.T, home string) *sample030 {
 		t.Fatalf("the bucket has the backups %q: %v", backups, err)
 	}
 	ok(t, os.RemoveAll(filepath.Join(home, "node1")))
-	offlineSays(t, exitOK, "", "restore", "file://"+filepath.Join(home, "bucket"), filepath.Join(home, "node1"))
+	says(t, exitOK, "", "restore", "file://"+filepath.Join(home, "bucket"), filepath.Join(home, "node1"))
 	s := startSample030(t, portsUpTo040, home, 1, "")
 	s.tools().prints("consume archive -e", strings.Join(strings.Fields(numberLines(2*archiveRecords)), " "))
 	return s
@@ -215,7 +215,7 @@ func TestSamplesOf030(t *testing.T) {
 			home := t.TempDir()
 			ok(t, unpack(sample, home))
 			for id := 1; id <= nodes; id++ {
-				offlineSays(t, exitOK, "checked too", "check", "--tier", filepath.Join(home, fmt.Sprint("node", id)),
+				says(t, exitOK, "checked too", "check", "--tier", filepath.Join(home, fmt.Sprint("node", id)),
 					"--set", tierURL(home))
 			}
 			s := startSample030(t, portsUpTo040, home, nodes, "")

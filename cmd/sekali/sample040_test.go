@@ -217,7 +217,7 @@ func unpackSample040(t *testing.T, sample string, nodes int) (home string) {
 
 	for id := 1; id <= nodes; id++ {
 		dir := filepath.Join(home, fmt.Sprint("node", id))
-		offlineSays(t, exitOK, "checked too", "check", "--tier", dir, "--set", tierURL(home))
+		says(t, exitOK, "checked too", "check", "--tier", dir, "--set", tierURL(home))
 	}
 	return home
 }

@@ -38,13 +38,18 @@ const (
 	sendCharges = "produce charges -K : --id-from-key"
 )
 
-// sendCharges writes records whose id and value are their number. The transaction lets all enter the same run.
-func (s sample060) sendCharges(from, to int) {
+// numberedLines are the input for records whose id and value are their number.
+func numberedLines(from, to int) string {
 	var lines strings.Builder
 	for n := from; n < to; n++ {
 		fmt.Fprintf(&lines, "%d:%d\n", n, n)
 	}
-	s.tools().feeds(lines.String(), exitOK, sendCharges+" --transaction")
+	return lines.String()
+}
+
+// sendCharges writes in a transaction, which lets all records enter the same run.
+func (s sample060) sendCharges(from, to int) {
+	s.tools().feeds(numberedLines(from, to), exitOK, sendCharges+" --transaction")
 }
 
 // runsOfCharges returns the content of the runs of all nodes, by path.

@@ -84,11 +84,7 @@ const (
 
 // sendDebits writes records whose id and value are their number.
 func (s sample070) sendDebits(from, to int) {
-	var lines strings.Builder
-	for n := from; n < to; n++ {
-		fmt.Fprintf(&lines, "%d:%d\n", n, n)
-	}
-	s.tools().feeds(lines.String(), exitOK, "produce debits -K : --id-from-key")
+	s.tools().feeds(numberedLines(from, to), exitOK, "produce debits -K : --id-from-key")
 }
 
 // debitIDs describes the id files of "debits" on one node.

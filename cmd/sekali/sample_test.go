@@ -34,10 +34,10 @@ var sampleSettings = []string{
 func sampleFile(version int) string { return fmt.Sprintf("testdata/format-%d.tar.gz", version) }
 
 // sampleDaemon serves a directory with the settings of samples.
-func sampleDaemon(t *testing.T, dir string) *tools {
+func sampleDaemon(t *testing.T, dir string, further ...string) *tools {
 	t.Helper()
 	words := []string{"--data", dir, "--listen", "127.0.0.1:0", "--admin", "none"}
-	for _, s := range sampleSettings {
+	for _, s := range append(further, sampleSettings...) {
 		words = append(words, "--set", s)
 	}
 	return &tools{t, startDaemon(t, words...)}

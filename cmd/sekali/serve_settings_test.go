@@ -28,21 +28,15 @@ func TestAdvertiseFlag(t *testing.T) {
 func TestPrintedNodeID(t *testing.T) {
 	fresh, used := t.TempDir(), t.TempDir()
 	identity := "version=1\ncluster.id=c2VrYWxpLWNvbXBhdC0xMg\nnode.id=4\n"
-	if err := os.WriteFile(filepath.Join(used, store.PropertiesFile), []byte(identity), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	ok(t, os.WriteFile(filepath.Join(used, store.PropertiesFile), []byte(identity), 0o600))
 	for _, c := range [][3]string{
 		{fresh, "num.partitions=1", "1"}, {fresh, "node.id=0", "0"}, {fresh, "broker.id=7", "7"},
 		{used, "num.partitions=1", "4"}, {used, "node.id=0", "4"}, {used, "broker.id=7", "4"},
 	} {
 		conf, err := (&serveCmd{Data: c[0], Set: []string{c[1]}}).config()
-		if err != nil {
-			t.Fatal(err)
-		}
+		ok(t, err)
 		printed, err := effective(conf)
-		if err != nil {
-			t.Fatal(err)
-		}
+		ok(t, err)
 		values := map[string]string{}
 		for _, s := range printed {
 			values[s.Name] = s.Value

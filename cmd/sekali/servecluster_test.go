@@ -47,9 +47,7 @@ func threeNodes(t *testing.T) (nodes []*clusterNode, secret string) {
 		secretFile: secret + "\r\n",
 		properties: "sekali.cluster.nodes=" + list + "\nnode.id=3\nsekali.cluster.secret.file=" + secretFile,
 	} {
-		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		ok(t, os.WriteFile(name, []byte(text), 0o600))
 	}
 	nodes[0].words = append(nodes[0].words, "--cluster", list, "--node", "1", "--cluster-secret-file", secretFile)
 	nodes[1].env = []string{"SEKALI_CLUSTER_NODES=" + list, "SEKALI_NODE_ID=2", "SEKALI_CLUSTER_SECRET=" + secret}
@@ -65,9 +63,7 @@ func (n *clusterNode) start() {
 	n.cmd, n.exited, n.log = cmd, exited, &testkit.Log{}
 	cmd.Env = append(append(localcluster.Environ(), aloneVar+"="+strings.Join(n.words, " ")), n.env...)
 	cmd.Stdout, cmd.Stderr = n.log, n.log
-	if err := cmd.Start(); err != nil {
-		n.t.Fatal(err)
-	}
+	ok(n.t, cmd.Start())
 	go func() {
 		_ = cmd.Wait() // the status is read from cmd
 		close(exited)
@@ -95,9 +91,7 @@ func (n *clusterNode) says(text string) {
 
 func (n *clusterNode) signal(s syscall.Signal) {
 	n.t.Helper()
-	if err := n.cmd.Process.Signal(s); err != nil {
-		n.t.Fatal(err)
-	}
+	ok(n.t, n.cmd.Process.Signal(s))
 	if <-n.exited; s != syscall.SIGKILL && !n.cmd.ProcessState.Success() {
 		n.t.Fatalf("%v after %v:\n%s", n.cmd.ProcessState, s, n.log)
 	}
@@ -128,9 +122,7 @@ func TestServeCluster(t *testing.T) {
 
 	nodes[0].signal(syscall.SIGKILL)
 	nodes[1].run("two\n", "produce", "orders")
-	if err := os.RemoveAll(nodes[0].dir); err != nil {
-		t.Fatal(err)
-	}
+	ok(t, os.RemoveAll(nodes[0].dir))
 	nodes[0].start()
 	nodes[0].says("node 1 of 3)")
 
@@ -176,9 +168,7 @@ func TestClusterSettingsDefaults(t *testing.T) {
 	list := "127.0.0.1"
 	serve := serveCmd{ClusterFlags: clusterFlags{Cluster: &list}}
 	conf, err := serve.config()
-	if err != nil {
-		t.Fatal(err)
-	}
+	ok(t, err)
 	c, err := serve.ClusterFlags.clusterConfig(conf)
 	if err != nil || c.Heartbeat != 50*time.Millisecond || c.Election != 500*time.Millisecond ||
 		c.Quota != 256<<20 || c.NodeID != -1 {

@@ -21,9 +21,7 @@ func withInitialUser(t *testing.T, nodes ...*clusterNode) (password, client stri
 		client: "security.protocol=SASL_PLAINTEXT\nsasl.mechanisms=SCRAM-SHA-512\nsasl.username=root\n" +
 			"sasl.password=" + initialPassword,
 	} {
-		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		ok(t, os.WriteFile(name, []byte(text), 0o600))
 	}
 	for _, n := range nodes {
 		n.words = append(n.words, "--set", "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT",
@@ -110,8 +108,6 @@ func TestSingleNodeWithInitialUser(t *testing.T) {
 		n.says("is ready")
 		n.run("", "user", "list", "--command-config", client)
 		n.signal(syscall.SIGTERM)
-		if err := os.RemoveAll(password); err != nil {
-			t.Fatal(err)
-		}
+		ok(t, os.RemoveAll(password))
 	}
 }

@@ -27,13 +27,9 @@ func TestLogWithoutReader(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, w, err := os.Pipe()
-			if err != nil {
-				t.Fatal(err)
-			}
+			ok(t, err)
 			defer func() { _ = r.Close() }()
-			if err := reader(r, w); err != nil {
-				t.Fatal(err)
-			}
+			ok(t, reader(r, w))
 			d := serveAlone(t, t.TempDir(), w)
 			_ = w.Close()
 			_ = d.Process.Signal(syscall.SIGTERM)

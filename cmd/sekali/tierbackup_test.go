@@ -40,13 +40,9 @@ func (s *tieredSite) serve(dir string, backupMs int) *tools {
 		fmt.Sprint("--set=sekali.tier.backup.interval.ms=", backupMs))}
 }
 
-func (s *tieredSite) offline(want int, says string, words ...string) string {
+func (s *tieredSite) offline(want int, text string, words ...string) string {
 	s.Helper()
-	code, out, errs := command("", words...)
-	if code != want || !strings.Contains(out+errs, says) {
-		s.Fatalf("%v: status %d, want %d and %q: %s%s", words, code, want, says, out, errs)
-	}
-	return out
+	return says(s.T, want, text, words...)
 }
 
 func (s *tieredSite) glob(pattern string) []string {

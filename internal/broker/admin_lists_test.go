@@ -118,7 +118,7 @@ func TestDeletionOutlastsItsTimeout(t *testing.T) {
 	for _, name := range names {
 		n.topic(name, 1, nil)
 	}
-	c, req := n.dialClient(), &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: names, TimeoutMillis: 1}
+	c, req := n.node.dial(), &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: names, TimeoutMillis: 1}
 	if codes := entryCodes(call[kmsg.Response](t, c, req)); codes[1] != int64(kerr.RequestTimedOut.Code) {
 		t.Errorf("the codes are %v", codes)
 	}
@@ -132,7 +132,7 @@ func TestAlteredQuotaNamesTheClientFirst(t *testing.T) {
 	t.Parallel()
 	req := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
 		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user"}, {Type: "client-id"}}}}}
-	got := call[*kmsg.AlterClientQuotasResponse](t, startNode(t).dialClient(), req).Entries[0]
+	got := call[*kmsg.AlterClientQuotasResponse](t, startNode(t).node.dial(), req).Entries[0]
 	if got.ErrorCode != 0 || got.Entity[0].Type != "client-id" {
 		t.Errorf("%+v", got)
 	}

@@ -105,13 +105,9 @@ func TestASubscriberWithoutACommitSkipsNoNewerRecord(t *testing.T) {
 func TestARunningGroupAtLatestReadsAllOfAddedPartitions(t *testing.T) {
 	t.Parallel()
 	r := startPay(t)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(r.addr), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("pay"),
+	cl := franz(t, r.node, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("pay"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), kgo.MetadataMinAge(10*time.Millisecond),
 		kgo.FetchMaxWait(50*time.Millisecond), kgo.HeartbeatInterval(100*time.Millisecond))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
 
 	read := func(count int) {
 		t.Helper()

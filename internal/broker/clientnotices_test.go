@@ -247,7 +247,7 @@ func TestNoticeOfExpiringLocks(t *testing.T) {
 
 	claim := func(c *trio) {
 		x := c.producer(txnProtocols[1], "worker")
-		raw := txnClient{t: c.t, c: c.coordinator("q").dial(), id: x.id, pid: x.pid, epoch: x.epoch}
+		raw := rawProducer{t: c.t, c: c.coordinator("q").dial(), id: x.id, pid: x.pid, epoch: x.epoch}
 		req := raw.stage(x.offsets, "q", [16]byte{}, 0)
 		req.MemberID, req.Generation = share.ClaimMember, 1
 		req.Topics[0].Partitions[0].Metadata = new("1:1")

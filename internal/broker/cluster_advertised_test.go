@@ -4,7 +4,6 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestSharedAdvertisedAddressIsLogged(t *testing.T) {
@@ -13,11 +12,7 @@ func TestSharedAdvertisedAddressIsLogged(t *testing.T) {
 
 func testSharedAdvertisedAddressIsLogged(t *testing.T) {
 	c := startTrio(t, func(c *Config) { c.Listeners[0].Advertise = advertised(min(c.Cluster.NodeID, 2)) })
-	for began := time.Now(); !c.log.has("advertises the same address"); time.Sleep(time.Millisecond) {
-		if time.Since(began) > time.Minute {
-			t.Fatal("the start does not name the cause")
-		}
-	}
+	eventually(t, "the start names the cause", func() bool { return c.log.has("advertises the same address") })
 	for id, want := range map[int32]int{1: 0, 2: 1, 3: 1} {
 		var said strings.Builder
 		var found clashes

@@ -37,14 +37,7 @@ func startFreezableTrio(t *testing.T, start func(*testing.T, func(*Config)) *tri
 }
 
 // sendWaiting sends a request to node 1 on a connection of its own, and does not wait for the response.
-func (c *trio) sendWaiting(req kmsg.Request) *rawclient.Client {
-	c.t.Helper()
-	conn := c.node(1).dial()
-	if err := conn.Send(req); err != nil {
-		c.t.Fatal(err)
-	}
-	return conn
-}
+func (c *trio) sendWaiting(req kmsg.Request) *rawclient.Client { return begin(c.node(1), req) }
 
 func TestNodeWhoseDiskHangsSendsEveryClientAway(t *testing.T) {
 	t.Parallel()

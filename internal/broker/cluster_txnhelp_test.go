@@ -207,7 +207,7 @@ func (x *trioProducer) stage(group string, offset int64) {
 		})
 	}
 	x.insist("TxnOffsetCommit", func() int16 {
-		raw := txnClient{t: c.t, c: c.coordinator(group).dial(), id: x.id, pid: x.pid, epoch: x.epoch}
+		raw := rawProducer{t: c.t, c: c.coordinator(group).dial(), id: x.id, pid: x.pid, epoch: x.epoch}
 		return raw.code(raw.stage(x.offsets, group, [16]byte{}, offset))
 	})
 }

@@ -21,7 +21,7 @@ func TestAnOffsetBehindALateBatchReplacesNoLaterOne(t *testing.T) {
 
 			group := c.idOn(engine.OffsetsTopic, 2, "billing")
 			w := c.producer(p, c.idOn(engine.TxnTopic, 1, "pay"))
-			raw := txnClient{t: t, c: w.coordinator().dial(), id: w.id, pid: w.pid, epoch: w.epoch}
+			raw := rawProducer{t: t, c: w.coordinator().dial(), id: w.id, pid: w.pid, epoch: w.epoch}
 			w.add("t2")
 
 			held := make(chan func(), 1)

@@ -83,7 +83,7 @@ func (w lateWrite) send(req kmsg.Request) (resume func()) {
 }
 
 func (w lateWrite) sendOffset(offset int64) (resume func()) {
-	raw := txnClient{t: w.c.t, c: w.coordinator().dial(), id: w.id, pid: w.pid, epoch: w.epoch}
+	raw := rawProducer{t: w.c.t, c: w.coordinator().dial(), id: w.id, pid: w.pid, epoch: w.epoch}
 	if w.offsets < api.TxnCommitAdds {
 		raw.register(w.group)
 	}
@@ -138,19 +138,19 @@ func TestLateClaimFinishesNoRecordWithTheNextTransaction(t *testing.T) {
 		take()
 
 		claim := func(receipt string) *kmsg.TxnOffsetCommitRequest {
-			raw := txnClient{id: w.id, pid: w.pid, epoch: w.epoch}
+			raw := rawProducer{id: w.id, pid: w.pid, epoch: w.epoch}
 			req := raw.stage(api.TxnCommitAdds, w.group, [16]byte{}, 0)
 			req.MemberID, req.Generation = share.ClaimMember, 1
 			req.Topics[0].Partitions[0].Metadata = &receipt
 			return req
 		}
 		mustClaim := func(receipt string) {
-			raw := txnClient{t: t, c: w.c.node(2).dial()}
+			raw := rawProducer{t: t, c: w.c.node(2).dial()}
 			w.insist("the claim of "+receipt, func() int16 { return raw.code(claim(receipt)) })
 		}
 
 		// The claim is of version 2 in any case. An EndTxn of version 1 keeps the epoch, so only the guard is left.
-		raw := txnClient{t: t, c: w.coordinator().dial(), id: w.id, pid: w.pid, epoch: w.epoch}
+		raw := rawProducer{t: t, c: w.coordinator().dial(), id: w.id, pid: w.pid, epoch: w.epoch}
 		raw.register(w.group)
 		resume := w.send(claim("0:1"))
 		w.finish(false)

@@ -253,7 +253,7 @@ func TestDeposedTxnCoordinatorGivesNoOldResponse(t *testing.T) {
 		y.stage(g, 60)
 
 		c.isolate(1)
-		stager := txnClient{id: y.id, pid: y.pid, epoch: y.epoch}
+		stager := rawProducer{id: y.id, pid: y.pid, epoch: y.epoch}
 		requests := []kmsg.Request{y.endRequest(true), stager.stage(p.offsets, g, [16]byte{}, 100)}
 		var conns []*rawclient.Client
 		for _, req := range requests {

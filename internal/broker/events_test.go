@@ -6,23 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"testing"
 
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit"
 )
 
 // logLines keeps what is logged as JSON.
-type logLines struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (l *logLines) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.buf.Write(p)
-}
+type logLines struct{ testkit.Log }
 
 func (l *logLines) logger() *slog.Logger {
 	return slog.New(slog.NewJSONHandler(l, &slog.HandlerOptions{Level: slog.LevelDebug}))
@@ -30,10 +21,8 @@ func (l *logLines) logger() *slog.Logger {
 
 // with returns the lines in which key has the value.
 func (l *logLines) with(key string, value any) []map[string]any {
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	var found []map[string]any
-	for line := range bytes.Lines(l.buf.Bytes()) {
+	for line := range bytes.Lines([]byte(l.String())) {
 		m := map[string]any{}
 		if err := json.Unmarshal(line, &m); err == nil && fmt.Sprint(m[key]) == fmt.Sprint(value) {
 			found = append(found, m)

@@ -6,23 +6,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/storage/store"
-	"sekali/internal/testkit/rawclient"
 )
-
-func (n *adminNode) dialClient() *rawclient.Client {
-	n.t.Helper()
-	c, err := rawclient.Dial(n.addr)
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	n.t.Cleanup(func() { _ = c.Close() })
-	return c
-}
 
 func TestRejectedFirstBatchHoldsBackTheNextInAReopenedLog(t *testing.T) {
 	bothWays(t, func(t *testing.T, way flushWay) {
 		n := startNode(t, way.config)
-		conn := n.dialClient()
+		conn := n.node.dial()
 		n.dial().makeTopic("t", 1)
 		acknowledged(t, conn, idempotent(9, 0, 1), 0)
 		for sequence := range int32(2) {
@@ -46,7 +35,7 @@ func TestRejectedFirstBatchHoldsBackTheNextInAReopenedLog(t *testing.T) {
 
 func TestFirstBatchForAMissingTopicHoldsBackTheNext(t *testing.T) {
 	n := startNode(t)
-	conn := n.dialClient()
+	conn := n.node.dial()
 	wantError(t, "no topic", produced(t, conn, idempotent(7, 0, 1)).ErrorCode, kerr.UnknownTopicOrPartition)
 	n.dial().makeTopic("t", 1)
 	acknowledged(t, conn, idempotent(9, 0, 1), 0)

@@ -12,16 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// txnClient is a transactional producer over a raw connection.
-type txnClient struct {
-	t     *testing.T
-	c     *rawclient.Client
-	id    string
-	pid   int64
-	epoch int16
-}
-
-func newTxnClient(t *testing.T, c *rawclient.Client, id string) *txnClient {
+func newTxnClient(t *testing.T, c *rawclient.Client, id string) *rawProducer {
 	t.Helper()
 	r := kmsg.NewPtrInitProducerIDRequest()
 	r.Version, r.TransactionalID, r.TransactionTimeoutMillis = 4, &id, 60000
@@ -30,11 +21,11 @@ func newTxnClient(t *testing.T, c *rawclient.Client, id string) *txnClient {
 	if resp.ErrorCode != 0 {
 		t.Fatalf("init: code %d", resp.ErrorCode)
 	}
-	return &txnClient{t: t, c: c, id: id, pid: resp.ProducerID, epoch: resp.ProducerEpoch}
+	return &rawProducer{t: t, c: c, id: id, pid: resp.ProducerID, epoch: resp.ProducerEpoch}
 }
 
 // register adds the group's partition to the transaction.
-func (p *txnClient) register(group string) {
+func (p *rawProducer) register(group string) {
 	p.t.Helper()
 	r := kmsg.NewPtrAddOffsetsToTxnRequest()
 	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group = 3, p.id, p.pid, p.epoch, group
@@ -43,20 +34,14 @@ func (p *txnClient) register(group string) {
 	}
 }
 
-func (p *txnClient) end(version int16, commit bool) {
+func (p *rawProducer) mustEnd(version int16, commit bool) {
 	p.t.Helper()
-	r := kmsg.NewPtrEndTxnRequest()
-	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit = version, p.id, p.pid, p.epoch, commit
-	resp := call[*kmsg.EndTxnResponse](p.t, p.c, r)
-	if resp.ErrorCode != 0 {
-		p.t.Fatalf("end: code %d", resp.ErrorCode)
-	}
-	if version >= 5 {
-		p.pid, p.epoch = resp.ProducerID, resp.ProducerEpoch
+	if code := p.end(version, commit).ErrorCode; code != 0 {
+		p.t.Fatalf("end: code %d", code)
 	}
 }
 
-func (p *txnClient) stage(version int16, group string, topic [16]byte, offset int64) *kmsg.TxnOffsetCommitRequest {
+func (p *rawProducer) stage(version int16, group string, topic [16]byte, offset int64) *kmsg.TxnOffsetCommitRequest {
 	r := kmsg.NewPtrTxnOffsetCommitRequest()
 	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group = version, p.id, p.pid, p.epoch, group
 	r.Generation = -1
@@ -67,7 +52,7 @@ func (p *txnClient) stage(version int16, group string, topic [16]byte, offset in
 	return r
 }
 
-func (p *txnClient) code(r *kmsg.TxnOffsetCommitRequest) int16 {
+func (p *rawProducer) code(r *kmsg.TxnOffsetCommitRequest) int16 {
 	p.t.Helper()
 	return call[*kmsg.TxnOffsetCommitResponse](p.t, p.c, r).Topics[0].Partitions[0].ErrorCode
 }
@@ -98,7 +83,7 @@ func TestStagedOffsets(t *testing.T) {
 			if v >= 5 {
 				end = 5
 			}
-			p.end(end, commit)
+			p.mustEnd(end, commit)
 			if commit {
 				want = offset
 			}
@@ -126,7 +111,7 @@ func TestStagedOffsetsSurviveRestart(t *testing.T) {
 		t.Fatalf("%+v", at)
 	}
 	p.c = c
-	p.end(5, true)
+	p.mustEnd(5, true)
 	if at := position(t, c, "g", "t1", 0, true); at.Offset != 42 {
 		t.Fatalf("%+v", at)
 	}

@@ -24,7 +24,7 @@ func TestTakeoverHasSpaceOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem()
 	disk.SetCapacity(64 << 20)
-	c, end := startNodeOn(t, disk, func(c *Config) { c.Store.KeepFree = true }).dialClient(), int64(0)
+	c, end := startNodeOn(t, disk, func(c *Config) { c.Store.KeepFree = true }).node.dial(), int64(0)
 	if code := createMirrored(t, c, "t"); code != 0 || obstructionAt(t, c).DiskFull {
 		t.Fatalf("code %d, or the empty disk is full", code)
 	}

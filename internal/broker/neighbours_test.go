@@ -47,8 +47,7 @@ func TestTransactionOfAnother(t *testing.T) {
 	s.allow("bob", auth.Read, auth.Group, "g")
 	write := func(who string, x *rawProducer, seq int32, want int16) {
 		t.Helper()
-		offsets := (*txnClient)(x)
-		if a, b := x.produce(12, "t1", seq).ErrorCode, offsets.code(offsets.stage(5, "g", topic, 7)); a != want || b != want {
+		if a, b := x.produce(12, "t1", seq).ErrorCode, x.code(x.stage(5, "g", topic, 7)); a != want || b != want {
 			t.Errorf("%s: Produce %d, TxnOffsetCommit %d, want %d", who, a, b, want)
 		}
 	}
@@ -59,7 +58,7 @@ func TestTransactionOfAnother(t *testing.T) {
 	write("the owner", victim, 0, 0)
 	forged := &rawProducer{t: t, c: s.loggedIn("bob"), id: "own", pid: victim.pid, epoch: victim.epoch}
 	write("by an id that is not there", forged, 1, kerr.InvalidProducerIDMapping.Code)
-	write("bob for himself", (*rawProducer)(newTxnClient(t, forged.c, "own")), 0, 0)
+	write("bob for himself", newTxnClient(t, forged.c, "own"), 0, 0)
 	write("by an id of another producer", forged, 1, kerr.InvalidProducerIDMapping.Code)
 	if a := victim.produce(12, "t1", 1); a.ErrorCode != 0 || a.BaseOffset != 2 {
 		t.Errorf("the owner's next record: code %d, offset %d", a.ErrorCode, a.BaseOffset)

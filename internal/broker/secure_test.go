@@ -198,12 +198,7 @@ func (s *secure) at(listener string) string {
 // raw connects to a listener without TLS.
 func (s *secure) raw(listener string) *rawclient.Client {
 	s.t.Helper()
-	c, err := rawclient.Dial(s.at(listener))
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	s.t.Cleanup(func() { c.Close() })
-	return c
+	return s.dialAt(s.at(listener))
 }
 
 // loggedIn is a raw client on the SASL listener that is in as a user.

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
@@ -15,6 +14,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer/peertest"
+	"sekali/internal/testkit"
 	"sekali/internal/vfs"
 	"sekali/meta"
 
@@ -40,22 +40,7 @@ type trio struct {
 }
 
 // transcript is a log that tests read while servers write it.
-type transcript struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (l *transcript) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *transcript) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
+type transcript struct{ testkit.Log }
 
 func (l *transcript) has(text string) bool { return strings.Contains(l.String(), text) }
 

@@ -40,7 +40,7 @@ func (w *groupWorker) heartbeat(epoch int32) {
 func (w *groupWorker) sends(offset int64, want *kerr.Error) {
 	t := w.c.t
 	t.Helper()
-	raw := txnClient{t: t, id: w.id, pid: w.pid, epoch: w.epoch}
+	raw := rawProducer{t: t, id: w.id, pid: w.pid, epoch: w.epoch}
 	if w.offsets < 5 {
 		raw.c = w.coordinator().dial()
 		raw.register(w.group)

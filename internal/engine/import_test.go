@@ -19,9 +19,7 @@ func TestImportedOffsetsAreKept(t *testing.T) {
 	dir := w.e.st.Dir()
 	w.stop()
 	stock, err := store.ParseServer(map[string]string{"log.retention.hours": "168"})
-	if err := errors.Join(err, m.Remove(dir+"/"+store.FormatFile), m.Remove(dir+"/"+meta.LogName)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, errors.Join(err, m.Remove(dir+"/"+store.FormatFile), m.Remove(dir+"/"+meta.LogName)))
 	for want, defaults := range map[int64]store.TopicConfig{-1: {}, week: stock} {
 		w = start(t, m, usual, func(c *store.Config) { c.Topic = defaults })
 		if got := w.e.c.Groups.RetainMs; got != want {

@@ -11,9 +11,7 @@ import (
 func TestCheckClean(t *testing.T) {
 	m := vfs.NewMem()
 	h := mustOpenHome(t, m)
-	if err := h.Furnish(); err != nil {
-		t.Fatal(err)
-	}
+	ok(t, h.Furnish())
 	h.MustClose(t)
 	for range 2 {
 		before := sum(files(t, m, homeDir))

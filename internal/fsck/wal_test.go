@@ -22,9 +22,7 @@ func cutWithRing(t *testing.T) Options {
 	t.Helper()
 	m := vfs.NewMem()
 	h := mustOpenHome(t, m, func(c *store.Config) { c.WAL, c.WALBytes = true, 1<<20 })
-	if err := h.Create("t", 2, nil); err != nil {
-		t.Fatal(err)
-	}
+	ok(t, h.Create("t", 2, nil))
 	for i := range int32(6) {
 		if _, err := h.Put("t", i%2, 7, 0, 0, "v"); err != nil {
 			t.Fatal(err)

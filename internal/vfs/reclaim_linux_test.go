@@ -17,17 +17,11 @@ var reclaimed = bytes.Repeat([]byte("12345678"), (2*reclaimStep+4096)/8)
 func largeFile(t *testing.T) string {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "large")
-	if err := os.WriteFile(name, reclaimed, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(name, reclaimed, 0o600))
 	f, err := openOS(name, os.O_RDONLY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	paces := canWait(f)
-	if err := f.Close(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, f.Close())
 	if !paces {
 		t.Skip("the temporary directory is not on ext4 or XFS, or is short of space")
 	}
@@ -43,9 +37,7 @@ func TestARemovedFileIsFreedInSteps(t *testing.T) {
 		r.mu.Unlock()
 		sizes <- size
 	}
-	if err := r.remove(name); err != nil {
-		t.Fatal(err)
-	}
+	must(t, r.remove(name))
 	if _, err := os.Stat(name); !errors.Is(err, fs.ErrNotExist) {
 		t.Fatalf("the name: %v", err)
 	}

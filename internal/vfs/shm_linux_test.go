@@ -10,9 +10,7 @@ import (
 func openMemory(t *testing.T, dir string) (*SharedMemory, []byte) {
 	t.Helper()
 	m, err := OpenSharedMemory(dir, "id")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	b, err := m.Grow(5000)
 	if err != nil || len(b) != 5000 {
 		t.Fatalf("%d bytes, %v", len(b), err)
@@ -31,9 +29,7 @@ func TestSharedMemoryOutlivesItsUser(t *testing.T) {
 			t.Error("it is open twice")
 		}
 		b[4999] = 7
-		if err := m.Close(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, m.Close())
 	}
 }
 
@@ -41,15 +37,11 @@ func TestSharedMemoryIsPrivateAndEndsWithItsDirectory(t *testing.T) {
 	dir := t.TempDir()
 	m, _ := openMemory(t, dir)
 	name := m.f.Name()
-	if err := errors.Join(m.Close(), os.Chmod(name, 0o666)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(m.Close(), os.Chmod(name, 0o666)))
 	if _, err := OpenSharedMemory(dir, "id"); !errors.Is(err, fs.ErrPermission) {
 		t.Errorf("a file that others may write: %v", err)
 	}
-	if err := errors.Join(os.Chmod(name, 0o600), os.Remove(dir)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(os.Chmod(name, 0o600), os.Remove(dir)))
 	for range 10_000 { // another process may hold the lock in order to remove it
 		removeOrphanedMemory()
 		if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {

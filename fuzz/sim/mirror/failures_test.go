@@ -25,9 +25,12 @@ import (
 )
 
 // withoutCuts are the options of a mirror to which the source's transaction log is offline.
-func (p *pair) withoutCuts() mirror.Options {
+func (p *pair) withoutCuts() mirror.Options { return p.withoutEndsOf(cut.StateTopic) }
+
+// withoutEndsOf are the options of a mirror whose source lists no offsets of this topic.
+func (p *pair) withoutEndsOf(topic string) mirror.Options {
 	return mirror.Options{Source: p.from.asSource(p.t, func(key kmsg.Key, frame []byte) bool {
-		if i := bytes.Index(frame, []byte(cut.StateTopic)); key == kmsg.ListOffsets && i >= 0 {
+		if i := bytes.Index(frame, []byte(topic)); key == kmsg.ListOffsets && i >= 0 {
 			frame[i] = 'x'
 		}
 		return true

@@ -19,15 +19,7 @@ import (
 )
 
 // withoutRounds returns a source that does not list the ends of its group offsets, but those of all else.
-func (p *pair) withoutRounds() mirror.Options {
-	return mirror.Options{Source: p.from.asSource(p.t, func(key kmsg.Key, frame []byte) bool {
-		i := bytes.Index(frame, []byte(cut.OffsetsTopic))
-		if key == kmsg.ListOffsets && i >= 0 {
-			frame[i] = 'x'
-		}
-		return true
-	})}
-}
+func (p *pair) withoutRounds() mirror.Options { return p.withoutEndsOf(cut.OffsetsTopic) }
 
 func TestPlainRecordWaitsForTheCommitsBeforeIt(t *testing.T) {
 	t.Parallel()

@@ -181,7 +181,7 @@ func TestNodeOutOfPlaceChangesNothing(t *testing.T) {
 		if !maps.Equal(before, files(t, cfg.Store.Dir)) {
 			t.Errorf("%s: the directory changed", c.want)
 		}
-		if len(cfg.Secret) > 0 && strings.Contains(p.err.Error()+p.logged(), string(cfg.Secret)) {
+		if len(cfg.Secret) > 0 && strings.Contains(p.err.Error()+p.log.String(), string(cfg.Secret)) {
 			t.Errorf("%s: the secret is shown", c.want)
 		}
 	}

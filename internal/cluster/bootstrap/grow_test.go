@@ -35,7 +35,7 @@ func (p *process) sees(voters, learners []int32, vacant ...int32) {
 		}
 		if time.Since(began) > time.Minute {
 			p.t.Fatalf("nodes %v, voters %v, learners %v; want %v and %v\n%s", ids, h.Voters, h.Learners, voters,
-				learners, p.logged())
+				learners, p.log.String())
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"sekali/internal/cluster/peer"
 	"sekali/internal/storage/store"
+	"sekali/internal/testkit"
 	"sekali/internal/testkit/porttest"
 	"sekali/internal/vfs"
 	"sekali/meta"
@@ -47,27 +48,13 @@ type process struct {
 	member *Member
 	err    error
 	stop   func()
-
-	mu  sync.Mutex
-	log strings.Builder
-}
-
-func (p *process) Write(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.log.Write(b)
-}
-
-func (p *process) logged() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.log.String()
+	log    testkit.Log
 }
 
 func launch(t *testing.T, c Config) *process {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	p := &process{t: t, cancel: cancel, done: make(chan struct{})}
-	c.Log = slog.New(slog.NewTextHandler(p, nil))
+	c.Log = slog.New(slog.NewTextHandler(&p.log, nil))
 	go func() {
 		defer close(p.done)
 		p.member, p.err = Start(ctx, c)
@@ -97,7 +84,7 @@ func launchAll(t *testing.T, all []Config) (ps []*process) {
 func (p *process) joins() *process {
 	p.t.Helper()
 	if <-p.done; p.err != nil {
-		p.t.Fatalf("%v\n%s", p.err, p.logged())
+		p.t.Fatalf("%v\n%s", p.err, p.log.String())
 	}
 	return p
 }
@@ -105,17 +92,17 @@ func (p *process) joins() *process {
 func (p *process) fails(with string) {
 	p.t.Helper()
 	if <-p.done; p.err == nil || !strings.Contains(p.err.Error(), with) {
-		p.t.Fatalf("error %v, want one with %q\n%s", p.err, with, p.logged())
+		p.t.Fatalf("error %v, want one with %q\n%s", p.err, with, p.log.String())
 	}
 }
 
 // waits returns when the process has logged text and has not joined.
 func (p *process) waits(text string) *process {
 	p.t.Helper()
-	for !strings.Contains(p.logged(), text) {
+	for !strings.Contains(p.log.String(), text) {
 		select {
 		case <-p.done:
-			p.t.Fatalf("ended with %v before it logged %q\n%s", p.err, text, p.logged())
+			p.t.Fatalf("ended with %v before it logged %q\n%s", p.err, text, p.log.String())
 		case <-time.After(2 * time.Millisecond):
 		}
 	}

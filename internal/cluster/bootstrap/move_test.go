@@ -48,7 +48,7 @@ func (p *process) stores(plan Plan) {
 			return
 		}
 		if time.Since(began) > time.Minute {
-			p.t.Fatalf("node %d has not stored %v\n%s", p.member.NodeID, left, p.logged())
+			p.t.Fatalf("node %d has not stored %v\n%s", p.member.NodeID, left, p.log.String())
 		}
 	}
 }
@@ -67,8 +67,8 @@ func TestAllNodesMoveAtOnce(t *testing.T) {
 		}
 		ps = []*process{launch(t, all[0]), launch(t, all[1])}
 		for _, p := range ps {
-			if p.waits("a move needs every node: node 3"); strings.Contains(p.logged(), "has a new address") {
-				t.Fatalf("two of three have moved:\n%s", p.logged())
+			if p.waits("a move needs every node: node 3"); strings.Contains(p.log.String(), "has a new address") {
+				t.Fatalf("two of three have moved:\n%s", p.log.String())
 			}
 		}
 		ps = append(ps, launch(t, all[2]))

@@ -24,9 +24,7 @@ func TestPartitionsFitTheAddressSpace(t *testing.T) {
 		t.Error(err)
 	}
 	small, err := ParseTopic(map[string]string{"segment.bytes": "1048576"}, n.s.Defaults())
-	if err != nil {
-		t.Fatal(err)
-	}
+	ok(t, err)
 	a, b := NewTopic{Name: "a", Partitions: 2, Config: small}, NewTopic{Name: "b", Partitions: 1, Config: small}
 	if _, err := n.s.CreateTopics(a, b); !errors.Is(err, ErrTooMany) {
 		t.Errorf("3 MiB beside 28: %v", err)

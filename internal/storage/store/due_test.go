@@ -85,9 +85,7 @@ func TestTheLastTombstoneOfAnIdleTopicGoes(t *testing.T) {
 			if err == nil { // as a real file system does
 				err = m.SetChanged(fmt.Sprintf("%s/t-0/%020d.log", dataDir, out.Base), n.clk.Wall())
 			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			ok(t, err)
 		}
 		after := func(hours, want int) {
 			t.Helper()

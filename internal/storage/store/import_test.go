@@ -21,9 +21,7 @@ const firstLog = "00000000000000000000.log"
 func ordersID(t *testing.T, m vfs.FS) TopicID {
 	t.Helper()
 	id, err := ReadPartitionID(m, dataDir+"/orders-0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	ok(t, err)
 	return id
 }
 
@@ -56,9 +54,7 @@ func oldKafka(t *testing.T, records [][]byte) *vfs.Mem {
 func monthLater(t *testing.T, static map[string]string) func(*Config) {
 	t.Helper()
 	d, err := ParseServer(static)
-	if err != nil {
-		t.Fatal(err)
-	}
+	ok(t, err)
 	return func(c *Config) {
 		c.Topic = d
 		c.Clock.(interface{ SetWall(int64) }).SetWall(1_700_000_000_000 + 30*dayMs)
@@ -141,9 +137,7 @@ func TestImportKeepsWhatKafkaKept(t *testing.T) {
 				kt.Log(t, m, dataDir, firstLog, 0, kt.Record(2, kt.Text("orders"), other[:]), c.metadata[1])
 			}
 			if c.cleaned {
-				if err := WriteOffsets(m, dataDir, CleanerFile, Offsets{{"orders", 0}: 0}); err != nil {
-					t.Fatal(err)
-				}
+				ok(t, WriteOffsets(m, dataDir, CleanerFile, Offsets{{"orders", 0}: 0}))
 			}
 			for life := range 2 {
 				n := mustStart(t, m, monthLater(t, c.static))
@@ -198,15 +192,11 @@ func TestRepairImportsNothingAgain(t *testing.T) {
 	m := oldKafka(t, [][]byte{kt.Broker("", "log.retention.ms", "1"), kt.Set("orders", "retention.ms", "1")})
 	mustClose(t, mustStart(t, m, nil))
 	md, closer, err := meta.Open(dataDir, m, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	ok(t, err)
 	keep := map[string]string{"retention.ms": "-1"}
 	_, err = md.Txn(context.Background(), nil, []meta.Op{{Key: topicPrefix + "orders"}, {Key: serverPrefix},
 		{Key: adoptedKey}, {Key: configPrefix + "orders", Value: encodeSet(keep)}})
-	if err := errors.Join(err, closer.Close(), m.Remove(dataDir+"/"+FormatFile)); err != nil {
-		t.Fatal(err)
-	}
+	ok(t, errors.Join(err, closer.Close(), m.Remove(dataDir+"/"+FormatFile)))
 	n := mustStart(t, m, nil)
 	defer mustClose(t, n)
 	if set := n.s.Catalog().ByName["orders"].Config.Set; !maps.Equal(set, keep) || len(n.s.BrokerConfig("")) != 0 {
@@ -218,13 +208,9 @@ func TestRepairImportsNothingAgain(t *testing.T) {
 func TestImportTieredServesTheLocalRecords(t *testing.T) {
 	m := oldKafka(t, [][]byte{kt.Set("orders", "remote.storage.enable", "true")})
 	for _, suffix := range []string{"log", "index", "timeindex"} {
-		if err := m.Remove(dataDir + "/orders-0/00000000000000000000." + suffix); err != nil {
-			t.Fatal(err)
-		}
+		ok(t, m.Remove(dataDir+"/orders-0/00000000000000000000."+suffix))
 	}
-	if err := WriteOffsets(m, dataDir, StartFile, Offsets{{"orders", 0}: 0}); err != nil {
-		t.Fatal(err)
-	}
+	ok(t, WriteOffsets(m, dataDir, StartFile, Offsets{{"orders", 0}: 0}))
 	for range 2 {
 		n := mustStart(t, m, nil)
 		l := log(t, n, "orders", 0)

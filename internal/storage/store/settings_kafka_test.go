@@ -13,9 +13,7 @@ import (
 // Every topic setting has Kafka's type and default, and accepts and rejects the values that Kafka's LogConfig does.
 func TestTopicSettingsAsKafka(t *testing.T) {
 	raw, err := os.ReadFile("testdata/kafka-topic-settings.tsv")
-	if err != nil {
-		t.Fatal(err)
-	}
+	ok(t, err)
 	types := map[string]int8{"BOOLEAN": TypeBool, "STRING": TypeString, "INT": TypeInt, "LONG": TypeLong,
 		"DOUBLE": TypeDouble, "LIST": TypeList}
 	values := func(field string) []string {
@@ -68,9 +66,7 @@ func TestTopicSettingsWithUnits(t *testing.T) {
 		t.Fatal(err)
 	}
 	state, _, err := n.m.Snapshot(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	ok(t, err)
 	want := map[string]string{"retention.ms": "604800000", "segment.bytes": "536870912", "retention.bytes": "2000000000"}
 	if topics, _, err := ReadCatalog(state); err != nil || !maps.Equal(topics[0].Set, want) {
 		t.Errorf("stored %+v, %v", topics, err)
@@ -96,16 +92,12 @@ func TestNoEffectWarnsOnce(t *testing.T) {
 	defer mustClose(t, n)
 	n.create(t, "quiet", 1, map[string]string{"compression.type": "producer", "flush.ms": "5", "retention.ms": "5"})
 	set := map[string]string{"compression.type": "lz4", "preallocate": "true"}
-	if err := n.s.Alter(n.create(t, "t", 1, set).ID, set); err != nil {
-		t.Fatal(err)
-	}
+	ok(t, n.s.Alter(n.create(t, "t", 1, set).ID, set))
 	if got := n.told(NoticeNoEffect); got != 1 {
 		t.Errorf("%d warnings for one topic", got)
 	}
 	d, err := ParseServer(map[string]string{"compression.type": "zstd"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	ok(t, err)
 	n.s.SetDefaults(d)
 	n.s.SetDefaults(d)
 	if got := n.told(NoticeNoEffect); got != 2 {
@@ -120,9 +112,7 @@ func TestContradictingLagsKeepTheSettings(t *testing.T) {
 	n.create(t, "t", 1, map[string]string{"cleanup.policy": "compact", "min.compaction.lag.ms": "5000"})
 	mustClose(t, n)
 	d, err := ParseServer(map[string]string{"log.cleaner.max.compaction.lag.ms": "1000"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	ok(t, err)
 	n = mustStart(t, m, func(c *Config) { c.Topic = d })
 	defer mustClose(t, n)
 	n.s.SetDefaults(d)
