@@ -13,9 +13,7 @@ func TestIntactUntilStopsAtEachDiscardedOffset(t *testing.T) {
 	discard := func() {
 		end := r.log.Offsets().End
 		lost := batch.AppendEmpty(nil, end, end+1, r.log.Epoch())
-		if err := errors.Join(r.log.AppendAsFollower(lost), r.sync()); err != nil {
-			t.Fatal(err)
-		}
+		succeeds(t, errors.Join(r.log.AppendAsFollower(lost), r.sync()))
 	}
 	stopsAt := func(want ...int64) {
 		t.Helper()
@@ -42,9 +40,7 @@ func TestIntactUntilStopsAtEachDiscardedOffset(t *testing.T) {
 	if to := r.log.IntactUntil(0); to != 30 {
 		t.Errorf("segments are walked again: one call reaches %d", to)
 	}
-	if err := r.log.truncateTo(6); err != nil {
-		t.Fatal(err)
-	}
+	succeeds(t, r.log.truncateTo(6))
 	discard()
 	stopsAt(6, 7)
 }

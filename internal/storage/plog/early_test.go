@@ -16,9 +16,7 @@ func TestBusyLogsTakeTurnsForEarlyCheckpoints(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := r.sync(); err != nil {
-			t.Fatal(err)
-		}
+		succeeds(t, r.sync())
 		rigs = append(rigs, r)
 	}
 	for _, step := range []struct {

@@ -14,9 +14,7 @@ import (
 // imageNames lists the files of an image whose names contain a text.
 func imageNames(t *testing.T, l *Log, text string) (names []string, recovery int64, err error) {
 	image, err := l.Image()
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeeds(t, err)
 	defer image.Release()
 	recovery, err = image.Files(func(name string, _ int64, content io.Reader) error {
 		if strings.Contains(name, text) {
@@ -35,9 +33,7 @@ func (r *rig) spoil(names ...string) {
 			b[4] ^= 1
 			err = vfs.WriteFileAtomic(r.mem, testDir, name, b)
 		}
-		if err != nil {
-			r.t.Fatal(err)
-		}
+		succeeds(r.t, err)
 	}
 }
 
@@ -52,9 +48,7 @@ func damageSnapshots(t *testing.T, then func(*rig)) {
 	r := newRig(t)
 	step := func(err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		succeeds(t, err)
 	}
 	for seq := range int32(4) {
 		_, err := r.p(1, 0, seq, 1)

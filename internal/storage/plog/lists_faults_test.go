@@ -47,9 +47,7 @@ func TestAnOffsetThatAFullDiskKeepsWrongCostsOnlyItsBatch(t *testing.T) {
 func TestTheScrubListsAfterAFullDisk(t *testing.T) {
 	r := holedRig(t)
 	names := listFiles(r)
-	if err := r.log.lists.remove(names[0]); err != nil {
-		t.Fatal(err)
-	}
+	succeeds(t, r.log.lists.remove(names[0]))
 	in := r.inject()
 	full := in.Add(vfs.Rule{Op: "writeat", Match: offsetlist.Prefix + "*", Err: errNoSpace})
 	if scrub(r); full.Hits() == 0 || slices.Contains(listFiles(r), names[0]) || r.log.Err() != nil {

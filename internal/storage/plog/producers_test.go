@@ -20,9 +20,7 @@ func beheaded(t *testing.T) *rig {
 	for seq := range int32(20) {
 		r.wantAppend(2, seq, nil)
 	}
-	if err := r.log.DeleteBefore(10); err != nil {
-		t.Fatal(err)
-	}
+	succeeds(t, r.log.DeleteBefore(10))
 	r.ticks(4)
 	r.restart()
 	if r.names(segment.LogSuffix)[0] == segment.Name(0, segment.LogSuffix) {
@@ -43,9 +41,7 @@ func (r *rig) wantAppend(pid int64, seq int32, want error) AppendOut {
 
 func (r *rig) removeFiles(names []string) {
 	for _, name := range names {
-		if err := r.fs.Remove(path.Join(testDir, name)); err != nil {
-			r.t.Fatal(err)
-		}
+		succeeds(r.t, r.fs.Remove(path.Join(testDir, name)))
 	}
 }
 
@@ -82,9 +78,7 @@ func TestProducersOutliveALostRecoveryPoint(t *testing.T) {
 		if all := r.names(snapshotSuffix); onlyLast {
 			r.removeFiles(all[:len(all)-1])
 		}
-		if err := r.marks.persist(MarkRecovery, 0); err != nil {
-			t.Fatal(err)
-		}
+		succeeds(t, r.marks.persist(MarkRecovery, 0))
 		for range 2 {
 			r.open(false)
 			if !r.wantAppend(1, 0, nil).Duplicate {

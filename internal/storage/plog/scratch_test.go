@@ -20,9 +20,7 @@ func TestReceiverTakesThePlaceOfFn(t *testing.T) {
 	c := new(countingReceiver)
 	c.waiter.To = c
 	out, err := r.log.Append(in(numbered(1, 0, 0, 1)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeeds(t, err)
 	if r.log.AfterDurable(out.Until, &c.waiter); c.reached != 0 {
 		t.Fatal("reached before the flush")
 	}

@@ -23,9 +23,7 @@ func (r *rig) sparse(layout string) {
 		if err == nil {
 			err = r.sync()
 		}
-		if err != nil {
-			r.t.Fatal(err)
-		}
+		succeeds(r.t, err)
 	}
 }
 
@@ -33,9 +31,7 @@ func (r *rig) sparse(layout string) {
 func (r *rig) skipping(in ReadIn, f *Fetch) (bases []int64) {
 	r.t.Helper()
 	in.SkipEmpty = true
-	if err := r.log.Read(in, f); err != nil {
-		r.t.Fatal(err)
-	}
+	succeeds(r.t, r.log.Read(in, f))
 	later, err := io.ReadAll(f)
 	b := append(bytes.Join(f.Parts, nil), later...)
 	if err != nil || len(b) != f.Size {
@@ -106,9 +102,7 @@ func TestSkipEmptyRemembersTheRun(t *testing.T) {
 		t.Fatalf("after an append: %v", got)
 	}
 	f.Release()
-	if err := r.log.truncateTo(30); err != nil {
-		t.Fatal(err)
-	}
+	succeeds(t, r.log.truncateTo(30))
 	r.sparse("r")
 	if got := poll(15); !slices.Equal(got, []int64{30}) {
 		t.Fatalf("after a truncation: %v", got)
