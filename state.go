@@ -73,8 +73,8 @@ func (db *DB) View(topic string, o ViewOptions) *View {
 // two transactions, and include every transaction whose output could be read before the call.
 //
 // So Get waits for a commit that is under way, as [DB.ReadTopic] does. If an instance has died in one, that lasts for
-// the worker's Timeout. The error is [ErrState] if the state does not match its checksum, and [ErrNotFound] until the
-// worker has created the topic.
+// the worker's Timeout. On a cluster it also waits until the followers have confirmed the topic's leader. The error is
+// [ErrState] if the state does not match its checksum, and [ErrNotFound] until the worker has created the topic.
 func (v *View) Get(ctx context.Context, keys ...string) (values [][]byte, _ error) {
 	for _, key := range keys {
 		if err := state.CheckKey(key); err != nil {

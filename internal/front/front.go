@@ -147,6 +147,8 @@ func (c *Client) isClosed() bool {
 type Caller struct {
 	c  *Client
 	as Identity
+
+	confirmed bool // see Confirmed
 }
 
 // As returns a caller with an identity. A client from Connect is always who it logged in as.
@@ -154,7 +156,14 @@ func (c *Client) As(id Identity) Caller {
 	if c.local == nil {
 		id = Identity{}
 	}
-	return Caller{c, id}
+	return Caller{c: c, as: id}
+}
+
+// Confirmed returns a caller that learns a partition's offsets only once the followers have confirmed its leader. One
+// that was replaced unknowingly could name an old end. A node of 0.8.0 or earlier responds without that.
+func (c Caller) Confirmed() Caller {
+	c.confirmed = true
+	return c
 }
 
 // The pause between two attempts doubles from the first to the last.

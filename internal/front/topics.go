@@ -411,6 +411,9 @@ func (c Caller) listOffsets(ctx context.Context, addr, topic string, partitions 
 		t.Partitions = append(t.Partitions,
 			kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: which})
 	}
+	if c.confirmed {
+		fronttag.Mark(&t.UnknownTags)
+	}
 
 	got, err := c.send(ctx, addr, &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1,
 		IsolationLevel: isolation(uncommitted), Topics: []kmsg.ListOffsetsRequestTopic{t}}, 0)

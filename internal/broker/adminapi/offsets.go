@@ -57,6 +57,8 @@ func (s *Handlers) ListOffsets(r *api.Request) kmsg.Response {
 				out.ErrorCode = kerr.InvalidRequest.Code
 			case p.Timestamp < 0 && (!known || req.Version < since):
 				out.ErrorCode = kerr.UnsupportedVersion.Code
+			case s.clustered && fronttag.Marked(&t.UnknownTags) && !s.confirmLeader(t.Topic, p.Partition):
+				out.ErrorCode = kerr.NotLeaderForPartition.Code
 			default:
 				s.listOffset(ctx, &out, t.Topic, &p, req)
 				s.watchTail(r, t.Topic, &p, &out)

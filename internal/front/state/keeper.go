@@ -26,7 +26,7 @@ type Keeper struct {
 
 // NewKeeper returns a Keeper that has read nothing.
 func NewKeeper(c Config, group, input string) *Keeper {
-	return &Keeper{table: NewTable(c), group: group, input: input, known: -1}
+	return &Keeper{table: newTable(c), group: group, input: input, known: -1}
 }
 
 // Load reads the state outside a transaction, and waits that long for a record if there is none. It reports whether

@@ -54,8 +54,14 @@ type Table struct {
 	buffer     []byte
 }
 
-// NewTable returns a table that has read nothing.
+// NewTable returns a table that has read nothing. It takes the end of its topic only from a confirmed leader.
 func NewTable(c Config) *Table {
+	c.Caller = c.Caller.Confirmed()
+	return newTable(c)
+}
+
+// newTable saves that round trip for a Keeper, whose transaction fails if its records do not follow the table's.
+func newTable(c Config) *Table {
 	return &Table{Config: c, contents: newContents(), warnAbove: c.MaxMemory / 5 * 4}
 }
 
