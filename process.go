@@ -17,7 +17,8 @@ import (
 type ProcessOptions struct {
 	// MaxRecords bounds the input records of a transaction. With 0 it takes up to 500, and on a backlog as many as the
 	// function handles in a tenth of a second, up to 20,000. It never waits for more records, and never takes more than
-	// one read from each node, which is about 4 MiB before decompression.
+	// one read from each node, which is about 4 MiB before decompression. If more than 500 lead to [ErrTooLarge], they
+	// are retried in smaller transactions.
 	MaxRecords int
 
 	// Timeout is how long a transaction may take; 0 stands for 10 seconds. One that takes longer is aborted, and retried

@@ -24,7 +24,7 @@ type Feed struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup
-	busy    map[string]bool // by leader
+	busy    map[string]bool // by leader: whether the response of its Fetch is still wanted
 	turns   map[string]int  // Fetches by leader
 	done    chan fetched
 }
@@ -69,7 +69,7 @@ func (f *Feed) Ask(id [16]byte, from []Position) (pieces []Piece, _ error) {
 	for _, at := range from {
 		if leader, err := to.leader(at.Partition); err != nil {
 			pieces = append(pieces, Piece{at, Page{TopicID: id}, err})
-		} else if !f.busy[leader] {
+		} else if _, busy := f.busy[leader]; !busy {
 			led[leader] = append(led[leader], at)
 		}
 	}
@@ -86,6 +86,13 @@ func (f *Feed) Ask(id [16]byte, from []Position) (pieces []Piece, _ error) {
 		})
 	}
 	return pieces, nil
+}
+
+// Discard makes Collect leave out the responses to every Ask so far.
+func (f *Feed) Discard() {
+	for leader := range f.busy {
+		f.busy[leader] = false
+	}
 }
 
 // Collect waits briefly for one response, and takes the others that are there.
@@ -107,8 +114,10 @@ func (f *Feed) Collect() (pieces []Piece) {
 			}
 		}
 
+		if f.busy[got.leader] {
+			pieces = append(pieces, got.pieces...)
+		}
 		delete(f.busy, got.leader)
-		pieces = append(pieces, got.pieces...)
 		stop() // from now on nothing is waited for
 	}
 }

@@ -44,3 +44,13 @@ func (l *limit) committed(records int, call, whole time.Duration) {
 func (l *limit) exceeded(records int) {
 	l.records = max(min(records/2, l.usual), 1)
 }
+
+// shrink notes that a transaction has met a limit on size, and reports whether its growth may be the cause. Such a
+// limit stays, so no later transaction gets more than half as many records.
+func (l *limit) shrink(records int) (hadGrown bool) {
+	if records <= l.usual {
+		return false
+	}
+	l.records, l.most = l.usual, max(records/2, l.usual)
+	return true
+}

@@ -51,3 +51,17 @@ func TestMaxRecordsStaysTheLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestLimitStaysBelowWhatWasTooLarge(t *testing.T) {
+	l := newLimit(0, 10*time.Second)
+	if !l.shrink(3000) {
+		t.Error("3,000 records do not count as grown")
+	}
+	if got, want := onBacklog(&l, 4, 0, time.Microsecond), []int{500, 1000, 1500, 1500}; !slices.Equal(got, want) {
+		t.Errorf("the transactions have %v records, want %v", got, want)
+	}
+
+	if fixed := newLimit(3000, 10*time.Second); l.shrink(500) || fixed.shrink(3000) {
+		t.Error("a transaction that had not grown is retried")
+	}
+}

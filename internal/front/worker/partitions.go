@@ -51,7 +51,9 @@ func (w *worker) refresh(ctx context.Context) error {
 	}
 	for n := range min(len(w.partitions), len(w.input.Partitions), len(t.Partitions)) {
 		if t.Partitions[n].LeaderEpoch != w.input.Partitions[n].LeaderEpoch {
-			w.partitions[n].rewind() // after a restore or a failover, the log may have other records there
+			// After a restore or a failover, the log may have other records than those that were read ahead.
+			w.partitions[n].rewind()
+			w.feed.Discard()
 		}
 	}
 	w.input = t

@@ -7,6 +7,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -234,6 +235,9 @@ func (w *worker) process(ctx context.Context, tx *front.Tx, change *state.Change
 			Message: fmt.Sprintf("%d records were not processed within the Timeout of %v: %v", len(records), w.Timeout, err)}
 	case front.Temporary(failed):
 		return failed
+	case errors.Is(errors.Join(err, failed), front.ErrTooLarge) && w.limit.shrink(len(records)):
+		return &front.Error{Kind: front.ErrUnavailable, Cause: cmp.Or(failed, err),
+			Message: fmt.Sprintf("%d records were too many for one transaction", len(records))}
 	case errors.Is(err, front.ErrPending) && failed == nil: // the abort may be what the other transaction waits for
 		return &front.Error{Kind: front.ErrPending, Message: "the function has failed", Cause: err}
 	case err == nil:
