@@ -29,7 +29,7 @@ func (o *outputs) add(topic string, rs []Record) (memory int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.ended {
-		check.Fail("sekali: Job.Append or Tx.Add after its function has returned")
+		check.Fail("sekali: Job.Append or Tx.Add after its function has returned, or after Tx.Prepare")
 	}
 
 	at := slices.IndexFunc(o.writes, func(w front.Write) bool { return w.Topic == topic })

@@ -152,7 +152,8 @@ func (tx *Tx) run(fn func(*Tx) error) error {
 // buffered. Only in that last case does Add wait.
 //
 // If a record cannot be stored, the transaction fails with the error that Append would have returned. A duplicate of a
-// message id is dropped, as by Append. After the function has returned, Add panics, since the records would be lost.
+// message id is dropped, as by Append. After Prepare, or after the function has returned, Add panics, since the records
+// would be lost.
 func (tx *Tx) Add(topic string, rs ...Record) {
 	tx.guardState(topic)
 	if tx.added.add(topic, rs) >= addedMax {
@@ -200,6 +201,7 @@ func (tx *Tx) Advance(ctx context.Context, group string, from, to Position) erro
 // Store the token in the database's transaction, in the row whose generation is still that of Recover, commit there,
 // and return nil.
 func (tx *Tx) Prepare(ctx context.Context) (Token, error) {
+	tx.added.end()
 	tx.send(ctx)
 	token, err := tx.tx.Prepare(ctx)
 	return Token(token.String()), err

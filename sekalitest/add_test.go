@@ -129,15 +129,29 @@ func TestAddWithPrepare(t *testing.T) {
 		return w
 	}
 
-	// The token stands for the first record. The second cannot be stored, which must not pass for a success.
+	// The token stands for the record, though the program fails after its database has committed.
 	err := restart().Transact(d.ctx, func(tx *sekali.Tx) (err error) {
 		tx.Add("a", valued("1"))
 		row, err = tx.Prepare(d.ctx)
-		tx.Add("a", sekali.Record{Value: make([]byte, 17<<20)})
-		return err
+		return errors.Join(err, errors.New("a crash"))
 	})
 	d.fails(err, sekali.ErrInDoubt)
-	d.fails(err, sekali.ErrInvalid)
+
+	// A record that the token does not stand for must stop the program before its database commits.
+	func() {
+		defer func() {
+			if recover() == nil {
+				t.Error("Add took a record after Prepare")
+			}
+		}()
+		d.must(restart().Transact(d.ctx, func(tx *sekali.Tx) error {
+			tx.Add("a", valued("2"))
+			token, err := tx.Prepare(d.ctx)
+			tx.Add("a", valued("3"))
+			row = token
+			return err
+		}))
+	}()
 
 	restart()
 	d.holds("a", "1")
