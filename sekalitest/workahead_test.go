@@ -251,6 +251,34 @@ func TestRecordsTakenAheadGoToOtherWorkersWhenJobsTurnSlow(t *testing.T) {
 	})
 }
 
+func TestRecordsThatCannotBeGivenBackHoldUpNoOthers(t *testing.T) {
+	inBubble(t, func(d *desk) {
+		begun := make(chan struct{})
+		d.ensure()
+		d.warmUp(func(ctx context.Context, job *sekali.Job) error {
+			if string(job.Value) == "next" {
+				close(begun)
+			}
+			return errors.Join(call(ctx, time.Second), echo(ctx, job))
+		})
+
+		down := sekalitest.Refuse(kerr.NotLeaderForPartition.Code)
+		d.Inject(sekalitest.Rule{Request: kmsg.ShareAcknowledge, Times: -1, Do: down})
+		d.putMany(100, "slow")
+		time.Sleep(5 * time.Second)
+		if n := d.locked(); n != 92 {
+			t.Fatalf("%d records wait for their return", n)
+		}
+
+		d.put(0, "next")
+		select {
+		case <-begun:
+		case <-time.After(5 * time.Second):
+			t.Error("the worker has free slots, and takes nothing")
+		}
+	})
+}
+
 func TestAStopBeginsNoRecordThatWasTakenAhead(t *testing.T) {
 	inBubble(t, func(d *desk) {
 		var calls atomic.Int32

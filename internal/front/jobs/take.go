@@ -108,7 +108,7 @@ func (w *worker) returnReady(until time.Duration) {
 	}
 
 	w.slots.forbidExtra()
+	w.slots.leave(late) // first, or the records of a partition that is down would keep the worker from all others
 	w.abandon(late...)
-	w.slots.leave(late)
 	w.running.Add(-len(late))
 }
