@@ -100,5 +100,5 @@ refresh its metadata after 10 ms. With its default of 5 s, it stalls for so long
 
 const releaseMethod = `
 The side "release" has the daemon and the Go API of %s.
-The targets against it are set for 0.7.0.
+The targets against it are set for 0.8.0.
 `

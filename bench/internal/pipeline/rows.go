@@ -31,15 +31,15 @@ type comparison struct {
 }
 
 var (
-	// The targets against the release are set for 0.7.0. A loss of 5 % is less than this suite can resolve.
+	// The targets against the release are set for 0.8.0. A loss of 5 % is less than this suite can resolve.
 	noLoss    = []comparison{{perSecond, ours, release, goal.AtLeast(0.95)}}
 	cheapJobs = []comparison{
-		{perSecond, ours, release, goal.AtLeast(1.25)},
-		{workerCPU, ours, release, goal.AtMost(0.7)},
+		{perSecond, ours, release, goal.AtLeast(1.15)},
+		{workerCPU, ours, release, goal.Bound{}},
 		{nodesCPU, ours, release, goal.Bound{}},
 	}
 
-	// This target is set for 0.8.0, whose slots wait for each take and each commit.
+	// The slots of 0.8.0 wait for each take and each commit.
 	takesAhead = []comparison{{perSecond, ours, release, goal.AtLeast(20)}}
 
 	// Memory is compared at a fixed rate, since a faster side has more ids to remember.

@@ -136,7 +136,7 @@ func (b *bench) workRate(ctx context.Context, s site, jobs int, withOutput bool)
 	err = s.Work(working, queue, input, sekali.WorkOptions{Jobs: jobs}, func(_ context.Context, job *sekali.Job) error {
 		if begun.Add(1) == 1 {
 			time.AfterFunc(b.Turn, func() {
-				// A job begins when another has been committed, except for the first ones.
+				// A job begins when another has ended, except for the first ones.
 				inTurn = begun.Load() - int64(jobs)
 				stop()
 			})
