@@ -20,7 +20,7 @@ func TestSecretsAreNotShown(t *testing.T) {
 		}
 	}
 	for _, text := range []string{
-		"ssl.keystore.password=@", "ssl.key.password=@", "ssl.truststore.password: @", "ssl.key.password=@\xff",
+		"ssl.keystore.password=@", "ssl.key.password=@", "ssl.truststore.password: @",
 		"listener.name.a.ssl.key.password=@",
 	} {
 		file := savedFile(t, strings.ReplaceAll(text, "@", secret))
@@ -50,6 +50,7 @@ func TestSecretsAreNotShown(t *testing.T) {
 			t.Errorf("%q to --command-config: %v", text, err)
 		}
 	}
+	refused("Latin-1", append(serve, "--config", savedFile(t, "ssl.key.password="+secret+"\xff"))...)
 	refused("a blank", append(serve, "--set", "ssl.key.password", secret)...)
 	t.Setenv("SEKALI_SSL_KEY_PASSWORD", secret)
 	t.Setenv("SEKALI_NUM_PARTITIONS", "1 ssl.key.password="+secret)
