@@ -17,6 +17,7 @@ func (c *conn) InProcess() bool          { return c.lis.inProcess }
 func (c *conn) Reserved() bool           { return c.reserved }
 func (c *conn) Librdkafka() bool         { return c.librdkafka.Load() }
 func (c *conn) Java() bool               { return c.software == "apache-kafka-java" }
+func (c *conn) FranzGo() bool            { return c.software == "kgo" }
 func (c *conn) Front() bool              { return c.front.Load() }
 func (c *conn) Own() bool                { return c.front.Load() || c.software == "sekali" }
 func (c *conn) Context() context.Context { return c.ctx }

@@ -11,8 +11,8 @@ import (
 )
 
 // rejoins takes t1 as the only member of a classic group, and returns the offset at which aiokafka would then read.
-func (w *groupWorker) rejoins() int64 {
-	t, conn := w.c.t, w.c.coordinator(w.group).dial()
+func (w *groupWorker) rejoins(software string) int64 {
+	t, conn := w.c.t, w.c.coordinator(w.group).dialSoftware(software)
 	joined := call[*kmsg.JoinGroupResponse](t, conn, &kmsg.JoinGroupRequest{Version: 2, Group: w.group, MemberID: w.member,
 		SessionTimeoutMillis: 10_000, RebalanceTimeoutMillis: 10_000, ProtocolType: "consumer",
 		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "roundrobin"}}})
@@ -40,11 +40,11 @@ func TestAWorkerThatJoinsInTheBackgroundReadsNothingAgain(t *testing.T) {
 		c := startTxnTrio(t, nil)
 		w := &groupWorker{trioProducer: c.producer(txnProtocols[0], c.idOn(engine.TxnTopic, 1, "billing")),
 			group: c.idOn(engine.OffsetsTopic, 2, "g"), generation: -1}
-		w.rejoins()
+		w.rejoins("other")
 		w.books("p1", 1, nil)
 
 		consumer, position := *w, make(chan int64, 1)
-		go func() { position <- consumer.rejoins() }()
+		go func() { position <- consumer.rejoins("other") }()
 
 		time.Sleep(time.Second) // the bank's time for each payment
 		w.write("p2", "t2")
@@ -54,6 +54,24 @@ func TestAWorkerThatJoinsInTheBackgroundReadsNothingAgain(t *testing.T) {
 		committed := time.Now()
 		if got, waited := <-position, time.Since(committed); got != 3 || waited > 4*time.Second {
 			t.Errorf("%v after its commit, the worker reads on at %d, want 3", waited, got)
+		}
+	})
+}
+
+func TestARebalanceDoesNotWaitForClientsThatTellTheirProgram(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startTxnTrio(t, nil)
+		w := &groupWorker{trioProducer: c.producer(txnProtocols[0], "billing"), group: "g", generation: -1}
+		w.rejoins("other")
+		w.books("p1", 1, nil)
+		w.write("p2", "t2")
+
+		for _, software := range []string{"apache-kafka-java", "librdkafka", "kgo"} {
+			began := time.Now()
+			w.rejoins(software)
+			if waited := time.Since(began); waited > time.Second {
+				t.Errorf("%s has waited for %v", software, waited)
+			}
 		}
 	})
 }
@@ -68,6 +86,13 @@ func TestAnOldOffsetFetchHasTheCoordinatorsErrorInEachPartition(t *testing.T) {
 		want := kerr.NotCoordinator.Code
 		if resp.ErrorCode != want || len(resp.Topics) != 1 || resp.Topics[0].Partitions[0].ErrorCode != want {
 			t.Errorf("%+v", resp)
+		}
+
+		// It gives up after COORDINATOR_NOT_AVAILABLE.
+		c.node(2).engine.Groups().Close()
+		resp = call[*kmsg.OffsetFetchResponse](t, c.node(2).dial(), aiokafkaOffsetFetch(g))
+		if resp.ErrorCode != kerr.CoordinatorNotAvailable.Code || resp.Topics[0].Partitions[0].ErrorCode != want {
+			t.Errorf("of a coordinator that stops: %+v", resp)
 		}
 	})
 }

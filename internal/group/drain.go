@@ -20,60 +20,65 @@ const (
 
 	// drainMax ends the wait before clients give up on their JoinGroup, which some do after 30 s.
 	drainMax = 25 * time.Second
-
-	// drainAfter is how long after its last commit without a generation a group still waits.
-	drainAfter = time.Hour
 )
 
 // drain is the wait of a classic group for its workers, between the last JoinGroup and the next generation.
 type drain struct {
-	txnOpen func(txnID string) bool // of the last JoinGroup; nil if there is nothing to wait for
-	busyAt  time.Duration           // the last join, or the last sign of work
-	endsAt  time.Duration           // 0 until all members have joined
+	openTxns func(txnIDs []string) []string // of the last JoinGroup; nil if there is nothing to wait for
+	open     []string                       // its last result
+
+	busyAt time.Duration // the last join, or the last sign of work
+	endsAt time.Duration // 0 until all members have joined
 
 	hadWaited bool // at its last rebalance
 }
 
 // noteBusy begins or prolongs the wait if a member that joins may have records in hand.
 func (c *classic) noteBusy(in *JoinIn) {
-	w, s := &c.g.offsets.workers, c.g.s
+	w := &c.g.offsets.workers
 
 	// Until its first commit, only its name says that it may be such a worker.
 	unproven := strings.HasPrefix(in.ClientID, AiokafkaPrefix) && c.generation > 0 && !w.membersCommit
-	if unproven || len(w.byPID) > 0 && s.wall()-w.lastMs < drainAfter.Milliseconds() {
-		w.drain.txnOpen, w.drain.busyAt = in.TxnOpen, s.now()
+	if in.OpenTxns != nil && (unproven || len(w.byPID) > 0) {
+		w.drain.openTxns, w.drain.busyAt = in.OpenTxns, c.g.s.now()
 	}
 }
 
 // generateWhenIdle makes the next generation, or waits for the workers and then calls finish again.
 func (c *classic) generateWhenIdle() {
-	d, s := &c.g.offsets.workers.drain, c.g.s
-	if d.txnOpen == nil || d.endsAt > 0 && s.now() >= d.endsAt {
-		*d = drain{hadWaited: d.txnOpen != nil}
-		c.generate()
-		return
-	}
-
+	w, s := &c.g.offsets.workers, c.g.s
+	d := &w.drain
 	if d.endsAt == 0 {
 		d.endsAt = s.now() + drainMax
 	}
-	c.rebalance = s.after(min(d.busyAt+drainQuiet, d.endsAt)-s.now(), c.askWorkers)
+
+	if d.openTxns != nil && s.now() < d.endsAt {
+		c.rebalance = s.after(min(d.busyAt+drainQuiet, d.endsAt)-s.now(), c.askWorkers)
+		return
+	}
+
+	if d.openTxns != nil && s.now() < d.busyAt+drainQuiet {
+		w.noteLate(s.wall())
+	}
+	*d = drain{hadWaited: d.openTxns != nil}
+	c.generate()
 }
 
-// askWorkers ends the wait unless a partition's last producer has an open transaction, or was busy a moment ago.
+// askWorkers ends the wait unless a producer has an open transaction, or was busy a moment ago.
 func (c *classic) askWorkers() {
 	d, s := &c.g.offsets.workers.drain, c.g.s
-	ids, txnOpen, asking := c.g.lastTxnIDs(), d.txnOpen, c.rebalance
+	ids, openTxns, asking := c.g.offsets.workers.txnIDs(), d.openTxns, c.rebalance
 
 	s.aside(func() func() {
-		open := slices.ContainsFunc(ids, txnOpen)
+		open := openTxns(ids)
 
 		return func() {
 			if s.closing || c.g.classic != c || c.state != statePreparing || c.rebalance != asking {
 				return
 			}
 
-			if open {
+			d.open = open
+			if len(open) > 0 {
 				d.busyAt = s.now()
 			} else if s.now() >= d.busyAt+drainQuiet {
 				d.endsAt = s.now()
@@ -83,14 +88,22 @@ func (c *classic) askWorkers() {
 	})
 }
 
-// lastTxnIDs returns the transactional ids of the producers that were the last in some partition.
-func (g *group) lastTxnIDs() (ids []string) {
-	for _, h := range g.offsets.handovers {
-		if id := g.offsets.workers.byPID[h.pid].txnID; id != "" {
-			ids = append(ids, id)
-		}
+// txnIDs returns the transactional ids of the producers.
+func (w *workers) txnIDs() (ids []string) {
+	for _, known := range w.byPID {
+		ids = append(ids, known.txnID)
 	}
 
 	slices.Sort(ids)
 	return slices.Compact(ids)
+}
+
+// noteLate marks the producers that are still busy when the wait is cut short.
+func (w *workers) noteLate(nowMs int64) {
+	for pid, known := range w.byPID {
+		if slices.Contains(w.drain.open, known.txnID) || nowMs-known.lastMs < drainQuiet.Milliseconds() {
+			known.late = true
+			w.byPID[pid] = known
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -23,7 +24,9 @@ func newDrainWorld(t *testing.T, clientID string) *drainWorld {
 func (w *drainWorld) rejoins() *joined {
 	in := asks(w.member)
 	in.Version, in.ClientID = 3, w.clientID
-	in.TxnOpen = func(txnID string) bool { return w.open && txnID == "billing" }
+	in.OpenTxns = func(txnIDs []string) []string {
+		return slices.DeleteFunc(txnIDs, func(id string) bool { return !w.open || id != "billing" })
+	}
 	return w.join(in)
 }
 
@@ -85,8 +88,15 @@ func TestARebalanceWaitsForWorkersWithoutAGeneration(t *testing.T) {
 			w.member = ""
 			w.waits(w.rejoins(), drainQuiet)
 		},
-		"the group has not had such a commit for long": func(w *drainWorld) {
-			w.pass(drainAfter)
+		"the group was idle for a night": func(w *drainWorld) {
+			w.pass(12 * time.Hour)
+			w.waits(w.rejoins(), drainQuiet)
+		},
+		"the producer has gone over to a generation": func(w *drainWorld) {
+			in := commitOf(w.member, w.group("g").generation())
+			in.Version, in.PID, in.Epoch = 3, formerPID, 4
+			w.stage(in)
+			w.end(formerPID, true)
 			w.waits(w.rejoins(), 0)
 		},
 	} {
@@ -131,6 +141,34 @@ func TestRecordsThatOutlastTheDrainAreNotBookedAgain(t *testing.T) {
 			w.waits(w.rejoins(), drainQuiet)
 			w.books(20, nil)
 			story(w)
+		})
+	}
+}
+
+func TestAWorkerThatIsBusyForTheWholeWaitBooksItsBatchOnce(t *testing.T) {
+	for name, work := range map[string]func(w *drainWorld){
+		"one long transaction": func(w *drainWorld) {
+			w.open = true
+			w.waits(w.rejoins(), drainMax)
+		},
+		"a transaction for each record": func(w *drainWorld) {
+			j := w.rejoins()
+			for i := range int64(12) {
+				w.advance(2 * time.Second)
+				w.books(11+i, nil)
+			}
+			w.waits(j, drainMax-24*time.Second)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newDrainWorld(t, "app")
+			w.books(10, nil)
+			work(w)
+
+			w.books(30, nil)
+			w.books(40, kerr.IllegalGeneration) // it has read again from below 30
+			w.books(40, nil)
+			w.books(50, nil)
 		})
 	}
 }

@@ -72,10 +72,17 @@ func (g *group) losesPartition(in *CommitIn, tp TP, offset int64, advances bool)
 		return false
 	}
 
+	// The first producer after a rebalance need not be one of the last two owners.
+	stale := h.pid >= 0 && g.offsets.workers.mayHoldOld(in, owner, h.passed, g.s.wall())
+
 	// The last producer may go on, and may go back behind its own commits, unless a rebalance has come in between.
 	if h.pid == in.PID {
 		last, sameRun := g.offsets.workers.find(in)
-		lost := moved && sameRun && !last.rejected || repeats && offset > booked-h.overlap
+
+		// A late worker reads its batch again. The batch itself counts, or long batches might never be committed.
+		readAgain := last.late && h.bookedIn == g.generation()
+
+		lost := sameRun && (moved && stale || readAgain) || repeats && offset > booked-h.overlap
 		if lost {
 			h.overlap = 0
 			g.keepHandover(k, h)
@@ -84,9 +91,6 @@ func (g *group) losesPartition(in *CommitIn, tp TP, offset int64, advances bool)
 	}
 
 	comesSecond := !moved && (h.contested || h.generation != g.generation())
-
-	// The first producer after a rebalance need not be one of the last two owners.
-	stale := h.pid >= 0 && g.offsets.workers.mayHoldOld(in, owner, h.passed, g.s.wall())
 
 	// Where the partition has changed hands, a producer that comes back after its rejection has read again.
 	if h.rejected && owner != h.owner {

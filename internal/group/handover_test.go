@@ -287,6 +287,16 @@ func TestAWorkerWithSeveralProducersAbortsOnce(t *testing.T) {
 	})
 }
 
+func TestAWorkerThatJoinsAsANewMemberAbortsOnceForAllPartitions(t *testing.T) {
+	w := replacing(t)
+	w.wins(formerPID, 10, 10)
+	w.move()
+
+	w.loses(formerPID, 15)
+	w.wins(formerPID, 15)
+	w.wins(formerPID, 20, 20)
+}
+
 func TestAGroupThatNeverHadMembersHasNoHandover(t *testing.T) {
 	w := &handoverWorld{ownerWorld: newOwnerWorld(t)}
 	w.wins(formerPID, 10)

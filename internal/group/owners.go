@@ -23,6 +23,10 @@ func (s *shard) checkOwner(in *CommitIn, codes []*kerr.Error) {
 		return
 	}
 
+	if in.ByMember() {
+		delete(g.offsets.workers.byPID, in.PID) // no rebalance needs to wait for it
+	}
+
 	if in.ByMember() && g.namesForeign(in, codes) || !in.ByMember() && g.losesHandover(in, codes) {
 		fillRest(codes, kerr.IllegalGeneration)
 	}

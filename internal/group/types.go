@@ -224,9 +224,9 @@ type JoinIn struct {
 	SessionMs, RebalanceMs int32 // RebalanceMs -1: as SessionMs
 	Protocols              []Protocol
 
-	// TxnOpen reports whether a transactional id may have an open transaction. It may block. If it is nil, the rebalance
-	// does not wait for the member's work.
-	TxnOpen func(txnID string) bool
+	// OpenTxns returns those transactional ids that may have an open transaction. It may block. If it is nil, the
+	// rebalance does not wait for the member's work.
+	OpenTxns func(txnIDs []string) []string
 }
 
 // JoinOut is the answer to a JoinGroup. With an error code it holds the member id and generation -1.

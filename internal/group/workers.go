@@ -25,13 +25,13 @@ type worker struct {
 	lastMs int64
 
 	rejected bool // since its last commit, so it has read again
+	late     bool // a rebalance has ended during its work, and it has not been rejected since
 }
 
 // workers are the producers of a group that send offsets without a generation. They are not stored.
 type workers struct {
-	byPID  map[int64]worker
-	lastMs int64 // of the last commit or rejection among them
-	drain  drain
+	byPID map[int64]worker
+	drain drain
 
 	membersCommit bool // the group has seen offsets with a generation
 
@@ -59,7 +59,8 @@ func (w *workers) find(in *CommitIn) (worker, bool) {
 // note records a producer's commit or rejection. After a rejection it counts for the partition's owner too: if that
 // one exits on the error, it must not raise a new doubt against its successor.
 func (w *workers) note(in *CommitIn, owner string, rejected bool, nowMs int64) {
-	if _, known := w.find(in); rejected && !known {
+	last, known := w.find(in)
+	if rejected && !known {
 		w.answered = w.silent
 	}
 
@@ -67,13 +68,13 @@ func (w *workers) note(in *CommitIn, owner string, rejected bool, nowMs int64) {
 		w.byPID = map[int64]worker{}
 	}
 
-	txnID := w.byPID[in.PID].txnID
-	if txnID == "" {
+	txnID := last.txnID
+	if txnID != in.TxnID {
 		txnID = strings.Clone(in.TxnID)
 	}
 
-	w.lastMs = nowMs
-	w.byPID[in.PID] = worker{txnID: txnID, epoch: in.Epoch, member: owner, lastMs: nowMs, rejected: rejected}
+	late := known && last.late && !rejected
+	w.byPID[in.PID] = worker{txnID: txnID, epoch: in.Epoch, member: owner, lastMs: nowMs, rejected: rejected, late: late}
 	if len(w.byPID) > workersMax {
 		w.dropOldest(in.PID)
 	}

@@ -15,7 +15,7 @@ func (s *Handlers) JoinGroup(r *api.Request) kmsg.Response {
 	in := group.JoinIn{
 		Member:  group.Member{Group: req.Group, Member: req.MemberID, Generation: -1, Reason: api.OrEmpty(req.Reason)},
 		Version: req.Version, ClientID: r.Header.ClientID, Host: api.MemberHost(r.Caller), ProtocolType: req.ProtocolType,
-		SessionMs: req.SessionTimeoutMillis, RebalanceMs: -1, TxnOpen: s.txnOpenFor(r.Caller),
+		SessionMs: req.SessionTimeoutMillis, RebalanceMs: -1, OpenTxns: s.openTxnsFor(r.Caller),
 	}
 	if req.Version >= 1 {
 		in.RebalanceMs = req.RebalanceTimeoutMillis

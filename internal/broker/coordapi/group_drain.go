@@ -11,27 +11,44 @@ import (
 	"sekali/internal/clock"
 )
 
-// txnOpenWait is the longest that a rebalance waits to learn the state of one transaction.
-const txnOpenWait = 2 * time.Second
+// openTxnsWait is the longest that a rebalance waits to learn the state of its workers' transactions.
+const openTxnsWait = 2 * time.Second
 
-// txnOpenFor returns group.JoinIn.TxnOpen. A transaction whose coordinator does not tell its state counts as open.
-func (s *Handlers) txnOpenFor(caller api.Caller) func(string) bool {
-	return func(txnID string) bool {
+// openTxnsFor returns group.JoinIn.OpenTxns. A transaction whose coordinator does not tell its state counts as open.
+func (s *Handlers) openTxnsFor(caller api.Caller) func([]string) []string {
+	// These clients tell their program of a rebalance. Some work on during a cooperative one, and would never be idle.
+	if caller.Java() || caller.Librdkafka() || caller.FranzGo() {
+		return nil
+	}
+
+	return func(txnIDs []string) (open []string) {
 		// The other members still wait if this one hangs up.
-		ctx, cancel := clock.WithTimeout(context.Background(), s.clk, txnOpenWait)
+		ctx, cancel := clock.WithTimeout(context.Background(), s.clk, openTxnsWait)
 		defer cancel()
 
-		node := s.topology.Coordinators(caller, true)(txnID).NodeID
-		resp, err := s.askNode(ctx, node, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{txnID}})
-		if err != nil {
-			return true
+		byNode, coordinatorOf := map[int32][]string{}, s.topology.Coordinators(caller, true)
+		for _, id := range txnIDs {
+			node := coordinatorOf(id).NodeID
+			byNode[node] = append(byNode[node], id)
 		}
 
-		for _, txn := range resp.(*kmsg.DescribeTransactionsResponse).TransactionStates {
-			if txn.State == "Ongoing" || txn.State == "PrepareCommit" || kerr.IsRetriable(kerr.ErrorForCode(txn.ErrorCode)) {
-				return true
-			}
+		for node, ids := range byNode {
+			open = append(open, s.openTxnsAt(ctx, node, ids)...)
 		}
-		return false
+		return open
 	}
+}
+
+func (s *Handlers) openTxnsAt(ctx context.Context, node int32, txnIDs []string) (open []string) {
+	resp, err := s.askNode(ctx, node, &kmsg.DescribeTransactionsRequest{TransactionalIDs: txnIDs})
+	if err != nil {
+		return txnIDs
+	}
+
+	for _, txn := range resp.(*kmsg.DescribeTransactionsResponse).TransactionStates {
+		if txn.State == "Ongoing" || txn.State == "PrepareCommit" || kerr.IsRetriable(kerr.ErrorForCode(txn.ErrorCode)) {
+			open = append(open, txn.TransactionalID)
+		}
+	}
+	return open
 }

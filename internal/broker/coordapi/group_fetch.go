@@ -213,6 +213,9 @@ func (s *Handlers) fetchOneGroup(req *kmsg.OffsetFetchRequest, resp *kmsg.Offset
 	if code != nil && (req.Version > 3 || req.Version > 1 && !code.Retriable) {
 		return
 	}
+	if code == kerr.CoordinatorNotAvailable && req.Version > 1 {
+		code = kerr.NotCoordinator // aiokafka retries after this one, and hands the other to its program
+	}
 	if topics == nil {
 		topics = allTopics(found)
 	}

@@ -1,4 +1,0 @@
-package broker
-
-// FranzGo is that of api.Caller.
-func (c *conn) FranzGo() bool { return c.software == "kgo" }
