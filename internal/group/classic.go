@@ -66,7 +66,6 @@ func (s *shard) newClassic(id string) *group {
 	s.created(id)
 	s.groups[id] = g
 	g.weigh()
-	s.m.event(g, "", stateEmpty.String())
 	return g
 }
 
@@ -111,7 +110,6 @@ func (s *shard) restoreClassic(id string, v *kmsg.GroupMetadataValue) *group {
 		c.insert(m)
 		c.renew(m)
 	}
-	s.m.event(g, stateEmpty.String(), stateStable.String())
 	c.subscribe()
 	// An inherited generation is stored without a leader. Its rebalance may have been lost with the last coordinator.
 	c.inherited = v.Leader == nil
@@ -173,7 +171,6 @@ func (c *classic) move(to state) {
 	if !legal(c.state, to) {
 		return
 	}
-	c.g.s.m.event(c.g, c.state.String(), to.String())
 	c.state, c.stateMs = to, c.g.s.wall()
 }
 

@@ -236,13 +236,12 @@ func (c *consumerGroup) memberChanged(id string) {
 	c.endSession(id)
 }
 
-// tell counts a change of the group's state, and a rebalance when it ends: every member has its target.
+// tell is told of a change of the group's state. It counts a rebalance when that ends: every member has its target.
 func (c *consumerGroup) tell(from, to string) {
 	if from == to {
 		return
 	}
 	s := c.g.s
-	s.m.event(c.g, from, to)
 	if from == consumerStable || from == consumerEmpty {
 		c.began = s.now()
 	}

@@ -87,7 +87,6 @@ func (s *shard) newConsumer(id string) *group {
 	s.created(id)
 	s.groups[id] = g
 	g.weigh()
-	s.m.event(g, "", consumerEmpty)
 	return g
 }
 
@@ -126,7 +125,7 @@ func (d *draft) heartbeat(in *ConsumerIn) (ConsumerOut, *kerr.Error) {
 	}
 	id := in.Member.Member
 	if id == "" {
-		id = d.c.g.s.m.uuid()
+		id = randomUUID()
 	}
 	if d.full(id, in.Instance) {
 		return ConsumerOut{}, d.c.g.tellLimit(kerr.GroupMaxSizeReached)

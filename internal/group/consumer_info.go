@@ -127,6 +127,5 @@ func (s *shard) consumersLoaded() {
 			c.emptyMs = s.wall() // no record tells since when; offsets must not go early
 		}
 		c.began, c.changedMs = s.now(), s.wall()
-		s.m.event(c.g, consumerEmpty, c.state.name())
 	}
 }

@@ -70,7 +70,6 @@ func (s *shard) remove(g *group, done codeDone) {
 		g.dead = false
 		if code == nil {
 			g.stop(s)
-			s.m.event(g, g.info(false).State, "")
 			s.forget(g)
 		}
 		done(code)
@@ -134,17 +133,4 @@ func (s *shard) close(code *kerr.Error) {
 		}
 		g.classic.close(code)
 	}
-}
-
-// event reports a change of state.
-func (m *Manager) event(g *group, from, to string) {
-	f := m.cfg.Events.State
-	if f == nil {
-		return
-	}
-	kind := TypeClassic
-	if g.consumer != nil {
-		kind = TypeConsumer
-	}
-	f(kind, from, to)
 }

@@ -66,7 +66,6 @@ func (s *shard) create(in JoinIn, done joinDone) {
 			return
 		}
 		if s.groups[g.id] == g && !g.dead && g.making == 0 && g.empty() && g.offsets.none() && !g.offsets.busy() {
-			s.m.event(g, stateEmpty.String(), "")
 			s.forget(g)
 		}
 		refuseJoin(&in, done, code)
@@ -89,10 +88,8 @@ func (s *shard) toClassic(g *group, in JoinIn, done joinDone) {
 			refuseJoin(&in, done, code)
 			return
 		}
-		s.m.event(g, old.info().State, "")
 		old.closing()
 		g.consumer, g.classic = nil, c
-		s.m.event(g, "", stateEmpty.String())
 		s.join(in, done)
 	})
 }
@@ -165,21 +162,17 @@ func (c *classic) newMemberID(in *JoinIn) string {
 	if in.Instance != "" {
 		prefix = in.Instance
 	}
-	suffix := "-" + c.g.s.m.uuid()
+	suffix := "-" + randomUUID()
 	if room := math.MaxInt16 - len(suffix); len(prefix) > room {
 		prefix = strings.ToValidUTF8(prefix[:room], "")
 	}
 	return prefix + suffix
 }
 
-// uuid is a random UUID (version 4) in its usual form.
-func (m *Manager) uuid() string {
+// randomUUID returns a UUID of version 4 in its usual form.
+func randomUUID() string {
 	var b [16]byte
-	if m.cfg.Random != nil {
-		m.cfg.Random(b[:])
-	} else {
-		rand.Read(b[:])
-	}
+	rand.Read(b[:])
 	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }

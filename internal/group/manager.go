@@ -117,16 +117,12 @@ func (m *Manager) start(s *shard, loaded func(error)) {
 			loaded(ErrClosed)
 			return
 		}
-		begin := s.now()
 		err := s.load(s.journal)
 		if err == nil {
 			err = s.restoreBaselines()
 		}
 		if err == nil {
 			s.ready.Store(true)
-			if f := m.cfg.Events.Loaded; f != nil {
-				f(s.id, s.now()-begin)
-			}
 		} else {
 			s.broken.Store(true)
 			s.clear()

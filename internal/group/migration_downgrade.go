@@ -75,9 +75,7 @@ func (c *consumerGroup) writeDowngrade(next *downgrade, responses []codeDone) {
 		if c.was != nil {
 			c.was.close(kerr.UnknownMemberID)
 		}
-		g.s.m.event(g, c.state.name(), "")
 		g.classic, g.consumer = next.classic, nil
-		g.s.m.event(g, "", stateStable.String())
 
 		next.classic.subscribe()
 		for _, m := range next.classic.members {

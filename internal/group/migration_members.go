@@ -101,7 +101,7 @@ func (d *draft) joinClassic(in *JoinIn, beat *ConsumerIn) (JoinOut, *kerr.Error)
 	id := in.Member.Member
 	rejected := JoinOut{Member: id, Generation: -1}
 	if id == "" {
-		id = d.c.g.s.m.uuid()
+		id = randomUUID()
 	}
 
 	old := d.state.members[id]

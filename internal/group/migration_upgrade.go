@@ -54,10 +54,8 @@ func (s *shard) upgrade(g *group, in *ConsumerIn, done func(ConsumerOut, *kerr.E
 				return
 			}
 
-			s.m.event(g, old.state.String(), "")
 			g.classic, g.consumer = nil, c
 			c.stale = true // no change of a topic has reached it while the batch was written
-			s.m.event(g, "", consumerEmpty)
 			c.install(d)
 			old.close(kerr.RebalanceInProgress)
 			done(out, nil)

@@ -1,7 +1,6 @@
 package group
 
 import (
-	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -61,15 +60,7 @@ func (s queueShard) Topic(name string) ([16]byte, int32, bool) { return s.m.topi
 
 func (s queueShard) Serves(id string) bool { return Partition(id, int32(len(s.m.all()))) == s.id }
 
-func (s queueShard) Random() uint64 {
-	if s.m.cfg.Random == nil {
-		return rand.Uint64()
-	}
-
-	var b [8]byte
-	s.m.cfg.Random(b[:])
-	return binary.BigEndian.Uint64(b[:])
-}
+func (s queueShard) Random() uint64 { return rand.Uint64() }
 
 func (s queueShard) Accept(reject codeDone) queues.Respond {
 	if s.replies == nil {
