@@ -229,7 +229,7 @@ func (p *producerLog) finish() {
 	}
 	p.m.Finish()
 	again := pidmap.New(pidmap.Options{})
-	if err := again.Load(snapshotFile(p.entries, p.trailer), p.begunTouch); err != nil {
+	if err := again.Load(snapshotFile(p.entries, p.trailer), p.begunTouch, 0); err != nil {
 		p.t.Fatal(err)
 	}
 	if got := producers(again); !maps.Equal(got, p.running) {
@@ -260,7 +260,7 @@ func (p *producerLog) step() {
 			}
 			file := snapshotFile(p.entries, p.trailer)
 			p.finish()
-			if err := p.m.Load(file, p.touch); err != nil {
+			if err := p.m.Load(file, p.touch, 0); err != nil {
 				p.t.Fatal(err)
 			}
 		}
@@ -369,7 +369,7 @@ func FuzzSnapshot(f *testing.F) {
 		}
 		const touch = 50_000
 		m := pidmap.New(pidmap.Options{})
-		if err := m.Load(file, touch); err != nil {
+		if err := m.Load(file, touch, 0); err != nil {
 			if _, _, ok := m.Unstable(0); !errors.Is(err, pidmap.ErrSnapshot) || m.Len() != 0 || ok {
 				t.Fatalf("%v, %d producers left", err, m.Len())
 			}
@@ -384,7 +384,7 @@ func FuzzSnapshot(f *testing.F) {
 		}
 		second := snapshotOf(m, touch)
 		again := pidmap.New(pidmap.Options{})
-		if err := again.Load(second, touch); err != nil || !maps.Equal(producers(again), state) {
+		if err := again.Load(second, touch, 0); err != nil || !maps.Equal(producers(again), state) {
 			t.Fatalf("the second generation differs: %v", err)
 		}
 		if third := snapshotOf(again, touch); string(third) != string(second) {

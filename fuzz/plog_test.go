@@ -54,7 +54,7 @@ func closeLog(f *testing.F) *closedLog {
 		if i%4 == 3 {
 			appendOne(f, l, 50, i/4, 1, batch.AttrTransactional)
 			m := batch.Marker{PID: 50, CoordEpoch: 1, Commit: i%8 == 3, Time: 1_700_000_000_000}
-			if _, err := l.AppendMarker(m, false); err != nil {
+			if _, err := l.AppendMarker(0, m, false); err != nil {
 				f.Fatal(err)
 			}
 		}

@@ -7,8 +7,6 @@
 // Every change is a transaction: conditions and operations that happen together or not at all, and that are durable
 // when Txn returns. Revisions are dense: each applied transaction with operations gets the number after the one
 // before.
-//
-// This package is a part of the daemon and is not meant to be imported by other programs.
 package meta
 
 import (

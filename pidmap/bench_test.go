@@ -286,7 +286,7 @@ func BenchmarkPidmapSnapshot(b *testing.B) {
 		b.SetBytes(int64(len(file)))
 		for b.Loop() {
 			m := pidmap.New(pidmap.Options{})
-			if err := m.Load(file, 0); err != nil || m.Len() != len(p.seq) {
+			if err := m.Load(file, 0, 0); err != nil || m.Len() != len(p.seq) {
 				b.Fatal(err)
 			}
 		}

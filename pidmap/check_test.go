@@ -321,7 +321,7 @@ func TestRefuse(t *testing.T) {
 	if _, shown := p.state()[1]; shown || p.Len() != 2 {
 		t.Fatalf("shown %v, %d held: the entry is held but claims nothing", shown, p.Len())
 	}
-	if r := newPartition(1 << 31); r.Load(p.snapshot(t), 0) != nil || r.Len() != 1 {
+	if r := newPartition(1 << 31); r.Load(p.snapshot(t), 0, 0) != nil || r.Len() != 1 {
 		t.Fatal("the entry is in the snapshot")
 	}
 	if end, err := p.mark(1, 0, 1, 1); err != nil || end.Same { // it fences no marker

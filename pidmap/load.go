@@ -24,10 +24,9 @@ type loadedTxn struct {
 // Load replaces what the map holds by a snapshot file, without the producers that had expired at a reading of the
 // monotonic clock (ms). The idle time a file keeps goes on where it was. After an error, which wraps ErrSnapshot, the
 // map is empty. No snapshot may run.
-func (m *Map) Load(file []byte, touch int64) error { return m.LoadIdle(file, touch, 0) }
-
-// LoadIdle is Load for a file whose producers have been idle for a further time since it was written.
-func (m *Map) LoadIdle(file []byte, touch int64, idle time.Duration) error {
+//
+// idle is how much longer the producers have been idle since the file was written.
+func (m *Map) Load(file []byte, touch int64, idle time.Duration) error {
 	m.clear()
 	m.observe(touch)
 	l := loader{m: m, idle: idle.Milliseconds()}

@@ -14,7 +14,7 @@ func TestTheMarkOfALossDoesNotAgeInAFile(t *testing.T) {
 	m.Copy(&c)
 	m.Finish()
 
-	if err := m.LoadIdle(SnapshotFile(c.Append(nil, nil)), 0, 2*time.Hour); err != nil || m.LostBelow() != 7 {
+	if err := m.Load(SnapshotFile(c.Append(nil, nil)), 0, 2*time.Hour); err != nil || m.LostBelow() != 7 {
 		t.Errorf("lost below %d: %v", m.LostBelow(), err)
 	}
 }

@@ -274,7 +274,7 @@ func (s *machine) restart(t *rapid.T, trailer bool) {
 		seal(file)
 	}
 	fresh := newMap(Options{ExpireAfter: time.Minute}, uint64(s.model.mod))
-	if err := fresh.Load(file, s.touch); err != nil {
+	if err := fresh.Load(file, s.touch, 0); err != nil {
 		t.Fatal(err)
 	}
 	before := s.state()

@@ -72,7 +72,7 @@ func TestSnapshotSample(t *testing.T) {
 // TestLoadKafka reads the file without a trailer: the newest slot, the span of that slot, no idle time.
 func TestLoadKafka(t *testing.T) {
 	m := newMap(Options{ExpireAfter: time.Hour}, 1<<31)
-	if err := m.Load(unhex(t, sample), 90_000); err != nil {
+	if err := m.Load(unhex(t, sample), 90_000, 0); err != nil {
 		t.Fatal(err)
 	}
 	want := map[int64]Producer{
@@ -97,7 +97,7 @@ func TestLoadKafka(t *testing.T) {
 	}
 	// Group offsets are batches without a number; Kafka keeps their offset.
 	plain := edited(t, func(b []byte) { copy(b[10+46+14:], []byte{0, 0, 0, 0, 0, 0, 0, 9}) })
-	if err := m.Load(plain, 0); err != nil || stateOf(m)[2005].N != 0 {
+	if err := m.Load(plain, 0, 0); err != nil || stateOf(m)[2005].N != 0 {
 		t.Fatalf("%v %+v", err, stateOf(m)[2005])
 	}
 }
@@ -121,7 +121,7 @@ func TestRestart(t *testing.T) {
 	before := p.state()
 	file := p.snapshot(t)
 	again := newPartition(1 << 31)
-	if err := again.Load(file, p.touch); err != nil || !maps.Equal(again.state(), before) {
+	if err := again.Load(file, p.touch, 0); err != nil || !maps.Equal(again.state(), before) {
 		t.Fatalf("%v\n%+v\nwant\n%+v", err, again.state(), before)
 	}
 	for i := range int32(8) {
@@ -137,7 +137,7 @@ func TestRestart(t *testing.T) {
 
 	kafka := file[:headLen+entryLen]
 	seal(kafka)
-	if err := again.Load(kafka, p.touch); err != nil {
+	if err := again.Load(kafka, p.touch, 0); err != nil {
 		t.Fatal(err)
 	}
 	again.want(t, p.batch(7, 3, 70, 10), Duplicate)
@@ -158,7 +158,7 @@ func TestIdleTimeGoesOn(t *testing.T) {
 	file := p.snapshot(t)
 	load := func(expire time.Duration, touch int64) *Map {
 		m := New(Options{ExpireAfter: expire})
-		if err := m.Load(file, touch); err != nil {
+		if err := m.Load(file, touch, 0); err != nil {
 			t.Fatal(err)
 		}
 		return m
@@ -185,7 +185,7 @@ func TestNewestTimeBehindMarker(t *testing.T) {
 	p.mark(7, 0, 1, 1)
 	before := p.state()
 	m := newMap(Options{}, 1<<31)
-	if err := m.Load(p.snapshot(t), p.touch); err != nil || !maps.Equal(stateOf(m), before) {
+	if err := m.Load(p.snapshot(t), p.touch, 0); err != nil || !maps.Equal(stateOf(m), before) {
 		t.Fatalf("%v %+v", err, stateOf(m))
 	}
 	if d := m.Check(p.txn(7, 0, 0, 3)); d.Verdict != Duplicate || d.Stamp.Time != 5100 || before[7].LastTime != 7103 {
@@ -240,26 +240,26 @@ func TestLoadRefuses(t *testing.T) {
 		"bytes behind":       func() []byte { f := append(bytes.Clone(ours), 0); seal(f); return f }(),
 	} {
 		m := newMap(Options{}, 1<<31)
-		m.Load(ours, 0)
-		if err := m.Load(file, 0); !errors.Is(err, ErrSnapshot) {
+		m.Load(ours, 0, 0)
+		if err := m.Load(file, 0, 0); !errors.Is(err, ErrSnapshot) {
 			t.Errorf("%s: error %v", name, err)
 		}
 		if _, _, ok := m.Unstable(0); ok || m.Len() != 0 || len(stateOf(m)) != 0 {
 			t.Errorf("%s: %d producers left", name, m.Len())
 		}
-		if err := m.Load(ours, 0); err != nil || m.Len() != 2 {
+		if err := m.Load(ours, 0, 0); err != nil || m.Len() != 2 {
 			t.Errorf("%s: the map is not usable afterwards: %v", name, err)
 		}
 	}
 	// A trailer of another version or maker is no error: Kafka's part counts.
 	for name, file := range map[string][]byte{"version": change(trailerAt-5, 9), "magic": change(trailerAt-12, 'X')} {
 		m := newMap(Options{}, 1<<31)
-		if err := m.Load(file, 0); err != nil || m.Len() != 2 {
+		if err := m.Load(file, 0, 0); err != nil || m.Len() != 2 {
 			t.Errorf("unknown trailer %s: %v", name, err)
 		}
 	}
 	two := change(56+38, 0, 0, 0, 0, 0, 0, 0, 100)
-	if err := m.Load(two, 0); !errors.Is(err, ErrSnapshot) {
+	if err := m.Load(two, 0, 0); !errors.Is(err, ErrSnapshot) {
 		t.Errorf("two transactions from one offset: %v", err)
 	}
 	stop := errors.New("stop")
@@ -267,7 +267,7 @@ func TestLoadRefuses(t *testing.T) {
 		t.Errorf("error of the caller came back as %v", err)
 	}
 	far := change(trailerAt, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff)
-	if err := m.Load(far, 1000); err != nil || stateOf(m)[1001].Touch != math.MinInt32*100 {
+	if err := m.Load(far, 1000, 0); err != nil || stateOf(m)[1001].Touch != math.MinInt32*100 {
 		t.Errorf("the longest idle time: %v, touched at %d", err, stateOf(m)[1001].Touch)
 	}
 }
@@ -299,7 +299,7 @@ func TestSnapshotRules(t *testing.T) {
 	}
 	before := p.state()
 	m := newMap(Options{}, 1<<31)
-	if err := m.Load(p.snapshot(t), p.touch); err != nil || !maps.Equal(stateOf(m), before) {
+	if err := m.Load(p.snapshot(t), p.touch, 0); err != nil || !maps.Equal(stateOf(m), before) {
 		t.Fatalf("the snapshot after one that was given up is not exact: %v", err)
 	}
 }
@@ -316,7 +316,7 @@ func TestExpiredToNothing(t *testing.T) {
 		t.Fatalf("%d left", p.Len())
 	}
 	m := New(Options{})
-	if err := m.Load(drain(p.Map), 500); err != nil || !maps.Equal(stateOf(m), before) {
+	if err := m.Load(drain(p.Map), 500, 0); err != nil || !maps.Equal(stateOf(m), before) {
 		t.Fatalf("%v: %s", err, difference(stateOf(m), before))
 	}
 	p.want(t, p.batch(1, 0, 0, 1), Accept)
@@ -358,7 +358,7 @@ func TestCopyOnWrite(t *testing.T) {
 			}
 			p.Finish()
 			m := New(Options{})
-			if err := m.Load(SnapshotFile(entries, trailer), int64(touch)*100); err != nil {
+			if err := m.Load(SnapshotFile(entries, trailer), int64(touch)*100, 0); err != nil {
 				t.Fatal(err)
 			}
 			if got := stateOf(m); !maps.Equal(got, before) {

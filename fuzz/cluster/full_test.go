@@ -18,6 +18,7 @@ import (
 	"sekali/fuzz/internal/workload"
 	"sekali/internal/cluster/status"
 	"sekali/internal/localcluster"
+	"sekali/internal/storage/space"
 	"sekali/internal/storage/store"
 	"sekali/internal/vfs"
 )
@@ -158,7 +159,7 @@ func oneDiskStaysFull(t *fullTrial) {
 	ok(t.T, n.Kill())
 	spare, err := filepath.Glob(filepath.Join(n.Dir, store.QuorumDir, "member/wal/*.tmp"))
 	ok(t.T, err)
-	t.remove(append(spare, filepath.Join(n.Dir, store.SpareFile)))
+	t.remove(append(spare, filepath.Join(n.Dir, space.SpareFile)))
 	t.fill(t.data[0])
 	ok(t.T, n.Start())
 	for range 3 {

@@ -51,7 +51,7 @@ var plants = []plant{
 		name: "forgets producers at a restart",
 		edits: []edit{
 			{"internal/storage/plog/replay.go", "return m.Replay(&b, at), nil", "if ON { return false, nil }\n@"},
-			{"internal/storage/plog/producers.go", "err = m.LoadIdle(b, ", "m := m\nif ON { m = pidmap.New(r.o.Pids) }\n@"},
+			{"internal/storage/plog/producers.go", "err = m.Load(b, ", "m := m\nif ON { m = pidmap.New(r.o.Pids) }\n@"},
 		},
 		finds: `producer \d+ is forgotten|must be duplicate`, seeds: 100,
 	},

@@ -38,7 +38,7 @@ type Kind uint8
 // The operations of a script.
 const (
 	Send     Kind = iota // a client's next batch
-	Group                // several batches of several clients with one gathered write
+	Group                // several batches of several clients with no round between them
 	Retry                // a batch that is not answered, or one answered not long ago, again
 	Stale                // a copy of any batch ever sent to the partition
 	Gap                  // a batch whose numbers skip some

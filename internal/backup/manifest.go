@@ -4,8 +4,6 @@
 // A copy is a data directory with one file more, the manifest, which names every other file with its checksum. It is
 // written last; what has none, or one that is not whole, is no backup. A directory that holds a manifest is not served
 // (store.Lock): a backup stays what it was, and a restore that was cut short is not taken for a data directory.
-//
-// This package is a part of the daemon and is not meant to be imported by other programs.
 package backup
 
 import (

@@ -216,7 +216,7 @@ func (w *sessionWorld) beginTxnIn(log *plog.Log) {
 	}
 	m, epoch := batch.Marker{PID: w.pid, Commit: pick(w, true, false), Time: time.Now().UnixMilli()}, log.Epoch()
 	w.txns = append(w.txns, func() {
-		out, err := log.AppendMarkerAt(epoch, m, false)
+		out, err := log.AppendMarker(epoch, m, false)
 		w.committed(log, out, err)
 	})
 }

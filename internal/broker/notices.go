@@ -16,6 +16,7 @@ import (
 	"sekali/internal/metrics/series"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
+	"sekali/segment"
 )
 
 // NewRegistry makes the registry of each server. The daemon and package sekali/broker replace it when they are
@@ -82,7 +83,7 @@ func (s *Server) notice(n store.Notice) {
 	}
 
 	kind := noticeKinds[n.Kind]
-	if errors.Is(n.Err, plog.ErrUndecided) { // usual after a power cut
+	if errors.Is(n.Err, segment.ErrUndecided) { // usual after a power cut
 		kind.level = slog.LevelWarn
 	}
 

@@ -81,7 +81,7 @@ func TestOpenAges(t *testing.T) {
 
 	end := func(l *plog.Log, pid int64) {
 		t.Helper()
-		if _, err := l.AppendMarker(batch.Marker{PID: pid, Commit: true}, false); err != nil {
+		if _, err := l.AppendMarker(0, batch.Marker{PID: pid, Commit: true}, false); err != nil {
 			t.Fatal(err)
 		}
 		eventually(t, "flush", func() bool { at := l.Offsets(); return at.High == at.End })

@@ -171,7 +171,7 @@ func TestTieredSnapshotThatWinsDeletesNothing(t *testing.T) {
 	twin := tieredAt(startNodeOn(t, snapshot, tiersTo(t, b), watchesBucket(t, "0")).node)
 	p := twin.core.Tier()
 	eventually(t, "the original's delay", func() bool { return strings.Contains(p.Status().Sweep.Held, "delay is 24h") })
-	twin.must(twin.store.DeleteTopic(twin.store.Catalog().ByName["t"].ID, func(store.Topic) error { return nil }))
+	twin.must(twin.store.DeleteTopic(twin.store.Catalog().ByName["t"].ID, func([]store.Topic) error { return nil }))
 	original = tieredAt(startNodeOn(t, fs, tiersTo(t, b)).node)
 	eventually(t, "the protest", func() bool { return strings.Contains(p.Status().Sweep.Held, "may be the original") })
 	if !original.reports("tier_read_only", "snapshot") {

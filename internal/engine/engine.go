@@ -4,8 +4,6 @@
 //
 // It knows no protocol and no sockets. A server drives it by requests, a simulator by calls; with Config.Txns.Inline
 // and Config.Groups.Inline it owns no goroutine.
-//
-// This package is a part of the daemon and is not meant to be imported by other programs.
 package engine
 
 import (
@@ -167,13 +165,10 @@ func (e *Engine) Close() {
 	e.pids.Close()
 }
 
-// BeforeDelete tells coordinator and groups that a topic goes and returns when what they wrote about it is durable
-// (store.DeleteTopic): no marker and no offset of it will reach a topic that is made under its name later. An error
+// BeforeDelete tells coordinator and groups that topics go and returns when what they wrote about them is durable
+// (store.DeleteTopics): no marker and no offset of one will reach a topic that is made under its name later. An error
 // leaves the deletion to be tried again.
-func (e *Engine) BeforeDelete(t store.Topic) error { return e.BeforeDeleteAll([]store.Topic{t}) }
-
-// BeforeDeleteAll is BeforeDelete for topics that go together.
-func (e *Engine) BeforeDeleteAll(topics []store.Topic) error {
+func (e *Engine) BeforeDelete(topics []store.Topic) error {
 	if e.cluster != nil {
 		return nil // each group shard writes its tombstones (Cluster.Gone), and markers go by the topic's id
 	}

@@ -127,7 +127,7 @@ func (f *fence) write(e *Engine, m batch.Marker, prepare int64) (ordering, error
 	m.CoordEpoch = max(m.CoordEpoch, f.log.CoordEpoch(m.PID)) // see sink.Markers
 	var out plog.AppendOut
 	err := e.st.Needed(func() (err error) {
-		out, err = f.log.AppendMarkerAt(f.epoch, m, false)
+		out, err = f.log.AppendMarker(f.epoch, m, false)
 		return err
 	})
 

@@ -57,7 +57,7 @@ func (w *world) breaks(fs *vfs.Mem, tp coord.TP) (reopen func()) {
 	at := store.TP{Topic: tp.Topic, ID: tp.ID, Partition: tp.Partition}
 	fs.FailSync(fmt.Sprintf("%s/%s-%d/*.log", dataDir, tp.Topic, tp.Partition), 1, syscall.EIO)
 	stranger := batch.Marker{PID: 1 << 40, Epoch: 1, CoordEpoch: 1, Commit: true, Time: 1_700_000_000_000}
-	if _, err := w.log(tp).AppendMarker(stranger, false); err != nil { // anything that is flushed
+	if _, err := w.log(tp).AppendMarker(0, stranger, false); err != nil { // anything that is flushed
 		w.t.Fatal(err)
 	}
 	eventually(w.t, "the failure", func() bool { l, err := w.s.Partition(at); return err != nil || l.Err() != nil })

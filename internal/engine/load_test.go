@@ -268,7 +268,7 @@ func TestReopened(t *testing.T) {
 // no marker of the old one.
 func TestDeletedTopic(t *testing.T) {
 	w := start(t, vfs.NewMem(), nil)
-	if err := w.e.BeforeDelete(store.Topic{Name: "a"}); err != nil {
+	if err := w.e.BeforeDelete([]store.Topic{{Name: "a"}}); err != nil {
 		t.Errorf("without coordinators: %v", err)
 	}
 	w.ensure()

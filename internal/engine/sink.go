@@ -120,7 +120,7 @@ func (e *Engine) appendMarker(tp coord.TP, m batch.Marker, redo bool) (l *plog.L
 		}
 	}
 	err = e.st.Needed(func() (err error) {
-		out, err = l.AppendMarkerAt(epoch, m, redo)
+		out, err = l.AppendMarker(epoch, m, redo)
 		return err
 	})
 	return l, out, err

@@ -6,8 +6,6 @@
 //
 // The source is read and never changed. In the target, new directories are made beside the old ones in StageDir, a name
 // with which Kafka does not start, and take their place when all of them are durable.
-//
-// This package is a part of the daemon and is not meant to be imported by other programs.
 package export
 
 import (

@@ -122,7 +122,7 @@ func (l *copied) abortOpen(now int64) (n int, err error) {
 		return true
 	})
 	for _, m := range open {
-		if _, err := l.log.AppendMarker(m, false); err != nil {
+		if _, err := l.log.AppendMarker(0, m, false); err != nil {
 			return 0, fmt.Errorf("abort of the open transaction of producer %d: %w", m.PID, err)
 		}
 	}

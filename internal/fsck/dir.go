@@ -13,6 +13,7 @@ import (
 	"sekali/internal/access/quota"
 	"sekali/internal/base/retention"
 	"sekali/internal/storage/checkpoint"
+	"sekali/internal/storage/space"
 	"sekali/internal/storage/store"
 	"sekali/internal/storage/wal"
 	"sekali/internal/vfs"
@@ -489,7 +490,7 @@ func topFile(name string) bool {
 	switch name {
 	case store.FormatFile, store.PropertiesFile, store.CleanFile, store.LockFile, store.RecoveryFile, store.StartFile,
 		store.MarkFile, store.CleanerFile, store.HighFile, store.SocketFile, store.ManifestFile, meta.LogName,
-		meta.SnapshotName, reserveName, store.SpareFile, store.FeaturesFile, retention.ClockFile, store.ScrubFile,
+		meta.SnapshotName, reserveName, space.SpareFile, store.FeaturesFile, retention.ClockFile, store.ScrubFile,
 		checkpoint.DamageFile:
 		return true
 	}

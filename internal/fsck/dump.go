@@ -15,6 +15,7 @@ import (
 	"sekali/internal/storage/offsetlist"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/recycle"
+	"sekali/internal/storage/space"
 	"sekali/internal/storage/store"
 	"sekali/internal/storage/wal"
 	"sekali/internal/vfs"
@@ -123,7 +124,7 @@ func (d *dumper) dump() error {
 	show, ok := map[string]func([]byte) error{
 		store.FormatFile: d.format, store.PropertiesFile: d.properties, store.TopicIDFile: d.topicID,
 		store.CleanFile: d.text, store.LockFile: d.text, reserveName: d.text, store.ManifestFile: d.text,
-		store.SpareFile: d.text, retention.ClockFile: d.text, checkpoint.DamageFile: d.text,
+		space.SpareFile: d.text, retention.ClockFile: d.text, checkpoint.DamageFile: d.text,
 		epochName: d.epochs, plog.AbortedFile: d.aborted, plog.HolesFile: d.holes,
 		store.RecoveryFile: d.offsets, store.StartFile: d.offsets, store.MarkFile: d.offsets,
 		store.CleanerFile: d.offsets, store.HighFile: d.offsets, store.ScrubFile: d.offsets,

@@ -41,7 +41,7 @@ func tableSound(t *testing.T, fs vfs.FS) bool {
 	if err != nil {
 		return false
 	}
-	ok(t, l.Scrub(func(int64) bool { return true }))
+	ok(t, l.Scrub(0, func(_, _ int64) bool { return true }))
 	_, damaged := l.Unverified()
 	return damaged == 0
 }

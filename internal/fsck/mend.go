@@ -277,7 +277,7 @@ func (p *partCheck) stateBehind(offset int64) (*pidmap.Map, int64, error) {
 			return nil, never, err
 		}
 		m := pidmap.New(pidmap.Options{ProducersMax: foldMax})
-		if m.Load(b, 0) == nil {
+		if m.Load(b, 0, 0) == nil {
 			return m, at, nil
 		}
 	}

@@ -261,7 +261,7 @@ func (c *producerCheck) snapshot(at, next int64) error {
 	trailer, err := pidmap.Decode(file, func(*pidmap.Producer) error { return nil })
 	s := pidmap.New(pidmap.Options{ProducersMax: foldMax})
 	if err == nil {
-		err = s.Load(file, 0)
+		err = s.Load(file, 0, 0)
 	}
 	if err != nil {
 		p.damage(name, snapshotFault(err, file), at, "I14", err.Error(),

@@ -19,7 +19,7 @@ func (n *Node) endDeletions(told map[store.TopicID]bool) {
 	for i, t := range topics {
 		ids[i] = t.ID
 	}
-	for i, err := range n.store.DeleteTopics(context.Background(), ids, nil, n.engine.BeforeDeleteAll) {
+	for i, err := range n.store.DeleteTopics(context.Background(), ids, nil, n.engine.BeforeDelete) {
 		switch t := topics[i]; {
 		case err == nil:
 			delete(told, t.ID)

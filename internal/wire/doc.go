@@ -4,6 +4,4 @@
 //
 // Everything read here is hostile until it has been walked: no length, count or claim is allocated for before it has
 // been held against the bytes that are there.
-//
-// This package is a part of the daemon and is not meant to be imported by other programs.
 package wire

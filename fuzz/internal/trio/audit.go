@@ -10,6 +10,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
+	"sekali/segment"
 )
 
 // floor is the size below which an ISR commits nothing.
@@ -118,7 +119,7 @@ func (h *history) auditISR(key *cluster.Partition) {
 		if h.excuses(err) || !key.InISR(m.id) || m.blank || m.mayLack(key) || end == 0 {
 			continue
 		}
-		if errors.Is(err, plog.ErrUndecided) { // nothing is cut yet; the copy is audited when it opens
+		if errors.Is(err, segment.ErrUndecided) { // nothing is cut yet; the copy is audited when it opens
 			continue
 		}
 		if errors.Is(err, store.ErrLost) && !errors.Is(err, syscall.EIO) { // a failed flush may keep it from opening

@@ -251,7 +251,7 @@ func (s *scene) whole(h *history) bool {
 	whole := true
 	for _, m := range s.hosts(key) {
 		l, err := m.log(key.TP)
-		if err != nil || l.Scrub(func(int64) bool { return true }) != nil || l.Damaged() {
+		if err != nil || l.Scrub(0, func(_, _ int64) bool { return true }) != nil || l.Damaged() {
 			whole = false
 		} else {
 			h.read(m, l, 0, false)

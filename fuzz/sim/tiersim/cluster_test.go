@@ -147,7 +147,7 @@ func idAt(offset int64) []byte { return strconv.AppendInt(nil, offset, 10) }
 
 func (c *cluster) endTxn(pid int64) {
 	m := batch.Marker{PID: pid, Commit: pick(c.w, true, false), Time: c.w.clock.Wall()}
-	out, err := c.leader().log.AppendMarkerAt(c.epoch, m, false)
+	out, err := c.leader().log.AppendMarker(c.epoch, m, false)
 	c.w.must(err)
 	c.tail = append(c.tail, batch.AppendMarker(nil, out.Base, c.epoch, m))
 }

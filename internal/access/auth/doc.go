@@ -2,6 +2,4 @@
 // names of principals out of client certificates (KIP-371), and access control lists with Kafka's rules (KIP-11,
 // KIP-290, StandardAuthorizer). Credentials and rules live in the metadata store under "scram/" and "acl/"; readers go
 // through immutable snapshots. It knows nothing of connections and of the protocol's requests.
-//
-// This package is a part of the daemon and is not meant to be imported by other programs.
 package auth

@@ -162,7 +162,7 @@ func (s *Handlers) deletePlanned(ctx context.Context, r *api.Request, todo []*de
 		return nil
 	}
 	errs := commitAll(ctx, r, len(ids), func() []error {
-		return s.store.DeleteTopics(ctx, ids, check, s.engine.BeforeDeleteAll)
+		return s.store.DeleteTopics(ctx, ids, check, s.engine.BeforeDelete)
 	})
 
 	for i, d := range todo {

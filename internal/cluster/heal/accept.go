@@ -124,7 +124,7 @@ func (a *attempt) closeToSkip(accepted []*segment.DamageError) error {
 
 	// The whole log is verified first. If that finds more damage it stays open, and the next attempt sees to that.
 	known := len(c.Log.Damage())
-	if err := cmp.Or(c.Log.Scrub(func(int64) bool { return a.ctx.Err() == nil }), a.ctx.Err()); err != nil {
+	if err := cmp.Or(c.Log.Scrub(0, func(_, _ int64) bool { return a.ctx.Err() == nil }), a.ctx.Err()); err != nil {
 		return err
 	}
 

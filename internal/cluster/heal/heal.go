@@ -196,7 +196,7 @@ func (s *Service) sweep() {
 		}
 
 		if marked && !l.Damaged() && budget > 0 { // the mark does not say where, and a reopened log does not know
-			_ = l.Scrub(func(n int64) bool { // after an error the bytes stay unverified
+			_ = l.Scrub(0, func(_, n int64) bool { // after an error the bytes stay unverified
 				budget -= n
 				return budget > 0 && ctx.Err() == nil
 			})

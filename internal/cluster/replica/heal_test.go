@@ -118,7 +118,7 @@ func (w *world) scrub() {
 		}
 		if l, err := n.store.Partition(store.TP{Topic: "small"}); err == nil {
 			l.VerifyAnew()
-			_ = l.Scrub(func(int64) bool { return true }) // what it finds marks the log
+			_ = l.Scrub(0, func(_, _ int64) bool { return true }) // what it finds marks the log
 		}
 	}
 	w.sleep(time.Second)

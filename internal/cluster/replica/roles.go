@@ -9,6 +9,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
+	"sekali/segment"
 )
 
 // The pauses between the attempts to resign, or to replace a copy.
@@ -40,7 +41,7 @@ type partition struct {
 	resigning bool
 	suspended bool // it has stopped leading the key's epoch because the view was outdated
 	followed  bool // its log has passed a prefix test since the start
-	undecided bool // its log is closed with plog.ErrUndecided
+	undecided bool // its log is closed with segment.ErrUndecided
 	troubled  bool // something is to be tried again at the deadline
 	resign    backoff
 	unable    backoff        // between resignations in different epochs
@@ -117,7 +118,7 @@ func (m *Manager) assign(tp TP) {
 
 	log, err := m.cfg.Store.Partition(p.place)
 	m.attach(p, log)
-	p.undecided = errors.Is(err, plog.ErrUndecided)
+	p.undecided = errors.Is(err, segment.ErrUndecided)
 	if log != nil {
 		err = log.Err()
 	}

@@ -165,7 +165,7 @@ func TestReplicaAwayDuringCompaction(t *testing.T) {
 				w.segments(1024, "cleanup.policy", "compact", "delete.retention.ms", "1000", "min.cleanable.dirty.ratio", "0")
 				marker := func(commit bool) {
 					l := w.nodes[1].m.Leader(w.tp)
-					_, err := l.Log.AppendMarkerAt(l.Epoch, batch.Marker{PID: 7, Commit: commit, Time: time.Now().UnixMilli()}, false)
+					_, err := l.Log.AppendMarker(l.Epoch, batch.Marker{PID: 7, Commit: commit, Time: time.Now().UnixMilli()}, false)
 					ok(t, err)
 				}
 				w.produce(1, "k")

@@ -113,7 +113,7 @@ func TestSealForgetsProducers(t *testing.T) {
 	equal(t, offset, 3)
 
 	forged, _ := batch.ParseMarker(seal(0))
-	_, err = d.log.AppendMarker(forged, false)
+	_, err = d.log.AppendMarker(0, forged, false)
 	want(t, err, plog.ErrMarker)
 	d.check(0)
 	features, _ := d.Store.Features()

@@ -5,8 +5,6 @@
 // The rules are those of Apache Kafka's Cleaner and CleanedTransactionMetadata. What is kept too long is correct, what
 // goes too early is lost, so every doubt keeps: more headers of live producers than Kafka keeps, and every batch from
 // the end of the looked-at part on.
-//
-// This package is a part of the daemon and is not meant to be imported by other programs.
 package clean
 
 import (

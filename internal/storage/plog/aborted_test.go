@@ -152,7 +152,7 @@ func TestAbortedIndexTorn(t *testing.T) {
 func TestSoundIndexesWithoutChecksumsStay(t *testing.T) {
 	r, _ := abortedRig(t)
 	r.open(true)
-	if _, err := r.log.AppendMarker(batch.Marker{PID: 50, CoordEpoch: 1}, false); err != nil {
+	if _, err := r.log.AppendMarker(0, batch.Marker{PID: 50, CoordEpoch: 1}, false); err != nil {
 		t.Fatal(err)
 	}
 	r.close()

@@ -15,11 +15,10 @@ import (
 type Origin uint8
 
 // Clients are tested for epoch, duplicates, sequence and transaction; coordinators (group offsets, sequence -1) for
-// epoch and transaction; replicas (AppendAsFollower) for nothing.
+// epoch and transaction.
 const (
 	Client Origin = iota
 	Coordinator
-	Replica
 )
 
 // AppendIn is one batch to append.

@@ -88,7 +88,7 @@ func flipWhileOpen(r *rig, all []storedBatch, victim, bit int, in ReadIn, first 
 	}
 	flip(r.t, r.fs, at.file, at.pos+int64(bit/8), bit%8)
 	r.log.VerifyAnew()
-	if err := r.log.Scrub(func(int64) bool { return true }); err != nil {
+	if err := r.log.Scrub(0, func(_, _ int64) bool { return true }); err != nil {
 		r.t.Fatal(err)
 	}
 	return err != nil

@@ -129,7 +129,7 @@ func (m *compacted) marker(t *rapid.T) { m.decide(t, rapid.Int64Range(50, 52).Dr
 func (m *compacted) decide(t *rapid.T, pid int64) {
 	commit := rapid.Bool().Draw(t, "commit")
 	mk := batch.Marker{PID: pid, CoordEpoch: 1, Commit: commit, Time: m.rig.clk.Wall()}
-	out, err := m.rig.log.AppendMarker(mk, false)
+	out, err := m.rig.log.AppendMarker(0, mk, false)
 	if err != nil || out.Base != m.end {
 		t.Fatalf("marker: %+v, %v", out, err)
 	}

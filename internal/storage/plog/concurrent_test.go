@@ -204,7 +204,7 @@ func (c *crowd) transact(pid int64, n int) {
 			return
 		}
 		c.note(out.Base, val)
-		mk, err := c.r.log.AppendMarker(batch.Marker{PID: pid, CoordEpoch: 1, Commit: i%2 == 0, Time: testWall}, false)
+		mk, err := c.r.log.AppendMarker(0, batch.Marker{PID: pid, CoordEpoch: 1, Commit: i%2 == 0, Time: testWall}, false)
 		if err != nil {
 			c.t.Error(err)
 			return

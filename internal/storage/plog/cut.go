@@ -226,7 +226,7 @@ func (l *Log) producersAtEnd() (*pidmap.Map, error) {
 	if at := l.committedSnapshot(l.end.Load()); at >= from {
 		b, err := vfs.ReadFile(l.o.FS, l.snapshotPath(at))
 		if err == nil {
-			err = m.Load(b, l.touch())
+			err = m.Load(b, l.touch(), 0)
 		}
 		if err != nil {
 			return nil, err

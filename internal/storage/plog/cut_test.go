@@ -194,7 +194,7 @@ func TestTruncationOfABusyLog(t *testing.T) {
 	for _, work := range []func() error{
 		r.sync,
 		func() error { r.log.Tick(testWall); return nil },
-		func() error { r.log.VerifyAnew(); return r.log.Scrub(func(int64) bool { return true }) },
+		func() error { r.log.VerifyAnew(); return r.log.Scrub(0, func(_, _ int64) bool { return true }) },
 		func() error { _, _, err := r.log.OffsetOfMaxTime(); return err },
 		func() error { _, err := readAll(r.log, true); return err },
 	} {

@@ -14,8 +14,8 @@ import (
 	"sekali/segment"
 )
 
-// epochFile is Apache Kafka's leader epoch checkpoint (spec: on disk, 2).
-const epochFile = "leader-epoch-checkpoint"
+// EpochFile is Apache Kafka's leader epoch checkpoint (spec: on disk, 2). Open rebuilds a missing one from the batches.
+const EpochFile = "leader-epoch-checkpoint"
 
 // epochStart is one entry of the leader epoch cache: the epoch and the offset of its first batch. Both rise strictly
 // from entry to entry. A published slice of them is immutable.
@@ -126,17 +126,6 @@ func (l *Log) cutEpochHead(start int64) {
 	l.epochs.Store(&list)
 }
 
-// cutEpochCache takes back the epochs that began at or above a new end of the log, durably.
-func (l *Log) cutEpochCache(end int64) error {
-	l.epochMu.Lock()
-	l.entered.Store(false)
-	list := cutEpochs(*l.epochs.Load(), l.lim.start.Load(), end)
-	l.epochs.Store(&list)
-	l.epochsSaved = min(l.epochsSaved, end)
-	l.epochMu.Unlock()
-	return l.saveEpochs(math.MaxInt64)
-}
-
 // saveEpochs returns when the file is right, durably, about all offsets below the given one; mostly it is already.
 // The file must cover what is below the recovery point. Above it recovery reads the epochs from the batches, so no
 // append waits for this write. A full disk gives ErrFull; any other failure takes the log offline, as every failed
@@ -156,7 +145,7 @@ func (l *Log) saveEpochs(below int64) error {
 	if saved >= below {
 		return nil
 	}
-	err := vfs.WriteFileAtomic(l.o.FS, l.o.Dir, epochFile, encodeEpochs(list))
+	err := vfs.WriteFileAtomic(l.o.FS, l.o.Dir, EpochFile, encodeEpochs(list))
 	if err == nil {
 		return nil
 	}
@@ -195,7 +184,7 @@ var errEpochs = errors.New("plog: leader epoch checkpoint is damaged")
 
 // readEpochs reads the checkpoint of a directory; a missing file is an empty list and ok is false then.
 func readEpochs(fsys vfs.FS, dir string) (list []epochStart, ok bool, err error) {
-	name := path.Join(dir, epochFile)
+	name := path.Join(dir, EpochFile)
 	st, err := fsys.Stat(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, false, nil

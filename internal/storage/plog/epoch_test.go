@@ -76,7 +76,7 @@ func secondStart(t *testing.T) (*rig, *vfs.Injector) {
 
 func (r *rig) wantEpochFile(want string) {
 	r.t.Helper()
-	if got := strings.Join(strings.Fields(string(r.file(epochFile)))[2:], " "); got != want {
+	if got := strings.Join(strings.Fields(string(r.file(EpochFile)))[2:], " "); got != want {
 		r.t.Fatalf("the file has %q, want %q", got, want)
 	}
 }
@@ -135,7 +135,7 @@ func TestEpochIsOnDiskBeforeTheMarks(t *testing.T) {
 // TestEpochCannotBeStored: on a full disk the recovery point waits, appends and deletions do not.
 func TestEpochCannotBeStored(t *testing.T) {
 	r, inj := secondStart(t)
-	full := inj.Add(vfs.Rule{Op: "writeat", Match: epochFile + ".tmp", Err: errNoSpace})
+	full := inj.Add(vfs.Rule{Op: "writeat", Match: EpochFile + ".tmp", Err: errNoSpace})
 	r.run(1, []step{{"1", 0, 1, 1, 1, false, ok}, {"2", 0, 2, 1, 2, false, ok}})
 	r.log.ck.wanted = true
 	r.log.Tick(testWall)
@@ -153,15 +153,15 @@ func TestEpochCannotBeStored(t *testing.T) {
 // TestEpochFileDamage: a checkpoint that is missing or damaged is made anew from the batches.
 func TestEpochFileDamage(t *testing.T) {
 	for name, damage := range map[string]func(r *rig){
-		"removed":  func(r *rig) { r.fs.Remove(path.Join(testDir, epochFile)) },
-		"garbage":  func(r *rig) { r.write(epochFile, []byte("0\n2\nx y\n")) },
-		"half":     func(r *rig) { b := r.file(epochFile); r.write(epochFile, b[:len(b)-4]) },
-		"too high": func(r *rig) { r.write(epochFile, []byte("0\n3\n1 0\n2 3\n8 6\n")) },
-		"too low":  func(r *rig) { r.write(epochFile, []byte("0\n2\n1 0\n2 3\n")) },
+		"removed":  func(r *rig) { r.fs.Remove(path.Join(testDir, EpochFile)) },
+		"garbage":  func(r *rig) { r.write(EpochFile, []byte("0\n2\nx y\n")) },
+		"half":     func(r *rig) { b := r.file(EpochFile); r.write(EpochFile, b[:len(b)-4]) },
+		"too high": func(r *rig) { r.write(EpochFile, []byte("0\n3\n1 0\n2 3\n8 6\n")) },
+		"too low":  func(r *rig) { r.write(EpochFile, []byte("0\n2\n1 0\n2 3\n")) },
 		"a digit": func(r *rig) {
-			r.write(epochFile, []byte(strings.Replace(string(r.file(epochFile)), "\n2 3", "\n2 2", 1)))
+			r.write(EpochFile, []byte(strings.Replace(string(r.file(EpochFile)), "\n2 3", "\n2 2", 1)))
 		},
-		"unordered": func(r *rig) { r.write(epochFile, []byte("0\n2\n3 4\n2 9\n")) },
+		"unordered": func(r *rig) { r.write(EpochFile, []byte("0\n2\n3 4\n2 9\n")) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, func(o *Options) { o.Config.SegmentBytes = 300 })
@@ -210,7 +210,7 @@ func TestEmptyEpochFileOfAnEmptiedLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.close()
-	r.write(epochFile, encodeEpochs(nil))
+	r.write(EpochFile, encodeEpochs(nil))
 	r.open(true)
 	if len(r.ev.faults) != 0 {
 		t.Fatal(r.ev.faults)

@@ -340,21 +340,21 @@ func TestFailedMarkerChangesNothing(t *testing.T) {
 	r.sync()
 	mk := batch.Marker{PID: 5, Epoch: 0, CoordEpoch: 1, Time: testWall}
 	inj.Add(vfs.Rule{Op: "writeat", Match: "*.log", Nth: 1, Err: errNoSpace})
-	if _, err := r.log.AppendMarker(mk, false); !errors.Is(err, ErrFull) {
+	if _, err := r.log.AppendMarker(0, mk, false); !errors.Is(err, ErrFull) {
 		t.Fatal(err)
 	}
 	r.sync()
 	if o := r.log.Offsets(); o.Stable != 0 || o.High != 1 {
 		t.Fatalf("%+v", o)
 	}
-	if _, err := r.log.AppendMarker(mk, true); err != nil {
+	if _, err := r.log.AppendMarker(0, mk, true); err != nil {
 		t.Fatal(err)
 	}
 	r.sync()
 	if o := r.log.Offsets(); o.Stable != 2 || o.High != 2 {
 		t.Fatalf("%+v", o)
 	}
-	if _, err := r.log.AppendMarker(batch.Marker{PID: 5, Epoch: 0, CoordEpoch: 0}, false); !errors.Is(err, ErrMarker) ||
+	if _, err := r.log.AppendMarker(0, batch.Marker{PID: 5, Epoch: 0, CoordEpoch: 0}, false); !errors.Is(err, ErrMarker) ||
 		!errors.Is(err, pidmap.ErrCoordFenced) {
 		t.Fatal(err)
 	}

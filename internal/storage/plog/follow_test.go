@@ -52,7 +52,7 @@ func TestFollowerEqualsItsLeader(t *testing.T) {
 	for i := range 3 {
 		from := leader.log.Offsets().End
 		leader.fill()
-		leader.log.AppendMarker(batch.Marker{PID: 60, CoordEpoch: 1, Commit: i == 1, Time: testWall}, false)
+		leader.log.AppendMarker(0, batch.Marker{PID: 60, CoordEpoch: 1, Commit: i == 1, Time: testWall}, false)
 		leader.sync()
 		if err := follower.log.AppendAsFollower(raw(t, leader.log, from)); err != nil {
 			t.Fatal(err)

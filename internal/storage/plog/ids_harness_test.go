@@ -124,7 +124,7 @@ func (x *idTopic) rejects(want error, partition int, pid int64, attrs batch.Attr
 func (x *idTopic) end(partition int, pid int64, commit bool) {
 	x.t.Helper()
 	l := x.parts[partition].log
-	_, err := l.AppendMarkerAt(l.Epoch(), batch.Marker{PID: pid, CoordEpoch: 1, Commit: commit, Time: testWall}, false)
+	_, err := l.AppendMarker(l.Epoch(), batch.Marker{PID: pid, CoordEpoch: 1, Commit: commit, Time: testWall}, false)
 	succeeds(x.t, err)
 }
 

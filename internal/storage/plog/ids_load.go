@@ -594,7 +594,7 @@ func (r *idLoad) count(s *segment.Segment) (n int, err error) {
 func (r *idLoad) firstOfOpen(segs []*segment.Segment, i int) int64 {
 	l, base := r.d.l, segs[i].ID().Base
 	m := pidmap.New(pidmap.Options{ProducersMax: l.o.Pids.ProducersMax})
-	if b, err := vfs.ReadFile(l.o.FS, l.snapshotPath(base)); err != nil || m.Load(b, l.touch()) != nil {
+	if b, err := vfs.ReadFile(l.o.FS, l.snapshotPath(base)); err != nil || m.Load(b, l.touch(), 0) != nil {
 		return segs[max(i-1, 0)].ID().Base
 	}
 	if open := m.Open(); len(open) > 0 {

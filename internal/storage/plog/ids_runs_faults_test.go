@@ -221,7 +221,7 @@ func TestTheScrubFindsDamageInAFollowersRun(t *testing.T) {
 
 	follower.spoilFirstPage()
 	follower.log.VerifyAnew()
-	succeeds(t, follower.log.Scrub(func(int64) bool { return true }))
+	succeeds(t, follower.log.Scrub(0, func(_, _ int64) bool { return true }))
 	y.pass(0)
 
 	y.leadAll(2)

@@ -157,7 +157,7 @@ func (m *Image) Files(put PutFile) (recovery int64, err error) {
 
 func (m *Image) files(put PutFile) (recovery int64, err error) {
 	small := func(name string, b []byte) error { return put(name, int64(len(b)), bytes.NewReader(b)) }
-	if err := small(epochFile, encodeEpochs(cutEpochs(m.epochs, m.restoredStart(), math.MaxInt64))); err != nil {
+	if err := small(EpochFile, encodeEpochs(cutEpochs(m.epochs, m.restoredStart(), math.MaxInt64))); err != nil {
 		return 0, err
 	}
 	if h := holesOf(m.segs[:len(m.segs)-1], m.l.holes.Load()); h.Below > 0 {

@@ -211,7 +211,7 @@ func TestImageRefused(t *testing.T) {
 		bit  int
 	}{{"leader epoch", 15, 0}, {"offset", last + 7, 6}} {
 		r.open(true)
-		if err := r.log.Scrub(func(int64) bool { return true }); err != nil {
+		if err := r.log.Scrub(0, func(_, _ int64) bool { return true }); err != nil {
 			t.Fatal(err)
 		}
 		flip(t, r.mem, name, c.at, c.bit) // of what was sound a moment ago

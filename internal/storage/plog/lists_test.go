@@ -73,7 +73,7 @@ func inAHole(r *rig, all []storedBatch) storedBatch {
 }
 
 func scrub(r *rig) {
-	if err := r.log.Scrub(func(int64) bool { return true }); err != nil {
+	if err := r.log.Scrub(0, func(_, _ int64) bool { return true }); err != nil {
 		r.t.Fatal(err)
 	}
 }

@@ -28,8 +28,6 @@ type Load struct {
 	// Spares, if set before the first log is opened, keeps the files that retention deletes for the next segments. The
 	// caller settles each log's directory before it opens it, and flushes logs only by Round.Datasync.
 	Spares *recycle.Pool
-	// CopiesMax has no effect, since no append is copied for a write-ahead log.
-	CopiesMax int64
 
 	// Logs, if set before the first log is opened, lists the open logs for ReleaseAhead. It must take no lock.
 	Logs iter.Seq[*Log]

@@ -8,8 +8,6 @@
 //
 // Offsets are record offsets; "end" offsets are exclusive. Positions and sizes are bytes. Times named ms are wall clock
 // milliseconds since 1970, touch is monotonic milliseconds. Invariants I1 to I16 are those of docs/INVARIANTS.md.
-//
-// This package is a part of the daemon and is not meant to be imported by other programs.
 package plog
 
 import (

@@ -11,14 +11,11 @@ import (
 // AppendMarker writes the marker that ends a transaction of this partition, for the transaction coordinator. redo: it
 // may have been written before; if the producer has the marker's epoch and no open transaction, nothing is written and
 // the answer is a duplicate that waits for all there is. Errors: ErrMarker with pidmap.ErrFenced (47),
-// pidmap.ErrCoordFenced (52) or pidmap.ErrFull, else those of Append. The outcome is visible once it is durable (I11).
-func (l *Log) AppendMarker(m batch.Marker, redo bool) (AppendOut, error) {
-	return l.AppendMarkerAt(noEpoch, m, redo)
-}
-
-// AppendMarkerAt is AppendMarker under a leader epoch, which a replicated log must lead (ErrNotLeader) and any other
-// log ignores.
-func (l *Log) AppendMarkerAt(epoch int32, m batch.Marker, redo bool) (AppendOut, error) {
+// pidmap.ErrCoordFenced (52) or the error of a full producer map, else those of Append. The outcome is visible once it
+// is durable (I11).
+//
+// A replicated log must lead the epoch (ErrNotLeader), and any other log ignores it.
+func (l *Log) AppendMarker(epoch int32, m batch.Marker, redo bool) (AppendOut, error) {
 	out := l.nothing()
 	if err := l.enter(); err != nil {
 		return out, err

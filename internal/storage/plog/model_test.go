@@ -185,7 +185,7 @@ func (m *model) marker(t *rapid.T) {
 	pid := rapid.Int64Range(50, 52).Draw(t, "pid")
 	epoch, _, _ := m.nextSeq(pid)
 	mk := batch.Marker{PID: pid, Epoch: epoch, CoordEpoch: 1, Commit: rapid.Bool().Draw(t, "commit"), Time: testWall}
-	out, err := m.rig.log.AppendMarker(mk, false)
+	out, err := m.rig.log.AppendMarker(0, mk, false)
 	if err != nil || out.Base != m.end() {
 		t.Fatalf("marker: %+v, %v", out, err)
 	}
@@ -194,7 +194,7 @@ func (m *model) marker(t *rapid.T) {
 	e.bytes = batch.AppendMarker(nil, out.Base, e.leaderEpoch, mk)
 	m.all = append(m.all, e)
 	m.wait(out.Until)
-	if again, err := m.rig.log.AppendMarker(mk, true); err != nil || !again.Duplicate || again.Until != m.end() {
+	if again, err := m.rig.log.AppendMarker(0, mk, true); err != nil || !again.Duplicate || again.Until != m.end() {
 		t.Fatalf("marker redone: %+v, %v", again, err)
 	}
 }

@@ -144,7 +144,7 @@ func (r *race) write(pid int64, fate string) {
 
 func (r *race) decide(pid int64, commit bool) {
 	marker := batch.Marker{PID: pid, CoordEpoch: 1, Commit: commit, Time: testWall}
-	_, err := r.log.AppendMarkerAt(r.log.Epoch(), marker, false)
+	_, err := r.log.AppendMarker(r.log.Epoch(), marker, false)
 	r.must(err)
 }
 

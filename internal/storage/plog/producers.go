@@ -42,7 +42,7 @@ func (r *recovery) newest(limit int64) (m *pidmap.Map, at int64, err error) {
 			return nil, 0, err // nothing is wrong with the file
 		}
 		if err == nil {
-			err = m.LoadIdle(b, r.touch, r.ranSinceSnapshot(at))
+			err = m.Load(b, r.touch, r.ranSinceSnapshot(at))
 		}
 		if err == nil && r.misplaced(m, at) {
 			err = errMisplaced

@@ -300,7 +300,7 @@ func (r *recovery) list() (err error) {
 		switch {
 		case ok && suffix == snapshotSuffix:
 			r.snaps = append(r.snaps, at)
-		case ok && suffix == snapshotSuffix+".tmp", name == epochFile+".tmp", name == AbortedFile+".tmp",
+		case ok && suffix == snapshotSuffix+".tmp", name == EpochFile+".tmp", name == AbortedFile+".tmp",
 			name == HolesFile+".tmp",
 			ok && strings.HasPrefix(suffix, snapshotSuffix+".") && strings.HasSuffix(suffix, segment.DeletedSuffix):
 			if err := r.o.FS.Remove(path.Join(r.o.Dir, name)); err != nil {

@@ -193,7 +193,7 @@ func (r *rig) transaction(pid int64, commit bool, val string) {
 	r.t.Helper()
 	r.openTransaction(pid, val)
 	mk := batch.Marker{PID: pid, CoordEpoch: 1, Commit: commit, Time: r.clk.Wall()}
-	if _, err := r.log.AppendMarker(mk, false); err != nil {
+	if _, err := r.log.AppendMarker(0, mk, false); err != nil {
 		r.t.Fatal(err)
 	}
 	r.sync()

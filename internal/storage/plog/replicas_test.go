@@ -116,7 +116,7 @@ func (s *replicaSet) produce(t *rapid.T) {
 	ms := testWall + rapid.Int64Range(0, 50).Draw(t, "time")
 	if pid >= 2 && rapid.Bool().Draw(t, "marker") {
 		mk := batch.Marker{PID: pid, CoordEpoch: 1, Commit: rapid.Bool().Draw(t, "commit"), Time: ms}
-		out, err := l.AppendMarkerAt(s.epoch, mk, false)
+		out, err := l.AppendMarker(s.epoch, mk, false)
 		succeeds(t, err)
 		s.appended(batch.AppendMarker(nil, out.Base, s.epoch, mk), out)
 		return

@@ -203,7 +203,7 @@ func TestSeedFromACompactedLog(t *testing.T) {
 			b.Add(batch.Record{Key: []byte{byte(seq % 3)}, Value: []byte(itoa(int64(seq)))})
 			leader.put(b.Done(batch.AttrTransactional, 1, 0, seq))
 			mk := batch.Marker{PID: 1, Commit: rapid.Bool().Draw(rt, "commit"), Time: testWall}
-			_, err := leader.log.AppendMarkerAt(1, mk, false)
+			_, err := leader.log.AppendMarker(1, mk, false)
 			succeeds(rt, err)
 		}
 		high := rapid.Int64Range(10, 24).Draw(rt, "high watermark")
@@ -241,7 +241,7 @@ func TestSeedFromACompactedLog(t *testing.T) {
 
 func TestDamageIsReported(t *testing.T) {
 	for name, find := range map[string]func(r *rig) error{
-		"scrub":  func(r *rig) error { r.log.VerifyAnew(); return r.log.Scrub(func(int64) bool { return true }) },
+		"scrub":  func(r *rig) error { r.log.VerifyAnew(); return r.log.Scrub(0, func(_, _ int64) bool { return true }) },
 		"tail":   func(r *rig) error { _, _ = r.log.ReadTail(2, 0, 1<<20, new(Fetch)); return nil },
 		"reader": func(r *rig) error { r.log.VerifyAnew(); _, _ = readAll(r.log, false); return nil },
 	} {

@@ -7,12 +7,6 @@ import (
 	"sekali/segment"
 )
 
-// EpochFile is the name of the leader epoch checkpoint. Open rebuilds it from the batches if it is missing.
-const EpochFile = epochFile
-
-// ErrUndecided lies below the error of an Open with Options.KeepTail that has left a bad batch above the mark in place.
-var ErrUndecided = segment.ErrUndecided
-
 // ErrNotDamaged means that a stretch is not in Log.Damage: it was restored, cut or deleted meanwhile.
 var ErrNotDamaged = errors.New("plog: the damaged stretch is gone")
 

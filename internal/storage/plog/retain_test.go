@@ -292,7 +292,7 @@ func TestStartPassesAnOpenTransaction(t *testing.T) {
 	if o := r.log.Offsets(); o != (Offsets{4, 4, 12, 12}) {
 		t.Fatalf("after a stop: %+v", o)
 	}
-	r.log.AppendMarker(batch.Marker{PID: 5, CoordEpoch: 1}, false)
+	r.log.AppendMarker(0, batch.Marker{PID: 5, CoordEpoch: 1}, false)
 	r.sync()
 	if o := r.log.Offsets(); o != (Offsets{4, 13, 13, 13}) {
 		t.Fatalf("%+v", o)

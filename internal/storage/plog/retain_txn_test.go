@@ -32,7 +32,7 @@ func TestRetentionKeepsOpenTransactions(t *testing.T) {
 				r.restart()
 			}
 			commit := batch.Marker{PID: 5, CoordEpoch: 1, Commit: true, Time: testWall}
-			if _, err := r.log.AppendMarker(commit, false); err != nil {
+			if _, err := r.log.AppendMarker(0, commit, false); err != nil {
 				t.Fatal(err)
 			}
 			if err := r.sync(); err != nil {

@@ -260,7 +260,7 @@ func TestWritesNeedTheirRole(t *testing.T) {
 		ask.Origin = Coordinator
 		_, err = r.log.Append(ask)
 		failsWith(t, err, ErrNotLeader)
-		_, err = r.log.AppendMarkerAt(epoch, mk, true)
+		_, err = r.log.AppendMarker(epoch, mk, true)
 		failsWith(t, err, ErrNotLeader)
 		_, err = r.log.ReadTail(epoch, 0, 1, new(Fetch))
 		failsWith(t, err, ErrNotLeader)
@@ -270,7 +270,7 @@ func TestWritesNeedTheirRole(t *testing.T) {
 	}
 	rejected(0)
 	rejected(2)
-	_, err := r.log.AppendMarker(mk, false)
+	_, err := r.log.AppendMarker(0, mk, false)
 	failsWith(t, err, ErrNotLeader)
 	for _, err := range []error{
 		r.log.Replicate(1, nil), r.log.Truncate(1, 0), r.log.truncateTo(0), r.log.AppendAsFollower(nil),
@@ -287,7 +287,7 @@ func TestWritesNeedTheirRole(t *testing.T) {
 	if epoch, end := r.log.EpochEnd(5); epoch != 5 || end != 1 || r.log.Position().LastEpoch != 1 {
 		t.Fatalf("epoch %d ends at %d; %+v", epoch, end, r.log.Position())
 	}
-	out, err := r.log.AppendMarkerAt(5, mk, false)
+	out, err := r.log.AppendMarker(5, mk, false)
 	if err != nil || out.Epoch != 5 || r.log.EpochAt(1) != 5 {
 		t.Fatalf("%+v, %v", out, err)
 	}

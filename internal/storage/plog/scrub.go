@@ -65,12 +65,9 @@ func nextVerified(s *segment.Segment, r *segment.Reader) (batch.View, error) {
 // a piece at a time. One call at a time. Damage is told to Events (Fault, with a *segment.DamageError). pace is told of
 // the bytes of each piece and may wait; false ends the call. It runs beside everything else; a segment that goes
 // meanwhile is passed over. An error kept it from reading: what is left is done by the next call.
-func (l *Log) Scrub(pace func(bytes int64) bool) (errs error) {
-	return l.ScrubFrom(0, func(_, bytes int64) bool { return pace(bytes) })
-}
-
-// ScrubFrom is Scrub from the segment that holds an offset. pace also gets the base offset of the piece's segment.
-func (l *Log) ScrubFrom(offset int64, pace func(base, bytes int64) bool) (errs error) {
+//
+// It begins with the segment that holds offset. base is the base offset of a piece's segment.
+func (l *Log) Scrub(offset int64, pace func(base, bytes int64) bool) (errs error) {
 	if l.rep != nil {
 		l.chore.Lock()
 		l.checkNames(l.view.Load().segs)

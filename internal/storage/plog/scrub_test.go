@@ -81,7 +81,7 @@ func mixed(r *rig) (want map[int64]batch.View) {
 				_, err = r.log.Append(ask)
 			}
 			if err == nil {
-				_, err = r.log.AppendMarker(batch.Marker{PID: 5, CoordEpoch: 1, Commit: i == 0, Time: testWall}, false)
+				_, err = r.log.AppendMarker(0, batch.Marker{PID: 5, CoordEpoch: 1, Commit: i == 0, Time: testWall}, false)
 			}
 			if err != nil {
 				r.t.Fatal(err)
@@ -186,7 +186,7 @@ func (r *rig) scrub(t *rapid.T) {
 		return
 	}
 	r.log.VerifyAnew()
-	err := r.log.Scrub(func(int64) bool { return true })
+	err := r.log.Scrub(0, func(_, _ int64) bool { return true })
 	if left, damaged := r.log.Unverified(); err != nil || left != 0 || damaged != 0 {
 		t.Fatalf("%v, %d bytes left, %d damaged: %v", err, left, damaged, r.ev.faulted())
 	}
@@ -207,7 +207,8 @@ func TestScrub(t *testing.T) {
 		t.Fatalf("%d of %d bytes are unverified", before, r.log.Size())
 	}
 	pieces, bytes := 0, int64(0)
-	if err := r.log.Scrub(func(n int64) bool { pieces++; bytes += n; return pieces < 2 }); err != nil || pieces != 2 {
+	twoPieces := func(_, n int64) bool { pieces++; bytes += n; return pieces < 2 }
+	if err := r.log.Scrub(0, twoPieces); err != nil || pieces != 2 {
 		t.Fatalf("%d pieces, %v", pieces, err)
 	}
 	if left, damaged := r.log.Unverified(); left != before-bytes || damaged == 0 {
@@ -216,7 +217,7 @@ func TestScrub(t *testing.T) {
 	if f := r.ev.faulted(); len(f) != 1 || !strings.Contains(f[0], logName(0)) {
 		t.Fatalf("told %v", f)
 	}
-	err := r.log.Scrub(func(int64) bool {
+	err := r.log.Scrub(0, func(_, _ int64) bool {
 		if pieces++; pieces == 4 {
 			if err := r.log.DeleteBefore(30); err != nil {
 				t.Fatal(err)
@@ -299,7 +300,7 @@ func TestUnreadable(t *testing.T) {
 	inj := r.inject()
 	flip(t, r.mem, logName(0), 70, 3)
 	scrub := func() (damaged int64) {
-		if err := r.log.Scrub(func(int64) bool { return true }); err != nil {
+		if err := r.log.Scrub(0, func(_, _ int64) bool { return true }); err != nil {
 			t.Fatal(err)
 		}
 		_, damaged = r.log.Unverified()

@@ -62,7 +62,7 @@ func TestRangeWaitsForTheOutcome(t *testing.T) {
 	r.putPlain(20)
 	_, err := Tiered(r.log).Pin(1)
 	failsWith(t, err, ErrRange)
-	_, err = r.log.AppendMarker(batch.Marker{PID: 5, CoordEpoch: 1, Time: testWall}, false)
+	_, err = r.log.AppendMarker(0, batch.Marker{PID: 5, CoordEpoch: 1, Time: testWall}, false)
 	succeeds(t, err)
 	r.commitAll()
 

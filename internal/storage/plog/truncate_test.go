@@ -1,6 +1,7 @@
 package plog
 
 import (
+	"math"
 	"path"
 
 	"sekali/internal/vfs"
@@ -109,7 +110,7 @@ func (l *Log) rebuildProducers(offset int64) error {
 		if at <= offset && at >= from {
 			b, err := vfs.ReadFile(l.o.FS, name)
 			if err == nil {
-				err = m.Load(b, l.touch())
+				err = m.Load(b, l.touch(), 0)
 			}
 			if err != nil {
 				return err
@@ -130,4 +131,15 @@ func (l *Log) rebuildProducers(offset int64) error {
 	}
 	l.pids = m
 	return nil
+}
+
+// cutEpochCache takes back the epochs that began at or above a new end of the log, durably.
+func (l *Log) cutEpochCache(end int64) error {
+	l.epochMu.Lock()
+	l.entered.Store(false)
+	list := cutEpochs(*l.epochs.Load(), l.lim.start.Load(), end)
+	l.epochs.Store(&list)
+	l.epochsSaved = min(l.epochsSaved, end)
+	l.epochMu.Unlock()
+	return l.saveEpochs(math.MaxInt64)
 }

@@ -33,7 +33,7 @@ func TestVerifyRangeFindsKnownDamageAgain(t *testing.T) {
 		if !open(at) {
 			continue
 		}
-		err := r.log.Scrub(func(int64) bool { return true })
+		err := r.log.Scrub(0, func(_, _ int64) bool { return true })
 		known := r.log.Damage()
 		r.close()
 		if err != nil || len(known) == 0 {

@@ -89,7 +89,7 @@ func TestReadableFollowsItsIsolationLevel(t *testing.T) {
 	if plain != 1 || committed != 0 {
 		t.Fatalf("open transaction: %d, %d", plain, committed)
 	}
-	r.log.AppendMarker(batch.Marker{PID: 5, CoordEpoch: 1, Commit: true}, false)
+	r.log.AppendMarker(0, batch.Marker{PID: 5, CoordEpoch: 1, Commit: true}, false)
 	if committed != 0 {
 		t.Fatal("I11: woken by an undurable marker")
 	}

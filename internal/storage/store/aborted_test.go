@@ -27,7 +27,7 @@ func transact(t *testing.T, l *plog.Log, pid int64, value string, commit bool) {
 		_, err = l.Append(in)
 	}
 	ok(t, err)
-	_, err = l.AppendMarker(batch.Marker{PID: pid, Commit: commit, Time: b.BaseTime}, false)
+	_, err = l.AppendMarker(0, batch.Marker{PID: pid, Commit: commit, Time: b.BaseTime}, false)
 	ok(t, err)
 }
 

@@ -358,7 +358,7 @@ func TestDeleteOrder(t *testing.T) {
 			t.Errorf("the name is free too early: %v", err)
 		}
 	}
-	if err := n.s.DeleteTopic(topic.ID, func(x Topic) error { check(x); return busy }); !errors.Is(err, busy) {
+	if err := n.s.DeleteTopic(topic.ID, func(x []Topic) error { check(x[0]); return busy }); !errors.Is(err, busy) {
 		t.Fatal(err)
 	}
 	mustClose(t, n)
@@ -368,8 +368,8 @@ func TestDeleteOrder(t *testing.T) {
 	if len(left) != 1 || len(n.s.Catalog().ByID) != 0 {
 		t.Fatalf("%+v", left)
 	}
-	err := n.s.DeleteTopic(topic.ID, func(x Topic) error {
-		check(x)
+	err := n.s.DeleteTopic(topic.ID, func(x []Topic) error {
+		check(x[0])
 		if err := n.s.DeleteTopic(topic.ID, nil); !errors.Is(err, ErrUnknownTopicID) {
 			t.Errorf("two deletions at once: %v", err)
 		}

@@ -16,15 +16,13 @@ import (
 	"sekali/internal/storage/idmap"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/recycle"
+	"sekali/internal/storage/space"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )
 
 var errNotExist = iofs.ErrNotExist
-
-// kraftTopic is the directory Kafka keeps its own metadata in; it is never a topic of ours.
-const kraftTopic = kraft.Topic
 
 // content tells what a directory that is named like a partition holds.
 type content uint8
@@ -82,7 +80,7 @@ func (s *Store) adopt(names []string) error {
 	found := map[string]record{}
 	for _, name := range names {
 		topic, n, kind := parseDir(name)
-		if kind != dirLive || topic == kraftTopic || n >= PartitionsMax {
+		if kind != dirLive || topic == kraft.Topic || n >= PartitionsMax {
 			continue
 		}
 		if _, known := state.Get(topicPrefix + topic); known {
@@ -169,7 +167,7 @@ func (s *Store) adoptedMetadata(state *meta.State, names []string, found map[str
 	k, err := kraft.Read(s.c.FS, s.c.Dir, s.id.NodeID)
 	if err != nil {
 		return nil, fmt.Errorf("%w; put a whole copy of %s-0 there, from any node of the cluster, or move it away: "+
-			"topics then keep every record, but their settings, ACLs and users are not imported", err, kraftTopic)
+			"topics then keep every record, but their settings, ACLs and users are not imported", err, kraft.Topic)
 	}
 	if k != nil {
 		for topic, rec := range found {
@@ -292,7 +290,7 @@ func (s *Store) settle(names []string) error {
 				return fmt.Errorf("store: %w", err)
 			}
 			s.c.notice(Notice{Kind: NoticeRemoved, Path: full, Text: "an unfinished file"})
-		case kind == dirLive && topic != kraftTopic:
+		case kind == dirLive && topic != kraft.Topic:
 			if err := s.settleLive(name, topic, n); err != nil {
 				return err
 			}
@@ -310,7 +308,7 @@ func (s *Store) settle(names []string) error {
 func ownName(name string) bool {
 	switch name {
 	case FormatFile, PropertiesFile, CleanFile, LockFile, RecoveryFile, StartFile, MarkFile, CleanerFile, HighFile,
-		ReserveFile, SpareFile, SocketFile, FeaturesFile, RemoteDir, ManifestsDir, meta.LogName, meta.SnapshotName,
+		ReserveFile, space.SpareFile, SocketFile, FeaturesFile, RemoteDir, ManifestsDir, meta.LogName, meta.SnapshotName,
 		retention.ClockFile, ScrubFile, checkpoint.DamageFile, CutDir:
 		return true
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"sekali/internal/kraft"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )
@@ -29,9 +30,9 @@ func olderMetadata(t *testing.T) (m *vfs.Mem, older []byte) {
 func TestMetadataBehind(t *testing.T) {
 	m, older := olderMetadata(t)
 	n := mustStart(t, m, nil)
-	n.create(t, kraftTopic, 1, nil)
+	n.create(t, kraft.Topic, 1, nil)
 	for i := range 50 {
-		if _, err := put(log(t, n, kraftTopic, 0), oneBatch(1, int32(i), "x")); err != nil {
+		if _, err := put(log(t, n, kraft.Topic, 0), oneBatch(1, int32(i), "x")); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"syscall"
 
+	"sekali/internal/storage/space"
 	"sekali/internal/vfs"
 )
 
@@ -80,7 +81,7 @@ func RemoveClusterFiles(fs vfs.FS, dir string) error {
 // removeQuorum removes etcd's files. Their directory may be a link or a mount point that holds other files too, which
 // stay, as does a mount point.
 func removeQuorum(fs vfs.FS, dir string) error {
-	for _, name := range []string{"member", "ca.pem", "cert.pem", "key.pem", SpareFile} {
+	for _, name := range []string{"member", "ca.pem", "cert.pem", "key.pem", space.SpareFile} {
 		if err := vfs.RemoveAll(fs, path.Join(dir, name)); err != nil && !errors.Is(err, syscall.ENOTDIR) {
 			return err
 		}

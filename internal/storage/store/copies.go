@@ -16,8 +16,7 @@ import (
 // since the node must leave the in-sync set first (R6).
 type LostCopy struct {
 	TP      TP
-	Missing bool  // no directory is left; otherwise the copy may still be the best there is
-	Err     error // why
+	Missing bool // no directory is left; otherwise the copy may still be the best there is
 }
 
 // errMarked is the fault of a copy in which a repair found damage that only another replica can make good.
@@ -37,7 +36,7 @@ func (s *Store) Lost() (out []LostCopy) {
 
 	slices.SortFunc(parts, comparePlaces)
 	for _, p := range parts {
-		out = append(out, LostCopy{TP: p.tp, Missing: errors.Is(p.fault, ErrMissing), Err: p.fault})
+		out = append(out, LostCopy{TP: p.tp, Missing: errors.Is(p.fault, ErrMissing)})
 	}
 	return out
 }

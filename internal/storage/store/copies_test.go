@@ -13,6 +13,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"sekali/internal/feature"
 	"sekali/internal/storage/plog"
 	"sekali/internal/testkit/slow"
 	"sekali/internal/vfs"
@@ -434,7 +435,7 @@ func TestDirectoryOfAnotherKind(t *testing.T) {
 }
 
 func TestFormatTwoFiles(t *testing.T) {
-	same(t, "files", []string{string(encodeFormat(FormatFeatures)), string(encodeFeatures(featureCluster))},
+	same(t, "files", []string{string(encodeFormat(FormatFeatures)), string(encodeFeatures(feature.Cluster))},
 		"sekali-format 2 a4f978de\n", "sekali-features cluster 1f0da686\n")
 	r := Replicas{Identity{"c", 2, "d"}, 7, map[Replica]bool{{TopicID{1}, 0}: false, {TopicID{2}, 3}: true},
 		map[Replica]bool{{TopicID{1}, 0}: true}}
@@ -442,7 +443,7 @@ func TestFormatTwoFiles(t *testing.T) {
 		whole  []byte
 		decode func([]byte) error
 	}{
-		FeaturesFile: {encodeFeatures(featureCluster), func(b []byte) error { _, err := UnknownFeatures(b); return err }},
+		FeaturesFile: {encodeFeatures(feature.Cluster), func(b []byte) error { _, err := UnknownFeatures(b); return err }},
 		ReplicasFile: {EncodeOffsets(r.entries()), func(b []byte) error { _, err := decodeReplicas(b); return err }},
 	} {
 		ok(t, f.decode(f.whole))

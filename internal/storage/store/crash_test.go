@@ -63,7 +63,7 @@ func (f *facts) remove(n *node, name string) error {
 		}
 	}
 	told := false
-	err := n.s.DeleteTopic(id, func(Topic) error { told = true; return nil })
+	err := n.s.DeleteTopic(id, func([]Topic) error { told = true; return nil })
 	if err == nil && !told {
 		return fmt.Errorf("the coordinators were not told")
 	}
@@ -184,7 +184,7 @@ func (f *facts) goOn(n *node) error {
 		if _, shown := n.s.Catalog().ByID[t.ID]; shown {
 			return fmt.Errorf("%s is shown although its deletion has begun", t.Name)
 		}
-		if err := n.s.DeleteTopic(t.ID, func(Topic) error { return nil }); err != nil {
+		if err := n.s.DeleteTopic(t.ID, func([]Topic) error { return nil }); err != nil {
 			return err
 		}
 	}

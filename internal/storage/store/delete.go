@@ -23,15 +23,11 @@ import (
 // ErrImaged.
 //
 // In a cluster it is DeleteTopics and a bounded wait for the name to be free; before is not called.
-func (s *Store) DeleteTopic(id TopicID, before func(Topic) error) error {
+func (s *Store) DeleteTopic(id TopicID, before func([]Topic) error) error {
 	if s.cl != nil {
 		return s.deleteShared(id)
 	}
-	var beforeAll func([]Topic) error
-	if before != nil {
-		beforeAll = func(topics []Topic) error { return before(topics[0]) }
-	}
-	return s.DeleteTopics(context.Background(), []TopicID{id}, nil, beforeAll)[0]
+	return s.DeleteTopics(context.Background(), []TopicID{id}, nil, before)[0]
 }
 
 // DeleteTopics is DeleteTopic for topics that share each step, and returns the error of each. check, unless it is nil,

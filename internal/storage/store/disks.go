@@ -11,9 +11,6 @@ import (
 	"sekali/internal/vfs"
 )
 
-// SpareFile holds blocks for the day that another program fills the disk; see Config.KeepFree.
-const SpareFile = space.SpareFile
-
 // emptyLogBytes is about what a new partition takes: its directory and two small files.
 const emptyLogBytes = 12 << 10
 
@@ -56,7 +53,7 @@ func newDisks(c Config) (d Disks) {
 func releaseSpares(c Config) {
 	for _, dir := range []string{c.Dir, path.Join(c.Dir, QuorumDir)} {
 		if err := space.Release(c.FS, dir); err != nil {
-			c.notice(Notice{Kind: NoticeFault, Path: dir, Text: SpareFile, Err: err})
+			c.notice(Notice{Kind: NoticeFault, Path: dir, Text: space.SpareFile, Err: err})
 		}
 	}
 }

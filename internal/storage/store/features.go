@@ -30,10 +30,7 @@ const (
 // A directory that uses no feature stays format 1.
 const FormatFeatures = 2
 
-const (
-	featuresMagic  = "sekali-features"
-	featureCluster = feature.Cluster
-)
+const featuresMagic = "sekali-features"
 
 // encodeFeatures is one line: magic, the names, and the CRC-32C of what precedes it.
 func encodeFeatures(names ...string) []byte {
@@ -61,10 +58,10 @@ func decodeFeatures(b []byte) ([]string, error) {
 func WriteClusterFormat(fs vfs.FS, dir string) error {
 	names, err := listedFeatures(fs, dir)
 	if there, _ := vfs.Exists(fs, path.Join(dir, wal.ControlFile)); there && err != nil {
-		names = []string{featureWAL}
+		names = []string{feature.WAL}
 	}
-	if !slices.Contains(names, featureCluster) {
-		names = append(names, featureCluster)
+	if !slices.Contains(names, feature.Cluster) {
+		names = append(names, feature.Cluster)
 	}
 	return WriteFeatures(fs, dir, names...)
 }
@@ -81,7 +78,7 @@ func IsClusterNode(fs vfs.FS, dir string) (bool, error) {
 	}
 
 	if names, err := listedFeatures(fs, dir); err == nil {
-		return slices.Contains(names, featureCluster), nil
+		return slices.Contains(names, feature.Cluster), nil
 	}
 
 	for _, name := range []string{ReplicasFile, ClusterFile, QuorumDir} {
@@ -159,7 +156,7 @@ func checkClusterDir(c Config) (marked bool, err error) {
 		return false, err
 	}
 	features, listErr := listedFeatures(c.FS, c.Dir)
-	single := listErr == nil && !slices.Contains(features, featureCluster)
+	single := listErr == nil && !slices.Contains(features, feature.Cluster)
 	if version == FormatFeatures && !single {
 		return true, nil
 	}

@@ -148,13 +148,13 @@ func TestProperties(t *testing.T) {
 		{"version=1\nnode.id=-1\n", Identity{}, true},
 		{"garbage", Identity{}, true},
 	} {
-		id, err := decodeProperties([]byte(c.text))
+		id, err := DecodeIdentity([]byte(c.text))
 		if (err != nil) != c.bad || !c.bad && id != c.want {
 			t.Errorf("%q: %+v, %v", c.text, id, err)
 		}
 	}
 	id := Identity{"c", 5, "d"}
-	if back, err := decodeProperties(encodeProperties(id)); err != nil || back != id {
+	if back, err := DecodeIdentity(encodeProperties(id)); err != nil || back != id {
 		t.Errorf("%+v, %v", back, err)
 	}
 }

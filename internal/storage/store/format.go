@@ -117,9 +117,9 @@ func summed(b []byte) bool {
 	return bytes.HasPrefix(b, propertiesSum(rest))
 }
 
-// decodeProperties reads versions 0 and 1; of version 0 it takes broker.id as the node's. Missing ids stay empty, a
-// missing node is -1.
-func decodeProperties(b []byte) (id Identity, err error) {
+// DecodeIdentity reads meta.properties of versions 0 and 1; of version 0 it takes broker.id as the node's. Missing ids
+// stay empty, a missing node is -1.
+func DecodeIdentity(b []byte) (id Identity, err error) {
 	id.NodeID = -1
 	if !summed(b) {
 		return id, errors.New("checksum mismatch")
@@ -160,7 +160,7 @@ func ReadIdentity(fs vfs.FS, dir string) (Identity, error) {
 	if err != nil {
 		return Identity{}, fmt.Errorf("store: %w", err)
 	}
-	id, err := decodeProperties(b)
+	id, err := DecodeIdentity(b)
 	if err != nil {
 		return id, fmt.Errorf("store: %s: %w", path.Join(dir, PropertiesFile), err)
 	}
@@ -170,9 +170,6 @@ func ReadIdentity(fs vfs.FS, dir string) (Identity, error) {
 func encodeTopicID(id TopicID) []byte {
 	return []byte("version: 0\ntopic_id: " + id.String())
 }
-
-// DecodeIdentity reads the bytes of meta.properties, of version 0 or 1. Missing ids are empty, a missing node is -1.
-func DecodeIdentity(b []byte) (Identity, error) { return decodeProperties(b) }
 
 // WritePartitionID makes a partition directory one of a topic, durably: for tools, beside a stopped process.
 func WritePartitionID(fs vfs.FS, partitionDir string, id TopicID) error {

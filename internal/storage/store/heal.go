@@ -6,6 +6,7 @@ import (
 
 	"sekali/internal/storage/patch"
 	"sekali/internal/storage/plog"
+	"sekali/segment"
 )
 
 // ErrReplaced means that a copy was opened, replaced or removed since its Copy was taken.
@@ -32,7 +33,7 @@ func (s *Store) Copy(tp TP) (*Copy, error) {
 		FS: s.c.FS, Dir: p.dir, Start: max(p.start.Load(), 0), High: max(p.durable.Load(), p.start.Load()),
 		Compacted: p.cleaned.Load() > 0, Adopted: s.gaps,
 	}}
-	c.Files.Undecided = errors.Is(c.Fault, plog.ErrUndecided)
+	c.Files.Undecided = errors.Is(c.Fault, segment.ErrUndecided)
 	c.Files.Flushed = p.undecided.flushed.Load()
 	if c.Log != nil {
 		c.Files.High, c.Files.EpochAt = c.Log.Offsets().High, c.Log.EpochAt

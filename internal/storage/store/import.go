@@ -104,7 +104,7 @@ func (im *importer) brokers() (ops []meta.Op, err error) {
 	k := im.k
 	if k == nil {
 		im.warn(NoticeNotImported, "", "settings of topics, run-time settings of brokers, ACLs and SCRAM users: there is "+
-			"no "+kraftTopic+"-0 (Kafka used ZooKeeper or metadata.log.dir, or this follows a repair of lost metadata); "+
+			"no "+kraft.Topic+"-0 (Kafka used ZooKeeper or metadata.log.dir, or this follows a repair of lost metadata); "+
 			"set what is missing before clients connect")
 		return nil, nil
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"sekali/internal/base/shell"
+	"sekali/internal/kraft"
 	"sekali/internal/storage/plog"
 	"sekali/meta"
 )
@@ -151,7 +152,7 @@ func (s *Store) writeMarks() error {
 
 // MetaPlace is the entry of the durable marks for the metadata: the last revision that is known to be on disk. No topic
 // has so many partitions, whatever its name.
-var MetaPlace = Place{Topic: kraftTopic, Partition: math.MaxInt32}
+var MetaPlace = Place{Topic: kraft.Topic, Partition: math.MaxInt32}
 
 // metaRev is the present revision of the metadata; under marks.
 func (s *Store) metaRev() int64 {

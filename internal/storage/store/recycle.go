@@ -13,10 +13,6 @@ import (
 	"sekali/segment"
 )
 
-// featureRecycled is listed while segment files may hold old batches behind their end, which an older program would
-// take for the log's.
-const featureRecycled = feature.Recycled
-
 // newSpares returns nil unless every flush of a log is one of its own file, which records the length of a recycled one.
 // Replicas do without: their files are also read and patched while the log is closed.
 func newSpares(s *Store) *recycle.Pool {
@@ -26,7 +22,7 @@ func newSpares(s *Store) *recycle.Pool {
 	}
 	return &recycle.Pool{
 		FS: c.FS, Clock: c.Clock, Rand: cmp.Or(c.Rand, rand.Reader),
-		Begin: func() error { return s.UseFeature(featureRecycled) },
+		Begin: func() error { return s.UseFeature(feature.Recycled) },
 	}
 }
 
@@ -74,11 +70,11 @@ func openSettled(s *Store, o plog.Options) (*plog.Log, plog.Report, error) {
 // endRecycling lets older programs open a directory whose logs are closed.
 func endRecycling(c *Config) error {
 	names, _ := Features(c.FS, c.Dir) // a list that cannot be read stays, and keeps them out
-	if !slices.Contains(names, featureRecycled) {
+	if !slices.Contains(names, feature.Recycled) {
 		return nil
 	}
 	if err := recycle.SettleAll(c.FS, c.Dir); err != nil {
 		return err
 	}
-	return WriteFeatures(c.FS, c.Dir, withoutFeatures(names, featureRecycled)...)
+	return WriteFeatures(c.FS, c.Dir, withoutFeatures(names, feature.Recycled)...)
 }

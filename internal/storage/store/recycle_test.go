@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"sekali/batch"
+	"sekali/internal/feature"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/recycle"
 	"sekali/internal/storage/wal"
@@ -151,7 +152,7 @@ func TestRecyclingEndsWithACleanStop(t *testing.T) {
 		n, _ := recyclingNode(t, m, false)
 		features, err := Features(m, dataDir)
 		ok(t, err)
-		same(t, "features", features, featureRecycled)
+		same(t, "features", features, feature.Recycled)
 		if killed {
 			m = kill(m, n)
 			n = mustStart(t, m, nil)

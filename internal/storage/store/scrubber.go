@@ -95,7 +95,7 @@ func (k *scrubPass) verify(p *part, from int64) {
 		p.doubted = now
 		l.VerifyAnew()
 	}
-	err := l.ScrubFrom(from, func(base, n int64) bool {
+	err := l.Scrub(from, func(base, n int64) bool {
 		running := s.scrubPace(n)
 		if !running || s.c.Clock.Mono()-k.saved >= scrubSave {
 			k.save(p.tp, base)

@@ -7,8 +7,6 @@
 //
 // Lock order: Store.admin, part.chore, syncer.turn, Store.mu, then the locks of plog; writeAhead.files comes after
 // a log's housekeeper and before Store.marks and Store.mu. No lock of the store is held while a callback runs.
-//
-// This package is a part of the daemon and is not meant to be imported by other programs.
 package store
 
 import (

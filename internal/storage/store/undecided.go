@@ -4,10 +4,10 @@ import (
 	"errors"
 	"sync/atomic"
 
-	"sekali/internal/storage/plog"
+	"sekali/segment"
 )
 
-// undecided is what a partition remembers while its log stays closed with plog.ErrUndecided.
+// undecided is what a partition remembers while its log stays closed with segment.ErrUndecided.
 type undecided struct {
 	mayCut  atomic.Bool  // the next opening may cut
 	flushed atomic.Int64 // the offset up to which the write-ahead log has shown the log to be flushed
@@ -23,7 +23,7 @@ func (p *part) compared() bool { return p.s.cl.Shares != nil && p.s.cl.Shares(p.
 // opened takes the outcome of an opening, and returns the offset that the log has to reach.
 func (u *undecided) opened(flushed int64, err error) int64 {
 	flushed = max(flushed, u.flushed.Load())
-	if errors.Is(err, plog.ErrUndecided) {
+	if errors.Is(err, segment.ErrUndecided) {
 		u.flushed.Store(flushed)
 	} else {
 		u.flushed.Store(0)

@@ -16,7 +16,7 @@ func IsClusterFeature(name string) bool { return feature.Named(name).Kind == fea
 // UseFeature makes the directory one of format 2 that lists a feature, durably, so that no older program opens it. Call
 // it before the first data of that feature is written. Every call reads two small files.
 func (s *Store) UseFeature(name string) error {
-	if !feature.Known(name) || name == featureCluster {
+	if !feature.Known(name) || name == feature.Cluster {
 		return fmt.Errorf("store: unknown feature %q", name)
 	}
 
@@ -86,7 +86,7 @@ func MendFormat(fs vfs.FS, dir string) error {
 	if unreadable || missed {
 		names = feature.Names(feature.Listed, feature.OfSettings, feature.UntilStop)
 		if there, _ := vfs.Exists(fs, path.Join(dir, wal.ControlFile)); !there {
-			names = withoutFeatures(names, featureWAL)
+			names = withoutFeatures(names, feature.WAL)
 		}
 	}
 	return WriteFeatures(fs, dir, names...)

@@ -53,7 +53,7 @@ func TestASingleNodeListsAFeatureFromItsFirstUse(t *testing.T) {
 		t.Errorf("without the list of features: %v", err)
 	}
 	ok(t, MendFormat(fs, dataDir))
-	listed(append(feature.Names(feature.Listed, feature.OfSettings), featureRecycled)...)
+	listed(append(feature.Names(feature.Listed, feature.OfSettings), feature.Recycled)...)
 	ok(t, WriteFeatures(fs, dataDir, feature.MessageIDs, "teleport"))
 	if _, err := start(fs, nil); !errors.Is(err, ErrFormat) {
 		t.Errorf("with an unknown feature: %v", err)

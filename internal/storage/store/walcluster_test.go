@@ -4,6 +4,7 @@ import (
 	"path"
 	"testing"
 
+	"sekali/internal/feature"
 	"sekali/internal/storage/wal"
 	"sekali/internal/vfs"
 )
@@ -59,7 +60,7 @@ func TestWALOfAReplica(t *testing.T) {
 				n.stop()
 				features, err := Features(n.fs, dataDir)
 				ok(t, err)
-				same(t, "features after a stop", features, featureCluster)
+				same(t, "features after a stop", features, feature.Cluster)
 			})
 		})
 	}

@@ -16,8 +16,6 @@ import (
 )
 
 const (
-	featureWAL = feature.WAL
-
 	// The ring takes at most this part of the free space, and is not made smaller than walBytesLeast for that.
 	walShare      = 16
 	walBytesLeast = 4 << 20
@@ -39,7 +37,7 @@ func OpenWAL(fs vfs.FS, dir string) (*wal.Reader, error) {
 	if !errors.Is(err, errNotExist) {
 		return r, err
 	}
-	if names, _ := Features(fs, dir); slices.Contains(names, featureWAL) {
+	if names, _ := Features(fs, dir); slices.Contains(names, feature.WAL) {
 		return nil, fmt.Errorf("%w: %s is missing", wal.ErrDamaged, path.Join(dir, wal.ControlFile))
 	}
 	return nil, nil
@@ -83,8 +81,8 @@ func RemoveWAL(fs vfs.FS, dir string) error {
 		return err
 	}
 	names, err := Features(fs, dir)
-	if err == nil && slices.Contains(names, featureWAL) {
-		err = WriteFeatures(fs, dir, withoutFeatures(names, featureWAL)...)
+	if err == nil && slices.Contains(names, feature.WAL) {
+		err = WriteFeatures(fs, dir, withoutFeatures(names, feature.WAL)...)
 	}
 	if err != nil {
 		return err
@@ -225,7 +223,7 @@ func (w *writeAhead) begin() error {
 			void = append(void, k)
 		}
 	}
-	return errors.Join(r.Void(head, void...), w.s.UseFeature(featureWAL))
+	return errors.Join(r.Void(head, void...), w.s.UseFeature(feature.WAL))
 }
 
 // renew replaces a ring that is needed no more, or its leftovers, by a new one or by none.
@@ -334,7 +332,7 @@ func (w *writeAhead) create() error {
 	}
 	w.createTook.Store(int64(c.Clock.Mono() - began))
 
-	if err := w.s.UseFeature(featureWAL); err != nil {
+	if err := w.s.UseFeature(feature.WAL); err != nil {
 		return errors.Join(err, r.Close())
 	}
 	w.since.Store(int64(c.Clock.Mono()))

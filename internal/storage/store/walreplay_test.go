@@ -170,14 +170,14 @@ func TestFeaturesOutliveARepair(t *testing.T) {
 	n = mustStart(t, m, withRing(8))
 	features, err := n.s.Features()
 	ok(t, err)
-	same(t, "features", slices.Sorted(slices.Values(features)), feature.Prepared, featureWAL)
+	same(t, "features", slices.Sorted(slices.Values(features)), feature.Prepared, feature.WAL)
 
 	m = cutPower(m, n)
 	ok(t, m.Remove(path.Join(dataDir, FeaturesFile)))
 	ok(t, WriteClusterFormat(m, dataDir))
 	features, err = Features(m, dataDir)
 	ok(t, err)
-	same(t, "features beside "+wal.ControlFile, features, featureWAL, featureCluster)
+	same(t, "features beside "+wal.ControlFile, features, feature.WAL, feature.Cluster)
 }
 
 // A program without a write-ahead log leaves format 1 when it is killed, with a tail that may not be flushed.

@@ -135,7 +135,7 @@ func (h *Home) End(name string, n int32, pid int64, epoch int16, commit bool) er
 		return err
 	}
 	h.Wall += 7
-	out, err := l.AppendMarker(batch.Marker{PID: pid, Epoch: epoch, CoordEpoch: 3, Commit: commit, Time: h.Wall}, false)
+	out, err := l.AppendMarker(0, batch.Marker{PID: pid, Epoch: epoch, CoordEpoch: 3, Commit: commit, Time: h.Wall}, false)
 	if err != nil {
 		return err
 	}
