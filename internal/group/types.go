@@ -4,8 +4,6 @@
 // It knows neither files nor sockets: the partitions of __consumer_offsets, the topics and the place for snapshots are
 // the small interfaces declared here, which the broker supplies. Every partition is one shard, which alone touches the
 // groups that hash to it; a call is a message to that shard.
-//
-// This package is a part of the daemon and is not meant to be imported by other programs.
 package group
 
 import (
@@ -149,8 +147,7 @@ type Config struct {
 	// Inline: no goroutines. Whoever calls an idle shard runs it on the spot; calls from different goroutines must not
 	// overlap. For simulators and tests.
 	Inline bool
-	Random func(b []byte) // fills b for member ids; nil: the random source of the machine
-	Aged   func() int64   // the wall time by which offsets expire, milliseconds; nil: that of the clock
+	Aged   func() int64 // the wall time by which offsets expire, milliseconds; nil: that of the clock
 	Events Events
 }
 
@@ -175,14 +172,12 @@ func Defaults() Config {
 
 // Events tell what happens, for metrics. Any of them may be nil; they run on a shard and must not block.
 type Events struct {
-	State          func(kind, from, to string) // a group's state; from "" when it appears, to "" when it is removed
 	Rebalanced     func(kind string, took time.Duration, members int)
 	SessionExpired func(kind string)
 	Committed      func(offsets int, transactional bool)
 	Settled        func(offsets int, commit bool) // transactional offsets decided by a marker
 	Expired        func(offsets int)
 	Full           func() // a request was refused, or a part of it, for Config.StateBytesMax
-	Loaded         func(partition int32, took time.Duration)
 
 	// Evicted reports that an idle group was removed to stay below Config.StateBytesMax.
 	Evicted func(group string, offsets int)
@@ -206,7 +201,6 @@ type Offset struct {
 type Member struct {
 	Group, Member, Instance string
 	Generation              int32 // or member epoch; -1: none given
-	Reason                  string
 }
 
 // Protocol is one assignor a member supports, with its subscription.

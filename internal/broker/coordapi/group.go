@@ -13,7 +13,7 @@ import (
 func (s *Handlers) JoinGroup(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.JoinGroupRequest)
 	in := group.JoinIn{
-		Member:  group.Member{Group: req.Group, Member: req.MemberID, Generation: -1, Reason: api.OrEmpty(req.Reason)},
+		Member:  group.Member{Group: req.Group, Member: req.MemberID, Generation: -1},
 		Version: req.Version, ClientID: r.Header.ClientID, Host: api.MemberHost(r.Caller), ProtocolType: req.ProtocolType,
 		SessionMs: req.SessionTimeoutMillis, RebalanceMs: -1, OpenTxns: s.openTxnsFor(r.Caller),
 	}
@@ -106,7 +106,7 @@ func (s *Handlers) LeaveGroup(r *api.Request) kmsg.Response {
 		members = members[:0]
 		for _, m := range req.Members {
 			members = append(members, group.Member{
-				Group: req.Group, Member: m.MemberID, Instance: api.OrEmpty(m.InstanceID), Reason: api.OrEmpty(m.Reason)})
+				Group: req.Group, Member: m.MemberID, Instance: api.OrEmpty(m.InstanceID)})
 		}
 	}
 	answer := r.Later()
