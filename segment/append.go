@@ -72,7 +72,8 @@ func (s *Segment) fits(p *plan, v batch.View) bool {
 }
 
 // Append writes v, stamped, behind the last batch and publishes it. It returns the position. Owner; nothing is
-// allocated. After Buffer(true) the write may come later.
+// allocated. After Buffer(true) the write may come later. It panics if the segment is sealed, or if v's base offset
+// lies below the segment's end, as when v.Stamp was not called.
 //
 // An error wraps that of the file system; a short write is io.ErrShortWrite, a full disk is told by vfs.IsNoSpace.
 // Nothing was published then, and bytes behind the published size are cut off by Unwrite or by the next Append.

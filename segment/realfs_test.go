@@ -7,7 +7,7 @@ import (
 
 // Another program cannot name a file system, so each way to a segment must work without one.
 func TestNoFileSystemMeansTheRealOne(t *testing.T) {
-	dir, id, o := t.TempDir(), ID{Base: 7}, Options{Size: 1 << 20}
+	dir, id, o := t.TempDir(), ID{Base: 7}, Options{}
 	s, err := Create(dir, id, o)
 	ok(t, err)
 	g := newMaker(1, id.Base)

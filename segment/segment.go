@@ -32,7 +32,7 @@ type ID struct{ Base int64 }
 
 // Options of a segment. Immutable.
 type Options struct {
-	Size       int64        // segment.bytes, at most SizeMax; the mapping of an active segment spans it
+	Size       int64        // segment.bytes, at most SizeMax, which an active segment's mapping spans; 0: 1 GiB
 	RollMs     int64        // segment.ms less its jitter; 0: no roll by time
 	IndexEvery int          // index.interval.bytes: bytes between index entries; 0: 4096
 	IndexBytes int          // segment.index.bytes: size at which an index file is full; 0: 10 MiB
@@ -53,7 +53,9 @@ type Options struct {
 }
 
 func (o Options) withDefaults() Options {
-	check.AtMost(1, o.Size, "segment size")
+	if o.Size <= 0 {
+		o.Size = 1 << 30
+	}
 	check.AtMost(o.Size, SizeMax, "segment size")
 	if o.FS == nil {
 		o.FS = vfs.OS()
