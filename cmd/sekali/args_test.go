@@ -155,7 +155,7 @@ func TestPasswordAsSaved(t *testing.T) {
 	for text, want := range map[string][2]string{
 		"pä\n": {"pä"}, "pä": {"pä"}, "pä\r\nmore\r\n": {"pä"}, "pä\rmore": {"pä"}, "\xef\xbb\xbfpä\r\n": {"pä"},
 		"\xff\xfep\x00\xe4\x00\r\x00\n\x00": {"pä"}, "\xfe\xff\x00p\x00\xe4": {"pä"},
-		"p\xe4\n": {"", "iconv -f ISO-8859-1"}, "p\x00w\x00": {"", "zero byte"}, "\xff\xfep\x00\x00\xd8": {"", "U+FFFD"},
+		"p\xe4\n": {"", "iconv -f WINDOWS-1252"}, "p\x00w\x00": {"", "zero byte"}, "\xff\xfep\x00\x00\xd8": {"", "U+FFFD"},
 		"pä \n": {"pä ", "white space"}, "\npä\n": {"", "no password"},
 		strings.Repeat("x", passwordMax+1): {"", "longer than 4096 bytes"},
 	} {

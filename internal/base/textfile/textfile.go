@@ -46,7 +46,7 @@ func Check(text string) error {
 		return errors.New("the text has a zero byte; convert UTF-32 with iconv -f UTF-32 -t UTF-8, and UTF-16 without " +
 			"a byte order mark with iconv -f UTF-16LE -t UTF-8")
 	case !utf8.ValidString(text):
-		return errors.New("the text is not UTF-8; convert it from its encoding, as in: iconv -f ISO-8859-1 -t UTF-8")
+		return errors.New("the text is not UTF-8; convert it from its encoding, as in: iconv -f WINDOWS-1252 -t UTF-8")
 	case strings.ContainsRune(text, utf8.RuneError):
 		return errors.New("the text has U+FFFD or broken UTF-16 in place of a character; correct it, and save it as UTF-8")
 	}
