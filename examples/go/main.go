@@ -18,7 +18,7 @@ import (
 )
 
 var errUsage = errors.New("usage: payments topics [queue|wallet] | send | worker | queue | " +
-	"wallet | transfer ID FROM TO CENTS | balance ACCOUNT...")
+	"wallet | transfer ID FROM TO CENTS | balance ACCOUNT [ACCOUNT...]")
 
 func main() {
 	if len(os.Args) < 2 {
