@@ -40,7 +40,4 @@ func TestIntactUntilStopsAtEachDiscardedOffset(t *testing.T) {
 	if to := r.log.IntactUntil(0); to != 30 {
 		t.Errorf("segments are walked again: one call reaches %d", to)
 	}
-	succeeds(t, r.log.truncateTo(6))
-	discard()
-	stopsAt(6, 7)
 }

@@ -8,10 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"pgregory.net/rapid"
-
 	"sekali/batch"
-	"sekali/internal/vfs"
 )
 
 // raw is the bytes of a log from an offset on.
@@ -97,57 +94,6 @@ func TestFollowerRefuses(t *testing.T) {
 	if err := r.log.AppendAsFollower(rest); err != nil || r.log.Offsets().End != 8 {
 		t.Fatalf("%v, %+v", err, r.log.Offsets())
 	}
-}
-
-// TestTruncateTo: after a cut at any batch border the log is as it was there, in every respect, and goes on from there,
-// after a crash too.
-func TestTruncateTo(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
-		m := &model{rig: newRig(t, func(o *Options) { o.Config.SegmentBytes = 700 }), t: rt}
-		for range rapid.IntRange(1, 25).Draw(rt, "steps") {
-			switch rapid.IntRange(0, 6).Draw(rt, "step") {
-			case 0, 1, 2:
-				m.append(rt)
-			case 3:
-				m.txnAppend(rt)
-			case 4:
-				m.marker(rt)
-			case 5:
-				m.endRound(rt)
-				m.tick(rt)
-			default:
-				m.restart(rt)
-			}
-		}
-		m.endRound(rt)
-		borders := []int64{0}
-		for _, e := range m.all {
-			borders = append(borders, e.last+1)
-		}
-		to := rapid.SampledFrom(borders).Draw(rt, "to")
-		if err := m.rig.log.truncateTo(to); err != nil {
-			rt.Fatal(err)
-		}
-		for len(m.all) > 0 && m.end() > to {
-			m.all = m.all[:len(m.all)-1]
-		}
-		m.high, m.waits, m.flushed, m.lagging = to, nil, to, 0
-		m.check(rt)
-		m.sameProducers(rt)
-		if rapid.Bool().Draw(rt, "crash") {
-			m.rig.crash(vfs.CrashPlan{Seed: 1, KeepUnsynced: 50})
-			m.reopen(rt, false)
-		}
-		m.append(rt)
-		m.endRound(rt)
-		m.tick(rt)
-		m.restart(rt)
-		m.check(rt)
-		m.sameProducers(rt)
-		if err := m.rig.log.truncateTo(m.end() + 1); !errors.Is(err, ErrRange) {
-			rt.Fatalf("above the end: %v", err)
-		}
-	})
 }
 
 // TestDelete waits for readers, renames the directory, and leaves nothing under the old name.

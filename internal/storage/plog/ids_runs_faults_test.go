@@ -422,12 +422,16 @@ func TestAFollowersTruncationKeepsItsRuns(t *testing.T) {
 }
 
 func TestACutBelowTheNewestFileRebuilds(t *testing.T) {
-	x := newRunTopic(t, 1)
+	x := newRunTopic(t, 1, replicated)
 	r := x.parts[0]
+	x.leadAll(1)
 	x.spill(0, 0, 7)
 	x.spill(0, 7, 7)
 
-	succeeds(t, r.log.truncateTo(7))
+	x.killAll() // the high watermark goes back, so that the newest file lies above it
+	succeeds(t, r.log.Follow(2))
+	succeeds(t, r.log.Truncate(2, 7))
+	x.leadAll(3)
 	r.hasRuns(1)
 	x.takes(0, "7=another")
 	x.knows(0, 0, 7)

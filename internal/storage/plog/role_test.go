@@ -273,7 +273,7 @@ func TestWritesNeedTheirRole(t *testing.T) {
 	_, err := r.log.AppendMarker(0, mk, false)
 	failsWith(t, err, ErrNotLeader)
 	for _, err := range []error{
-		r.log.Replicate(1, nil), r.log.Truncate(1, 0), r.log.truncateTo(0), r.log.AppendAsFollower(nil),
+		r.log.Replicate(1, nil), r.log.Truncate(1, 0), r.log.AppendAsFollower(nil),
 	} {
 		failsWith(t, err, ErrNotFollower)
 	}

@@ -79,7 +79,7 @@ func TestSkipEmpty(t *testing.T) {
 	}
 }
 
-// An idle consumer's polls read nothing from the files, until records follow or take the place of the run.
+// An idle consumer's polls read nothing from the files, until records follow.
 func TestSkipEmptyRemembersTheRun(t *testing.T) {
 	r := newRig(t, func(o *Options) { o.Config.SegmentBytes = 400 })
 	inj := r.inject()
@@ -100,11 +100,5 @@ func TestSkipEmptyRemembersTheRun(t *testing.T) {
 	r.sparse("er")
 	if got := poll(15); !slices.Equal(got, []int64{63}) {
 		t.Fatalf("after an append: %v", got)
-	}
-	f.Release()
-	succeeds(t, r.log.truncateTo(30))
-	r.sparse("r")
-	if got := poll(15); !slices.Equal(got, []int64{30}) {
-		t.Fatalf("after a truncation: %v", got)
 	}
 }
