@@ -40,7 +40,7 @@ async def send_until_failure() -> bool:
 
 
 async def write(producer: AIOKafkaProducer, source: str, outputs: list[Output]) -> None:
-    """The broker cannot see all the records that a worker holds, so each output has a message id."""
+    """The broker cannot see all that a worker holds, so each output has a message id."""
     for number, output in enumerate(outputs):
         key, value = output.key.encode(), output.value.encode()
         headers = [("message-id", f"{source}#{number}".encode())]
