@@ -57,7 +57,7 @@ func (c *Change) Put(key string, value []byte) error {
 		if !ok {
 			i = len(c.puts)
 			c.places[key] = i
-			c.puts = append(c.puts, put{key, t.entries[key]})
+			c.puts = append(c.puts, put{key, t.entries.get(key)})
 		}
 
 		e := newEntry(key, value)

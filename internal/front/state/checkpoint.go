@@ -18,8 +18,8 @@ const (
 	// acceptValue is an operator's checkpoint: the records before it and the group's offsets count as they are.
 	acceptValue = "accept"
 
-	// keyMemory is what the map takes for a key, on average.
-	keyMemory = 64
+	// keyMemory is what entries takes for a key, on average.
+	keyMemory = 48
 	// heapGrowth is how far Go's collector lets the heap grow beyond what is in use, by default.
 	heapGrowth = 2
 )

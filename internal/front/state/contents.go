@@ -3,9 +3,13 @@ package state
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"sekali/internal/front"
 )
+
+// queuedMax is how many changes have their slots fetched together.
+const queuedMax = 32
 
 // contents are what a Table has made of the records that it has read.
 type contents struct {
@@ -14,7 +18,8 @@ type contents struct {
 	start   int64 // of the log, when the reading began
 	next    int64
 
-	entries map[string]entry
+	queued  []put
+	entries entries
 	totals
 
 	written  bool   // the topic has had a committed record
@@ -26,10 +31,10 @@ type contents struct {
 }
 
 func newContents() contents {
-	return contents{next: front.Earliest, pointAt: -1, entries: map[string]entry{}}
+	return contents{next: front.Earliest, pointAt: -1, entries: newEntries()}
 }
 
-// apply takes in a committed record.
+// apply takes in a committed record. The entries and the totals have it only after settle.
 func (c *contents) apply(r *front.Lent) bool {
 	c.next, c.written, c.accepted = r.Offset+1, true, false
 	switch {
@@ -41,15 +46,37 @@ func (c *contents) apply(r *front.Lent) bool {
 		c.outdated = c.outdated || c.accepted && c.verified
 	case len(r.Key) == 0: // no call can read or put that key
 	case r.Value == nil:
-		c.replace(len(r.Key), c.entries[string(r.Key)], "")
-		delete(c.entries, string(r.Key))
+		c.enqueue(put{key: string(r.Key)})
 	default:
 		e := entry(string(r.Key) + string(r.Value))
-		key := string(e[:len(r.Key)]) // an assignment replaces the map's key too, which frees the old entry
-		c.replace(len(key), c.entries[key], e)
-		c.entries[key] = e
+		c.enqueue(put{string(e[:len(r.Key)]), e})
 	}
 	return true
+}
+
+func (c *contents) enqueue(p put) {
+	c.queued = append(c.queued, p)
+	if len(c.queued) == queuedMax {
+		c.settle()
+	}
+}
+
+// settle applies the queued changes. In a large state each costs a cache miss, and together they wait only once.
+func (c *contents) settle() {
+	var hashes [queuedMax]uint32
+	for i, p := range c.queued {
+		hashes[i] = hashOf(p.key)
+	}
+	c.entries.touch(hashes[:len(c.queued)])
+
+	for _, p := range c.queued {
+		if p.entry == "" {
+			c.replace(len(p.key), c.entries.remove(p.key), "")
+		} else {
+			c.replace(len(p.key), c.entries.put(len(p.key), p.entry), p.entry)
+		}
+	}
+	c.queued = slices.Delete(c.queued, 0, len(c.queued))
 }
 
 // doubt makes the next read begin at the newest checkpoint, and lets nothing verify until it has found one. After a

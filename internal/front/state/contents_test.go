@@ -18,6 +18,7 @@ const sample = `{"version":1,"group":"bank","input":"payments","offsets":[4,-1,1
 
 func (c *contents) take(key string, value []byte) {
 	c.apply(&front.Lent{Record: &batch.Record{Key: []byte(key), Value: value}, Offset: max(c.next, 0)})
+	c.settle()
 }
 
 // sampleValues has read the records that the sample describes.

@@ -24,6 +24,9 @@ type Keeper struct {
 	known  int64 // the offset of the newest checkpoint that it has written or reported; -1 before the first
 }
 
+// checkName comes before any advice to replace a state: a misspelt name looks like a loss.
+const checkName = "First check the names of the State and the group. If they are right"
+
 // NewKeeper returns a Keeper that has read nothing.
 func NewKeeper(c Config, group, input string) *Keeper {
 	return &Keeper{table: newTable(c), group: group, input: input, known: -1}
@@ -43,7 +46,7 @@ func (k *Keeper) Load(ctx context.Context, wait time.Duration) (othersWork bool,
 	case errors.Is(err, front.ErrNotFound) && !k.loaded:
 		return false, stillCreated()
 	case errors.Is(err, front.ErrNotFound):
-		return false, k.confirmMissing(ctx, "has been deleted")
+		return false, k.confirmMissing(ctx, "has been deleted. If it is lost")
 	case err != nil:
 		return false, err
 	}
@@ -74,7 +77,7 @@ func (k *Keeper) open(ctx context.Context) error {
 			return nil
 		}
 	case errors.Is(err, front.ErrNotFound):
-		return k.confirmMissing(ctx, fmt.Sprintf("does not exist, but group %q has offsets", k.group))
+		return k.confirmMissing(ctx, fmt.Sprintf("does not exist, but group %q has offsets. %s", k.group, checkName))
 	case err == nil && strings.Contains(has["cleanup.policy"], "delete"):
 		return t.distrust("has cleanup.policy=%s, and so can lose records. %s", has["cleanup.policy"], needsTopic)
 	}
@@ -93,7 +96,7 @@ func (k *Keeper) confirmMissing(ctx context.Context, what string) error {
 	case !errors.Is(err, front.ErrNotFound):
 		return err
 	}
-	return t.distrust("%s. Restore a backup, or create it with --partitions 1 --set cleanup.policy=compact and produce "+
+	return t.distrust("%s, restore a backup, or create it with --partitions 1 --set cleanup.policy=compact and produce "+
 		"its values. %s", what, t.howToAccept())
 }
 
@@ -130,8 +133,8 @@ func (k *Keeper) Compare(ctx context.Context, settled map[int32]int64) (same boo
 
 	n := partitions[i]
 	if t.point.Group == "" {
-		return false, t.distrust("is empty, but group %q is at offset %d of partition %d of topic %q. Restore a backup, or "+
-			"produce the values of the state. %s", k.group, settled[n], n, k.input, t.howToAccept())
+		return false, t.distrust("is empty, but group %q is at offset %d of partition %d of topic %q. %s, restore a "+
+			"backup, or produce the values of the state. %s", k.group, settled[n], n, k.input, checkName, t.howToAccept())
 	}
 	return false, t.distrust("holds the state at offset %d of partition %d of topic %q, but group %q is at %d: its "+
 		"offsets were changed, or the input was replaced. The state belongs to the offsets %v, in the order of the "+

@@ -14,7 +14,6 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
-	"maps"
 	"math"
 	"time"
 
@@ -66,24 +65,24 @@ func newTable(c Config) *Table {
 }
 
 // Get returns a copy of a key's value, or nil.
-func (t *Table) Get(key string) []byte { return t.entries[key].value(key) }
+func (t *Table) Get(key string) []byte { return t.entries.get(key).value(key) }
 
 // All returns the keys and values as they are now.
-func (t *Table) All() iter.Seq2[string, []byte] {
-	entries := maps.Clone(t.entries)
-	return func(yield func(string, []byte) bool) {
-		for key, e := range entries {
-			if !yield(key, e.value(key)) {
-				return
-			}
-		}
-	}
-}
+func (t *Table) All() iter.Seq2[string, []byte] { return t.entries.all() }
 
 // Update brings the table up to date with every transaction that has committed. It waits for one that has written to
 // the topic and is still open there, since on a cluster its output may be readable already. After an error the table
 // must not be read until an Update succeeds.
 func (t *Table) Update(ctx context.Context) error {
+	err := t.update(ctx)
+	if errors.Is(err, front.ErrNotFound) { // a topic that is created by hand lacks the settings of a state
+		return &front.Error{Kind: front.ErrNotFound, Message: fmt.Sprintf("there is no topic %q; check the name, or "+
+			"start the worker whose State it is, which creates it", t.Topic)}
+	}
+	return err
+}
+
+func (t *Table) update(ctx context.Context) error {
 	for {
 		if current, err := t.catchUp(ctx); current || err != nil {
 			return err
@@ -207,6 +206,7 @@ func (t *Table) read(ctx context.Context, wait time.Duration) error {
 			front.ReadOptions{MaxBytes: pageBytes, Whole: true, TopicID: t.topicID, Wait: wait},
 			front.Borrower{Take: t.apply, Until: math.MaxInt64, Buffer: &t.buffer})
 		cancel()
+		t.settle()
 		if err != nil {
 			return err
 		}
