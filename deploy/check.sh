@@ -46,6 +46,15 @@ without_ids=$(secured --set securityContext.runAsUser=null,securityContext.runAs
 renders 'port: 9194, endPort: 65535' plain
 renders 'port: 9194, endPort: 9643' plain --set auth.existingSecret=mine
 renders 'port: 9194, endPort: 9643' plain --set-json 'admin.allowFrom=[{"podSelector":{}}]'
+for port in 9092 9094 8080; do renders "port: $port}" secured -s templates/networkpolicy.yaml; done
+renders 'port: 9644}' plain -s templates/networkpolicy.yaml
+[[ $(secured -s templates/networkpolicy.yaml --set admin=null) != *9644* ]] || fail "the admin port is open"
+
+renders --set=listeners=SASL_SSL:// secured -s templates/trial.yaml
+renders 'volumeMounts: [{"name":"file"}]' plain -s templates/trial.yaml \
+  --set 'extraVolumes[0].name=file,extraVolumes[1].name=disk,extraVolumes[1].persistentVolumeClaim.claimName=mine' \
+  --set 'extraVolumeMounts[0].name=file,extraVolumeMounts[1].name=disk,extraVolumeMounts[2].name=data'
+renders 'updateStrategy: {"rollingUpdate":{"partition":2}}' plain --set updateStrategy.rollingUpdate.partition=2
 
 export SEKALI_CLUSTER_SECRET=only-for-this-check
 BUILDER=mine renders 'BUILDER: mine' compose -f compose.yaml config

@@ -37,17 +37,17 @@ END
   python3 deploy/test/kubelet.py "$work" >"$work/kubelet.log" 2>&1 &
 }
 
-# image TAG BINARY
+# image TAG BINARY <SETTINGS
 image() {
   install -D "$2" "$work/images/$1/usr/bin/sekali"
-  install -D -m 644 packaging/container.properties "$work/images/$1/etc/sekali/server.properties"
+  install -D -m 644 /dev/stdin "$work/images/$1/etc/sekali/server.properties"
   cp /etc/hosts "$work/images/$1/etc/"
 }
 
 # holds FILTER OBJECT...: the jq filter is true of what kubectl gets.
 holds() { kubectl get "${@:2}" -o json | jq -e "$1" >/dev/null; }
 upgrade() { helm upgrade sekali $chart --reuse-values "$@" >>"$work/helm.log"; }
-pod_ids() { kubectl get pods -o 'jsonpath={.items[*].metadata.uid}'; }
+pod_ids() { kubectl get pods -l app.kubernetes.io/name=sekali -o 'jsonpath={.items[*].metadata.uid}'; }
 settled() {
   eventually holds '.status.observedGeneration == .metadata.generation and
     ([.status | .replicas, .updatedReplicas, .availableReplicas] == [3, 3, 3])' statefulset sekali
@@ -69,9 +69,19 @@ from_the_release() {
   settled
   ok "an upgrade is rejected while a node is down"
 
-  upgrade --set image.tag=mistyped
+  rejected sekali-trial upgrade --set image.tag=mistyped --timeout 10s
+  rejected sekali-trial upgrade --set image.tag=new --set-json 'settings={"log.retention.hour":1}' --timeout 30s
+  grep -q 'unknown setting log.retention.hour' "$work"/sekali-trial-*.log || fail "the trial does not name the setting"
+  rejected 'tls-combined.pem of the secret mistyped' upgrade --set image.tag=new,tls.existingSecret=mistyped
+  holds '.metadata.generation == 1' statefulset sekali || fail "an upgrade that cannot start changed the StatefulSet"
+  ok "an upgrade with a mistyped image, setting or secret stops no node"
+
+  upgrade --set image.tag=mistyped,skipUpgradeCheck=true
   eventually holds '.spec.containers[0].image == "sekali:mistyped" and .spec.nodeName' pod sekali-2
-  upgrade --set image.tag=new,http.enabled=true
+  upgrade --set image.tag=new,http.enabled=true,skipUpgradeCheck=false,updateStrategy.rollingUpdate.partition=2
+  eventually holds '.status.updatedReplicas == 1 and .status.availableReplicas == 3' statefulset sekali
+  holds '.spec.containers[0].image == "sekali:released"' pod sekali-1 || fail "the update went past its partition"
+  upgrade --set updateStrategy.rollingUpdate.partition=0
   settled
   has_payments "after the upgrade"
   same "HTTP by the Service's name" "$(curl -sS http://sekali.pay:8080/v1/topics/payments | jq -r .name)" payments
@@ -175,8 +185,8 @@ replace_disk() {
 hosts "sekali-0.$domain sekali-0.outside.test sekali.pay" "sekali-1.$domain sekali-1.outside.test" \
   "sekali-2.$domain sekali-2.outside.test" job
 mkdir "$work/down"
-image released "${RELEASED:?run make chart-check}"
-image new sekali
+git show a2ef75b:packaging/container.properties | image released "${RELEASED:?run make chart-check}"
+image new sekali <packaging/container.properties
 start_control_plane >/dev/null
 from_the_release
 grow_volumes

@@ -69,14 +69,14 @@ class Pod(threading.Thread):
             shutil.copytree(image, self.root, copy_function=os.link)
             points = self.mount(container)
             if self.spec["restartPolicy"] == "Never":
-                done = all(self.launch(c).wait() == 0 for c in self.spec["initContainers"] + [container])
+                done = all(self.launch(c).wait() == 0 for c in self.spec.get("initContainers", []) + [container])
                 self.report({"phase": "Succeeded" if done else "Failed"})
             else:
                 self.serve(container)
             for point in points:
                 subprocess.run(["umount", point], check=True)
             shutil.rmtree(self.root)
-        if self.spec["restartPolicy"] != "Never":
+        if self.spec["restartPolicy"] != "Never" or not image.exists():
             self.deleted.wait()
             api("pods/" + self.name, "DELETE", {"gracePeriodSeconds": 0})
 
@@ -84,7 +84,7 @@ class Pod(threading.Thread):
         """Provides /proc, and the volumes with the owner and modes that fsGroup gives. Returns the mount points."""
         group, points = self.spec["securityContext"]["fsGroup"], [self.root / "proc"]
         subprocess.run(["mount", "--mkdir", "-t", "proc", "proc", points[0]], check=True)
-        for mount in container["volumeMounts"]:
+        for mount in container.get("volumeMounts", []):
             volume = next(v for v in self.spec["volumes"] if v["name"] == mount["name"])
             target = self.root / mount["mountPath"].lstrip("/")
             target.mkdir(parents=True, exist_ok=True)

@@ -75,8 +75,12 @@ serviceAccountName: ""
 admin:
   allowFrom: []
 
-# Lets an upgrade begin while a node is not ready, at the risk of stopping a second one.
+# An upgrade first checks that the nodes are ready, that their secrets exist, and that the new image starts and accepts
+# the settings. Without those checks, an upgrade can stop a second node, or get stuck with one node down.
 skipUpgradeCheck: false
+
+# Of the StatefulSet. To release each pod's update yourself, set rollingUpdate.partition: see docs/kubernetes.md.
+updateStrategy: {}
 
 # Lets an upgrade turn off the TLS, logins or ACLs that the cluster has. Give it for that one upgrade.
 removeSecurity: false

@@ -50,6 +50,28 @@ all but the last must be ready. A cluster in which no node has started has nothi
 {{- end }}
 {{- end -}}
 
+{{/* A pod whose secret is missing never starts, and leaves the update stuck with one node down. */}}
+{{- define "sekali.guardSecrets" -}}
+{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace (include "sekali.name" .) }}
+  {{- $v := .Values }}
+  {{- $needed := list
+    (list $v.clusterSecret.existingSecret $v.clusterSecret.key)
+    (list ($v.tls).existingSecret (($v.tls).key | default "tls-combined.pem"))
+    (list ($v.tls).existingSecret (include "sekali.caKey" .))
+    (list ($v.auth).existingSecret (include "sekali.admin" .))
+    (list (and ($v.tiering).url ($v.tiering).existingSecret) "credentials")
+    (list (and ($v.tiering).url ($v.tiering).caSecret) "ca.crt") }}
+  {{- range $needed }}
+    {{- $secret := first . }}
+    {{- $entry := last . }}
+    {{- if and $secret $entry (not (lookup "v1" "Secret" $.Release.Namespace $secret | dig "data" $entry "")) }}
+      {{- fail (print "the nodes need the entry " $entry " of the secret " $secret ", which is missing. "
+        "If this upgrade creates it, add --set skipUpgradeCheck=true") }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- end -}}
+
 {{/*
 `helm upgrade --set` without the values of the last release turns tls and auth off. A node would refuse to start without
 its logins, but only after its pod has been stopped.

@@ -1,4 +1,4 @@
-{{/* What the nodes' pods and the pod that creates users have in common. */}}
+{{/* What the nodes' pods and the jobs' pods have in common. */}}
 {{- define "sekali.pod" -}}
 # A service named sekali would set SEKALI_PORT and others, which the daemon reads as settings.
 enableServiceLinks: false
@@ -28,6 +28,18 @@ securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
+{{- end -}}
+
+{{/* The arguments of a node. */}}
+{{- define "sekali.serve" -}}
+- serve
+- --config=/etc/sekali/server.properties
+{{- range $setting, $value := include "sekali.settings" . | fromJson }}
+- {{ printf "--set=%s=%s" $setting $value | quote }}
+{{- end }}
+{{- range .Values.extraArgs }}
+- {{ quote . }}
+{{- end }}
 {{- end -}}
 
 {{/* The volume for /etc/sekali/client: what sekali's commands need to connect as the administrator. */}}

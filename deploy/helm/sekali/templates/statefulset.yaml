@@ -3,7 +3,10 @@
 {{- include "sekali.guardNodes" . }}
 {{- include "sekali.guardSize" . }}
 {{- if not .Values.removeSecurity }}{{ include "sekali.guardSecurity" . }}{{ end }}
-{{- if and .Release.IsUpgrade (not .Values.skipUpgradeCheck) }}{{ include "sekali.guardReady" . }}{{ end }}
+{{- if and .Release.IsUpgrade (not .Values.skipUpgradeCheck) }}
+  {{- include "sekali.guardReady" . }}
+  {{- include "sekali.guardSecrets" . }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -12,8 +15,11 @@ metadata:
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ .Values.nodes }}
-  # A node waits for the others, so they start together. Updates still go one pod at a time.
+  # A node waits for the others, so they start together.
   podManagementPolicy: Parallel
+  {{- with .Values.updateStrategy }}
+  updateStrategy: {{ toJson . }}
+  {{- end }}
   minReadySeconds: 10
   selector:
     matchLabels: {{- include "sekali.selector" . | nindent 6 }}
@@ -44,15 +50,7 @@ spec:
       containers:
         - name: sekali
           {{- include "sekali.container" . | nindent 10 }}
-          args:
-            - serve
-            - --config=/etc/sekali/server.properties
-            {{- range $setting, $value := include "sekali.settings" . | fromJson }}
-            - {{ printf "--set=%s=%s" $setting $value | quote }}
-            {{- end }}
-            {{- range .Values.extraArgs }}
-            - {{ quote . }}
-            {{- end }}
+          args: {{- include "sekali.serve" . | nindent 12 }}
           env:
             - name: POD_NAME
               valueFrom:
