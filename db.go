@@ -80,8 +80,11 @@ func Connect(ctx context.Context, addrs []string, o ConnectOptions) (*DB, error)
 }
 
 // Close ends the DB. Calls that are under way either finish or fail with [ErrClosed]; a write among them may fail with
-// [ErrUnknownOutcome]. It aborts the DB's transactions that are open and not prepared. After [Open] it returns when
-// everything is flushed and the directory is unlocked. Further calls return the same result.
+// [ErrUnknownOutcome]. It aborts the DB's transactions that are open and not prepared. Any goroutine may call it, even
+// the function of [DB.Work] or [DB.Process]. Further calls return the same result.
+//
+// After [Open] it returns when everything is flushed, the directory is unlocked and the ports are free, even if the
+// program is starting child processes. No goroutine, file descriptor or mapped file is left.
 func (db *DB) Close() error { return db.close() }
 
 // Dial returns a connection for a Kafka client that takes a dialer, such as franz-go with kgo.Dialer(db.Dial).
@@ -93,7 +96,8 @@ func (db *DB) Dial(ctx context.Context, network, addr string) (net.Conn, error) 
 }
 
 // EnsureTopic creates a topic with the default number of replicas. Settings have Kafka's names, and those of message
-// ids, such as sekali.dedup.window.ms. No other call creates a topic.
+// ids, such as sekali.dedup.window.ms. Appends and reads never create a topic. If a topic is deleted and created
+// again, appends continue in the new one.
 //
 // A topic that exists gets the given settings and keeps its others. It may have more partitions; with fewer the error
 // is [ErrConflict], since adding some would send keys elsewhere.
@@ -103,13 +107,19 @@ func (db *DB) EnsureTopic(ctx context.Context, name string, partitions int32, se
 
 // Append stores records and returns when they are durable, on a cluster when they are replicated. The DB's own retries
 // never store a record twice: they end with [ErrUnknownOutcome] after an hour, before the broker forgets the producer.
-// It keeps nothing of rs.
+// The broker's producer.id.expiration.ms must therefore exceed an hour, or else the longest deadline of a call. Append
+// keeps nothing of rs.
 //
 // The records for one partition are stored in order, all or none, and must fit the topic's max.message.bytes together.
 // Partitions succeed or fail each by itself: there is one result for each record, and the error is the first of theirs.
 // A record whose ID is in another writer's open transaction waits for the end of that.
 //
-// Small concurrent calls for a partition share a batch. Each still has its own results and errors, and its own context.
+// Concurrent calls of up to 8 KiB for a partition share a batch. Each still has its own results and its own context,
+// but sharing has three consequences:
+//
+//   - The batch is retried while any of its calls waits, so it may be stored after this call has returned.
+//   - If a retry is rejected, all its calls get ErrUnknownOutcome, since the first attempt may have been stored.
+//   - If one record waits for an open transaction that has its ID, all the calls wait.
 func (db *DB) Append(ctx context.Context, topic string, rs ...Record) ([]Result, error) {
 	var few [fewRecords]front.Record
 	records := appendFront(few[:0], rs)

@@ -32,11 +32,12 @@ var (
 	ErrDedupOff = front.ErrDedupOff
 
 	// ErrConflict rejects a record whose ID is stored with another key or value. [DB.EnsureTopic] returns it for a
-	// topic with too few partitions.
+	// topic with too few partitions. Like [ErrMoved], it is final.
 	ErrConflict = front.ErrConflict
 
 	// ErrMoved means that a log does not end where [DB.AppendAt] expects, or that a group is not where [Tx.Advance]
-	// expects. Read again, and decide again.
+	// expects. Read again, and decide again. The error is final: it is returned only once the competing records are
+	// committed, so no crash or election changes the result.
 	ErrMoved = front.ErrMoved
 
 	// ErrPending means that the call has waited in vain for the end of an open transaction, which the text names. The

@@ -35,6 +35,8 @@ var (
 
 	// ErrDirectoryLost is the error of [DB.Close] if the directory or its lock file was removed, moved or replaced
 	// while it was open. The DB closes itself within a second of that, and leaves alone what has the name now.
+	// A removed directory has lost its records, including those acknowledged in that second. One that was only moved
+	// can be opened at its new place, and recovers as after a crash.
 	ErrDirectoryLost = broker.ErrDirectoryLost
 )
 
@@ -44,7 +46,11 @@ var (
 // later os.Chdir.
 //
 // Open aborts the transactions that the directory's last program has left open. Prepared ones stay, and so do those of
-// clients on the network.
+// clients on the network. The directory of a cluster node cannot be opened.
+//
+// A process may open several directories. Each node plans its open files and memory mappings as if it were alone, so
+// raise the process's limits to cover them all. On Linux, creating a topic syncs the whole file system, and so also
+// waits for what else the program has written there.
 //
 // The error is [ErrInvalid] for a wrong setting and for a backup, which needs [Restore] first. It is [ErrFull] if the
 // disk has no room for a start.

@@ -40,7 +40,10 @@ func (o *outputs) add(topic string, rs []Record) (memory int) {
 
 	w := &o.writes[at]
 	before := len(w.Records)
-	w.Records = slices.Grow(w.Records, len(rs))[:before+len(rs)]
+	if cap(w.Records) < before+len(rs) { // append would grow a long slice by only a quarter
+		w.Records = slices.Grow(w.Records, max(len(rs), before))
+	}
+	w.Records = w.Records[:before+len(rs)]
 	added := appendFront(w.Records[before:before], rs)
 	for i := range added {
 		o.detach(&added[i])

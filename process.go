@@ -35,7 +35,7 @@ type ProcessOptions struct {
 	State string
 
 	// MaxStateBytes bounds the memory for the state, of which each instance has a whole copy; 0 stands for 1 GiB. A key
-	// counts twice its own bytes and its value's, plus 128, which includes the room that Go's collector takes. Process
+	// counts twice its own bytes and its value's, plus 96, which includes the room that Go's collector takes. Process
 	// logs a warning from four fifths of the bound on, and returns [ErrTooLarge] beyond it.
 	MaxStateBytes int64
 }
@@ -52,7 +52,10 @@ type ProcessOptions struct {
 // [ErrPending]. If the topic is deleted, it waits for a new one of that name. It never returns nil, but the error of
 // ctx, an error of fn's own, or one that no retry can mend, such as [ErrDenied]. It is always safe to call it again.
 //
-// The group must have no members. Each call has a transactional id of its own, which begins with the group and a dot.
+// Process skips records that compaction has replaced, and warns of those that a repair has discarded.
+//
+// The group must have no members; else the error is [ErrRejected]. Each call has a transactional id of its own, which
+// begins with the group and a dot.
 func (db *DB) Process(ctx context.Context, group, topic string, o ProcessOptions,
 	fn func(ctx context.Context, tx *Tx, records []Stored) error) error {
 	o.Timeout = cmp.Or(o.Timeout, 10*time.Second)

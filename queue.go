@@ -105,7 +105,7 @@ func (db *DB) Reject(ctx context.Context, rs ...Receipt) error {
 	return db.caller.Acknowledge(ctx, front.Reject, parseReceipts(rs)...)
 }
 
-// RejectBecause is [DB.Reject] with a reason, of which the dead letters keep the first 512 bytes.
+// RejectBecause is [DB.Reject] with a reason for the dead letters. A reason over 512 bytes loses its middle.
 func (db *DB) RejectBecause(ctx context.Context, reason string, rs ...Receipt) error {
 	return db.caller.Settle(ctx, front.Verdict{Ack: front.Reject, Reason: reason}, parseReceipts(rs)...)
 }

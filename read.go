@@ -104,9 +104,11 @@ func readError(err error) error {
 
 // Follow yields the committed records of a partition from a position on, as [DB.Read] does, and waits for new ones. Its
 // last pair has the error that ended it: that of ctx, [ErrClosed], or for instance [ErrOutOfRange] if the records were
-// deleted before they were read. No record is yielded once ctx has ended.
+// deleted before they were read, or if the topic was deleted and created again. No record is yielded once ctx has
+// ended.
 //
-// Any number of calls may wait at the end of one partition: they share one request to the broker.
+// Any number of calls may wait at the end of one partition: they share one request to the broker. Calls that wait at
+// different positions need one connection for each position.
 func (db *DB) Follow(ctx context.Context, from Position) iter.Seq2[Stored, error] {
 	return sequence(ctx, func(yield func(Stored, error) bool) error {
 		s := scan{at: from, until: endless}

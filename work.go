@@ -21,7 +21,7 @@ type WorkOptions struct {
 	// a second. A crash thus repeats at most half a second's worth of calls, plus Jobs calls.
 	//
 	// While jobs are short, Work also takes records ahead. One that has not begun after 250 ms returns without having
-	// used a delivery. In all, Work locks at most 1,024 records more than Jobs, or three times Jobs if that is more.
+	// used a delivery. In all, Work locks at most 4,096 records more than Jobs, or three times Jobs if that is more.
 	Jobs int
 
 	// Timeout is how long a job may take; 0 stands for 15 minutes. One that takes longer has failed.

@@ -190,7 +190,8 @@ func (tx *Tx) Append(ctx context.Context, topic string, rs ...Record) ([]Result,
 // for its end. So of several workers that read the same records, one commits.
 //
 // The group must have no members: it is not for Kafka consumers that subscribe. If to lies beyond the end of its
-// partition, the error is [ErrOutOfRange].
+// partition, the error is [ErrOutOfRange]. In a second call for the same partition, from must be the first call's to.
+// A position that Advance has committed never expires.
 func (tx *Tx) Advance(ctx context.Context, group string, from, to Position) error {
 	return tx.tx.Advance(ctx, group, front.Position(from), front.Position(to))
 }

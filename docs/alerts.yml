@@ -2,18 +2,24 @@
 # A test of package broker holds every metric named here against the /metrics of a running node.
 # `make alerts-check` tests when each rule fires.
 #
+# Targets belong to one cluster if they agree in the labels job, namespace and cluster, whatever others they have.
+# An alert keeps all labels of its target, so that Alertmanager can route by any of them. One about a whole cluster
+# drops only instance and pod.
+#
 # increase() misses what a process counts before its first scrape, as during recovery. So a rule about a single event
 # also fires for a counter above zero that is new in its window, or whose process has restarted in it.
 groups:
   - name: sekali-process
     rules:
+      # A failing target is a node if its job says so, or if its address or its pod has served a node's metrics. Service
+      # discovery drops the target of a deleted pod, so the last bracket fires for a cluster that has no target left.
       - alert: SekaliDown
-        expr: up{job="sekali"} == 0 or (up == 0 and on (job, instance) last_over_time(sekali_topics[1d]))
+        expr: up{job="sekali"} == 0 or (up == 0 and on (job, namespace, cluster, instance) last_over_time(sekali_topics[1d])) or (up == 0 and on (job, namespace, cluster, pod) (last_over_time(sekali_topics{pod!=""}[1d]) unless on (job, namespace, cluster, pod) sekali_topics)) or on (job, namespace, cluster) (max without (instance, pod) (last_over_time(sekali_topics[1d])) unless on (job, namespace, cluster) sekali_topics)
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not respond to scrapes"
-          action: The process has ended, is out of reach, or waits for a majority or for disk space. Read its /readyz and its log, and keep its data directory.
+          summary: "{{ with $labels.instance }}{{ . }} does not respond to scrapes{{ else }}all nodes of {{ $labels.job }} are gone{{ end }}"
+          action: The process has ended, is out of reach, or waits for a majority or for disk space. Read its /readyz and its log, and keep its data directory. If you have removed a whole cluster, silence this alert for a day.
       - alert: SekaliOAuthNoKeys
         expr: sekali_oauth_keys == 0
         for: 1m
@@ -63,14 +69,14 @@ groups:
           summary: "{{ $value }} partitions of {{ $labels.instance }} serve nothing"
           action: Read the log line of the partition. After a failed flush it is reopened by itself; after damage below the durable mark it waits for an administrator.
       - alert: SekaliFindingOpen
-        expr: sum by (instance, kind) (sekali_findings{state="open"}) > 0
+        expr: sum without (state) (sekali_findings{state="open"}) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} open findings: {{ $labels.kind }}"
           action: "`sekali cluster status` lists each with its next step. Stop no further node, and remove no files."
       - alert: SekaliStorageFaults
-        expr: sum by (instance, op) (increase(sekali_storage_faults_total{op!="checksum"}[10m]) > 0 or (sekali_storage_faults_total{op!="checksum"} > 0 unless (last_over_time(sekali_storage_faults_total{op!="checksum"}[5m] offset 10m) unless on (job, instance) changes(process_start_time_seconds[10m]) > 0)))
+        expr: increase(sekali_storage_faults_total{op!="checksum"}[10m]) > 0 or (sekali_storage_faults_total{op!="checksum"} > 0 unless (last_over_time(sekali_storage_faults_total{op!="checksum"}[5m] offset 10m) unless on (job, namespace, cluster, instance) changes(process_start_time_seconds[10m]) > 0))
         labels: {severity: critical}
         annotations:
           summary: "storage of {{ $labels.instance }} failed: {{ $labels.op }}"
@@ -89,13 +95,13 @@ groups:
           action: Read the log of that start, and check the disk. Partitions without another replica may lack their latest records.
       - alert: SekaliBackupIsOld
         # The range bridges restarts, after which a node reports 0.
-        expr: time() - max without (instance, pod) (max_over_time(sekali_backup_timestamp_seconds[14d]) > 0) > 2 * 86400
+        expr: time() - max without (instance, pod) (max_over_time(sekali_backup_timestamp_seconds[14d]) > 0) unless on (job, namespace, cluster) time() - max_over_time(sekali_backup_timestamp_seconds[14d]) <= 2 * 86400
         labels: {severity: warning}
         annotations:
           summary: "the last backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
           action: Backups were taken before, and have stopped or fail. Check the job that takes them, and the space at their target.
       - alert: SekaliFlushSlow
-        expr: histogram_quantile(0.99, sum by (instance, le) (rate(sekali_fsync_seconds_bucket[5m]))) > 0.5
+        expr: histogram_quantile(0.99, rate(sekali_fsync_seconds_bucket[5m])) > 0.5
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -111,7 +117,7 @@ groups:
   - name: sekali-producers
     rules:
       - alert: SekaliSequenceNumbersReused
-        expr: increase(sekali_duplicates_mismatched_total[1h]) > 0 or (sekali_duplicates_mismatched_total > 0 unless (last_over_time(sekali_duplicates_mismatched_total[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
+        expr: increase(sekali_duplicates_mismatched_total[1h]) > 0 or (sekali_duplicates_mismatched_total > 0 unless (last_over_time(sekali_duplicates_mismatched_total[5m] offset 1h) unless on (job, namespace, cluster, instance) changes(process_start_time_seconds[1h]) > 0))
         labels: {severity: critical}
         annotations:
           summary: "a retry on {{ $labels.instance }} differs from what was stored"
@@ -124,7 +130,7 @@ groups:
           summary: "producers of {{ $labels.instance }} leave gaps in their sequences"
           action: Compare record-error-rate of the clients. docs/monitoring.md lists the causes.
       - alert: SekaliProducersForgottenEarly
-        expr: increase(sekali_producers_evicted_total{early="true"}[1h]) > 0 or (sekali_producers_evicted_total{early="true"} > 0 unless (last_over_time(sekali_producers_evicted_total{early="true"}[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
+        expr: increase(sekali_producers_evicted_total{early="true"}[1h]) > 0 or (sekali_producers_evicted_total{early="true"} > 0 unless (last_over_time(sekali_producers_evicted_total{early="true"}[5m] offset 1h) unless on (job, namespace, cluster, instance) changes(process_start_time_seconds[1h]) > 0))
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} forgot producers that were idle for less than a day"
@@ -183,7 +189,7 @@ groups:
           summary: "markers of decided transactions on {{ $labels.instance }} cannot be written"
           action: A partition is offline; see SekaliPartitionOffline. The transactions are decided and will be completed.
       - alert: SekaliTransactionLogOffline
-        expr: increase(sekali_transaction_log_failures_total[10m]) > 0 or (sekali_transaction_log_failures_total > 0 unless (last_over_time(sekali_transaction_log_failures_total[5m] offset 10m) unless on (job, instance) changes(process_start_time_seconds[10m]) > 0))
+        expr: increase(sekali_transaction_log_failures_total[10m]) > 0 or (sekali_transaction_log_failures_total > 0 unless (last_over_time(sekali_transaction_log_failures_total[5m] offset 10m) unless on (job, namespace, cluster, instance) changes(process_start_time_seconds[10m]) > 0))
         labels: {severity: critical}
         annotations:
           summary: "part of the transaction log of {{ $labels.instance }} went offline"
@@ -191,7 +197,7 @@ groups:
   - name: sekali-queues
     rules:
       - alert: SekaliQueueDropsRecords
-        expr: increase(sekali_queue_dropped_records_total{cause!="rejected"}[1h]) > 0 or (sekali_queue_dropped_records_total{cause!="rejected"} > 0 unless (last_over_time(sekali_queue_dropped_records_total{cause!="rejected"}[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
+        expr: increase(sekali_queue_dropped_records_total{cause!="rejected"}[1h]) > 0 or (sekali_queue_dropped_records_total{cause!="rejected"} > 0 unless (last_over_time(sekali_queue_dropped_records_total{cause!="rejected"}[5m] offset 1h) unless on (job, namespace, cluster, instance) changes(process_start_time_seconds[1h]) > 0))
         labels: {severity: critical}
         annotations:
           summary: "a queue on {{ $labels.instance }} dropped records that no worker had finished: {{ $labels.cause }}"
@@ -219,14 +225,14 @@ groups:
       # Kafka's console consumer never commits. Add other such groups to the pattern in all five rules, and a group that
       # runs only now and then to that of the warning.
       - alert: SekaliGroupFallsBehind
-        expr: (sekali_group_oldest_age_seconds{group!~"console-consumer-[0-9]+"} > 900 or (sekali_queue_due_age_seconds > 900 unless sekali_queue_paused == 1)) unless min_over_time(sekali_group_retention_used_ratio[90s]) > 0.25 unless ((sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) < (sekali_group_oldest_age_seconds offset 1m or sekali_queue_due_age_seconds offset 1m) unless on (job, group) (sekali_group_oldest_age_seconds offset 20m or sekali_queue_due_age_seconds offset 20m) > 900)
+        expr: (sekali_group_oldest_age_seconds{group!~"console-consumer-[0-9]+"} > 900 or (sekali_queue_due_age_seconds > 900 unless sekali_queue_paused == 1)) unless min_over_time(sekali_group_retention_used_ratio[90s]) > 0.25 unless ((sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) < (sekali_group_oldest_age_seconds offset 1m or sekali_queue_due_age_seconds offset 1m) unless on (job, namespace, cluster, group) (sekali_group_oldest_age_seconds offset 20m or sekali_queue_due_age_seconds offset 20m) > 900)
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "a record has waited {{ $value | humanizeDuration }} for the group or queue {{ $labels.group }}"
-          action: Its workers are stopped, stuck or too slow{{ with printf "sekali_group_stalled_seconds{instance=%q,group=%q}" $labels.instance $labels.group | query }} (the most likely cause is {{ . | first | label "cause" }}){{ end }}; sekali group describe names the client and the next step. If the group is done with that topic, use sekali group delete-offsets --topic; if nobody needs the group, sekali group delete.
+          action: Its workers are stopped, stuck or too slow{{ with printf "sekali_group_stalled_seconds{instance=%q,group=%q}" $labels.instance $labels.group | query }} (the most likely cause is {{ . | first | label "cause" }}){{ end }}; sekali group describe names the client and the next step. If the group is done with that topic, use sekali group delete-offsets --topic.
       - alert: SekaliGroupFallsBehind
-        expr: sekali_group_retention_used_ratio{group!~"console-consumer-[0-9]+"} > 0.25 unless (sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) < 60 unless (sekali_group_retention_used_ratio < sekali_group_retention_used_ratio offset 1m and (sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) > 900 unless on (job, group) (sekali_group_oldest_age_seconds offset 20m or sekali_queue_due_age_seconds offset 20m) > 900)
+        expr: sekali_group_retention_used_ratio{group!~"console-consumer-[0-9]+"} > 0.25 unless (sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) < 60 unless (sekali_group_retention_used_ratio < sekali_group_retention_used_ratio offset 1m and (sekali_group_oldest_age_seconds or sekali_queue_due_age_seconds) > 900 unless on (job, namespace, cluster, group) (sekali_group_oldest_age_seconds offset 20m or sekali_queue_due_age_seconds offset 20m) > 900)
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -234,7 +240,7 @@ groups:
           action: Start or repair its workers{{ with printf "sekali_group_stalled_seconds{instance=%q,group=%q}" $labels.instance $labels.group | query }} (the most likely cause is {{ . | first | label "cause" }}){{ end }}; sekali group describe names the client and the next step. Meanwhile raise its retention, or delete.retention.ms if it is compacted; a hold outlasts only retention.ms. If the group is done with that topic, use sekali group delete-offsets --topic.
       # A worker that fails at a record which is older than its group has no offset, so that record has no age.
       - alert: SekaliGroupFallsBehind
-        expr: max without (cause) (sekali_group_stalled_seconds{cause=~"restarts|timeouts",group!~"console-consumer-[0-9]+"}) unless sekali_group_oldest_age_seconds > 0
+        expr: max without (cause) (sekali_group_stalled_seconds{cause=~"restarts|timeouts|rejected",group!~"console-consumer-[0-9]+"}) unless sekali_group_oldest_age_seconds > 0 unless sekali_queue_due_age_seconds > 0
         for: 5m
         labels: {severity: warning, age: unknown}
         annotations:
@@ -243,7 +249,7 @@ groups:
       - alert: SekaliGroupFallsBehind
         expr: sekali_group_stalled_seconds{cause="beyond_end",group!~"console-consumer-[0-9]+"}
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, cause: beyond_end}
         annotations:
           summary: "group {{ $labels.group }} has an offset beyond the end of the log"
           action: Its workers will skip records or read old ones again. sekali group describe names the partition and the next step.
@@ -254,7 +260,7 @@ groups:
           summary: "group {{ $labels.group }} has lost {{ $value }} offsets that it had not read"
           action: The log has the offsets and the remedy; sekali.consumer.hold.enable=true makes retention wait next time. If the group is done with that topic, use sekali group delete-offsets --topic. The alert ends an hour after the group has moved on.
       - alert: SekaliGroupsRebalanceOften
-        expr: sum by (instance, type) (rate(sekali_group_rebalance_seconds_count[15m])) > 0.2
+        expr: rate(sekali_group_rebalance_seconds_count[15m]) > 0.2
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -263,14 +269,14 @@ groups:
   - name: sekali-requests
     rules:
       - alert: SekaliBadRequests
-        expr: sum by (instance, reason) (rate(sekali_bad_requests_total[5m])) > 1
+        expr: rate(sekali_bad_requests_total[5m]) > 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} gets bytes that are no requests ({{ $labels.reason }})"
           action: A wrong program, or an attack. The log names the addresses.
       - alert: SekaliConnectionsRefused
-        expr: sum by (instance, limit) (increase(sekali_connections_refused_total[5m]) > 0 or (sekali_connections_refused_total > 0 unless (last_over_time(sekali_connections_refused_total[5m] offset 5m) unless on (job, instance) changes(process_start_time_seconds[5m]) > 0)))
+        expr: increase(sekali_connections_refused_total[5m]) > 0 or (sekali_connections_refused_total > 0 unless (last_over_time(sekali_connections_refused_total[5m] offset 5m) unless on (job, namespace, cluster, instance) changes(process_start_time_seconds[5m]) > 0))
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refuses connections: {{ $labels.limit }}"
@@ -282,20 +288,19 @@ groups:
           summary: "{{ $labels.instance }} fails to write its audit log"
           action: Free space on the file's disk, or restart the reader of the pipe. A restart of the node loses the events that wait.
       - alert: SekaliAuditEventsLost
-        expr: increase(sekali_audit_events_lost_total[1h]) > 0 or (sekali_audit_events_lost_total > 0 unless (last_over_time(sekali_audit_events_lost_total[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
+        expr: increase(sekali_audit_events_lost_total[1h]) > 0 or (sekali_audit_events_lost_total > 0 unless (last_over_time(sekali_audit_events_lost_total[5m] offset 1h) unless on (job, namespace, cluster, instance) changes(process_start_time_seconds[1h]) > 0))
         labels: {severity: critical}
         annotations:
           summary: "the audit log of {{ $labels.instance }} lacks events"
           action: Its destination was full, blocked or too slow. Repair it; a line with the event `lost` then marks the gap.
       - alert: SekaliRequestPanic
-        expr: increase(sekali_request_panics_total[1h]) > 0 or (sekali_request_panics_total > 0 unless (last_over_time(sekali_request_panics_total[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
+        expr: increase(sekali_request_panics_total[1h]) > 0 or (sekali_request_panics_total > 0 unless (last_over_time(sekali_request_panics_total[5m] offset 1h) unless on (job, namespace, cluster, instance) changes(process_start_time_seconds[1h]) > 0))
         labels: {severity: critical}
         annotations:
           summary: "a request broke {{ $labels.instance }}'s handling of it"
           action: Its connection was closed. The log has the stack; please report it.
   # One stopped node is one alert, SekaliDown. The rules on replicas and links leave out what a fenced node explains.
-  # Targets belong to one cluster if they agree in the labels job, namespace and cluster, whatever others they have.
-  # If more of them report than one cluster has live nodes, they are several clusters, and no stopped node explains anything.
+  # If more targets report than one cluster has live nodes, they are several clusters, and no stopped node explains anything.
   - name: sekali-cluster
     rules:
       - alert: SekaliClusterPartitionsOffline
@@ -313,7 +318,7 @@ groups:
           summary: "{{ $value }} partitions reject acks=all, as {{ $labels.instance }} sees it"
           action: Fewer replicas than min.insync.replicas are live and in sync. Start the missing nodes; nothing acknowledged is lost.
       - alert: SekaliClusterUnderReplicated
-        expr: sekali_cluster_partitions_under_replicated > 0 unless on (job, instance) sekali_cluster_nodes > sekali_cluster_nodes_live
+        expr: sekali_cluster_partitions_under_replicated > 0 unless on (job, namespace, cluster, instance) sekali_cluster_nodes > sekali_cluster_nodes_live
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -327,7 +332,7 @@ groups:
           summary: "{{ $value }} replicas of missing nodes cannot be rebuilt, as {{ $labels.instance }} sees it"
           action: Start the missing nodes if you can. `sekali cluster status` gives the reason.
       - alert: SekaliClusterNodeDown
-        expr: max by (job, namespace, cluster) (sekali_cluster_nodes - sekali_cluster_nodes_live) > 0 unless (max by (job, namespace, cluster) (sekali_cluster_nodes - sekali_cluster_nodes_live) <= count by (job, namespace, cluster) (up{job="sekali"} == 0 or (up == 0 and on (job, instance) last_over_time(sekali_topics[1d]))) and count by (job, namespace, cluster) (sekali_cluster_nodes) <= max by (job, namespace, cluster) (sekali_cluster_nodes_live))
+        expr: max without (instance, pod) (sekali_cluster_nodes - sekali_cluster_nodes_live) > 0 unless on (job, namespace, cluster) (max by (job, namespace, cluster) (sekali_cluster_nodes - sekali_cluster_nodes_live) <= count by (job, namespace, cluster) (up{job="sekali"} == 0 or (up == 0 and on (job, namespace, cluster, instance) last_over_time(sekali_topics[1d])) or (up == 0 and on (job, namespace, cluster, pod) (last_over_time(sekali_topics{pod!=""}[1d]) unless on (job, namespace, cluster, pod) sekali_topics))) and count by (job, namespace, cluster) (sekali_cluster_nodes) <= max by (job, namespace, cluster) (sekali_cluster_nodes_live))
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -354,25 +359,25 @@ groups:
           summary: "{{ $labels.instance }} was fenced {{ $value }} times while it ran"
           action: Look for packet loss, pauses of the machine, or lack of processor time. If they cannot be avoided, raise sekali.cluster.silence.ms.
       - alert: SekaliClusterUncleanElection
-        expr: increase(sekali_cluster_unclean_elections_total[1h]) > 0 or (sekali_cluster_unclean_elections_total > 0 unless (last_over_time(sekali_cluster_unclean_elections_total[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
+        expr: increase(sekali_cluster_unclean_elections_total[1h]) > 0 or (sekali_cluster_unclean_elections_total > 0 unless (last_over_time(sekali_cluster_unclean_elections_total[5m] offset 1h) unless on (job, namespace, cluster, instance) changes(process_start_time_seconds[1h]) > 0))
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} elected a replica outside the ISR"
           action: "The new leader may lack acknowledged records. A node that has them keeps them, and `sekali cluster status` then shows the finding `overridden`."
       - alert: SekaliReplicaTruncationRejected
-        expr: increase(sekali_replication_truncations_rejected_total[1h]) > 0 or (sekali_replication_truncations_rejected_total > 0 unless (last_over_time(sekali_replication_truncations_rejected_total[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
+        expr: increase(sekali_replication_truncations_rejected_total[1h]) > 0 or (sekali_replication_truncations_rejected_total > 0 unless (last_over_time(sekali_replication_truncations_rejected_total[5m] offset 1h) unless on (job, namespace, cluster, instance) changes(process_start_time_seconds[1h]) > 0))
         labels: {severity: critical}
         annotations:
           summary: "a leader lacks records that are committed on {{ $labels.instance }}"
           action: A data directory may have been put back to an earlier state. Keep a copy of this node's directory; its log names the partitions.
       - alert: SekaliReplicaRebuilt
-        expr: increase(sekali_cluster_copies_given_up_total[1h]) > 0 or (sekali_cluster_copies_given_up_total > 0 unless (last_over_time(sekali_cluster_copies_given_up_total[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
+        expr: increase(sekali_cluster_copies_given_up_total[1h]) > 0 or (sekali_cluster_copies_given_up_total > 0 unless (last_over_time(sekali_cluster_copies_given_up_total[5m] offset 1h) unless on (job, namespace, cluster, instance) changes(process_start_time_seconds[1h]) > 0))
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} lost or discarded {{ $value }} replicas"
           action: They are copied again from their leaders. Unless the node was emptied or away for long, look at its disk.
       - alert: SekaliReplicationLags
-        expr: sekali_replication_lag_seconds > 30 unless on (job, instance) count by (job, instance) (sekali_replication_lag_seconds > 30) <= on (job, instance) (sekali_cluster_nodes - sekali_cluster_nodes_live)
+        expr: sekali_replication_lag_seconds > 30 unless on (job, namespace, cluster, instance) count by (job, namespace, cluster, instance) (sekali_replication_lag_seconds > 30) <= on (job, namespace, cluster, instance) (sekali_cluster_nodes - sekali_cluster_nodes_live)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -386,7 +391,7 @@ groups:
           summary: "followers of {{ $labels.instance }} stall again and again"
           action: Compare sekali_fsync_seconds of the followers with sekali.replica.stall.ms. Use a faster disk, or raise that limit.
       - alert: SekaliPeerLinkDown
-        expr: sekali_peer_link_up == 0 unless on (job, instance) count by (job, instance) (sekali_peer_link_up == 0) <= on (job, instance) (sekali_cluster_nodes - sekali_cluster_nodes_live)
+        expr: sekali_peer_link_up == 0 unless on (job, namespace, cluster, instance) count by (job, namespace, cluster, instance) (sekali_peer_link_up == 0) <= on (job, namespace, cluster, instance) (sekali_cluster_nodes - sekali_cluster_nodes_live)
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -400,7 +405,7 @@ groups:
           summary: "the etcd member of {{ $labels.instance }} knows no leader"
           action: If all nodes say so, nothing fails over and no topic can be changed. A majority of the nodes must run and reach each other.
       - alert: SekaliDiskDamagedRecords
-        expr: increase(sekali_heal_ranges_found_total[1h]) > 0 or (sekali_heal_ranges_found_total > 0 unless (last_over_time(sekali_heal_ranges_found_total[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
+        expr: increase(sekali_heal_ranges_found_total[1h]) > 0 or (sekali_heal_ranges_found_total > 0 unless (last_over_time(sekali_heal_ranges_found_total[5m] offset 1h) unless on (job, namespace, cluster, instance) changes(process_start_time_seconds[1h]) > 0))
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} found damaged records in the last hour"
@@ -482,7 +487,7 @@ groups:
           summary: "the sweep by {{ $labels.instance }} fails"
           action: "`sekali tier status` shows the error. Meanwhile dead objects and old backups stay, and the bucket grows."
       - alert: SekaliTierBackupIsOld
-        expr: time() - max without (instance, pod) (sekali_tier_backup_timestamp_seconds) > 2 * max without (instance, pod) (sekali_tier_backup_interval_seconds > 0) and sum without (instance, pod) (sekali_tier_partitions) > 0
+        expr: sum without (instance, pod) (sekali_tier_partitions) > 0 and on (job, namespace, cluster) time() - max by (job, namespace, cluster) (sekali_tier_backup_timestamp_seconds) > 2 * max by (job, namespace, cluster) (sekali_tier_backup_interval_seconds > 0)
         for: 30m
         labels: {severity: warning}
         annotations:
@@ -491,12 +496,12 @@ groups:
   - name: sekali-mirror
     rules:
       - alert: SekaliMirrorDown
-        expr: up{job="sekali-mirror"} == 0 or (up == 0 and on (job, instance) last_over_time(sekali_mirror_problems[1d]))
+        expr: up{job="sekali-mirror"} == 0 or (up == 0 and on (job, namespace, cluster, instance) last_over_time(sekali_mirror_problems[1d])) or (up == 0 and on (job, namespace, cluster, pod) (last_over_time(sekali_mirror_problems{pod!=""}[1d]) unless on (job, namespace, cluster, pod) sekali_mirror_problems)) or on (job, namespace, cluster) (max without (instance, pod) (last_over_time(sekali_mirror_problems[1d])) unless on (job, namespace, cluster, mirror) sekali_mirror_problems)
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "the mirror at {{ $labels.instance }} does not respond to scrapes"
-          action: The standby falls behind. Read the mirror's log and start it again. After a takeover, remove it from the scrape job.
+          summary: "{{ with $labels.instance }}the mirror at {{ . }} does not respond to scrapes{{ else }}mirror {{ $labels.mirror }} is gone{{ end }}"
+          action: The standby falls behind. Read the mirror's log and start it again. After a takeover, remove it from the scrape job, and silence this alert for a day.
       - alert: SekaliMirrorCutIsOld
         expr: sekali_mirror_cut_age_seconds > 60
         for: 1m

@@ -60,6 +60,7 @@ type buffered struct {
 	keepFrom atomic.Int64 // by KeepFrom
 	busy     atomic.Bool  // WriteBehind or Sync has written since the last WriteIdle
 	direct   atomic.Bool  // the file takes direct writes
+	spare    atomic.Bool  // by Spare
 	bypassed atomic.Int64 // the end of the last direct write: pages below it may have to come from the disk
 	padded   atomic.Int64 // the end of that write's zeros, until the owner has noted it
 
@@ -100,6 +101,9 @@ func (s *Segment) Buffer(on bool) {
 		s.probeDirect()
 	}
 }
+
+// Spare says whether consumers read the next appends from another replica, as a rule. Owner.
+func (s *Segment) Spare(on bool) { s.tail.spare.Store(on) }
 
 // probeDirect finds out, once, whether the file takes direct writes. Owner.
 func (s *Segment) probeDirect() {

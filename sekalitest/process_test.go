@@ -41,11 +41,16 @@ type processFunc = func(context.Context, *sekali.Tx, []sekali.Stored) error
 
 func openShop(t *testing.T, o ...sekalitest.Option) *shop {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	return newShop(t, 2*time.Minute, o...)
+}
+
+// newShop also works in a bubble. All calls fail after the lifetime.
+func newShop(t *testing.T, lifetime time.Duration, o ...sekalitest.Option) *shop {
+	ctx, cancel := context.WithTimeout(t.Context(), lifetime)
 	t.Cleanup(cancel)
 	s := &shop{t: t, ctx: ctx, want: map[string][]string{},
 		Broker: sekalitest.Start(t, append(o, sekalitest.Topic("in", 3), sekalitest.Topic("out", 2))...)}
-	client, err := kgo.NewClient(kgo.SeedBrokers(s.Addrs()...))
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.Addrs()...), kgo.Dialer(s.DialContext))
 	s.must(err)
 	t.Cleanup(client.Close)
 	s.admin = kadm.NewClient(client)

@@ -195,6 +195,9 @@ func TestStateRejectsBadCalls(t *testing.T) {
 		_, err := b.db.View(topic, sekali.ViewOptions{}).Get(b.ctx, "ana")
 		b.fails(err, want, topic)
 	}
+
+	_, err := b.db.View("missing", sekali.ViewOptions{}).Get(b.ctx, "ana")
+	b.fails(err, sekali.ErrNotFound, `"missing"; check the name, or start the worker`)
 }
 
 func TestStateBelongsToOneGroupAndInput(t *testing.T) {
@@ -303,6 +306,15 @@ func (b *bank) trimState() {
 	deleted, err := b.admin.DeleteRecords(b.ctx, kadm.OffsetsList{{Topic: "state", At: -1}}.Offsets())
 	b.must(err, deleted.Error())
 	b.configure("cleanup.policy", "compact")
+}
+
+func TestAMisspeltStateIsNotTakenForALostOne(t *testing.T) {
+	b := openBank(t)
+	b.catchUp()
+
+	err := b.db.Process(b.ctx, "g", "in", sekali.ProcessOptions{State: "staet"},
+		func(context.Context, *sekali.Tx, []sekali.Stored) error { return errors.New("the function was called") })
+	b.fails(err, sekali.ErrState, "has offsets. First check the names of the State and the group. If they are right, ")
 }
 
 func TestStateNeverStartsEmptyAfterALoss(t *testing.T) {

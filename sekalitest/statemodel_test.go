@@ -37,28 +37,50 @@ const mint = "mint"
 var withState = sekali.ProcessOptions{State: "state"}
 
 func openBank(t *testing.T, o ...sekalitest.Option) *bank {
-	s := openShop(t, append(o, sekalitest.Topic("ledger", 1))...)
+	t.Parallel()
+	return newBank(t, 2*time.Minute, o...)
+}
+
+func newBank(t *testing.T, lifetime time.Duration, o ...sekalitest.Option) *bank {
+	s := newShop(t, lifetime, append(o, sekalitest.Topic("ledger", 1))...)
 	return &bank{shop: s, db: s.DB(), view: s.DB().View("state", sekali.ViewOptions{}),
 		random: rand.New(rand.NewPCG(1, 1)), sent: map[string][]string{}, opening: map[string]int{}}
 }
 
-// pay sends some random transfers to each of the partitions.
+// pay sends some random transfers to each of the partitions, one by one.
 func (b *bank) pay(each int, partitions ...int32) {
 	b.t.Helper()
-	accounts := []string{mint, "ana", "budi", "citra"}
-	for _, p := range slices.Repeat(partitions, each) {
-		order := b.random.Perm(len(accounts))
-		b.transfer(p, accounts[order[0]], accounts[order[1]], 1+b.random.IntN(3))
+	for _, r := range b.randomTransfers(each, partitions...) {
+		b.send(r)
 	}
 }
 
 func (b *bank) transfer(partition int32, from, to string, cents int) {
 	b.t.Helper()
+	b.send(b.newTransfer(partition, from, to, cents))
+}
+
+func (b *bank) send(transfers ...sekali.Record) {
+	b.t.Helper()
+	_, err := b.db.Append(b.ctx, "in", transfers...)
+	b.must(err)
+}
+
+func (b *bank) randomTransfers(each int, partitions ...int32) (all []sekali.Record) {
+	accounts := []string{mint, "ana", "budi", "citra"}
+	for _, p := range slices.Repeat(partitions, each) {
+		order := b.random.Perm(len(accounts))
+		all = append(all, b.newTransfer(p, accounts[order[0]], accounts[order[1]], 1+b.random.IntN(3)))
+	}
+	return all
+}
+
+// newTransfer counts the transfer as sent.
+func (b *bank) newTransfer(partition int32, from, to string, cents int) sekali.Record {
 	key := fmt.Sprint(partition)
 	value := fmt.Sprint(from, " ", to, " ", cents, " #", len(b.sent[key]))
 	b.sent[key] = append(b.sent[key], value)
-	_, err := b.db.Append(b.ctx, "in", sekali.Record{Key: []byte(key), Value: []byte(value), Partition: &partition})
-	b.must(err)
+	return sekali.Record{Key: []byte(key), Value: []byte(value), Partition: &partition}
 }
 
 // book is the workers' function. It deletes an account without money.
@@ -158,12 +180,12 @@ func (b *bank) balanced() {
 }
 
 // audit reads the View all the time. No money may appear or vanish, as it would in the middle of a transaction.
-func (b *bank) audit() (stop func()) {
+func (b *bank) audit(every time.Duration) (stop func()) {
 	ctx, cancel := context.WithCancel(b.ctx)
 	var reading sync.WaitGroup
 	for range 2 {
 		reading.Go(func() {
-			for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
+			for ; ctx.Err() == nil; time.Sleep(every) {
 				got, err := b.balances(ctx)
 				sum := 0
 				for _, cents := range got {
@@ -192,20 +214,24 @@ func compacting(tombstones time.Duration) []sekalitest.Option {
 // The seed chooses the transfers and the faults; the scheduler still decides which worker meets them.
 func TestStateAgreesWithAModel(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(2)
-	if os.Getenv("SEKALI_SIZE") == "full" {
-		seeds = 24
-	}
-	for seed := range seeds {
+	for seed := range modelSeeds() {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { stateUnderFaults(t, seed) })
 	}
+}
+
+// modelSeeds is the number of seeds. The odd ones have a cluster.
+func modelSeeds() uint64 {
+	if os.Getenv("SEKALI_SIZE") == "full" {
+		return 24
+	}
+	return 2
 }
 
 func stateUnderFaults(t *testing.T, seed uint64) {
 	nodes := 1 + 2*int(seed%2)
 	b := openBank(t, append(compacting(time.Minute), sekalitest.Nodes(nodes))...)
 	b.random = rand.New(rand.NewPCG(seed, 0))
-	defer b.audit()()
+	defer b.audit(5 * time.Millisecond)()
 
 	var rules []sekalitest.Rule
 	for _, do := range []sekalitest.Action{sekalitest.LoseRequest, sekalitest.LoseAnswer,

@@ -23,7 +23,7 @@ import (
 // putMany stores so many records of one value in partition 0.
 func (d *desk) putMany(n int, value string) { d.put(0, slices.Repeat([]string{value}, n)...) }
 
-// warmUp starts a worker with 8 jobs, and gives it so many short ones that it takes ahead all it may. Later records go
+// warmUp starts a worker with 8 jobs, and gives it so many short ones that it takes hundreds ahead. Later records go
 // to fn.
 func (d *desk) warmUp(fn func(context.Context, *sekali.Job) error) (stop func()) {
 	d.putMany(1100, "warm")
@@ -155,7 +155,7 @@ func TestNoCallBeginsWhileAJobWaitsLongForItsCommit(t *testing.T) {
 	}, sekalitest.Topic("down", 1))
 }
 
-func TestAWorkerHoldsAtMost1024RecordsBeyondItsJobs(t *testing.T) {
+func TestAWorkerHoldsAtMost4096RecordsBeyondItsJobs(t *testing.T) {
 	inBubble(t, func(d *desk) {
 		var calls atomic.Int32
 		d.ensure()
@@ -164,10 +164,15 @@ func TestAWorkerHoldsAtMost1024RecordsBeyondItsJobs(t *testing.T) {
 			return echo(ctx, job)
 		})
 
+		d.putMany(3100, "warm")
+		d.settled(0, 0)
+
 		d.delayDecisions(-1)
-		d.putMany(1500, "a")
+		for partition := range int32(3) { // one partition locks only 2,000 records
+			d.put(partition, slices.Repeat([]string{"a"}, 1500)...)
+		}
 		time.Sleep(5 * time.Second)
-		if n := calls.Load(); n != 8+1024 {
+		if n := calls.Load(); n != 8+4096 {
 			t.Errorf("%d jobs have run without a commit", n)
 		}
 	})
@@ -176,10 +181,9 @@ func TestAWorkerHoldsAtMost1024RecordsBeyondItsJobs(t *testing.T) {
 func TestAJobThatKillsItsWorkerTakesNoneOfHundredsWithIt(t *testing.T) {
 	for _, limit := range []int{2, 5} {
 		inBubble(t, func(d *desk) {
-			const records, poison = 900, 600
+			const warm, records, poison = 600, 900, 850
 			d.ensure(fmt.Sprint("share.delivery.count.limit=", limit))
-			d.putMany(records, "a")
-			d.Inject(sekalitest.Rule{Request: kmsg.EndTxn, Times: -1, Do: sekalitest.Delay(10 * time.Millisecond)})
+			d.putMany(warm, "a")
 
 			ctx, stop := context.WithCancel(d.ctx)
 			var supervisor sync.WaitGroup
@@ -216,9 +220,13 @@ func TestAJobThatKillsItsWorkerTakesNoneOfHundredsWithIt(t *testing.T) {
 				}
 			})
 
+			d.settled(0, 0)     // the worker now takes hundreds of records at once
+			d.delayDecisions(3) // and commits none of them before it dies
+			d.putMany(records-warm, "a")
+
 			d.settled(0, 1)
 			d.wantOffsets(records, poison)
-			if int(deaths.Load()) != limit || repeated.Load() < 100 {
+			if int(deaths.Load()) != limit || repeated.Load() < poison-warm {
 				t.Errorf("with a limit of %d, the worker died %d times, and %d other records came again", limit,
 					deaths.Load(), repeated.Load())
 			}

@@ -89,16 +89,13 @@ var errNoRules = errors.New("the daemon has no access control; start it with: --
 // aclFilter finds rules.
 type aclFilter struct {
 	aclResources
-	Principal string `name:"principal" help:"Only ACLs about this principal, such as User:alice."`
+	Principals []string `name:"principal" sep:"none" help:"Only ACLs about this user, as User:alice; may be repeated."`
 }
 
 // filters are one for each resource, or one for all.
 func (f *aclFilter) filters() (all []auth.Filter) {
 	base := auth.Filter{Type: auth.AnyResource, Pattern: auth.AnyPattern, Operation: auth.AnyOperation,
 		Permission: auth.AnyPermission}
-	if f.Principal != "" {
-		base.Principal = &f.Principal
-	}
 	for _, r := range f.list() {
 		one := base
 		one.Type, one.Name = r.kind, &r.name
@@ -117,7 +114,7 @@ func (f *aclFilter) find(ctx context.Context, cl *kgo.Client) (found []auth.Bind
 	for _, one := range f.filters() {
 		r := kmsg.NewPtrDescribeACLsRequest()
 		r.ResourceType, r.ResourceName = kmsg.ACLResourceType(one.Type), one.Name
-		r.ResourcePatternType, r.Principal = kmsg.ACLResourcePatternType(one.Pattern), one.Principal
+		r.ResourcePatternType = kmsg.ACLResourcePatternType(one.Pattern)
 		r.Operation, r.PermissionType = kmsg.ACLOperation(one.Operation), kmsg.ACLPermissionType(one.Permission)
 		resp, err := r.RequestWith(ctx, cl)
 		if err == nil {
@@ -134,7 +131,7 @@ func (f *aclFilter) find(ctx context.Context, cl *kgo.Client) (found []auth.Bind
 				b := auth.Binding{Type: auth.ResourceType(res.ResourceType), Name: res.ResourceName,
 					Pattern: auth.PatternType(res.ResourcePatternType), Principal: a.Principal, Host: a.Host,
 					Operation: auth.Operation(a.Operation), Permission: auth.Permission(a.PermissionType)}
-				if !slices.Contains(found, b) {
+				if (f.Principals == nil || slices.Contains(f.Principals, b.Principal)) && !slices.Contains(found, b) {
 					found = append(found, b)
 				}
 			}
@@ -161,17 +158,22 @@ func (c *aclListCmd) Run(io streams) error {
 	})
 }
 
+// aclRights say what rules allow or deny.
+type aclRights struct {
+	Operations []string `name:"operation" help:"${acl_operation}"`
+	Producer   bool     `name:"producer" help:"What a producer needs of the topics and transactional ids."`
+	Consumer   bool     `name:"consumer" help:"What a consumer needs of the topics and groups."`
+	Deny       bool     `name:"deny" help:"Deny instead of allow."`
+}
+
 // aclAddCmd adds rules.
 type aclAddCmd struct {
 	clientFlags
 	aclResources
 	Principals []string `name:"principal" sep:"none" required:"" help:"Who, such as User:alice; may be repeated."`
-	Operations []string `name:"operation" help:"${acl_operation}"`
-	Producer   bool     `name:"producer" help:"What a producer needs of the topics and transactional ids."`
-	Consumer   bool     `name:"consumer" help:"What a consumer needs of the topics and groups."`
-	Deny       bool     `name:"deny" help:"Deny instead of allow."`
-	Hosts      []string `name:"host" default:"*" help:"Only from this IP address or CIDR range; may be repeated."`
-	JSON       bool     `name:"json" help:"JSON instead of a table."`
+	aclRights
+	Hosts []string `name:"host" default:"*" help:"Only from this IP address or CIDR range; may be repeated."`
+	JSON  bool     `name:"json" help:"JSON instead of a table."`
 }
 
 // Run adds a rule for every principal, host, resource and operation.
@@ -322,16 +324,48 @@ func operations(names []string) (ops []auth.Operation, err error) {
 type aclDeleteCmd struct {
 	clientFlags
 	aclFilter
-	All     bool    `name:"all" help:"Every ACL there is."`
-	Except  *string `name:"except" placeholder:"JSON" help:"Keep every DENY, and these ACLs, as in the chart's values."`
-	Execute bool    `name:"execute" help:"Delete what is shown."`
-	JSON    bool    `name:"json" help:"JSON instead of a table."`
+	aclRights
+	Hosts   []string `name:"host" help:"Only ACLs about this IP address or CIDR range; may be repeated."`
+	All     bool     `name:"all" help:"Every ACL there is."`
+	Except  *string  `name:"except" placeholder:"JSON" help:"Keep every DENY, and these ACLs, as in the chart's values."`
+	Execute bool     `name:"execute" help:"Delete what is shown."`
+	JSON    bool     `name:"json" help:"JSON instead of a table."`
+}
+
+// Help says which rules the flags select.
+func (*aclDeleteCmd) Help() string {
+	return "With --operation, --producer or --consumer, the command deletes exactly the ACLs that acl add makes of the " +
+		"same flags. So it deletes a DENY only with --deny. Without any of those three flags, it deletes every ALLOW " +
+		"and DENY that the other flags match."
+}
+
+// selection returns the test for the rules that are meant, among those about the given resources and principals.
+func (c *aclDeleteCmd) selection() (func(auth.Binding) bool, error) {
+	if c.Operations == nil && !c.Producer && !c.Consumer {
+		return func(b auth.Binding) bool {
+			return (!c.Deny || b.Permission == auth.Deny) && (c.Hosts == nil || slices.Contains(c.Hosts, b.Host))
+		}, nil
+	}
+	if c.Principals == nil {
+		return nil, errors.New("--operation, --producer and --consumer need a --principal, as in acl add")
+	}
+
+	add := aclAddCmd{aclResources: c.aclResources, Principals: c.Principals, aclRights: c.aclRights, Hosts: c.Hosts}
+	if c.Hosts == nil {
+		add.Hosts = []string{auth.Wildcard}
+	}
+	added, err := add.bindings()
+	return func(b auth.Binding) bool { return slices.Contains(added, b) }, err
 }
 
 // Run shows what would go, or lets it go.
 func (c *aclDeleteCmd) Run(io streams) error {
-	if len(c.list()) == 0 && c.Principal == "" && !c.All {
+	if len(c.list()) == 0 && c.Principals == nil && !c.All {
 		return errors.New("which rules? Name a resource or a --principal, or say --all")
+	}
+	selects, err := c.selection()
+	if err != nil {
+		return err
 	}
 	keeps, err := c.exceptions()
 	if err != nil {
@@ -342,9 +376,13 @@ func (c *aclDeleteCmd) Run(io streams) error {
 		if err != nil {
 			return err
 		}
-		found = slices.DeleteFunc(found, keeps)
-		if err := printRules(io, c.JSON, found); err != nil || len(found) == 0 {
+		found = slices.DeleteFunc(found, func(b auth.Binding) bool { return !selects(b) || keeps(b) })
+		if err := printRules(io, c.JSON, found); err != nil {
 			return err
+		}
+		if len(found) == 0 {
+			printWarnings(io.err, []string{"no ACL matches, so nothing was deleted; `sekali acl list` shows all ACLs"})
+			return nil
 		}
 		if !c.Execute {
 			fmt.Fprintln(io.err, "Nothing was deleted; add --execute to delete these rules.")

@@ -19,7 +19,7 @@ func (c *aclDeleteCmd) exceptions() (func(auth.Binding) bool, error) {
 	if c.Except == nil {
 		return func(auth.Binding) bool { return false }, nil
 	}
-	if c.Principal == "" {
+	if c.Principals == nil {
 		return nil, errors.New("--except needs a --principal")
 	}
 
@@ -32,7 +32,7 @@ func (c *aclDeleteCmd) exceptions() (func(auth.Binding) bool, error) {
 
 	var kept []auth.Binding
 	for _, entry := range entries {
-		bindings, err := entry.bindings(c.Principal)
+		bindings, err := entry.bindings(c.Principals)
 		if err != nil {
 			return nil, fmt.Errorf("--except: %w", err)
 		}
@@ -49,11 +49,10 @@ type aclEntry struct {
 }
 
 // bindings returns the ACLs that the command would add.
-func (e *aclEntry) bindings(principal string) ([]auth.Binding, error) {
-	add := aclAddCmd{
-		Principals: []string{principal}, Producer: e.Producer, Consumer: e.Consumer, Deny: e.Deny,
-		Operations: kong.SplitEscaped(e.Operation, ','), Hosts: kong.SplitEscaped(cmp.Or(e.Host, auth.Wildcard), ','),
-	}
+func (e *aclEntry) bindings(principals []string) ([]auth.Binding, error) {
+	add := aclAddCmd{Principals: principals, Hosts: kong.SplitEscaped(cmp.Or(e.Host, auth.Wildcard), ',')}
+	add.Operations = kong.SplitEscaped(e.Operation, ',')
+	add.Producer, add.Consumer, add.Deny = e.Producer, e.Consumer, e.Deny
 	add.Topics, add.Cluster, add.Prefixed = kong.SplitEscaped(e.Topic, ','), e.Cluster, e.Prefixed
 
 	if e.Group != "" {

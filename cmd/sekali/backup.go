@@ -23,10 +23,10 @@ import (
 
 // backupCmd copies the directory of a running daemon, which it reaches over the socket file in it.
 type backupCmd struct {
-	Dir    string `arg:"" name:"dir" help:"Data directory of a running daemon; that of any node stands for its cluster."`
+	Dir    string `arg:"" name:"dir" help:"Data directory of a running broker; that of any node stands for its cluster."`
 	Target string `arg:"" optional:"" name:"target" help:"A directory that is missing or empty, or s3://BUCKET/PREFIX."`
 
-	ToTier bool        `name:"to-tier" help:"Into the bucket of the daemon's tiered storage, in place of a target."`
+	ToTier bool        `name:"to-tier" help:"Into the bucket of the broker's tiered storage, in place of a target."`
 	Bucket bucketFlags `embed:""`
 }
 

@@ -24,7 +24,7 @@ import (
 // checkCmd verifies the data directory of a stopped daemon: every checksum, offset, sequence, index and checkpoint. It
 // changes nothing, unless --repair is given and confirmed.
 type checkCmd struct {
-	Dir    string   `arg:"" name:"dir" help:"Data directory of a stopped daemon."`
+	Dir    string   `arg:"" name:"dir" help:"Data directory of a stopped broker."`
 	Only   []string `name:"only" placeholder:"TOPIC-N" help:"Look at this partition alone; may be repeated."`
 	Config string   `name:"config" placeholder:"FILE" help:"${check_config}"`
 	Set    []string `name:"set" sep:"none" placeholder:"NAME=VALUE" help:"One setting, over the file; may be repeated."`
@@ -34,7 +34,7 @@ type checkCmd struct {
 
 	Tier       bool `name:"tier" help:"Also read every object of the tiered topics from the bucket."`
 	AcceptLoss bool `name:"accept-data-loss" help:"Repair tiered topics although the bucket lacks their records."`
-	KafkaEnv   bool `name:"kafka-env" help:"Also read KAFKA_* variables, as the daemon does with this flag."`
+	KafkaEnv   bool `name:"kafka-env" help:"Also read KAFKA_* variables, as the broker does with this flag."`
 }
 
 // Run checks the directory. Its exit codes are 0 clean, 1 damage, 2 could not run.

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"sekali/internal/clock"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -79,9 +81,13 @@ func (f *clientFlags) mirrorOptions() ([]kgo.Opt, error) {
 
 func (f *clientFlags) dialTimeout() time.Duration { return min(f.Timeout, dialTimeoutMax) }
 
-// logDirs describes the directories of all live nodes.
+// logDirs describes the directories of all live nodes. It returns none to a user who may not describe the cluster.
 func logDirs(ctx context.Context, adm *kadm.Client) (kadm.DescribedAllLogDirs, error) {
-	return failfast.AllNodes(func() (kadm.DescribedAllLogDirs, error) { return adm.DescribeAllLogDirs(ctx, nil) })
+	dirs, err := failfast.AllNodes(func() (kadm.DescribedAllLogDirs, error) { return adm.DescribeAllLogDirs(ctx, nil) })
+	if errors.Is(unwrapShards(err), kerr.ClusterAuthorizationFailed) {
+		return nil, nil
+	}
+	return dirs, err
 }
 
 // listTransactions asks all live nodes.

@@ -115,12 +115,15 @@ func positionsIn(groups ...*describedGroup) (all []confirm.Position) {
 	return all
 }
 
-// allPositions returns those of every group and queue that the user may describe.
+// allPositions returns those of every group and queue that the user may describe, and an error if there are others.
 func allPositions(ctx context.Context, cl *kgo.Client) ([]confirm.Position, error) {
 	groups, err := describeGroups(ctx, cl, nil)
 	for _, g := range groups {
 		g.discountDuplicates(ctx, cl)
 		g.holds = holdsRetention(ctx, cl, g)
+	}
+	if err == nil {
+		err = checkGroupsListed(ctx, cl)
 	}
 	return positionsIn(groups...), err
 }

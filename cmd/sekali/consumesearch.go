@@ -23,7 +23,7 @@ const searchGCPercent = 400
 // that a repeated flag can be rejected: a term that is dropped would make its records look absent.
 type searchFlags struct {
 	Key    []string `name:"key" sep:"none" placeholder:"KEY" help:"Find the records with this key."`
-	ID     []string `name:"id" sep:"none" placeholder:"ID" help:"Find the record with this message id."`
+	ID     []string `name:"id" sep:"none" placeholder:"ID" help:"Find the records with this message id."`
 	Header []string `name:"header" sep:"none" placeholder:"NAME[=VALUE]" help:"Find by a header; may be repeated."`
 	Text   []string `name:"text" sep:"none" placeholder:"TEXT" help:"Find this text in keys, values and header values."`
 	Grep   []string `name:"grep" sep:"none" placeholder:"REGEXP" help:"Like --text, with a pattern; (?i) ignores case."`

@@ -18,7 +18,7 @@ func TestConsumeSearches(t *testing.T) {
 	x.prints(`consume t --until -1h`, "")
 	x.prints(`consume t --grep o --from -2 -f %v\n`, "two")
 	x.prints(`consume t -e -f %k\n`, "a b c")
-	x.feeds("", exitOK, "consume t --id b", "1 found in the table")
+	x.feeds("", exitOK, "consume t --id b", "1 found in 3 of 3 offsets")
 	x.feeds(x.must("consume", "t", "--id", "b", "--json"), exitOK, "produce copy --json")
 	if got := x.must("consume", "t", "--text", "ree"); !strings.Contains(got, "\tnone\tc\tth\\x1bree") {
 		t.Errorf("the hit is %q", got)

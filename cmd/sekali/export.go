@@ -17,10 +17,10 @@ import (
 
 // exportCmd puts partitions under a stopped broker of Apache Kafka.
 type exportCmd struct {
-	Dir     string   `arg:"" name:"dir" help:"Data directory of a stopped daemon; it is not changed."`
+	Dir     string   `arg:"" name:"dir" help:"Data directory of a stopped broker; it is not changed."`
 	To      string   `arg:"" name:"log-dir" help:"The log.dir of a stopped Kafka broker that has the topics."`
 	Topic   []string `name:"topic" placeholder:"TOPIC" help:"${export_topic}"`
-	Replace bool     `name:"replace" help:"Although Kafka has records in these partitions: they are removed."`
+	Replace bool     `name:"replace" help:"Delete the records that Kafka already has in these partitions."`
 	JSON    bool     `name:"json" help:"JSON instead of a table."`
 
 	Bucket bucketFlags `embed:""`
@@ -98,8 +98,8 @@ func warnOfQueues(w io.Writer, queues []export.Queue) {
 			fmt.Fprintf(w, "    Kafka has no delays, and will deliver %d delayed or parked records at once\n", q.Early)
 		}
 		if q.Letters > 0 {
-			fmt.Fprintf(w, "    Kafka cannot redrive its %d open letters; close them first, or export and keep their "+
-				"dead-letter topics\n", q.Letters)
+			fmt.Fprintf(w, "    Kafka cannot redrive its %d unresolved dead letters; resolve them first, or export "+
+				"and keep their dead-letter topics\n", q.Letters)
 		}
 	}
 }

@@ -107,7 +107,7 @@ func (g *describedGroup) discountDuplicates(ctx context.Context, cl *kgo.Client)
 	starts, ends := consume.Offsets{}, consume.Offsets{}
 	for _, o := range g.Offsets {
 		if p := (consume.Partition{Topic: o.Topic, Number: o.Partition}); o.Lag > 0 && g.Type != share.Type {
-			starts[p], ends[p] = o.Committed, o.End
+			starts[p], ends[p] = o.End-o.Lag, o.End
 		}
 	}
 	_ = consume.TrimDuplicates(ctx, cl, starts, ends) // otherwise the lag counts to the end of the log
@@ -267,6 +267,12 @@ func (g *describedGroup) addOffsets(ctx context.Context, adm *kadm.Client, owner
 	}
 	ends, err := adm.ListEndOffsets(ctx, set.Topics()...)
 	g.endsErr = explainOffsets(ctx, adm, err, set.Topics()...)
+
+	var starts kadm.ListedOffsets // without them, the lag also counts deleted offsets
+	if err == nil {
+		starts, _ = adm.ListStartOffsets(ctx, set.Topics()...)
+	}
+
 	for _, t := range set.Sorted() {
 		for _, p := range t.Partitions {
 			o := describedOffset{Topic: t.Topic, Partition: p, Committed: -1, End: -1, Lag: -1, Member: owner[t.Topic][p]}
@@ -275,7 +281,8 @@ func (g *describedGroup) addOffsets(ctx context.Context, adm *kadm.Client, owner
 			}
 			o.setEnd(ends, err)
 			if o.Committed >= 0 && o.Committed <= o.End {
-				o.Lag = o.End - o.Committed
+				start, _ := starts.Lookup(t.Topic, p)
+				o.Lag = max(o.End-max(o.Committed, start.Offset), 0)
 				g.Lag += o.Lag
 			}
 			g.Offsets = append(g.Offsets, o)

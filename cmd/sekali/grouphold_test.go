@@ -71,9 +71,16 @@ func TestAHoldNamesItsWholeListAndLeavesOneTopic(t *testing.T) {
 	x.prints(holdBilling+" --set "+grouphold.TopicsSetting+"=a,b",
 		"changed 2 settings of billing retention by time waits for billing in a, b, pay")
 
-	x.must(strings.Fields("group reset-offsets billing --topic a --to-offset 0 --execute")...)
-	x.must(strings.Fields("group delete-offsets billing --topic a --execute")...)
+	const forget = "group delete-offsets billing --topic a --execute"
+	const advice = "group reset-offsets billing --topic a --to-earliest --execute"
+	x.refused("repeat this command after: sekali "+advice, strings.Fields(forget)...)
+	x.must(strings.Fields(advice)...)
+	x.must(strings.Fields(forget)...)
 	x.shows("waits for billing in b, pay", "group", "describe", "billing")
+	x.refused("see: sekali group describe billing", strings.Fields(forget)...)
+
+	x.must("group", "alter", "billing", "--set", grouphold.TopicsSetting+"="+grouphold.All)
+	x.refused("run: sekali group alter billing --unset "+grouphold.TopicsSetting, strings.Fields(forget)...)
 }
 
 // fallBehind leaves billing with one of three records read. Each record has a segment.

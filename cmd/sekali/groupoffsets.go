@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sekali/internal/base/shell"
 	"sekali/internal/cli/confirm"
 )
 
@@ -64,8 +63,7 @@ func (c *groupDeleteOffsetsCmd) Run(io streams) error {
 			}
 		}
 		if len(plan) == 0 {
-			return fmt.Errorf("%s has no offsets there; see: %s", cell(c.Group),
-				shell.Command("sekali group describe", c.Group))
+			return fmt.Errorf("%s has no offsets there; %s", cell(c.Group), c.nextStep(ctx, cl, named, committed))
 		}
 
 		printWarnings(io.err, []string{"without these offsets, " + follows})

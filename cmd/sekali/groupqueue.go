@@ -116,6 +116,7 @@ func (g *describedGroup) queue(ctx context.Context, cl *kgo.Client) error {
 
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: g.Group}}}
 	fronttag.Mark(&req.UnknownTags)
+	fronttag.AskWhy(&req.UnknownTags)
 	resp, err := req.RequestWith(ctx, failfast.Node(cl, d.Coordinator.NodeID)) // the client's own routing drops the tag
 	if err != nil {
 		return err
@@ -125,6 +126,9 @@ func (g *describedGroup) queue(ctx context.Context, cl *kgo.Client) error {
 		if err := kerr.ErrorForCode(group.ErrorCode); err != nil {
 			return explain(err, textOf(group.ErrorMessage))
 		}
+
+		why := fronttag.QueueDiagnosisOf(&group.UnknownTags)
+		g.Cause, g.Diagnosis, g.nextStep = why.Cause, why.Text, why.Next
 		for i := range group.Topics {
 			g.addProgress(ctx, adm, &group.Topics[i])
 		}

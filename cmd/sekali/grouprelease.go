@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/cli/confirm"
 	"sekali/internal/mirror/policy"
 	"sekali/internal/share"
@@ -20,15 +21,28 @@ import (
 // This file tells what a command takes out of a consumer group's hold. Retention deletes the expired records of a
 // released topic within a second.
 
-// topicsHeldBy returns the existing topics that a group holds, as far as the user may see them.
+// topicsHeldBy returns the existing topics that a group holds. One that the hold names counts as existing if the
+// user may not describe it.
 func topicsHeldBy(ctx context.Context, cl *kgo.Client, group string) ([]string, error) {
 	h, err := policy.ReadGroupHold(ctx, cl, group)
 	if err != nil || !h.HasAny() {
 		return nil, err
 	}
 
-	existing, err := kadm.NewClient(cl).ListTopics(ctx)
-	return slices.DeleteFunc(existing.Names(), func(topic string) bool { return h.Listed && !h.Has(topic) }), err
+	adm := kadm.NewClient(cl)
+	listed, err := adm.ListTopics(ctx)
+	held := slices.DeleteFunc(listed.Names(), func(topic string) bool { return h.Listed && !h.Has(topic) })
+	if err != nil || h.HasAll() {
+		return held, err
+	}
+
+	for _, topic := range h.Topics {
+		if !listed.Has(topic) && isTopicWithheld(ctx, adm, topic) {
+			held = append(held, topic)
+		}
+	}
+	slices.Sort(held)
+	return held, nil
 }
 
 // releaseWarning has one line, or none if no topic is released.
@@ -146,4 +160,26 @@ func (c *groupDeleteOffsetsCmd) released(ctx context.Context, cl *kgo.Client, na
 		}
 	}
 	return slices.DeleteFunc(held, func(topic string) bool { return !goes[topic] || stays[topic] })
+}
+
+// nextStep advises a user who has named only partitions without offsets. A topic leaves a hold with its last offset, so
+// a held topic that has none needs one first.
+func (c *groupDeleteOffsetsCmd) nextStep(
+	ctx context.Context, cl *kgo.Client, named kadm.TopicsSet, committed kadm.OffsetResponses,
+) string {
+	h, _ := policy.ReadGroupHold(ctx, cl, c.Group) // to delete offsets does not need the right to read it
+
+	for _, t := range named.Sorted() {
+		switch {
+		case !h.On || !h.Has(t.Topic) || len(committed[t.Topic]) > 0:
+		case h.HasAll():
+			return "to end its hold in all topics that it does not read, run: " +
+				shell.Command("sekali group alter", c.Group, "--unset "+grouphold.TopicsSetting)
+		default:
+			reset := shell.Command("sekali group reset-offsets", c.Group, shell.Flag("--topic", t.Topic),
+				"--to-earliest --execute")
+			return fmt.Sprintf("to end its hold in %s, repeat this command after: %s", cell(t.Topic), reset)
+		}
+	}
+	return "see: " + shell.Command("sekali group describe", c.Group)
 }

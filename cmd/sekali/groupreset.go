@@ -50,7 +50,7 @@ const resetTargets = "--to-earliest, --to-latest, --to-offset, --shift-by, --to-
 
 // Help is shown below the command's summary.
 func (*groupResetCmd) Help() string {
-	return "Give --topic or --all-topics, and one of " + resetTargets + "."
+	return "Give --topic or --all-topics, and one of " + resetTargets + ". A group that does not exist is created."
 }
 
 // Validate demands a target. The parser's own check would print all of them in the usage line.

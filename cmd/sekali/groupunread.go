@@ -87,6 +87,8 @@ func (f *unreadFigures) dropUnknownAge() {
 // a replica that lacks the last records, so its word counts only up to the end that it has seen.
 func (o *describedOffset) correctLag(u toldPartition) {
 	switch {
+	case u.Unknown && u.AgeMs == 0 && o.Lag > 0: // the offsets may have no records
+		o.Lag = -1
 	case !u.complete || u.Unknown || o.End < 0:
 	case o.Committed < 0:
 		o.Lag = u.Lag
@@ -196,6 +198,7 @@ func (g *describedGroup) printUnread(io streams) {
 		fmt.Fprintf(io.out, "running without membership: %s\n", printable(g.Worker))
 	}
 	if g.OldestMs == nil && !g.Unknown {
+		g.printDiagnosis(io) // a queue has only that
 		return
 	}
 
@@ -217,16 +220,20 @@ func (g *describedGroup) printUnread(io streams) {
 	if without := slices.DeleteFunc(slices.Clone(g.Offsets), hasOffset); len(without) > 0 {
 		fmt.Fprintf(io.out, "no offset in %d of %s\n", len(without), counted(len(g.Offsets), "partition", "partitions"))
 	}
-	if g.Cause != "" {
-		fmt.Fprintf(io.out, "cause: %s\n", printable(g.Cause))
-		fmt.Fprintf(io.out, "diagnosis: %s\n", printable(g.Diagnosis))
-		fmt.Fprintf(io.out, "next step: %s\n", printable(g.nextStep))
-	}
+	g.printDiagnosis(io)
 
 	if g.Lost == nil {
 		fmt.Fprintln(io.out, "lost: unknown; records were deleted, and the group has never committed")
 	} else if *g.Lost > 0 {
 		fmt.Fprintf(io.out, "lost: %d offsets were deleted before the group had read them\n", *g.Lost)
 		fmt.Fprintf(io.out, "lost in: %s\n", strings.Join(g.lostIn, " "))
+	}
+}
+
+func (g *describedGroup) printDiagnosis(io streams) {
+	if g.Cause != "" {
+		fmt.Fprintf(io.out, "cause: %s\n", printable(g.Cause))
+		fmt.Fprintf(io.out, "diagnosis: %s\n", printable(g.Diagnosis))
+		fmt.Fprintf(io.out, "next step: %s\n", printable(g.nextStep))
 	}
 }

@@ -10,14 +10,14 @@ import (
 var helpTexts = kong.Vars{
 	"codecs":              "none,gzip,snappy,lz4,zstd",
 	"levels":              "read_committed,read_uncommitted",
-	"check_config":        "The daemon's settings, where they differ from the defaults.",
+	"check_config":        "The broker's settings, where they differ from the defaults.",
 	"check_repair":        "Give up what is damaged, and nothing else; says what is lost, and asks.",
 	"export_topic":        "Only this one; may be repeated. All by default, and the committed offsets.",
 	"client_security":     "How to come in, in the form of Kafka's client properties.",
 	"acl_operation":       "What: all, read, write, create, delete, alter, describe, ...; may be repeated.",
 	"user_password":       "Its first line is the password; without it that of standard input, or a prompt.",
 	"user_mechanism":      "SCRAM-SHA-256 or SCRAM-SHA-512; may be repeated. PLAIN logs in by either.",
-	"user_data":           "Data directory of a stopped daemon to change instead of a running one.",
+	"user_data":           "Data directory of a stopped broker to change instead of a running one.",
 	"bench_topic":         "Topic to use; without it one is made, and deleted in the end.",
 	"bench_duration":      "Nothing is due after so long; 10s for loads that write, without --records.",
 	"bench_server":        "The broker's process, if it is on this machine; a sekali is found without.",
@@ -50,11 +50,11 @@ var helpTexts = kong.Vars{
 	"serve_log_format":    "Form of the log on standard error: text or json.",
 	"cluster_status":      "Show nodes, etcd and partitions; exit 0 healthy, 1 not, 2 no status.",
 	"topic_set":           "A topic setting; may be repeated. Also --config.",
-	"topic_partitions":    "Number of partitions; -1: the daemon's num.partitions.",
+	"topic_partitions":    "Number of partitions; -1: the broker's num.partitions.",
 	"topic_dedup":         "Drop a record whose message id was stored within this time, from 1s to 3650d.",
-	"topic_unset":         "Take a setting back to the daemon's default; may be repeated.",
+	"topic_unset":         "Take a setting back to the broker's default; may be repeated.",
 
-	"client_b": "Where the daemon listens; by default $$SEKALI_BOOTSTRAP, then bootstrap.servers of " +
+	"client_b": "Where the broker listens; by default $$SEKALI_BOOTSTRAP, then bootstrap.servers of " +
 		"--command-config, then " + defaultBootstrap + ". Also --bootstrap-server, --brokers.",
 	"consume_from": "Where to begin in each partition: start, end, OFFSET, -N (the last N records), @MS, " +
 		"a time (2026-01-31T12:00:00Z, 2026-01-31; UTC unless it says otherwise) or a time ago (-1h).",
@@ -102,6 +102,7 @@ var helpTexts = kong.Vars{
 	"letters_reason":    "Select only dead letters whose reason contains this text.",
 	"letters_partition": "Select only records that the queue read from this partition; may be repeated.",
 	"queue_backoff":     "Wait this long before retrying a failed record. The delay doubles with each further failure.",
+	"queue_max_backoff": "Limit the delay before a retry to this, or to --backoff if that is longer.",
 	"queue_deliveries": "Give up on a record after this many deliveries, and write its dead letter. The default is " +
 		"10.",
 	"queue_pass_letters": "With --ordered, deliver the later records of a key even if an earlier one is a dead " +

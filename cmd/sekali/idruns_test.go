@@ -80,7 +80,7 @@ func TestConsumeFindsAnIDInARun(t *testing.T) {
 	data := t.TempDir()
 	dirWithRuns(t, data)
 	x := sampleDaemon(t, data)
-	x.feeds("", exitOK, "consume pay --id p3", "1 found in the table")
+	x.feeds("", exitOK, "consume pay --id p3 -n 1", "1 found in 1 of")
 	x.prints(`consume pay --id p25 -f %o`, "25")
 	x.d.stop(t)
 

@@ -46,11 +46,11 @@ type cli struct {
 	Quota   quotaCmd   `cmd:"" help:"List, set and delete quotas: how much a user, client id or address may take."`
 	Mirror  mirrorCmd  `cmd:"" help:"Follow a Kafka or sekali cluster offset for offset, and take over from it."`
 	Tier    tierCmd    `cmd:"" help:"Show what is in object storage, and take a bucket over."`
-	Backup  backupCmd  `cmd:"" help:"Copy the data directory of a running daemon, as it is at one moment."`
+	Backup  backupCmd  `cmd:"" help:"Copy the data directory of a running broker, as it is at one moment."`
 	Restore restoreCmd `cmd:"" help:"Make a data directory of a backup."`
-	Check   checkCmd   `cmd:"" help:"Verify the data directory of a stopped daemon; exit 0 clean, 1 damage, 2 not done."`
+	Check   checkCmd   `cmd:"" help:"Verify the data directory of a stopped broker; exit 0 clean, 1 damage, 2 not done."`
 	Dump    dumpCmd    `cmd:"" help:"Show a file of a data directory as text."`
-	Export  exportCmd  `cmd:"" help:"Put the partitions of a stopped daemon under a stopped Kafka broker."`
+	Export  exportCmd  `cmd:"" help:"Put the partitions of a stopped broker under a stopped Kafka broker."`
 	Version versionCmd `cmd:"" help:"Say what this binary is."`
 
 	Completion completionCmd `cmd:"" help:"Print the script that makes bash, zsh or fish complete sekali's words."`
@@ -92,7 +92,7 @@ func main() {
 func newParser(grammar any, io streams, exit func(int)) (*kong.Kong, error) {
 	return kong.New(grammar,
 		kong.Name("sekali"),
-		kong.Description("Every record once: a storage daemon that speaks the Kafka protocol."),
+		kong.Description("Every record once: a message broker that speaks the Kafka protocol."),
 		kong.Writers(io.out, io.err),
 		kong.Exit(exit),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),

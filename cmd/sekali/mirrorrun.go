@@ -44,7 +44,7 @@ func (*mirrorRunCmd) Help() string {
 	return "Every record keeps its offset. The source is only read, and all state is on the target, so the command " +
 		"can be stopped and started again anywhere. It exits with 0 after a takeover, and with 3 when another " +
 		"process runs the same mirror.\n\n" +
-		"  sekali mirror run dr --from kafka1:9092 --topics 'orders|pay-.*' -b new1:9092"
+		"    sekali mirror run dr --from kafka1:9092 --topics 'orders|pay-.*' -b new1:9092"
 }
 
 func (c *mirrorRunCmd) check() error {

@@ -109,7 +109,8 @@ type mirrorPromoteCmd struct {
 func (*mirrorPromoteCmd) Help() string {
 	return "Writes that the source accepted after the last consistency point are lost. Every transaction is complete " +
 		"or absent, and the group offsets match the outputs. Only the target is needed. A failover cannot be undone. " +
-		"If it is interrupted, run the same command again. If the source still runs, use 'mirror switch'."
+		"If it is interrupted, run the same command again. If the source still runs, use 'mirror switch'. " +
+		"The plan exits with 0 even if it lists risks."
 }
 
 // Run shows the plan of a promotion, or carries it out.

@@ -18,7 +18,7 @@ import (
 // produceCmd writes standard input to a topic.
 type produceCmd struct {
 	clientFlags
-	Topic       string   `arg:"" optional:"" name:"topic" help:"It is created if the daemon allows that."`
+	Topic       string   `arg:"" optional:"" name:"topic" help:"It is created if the broker allows that."`
 	TopicFlag   string   `name:"topic" short:"t" placeholder:"TOPIC" help:"The topic, as other tools name it."`
 	Key         string   `name:"key" short:"k" help:"Key of every record."`
 	KeySep      string   `name:"key-separator" short:"K" help:"${produce_separator}"`

@@ -32,7 +32,7 @@ type queueCreateCmd struct {
 	Topic string `name:"topic" short:"t" required:"" help:"The topic whose records it delivers."`
 
 	Backoff    *time.Duration `name:"backoff" placeholder:"5s" help:"${queue_backoff}"`
-	BackoffMax *time.Duration `name:"max-backoff" placeholder:"15m" help:"Limit the delay before a retry to this."`
+	BackoffMax *time.Duration `name:"max-backoff" placeholder:"15m" help:"${queue_max_backoff}"`
 	Deliveries *int           `name:"deliveries" placeholder:"N" help:"${queue_deliveries}"`
 
 	Ordered     bool `name:"ordered" help:"Deliver a record only when every earlier one with its key is finished."`

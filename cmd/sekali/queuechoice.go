@@ -9,6 +9,8 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"sekali/internal/cli/advice"
+	"sekali/internal/cli/render"
 	"sekali/internal/front"
 	"sekali/internal/front/queueadmin"
 )
@@ -173,7 +175,9 @@ func printLetters(io streams, letters []queueadmin.Letter) error {
 	}
 
 	var rows [][]string
+	var long longReasons
 	for _, l := range letters {
+		l.Reason = long.cell(l.Topic, l.Partition, l.Offset, l.Reason)
 		if l.DueMs != 0 {
 			l.Reason = "(backs off until " + queueadmin.TimeText(l.DueMs) + ") " + l.Reason
 		}
@@ -185,8 +189,11 @@ func printLetters(io streams, letters []queueadmin.Letter) error {
 		}
 
 		row := []string{l.Topic, fmt.Sprint(l.Partition), known(l.Offset), fmt.Sprint(l.Count), strings.TrimSpace(l.Reason),
-			orDash(string(l.Key))}
+			render.Cell(orDash(string(l.Key)))}
 		rows = append(rows, row[:len(heads)])
 	}
-	return printTable(io.out, heads, rows)
+
+	err := render.UncutTable(advice.Verbatim(io.out), heads, rows)
+	long.print(io)
+	return err
 }

@@ -100,6 +100,10 @@ func printQueue(io streams, q *queueadmin.Queue) error {
 	if q.Claimed > 0 {
 		fmt.Fprintf(io.out, "claimed       %d accepted in transactions that have not committed yet\n", q.Claimed)
 	}
+	if q.Cause != "" {
+		fmt.Fprintf(io.out, "cause         %s\ndiagnosis     %s\nnext step     %s\n", printable(q.Cause),
+			printable(q.Diagnosis), printable(q.NextStep))
+	}
 	for _, text := range q.Problems {
 		fmt.Fprintln(io.out, "problem      ", printable(text))
 	}

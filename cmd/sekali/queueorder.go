@@ -18,6 +18,7 @@ func printWaitingKeys(io streams, keys []queueadmin.WaitingKey) error {
 	}
 
 	var rows [][]string
+	var long longReasons
 	for _, k := range keys {
 		key := "-"
 		if k.Key != nil {
@@ -28,11 +29,15 @@ func printWaitingKeys(io streams, keys []queueadmin.WaitingKey) error {
 		if k.Count > 0 {
 			count = strconv.Itoa(k.Count)
 		}
+
+		reason := long.cell(k.Topic, k.Partition, k.Offset, k.Reason)
 		rows = append(rows, []string{key, k.Topic, fmt.Sprint(k.Partition), strconv.FormatInt(k.Offset, 10), k.State,
-			strconv.FormatInt(k.Behind, 10), count, orDash(k.Until()), orDash(k.Reason)})
+			strconv.FormatInt(k.Behind, 10), count, orDash(k.Until()), orDash(reason)})
 	}
 
 	fmt.Fprintln(io.out)
 	heads := []string{"WAITING KEY", "TOPIC", "PARTITION", "OFFSET", "STATE", "BEHIND", "DELIVERIES", "UNTIL", "REASON"}
-	return printTable(io.out, heads, rows)
+	err := printTable(io.out, heads, rows)
+	long.print(io)
+	return err
 }

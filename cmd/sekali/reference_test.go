@@ -68,7 +68,7 @@ func (p *commandsPage) write(root *kong.Node) {
 	}
 	p.table("command", index)
 
-	p.WriteString("\n## Connection flags\n\nThe commands that talk to a running daemon share these flags.\n")
+	p.WriteString("\n## Connection flags\n\nThe commands that talk to a running broker share these flags.\n")
 	p.table("flag", p.connection)
 
 	for _, n := range root.Children {
@@ -84,6 +84,9 @@ func (p *commandsPage) command(n *kong.Node) {
 	level := min(2+strings.Count(name, " "), 3)
 	fmt.Fprintf(p, "\n%s %s\n\n%s\n", strings.Repeat("#", level), name, asMarkdown(n.Help))
 
+	if n.Detail != "" {
+		fmt.Fprintf(p, "\n%s\n", detailAsMarkdown(n.Detail))
+	}
 	if n.Leaf() {
 		p.usage(name, n)
 	}
@@ -207,4 +210,15 @@ var flagInText = regexp.MustCompile(`--[a-z][a-z-]*`)
 func asMarkdown(help string) string {
 	escaped := strings.NewReplacer(`\`, `\\`, "|", `\|`, "*", `\*`, "<", "&lt;", "__", `\_\_`).Replace(help)
 	return flagInText.ReplaceAllString(escaped, "`$0`")
+}
+
+// detailAsMarkdown converts the paragraphs of a help text. An indented paragraph is code in Markdown too.
+func detailAsMarkdown(detail string) string {
+	paragraphs := strings.Split(detail, "\n\n")
+	for i, paragraph := range paragraphs {
+		if !strings.HasPrefix(paragraph, "    ") {
+			paragraphs[i] = asMarkdown(strings.ReplaceAll(paragraph, "\n", " "))
+		}
+	}
+	return strings.Join(paragraphs, "\n\n")
 }

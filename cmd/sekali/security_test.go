@@ -70,6 +70,9 @@ func TestUsersAndRules(t *testing.T) {
 	if strings.Count(out, "User:alice") != 4 {
 		t.Errorf("rules added: %q", out)
 	}
+	if out := must(alice, "", "topic", "create", "ordinary"); out != "created ordinary\n" {
+		t.Errorf("without DescribeConfigs, a creation prints %q", out)
+	}
 	must(root, "", "acl", "add", "--principal", "User:alice", "--operation", "read", "--group", "*")
 	must(alice, "one\n", "produce", "orders")
 	if out := must(alice, "", "consume", "orders", "--from", "start", "--count", "1"); out != "one\n" {

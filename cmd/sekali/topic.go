@@ -196,7 +196,7 @@ func (c *topicCreateCmd) Run(io streams) (err error) {
 			case a.Err != nil:
 				errs = append(errs, c.rejected(a))
 			default:
-				c.report(io, a.Topic, "created", "created %s with %d partitions\n", a.Topic, a.NumPartitions)
+				c.report(io, a.Topic, "created", "created %s%s\n", a.Topic, withPartitions(a))
 				printRetention(io.err, a)
 				printWarnings(io.err, newTopicRisks(a))
 				printWarnings(io.err, confirm.Change{Values: configs}.Window(nil).Delays())
@@ -415,4 +415,12 @@ func (c *topicDeleteCmd) Run(io streams) (err error) {
 		}
 		return errors.Join(errs...)
 	})
+}
+
+// withPartitions is empty for a user without DescribeConfigs, from whom the broker withholds the number.
+func withPartitions(created kadm.CreateTopicResponse) string {
+	if created.NumPartitions < 0 {
+		return ""
+	}
+	return fmt.Sprintf(" with %d partitions", created.NumPartitions)
 }

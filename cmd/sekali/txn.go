@@ -228,8 +228,8 @@ func (c *txnAbortCmd) Run(io streams) (err error) {
 			return c.notFound(producers)
 		}
 		p := producers[at]
-		known, err := knownTransactions(ctx, adm, []int64{p.ProducerID})
-		if err != nil {
+		known, err := knownTransactions(ctx, cl, []int64{p.ProducerID})
+		if err != nil && (!c.Force || !errors.Is(err, errOwnerWithheld)) {
 			return err
 		}
 		if err := rejectPrepared(ctx, cl, known[p.ProducerID]); err != nil {

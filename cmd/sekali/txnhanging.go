@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sekali/internal/base/shell"
 	"sekali/internal/mirror/owner"
@@ -45,8 +46,8 @@ func (c *txnHangingCmd) Run(io streams) error {
 	if len(c.Partitions) > 0 && len(c.Topics) != 1 {
 		return errors.New("--partition goes with exactly one --topic")
 	}
-	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
-		found, err := c.find(ctx, adm)
+	return c.adminAndClient(func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) error {
+		found, err := c.find(ctx, adm, cl)
 		if err != nil {
 			return err
 		}
@@ -81,7 +82,7 @@ func (c *txnHangingCmd) print(io streams, found []hangingTxn) error {
 }
 
 // find looks at transactions whose last record is older than any timeout allows, and asks the coordinator for each.
-func (c *txnHangingCmd) find(ctx context.Context, adm *kadm.Client) ([]hangingTxn, error) {
+func (c *txnHangingCmd) find(ctx context.Context, adm *kadm.Client, cl *kgo.Client) ([]hangingTxn, error) {
 	set, err := c.partitions(ctx, adm)
 	if err != nil || len(set) == 0 {
 		return []hangingTxn{}, err
@@ -97,7 +98,7 @@ func (c *txnHangingCmd) find(ctx context.Context, adm *kadm.Client) ([]hangingTx
 	for _, p := range open {
 		ids = append(ids, p.ProducerID)
 	}
-	known, err := knownTransactions(ctx, adm, ids)
+	known, err := knownTransactions(ctx, cl, ids)
 	if err != nil {
 		return nil, err
 	}
@@ -186,9 +187,9 @@ func openTransactions(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet)
 }
 
 // knownTransactions asks the coordinator which transactional ids have the producer ids, and for what it knows of them.
-func knownTransactions(ctx context.Context, adm *kadm.Client,
-	ids []int64) (map[int64]*kadm.DescribedTransaction, error) {
-	known := map[int64]*kadm.DescribedTransaction{}
+// A producer id that is missing from the result has no transactional id; if that is uncertain, it returns an error.
+func knownTransactions(ctx context.Context, cl *kgo.Client, ids []int64) (map[int64]*kadm.DescribedTransaction, error) {
+	adm, known := kadm.NewClient(cl), map[int64]*kadm.DescribedTransaction{}
 	if len(ids) == 0 {
 		return known, nil
 	}
@@ -200,6 +201,9 @@ func knownTransactions(ctx context.Context, adm *kadm.Client,
 		again, err = listTransactions(ctx, adm, ids, nil)
 		maps.Copy(listed, again)
 	}
+	if err == nil && len(listed) < len(ids) {
+		err = checkOwnersListed(ctx, cl, ids)
+	}
 	if err != nil || len(listed) == 0 {
 		return known, err
 	}
@@ -210,7 +214,7 @@ func knownTransactions(ctx context.Context, adm *kadm.Client,
 	for _, t := range described {
 		if t.Err == nil {
 			known[t.ProducerID] = &t
-		} else if kerr.IsRetriable(t.Err) {
+		} else if !errors.Is(t.Err, kerr.TransactionalIDNotFound) {
 			return nil, fmt.Errorf("the coordinator of %s cannot be asked now; try again: %w", cell(t.TxnID), t.Err)
 		}
 	}

@@ -1,66 +1,13 @@
-// Drives the console in Chromium. Every page is loaded light, dark and at the size of a phone, and must have no error,
-// no dialog, nothing from elsewhere and no sideways scrolling.
+// Drives every page of the console in Chromium, and runs the parts that $PARTS names.
 'use strict';
 const assert = require('node:assert/strict');
-const { once } = require('node:events');
-const playwright = require('playwright-core');
-const { chromium, producer, shell, singleNode, threeNodes, until } = require('./stage');
+const { inChromium, linkTo, openPage, pages, visit, words } = require('./browser');
+const { post, produce, producer, shell, singleNode, threeNodes, until } = require('./stage');
+const { stalls } = require('./stalls');
+const { figures, records, refresh } = require('./truth');
 
 const hostile = `<script>alert(1)</script>"'><img src=x onerror=alert(2)>$(exit 9)\u202egnp.exe\x1b[2J`;
 const escaped = hostile.replace('\u202e', '\\u202e').replace('\x1b', '\\x1b');
-const desktop = { width: 1280, height: 920 };
-const looks = {
-  light: { colorScheme: 'light', viewport: desktop },
-  dark: { colorScheme: 'dark', viewport: desktop },
-  phone: { colorScheme: 'light', viewport: { width: 375, height: 740 }, isMobile: true, hasTouch: true },
-};
-const pages = {};
-const faults = [];
-let failed = 0;
-
-async function openPage(browser, options) {
-  const page = await (await browser.newContext(options)).newPage();
-  page.on('dialog', (dialog) => { faults.push(`a dialog at ${page.url()}`); dialog.dismiss(); });
-  page.on('pageerror', (error) => faults.push(`${error} at ${page.url()}`));
-  page.on('console', (m) => m.type() === 'error' && !/^Failed to load resource/.test(m.text()) && faults.push(m.text()));
-  page.on('request', (r) => r.url().startsWith('http://127.0.0.1:') || faults.push(`a request for ${r.url()}`));
-  return page;
-}
-
-const words = async (page) => (await page.innerText('main')).replace(/\s+/g, ' ');
-
-// visit waits until a page has all the texts, and then checks and photographs it in each look.
-async function visit(name, url, ...texts) {
-  let shown;
-  await until(`${name} to show ${texts.join(' and ')}`, async () => {
-    await pages.light.goto(url);
-    shown = await words(pages.light);
-    return texts.every((text) => (text.test ? text.test(shown) : shown.includes(text)));
-  }, 20).catch((error) => faults.push(`${error.message}; it shows: ${shown}`));
-  await Promise.all(Object.entries(pages).map(async ([look, page]) => {
-    if (look !== 'light') await page.goto(url);
-    const state = await page.evaluate(() => ({
-      unstyled: getComputedStyle(document.body).margin !== '0px',
-      wide: [document.documentElement, ...document.querySelectorAll('.scroll')].some((e) => e.scrollWidth > e.clientWidth),
-      clipped: [...document.querySelectorAll('tbody td')].some((e) => e.scrollWidth > e.clientWidth + 1),
-      injected: document.querySelectorAll('body script, img[src="x"]').length,
-      raw: /[\u202e\x1b]/.test(document.documentElement.outerHTML),
-    }));
-    await page.screenshot({ path: `target/${name}-${look}.png`, fullPage: true });
-    faults.push(...Object.keys(state).filter((fault) => state[fault]).map((fault) => `${look}: ${fault}`));
-  }));
-  console.log([`${faults.length ? 'FAIL' : 'ok  '} ${name}`, ...faults].join('\n     '));
-  failed += faults.splice(0).length;
-}
-
-const linkTo = (text) => pages.light.locator('main a', { hasText: text }).first().evaluate((a) => a.href);
-
-// produce writes KEY:VALUE lines, and waits until they are acknowledged.
-async function produce(node, topic, lines, ...args) {
-  const child = producer(node, topic, ...args);
-  child.stdin.end(lines);
-  assert.equal((await once(child, 'exit'))[0], 0);
-}
 
 async function empty(node) {
   await pages.light.goto(new URL(node.admin).origin);
@@ -124,7 +71,7 @@ async function hostileNames(node, clients) {
   node.run('txn prepare', '--claim', claim, hostile);
   await visit('hostile-producers', `${at}/producers`, escaped);
   await visit('hostile-producer', await linkTo('onerror'), escaped);
-  await visit('hostile-records', `${at}/records?topic=odd`, escaped, '00ff', 'the first 4,096 of');
+  await visit('hostile-records', `${at}/records?topic=odd`, escaped, '\\x00\\xff', 'the first 4,096 of');
   await visit('hostile-transactions', `${at}/transactions`, `Prepared Transactional id ${escaped}`, `that wait ${escaped}`);
   const commands = await pages.light.locator('.command code').allInnerTexts();
   await visit('hostile-groups', `${at}/groups`, escaped);
@@ -158,7 +105,7 @@ async function finding(name, node) {
   await Promise.all([page.waitForURL(/do=search/), page.keyboard.press('Enter')]);
   await visit(`${name}-find`, page.url(), '4 records found', /no transaction.*open transaction.*aborted.*committed/,
     '"amount": 12.50, "card": 9007199254740993');
-  await visit(`${name}-find-id`, `${at}&id=order-9`, '1 record found', 'table of message ids');
+  await visit(`${name}-find-id`, `${at}&id=order-9`, '1 record found');
   await visit(`${name}-find-hostile`, `${at}&text=${encodeURIComponent(hostile)}`, '1 record found', escaped);
   await visit(`${name}-find-bad`, `${at}&grep=(`, 'missing closing )');
   await visit(`${name}-jump`, `${node.console}/records?topic=orders&time=2200-01-01`, 'No records from offset');
@@ -199,13 +146,6 @@ async function search() {
 async function queues() {
   const node = await singleNode('queued');
   const at = node.console;
-  const post = async (route, body) => {
-    const response = await fetch(new URL(route, at), {
-      method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body),
-    });
-    assert.equal(response.status, 200, route);
-    return response.json();
-  };
   await visit('empty-queues', `${at}/queues`, 'No queues yet');
 
   node.run('topic create payments --partitions 2');
@@ -214,8 +154,8 @@ async function queues() {
   const keys = ['alice', 'bob', 'carol', 'dave', hostile];
   await produce(node, 'payments', keys.map((key, i) => `${key}:{"cents":100}\n`.repeat(3 + 4 * i)).join(''));
 
-  const { records } = await post('/v1/queues/payouts/take', { topic: 'payments', max_records: 100 });
-  const end = (key, how, more) => post(`/v1/queues/payouts/${how}`,
+  const { records } = await post(node, '/v1/queues/payouts/take', { topic: 'payments', max_records: 100 });
+  const end = (key, how, more) => post(node, `/v1/queues/payouts/${how}`,
     { receipts: [records.find((r) => r.key === key).receipt], ...more });
   await end('alice', 'reject', { reason: 'the account is frozen' });
   await end(hostile, 'reject', { reason: hostile });
@@ -282,19 +222,11 @@ async function single(browser) {
   await pages.light.locator('#stale').waitFor();
 }
 
-async function main() {
-  const browser = await playwright.chromium.launch({
-    executablePath: chromium, args: ['--disable-gpu', '--disable-quic', '--disable-background-networking'],
-  });
-  for (const [look, options] of Object.entries(looks)) pages[look] = await openPage(browser, options);
+const parts = { single, search, queues, notices, records, refresh, figures, stalls, cluster };
 
-  const parts = { single, search, queues, notices, cluster };
-  const chosen = process.env.PARTS || Object.keys(parts).join(' ');
-  for (const part of chosen.split(' ')) await parts[part](browser);
-  await browser.close();
-}
-
-main().then(() => process.exit(failed ? 1 : 0), (error) => {
+inChromium(async (browser) => {
+  for (const part of process.env.PARTS ? process.env.PARTS.split(' ') : Object.keys(parts)) await parts[part](browser);
+}).then((faults) => process.exit(faults ? 1 : 0), (error) => {
   console.error(error);
   process.exit(1);
 });

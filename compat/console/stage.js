@@ -1,5 +1,6 @@
 // The processes behind the pages: nodes, Java clients, and a link that loses acknowledgements.
 'use strict';
+const assert = require('node:assert/strict');
 const { execFileSync, spawn } = require('node:child_process');
 const { once } = require('node:events');
 const fs = require('node:fs');
@@ -107,6 +108,11 @@ async function singleNode(name = 'node') {
     'group.initial.rebalance.delay.ms': 0,
   });
   node.address = direct;
+  node.restart = async () => {
+    node.kill('SIGTERM');
+    await once(node, 'exit');
+    return singleNode(name);
+  };
   node.run = commandAt(direct);
   node.startClients = () => start('clients', 'java', ['-XX:TieredStopAtLevel=1', '-cp', `${lib}/*`, 'Clients.java', direct, lossy]);
   return node;
@@ -130,4 +136,20 @@ function shell(line) {
 // producer starts sekali produce, which reads KEY:VALUE lines from its stdin.
 const producer = (node, ...args) => start('produce', sekali, ['produce', '-b', node.address, '--key-separator', ':', ...args]);
 
-module.exports = { chromium, producer, shell, singleNode, threeNodes, until };
+// produce writes KEY:VALUE lines, and waits until they are acknowledged.
+async function produce(node, topic, lines, ...args) {
+  const child = producer(node, topic, ...args);
+  child.stdin.end(lines);
+  assert.equal((await once(child, 'exit'))[0], 0);
+}
+
+// post sends JSON to a route of the HTTP API, and returns the response's.
+async function post(node, route, body) {
+  const response = await fetch(new URL(route, node.console), {
+    method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body),
+  });
+  assert.equal(response.status, 200, route);
+  return response.json();
+}
+
+module.exports = { chromium, post, produce, producer, shell, singleNode, threeNodes, until };

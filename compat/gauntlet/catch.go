@@ -15,7 +15,7 @@ type caught struct {
 	batch    []payment // that were stored with it
 	release  func()    // lets the bank respond
 
-	// aborted is nil once the output has an abort marker for the worker's transaction. Only catchAtWork sets it.
+	// aborted is nil once the worker's transaction is known to be aborted. Only catchAtWork sets it.
 	aborted func() error
 }
 
@@ -43,8 +43,8 @@ func (t *trial) catch(ctx context.Context, index int) (caught, error) {
 	return c, err
 }
 
-// catchAtWork catches a worker whose transaction is open at the node, with results in it. A worker that calls the
-// bank first is caught with a record in hand. The service must have no other work.
+// catchAtWork catches a worker whose transaction is open at the node, with results in it or in the worker's buffer.
+// A worker that calls the bank first is caught with a record in hand. The service must have no other work.
 func (t *trial) catchAtWork(ctx context.Context) (caught, error) {
 	for {
 		c, err := t.catch(ctx, 1)
@@ -52,13 +52,8 @@ func (t *trial) catchAtWork(ctx context.Context) (caught, error) {
 			return c, err
 		}
 
-		var producer int64
-		err = awaitFor(ctx, 3*time.Second, func() (err error) {
-			producer, err = t.openProducer(ctx)
-			return err
-		})
-		if err == nil {
-			c.aborted = t.nextAbort(producer)
+		c.aborted = t.watchTransaction(ctx, c.batch[0])
+		if c.aborted != nil {
 			return c, nil
 		}
 
@@ -67,6 +62,41 @@ func (t *trial) catchAtWork(ctx context.Context) (caught, error) {
 		if err := t.judge(ctx); err != nil {
 			return c, fmt.Errorf("no worker was caught in a transaction: %w", err)
 		}
+	}
+}
+
+// watchTransaction returns a check that passes once the open transaction with a payment is aborted. It returns nil if
+// there is no such transaction.
+func (t *trial) watchTransaction(ctx context.Context, p payment) (aborted func() error) {
+	const patience = 3 * time.Second
+
+	if t.buffers {
+		aborted = t.nextCall(p)
+		if awaitFor(ctx, patience, func() error { return t.ledger.has(p) }) == nil {
+			return nil
+		}
+		return aborted
+	}
+
+	var producer int64
+	err := awaitFor(ctx, patience, func() (err error) {
+		producer, err = t.openProducer(ctx)
+		return err
+	})
+	if err != nil {
+		return nil
+	}
+	return t.nextAbort(producer)
+}
+
+// nextCall returns a check that passes once the bank gets one more call for a payment to which it has responded.
+func (t *trial) nextCall(p payment) func() error {
+	before := len(t.bank.callers(p))
+	return func() error {
+		if len(t.bank.callers(p)) == before {
+			return errors.New("the transaction is not repeated")
+		}
+		return nil
 	}
 }
 

@@ -29,6 +29,7 @@ var faults = []struct {
 	{"send back", (*trial).sendBack},
 	{bankTroubles, (*trial).troubles},
 	{crashUnderLoad, (*trial).crash},
+	{movedLeader, (*trial).moveLeader},
 }
 
 // meets reports whether the row runs a fault. Even a single one needs the steps that start its instances.
@@ -36,7 +37,7 @@ func (r row) meets(fault string) bool {
 	switch {
 	case needsNewGroup(fault) || needsNewGroup(r.only):
 		return fault == r.only
-	case fault == bankTroubles || fault == crashUnderLoad || fault == slowJoin:
+	case fault == bankTroubles || fault == crashUnderLoad || fault == slowJoin || fault == movedLeader:
 		return fault == r.only
 	case fault == "takeover" && !r.fences:
 		return false

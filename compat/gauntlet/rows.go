@@ -14,6 +14,7 @@ type row struct {
 	fences bool // it fences its last run before it reads
 
 	callsFirst bool // it has no open transaction while it waits for the bank
+	buffers    bool // it has one, but sends the results only with the commit
 
 	idSuffix string // what its transactional id has after GROUP-INSTANCE
 
@@ -85,7 +86,8 @@ func rows() []row {
 		callsFirst: true, idSuffix: "-0", sender: boot + "send", worker: boot + "worker"}
 	kafkajs := row{name: "kafkajs", topics: "sh examples/javascript/topics.sh", group: true, fences: true,
 		sender: `node "$JAVASCRIPT/send.js"`, worker: `node "$JAVASCRIPT/worker.js"`}
-	golang := row{name: "go", topics: "payments topics", sender: "payments send", worker: "payments worker"}
+	golang := row{name: "go", topics: "payments topics", sender: "payments send", worker: "payments worker",
+		buffers: true}
 
 	listener := spring.withWorker(jvm + "payments.RecordListener")
 	listener.callsFirst = false
@@ -114,6 +116,10 @@ func rows() []row {
 	sameID.keepsID = true
 
 	kafkajsLoop := kafkajs.withWorker(`node "$JAVASCRIPT/loop.js"`)
+	kafkajsMoved := kafkajs
+	kafkajsMoved.name += "-moved-leader"
+	kafkajsMoved.only = movedLeader
+
 	springLatest := spring.withWorker(spring.worker + " --spring.kafka.consumer.auto-offset-reset=latest")
 	springLargePolls := spring.withWorker(spring.worker + " --spring.kafka.consumer.max-poll-records=500")
 
@@ -133,7 +139,7 @@ func rows() []row {
 		bareRow("kafka-go", "clients bare kafka-go"), bareRow("go", "clients bare sekali"),
 
 		python, pythonQueue, spring, springQueue, listener, killedListener, golang, goQueue,
-		kafkajs, aiokafka, kafkaPython, java, sarama, franz, confluentJS,
+		kafkajs, kafkajsMoved, aiokafka, kafkaPython, java, sarama, franz, confluentJS,
 
 		python.againstBank(), springLargePolls.againstBank(), golang.againstBank(), kafkajs.againstBank(),
 		pythonQueue.againstBank(), springQueue.againstBank(), goQueue.againstBank(),

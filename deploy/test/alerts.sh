@@ -10,21 +10,40 @@ declare -A tested
 # expect COUNT ALERT MINUTE [SERIES VALUES]...: writes a test. VALUES has a sample for each minute, in promtool's
 # notation: 1x5 is six ones, 0+2x5 rises by two, and _x5 is five missing scrapes. If severity is set, only
 # an alert with that label counts.
+#
+# Each test runs on two clusters that differ only in the label cluster. Each must get COUNT alerts of its own, which
+# keep the labels that a route may ask for.
 expect() {
-  local file=$work/Sekali$2.yml
+  local i file=$work/Sekali$2.yml firing="alertname=\"Sekali$2\", alertstate=\"firing\", severity=~\"${severity:-.*}\""
   tested[Sekali$2 $1]=yes
   [ -e "$file" ] || printf '%s\n' "rule_files: [Sekali$2.rules]" tests: >"$file"
   cat >>"$file" <<END
   - interval: 1m
     name: 'Sekali$2 on ${*:4}'
     promql_expr_test:
-      - expr: count(ALERTS{alertname="Sekali$2", alertstate="firing", severity=~"${severity:-.*}"}) or vector(0)
+      - expr: count(ALERTS{$firing}) or vector(0)
+        eval_time: $3m
+        exp_samples: [{labels: '{}', value: $((2 * $1))}]
+      - expr: count(ALERTS{$firing, job!="", namespace!="", cluster="one", team="money"}) or vector(0)
         eval_time: $3m
         exp_samples: [{labels: '{}', value: $1}]
     input_series:
 END
-  printf "      - {series: '%s', values: '%s'}\n" "${@:4}" >>"$file"
+  for ((i = 4; i < $#; i += 2)); do scraped "${@:i:2}"; done >>"$file"
 }
+
+# scraped SERIES VALUES: prints the series for both clusters, with those labels of a target that it lacks.
+scraped() {
+  local labels= cluster
+  [[ $1 != *{* ]] || { labels=${1#*{}; labels=${labels%\}},; }
+  [[ $labels == *job=* ]] || labels+='job="nodes",'
+  [[ $labels == *namespace=* ]] || labels+='namespace="pay",'
+
+  for cluster in one two; do
+    echo "      - {series: '${1%%{*}{${labels}team=\"money\",cluster=\"$cluster\"}', values: '$2'}"
+  done
+}
+
 fires() { expect 1 "$@"; }
 quiet() { expect 0 "$@"; }
 
@@ -48,9 +67,28 @@ event() {
   quiet "$1" 72 "$2" 1x72 "$start{instance=\"b\"}" '0x70 4200x1' # another node restarted
 }
 
-lasting Down 2 'up{job="sekali"}' 1 0
-fires Down 30 'up{job="pods"}' '1 0x30' 'sekali_topics{job="pods"}' '3 stale'
-quiet Down 30 'up{job="other"}' 0x30 'sekali_topics{job="pods"}' 3x30
+# down ALERT JOB METRIC: fires once for a program that fails its scrapes or has vanished, under any job name.
+down() {
+  local old='instance="a",pod="p"' new='instance="b",pod="p"' peer='instance="c",pod="q"'
+  local gone=("up{$old}" '1 stale' "$3{$old}" '0 stale') healthy=("up{$peer}" 1x30 "$3{$peer}" 0x30)
+  lasting "$1" 2 "up{job=\"$2\"}" 1 0
+  fires "$1" 30 "up{$old}" '1 0x30' "$3{$old}" '0 stale'
+  quiet "$1" 30 'up{job="other"}' 0x30 "$3" 0x30
+
+  quiet "$1" 2 "${gone[@]}"
+  fires "$1" 3 "${gone[@]}"
+  fires "$1" 1430 "${gone[@]}" "up{$peer}" '1 stale' "$3{$peer}" '0 stale'
+  fires "$1" 30 "${gone[@]}" 'up{instance="a",pod="another-program"}' '_ 1x30' # which has taken the address
+  fires "$1" 30 "${gone[@]}" "$3{$old,namespace=\"test\"}" 0x30
+
+  # The pod returns at a new address.
+  quiet "$1" 30 "${gone[@]}" "up{$new}" '_ 1x30' "$3{$new}" '_ 0x30'
+  fires "$1" 30 "${gone[@]}" "up{$new}" '_ 0x30'
+  fires "$1" 30 "${gone[@]}" "up{$new}" '_ 0x30' "${healthy[@]}"
+  quiet "$1" 30 "${healthy[@]}" 'up{instance="c:9092",pod="q"}' 0x30 # another port of a healthy pod
+}
+
+down Down sekali sekali_topics
 expiry=sekali_tls_certificate_expiry_timestamp_seconds day=86400
 lasting CertificateExpiresSoon 0 $expiry $((21 * day)) $((21 * day - 1))
 lasting CertificateExpires 0 $expiry $((3 * day)) $((3 * day - 1))
@@ -69,7 +107,8 @@ quiet BackupIsOld 3000 $backup 0x3000 # none was ever taken
 quiet BackupIsOld 2800 $backup '0 60x2800'
 fires BackupIsOld 3000 $backup '0 60x3000'
 fires BackupIsOld 3000 $backup '0 60x10 0x2990' # the node has restarted
-quiet BackupIsOld 3000 "$backup{instance=\"a\"}" '0 60x3000' "$backup{instance=\"b\"}" '0x1500 90000x1500'
+quiet BackupIsOld 3000 "$backup{zone=\"1\"}" '0 60x3000' "$backup{zone=\"2\"}" '0x1500 90000x1500'
+fires BackupIsOld 3000 $backup '0 60x3000' "$backup{namespace=\"test\"}" '0x1500 90000x1500'
 lasting FlushSlow 11 'sekali_fsync_seconds_bucket{le="0.5"}' 0+995 0+980 \
   'sekali_fsync_seconds_bucket{le="1"}' 0+1000x11 'sekali_fsync_seconds_bucket{le="+Inf"}' 0+1000x11
 lasting ReadingPaused 5 sekali_in_flight_bytes 1e8 268435456
@@ -127,6 +166,7 @@ quiet GroupFallsBehind 24 "${replay[@]}"
 fires GroupFallsBehind 26 "${replay[@]}"
 quiet GroupFallsBehind 19 "$age" 7200-30x21
 fires GroupFallsBehind 21 "$age" 7200-30x21
+fires GroupFallsBehind 24 "${replay[@]}" 'sekali_group_oldest_age_seconds{group="g",namespace="test"}' 7200x24
 fires GroupFallsBehind 7 "$age" '90000-600x5 87060+60x1'
 fires GroupFallsBehind 5 "$age" 90000-600x5 "$used" 0.3+0.01x5
 
@@ -137,6 +177,8 @@ quiet GroupFallsBehind 4 "$loop" 0x5 "$age" 0x5
 quiet GroupFallsBehind 5 "$loop" 0+60x5 "$age" 30+60x5
 quiet GroupFallsBehind 5 'sekali_group_stalled_seconds{cause="unknown",group="g"}' 0x5 "$age" 0x5
 fires GroupFallsBehind 5 "$loop" 0x5
+fires GroupFallsBehind 5 'sekali_group_stalled_seconds{cause="rejected",group="g"}' 0x5
+quiet GroupFallsBehind 5 "$loop" 0+60x5 "$due" 30+60x5
 fires GroupFallsBehind 5 'sekali_group_stalled_seconds{cause="beyond_end",group="g"}' 0x5
 
 # A worker catches up and stops again.
@@ -191,6 +233,7 @@ b='job="sekali",instance="b"'
 fires ClusterNodeDown 9 "${stopped[@]}" "sekali_cluster_nodes{$b}" 5x9 "sekali_cluster_nodes_live{$b}" 3x9
 
 # The same where each target has labels of its own. Another cluster's stopped node, or another program's, explains nothing.
+# Each zone that reports the fenced node has an alert.
 a='job="pods",namespace="pay",instance="a",zone="1"' b='job="pods",namespace="pay",instance="b",zone="2"'
 fenced=("sekali_cluster_nodes{$a}" 3x9 "sekali_cluster_nodes_live{$a}" 2x9)
 fenced+=("sekali_cluster_nodes{$b}" 3x9 "sekali_cluster_nodes_live{$b}" 2x9)
@@ -198,11 +241,11 @@ c='job="pods",namespace="pay",instance="c",zone="3"' d='job="pods",namespace="te
 stopped=("${fenced[@]}" "up{$c}" '1 0x8' "sekali_topics{$c}" '3 stale')
 fires Down 9 "${stopped[@]}"
 quiet ClusterNodeDown 9 "${stopped[@]}"
-fires ClusterNodeDown 9 "${fenced[@]}" "up{$c}" 1x9 "sekali_topics{$c}" 3x9
-fires ClusterNodeDown 9 "${fenced[@]}" "up{$d}" '1 0x8' "sekali_topics{$d}" '3 stale'
-fires ClusterNodeDown 9 "${fenced[@]}" "up{$c}" 0x9
+expect 2 ClusterNodeDown 9 "${fenced[@]}" "up{$c}" 1x9 "sekali_topics{$c}" 3x9
+expect 2 ClusterNodeDown 9 "${fenced[@]}" "up{$d}" '1 0x8' "sekali_topics{$d}" '3 stale'
+expect 2 ClusterNodeDown 9 "${fenced[@]}" "up{$c}" 0x9
 e='job="pods",namespace="pay",instance="e",site="other"'
-fires ClusterNodeDown 9 "${stopped[@]}" "sekali_cluster_nodes{$e}" 3x9 "sekali_cluster_nodes_live{$e}" 2x9
+expect 3 ClusterNodeDown 9 "${stopped[@]}" "sekali_cluster_nodes{$e}" 3x9 "sekali_cluster_nodes_live{$e}" 2x9
 
 event DiskDamagedRecords sekali_heal_ranges_found_total
 lasting ReplicaStaysDamaged 5 sekali_heal_damaged_replicas 0 1
@@ -212,8 +255,8 @@ quiet EtcdElectsOften 40 sekali_etcd_leader_changes_total '1x30 4x9'
 lasting EtcdFillsUp 5 sekali_etcd_bytes 80 81 sekali_etcd_quota_bytes 100x5
 lasting EtcdAlarm 0 sekali_etcd_alarms 0 1
 
-lasting MirrorDown 2 'up{job="sekali-mirror"}' 1 0
-lasting MirrorDown 2 'up{job="other"}' 1 0 'sekali_mirror_problems{job="other"}' 0
+down MirrorDown sekali-mirror sekali_mirror_problems
+fires MirrorDown 30 'sekali_mirror_problems{mirror="east"}' '0 stale' 'sekali_mirror_problems{mirror="west"}' 0x30
 lasting MirrorCutIsOld 1 sekali_mirror_cut_age_seconds 60 61
 lasting MirrorTopicFailed 0 sekali_mirror_failed_topics 0 1
 lasting MirrorCannotTakeOver 15 sekali_mirror_problems 0 1
@@ -244,9 +287,9 @@ no_backup=('sekali_tier_backup_timestamp_seconds{instance="a"}' 0x60 sekali_tier
 fires TierBackupIsOld 60 "${no_backup[@]}" sekali_tier_backup_interval_seconds 600x60
 quiet TierBackupIsOld 60 "${no_backup[@]}" sekali_tier_backup_interval_seconds 0x60
 quiet TierBackupIsOld 60 "${no_backup[@]}" sekali_tier_backup_interval_seconds 600x60 \
-  'sekali_tier_backup_timestamp_seconds{instance="b"}' 0+60x60
+  'sekali_tier_backup_timestamp_seconds{instance="b",zone="2"}' 0+60x60
 fires TierBackupIsOld 60 "${no_backup[@]}" sekali_tier_backup_interval_seconds 600x60 \
-  'sekali_tier_backup_timestamp_seconds{instance="b",site="other"}' 0+60x60
+  'sekali_tier_backup_timestamp_seconds{instance="b",namespace="test"}' 0+60x60
 
 promtool check rules docs/alerts.yml
 # promtool evaluates all the rules that it is given in every test, so each gets files of its own.

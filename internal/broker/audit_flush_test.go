@@ -32,3 +32,20 @@ func TestAnAcknowledgedChangeHasItsAuditLine(t *testing.T) {
 		t.Errorf("the commit has no line in\n%s", text[len(text)-min(len(text), 2000):])
 	}
 }
+
+// The file is read while the node runs, as a crash would leave it.
+func TestEachResetOfAGroupHasItsAuditLineBeforeItsResponse(t *testing.T) {
+	n := start(t, withAudit(t))
+	n.coordinate()
+	n.topic("t1", 1, nil)
+	c := n.dial()
+
+	for _, offset := range []int64{7, 0, 5} {
+		eventually(t, "the commit", func() bool { return commitCode(t, c, commitRequest(9, "g", [16]byte{}, offset)) == 0 })
+
+		want := fmt.Sprintf(`"OffsetCommit" "success" "latest":{"0":%d}`, offset)
+		if text := read(t, n.cfg.AuditFile()); !hasAuditLine(text, want) {
+			t.Errorf("no line with %s in\n%s", want, text)
+		}
+	}
+}

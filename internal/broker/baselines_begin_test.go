@@ -40,12 +40,16 @@ func TestAConsumerAtLatestGetsWhatArrivesWhileItJoins(t *testing.T) {
 		r.add(0, 0, 0)
 
 		wantBegins(r.node, "g", "t", -1)
-		if first, second := asksFor(r.node, front.Latest), asksFor(r.node, front.Latest); first != 2 || second != 5 {
-			t.Fatalf("it is told the end %d and then %d, want 2 and 5", first, second)
+		if first, second := asksFor(r.node, front.Latest), asksFor(r.node, front.Latest); first != 2 || second != 2 {
+			t.Fatalf("it is told the end %d and then %d, want 2 both times", first, second)
+		}
+
+		fetchesFrom(r.node, 2)
+		if end := asksFor(r.node, front.Latest); end != 5 {
+			t.Fatalf("once it has begun, it is told the end %d, want 5", end)
 		}
 
 		// The group keeps that place, however long it is away.
-		fetchesFrom(r.node, 2)
 		time.Sleep(2 * time.Second)
 		r.subscribe("g", -1)
 		time.Sleep(10 * time.Minute)

@@ -2,6 +2,8 @@ package broker
 
 import (
 	"errors"
+	"os"
+	"slices"
 	"sync"
 	"testing"
 
@@ -10,6 +12,7 @@ import (
 	"sekali/internal/front"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
+	"sekali/internal/wire/errcodes"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,6 +42,24 @@ func startFreezableTrio(t *testing.T, start func(*testing.T, func(*Config)) *tri
 // sendWaiting sends a request to node 1 on a connection of its own, and does not wait for the response.
 func (c *trio) sendWaiting(req kmsg.Request) *rawclient.Client { return begin(c.node(1), req) }
 
+// wantClosedOrRedirected awaits the end of a connection. If the node gives up its role first, a request that is not
+// stuck in the disk gets an error that has the same effect.
+func wantClosedOrRedirected(t *testing.T, conn *rawclient.Client, req kmsg.Request) {
+	t.Helper()
+	resp, err := conn.Receive(req)
+	if err != nil {
+		if errors.Is(err, os.ErrDeadlineExceeded) || !conn.Closed(rawclient.Wait) {
+			t.Fatalf("a connection whose %T waits for the disk is not closed: %v", req, err)
+		}
+		return
+	}
+
+	away := []int16{kerr.NotLeaderForPartition.Code, kerr.NotCoordinator.Code, kerr.CoordinatorNotAvailable.Code}
+	if found := errcodes.Find(req, resp); len(found) != 1 || !slices.Contains(away, found[0].Code) {
+		t.Fatalf("a client that waits for the disk is not sent away: %+v", resp)
+	}
+}
+
 func TestNodeWhoseDiskHangsSendsEveryClientAway(t *testing.T) {
 	t.Parallel()
 	onRealClock(t, "the write that hangs holds its log's mutex")
@@ -58,10 +79,11 @@ func TestNodeWhoseDiskHangsSendsEveryClientAway(t *testing.T) {
 		Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)}}}
 	idle := c.node(1).dial()
 	freeze()
-	for _, conn := range []*rawclient.Client{c.sendWaiting(write), c.sendWaiting(begin), c.sendWaiting(commit)} {
-		if !conn.Closed(rawclient.Wait) {
-			t.Fatal("a connection that waits for the disk is not closed")
-		}
+	waiting := map[kmsg.Request]*rawclient.Client{
+		write: c.sendWaiting(write), begin: c.sendWaiting(begin), commit: c.sendWaiting(commit),
+	}
+	for req, conn := range waiting {
+		wantClosedOrRedirected(t, conn, req)
 	}
 
 	wantError(t, "a new write", produced(t, idle, write).ErrorCode, kerr.NotLeaderForPartition)

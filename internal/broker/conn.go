@@ -98,6 +98,7 @@ type conn struct {
 	front      atomic.Bool                   // likewise: it is this program's own client
 	offer      atomic.Int32                  // a telemetry.Offer, likewise
 	quota      atomic.Pointer[quota.Session] // nil until a request meets a quota
+	quotaTxnID atomic.Pointer[string]        // of the latest Produce under a quota; may be nil
 
 	// For the sweeper, monotonic; 0: none.
 	active, frameEnds, writeEnds atomic.Int64

@@ -51,6 +51,7 @@ func (r *connRequest) Respond(resp kmsg.Response) {
 }
 
 func (r *connRequest) send(resp kmsg.Response) {
+	r.noteErrors(resp)
 	r.slot.msg, r.slot.hangup = resp, resp == nil
 	r.conn.complete(r.slot)
 	r.conn.signal()

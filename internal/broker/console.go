@@ -78,6 +78,12 @@ func (s *Server) newConsole() *console.Console {
 			t := s.store.Catalog().ByName[name] // nil if only its leader knows it yet
 			return strings.HasPrefix(name, owner.JournalPrefix) && (t == nil || t.Config.Mirror != "")
 		},
+		TopicID: func(name string) string {
+			if t := s.store.Catalog().ByName[name]; t != nil {
+				return t.ID.String()
+			}
+			return ""
+		},
 		Queues: consoleQueues{s.front.As(front.Owner), s.clk},
 		Search: func(who auth.Principal) search.Config {
 			as := s.front.As(front.Identity{Principal: who.Name, Host: who.Host})

@@ -119,7 +119,7 @@ func secretRecord() *kmsg.ProduceRequest {
 
 func TestProducersAreCounted(t *testing.T) {
 	n := start(t, withSettings(t, "sekali.admin", "127.0.0.1:0", "sekali.metrics.clients.max", "1"))
-	n.page("producers").has("No producer in the last 15 minutes")
+	n.page("producers").has("No producer since the node started")
 	n.topic("t", 1, dedupFor(100))
 	c := n.dial()
 	sendIDs(t, c, 0, 5, 0, "a", "b", "c")

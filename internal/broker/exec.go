@@ -124,6 +124,7 @@ func (c *conn) execute(p *pending) {
 			c.s.audit.Flush()
 			p.quota.Resume()
 		}
+		onConn.noteErrors(resp)
 		p.slot.msg, p.slot.hangup = resp, resp == nil || c.s.topology.SendsAway(resp)
 		c.complete(p.slot)
 		c.slots.flush()

@@ -336,7 +336,10 @@ func (f *fetch) add(i int) {
 		if !f.committed && len(p.read.Aborted) > 0 {
 			f.postAborted(p, w.Partition)
 		}
-	} else if f.c.s.clustered {
+	} else {
+		f.noteError(p, w)
+	}
+	if p.code != 0 && f.c.s.clustered {
 		h := hints{f.answer.Nodes}
 		a.Leader = h.leader(f.c, p.topic, w.Partition, p.code)
 		a.Preferred = p.sendBack(w, f)

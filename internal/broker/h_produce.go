@@ -39,6 +39,7 @@ type produce struct {
 	c       *conn
 	slot    *slot
 	meter   *telemetry.Meter
+	txnID   string // the request's pointer would keep its records in memory
 	version int16
 	acks    int16
 	failed  bool  // some partition was refused; executor only
@@ -78,6 +79,7 @@ type part struct {
 	out       plog.AppendOut
 	leader    *replica.Leader // on a cluster node
 	first     *firstbatch.Pending
+	topic     *kmsg.ProduceResponseTopic
 	answer    *kmsg.ProduceResponseTopicPartition
 
 	// For the notices; the executor sets them.
@@ -163,7 +165,11 @@ func (s *Server) appendParts(p *produce, req *kmsg.ProduceRequest) {
 func newProduce(c *conn, sl *slot, req *kmsg.ProduceRequest) *produce {
 	p := &produce{c: c, slot: sl, meter: c.meterFor(sl.hdr.ClientID), version: req.Version, acks: req.Acks}
 	p.ends = sl.read + time.Duration(max(req.TimeoutMillis, 0))*time.Millisecond
-	p.resp.Version = req.Version
+	p.resp.Version, p.txnID = req.Version, api.OrEmpty(req.TransactionID)
+	if sl.quota != nil {
+		c.noteTxnID(p.txnID)
+	}
+
 	n := 0
 	for i := range req.Topics {
 		n += len(req.Topics[i].Partitions)
@@ -185,7 +191,8 @@ func newProduce(c *conn, sl *slot, req *kmsg.ProduceRequest) *produce {
 			Topic: t.Topic, TopicID: t.TopicID, Partitions: answers[at:end:end]}
 		for j := range t.Partitions {
 			q := &p.parts[at+j]
-			q.p, q.ids, q.answer = p, req.Version >= 13, &answers[at+j]
+			q.p, q.ids = p, req.Version >= 13
+			q.topic, q.answer = &p.resp.Topics[i], &answers[at+j]
 			q.tagged, q.verdict = t.Partitions[j].UnknownTags.Len() > 0, fronttag.Rejected
 			q.records = claimedRecords(t.Partitions[j].Records)
 			q.waits.Store(1)

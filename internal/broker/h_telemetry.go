@@ -37,8 +37,12 @@ func (c *conn) advertises(key int16) bool {
 	return c.offered() != telemetry.Hidden || !ofTelemetry
 }
 
+// client has no principal before the login.
 func (c *conn) client(id string) telemetry.Client {
-	who := c.Who()
+	who := c.ident.Load()
+	if who == nil {
+		return telemetry.Client{ID: id, Host: c.ip}
+	}
 	return telemetry.Client{Principal: who.Name, ID: id, Host: who.Host}
 }
 
@@ -108,6 +112,7 @@ func (q *part) countError(code int16) {
 	if code == kerr.DuplicateSequenceNumber.Code {
 		q.p.meter.DroppedBySequence(int(q.records))
 	} else {
-		q.p.meter.Rejected(int(q.records), code)
+		q.p.meter.Rejected(int(q.records))
+		q.noteError()
 	}
 }

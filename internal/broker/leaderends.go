@@ -109,6 +109,8 @@ func attachUnread(s *Server) {
 		Hold:    s.heldLists.Of,
 		Leaders: func() unread.Leaders { return &leaderEnds{s: s} },
 
+		Queues: s.engine.Groups().Queues().All, DescribeQueue: s.engine.Groups().Queues().Describe,
+
 		Transactions: func(ctx context.Context) *diagnosis.Transactions { return surveyTransactions(ctx, s) },
 	})
 	s.engine.Groups().KeepBaselines(s.unread.BaselineEnds)

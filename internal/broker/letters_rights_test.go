@@ -43,7 +43,14 @@ func TestDeadLettersGoOnlyWhereTheCallerCouldCopyThem(t *testing.T) {
 	change(share.DeadTopicSetting, "dlq.mine", nil)
 }
 
+// A dead letter without a copy still has the worker's reason, which may quote the record.
 func TestOnlyAWriterOfTheDeadLetterTopicAddsATopicToAQueue(t *testing.T) {
+	for _, copies := range []string{"true", "false"} {
+		t.Run("copies="+copies, func(t *testing.T) { onlyAWriterAddsATopic(t, copies) })
+	}
+}
+
+func onlyAWriterAddsATopic(t *testing.T, copies string) {
 	s := startSecure(t, nil)
 	ctx, owner := frontContext(t), s.Front().As(front.Owner)
 	s.coordinate()
@@ -52,7 +59,7 @@ func TestOnlyAWriterOfTheDeadLetterTopicAddsATopicToAQueue(t *testing.T) {
 	s.allow("alice", auth.Read, auth.Topic, "mails")
 	frontWant(t, "append", frontAppend(ctx, owner, "cards", make([]front.Record, 2)), nil)
 	for _, queue := range []string{"q", "own"} {
-		settings := map[string]string{share.DeadTopicSetting: "dlq.q", feature.DeadCopySetting: "true"}
+		settings := map[string]string{share.DeadTopicSetting: "dlq.q", feature.DeadCopySetting: copies}
 		if queue == "own" {
 			settings[share.TopicSetting] = "mails"
 		}

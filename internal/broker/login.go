@@ -238,6 +238,7 @@ func (c *conn) endIfRevoked() {
 // lastAnswer closes the connection behind the answer, which leaves after a while: who guesses has to wait.
 func (r *connRequest) lastAnswer(resp kmsg.Response, after time.Duration) kmsg.Response {
 	r.Deferred = true
+	r.noteErrors(resp)
 	c, s := r.conn, r.slot
 	answer := func() {
 		s.msg, s.hangup = resp, true

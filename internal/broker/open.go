@@ -209,6 +209,7 @@ func (s *Server) storeOpened(st *store.Store) error {
 
 func (s *Server) afterTick() {
 	s.openAges.Look()
+	s.postRejections()
 	s.notices.Tick()
 	s.storeSettings()
 }

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"sekali/batch"
-	"sekali/internal/clock"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
 	"sekali/internal/testkit"
@@ -513,9 +512,8 @@ func TestManyPartitions(t *testing.T) {
 
 // TestOneAnswerPerPart: when a flush and a timeout meet, one of them answers, and the answer is complete once.
 func TestOneAnswerPerPart(t *testing.T) {
-	c := &conn{s: &Server{metrics: newMetrics(), clk: clock.NewSim(0)}, wake: make(chan struct{}, 1)}
+	c := &conn{s: start(t, nil).Server, wake: make(chan struct{}, 1)}
 	c.ident.Store(&identity{})
-	c.s.openTelemetry()
 	req := rawclient.Produce(9, "t", 0, nil)
 	for range 3 {
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, req.Topics[0].Partitions[0])

@@ -80,6 +80,7 @@ type classicMember struct {
 	n          *node
 	id         string
 	generation int32
+	assignment []byte // which it gives itself
 }
 
 func (m *classicMember) join() {
@@ -93,7 +94,8 @@ func (m *classicMember) join() {
 	m.id, m.generation = joined.MemberID, joined.Generation
 
 	synced := call[*kmsg.SyncGroupResponse](t, m.n.dial(),
-		&kmsg.SyncGroupRequest{Group: "g", MemberID: m.id, Generation: m.generation})
+		&kmsg.SyncGroupRequest{Group: "g", MemberID: m.id, Generation: m.generation,
+			GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: m.id, MemberAssignment: m.assignment}}})
 	if joined.ErrorCode != 0 || synced.ErrorCode != 0 {
 		t.Fatalf("the join got %d, and the sync %d", joined.ErrorCode, synced.ErrorCode)
 	}
@@ -149,6 +151,51 @@ func TestARunningClassicGroupReadsAllOfARecreatedTopic(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAGenerationFromStaleMetadataReadsAllOfARecreatedTopic(t *testing.T) {
+	stale := kmsg.ConsumerMemberAssignment{
+		Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "t", Partitions: []int32{0}}}}
+
+	for name, isRunning := range map[string]bool{"a new group": false, "a running group": true} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				r := startBehind(t)
+				r.coordinate()
+				m := classicMember{n: r.node, assignment: stale.AppendTo(nil)}
+				if isRunning {
+					m.join()
+				}
+
+				r.deleteTopic("t")
+				m.join()
+				m.wantHeartbeat(0)
+
+				// The member has found no offset, and so goes to the end of the new topic.
+				fillNew(r.node, "t")
+				wantCommitInT(r.node, m.id, m.generation, kerr.IllegalGeneration.Code)
+				m.wantHeartbeat(kerr.RebalanceInProgress.Code)
+
+				m.join()
+				wantBegins(r.node, "g", "t", 0)
+				wantCommitInT(r.node, m.id, m.generation, 0)
+			})
+		})
+	}
+}
+
+func TestAGenerationThatKnowsItsTopicIsMissingOutlastsTheCreation(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startBehind(t)
+		r.coordinate()
+		r.deleteTopic("t")
+		m := classicMember{n: r.node, assignment: new(kmsg.ConsumerMemberAssignment).AppendTo(nil)}
+		m.join()
+
+		fillNew(r.node, "t")
+		m.wantHeartbeat(0)
+		wantBegins(r.node, "g", "t", 0)
+	})
 }
 
 func TestAMemberOfTheConsumerProtocolCannotCommitItsPositionInADeletedTopic(t *testing.T) {

@@ -44,11 +44,11 @@ func TestSearchTellsTheStateOfEachHit(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	onNodeAndTrio(t, func(t *testing.T, ctx context.Context, c front.Caller, link *lossyLink) {
-		want := func(terms search.Terms, states string, indexed bool) {
+		want := func(terms search.Terms, states string) {
 			t.Helper()
 			eventually(t, fmt.Sprint(terms, " to find ", states), func() bool { // markers may follow the response
 				got, status := searchStates(t, c, terms)
-				return got == states && status.Complete && status.Indexed == indexed
+				return got == states && status.Complete
 			})
 		}
 		write := func(id string, then func(*front.Tx) error) error {
@@ -66,17 +66,17 @@ func TestSearchTellsTheStateOfEachHit(t *testing.T) {
 				return errors.Join(txAppend(ctx, "t", large)(tx), txAppend(ctx, "t", large)(tx), abort)
 			}), abort)
 			frontWant(t, "done", write("done", txAppend(ctx, "t", "other")), nil)
-			want(search.Terms{Key: "pay"}, "open aborted committed", false)
-			want(search.Terms{ID: "outer"}, "open", true)
-			want(search.Terms{ID: "done"}, "committed", true)
+			want(search.Terms{Key: "pay"}, "open aborted committed")
+			want(search.Terms{ID: "outer"}, "open")
+			want(search.Terms{ID: "done"}, "committed")
 			return nil
 		}), nil)
 		frontWant(t, "duplicate", frontAppend(ctx, c, "t", idRecords("first")), nil)
 		link.lose(kmsg.Fetch, 3, func() {})
-		want(search.Terms{Key: "pay"}, "committed aborted committed", false)
-		want(search.Terms{ID: "first"}, "none", true)
-		want(search.Terms{ID: "undone"}, "aborted", false)
-		want(search.Terms{ID: "never"}, "", false)
+		want(search.Terms{Key: "pay"}, "committed aborted committed")
+		want(search.Terms{ID: "first"}, "none")
+		want(search.Terms{ID: "undone"}, "aborted")
+		want(search.Terms{ID: "never"}, "")
 	})
 }
 
@@ -85,7 +85,7 @@ func TestSearchOverHTTP(t *testing.T) {
 	n, w := startWeb(t)
 	n.topic("t", 1, hourWindow)
 	w.want(200, "", produceT, `{"records": [{"id": "a", "value": "one"}, {"value": "two"}, {"value": "two"}]}`)
-	w.want(200, `"transaction":"none"}],"hits":1,"searched":1,`, searchT+"?id=a", "")
+	w.want(200, `"transaction":"none"}],"hits":1,"searched":3,`, searchT+"?id=a", "")
 	w.want(200, `"hits":0,"searched":3,"total":3,"done":true,"complete":true`, searchT+"?until=-1h", "")
 	cursor := "&cursor=" + w.want(200, `"done":false`, searchT+"?text=tw&limit=1", "").field("cursor")
 	w.want(200, `"hits":2,"searched":3`, searchT+"?text=tw"+cursor, "")

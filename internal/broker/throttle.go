@@ -87,6 +87,7 @@ func (c *conn) throttle(h wire.Head) (*quota.Session, error) {
 	if q == nil {
 		// Connections in memory are shared and have deadlines, so an HTTP caller waits before a call, not within it.
 		q = c.s.limiter.NewSession(c.lis.inProcess)
+		q.Throttled = c.noteThrottle
 		c.quota.Store(q)
 		context.AfterFunc(c.ctx, q.Close)
 	}

@@ -33,6 +33,8 @@ type trio struct {
 	log    transcript
 	addrs  sync.Map // from the advertised address of a running node to its listener, which changes at a restart
 
+	beforeStart func(*Server) // may be nil
+
 	// By node id.
 	disks [6]vfs.FS
 	gates [6]*metaGate
@@ -92,7 +94,11 @@ func (c *trio) delayLinks() {
 // startTrio returns when all three nodes see each other live.
 func startTrio(t *testing.T, change func(*Config)) *trio {
 	t.Helper()
-	c := newTrio(t, change)
+	return newTrio(t, change).startThree()
+}
+
+func (c *trio) startThree() *trio {
+	c.t.Helper()
 	for id := int32(1); id <= 3; id++ {
 		c.start(id)
 	}
@@ -137,6 +143,10 @@ func (c *trio) start(id int32) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+	if c.beforeStart != nil {
+		c.beforeStart(s)
+	}
+
 	n := &node{Server: s, t: c.t, addr: s.Addrs()[0].String(), ended: s.Start()}
 	c.nodes[id] = n
 	c.addrs.Store(advertised(id), n.addr)

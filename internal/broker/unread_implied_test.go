@@ -218,7 +218,7 @@ func TestATopicThatTheGroupHasLeftHasNoLosses(t *testing.T) {
 		r.subscribe("moves", 0, "t")
 		r.trimPay(0, 2)
 		wantGauge(r.node, "sekali_group_lag", "moves", 1, 1)
-		r.page("group?id=moves").has("Lag 3 in")
+		r.page("group?id=moves").has("Lag 1 in")
 
 		time.Sleep(30 * time.Second)
 		if !r.said.has(`no member of a group subscribes" group=moves offsets=2`) {

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sekali/internal/access/auth"
 	"sekali/internal/clock"
 	"sekali/internal/front"
 	frontstate "sekali/internal/front/state"
@@ -26,6 +28,7 @@ import (
 type plant struct {
 	cause      diagnosis.Cause // empty: the program is healthy
 	names      string          // what the diagnosis must mention
+	anyCause   bool            // names is a consequence, so it is mentioned beside another cause
 	unknowable bool            // no node can tell whether its records wait
 	protocols  []string
 	run        func(*situation)
@@ -186,15 +189,24 @@ type situation struct {
 	ctx      context.Context
 	programs *sync.WaitGroup
 	rng      *rand.Rand
+	node     *node
 	client   front.Caller
 	opts     []kgo.Opt
+	injected *sync.Map // from an injection to its code
 
 	id, protocol string
 	partitions   int32
 
-	mu       sync.Mutex
-	stored   map[front.Position]time.Time // the acknowledged and committed records
-	finished map[front.Position]bool
+	// Only the judge uses these.
+	ledgerRead int64
+	booked     map[front.Position]bool
+
+	mu         sync.Mutex
+	stored     map[front.Position]time.Time // the acknowledged and committed records
+	finished   map[front.Position]bool
+	progressed time.Time // when a record was last finished for the first time
+	mend       func()    // removes the planted cause; nil: the judge leaves it
+	startsAnew bool      // the worker meets the cause only when it starts
 }
 
 func (s *situation) String() string { return fmt.Sprintf("%s (%s)", s.id, s.protocol) }
@@ -248,7 +260,9 @@ func (s *situation) note(results []front.Result, err error) {
 func (s *situation) finish(at front.Position) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.finished[at] = true
+	if !s.finished[at] {
+		s.finished[at], s.progressed = true, time.Now()
+	}
 }
 
 // transact writes records in a transaction, which commits if outcome is nil.
@@ -294,7 +308,8 @@ func (s *situation) leaveOpen(fill func(*front.Tx) error) {
 type program struct {
 	topic        string        // empty: that of the situation
 	badTakes     time.Duration // before the crash
-	transacts    bool
+	lives        time.Duration // until it exits; 0: for ever
+	transacts    bool          // it books each record in the other topic, which is its ledger
 	neverCommits bool
 	opts         []kgo.Opt
 }
@@ -314,7 +329,9 @@ func (s *situation) start(p program) (stop func()) {
 	s.programs.Go(func() {
 		defer close(ended)
 		for ctx.Err() == nil {
-			run(ctx, p)
+			life, end := context.WithTimeout(ctx, cmp.Or(p.lives, time.Hour))
+			run(life, p)
+			end()
 			clock.SleepUnless(clock.Real(), 3*time.Second, ctx.Done())
 		}
 	})
@@ -326,16 +343,23 @@ func (s *situation) start(p program) (stop func()) {
 }
 
 func (s *situation) process(ctx context.Context, p program) {
-	work := func(ctx context.Context, _ *front.Tx, _ *frontstate.Change, records []front.Stored) error {
+	work := func(ctx context.Context, tx *front.Tx, _ *frontstate.Change, records []front.Stored) error {
 		if string(records[0].Value) == "bad" {
 			clock.SleepUnless(clock.Real(), p.badTakes, ctx.Done())
 			return errors.New("a bad record")
 		}
-		s.finish(records[0].At)
-		return nil
+		if !p.transacts {
+			s.finish(records[0].At)
+			return nil
+		}
+
+		value, date := entryFor(records[0].At)
+		_, err := tx.Append(ctx, s.otherTopic(), []front.Record{{Value: value, Time: date}}, front.AppendOptions{})
+		return err
 	}
 
-	_ = frontworker.Run(ctx, frontworker.Config{Caller: s.client, Group: s.id, Topic: p.topic, MaxRecords: 1,
+	caller := s.node.Front().As(front.Identity{Principal: auth.UserPrefix + s.id, Host: "10.0.0.1"})
+	_ = frontworker.Run(ctx, frontworker.Config{Caller: caller, Group: s.id, Topic: p.topic, MaxRecords: 1,
 		Timeout: 10 * time.Second, Process: work, Log: slog.New(slog.DiscardHandler), Clock: clock.Real()})
 }
 
@@ -380,15 +404,23 @@ func (s *situation) consume(ctx context.Context, p program) {
 
 func (s *situation) consumeInTransactions(ctx context.Context, p program, opts []kgo.Opt) {
 	session, err := kgo.NewGroupTransactSession(append(opts, kgo.TransactionalID(s.id+"-worker"),
-		kgo.TransactionTimeout(5*time.Second))...)
+		kgo.TransactionTimeout(5*time.Second), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
 	if s.check(err); err != nil {
 		return
 	}
 	defer session.Close()
 
 	for ctx.Err() == nil {
-		for _, r := range session.PollRecords(ctx, 1).Records() {
-			if session.Begin() != nil || session.ProduceSync(ctx, &kgo.Record{Topic: s.otherTopic()}).FirstErr() != nil {
+		polled := session.PollRecords(ctx, 1)
+		if polled.Err() != nil { // a poll that fails at once would keep the clock still
+			clock.SleepUnless(clock.Real(), time.Second, ctx.Done())
+		}
+
+		for _, r := range polled.Records() {
+			at, entry := front.Position{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset}, &kgo.Record{}
+			entry.Topic = s.otherTopic()
+			entry.Value, entry.Timestamp = entryFor(at)
+			if session.Begin() != nil || session.ProduceSync(ctx, entry).FirstErr() != nil {
 				return
 			}
 			if string(r.Value) == "bad" {
@@ -397,7 +429,7 @@ func (s *situation) consumeInTransactions(ctx context.Context, p program, opts [
 			if committed, _ := session.End(ctx, kgo.TryCommit); !committed {
 				return
 			}
-			s.finish(front.Position{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset})
+			s.finish(at)
 		}
 	}
 }

@@ -29,6 +29,7 @@ func (s *Server) newAPI() *webapi.API {
 		Warn: s.complaints.Warn, MaySomewhere: s.authorizer.MaySomewhere,
 		HasIDRuns: func() bool { return cluster.LevelOf(s.core.View()) >= feature.Named(feature.IDRuns).Level },
 		NoID:      s.postNoID,
+		Rejected:  s.clients.Note,
 		Release:   func(n int64) { s.budget.release(&charge{n: n}) },
 		May: func(by audit.Actor, op auth.Operation, kind auth.ResourceType, name string) bool {
 			if s.authorizer.May(auth.Principal{Name: by.Principal, Host: by.Host}, op, kind, name) {

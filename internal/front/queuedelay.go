@@ -18,7 +18,7 @@ type Verdict struct {
 }
 
 func (v Verdict) remark() fronttag.Remark {
-	r := fronttag.Remark{Reason: strings.ToValidUTF8(v.Reason[:min(len(v.Reason), share.ReasonMax)], "")}
+	r := fronttag.Remark{Reason: fitReason(v.Reason)}
 	r.HasDelay = v.Delay != nil
 	if r.HasDelay {
 		r.DelayMs = v.Delay.Milliseconds()
@@ -27,6 +27,17 @@ func (v Verdict) remark() fronttag.Remark {
 		}
 	}
 	return r
+}
+
+// fitReason leaves out the middle of a reason that is too long for a queue. Java puts an error before its stack trace,
+// and Python after it.
+func fitReason(reason string) string {
+	const gap = " [...] "
+	if len(reason) > share.ReasonMax {
+		half := (share.ReasonMax - len(gap)) / 2
+		reason = reason[:half] + gap + reason[len(reason)-half:]
+	}
+	return strings.ToValidUTF8(reason, "")
 }
 
 // NotBefore returns the header that keeps queues from delivering a record before t.

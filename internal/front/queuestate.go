@@ -47,6 +47,7 @@ func (c Caller) QueueProgress(ctx context.Context,
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Version: 1,
 		Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: queue}}}
 	fronttag.Mark(&req.UnknownTags)
+	fronttag.AskWhy(&req.UnknownTags)
 
 	err := c.c.retry(ctx, func() *Error {
 		return coordinate(ctx, c, groupKey(queue), req, func(resp *kmsg.DescribeShareGroupOffsetsResponse) *Error {

@@ -35,6 +35,7 @@ type ReadOptions struct {
 	Probe       bool     // only the position of the first record is wanted, so a node charges no quota
 	MemoryMax   int      // if above 0, the page ends before its Memory passes this; the first record may be larger
 	Whole       bool     // MaxBytes bounds only the response, and the page has all its records, whatever they take
+	OneFetch    bool     // a page may end early without a record, behind the offsets that one fetch has passed
 }
 
 // Page is records in order, and where to go on.
@@ -93,7 +94,7 @@ func (c Caller) Lend(ctx context.Context, from Position, o ReadOptions, to Borro
 		if r.offered > 0 {
 			return r.page, nil
 		}
-		if !passing && left() < time.Millisecond {
+		if o.OneFetch || !passing && left() < time.Millisecond {
 			return r.page, nil
 		}
 	}

@@ -82,7 +82,7 @@ func (s *shard) expireStep() {
 // nothing left. Other offsets stay, since the group would repeat or skip records without them; see evictIfCrowded.
 // A group with the hold stays even without offsets, because its age would end with it.
 func (s *shard) expire(g *group, flying map[string]bool) {
-	if g.holdsRetention() {
+	if g.holdsRetention() || g.awaitsFirstCommit() {
 		return
 	}
 
@@ -194,6 +194,22 @@ func (g *group) expiresSince(topic string, c *committed) (since int64, may bool)
 // inUse reports whether the group has a member, or a join or commit that is not finished.
 func (g *group) inUse() bool {
 	return !g.empty() || g.making > 0 || len(g.offsets.staged) > 0 || g.offsets.busy() || g.s.flyingOf(g.id)
+}
+
+// awaitsFirstCommit reports whether a group without offsets has had a worker within the interval of the passes. If that
+// keeps crashing at its first record, only the group shows that records wait.
+func (g *group) awaitsFirstCommit() bool {
+	if len(g.offsets.live) > 0 {
+		return false
+	}
+
+	usedMs := g.offsets.stagedMs
+	if g.consumer != nil {
+		usedMs = max(usedMs, g.consumer.emptySince())
+	} else if g.classic.protocolType != "" {
+		usedMs = max(usedMs, g.classic.stateMs)
+	}
+	return usedMs > 0 && g.s.wall()-usedMs < g.s.m.cfg.RetainCheckMs
 }
 
 // idleMs is Info.IdleMs.

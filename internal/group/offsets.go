@@ -29,6 +29,8 @@ type offsetTable struct {
 	staged map[int64]map[tpKey]committed // by producer id: offsets of open transactions (I12)
 	flying int                           // appended commits that are not applied yet
 
+	stagedMs int64 // when a transaction last sent an offset
+
 	setOutside map[tpKey]bool // the live offsets that are known to have come from outside the group; see isReset
 
 	handovers map[tpKey]handover // the partitions in which transactions commit without a generation

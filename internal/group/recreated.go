@@ -2,8 +2,10 @@ package group
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Most clients keep their position when a topic is deleted and created again under its name. They would skip the first
@@ -25,6 +27,27 @@ func (c *classic) noteMissing() {
 		}
 		c.missedIn[topic] = c.generation
 	}
+}
+
+// noteAssignment follows the leader's assignment, which has a deleted topic if the leader's metadata is stale. A member
+// finds no offset there, and would begin the next topic of that name wherever its auto.offset.reset says.
+func (c *classic) noteAssignment() {
+	if slices.ContainsFunc(c.members, c.isAssignedMissing) {
+		c.noteMissing()
+	}
+}
+
+// isAssignedMissing reports whether a member's assignment has a topic that does not exist.
+func (c *classic) isAssignedMissing(m *member) bool {
+	var assigned kmsg.ConsumerMemberAssignment
+	if c.protocolType != typeConsumer || assigned.UnsafeReadFrom(m.assignment) != nil {
+		return false
+	}
+
+	return slices.ContainsFunc(assigned.Topics, func(t kmsg.ConsumerMemberAssignmentTopic) bool {
+		_, _, exists := c.g.s.m.topics.Lookup(t.Topic)
+		return !exists && len(t.Partitions) > 0
+	})
 }
 
 // missed reports whether a topic was missing during the present generation.

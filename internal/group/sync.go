@@ -105,6 +105,7 @@ func (c *classic) store(assignments map[string][]byte) {
 		for _, m := range c.members {
 			m.assignment = given[m.id]
 		}
+		c.noteAssignment()
 		for _, m := range c.members {
 			if m.sync != nil {
 				c.renew(m)

@@ -126,6 +126,7 @@ func (s *shard) addStaged(g *group, pid int64, k tpKey, c committed) {
 		}
 		s.open[pid][g.id] = true
 	}
+	g.offsets.stagedMs = c.timeMs
 	s.unstage(g, keys, k)
 	s.heldBytes += recordCost + offsetSize(g.id, k, c.metadata)
 	keys[k] = c // batches come in the order of their offsets: the later record of a producer id holds

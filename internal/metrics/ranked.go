@@ -19,10 +19,17 @@ type figure struct {
 	value float64
 }
 
-// showLargest makes series of the largest figures, and returns those. Of two with the same label it shows the first.
+// showLargest makes series of the largest figures.
 //
 // Each metric chooses its own: a stopped group on a quiet topic is among the oldest, and not among those that lag most.
-func showLargest(out series.Sink, desc *series.Desc, all []figure) (shown []figure) {
+func showLargest(out series.Sink, desc *series.Desc, all []figure) {
+	for _, f := range largest(all) {
+		out.Gauge(desc, f.value, labelText(f.id))
+	}
+}
+
+// largest returns as many figures as a metric shows. Of two with the same label it takes the first.
+func largest(all []figure) (chosen []figure) {
 	slices.SortFunc(all, func(a, b figure) int {
 		return cmp.Or(cmp.Compare(b.value, a.value), strings.Compare(a.id, b.id))
 	})
@@ -31,9 +38,8 @@ func showLargest(out series.Sink, desc *series.Desc, all []figure) (shown []figu
 	for _, f := range all[:min(len(all), groupSeriesMax)] {
 		if name := labelText(f.id); !seen[name] {
 			seen[name] = true
-			out.Gauge(desc, f.value, name)
-			shown = append(shown, f)
+			chosen = append(chosen, f)
 		}
 	}
-	return shown
+	return chosen
 }

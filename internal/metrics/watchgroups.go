@@ -2,12 +2,9 @@ package metrics
 
 import (
 	"context"
-	"maps"
-	"slices"
 
 	"sekali/internal/clock"
 	"sekali/internal/group"
-	"sekali/internal/health/diagnosis"
 	"sekali/internal/health/unread"
 	"sekali/internal/metrics/series"
 	"sekali/internal/storage/store"
@@ -22,7 +19,7 @@ type groupCollector struct {
 	store  *store.Store
 	unread *unread.Watcher
 
-	states, members, lag, behind, age, lost, stalled *series.Desc
+	states, members, lag, behind, age, lost *series.Desc
 }
 
 // WatchGroups shows the groups from now on; it is called once.
@@ -43,10 +40,6 @@ func (m *Metrics) WatchGroups(g *group.Manager, s *store.Store, u *unread.Watche
 		lost: desc("sekali_group_lost_records",
 			"Offsets that were deleted before a group had read them, or that were unread when the group's committed "+
 				"offsets expired. They count until an hour after the group has moved on.", "group"),
-		stalled: desc("sekali_group_stalled_seconds",
-			"How long the coordinator has seen a group stay at the same waiting record, with the most likely cause. A "+
-				"group that makes progress has no series. The value is 0 with the `cause` `unknown` if the group's age "+
-				"is unknown, and with `beyond_end` if its offset is beyond the end of the log.", "cause", "group"),
 	}, clk)
 }
 
@@ -93,13 +86,13 @@ func (c *groupCollector) Collect(out series.Sink) {
 // depends.
 type groupBacklog struct {
 	unread.Backlog
-	unknown, mayHaveLost, beyond bool // in one of them
-	attended                     bool // one of them is not abandoned
+	unknown, mayHaveLost bool // in one of them
+	attended             bool // one of them is not abandoned
 }
 
-func (c *groupCollector) measure(groups []group.Summary) map[string]*groupBacklog {
+func sumByGroup(all []unread.GroupBacklog) map[string]*groupBacklog {
 	backlogs := map[string]*groupBacklog{}
-	for _, at := range c.unread.MeasureAll(context.Background(), groups) {
+	for _, at := range all {
 		b := backlogs[at.Group]
 		if b == nil {
 			b = new(groupBacklog)
@@ -114,7 +107,6 @@ func (c *groupCollector) measure(groups []group.Summary) map[string]*groupBacklo
 
 		b.Add(at.Alarming())
 		b.attended = true
-		b.beyond = b.beyond || at.Beyond
 		b.mayHaveLost = b.mayHaveLost || at.MayHaveLost
 	}
 	return backlogs
@@ -123,7 +115,8 @@ func (c *groupCollector) measure(groups []group.Summary) map[string]*groupBacklo
 // showBacklogs covers the groups that have a committed or an implied offset, and those that have gone with a loss. A
 // figure that is unknown is left out, since 0 would say that all is well.
 func (c *groupCollector) showBacklogs(out series.Sink, groups []group.Summary) {
-	backlogs := c.measure(groups)
+	measured := c.unread.MeasureAll(context.Background(), groups)
+	backlogs := sumByGroup(measured)
 
 	lost := map[string]int64{}
 	for _, l := range c.unread.Lost() {
@@ -155,36 +148,6 @@ func (c *groupCollector) showBacklogs(out series.Sink, groups []group.Summary) {
 	showLargest(out, c.lag, lags)
 	showLargest(out, retentionUsed, used)
 	showLargest(out, c.lost, losses)
-	c.showCauses(out, backlogs, showLargest(out, c.age, ages))
-}
-
-// showCauses covers the groups whose age is shown, and some whose age is unknown or whose offset is wrong.
-func (c *groupCollector) showCauses(out series.Sink, backlogs map[string]*groupBacklog, aged []figure) {
-	causes := map[[2]string]float64{} // by cause and label; two long ids may have one label
-	stalled := func(id string) {
-		if d := c.unread.Stalled(id); d != nil {
-			causes[[2]string{string(d.Cause), labelText(id)}] = d.For.Seconds()
-		}
-	}
-	for _, f := range aged {
-		stalled(f.id)
-	}
-
-	for _, id := range slices.Sorted(maps.Keys(backlogs)) {
-		b := backlogs[id]
-		if b.beyond {
-			causes[[2]string{string(diagnosis.BeyondEnd), labelText(id)}] = 0
-		}
-		if b.attended && b.unknown && b.Age == 0 {
-			causes[[2]string{string(diagnosis.Unknown), labelText(id)}] = 0
-			stalled(id)
-		}
-		if len(causes) >= len(aged)+groupSeriesMax {
-			break
-		}
-	}
-
-	for key, seconds := range causes {
-		out.Gauge(c.stalled, seconds, key[0], key[1])
-	}
+	showLargest(out, c.age, ages)
+	showCauses(out, measured)
 }

@@ -72,12 +72,13 @@ func (m *Metrics) WatchQueues(q *queues.Service, u *unread.Watcher, clk clock.Cl
 		queues: q, unread: u, clk: clk, figures: figures,
 		count: series.NewDesc("sekali_queues", "Queues (share groups) that this node coordinates."),
 		lag: series.NewDesc("sekali_queue_lag",
-			"Offsets below the high watermark that the queue has not finished. It should not keep growing.", "group"),
+			"The queue's depth, which is the offsets that it has not finished. It should not keep growing.", "group"),
 		due: series.NewDesc("sekali_queue_due_records",
 			"Records that workers have, or could get now. Delayed and parked records do not count.", "group"),
 		dueAge: series.NewDesc("sekali_queue_due_age_seconds",
 			"How long the oldest due record has been due, but at most the time since it arrived. Records do not count "+
-				"while they are delayed, parked, blocked behind their key, or with a worker for a retry.", "group"),
+				"while they are delayed, parked, blocked behind their key, or with a worker for a retry, unless the queue "+
+				"keeps failing jobs and finishes none.", "group"),
 		records: series.NewDesc("sekali_queue_records",
 			"Delivered records that are not finished. They are `available` again, `locked` by a worker, `claimed` "+
 				"(acknowledged in an open transaction), or `dead` (their dead letter is not written yet). `dead` should not "+
@@ -136,17 +137,17 @@ func (c *queueCollector) Collect(out series.Sink) {
 	out.Gauge(c.records, float64(staged), "claimed")
 	out.Gauge(c.records, float64(dead), "dead")
 
+	// Only the queues with the most lag get the queueFigures.
 	measured := c.unread.MeasureQueues(all)
+	backlogs, byID := sumByQueue(measured.Parts), map[string]share.Queue{}
 	var lags []figure
-	byID := map[string]share.Queue{}
-	for i, q := range all {
-		lags = append(lags, figure{q.Group, float64(measured.Backlogs[i].Lag)})
+	for _, q := range all {
+		lags = append(lags, figure{q.Group, float64(backlogs[q.Group].Lag)})
 		byID[q.Group] = q
 	}
 
-	// Only the queues with the most lag get the queueFigures.
 	var shown []share.Queue
-	for _, f := range showLargest(out, c.lag, lags) {
+	for _, f := range largest(lags) {
 		shown = append(shown, byID[f.id])
 	}
 
@@ -157,19 +158,36 @@ func (c *queueCollector) Collect(out series.Sink) {
 	c.queues.Date(context.Background(), shown...)
 	dating.Wait()
 
+	backlogs = sumByQueue(measured.Parts)
 	for _, q := range shown {
+		out.Gauge(c.lag, float64(backlogs[q.Group].Lag), labelText(q.Group))
 		c.showFigures(out, q)
 	}
 
 	var due, ages, used []figure
-	for i, b := range measured.Backlogs {
-		due = append(due, figure{all[i].Group, float64(measured.Due[i])})
-		ages = append(ages, figure{all[i].Group, b.Age.Seconds()})
-		used = append(used, figure{all[i].Group, b.Used})
+	for i, q := range all {
+		due = append(due, figure{q.Group, float64(measured.Due[i])})
+		if b := backlogs[q.Group]; b.Age > 0 || !b.unknown {
+			ages = append(ages, figure{q.Group, b.Age.Seconds()})
+			used = append(used, figure{q.Group, b.Used})
+		}
 	}
 	showLargest(out, c.due, due)
 	showLargest(out, c.dueAge, ages)
 	showLargest(out, retentionUsed, used)
+	showCauses(out, measured.Parts)
+}
+
+// sumByQueue also counts a paused queue, whose records may still outlast their retention.
+func sumByQueue(all []unread.GroupBacklog) map[string]groupBacklog {
+	sums := map[string]groupBacklog{}
+	for _, at := range all {
+		sum := sums[at.Group]
+		sum.Add(at.Alarming())
+		sum.unknown = sum.unknown || at.Unknown
+		sums[at.Group] = sum
+	}
+	return sums
 }
 
 func (c *queueCollector) showFigures(out series.Sink, q share.Queue) {

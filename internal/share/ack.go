@@ -67,6 +67,7 @@ func (p *Partition) endDelivery(r *run, how AckType, reason string, set *Setting
 		p.finishEmpty(r, set)
 	case Accept:
 		p.set(r, done)
+		p.effects.Finished = true
 	case Release:
 		p.fail(r, set)
 	case Reject:

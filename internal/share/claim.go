@@ -173,7 +173,10 @@ func (p *Partition) unstage(receipts []Span, freed func(*run)) {
 func (p *Partition) Finish(receipts []Span) {
 	for _, s := range receipts {
 		p.reach(s, s.Count)
-		p.runs.edit(s, func(r *run) { p.set(r, done) })
+		p.runs.edit(s, func(r *run) {
+			p.effects.Finished = p.effects.Finished || !r.dead()
+			p.set(r, done)
+		})
 	}
 	p.runs.compact()
 }

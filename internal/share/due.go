@@ -9,6 +9,21 @@ type DueWork struct {
 	SinceMs     int64 // the earliest time of a delayed record that has passed; 0: none
 	Begun       int64 // the lowest other offset below Undelivered that is due; -1: none
 	Undelivered int64 // from here on no fetch has seen the records, so they may be scheduled
+
+	// FailingMs is since when the queue has kept failing jobs, here too, without finishing any; 0: it has not. Those
+	// jobs count as due since then, whatever their delays. Only a coordinator tells.
+	FailingMs int64
+}
+
+// Unstorable begins the reason of a job whose output was rejected. It tells such a postponement from one that the job
+// has asked for.
+const Unstorable = "the output cannot be stored"
+
+// Setback is a delivery that has failed.
+type Setback struct {
+	Span
+	Due     int64 // of the next delivery, if that is delayed
+	Endless bool  // it does not count towards the limit, so no dead letter will tell of it
 }
 
 func (p *Partition) dueWork(wall int64) DueWork {

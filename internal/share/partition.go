@@ -59,6 +59,9 @@ type Effects struct {
 	Dropped []Failed
 	Pages   []int64       // the serials of pages that are new or gone
 	Expiry  time.Duration // when Expire is due, or Never
+
+	Finished bool // a worker has finished a record
+	Setbacks []Setback
 }
 
 // NewPartition returns a state with the Start, Done and Waiting of from, which must be Valid.
@@ -177,6 +180,7 @@ func (p *Partition) fail(r *run, set *Settings) {
 		p.backingOff = append(p.backingOff, backingOff{r.Span, backoff})
 	}
 
+	p.effects.Setbacks = append(p.effects.Setbacks, Setback{Span: r.Span, Due: r.due})
 	r.forgive(set)
 	if r.due > atOnce && set.keeps() { // the delay takes the place of a rest
 		p.release(r, CountMax)

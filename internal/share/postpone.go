@@ -1,5 +1,7 @@
 package share
 
+import "strings"
+
 // postponedMax is the delivery from which on a postponement counts as a failure. A record that is postponed without end
 // thus gets its letter while it has receipts left for a redrive.
 const postponedMax = CountMax / 2
@@ -9,6 +11,10 @@ func (p *Partition) putOff(r *run, set *Settings) {
 	if r.Count >= postponedMax {
 		p.fail(r, set)
 		return
+	}
+
+	if strings.HasPrefix(r.reason, Unstorable) {
+		p.effects.Setbacks = append(p.effects.Setbacks, Setback{Span: r.Span, Due: r.due, Endless: true})
 	}
 
 	r.base++

@@ -103,11 +103,12 @@ func (t *Tier) recognise(ctx context.Context, all catalog, c claim) error {
 			return err
 		} else if ousted && c.Confirmed != "" && t.c.ClusterID != "" {
 			return fmt.Errorf("another copy of this cluster has claimed %s, and the records that this one uploaded are "+
-				"gone there: put them back from the store's versions. If they are lost for good, see docs/tiering.md",
-				t.c.Bucket)
+				"gone there: put them back from the store's versions. If they are lost for good, see "+
+				`"The bucket was emptied" in docs/reference/repair.md`, t.c.Bucket)
 		}
 		return fmt.Errorf("%s has none of the records that this cluster uploaded: start the nodes with the "+
-			"sekali.tier.url that it had. For a bucket that is lost for good, see docs/tiering.md", t.c.Bucket)
+			"sekali.tier.url that it had. For a bucket that is lost for good, see "+
+			`"The bucket was emptied" in docs/reference/repair.md`, t.c.Bucket)
 	case len(listed) > 0 && c.Confirmed == "" && !c.Disowned:
 		own, err := t.superseded(ctx, c)
 		if err != nil {

@@ -150,7 +150,7 @@ func TestRecreatedSourceTopic(t *testing.T) {
 	p.catchUp()
 	p.wantSame("a", "b")
 	p.promote()
-	p.to.wantOffset("M11", "g", "a", -1)
+	p.to.wantOffset("M11", "g", "a", 0) // all records of the new topic are newer than the group
 }
 
 func TestDivergedSource(t *testing.T) {

@@ -84,7 +84,7 @@ func TestRepeatsAreCounted(t *testing.T) {
 	for i := range 5 {
 		f.LoggedIn(alice, "PLAIN")
 		f.change("t")
-		f.Record(Event{Kind: Change, Outcome: Success, Routine: true, Latest: Details{fmt.Sprint(i % 2): i}})
+		f.Record(Event{Kind: Change, Outcome: Unknown, Routine: true, Latest: Details{fmt.Sprint(i % 2): i}})
 	}
 	f.want(1, "PLAIN")
 	f.want(5, `"name":"t"`)
@@ -96,6 +96,26 @@ func TestRepeatsAreCounted(t *testing.T) {
 	f.Close()
 	f.want(4, "PLAIN")
 	f.want(1, `"event":"stop"`)
+}
+
+func TestARoutineChangeIsCountedOnlyWhileItIsFrequent(t *testing.T) {
+	f := start(t, tempPath(t))
+	for window, c := range []struct{ changes, lines int }{{10, 10}, {100, 10}, {100, 1}, {3, 1}, {3, 3}} {
+		lines := 0
+		for i := range c.changes {
+			if f.Record(Event{Kind: Change, Outcome: Success, Routine: true, Latest: Details{"0": i}}) {
+				lines++
+			}
+		}
+		if lines != c.lines {
+			t.Errorf("in window %d, %d of %d changes have a line, want %d", window, lines, c.changes, c.lines)
+		}
+		f.clk.Advance(repeatWindow)
+	}
+
+	f.want(1, `"latest":{"0":99},"count":90`)
+	f.want(1, `"latest":{"0":99},"count":99`)
+	f.want(1, `"latest":{"0":2},"count":2`)
 }
 
 func TestInventedNamesAreCounted(t *testing.T) {

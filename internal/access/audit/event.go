@@ -66,7 +66,7 @@ type Event struct {
 	Error          string
 	Details        Details
 
-	// Routine marks a change that applications make all the time, so that its repeats are counted like those of a login.
+	// Routine marks a change that applications make all the time, so that its repeats are counted if they are frequent.
 	Routine bool
 	// Latest has the values in which such repeats may differ. Their line shows the last value of each key.
 	Latest Details

@@ -12,6 +12,9 @@ type Session struct {
 	// advisory: the connection is charged and told its throttle time, but its client does the waiting.
 	advisory bool
 
+	// Throttled, if set before the first use, is told of each wait. It must not call the session.
+	Throttled func(clientID string, k Kind, wait time.Duration)
+
 	mu         sync.Mutex
 	client     Client
 	generation uint64
@@ -73,6 +76,9 @@ func (s *Session) mute(t ticket, now time.Duration) time.Duration {
 	// A request is muted at its start and again with its response: what it adds counts once.
 	if fresh := now + left - max(now, s.counted[k]); fresh >= time.Microsecond {
 		s.l.count(t.a, fresh, now+left)
+		if s.Throttled != nil {
+			s.Throttled(s.client.ID, k, left)
+		}
 	}
 	s.counted[k] = now + left
 	s.heldUntil = max(s.heldUntil, now+left)

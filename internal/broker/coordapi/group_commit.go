@@ -3,7 +3,6 @@ package coordapi
 import (
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -54,7 +53,7 @@ func (s *Handlers) OffsetCommit(r *api.Request) kmsg.Response {
 	outside := req.Generation < 0 && !c.in.Mirrored
 	if outside && !r.Caller.InProcess() { // callers of HTTP commit their ordinary progress this way
 		c.in.Sender = r.Caller.Remote()
-		c.in.FromTool = isAdminTool(r.Header.ClientID)
+		c.in.FromTool = clientOf(r).IsTool()
 	}
 	if req.Version >= 7 {
 		c.in.Instance = api.OrEmpty(req.InstanceID)
@@ -87,15 +86,6 @@ func (s *Handlers) OffsetCommit(r *api.Request) kmsg.Response {
 
 	s.engine.Groups().Commit(c.in, func(codes []*kerr.Error, _ uint64) { s.commitHeld(&c.in, codes, respond) })
 	return nil
-}
-
-// javaAdminPrefix begins the default client ids of Java's admin client.
-const javaAdminPrefix = "adminclient-"
-
-// isAdminTool reports whether a client id is that of sekali's commands, or a default of Java's admin client, which
-// Kafka's tools use.
-func isAdminTool(clientID string) bool {
-	return clientID == "sekali" || strings.HasPrefix(clientID, javaAdminPrefix)
 }
 
 func commitAnswer(req *kmsg.OffsetCommitRequest, codes []int16) kmsg.Response {
@@ -155,7 +145,7 @@ func (s *Handlers) TxnOffsetCommit(r *api.Request) kmsg.Response {
 			s.noteUnfenced(r, &c.in, req.TransactionalID)
 		}
 		if slices.Contains(c.codes, 0) && !api.IsClaim(req) {
-			s.unread.Staged(&c.in, req.TransactionalID, workerOf(r))
+			s.unread.Staged(&c.in, req.TransactionalID, clientOf(r))
 		}
 	}
 	return txnCommitAnswer(req, c.codes)

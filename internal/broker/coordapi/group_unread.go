@@ -11,7 +11,6 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/group"
-	"sekali/internal/health/diagnosis"
 	"sekali/internal/health/unread"
 	"sekali/internal/storage/store"
 )
@@ -83,7 +82,7 @@ func (s *Handlers) diagnose(r *api.Request, g *group.Summary, parts []unread.Gro
 // or do not wait for transactions.
 func (s *Handlers) noteAsker(r *api.Request, req *kmsg.OffsetFetchRequest, g *kmsg.OffsetFetchRequestGroup) {
 	if req.Version >= api.CommitByID && req.RequireStable && g.Topics != nil && g.MemberEpoch < 0 {
-		s.unread.Asks(g.Group, workerOf(r))
+		s.unread.Asks(g.Group, clientOf(r))
 	}
 }
 
@@ -102,8 +101,4 @@ func subscriptionOf(req *kmsg.JoinGroupRequest) []string {
 		topics = append(topics, in.String())
 	}
 	return topics
-}
-
-func workerOf(r *api.Request) diagnosis.Client {
-	return diagnosis.Client{ID: r.Header.ClientID, Host: r.Caller.Who().Host}
 }

@@ -141,6 +141,7 @@ func (s *Handlers) describeTxn(id string) (coord.Info, *kerr.Error) {
 func (s *Handlers) ListTransactions(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.ListTransactionsRequest)
 	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
+	fronttag.AnswerWithheld(&req.UnknownTags, &resp.UnknownTags, false) // the guard corrects that
 	f := coord.Filter{PIDs: req.ProducerIDFilters, LongerMs: -1}
 	for _, name := range req.StateFilters {
 		if state, ok := coord.ParseState(name); ok {

@@ -11,6 +11,7 @@ import (
 	"sekali/coord"
 	"sekali/internal/broker/api"
 	"sekali/internal/front"
+	"sekali/internal/health/diagnosis"
 	"sekali/internal/health/notice"
 	"sekali/internal/metrics/telemetry"
 )
@@ -42,10 +43,14 @@ func (s *Handlers) terminate(r *api.Request, in coord.InitIn, startMs int64) *ke
 // initTxn gives a transactional id to its next holder. Kafka's tools terminate a transaction in this way too, and only
 // their client id tells them from a producer that restarts.
 func (s *Handlers) initTxn(r *api.Request, in coord.InitIn) (coord.InitOut, *kerr.Error) {
-	byTool := strings.HasPrefix(r.Header.ClientID, javaAdminPrefix)
+	byTool := strings.HasPrefix(r.Header.ClientID, telemetry.JavaAdminPrefix)
 
-	// A producer that names its own id only renews its epoch, and no remedy applies to the nodes' own ids.
-	takesOver := in.PID < 0 && !byTool && !strings.HasPrefix(in.TxnID, front.ReservedIDs)
+	// A producer that names its own id only renews its epoch. So does a worker of the Go API, whose id is random.
+	_, isRandom := diagnosis.GroupOfTxnID(in.TxnID)
+	renews := in.PID >= 0 || isRandom && r.Caller.Front()
+
+	// No remedy applies to the nodes' own ids.
+	takesOver := !renews && !byTool && !strings.HasPrefix(in.TxnID, front.ReservedIDs)
 
 	var before coord.Info    // a new id has no state
 	if byTool || takesOver { // on a cluster this costs a round to other nodes

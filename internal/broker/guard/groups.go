@@ -7,6 +7,7 @@ import (
 
 	"sekali/internal/access/auth"
 	"sekali/internal/broker/api"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/group"
 )
 
@@ -249,9 +250,11 @@ func ListGroups(g *Request) kmsg.Response {
 	}
 	g.Amend(func(r kmsg.Response) {
 		resp := r.(*kmsg.ListGroupsResponse)
-		resp.Groups, _ = split(resp.Groups, func(l *kmsg.ListGroupsResponseGroup) bool {
+		shown, withheld := split(resp.Groups, func(l *kmsg.ListGroupsResponseGroup) bool {
 			return g.quietly(auth.Describe, auth.Group, l.Group)
 		})
+		resp.Groups = shown
+		fronttag.AnswerWithheld(&g.Msg.(*kmsg.ListGroupsRequest).UnknownTags, &resp.UnknownTags, len(withheld) > 0)
 	})
 	return nil
 }

@@ -185,12 +185,17 @@ func DescribeTransactions(g *Request) kmsg.Response {
 
 // ListTransactions leaves out what may not be seen.
 func ListTransactions(g *Request) kmsg.Response {
+	req := g.Msg.(*kmsg.ListTransactionsRequest)
 	g.Amend(func(r kmsg.Response) {
 		resp := r.(*kmsg.ListTransactionsResponse)
-		resp.TransactionStates, _ = split(resp.TransactionStates,
+		shown, withheld := split(resp.TransactionStates,
 			func(t *kmsg.ListTransactionsResponseTransactionState) bool {
 				return g.quietly(auth.Describe, auth.TransactionalID, t.TransactionalID)
 			})
+		resp.TransactionStates = shown
+
+		// With a pattern, true answers would spell the withheld ids out.
+		fronttag.AnswerWithheld(&req.UnknownTags, &resp.UnknownTags, len(withheld) > 0 || req.TransactionalIDPattern != nil)
 	})
 	return nil
 }

@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"context"
 	"iter"
 	"maps"
@@ -20,6 +19,7 @@ import (
 	"sekali/internal/group"
 	"sekali/internal/health/diagnosis"
 	"sekali/internal/health/unread"
+	"sekali/internal/metrics/telemetry"
 	"sekali/internal/storage/plog"
 	"sekali/internal/storage/store"
 	"sekali/internal/web/console"
@@ -63,7 +63,9 @@ func (s *Reporter) consoleReport(q *console.Query) *console.Report {
 		r.Late = s.late()
 	}
 
-	if q.Producers {
+	if q.Rejections {
+		r.Rejections = s.clients.Rejections(telemetry.Steps * telemetry.Step)
+	} else if q.Producers {
 		r.Producers = s.clients.Summaries()
 	}
 	if q.Notices {
@@ -244,26 +246,22 @@ func (s *Reporter) reportGroups(r *console.Report, q *console.Query) {
 
 	backlogs := map[string][]unread.GroupBacklog{}
 	if q.Unread {
-		for _, at := range s.unread.Measure(context.Background(), groups) {
-			backlogs[at.Group] = append(backlogs[at.Group], at)
-		}
+		backlogs = maps.Collect(unread.ByGroup(s.unread.Measure(context.Background(), groups)))
 	}
 
 	for i := range groups {
 		g := &groups[i]
 		out := console.Group{ID: g.Group, Type: g.Type, State: g.State, Size: g.Size, Worker: s.unread.Worker(g)}
-		out.Offsets = consoleOffsets(g, backlogs[g.Group])
 		out.StagedBy = slices.Compact(slices.Sorted(maps.Values(g.Staged)))
-		if q.Unread {
-			out.Diagnosis = cmp.Or(unread.BeyondEnd(backlogs[g.Group]), s.unread.Stalled(g.Group))
-		}
 		if q.Members {
 			info, code := s.coordAPI.Group(g.Group)
 			out.Members = consoleMembers(&info)
-			out.Diagnosis = s.unread.Diagnose(context.Background(), g, backlogs[g.Group])
+			s.unread.Diagnose(context.Background(), g, backlogs[g.Group])
 			failed := code != nil && code != kerr.GroupIDNotFound
 			r.Loading = r.Loading || failed
 		}
+
+		out.Offsets, out.Diagnosis = consoleOffsets(g, backlogs[g.Group]), unread.Verdict(backlogs[g.Group])
 		r.Groups = append(r.Groups, out)
 	}
 }
@@ -285,6 +283,7 @@ func consoleOffsets(g *group.Summary, backlogs []unread.GroupBacklog) (all []con
 		c := console.Committed{
 			TP: console.TP{Topic: at.TP().Topic, Partition: at.TP().Partition}, Offset: at.Offset,
 			Measured: !at.Unknown, Oldest: at.Age, Lost: at.Lost, Lag: at.Lag, ClearTo: at.ClearTo,
+			Undecided: at.Unknown && !at.Implied, Concern: at.Concern,
 		}
 		if at.Implied {
 			c.Offset = -1

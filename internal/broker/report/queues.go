@@ -2,27 +2,43 @@ package report
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
+	"sekali/internal/health/diagnosis"
+	"sekali/internal/health/unread"
 	"sekali/internal/share"
 	"sekali/internal/share/queues"
 	"sekali/internal/web/console"
 )
 
+func (s *Reporter) listQueues() []share.Queue {
+	listed := make(chan []share.Queue, 1)
+	s.engine.Groups().Queues().All(func(all []share.Queue) { listed <- all })
+	return <-listed
+}
+
 // reportQueues adds the share groups to a report's groups.
 func (s *Reporter) reportQueues(r *console.Report, q *console.Query) {
-	service, listed := s.engine.Groups().Queues(), make(chan []share.Queue, 1)
-	service.All(func(all []share.Queue) { listed <- all })
+	service := s.engine.Groups().Queues()
+	all := slices.DeleteFunc(s.listQueues(), func(queue share.Queue) bool {
+		inTopic := slices.ContainsFunc(queue.Partitions, func(p share.Progress) bool { return p.Topic == q.Topic })
+		return q.Members && queue.Group != q.Group || q.Unread && q.Topic != "" && !inTopic
+	})
 
-	for _, queue := range <-listed {
-		if q.Members && queue.Group != q.Group {
-			continue
-		}
+	backlogs := map[string][]unread.GroupBacklog{}
+	if q.Unread {
+		measured := s.unread.MeasureQueues(all)
+		measured.Date(context.Background())
+		backlogs = maps.Collect(unread.ByGroup(measured.Parts))
+	}
 
+	for _, queue := range all {
 		info, code := api.Await(func(done func(queues.Info, *kerr.Error)) { service.Describe(queue.Group, done) })
 		if code != nil {
 			r.Loading = r.Loading || code != kerr.GroupIDNotFound
@@ -37,6 +53,13 @@ func (s *Reporter) reportQueues(r *console.Report, q *console.Query) {
 		if q.Members {
 			out.Settings = s.store.GroupConfig(queue.Group)
 			service.Date(context.Background(), queue)
+			s.unread.DiagnoseQueue(context.Background(), backlogs[queue.Group])
+		}
+
+		out.Diagnosis = unread.Verdict(backlogs[queue.Group])
+		concerns := map[console.TP]diagnosis.Concern{}
+		for _, at := range backlogs[queue.Group] {
+			concerns[console.TP{Topic: at.TP().Topic, Partition: at.TP().Partition}] = at.Concern
 		}
 
 		for _, p := range queue.Partitions {
@@ -45,8 +68,8 @@ func (s *Reporter) reportQueues(r *console.Report, q *console.Query) {
 			if p.OldestMs > 0 {
 				backlog.Oldest = clock.Millis(max(s.clk.Wall()-p.OldestMs, 1))
 			}
-			out.Offsets = append(out.Offsets,
-				console.Committed{TP: console.TP{Topic: p.Topic, Partition: p.Partition}, Offset: p.Start, Queue: backlog})
+			tp := console.TP{Topic: p.Topic, Partition: p.Partition}
+			out.Offsets = append(out.Offsets, console.Committed{TP: tp, Offset: p.Start, Queue: backlog, Concern: concerns[tp]})
 		}
 
 		for i := 0; q.Members && i < len(info.Members); i++ {

@@ -80,7 +80,8 @@ func engineSettings() []Setting {
 			"Subscriptions by regular expression are resolved again after this long, since ACLs may change.",
 			10_000, math.MaxInt32, func(c *Config) *int32 { return &c.Groups.RegexRefreshMs }),
 		dynamic(integer("group.consumer.assignment.interval.ms",
-			"The least time between two assignments of a group of the consumer protocol; 0: no wait.",
+			"The least time between two assignments of a group of the consumer protocol with over 100 members; 0: no "+
+				"wait. A group's own consumer.assignment.interval.ms applies at any size.",
 			0, math.MaxInt32, func(c *Config) *int32 { return &c.Groups.AssignIntervalMs })),
 		integer("group.consumer.max.size", "Members a group of the consumer protocol may have.",
 			1, math.MaxInt32, func(c *Config) *int { return &c.Groups.ConsumerSizeMax }),

@@ -5,9 +5,10 @@ import (
 	"sekali/internal/broker/api"
 )
 
-// mayAddTopic reports whether a caller may make a queue read a topic. The node copies failed records into the queue's
-// dead-letter topic with its own rights. So whoever adds a topic must be allowed to copy them itself, like one who
-// changes the queue's settings. That check has covered the queue's own topic, and those that it reads already.
+// mayAddTopic reports whether a caller may make a queue read a topic. The node writes the queue's dead letters with its
+// own rights, and even one without a copy has the worker's reason, which may quote the record. So whoever adds a topic
+// must be allowed to write them itself, like one who changes the queue's settings. That check has covered the queue's
+// own topic, and those that it reads already.
 func (s *Handlers) mayAddTopic(c api.Caller, queue, topic string) bool {
 	rights := s.node.Authorizer
 	if rights == nil {
@@ -15,7 +16,7 @@ func (s *Handlers) mayAddTopic(c api.Caller, queue, topic string) bool {
 	}
 
 	set := s.node.Settings.OfQueue(queue)
-	if set.DeadTopic == "" || !set.DeadCopy || set.Topic == topic {
+	if set.DeadTopic == "" || set.Topic == topic {
 		return true
 	}
 	if record := s.node.Settings.Spares().Get(queue); record != nil {

@@ -1,8 +1,6 @@
 package shareapi
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -48,7 +46,12 @@ func (s *Handlers) DescribeShareGroupOffsets(r *api.Request) kmsg.Response {
 					fronttag.MarkOrdered(&out.UnknownTags)
 				}
 			}
-			out.Topics = s.describeOffsets(ctx, r, g.Topics, q.Partitions)
+
+			ends := s.ends(ctx, q.Partitions)
+			if len(req.Groups) == 1 && fronttag.AsksWhy(&req.UnknownTags) {
+				s.diagnose(r, q).AttachToQueue(&out.UnknownTags)
+			}
+			out.Topics = s.describeOffsets(r, g.Topics, q.Partitions, ends)
 			fronttag.AttachHeldNames(&out.UnknownTags, q.Deleted)
 			if q.Native {
 				fronttag.Mark(&out.UnknownTags)
@@ -59,9 +62,25 @@ func (s *Handlers) DescribeShareGroupOffsets(r *api.Request) kmsg.Response {
 	return resp
 }
 
+// diagnose tells the caller as much as its ACLs allow. It takes the offsets without records out of the queue's lag.
+func (s *Handlers) diagnose(r *api.Request, q share.Queue) fronttag.Diagnosis {
+	ctx := r.Caller.Context()
+	measured := s.node.Unread.MeasureQueues([]share.Queue{q})
+	measured.Date(ctx)
+
+	may := func(op auth.Operation, kind auth.ResourceType, name string) bool {
+		return s.node.Authorizer == nil || s.node.Authorizer.May(r.Caller.Who(), op, kind, name)
+	}
+	d := s.node.Unread.DiagnoseQueue(ctx, measured.Parts).ShownTo(may)
+	if d == nil {
+		return fronttag.Diagnosis{}
+	}
+	return fronttag.Diagnosis{Cause: string(d.Cause), Text: d.Text(), Next: d.Next()}
+}
+
 // describeOffsets describes the named partitions, or with nil all that have state.
-func (s *Handlers) describeOffsets(ctx context.Context, r *api.Request, topics []askedTopic,
-	state []share.Progress) (all []describedTopic) {
+func (s *Handlers) describeOffsets(r *api.Request, topics []askedTopic, state []share.Progress,
+	ends map[store.TP]end) (all []describedTopic) {
 	// Index the state by partition. If the request names no topics, list those of the state, where the partitions of a
 	// topic are adjacent.
 	named, progress := topics != nil, map[store.TP]*share.Progress{}
@@ -76,7 +95,6 @@ func (s *Handlers) describeOffsets(ctx context.Context, r *api.Request, topics [
 		topics[len(topics)-1].Partitions = append(topics[len(topics)-1].Partitions, p.Partition)
 	}
 
-	ends := s.ends(ctx, state)
 	marked := fronttag.Marked(&r.Msg.(*kmsg.DescribeShareGroupOffsetsRequest).UnknownTags)
 	for _, t := range topics {
 		out := describedTopic{Topic: t.Topic}

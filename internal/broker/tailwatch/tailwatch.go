@@ -10,8 +10,8 @@
 // move: the client asks for the end, and then fetches at exactly that offset. It gives up at any sign that such a
 // client wants the older records.
 //
-// Records may also arrive while the consumer joins its group, which takes seconds. So the first time that it asks for
-// the end, it is told where the log ended when it subscribed.
+// Records may also arrive while the consumer joins its group, which takes seconds. So until it has begun, it is told
+// that the log ends where it did at the subscription. One answer is not enough: kafkajs asks once for each node.
 package tailwatch
 
 import (
@@ -66,7 +66,7 @@ type watch struct {
 	older  int64
 	until  time.Duration // monotonic
 	result int64
-	owed   bool // the client has asked for nothing yet, and the log ended at older a moment ago
+	owed   bool // the client has not asked for the start, and the log ended at older a moment ago
 
 	end       int64  // as the client was last told
 	endConn   string // "" before that
@@ -178,7 +178,7 @@ func (t *Table) TellEnd(c Client, conn string, tp store.TP, end int64) int64 {
 		if w.owed {
 			end = min(end, w.older)
 		}
-		w.end, w.endConn, w.owed = end, conn, false
+		w.end, w.endConn = end, conn
 	})
 	return end
 }

@@ -53,7 +53,7 @@ func TestOnlyAWholeMoveToTheEndCounts(t *testing.T) {
 }
 
 // The group's baseline is 7, and the log ends at 9 when its consumer asks.
-func TestAConsumerIsToldOnceWhereTheLogEndedWhenItSubscribed(t *testing.T) {
+func TestAConsumerIsToldWhereTheLogEndedWhenItSubscribedUntilItBegins(t *testing.T) {
 	for name, c := range map[string]struct {
 		recent, earliest bool
 		endAtAsk, want   int64
@@ -71,13 +71,16 @@ func TestAConsumerIsToldOnceWhereTheLogEndedWhenItSubscribed(t *testing.T) {
 
 		stranger := table.TellEnd(Client{ID: "other"}, "b", tp, 9)
 		first, second := table.TellEnd(client, "a", tp, 9), table.TellEnd(client, "a", tp, 9)
-		if stranger != 9 || first != c.want || second != 9 {
+		if stranger != 9 || first != c.want || second != c.want {
 			t.Errorf("%s: a stranger is told %d, and the consumer %d and then %d", name, stranger, first, second)
 		}
 
 		table.Fetches(client, "a", tp, first)
 		if got := table.Ask(tp, Ask{Subject: "g"}, 9); got != first {
 			t.Errorf("%s: it began at %d, want %d", name, got, first)
+		}
+		if got := table.TellEnd(client, "a", tp, 9); got != 9 {
+			t.Errorf("%s: once it has begun, it is told %d", name, got)
 		}
 	}
 }

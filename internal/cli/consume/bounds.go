@@ -50,9 +50,18 @@ func (c *Config) Bounds(ctx context.Context, cl *kgo.Client) (starts, ends Offse
 type lister func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error)
 
 // list returns the offsets that list reports for the chosen partitions. A missing topic or partition is an error.
-func (c *Config) list(ctx context.Context, list lister) (Offsets, error) {
+func (c *Config) list(ctx context.Context, list lister) (all Offsets, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
+
+	err = outlastElections(ctx, func() error {
+		all, err = c.listOnce(ctx, list)
+		return err
+	})
+	return all, err
+}
+
+func (c *Config) listOnce(ctx context.Context, list lister) (Offsets, error) {
 	listed, err := list(ctx, c.Topics...)
 	if err != nil {
 		return nil, err

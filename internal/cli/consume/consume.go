@@ -52,7 +52,7 @@ type Sink interface {
 // Run reads until the count or the end is reached, or ctx ends, which is no error. cl is used to look up offsets.
 func Run(ctx context.Context, cl *kgo.Client, c Config, out Sink) error {
 	err := c.run(ctx, cl, out)
-	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+	if ctx.Err() != nil && (errors.Is(err, ctx.Err()) || electing(err)) {
 		return nil
 	}
 	return err
@@ -120,7 +120,8 @@ type session struct {
 	heard time.Duration // when the broker was last known to be there
 	gone  bool
 
-	stalls map[Partition]stall
+	stalls     map[Partition]stall
+	leaderless map[Partition]bool // reported, and without a record since
 
 	mu   sync.Mutex         // a group's callbacks run in the client's goroutines
 	open map[Partition]bool // not yet read to their end; nil while a member has no assignment
@@ -177,7 +178,7 @@ func (s *session) readPartitions(ctx context.Context, from Offsets) error {
 func (s *session) loop(ctx context.Context) error {
 	now := clock.Real().Mono
 	s.heard = now()
-	s.stalls = map[Partition]stall{}
+	s.stalls, s.leaderless = map[Partition]stall{}, map[Partition]bool{}
 
 	for ctx.Err() == nil {
 		wait, cancel := context.WithTimeout(ctx, pollWait)
@@ -196,10 +197,11 @@ func (s *session) loop(ctx context.Context) error {
 		if err := fatal(fetches); err != nil {
 			return err
 		}
+		s.noticeLeaderless(fetches)
 		if err := s.awaitStorage(ctx, fetches, now()); err != nil {
 			return err
 		}
-		if err := s.watch(ctx, now, fetches.NumRecords() > 0); err != nil {
+		if err := s.watch(ctx, now, len(last) > 0); err != nil {
 			return err
 		}
 	}
@@ -230,6 +232,7 @@ func (s *session) deliver(fetches kgo.Fetches) (last []*kgo.Record, counted bool
 
 		if passed != nil {
 			last = append(last, passed)
+			delete(s.leaderless, p)
 			s.advance(&f, passed)
 		}
 
@@ -263,8 +266,7 @@ func fatal(fetches kgo.Fetches) error {
 		// The poll's own wait has ended, or the run has.
 		case ofGroup && (!coded || code.Retriable || rebalanced(code)):
 		// The client joins the group again by itself.
-		case code == kerr.NotLeaderForPartition, code == kerr.FencedLeaderEpoch, code == kerr.UnknownLeaderEpoch:
-			// The leader has changed, and the client looks up the new one.
+		case electing(f.Err): // the client looks up the new leader
 		case code == kerr.InconsistentGroupProtocol:
 			return fmt.Errorf("%s: the group is a queue, which needs --queue, or its members use another protocol or "+
 				"assignor; see: sekali group list", code.Message)
@@ -291,6 +293,9 @@ func (s *session) watch(ctx context.Context, now func() time.Duration, active bo
 		err := s.cl.Ping(ping)
 		if err == nil && s.member {
 			err = s.pingCoordinator(ping)
+		}
+		if err == nil && s.bounded {
+			err = s.checkLeaders(ping)
 		}
 		cancel()
 

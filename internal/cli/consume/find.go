@@ -190,7 +190,6 @@ func (f *Finder) status() search.Status {
 		all.Searched += st.Searched
 		all.Total += st.Total
 		all.Done = all.Done && st.Done
-		all.Indexed = all.Indexed || st.Indexed
 		all.Unread = append(all.Unread, st.Unread...)
 
 		for _, u := range st.Unread {
@@ -222,13 +221,10 @@ func (f *Finder) summarize() error {
 		f.Notice("to go on, repeat the command with --continue " + strings.Join(cursors, "."))
 	}
 
-	switch {
-	case len(st.Unread) > 0, !st.Done && f.wantsMore() && !f.Query.Follow:
+	stoppedShort := !st.Done && f.wantsMore() && !f.Query.Follow
+	if len(st.Unread) > 0 || stoppedShort {
 		return fmt.Errorf("the search is incomplete: %s, and the rest may hold more", f.counts(st))
-	case st.Indexed:
-		f.Notice(fmt.Sprintf("%d found in the table of message ids; --header also finds aborted and expired copies", st.Hits))
-	default:
-		f.Notice(f.counts(st))
 	}
+	f.Notice(f.counts(st))
 	return nil
 }

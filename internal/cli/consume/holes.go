@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 
 	"sekali/batch"
 	"sekali/internal/cli/failfast"
@@ -28,11 +29,12 @@ func (c *Config) trim(ctx context.Context, cl *kgo.Client, starts, ends Offsets)
 	timer := clock.Real().AfterFunc(c.Timeout, func() { cancel(os.ErrDeadlineExceeded) })
 	defer timer.Stop()
 
-	err := trimTopics(ctx, cl, starts, ends, func(fronttag.Topic) bool {
+	prolong := func(fronttag.Topic) bool {
 		timer.Reset(c.Timeout)
 		return true
-	})
-	if err != nil && errors.Is(errors.Join(err, context.Cause(ctx)), os.ErrDeadlineExceeded) {
+	}
+	err := outlastElections(ctx, func() error { return trimTopics(ctx, cl, starts, ends, prolong) })
+	if err != nil && !electing(err) && errors.Is(errors.Join(err, context.Cause(ctx)), os.ErrDeadlineExceeded) {
 		return fmt.Errorf("the last batch of a partition did not arrive in time; on a slow link, raise --timeout from %v",
 			c.Timeout)
 	}
@@ -48,20 +50,8 @@ func TrimDuplicates(ctx context.Context, cl *kgo.Client, starts, ends Offsets) e
 // trimTopics lowers each end to the offset after its partition's last record. It calls wanted before each partition,
 // with the settings of its topic, and skips those for which that is false.
 func trimTopics(ctx context.Context, cl *kgo.Client, starts, ends Offsets, wanted func(fronttag.Topic) bool) error {
-	req := kmsg.NewPtrMetadataRequest()
-	named := map[string]bool{}
-	for p, end := range ends {
-		if end > starts[p] && !named[p.Topic] {
-			named[p.Topic] = true
-			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &p.Topic})
-		}
-	}
-	if len(named) == 0 {
-		return nil
-	}
-
-	fronttag.Mark(&req.UnknownTags)
-	resp, err := req.RequestWith(ctx, cl)
+	filled := slices.DeleteFunc(inOrder(ends), func(p Partition) bool { return ends[p] <= starts[p] })
+	resp, err := describeLeaders(ctx, cl, filled)
 	if err != nil {
 		return err
 	}

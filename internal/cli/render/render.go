@@ -30,6 +30,26 @@ func oneLine(s string) string {
 	return s
 }
 
+// Passage is a text in full, with its lines indented.
+func Passage(s string) string {
+	var b strings.Builder
+	for line := range strings.Lines(s) {
+		b.WriteString("    " + oneLine(strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "    ")) + "\n")
+	}
+	return b.String()
+}
+
+// Summary is the beginning of a text for a cell of an UncutTable, and tells whether that is the whole text.
+func Summary(s string) (line string, whole bool) {
+	s = strings.TrimSpace(s)
+	line, _, _ = strings.Cut(s, "\n")
+	line = strings.TrimSpace(fmt.Sprintf("%.*s", cellMax, line))
+	if line != s {
+		return line + " …", false
+	}
+	return line, true
+}
+
 // Table writes rows under a head, columns aligned.
 func Table(w io.Writer, head []string, rows [][]string) error { return table(w, head, rows, Cell) }
 

@@ -28,8 +28,11 @@ const (
 	retryAfter  = 30 * time.Second // of a failed read
 	readsAtOnce = 16
 
+	// askedWithin is how long a search through scheduled records goes on after the last question about its place.
+	askedWithin = 15 * time.Second
+
 	firstBytes = 16 << 10 // of a read that needs one record
-	moreBytes  = 1 << 20  // of a read that looks for a due record among scheduled ones
+	moreBytes  = 1 << 20  // of a read that has much to pass, such as scheduled or aborted records
 )
 
 // Source reads records (front.Caller).
@@ -56,6 +59,10 @@ type Ask struct {
 	SeenMs int64
 	Start  int64 // the start of the log, if that was found above the place
 
+	// Searching says that a read is due or under way, and has yet to find the end or a record, which for
+	// NewDue must be due. It is not set after a failed read, nor at a new place that the call has left out.
+	Searching bool
+
 	known *entry
 }
 
@@ -64,6 +71,9 @@ type entry struct {
 	first int64 // no record lies between the place and this offset
 	next  int64 // where a further read begins
 	found bool  // first has a record
+
+	sought, failed bool // a call has wanted a read; the last read has failed
+	stuck          bool // the last read has not got any further
 
 	ms, seenMs, start int64 // as in Ask
 
@@ -112,15 +122,32 @@ func (r *Reader) Date(ctx context.Context, asks []Ask, newMax int) {
 		slices.SortFunc(fresh, func(a, b *Ask) int { return cmp.Compare(b.End-b.Offset, a.End-a.Offset) })
 		fresh = fresh[:newMax]
 	}
-	r.readAll(ctx, append(again, fresh...))
+	r.readAll(ctx, r.seek(append(again, fresh...)))
 
+	wall := r.clk.Wall()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i := range asks {
-		if a := &asks[i]; a.known != nil {
-			a.Ms, a.SeenMs, a.Start = a.known.ms, a.known.seenMs, a.known.start
+		a, e := &asks[i], asks[i].known
+		if e == nil || !e.found && e.next >= a.End { // another call may have asked up to a later end
+			continue
 		}
+
+		a.Ms, a.SeenMs, a.Start = e.ms, e.seenMs, e.start
+		mayHideDue := !r.complete(e, wall) && e.next < a.End && !e.stuck
+		a.Searching = e.seenMs > 0 && e.sought && !e.failed && (!e.found || mayHideDue)
 	}
+}
+
+// seek marks the entries of the asks that are to be read, and returns the asks.
+func (r *Reader) seek(asks []*Ask) []*Ask {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	for _, a := range asks {
+		a.known.sought = true
+	}
+	return asks
 }
 
 // note gives each ask its entry. It returns one ask for each place that needs a read, by whether the place is new.
@@ -207,7 +234,7 @@ func (r *Reader) begin(a *Ask) (ended <-chan struct{}) {
 
 	e.reading = make(chan struct{})
 	from := front.Position{Topic: a.Topic, Partition: a.Partition, Offset: e.next}
-	options := front.ReadOptions{MaxBytes: firstBytes, TopicID: a.TopicID}
+	options := front.ReadOptions{MaxBytes: firstBytes, TopicID: a.TopicID, OneFetch: true}
 	if e.found {
 		options.MaxBytes = moreBytes
 	}
@@ -216,7 +243,7 @@ func (r *Reader) begin(a *Ask) (ended <-chan struct{}) {
 		if r.blocked {
 			r.learn(e, r.readBlocked(e, from, options))
 		} else {
-			r.learn(e, r.read(from, options))
+			r.learn(e, r.search(e, from, options))
 		}
 		<-r.turns
 	}()
@@ -226,9 +253,48 @@ func (r *Reader) begin(a *Ask) (ended <-chan struct{}) {
 // result is the outcome of one read.
 type result struct {
 	found           bool
-	unread          bool // the log goes on after next; only from readBlocked
+	unread          bool // the log goes on after next
 	first, next, ms int64
 	err             error
+}
+
+// search reads until it has the answer or the end, in fetches that grow. After each it keeps how far it has come, and
+// lets the other places have a turn.
+func (r *Reader) search(e *entry, from front.Position, options front.ReadOptions) result {
+	for {
+		got := r.read(from, options)
+		if !got.unread || !r.pass(e, got) {
+			return got
+		}
+
+		<-r.turns
+		r.turns <- struct{}{}
+		from.Offset, options.MaxBytes = got.next, min(4*options.MaxBytes, moreBytes)
+	}
+}
+
+// pass takes in a fetch that has not reached the end, and reports whether the search goes on.
+func (r *Reader) pass(e *entry, got result) bool {
+	wall, now := r.clk.Wall(), r.clk.Mono()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	e.next, e.failed, e.stuck = got.next, false, false
+	if got.found {
+		e.meet(got, wall)
+	} else if !e.found {
+		e.first = got.next
+	}
+	return !e.found || !r.complete(e, wall) && now-e.asked < askedWithin
+}
+
+// meet takes in a read that has found a record.
+func (e *entry) meet(got result, wall int64) {
+	if !e.found {
+		e.found, e.first, e.ms = true, got.first, got.ms
+		e.seenMs = cmp.Or(e.seenMs, wall) // another call's read may have found none since this one was noted
+	}
+	e.next, e.ms = got.next, min(e.ms, got.ms)
 }
 
 func (r *Reader) read(from front.Position, options front.ReadOptions) (got result) {
@@ -250,6 +316,7 @@ func (r *Reader) read(from front.Position, options front.ReadOptions) (got resul
 
 	page, err := r.source.Lend(ctx, from, options, front.Borrower{Take: take, Until: math.MaxInt64})
 	got.next, got.err = page.Next.Offset, err
+	got.unread = (!got.found || err == nil) && from.Offset < got.next && got.next < page.End
 	return got
 }
 
@@ -258,7 +325,8 @@ func (r *Reader) learn(e *entry, got result) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	close(e.reading)
-	e.reading = nil
+	e.reading, e.failed = nil, got.err != nil
+	e.stuck = got.next <= e.next && !got.unread
 
 	failure, _ := errors.AsType[*front.Error](got.err)
 	switch {
@@ -266,11 +334,8 @@ func (r *Reader) learn(e *entry, got result) {
 		e.start = failure.Start
 	case got.err != nil:
 		e.retry = r.clk.Mono() + retryAfter
-	case got.found && e.found:
-		e.next, e.ms = got.next, min(e.ms, got.ms)
 	case got.found:
-		e.found, e.first, e.next, e.ms = true, got.first, got.next, got.ms
-		e.seenMs = cmp.Or(e.seenMs, r.clk.Wall()) // another call's read may have found none since this one was noted
+		e.meet(got, r.clk.Wall())
 	case e.found, got.unread:
 		e.next = got.next
 	case r.blocked: // first stays, since a record that was passed may yet be committed

@@ -52,7 +52,8 @@ func WaitingOf(tags *kmsg.Tags) (w Waiting, ok bool) {
 	return w, err == nil
 }
 
-// AskWhy adds to the marked group of a request that it wants the cause too, for which the node may ask all others.
+// AskWhy adds to the marked group of an OffsetFetch, or to a marked DescribeShareGroupOffsets for one queue, that it
+// wants the cause too, for which the node may ask all others. A queue's lag then leaves out offsets without records.
 func AskWhy(tags *kmsg.Tags) { tags.Set(waitingTag, []byte{1}) }
 
 // AsksWhy reads that tag.
@@ -69,15 +70,28 @@ type Diagnosis struct {
 	Worker string `json:"worker,omitempty"` // one that runs without being a member
 }
 
+// queueDiagnosisTag has the Diagnosis of a queue, in whose response Tag has another meaning.
+const queueDiagnosisTag = 1062
+
 // Attach sets the tag.
-func (d Diagnosis) Attach(tags *kmsg.Tags) {
+func (d Diagnosis) Attach(tags *kmsg.Tags) { d.attach(tags, Tag) }
+
+// AttachToQueue sets the tag in a group of a DescribeShareGroupOffsets response.
+func (d Diagnosis) AttachToQueue(tags *kmsg.Tags) { d.attach(tags, queueDiagnosisTag) }
+
+func (d Diagnosis) attach(tags *kmsg.Tags, number uint32) {
 	b, _ := json.Marshal(d) // strings cannot fail
-	tags.Set(Tag, b)
+	tags.Set(number, b)
 }
 
 // DiagnosisOf reads the tag, and returns the zero value without one.
-func DiagnosisOf(tags *kmsg.Tags) (d Diagnosis) {
-	if b, _ := find(tags); json.Unmarshal(b, &d) != nil {
+func DiagnosisOf(tags *kmsg.Tags) Diagnosis { return diagnosisOf(tags, Tag) }
+
+// QueueDiagnosisOf is DiagnosisOf for a queue.
+func QueueDiagnosisOf(tags *kmsg.Tags) Diagnosis { return diagnosisOf(tags, queueDiagnosisTag) }
+
+func diagnosisOf(tags *kmsg.Tags, number uint32) (d Diagnosis) {
+	if b, _ := findNumber(tags, number); json.Unmarshal(b, &d) != nil {
 		return Diagnosis{}
 	}
 	return d

@@ -47,6 +47,9 @@ func failureOf(cause error) *failure {
 	return &failure{v, cause}
 }
 
+// unstorable is the reason of a job whose output was rejected.
+func unstorable(rejection error) error { return fmt.Errorf("%s: %w", share.Unstorable, rejection) }
+
 // fail ends a delivery that has not succeeded.
 func (j *job) fail(ctx context.Context, f *failure) {
 	var err error
@@ -166,10 +169,7 @@ func (w *worker) abandon(jobs ...*job) {
 
 // postpone gives records back without using a delivery, since they have not failed. If it does not get through, their
 // locks expire.
-func (w *worker) postpone(delay time.Duration, receipts ...front.Receipt) {
-	v := front.Verdict{Ack: front.Postpone}
-	if delay > 0 {
-		v.Delay = &delay
-	}
+func (w *worker) postpone(v front.Verdict, receipts ...front.Receipt) {
+	v.Ack = front.Postpone
 	_ = w.Caller.Settle(w.reporting, v, receipts...)
 }

@@ -87,9 +87,9 @@ func (j *job) finish(ctx context.Context, err error) {
 		// Probably every record would fail alike, and none must be given up for that. But this one alone may have named
 		// the topic. So the other jobs finish, and the delay lets the next worker begin with other records.
 		j.stopTaking(err)
-		j.postpone(j.ownBackoff(), j.Receipt)
+		j.postpone(front.Verdict{Delay: new(j.ownBackoff()), Reason: unstorable(err).Error()}, j.Receipt)
 	default:
-		j.fail(ctx, failureOf(fmt.Errorf("the output cannot be stored: %w", err)))
+		j.fail(ctx, failureOf(unstorable(err)))
 	}
 }
 

@@ -100,7 +100,7 @@ func Run(ctx context.Context, c Config) error {
 	w := &worker{Config: c, slots: newSlots(c.Jobs, c.Clock.Mono), rounds: newRounds(), warned: map[string]time.Duration{}}
 	w.commits, w.failures = make(turns, reportsAtOnce), make(turns, reportsAtOnce)
 	w.renewals = w.newBatcher(renewalsAtOnce, w.renew)
-	w.returns = w.newBatcher(reportsAtOnce, func(jobs []*job) { w.postpone(0, receiptsOf(jobs)...) })
+	w.returns = w.newBatcher(reportsAtOnce, func(jobs []*job) { w.postpone(front.Verdict{}, receiptsOf(jobs)...) })
 
 	end := w.begin(ctx)
 	defer end()

@@ -10,7 +10,7 @@ import (
 
 const (
 	// extraMax is how many records a worker may hold beyond its slots, unless twice its slots is more.
-	extraMax = 1024
+	extraMax = 4096
 	// extraBytesMax is the size of the records without a slot from which on a worker takes no extra ones.
 	extraBytesMax = 32 << 20
 

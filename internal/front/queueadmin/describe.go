@@ -68,6 +68,11 @@ type Queue struct {
 
 	Ordered     bool         `json:"ordered"`
 	WaitingKeys []WaitingKey `json:"waiting_keys,omitzero"` // those that hold up most records first
+
+	// These say why the queue stands still, if it does.
+	Cause     string `json:"cause,omitzero"`
+	Diagnosis string `json:"diagnosis,omitzero"`
+	NextStep  string `json:"-"`
 }
 
 // LetterTopic is the name of the dead-letter topic, or empty.
@@ -94,6 +99,9 @@ func Describe(ctx context.Context, c front.Caller, queue string, nowMs int64) (*
 	q := &Queue{Name: queue, Workers: len(group.Members), Partitions: []Partition{}, Problems: []string{}}
 	q.Waiting, _ = fronttag.IdleOf(&progress.UnknownTags)
 	q.Ordered = fronttag.Ordered(&progress.UnknownTags)
+
+	why := fronttag.QueueDiagnosisOf(&progress.UnknownTags)
+	q.Cause, q.Diagnosis, q.NextStep = why.Cause, why.Text, why.Next
 
 	for _, t := range progress.Topics {
 		for _, p := range t.Partitions {

@@ -71,7 +71,7 @@ func (p *planner) readCopies(ctx context.Context) error {
 		written, _ := parseLetter(stored.Headers, p.queue)
 		l.Reason = written.Reason
 		if l.keyInCopy() {
-			l.Key = letterKey(stored.Key)
+			l.Key, l.Keyless = letterKey(stored.Key), len(stored.Key) == 0
 		}
 	}
 	return nil
@@ -88,7 +88,7 @@ func (p *planner) readOriginalKeys(ctx context.Context) {
 			continue
 		}
 		if stored, _ := p.lookup.at(ctx, l.original()); stored != nil {
-			l.Key = letterKey(stored.Key)
+			l.Key, l.Keyless = letterKey(stored.Key), len(stored.Key) == 0
 		}
 	}
 }

@@ -28,6 +28,7 @@ type Letter struct {
 
 	// Only List sets these.
 	Key      LetterKey `json:"key,omitzero"`
+	Keyless  bool      `json:"-"`                 // the record was read, and has no key
 	BadTime  bool      `json:"-"`                 // it is, or may be, parked for its due time, so a redrive could be early
 	Copy     Copy      `json:"-"`                 // as far as the caller may read the dead-letter topics
 	Unproven bool      `json:"unproven,omitzero"` // its reason comes from a Copy that is Unproven

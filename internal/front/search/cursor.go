@@ -44,7 +44,6 @@ type progress struct {
 	partitions  int64  // how many the topic was known to have
 	searched    int64  // offsets
 	hits        int64
-	indexed     bool
 	spans       []*span
 }
 
@@ -58,7 +57,7 @@ func bit(set bool) int64 {
 // encode returns the topic id, varints and a checksum, in base64.
 func (p *progress) encode() string {
 	numbers := []int64{cursorVersion, int64(p.filter), int64(p.from.Kind), p.from.N, int64(p.until.Kind), p.until.N,
-		p.partitions, p.searched, p.hits, bit(p.indexed)}
+		p.partitions, p.searched, p.hits, 0} // the last is reserved
 	for _, failed := range []bool{false, true} { // failed spans go last, so that they do not delay each page
 		for _, s := range p.spans {
 			if (s.err != nil) == failed && (s.kind == growing || !s.empty()) {
@@ -97,7 +96,7 @@ func decodeProgress(b []byte) (p progress, _ error) {
 		n = append(n, v)
 		b = b[size:]
 	}
-	if len(n) < head || (len(n)-head)%perSpan != 0 || n[0] != cursorVersion || slices.Min(n[6:head]) < 0 {
+	if len(n) < head || (len(n)-head)%perSpan != 0 || n[0] != cursorVersion || slices.Min(n[6:head]) < 0 || n[9] != 0 {
 		return p, errCursor
 	}
 
@@ -106,7 +105,6 @@ func decodeProgress(b []byte) (p progress, _ error) {
 	p.until = Bound{BoundKind(n[4]), n[5]}
 	p.partitions = n[6]
 	p.searched, p.hits = n[7], n[8]
-	p.indexed = n[9] != 0
 
 	for s := range slices.Chunk(n[head:], perSpan) {
 		if s[0] < 0 || s[0]>>kindBits > math.MaxInt32 || s[1] < 0 || s[1]+s[2] < unlisted {

@@ -125,38 +125,25 @@ func (s *Search) Extend(ctx context.Context) error {
 	return nil
 }
 
-// lookUpID narrows the search to the offsets that the leaders' id tables name, if one of them is a hit. Otherwise the
-// whole range stays, because a table has neither aborted nor expired ids. So does a partition without a table.
-func (s *Search) lookUpID(ctx context.Context) error {
-	asked := s.spansWhere(func(p *span) bool { return p.readable() && p.kind != earlier })
-	tables := s.topic.offsets(ctx, asked, question{time: latest, id: s.query.Filter.terms.ID})
+// beginWithRemembered moves the offsets that the leaders' id tables name to the front, so that their hits come at once.
+// The rest is still read, because a table lacks the copies that were aborted or have left the deduplication window.
+func (s *Search) beginWithRemembered(ctx context.Context) error {
+	wanted := func(p *span) bool { return p.readable() && p.kind == fixed }
+	tables := s.topic.offsets(ctx, s.spansWhere(wanted), question{time: latest, id: s.query.Filter.terms.ID})
 
-	var narrow []*span
+	var first, rest []*span
 	for _, p := range s.spans {
-		table := tables[p.partition]
-		if !table.hasTable {
-			narrow = append(narrow, p)
-		}
-		for _, at := range table.copies {
-			if at < p.next || at >= p.end {
-				continue
-			}
-			one := span{partition: p.partition, next: at, end: at + 1}
-			narrow = append(narrow, new(one))
-			err := s.scan(ctx, &one, func(h *Hit) bool {
-				s.indexed = s.indexed || h.State != Aborted
-				return false
-			})
-			if fatal(err) {
-				return err
+		for _, at := range tables[p.partition].copies {
+			if wanted(p) && p.next <= at && at < p.end {
+				first = append(first, &span{partition: p.partition, next: at, end: at + 1})
+				rest = append(rest, &span{partition: p.partition, next: p.next, end: at})
+				p.next = at + 1
 			}
 		}
+		rest = append(rest, p)
 	}
 
-	s.hits = 0 // the scans above have only probed
-	if s.indexed {
-		s.spans = narrow
-	}
+	s.spans = append(first, rest...)
 	return ctx.Err()
 }
 

@@ -154,10 +154,9 @@ type question struct {
 }
 
 type listed struct {
-	offset   int64
-	copies   []int64 // of the id
-	hasTable bool
-	err      error
+	offset int64
+	copies []int64 // of the id, in ascending order
+	err    error
 }
 
 // offsets asks each leader once, and returns an entry for the partition of each span.
@@ -186,8 +185,8 @@ func (t *remoteTopic) offsets(ctx context.Context, spans []*span, q question) ma
 		}
 		for _, topic := range got.(*kmsg.ListOffsetsResponse).Topics {
 			for _, p := range topic.Partitions {
-				copies, ok := fronttag.CopiesOf(&p.UnknownTags)
-				all[p.Partition] = listed{p.Offset, copies, ok, codeError(p.ErrorCode)}
+				copies, _ := fronttag.CopiesOf(&p.UnknownTags)
+				all[p.Partition] = listed{p.Offset, copies, codeError(p.ErrorCode)}
 			}
 		}
 	}

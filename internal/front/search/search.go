@@ -101,7 +101,7 @@ func Start(ctx context.Context, c Config, q Query) (_ *Search, err error) {
 	}
 
 	if q.Filter.terms.ID != "" && s.topic.settings.WindowMs > 0 && !q.Follow {
-		err = s.lookUpID(ctx)
+		err = s.beginWithRemembered(ctx)
 	}
 	return s, err
 }
@@ -132,8 +132,9 @@ func (p *span) readable() bool { return p.err == nil && !p.empty() }
 // Done reports whether all that can be read has been read.
 func (s *Search) Done() bool { return !slices.ContainsFunc(s.spans, (*span).readable) }
 
-// Step searches about one Fetch of one partition. Hits of a partition come in the order of offsets. A range that cannot
-// be read is no error: Status lists it. The cursor is valid after any error.
+// Step searches about one Fetch of one partition. Hits of a partition come in the order of offsets, except that a
+// search by id begins with the copy that the topic remembers. A range that cannot be read is no error: Status lists
+// it. The cursor is valid after any error.
 func (s *Search) Step(ctx context.Context, visit Visitor) error {
 	for range s.spans {
 		s.turn %= len(s.spans)
@@ -213,13 +214,12 @@ type Status struct {
 	Total    int64    `json:"total"`
 	Done     bool     `json:"done"`
 	Complete bool     `json:"complete"` // done, with nothing unread
-	Indexed  bool     `json:"indexed"`  // the id table named the hits, so aborted and expired copies are left out
 	Unread   []Unread `json:"unread"`
 }
 
 // Status returns the progress.
 func (s *Search) Status() Status {
-	st := Status{Hits: s.hits, Searched: s.searched, Total: s.searched, Done: s.Done(), Indexed: s.indexed}
+	st := Status{Hits: s.hits, Searched: s.searched, Total: s.searched, Done: s.Done()}
 	for _, p := range s.spans {
 		st.Total += max(p.end-p.next, 0)
 		if p.err != nil {

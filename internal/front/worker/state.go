@@ -25,7 +25,7 @@ func (w *worker) loadState(ctx context.Context) (standing bool, _ error) {
 	if othersWork {
 		w.standUntil = w.Clock.Mono() + standBy
 	}
-	return w.Clock.Mono() < w.standUntil, err
+	return w.standUntil-w.Clock.Mono() >= time.Millisecond, err // a read does not wait for less, and so would spin
 }
 
 // compareState follows each refresh. It lets no transaction begin while the group is not where the state is, even if

@@ -52,6 +52,7 @@ type worker struct {
 	Config
 	id     string
 	writer *front.Writer // nil after a failure
+	fenced bool          // the last transaction was fenced before it had claimed anything
 	feed   *front.Feed
 
 	input      front.Topic
@@ -152,6 +153,14 @@ func (w *worker) step(ctx context.Context) (committed bool, _ error) {
 		} else {
 			w.pause(s.Partition)
 		}
+	}
+
+	// The id of an instance expires when it has had no work for days. That is a failure only if a new Writer fails too.
+	again := w.fenced
+	w.fenced = len(won) == 0 && errors.Is(err, front.ErrFenced)
+	if w.fenced && !again {
+		w.writer = nil
+		return false, nil
 	}
 
 	if errors.Is(err, front.ErrMoved) && !errors.Is(err, front.ErrUnknownOutcome) {

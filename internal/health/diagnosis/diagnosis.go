@@ -10,6 +10,7 @@ import (
 
 	"sekali/internal/access/auth"
 	"sekali/internal/health/notice"
+	"sekali/internal/metrics/telemetry"
 )
 
 const (
@@ -32,6 +33,8 @@ type Cause string
 
 // The causes. Their wordings say what each means.
 const (
+	Rejected        Cause = "rejected"
+	Throttled       Cause = "throttled"
 	OpenTransaction Cause = "open_transaction"
 	Timeouts        Cause = "timeouts"
 	Restarts        Cause = "restarts"
@@ -39,13 +42,14 @@ const (
 	NoMember        Cause = "no_member"
 	NoWorker        Cause = "no_worker"
 	NoProgress      Cause = "no_progress"
+	Failures        Cause = "failures"
 	NoOffset        Cause = "no_offset"
 	BeyondEnd       Cause = "beyond_end"
 	Unknown         Cause = "unknown"
 )
 
 // IsLoop reports whether the cause is a failure that repeats. That is a fault even if no record is known to wait.
-func (c Cause) IsLoop() bool { return c == Restarts || c == Timeouts }
+func (c Cause) IsLoop() bool { return c == Restarts || c == Timeouts || c == Rejected }
 
 // MayBeHealthy reports whether a sound program can have the cause: one that runs now and then, or never commits.
 func (c Cause) MayBeHealthy() bool { return c == NoWorker || c == NoOffset }
@@ -70,9 +74,13 @@ type Stall struct {
 	Partition
 	Offset   int64
 	For      time.Duration // that the node has seen the group there
+	Queue    bool          // the group is a queue, which has finished no record of the partition for that long
 	Blocked  bool          // the record lies behind an open transaction
 	Unproven bool          // the group has no offset there, and may have finished the record or begun after it
 	Implied  bool          // the group has no offset there, so a worker would begin where its own setting says
+
+	Locked  bool // some worker has records of the queue
+	Failing bool // the queue keeps failing jobs, and finishes none
 
 	// ImpliedElsewhere is Implied for another partition, whose records wait or may wait.
 	ImpliedElsewhere bool
@@ -90,16 +98,19 @@ type Txn struct {
 	Decided      bool // only its markers are missing
 }
 
-// Transactions is what the nodes report of theirs. A node that does not respond leaves a gap.
+// Transactions is what the nodes report of their transactions and clients. A node that does not respond leaves a gap.
 type Transactions struct {
-	Open     map[int64]Txn       // by producer id
-	Blockers map[Partition]int64 // the producer of the first open transaction
-	Notices  []notice.Notice
+	Open       map[int64]Txn       // by producer id
+	Blockers   map[Partition]int64 // the producer of the first open transaction
+	Notices    []notice.Notice
+	Rejections []telemetry.Rejection
 }
 
 // Facts is what is known of a group that stands still.
 type Facts struct {
 	Stall
+	Group       string
+	Clients     []telemetry.Client // that have lately worked for the group
 	Members     []Client
 	Owner       *Client // the member that has the partition
 	Rebalancing bool
@@ -125,6 +136,9 @@ type Diagnosis struct {
 	Aborts    int64  // by a timeout
 	Detail    string // of the notice about Txn
 	CommitAgo time.Duration
+
+	Rejection *telemetry.Rejection // the latest of a worker, whatever the cause
+	OfAnother bool                 // its client may also be another program
 }
 
 // Of returns the most likely cause, or nil while a live worker may only be between two commits. The rules go from the
@@ -139,6 +153,7 @@ func Of(f *Facts) *Diagnosis {
 	switch {
 	case f.Unproven && f.CommitAgo >= 0 && !f.startsInVain(): // nothing is known to wait, and the group works elsewhere
 		d.Cause = NoOffset
+		return d
 	case f.Blocked:
 		d.Cause = OpenTransaction
 		if pid, found := f.Transactions().Blockers[f.Partition]; found {
@@ -158,13 +173,17 @@ func Of(f *Facts) *Diagnosis {
 		d.Cause = NoWorker
 	case f.Unproven:
 		d.Cause = NoOffset
+	case f.Failing:
+		d.Cause = Failures
 	case f.For < CommitsWithin:
-		return nil
+		return d.ifHeldUp(f)
 	case f.Owner != nil:
 		d.Cause, d.Clients = NoProgress, []Client{*f.Owner}
 	default:
 		d.Cause, d.Clients = NoProgress, []Client{f.Worker.Client}
 	}
+
+	d.addRejection(f)
 	return d
 }
 
@@ -180,7 +199,7 @@ func (d *Diagnosis) findTimeouts(f *Facts) bool {
 }
 
 func (d *Diagnosis) findRestarts(f *Facts) bool {
-	// Process renews its own id after each failure, and no other worker ever has that id.
+	// A node of 0.8.0 takes it for a takeover when Process renews its own id after a failure.
 	latest, takeovers := f.noticed(notice.TakenOver)
 	takenOver := takeovers > 0 && !f.Process
 	if !takenOver && !f.keepsStarting() {
@@ -271,5 +290,6 @@ func (d *Diagnosis) ShownTo(may Rights) *Diagnosis {
 	if !may(auth.Describe, auth.Cluster, auth.ClusterName) {
 		shown.Txn.Client, shown.Detail = Client{}, ""
 	}
+	shown.hideRejection(may)
 	return &shown
 }

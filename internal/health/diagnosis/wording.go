@@ -5,13 +5,18 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"sekali/internal/base/shell"
 )
 
 // wording has nothing that a client chose. Its commands and settings are in backticks.
 type wording struct{ title, next string }
 
-const setAside = "If the worker always fails at this record, mend the worker or set the record aside: see " +
-	"\"The ledger stands still\" in the manual."
+const setAside = "If the worker always fails at this record, mend the worker. As a last resort, set the record " +
+	"aside, which skips it: see \"The ledger stands still\" in the manual."
+
+// forgetsOffsets follows each command that deletes offsets.
+const forgetsOffsets = "; a worker that starts after that repeats or skips records."
 
 // setOffset comes before any advice to start a worker, since most clients begin at the end where they have no offset.
 const setOffset = "The group has no offset in this partition, so a worker with `auto.offset.reset=latest` skips the " +
@@ -30,6 +35,14 @@ const setLogStart = "Records were deleted before the group had read them, so a w
 	"partition with a loss, run `sekali group reset-offsets GROUP --topic TOPIC:PARTITION --to-earliest --execute`. "
 
 var wordings = map[Cause]wording{
+	Rejected: {"A node rejects its worker",
+		"Remove the cause of that error, and start the worker if it has stopped. `sekali cluster status` shows a full " +
+			"disk and missing replicas, `sekali acl list` the worker's rights, and `sekali topic describe TOPIC` a topic's " +
+			"settings. If a topic is unknown or denied, check its name. If a login fails, check the user and " +
+			"the password."},
+	Throttled: {"A quota holds its worker back",
+		"Raise that quota, or let the worker use less of it. `sekali quota list` shows the quotas. A worker that was " +
+			"told to wait long may need a restart."},
 	OpenTransaction: {"An open transaction holds the group up",
 		"Let its producer finish, or wait for its timeout. `sekali txn terminate ID` shows what an abort would do. " +
 			"If no id is named, try `sekali txn list` and `sekali txn find-hanging`."},
@@ -42,11 +55,15 @@ var wordings = map[Cause]wording{
 			"on without it after its `session.timeout.ms` or `max.poll.interval.ms`."},
 	NoMember: {"No member has the partition",
 		"Start the worker for this topic. If the partition is new, restart a worker, or wait for its " +
-			"`metadata.max.age.ms`. If the group is done with the topic, use `sekali group delete-offsets`."},
+			"`metadata.max.age.ms`. Only if the group is done with the topic for good, use " +
+			"`sekali group delete-offsets`" + forgetsOffsets},
 	NoWorker: {"No worker runs",
-		"Start a worker. If nobody needs the group, use `sekali group delete`."},
+		"Start a worker. Only if the group is never needed again, use `sekali group delete`" + forgetsOffsets},
 	NoProgress: {"A worker runs, but makes no progress",
 		"Read that worker's log, and check what it calls. If that shows nothing, restart the worker. " + setAside},
+	Failures: {"Its jobs keep failing",
+		"Read the workers' logs, and check what the jobs call and where they write. " +
+			"`sekali queue redrive QUEUE --delayed` lists the jobs with their errors."},
 	NoOffset: {"The group has no offset there",
 		"If the group should have committed there, read its worker's log. If it begins at the end of the log, or " +
 			"never commits, nothing is wrong. With `sekali.consumer.hold.enable=true` such records count as waiting."},
@@ -71,7 +88,15 @@ func (d *Diagnosis) Next() string {
 	if d.Overtaken {
 		first += setLogStart
 	}
-	return first + d.remedy()
+
+	next := first + d.remedy()
+	if d.OfAnother {
+		next += " But if the program named last is its worker, see to that first."
+	}
+	if d.Txn.ID != "" {
+		next = strings.ReplaceAll(next, "sekali txn terminate ID", shell.Command("sekali txn terminate", d.Txn.ID))
+	}
+	return next
 }
 
 func (d *Diagnosis) remedy() string {
@@ -81,6 +106,9 @@ func (d *Diagnosis) remedy() string {
 	}
 	if d.Txn.Decided {
 		return "It ends once all its partitions are available: see `sekali cluster status`."
+	}
+	if next := queueSteps[d.Cause]; d.Queue && next != "" {
+		return next
 	}
 	return wordings[d.Cause].next
 }
@@ -93,11 +121,21 @@ func (d *Diagnosis) Text() string {
 		stall = fmt.Sprintf("It is unknown whether the records from offset %d of %s wait.", d.Offset, place)
 	} else if d.Blocked {
 		stall = fmt.Sprintf("The record at offset %d of %s waits.", d.Offset, place)
+	} else if d.Queue {
+		stall = fmt.Sprintf("The queue stands at offset %d of %s.", d.Offset, place)
 	}
-	return strings.TrimSpace(stall + " " + d.reason())
+
+	if d.OfAnother { // what is certain comes first
+		return stall + after(" ", d.reason()) + after(" ", d.rejection())
+	}
+	return stall + after(" ", d.rejection()) + after(" ", d.reason())
 }
 
 func (d *Diagnosis) reason() string {
+	if reason := d.queueReason(); reason != "" {
+		return reason
+	}
+
 	switch d.Cause {
 	case OpenTransaction:
 		if d.Blocked {
@@ -105,10 +143,10 @@ func (d *Diagnosis) reason() string {
 		}
 		return fmt.Sprintf("A transaction%s holds the group's offset.%s", d.Txn.names(), d.Txn.end())
 	case Timeouts:
-		return fmt.Sprintf("%d transactions have timed out%s%s.", d.Aborts, d.Txn.names(), after("; ", d.detail()))
+		return fmt.Sprintf("%d transactions have timed out%s%s.", d.Aborts, d.Txn.names(), after("; ", escaped(d.Detail)))
 	case Restarts:
 		return fmt.Sprintf("Workers keep starting%s%s.%s", after(" as ", d.clients()), d.Txn.names(),
-			after(" Each new worker takes that id over. It was last ", d.detail(), "."))
+			after(" Each new worker takes that id over. It was last ", escaped(d.Detail), "."))
 	case Rebalance:
 		return fmt.Sprintf("A rebalance is under way%s.", after(", and awaits ", d.clients()))
 	case NoMember:
@@ -126,7 +164,7 @@ func (d *Diagnosis) reason() string {
 	case BeyondEnd:
 		return "The log ends before that, so a worker skips new records or reads old ones again."
 	case Unknown:
-		return "Its coordinator could not list the members in time."
+		return "Its coordinator is still finding out, or a node has not responded in time."
 	}
 	return ""
 }
@@ -155,9 +193,9 @@ func (d *Diagnosis) clients() string {
 	return strings.Join(names, " and ")
 }
 
-// detail may have a client's name, so it is escaped too.
-func (d *Diagnosis) detail() string {
-	quoted := strconv.Quote(d.Detail)
+// escaped is for a text that may have a client's name in it.
+func escaped(text string) string {
+	quoted := strconv.Quote(text)
 	return quoted[1 : len(quoted)-1]
 }
 

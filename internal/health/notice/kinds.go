@@ -27,6 +27,7 @@ const (
 	Rejected       Kind = "rejected"
 	GivenUp        Kind = "given_up"
 	Unacknowledged Kind = "unacknowledged"
+	KeepsFailing   Kind = "keeps_failing"
 )
 
 // Wording is what the log and the console say of a kind. It has nothing that a client chose.
@@ -110,6 +111,11 @@ var wordings = map[Kind]Wording{
 			"are not even told. Remove the cause, and send the records again. Some clients split a batch that is too " +
 			"large by themselves.",
 	},
+	KeepsFailing: {
+		Level: slog.LevelWarn, Title: "a client keeps asking for what does not exist or is not allowed",
+		Help: "The request cannot succeed until somebody acts. If the topic is unknown, correct its name in the client, " +
+			"or create it. If the client is denied, compare its needs with `sekali acl list`.",
+	},
 	GivenUp: {
 		Level: slog.LevelWarn, Title: "records were discarded, because their producer had given up waiting", Unit: "record",
 		Help: "They waited for the node until the producer closed its connection, and were never acknowledged. A producer " +
@@ -137,8 +143,9 @@ var wordings = map[Kind]Wording{
 	},
 	TimedOut: {
 		Level: slog.LevelWarn, Title: "a transaction timed out and was aborted", Unit: "abort",
-		Help: afterAbort + " Unless the producer had crashed, do less in one transaction, or raise its " +
-			"`transaction.timeout.ms`.",
+		Help: afterAbort + " If a node has rejected or throttled the producer, remove that cause: " +
+			"`sekali group describe` names it for a worker. Otherwise, unless the producer had crashed, do less in one " +
+			"transaction, or raise its `transaction.timeout.ms`.",
 	},
 	Terminated: {
 		Level: slog.LevelWarn, Title: "a transaction was aborted by an operator", Unit: "abort",

@@ -14,6 +14,8 @@
 //
 // A group whose oldest waiting record stays the same stands still (stalls.go). Package diagnosis then names the cause,
 // from the group's members, from what its other workers have asked (workers.go), and from the nodes' transactions.
+// verdict.go puts that into each measurement, with how much attention the group needs. No view judges by itself, and a
+// group about which nothing new is known keeps its last diagnosis. Queues go the same way (queues.go).
 //
 // The group's coordinator applies the rule in a poll, every 10 s and at each scrape. It may have no replica of a
 // partition, so it asks the leader for the ends of the log where it must, and reads timestamps as a client.

@@ -8,6 +8,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/front/dates"
 	"sekali/internal/group"
+	"sekali/internal/health/diagnosis"
 	"sekali/internal/storage/store"
 )
 
@@ -29,10 +30,12 @@ func (b *Backlog) Add(o Backlog) {
 	b.Used = max(b.Used, o.Used)
 }
 
-// GroupBacklog is a group's offset in a partition, and what follows it.
+// GroupBacklog is a group's offset in a partition, and what follows it. A queue has the first offset that it has not
+// read.
 type GroupBacklog struct {
 	Backlog
 	Group       string
+	Queue       bool
 	Offset      int64
 	Lost        int64 // its part of Watcher.Lost
 	Implied     bool  // the group has committed nothing here
@@ -42,14 +45,20 @@ type GroupBacklog struct {
 	Beyond      bool  // the offset lies beyond the end of the log, so it is Unknown what the group has read
 	Abandoned   bool  // the group has been away from the topic for so long that it must alarm nobody
 
+	Diagnosis *diagnosis.Diagnosis // the latest, if the group stands still in this partition
+	Concern   diagnosis.Concern
+
 	in      *partition
-	summary int  // the group's place in the measurement's list
-	read    bool // the group still reads the topic; otherwise it has only a lag there
+	done    int64 // changes whenever the group finishes a record here
+	summary int   // the group's place in the measurement's list
+	read    bool  // the group still reads the topic; otherwise it has only a lag there
 
 	first   int64         // the offset of the first record that waits
 	waited  time.Duration // by that record, also if uncommitted
 	used    float64       // likewise
 	blocked bool          // it lies behind an open transaction
+
+	locked, failing bool // as in diagnosis.Stall
 
 	uncommitted bool // the group has never committed anything, so its members may have finished every record
 	unplaced    bool // records lie below an implied offset, and the group may or may not have begun after them
@@ -69,8 +78,9 @@ func (b *GroupBacklog) TopicID() [16]byte { return b.in.topic.ID }
 func (b *GroupBacklog) Alarming() Backlog { return Backlog{Lag: b.Lag, Age: b.waited, Used: b.used} }
 
 // Measure returns a GroupBacklog for each partition in which the groups have an offset or need one, group by group. It
-// waits for the leaders on other nodes, and then at most dates.Wait for reads. The age of a record that it could not
-// read counts from when this node first found it unread.
+// waits for the leaders on other nodes, and then at most dates.Wait for reads. A partition whose search goes on is
+// Unknown. A read that fails would stop a consumer too, so its offset counts as a record that waits since this node
+// first found it unread.
 func (w *Watcher) Measure(ctx context.Context, groups []group.Summary) []GroupBacklog {
 	if w.node.Load() == nil {
 		return nil
@@ -113,6 +123,7 @@ func (w *Watcher) measure(ctx context.Context, v *view, groups []group.Summary, 
 	begin := 0
 	for i, end := range ends {
 		w.standstills.follow(groups[i].Group, all[begin:end], v.began)
+		w.judge(all[begin:end], false)
 		begin = end
 	}
 	return all
@@ -125,7 +136,7 @@ func (r *reader) appendPlaces(all []GroupBacklog, v *view, summary int) []GroupB
 		read := r.reads(p.topic.Name)
 		all = append(all, GroupBacklog{
 			Group: r.Group, Offset: offset, Unknown: read && (p.stale || p.behind), in: p, summary: summary, read: read,
-			Abandoned: r.hasAbandoned(p.topic.Name, nowMs),
+			Abandoned: r.hasAbandoned(p.topic.Name, nowMs), done: offset,
 		})
 		return &all[len(all)-1]
 	}
@@ -183,6 +194,8 @@ func (w *Watcher) date(ctx context.Context, all []GroupBacklog, newReads int) (r
 			if a.SeenMs > 0 && !b.Implied && !b.in.stale {
 				b.Lag = max(b.in.Stable-b.in.Dropped-a.Offset, 0)
 			}
+		case a.Searching:
+			b.Unknown = true
 		case a.SeenMs > 0:
 			first, _ := timestamps.Recall(a.Place) // the offset itself may be a marker that came long before
 			b.waitsFrom(w.clk, first, a, b.in.Stable-b.in.Dropped)

@@ -4,82 +4,92 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/clock"
 	"sekali/internal/front"
 	"sekali/internal/front/dates"
 	"sekali/internal/group"
+	"sekali/internal/health/diagnosis"
 	"sekali/internal/share"
+	"sekali/internal/share/queues"
 )
+
+// A record waits for a queue as for a group, but only while it is due (share.DueWork).
 
 // Queues are the queues of one measurement.
 type Queues struct {
-	w        *Watcher
-	Backlogs []Backlog // in the order of the queues; the ages follow with Date
-	Due      []int64   // likewise: the records that workers have or could get; CountDue completes them
+	w *Watcher
+	v *view
 
-	asks   []dates.Ask
-	askers []asker // one for each ask
+	Parts []GroupBacklog // queue by queue; until Date, they have only an upper bound of the lag
+	Due   []int64        // in the order of the queues: the records that workers have or could get; CountDue completes them
+
+	all      []share.Queue
+	progress []*share.Progress // one for each part
 
 	tails      []dates.Ask // of the queues that no worker is passing through
 	tailQueues []int       // one for each tail
 }
 
-// asker is the queue and the partition that an ask belongs to.
-type asker struct {
-	queue int
-	in    *partition
+// MeasureQueues finds the ends of the queues' partitions, for which it may wait for the leaders on other nodes.
+func (w *Watcher) MeasureQueues(all []share.Queue) *Queues {
+	if w.node.Load() == nil {
+		return &Queues{w: w, Due: make([]int64, len(all))}
+	}
+	return w.measureQueues(w.newView(), all)
 }
 
-// MeasureQueues finds the lags of queues, for which it may wait for the leaders on other nodes.
-func (w *Watcher) MeasureQueues(all []share.Queue) *Queues {
-	m := &Queues{w: w, Backlogs: make([]Backlog, len(all)), Due: make([]int64, len(all))}
-	if w.node.Load() == nil {
-		return m
-	}
-
-	v := w.newView()
+func (w *Watcher) measureQueues(v *view, all []share.Queue) *Queues {
+	m := &Queues{w: w, v: v, all: all, Due: make([]int64, len(all))}
 	for i, q := range all {
 		working := slices.ContainsFunc(q.Partitions, func(p share.Progress) bool { return p.Acquired+p.Staged > 0 })
 		for j := range q.Partitions {
-			progress := &q.Partitions[j]
-			if p := v.partition(group.TP{Topic: progress.Topic, ID: progress.ID, Partition: progress.Partition}); p != nil {
-				m.add(asker{i, p}, progress)
-				m.addDue(asker{i, p}, progress, working)
+			p := &q.Partitions[j]
+			in := v.partitionOrBlank(group.TP{Topic: p.Topic, ID: p.ID, Partition: p.Partition})
+			if in == nil {
+				continue
 			}
+
+			unread := p.Due.Undelivered
+			b := GroupBacklog{
+				Group: q.Group, Queue: true, Offset: unread, Unknown: in.stale || in.behind, Abandoned: q.Paused,
+				in: in, done: unread - p.Lag(unread), summary: i, locked: working, failing: p.Due.FailingMs > 0,
+			}
+			if b.failing { // markers and dead letters count as done, but are no progress
+				b.done = -1
+			}
+			b.countLag(p)
+			m.addDue(&b, p, working)
+			m.Parts, m.progress = append(m.Parts, b), append(m.progress, p)
 		}
 	}
 	return m
 }
 
-func (m *Queues) add(by asker, progress *share.Progress) {
-	if !by.in.stale {
-		m.Backlogs[by.queue].Lag += progress.Lag(by.in.High)
-	}
-	m.dueSince(by, unknownOffset, progress.Due.SinceMs)
-
-	for _, offset := range []int64{progress.Due.Begun, progress.Due.Undelivered} {
-		if offset >= 0 {
-			m.asks = append(m.asks, by.in.ask(offset))
-			m.askers = append(m.askers, by)
-		}
+func (b *GroupBacklog) countLag(p *share.Progress) {
+	if !b.in.stale {
+		b.Lag = p.Lag(b.in.High)
 	}
 }
 
 // addDue counts the due records of a partition. Its tail is not read while workers move it, and then counts whole.
-func (m *Queues) addDue(by asker, p *share.Progress, working bool) {
+func (m *Queues) addDue(b *GroupBacklog, p *share.Progress, working bool) {
 	waiting := p.Delayed + p.Parked + p.Dead
 	if len(p.WaitingKeys) > 0 { // otherwise the keys are not known, and only a worker's fetch finds whose turn has come
 		waiting += p.Held
 	}
-	m.Due[by.queue] += max(p.Lag(p.Due.Undelivered)-waiting, 0)
+	m.Due[b.summary] += max(p.Lag(p.Due.Undelivered)-waiting, 0)
 
-	switch tail := by.in.ask(p.Due.Undelivered); {
-	case by.in.stale || tail.Offset >= tail.End:
+	switch tail := b.in.ask(p.Due.Undelivered); {
+	case b.in.stale || tail.Offset >= tail.End:
 	case working:
-		m.Due[by.queue] += tail.End - tail.Offset
+		m.Due[b.summary] += tail.End - tail.Offset
 	default:
 		m.tails = append(m.tails, tail)
-		m.tailQueues = append(m.tailQueues, by.queue)
+		m.tailQueues = append(m.tailQueues, b.summary)
 	}
 }
 
@@ -95,25 +105,120 @@ func (m *Queues) CountDue(ctx context.Context) {
 	}
 }
 
-// dueSince counts a record that is due from ms on; 0 stands for none.
-func (m *Queues) dueSince(by asker, offset, ms int64) {
-	if 0 < ms && ms <= m.w.clk.Wall() {
-		m.Backlogs[by.queue].Add(by.in.waiting(m.w.clk, offset, ms))
+// Date completes the Parts, and waits at most dates.Wait. In the queues that were given to MeasureQueues, it adds to
+// Done the offsets that are not read yet but have no record, such as dropped duplicates.
+func (m *Queues) Date(ctx context.Context) {
+	if m.v != nil {
+		m.date(ctx, newReadsMax)
 	}
 }
 
-// Date gives each backlog the age of the work that has been due for longest. It waits at most dates.Wait.
-func (m *Queues) Date(ctx context.Context) {
-	if len(m.asks) == 0 {
-		return
-	}
-	dueTimes := m.w.node.Load().dueTimes
-	dueTimes.Date(ctx, m.asks, newReadsMax)
+func (m *Queues) date(ctx context.Context, newReads int) {
+	ctx, cancel := clock.WithTimeout(ctx, m.w.clk, dates.Wait)
+	defer cancel()
 
-	for i, a := range m.asks {
-		first, _ := dueTimes.Recall(a.Place)
-		m.dueSince(m.askers[i], first, cmp.Or(a.Ms, a.SeenMs))
+	// Each part has two: for the records that the queue has not read, and for those that it has.
+	asks := make([]dates.Ask, 2*len(m.Parts))
+	for i, p := range m.progress {
+		asks[2*i] = m.Parts[i].in.ask(p.Due.Undelivered)
+		if p.Due.Begun >= 0 {
+			asks[2*i+1] = m.Parts[i].in.ask(p.Due.Begun)
+		}
 	}
+	m.w.node.Load().dueTimes.Date(ctx, asks, newReads)
+
+	var rest []*GroupBacklog
+	for i, p := range m.progress {
+		b := &m.Parts[i]
+		m.addDates(b, p, &asks[2*i], &asks[2*i+1])
+		if b.waited == 0 && !b.Unknown && max(b.Offset, b.in.Stable) < b.in.High {
+			rest = append(rest, b)
+		}
+	}
+	m.w.dateBlocked(ctx, rest, newReads)
+
+	for i, p := range m.progress {
+		m.Parts[i].countLag(p)
+	}
+	for id, parts := range ByGroup(m.Parts) {
+		if m.all[parts[0].summary].Paused { // then it is meant to stand still
+			m.w.standstills.follow(id, nil, m.v.began)
+			continue
+		}
+		m.w.standstills.follow(id, parts, m.v.began)
+		m.w.judge(parts, false)
+	}
+}
+
+// addDates takes in what lies below the last stable offset.
+func (m *Queues) addDates(b *GroupBacklog, p *share.Progress, unread, begun *dates.Ask) {
+	clk, dueTimes := m.w.clk, m.w.node.Load().dueTimes
+	dueSince := func(shown, offset, ms int64) {
+		if ms <= 0 || ms > clk.Wall() {
+			return
+		}
+
+		found := b.in.waiting(clk, offset, ms)
+		if found.Age > b.Age {
+			b.first = shown
+		}
+		b.Add(found)
+		b.waited, b.used = b.Age, b.Used
+	}
+
+	dueSince(p.Start, unknownOffset, p.Due.SinceMs)
+	dueSince(p.Start, unknownOffset, p.Due.FailingMs)
+	for _, a := range []*dates.Ask{begun, unread} {
+		if first, _ := dueTimes.Recall(a.Place); !a.Searching {
+			dueSince(first, first, cmp.Or(a.Ms, a.SeenMs))
+		}
+	}
+	b.Unknown = b.waited == 0 && (b.Unknown || begun.Searching || unread.Searching)
+
+	first, _ := dueTimes.Recall(unread.Place)
+	first = min(first, b.in.Stable)
+	addDone(p, unread.Offset, first)
+	addDone(p, max(b.in.Stable-b.in.Dropped, first, unread.Offset), b.in.Stable)
+}
+
+func addDone(p *share.Progress, from, to int64) {
+	if from < to {
+		p.Done = append(p.Done, share.Span{First: from, Last: to - 1})
+	}
+}
+
+// diagnoseQueue collects the facts. The cause is unknown if it cannot learn the queue's workers.
+func (w *Watcher) diagnoseQueue(ctx context.Context, id string, stall diagnosis.Stall,
+	transactions func() *diagnosis.Transactions) *diagnosis.Diagnosis {
+	described := make(chan *queues.Info, 1)
+	w.node.Load().DescribeQueue(id, func(info queues.Info, code *kerr.Error) {
+		if code == nil {
+			described <- &info
+		}
+		close(described)
+	})
+
+	var info *queues.Info
+	select {
+	case info = <-described:
+	case <-ctx.Done():
+	}
+	if info == nil {
+		return &diagnosis.Diagnosis{Cause: diagnosis.Unknown, Stall: stall}
+	}
+
+	// Like Process, Work takes its own transactional id over after a failure.
+	f := &diagnosis.Facts{
+		Stall: stall, Group: id, Process: true, StagedBy: -1, CommitAgo: -1, Transactions: transactions,
+	}
+	for _, m := range info.Members {
+		f.Members = append(f.Members, diagnosis.Client{ID: m.ClientID, Host: strings.TrimPrefix(m.Host, "/")})
+		f.Owner = new(diagnosis.Client) // the workers share the partition
+	}
+	if stall.Locked && len(f.Members) == 0 { // a coordinator knows only the workers that have lately asked for records
+		f.Worker = new(diagnosis.Sighting)
+	}
+	return diagnosis.Of(f)
 }
 
 // dueOf returns when a record is due: at its timestamp, or at the time that its header names if that is later.

@@ -47,9 +47,10 @@ func TestOneSlowGroupErasesNoDiagnosis(t *testing.T) {
 	clk.Advance(diagnosis.StallAfter)
 
 	for _, hangs = range []bool{false, true} {
-		w.diagnoseAll(t.Context(), groups, all)
+		w.diagnoseAll(t.Context(), groups, all, nil)
 		for i, g := range groups {
-			if got := w.Stalled(g.Group); got == nil || got.Cause != want[i] {
+			w.judge(all[i:i+1], false)
+			if got := all[i].Diagnosis; got == nil || got.Cause != want[i] {
 				t.Errorf("hangs=%t: %s has the diagnosis %+v, want %v", hangs, g.Group, got, want[i])
 			}
 		}

@@ -15,7 +15,9 @@ import (
 	"sekali/internal/health/diagnosis"
 	"sekali/internal/node/norecords"
 	"sekali/internal/node/notes"
+	"sekali/internal/share"
 	"sekali/internal/share/grouphold"
+	"sekali/internal/share/queues"
 	"sekali/internal/storage/store"
 	"sekali/meta"
 )
@@ -29,9 +31,6 @@ const (
 
 	// newReadsMax bounds the reads of one measurement at offsets that have moved since the one before.
 	newReadsMax = 1000
-
-	// queuesRemembered is how long the times of queues are kept. Only scrapes renew them.
-	queuesRemembered = 10 * time.Minute
 )
 
 // Node is what a Watcher needs of its open node.
@@ -43,6 +42,9 @@ type Node struct {
 	Meta     meta.MetadataStore
 	Leaders  func() Leaders // returns new ones for each measurement
 	Client   front.Caller   // with the node's own rights
+
+	Queues        func(done func([]share.Queue)) // that the node coordinates
+	DescribeQueue func(id string, done func(queues.Info, *kerr.Error))
 
 	NoRecords    *norecords.Table
 	Transactions func(context.Context) *diagnosis.Transactions // asks all nodes
@@ -85,7 +87,7 @@ func New(clk clock.Clock, log *slog.Logger) *Watcher {
 		losses:   lossCounts{clk: clk, warnings: warned, of: map[lossKey]lossCount{}},
 		warnings: warned,
 
-		standstills: standstills{of: map[string]standstill{}},
+		standstills: standstills{of: map[string]standing{}},
 	}
 }
 
@@ -168,8 +170,8 @@ func (w *Watcher) Finish(ctx context.Context) {
 	}
 }
 
-// poll measures all groups, but reads only at offsets that stand still. That is what tells, once the offsets behind
-// one are deleted, whether they had records.
+// poll measures all groups and queues, but reads only at offsets that stand still. That is what tells, once the offsets
+// behind one are deleted, whether they had records.
 func (w *Watcher) poll(ctx context.Context) {
 	node := w.node.Load()
 	groups, v := w.list(ctx), w.newView()
@@ -182,11 +184,18 @@ func (w *Watcher) poll(ctx context.Context) {
 	w.storeStates(ctx) // before the reads, for which a stop may not wait
 	all := w.measure(ctx, v, groups, 0)
 	w.checkMoves(ctx)
-	w.diagnoseAll(ctx, groups, all)
+
+	listed := await(ctx, node.Queues)
+	measured := w.measureQueues(w.newView(), listed)
+	measured.date(ctx, 0)
+	w.diagnoseAll(ctx, groups, all, measured.Parts)
 
 	ids := make(map[string]bool, len(groups))
 	for i := range groups {
 		ids[groups[i].Group] = true
+	}
+	for _, q := range listed {
+		ids[q.Group] = true
 	}
 	w.workers.keepOnly(ids)
 	w.standstills.keepOnly(ids)
@@ -196,13 +205,16 @@ func (w *Watcher) poll(ctx context.Context) {
 	w.logs.prune(node.Store.Catalog())
 	node.timestamps.Forget(3 * pollEvery)
 	node.blocked.Forget(3 * pollEvery)
-	node.dueTimes.Forget(queuesRemembered)
+	node.dueTimes.Forget(3 * pollEvery)
 }
 
 // list returns the groups, or none if ctx ends first.
-func (w *Watcher) list(ctx context.Context) []group.Summary {
-	listed := make(chan []group.Summary, 1)
-	w.node.Load().Groups(func(all []group.Summary) { listed <- all })
+func (w *Watcher) list(ctx context.Context) []group.Summary { return await(ctx, w.node.Load().Groups) }
+
+// await returns what a coordinator lists, or nothing if ctx ends first.
+func await[T any](ctx context.Context, list func(done func([]T))) []T {
+	listed := make(chan []T, 1)
+	list(func(all []T) { listed <- all })
 
 	select {
 	case all := <-listed:

@@ -12,6 +12,7 @@ import (
 	"sekali/internal/group"
 	"sekali/internal/health/diagnosis"
 	"sekali/internal/health/notice"
+	"sekali/internal/metrics/telemetry"
 	"sekali/internal/storage/store"
 )
 
@@ -20,6 +21,7 @@ import (
 const (
 	watchedMax = 1 << 15 // groups
 	txnIDsMax  = 16      // of one group
+	clientsMax = 16      // likewise
 
 	// JoinedTopicsMax is how many topics of a joining client are remembered.
 	JoinedTopicsMax = 16
@@ -33,9 +35,6 @@ const (
 
 	// startsApart makes one start of those that come together, as when several workers are deployed.
 	startsApart = 2 * time.Second
-
-	// processSuffix is the length of what Process appends to its group for a transactional id: a dot and rand.Text.
-	processSuffix = 27
 )
 
 // sighting is a request of a client at a wall time, to compare with those of the group.
@@ -44,24 +43,16 @@ type sighting struct {
 	ms     int64
 }
 
-// set allocates only for another client. The names may lie in the buffer of a request.
-func (s *sighting) set(c diagnosis.Client, ms int64) {
-	c.ID = notice.Clip(c.ID)
-	if c != s.client {
-		s.client = diagnosis.Client{ID: strings.Clone(c.ID), Host: strings.Clone(c.Host)}
-	}
-	s.ms = ms
-}
-
 func (s sighting) at(clk clock.Clock) diagnosis.Sighting {
 	return diagnosis.Sighting{Client: s.client, Ago: clock.Millis(max(clk.Wall()-s.ms, 0))}
 }
 
 // workerHistory is that of one group. Its slices are replaced and never changed, so a copy needs no lock.
 type workerHistory struct {
-	starts   []sighting // the oldest first
-	txnIDs   []string   // that have sent offsets, the newest last
-	outsider sighting   // the latest request of a worker without membership
+	clients  []telemetry.Client // the newest last
+	starts   []sighting         // the oldest first
+	txnIDs   []string           // that have sent offsets, the newest last
+	outsider sighting           // the latest request of a worker without membership
 
 	// These are the topics of the clients that have joined since a wall time. A member that crashes at its first record
 	// is gone before a poll could see its subscription.
@@ -72,14 +63,23 @@ type workerHistory struct {
 	processMs    int64
 }
 
-func (h *workerHistory) start(c diagnosis.Client, ms int64) {
-	if n := len(h.starts); n > 0 && ms-h.starts[n-1].ms < startsApart.Milliseconds() {
-		return
+// meet remembers a client, and returns it with names that may be kept: its own may lie in the buffer of a request. It
+// allocates only for a new one.
+func (h *workerHistory) meet(c telemetry.Client) diagnosis.Client {
+	c.Principal, c.ID = notice.Clip(c.Principal), notice.Clip(c.ID)
+	i := slices.Index(h.clients, c)
+	if i < 0 {
+		c.ID = strings.Clone(c.ID)
+		h.clients = keepLast(h.clients, c, clientsMax)
+		i = len(h.clients) - 1
 	}
+	return diagnosis.Client{ID: h.clients[i].ID, Host: h.clients[i].Host}
+}
 
-	var s sighting
-	s.set(c, ms)
-	h.starts = keepLast(h.starts, s, diagnosis.LoopStarts)
+func (h *workerHistory) start(s sighting) {
+	if n := len(h.starts); n == 0 || s.ms-h.starts[n-1].ms >= startsApart.Milliseconds() {
+		h.starts = keepLast(h.starts, s, diagnosis.LoopStarts)
+	}
 }
 
 // keepLast returns a new slice that ends with latest.
@@ -149,7 +149,7 @@ func (m *workerHistories) keepOnly(ids map[string]bool) {
 }
 
 // Joins is told of a client that asks to become a new member of a group, to read these topics.
-func (w *Watcher) Joins(id string, c diagnosis.Client, topics []string) {
+func (w *Watcher) Joins(id string, c telemetry.Client, topics []string) {
 	catalog, known := w.catalog(), []string(nil)
 	for _, name := range topics {
 		if t := catalog[name]; t != nil && len(known) < JoinedTopicsMax {
@@ -165,7 +165,7 @@ func (w *Watcher) Joins(id string, c diagnosis.Client, topics []string) {
 	defer h.mu.Unlock()
 
 	now := w.clk.Wall()
-	h.start(c, now)
+	h.start(sighting{h.meet(c), now})
 	if !slices.Equal(known, h.joinedFor) {
 		h.joinedFor, h.joinedMs = known, now
 	}
@@ -180,37 +180,39 @@ func (w *Watcher) catalog() map[string]*store.Topic {
 }
 
 // Asks is told of a client that reads a group's offsets in order to go on from them, without naming a member.
-func (w *Watcher) Asks(id string, c diagnosis.Client) {
+func (w *Watcher) Asks(id string, c telemetry.Client) {
 	if h := w.workers.lock(id); h != nil {
-		h.outsider.set(c, w.clk.Wall())
+		h.outsider = sighting{h.meet(c), w.clk.Wall()}
 		h.mu.Unlock()
 	}
 }
 
 // Staged is told of a transaction that has sent offsets.
-func (w *Watcher) Staged(in *group.CommitIn, txnID string, c diagnosis.Client) {
+func (w *Watcher) Staged(in *group.CommitIn, txnID string, c telemetry.Client) {
 	h := w.workers.lock(in.Group)
 	if h == nil {
 		return
 	}
 	defer h.mu.Unlock()
 
-	clipped := notice.Clip(txnID)
+	client, clipped := h.meet(c), notice.Clip(txnID)
 	isNew := !slices.Contains(h.txnIDs, clipped)
 	if isNew {
 		h.txnIDs = keepLast(h.txnIDs, strings.Clone(clipped), txnIDsMax)
 	}
 
-	isProcess := in.From != nil && len(txnID) == len(in.Group)+processSuffix && strings.HasPrefix(txnID, in.Group)
-	if !isProcess {
+	if in.From == nil {
+		return
+	}
+	if named, _ := diagnosis.GroupOfTxnID(txnID); named != in.Group { // it is not Process
 		return
 	}
 
 	now := w.clk.Wall()
-	h.outsider.set(c, now)
+	h.outsider = sighting{client, now}
 	h.processTopic, h.processMs = in.TPs[0].Topic, now
 	if isNew {
-		h.start(c, now)
+		h.start(h.outsider)
 	}
 }
 

@@ -1,10 +1,15 @@
 package telemetry
 
+import "time"
+
 // History is records a second in each of the last Steps complete steps, the oldest first.
 type History struct {
 	Stored, Dropped, Rejected [Steps]float32
 	Retries, Errors           [Steps]float32 // as pushed; known only where Reported
 	Reported                  [Steps]bool
+
+	// BeforeStart is how much of the history lies before its node's start, and is empty for that reason.
+	BeforeStart time.Duration
 }
 
 // Add adds the history of other producers, or of the same on another node.
@@ -30,7 +35,7 @@ func (t *Table) Histories(keys []Key) map[Key]*History {
 
 	first := stepOf(t.clk.Mono()) - Steps
 	for _, key := range keys {
-		h := &History{}
+		h := &History{BeforeStart: max(Steps*Step-(t.clk.Mono()-t.began), 0)}
 		switch r := t.rows[key]; {
 		case r != nil:
 			t.addHistory(h, r, first)

@@ -1,9 +1,6 @@
 package telemetry
 
-import (
-	"sync"
-	"sync/atomic"
-)
+import "sync/atomic"
 
 // Meter counts the records of one client on one connection until the table gathers them. Any goroutine may call its
 // methods.
@@ -11,10 +8,7 @@ type Meter struct {
 	client Client
 	key    Key
 
-	stored, unprotected, bySequence, byID, conflicts atomic.Int64
-
-	mu       sync.Mutex
-	rejected map[int16]int64 // by error code
+	stored, unprotected, bySequence, byID, conflicts, rejected atomic.Int64
 }
 
 // Counts are numbers of records.
@@ -59,28 +53,13 @@ func (m *Meter) DroppedByID(n int) { m.byID.Add(int64(n)) }
 // DroppedConflicts counts records that were dropped although their message ids belong to other content.
 func (m *Meter) DroppedConflicts(n int) { m.conflicts.Add(int64(n)) }
 
-// Rejected counts the records of a batch whose response bears an error code.
-func (m *Meter) Rejected(n int, code int16) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.rejected == nil {
-		m.rejected = map[int16]int64{}
-	}
-	m.rejected[code] += int64(n)
-}
+// Rejected counts the records of a batch whose response bears an error code. Table.Note takes the reason.
+func (m *Meter) Rejected(n int) { m.rejected.Add(int64(n)) }
 
 // take returns what was counted since the last call.
-func (m *Meter) take() (c Counts, rejected map[int16]int64) {
-	m.mu.Lock()
-	rejected, m.rejected = m.rejected, nil
-	m.mu.Unlock()
-
-	c = Counts{
-		Unprotected: m.unprotected.Swap(0), Stored: m.stored.Swap(0),
+func (m *Meter) take() Counts {
+	return Counts{
+		Unprotected: m.unprotected.Swap(0), Stored: m.stored.Swap(0), Rejected: m.rejected.Swap(0),
 		BySequence: m.bySequence.Swap(0), ByID: m.byID.Swap(0), Conflicts: m.conflicts.Swap(0),
 	}
-	for _, n := range rejected {
-		c.Rejected += n
-	}
-	return c, rejected
 }

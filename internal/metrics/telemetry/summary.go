@@ -1,10 +1,12 @@
 package telemetry
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Summary is one producer as a node, or after Merge the cluster, knows it.
@@ -18,7 +20,8 @@ type Summary struct {
 	// Of the last Window.
 	Recent          Counts
 	Span            time.Duration   // the part of the Window in which it was known
-	Codes           map[int16]int64 // rejected records by error code
+	Codes           map[int16]int64 // rejected records by error code, since each kind of rejection began
+	Throttled       string          // the name of a quota that has made it wait
 	Retried, Failed bool            // a push had a retry rate, an error rate above 0
 
 	Reports []Report // one for each instance that still pushes
@@ -85,9 +88,13 @@ func (t *Table) summary(r *row, now time.Duration) Summary {
 	s.Retried = s.Retried || m.RetryRate.N > 0
 	s.Failed = s.Failed || m.ErrorRate.N > 0
 
-	for _, x := range r.rejections {
-		if x.step >= from {
-			s.addCode(x.code, x.records)
+	for i := range r.rejections {
+		switch x := &r.rejections[i]; {
+		case now-x.last >= Window+x.Wait:
+		case x.Quota != "":
+			s.Throttled = x.Quota
+		case x.Request == kmsg.Produce:
+			s.addCode(x.Code, x.Records)
 		}
 	}
 	return s
@@ -122,6 +129,7 @@ func (s *Summary) merge(o *Summary) {
 	s.Total.add(o.Total)
 	s.Recent.add(o.Recent)
 	s.Retried, s.Failed = s.Retried || o.Retried, s.Failed || o.Failed
+	s.Throttled = cmp.Or(s.Throttled, o.Throttled)
 	for code, n := range o.Codes {
 		s.addCode(code, n)
 	}
@@ -144,13 +152,14 @@ const (
 	Quiet        Verdict = iota
 	Retries              // none of which arrived as a duplicate
 	Deduplicated         // retries, and duplicates were dropped
+	Throttled            // a quota makes it wait
 	Unprotected          // retries without idempotence: duplicates may be stored
 	Conflicting          // records were dropped that are no duplicates
 	Errors
 )
 
 // Verdict judges the producer. code is the commonest error code behind the verdict, 0 if there is none. Rejections
-// that a client retries count as errors only while none of its records get through.
+// that a client retries count as errors only while none of its records get through, and no quota explains that.
 func (s *Summary) Verdict() (v Verdict, code int16) {
 	final := s.commonest(func(code int16) bool { return !retried(code) })
 	if final != 0 {
@@ -158,13 +167,16 @@ func (s *Summary) Verdict() (v Verdict, code int16) {
 	}
 
 	code = s.commonest(retried)
+	noneStored := s.Recent.Stored+s.Recent.Dropped()+s.Recent.Conflicts == 0
 	switch retries := s.Retried || code != 0; {
-	case s.Failed, code != 0 && s.Recent.Stored+s.Recent.Dropped()+s.Recent.Conflicts == 0:
+	case s.Failed, code != 0 && noneStored && s.Throttled == "":
 		return Errors, code
 	case s.Recent.Conflicts > 0:
 		return Conflicting, code
 	case retries && s.Recent.Unprotected > 0:
 		return Unprotected, code
+	case s.Throttled != "":
+		return Throttled, code
 	case s.Recent.Dropped() > 0:
 		return Deduplicated, code
 	case retries:

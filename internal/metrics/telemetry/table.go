@@ -1,5 +1,5 @@
 // Package telemetry keeps, for each producer, the metrics that it pushes (KIP-714) beside what the broker counted of
-// its records. All of it is in memory and bounded.
+// its records, and for every client the latest rejections. All of it is in memory and bounded.
 package telemetry
 
 import (
@@ -50,6 +50,7 @@ func (c Client) Key() Key {
 type Table struct {
 	clk      clock.Clock
 	interval time.Duration
+	began    time.Duration
 
 	mu         sync.Mutex
 	meters     map[*Meter]struct{}
@@ -67,7 +68,7 @@ type row struct {
 	producer     bool // it produced, or pushed a producer's metrics
 	total        Counts
 	samples      []sample    // of the last Steps, oldest first; only steps in which something happened
-	rejections   []rejection // of the last Window
+	rejections   []rejection // in no order
 	instances    []instance  // the idlest first
 }
 
@@ -80,16 +81,10 @@ type sample struct {
 	pushed                                       bool
 }
 
-type rejection struct {
-	step    int32
-	code    int16
-	records int64
-}
-
 // New returns an empty table whose clients are asked to push every interval.
 func New(clk clock.Clock, interval time.Duration) *Table {
 	return &Table{
-		clk: clk, interval: interval,
+		clk: clk, interval: interval, began: clk.Mono(),
 		meters: map[*Meter]struct{}{}, rows: map[Key]*row{}, principals: map[string]*list.List{},
 	}
 }
@@ -130,7 +125,7 @@ func (t *Table) Gather() {
 }
 
 func (t *Table) gather(m *Meter, now time.Duration) {
-	c, rejected := m.take()
+	c := m.take()
 	if c == (Counts{}) {
 		return
 	}
@@ -147,16 +142,6 @@ func (t *Table) gather(m *Meter, now time.Duration) {
 	add(&s.byID, c.ByID)
 	add(&s.conflicts, c.Conflicts)
 	add(&s.fails, c.Rejected)
-
-	r.rejections = slices.DeleteFunc(r.rejections, func(x rejection) bool { return x.step < windowStart(now) })
-	for code, n := range rejected {
-		i := slices.IndexFunc(r.rejections, func(x rejection) bool { return x.step == s.step && x.code == code })
-		if i < 0 {
-			i = len(r.rejections)
-			r.rejections = append(r.rejections, rejection{step: s.step, code: code})
-		}
-		r.rejections[i].records += n
-	}
 }
 
 // touch returns the row of a client, now the least idle. A new row takes the place of the idlest one if its principal

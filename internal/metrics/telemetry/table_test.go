@@ -66,6 +66,13 @@ func TestPushRejections(t *testing.T) {
 
 func TestVerdicts(t *testing.T) {
 	const notLeader, tooLarge, invalid = 6, 10, 87
+	var table *Table
+	reject := func(records int64, code int16) { table.Note(Rejection{Client: payer, Code: code, Records: records}) }
+	throttle := func(*Meter) {
+		reject(5, notLeader)
+		table.Note(Rejection{Client: payer, Quota: "producer_byte_rate"})
+	}
+
 	for name, c := range map[string]struct {
 		retries, errors float64
 		count           func(*Meter)
@@ -75,20 +82,22 @@ func TestVerdicts(t *testing.T) {
 		"quiet":              {0, 0, func(m *Meter) { m.Stored(5, true) }, Quiet, 0},
 		"quiet, unprotected": {0, 0, func(m *Meter) { m.Stored(5, false) }, Quiet, 0},
 		"lost requests":      {1, 0, func(m *Meter) { m.Stored(5, true) }, Retries, 0},
-		"a new leader":       {0, 0, func(m *Meter) { m.Stored(5, true); m.Rejected(5, notLeader) }, Retries, notLeader},
-		"no leader":          {0, 0, func(m *Meter) { m.Rejected(5, notLeader) }, Errors, notLeader},
+		"a new leader":       {0, 0, func(m *Meter) { m.Stored(5, true); reject(5, notLeader) }, Retries, notLeader},
+		"no leader":          {0, 0, func(*Meter) { reject(5, notLeader) }, Errors, notLeader},
+		"throttled":          {0, 0, throttle, Throttled, notLeader},
 		"by sequence":        {1, 0, func(m *Meter) { m.DroppedBySequence(1) }, Deduplicated, 0},
 		"by id, unreported":  {0, 0, func(m *Meter) { m.DroppedByID(1) }, Deduplicated, 0},
 		"unprotected":        {1, 0, func(m *Meter) { m.Stored(5, false); m.DroppedByID(1) }, Unprotected, 0},
 		"given up":           {1, 1, func(m *Meter) { m.Stored(5, false) }, Errors, 0},
 		"the commonest final code": {0, 0, func(m *Meter) {
 			m.Stored(9, true)
-			m.Rejected(1, tooLarge)
-			m.Rejected(2, invalid)
-			m.Rejected(7, notLeader)
+			reject(1, tooLarge)
+			reject(2, invalid)
+			reject(7, notLeader)
 		}, Errors, invalid},
 	} {
-		table, clk := newTable()
+		var clk *clock.Sim
+		table, clk = newTable()
 		c.count(table.Open(payer))
 		wantPush(t, table, name, subscribe(table, c.retries, c.errors), nil)
 		if v, code := table.Summaries()[0].Verdict(); v != c.verdict || code != c.code {

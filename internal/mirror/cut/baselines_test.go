@@ -40,6 +40,7 @@ func TestACutHasAnOffsetWhereABaselineSaysWhereAGroupBegins(t *testing.T) {
 	s.write(offsets, nobody, keys["reset"], nil)
 
 	want[OffsetKey{"early", debits}], want[OffsetKey{"at-end", debits}] = Offset{}, Offset{Offset: 2}
+	want[OffsetKey{"silent", debits}] = Offset{}
 	if got := s.cut().Offsets; !maps.Equal(got, want) {
 		t.Errorf("the cut has %v, want %v", got, want)
 	}

@@ -192,19 +192,9 @@ func (c *closure) groups() (all map[OffsetKey]Offset, queues Queues) {
 
 // addBeginnings gives a group an offset in each partition where it has none and its baseline says where it begins. On
 // the target, a consumer at "latest" would otherwise skip the records that wait there.
-//
-// A group without any offset gets none. It may be one that never commits and runs on both sites, and its members on
-// the target would then stand in the way of a promotion.
 func (c *closure) addBeginnings(all map[OffsetKey]Offset, state map[OffsetKey]offsetRecord) {
-	commits := map[string]bool{}
-	for key := range state {
-		if _, has := all[key]; has {
-			commits[key.Group] = true
-		}
-	}
-
 	for key, o := range state {
-		if o.baseline == nil || !commits[key.Group] {
+		if o.baseline == nil {
 			continue
 		}
 

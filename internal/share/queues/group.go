@@ -24,6 +24,8 @@ type group struct {
 	epoch    int32
 	rejoinBy time.Duration // members from before the load may be unknown until then
 
+	streak streak
+
 	altering bool // a reset or deletion is being written, and the group takes no requests
 	deleted  bool
 	writer
@@ -40,6 +42,8 @@ type partition struct {
 	cached  int           // its CacheWeight
 	fetched time.Duration // when a leader last asked for records
 	split   splitSighting
+
+	failedMs int64 // when a delivery last failed
 }
 
 // create makes a group of which the journal has no record.
@@ -160,6 +164,7 @@ func (g *group) settle(p *partition, set *share.Settings) bool {
 	g.shard.Hold(p.Weight() - p.weight)
 	p.weight = p.Weight()
 	g.weighCache(p)
+	g.streak.note(p, &e, set)
 
 	for _, records := range e.Dropped {
 		g.pending.drops = append(g.pending.drops, drop{p.TP, records})
@@ -196,6 +201,7 @@ func (g *group) progress() share.Queue {
 	q := share.Queue{Group: g.id, Native: g.record.Native, Idle: g.idle(), Ordered: set.Ordered, Paused: set.Paused}
 	for _, p := range g.sorted() {
 		at := p.ProgressAt(g.shard.Wall())
+		at.Due.FailingMs = g.streak.failingSince(p, &at, g.shard.Wall())
 		if set.Ordered {
 			at.Split = p.split.shown(g.shard.Now())
 		}

@@ -100,6 +100,7 @@ func (r *Round) Logged(took time.Duration) { r.logged, r.took = true, took }
 func (l *Log) chooseWrites(r *Round) {
 	if r.from < r.size {
 		l.staging.zeros = r.light && !r.logged
+		l.active.Spare(l.Role().Follower)
 		l.active.Buffer(l.bufferingPays(r))
 	}
 

@@ -17,8 +17,7 @@ var (
 	ErrUnknownPartition = errors.New("store: unknown partition")
 	// ErrTopicExists: the name is taken, also by a topic whose deletion has not ended (TOPIC_ALREADY_EXISTS).
 	ErrTopicExists = errors.New("store: topic exists")
-	// ErrInvalidName: a name that is no topic name, or that differs from another only by '.' and '_'
-	// (INVALID_TOPIC_EXCEPTION).
+	// ErrInvalidName: a name that is no topic name, or that is too like another topic's (INVALID_TOPIC_EXCEPTION).
 	ErrInvalidName = errors.New("store: invalid topic name")
 	// ErrPartitions: a number of partitions that cannot be (INVALID_PARTITIONS).
 	ErrPartitions = errors.New("store: invalid number of partitions")

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path"
+	"strings"
 
 	"sekali/internal/feature"
 	"sekali/internal/vfs"
@@ -266,20 +267,35 @@ func (s *Store) nameFree(name string, others map[string]bool) error {
 	if _, ok := s.records[name]; ok {
 		return ErrTopicExists
 	}
-	clash := func(other string) error {
-		return fmt.Errorf("%w: %q differs from the topic %q only by '.' and '_'", ErrInvalidName, name, other)
-	}
 	for other := range others {
-		if collides(name, other) {
-			return clash(other)
+		if err := s.clash(name, other); err != nil {
+			return err
 		}
 	}
 	for other := range s.records {
-		if collides(name, other) {
-			return clash(other)
+		if err := s.clash(name, other); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// clash returns why two different names cannot both be topics.
+func (s *Store) clash(name, other string) error {
+	if collides(name, other) {
+		return fmt.Errorf("%w: %q differs from the topic %q only by '.' and '_'", ErrInvalidName, name, other)
+	}
+	if !strings.EqualFold(name, other) {
+		return nil
+	}
+
+	// Where the file system ignores case, as it does on macOS, both topics would have the same directories.
+	ignoresCase, err := vfs.Exists(s.c.FS, path.Join(s.c.Dir, strings.ToUpper(FormatFile)))
+	if ignoresCase {
+		return fmt.Errorf("%w: %q differs from the topic %q only in case, which this file system ignores",
+			ErrInvalidName, name, other)
+	}
+	return err
 }
 
 func (s *Store) resolveUpdate(id TopicID, fn func(map[string]string) (map[string]string, error)) (

@@ -7,13 +7,14 @@ import (
 	"testing"
 )
 
-// excerpt is a fenced block after a paragraph that ends with a link to an example's file and a colon.
-var excerpt = regexp.MustCompile("(?s)\\]\\(([./]+/examples/[^)]+)\\):\n\n```\\w+\n(.*?)\n```")
+// excerpt is a fenced block after a paragraph that ends with a colon, and before it a link to an example's file or from
+// the README to a guide.
+var excerpt = regexp.MustCompile("(?s)\\]\\(((?:[./]+/examples|docs)/[^)#]+)[^)]*\\):\n\n```\\w+\n(.*?)\n```")
 
 // TestManualExcerpts: the manual's loops stand in the examples that it names, but for indentation. A line of three
 // dots leaves something out.
 func TestManualExcerpts(t *testing.T) {
-	pages := map[string]int{"docs/transactions.md": 4, "docs/queue-reference.md": 1}
+	pages := map[string]int{"docs/transactions.md": 4, "docs/queue-reference.md": 1, "README.md": 1}
 
 	for page, want := range pages {
 		found := excerpt.FindAllStringSubmatch(unindented(t, page), -1)

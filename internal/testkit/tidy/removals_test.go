@@ -44,13 +44,13 @@ func countRemovals(s *source) (n int) {
 }
 
 // TestRemovalsAreListed fails when the product gains a call that can delete, until someone has said under which row of
-// docs/deletions.md it falls.
+// docs/reference/data-loss.md it falls.
 func TestRemovalsAreListed(t *testing.T) {
 	list, err := os.ReadFile("testdata/removals.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
-	manual, err := os.ReadFile("../../../docs/deletions.md")
+	manual, err := os.ReadFile("../../../docs/reference/data-loss.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +58,7 @@ func TestRemovalsAreListed(t *testing.T) {
 	for line := range strings.Lines(string(list)) {
 		line = strings.TrimSpace(line)
 		if row, ok := strings.CutPrefix(line, "row: "); ok && !strings.Contains(string(manual), "\n| "+row+" |") {
-			t.Errorf("docs/deletions.md has no row %q", row)
+			t.Errorf("docs/reference/data-loss.md has no row %q", row)
 		} else if file, count, _ := strings.Cut(line, " "); strings.HasSuffix(file, ".go") {
 			n, _ := strconv.Atoi(count)
 			listed[file] += n

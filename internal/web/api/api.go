@@ -21,6 +21,7 @@ import (
 	"sekali/internal/base/buf"
 	"sekali/internal/clock"
 	"sekali/internal/front"
+	"sekali/internal/metrics/telemetry"
 	"sekali/internal/web/gate"
 	"sekali/internal/web/problem"
 )
@@ -57,6 +58,8 @@ type Config struct {
 	Console string // its path
 	// NoID posts that a write to a topic with a window had neither a message id nor an Idempotency-Key.
 	NoID func(by auth.Principal, topic string)
+	// Rejected is told of an error that a worker gets, for the diagnosis of its group or queue.
+	Rejected func(telemetry.Rejection)
 }
 
 // API serves the routes. Its methods may be called from any goroutine.
@@ -129,7 +132,7 @@ func routes() map[string]map[string]operation {
 		"/v1/queues/{group}/dismiss": {"POST": {run: ofQueue((*call).dismiss), guard: mayCommit}},
 		"/v1/queues/{group}/redrive": {"POST": {run: ofQueue((*call).redrive), guard: mayCommit}},
 		"/v1/queues/{group}/take": {
-			"POST": {run: (*call).take, class: front.Reads, guard: mayCommit, query: []string{"values"}},
+			"POST": {run: (*call).take, class: front.Reads, guard: mayTake, query: []string{"values"}},
 		},
 		"/v1/queues/{group}/accept":      {"POST": acknowledgePost(front.Accept)},
 		"/v1/queues/{group}/release":     {"POST": acknowledgePost(front.Release)},
@@ -186,6 +189,8 @@ type call struct {
 	query  url.Values
 	body   []byte // of POST and PUT; reused after the call
 	memory lease  // of API.writing
+
+	worksFor string // the group or queue whose records the request takes or finishes, if any
 }
 
 func (a *API) serve(methods map[string]operation, w http.ResponseWriter, r *http.Request) (err error) {

@@ -25,7 +25,7 @@ func readNeeds(group string, offsets ...front.Position) []need {
 func (c *call) authorize(needs []need) error {
 	for _, n := range needs {
 		if !c.May(c.actor, n.op, n.kind, n.name) {
-			return newProblem(front.ErrDenied, "the caller needs %v on %v %.300q", n.op, n.kind, n.name)
+			return c.noteDenial(n, newProblem(front.ErrDenied, "the caller needs %v on %v %.300q", n.op, n.kind, n.name))
 		}
 	}
 	return nil
@@ -36,6 +36,11 @@ func mayProduce(c *call) error {
 }
 
 func mayCommit(c *call) error { return c.authorize(readNeeds(c.r.PathValue("group"))) }
+
+func mayTake(c *call) error {
+	c.worksFor = c.r.PathValue("group")
+	return mayCommit(c)
+}
 
 func mayPrepare(c *call) error {
 	id := c.r.PathValue("id")

@@ -109,13 +109,14 @@ func (c *call) writes() error {
 	}
 
 	c.decoded(set.writes...)
+	c.worksFor = set.group()
 	if err := c.authorize(set.needs()); err != nil {
 		return err
 	}
 
 	for i, w := range set.writes {
 		if err := c.checkValues(w); err != nil {
-			return problemOf(err).With("write", i)
+			return c.noteWriteError(w.topic, problemOf(err)).With("write", i)
 		}
 	}
 
@@ -135,6 +136,17 @@ func (c *call) writes() error {
 
 	c.warnOfAge(set.writes...)
 	return c.send(response)
+}
+
+// group returns the first queue or group whose records the request finishes, if any.
+func (s *writeSet) group() string {
+	switch {
+	case len(s.accepts) > 0:
+		return s.accepts[0].Group
+	case len(s.advances) > 0:
+		return s.advances[0].Group
+	}
+	return ""
 }
 
 // needs are checked before the receipt, which the node writes with its own rights, and before a stored response.
@@ -217,7 +229,11 @@ func (c *call) appendAll(tx *front.Tx, writes []write) ([]byte, error) {
 	}
 	stored, failed, err := tx.AppendAll(c.ctx, all, true)
 	if err != nil {
-		return nil, problemOf(err).With("write", failed)
+		p := problemOf(err)
+		if failed >= 0 && failed < len(writes) {
+			p = c.noteWriteError(writes[failed].topic, p)
+		}
+		return nil, p.With("write", failed)
 	}
 
 	for i, results := range stored {

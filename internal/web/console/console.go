@@ -41,12 +41,6 @@ var (
 	assetTypes = map[string]string{
 		"console.css": "text/css; charset=utf-8", "console.js": "text/javascript; charset=utf-8", "icon.svg": "image/svg+xml",
 	}
-
-	parsed struct {
-		once  sync.Once
-		pages *template.Template
-		err   error
-	}
 )
 
 // route is one page: its template, the entry of the menu that it belongs to, and what gathers its data.
@@ -78,11 +72,9 @@ func routes() map[string]route {
 	}
 }
 
-func templates() (*template.Template, error) {
-	parsed.once.Do(func() {
-		parsed.pages, parsed.err = template.New("").Funcs(helpers()).ParseFS(pageFiles, "pages/*.html")
-	})
-	return parsed.pages, parsed.err
+func (c *Console) parseTemplates() (*template.Template, error) {
+	links := template.FuncMap{"recordLink": c.recordLink}
+	return template.New("").Funcs(helpers()).Funcs(links).ParseFS(pageFiles, "pages/*.html")
 }
 
 // Config is what the console needs of its node.
@@ -97,6 +89,8 @@ type Config struct {
 	URLs       []string // of the HTTP listeners
 	AdminOpen  bool     // the admin port is on loopback, and the node has neither ACLs nor logins
 
+	// TopicID returns the id of the topic that has a name, or "".
+	TopicID func(name string) string
 	// Search returns the Brokers and Throttled with which a viewer searches.
 	Search func(auth.Principal) search.Config
 	// Queues is nil if pages are to show no letters and no keys.
@@ -113,12 +107,15 @@ type Console struct {
 	turns    chan struct{}
 	searches chan struct{} // turns of their own, so that searches delay no other page
 
+	templates   func() (*template.Template, error)
 	letterLists letterLists
 }
 
 // New returns a console. It starts nothing.
-func New(c Config) *Console {
-	return &Console{cfg: c, turns: make(chan struct{}, pagesAtOnce), searches: make(chan struct{}, pagesAtOnce)}
+func New(cfg Config) *Console {
+	c := &Console{cfg: cfg, turns: make(chan struct{}, pagesAtOnce), searches: make(chan struct{}, pagesAtOnce)}
+	c.templates = sync.OnceValues(c.parseTemplates)
+	return c
 }
 
 // Listener is the handler for HTTP listeners. A caller sees what the same Kafka requests would show them.
@@ -168,7 +165,7 @@ func (c *Console) serve(w http.ResponseWriter, r *http.Request, v *visit, admitt
 		http.ServeFileFS(w, r, assetFiles, "assets/"+name)
 	case !admitted:
 		c.cfg.Audit.DeniedAccess(v.actor, "unauthenticated")
-		render(w, http.StatusForbidden, "closed", &page{Title: "Log in", Data: c.cfg.URLs})
+		c.render(w, http.StatusForbidden, "closed", &page{Title: "Log in", Data: c.cfg.URLs})
 	case !known:
 		v.Console = c
 		v.fail(w, "", notFound("No such page", "Choose one from the menu."))
@@ -202,13 +199,14 @@ type page struct {
 	Missing     []missingNode
 	Loading     bool
 	Notices     []noticeCard
+	Recently    string // the time that the figures of producers cover
 	Data        any
 }
 
 func (v *visit) frame(title, menu string, data any) *page {
 	return &page{
 		Title: title, Menu: menu, ClusterID: v.cfg.ClusterID, Node: v.cfg.Node, User: v.who.Name, Private: v.private,
-		Missing: v.missingNodes(), Loading: v.loading, Notices: v.notices, Data: data,
+		Missing: v.missingNodes(), Loading: v.loading, Notices: v.notices, Recently: v.recently, Data: data,
 	}
 }
 
@@ -224,7 +222,7 @@ func (v *visit) show(w http.ResponseWriter, to route) {
 		p.Title = v.title
 	}
 	p.Live = to.template != "records" && to.template != "find"
-	render(w, http.StatusOK, to.template, p)
+	v.render(w, http.StatusOK, to.template, p)
 }
 
 func (v *visit) inTurn(to route) (any, *failure) {
@@ -243,12 +241,12 @@ func (v *visit) inTurn(to route) (any, *failure) {
 }
 
 func (v *visit) fail(w http.ResponseWriter, menu string, f *failure) {
-	render(w, f.Status, "failure", v.frame(f.Title, menu, f))
+	v.render(w, f.Status, "failure", v.frame(f.Title, menu, f))
 }
 
-func render(w http.ResponseWriter, status int, name string, p *page) {
+func (c *Console) render(w http.ResponseWriter, status int, name string, p *page) {
 	var body bytes.Buffer
-	t, err := templates()
+	t, err := c.templates()
 	if err == nil {
 		err = t.ExecuteTemplate(&body, name, p)
 	}

@@ -59,6 +59,7 @@ func (n *nodes) Ask(ctx context.Context, node int32, q *Query) (*Report, error) 
 func over(reports ...func(*Query) *Report) *Console {
 	return New(Config{
 		Source: &nodes{reports: reports}, Clock: clock.Real(), Node: 1, Bootstrap: "localhost:9092", AdminOpen: true,
+		TopicID: func(string) string { return "id" },
 		Mirrors: func(context.Context) ([]Mirror, error) {
 			names := []string{hostile}
 			return []Mirror{{Name: hostile, Phase: hostile, Obstacle: hostile, Problems: names, OutsideTopics: names,
@@ -260,7 +261,7 @@ func TestContent(t *testing.T) {
 	for want, f := range map[string]Field{
 		"a\n\tb\\r": {[]byte("a\n\tb\r"), 5},
 		"€":         {[]byte("€€")[:5], 9},
-		"00ff":      {[]byte{0, 0xff}, 2},
+		`\x00\xff`:  {[]byte{0, 0xff}, 2},
 	} {
 		if got := content(f); got != want {
 			t.Errorf("%q is shown as %q, want %q", f.Bytes, got, want)

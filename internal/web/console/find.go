@@ -1,9 +1,7 @@
 package console
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"maps"
 	"net/http"
@@ -15,20 +13,11 @@ import (
 	"sekali/internal/front/search"
 )
 
-const (
-	// searchWait bounds one page of a search, with its waits for leaders and quotas.
-	searchWait = 30 * time.Second
-	// indentedMax bounds indented JSON, which grows with the square of its depth.
-	indentedMax = 4 * valueBytesMax
-)
+// searchWait bounds one page of a search, with its waits for leaders and quotas.
+const searchWait = 30 * time.Second
 
 var stateKinds = map[search.State]Kind{
 	search.None: Plain, search.Committed: InCommitted, search.Aborted: InAborted, search.Open: InOpen,
-}
-
-type hitRow struct {
-	Entry
-	Partition int32
 }
 
 type findPage struct {
@@ -39,7 +28,7 @@ type findPage struct {
 	Began     bool
 	Tail      bool
 	Throttled time.Duration
-	Rows      []hitRow
+	Rows      []recordRow
 	Next      string // the link that goes on
 }
 
@@ -102,7 +91,7 @@ func (v *visit) searchPage(q search.Query, p *findPage) error {
 		r := pageReader{RecordPage: &RecordPage{}, content: true}
 		err = s.Page(ctx, func(h *search.Hit) bool {
 			r.add(Entry{Kind: stateKinds[h.State], Offset: h.Offset, Time: h.Time, PID: h.ProducerID}, &h.Record)
-			p.Rows = append(p.Rows, hitRow{r.Entries[len(p.Rows)], h.Partition})
+			p.Rows = append(p.Rows, recordRow{Entry: r.Entries[len(p.Rows)], TP: TP{p.Topic, h.Partition}})
 			return len(p.Rows) < pageRows
 		})
 	}
@@ -149,14 +138,4 @@ func (v *visit) jump(tp TP, offset int64) (int64, *failure) {
 	}
 	v.query.Del("offset")
 	return offset, nil
-}
-
-// indented lays out a whole JSON object or array. Only white space changes, so numbers keep all their digits.
-func indented(f Field) Field {
-	var out bytes.Buffer
-	if f.Cut() || binary(f) || !bytes.ContainsAny(f.Bytes, "{[") ||
-		json.Indent(&out, f.Bytes, "", "  ") != nil || out.Len() > indentedMax {
-		return f
-	}
-	return Field{Bytes: out.Bytes(), Size: out.Len()}
 }

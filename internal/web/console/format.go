@@ -1,7 +1,6 @@
 package console
 
 import (
-	"encoding/hex"
 	"fmt"
 	"html/template"
 	"math"
@@ -20,13 +19,12 @@ const shownMax = 256
 // helpers are the functions of the templates. All return plain strings, which html/template escapes.
 func helpers() template.FuncMap {
 	return template.FuncMap{
-		"text": text, "content": content, "binary": binary, "rate": rate, "span": span, "moment": moment, "ids": ids,
-		"indented": indented, "term": term,
+		"text": text, "short": short, "content": content, "binary": binary, "rate": rate, "span": span,
+		"moment": moment, "ids": ids, "term": term, "ticks": ticks,
 		"count":  count,
 		"plural": plural,
 		"total":  func(n float64) string { return humanize.Commaf(math.Round(n)) },
 		"bytes":  func(n int64) string { return humanize.IBytes(uint64(max(n, 0))) },
-		"ticks":  func(s string) []string { return strings.Split(s, "`") },
 		"odd":    func(n int) bool { return n%2 == 1 },
 		"pair":   func(a, b any) []any { return []any{a, b} },
 	}
@@ -57,8 +55,31 @@ func escaped(s, keep string, most int) string {
 	return b.String()
 }
 
-// text is a name that a client chose, on one line.
-func text(s string) string { return escaped(s, "", shownMax) }
+// text is a whole name or message, on one line.
+func text(s string) string { return escaped(s, "", -1) }
+
+// short is text for a name that a client chose, which may be very long.
+func short(s string) string { return escaped(s, "", shownMax) }
+
+// ticks splits a message at the backticks around its commands, so the parts at odd indexes are commands. A backtick in
+// a user's name splits nothing, since a message quotes names as Go does, and in a command as a shell does.
+func ticks(s string) (parts []string) {
+	start := 0
+	for i := 0; i < len(s); i++ {
+		switch inCommand := len(parts)%2 == 1; {
+		case s[i] == '`':
+			parts, start = append(parts, s[start:i]), i+1
+		case !inCommand && s[i] == '"':
+			quoted, _ := strconv.QuotedPrefix(s[i:]) // empty for a lone quotation mark
+			i += max(len(quoted)-1, 0)
+		case inCommand && s[i] == '\\':
+			i++
+		case inCommand && s[i] == '\'':
+			i += strings.IndexByte(s[i+1:], '\'') + 1
+		}
+	}
+	return append(parts, s[start:])
+}
 
 // whole drops a character that the end of a clipped field cut in two.
 func whole(f Field) []byte {
@@ -71,12 +92,13 @@ func whole(f Field) []byte {
 
 func binary(f Field) bool { return !utf8.Valid(whole(f)) }
 
-// content is a key, value or header: as text with its lines, or in hex if it is not UTF-8.
+// content is a key, value, header or reason: as text with its lines, or, if it is not UTF-8, with the escapes that a
+// search reads.
 func content(f Field) string {
 	if binary(f) {
-		return hex.EncodeToString(f.Bytes)
+		return text(strings.ReplaceAll(string(f.Bytes), `\`, `\\`))
 	}
-	return escaped(string(whole(f)), "\n\t", math.MaxInt)
+	return escaped(string(whole(f)), "\n\t", -1)
 }
 
 // count takes an int or int64.

@@ -23,7 +23,8 @@ type groupRow struct {
 	Unplaced int     // partitions without an offset
 	Listed   bool    // the viewer may list it, but not describe it
 
-	Cause diagnosis.Cause // if it stands still
+	Cause   string // the title of its diagnosis
+	Concern diagnosis.Concern
 }
 
 // unread is what a consumer group has not read in some partitions.
@@ -39,37 +40,40 @@ func (u *unread) add(c *Committed) {
 	u.Unknown = u.Unknown || !c.Measured
 }
 
-// Badge is the state of the group.
-func (r groupRow) Badge() badge {
-	if r.Type == share.Type {
-		return r.queueBadge()
+// tone is that of a badge: the group's concern if there is one, and otherwise the given tone.
+func (r groupRow) tone(fine string) string {
+	switch r.Concern {
+	case diagnosis.Fine:
+		return fine
+	case diagnosis.Noted:
+		return "info"
 	}
-
-	running := "good"
-	if r.Cause != "" && !r.Cause.MayBeHealthy() {
-		running = "warn"
-	}
-	if r.Worker != nil {
-		return badge{running, "Running"}
-	}
-
-	switch r.State {
-	case "Stable":
-		return badge{running, r.State}
-	case "Empty", "Dead":
-		return badge{"", r.State}
-	}
-	return badge{"info", r.State}
+	return "warn"
 }
 
-// lagOf counts as sekali group describe does: from a committed offset to the end of the log, without the dropped
-// duplicates at that end.
+// Badge is the state of the group.
+func (r groupRow) Badge() badge {
+	switch {
+	case r.Type == share.Type:
+		return r.queueBadge()
+	case r.Worker != nil:
+		return badge{r.tone("good"), "Running"}
+	case r.State == "Stable":
+		return badge{r.tone("good"), r.State}
+	case r.State == "Empty", r.State == "Dead":
+		return badge{r.tone(""), r.State}
+	}
+	return badge{r.tone("info"), r.State}
+}
+
+// lagOf counts as sekali group describe does: from a committed offset to the end of the log, without the deleted
+// offsets, and without the dropped duplicates at that end.
 func lagOf(offset int64, l *Log) int64 {
 	end := l.High
 	if l.Stable == l.High {
 		end -= l.Dropped
 	}
-	return max(end-offset, 0)
+	return max(end-max(offset, l.Start), 0)
 }
 
 // lag is lagOf, or for a queue the offsets below the high watermark that are not done.
@@ -86,9 +90,11 @@ func (c *Committed) lag(l *Log) int64 {
 	return lagOf(c.Offset, l)
 }
 
-// beyond reports whether the offset lies past the end of the log. The log's report may be the older one, so the
+// lagIsUnknown also holds if the offset lies past the end of the log. The log's report may be the older one, so the
 // coordinator must have its doubts too.
-func (c *Committed) beyond(l *Log) bool { return c.Queue == nil && !c.Measured && c.Offset > l.High }
+func (c *Committed) lagIsUnknown(l *Log) bool {
+	return c.Queue == nil && !c.Measured && c.Offset > l.High || c.Undecided && c.lag(l) > 0
+}
 
 // groupsIn are the groups of all nodes by id, each once, also while its coordinator changes.
 func groupsIn(reports []*Report) []Group {
@@ -107,6 +113,7 @@ func newGroupRow(g Group, logs map[TP]*Log, counts func(topic string) bool) grou
 
 		topics[c.TP.Topic] = true
 		r.Unread.add(&c)
+		r.Concern = max(r.Concern, c.Concern)
 		if c.Offset < 0 && c.Queue == nil {
 			r.Unplaced++
 			r.Partial = r.Partial || !c.Measured
@@ -114,7 +121,7 @@ func newGroupRow(g Group, logs map[TP]*Log, counts func(topic string) bool) grou
 		if c.Queue != nil {
 			r.Sum.add(c.Queue)
 		}
-		if l := logs[c.TP]; l != nil && !c.beyond(l) {
+		if l := logs[c.TP]; l != nil && !c.lagIsUnknown(l) {
 			r.Lag += c.lag(l)
 		} else {
 			r.Partial = true
@@ -122,7 +129,7 @@ func newGroupRow(g Group, logs map[TP]*Log, counts func(topic string) bool) grou
 	}
 
 	if d := g.Diagnosis; d != nil && counts(d.Topic) {
-		r.Cause = d.Cause
+		r.Cause = d.Title()
 	}
 	r.Topics = len(topics)
 	return r
@@ -167,7 +174,7 @@ func (v *visit) listGroups(q Query, queues bool) *list[groupRow] {
 }
 
 type offsetRow struct {
-	Beyond bool // the offset lies past the end of the log
+	LagUnknown bool
 
 	TP     TP
 	Offset int64 // -1: none is committed
@@ -182,9 +189,30 @@ type groupPage struct {
 	Row     groupRow
 	Offsets *list[offsetRow]
 	Members *list[Member]
+	explained
+}
 
+// explained is the diagnosis on the page of a group or a queue.
+type explained struct {
 	Diagnosis *diagnosis.Diagnosis
+	Tone      string
 	Readable  bool // the viewer may read the record at which the group stands
+	Blocked   *Log // that record's partition, if an open transaction blocks it at its last stable offset
+}
+
+func (v *visit) explain(row *groupRow, partitions []offsetRow) explained {
+	d := row.Diagnosis.ShownTo(v.may)
+	if d == nil {
+		return explained{}
+	}
+
+	e := explained{Diagnosis: d, Tone: row.tone("info"), Readable: v.may(auth.Read, auth.Topic, d.Topic)}
+	for _, p := range partitions {
+		if d.Blocked && p.TP == (TP{d.Topic, d.Number}) && p.Log != nil && p.Log.Stable < p.Log.High {
+			e.Blocked = p.Log
+		}
+	}
+	return e
 }
 
 func (v *visit) group() (any, *failure) {
@@ -225,7 +253,7 @@ func (v *visit) group() (any, *failure) {
 			r := offsetRow{TP: c.TP, Offset: c.Offset, Log: logs[c.TP], Member: byTP[c.TP].Member, Queue: c.Queue}
 			r.Unread.add(&c)
 			if r.Log != nil {
-				r.Lag, r.Beyond = c.lag(r.Log), c.beyond(r.Log)
+				r.Lag, r.LagUnknown = c.lag(r.Log), c.lagIsUnknown(r.Log)
 			}
 			byTP[c.TP] = r
 		}
@@ -238,10 +266,8 @@ func (v *visit) group() (any, *failure) {
 	}
 
 	row.Unread.Unknown = row.Unread.Unknown || row.Topics == 0
-	verdict := g.Diagnosis.ShownTo(v.may)
 	return groupPage{
-		Row: row, Members: paged(v, "members", g.Members),
-		Diagnosis: verdict, Readable: verdict != nil && v.may(auth.Read, auth.Topic, verdict.Topic),
+		Row: row, Members: paged(v, "members", g.Members), explained: v.explain(&row, rows),
 		Offsets: searched(v, rows, func(r *offsetRow) []string { return []string{r.TP.Topic} }),
 	}, nil
 }

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"net/url"
 	"slices"
@@ -22,8 +23,8 @@ type Late struct {
 	Age          time.Duration
 	Lost         int64
 	Cause        diagnosis.Cause `json:",omitempty"` // if the group stands still
-	Maybe        bool            `json:",omitempty"` // the group has never committed, so it may have finished the record
-	Early        bool            `json:",omitempty"` // it stands still, but is not far behind yet
+	Maybe        bool            `json:",omitempty"` // it is unknown whether a record waits
+	Early        bool            `json:",omitempty"` // it is no warning, since a sound program can look like this
 }
 
 // lateIn sums up by group what the viewer may see. The worst comes first.
@@ -40,7 +41,7 @@ func (v *visit) lateIn(reports []*Report) []Late {
 			lost[l.Group] += l.Lost
 			l.Lost = max(lost[l.Group], byGroup[l.Group].Lost)
 			if before, seen := byGroup[l.Group]; seen {
-				l.Early = l.Early && before.Early
+				l.Early, l.Maybe = l.Early && before.Early, l.Maybe && before.Maybe
 			}
 			l.Cause = cmp.Or(l.Cause, byGroup[l.Group].Cause)
 			l.Age = max(l.Age, byGroup[l.Group].Age)
@@ -59,41 +60,64 @@ func (l Late) trouble() string {
 	}
 
 	text := "is behind: a record has waited " + span(l.Age)
-	if l.Maybe && l.Age == 0 {
-		text = "may be behind: it has no offset in a partition with records"
-	} else if l.Maybe {
+	switch {
+	case l.Maybe && l.Age > 0:
 		text = "may be behind: it has never committed, and a record came " + span(l.Age) + " ago"
+	case l.Maybe && l.Cause == diagnosis.Unknown:
+		return "may be behind: it is unknown whether records wait"
+	case l.Maybe && l.Cause == diagnosis.NoOffset:
+		text = "may be behind: it has no offset in a partition with records"
+	case l.Maybe:
+		text = "may be behind"
 	}
 
-	if title := l.Cause.Title(); title != "" && l.Cause != diagnosis.NoOffset {
+	d := diagnosis.Diagnosis{Cause: l.Cause, Stall: diagnosis.Stall{Queue: l.Queue}}
+	if title := d.Title(); title != "" && l.Cause != diagnosis.NoOffset {
 		text += "; " + strings.ToLower(title)
 	}
 	return text
 }
 
-// mayBeResting reports whether the group may be that of a job which runs now and then.
-func (l Late) mayBeResting() bool { return l.Early && l.Cause.MayBeHealthy() }
+func (l Late) problem() problem {
+	page := "group"
+	if l.Queue {
+		page = "queue"
+	}
+
+	p := problem{Tone: "warn", Page: page, Link: "/console/" + page + "?id=" + url.QueryEscape(l.Group)}
+	text := l.trouble()
+	if l.Lost > 0 {
+		p.Tone, text = "bad", "has lost "+plural(l.Lost, "offset")+" that it had not read"
+	} else if l.Early {
+		p.Tone = "info"
+	}
+
+	p.Text = fmt.Sprintf("%s %.100q %s", page, l.Group, text)
+	return p
+}
 
 func (p *overviewPage) addLate(all []Late) {
-	listed := len(all)
-	all = slices.DeleteFunc(all, Late.mayBeResting)
-	p.Resting = listed - len(all)
-
-	for _, l := range all[:min(len(all), lateNamed)] {
-		page := "group"
-		if l.Queue {
-			page = "queue"
-		}
-
-		if l.Lost > 0 {
-			p.problem("bad", page, "group %.100q has lost %s that it had not read", l.Group, plural(l.Lost, "offset"))
+	var warned, noted []problem
+	for _, l := range all {
+		if l.Early {
+			noted = append(noted, l.problem())
 		} else {
-			p.problem("warn", page, "%s %.100q %s", page, l.Group, l.trouble())
+			warned = append(warned, l.problem())
 		}
-		p.Problems[len(p.Problems)-1].Link += "?id=" + url.QueryEscape(l.Group)
 	}
 
-	if len(all) > lateNamed {
-		p.problem("warn", "groups", "further groups or queues are behind or have lost records: %d", len(all)-lateNamed)
+	p.Noted = firstLate(noted, "info", "may be behind")
+	for _, line := range firstLate(warned, "warn", "are behind or have lost records") {
+		p.add(line)
 	}
+}
+
+// firstLate replaces all but the first lines by their count.
+func firstLate(all []problem, tone, state string) []problem {
+	if len(all) <= lateNamed {
+		return all
+	}
+
+	text := fmt.Sprintf("further groups or queues %s: %d", state, len(all)-lateNamed)
+	return append(all[:lateNamed], problem{tone, text, "groups", "/console/groups"})
 }

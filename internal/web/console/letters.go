@@ -73,8 +73,27 @@ func (v *visit) readLetters(queue string) *queueadmin.Plan {
 
 // lettersPanel lists the open letters and the parked records of a queue.
 type lettersPanel struct {
-	List *list[queueadmin.Letter] // nil: only the Note is shown
+	List *list[letterRow] // nil: only the Note is shown
 	Note string
+}
+
+// letterRow is a letter with what the viewer may see of it. Pages show these fields in place of the letter's own.
+type letterRow struct {
+	queueadmin.Letter
+	Key, Reason *Field // nil: hidden
+}
+
+// keyField is the beginning of a key. The page of its record has the rest.
+func keyField(key []byte) *Field { return &Field{key[:min(len(key), shownMax)], len(key)} }
+
+// names are what a search of the list looks at.
+func (r *letterRow) names() (all []string) {
+	for _, f := range []*Field{r.Key, r.Reason} {
+		if f != nil {
+			all = append(all, string(f.Bytes), content(*f))
+		}
+	}
+	return all
 }
 
 // letters shows a viewer what sekali queue redrive would.
@@ -102,22 +121,23 @@ func (v *visit) letters(row *groupRow) lettersPanel {
 		panel.Note = "These are the first " + count(lettersMax) + ". The commands below list all."
 	}
 
-	var rows []queueadmin.Letter
+	var rows []letterRow
 	for _, l := range plan.Letters {
-		if !seesReasons {
-			l.Reason = ""
+		row := letterRow{Letter: l}
+		if seesReasons {
+			row.Reason = &Field{[]byte(l.Reason), len(l.Reason)}
 		}
-		if !v.private {
-			l.Key = ""
+		if v.private {
+			row.Key = keyField([]byte(l.Key))
 		}
 		if v.may(auth.Read, auth.Topic, l.Topic) {
-			rows = append(rows, l)
+			rows = append(rows, row)
 		}
 	}
 	if len(rows) == 0 && len(plan.Letters) > 0 {
 		return lettersPanel{Note: "The list needs Read on the queue's topic."}
 	}
 
-	panel.List = searched(v, rows, func(l *queueadmin.Letter) []string { return []string{string(l.Key), l.Reason} })
+	panel.List = searched(v, rows, (*letterRow).names)
 	return panel
 }

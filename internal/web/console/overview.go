@@ -18,12 +18,13 @@ type problem struct{ Tone, Text, Page, Link string }
 
 type overviewPage struct {
 	Problems []problem
+	Noted    []problem // no warnings, but they rule out an all-clear
+	AllClear bool
 	Tone     string
 	Topics   int
 	Counts   status.Counts
 	Held     int
 	Oldest   *heldRow
-	Resting  int // groups without a worker for which records wait, but not for long yet
 
 	// For those who may describe the cluster.
 	Cluster    bool
@@ -37,14 +38,18 @@ type overviewPage struct {
 }
 
 func (p *overviewPage) problem(tone, page, format string, args ...any) {
-	p.Problems = append(p.Problems, problem{tone, fmt.Sprintf(format, args...), page, "/console/" + page})
+	p.add(problem{tone, fmt.Sprintf(format, args...), page, "/console/" + page})
+}
+
+func (p *overviewPage) add(line problem) {
+	p.Problems = append(p.Problems, line)
 	if p.Tone != "bad" {
-		p.Tone = tone
+		p.Tone = line.Tone
 	}
 }
 
 func (v *visit) overview() (any, *failure) {
-	p := &overviewPage{Tone: "good", Cluster: v.seesCluster(), Bootstrap: shell.Word(v.cfg.Bootstrap)}
+	p := &overviewPage{Tone: "info", Cluster: v.seesCluster(), Bootstrap: shell.Word(v.cfg.Bootstrap)}
 	q := Query{Layout: true, Held: true, Queues: true, Late: true, Notices: true}
 	if p.Cluster {
 		q.Health, q.Producers = true, true
@@ -65,6 +70,7 @@ func (v *visit) overview() (any, *failure) {
 	if p.Cluster {
 		p.addHealth(v.health(reports))
 		p.addTiering(tierOf(reports))
+		v.recently = historySpan(reports)
 		rows, sum, steps := v.producerRows(reports)
 		p.addProducers(rows, sum, historyOf(reports, telemetry.Everybody), steps)
 	} else if c := p.Counts; c.Offline > 0 {
@@ -77,6 +83,10 @@ func (v *visit) overview() (any, *failure) {
 	p.addQueues(v, groupsIn(reports))
 	p.addNotices(v, reports)
 	p.addHeld(v.heldRows(heldIn(reports)))
+
+	if len(p.Problems)+len(p.Noted) == 0 && v.complete() {
+		p.AllClear, p.Tone = true, "good"
+	}
 	return p, nil
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	"sekali/internal/access/auth"
@@ -82,7 +81,7 @@ func (r *producerRow) explain() {
 		r.Badge, r.Detail = badge{"bad", "Errors"}, "The client gave up on records"
 		r.Advice = "The client failed records that no node rejected: it timed out, or refused them itself. Read its log."
 		if code != 0 {
-			r.Detail = codeName(code)
+			r.Detail = telemetry.CodeName(code)
 			r.Advice = "Records were rejected, most often with " + r.Detail + ". " + kerr.TypedErrorForCode(code).Description
 		}
 	case telemetry.Conflicting:
@@ -94,6 +93,9 @@ func (r *producerRow) explain() {
 		r.Badge, r.Detail = badge{"warn", "Retries without idempotence"}, "Duplicates may be stored"
 		r.Advice = "Its records have neither sequence numbers nor message ids, so a retry after a lost acknowledgement " +
 			"is stored again. Set `enable.idempotence=true` in the producer."
+	case telemetry.Throttled:
+		r.Badge, r.Detail = badge{"info", "Throttled"}, "By its "+r.Throttled
+		r.Advice = "A quota has made the client wait. If that is not intended, raise its `" + r.Throttled + "`."
 	case telemetry.Deduplicated:
 		r.Badge = badge{"good", "Retries, duplicates dropped"}
 		r.Detail = plural(r.Recent.Dropped(), "duplicate") + " not stored"
@@ -103,10 +105,11 @@ func (r *producerRow) explain() {
 		r.Badge, r.Detail = badge{"info", "Retries"}, "No duplicate arrived"
 		r.Advice = "The client resent records that had not been stored. Requests are being lost, or leaders have changed."
 		if code != 0 {
-			r.Detail = "After " + codeName(code)
+			r.Detail = "After " + telemetry.CodeName(code)
 		}
 	default:
-		r.Badge, r.Advice = badge{"", "Quiet"}, "No retry was reported, no duplicate dropped and no record rejected."
+		r.Badge, r.Advice = badge{"", "Quiet"}, "In the last two minutes, no retry was reported, no duplicate dropped "+
+			"and no record rejected."
 		if r.Recent.Unprotected > 0 {
 			r.Detail = "Not idempotent"
 			if !r.Rates.Retries.Reported {
@@ -114,16 +117,9 @@ func (r *producerRow) explain() {
 			}
 			r.Advice += " It is not idempotent: the broker cannot tell its retries from new records."
 		} else if r.Recent.Stored == 0 {
-			r.Detail = "No recent records"
+			r.Detail = "No records in two minutes"
 		}
 	}
-}
-
-func codeName(code int16) string {
-	if e := kerr.TypedErrorForCode(code); e.Code == code {
-		return e.Message
-	}
-	return "error " + strconv.Itoa(int(code))
 }
 
 // historyOf is the sum of what the nodes have under a key.
@@ -135,6 +131,28 @@ func historyOf(reports []*Report, key telemetry.Key) *telemetry.History {
 		}
 	}
 	return sum
+}
+
+// historySpan says which time the producers' figures in the reports cover. A node keeps those only in memory.
+func historySpan(reports []*Report) string {
+	var restarted []int32
+	for _, r := range reports {
+		if h := r.Histories[telemetry.Everybody]; h != nil && h.BeforeStart > 0 {
+			restarted = append(restarted, r.Node)
+		}
+	}
+
+	switch {
+	case len(restarted) == 0:
+		return "in the last 15 minutes"
+	case len(reports) == 1:
+		return "since the node started"
+	case len(restarted) == len(reports):
+		return "since the nodes started"
+	case len(restarted) == 1:
+		return "in the last 15 minutes, but on node " + ids(restarted) + " only since it started"
+	}
+	return "in the last 15 minutes, but on nodes " + ids(restarted) + " only since they started"
 }
 
 type producersPage struct {
@@ -158,7 +176,7 @@ func (v *visit) producers() (any, *failure) {
 		keys = append(keys, r.Key)
 	}
 	reports := v.survey(Query{Histories: keys, Notices: true})
-	v.notices = v.noticeCards(reports, listedOn("producers"))
+	v.notices, v.recently = v.noticeCards(reports, listedOn("producers")), historySpan(reports)
 	for i := range l.Rows {
 		r := &l.Rows[i]
 		r.explain()
@@ -189,7 +207,8 @@ func (v *visit) producer() (any, *failure) {
 	rows, _, _ := v.producerRows(reports)
 	i := slices.IndexFunc(rows, func(r producerRow) bool { return r.Key == key })
 	if i < 0 {
-		return nil, notFound("No such producer", "A producer is kept for 15 minutes after its last record or push.")
+		return nil, notFound("No such producer",
+			"A node forgets a producer 15 minutes after its last record or push, and at a restart.")
 	}
 
 	r := rows[i]
@@ -199,7 +218,8 @@ func (v *visit) producer() (any, *failure) {
 	p := producerPage{Row: r, Pushed: r.Metrics()}
 	p.Traffic = newTraffic(r.Rates, historyOf(reports, key), chartSteps(r.Known))
 	for _, code := range slices.Sorted(maps.Keys(r.Codes)) {
-		p.Codes = append(p.Codes, codeRow{codeName(code), kerr.TypedErrorForCode(code).Description, r.Codes[code]})
+		description := kerr.TypedErrorForCode(code).Description
+		p.Codes = append(p.Codes, codeRow{telemetry.CodeName(code), description, r.Codes[code]})
 	}
 	return p, nil
 }

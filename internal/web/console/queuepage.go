@@ -8,7 +8,6 @@ import (
 
 	"sekali/internal/access/auth"
 	"sekali/internal/base/shell"
-	"sekali/internal/clock"
 	"sekali/internal/front/queueadmin"
 )
 
@@ -31,36 +30,13 @@ type queuePage struct {
 	Letters     lettersPanel
 	Commands    []command
 	Resume      string // the command, if the queue is paused
-}
-
-// keyRow is a key whose records wait for an earlier one.
-type keyRow struct {
-	queueadmin.WaitingKey
-	Shown *Field // nil if the viewer may not see the key
-	Reads bool   // the viewer may open the record
-}
-
-var holderBadges = map[string]badge{
-	"available": {"", "waits for a worker"},
-	"locked":    {"good", "with a worker"},
-	"claimed":   {"good", "being committed"},
-	"delayed":   {"info", "delayed"},
-	"parked":    {"warn", "parked"},
-	"letter":    {"warn", "dead letter"},
-	"dead":      {"bad", "waits for its dead letter"},
-}
-
-// Badge is the state of the record that the others wait for.
-func (r keyRow) Badge() badge {
-	if b, known := holderBadges[r.State]; known {
-		return b
-	}
-	return badge{"", r.State}
+	explained
 }
 
 func (v *visit) queuePage(row groupRow, partitions []offsetRow) *queuePage {
 	v.menu = "Queues"
 	p := &queuePage{Row: row, Partitions: paged(v, "partitions", partitions), Members: paged(v, "members", row.Members)}
+	p.explained = v.explain(&row, partitions)
 
 	p.SeesConfig = row.HasSettings && v.may(auth.DescribeConfigs, auth.Group, row.ID)
 	if p.SeesConfig {
@@ -77,35 +53,6 @@ func (v *visit) queuePage(row groupRow, partitions []offsetRow) *queuePage {
 	}
 	p.addCommands(v)
 	return p
-}
-
-func (p *queuePage) addKeys(v *visit) {
-	ctx, cancel := clock.WithTimeout(v.ctx, v.cfg.Clock, nodeWait)
-	defer cancel()
-
-	q, err := v.cfg.Queues.Describe(ctx, p.Row.ID)
-	if err != nil {
-		p.KeysProblem = "The keys cannot be read now. `sekali queue describe` tells why."
-		return
-	}
-
-	var rows []keyRow
-	sees := v.topicFilter()
-	for _, k := range q.WaitingKeys {
-		if !sees(k.Topic) {
-			continue
-		}
-
-		row := keyRow{WaitingKey: k, Reads: v.may(auth.Read, auth.Topic, k.Topic)}
-		if row.Reads && v.private && k.Key != nil {
-			row.Shown = &Field{k.Key[:min(len(k.Key), shownMax)], len(k.Key)}
-		}
-		if !row.Reads || !v.private {
-			row.Reason = ""
-		}
-		rows = append(rows, row)
-	}
-	p.Keys = paged(v, "keys", rows)
 }
 
 func (p *queuePage) addCommands(v *visit) {

@@ -32,15 +32,13 @@ func (r groupRow) queueBadge() badge {
 	case r.Paused:
 		return badge{"warn", "Paused"}
 	case r.Size > 0:
-		return badge{"good", "Running"}
-	case r.Lag > 0:
-		return badge{"warn", "No workers"}
+		return badge{r.tone("good"), "Running"}
 	}
-	return badge{"", "No workers"}
+	return badge{r.tone(""), "No workers"}
 }
 
 func (v *visit) queues() (any, *failure) {
-	return v.listGroups(Query{Queues: true, Logs: true}, true), nil
+	return v.listGroups(Query{Queues: true, Unread: true, Logs: true}, true), nil
 }
 
 // addQueues names the queues that are paused, or have given records up.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+	"strings"
 
 	"sekali/batch"
 	"sekali/internal/node/holes"
@@ -18,6 +19,10 @@ const (
 	headersMax     = 32
 	readBytes      = 256 << 10
 	readsMax       = 2 * pageRows
+
+	// wholeBytesMax is how much a page keeps of the record that was asked for. Each header counts headerCost more.
+	wholeBytesMax = 2 << 20
+	headerCost    = 64
 )
 
 // RecordQuery asks the leader of a partition for a page of it.
@@ -25,6 +30,7 @@ type RecordQuery struct {
 	TP      TP
 	From    int64 // negative: the last page
 	Content bool  // with keys, values and headers
+	Whole   bool  // the record at From is not clipped like the others
 }
 
 // RecordPage is the entries from offset From up to Next.
@@ -84,6 +90,7 @@ var errPageFull = errors.New("console: page is full")
 type pageReader struct {
 	*RecordPage
 	content bool
+	wholeAt *int64          // the offset of the record that is not clipped
 	open    map[int64]int64 // first offsets of open transactions, by producer id
 	fetch   plog.Fetch
 }
@@ -94,6 +101,10 @@ type ReadFunc func(plog.ReadIn, *plog.Fetch) error
 // ReadRecords reads a page of a log. Without q.Content it copies nothing but sizes.
 func ReadRecords(l *plog.Log, read ReadFunc, q *RecordQuery) *RecordPage {
 	r := pageReader{content: q.Content, open: map[int64]int64{}}
+	if q.Whole && q.Content {
+		r.wholeAt = &q.From
+	}
+
 	at := plog.Tiered(l).Offsets()
 	l.OpenTxns(func(pid int64, _ int16, first int64) bool {
 		r.open[pid] = first
@@ -216,17 +227,40 @@ func (r *pageReader) add(e Entry, rec *batch.Record) {
 		r.resolve(e.PID, InAborted)
 	case Control:
 	default:
-		e.Key, e.Value = r.field(rec.Key, keyBytesMax), r.field(rec.Value, valueBytesMax)
 		e.HeaderCount = len(rec.Headers)
-		for i := 0; r.content && i < min(len(rec.Headers), headersMax); i++ {
-			h := &rec.Headers[i]
-			name := string([]byte(h.Key[:min(len(h.Key), headerBytesMax)]))
-			e.Headers = append(e.Headers, Header{name, r.field(h.Value, headerBytesMax)})
+		if r.wholeAt != nil && *r.wholeAt == e.Offset {
+			r.copyWhole(&e, rec)
+		} else {
+			r.copyClipped(&e, rec)
 		}
 	}
 
 	r.Entries = append(r.Entries, e)
 	r.Next = e.Offset + 1
+}
+
+func (r *pageReader) copyClipped(e *Entry, rec *batch.Record) {
+	e.Key, e.Value = r.field(rec.Key, keyBytesMax), r.field(rec.Value, valueBytesMax)
+	for i := 0; r.content && i < min(len(rec.Headers), headersMax); i++ {
+		h := &rec.Headers[i]
+		name := string([]byte(h.Key[:min(len(h.Key), headerBytesMax)]))
+		e.Headers = append(e.Headers, Header{name, r.field(h.Value, headerBytesMax)})
+	}
+}
+
+// copyWhole gives the value what the key and the headers leave of wholeBytesMax, and those at most half of it.
+func (r *pageReader) copyWhole(e *Entry, rec *batch.Record) {
+	e.Key = r.field(rec.Key, wholeBytesMax/2)
+	used := len(e.Key.Bytes)
+	for _, h := range rec.Headers {
+		size := len(h.Key) + len(h.Value) + headerCost
+		if used+size > wholeBytesMax/2 {
+			break
+		}
+		used += size
+		e.Headers = append(e.Headers, Header{strings.Clone(h.Key), r.field(h.Value, size)})
+	}
+	e.Value = r.field(rec.Value, wholeBytesMax-used)
 }
 
 // resolve gives a marker's outcome to the records before it whose outcome the log could not tell.

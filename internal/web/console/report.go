@@ -27,24 +27,25 @@ type Source interface {
 
 // Query selects the parts of a Report.
 type Query struct {
-	Health    bool
-	Layout    bool
-	Logs      bool
-	Topic     string // if set, Layout and Logs cover only this topic, and Layout has its settings
-	Held      bool
-	Txns      bool
-	Groups    bool
-	Queues    bool // Groups, but only the queues
-	Members   bool // Groups covers only Group, and has its members
-	Unread    bool // Groups has the ages and the losses of consumer groups; with Topic, only of those with offsets there
-	Late      bool
-	Group     string
-	Producers bool
-	Notices   bool
-	Usages    bool
-	Quotas    bool
-	Histories []telemetry.Key
-	Records   *RecordQuery
+	Health     bool
+	Layout     bool
+	Logs       bool
+	Topic      string // if set, Layout and Logs cover only this topic, and Layout has its settings
+	Held       bool
+	Txns       bool
+	Groups     bool
+	Queues     bool // Groups, but only the queues
+	Members    bool // Groups covers only Group, and has its members
+	Unread     bool // Groups has ages, losses and diagnoses; with Topic, it covers only those with offsets there
+	Late       bool
+	Group      string
+	Producers  bool
+	Rejections bool // a node that knows this ignores Producers
+	Notices    bool
+	Usages     bool
+	Quotas     bool
+	Histories  []telemetry.Key
+	Records    *RecordQuery
 }
 
 // Report is what one node knows without asking another.
@@ -54,19 +55,20 @@ type Report struct {
 	Status              *status.Report // Health
 	DiskBytes, DiskFree int64          // Health; 0 if unknown
 
-	Layout    []Topic
-	Logs      []TopicLogs // of the partitions that it leads
-	Held      []Held      // the same
-	Txns      []Txn       // open ones that it coordinates
-	Groups    []Group     // that it coordinates
-	Late      []Late      `json:",omitempty"` // among those groups
-	Loading   bool        // Txns or Groups is incomplete
-	Producers []telemetry.Summary
-	Notices   []notice.Notice
-	Usages    []quota.Usage
-	Quotas    []quota.Entry
-	Histories map[telemetry.Key]*telemetry.History
-	Records   *RecordPage // nil if it does not lead the partition
+	Layout     []Topic
+	Logs       []TopicLogs // of the partitions that it leads
+	Held       []Held      // the same
+	Txns       []Txn       // open ones that it coordinates
+	Groups     []Group     // that it coordinates
+	Late       []Late      `json:",omitempty"` // among those groups
+	Loading    bool        // Txns or Groups is incomplete
+	Producers  []telemetry.Summary
+	Rejections []telemetry.Rejection `json:",omitempty"`
+	Notices    []notice.Notice
+	Usages     []quota.Usage
+	Quotas     []quota.Entry
+	Histories  map[telemetry.Key]*telemetry.History
+	Records    *RecordPage // nil if it does not lead the partition
 }
 
 // Topic is a topic as the metadata shows it.
@@ -169,6 +171,9 @@ type Committed struct {
 	Lost     int64         // offsets that were deleted unread
 	Lag      int64         `json:",omitempty"` // as in the metric
 	ClearTo  int64         `json:",omitempty"` // no record waits below this end of the log
+
+	Undecided bool              `json:",omitempty"` // the coordinator cannot tell whether records follow Offset
+	Concern   diagnosis.Concern `json:",omitempty"`
 }
 
 // Backlog counts a queue's records from its start offset on, by state.

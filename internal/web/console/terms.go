@@ -26,7 +26,7 @@ func shownForm(query url.Values) url.Values {
 }
 
 // term is the text of an input: whole, with invisible characters as escapes.
-func term(form url.Values, name string) string { return escaped(form.Get(name), "", -1) }
+func term(form url.Values, name string) string { return text(form.Get(name)) }
 
 // literalTerms returns the query with the bytes that its terms stand for.
 func literalTerms(query url.Values) (url.Values, error) {

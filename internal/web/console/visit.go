@@ -30,11 +30,12 @@ type visit struct {
 	actor   audit.Actor
 	private bool // it came through a listener: users and the content of records may be shown
 
-	title   string
-	menu    string // if not that of the route
-	notices []noticeCard
-	missing map[int32]error // nodes that sent no report; they are not asked again
-	loading bool            // a coordinator could not list all that it has
+	title    string
+	menu     string // if not that of the route
+	notices  []noticeCard
+	recently string          // the time that the figures of producers cover
+	missing  map[int32]error // nodes that sent no report; they are not asked again
+	loading  bool            // a coordinator could not list all that it has
 }
 
 func (v *visit) may(op auth.Operation, kind auth.ResourceType, name string) bool {

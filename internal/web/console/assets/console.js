@@ -36,9 +36,21 @@ function morph(old, fresh) {
   }
 }
 
-// A command must not change between being read and being copied.
+// A command must not change between being read and being copied. On a touch screen, :hover stays after a tap.
+function inUse() {
+  const pointed = matchMedia('(hover: hover)').matches && document.querySelector('.held:hover');
+  return Boolean(!getSelection().isCollapsed || pointed || document.querySelector('.held :focus-visible'));
+}
+
+function sayPaused(paused) {
+  document.getElementById('paused').hidden = !paused;
+}
+
+// busy reports whether the page must stay as it is, and tells the reader so.
 function busy() {
-  return document.hidden || !getSelection().isCollapsed || document.querySelector('.held:hover, .held:focus-within');
+  const paused = inUse();
+  sayPaused(paused);
+  return paused || document.hidden;
 }
 
 async function refresh() {
@@ -58,8 +70,10 @@ async function refresh() {
 function setUpLive(button) {
   let on = recall('live') !== 'off';
   const show = () => {
+    const paused = on && inUse();
+    sayPaused(paused);
     button.setAttribute('aria-pressed', on);
-    button.textContent = on ? 'Live' : 'Paused';
+    button.textContent = on && !paused ? 'Live' : 'Paused';
   };
   button.addEventListener('click', () => {
     on = !on;
@@ -68,6 +82,7 @@ function setUpLive(button) {
   });
   const tick = async () => {
     if (on && !busy()) await refresh();
+    show();
     setTimeout(tick, refreshMs);
   };
   show();
@@ -90,6 +105,7 @@ function setUpTheme(button) {
 // Without TLS or loopback there is no clipboard; the command is then selected.
 async function copy(button) {
   const code = button.parentElement.querySelector('code');
+  button.blur(); // or the page would stay paused while the command is run
   try {
     await navigator.clipboard.writeText(code.textContent);
     button.textContent = 'Copied';
@@ -126,6 +142,7 @@ function setUpSearch(more) {
     const focused = [more, cancel].includes(document.activeElement);
     [more.hidden, cancel.hidden] = [on, !on];
     if (focused) (on ? cancel : more).focus();
+    sayPaused(false);
   };
   const run = async (most) => {
     running = new AbortController();
@@ -155,10 +172,26 @@ function setUpSearch(more) {
     run(rows.children.length + pageHits);
   });
   if (tail) rows.append(...[...rows.children].reverse());
-  if (wanted(pageHits)) run(pageHits);
+
+  // Back repeats the search as far as it had come, so the history holds no records. A tail cannot be repeated.
+  rows.addEventListener('click', (event) => {
+    if (tail) event.target.closest('a')?.setAttribute('target', '_blank');
+    else history.replaceState({ hits: rows.children.length, top: scrollY }, '');
+  });
+  const left = history.state;
+  const most = Math.max(left?.hits ?? 0, pageHits);
+  if (wanted(most)) run(most).then(() => left && scrollTo(0, left.top));
+}
+
+// On a phone the form fills the screen, and would hide what a search has found.
+function reveal(outcome) {
+  const visiblePixelsMin = 200;
+  const isNew = performance.getEntriesByType('navigation')[0]?.type === 'navigate';
+  if (isNew && outcome.getBoundingClientRect().top > innerHeight - visiblePixelsMin) outcome.scrollIntoView();
 }
 
 document.addEventListener('DOMContentLoaded', () => {
+  document.querySelectorAll('#results, #problem').forEach(reveal);
   document.querySelectorAll('#more').forEach(setUpSearch);
   document.querySelectorAll('#live').forEach(setUpLive);
   document.querySelectorAll('#theme').forEach(setUpTheme);

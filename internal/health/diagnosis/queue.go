@@ -1,0 +1,36 @@
+package diagnosis
+
+import (
+	"fmt"
+	"strings"
+)
+
+// A queue has the causes of a group. This file has the wordings that differ, since a queue commits no offsets.
+
+var queueSteps = map[Cause]string{
+	Timeouts: "Do less in one transaction, or raise the worker's `transaction.timeout.ms`.",
+	NoWorker: "Start a worker.",
+	NoProgress: "If the jobs take that long, nothing is wrong, and more workers shorten the wait. Otherwise read the " +
+		"workers' logs, and check what they call.",
+}
+
+// queueReason is empty if the reason of a group fits.
+func (d *Diagnosis) queueReason() string {
+	switch {
+	case d.Queue && d.Cause == NoWorker:
+		return "It has no worker."
+	case d.Cause == Failures:
+		return fmt.Sprintf("It keeps delivering jobs, but has finished none for at least %v.", seconds(d.For))
+	case d.Queue && d.Cause == NoProgress:
+		return fmt.Sprintf("No record of the partition has been finished for at least %v.", seconds(d.For))
+	}
+	return ""
+}
+
+// Title is a heading for the cause, which calls a queue a queue.
+func (d *Diagnosis) Title() string {
+	if d.Queue {
+		return strings.ReplaceAll(d.Cause.Title(), "group", "queue")
+	}
+	return d.Cause.Title()
+}
