@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log"
 	"net/http"
 	"time"
@@ -19,6 +20,14 @@ type bank struct {
 	url      string
 	timeout  time.Duration // of a call; see runWorker
 	patience time.Duration // until a payment is set aside
+}
+
+// connections keeps one for each job of the queue's worker. Go's default keeps only two.
+var connections = &http.Transport{
+	Proxy:               http.ProxyFromEnvironment,
+	MaxIdleConnsPerHost: 8,
+	IdleConnTimeout:     time.Minute,
+	TLSHandshakeTimeout: 10 * time.Second, // a handshake goes on after its call has timed out
 }
 
 // charge returns false if the bank declines. The bank must repeat its first response for a key. After an error it may
@@ -41,7 +50,8 @@ func (b bank) charge(ctx context.Context, p payment) (bool, error) {
 	req.Header.Set("Idempotency-Key", p.bankKey())
 
 	client := http.Client{
-		Timeout: b.timeout,
+		Transport: connections,
+		Timeout:   b.timeout,
 		// The 200 of a login or maintenance page would pass for a charge.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
@@ -49,7 +59,10 @@ func (b bank) charge(ctx context.Context, p payment) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	_ = resp.Body.Close() // only the status counts
+
+	// Only the status counts. But without reading the body, the next call would need a new connection.
+	_, _ = io.Copy(io.Discard, resp.Body)
+	_ = resp.Body.Close()
 
 	switch {
 	case resp.StatusCode == http.StatusPaymentRequired:

@@ -66,9 +66,9 @@ func (s service) runWorker(ctx context.Context) error {
 		return err
 	}
 
-	// Two calls of the bank fit into a transaction's 10 s. With more, a slow bank aborts some work, which Process then
-	// does again in smaller parts. A single call must always fit. Leave MaxRecords out if your work calls no other system.
-	options := sekali.ProcessOptions{MaxRecords: 2}
+	// Twenty calls of 0.4 s fit into a transaction's 10 s. A slower bank aborts some work, which Process then does again
+	// in smaller parts. A single call must always fit. Leave MaxRecords out if your work calls no other system.
+	options := sekali.ProcessOptions{MaxRecords: 20}
 	unansweredSince := map[string]time.Time{}
 
 	return s.db.Process(ctx, s.prefix+"billing", s.prefix+"payments", options,

@@ -33,6 +33,9 @@ const consumer = kafka.consumer({
 /**
  * Write every output through this. It numbers their ids: with one id, a debit and its credit would
  * pass for duplicates, and the node would drop the credit.
+ *
+ * Each output has a send of its own. If a send goes to two nodes and a leader changes, kafkajs can
+ * leave out some of its records and still report success.
  * @param {import('kafkajs').Transaction} transaction
  * @param {string} id
  * @param {import('./booking.js').Output[]} outputs

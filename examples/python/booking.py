@@ -16,8 +16,11 @@ from payment import Invalid, Payment, parse
 from settings import BANK_PATIENCE, BANK_TIMEOUT, BANK_URL, FAILED, INVALID, LEDGER, UNRESOLVED
 
 log = logging.getLogger(__name__)
-tls = httpx.create_ssl_context()
 unanswered_since: dict[str, float] = {}  # by message id
+
+# These keep the connection to the bank open. They serve one call at a time.
+loop = asyncio.new_event_loop()
+bank = httpx.AsyncClient(timeout=None)
 
 
 class NoOutcome(Exception):
@@ -36,7 +39,7 @@ async def post(payment: Payment, timeout: float) -> httpx.Response:
     body = replace(payment, retry=0).to_json()  # the bank rejects a known key with another body
     headers = {"Content-Type": "application/json", "Idempotency-Key": payment.bank_key}
 
-    async with asyncio.timeout(timeout), httpx.AsyncClient(verify=tls, timeout=None) as bank:
+    async with asyncio.timeout(timeout):
         return await bank.post(BANK_URL, content=body, headers=headers)
 
 
@@ -49,7 +52,7 @@ def charge(payment: Payment, timeout: float) -> bool:
         return payment.account != "frozen"
 
     try:
-        response = asyncio.run(post(payment, timeout))
+        response = loop.run_until_complete(post(payment, timeout))
     except (httpx.RequestError, TimeoutError) as error:
         raise NoOutcome(repr(error)) from error
 

@@ -14,7 +14,7 @@ from confluent_kafka import Consumer, KafkaException, Message, Producer, TopicPa
 from booking import NoOutcome, book
 from settings import CLIENT, GROUP, INSTANCE, LEDGER, PAYMENTS, PRODUCER, stop_signal
 
-BATCH = 10
+BATCH = 100
 
 # A transaction begins no further payment after this time. With BANK_TIMEOUT and the commit, it must
 # fit into transaction.timeout.ms, or a slow bank would abort the same work again and again.

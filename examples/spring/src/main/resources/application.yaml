@@ -25,6 +25,7 @@ spring:
       # This turns transactions on. INSTANCE is the same after a restart, and another for each worker.
       transaction-id-prefix: ${names.group}-${INSTANCE:0}-
       properties:
+        linger.ms: 0 # each send is waited for, so the default would only add 5 ms to it
         transaction.timeout.ms: 10000 # a dead worker blocks the ledger's readers for this long
     consumer:
       group-id: ${names.group}
