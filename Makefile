@@ -316,7 +316,7 @@ bench-peers: build ## beside Apache Kafka 4.4.0 and NATS JetStream: table and pl
 	-$(GO) run ./bench/run partitions -rounds $(ROUNDS) -turn $(TURN)
 
 .PHONY: bench-worker
-bench-worker: build ## the Go API's worker beside franz-go's GroupTransactSession: a table in bench/results
+bench-worker: build ## the Go API's worker beside franz-go's loop and Kafka Streams; or ARGS='-rows many-keys'
 	$(GO) run ./bench/run worker $(ARGS)
 
 bench-ids: ## message ids beside NATS JetStream and beside no ids: rates, and memory for each id
@@ -349,6 +349,13 @@ bench-pipeline: build ## payments through three secured nodes and a worker, besi
 	$(GO) build -o dist/bench-billing ./bench/internal/pipeline/billing
 	$(if $(REF),./bench/internal/pipeline/billing/build-against.sh $(REF) dist/bench-billing-released)
 	$(BUILD_REF) && $(GO) run ./bench/run pipeline $(AGAINST_REF) $(ARGS)
+
+.PHONY: bench-readme
+bench-readme: RUNS = 3
+bench-readme: build ## the five rows of the README beside Apache Kafka, as the range of RUNS runs; or ARGS='-warm 10m'
+	$(GO) build -o dist/bench-billing ./bench/internal/pipeline/billing
+	$(GO) build -o dist/bench-run ./bench/run
+	./bench/readme/run.sh $(RUNS) $(ARGS)
 
 .PHONY: bench-oauth
 bench-oauth: build ## throughput with OAuth and the audit log against SCRAM without

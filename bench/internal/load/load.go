@@ -120,7 +120,7 @@ func (b *bench) measure(ctx context.Context, r row) (found suite.Figures, err er
 		}
 	}
 	if slices.ContainsFunc(r.sides, isKafka) {
-		if err := b.prepareKafka(ctx, r); err != nil {
+		if err := b.prepareKafka(ctx, r, &found); err != nil {
 			return nil, fmt.Errorf("warm up Kafka: %w", err)
 		}
 		r.flushingFetchers, err = b.bestFetchers(ctx, r)
@@ -141,7 +141,7 @@ func (b *bench) measure(ctx context.Context, r row) (found suite.Figures, err er
 }
 
 // prepareKafka starts Kafka unless it runs, and warms it for a row.
-func (b *bench) prepareKafka(ctx context.Context, r row) error {
+func (b *bench) prepareKafka(ctx context.Context, r row, found *suite.Figures) error {
 	if b.kafka == nil {
 		starting, cancel := context.WithTimeout(ctx, 10*time.Minute)
 		defer cancel()
@@ -154,7 +154,7 @@ func (b *bench) prepareKafka(ctx context.Context, r row) error {
 		b.kafka = kafka
 	}
 
-	return b.warm(ctx, r)
+	return b.warm(ctx, r, found)
 }
 
 // turn gives a run its brokers, and deletes its data afterwards.

@@ -50,7 +50,8 @@ func (got result) withoutRelease() result {
 	return got
 }
 
-// cold reports whether a ratio is against a side of Kafka whose compilers were still at work in the median round.
+// cold reports whether a ratio is against a side of Kafka whose rate was still rising when the warm-up ended, or
+// whose compilers were still at work in the median round.
 func (got result) cold(r row, ratio string) bool {
 	var busy []float64
 	switch {
@@ -64,7 +65,8 @@ func (got result) cold(r row, ratio string) bool {
 	}
 
 	median, _, _ := goal.Spread(busy)
-	return median >= suite.WarmCores
+	rising := func(rise float64) bool { return rise > suite.WarmRise }
+	return median >= suite.WarmCores || slices.ContainsFunc(got.Figures.Of(r.name, suite.Rise, apache), rising)
 }
 
 func (all results) met() bool {

@@ -81,7 +81,8 @@ func (r row) secured() row {
 	return r
 }
 
-// rows are sorted by the number of nodes, so that Kafka seldom starts anew.
+// rows are sorted by the number of nodes, so that Kafka seldom starts anew. On three nodes the small writes come
+// before the heavy ones, since many requests warm a JVM sooner than large ones.
 var rows = slices.Concat(pipes, []row{
 	{name: "small-1", title: "small writes, 1 partition", nodes: 1, sides: allSides, partitions: 1, measure: run.small},
 	{name: "small-128", title: "small writes, 128 partitions", nodes: 1, sides: allSides, partitions: 128,
@@ -123,6 +124,12 @@ var rows = slices.Concat(pipes, []row{
 		brief: true, measure: run.idle},
 	{name: "three-quiet", title: "three nodes, 200 records/s with a consumer", nodes: 3, sides: []string{ours},
 		measure: run.quiet},
+	{name: "three-small-1", title: "three nodes, small writes, 1 partition", nodes: 3,
+		sides: withFlushed, partitions: 1, brief: true, measure: run.small},
+	{name: "three-small-128", title: "three nodes, small writes, 128 partitions", nodes: 3,
+		sides: withFlushed, partitions: 128, brief: true, measure: run.small},
+	{name: "three-txn", title: "three nodes, transactions, 64 partitions", nodes: 3,
+		sides: withFlushed, partitions: 64, brief: true, measure: run.transactions},
 	{name: "three-heavy", title: "three nodes, heavy load, 64 partitions", nodes: 3,
 		sides: withFlushed, partitions: 64, measure: run.heavy},
 	{name: "three-consumer", title: "three nodes, heavy load with a consumer, 64 partitions", nodes: 3,
@@ -131,12 +138,6 @@ var rows = slices.Concat(pipes, []row{
 		burst: true, measure: run.heavy},
 	{name: "three-pipe", title: "three nodes, kcat in and out", nodes: 3, sides: usual, partitions: pipePartitions,
 		brief: true, measure: pipe{"none", 1024, 1, 60}.measure},
-	{name: "three-small-1", title: "three nodes, small writes, 1 partition", nodes: 3,
-		sides: withFlushed, partitions: 1, brief: true, measure: run.small},
-	{name: "three-small-128", title: "three nodes, small writes, 128 partitions", nodes: 3,
-		sides: withFlushed, partitions: 128, brief: true, measure: run.small},
-	{name: "three-txn", title: "three nodes, transactions, 64 partitions", nodes: 3,
-		sides: withFlushed, partitions: 64, brief: true, measure: run.transactions},
 	{name: "three-stream", title: "three nodes, 10,000 records/s, 100 partitions", nodes: 3, sides: usual,
 		partitions: 100, rate: 10_000, measure: run.stream},
 })

@@ -1,25 +1,29 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
 	"time"
+
+	"sekali/bench/internal/suite"
 )
 
-// warm repeats a row's load on Kafka until it is warm for it, or -warm has passed. In either case the page marks a row
-// during which the compilers took more.
-func (b *bench) warm(ctx context.Context, r row) error {
-	// Kafka's sides share their JVMs and most of their code, so they take turns in one warm-up.
+// warm repeats a row's load on Kafka until it is warm for it, or -warm has passed.
+func (b *bench) warm(ctx context.Context, r row, found *suite.Figures) error {
 	sides := slices.DeleteFunc(slices.Clone(r.sides), func(side string) bool { return !isKafka(side) })
 
-	return b.kafka.WarmUp(r.name, opt.Warm, func(n int, length time.Duration) (busy float64, _ error) {
+	return b.kafka.WarmUp(found, r.name, sides, opt.Warm, func(side string, d time.Duration) (suite.Warmth, error) {
+		got, busy := map[string]float64{}, 0.0
 		note := func(unit string, value float64) {
+			got[unit] = value
 			if strings.HasPrefix(unit, compilerCores) {
 				busy = max(busy, value)
 			}
 		}
-		err := b.turn(ctx, run{row: r, side: sides[n%len(sides)], length: length, note: note})
-		return busy, err
+
+		err := b.turn(ctx, run{row: r, side: side, length: d, note: note})
+		return suite.Warmth{Rate: cmp.Or(got[consumed], got[perSecond]), Compilers: busy}, err
 	})
 }

@@ -62,8 +62,9 @@ func (b *bench) prepareKafka(ctx context.Context, r row) error {
 		b.kafka = &kafka{site: s, fetchers: 1, flushingFetchers: 1}
 	}
 
-	err := b.kafka.WarmUp(r.name, b.Warm, func(n int, length time.Duration) (float64, error) {
-		return b.kafka.try(ctx, turn{load: r.load, side: sides[n%len(sides)], length: length}, compilerCores)
+	err := b.kafka.WarmUp(&b.figures, r.name, sides, b.Warm, func(side string, d time.Duration) (suite.Warmth, error) {
+		got, err := b.kafka.try(ctx, turn{load: r.load, side: side, length: d})
+		return suite.Warmth{Rate: got[perSecond], Compilers: got[compilerCores]}, err
 	})
 	if err != nil || r.rate > 0 || !slices.Contains(sides, apacheFlushed) {
 		return err
@@ -76,11 +77,12 @@ func (b *bench) prepareKafka(ctx context.Context, r row) error {
 func (k *kafka) chooseFetchers(ctx context.Context, t turn) error {
 	best, bestRate := 0, 0.0
 	for _, k.flushingFetchers = range []int{1, 4} {
-		rate, err := k.try(ctx, t, perSecond)
+		got, err := k.try(ctx, t)
 		if err != nil {
 			return err
 		}
 
+		rate := got[perSecond]
 		fmt.Fprintf(os.Stderr, "%s: %.0f %s with %d fetchers\n", t.side, rate, perSecond, k.flushingFetchers)
 		if rate > bestRate {
 			best, bestRate = k.flushingFetchers, rate
@@ -91,13 +93,12 @@ func (k *kafka) chooseFetchers(ctx context.Context, t turn) error {
 	return nil
 }
 
-// try takes a turn that does not count, and returns one of its figures.
-func (k *kafka) try(ctx context.Context, t turn, unit string) (float64, error) {
+// try takes a turn that does not count, and returns its figures by unit.
+func (k *kafka) try(ctx context.Context, t turn) (map[string]float64, error) {
 	figures := map[string]float64{}
 	t.note = func(unit string, value float64) { figures[unit] = value }
 
-	err := k.take(ctx, t)
-	return figures[unit], err
+	return figures, k.take(ctx, t)
 }
 
 // take runs a turn with the settings of its side. They are the nodes' own, and so cover the internal topics too.

@@ -42,18 +42,21 @@ var (
 	// The slots of 0.8.0 wait for each take and each commit.
 	takesAhead = []comparison{{perSecond, ours, release, goal.AtLeast(20)}}
 
+	// The followers of 0.8.0 write through the page cache, which costs most under the heaviest load.
+	writesDirectly = []comparison{{perSecond, ours, release, goal.AtLeast(1.15)}}
+
 	// Memory is compared at a fixed rate, since a faster side has more ids to remember.
 	noMoreMemory = []comparison{
 		{nodeMemory, ours, release, goal.AtMost(1.05)},
 		{workerMemory, ours, release, goal.AtMost(1.05)},
 	}
 
-	besideKafka = slices.Concat([]comparison{
+	besideKafka = []comparison{
 		{perSecond, ours, apacheFlushed, goal.AtLeast(3)},
 		{perSecond, ours, apache, goal.AtLeast(1.2)},
 		{perSecond, withoutIDs, apacheFlushed, goal.AtLeast(3)},
 		{perSecond, withoutIDs, apache, goal.AtLeast(1.2)},
-	}, noLoss)
+	}
 )
 
 // row is a load of the page.
@@ -75,8 +78,8 @@ var rows = []row{
 	{"work-8-at-200", load{jobs: 8, rate: 200, backlog: 400}, workSides, noMoreMemory},
 	{"work-256-at-4000", load{jobs: 256, rate: 4000, backlog: 8000}, workSides, noMoreMemory},
 	{"work-1024-at-10000", load{jobs: 1024, rate: 10_000, backlog: 20_000}, workSides, noMoreMemory},
-	{"loop", load{backlog: 20_000}, allSides, besideKafka},
-	{"loop-deep", load{backlog: 100_000}, allSides, besideKafka},
+	{"loop", load{backlog: 20_000}, allSides, slices.Concat(besideKafka, noLoss)},
+	{"loop-deep", load{backlog: 100_000}, allSides, slices.Concat(besideKafka, writesDirectly)},
 	{"loop-at-10000", load{rate: 10_000, backlog: 20_000}, allSides, noMoreMemory},
 }
 
@@ -120,6 +123,10 @@ func (r row) judge(f suite.Figures) (results []goal.Result) {
 		if isKafka(side) {
 			what := fmt.Sprintf("`%s` is warm: %s", side, compilerCores)
 			results = append(results, goal.AtMost(suite.WarmCores).Judge(r.name, what, f.Of(r.name, compilerCores, side)))
+		}
+		if rise := f.Of(r.name, suite.Rise, side); rise != nil {
+			what := fmt.Sprintf("`%s` is warm: %s", side, suite.Rise)
+			results = append(results, goal.AtMost(suite.WarmRise).Judge(r.name, what, rise))
 		}
 	}
 	return results

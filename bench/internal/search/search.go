@@ -135,7 +135,7 @@ func (b *bench) lookUp(topic string) error {
 	began := time.Now()
 	for i := range lookups {
 		id := payment(i * b.records[topic] / lookups)
-		resp, err := http.Get("http://" + b.web + "/v1/topics/" + topic + "/search?id=" + id)
+		resp, err := http.Get("http://" + b.web + "/v1/topics/" + topic + "/search?limit=1&id=" + id)
 		if err != nil {
 			return err
 		}

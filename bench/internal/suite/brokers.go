@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -22,7 +23,8 @@ import (
 // Brokers is a cluster in a directory of its own.
 type Brokers struct {
 	*localcluster.Cluster
-	Home string
+	Home        string
+	JavaClients []int // the ids of processes whose JIT compilers count with those of the nodes
 }
 
 // Start returns when so many new nodes serve.
@@ -40,7 +42,7 @@ func StartIn(ctx context.Context, dir string, nodes int, program localcluster.Pr
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(home))
 	}
-	return &Brokers{c, home}, nil
+	return &Brokers{Cluster: c, Home: home}, nil
 }
 
 // Close kills the nodes and removes their files.
@@ -62,10 +64,15 @@ func Traced(program localcluster.Program, slow bool) localcluster.Program {
 	})
 }
 
-// compilers returns the nodes' JIT compiler threads.
+// compilers returns the JIT compiler threads of the nodes and their Java clients.
 func (b *Brokers) compilers() (all []procfs.ProcStat) {
+	pids := slices.Clone(b.JavaClients)
 	for _, n := range b.Nodes {
-		threads, _ := procfs.AllThreads(n.PID()) // none where there is no /proc
+		pids = append(pids, n.PID())
+	}
+
+	for _, pid := range pids {
+		threads, _ := procfs.AllThreads(pid) // none where there is no /proc
 		for _, thread := range threads {
 			if stat, err := thread.Stat(); err == nil && strings.Contains(stat.Comm, "CompilerThre") {
 				all = append(all, stat)
@@ -75,7 +82,7 @@ func (b *Brokers) compilers() (all []procfs.ProcStat) {
 	return all
 }
 
-// CompilerSeconds is the CPU time of the nodes' JIT compiler threads so far. While it grows, a JVM is not warm.
+// CompilerSeconds is the CPU time of the JIT compiler threads so far. While it grows, a JVM is not warm.
 func (b *Brokers) CompilerSeconds() (seconds float64) {
 	for _, thread := range b.compilers() {
 		seconds += thread.CPUTime()

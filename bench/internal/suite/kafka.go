@@ -3,48 +3,11 @@ package suite
 import (
 	"context"
 	"fmt"
-	"os"
 	"strconv"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
-
-const (
-	// WarmCores is the most that the JIT compilers of all nodes together take under a load for which Kafka is warm.
-	WarmCores = 0.1
-
-	// The compilers work in waves, so one quiet turn can be a pause between two.
-	quietTurns = 2
-	warmTurn   = 12 * time.Second
-)
-
-// WarmTurn is the nth turn of a warm-up. It returns the cores that the JIT compilers took.
-type WarmTurn func(n int, length time.Duration) (cores float64, err error)
-
-// WarmUp repeats a row's load on Kafka until it is warm for it, or limit has passed.
-func (b *Brokers) WarmUp(row string, limit time.Duration, turn WarmTurn) error {
-	// On full cores the compilers would get only a small share, and seem to be done sooner than they are.
-	b.FavourCompilers(true)
-	defer b.FavourCompilers(false)
-
-	quiet, began := 0, time.Now()
-	for n := 0; quiet < quietTurns && time.Since(began) < limit; n++ {
-		busy, err := turn(n, warmTurn)
-		if err != nil {
-			return err
-		}
-
-		fmt.Fprintf(os.Stderr, "%s: Kafka's compilers take %.2f cores after %.0f s\n",
-			row, busy, time.Since(began).Seconds())
-		quiet++
-		if busy >= WarmCores {
-			quiet = 0
-		}
-	}
-	return nil
-}
 
 // ChangeFetchers takes a running Kafka from one number of replica fetchers to another.
 func (b *Brokers) ChangeFetchers(ctx context.Context, from, to int) error {

@@ -1,253 +1,143 @@
-// Package worker measures DB.Process beside franz-go's GroupTransactSession. Both copy a backlog from one topic to
-// another on the same nodes, in transactions of 100 records, and at their defaults.
+// Package worker measures DB.Process: in copying beside franz-go's GroupTransactSession, and with a state beside Kafka
+// Streams on Apache Kafka.
 package worker
 
 import (
-	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
+	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"sekali"
 	"sekali/bench/goal"
 	"sekali/bench/internal/suite"
-	"sekali/internal/localcluster"
 )
 
+// The sides of the rows with a state.
 const (
-	// smallTransaction is the number of records to which some loads limit a transaction.
-	smallTransaction = 100
-	// largeTransaction is the most that Process takes at its defaults.
-	largeTransaction = 20_000
+	ours     = "sekali"
+	inMemory = "streams-memory"
+	onRocks  = "streams-rocksdb"
 )
 
-type load struct {
-	db         *sekali.DB
-	addrs      []string
-	partitions int32
-	size       int // of a value
-	maxRecords int // of a transaction; 0 leaves each side its default
+var allSides = []string{ours, inMemory, onRocks}
 
-	// The warm records are not timed, so that neither side pays for its start or for joining a group.
-	warm, timed int
+type bench struct {
+	suite.Options
+	transactions, records int // of a turn that copies
+	payments, keys        int // of a turn with a state
+
+	sekali, kafka *site // of the current number of nodes; nil until a row needs it
+	streams       *streams
+
+	figures suite.Figures
+	results []goal.Result
+}
+
+type row struct {
+	name    string
+	nodes   int
+	measure func(b *bench, ctx context.Context, r row) error
+}
+
+// rows are sorted by the number of nodes. Those with Kafka come last, so that its JVMs do not run beside the others.
+var rows = []row{
+	{"copy", 1, (*bench).copies},
+	{"load", 1, (*bench).loads},
+	{"kill", 1, (*bench).kills},
+	{"few-keys", 1, (*bench).fewKeys},
+	{"many-keys", 1, (*bench).manyKeys},
+	{"three-copy", 3, (*bench).copies},
+	{"three-kill", 3, (*bench).kills},
+	{"three-few-keys", 3, (*bench).fewKeys},
+	{"three-many-keys", 3, (*bench).manyKeys},
 }
 
 // Run is the suite.
 func Run(ctx context.Context, args []string) (met bool, err error) {
-	opt := suite.Options{Rounds: 9, Page: "bench/results/worker.md"}
-	transactions := opt.Flags.Int("transactions", 400, "of one turn")
-	records := opt.Flags.Int("records", 1_000_000, "of one turn at the defaults")
-	if err := opt.Parse("worker", args); err != nil {
+	b := &bench{Options: suite.Options{Rounds: 3, Warm: 2 * time.Minute, Sides: allSides,
+		Page: "bench/results/worker.md"}}
+	b.Flags.IntVar(&b.transactions, "transactions", 400, "of one turn that copies in small transactions")
+	b.Flags.IntVar(&b.records, "records", 1_000_000, "of one turn that copies at the defaults")
+	b.Flags.IntVar(&b.payments, "payments", 1_500_000, "that are timed in a turn with many keys; twice as many with few")
+	b.Flags.IntVar(&b.keys, "keys", 1_000_000, "of the rows many-keys; the row load also has ten times as many")
+	victim := b.Flags.String("victim", "", "only the row kill gives this, to start the worker that dies")
+
+	var names []string
+	for _, r := range rows {
+		names = append(names, r.name)
+	}
+	if err := b.Parse("worker", args, names...); err != nil {
 		return false, err
 	}
-
-	small := func(partitions int32, size int) load {
-		return load{partitions: partitions, size: size, maxRecords: smallTransaction,
-			warm: 10 * smallTransaction, timed: (*transactions + 1) * smallTransaction}
+	if *victim != "" {
+		return false, dieInTransaction(ctx, strings.Split(*victim, ","))
 	}
-	defaults := load{partitions: 8, size: 100, warm: 2 * largeTransaction, timed: *records}
 
-	results, err := onNodes(ctx, &opt, 1, small(1, 100), small(8, 100), small(8, 1024), defaults)
+	matcher, err := suite.Choose(b.Rows, b.Sides, allSides)
 	if err != nil {
 		return false, err
 	}
-	onCluster, err := onNodes(ctx, &opt, 3, defaults)
-	if err != nil {
-		return false, err
+	chosen := slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return !matcher.MatchString(r.name) })
+	if len(chosen) == 0 {
+		return false, suite.ErrNoRow
 	}
-	results = append(results, onCluster...)
 
-	met = !slices.ContainsFunc(results, func(r goal.Result) bool { return r.Verdict == goal.Missed })
-	return met, opt.Publish("The Go worker beside franz-go", func(w io.Writer) {
-		goal.NewRun("go run ./bench/run worker", opt.Sekali, results).Table(w)
-		fmt.Fprintf(w, "\nEach side copies a backlog of keyed records over loopback, in flushed transactions, without "+
-			"compression.\nA turn has %d transactions of %d records, or %d records at the defaults. The sides take turns "+
-			"on the same nodes for %d rounds.\nThe start is not timed, and the output is counted.\n",
-			*transactions, smallTransaction, *records, opt.Rounds)
-	})
+	err = errors.Join(b.measure(ctx, chosen), b.closeSites(), b.streams.close())
+	if err != nil {
+		b.Page = "" // what was measured is only printed
+	}
+	met = !slices.ContainsFunc(b.results, func(r goal.Result) bool { return r.Verdict == goal.Missed })
+	return met, errors.Join(err, b.publish(args))
 }
 
-// onNodes measures loads on new nodes.
-func onNodes(ctx context.Context, opt *suite.Options, nodes int, loads ...load) (results []goal.Result, err error) {
-	b, err := opt.Start(ctx, nodes, localcluster.Sekali(opt.Sekali, "group.initial.rebalance.delay.ms=0"))
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, b.Close()) }()
-
-	db, err := sekali.Connect(ctx, b.Addrs(), sekali.ConnectOptions{})
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, db.Close()) }()
-
-	for _, l := range loads {
-		l.db, l.addrs = db, b.Addrs()
-		rows, err := l.measure(ctx, opt.Rounds)
-		if err != nil {
-			return nil, err
-		}
-		results = append(results, rows...)
-	}
-	return results, nil
-}
-
-func (l *load) measure(ctx context.Context, rounds int) ([]goal.Result, error) {
-	if err := l.fill(ctx); err != nil {
-		return nil, err
-	}
-
-	const peer = 0
-	names := []string{"`GroupTransactSession`", "`Process`, one `Append` for all", "`Process`, one `Add` for each"}
-	sides := []copier{l.session, l.process(appendAll), l.process(addEach)}
-	rates, ratios := make([][]float64, len(sides)), make([][]float64, len(sides))
-	for round := range rounds {
-		for _, side := range suite.InTurn(round, 0, 1, 2) {
-			rate, err := l.turn(ctx, sides[side])
-			if err != nil {
-				return nil, err
+func (b *bench) measure(ctx context.Context, chosen []row) (err error) {
+	for i, r := range chosen {
+		if i == 0 || r.nodes != chosen[i-1].nodes {
+			if err := b.closeSites(); err != nil {
+				return err
 			}
-			rates[side] = append(rates[side], rate)
+			b.sekali, err = b.startSekali(ctx, r.nodes)
+			if err != nil {
+				return err
+			}
 		}
-		for side := range sides {
-			ratios[side] = append(ratios[side], rates[side][round]/rates[peer][round])
-		}
-	}
 
-	mode, target := "defaults", goal.AtLeast(0.5)
-	if l.maxRecords > 0 {
-		mode, target = fmt.Sprint(l.maxRecords, " a transaction"), goal.AtLeast(1)
-	}
-	id := fmt.Sprintf("%s, %d B, partitions: %d, nodes: %d", mode, l.size, l.partitions, len(l.addrs))
-
-	var results []goal.Result
-	for side, name := range names {
-		results = append(results, goal.Bound{}.Judge(id, name+", records/s", rates[side]))
-		if side != peer {
-			results = append(results, target.Judge(id, name+", ratio", ratios[side]))
+		began := time.Now()
+		if err := r.measure(b, ctx, r); err != nil {
+			return fmt.Errorf("%s: %w", r.name, err)
 		}
+		fmt.Fprintf(os.Stderr, "%s took %v\n", r.name, time.Since(began).Round(time.Second))
 	}
-	return results, l.db.DeleteTopic(ctx, "in")
+	return nil
 }
 
-func (l *load) fill(ctx context.Context) error {
-	err := l.db.EnsureTopic(ctx, "in", l.partitions, nil)
-	records, value := make([]sekali.Record, cmp.Or(l.maxRecords, 1000)), make([]byte, l.size)
-	// A worker aborts the transaction in which it is stopped, so the input has to last for one more.
-	for n := 0; n < l.warm+l.timed+cmp.Or(l.maxRecords, largeTransaction) && err == nil; n += len(records) {
-		for i := range records {
-			records[i] = sekali.Record{Key: fmt.Append(nil, n+i), Value: value}
-		}
-		_, err = l.db.Append(ctx, "in", records...)
-	}
+func (b *bench) closeSites() error {
+	err := errors.Join(b.sekali.close(), b.kafka.close())
+	b.sekali, b.kafka = nil, nil
 	return err
 }
 
-// copier copies the input to the topic name, as the group name. It calls took with the size of each transaction before
-// it writes, and ends after the one that is the last.
-type copier func(ctx context.Context, name string, took func(records int) (last bool)) error
-
-// turn returns the records a second of one side.
-func (l *load) turn(ctx context.Context, run copier) (rate float64, _ error) {
-	name := rand.Text()
-	if err := l.db.EnsureTopic(ctx, name, l.partitions, nil); err != nil {
-		return 0, err
+func (b *bench) publish(args []string) error {
+	command := "make bench-worker"
+	if len(args) > 0 {
+		command += " ARGS='" + strings.Join(args, " ") + "'"
 	}
-	var began time.Time
-	done, untimed, stored := 0, 0, 0
-	err := run(ctx, name, func(records int) bool {
-		if done <= l.warm {
-			began, untimed = time.Now(), done
-		}
-		rate, done = float64(done-untimed)/time.Since(began).Seconds(), done+records
-		return done >= l.warm+l.timed
+
+	return b.Publish("The Go worker beside franz-go and Kafka Streams", func(w io.Writer) {
+		goal.NewRun(command, b.Sekali, b.results).Table(w)
+		fmt.Fprintf(w, method, b.figures.Table(b.Sides), b.Rounds, b.transactions, smallTransaction, b.records,
+			2*b.payments, fewAccounts, b.payments, b.keys)
 	})
-	if err != nil {
-		return 0, err
-	}
-	for _, err := range l.db.ReadTopic(ctx, name) {
-		if stored++; err != nil {
-			return 0, err
-		}
-	}
-	if rate == 0 {
-		return 0, errors.New("no transaction was timed; give a turn more records")
-	}
-	if stored != done {
-		return 0, fmt.Errorf("the output has %d records, not %d", stored, done)
-	}
-	return rate, l.db.DeleteTopic(ctx, name)
 }
 
-// writer copies the records of one transaction to a topic.
-type writer func(ctx context.Context, tx *sekali.Tx, topic string, in []sekali.Stored) error
-
-func appendAll(ctx context.Context, tx *sekali.Tx, topic string, in []sekali.Stored) error {
-	out := make([]sekali.Record, len(in))
-	for i, r := range in {
-		out[i] = sekali.Record{Key: r.Key, Value: r.Value}
-	}
-	_, err := tx.Append(ctx, topic, out...)
-	return err
-}
-
-func addEach(_ context.Context, tx *sekali.Tx, topic string, in []sekali.Stored) error {
-	for _, r := range in {
-		tx.Add(topic, sekali.Record{Key: r.Key, Value: r.Value})
-	}
-	return nil
-}
-
-func (l *load) process(write writer) copier {
-	return func(ctx context.Context, name string, took func(int) bool) error {
-		running, stop := context.WithCancel(ctx)
-		defer stop()
-
-		finished := false
-		err := l.db.Process(running, name, "in", sekali.ProcessOptions{MaxRecords: l.maxRecords},
-			func(ctx context.Context, tx *sekali.Tx, in []sekali.Stored) error {
-				if finished {
-					stop()
-					return running.Err()
-				}
-				finished = took(len(in))
-				return write(ctx, tx, name, in)
-			})
-		if errors.Is(err, context.Canceled) {
-			return ctx.Err()
-		}
-		return err
-	}
-}
-
-func (l *load) session(ctx context.Context, name string, took func(int) bool) error {
-	s, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(l.addrs...), kgo.ConsumerGroup(name), kgo.ConsumeTopics("in"),
-		kgo.TransactionalID(name), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.DefaultProduceTopic(name),
-		kgo.ProducerBatchCompression(kgo.NoCompression()))
-	if err != nil {
-		return err
-	}
-	defer s.Close()
-	for last := false; !last; {
-		in := s.PollRecords(ctx, l.maxRecords)
-		if err := errors.Join(in.Err(), s.Begin()); err != nil {
-			return err
-		}
-		last = took(in.NumRecords())
-		out := make([]*kgo.Record, 0, in.NumRecords())
-		in.EachRecord(func(r *kgo.Record) { out = append(out, &kgo.Record{Key: r.Key, Value: r.Value}) })
-		if err := s.ProduceSync(ctx, out...).FirstErr(); err != nil { // it ends the linger
-			return err
-		}
-		if committed, err := s.End(ctx, kgo.TryCommit); !committed {
-			return errors.Join(errors.New("franz-go did not commit"), err)
-		}
-	}
-	return nil
-}
+const method = `
+%s
+The sides take turns for %d rounds, and sekali flushes every write. A turn that copies has %d transactions of %d
+records, or %d records at the defaults. A turn with a state times %d payments for %d keys, or %d for %d keys.
+Streams 4.4.0 has exactly_once_v2 and one thread, on Apache Kafka at its defaults, which flush nothing.
+Every output is checked. [The suite's page](../README.md#the-go-worker) has the details.
+`
