@@ -22,6 +22,8 @@ type outputs struct {
 	memory int    // that the writes take
 	block  []byte // its free capacity takes the next copy
 	ended  bool
+
+	expected int // the first write begins with room for so many records
 }
 
 // add returns the memory that the buffer then takes.
@@ -35,7 +37,8 @@ func (o *outputs) add(topic string, rs []Record) (memory int) {
 	at := slices.IndexFunc(o.writes, func(w front.Write) bool { return w.Topic == topic })
 	if at < 0 {
 		at = len(o.writes)
-		o.writes = append(o.writes, front.Write{Topic: topic})
+		o.writes = append(o.writes, front.Write{Topic: topic, Records: make([]front.Record, 0, o.expected)})
+		o.expected = 0
 	}
 
 	w := &o.writes[at]

@@ -82,7 +82,7 @@ func (db *DB) Process(ctx context.Context, group, topic string, o ProcessOptions
 			for i := range in {
 				records[i] = storedOf(&in[i])
 			}
-			own := &Tx{tx: tx, ages: db.ages, ctx: ctx, state: change}
+			own := &Tx{tx: tx, ages: db.ages, ctx: ctx, state: change, added: outputs{expected: len(records)}}
 			return own.run(func(tx *Tx) error { return fn(ctx, tx, records) })
 		},
 	})

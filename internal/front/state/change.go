@@ -106,7 +106,7 @@ func (c *Change) Write(ctx context.Context) error {
 	if pointAt != t.next+int64(len(c.puts)) {
 		return &front.Error{Kind: front.ErrMoved, Message: "another writer has appended to the state"}
 	}
-	c.keeper.known = pointAt
+	c.keeper.known, c.keeper.lastPuts = pointAt, len(c.puts)
 	return nil
 }
 

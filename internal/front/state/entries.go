@@ -22,7 +22,7 @@ type entries struct {
 	n      int
 	slots  []slot // a power of two, at most three quarters in use
 
-	touched slot // keeps the loads of touch from being optimised away
+	touched uint32 // keeps the loads of touch from being optimised away
 }
 
 type listed struct {
@@ -49,10 +49,17 @@ func (es *entries) at(place uint32) *listed {
 // wrap turns a hash into the index of its first slot, and an index beyond the slots into one of them.
 func (es *entries) wrap(i uint32) uint32 { return i & uint32(len(es.slots)-1) }
 
-// touch loads the first slot of each hash. Loads that do not depend on each other wait for memory side by side.
+// touch loads the first slot of each hash, and then the entry in it. Loads that do not depend on each other wait for
+// memory side by side.
 func (es *entries) touch(hashes []uint32) {
 	for _, hash := range hashes {
-		es.touched = es.slots[es.wrap(hash)]
+		es.touched += es.slots[es.wrap(hash)].place
+	}
+
+	for _, hash := range hashes {
+		if s := es.slots[es.wrap(hash)]; s.place != 0 && s.hash == hash {
+			es.touched += uint32(es.at(s.place).entry[0])
+		}
 	}
 }
 

@@ -22,6 +22,8 @@ type Keeper struct {
 
 	loaded bool  // once
 	known  int64 // the offset of the newest checkpoint that it has written or reported; -1 before the first
+
+	lastPuts int // how many keys the last transaction has written; the next one begins with room for as many
 }
 
 // checkName comes before any advice to replace a state: a misspelt name looks like a loss.
@@ -190,5 +192,6 @@ func (k *Keeper) Begin(ctx context.Context, tx *front.Tx, moves []front.Move) (*
 		}
 		next.setOffset(m.Partition, m.To)
 	}
-	return &Change{keeper: k, tx: tx, point: next, totals: t.totals, places: map[string]int{}}, nil
+	return &Change{keeper: k, tx: tx, point: next, totals: t.totals,
+		puts: make([]put, 0, k.lastPuts), places: make(map[string]int, k.lastPuts)}, nil
 }

@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -204,7 +205,11 @@ func (w *worker) transact(ctx context.Context, shares []share) (won map[int32]bo
 			if err := w.checkGap(s); err != nil {
 				return err
 			}
-			records = append(records, s.records...)
+			if records == nil {
+				records = slices.Clip(s.records) // only a second share costs a copy
+			} else {
+				records = append(records, s.records...)
+			}
 		}
 
 		return w.withState(working, tx, moves, won, func(change *state.Change) error {
