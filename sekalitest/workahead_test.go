@@ -113,6 +113,27 @@ func TestASlotWaitsNeitherForATakeNorForACommit(t *testing.T) {
 	}
 }
 
+func TestJobsWithABacklogShareFewTransactions(t *testing.T) {
+	inBubble(t, func(d *desk) {
+		const records = 4000 // a second of work, in which eight jobs finish 500 times
+		sent := d.countTraffic()
+		d.ensure()
+		d.putMany(records, "a")
+
+		d.serve(sekali.WorkOptions{}, func(_ context.Context, job *sekali.Job) error {
+			time.Sleep(2 * time.Millisecond)
+			outputOffset(job)
+			return nil
+		})
+
+		d.settled(0, 0)
+		d.wantOffsets(records)
+		if n := sent.transactions.Load(); n > 250 {
+			t.Errorf("the worker has ended %d transactions", n)
+		}
+	})
+}
+
 func TestALoneRecordWaitsForNoOther(t *testing.T) {
 	inBubble(t, func(d *desk) {
 		d.ensure()

@@ -5,7 +5,9 @@ import (
 	"runtime/pprof"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"sekali/internal/clock"
 	"sekali/internal/front"
 )
 
@@ -100,6 +102,11 @@ func (w *worker) sendFrom(r *round) {
 func (w *worker) fill(r *round) {
 	if r.turn != nil {
 		<-r.turn
+	}
+
+	// While the slots have work in hand, a quick commit gains nothing, and fewer commits cost the brokers less.
+	if gather := w.slots.readyFor() / 4; gather >= time.Millisecond {
+		clock.SleepUnless(w.Clock, gather, w.taking.Done())
 	}
 	runtime.Gosched() // jobs that are ready to finish get into this round
 

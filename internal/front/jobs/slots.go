@@ -15,7 +15,7 @@ const (
 	extraBytesMax = 32 << 20
 
 	// aheadFor is the work that a worker takes ahead, so that its slots stay busy while a take waits for its flush.
-	aheadFor = 10 * time.Millisecond
+	aheadFor = 40 * time.Millisecond
 	// shortJob is the mean time of a job above which a worker takes nothing ahead, since that would gain little.
 	shortJob = 100 * time.Millisecond
 	// slotWaitMax is how long a record waits for a slot before it returns to the queue.
@@ -88,6 +88,13 @@ func (s *slots) wanted() int {
 		return 0
 	}
 	return max(min(s.free+ahead-len(s.ready), s.all+extra-s.unfinished), 0)
+}
+
+// readyFor estimates how long the ready jobs will keep the slots busy, up to aheadFor.
+func (s *slots) readyFor() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return min(s.took/time.Duration(s.all)*time.Duration(len(s.ready)), aheadFor)
 }
 
 // stalled reports whether a job has waited too long for its round; under mu.
