@@ -88,16 +88,17 @@ func bareCalls() (*queue, error) {
 	work := func(ctx context.Context, job func([]byte)) error {
 		var next atomic.Int64
 		var callers sync.WaitGroup
-		for range defaultJobs {
+		errs := make([]error, defaultJobs)
+		for i := range errs {
 			callers.Go(func() {
-				for n := next.Add(1); n < spreadJobs && ctx.Err() == nil; n = next.Add(1) {
-					time.Sleep(briefJob)
+				for n := next.Add(1); n < spreadJobs && ctx.Err() == nil && errs[i] == nil; n = next.Add(1) {
+					errs[i] = pause(briefJob)
 					job(payload(int(n)))
 				}
 			})
 		}
 		callers.Wait()
-		return nil
+		return errors.Join(errs...)
 	}
 	return &queue{size: spreadJobs, work: work, finish: func(int64) error { return nil }}, nil
 }

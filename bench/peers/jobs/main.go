@@ -189,7 +189,7 @@ Bytes are all of the loopback device, so those of three nodes include replicatio
 sekali's backlog has a batch for each record (single) or batches of 1 MB (bulk), in one partition of one node. Ordered
 queues have %d keys. The sides with many partitions are bulk and ordered. The rows "partitions" are plain-16 on one node,
 without order. The rows "defaults" leave Jobs unset, in an ordered queue of 6 partitions, and each job stores an output.
-Their bare calls are goroutines that only sleep.
+A job of 2 ms waits for a timer of the kernel, and the bare calls are goroutines that do only that.
 
 PostgreSQL has its defaults, and takes with SKIP LOCKED. Redis has a stream, a consumer group and appendfsync always.
 Their worker takes as many jobs as it has free slots, and confirms each alone before its slot is free. One that took

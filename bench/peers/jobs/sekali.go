@@ -114,7 +114,9 @@ func (from backlog) newQueue(ctx context.Context, brokers *suite.Brokers, l load
 	work := func(ctx context.Context, run func([]byte)) error {
 		options := sekali.WorkOptions{Jobs: l.jobs, Grace: time.Minute}
 		err := db.Work(ctx, name, from.name, options, func(_ context.Context, job *sekali.Job) error {
-			time.Sleep(l.takes)
+			if err := pause(l.takes); err != nil {
+				return err
+			}
 			run(job.Value)
 			if l.hasOutput {
 				job.Append(name, sekali.Record{Key: job.Key, Value: job.Value})
