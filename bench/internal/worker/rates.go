@@ -73,23 +73,22 @@ func (b *bench) rates(ctx context.Context, r row, j job) error {
 	return nil
 }
 
-// prepareStreams gives Kafka the job's input. If it must start Kafka for that, it warms Kafka and Streams up.
+// prepareStreams gives Kafka the job's input, and warms Kafka and Streams up with it.
 func (b *bench) prepareStreams(ctx context.Context, r row, j job, stores []string) (err error) {
-	if b.kafka != nil {
-		return j.fill(ctx, b.kafka)
-	}
-
 	if b.streams == nil {
 		b.streams, err = b.startStreams(ctx)
 		if err != nil {
 			return err
 		}
 	}
-	b.kafka, err = b.startKafka(ctx, r.nodes)
-	if err != nil {
-		return err
+	if b.kafka == nil {
+		b.kafka, err = b.startKafka(ctx, r.nodes)
+		if err != nil {
+			return err
+		}
+		b.kafka.JavaClients = []int{b.streams.java.Process.Pid}
 	}
-	b.kafka.JavaClients = []int{b.streams.java.Process.Pid}
+
 	if err := j.fill(ctx, b.kafka); err != nil {
 		return err
 	}
