@@ -27,7 +27,7 @@ import (
 
 // consoleReport is what this node knows of a query. It changes nothing, and starts no coordinator.
 func (s *Reporter) consoleReport(q *console.Query) *console.Report {
-	r := &console.Report{Node: s.nodeID}
+	r := &console.Report{Node: s.nodeID, Judged: q.Unread || q.Late}
 	if q.Health {
 		s.reportHealth(r)
 	}

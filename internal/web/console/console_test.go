@@ -31,6 +31,7 @@ const hostile = "<script>alert(1)</script>\"'><img src=x onerror=alert(1)>{{.}}`
 type nodes struct {
 	mu      sync.Mutex
 	reports []func(*Query) *Report
+	older   int32 // the node that runs 0.8.0, if any
 }
 
 func (n *nodes) Nodes() (live, down []int32) {
@@ -48,7 +49,7 @@ func (n *nodes) Ask(ctx context.Context, node int32, q *Query) (*Report, error) 
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
-	r.Node = node
+	r.Node, r.Judged = node, node != n.older
 	b, err := Encode(r)
 	if err != nil {
 		return nil, err

@@ -80,6 +80,10 @@ func (v *visit) overview() (any, *failure) {
 	}
 
 	p.addLate(v.lateIn(reports))
+	if slices.ContainsFunc(reports, func(r *Report) bool { return !r.Judged }) {
+		const text = "a node runs an earlier release, which does not report every group or queue that stands still"
+		p.Noted = append(p.Noted, problem{"info", text, "groups", "/console/groups"})
+	}
 	p.addQueues(v, groupsIn(reports))
 	p.addNotices(v, reports)
 	p.addHeld(v.heldRows(heldIn(reports)))

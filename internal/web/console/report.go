@@ -62,6 +62,7 @@ type Report struct {
 	Groups     []Group     // that it coordinates
 	Late       []Late      `json:",omitempty"` // among those groups
 	Loading    bool        // Txns or Groups is incomplete
+	Judged     bool        `json:",omitempty"` // Groups and Late show every concern; false from 0.8.0 and earlier
 	Producers  []telemetry.Summary
 	Rejections []telemetry.Rejection `json:",omitempty"`
 	Notices    []notice.Notice
@@ -69,6 +70,18 @@ type Report struct {
 	Quotas     []quota.Entry
 	Histories  map[telemetry.Key]*telemetry.History
 	Records    *RecordPage // nil if it does not lead the partition
+}
+
+// doubtUnjudged keeps the groups of a node that reports no concerns from passing for fine.
+func (r *Report) doubtUnjudged() {
+	if r.Judged {
+		return
+	}
+	for _, g := range r.Groups {
+		for i := range g.Offsets {
+			g.Offsets[i].Concern = diagnosis.Noted
+		}
+	}
 }
 
 // Topic is a topic as the metadata shows it.

@@ -13,6 +13,7 @@ import (
 	"sekali/internal/base/shell"
 	"sekali/internal/health/diagnosis"
 	"sekali/internal/metrics/telemetry"
+	"sekali/internal/share"
 )
 
 func FuzzABacktickInANameSplitsNoMessage(f *testing.F) {
@@ -49,6 +50,26 @@ func TestADiagnosisLinksToWhatBlocks(t *testing.T) {
 	})
 	wantText(t, respond(c.Listener(), request(http.MethodGet, "group?id=g")).Body.String(),
 		`offset=7&amp;topic_id=id">See the blocking record`, `transactions?q=a%26b">See the transaction`)
+}
+
+func TestNothingIsGreenThatAnOlderNodeHasNotJudged(t *testing.T) {
+	c := over(func(q *Query) *Report {
+		return &Report{Status: hostileReport(q).Status, Groups: []Group{
+			{ID: "g", State: "Stable", Size: 1, Offsets: []Committed{{TP: TP{"t", 0}, Measured: true}}},
+			{ID: "q", Type: share.Type, Size: 1, Offsets: []Committed{{TP: TP{"t", 0}, Queue: &Backlog{}}}},
+		}}
+	})
+
+	for older, want := range map[int32]struct{ tone, overview string }{
+		0: {"good", "!runs an earlier release"},
+		1: {"info", "runs an earlier release"},
+	} {
+		c.cfg.Source.(*nodes).older = older
+		for _, page := range []string{"groups", "group?id=g", "queues"} {
+			wantText(t, respond(c.Listener(), request(http.MethodGet, page)).Body.String(), `"badge `+want.tone+`"`)
+		}
+		wantText(t, shown(t, c, ""), want.overview)
+	}
 }
 
 func TestFiguresOfProducersSayWhichTimeTheyCover(t *testing.T) {

@@ -102,6 +102,7 @@ func (v *visit) survey(q Query) []*Report {
 			v.missing[r.node] = cmp.Or(context.Cause(ctx), r.err)
 			continue
 		}
+		r.report.doubtUnjudged()
 		reports = append(reports, r.report)
 		v.loading = v.loading || r.report.Loading
 	}
