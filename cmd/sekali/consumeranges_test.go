@@ -2,12 +2,38 @@ package main
 
 import (
 	"bufio"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )
+
+// These are the steps of "Readers that load a backlog" in docs/clients.md.
+func TestAPartitionThatEndsWithoutARecordCanBeRecognised(t *testing.T) {
+	x := withDaemon(t)
+	x.must("topic", "create", "prices", "trades", "--dedup", "1h")
+	endsWith := func(topic, want string) {
+		t.Helper()
+		end := read[[]describedTopic](x, "topic", "describe", topic)[0].Partitions[0].HighWatermark
+		x.prints(fmt.Sprintf("consume %s --partition 0 --from %d --exit-at-end", topic, end-1), want)
+	}
+
+	const sendPrice = "produce prices -K : --id-from-key"
+	x.feeds("p1:100\n", exitOK, sendPrice)
+	x.feeds("p1:100\n", exitOK, sendPrice)
+	x.feeds("t1:1\nt2:2\nt3:3\n", exitOK, "produce trades -K : --id-from-key")
+	endsWith("prices", "")
+	endsWith("trades", "3")
+
+	// A reader that goes by its position gets all four records, and ends.
+	x.prints("consume prices --exit-at-end", "100")
+	x.prints("consume trades --exit-at-end", "1 2 3")
+
+	x.feeds("p2:101\n", exitOK, sendPrice)
+	endsWith("prices", "101")
+}
 
 func TestDroppedDuplicatesAreNoLag(t *testing.T) {
 	x := &tools{t, startDaemon(t, "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--admin", "none",
