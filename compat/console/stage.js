@@ -143,6 +143,13 @@ async function produce(node, topic, lines, ...args) {
   assert.equal((await once(child, 'exit'))[0], 0);
 }
 
+// hangingWorker joins a group, and stops at a record that is larger than a pipe, since nobody reads its output.
+function hangingWorker(node, topic, group) {
+  const child = spawn(sekali, ['consume', '-b', node.address, topic, '--group', group], { stdio: ['ignore', 'pipe', 'inherit'] });
+  children.push(child);
+  return child;
+}
+
 // post sends JSON to a route of the HTTP API, and returns the response's.
 async function post(node, route, body) {
   const response = await fetch(new URL(route, node.console), {
@@ -152,4 +159,4 @@ async function post(node, route, body) {
   return response.json();
 }
 
-module.exports = { chromium, post, produce, producer, shell, singleNode, threeNodes, until };
+module.exports = { chromium, hangingWorker, post, produce, producer, shell, singleNode, threeNodes, until };

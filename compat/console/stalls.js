@@ -2,7 +2,7 @@
 'use strict';
 const assert = require('node:assert/strict');
 const { linkTo, pages, visit } = require('./browser');
-const { post, produce, producer, singleNode, until } = require('./stage');
+const { hangingWorker, post, produce, producer, singleNode, until } = require('./stage');
 
 async function noAllClear(node) {
   await until('both stalls', async () => (await (await fetch(node.console)).text()).match(/no worker runs/g)?.length >= 2);
@@ -43,7 +43,26 @@ async function finished(node) {
   assert.equal(await pages.light.locator('h1 .badge.warn').count(), 0);
 }
 
+// It has a node of its own, so that nothing else rules out the all-clear.
+async function hangsAtItsFirstRecord() {
+  const node = await singleNode('hanging');
+  node.run('topic create pay --partitions 1');
+  await produce(node, 'pay', `job:${'x'.repeat(900_000)}\n`);
+  const worker = hangingWorker(node, 'pay', 'hung');
+
+  await until('the stall', async () => (await (await fetch(node.console)).text()).includes('may be behind'));
+  await visit('hanging-overview', node.console, 'No warnings, but no all-clear', 'group "hung" may be behind');
+  for (const page of ['groups', 'group?id=hung']) {
+    await visit(`hanging-${page.split('?')[0]}`, `${node.console}/${page}`, 'Stable', 'The group has no offset there');
+    assert.equal(await pages.light.locator('main .badge.good').count(), 0);
+  }
+  worker.kill('SIGKILL');
+  node.kill('SIGKILL');
+}
+
 async function stalls() {
+  await hangsAtItsFirstRecord();
+
   const node = await singleNode('stalled');
   node.run('topic create left --partitions 1');
   await produce(node, 'left', 'job:0\n');
