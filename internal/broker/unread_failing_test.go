@@ -107,6 +107,36 @@ func TestTheFirstFinishedJobEndsAQueuesFailures(t *testing.T) {
 	})
 }
 
+func TestANewCoordinatorDoesNotKnowWhetherJobsKeepFailing(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		end := func(count int, v front.Verdict) {
+			got, err := r.c.Take(r.ctx, "q", "t", front.TakeOptions{MaxRecords: count, Wait: time.Second})
+			frontWant(t, "take", err, nil)
+			frontWant(t, "settle", r.c.Settle(r.ctx, v, got.Receipts...), nil)
+		}
+
+		frontWant(t, "begin", r.c.BeginQueue(r.ctx, "q", "t"), nil)
+		r.add(0, 0, 0)
+		for _, delay := range []time.Duration{10 * time.Second, 10 * time.Minute} {
+			end(3, front.Verdict{Ack: front.Release, Delay: &delay})
+			time.Sleep(40 * time.Second)
+		}
+		r.wantStalled("q", diagnosis.Failures)
+
+		r = r.restarted(t)
+		r.ctx = t.Context()
+		r.describedQueue("q")
+		time.Sleep(30 * time.Second)
+		r.wantStalled("q", diagnosis.Unknown)
+		r.page("").has("!"+allClear, `queue "q" may be behind`)
+
+		r.add(0)
+		end(1, front.Verdict{Ack: front.Accept})
+		r.wantMoving("q")
+	})
+}
+
 func TestPoisonAndPendingJobsAreNoStandstill(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		r := startWatched(t)

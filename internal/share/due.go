@@ -13,6 +13,7 @@ type DueWork struct {
 	// FailingMs is since when the queue has kept failing jobs, here too, without finishing any; 0: it has not. Those
 	// jobs count as due since then, whatever their delays. Only a coordinator tells.
 	FailingMs int64
+	MayFail   bool // an earlier coordinator may have had a FailingMs, and no job has been finished since
 }
 
 // Unstorable begins the reason of a job whose output was rejected. It tells such a postponement from one that the job

@@ -6,6 +6,7 @@ type Wait struct{ Offset, Due int64 }
 // tally sums up waiting records.
 type tally struct {
 	delayed, parked, lettered int64
+	retries                   int64 // the delayed records that have failed
 	lowest, highest           int64 // offsets
 	start                     int64 // the lowest offset that is not lettered
 	oldest, latest            Wait  // the delayed records with the lowest offset and with the latest time
@@ -25,6 +26,9 @@ func (t *tally) count(w Waiting) {
 		one.delayed = w.Len()
 		one.oldest, one.latest = Wait{w.First, w.Due}, Wait{w.First, w.Due}
 		one.tries = w.Count - w.Base
+		if one.tries > 0 {
+			one.retries = w.Len()
+		}
 	}
 
 	t.add(&one)
@@ -39,6 +43,7 @@ func (t *tally) add(o *tally) {
 	}
 
 	t.delayed += o.delayed
+	t.retries += o.retries
 	t.parked += o.parked
 	t.lettered += o.lettered
 
@@ -46,6 +51,20 @@ func (t *tally) add(o *tally) {
 	t.highest = max(t.highest, o.highest)
 	t.start = min(t.start, o.start)
 	t.tries = max(t.tries, o.tries)
+}
+
+// Retries counts the records that are delayed after a failure.
+func (p *Partition) Retries() int64 {
+	t := noTally
+	for _, page := range p.shelf.pages {
+		t.add(p.shelf.tallyOf(page))
+	}
+	for i := range p.runs {
+		if r := &p.runs[i]; r.waits() {
+			t.count(r.waiting())
+		}
+	}
+	return t.retries
 }
 
 // Progress summarises a settled state. It reads no page that is unchanged, so it leaves out Waiting, and Done too if

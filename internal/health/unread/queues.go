@@ -58,7 +58,7 @@ func (w *Watcher) measureQueues(v *view, all []share.Queue) *Queues {
 				Group: q.Group, Queue: true, Offset: unread, Unknown: in.stale || in.behind, Abandoned: q.Paused,
 				in: in, done: unread - p.Lag(unread), summary: i, locked: working, failing: p.Due.FailingMs > 0,
 			}
-			if b.failing { // markers and dead letters count as done, but are no progress
+			if b.failing || p.Due.MayFail { // markers and dead letters count as done, but are no progress
 				b.done = -1
 			}
 			b.countLag(p)
@@ -138,7 +138,9 @@ func (m *Queues) date(ctx context.Context, newReads int) {
 	m.w.dateBlocked(ctx, rest, newReads)
 
 	for i, p := range m.progress {
-		m.Parts[i].countLag(p)
+		b := &m.Parts[i]
+		b.countLag(p)
+		b.Unknown = b.Unknown || p.Due.MayFail && b.waited == 0
 	}
 	for id, parts := range ByGroup(m.Parts) {
 		if m.all[parts[0].summary].Paused { // then it is meant to stand still

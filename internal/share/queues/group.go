@@ -202,6 +202,7 @@ func (g *group) progress() share.Queue {
 	for _, p := range g.sorted() {
 		at := p.ProgressAt(g.shard.Wall())
 		at.Due.FailingMs = g.streak.failingSince(p, &at, g.shard.Wall())
+		at.Due.MayFail = g.streak.inherited >= streakJobs && p.Retries() > 0
 		if set.Ordered {
 			at.Split = p.split.shown(g.shard.Now())
 		}

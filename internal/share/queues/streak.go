@@ -19,7 +19,8 @@ const (
 // streak is the deliveries of a queue that have failed since it last finished a job. It lives in memory only, and has
 // wall times.
 type streak struct {
-	jobs []job // the first streakJobs
+	jobs      []job // the first streakJobs
+	inherited int64 // the failed jobs that were loaded; it is not stored whether any job was finished after them
 
 	firstMs, lastMs int64
 	sinceMs         int64 // when it became more than a few poison jobs; 0: it has not
@@ -39,7 +40,7 @@ func (s *streak) note(p *partition, e *share.Effects, set *share.Settings) {
 
 	for _, failed := range e.Setbacks {
 		if set.Wall > s.endsMs {
-			*s = streak{firstMs: set.Wall}
+			*s = streak{firstMs: set.Wall, inherited: s.inherited}
 		}
 		s.lastMs, p.failedMs = set.Wall, set.Wall
 		s.endsMs = max(s.endsMs, max(failed.Due, set.Wall)+set.Lock.Milliseconds()+streakSlackMs)

@@ -90,6 +90,7 @@ func (t *Table) Restore(live *share.Replay) error {
 		g.pending.spent = s.Spent
 		for tp, p := range s.Partitions {
 			g.parts[tp] = &partition{Partition: p}
+			g.streak.inherited += p.Retries()
 		}
 		for _, tp := range s.Ticketed {
 			g.ticketed[tp] = true
