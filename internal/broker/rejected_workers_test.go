@@ -85,3 +85,22 @@ func TestAQueueNamesTheErrorOfItsHTTPWorker(t *testing.T) {
 		})
 	}
 }
+
+func TestAQueueNamesABodyThatIsTooLarge(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startBehind(t, withHTTP, withSettings(t, "sekali.http.request.max.bytes", "65536"))
+		r.ctx = t.Context()
+		frontWant(t, "begin", r.c.BeginQueue(r.ctx, "q", "t"), nil)
+		w := r.webClient()
+		w.want(200, "", produceT, `{"records": [{"value": "a"}, {"value": "b"}]}`)
+		time.Sleep(2 * diagnosis.CommitsWithin)
+
+		const finish = `{"accept": [%q], "writes": [{"topic": "t", "records": [{"value": "%070000d"}]}]}`
+		w.want(413, "", postWrites, fmt.Sprintf(finish, w.take("a", 1), 0))
+		time.Sleep(10 * time.Second)
+
+		if q := r.describedQueue("q"); !strings.Contains(q.Diagnosis, "sekali.http.request.max.bytes") {
+			t.Errorf("the queue is described as %+v", q)
+		}
+	})
+}

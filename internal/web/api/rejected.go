@@ -32,6 +32,10 @@ func (c *call) noteWriteError(topic string, p *problem.Problem) *problem.Problem
 
 // noteDenial returns p.
 func (c *call) noteDenial(n need, p *problem.Problem) *problem.Problem {
+	if c.worksFor == "" {
+		return p
+	}
+
 	r := telemetry.Rejection{Request: kmsg.Fetch, Code: kerr.GroupAuthorizationFailed.Code}
 	if n.kind == auth.Topic {
 		r.Code, r.Topic = kerr.TopicAuthorizationFailed.Code, n.name
@@ -45,10 +49,6 @@ func (c *call) noteDenial(n need, p *problem.Problem) *problem.Problem {
 }
 
 func (c *call) noteRejection(r telemetry.Rejection) {
-	if c.worksFor == "" {
-		return
-	}
-
 	r.Client = telemetry.Client{Principal: c.who.Name, ID: front.ClientID, Host: c.who.Host}
 	r.Group = c.worksFor
 	c.Rejected(r)
