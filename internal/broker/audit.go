@@ -46,9 +46,9 @@ func (c *conn) Actor() audit.Actor {
 	return by
 }
 
-// auditFailedLogin records that the SASL exchange has failed with this message. It names the user only if there is such
-// a user: any other name may be a password in the wrong field.
-func (c *conn) auditFailedLogin(message []byte, reason string) {
+// logFailedLogin tells both logs that the SASL exchange has failed with this message. It names the user only if there
+// is such a user: any other name may be a password in the wrong field.
+func (c *conn) logFailedLogin(message []byte, reason string) {
 	var name string
 	switch c.login.mechanism {
 	case auth.Plain:
@@ -64,4 +64,6 @@ func (c *conn) auditFailedLogin(message []byte, reason string) {
 		by.Principal = auth.UserPrefix + name
 	}
 	c.s.audit.LoginFailed(by, c.login.mechanism, reason)
+	c.s.complaints.WarnOnce("login failed, connection closed", "remote", c.ip, "listener", c.lis.cfg.Name,
+		"mechanism", c.login.mechanism, "principal", by.Principal, "err", reason)
 }

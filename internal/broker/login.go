@@ -194,9 +194,7 @@ func (c *conn) step(in []byte) (out []byte, lifetime time.Duration, err error) {
 	}
 	if failure := cmp.Or(err, c.login.rejectedToken()); failure != nil {
 		c.s.metrics.AuthFailed(c.login.mechanism)
-		c.auditFailedLogin(in, c.login.fault(in, failure))
-		c.s.complaints.Warn("login failed, connection closed", "remote", c.remote, "listener", c.lis.cfg.Name,
-			"mechanism", c.login.mechanism, "err", c.login.fault(in, failure))
+		c.logFailedLogin(in, c.login.fault(in, failure))
 		return out, 0, err
 	}
 	if !done {

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"log/slog"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -122,6 +123,38 @@ func TestAFailedLoginIsRemembered(t *testing.T) {
 	if len(got) != 1 || got[0].Code != kerr.SaslAuthenticationFailed.Code || strings.Contains(got[0].Detail, "not-her") {
 		t.Errorf("the rejections are %+v", got)
 	}
+}
+
+func TestAFailedLoginIsLoggedOnceWithItsUser(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		var said transcript
+		s := startSecure(t, func(c *Config) {
+			securitySet(t, "sekali.http.listeners=SASL_PLAINTEXT://127.0.0.1:0")(c)
+			c.Log = slog.New(slog.NewTextHandler(&said, nil))
+		})
+		fail := func(user string) {
+			c := s.raw("SASL_PLAINTEXT")
+			handshake(t, c, 1, "PLAIN")
+			authenticate(t, c, "\x00"+user+"\x00wrong")
+			s.webAt(0, user+":wrong", &http.Transport{DialContext: dialListener}).want(401, "", "GET /v1/topics", "")
+		}
+
+		for minutes := 1; minutes <= 2; minutes++ {
+			for _, user := range []string{"alice", "alice", "alice", "a-password", "bob"} {
+				fail(user)
+				time.Sleep(time.Second)
+			}
+			for _, principal := range []string{"User:alice", "User:bob", `""`} {
+				for _, mechanism := range []string{"PLAIN", "Basic"} {
+					line := "mechanism=" + mechanism + " principal=" + principal
+					if got := strings.Count(said.String(), line); got != minutes {
+						t.Fatalf("%d lines with %s, want %d: %s", got, line, minutes, said.String())
+					}
+				}
+			}
+			time.Sleep(time.Minute)
+		}
+	})
 }
 
 // A node of 0.8.0 does not know Query.Rejections, so it responds as to a query for its producers alone.

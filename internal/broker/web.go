@@ -69,7 +69,7 @@ func (s *Server) openWeb(ctx context.Context) error {
 	s.web.gate = webgate.New(webgate.Config{
 		Listeners: open, Routes: s.webRoutes(), Hosts: c.Hosts, Users: s.auth, Audit: s.audit, Clock: s.clk,
 		Timeout: c.Timeout, IdleMax: min(s.cfg.IdleMax, httpIdleMax), FailDelay: s.cfg.Security.FailDelay,
-		Admit: s.admitWeb, Served: s.metrics.WatchHTTP(s.web.api.Streams).Served, Warn: s.complaints.Warn,
+		Admit: s.admitWeb, Served: s.metrics.WatchHTTP(s.web.api.Streams).Served, Warn: s.complaints.WarnOnce,
 		Ready:       func(inSync bool) bool { return !s.clustered || s.reporter.NotReady(inSync) == "" },
 		TokenFailed: func() { s.metrics.AuthFailed(metrics.AuthBearer) },
 		LoginFailed: func(handshake bool) { s.metrics.AuthFailed(choice(handshake, metrics.AuthTLS, metrics.AuthBasic)) },

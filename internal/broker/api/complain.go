@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"log/slog"
 	"sync"
 	"time"
@@ -18,6 +19,9 @@ type Complaints struct {
 	since   time.Duration
 	said    int
 	skipped int
+
+	recent map[string]bool // the lines that WarnOnce has logged
+	forget time.Duration   // when recent is emptied
 }
 
 // Clip shortens what a client chose, for a log line.
@@ -29,17 +33,28 @@ func Clip(s string) string {
 }
 
 // Warn logs a warning unless the second's lines are used up.
-func (l *Complaints) Warn(msg string, args ...any) {
+func (l *Complaints) Warn(msg string, args ...any) { l.warn("", msg, args) }
+
+// WarnOnce is Warn for what a client retries without end. It logs the same line only once in a minute.
+func (l *Complaints) WarnOnce(msg string, args ...any) { l.warn(fmt.Sprint(msg, args), msg, args) }
+
+// warn takes lines with the same key for repeats, unless it is empty.
+func (l *Complaints) warn(key, msg string, args []any) {
 	l.mu.Lock()
-	if now := l.Clock.Mono(); now-l.since >= time.Second {
+	now := l.Clock.Mono()
+	if now-l.since >= time.Second {
 		l.since, l.said = now, 0
 	}
-	if l.said >= ComplaintsPerSecond {
+	if l.recent == nil || now >= l.forget {
+		l.recent, l.forget = map[string]bool{}, now+time.Minute
+	}
+	if l.said >= ComplaintsPerSecond || l.recent[key] {
 		l.skipped++
 		l.mu.Unlock()
 		return
 	}
 	l.said++
+	l.recent[key] = key != ""
 	skipped := l.skipped
 	l.skipped = 0
 	l.mu.Unlock()

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"sekali/internal/access/audit"
-	"sekali/internal/access/auth"
 	"sekali/internal/web/problem"
 )
 
@@ -32,11 +31,7 @@ func (g *Gate) auditAdmission(l *Listener, r *http.Request, s *session, rejected
 		by.Principal, by.Mechanism = s.Principal, s.Mechanism
 		log.LoggedIn(by, s.Mechanism)
 	case s != nil && s.Mechanism != "":
-		// The name of no user may be a password in the wrong field.
-		name, _, _ := r.BasicAuth()
-		if _, exists := g.cfg.Users.User(name); exists && l.Passwords {
-			by.Principal = auth.UserPrefix + name
-		}
+		by.Principal = s.tried
 		log.LoginFailed(by, s.Mechanism, s.fault)
 	case rejected != nil && (rejected.Status == http.StatusUnauthorized || rejected.Status == http.StatusForbidden):
 		log.DeniedAccess(by, rejected.Code)

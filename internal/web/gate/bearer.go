@@ -35,7 +35,7 @@ func (g *Gate) loginByToken(l *Listener, s *session, out http.Header, r *http.Re
 
 	s.fault = err.Error()
 	g.cfg.TokenFailed()
-	g.cfg.Warn("login failed, connection closed", "remote", r.RemoteAddr, "listener", s.Listener,
+	g.cfg.Warn("login failed, connection closed", "remote", s.Host, "listener", s.Listener,
 		"mechanism", "Bearer", "err", err)
 	clock.SleepUnless(g.cfg.Clock, g.cfg.FailDelay, g.closing)
 

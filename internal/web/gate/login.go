@@ -31,6 +31,7 @@ type session struct {
 	valid  func() bool // nil: for ever
 
 	fault string // why the login failed; it holds no secret
+	tried string // the principal whose password was wrong
 }
 
 type sessionKey struct{}
@@ -86,9 +87,12 @@ func (g *Gate) loginByPassword(s *session, out http.Header, r *http.Request) *pr
 		}
 
 		s.fault = "invalid credentials"
+		if _, exists := g.cfg.Users.User(name); exists { // the name of no user may be a password in the wrong field
+			s.tried = auth.UserPrefix + name
+		}
 		g.cfg.LoginFailed(false)
-		g.cfg.Warn("login failed, connection closed", "remote", r.RemoteAddr, "listener", s.Listener,
-			"mechanism", "Basic")
+		g.cfg.Warn("login failed, connection closed", "remote", s.Host, "listener", s.Listener,
+			"mechanism", "Basic", "principal", s.tried)
 		// Not cut short by the request's context, which a client can end and still read the response.
 		clock.SleepUnless(g.cfg.Clock, g.cfg.FailDelay, g.closing)
 		out.Set("Connection", "close")
