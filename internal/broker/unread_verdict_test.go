@@ -58,7 +58,9 @@ func TestTheOverviewNamesAStoppedGroupAndQueue(t *testing.T) {
 
 		r.wantStalled("g", diagnosis.NoWorker)
 		r.wantStalled("q", diagnosis.NoWorker)
-		if q := r.describedQueue("q"); q.Cause != string(diagnosis.NoWorker) || q.NextStep != "Start a worker." {
+		const next = "Start a worker. If you have, read its log: a node cannot tell that a failed login, or a request " +
+			"for an unknown topic, came from a worker of this queue."
+		if q := r.describedQueue("q"); q.Cause != string(diagnosis.NoWorker) || q.NextStep != next {
 			t.Errorf("the queue is described as %+v", q)
 		}
 

@@ -9,7 +9,8 @@ import (
 
 var queueSteps = map[Cause]string{
 	Timeouts: "Do less in one transaction, or raise the worker's `transaction.timeout.ms`.",
-	NoWorker: "Start a worker.",
+	NoWorker: "Start a worker. If you have, read its log: a node cannot tell that a failed login, or a request for an " +
+		"unknown topic, came from a worker of this queue.",
 	NoProgress: "If the jobs take that long, nothing is wrong, and more workers shorten the wait. Otherwise read the " +
 		"workers' logs, and check what they call.",
 }
