@@ -69,6 +69,23 @@ func TestTheOverviewNamesAStoppedGroupAndQueue(t *testing.T) {
 	})
 }
 
+func TestAQueuesProgressHasADiagnosisOnlyOnRequest(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		frontWant(t, "begin", r.c.BeginQueue(r.ctx, "q", "t"), nil)
+		r.add(0)
+		time.Sleep(time.Minute)
+
+		for diagnose, want := range map[bool]diagnosis.Cause{false: "", true: diagnosis.NoWorker} {
+			progress, err := r.c.QueueProgress(r.ctx, "q", diagnose)
+			frontWant(t, "progress", err, nil)
+			if got := fronttag.QueueDiagnosisOf(&progress.UnknownTags).Cause; got != string(want) {
+				t.Errorf("diagnose=%v: the cause is %q, want %q", diagnose, got, want)
+			}
+		}
+	})
+}
+
 func TestTheOverviewNamesAWorkerThatHangsAtItsFirstRecord(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		r := startWatched(t)

@@ -41,13 +41,16 @@ func (c Caller) IsQueue(ctx context.Context, group string) (found bool) {
 	return found
 }
 
-// QueueProgress returns a queue's start, lag and tagged figures in each partition that it has begun.
-func (c Caller) QueueProgress(ctx context.Context,
-	queue string) (g kmsg.DescribeShareGroupOffsetsResponseGroup, _ error) {
+// QueueProgress returns a queue's start, lag and tagged figures in each partition that it has begun. With
+// diagnose it also has the diagnosis, and a lag without the offsets that have no record, which may take seconds.
+func (c Caller) QueueProgress(ctx context.Context, queue string,
+	diagnose bool) (g kmsg.DescribeShareGroupOffsetsResponseGroup, _ error) {
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Version: 1,
 		Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: queue}}}
 	fronttag.Mark(&req.UnknownTags)
-	fronttag.AskWhy(&req.UnknownTags)
+	if diagnose {
+		fronttag.AskWhy(&req.UnknownTags)
+	}
 
 	err := c.c.retry(ctx, func() *Error {
 		return coordinate(ctx, c, groupKey(queue), req, func(resp *kmsg.DescribeShareGroupOffsetsResponse) *Error {

@@ -90,7 +90,7 @@ func CheckStart(ctx context.Context, c front.Caller, queue string, own, given ma
 
 // otherStart describes how the start of a worker's queue differs from the wanted one, if that can matter.
 func otherStart(ctx context.Context, c front.Caller, queue string, own, given map[string]string) (string, error) {
-	progress, err := c.QueueProgress(ctx, queue)
+	progress, err := c.QueueProgress(ctx, queue, true)
 	if err != nil {
 		return "", err
 	}

@@ -254,7 +254,7 @@ func OtherReaders(ctx context.Context, c front.Caller, queue, topic string) ([]s
 }
 
 func readsTopic(ctx context.Context, c front.Caller, group, topic string) (bool, error) {
-	progress, err := c.QueueProgress(ctx, group)
+	progress, err := c.QueueProgress(ctx, group, false)
 	if err != nil {
 		return false, err
 	}

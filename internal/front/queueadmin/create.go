@@ -165,7 +165,7 @@ func Exists(ctx context.Context, c front.Caller, queue string) (bool, error) {
 
 // checkTopic rejects a topic that would be added to those of a queue.
 func checkTopic(ctx context.Context, c front.Caller, queue, topic string) error {
-	progress, err := c.QueueProgress(ctx, queue)
+	progress, err := c.QueueProgress(ctx, queue, false)
 	if err != nil {
 		return err
 	}

@@ -91,7 +91,7 @@ func Describe(ctx context.Context, c front.Caller, queue string, nowMs int64) (*
 	if err != nil {
 		return nil, err
 	}
-	progress, err := c.QueueProgress(ctx, queue)
+	progress, err := c.QueueProgress(ctx, queue, true)
 	if err != nil {
 		return nil, err
 	}

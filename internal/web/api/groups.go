@@ -35,7 +35,7 @@ func (c *call) getOffsets() error {
 
 // fillStarts sets the offsets of all partitions of one topic to a queue's starts. With -1 the queue would seem unused.
 func (c *call) fillStarts(queue string, offsets []front.Position) error {
-	progress, err := c.as.QueueProgress(c.ctx, queue)
+	progress, err := c.as.QueueProgress(c.ctx, queue, false)
 	for _, t := range progress.Topics {
 		for _, p := range t.Partitions {
 			if t.Topic == offsets[0].Topic && int(p.Partition) < len(offsets) {
