@@ -134,6 +134,31 @@ func TestJobsWithABacklogShareFewTransactions(t *testing.T) {
 	})
 }
 
+func TestAFullRoundWaitsForNoFurtherJob(t *testing.T) {
+	inBubble(t, func(d *desk) {
+		const records = 800 // about 50 full rounds
+		d.ensure()
+		d.putMany(records, "a")
+
+		var calls atomic.Int32
+		output, ended := make([]byte, 60<<10), make(chan struct{})
+		d.serve(sekali.WorkOptions{}, func(_ context.Context, job *sekali.Job) error {
+			time.Sleep(2 * time.Millisecond)
+			job.Append("out", sekali.Record{Value: output})
+			if calls.Add(1) == records {
+				close(ended)
+			}
+			return nil
+		})
+
+		<-ended
+		time.Sleep(30 * time.Millisecond)
+		if n := d.locked(); n > 0 {
+			t.Errorf("%d jobs still wait for their commits", n)
+		}
+	})
+}
+
 func TestALoneRecordWaitsForNoOther(t *testing.T) {
 	inBubble(t, func(d *desk) {
 		d.ensure()

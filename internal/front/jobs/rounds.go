@@ -105,7 +105,7 @@ func (w *worker) fill(r *round) {
 	}
 
 	// While the slots have work in hand, a quick commit gains nothing, and fewer commits cost the brokers less.
-	if gather := w.slots.readyFor() / 4; gather >= time.Millisecond {
+	if gather := w.slots.readyFor() / 4; gather >= time.Millisecond && w.rounds.hasRoom(r) {
 		clock.SleepUnless(w.Clock, gather, w.taking.Done())
 	}
 	runtime.Gosched() // jobs that are ready to finish get into this round
@@ -113,6 +113,13 @@ func (w *worker) fill(r *round) {
 	w.rounds.mu.Lock()
 	defer w.rounds.mu.Unlock()
 	r.closed = true
+}
+
+// hasRoom reports whether no job has had to begin a later round in the lane.
+func (rs *rounds) hasRoom(r *round) bool {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	return rs.latest[r.lane] == r
 }
 
 // enter returns the job's round.
