@@ -132,6 +132,13 @@ func TestANewCoordinatorDoesNotKnowWhetherJobsKeepFailing(t *testing.T) {
 		r.page("").has("!"+allClear, `queue "q" may be behind`)
 
 		r.add(0)
+		time.Sleep(2 * time.Minute)
+		r.wantStalled("q", diagnosis.NoWorker)
+		end(1, front.Verdict{Ack: front.Release, Delay: new(10 * time.Minute)})
+		time.Sleep(30 * time.Second)
+		r.wantStalled("q", diagnosis.Unknown)
+
+		r.add(0)
 		end(1, front.Verdict{Ack: front.Accept})
 		r.wantMoving("q")
 	})

@@ -13,6 +13,8 @@ var queueSteps = map[Cause]string{
 		"unknown topic, came from a worker of this queue.",
 	NoProgress: "If the jobs take that long, nothing is wrong, and more workers shorten the wait. Otherwise read the " +
 		"workers' logs, and check what they call.",
+	Unknown: "Ask again. If the cause stays unknown, `sekali queue redrive QUEUE --delayed` lists any failed jobs with " +
+		"their errors. If there are none, see `sekali cluster status`.",
 }
 
 // queueReason is empty if the reason of a group fits.
@@ -24,6 +26,8 @@ func (d *Diagnosis) queueReason() string {
 		return fmt.Sprintf("It keeps delivering jobs, but has finished none for at least %v.", seconds(d.For))
 	case d.Queue && d.Cause == NoProgress:
 		return fmt.Sprintf("No record of the partition has been finished for at least %v.", seconds(d.For))
+	case d.Queue && d.Cause == Unknown:
+		return "Its coordinator is still finding out, for example after a restart whether the failed jobs keep failing."
 	}
 	return ""
 }

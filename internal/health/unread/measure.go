@@ -59,6 +59,7 @@ type GroupBacklog struct {
 	blocked bool          // it lies behind an open transaction
 
 	locked, failing bool // as in diagnosis.Stall
+	mayFail         bool // as in share.DueWork
 
 	uncommitted bool // the group has never committed anything, so its members may have finished every record
 	unplaced    bool // records lie below an implied offset, and the group may or may not have begun after them

@@ -57,8 +57,9 @@ func (w *Watcher) measureQueues(v *view, all []share.Queue) *Queues {
 			b := GroupBacklog{
 				Group: q.Group, Queue: true, Offset: unread, Unknown: in.stale || in.behind, Abandoned: q.Paused,
 				in: in, done: unread - p.Lag(unread), summary: i, locked: working, failing: p.Due.FailingMs > 0,
+				mayFail: p.Due.MayFail,
 			}
-			if b.failing || p.Due.MayFail { // markers and dead letters count as done, but are no progress
+			if b.failing || b.mayFail { // markers and dead letters count as done, but are no progress
 				b.done = -1
 			}
 			b.countLag(p)
@@ -140,7 +141,7 @@ func (m *Queues) date(ctx context.Context, newReads int) {
 	for i, p := range m.progress {
 		b := &m.Parts[i]
 		b.countLag(p)
-		b.Unknown = b.Unknown || p.Due.MayFail && b.waited == 0
+		b.Unknown = b.Unknown || b.mayFail && b.waited == 0
 	}
 	for id, parts := range ByGroup(m.Parts) {
 		if m.all[parts[0].summary].Paused { // then it is meant to stand still

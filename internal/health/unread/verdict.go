@@ -137,7 +137,7 @@ func (s suspect) stall() diagnosis.Stall {
 // latest returns the latest diagnosis of the standstill, or nil.
 func (s suspect) latest() *diagnosis.Diagnosis {
 	last := s.at.verdict.Load()
-	if last == nil && s.isUndecided() {
+	if s.isUndecided() && (last == nil || s.mayFail) { // with mayFail, the last one was about a job that has run since
 		return &diagnosis.Diagnosis{Cause: diagnosis.Unknown, Stall: s.stall()}
 	}
 	if last == nil {
