@@ -90,15 +90,13 @@ func CheckStart(ctx context.Context, c front.Caller, queue string, own, given ma
 
 // otherStart describes how the start of a worker's queue differs from the wanted one, if that can matter.
 func otherStart(ctx context.Context, c front.Caller, queue string, own, given map[string]string) (string, error) {
-	progress, err := c.QueueProgress(ctx, queue, true)
-	if err != nil {
-		return "", err
-	}
-
 	began := cmp.Or(strings.TrimSpace(own[StartSetting]), "earliest")
 	wanted := cmp.Or(strings.TrimSpace(given[StartSetting]), began)
-	if strings.EqualFold(began, wanted) {
-		return "", nil
+	differs := !strings.EqualFold(began, wanted)
+
+	progress, err := c.QueueProgress(ctx, queue, differs)
+	if err != nil || !differs {
+		return "", err
 	}
 
 	for _, t := range progress.Topics {
