@@ -243,7 +243,7 @@ func (c *call) execute(op operation) error {
 		b := body{API: c.API}
 		defer b.release()
 		if err := b.read(c.w, c.r); err != nil {
-			_ = c.noteWriteError("", problemOf(err)) // only the unread body names a topic or a queue
+			c.noteUnreadBody(problemOf(err))
 			return err
 		}
 		c.body = b.bytes

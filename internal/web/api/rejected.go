@@ -22,9 +22,16 @@ var writeCodes = map[int]*kerr.Error{
 	http.StatusUnprocessableEntity:   kerr.InvalidRecord,
 }
 
+// noteUnreadBody notes a body that is too large, whoever has sent it: only the body would name a group or a queue.
+func (c *call) noteUnreadBody(p *problem.Problem) {
+	if p.Status == http.StatusRequestEntityTooLarge {
+		c.noteRejection(telemetry.Rejection{Request: kmsg.Produce, Code: kerr.MessageTooLarge.Code, Detail: p.Detail})
+	}
+}
+
 // noteWriteError returns p.
 func (c *call) noteWriteError(topic string, p *problem.Problem) *problem.Problem {
-	if code := writeCodes[p.Status]; code != nil {
+	if code := writeCodes[p.Status]; code != nil && c.worksFor != "" {
 		c.noteRejection(telemetry.Rejection{Request: kmsg.Produce, Code: code.Code, Topic: topic, Detail: p.Detail})
 	}
 	return p
