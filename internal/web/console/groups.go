@@ -106,6 +106,10 @@ func groupsIn(reports []*Report) []Group {
 // newGroupRow sums the lag of a group over the topics that count.
 func newGroupRow(g Group, logs map[TP]*Log, counts func(topic string) bool) groupRow {
 	r, topics := groupRow{Group: g}, map[string]bool{}
+	if g.unjudged {
+		r.Concern = diagnosis.Noted
+	}
+
 	for _, c := range g.Offsets {
 		if !counts(c.TP.Topic) {
 			continue

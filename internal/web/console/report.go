@@ -74,13 +74,8 @@ type Report struct {
 
 // doubtUnjudged keeps the groups of a node that reports no concerns from passing for fine.
 func (r *Report) doubtUnjudged() {
-	if r.Judged {
-		return
-	}
-	for _, g := range r.Groups {
-		for i := range g.Offsets {
-			g.Offsets[i].Concern = diagnosis.Noted
-		}
+	for i := range r.Groups {
+		r.Groups[i].unjudged = !r.Judged
 	}
 }
 
@@ -170,6 +165,8 @@ type Group struct {
 
 	Paused, Ordered bool
 	Settings        map[string]string // that a queue has been given; needs Query.Members
+
+	unjudged bool // its node reports no concerns
 }
 
 // Committed is a group's offset in a partition.

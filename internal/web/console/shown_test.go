@@ -56,6 +56,7 @@ func TestNothingIsGreenThatAnOlderNodeHasNotJudged(t *testing.T) {
 	c := over(func(q *Query) *Report {
 		return &Report{Status: hostileReport(q).Status, Groups: []Group{
 			{ID: "g", State: "Stable", Size: 1, Offsets: []Committed{{TP: TP{"t", 0}, Measured: true}}},
+			{ID: "new", State: "Stable", Size: 1},
 			{ID: "q", Type: share.Type, Size: 1, Offsets: []Committed{{TP: TP{"t", 0}, Queue: &Backlog{}}}},
 		}}
 	})
@@ -65,7 +66,7 @@ func TestNothingIsGreenThatAnOlderNodeHasNotJudged(t *testing.T) {
 		1: {"info", "runs an earlier release"},
 	} {
 		c.cfg.Source.(*nodes).older = older
-		for _, page := range []string{"groups", "group?id=g", "queues"} {
+		for _, page := range []string{"groups", "group?id=g", "group?id=new", "queues"} {
 			wantText(t, respond(c.Listener(), request(http.MethodGet, page)).Body.String(), `"badge `+want.tone+`"`)
 		}
 		wantText(t, shown(t, c, ""), want.overview)
