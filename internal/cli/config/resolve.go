@@ -24,6 +24,10 @@ func Resolve(layers ...Layer) (*Resolved, error) {
 	followImages(layers, imageDirs)
 	withoutControllers(layers)
 	withoutOverriddenID(layers)
+	if err := checkBareListener(layers); err != nil {
+		return nil, refs.Hide(err)
+	}
+
 	var warnings []string
 	for _, l := range layers {
 		warnings = append(warnings, l.Warnings...)
