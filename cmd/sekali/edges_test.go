@@ -93,3 +93,15 @@ func TestSettingWithoutItsPrefix(t *testing.T) {
 		t.Error(errs)
 	}
 }
+
+func TestHangupStopsANodeInOrder(t *testing.T) {
+	if hangupIgnored {
+		t.Skip("SIGHUP is ignored here, as under nohup, and a child process inherits that")
+	}
+
+	p := startProcess(t, "serve --listen 127.0.0.1:0 --admin none --data "+t.TempDir())
+	p.await("is ready on")
+	ok(t, p.cmd.Process.Signal(syscall.SIGHUP))
+	p.await("stopped")
+	p.ends(0)
+}

@@ -226,8 +226,7 @@ func (c *serveCmd) run(io streams) error {
 	conf.Store.AddressMax, conf.Store.KeepFree = proc.AddressSpace(), true
 
 	// Caught before the first file is touched: a stop during recovery is an orderly one too.
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
+	signals := stopSignals()
 	defer signal.Stop(signals)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

@@ -13,14 +13,20 @@ const sameSignal = 50 * time.Millisecond
 
 var hangupIgnored = signal.Ignored(syscall.SIGHUP)
 
-// interruptible is a context that ends with SIGINT, SIGTERM or, unless it is ignored as under nohup, SIGHUP. A second
-// signal ends the process, but not SIGHUP: a closing terminal and its shell each send one.
-func interruptible() (context.Context, context.CancelFunc) {
+// stopSignals catches SIGINT, SIGTERM and, unless it is ignored as under nohup, SIGHUP.
+func stopSignals() chan os.Signal {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
 	if !hangupIgnored {
 		signal.Notify(signals, syscall.SIGHUP)
 	}
+	return signals
+}
+
+// interruptible is a context that ends with one of stopSignals. A second signal ends the process, but not SIGHUP: a
+// closing terminal and its shell each send one.
+func interruptible() (context.Context, context.CancelFunc) {
+	signals := stopSignals()
 
 	ctx, interrupt := context.WithCancel(context.Background())
 	done, stop := context.WithCancel(context.Background())
