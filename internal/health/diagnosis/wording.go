@@ -32,7 +32,8 @@ const setOtherOffsets = "Other partitions have records but no offset of the grou
 // setLogStart is setOffset for the partitions in which the group's offset is out of range.
 const setLogStart = "Records were deleted before the group had read them, so a worker with " +
 	"`auto.offset.reset=latest` also skips those that remain. Unless yours have `earliest`, first stop them. In each " +
-	"partition with a loss, run `sekali group reset-offsets GROUP --topic TOPIC:PARTITION --to-earliest --execute`. "
+	"partition with a loss that the group has not read since, and only there, run " +
+	"`sekali group reset-offsets GROUP --topic TOPIC:PARTITION --to-earliest --execute`. "
 
 var wordings = map[Cause]wording{
 	Rejected: {"A node rejects its worker",
