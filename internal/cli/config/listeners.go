@@ -19,7 +19,8 @@ func checkBareListener(layers []Layer) error {
 		return nil
 	}
 	return fmt.Errorf("%s: the address %s has neither TLS nor logins, and would replace listeners=%s (%s); "+
-		"write the listener's name before it, as in NAME://%[2]s", layers[top].Source, address, former, layers[replaced].Source)
+		"write the listener's name before it, as in NAME://%[2]s",
+		layers[top].Source, address, former, layers[replaced].Source)
 }
 
 // isSecured reports whether one of the listeners has TLS or logins.
