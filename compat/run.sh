@@ -36,8 +36,6 @@ gcc gcc
 g++ g++
 make make
 python3 python3
-default-jdk-headless javac
-maven mvn
 nodejs node
 npm npm
 libssl-dev /usr/include/openssl/ssl.h
@@ -48,6 +46,7 @@ LIST
   python3 -m pip --version >/dev/null 2>&1 || echo python3-pip
 }
 
+./jdk.sh
 packages=$(missing)
 if [ -n "$packages" ]; then
   echo "compat: installing" $packages

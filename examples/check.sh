@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Copies each example out of the checkout, and runs its linter, type checker and tests there, all examples at once.
-# Arguments choose folders. It installs missing tools (as root, on Debian). `make lint` has the Go example's linter.
+# Arguments choose folders. Spring needs a JDK and Maven; other missing tools are installed (as root, on Debian).
+# `make lint` has the Go example's linter.
 #   SEKALI=FILE   another daemon than that of `make build`
 set -euo pipefail
 checkout=$(realpath "$(dirname "$0")/..")
@@ -16,6 +17,7 @@ check_python() {
 }
 
 check_spring() {
+  "$checkout/compat/jdk.sh"
   export JAVA_TOOL_OPTIONS='-XX:TieredStopAtLevel=1 -XX:+UseSerialGC' # short runs need no optimiser
   cp "$clients"/*.java src/test/java/payments
   mvn -q -B -Dmaven.compiler.failOnWarning checkstyle:check package
@@ -39,8 +41,6 @@ done
 
 missing=()
 python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
-command -v javac >/dev/null || missing+=(default-jdk-headless)
-command -v mvn >/dev/null || missing+=(maven)
 command -v npm >/dev/null || missing+=(npm)
 if [ ${#missing[@]} -gt 0 ]; then
   apt-get update -qq
