@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Prints the directory, for PYTHONPATH, that has Python's Kafka clients. They are installed into the user's cache if
 # they are not there. confluent-kafka brings its own librdkafka, which has a share consumer.
+# Needs Python 3.15 or later with pip.
 set -euo pipefail
 cd "$(dirname "$0")"
 requirements=gauntlet/clients/requirements.txt

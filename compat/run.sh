@@ -35,15 +35,11 @@ missing() {
 gcc gcc
 g++ g++
 make make
-python3 python3
-nodejs node
-npm npm
 libssl-dev /usr/include/openssl/ssl.h
 zlib1g-dev /usr/include/zlib.h
 libzstd-dev /usr/include/zstd.h
 LIST
   [ -n "$(find /usr/include -path '*curl/curl.h' -print -quit)" ] || echo libcurl4-openssl-dev
-  python3 -m pip --version >/dev/null 2>&1 || echo python3-pip
 }
 
 ./jdk.sh

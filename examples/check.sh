@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Copies each example out of the checkout, and runs its linter, type checker and tests there, all examples at once.
-# Arguments choose folders. Spring needs a JDK and Maven; other missing tools are installed (as root, on Debian).
+# Arguments choose folders. Each needs the tools that its README names.
 # `make lint` has the Go example's linter.
 #   SEKALI=FILE   another daemon than that of `make build`
 set -euo pipefail
@@ -24,7 +24,7 @@ check_spring() {
 }
 
 check_javascript() {
-  npm ci --ignore-scripts --no-audit --no-fund --no-update-notifier
+  npm ci --engine-strict --ignore-scripts --no-audit --no-fund --no-update-notifier
   npm run lint
   npm test
   cp "$clients"/*.js .
@@ -38,14 +38,6 @@ check_go() {
 for example; do
   declare -F "check_$example" >/dev/null || { echo "examples: there is no example $example" >&2; exit 2; }
 done
-
-missing=()
-python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
-command -v npm >/dev/null || missing+=(npm)
-if [ ${#missing[@]} -gt 0 ]; then
-  apt-get update -qq
-  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}"
-fi
 
 work=$(mktemp -d "${TMPDIR:-/tmp}/examples.XXXXXX")
 set -m # each check is a process group, so what it started ends with it

@@ -31,7 +31,7 @@ jobs:
     timeout-minutes: 60 # a job without its cache also compiles the linter, or librdkafka and rclone
     # The script expects Debian and root. Its power cuts mount loop devices.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --volume /dev:/dev
     steps:
       - uses: actions/checkout@v6
@@ -40,10 +40,14 @@ jobs:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
 
-      # Debian 12 has Node 18, which is too old for the JavaScript example.
+      # The Node.js and the Python of Debian 12 are too old, and setup-python has no builds for Debian.
       - uses: actions/setup-node@v6
         with:
-          node-version: 20
+          node-version: 26
+      - uses: astral-sh/setup-uv@v7
+        with:
+          enable-cache: false
+      - run: uv python install 3.15 && dirname "$(uv python find --managed-python 3.15)" >>"$GITHUB_PATH"
 
       # Each tool has a folder that is named for its version, so an older cache is a good start.
       - uses: actions/cache@v5

@@ -13,14 +13,14 @@ exec 9>"$cache/lock"
 flock 9
 if [ ! -e "$cache/installed" ]; then
   prefix=$(dirname "$(dirname "$(readlink -f "$(command -v node)")")")
-  [ -e "$prefix/include/node/node.h" ] || apt-get install -y -qq --no-install-recommends libnode-dev
+  [ -e "$prefix/include/node/node.h" ] || { echo "install Node.js with its headers: $prefix/include has none" >&2; exit 2; }
   cp package.json package-lock.json "$cache"
   for compiler in gcc g++; do
     printf '#!/bin/sh\nexec %s "$@" -O0 -g0\n' $compiler >"$cache/$compiler-O0"
     chmod +x "$cache/$compiler-O0"
   done
 
-  # conda-forge's librdkafka saves minutes of compiling the one that the client brings.
+  # conda-forge's librdkafka saves minutes of compiling the newer one that the client brings.
   library=$cache/librdkafka
   if command -v micromamba >/dev/null && micromamba create -q -y -p "$library" -c conda-forge librdkafka=2.14.1; then
     export BUILD_LIBRDKAFKA=0 CXXFLAGS="-I$library/include/librdkafka" LDFLAGS="-L$library/lib -Wl,-rpath,$library/lib"
@@ -28,7 +28,7 @@ if [ ! -e "$cache/installed" ]; then
 
   (
     cd "$cache"
-    npm ci --ignore-scripts --no-audit --no-fund --no-update-notifier
+    npm ci --engine-strict --ignore-scripts --no-audit --no-fund --no-update-notifier
     CC=$cache/gcc-O0 CXX=$cache/g++-O0 CKJS_LINKING=dynamic npm_config_nodedir=$prefix \
       npm explore @confluentinc/kafka-javascript -- node-pre-gyp rebuild --build-from-source
   )
