@@ -1,15 +1,12 @@
 #!/usr/bin/env bash
 # Builds the manual as a site in site/, and fails at any broken link. The generator is installed into the user's cache
-# if it is not there. Needs Python 3.11 or later with venv, which root gets from apt if it is missing.
+# if it is not there. Needs Python 3.15 or later with venv.
 set -euo pipefail
 cd "$(dirname "$0")"
-venv=${XDG_CACHE_HOME:-$HOME/.cache}/sekali/mkdocs-$(cksum <requirements.txt | cut -d' ' -f1)
+key=$({ python3 --version; cat requirements.txt; } | cksum | cut -d' ' -f1)
+venv=${XDG_CACHE_HOME:-$HOME/.cache}/sekali/mkdocs-$key
 
 if [ ! -e "$venv/installed" ]; then
-  if ! python3 -c 'import ensurepip' 2>/dev/null && [ "$(id -u)" = 0 ]; then
-    apt-get update -qq
-    apt-get install -y -qq --no-install-recommends python3-venv >/dev/null
-  fi
   python3 -m venv --clear "$venv"
   "$venv/bin/pip" install --quiet --disable-pip-version-check --no-deps -r requirements.txt
   touch "$venv/installed"
