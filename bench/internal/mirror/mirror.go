@@ -109,7 +109,7 @@ All processes share the machine's cores and its disk.
   half; rates count the bytes before compression. The mirror is timed from the start of its process. MirrorMaker is
   timed from its first record on the target, which leaves out the JVM's start but not the warm-up of its compiler.
   Memory is the peak resident size of the copying process.
-- **MirrorMaker 2** is release 4.3.2 with the heap limits of its start script, a task for each core, lz4 batches of
+- **MirrorMaker 2** is release 4.4.0 with the heap limits of its start script, a task for each core, lz4 batches of
   up to 512 KiB and five requests in flight. It copies at least once, without offset syncs, checkpoints or heartbeats.
 - **The raw fetch** reads over one connection, and neither decodes nor stores anything. **The flushed write** puts
   as many bytes into one file, with a flush every 8 MiB.
