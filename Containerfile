@@ -1,7 +1,7 @@
 # docker build -f Containerfile -t sekali .     (or podman)
 # docker run --stop-timeout 45 -p 127.0.0.1:9092:9092 -v sekali:/var/lib/sekali sekali
-# Where short image names do not resolve, as in Debian's podman, add --build-arg BUILDER=REGISTRY/PATH/golang:1.26.8.
-ARG BUILDER=golang:1.26.8
+# Where short image names do not resolve, as in Debian's podman, add --build-arg BUILDER=REGISTRY/PATH/golang:1.27.5.
+ARG BUILDER=golang:1.27.5
 FROM ${BUILDER} AS build
 WORKDIR /src
 COPY go.mod go.sum ./

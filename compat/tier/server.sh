@@ -15,7 +15,7 @@ prefix=${XDG_CACHE_HOME:-$HOME/.cache}/sekali/${package/=/-}
 build_rclone() {
   mkdir -p "$prefix/src"
   cd "$prefix/src"
-  printf 'module s3server\n\ngo 1.26\n\nrequire github.com/rclone/rclone v%s\n' "${package#*=}" >go.mod
+  printf 'module s3server\n\ngo 1.27\n\nrequire github.com/rclone/rclone v%s\n' "${package#*=}" >go.mod
   cat >main.go <<'GO'
 package main
 

@@ -2,12 +2,11 @@ package main
 
 import (
 	"bytes"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"regexp"
-
 	// This is encoding/json/v2. Version 1 garbles text that is not UTF-8, and drops a field that is given twice.
-	"github.com/go-json-experiment/json"
 )
 
 // payment is what a line of a file and a record hold.

@@ -5,13 +5,12 @@ package main
 
 import (
 	"context"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
 	"strconv"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"sekali"
 )

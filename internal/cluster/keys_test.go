@@ -1,14 +1,13 @@
 package cluster
 
 import (
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"math"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 
 	"sekali/meta"
 )

@@ -1,12 +1,11 @@
 package cluster
 
 import (
+	"encoding/json/v2"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/go-json-experiment/json"
 
 	"sekali/meta"
 )

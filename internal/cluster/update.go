@@ -2,11 +2,10 @@ package cluster
 
 import (
 	"cmp"
+	"encoding/json/v2"
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json"
 
 	"sekali/internal/protect"
 	"sekali/meta"

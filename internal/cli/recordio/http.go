@@ -2,11 +2,10 @@ package recordio
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"sekali/batch"
 	"sekali/internal/storage/idmap"

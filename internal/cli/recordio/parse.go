@@ -3,6 +3,7 @@ package recordio
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -13,8 +14,6 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/base/textfile"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // headersMax bounds the headers of a record. A batch of the default size limit has no room for more.

@@ -5,6 +5,8 @@ package api
 import (
 	"context"
 	_ "embed"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"maps"
 	"net/http"
 	"net/url"
@@ -12,9 +14,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
-
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 
 	"sekali/internal/access/audit"
 	"sekali/internal/access/auth"

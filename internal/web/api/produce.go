@@ -2,10 +2,9 @@ package api
 
 import (
 	"cmp"
+	"encoding/json/jsontext"
 	"errors"
 	"slices"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"sekali/internal/front"
 	"sekali/internal/storage/idmap"

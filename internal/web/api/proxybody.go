@@ -3,11 +3,10 @@ package api
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/json/jsontext"
 	"math"
 	"strconv"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"sekali/internal/front"
 	"sekali/internal/web/respell"

@@ -2,14 +2,13 @@ package api
 
 import (
 	"encoding/base64"
+	"encoding/json/jsontext"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"sekali/internal/front"
 	"sekali/internal/web/problem"
