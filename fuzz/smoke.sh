@@ -5,7 +5,7 @@ cd "$(dirname "$0")/.."
 time=${1:-10s} only=${2:-.}
 found=0 failed=0
 work=$(mktemp -d)
-said=$work/output built=
+built=
 trap 'rm -rf "$work"' EXIT
 
 # Linking takes longer than a short run, so the targets of a package share one binary.
@@ -13,28 +13,14 @@ fuzz() {
   [ "$built" = "$1" ] ||
     { go test -c -tags synctests -vet=off -ldflags=-w -fuzz . -o "$work/test" "$1" && built=$1; } || exit
   (cd "$1" && "$work/test" -test.run '^$' -test.fuzz "^$2\$" -test.fuzztime "$time" -test.fuzzminimizetime 5s \
-    -test.fuzzcachedir "$(go env GOCACHE)/fuzz/sekali/$1") </dev/null 2>&1 | tee "$said"
-}
-
-# Go 1.26 now and then takes the end of -fuzztime for a failure: its coordinator (go.dev/issue/75804) sees the deadline
-# before the context of its workers does. All it says then are these words; a finding would have taken their place.
-only_the_deadline() { [ "$(sed -n '/^--- FAIL/,/^FAIL$/p' "$said" | sed '1d;$d')" = '    context deadline exceeded' ]; }
-
-# A target has to pass: a run that ended without a verdict is repeated, twice at most.
-passes() {
-  for _ in 1 2 3; do
-    fuzz "$@" && return 0
-    only_the_deadline || return 1
-    echo "--- no verdict: go test failed on its own -fuzztime"
-  done
-  return 1
+    -test.fuzzcachedir "$(go env GOCACHE)/fuzz/sekali/$1") </dev/null
 }
 
 while IFS=: read -r file name; do
   found=$((found + 1))
   pkg=./$(dirname "$file")
   printf -- '--- %s %s\n' "$pkg" "$name"
-  passes "$pkg" "$name" || failed=$((failed + 1))
+  fuzz "$pkg" "$name" || failed=$((failed + 1))
 done < <(git ls-files '*_test.go' | xargs grep -HoE '^func Fuzz[A-Za-z0-9_]+' | sed 's/func //' | grep -E "$only" | sort)
 if [ "$found" -eq 0 ]; then
   echo "no fuzz target found" >&2
