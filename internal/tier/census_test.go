@@ -103,10 +103,10 @@ func TestABackupKeepsTheRecordsOfAKeyThatIsLostRightAfterARestore(t *testing.T) 
 	k, encoded := tierformat.Key{Seq: 1}.Publish(m)
 
 	for name, content := range map[string][]byte{
-		restored.Log(m.ID):                  {1},
-		restored.Index(m.ID):                {1},
-		givenUp.Log(m.ID):                   {1},
-		"backups/1-1/" + store.ManifestFile: {1},
+		restored.Log(m.ID):                                     {1},
+		restored.Index(m.ID):                                   {1},
+		givenUp.Log(m.ID):                                      {1},
+		"backups/1-1/" + store.ManifestFile:                    {1},
 		"backups/1-1/" + store.ManifestsDir + "/" + k.Manifest: encoded,
 	} {
 		succeeds(t, blob.PutBytes(t.Context(), bucket, name, content))
