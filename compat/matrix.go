@@ -2,6 +2,7 @@ package main
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -51,7 +52,7 @@ type client struct {
 func clients(self, home string) []client {
 	golang := func(name string) []string { return []string{self, "client", name} }
 	node := func(name string) []string { return []string{"node", filepath.Join(home, "node", "client.js"), name} }
-	java, before4 := javaCommand(home, "lib"), javaCommand(home, "lib3")
+	java, before4 := javaCommand(currentJVM, home, "lib"), javaCommand(currentJVM, home, "lib3")
 	rdkafka := refusals{password: "SASL authentication error", topic: "Topic authorization failed", silent: true}
 	return []client{
 		{name: "franz-go", refused: refusals{
@@ -90,8 +91,11 @@ func clients(self, home string) []client {
 	}
 }
 
+// currentJVM prints no warnings about the clients' native code, which would push their errors out of a report.
+var currentJVM = []string{"java", "--enable-native-access=ALL-UNNAMED", "--sun-misc-unsafe-memory-access=allow"}
+
 // javaCommand starts the Java programs with the kafka-clients of one folder and the other libraries of lib.
-func javaCommand(home, folder string) []string {
+func javaCommand(jvm []string, home, folder string) []string {
 	path := []string{filepath.Join(home, "java/target/classes")}
 	for _, pattern := range []string{folder + "/kafka-clients-*.jar", "lib/*.jar"} {
 		jars, _ := filepath.Glob(filepath.Join(home, "java/target", pattern)) // the pattern is well formed
@@ -101,8 +105,8 @@ func javaCommand(home, folder string) []string {
 			}
 		}
 	}
-	return []string{"java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "-cp",
-		strings.Join(path, ":"), "sekali.compat.Main"}
+	return slices.Concat(jvm, []string{"-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "-cp",
+		strings.Join(path, ":"), "sekali.compat.Main"})
 }
 
 func emptyIsNull(r *record.Record) {

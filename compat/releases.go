@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,10 +24,12 @@ func releases(current []client, home string, names []string) ([]client, error) {
 		c := current[i]
 		if name != library {
 			c.name, c.command = name, []string{filepath.Join(home, "versions/target", name), library}
-			if library == "java" {
-				c.command = javaCommand(home, name)
-			}
 			c.second = strings.HasPrefix(name, "java-4.")
+			if c.second {
+				c.command = javaCommand(currentJVM, home, name)
+			} else if library == "java" {
+				c.command = javaCommand([]string{os.Getenv("JAVA17")}, home, name)
+			}
 			c.loops = name != "sarama-1.30.0" // transactions came with 1.37
 			c.stamps = name == "franz-go-1.2.6"
 		}

@@ -1,10 +1,19 @@
 #!/usr/bin/env bash
 # Releases of four client libraries since 2021 against ../../sekali; see ../README.md. Needs a C compiler, a JDK and Maven.
 #   arguments go to the program: -run REGEXP chooses other scenarios, for instance -run '^java-2.8.2/'
+#   JAVA17=FILE   the java of a Java 17, if it is not Debian's
 set -euo pipefail
 export CGO_ENABLED=1 # for librdkafka
 cd "$(dirname "$0")/.."
 . ./workdir.sh compat-versions
+
+# The SASL code of the Java clients up to 3.8 calls Subject.getSubject, which always throws on Java 25.
+debian=(/usr/lib/jvm/java-17-openjdk-*/bin/java)
+export JAVA17=${JAVA17:-${debian[0]}}
+if [ ! -x "$JAVA17" ]; then
+  echo "compat-versions: the old Java clients need Java 17: install openjdk-17-jre-headless, or set JAVA17 to its java" >&2
+  exit 2
+fi
 
 releases=java,librdkafka,franz-go,sarama
 maven() { { mvn -o -q -B -f java/pom.xml "$@" || mvn -q -B -f java/pom.xml "$@"; } >"$work/mvn.log" 2>&1; }
