@@ -17,6 +17,7 @@
       <version>4.4.0</version>
     </dependency>
     <dependency>
+      <!-- Kafka runs with the libraries of its release, and this version fits its slf4j-api -->
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-nop</artifactId>
       <version>1.7.36</version>

@@ -65,6 +65,7 @@ type java struct {
 // start fastest.
 func (j java) command(ctx context.Context, class string, args ...string) *exec.Cmd {
 	flags := []string{"-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto",
+		"--enable-native-access=ALL-UNNAMED", "--sun-misc-unsafe-memory-access=allow", // or warnings join the output
 		"-cp", filepath.Join(j.lib, "*"), class}
 	c := exec.CommandContext(ctx, "java", append(flags, args...)...)
 	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

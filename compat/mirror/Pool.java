@@ -24,7 +24,7 @@ public class Pool {
     });
     for (String loop : List.of(args).subList(1, args.length)) {
       List<String> names = List.of(loop.split(","));
-      new Thread(() -> run(args[0], names.get(0), names.subList(1, names.size()))).start();
+      new Thread(() -> run(args[0], names.getFirst(), names.subList(1, names.size()))).start();
     }
   }
 
@@ -39,7 +39,7 @@ public class Pool {
     var pool = new ArrayList<KafkaProducer<String, String>>();
     for (String id : ids) {
       pool.add(producer(brokers, "transactional.id", id));
-      pool.get(pool.size() - 1).initTransactions();
+      pool.getLast().initTransactions();
     }
     var consumer = new KafkaConsumer<>(
         Map.<String, Object>of("bootstrap.servers", brokers, "enable.metrics.push", false, "group.id", group,

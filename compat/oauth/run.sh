@@ -11,7 +11,7 @@ keycloak=
 if [ "${1:-}" = keycloak ]; then
   version=26.7.3
   keycloak=$work/keycloak-$version
-  mvn -q -B org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy -DoutputDirectory="$work" \
+  mvn -q -B org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy -DoutputDirectory="$work" \
     -Dartifact=org.keycloak:keycloak-quarkus-dist:$version:tar.gz
   tar -xzf "$work"/keycloak-*.tar.gz -C "$work"
 elif [ package-lock.json -nt node_modules/.package-lock.json ]; then

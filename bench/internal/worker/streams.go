@@ -34,6 +34,7 @@ func (b *bench) startStreams(ctx context.Context) (*streams, error) {
 	}
 
 	java := exec.CommandContext(ctx, "java", "-XX:-UseDynamicNumberOfCompilerThreads", "-Djava.io.tmpdir="+dir,
+		"--enable-native-access=ALL-UNNAMED", "--sun-misc-unsafe-memory-access=allow",
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", filepath.Join(streamsFolder, "target", "lib", "*"),
 		"bench/internal/worker/Streams.java")
 	java.Stderr = os.Stderr
