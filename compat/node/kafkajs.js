@@ -2,21 +2,21 @@
 'use strict'
 process.env.KAFKAJS_NO_PARTITIONER_WARNING = '1'
 const { setTimeout: sleep } = require('node:timers/promises')
+const { zstdCompressSync, zstdDecompressSync } = require('node:zlib')
 const { Kafka, CompressionTypes, CompressionCodecs, logLevel } = require('kafkajs')
 const lz4 = require('lz4-napi')
-const zstd = require('@mongodb-js/zstd')
 const login = require('./login.js')
 const { Fenced, perTransaction, sessionTime, beatTime, pollTime } = require('./steps.js')
 
-// The library brings gzip; it leaves the others to packages of the user's choice.
+// The library brings gzip; it leaves the others to the user.
 CompressionCodecs[CompressionTypes.Snappy] = require('kafkajs-snappy')
 CompressionCodecs[CompressionTypes.LZ4] = () => ({
   compress: async (encoder) => lz4.compressFrame(encoder.buffer),
   decompress: async (buffer) => lz4.decompressFrame(buffer),
 })
 CompressionCodecs[CompressionTypes.ZSTD] = () => ({
-  compress: async (encoder) => zstd.compress(encoder.buffer),
-  decompress: async (buffer) => zstd.decompress(buffer),
+  compress: async (encoder) => zstdCompressSync(encoder.buffer),
+  decompress: async (buffer) => zstdDecompressSync(buffer),
 })
 const types = {
   none: CompressionTypes.None, gzip: CompressionTypes.GZIP, snappy: CompressionTypes.Snappy,
