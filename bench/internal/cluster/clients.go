@@ -22,8 +22,8 @@ import (
 
 const (
 	sources    = "bench/internal/cluster/"
-	librdkafka = "2.16.0" // of the Python package that brings it
-	pythonPath = sources + "target/" + librdkafka
+	confluent  = "2.16.2" // the version of the Python package that brings librdkafka
+	pythonPath = sources + "target/" + confluent
 )
 
 // clientNames are in the order of startProbes.
@@ -41,7 +41,7 @@ func startProbes(
 	ctx context.Context, fail func(error), c *localcluster.Cluster, partitions int32, impatient bool,
 ) ([]*probe, error) {
 	fetch := `"$0"/libraries.sh && { [ -d $1 ] || python3 -m pip install --quiet --target $1 confluent-kafka==$2; }`
-	out, err := exec.CommandContext(ctx, "sh", "-c", fetch, opt.Kafka, pythonPath, librdkafka).CombinedOutput()
+	out, err := exec.CommandContext(ctx, "sh", "-c", fetch, opt.Kafka, pythonPath, confluent).CombinedOutput()
 	if err != nil {
 		return nil, fmt.Errorf("fetch the clients: %w: %s", err, out)
 	}
