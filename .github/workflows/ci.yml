@@ -40,7 +40,14 @@ jobs:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
 
-      # The Node.js and the Python of Debian 12 are too old, and setup-python has no builds for Debian.
+      # The Java, Maven, Node.js and Python of Debian 12 are too old, and setup-python has no builds for Debian.
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: stCarolas/setup-maven@v5
+        with:
+          maven-version: 3.10.3
       - uses: actions/setup-node@v6
         with:
           node-version: 26
