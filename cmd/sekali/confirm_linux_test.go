@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"io"
 	"strings"
 	"testing"
@@ -228,7 +229,9 @@ func TestATerminalIsAskedBeforeTheGroupOfARunningWorkerGoes(t *testing.T) {
 	}()
 	defer func() {
 		stop()
-		<-ended
+		if err := <-ended; !errors.Is(err, context.Canceled) {
+			t.Errorf("the worker has ended with %v", err)
+		}
 	}()
 
 	adm := kadm.NewClient(x.client())

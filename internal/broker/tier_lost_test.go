@@ -193,7 +193,9 @@ func TestTieredLogOfAnotherEpochIsNotServed(t *testing.T) {
 	if err := p.Shutdown(t.Context()); err == nil || !strings.Contains(err.Error(), "other records below offset 4") {
 		t.Errorf("the shutdown: %v", err)
 	}
-	<-p.ended
+	if err := <-p.ended; err != nil {
+		t.Errorf("serve: %v", err)
+	}
 }
 
 func TestTieredRangeIsNotGivenUp(t *testing.T) {

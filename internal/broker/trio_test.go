@@ -174,7 +174,9 @@ func (c *trio) kill(id int32) {
 	if err := n.stopServing(context.Background()); err != nil {
 		c.t.Errorf("node %d: %v", id, err)
 	}
-	<-n.ended
+	if err := <-n.ended; err != nil {
+		c.t.Logf("node %d had failed before its kill: %v", id, err)
+	}
 	c.nodes[id] = nil
 }
 

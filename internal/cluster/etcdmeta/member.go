@@ -317,7 +317,8 @@ func (s *Store) awaitStop(done <-chan error) {
 	late := make(chan struct{})
 	defer s.cfg.Clock.AfterFunc(stopWait, func() { close(late) }).Stop()
 	select {
-	case <-done:
+	case err := <-done:
+		s.cfg.Log.Debug("etcd has stopped", "err", err)
 	case <-late:
 		s.cfg.Log.Debug("etcd is still stopping")
 	}
