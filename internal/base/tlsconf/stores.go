@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"crypto"
+	"crypto/sha1"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"unicode"
@@ -95,19 +97,28 @@ func errBeyondLatin1(setting, command string) error {
 // loadJKS reads a store. Its password only guards a digest, which Java does not check if no password is set.
 func loadJKS(file []byte, password, setting string) (keystore.KeyStore, error) {
 	store := keystore.New(keystore.WithOrderedAliases(), keystore.WithCaseExactAliases())
-	err := store.Load(bytes.NewReader(file), latin1(password))
+	rest := bytes.NewReader(file)
+	err := store.Load(rest, latin1(password))
 
-	// The library has no value for this error. It comes last, when all entries are loaded.
+	// The library has no value for this error. It comes last, when the digest has been read.
 	wrongDigest := err != nil && err.Error() == "got invalid digest"
 	switch {
-	case err == nil, wrongDigest && password == "":
+	case err == nil:
 		return store, nil
+	case wrongDigest && password == "":
+		return store, store.Load(sealJKS(file[:len(file)-rest.Len()-sha1.Size]), nil)
 	case wrongDigest && beyondLatin1(password):
 		return store, errBeyondLatin1(setting, "-storepasswd")
 	case wrongDigest:
 		return store, fmt.Errorf("%s is wrong for this JKS file, or the file is damaged", setting)
 	}
 	return store, errors.New("the JKS file is incomplete or damaged; copy it again, as a binary file")
+}
+
+// sealJKS returns a store's entries with the digest of the empty password, since the library loads none without one.
+func sealJKS(entries []byte) io.Reader {
+	digest := sha1.Sum(slices.Concat([]byte("Mighty Aphrodite"), entries)) // the format's fixed salt
+	return bytes.NewReader(slices.Concat(entries, digest[:]))
 }
 
 func jksKey(file []byte, storePassword, keyPassword string) ([]byte, error) {
