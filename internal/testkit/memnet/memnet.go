@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math"
 	"net"
 	"os"
 	"sync"
@@ -29,18 +28,20 @@ type Listener struct {
 	closed chan struct{}
 }
 
-// Listen opens a port above those of TCP, so that a client that lacks the dialer reaches nobody.
+// unassigned is a port that no service has, so that a client that lacks the dialer reaches nobody.
+const unassigned = 4
+
+// Listen opens a port on a loopback address of its own.
 func Listen() *Listener {
+	n := opened.Add(1)
 	l := &Listener{
-		addr:   loopback(math.MaxUint16 + opened.Add(1)),
+		addr:   &net.TCPAddr{IP: net.IPv4(127, byte(n>>16), byte(n>>8), byte(n)), Port: unassigned},
 		conns:  make(chan net.Conn),
 		closed: make(chan struct{}),
 	}
 	listeners.Store(l.addr.String(), l)
 	return l
 }
-
-func loopback(port int32) net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: int(port)} }
 
 // Addr returns a *net.TCPAddr, since a broker advertises no other kind.
 func (l *Listener) Addr() net.Addr { return l.addr }
@@ -74,7 +75,7 @@ func Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 
 // Dial connects to l, whatever the address, and waits until l accepts.
 func (l *Listener) Dial(ctx context.Context, _, _ string) (net.Conn, error) {
-	from := loopback(l.dialed.Add(1))
+	from := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: int(l.dialed.Add(1))}
 	client, server := memconn.Pipe("", "")
 
 	select {
