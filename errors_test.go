@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -57,6 +58,8 @@ func TestABadArgumentIsErrInvalid(t *testing.T) {
 		delete(errs, "Tx.Advance")
 	}
 	errs["EnsureTopic, name"] = b.EnsureTopic(b.ctx, "no name", 1, nil)
+	overlong := map[string]string{"retention.ms": strings.Repeat("1", 1<<15)}
+	errs["EnsureTopic, length"] = b.EnsureTopic(b.ctx, "t", 1, overlong)
 	errs["EnsureTopic, partitions"] = b.EnsureTopic(b.ctx, "t", 0, nil)
 	errs["EnsureTopic, setting"] = b.EnsureTopic(b.ctx, "t", 1, map[string]string{"retention.ms": "soon"})
 	_, errs["Writer"] = b.Writer(b.ctx, "")

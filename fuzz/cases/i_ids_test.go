@@ -1,6 +1,8 @@
 package cases
 
 import (
+	"bytes"
+	"encoding/binary"
 	"slices"
 	"strings"
 	"testing"
@@ -83,6 +85,14 @@ func (n *node) settledIDs(ids []string, p tp) {
 	}
 }
 
+// lengthen adds a byte to a compact string of a request, which kmsg does not encode beyond the protocol's limit.
+func lengthen(frame []byte, s string) []byte {
+	compact := func(s string) []byte { return append(binary.AppendUvarint(nil, uint64(len(s)+1)), s...) }
+	frame = bytes.Replace(frame, compact(s), compact(s+"x"), 1)
+	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
+	return frame
+}
+
 // I5, names longer than the protocol allows, which a compact string can hold: the request is refused or the connection
 // closed, and nothing of them is kept.
 func TestI5IDsTooLong(t *testing.T) {
@@ -90,7 +100,7 @@ func TestI5IDsTooLong(t *testing.T) {
 	p := n.topic("i5", 1)
 	n.coordinator(1, "i5")
 	n.coordinator(0, "i5")
-	long := strings.Repeat("x", longestName+1)
+	long := strings.Repeat("x", longestName)
 	init := initRequest()
 	init.TransactionalID, init.TransactionTimeoutMillis = &long, txnDefaultTimeoutMs
 	find := kmsg.NewPtrFindCoordinatorRequest()
@@ -106,7 +116,10 @@ func TestI5IDsTooLong(t *testing.T) {
 	for _, r := range []kmsg.Request{init, find, commit, join, end} {
 		c, err := rawclient.Dial(n.address())
 		n.must(err)
-		resp, err := c.Call(r)
+		var resp kmsg.Response
+		if err = c.SendRaw(lengthen(c.Next(r), long)); err == nil {
+			resp, err = c.Receive(r)
+		}
 		if err != nil && !closed(err) {
 			t.Errorf("key %d: %v", r.Key(), err)
 		}

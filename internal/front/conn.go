@@ -66,6 +66,10 @@ func (k *conn) exchange(ctx context.Context, req kmsg.Request, wait time.Duratio
 
 	k.serial++
 	k.out = k.format.AppendRequest(k.out[:0], req, k.serial)
+	if k.out == nil {
+		return nil, errOverlong
+	}
+
 	_, err := k.nc.Write(k.out)
 	if cap(k.out) > keptBytesMax {
 		k.out = nil
@@ -85,6 +89,8 @@ func (k *conn) exchange(ctx context.Context, req kmsg.Request, wait time.Duratio
 	}
 	return nil, err
 }
+
+var errOverlong = errors.New("a name or a value is longer than the Kafka protocol's limit of 32,767 bytes")
 
 var errProtocol = errors.New("not a response of the Kafka protocol; check the port, and whether it wants TLS")
 
@@ -211,6 +217,9 @@ func (c Caller) roundTrip(ctx context.Context, addr string, req kmsg.Request,
 
 	if err == nil {
 		return resp, nil
+	}
+	if errors.Is(err, errOverlong) {
+		return nil, &Error{Kind: ErrInvalid, Cause: err}
 	}
 	if ctx.Err() == nil {
 		c.c.conns.dropIdle(addr) // they have probably ended with this one

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"reflect"
 	"sync"
 
 	"sekali/internal/base/buf"
@@ -38,6 +39,10 @@ var frames = sync.Pool{New: func() any { return &Frame{head: make([]byte, 0, hea
 func Encode(h Header, r kmsg.Response) *Frame {
 	f := frames.Get().(*Frame)
 	f.head = r.AppendTo(appendHeader(f.head[:0], h))
+	if f.head == nil {
+		cutStrings(reflect.ValueOf(r))
+		f.head = r.AppendTo(appendHeader(make([]byte, 0, headBytes), h))
+	}
 	f.bufs = append(f.bufs[:0], f.head)
 	f.finish(len(f.head))
 	return f
