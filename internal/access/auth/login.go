@@ -95,28 +95,24 @@ func (s *Store) checkPassword(name, password string) (Proof, bool) {
 	return Proof{name, m, c[m].StoredKey}, c[m].proves(m, password) && ok
 }
 
-// saslName undoes what a client does to a name with a comma or an equals sign (RFC 5802, 5.1).
-var saslName = strings.NewReplacer("=2C", ",", "=3D", "=")
-
 // scramLogin is SCRAM (RFC 5802, RFC 7677) without channel binding.
 type scramLogin struct {
 	conv  *scram.ServerConversation
 	known bool
 	proof Proof
-	older repeatedNonce
+	stray strayClient
 }
 
 func (s *Store) newScram(m Mechanism, f scram.HashGeneratorFcn) Login {
 	l := &scramLogin{}
 	server, err := f.NewServer(func(name string) (scram.StoredCredentials, error) {
-		name = saslName.Replace(name)
 		all, _ := s.User(name)
 		c := all[m]
 		if l.known = c.Iterations > 0; !l.known {
 			c = s.nobody(m, name)
 		}
 		l.proof = Proof{name, m, c.StoredKey}
-		l.older = repeatedNonce{mechanism: m, credential: c}
+		l.stray = strayClient{mechanism: m, credential: c}
 		return scram.StoredCredentials{KeyFactors: scram.KeyFactors{Salt: string(c.Salt), Iters: c.Iterations},
 			StoredKey: c.StoredKey, ServerKey: c.ServerKey}, nil
 	})
@@ -132,12 +128,12 @@ func (l *scramLogin) Step(in []byte) ([]byte, bool, error) {
 	if l.conv.Done() || !utf8.Valid(in) {
 		return nil, false, ErrLogin
 	}
-	out, err := l.conv.Step(string(in))
+	out, err := l.conv.Step(escapeName(string(in)))
 	ok := err == nil && (!l.conv.Done() || l.conv.Valid())
 	if !ok {
-		out, ok = l.older.verify(string(in))
+		out, ok = l.stray.verify(string(in))
 	} else if !l.conv.Done() {
-		l.older.expect(string(in), out)
+		l.stray.expect(string(in), out)
 	}
 	if !ok || l.conv.Done() && !l.known {
 		return nil, false, ErrLogin
@@ -149,7 +145,7 @@ func (l *scramLogin) Step(in []byte) ([]byte, bool, error) {
 }
 
 // Principal is Login's.
-func (l *scramLogin) Principal() string { return UserPrefix + saslName.Replace(l.conv.Username()) }
+func (l *scramLogin) Principal() string { return UserPrefix + l.conv.Username() }
 
 // Proof is Login's.
 func (l *scramLogin) Proof() Proof { return l.proof }

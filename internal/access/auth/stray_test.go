@@ -78,3 +78,36 @@ func TestScramWithARepeatedClientNonce(t *testing.T) {
 		}
 	}
 }
+
+func TestANameWithAnEqualsSignLogsInEscapedOrNot(t *testing.T) {
+	var known Credentials
+	var err error
+	if known[SHA256], err = NewCredential(SHA256, "pencil", IterationsMin); err != nil {
+		t.Fatal(err)
+	}
+	s := &Store{}
+	s.now.Store(&snapshot{users: map[string]Credentials{"CN=app": known, "a=2Cb": known, "a,b": known}})
+
+	for _, c := range []struct{ sent, password, user string }{
+		{"CN=3Dapp", "pencil", "CN=app"},
+		{"CN=app", "pencil", "CN=app"},
+		{"a=3D2Cb", "pencil", "a=2Cb"},
+		{"a=2Cb", "pencil", "a,b"},
+		{"CN=app", "pen", ""},
+		{"CN=other", "pencil", ""},
+	} {
+		l, bare := s.NewLogin(ScramSHA256), "n="+c.sent+",r=abc"
+		first, _, err := l.Step([]byte("n,," + bare))
+		if err != nil {
+			t.Fatalf("%+v: %v", c, err)
+		}
+
+		nonce, _, _ := strings.Cut(string(first), ",")
+		final := "c=biws," + nonce
+		proof, signature := clientProof(t, SHA256, known[SHA256], c.password, bare+","+string(first)+","+final)
+		out, done, err := l.Step([]byte(final + ",p=" + proof))
+		if done != (c.user != "") || done && (string(out) != "v="+signature || l.Principal() != UserPrefix+c.user) {
+			t.Errorf("%+v: %q, done %v as %s, %v", c, out, done, l.Principal(), err)
+		}
+	}
+}
