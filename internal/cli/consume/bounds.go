@@ -107,7 +107,7 @@ func (c *Config) resolve(ctx context.Context, cl *kgo.Client, starts, ends Offse
 			return nil, err
 		}
 		for p := range from {
-			from[p] = min(max(from[p], c.From.n), highs[p]) // from beyond the end the client would go to the start
+			from[p] = min(max(from[p], c.From.n), highs[p]) // the client would reset an offset beyond the end
 		}
 		return from, c.checkFrom(starts, highs)
 	case atLast:

@@ -261,12 +261,14 @@ func fatal(fetches kgo.Fetches) error {
 	for _, f := range fetches.Errors() {
 		code, coded := errors.AsType[*kerr.Error](f.Err)
 		_, ofGroup := errors.AsType[*kgo.ErrGroupSession](f.Err)
+		_, hungUp := errors.AsType[*kgo.ErrFirstReadEOF](f.Err)
 		switch {
 		case errors.Is(f.Err, context.DeadlineExceeded), errors.Is(f.Err, context.Canceled):
 		// The poll's own wait has ended, or the run has.
 		case ofGroup && (!coded || code.Retriable || rebalanced(code)):
 		// The client joins the group again by itself.
 		case electing(f.Err): // the client looks up the new leader
+		case hungUp: // as by a proxy whose broker is gone
 		case code == kerr.InconsistentGroupProtocol:
 			return fmt.Errorf("%s: the group is a queue, which needs --queue, or its members use another protocol or "+
 				"assignor; see: sekali group list", code.Message)

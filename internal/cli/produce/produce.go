@@ -58,7 +58,8 @@ func (c *Config) ClientOptions() []kgo.Opt {
 	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), 4)
 
 	acks := map[int16]kgo.Acks{-1: kgo.AllISRAcks(), 0: kgo.NoAck()}[c.Acks]
-	return []kgo.Opt{kgo.MaxVersions(versions), kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite()}
+	return []kgo.Opt{kgo.MaxVersions(versions), kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite(),
+		kgo.BrokerMaxWriteBytes(1 << 30)} // the broker's own limits decide
 }
 
 // producer is the state of one run. It belongs to the goroutine of Run.
