@@ -5,10 +5,10 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
-	"reflect"
 	"sync"
 
 	"sekali/internal/base/buf"
+	"sekali/internal/wire/overlong"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -40,7 +40,7 @@ func Encode(h Header, r kmsg.Response) *Frame {
 	f := frames.Get().(*Frame)
 	f.head = r.AppendTo(appendHeader(f.head[:0], h))
 	if f.head == nil {
-		cutStrings(reflect.ValueOf(r))
+		overlong.Cut(r)
 		f.head = r.AppendTo(appendHeader(make([]byte, 0, headBytes), h))
 	}
 	f.bufs = append(f.bufs[:0], f.head)

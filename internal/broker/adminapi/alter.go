@@ -3,6 +3,7 @@ package adminapi
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -183,7 +184,11 @@ func applyOp(own map[string]string, op kmsg.IncrementalAlterConfigsRequestResour
 			parts = slices.Delete(parts, i, i+1)
 		}
 	}
+
 	own[op.Name] = strings.Join(parts, ",")
+	if len(own[op.Name]) > math.MaxInt16 { // no response could describe it
+		return api.Refuse(kerr.InvalidConfig, op.Name+" would be longer than 32767 bytes.")
+	}
 	return nil
 }
 

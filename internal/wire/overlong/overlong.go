@@ -1,13 +1,18 @@
-package wire
+// Package overlong mends a response that kmsg does not encode, because one of its strings is longer than the protocol
+// allows. An error message can be that long if it quotes the request.
+package overlong
 
 import (
 	"math"
 	"reflect"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// cutStrings shortens each string of a response to what the protocol can carry, since kmsg encodes no response with a
-// longer one. An error message can be that long if it quotes the request.
+// Cut shortens each string of the response to the protocol's limit.
+func Cut(r kmsg.Response) { cutStrings(reflect.ValueOf(r)) }
+
 func cutStrings(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.String:
