@@ -166,12 +166,18 @@ func crashesInItsSecondPartition(s *situation) {
 	s.start(program{})
 }
 
-// fencesItsTwin runs two workers with one transactional id. Each starts again before the other has finished a record.
+// fencesItsTwin runs two programs with one transactional id. The twin starts again before the worker finishes a record.
 func fencesItsTwin(s *situation) {
-	twin := program{transacts: true, badTakes: 4 * time.Second}
-	s.begin(twin)
+	worker := program{transacts: true, badTakes: 4 * time.Second}
+	s.begin(worker)
 	s.send("bad")
-	s.start(twin)
+
+	for s.ctx.Err() == nil {
+		twin := s.connect(kgo.ClientID(s.id), kgo.TransactionalID(s.id+"-worker"))
+		_, _, _ = twin.ProducerID(s.ctx) // the worker may fence it in turn
+		twin.Close()
+		s.sleep(worker.badTakes / 2)
+	}
 }
 
 // hangsWithoutAnOffset has a worker commit in partition 0, and never get past the records that partition 1 had before.
