@@ -98,7 +98,7 @@ func (saramaLib) read(ctx context.Context, j job, out *record.Writer[record.Reco
 			case m := <-pc.Messages():
 				out.Put(fromSarama(m))
 			case err := <-pc.Errors():
-				return fmt.Errorf("partition %d: %d records not read: %w", p, end-n, err)
+				return fmt.Errorf("partition %d: %d records not read: %w", p, end-n, *err)
 			case <-ctx.Done():
 				return fmt.Errorf("partition %d: %d records not read", p, end-n)
 			}
