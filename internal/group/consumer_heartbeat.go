@@ -327,7 +327,11 @@ func (d *draft) forget(id string) {
 
 // bump raises the group epoch.
 func (d *draft) bump() {
-	d.do(groupChange{epoch: d.state.epoch + 1, hash: topicsHash(d.topics())})
+	next := groupChange{epoch: d.state.epoch + 1, hash: topicsHash(d.topics())}
+	if len(d.state.members) == 0 {
+		next.emptyMs = d.c.g.s.wall()
+	}
+	d.do(next)
 }
 
 // refresh resolves regular expressions and raises the group epoch if members, subscriptions or topics are not those of

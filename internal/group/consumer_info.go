@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -124,7 +125,7 @@ func (s *shard) consumersLoaded() {
 			c.watch(c.state.members[member])
 		}
 		if len(c.state.members) == 0 {
-			c.emptyMs = s.wall() // no record tells since when; offsets must not go early
+			c.emptyMs = cmp.Or(c.state.emptyMs, s.wall()) // if no record tells since when, offsets must not go early
 		}
 		c.began, c.changedMs = s.now(), s.wall()
 	}

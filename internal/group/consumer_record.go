@@ -67,16 +67,29 @@ func (c groupChange) record(group string) Record {
 	}
 	w := newFlexWriter()
 	w.int32(c.epoch)
-	if c.hash == 0 {
-		w.noTags()
-	} else {
-		w.uvarint(1)
-		w.uvarint(tagMetadataHash)
-		w.uvarint(8)
-		w.int64(c.hash)
-	}
+	w.int64Tags(int64Tag{tagMetadataHash, c.hash}, int64Tag{tagEmptySince, c.emptyMs})
 	r.Value = w.b
 	return r
+}
+
+// tagEmptySince is sekali's own tagged field of a group's epoch. Kafka skips it.
+const tagEmptySince = 1000
+
+type int64Tag struct {
+	tag   int
+	value int64
+}
+
+// int64Tags writes a section of tagged fields, without those that are 0.
+func (w *flexWriter) int64Tags(all ...int64Tag) {
+	all = slices.DeleteFunc(all, func(t int64Tag) bool { return t.value == 0 })
+
+	w.uvarint(len(all))
+	for _, t := range all {
+		w.uvarint(t.tag)
+		w.uvarint(8)
+		w.int64(t.value)
+	}
 }
 
 func (c partitionMetadataChange) record(group string) Record {
@@ -408,8 +421,11 @@ func decodeChange(version int16, second string, gone bool, v *flexReader) change
 		if !gone {
 			c.epoch = v.int32()
 			v.tags(func(tag int, f *flexReader) {
-				if tag == tagMetadataHash {
+				switch tag {
+				case tagMetadataHash:
 					c.hash = f.int64()
+				case tagEmptySince:
+					c.emptyMs = f.int64()
 				}
 			})
 		}

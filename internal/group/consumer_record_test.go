@@ -20,6 +20,7 @@ func TestConsumerRecordBytes(t *testing.T) {
 	}{
 		{groupChange{epoch: 3, hash: 5}, "0003 0001 67", "0000 00000003 01 00 08 0000000000000005"},
 		{groupChange{epoch: 3}, "0003 0001 67", "0000 00000003 00"},
+		{groupChange{epoch: 3, emptyMs: 7}, "0003 0001 67", "0000 00000003 01 e807 08 0000000000000007"},
 		{groupChange{gone: true}, "0003 0001 67", ""},
 		{partitionMetadataChange{}, "0004 0001 67", ""},
 		{memberChange{"m", &consumerMember{instance: "i", clientID: "c", host: "/h", topics: []string{"t"}, rebalanceMs: 9,

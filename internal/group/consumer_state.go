@@ -72,6 +72,7 @@ type resolvedRegex struct {
 type consumerState struct {
 	epoch       int32
 	hash        int64 // of the subscribed topics' ids and partition counts as of epoch
+	emptyMs     int64 // the wall time at which epoch began without members; 0: it had some, or the record does not say
 	targetEpoch int32
 	members     map[string]*consumerMember
 	instances   map[string]string // instance id -> member id
@@ -104,9 +105,10 @@ type change interface {
 // The changes, one per record type. A nil member, set or resolution is a tombstone.
 type (
 	groupChange struct { // key 3
-		epoch int32
-		hash  int64
-		gone  bool
+		epoch   int32
+		hash    int64
+		emptyMs int64
+		gone    bool
 	}
 	memberChange struct { // key 5
 		id     string
@@ -132,7 +134,9 @@ type (
 	partitionMetadataChange struct{}
 )
 
-func (c groupChange) apply(st *consumerState) { st.epoch, st.hash = c.epoch, c.hash }
+func (c groupChange) apply(st *consumerState) {
+	st.epoch, st.hash, st.emptyMs = c.epoch, c.hash, c.emptyMs
+}
 
 func (c memberChange) apply(st *consumerState) {
 	old := st.members[c.id]
