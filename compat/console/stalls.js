@@ -51,7 +51,7 @@ async function hangsAtItsFirstRecord() {
   const worker = hangingWorker(node, 'pay', 'hung');
 
   await until('the stall', async () => (await (await fetch(node.console)).text()).includes('may be behind'));
-  await visit('hanging-overview', node.console, 'No warnings, but no all-clear', 'group "hung" may be behind');
+  await visit('hanging-overview', node.console, 'No warnings, but no all-clear', 'Group "hung" may be behind');
   for (const page of ['groups', 'group?id=hung']) {
     await visit(`hanging-${page.split('?')[0]}`, `${node.console}/${page}`, 'Stable', 'The group has no offset there');
     assert.equal(await pages.light.locator('main .badge.good').count(), 0);
