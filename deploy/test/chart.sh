@@ -162,15 +162,18 @@ keep_security() {
   ok "an upgrade that would turn security off is rejected"
 }
 
+# The node ports of turn_on_security lead nowhere.
+admin() { as admin "$@" -b "$inside"; }
+
 remove_a_user() {
   echo secret >"$work/password"
-  as admin user set by-hand --password-file "$work/password" >/dev/null
-  as admin acl add --principal User:ledger --producer --topic unlisted >/dev/null
+  admin user set by-hand --password-file "$work/password" >/dev/null
+  admin acl add --principal User:ledger --producer --topic unlisted >/dev/null
   helm get values sekali -o json | jq 'del(.auth.users.checkout)' >"$work/values.json"
   helm upgrade sekali $chart -f "$work/values.json" >>"$work/helm.log"
-  same "users" "$(as admin user list --json | jq -r '.[].user' | xargs)" "admin by-hand ledger"
-  same "principals with ACLs" "$(as admin acl list --json | jq -r '[.[].principal] | unique[]')" User:ledger
-  same "ACLs that the values lack" "$(as admin acl list --topic unlisted --json | jq length)" 0
+  same "users" "$(admin user list --json | jq -r '.[].user' | xargs)" "admin by-hand ledger"
+  same "principals with ACLs" "$(admin acl list --json | jq -r '[.[].principal] | unique[]')" User:ledger
+  same "ACLs that the values lack" "$(admin acl list --topic unlisted --json | jq length)" 0
   ok "a user or an ACL that leaves the values is deleted"
 }
 
