@@ -140,6 +140,9 @@ func (c *clusterInitCmd) nextSteps(conf *config.Resolved, addr, secretFile strin
 	if !bootstrap.IsLoopback(addr) {
 		_, port, _ := net.SplitHostPort(conf.Listeners[0].Addr)
 		listen = "0.0.0.0:" + port
+		if name := conf.Listeners[0].Name; name != "" && name != "PLAINTEXT" { // the name decides about TLS and logins
+			listen = name + "://" + listen
+		}
 		if !slices.ContainsFunc(conf.Listeners, reachableFromOutside) {
 			first += " --listen " + listen
 			note = "That --listen lets other machines in; docs/security.md says how to require TLS and a login.\n"

@@ -275,11 +275,11 @@ func (c *serveCmd) open(ctx context.Context, conf *config.Resolved) (*broker.Ser
 }
 
 // awaitInsistence returns at a signal that comes a second or more after the one before the call. timeout(1) and others
-// signal the process and then its group: that is one wish to stop, not two.
+// signal the process and then its group: that is one wish to stop, not two. Nor is a terminal that closes.
 func awaitInsistence(signals <-chan os.Signal) {
 	first := time.Now()
-	for range signals {
-		if time.Since(first) >= time.Second {
+	for s := range signals {
+		if s != syscall.SIGHUP && time.Since(first) >= time.Second {
 			return
 		}
 	}

@@ -59,7 +59,7 @@ func (l *Logged) Fields() []Field {
 		v.Fields(func(name string, value any) { fields = append(fields, Field{name, value}) })
 		return fields
 	case groupChange:
-		return []Field{{"epoch", v.epoch}, {"metadata_hash", v.hash}}
+		return []Field{{"epoch", v.epoch}, {"metadata_hash", v.hash}, {"empty_since", v.emptyMs}}
 	case targetEpochChange:
 		return []Field{{"assignment_epoch", v.epoch}}
 	case memberChange:

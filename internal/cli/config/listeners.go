@@ -8,14 +8,18 @@ import (
 // checkBareListener rejects an address without a protocol, such as that of --listen, in place of listeners that have
 // TLS or logins. It would serve plain text, though nobody has written that word.
 func checkBareListener(layers []Layer) error {
-	top := strongest(layers, "listeners")
-	replaced := strongest(layers[:max(top, 0)], "listeners")
-	if replaced < 0 {
+	top, replaced := strongest(layers, "listeners"), -1
+	for i, l := range layers {
+		if strings.Contains(l.Values["listeners"], "://") {
+			replaced = i
+		}
+	}
+	if replaced < 0 || replaced == top {
 		return nil
 	}
 
 	address, former := layers[top].Values["listeners"], layers[replaced].Values["listeners"]
-	if strings.Contains(address, "://") || !isSecured(layers, former) || isSecured(layers, "PLAINTEXT://"+address) {
+	if !isSecured(layers, former) || isSecured(layers, "PLAINTEXT://"+address) {
 		return nil
 	}
 	return fmt.Errorf("%s: the address %s has neither TLS nor logins, and would replace listeners=%s (%s); "+

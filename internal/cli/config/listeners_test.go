@@ -23,7 +23,8 @@ func TestABareAddressReplacesNoSecuredListener(t *testing.T) {
 			file.Values["listener.security.protocol.map"] = c.protocols
 		}
 
-		_, err := Resolve(file, Layer{Source: "flag", Values: map[string]string{"listeners": c.flag}})
+		between := Layer{Source: "--set", Values: map[string]string{"listeners": "kafka-ssl:9092"}}
+		_, err := Resolve(file, between, Layer{Source: "flag", Values: map[string]string{"listeners": c.flag}})
 		if c.rejected != (err != nil) || c.rejected && !strings.Contains(err.Error(), "NAME://"+c.flag) {
 			t.Errorf("%s in place of %s: %v", c.flag, c.file, err)
 		}
