@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -14,6 +16,8 @@ import (
 	"sekali/internal/backup"
 	"sekali/internal/base/connlimit"
 	"sekali/internal/clock"
+	corenode "sekali/internal/node"
+	"sekali/internal/storage/store"
 	"sekali/internal/tier/tierbackup"
 	"sekali/internal/vfs"
 )
@@ -104,7 +108,7 @@ func (c *copyServer) backup(w http.ResponseWriter, r *http.Request) (ok bool) {
 		http.Error(w, err.Error(), http.StatusConflict)
 		return false
 	}
-	image, err := s.core.Image(r.Context())
+	image, err := c.nextImage(r.Context())
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusConflict)
 		return false
@@ -120,6 +124,18 @@ func (c *copyServer) backup(w http.ResponseWriter, r *http.Request) (ok bool) {
 		w.Header().Set(CopyErrorTrailer, err.Error())
 	}
 	return true
+}
+
+// nextImage waits briefly for a copy that is under way. Its receiver may have failed just now, and be asking again.
+func (c *copyServer) nextImage(ctx context.Context) (corenode.Image, error) {
+	const wait, pause = 2 * time.Second, 20 * time.Millisecond
+
+	for until := c.s.clk.Mono() + wait; ; clock.SleepUnless(c.s.clk, pause, ctx.Done()) {
+		image, err := c.s.core.Image(ctx)
+		if !errors.Is(err, store.ErrImaged) || ctx.Err() != nil || c.s.clk.Mono() >= until {
+			return image, err
+		}
+	}
 }
 
 // noteWritten takes the word of a copy's receiver. That a copy was sent does not show that its disk had room for it.
