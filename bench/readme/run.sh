@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures the five rows of the README's table in RUNS separate runs, and writes their range to bench/results/readme.md.
+# Measures the five rows of the README's table in RUNS separate runs, and writes their range to bench/results/headline.md.
 # Further arguments go to each suite. `make bench-readme` builds the programs first.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -7,7 +7,7 @@ runs=$1
 shift
 more=("$@")
 out=dist/readme
-page=bench/results/readme.md
+page=bench/results/headline.md
 rm -rf "$out"
 mkdir -p "$out"
 
@@ -25,7 +25,7 @@ measure() {
 
 failed=0
 for run in $(seq "$runs"); do
-  measure pipeline pipeline -rows loop-deep -rounds 2 -turn 6s -warm 150s
+  measure pipeline pipeline -rows loop-deep -rounds 2 -turn 6s -warm 330s
   measure three load -rows 'three-small-128|three-txn|three-heavy' -rounds 1 -turn 20s -warm 120s
   measure one load -rows small-1 -rounds 1 -turn 8s -warm 60s
 
