@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures the five rows of the README's table in RUNS separate runs, and writes their range to bench/results/headline.md.
+# Measures the five rows of the README in RUNS separate runs, and writes their range to bench/results/headline.md.
 # Further arguments go to each suite. `make bench-readme` builds the programs first.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
