@@ -8,8 +8,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sekali"
+	"sekali/internal/testkit/bubble"
 	"sekali/sekalitest"
 )
 
@@ -231,5 +235,54 @@ func TestTransactionsAreBoundedInBytes(t *testing.T) {
 	}
 	if sizes := s.sizesOnBacklog(); slices.Max(sizes) > 5 {
 		t.Fatalf("the transactions have %v records of 900 KiB", sizes)
+	}
+}
+
+// All these records fit into one response, so only the bound on what is decoded keeps them apart.
+func TestTransactionsAreBoundedInBytesAfterDecompression(t *testing.T) {
+	const partitions, each, size = 10, 4, 990_000
+	s := openShop(t)
+	added, err := s.admin.UpdatePartitions(s.ctx, partitions, "in")
+	s.must(err, added.Error())
+
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.Addrs()...), kgo.Dialer(s.DialContext), kgo.DisableClientMetrics(),
+		kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	s.must(err)
+	defer client.Close()
+
+	padding := []kgo.RecordHeader{{Key: "padding", Value: make([]byte, size)}}
+	for n := range int32(partitions * each) {
+		key, value := fmt.Sprint(n%partitions), fmt.Sprint(n)
+		r := &kgo.Record{Topic: "in", Partition: n % partitions, Key: []byte(key), Value: []byte(value), Headers: padding}
+		s.must(client.ProduceSync(s.ctx, r).FirstErr())
+		s.want[key] = append(s.want[key], value)
+	}
+
+	if sizes := s.sizesOnBacklog(); slices.Max(sizes) > (20<<20)/size {
+		t.Fatalf("the transactions have %v records of 1 MB", sizes)
+	}
+}
+
+func TestALoneRecordWaitsForNoFullTransaction(t *testing.T) {
+	for _, state := range []string{"", "state"} {
+		bubble.Subtest(t, "State="+state, func(t *testing.T) {
+			s, lone := newShop(t, time.Minute), make(chan struct{})
+			s.order(2000, 0) // the limit grows with these
+			s.work(sekali.ProcessOptions{State: state}, func(ctx context.Context, tx *sekali.Tx, in []sekali.Stored) error {
+				if in[0].At.Partition == 1 {
+					close(lone)
+				}
+				return copyOut(ctx, tx, in)
+			})
+			s.exact()
+
+			began := time.Now()
+			s.order(1, 1)
+			<-lone
+			if took := time.Since(began); took >= 5*time.Millisecond {
+				t.Errorf("the function got it after %v", took)
+			}
+			s.exact()
+		})
 	}
 }
