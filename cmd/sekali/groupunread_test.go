@@ -65,7 +65,7 @@ func TestGroupDescribeNamesTheTransactionThatBlocks(t *testing.T) {
 		return read[[]describedGroup](x, "group", "describe", "g")[0].Cause == "open_transaction"
 	})
 	wantParts(t, x.must("group", "describe", "g"), "lag 3\n", "old, in pay-0\n", "\nnext step: ",
-		"diagnosis: The record at offset 1 of pay-0 waits.", `transactional id "import", of the client "importer" at `)
+		"diagnosis: The group stands at offset 0 of pay-0.", `transactional id "import", of the client "importer" at `)
 }
 
 func TestGroupDescribeListsPartitionsWithoutAnOffset(t *testing.T) {

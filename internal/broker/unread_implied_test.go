@@ -502,3 +502,34 @@ func TestTheNextStepNamesOtherPartitionsWithoutAnOffset(t *testing.T) {
 		}
 	})
 }
+
+// The transaction may still commit, so an offset at the first record that waits would skip its records.
+func TestTheAdvisedOffsetSkipsNoOpenTransaction(t *testing.T) {
+	for name, commitsLater := range map[string]bool{"after the last commit": false, "before the last commit": true} {
+		runInBubble(t, name, func(t *testing.T) {
+			r := startPay(t)
+			r.ctx = t.Context()
+			importer, err := r.c.Writer(r.ctx, "import", 10*time.Minute)
+			frontWant(t, "writer", err, nil)
+			if !commitsLater {
+				r.commitAndLeave("g")
+			}
+
+			frontWant(t, "transaction", importer.Transact(r.ctx, func(tx *front.Tx) error {
+				_, err := tx.Append(r.ctx, "pay", []front.Record{{Partition: new(int32(1))}}, front.AppendOptions{})
+				if commitsLater {
+					time.Sleep(time.Second)
+					r.commitAndLeave("g")
+				}
+				r.pay(1, 1, 0)
+				time.Sleep(time.Minute)
+
+				said := describeStatement(r.node, "g")
+				if !strings.Contains(said.next, "the offset above") || !strings.Contains(said.text, "offset 3 of pay-1") {
+					t.Errorf("the transaction begins at offset 3, but group describe says %+v", said)
+				}
+				return err
+			}), nil)
+		})
+	}
+}

@@ -75,7 +75,7 @@ type Stall struct {
 	Offset   int64
 	For      time.Duration // that the node has seen the group there
 	Queue    bool          // the group is a queue, which has finished no record of the partition for that long
-	Blocked  bool          // the record lies behind an open transaction
+	Blocked  bool          // an open transaction begins there, and a record waits behind it
 	Unproven bool          // the group has no offset there, and may have finished the record or begun after it
 	Implied  bool          // the group has no offset there, so a worker would begin where its own setting says
 

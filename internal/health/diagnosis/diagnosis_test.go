@@ -87,9 +87,9 @@ func TestADiagnosisFollowsACLs(t *testing.T) {
 		op   auth.Operation
 		kind auth.ResourceType
 	}
-	const whole = `The record at offset 40 of pay-1 waits. A transaction (transactional id "import", of the client ` +
+	const whole = `The group stands at offset 40 of pay-1. A transaction (transactional id "import", of the client ` +
 		`"budi" at 10.0.0.2) blocks the partition. It has been open for 1m0s, and times out in 2m0s.`
-	const hidden = "The record at offset 40 of pay-1 waits. A transaction blocks the partition. " +
+	const hidden = "The group stands at offset 40 of pay-1. A transaction blocks the partition. " +
 		"Its id is not known now, or your ACLs hide it."
 
 	for lacks, want := range map[right]string{

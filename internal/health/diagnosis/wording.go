@@ -120,8 +120,6 @@ func (d *Diagnosis) Text() string {
 	stall := fmt.Sprintf("The group stands at offset %d of %s.", d.Offset, place)
 	if d.Unproven {
 		stall = fmt.Sprintf("It is unknown whether the records from offset %d of %s wait.", d.Offset, place)
-	} else if d.Blocked {
-		stall = fmt.Sprintf("The record at offset %d of %s waits.", d.Offset, place)
 	} else if d.Queue {
 		stall = fmt.Sprintf("The queue stands at offset %d of %s.", d.Offset, place)
 	}

@@ -125,6 +125,10 @@ func (s suspect) stall() diagnosis.Stall {
 		stall.Offset, stall.Unproven = s.Offset, true
 	default:
 		stall.Blocked, stall.Unproven = s.blocked, s.uncommitted
+		if s.blocked || s.atRisk { // a reset to a later offset would skip an open transaction, which may still commit
+			stall.Offset = min(s.first, s.in.Stable)
+		}
+
 		for i := range s.parts {
 			o := &s.parts[i]
 			stall.ImpliedElsewhere = stall.ImpliedElsewhere || o.in != s.in && (o.unplaced || o.atRisk && o.waited > 0)
