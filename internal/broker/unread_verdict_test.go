@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/internal/front"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/front/queueadmin"
@@ -66,6 +68,40 @@ func TestTheOverviewNamesAStoppedGroupAndQueue(t *testing.T) {
 
 		time.Sleep(14 * time.Minute)
 		r.page("").has("2 things need attention")
+	})
+}
+
+// A queue has no state in an added partition until a worker fetches from it.
+func TestAJobInAnAddedPartitionWaits(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		frontWant(t, "begin", r.c.BeginQueue(r.ctx, "q", "t"), nil)
+		grow := &kmsg.CreatePartitionsRequest{TimeoutMillis: 10_000}
+		grow.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 3}}
+		if code := call[*kmsg.CreatePartitionsResponse](t, r.dial(), grow).Topics[0].ErrorCode; code != 0 {
+			t.Fatalf("the topic does not grow: code %d", code)
+		}
+		time.Sleep(time.Minute)
+		r.page("").has(allClear)
+
+		frontWant(t, "append", frontAppend(r.ctx, r.c, "t", []front.Record{{Partition: new(int32(1))}}), nil)
+		time.Sleep(2 * time.Minute)
+		r.page("").has("!"+allClear, `queue "q" is behind`)
+		r.page("queue?id=q").has("No worker runs", "Depth 1")
+		wantGauge(r.node, "sekali_queue_lag", "q", 1, 1)
+		wantGauge(r.node, "sekali_queue_due_records", "q", 1, 1)
+		if q := r.describedQueue("q"); q.Depth != 1 || q.OldestMs <= 0 || q.Cause != string(diagnosis.NoWorker) {
+			t.Errorf("the queue is described as %+v", q)
+		}
+		said, err := queueadmin.Explain(r.ctx, r.c, "q", front.Position{Partition: 1})
+		if err != nil || said != "waits for its delivery" {
+			t.Errorf("the job %s: %v", said, err)
+		}
+
+		got, err := r.c.Take(r.ctx, "q", "t", front.TakeOptions{MaxRecords: 1, Wait: time.Second})
+		frontWant(t, "take", err, nil)
+		frontWant(t, "accept", r.c.Acknowledge(r.ctx, front.Accept, got.Receipts...), nil)
+		r.page("").has(allClear)
 	})
 }
 

@@ -42,7 +42,8 @@ func (c Caller) IsQueue(ctx context.Context, group string) (found bool) {
 }
 
 // QueueProgress returns a queue's start, lag and tagged figures in each partition that it has begun. With
-// diagnose it also has the diagnosis, and a lag without the offsets that have no record, which may take seconds.
+// diagnose it also has the diagnosis, the partitions whose records wait for a first fetch, and a lag without the
+// offsets that have no record. That may take seconds.
 func (c Caller) QueueProgress(ctx context.Context, queue string,
 	diagnose bool) (g kmsg.DescribeShareGroupOffsetsResponseGroup, _ error) {
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Version: 1,

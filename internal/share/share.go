@@ -209,5 +209,6 @@ type Queue struct {
 	Ordered    bool // Settings.Ordered; only a coordinator tells
 	Paused     bool // Settings.Paused; the same
 
-	Deleted []string // topics of which it holds only the names; the same
+	Deleted   []string // topics of which it holds only the names; the same
+	Unfetched []TP     // partitions without a state that it will read from their start, such as added ones; the same
 }

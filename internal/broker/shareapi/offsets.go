@@ -39,6 +39,13 @@ func (s *Handlers) DescribeShareGroupOffsets(r *api.Request) kmsg.Response {
 		} else if q, err := answer.Value, answer.Code; err != nil && err != kerr.GroupIDNotFound {
 			out.ErrorCode, out.ErrorMessage = groupError(err, g.GroupID)
 		} else {
+			if len(req.Groups) == 1 && fronttag.AsksWhy(&req.UnknownTags) {
+				s.diagnose(r, &q).AttachToQueue(&out.UnknownTags)
+
+				// The diagnosis may have used up the time.
+				ctx, cancel = clock.WithTimeout(r.Caller.Context(), s.node.Config.Clock, endsWait)
+				defer cancel()
+			}
 			if fronttag.Marked(&req.UnknownTags) {
 				s.queues.Date(ctx, q)
 				fronttag.AttachIdle(&out.UnknownTags, q.Idle)
@@ -48,9 +55,6 @@ func (s *Handlers) DescribeShareGroupOffsets(r *api.Request) kmsg.Response {
 			}
 
 			ends := s.ends(ctx, q.Partitions)
-			if len(req.Groups) == 1 && fronttag.AsksWhy(&req.UnknownTags) {
-				s.diagnose(r, q).AttachToQueue(&out.UnknownTags)
-			}
 			out.Topics = s.describeOffsets(r, g.Topics, q.Partitions, ends)
 			fronttag.AttachHeldNames(&out.UnknownTags, q.Deleted)
 			if q.Native {
@@ -62,11 +66,13 @@ func (s *Handlers) DescribeShareGroupOffsets(r *api.Request) kmsg.Response {
 	return resp
 }
 
-// diagnose tells the caller as much as its ACLs allow. It takes the offsets without records out of the queue's lag.
-func (s *Handlers) diagnose(r *api.Request, q share.Queue) fronttag.Diagnosis {
-	ctx := r.Caller.Context()
-	measured := s.node.Unread.MeasureQueues([]share.Queue{q})
+// diagnose tells the caller as much as its ACLs allow. It takes the offsets without records out of the queue's lag, and
+// adds the partitions in which records wait for a first fetch.
+func (s *Handlers) diagnose(r *api.Request, q *share.Queue) fronttag.Diagnosis {
+	ctx, all := r.Caller.Context(), []share.Queue{*q}
+	measured := s.node.Unread.MeasureQueues(all)
 	measured.Date(ctx)
+	*q = all[0]
 
 	may := func(op auth.Operation, kind auth.ResourceType, name string) bool {
 		return s.node.Authorizer == nil || s.node.Authorizer.May(r.Caller.Who(), op, kind, name)

@@ -34,7 +34,8 @@ type Queues struct {
 	tailQueues []int       // one for each tail
 }
 
-// MeasureQueues finds the ends of the queues' partitions, for which it may wait for the leaders on other nodes.
+// MeasureQueues finds the ends of the queues' partitions, for which it may wait for the leaders on other nodes. It
+// adds to each queue's Partitions those of its Unfetched that have records.
 func (w *Watcher) MeasureQueues(all []share.Queue) *Queues {
 	if w.node.Load() == nil {
 		return &Queues{w: w, Due: make([]int64, len(all))}
@@ -44,7 +45,10 @@ func (w *Watcher) MeasureQueues(all []share.Queue) *Queues {
 
 func (w *Watcher) measureQueues(v *view, all []share.Queue) *Queues {
 	m := &Queues{w: w, v: v, all: all, Due: make([]int64, len(all))}
-	for i, q := range all {
+	for i := range all {
+		q := &all[i]
+		v.addUnfetched(q)
+
 		working := slices.ContainsFunc(q.Partitions, func(p share.Progress) bool { return p.Acquired+p.Staged > 0 })
 		for j := range q.Partitions {
 			p := &q.Partitions[j]
@@ -68,6 +72,17 @@ func (w *Watcher) measureQueues(v *view, all []share.Queue) *Queues {
 		}
 	}
 	return m
+}
+
+func (v *view) addUnfetched(q *share.Queue) {
+	for _, tp := range q.Unfetched {
+		in := v.partition(group.TP{Topic: tp.Topic, ID: tp.ID, Partition: tp.Partition})
+		if in != nil && in.High > in.Start {
+			due := share.DueWork{Begun: -1, Undelivered: in.Start}
+			q.Partitions = append(q.Partitions, share.Progress{TP: tp, Start: in.Start, Due: due})
+		}
+	}
+	slices.SortFunc(q.Partitions, func(a, b share.Progress) int { return a.Compare(b.TP) })
 }
 
 func (b *GroupBacklog) countLag(p *share.Progress) {

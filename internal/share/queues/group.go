@@ -212,9 +212,28 @@ func (g *group) progress() share.Queue {
 	for _, name := range sortedKeys(g.record.Fresh) {
 		if g.record.Fresh[name].NameOnly() {
 			q.Deleted = append(q.Deleted, name)
+		} else {
+			q.Unfetched = append(q.Unfetched, g.unfetched(name, set)...)
 		}
 	}
 	return q
+}
+
+// unfetched is share.Queue.Unfetched for a topic that the group has begun.
+func (g *group) unfetched(topic string, set *share.Settings) (all []share.TP) {
+	fresh := g.record.Fresh[topic]
+	id, partitions, exists := g.shard.Topic(topic)
+	if !exists || id != fresh.ID {
+		return nil
+	}
+
+	for n := range partitions {
+		tp := share.TP{Topic: topic, ID: id, Partition: n}
+		if g.parts[tp] == nil && (set.Start == share.Earliest || !fresh.Has(n)) {
+			all = append(all, tp)
+		}
+	}
+	return all
 }
 
 func (g *group) dead() (all []DeadRecords) {

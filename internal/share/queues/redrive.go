@@ -47,6 +47,9 @@ func (g *group) orderLetters(o LetterOrder) (out Letters) {
 	o.ID, _, _ = g.shard.Topic(o.Topic)
 	p, set := g.parts[o.TP], g.settings()
 	if p == nil {
+		if o.Explain { // no record has been delivered
+			out.States = share.NewPartition(share.Progress{TP: o.TP}, 0).Explain(o.Chosen, set.Wall)
+		}
 		return out
 	}
 
