@@ -24,7 +24,7 @@ func TestCanaryProcess(t *testing.T) {
 			"if t, _ := w.Caller.Topic(ctx, w.Topic); t.ID != w.input.ID {" +
 				"w.input, w.partitions[0] = t, partition{at: -1} }; @",
 			"TestWorkerDropsWhatItRead"},
-		{"own puts unseen", "front/state/change.go", "c.puts[i].value(key)", "c.keeper.table.Get(c.puts[i].key)",
+		{"own puts unseen", "front/state/change.go", "c.puts[i].value()", "c.keeper.table.Get(c.puts[i].key)",
 			quickModel},
 		{"stale view", "front/state/table.go", "	for {\n		if current,", "if t.verified { return nil }; @",
 			quickModel},

@@ -36,7 +36,7 @@ func (c *Change) Get(key string) (value []byte, _ error) {
 		}
 
 		if i, ok := c.places[key]; ok {
-			value = c.puts[i].value(key)
+			value = c.puts[i].value()
 		} else {
 			value = c.keeper.table.Get(key)
 		}
@@ -54,15 +54,18 @@ func (c *Change) Put(key string, value []byte) error {
 
 		t := c.keeper.table
 		i, ok := c.places[key]
-		if !ok {
+		if ok {
+			c.count(c.puts[i].entry, -1)
+		} else {
+			c.count(t.entries.get(key), -1)
 			i = len(c.puts)
 			c.places[key] = i
-			c.puts = append(c.puts, put{key, t.entries.get(key)})
+			c.puts = append(c.puts, put{key: key})
 		}
 
-		e := newEntry(key, value)
-		c.replace(len(key), c.puts[i].entry, e)
-		c.puts[i].entry = e
+		p := &c.puts[i]
+		p.entry = newEntry(p.both, key, value)
+		c.count(p.entry, 1)
 		if c.memory > t.MaxMemory {
 			return t.tooLarge()
 		}
@@ -114,11 +117,10 @@ func (c *Change) records() []front.Record {
 	records, partition := make([]front.Record, 0, len(c.puts)+1), new(int32(0))
 	for _, p := range c.puts {
 		r := front.Record{Partition: partition}
-		if p.entry == "" {
+		if p.both == nil {
 			r.Key = []byte(p.key)
 		} else {
-			both := []byte(p.entry)
-			r.Key, r.Value = both[:len(p.key)], both[len(p.key):]
+			r.Key, r.Value = p.both[:p.keyLen], p.both[p.keyLen:]
 		}
 		records = append(records, r)
 	}

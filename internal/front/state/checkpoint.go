@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/cespare/xxhash/v2"
 )
@@ -18,7 +17,7 @@ const (
 	// acceptValue is an operator's checkpoint: the records before it and the group's offsets count as they are.
 	acceptValue = "accept"
 
-	// keyMemory is what entries takes for a key, on average.
+	// keyMemory is what entries takes for a key beyond its bytes, at the most.
 	keyMemory = 48
 	// heapGrowth is how far Go's collector lets the heap grow beyond what is in use, by default.
 	heapGrowth = 2
@@ -78,45 +77,18 @@ func (p *checkpoint) setOffset(partition int32, offset int64) {
 	p.Offsets[partition] = offset
 }
 
-// entry is a key followed by its value, in one allocation. The empty entry stands for a key without a value.
-type entry string
-
-func newEntry(key string, value []byte) entry {
-	if value == nil {
-		return ""
-	}
-
-	var both strings.Builder
-	both.Grow(len(key) + len(value))
-	both.WriteString(key)
-	both.Write(value)
-	return entry(both.String())
-}
-
-// value returns a copy.
-func (e entry) value(key string) []byte {
-	if e == "" {
-		return nil
-	}
-	return append([]byte{}, e[len(key):]...)
-}
-
 // totals are the digest of a state, and the memory that a process needs for it.
 type totals struct {
 	digest
 	memory int64
 }
 
-func (t *totals) replace(keyLen int, old, now entry) {
-	t.count(keyLen, old, -1)
-	t.count(keyLen, now, 1)
-}
-
-func (t *totals) count(keyLen int, e entry, sign int64) {
-	if e == "" {
+// count adds an entry with the sign 1, and subtracts it with -1.
+func (t *totals) count(e entry, sign int64) {
+	if e.both == nil {
 		return
 	}
 	t.Keys += sign
-	t.Sum += uint64(sign) * xxhash.Sum64String(string(e)) * uint64(2*keyLen+1)
-	t.memory += sign * heapGrowth * int64(len(e)+keyMemory)
+	t.Sum += uint64(sign) * xxhash.Sum64(e.both) * uint64(2*e.keyLen+1)
+	t.memory += sign * heapGrowth * int64(len(e.both)+keyMemory)
 }

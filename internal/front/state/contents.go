@@ -8,8 +8,14 @@ import (
 	"sekali/internal/front"
 )
 
-// queuedMax is how many changes have their slots fetched together.
-const queuedMax = 32
+// The queue of changes is applied when it has queuedMax of them, whose slots are fetched together, or queuedBytesMax.
+const queuedMax, queuedBytesMax = 32, 64 << 10
+
+// queuedChange is a record that the entries do not have yet.
+type queuedChange struct {
+	entry
+	deletes bool
+}
 
 // contents are what a Table has made of the records that it has read.
 type contents struct {
@@ -18,8 +24,9 @@ type contents struct {
 	start   int64 // of the log, when the reading began
 	next    int64
 
-	queued  []put
-	entries entries
+	queued      []queuedChange
+	queuedBytes []byte // holds their entries
+	entries     entries
 	totals
 
 	written  bool   // the topic has had a committed record
@@ -45,18 +52,18 @@ func (c *contents) apply(r *front.Lent) bool {
 		// An operator accepts the topic as it is. No checksum tells whether an older copy has missed a deletion.
 		c.outdated = c.outdated || c.accepted && c.verified
 	case len(r.Key) == 0: // no call can read or put that key
-	case r.Value == nil:
-		c.enqueue(put{key: string(r.Key)})
 	default:
-		e := entry(string(r.Key) + string(r.Value))
-		c.enqueue(put{string(e[:len(r.Key)]), e})
+		c.enqueue(r.Key, r.Value)
 	}
 	return true
 }
 
-func (c *contents) enqueue(p put) {
-	c.queued = append(c.queued, p)
-	if len(c.queued) == queuedMax {
+func (c *contents) enqueue(key, value []byte) {
+	start := len(c.queuedBytes)
+	c.queuedBytes = append(append(c.queuedBytes, key...), value...)
+	c.queued = append(c.queued, queuedChange{entry{c.queuedBytes[start:], len(key)}, value == nil})
+
+	if len(c.queued) == queuedMax || len(c.queuedBytes) >= queuedBytesMax {
 		c.settle()
 	}
 }
@@ -64,19 +71,22 @@ func (c *contents) enqueue(p put) {
 // settle applies the queued changes. In a large state each costs a cache miss, and together they wait only once.
 func (c *contents) settle() {
 	var hashes [queuedMax]uint32
-	for i, p := range c.queued {
-		hashes[i] = hashOf(p.key)
+	for i, q := range c.queued {
+		hashes[i] = hashOf(string(q.key()))
 	}
 	c.entries.touch(hashes[:len(c.queued)])
 
-	for _, p := range c.queued {
-		if p.entry == "" {
-			c.replace(len(p.key), c.entries.remove(p.key), "")
+	for _, q := range c.queued {
+		key := string(q.key())
+		c.count(c.entries.get(key), -1)
+		if q.deletes {
+			c.entries.remove(key)
 		} else {
-			c.replace(len(p.key), c.entries.put(len(p.key), p.entry), p.entry)
+			c.count(q.entry, 1)
+			c.entries.put(key, q.entry)
 		}
 	}
-	c.queued = slices.Delete(c.queued, 0, len(c.queued))
+	c.queued, c.queuedBytes = slices.Delete(c.queued, 0, len(c.queued)), c.queuedBytes[:0]
 }
 
 // doubt makes the next read begin at the newest checkpoint, and lets nothing verify until it has found one. After a

@@ -1,9 +1,12 @@
 package state
 
 import (
+	"iter"
 	"maps"
 	"math/rand/v2"
+	"reflect"
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -22,7 +25,7 @@ func keysWithCollisions() []string {
 
 func TestEntriesAgreeWithAMap(t *testing.T) {
 	many := keysWithCollisions()
-	for n := range 3 * chunkLen {
+	for n := range 3000 {
 		many = append(many, "key "+strconv.Itoa(n))
 	}
 
@@ -31,33 +34,67 @@ func TestEntriesAgreeWithAMap(t *testing.T) {
 	}
 }
 
-// playKeys puts and removes the keys at random.
+// playKeys puts and removes the keys at random, with values of many sizes. Halfway it takes a snapshot.
 func playKeys(t *testing.T, keys []string) {
-	es, want, random := newEntries(), map[string]entry{}, rand.New(rand.NewPCG(1, 2))
+	es, want, random := newEntries(), map[string][]byte{}, rand.New(rand.NewPCG(1, 2))
+	var snapshot iter.Seq2[string, []byte]
+	var wantSnapshot map[string][]byte
 
 	for step := range 20_000 {
 		key := keys[random.IntN(len(keys))]
-		wantOld := want[key]
+		if got := es.get(key).value(); !reflect.DeepEqual(got, want[key]) {
+			t.Fatalf("before step %d, key %q has %.50q, want %.50q", step, key, got, want[key])
+		}
 
-		var old entry
 		if random.IntN(3) == 0 {
-			old = es.remove(key)
+			es.remove(key)
 			delete(want, key)
 		} else {
-			want[key] = newEntry(key, []byte(strconv.Itoa(step)))
-			old = es.put(len(key), want[key])
+			sizes := []int{2, 2, 2, 10, 100, 5000}
+			want[key] = []byte(strings.Repeat(strconv.Itoa(step), random.IntN(sizes[random.IntN(len(sizes))])))
+			es.put(key, newEntry(nil, key, want[key]))
 		}
-		if old != wantOld || es.get(key) != want[key] {
-			t.Fatalf("step %d replaces %q with %q, want %q and %q", step, old, es.get(key), wantOld, want[key])
+
+		if step == 10_000 {
+			snapshot, wantSnapshot = es.all(), maps.Clone(want)
 		}
 	}
 
-	got, count := map[string]entry{}, 0
-	for key, value := range es.all() {
-		got[key] = newEntry(key, value)
+	checkAll(t, snapshot, wantSnapshot)
+	checkAll(t, es.all(), want)
+
+	for key := range want {
+		es.remove(key)
+	}
+	for class, list := range es.classes {
+		if len(list.chunks) > 0 {
+			t.Errorf("without a key, class %d keeps %d chunks", class, len(list.chunks))
+		}
+	}
+}
+
+func checkAll(t *testing.T, all iter.Seq2[string, []byte], want map[string][]byte) {
+	t.Helper()
+	count := 0
+	for key, value := range all {
+		if !reflect.DeepEqual(value, want[key]) {
+			t.Fatalf("key %q is listed with %.50q, want %.50q", key, value, want[key])
+		}
 		count++
 	}
-	if count != len(want) || !maps.Equal(got, want) {
-		t.Fatalf("there are %d entries: %.200q, want %.200q", count, got, want)
+	if distinct := len(maps.Collect(all)); count != len(want) || distinct != count {
+		t.Fatalf("%d entries are listed, with %d keys, want %d", count, distinct, len(want))
+	}
+}
+
+func TestEachClassHasOneSizeThatFitsClosely(t *testing.T) {
+	room, sizes := make([]byte, 1<<22), map[uint8]int{}
+	for n := 1; n <= len(room); n += 1 + n/300 {
+		class, size := classOf(entry{both: room[:n]})
+		need := cellHeader + n
+		if known, ok := sizes[class]; class == 0 || ok && known != size || size < need || size > need+max(7, need/8) {
+			t.Fatalf("%d bytes get class %d with %d bytes; it had %d", n, class, size, known)
+		}
+		sizes[class] = size
 	}
 }

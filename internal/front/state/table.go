@@ -65,7 +65,7 @@ func newTable(c Config) *Table {
 }
 
 // Get returns a copy of a key's value, or nil.
-func (t *Table) Get(key string) []byte { return t.entries.get(key).value(key) }
+func (t *Table) Get(key string) []byte { return t.entries.get(key).value() }
 
 // All returns the keys and values as they are now.
 func (t *Table) All() iter.Seq2[string, []byte] { return t.entries.all() }
