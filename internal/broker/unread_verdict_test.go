@@ -71,6 +71,28 @@ func TestTheOverviewNamesAStoppedGroupAndQueue(t *testing.T) {
 	})
 }
 
+func TestARestartGivesAStoppedGroupNoAllClear(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		r.commit("g", 0)
+		r.add(0, 0)
+		time.Sleep(5 * time.Minute)
+
+		r = r.restarted(t)
+		for range 40 {
+			r.page("").has("!"+allClear, `group "g"`)
+			time.Sleep(time.Second)
+		}
+		r.wantStalled("g", diagnosis.NoWorker)
+
+		// A group that catches up is fine as soon as it has moved.
+		r = r.restarted(t)
+		r.page("").has("!" + allClear)
+		r.commit("g", 1)
+		r.page("").has(allClear)
+	})
+}
+
 // A queue has no state in an added partition until a worker fetches from it.
 func TestAJobInAnAddedPartitionWaits(t *testing.T) {
 	inBubble(t, func(t *testing.T) {

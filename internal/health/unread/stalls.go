@@ -16,6 +16,10 @@ type standstill struct {
 	done  int64         // as in GroupBacklog
 	since time.Duration // monotonic
 
+	// unwatched is set if the record had waited long when the node first saw the group behind, as after a restart or
+	// a failover. It is then unknown whether the group stands or catches up.
+	unwatched bool
+
 	verdict atomic.Pointer[diagnosis.Diagnosis] // the latest
 }
 
@@ -79,7 +83,9 @@ func nextStall(known *standstill, parts []GroupBacklog, now time.Duration) *stan
 	case same != nil && (same.waited > 0 || oldest.waited == 0):
 		return known
 	}
-	return &standstill{in: oldest.in.key(), done: oldest.done, since: now}
+
+	unwatched := known == nil && oldest.waited >= diagnosis.StallAfter
+	return &standstill{in: oldest.in.key(), done: oldest.done, since: now, unwatched: unwatched}
 }
 
 func (m *standstills) get(id string) standing {

@@ -171,7 +171,12 @@ func (s suspect) renew(ctx context.Context, explain explainer) {
 
 // judge fills in the diagnoses and the concerns of one group. It does not wait.
 func (w *Watcher) judge(parts []GroupBacklog, asked bool) {
+	if len(parts) == 0 {
+		return
+	}
+	stall := w.standstills.get(parts[0].Group).stall
 	s, found := w.suspectIn(parts, asked)
+
 	for i := range parts {
 		b := &parts[i]
 		switch {
@@ -181,6 +186,10 @@ func (w *Watcher) judge(parts []GroupBacklog, asked bool) {
 			b.Diagnosis = s.latest()
 		default:
 			b.Diagnosis = nil
+		}
+
+		if b.Diagnosis == nil && stall.isAt(b) && stall.unwatched {
+			b.Diagnosis = &diagnosis.Diagnosis{Cause: diagnosis.Unknown, Stall: b.stallAt(b.first)}
 		}
 		b.Concern = b.concern()
 	}
