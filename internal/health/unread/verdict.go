@@ -188,16 +188,21 @@ func (w *Watcher) judge(parts []GroupBacklog, asked bool) {
 			b.Diagnosis = nil
 		}
 
-		if b.Diagnosis == nil && stall.isAt(b) && stall.unwatched {
+		if b.Diagnosis == nil && stall.isAt(b) && stall.unwatched && !b.isLate() {
 			b.Diagnosis = &diagnosis.Diagnosis{Cause: diagnosis.Unknown, Stall: b.stallAt(b.first)}
 		}
 		b.Concern = b.concern()
 	}
 }
 
+// isLate reports whether the age of the waiting record is a warning by itself.
+func (b *GroupBacklog) isLate() bool {
+	return b.waited > lateAge || b.used > lateUsed && b.waited >= lateUsedAge
+}
+
 func (b *GroupBacklog) concern() diagnosis.Concern {
 	concern := b.Diagnosis.Concern()
-	if b.waited > lateAge || b.used > lateUsed && b.waited >= lateUsedAge {
+	if b.isLate() {
 		concern = diagnosis.Warning
 	}
 
