@@ -273,6 +273,22 @@ func TestStateAfterItsGroupWasMoved(t *testing.T) {
 	}
 }
 
+func TestStateAfterAResetInAPartitionThatItHasNotRead(t *testing.T) {
+	b := openBank(t)
+	b.catchUp()
+	at := b.offsets()
+
+	added, err := b.admin.UpdatePartitions(b.ctx, 4, "in")
+	b.must(err, added.Error())
+	b.resetTo(append(at, 0)...)
+	b.refuses("`sekali group delete-offsets g --topic in:3 --execute`")
+
+	deleted, err := b.admin.DeleteOffsets(b.ctx, "g", kadm.TopicsSet{"in": {3: {}}})
+	b.must(err, deleted["in"][3])
+	b.pay(2, 3)
+	b.catchUp()
+}
+
 func TestStateOfARunningWorkerIsWatched(t *testing.T) {
 	t.Parallel()
 	for text, harm := range map[string]func(*bank){

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"sekali/internal/base/shell"
 	"sekali/internal/front"
 )
 
@@ -140,8 +141,25 @@ func (k *Keeper) Compare(ctx context.Context, settled map[int32]int64) (same boo
 	}
 	return false, t.distrust("holds the state at offset %d of partition %d of topic %q, but group %q is at %d: its "+
 		"offsets were changed, or the input was replaced. The state belongs to the offsets %v, in the order of the "+
-		"partitions; set them with sekali group reset-offsets. %s",
-		t.point.offset(n), n, k.input, k.group, settled[n], t.point.Offsets, t.howToAccept())
+		"partitions; set them with sekali group reset-offsets.%s %s",
+		t.point.offset(n), n, k.input, k.group, settled[n], t.point.Offsets, k.howToUnset(settled), t.howToAccept())
+}
+
+// howToUnset is the advice for partitions in which the group has an offset and the state has none. No reset mends that.
+func (k *Keeper) howToUnset(settled map[int32]int64) string {
+	var unread []string
+	for _, n := range slices.Sorted(maps.Keys(settled)) {
+		if settled[n] >= 0 && k.table.point.offset(n) < 0 {
+			unread = append(unread, fmt.Sprint(n))
+		}
+	}
+	if unread == nil {
+		return ""
+	}
+
+	partitions := shell.Flag("--topic", k.input+":"+strings.Join(unread, ","))
+	return fmt.Sprintf(" Where the state has no offset, remove the group's with `%s`.",
+		shell.Command("sekali group delete-offsets", k.group, partitions, "--execute"))
 }
 
 // endsWithTable reports whether the topic surely has no record that the table lacks.
