@@ -48,7 +48,7 @@ func (db *DB) ConfigureQueue(ctx context.Context, group string, settings map[str
 // QueueInfo is the state of a queue, in all its partitions together.
 type QueueInfo struct {
 	// Depth counts the offsets that are not done, including transaction markers that the queue has not reached. It is -1
-	// while a partition has no leader.
+	// while a partition has no leader, or if it would be 0 but the queue reads a topic that you may not describe.
 	Depth int64
 
 	// Oldest is the age of the oldest record that is not done. It is 0 if there is none, and negative if records

@@ -43,6 +43,7 @@ type describedGroup struct {
 	Diagnosis string `json:"diagnosis,omitempty"`
 	Worker    string `json:"worker,omitempty"` // one that runs without being a member
 	nextStep  string
+	withheld  bool // it reads a topic that the user may not describe
 
 	Dropped int64 `json:"dropped,omitempty"` // of a queue
 	Parked  int64 `json:"parked,omitempty"`
@@ -317,6 +318,9 @@ func (g *describedGroup) print(io streams) error {
 		lag = "at least " + lag
 	}
 	fmt.Fprintf(io.out, "%s  %s, %s, %d members, lag %s\n", cell(g.Group), g.Type, g.State, len(g.Members), lag)
+	if g.withheld {
+		fmt.Fprintln(io.out, "left out: the topics that you may not describe")
+	}
 	g.printUnread(io)
 	printHold(io, g.Group, g.hold)
 	if g.Assignor != "" {

@@ -117,6 +117,7 @@ func (g *describedGroup) queue(ctx context.Context, cl *kgo.Client) error {
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: g.Group}}}
 	fronttag.Mark(&req.UnknownTags)
 	fronttag.AskWhy(&req.UnknownTags)
+	fronttag.AskWithheld(&req.Groups[0].UnknownTags)
 	resp, err := req.RequestWith(ctx, failfast.Node(cl, d.Coordinator.NodeID)) // the client's own routing drops the tag
 	if err != nil {
 		return err
@@ -129,6 +130,7 @@ func (g *describedGroup) queue(ctx context.Context, cl *kgo.Client) error {
 
 		why := fronttag.QueueDiagnosisOf(&group.UnknownTags)
 		g.Cause, g.Diagnosis, g.nextStep = why.Cause, why.Text, why.Next
+		g.withheld, _ = fronttag.Withheld(&group.UnknownTags)
 		for i := range group.Topics {
 			g.addProgress(ctx, adm, &group.Topics[i])
 		}

@@ -60,7 +60,7 @@ func (f *unreadFigures) add(in consume.Partition, u toldPartition) {
 
 // lagIsPartial reports whether records may wait that the group's lag does not count.
 func (g *describedGroup) lagIsPartial() bool {
-	return slices.ContainsFunc(g.Offsets, func(o describedOffset) bool {
+	return g.withheld || slices.ContainsFunc(g.Offsets, func(o describedOffset) bool {
 		return o.Error != "" || o.Lag < 0 && (o.Unknown || o.Committed >= 0)
 	})
 }
@@ -97,12 +97,19 @@ func (o *describedOffset) correctLag(u toldPartition) {
 	}
 }
 
+// toldGroup is what the coordinator says of a group.
+type toldGroup struct {
+	partitions map[consume.Partition]toldPartition
+	fronttag.Diagnosis
+	withheld bool // ACLs have kept a topic out
+}
+
 // askUnread asks the coordinator what waits for a group, and perhaps why. Without a response it returns nothing.
-func askUnread(ctx context.Context, cl *kgo.Client, group string, why bool) (map[consume.Partition]toldPartition,
-	fronttag.Diagnosis) {
+func askUnread(ctx context.Context, cl *kgo.Client, group string, why bool) toldGroup {
 	asked := kmsg.NewOffsetFetchRequestGroup()
 	asked.Group = group
 	fronttag.Mark(&asked.UnknownTags)
+	fronttag.AskWithheld(&asked.UnknownTags)
 	if why {
 		fronttag.AskWhy(&asked.UnknownTags)
 	}
@@ -111,7 +118,7 @@ func askUnread(ctx context.Context, cl *kgo.Client, group string, why bool) (map
 
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil || len(resp.Groups) != 1 {
-		return nil, fronttag.Diagnosis{}
+		return toldGroup{}
 	}
 
 	found := map[consume.Partition]toldPartition{}
@@ -123,7 +130,9 @@ func askUnread(ctx context.Context, cl *kgo.Client, group string, why bool) (map
 			}
 		}
 	}
-	return found, fronttag.DiagnosisOf(&resp.Groups[0].UnknownTags)
+
+	withheld, _ := fronttag.Withheld(&resp.Groups[0].UnknownTags)
+	return toldGroup{found, fronttag.DiagnosisOf(&resp.Groups[0].UnknownTags), withheld}
 }
 
 // addUnread adds the ages and the losses, and with why the diagnosis.
@@ -132,16 +141,17 @@ func (g *describedGroup) addUnread(ctx context.Context, cl *kgo.Client, why bool
 		return
 	}
 
-	found, d := askUnread(ctx, cl, g.Group, why)
-	g.Cause, g.Diagnosis, g.nextStep, g.Worker = d.Cause, d.Text, d.Next, d.Worker
-	g.addPartitions(ctx, cl, found)
+	told := askUnread(ctx, cl, g.Group, why)
+	g.Cause, g.Diagnosis, g.nextStep, g.Worker = told.Cause, told.Text, told.Next, told.Worker
+	g.withheld, g.Unknown = told.withheld, told.withheld
+	g.addPartitions(ctx, cl, told.partitions)
 
 	g.Lag = 0
 	for i := range g.Offsets {
 		o := &g.Offsets[i]
 		in := consume.Partition{Topic: o.Topic, Number: o.Partition}
 
-		if u, told := found[in]; told {
+		if u, ok := told.partitions[in]; ok {
 			o.add(in, u)
 			g.add(in, u)
 			o.correctLag(u)
@@ -183,7 +193,7 @@ func runningWorkers(ctx context.Context, cl *kgo.Client, listed kadm.ListedGroup
 		if l := listed[group]; l.State != "Empty" || l.GroupType == share.Type {
 			continue
 		}
-		if _, d := askUnread(ctx, cl, group, false); d.Worker != "" {
+		if d := askUnread(ctx, cl, group, false); d.Worker != "" {
 			lines = append(lines, fmt.Sprintf("group %s has a running worker (%s); without the group, its next start "+
 				"can repeat every record", cell(group), printable(d.Worker)))
 		}
@@ -222,9 +232,9 @@ func (g *describedGroup) printUnread(io streams) {
 	}
 	g.printDiagnosis(io)
 
-	if g.Lost == nil {
+	if g.Lost == nil && g.mayHaveLost {
 		fmt.Fprintln(io.out, "lost: unknown; records were deleted, and the group has never committed")
-	} else if *g.Lost > 0 {
+	} else if g.Lost != nil && *g.Lost > 0 {
 		fmt.Fprintf(io.out, "lost: %d offsets were deleted before the group had read them\n", *g.Lost)
 		fmt.Fprintf(io.out, "lost in: %s\n", strings.Join(g.lostIn, " "))
 	}

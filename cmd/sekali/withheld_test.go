@@ -74,6 +74,30 @@ func (x twoUsers) client(user string, opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
+func TestAWithheldTopicGivesNoAllClear(t *testing.T) {
+	x := withTwoUsers(t)
+	x.expect("root", exitOK, "created", "topic create secret -p 1")
+	x.expect("root", exitOK, "q", "queue create q --topic secret")
+	x.expect("root", exitOK, "secret", "group reset-offsets g --topic secret --to-earliest --execute")
+	ok(t, x.client("root").ProduceSync(t.Context(), &kgo.Record{Topic: "secret"}).FirstErr())
+	x.grant("--operation describe --group g --group q")
+
+	for line, says := range map[string]string{
+		"group describe g":        "lag unknown\nleft out: the topics that you may not describe\n",
+		"group describe g --json": `"lag": -1`,
+		"group describe q":        "lag unknown",
+		"queue describe q":        "depth         -\n",
+	} {
+		if said := x.expect("alice", exitOK, says, line); strings.Contains(said, "secret") {
+			t.Errorf("%s names the topic: %s", line, said)
+		}
+	}
+
+	x.grant("--operation describe --topic secret")
+	x.expect("alice", exitOK, "lag 1\noldest unread record", "group describe g")
+	x.expect("alice", exitOK, "depth         1\n", "queue describe q")
+}
+
 func TestAWithheldTransactionDoesNotHang(t *testing.T) {
 	x := withTwoUsers(t)
 	x.grant("--operation alter --cluster")

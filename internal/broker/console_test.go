@@ -264,7 +264,7 @@ func TestConsoleFollowsACLs(t *testing.T) {
 		"records?topic=t"} {
 		alice(target).has("status 403")
 	}
-	alice("").has("status 200", "0 in 0 topics", "no reader is held back", "!Disk", "!Duplicates")
+	alice("").has("status 200", "0 in 0 topics", "none in your topics", "!Disk", "!Duplicates")
 	alice("topics").has("No topics yet")
 	alice("groups").has("No groups yet")
 	alice("transactions").has("No reader is held back")
@@ -287,7 +287,8 @@ func TestConsoleFollowsACLs(t *testing.T) {
 	alice("groups").has("ledger Empty classic needs Describe on the group", "!generation")
 	s.allow("alice", auth.Describe, auth.Group, "ledger")
 	s.allow("alice", auth.Describe, auth.TransactionalID, "pay-txn")
-	alice("group?id=ledger").has("in 1 topic", "!other-topic", "generation")
+	alice("group?id=ledger").has("in 1 topic", "!other-topic", "generation", "Lag ≥")
+	alice("").has("This covers the topics and groups that you may describe.", "!no group is stuck")
 	alice("producers").has("pay-txn")
 	alice("transactions").has("--execute -- pay-txn", "Groups that wait ledger")
 }

@@ -49,6 +49,7 @@ func (c Caller) QueueProgress(ctx context.Context, queue string,
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Version: 1,
 		Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: queue}}}
 	fronttag.Mark(&req.UnknownTags)
+	fronttag.AskWithheld(&req.Groups[0].UnknownTags)
 	if diagnose {
 		fronttag.AskWhy(&req.UnknownTags)
 	}

@@ -155,10 +155,12 @@ func OffsetFetch(g *Request) kmsg.Response {
 		for i := range resp.Groups {
 			out := &resp.Groups[i]
 			if all[i] {
-				out.Topics, _ = split(out.Topics, func(t *kmsg.OffsetFetchResponseGroupTopic) bool {
+				shown, withheld := split(out.Topics, func(t *kmsg.OffsetFetchResponseGroupTopic) bool {
 					name, known := g.nameOf(ids, t.Topic, t.TopicID)
 					return known && g.quietly(auth.Describe, auth.Topic, name)
 				})
+				out.Topics = shown
+				fronttag.AnswerWithheld(&req.Groups[i].UnknownTags, &out.UnknownTags, len(withheld) > 0)
 			}
 			for _, t := range hidden[i] {
 				h := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID}

@@ -98,9 +98,11 @@ func DescribeShareGroupOffsets(g *Request) kmsg.Response {
 		// The handler responds to the groups that hold has left in the request in their order, so the indexes match.
 		for i, a := range req.Groups {
 			if a.Topics == nil {
-				groups[i].Topics, _ = split(groups[i].Topics, func(t *kmsg.DescribeShareGroupOffsetsResponseGroupTopic) bool {
+				shown, withheld := split(groups[i].Topics, func(t *kmsg.DescribeShareGroupOffsetsResponseGroupTopic) bool {
 					return g.quietly(auth.Describe, auth.Topic, t.Topic)
 				})
+				groups[i].Topics = shown
+				fronttag.AnswerWithheld(&a.UnknownTags, &groups[i].UnknownTags, len(withheld) > 0)
 			}
 
 			fronttag.FilterHeldNames(&groups[i].UnknownTags, func(topic string) bool {

@@ -5,7 +5,8 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // withheldTag lets a client tell what does not exist from what it may not describe.
 const withheldTag = 1090
 
-// AskWithheld asks, in a ListGroups or a ListTransactions request, whether ACLs have kept anything off the list.
+// AskWithheld asks, in a ListGroups or a ListTransactions request, whether ACLs have kept anything off the list. In a
+// group of an OffsetFetch or a DescribeShareGroupOffsets request for all topics, it asks that about the group's topics.
 func AskWithheld(request *kmsg.Tags) { request.Set(withheldTag, nil) }
 
 // AnswerWithheld sets the tag in the response, if the request has asked.

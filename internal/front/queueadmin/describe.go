@@ -15,7 +15,7 @@ import (
 
 // Figures count the records of a queue or of one of its partitions. docs/queue-reference.md defines them.
 type Figures struct {
-	Depth    int64 `json:"depth"` // -1: a leader has not responded
+	Depth    int64 `json:"depth"` // -1: a leader has not responded, or ACLs hide a topic
 	Locked   int64 `json:"locked"`
 	Claimed  int64 `json:"claimed"`
 	Delayed  int64 `json:"delayed"`
@@ -130,6 +130,11 @@ func Describe(ctx context.Context, c front.Caller, queue string, nowMs int64) (*
 			q.add(f)
 			q.Partitions = append(q.Partitions, Partition{t.Topic, p.Partition, p.StartOffset, f})
 		}
+	}
+
+	if withheld, _ := fronttag.Withheld(&progress.UnknownTags); withheld {
+		q.Depth, q.OldestMs = cmp.Or(q.Depth, -1), cmp.Or(q.OldestMs, -1)
+		q.Problems = append(q.Problems, "it reads a topic that you may not describe, which these figures leave out")
 	}
 
 	q.Settings, err = c.GroupSettings(ctx, queue)

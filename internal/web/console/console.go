@@ -198,6 +198,7 @@ type page struct {
 	Live        bool // the script refreshes it
 	Missing     []missingNode
 	Loading     bool
+	Withheld    bool
 	Notices     []noticeCard
 	Recently    string // the time that the figures of producers cover
 	Data        any
@@ -206,7 +207,8 @@ type page struct {
 func (v *visit) frame(title, menu string, data any) *page {
 	return &page{
 		Title: title, Menu: menu, ClusterID: v.cfg.ClusterID, Node: v.cfg.Node, User: v.who.Name, Private: v.private,
-		Missing: v.missingNodes(), Loading: v.loading, Notices: v.notices, Recently: v.recently, Data: data,
+		Missing: v.missingNodes(), Loading: v.loading, Withheld: v.withheld,
+		Notices: v.notices, Recently: v.recently, Data: data,
 	}
 }
 

@@ -103,15 +103,16 @@ func groupsIn(reports []*Report) []Group {
 	return slices.CompactFunc(all, func(a, b Group) bool { return a.ID == b.ID })
 }
 
-// newGroupRow sums the lag of a group over the topics that count.
-func newGroupRow(g Group, logs map[TP]*Log, counts func(topic string) bool) groupRow {
+// newGroupRow sums the lag of a group over the topics that the viewer sees.
+func newGroupRow(g Group, logs map[TP]*Log, sees func(topic string) bool) groupRow {
 	r, topics := groupRow{Group: g}, map[string]bool{}
 	if g.unjudged {
 		r.Concern = diagnosis.Noted
 	}
 
 	for _, c := range g.Offsets {
-		if !counts(c.TP.Topic) {
+		if !sees(c.TP.Topic) {
+			r.Partial, r.Unread.Unknown = true, true
 			continue
 		}
 
@@ -132,7 +133,7 @@ func newGroupRow(g Group, logs map[TP]*Log, counts func(topic string) bool) grou
 		}
 	}
 
-	if d := g.Diagnosis; d != nil && counts(d.Topic) {
+	if d := g.Diagnosis; d != nil && sees(d.Topic) {
 		r.Cause = d.Title()
 	}
 	r.Topics = len(topics)

@@ -163,8 +163,9 @@ func (v *visit) topic() (any, *failure) {
 		Row: t, List: paged(v, "page", rows), Sizes: v.seesCluster(), Readable: v.may(auth.Read, auth.Topic, t.Name),
 	}
 	for _, g := range groupsIn(reports) {
-		if r := newGroupRow(g, logs, func(topic string) bool { return topic == t.Name }); r.Topics > 0 && v.seesGroup(g.ID) {
-			p.Readers = append(p.Readers, r)
+		g.Offsets = slices.DeleteFunc(slices.Clone(g.Offsets), func(c Committed) bool { return c.TP.Topic != t.Name })
+		if len(g.Offsets) > 0 && v.seesGroup(g.ID) {
+			p.Readers = append(p.Readers, newGroupRow(g, logs, func(topic string) bool { return topic == t.Name }))
 		}
 	}
 	sortByLag(p.Readers)

@@ -36,6 +36,7 @@ type visit struct {
 	recently string          // the time that the figures of producers cover
 	missing  map[int32]error // nodes that sent no report; they are not asked again
 	loading  bool            // a coordinator could not list all that it has
+	withheld bool            // the page leaves out a topic or a group that the viewer may not describe
 }
 
 func (v *visit) may(op auth.Operation, kind auth.ResourceType, name string) bool {
@@ -47,8 +48,14 @@ func (v *visit) may(op auth.Operation, kind auth.ResourceType, name string) bool
 }
 
 func (v *visit) seesCluster() bool          { return v.may(auth.Describe, auth.Cluster, auth.ClusterName) }
-func (v *visit) seesTopic(name string) bool { return v.may(auth.Describe, auth.Topic, name) }
-func (v *visit) seesGroup(id string) bool   { return v.may(auth.Describe, auth.Group, id) }
+func (v *visit) seesTopic(name string) bool { return v.sees(auth.Topic, name) }
+func (v *visit) seesGroup(id string) bool   { return v.sees(auth.Group, id) }
+
+func (v *visit) sees(kind auth.ResourceType, name string) bool {
+	may := v.may(auth.Describe, kind, name)
+	v.withheld = v.withheld || !may
+	return may
+}
 
 // topicFilter is seesTopic for many partitions of few topics.
 func (v *visit) topicFilter() func(string) bool {
