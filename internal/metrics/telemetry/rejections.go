@@ -40,7 +40,7 @@ type Rejection struct {
 
 	// These begin anew after a pause of one Window.
 	Records int64 // of Produce
-	Steps   int   // in how many it has come; Note sets it
+	Steps   int   // in how many it has come; Note counts on from those of one request
 }
 
 // rejection is one that a row keeps.
@@ -115,7 +115,7 @@ func (t *Table) Note(r Rejection) {
 
 	now := t.clk.Mono()
 	of := t.touch(key, r.Client, now)
-	r.Client, r.Steps = of.client, 1
+	r.Client, r.Steps = of.client, max(r.Steps, 1)
 
 	slot := of.slotFor(&r, now)
 	if slot == nil {
@@ -123,7 +123,7 @@ func (t *Table) Note(r Rejection) {
 	}
 	if slot.repeats(&r) && now-slot.last < Window+slot.Wait {
 		r.Records += slot.Records
-		r.Steps = slot.Steps + int(min(stepOf(now)-stepOf(slot.last), 1))
+		r.Steps = max(r.Steps, slot.Steps+int(min(stepOf(now)-stepOf(slot.last), 1)))
 	}
 	*slot = rejection{r, now}
 }

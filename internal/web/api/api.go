@@ -189,7 +189,8 @@ type call struct {
 	body   []byte // of POST and PUT; reused after the call
 	memory lease  // of API.writing
 
-	worksFor string // the group or queue whose records the request takes or finishes, if any
+	worksFor    string // the group or queue whose records the request takes or finishes, if any
+	failedTopic string // the one that its error is about, if that is known
 }
 
 func (a *API) serve(methods map[string]operation, w http.ResponseWriter, r *http.Request) (err error) {
@@ -260,7 +261,12 @@ func (c *call) execute(op operation) error {
 	c.ctx, cancel = context.WithTimeout(c.ctx, c.Timeout)
 	defer cancel()
 
-	return op.run(c)
+	began := c.Clock.Mono()
+	err := op.run(c)
+	if err != nil && c.worksFor != "" {
+		c.noteFailure(problemOf(err), c.Clock.Mono()-began)
+	}
+	return err
 }
 
 func parseQuery(raw string, known []string) (url.Values, error) {

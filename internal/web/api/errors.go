@@ -60,6 +60,7 @@ func problemOf(err error) *problem.Problem {
 	}
 
 	p := newProblem(e.Kind, "%s", strings.TrimPrefix(e.Error(), "sekali: "))
+	p.Cause = e
 	switch {
 	case errors.Is(e.Kind, front.ErrMoved):
 		p = p.With("actual", e.Actual)

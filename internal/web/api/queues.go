@@ -73,6 +73,7 @@ func (c *call) take() error {
 
 	taken, err := c.as.Take(ctx, group, topic, o)
 	if err != nil {
+		c.failedTopic = topic
 		return err
 	}
 

@@ -1,7 +1,9 @@
 package api
 
 import (
+	"errors"
 	"net/http"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,11 +17,12 @@ import (
 // A worker's HTTP request can fail before it causes any Kafka request, and those that it causes name no group. So this
 // file tells the diagnosis of its errors, under the codes that a Kafka client would get.
 
-// writeCodes has the errors of a write that a repeat does not cure.
-var writeCodes = map[int]*kerr.Error{
+// statusCodes has the errors that a request can meet without a code from a broker.
+var statusCodes = map[int]*kerr.Error{
 	http.StatusNotFound:              kerr.UnknownTopicOrPartition,
 	http.StatusRequestEntityTooLarge: kerr.MessageTooLarge,
 	http.StatusUnprocessableEntity:   kerr.InvalidRecord,
+	http.StatusInsufficientStorage:   kerr.KafkaStorageError,
 }
 
 // noteUnreadBody notes a body that is too large, whoever has sent it: only the body would name a group or a queue.
@@ -29,12 +32,24 @@ func (c *call) noteUnreadBody(p *problem.Problem) {
 	}
 }
 
-// noteWriteError returns p.
-func (c *call) noteWriteError(topic string, p *problem.Problem) *problem.Problem {
-	if code := writeCodes[p.Status]; code != nil && c.worksFor != "" {
-		c.noteRejection(telemetry.Rejection{Request: kmsg.Produce, Code: code.Code, Topic: topic, Detail: p.Detail})
+// noteFailure notes what a worker's request has ended in, if the node or the records are the cause. The node has
+// retried for as long as the request took.
+func (c *call) noteFailure(p *problem.Problem, took time.Duration) {
+	code := statusCodes[p.Status]
+	if e, ok := errors.AsType[*front.Error](p.Cause); ok && code == nil && p.Status >= http.StatusInternalServerError {
+		code = e.Code
 	}
-	return p
+	if code == nil {
+		return
+	}
+
+	r := telemetry.Rejection{
+		Request: kmsg.Produce, Code: code.Code, Topic: c.failedTopic, Detail: p.Detail, Steps: int(took / telemetry.Step),
+	}
+	if c.r.PathValue("group") != "" { // a take, which has mostly waited for records
+		r.Request, r.Steps = kmsg.ShareFetch, 0
+	}
+	c.noteRejection(r)
 }
 
 // noteDenial returns p.

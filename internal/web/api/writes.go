@@ -116,7 +116,8 @@ func (c *call) writes() error {
 
 	for i, w := range set.writes {
 		if err := c.checkValues(w); err != nil {
-			return c.noteWriteError(w.topic, problemOf(err)).With("write", i)
+			c.failedTopic = w.topic
+			return problemOf(err).With("write", i)
 		}
 	}
 
@@ -229,11 +230,10 @@ func (c *call) appendAll(tx *front.Tx, writes []write) ([]byte, error) {
 	}
 	stored, failed, err := tx.AppendAll(c.ctx, all, true)
 	if err != nil {
-		p := problemOf(err)
 		if failed >= 0 && failed < len(writes) {
-			p = c.noteWriteError(writes[failed].topic, p)
+			c.failedTopic = writes[failed].topic
 		}
-		return nil, p.With("write", failed)
+		return nil, problemOf(err).With("write", failed)
 	}
 
 	for i, results := range stored {

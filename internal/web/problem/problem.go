@@ -22,6 +22,7 @@ type Problem struct {
 	Extra  map[string]any // further members
 
 	RetryAfter time.Duration // with Retry, if it is longer than a second
+	Cause      error         // if any; it is not sent
 }
 
 // New returns a problem whose detail is formatted as by fmt.Sprintf.
