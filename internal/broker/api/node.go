@@ -52,6 +52,12 @@ type Node struct {
 // AskNode sends a request that is safe to repeat to a node of the cluster, with the rights of this node.
 type AskNode func(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error)
 
+// ClientOf names the sender of a request. Its id may lie in the request's buffer.
+func ClientOf(r *Request) telemetry.Client {
+	who := r.Caller.Who()
+	return telemetry.Client{Principal: who.Name, ID: r.Header.ClientID, Host: who.Host}
+}
+
 // WatchedClient names a caller for package tailwatch.
 func WatchedClient(c Caller, clientID string) tailwatch.Client {
 	who := c.Who()

@@ -47,7 +47,7 @@ func (s *Handlers) ConsumerGroupHeartbeat(r *api.Request) kmsg.Response {
 		}
 	}
 	if req.MemberEpoch == 0 {
-		s.unread.Joins(req.Group, clientOf(r), req.SubscribedTopicNames)
+		s.unread.Joins(req.Group, api.ClientOf(r), req.SubscribedTopicNames)
 	}
 	answer := r.Later()
 	respond := func(out group.ConsumerOut, code *kerr.Error) {

@@ -13,6 +13,7 @@ import (
 	"sekali/internal/engine"
 	"sekali/internal/health/notice"
 	"sekali/internal/health/unread"
+	"sekali/internal/metrics/telemetry"
 	"sekali/internal/node/norecords"
 	"sekali/internal/share/hold"
 	"sekali/internal/storage/store"
@@ -28,6 +29,7 @@ type Handlers struct {
 	clk        clock.Clock
 	complaints *api.Complaints
 	notices    *notice.Board
+	clients    *telemetry.Table
 	askNode    api.AskNode
 	unread     *unread.Watcher
 	noRecords  *norecords.Table
@@ -42,6 +44,6 @@ func New(n *api.Node) *Handlers {
 		store: n.Store, engine: n.Engine, topology: n.Topology, authorizer: n.Authorizer, log: n.Config.Log,
 		clk: n.Config.Clock, complaints: n.Complaints, clustered: n.Config.Cluster != nil, unread: n.Unread,
 		heldLists: n.HeldLists, notices: n.Notices, askNode: n.AskNode, noRecords: n.Core.NoRecords(),
-		stopped: n.Stopped,
+		stopped: n.Stopped, clients: n.Clients,
 	}
 }

@@ -27,7 +27,7 @@ func (s *Handlers) JoinGroup(r *api.Request) kmsg.Response {
 		in.Protocols = append(in.Protocols, group.Protocol{Name: p.Name, Metadata: p.Metadata})
 	}
 	if req.MemberID == "" {
-		s.unread.Joins(req.Group, clientOf(r), subscriptionOf(req))
+		s.unread.Joins(req.Group, api.ClientOf(r), subscriptionOf(req))
 	}
 	answer := r.Later()
 	s.engine.Groups().Join(in, func(out group.JoinOut, code *kerr.Error) {

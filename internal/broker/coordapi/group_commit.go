@@ -53,7 +53,7 @@ func (s *Handlers) OffsetCommit(r *api.Request) kmsg.Response {
 	outside := req.Generation < 0 && !c.in.Mirrored
 	if outside && !r.Caller.InProcess() { // callers of HTTP commit their ordinary progress this way
 		c.in.Sender = r.Caller.Remote()
-		c.in.FromTool = clientOf(r).IsTool()
+		c.in.FromTool = api.ClientOf(r).IsTool()
 	}
 	if req.Version >= 7 {
 		c.in.Instance = api.OrEmpty(req.InstanceID)
@@ -145,7 +145,7 @@ func (s *Handlers) TxnOffsetCommit(r *api.Request) kmsg.Response {
 			s.noteUnfenced(r, &c.in, req.TransactionalID)
 		}
 		if slices.Contains(c.codes, 0) && !api.IsClaim(req) {
-			s.unread.Staged(&c.in, req.TransactionalID, clientOf(r))
+			s.unread.Staged(&c.in, req.TransactionalID, api.ClientOf(r))
 		}
 	}
 	return txnCommitAnswer(req, c.codes)

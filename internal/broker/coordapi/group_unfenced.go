@@ -40,7 +40,7 @@ func (s *Handlers) noteUnfenced(r *api.Request, in *group.CommitIn, txnID string
 
 		if lack := lackOfIDs(t, in.PID); lack != "" {
 			s.notices.Post(notice.Notice{
-				Kind: notice.NoGeneration, Subject: notice.Subject{Client: clientOf(r), Group: in.Group, Topic: name},
+				Kind: notice.NoGeneration, Subject: notice.Subject{Client: api.ClientOf(r), Group: in.Group, Topic: name},
 				Detail: fmt.Sprintf("the group has %d members, and %s", info.Size, lack),
 			})
 			return

@@ -82,7 +82,20 @@ func (s *Handlers) diagnose(r *api.Request, g *group.Summary, parts []unread.Gro
 // or do not wait for transactions.
 func (s *Handlers) noteAsker(r *api.Request, req *kmsg.OffsetFetchRequest, g *kmsg.OffsetFetchRequestGroup) {
 	if req.Version >= api.CommitByID && req.RequireStable && g.Topics != nil && g.MemberEpoch < 0 {
-		s.unread.Asks(g.Group, clientOf(r))
+		s.unread.Asks(g.Group, api.ClientOf(r))
+	}
+}
+
+// noteSeeker tells the diagnosis of a client that looks for one group. That is the only request in which librdkafka
+// names its group while it cannot see its topic. The node's own client looks on behalf of all its callers.
+func (s *Handlers) noteSeeker(r *api.Request, req *kmsg.FindCoordinatorRequest) {
+	id := req.CoordinatorKey
+	if len(req.CoordinatorKeys) == 1 {
+		id = req.CoordinatorKeys[0]
+	}
+
+	if c := api.ClientOf(r); id != "" && req.CoordinatorType == api.CoordinatorGroup && !c.IsTool() && !r.Caller.Front() {
+		s.clients.Seeks(c, id)
 	}
 }
 

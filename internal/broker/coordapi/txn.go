@@ -189,7 +189,7 @@ func (s *Handlers) EndTxn(r *api.Request) kmsg.Response {
 	code = s.tellTimeout(r, coord.Part{TxnID: in.TxnID, PID: in.PID, Epoch: in.Epoch}, code)
 	if resp.ErrorCode = txnCode(req.Key(), req.Version, code); code == nil {
 		resp.ProducerID, resp.ProducerEpoch = out.PID, out.Epoch
-		s.notices.NoteOwner(in.TxnID, clientOf(r)) // it may have started under another coordinator
+		s.notices.NoteOwner(in.TxnID, api.ClientOf(r)) // it may have started under another coordinator
 	}
 	return resp
 }
@@ -205,6 +205,7 @@ func (s *Handlers) FindCoordinator(r *api.Request) kmsg.Response {
 		found.ErrorCode, found.ErrorMessage = kerr.InvalidRequest.Code, s.rejectCoordinatorType(r, req.CoordinatorType)
 	} else {
 		find = s.topology.Coordinators(r.Caller, req.Version >= 1 && req.CoordinatorType == api.CoordinatorTxn)
+		s.noteSeeker(r, req)
 	}
 	if req.Version < 4 {
 		found = find(req.CoordinatorKey)

@@ -16,11 +16,6 @@ import (
 	"sekali/internal/metrics/telemetry"
 )
 
-func clientOf(r *api.Request) telemetry.Client {
-	who := r.Caller.Who()
-	return telemetry.Client{Principal: who.Name, ID: r.Header.ClientID, Host: who.Host}
-}
-
 // orderedBy names the operator's tool that has sent a request.
 func orderedBy(r *api.Request) string {
 	return fmt.Sprintf("ordered by the client %s at %s", api.Clip(r.Header.ClientID), r.Caller.Who().Host)
@@ -60,10 +55,10 @@ func (s *Handlers) initTxn(r *api.Request, in coord.InitIn) (coord.InitOut, *ker
 	out, code := api.Await(func(done func(coord.InitOut, *kerr.Error)) { s.engine.Txns().Init(in, done) })
 	switch {
 	case code == nil:
-		s.notices.NoteOwner(in.TxnID, clientOf(r))
+		s.notices.NoteOwner(in.TxnID, api.ClientOf(r))
 		if takesOver {
 			afterAbort := before.State == coord.PrepareAbort || before.State == coord.CompleteAbort
-			s.notices.NoteTakeover(in.TxnID, clientOf(r), afterAbort)
+			s.notices.NoteTakeover(in.TxnID, api.ClientOf(r), afterAbort)
 		}
 	case byTool && before.State == coord.Ongoing && errors.Is(code, kerr.ConcurrentTransactions): // the abort has begun
 		s.notices.PostAbort(notice.Terminated, before, orderedBy(r))

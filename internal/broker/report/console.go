@@ -68,6 +68,9 @@ func (s *Reporter) consoleReport(q *console.Query) *console.Report {
 	} else if q.Producers {
 		r.Producers = s.clients.Summaries()
 	}
+	if len(q.Claims) > 0 {
+		r.Claims = append(s.unread.Claims(q.Claims), s.clients.Claims(q.Claims)...)
+	}
 	if q.Notices {
 		r.Notices = s.notices.List()
 	}

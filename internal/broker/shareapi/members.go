@@ -20,6 +20,10 @@ func (s *Handlers) ShareGroupHeartbeat(r *api.Request) kmsg.Response {
 		return resp
 	}
 
+	if req.MemberEpoch == 0 {
+		s.node.Unread.JoinsQueue(req.GroupID, api.ClientOf(r))
+	}
+
 	in := queues.HeartbeatIn{Group: req.GroupID, Member: req.MemberID, Epoch: req.MemberEpoch, Rack: req.RackID,
 		ClientID: r.Header.ClientID, Host: api.MemberHost(r.Caller), Topics: req.SubscribedTopicNames}
 	respond := r.Later()

@@ -104,6 +104,7 @@ type Transactions struct {
 	Blockers   map[Partition]int64 // the producer of the first open transaction
 	Notices    []notice.Notice
 	Rejections []telemetry.Rejection
+	Claims     map[telemetry.Mark][]telemetry.Claim // to its Marks
 }
 
 // Facts is what is known of a group that stands still.
@@ -245,10 +246,10 @@ func (f *Facts) noticed(kind notice.Kind) (latest *notice.Notice, count int64) {
 		return nil, 0
 	}
 
-	all := f.Transactions().Notices
+	all, own := f.Transactions().Notices, f.family()
 	for i := range all {
 		n := &all[i]
-		if n.Kind != kind || !f.isRecent(n.Age) || !f.concerns(n) {
+		if n.Kind != kind || !f.isRecent(n.Age) || !own.concerns(n) {
 			continue
 		}
 
@@ -258,18 +259,6 @@ func (f *Facts) noticed(kind notice.Kind) (latest *notice.Notice, count int64) {
 		}
 	}
 	return latest, count
-}
-
-// concerns reports whether a notice is about a producer of the group. A worker that has never come as far as to send
-// its offsets is known only by its client id and host.
-func (f *Facts) concerns(n *notice.Notice) bool {
-	if len(f.TxnIDs) > 0 {
-		return slices.Contains(f.TxnIDs, n.TxnID)
-	}
-
-	client := Client{n.Client.ID, n.Client.Host}
-	started := slices.ContainsFunc(f.Starts, func(s Sighting) bool { return s.Client == client })
-	return started || slices.Contains(f.Members, client)
 }
 
 // Rights reports whether somebody may do something.

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/access/auth"
 	"sekali/internal/health/notice"
 	"sekali/internal/metrics/telemetry"
 )
@@ -70,5 +71,76 @@ func TestTheWaitOfATakeoverIsNotNamed(t *testing.T) {
 
 	if d := Of(f); d.Cause != Restarts || strings.Contains(d.Text(), "CONCURRENT_TRANSACTIONS") {
 		t.Errorf("%s: %s", d.Cause, d.Text())
+	}
+}
+
+func TestASeparateClientIDIsNeverMoreThanAGuess(t *testing.T) {
+	neighbour := telemetry.Client{Principal: "User:ana", ID: "reports", Host: ana.Host}
+	f := rejected(telemetry.Rejection{Client: neighbour, Quota: "q", Wait: time.Hour})
+	if d := Of(f); d.Cause != NoProgress || !d.OfAnother {
+		t.Errorf("alone: %s: %s", d.Cause, d.Text())
+	}
+
+	own := telemetry.Rejection{Client: anaLoggedIn, Code: kerr.MessageTooLarge.Code, Age: time.Minute}
+	f.Transactions().Rejections = append(f.Transactions().Rejections, own)
+	if d := Of(f); d.Cause != Rejected || d.Rejection.Code != own.Code {
+		t.Errorf("beside the worker's own: %s: %s", d.Cause, d.Text())
+	}
+}
+
+func TestWhatNamesTheGroupWinsOverALaterResemblance(t *testing.T) {
+	producer := telemetry.Client{Principal: "User:ana", ID: "producer-1", Host: ana.Host}
+	f := rejected(telemetry.Rejection{Client: producer, Code: kerr.InvalidRecord.Code})
+
+	own := missingTopic
+	own.Group, own.Age = f.Group, 10*time.Second
+	f.Transactions().Rejections = append(f.Transactions().Rejections, own)
+	if d := Of(f); d.Rejection.Code != own.Code {
+		t.Error(d.Text())
+	}
+}
+
+func TestAGroupsNameIsAWholeWordOfItsTransactionalID(t *testing.T) {
+	client := telemetry.Client{Principal: auth.Anonymous, ID: "rdkafka", Host: ana.Host}
+	f := rejected(telemetry.Rejection{Client: client, Code: kerr.InvalidRecord.Code, TxnID: "billings-1"})
+	f.Clients = []telemetry.Client{client}
+	if d := Of(f); d.Cause != NoProgress {
+		t.Errorf("%s: %s", d.Cause, d.Text())
+	}
+}
+
+func TestAWaitIsOverOnceTheGroupHasMovedOn(t *testing.T) {
+	f := rejected(telemetry.Rejection{Client: anaLoggedIn, Quota: "q", Age: 4 * time.Minute, Wait: time.Hour})
+	f.CommitAgo = 90 * time.Second
+	if d := Of(f); d.Rejection != nil {
+		t.Error(d.Text())
+	}
+}
+
+func TestAnotherGroupsClaim(t *testing.T) {
+	unnamed := telemetry.Client{Principal: "User:ana", ID: "rdkafka", Host: ana.Host}
+	producer := telemetry.Client{Principal: "User:ana", ID: "producer-1", Host: ana.Host}
+	type rejection = telemetry.Rejection
+	type mark = telemetry.Mark
+
+	for name, c := range map[string]struct {
+		r       rejection
+		claimed mark
+		want    kinship
+	}{
+		"its client":      {rejection{Client: producer}, mark{Client: producer}, stranger},
+		"its id":          {rejection{Client: unnamed, TxnID: "x", Quota: "q"}, mark{TxnID: "x"}, stranger},
+		"a shared client": {rejection{Client: anaLoggedIn}, mark{Client: anaLoggedIn}, possible},
+		"a shared quota":  {rejection{Client: unnamed, Quota: "q"}, mark{Client: unnamed}, possible},
+		"a shared host":   {rejection{Client: producer}, producer.Neighbours(), possible},
+		"its input":       {rejection{Client: unnamed, Request: kmsg.Fetch, Topic: "pay"}, mark{Client: unnamed}, matching},
+	} {
+		f := rejected(c.r)
+		f.Clients = append(f.Clients, unnamed)
+		f.Transactions().Claims = map[mark][]telemetry.Claim{c.claimed: {{Mark: c.claimed, Group: "audit"}}}
+
+		if got := f.family().kinshipOf(&c.r); got != c.want {
+			t.Errorf("%s: %d, want %d", name, got, c.want)
+		}
 	}
 }

@@ -3,7 +3,6 @@ package diagnosis
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -12,134 +11,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/access/auth"
-	"sekali/internal/health/notice"
 	"sekali/internal/metrics/telemetry"
 )
 
 // retriedWithin is how soon a running worker repeats a request that has failed. A request may take 30 s to do so.
 const retriedWithin = 45 * time.Second
 
-// GroupOfTxnID returns the group or queue after which Process or Work has named a transactional id. They add a dot and
-// 26 random characters, so no other instance ever has that id.
-func GroupOfTxnID(txnID string) (group string, found bool) {
-	const random, alphabet = 26, "abcdefghijklmnopqrstuvwxyz234567"
-
-	dot := len(txnID) - random - 1
-	if dot < 0 || txnID[dot] != '.' || strings.TrimLeft(txnID[dot+1:], alphabet) != "" {
-		return "", false
-	}
-	return txnID[:dot], true
-}
-
-// kinship is how sure it is that a client is one of a group's workers.
-type kinship int
-
-const (
-	stranger kinship = iota
-	possible
-	certain
-)
-
-// kinshipOf goes by what the request has named, and otherwise by its sender: Produce and Fetch name no group.
-func (f *Facts) kinshipOf(r *telemetry.Rejection, workers []telemetry.Client) (k kinship) {
-	if f.isNamedBy(r) {
-		return certain
-	}
-	if named := groupOf(r); named != "" && named != f.Group {
-		return stranger
-	}
-
-	for _, c := range workers {
-		k = max(k, f.resemblance(r, c))
-	}
-	return k
-}
-
-// groupOf returns the group that a request has named, if any.
-func groupOf(r *telemetry.Rejection) string {
-	named, _ := GroupOfTxnID(r.TxnID)
-	return cmp.Or(r.Group, named)
-}
-
-// isNamedBy reports whether a request was made for the group.
-func (f *Facts) isNamedBy(r *telemetry.Rejection) bool {
-	named := groupOf(r)
-	return named != "" && named == f.Group && !r.Client.IsTool() || r.TxnID != "" && slices.Contains(f.TxnIDs, r.TxnID)
-}
-
-// workers returns the clients that are known to work for the group. A queue lists its workers without their logins, and
-// only while they fetch, so those count too that have failed in its name.
-func (f *Facts) workers() []telemetry.Client {
-	var all []telemetry.Client
-	add := func(c telemetry.Client) {
-		if !slices.Contains(all, c) {
-			all = append(all, c)
-		}
-	}
-
-	for _, c := range f.Clients {
-		add(c)
-	}
-	for _, r := range f.Transactions().Rejections {
-		if f.isNamedBy(&r) && f.isRecent(r.Age) {
-			add(r.Client)
-		}
-	}
-	for _, n := range f.Transactions().Notices {
-		if named, found := GroupOfTxnID(n.TxnID); found && named == f.Group && n.Kind == notice.TimedOut {
-			add(n.Client)
-		}
-	}
-
-	for _, m := range f.Members {
-		if !slices.ContainsFunc(all, func(c telemetry.Client) bool { return Client{c.ID, c.Host} == m }) {
-			add(telemetry.Client{ID: m.ID, Host: m.Host})
-		}
-	}
-	return all
-}
-
-// libraryID matches the client ids that libraries give to every program that sets none.
-var libraryID = regexp.MustCompile(`^(|rdkafka|kgo|sarama|kafkajs|sekali-front|(aiokafka|kafka-python)-[0-9.]+)$`)
-
-// resemblance needs two of login, client id and host to be certain. A worker's producer often has another client id
-// than its consumer, and a worker that is deployed anew has another host. An empty principal is an unknown one.
-func (f *Facts) resemblance(r *telemetry.Rejection, worker telemetry.Client) kinship {
-	c := r.Client
-	otherUser := c.Principal != worker.Principal && c.Principal != "" && worker.Principal != ""
-	if otherUser || c.IsTool() && c.ID != worker.ID {
-		return stranger
-	}
-
-	loggedIn := strings.HasPrefix(c.Principal, auth.UserPrefix) && c.Principal != auth.Anonymous
-	sameLogin := loggedIn && c.Principal == worker.Principal
-	sameID, sameHost := c.ID == worker.ID, c.Host == worker.Host
-
-	// All clients with one user and id share a quota.
-	sharesQuota := r.Quota != "" && (sameLogin || !loggedIn)
-
-	switch {
-	case sameLogin && sameHost:
-		return certain
-	case sameID && (sameLogin || sameHost) && (sharesQuota || f.fitsItsWork(r) || !libraryID.MatchString(c.ID)):
-		return certain
-	case sameLogin, sameID, sameHost && c.Principal != "": // any program on that host may fail to log in
-		return possible
-	}
-	return stranger
-}
-
-// fitsItsWork reports whether a rejection is about the group's input, or a transactional id that begins with the
-// group's name.
-func (f *Facts) fitsItsWork(r *telemetry.Rejection) bool {
-	readsInput := r.Topic == f.Topic && r.Request != kmsg.Produce
-	return readsInput || r.TxnID != "" && strings.HasPrefix(r.TxnID, f.Group)
-}
-
 // stillApplies reports whether a rejection is recent enough to explain the stall. A worker that retries, or that has
 // started since, would soon meet it again.
 func (f *Facts) stillApplies(r *telemetry.Rejection) bool {
 	ago := r.Age - r.Wait
+	if f.CommitAgo >= 0 && max(f.CommitAgo, f.For)+retriedWithin < r.Age { // the worker has not sat its wait out
+		ago = r.Age
+	}
+
 	running := len(f.Members) > 0 || f.Worker != nil
 	startedSince := slices.ContainsFunc(f.Starts, func(s Sighting) bool { return s.Ago < r.Age })
 
@@ -147,34 +32,54 @@ func (f *Facts) stillApplies(r *telemetry.Rejection) bool {
 	return f.isRecent(ago) && (!wouldRecur || ago <= retriedWithin)
 }
 
-// addRejection adds the latest rejection of a worker. Unless that is a consequence, it replaces the cause: a worker
-// that is rejected also stops, restarts, times out or makes no progress.
-func (d *Diagnosis) addRejection(f *Facts) {
-	const ofAnother, consequence, missingTopic, cause = 1, 2, 3, 4
+// The ranks of a rejection as an explanation.
+const (
+	noExplanation = iota
+	guess
+	consequence
+	matchingTopic // a missing one, which the worker may not need
+	matchingCause
+	certainTopic
+	certainCause
+)
 
-	best, all, workers := 0, f.Transactions().Rejections, f.workers()
+func rankOf(r *telemetry.Rejection, k kinship) int {
+	switch {
+	case k == stranger, k == possible && r.IsConsequence():
+		return noExplanation
+	case k == possible:
+		return guess
+	case r.IsConsequence():
+		return consequence
+	case k == matching && r.IsMissingTopic():
+		return matchingTopic
+	case k == matching:
+		return matchingCause
+	case r.IsMissingTopic():
+		return certainTopic
+	}
+	return certainCause
+}
+
+// addRejection adds the latest rejection of the highest rank. Unless that is a guess or a consequence, it replaces the
+// cause: a worker that is rejected also stops, restarts, times out or makes no progress.
+func (d *Diagnosis) addRejection(f *Facts) {
+	best, all, own := noExplanation, f.Transactions().Rejections, f.family()
 	for i := range all {
-		r, rank := &all[i], 0
-		switch k := f.kinshipOf(r, workers); {
-		case !f.stillApplies(r), d.isPartOfTakeover(r):
-		case k == possible && !r.IsConsequence():
-			rank = ofAnother
-		case k == certain && r.IsConsequence():
-			rank = consequence
-		case k == certain && r.IsMissingTopic():
-			rank = missingTopic
-		case k == certain:
-			rank = cause
+		r := &all[i]
+		if !f.stillApplies(r) || d.isPartOfTakeover(r) {
+			continue
 		}
 
-		if rank > best || rank == best && best > 0 && r.Age-r.Wait < d.Rejection.Age-d.Rejection.Wait {
+		rank := rankOf(r, own.kinshipOf(r))
+		if rank > best || rank == best && d.Rejection != nil && r.Age-r.Wait < d.Rejection.Age-d.Rejection.Wait {
 			best, d.Rejection = rank, r
 		}
 	}
-	d.OfAnother = best == ofAnother
+	d.OfAnother = best == guess
 
 	// A record behind a transaction waits anyway. And a sound program may never commit.
-	if best < missingTopic || d.Blocked || d.Cause == NoOffset && mayLiveWith(d.Rejection) {
+	if best <= consequence || d.Blocked || d.Cause == NoOffset && mayLiveWith(d.Rejection) {
 		return
 	}
 

@@ -59,7 +59,8 @@ var wordings = map[Cause]wording{
 			"`metadata.max.age.ms`. Only if the group is done with the topic for good, use " +
 			"`sekali group delete-offsets`" + forgetsOffsets},
 	NoWorker: {"No worker runs",
-		"Start a worker. Only if the group is never needed again, use `sekali group delete`" + forgetsOffsets},
+		"Start a worker. If you have, read its log. Only if the group is never needed again, use " +
+			"`sekali group delete`" + forgetsOffsets},
 	NoProgress: {"A worker runs, but makes no progress",
 		"Read that worker's log, and check what it calls. If that shows nothing, restart the worker. " + setAside},
 	Failures: {"Its jobs keep failing",

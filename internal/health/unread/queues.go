@@ -228,6 +228,7 @@ func (w *Watcher) diagnoseQueue(ctx context.Context, id string, stall diagnosis.
 	// Like Process, Work takes its own transactional id over after a failure.
 	f := &diagnosis.Facts{
 		Stall: stall, Group: id, Process: true, StagedBy: -1, CommitAgo: -1, Transactions: transactions,
+		Clients: w.workers.of(id).clients,
 	}
 	for _, m := range info.Members {
 		f.Members = append(f.Members, diagnosis.Client{ID: m.ClientID, Host: strings.TrimPrefix(m.Host, "/")})

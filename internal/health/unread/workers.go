@@ -23,6 +23,9 @@ const (
 	txnIDsMax  = 16      // of one group
 	clientsMax = 16      // likewise
 
+	// claimsMax is how many groups are listed for a mark. Of two, one is another group to whoever asks.
+	claimsMax = 2
+
 	// JoinedTopicsMax is how many topics of a joining client are remembered.
 	JoinedTopicsMax = 16
 
@@ -99,6 +102,8 @@ type workerHistories struct {
 }
 
 type lockedHistory struct {
+	group string // clipped; it never changes
+
 	mu sync.Mutex
 	workerHistory
 }
@@ -110,7 +115,8 @@ func (m *workerHistories) lock(id string) *lockedHistory {
 		return nil
 	}
 	if !known {
-		if found, known = m.byGroup.LoadOrStore(groupHash(id), new(lockedHistory)); !known {
+		fresh := &lockedHistory{group: strings.Clone(notice.Clip(id))}
+		if found, known = m.byGroup.LoadOrStore(groupHash(id), fresh); !known {
 			m.count.Add(1)
 		}
 	}
@@ -169,6 +175,46 @@ func (w *Watcher) Joins(id string, c telemetry.Client, topics []string) {
 	if !slices.Equal(known, h.joinedFor) {
 		h.joinedFor, h.joinedMs = known, now
 	}
+}
+
+// JoinsQueue is told of a client that asks to become a worker of a queue.
+func (w *Watcher) JoinsQueue(id string, c telemetry.Client) {
+	if h := w.workers.lock(id); h != nil {
+		h.meet(c)
+		h.mu.Unlock()
+	}
+}
+
+// Claims lists groups and queues of this node whose workers have had one of the marks.
+func (w *Watcher) Claims(marks []telemetry.Mark) (all []telemetry.Claim) {
+	room := make(map[telemetry.Mark]int, len(marks))
+	for _, m := range marks {
+		room[m] = claimsMax
+	}
+
+	w.workers.byGroup.Range(func(_, found any) bool {
+		h, first := found.(*lockedHistory), len(all)
+		claim := func(m telemetry.Mark) {
+			if c := (telemetry.Claim{Mark: m, Group: h.group}); room[m] > 0 && !slices.Contains(all[first:], c) {
+				all = append(all, c)
+				room[m]--
+			}
+		}
+
+		h.mu.Lock()
+		clients, txnIDs := h.clients, h.txnIDs
+		h.mu.Unlock()
+
+		for _, c := range clients {
+			claim(telemetry.Mark{Client: c})
+			claim(c.Neighbours())
+		}
+		for _, id := range txnIDs {
+			claim(telemetry.Mark{TxnID: id})
+		}
+		return true
+	})
+	return all
 }
 
 // catalog returns the topics by name, or none before Attach.

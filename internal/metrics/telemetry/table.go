@@ -69,6 +69,7 @@ type row struct {
 	total        Counts
 	samples      []sample    // of the last Steps, oldest first; only steps in which something happened
 	rejections   []rejection // in no order
+	sought       []string    // groups, the latest last
 	instances    []instance  // the idlest first
 }
 

@@ -45,6 +45,7 @@ type Query struct {
 	Usages     bool
 	Quotas     bool
 	Histories  []telemetry.Key
+	Claims     []telemetry.Mark
 	Records    *RecordQuery
 }
 
@@ -65,6 +66,7 @@ type Report struct {
 	Judged     bool        `json:",omitempty"` // Groups and Late show every concern; false from 0.8.0 and earlier
 	Producers  []telemetry.Summary
 	Rejections []telemetry.Rejection `json:",omitempty"`
+	Claims     []telemetry.Claim     `json:",omitempty"`
 	Notices    []notice.Notice
 	Usages     []quota.Usage
 	Quotas     []quota.Entry
