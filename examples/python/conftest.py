@@ -3,7 +3,8 @@
 import re
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -14,6 +15,7 @@ import pytest
 class Broker:
     address: str  # for bootstrap.servers
     url: str  # of the HTTP API
+    restart: Callable[[], None]  # keeps the data and the addresses
 
     def run(self, *args: str, input: str = "") -> list[str]:
         """Runs a command, such as `topic create orders`, and returns the lines that it prints."""
@@ -27,12 +29,13 @@ class Broker:
         return self.run("consume", topic, "--exit-at-end")
 
 
-@pytest.fixture
-def broker(tmp_path: Path) -> Iterator[Broker]:
-    command = ["sekali", "serve", "--data", str(tmp_path / "data"), "--admin", "none"]
-    command += ["--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"]  # free ports
+@contextmanager
+def serving(folder: Path, address: str, http: str) -> Iterator[tuple[str, str]]:
+    """Runs a node, and yields the addresses on which it listens."""
+    command = ["sekali", "serve", "--data", str(folder / "data"), "--admin", "none"]
+    command += ["--listen", address, "--http", http]
     command += ["--set", "group.initial.rebalance.delay.ms=0"]
-    log = tmp_path / "sekali.log"
+    log = folder / "sekali.log"
 
     with log.open("w") as out, subprocess.Popen(command, stdout=out, stderr=out) as node:
 
@@ -43,7 +46,20 @@ def broker(tmp_path: Path) -> Iterator[Broker]:
             return found[1]
 
         try:
-            yield Broker(logged(r"is ready on (\S+) "), logged(r"(http://[\d.:]+)/console"))
+            yield logged(r"is ready on (\S+) "), logged(r"http://([\d.:]+)/console")
         finally:
             node.terminate()
             print(log.read_text())  # pytest shows it if the test has failed
+
+
+@pytest.fixture
+def broker(tmp_path: Path) -> Iterator[Broker]:
+    with ExitStack() as node:
+        free = "127.0.0.1:0"
+        address, http = node.enter_context(serving(tmp_path, free, free))
+
+        def restart() -> None:
+            node.close()
+            node.enter_context(serving(tmp_path, address, http))
+
+        yield Broker(address, f"http://{http}", restart)

@@ -40,8 +40,10 @@ def running(program: str) -> Iterator[None]:
     with subprocess.Popen([sys.executable, program]) as process:
         try:
             yield
-        finally:
             process.terminate()
+            process.wait(timeout=60)
+        finally:
+            process.kill()  # a worker that hangs in the client ignores SIGTERM
     assert process.returncode == 0
 
 
@@ -61,6 +63,16 @@ def test_a_payment_is_booked_once_through_a_duplicate_and_a_restart(broker: Brok
 
     with running("worker.py"):
         assert send(FIRST, SECOND) == 0
+        assert entries(broker.read("ledger", at_least=4)) == FIRST_BOOKED + SECOND_BOOKED
+
+
+def test_a_worker_carries_on_after_a_restart_of_the_node(broker: Broker) -> None:
+    with running("worker.py"):
+        assert send(FIRST) == 0
+        assert entries(broker.read("ledger", at_least=2)) == FIRST_BOOKED
+
+        broker.restart()
+        assert send(SECOND) == 0
         assert entries(broker.read("ledger", at_least=4)) == FIRST_BOOKED + SECOND_BOOKED
 
 

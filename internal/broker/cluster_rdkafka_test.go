@@ -51,3 +51,42 @@ func testLibrdkafkaKeepsANodeThatIsDown(t *testing.T) {
 		}
 	}
 }
+
+func TestLibrdkafkaIsWokenIfItFallsSilentAfterAddOffsets(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startTxnTrio(t, nil)
+		for _, tc := range []struct {
+			name, software string
+			ends, closed   bool
+		}{
+			{"silent", "librdkafka", false, true},
+			{"committed", "librdkafka", true, false},
+			{"java", "apache-kafka-java", false, false},
+		} {
+			x := c.producer(txnProtocols[0], tc.name)
+			x.write(tc.name, "t1")
+
+			conn := x.coordinator().dialSoftware(tc.software)
+			x.insist("AddOffsetsToTxn", func() int16 {
+				return call[*kmsg.AddOffsetsToTxnResponse](t, conn, &kmsg.AddOffsetsToTxnRequest{
+					TransactionalID: x.id, ProducerID: x.pid, ProducerEpoch: x.epoch, Group: "g"}).ErrorCode
+			})
+			if tc.ends {
+				if resp := call[*kmsg.EndTxnResponse](t, conn, x.endRequest(true)); resp.ErrorCode != 0 {
+					t.Fatalf("EndTxn: code %d", resp.ErrorCode)
+				}
+			}
+
+			if !silent(conn, offsetsPatience/2) {
+				t.Errorf("%s: closed before its time", tc.name)
+			}
+			if closed := !silent(conn, offsetsPatience+sweepEvery); closed != tc.closed {
+				t.Errorf("%s: closed is %v", tc.name, closed)
+			}
+			if !tc.ends {
+				x.finish(true)
+			}
+		}
+		c.wantValues([]string{"silent", "committed", "java"}, "t1")
+	})
+}

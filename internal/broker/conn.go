@@ -61,6 +61,7 @@ type conn struct {
 
 	slots    *slots
 	listing  listing
+	offsets  offsetsWatch
 	wake     chan struct{} // to the writer
 	readDone atomic.Bool
 	closed   atomic.Bool

@@ -48,6 +48,9 @@ func (c *conn) sweep(now time.Duration, hurry bool) {
 		stalled("queued.max.request.bytes")
 	case c.idleFor(c.s.cfg.IdleMax, now):
 		c.close(errIdle)
+	case c.offsets.mayHang(c, now):
+		c.s.log.Debug("connection closed to wake a producer that is silent after AddOffsetsToTxn", "remote", c.remote)
+		c.close(errIdle)
 	}
 }
 

@@ -125,6 +125,7 @@ func (c *conn) execute(p *pending) {
 			p.quota.Resume()
 		}
 		onConn.noteErrors(resp)
+		c.offsets.note(resp)
 		p.slot.msg, p.slot.hangup = resp, resp == nil || c.s.topology.SendsAway(resp)
 		c.complete(p.slot)
 		c.slots.flush()
