@@ -14,7 +14,7 @@ from contextlib import closing
 from confluent_kafka import OFFSET_BEGINNING, Consumer, Message, Producer, TopicPartition
 
 from reading import consume, member, place
-from settings import INSTANCE, PREFIX, PRODUCER, stop_signal
+from settings import INSTANCE, PREFIX, PRODUCER, stop_signal, watchdog
 
 MOVEMENTS = PREFIX + "movements"  # the key is an account, and the value is cents: 1700 or -500
 BALANCES = PREFIX + "balances"
@@ -121,7 +121,8 @@ def process(
         book(producer, record, loaded)
 
     offsets = [TopicPartition(MOVEMENTS, p, offset + 1) for p, offset in last.items()]
-    producer.send_offsets_to_transaction(offsets, owner)
+    with watchdog():
+        producer.send_offsets_to_transaction(offsets, owner)
     producer.commit_transaction()
 
 

@@ -1,7 +1,10 @@
 """What the programs take from their environment."""
 
+import faulthandler
 import os
 import signal
+from collections.abc import Iterator
+from contextlib import contextmanager
 from threading import Event
 
 BROKERS = os.getenv("BROKERS", "127.0.0.1:9092")
@@ -43,3 +46,16 @@ def stop_signal() -> Event:
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda *_: stop.set())
     return stop
+
+
+@contextmanager
+def watchdog(seconds: float = 30) -> Iterator[None]:
+    """Ends the program with a traceback if the block takes longer. Its transaction is lost by then.
+
+    send_offsets_to_transaction can hang if the node stops during the call, and ignores its timeout.
+    """
+    faulthandler.dump_traceback_later(seconds, exit=True)
+    try:
+        yield
+    finally:
+        faulthandler.cancel_dump_traceback_later()

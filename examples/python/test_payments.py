@@ -76,6 +76,23 @@ def test_a_worker_carries_on_after_a_restart_of_the_node(broker: Broker) -> None
         assert entries(broker.read("ledger", at_least=4)) == FIRST_BOOKED + SECOND_BOOKED
 
 
+HUNG = """
+import time, unittest.mock, settings, {program} as program
+program.watchdog = lambda: settings.watchdog(0.1)
+client = unittest.mock.Mock(send_offsets_to_transaction=lambda *_: time.sleep(30))
+program.process(client, client, {arguments})
+"""
+
+
+@pytest.mark.parametrize(("program", "arguments"), [("worker", "[]"), ("balance_worker", "[], {}")])
+def test_a_worker_that_hangs_in_the_client_ends(program: str, arguments: str) -> None:
+    code = HUNG.format(program=program, arguments=arguments)
+    worker = subprocess.run([sys.executable, "-c", code], stderr=subprocess.PIPE, text=True)
+
+    assert worker.returncode == 1
+    assert worker.stderr.startswith("Timeout")
+
+
 def test_a_duplicate_with_another_amount_fails_alone(broker: Broker) -> None:
     assert send(FIRST, Payment("p1", "ana", 2), SECOND) == 1
     assert list(map(parse, broker.read("payments"))) == [FIRST, SECOND]

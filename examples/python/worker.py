@@ -12,7 +12,7 @@ from contextlib import closing, suppress
 from confluent_kafka import Consumer, KafkaException, Message, Producer, TopicPartition
 
 from booking import NoOutcome, book
-from settings import CLIENT, GROUP, INSTANCE, LEDGER, PAYMENTS, PRODUCER, stop_signal
+from settings import CLIENT, GROUP, INSTANCE, LEDGER, PAYMENTS, PRODUCER, stop_signal, watchdog
 
 BATCH = 100
 
@@ -52,7 +52,8 @@ def process(consumer: Consumer, producer: Producer, records: list[Message]) -> N
             done = position(waiting.popleft(), plus=1)
             offsets[done.topic, done.partition] = done
 
-    producer.send_offsets_to_transaction(list(offsets.values()), member)
+    with watchdog():
+        producer.send_offsets_to_transaction(list(offsets.values()), member)
     producer.commit_transaction()
 
     # Read the rest again. In this order, each partition ends up at its first waiting record.
