@@ -63,8 +63,8 @@ func (w *Watcher) measureQueues(v *view, all []share.Queue) *Queues {
 				in: in, done: unread - p.Lag(unread), summary: i, locked: working, failing: p.Due.FailingMs > 0,
 				mayFail: p.Due.MayFail,
 			}
-			if b.failing || b.mayFail { // markers and dead letters count as done, but are no progress
-				b.done = -1
+			if b.failing || b.mayFail {
+				b.done = whileFailing
 			}
 			b.countLag(p)
 			m.addDue(&b, p, working)

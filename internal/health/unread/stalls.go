@@ -10,14 +10,17 @@ import (
 	"sekali/internal/health/diagnosis"
 )
 
+// whileFailing is the done of a queue whose jobs fail. Its markers and dead letters count as done, but are no progress.
+const whileFailing = -1
+
 // standstill is a state in which a group or a queue has stayed since some time. Any goroutine may use it.
 type standstill struct {
 	in    partitionKey
 	done  int64         // as in GroupBacklog
 	since time.Duration // monotonic
 
-	// unwatched is set if the record had waited long when the node first saw the group behind, as after a restart or
-	// a failover. It is then unknown whether the group stands or catches up.
+	// unwatched is set if the record has waited long, and the node has not seen the group move to it. That is so after a
+	// restart or a failover, and when a queue's jobs begin or cease to fail. The group may stand still, or catch up.
 	unwatched bool
 
 	verdict atomic.Pointer[diagnosis.Diagnosis] // the latest
@@ -84,7 +87,8 @@ func nextStall(known *standstill, parts []GroupBacklog, now time.Duration) *stan
 		return known
 	}
 
-	unwatched := known == nil && oldest.waited >= diagnosis.StallAfter
+	moved := known != nil && known.done != whileFailing && oldest.done != whileFailing
+	unwatched := !moved && oldest.waited >= diagnosis.StallAfter
 	return &standstill{in: oldest.in.key(), done: oldest.done, since: now, unwatched: unwatched}
 }
 

@@ -56,3 +56,15 @@ func TestOneSlowGroupErasesNoDiagnosis(t *testing.T) {
 		}
 	}
 }
+
+func TestAQueueThatBeginsToFailHasNotMoved(t *testing.T) {
+	in := &partition{topic: &store.Topic{Name: "t", ID: store.TopicID{1}}}
+	known := &standstill{in: in.key(), done: 7}
+
+	for done, want := range map[int64]bool{whileFailing: true, 8: false} {
+		next := nextStall(known, []GroupBacklog{{Queue: true, in: in, done: done, waited: time.Minute}}, time.Hour)
+		if next.unwatched != want {
+			t.Errorf("from 7 done to %d, unwatched is %v", done, next.unwatched)
+		}
+	}
+}
