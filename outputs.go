@@ -23,7 +23,7 @@ type outputs struct {
 	block  []byte // its free capacity takes the next copy
 	ended  bool
 
-	expected int // the first write begins with room for so many records
+	room []front.Record // empty; the next write begins in its capacity
 }
 
 // add returns the memory that the buffer then takes.
@@ -37,8 +37,8 @@ func (o *outputs) add(topic string, rs []Record) (memory int) {
 	at := slices.IndexFunc(o.writes, func(w front.Write) bool { return w.Topic == topic })
 	if at < 0 {
 		at = len(o.writes)
-		o.writes = append(o.writes, front.Write{Topic: topic, Records: make([]front.Record, 0, o.expected)})
-		o.expected = 0
+		o.writes = append(o.writes, front.Write{Topic: topic, Records: o.room})
+		o.room = nil
 	}
 
 	w := &o.writes[at]

@@ -73,6 +73,7 @@ func (db *DB) Process(ctx context.Context, group, topic string, o ProcessOptions
 		return err
 	}
 
+	var room []front.Record // for the outputs, from one transaction to the next
 	return worker.Run(ctx, worker.Config{
 		Caller: db.caller, Group: group, Topic: topic, Log: db.log.With("group", group, "topic", topic), Clock: clock.Real(),
 		MaxRecords: o.MaxRecords, Timeout: o.Timeout, SkipDeleted: o.SkipDeleted,
@@ -82,8 +83,13 @@ func (db *DB) Process(ctx context.Context, group, topic string, o ProcessOptions
 			for i := range in {
 				records[i] = storedOf(&in[i])
 			}
-			own := &Tx{tx: tx, ages: db.ages, ctx: ctx, state: change, added: outputs{expected: len(records)}}
-			return own.run(func(tx *Tx) error { return fn(ctx, tx, records) })
+			own := &Tx{tx: tx, ages: db.ages, ctx: ctx, state: change, added: outputs{room: room}}
+			room = nil
+			if err := own.run(func(tx *Tx) error { return fn(ctx, tx, records) }); err != nil {
+				return err
+			}
+			room = own.added.room
+			return nil
 		},
 	})
 }

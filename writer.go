@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"sekali/internal/front"
@@ -169,6 +170,7 @@ func (tx *Tx) send(ctx context.Context) {
 		for i := range results {
 			tx.ages.check(ctx, writes[i].Topic, writes[i].Records, results[i])
 		}
+		tx.added.room = slices.Delete(writes[0].Records, 0, len(writes[0].Records))
 	})
 }
 

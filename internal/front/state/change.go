@@ -3,6 +3,7 @@ package state
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"sekali/internal/front"
 )
@@ -14,10 +15,27 @@ type Change struct {
 	tx     *front.Tx
 	point  checkpoint
 	totals
+	*draft
+	ended bool // Write has begun
+}
 
-	puts   []put          // the last of each key
-	places map[string]int // in puts
-	ended  bool           // Write has begun
+// draft is what a transaction has put.
+type draft struct {
+	puts    []put          // the last of each key
+	places  map[string]int // in puts
+	records []front.Record // from Write on
+}
+
+// reset empties the draft. It keeps the memory only if the last transaction has used a good part of it.
+func (d *draft) reset() {
+	if len(d.puts) <= cap(d.puts)/4 {
+		*d = draft{places: map[string]int{}}
+		return
+	}
+
+	d.puts = slices.Delete(d.puts, 0, len(d.puts))
+	d.records = slices.Delete(d.records, 0, len(d.records))
+	clear(d.places)
 }
 
 type put struct {
@@ -98,8 +116,9 @@ func (c *Change) Write(ctx context.Context) error {
 		return err
 	}
 
-	t, records := c.keeper.table, c.records()
-	results, err := c.tx.Append(ctx, t.Topic, records, front.AppendOptions{})
+	t := c.keeper.table
+	c.makeRecords()
+	results, err := c.tx.Append(ctx, t.Topic, c.records, front.AppendOptions{})
 	if err != nil {
 		return err
 	}
@@ -109,12 +128,12 @@ func (c *Change) Write(ctx context.Context) error {
 	if pointAt != t.next+int64(len(c.puts)) {
 		return &front.Error{Kind: front.ErrMoved, Message: "another writer has appended to the state"}
 	}
-	c.keeper.known, c.keeper.lastPuts = pointAt, len(c.puts)
+	c.keeper.known = pointAt
 	return nil
 }
 
-func (c *Change) records() []front.Record {
-	records, partition := make([]front.Record, 0, len(c.puts)+1), new(int32(0))
+func (c *Change) makeRecords() {
+	records, partition := slices.Grow(c.records, len(c.puts)+1), new(int32(0))
 	for _, p := range c.puts {
 		r := front.Record{Partition: partition}
 		if p.both == nil {
@@ -126,5 +145,5 @@ func (c *Change) records() []front.Record {
 	}
 
 	c.point.digest = c.digest
-	return append(records, front.Record{Key: []byte(checkpointKey), Value: c.point.encode(), Partition: partition})
+	c.records = append(records, front.Record{Key: []byte(checkpointKey), Value: c.point.encode(), Partition: partition})
 }

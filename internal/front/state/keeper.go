@@ -24,7 +24,7 @@ type Keeper struct {
 	loaded bool  // once
 	known  int64 // the offset of the newest checkpoint that it has written or reported; -1 before the first
 
-	lastPuts int // how many keys the last transaction has written; the next one begins with room for as many
+	draft draft // of the running transaction; the next one may reuse its memory
 }
 
 // checkName comes before any advice to replace a state: a misspelt name looks like a loss.
@@ -210,6 +210,7 @@ func (k *Keeper) Begin(ctx context.Context, tx *front.Tx, moves []front.Move) (*
 		}
 		next.setOffset(m.Partition, m.To)
 	}
-	return &Change{keeper: k, tx: tx, point: next, totals: t.totals,
-		puts: make([]put, 0, k.lastPuts), places: make(map[string]int, k.lastPuts)}, nil
+
+	k.draft.reset()
+	return &Change{keeper: k, tx: tx, point: next, totals: t.totals, draft: &k.draft}, nil
 }
