@@ -21,12 +21,6 @@ func (c cell) entry() entry {
 	return entry{c[cellHeader:end:end], int(binary.LittleEndian.Uint32(c[4:]))}
 }
 
-func (c cell) store(e entry) {
-	binary.LittleEndian.PutUint32(c, uint32(len(e.both)))
-	binary.LittleEndian.PutUint32(c[4:], uint32(e.keyLen))
-	copy(c[cellHeader:], e.both)
-}
-
 // classOf returns the size of the cell for an entry, and the number of that size, which is never 0. Sizes rise in steps
 // of 8 bytes up to 128, and from there in eight steps for each doubling.
 func classOf(e entry) (class uint8, size int) {
@@ -40,22 +34,39 @@ func classOf(e entry) (class uint8, size int) {
 type cells struct {
 	size, perChunk uint32
 	n              uint32
-	chunks         [][]byte
+	chunks         []chunk
+}
+
+type chunk struct {
+	bytes  []byte
+	shared bool // with a snapshot, so it is copied before a change
 }
 
 func newCells(size int) cells {
 	return cells{size: uint32(size), perChunk: uint32(max(chunkBytes/size, 1))}
 }
 
+// at returns a cell for reading.
 func (cs *cells) at(index uint32) cell {
 	start := index % cs.perChunk * cs.size
-	return cs.chunks[index/cs.perChunk][start : start+cs.size]
+	return cs.chunks[index/cs.perChunk].bytes[start : start+cs.size]
+}
+
+func (cs *cells) store(index uint32, e entry) {
+	if c := &cs.chunks[index/cs.perChunk]; c.shared {
+		*c = chunk{bytes: slices.Clone(c.bytes)}
+	}
+
+	to := cs.at(index)
+	binary.LittleEndian.PutUint32(to, uint32(len(e.both)))
+	binary.LittleEndian.PutUint32(to[4:], uint32(e.keyLen))
+	copy(to[cellHeader:], e.both)
 }
 
 // push adds a cell at the end, and returns its index.
 func (cs *cells) push() uint32 {
 	if cs.n%cs.perChunk == 0 {
-		cs.chunks = append(cs.chunks, make([]byte, cs.perChunk*cs.size))
+		cs.chunks = append(cs.chunks, chunk{bytes: make([]byte, cs.perChunk*cs.size)})
 	}
 	cs.n++
 	return cs.n - 1
@@ -69,12 +80,13 @@ func (cs *cells) pop() {
 	}
 }
 
-// clone returns a list that shares no memory with this one.
-func (cs *cells) clone() cells {
-	c := *cs
-	c.chunks = make([][]byte, len(cs.chunks))
-	for i, chunk := range cs.chunks {
-		c.chunks[i] = slices.Clone(chunk)
+// snapshot returns a list that later changes of this one do not affect.
+func (cs *cells) snapshot() cells {
+	for i := range cs.chunks {
+		cs.chunks[i].shared = true
 	}
+
+	c := *cs
+	c.chunks = slices.Clone(cs.chunks)
 	return c
 }

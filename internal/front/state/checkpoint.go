@@ -17,7 +17,7 @@ const (
 	// acceptValue is an operator's checkpoint: the records before it and the group's offsets count as they are.
 	acceptValue = "accept"
 
-	// keyMemory is what entries takes for a key beyond its bytes, at the most.
+	// keyMemory is about what entries takes for a key, beyond its bytes.
 	keyMemory = 48
 	// heapGrowth is how far Go's collector lets the heap grow beyond what is in use, by default.
 	heapGrowth = 2

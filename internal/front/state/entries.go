@@ -106,7 +106,7 @@ func (es *entries) put(key string, e entry) {
 	i, _ := es.find(key)
 	old := es.slots[i]
 	if old.class == class {
-		es.at(old).store(e)
+		es.classes[class].store(old.index, e)
 		return
 	}
 
@@ -115,8 +115,10 @@ func (es *entries) put(key string, e entry) {
 	} else {
 		es.release(old)
 	}
-	es.slots[i] = slot{hashOf(key), es.list(class, size).push(), class}
-	es.at(es.slots[i]).store(e)
+
+	list := es.list(class, size)
+	es.slots[i] = slot{hashOf(key), list.push(), class}
+	list.store(es.slots[i].index, e)
 
 	if 4*es.n > 3*len(es.slots) {
 		es.grow()
@@ -169,7 +171,7 @@ func (es *entries) release(s slot) {
 	last := list.at(list.n - 1).entry()
 	moved, _ := es.find(string(last.key()))
 
-	list.at(s.index).store(last)
+	list.store(s.index, last)
 	es.slots[moved].index = s.index
 	list.pop()
 }
@@ -189,7 +191,7 @@ func (es *entries) vacate(hole uint32) {
 func (es *entries) all() iter.Seq2[string, []byte] {
 	lists := make([]cells, len(es.classes))
 	for i := range lists {
-		lists[i] = es.classes[i].clone()
+		lists[i] = es.classes[i].snapshot()
 	}
 
 	return func(yield func(string, []byte) bool) {
