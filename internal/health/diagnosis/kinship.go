@@ -209,10 +209,15 @@ func (f *family) beginsWithGroup(id string) bool {
 }
 
 // concerns reports whether a notice is about a producer of the group. A worker that has never come as far as to send
-// its offsets has no known transactional id.
+// its offsets has no known transactional id. Its library's client id then counts, unless another group has it too.
 func (f *family) concerns(n *notice.Notice) bool {
 	if len(f.TxnIDs) > 0 {
 		return slices.Contains(f.TxnIDs, n.TxnID)
 	}
-	return f.kinshipOf(&telemetry.Rejection{Client: n.Client, TxnID: n.TxnID}) >= matching
+
+	r := &telemetry.Rejection{Client: n.Client, TxnID: n.TxnID}
+	k := f.kinshipOf(r)
+	_, shared := f.claims(telemetry.Mark{Client: n.Client}, r)
+	isWorker := func(c telemetry.Client) bool { return c.ID == n.Client.ID && c.Host == n.Client.Host }
+	return k >= matching || k == possible && !shared && slices.ContainsFunc(f.clients, isWorker)
 }

@@ -117,6 +117,22 @@ func TestAWaitIsOverOnceTheGroupHasMovedOn(t *testing.T) {
 	}
 }
 
+func TestTimeoutsOfAWorkerWithItsLibrarysClientID(t *testing.T) {
+	worker := Client{"rdkafka", ana.Host}
+	timeouts := noticeOf(notice.TimedOut, "w", worker, 2, 0)
+	f := stalled(timeouts)
+	f.Group, f.Members = "billing", []Client{worker}
+	if d := Of(f); d.Cause != Timeouts {
+		t.Errorf("alone: %s: %s", d.Cause, d.Text())
+	}
+
+	mark := telemetry.Mark{Client: timeouts.Client}
+	f.Transactions().Claims = map[telemetry.Mark][]telemetry.Claim{mark: {{Mark: mark, Group: "audit"}}}
+	if d := Of(f); d.Cause != NoProgress {
+		t.Errorf("beside another group's worker: %s: %s", d.Cause, d.Text())
+	}
+}
+
 func TestAnotherGroupsClaim(t *testing.T) {
 	unnamed := telemetry.Client{Principal: "User:ana", ID: "rdkafka", Host: ana.Host}
 	producer := telemetry.Client{Principal: "User:ana", ID: "producer-1", Host: ana.Host}
