@@ -127,6 +127,31 @@ func TestAJobInAnAddedPartitionWaits(t *testing.T) {
 	})
 }
 
+func TestAnAddedPartitionWithoutALeaderMayHaveJobs(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c, id := startTrio(t, frontConfig), groupIn(0, "q")
+		n, ctx := c.coordinator(id), t.Context()
+		caller, other := n.Front().As(front.Owner), n.nodeID%3+1
+		c.create("t1", 1, n.nodeID)
+		frontWant(t, "begin", caller.BeginQueue(ctx, id, "t1"), nil)
+
+		grow := &kmsg.CreatePartitionsRequest{TimeoutMillis: 10_000}
+		grow.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "t1", Count: 2,
+			Assignment: []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: []int32{other}}}}}
+		if code := call[*kmsg.CreatePartitionsResponse](t, n.dial(), grow).Topics[0].ErrorCode; code != 0 {
+			t.Fatalf("the topic does not grow: code %d", code)
+		}
+		frontWant(t, "append", frontAppend(ctx, caller, "t1", []front.Record{{Partition: new(int32(1))}}), nil)
+
+		c.kill(other)
+		time.Sleep(time.Minute)
+		q, err := queueadmin.Describe(ctx, caller, id, n.clk.Wall())
+		if err != nil || q.Depth != -1 {
+			t.Errorf("the queue is described as %+v, with the error %v", q, err)
+		}
+	})
+}
+
 func TestAQueuesProgressHasADiagnosisOnlyOnRequest(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		r := startWatched(t)

@@ -35,7 +35,7 @@ type Queues struct {
 }
 
 // MeasureQueues finds the ends of the queues' partitions, for which it may wait for the leaders on other nodes. It
-// adds to each queue's Partitions those of its Unfetched that have records.
+// adds to each queue's Partitions those of its Unfetched that have records, or may have.
 func (w *Watcher) MeasureQueues(all []share.Queue) *Queues {
 	if w.node.Load() == nil {
 		return &Queues{w: w, Due: make([]int64, len(all))}
@@ -76,8 +76,8 @@ func (w *Watcher) measureQueues(v *view, all []share.Queue) *Queues {
 
 func (v *view) addUnfetched(q *share.Queue) {
 	for _, tp := range q.Unfetched {
-		in := v.partition(group.TP{Topic: tp.Topic, ID: tp.ID, Partition: tp.Partition})
-		if in != nil && in.High > in.Start {
+		in := v.partitionOrBlank(group.TP{Topic: tp.Topic, ID: tp.ID, Partition: tp.Partition})
+		if in != nil && (in.High > in.Start || in.stale || in.behind) {
 			due := share.DueWork{Begun: -1, Undelivered: in.Start}
 			q.Partitions = append(q.Partitions, share.Progress{TP: tp, Start: in.Start, Due: due})
 		}
