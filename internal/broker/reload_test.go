@@ -11,6 +11,7 @@ import (
 	"sekali/internal/vfs"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // TestJournalReadLater: a server starts with no handle left for the journals of its groups. It answers that it is not
@@ -39,15 +40,15 @@ func TestJournalReadLater(t *testing.T) {
 		t.Fatalf("commit while the journal cannot be read: code %d", code)
 	}
 	disk.Clear()
-	for range 100 {
+
+	// The coordinator answers with a retriable error until it has read the journal to its end.
+	eventually(t, "the journal is read again", func() bool {
 		clk.Advance(time.Second)
-		if len(n.engine.Unloaded()) == 0 {
-			if at := position(t, c, "g", "t1", 0, false); at.Offset != 7 {
-				t.Errorf("committed offset %d, want 7", at.Offset)
-			}
-			return
-		}
-		time.Sleep(10 * time.Millisecond) // the reload runs in a goroutine of the server's
+		r := kmsg.NewPtrOffsetFetchRequest()
+		r.Version, r.Group = 7, "g"
+		return call[*kmsg.OffsetFetchResponse](t, c, r).ErrorCode == 0
+	})
+	if at := position(t, c, "g", "t1", 0, false); at.Offset != 7 {
+		t.Errorf("committed offset %d, want 7", at.Offset)
 	}
-	t.Fatal("the journal was not read again")
 }
