@@ -69,7 +69,10 @@ func franzWork() {
 		}
 
 		// End commits the offsets of what was polled. If it aborts, as after a rebalance, that is polled again.
-		_, err := session.End(ctx, kgo.TryCommit)
+		// Without a deadline, it would keep resending to a frozen coordinator.
+		ending, cancel := context.WithTimeout(ctx, 30*time.Second)
+		_, err := session.End(ending, kgo.TryCommit)
+		cancel()
 		check(err)
 	}
 }

@@ -166,13 +166,13 @@ func (p *churnWriter) write(ctx context.Context, n int) error {
 		return err
 	}
 	if n%3 == 2 {
-		return p.client.EndTransaction(ctx, kgo.TryAbort)
+		return endTransaction(ctx, p.client, kgo.TryAbort)
 	}
 
 	for i, r := range records {
 		p.topics[i/2].committing(r)
 	}
-	if err := p.client.EndTransaction(ctx, kgo.TryCommit); err != nil {
+	if err := endTransaction(ctx, p.client, kgo.TryCommit); err != nil {
 		return err
 	}
 	for i, r := range records {

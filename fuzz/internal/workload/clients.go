@@ -243,11 +243,19 @@ func (p *payer) transfer(n int) (err error) {
 		return err
 	}
 	t.mayCommit = n%4 != 3
-	if err := p.client.EndTransaction(p.alive, kgo.TransactionEndTry(t.mayCommit)); err != nil || !t.mayCommit {
+	if err := endTransaction(p.alive, p.client, kgo.TransactionEndTry(t.mayCommit)); err != nil || !t.mayCommit {
 		return err
 	}
 	p.history.acknowledge(records...)
 	return nil
+}
+
+// endTransaction has the deadline that the manual asks for. Without one, franz-go goes on resending to a frozen
+// coordinator, and does not look for the new one.
+func endTransaction(ctx context.Context, client *kgo.Client, commit kgo.TransactionEndTry) error {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	return client.EndTransaction(ctx, commit)
 }
 
 // addOffset makes an offset of the group a part of the open transaction.
