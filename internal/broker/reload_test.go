@@ -41,9 +41,16 @@ func TestJournalReadLater(t *testing.T) {
 	}
 	disk.Clear()
 
-	// The coordinator answers with a retriable error until it has read the journal to its end.
-	eventually(t, "the journal is read again", func() bool {
+	for seconds := 0; len(n.engine.Unloaded()) > 0; seconds++ {
+		if seconds == 100 {
+			t.Fatal("the journal was not read again")
+		}
 		clk.Advance(time.Second)
+		time.Sleep(10 * time.Millisecond) // the reload runs in a goroutine of the server's
+	}
+
+	// The coordinator answers with a retriable error until it has read the journal to its end.
+	eventually(t, "the journal is read to its end", func() bool {
 		r := kmsg.NewPtrOffsetFetchRequest()
 		r.Version, r.Group = 7, "g"
 		return call[*kmsg.OffsetFetchResponse](t, c, r).ErrorCode == 0
