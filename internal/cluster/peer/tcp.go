@@ -25,6 +25,10 @@ import (
 // Guest stands for the id of a process that has none yet, or has not told it.
 const Guest int32 = -1
 
+// poolBytes is the budget of a TCP's own pool, which keeps a quarter of that for reuse. That is as much as a leader may
+// send ahead. With less, frames under a heavy load need new memory.
+const poolBytes = 256 << 20
+
 // Config describes one node's end of the network.
 type Config struct {
 	NodeID int32    // a Guest knows only calls by address
@@ -98,7 +102,7 @@ func Open(cfg Config) (*TCP, error) {
 		cfg.Clock = clock.Real()
 	}
 	if cfg.Pool == nil {
-		cfg.Pool = buf.New(32 << 20)
+		cfg.Pool = buf.New(poolBytes)
 	}
 	cfg.Names = cmp.Or(cfg.Names, names.New(cfg.Clock))
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
