@@ -137,7 +137,7 @@ func (l *leader) propose(now time.Duration, added []*progress, removed []removal
 	}
 	for _, r := range removed {
 		f := r.follower
-		f.silent = r.cause == lagging
+		f.silent = r.cause != unreachable // or it might enter again as it is, and leave again at once
 		if r.cause == stalled && f.acked != unknown {
 			f.strike(now)
 		}

@@ -61,7 +61,7 @@ type progress struct {
 
 	fetched     bool          // it has had a session in this epoch
 	joining     bool          // the high watermark waits for it, so that it can meet it under load
-	silent      bool          // removed for lag, and not heard since
+	silent      bool          // removed for a stall or lag, and it has made no progress since
 	probation   time.Duration // how long it must keep up before it is admitted
 	penalty     time.Duration // its latest probation
 	struck      time.Duration // when that was imposed
@@ -164,6 +164,7 @@ func (l *leader) acknowledged(from int32, a *peer.Ack) *progress {
 func (l *leader) answered(from int32, c *peer.Confirmed) {
 	if f := l.follower(from); f != nil && c.Following && c.Epoch == l.key.LeaderEpoch && c.Round <= f.feed.asked {
 		f.confirmed = max(f.confirmed, c.Round)
+		f.silent = f.silent && f.behindSince != never // one that lacks nothing else will send no acknowledgement
 	}
 }
 

@@ -63,6 +63,12 @@ func (b *bench) ack(id int32, durable int64) {
 	b.settle()
 }
 
+func (b *bench) confirm(id int32) {
+	b.follower(id).feed.asked = b.round
+	b.answered(id, &peer.Confirmed{Epoch: testEpoch, Round: b.round, Following: true})
+	b.settle()
+}
+
 // write appends and flushes up to an offset, which these followers acknowledge.
 func (b *bench) write(end int64, ids ...int32) {
 	b.at.End, b.at.Durable = end, end
@@ -84,6 +90,16 @@ func (b *bench) wait(d time.Duration) {
 func TestLeaderSteps(t *testing.T) {
 	all, two := []int32{1, 2, 3}, []int32{1, 2}
 	stall := func(b *bench) { b.write(10, 2, 3); b.write(20, 2); b.wait(250 * ms) }
+	// Node 3 misses a confirm round, and then the link to node 2 breaks.
+	unconfirmed := func(b *bench) {
+		b.write(10, 2, 3)
+		b.round++
+		b.confirm(2)
+		b.wait(250 * ms)
+		b.see(2, 1, 2)
+		b.nodes[2].broken = true
+		b.settle()
+	}
 	stalledAndBack := func(b *bench) { stall(b); b.see(2, 1, 2); b.ack(3, 20) }
 	for _, c := range []struct {
 		name     string
@@ -191,6 +207,8 @@ func TestLeaderSteps(t *testing.T) {
 			b.nodes[2].broken = true
 			b.settle()
 		}, 20, all, true},
+		{"but not for one that has not responded since", all, unconfirmed, 10, two, true},
+		{"a confirmation is a response", all, func(b *bench) { unconfirmed(b); b.confirm(3) }, 10, all, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b := newBench(c.isr...)
