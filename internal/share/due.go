@@ -42,7 +42,7 @@ func (p *Partition) dueWork(wall int64) DueWork {
 	for i := range p.runs {
 		switch r := &p.runs[i]; {
 		case r.is(available) && !r.rests():
-			count(r.First, r.due)
+			count(r.First, max(r.due, r.ripe))
 		case r.working() && r.Count == 1:
 			count(r.First, 0)
 		}

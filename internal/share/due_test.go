@@ -1,5 +1,7 @@
 package share
 
+import "testing"
+
 // compareDueWork checks that the partition names due work if the model has any, and never a record that still waits.
 func (m *timedModel) compareDueWork() {
 	work := m.p.ProgressAt(m.set.Wall).Due
@@ -25,5 +27,31 @@ func (m *timedModel) compareDueWork() {
 	}
 	if f := m.fates[work.Begun]; f.done || (!f.locked && f.due > m.set.Wall) {
 		m.Fatalf("%+v names a record that is not due: %+v", work, f)
+	}
+}
+
+// A fetch makes more records available than it takes. The others stay due since their delays ended, and not since
+// they were written.
+func TestARecordThatAFetchLeavesStaysDueSinceItsTime(t *testing.T) {
+	for seed := range uint64(20) {
+		m := newTimedModel(t, seed)
+		began := m.set.Wall
+		for range 10 {
+			m.fetch()
+			m.settle()
+		}
+
+		m.set.Wall += 60_000
+		m.fetch()
+
+		work, want := m.p.ProgressAt(m.set.Wall).Due, m.set.Wall
+		for _, f := range m.fates[:work.Undelivered] {
+			if !f.locked && f.due > began {
+				want = min(want, f.due)
+			}
+		}
+		if work.SinceMs != want {
+			t.Errorf("seed %d: %+v, want due since %d", seed, work, want)
+		}
 	}
 }

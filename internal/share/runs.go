@@ -40,6 +40,7 @@ type status struct {
 	until  time.Duration // the end of the lock, Never until the grant is committed; or the end of a rest
 	// due is Waiting.Due, or 0. An acquired run has the time that its worker has named, in case its claim aborts.
 	due    int64
+	ripe   int64  // what due was before ripen made the run available; not stored
 	base   int16  // Waiting.Base
 	dated  bool   // due is the end of the lock instead; see restart.go
 	taker  Taker  // of an acquired run
