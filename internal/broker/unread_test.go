@@ -13,6 +13,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/front"
+	"sekali/internal/front/queueadmin"
 	"sekali/internal/share"
 	"sekali/internal/testkit/rawclient"
 )
@@ -398,4 +399,25 @@ func TestQueueAgeCountsOnlyDueWork(t *testing.T) {
 	later.Delay = new(50 * time.Millisecond)
 	frontWant(t, "release", r.c.Settle(r.ctx, later, take()), nil)
 	wantGauge(r.node, dueMetric, "q", 0.001, 300)
+}
+
+func TestOrderedQueueAgeCountsAJobWhoseTurnHasCome(t *testing.T) {
+	t.Parallel()
+	const dueMetric = "sekali_queue_due_age_seconds"
+	r := startBehind(t)
+	must(queueadmin.Ensure(r.ctx, r.c, "q", "t", map[string]string{share.OrderedSetting: "true"}))
+
+	job := front.Record{Key: []byte("account"), Time: time.Now().Add(-2 * time.Hour)}
+	frontWant(t, "append", frontAppend(r.ctx, r.c, "t", []front.Record{job, job}), nil)
+	r = r.restarted(t) // a node that has not seen a record arrive goes by its times
+
+	// The only worker finishes the first job, and does not come back for the second.
+	got, err := r.c.Take(r.ctx, "q", "t", front.TakeOptions{MaxRecords: 10, Wait: rawclient.Wait})
+	frontWant(t, "take", err, nil)
+	frontWant(t, "accept", r.c.Settle(r.ctx, front.Verdict{Ack: front.Accept}, got.Receipts...), nil)
+	wantGauge(r.node, "sekali_queue_lag", "q", 1, 1)
+	wantAge(r.node, dueMetric, "q", 2*time.Hour)
+
+	r = r.restarted(t)
+	wantAge(r.node, dueMetric, "q", 2*time.Hour)
 }

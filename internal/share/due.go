@@ -1,5 +1,7 @@
 package share
 
+import "slices"
+
 // DueWork says where the work of a partition lies that has been due for longest. Only a record's timestamp and header
 // tell since when it is due, unless the queue has delayed it.
 //
@@ -9,6 +11,7 @@ type DueWork struct {
 	SinceMs     int64 // the earliest time of a delayed record that has passed; 0: none
 	Begun       int64 // the lowest other offset below Undelivered that is due; -1: none
 	Undelivered int64 // from here on no fetch has seen the records, so they may be scheduled
+	Unsure      bool  // held records may have their turn, which no fetch has found out since their keys were forgotten
 
 	// FailingMs is since when the queue has kept failing jobs, here too, without finishing any; 0: it has not. Those
 	// jobs count as due since then, whatever their delays. Only a coordinator tells.
@@ -27,11 +30,32 @@ type Setback struct {
 	Endless bool  // it does not count towards the limit, so no dead letter will tell of it
 }
 
+// ripeUnknown is status.ripe of a loaded retry until DateRetries.
+const ripeUnknown = atOnce
+
+// DateRetries follows a load. No record stores when the delay of a retry has ended that is locked or held, so such a
+// retry is due from now on. By its timestamp, the whole delay would count.
+func (p *Partition) DateRetries(wall int64) {
+	for i := range p.runs {
+		if r := &p.runs[i]; r.ripe == ripeUnknown {
+			r.ripe = wall
+		}
+	}
+
+	for _, c := range p.held.chunks {
+		for i := range c.spans {
+			if w := &c.spans[i]; w.Count > 0 {
+				w.Due = wall
+			}
+		}
+	}
+}
+
 func (p *Partition) dueWork(wall int64) DueWork {
 	work := DueWork{Begun: -1, Undelivered: p.end}
-	count := func(offset, due int64) {
-		switch {
-		case due > wall:
+	count := func(s Span, due int64) {
+		switch offset, inTurn := p.order.firstInTurn(s); {
+		case !inTurn || due > wall:
 		case due > atOnce && (work.SinceMs == 0 || due < work.SinceMs):
 			work.SinceMs = due
 		case due <= atOnce && (work.Begun < 0 || offset < work.Begun):
@@ -42,15 +66,61 @@ func (p *Partition) dueWork(wall int64) DueWork {
 	for i := range p.runs {
 		switch r := &p.runs[i]; {
 		case r.is(available) && !r.rests():
-			count(r.First, max(r.due, r.ripe))
-		case r.working() && r.Count == 1:
-			count(r.First, 0)
+			count(r.Span, max(r.due, r.ripe))
+		case r.working() && r.Count == 1 && (work.Begun < 0 || r.First < work.Begun):
+			work.Begun = r.First
 		}
 	}
 
-	if len(p.shelf.pages) > 0 {
-		head := &p.shelf.pages[0].head
-		count(head.First, head.Due)
+	for _, page := range p.shelf.pages {
+		for w := range page.entries(&p.shelf.bounds) {
+			if w.Due > wall || (work.SinceMs > 0 && w.Due >= work.SinceMs) { // and so are the rest of the page
+				break
+			}
+			count(w.Span, w.Due)
+		}
 	}
+
+	work.Unsure = !p.countHeld(count)
 	return work
+}
+
+// countHeld counts the held records that may have their turn, and reports whether it has found all.
+func (p *Partition) countHeld(count func(s Span, due int64)) (all bool) {
+	unknown := everything
+	if p.order != nil {
+		unknown.First = p.horizon()
+		for ready := range p.order.ready.within(Span{Last: unknown.First - 1}) {
+			for w := range p.held.within(ready.Span) {
+				count(w.Span, w.Due)
+			}
+		}
+	}
+	if !p.held.has(unknown) {
+		return true
+	}
+
+	// Whatever the keys are, it is the turn of a record that follows no other.
+	if first, _ := p.held.from(0); !p.mayHoldKeyBefore(first.First) {
+		count(first.Span, first.Due)
+	}
+	return false
+}
+
+// firstInTurn returns the first available record of a span that is not known to wait for its key.
+func (o *order) firstInTurn(s Span) (offset int64, found bool) {
+	for offset := s.First; offset <= s.Last; offset++ {
+		if o == nil || o.isTurn(offset) {
+			return offset, true
+		}
+	}
+	return 0, false
+}
+
+// mayHoldKeyBefore reports whether a record below an offset, and not held itself, may keep others waiting.
+func (p *Partition) mayHoldKeyBefore(offset int64) bool {
+	before := Span{Last: offset - 1}
+	found, _ := p.runs.overlapping(before)
+	holds := func(r run) bool { return !r.scheduled() }
+	return slices.ContainsFunc(found, holds) || slices.ContainsFunc(p.shelf.runs(before), holds)
 }

@@ -1,6 +1,10 @@
 package share
 
-import "testing"
+import (
+	"slices"
+	"testing"
+	"time"
+)
 
 // compareDueWork checks that the partition names due work if the model has any, and never a record that still waits.
 func (m *timedModel) compareDueWork() {
@@ -52,6 +56,128 @@ func TestARecordThatAFetchLeavesStaysDueSinceItsTime(t *testing.T) {
 		}
 		if work.SinceMs != want {
 			t.Errorf("seed %d: %+v, want due since %d", seed, work, want)
+		}
+	}
+}
+
+// delayedUntil is the end of the latest delay that followed a delivery, or 0.
+func (r *keyedRecord) delayedUntil() int64 {
+	if r.due > atOnce {
+		return r.due
+	}
+	return r.ripe
+}
+
+// checkDueWork checks that the partition overlooks no record whose turn has come, and dates no retry that has had a
+// delay by its timestamp.
+func (m *keyedModel) checkDueWork() {
+	work := m.p.ProgressAt(m.set.Wall).Due
+
+	next := int64(slices.Index(m.deliverable(), true))
+	if 0 <= next && next < work.Undelivered && work.SinceMs == 0 && work.Begun < 0 && !work.Unsure {
+		m.Fatalf("%+v misses offset %d: %+v", work, next, m.log[next])
+	}
+	keyKnown := m.p.order != nil && work.Begun < m.p.horizon()
+	if work.Begun >= 0 && (keyKnown || m.p.runs.at(work.Begun) == nil) && m.waitsBehindADelay(int(work.Begun)) {
+		m.Fatalf("%+v names a record that waits for its key: %+v", work, m.log[work.Begun])
+	}
+	if work.Begun >= 0 && m.log[work.Begun].delayedUntil() > 0 {
+		m.Fatalf("%+v forgets the delay of %+v", work, m.log[work.Begun])
+	}
+
+	isSince := func(r keyedRecord) bool {
+		return r.state == available && (r.delayedUntil() == work.SinceMs || r.notBefore == work.SinceMs)
+	}
+	if work.SinceMs > 0 && !slices.ContainsFunc(m.log, isSince) && !slices.Contains(m.loads, work.SinceMs) {
+		m.Fatalf("%+v names a time since which no record is due", work)
+	}
+}
+
+// waitsBehindADelay reports whether the first record with the key of an available one is delayed or has its letter.
+func (m *keyedModel) waitsBehindADelay(offset int) bool {
+	r := m.log[offset]
+	if !m.set.Ordered || r.key == NoKey || r.state != available {
+		return false
+	}
+
+	for at, first := range m.log[:offset] {
+		if first.key == r.key && m.holds(at) {
+			return first.state == available && first.due > m.set.Wall
+		}
+	}
+	return false
+}
+
+func (m *keyedModel) wantDue(when string, sinceMs, begun int64, unsure bool) {
+	m.Helper()
+	work := m.p.ProgressAt(m.set.Wall).Due
+	if work.SinceMs != sinceMs || work.Begun != begun || work.Unsure != unsure {
+		m.Errorf("%s: %+v, want SinceMs %d, Begun %d and Unsure %v", when, work, sinceMs, begun, unsure)
+	}
+}
+
+// delay gives locked records back, and returns when they are due.
+func (m *keyedModel) delay(ms int64, offsets ...int64) int64 {
+	due := m.set.after(time.Duration(ms) * time.Millisecond)
+	for _, at := range offsets {
+		m.acknowledge(at, Release, Remark{DelayMs: ms, HasDelay: true})
+		m.log[at].state, m.log[at].due = available, due
+	}
+	m.settle()
+	return due
+}
+
+func TestAHeldRecordIsDueOnceItHasItsTurn(t *testing.T) {
+	m := newKeyedModel(t, 0, []keyedRecord{{key: 1}, {key: 1}, {key: 1}})
+	due := m.delay(60_000, m.fetch(10)...)
+	m.wantDue("behind a delayed record", 0, -1, false)
+
+	m.load()
+	m.wantDue("without the keys", 0, -1, true)
+
+	m.set.Wall = due
+	m.accept(m.fetch(10)...)
+	m.wantDue("after the last worker has left", 0, 1, false)
+
+	m.load()
+	m.wantDue("after a load", 0, 1, true)
+}
+
+func TestARetryStaysDueSinceTheEndOfItsDelay(t *testing.T) {
+	for _, ordered := range []bool{false, true} {
+		log := make([]keyedRecord, 2*waitingRecordsMax) // so many go to the shelf
+		for i := range log {
+			log[i].key = KeyHash(1 + i)
+		}
+		m := newKeyedModel(t, 0, log)
+		m.set.Ordered, m.set.Window = ordered, int64(len(log))
+
+		due := m.delay(3_600_000, m.fetch(int64(len(log)))...)
+		m.set.Wall = due + 5000
+		taken := m.fetch(1)
+		m.wantDue("left by a fetch", due, -1, false)
+
+		m.delay(0, taken...)
+		m.wantDue("given back at once", due, -1, false)
+
+		m.load()
+		m.wantDue("after a load", due, -1, ordered)
+	}
+}
+
+func TestALockedRetryIsDueFromALoadOnOnlyIfItHadADelay(t *testing.T) {
+	for _, delayMs := range []int64{0, 3_600_000} {
+		m := newKeyedModel(t, 0, []keyedRecord{{key: 1}})
+		m.delay(delayMs, m.fetch(1)...)
+		m.set.Wall += 2 * delayMs
+		taken := m.fetch(1)
+
+		m.load()
+		m.delay(0, taken...)
+		if delayMs == 0 {
+			m.wantDue("without a delay", 0, 0, false)
+		} else {
+			m.wantDue("with a delay", m.set.Wall, -1, false)
 		}
 	}
 }

@@ -7,6 +7,8 @@ import "slices"
 //
 // Each chunk is stored as a page. A chunk that changes becomes a new page, and the State record lists the pages in use,
 // so that one record moves others between the runs and here in one step (Q9).
+//
+// The time of a held record is run.retrySince, which is not stored.
 type held struct {
 	spanSet
 	next int64 // the serial of the next page, or 0 before the first
@@ -29,10 +31,12 @@ func (p *Partition) hold(r run) (freed int64) {
 	from, to := p.runs.split(r.First), p.runs.split(r.Last+1)
 	p.runs = slices.Delete(p.runs, from, to)
 
-	p.held.add(Waiting{Span: r.Span, Base: r.base})
+	p.held.put(r)
 	p.effects.Changed = true
 	return r.delivered()
 }
+
+func (h *held) put(r run) { h.add(Waiting{r.Span, r.retrySince(), r.base}) }
 
 // delivered is the number of offsets if they have had a delivery, and otherwise 0.
 func (s Span) delivered() int64 {
@@ -76,7 +80,7 @@ func (p *Partition) holdScattered(set *Settings) {
 			rest = append(rest, r)
 			continue
 		}
-		p.held.add(r.waiting())
+		p.held.put(r)
 		p.effects.Changed = true
 	}
 	p.runs = rest
@@ -85,7 +89,7 @@ func (p *Partition) holdScattered(set *Settings) {
 // runs returns the records in a span as runs.
 func (h *held) runs(s Span) (all runs) {
 	for w := range h.within(s) {
-		all = append(all, runOf(w))
+		all = append(all, ripeRunOf(w))
 	}
 	return all
 }
@@ -117,9 +121,15 @@ func (h *held) seal(incarnation int64) (touched []int64) {
 // page returns the record of a page that is in use, or nil.
 func (h *held) page(serial int64) Page {
 	for _, c := range h.chunks {
-		if c.serial == serial {
-			return append(Page{0, heldVersion}, EncodeWaiting(c.spans)...)
+		if c.serial != serial {
+			continue
 		}
+
+		untimed := slices.Clone(c.spans)
+		for i := range untimed {
+			untimed[i].Due = 0
+		}
+		return append(Page{0, heldVersion}, EncodeWaiting(untimed)...)
 	}
 	return nil
 }

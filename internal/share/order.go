@@ -192,11 +192,11 @@ func (p *Partition) wantedKeys(next, ahead int64) (int64, int64) {
 
 // followOrder begins a grant. It starts, ends or rebuilds the lines as the settings say, and brings them up to date.
 func (p *Partition) followOrder(set *Settings) {
+	p.dropStaleOrder(set)
 	if !set.Ordered {
-		p.order = nil
 		return
 	}
-	if p.order == nil || p.order.lettersHold != set.LettersHold() {
+	if p.order == nil {
 		p.order = p.newOrder(set)
 	}
 
@@ -206,6 +206,13 @@ func (p *Partition) followOrder(set *Settings) {
 		p.order.lookAhead = tightLookAhead
 	}
 	p.review()
+}
+
+// dropStaleOrder forgets lines that were formed under other settings.
+func (p *Partition) dropStaleOrder(set *Settings) {
+	if p.order != nil && (!set.Ordered || p.order.lettersHold != set.LettersHold()) {
+		p.order = nil
+	}
 }
 
 // newOrder returns an order that knows no key.
@@ -281,7 +288,7 @@ func (p *Partition) recallBatches(s Span) {
 func (p *Partition) ripenInOrder(set *Settings) {
 	for p.shelf.due() <= set.Wall {
 		e := p.shelf.take(UnfinishedMax)
-		p.held.add(Waiting{Span: e.Span, Base: e.Base})
+		p.held.put(ripeRunOf(e.Waiting))
 		p.effects.Changed = true
 
 		if e.Count == 0 {

@@ -18,6 +18,7 @@ type keyedRecord struct {
 	count   int16
 	state   state
 	due     int64
+	ripe    int64 // the end of its latest delay after a delivery, once it has had a further one
 	claimed bool
 }
 
@@ -30,8 +31,9 @@ type keyedModel struct {
 	log      []keyedRecord
 	journal  Replay
 	logStart int64
-	outline  int64 // the most offsets of one
-	batch    int64 // offsets of each batch
+	outline  int64   // the most offsets of one
+	batch    int64   // offsets of each batch
+	loads    []int64 // their times
 }
 
 func newKeyedModel(t *testing.T, seed uint64, log []keyedRecord) *keyedModel {
@@ -96,6 +98,8 @@ func (m *keyedModel) load() {
 			m.p.Stage([]Span{{int64(i), int64(i), r.count}})
 		}
 	}
+	m.loads = append(m.loads, m.set.Wall)
+	m.p.DateRetries(m.set.Wall)
 	m.p.Relock(time.Hour)
 	m.settle()
 }
@@ -170,6 +174,7 @@ func (m *keyedModel) fetch(records int64) (offsets []int64) {
 		}
 
 		r := &m.log[at]
+		r.ripe = r.delayedUntil()
 		r.state, r.due, r.count, may[at] = acquired, 0, r.count+1, false
 	}
 
@@ -288,6 +293,7 @@ func (m *keyedModel) step() {
 	m.trim()
 	m.settle()
 	m.checkProgress()
+	m.checkDueWork()
 }
 
 // checkProgress holds both forms of the progress against the records.

@@ -163,7 +163,7 @@ func (p *Partition) release(r *run, limit int16) {
 		r.reason = was.reason
 	case was.due > atOnce: // it has a delay
 		r.become(available) // not set, since nothing is freed yet
-		r.due = was.due
+		r.due, r.ripe = was.due, 0
 		p.effects.Changed = true
 		p.order.touch(r.Span)
 	default:
@@ -331,6 +331,7 @@ func (p *Partition) Settle(now time.Duration, set *Settings) Effects {
 	}
 
 	p.runs.compact()
+	p.dropStaleOrder(set)
 	p.review()
 	p.holdScattered(set)
 	if p.extensible {

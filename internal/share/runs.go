@@ -40,7 +40,7 @@ type status struct {
 	until  time.Duration // the end of the lock, Never until the grant is committed; or the end of a rest
 	// due is Waiting.Due, or 0. An acquired run has the time that its worker has named, in case its claim aborts.
 	due    int64
-	ripe   int64  // what due was before ripen made the run available; not stored
+	ripe   int64  // the end of its latest wait, which only DueWork needs; 0: the record itself tells since when it is due
 	base   int16  // Waiting.Base
 	dated  bool   // due is the end of the lock instead; see restart.go
 	taker  Taker  // of an acquired run
@@ -50,7 +50,18 @@ type status struct {
 
 func (r *run) is(s state) bool { return r.state == s && r.claims == 0 }
 func (r *run) dead() bool      { return r.state == rejected || r.state == exhausted }
-func (r *run) become(s state)  { r.status = status{state: s, base: r.base} }
+
+// become ends a state. The run is still due since the same time.
+func (r *run) become(s state) { r.status = status{state: s, base: r.base, ripe: r.retrySince()} }
+
+// retrySince is ripe for a run that has had a delivery. The time of any other is in its header, so it may forget that
+// time in order to join its neighbours.
+func (r *run) retrySince() int64 {
+	if r.Count == 0 {
+		return 0
+	}
+	return r.ripe
+}
 
 // tries is the number of deliveries that count towards the limit and the backoff.
 func (r *run) tries() int16 { return r.Count - r.base }
@@ -60,6 +71,7 @@ func (r *run) waits() bool { return r.due != 0 && r.is(available) }
 
 func (r *run) waiting() Waiting { return Waiting{r.Span, r.due, r.base} }
 func runOf(w Waiting) run       { return run{w.Span, status{due: w.Due, base: w.Base}} }
+func ripeRunOf(w Waiting) run   { return run{w.Span, status{ripe: w.Due, base: w.Base}} }
 
 // rests reports whether an available run must wait for its next delivery. That is not stored, so a load ends it.
 func (r *run) rests() bool { return r.is(available) && r.until != 0 }

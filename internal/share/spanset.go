@@ -9,7 +9,7 @@ import (
 // chunkSpans bounds the spans of a chunk, and so the work and the bytes that one change costs.
 const chunkSpans = 256
 
-// spanSet is a large set of records that changes at any offset. Each has a count and a base, and no time.
+// spanSet is a large set of records that changes at any offset. Each has a count, a base and a time.
 type spanSet struct {
 	chunks  []*chunk // ascending, none empty
 	records int64
@@ -112,7 +112,7 @@ func (c *chunk) join(index int) {
 	}
 
 	a, b := &c.spans[index], c.spans[index+1]
-	if a.Last+1 == b.First && a.Count == b.Count && a.Base == b.Base {
+	if a.Last+1 == b.First && a.Count == b.Count && a.Base == b.Base && a.Due == b.Due {
 		a.Last = b.Last
 		c.spans = slices.Delete(c.spans, index+1, index+2)
 	}

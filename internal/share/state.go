@@ -1,6 +1,7 @@
 package share
 
 import (
+	"cmp"
 	"math"
 	"slices"
 )
@@ -28,7 +29,19 @@ func (p *Partition) Extended() bool {
 		return true
 	}
 	return p.extensible && (p.dropped > 0 || p.shelf.bounds != bounds{} ||
-		slices.ContainsFunc(p.runs, func(r run) bool { return r.due != 0 || r.base != 0 || r.reason != "" }))
+		slices.ContainsFunc(p.runs, func(r run) bool { return r.timed() || r.reason != "" }))
+}
+
+// timed reports whether a run is stored with timedBit.
+func (r *run) timed() bool { return r.due != 0 || r.ripe != 0 || r.base != 0 }
+
+// storedTime is the time that follows timedBit. A ripe run is stored as one whose time has come, and ripens again after
+// a load. The time of an acquired run means something else, so there the bit alone tells that it has waited.
+func (r *run) storedTime() int64 {
+	if r.state == available {
+		return cmp.Or(r.due, r.ripe)
+	}
+	return r.due
 }
 
 func (b *bounds) fields() []*int64 {
@@ -68,7 +81,7 @@ func (s *State) Encode() []byte {
 	reason, reasonBytes := "", 0
 	for i := range s.runs {
 		r := &s.runs[i]
-		timed := extended && (r.due != 0 || r.base != 0)
+		timed := extended && r.timed()
 		reasoned := extended && r.reason != "" && reasonBytes < reasonsBytesMax
 		kind := int64(r.state) | bitIf(r.session, sessionBit) | bitIf(r.excused, excusedBit) | bitIf(timed, timedBit) |
 			bitIf(reasoned, reasonBit)
@@ -77,7 +90,7 @@ func (s *State) Encode() []byte {
 		next = r.Last + 1
 
 		if timed {
-			b = appendNumbers(b, r.due, int64(r.base))
+			b = appendNumbers(b, r.storedTime(), int64(r.base))
 		}
 		if reasoned && r.reason == reason {
 			b = appendText(b, "")
@@ -118,6 +131,7 @@ func readState(r *reader, tp TP, version int64) *State {
 		st := status{state: state(kind % sessionBit), session: kind&sessionBit != 0, excused: kind&excusedBit != 0}
 		if kind&timedBit != 0 {
 			st.due, st.base = r.number(Lettered), int16(r.number(int64(span.Count)))
+			st.ripe = bitIf(st.state == acquired && span.Count > 1, ripeUnknown)
 		}
 		if kind&reasonBit != 0 {
 			if text := r.text(); text != "" {

@@ -74,7 +74,7 @@ func (p *Partition) ripen(records int64, set *Settings) {
 		if _, known := p.batchAt(e.First); !known && e.bytes > 0 {
 			p.Learn(Outline{From: e.First, To: e.Last + 1, Committed: p.committed, Batches: []Batch{{e.First, e.Last, e.bytes}}})
 		}
-		ripe = append(ripe, run{Span: e.Span, status: status{base: e.Base, ripe: e.Due}})
+		ripe = append(ripe, ripeRunOf(e.Waiting))
 		wanted -= e.Len()
 	}
 	p.overlay(ripe.sorted())
