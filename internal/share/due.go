@@ -1,17 +1,14 @@
 package share
 
-import "slices"
-
 // DueWork says where the work of a partition lies that has been due for longest. Only a record's timestamp and header
 // tell since when it is due, unless the queue has delayed it.
 //
-// Records that wait for their time, for a redrive or for their key are not due. Nor does a further delivery count
-// while a worker has it, since its timestamp would make every retry after a long delay look late.
+// Records that wait for their time, for a redrive or for their key are not due. Only a fetch reads keys, so after a
+// load the held records count until one has. A further delivery does not count while a worker has it.
 type DueWork struct {
 	SinceMs     int64 // the earliest time of a delayed record that has passed; 0: none
 	Begun       int64 // the lowest other offset below Undelivered that is due; -1: none
 	Undelivered int64 // from here on no fetch has seen the records, so they may be scheduled
-	Unsure      bool  // held records may have their turn, which no fetch has found out since their keys were forgotten
 
 	// FailingMs is since when the queue has kept failing jobs, here too, without finishing any; 0: it has not. Those
 	// jobs count as due since then, whatever their delays. Only a coordinator tells.
@@ -33,8 +30,8 @@ type Setback struct {
 // ripeUnknown is status.ripe of a loaded retry until DateRetries.
 const ripeUnknown = atOnce
 
-// DateRetries follows a load. No record stores when the delay of a retry has ended that is locked or held, so such a
-// retry is due from now on. By its timestamp, the whole delay would count.
+// DateRetries follows a load. The end of a locked or held retry's delay is not stored, so such a retry counts as due
+// from now on. Its timestamp would add the whole delay.
 func (p *Partition) DateRetries(wall int64) {
 	for i := range p.runs {
 		if r := &p.runs[i]; r.ripe == ripeUnknown {
@@ -48,6 +45,18 @@ func (p *Partition) DateRetries(wall int64) {
 				w.Due = wall
 			}
 		}
+	}
+}
+
+// adjustRipe forgets a time that nothing will ask for, so that runs can join. It also follows a clock that has gone
+// back, since a load would make the run wait for its time.
+func (p *Partition) adjustRipe(r *run, wall int64) {
+	switch {
+	case r.waits() || r.dead():
+		r.ripe = 0
+	case r.ripe > wall:
+		r.ripe = wall
+		p.effects.Changed = true
 	}
 }
 
@@ -81,30 +90,19 @@ func (p *Partition) dueWork(wall int64) DueWork {
 		}
 	}
 
-	work.Unsure = !p.countHeld(count)
-	return work
-}
-
-// countHeld counts the held records that may have their turn, and reports whether it has found all.
-func (p *Partition) countHeld(count func(s Span, due int64)) (all bool) {
-	unknown := everything
+	unread := everything // the held records whose keys are not known
 	if p.order != nil {
-		unknown.First = p.horizon()
-		for ready := range p.order.ready.within(Span{Last: unknown.First - 1}) {
+		unread.First = p.horizon()
+		for ready := range p.order.ready.within(Span{Last: unread.First - 1}) {
 			for w := range p.held.within(ready.Span) {
 				count(w.Span, w.Due)
 			}
 		}
 	}
-	if !p.held.has(unknown) {
-		return true
+	for w := range p.held.within(unread) {
+		count(w.Span, w.Due)
 	}
-
-	// Whatever the keys are, it is the turn of a record that follows no other.
-	if first, _ := p.held.from(0); !p.mayHoldKeyBefore(first.First) {
-		count(first.Span, first.Due)
-	}
-	return false
+	return work
 }
 
 // firstInTurn returns the first available record of a span that is not known to wait for its key.
@@ -115,12 +113,4 @@ func (o *order) firstInTurn(s Span) (offset int64, found bool) {
 		}
 	}
 	return 0, false
-}
-
-// mayHoldKeyBefore reports whether a record below an offset, and not held itself, may keep others waiting.
-func (p *Partition) mayHoldKeyBefore(offset int64) bool {
-	before := Span{Last: offset - 1}
-	found, _ := p.runs.overlapping(before)
-	holds := func(r run) bool { return !r.scheduled() }
-	return slices.ContainsFunc(found, holds) || slices.ContainsFunc(p.shelf.runs(before), holds)
 }

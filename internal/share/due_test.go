@@ -74,11 +74,11 @@ func (m *keyedModel) checkDueWork() {
 	work := m.p.ProgressAt(m.set.Wall).Due
 
 	next := int64(slices.Index(m.deliverable(), true))
-	if 0 <= next && next < work.Undelivered && work.SinceMs == 0 && work.Begun < 0 && !work.Unsure {
+	if 0 <= next && next < work.Undelivered && work.SinceMs == 0 && work.Begun < 0 {
 		m.Fatalf("%+v misses offset %d: %+v", work, next, m.log[next])
 	}
 	keyKnown := m.p.order != nil && work.Begun < m.p.horizon()
-	if work.Begun >= 0 && (keyKnown || m.p.runs.at(work.Begun) == nil) && m.waitsBehindADelay(int(work.Begun)) {
+	if work.Begun >= 0 && keyKnown && m.waitsBehindADelay(int(work.Begun)) {
 		m.Fatalf("%+v names a record that waits for its key: %+v", work, m.log[work.Begun])
 	}
 	if work.Begun >= 0 && m.log[work.Begun].delayedUntil() > 0 {
@@ -108,11 +108,11 @@ func (m *keyedModel) waitsBehindADelay(offset int) bool {
 	return false
 }
 
-func (m *keyedModel) wantDue(when string, sinceMs, begun int64, unsure bool) {
+func (m *keyedModel) wantDue(when string, sinceMs, begun int64) {
 	m.Helper()
 	work := m.p.ProgressAt(m.set.Wall).Due
-	if work.SinceMs != sinceMs || work.Begun != begun || work.Unsure != unsure {
-		m.Errorf("%s: %+v, want SinceMs %d, Begun %d and Unsure %v", when, work, sinceMs, begun, unsure)
+	if work.SinceMs != sinceMs || work.Begun != begun {
+		m.Errorf("%s: %+v, want SinceMs %d and Begun %d", when, work, sinceMs, begun)
 	}
 }
 
@@ -130,17 +130,17 @@ func (m *keyedModel) delay(ms int64, offsets ...int64) int64 {
 func TestAHeldRecordIsDueOnceItHasItsTurn(t *testing.T) {
 	m := newKeyedModel(t, 0, []keyedRecord{{key: 1}, {key: 1}, {key: 1}})
 	due := m.delay(60_000, m.fetch(10)...)
-	m.wantDue("behind a delayed record", 0, -1, false)
+	m.wantDue("behind a delayed record", 0, -1)
 
 	m.load()
-	m.wantDue("without the keys", 0, -1, true)
+	m.wantDue("without the keys", 0, 1)
 
 	m.set.Wall = due
 	m.accept(m.fetch(10)...)
-	m.wantDue("after the last worker has left", 0, 1, false)
+	m.wantDue("after the last worker has left", 0, 1)
 
 	m.load()
-	m.wantDue("after a load", 0, 1, true)
+	m.wantDue("after a load", 0, 1)
 }
 
 func TestARetryStaysDueSinceTheEndOfItsDelay(t *testing.T) {
@@ -155,13 +155,13 @@ func TestARetryStaysDueSinceTheEndOfItsDelay(t *testing.T) {
 		due := m.delay(3_600_000, m.fetch(int64(len(log)))...)
 		m.set.Wall = due + 5000
 		taken := m.fetch(1)
-		m.wantDue("left by a fetch", due, -1, false)
+		m.wantDue("left by a fetch", due, -1)
 
 		m.delay(0, taken...)
-		m.wantDue("given back at once", due, -1, false)
+		m.wantDue("given back at once", due, -1)
 
 		m.load()
-		m.wantDue("after a load", due, -1, ordered)
+		m.wantDue("after a load", due, -1)
 	}
 }
 
@@ -175,9 +175,38 @@ func TestALockedRetryIsDueFromALoadOnOnlyIfItHadADelay(t *testing.T) {
 		m.load()
 		m.delay(0, taken...)
 		if delayMs == 0 {
-			m.wantDue("without a delay", 0, 0, false)
+			m.wantDue("without a delay", 0, 0)
 		} else {
-			m.wantDue("with a delay", m.set.Wall, -1, false)
+			m.wantDue("with a delay", m.set.Wall, -1)
 		}
+	}
+}
+
+func TestADueRetryDoesNotWaitAgainAfterTheClockWentBack(t *testing.T) {
+	m := newKeyedModel(t, 0, []keyedRecord{{key: 1}})
+	m.set.Wall = m.delay(3_600_000, m.fetch(1)...)
+	m.delay(0, m.fetch(1)...)
+
+	m.set.Wall -= 1_000_000
+	m.load()
+	if got := m.fetch(1); len(got) != 1 {
+		t.Errorf("delivered %v", got)
+	}
+}
+
+func TestRetriesThatAreGivenUpJoinWhateverTheirDelaysWere(t *testing.T) {
+	m := newKeyedModel(t, 0, make([]keyedRecord, 10))
+	for _, at := range m.fetch(10) {
+		m.delay(1000*(1+at), at)
+	}
+
+	m.set.Wall += 60_000
+	for _, at := range m.fetch(10) {
+		m.acknowledge(at, Reject, Remark{})
+	}
+	m.settle()
+
+	if dead := m.p.Dead(); len(dead) != 1 || dead[0].Len() != 10 {
+		t.Errorf("the dead records are %v", dead)
 	}
 }

@@ -8,7 +8,7 @@ import "slices"
 // Each chunk is stored as a page. A chunk that changes becomes a new page, and the State record lists the pages in use,
 // so that one record moves others between the runs and here in one step (Q9).
 //
-// The time of a held record is run.retrySince, which is not stored.
+// The time of a held record is run.retrySince, which the pages leave out.
 type held struct {
 	spanSet
 	next int64 // the serial of the next page, or 0 before the first

@@ -212,6 +212,7 @@ func (p *Partition) followOrder(set *Settings) {
 func (p *Partition) dropStaleOrder(set *Settings) {
 	if p.order != nil && (!set.Ordered || p.order.lettersHold != set.LettersHold()) {
 		p.order = nil
+		p.effects.Freed = true
 	}
 }
 

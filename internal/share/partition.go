@@ -163,7 +163,7 @@ func (p *Partition) release(r *run, limit int16) {
 		r.reason = was.reason
 	case was.due > atOnce: // it has a delay
 		r.become(available) // not set, since nothing is freed yet
-		r.due, r.ripe = was.due, 0
+		r.due = was.due
 		p.effects.Changed = true
 		p.order.touch(r.Span)
 	default:
@@ -322,6 +322,7 @@ func (p *Partition) Settle(now time.Duration, set *Settings) Effects {
 		case r.dead() && r.claims == 0:
 			p.dispose(r, now, set)
 		}
+		p.adjustRipe(r, set.Wall)
 
 		if r.is(acquired) || r.rests() {
 			expiry = min(expiry, r.until)

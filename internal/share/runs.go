@@ -40,7 +40,7 @@ type status struct {
 	until  time.Duration // the end of the lock, Never until the grant is committed; or the end of a rest
 	// due is Waiting.Due, or 0. An acquired run has the time that its worker has named, in case its claim aborts.
 	due    int64
-	ripe   int64  // the end of its latest wait, which only DueWork needs; 0: the record itself tells since when it is due
+	ripe   int64  // the end of its latest wait, for DueWork; 0: the record itself tells since when it is due
 	base   int16  // Waiting.Base
 	dated  bool   // due is the end of the lock instead; see restart.go
 	taker  Taker  // of an acquired run

@@ -36,7 +36,7 @@ func (p *Partition) Extended() bool {
 func (r *run) timed() bool { return r.due != 0 || r.ripe != 0 || r.base != 0 }
 
 // storedTime is the time that follows timedBit. A ripe run is stored as one whose time has come, and ripens again after
-// a load. The time of an acquired run means something else, so there the bit alone tells that it has waited.
+// a load. The time of an acquired run means something else, so there the bit only tells that it may have waited.
 func (r *run) storedTime() int64 {
 	if r.state == available {
 		return cmp.Or(r.due, r.ripe)

@@ -156,7 +156,7 @@ func (m *Queues) date(ctx context.Context, newReads int) {
 	for i, p := range m.progress {
 		b := &m.Parts[i]
 		b.countLag(p)
-		b.Unknown = b.Unknown || (b.mayFail || p.Due.Unsure) && b.waited == 0
+		b.Unknown = b.Unknown || b.mayFail && b.waited == 0
 	}
 	for id, parts := range ByGroup(m.Parts) {
 		if m.all[parts[0].summary].Paused { // then it is meant to stand still
