@@ -92,6 +92,7 @@ type conn struct {
 	firsts   firstbatch.Set
 
 	takenForOpen time.Duration // until then, givenUp does not ask the socket; of the execution turn
+	silence      atomic.Int64  // vfs.SinceData when the socket was closed, after which it cannot tell
 
 	httpListener string // of the caller that a connection in memory serves
 
@@ -135,6 +136,7 @@ func (c *conn) close(cause error) {
 		return
 	}
 	c.cancel(cause)
+	c.silence.Store(int64(vfs.SinceData(c.raw)))
 	// The bare connection: to close one with TLS may wait for the peer.
 	if err := c.raw.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
 		c.s.log.Debug("close", "remote", c.remote, "err", err)

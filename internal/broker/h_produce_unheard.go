@@ -32,7 +32,9 @@ func (c *conn) givenUp(read time.Duration) bool {
 		c.takenForOpen = now + givenUpAfter
 		return false
 	}
-	return max(now-read, vfs.SinceData(c.raw)) >= givenUpAfter
+
+	silence := vfs.SinceData(c.raw) // first, since the socket may close meanwhile
+	return max(now-read, silence, time.Duration(c.silence.Load())) >= givenUpAfter
 }
 
 // discards rejects a batch that its producer has given up, unless the log would recognise the resend.

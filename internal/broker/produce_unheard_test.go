@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"runtime"
 	"strings"
@@ -91,9 +92,13 @@ func TestRequestsThatWaitedOnAClosedConnection(t *testing.T) {
 	stall.MinBytes, stall.MaxWaitMillis = 1, int32((givenUpAfter + givenUpAfter/2).Milliseconds())
 	idempotent := rawclient.Produce(9, "idempotent", 0, rawclient.Batch(0, 5, 0, 0, 20, 10))
 
+	// A node that reaches the end of the connection may drop the requests that it has not begun. Two further ones keep
+	// it from reading that far.
+	more := kmsg.NewPtrApiVersionsRequest()
+
 	c := n.dial()
 	frontWant(t, "send", c.Send(stall, plainWrite("plain", acksAll, 10), plainWrite("plain", acksLeader, 10),
-		plainWrite("unacknowledged", acksNone, 20), idempotent), nil)
+		plainWrite("unacknowledged", acksNone, 20), idempotent, more, more), nil)
 	frontWant(t, "hang up", c.Conn.(*net.TCPConn).CloseWrite(), nil)
 
 	n.awaitNotice(notice.GivenUp, "plain", 20, "")
@@ -101,6 +106,32 @@ func TestRequestsThatWaitedOnAClosedConnection(t *testing.T) {
 		return n.endOf("unacknowledged") == 20 && n.endOf("idempotent") == 20
 	})
 	storedAt(t, produced(t, n.dial(), plainWrite("plain", acksAll, 20)), 0)
+}
+
+// One goroutine may read the end of a connection, and close it, while another begins a request that has just been read.
+func TestARequestIsGivenUpAlthoughItsSocketIsClosedAlready(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux tells for how long requests have lain unread")
+	}
+	n := start(t, nil)
+
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	frontWant(t, "listen", err, nil)
+	defer listener.Close()
+
+	client, err := net.Dial("tcp", listener.Addr().String())
+	frontWant(t, "dial", err, nil)
+	defer client.Close()
+
+	socket, err := listener.Accept()
+	frontWant(t, "accept", err, nil)
+	c := newConn(n.Server, n.listeners[0], socket, "127.0.0.1")
+
+	time.Sleep(givenUpAfter + givenUpAfter/2)
+	c.close(io.EOF)
+	if !c.givenUp(n.clk.Mono()) {
+		t.Error("the request would be stored, and its resend too")
+	}
 }
 
 func TestAProducerThatClosesAtOnceLosesNothing(t *testing.T) {
