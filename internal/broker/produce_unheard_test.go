@@ -117,11 +117,11 @@ func TestARequestIsGivenUpAlthoughItsSocketIsClosedAlready(t *testing.T) {
 
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	frontWant(t, "listen", err, nil)
-	defer listener.Close()
+	defer func() { frontWant(t, "close", listener.Close(), nil) }()
 
 	client, err := net.Dial("tcp", listener.Addr().String())
 	frontWant(t, "dial", err, nil)
-	defer client.Close()
+	defer func() { frontWant(t, "close", client.Close(), nil) }()
 
 	socket, err := listener.Accept()
 	frontWant(t, "accept", err, nil)
