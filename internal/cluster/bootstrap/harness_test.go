@@ -115,6 +115,13 @@ func (p *process) set(value string) {
 	must(p.t, err)
 }
 
+// hasQuorum returns when the member has a leader, and has applied all that is committed.
+func (p *process) hasQuorum() {
+	p.t.Helper()
+	_, err := p.member.Meta().Barrier(p.t.Context())
+	must(p.t, err)
+}
+
 func (p *process) has(value string) {
 	p.t.Helper()
 	state, _, err := p.member.Meta().Snapshot(p.t.Context())

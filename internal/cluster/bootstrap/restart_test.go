@@ -110,9 +110,18 @@ func TestGoodMemberStaysOutOfAnotherHistory(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	all := rolledBack(t)
+
+	// Only members with a leader can turn one away before it starts, so theirs has to outlast a slow flush.
+	for i := range all {
+		all[i].Election = 3 * time.Second
+	}
 	ps := launchAll(t, []Config{all[0], all[2]})
+
 	before := files(t, all[1].Store.Dir)
 	for range 3 { // the other history is shorter, as long, and longer
+		for _, p := range ps {
+			p.hasQuorum()
+		}
 		launch(t, all[1]).fails("another history")
 		ps[0].set("other")
 	}
