@@ -43,8 +43,7 @@ func (p *process) hideLevel() {
 
 func (p *process) hasLevel(want int) {
 	p.t.Helper()
-	_, err := p.member.Meta().Barrier(p.t.Context())
-	must(p.t, err)
+	p.hasQuorum()
 	if got := cluster.NewView(p.member.Meta().Cached()).Level(); got != want {
 		p.t.Fatalf("the cluster has level %d, want %d", got, want)
 	}
