@@ -27,39 +27,6 @@ type Setback struct {
 	Endless bool  // it does not count towards the limit, so no dead letter will tell of it
 }
 
-// ripeUnknown is status.ripe of a loaded retry until DateRetries.
-const ripeUnknown = atOnce
-
-// DateRetries follows a load. The end of a locked or held retry's delay is not stored, so such a retry counts as due
-// from now on. Its timestamp would add the whole delay.
-func (p *Partition) DateRetries(wall int64) {
-	for i := range p.runs {
-		if r := &p.runs[i]; r.ripe == ripeUnknown {
-			r.ripe = wall
-		}
-	}
-
-	for _, c := range p.held.chunks {
-		for i := range c.spans {
-			if w := &c.spans[i]; w.Count > 0 {
-				w.Due = wall
-			}
-		}
-	}
-}
-
-// adjustRipe forgets a time that nothing will ask for, so that runs can join. It also follows a clock that has gone
-// back, since a load would make the run wait for its time.
-func (p *Partition) adjustRipe(r *run, wall int64) {
-	switch {
-	case r.waits() || r.dead():
-		r.ripe = 0
-	case r.ripe > wall:
-		r.ripe = wall
-		p.effects.Changed = true
-	}
-}
-
 func (p *Partition) dueWork(wall int64) DueWork {
 	work := DueWork{Begun: -1, Undelivered: p.end}
 	count := func(s Span, due int64) {

@@ -88,7 +88,7 @@ func (m *keyedModel) checkDueWork() {
 	isSince := func(r keyedRecord) bool {
 		return r.state == available && (r.delayedUntil() == work.SinceMs || r.notBefore == work.SinceMs)
 	}
-	if work.SinceMs > 0 && !slices.ContainsFunc(m.log, isSince) && !slices.Contains(m.loads, work.SinceMs) {
+	if work.SinceMs > 0 && !slices.ContainsFunc(m.log, isSince) {
 		m.Fatalf("%+v names a time since which no record is due", work)
 	}
 }
@@ -165,10 +165,10 @@ func TestARetryStaysDueSinceTheEndOfItsDelay(t *testing.T) {
 	}
 }
 
-func TestALockedRetryIsDueFromALoadOnOnlyIfItHadADelay(t *testing.T) {
+func TestALockedRetryKeepsTheEndOfItsDelayThroughALoad(t *testing.T) {
 	for _, delayMs := range []int64{0, 3_600_000} {
 		m := newKeyedModel(t, 0, []keyedRecord{{key: 1}})
-		m.delay(delayMs, m.fetch(1)...)
+		due := m.delay(delayMs, m.fetch(1)...)
 		m.set.Wall += 2 * delayMs
 		taken := m.fetch(1)
 
@@ -177,8 +177,56 @@ func TestALockedRetryIsDueFromALoadOnOnlyIfItHadADelay(t *testing.T) {
 		if delayMs == 0 {
 			m.wantDue("without a delay", 0, 0)
 		} else {
-			m.wantDue("with a delay", m.set.Wall, -1)
+			m.wantDue("with a delay", due, -1)
 		}
+	}
+}
+
+func TestHeldRetriesKeepTheEndsOfTheirDelaysThroughALoad(t *testing.T) {
+	log := make([]keyedRecord, 4*chunkSpans)
+	for i := range log {
+		log[i].key = KeyHash(1 + i)
+	}
+	m := newKeyedModel(t, 0, log)
+
+	var due []int64
+	for _, at := range m.fetch(int64(len(log))) {
+		due = append(due, m.delay(1000*(1+at), at))
+	}
+	m.set.Wall += 3_600_000
+
+	for next := 0; next < len(log); next += chunkSpans / 2 {
+		m.accept(m.fetch(chunkSpans/2 - 1)...)
+		m.load()
+		m.wantDue("after a load", due[next+chunkSpans/2-1], -1)
+		m.accept(m.fetch(1)...)
+	}
+
+	if len(m.journal.last) != 1 {
+		t.Errorf("beside the state, the journal still has %v", m.journal.Groups()[0].Pages)
+	}
+}
+
+func TestAKeptRecordIsDueSinceTheEndOfItsRest(t *testing.T) {
+	for _, load := range []bool{false, true} {
+		m := newKeyedModel(t, 0, []keyedRecord{{key: 1}})
+		m.set.DeadTopic, m.set.DeliveryLimit = "", 1
+		m.acknowledge(m.fetch(1)[0], Release, Remark{})
+		m.settle()
+		m.wantDue("while it rests", 0, -1)
+
+		m.set.Wall += 3_600_000
+		if load {
+			m.load()
+		} else {
+			m.p.Expire(time.Hour, &m.set)
+			m.settle()
+		}
+		ended := m.set.Wall
+
+		m.set.Wall += 5000
+		m.load()
+		m.wantDue("after its rest", ended, -1)
 	}
 }
 

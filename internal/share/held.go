@@ -8,7 +8,7 @@ import "slices"
 // Each chunk is stored as a page. A chunk that changes becomes a new page, and the State record lists the pages in use,
 // so that one record moves others between the runs and here in one step (Q9).
 //
-// The time of a held record is run.retrySince, which the pages leave out.
+// The time of a held record is run.retrySince. duetimes.go says how it is stored.
 type held struct {
 	spanSet
 	next int64 // the serial of the next page, or 0 before the first
@@ -107,31 +107,37 @@ func (h *held) seal(incarnation int64) (touched []int64) {
 		if h.next == 0 {
 			h.next = heldSerials + int64(uint64(incarnation)>>4)
 		}
-		if c.serial != 0 {
-			touched = append(touched, c.serial)
-		}
+		touched = append(touched, c.pages()...)
 
 		c.serial, c.changed = h.next, false
+		c.timed = slices.ContainsFunc(c.spans, hasTime)
 		h.next++
-		touched = append(touched, c.serial)
+		touched = append(touched, c.pages()...)
 	}
 	return touched
 }
 
-// page returns the record of a page that is in use, or nil.
-func (h *held) page(serial int64) Page {
+// spansOf returns the records of a page that is in use, or nil.
+func (h *held) spansOf(serial int64) []Waiting {
 	for _, c := range h.chunks {
-		if c.serial != serial {
-			continue
+		if c.serial == serial {
+			return c.spans
 		}
-
-		untimed := slices.Clone(c.spans)
-		for i := range untimed {
-			untimed[i].Due = 0
-		}
-		return append(Page{0, heldVersion}, EncodeWaiting(untimed)...)
 	}
 	return nil
+}
+
+// page returns the record of a page that is in use, or nil.
+func (h *held) page(serial int64) Page {
+	untimed := slices.Clone(h.spansOf(serial))
+	if untimed == nil {
+		return nil
+	}
+
+	for i := range untimed {
+		untimed[i].Due = 0
+	}
+	return append(Page{0, heldVersion}, EncodeWaiting(untimed)...)
 }
 
 // appendPages adds the list of the pages to a State record.

@@ -31,9 +31,8 @@ type keyedModel struct {
 	log      []keyedRecord
 	journal  Replay
 	logStart int64
-	outline  int64   // the most offsets of one
-	batch    int64   // offsets of each batch
-	loads    []int64 // their times
+	outline  int64 // the most offsets of one
+	batch    int64 // offsets of each batch
 }
 
 func newKeyedModel(t *testing.T, seed uint64, log []keyedRecord) *keyedModel {
@@ -98,8 +97,6 @@ func (m *keyedModel) load() {
 			m.p.Stage([]Span{{int64(i), int64(i), r.count}})
 		}
 	}
-	m.loads = append(m.loads, m.set.Wall)
-	m.p.DateRetries(m.set.Wall)
 	m.p.Relock(time.Hour)
 	m.settle()
 }
@@ -294,6 +291,26 @@ func (m *keyedModel) step() {
 	m.settle()
 	m.checkProgress()
 	m.checkDueWork()
+	m.checkPages()
+}
+
+// checkPages checks that the journal has the pages in use, and no others.
+func (m *keyedModel) checkPages() {
+	var stored []int64
+	for k, v := range m.journal.last {
+		if k.Type != KeyPage {
+			continue
+		}
+
+		stored = append(stored, k.Serial)
+		if !slices.Equal(v.(Page), m.p.Page(k.Serial)) {
+			m.Fatalf("page %d is out of date", k.Serial)
+		}
+	}
+
+	if slices.Sort(stored); !slices.Equal(stored, slices.Sorted(slices.Values(m.p.Pages()))) {
+		m.Fatalf("the journal has the pages %v, and %v are in use", stored, m.p.Pages())
+	}
 }
 
 // checkProgress holds both forms of the progress against the records.

@@ -1,6 +1,7 @@
 package share
 
 import (
+	"iter"
 	"math"
 	"slices"
 )
@@ -44,6 +45,14 @@ func (p Page) start() (c cursor) {
 	return c
 }
 
+// waiting yields all entries. A missing page, or one of held records, has none.
+func (p Page) waiting() iter.Seq[Waiting] {
+	if p == nil || p.isHeld() {
+		return slices.Values([]Waiting(nil))
+	}
+	return p.start().entries(&bounds{})
+}
+
 // Encode implements Value.
 func (p Page) Encode() []byte { return p }
 
@@ -58,11 +67,14 @@ func (p Page) Fields(add func(string, any)) {
 		return
 	}
 
-	add("waiting", formatWaiting(slices.Collect(p.start().entries(&bounds{}))))
+	add("waiting", formatWaiting(slices.Collect(p.waiting())))
 }
 
 // Page returns the record of a page that is in use, or nil.
 func (p *Partition) Page(serial int64) Page {
+	if serial < 0 {
+		return p.timesPage(serial)
+	}
 	if page := p.shelf.bySerial[serial]; page != nil {
 		return page.Page
 	}
@@ -75,10 +87,13 @@ func (p *Partition) Pages() (serials []int64) {
 		serials = append(serials, page.serial)
 	}
 	for _, c := range p.held.chunks {
-		serials = append(serials, c.serial)
+		serials = append(serials, c.pages()...)
+	}
+	if p.runTimes {
+		serials = append(serials, runTimesSerial)
 	}
 	return serials
 }
 
-// Paged reports whether there are any.
+// Paged reports whether any record is on the shelf or held.
 func (p *Partition) Paged() bool { return len(p.shelf.pages)+len(p.held.chunks) > 0 }

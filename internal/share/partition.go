@@ -45,6 +45,7 @@ type Partition struct {
 	expired       int64     // retention by time has asked for the offsets below it; not stored
 	compaction    compaction
 	extensible    bool // Settings.Delays has held; until then, times and reasons are not stored
+	runTimes      bool // the page with the times of the runs is in use
 
 	blocked    bool // a full window has stopped a grant
 	backingOff []backingOff
@@ -57,7 +58,7 @@ type Effects struct {
 	Freed   bool // a fetch that found nothing may find something now
 	Died    bool // Dead has something new
 	Dropped []Failed
-	Pages   []int64       // the serials of pages that are new or gone
+	Pages   []int64       // the serials of pages that are new, changed or gone
 	Expiry  time.Duration // when Expire is due, or Never
 
 	Finished bool // a worker has finished a record
@@ -350,7 +351,8 @@ func (p *Partition) Settle(now time.Duration, set *Settings) Effects {
 	p.pruneTimes()
 
 	e := p.effects
-	e.Pages, p.shelf.touched = append(p.shelf.touched, p.held.seal(p.incarnation)...), nil
+	e.Pages = slices.Concat(p.shelf.touched, p.held.seal(p.incarnation), p.sealRunTimes())
+	p.shelf.touched = nil
 
 	// A fetch that a full window has stopped may go on once there is room.
 	if p.blocked {

@@ -115,22 +115,23 @@ func (g *Stored) addTickets(tp TP, tickets *Tickets) {
 // load returns a copy of a state with its pages, or nil if one is missing.
 func (r *Replay) load(s *State, all []Key) *Partition {
 	var pages []Key // of the shelf
-	heldPages := map[int64]Page{}
+	others := map[int64]Page{}
 	for _, k := range all {
-		if page := r.last[k].(Page); page.isHeld() {
-			heldPages[k.Serial] = page
+		if page := r.last[k].(Page); page.isHeld() || k.Serial < 0 {
+			others[k.Serial] = page
 		} else {
 			pages = append(pages, k)
 		}
 	}
 
-	held, whole := s.held.filled(heldPages)
+	held, whole := s.held.filled(others)
 	if !whole {
 		return nil
 	}
 
 	p, records := *s.Partition, int64(0)
 	p.runs, p.held = slices.Clone(p.runs), held
+	p.restoreTimes(others)
 	for _, k := range pages {
 		records += p.shelf.open(k.Serial, r.last[k].(Page))
 	}

@@ -20,7 +20,19 @@ type spanSet struct {
 type chunk struct {
 	spans   []Waiting
 	serial  int64 // of the page that it was last given, or 0
+	timed   bool  // that page has another beside it, with its times
 	changed bool  // since then
+}
+
+// pages lists the serials that the chunk was last given.
+func (c *chunk) pages() []int64 {
+	switch {
+	case c.serial == 0:
+		return nil
+	case c.timed:
+		return []int64{c.serial, -c.serial}
+	}
+	return []int64{c.serial}
 }
 
 // find returns the place of the first span that ends at or after an offset. Without one, at is len(chunks).
@@ -157,9 +169,7 @@ func (set *spanSet) balance(at int) {
 }
 
 func (set *spanSet) retire(at int) {
-	if serial := set.chunks[at].serial; serial != 0 {
-		set.retired = append(set.retired, serial)
-	}
+	set.retired = append(set.retired, set.chunks[at].pages()...)
 	set.chunks = slices.Delete(set.chunks, at, at+1)
 }
 

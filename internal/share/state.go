@@ -33,12 +33,12 @@ func (p *Partition) Extended() bool {
 }
 
 // timed reports whether a run is stored with timedBit.
-func (r *run) timed() bool { return r.due != 0 || r.ripe != 0 || r.base != 0 }
+func (r *run) timed() bool { return r.storedTime() != 0 || r.base != 0 }
 
 // storedTime is the time that follows timedBit. A ripe run is stored as one whose time has come, and ripens again after
-// a load. The time of an acquired run means something else, so there the bit only tells that it may have waited.
+// a load.
 func (r *run) storedTime() int64 {
-	if r.state == available {
+	if r.state == available && !r.rests() {
 		return cmp.Or(r.due, r.ripe)
 	}
 	return r.due
@@ -131,7 +131,6 @@ func readState(r *reader, tp TP, version int64) *State {
 		st := status{state: state(kind % sessionBit), session: kind&sessionBit != 0, excused: kind&excusedBit != 0}
 		if kind&timedBit != 0 {
 			st.due, st.base = r.number(Lettered), int16(r.number(int64(span.Count)))
-			st.ripe = bitIf(st.state == acquired && span.Count > 1, ripeUnknown)
 		}
 		if kind&reasonBit != 0 {
 			if text := r.text(); text != "" {

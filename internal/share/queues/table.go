@@ -145,7 +145,6 @@ func (t *Table) Restore(live *share.Replay) error {
 		}
 
 		for _, p := range g.sorted() {
-			p.DateRetries(set.Wall)
 			p.Relock(t.shard.Now() + set.Lock)
 			if t.shard.Single() {
 				p.Resume(t.shard.Now(), set)
