@@ -42,7 +42,7 @@ func watchQueues(s *Server) (run func()) {
 	service := s.engine.Groups().Queues()
 	w := watch.New(watch.Config{
 		All: service.All, Node: s.front.As(front.Owner), Clock: s.clk, Retention: s.core.QueueRetention,
-		Settings: s.settings.OfQueue,
+		Settings: s.settings.OfQueue, WantedKeys: service.WantedKeys,
 	})
 
 	service.Hook(func(h *queues.Hooks) { h.Date = w.Date })

@@ -3,6 +3,8 @@ package front
 import (
 	"cmp"
 	"context"
+	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -100,6 +102,28 @@ func (c Caller) beginAt(ctx context.Context, l led, queue string, to *route) *Er
 		}
 	}
 	return err
+}
+
+// ReadKeys has the leaders of some partitions tell an ordered queue their keys, as far as it needs them to know which
+// records are due. It fetches no records, and tries each leader once.
+func (c Caller) ReadKeys(ctx context.Context, queue, topic string, partitions []int32) {
+	to, err := c.freshRoute(ctx, topic)
+	if err != nil {
+		return
+	}
+
+	var sent sync.WaitGroup
+	defer sent.Wait()
+	for _, l := range to.byLeader(0) {
+		l.partitions = slices.DeleteFunc(l.partitions, func(p int32) bool { return !slices.Contains(partitions, p) })
+		if len(l.partitions) == 0 || l.addr == "" {
+			continue
+		}
+
+		req := c.shareFetch(l, queue, to)
+		req.MemberID, req.ShareSessionEpoch = new(share.KeyReaderID), 0
+		sent.Go(func() { _, _ = c.send(ctx, l.addr, req, 0) })
+	}
 }
 
 // AlterQueue sends a request that is safe to repeat. A partition's error goes before the queue's: the broker takes a

@@ -8,7 +8,7 @@
 //	share/queues      the coordinator: members, timers, claims, and writes to __consumer_offsets
 //	share/serve       the leader: sessions, reads of the log, and fetches that wait
 //	share/excerpt     the leader: cuts the granted records out of a large batch
-//	share/watch       reads timestamps, for the age of a queue and for warnings about retention
+//	share/watch       reads timestamps and has keys read, for the age of a queue and for warnings about retention
 //	share/hold        the leader: makes retention by time wait for what the coordinator has not finished
 //	share/originals   lets retention have the original of an open letter, if the dead-letter topic keeps a whole copy
 //	share/reset       requests that set a queue's progress, or redrive its records

@@ -3,12 +3,16 @@ package share
 // DueWork says where the work of a partition lies that has been due for longest. Only a record's timestamp and header
 // tell since when it is due, unless the queue has delayed it.
 //
-// Records that wait for their time, for a redrive or for their key are not due. Only a fetch reads keys, so after a
-// load the held records count until one has. A further delivery does not count while a worker has it.
+// Records that wait for their time, for a redrive or for their key are not due. A record whose key is not known
+// yet counts. A further delivery does not count while a worker has it.
 type DueWork struct {
 	SinceMs     int64 // the earliest time of a delayed record that has passed; 0: none
 	Begun       int64 // the lowest other offset below Undelivered that is due; -1: none
 	Undelivered int64 // from here on no fetch has seen the records, so they may be scheduled
+
+	// AwaitsKeys says that the keys are being read, and the fields above are not exact until then. Only a coordinator
+	// tells.
+	AwaitsKeys bool
 
 	// FailingMs is since when the queue has kept failing jobs, here too, without finishing any; 0: it has not. Those
 	// jobs count as due since then, whatever their delays. Only a coordinator tells.

@@ -67,6 +67,8 @@ func (p *Partition) Grant(b *Budget, readable int64, set *Settings) (grants []Sp
 	if outcome == Drained && horizon < readable {
 		outcome = p.atHorizon(horizon)
 	}
+
+	p.noteRebuilt()
 	return grants, outcome
 }
 

@@ -47,7 +47,7 @@ func (s HolderState) String() string {
 	return names[s]
 }
 
-// describeOrder fills in Held, WaitingKeys and Stalled. Keys are known from the first fetch after a load on.
+// describeOrder fills in Held, WaitingKeys and Stalled.
 func (p *Partition) describeOrder(out *Progress, wall int64) {
 	out.Held = p.held.records
 	o := p.order

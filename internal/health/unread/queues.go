@@ -94,7 +94,7 @@ func (b *GroupBacklog) countLag(p *share.Progress) {
 // addDue counts the due records of a partition. Its tail is not read while workers move it, and then counts whole.
 func (m *Queues) addDue(b *GroupBacklog, p *share.Progress, working bool) {
 	waiting := p.Delayed + p.Parked + p.Dead
-	if len(p.WaitingKeys) > 0 { // otherwise the keys are not known, and only a worker's fetch finds whose turn has come
+	if len(p.WaitingKeys) > 0 { // otherwise the keys are not known, and any of them may have its turn
 		waiting += p.Held
 	}
 	m.Due[b.summary] += max(p.Lag(p.Due.Undelivered)-waiting, 0)
@@ -184,14 +184,16 @@ func (m *Queues) addDates(b *GroupBacklog, p *share.Progress, unread, begun *dat
 		b.waited, b.used = b.Age, b.Used
 	}
 
-	dueSince(p.Start, unknownOffset, p.Due.SinceMs)
 	dueSince(p.Start, unknownOffset, p.Due.FailingMs)
-	for _, a := range []*dates.Ask{begun, unread} {
-		if first, _ := dueTimes.Recall(a.Place); !a.Searching {
-			dueSince(first, first, cmp.Or(a.Ms, a.SeenMs))
+	if !p.Due.AwaitsKeys {
+		dueSince(p.Start, unknownOffset, p.Due.SinceMs)
+		for _, a := range []*dates.Ask{begun, unread} {
+			if first, _ := dueTimes.Recall(a.Place); !a.Searching {
+				dueSince(first, first, cmp.Or(a.Ms, a.SeenMs))
+			}
 		}
 	}
-	b.Unknown = b.waited == 0 && (b.Unknown || begun.Searching || unread.Searching)
+	b.Unknown = b.waited == 0 && (b.Unknown || p.Due.AwaitsKeys || begun.Searching || unread.Searching)
 
 	first, _ := dueTimes.Recall(unread.Place)
 	first = min(first, b.in.Stable)

@@ -41,6 +41,8 @@ type partition struct {
 
 	cached  int           // its CacheWeight
 	fetched time.Duration // when a leader last asked for records
+	keyed   time.Duration // when it last got keys, or needed none
+	trimmed bool          // it has given up its keys for want of memory, and only a worker's fetch brings them back
 	split   splitSighting
 
 	failedMs int64 // when a delivery last failed
@@ -124,7 +126,7 @@ func (g *group) fresh(tp share.TP, partitions int32) share.Bits {
 
 // begin gives a partition a new state. Its topic has so many partitions.
 func (g *group) begin(from share.Progress, partitions int32) *partition {
-	p := &partition{Partition: share.NewPartition(from, g.newIncarnation())}
+	p := &partition{Partition: share.NewPartition(from, g.newIncarnation()), keyed: g.shard.Now()}
 	if old := g.parts[from.TP]; old != nil {
 		p.Inherit(old.Partition)
 	}
@@ -164,6 +166,9 @@ func (g *group) settle(p *partition, set *share.Settings) bool {
 	g.shard.Hold(p.Weight() - p.weight)
 	p.weight = p.Weight()
 	g.weighCache(p)
+	if !set.Ordered || !p.LacksKeys() {
+		p.keyed = g.shard.Now()
+	}
 	g.streak.note(p, &e, set)
 
 	for _, records := range e.Dropped {
@@ -202,6 +207,7 @@ func (g *group) progress() share.Queue {
 	for _, p := range g.sorted() {
 		at := p.ProgressAt(g.shard.Wall())
 		at.Due.FailingMs = g.streak.failingSince(p, &at, g.shard.Wall())
+		at.Due.AwaitsKeys = g.awaitsKeys(p, set)
 		at.Due.MayFail = g.streak.inherited >= streakJobs && p.Retries() > 0
 		if set.Ordered {
 			at.Split = p.split.shown(g.shard.Now())

@@ -1,12 +1,13 @@
 // Package watch reads the timestamps of records that queues have not finished, which their coordinator does not know.
-// They tell the age of a queue, and whether retention will delete a delayed record before it is due. It runs on the
-// coordinator's node, as a client.
+// They tell the age of a queue, and whether retention will delete a delayed record before it is due. For an ordered
+// queue it has their keys read too. It runs on the coordinator's node, as a client.
 package watch
 
 import (
 	"context"
 	"fmt"
 	"math"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"sekali/internal/front"
 	"sekali/internal/front/dates"
 	"sekali/internal/share"
+	"sekali/internal/share/queues"
 )
 
 const (
@@ -31,6 +33,8 @@ type Config struct {
 	// Retention returns a topic's retention.ms and retention.bytes, each negative if it deletes nothing.
 	Retention func(topic [16]byte) (ms, bytes int64)
 	Settings  func(group string) share.Settings
+
+	WantedKeys func(done func([]queues.WantedKeys)) // queues.Service.WantedKeys
 }
 
 // Watcher serves the queues of one node. Any goroutine may call it.
@@ -104,8 +108,14 @@ func (w *Watcher) timeOf(ctx context.Context, tp share.TP, offset int64) int64 {
 // Findings names parked records, and delayed ones that retention threatens. It waits for nothing.
 func (w *Watcher) Findings() []status.Finding { return *w.findings.Load() }
 
-// Run renews the findings until stop is closed.
+// Run renews the findings, and has keys read, until stop is closed.
 func (w *Watcher) Run(stop <-chan struct{}) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var keys sync.WaitGroup
+	keys.Go(func() { w.keepReadingKeys(ctx) })
+	defer keys.Wait()
+	defer cancel()
+
 	for clock.SleepUnless(w.c.Clock, lookEvery, stop) {
 		listed := make(chan []share.Queue, 1)
 		w.c.All(func(all []share.Queue) { listed <- all })

@@ -1,0 +1,127 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"sekali/internal/front"
+	"sekali/internal/front/queueadmin"
+	"sekali/internal/share"
+)
+
+// addKeyed appends so many jobs with one key to the topic t.
+func (r behindNode) addKeyed(key string, jobs int) {
+	r.t.Helper()
+	job := front.Record{Key: []byte(key), Value: make([]byte, 100)}
+	frontWant(r.t, "append", frontAppend(r.ctx, r.c, "t", slices.Repeat([]front.Record{job}, jobs)), nil)
+}
+
+// delayNext takes the next job of a queue and gives it back for a while. Then the worker leaves.
+func (r behindNode) delayNext(queue string, delay time.Duration) {
+	r.t.Helper()
+	got := must(r.c.Take(r.ctx, queue, "t", front.TakeOptions{MaxRecords: 1, Wait: 10 * time.Second}))
+	frontWant(r.t, "release", r.c.Settle(r.ctx, front.Verdict{Ack: front.Release, Delay: &delay}, got.Receipts...), nil)
+	r.c.Leave()
+}
+
+// block makes an ordered queue whose first job waits for five minutes, with so many others behind its key.
+func (r behindNode) block(queue string, behind int) {
+	r.t.Helper()
+	must(queueadmin.Ensure(r.ctx, r.c, queue, "t", map[string]string{share.OrderedSetting: "true"}))
+	r.addKeyed("blocked", 1+behind)
+	r.delayNext(queue, 5*time.Minute)
+	time.Sleep(20 * time.Second)
+}
+
+func (r *behindNode) restart(t *testing.T) {
+	*r = r.restarted(t)
+	r.ctx = t.Context()
+}
+
+func (r behindNode) dueAge(queue string) (_ time.Duration, known bool) {
+	seconds, known := scrape(r.t, r.metrics)[fmt.Sprintf("sekali_queue_due_age_seconds{group=%q}", queue)]
+	return time.Duration(seconds * float64(time.Second)), known
+}
+
+// wantNothingDue lets the age be unknown for a few seconds, but never above 0.
+func (r behindNode) wantNothingDue(queue string) {
+	r.t.Helper()
+	for i := range 30 {
+		if age, known := r.dueAge(queue); age > 0 || !known && i >= 10 {
+			r.t.Fatalf("after %v the due age is %v (known: %v)", time.Duration(i)*time.Second/2, age, known)
+		}
+		time.Sleep(time.Second / 2)
+	}
+
+	wantGauge(r.node, "sekali_queue_due_records", queue, 0, 0)
+	wantGauge(r.node, "sekali_queue_waiting_workers", queue, 0, 0)
+	if members := must(r.c.QueueMembers(r.ctx, queue)).Members; len(members) > 0 {
+		r.t.Errorf("the queue has the members %+v", members)
+	}
+}
+
+func (r behindNode) wantDueFor(queue string, want time.Duration) {
+	r.t.Helper()
+	if age, _ := r.dueAge(queue); (age - want).Abs() > 2*time.Second {
+		r.t.Errorf("the due age is %v, want %v", age, want)
+	}
+}
+
+func TestJobsBehindAKeyAreNotDueWithoutAWorker(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		r.block("q", 5000)
+		r.wantNothingDue("q")
+
+		for _, paused := range []bool{true, false} {
+			must(queueadmin.SetPaused(r.ctx, r.c, "q", paused))
+			r.restart(t)
+			r.wantNothingDue("q")
+
+			r.addKeyed("blocked", 10)
+			time.Sleep(2 * time.Second)
+			r.wantNothingDue("q")
+		}
+
+		r.addKeyed("free", 1)
+		time.Sleep(time.Minute)
+		r.wantDueFor("q", time.Minute)
+	})
+}
+
+func TestJobsBehindAKeyAreNotDueAtTheNextCoordinator(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c, id := startTrio(t, frontConfig), groupIn(0, "q")
+		at := func(n *node) behindNode {
+			return behindNode{node: n, ctx: t.Context(), c: n.Front().As(front.Owner)}
+		}
+		first := c.coordinator(id)
+		c.create("t", 1, first.nodeID%3+1)
+		at(first).block(id, 100)
+
+		c.kill(first.nodeID)
+		at(c.coordinator(id)).wantNothingDue(id)
+	})
+}
+
+func TestARetryBeforeBlockedJobsIsDueSinceItsDelayAfterARestart(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		r.block("q", 5000)
+		time.Sleep(5*time.Minute + 40*time.Second)
+
+		r.restart(t)
+		time.Sleep(time.Minute)
+		r.wantDueFor("q", 2*time.Minute)
+
+		// The node stops while a worker has the retry, and the worker then gives it back.
+		got := must(r.c.Take(r.ctx, "q", "t", front.TakeOptions{MaxRecords: 1}))
+		r.restart(t)
+		atOnce := front.Verdict{Ack: front.Release, Delay: new(time.Duration(0))}
+		frontWant(t, "release", r.c.Settle(r.ctx, atOnce, got.Receipts...), nil)
+		time.Sleep(time.Minute)
+		r.wantDueFor("q", 3*time.Minute)
+	})
+}
