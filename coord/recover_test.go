@@ -300,7 +300,7 @@ func TestDeathsDoNotProlong(t *testing.T) {
 // However soon one death follows the other, a transaction ends in its time, and an id is forgotten in its.
 func TestTimeGoesOnOverDeaths(t *testing.T) {
 	slow.Test(t)
-	r := newRig(t)
+	r := newRig(t, func(c *Config) { c.IDExpireMs = 7 * time.Hour.Milliseconds() })
 	r.add("a", r.fresh("a"), 2, tp("x", 0)) // 60 s
 	r.fresh("idle")
 	for range 70 {
@@ -310,12 +310,11 @@ func TestTimeGoesOnOverDeaths(t *testing.T) {
 	if x := r.state("a"); x.state == Ongoing {
 		t.Errorf("after 70 s of 60, in pieces of 1: %+v", x)
 	}
-	day := time.Duration(r.c.cfg.IDExpireMs) * time.Millisecond / 7
 	for range 9 {
-		r.tick(day)
+		r.tick(time.Hour)
 		r = r.restart(t, nil, r.j.crash(0))
 	}
-	r.tick(day)
+	r.tick(time.Hour)
 	if r.s.entries["idle"] != nil {
 		t.Error("an id nobody used is there after 10 sevenths of its time, in pieces of one")
 	}

@@ -8,9 +8,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"sekali/internal/front"
@@ -37,6 +39,12 @@ type webReply struct {
 	body   string
 }
 
+var readOpenAPI = sync.OnceValues(func() (spec openAPIFile, _ error) {
+	text, err := os.ReadFile("../web/api/openapi.json")
+	err = cmp.Or(err, json.Unmarshal(text, &spec))
+	return spec, err
+})
+
 // webAt is a client of an HTTP listener. user is "" or "name:password".
 func (n *node) webAt(listener int, user string, transport *http.Transport) *webClient {
 	n.t.Helper()
@@ -45,7 +53,10 @@ func (n *node) webAt(listener int, user string, transport *http.Transport) *webC
 	if user != "" {
 		w.url = strings.Replace(w.url, "://", "://"+user+"@", 1)
 	}
-	w.must(json.Unmarshal([]byte(read(n.t, "../web/api/openapi.json")), &w.spec))
+
+	var err error
+	w.spec, err = readOpenAPI()
+	w.must(err)
 	return w
 }
 

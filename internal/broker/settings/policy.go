@@ -41,6 +41,9 @@ type policy struct {
 	recorded retention.Policy
 	rev      meta.Rev // of the record; 0: there is none
 	inForce  retention.Policy
+
+	// published has what the nodes have shown, by its text. Every view needs it, and few views change it.
+	published map[string]retention.Policy
 }
 
 // policyValue returns what a configuration has for a setting, and whether that is more than its default.
@@ -85,15 +88,18 @@ func (st *Live) wishesIn(state *meta.State) []retention.Wish {
 	for _, id := range st.static.Cluster.Members().IDs() {
 		byNode[id] = retention.Wish{Node: id}
 	}
+
+	published := map[string]retention.Policy{}
 	state.Range(sharedPrefix, func(it meta.Item) bool {
 		id, err := strconv.ParseInt(strings.TrimPrefix(it.Key, sharedPrefix), 10, 32)
-		w := retention.Wish{Node: int32(id)}
-		if err == nil && json.Unmarshal(it.Value, &w.Values) == nil {
-			w.Named = SplitList(w.Values[namedKey])
-			byNode[w.Node] = w
+		values, parsed := st.policy.published[string(it.Value)]
+		if err == nil && (parsed || json.Unmarshal(it.Value, &values) == nil) {
+			published[string(it.Value)] = values
+			byNode[int32(id)] = retention.Wish{Node: int32(id), Values: values, Named: SplitList(values[namedKey])}
 		}
 		return true
 	})
+	st.policy.published = published
 	byNode[own.Node] = own
 
 	wishes := slices.SortedFunc(maps.Values(byNode), func(a, b retention.Wish) int { return cmp.Compare(a.Node, b.Node) })

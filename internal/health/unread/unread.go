@@ -138,7 +138,7 @@ func (w *Watcher) Run(stop <-chan struct{}) {
 		case done := <-w.last:
 			w.poll(ctx)
 			close(done)
-		case <-stop:
+		case <-ctx.Done():
 		}
 	}
 
