@@ -42,7 +42,7 @@ func watchQueues(s *Server) (run func()) {
 	service := s.engine.Groups().Queues()
 	w := watch.New(watch.Config{
 		All: service.All, Node: s.front.As(front.Owner), Clock: s.clk, Retention: s.core.QueueRetention,
-		Settings: s.settings.OfQueue, WantedKeys: service.WantedKeys,
+		Settings: s.settings.OfQueue, Surveys: service.Surveys,
 	})
 
 	service.Hook(func(h *queues.Hooks) { h.Date = w.Date })

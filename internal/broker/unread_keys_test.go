@@ -18,6 +18,10 @@ func (r behindNode) addKeyed(key string, jobs int) {
 	frontWant(r.t, "append", frontAppend(r.ctx, r.c, "t", slices.Repeat([]front.Record{job}, jobs)), nil)
 }
 
+func (r behindNode) createOrdered(queue string) {
+	must(queueadmin.Ensure(r.ctx, r.c, queue, "t", map[string]string{share.OrderedSetting: "true"}))
+}
+
 // delayNext takes the next job of a queue and gives it back for a while. Then the worker leaves.
 func (r behindNode) delayNext(queue string, delay time.Duration) {
 	r.t.Helper()
@@ -29,7 +33,7 @@ func (r behindNode) delayNext(queue string, delay time.Duration) {
 // block makes an ordered queue whose first job waits for five minutes, with so many others behind its key.
 func (r behindNode) block(queue string, behind int) {
 	r.t.Helper()
-	must(queueadmin.Ensure(r.ctx, r.c, queue, "t", map[string]string{share.OrderedSetting: "true"}))
+	r.createOrdered(queue)
 	r.addKeyed("blocked", 1+behind)
 	r.delayNext(queue, 5*time.Minute)
 	time.Sleep(20 * time.Second)
@@ -81,13 +85,54 @@ func TestJobsBehindAKeyAreNotDueWithoutAWorker(t *testing.T) {
 			r.wantNothingDue("q")
 
 			r.addKeyed("blocked", 10)
-			time.Sleep(2 * time.Second)
+			time.Sleep(4 * time.Second)
 			r.wantNothingDue("q")
 		}
 
 		r.addKeyed("free", 1)
 		time.Sleep(time.Minute)
 		r.wantDueFor("q", time.Minute)
+	})
+}
+
+// The worker's only fetch has stopped at the first job, so the queue has not come to the others.
+func TestJobsBehindARetryAreNotDueSinceTheirTimestamps(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		r.createOrdered("q")
+		r.addKeyed("blocked", 5000)
+		time.Sleep(2 * time.Minute)
+		r.delayNext("q", time.Millisecond)
+
+		for since := time.Duration(0); since < 10*time.Second; since += time.Second / 4 {
+			if age, _ := r.dueAge("q"); age > since {
+				t.Fatalf("%v after the delay, the due age is %v", since, age)
+			}
+			time.Sleep(time.Second / 4)
+		}
+		r.wantDueFor("q", 10*time.Second)
+	})
+}
+
+func TestWorkersThatAreBusyWithRetriesLeaveTheDueAgeKnown(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		r.createOrdered("q")
+		fillKeyed(t, r.c, 0, 100, 100)
+		got := must(r.c.Take(r.ctx, "q", "t", front.TakeOptions{MaxRecords: 100}))
+		soon := front.Verdict{Ack: front.Release, Delay: new(time.Millisecond)}
+		frontWant(t, "release", r.c.Settle(r.ctx, soon, got.Receipts...), nil)
+
+		for i := range 40 {
+			time.Sleep(time.Second / 2)
+			r.addKeyed("0/99", 1)
+			got := must(r.c.Take(r.ctx, "q", "t", front.TakeOptions{MaxRecords: 1}))
+			frontWant(t, "accept", r.c.Acknowledge(r.ctx, front.Accept, got.Receipts...), nil)
+
+			if age, known := r.dueAge("q"); !known || age < time.Duration(i)*time.Second/2 {
+				t.Fatalf("after %d retries the due age is %v (known: %v)", i+1, age, known)
+			}
+		}
 	})
 }
 

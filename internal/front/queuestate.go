@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -74,21 +73,37 @@ func (c Caller) BeginQueue(ctx context.Context, queue, topic string) error {
 	return c.c.retry(ctx, func() *Error {
 		return c.withRoute(ctx, topic, func(to *route) (failed *Error) {
 			for _, l := range to.byLeader(0) {
-				failed = cmp.Or(failed, c.beginAt(ctx, l, queue, to))
+				failed = cmp.Or(failed, c.fetchNothing(ctx, l, queue, to, share.CreatorID))
+				if l.addr != "" {
+					c.leave(ctx, l.addr, queue, new(share.CreatorID))
+				}
 			}
 			return failed
 		})
 	}).orNil()
 }
 
-func (c Caller) beginAt(ctx context.Context, l led, queue string, to *route) *Error {
+// SurveyQueue has the leaders of some partitions tell an ordered queue the keys that it needs to know which records are
+// due. It fetches no records, and does not wait for a failure to pass.
+func (c Caller) SurveyQueue(ctx context.Context, queue, topic string, partitions []int32) error {
+	return c.withRoute(ctx, topic, func(to *route) (failed *Error) {
+		for _, l := range to.byLeader(0) {
+			l.partitions = slices.DeleteFunc(l.partitions, func(p int32) bool { return !slices.Contains(partitions, p) })
+			if len(l.partitions) > 0 {
+				failed = cmp.Or(failed, c.fetchNothing(ctx, l, queue, to, share.SurveyorID))
+			}
+		}
+		return failed
+	}).orNil()
+}
+
+func (c Caller) fetchNothing(ctx context.Context, l led, queue string, to *route, worker string) *Error {
 	if _, err := to.leader(l.partitions[0]); err != nil {
 		return err
 	}
 
 	req := c.shareFetch(l, queue, to)
-	req.MemberID, req.ShareSessionEpoch = new(share.CreatorID), 0
-	defer c.leave(ctx, l.addr, queue, req.MemberID)
+	req.MemberID, req.ShareSessionEpoch = &worker, 0
 	got, err := c.send(ctx, l.addr, req, 0)
 	if err != nil {
 		return err
@@ -102,28 +117,6 @@ func (c Caller) beginAt(ctx context.Context, l led, queue string, to *route) *Er
 		}
 	}
 	return err
-}
-
-// ReadKeys has the leaders of some partitions tell an ordered queue their keys, as far as it needs them to know which
-// records are due. It fetches no records, and tries each leader once.
-func (c Caller) ReadKeys(ctx context.Context, queue, topic string, partitions []int32) {
-	to, err := c.freshRoute(ctx, topic)
-	if err != nil {
-		return
-	}
-
-	var sent sync.WaitGroup
-	defer sent.Wait()
-	for _, l := range to.byLeader(0) {
-		l.partitions = slices.DeleteFunc(l.partitions, func(p int32) bool { return !slices.Contains(partitions, p) })
-		if len(l.partitions) == 0 || l.addr == "" {
-			continue
-		}
-
-		req := c.shareFetch(l, queue, to)
-		req.MemberID, req.ShareSessionEpoch = new(share.KeyReaderID), 0
-		sent.Go(func() { _, _ = c.send(ctx, l.addr, req, 0) })
-	}
 }
 
 // AlterQueue sends a request that is safe to repeat. A partition's error goes before the queue's: the broker takes a

@@ -188,24 +188,24 @@ func TestQueueLetsAKeptRecordRest(t *testing.T) {
 	}
 }
 
-func TestAFetchForKeysBeginsNothing(t *testing.T) {
+func TestASurveyBeginsNothing(t *testing.T) {
 	w := newQueueWorld(t)
-	readKeys := func(partition int32) {
+	survey := func(partition int32) {
 		part := w.part
 		part.Partition, part.Fetch = partition, true
-		call := share.Call{Group: "q", Dry: true, Worker: share.Worker{ID: share.KeyReaderID}, Parts: []share.Part{part}}
+		call := share.Call{Group: "q", Dry: true, Worker: share.Worker{ID: share.SurveyorID}, Parts: []share.Part{part}}
 		w.m.Queues().Call(call, func(share.Reply) {})
 		w.advance(time.Second)
 	}
 
-	readKeys(0)
+	survey(0)
 	if len(w.j.logged) > 0 {
 		t.Fatalf("a missing queue has got %d records", len(w.j.logged))
 	}
 
 	w.take(1, "0:1")
 	before := len(w.j.logged)
-	readKeys(1)
+	survey(1)
 	if len(w.j.logged) > before {
 		t.Errorf("a partition without a state has got %d records", len(w.j.logged)-before)
 	}

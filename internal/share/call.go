@@ -29,11 +29,11 @@ type Worker struct {
 // CreatorID is the Worker.ID of the fetch with which sekali queue create makes a queue.
 const CreatorID = "begin"
 
-// KeyReaderID is the Worker.ID of the fetch with which a node lets an ordered queue learn its keys.
-const KeyReaderID = "keys"
+// SurveyorID is the Worker.ID of a survey, with which a node lets an ordered queue learn its keys.
+const SurveyorID = "survey"
 
-// ReadsKeys reports whether a call is such a fetch. It stands for no worker, and begins neither a queue nor a partition.
-func (c *Call) ReadsKeys() bool { return c.Dry && c.Worker.ID == KeyReaderID }
+// IsSurvey reports whether a call is one. It stands for no worker, and begins neither a queue nor a partition.
+func (c *Call) IsSurvey() bool { return c.Dry && c.Worker.ID == SurveyorID }
 
 // A request without a session has these in place of a session's epoch, or else 0.
 const (

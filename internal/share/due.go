@@ -31,7 +31,8 @@ type Setback struct {
 	Endless bool  // it does not count towards the limit, so no dead letter will tell of it
 }
 
-func (p *Partition) dueWork(wall int64) DueWork {
+// DueWork leaves out what only a coordinator tells.
+func (p *Partition) DueWork(wall int64) DueWork {
 	work := DueWork{Begun: -1, Undelivered: p.end}
 	count := func(s Span, due int64) {
 		switch offset, inTurn := p.order.firstInTurn(s); {

@@ -10,6 +10,7 @@ type Budget struct {
 	Ticket              Ticket // as in Call
 	Last                Last   // what Grant has found
 	used                bool
+	survey              bool // it looks only at undelivered records, and the window does not apply
 }
 
 // most bounds the records whose turn is worth looking up at once.
@@ -76,13 +77,18 @@ func (p *Partition) Grant(b *Budget, readable int64, set *Settings) (grants []Sp
 // their batch, and finishes them, passes over them, acquires them, or stops with the reason as the outcome.
 func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants []Span, _ Outcome) {
 	unfinished, window := p.unfinished(set)
+	first := int64(0)
+	if b.survey {
+		first, unfinished = p.end, 0
+	}
+
 	next := func(from int64) run {
 		unfinished += p.callReady(from, min(window, UnfinishedMax)-unfinished)
 		return p.available(from)
 	}
 
 	paid := int64(-1) // the batches up to this offset are in the response
-	for s := next(0); s.First < readable; s = next(s.Last + 1) {
+	for s := next(first); s.First < readable; s = next(s.Last + 1) {
 		batch, known := p.batchAt(s.First)
 		if known {
 			s.Last = min(s.Last, batch.Last, readable-1)

@@ -173,21 +173,6 @@ func (p *Partition) atHorizon(horizon int64) Outcome {
 // full reports whether the look-ahead is used up.
 func (o *order) full() bool { return len(o.places)-len(o.lines) >= o.lookAhead }
 
-// HasUnfinished reports whether any record below the end is not done, or has an open letter.
-func (p *Partition) HasUnfinished() bool { return len(p.runs) > 0 || p.Paged() }
-
-// LacksKeys reports whether an ordered queue has yet to rebuild its lines, as after a load.
-func (p *Partition) LacksKeys() bool {
-	return p.HasUnfinished() && (p.order == nil || !p.order.rebuilt)
-}
-
-// noteRebuilt ends a grant.
-func (p *Partition) noteRebuilt() {
-	if o := p.order; o != nil && !o.rebuilt {
-		o.rebuilt = o.full() || !o.unread.has(Span{Last: p.end - 1})
-	}
-}
-
 // wantedKeys corrects the result of Wanted for an ordered queue.
 func (p *Partition) wantedKeys(next, ahead int64) (int64, int64) {
 	o := p.order

@@ -265,6 +265,8 @@ func (m *keyedModel) step() {
 	switch n := m.IntN(100); {
 	case n < 25:
 		m.fetch(1 + m.Int64N(60))
+	case n < 30:
+		m.survey()
 	case n < 80:
 		for at := range m.log {
 			if m.log[at].count > 0 && m.IntN(3) == 0 {

@@ -149,7 +149,7 @@ func (p *Partition) ProgressAt(wall int64) Progress {
 	}
 
 	out.Delayed, out.Available = out.Delayed-ripe, out.Available+ripe
-	out.Due = p.dueWork(wall)
+	out.Due = p.DueWork(wall)
 	p.describeOrder(&out, wall)
 	return out
 }

@@ -28,7 +28,7 @@ func (p *Partition) Extended() bool {
 	if len(p.held.chunks) > 0 {
 		return true
 	}
-	return p.extensible && (p.dropped > 0 || p.shelf.bounds != bounds{} ||
+	return p.extensible && (p.runTimes || p.dropped > 0 || p.shelf.bounds != bounds{} ||
 		slices.ContainsFunc(p.runs, func(r run) bool { return r.timed() || r.reason != "" }))
 }
 

@@ -16,7 +16,7 @@ func (s *Service) Call(in share.Call, done func(share.Reply)) {
 		return
 	}
 
-	fetches := !in.ReadsKeys() && slices.ContainsFunc(in.Parts, func(p share.Part) bool { return p.Fetch })
+	fetches := !in.IsSurvey() && slices.ContainsFunc(in.Parts, func(p share.Part) bool { return p.Fetch })
 	reject := func(code *kerr.Error) {
 		if !fetches && errors.Is(code, kerr.GroupIDNotFound) {
 			done(withoutGroup(&in))
@@ -188,7 +188,7 @@ func (c *call) fetch(in *share.Part, out *share.PartReply) {
 		c.binding = true // the worker forgets these tickets at the response
 	}
 
-	if p == nil && !c.ReadsKeys() {
+	if p == nil && !c.IsSurvey() {
 		p = c.start(in, out, readable)
 	}
 	if p == nil || !c.follow(p, in, out) {
@@ -198,34 +198,34 @@ func (c *call) fetch(in *share.Part, out *share.PartReply) {
 	p.Isolate(c.set.Committed)
 	p.Trim(in.LogStart)
 	p.Compact(in.Compacted, in.Holes, c.set)
-	if c.set.Paused && !c.ReadsKeys() { // a fetch that waits asks again each second, so the resumption needs no notice
+	if c.set.Paused && !c.IsSurvey() { // a fetch that waits asks again each second, so the resumption needs no notice
 		return
 	}
 
 	if in.Keyed {
 		p.LearnKeyed(in.Outline, in.Keys)
 		c.g.compareKeys(p, in.Keys)
-		p.keyed = c.g.shard.Now()
 	} else {
 		p.Learn(in.Outline)
 	}
 
 	c.set.Crowded = p.Paged() && !c.g.shard.Admit(groupCost)
 	c.set.Tight = c.set.Ordered && (c.g.cacheIsFull() || c.g.shard.Tight())
-	grants, outcome := p.Grant(&c.budget, readable, c.set)
-	out.Grants = grants
-	out.Starved = outcome == share.Starved
-	c.reportLast(out)
-	out.Next, out.Ahead = p.Wanted()
-	c.g.settle(p, c.set) // before the leader is parked: it needs no notice of what this call has freed
-
-	if c.ReadsKeys() { // it goes on although a record has its turn
-		out.Starved = out.Starved || p.LacksKeys()
+	if c.IsSurvey() {
+		c.survey(p, readable, out)
 		return
 	}
 
-	out.Ready = out.Ready || c.Dry && outcome == share.More
-	p.leader, p.fetched, p.trimmed = c.Node, c.g.shard.Now(), false
+	grants, outcome := p.Grant(&c.budget, readable, c.set)
+	out.Grants = grants
+	out.Starved = outcome == share.Starved
+	out.Ready = c.Dry && outcome == share.More
+	c.reportLast(out)
+	out.Next, out.Ahead = p.Wanted()
+
+	c.g.settle(p, c.set) // before the leader is parked: it needs no notice of what this call has freed
+	p.leader, p.fetched = c.Node, c.g.shard.Now()
+	p.surveys.noteGrant(grants, outcome, p.fetched)
 	p.parked = p.parked || outcome != share.More
 }
 

@@ -41,11 +41,14 @@ type partition struct {
 
 	cached  int           // its CacheWeight
 	fetched time.Duration // when a leader last asked for records
-	keyed   time.Duration // when it last got keys, or needed none
-	trimmed bool          // it has given up its keys for want of memory, and only a worker's fetch brings them back
+	surveys surveys
 	split   splitSighting
 
 	failedMs int64 // when a delivery last failed
+}
+
+func (t *Table) newPartition(state *share.Partition) *partition {
+	return &partition{Partition: state, surveys: surveys{patient: t.shard.Now() + surveyPatience}}
 }
 
 // create makes a group of which the journal has no record.
@@ -126,7 +129,7 @@ func (g *group) fresh(tp share.TP, partitions int32) share.Bits {
 
 // begin gives a partition a new state. Its topic has so many partitions.
 func (g *group) begin(from share.Progress, partitions int32) *partition {
-	p := &partition{Partition: share.NewPartition(from, g.newIncarnation()), keyed: g.shard.Now()}
+	p := g.newPartition(share.NewPartition(from, g.newIncarnation()))
 	if old := g.parts[from.TP]; old != nil {
 		p.Inherit(old.Partition)
 	}
@@ -166,9 +169,6 @@ func (g *group) settle(p *partition, set *share.Settings) bool {
 	g.shard.Hold(p.Weight() - p.weight)
 	p.weight = p.Weight()
 	g.weighCache(p)
-	if !set.Ordered || !p.LacksKeys() {
-		p.keyed = g.shard.Now()
-	}
 	g.streak.note(p, &e, set)
 
 	for _, records := range e.Dropped {

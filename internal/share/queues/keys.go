@@ -45,7 +45,7 @@ func (t *Table) trimCache(p *partition) {
 	p.DropReasons()
 	if t.shard.Now()-p.fetched > cacheIdle {
 		p.DropCache()
-		p.trimmed = true
+		p.surveys = surveys{paused: t.shard.Now() + pauseAfterTrim}
 	}
 	t.weighCache(p)
 }

@@ -89,7 +89,7 @@ func (t *Table) Restore(live *share.Replay) error {
 		g.pending.record = g.pending.record || g.pending.spare || s.Incomplete
 		g.pending.spent = s.Spent
 		for tp, p := range s.Partitions {
-			g.parts[tp] = &partition{Partition: p, keyed: t.shard.Now()}
+			g.parts[tp] = t.newPartition(p)
 			g.streak.inherited += p.Retries()
 		}
 		for _, tp := range s.Ticketed {

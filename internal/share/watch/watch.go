@@ -34,7 +34,7 @@ type Config struct {
 	Retention func(topic [16]byte) (ms, bytes int64)
 	Settings  func(group string) share.Settings
 
-	WantedKeys func(done func([]queues.WantedKeys)) // queues.Service.WantedKeys
+	Surveys func(done func([]queues.Survey)) // queues.Service.Surveys
 }
 
 // Watcher serves the queues of one node. Any goroutine may call it.
@@ -112,7 +112,7 @@ func (w *Watcher) Findings() []status.Finding { return *w.findings.Load() }
 func (w *Watcher) Run(stop <-chan struct{}) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var keys sync.WaitGroup
-	keys.Go(func() { w.keepReadingKeys(ctx) })
+	keys.Go(func() { w.keepSurveying(ctx) })
 	defer keys.Wait()
 	defer cancel()
 
