@@ -92,6 +92,10 @@ func groupFields(key, value []byte) ([]field, error) {
 	case l.Name != "":
 		fields = append(fields, field{"member", l.Name})
 	}
+	if l.Type == share.KeyPage {
+		page, _, _ := share.Decode(key, nil) // DecodeRecord has checked it
+		fields = append(fields, field{"serial", page.Serial})
+	}
 	if value == nil {
 		return append(fields, field{"deleted", true}), nil
 	}

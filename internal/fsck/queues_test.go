@@ -111,3 +111,11 @@ func TestDumpOfClaim(t *testing.T) {
 		t.Error("a truncated claim was read")
 	}
 }
+
+func TestDumpNamesTheSerialOfADeletedPage(t *testing.T) {
+	key := share.Key{Type: share.KeyPage, Group: "q", TP: share.TP{Topic: "a", Partition: 2}, Serial: -1}.Encode()
+	const want = "[{record share_page} {group q} {topic a} {partition 2} {serial -1} {deleted true}]"
+	if fields, err := groupFields(key, nil); err != nil || fmt.Sprint(fields) != want {
+		t.Error(fields, err)
+	}
+}
