@@ -56,6 +56,9 @@ func (r behindNode) wantNothingDue(queue string) {
 		if age, known := r.dueAge(queue); age > 0 || !known && i >= 10 {
 			r.t.Fatalf("after %v the due age is %v (known: %v)", time.Duration(i)*time.Second/2, age, known)
 		}
+		if due := scrape(r.t, r.metrics)[fmt.Sprintf("sekali_queue_due_records{group=%q}", queue)]; due > 0 {
+			r.t.Fatalf("after %v, %v records are due", time.Duration(i)*time.Second/2, due)
+		}
 		time.Sleep(time.Second / 2)
 	}
 

@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -78,7 +79,7 @@ func (m *Metrics) WatchQueues(q *queues.Service, u *unread.Watcher, clk clock.Cl
 		dueAge: series.NewDesc("sekali_queue_due_age_seconds",
 			"How long the oldest due record has been due, but at most the time since it arrived. Records do not count "+
 				"while they are delayed, parked, blocked behind their key, or with a worker for a retry, unless the queue "+
-				"keeps failing jobs and finishes none.", "group"),
+				"keeps failing jobs and finishes none. Once a blocked record has its turn, its whole wait counts.", "group"),
 		records: series.NewDesc("sekali_queue_records",
 			"Delivered records that are not finished. They are `available` again, `locked` by a worker, `claimed` "+
 				"(acknowledged in an open transaction), or `dead` (their dead letter is not written yet). `dead` should not "+
@@ -166,7 +167,9 @@ func (c *queueCollector) Collect(out series.Sink) {
 
 	var due, ages, used []figure
 	for i, q := range all {
-		due = append(due, figure{q.Group, float64(measured.Due[i])})
+		if !slices.ContainsFunc(q.Partitions, func(p share.Progress) bool { return p.Due.AwaitsKeys }) {
+			due = append(due, figure{q.Group, float64(measured.Due[i])})
+		}
 		if b := backlogs[q.Group]; b.Age > 0 || !b.unknown {
 			ages = append(ages, figure{q.Group, b.Age.Seconds()})
 			used = append(used, figure{q.Group, b.Used})

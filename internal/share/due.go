@@ -10,9 +10,9 @@ type DueWork struct {
 	Begun       int64 // the lowest other offset below Undelivered that is due; -1: none
 	Undelivered int64 // from here on no fetch has seen the records, so they may be scheduled
 
-	// AwaitsKeys says that the keys are being read, and the fields above are not exact until then. Only a coordinator
-	// tells.
-	AwaitsKeys bool
+	// An ordered queue is still reading keys. Only a coordinator tells.
+	AwaitsKeys bool // of the records below Undelivered, so the fields above are not exact
+	AwaitsTail bool // of the others
 
 	// FailingMs is since when the queue has kept failing jobs, here too, without finishing any; 0: it has not. Those
 	// jobs count as due since then, whatever their delays. Only a coordinator tells.
@@ -62,17 +62,17 @@ func (p *Partition) DueWork(wall int64) DueWork {
 		}
 	}
 
-	unread := everything // the held records whose keys are not known
+	// Any other held record is known to wait for its key.
+	mayHaveTurn := []*spanSet{&p.held.spanSet}
 	if p.order != nil {
-		unread.First = p.horizon()
-		for ready := range p.order.ready.within(Span{Last: unread.First - 1}) {
-			for w := range p.held.within(ready.Span) {
+		mayHaveTurn = []*spanSet{&p.order.ready, &p.order.unread}
+	}
+	for _, set := range mayHaveTurn {
+		for s := range set.within(everything) {
+			for w := range p.held.within(s.Span) {
 				count(w.Span, w.Due)
 			}
 		}
-	}
-	for w := range p.held.within(unread) {
-		count(w.Span, w.Due)
 	}
 	return work
 }

@@ -76,12 +76,7 @@ func (p *Partition) Grant(b *Budget, readable int64, set *Settings) (grants []Sp
 // grantBelow is the loop of Grant. Each turn takes the next available offsets that are alike, at most to the end of
 // their batch, and finishes them, passes over them, acquires them, or stops with the reason as the outcome.
 func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants []Span, _ Outcome) {
-	unfinished, window := p.unfinished(set)
-	first := int64(0)
-	if b.survey {
-		first, unfinished = p.end, 0
-	}
-
+	first, unfinished, window := p.grantStart(b, set)
 	next := func(from int64) run {
 		unfinished += p.callReady(from, min(window, UnfinishedMax)-unfinished)
 		return p.available(from)
@@ -169,6 +164,16 @@ func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants
 		grants = appendSpan(grants, p.acquire(s.Span, b))
 	}
 	return grants, Drained
+}
+
+// grantStart returns the offset at which a grant begins, and the results of unfinished as they apply to it.
+func (p *Partition) grantStart(b *Budget, set *Settings) (first, unfinished, window int64) {
+	if b.survey {
+		return p.end, 0, UnfinishedMax
+	}
+
+	unfinished, window = p.unfinished(set)
+	return 0, unfinished, window
 }
 
 // crowded reports whether there is no place for more waiting records.

@@ -202,11 +202,18 @@ func (p *Partition) followOrder(set *Settings) {
 	}
 
 	p.order.starved = false
-	p.order.lookAhead = LookAhead
-	if set.Tight {
-		p.order.lookAhead = tightLookAhead
-	}
+	p.order.followMemory(set)
 	p.review()
+}
+
+func (o *order) followMemory(set *Settings) {
+	switch {
+	case o == nil:
+	case set.Tight:
+		o.lookAhead = tightLookAhead
+	default:
+		o.lookAhead = LookAhead
+	}
 }
 
 // dropStaleOrder forgets lines that were formed under other settings.

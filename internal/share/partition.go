@@ -334,6 +334,7 @@ func (p *Partition) Settle(now time.Duration, set *Settings) Effects {
 
 	p.runs.compact()
 	p.dropStaleOrder(set)
+	p.order.followMemory(set)
 	p.review()
 	p.holdScattered(set)
 	if p.extensible {

@@ -11,6 +11,16 @@ func (p *Partition) LacksKeys() bool {
 	return p.HasUnfinished() && (p.order == nil || !p.order.rebuilt)
 }
 
+// NeedsKeys is LacksKeys, but also holds while later keys of unfinished records are unread, as after a redrive.
+func (p *Partition) NeedsKeys() bool {
+	if p.order == nil || !p.order.rebuilt {
+		return p.HasUnfinished()
+	}
+
+	_, found := p.unreadBelowEnd()
+	return found
+}
+
 // unreadBelowEnd returns the first unfinished record whose key is needed, and that the look-ahead has room for.
 func (p *Partition) unreadBelowEnd() (offset int64, found bool) {
 	w, found := p.order.unread.from(0)

@@ -184,16 +184,23 @@ func (m *Queues) addDates(b *GroupBacklog, p *share.Progress, unread, begun *dat
 		b.waited, b.used = b.Age, b.Used
 	}
 
+	dueAt := func(a *dates.Ask) {
+		if first, _ := dueTimes.Recall(a.Place); !a.Searching {
+			dueSince(first, first, cmp.Or(a.Ms, a.SeenMs))
+		}
+	}
+
 	dueSince(p.Start, unknownOffset, p.Due.FailingMs)
 	if !p.Due.AwaitsKeys {
 		dueSince(p.Start, unknownOffset, p.Due.SinceMs)
-		for _, a := range []*dates.Ask{begun, unread} {
-			if first, _ := dueTimes.Recall(a.Place); !a.Searching {
-				dueSince(first, first, cmp.Or(a.Ms, a.SeenMs))
-			}
-		}
+		dueAt(begun)
 	}
-	b.Unknown = b.waited == 0 && (b.Unknown || p.Due.AwaitsKeys || begun.Searching || unread.Searching)
+	if !p.Due.AwaitsTail {
+		dueAt(unread)
+	}
+
+	awaitsKeys := p.Due.AwaitsKeys || p.Due.AwaitsTail && unread.Offset < unread.End
+	b.Unknown = b.waited == 0 && (b.Unknown || awaitsKeys || begun.Searching || unread.Searching)
 
 	first, _ := dueTimes.Recall(unread.Place)
 	first = min(first, b.in.Stable)

@@ -210,7 +210,7 @@ func (c *call) fetch(in *share.Part, out *share.PartReply) {
 	}
 
 	c.set.Crowded = p.Paged() && !c.g.shard.Admit(groupCost)
-	c.set.Tight = c.set.Ordered && (c.g.cacheIsFull() || c.g.shard.Tight())
+	c.set.Tight = c.g.tight(c.set) // the keys of its earlier partitions count
 	if c.IsSurvey() {
 		c.survey(p, readable, out)
 		return
@@ -225,7 +225,7 @@ func (c *call) fetch(in *share.Part, out *share.PartReply) {
 
 	c.g.settle(p, c.set) // before the leader is parked: it needs no notice of what this call has freed
 	p.leader, p.fetched = c.Node, c.g.shard.Now()
-	p.surveys.noteGrant(grants, outcome, p.fetched)
+	p.surveys.noteGrant(grants, p.Beyond(readable-1), p.fetched)
 	p.parked = p.parked || outcome != share.More
 }
 

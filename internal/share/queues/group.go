@@ -97,7 +97,7 @@ func (g *group) settings() *share.Settings {
 		set.Delays = delays()
 	}
 
-	set.Wall = g.shard.Wall()
+	set.Wall, set.Tight = g.shard.Wall(), g.tight(&set)
 	return &set
 }
 
@@ -207,10 +207,10 @@ func (g *group) progress() share.Queue {
 	for _, p := range g.sorted() {
 		at := p.ProgressAt(g.shard.Wall())
 		at.Due.FailingMs = g.streak.failingSince(p, &at, g.shard.Wall())
-		at.Due.AwaitsKeys = g.awaitsKeys(p, set)
 		at.Due.MayFail = g.streak.inherited >= streakJobs && p.Retries() > 0
 		if set.Ordered {
 			at.Split = p.split.shown(g.shard.Now())
+			g.markAwaited(p, &at.Due)
 		}
 		q.Partitions = append(q.Partitions, at)
 	}

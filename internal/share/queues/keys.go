@@ -28,6 +28,11 @@ func (t *Table) cacheIsFull() bool {
 	return most > 0 && t.service.cached.Load() > most/cacheShare
 }
 
+// tight returns share.Settings.Tight.
+func (t *Table) tight(set *share.Settings) bool {
+	return set.Ordered && (t.cacheIsFull() || t.shard.Tight())
+}
+
 // weighCache brings the node's sum up to date with a partition.
 func (t *Table) weighCache(p *partition) {
 	if now := p.CacheWeight(); now != p.cached {

@@ -54,7 +54,7 @@ func (g *group) wantedSurveys() (all []Survey) {
 	for _, p := range g.sorted() {
 		s := &p.surveys
 		s.tail = ordered && now >= s.fresh-freshFor/2 && g.tailDecides(p)
-		wanted := s.tail || ordered && p.LacksKeys()
+		wanted := s.tail || ordered && p.NeedsKeys()
 		if !wanted {
 			s.patient = now + surveyPatience
 		}
@@ -77,13 +77,12 @@ func (g *group) tailDecides(p *partition) bool {
 	return !p.LacksKeys() && p.MayBlockTail() && p.DueWork(g.shard.Wall()).Begun < 0
 }
 
-// awaitsKeys returns share.DueWork.AwaitsKeys.
-func (g *group) awaitsKeys(p *partition, set *share.Settings) bool {
-	now := g.shard.Now()
-	if !set.Ordered || now >= p.surveys.patient {
-		return false
+// markAwaited sets the fields of an ordered queue's due work that say which keys it waits for.
+func (g *group) markAwaited(p *partition, due *share.DueWork) {
+	if now := g.shard.Now(); now < p.surveys.patient {
+		due.AwaitsKeys = p.LacksKeys()
+		due.AwaitsTail = due.AwaitsKeys || now >= p.surveys.fresh && p.MayBlockTail()
 	}
-	return p.LacksKeys() || now >= p.surveys.fresh && g.tailDecides(p)
 }
 
 // survey is the end of call.fetch for a survey.
@@ -105,9 +104,9 @@ func (c *call) survey(p *partition, readable int64, out *share.PartReply) {
 }
 
 // noteGrant takes the result of a worker's fetch.
-func (s *surveys) noteGrant(grants []share.Span, outcome share.Outcome, now time.Duration) {
+func (s *surveys) noteGrant(grants []share.Span, reachedEnd bool, now time.Duration) {
 	switch {
-	case outcome == share.Drained:
+	case reachedEnd:
 		s.fresh = now + freshFor
 	case slices.ContainsFunc(grants, func(g share.Span) bool { return g.Count == 1 }): // the next record may be blocked
 		s.fresh = 0
